@@ -179,7 +179,7 @@ func (s *session) works() ([]work, error) {
 		return nil, translate("sealing a seed", err)
 	}
 	unseal := func(s *session, p *pkcs11.Ctx) (pkcs11.ObjectHandle, error) {
-		seed, err := s.unwrap(p, wrapping, blob, s.backend.fit.unsealedSeed(hsm.SHA1))
+		seed, err := s.unwrap(wrapping, blob, s.backend.fit.unsealedSeed(hsm.SHA1))
 		return seed, translate("unsealing a seed", err)
 	}
 	loaded, err := unseal(s, p)

@@ -111,7 +111,7 @@ func (s *session) Reseal(from uint32, blob []byte) ([]byte, error) {
 	if h := blockOf(blob); h != hsm.InvalidHash {
 		template = s.backend.fit.freshSeed(h)
 	}
-	key, err := s.unwrap(p, wrapping, blob, template)
+	key, err := s.unwrap(wrapping, blob, template)
 	if err != nil {
 		return nil, refused("unsealing a seed to reseal it", err)
 	}
@@ -244,7 +244,7 @@ func (s *session) unsealUnchecked(
 	if err != nil {
 		return 0, 0, err
 	}
-	key, err = s.unwrap(p, sealing, blob, template)
+	key, err = s.unwrap(sealing, blob, template)
 	err = refused("unsealing what was resealed", err)
 	if err != nil && !errors.Is(err, hsm.ErrSession) && !errors.Is(err, hsm.ErrGone) {
 		err = fmt.Errorf("%w: %w", hsm.ErrAnotherKey, err)

@@ -121,7 +121,7 @@ func (s *session) unseal(p *pkcs11.Ctx, sealed hsm.SealedSeed) (pkcs11.ObjectHan
 	if err != nil {
 		return 0, err
 	}
-	key, err := s.unwrap(p, wrapping, sealed.Blob, s.backend.fit.unsealedSeed(sealed.Hash))
+	key, err := s.unwrap(wrapping, sealed.Blob, s.backend.fit.unsealedSeed(sealed.Hash))
 	return key, translate("unsealing a seed", err)
 }
 
@@ -130,24 +130,37 @@ func (s *session) wrap(wrapper, key pkcs11.ObjectHandle) ([]byte, error) {
 	return s.backend.lib.fast.wrap(uint(s.handle), s.backend.fit.kwp, uint(wrapper), uint(key))
 }
 
-func (s *session) unwrap(
-	p *pkcs11.Ctx, wrapper pkcs11.ObjectHandle, blob []byte, template []*pkcs11.Attribute,
-) (pkcs11.ObjectHandle, error) {
-	return unwrapKey(p, s.handle, mechanism(s.backend.fit.kwp), wrapper, blob, template, len(blob)-8)
+func (s *session) unwrap(wrapper pkcs11.ObjectHandle, blob []byte, template []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
+	if len(blob) == 0 {
+		return 0, errNoBlob
+	}
+	return withLength(template, len(blob)-8, func(template []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
+		return s.backend.lib.fast.unwrap(uint(s.handle), s.backend.fit.kwp, uint(wrapper), blob, template)
+	})
 }
 
-// unwrapKey gives the key's length, in bytes, only to a module that asks for it, as Luna does: the standard forbids it.
+var errNoBlob = errors.New("there is nothing to unwrap")
+
+// unwrapKey unwraps with any mechanism, in any session.
 func unwrapKey(
 	p *pkcs11.Ctx, session pkcs11.SessionHandle, m []*pkcs11.Mechanism, wrapper pkcs11.ObjectHandle, blob []byte,
 	template []*pkcs11.Attribute, length int,
 ) (pkcs11.ObjectHandle, error) {
 	if len(blob) == 0 { // miekg/pkcs11 panics
-		return 0, errors.New("there is nothing to unwrap")
+		return 0, errNoBlob
 	}
-	key, err := p.UnwrapKey(session, m, wrapper, blob, template)
-	if is(err, pkcs11.CKR_TEMPLATE_INCOMPLETE) {
-		template = append([]*pkcs11.Attribute{attribute(pkcs11.CKA_VALUE_LEN, length)}, template...)
+	return withLength(template, length, func(template []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
 		return p.UnwrapKey(session, m, wrapper, blob, template)
+	})
+}
+
+// withLength gives the key's length, in bytes, only to a module that asks for it, as Luna does: the standard forbids it.
+func withLength(
+	template []*pkcs11.Attribute, length int, unwrap func([]*pkcs11.Attribute) (pkcs11.ObjectHandle, error),
+) (pkcs11.ObjectHandle, error) {
+	key, err := unwrap(template)
+	if is(err, pkcs11.CKR_TEMPLATE_INCOMPLETE) {
+		return unwrap(append([]*pkcs11.Attribute{attribute(pkcs11.CKA_VALUE_LEN, length)}, template...))
 	}
 	return key, err
 }

@@ -10,13 +10,16 @@ package pkcs11
 typedef unsigned long rv;
 typedef unsigned long ulong_t;
 typedef struct { ulong_t mechanism; void *parameter; ulong_t length; } mechanism;
+typedef struct { ulong_t type; void *value; ulong_t length; } attribute;
 typedef struct { unsigned char version[2]; void *functions[68]; } function_list;
-enum { LOGIN = 18, SIGN_INIT = 42, SIGN = 43, WRAP_KEY = 60 };
+enum { LOGIN = 18, SIGN_INIT = 42, SIGN = 43, WRAP_KEY = 60, UNWRAP_KEY = 61 };
 
 typedef rv (*login_function)(ulong_t session, ulong_t user, unsigned char *pin, ulong_t n);
 typedef rv (*init_function)(ulong_t session, mechanism *m, ulong_t key);
 typedef rv (*sign_function)(ulong_t session, unsigned char *data, ulong_t n, unsigned char *out, ulong_t *out_n);
 typedef rv (*wrap_function)(ulong_t session, mechanism *m, ulong_t wrapper, ulong_t key, unsigned char *out, ulong_t *n);
+typedef rv (*unwrap_function)(ulong_t session, mechanism *m, ulong_t wrapper, unsigned char *blob, ulong_t n,
+	attribute *template, ulong_t count, ulong_t *key);
 
 static rv function_list_of(void *library, function_list **list) {
 	rv (*get)(function_list **) = (rv (*)(function_list **))dlsym(library, "C_GetFunctionList");
@@ -51,11 +54,24 @@ static rv wrap(function_list *list, ulong_t session, ulong_t mech, ulong_t wrapp
 	mechanism m = { mech, NULL, 0 };
 	return ((wrap_function)list->functions[WRAP_KEY])(session, &m, wrapper, key, out, n);
 }
+
+// unwrap takes count attributes as words: each has its type, its length in bytes, and its value in whole words.
+static rv unwrap(function_list *list, ulong_t session, ulong_t mech, ulong_t wrapper, unsigned char *blob, ulong_t n,
+		ulong_t *words, ulong_t count, ulong_t *key) {
+	mechanism m = { mech, NULL, 0 };
+	attribute template[count];
+	for (ulong_t i = 0; i < count; i++) {
+		template[i] = (attribute){ words[0], words + 2, words[1] };
+		words += 2 + (words[1] + sizeof *words - 1) / sizeof *words;
+	}
+	return ((unwrap_function)list->functions[UNWRAP_KEY])(session, &m, wrapper, blob, n, template, count, key);
+}
 */
 import "C"
 
 import (
 	"errors"
+	"slices"
 	"unsafe"
 
 	"github.com/miekg/pkcs11"
@@ -64,8 +80,9 @@ import (
 )
 
 // shim calls the library that miekg/pkcs11 has loaded, where that one won't do. It is the hot path of a verification:
-// several MACs in one crossing from Go to C. It gives a PIN to the library without making copies of it that can't be
-// wiped. And it wraps keys without asking for the size before. Everything else goes through miekg/pkcs11.
+// it unseals a seed, or computes several MACs, in one crossing from Go to C. It gives a PIN to the library without making
+// copies of it that can't be wiped. And it wraps keys without asking for the size before. Everything else goes through
+// miekg/pkcs11.
 type shim struct {
 	library unsafe.Pointer
 	list    *C.function_list
@@ -142,4 +159,24 @@ func (s *shim) wrap(session, mechanism, wrapper, key uint) ([]byte, error) {
 		return nil, pkcs11.Error(r)
 	}
 	return out[:n:n], nil
+}
+
+// unwrap unwraps a key, with a mechanism that has no parameters. Neither the blob nor the template may be empty.
+func (s *shim) unwrap(session, mechanism, wrapper uint, blob []byte, template []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
+	words := make([]C.ulong_t, 0, 3*len(template))
+	for _, a := range template {
+		words = append(words, C.ulong_t(a.Type), C.ulong_t(len(a.Value)))
+		for part := range slices.Chunk(a.Value, C.sizeof_ulong_t) {
+			var word C.ulong_t
+			copy((*[C.sizeof_ulong_t]byte)(unsafe.Pointer(&word))[:], part)
+			words = append(words, word)
+		}
+	}
+	var key C.ulong_t
+	r := C.unwrap(s.list, C.ulong_t(session), C.ulong_t(mechanism), C.ulong_t(wrapper),
+		(*C.uchar)(unsafe.Pointer(&blob[0])), C.ulong_t(len(blob)), &words[0], C.ulong_t(len(template)), &key)
+	if r != 0 {
+		return 0, pkcs11.Error(r)
+	}
+	return pkcs11.ObjectHandle(key), nil
 }

@@ -119,7 +119,7 @@ func (t *probe) unseals(template []*pkcs11.Attribute) (pkcs11.ObjectHandle, erro
 	if t.blob == nil {
 		return 0, errUntried
 	}
-	key, err := t.unwrap(t.p, t.wrapping, t.blob, template)
+	key, err := t.unwrap(t.wrapping, t.blob, template)
 	return key, translate("unsealing it", err)
 }
 
@@ -168,7 +168,7 @@ func (t *probe) sealedSigner() (string, error) {
 	if err != nil {
 		return "", translate("sealing it", err)
 	}
-	private, err := t.unwrap(t.p, t.wrapping, blob, unsealedSigner)
+	private, err := t.unwrap(t.wrapping, blob, unsealedSigner)
 	if err != nil {
 		return "", translate("unsealing it", err)
 	}
