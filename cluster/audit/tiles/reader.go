@@ -266,23 +266,28 @@ func (r *Reader) leaves(n int64, width int) ([]byte, error) {
 // ReadHashes is [tlog.HashReader], for [tlog.ProveRecord] and [tlog.ProveTree] up to the reader's size, and
 // [tlog.TreeHash]. Errors are those of Bundle.
 func (r *Reader) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
-	hashes := make([]tlog.Hash, len(indexes))
-	read := map[place][]byte{}
-	for i, x := range indexes {
+	widths := map[place]int{} // no more than is needed: hashes that aren't in files are computed from the tail
+	for _, x := range indexes {
 		if x < 0 || x >= tlog.StoredHashIndex(0, r.size) {
 			return nil, fmt.Errorf("reading hash %d: the tree of size %d has none", x, r.size)
 		}
 		t := tlog.TileForIndex(8, x)
 		at := place{t.L, t.N}
+		widths[at] = max(widths[at], t.W)
+	}
+	hashes := make([]tlog.Hash, len(indexes))
+	read := map[place][]byte{}
+	for i, x := range indexes {
+		t := tlog.TileForIndex(8, x)
+		at := place{t.L, t.N}
+		t.W = widths[at]
 		if read[at] == nil {
-			t.W = int(min(BundleSize, hashesOf(r.size, t.L)-t.N*BundleSize))
 			b, err := r.hashes(t.L, t.N, t.W)
 			if err != nil {
 				return nil, fmt.Errorf("reading %s: %w", tilePath(t.L, t.N, t.W), err)
 			}
 			read[at] = b
 		}
-		t.W = len(read[at]) / hashSize
 		var err error
 		if hashes[i], err = tlog.HashFromTile(t, read[at], x); err != nil {
 			return nil, err
