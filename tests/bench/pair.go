@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	firmwaresim "strongroom.internal/firmware-sim"
 )
 
@@ -88,10 +90,12 @@ func comparePair(ctx context.Context, dir string, pair [2]build) error {
 
 // measurePair sends a wrong and a right code for each account, in several rounds.
 func measurePair(ctx context.Context, pair [2]build, racks [2]*bencher) error {
+	var creating errgroup.Group // at the same time: the rack that has waited for the other one would be 3 % slower at first
 	for _, b := range racks {
-		if err := b.create(ctx, pairAccounts, timed); err != nil {
-			return err
-		}
+		creating.Go(func() error { return b.create(ctx, pairAccounts, timed) })
+	}
+	if err := creating.Wait(); err != nil {
+		return err
 	}
 	var cold, wrong, right [2]measurement
 	if err := inTurns(ctx, racks, wrongCode, &cold); err != nil {
