@@ -16,6 +16,9 @@ import (
 const (
 	queueLength = 8192 // proposals that wait; more are turned away as busy
 	inFlight    = 2    // entries, or requests to the leader, under way at once; what comes meanwhile makes the next
+	// headStart is how long a batch is under way alone. Each batch costs all nodes a write to the disk, so a second one is
+	// worth it only if the first is slow, or has left maxBatch commands behind.
+	headStart = 20 * time.Millisecond
 )
 
 var (
@@ -128,7 +131,7 @@ func (r *Raft) enqueue(p *proposal) error {
 	}
 }
 
-// pack makes batches of the queue. An idle node sends a command at once; while inFlight batches are under way, commands
+// pack makes batches of the queue. An idle node sends a command at once; while a batch is under way, commands
 // gather, and the next batch takes all of them: the busier, the larger.
 func (r *Raft) pack() {
 	slots := make(chan struct{}, inFlight)
@@ -149,10 +152,14 @@ func (r *Raft) pack() {
 			<-slots
 			continue
 		}
+		alone, done := context.WithTimeout(r.life, headStart)
 		r.running.Go(func() {
-			defer func() { <-slots }()
+			defer func() { <-slots; done() }()
 			r.commit(batch)
 		})
+		if len(r.queue) < maxBatch {
+			<-alone.Done()
+		}
 	}
 }
 
