@@ -50,7 +50,7 @@ func (a *API) addAuthenticator(ctx context.Context, c *call, r *wire.NewCredenti
 		if k.SeedMAC, err = a.seedMAC(ctx, c, &uri); err != nil {
 			return nil, err
 		}
-		sealed, err := a.node.Pool.ImportSeed(ctx, node.Binding(c.Tenant, c.Account, k), hsm.Hash(uri.Params.Hash), seed)
+		sealed, err := a.node.Pool.ImportSeed(ctx, machine.Binding(c.Tenant, c.Account, k), hsm.Hash(uri.Params.Hash), seed)
 		if err != nil {
 			return nil, node.ModuleError("importing a seed", err)
 		}
@@ -75,7 +75,7 @@ func (a *API) revealAuthenticator(
 		return nil, err
 	}
 	if wants {
-		sealed, seed, err := a.node.Pool.RevealSeed(ctx, node.Binding(c.Tenant, c.Account, k), hsm.Hash(k.Params.Hash))
+		sealed, seed, err := a.node.Pool.RevealSeed(ctx, machine.Binding(c.Tenant, c.Account, k), hsm.Hash(k.Params.Hash))
 		if err != nil {
 			return nil, node.ModuleError("making a seed", err)
 		}

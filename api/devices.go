@@ -82,7 +82,7 @@ func (a *API) sealDevice(ctx context.Context, c *call, k *account.Credential) er
 	if err != nil {
 		return err
 	}
-	sealed, envelope, err := a.node.Pool.GenerateSeed(ctx, node.Binding(c.Tenant, c.Account, k), hsm.SHA1, recipient)
+	sealed, envelope, err := a.node.Pool.GenerateSeed(ctx, machine.Binding(c.Tenant, c.Account, k), hsm.SHA1, recipient)
 	if err != nil {
 		return node.ModuleError("making a seed", err)
 	}

@@ -101,7 +101,7 @@ func (a *API) putWebhook(ctx context.Context, c *call, r *wire.Webhook) (*wire.P
 	}
 	next := machine.Webhook{URL: r.URL, Version: old.Version + 1}
 	var shown wire.Secret
-	binding := node.WebhookBinding(tenant, d, next.Version)
+	binding := machine.WebhookBinding(tenant, d, next.Version)
 	var sealed hsm.SealedSeed
 	var secret *hsm.Secret
 	if r.Secret.IsZero() {

@@ -192,7 +192,7 @@ type SafeReport struct {
 	Versions []uint32       `json:"versions" maxItems:"1024"`
 	Wrapped  *WrappedKeys   `json:"wrapped,omitzero"`
 	Resealed []ResealedBlob `json:"resealed,omitzero" maxItems:"1024"`
-	// The safe's signature of resealed.
+	// The safe's signature of the list resealed, also of an empty one.
 	Signature []byte `json:"signature,omitzero" maxLength:"256"`
 	// Nodes that the safe doesn't let in, though they were approved.
 	Refused []string `json:"refused,omitzero" maxItems:"1024"`
@@ -200,16 +200,19 @@ type SafeReport struct {
 
 // ResealedBlob is a sealed seed or key under the newest version.
 type ResealedBlob struct {
-	// SHA-256 of the blob that it replaces.
+	// SHA-256 of the blob that it replaces. If the task had placed, the hash of that.
 	Was []byte `json:"was" maxLength:"44"`
-	// Empty if the safe can't open the old one.
+	// The new blob, or the whole new record if the task had placed. Empty if the safe can't open the old one.
 	Blob []byte `json:"blob" maxLength:"2048"`
 }
 
-// SealedBlob is a sealed seed or key, without its name.
+// SealedBlob is a sealed seed or key.
 type SealedBlob struct {
 	Version uint32 `json:"version"`
 	Blob    []byte `json:"blob"`
+	// The whole record of a seed, and whose it is, as CBOR. Absent for a key, below feature level 3, and unless the safe has signed
+	// its report.
+	Placed []byte `json:"placed,omitzero"`
 }
 
 // WrappedKeys are the wrapping keys as the safe has wrapped them for one node.

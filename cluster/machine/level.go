@@ -14,9 +14,10 @@ import (
 //	1  the first command with Command.Strict was decided
 //	2  the state names the release that it needs, and nodes can move. Many rules are stricter: each of them asks for
 //	   AtLeast(2), or for Policy.Level in package account
+//	3  the safe signs the whole record of a seed that it has sealed again, and says which seeds are damaged
 //
 // Only a test changes it, to have the program of an earlier release.
-var Known uint32 = 2
+var Known uint32 = 3
 
 // Level is the feature level of a state. It rises when all members know the next one, and never falls.
 type Level struct {

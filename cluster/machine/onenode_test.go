@@ -2,6 +2,9 @@ package machine
 
 import (
 	"bytes"
+	"crypto/ecdsa"
+	"crypto/sha256"
+	"crypto/sha512"
 	"strings"
 	"testing"
 
@@ -196,16 +199,63 @@ func TestTheLongestIDStopsNoNode(t *testing.T) {
 	}
 }
 
-// A limit that the README names: the safe signs the new blobs, and not their tags.
-func TestANodeCanSpoilTheTagOfAResealedSeed(t *testing.T) {
+func TestANodeCantSpoilAResealedSeed(t *testing.T) {
+	for _, level := range []uint32{2, 3} {
+		m, c := founded(t)
+		m.enrol(t, "ann", 1)
+		safe := m.rotate(t, c, 2)
+		m.apply(t, Command{Raise: &Level{Number: level}})
+		q := m.sealAgain(t, safe, 9, func(name string) []byte { return seedOf(name, 2) })
+		q.Seeds[0].Seed = Encode(hsm.SealedSeed{KeyVersion: 2, Hash: hsm.SHA1, Blob: blobOf(t, q.Seeds[0].Seed), Tag: []byte("spoilt")})
+		// The node can name another account to the safe, to get a tag that doesn't fit.
+		q.Resealed = append(q.Resealed, NewResealed(placedAt("bob", seedOf("ann", 1)).Hash(), q.Seeds[0].Seed))
+		q.Signature = signWith(t, safe, ResealedText("one", 2, q.Resealed))
+		m.apply(t, Command{ReplaceSeals: q})
+		if spoilt := bytes.Contains(m[string(accountKey("acme", "ann"))], []byte("spoilt")); spoilt != (level < 3) {
+			t.Errorf("at level %d, the seed is spoilt: %v", level, spoilt) // old commands keep their effect
+		}
+		m.reseal(t, safe, 9)
+	}
+}
+
+func placedAt(name string, record []byte) PlacedSeed {
+	return PlacedSeed{hsm.Binding{Tenant: "acme", Account: name, Credential: "c", Version: 1}, record}
+}
+
+// The old version can't be retired while a damaged seed is there, so operators would remove the credential.
+func TestOnlyTheSafeCallsASeedDamaged(t *testing.T) {
 	m, c := founded(t)
 	m.enrol(t, "ann", 1)
-	safe := m.rotate(t, c, 2)
-	m.apply(t, Command{Raise: &Level{Number: 2}})
-	q := m.sealAgain(t, safe, 9, func(name string) []byte { return seedOf(name, 2) })
-	q.Seeds[0].Seed = Encode(hsm.SealedSeed{KeyVersion: 2, Hash: hsm.SHA1, Blob: blobOf(t, q.Seeds[0].Seed), Tag: []byte("spoilt")})
-	m.apply(t, Command{ReplaceSeals: q})
-	if !bytes.Contains(m[string(accountKey("acme", "ann"))], []byte("spoilt")) {
-		t.Error("the tag was refused: take this limit out of the README")
+	safe, seed := m.rotate(t, c, 2), seedOf("ann", 1)
+	own, _ := newSafe(t)
+	m.apply(t, Command{Raise: &Level{Number: 3}})
+	for _, x := range []struct {
+		name    string
+		key     *ecdsa.PrivateKey
+		refused [sha256.Size]byte
+		want    account.Outcome
+	}{
+		{"the node signs", own, placedAt("ann", seed).Hash(), account.BadSignature},
+		{"the safe has refused the blob", safe, sha256.Sum256(blobOf(t, seed)), account.BadSignature},
+		{"the safe has refused it for another account", safe, placedAt("bob", seed).Hash(), account.BadSignature},
+		{"the safe has refused it", safe, placedAt("ann", seed).Hash(), account.Done},
+	} {
+		q := &ReplaceSeals{
+			Version: 2, Damaged: []DamagedSeed{{"acme", "ann", "c", sha256.Sum256(seed)}}, Resealed: []Resealed{NewResealed(x.refused, nil)},
+		}
+		q.Signature = signWith(t, x.key, ResealedText("one", 2, q.Resealed))
+		if got := m.apply(t, Command{ReplaceSeals: q}); got != x.want {
+			t.Errorf("%s: %v, want %v", x.name, got, x.want)
+		}
+	}
+}
+
+// Nodes of all releases have to agree on it.
+func TestTheHashOfAPlacedSeedDoesNotChange(t *testing.T) {
+	p := placedAt("ann", []byte("old"))
+	place := p.Binding.Place()
+	want := sha512.Sum512_256([]byte("\x00\x00\x00\x19strongroom/placed-seed/v1\x00\x00\x00\x20" + string(place[:]) + "\x00\x00\x00\x03old"))
+	if got := p.Hash(); got != want {
+		t.Errorf("%x, want %x", got, want)
 	}
 }

@@ -122,21 +122,33 @@ func damagedSeed(tenant, name string, k *account.Credential) DamagedSeed {
 // Damaged lists the damaged seeds whose credentials nobody has removed.
 func (s State) Damaged(w *Wrapping) (left []DamagedSeed, err error) {
 	for _, d := range w.Damaged {
-		state, err := s.Account(d.Tenant, d.Account)
+		k, err := s.damaged(d)
 		if err != nil {
 			return nil, err
 		}
-		if state != nil && slices.ContainsFunc(state.Credentials, func(k account.Credential) bool {
-			return d == damagedSeed(d.Tenant, d.Account, &k)
-		}) {
+		if k != nil {
 			left = append(left, d)
 		}
 	}
 	return left, nil
 }
 
-// ReplaceSeals replaces what old versions have sealed. The safe has signed what each blob became, so no node can put another
-// one in the place of a seed. The node that proposes it has had its module compare them too, and has tagged the new records.
+// damaged finds the credential that has the seed; nil if it was removed.
+func (s State) damaged(d DamagedSeed) (*account.Credential, error) {
+	state, err := s.Account(d.Tenant, d.Account)
+	if state == nil {
+		return nil, err
+	}
+	for i := range state.Credentials {
+		if k := &state.Credentials[i]; d == damagedSeed(d.Tenant, d.Account, k) {
+			return k, nil
+		}
+	}
+	return nil, nil
+}
+
+// ReplaceSeals replaces what old versions have sealed. The safe has signed what each seed and key became, so no node can swap
+// or spoil a seed. The node that proposes it has had its module compare them too.
 // One command goes through a limited number of accounts.
 type ReplaceSeals struct {
 	Version uint32            `cbor:"1,keyasint"` // that has sealed the new records
@@ -158,7 +170,8 @@ type ReplacementSeed struct {
 // Resealed stands for a blob that the safe has sealed again: the SHA-256 of the hashes of the old one and the new one.
 type Resealed [sha256.Size]byte
 
-// NewResealed takes the SHA-256 of the old blob, and the new one.
+// NewResealed takes the SHA-256 of the old blob, and the new one. From level 3 on, it takes the PlacedSeed.Hash of a seed, and its
+// whole new record. The second argument is empty if the safe can't open the old one.
 func NewResealed(was [sha256.Size]byte, blob []byte) Resealed {
 	next := sha256.Sum256(blob)
 	return sha256.Sum256(append(was[:], next[:]...))
@@ -175,7 +188,7 @@ func ResealedText(cluster string, version uint32, all []Resealed) string {
 }
 
 // proves returns a function that says whether the safe has sealed one record again as another. It is nil if the signature is wrong.
-func (q *ReplaceSeals) proves(s State) (func(was, next hsm.SealedSeed) bool, error) {
+func (q *ReplaceSeals) proves(s State, placed bool) (func(was, next hsm.SealedSeed) bool, error) {
 	strict, err := s.AtLeast(1)
 	if err != nil || !strict {
 		return func(_, _ hsm.SealedSeed) bool { return true }, err
@@ -185,7 +198,7 @@ func (q *ReplaceSeals) proves(s State) (func(was, next hsm.SealedSeed) bool, err
 		return nil, err
 	}
 	safe, err := s.Safe()
-	replaces := len(q.Keys)+len(q.Seeds) > 0
+	replaces := len(q.Keys)+len(q.Seeds) > 0 || placed && len(q.Damaged) > 0
 	if err != nil || replaces && !Signed(safe, ResealedText(info.ID, q.Version, q.Resealed), q.Signature) {
 		return nil, err
 	}
@@ -193,6 +206,22 @@ func (q *ReplaceSeals) proves(s State) (func(was, next hsm.SealedSeed) bool, err
 		return was.Hash == next.Hash && len(next.Blob) > 0 &&
 			slices.Contains(q.Resealed, NewResealed(sha256.Sum256(was.Blob), next.Blob))
 	}, nil
+}
+
+// provesDamage says whether the safe has refused all seeds that the command calls damaged. A seed under a version that nodes
+// don't have needs no proof. Only the safe may still open it.
+func (q *ReplaceSeals) provesDamage(s State, w *Wrapping) (bool, error) {
+	for _, d := range q.Damaged {
+		k, err := s.damaged(d)
+		if err != nil {
+			return false, err
+		}
+		if k != nil && slices.Contains(w.Versions(), sealedUnder(k.Seed)) &&
+			!slices.Contains(q.Resealed, NewResealed(PlacedSeed{Binding(d.Tenant, d.Account, k), k.Seed}.Hash(), nil)) {
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
@@ -219,8 +248,16 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 		d.outcome = account.TooMany
 		return d, nil
 	}
-	proves, err := q.proves(s)
-	if err != nil || proves == nil {
+	placed, err := s.AtLeast(3)
+	if err != nil {
+		return d, err
+	}
+	proves, err := q.proves(s, placed)
+	signed := proves != nil
+	if err == nil && signed && placed {
+		signed, err = q.provesDamage(s, &w)
+	}
+	if err != nil || !signed {
 		d.outcome = account.BadSignature
 		return d, err
 	}
@@ -231,9 +268,12 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 		}
 		seeds[r.Was] = r.Seed
 	}
-	replacement := func(old []byte) (next []byte, ok bool) {
+	replacement := func(b hsm.Binding, old []byte) (next []byte, ok bool) {
 		var was, sealed hsm.SealedSeed
 		next, ok = seeds[sha256.Sum256(old)]
+		if placed {
+			return next, ok && slices.Contains(q.Resealed, NewResealed(PlacedSeed{b, old}.Hash(), next))
+		}
 		return next, ok && Decode(old, &was) == nil && Decode(next, &sealed) == nil && proves(was, sealed)
 	}
 	records := map[string][]byte{}
@@ -250,7 +290,7 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 		}
 	}
 	err = s.OldWebhooks(&w, func(tenant string, to Destination, hook Webhook) {
-		if seed, ok := replacement(hook.Seed); ok {
+		if seed, ok := replacement(WebhookBinding(tenant, to, hook.Version), hook.Seed); ok {
 			hook.Seed = seed
 			records[webhookKey(tenant, to)] = Encode(hook)
 		}
@@ -261,7 +301,7 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 	w.Cursor, err = s.OldAccounts(&w, func(tenant, name string, state *account.State) bool {
 		for i := range state.Credentials {
 			k := &state.Credentials[i]
-			if seed, ok := replacement(k.Seed); ok && w.Outdated(tenant, name, k) {
+			if seed, ok := replacement(Binding(tenant, name, k), k.Seed); ok && w.Outdated(tenant, name, k) {
 				k.Seed, k.KeyVersion = seed, w.Active
 				records[string(accountKey(tenant, name))] = account.EncodeState(state)
 			}

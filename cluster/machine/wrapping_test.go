@@ -87,7 +87,8 @@ func (m memory) sealAgain(t *testing.T, safe *ecdsa.PrivateKey, atOnce int, next
 	if _, err := (State{m}).OldAccounts(&w, func(_, name string, s *account.State) bool {
 		old := s.Credentials[0].Seed
 		q.Seeds = append(q.Seeds, ReplacementSeed{Was: sha256.Sum256(old), Seed: next(name)})
-		q.Resealed = append(q.Resealed, NewResealed(sha256.Sum256(blobOf(t, old)), blobOf(t, next(name))))
+		q.Resealed = append(q.Resealed, NewResealed(sha256.Sum256(blobOf(t, old)), blobOf(t, next(name))),
+			NewResealed(PlacedSeed{Binding("acme", name, &s.Credentials[0]), old}.Hash(), next(name)))
 		return len(q.Seeds) < atOnce
 	}); err != nil {
 		t.Fatal(err)

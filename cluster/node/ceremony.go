@@ -7,10 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
-	"strongroom.internal/cluster/account"
-	"strongroom.internal/cluster/failpoint"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/hsm"
 )
@@ -21,7 +18,7 @@ type SafeReport struct {
 	Versions []uint32 // of the wrapping key
 	Wrapped  *WrappedKeys
 	Resealed []ResealedBlob
-	// Signature is the safe's, over the machine.ResealedText of Resealed.
+	// Signature is the safe's, over the machine.ResealedText of Resealed. The safe signs an empty list too.
 	Signature []byte
 	Refused   []string // nodes that it doesn't let in
 }
@@ -33,12 +30,6 @@ type WrappedKeys struct {
 	Signature []byte // over machine.DeliveryText
 }
 
-// ResealedBlob is what a blob became under the newest version.
-type ResealedBlob struct {
-	Was  [sha256.Size]byte // of the old blob
-	Blob []byte            // empty: the safe can't open the old one
-}
-
 // SafeTask is what the safe does next: what an approved act says, wrapping the newest version for a member that lacks it, or
 // sealing blobs again. The zero SafeTask: nothing.
 type SafeTask struct {
@@ -48,12 +39,6 @@ type SafeTask struct {
 	Left   int64 // seeds that are still to be sealed again, when they were counted last
 	// Held is what the members have signed about their keys, while the safe has a version that was retired.
 	Held []machine.HoldKeys
-}
-
-// SealedBlob is a sealed seed or cluster key, without its name.
-type SealedBlob struct {
-	Version uint32
-	Blob    []byte
 }
 
 // Ceremony takes what the safe has done, and returns what it does next. The safe checks the operators' signatures itself, and this
@@ -81,10 +66,7 @@ func (n *Node) Ceremony(ctx context.Context, actor string, r SafeReport) (task S
 			if w, err = s.Wrapping(); err != nil || w.Next != 0 { // the safe seals under its newest version, which isn't active yet
 				return task, err
 			}
-			old, err := oldSeals(s, &w)
-			for _, o := range old {
-				task.Reseal = append(task.Reseal, o.blob())
-			}
+			task.Reseal, err = nextBlobs(s, &w, &r)
 			return task, err
 		})
 		if err != nil || task.Order != nil || task.Offer != nil || len(task.Reseal) > 0 || w.Cursor == nil || w.Next != 0 {
@@ -232,172 +214,3 @@ func (n *Node) deliverKeys(ctx context.Context, actor string, w *WrappedKeys) er
 
 const notTheSafe = "must be by the safe that operators have approved; to approve this one, " +
 	"run strongroom key rotate with it"
-
-// oldSeal is a record that an old version has sealed: a cluster key, or a seed with its place.
-type oldSeal struct {
-	key     hsm.SealedKey
-	binding hsm.Binding
-	seed    hsm.SealedSeed
-	raw     []byte // the seed's record
-	ofHook  bool   // the seed is that of a webhook
-}
-
-func (o *oldSeal) blob() SealedBlob {
-	if o.raw == nil {
-		return SealedBlob{o.key.KeyVersion, o.key.Blob}
-	}
-	return SealedBlob{o.seed.KeyVersion, o.seed.Blob}
-}
-
-// resealAtOnce is how many bytes of blobs the safe gets at once. A request in JSON has at most 64 KiB, and a TPM seals a
-// seed in several times as many bytes as a token.
-const resealAtOnce = 16 << 10
-
-// oldSeals lists the next records that old versions have sealed.
-func oldSeals(s machine.State, w *machine.Wrapping) (old []oldSeal, err error) {
-	size := 0
-	seed := func(b hsm.Binding, raw []byte, ofHook bool) {
-		o := oldSeal{binding: b, raw: raw, ofHook: ofHook}
-		if machine.Decode(raw, &o.seed) != nil {
-			o.seed = hsm.SealedSeed{KeyVersion: w.Old[0], Blob: raw} // which no module opens
-		}
-		old = append(old, o)
-		size += len(o.seed.Blob) + sha256.Size
-	}
-	_, keys, err := s.ResealedKeys(w)
-	if err != nil {
-		return nil, err
-	}
-	for _, k := range keys {
-		old = append(old, oldSeal{key: k})
-	}
-	err = s.OldWebhooks(w, func(tenant string, d machine.Destination, hook machine.Webhook) {
-		if size < resealAtOnce {
-			seed(WebhookBinding(tenant, d, hook.Version), hook.Seed, true)
-		}
-	})
-	if err != nil {
-		return nil, err
-	}
-	_, err = s.OldAccounts(w, func(tenant, name string, state *account.State) bool {
-		for i := range state.Credentials {
-			if k := &state.Credentials[i]; w.Outdated(tenant, name, k) {
-				seed(Binding(tenant, name, k), k.Seed, false)
-			}
-		}
-		return size < resealAtOnce
-	})
-	return old, err
-}
-
-// replaceSeals has the module compare what the safe has sealed with the old records, and commits what is the same. It
-// passes over seeds whose old record the module refuses: one of them must not hold up the others. An attacker on a node can give
-// such a record a right tag. So it also passes over those that the safe has signed for, and that the module can't compare.
-func (n *Node) replaceSeals(ctx context.Context, actor string, r *SafeReport) error {
-	blobs := make(map[[sha256.Size]byte][]byte, len(r.Resealed))
-	q := machine.ReplaceSeals{Signature: r.Signature}
-	for _, b := range r.Resealed {
-		blobs[b.Was] = b.Blob
-		q.Resealed = append(q.Resealed, machine.NewResealed(b.Was, b.Blob))
-	}
-	var w machine.Wrapping
-	old, err := View(n, func(s machine.State) (old []oldSeal, err error) {
-		if w, err = s.Wrapping(); err == nil {
-			old, err = oldSeals(s, &w)
-		}
-		return old, err
-	})
-	if err != nil {
-		return err
-	}
-	n.Pool.SealUnder(w.Active)
-	q.Version = w.Active
-	if err := n.checkResealed(&q); err != nil {
-		return err
-	}
-	for _, o := range old {
-		blob, ok := blobs[sha256.Sum256(o.blob().Blob)]
-		if !ok {
-			continue
-		}
-		if o.raw == nil {
-			key, err := n.Pool.ReplaceClusterKey(ctx, o.key, blob)
-			if err != nil {
-				return notSame("the "+string(o.key.Name)+" key", err)
-			}
-			q.Keys = append(q.Keys, key)
-			continue
-		}
-		seed, err := n.Pool.ReplaceSeed(ctx, o.binding, o.seed, blob)
-		lasts := err != nil && !errors.Is(ModuleError("comparing a seed", err), ErrUnavailable)
-		swapped := len(blob) > 0 && errors.Is(err, hsm.ErrAnotherKey)
-		if lasts && !swapped && !o.ofHook {
-			at := o.binding
-			n.Log.Error("a seed is damaged and can't be sealed again: remove its credential",
-				"tenant", at.Tenant, "account", at.Account, "credential", at.Credential, "error", err)
-			q.Damaged = append(q.Damaged, machine.DamagedSeed{
-				Tenant: at.Tenant, Account: at.Account, Credential: at.Credential, Seed: sha256.Sum256(o.raw),
-			})
-			continue
-		}
-		if err != nil {
-			return notSame("the seed of credential "+o.binding.Credential, err)
-		}
-		q.Seeds = append(q.Seeds, machine.ReplacementSeed{Was: sha256.Sum256(o.raw), Seed: machine.Encode(seed)})
-	}
-	failpoint.Hit("seeds-compared")
-	if _, err = n.CommitCluster(ctx, machine.Command{Actor: actor, ReplaceSeals: &q}); errors.Is(err, ErrSignature) {
-		return &InvalidError{Field: "signature", Reason: notTheSafe}
-	} else if err != nil {
-		return err
-	}
-	failpoint.Hit("seeds-replaced")
-	n.sealsLeft.Add(-int64(len(q.Seeds)))
-	return nil
-}
-
-// checkResealed refuses before the hardware is asked; the core checks the signature of the safe again.
-func (n *Node) checkResealed(q *machine.ReplaceSeals) error {
-	info, err := n.Cluster()
-	if err != nil || len(q.Resealed) == 0 {
-		return err
-	}
-	safe, err := View(n, machine.State.Safe)
-	if err == nil && safe != nil && !machine.Signed(safe, machine.ResealedText(info.ID, q.Version, q.Resealed), q.Signature) {
-		return &InvalidError{Field: "signature", Reason: notTheSafe}
-	}
-	return err
-}
-
-func notSame(what string, err error) error {
-	if errors.Is(err, hsm.ErrAnotherKey) {
-		return &InvalidError{Field: "resealed", Reason: "must be the same seeds and keys as before, under the active version"}
-	}
-	return ModuleError("comparing "+what+" with what the safe has sealed", err)
-}
-
-// countSeals counts the seeds that old versions have sealed, for the status.
-func (n *Node) countSeals(ctx context.Context) error {
-	if n.Now().Before(n.countNext) {
-		return nil
-	}
-	began, left := time.Now(), int64(0)
-	w, err := View(n, machine.State.Wrapping)
-	for err == nil && w.Cursor != nil && ctx.Err() == nil {
-		w.Cursor, err = View(n, func(s machine.State) ([]byte, error) {
-			return s.OldAccounts(&w, func(tenant, name string, state *account.State) bool {
-				for i := range state.Credentials {
-					if w.Outdated(tenant, name, &state.Credentials[i]) {
-						left++
-					}
-				}
-				return true
-			})
-		})
-	}
-	if err == nil {
-		n.sealsLeft.Store(left)
-	}
-	n.countNext = n.Now().Add(20 * time.Since(began)) // it takes a twentieth of a core at most
-	return err
-}

@@ -334,11 +334,6 @@ func cause(err error) error {
 	return err
 }
 
-// WebhookBinding is what a webhook's secret is bound to.
-func WebhookBinding(tenant string, d machine.Destination, version uint32) hsm.Binding {
-	return hsm.WebhookBinding(tenant, d.String(), version)
-}
-
 // Webhook reads where a tenant's notices are posted; found is false when they aren't.
 func (n *Node) Webhook(tenant string, d machine.Destination) (w machine.Webhook, found bool, err error) {
 	w, err = View(n, func(r machine.State) (w machine.Webhook, err error) {
@@ -354,7 +349,7 @@ func (n *Node) signWebhook(ctx context.Context, q queue, w machine.Webhook, cont
 	if err := machine.Decode(w.Seed, &seed); err != nil {
 		return "", fmt.Errorf("decoding a webhook's secret: %w", err)
 	}
-	mac, err := n.Pool.SignNotice(ctx, WebhookBinding(q.tenant, q.to, w.Version), seed, []byte(content))
+	mac, err := n.Pool.SignNotice(ctx, machine.WebhookBinding(q.tenant, q.to, w.Version), seed, []byte(content))
 	if err != nil {
 		return "", ModuleError("signing a notice", err)
 	}

@@ -56,7 +56,7 @@ func (r *rig) connect(t *testing.T, tenant string, d machine.Destination) *hook 
 func (r *rig) post(t *testing.T, tenant string, d machine.Destination, url string) {
 	t.Helper()
 	secret := hsm.NewSecret(bytes.Clone(hookSecret))
-	sealed, err := r.Pool.ImportSeed(t.Context(), node.WebhookBinding(tenant, d, 1), hsm.SHA256, secret)
+	sealed, err := r.Pool.ImportSeed(t.Context(), machine.WebhookBinding(tenant, d, 1), hsm.SHA256, secret)
 	if err != nil {
 		t.Fatal(err)
 	}

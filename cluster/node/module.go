@@ -54,11 +54,6 @@ type Module interface {
 	DestroyDayKey(ctx context.Context, day uint32) error
 }
 
-// Binding is what a credential's seed is bound to in the module.
-func Binding(tenant, name string, c *account.Credential) hsm.Binding {
-	return hsm.Binding{Tenant: tenant, Account: name, Credential: c.ID, Version: c.SeedVersion}
-}
-
 // SealedSeed is a credential's seed, as the module takes it.
 func SealedSeed(c *account.Credential) (sealed hsm.SealedSeed, err error) {
 	if err := machine.Decode(c.Seed, &sealed); err != nil {

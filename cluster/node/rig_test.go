@@ -151,11 +151,11 @@ func (r *rig) enrol(t *testing.T, tenant, name, id string) *account.Credential {
 		ID: id, Kind: account.Device, Params: otp.Params{Mode: otp.TOTP, Hash: otp.SHA1, Digits: 6, Period: 30},
 		SeedVersion: 1, PublicKey: []byte("key"),
 	}
-	sealed, _, err := r.Pool.GenerateSeed(t.Context(), node.Binding(tenant, name, &k), hsm.SHA1, nil)
+	sealed, _, err := r.Pool.GenerateSeed(t.Context(), machine.Binding(tenant, name, &k), hsm.SHA1, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	k.Seed = machine.Encode(sealed)
+	k.Seed, k.KeyVersion = machine.Encode(sealed), sealed.KeyVersion
 	r.do(t, tenant, name, func(c *account.Command) { c.Enrol = &account.Enrol{Credential: k, Door: account.SealedDoor} })
 	return &k
 }

@@ -1,8 +1,10 @@
 package node_test
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -31,6 +33,11 @@ func (r *rig) signResealed(t *testing.T, version uint32, all ...machine.Resealed
 		t.Fatal(err)
 	}
 	return signature
+}
+
+// placed is the hash by which the safe names a credential's seed.
+func placed(tenant string, k *account.Credential) [sha256.Size]byte {
+	return machine.PlacedSeed{Binding: machine.Binding(tenant, "alice", k), Record: k.Seed}.Hash()
 }
 
 // makeVersion makes the newest version that the safe reports in the node's own token. It returns what is to be sealed again then.
@@ -69,7 +76,7 @@ func TestTheSafeCantSwapASeed(t *testing.T) {
 	r := &rig{Node: nodetest.New(t)}
 	tenant := newTenant()
 	r.create(t, tenant, "alice")
-	seed := r.enrol(t, tenant, "alice", "phone").Seed
+	phone := r.enrol(t, tenant, "alice", "phone")
 	r.approveVersion(t, 2)
 	report := node.SafeReport{Versions: []uint32{1, 2}}
 	task := r.makeVersion(t, report)
@@ -88,12 +95,14 @@ func TestTheSafeCantSwapASeed(t *testing.T) {
 			t.Error("another seed or key was taken")
 		}
 	}
+	report.Resealed = []node.ResealedBlob{{Was: placed(tenant, phone), Blob: machine.Encode(mine)}}
+	report.Signature = r.signResealed(t, 2, machine.NewResealed(report.Resealed[0].Was, report.Resealed[0].Blob))
 	var invalid *node.InvalidError
 	if _, err := r.Ceremony(t.Context(), "olga", report); !errors.As(err, &invalid) {
 		t.Errorf("%v, want an InvalidError", err)
 	}
 	state, err := r.Account(tenant, "alice")
-	if err != nil || string(state.Credentials[0].Seed) != string(seed) {
+	if err != nil || string(state.Credentials[0].Seed) != string(phone.Seed) {
 		t.Errorf("the seed has changed, %v", err)
 	}
 	if outcome, err := node.View(r.Node.Node, func(s machine.State) (account.Outcome, error) { return s.Retirable(1) }); err != nil ||
@@ -102,38 +111,49 @@ func TestTheSafeCantSwapASeed(t *testing.T) {
 	}
 }
 
-// TestADamagedSeedIsPassedOver: the safe can't open it, and the node finds that it is damaged.
+// TestADamagedSeedIsPassedOver: the safe can't open it. A good seed is sealed again, though damaged ones have its blob.
 func TestADamagedSeedIsPassedOver(t *testing.T) {
 	r := &rig{Node: nodetest.New(t)}
 	tenant := newTenant()
 	r.create(t, tenant, "alice")
-	good := r.enrol(t, tenant, "alice", "phone")
-	var sealed hsm.SealedSeed
-	if err := machine.Decode(good.Seed, &sealed); err != nil {
-		t.Fatal(err)
-	}
-	sealed.Blob[9] ^= 1
-	blobs := map[string][]byte{"damaged": machine.Encode(sealed), "nonsense": []byte("nonsense")}
-	for id, seed := range blobs {
-		bad := *good
-		bad.ID, bad.Seed, bad.KeyVersion = id, seed, 1
-		r.do(t, tenant, "alice", func(c *account.Command) {
-			c.Enrol = &account.Enrol{Credential: bad, Door: account.SealedDoor}
+	good := *r.enrol(t, tenant, "alice", "phone")
+	good.ID = "good"
+	seal := func(version uint32) (sealed hsm.SealedSeed) {
+		nodetest.Eventually(t, func() (err error) { // the node looks once a second which version is active
+			sealed, err = r.Pool.ImportSeed(t.Context(), machine.Binding(tenant, "alice", &good), hsm.SHA1, hsm.NewSecret([]byte("12345678901234567890")))
+			if err == nil && sealed.KeyVersion != version {
+				err = errors.New("new seeds are sealed under another version")
+			}
+			return err
 		})
+		return sealed
+	}
+	changed := seal(1)
+	good.Seed = machine.Encode(changed)
+	changed.Blob[9] ^= 1
+	var answers []node.ResealedBlob
+	for i, seed := range [][]byte{good.Seed, good.Seed, machine.Encode(changed), []byte("nonsense")} {
+		k := good
+		if i > 0 {
+			k.ID, k.Seed = fmt.Sprint("damaged", i), seed
+		}
+		r.do(t, tenant, "alice", func(c *account.Command) { c.Enrol = &account.Enrol{Credential: k, Door: account.SealedDoor} })
+		answers = append(answers, node.ResealedBlob{Was: placed(tenant, &k)})
 	}
 	r.approveVersion(t, 2)
 	report := node.SafeReport{Versions: []uint32{1, 2}}
 	before := r.makeVersion(t, report)
-	for _, blob := range [][]byte{sealed.Blob, blobs["nonsense"]} {
-		report.Resealed = append(report.Resealed, node.ResealedBlob{Was: sha256.Sum256(blob)})
+	answers[0].Blob = machine.Encode(seal(2))
+	var signed []machine.Resealed
+	for _, a := range answers {
+		signed = append(signed, machine.NewResealed(a.Was, a.Blob))
 	}
-	report.Signature = r.signResealed(t, 2,
-		machine.NewResealed(report.Resealed[0].Was, nil), machine.NewResealed(report.Resealed[1].Was, nil))
+	report.Resealed, report.Signature = answers, r.signResealed(t, 2, signed...)
 	after, err := r.Ceremony(t.Context(), "olga", report)
-	if err != nil || len(after.Reseal) != len(before.Reseal)-2 {
+	if err != nil || len(after.Reseal) != len(before.Reseal)-4 {
 		t.Errorf("%d records are to be sealed again, and then %d; %v", len(before.Reseal), len(after.Reseal), err)
 	}
-	if s, err := r.Status(t.Context()); err != nil || s.SealsDamaged != 2 {
+	if s, err := r.Status(t.Context()); err != nil || s.SealsDamaged != 3 {
 		t.Errorf("%d seeds are damaged, %v", s.SealsDamaged, err)
 	}
 }
@@ -168,7 +188,7 @@ func TestAPlantedSeedIsPassedOver(t *testing.T) {
 	tenant, pool := newTenant(), r.Pool.(*hsm.Pool)
 	r.create(t, tenant, "alice")
 	planted := *r.enrol(t, tenant, "alice", "phone")
-	planted.ID, planted.KeyVersion = "planted", 1
+	planted.ID = "planted"
 	if err := pool.CreateWrappingKey(t.Context(), 7); err != nil {
 		t.Fatal(err)
 	}
@@ -176,7 +196,7 @@ func TestAPlantedSeedIsPassedOver(t *testing.T) {
 	for sealed.KeyVersion != 7 { // the node chooses the active version once a second
 		pool.SealUnder(7)
 		var err error
-		if sealed, _, err = pool.GenerateSeed(t.Context(), node.Binding(tenant, "alice", &planted), hsm.SHA1, nil); err != nil {
+		if sealed, _, err = pool.GenerateSeed(t.Context(), machine.Binding(tenant, "alice", &planted), hsm.SHA1, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -190,7 +210,7 @@ func TestAPlantedSeedIsPassedOver(t *testing.T) {
 	r.approveVersion(t, 2)
 	report := node.SafeReport{Versions: []uint32{1, 2}}
 	before := r.makeVersion(t, report)
-	report.Resealed = []node.ResealedBlob{{Was: sha256.Sum256(sealed.Blob)}}
+	report.Resealed = []node.ResealedBlob{{Was: placed(tenant, &planted)}}
 	if _, err := r.Ceremony(t.Context(), "olga", report); err == nil {
 		t.Error("it was passed over without the safe's signature")
 	}
@@ -211,6 +231,21 @@ func TestTheModuleUnsealsOnlyWhatTheSafeHasSigned(t *testing.T) {
 		_, err := r.Ceremony(t.Context(), "mallory", report)
 		if invalid, is := errors.AsType[*node.InvalidError](err); !is || invalid.Field != "signature" {
 			t.Errorf("got %v, want that the signature is refused", err)
+		}
+	}
+}
+
+func TestOnlyTheSafeLearnsWhoseSeedsItSeals(t *testing.T) {
+	r := &rig{Node: nodetest.New(t)}
+	tenant := newTenant()
+	r.create(t, tenant, "alice")
+	r.enrol(t, tenant, "alice", "phone")
+	r.approveVersion(t, 2)
+	r.makeVersion(t, node.SafeReport{Versions: []uint32{1, 2}})
+	for name, signature := range map[string][]byte{"no": nil, "an old": r.signResealed(t, 1), "the right": r.signResealed(t, 2)} {
+		task, err := r.Ceremony(t.Context(), "olga", node.SafeReport{Versions: []uint32{1, 2}, Signature: signature})
+		if named := bytes.Contains(machine.Encode(task), []byte("alice")); err != nil || named != (name == "the right") {
+			t.Errorf("with %s signature, the task names the account: %v, %v", name, named, err)
 		}
 	}
 }

@@ -123,6 +123,9 @@ func (s *safe) ceremony(ctx context.Context, cluster *client.Client, until time.
 			return nil, err
 		}
 		report.Roster = known.Number
+		if err := s.sign(ctx, known, &report); err != nil {
+			return nil, err
+		}
 		task, err := cluster.Ceremony(ctx, report)
 		if lost := errors.Is(err, client.ErrUnknownOutcome) || errors.Is(err, client.ErrUnavailable); lost && ctx.Err() == nil &&
 			time.Since(busy) < patience {
@@ -136,7 +139,7 @@ func (s *safe) ceremony(ctx context.Context, cluster *client.Client, until time.
 				done.Resealed++
 			}
 		}
-		report.Wrapped, report.Resealed, report.Signature = nil, nil, nil
+		report.Wrapped, report.Resealed = nil, nil
 		switch {
 		case task.Order != nil:
 			if err := s.carryOut(ctx, known, task, &report, done); err != nil {
@@ -152,7 +155,7 @@ func (s *safe) ceremony(ctx context.Context, cluster *client.Client, until time.
 				s.say("sealed %d seeds again; about %d are left", done.Resealed, task.SeedsLeft)
 				said = time.Now()
 			}
-			if err := s.reseal(ctx, known, task.Reseal, &report); err != nil {
+			if err := s.reseal(ctx, task.Reseal, &report); err != nil {
 				return nil, err
 			}
 		default:
@@ -341,46 +344,4 @@ func (s *safe) wrapFor(ctx context.Context, known *council, to recipient) (*wire
 	signature, err := node.SignText(ctx, s.pool, machine.DeliveryText(known.ClusterID, to.id, keys))
 	failpoint.Hit("safe-wrapped")
 	return &wire.WrappedKeys{Node: to.id, Keys: keys, Signature: signature}, err
-}
-
-// reseal seals blobs again, under the newest version, and signs what it has made. It needs the security officer once.
-func (s *safe) reseal(ctx context.Context, known *council, blobs []wire.SealedBlob, report *wire.SafeReport) error {
-	version := slices.Max(report.Versions)
-	s.pool.SealUnder(version)
-	made := make([]machine.Resealed, len(blobs))
-	for i, b := range blobs {
-		blob, err := s.pool.Reseal(ctx, b.Version, b.Blob)
-		if errors.Is(err, hsm.ErrNoKey) {
-			if err := s.startResealing(ctx); err != nil {
-				return err
-			}
-			blob, err = s.pool.Reseal(ctx, b.Version, b.Blob)
-		}
-		if err != nil { // the node looks whether the seed is damaged
-			if err = node.ModuleError("sealing a seed again", err); errors.Is(err, node.ErrUnavailable) {
-				return err
-			}
-			s.say("%v", err)
-			blob = nil
-		}
-		was := sha256.Sum256(b.Blob)
-		report.Resealed = append(report.Resealed, wire.ResealedBlob{Was: was[:], Blob: blob})
-		made[i] = machine.NewResealed(was, blob)
-	}
-	failpoint.Hit("safe-resealed")
-	var err error
-	report.Signature, err = node.SignText(ctx, s.pool, machine.ResealedText(known.ClusterID, version, made))
-	return err
-}
-
-func (s *safe) startResealing(ctx context.Context) error {
-	s.say("sealing the seeds again")
-	key, err := s.pool.CreateResealingKey(ctx)
-	if err != nil {
-		return err
-	}
-	if _, err := s.officer(ctx, key, giveNothing); err != nil {
-		return err
-	}
-	return s.pool.StartResealing(ctx)
 }
