@@ -78,11 +78,11 @@ func (s Suite) lostUnderLoad(t *testing.T) {
 	}
 }
 
-// removedUnderLoad: callers get the right answer or ErrGone, and all of them get answers again.
+// removedUnderLoad: callers get the right answer, ErrGone or ErrSession (see removal), and all of them get answers again.
 func (s Suite) removedUnderLoad(t *testing.T) {
 	r := s.NewRig(t)
 	w := s.working(t, r, r.Open(t))
-	c := w.busy(t, 8, func(err error) bool { return errors.Is(err, hsm.ErrGone) })
+	c := w.busy(t, 8, func(err error) bool { return errors.Is(err, hsm.ErrGone) || errors.Is(err, hsm.ErrSession) })
 	c.next(t, 100)
 	w.Remove(t)
 	until(t, goneWithin, "the state says so", func() bool { return w.State().Status == hsm.Gone })

@@ -101,10 +101,11 @@ func (s Suite) removal(t *testing.T) {
 		removed := time.Now()
 		until(t, goneWithin, "calls fail", func() bool {
 			err := w.try(t)
-			if err != nil && !errors.Is(err, hsm.ErrGone) {
+			// A library can drop the token's keys a moment before a ping says that it is gone. Both errors charge nobody.
+			if err != nil && !errors.Is(err, hsm.ErrGone) && !errors.Is(err, hsm.ErrSession) {
 				t.Fatalf("round %d: %v, want ErrGone", round, err)
 			}
-			return err != nil
+			return errors.Is(err, hsm.ErrGone)
 		})
 		t.Logf("round %d: gone after %v", round, time.Since(removed).Round(time.Millisecond))
 		until(t, goneWithin-time.Since(removed), "the state says so", func() bool { return w.State().Status == hsm.Gone })
