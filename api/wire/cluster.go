@@ -200,9 +200,9 @@ type SafeReport struct {
 
 // ResealedBlob is a sealed seed or key under the newest version.
 type ResealedBlob struct {
-	// SHA-256 of the blob that it replaces. If the task had placed, the hash of that.
+	// SHA-256 of the blob that it replaces. If the task had a whole record, the hash of this record and its account.
 	Was []byte `json:"was" maxLength:"44"`
-	// The new blob, or the whole new record if the task had placed. Empty if the safe can't open the old one.
+	// The new blob, or the whole new record if the task had a whole record. Empty if the safe can't open the old one.
 	Blob []byte `json:"blob" maxLength:"2048"`
 }
 
@@ -210,8 +210,8 @@ type ResealedBlob struct {
 type SealedBlob struct {
 	Version uint32 `json:"version"`
 	Blob    []byte `json:"blob"`
-	// The whole record of a seed, and whose it is, as CBOR. Absent for a key, below feature level 3, and unless the safe has signed
-	// its report.
+	// The whole record of a seed, and whose it is, as CBOR. Nodes send it from feature level 3 on, if the safe has signed its
+	// report. Keys have none.
 	Placed []byte `json:"placed,omitzero"`
 }
 
