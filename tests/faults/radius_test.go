@@ -2,6 +2,7 @@ package faults
 
 import (
 	"testing"
+	"time"
 
 	"strongroom.internal/tests/rig"
 )
@@ -11,8 +12,8 @@ func TestAVPNAsksOnWithoutTheLeader(t *testing.T) {
 	x := rig.Power(t).Tenant(t)
 	gateway, alice := x.Gateway("code"), x.Person()
 	seed := alice.Import()
-	rig.SteadyStep()
-	code, next := rig.Oathtool(t, seed, "--totp"), rig.Oathtool(t, seed, "--totp", "--now=30 seconds")
+	now := time.Now()
+	code, next := rig.TOTP(t, seed, now), rig.TOTP(t, seed, now.Add(30*time.Second))
 	if got, _ := gateway.Ask(alice.Account, code); got != "Access-Accept" {
 		t.Errorf("a right code: %s", got)
 	}
