@@ -188,9 +188,12 @@ func watch(t *testing.T, x *rig.Tenant, c *firmwaresim.Chassis) *watched {
 	return w
 }
 
+// guesses is how many wrong codes the guesser sends. After 16 in a row, an account with one HOTP token is locked.
+const guesses = 15
+
 // ask repeats each question until it is answered, also the last one: only then is it known what has to be charged.
 func (a *asker) ask(t *testing.T, ctx context.Context) {
-	for ctx.Err() == nil && !(a.want == wire.Wrong && a.count() == mistakes) {
+	for ctx.Err() == nil && !(a.want == wire.Wrong && a.count() == guesses) {
 		keyed := client.WithIdempotencyKey(rig.Deadline(t, 2*rig.Patience), rand.Text())
 		code := wire.Verification{Code: secret(a.code(a.count()))}
 		v, err := a.verify(keyed, code)
