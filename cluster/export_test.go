@@ -231,6 +231,13 @@ func (r *Raft) AskVote(id, hostPort string, term uint64) error {
 	}, &raft.RequestVoteResponse{})
 }
 
+// Nominate tells another node to stand for election.
+func (r *Raft) Nominate(id, hostPort string) error {
+	trans := r.secondTransport()
+	defer trans.Close()
+	return r.tellToStand(trans, Member{ID: id, Address: hostPort})
+}
+
 // Shun has this node take no messages of Raft from another one.
 func (r *Raft) Shun(id, hostPort string) { r.link.shun(address(id, hostPort)) }
 

@@ -156,7 +156,7 @@ func (r *Raft) replaceLeader(trans raft.Transport) {
 		if !r.alone() {
 			tries = 0
 		} else if time.Now().After(rest) {
-			// A second call would depose the new leader. A node that was removed would ask the others for ever.
+			// The election takes a moment. A node that was removed would ask the others for ever.
 			if tries++; r.nominate(trans) || tries > steps {
 				rest = time.Now().Add(r.cfg.Heartbeat)
 			}
@@ -190,9 +190,11 @@ func (r *Raft) alone() bool {
 	return gone && r.partakes.Load() && r.raft.State() == raft.Follower
 }
 
+var errNotAlone = fmt.Errorf("%w: this node doesn't miss its leader", ErrNoEffect)
+
 func (r *Raft) handleAlone() ([]byte, error) {
 	if !r.alone() {
-		return nil, fmt.Errorf("%w: this node doesn't miss its leader", ErrNoEffect)
+		return nil, errNotAlone
 	}
 	var last raft.Log
 	if err := r.log.GetLog(r.raft.LastIndex(), &last); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
@@ -252,12 +254,26 @@ func (r *Raft) nominate(trans raft.Transport) bool {
 	}
 	first := line[0]
 	r.cfg.Logger.Info("the leader is gone: another node stands for election", "node", first.ID)
-	own := []byte(address(r.cfg.NodeID, r.link.advertise))
-	err := trans.TimeoutNow(raft.ServerID(first.ID), address(first.ID, first.Address), &raft.TimeoutNowRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(r.cfg.NodeID), Addr: own},
-	}, &raft.TimeoutNowResponse{})
+	err := r.tellToStand(trans, first.Member)
 	if err != nil {
 		r.cfg.Logger.Warn("it can't be told", "node", first.ID, "error", err)
 	}
 	return err == nil
+}
+
+func (r *Raft) tellToStand(trans raft.Transport, m Member) error {
+	own := []byte(address(r.cfg.NodeID, r.link.advertise))
+	return trans.TimeoutNow(raft.ServerID(m.ID), address(m.ID, m.Address), &raft.TimeoutNowRequest{
+		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(r.cfg.NodeID), Addr: own},
+	}, &raft.TimeoutNowResponse{})
+}
+
+// mayStand says whether this node stands for election when another one tells it to: its leader hands over, or it misses its
+// leader. Raft itself would always obey, even just after it has won an election.
+func (r *Raft) mayStand(sender raft.ServerID) bool {
+	if !r.started.Load() {
+		return false
+	}
+	_, leader := r.raft.LeaderWithID()
+	return sender == leader || r.alone()
 }

@@ -131,3 +131,20 @@ func TestANodeThatIsShunnedIsElectedIfTheLeaderDies(t *testing.T) {
 		}
 	})
 }
+
+// Raft's own election can end while a nomination is on its way. It then reaches the new leader, or a follower of it.
+func TestALateNominationStartsNoElection(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, c *testCluster) {
+		for ahead, who := range []string{"the leader", "a follower"} {
+			lead := c.leader()
+			write(t, c.engine((lead+1)%3), 1)
+			term := c.engine(lead).Status().Term
+			n, _ := c.node((lead + ahead) % 3)
+			err := c.engine((lead+2)%3).Nominate(n.id, n.address)
+			<-time.After(3 * time.Second)
+			if now := c.engine(lead).Status().Term; err == nil || now != term {
+				t.Errorf("%s was nominated: %v, and term %d became %d", who, err, term, now)
+			}
+		}
+	})
+}

@@ -30,6 +30,11 @@ func (r *Raft) vet(m raft.RPC) (raft.RPC, bool) {
 		err = r.vetTerm(q.Term)
 	case *raft.RequestPreVoteRequest:
 		err = r.vetTerm(q.Term)
+	case *raft.TimeoutNowRequest:
+		if !r.mayStand(raft.ServerID(q.ID)) {
+			m.Respond(nil, errNotAlone)
+			return m, false
+		}
 	case *raft.InstallSnapshotRequest:
 		if err = r.vetTerm(q.Term); err == nil && q.SnapshotVersion != raft.SnapshotVersionMax {
 			err = fmt.Errorf("%w: a snapshot of version %d", errVetted, q.SnapshotVersion)
