@@ -192,6 +192,7 @@ func TestANewMemberIsWhereTheStateHasIt(t *testing.T) {
 		t.Fatal(err)
 	}
 	last := e.LastLog()
+	last.Index += 1000 // the node appends entries by itself, and doesn't vet one that it has
 	for _, x := range []struct {
 		suffrage raft.ServerSuffrage
 		address  raft.ServerAddress
