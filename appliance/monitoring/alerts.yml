@@ -29,7 +29,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: The node verifies no codes. The label check says why.
+          summary: The node verifies no codes. The label `check` names what has failed.
           runbook: Look the check up under "When something is wrong" in the manual.
       - alert: StrongroomModuleSlow
         expr: strongroom_module_check_seconds > 0.25
@@ -72,7 +72,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node knows a backup of the last two days.
-          runbook: See "Make backups" in the manual. `strongroom backup make` makes one now.
+          runbook: See "Make backups" in the manual. Meanwhile, run `strongroom backup make FILE`. That doesn't end this alert.
       - alert: StrongroomCertificateEnds
         expr: strongroom_certificate_left_seconds < 90 * 86400
         for: 1h
