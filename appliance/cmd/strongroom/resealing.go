@@ -38,7 +38,7 @@ func (s *safe) reseal(ctx context.Context, blobs []wire.SealedBlob, report *wire
 	return nil
 }
 
-// resealOne returns the arguments of machine.NewResealed. Of a placed seed, it uses only what the hash covers.
+// resealOne returns the arguments of machine.NewResealed. It reads only the fields that PlacedSeed.Hash covers.
 func (s *safe) resealOne(ctx context.Context, b wire.SealedBlob) (was [sha256.Size]byte, next []byte, err error) {
 	if b.Placed == nil {
 		next, err = s.pool.Reseal(ctx, b.Version, b.Blob)
@@ -46,7 +46,7 @@ func (s *safe) resealOne(ctx context.Context, b wire.SealedBlob) (was [sha256.Si
 	}
 	var placed machine.PlacedSeed
 	if err := machine.Decode(b.Placed, &placed); err != nil {
-		return was, nil, fmt.Errorf("reading whose it is: %w", err)
+		return was, nil, fmt.Errorf("decoding the seed and its binding: %w", err)
 	}
 	var seed hsm.SealedSeed
 	if err := machine.Decode(placed.Record, &seed); err != nil {

@@ -43,7 +43,7 @@ func newSetup(t *terminal) *cobra.Command {
 	var lab bool
 	c := &cobra.Command{
 		Use:   "setup",
-		Short: "Make this machine a node: answer some questions",
+		Short: "Set up this machine as a node, step by step",
 		Long: `Finds the token or the TPM, tests it, and writes ` + nodeConfig + `. Then it founds a cluster, or asks to
 join one, and starts the services. Run it as root. A script can give the answers on stdin, one in each line.
 

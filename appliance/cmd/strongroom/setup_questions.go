@@ -45,7 +45,7 @@ func (s *setup) askFounding(own config.Module) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.say("name three operators or more: then two must approve what gives power. Each gives you an SSH public key")
+	s.say("name at least three operators, each with an SSH public key. Two of them must then approve each important change")
 	operators, err := s.ask("Operators, such as alice=alice.pub bob=bob.pub carol=carol.pub", "", func(answer string) error {
 		_, err := (&initOptions{operators: strings.Fields(answer)}).roster()
 		return err
