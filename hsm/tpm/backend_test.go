@@ -150,7 +150,8 @@ func TestASeedOpensInAPlaceThatEndsInZero(t *testing.T) {
 	}
 }
 
-// An approval is for one version of the wrapping key: nothing is resealed under another one.
+// An approval is for one version of the wrapping key: nothing is resealed under another one. The error has the safe ask
+// for a new approval. For other errors, it would sign that the seed is damaged.
 func TestResealingIsForTheApprovedVersion(t *testing.T) {
 	m, _ := newVictim(t)
 	sealed, _, err := m.GenerateSeed(t.Context(), home, hsm.SHA1, nil)
@@ -160,7 +161,7 @@ func TestResealingIsForTheApprovedVersion(t *testing.T) {
 	check(t, err)
 	m.Trust(t, key)
 	check(t, m.StartResealing(t.Context()))
-	if _, err := m.Reseal(t.Context(), 1, sealed.Blob); err == nil || !strings.Contains(err.Error(), "version 2 was approved") {
+	if _, err := m.Reseal(t.Context(), 1, sealed.Blob); !errors.Is(err, hsm.ErrNoKey) || !strings.Contains(err.Error(), "version 2 was approved") {
 		t.Errorf("resealing under version 1: %v", err)
 	}
 	m.SealUnder(2)

@@ -62,7 +62,7 @@ func (s *session) Reseal(from uint32, blob []byte) ([]byte, error) {
 		return nil, err
 	}
 	if version != s.resealing.to {
-		return nil, fmt.Errorf("resealing: version %d seals, and version %d was approved", version, s.resealing.to)
+		return nil, fmt.Errorf("resealing: version %d seals, and version %d was approved: %w", version, s.resealing.to, hsm.ErrNoKey)
 	}
 	old, err := s.parent(from)
 	if err != nil {
