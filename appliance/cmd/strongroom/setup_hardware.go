@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -122,17 +123,30 @@ func (s *setup) reach(m config.Module) error {
 	if strings.HasPrefix(m.Path, "/dev/") {
 		unit += "DeviceAllow=" + m.Path + " rw\n"
 	}
-	if dir := tokenDir(m.SoftHSM2Conf); dir != "" && m.Serial != "" {
-		tokens, _ := os.ReadDir(dir)
-		for _, token := range tokens {
-			if path := filepath.Join(dir, token.Name()); strings.HasSuffix(strings.ReplaceAll(token.Name(), "-", ""), m.Serial) {
-				unit += "SupplementaryGroups=softhsm\nReadWritePaths=" + path + "\n"
-				if err := os.Lchown(path, s.moduleUID, -1); err != nil {
-					return err
-				}
-			}
+	if path := tokenFolder(m); path != "" {
+		unit += "SupplementaryGroups=softhsm\nReadWritePaths=" + path + "\n"
+		if err := os.Lchown(path, s.moduleUID, -1); err != nil {
+			return err
 		}
 	}
 	dir := filepath.Dir(moduleDropIn)
 	return errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755), writeAs(0, 0o644, moduleDropIn, []byte(unit)))
+}
+
+var uuid = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
+// tokenFolder finds the files of a SoftHSM token; empty for other modules. The name of the folder is a UUID that ends with the
+// serial number. All users of SoftHSM can make folders there, and another name could add lines to the unit of a service.
+func tokenFolder(m config.Module) string {
+	dir := tokenDir(m.SoftHSM2Conf)
+	if dir == "" || m.Serial == "" {
+		return ""
+	}
+	all, _ := os.ReadDir(dir)
+	for _, e := range all {
+		if e.IsDir() && uuid.MatchString(e.Name()) && strings.HasSuffix(strings.ReplaceAll(e.Name(), "-", ""), m.Serial) {
+			return filepath.Join(dir, e.Name())
+		}
+	}
+	return ""
 }
