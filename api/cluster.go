@@ -181,12 +181,13 @@ func (a *API) rotateKey(ctx context.Context, c *call, r *wire.NewVersion) (*wire
 	return a.act(ctx, c, machine.Command{RotateKey: act})
 }
 
-func (a *API) retireKey(ctx context.Context, c *call, _ *none) (*wire.Proposal, error) {
+func (a *API) retireKey(ctx context.Context, c *call, q *wire.Retirement) (*wire.Proposal, error) {
 	version, err := strconv.ParseUint(c.path("version"), 10, 32)
 	if err != nil {
 		return nil, node.ErrNotFound
 	}
-	outcome, err := node.View(a.node, func(s machine.State) (account.Outcome, error) { return s.Retirable(uint32(version)) })
+	act := machine.RetireKey{Version: uint32(version), Lose: q.Lose}
+	outcome, err := node.View(a.node, func(s machine.State) (account.Outcome, error) { return s.Retirable(act) })
 	if err != nil {
 		return nil, err
 	}
@@ -196,7 +197,7 @@ func (a *API) retireKey(ctx context.Context, c *call, _ *none) (*wire.Proposal, 
 	case account.TooSoon:
 		return nil, errSealed
 	}
-	return a.act(ctx, c, machine.Command{RetireKey: &machine.RetireKey{Version: uint32(version)}})
+	return a.act(ctx, c, machine.Command{RetireKey: &act})
 }
 
 // JoinMember is the node that asks, as the cluster will know it.

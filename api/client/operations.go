@@ -348,8 +348,8 @@ func (c *Client) RotateKey(ctx context.Context, r wire.NewVersion) (*wire.Propos
 
 // RetireKey proposes to destroy an old version of the wrapping key. It is the problem sealed while anything is sealed
 // under it.
-func (c *Client) RetireKey(ctx context.Context, version string) (*wire.Proposal, error) {
-	return ask[wire.Proposal](ctx, c, "DELETE", "/v1/wrapping-key/{version}", nil, version)
+func (c *Client) RetireKey(ctx context.Context, version string, r wire.Retirement) (*wire.Proposal, error) {
+	return ask[wire.Proposal](ctx, c, "DELETE", "/v1/wrapping-key/{version}", r, version)
 }
 
 // RemoveNode removes a node from the cluster.

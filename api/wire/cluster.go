@@ -174,7 +174,7 @@ type WrappingKey struct {
 	// Seeds that still have to be sealed again, under the active version. The node counts them now and then.
 	SeedsLeft int64 `json:"seeds_left,omitzero"`
 	// Seeds that are damaged and can't be sealed again. No old version can be retired until their credentials are
-	// removed: the log of a node names them.
+	// removed, or operators give the seeds up. The log of a node names them.
 	SeedsDamaged int `json:"seeds_damaged,omitzero"`
 }
 
@@ -182,6 +182,12 @@ type WrappingKey struct {
 type NewVersion struct {
 	// The key with which the safe signs, PKIX DER.
 	SafeKey []byte `json:"safe_key" maxLength:"1024"`
+}
+
+// Retirement has the options for retiring a version of the wrapping key.
+type Retirement struct {
+	// How many damaged seeds operators give up. Their codes never work again. Default: 0. Needs feature level 3.
+	Lose uint32 `json:"lose,omitzero"`
 }
 
 // SafeReport is what the safe has, and what it has just done.
@@ -202,8 +208,8 @@ type SafeReport struct {
 type ResealedBlob struct {
 	// SHA-256 of the blob that it replaces. If the task had a whole record, the hash of this record and its account.
 	Was []byte `json:"was" maxLength:"44"`
-	// The new blob, or the whole new record if the task had a whole record. Empty if the safe can't open the old one.
-	Blob []byte `json:"blob" maxLength:"2048"`
+	// The new blob, or the whole new record if the task had a whole record. Absent if the safe can't open the old one.
+	Blob []byte `json:"blob,omitzero" maxLength:"2048"`
 }
 
 // SealedBlob is a sealed seed or key.

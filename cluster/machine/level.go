@@ -14,7 +14,8 @@ import (
 //	1  the first command with Command.Strict was decided
 //	2  the state names the release that it needs, and nodes can move. Many rules are stricter: each of them asks for
 //	   AtLeast(2), or for Policy.Level in package account
-//	3  the safe signs the whole record of a seed that it has sealed again, and says which seeds are damaged
+//	3  the safe signs the whole record of a seed that it has sealed again, and says which seeds are damaged.
+//	   Operators can give these up
 //
 // Only a test changes it, to have the program of an earlier release.
 var Known uint32 = 3

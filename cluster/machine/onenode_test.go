@@ -3,8 +3,10 @@ package machine
 import (
 	"bytes"
 	"crypto/ecdsa"
+	"crypto/rand"
 	"crypto/sha256"
 	"crypto/sha512"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -247,6 +249,42 @@ func TestOnlyTheSafeCallsASeedDamaged(t *testing.T) {
 		if got := m.apply(t, Command{ReplaceSeals: q}); got != x.want {
 			t.Errorf("%s: %v, want %v", x.name, got, x.want)
 		}
+	}
+}
+
+// One node can plant more seeds than the list has room for, in accounts that the API can't name.
+func TestPlantedSeedsKeepNoVersionAlive(t *testing.T) {
+	m, c := founded(t)
+	m.Delete([]byte(memberPrefix)) // the founder, which can't sign what it has opened
+	const planted = maxDamaged + 20
+	q := &ReplaceSeals{Version: 2}
+	for i := range planted {
+		name := fmt.Sprint("../", i)
+		m.enrol(t, name, 1)
+		q.Damaged = append(q.Damaged, DamagedSeed{"acme", name, "c", sha256.Sum256(seedOf(name, 1))})
+		q.Resealed = append(q.Resealed, NewResealed(placedAt(name, seedOf(name, 1)).Hash(), nil))
+	}
+	m.enrol(t, "ann", 1)
+	safe := m.rotate(t, c, 2)
+	m.apply(t, Command{Raise: &Level{Number: 3}})
+	q.Signature = signWith(t, safe, ResealedText("one", 2, q.Resealed))
+	if got := m.apply(t, Command{ReplaceSeals: q}); got != account.Done {
+		t.Fatalf("passing them over: %v", got)
+	}
+	retire := func(lose uint32, want account.Outcome) {
+		t.Helper()
+		p := m.propose(t, rand.Text(), Command{RetireKey: &RetireKey{Version: 1, Lose: lose}})
+		m.approve(t, c, "alice", p)
+		if got := m.approve(t, c, "bob", p); got != want {
+			t.Errorf("operators give up %d seeds: %v, want %v", lose, got, want)
+		}
+	}
+	retire(planted+1, account.TooSoon) // a good seed is never given up
+	m.reseal(t, safe, 1)
+	retire(planted-1, account.TooSoon)
+	retire(planted, account.Done)
+	if w := m.wrapping(t); len(w.Old)+len(w.Damaged)+w.Unlisted > 0 {
+		t.Errorf("in the end: %+v", w)
 	}
 }
 

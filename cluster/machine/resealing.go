@@ -104,7 +104,7 @@ func hasOldSeeds(w *Wrapping, tenant, name string, s *account.State) bool {
 }
 
 // DamagedSeed is one that no module takes. It holds up nobody, but the old versions stay until its credential is
-// removed.
+// removed, or operators give it up: see RetireKey.
 type DamagedSeed struct {
 	Tenant     string            `cbor:"1,keyasint"`
 	Account    string            `cbor:"2,keyasint"`
@@ -112,7 +112,7 @@ type DamagedSeed struct {
 	Seed       [sha256.Size]byte `cbor:"4,keyasint"` // SHA-256 of the record
 }
 
-// maxDamaged bounds them. So many are no accident.
+// maxDamaged bounds their list. From level 3 on, further ones are counted and passed over too.
 const maxDamaged = 100
 
 func damagedSeed(tenant, name string, k *account.Credential) DamagedSeed {
@@ -131,6 +131,12 @@ func (s State) Damaged(w *Wrapping) (left []DamagedSeed, err error) {
 		}
 	}
 	return left, nil
+}
+
+// CountDamaged also counts those that aren't listed, though somebody may have removed them.
+func (s State) CountDamaged(w *Wrapping) (int, error) {
+	listed, err := s.Damaged(w)
+	return len(listed) + w.Unlisted, err
 }
 
 // damaged finds the credential that has the seed; nil if it was removed.
@@ -244,13 +250,13 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 	if err != nil {
 		return d, err
 	}
-	if w.Damaged = append(w.Damaged, q.Damaged...); len(w.Damaged) > maxDamaged {
-		d.outcome = account.TooMany
-		return d, nil
-	}
 	placed, err := s.AtLeast(3)
 	if err != nil {
 		return d, err
+	}
+	if w.Damaged = append(w.Damaged, q.Damaged...); len(w.Damaged) > maxDamaged && !placed {
+		d.outcome = account.TooMany
+		return d, nil
 	}
 	proves, err := q.proves(s, placed)
 	signed := proves != nil
@@ -308,6 +314,9 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 		}
 		return !hasOldSeeds(&w, tenant, name, state)
 	})
+	if over := len(w.Damaged) - maxDamaged; over > 0 { // the cursor has passed them
+		w.Damaged, w.Unlisted = w.Damaged[:maxDamaged], w.Unlisted+over
+	}
 	d.outcome = account.Done
 	d.write = func() {
 		for _, key := range slices.Sorted(maps.Keys(records)) {

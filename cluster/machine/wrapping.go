@@ -21,6 +21,8 @@ type Wrapping struct {
 	// Cursor is the key of the first account that may have a seed under an old version; nil: none has.
 	Cursor  []byte        `cbor:"4,keyasint,omitempty"`
 	Damaged []DamagedSeed `cbor:"5,keyasint,omitempty"` // passed over
+	// Unlisted counts the damaged seeds for which the list had no room. A seed that is passed over twice counts twice.
+	Unlisted int `cbor:"6,keyasint,omitempty"`
 }
 
 // Wrapping reads the state of the wrapping key's versions. A cluster that never had a second version has no record.
@@ -278,10 +280,22 @@ func (s State) All(is func(HoldKeys) bool) (bool, error) {
 // RetireKey ends a version that seals nothing any more. Then each member destroys its copy, and the safe its own.
 type RetireKey struct {
 	Version uint32 `cbor:"1,keyasint"`
+	// Lose is how many damaged seeds operators give up, from level 3 on. Otherwise one node could keep a stolen version alive:
+	// it could plant seeds in accounts that nobody can remove.
+	Lose uint32 `cbor:"2,keyasint,omitempty"`
+}
+
+// LoseLine is the line of the text that says how many seeds are given up.
+func (q *RetireKey) LoseLine() string {
+	return fmt.Sprintf("damaged seeds that are lost for good: at most %d", q.Lose)
 }
 
 func (q *RetireKey) lines(State) ([]string, error) {
-	return []string{"act: retire-key", fmt.Sprintf("wrapping key: version %d", q.Version)}, nil
+	lines := []string{"act: retire-key", fmt.Sprintf("wrapping key: version %d", q.Version)}
+	if q.Lose > 0 {
+		lines = append(lines, q.LoseLine())
+	}
+	return lines, nil
 }
 
 func (q *RetireKey) order(uint32) string { return retireOrder(q.Version) }
@@ -294,20 +308,23 @@ func (s State) RetireOrder(version uint32) (p Proposal, found bool, err error) {
 }
 
 // Retirable says whether a version can be retired: Done; NotFound if it is not an old one; TooSoon while anything may be sealed
-// under it.
-func (s State) Retirable(version uint32) (account.Outcome, error) {
+// under it, except the damaged seeds that are given up.
+func (s State) Retirable(q RetireKey) (account.Outcome, error) {
 	w, err := s.Wrapping()
-	if err != nil || !slices.Contains(w.Old, version) {
+	if err != nil || !slices.Contains(w.Old, q.Version) {
 		return account.NotFound, err
+	}
+	if loses, err := s.AtLeast(3); err != nil || q.Lose > 0 && !loses {
+		return account.TooSoon, err
 	}
 	_, missing, err := s.ResealedKeys(&w)
 	if err != nil {
 		return account.NotFound, err
 	}
 	opened, err := s.All(func(held HoldKeys) bool { return held.Opened == w.Active })
-	damaged, errDamaged := s.Damaged(&w)
+	damaged, errDamaged := s.CountDamaged(&w)
 	err = errors.Join(err, errDamaged)
-	sealed := w.Cursor != nil || len(missing) > 0 || !opened || len(damaged) > 0
+	sealed := w.Cursor != nil || len(missing) > 0 || !opened || damaged > int(q.Lose)
 	if err == nil {
 		err = s.OldWebhooks(&w, func(string, Destination, Webhook) { sealed = true })
 	}
@@ -319,14 +336,20 @@ func (s State) Retirable(version uint32) (account.Outcome, error) {
 
 func (q *RetireKey) decide(tx Tx, _ account.Time) (d decision, err error) {
 	d.keyUse = keyUse{operation: "retire-key", key: hsm.KeyWrapping, version: q.Version}
-	if d.outcome, err = (State{tx}).Retirable(q.Version); err != nil || d.outcome != account.Done {
+	if d.outcome, err = (State{tx}).Retirable(*q); err != nil || d.outcome != account.Done {
 		return d, err
 	}
 	w, err := State{tx}.Wrapping()
 	if err != nil {
 		return d, err
 	}
-	w.Old, w.Damaged = slices.DeleteFunc(w.Old, func(v uint32) bool { return v == q.Version }), nil
+	if q.Lose > 0 {
+		d.detail = q.LoseLine()
+	}
+	w.Old = slices.DeleteFunc(w.Old, func(v uint32) bool { return v == q.Version })
+	if q.Lose == 0 || len(w.Old) == 0 { // otherwise some may be sealed under another old version
+		w.Damaged, w.Unlisted = nil, 0
+	}
 	keys, _, err := State{tx}.ResealedKeys(&w)
 	d.write = func() {
 		tx.Set([]byte(wrappingRecord), Encode(w))

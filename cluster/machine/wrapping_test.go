@@ -336,7 +336,7 @@ func TestADamagedSeedHoldsUpNobody(t *testing.T) {
 	}
 	retirable := func(want account.Outcome) {
 		t.Helper()
-		if got, err := (State{m}).Retirable(1); got != want || err != nil {
+		if got, err := (State{m}).Retirable(RetireKey{Version: 1}); got != want || err != nil {
 			t.Errorf("the old version: %v, %v, want %v", got, err, want)
 		}
 	}
@@ -370,7 +370,7 @@ func TestNoLeaderSaysWhatOthersHaveOpened(t *testing.T) {
 	} {
 		opened.Signature = x.signature
 		m.apply(t, Command{Node: "n1", HoldKeys: &opened})
-		if got, err := (State{m}).Retirable(1); got != x.want || err != nil {
+		if got, err := (State{m}).Retirable(RetireKey{Version: 1}); got != x.want || err != nil {
 			t.Errorf("%s: %v, %v, want %v", name, got, err, x.want)
 		}
 	}

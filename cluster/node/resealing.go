@@ -92,7 +92,8 @@ func oldSeals(s machine.State, w *machine.Wrapping) (old []oldSeal, err error) {
 			o.seed = hsm.SealedSeed{KeyVersion: w.Old[0], Blob: raw} // which no module opens
 		}
 		old = append(old, o)
-		size += len(o.seed.Blob) + sha256.Size
+		// The command has either a new blob, or the names of a damaged seed.
+		size += max(len(o.seed.Blob), len(b.Tenant)+len(b.Account)+len(b.Credential)+sha256.Size) + sha256.Size
 	}
 	_, keys, err := s.ResealedKeys(w)
 	if err != nil {

@@ -111,10 +111,9 @@ func (n *Node) Status(ctx context.Context) (ClusterStatus, error) {
 		if err != nil {
 			return w, err
 		}
-		damaged, err := s.Damaged(&w)
-		status.SealsDamaged = len(damaged)
+		status.SealsDamaged, err = s.CountDamaged(&w)
 		for _, v := range w.Old {
-			if outcome, err := s.Retirable(v); err == nil && outcome == account.Done {
+			if outcome, err := s.Retirable(machine.RetireKey{Version: v}); err == nil && outcome == account.Done {
 				status.Retirable = append(status.Retirable, v)
 			}
 		}

@@ -14,6 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/account"
+	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/long"
 	"strongroom.internal/tests/rig"
 )
@@ -74,7 +76,7 @@ func TestTheWrappingKeyChangesThoughProcessesDie(t *testing.T) {
 	}
 	dying(t, r, map[int]string{r.Follower(t): "key-destroyed"}, func() error {
 		ctx := rig.Deadline(t, rig.Patience)
-		return r.Approved(ctx)(r.Operator.RetireKey(ctx, strconv.Itoa(int(old))))
+		return r.Approved(ctx)(r.Operator.RetireKey(ctx, strconv.Itoa(int(old)), wire.Retirement{}))
 	})
 	rig.Check(t, ceremony("")())
 	load.await(20)
@@ -143,6 +145,46 @@ func TestCodesAreVerifiedWhileSeedsAreSealedAgain(t *testing.T) {
 			t.Errorf("%+v", a)
 		}
 	}
-	rig.Check(t, r.Approved(t.Context())(r.Operator.RetireKey(t.Context(), strconv.Itoa(int(old)))))
+	rig.Check(t, r.Approved(t.Context())(r.Operator.RetireKey(t.Context(), strconv.Itoa(int(old)), wire.Retirement{})))
 	rig.Check(t, r.Ceremony(rig.Deadline(t, rig.Patience)))
+}
+
+// TestADamagedSeedDoesNotKeepAVersionAlive: the other seeds are sealed again, and operators can give the damaged one up.
+func TestADamagedSeedDoesNotKeepAVersionAlive(t *testing.T) {
+	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1})
+	x := r.Tenant(t)
+	ann, bob := x.Named("ann"), x.Named("bob")
+	ann.Device()
+	phone := bob.Device()
+	change(t, r.Chassis[0], "s/a/"+ann.Name+"\x00"+ann.Account, func(record []byte) []byte {
+		state, err := account.DecodeState(record)
+		rig.Check(t, err)
+		state.Credentials[0].Seed = []byte("nonsense")
+		return account.EncodeState(state)
+	})
+	r.Heal(t)
+	ctx := rig.Deadline(t, 4*rig.Patience)
+	rig.Check(t, r.RotateKey(ctx))
+	rig.Check(t, r.Ceremony(ctx))
+	if got := wrappingKey(t, r); got.SeedsDamaged != 1 {
+		t.Fatalf("after the ceremony: %+v", got)
+	}
+	if got := rig.Problem(r.Operator.RetireKey(ctx, "1", wire.Retirement{})); got != "sealed" {
+		t.Errorf("retiring it without giving the seed up: %q", got)
+	}
+	rig.Eventually(t, func(ctx context.Context) error { // the node may still have to open its keys under the new version
+		answer, err := r.RunAs(ctx, r.Rack.Operator(), "", "key", "retire", "1", "--lose", "1", "--yes", "--output", "json")
+		if err != nil {
+			return err
+		}
+		var p wire.Proposal
+		return r.Approved(ctx)(&p, wire.UnmarshalStrict([]byte(answer), &p))
+	})
+	rig.Check(t, r.Ceremony(ctx))
+	if got := wrappingKey(t, r); len(got.Old) > 0 || got.SeedsDamaged > 0 {
+		t.Errorf("in the end: %+v", got)
+	}
+	if got := bob.Enter(0, phone.Code()); got.Outcome != wire.Accepted {
+		t.Errorf("the code of a good seed: %v", got.Outcome)
+	}
 }

@@ -84,14 +84,27 @@ another safe approved can read all seeds.`,
 		}),
 	}
 	safeFlag(rotate, &s.path)
-	return o.flags(noun("key", "Change the wrapping key, which seals all seeds", "", rotate, newKeyCopy(o.terminal), &cobra.Command{
+	var lose uint32
+	retire := &cobra.Command{
 		Use:   "retire VERSION",
 		Short: "Propose to destroy an old version of the wrapping key",
 		Long: `It is refused while anything is sealed under this version. When operators have approved it, all nodes destroy it. Run
-strongroom ceremony once more: then the safe destroys it too.`,
+strongroom ceremony once more: then the safe destroys it too.
+
+If the ceremony has found damaged seeds, remove their credentials first. If you can't, give the seeds up with --lose.`,
 		Example: "  strongroom key retire 1",
-		RunE:    o.asking(func(q question) (any, error) { return q.RetireKey(q.ctx, q.args[0]) }),
-	}))
+		RunE: o.asking(func(q question) (any, error) {
+			o.wanted = retirement(q.args[0], lose)
+			return q.RetireKey(q.ctx, q.args[0], wire.Retirement{Lose: lose})
+		}),
+	}
+	retire.Flags().Uint32Var(&lose, "lose", 0, "give up at most this `number` of damaged seeds; their codes never work again")
+	return o.flags(noun("key", "Change the wrapping key, which seals all seeds", "", rotate, newKeyCopy(o.terminal), retire))
+}
+
+// retirement is what the text of a proposal to retire a version may say.
+func retirement(version string, lose uint32) []string {
+	return []string{"wrapping key: version " + version, (&machine.RetireKey{Lose: lose}).LoseLine()}
 }
 
 // ceremonyDone is what a ceremony has done.
@@ -168,8 +181,8 @@ func (s *safe) ceremony(ctx context.Context, cluster *client.Client, until time.
 			switch {
 			case !spreading && (done.anything() || time.Now().After(until)):
 				if key.SeedsDamaged > 0 {
-					s.say("%d seeds are damaged and can't be sealed again. No old version can be retired until their "+
-						"credentials are removed. The log of a node names them", key.SeedsDamaged)
+					s.say("%d seeds are damaged and can't be sealed again. The log of a node names them. Remove their "+
+						"credentials, or give them up with `strongroom key retire VERSION --lose %[1]d`", key.SeedsDamaged)
 				}
 				s.say("nothing waits for the safe")
 				return done, nil

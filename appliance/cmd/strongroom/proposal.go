@@ -92,7 +92,7 @@ func asked(c *cobra.Command, args []string, p *wire.Proposal, wanted []string) e
 	act, proposes := acts[c.Parent().Name()+" "+c.Name()]
 	_, text, _ := strings.Cut(p.Text, "\nact: ")
 	named := len(args) == 0 || act == "admit-node" || act == "set-retention" || act == "set-witnesses" ||
-		act == "retire-key" && strings.HasSuffix(text, " "+args[0]+"\n") || strings.Contains(text, strconv.QuoteToASCII(args[0])+"\n")
+		act == "retire-key" || strings.Contains(text, strconv.QuoteToASCII(args[0])+"\n")
 	if proposes && (!strings.HasPrefix(text, act+"\n") || !named) {
 		return fmt.Errorf("the node answered with another proposal than you asked for. Don't sign it, and look at this node:\n%s",
 			p.Text)

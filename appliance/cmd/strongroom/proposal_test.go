@@ -43,6 +43,18 @@ func TestANodeGetsNoOtherActSigned(t *testing.T) {
 			"set-webhook\ntenant: \"acme\"\nurl: \"\" -> \"https://m.example -> \\\"https://a.example\\\"\"\nversion: 0 -> 1\n",
 		},
 		{
+			"key", "retire",
+			[]string{"1"},
+			retirement("1", 0),
+			"retire-key\nwrapping key: version 1\n", "retire-key\nwrapping key: version 1\ndamaged seeds that are lost for good: at most 1\n",
+		},
+		{
+			"key", "retire",
+			[]string{"1"},
+			retirement("1", 3),
+			"retire-key\nwrapping key: version 1\ndamaged seeds that are lost for good: at most 3\n", "retire-key\nwrapping key: version 11\n",
+		},
+		{
 			"log", "set-retention",
 			[]string{"730"},
 			[]string{"keep_days: 730"},
