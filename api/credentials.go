@@ -17,7 +17,10 @@ Step-Up. An app password needs it only if protection is on. A phone that was jus
 device. To trust a browser, name the browser sign-in that a code has just finished.
 
 A phone with a channel gets its code at once: the outcome is sent, too_soon or limit. The answer to a repeated
-request lacks what is shown only once.`, (*API).addCredential).creating(),
+request lacks what is shown only once: remove this credential, and add it again.
+
+An authenticator guards its account at once, even if nobody has scanned its QR code. If it is the only factor, removing it takes
+days. So have people confirm a phone first.`, (*API).addCredential).creating(),
 	op("PATCH /v1/accounts/{account}/credentials/{id}", enroller, "change-credential", "Change a credential", `
 Send one change. A device that now meets the minimum version of the policy gets its seed in the answer.`,
 		(*API).changeCredential),

@@ -21,7 +21,13 @@ You have checked the password. You get the notice sign_in.begun with the ids of 
 ask their owner.
 
 If the device or browser is trusted already, add its proof: `+"`signed`, or `browser` with `browser_token`"+`. If the proof
-is right, the state is trusted: let the person in. If it is not, the sign-in waits for a code.`,
+is right, the state is trusted: let the person in. If it is not, the sign-in waits for a code.
+
+Nodes don't remember challenges, so the same signature is right again. Take the challenge from your own session, never from the
+device, and use it once.
+
+An account has at most eight open sign-ins, and two for a password reset. Then the answer is the problem limit. Cancel one, or wait
+until one expires, and ask again with a new Idempotency-Key.`,
 		(*API).beginSignIn).creating(),
 	op("GET /v1/accounts/{account}/sign-ins/{id}", verifier|helpdesk, "get-sign-in", "Read a sign-in, or wait for a decision", `
 With wait, the answer comes when the owner has decided, or after that many seconds. After allowed, the person

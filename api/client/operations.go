@@ -11,7 +11,10 @@ import (
 // BeginSignIn begins a sign-in. You have checked the password. You get the notice sign_in.begun with the ids of the
 // trusted devices: push it to them. They ask their owner. If the device or browser is trusted already, add its proof:
 // `signed`, or `browser` with `browser_token`. If the proof is right, the state is trusted: let the person in. If it is
-// not, the sign-in waits for a code.
+// not, the sign-in waits for a code. Nodes don't remember challenges, so the same signature is right again. Take the
+// challenge from your own session, never from the device, and use it once. An account has at most eight open sign-ins,
+// and two for a password reset. Then the answer is the problem limit. Cancel one, or wait until one expires, and ask
+// again with a new Idempotency-Key.
 func (c *Client) BeginSignIn(ctx context.Context, account string, r wire.NewSignIn) (*wire.SignIn, error) {
 	return ask[wire.SignIn](ctx, c, "POST", "/v1/accounts/{account}/sign-ins", r, account)
 }
@@ -110,7 +113,9 @@ func (c *Client) GetEligibility(ctx context.Context, r wire.EligibilityQuery) (*
 // second factor for it: name the sign-in in Step-Up. An app password needs it only if protection is on. A phone that
 // was just confirmed is enough for the first device. To trust a browser, name the browser sign-in that a code has just
 // finished. A phone with a channel gets its code at once: the outcome is sent, too_soon or limit. The answer to a
-// repeated request lacks what is shown only once.
+// repeated request lacks what is shown only once: remove this credential, and add it again. An authenticator guards its
+// account at once, even if nobody has scanned its QR code. If it is the only factor, removing it takes days. So have
+// people confirm a phone first.
 func (c *Client) AddCredential(ctx context.Context, account string, r wire.NewCredential) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/credentials", r, account)
 }

@@ -33,7 +33,8 @@ type Answer struct {
 	RetryAt time.Time `json:"retry_at,omitzero"`
 	// An earlier request with the same Idempotency-Key got this answer. Nothing was charged.
 	Replayed bool `json:"replayed,omitzero"`
-	// How strong the accepted proof is. The weakest is named first.
+	// How strong the accepted proof is. The weakest is named first. Absent for an app password, so compare it with the
+	// values that you accept.
 	Assurance string `json:"assurance,omitzero" enum:"password,two_step,two_factor"`
 	// The credential whose proof was accepted.
 	Credential string  `json:"credential,omitzero" example:"c4tq7m2zyh5wn8kd"`
