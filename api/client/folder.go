@@ -31,7 +31,7 @@ const (
 	KeyFile       = "key.pem" // PKCS #8, readable by its owner only
 	CertFile      = "cert.pem"
 	AuthorityFile = "authority.pem"
-	nextKeyFile   = "key.next.pem"
+	NextKeyFile   = "key.next.pem"
 )
 
 func (f Folder) file(name string) string { return filepath.Join(string(f), name) }
@@ -193,7 +193,7 @@ func OwnersOnly(path string) error {
 
 // Renew puts a new key in the place of the old one, which works for ten more minutes. If it is interrupted, call it again.
 func (f Folder) Renew(ctx context.Context, c *Client) (*wire.Client, error) {
-	next, _, err := f.key(nextKeyFile, true)
+	next, _, err := f.key(NextKeyFile, true)
 	if err != nil {
 		return nil, err
 	}
@@ -213,7 +213,7 @@ func (f Folder) Renew(ctx context.Context, c *Client) (*wire.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := durable.Rename(f.file(nextKeyFile), f.file(KeyFile)); err != nil {
+	if err := durable.Rename(f.file(NextKeyFile), f.file(KeyFile)); err != nil {
 		return nil, fmt.Errorf("keeping the new key: %w", err)
 	}
 	return renewed, f.Finish(renewed.Identity, authority)

@@ -147,7 +147,7 @@ its SHA-256: compare it with the one that this command shows.`,
 			if err != nil {
 				return err
 			}
-			if err := folder.Finish(filepath.Base(args[0]), known); err != nil {
+			if err := errors.Join(folder.Finish(filepath.Base(args[0]), known), handOverKey(folder)); err != nil {
 				return err
 			}
 			t.say("key: SHA-256 %x", sha256.Sum256(public))
@@ -167,7 +167,11 @@ func newClientRenew(o *connection) *cobra.Command {
 		Long: `For front-ends, help desks and auditors: run it every day. The old key works for ten more minutes. If it is
 interrupted, run it again.`,
 		Example: "  strongroom client renew --credentials web-1",
-		RunE:    o.asking(func(q question) (any, error) { return client.Folder(o.credentials).Renew(q.ctx, q.Client) }),
+		RunE: o.asking(func(q question) (any, error) {
+			folder := client.Folder(o.credentials)
+			renewed, err := folder.Renew(q.ctx, q.Client)
+			return renewed, errors.Join(err, handOverKey(folder))
+		}),
 	}
 }
 

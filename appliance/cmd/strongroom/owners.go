@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"syscall"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/appliance/cmd/strongroom/internal/config"
 )
 
@@ -18,6 +19,24 @@ func handOver(cfg *config.Config) error {
 		return nil
 	}
 	return errors.Join(inherit(cfg.Node.DataDir), inherit(tokenDir(cfg.Module.SoftHSM2Conf)))
+}
+
+// handOverKey gives a client the files that root has written into its folder. Otherwise a connector couldn't start again.
+func handOverKey(folder client.Folder) error {
+	if os.Geteuid() != 0 {
+		return nil
+	}
+	root, err := os.OpenRoot(string(folder))
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	for _, name := range []string{client.KeyFile, client.NextKeyFile, client.CertFile, client.AuthorityFile} {
+		if err := inheritOne(root, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("giving %s to the owner of %s: %w", name, folder, err)
+		}
+	}
+	return nil
 }
 
 // checkLinks refuses to work as root in a folder where a service has put a link. Root would write to where it leads.
