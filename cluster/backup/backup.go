@@ -18,6 +18,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,6 +43,17 @@ type About struct {
 	// The file has the entries of the key-usage log from From up to before To. Those before are in an earlier backup.
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
+	// Keys are the versions of the wrapping key that a restore needs. Earlier releases didn't name them.
+	Keys []uint32 `json:"keys,omitempty"`
+}
+
+// Lasts says whether the backup is known to need no other versions of the wrapping key than these.
+func (a About) Lasts(versions []uint32) bool {
+	needed := a.Keys
+	if needed == nil {
+		needed = []uint32{1}
+	}
+	return !slices.ContainsFunc(needed, func(v uint32) bool { return !slices.Contains(versions, v) })
 }
 
 // Entries is how many log entries the file has. Those after To don't fill a bundle, and are in the state.

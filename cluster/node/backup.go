@@ -29,8 +29,12 @@ func (n *Node) Backup(ctx context.Context, from int64, to io.Writer) error {
 	if err != nil {
 		return err
 	}
+	w, err := View(n, machine.State.Wrapping)
+	if err != nil {
+		return err
+	}
 	return n.Members.Backup(ctx, from, func(a backup.About) (io.WriteCloser, error) {
-		a.Cluster, a.Epoch = info.ID, epoch.Number
+		a.Cluster, a.Epoch, a.Keys = info.ID, epoch.Number, append(w.Old, w.Active)
 		return backup.Create(backup.Gently(ctx, to), a, func(message []byte) ([]byte, error) { return n.Pool.BackupKey(ctx, message) })
 	})
 }

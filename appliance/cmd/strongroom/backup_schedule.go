@@ -74,11 +74,12 @@ func (s *schedule) look(ctx context.Context) (newest time.Time, err error) {
 		defer func() { err = errors.Join(err, wrong) }()
 		all = all[:i]
 	}
-	if len(all) > 0 {
-		newest = all[len(all)-1].Made
+	w, err := node.View(s.node, machine.State.Wrapping)
+	if err != nil {
+		return newest, err
 	}
-	period := time.Now().Truncate(s.Every)
-	if slices.ContainsFunc(all, func(b storedBackup) bool { return b.Made.Truncate(s.Every).Equal(period) }) {
+	newest, due := newestUsable(all, w.Versions(), time.Now().Truncate(s.Every))
+	if !due {
 		return newest, nil
 	}
 	made, err := s.make(ctx, in, all)
@@ -92,6 +93,16 @@ func (s *schedule) look(ctx context.Context) (newest time.Time, err error) {
 		}
 	}
 	return made.Made, nil
+}
+
+// newestUsable returns when the newest backup was made that needs no retired version of the wrapping key. due says that it is from before the period.
+func newestUsable(all []storedBackup, versions []uint32, period time.Time) (made time.Time, due bool) {
+	for _, b := range all {
+		if b.Lasts(versions) {
+			made = b.Made
+		}
+	}
+	return made, made.Before(period)
 }
 
 // make makes a backup, and reads it back. Before that, it doesn't have the name of one.

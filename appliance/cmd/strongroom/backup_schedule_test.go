@@ -14,6 +14,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/rclone/gofakes3"
 	"github.com/rclone/gofakes3/s3mem"
@@ -123,5 +124,26 @@ func TestStores(t *testing.T) {
 			t.Error(err)
 		}
 		has()
+	}
+}
+
+// After a node was stolen, operators retire the version of the wrapping key that all backups so far need.
+func TestABackupIsDueWhenItsKeyIsRetired(t *testing.T) {
+	today := time.Date(2026, 7, 2, 0, 0, 0, 0, time.UTC)
+	for _, x := range []struct {
+		made           time.Time
+		needs, cluster []uint32
+		due            bool
+	}{
+		{today, []uint32{1}, []uint32{1, 2}, false},
+		{today.Add(-time.Second), []uint32{1}, []uint32{1}, true},
+		{today, []uint32{1, 2}, []uint32{2}, true},
+		{today, []uint32{2}, []uint32{2}, false},
+		{today, nil, []uint32{1}, false}, // of an earlier release
+		{today, nil, []uint32{2}, true},
+	} {
+		if _, due := newestUsable([]storedBackup{{About: backup.About{Made: x.made, Keys: x.needs}}}, x.cluster, today); due != x.due {
+			t.Errorf("%+v: due is %v", x, due)
+		}
 	}
 }
