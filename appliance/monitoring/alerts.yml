@@ -24,6 +24,13 @@ groups:
         annotations:
           summary: The next failure can stop the cluster.
           runbook: Read `journalctl -u strongroom -u strongroom-module` on the node. It may wait for its module.
+      - alert: StrongroomTooFewNodes
+        expr: max by (job) (strongroom_raft_members) < 3
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: The cluster has fewer than three nodes. It stops if one fails.
+          runbook: See "Add a node" in the manual.
       - alert: StrongroomNodeNotReady
         expr: strongroom_ready == 0
         for: 2m

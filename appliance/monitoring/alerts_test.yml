@@ -7,6 +7,7 @@ tests:
     input_series:
       - {series: 'up{job="strongroom", instance="n1"}', values: '1x240 0x240'}
       - {series: 'strongroom_ready{job="strongroom", instance="n1", check="quorum"}', values: '1x240 0x240'}
+      - {series: 'strongroom_raft_members{job="strongroom", instance="n1"}', values: '3x240 2x240'}
       - {series: 'strongroom_module_check_seconds{job="strongroom", instance="n1"}', values: '0.2x240 0.3x240'}
       - {series: 'strongroom_clock_offset_seconds{job="strongroom", instance="n1"}', values: '0.4x240 -0.6x240'}
       - {series: 'strongroom_log_entries{job="strongroom", instance="n1"}', values: '7x240 8x240'}
@@ -35,6 +36,7 @@ tests:
           - {labels: '{alertname="StrongroomNoQuorum"}', value: 1}
           - {labels: '{alertname="StrongroomRequestsFail"}', value: 1}
           - {labels: '{alertname="StrongroomNodeDown"}', value: 1}
+          - {labels: '{alertname="StrongroomTooFewNodes"}', value: 1}
           - {labels: '{alertname="StrongroomNodeNotReady"}', value: 1}
           - {labels: '{alertname="StrongroomModuleSlow"}', value: 1}
           - {labels: '{alertname="StrongroomClockOff"}', value: 1}

@@ -107,6 +107,7 @@ func TestEachAlertFires(t *testing.T) {
 	}, "NodeNotReady", "LogUnsigned")
 	r.Heal(t)
 	p.fires(func() { rig.Check(t, last.Kill()) }, "NodeDown")
+	p.fires(func() { rig.Check(t, r.Approved(ctx)(r.Operator.RemoveNode(ctx, last.ID()))) }, "TooFewNodes")
 	p.fires(func() {
 		rig.Check(t, r.Chassis[1].Kill())
 		guess(alice, 8*time.Second)

@@ -2,6 +2,7 @@
 package manual
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strings"
@@ -56,8 +57,25 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 	lose(n3)
 	chapter("Replace a node", "nodes n3-2", nil, replace(n3, "n4"))
 	works(2)
-	lose(n3)
+	rig.Check(t, n3.Pause())
 	chapter("A node was stolen", "retired 1")
+	// The stolen node still believes that it is a member. Operators who ask it first must not believe that too.
+	rig.Check(t, n3.Resume())
+	rig.Eventually(t, func(ctx context.Context) error {
+		stolen, err := r.Client(r.Rack.Operator(), n3)
+		if err == nil {
+			defer stolen.Close()
+			_, err = stolen.GetCluster(ctx)
+		}
+		return err
+	})
+	rig.Eventually(t, func(ctx context.Context) error {
+		status, err := r.Run(ctx, "", "cluster", "status", "--nodes", n3.APIAddr(), "--credentials", r.Rack.Operator().Dir)
+		if err == nil && !strings.Contains(strings.Join(strings.Fields(status), " "), "wrapping_key.active 2") {
+			err = fmt.Errorf("the status is that of the stolen node:\n%s", status)
+		}
+		return err
+	})
 	chapter("Make a backup by hand", "the backup is good")
 	checkpoint, err := r.Public(t.Context(), 0, r.Newest(t).Name+"/checkpoint") // as the auditors' exports have it
 	rig.Check(t, err)

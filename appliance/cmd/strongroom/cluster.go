@@ -90,12 +90,14 @@ type nodeStatus struct {
 	KnownLevel    uint32  `json:"known_level,omitzero"`
 	BackupAge     string  `json:"backup_age,omitzero"` // of the newest one: "5h10m0s", or none
 
+	current  *wire.Cluster // as it describes the cluster, if it has a quorum
 	root     []byte
 	problems string
 	backup   string // why the last try has failed
 }
 
-// status learns the nodes from the first one that answers, then asks each of them.
+// status learns the nodes from the first one that answers, then asks each of them. If the first one has no quorum, it may be cut
+// off, or removed. Then one that has a quorum describes the cluster.
 func (in *inspector) status(ctx context.Context) (*clusterStatus, error) {
 	short, cancel := context.WithTimeout(ctx, time.Duration(len(in.nodes))*askTimeout)
 	defer cancel()
@@ -103,6 +105,17 @@ func (in *inspector) status(ctx context.Context) (*clusterStatus, error) {
 	if err != nil {
 		return nil, err
 	}
+	s := in.askAll(ctx, seen)
+	current := func(n nodeStatus) bool { return n.current != nil }
+	first := slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.ID == seen.Node && current(n) })
+	if i := slices.IndexFunc(s.Nodes, current); i >= 0 && !first {
+		s = in.askAll(ctx, s.Nodes[i].current)
+	}
+	return s, nil
+}
+
+// askAll asks each node of a description of the cluster.
+func (in *inspector) askAll(ctx context.Context, seen *wire.Cluster) *clusterStatus {
 	s := &clusterStatus{ID: seen.ID, Leader: seen.Leader, Term: seen.Term, Nodes: make([]nodeStatus, len(seen.Nodes))}
 	s.Approvals, s.FeatureLevel, s.WrappingKey = seen.Approvals, seen.FeatureLevel, seen.WrappingKey
 	for _, operator := range seen.Operators {
@@ -122,7 +135,7 @@ func (in *inspector) status(ctx context.Context) (*clusterStatus, error) {
 	}
 	asking.Wait()
 	s.Quorum = slices.Contains(quorum, true)
-	return s, nil
+	return s
 }
 
 // ask fills in the answers of a node. It reports whether the node has a quorum.
@@ -137,6 +150,9 @@ func (n *nodeStatus) ask(ctx context.Context, in *inspector) (quorum bool) {
 	if own := new(wire.Cluster); in.read(ctx, n.APIAddress, "/v1/cluster", own) == nil {
 		n.Applied, n.LogMissing, n.ClockOffsetMS, n.Version, n.KnownLevel = own.Applied, own.LogMissing, own.ClockOffsetMS,
 			own.Version, own.KnownLevel
+		if quorum {
+			n.current = own
+		}
 		if b := own.Backup; b != nil {
 			n.BackupAge, n.backup = "none", b.Problem
 			if !b.MadeAt.IsZero() {
@@ -172,6 +188,9 @@ func (s *clusterStatus) warnings() (all []string) {
 	}
 	if !slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.BackupAge != "" || n.Version == "" }) {
 		all = append(all, "no node makes backups by itself, unless all have just started. See \"Make backups\" in the manual")
+	}
+	if voters := len(slices.DeleteFunc(slices.Clone(s.Nodes), func(n nodeStatus) bool { return n.Role == "learner" })); voters < 3 {
+		all = append(all, "fewer than three nodes vote, so the cluster stops if one fails. See \"Add a node\" in the manual")
 	}
 	newest := s.FeatureLevel
 	for _, n := range s.Nodes {
