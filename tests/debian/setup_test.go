@@ -53,6 +53,9 @@ func TestThreeMachinesAreSetUpAndUpgradedAtOnce(t *testing.T) {
 	}
 	first.await("strongroom cluster status" + asOperator + " | grep -c ' voter ' | grep 2")
 
+	first.run(`cp /etc/strongroom/strongroom.toml good.toml; echo 'typo = 1' >>/etc/strongroom/strongroom.toml
+		apt-get install -y --reinstall /mnt/strongroom.deb | grep 'goes on with the old program'; cp good.toml /etc/strongroom/strongroom.toml`)
+
 	var upgrades sync.WaitGroup
 	for _, m := range all {
 		upgrades.Go(func() {
