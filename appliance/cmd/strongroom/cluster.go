@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -277,6 +278,10 @@ shows there. Only a node with exactly these keys can join then.`,
 			if err != nil {
 				return nil, fmt.Errorf("reading the request of a new node: %w", err)
 			}
+			if host, _, _ := net.SplitHostPort(r.ClusterAddress); !resolves(q.ctx, host) {
+				o.say("this machine can't resolve the name %q. If the nodes can't either, the new one never gets a vote: add "+
+					"the name to DNS, or to /etc/hosts on each node", host)
+			}
 			o.wanted = []string{
 				"node: " + strconv.QuoteToASCII(r.Node),
 				fmt.Sprintf("keys: SHA-256 %x", machine.JoinHash(api.JoinMember(&r), r.TransportKey)),
@@ -284,6 +289,13 @@ shows there. Only a node with exactly these keys can join then.`,
 			return q.AdmitNode(q.ctx, r)
 		}),
 	}))
+}
+
+func resolves(ctx context.Context, host string) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	_, err := net.DefaultResolver.LookupHost(ctx, host)
+	return err == nil
 }
 
 // keepsMajority refuses a removal after which most of the other nodes don't answer: nothing could undo it.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 
 	"github.com/spf13/cobra"
 
@@ -66,10 +67,11 @@ wrong PIN costs one of the tries. The module is left as it is.`,
 		if errors.Is(err, errNoIdentity) {
 			err = nil
 		}
+		err = errors.Join(err, checkListeners(cfg), checkStore(&cfg.Backup))
 		if withoutModule {
-			return nil, errors.Join(err, checkStore(&cfg.Backup))
+			return nil, err
 		}
-		if err := errors.Join(err, cfg.CheckService(), checkStore(&cfg.Backup)); err != nil {
+		if err := errors.Join(err, cfg.CheckService()); err != nil {
 			return nil, err
 		}
 		report, err := checkModule(ctx, cfg)
@@ -85,6 +87,26 @@ wrong PIN costs one of the tries. The module is left as it is.`,
 	})
 	c.Flags().BoolVar(&withoutModule, "without-module", false, "Leave out the module and its PIN, and print only problems")
 	return c
+}
+
+// checkListeners finds addresses that aren't those of this machine. It leaves the ports alone, because the node may be running.
+func checkListeners(cfg *config.Config) (problems error) {
+	for _, x := range [][2]string{
+		{"cluster.listen", cfg.Cluster.Listen},
+		{"api.listen", cfg.API.Listen},
+		{"api.metrics_listen", cfg.API.MetricsListen},
+		{"audit.public_listen", cfg.Audit.PublicListen},
+	} {
+		if host, _, _ := net.SplitHostPort(x[1]); host != "" {
+			l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+			if err != nil {
+				problems = errors.Join(problems, fmt.Errorf("%s: %q must be an address of this machine: %w", x[0], host, err))
+				continue
+			}
+			_ = l.Close()
+		}
+	}
+	return problems
 }
 
 // printing is a command that prints a text to start from.

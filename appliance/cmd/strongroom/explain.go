@@ -35,7 +35,7 @@ func advise(err error) string {
 	case errors.As(err, &coded):
 		return "" // says itself what it means
 	case errors.Is(err, hsm.ErrPIN):
-		return "Correct the PIN file before you start it again: each start tries the PIN once, and a few refusals lock the token. The " +
+		return "Correct the PIN, or its file, before you start it again: each start tries the PIN once, and a few refusals lock the token. The " +
 			"security officer can unlock it."
 	case errors.Is(err, hsm.ErrUnfit):
 		return "This hardware can't keep the promises that are named. Use another module, or change its settings."
@@ -73,7 +73,8 @@ func adviseProblem(p *client.Problem) string {
 	case p.Named("unknown-client"):
 		return "An operator can let the client in: see `strongroom client admit --help`. For one that was switched off, there is " +
 			"`strongroom client reopen`. But if it was running, a thief may have renewed a copy of its key: then reopen lets the " +
-			"thief in, and only a new key helps. After its renew_until in `strongroom client list`, it has to be admitted again."
+			"thief in, and only a new key helps. After its renew_until in `strongroom client list`, it has to be admitted again. If " +
+			"you are an operator, the others may have replaced your key: see `strongroom operators change --help`."
 	case p.Status == http.StatusForbidden:
 		return "Front-ends have accounts, auditors read the log, and operators run the cluster: use the credentials " +
 			"of another role."

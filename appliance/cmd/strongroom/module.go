@@ -131,7 +131,11 @@ func awaitModule(
 	start := startModule(c)
 	if c.Module.Socket != "" {
 		start = func(ctx context.Context) (io.ReadWriteCloser, error) {
-			return new(net.Dialer).DialContext(ctx, "unix", c.Module.Socket)
+			conn, err := new(net.Dialer).DialContext(ctx, "unix", c.Module.Socket)
+			if err != nil && c.Module.Socket == moduleSocket {
+				err = fmt.Errorf("%w; see `systemctl status strongroom-module`, and start that service", err)
+			}
+			return conn, err
 		}
 	}
 	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {

@@ -225,7 +225,7 @@ func (s *setup) start() error {
 			return nil
 		case ctx.Err() != nil:
 			return fmt.Errorf("the node isn't ready yet (%s). `journalctl -u strongroom -u strongroom-module` says why. A node "+
-				"that joins must be reached by the others on port 7301", problem)
+				"that joins must be reached by the others on port 7301. If you gave a host name, they must be able to resolve it", problem)
 		}
 		problem = nodes[0].Problem
 	}
