@@ -297,6 +297,8 @@ func (r *Raft) ping(m Member) {
 	}
 	r.watch.mu.Lock()
 	defer r.watch.mu.Unlock()
+	// Of all offsets that fit, take the one nearest to the last one. Otherwise a slow answer would look like a wrong clock.
+	offset = min(max(r.watch.heard[m.ID].offset, offset-took/2), offset+took/2)
 	r.watch.heard[m.ID] = heard{time.Now(), offset, p.Applied, p.WantsPad, p.Marks, p.ConfigIndex, admitted, strangers, p.Said, p.Level, p.Members}
 }
 
