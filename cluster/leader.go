@@ -169,6 +169,11 @@ func (r *Raft) silence() float64 {
 	return float64(time.Since(r.raft.LastContact())) / float64(r.cfg.Heartbeat)
 }
 
+// HearsLeader says whether this node leads, or has just heard its leader. If not, its state may be old, and it may be unable to commit.
+func (r *Raft) HearsLeader() bool {
+	return r.raft.State() == raft.Leader || r.leadership.Load().leader != "" && r.silence() < askAfter
+}
+
 // leaderAnswers is false if nobody is there to answer. A leader that hangs is waited for.
 func (r *Raft) leaderAnswers() bool {
 	leader, _ := r.raft.LeaderWithID()

@@ -148,3 +148,21 @@ func TestALateNominationStartsNoElection(t *testing.T) {
 		}
 	})
 }
+
+// The third node still answers it, and the leader stays.
+func TestAFollowerNoticesThatOnlyItsLeaderIsCutOff(t *testing.T) {
+	inVirtualTime(t, func(t *testing.T, c *testCluster) {
+		lead := c.leader()
+		a, _ := c.node(lead)
+		b, _ := c.node((lead + 1) % 3)
+		c.net.cut(a.address+b.address, b.address+a.address)
+		for range 20 {
+			<-time.After(time.Second / 2)
+			for i := range 3 {
+				if hears := c.engine((lead + i) % 3).HearsLeader(); hears != (i != 1) {
+					t.Fatalf("node %d after the leader hears it: %v", i, hears)
+				}
+			}
+		}
+	})
+}

@@ -177,8 +177,8 @@ func (n *Node) Attempt(
 		return result, 0, err
 	}
 	defer leave()
-	// A node that is cut off knows old counters, and would compare right codes in vain. Its module counts each of them.
-	if _, heard := n.Members.ClockOffset(); !heard {
+	// A node that is cut off from its leader would compare codes in vain, with old counters. Its module counts each of them.
+	if !n.Members.HearsLeader() {
 		if err := n.Sync(ctx); err != nil {
 			return result, 0, err
 		}

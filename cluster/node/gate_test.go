@@ -103,15 +103,15 @@ func TestGateRefusesAFlood(t *testing.T) {
 	})
 }
 
-// cutOff is a node that hears no other one.
+// cutOff is a node that doesn't hear its leader.
 type cutOff struct {
 	cluster.Engine
 	Members
 }
 
-func (cutOff) ClockError() error                  { return nil }
-func (cutOff) ClockOffset() (time.Duration, bool) { return 0, false }
-func (cutOff) Sync(context.Context) error         { return cluster.ErrNoEffect }
+func (cutOff) ClockError() error          { return nil }
+func (cutOff) HearsLeader() bool          { return false }
+func (cutOff) Sync(context.Context) error { return cluster.ErrNoEffect }
 
 // TestANodeThatIsCutOffComparesNoCodes: it knows old counters, and its module would count right codes as wrong ones.
 func TestANodeThatIsCutOffComparesNoCodes(t *testing.T) {

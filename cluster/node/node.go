@@ -42,6 +42,8 @@ type Members interface {
 	ClockError() error
 	// ClockOffset is how far this clock is from that median; false when too few peers were heard.
 	ClockOffset() (time.Duration, bool)
+	// HearsLeader says whether this node leads, or has just heard its leader.
+	HearsLeader() bool
 }
 
 // Config is what a Node is made of. Pool, Engine, Members, Body and NodeID are required.
