@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm"
 )
 
 func TestARoleMayDoWhatTheRowSaysAndNothingElse(t *testing.T) {
@@ -232,6 +233,7 @@ func TestProblemsDoNotChange(t *testing.T) {
 		node.ErrUnknownClient, node.ErrSuspended, node.ErrKeyEnded, node.ErrSessionTooLong,
 		&node.InvalidError{Field: "uri", Reason: "must be an otpauth URI"},
 		fmt.Errorf("asking the leader: %w: %w", node.ErrUnknown, node.ErrUnavailable),
+		node.ModuleError("comparing a code", hsm.ErrGuesses),
 		context.DeadlineExceeded,
 		errors.New("a defect with PIN 4711 in it"),
 	} {

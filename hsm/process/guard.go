@@ -16,8 +16,8 @@ import (
 	"strongroom.internal/hsm/otp"
 )
 
-// Bounds of what a node may ask. They are above those of the cluster's own rules, so that nobody meets them unless the
-// node was taken over. Then an attacker finds the code of a given account with a chance of 1 in 2,400 a day.
+// Bounds of what a node may ask. They are above those of the cluster's own rules, but a right code doesn't reset the
+// count. An attacker who has taken over the node finds the code of a given account with a chance of 1 in 2,400 a day.
 const (
 	// guesses is how many wrong codes an account has, and oneEvery how long it takes until one of them is back.
 	guesses  = 40
