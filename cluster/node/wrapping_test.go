@@ -105,8 +105,8 @@ func TestTheSafeCantSwapASeed(t *testing.T) {
 	if err != nil || string(state.Credentials[0].Seed) != string(phone.Seed) {
 		t.Errorf("the seed has changed, %v", err)
 	}
-	if outcome, err := node.View(r.Node.Node, func(s machine.State) (account.Outcome, error) { return s.Retirable(machine.RetireKey{Version: 1}) }); err != nil ||
-		outcome != account.TooSoon {
+	retirable := func(s machine.State) (account.Outcome, error) { return s.Retirable(machine.RetireKey{Version: 1}) }
+	if outcome, err := node.View(r.Node.Node, retirable); err != nil || outcome != account.TooSoon {
 		t.Errorf("the old version can be retired: %v, %v", outcome, err)
 	}
 }

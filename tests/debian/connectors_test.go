@@ -39,7 +39,8 @@ func TestConnectorsRunAsTheirPagesSay(t *testing.T) {
 	m.run("touch -d '2 days ago' /var/lib/strongroom-connect/*/key.pem; apt-get install -y /mnt/next.deb")
 	m.await(`test $(grep renew-client /var/log/strongroom-connect/siem/events.json | sort -u | wc -l) = 3`)
 	// The runbook of an alert has root renew the key.
-	m.run(`cd /var/lib/strongroom-connect; strongroom client renew --credentials radius --nodes 127.0.0.1:7300; runuser -u strongroom-radius cat radius/key.pem >/dev/null`)
+	m.run(`cd /var/lib/strongroom-connect; strongroom client renew --credentials radius --nodes 127.0.0.1:7300
+		runuser -u strongroom-radius cat radius/key.pem >/dev/null`)
 }
 
 func TestPAMTakesACodeOnce(t *testing.T) {

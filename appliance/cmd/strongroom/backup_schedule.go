@@ -95,7 +95,8 @@ func (s *schedule) look(ctx context.Context) (newest time.Time, err error) {
 	return made.Made, nil
 }
 
-// newestUsable returns when the newest backup was made that needs no retired version of the wrapping key. due says that it is from before the period.
+// newestUsable returns when the newest backup was made that needs no retired version of the wrapping key.
+// A new one is due if that was before the period began.
 func newestUsable(all []storedBackup, versions []uint32, period time.Time) (made time.Time, due bool) {
 	for _, b := range all {
 		if b.Lasts(versions) {
