@@ -143,10 +143,11 @@ func (b *Backend) start() error {
 	if err != nil {
 		return err
 	}
-	// After it was away, another token with the same label or serial may not take its place.
-	b.config.TokenLabel, b.config.TokenSerial = trim(token.Label), trim(token.SerialNumber)
-	b.info = infoOf(token)
-	b.limits = limitsOf(token)
+	if b.info == (hsm.Info{}) { // only the first time, because others read these without a lock
+		// After it was away, another token with the same label or serial may not take its place.
+		b.config.TokenLabel, b.config.TokenSerial = trim(token.Label), trim(token.SerialNumber)
+		b.info, b.limits = infoOf(token), limitsOf(token)
+	}
 	session, err := b.lib.ctx.OpenSession(slot, pkcs11.CKF_SERIAL_SESSION|pkcs11.CKF_RW_SESSION)
 	if err != nil {
 		return translate("opening a session", err)
