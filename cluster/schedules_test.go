@@ -10,6 +10,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"runtime"
+	"runtime/debug"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -71,6 +73,10 @@ func TestSchedules(t *testing.T) {
 // inBubble runs a test under virtual time. When a node ends, some of Raft's futures stay open, and so do the goroutines that
 // wait for them (see Raft.await). Any other goroutine that is left is a failure.
 func inBubble(t *testing.T, test func(*testing.T)) {
+	// The race detector of Go 1.26 has crashed in a timer of a bubble, probably because two threads ran timers at once.
+	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
 	defer func() {
 		why := recover()
 		if why == nil {
