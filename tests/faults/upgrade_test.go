@@ -74,11 +74,8 @@ func releaseBefore(t *testing.T, next, path string) {
 	t.Helper()
 	const commit = "f5e36c1"
 	if long.Run() && exec.Command("git", "cat-file", "-e", commit).Run() == nil {
-		build := exec.Command("bash", "-c", `set -o pipefail; git -C "$(git rev-parse --show-toplevel)" archive `+commit+` | tar -x -C "$0" &&
-			cd "$0" && go build -tags failpoints -o "$1" ./appliance/cmd/strongroom`, t.TempDir(), path)
-		if out, err := build.CombinedOutput(); err != nil {
-			t.Fatalf("building %s: %v: %s", commit, err, out)
-		}
+		rig.Shell(t, "..", fmt.Sprintf(`dir=%q; ./checkout %s "$dir"; go build -C "$dir" -tags failpoints -o %q ./appliance/cmd/strongroom`,
+			t.TempDir(), commit, path))
 		return
 	}
 	script := fmt.Sprintf("#!/bin/sh\nSTRONGROOM_KNOWN=%d exec '%s' \"$@\"\n", machine.Known-1, next)
