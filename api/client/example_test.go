@@ -2,37 +2,34 @@ package client_test
 
 import (
 	"context"
-	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"log"
-	"os"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 )
 
-// A front-end connects with its certificate, and trusts the authority of the cluster.
+// A front-end connects with the key in its folder, and renews that key every day. Folder.TLS gives each new connection
+// the newest key. A key that is loaded only once is refused ten minutes after its renewal.
 func ExampleNew() {
-	certificate, err := tls.LoadX509KeyPair("web-1/cert.pem", "web-1/key.pem")
+	folder := client.Folder("web-1")
+	credentials, err := folder.TLS()
 	if err != nil {
 		log.Fatal(err)
 	}
-	authority, err := os.ReadFile("web-1/authority.pem")
-	if err != nil {
-		log.Fatal(err)
-	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(authority)
 	c, err := client.New(client.Config{
 		Nodes: []string{"n1.example:7300", "n2.example:7300", "n3.example:7300"},
-		TLS:   &tls.Config{Certificates: []tls.Certificate{certificate}, RootCAs: roots},
+		TLS:   credentials,
 	})
 	if err != nil {
 		log.Fatal(err)
 	}
 	defer c.Close()
+
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	go folder.KeepRenewed(ctx, c, func(err error) { log.Print("renewing the key: ", err) })
 }
 
 // Three calls sign a person in on a new device. The front-end has checked the password before.
