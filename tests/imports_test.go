@@ -78,7 +78,7 @@ var rules = []rule{
 	{"appliance", []string{"firmware-sim", "tests"}, nil, "programs that people install link no test code"},
 	{
 		"appliance/cmd/strongroom-verify", ours,
-		[]string{"cluster/audit", "cluster/audit/export", "cluster/durable"},
+		[]string{"appliance/internal/release", "cluster/audit", "cluster/audit/export", "cluster/durable"},
 		"an auditor's program has nothing of the server in it",
 	},
 }

@@ -15,11 +15,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strongroom.internal/appliance/internal/release"
 	"strongroom.internal/cluster/audit/export"
 )
 
-// version is set by the linker.
-var version = "dev"
+// version can be replaced by the linker.
+var version = release.Version
 
 // Exit codes, those of strongroom.
 const (

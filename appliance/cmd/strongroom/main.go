@@ -16,7 +16,7 @@ import (
 )
 
 // version is set by the linker.
-var version = "dev"
+var version = sourceVersion
 
 func main() {
 	machine.Known = failpoint.Known(machine.Known)

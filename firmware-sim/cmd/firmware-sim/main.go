@@ -16,6 +16,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// version repeats the one in appliance/internal/release, which only appliance may import. The linker can replace it.
+var version = "1.6.0"
+
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	// After the first signal the next one ends the program at once, and the nodes with it.
@@ -47,6 +50,7 @@ SoftHSM or a TPM in software. "up" runs the rack until Ctrl-C. Use the other com
 N is 1, 2, ... or the id of a node.
 
 Virtual hardware protects nothing: the PINs are next to the tokens.`,
+		Version:           version,
 		SilenceUsage:      true,
 		SilenceErrors:     true,
 		DisableAutoGenTag: true,

@@ -1,0 +1,5 @@
+package main
+
+import "strongroom.internal/appliance/internal/release"
+
+const sourceVersion = release.Version
