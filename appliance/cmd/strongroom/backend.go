@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/pkcs11"
 	"strongroom.internal/hsm/tpm"

@@ -18,7 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/backup"
 	"strongroom.internal/cluster/durable"

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/boot"
 	"strongroom.internal/hsm/tpm"

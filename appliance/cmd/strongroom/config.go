@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 )
 
 // nodeConfig is where the services look for the configuration.

@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 )
 
 // connector is a service between other software and the cluster. For the cluster, it is a client like any other.

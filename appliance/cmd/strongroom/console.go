@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/cmd/strongroom/internal/console"
+	"strongroom.internal/appliance/internal/console"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/export"
 )

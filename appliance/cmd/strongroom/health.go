@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 )
 
 // nodeHealth is one node's readiness.

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/appliance/cmd/strongroom/internal/bulk"
+	"strongroom.internal/appliance/internal/bulk"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/hsm/otp"
 	"strongroom.internal/hsm/otp/pskc"

@@ -14,7 +14,7 @@ import (
 	"unicode"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/cmd/strongroom/internal/bulk"
+	"strongroom.internal/appliance/internal/bulk"
 	"strongroom.internal/cluster/durable"
 	"strongroom.internal/hsm/otp"
 	"strongroom.internal/hsm/otp/tokenfile"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"strongroom.internal/appliance/cmd/strongroom/internal/bulk"
+	"strongroom.internal/appliance/internal/bulk"
 	"strongroom.internal/hsm/otp"
 	"strongroom.internal/hsm/otp/pskc"
 	"strongroom.internal/hsm/otp/tokenfile"

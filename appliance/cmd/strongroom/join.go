@@ -18,7 +18,7 @@ import (
 	"strongroom.internal/api"
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/cluster/durable"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"

@@ -10,7 +10,7 @@ import (
 	"strongroom.internal/api/lemonldap"
 	"strongroom.internal/api/radius"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 )
 
 //go:embed lemonldap.example.toml

@@ -20,7 +20,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/process"
 )

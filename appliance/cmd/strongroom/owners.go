@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 )
 
 // handOver gives the services the files that a command has made as root: those of the node, and those of a SoftHSM token.

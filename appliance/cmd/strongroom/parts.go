@@ -13,7 +13,7 @@ import (
 
 	"strongroom.internal/api"
 	"strongroom.internal/api/place"
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/failpoint"
 	"strongroom.internal/cluster/machine"

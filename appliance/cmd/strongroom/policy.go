@@ -16,7 +16,7 @@ import (
 
 	"strongroom.internal/api"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/cluster/machine"
 )
 

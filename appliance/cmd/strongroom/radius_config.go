@@ -10,7 +10,7 @@ import (
 	"github.com/knadh/koanf/v2"
 
 	"strongroom.internal/api/radius"
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 )
 
 // radiusConfig is the TOML file of `strongroom connect radius`; see radius.example.toml.

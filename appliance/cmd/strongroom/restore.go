@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api"
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"strongroom.internal/api"
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"

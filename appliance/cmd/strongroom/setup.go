@@ -18,7 +18,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/cluster/durable"
 	"strongroom.internal/hsm"
 )

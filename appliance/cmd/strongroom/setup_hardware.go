@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/pkcs11"
 )

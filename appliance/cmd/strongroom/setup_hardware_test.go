@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 )
 
 // Setup writes the name of the token's folder into a unit, which systemd runs as root.

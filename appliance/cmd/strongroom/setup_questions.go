@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 )
 
 // ask repeats a question until the answer passes the check. An empty answer means usual, the default. A script has one try.

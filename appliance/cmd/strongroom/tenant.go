@@ -10,7 +10,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 )
 
 func newTenant(o *connection) *cobra.Command {

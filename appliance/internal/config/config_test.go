@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"strongroom.internal/appliance/cmd/strongroom/internal/config"
+	"strongroom.internal/appliance/internal/config"
 )
 
 // good is a configuration whose files exist.
