@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"strongroom.internal/appliance/internal/cli"
 	"strongroom.internal/cluster/failpoint"
 	"strongroom.internal/cluster/machine"
 )
@@ -22,7 +23,8 @@ func main() {
 	machine.Known = failpoint.Known(machine.Known)
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the program at once
-	code := run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
+	program := cli.Program{Version: version, Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr}
+	code := program.Run(ctx, os.Args[1:])
 	stop()
 	os.Exit(code)
 }

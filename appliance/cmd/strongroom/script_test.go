@@ -3,10 +3,12 @@ package main
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,10 +18,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/rclone/gofakes3"
+	"github.com/rclone/gofakes3/s3mem"
 	"github.com/rogpeppe/go-internal/testscript"
 
-	firmwaresim "strongroom.internal/firmware-sim"
-	"strongroom.internal/tests/postgres"
+	"strongroom.internal/firmware-sim"
 )
 
 // The scripts in testdata/script are the tests of the command line and its documentation. They run the real binary on
@@ -27,19 +30,18 @@ import (
 
 const scriptDeadline = 8 * time.Minute
 
+const softHSM = "/usr/lib/softhsm/libsofthsm2.so"
+
 func TestMain(m *testing.M) {
-	testscript.Main(withDatabase{m}, map[string]func(){"strongroom": main})
+	testscript.Main(withSharedNode{m}, map[string]func(){"strongroom": main})
 }
 
-// database is for the tests that need one.
-var database postgres.Server
+// withSharedNode ends the node that scripts share after the tests.
+type withSharedNode struct{ *testing.M }
 
-// withDatabase ends it after the tests, and the node that scripts share.
-type withDatabase struct{ *testing.M }
-
-func (m withDatabase) Run() int {
+func (m withSharedNode) Run() int {
 	code := m.M.Run()
-	if err := errors.Join(database.Stop(), endShared()); err != nil {
+	if err := endShared(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -316,8 +318,9 @@ func newBucket(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) != 1 {
 		ts.Fatalf("usage: bucket variable")
 	}
-	s, err := startS3()
-	ts.Check(err)
+	disk := s3mem.New()
+	ts.Check(disk.CreateBucket(context.Background(), "backups"))
+	s := httptest.NewServer(gofakes3.New(disk, gofakes3.WithV4Auth(map[string]string{"strongroom": "s3cret"})).Server())
 	ts.Defer(s.Close)
 	ts.Setenv(args[0], s.URL)
 }

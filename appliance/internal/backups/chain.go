@@ -1,0 +1,150 @@
+// Package backups keeps backup files in a folder or an S3 bucket, makes them on a schedule, and finds the chain of files that a
+// restore needs. Package cluster/backup has their format.
+package backups
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/hsm"
+)
+
+// chain is a backup after the earlier ones that it follows.
+type chain struct {
+	in    store
+	Paths []string
+	about []backup.About
+}
+
+// Newest describes the last backup of the chain.
+func (c *chain) Newest() backup.About { return c.about[len(c.about)-1] }
+
+// Find reads files. A folder or a bucket stands for the newest backup that a schedule has made there, with the earlier ones
+// that it follows.
+func Find(ctx context.Context, c *config.Backup, named []string) (*chain, error) {
+	info, err := os.Stat(named[0])
+	if !strings.HasPrefix(named[0], s3Scheme) && (err != nil || !info.IsDir()) {
+		return readChain(ctx, folder(""), named)
+	}
+	in, err := openStore(c, named[0])
+	if err != nil {
+		return nil, err
+	}
+	all, err := storedBackups(ctx, in)
+	if err == nil && len(all) == 0 {
+		err = errors.New("no schedule has made a backup there")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("looking for backups in %s: %w", named[0], err)
+	}
+	var names []string
+	for _, i := range series(all) {
+		names = append(names, all[i].name)
+	}
+	return readChain(ctx, in, names)
+}
+
+// readChain puts backups in the order in which they were made, and checks that none is missing.
+func readChain(ctx context.Context, in store, paths []string) (*chain, error) {
+	c := &chain{in: in}
+	for _, path := range paths {
+		a, err := describe(ctx, in, path)
+		if err != nil {
+			return nil, err
+		}
+		i, _ := slices.BinarySearchFunc(c.about, a, func(a, b backup.About) int {
+			return cmp.Or(cmp.Compare(a.From, b.From), cmp.Compare(a.Entry, b.Entry)) // a backup may add nothing to the log
+		})
+		c.about, c.Paths = slices.Insert(c.about, i, a), slices.Insert(c.Paths, i, path)
+	}
+	var end int64
+	for i, a := range c.about {
+		if i > 0 {
+			if err := follows(&a, &c.about[i-1]); err != nil {
+				return nil, fmt.Errorf("%s doesn't follow %s: %w", c.Paths[i], c.Paths[i-1], err)
+			}
+		}
+		switch {
+		case a.From > end:
+			return nil, fmt.Errorf("%s has the key-usage log from entry %d on. Name the earlier backup too, which has it from entry %d on",
+				c.Paths[i], a.From, end)
+		case a.From < end:
+			return nil, fmt.Errorf("%s doesn't follow %s: leave one of them out", c.Paths[i], c.Paths[i-1])
+		}
+		end = a.To
+	}
+	return c, nil
+}
+
+// Read decrypts them for fn, which also gets the rest of the configuration. The module must have the keys of the cluster.
+func (c *chain) Read(
+	ctx context.Context, pool *hsm.Pool, cfg cluster.Config, say func(string, ...any), fn func(cluster.Config, []cluster.BackupFile) error,
+) error {
+	key := func(message []byte) ([]byte, error) { return pool.BackupKey(ctx, message) }
+	files := make([]cluster.BackupFile, len(c.Paths))
+	for i, path := range c.Paths {
+		f, err := c.in.open(ctx, path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		content, err := backup.Open(f, key)
+		if errors.Is(err, hsm.ErrNoKey) {
+			err = fmt.Errorf("the module of this machine has no keys of the cluster: %w", err)
+		}
+		if err != nil {
+			return fmt.Errorf("opening %s: %w", path, err)
+		}
+		files[i] = cluster.BackupFile{About: c.about[i], Reader: io.TeeReader(content, &meter{say: say, doing: "of " + path + " read"})}
+	}
+	cfg.Machine, cfg.TrustDomain = &machine.Machine{}, c.Newest().TrustDomain
+	cfg.SnapshotMAC = func(message []byte) ([]byte, error) { return pool.SnapshotMAC(ctx, message) }
+	if err := fn(cfg, files); err != nil {
+		return fmt.Errorf("reading %s: %w", strings.Join(c.Paths, " and "), err)
+	}
+	return nil
+}
+
+// follows checks that the log of a backup goes on where an earlier one ends. In a new epoch, some of that log can be lost.
+func follows(b, earlier *backup.About) error {
+	switch {
+	case b.Cluster != earlier.Cluster:
+		return fmt.Errorf("the earlier backup is of the cluster %s, and this one of %s", earlier.Cluster, b.Cluster)
+	case b.Epoch != earlier.Epoch:
+		return errors.New("the cluster was restored after the earlier backup")
+	}
+	return nil
+}
+
+// CheckSignedHere refuses a state that this node hasn't signed. The state has the keys of the others, and root on the node that made the
+// backup could have put false ones there.
+func CheckSignedHere(ctx context.Context, pool *hsm.Pool, s machine.State, signers []string) error {
+	key, err := pool.Signer(ctx, hsm.KeyLog)
+	if err != nil {
+		return fmt.Errorf("finding the log key of this node: %w", err)
+	}
+	own, err := x509.MarshalPKIXPublicKey(key.Public())
+	if err != nil {
+		return err
+	}
+	members, err := s.Members()
+	if err != nil || slices.ContainsFunc(members, func(m machine.Member) bool {
+		return slices.Contains(signers, m.ID) && bytes.Equal(m.LogKey, own)
+	}) {
+		return err
+	}
+	return fmt.Errorf("this node has not signed its state. Run this command on one of the nodes that have, and not on the one that has made "+
+		"the backup: %s. If they say the same, the backup is false", strings.Join(signers, ", "))
+}

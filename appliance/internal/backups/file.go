@@ -1,0 +1,108 @@
+package backups
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/durable"
+)
+
+// Save asks the cluster for a backup. It writes the file under another name, and reads it back before it gets its own. It can
+// follow an earlier backup.
+func Save(
+	ctx context.Context, cluster *client.Client, path string, earlier *backup.About, say func(string, ...any),
+) (made backup.About, err error) {
+	if _, err := os.Stat(path); err == nil {
+		return made, fmt.Errorf("%s exists already; choose another name", path)
+	}
+	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-")
+	if err != nil {
+		return made, err
+	}
+	defer func() {
+		f.Close()
+		if err != nil {
+			_ = os.Remove(f.Name())
+		}
+	}()
+	say("waiting until most nodes have signed the state")
+	var from int64
+	if earlier != nil {
+		from = earlier.To
+	}
+	sum := sha256.New()
+	if err := cluster.Backup(ctx, from, io.MultiWriter(f, sum, &meter{say: say, doing: "written"})); err != nil {
+		return made, err
+	}
+	if err := f.Sync(); err != nil {
+		return made, err
+	}
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return made, err
+	}
+	again := sha256.New()
+	if _, err := io.Copy(again, f); err != nil {
+		return made, fmt.Errorf("reading it back: %w", err)
+	}
+	if !slices.Equal(again.Sum(nil), sum.Sum(nil)) {
+		return made, fmt.Errorf("reading it back: the disk of %s returns other bytes than were written", path)
+	}
+	if made, err = DescribeFile(ctx, f.Name()); err != nil {
+		return made, err
+	}
+	if earlier != nil {
+		if err := follows(&made, earlier); err != nil {
+			return made, fmt.Errorf("%w. Leave out --after", err)
+		}
+	}
+	if err := os.Rename(f.Name(), path); err != nil {
+		return made, err
+	}
+	return made, durable.SyncDir(filepath.Dir(path))
+}
+
+// DescribeFile reads the description of the backup at a path.
+func DescribeFile(ctx context.Context, path string) (backup.About, error) {
+	return describe(ctx, folder(""), path)
+}
+
+// describe reads the description of a backup.
+func describe(ctx context.Context, in store, name string) (a backup.About, err error) {
+	f, err := in.open(ctx, name)
+	if err != nil {
+		return a, err
+	}
+	defer f.Close()
+	if a, err = backup.Read(f); err != nil {
+		err = fmt.Errorf("reading %s: %w", name, err)
+	}
+	return a, err
+}
+
+// meter tells of progress every few seconds.
+type meter struct {
+	say   func(string, ...any)
+	doing string
+	bytes int64
+	said  time.Time
+}
+
+func (m *meter) Write(b []byte) (int, error) {
+	m.bytes += int64(len(b))
+	if m.said.IsZero() {
+		m.said = time.Now()
+	}
+	if time.Since(m.said) > 2*time.Second {
+		m.said = time.Now()
+		m.say("%d MiB %s", m.bytes>>20, m.doing)
+	}
+	return len(b), nil
+}

@@ -1,0 +1,160 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"golang.org/x/sys/unix"
+
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/cluster/durable"
+)
+
+// store is where backups are: a folder or a bucket.
+type store interface {
+	list(ctx context.Context) (names []string, err error)
+	open(ctx context.Context, name string) (io.ReadCloser, error)
+	// put writes a file, or replaces it. If it fails, nothing is left of the file.
+	put(ctx context.Context, name string, content io.Reader) error
+	rename(ctx context.Context, from, to string) error
+	// remove also succeeds if the file is gone.
+	remove(ctx context.Context, name string) error
+}
+
+const s3Scheme = "s3://"
+
+// openStore takes the path of a folder, or s3://BUCKET/PREFIX.
+func openStore(c *config.Backup, address string) (store, error) {
+	path, remote := strings.CutPrefix(address, s3Scheme)
+	if !remote {
+		return folder(address), nil
+	}
+	key, err := config.ReadSecret(c.KeyFile, "ACCESS-KEY-ID:SECRET-ACCESS-KEY", 3, 1024)
+	if err != nil {
+		return nil, fmt.Errorf("backup.key_file: %w", err)
+	}
+	defer key.Destroy()
+	id, secret, _ := strings.Cut(string(key.Reveal()), ":")
+	endpoint, err := url.Parse(c.Endpoint)
+	if err != nil {
+		return nil, fmt.Errorf("backup.endpoint: %w", err)
+	}
+	client, err := minio.New(endpoint.Host, &minio.Options{
+		Creds: credentials.NewStaticV4(id, secret, ""), Secure: endpoint.Scheme == "https", Region: c.Region,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("backup.endpoint: %w", err)
+	}
+	name, prefix, _ := strings.Cut(path, "/")
+	if prefix != "" {
+		prefix = strings.TrimSuffix(prefix, "/") + "/"
+	}
+	return &bucket{client, name, prefix}, nil
+}
+
+// CheckStore finds a folder that this user can't write to, and a key for a bucket that can't be read. It doesn't ask the bucket.
+func CheckStore(c *config.Backup) error {
+	if c.To == "" {
+		return nil
+	}
+	if strings.HasPrefix(c.To, s3Scheme) {
+		_, err := openStore(c, c.To)
+		return err
+	}
+	if err := unix.Access(c.To, unix.R_OK|unix.W_OK|unix.X_OK); err != nil {
+		return fmt.Errorf("backup.to: %s: %v; make this folder, and give it to the node's user", c.To, err)
+	}
+	return nil
+}
+
+// folder is a path. If it is empty, names are paths.
+type folder string
+
+func (f folder) path(name string) string { return filepath.Join(string(f), name) }
+
+func (f folder) list(context.Context) (names []string, err error) {
+	files, err := os.ReadDir(string(f))
+	for _, file := range files {
+		names = append(names, file.Name())
+	}
+	return names, err
+}
+
+func (f folder) open(_ context.Context, name string) (io.ReadCloser, error) {
+	return os.Open(f.path(name))
+}
+
+func (f folder) put(ctx context.Context, name string, content io.Reader) error {
+	file, err := os.OpenFile(f.path(name), os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(file, content)
+	if err = errors.Join(err, file.Sync(), file.Close()); err != nil {
+		_ = f.remove(ctx, name)
+	}
+	return err
+}
+
+func (f folder) rename(_ context.Context, from, to string) error {
+	return durable.Rename(f.path(from), f.path(to))
+}
+
+func (f folder) remove(_ context.Context, name string) error {
+	if err := durable.Remove(f.path(name)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+// bucket is a part of an S3 bucket: the names with a prefix.
+type bucket struct {
+	client       *minio.Client
+	name, prefix string
+}
+
+func (b *bucket) list(ctx context.Context) (names []string, err error) {
+	for o := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix}) {
+		if o.Err != nil {
+			return nil, o.Err
+		}
+		names = append(names, strings.TrimPrefix(o.Key, b.prefix))
+	}
+	return names, nil
+}
+
+func (b *bucket) open(ctx context.Context, name string) (io.ReadCloser, error) {
+	return b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+}
+
+// partSize is kept in memory. There are at most 10,000 parts, so a backup can have 640 GB.
+const partSize = 64 << 20
+
+func (b *bucket) put(ctx context.Context, name string, content io.Reader) error {
+	// A process that was killed has left its parts. Nobody sees them, and they cost money.
+	_ = b.client.RemoveIncompleteUpload(ctx, b.name, b.prefix+name)
+	_, err := b.client.PutObject(ctx, b.name, b.prefix+name, content, -1, minio.PutObjectOptions{PartSize: partSize})
+	return err
+}
+
+func (b *bucket) rename(ctx context.Context, from, to string) error {
+	_, err := b.client.ComposeObject(ctx, minio.CopyDestOptions{Bucket: b.name, Object: b.prefix + to},
+		minio.CopySrcOptions{Bucket: b.name, Object: b.prefix + from})
+	if err != nil {
+		return err
+	}
+	return b.remove(ctx, from)
+}
+
+func (b *bucket) remove(ctx context.Context, name string) error {
+	return b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+}

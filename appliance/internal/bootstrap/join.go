@@ -1,0 +1,150 @@
+package bootstrap
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/hashicorp/go-hclog"
+
+	"strongroom.internal/api"
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/datadir"
+	"strongroom.internal/appliance/internal/module"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm"
+)
+
+// JoinOptions say which cluster a node joins.
+type JoinOptions struct {
+	Peers     []string // API addresses of its nodes, HOST:PORT
+	Authority []byte   // its root certificate, PEM
+	SafeKey   string   // SHA-256 of the safe's key in hex; empty for the safe that the cluster was created with
+}
+
+// Join lets this node in. If it is killed before it has taken in the keys, the same request gets them again. If it is killed
+// after that, the module holds the wrapping key, and takes in no other: see module.ErrUsed.
+func Join(
+	ctx context.Context, cfg *config.Config, log hclog.Logger, o JoinOptions, progress func(string, ...any),
+) (_ *Membership, err error) {
+	dir := cfg.Node.DataDir
+	unlock, err := datadir.Lock(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	if birth, err := datadir.ReadFounding(dir); err != nil || birth != nil {
+		return nil, errors.Join(err,
+			errors.New("`strongroom init` was interrupted on this node: it has a cluster of its own"))
+	}
+	if err := datadir.CheckUnused(dir); err != nil {
+		return nil, err
+	}
+	progress("opening the module")
+	pool, err := module.Open(ctx, cfg, log)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, pool.Close()) }()
+	if err := module.CheckUnused(ctx, pool); err != nil { // before an approval and an id are used up
+		return nil, err
+	}
+	progress("making this node's keys in the module")
+	path := filepath.Join(dir, datadir.JoinFile)
+	r, err := request(ctx, cfg, pool, path, progress)
+	if err != nil {
+		return nil, err
+	}
+	hash := machine.JoinHash(api.JoinMember(&r), r.TransportKey)
+	progress("waiting until operators let this node in. One of them runs `strongroom node admit %s`", path)
+	progress("the text that they sign must say\n  keys: SHA-256 %x", hash)
+	sayCeremony := sync.OnceFunc(func() {
+		progress("operators have approved this node. Now run `strongroom ceremony` where the safe is")
+	})
+	answer, err := client.Join(ctx, o.Peers, o.Authority, r, func(p *client.Problem) {
+		if p.Named("no-keys") {
+			sayCeremony()
+		}
+	})
+	if problem := (*client.Problem)(nil); errors.As(err, &problem) && problem.Named("exists") {
+		return nil, fmt.Errorf("joining: there was a node %s, and an id is never used twice. Choose another node.id", cfg.Node.ID)
+	}
+	if errors.Is(err, client.ErrUnavailable) {
+		return nil, term.WithExit(term.ExitFailure, fmt.Errorf("joining: %w; --peer must be the API address of a node that is ready", err))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("joining: %w", err)
+	}
+	progress("taking in the wrapping key")
+	joined := api.JoinResponse(answer)
+	joined.Authority = o.Authority // the node that answers may lie
+	var own node.Module = pool
+	if r.BootProof != nil {
+		own = module.Attested{Pool: pool, Config: cfg}
+	}
+	id, err := node.FinishJoin(ctx, own, joined, o.SafeKey)
+	if err != nil {
+		return nil, err
+	}
+	if id.NodeID != cfg.Node.ID {
+		return nil, fmt.Errorf("joining: the cluster's certificate is for node %s, not %s", id.NodeID,
+			cfg.Node.ID)
+	}
+	if err := (&datadir.Identity{Identity: id}).Write(dir); err != nil {
+		return nil, err
+	}
+	if err := durable.Remove(path); err != nil {
+		return nil, fmt.Errorf("ending join: %w", err)
+	}
+	progress("done; %s", datadir.HowToStart(cfg))
+	return &Membership{
+		ClusterID: id.ClusterID, Node: id.NodeID, TrustDomain: id.TrustDomain, Authority: filepath.Join(dir, datadir.AuthorityFile),
+	}, nil
+}
+
+// request makes the keys of this node and its request, or reads the one of an interrupted join: its keys are in the module.
+func request(
+	ctx context.Context, cfg *config.Config, pool *hsm.Pool, path string, progress func(string, ...any),
+) (r wire.JoinRequest, err error) {
+	raw, err := os.ReadFile(path)
+	if err == nil {
+		if err := wire.UnmarshalStrict(raw, &r); err != nil {
+			return r, fmt.Errorf("reading the request of an interrupted join: %w; remove %s to make a new one", err, path)
+		}
+		key, err := module.IdentityKey(ctx, pool) // another one if the token was initialised since
+		if err != nil {
+			return r, err
+		}
+		if r.Node == cfg.Node.ID && r.ClusterAddress == cfg.ClusterAddress() && r.APIAddress == cfg.APIAddress() &&
+			r.ModuleSerial == pool.Info().Serial && bytes.Equal(r.IdentityKey, key) {
+			return r, nil
+		}
+	}
+	made, err := node.PrepareJoin(ctx, node.JoinConfig{
+		Pool: pool, NodeID: cfg.Node.ID, ClusterAddr: cfg.ClusterAddress(), APIAddr: cfg.APIAddress(),
+	})
+	if err != nil {
+		return r, err
+	}
+	r = api.WireJoinRequest(made)
+	hash := machine.JoinHash(made.Member(), made.TransportKey)
+	if r.BootProof, err = cfg.Boot.Prove(hash[:]); err != nil {
+		progress("operators will see no proof of what this machine has booted: %v", err)
+	}
+	if raw, err = wire.Marshal(r); err != nil {
+		return r, err
+	}
+	if err := durable.WriteFile(path, raw, 0o644); err != nil {
+		return r, fmt.Errorf("writing the request to join: %w", err)
+	}
+	return r, nil
+}

@@ -1,0 +1,350 @@
+package bootstrap
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"strongroom.internal/api"
+	"strongroom.internal/appliance/internal/backups"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/daemon"
+	"strongroom.internal/appliance/internal/datadir"
+	"strongroom.internal/appliance/internal/module"
+	"strongroom.internal/appliance/internal/safe"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm"
+)
+
+// Restore is what the restore command is told, and what it works with.
+type Restore struct {
+	*term.Terminal
+	Files      []string // none: the disk of this node
+	Approvals  []string
+	Checkpoint string
+	Safe       *safe.Safe
+
+	cfg  *config.Config
+	log  hclog.Logger
+	pool *hsm.Pool
+}
+
+// Run does one step after the other. If it is interrupted, it can be repeated from the beginning.
+func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, err error) {
+	o.cfg, o.log = cfg, cfg.CommandLogger(o.Err)
+	dir := o.cfg.Node.DataDir
+	unlock, err := datadir.Lock(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer unlock()
+	o.Say("opening the module")
+	if o.pool, err = module.Open(ctx, o.cfg, o.log); err != nil {
+		return nil, err
+	}
+	n := daemon.NewNode(o.cfg, o.log, o.pool)
+	defer func() { err = errors.Join(err, n.Close(ctx)) }()
+	var e datadir.EpochRecord
+	if _, err := datadir.ReadRecord(dir, datadir.EpochFile, &e); err != nil {
+		return nil, err
+	}
+	engine := cluster.Config{
+		NodeID: o.cfg.Node.ID, DataDir: filepath.Join(dir, datadir.ClusterDir), Advertise: o.cfg.ClusterAddress(), Machine: n.Machine,
+		OnFatal: func(err error) {
+			o.Say("%v. If the disk is full, make room in %s, and run this command again", err, dir)
+			os.Exit(term.ExitFailure)
+		},
+	}
+	if e.Identity == nil {
+		if err := o.prepare(ctx, &e, engine); err != nil {
+			return nil, err
+		}
+	}
+	if err := cluster.GoOnAlone(engine); err != nil {
+		return nil, err
+	}
+	n.Identity = &datadir.Identity{Identity: *e.Identity, Started: true}
+	if err := n.Identity.Write(dir); err != nil {
+		return nil, err
+	}
+	o.Say("beginning the epoch")
+	if err := n.BeginEpoch(ctx, e.Order); err != nil {
+		return nil, err
+	}
+	for _, name := range []string{datadir.EpochText, datadir.JoinFile, datadir.EpochFile} {
+		if err := durable.Remove(filepath.Join(dir, name)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return nil, fmt.Errorf("ending the restore: %w", err)
+		}
+	}
+	o.Say("done; %s. Then let new nodes join", datadir.HowToStart(o.cfg))
+	return &Membership{
+		ClusterID: n.Identity.ClusterID, Node: n.Identity.NodeID, TrustDomain: n.Identity.TrustDomain, Authority: filepath.Join(dir, datadir.AuthorityFile),
+	}, nil
+}
+
+// prepare has operators approve, and makes the disk ready.
+func (o *Restore) prepare(ctx context.Context, e *datadir.EpochRecord, engine cluster.Config) error {
+	dir := o.cfg.Node.DataDir
+	find := o.lastNode
+	if len(o.Files) > 0 {
+		find = o.newNode
+		if e.Order == nil { // else an interrupted restore has left something
+			if err := datadir.CheckUnused(dir); err != nil {
+				return err
+			}
+		}
+	}
+	from, err := find(ctx)
+	if err != nil {
+		return err
+	}
+	order, err := o.order(e, from)
+	if err != nil {
+		return err
+	}
+	if err := o.approve(from, order); err != nil {
+		return err
+	}
+	e.Order = machine.Encode(order)
+	if len(o.Files) > 0 {
+		if e.Identity, err = o.rebuild(ctx, from, engine); err != nil {
+			return err
+		}
+	} else {
+		id, err := datadir.ReadIdentity(dir)
+		if err != nil {
+			return err
+		}
+		e.Identity = &id.Identity
+	}
+	return e.Write(dir)
+}
+
+// newNode goes on from a backup, on a node with an empty disk. The safe says who the operators are: one who was removed after the
+// backup was made must not come back with it.
+func (o *Restore) newNode(ctx context.Context) (*source, error) {
+	if o.Safe.Path == "" {
+		return nil, term.WithExit(term.ExitUsage, errors.New("--safe is missing: a new node gets the keys of the cluster from the safe"))
+	}
+	files, err := backups.Find(ctx, &o.cfg.Backup, o.Files)
+	if err != nil {
+		return nil, err
+	}
+	known, err := o.Safe.ReadRoster()
+	if err != nil {
+		return nil, err
+	}
+	a := files.Newest()
+	if known == nil || known.ClusterID != a.Cluster {
+		return nil, fmt.Errorf("the safe doesn't know the operators of the cluster %s: put the right %s next to %s",
+			a.Cluster, safe.RosterFile, o.Safe.Path)
+	}
+	roster, err := api.Roster(&known.Roster)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", safe.RosterFile, err)
+	}
+	roster.Number = known.Number
+	o.Say("the newest operators that the safe knows are: %s. If others have taken their place since the backup, change the "+
+		"operators again after the restore", roster)
+	o.Say("the backup says that its state has the SHA-256 %x, and was signed by %s. Compare that with what `strongroom backup verify` has "+
+		"said on another node than the one that made the backup", a.State, cmp.Or(strings.Join(a.Signers, ", "), "nodes that it doesn't name"))
+	r, err := request(ctx, o.cfg, o.pool, filepath.Join(o.cfg.Node.DataDir, datadir.JoinFile), o.Say)
+	if err != nil {
+		return nil, err
+	}
+	return &source{a.Cluster, *roster, machine.BeginEpoch{
+		Number: machine.NextEpoch(account.Epoch{Number: a.Epoch}), Entry: a.Entry, Tree: a.Tree, Size: a.Size, Root: [32]byte(a.Root),
+		State: [32]byte(a.State), Member: api.JoinMember(&r), Transport: r.TransportKey,
+	}}, nil
+}
+
+// lastNode goes on with the disk of the only node that is left.
+func (o *Restore) lastNode(context.Context) (from *source, err error) {
+	id, err := datadir.ReadIdentity(o.cfg.Node.DataDir)
+	if err != nil {
+		return nil, fmt.Errorf("%w. On a new node, name a backup", err)
+	}
+	o.Say("reading the disk of this node")
+	disk, err := cluster.LastDisk(cluster.Config{
+		NodeID: id.NodeID, TrustDomain: id.TrustDomain, DataDir: filepath.Join(o.cfg.Node.DataDir, datadir.ClusterDir), Machine: &machine.Machine{},
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, disk.Close()) }()
+	entry, head := disk.End()
+	from = &source{cluster: id.ClusterID, act: machine.BeginEpoch{Entry: entry, Tree: head.Tree, Size: head.Size, Root: head.Root}}
+	err = disk.View(func(r cluster.Reader) error {
+		s := machine.State{Reader: r}
+		epoch, err := s.Epoch()
+		if err != nil {
+			return err
+		}
+		from.act.Number = machine.NextEpoch(epoch)
+		if from.roster, _, err = s.Roster(); err != nil {
+			return err
+		}
+		members, err := s.Members()
+		i := slices.IndexFunc(members, func(m machine.Member) bool { return m.ID == id.NodeID && m.Votes() })
+		if i < 0 {
+			return errors.Join(err, fmt.Errorf("node %s was removed from the cluster, so it can't go on", id.NodeID))
+		}
+		from.act.Member = members[i]
+		return err
+	})
+	o.Say("the newest operators that this node knows are: %s. If others have taken their place since, this node has missed it. Then "+
+		"they have to change the operators again after the restore", from.roster)
+	return from, err
+}
+
+// epochLife is for how long operators can approve.
+const epochLife = 7 * 24 * time.Hour
+
+// order returns the order that operators are reading. If the source or the operators have changed, it makes a new one.
+func (o *Restore) order(e *datadir.EpochRecord, from *source) (*machine.Proposal, error) {
+	now := account.Time(time.Now().UnixMilli())
+	if o.Checkpoint != "" {
+		raw, err := os.ReadFile(o.Checkpoint)
+		if err != nil {
+			return nil, fmt.Errorf("reading the newest checkpoint: %w", err)
+		}
+		text, _, _ := strings.Cut(string(raw), "\n\n")
+		if _, _, _, err := audit.ParseCheckpointText(text + "\n"); err != nil {
+			return nil, fmt.Errorf("reading the newest checkpoint: %s has %w", o.Checkpoint, err)
+		}
+		from.act.Known = text + "\n"
+	}
+	var p machine.Proposal
+	reserved := false
+	if e.Order != nil {
+		if err := machine.Decode(e.Order, &p); err != nil {
+			return nil, fmt.Errorf("reading %s: %w", datadir.EpochFile, err)
+		}
+		was := *p.Act.BeginEpoch
+		from.act.Off = was.Off
+		if was.Number >= from.act.Number {
+			from.act.Number, reserved = was.Number, true
+		}
+		if o.Checkpoint == "" {
+			from.act.Known = was.Known
+		}
+		if slices.Equal(machine.Encode(was), machine.Encode(from.act)) && p.Roster == from.roster.Number && now < p.Until {
+			return &p, nil
+		}
+	}
+	if !reserved {
+		if err := o.Safe.ReserveEpoch(&from.act); err != nil {
+			return nil, err
+		}
+	}
+	from.act.Off = now
+	p = machine.Proposal{
+		ID: strings.ToLower(rand.Text()[:16]), Opened: now, Until: now + account.Time(epochLife.Milliseconds()),
+		Act: machine.Command{BeginEpoch: &from.act}, Roster: from.roster.Number, Needed: from.roster.Approvals,
+	}
+	*e = datadir.EpochRecord{Format: 1, Cluster: from.cluster, Order: machine.Encode(p)}
+	return &p, e.Write(o.cfg.Node.DataDir)
+}
+
+// approve adds the signatures, and asks for those that are missing.
+func (o *Restore) approve(from *source, p *machine.Proposal) error {
+	if err := from.checkApprovals(p, o.Approvals, os.ReadFile); !errors.Is(err, errTooFewApprovals) {
+		return err
+	}
+	path := filepath.Join(o.cfg.Node.DataDir, datadir.EpochText)
+	if err := durable.WriteFile(path, []byte(p.Text), 0o644); err != nil {
+		return fmt.Errorf("writing what operators sign: %w", err)
+	}
+	fmt.Fprint(o.Err, p.Text)
+	return term.WithExit(term.ExitRefused, fmt.Errorf("%d of %d operators have approved it. Others read and sign %s with `ssh-keygen -Y sign -n %s "+
+		"-f KEY %s`. Then run this command again, with each signature as --approval", len(p.Yes), p.Needed, path, machine.ActNamespace, datadir.EpochText))
+}
+
+// rebuild takes in the keys, and makes the disk of the backup.
+func (o *Restore) rebuild(ctx context.Context, from *source, engine cluster.Config) (*node.Identity, error) {
+	if err := o.Safe.RememberNode(from.act.Member.Holder()); err != nil {
+		return nil, err
+	}
+	if err := module.CheckUnused(ctx, o.pool); err == nil {
+		o.Say("taking in the keys of the cluster")
+		raw, err := o.Safe.AsOfficer(ctx, from.act.Transport, safe.GiveAll)
+		if err != nil {
+			return nil, err
+		}
+		var given safe.FirstKeys
+		if err := machine.Decode(raw, &given); err != nil {
+			return nil, fmt.Errorf("reading what the safe has given: %w", err)
+		}
+		if err := node.TakeKeys(ctx, o.pool, given.Wrapped); err != nil {
+			return nil, err
+		}
+	} else if !errors.Is(err, module.ErrUsed) { // an interrupted restore has taken them
+		return nil, err
+	}
+	files, err := backups.Find(ctx, &o.cfg.Backup, o.Files)
+	if err != nil {
+		return nil, err
+	}
+	o.Say("reading the backup")
+	versions, err := module.WrappingVersions(ctx, o.pool)
+	if err != nil {
+		return nil, err
+	}
+	var disk *cluster.Disk
+	err = files.Read(ctx, o.pool, engine, o.Say, func(cfg cluster.Config, files []cluster.BackupFile) (err error) {
+		disk, err = cluster.Restore(cfg, files, func(r cluster.Reader) (map[string][]byte, error) {
+			s := machine.State{Reader: r}
+			if err := o.learnOperators(s); err != nil {
+				return nil, err
+			}
+			return s.Revised(&from.roster, versions)
+		})
+		return err
+	})
+	if errors.Is(err, backup.ErrKey) {
+		err = fmt.Errorf("%w. If the backup is right, the keys on this token came from the safe of another cluster: initialise the token "+
+			"again, and run this command with the right safe", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	var id node.Identity
+	err = disk.View(func(r cluster.Reader) (err error) {
+		id, err = node.Restored(ctx, o.pool, machine.State{Reader: r}, from.act.Member)
+		return err
+	})
+	return &id, errors.Join(err, disk.Close())
+}
+
+// learnOperators tells the safe of changes of the operators that the backup has, if there was no ceremony since. Then the present
+// operators must sign: otherwise, one who was removed would come back.
+func (o *Restore) learnOperators(s machine.State) error {
+	known, err := o.Safe.ReadRoster()
+	if err != nil {
+		return err
+	}
+	if changed, err := known.CatchUp(s); err != nil || !changed {
+		return err
+	}
+	if err := o.Safe.KeepRoster(known); err != nil {
+		return err
+	}
+	return term.WithExit(term.ExitRefused, fmt.Errorf("the operators have changed since the last ceremony, so those who have signed may not be the "+
+		"right ones. %s has the present ones now. Run this command again without --approval, and have them sign the new text", safe.RosterFile))
+}

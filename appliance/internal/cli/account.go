@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api/wire"
+)
+
+func newAccount(o *connection) *cobra.Command {
+	var created wire.NewAccount
+	var receipt string
+	return o.requestFlags(noun("account", "Create, read, verify, import and delete accounts", "",
+		flagsFor(&cobra.Command{
+			Use:     "create ACCOUNT",
+			Short:   "Create an account, or change its class",
+			Long:    "Creates an account. An account that exists stays as it is, but for its class.",
+			Example: "  strongroom account create alice\n  strongroom account create tim --class child",
+			RunE:    o.asking(func(q question) (any, error) { return q.PutAccount(q.ctx, q.args[0], created) }),
+		}, &created),
+		&cobra.Command{
+			Use:     "get ACCOUNT",
+			Short:   "Show an account, its credentials and its open sign-ins",
+			Example: "  strongroom account get alice",
+			RunE:    o.asking(func(q question) (any, error) { return q.GetAccount(q.ctx, q.args[0]) }),
+		},
+		&cobra.Command{
+			Use:   "delete ACCOUNT",
+			Short: "Delete an account with all its credentials",
+			Long: `Deletes an account without credentials and phones at once. Any other account needs a second factor of its owner:
+name the sign-in in --step-up. Without it, everybody is told, and exit code 4 says that you have to wait. Run the same
+command again at the time in retry_at.`,
+			Example: "  strongroom account delete alice",
+			PreRunE: func(_ *cobra.Command, args []string) error {
+				return o.Confirm(args[0], "This deletes account "+args[0]+" with all its credentials for good.")
+			},
+			RunE: o.asking(func(q question) (any, error) { return q.DeleteAccount(q.ctx, q.args[0]) }),
+		},
+		newAccountVerify(o),
+		outFlag(&cobra.Command{
+			Use:   "receipt ACCOUNT ENTRY",
+			Short: "Prove that an answer about an account is in the log",
+			Long: `Writes a C2SP tlog-proof: the log entry that the answer names, its inclusion proof and a signed
+checkpoint. Anybody can check it offline with` + "`strongroom audit receipt`" + `.`,
+			Example: "  strongroom account receipt alice 4711 --out receipt",
+			RunE: o.asking(func(q question) (any, error) {
+				text, err := q.GetReceipt(q.ctx, q.args[0], q.args[1])
+				return newFile{receipt, text}, err
+			}),
+		}, &receipt),
+		newAccountImport(o)))
+}
+
+func newAccountVerify(o *connection) *cobra.Command {
+	var r wire.Verification
+	var receipt string
+	proofs := map[string]*wire.Secret{
+		"code": &r.Code, "password_and_code": &r.PasswordAndCode, "app_password": &r.AppPassword,
+		"recovery_key": &r.RecoveryKey,
+	}
+	proof := "code"
+	c := flagsFor(&cobra.Command{
+		Use:   "verify ACCOUNT",
+		Short: "Ask whether a code is right: is this person the owner of the account?",
+		Long: `Reads a code from stdin, or from the terminal without echo, and prints the outcome. This is one
+attempt. Exit code 4: the code was not accepted. Exit code 1 can mean that the outcome is unknown: repeat it with the
+same --idempotency-key.`,
+		Example: `  oathtool --totp -b @seed | strongroom account verify alice
+  strongroom account verify alice --sign-in mfzgk5dfon2gs3th --receipt receipt
+  strongroom account verify alice --proof app_password --service imap --address 192.0.2.7`,
+		PreRunE: func(c *cobra.Command, _ []string) (err error) {
+			secret := proofs[proof]
+			if secret == nil {
+				return usage(c, errors.New("--proof must be code, password_and_code, app_password or recovery_key"))
+			}
+			*secret, err = o.WireSecret(strings.ReplaceAll(proof, "_", " "))
+			return err
+		},
+		RunE: o.asking(func(q question) (any, error) {
+			r.Receipt = receipt != ""
+			answer, err := q.Verify(q.ctx, q.args[0], r)
+			if err != nil || receipt == "" {
+				return answer, err
+			}
+			// The code is spent: the outcome is printed whatever becomes of the file.
+			if answer.Receipt == "" {
+				o.Say("there is no receipt yet, or this tenant gets none for such an outcome")
+			} else if err := writeNewFile(o.Terminal, newFile{receipt, []byte(answer.Receipt)}); err != nil {
+				o.Say("%v", err)
+			}
+			answer.Receipt = ""
+			return answer, nil
+		}),
+	}, &r, "receipt")
+	c.Flags().StringVar(&proof, "proof", proof,
+		"What is on stdin: code, password_and_code, app_password or recovery_key")
+	c.Flags().StringVar(&receipt, "receipt", "",
+		"New file for the proof that the attempt is in the log (C2SP tlog-proof)")
+	_ = c.MarkFlagFilename("receipt")
+	return c
+}

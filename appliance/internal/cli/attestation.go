@@ -1,0 +1,77 @@
+package cli
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/hsm/boot"
+)
+
+// Files in the folder of an operator's credentials, for what a new node proves.
+const (
+	imageKeyFile = "image-key.pem"  // public key that approves images
+	makersFile   = "tpm-makers.pem" // certificates of makers of TPMs
+)
+
+// sayBoot tells an operator what a new node has booted. It relies on the files above, and not on the node that answers.
+func (o *connection) sayBoot(p *wire.Proposal) {
+	_, keys, joins := strings.Cut(p.Text, "\nkeys: SHA-256 ")
+	if !joins {
+		return
+	}
+	if p.BootProof == nil {
+		o.Say("boots: the node has shown no proof of what it boots")
+		return
+	}
+	boots, err := o.verifyBoot(keys, p.BootProof)
+	if err != nil {
+		boots = "NOT APPROVED: " + err.Error()
+	}
+	o.Say("boots: %s", boots)
+}
+
+func (o *connection) verifyBoot(text string, proof []byte) (string, error) {
+	file, err := os.ReadFile(filepath.Join(o.credentials, imageKeyFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Sprintf("not checked: %v; the manual says what this file is", err), nil
+	}
+	if err != nil {
+		return "", err
+	}
+	key, err := boot.ParseKey(file)
+	if err != nil {
+		return "", err
+	}
+	keys, _, _ := strings.Cut(text, "\n")
+	request, err := hex.DecodeString(keys)
+	if err != nil {
+		return "", err
+	}
+	if !strings.Contains(text, fmt.Sprintf("\nboot proof: SHA-256 %x\n", sha256.Sum256(proof))) {
+		return "", errors.New("the node that answers shows another proof than the one in the text")
+	}
+	p, err := boot.ParseProof(proof)
+	if err != nil {
+		return "", err
+	}
+	image, err := p.Verify(request, key)
+	if err != nil {
+		return "", err
+	}
+	makers, err := os.ReadFile(filepath.Join(o.credentials, makersFile))
+	if err != nil {
+		return image + ", if the proof isn't forged: " + err.Error(), nil
+	}
+	maker, err := p.Maker(makers)
+	if err != nil {
+		return image + ", if the proof isn't forged: " + err.Error(), nil
+	}
+	return image + ", says a TPM by " + maker, nil
+}

@@ -1,0 +1,203 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/audit/archive"
+)
+
+// archiveFlags are of both commands.
+type archiveFlags struct{ database, policy string }
+
+// open reads the policy and connects to the database.
+func (f *archiveFlags) open(c *cobra.Command) (*audit.Policy, *pgx.Conn, func(), error) {
+	b, err := os.ReadFile(f.policy)
+	if err != nil {
+		return nil, nil, nil, fmt.Errorf("reading the policy: %w", err)
+	}
+	policy, err := audit.ParsePolicy(b)
+	if err != nil {
+		return nil, nil, nil, fmt.Errorf("%s: %w", f.policy, err)
+	}
+	db, err := archive.Connect(c.Context(), f.database)
+	if errors.Is(err, archive.ErrPassword) || errors.Is(err, archive.ErrPlain) {
+		return nil, nil, nil, usage(c, fmt.Errorf("--db: %w", err))
+	}
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	// The context may have ended when the database is to be told good-bye.
+	return policy, db, func() { _ = db.Close(context.WithoutCancel(c.Context())) }, nil
+}
+
+func newAuditArchive(o *connection) *cobra.Command {
+	var f archiveFlags
+	var record string
+	c := &cobra.Command{
+		Use:   "archive --db DATABASE --policy FILE",
+		Short: "Store the entries of the log as rows in PostgreSQL or CockroachDB",
+		Long: `Stores the entries that the database doesn't have yet, each once. It verifies them first: the newest
+checkpoint has to satisfy the policy, and every entry has to be in the tree that was signed. If it is interrupted, run
+it again. It makes the tables if they don't exist.
+
+--db is a URL or a list of KEY=VALUE. Missing parts come from PGHOST, PGSERVICE, PGSSLMODE and so on. A password
+belongs into ~/.pgpass or PGPASSFILE. appliance/docs/audit-queries.sql has examples of queries.`,
+		Example: "  strongroom audit archive --db 'postgres://archiver@db.example/audit?sslmode=verify-full' " +
+			"--policy strongroom.policy",
+		RunE: func(c *cobra.Command, _ []string) error {
+			cluster, _, err := o.connect()
+			if err != nil {
+				return err
+			}
+			defer cluster.Close()
+			policy, db, done, err := f.open(c)
+			if err != nil {
+				return err
+			}
+			defer done()
+			result, err := archive.Archive(c.Context(), db, clusterLog{cluster}, policy,
+				archive.Options{Progress: archiveProgress(o.Terminal)})
+			if err != nil {
+				return refusedEvidence(err)
+			}
+			for _, origin := range result.Unlisted {
+				o.Say("the log no longer has %q: the cluster was restored from a backup without it", origin)
+			}
+			o.Say("%d new entries are stored", result.Inserted)
+			if record != "" {
+				if err := recordArchive(c.Context(), cluster, db, result, record); err != nil {
+					return err
+				}
+			}
+			answer := archived{Inserted: &result.Inserted, Unlisted: result.Unlisted}
+			for _, x := range result.Trees {
+				answer.add(x, nil)
+			}
+			return o.Print(answer)
+		},
+	}
+	flags := c.PersistentFlags()
+	flags.StringVar(&f.database, "db", "",
+		"The database: a URL such as postgres://USER@HOST/DATABASE?sslmode=verify-full")
+	flags.StringVar(&f.policy, "policy", "", "File with the keys that have to sign the log (C2SP tlog-policy)")
+	c.Flags().StringVar(&record, "record", "",
+		"Record in the log where the archive is, so that entries can be pruned; needs the certificate of an operator")
+	_ = c.MarkPersistentFlagRequired("db")
+	_ = c.MarkPersistentFlagRequired("policy")
+	_ = c.MarkPersistentFlagFilename("policy")
+	c.AddCommand(newAuditArchiveCheck(o, &f))
+	return o.flags(c)
+}
+
+// recordArchive tells the cluster which entries the archive has, so that they can be pruned. It computes that from the
+// rows.
+func recordArchive(
+	ctx context.Context, cluster *client.Client, db *pgx.Conn, result *archive.Result, where string,
+) error {
+	extents, err := archive.Archived(ctx, db)
+	if err != nil {
+		return refusedEvidence(err)
+	}
+	for _, x := range extents {
+		if x.Size == 0 || slices.Contains(result.Unlisted, x.Origin) {
+			continue
+		}
+		a := wire.LogArchive{Tree: x.Tree, Size: x.Size, Root: x.Root[:], Where: where}
+		if err := cluster.RecordLogArchive(ctx, a); err != nil {
+			return fmt.Errorf("recording that tree %s is archived up to %d: %w", x.Tree, x.Size, err)
+		}
+	}
+	return nil
+}
+
+func newAuditArchiveCheck(o *connection, f *archiveFlags) *cobra.Command {
+	return &cobra.Command{
+		Use:   "check",
+		Short: "Check the rows of an archive against the signed log",
+		Long: `Computes the root of each tree from the archived bytes, and compares it with the archived checkpoints,
+these with the policy, and every other column with the bytes. The message names the first wrong row. It needs no
+cluster, and only the right to read.`,
+		Example: "  strongroom audit archive check --db 'postgres://auditor@db.example/audit' --policy " +
+			"strongroom.policy",
+		RunE: func(c *cobra.Command, _ []string) error {
+			policy, db, done, err := f.open(c)
+			if err != nil {
+				return err
+			}
+			defer done()
+			report, err := archive.Check(c.Context(), db, policy)
+			if err != nil {
+				return refusedEvidence(err)
+			}
+			var answer archived
+			for _, r := range report {
+				if r.Unsigned > 0 {
+					o.Say("tree %s: %d of %d checkpoints don't satisfy the policy; a later one covers their rows",
+						r.Tree, r.Unsigned, r.Checkpoints)
+				}
+				answer.add(r.Extent, &r.Signed)
+			}
+			return o.Print(answer)
+		},
+	}
+}
+
+// refusedEvidence gives wrong evidence an exit code of its own; missing evidence has the usual one.
+func refusedEvidence(err error) error {
+	if errors.Is(err, archive.ErrOlder) {
+		return term.WithExit(term.ExitRefused, fmt.Errorf("%w\n  The log went back: the nodes have signed entries that this node no longer "+
+			"shows. Ask each other node, with --nodes. If only this one says so, it is behind. If all do, somebody has put back old "+
+			"disks: keep the archive as evidence, and tell the operators", err))
+	}
+	var fault *archive.Fault
+	var fork *archive.Fork
+	if errors.As(err, &fault) || errors.As(err, &fork) || errors.Is(err, archive.ErrSource) ||
+		errors.Is(err, audit.ErrCheckpoint) {
+		return term.WithExit(term.ExitRefused, err)
+	}
+	return err
+}
+
+// archived is what both commands print.
+type archived struct {
+	Trees    []archivedTree `json:"trees"`
+	Inserted *int64         `json:"inserted,omitzero"`
+	Unlisted []string       `json:"unlisted,omitempty"`
+}
+
+type archivedTree struct {
+	Name   string `json:"name"`
+	Origin string `json:"origin"`
+	First  int64  `json:"first"`
+	Size   int64  `json:"size"`
+	Root   []byte `json:"root"`
+	Signed *int64 `json:"signed,omitzero"`
+}
+
+func (a *archived) add(x archive.Extent, signed *int64) {
+	a.Trees = append(a.Trees, archivedTree{x.Tree, x.Origin, x.First, x.Size, x.Root[:], signed})
+}
+
+// archiveProgress says now and then how far it is.
+func archiveProgress(t *term.Terminal) func(archive.Progress) {
+	const pause = 5 * time.Second
+	last := time.Now()
+	return func(p archive.Progress) {
+		if now := time.Now(); now.Sub(last) >= pause {
+			last = now
+			t.Say("tree %s: %d of %d entries", p.Tree, p.Position, p.Size)
+		}
+	}
+}

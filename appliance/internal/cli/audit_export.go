@@ -1,0 +1,139 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/audit/export"
+)
+
+// exported describes an export.
+type exported struct {
+	Out        string `json:"out"`
+	From       int64  `json:"from"`
+	To         int64  `json:"to"` // index after the last entry
+	Entries    int64  `json:"entries"`
+	Tree       string `json:"tree"` // the newest
+	Size       int64  `json:"size"` // of its checkpoint
+	Files      int64  `json:"files"`
+	Downloaded int64  `json:"downloaded"` // files; the others were there from an earlier run
+}
+
+func newAuditExport(o *connection) *cobra.Command {
+	var config export.Config
+	var since, policy string
+	c := &cobra.Command{
+		Use:   "export --out FOLDER|FILE.tar",
+		Short: "Export the log, or a part of it, to verify it offline",
+		Long: `Exports all of the log, or the part between --from and --to. Each is an index, a day (UTC), or a time
+such as 2026-03-31T12:00:00Z, and belongs to the part; a day with all its hours. It verifies what it downloads.
+
+If it is interrupted, run the same command again: it continues. --timeout is for each request.`,
+		Example: `  strongroom audit export --out whole
+  strongroom audit export --from 2026-01-01 --to 2026-03-31 --since 2025-q4.tar --out 2026-q1.tar`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if config.Workers < 1 {
+				return usage(c, errors.New("--workers must be at least 1"))
+			}
+			cluster, _, end, err := o.open(c.Context())
+			if err != nil {
+				return err
+			}
+			defer end()
+			ctx := c.Context() // an export can take long; the client bounds each request
+			source := clusterLog{cluster}
+			if policy != "" {
+				if config.Policy, err = export.ReadPolicy(policy); err != nil {
+					return err
+				}
+			}
+			if since != "" {
+				if config.Since, err = earlier(ctx, source, since, config.Policy); err != nil {
+					return refused(err)
+				}
+			}
+			config.Progress = export.Progress(o.Say)
+			done, err := export.Run(ctx, source, config)
+			switch {
+			case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.Canceled):
+				return term.WithExit(term.ExitFailure, fmt.Errorf("%w\n  Run the same command again to continue", err))
+			case err != nil:
+				return refused(err)
+			}
+			m := done.Manifest
+			newest := m.Trees[len(m.Trees)-1]
+			return o.Print(exported{
+				config.Out, m.From, m.To, m.To - m.From, newest.Name, newest.Size, done.Files, done.Fetched,
+			})
+		},
+	}
+	f := c.Flags()
+	f.StringVar(&config.Out, "out", "", "Folder or .tar file to make")
+	f.StringVar(&config.Asked.From, "from", "", "First index, day or time (default: the beginning of the log)")
+	f.StringVar(&config.Asked.To, "to", "", "Last index, day or time (default: the newest checkpoint)")
+	f.StringVar(&since, "since", "",
+		"Earlier export or checkpoint: the new export can prove that nothing in it was changed")
+	f.StringVar(&policy, "policy", "",
+		"File with the keys that have to sign (default: those that the cluster proposes)")
+	f.IntVar(&config.Workers, "workers", 8, "Files to download at a time")
+	_ = c.MarkFlagRequired("out")
+	return o.flags(c)
+}
+
+// earlier reads the checkpoint of an earlier export.
+func earlier(ctx context.Context, source export.Source, path string, p *audit.Policy) (*audit.SignedHead, error) {
+	if p == nil {
+		b, err := source.Policy(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if p, err = audit.ParsePolicy(b); err != nil {
+			return nil, fmt.Errorf("the policy that the cluster proposes: %w", err)
+		}
+	}
+	h, err := export.ReadHead(path, p)
+	return &h, err
+}
+
+// clusterLog is the log of a cluster, as exports and archives read it.
+type clusterLog struct{ cluster *client.Client }
+
+func (l clusterLog) Trees(ctx context.Context) ([]audit.TreeState, error) {
+	log, err := l.cluster.GetLog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var trees []audit.TreeState
+	for _, w := range log.Trees {
+		trees = append(trees, audit.TreeState{
+			Name: w.Name, Origin: w.Origin, First: w.First, Size: w.Size, Closed: w.Closed, Minimum: w.Minimum,
+			Signed: w.Signed,
+		})
+	}
+	return trees, nil
+}
+
+func (l clusterLog) Policy(ctx context.Context) ([]byte, error) {
+	log, err := l.cluster.GetLog(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return []byte(log.Policy), nil
+}
+
+func (l clusterLog) Read(ctx context.Context, tree, path string) ([]byte, error) {
+	b, err := l.cluster.LogResource(ctx, tree, path)
+	var p *client.Problem
+	if errors.As(err, &p) && p.Status == http.StatusNotFound {
+		return nil, fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	}
+	return b, err
+}

@@ -1,0 +1,129 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/appliance/internal/backups"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/module"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/machine"
+)
+
+func newBackup(o *connection) *cobra.Command {
+	var after string
+	c := &cobra.Command{
+		Use:   "make FILE",
+		Short: "Write a backup",
+		Long: `Writes all accounts and the key-usage log to a new file, and reads the file back. Only hardware with the keys of the cluster can
+open it: the module of a node, or the safe. So keep the safe and its two PINs apart from the backups.
+
+With --after, the file has all accounts, but only those log entries that the earlier backup lacks. Then you need both files to
+restore.`,
+		Example: `  strongroom backup make monday.backup
+  strongroom backup make tuesday.backup --after monday.backup`,
+		RunE: func(c *cobra.Command, args []string) error {
+			cluster, _, err := o.connect()
+			if err != nil {
+				return err
+			}
+			defer cluster.Close()
+			var earlier *backup.About
+			if after != "" {
+				a, err := backups.DescribeFile(c.Context(), after)
+				if err != nil {
+					return err
+				}
+				earlier = &a
+			}
+			made, err := backups.Save(c.Context(), cluster, args[0], earlier, o.Say)
+			if err != nil {
+				return fmt.Errorf("making a backup: %w", err)
+			}
+			return o.Print(lineOfBackup(args[0], made))
+		},
+	}
+	c.Flags().StringVar(&after, "after", "", "Earlier backup that has the older log entries")
+	_ = c.MarkFlagFilename("after")
+	return noun("backup", "Make backups, and check them", "", o.flags(c), newVerifyBackup(o.Terminal))
+}
+
+// backupLine is a backup as commands show it.
+type backupLine struct {
+	File       string    `json:"file"`
+	Cluster    string    `json:"cluster"`
+	Made       time.Time `json:"made"`
+	LogEntries int64     `json:"log_entries"`
+	From       int64     `json:"from,omitzero"` // an earlier backup has the log before this entry
+	Bytes      int64     `json:"bytes,omitzero"`
+	State      string    `json:"state"` // SHA-256
+	SignedBy   []string  `json:"signed_by,omitzero"`
+}
+
+func lineOfBackup(path string, a backup.About) backupLine {
+	line := backupLine{
+		File: path, Cluster: a.Cluster, Made: a.Made, LogEntries: a.Entries(), From: a.From,
+		State: fmt.Sprintf("%x", a.State), SignedBy: a.Signers,
+	}
+	if info, err := os.Stat(path); err == nil {
+		line.Bytes = info.Size()
+	}
+	return line
+}
+
+func newVerifyBackup(t *term.Terminal) *cobra.Command {
+	var files []string
+	c := onNode(t, &cobra.Command{
+		Use:   "verify FILE...",
+		Short: "Check that backups can be restored",
+		Long: `Reads the whole backup, and writes nothing to the disk. Run it on a node of the cluster: strongroom serve can go on meanwhile.
+If the backup was made with --after, name the earlier ones too. For backups that nodes have made by themselves, name the folder or
+s3://BUCKET/PREFIX. Then the command checks the newest one.
+
+The command refuses a state that this node hasn't signed. Run it on another node than the one that has made the backup: an attacker with
+root there can make a false one. Write down the SHA-256 of the state. Before a restore, operators compare it with the text that they sign.`,
+		Example: `  strongroom backup verify monday.backup tuesday.backup --config n1.toml
+  strongroom backup verify s3://backups/main --config n1.toml`,
+		PreRun: func(_ *cobra.Command, args []string) { files = args },
+	}, func(ctx context.Context, cfg *config.Config) (any, error) {
+		chain, err := backups.Find(ctx, &cfg.Backup, files)
+		if err != nil {
+			return nil, err
+		}
+		pool, err := module.Open(ctx, cfg, cfg.CommandLogger(t.Err))
+		if err != nil {
+			return nil, err
+		}
+		defer pool.Close()
+		line := lineOfBackup(chain.Paths[len(chain.Paths)-1], chain.Newest())
+		err = chain.Read(ctx, pool, cluster.Config{}, t.Say, func(cfg cluster.Config, files []cluster.BackupFile) error {
+			return cluster.Verify(cfg, files, machine.Bulk, func(r cluster.Reader, signers []string) error {
+				s := machine.State{Reader: r}
+				line.SignedBy = signers
+				if err := backups.CheckSignedHere(ctx, pool, s, signers); err != nil {
+					return err
+				}
+				roster, _, failed := s.Roster()
+				versions, err := module.WrappingVersions(ctx, pool)
+				if err = errors.Join(failed, err); err == nil {
+					_, err = s.Revised(&roster, versions) // refuses what an old version has sealed that was destroyed
+				}
+				return err
+			})
+		})
+		if err != nil {
+			return nil, err
+		}
+		t.Say("the backup is good")
+		return line, nil
+	})
+	return c
+}

@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/appliance/internal/bootstrap"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/appliance/internal/safe"
+	"strongroom.internal/appliance/internal/term"
+)
+
+func newInit(t *term.Terminal, version string) *cobra.Command {
+	o := bootstrap.InitOptions{Safe: &safe.Safe{Terminal: t}, Version: version}
+	c := onNode(t, &cobra.Command{
+		Use:   "init --safe FILE --trust-domain DOMAIN --operator NAME=FILE...",
+		Short: "Found a new cluster on this node",
+		Long: `Makes the wrapping key of the cluster in the safe, and the other keys in the module of this node. Starts the key-usage
+log. The safe is a token apart from all nodes. Only it can pass the wrapping key on, so you need it again for each node that
+joins. The command reads the PIN of its security officer from the terminal without echo, or from stdin.
+
+Name the operators with their SSH public keys. Each makes a key with ssh-keygen -t ed25519, and gives away only the .pub file.
+
+With three operators or more, two of them must approve what gives power. One operator is enough for a lab: then one
+person can do everything.
+
+A data directory or a module that belongs to a cluster is refused. If it is interrupted, run the same command again:
+it continues. Then start the node with strongroom serve.`,
+		Example: "  strongroom init --config n1.toml --safe safe.toml --trust-domain strongroom.example --operator alice=alice.pub " +
+			"--operator bob=bob.pub --operator carol=carol.pub",
+	}, func(ctx context.Context, cfg *config.Config) (any, error) {
+		m, err := bootstrap.Init(ctx, cfg, cfg.CommandLogger(t.Err), o, t.Say)
+		return m, errors.Join(err, o.Safe.Close())
+	})
+	safeFlag(c, &o.Safe.Path)
+	c.Flags().StringVar(&o.TrustDomain, "trust-domain", "",
+		"Name of the cluster in every certificate, such as strongroom.example; it can't be changed")
+	c.Flags().StringArrayVar(&o.Operators, "operator", nil, operatorsHelp)
+	c.Flags().IntVar(&o.Approvals, "approvals", 0, "How many must approve what gives power (default 2, or 1 if there is one)")
+	_ = c.MarkFlagRequired("trust-domain")
+	_ = c.MarkFlagRequired("operator")
+	return c
+}
+
+func newJoin(t *term.Terminal) *cobra.Command {
+	var authority, safeKey string
+	var peers []string
+	var timeout time.Duration
+	c := onNode(t, &cobra.Command{
+		Use:   "join --peer https://HOST:PORT --authority FILE",
+		Short: "Join a cluster when its operators have approved it",
+		Long: `Makes the keys of this node in its module, and writes a request to join.json in the data directory. Give this file to
+an operator, who runs strongroom node admit join.json. When enough operators have approved exactly this request, run strongroom
+ceremony where the safe is. It wraps the keys of the cluster for this module alone. If this command is interrupted, run it again.
+
+The file authority.pem is in the data directory of each node. It tells this node which cluster is the right one.
+
+When this node has joined, start it with strongroom serve. It gets a vote when it has caught up.`,
+		Example: "  strongroom join --config n2.toml --peer https://n1.strongroom.example:7300 --authority authority.pem",
+		PreRunE: func(c *cobra.Command, _ []string) (err error) {
+			if peers, err = connect.NodeAddresses(peers); err != nil {
+				return usage(c, err)
+			}
+			return nil
+		},
+	}, func(ctx context.Context, cfg *config.Config) (any, error) {
+		trusted, err := os.ReadFile(authority)
+		if err != nil {
+			return nil, fmt.Errorf("reading the authority's certificate: %w", err)
+		}
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		o := bootstrap.JoinOptions{Peers: peers, Authority: trusted, SafeKey: safeKey}
+		return bootstrap.Join(ctx, cfg, cfg.CommandLogger(t.Err), o, t.Say)
+	})
+	c.Flags().StringSliceVar(&peers, "peer", nil, "API address of a node of the cluster; can be repeated")
+	c.Flags().StringVar(&authority, "authority", "", "File authority.pem of the cluster")
+	c.Flags().StringVar(&safeKey, "safe-key", "",
+		"SHA-256 of the safe's key, in hex; only if the cluster has another safe than at its founding")
+	c.Flags().DurationVar(&timeout, "timeout", 24*time.Hour, "Time to wait for the approval")
+	_ = c.MarkFlagRequired("peer")
+	_ = c.MarkFlagRequired("authority")
+	return c
+}
+
+func newRestore(t *term.Terminal) *cobra.Command {
+	o := &bootstrap.Restore{Terminal: t, Safe: &safe.Safe{Terminal: t}}
+	c := onNode(t, &cobra.Command{
+		Use:   "restore [FILE...]",
+		Short: "Go on after a disaster, from a backup or with the last node",
+		Long: `Do this only when most nodes are lost for good. Switch all others off first, and never start them again.
+
+With backups: run it on a new node with an initialised token. If the backup was made with --after, name the earlier ones too.
+Without backups: run it on the last node that is left. The cluster then goes on with the disk of this node, and you need no safe.
+
+The first time, it writes a text that says what is lost. As many operators as must approve read and sign it:
+
+  ssh-keygen -Y sign -n strongroom-act-v1 -f ~/.config/strongroom/alice/operator <begin-epoch.txt >alice.sig
+
+Then run it again, with each signature as --approval. Afterwards, start the node with strongroom serve, and let new ones join.`,
+		Example: `  strongroom restore monday.backup --config n4.toml --safe safe.toml
+  strongroom restore monday.backup --config n4.toml --safe safe.toml --approval alice.sig --approval bob.sig
+  strongroom restore --config n2.toml`,
+		PreRun: func(_ *cobra.Command, args []string) { o.Files = args },
+	}, func(ctx context.Context, cfg *config.Config) (any, error) {
+		m, err := o.Run(ctx, cfg)
+		return m, errors.Join(err, o.Safe.Close())
+	})
+	f := c.Flags()
+	f.StringVar(&o.Safe.Path, "safe", "", "Configuration of the safe: a TOML file with the table [module]; only with backups")
+	f.StringArrayVar(&o.Approvals, "approval", nil, "File with the signature of an operator; once for each")
+	f.StringVar(&o.Checkpoint, "checkpoint", "",
+		"File with the newest checkpoint of the key-usage log that an auditor or a witness has: it shows how much is lost")
+	return c
+}

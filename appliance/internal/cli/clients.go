@@ -1,0 +1,199 @@
+package cli
+
+import (
+	"crypto/sha256"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/datadir"
+)
+
+func newClient(o *connection) *cobra.Command {
+	return o.flags(noun("client", "Say who may use the API", `
+A client is a key that operators have let in. Front-ends ask whether somebody is the owner of an account, help desks read
+accounts, and auditors read the log.`,
+		newClientAdmit(o),
+		newClientKey(o),
+		&cobra.Command{
+			Use: "list", Short: "Show all clients, and when their keys end", Example: "  strongroom client list",
+			RunE: o.asking(func(q question) (any, error) { return q.GetClients(q.ctx) }),
+		},
+		o.suspension("client", "suspend CLIENT", "Refuse a client on all nodes, also on open connections"),
+		o.suspension("client", "reopen CLIENT", "Propose to let a suspended client in again"),
+		newClientRenew(o),
+	))
+}
+
+// suspension is a command that suspends a client or a tenant, or reopens it.
+func (o *connection) suspension(of, use, short string) *cobra.Command {
+	example := "acme"
+	if of == "client" {
+		example = "spiffe://strongroom.example/tenant/acme/frontend/web-1"
+	}
+	c := &cobra.Command{Use: use, Short: short}
+	c.Example = fmt.Sprintf("  strongroom %s %s %s", of, c.Name(), example)
+	c.RunE = o.asking(func(q question) (any, error) {
+		r := wire.Suspension{Client: q.args[0], Reopen: c.Name() == "reopen"}
+		if of == "tenant" {
+			r.Client, r.Tenant = "", r.Client
+		}
+		return q.Suspend(q.ctx, r)
+	})
+	return c
+}
+
+func newClientAdmit(o *connection) *cobra.Command {
+	var r wire.ClientRequest
+	var lifetime time.Duration
+	var out, public string
+	c := &cobra.Command{
+		Use:   "admit --role ROLE --name NAME (--public-key FILE | --out FOLDER)",
+		Short: "Propose to let a client in",
+		Long: `With --public-key, lets in the key that strongroom client key has made on the client's machine. With --out, makes a key
+on this machine, and writes cert.pem, authority.pem and key.pem, which only its owner can read, to a folder.
+
+The key ends after seven days: have the client run strongroom client renew every day.`,
+		Example: `  strongroom client admit --role frontend --tenant acme --name web-1 --public-key web-1.pub
+  strongroom client admit --role auditor --name jo --lifetime 720h --out jo`,
+		PreRunE: func(c *cobra.Command, _ []string) error {
+			switch roles := []string{"frontend", "verifier", "enroller", "helpdesk", "auditor"}; {
+			case !slices.Contains(roles, r.Role):
+				return usage(c, fmt.Errorf("--role: %q is none of %s", r.Role, strings.Join(roles, ", ")))
+			case r.Role == "auditor" && r.Tenant != "":
+				return usage(c, errors.New("an auditor reads the log of all tenants: leave out --tenant"))
+			case r.Role != "auditor" && r.Tenant == "":
+				return usage(c, fmt.Errorf("the role %s needs --tenant", r.Role))
+			}
+			if (out == "") == (public == "") {
+				return usage(c, errors.New("give either --public-key or --out"))
+			}
+			return nil
+		},
+		RunE: o.asking(func(q question) (_ any, err error) {
+			if r.Tenant != "" {
+				if _, err := o.tenant(q, r.Tenant); err != nil {
+					return nil, err
+				}
+			}
+			if public != "" {
+				r.PublicKey, err = readPublicKey(public)
+			} else {
+				r.PublicKey, err = client.Folder(out).NewKey()
+			}
+			if err != nil {
+				return nil, err
+			}
+			r.LifetimeSeconds = int64(lifetime / time.Second)
+			cluster, err := q.GetCluster(q.ctx)
+			if err != nil {
+				return nil, err
+			}
+			identity := "spiffe://" + cluster.TrustDomain + "/" + r.Role + "/" + r.Name
+			if r.Tenant != "" {
+				identity = "spiffe://" + cluster.TrustDomain + "/tenant/" + r.Tenant + "/" + r.Role + "/" + r.Name
+			}
+			o.wanted = []string{
+				"client: " + strconv.QuoteToASCII(identity), fmt.Sprintf("key: SHA-256 %x", sha256.Sum256(r.PublicKey)),
+			}
+			p, err := q.AdmitClient(q.ctx, r)
+			if err != nil || public != "" {
+				return p, err
+			}
+			authority, err := client.Folder(o.credentials).Authority()
+			if err != nil {
+				return nil, err
+			}
+			return p, client.Folder(out).Finish(identity, authority)
+		}),
+	}
+	flagsFor(c, &r, "lifetime_seconds")
+	o.newTenantFlag(c)
+	c.Flags().StringVar(&out, "out", "", "Folder for a new key and the certificates")
+	c.Flags().StringVar(&public, "public-key", "", "File with the client's public key (PKIX, PEM or DER)")
+	c.Flags().DurationVar(&lifetime, "lifetime", 365*24*time.Hour, "How long the client may renew its key")
+	for _, name := range []string{"role", "name"} {
+		_ = c.MarkFlagRequired(name)
+	}
+	_ = c.MarkFlagDirname("out")
+	_ = c.MarkFlagFilename("public-key", "pub", "pem")
+	return c
+}
+
+func newClientKey(t *connection) *cobra.Command {
+	var authority string
+	c := &cobra.Command{
+		Use:   "key FOLDER --authority FILE",
+		Short: "Make a client's key on its own machine, and print the public half",
+		Long: `Writes the client's credentials to a new folder. Give the public key to an operator. The text that the operators sign has
+its SHA-256: compare it with the one that this command shows.`,
+		Example: "  strongroom client key web-1 --authority authority.pem >web-1.pub",
+		RunE: func(_ *cobra.Command, args []string) error {
+			folder := client.Folder(args[0])
+			known, err := os.ReadFile(authority)
+			if err != nil {
+				return fmt.Errorf("reading the authority's certificate: %w; it is in the data directory of each node", err)
+			}
+			public, err := folder.NewKey()
+			if err != nil {
+				return err
+			}
+			if err := errors.Join(folder.Finish(filepath.Base(args[0]), known), datadir.HandOverKey(folder)); err != nil {
+				return err
+			}
+			t.Say("key: SHA-256 %x", sha256.Sum256(public))
+			return writeNewFile(t.Terminal, newFile{text: pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public})})
+		},
+	}
+	c.Flags().StringVar(&authority, "authority", "", "File authority.pem of the cluster")
+	_ = c.MarkFlagRequired("authority")
+	_ = c.MarkFlagFilename("authority", "pem")
+	return c
+}
+
+func newClientRenew(o *connection) *cobra.Command {
+	return &cobra.Command{
+		Use:   "renew",
+		Short: "Put a new key in the place of yours",
+		Long: `For front-ends, help desks and auditors: run it every day. The old key works for ten more minutes. If it is
+interrupted, run it again.`,
+		Example: "  strongroom client renew --credentials web-1",
+		RunE: o.asking(func(q question) (any, error) {
+			folder := client.Folder(o.credentials)
+			renewed, err := folder.Renew(q.ctx, q.Client)
+			return renewed, errors.Join(err, datadir.HandOverKey(folder))
+		}),
+	}
+}
+
+// Operators are warned this long before the end of a client's admission, and of its key.
+const (
+	admissionWarning = 21 * 24 * time.Hour
+	keyWarning       = 2 * 24 * time.Hour
+)
+
+// endingClients has a warning for each client that works now, and will be refused soon.
+func endingClients(all []wire.Client, now time.Time) (warnings []string) {
+	for _, c := range all {
+		switch {
+		case c.Suspended || c.Replaced || !now.Before(c.EndsAt):
+		case c.EndsAt.Sub(now) < keyWarning && c.EndsAt.Before(c.RenewUntil):
+			warnings = append(warnings, fmt.Sprintf("client %s: its key ends at %s. Run `strongroom client renew` on its machine",
+				c.Identity, c.EndsAt.Format(time.RFC3339)))
+		case c.RenewUntil.Sub(now) < admissionWarning:
+			warnings = append(warnings, fmt.Sprintf("client %s: its admission ends at %s. Run `strongroom client admit` again",
+				c.Identity, c.RenewUntil.Format(time.RFC3339)))
+		}
+	}
+	return warnings
+}

@@ -1,0 +1,121 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/appliance/internal/backups"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/datadir"
+	"strongroom.internal/appliance/internal/module"
+	"strongroom.internal/appliance/internal/term"
+)
+
+// configFlag adds --config to a command of a node.
+func configFlag(c *cobra.Command, path *string) {
+	c.Flags().StringVar(path, "config", datadir.DefaultConfig, "Configuration of the node (TOML)")
+	_ = c.MarkFlagFilename("config", "toml")
+}
+
+// onNode makes a command that works with the configuration of a node, and so with its PINs. It prints the answer if
+// there is one.
+func onNode(
+	t *term.Terminal, c *cobra.Command, work func(context.Context, *config.Config) (answer any, err error),
+) *cobra.Command {
+	var path string
+	configFlag(c, &path)
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		cfg, err := config.Load(path)
+		if err != nil {
+			return err
+		}
+		if err := module.Harden(); err != nil {
+			t.Say("this process could not be hardened: %v", err)
+		}
+		if err := errors.Join(datadir.CheckLinks(cfg.Node.DataDir), datadir.CheckLinks(datadir.TokenDir(cfg.Module.SoftHSM2Conf))); err != nil {
+			return err
+		}
+		answer, err := work(c.Context(), cfg)
+		if err = errors.Join(err, datadir.HandOver(cfg)); err != nil || answer == nil {
+			return err
+		}
+		return t.Print(answer)
+	}
+	return c
+}
+
+func newConfig(t *term.Terminal) *cobra.Command {
+	return noun("config", "Check the configuration of a node, or print one to start from", "",
+		newConfigCheck(t),
+		newExample(t, "Print a commented configuration with every key", "  strongroom config example >n1.toml",
+			config.Example))
+}
+
+func newConfigCheck(t *term.Terminal) *cobra.Command {
+	var withoutModule bool
+	c := onNode(t, &cobra.Command{
+		Use:   "check",
+		Short: "Check the configuration, the files that it names, and the module",
+		Long: `Run it as the user of the service, or as root if the module has a user of its own. It logs in to the module, so a
+wrong PIN costs one of the tries. The module is left as it is.`,
+		Example: "  strongroom config check --config n1.toml",
+	}, func(ctx context.Context, cfg *config.Config) (any, error) {
+		_, err := datadir.ServingIdentity(cfg)
+		if errors.Is(err, datadir.ErrNoIdentity) {
+			err = nil
+		}
+		err = errors.Join(err, checkListeners(cfg), backups.CheckStore(&cfg.Backup))
+		if withoutModule {
+			return nil, err
+		}
+		if err := errors.Join(err, cfg.CheckService()); err != nil {
+			return nil, err
+		}
+		report, err := module.Check(ctx, cfg)
+		if err != nil {
+			return nil, fmt.Errorf("testing the module: %w", err)
+		}
+		return struct {
+			Config string `json:"config"`
+			Node   string `json:"node"`
+			Module string `json:"module"`
+			OK     bool   `json:"ok"`
+		}{cfg.Path(), cfg.Node.ID, report.Module, true}, nil
+	})
+	c.Flags().BoolVar(&withoutModule, "without-module", false, "Leave out the module and its PIN, and print only problems")
+	return c
+}
+
+// checkListeners finds addresses that aren't those of this machine. It leaves the ports alone, because the node may be running.
+func checkListeners(cfg *config.Config) (problems error) {
+	for _, x := range [][2]string{
+		{"cluster.listen", cfg.Cluster.Listen},
+		{"api.listen", cfg.API.Listen},
+		{"api.metrics_listen", cfg.API.MetricsListen},
+		{"audit.public_listen", cfg.Audit.PublicListen},
+	} {
+		if host, _, _ := net.SplitHostPort(x[1]); host != "" {
+			l, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+			if err != nil {
+				problems = errors.Join(problems, fmt.Errorf("%s: %q must be an address of this machine: %w", x[0], host, err))
+				continue
+			}
+			_ = l.Close()
+		}
+	}
+	return problems
+}
+
+// newExample is a command that prints a text to start from.
+func newExample(t *term.Terminal, short, example, text string) *cobra.Command {
+	return &cobra.Command{
+		Use:     "example",
+		Short:   short,
+		Example: example,
+		RunE:    func(*cobra.Command, []string) error { return writeNewFile(t, newFile{text: []byte(text)}) },
+	}
+}

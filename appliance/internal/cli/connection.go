@@ -1,0 +1,210 @@
+package cli
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/crypto/ssh"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/appliance/internal/term"
+)
+
+// connection is how a command reaches the cluster: its flags count first, then the client's configuration.
+type connection struct {
+	*term.Terminal
+	configPath  string
+	nodes       []string
+	credentials string
+	timeout     time.Duration
+	newTenant   bool
+
+	key, stepUp string     // the headers Idempotency-Key and Step-Up
+	operator    ssh.Signer // nil for other clients
+	wanted      []string   // lines of the proposal that a command asks for: see asked
+}
+
+// flags adds the flags to a command and all under it.
+func (o *connection) flags(c *cobra.Command) *cobra.Command {
+	f := c.PersistentFlags()
+	f.StringVar(&o.configPath, "client-config", "",
+		"TOML file with nodes and credentials (default ~/.config/strongroom/client.toml)")
+	f.StringSliceVar(&o.nodes, "nodes", nil, "API addresses of the cluster's nodes: HOST:PORT,...")
+	f.StringVar(&o.credentials, "credentials", "", "Folder with authority.pem, and cert.pem and key.pem, or the SSH key of an operator")
+	f.DurationVar(&o.timeout, "timeout", 15*time.Second, "Time for a request, with its repetitions on other nodes")
+	_ = c.MarkPersistentFlagDirname("credentials")
+	_ = c.MarkPersistentFlagFilename("client-config", "toml")
+	return c
+}
+
+// requestFlags adds the headers of requests about accounts.
+func (o *connection) requestFlags(c *cobra.Command) *cobra.Command {
+	f := c.PersistentFlags()
+	f.StringVar(&o.key, "idempotency-key", "",
+		"Repeat a request safely: for ten minutes, the same key gets the same answer (default: a new key)")
+	f.StringVar(&o.stepUp, "step-up", "", "Id of a sign-in with the purpose change that a code has just finished")
+	return o.flags(c)
+}
+
+// resolve fills in from the client's configuration what the flags leave open.
+func (o *connection) resolve() ([]string, *tls.Config, error) {
+	nodes, credentials := o.nodes, o.credentials
+	if len(nodes) == 0 || credentials == "" {
+		c, err := o.read()
+		if err != nil {
+			return nil, nil, err
+		}
+		if len(nodes) == 0 {
+			nodes = c.Nodes
+		}
+		if credentials == "" {
+			credentials = c.Credentials
+		}
+	}
+	if len(nodes) == 0 || credentials == "" {
+		return nil, nil, term.WithExit(term.ExitUsage, errors.New(
+			"give --nodes and --credentials, or write both to ~/.config/strongroom/client.toml"))
+	}
+	nodes, err := connect.NodeAddresses(nodes)
+	if err != nil {
+		return nil, nil, term.WithExit(term.ExitUsage, fmt.Errorf("--nodes: %w", err))
+	}
+	o.credentials = credentials
+	config, err := o.clientTLS()
+	return nodes, config, err
+}
+
+// clientTLS reads credentials: the SSH key of an operator, or the folder of another client.
+func (o *connection) clientTLS() (_ *tls.Config, err error) {
+	folder := client.Folder(o.credentials)
+	if o.operator, err = operatorKey(o.Terminal, o.credentials); err != nil {
+		return nil, err
+	}
+	if o.operator != nil {
+		return folder.Session(o.operator)
+	}
+	return folder.TLS()
+}
+
+// read gives an empty configuration when there is no file and none was named.
+func (o *connection) read() (c connect.ClientConfig, err error) {
+	path := o.configPath
+	if path == "" {
+		dir, err := os.UserConfigDir()
+		if err != nil {
+			return c, nil
+		}
+		path = filepath.Join(dir, "strongroom", "client.toml")
+		if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+			return c, nil
+		}
+	}
+	err = config.ReadInto(path, &c)
+	return c, err
+}
+
+// connect makes the client. It also returns the TLS configuration, which has the credentials.
+func (o *connection) connect() (*client.Client, *tls.Config, error) {
+	nodes, config, err := o.resolve()
+	if err != nil {
+		return nil, nil, err
+	}
+	cluster, err := client.New(client.Config{Nodes: nodes, TLS: config, Timeout: o.timeout})
+	if err != nil {
+		return nil, nil, term.WithExit(term.ExitUsage, err)
+	}
+	return cluster, config, nil
+}
+
+// open makes the client, and a context that bounds one request.
+func (o *connection) open(ctx context.Context) (*client.Client, context.Context, func(), error) {
+	cluster, _, err := o.connect()
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	if o.key != "" {
+		ctx = client.WithIdempotencyKey(ctx, o.key)
+	}
+	return cluster, client.WithStepUp(ctx, o.stepUp), func() { cancel(); cluster.Close() }, nil
+}
+
+// question is one request of a command to the cluster, with the arguments of the command.
+type question struct {
+	*client.Client
+	ctx  context.Context
+	args []string
+}
+
+// newFile is an answer that goes to a new file as it is, or to stdout if there is no path.
+type newFile struct {
+	path string
+	text []byte
+}
+
+// asking is the work of a command that asks the cluster something and prints the answer. If there is none, it says that
+// it is done.
+func (o *connection) asking(ask func(question) (answer any, err error)) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		cluster, ctx, end, err := o.open(c.Context())
+		if err != nil {
+			return err
+		}
+		defer end()
+		answer, err := ask(question{cluster, ctx, args})
+		if err != nil {
+			return err
+		}
+		if p, is := answer.(*wire.Proposal); is && p.State == "open" && o.operator != nil && !slices.Contains(voting, c.Name()) {
+			if err := asked(c, args, p, o.wanted); err != nil {
+				return err
+			}
+			if answer, err = o.sign(question{cluster, c.Context(), args}, p); err != nil {
+				return err
+			}
+		}
+		if p, is := answer.(*wire.Proposal); is && p.State == "done" && strings.Contains(p.Text, "\nact: set-operators\n") {
+			o.Say("now run `strongroom ceremony`: until then, the safe believes the former operators")
+		}
+		switch answer := answer.(type) {
+		case nil:
+			o.Say("done")
+			return nil
+		case printed:
+			return nil
+		case newFile:
+			return writeNewFile(o.Terminal, answer)
+		}
+		if err := o.Print(answer); err != nil {
+			return err
+		}
+		return refusal(answer)
+	}
+}
+
+// voting are the commands that show or reject a proposal, and don't have it signed.
+var voting = []string{"show", "reject"}
+
+// refusal gives an answer that isn't what was asked for an exit code of its own.
+func refusal(answer any) error {
+	if p, is := answer.(*wire.Proposal); is && p.State == "failed" {
+		return term.WithExit(term.ExitRefused, fmt.Errorf("it was approved and could not be done: %s", p.Outcome))
+	}
+	a, ok := answer.(*wire.Answer)
+	if !ok || a.Outcome == wire.Accepted || a.Outcome == wire.Done || a.Outcome == wire.Sent {
+		return nil
+	}
+	return term.WithExit(term.ExitRefused, fmt.Errorf("the outcome is %s", a.Outcome))
+}

@@ -1,0 +1,25 @@
+package cli
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestClientConfigRefusesUnknownKeys(t *testing.T) {
+	path := t.TempDir() + "/client.toml"
+	if err := os.WriteFile(path, []byte("nodes = [\"a:1\"]\ncredentials = \"c\"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	o := &connection{configPath: path}
+	c, err := o.read()
+	if err != nil || c.Nodes[0] != "a:1" || !strings.HasSuffix(c.Credentials, "/c") || c.Credentials[0] != '/' {
+		t.Errorf("got %+v, %v", c, err)
+	}
+	if err := os.WriteFile(path, []byte("node = \"a:1\"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := o.read(); err == nil || !strings.Contains(err.Error(), "node: no such key") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -1,0 +1,211 @@
+package cli
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/appliance/internal/console"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/audit/export"
+)
+
+func newConsole(o *connection) *cobra.Command {
+	var address, policy string
+	c := &cobra.Command{
+		Use:   "console",
+		Short: "Watch the cluster in your browser",
+		Long: `Serves the console on this machine until Ctrl-C, and opens it. It asks the cluster with your key, as an operator or an
+auditor, so the browser needs no certificate. The console only reads. An operator's session ends after 12 hours.
+
+Each link works once, and the command then prints the next one. On another machine, give --listen a port, and forward it with
+ssh -L.
+
+The browser verifies the proofs of entries itself. Give --policy, or it has to believe the keys that the cluster names.`,
+		Example: "  strongroom console --policy strongroom.policy",
+		RunE: func(c *cobra.Command, _ []string) error {
+			v, err := o.newViewer(policy)
+			if err != nil {
+				return err
+			}
+			defer v.close()
+			if _, err := v.cluster.GetCluster(c.Context()); err != nil { // a wrong key is easier to correct here
+				return err
+			}
+			listener, err := connect.ListenLoopback(address)
+			if err != nil {
+				return err
+			}
+			open := term.IsTerminal(o.Out) && os.Getenv("DISPLAY")+os.Getenv("WAYLAND_DISPLAY") != ""
+			o.Say("open this link; Ctrl-C ends the console")
+			return connect.ServeHTTP(c.Context(), listener, console.New(console.Config{
+				Sources: v.sources(), Explain: term.Explain,
+				Ticket: func(fragment string) {
+					link := "http://" + listener.Addr().String() + "/" + fragment
+					if fmt.Fprintln(o.Out, link); open {
+						open = false
+						go func() { _ = exec.Command("xdg-open", link).Run() }() // if it fails, the person has the link
+					}
+				},
+			}))
+		},
+	}
+	c.Flags().StringVar(&address, "listen", "127.0.0.1:0", "Loopback address for the browser; the port 0 is any free one")
+	c.Flags().StringVar(&policy, "policy", "", "File with the keys that have to sign the log (default: those that the cluster names)")
+	return o.flags(c)
+}
+
+// viewer gets what the console shows.
+type viewer struct {
+	*inspector
+	policyText []byte // nil: the cluster's own
+	policy     *audit.Policy
+}
+
+func (o *connection) newViewer(policy string) (v viewer, err error) {
+	if policy != "" {
+		if v.policyText, err = os.ReadFile(policy); err != nil {
+			return v, fmt.Errorf("reading the policy: %w", err)
+		}
+		if v.policy, err = audit.ParsePolicy(v.policyText); err != nil {
+			return v, fmt.Errorf("%s: %w", policy, err)
+		}
+	}
+	v.inspector, err = o.inspect()
+	return v, err
+}
+
+func (v viewer) sources() map[string]console.Source {
+	return map[string]console.Source{
+		"overview": v.overview, "tenants": v.tenants, "entries": v.entries, "proof": v.proof, "export": v.export,
+		"proposals": func(r *http.Request) (any, error) { return v.cluster.GetProposals(r.Context()) },
+		"clients":   func(r *http.Request) (any, error) { return v.cluster.GetClients(r.Context()) },
+		"cluster":   func(r *http.Request) (any, error) { return v.cluster.GetCluster(r.Context()) },
+	}
+}
+
+// verifications are counted by one node since its start.
+type verifications struct {
+	Outcomes map[string]float64 `json:"outcomes"`
+	Buckets  map[string]float64 `json:"buckets"` // how many took at most so many seconds
+}
+
+var verificationMetric = regexp.MustCompile(`^strongroom_api_request(?:s_total|_seconds_bucket)\{.*\b(outcome|le)="([^"]+)".*\} ([0-9.e+]+)\n`)
+
+func countVerifications(metrics []byte) *verifications {
+	v := &verifications{map[string]float64{}, map[string]float64{}}
+	for line := range bytes.Lines(metrics) {
+		if !bytes.Contains(line, []byte(`/verifications"`)) {
+			continue
+		}
+		if found := verificationMetric.FindStringSubmatch(string(line)); found != nil {
+			into := map[string]map[string]float64{"outcome": v.Outcomes, "le": v.Buckets}[found[1]]
+			if n, err := strconv.ParseFloat(found[3], 64); err == nil {
+				into[found[2]] = n
+			}
+		}
+	}
+	return v
+}
+
+func (v viewer) overview(r *http.Request) (any, error) {
+	s, err := v.status(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	counts := make([]*verifications, len(s.Nodes)) // nil: the node doesn't answer
+	var asking sync.WaitGroup
+	for i, n := range s.Nodes {
+		if n.Version == "" {
+			continue
+		}
+		asking.Go(func() {
+			if metrics, err := v.get(r.Context(), n.APIAddress, "/metrics"); err == nil {
+				counts[i] = countVerifications(metrics)
+			}
+		})
+	}
+	asking.Wait()
+	return map[string]any{"status": s, "warnings": s.warnings(), "counts": counts}, nil
+}
+
+// tenants asks the leader if it can: only the leader knows why a delivery fails.
+func (v viewer) tenants(r *http.Request) (any, error) {
+	ctx := r.Context()
+	known, err := v.cluster.GetTenants(ctx)
+	if err != nil {
+		return nil, err
+	}
+	seen, err := v.cluster.GetCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	leader := slices.IndexFunc(seen.Nodes, func(n wire.Node) bool { return n.Leader })
+	var all []*wire.Tenant
+	for _, name := range known.Names {
+		t := &wire.Tenant{}
+		if leader < 0 || v.read(ctx, seen.Nodes[leader].APIAddress, "/v1/tenants/"+name, t) != nil {
+			leader = -1
+			if t, err = v.cluster.GetTenant(ctx, name); err != nil {
+				return nil, err
+			}
+		}
+		all = append(all, t)
+	}
+	return all, nil
+}
+
+func (v viewer) entries(r *http.Request) (any, error) {
+	q := wire.LogQuery{Limit: 25}
+	for _, f := range fieldsOf(&q) {
+		if text := strings.TrimSpace(r.FormValue(f.name)); text != "" {
+			if err := f.Set(text); err != nil {
+				return nil, fmt.Errorf("%s: %w", f.name, err)
+			}
+		}
+	}
+	q.From, q.To = wholeDay(q.From), wholeDay(q.To)
+	return v.cluster.GetLogEntries(r.Context(), q)
+}
+
+// proof isn't verified here: the browser does that.
+func (v viewer) proof(r *http.Request) (any, error) {
+	index, err := strconv.ParseInt(r.FormValue("entry"), 10, 64)
+	if err != nil {
+		return nil, fmt.Errorf("entry: %q must be a whole number", r.FormValue("entry"))
+	}
+	proof, err := v.cluster.GetLogProof(r.Context(), wire.LogProofQuery{Entry: &index})
+	policy := v.policyText
+	if err == nil && policy == nil {
+		policy, err = clusterLog{v.cluster}.Policy(r.Context())
+	}
+	return map[string]any{"proof": string(proof), "policy": string(policy), "own_policy": v.policy != nil}, err
+}
+
+func (v viewer) export(r *http.Request) (any, error) {
+	dir, err := os.MkdirTemp("", "strongroom-export-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir) // the open file stays
+	config := export.Config{
+		Out: filepath.Join(dir, "log.tar"), Policy: v.policy, Asked: export.Asked{From: r.FormValue("from"), To: r.FormValue("to")},
+	}
+	if _, err := export.Run(r.Context(), clusterLog{v.cluster}, config); err != nil {
+		return nil, err
+	}
+	return os.Open(config.Out)
+}

@@ -1,0 +1,211 @@
+package cli
+
+import (
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api/wire"
+)
+
+func newCredential(o *connection) *cobra.Command {
+	var change wire.CredentialChange
+	return o.requestFlags(noun("credential", "Add, list, change, confirm and remove credentials of an account", `
+A credential is anything that can prove something for an account: a device, an authenticator app, a phone, a trusted
+browser, an app password or a recovery key.`,
+		newCredentialAdd(o),
+		&cobra.Command{
+			Use:     "list ACCOUNT",
+			Short:   "List the credentials of an account",
+			Example: "  strongroom credential list alice",
+			RunE: o.asking(func(q question) (any, error) {
+				a, err := q.GetAccount(q.ctx, q.args[0])
+				if err != nil {
+					return nil, err
+				}
+				return a.Credentials, nil
+			}),
+		},
+		flagsFor(&cobra.Command{
+			Use:     "change ACCOUNT CREDENTIAL",
+			Short:   "Rename a credential, or report a device lost",
+			Example: "  strongroom credential change alice x9d3hf6kq2wv7ran --state lost",
+			RunE: o.asking(func(q question) (any, error) {
+				return q.ChangeCredential(q.ctx, q.args[0], q.args[1], change)
+			}),
+		}, &change),
+		newCredentialConfirm(o), newCredentialRemove(o)))
+}
+
+// newKind is a command that adds a credential of one kind.
+type newKind struct {
+	command cobra.Command
+	details any                             // the type with what is special about the kind; nil: nothing
+	prepare func(*wire.NewCredential) error // says what the kind is, and reads what isn't a flag
+}
+
+func (k newKind) make(o *connection) *cobra.Command {
+	var r wire.NewCredential
+	c := &k.command
+	c.PreRunE = func(*cobra.Command, []string) error { return k.prepare(&r) }
+	c.RunE = o.asking(func(q question) (any, error) { return q.AddCredential(q.ctx, q.args[0], r) })
+	flagsFor(c, &r, "recovery_key")
+	if k.details != nil {
+		flagsFor(c, k.details, "id", "name")
+	}
+	return c
+}
+
+func newCredentialAdd(o *connection) *cobra.Command {
+	var authenticator wire.Authenticator
+	var phone wire.Phone
+	var password wire.AppPassword
+	return noun("add", "Add a credential", `
+An account that has a device, or protection, needs a fresh second factor for this: finish a sign-in with the purpose
+change (strongroom sign-in begin ACCOUNT --purpose change), and name it in --step-up. Secrets are shown once, alone on
+stdout.`, newCredentialAddDevice(o), newKind{
+		command: cobra.Command{
+			Use:   "authenticator ACCOUNT",
+			Short: "Show a new seed for an authenticator app, once",
+			Long: `Prints an otpauth URI. Everybody who sees it can make codes. The policy has to allow it:
+allow_reveal. With --output json, the answer also has a QR code (SVG). To add a seed that exists, see strongroom
+account import.`,
+			Example: `  strongroom credential add authenticator alice --issuer "Example Bank"`,
+		},
+		details: &authenticator,
+		prepare: func(r *wire.NewCredential) error { r.Authenticator = &authenticator; return nil },
+	}.make(o), newKind{
+		command: cobra.Command{
+			Use:   "phone ACCOUNT",
+			Short: "Add a phone, to which codes can be sent",
+			Long: `Reads the number from stdin, in E.164 format. Then confirm the phone with the code that it gets
+(strongroom credential confirm).`,
+			Example: "  strongroom credential add phone alice --channel text",
+		},
+		details: &phone,
+		prepare: func(r *wire.NewCredential) (err error) {
+			r.Phone = &phone
+			phone.Number, err = o.WireSecret("Number")
+			return err
+		},
+	}.make(o), newKind{
+		command: cobra.Command{
+			Use:   "app-password ACCOUNT",
+			Short: "Show a password for a program that can't ask for a code, once",
+			Long: `The password opens its service without a second factor. The policy has to allow it:
+allow_app_passwords. --expires-at also takes a duration from now.`,
+			Example: "  strongroom credential add app-password alice --name Mail --service imap --expires-at 8760h",
+		},
+		details: &password,
+		prepare: func(r *wire.NewCredential) error { r.AppPassword = &password; return nil },
+	}.make(o), newKind{
+		command: cobra.Command{
+			Use:     "recovery-key ACCOUNT",
+			Short:   "Show a recovery key for two-step verification, once",
+			Long:    "It replaces the old key.",
+			Example: "  strongroom credential add recovery-key alice",
+		},
+		prepare: func(r *wire.NewCredential) error { r.RecoveryKey = true; return nil },
+	}.make(o))
+}
+
+func newCredentialAddDevice(o *connection) *cobra.Command {
+	var device wire.Device
+	var keyFile string
+	c := newKind{
+		command: cobra.Command{
+			Use:   "device ACCOUNT --public-key FILE",
+			Short: "Trust a device by its public key",
+			Long: `The device makes a P-256 key. The answer has the device's certificate, and its seed, sealed to that
+key: only the device can open it. It is JSON, for the device.`,
+			Example: `  strongroom credential add device alice --public-key phone.pem --name "Alice's phone"`,
+		},
+		details: &device,
+		prepare: func(r *wire.NewCredential) (err error) {
+			o.Format = "json"
+			r.Device = &device
+			device.PublicKey, err = readPublicKey(keyFile)
+			return err
+		},
+	}.make(o)
+	c.Flags().StringVar(&keyFile, "public-key", "", "File with the P-256 key of the device (PKIX, PEM or DER)")
+	_ = c.MarkFlagRequired("public-key")
+	return c
+}
+
+func readPublicKey(path string) ([]byte, error) {
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("reading the public key: %w", err)
+	}
+	block, _ := pem.Decode(raw)
+	switch {
+	case block == nil:
+		return raw, nil
+	case block.Type != "PUBLIC KEY":
+		return nil, fmt.Errorf("reading the public key: %s has a %s", path, block.Type)
+	}
+	return block.Bytes, nil
+}
+
+func newCredentialConfirm(o *connection) *cobra.Command {
+	var r wire.Confirmation
+	var resynchronise bool
+	c := &cobra.Command{
+		Use:   "confirm ACCOUNT CREDENTIAL",
+		Short: "Confirm a phone with its code, or set the clock of an authenticator",
+		Long: `Reads the code that was sent to a phone from stdin. With --resynchronise, it reads two codes that an
+authenticator showed one after the other, each on a line. Wrong codes are charged to the account.`,
+		Example: `  strongroom credential confirm alice k2v5qhxn7ayd3wcr
+  strongroom credential confirm alice c4tq7m2zyh5wn8kd --resynchronise`,
+		PreRunE: func(*cobra.Command, []string) (err error) {
+			if !resynchronise {
+				r.Code, err = o.WireSecret("Code")
+				return err
+			}
+			for _, name := range []string{"First code", "Next code"} {
+				code, err := o.WireSecret(name)
+				if err != nil {
+					return err
+				}
+				r.Codes = append(r.Codes, code)
+			}
+			return nil
+		},
+		RunE: o.asking(func(q question) (any, error) { return q.ConfirmCredential(q.ctx, q.args[0], q.args[1], r) }),
+	}
+	c.Flags().BoolVar(&resynchronise, "resynchronise", false,
+		"Find the clock or counter of an authenticator by two codes")
+	return c
+}
+
+func newCredentialRemove(o *connection) *cobra.Command {
+	var r wire.Removal
+	var all wire.Removals
+	c := &cobra.Command{
+		Use:   "remove ACCOUNT [CREDENTIAL]",
+		Short: "Remove a credential, or all browsers or app passwords",
+		Long:  "The trust has ended on every node when the outcome is done. The last credential takes a wait, as the deletion of an account.",
+		Example: `  strongroom credential remove alice x9d3hf6kq2wv7ran
+  strongroom credential remove alice --kind app_password`,
+		PreRunE: func(c *cobra.Command, args []string) error {
+			if (all.Kind != "") == (len(args) == 2) {
+				return usage(c, errors.New("name a credential, or give --kind"))
+			}
+			if all.Kind != "" {
+				return o.Confirm(args[0], fmt.Sprintf("This removes every %s of account %s.", all.Kind, args[0]))
+			}
+			return o.Confirm(args[1], fmt.Sprintf("This removes credential %s of account %s.", args[1], args[0]))
+		},
+		RunE: o.asking(func(q question) (any, error) {
+			if all.Kind != "" {
+				return nil, q.RemoveCredentials(q.ctx, q.args[0], all)
+			}
+			return q.RemoveCredential(q.ctx, q.args[0], q.args[1], r)
+		}),
+	}
+	return flagsFor(flagsFor(c, &r), &all)
+}

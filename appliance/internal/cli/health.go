@@ -1,0 +1,67 @@
+package cli
+
+import (
+	"context"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/appliance/internal/daemon"
+	"strongroom.internal/appliance/internal/term"
+)
+
+func newHealth(o *connection) *cobra.Command {
+	var path string
+	c := &cobra.Command{
+		Use:   "health",
+		Short: "Ask whether nodes can verify codes now",
+		Long: `With --config, it asks the node of that configuration on api.metrics_listen, which needs no
+certificate: for health checks on the machine itself. Without, it asks each of --nodes. Exit code 3: a node is not
+ready.`,
+		Example: "  strongroom health --config /etc/strongroom/strongroom.toml",
+	}
+	c.Flags().StringVar(&path, "config", "", "Configuration of the node on this machine")
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
+		defer cancel()
+		var all []daemon.Health
+		var err error
+		if path != "" {
+			all, err = daemon.LocalHealth(ctx, path)
+		} else {
+			all, err = o.health(ctx)
+		}
+		if err != nil {
+			return err
+		}
+		if err := o.Print(all); err != nil {
+			return err
+		}
+		for _, n := range all {
+			if !n.Ready {
+				return term.WithExit(term.ExitNoQuorum, errors.New("not every node is ready"))
+			}
+		}
+		return nil
+	}
+	return o.flags(c)
+}
+
+func (o *connection) health(ctx context.Context) ([]daemon.Health, error) {
+	in, err := o.inspect()
+	if err != nil {
+		return nil, err
+	}
+	defer in.close()
+	all := make([]daemon.Health, len(in.nodes))
+	for i, address := range in.nodes {
+		all[i].Node = address
+		lacks, err := in.lacks(ctx, address)
+		if err != nil {
+			all[i].Problem = err.Error()
+			continue
+		}
+		all[i].Ready, all[i].Problem = len(lacks) == 0, problemsOf(lacks)
+	}
+	return all, nil
+}

@@ -1,0 +1,92 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/term"
+)
+
+// inspector asks single nodes about themselves, and doesn't repeat a question. It keeps its connections, because each new one
+// costs the node a signature in its module.
+type inspector struct {
+	cluster   *client.Client // for questions that any node can answer
+	nodes     []string       // API addresses, from the flags or the client's configuration
+	transport *http.Transport
+}
+
+// askTimeout bounds the question to one node, so that a dead one doesn't hold up the table.
+const askTimeout = 3 * time.Second
+
+func (o *connection) inspect() (*inspector, error) {
+	nodes, config, err := o.resolve()
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := client.New(client.Config{Nodes: nodes, TLS: config, Timeout: o.timeout})
+	if err != nil {
+		return nil, term.WithExit(term.ExitUsage, err)
+	}
+	return &inspector{cluster, nodes, &http.Transport{
+		TLSClientConfig: config.Clone(), ForceAttemptHTTP2: true, TLSHandshakeTimeout: askTimeout,
+		HTTP2: &http.HTTP2Config{SendPingTimeout: askTimeout, PingTimeout: askTimeout},
+	}}, nil
+}
+
+func (in *inspector) close() {
+	in.cluster.Close()
+	in.transport.CloseIdleConnections()
+}
+
+// get returns the answer of a node, or its *wire.Problem.
+func (in *inspector) get(ctx context.Context, address, path string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+path, nil)
+	if err != nil {
+		return nil, fmt.Errorf("asking %s: %w", address, err)
+	}
+	answer, err := in.transport.RoundTrip(r)
+	if err != nil {
+		if strings.Contains(err.Error(), "tls: internal error") {
+			err = errors.New("it can't use its module, so it can't open connections; its log says why")
+		}
+		return nil, fmt.Errorf("asking %s: %w", address, err)
+	}
+	defer answer.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(answer.Body, 4<<20))
+	if p := new(wire.Problem); err == nil && answer.StatusCode >= 300 {
+		if err = wire.Unmarshal(body, p); err == nil {
+			return nil, p
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading the answer of %s: %w", address, err)
+	}
+	return body, nil
+}
+
+// read is get for an answer in JSON.
+func (in *inspector) read(ctx context.Context, address, path string, answer any) error {
+	body, err := in.get(ctx, address, path)
+	if err != nil {
+		return err
+	}
+	return wire.Unmarshal(body, answer)
+}
+
+// lacks asks a node what it lacks to verify codes.
+func (in *inspector) lacks(ctx context.Context, address string) ([]wire.FieldError, error) {
+	_, err := in.get(ctx, address, "/readyz")
+	if p, is := errors.AsType[*wire.Problem](err); is && len(p.Errors) > 0 {
+		return p.Errors, nil
+	}
+	return nil, err
+}

@@ -1,0 +1,102 @@
+package cli
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/safe"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/machine"
+)
+
+// newKey has the commands about the wrapping key.
+func newKey(o *connection) *cobra.Command {
+	s := &safe.Safe{Terminal: o.Terminal}
+	rotate := &cobra.Command{
+		Use:   "rotate --safe FILE",
+		Short: "Propose a new version of the wrapping key",
+		Long: `Do this when a node was stolen, after you have removed it. The new version is for all nodes that are members now. When
+operators have approved it, strongroom ceremony makes it, and seals all seeds again.
+
+The command shows the key of the safe. Give it to the other operators. They compare it with the text before they sign: whoever has
+another safe approved can read all seeds.`,
+		Example: "  strongroom key rotate --safe safe.toml",
+		RunE: o.asking(func(q question) (_ any, err error) {
+			defer func() { err = errors.Join(err, s.Close()) }()
+			if err := s.Open(q.ctx); err != nil {
+				return nil, err
+			}
+			key, err := s.ShowKey(q.ctx)
+			if err != nil {
+				return nil, err
+			}
+			name := fmt.Sprintf("key SHA-256 %x", sha256.Sum256(key))
+			o.wanted = []string{"safe: " + name, "safe: unchanged, " + name}
+			return q.RotateKey(q.ctx, wire.NewVersion{SafeKey: key})
+		}),
+	}
+	safeFlag(rotate, &s.Path)
+	var lose uint32
+	retire := &cobra.Command{
+		Use:   "retire VERSION",
+		Short: "Propose to destroy an old version of the wrapping key",
+		Long: `It is refused while anything is sealed under this version. When operators have approved it, all nodes destroy it. Run
+strongroom ceremony once more: then the safe destroys it too.
+
+If the ceremony has found damaged seeds, remove their credentials first. If you can't, give the seeds up with --lose.`,
+		Example: "  strongroom key retire 1",
+		RunE: o.asking(func(q question) (any, error) {
+			o.wanted = retirement(q.args[0], lose)
+			return q.RetireKey(q.ctx, q.args[0], wire.Retirement{Lose: lose})
+		}),
+	}
+	retire.Flags().Uint32Var(&lose, "lose", 0, "give up at most this `number` of damaged seeds; their codes never work again")
+	return o.flags(noun("key", "Change the wrapping key, which seals all seeds", "", rotate, newKeyCopy(o.Terminal), retire))
+}
+
+// retirement is what the text of a proposal to retire a version may say.
+func retirement(version string, lose uint32) []string {
+	return []string{"wrapping key: version " + version, (&machine.RetireKey{Lose: lose}).LoseLine()}
+}
+
+func newKeyCopy(t *term.Terminal) *cobra.Command {
+	s, second := &safe.Safe{Terminal: t}, &safe.Safe{Terminal: t}
+	c := &cobra.Command{
+		Use:   "copy --safe FILE --to FILE",
+		Short: "Copy the wrapping keys to a second safe",
+		Long: `Attach both safes. Copy again after each new version of the wrapping key: only the versions that the second safe lacks are
+added. Both safes must be guarded alike.
+
+The nodes take keys only from the safe that operators have approved. To go on with the second one, run strongroom key rotate with it.
+
+In a cluster of an earlier release, the token of each node is a safe. Copy the keys to a real one.`,
+		Example: "  strongroom key copy --safe safe.toml --to second.toml",
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			defer func() { err = errors.Join(err, s.Close()) }()
+			if err := s.Open(c.Context()); err != nil {
+				return err
+			}
+			known, err := s.ReadRoster()
+			if err != nil {
+				return err
+			}
+			if err := s.CopyTo(c.Context(), second.Path); err != nil {
+				return fmt.Errorf("copying the wrapping keys: %w", err)
+			}
+			if known != nil {
+				err = second.KeepRoster(known)
+			}
+			t.Say("done")
+			return err
+		},
+	}
+	safeFlag(c, &s.Path)
+	c.Flags().StringVar(&second.Path, "to", "", "Configuration of the second safe")
+	_ = c.MarkFlagFilename("to", "toml")
+	_ = c.MarkFlagRequired("to")
+	return c
+}

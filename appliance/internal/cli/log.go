@@ -1,0 +1,313 @@
+package cli
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/machine"
+)
+
+func newLog(o *connection) *cobra.Command {
+	return o.flags(noun("log", "Read, search, follow, prove and prune the key-usage log", `
+Each use of a key has an entry in the key-usage log. Auditors and operators read it. Operators set how long it is
+kept, and who else signs it.`,
+		&cobra.Command{
+			Use:     "get",
+			Short:   "Show the trees of the log, its witnesses, and how long entries are kept",
+			Long:    "There is one tree for each year. The last one grows.",
+			Example: "  strongroom log get",
+			RunE:    o.asking(func(q question) (any, error) { return q.GetLog(q.ctx) }),
+		},
+		newLogEntries(o), newLogFollow(o), newLogProof(o), newLogRequestID(o),
+		&cobra.Command{
+			Use:     "set-retention DAYS",
+			Short:   "Set how many days entries are kept at least; 0: for ever",
+			Long:    "This alone removes nothing: `strongroom log prune` does, if entries are older and archived.",
+			Example: "  strongroom log set-retention 730",
+			RunE: o.asking(func(q question) (any, error) {
+				days, err := strconv.Atoi(q.args[0])
+				if err != nil {
+					return nil, term.WithExit(term.ExitUsage, errors.New("DAYS must be a whole number"))
+				}
+				o.wanted = []string{fmt.Sprintf("keep_days: %d", days)}
+				return q.PutLogRetention(q.ctx, wire.LogRetention{KeepDays: days})
+			}),
+		},
+		newLogSetWitnesses(o),
+		&cobra.Command{
+			Use:   "prune TREE POSITION",
+			Short: "Remove the entries of a tree before a position from all nodes",
+			Long: `Only entries that are archived, and older than the retention, can be removed, in bundles of 256. Proofs
+of the other entries still work. Only the archive has the removed ones then.`,
+			Example: "  strongroom log prune 2026 100000",
+			PreRunE: func(_ *cobra.Command, args []string) error {
+				return o.Confirm(args[0], fmt.Sprintf(
+					"This removes the entries of tree %s before position %s from every node.", args[0], args[1]))
+			},
+			RunE: o.asking(func(q question) (any, error) {
+				position, err := strconv.ParseInt(q.args[1], 10, 64)
+				if err != nil {
+					return nil, term.WithExit(term.ExitUsage, errors.New("POSITION must be a whole number"))
+				}
+				o.wanted = []string{fmt.Sprintf("below: %d", position)}
+				return q.PruneLog(q.ctx, wire.LogPruning{Tree: q.args[0], Position: position})
+			}),
+		}))
+}
+
+// logPage is how many entries are asked for at once: the most that a node gives.
+const logPage = 1000
+
+func newLogEntries(o *connection) *cobra.Command {
+	var q wire.LogQuery
+	limit := 100
+	c := &cobra.Command{
+		Use:   "entries",
+		Short: "List or search entries",
+		Long: `Lists the entries that have each value that you give. With --output json, it prints them as they are in
+the log: the exact text that was hashed, one JSON object a line.
+
+A search proves nothing: strongroom log proof does. Entries of a deleted account can't be found by its name any more.`,
+		Example: `  strongroom log entries --tenant acme --account alice --from 2026-07-01 --to 2026-10-01
+  strongroom log entries --from 100 --order oldest --limit 20 --output json | jq .outcome`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if limit < 0 || q.Account != "" && q.Tenant == "" {
+				return usage(c, errors.New("--account needs --tenant, and --limit can't be negative"))
+			}
+			q.From, q.To = wholeDay(q.From), wholeDay(q.To)
+			cluster, ctx, end, err := o.open(c.Context())
+			if err != nil {
+				return err
+			}
+			defer end()
+			for found := 0; ; {
+				q.Limit = logPage
+				if limit > 0 {
+					q.Limit = min(logPage, limit-found)
+				}
+				page, err := cluster.GetLogEntries(ctx, q)
+				if err != nil {
+					return err
+				}
+				if q.Cursor == "" && page.Account != "" {
+					o.Say("account %s is %s in the log", q.Account, page.Account)
+				}
+				if err := printEntries(o.Terminal, page.Entries); err != nil {
+					return err
+				}
+				found += len(page.Entries)
+				if q.Cursor = page.Cursor; q.Cursor == "" || found == limit {
+					o.Say("%d found", found)
+					return nil
+				}
+			}
+		},
+	}
+	flagsFor(c, &q, "limit", "cursor")
+	c.Flags().IntVar(&limit, "limit", limit, "Number of entries at most; 0: all")
+	return c
+}
+
+// wholeDay makes a time of a day: its beginning in UTC.
+func wholeDay(s string) string {
+	if at, err := time.Parse(time.DateOnly, s); err == nil {
+		return at.Format(time.RFC3339)
+	}
+	return s
+}
+
+// logRow is an entry in a table.
+type logRow struct {
+	Entry     int64     `json:"entry"`
+	Time      time.Time `json:"time"`
+	Operation string    `json:"operation"`
+	Outcome   string    `json:"outcome"`
+	Tenant    string    `json:"tenant"`
+	Account   string    `json:"account"`
+	Key       string    `json:"key"`
+	Subject   string    `json:"subject"`
+	Actor     string    `json:"actor"`
+	Node      string    `json:"node"`
+}
+
+// printEntries prints entries: as they are, or as a table.
+func printEntries(t *term.Terminal, entries []string) error {
+	rows := make([]logRow, len(entries))
+	for i, text := range entries {
+		e, err := audit.ParseEntry([]byte(text))
+		if err != nil {
+			return fmt.Errorf("reading an entry: %w: the node that answered must not be trusted", err)
+		}
+		if t.Format == "json" {
+			if term.IsTerminal(t.Out) {
+				text = term.Escape(text)
+			}
+			fmt.Fprintln(t.Out, text)
+			continue
+		}
+		rows[i] = logRow{
+			e.Index, time.UnixMilli(e.Time), e.Operation, e.Outcome, e.Tenant, e.Account, e.Key, e.Subject, e.Actor,
+			e.Node,
+		}
+	}
+	if t.Format == "json" || len(rows) == 0 {
+		return nil
+	}
+	return t.Print(rows)
+}
+
+func newLogFollow(o *connection) *cobra.Command {
+	var q wire.LogStreamQuery
+	var count int
+	var checkpoints bool
+	c := &cobra.Command{
+		Use:   "follow",
+		Short: "Print entries as they are logged, until Ctrl-C",
+		Long: `Prints each new entry, one JSON object a line: the exact text that was hashed. If a node goes away, it
+continues with another one, and no entry is missed or printed twice.`,
+		Example: "  strongroom log follow | jq 'select(.outcome != \"accepted\")'",
+		RunE: func(c *cobra.Command, _ []string) error {
+			cluster, _, end, err := o.open(c.Context())
+			if err != nil {
+				return err
+			}
+			defer end()
+			from := int64(-1)
+			if q.From != nil {
+				from = *q.From
+			}
+			raw := *o.Terminal
+			raw.Format = "json"
+			left := count
+			err = cluster.FollowLog(c.Context(), from, func(e client.LogEvent) error {
+				if e.Entry == nil {
+					if origin, rest, _ := strings.Cut(string(e.Checkpoint), "\n"); checkpoints {
+						size, _, _ := strings.Cut(rest, "\n")
+						o.Say("signed: %s, size %s", term.Quote(origin), term.Quote(size))
+					}
+					return nil
+				}
+				if err := printEntries(&raw, []string{string(e.Entry)}); err != nil {
+					return err
+				}
+				if left--; left == 0 {
+					return errFollowed
+				}
+				return nil
+			})
+			if errors.Is(err, errFollowed) || c.Context().Err() != nil {
+				return nil
+			}
+			return err
+		},
+	}
+	flagsFor(c, &q)
+	c.Flags().IntVar(&count, "count", 0, "End after so many entries; 0: never")
+	c.Flags().BoolVar(&checkpoints, "checkpoints", false, "Say on stderr how far the log is signed")
+	return c
+}
+
+var errFollowed = errors.New("followed as far as was asked")
+
+func newLogProof(o *connection) *cobra.Command {
+	var r wire.LogProofQuery
+	var out string
+	return outFlag(flagsFor(&cobra.Command{
+		Use:   "proof --entry N | --request ID",
+		Short: "Prove that an entry is in the log",
+		Long: `Writes a C2SP tlog-proof: the entry, its inclusion proof and a signed checkpoint. Anybody can check it
+offline with strongroom audit receipt. If a request used several keys, it has several entries, and this is the proof
+of the first.`,
+		Example: "  strongroom log proof --entry 4711 --out proof",
+		PreRunE: func(c *cobra.Command, _ []string) error {
+			if (r.Entry == nil) == (r.Request == "") {
+				return usage(c, errors.New("give --entry or --request"))
+			}
+			return nil
+		},
+		RunE: o.asking(func(q question) (any, error) {
+			proof, err := q.GetLogProof(q.ctx, r)
+			return newFile{out, proof}, err
+		}),
+	}, &r), &out)
+}
+
+func newLogRequestID(o *connection) *cobra.Command {
+	var actor, key string
+	c := &cobra.Command{
+		Use:   "request-id --actor SPIFFE-ID --key KEY",
+		Short: "Compute the id of a request from its Idempotency-Key",
+		Long: `The id is a hash of the client's identity and the Idempotency-Key. It finds entries about an account
+with --request-of, and other entries with --request.`,
+		Example: `  strongroom log request-id --actor spiffe://strongroom.example/auditor/jo --key 8e03978e`,
+		RunE: func(c *cobra.Command, _ []string) error {
+			if actor == "" || key == "" {
+				return usage(c, errors.New("--actor and --key can't be empty"))
+			}
+			id := audit.RequestID(actor, key)
+			_, err := fmt.Fprintln(o.Out, hex.EncodeToString(id[:]))
+			return err
+		},
+	}
+	c.Flags().StringVar(&actor, "actor", "", "SPIFFE ID of the client that asked")
+	c.Flags().StringVar(&key, "key", "", "Idempotency-Key of the request")
+	_ = c.MarkFlagRequired("actor")
+	_ = c.MarkFlagRequired("key")
+	return c
+}
+
+func newLogSetWitnesses(o *connection) *cobra.Command {
+	return &cobra.Command{
+		Use:   "set-witnesses [KEY=URL...]",
+		Short: "Replace the list of witnesses, which cosign the log",
+		Long: `Witnesses are run by others, and cosign checkpoints (C2SP tlog-witness). KEY is a public key as C2SP
+signed-note writes it, and URL the prefix of the witness's URLs. Without any, no witness is asked. A witness that
+doesn't answer holds nothing up.`,
+		Example: "  strongroom log set-witnesses " +
+			"witness.example/w+a9087eff+BDtqJ7zOtqQtYqOo0CpvDXNlMhV3HeJDpjrASKGLWdop=https://witness.example/w",
+		RunE: o.asking(func(q question) (any, error) {
+			list, witnesses := []wire.LogWitness{}, []audit.Witness{}
+			for _, arg := range q.args {
+				at := strings.Index(arg, "=http") // a key can end with = itself
+				if at < 0 {
+					return nil, term.WithExit(term.ExitUsage, fmt.Errorf("%s: must be KEY=URL", arg))
+				}
+				list = append(list, wire.LogWitness{Key: arg[:at], URL: arg[at+1:]})
+				witnesses = append(witnesses, audit.Witness{VKey: arg[:at], URL: arg[at+1:]})
+			}
+			o.wanted = machine.Changes(map[string]any{}, map[string]any{"witnesses": witnesses})
+			return q.PutLogWitnesses(q.ctx, wire.LogWitnesses{Witnesses: list})
+		}),
+	}
+}
+
+func outFlag(c *cobra.Command, out *string) *cobra.Command {
+	c.Flags().StringVar(out, "out", "", "New file for it (default: stdout)")
+	_ = c.MarkFlagFilename("out")
+	return c
+}
+
+// writeNewFile writes a new file.
+func writeNewFile(t *term.Terminal, n newFile) error {
+	if n.path == "" {
+		_, err := t.Out.Write(n.text)
+		return err
+	}
+	f, err := os.OpenFile(n.path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644)
+	if err != nil {
+		return fmt.Errorf("writing a new file: %w", err)
+	}
+	_, err = f.Write(n.text)
+	return errors.Join(err, f.Close())
+}

@@ -1,0 +1,212 @@
+package cli
+
+import (
+	_ "embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/knadh/koanf/parsers/toml/v2"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"strongroom.internal/api"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/machine"
+)
+
+//go:embed policy.example.toml
+var policyExample string
+
+func newPolicy(o *connection) *cobra.Command {
+	return o.flags(noun("policy", "Read and change the policy of a tenant", "",
+		&cobra.Command{
+			Use:     "get TENANT",
+			Short:   "Show the policy of a tenant",
+			Long:    "What isn't shown has its default. `strongroom policy set --help` explains the names.",
+			Example: "  strongroom policy get acme\n  strongroom policy get acme --output json >acme.json",
+			RunE: o.asking(func(q question) (any, error) {
+				t, err := o.tenant(q, q.args[0])
+				if err != nil {
+					return nil, err
+				}
+				return t.Policy, nil
+			}),
+		},
+		newPolicySet(o),
+		newExample(o.Terminal, "Print a policy to start from", "  strongroom policy example >acme.toml", policyExample)))
+}
+
+func newPolicySet(o *connection) *cobra.Command {
+	var file string
+	var replace, dryRun bool
+	c := &cobra.Command{
+		Use:   "set TENANT [NAME=VALUE...]",
+		Short: "Change the policy of a tenant",
+		Long: `Changes the settings that you name, and leaves the others as they are. The change counts on all nodes
+at once. An empty value is the default. Lists have commas; in minimum_versions and recovery_hours, each entry is
+NAME:VALUE.
+
+A file names settings too, and the others stay as they are. With --replace, all others get their defaults. To see the
+difference first, add --dry-run.`,
+		Example: `  strongroom policy set acme browser_days=14 allow_recovery=true minimum_versions=iOS:9,macOS:10.11
+  strongroom policy set acme --file acme.toml --dry-run`,
+		PreRunE: func(c *cobra.Command, args []string) error {
+			if len(args) == 1 && file == "" {
+				return usage(c, errors.New("name a setting, such as browser_days=14, or give --file"))
+			}
+			if err := changePolicy(&wire.Policy{}, args[1:]); err != nil {
+				return usage(c, err)
+			}
+			return nil
+		},
+		RunE: o.asking(func(q question) (any, error) {
+			t, err := o.tenant(q, q.args[0])
+			if err != nil {
+				return nil, err
+			}
+			next := t.Policy
+			if replace {
+				next = wire.Policy{}
+			}
+			if file != "" {
+				if next, err = readPolicy(file, next); err != nil {
+					return nil, err
+				}
+			}
+			if err := changePolicy(&next, q.args[1:]); err != nil {
+				return nil, err
+			}
+			changes := policyChanges(&t.Policy, &next)
+			for _, change := range changes {
+				o.Say("%s", change)
+			}
+			if len(changes) == 0 {
+				o.Say("the policy is like that already")
+				return next, nil
+			}
+			now, err := api.Policy(&t.Policy)
+			if err != nil {
+				return nil, err
+			}
+			then, err := api.Policy(&next)
+			if err != nil {
+				return nil, err
+			}
+			if dryRun {
+				o.Say("nothing was proposed")
+				return printed{}, nil
+			}
+			o.wanted = append(machine.Changes(now, then), "tenant: "+strconv.QuoteToASCII(q.args[0]))
+			return q.PutPolicy(q.ctx, q.args[0], next)
+		}),
+	}
+	c.Flags().StringVar(&file, "file", "", "File with settings: TOML, or JSON as strongroom policy get prints it")
+	c.Flags().BoolVar(&replace, "replace", false, "Give all settings that you don't name their defaults")
+	c.Flags().BoolVar(&dryRun, "dry-run", false, "Show what would change, and propose nothing")
+	o.newTenantFlag(c)
+	_ = c.MarkFlagFilename("file", "toml", "json")
+	c.SetHelpFunc(func(c *cobra.Command, args []string) {
+		c.Long += "\n\nSettings:\n" + strings.TrimRight(explainSettings(), "\n")
+		c.Parent().HelpFunc()(c, args)
+	})
+	return c
+}
+
+// explainSettings has a policy's settings with their documentation.
+func explainSettings() string {
+	settings := pflag.NewFlagSet("", pflag.ContinueOnError)
+	settings.SortFlags = false
+	for _, f := range fieldsOf(&wire.Policy{}) {
+		settings.Var(f, f.name, f.doc())
+	}
+	var b strings.Builder
+	for line := range strings.Lines(settings.FlagUsagesWrapped(124)) {
+		line = strings.TrimPrefix(line, "      ") // of short names
+		b.WriteString(strings.Replace(line, "--", "  ", 1))
+	}
+	return b.String()
+}
+
+// changePolicy changes settings, each of which is written NAME=VALUE.
+func changePolicy(p *wire.Policy, settings []string) error {
+	fields := make(map[string]field)
+	for _, f := range fieldsOf(p) {
+		fields[f.name] = f
+	}
+	for _, setting := range settings {
+		name, value, ok := strings.Cut(setting, "=")
+		f, known := fields[name]
+		switch {
+		case !ok:
+			return fmt.Errorf("%s: must be NAME=VALUE", setting)
+		case !known:
+			return config.Unknown(name, maps.Keys(fields))
+		case value == "":
+			f.value.SetZero()
+			continue
+		}
+		if err := f.Set(value); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	return nil
+}
+
+// policyChanges says what is different.
+func policyChanges(old, next *wire.Policy) (changes []string) {
+	value := func(f field) string {
+		if f.value.IsZero() && f.Type() != "bool" {
+			return "the default"
+		}
+		return term.Text(f.value)
+	}
+	now := fieldsOf(next)
+	for i, f := range fieldsOf(old) {
+		if was, is := value(f), value(now[i]); was != is {
+			changes = append(changes, fmt.Sprintf("%s: %s, was %s", f.name, is, was))
+		}
+	}
+	return changes
+}
+
+func readPolicy(path string, p wire.Policy) (wire.Policy, error) {
+	b, err := os.ReadFile(path)
+	if err == nil {
+		p, err = parsePolicy(b, p)
+	}
+	if err != nil {
+		return p, fmt.Errorf("reading the policy %s: %w", path, err)
+	}
+	return p, nil
+}
+
+// parsePolicy changes the settings of p that a text names: TOML or JSON, with the names of the API.
+func parsePolicy(b []byte, p wire.Policy) (wire.Policy, error) {
+	if !strings.HasPrefix(strings.TrimSpace(string(b)), "{") {
+		members, err := toml.Parser().Unmarshal(b)
+		if err != nil {
+			return p, config.WithLine(err)
+		}
+		if b, err = json.Marshal(members); err != nil {
+			return p, err
+		}
+	}
+	var named map[string]any
+	if err := wire.Unmarshal(b, &named); err != nil {
+		return p, err
+	}
+	for name := range named { // so that a table replaces the old one, and doesn't add to it
+		if err := changePolicy(&p, []string{name + "="}); err != nil {
+			return p, err
+		}
+	}
+	err := wire.UnmarshalStrict(b, &p)
+	return p, err
+}

@@ -1,0 +1,285 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/crypto/ssh"
+	"golang.org/x/crypto/ssh/agent"
+
+	"strongroom.internal/api"
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/bootstrap"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/machine"
+)
+
+func newProposal(o *connection) *cobra.Command {
+	command := func(use, short, example string, ask func(question) (any, error)) *cobra.Command {
+		return &cobra.Command{Use: use, Short: short, Example: "  strongroom proposal " + example, RunE: o.asking(ask)}
+	}
+	var signature string
+	approve := command("approve ID", "Read the text of a proposal, and sign it", "approve k3x7vq2m9d4tb8ws",
+		func(q question) (any, error) {
+			if signature == "" {
+				return q.GetProposal(q.ctx, q.args[0]) // asking has it signed
+			}
+			made, err := os.ReadFile(signature)
+			if err != nil {
+				return nil, fmt.Errorf("reading the signature: %w", err)
+			}
+			return q.DecideProposal(q.ctx, q.args[0], wire.Ballot{Approve: true, Signature: string(made)})
+		})
+	approve.Flags().StringVar(&signature, "signature", "", "File with a signature that ssh-keygen -Y sign has made")
+	return o.flags(noun("proposal", "Decide with other operators what happens", `
+Acts that give power need several people. A command that changes something opens a proposal, shows its text, and asks for
+your signature. Then other operators approve it. One operator is enough to suspend a client or a tenant.
+
+You sign with an SSH key: the file operator in the folder of your credentials, or operator.pub if the key is in ssh-agent.`,
+		command("list", "Show the proposals that are open, and those of the last 30 days", "list",
+			func(q question) (any, error) { return q.GetProposals(q.ctx) }),
+		command("show ID", "Print the text that operators sign", "show k3x7vq2m9d4tb8ws >act.txt",
+			func(q question) (any, error) {
+				p, err := q.GetProposal(q.ctx, q.args[0])
+				if err != nil || o.Format == "json" {
+					return p, err
+				}
+				_, err = fmt.Fprint(o.Out, term.Escape(p.Text))
+				o.sayBoot(p)
+				o.Say("%s; %d of %d operators have approved it: %s", p.State, len(p.ApprovedBy), p.Needed,
+					strings.Join(p.ApprovedBy, ", "))
+				return printed{}, err
+			}),
+		approve,
+		command("reject ID", "Vote against a proposal, or withdraw your own", "reject k3x7vq2m9d4tb8ws", func(q question) (any, error) {
+			p, err := q.GetProposal(q.ctx, q.args[0])
+			if err != nil {
+				return nil, err
+			}
+			return q.Reject(q.ctx, p, o.operator)
+		}),
+	))
+}
+
+// printed is an answer that was printed already.
+type printed struct{}
+
+// acts are what commands propose, as the text of the proposal names it.
+var acts = map[string]string{
+	"policy set": "set-policy", "webhook set": "set-webhook", "webhook remove": "set-webhook", "node remove": "remove-node",
+	"node admit": "admit-node", "client admit": "admit-client", "client suspend": "suspend-client",
+	"client reopen": "reopen-client", "tenant suspend": "suspend-tenant", "tenant reopen": "reopen-tenant",
+	"operators change": "set-operators", "log set-retention": "set-retention", "log set-witnesses": "set-witnesses",
+	"log prune": "prune-log", "key rotate": "rotate-key", "key retire": "retire-key",
+}
+
+// asked refuses a text that isn't what the command asked for: with --yes, nobody reads it, and a node could lie. No line may
+// say something else than the wanted ones. The old values and the other lines are right, or the other nodes don't take the
+// signature.
+func asked(c *cobra.Command, args []string, p *wire.Proposal, wanted []string) error {
+	if c.Name() == "approve" && !strings.Contains(p.Text, "\nid: "+args[0]+"\n") {
+		return fmt.Errorf("the node answered with another proposal than %s. Don't sign it, and look at this node:\n%s", args[0], p.Text)
+	}
+	act, proposes := acts[c.Parent().Name()+" "+c.Name()]
+	_, text, _ := strings.Cut(p.Text, "\nact: ")
+	named := len(args) == 0 || act == "admit-node" || act == "set-retention" || act == "set-witnesses" ||
+		act == "retire-key" || strings.Contains(text, strconv.QuoteToASCII(args[0])+"\n")
+	if proposes && (!strings.HasPrefix(text, act+"\n") || !named) {
+		return fmt.Errorf("the node answered with another proposal than you asked for. Don't sign it, and look at this node:\n%s",
+			p.Text)
+	}
+	_, lines, _ := strings.Cut(strings.TrimSuffix(text, "\n"), "\n")
+	for line := range strings.SplitSeq(lines, "\n") {
+		name, value := lineOfAct(line)
+		said, same := act == "set-policy" || act == "set-operators", false // all their lines are changes
+		for _, w := range wanted {
+			n, v := lineOfAct(w)
+			said, same = said || n == name, same || n == name && v == value
+		}
+		if proposes && wanted != nil && said && !same {
+			return fmt.Errorf("the proposal %s says something that you didn't ask for: %s. If nobody has changed it "+
+				"meanwhile, look at the node that answers", p.ID, line)
+		}
+	}
+	return nil
+}
+
+// lineOfAct splits a line of a proposal into its name and the new value.
+func lineOfAct(line string) (name, value string) {
+	name, value, _ = strings.Cut(line, ": ")
+	if i := strings.LastIndex(value, " -> "); i >= 0 {
+		value = value[i:]
+	}
+	return name, strings.TrimPrefix(value, " -> ")
+}
+
+// sign has the operator read and sign a proposal that is open.
+func (o *connection) sign(q question, p *wire.Proposal) (*wire.Proposal, error) {
+	fmt.Fprint(o.Err, term.Escape(p.Text))
+	o.sayBoot(p)
+	if strings.Contains(p.Text, "\nkeep_days: 0 -> ") { // which reads as if more were kept
+		o.Say("0 days mean for ever. This act lets nodes delete old entries of the log")
+	}
+	if !o.Yes {
+		unsigned := term.WithExit(term.ExitRefused, fmt.Errorf("nothing is signed, and nothing happens. To sign it, run `strongroom "+
+			"proposal approve %s`; with --yes, it doesn't ask", p.ID))
+		if !term.IsTerminal(o.In) {
+			return nil, unsigned
+		}
+		if answer, err := o.Choose("Do you sign this text? Type your answer", "yes", "no", "y", "n"); err != nil ||
+			answer[:1] != "y" {
+			return nil, errors.Join(err, unsigned)
+		}
+	}
+	ctx, cancel := context.WithTimeout(q.ctx, o.timeout) // from now on: reading takes time
+	defer cancel()
+	signed, err := q.Approve(ctx, p, o.operator)
+	if err != nil {
+		return nil, err
+	}
+	signed.Secret = p.Secret
+	if signed.State == "open" {
+		o.Say("%d of %d operators have approved it. Others run `strongroom proposal approve %s`", len(signed.ApprovedBy),
+			signed.Needed, p.ID)
+	}
+	return signed, nil
+}
+
+// operatorFile is an operator's SSH key in the folder of their credentials; with .pub, only its public half.
+const operatorFile = "operator"
+
+// operatorKey finds an operator's key: nil if the folder has the certificate of another client.
+func operatorKey(t *term.Terminal, dir string) (ssh.Signer, error) {
+	path := filepath.Join(dir, operatorFile)
+	raw, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return agentKey(path + ".pub")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading the operator's key: %w", err)
+	}
+	defer clear(raw)
+	if err := client.OwnersOnly(path); err != nil {
+		return nil, err
+	}
+	key, err := ssh.ParsePrivateKey(raw)
+	if locked := (*ssh.PassphraseMissingError)(nil); errors.As(err, &locked) {
+		passphrase, err := t.Secret("Passphrase of " + path)
+		if err != nil {
+			return nil, err
+		}
+		defer passphrase.Destroy()
+		if key, err = ssh.ParsePrivateKeyWithPassphrase(raw, passphrase.Reveal()); err != nil {
+			return nil, fmt.Errorf("opening the operator's key: the passphrase is not that of %s", path)
+		}
+		return key, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading the operator's key: %s is not an SSH private key", path)
+	}
+	return key, nil
+}
+
+// agentKey finds the key in ssh-agent whose public half is in a file; nil if there is no file.
+func agentKey(path string) (ssh.Signer, error) {
+	raw, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading the operator's public key: %w", err)
+	}
+	public, _, _, _, err := ssh.ParseAuthorizedKey(raw)
+	if err != nil {
+		return nil, fmt.Errorf("reading the operator's public key: %s must have a line such as ssh-ed25519 AAAA…", path)
+	}
+	c, err := (&net.Dialer{}).DialContext(context.Background(), "unix", os.Getenv("SSH_AUTH_SOCK"))
+	if err != nil {
+		return nil, fmt.Errorf("asking ssh-agent for the key in %s: %w", path, err)
+	}
+	signers, err := agent.NewClient(c).Signers() // the connection stays open for the signatures
+	for _, s := range signers {
+		if string(s.PublicKey().Marshal()) == string(public.Marshal()) {
+			return s, nil
+		}
+	}
+	return nil, errors.Join(err, fmt.Errorf("ssh-agent doesn't have the key in %s; add it with ssh-add", path))
+}
+
+const operatorsHelp = "Operator and the file with their SSH public key, NAME=FILE.pub; once for each"
+
+func newOperators(o *connection) *cobra.Command {
+	var operators, removed []string
+	var approvals int
+	change := &cobra.Command{
+		Use:   "change",
+		Short: "Propose another operator, another key, or another number of approvals",
+		Long: `Whoever you don't name stays as they are. A lost key is replaced by the others: name its owner with a new one. All
+other open proposals end.`,
+		Example: `  strongroom operators change --operator carol=new-carol.pub
+  strongroom operators change --remove bob --operator dora=dora.pub --approvals 3`,
+		RunE: o.asking(func(q question) (any, error) {
+			named, err := bootstrap.ParseOperators(operators, approvals)
+			if err != nil {
+				return nil, err
+			}
+			cluster, err := q.GetCluster(q.ctx)
+			if err != nil {
+				return nil, err
+			}
+			for _, name := range removed {
+				if !slices.ContainsFunc(cluster.Operators, func(o wire.Operator) bool { return o.Name == name }) {
+					return nil, fmt.Errorf("--remove %s: there is no such operator; see `strongroom operators list`", name)
+				}
+			}
+			next := wire.Roster{Approvals: cluster.Approvals}
+			if approvals > 0 || next.Approvals == 0 {
+				next.Approvals = named.Approvals
+			}
+			for _, o := range cluster.Operators {
+				if slices.Contains(removed, o.Name) {
+					continue
+				}
+				if i := slices.IndexFunc(named.Operators, func(n wire.Operator) bool { return n.Name == o.Name }); i >= 0 {
+					o.Key = named.Operators[i].Key
+					named.Operators = slices.Delete(named.Operators, i, i+1)
+				}
+				next.Operators = append(next.Operators, o)
+			}
+			next.Operators = append(next.Operators, named.Operators...)
+			now, err := api.Roster(&wire.Roster{Operators: cluster.Operators, Approvals: cluster.Approvals})
+			if err != nil {
+				return nil, err
+			}
+			then, err := api.Roster(&next)
+			if err != nil {
+				return nil, err
+			}
+			o.wanted = (&machine.SetRoster{Roster: *then}).Lines(now)
+			return q.PutOperators(q.ctx, next)
+		}),
+	}
+	change.Flags().StringArrayVar(&operators, "operator", nil, operatorsHelp)
+	change.Flags().StringArrayVar(&removed, "remove", nil, "Operator who leaves; once for each")
+	change.Flags().IntVar(&approvals, "approvals", 0, "How many must approve what gives power (default: as now)")
+	return o.flags(noun("operators", "Show and change who the operators are", "", change, &cobra.Command{
+		Use: "list", Short: "Show the operators, and how many must approve", Example: "  strongroom operators list",
+		RunE: o.asking(func(q question) (any, error) {
+			cluster, err := q.GetCluster(q.ctx)
+			if err != nil {
+				return nil, err
+			}
+			return wire.Roster{Operators: cluster.Operators, Approvals: cluster.Approvals}, nil
+		}),
+	}))
+}

@@ -1,0 +1,86 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api/wire"
+)
+
+// TestANodeGetsNoOtherActSigned: with --yes, nobody reads the text, and the node that answers may be taken over.
+func TestANodeGetsNoOtherActSigned(t *testing.T) {
+	const bob = "remove: \"bob\", key SHA256:b\n"
+	for _, x := range []struct {
+		noun, verb   string
+		args, wanted []string
+		right, wrong string
+	}{
+		{
+			"operators", "change", nil,
+			[]string{`remove: "bob", key SHA256:b`, "operators: 4 -> 3", "approvals: 2 -> 2"},
+			"set-operators\n" + bob + "operators: 4 -> 3\napprovals: 2 -> 2\n",
+			"set-operators\nadd: \"mallory\", key SHA256:m\n" + bob + "operators: 4 -> 4\napprovals: 2 -> 2\n",
+		},
+		{
+			"policy", "set",
+			[]string{"acme", "browser_days=14"},
+			[]string{`tenant: "acme"`, "browser_days: none -> 14"},
+			"set-policy\ntenant: \"acme\"\nbrowser_days: none -> 14\n",
+			"set-policy\ntenant: \"acme\"\nbrowser_days: none -> 14\nopen_enrolment: false -> true\n",
+		},
+		{
+			"client", "admit", nil,
+			[]string{`client: "spiffe://x/auditor/jo"`, "key: SHA-256 01"},
+			"admit-client\nclient: \"spiffe://x/auditor/jo\"\nkey: SHA-256 01\npresent key: SHA-256 00\n",
+			"admit-client\nclient: \"spiffe://x/auditor/jo\"\nkey: SHA-256 02\n",
+		},
+		{
+			"webhook", "set",
+			[]string{"acme", "gateway", "https://a.example"},
+			[]string{`url: "https://a.example"`},
+			"set-webhook\ntenant: \"acme\"\nurl: \"\" -> \"https://a.example\"\nversion: 0 -> 1\n",
+			"set-webhook\ntenant: \"acme\"\nurl: \"\" -> \"https://m.example -> \\\"https://a.example\\\"\"\nversion: 0 -> 1\n",
+		},
+		{
+			"key", "retire",
+			[]string{"1"},
+			retirement("1", 0),
+			"retire-key\nwrapping key: version 1\n", "retire-key\nwrapping key: version 1\ndamaged seeds that are lost for good: at most 1\n",
+		},
+		{
+			"key", "retire",
+			[]string{"1"},
+			retirement("1", 3),
+			"retire-key\nwrapping key: version 1\ndamaged seeds that are lost for good: at most 3\n", "retire-key\nwrapping key: version 11\n",
+		},
+		{
+			"log", "set-retention",
+			[]string{"730"},
+			[]string{"keep_days: 730"},
+			"set-retention\nkeep_days: 0 -> 730\n", "set-retention\nkeep_days: 0 -> 7\n",
+		},
+	} {
+		parent, c := &cobra.Command{Use: x.noun}, &cobra.Command{Use: x.verb}
+		parent.AddCommand(c)
+		text := "strongroom act v1\ncluster: one\nact: "
+		if err := asked(c, x.args, &wire.Proposal{Text: text + x.right}, x.wanted); err != nil {
+			t.Errorf("%s %s: %v", x.noun, x.verb, err)
+		}
+		if asked(c, x.args, &wire.Proposal{Text: text + x.wrong}, x.wanted) == nil {
+			t.Errorf("%s %s: this is signed:\n%s", x.noun, x.verb, x.wrong)
+		}
+	}
+}
+
+// TestANodeGetsNoOtherProposalApproved: the operator has read one proposal, and the node answers with the text of its own.
+func TestANodeGetsNoOtherProposalApproved(t *testing.T) {
+	parent, c := &cobra.Command{Use: "proposal"}, &cobra.Command{Use: "approve"}
+	parent.AddCommand(c)
+	for id, signed := range map[string]bool{"read": true, "another": false} {
+		p := &wire.Proposal{ID: "read", Text: "strongroom act v1\ncluster: one\nid: " + id + "\nact: set-operators\n"}
+		if err := asked(c, []string{"read"}, p, nil); (err == nil) != signed {
+			t.Errorf("the text of the proposal %q: %v", id, err)
+		}
+	}
+}

@@ -1,0 +1,90 @@
+package cli
+
+import (
+	"errors"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/appliance/internal/safe"
+	"strongroom.internal/appliance/internal/term"
+)
+
+func safeFlag(c *cobra.Command, path *string) {
+	c.Flags().StringVar(path, "safe", "", "Configuration of the safe: a TOML file with the table [module]")
+	_ = c.MarkFlagFilename("safe", "toml")
+	_ = c.MarkFlagRequired("safe")
+}
+
+func newCeremony(o *connection) *cobra.Command {
+	s := &safe.Safe{Terminal: o.Terminal}
+	var wait time.Duration
+	c := &cobra.Command{
+		Use:   "ceremony --safe FILE",
+		Short: "Have the safe do what operators have approved",
+		Long: `The safe is the token that can pass the wrapping keys on. Run this where it is attached. It wraps the keys for each node
+that operators have let in, makes new versions of the wrapping key, and seals old seeds again. It ends when nothing waits. You can
+stop it at any time, and run it again.
+
+It reads the PIN of the safe's security officer from the terminal without echo, or from stdin, and keeps it nowhere. A wrong PIN
+is tried once: a few refusals lock the token.
+
+It believes no node. It checks the signatures of the operators itself. The file operators.json next to the configuration of the
+safe says who they are.`,
+		Example: "  strongroom ceremony --safe safe.toml",
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			cluster, _, err := o.connect()
+			if err != nil {
+				return err
+			}
+			defer cluster.Close()
+			defer func() { err = errors.Join(err, s.Close()) }()
+			if err := s.Open(c.Context()); err != nil {
+				return err
+			}
+			done, err := s.Ceremony(c.Context(), cluster, time.Now().Add(wait))
+			if err != nil {
+				return err
+			}
+			return o.Print(done)
+		},
+	}
+	safeFlag(c, &s.Path)
+	c.Flags().DurationVar(&wait, "wait", 0, "Time to wait for something to do")
+	return o.flags(c)
+}
+
+func newOfficer(t *term.Terminal) *cobra.Command {
+	s := &safe.Safe{Terminal: t}
+	var give string
+	c := &cobra.Command{
+		Use:   safe.OfficerCommand,
+		Short: "Have the safe's security officer mark a transport key trusted",
+		Long: `Reads the PIN of the security officer, a line end and the transport key (PKIX DER) from stdin. Other commands call
+this one; people don't need it.`,
+		Hidden: true,
+		RunE:   func(c *cobra.Command, _ []string) error { return s.RunOfficer(c.Context(), give) },
+	}
+	safeFlag(c, &s.Path)
+	c.Flags().StringVar(&give, "give", "", "Write keys to stdout, wrapped: those of a new cluster (new), or those that there are (all)")
+	return c
+}
+
+func newTakeKeys(t *term.Terminal) *cobra.Command {
+	s := &safe.Safe{Terminal: t}
+	c := &cobra.Command{
+		Use:    safe.TakeCommand,
+		Short:  "Take the wrapping keys of another safe in",
+		Long:   "strongroom key copy calls this; people don't need it.",
+		Hidden: true,
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			defer func() { err = errors.Join(err, s.Close()) }()
+			if err := s.Open(c.Context()); err != nil {
+				return err
+			}
+			return s.TakeKeys(c.Context())
+		},
+	}
+	safeFlag(c, &s.Path)
+	return c
+}

@@ -1,0 +1,62 @@
+package cli
+
+import (
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/daemon"
+	"strongroom.internal/appliance/internal/datadir"
+	"strongroom.internal/appliance/internal/module"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm"
+)
+
+func newServe(t *term.Terminal, version string) *cobra.Command {
+	var path string
+	c := &cobra.Command{
+		Use:   "serve",
+		Short: "Run this node",
+		Long: `Runs this node until SIGTERM or SIGINT. Then it hands leadership over, finishes the requests that are
+under way, and ends.
+
+On SIGUSR1, it first waits until all other nodes are ready, and none of them is about to end. So you can restart all nodes
+at once with systemctl reload strongroom, and they take turns.
+
+The module is in a process of its own, strongroom module run. This command starts it, unless module.socket is set. It
+starts without its module, and waits for it. Meanwhile only api.metrics_listen answers, with /livez and /readyz.
+
+Under systemd, use Type=notify, Restart=always and RestartPreventExitStatus=78. WatchdogSec= works too. Exit code 78:
+the configuration, the PIN, the module or the release is wrong, and a new start can't help; a wrong PIN that is tried
+again locks the token. Exit code 70: the node must not continue, because its disk failed, or because its state was damaged or set
+back. The log says which.`,
+		Example: "  strongroom serve --config n1.toml",
+		RunE: func(c *cobra.Command, _ []string) error {
+			cfg, err := config.Load(path)
+			if err == nil {
+				err = datadir.CheckNotRoot(cfg.Node.DataDir)
+			}
+			if err != nil {
+				return term.WithExit(term.ExitConfig, err)
+			}
+			log := cfg.Logger(t.Err)
+			if err := module.Harden(); err != nil {
+				log.Warn("this process could not be hardened", "error", err)
+			}
+			err = daemon.Serve(c.Context(), cfg, log, version)
+			if errors.Is(err, hsm.ErrPIN) || errors.Is(err, hsm.ErrUnfit) || errors.Is(err, datadir.ErrNoIdentity) || errors.Is(err, machine.ErrOldProgram) {
+				err = term.WithExit(term.ExitConfig, errors.New(term.Explain(err)))
+			}
+			if errors.Is(err, node.ErrRolledBack) || errors.Is(err, cluster.ErrSetBack) {
+				err = term.WithExit(term.ExitFatal, err)
+			}
+			return err
+		},
+	}
+	configFlag(c, &path)
+	return c
+}

@@ -1,0 +1,39 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"strongroom.internal/appliance/internal/term"
+)
+
+// ListenLoopback is for HTTP in clear, which must not leave the machine.
+func ListenLoopback(address string) (net.Listener, error) {
+	if at, err := netip.ParseAddrPort(address); err != nil || !at.Addr().IsLoopback() {
+		return nil, term.WithExit(term.ExitConfig, fmt.Errorf("listen: %q must be 127.0.0.1:PORT or [::1]:PORT, because nothing is encrypted", address))
+	}
+	return net.Listen("tcp", address)
+}
+
+// ServeHTTP answers until ctx ends. Requests that are under way then get some seconds more.
+func ServeHTTP(ctx context.Context, l net.Listener, h http.Handler) error {
+	server := &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute}
+	failed := make(chan error, 1)
+	go func() { failed <- server.Serve(l) }()
+	select {
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+	}
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*time.Second)
+	defer cancel()
+	if err := server.Shutdown(grace); !errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	return server.Close()
+}

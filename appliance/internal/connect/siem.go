@@ -1,0 +1,90 @@
+package connect
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	_ "embed"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+
+	"github.com/hashicorp/go-hclog"
+
+	"strongroom.internal/api/siem"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/term"
+)
+
+//go:embed siem.example.toml
+var siemExample string
+
+// SIEM sends each entry of the key-usage log to a SIEM.
+var SIEM = Connector{
+	Name: "siem", Example: siemExample, Run: feedSIEM,
+	Short: "Send each entry of the key-usage log to a SIEM",
+	Long: `Sends each entry as a JSON event over syslog (RFC 5424, TLS), or appends it to a file: in order, and at least once. While
+the SIEM is away, the events wait in the log. strongroom audit compare finds the events that a SIEM has lost.`,
+}
+
+// siemConfig is the TOML file of the connector; see siem.example.toml.
+type siemConfig struct {
+	ClientConfig
+	File        string `toml:"file" path:""`
+	Syslog      string `toml:"syslog"`
+	Authority   string `toml:"syslog_authority" path:""`
+	Certificate string `toml:"syslog_certificate" path:""`
+	Key         string `toml:"syslog_key" path:""`
+}
+
+func feedSIEM(ctx context.Context, path string, log hclog.Logger) error {
+	var cfg siemConfig
+	if err := config.ReadInto(path, &cfg); err != nil {
+		return term.WithExit(term.ExitConfig, err)
+	}
+	sink, err := cfg.sink()
+	if err != nil {
+		return term.WithExit(term.ExitConfig, fmt.Errorf("%s: %w", path, err))
+	}
+	cluster, err := cfg.renewingClient(ctx, log)
+	if err != nil {
+		return err
+	}
+	defer cluster.Close()
+	f := siem.Forwarder{Cluster: cluster, Sink: sink, PositionFile: filepath.Join(cfg.Credentials, "siem-position.json"), Log: log}
+	return f.Run(ctx)
+}
+
+func (c *siemConfig) sink() (siem.Sink, error) {
+	if (c.File == "") == (c.Syslog == "") {
+		return nil, errors.New("give either syslog or file")
+	}
+	if c.File != "" {
+		return siem.File(c.File), nil
+	}
+	if _, _, err := net.SplitHostPort(c.Syslog); err != nil {
+		return nil, fmt.Errorf("syslog: %q must be HOST:PORT", c.Syslog)
+	}
+	config := &tls.Config{}
+	if c.Authority != "" {
+		authority, err := os.ReadFile(c.Authority)
+		if err != nil {
+			return nil, fmt.Errorf("syslog_authority: %w", err)
+		}
+		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(authority) {
+			return nil, fmt.Errorf("syslog_authority: %s has no certificate in PEM", c.Authority)
+		}
+	}
+	if c.Certificate != "" || c.Key != "" {
+		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { // each time: it may be renewed
+			pair, err := tls.LoadX509KeyPair(c.Certificate, c.Key)
+			return &pair, err
+		}
+		if _, err := config.GetClientCertificate(nil); err != nil {
+			return nil, fmt.Errorf("syslog_certificate and syslog_key: %w", err)
+		}
+	}
+	return siem.Syslog(c.Syslog, config), nil
+}

@@ -1,0 +1,120 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"strongroom.internal/api"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/cluster/node"
+)
+
+// healthServer answers monitoring in clear on api.metrics_listen, from the first moment on: it needs no key, so it also
+// answers while the module is gone. It tells nothing that has to be kept from who can reach it.
+type healthServer struct {
+	server *http.Server
+	mux    atomic.Pointer[http.ServeMux]
+}
+
+// readyTimeout bounds the question whether there is a quorum.
+const readyTimeout = 2 * time.Second
+
+// maxMonitors is how many connections may be open. Anybody who reaches the port can connect.
+const maxMonitors = 64
+
+// listenHealth starts the server if one is configured.
+func listenHealth(cfg *config.Config, log hclog.Logger) (*healthServer, error) {
+	h := &healthServer{}
+	h.serve(http.NotFoundHandler(), func(context.Context) []node.Check {
+		return []node.Check{{Name: "module", Err: errors.New("the node is not up yet")}}
+	})
+	if cfg.API.MetricsListen == "" {
+		return h, nil
+	}
+	listener, err := net.Listen("tcp", cfg.API.MetricsListen)
+	if err != nil {
+		return nil, fmt.Errorf("listening for monitoring (api.metrics_listen): %w", err)
+	}
+	h.server = &http.Server{
+		Handler:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h.mux.Load().ServeHTTP(w, r) }),
+		ReadTimeout: 5 * time.Second, WriteTimeout: 10 * time.Second, IdleTimeout: time.Minute,
+		MaxHeaderBytes: 8 << 10,
+	}
+	go func() {
+		if err := h.server.Serve(api.LimitListener(listener, maxMonitors)); !errors.Is(err, http.ErrServerClosed) {
+			log.Error("monitoring is not answered any more", "error", err)
+		}
+	}()
+	return h, nil
+}
+
+// serve takes answers: those of the node once it is up.
+func (h *healthServer) serve(metrics http.Handler, ready func(context.Context) []node.Check) {
+	mux := http.NewServeMux()
+	mux.Handle("GET /metrics", metrics)
+	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) {
+		ctx, cancel := context.WithTimeout(r.Context(), readyTimeout)
+		defer cancel()
+		for _, c := range ready(ctx) {
+			if c.Err != nil {
+				w.WriteHeader(http.StatusServiceUnavailable)
+				_, _ = io.WriteString(w, "not ready: "+c.Name+"\n") // and nothing more: anybody may ask
+				return
+			}
+		}
+		_, _ = io.WriteString(w, "ready\n")
+	})
+	h.mux.Store(mux)
+}
+
+func (h *healthServer) close() {
+	if h.server != nil {
+		_ = h.server.Close()
+	}
+}
+
+// Health is one node's readiness.
+type Health struct {
+	Node    string `json:"node"`
+	Ready   bool   `json:"ready"`
+	Problem string `json:"problem,omitzero"`
+}
+
+// LocalHealth asks in clear on the machine itself.
+func LocalHealth(ctx context.Context, path string) ([]Health, error) {
+	cfg, err := config.Read(path)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.API.MetricsListen == "" {
+		return nil, errors.New("api.metrics_listen: is needed for this; or give --nodes and --credentials")
+	}
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+cfg.API.MetricsListen+"/readyz", nil)
+	if err != nil {
+		return nil, fmt.Errorf("asking %s: %w", cfg.API.MetricsListen, err)
+	}
+	answer, err := http.DefaultTransport.RoundTrip(r)
+	if err != nil {
+		return []Health{{Node: cfg.Node.ID, Problem: err.Error()}}, nil
+	}
+	defer answer.Body.Close()
+	said, err := io.ReadAll(io.LimitReader(answer.Body, 4096))
+	if err != nil {
+		return nil, fmt.Errorf("reading the answer of %s: %w", cfg.API.MetricsListen, err)
+	}
+	n := Health{Node: cfg.Node.ID, Ready: answer.StatusCode == http.StatusOK}
+	if !n.Ready {
+		n.Problem = strings.TrimPrefix(strings.TrimSpace(string(said)), "not ready: ")
+	}
+	return []Health{n}, nil
+}

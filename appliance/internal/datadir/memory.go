@@ -1,0 +1,72 @@
+package datadir
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"sync"
+
+	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+)
+
+// Memory is a node.Memory in the data directory: it keeps the checkpoint that the node signed last, and the feature level.
+type Memory struct {
+	Dir  string
+	mu   sync.Mutex
+	last *node.SignedHead // nil until it was read
+}
+
+type signedRecord struct {
+	Tree string `json:"tree"`
+	Size int64  `json:"size"`
+	Root string `json:"root"` // hex
+}
+
+func (m *Memory) Last() (node.SignedHead, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.last != nil {
+		return *m.last, nil
+	}
+	var r signedRecord
+	found, err := ReadRecord(m.Dir, signedFile, &r)
+	if err != nil {
+		return node.SignedHead{}, err
+	}
+	if !found {
+		m.last = &node.SignedHead{}
+		return *m.last, nil
+	}
+	root, err := hex.DecodeString(r.Root)
+	if err != nil || len(root) != 32 {
+		return node.SignedHead{}, fmt.Errorf("reading the node's %s: it is damaged", signedFile)
+	}
+	m.last = &node.SignedHead{Tree: r.Tree, Size: r.Size, Root: [32]byte(root)}
+	return *m.last, nil
+}
+
+func (m *Memory) Keep(h node.SignedHead) error {
+	raw, err := json.Marshal(signedRecord{Tree: h.Tree, Size: h.Size, Root: hex.EncodeToString(h.Root[:])})
+	if err != nil {
+		return err
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if err := durable.WriteFile(filepath.Join(m.Dir, signedFile), append(raw, '\n'), 0o600); err != nil {
+		return err
+	}
+	m.last = &h
+	return nil
+}
+
+func (m *Memory) KeepLevel(l machine.Level) error {
+	id, err := ReadIdentity(m.Dir)
+	if err != nil || id.Level == l {
+		return err
+	}
+	id.Level = l
+	return id.Write(m.Dir)
+}

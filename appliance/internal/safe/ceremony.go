@@ -1,0 +1,289 @@
+package safe
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/google/go-tpm/tpm2"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/module"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/failpoint"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm"
+	"strongroom.internal/hsm/boot"
+	"strongroom.internal/hsm/tpm"
+)
+
+// Summary is what a ceremony has done.
+type Summary struct {
+	Nodes    []string `json:"nodes,omitzero"` // that have got keys
+	Made     []uint32 `json:"made,omitzero"`  // versions of the wrapping key
+	Resealed int      `json:"resealed,omitzero"`
+	Retired  []uint32 `json:"retired,omitzero"`
+}
+
+func (d *Summary) anything() bool {
+	return len(d.Nodes)+len(d.Made)+len(d.Retired)+d.Resealed > 0
+}
+
+// Ceremony does one task after the other. The cluster's state has the progress, so it can be killed at any point.
+func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.Time) (*Summary, error) {
+	known, err := s.meet(ctx, cluster)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := s.ShowKey(ctx); err != nil {
+		return nil, err
+	}
+	done := &Summary{}
+	report := wire.SafeReport{}
+	said, busy := time.Now(), time.Now()
+	for {
+		if report.Versions, err = s.versions(ctx); err != nil {
+			return nil, err
+		}
+		report.Roster = known.Number
+		if err := s.sign(ctx, known, &report); err != nil {
+			return nil, err
+		}
+		task, err := cluster.Ceremony(ctx, report)
+		if lost := errors.Is(err, client.ErrUnknownOutcome) || errors.Is(err, client.ErrUnavailable); lost && ctx.Err() == nil &&
+			time.Since(busy) < patience {
+			continue // a node has died: saying the same twice is harmless
+		}
+		if err != nil {
+			return nil, err
+		}
+		for _, b := range report.Resealed {
+			if len(b.Blob) > 0 {
+				done.Resealed++
+			}
+		}
+		report.Wrapped, report.Resealed = nil, nil
+		switch {
+		case task.Order != nil:
+			if err := s.carryOut(ctx, known, task, &report, done); err != nil {
+				return nil, err
+			}
+		case task.Offer != nil:
+			if report.Wrapped, err = s.wrapForMember(ctx, known, task.Offer); err != nil {
+				return nil, err
+			}
+			done.Nodes = append(done.Nodes, report.Wrapped.Node)
+		case len(task.Reseal) > 0:
+			if time.Since(said) > 2*time.Second {
+				s.Say("sealed %d seeds again; about %d are left", done.Resealed, task.SeedsLeft)
+				said = time.Now()
+			}
+			if err := s.reseal(ctx, task.Reseal, &report); err != nil {
+				return nil, err
+			}
+		default:
+			seen, err := cluster.GetCluster(ctx)
+			if err != nil {
+				return nil, err
+			}
+			key := seen.WrappingKey
+			spreading := key.Next != 0 || len(key.Retirable) < len(key.Old) && key.SeedsDamaged == 0 || len(task.Held) > 0
+			switch {
+			case !spreading && (done.anything() || time.Now().After(until)):
+				if key.SeedsDamaged > 0 {
+					s.Say("%d seeds are damaged and can't be sealed again. The log of a node names them. Remove their "+
+						"credentials, or give them up with `strongroom key retire VERSION --lose %[1]d`", key.SeedsDamaged)
+				}
+				s.Say("nothing waits for the safe")
+				return done, nil
+			case spreading && time.Since(busy) > patience && time.Now().After(until):
+				s.Say("some node has not taken in version %d of the wrapping key, or still has a retired one. Run this command "+
+					"again when all nodes are up", max(key.Active, key.Next))
+				return done, nil
+			}
+			select {
+			case <-ctx.Done():
+				return nil, ctx.Err()
+			case <-time.After(time.Second / 4):
+			}
+			continue
+		}
+		busy = time.Now()
+	}
+}
+
+// patience is how long a ceremony waits for nodes that take in a new version. They do it within seconds, or are down.
+const patience = time.Minute
+
+// meet reads who the operators are. The first time, somebody who knows them has to say that they are right.
+func (s *Safe) meet(ctx context.Context, cluster *client.Client) (*TrustedRoster, error) {
+	known, err := s.ReadRoster()
+	if known != nil || err != nil {
+		return known, err
+	}
+	seen, err := cluster.GetCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if len(seen.Operators) == 0 {
+		return nil, errors.New("this cluster has no operators with keys. Name them first: see `strongroom operators change --help`")
+	}
+	known = &TrustedRoster{ClusterID: seen.ID, Number: seen.Roster, Roster: wire.Roster{Operators: seen.Operators, Approvals: seen.Approvals}}
+	s.Say("the safe doesn't know the operators yet. The cluster says that %d of these must approve:", known.Approvals)
+	for _, o := range known.Operators {
+		s.Say("  %s %s", o.Name, o.Key)
+	}
+	if !s.Yes {
+		refused := term.WithExit(term.ExitRefused, fmt.Errorf("nothing was done. If these are the operators, run it again with --yes"))
+		if !term.IsTerminal(s.In) {
+			return nil, refused
+		}
+		if answer, err := s.Choose("Are these the operators", "yes", "no"); err != nil || answer != "yes" {
+			return nil, refused
+		}
+	}
+	return known, s.KeepRoster(known)
+}
+
+// carryOut does what operators have approved, and adds it to the next report.
+func (s *Safe) carryOut(
+	ctx context.Context, known *TrustedRoster, task *wire.SafeTask, report *wire.SafeReport, done *Summary,
+) error {
+	p, err := known.verify(task.Order)
+	if err != nil {
+		return err
+	}
+	switch {
+	case p.Act.SetRoster != nil:
+		known.replace(p.Act.SetRoster)
+		s.Say("the operators have changed")
+		return s.KeepRoster(known)
+	case p.Act.ApproveNode != nil:
+		admit := p.Act.ApproveNode
+		if time.Now().UnixMilli() > int64(p.Until) { // nobody has signed admit.Until
+			return fmt.Errorf("the approval of node %s is over; is the clock of this machine right?", admit.Member.ID)
+		}
+		if !known.admits(admit) {
+			err := fmt.Errorf("the approval of node %s is from before version %d of the wrapping key, which is not for this node. If it "+
+				"was removed, look at the node that answers. If it still waits to join, give it a new node.id", admit.Member.ID, known.Version)
+			if slices.Contains(report.Refused, admit.Member.ID) {
+				return err
+			}
+			s.Say("%v", err)
+			report.Refused = append(report.Refused, admit.Member.ID)
+			return nil
+		}
+		known.joins(admit.Member.Holder())
+		if err := s.KeepRoster(known); err != nil {
+			return err
+		}
+		to := recipient{admit.Member.ID, admit.Transport, hsm.AllKeys, admit.Boot}
+		if report.Wrapped, err = s.wrapFor(ctx, known, to); err != nil {
+			return err
+		}
+		done.Nodes = append(done.Nodes, admit.Member.ID)
+	case p.Act.RotateKey != nil:
+		if key, err := module.IdentityKey(ctx, s.pool); err != nil || !bytes.Equal(key, p.Act.RotateKey.Safe) {
+			return errors.Join(err, fmt.Errorf("version %d of the wrapping key is for another safe, with the key SHA-256 %x: use that one",
+				p.Act.RotateKey.Version, sha256.Sum256(p.Act.RotateKey.Safe)))
+		}
+		if err := known.newer(p.Act.RotateKey, report.Versions); err != nil {
+			return err
+		}
+		known.makes(p.Act.RotateKey)
+		if err := s.KeepRoster(known); err != nil { // first: without it, no node could get the key
+			return err
+		}
+		s.Say("making version %d of the wrapping key", known.Version)
+		err = s.pool.CreateWrappingKey(ctx, known.Version)
+		done.Made = append(done.Made, known.Version)
+		failpoint.Hit("safe-made")
+	case p.Act.RetireKey != nil:
+		version := p.Act.RetireKey.Version
+		if !known.destroyed(version, slices.Max(report.Versions), task.Held) {
+			return fmt.Errorf("the safe keeps version %d of the wrapping key: most of the nodes that it knows have not signed that they "+
+				"have destroyed theirs. Look at the node that answers. If it is right, run strongroom key rotate, and then this again", version)
+		}
+		s.Say("destroying version %d of the wrapping key", version)
+		s.pool.SealUnder(slices.Max(report.Versions))
+		err = s.pool.DestroyWrappingKey(ctx, version)
+		done.Retired = append(done.Retired, version)
+	default:
+		err = errors.New("the cluster wants something that this release can't do")
+	}
+	return err
+}
+
+// wrapForMember wraps the newest version for a node that lacks it.
+func (s *Safe) wrapForMember(ctx context.Context, known *TrustedRoster, raw []byte) (*wire.WrappedKeys, error) {
+	var offer machine.OfferKey
+	if err := machine.Decode(raw, &offer); err != nil {
+		return nil, fmt.Errorf("reading a transport key: %w", err)
+	}
+	if !known.allows(&offer) {
+		return nil, fmt.Errorf("operators have not approved version %d of the wrapping key for node %s with this transport key. Look at "+
+			"this node, and at the one that answers", offer.Version, offer.Node)
+	}
+	return s.wrapFor(ctx, known, recipient{offer.Node, offer.Transport, offer.Version, nil})
+}
+
+// recipient is a node for which the safe wraps keys.
+type recipient struct {
+	id        string
+	transport []byte // PKIX DER
+	version   uint32 // of the wrapping key, or hsm.AllKeys
+	boot      []byte // proof of a new node, or nil
+}
+
+// wrapFor wraps keys to a transport key, and signs them.
+func (s *Safe) wrapFor(ctx context.Context, known *TrustedRoster, to recipient) (*wire.WrappedKeys, error) {
+	s.Say("node %s: wrapping the keys for the transport key with the SHA-256 %x", to.id, sha256.Sum256(to.transport))
+	if _, err := s.AsOfficer(ctx, to.transport, giveNothing); err != nil {
+		return nil, err
+	}
+	pack, err := s.pool.ExportTo(ctx, to.transport, to.version)
+	if err != nil {
+		return nil, err
+	}
+	if err := lockKeys(&pack, to, s.pool.Info()); err != nil {
+		return nil, err
+	}
+	keys := machine.Encode(pack)
+	signature, err := node.SignText(ctx, s.pool, machine.DeliveryText(known.ClusterID, to.id, keys))
+	failpoint.Hit("safe-wrapped")
+	return &wire.WrappedKeys{Node: to.id, Keys: keys, Signature: signature}, err
+}
+
+// lockKeys encrypts the keys of the cluster for the TPM that has signed a boot proof. So a node that has made its proof in
+// software can't open them. Nor can one whose module is a TPM, but whose transport key was made in software. Without a
+// certificate of the TPM's maker, the keys stay as they are.
+func lockKeys(pack *hsm.KeyPackage, to recipient, own hsm.Info) error {
+	if to.boot == nil {
+		return nil
+	}
+	p, err := boot.ParseProof(to.boot)
+	if err != nil || p.Certificate == nil {
+		return err
+	}
+	var others []tpm2.TPM2BName
+	if own.Kind == config.TPM { // then all nodes have one
+		name, err := tpm.TransportName(to.transport)
+		if err != nil {
+			return err
+		}
+		others = append(others, *name)
+	}
+	for _, blob := range module.KeyBlobs(pack) {
+		if *blob, err = p.Lock(*blob, others...); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,85 @@
+package safe
+
+import (
+	"bufio"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm"
+)
+
+// TakeCommand is what this program calls itself with; see CopyTo.
+const TakeCommand = "take-keys"
+
+// CopyTo talks to the second safe in a process of its own, as AsOfficer does. That process writes its transport key in a line, and
+// reads the wrapped keys from one.
+func (s *Safe) CopyTo(ctx context.Context, second string) error {
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("finding this program: %w", err)
+	}
+	c := exec.CommandContext(ctx, self, TakeCommand, "--safe", second)
+	c.Stderr = s.Err
+	stdin, err := c.StdinPipe()
+	if err != nil {
+		return err
+	}
+	stdout, err := c.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := c.Start(); err != nil {
+		return err
+	}
+	give := func() error {
+		transport, err := readBase64(stdout)
+		if err != nil {
+			return err
+		}
+		if _, err := s.AsOfficer(ctx, transport, giveNothing); err != nil {
+			return err
+		}
+		keys, err := s.pool.ExportTo(ctx, transport, hsm.AllKeys)
+		if err != nil {
+			return err
+		}
+		return writeBase64(stdin, machine.Encode(keys))
+	}
+	return errors.Join(give(), stdin.Close(), c.Wait())
+}
+
+// TakeKeys is the process that CopyTo starts for the second safe.
+func (s *Safe) TakeKeys(ctx context.Context) error {
+	transport, err := s.pool.CreateSpareKey(ctx)
+	if err != nil {
+		return err
+	}
+	if err := writeBase64(s.Out, transport); err != nil {
+		return err
+	}
+	keys, err := readBase64(s.In)
+	if err != nil {
+		return err
+	}
+	return node.TakeKeys(ctx, s.pool, keys)
+}
+
+func writeBase64(w io.Writer, b []byte) error {
+	_, err := fmt.Fprintln(w, base64.StdEncoding.EncodeToString(b))
+	return err
+}
+
+func readBase64(r io.Reader) ([]byte, error) {
+	line, err := bufio.NewReader(r).ReadBytes('\n')
+	if err != nil {
+		return nil, fmt.Errorf("talking to the other safe: %w", err)
+	}
+	return base64.StdEncoding.DecodeString(string(line[:len(line)-1]))
+}

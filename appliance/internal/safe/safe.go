@@ -1,0 +1,117 @@
+// Package safe works with the offline HSM that alone can pass the wrapping keys on.
+//
+// The safe doesn't trust the nodes. TrustedRoster is its policy: it decides from the signatures of operators and nodes, and
+// needs no terminal, file or module. Safe.Ceremony carries out what the policy allows.
+package safe
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"path/filepath"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/datadir"
+	"strongroom.internal/appliance/internal/module"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/hsm"
+)
+
+// Safe is the token that can pass the wrapping keys on.
+type Safe struct {
+	*term.Terminal
+	Path string      // of its configuration
+	pin  *hsm.Secret // of its security officer; nil until somebody has typed it
+	pool *hsm.Pool   // nil while a cluster is founded: then this process works with the token of the node
+}
+
+// Open logs in to the safe as its user.
+func (s *Safe) Open(ctx context.Context) error {
+	cfg, err := config.LoadSafe(s.Path)
+	if err != nil {
+		return err
+	}
+	if err := module.Harden(); err != nil {
+		s.Say("this process could not be hardened: %v", err)
+	}
+	s.pool, err = module.Open(ctx, cfg, cfg.CommandLogger(s.Err))
+	return err
+}
+
+// Close forgets the PIN.
+func (s *Safe) Close() error {
+	if s.pin != nil {
+		s.pin.Destroy()
+	}
+	if s.pool == nil {
+		return nil
+	}
+	return s.pool.Close()
+}
+
+// ShowKey returns the key with which the safe signs (PKIX DER). It also says its hash, for the people who compare it with what
+// operators sign.
+func (s *Safe) ShowKey(ctx context.Context) ([]byte, error) {
+	key, err := module.IdentityKey(ctx, s.pool)
+	if err == nil {
+		s.Say("this safe has the key SHA-256 %x", sha256.Sum256(key))
+	}
+	return key, err
+}
+
+func (s *Safe) versions(ctx context.Context) ([]uint32, error) {
+	return module.WrappingVersions(ctx, s.pool)
+}
+
+// ReadRoster reads RosterFile; nil if there is none.
+func (s *Safe) ReadRoster() (*TrustedRoster, error) {
+	var r TrustedRoster
+	found, err := datadir.ReadRecord(filepath.Dir(s.Path), RosterFile, &r)
+	if err != nil || !found {
+		return nil, err
+	}
+	return &r, nil
+}
+
+// KeepRoster writes RosterFile.
+func (s *Safe) KeepRoster(r *TrustedRoster) error {
+	raw, err := wire.Marshal(r)
+	if err != nil {
+		return err
+	}
+	if err := durable.WriteFile(filepath.Join(filepath.Dir(s.Path), RosterFile), append(raw, '\n'), 0o600); err != nil {
+		return fmt.Errorf("keeping who the operators are: %w", err)
+	}
+	return nil
+}
+
+// ReserveEpoch gives an epoch a number that no other restore has got. Otherwise two nodes that were restored from the same backup could sign
+// under the same one. The last node needs no safe.
+func (s *Safe) ReserveEpoch(q *machine.BeginEpoch) error {
+	if s.Path == "" {
+		return nil
+	}
+	known, err := s.ReadRoster()
+	if err != nil || known == nil {
+		return err
+	}
+	if known.Epoch >= q.Number {
+		q.Number = machine.NextEpoch(account.Epoch{Number: known.Epoch})
+	}
+	known.Epoch = q.Number
+	return s.KeepRoster(known)
+}
+
+// RememberNode remembers the keys of the node with which the cluster goes on, as a ceremony does for a new node.
+func (s *Safe) RememberNode(n machine.KeyHolder) error {
+	known, err := s.ReadRoster()
+	if err != nil {
+		return err
+	}
+	known.joins(n)
+	return s.KeepRoster(known)
+}

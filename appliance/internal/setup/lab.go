@@ -1,0 +1,155 @@
+package setup
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/rand"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/crypto/ssh"
+
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/datadir"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/hsm"
+)
+
+// labDir has all that belongs to other people and machines in a real cluster: the safe, the operator, a front-end, and a seed.
+const labDir = "/var/lib/strongroom-lab"
+
+const labLines = `The lab runs. Ask it whether this is really alice. A code works once:
+
+  oathtool --totp -b @LAB/alice.seed | strongroom account verify alice --client-config LAB/web.toml
+
+Look at it as its operator:
+
+  strongroom cluster status --client-config LAB/admin.toml
+  strongroom console --client-config LAB/admin.toml
+
+To remove it with all its data: apt-get purge strongroom
+`
+
+// lab founds a cluster of one node, with one account. Each step is left out if an earlier run has done it.
+func (s *installer) lab() error {
+	if cfg, err := config.Read(datadir.DefaultConfig); exists(datadir.DefaultConfig) && (err != nil || cfg.Node.ID != "lab") {
+		return fmt.Errorf("this machine has a configuration, %s; nothing was done", datadir.DefaultConfig)
+	}
+	if err := errors.Join(os.MkdirAll(labDir, 0o700), os.Chdir(labDir)); err != nil {
+		return err
+	}
+	for _, step := range []struct {
+		done bool
+		do   func() error
+	}{
+		{exists(datadir.DefaultConfig), s.labFiles},
+		{exists(nodeData+"/"+datadir.IdentityFile) && !exists(nodeData+"/"+datadir.FoundingFile), s.labCluster},
+		{false, s.start},
+		{exists("alice.seed"), s.labAccount},
+	} {
+		if step.done {
+			continue
+		}
+		if err := step.do(); err != nil {
+			return err
+		}
+	}
+	_, err := fmt.Fprint(s.Out, strings.ReplaceAll(labLines, "LAB", labDir))
+	return err
+}
+
+func (s *installer) labFiles() error {
+	if err := errors.Join(datadir.CheckUnused(nodeData), os.MkdirAll("admin", 0o700)); err != nil {
+		return err
+	}
+	pin := rand.Text() // of both tokens, and of their security officers
+	safe, errSafe := s.softToken(labDir+"/lab.conf", labDir, pin)
+	own, err := s.softToken(filepath.Dir(datadir.DefaultConfig)+"/softhsm2.conf", moduleData, pin)
+	if err = errors.Join(errSafe, err); err != nil {
+		return err
+	}
+	public, key, _ := ed25519.GenerateKey(nil) // these three can't fail with such a key
+	private, _ := ssh.MarshalPrivateKey(key, "")
+	authorized, _ := ssh.NewPublicKey(public)
+	cfg := packaged("lab", "127.0.0.1", own)
+	cfg.API.Listen, cfg.Cluster.Listen = cfg.API.Advertise, cfg.Cluster.Advertise
+	client := func(name string) []byte {
+		return fmt.Appendf(nil, "nodes = [%q]\ncredentials = %q\n", cfg.APIAddress(), name)
+	}
+	for name, content := range map[string][]byte{
+		"admin/operator": pem.EncodeToMemory(private), "admin.pub": ssh.MarshalAuthorizedKey(authorized),
+		"admin.toml": client("admin"), "web.toml": client("web"),
+	} {
+		err = errors.Join(err, writeAs(0, 0o600, name, content))
+	}
+	if err = errors.Join(err, writeSafe(labDir+"/safe.toml", safe, []byte(pin)), datadir.Inherit(moduleData)); err != nil {
+		return err
+	}
+	return s.install(cfg, hsm.NewSecret([]byte(pin)))
+}
+
+// softToken makes a SoftHSM token in a folder. Root believes its configuration, so no service may be able to change confPath.
+func (s *installer) softToken(confPath, dir, pin string) (config.Module, error) {
+	m := config.Module{Kind: config.PKCS11, Path: softHSM, TokenLabel: "lab", SoftHSM2Conf: confPath}
+	tokens := filepath.Join(dir, "lab-tokens")
+	conf := []byte("directories.tokendir = " + tokens + "\nlog.level = ERROR\n")
+	if err := errors.Join(os.RemoveAll(tokens), os.Mkdir(tokens, 0o700), writeAs(0, 0o644, m.SoftHSM2Conf, conf)); err != nil {
+		return m, err
+	}
+	// Others can see this PIN in the list of processes, and can't read the files that it opens.
+	c := exec.CommandContext(s.ctx, "softhsm2-util", "--init-token", "--free", "--label", m.TokenLabel, "--pin", pin, "--so-pin", pin)
+	c.Env = []string{"SOFTHSM2_CONF=" + m.SoftHSM2Conf}
+	if out, err := c.CombinedOutput(); err != nil {
+		return m, fmt.Errorf("making a token with softhsm2-util: %w: %s", err, out)
+	}
+	return m, nil
+}
+
+func (s *installer) labCluster() error {
+	pin, err := os.ReadFile("safe.pin")
+	if err == nil {
+		_, err = s.quietly(pin, "init --safe safe.toml --trust-domain lab.internal --operator admin=admin.pub")
+	}
+	return err
+}
+
+func (s *installer) labAccount() error {
+	authority, err := os.ReadFile(filepath.Join(nodeData, datadir.AuthorityFile))
+	if err = errors.Join(err, writeAs(0, 0o644, "admin/"+datadir.AuthorityFile, authority), os.RemoveAll("web")); err != nil {
+		return err
+	}
+	var out string
+	for _, command := range []string{
+		"policy set lab allow_reveal=true --yes --client-config admin.toml",
+		"client admit --role frontend --tenant lab --name web --out web --yes --client-config admin.toml",
+		"account create alice --client-config web.toml",
+		"credential add authenticator alice --issuer Lab --client-config web.toml",
+	} {
+		if out, err = s.quietly(nil, command); err != nil {
+			return err
+		}
+	}
+	uri, err := url.Parse(strings.TrimSpace(out))
+	if err != nil {
+		return errors.New("the new authenticator has no URI") // the cause would quote the seed
+	}
+	return writeAs(0, 0o600, "alice.seed", []byte(uri.Query().Get("secret")+"\n"))
+}
+
+// quietly shows a command, runs it, and returns its data. It shows its messages only if it fails.
+func (s *installer) quietly(in []byte, command string) (string, error) {
+	s.Say("running strongroom %s", command)
+	var out, said bytes.Buffer
+	quiet := installer{Terminal: &term.Terminal{Err: &said}, ctx: s.ctx}
+	err := quiet.self(bytes.NewReader(in), &out, strings.Fields(command)...)
+	if err != nil {
+		_, _ = said.WriteTo(s.Err)
+	}
+	return out.String(), err
+}

@@ -1,0 +1,29 @@
+package setup
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestTheSafeIsInNoFolderOfAnotherUser(t *testing.T) {
+	stick := filepath.Join(t.TempDir(), "stick")
+	owner := cmp.Or(os.Geteuid(), 65534) // not root
+	if err := errors.Join(os.Mkdir(stick, 0o700), os.Chown(stick, owner, -1)); err != nil {
+		t.Fatal(err)
+	}
+	uid := fmt.Sprint(owner)
+	file := filepath.Join(stick, "safe", "safe.toml")
+	t.Setenv("SUDO_UID", "")
+	if err := checkOwn(file); err == nil || !strings.Contains(err.Error(), stick+" belongs to user "+uid) {
+		t.Errorf("the folder of another user: %v", err)
+	}
+	t.Setenv("SUDO_UID", uid)
+	if err := checkOwn(file); err != nil {
+		t.Errorf("the folder of the user who called sudo: %v", err)
+	}
+}

@@ -1,0 +1,234 @@
+// Package setup is the installer's dialogue: it makes a node of a machine that has the Debian package.
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/daemon"
+	"strongroom.internal/appliance/internal/datadir"
+	"strongroom.internal/appliance/internal/module"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/durable"
+	"strongroom.internal/hsm"
+)
+
+// Where the services of the package have their files.
+const (
+	nodeData     = "/var/lib/strongroom"
+	moduleData   = "/var/lib/strongroom-module"
+	modulePIN    = "/etc/strongroom/pin"
+	moduleDropIn = "/etc/systemd/system/strongroom-module.service.d/setup.conf"
+)
+
+// installer makes a node of a machine that has the package. It writes files, and runs the commands that the manual has.
+type installer struct {
+	*term.Terminal
+	ctx       context.Context
+	moduleUID int
+}
+
+// Run sets up this machine as a node. For a lab it asks nothing, and creates a cluster with tokens in software.
+func Run(ctx context.Context, t *term.Terminal, lab bool) error {
+	service, err := user.Lookup(config.ModuleUser)
+	if _, booted := os.Stat("/run/systemd/system"); errors.Join(err, booted) != nil || os.Geteuid() != 0 {
+		return errors.New("this command needs root, systemd, and the users of the package; install.md says how to do without")
+	}
+	s := &installer{Terminal: t, ctx: ctx}
+	s.moduleUID, err = strconv.Atoi(service.Uid)
+	if err = errors.Join(err, module.Harden()); err != nil {
+		return err
+	}
+	if lab {
+		return s.lab()
+	}
+	return s.node()
+}
+
+func (s *installer) node() error {
+	if exists(datadir.DefaultConfig) {
+		s.Say("keeping %s; to answer its questions again, remove it", datadir.DefaultConfig)
+	} else if err := s.configure(); err != nil {
+		return err
+	}
+	cfg, err := config.Load(datadir.DefaultConfig)
+	if err != nil {
+		return err
+	}
+	if _, err = datadir.ServingIdentity(cfg); errors.Is(err, datadir.ErrNoIdentity) || exists(filepath.Join(cfg.Node.DataDir, datadir.FoundingFile)) {
+		err = s.enter(cfg)
+	}
+	if errors.Is(err, errRestoreNext) {
+		s.Say("%v", err)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	if err := s.start(); err != nil {
+		return err
+	}
+	s.Say("operators and clients need the address %s, and the file %s.\nGo on with \"Next steps\" in /usr/share/doc/strongroom/install.md",
+		cfg.APIAddress(), filepath.Join(cfg.Node.DataDir, datadir.AuthorityFile))
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// packaged is the configuration of a node for the services of the package.
+func packaged(id, host string, m config.Module) *config.Config {
+	c := config.Defaults()
+	c.Node.ID, c.Node.DataDir, c.Module = id, nodeData, m
+	c.API.Listen, c.API.Advertise, c.API.MetricsListen = ":7300", net.JoinHostPort(host, "7300"), "127.0.0.1:7302"
+	c.Cluster.Listen, c.Cluster.Advertise = ":7301", net.JoinHostPort(host, "7301")
+	c.Module.Socket, c.Module.PINFile = datadir.ModuleSocket, modulePIN
+	return &c
+}
+
+func (s *installer) configure() error {
+	name, _ := os.Hostname()
+	short, _, _ := strings.Cut(strings.ToLower(name), ".")
+	id, err := s.ask("Id of this node", short, config.CheckID)
+	if err != nil {
+		return err
+	}
+	host, err := s.ask("Host name or IP address at which nodes and clients reach it", name, config.CheckHost)
+	if err != nil {
+		return err
+	}
+	m, pin, err := s.askModule("this node", config.Module{})
+	if err != nil {
+		return err
+	}
+	defer pin.Destroy()
+	if m.Kind == config.PKCS11 && m.SoftHSM2Conf == "" {
+		answer, err := s.Choose("Does the library reach the token over a network, or through a daemon", "yes", "no")
+		if m.Network = answer == "yes"; err != nil {
+			return err
+		}
+	}
+	if m.Kind == config.TPM { // the services can't read a home folder
+		key, err := os.ReadFile(m.ApprovalKey)
+		m.ApprovalKey = filepath.Join(filepath.Dir(datadir.DefaultConfig), "approval.pub")
+		if err = errors.Join(err, writeAs(0, 0o644, m.ApprovalKey, key)); err != nil {
+			return err
+		}
+	}
+	return s.install(packaged(id, host, m), pin)
+}
+
+// install writes the files of the services. The configuration gets its name last, when the module has passed its test.
+func (s *installer) install(cfg *config.Config, pin *hsm.Secret) error {
+	if err := datadir.CheckUnused(nodeData); err != nil { // its PIN must not be replaced
+		return fmt.Errorf("%w. Bring back its %s", err, datadir.DefaultConfig)
+	}
+	draft := datadir.DefaultConfig + ".new"
+	defer os.Remove(draft)
+	if err := errors.Join(writeAs(s.moduleUID, 0o600, modulePIN, pin.Reveal()), writeAs(0, 0o644, draft, cfg.Text())); err != nil {
+		return err
+	}
+	s.Say("testing the module")
+	if err := s.self(nil, io.Discard, "config", "check", "--config", draft); err != nil {
+		return errors.Join(err, os.Remove(modulePIN))
+	}
+	if err := errors.Join(s.reach(cfg.Module), datadir.HandOver(cfg)); err != nil {
+		return err
+	}
+	s.Say("writing %s", datadir.DefaultConfig)
+	return durable.Rename(draft, datadir.DefaultConfig)
+}
+
+func writeAs(owner int, mode os.FileMode, path string, content []byte) error {
+	if err := durable.WriteFile(path, content, 0o600); err != nil {
+		return err
+	}
+	return errors.Join(os.Chmod(path, mode), os.Chown(path, owner, -1))
+}
+
+// errRestoreNext ends setup early: a restore needs the signatures of operators.
+var errRestoreNext = errors.New("this machine is prepared. Run `strongroom restore` as in \"All nodes are lost\" in the manual, " +
+	"and then `strongroom setup` again")
+
+// enter founds a cluster, or joins one.
+func (s *installer) enter(cfg *config.Config) error {
+	way, err := s.Choose("Found a new cluster, join one, or restore a backup", "found", "join", "restore")
+	if err != nil {
+		return err
+	}
+	if way == "restore" {
+		return errRestoreNext
+	}
+	var command []string
+	if way == "found" {
+		command, err = s.askFounding(cfg.Module)
+	} else {
+		command, err = s.askJoining()
+	}
+	if err != nil {
+		return err
+	}
+	s.Say("running strongroom %s", strings.Join(command, " "))
+	if err = s.self(s.In, s.Out, command...); err == nil && way == "found" {
+		s.Say("now take the safe and its folder away from this machine. You need both for each node that joins")
+	}
+	return err
+}
+
+// start starts the services, also at each boot, and waits until the node verifies codes.
+func (s *installer) start() error {
+	for _, command := range []string{"enable --quiet strongroom", "start --no-block strongroom-module strongroom"} {
+		if out, err := exec.CommandContext(s.ctx, "systemctl", strings.Fields(command)...).CombinedOutput(); err != nil {
+			return fmt.Errorf("systemctl %s: %w: %s", command, err, out)
+		}
+	}
+	s.Say("waiting for the services strongroom and strongroom-module")
+	ctx, cancel := context.WithTimeout(s.ctx, time.Minute)
+	defer cancel()
+	problem := "it doesn't answer"
+	for tick := time.Tick(200 * time.Millisecond); ; <-tick {
+		nodes, err := daemon.LocalHealth(ctx, datadir.DefaultConfig)
+		switch {
+		case err != nil:
+			return err
+		case nodes[0].Ready:
+			s.Say("node %s is ready", nodes[0].Node)
+			return nil
+		case ctx.Err() != nil:
+			return fmt.Errorf("the node isn't ready yet (%s). `journalctl -u strongroom -u strongroom-module` says why. A node "+
+				"that joins must be reached by the others on port 7301. If you gave a host name, they must be able to resolve it", problem)
+		}
+		problem = nodes[0].Problem
+	}
+}
+
+// self runs another command of this program. It needs a process of its own: a PKCS#11 library reads its settings only once.
+func (s *installer) self(in io.Reader, out io.Writer, args ...string) error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	c := exec.CommandContext(s.ctx, program, args...)
+	c.Stdin, c.Stdout, c.Stderr = in, out, s.Err
+	c.Cancel = func() error { return nil } // Ctrl-C reaches it too, and it ends in order
+	c.WaitDelay, c.SysProcAttr = 10*time.Second, &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
+	if err := c.Run(); err != nil {
+		return term.WithExit(term.ExitFailure, fmt.Errorf("setup has stopped (%w). Correct the mistake, and run it again", err))
+	}
+	return nil
+}

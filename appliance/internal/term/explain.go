@@ -1,0 +1,84 @@
+package term
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"time"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/hsm"
+)
+
+// Explain adds to an error what can be done about it.
+func Explain(err error) string {
+	if wrong, is := errors.AsType[x509.CertificateInvalidError](err); is && wrong.Reason == x509.Expired {
+		return fmt.Sprintf("the node's certificate is valid from %s to %s, and the clock of this machine says %s\n  Nothing was done. "+
+			"Check this clock. If it is right, read the node's log: a node renews its certificate by itself.",
+			wrong.Cert.NotBefore.Format(time.RFC3339), wrong.Cert.NotAfter.Format(time.RFC3339), time.Now().UTC().Format(time.RFC3339))
+	}
+	advice := Advice(err)
+	if advice == "" {
+		return err.Error()
+	}
+	return fmt.Sprintf("%v\n  %s", err, advice)
+}
+
+// Advice says what can be done about an error; empty if there is nothing to add.
+func Advice(err error) string {
+	var problem *client.Problem
+	var unknownAuthority x509.UnknownAuthorityError
+	var coded *exitError
+	switch {
+	case errors.As(err, &coded):
+		return "" // says itself what it means
+	case errors.Is(err, hsm.ErrPIN):
+		return "Correct the PIN, or its file, before you start it again: each start tries the PIN once, and a few refusals lock the token. The " +
+			"security officer can unlock it."
+	case errors.Is(err, hsm.ErrUnfit):
+		return "This hardware can't keep the promises that are named. Use another module, or change its settings."
+	case errors.Is(err, hsm.ErrGone):
+		return "Is the token there, and do module.token_label and module.serial name it? `pkcs11-tool --module PATH " +
+			"-L` lists tokens. The user of a node with a TPM must be in the group tss."
+	case errors.As(err, &unknownAuthority):
+		return "The node belongs to another cluster than the credentials."
+	case errors.As(err, &x509.HostnameError{}):
+		return "Call the node by a name in its certificate, or add this name to api.names in its configuration."
+	case errors.Is(err, client.ErrUnknownOutcome):
+		return "It may have been done. Repeat it with the same --idempotency-key, or look first."
+	case errors.Is(err, client.ErrUnavailable):
+		return "Nothing was done. `strongroom cluster status` shows which nodes are up; --nodes names others."
+	case errors.As(err, &problem):
+		return adviseProblem(problem)
+	case errors.Is(err, fs.ErrPermission):
+		return "Check who owns the file and its folder. On a node, run commands that have --config as root."
+	case errors.Is(err, context.Canceled):
+		return "It was interrupted."
+	}
+	return ""
+}
+
+func adviseProblem(p *client.Problem) string {
+	switch {
+	case p.Named("policy"):
+		return "An operator can change the policy: see `strongroom policy set --help`, and for the log `strongroom " +
+			"log set-retention --help`."
+	case p.Named("step-up"):
+		return "Run `strongroom sign-in begin ACCOUNT --purpose change`, finish that sign-in with a code, and give " +
+			"its id with --step-up."
+	case p.Named("not-approved"), p.Named("no-keys"):
+		return "" // says itself what to do
+	case p.Named("unknown-client"):
+		return "An operator can let the client in: see `strongroom client admit --help`. For one that was switched off, there is " +
+			"`strongroom client reopen`. But if it was running, a thief may have renewed a copy of its key: then reopen lets the " +
+			"thief in, and only a new key helps. After its renew_until in `strongroom client list`, it has to be admitted again. If " +
+			"you are an operator, the others may have replaced your key: see `strongroom operators change --help`."
+	case p.Status == http.StatusForbidden:
+		return "Front-ends have accounts, auditors read the log, and operators run the cluster: use the credentials " +
+			"of another role."
+	}
+	return ""
+}

@@ -1,0 +1,201 @@
+// Package term talks with the person or script that runs the program: questions, secrets, answers as text or JSON, advice about
+// errors, and exit codes.
+//
+// Data goes to stdout, and everything else to stderr.
+package term
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/hsm"
+)
+
+// Terminal is where the program talks: data to out, everything else to err, prompts only to a person.
+type Terminal struct {
+	In       io.Reader
+	Out, Err io.Writer
+	Format   Format
+	Yes      bool // don't ask before something that can't be undone
+
+	Interrupted <-chan struct{} // closed by Ctrl-C
+}
+
+// Format is the value of --output.
+type Format string
+
+func (f *Format) Set(s string) error {
+	if s != "text" && s != "json" {
+		return errors.New("must be text or json")
+	}
+	*f = Format(s)
+	return nil
+}
+
+func (f *Format) Type() string { return "format" }
+
+func (f *Format) String() string {
+	if *f == "" {
+		return "text"
+	}
+	return string(*f)
+}
+
+// Say writes a message for people.
+func (t *Terminal) Say(format string, args ...any) {
+	text := strings.ReplaceAll(fmt.Sprintf(format, args...), "\t", "    ")
+	fmt.Fprintln(t.Err, "strongroom:", Escape(text)) // it may have what a node has written
+}
+
+// IsTerminal says whether a person is at the other end of a reader or writer.
+func IsTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	if !ok {
+		return false
+	}
+	_, err := unix.IoctlGetTermios(int(f.Fd()), unix.TCGETS)
+	return err == nil
+}
+
+// Confirm has a person type the name of what a command is about to end for good.
+func (t *Terminal) Confirm(name, consequence string) error {
+	if t.Yes {
+		return nil
+	}
+	if !IsTerminal(t.In) {
+		return WithExit(ExitUsage, fmt.Errorf("%s Add --yes to do it without being asked", consequence))
+	}
+	t.Say("%s", consequence)
+	fmt.Fprintf(t.Err, "Type %s to continue: ", name)
+	line, err := t.Answer()
+	if err != nil {
+		return fmt.Errorf("reading the answer: %w", err)
+	}
+	if strings.TrimSpace(string(line)) != name {
+		return errors.New("that is not the name; nothing was done")
+	}
+	return nil
+}
+
+// Choose has a person type one of several words. A script has one try.
+func (t *Terminal) Choose(question string, words ...string) (string, error) {
+	for {
+		fmt.Fprintf(t.Err, "%s. %s? ", question, strings.Join(words, ", "))
+		line, err := t.Answer()
+		if word := strings.TrimSpace(string(line)); err != nil || slices.Contains(words, word) {
+			return word, err
+		}
+		if !IsTerminal(t.In) {
+			return "", fmt.Errorf("the answer on stdin must be one of %s", strings.Join(words, ", "))
+		}
+	}
+}
+
+// maxSecret bounds what is read as a secret, in bytes: an otpauth URI is the longest.
+const maxSecret = 4096
+
+// Secret reads one line: from a terminal without echo, from a pipe as it comes. The caller destroys it.
+func (t *Terminal) Secret(prompt string) (*hsm.Secret, error) {
+	if IsTerminal(t.In) {
+		fmt.Fprintf(t.Err, "%s: ", prompt)
+		restore, err := hideInput(t.In.(*os.File))
+		if err != nil {
+			return nil, err
+		}
+		defer func() {
+			restore()
+			fmt.Fprintln(t.Err)
+		}()
+	}
+	line, err := t.Answer()
+	if err != nil {
+		return nil, fmt.Errorf("reading the %s: %w", strings.ToLower(prompt), err)
+	}
+	if len(line) == 0 {
+		return nil, fmt.Errorf("reading the %s: there is none on stdin", strings.ToLower(prompt))
+	}
+	return hsm.NewSecret(line), nil
+}
+
+// WireSecret is Secret for one that goes into a request as it is.
+func (t *Terminal) WireSecret(prompt string) (wire.Secret, error) {
+	s, err := t.Secret(prompt)
+	if err != nil {
+		return wire.Secret{}, err
+	}
+	defer s.Destroy()
+	return wire.NewSecret(string(s.Reveal())), nil
+}
+
+// Answer reads a line of stdin. Ctrl-C and Ctrl-D end it with context.Canceled. After that, don't read stdin again.
+func (t *Terminal) Answer() ([]byte, error) {
+	in := t.In
+	if IsTerminal(in) {
+		in = io.MultiReader(in, canceledReader{})
+	}
+	var line []byte
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		line, err = ReadLine(in)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return line, err
+	case <-t.Interrupted:
+		return nil, context.Canceled
+	}
+}
+
+type canceledReader struct{}
+
+func (canceledReader) Read([]byte) (int, error) { return 0, context.Canceled }
+
+// ReadLine reads byte by byte, so that the next line is left for the next secret.
+func ReadLine(r io.Reader) ([]byte, error) {
+	line := make([]byte, 0, maxSecret)
+	one := make([]byte, 1)
+	for {
+		n, err := r.Read(one)
+		switch {
+		case n == 1 && one[0] == '\n':
+			return bytes.TrimSuffix(line, []byte("\r")), nil
+		case n == 1 && len(line) == maxSecret:
+			clear(line)
+			return nil, fmt.Errorf("it is longer than %d bytes", maxSecret)
+		case n == 1:
+			line = append(line, one[0])
+		}
+		if errors.Is(err, io.EOF) {
+			return bytes.TrimSuffix(line, []byte("\r")), nil
+		}
+		if err != nil {
+			clear(line)
+			return nil, err
+		}
+	}
+}
+
+func hideInput(f *os.File) (restore func(), err error) {
+	fd := int(f.Fd())
+	before, err := unix.IoctlGetTermios(fd, unix.TCGETS)
+	if err != nil {
+		return nil, fmt.Errorf("hiding what is typed: %w", err)
+	}
+	hidden := *before
+	hidden.Lflag &^= unix.ECHO
+	if err := unix.IoctlSetTermios(fd, unix.TCSETS, &hidden); err != nil {
+		return nil, fmt.Errorf("hiding what is typed: %w", err)
+	}
+	return func() { _ = unix.IoctlSetTermios(fd, unix.TCSETS, before) }, nil
+}

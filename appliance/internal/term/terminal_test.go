@@ -1,0 +1,52 @@
+package term
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+)
+
+func TestSecretsAreReadALineAtATimeAndBounded(t *testing.T) {
+	tty := &Terminal{In: strings.NewReader("first\r\nsecond"), Err: io.Discard}
+	for _, want := range []string{"first", "second"} {
+		got, err := tty.Secret("Code")
+		if err != nil || string(got.Reveal()) != want {
+			t.Errorf("got %q, %v; want %q", got.Reveal(), err, want)
+		}
+	}
+	if _, err := tty.Secret("Code"); err == nil {
+		t.Error("a secret was read from an empty stdin")
+	}
+	tty.In = strings.NewReader(strings.Repeat("hunter2", maxSecret))
+	if _, err := tty.Secret("Code"); err == nil || strings.Contains(err.Error(), "hunter2") {
+		t.Errorf("too long a secret: %v", err)
+	}
+}
+
+func TestAnInterruptEndsAQuestion(t *testing.T) {
+	silent, keyboard := io.Pipe()
+	defer keyboard.Close()
+	interrupted := make(chan struct{})
+	close(interrupted)
+	tty := &Terminal{In: silent, Err: io.Discard, Interrupted: interrupted}
+	if _, err := tty.Secret("PIN"); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v, want %v", err, context.Canceled)
+	}
+}
+
+func TestDangerNeedsYesWhereNobodyCanBeAsked(t *testing.T) {
+	var said bytes.Buffer
+	tty := &Terminal{In: strings.NewReader("n1\n"), Err: &said}
+	err := tty.Confirm("n1", "This removes n1.")
+	var coded *exitError
+	if !errors.As(err, &coded) || coded.code != ExitUsage || !strings.Contains(err.Error(), "--yes") {
+		t.Errorf("got %v, want a usage error that names --yes", err)
+	}
+	tty.Yes = true
+	if err := tty.Confirm("n1", "This removes n1."); err != nil {
+		t.Errorf("with --yes: %v", err)
+	}
+}
