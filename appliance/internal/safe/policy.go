@@ -79,6 +79,9 @@ func (r *TrustedRoster) CatchUp(s machine.State) (changed bool, err error) {
 		if err != nil {
 			return false, err
 		}
+		if p.Act.SetRoster == nil {
+			return false, fmt.Errorf("the backup has the proposal %s in the place of a change of the operators: use another backup", p.ID)
+		}
 		r.replace(p.Act.SetRoster)
 	}
 	return true, nil
