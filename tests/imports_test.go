@@ -2,7 +2,12 @@
 package tests
 
 import (
+	"bytes"
+	"go/ast"
 	"go/build"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -125,6 +130,91 @@ func TestImportsPointInward(t *testing.T) {
 	}
 	if len(packages) < 8 {
 		t.Errorf("only %d packages were found under %s", len(packages), root)
+	}
+}
+
+// jobs are the packages of appliance/internal. Each imports only those before it.
+var jobs = []string{
+	"release", "config", "bulk", "console", "term", "datadir", "module",
+	"backups", "safe", "daemon", "bootstrap", "connect", "setup", "cli",
+}
+
+const (
+	jobsFolder = "appliance/internal/"
+	mainFolder = "appliance/cmd/strongroom"
+)
+
+func TestApplianceImportsRunOneWay(t *testing.T) {
+	_, packages := packagesOfOurs(t)
+	for p, imports := range packages {
+		name, isJob := strings.CutPrefix(p, jobsFolder)
+		row := slices.Index(jobs, name)
+		if isJob && row < 0 {
+			t.Errorf("%s has no place in the list of jobs: add it after all that it imports", p)
+			continue
+		}
+		for _, i := range imports {
+			other, ofJob := strings.CutPrefix(i, module+jobsFolder)
+			switch {
+			case ofJob && other == "cli" && p != mainFolder:
+				t.Errorf("%s imports cli: only %s does", p, mainFolder)
+			case ofJob && isJob && slices.Index(jobs, other) > row:
+				t.Errorf("%s imports %s, which comes after it in the list of jobs", p, other)
+			case (isJob && name != "cli" || p == mainFolder) && (within(i, "github.com/spf13/cobra") || within(i, "github.com/spf13/pflag")):
+				t.Errorf("%s imports %s: only cli knows commands and flags", p, i)
+			}
+		}
+	}
+	for _, name := range jobs {
+		if _, found := packages[jobsFolder+name]; !found {
+			t.Errorf("the list of jobs has %s, which doesn't exist", name)
+		}
+	}
+}
+
+// TestSignatureChecksNeedNoTerminal reads each file by itself, because its package has a terminal. The file may use no
+// other file of the package, and imports nothing of the appliance.
+func TestSignatureChecksNeedNoTerminal(t *testing.T) {
+	for _, name := range []string{"safe/policy.go", "bootstrap/approvals.go"} {
+		files := token.NewFileSet()
+		file, err := parser.ParseFile(files, filepath.Join("..", jobsFolder, name), nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, i := range file.Imports {
+			if path := strings.Trim(i.Path.Value, `"`); within(path, module+"appliance") || slices.Contains(worldly, path) {
+				t.Errorf("%s imports %s: it decides from its arguments alone", name, path)
+			}
+		}
+		// Without an importer, the checker skips what is imported, and still reports the names that the file lacks.
+		alone := types.Config{Error: func(err error) {
+			if strings.Contains(err.Error(), "undefined: ") {
+				t.Errorf("%v: this file must not use the rest of its package", err)
+			}
+		}}
+		_, _ = alone.Check(name, files, []*ast.File{file}, nil)
+	}
+}
+
+func TestMainOfStrongroomStaysSmall(t *testing.T) {
+	const most = 300
+	names, err := filepath.Glob(filepath.Join("..", mainFolder, "*.go"))
+	if err != nil || len(names) == 0 {
+		t.Fatalf("finding the files of %s: %d, %v", mainFolder, len(names), err)
+	}
+	lines := 0
+	for _, name := range names {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		text, err := os.ReadFile(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		lines += bytes.Count(text, []byte("\n"))
+	}
+	if lines > most {
+		t.Errorf("%s has %d lines outside its tests, and may have %d: put the work into %s", mainFolder, lines, most, jobsFolder)
 	}
 }
 
