@@ -1,4 +1,5 @@
 # Prometheus rules for Strongroom. Give each cluster a job of its own, whose name begins with "strongroom".
+# The pages that runbooks name are in /usr/share/doc/strongroom.
 groups:
   - name: strongroom
     rules:
@@ -8,7 +9,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: Nobody can sign in.
-          runbook: Start the nodes that are down. If their disks are lost, see "Most nodes are lost" in the manual.
+          runbook: Start the nodes that are down. If their disks are lost, see "Most nodes are lost" in disaster-recovery.md.
       - alert: StrongroomRequestsFail
         expr: sum by (job) (rate(strongroom_api_requests_total{route=~"POST .*/verifications", outcome=~"unavailable|unknown|overloaded|internal"}[5m]))
           > 0.05 * sum by (job) (rate(strongroom_api_requests_total{route=~"POST .*/verifications"}[5m]))
@@ -30,14 +31,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The cluster has fewer than three nodes. It stops if one fails.
-          runbook: See "Add a node" in the manual.
+          runbook: See "Add a node" in nodes.md.
       - alert: StrongroomNodeNotReady
         expr: strongroom_ready == 0
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: The node verifies no codes. The label `check` names what has failed.
-          runbook: Look the check up under "When something is wrong" in the manual.
+          runbook: Look the check up under "A node is not ready" in troubleshooting.md.
       - alert: StrongroomModuleSlow
         expr: strongroom_module_check_seconds > 0.25
         for: 5m
@@ -65,7 +66,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A node with a full disk stops.
-          runbook: Make the disk larger, or see "Delete old entries" in the manual.
+          runbook: Make the disk larger, or see "Delete old entries" in audit.md.
       - alert: StrongroomBackupFailed
         expr: strongroom_backup_failed == 1
         for: 3h
@@ -79,7 +80,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node knows a backup of the last two days.
-          runbook: See "Make backups" in the manual. Meanwhile, run `strongroom backup make FILE`. That doesn't end this alert.
+          runbook: See "Make backups" in backup.md. Meanwhile, run `strongroom backup make FILE`. That doesn't end this alert.
       - alert: StrongroomCertificateEnds
         expr: strongroom_certificate_left_seconds < 90 * 86400
         for: 1h

@@ -31,7 +31,7 @@ func (s *secondHistory) Error() string {
 		who = fmt.Sprintf("%v have signed both.", s.both)
 	}
 	return fmt.Sprintf("the log has two histories, so a node lies: at size %d of tree %s, %v have signed the root %x, and it is %x here. %s "+
-		`See "Two histories" in the manual`, s.Size, s.Tree, s.signed, s.Root, s.here, who)
+		`See "Two histories" in incidents.md`, s.Size, s.Tree, s.signed, s.Root, s.here, who)
 }
 
 // oneHistory is ErrUnavailable while there is proof of another history of the log.

@@ -131,7 +131,7 @@ func watchRack(t *testing.T, r *rig.Rack) *prometheus {
 	for _, name := range regexp.MustCompile(`alert: Strongroom(\w+)`).FindAllStringSubmatch(rules, -1) {
 		p.silent[name[1]] = true
 	}
-	config := "global: {evaluation_interval: 1s}\n" + strings.Replace(rig.Block(t, "manual.md", "yaml"), "15s", "2s", 1)
+	config := "global: {evaluation_interval: 1s}\n" + strings.Replace(rig.Block(t, "monitoring.md", "yaml"), "15s", "2s", 1)
 	for _, c := range r.Chassis {
 		config = strings.Replace(config, c.ID()+".strongroom.example:7302", c.MetricsAddr(), 1)
 	}

@@ -29,10 +29,10 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 			t.Errorf("a right code is %s", a.Outcome)
 		}
 	}
-	chapter := func(heading, want string, between ...func()) {
+	chapter := func(page, heading, want string, between ...func()) {
 		t.Helper()
 		began := time.Now()
-		said := d.Follow("manual.md", heading, between...)
+		said := d.Follow(page, heading, between...)
 		if !strings.Contains(strings.Join(strings.Fields(said), " "), want) {
 			t.Errorf("%s: no %q in:\n%s", heading, want, said)
 		}
@@ -53,12 +53,13 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 		}
 	}
 
-	chapter("New Year", fmt.Sprintf(`/log/%d", "keys": [ "`, time.Now().UTC().Year()+1))
+	chapter("audit.md", "New Year", fmt.Sprintf(`/log/%d", "keys": [ "`, time.Now().UTC().Year()+1))
 	lose(n3)
-	chapter("Replace a node", "nodes n3-2", nil, replace(n3, "n4"))
+	chapter("nodes.md", "Replace a node", "nodes n3-2", nil, replace(n3, "n4"))
 	works(2)
 	rig.Check(t, n3.Pause())
-	chapter("A node was stolen", "retired 1")
+	d.Follow("incidents.md", "A node was stolen")
+	chapter("keys.md", "Rotate the wrapping key", "retired 1")
 	// The stolen node still believes that it is a member. Operators who ask it first must not believe that too.
 	rig.Check(t, n3.Resume())
 	rig.Eventually(t, func(ctx context.Context) error {
@@ -76,14 +77,14 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 		}
 		return err
 	})
-	chapter("Make a backup by hand", "the backup is good")
+	chapter("backup.md", "Make a backup by hand", "the backup is good")
 	checkpoint, err := r.Public(t.Context(), 0, r.Newest(t).Name+"/checkpoint") // as the auditors' exports have it
 	rig.Check(t, err)
 	rig.Check(t, os.WriteFile(d.Path("checkpoint"), checkpoint, 0o600))
 	lose(n1, n2, n3)
-	chapter("The last node goes on", "epoch: 1 -> 2")
+	chapter("disaster-recovery.md", "The last node goes on", "epoch: 1 -> 2")
 	works(0)
 	lose(n1)
-	chapter("All nodes are lost", "epoch: 1 -> 2", replace(n2, "n4"))
+	chapter("disaster-recovery.md", "All nodes are lost", "epoch: 1 -> 2", replace(n2, "n4"))
 	works(1)
 }

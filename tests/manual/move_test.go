@@ -43,7 +43,7 @@ func TestNodesMoveToOtherAddresses(t *testing.T) {
 		rig.Check(t, r.Move(c))
 		d := r.Desk(t)
 		d.Nodes["n2"] = c
-		d.Follow("manual.md", "Move a node")
+		d.Follow("nodes.md", "Move a node")
 		know(c)
 	}
 	var peers []string

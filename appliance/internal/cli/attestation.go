@@ -40,7 +40,7 @@ func (o *connection) sayBoot(p *wire.Proposal) {
 func (o *connection) verifyBoot(text string, proof []byte) (string, error) {
 	file, err := os.ReadFile(filepath.Join(o.credentials, imageKeyFile))
 	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Sprintf("not checked: %v; the manual says what this file is", err), nil
+		return fmt.Sprintf(`not checked: %v; see "Remote attestation" in nodes.md`, err), nil
 	}
 	if err != nil {
 		return "", err

@@ -189,10 +189,10 @@ func (s *clusterStatus) warnings() (all []string) {
 			"for a lab")
 	}
 	if !slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.BackupAge != "" || n.Version == "" }) {
-		all = append(all, "no node makes backups by itself, unless all have just started. See \"Make backups\" in the manual")
+		all = append(all, "no node makes backups by itself, unless all have just started. See \"Make backups\" in backup.md")
 	}
 	if voters := len(slices.DeleteFunc(slices.Clone(s.Nodes), func(n nodeStatus) bool { return n.Role == "learner" })); voters < 3 {
-		all = append(all, "fewer than three nodes vote, so the cluster stops if one fails. See \"Add a node\" in the manual")
+		all = append(all, "fewer than three nodes vote, so the cluster stops if one fails. See \"Add a node\" in nodes.md")
 	}
 	newest := s.FeatureLevel
 	for _, n := range s.Nodes {
@@ -202,7 +202,7 @@ func (s *clusterStatus) warnings() (all []string) {
 	for _, n := range s.Nodes {
 		if n.ModuleStatus != "" && !n.ModuleApart {
 			all = append(all, fmt.Sprintf("node %s: its module has no user of its own, so an attacker who takes over the node "+
-				"can read the PIN. See \"A user for the module\" in the manual", n.ID))
+				"can read the PIN. See \"A user for the module\" in hardening.md", n.ID))
 		}
 		if n.KnownLevel < newest && s.FeatureLevel < newest {
 			all = append(all, fmt.Sprintf("the feature level can't rise to %d before node %s runs a program that knows it", newest, n.ID))

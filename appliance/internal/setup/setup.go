@@ -45,7 +45,7 @@ type installer struct {
 func Run(ctx context.Context, t *term.Terminal, lab bool) error {
 	service, err := user.Lookup(config.ModuleUser)
 	if _, booted := os.Stat("/run/systemd/system"); errors.Join(err, booted) != nil || os.Geteuid() != 0 {
-		return errors.New("this command needs root, systemd, and the users of the package; install.md says how to do without")
+		return errors.New("this command needs root, systemd, and the users of the package; see \"Create a cluster by hand\" in install.md")
 	}
 	s := &installer{Terminal: t, ctx: ctx}
 	s.moduleUID, err = strconv.Atoi(service.Uid)
@@ -162,7 +162,7 @@ func writeAs(owner int, mode os.FileMode, path string, content []byte) error {
 }
 
 // errRestoreNext ends setup early: a restore needs the signatures of operators.
-var errRestoreNext = errors.New("this machine is prepared. Run `strongroom restore` as in \"All nodes are lost\" in the manual, " +
+var errRestoreNext = errors.New("this machine is prepared. Run `strongroom restore` as in \"All nodes are lost\" in disaster-recovery.md, " +
 	"and then `strongroom setup` again")
 
 // enter founds a cluster, or joins one.
