@@ -1,83 +1,237 @@
 package e2e
 
 import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
+	"errors"
 	"flag"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/device"
 	"strongroom.internal/api/wire"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
 )
 
-var update = flag.Bool("update", false, "write the data of this release to testdata/release-DATE.tar.gz")
+// fixtures pins each archive in testdata, with the feature level of its data. A release adds a line, and no line ever changes.
+var fixtures = map[string]struct {
+	level  int // 0: before feature levels; olddata_test.go opens that one
+	sha256 string
+}{
+	"data-9954f95.tar.gz":       {0, "ae3b8652a88646d6e456a0ff8cd3069267ee3dcdd084709f40d84e0680d3439e"},
+	"release-level-1.tar.gz":    {1, "baaa07317de24392b8c59260faeb37b87a4df2173f49ca9929c68d6350d6ff29"},
+	"release-2026-12-17.tar.gz": {2, "3048f3ff204c386033b0342f5b554e3d4914779b131610f87f361f7353303b4c"},
+	"release-2026-12-25.tar.gz": {2, "e76254a78b1d17488fd6241e4decc49aa25c72007ee8a7922546aa4bde7e297f"},
+	"release-1.5.0.tar.gz":      {3, "a609e0079a182bd8a477bd8f5da047c0daa30ad2540fe57a68d4c099ee788bbe"},
+}
 
-// left is what somebody has kept since a release, and the log of then.
-type left struct {
+func TestFixturesAreUnchanged(t *testing.T) {
+	archives, err := filepath.Glob("testdata/*.tar.gz")
+	if err != nil || len(archives) != len(fixtures) {
+		t.Errorf("testdata has %d archives, and fixtures pins %d: %v", len(archives), len(fixtures), err)
+	}
+	for name, want := range fixtures {
+		raw, err := os.ReadFile(filepath.Join("testdata", name))
+		rig.Check(t, err)
+		if got := fmt.Sprintf("%x", sha256.Sum256(raw)); got != want.sha256 {
+			t.Errorf("%s has the hash %s, want %s. A fixture never changes: restore it from git", name, got, want.sha256)
+		}
+	}
+}
+
+// kept is what a person and an auditor have kept since a release.
+type kept struct {
 	Tenant, Account string
 	Device          []byte // the seed of a trusted device
 	Authenticator   string // with HOTP, in base32. The code of the counter 0 is used
 	Password        string // for a program
 	Log             int64  // entries
 	Root            [32]byte
+
+	// The fixtures of level 2 lack the rest. All others have it, and a backup, an export and the policy of the log.
+	Credentials           map[string][]wire.Credential // by account
+	DeviceID              string
+	DeviceKey             []byte // PKCS #8
+	TOTP                  string // in base32
+	Browser, BrowserToken string
+	BrowserExpires        time.Time
+	TwoStep, RecoveryKey  string // another account, because only two-step verification has recovery keys
 }
 
-const leftFile = "left.json"
+// The files that a fixture has beside its rack.
+const (
+	keptFile   = "left.json"
+	backupFile = "cluster.backup"
+	exportFile = "export.tar"
+	policyFile = "log.policy"
+)
 
-// TestDataOfEachReleaseStarts: what proved who somebody is still does, and a code that was used stays used. The log
-// goes on.
+// TestDataOfEachReleaseStarts: each credential still proves its owner, a used code stays used, the log goes on, and the
+// backup restores. Nothing here depends on today's date: the rack confirms its clock, and admits clients again.
 func TestDataOfEachReleaseStarts(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts nodes: make test runs it")
+	}
 	t.Parallel()
-	if *update {
-		leave(t)
-	}
-	archives, err := filepath.Glob("testdata/release-*.tar.gz")
-	if err != nil || len(archives) == 0 {
-		t.Fatalf("%d archives, %v", len(archives), err)
-	}
-	for _, archive := range archives {
-		t.Run(filepath.Base(archive), func(t *testing.T) {
-			dir := unpack(t, archive)
-			var had left
-			raw, err := os.ReadFile(filepath.Join(dir, leftFile))
-			rig.Check(t, err)
-			rig.Check(t, json.Unmarshal(raw, &had))
-			r := rig.Open(t, firmwaresim.Config{Dir: dir})
-			ctx := rig.Deadline(t, rig.Patience)
-			credentials, err := r.IssueClient(ctx, firmwaresim.Frontend, had.Tenant, "web")
-			rig.Check(t, err)
-			web, err := r.Client(credentials)
-			rig.Check(t, err)
-			defer web.Close()
-			seed, err := device.NewSeed(had.Device)
-			rig.Check(t, err)
-			rig.SteadyStep()
-			shown, _ := seed.Code(time.Now())
-			for _, x := range []struct {
-				what, want string
-				wire.Verification
-			}{
-				{"a used code", wire.Wrong, wire.Verification{Code: secret(hotpCode(t, had.Authenticator, 0))}},
-				{"the next code", wire.Accepted, wire.Verification{Code: secret(hotpCode(t, had.Authenticator, 1))}},
-				{"a code of the device", wire.Accepted, wire.Verification{Code: secret(shown)}},
-				{"the same code", wire.Spent, wire.Verification{Code: secret(shown)}},
-				{"a password for a program", wire.Accepted, wire.Verification{AppPassword: secret(had.Password)}},
-			} {
-				if v, err := web.Verify(ctx, had.Account, x.Verification); err != nil || v.Outcome != x.want {
-					t.Errorf("%s: %+v, %v, want %s", x.what, v, err, x.want)
-				}
+	for name, fixture := range fixtures {
+		if fixture.level == 0 {
+			continue
+		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := unpack(t, filepath.Join("testdata", name))
+			checkLevel(t, dir, fixture.level)
+			o := openRelease(t, dir)
+			if h := o.rack.Since(t, 0, 0); h.Root(o.Log) != o.Root {
+				t.Errorf("the first %d entries of the log aren't those of the release", o.Log)
 			}
-			if h := r.Since(t, 0, 0); h.Root(had.Log) != had.Root {
-				t.Errorf("the first %d entries of the log aren't those of the release", had.Log)
+			if o.Credentials == nil {
+				o.checkCodes()
+				return
 			}
+			o.checkLists()
+			o.checkCodes()
+			o.checkOtherProofs()
+			o.checkExport()
+			o.checkBackup()
 		})
 	}
+}
+
+// oldCluster is the fixture of a release, run by today's program.
+type oldCluster struct {
+	kept
+	t        *testing.T
+	ctx      context.Context
+	rack     *rig.Rack
+	web      *client.Client
+	messages chan wire.Message // to phones
+}
+
+func openRelease(t *testing.T, dir string) *oldCluster {
+	t.Helper()
+	o := &oldCluster{t: t, ctx: rig.Deadline(t, 5*rig.Patience), messages: make(chan wire.Message, 100)}
+	raw, err := os.ReadFile(filepath.Join(dir, keptFile))
+	rig.Check(t, err)
+	rig.Check(t, json.Unmarshal(raw, &o.kept))
+	receiver := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		var m wire.Message
+		if body, err := io.ReadAll(r.Body); err == nil && wire.Unmarshal(body, &m) == nil && m.Type == wire.NoticeCodeSend {
+			o.messages <- m
+		}
+	}))
+	t.Cleanup(receiver.Close)
+	o.rack = rig.Open(t, firmwaresim.Config{Dir: dir})
+	hook := wire.Webhook{URL: receiver.URL, Secret: secret("whsec_" + base64.StdEncoding.EncodeToString([]byte(rand.Text())))}
+	for _, destination := range []string{"frontend", "gateway"} {
+		rig.Check(t, o.rack.Approved(o.ctx)(o.rack.Operator.PutWebhook(o.ctx, o.Tenant, destination, hook)))
+	}
+	o.admit("web")
+	return o
+}
+
+func (o *oldCluster) admit(name string) {
+	credentials, err := o.rack.IssueClient(o.ctx, firmwaresim.Frontend, o.Tenant, name)
+	rig.Check(o.t, err)
+	o.web, err = o.rack.Client(credentials)
+	rig.Check(o.t, err)
+	o.t.Cleanup(o.web.Close)
+}
+
+func (o *oldCluster) file(name string) string { return filepath.Join(o.rack.Dir(), name) }
+
+func (o *oldCluster) verify(what, account string, q wire.Verification, want string) {
+	o.t.Helper()
+	if v, err := o.web.Verify(o.ctx, account, q); err != nil || v.Outcome != want {
+		o.t.Errorf("%s: %+v, %v, want %s", what, v, err, want)
+	}
+}
+
+// checkLevel makes sure that a fixture has the level that it stands for. A program that knows no level refuses the data,
+// names its level, and changes nothing.
+func checkLevel(t *testing.T, dir string, want int) {
+	t.Helper()
+	serve := exec.CommandContext(rig.Deadline(t, rig.Patience), rig.Binary(t), "serve", "--config", filepath.Join(dir, "n1/strongroom.toml"))
+	serve.Env = append(os.Environ(), "STRONGROOM_KNOWN=0")
+	out, _ := serve.CombinedOutput()
+	if code := serve.ProcessState.ExitCode(); code != 78 || !bytes.Contains(out, fmt.Appendf(nil, "has feature level %d,", want)) {
+		t.Errorf("want exit code 78 and feature level %d, got %d:\n%s", want, code, out)
+	}
+}
+
+// checkLists leaves out the browser once its trust has expired: that lasts 400 days at most.
+func (o *oldCluster) checkLists() {
+	summary := func(all []wire.Credential) (lines []string) {
+		for _, c := range all {
+			if c.Kind != "browser" || o.browserTrusted() {
+				lines = append(lines, fmt.Sprintln(c.ID, c.Kind, c.Name, c.State, c.AddedAt.UTC()))
+			}
+		}
+		return slices.Sorted(slices.Values(lines))
+	}
+	for account, want := range o.Credentials {
+		a, err := o.web.GetAccount(o.ctx, account)
+		rig.Check(o.t, err)
+		if diff := cmp.Diff(summary(want), summary(a.Credentials)); diff != "" {
+			o.t.Errorf("the credentials of %s (-then +now):\n%s", account, diff)
+		}
+	}
+}
+
+// browserTrusted is false from an hour before the expiry, so that no run of the test spans it.
+func (o *oldCluster) browserTrusted() bool { return time.Until(o.BrowserExpires) > time.Hour }
+
+// checkCodes tries what all fixtures have.
+func (o *oldCluster) checkCodes() {
+	o.verify("a used code", o.Account, o.hotp(0), wire.Wrong)
+	o.verify("the next code", o.Account, o.hotp(1), wire.Accepted)
+	o.verify("an app password", o.Account, wire.Verification{AppPassword: secret(o.Password)}, wire.Accepted)
+	seed, err := device.NewSeed(o.Device)
+	rig.Check(o.t, err)
+	shown, _ := seed.Code(time.Now())
+	o.verify("a code of the device", o.Account, wire.Verification{Code: secret(shown)}, wire.Accepted)
+	o.verify("the same code", o.Account, wire.Verification{Code: secret(shown)}, wire.Spent)
+
+	a, err := o.web.GetAccount(o.ctx, o.Account)
+	rig.Check(o.t, err)
+	phone := slices.IndexFunc(a.Credentials, func(c wire.Credential) bool { return c.Kind == "phone" })
+	if phone < 0 {
+		o.t.Fatalf("the account has no phone: %+v", a.Credentials)
+	}
+	x, err := o.web.BeginSignIn(o.ctx, o.Account, rig.NewMac)
+	rig.Check(o.t, err)
+	_, err = o.web.SendCode(o.ctx, o.Account, wire.CodeRequest{SignIn: x.ID, Phone: a.Credentials[phone].ID})
+	rig.Check(o.t, err)
+	select {
+	case m := <-o.messages:
+		if to := m.Data.To.Reveal(); to != phoneNumber {
+			o.t.Errorf("the code goes to %s, want %s", to, phoneNumber)
+		}
+		o.verify("a code sent to the phone", o.Account, wire.Verification{SignIn: x.ID, Code: secret(rig.CodeIn(o.t, m))}, wire.Accepted)
+	case <-rig.Deadline(o.t, rig.Patience).Done():
+		o.t.Error("the phone gets no code")
+	}
+}
+
+func (o *oldCluster) hotp(counter int) wire.Verification {
+	return wire.Verification{Code: secret(hotpCode(o.t, o.Authenticator, counter))}
 }
 
 func hotpCode(t *testing.T, seed string, counter int) string {
@@ -85,36 +239,142 @@ func hotpCode(t *testing.T, seed string, counter int) string {
 	return rig.Oathtool(t, seed, "--hotp", "--counter="+strconv.Itoa(counter))
 }
 
-// leave makes a cluster of one node, with what accounts can have, and writes its data.
-func leave(t *testing.T) {
-	t.Helper()
+func (o *oldCluster) checkOtherProofs() {
+	o.verify("a TOTP code", o.Account, wire.Verification{Code: secret(rig.TOTP(o.t, o.TOTP, time.Now()))}, wire.Accepted)
+	o.verify("the recovery key", o.TwoStep, wire.Verification{RecoveryKey: secret(o.RecoveryKey)}, wire.Accepted)
+	o.verify("a signature of the device", o.Account, o.signature(), wire.Accepted)
+	browser := wire.Verification{Browser: secret(o.Browser), BrowserToken: secret(o.BrowserToken)}
+	if o.browserTrusted() {
+		o.verify("the browser", o.Account, browser, wire.Accepted)
+	} else if time.Now().After(o.BrowserExpires) {
+		o.verify("the expired browser", o.Account, browser, wire.Wrong)
+	}
+}
+
+func (o *oldCluster) signature() wire.Verification {
+	key, err := device.ParseKey(o.DeviceKey)
+	rig.Check(o.t, err)
+	s := &wire.Signed{By: o.DeviceID, Challenge: []byte(rand.Text())}
+	s.TimeMS, s.Signature, err = key.ProveTrust(device.Binding{Tenant: o.Tenant, Account: o.Account, Credential: o.DeviceID}, s.Challenge, time.Now())
+	rig.Check(o.t, err)
+	return wire.Verification{Signed: s}
+}
+
+// checkExport verifies the old export offline, and that a new one continues it. The policy is the old one.
+func (o *oldCluster) checkExport() {
+	old, policy, next := o.file(exportFile), o.file(policyFile), filepath.Join(o.t.TempDir(), exportFile)
+	_, err := o.rack.Run(o.ctx, "", "audit", "verify", old, "--policy", policy)
+	rig.Check(o.t, err)
+	awaitThisYear(o.t, o.rack)
+	o.rack.Signed(o.t, 0, o.rack.Head(o.t))
+	_, err = o.rack.RunAs(o.ctx, o.rack.Rack.Operator(), "", "audit", "export", "--out", next, "--since", old)
+	rig.Check(o.t, err)
+	_, err = o.rack.Run(o.ctx, "", "audit", "verify", next, "--policy", policy, "--since", old)
+	rig.Check(o.t, err)
+}
+
+// checkBackup verifies the old backup, and restores it on a new node.
+func (o *oldCluster) checkBackup() {
+	node := o.rack.Chassis[0]
+	_, err := o.rack.Run(o.ctx, "", "backup", "verify", "--config", node.ConfigFile(), o.file(backupFile))
+	rig.Check(o.t, err)
+	rig.Check(o.t, node.Kill())
+	rig.Check(o.t, o.rack.Renew(o.ctx, node))
+	rig.Check(o.t, o.rack.Restore(o.ctx, node, o.file(backupFile)))
+	rig.Check(o.t, o.rack.Up(o.ctx))
+	o.admit("restored")
+	o.BrowserExpires = time.Time{} // a restore ends the trust in browsers
+	o.checkLists()
+	o.verify("a signature after the restore", o.Account, o.signature(), wire.Accepted)
+	o.verify("an app password after the restore", o.Account, wire.Verification{AppPassword: secret(o.Password)}, wire.Accepted)
+	o.verify("the recovery key after the restore", o.TwoStep, wire.Verification{RecoveryKey: secret(o.RecoveryKey)}, wire.Accepted)
+	o.verify("the code after the 50 that a restore skips", o.Account, o.hotp(51), wire.Accepted)
+	o.verify("a code that was used after the backup", o.Account, o.hotp(1), wire.Wrong)
+}
+
+var record = flag.String("record", "", "write the data of this new `release` to testdata/release-RELEASE.tar.gz")
+
+const phoneNumber = "+41791234567"
+
+// TestRecordingKeepsExistingFixtures also writes a new fixture, if -record names one.
+func TestRecordingKeepsExistingFixtures(t *testing.T) {
+	existing := rig.Write(t, filepath.Join(t.TempDir(), "release.tar.gz"), "old")
+	if err := pack(t.TempDir(), existing); !os.IsExist(err) {
+		t.Errorf("packing over an archive: %v, want that it exists", err)
+	}
+	if *record == "" {
+		return
+	}
 	dir := t.TempDir()
 	r := rig.Open(t, firmwaresim.Config{Dir: dir, Nodes: 1})
-	p := r.Tenant(t).Person()
+	ctx := rig.Deadline(t, rig.Patience)
+	k := enrolEverything(t, r)
+	for _, destination := range []string{"frontend", "gateway"} { // other programs will have their ports
+		rig.Check(t, r.Approved(ctx)(r.Operator.DeleteWebhook(ctx, k.Tenant, destination)))
+	}
+	log, err := r.Auditor(t).GetLog(ctx)
+	rig.Check(t, err)
+	rig.Write(t, filepath.Join(dir, policyFile), log.Policy)
+	k.Log = r.Head(t)
+	r.Signed(t, 0, k.Log)
+	k.Root = r.Between(t, 0, 0, k.Log).Root(k.Log)
+	for file, command := range map[string][]string{backupFile: {"backup", "make"}, exportFile: {"audit", "export", "--out"}} {
+		_, err := r.RunAs(ctx, r.Rack.Operator(), "", append(command, filepath.Join(dir, file))...)
+		rig.Check(t, err)
+	}
+	rig.Check(t, r.Close())
+	raw, err := json.Marshal(k)
+	rig.Check(t, err)
+	rig.Write(t, filepath.Join(dir, keptFile), string(raw))
+	inTexts(t, dir, dir, "@RACK@")
+	rig.Check(t, pack(dir, "testdata/release-"+*record+".tar.gz"))
+}
+
+// enrolEverything makes accounts with every kind of credential, and uses a code.
+func enrolEverything(t *testing.T, r *rig.Rack) kept {
+	t.Helper()
+	x := r.Tenant(t, func(p *wire.Policy) { p.BrowserDays = 400 })
+	p, older := x.Person(), x.Person()
 	phone := p.Device()
-	p.Phone("+41791234567")
-	had := left{
-		Tenant: p.Name, Account: p.Account, Device: phone.Seed.Reveal(), Authenticator: "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ",
+	p.Phone(phoneNumber)
+	key, err := phone.Key.MarshalPrivate()
+	rig.Check(t, err)
+	k := kept{
+		Tenant: p.Name, Account: p.Account, TwoStep: older.Account, Device: phone.Seed.Reveal(), DeviceID: phone.ID, DeviceKey: key,
+		Authenticator: "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ", TOTP: p.Import(),
 		Password: p.Add(0, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}}).Issued.Password.Reveal(),
 	}
-	uri := "otpauth://hotp/test:" + p.Account + "?issuer=test&counter=0&secret=" + had.Authenticator
+	uri := "otpauth://hotp/test:" + p.Account + "?issuer=test&counter=0&secret=" + k.Authenticator
 	p.Add(0, wire.NewCredential{Authenticator: &wire.Authenticator{URI: secret(uri)}})
-	trustBrowser(t, p, phone)
+	b := trustBrowser(t, p, phone)
+	k.Browser, k.BrowserToken, k.BrowserExpires = b.cookie.Reveal(), b.token.Reveal(), p.Credential(0, b.id.Reveal()).ExpiresAt
 	p.Begin(0, rig.NewMac)
-	if v := p.Enter(0, hotpCode(t, had.Authenticator, 0)); v.Outcome != wire.Accepted {
+	if v := p.Enter(0, hotpCode(t, k.Authenticator, 0)); v.Outcome != wire.Accepted {
 		t.Fatalf("a code of the authenticator: %+v", v)
 	}
-	had.Log = r.Head(t)
-	r.Signed(t, 0, had.Log)
-	had.Root = r.Between(t, 0, 0, had.Log).Root(had.Log)
-	rig.Check(t, r.Close())
-	raw, err := json.Marshal(had)
-	rig.Check(t, err)
-	rig.Check(t, os.WriteFile(filepath.Join(dir, leftFile), raw, 0o600))
-	inTexts(t, dir, dir, "@RACK@")
-	archive := "testdata/release-" + time.Now().Format(time.DateOnly) + ".tar.gz"
-	out, err := exec.Command("tar", "-czf", archive, "--owner=0", "--group=0", "--exclude=./n1/log", "-C", dir, ".").CombinedOutput()
-	if err != nil {
-		t.Fatalf("packing: %v\n%s", err, out)
+	twoStep(t, older, "+14155550161")
+	code, _ := older.Send(0, wire.CodeRequest{})
+	older.Enter(0, code)
+	k.RecoveryKey = older.Add(0, wire.NewCredential{RecoveryKey: true}).Issued.RecoveryKey.Reveal()
+	k.Credentials = map[string][]wire.Credential{}
+	for _, person := range []rig.Person{p, older} {
+		for _, c := range person.Read(0).Credentials {
+			k.Credentials[person.Account] = append(k.Credentials[person.Account],
+				wire.Credential{ID: c.ID, Kind: c.Kind, Name: c.Name, State: c.State, AddedAt: c.AddedAt})
+		}
 	}
+	return k
+}
+
+// pack writes a rack to a new archive. It leaves out the node's own log, which has paths of this machine, and the keys of
+// clients, which expire.
+func pack(dir, archive string) error {
+	f, err := os.OpenFile(archive, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	tar := exec.Command("tar", "-cz", "--owner=0", "--group=0", "--numeric-owner", "--exclude=./n1/log",
+		"--exclude=./credentials/frontend", "--exclude=./credentials/auditor-*", "-C", dir, ".")
+	tar.Stdout, tar.Stderr = f, os.Stderr
+	return errors.Join(tar.Run(), f.Close())
 }
