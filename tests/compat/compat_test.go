@@ -9,9 +9,11 @@ import (
 	"flag"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -32,33 +34,39 @@ func TestMain(m *testing.M) { os.Exit(rig.Main(m)) }
 
 // surfaces are the files of a baseline, except for that of the Go packages. An observer gets the facts of all releases,
 // so that it can ask for what today's program accepts but no longer advertises.
-var surfaces = []struct {
-	name    string
-	observe func(t *testing.T, p *product, known facts) facts
-}{
-	{"openapi", observeOpenAPI},
-	{"problems", observeProblems},
-	{"routes", observeRoutes},
-	{"metrics", observeMetrics},
-	{"commands", observeCommands},
-	{"exits", observeExits},
-	{"config", observeConfig},
-	{"typescript", observeTypeScript},
+var surfaces = map[string]func(t *testing.T, p *product, known facts) facts{
+	"openapi":    observeOpenAPI,
+	"problems":   observeProblems,
+	"routes":     observeRoutes,
+	"metrics":    observeMetrics,
+	"commands":   observeCommands,
+	"exits":      observeExits,
+	"config":     observeConfig,
+	"typescript": observeTypeScript,
 }
 
 func TestProgramsKeepWorking(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts nodes: make test runs it")
 	}
-	p := newProduct(t)
-	for _, s := range surfaces {
-		t.Run(s.name, func(t *testing.T) {
-			now := s.observe(t, p, known(t, s.name))
+	p, observed := newProduct(t), map[string]facts{}
+	observe := func(t *testing.T, name string) facts {
+		if observed[name] == nil {
+			observed[name] = surfaces[name](t, p, known(t, name))
+		}
+		return observed[name]
+	}
+	for _, name := range slices.Sorted(maps.Keys(surfaces)) {
+		t.Run(name, func(t *testing.T) {
+			now := observe(t, name)
 			for release := range releases {
-				report(t, release, breaks(parseFacts(read(t, "testdata", release, s.name+".txt")), now))
+				report(t, release, breaks(parseFacts(read(t, "testdata", release, name+".txt")), now))
 			}
 		})
 	}
+	t.Run("successors", func(t *testing.T) {
+		checkSuccessors(t, read(t, p.root, "appliance/docs/upgrade.md"), observe(t, "openapi"), observe(t, "commands"))
+	})
 	t.Run("go", func(t *testing.T) {
 		now, others := loadPackages(t, p.root)
 		for release := range releases {
@@ -127,8 +135,8 @@ func TestRecordingKeepsExistingBaselines(t *testing.T) {
 	if found := packageBreaks(files["go.txt"], packages, others); found != nil {
 		t.Fatalf("the declarations don't describe their own packages:\n%s", strings.Join(found, "\n"))
 	}
-	for _, s := range surfaces {
-		files[s.name+".txt"] = s.observe(t, p, known(t, s.name)).String()
+	for _, name := range slices.Sorted(maps.Keys(surfaces)) {
+		files[name+".txt"] = surfaces[name](t, p, known(t, name)).String()
 	}
 	rig.Check(t, os.Mkdir(filepath.Join("testdata", *record), 0o755))
 	for name, text := range files {

@@ -23,9 +23,9 @@ func TestARollingUpgrade(t *testing.T) {
 	rig.Check(t, err)
 	m := manual{programs: t.TempDir()}
 	m.program = filepath.Join(m.programs, "strongroom")
-	older := filepath.Join(m.programs, "strongroom-1.4")
+	older := filepath.Join(m.programs, "strongroom-old")
 	releaseBefore(t, next, older)
-	rig.Check(t, os.WriteFile(filepath.Join(m.programs, "strongroom-1.5"), fmt.Appendf(nil, "#!/bin/sh\nexec '%s' \"$@\"\n", next), 0o700))
+	rig.Check(t, os.WriteFile(filepath.Join(m.programs, "strongroom-new"), fmt.Appendf(nil, "#!/bin/sh\nexec '%s' \"$@\"\n", next), 0o700))
 	rig.Check(t, os.Symlink(older, m.program))
 	m.r = rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Binary: m.program})
 	level := func(ctx context.Context) uint32 {
