@@ -14,8 +14,8 @@ export STRONGROOM_HARDWARE = $(HARDWARE)
 # A program that is built with the race detector would else sleep for a second before it ends.
 export GORACE := atexit_sleep_ms=0 suppressions='$(CURDIR)/.ci/false-races'
 
-VERSION   ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
-LDFLAGS   := -X main.version=$(VERSION)
+# The version is in appliance/internal/release. VERSION=... replaces it in "make build", and RELEASE=... in the package.
+LDFLAGS   := $(if $(VERSION),-X main.version=$(VERSION))
 TESTFLAGS ?=
 BENCHFLAGS ?=
 HARDFLAGS ?=
@@ -44,6 +44,10 @@ build: go-version ## Build the programs into ./bin
 package: install-package go-version ## Build the Debian package, a tarball and their bill of materials into ./bin
 	@appliance/package/build bin
 
+.PHONY: install
+install: package ## Build the Debian package and install it on this machine; needs root or sudo
+	@.ci/install-debian file "bin/$$(appliance/package/build --name).deb"
+
 # The nodes that the tests power up have the race detector too, and the points at which a test can kill them. Packages that
 # mostly wait, for elections and for pages, begin first, and one more of them runs than there are cores. Programs of other
 # vendors judge in "make interop".
@@ -61,7 +65,8 @@ long: install-test go-version ## Run all tests with everything that random tests
 		go test -race -timeout 1h $(TESTFLAGS) ./tests/e2e ./tests/faults ./firmware-sim/cmd/...
 
 .PHONY: lint
-lint: go-version ## Check formatting (gofumpt), go vet, staticcheck; govulncheck where its database is reached
+lint: go-version ## Check formatting (gofumpt), go vet, staticcheck and scripts; govulncheck where its database is reached
+	@.ci/install-debian lint
 	@.ci/lint
 
 .PHONY: fmt

@@ -1,6 +1,7 @@
 package debian
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -14,11 +15,21 @@ func TestLintianFindsNoError(t *testing.T) {
 	t.Log(rig.Shell(t, packages(t), "lintian --fail-on error strongroom.deb"))
 }
 
+func TestThePackageHasOneVersionAndItsNotices(t *testing.T) {
+	rig.Shell(t, packages(t), "dir="+t.TempDir()+`
+		version=$(dpkg-deb -f strongroom.deb Version); dpkg-deb -x strongroom.deb $dir; cd $dir/usr
+		bin/strongroom version --output json | grep -F "\"version\": \"$version\""
+		bin/strongroom-verify --version | grep -F "version $version "
+		grep -F "\"name\": \"strongroom\", \"version\": \"$version\"" share/strongroom/sbom.cdx.json
+		zcat share/doc/strongroom/licenses.gz >notices
+		for module in $(go version -m bin/* | awk '$1 == "dep" { print $2 "@" $3 }'); do grep -Fx "==== $module" notices; done`)
+}
+
 // The second build has another folder, another umask, another time zone, and an empty cache.
 func TestTwoBuildsHaveTheSameBytes(t *testing.T) {
 	t.Log(rig.Shell(t, "../..", "dir="+t.TempDir()+`
 		appliance/package/build $dir/first
-		umask 077; mkdir $dir/copy; git ls-files -co --exclude-standard | tar -c -T - .git | tar -x -m -C $dir/copy
+		umask 077; mkdir $dir/copy; git ls-files -co --exclude-standard | tar -c -T - .git $(ls -d bin/include) | tar -x -m -C $dir/copy
 		TZ=Asia/Tokyo GOCACHE=$dir/cache $dir/copy/appliance/package/build $dir/second
 		diff -r $dir/first $dir/second`))
 }
@@ -58,5 +69,7 @@ func TestFromTheInstallationToThePurge(t *testing.T) {
 // The tarball has the folder usr of the package.
 func TestTheFilesWorkWithoutDpkg(t *testing.T) {
 	m := boot(t, "tarball")
-	m.run("dpkg-deb --fsys-tarfile /mnt/strongroom.deb | gzip -1 >strongroom_1.5_amd64.tar.gz\n" + rig.Block(t, "install.md", "sh") + "strongroom setup --lab")
+	commands := rig.Block(t, "install.md", "sh")
+	tarball := regexp.MustCompile(`strongroom_\S+\.tar\.gz`).FindString(commands)
+	m.run("dpkg-deb --fsys-tarfile /mnt/strongroom.deb | gzip -1 >" + tarball + "\n" + commands + "strongroom setup --lab")
 }
