@@ -41,7 +41,27 @@ func (r *Raft) ProposeAlone(ctx context.Context, command []byte) (Result, error)
 }
 
 // SetTestStore puts a faulty disk under the nodes that are opened from now on.
-func SetTestStore(fn func(nodeID string, s LogStore) LogStore) { testStore = fn }
+func SetTestStore(fn func(nodeID string, s LogStore) LogStore) {
+	testStore = func(nodeID string, s logStore) logStore {
+		if s = (forgetful{s}); fn != nil {
+			s = fn(nodeID, s)
+		}
+		return s
+	}
+}
+
+func init() { SetTestStore(nil) }
+
+// forgetful loses entries as soon as they are deleted. raft-wal goes on reading those in its newest file, which has 4 MiB: no
+// node in a small test would need a snapshot.
+type forgetful struct{ logStore }
+
+func (s forgetful) GetLog(index uint64, l *raft.Log) error {
+	if first, err := s.FirstIndex(); err == nil && index < first {
+		return raft.ErrLogNotFound
+	}
+	return s.logStore.GetLog(index, l)
+}
 
 // LogStore is logStore.
 type LogStore = logStore
@@ -64,14 +84,13 @@ func (r *Raft) CutForward() {
 func (r *Raft) Overwrite(id, hostPort string) error {
 	trans := r.secondTransport()
 	defer trans.Close()
-	own := []byte(address(r.cfg.NodeID, r.link.advertise))
 	term, at := r.raft.CurrentTerm()+1, r.fsm.progress.now()
 	var before raft.Log
 	if err := r.log.GetLog(at-1, &before); err != nil {
 		return err
 	}
 	return trans.AppendEntries(raft.ServerID(id), address(id, hostPort), &raft.AppendEntriesRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(r.cfg.NodeID), Addr: own},
+		RPCHeader: r.header(),
 		Term:      term, PrevLogEntry: before.Index, PrevLogTerm: before.Term,
 		Entries: []*raft.Log{{Index: at, Term: term, Type: raft.LogNoop}},
 	}, &raft.AppendEntriesResponse{})
@@ -101,11 +120,18 @@ func (r *Raft) StateHash() (applied uint64, sum []byte, err error) {
 	return m.at.index, h.Sum(nil), it.Close()
 }
 
-// UseVirtualTime has all nodes go by the time of the test's bubble, until the function that it returns is called.
-func UseVirtualTime() (end func()) {
-	before := sinceBoot
-	sinceBoot = func() time.Duration { return time.Duration(time.Now().UnixNano()) }
-	return func() { sinceBoot = before }
+// InBubble says whether the caller runs under virtual time, which begins in the year 2000.
+func InBubble() bool { return time.Now().Year() == 2000 }
+
+// Nodes in a bubble go by its time.
+func init() {
+	machine := sinceBoot
+	sinceBoot = func() time.Duration {
+		if InBubble() {
+			return time.Duration(time.Now().UnixNano())
+		}
+		return machine()
+	}
 }
 
 // Agrees says whether this node counts a member's signatures of states.
@@ -153,11 +179,10 @@ func (r *Raft) Forge(id, hostPort string, key, value []byte, sign func(text []by
 	defer data.Close()
 	trans := r.secondTransport()
 	defer trans.Close()
-	own := []byte(address(r.cfg.NodeID, r.link.advertise))
 	var answer raft.InstallSnapshotResponse
 	err = trans.InstallSnapshot(raft.ServerID(id), address(id, hostPort), &raft.InstallSnapshotRequest{
-		RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(r.cfg.NodeID), Addr: own},
-		SnapshotVersion: meta.Version, Term: r.raft.CurrentTerm() + 1, Leader: own, LastLogIndex: meta.Index, LastLogTerm: meta.Term,
+		RPCHeader:       r.header(),
+		SnapshotVersion: meta.Version, Term: r.raft.CurrentTerm() + 1, Leader: r.header().Addr, LastLogIndex: meta.Index, LastLogTerm: meta.Term,
 		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex, Size: meta.Size,
 	}, &answer, data)
 	if err == nil && !answer.Success {
@@ -170,10 +195,9 @@ func (r *Raft) Forge(id, hostPort string, key, value []byte, sign func(text []by
 func (r *Raft) Drip(id, hostPort string, snapshot io.Reader) error {
 	trans := r.secondTransport()
 	defer trans.Close()
-	own := []byte(address(r.cfg.NodeID, r.link.advertise))
 	return trans.InstallSnapshot(raft.ServerID(id), address(id, hostPort), &raft.InstallSnapshotRequest{
-		RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(r.cfg.NodeID), Addr: own},
-		SnapshotVersion: raft.SnapshotVersionMax, Term: r.raft.CurrentTerm() + 1, Leader: own, LastLogIndex: 1 << 40,
+		RPCHeader:       r.header(),
+		SnapshotVersion: raft.SnapshotVersionMax, Term: r.raft.CurrentTerm() + 1, Leader: r.header().Addr, LastLogIndex: 1 << 40,
 		Configuration: raft.EncodeConfiguration(r.latest()), Size: 1 << 40,
 	}, &raft.InstallSnapshotResponse{}, snapshot)
 }
@@ -224,11 +248,23 @@ func (r *Raft) Expel(id string) { r.raft.RemoveServer(raft.ServerID(id), 0, time
 func (r *Raft) AskVote(id, hostPort string, term uint64) error {
 	trans := r.secondTransport()
 	defer trans.Close()
-	own := []byte(address(r.cfg.NodeID, r.link.advertise))
 	return trans.RequestVote(raft.ServerID(id), address(id, hostPort), &raft.RequestVoteRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(r.cfg.NodeID), Addr: own},
+		RPCHeader: r.header(),
 		Term:      term, LeadershipTransfer: true,
 	}, &raft.RequestVoteResponse{})
+}
+
+// Heartbeat sends another node a heartbeat of this node's term, on a connection of its own.
+func (r *Raft) Heartbeat(id, hostPort string) error {
+	trans := r.secondTransport()
+	defer trans.Close()
+	q := &raft.AppendEntriesRequest{RPCHeader: r.header(), Term: r.raft.CurrentTerm()}
+	return trans.AppendEntries(raft.ServerID(id), address(id, hostPort), q, &raft.AppendEntriesResponse{})
+}
+
+// AddWithoutVote does the first half of AddNode.
+func (r *Raft) AddWithoutVote(ctx context.Context, id, hostPort string) error {
+	return r.changeTo(ctx, address(id, hostPort), r.raft.AddNonvoter)
 }
 
 // Nominate tells another node to stand for election.

@@ -72,6 +72,21 @@ type disk struct {
 	fault func(write func() error) error
 }
 
+// faultyDisks puts a disk under each node that the test starts. The test can't run in parallel with others.
+func faultyDisks(t *testing.T) (of func(node string) *disk) {
+	var disks sync.Map
+	cluster.SetTestStore(func(node string, s cluster.LogStore) cluster.LogStore {
+		d := &disk{LogStore: s}
+		disks.Store(node, d)
+		return d
+	})
+	t.Cleanup(func() { cluster.SetTestStore(nil) })
+	return func(node string) *disk {
+		d, _ := disks.Load(node)
+		return d.(*disk)
+	}
+}
+
 func (d *disk) StoreLogs(l []*raft.Log) error {
 	d.mu.Lock()
 	fault := d.fault
@@ -99,15 +114,7 @@ func TestLeaderDisk(t *testing.T) {
 		"hung":                   func(func() error) error { select {} },
 	} {
 		t.Run(name, func(t *testing.T) {
-			var mu sync.Mutex
-			disks := map[string]*disk{}
-			cluster.SetTestStore(func(node string, s cluster.LogStore) cluster.LogStore {
-				mu.Lock()
-				defer mu.Unlock()
-				disks[node] = &disk{LogStore: s}
-				return disks[node]
-			})
-			defer cluster.SetTestStore(nil)
+			diskOf := faultyDisks(t)
 			c := startCluster(t, 3, Machine{}, func(c *cluster.Config) {
 				steady(c)
 				if name == "hung" {
@@ -117,10 +124,7 @@ func TestLeaderDisk(t *testing.T) {
 			at := c.leader()
 			node, e := c.node(at)
 			write(t, e, 1)
-			mu.Lock()
-			d := disks[node.id]
-			mu.Unlock()
-			d.fail(fault)
+			diskOf(node.id).fail(fault)
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
 			defer cancel()
 			if _, err := e.Propose(ctx, Add(id(2), "x", 1)); !errors.Is(err, cluster.ErrUnknown) {

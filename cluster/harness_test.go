@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,7 +33,7 @@ type testNode struct {
 	fatal   chan error
 }
 
-// testCluster is a cluster in this process, over real TCP and TLS on the loopback.
+// testCluster is a cluster in this process, over TLS. It uses TCP on the loopback, or a memoryNet in a bubble.
 type testCluster struct {
 	t       testing.TB
 	ca      *clustertest.Authority
@@ -50,6 +49,11 @@ type testCluster struct {
 // startCluster starts n nodes. tune, if any, changes each node's configuration; prepare changes the cluster before.
 func startCluster(t testing.TB, n int, m cluster.Machine, tune func(*cluster.Config), prepare ...func(*testCluster)) *testCluster {
 	c := &testCluster{t: t, ca: clustertest.NewAuthority(), machine: m, tune: tune, dir: t.TempDir()}
+	if cluster.InBubble() {
+		c.net.memory = &memoryNet{
+			ports: map[string]*port{}, frozen: map[string]time.Time{}, delay: func() time.Duration { return time.Millisecond },
+		}
+	}
 	for _, change := range prepare {
 		change(c)
 	}
@@ -146,8 +150,7 @@ func (c *testCluster) join() *testNode {
 	if _, is := c.machine.(interface {
 		Retired(cluster.Reader, string) (bool, error)
 	}); is {
-		port := int64(netip.MustParseAddrPort(n.address).Port())
-		if err := decide(c.t, c.engine(c.leader()), Set(newID(), "port/"+n.id, port)); err != nil {
+		if err := decide(c.t, c.engine(c.leader()), setAddress(n.id, n.address)); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -283,9 +286,13 @@ func (c *testCluster) overrun(propose func()) {
 			away = n.applied
 		}
 	}
-	for first := uint64(0); first <= away+1; {
+	c.cutLog(away+1, propose)
+}
+
+// cutLog proposes until the leader's Raft log has lost an entry. Virtual time passes between the commands, so that Raft gets to cut it.
+func (c *testCluster) cutLog(entry uint64, propose func()) {
+	for tick := time.Tick(5 * time.Millisecond); c.engine(c.leader()).FirstEntry() <= entry; <-tick {
 		propose()
-		first = c.engine(c.leader()).FirstEntry()
 	}
 }
 

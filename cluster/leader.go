@@ -166,7 +166,11 @@ func (r *Raft) replaceLeader(trans raft.Transport) {
 
 // silence is how long this node has heard nothing of its leader, in Heartbeats.
 func (r *Raft) silence() float64 {
-	return float64(time.Since(r.raft.LastContact())) / float64(r.cfg.Heartbeat)
+	silent := time.Since(r.raft.LastContact())
+	if at := r.confirmed.Load(); at != nil {
+		silent = min(silent, time.Since(*at))
+	}
+	return float64(silent) / float64(r.cfg.Heartbeat)
 }
 
 // HearsLeader says whether this node leads, or has just heard its leader. If not, its state may be old, and it may be unable to commit.
@@ -267,10 +271,8 @@ func (r *Raft) nominate(trans raft.Transport) bool {
 }
 
 func (r *Raft) tellToStand(trans raft.Transport, m Member) error {
-	own := []byte(address(r.cfg.NodeID, r.link.advertise))
-	return trans.TimeoutNow(raft.ServerID(m.ID), address(m.ID, m.Address), &raft.TimeoutNowRequest{
-		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(r.cfg.NodeID), Addr: own},
-	}, &raft.TimeoutNowResponse{})
+	q := &raft.TimeoutNowRequest{RPCHeader: r.header()}
+	return trans.TimeoutNow(raft.ServerID(m.ID), address(m.ID, m.Address), q, &raft.TimeoutNowResponse{})
 }
 
 // mayStand says whether this node stands for election when another one tells it to: its leader hands over, or it misses its

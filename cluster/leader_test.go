@@ -87,18 +87,6 @@ func TestANodeThatIsShunnedFollows(t *testing.T) {
 	}
 }
 
-// inVirtualTime runs a test with three nodes. Their times don't depend on the speed of the machine.
-func inVirtualTime(t *testing.T, test func(*testing.T, *testCluster)) {
-	defer cluster.UseVirtualTime()()
-	inBubble(t, func(t *testing.T) {
-		test(t, startCluster(t, 3, Machine{}, func(cfg *cluster.Config) { cfg.Heartbeat = time.Second }, func(c *testCluster) {
-			c.net.memory = &memoryNet{
-				ports: map[string]*port{}, frozen: map[string]time.Time{}, delay: func() time.Duration { return time.Millisecond },
-			}
-		}))
-	})
-}
-
 func TestANodeThatIsBackGetsEntriesAtOnce(t *testing.T) {
 	inVirtualTime(t, func(t *testing.T, c *testCluster) {
 		lead := c.leader()

@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"context"
 	"maps"
-	"net/netip"
 	"testing"
 
 	"strongroom.internal/cluster"
@@ -35,9 +34,7 @@ func TestNodesMove(t *testing.T) {
 		if err := next(t.Context()); err == nil {
 			t.Errorf("Raft has an address of %s that the state doesn't have", n.id)
 		}
-		ids++
-		port := int64(netip.MustParseAddrPort(n.address).Port())
-		if err := decide(t, c.engine(i), Set(id(2_000_000+ids), "port/"+n.id, port)); err != nil {
+		if err := decide(t, c.engine(i), setAddress(n.id, n.address)); err != nil {
 			t.Fatal(err)
 		}
 		if err := untilDone(t.Context(), next); err != nil {

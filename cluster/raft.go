@@ -43,6 +43,7 @@ type Raft struct {
 	transport   transport
 	refused     atomic.Pointer[refusal]   // the last one
 	rest        atomic.Pointer[time.Time] // until when no snapshot is taken: see hurried
+	confirmed   atomic.Pointer[time.Time] // when a heartbeat was last answered without Raft: see confirm
 	deserted    atomic.Bool               // by a leader that has ended: see replaceLeader
 	adding      sync.Mutex                // held while the leader changes the members
 	changing    sync.RWMutex              // held while a node is added, and shared by each batch that this leader commits

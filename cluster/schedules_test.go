@@ -9,14 +9,10 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"runtime"
-	"runtime/debug"
-	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"strongroom.internal/cluster"
@@ -52,7 +48,6 @@ func TestSchedules(t *testing.T) {
 	if info, err := os.Stat("/dev/shm"); err == nil && info.IsDir() {
 		t.Setenv("TMPDIR", "/dev/shm") // files in memory
 	}
-	defer cluster.UseVirtualTime()()
 	first := fromEnvironment(t, seedVariable, 188) // in which a leader with a wrong clock once stopped another node
 	var total tally
 	for seed := first; seed < first+fromEnvironment(t, schedulesVariable, 1); seed++ {
@@ -68,29 +63,6 @@ func TestSchedules(t *testing.T) {
 		})
 	}
 	t.Logf("%d faults, %d codes accepted, %d answers unknown", total.faults.Load(), total.accepted.Load(), total.unknown.Load())
-}
-
-// inBubble runs a test under virtual time. When a node ends, some of Raft's futures stay open, and so do the goroutines that
-// wait for them (see Raft.await). Any other goroutine that is left is a failure.
-func inBubble(t *testing.T, test func(*testing.T)) {
-	// The race detector of Go 1.26 has crashed in a timer of a bubble, probably because two threads ran timers at once.
-	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
-		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	}
-	defer func() {
-		why := recover()
-		if why == nil {
-			return
-		}
-		stacks := make([]byte, 16<<20)
-		stacks = stacks[:runtime.Stack(stacks, true)]
-		for goroutine := range bytes.SplitSeq(stacks, []byte("\n\n")) {
-			if bytes.Contains(goroutine, []byte("synctest bubble")) && !bytes.Contains(goroutine, []byte("raft.(*deferError).Error")) {
-				panic(why)
-			}
-		}
-	}()
-	synctest.Test(t, test)
 }
 
 type tally struct{ faults, accepted, unknown atomic.Int64 }
@@ -137,11 +109,11 @@ func startSchedule(t *testing.T, seed uint64) *schedule {
 	delays := rand.New(rand.NewPCG(seed, 1))
 	var mu sync.Mutex
 	s.testCluster = startReal(t, func(c *testCluster) {
-		c.net.memory = &memoryNet{ports: map[string]*port{}, frozen: map[string]time.Time{}, delay: func() time.Duration {
+		c.net.memory.delay = func() time.Duration {
 			mu.Lock()
 			defer mu.Unlock()
 			return time.Duration(delays.Int64N(int64(3 * time.Millisecond)))
-		}}
+		}
 		tune := c.tune
 		c.tune = func(cfg *cluster.Config) {
 			tune(cfg)

@@ -13,15 +13,7 @@ import (
 // A leader whose main loop stands still (here in a write to its disk) and whose cables are pulled does not step down: it
 // goes on believing that it leads while the others elect another and commit. It must not serve a read from the past.
 func TestStuckLeaderServesNoReads(t *testing.T) {
-	var mu sync.Mutex
-	disks := map[string]*disk{}
-	cluster.SetTestStore(func(node string, s cluster.LogStore) cluster.LogStore {
-		mu.Lock()
-		defer mu.Unlock()
-		disks[node] = &disk{LogStore: s}
-		return disks[node]
-	})
-	defer cluster.SetTestStore(nil)
+	diskOf := faultyDisks(t)
 	c := startCluster(t, 3, Machine{}, steady)
 	at := c.leader()
 	n, old := c.node(at)
@@ -29,12 +21,9 @@ func TestStuckLeaderServesNoReads(t *testing.T) {
 	if v := count(t, old); v != 1 {
 		t.Fatalf("the register is %d", v)
 	}
-	mu.Lock()
-	d := disks[n.id]
-	mu.Unlock()
 	stuck, release := make(chan struct{}), make(chan struct{})
 	var once sync.Once
-	d.fail(func(write func() error) error {
+	diskOf(n.id).fail(func(write func() error) error {
 		once.Do(func() { close(stuck) })
 		<-release
 		return write()

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"strings"
 	"sync"
 	"testing"
@@ -48,13 +49,19 @@ func (signing) Retired(r cluster.Reader, node string) (bool, error) {
 	return len(member) == 8 && member[7] == 2, err
 }
 
-// Address is by the register port/<node>.
+// Address is by the register that setAddress writes.
 func (signing) Address(r cluster.Reader, node string) (string, error) {
-	port, err := r.Get([]byte("r/port/" + node))
-	if len(port) != 8 {
+	at, err := r.Get([]byte("r/address/" + node))
+	if len(at) != 8 {
 		return "", err
 	}
-	return fmt.Sprintf("127.0.0.1:%d", binary.BigEndian.Uint64(port)), err
+	return fmt.Sprintf("127.0.0.%d:%d", at[5], binary.BigEndian.Uint16(at[6:])), err
+}
+
+// setAddress is the command that tells a signing machine where a node is, in 127.0.0.0/24.
+func setAddress(node, hostPort string) []byte {
+	at := netip.MustParseAddrPort(hostPort)
+	return Set(newID(), "address/"+node, int64(at.Addr().As4()[3])<<16|int64(at.Port()))
 }
 
 func (signing) Admission(_ cluster.Reader, node string) ([]byte, error) {

@@ -106,13 +106,46 @@ func (r *Raft) awaitReturn(a raft.ServerAddress, term uint64) {
 // Consumer implements raft.Transport.
 func (t transport) Consumer() <-chan raft.RPC { return t.vetted }
 
-// SetHeartbeatHandler implements raft.Transport. Heartbeats don't go through Consumer.
-func (t transport) SetHeartbeatHandler(handle func(raft.RPC)) {
+// SetHeartbeatHandler implements raft.Transport. Raft's own handler isn't used: it runs beside Raft's main loop, and can change
+// the term under a leader that is appending. That leader then applies a command that was never committed (hashicorp/raft issue 695).
+// So only the main loop gets heartbeats, and while it is busy, confirm answers those that change nothing.
+func (t transport) SetHeartbeatHandler(func(raft.RPC)) {
 	t.NetworkTransport.SetHeartbeatHandler(func(m raft.RPC) {
-		if m, ok := t.r.vet(m); ok {
-			handle(m)
+		m, ok := t.r.vet(m)
+		if !ok {
+			return
+		}
+		select {
+		case t.vetted <- m:
+		default:
+			if !t.r.confirm(m) {
+				t.pass(m)
+			}
 		}
 	})
+}
+
+// confirm answers a heartbeat if this node follows its sender in that term, and says whether it did. Otherwise a leader would lose
+// its lease whenever the disks of its followers are slow.
+//
+// The answer says that this node knew of no later term when the heartbeat had come. That is true, because Raft raises the term
+// before it votes.
+func (r *Raft) confirm(m raft.RPC) bool {
+	q, ok := m.Command.(*raft.AppendEntriesRequest)
+	if !ok || !r.started.Load() || r.raft.State() != raft.Follower {
+		return false
+	}
+	if _, leader := r.raft.LeaderWithID(); leader == "" || leader != raft.ServerID(q.ID) || q.Term != r.raft.CurrentTerm() {
+		return false
+	}
+	r.confirmed.Store(new(time.Now()))
+	m.Respond(&raft.AppendEntriesResponse{RPCHeader: r.header(), Term: q.Term, LastLog: r.raft.LastIndex(), Success: true}, nil)
+	return true
+}
+
+// header begins each message of Raft that this node makes itself.
+func (r *Raft) header() raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(r.cfg.NodeID), Addr: []byte(r.transport.LocalAddr())}
 }
 
 // run hands Raft the messages that it may see.
@@ -120,17 +153,19 @@ func (t transport) run() {
 	for {
 		select {
 		case m := <-t.NetworkTransport.Consumer():
-			m, ok := t.r.vet(m)
-			if !ok {
-				continue
-			}
-			select {
-			case t.vetted <- m:
-			case <-t.r.stopping:
-				return
+			if m, ok := t.r.vet(m); ok {
+				t.pass(m)
 			}
 		case <-t.r.stopping:
 			return
 		}
+	}
+}
+
+// pass waits until Raft's main loop takes a message.
+func (t transport) pass(m raft.RPC) {
+	select {
+	case t.vetted <- m:
+	case <-t.r.stopping:
 	}
 }

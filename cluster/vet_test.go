@@ -188,7 +188,7 @@ func TestANewMemberIsWhereTheStateHasIt(t *testing.T) {
 	c.admit(t, 0)
 	c.admit(t, 1)
 	n, e := c.node(0)
-	if err := decide(t, e, Set(newID(), "port/n1", 7001)); err != nil {
+	if err := decide(t, e, setAddress("n1", "127.0.0.1:7001")); err != nil {
 		t.Fatal(err)
 	}
 	last := e.LastLog()

@@ -1,0 +1,41 @@
+package cluster_test
+
+import (
+	"bytes"
+	"runtime"
+	"runtime/debug"
+	"slices"
+	"testing"
+	"testing/synctest"
+)
+
+// inBubble runs a test under virtual time, so that its times don't depend on the speed of the machine. The nodes that it starts
+// talk over a memoryNet. Tests that open sockets themselves can't run in a bubble.
+//
+// When a node ends, some of Raft's futures stay open, and so do the goroutines that wait for them (see Raft.await). Any other
+// goroutine that is left is a failure.
+func inBubble(t *testing.T, test func(*testing.T)) {
+	// The race detector of Go 1.26 has crashed in a timer of a bubble, probably because two threads ran timers at once.
+	if build, ok := debug.ReadBuildInfo(); ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	}
+	defer func() {
+		why := recover()
+		if why == nil {
+			return
+		}
+		stacks := make([]byte, 16<<20)
+		stacks = stacks[:runtime.Stack(stacks, true)]
+		for goroutine := range bytes.SplitSeq(stacks, []byte("\n\n")) {
+			if bytes.Contains(goroutine, []byte("synctest bubble")) && !bytes.Contains(goroutine, []byte("raft.(*deferError).Error")) {
+				panic(why)
+			}
+		}
+	}()
+	synctest.Test(t, test)
+}
+
+// inVirtualTime runs a test in a bubble, with three nodes.
+func inVirtualTime(t *testing.T, test func(*testing.T, *testCluster)) {
+	inBubble(t, func(t *testing.T) { test(t, startCluster(t, 3, Machine{}, steady)) })
+}
