@@ -240,7 +240,10 @@ func (s *states) check(src pebble.Reader, text []byte, all signatures) (good sig
 // admit refuses a state that came from another node, unless most members have signed it. own is this node's state, and
 // says who they are. A node that is no member there yet has to go by the state that came: then most of the others have
 // signed it.
-func (s *states) admit(own pebble.Reader, came *pebble.DB, h streamHeader) error {
+//
+// A member without a vote counts only if it has signed. It may have no state yet, or be this node, which can't have signed a state
+// that it lacks. Otherwise a join to a cluster of one could wait for ever.
+func (s *states) admit(own pebble.Reader, came *pebble.DB, h streamHeader, config raft.Configuration) error {
 	if s.who == nil {
 		return nil
 	}
@@ -261,14 +264,21 @@ func (s *states) admit(own pebble.Reader, came *pebble.DB, h streamHeader) error
 	if err != nil {
 		return err
 	}
+	_, applied := s.r.fsm.configuration()
+	servers := slices.Concat(applied.Servers, s.r.latest().Servers) // a new vote counts before it is committed
 	if !slices.Contains(members, s.cfg.NodeID) {
 		if good, members, err = s.check(came, text, all); err != nil {
 			return err
 		}
 		members = slices.DeleteFunc(members, func(id string) bool { return id == s.cfg.NodeID })
+		servers = config.Servers
 	} else if err := s.doubt(own, good); err != nil {
 		return err
 	}
+	members = slices.DeleteFunc(members, func(id string) bool {
+		votes := func(m raft.Server) bool { return string(m.ID) == id && m.Suffrage == raft.Voter }
+		return good[id] == nil && !slices.ContainsFunc(servers, votes)
+	})
 	if 2*len(good) <= len(members) {
 		return fmt.Errorf("%w: of the members %v, only %v have signed it", errSnapshot, members, slices.Sorted(maps.Keys(good)))
 	}

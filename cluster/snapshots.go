@@ -229,7 +229,7 @@ func (k *sink) verify(r io.Reader, st *state) error {
 		return err
 	}
 	defer own.release()
-	if err := k.store.states.admit(own.db, st.db, h); err != nil {
+	if err := k.store.states.admit(own.db, st.db, h, k.config); err != nil {
 		return err
 	}
 	return keepKnown(own.db, st.db)

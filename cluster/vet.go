@@ -103,10 +103,13 @@ type refusal struct {
 	since time.Time
 }
 
-// vetAppend cuts off what is refused. The leader then hears that it has to send the rest again: the state may only be behind.
+// vetAppend cuts off what is refused. The leader gets an error, and sends the same entries again: the state may only be behind.
+// Raft's own refusal would send the leader back by one entry, and just after a snapshot, back to another snapshot.
 func (r *Raft) vetAppend(m raft.RPC, q *raft.AppendEntriesRequest) raft.RPC {
+	q = r.withoutStored(q)
 	n, err := r.vetEntries(q)
 	if err == nil {
+		m.Command = q
 		return m
 	}
 	at := q.PrevLogEntry + uint64(n) + 1
@@ -124,14 +127,28 @@ func (r *Raft) vetAppend(m raft.RPC, q *raft.AppendEntriesRequest) raft.RPC {
 	go func() {
 		select {
 		case a := <-answers:
-			if p, ok := a.Response.(*raft.AppendEntriesResponse); ok {
-				p.Success = false
+			if p, ok := a.Response.(*raft.AppendEntriesResponse); ok && p.Success {
+				p.Success, a.Error = false, err
 			}
 			m.Respond(a.Response, a.Error)
 		case <-r.stopping:
 		}
 	}()
 	return raft.RPC{Command: &part, RespChan: answers}
+}
+
+// withoutStored takes those entries off the beginning that this node's log has. Otherwise Raft would refuse the first entries after
+// a snapshot when they come a second time: it looks for the entry before them, which is in no log.
+func (r *Raft) withoutStored(q *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+	rest := *q
+	for _, l := range q.Entries {
+		var own raft.Log
+		if l == nil || l.Index != rest.PrevLogEntry+1 || r.log.GetLog(l.Index, &own) != nil || own.Term != l.Term {
+			break
+		}
+		rest.PrevLogEntry, rest.PrevLogTerm, rest.Entries = l.Index, l.Term, rest.Entries[1:]
+	}
+	return &rest
 }
 
 // vetEntries returns how many of the entries may be stored, and why the next one may not. Raft cuts its log off at the first
