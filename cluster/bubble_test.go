@@ -10,7 +10,8 @@ import (
 )
 
 // inBubble runs a test under virtual time, so that its times don't depend on the speed of the machine. The nodes that it starts
-// talk over a memoryNet. Tests that open sockets themselves can't run in a bubble.
+// talk over a memoryNet. A test can't run in a bubble if it opens sockets itself, if its load never pauses, or if a node ends
+// itself, because such a node leaves its databases open. These tests run in parallel instead.
 //
 // When a node ends, some of Raft's futures stay open, and so do the goroutines that wait for them (see Raft.await). Any other
 // goroutine that is left is a failure.

@@ -89,72 +89,74 @@ func (book) propose(t *testing.T, e *cluster.Raft, format string, args ...any) {
 // Deleted records leave the state's tables and Raft's log, on every node: on one that was down too, and on those that
 // crash before they are done.
 func TestWhatIsDeletedLeavesTheDisk(t *testing.T) {
-	c := startCluster(t, 3, book{}, func(cfg *cluster.Config) {
-		cfg.EraseEvery = 50 * time.Millisecond
-		cfg.Heartbeat = time.Second // padding is a load
-	})
-	propose := book{}.propose
-	_, e := c.node(c.leader())
-	gone, kept := newPerson(), newPerson()
-	for range 20 { // so that there is more than one version of each
-		for _, p := range []person{gone, kept} {
-			propose(t, e, "put %s %s", p.name, p.secret)
-		}
-	}
-	for i := range 3 { // one that is behind would not have all in its tables
-		_, e := c.node(i)
-		catchUp(t, e)
-	}
-	for i := range 3 {
-		n, _ := c.node(i)
-		c.close(i) // in order: what is in memory goes to tables
-		for _, p := range []person{gone, kept} {
-			if found := strings.Join(p.traces(t, n.dir), " "); !strings.Contains(found, ".wal") || !strings.Contains(found, ".sst") {
-				t.Fatalf("node %d: the test does not see what it looks for: only %s", i, found)
-			}
-		}
-	}
-	for i := range 3 {
-		c.start(i)
-	}
-	leader := c.leader()
-	away := (leader + 1) % 3
-	_, e = c.node(leader)
-	c.crash(away)
-	propose(t, e, "del %s", gone.name)
-	for i := range 3 {
-		c.crash(i)
-	}
-	for i := range 3 {
-		c.start(i)
-	}
-	for i := range 3 {
-		n, _ := c.node(i)
-		left := []string{"all"}
-		for end := time.Now().Add(patience); len(left) > 0 && time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
-			left = gone.traces(t, n.dir)
-		}
-		if len(left) > 0 {
-			t.Fatalf("node %d still has %v", i, left)
-		}
-		if len(kept.traces(t, n.dir)) == 0 {
-			t.Errorf("node %d: the other person is gone as well", i)
-		}
-	}
-	_, e = c.node(c.leader())
-	propose(t, e, "put %s again", gone.name) // and all is well
-	for i := range 3 {
-		_, e := c.node(i)
-		catchUp(t, e)
-		err := e.View(func(r cluster.Reader) error {
-			b, err := r.Get([]byte(kept.name))
-			if string(b) != kept.secret {
-				t.Errorf("node %d: what was not deleted reads %q", i, b)
-			}
-			return err
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, book{}, func(cfg *cluster.Config) {
+			cfg.EraseEvery = 50 * time.Millisecond
+			cfg.Heartbeat = time.Second // padding is a load
 		})
-		if err != nil {
-			t.Fatal(err)
+		propose := book{}.propose
+		_, e := c.node(c.leader())
+		gone, kept := newPerson(), newPerson()
+		for range 20 { // so that there is more than one version of each
+			for _, p := range []person{gone, kept} {
+				propose(t, e, "put %s %s", p.name, p.secret)
+			}
 		}
-	}
+		for i := range 3 { // one that is behind would not have all in its tables
+			_, e := c.node(i)
+			catchUp(t, e)
+		}
+		for i := range 3 {
+			n, _ := c.node(i)
+			c.close(i) // in order: what is in memory goes to tables
+			for _, p := range []person{gone, kept} {
+				if found := strings.Join(p.traces(t, n.dir), " "); !strings.Contains(found, ".wal") || !strings.Contains(found, ".sst") {
+					t.Fatalf("node %d: the test does not see what it looks for: only %s", i, found)
+				}
+			}
+		}
+		for i := range 3 {
+			c.start(i)
+		}
+		leader := c.leader()
+		away := (leader + 1) % 3
+		_, e = c.node(leader)
+		c.crash(away)
+		propose(t, e, "del %s", gone.name)
+		for i := range 3 {
+			c.crash(i)
+		}
+		for i := range 3 {
+			c.start(i)
+		}
+		for i := range 3 {
+			n, _ := c.node(i)
+			left := []string{"all"}
+			for end := time.Now().Add(patience); len(left) > 0 && time.Now().Before(end); time.Sleep(100 * time.Millisecond) {
+				left = gone.traces(t, n.dir)
+			}
+			if len(left) > 0 {
+				t.Fatalf("node %d still has %v", i, left)
+			}
+			if len(kept.traces(t, n.dir)) == 0 {
+				t.Errorf("node %d: the other person is gone as well", i)
+			}
+		}
+		_, e = c.node(c.leader())
+		propose(t, e, "put %s again", gone.name) // and all is well
+		for i := range 3 {
+			_, e := c.node(i)
+			catchUp(t, e)
+			err := e.View(func(r cluster.Reader) error {
+				b, err := r.Get([]byte(kept.name))
+				if string(b) != kept.secret {
+					t.Errorf("node %d: what was not deleted reads %q", i, b)
+				}
+				return err
+			})
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
 }

@@ -160,6 +160,7 @@ func (careless) Check([]byte, string, int64) error { return nil }
 
 // A command that can't be decided ends every node, rather than being skipped by some.
 func TestUnknownCommandEndsTheNodes(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, careless{}, steady)
 	_, e := c.node(c.leader())
 	write(t, e, 1)
@@ -180,6 +181,7 @@ func TestUnknownCommandEndsTheNodes(t *testing.T) {
 
 // Followers forward over connections that are cut again and again: each error is of one class, each command is done once.
 func TestForwardOverLostConnections(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, Machine{}, nil)
 	_, follower := c.node((c.leader() + 1) % 3)
 	callers, each := 8, long.Times(8, 100)
@@ -256,6 +258,7 @@ func (c caller) dial(address string, letIn bool) error {
 }
 
 func TestWhoMayConnect(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 2, Machine{}, nil)
 	n, _ := c.node(0)
 	stranger := clustertest.NewAuthority()
@@ -291,6 +294,7 @@ func TestWhoMayConnect(t *testing.T) {
 
 // A node that answers at a member's address with another node's certificate gets nothing.
 func TestWhoMayAnswer(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 2, Machine{}, nil)
 	n, _ := c.node(1)
 	c.crash(1)
@@ -332,6 +336,7 @@ func TestWhoMayAnswer(t *testing.T) {
 
 // A removed node is disconnected and says that it was removed.
 func TestRemovedNodeIsDisconnected(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, Machine{}, steady)
 	at := (c.leader() + 1) % 3
 	n, e := c.node(at)
@@ -362,57 +367,59 @@ func TestRemovedNodeIsDisconnected(t *testing.T) {
 }
 
 func TestCreateAndOpen(t *testing.T) {
-	c := startCluster(t, 1, Machine{}, nil)
-	n, e := c.node(0)
-	write(t, e, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := e.Close(ctx); err != nil {
-		t.Fatal(err)
-	}
-	c.set(n, nil)
-	refused := func(what string, want error, open func(cluster.Config) (*cluster.Raft, error), change func(*cluster.Config)) {
-		t.Helper()
-		cfg := c.config(n)
-		defer cfg.Listener.Close()
-		if change != nil {
-			change(&cfg)
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, Machine{}, nil)
+		n, e := c.node(0)
+		write(t, e, 1)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		if err := e.Close(ctx); err != nil {
+			t.Fatal(err)
 		}
-		e, err := open(cfg)
-		if err == nil {
-			e.Crash()
-			t.Fatalf("%s: it opened", what)
+		c.set(n, nil)
+		refused := func(what string, want error, open func(cluster.Config) (*cluster.Raft, error), change func(*cluster.Config)) {
+			t.Helper()
+			cfg := c.config(n)
+			defer cfg.Listener.Close()
+			if change != nil {
+				change(&cfg)
+			}
+			e, err := open(cfg)
+			if err == nil {
+				e.Crash()
+				t.Fatalf("%s: it opened", what)
+			}
+			if want != nil && !errors.Is(err, want) {
+				t.Errorf("%s: %v", what, err)
+			}
 		}
-		if want != nil && !errors.Is(err, want) {
-			t.Errorf("%s: %v", what, err)
-		}
-	}
-	open := func(cfg cluster.Config) (*cluster.Raft, error) { return cluster.Open(ctx, cfg) }
-	join := func(cfg cluster.Config) (*cluster.Raft, error) { return cluster.OpenJoining(ctx, cfg) }
-	refused("creating twice", cluster.ErrExists, cluster.Create, nil)
-	refused("joining with a disk", cluster.ErrExists, join, nil)
-	refused("another id", nil, open, func(c *cluster.Config) { c.NodeID = "other" })
-	refused("another cluster", nil, open, func(c *cluster.Config) { c.TrustDomain = "other.test" })
-	refused("nothing there", cluster.ErrNoNode, open, func(c *cluster.Config) { c.DataDir = t.TempDir() })
-	refused("a full disk", nil, open, func(c *cluster.Config) { c.MinFreeBytes = 1 << 62 })
+		open := func(cfg cluster.Config) (*cluster.Raft, error) { return cluster.Open(ctx, cfg) }
+		join := func(cfg cluster.Config) (*cluster.Raft, error) { return cluster.OpenJoining(ctx, cfg) }
+		refused("creating twice", cluster.ErrExists, cluster.Create, nil)
+		refused("joining with a disk", cluster.ErrExists, join, nil)
+		refused("another id", nil, open, func(c *cluster.Config) { c.NodeID = "other" })
+		refused("another cluster", nil, open, func(c *cluster.Config) { c.TrustDomain = "other.test" })
+		refused("nothing there", cluster.ErrNoNode, open, func(c *cluster.Config) { c.DataDir = t.TempDir() })
+		refused("a full disk", nil, open, func(c *cluster.Config) { c.MinFreeBytes = 1 << 62 })
 
-	c.start(0)
-	_, e = c.node(0)
-	if v := count(t, e); v != 1 {
-		t.Errorf("the register is %d", v)
-	}
-	c.crash(0)
-	for _, lost := range []string{"log", "state"} {
-		dir := filepath.Join(n.dir, lost)
-		if err := os.Rename(dir, dir+".away"); err != nil {
-			t.Fatal(err)
+		c.start(0)
+		_, e = c.node(0)
+		if v := count(t, e); v != 1 {
+			t.Errorf("the register is %d", v)
 		}
-		refused("no "+lost, cluster.ErrNoNode, open, nil)
-		if err := os.Mkdir(dir, 0o700); err != nil {
-			t.Fatal(err)
+		c.crash(0)
+		for _, lost := range []string{"log", "state"} {
+			dir := filepath.Join(n.dir, lost)
+			if err := os.Rename(dir, dir+".away"); err != nil {
+				t.Fatal(err)
+			}
+			refused("no "+lost, cluster.ErrNoNode, open, nil)
+			if err := os.Mkdir(dir, 0o700); err != nil {
+				t.Fatal(err)
+			}
+			refused("an empty "+lost, cluster.ErrNoNode, open, nil)
 		}
-		refused("an empty "+lost, cluster.ErrNoNode, open, nil)
-	}
+	})
 }
 
 func TestConfigReportsEverything(t *testing.T) {
@@ -429,42 +436,46 @@ func TestConfigReportsEverything(t *testing.T) {
 
 // Of three nodes one has a wrong clock: it says so, and the others don't.
 func TestClock(t *testing.T) {
-	c := startCluster(t, 3, Machine{}, func(c *cluster.Config) {
-		if c.NodeID == "n1" {
-			c.Clock = func() time.Time { return time.Now().Add(time.Hour) }
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, Machine{}, func(c *cluster.Config) {
+			if c.NodeID == "n1" {
+				c.Clock = func() time.Time { return time.Now().Add(time.Hour) }
+			}
+		})
+		for i := range 3 {
+			_, e := c.node(i)
+			eventually(t, "the clocks were compared", func() bool { _, ok := e.ClockOffset(); return ok && len(e.Status().Members) == 3 })
+			// Until both peers were heard, it can't be told which of two clocks is wrong.
+			want := time.Duration(0)
+			if i == 1 {
+				want = time.Hour
+			}
+			eventually(t, "the offset is right", func() bool { o, _ := e.ClockOffset(); return (o - want).Abs() < time.Second })
+			if err := e.ClockError(); (err != nil) != (i == 1) {
+				t.Errorf("node %d: %v", i, err)
+			}
 		}
 	})
-	for i := range 3 {
-		_, e := c.node(i)
-		eventually(t, "the clocks were compared", func() bool { _, ok := e.ClockOffset(); return ok && len(e.Status().Members) == 3 })
-		// Until both peers were heard, it can't be told which of two clocks is wrong.
-		want := time.Duration(0)
-		if i == 1 {
-			want = time.Hour
-		}
-		eventually(t, "the offset is right", func() bool { o, _ := e.ClockOffset(); return (o - want).Abs() < time.Second })
-		if err := e.ClockError(); (err != nil) != (i == 1) {
-			t.Errorf("node %d: %v", i, err)
-		}
-	}
 }
 
 // A false time server sets all clocks ahead: no node takes the new time for right, and all go on when it is over.
 func TestClocksThatJumpTogether(t *testing.T) {
-	var ahead atomic.Int64
-	c := startCluster(t, 3, Machine{}, func(c *cluster.Config) {
-		c.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
-	})
-	for _, jump := range []time.Duration{0, 24 * time.Hour, 0} {
-		ahead.Store(int64(jump))
-		for i := range 3 {
-			_, e := c.node(i)
-			eventually(t, fmt.Sprintf("node %d sees a jump of %v", i, jump), func() bool {
-				_, heard := e.ClockOffset()
-				return heard && (e.ClockError() != nil) == (jump != 0)
-			})
+	inBubble(t, func(t *testing.T) {
+		var ahead atomic.Int64
+		c := startCluster(t, 3, Machine{}, func(c *cluster.Config) {
+			c.Clock = func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+		})
+		for _, jump := range []time.Duration{0, 24 * time.Hour, 0} {
+			ahead.Store(int64(jump))
+			for i := range 3 {
+				_, e := c.node(i)
+				eventually(t, fmt.Sprintf("node %d sees a jump of %v", i, jump), func() bool {
+					_, heard := e.ClockOffset()
+					return heard && (e.ClockError() != nil) == (jump != 0)
+				})
+			}
 		}
-	}
+	})
 }
 
 // timed is a Machine whose entries have the time that the command sets.
@@ -480,58 +491,62 @@ func (m timed) Apply(tx cluster.Tx, c []byte) (cluster.Applied, error) {
 
 // Nodes that were started with wrong clocks all agree. Only the log knows better, or a person.
 func TestClocksThatWereWrongAtTheStart(t *testing.T) {
-	var ahead atomic.Int64
-	clock := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
-	c := startCluster(t, 3, timed{}, func(c *cluster.Config) { c.Clock = clock })
-	c.must(t, 0, Set(newID(), "time", clock().UnixMilli()))
-	for i := range 3 {
-		catchUp(t, c.engine(i))
-	}
-	for _, off := range []time.Duration{-2 * time.Minute, 72 * time.Hour} {
+	inBubble(t, func(t *testing.T) {
+		var ahead atomic.Int64
+		clock := func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) }
+		c := startCluster(t, 3, timed{}, func(c *cluster.Config) { c.Clock = clock })
+		c.must(t, 0, Set(newID(), "time", clock().UnixMilli()))
 		for i := range 3 {
-			c.close(i)
+			catchUp(t, c.engine(i))
 		}
-		ahead.Store(int64(off))
-		for i := range 3 {
-			c.start(i)
-		}
-		for i := range 3 {
-			if err := c.engine(i).ClockError(); err == nil {
-				t.Errorf("node %d believes a clock that is %v off", i, off)
+		for _, off := range []time.Duration{-2 * time.Minute, 72 * time.Hour} {
+			for i := range 3 {
+				c.close(i)
+			}
+			ahead.Store(int64(off))
+			for i := range 3 {
+				c.start(i)
+			}
+			for i := range 3 {
+				if err := c.engine(i).ClockError(); err == nil {
+					t.Errorf("node %d believes a clock that is %v off", i, off)
+				}
 			}
 		}
-	}
-	n, e := c.node(0)
-	if err := cluster.ConfirmClock(n.dir, clock()); err != nil {
-		t.Fatal(err)
-	}
-	if err := e.ClockError(); err != nil {
-		t.Errorf("after somebody has confirmed the clock: %v", err)
-	}
+		n, e := c.node(0)
+		if err := cluster.ConfirmClock(n.dir, clock()); err != nil {
+			t.Fatal(err)
+		}
+		if err := e.ClockError(); err != nil {
+			t.Errorf("after somebody has confirmed the clock: %v", err)
+		}
+	})
 }
 
 // A leader that closes hands over: the next command waits for no election timeout.
 func TestCloseHandsOver(t *testing.T) {
-	c := startCluster(t, 3, Machine{}, func(c *cluster.Config) { c.Heartbeat = 3 * time.Second })
-	at := c.leader()
-	n, e := c.node(at)
-	write(t, e, 1)
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if err := e.Close(ctx); err != nil {
-		t.Fatal(err)
-	}
-	c.set(n, nil)
-	_, other := c.node((at + 1) % 3)
-	begin := time.Now()
-	write(t, other, 2)
-	if took := time.Since(begin); took > 2*time.Second {
-		t.Errorf("the next command took %v", took)
-	}
-	if _, err := e.Propose(ctx, Add(id(9), "x", 1)); !errors.Is(err, cluster.ErrNoEffect) {
-		t.Errorf("a closed node: %v", err)
-	}
-	if err := e.View(func(cluster.Reader) error { return nil }); err == nil {
-		t.Error("a closed node serves views")
-	}
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, Machine{}, func(c *cluster.Config) { c.Heartbeat = 3 * time.Second })
+		at := c.leader()
+		n, e := c.node(at)
+		write(t, e, 1)
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		defer cancel()
+		if err := e.Close(ctx); err != nil {
+			t.Fatal(err)
+		}
+		c.set(n, nil)
+		_, other := c.node((at + 1) % 3)
+		begin := time.Now()
+		write(t, other, 2)
+		if took := time.Since(begin); took > 2*time.Second {
+			t.Errorf("the next command took %v", took)
+		}
+		if _, err := e.Propose(ctx, Add(id(9), "x", 1)); !errors.Is(err, cluster.ErrNoEffect) {
+			t.Errorf("a closed node: %v", err)
+		}
+		if err := e.View(func(cluster.Reader) error { return nil }); err == nil {
+			t.Error("a closed node serves views")
+		}
+	})
 }

@@ -53,6 +53,8 @@ func startCluster(t testing.TB, n int, m cluster.Machine, tune func(*cluster.Con
 		c.net.memory = &memoryNet{
 			ports: map[string]*port{}, frozen: map[string]time.Time{}, delay: func() time.Duration { return time.Millisecond },
 		}
+	} else if testing.Short() {
+		t.Skip("waits for elections in real time: make test runs it")
 	}
 	for _, change := range prepare {
 		change(c)

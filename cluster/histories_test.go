@@ -38,6 +38,7 @@ func (logModule) DayKeys(context.Context) ([]uint32, error) { return nil, errors
 // One member tells each of the others another history, and signs both, as they do with theirs. They find out by themselves,
 // answer nobody, and say who it was.
 func TestTwoHistoriesAreFound(t *testing.T) {
+	t.Parallel()
 	c := startReal(t)
 	at := (c.leader() + 1) % 3
 	u := c.usurp(t, at)

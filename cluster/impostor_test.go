@@ -14,6 +14,7 @@ import (
 // TestACertificateAloneMakesNoMember: whoever has had a module of the cluster may have signed a certificate in the name of a
 // member. Its key gives it away.
 func TestACertificateAloneMakesNoMember(t *testing.T) {
+	t.Parallel()
 	keys := make(chan map[string][]byte, 1) // those of the members, as a state would have them
 	keys <- nil
 	c := startCluster(t, 3, Machine{}, func(c *cluster.Config) {

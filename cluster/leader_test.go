@@ -32,59 +32,62 @@ func TestALeaderThatServesNobodyIsReplaced(t *testing.T) {
 		"it doesn't answer": func(end <-chan struct{}) error { <-end; return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var bad atomic.Pointer[string]
-			end := make(chan struct{})
-			c := startCluster(t, 3, nil, func(cfg *cluster.Config) {
-				cfg.Machine = picky{Machine{}, cfg.NodeID, &bad, func() error { return how(end) }}
-				cfg.Heartbeat = 500 * time.Millisecond // so that it isn't replaced because the computer is busy
-				cfg.StoreDeadline = 2 * time.Second    // a leader may take as long
-			})
-			defer close(end)
-			at := c.leader()
-			n, _ := c.node(at)
-			bad.Store(&n.id)
-			var clients sync.WaitGroup
-			for i := range 3 {
-				if i != at {
-					clients.Go(func() {
-						if err := decide(t, c.engine(i), Add(id(i), "x", 1)); err != nil {
-							t.Error(err)
-						}
-					})
+			inBubble(t, func(t *testing.T) {
+				var bad atomic.Pointer[string]
+				end := make(chan struct{})
+				c := startCluster(t, 3, nil, func(cfg *cluster.Config) {
+					cfg.Machine = picky{Machine{}, cfg.NodeID, &bad, func() error { return how(end) }}
+					cfg.Heartbeat = 500 * time.Millisecond // so that it isn't replaced because the computer is busy
+					cfg.StoreDeadline = 2 * time.Second    // a leader may take as long
+				})
+				defer close(end)
+				at := c.leader()
+				n, _ := c.node(at)
+				bad.Store(&n.id)
+				var clients sync.WaitGroup
+				for i := range 3 {
+					if i != at {
+						clients.Go(func() {
+							if err := decide(t, c.engine(i), Add(id(i), "x", 1)); err != nil {
+								t.Error(err)
+							}
+						})
+					}
 				}
-			}
-			clients.Wait()
+				clients.Wait()
+			})
 		})
 	}
 }
 
 // A node that has led and served nobody can't win an election for a while. It still follows.
 func TestANodeThatIsShunnedFollows(t *testing.T) {
-	c := startCluster(t, 3, Machine{}, steady)
-	write(t, c.engine(c.leader()), 1)
-	at := (c.leader() + 1) % 3
-	n, e := c.node(at)
-	for i := range 3 {
-		if other, o := c.node(i); i != at {
-			o.Shun(n.id, n.address)
-			if e.AskVote(other.id, other.address, e.Status().Term+1) == nil {
-				t.Errorf("%s lets it stand for election", other.id)
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, Machine{}, steady)
+		write(t, c.engine(c.leader()), 1)
+		at := (c.leader() + 1) % 3
+		n, e := c.node(at)
+		for i := range 3 {
+			if other, o := c.node(i); i != at {
+				o.Shun(n.id, n.address)
+				if e.AskVote(other.id, other.address, e.Status().Term+1) == nil {
+					t.Errorf("%s lets it stand for election", other.id)
+				}
 			}
 		}
-	}
-	write(t, c.engine((at+1)%3), 2)
-	if v := count(t, e); v != 2 {
-		t.Errorf("it reads %d, not 2", v)
-	}
-	began, lead := time.Now(), c.leader()
-	n, _ = c.node(lead)
-	_, e = c.node((lead + 1) % 3)
-	e.Shun(n.id, n.address) // the third node still follows it
-	write(t, e, 3)
-	if took := time.Since(began); took > 30*time.Second {
-		t.Errorf("a node has no leader for %v", took)
-	}
+		write(t, c.engine((at+1)%3), 2)
+		if v := count(t, e); v != 2 {
+			t.Errorf("it reads %d, not 2", v)
+		}
+		began, lead := time.Now(), c.leader()
+		n, _ = c.node(lead)
+		_, e = c.node((lead + 1) % 3)
+		e.Shun(n.id, n.address) // the third node still follows it
+		write(t, e, 3)
+		if took := time.Since(began); took > 30*time.Second {
+			t.Errorf("a node has no leader for %v", took)
+		}
+	})
 }
 
 func TestANodeThatIsBackGetsEntriesAtOnce(t *testing.T) {

@@ -65,6 +65,7 @@ func (c *testCluster) impersonate(t *testing.T, at int, lie map[int]any) (answer
 
 // A node that was removed names itself as a member. It is out all the same.
 func TestARemovedNodeDoesntLetItselfInAgain(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, Machine{}, nil)
 	at := (c.leader() + 1) % 3
 	answers := c.impersonate(t, at, nil)
@@ -82,6 +83,7 @@ func TestARemovedNodeDoesntLetItselfInAgain(t *testing.T) {
 // A member has had the authority sign a certificate for a node that operators have never let in, and names it. The others
 // don't talk to it.
 func TestAnInventedNodeIsNotLetIn(t *testing.T) {
+	t.Parallel()
 	c := startSigning(t, 3, 4096)
 	at := (c.leader() + 1) % 3
 	invented := &testNode{id: "n4", address: "127.0.0.1:1", cert: c.ca.Node("n4")}
@@ -98,6 +100,7 @@ func TestAnInventedNodeIsNotLetIn(t *testing.T) {
 // A new node that waits to be added knows the members from its join. Somebody with another certificate of the authority can't
 // give it a history.
 func TestANodeThatWaitsTalksOnlyWithMembers(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, Machine{}, nil)
 	member, e := c.node(0)
 	leaf, err := x509.ParseCertificate(member.cert.Certificate[0])
@@ -120,6 +123,7 @@ func TestANodeThatWaitsTalksOnlyWithMembers(t *testing.T) {
 
 // A member says how far it is, without a signature. The others would keep it with their states.
 func TestWhatAMemberHasNotSignedIsNotKept(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, Machine{}, nil)
 	at := (c.leader() + 1) % 3
 	liar, _ := c.node(at)

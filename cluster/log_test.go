@@ -125,6 +125,7 @@ func checkWhole(t *testing.T, e *cluster.Raft, heads []audit.Head) {
 
 // Entries go to files and leave the state; a crash at any time loses none and doubles none.
 func TestLogGoesToFiles(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 1, Machine{}, nil)
 	n, e := c.node(0)
 	writeMany(t, e, 1, 1500)
@@ -155,153 +156,161 @@ func TestLogGoesToFiles(t *testing.T) {
 
 // The trees of a log follow one another, on every node, also on one that gets them by snapshot, and after a restart.
 func TestTreesFollowOneAnother(t *testing.T) {
-	c := startCluster(t, 3, Machine{}, nil)
-	_, e := c.node(0)
-	writeMany(t, e, 1, 300)
-	for i, tree := range []string{"2026", "2027", "2028"} {
-		if err := decide(t, e, Begin(id(1000+i), tree)); err != nil {
-			t.Fatal(err)
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, Machine{}, nil)
+		_, e := c.node(0)
+		writeMany(t, e, 1, 300)
+		for i, tree := range []string{"2026", "2027", "2028"} {
+			if err := decide(t, e, Begin(id(1000+i), tree)); err != nil {
+				t.Fatal(err)
+			}
+			writeMany(t, e, 2000+1000*i, 2000+1000*i+255*i)
 		}
-		writeMany(t, e, 2000+1000*i, 2000+1000*i+255*i)
-	}
-	newcomer := c.add()
-	c.crash(1)
-	c.start(1)
-	for _, i := range []int{0, 1, 2, newcomer} {
-		n, e := c.node(i)
-		catchUp(t, e)
-		heads := awaitFiles(t, n, e)
-		if len(heads) != 4 {
-			t.Fatalf("node %d has the trees %+v", i, heads)
-		}
-		checkWhole(t, e, heads)
-		for k, h := range heads[1:] {
-			begin, err := e.Log().Entries(h.First, 1)
-			if err != nil || !bytes.Contains(begin[0], []byte(hex.EncodeToString(heads[k].Root[:]))) {
-				t.Errorf("node %d: tree %s begins with %s (%v), without the root of %s", i, h.Tree, begin, err, heads[k].Tree)
+		newcomer := c.add()
+		c.crash(1)
+		c.start(1)
+		for _, i := range []int{0, 1, 2, newcomer} {
+			n, e := c.node(i)
+			catchUp(t, e)
+			heads := awaitFiles(t, n, e)
+			if len(heads) != 4 {
+				t.Fatalf("node %d has the trees %+v", i, heads)
+			}
+			checkWhole(t, e, heads)
+			for k, h := range heads[1:] {
+				begin, err := e.Log().Entries(h.First, 1)
+				if err != nil || !bytes.Contains(begin[0], []byte(hex.EncodeToString(heads[k].Root[:]))) {
+					t.Errorf("node %d: tree %s begins with %s (%v), without the root of %s", i, h.Tree, begin, err, heads[k].Tree)
+				}
 			}
 		}
-	}
-	if err := decide(t, e, Begin(id(9999), "new")); err != nil {
-		t.Fatal(err)
-	}
+		if err := decide(t, e, Begin(id(9999), "new")); err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 // A node that was away so long that it gets a snapshot fetches the files of what it missed, and so does a new one before
 // it votes. If a peer's disk has damaged a file, it is taken from another.
 func TestLogIsFetchedFromPeers(t *testing.T) {
-	c := startCluster(t, 3, Machine{}, func(cfg *cluster.Config) { cfg.SnapshotEntries = 16 })
-	_, e := c.node(0)
-	writeMany(t, e, 1, 300)
-	c.crash(2)
-	n := 1000
-	for away := c.nodes[2].applied; ; n++ {
-		write(t, e, n)
-		_, leader := c.node(c.leader())
-		if leader.FirstEntry() > away+1 {
-			break
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, Machine{}, func(cfg *cluster.Config) { cfg.SnapshotEntries = 16 })
+		_, e := c.node(0)
+		writeMany(t, e, 1, 300)
+		c.crash(2)
+		n := 1000
+		for away := c.nodes[2].applied; ; n++ {
+			write(t, e, n)
+			_, leader := c.node(c.leader())
+			if leader.FirstEntry() > away+1 {
+				break
+			}
 		}
-	}
-	writeMany(t, e, 100_000, 101_000)
-	first, e := c.node(c.leader())
-	heads := awaitFiles(t, first, e)
-	// The leader's copy of a bundle that the others lack is spoilt: of the same length, so that it is served.
-	spoilt := filepath.Join(files(first, heads[0].Tree), bundlePath(2, false, 0))
-	raw, err := os.ReadFile(spoilt)
-	if err != nil {
-		t.Fatal(err)
-	}
-	bad := bytes.Clone(raw)
-	bad[len(bad)/2] ^= 1
-	if err := os.WriteFile(spoilt, bad, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	c.start(2)
-	newcomer := c.add()
-	for _, i := range []int{2, newcomer} {
-		n, e := c.node(i)
+		writeMany(t, e, 100_000, 101_000)
+		first, e := c.node(c.leader())
+		heads := awaitFiles(t, first, e)
+		// The leader's copy of a bundle that the others lack is spoilt: of the same length, so that it is served.
+		spoilt := filepath.Join(files(first, heads[0].Tree), bundlePath(2, false, 0))
+		raw, err := os.ReadFile(spoilt)
+		if err != nil {
+			t.Fatal(err)
+		}
+		bad := bytes.Clone(raw)
+		bad[len(bad)/2] ^= 1
+		if err := os.WriteFile(spoilt, bad, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.start(2)
+		newcomer := c.add()
+		for _, i := range []int{2, newcomer} {
+			n, e := c.node(i)
+			catchUp(t, e)
+			heads := awaitFiles(t, n, e)
+			checkWhole(t, e, heads)
+			if got, err := os.ReadFile(filepath.Join(files(n, heads[0].Tree), bundlePath(2, false, 0))); err != nil || !bytes.Equal(got, raw) {
+				t.Errorf("node %d has another bundle: %v", i, err)
+			}
+		}
+		// Who has lost a tree's files, or has removed them because one was spoilt, gets them all.
+		lost, _ := c.node(2)
+		c.crash(2)
+		if err := os.RemoveAll(files(lost, heads[0].Tree)); err != nil {
+			t.Fatal(err)
+		}
+		c.start(2)
+		_, e = c.node(2)
 		catchUp(t, e)
-		heads := awaitFiles(t, n, e)
-		checkWhole(t, e, heads)
-		if got, err := os.ReadFile(filepath.Join(files(n, heads[0].Tree), bundlePath(2, false, 0))); err != nil || !bytes.Equal(got, raw) {
-			t.Errorf("node %d has another bundle: %v", i, err)
-		}
-	}
-	// Who has lost a tree's files, or has removed them because one was spoilt, gets them all.
-	lost, _ := c.node(2)
-	c.crash(2)
-	if err := os.RemoveAll(files(lost, heads[0].Tree)); err != nil {
-		t.Fatal(err)
-	}
-	c.start(2)
-	_, e = c.node(2)
-	catchUp(t, e)
-	checkWhole(t, e, awaitFiles(t, lost, e))
+		checkWhole(t, e, awaitFiles(t, lost, e))
+	})
 }
 
 // Files that can't be written make the node say so; nothing is lost, and when they can, it catches up.
 func TestLogWaitsForItsDisk(t *testing.T) {
-	c := startCluster(t, 1, Machine{}, nil)
-	n, e := c.node(0)
-	writeMany(t, e, 1, 300)
-	heads := awaitFiles(t, n, e)
-	if err := e.Log().Health(); err != nil {
-		t.Fatal(err)
-	}
-	entries := filepath.Join(files(n, heads[0].Tree), "tile", "entries")
-	if err := os.Rename(entries, entries+".away"); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.WriteFile(entries, nil, 0o600); err != nil { // nothing can be made under a file
-		t.Fatal(err)
-	}
-	writeMany(t, e, 1000, 2000)
-	eventually(t, "the node says that it can't write", func() bool { return e.Log().Health() != nil })
-	writeMany(t, e, 3000, 3100) // and goes on deciding: nothing is lost by waiting
-	if err := os.Remove(entries); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Rename(entries+".away", entries); err != nil {
-		t.Fatal(err)
-	}
-	eventually(t, "the node is well again", func() bool { return e.Log().Health() == nil })
-	checkWhole(t, e, awaitFiles(t, n, e))
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, Machine{}, nil)
+		n, e := c.node(0)
+		writeMany(t, e, 1, 300)
+		heads := awaitFiles(t, n, e)
+		if err := e.Log().Health(); err != nil {
+			t.Fatal(err)
+		}
+		entries := filepath.Join(files(n, heads[0].Tree), "tile", "entries")
+		if err := os.Rename(entries, entries+".away"); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(entries, nil, 0o600); err != nil { // nothing can be made under a file
+			t.Fatal(err)
+		}
+		writeMany(t, e, 1000, 2000)
+		eventually(t, "the node says that it can't write", func() bool { return e.Log().Health() != nil })
+		writeMany(t, e, 3000, 3100) // and goes on deciding: nothing is lost by waiting
+		if err := os.Remove(entries); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.Rename(entries+".away", entries); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the node is well again", func() bool { return e.Log().Health() == nil })
+		checkWhole(t, e, awaitFiles(t, n, e))
+	})
 }
 
 // The hash of all effects is the same on every node, whatever snapshots and restarts it went through, and changes with
 // each write.
 func TestEffectsAreTheSameEverywhere(t *testing.T) {
-	c := startCluster(t, 3, Machine{}, func(cfg *cluster.Config) { cfg.SnapshotEntries = 16 })
-	_, e := c.node(0)
-	writeMany(t, e, 1, 100)
-	c.crash(1)
-	c.start(1)
-	newcomer := c.add()
-	seen := map[int64]bool{}
-	for round := range 3 {
-		_, e := c.node(c.leader())
-		register := fmt.Sprint("mark", round)
-		if err := decide(t, e, Mark(id(5000+round), register)); err != nil {
-			t.Fatal(err)
-		}
-		var first int64
-		for _, i := range []int{0, 1, 2, newcomer} {
-			_, e := c.node(i)
-			catchUp(t, e)
-			var mark int64
-			if err := e.View(func(r cluster.Reader) (err error) { mark, err = ReadRegister(r, register); return err }); err != nil {
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, Machine{}, func(cfg *cluster.Config) { cfg.SnapshotEntries = 16 })
+		_, e := c.node(0)
+		writeMany(t, e, 1, 100)
+		c.crash(1)
+		c.start(1)
+		newcomer := c.add()
+		seen := map[int64]bool{}
+		for round := range 3 {
+			_, e := c.node(c.leader())
+			register := fmt.Sprint("mark", round)
+			if err := decide(t, e, Mark(id(5000+round), register)); err != nil {
 				t.Fatal(err)
 			}
-			if i == 0 {
-				first = mark
+			var first int64
+			for _, i := range []int{0, 1, 2, newcomer} {
+				_, e := c.node(i)
+				catchUp(t, e)
+				var mark int64
+				if err := e.View(func(r cluster.Reader) (err error) { mark, err = ReadRegister(r, register); return err }); err != nil {
+					t.Fatal(err)
+				}
+				if i == 0 {
+					first = mark
+				}
+				if mark != first || mark == 0 {
+					t.Errorf("round %d: node %d has %x, node 0 %x", round, i, mark, first)
+				}
 			}
-			if mark != first || mark == 0 {
-				t.Errorf("round %d: node %d has %x, node 0 %x", round, i, mark, first)
+			if seen[first] {
+				t.Error("a write changed nothing")
 			}
+			seen[first] = true
 		}
-		if seen[first] {
-			t.Error("a write changed nothing")
-		}
-		seen[first] = true
-	}
+	})
 }

@@ -77,61 +77,63 @@ func checkSearch(t *testing.T, e *cluster.Raft, pruned int64, queries ...index.Q
 // A search finds all and nothing else, at any time: while the index is behind, after a crash, without the index, and on a
 // node that was pruned.
 func TestSearchIsExact(t *testing.T) {
-	c := startCluster(t, 1, Machine{}, nil)
-	n, e := c.node(0)
-	propose := func(i int) {
-		if _, err := e.Propose(t.Context(), Set(id(i), fmt.Sprint("r", i%7), int64(i%11))); err != nil {
-			t.Error(err)
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, Machine{}, nil)
+		n, e := c.node(0)
+		propose := func(i int) {
+			if _, err := e.Propose(t.Context(), Set(id(i), fmt.Sprint("r", i%7), int64(i%11))); err != nil {
+				t.Error(err)
+			}
 		}
-	}
-	queries := []index.Query{
-		{}, {Key: "r3"}, {Key: "r3", Outcome: "5"}, {Operation: "end-tree"}, {Request: fmt.Sprintf("%x", id(100))}, {Key: "none"}, {Node: "n1"},
-	}
-	at := 0
-	for i, tree := range []string{"2026", "2027"} {
-		var wg sync.WaitGroup
-		for range 30 {
-			from, n := at, 10*(i+1)
-			at += n
-			wg.Go(func() {
-				for k := range n {
-					propose(from + k)
-				}
-			})
+		queries := []index.Query{
+			{}, {Key: "r3"}, {Key: "r3", Outcome: "5"}, {Operation: "end-tree"}, {Request: fmt.Sprintf("%x", id(100))}, {Key: "none"}, {Node: "n1"},
 		}
-		wg.Wait()
+		at := 0
+		for i, tree := range []string{"2026", "2027"} {
+			var wg sync.WaitGroup
+			for range 30 {
+				from, n := at, 10*(i+1)
+				at += n
+				wg.Go(func() {
+					for k := range n {
+						propose(from + k)
+					}
+				})
+			}
+			wg.Wait()
+			checkSearch(t, e, 0, queries...)
+			if err := decide(t, e, Begin(id(10_000+i), tree)); err != nil {
+				t.Fatal(err)
+			}
+		}
 		checkSearch(t, e, 0, queries...)
-		if err := decide(t, e, Begin(id(10_000+i), tree)); err != nil {
+		awaitFiles(t, n, e)
+		c.crash(0)
+		c.start(0)
+		_, e = c.node(0)
+		catchUp(t, e)
+		checkSearch(t, e, 0, queries...)
+
+		c.crash(0)
+		dir := filepath.Join(n.dir, "key-usage-log-index")
+		if err := os.RemoveAll(dir); err != nil {
 			t.Fatal(err)
 		}
-	}
-	checkSearch(t, e, 0, queries...)
-	awaitFiles(t, n, e)
-	c.crash(0)
-	c.start(0)
-	_, e = c.node(0)
-	catchUp(t, e)
-	checkSearch(t, e, 0, queries...)
+		c.start(0)
+		_, e = c.node(0)
+		catchUp(t, e)
+		checkSearch(t, e, 0, queries...)
 
-	c.crash(0)
-	dir := filepath.Join(n.dir, "key-usage-log-index")
-	if err := os.RemoveAll(dir); err != nil {
-		t.Fatal(err)
-	}
-	c.start(0)
-	_, e = c.node(0)
-	catchUp(t, e)
-	checkSearch(t, e, 0, queries...)
-
-	heads, err := e.Log().Heads()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := e.Log().Prune(heads[0].Tree, tiles.BundleSize); err != nil {
-		t.Fatal(err)
-	}
-	checkSearch(t, e, tiles.BundleSize, queries...)
-	if _, err := e.Log().Search(t.Context(), "1999", index.Query{}, index.Options{}); !errors.Is(err, cluster.ErrNoTree) {
-		t.Errorf("a tree that isn't there: %v", err)
-	}
+		heads, err := e.Log().Heads()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := e.Log().Prune(heads[0].Tree, tiles.BundleSize); err != nil {
+			t.Fatal(err)
+		}
+		checkSearch(t, e, tiles.BundleSize, queries...)
+		if _, err := e.Log().Search(t.Context(), "1999", index.Query{}, index.Options{}); !errors.Is(err, cluster.ErrNoTree) {
+			t.Errorf("a tree that isn't there: %v", err)
+		}
+	})
 }

@@ -66,6 +66,7 @@ func (c *testCluster) ask(t *testing.T, kind byte, payload []byte) (answer []byt
 
 // The leader commits no command that would stop the nodes.
 func TestAMemberCantStopTheOthers(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, Machine{}, steady)
 	bad := Halt()
 	answer := c.ask(t, 1, append(binary.AppendUvarint([]byte{1, 1}, uint64(len(bad))), bad...))
@@ -82,6 +83,7 @@ func TestAMemberCantStopTheOthers(t *testing.T) {
 
 // A member can't have the leader remove another one. An earlier release took such requests.
 func TestAMemberCantRemoveAnother(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, Machine{}, nil)
 	lead := c.leader()
 	victim, _ := c.node((lead + 2) % 3)
@@ -116,6 +118,7 @@ func (m leaving) StateSigners(r cluster.Reader) (map[string]func(text, signature
 // A node is removed in the moment in which it is added. The leader must not commit the addition after the removal: the
 // others would refuse it, and all that comes after it.
 func TestANodeThatLeavesAsItJoins(t *testing.T) {
+	t.Parallel()
 	var look atomic.Pointer[func()]
 	c := startCluster(t, 3, leaving{look: &look}, steady)
 	for i := range 4 {
@@ -171,26 +174,29 @@ func (signed) Check(c []byte, sender string, now int64) error {
 // The leader has a command checked against the certificate of the node that sends it, and against the time of most nodes:
 // its own clock may be wrong.
 func TestTheLeaderKnowsWhoSends(t *testing.T) {
-	c := startCluster(t, 3, signed{}, func(c *cluster.Config) {
-		steady(c)
-		if c.NodeID == "n0" {
-			c.Clock = func() time.Time { return time.Now().Add(time.Hour) }
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, signed{}, func(c *cluster.Config) {
+			steady(c)
+			if c.NodeID == "n0" {
+				c.Clock = func() time.Time { return time.Now().Add(time.Hour) }
+			}
+		})
+		lead := c.leader()
+		other, e := c.node((lead + 1) % 3)
+		eventually(t, "a node speaks for itself", func() bool {
+			_, err := e.Propose(within(t), Add(id(1), other.id, 1))
+			return err == nil
+		})
+		third, _ := c.node((lead + 2) % 3)
+		if _, err := e.Propose(within(t), Add(id(2), third.id, 1)); !errors.Is(err, cluster.ErrNoEffect) {
+			t.Errorf("a node speaks for another: %v", err)
 		}
 	})
-	lead := c.leader()
-	other, e := c.node((lead + 1) % 3)
-	eventually(t, "a node speaks for itself", func() bool {
-		_, err := e.Propose(within(t), Add(id(1), other.id, 1))
-		return err == nil
-	})
-	third, _ := c.node((lead + 2) % 3)
-	if _, err := e.Propose(within(t), Add(id(2), third.id, 1)); !errors.Is(err, cluster.ErrNoEffect) {
-		t.Errorf("a node speaks for another: %v", err)
-	}
 }
 
 // A node doesn't let another one replace what it has applied. It ends instead, and keeps its log.
 func TestWhatWasAppliedStaysInTheLog(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, Machine{}, steady)
 	write(t, c.engine(c.leader()), 1)
 	lead := c.leader()
@@ -222,6 +228,7 @@ func TestWhatWasAppliedStaysInTheLog(t *testing.T) {
 
 // A member answers pings with a list of members that it made up. The others don't believe that they are no members.
 func TestAFalseListOfMembersPutsNobodyOut(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, Machine{}, nil)
 	at := (c.leader() + 1) % 3
 	answers := c.impersonate(t, at, nil)
@@ -239,31 +246,34 @@ func TestAFalseListOfMembersPutsNobodyOut(t *testing.T) {
 
 // A node was away while another was replaced. It follows the new one, which it doesn't know.
 func TestAMemberIsReplacedWhileAnotherIsAway(t *testing.T) {
-	c := startSigning(t, 3, 4096)
-	c.crash(2)
-	_, e := c.node(0)
-	c.admit(t, 3)
-	added := c.add()
-	if err := decide(t, e, Set(id(2_000_000), "n1", 2)); err != nil { // it is retired
-		t.Fatal(err)
-	}
-	c.remove(1)
-	c.crash(1)
-	eventually(t, "the new node leads", func() bool {
-		_ = e.TransferLeadership(t.Context())
-		return c.engine(added).Status().State == "leader"
+	inBubble(t, func(t *testing.T) {
+		c := startSigning(t, 3, 4096)
+		c.crash(2)
+		_, e := c.node(0)
+		c.admit(t, 3)
+		added := c.add()
+		if err := decide(t, e, Set(id(2_000_000), "n1", 2)); err != nil { // it is retired
+			t.Fatal(err)
+		}
+		c.remove(1)
+		c.crash(1)
+		eventually(t, "the new node leads", func() bool {
+			_ = e.TransferLeadership(t.Context())
+			return c.engine(added).Status().State == "leader"
+		})
+		write(t, e, 1)
+		c.start(2)
+		if v := count(t, c.engine(2)); v != 1 {
+			t.Errorf("the node that was away reads %d", v)
+		}
+		c.crash(0)
+		write(t, c.engine(2), 2)
 	})
-	write(t, e, 1)
-	c.start(2)
-	if v := count(t, c.engine(2)); v != 1 {
-		t.Errorf("the node that was away reads %d", v)
-	}
-	c.crash(0)
-	write(t, c.engine(2), 2)
 }
 
 // Strangers connect to all nodes and say nothing. The nodes elect a leader all the same.
 func TestSilentStrangersDontStopAnElection(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, Machine{}, nil)
 	strangers := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}, Timeout: patience}
 	ctx, stop := context.WithCancel(t.Context())
@@ -301,15 +311,17 @@ func TestSilentStrangersDontStopAnElection(t *testing.T) {
 
 // A call to a leader that was cut off ends when the others have another one. It doesn't wait for the old one.
 func TestACallEndsWithTheLeadership(t *testing.T) {
-	c := startCluster(t, 3, Machine{}, nil)
-	n := 0
-	eventually(t, "a call ended because another node leads", func() bool {
-		at := c.leader()
-		follower := c.engine((at + 1) % 3)
-		c.cut(at)
-		defer c.net.heal()
-		n++
-		_, err := follower.Propose(within(t), Add(id(n), "x", 1))
-		return errors.Is(err, cluster.ErrUnknown) && strings.Contains(err.Error(), "leads no more")
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, Machine{}, nil)
+		n := 0
+		eventually(t, "a call ended because another node leads", func() bool {
+			at := c.leader()
+			follower := c.engine((at + 1) % 3)
+			c.cut(at)
+			defer c.net.heal()
+			n++
+			_, err := follower.Propose(within(t), Add(id(n), "x", 1))
+			return errors.Is(err, cluster.ErrUnknown) && strings.Contains(err.Error(), "leads no more")
+		})
 	})
 }

@@ -19,55 +19,57 @@ import (
 // the hashes that the others have kept of what was pruned, is whole with that, and serves and proves what is left, also
 // after a restart, and when the tree has grown.
 func TestAPrunedTreeIsFetched(t *testing.T) {
-	c := startCluster(t, 3, Machine{}, func(cfg *cluster.Config) { cfg.SnapshotEntries = 16 })
-	_, e := c.node(0)
-	writeMany(t, e, 1, 1000)
-	if err := decide(t, e, Begin(id(100_000), "2027")); err != nil {
-		t.Fatal(err)
-	}
-	writeMany(t, e, 2000, 2999)
-	marks := map[string]int64{"0": 3*tiles.BundleSize + 7, "2027": 2 * tiles.BundleSize}
-	prune := func(i int) {
-		t.Helper()
-		n, e := c.node(i)
-		for _, tree := range slices.Sorted(maps.Keys(marks)) { // a node fetches them in this order
-			before := marks[tree]
-			eventually(t, n.id+" has pruned tree "+tree, func() bool { return e.Log().Prune(tree, before) == nil })
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, Machine{}, func(cfg *cluster.Config) { cfg.SnapshotEntries = 16 })
+		_, e := c.node(0)
+		writeMany(t, e, 1, 1000)
+		if err := decide(t, e, Begin(id(100_000), "2027")); err != nil {
+			t.Fatal(err)
 		}
-	}
-	next, end := 10_000, e.Status().Applied
-	for i := range 3 {
-		n, node := c.node(i)
-		for node.FirstEntry() <= end { // later, all of it is in the state that is on the disk, or in files
-			write(t, e, next)
-			next++
-		}
-		awaitFiles(t, n, node)
-		prune(i)
-	}
-	for range 2 {
-		lost, _ := c.node(2)
-		c.crash(2)
-		for tree := range marks {
-			if err := os.RemoveAll(files(lost, tree)); err != nil {
-				t.Fatal(err)
+		writeMany(t, e, 2000, 2999)
+		marks := map[string]int64{"0": 3*tiles.BundleSize + 7, "2027": 2 * tiles.BundleSize}
+		prune := func(i int) {
+			t.Helper()
+			n, e := c.node(i)
+			for _, tree := range slices.Sorted(maps.Keys(marks)) { // a node fetches them in this order
+				before := marks[tree]
+				eventually(t, n.id+" has pruned tree "+tree, func() bool { return e.Log().Prune(tree, before) == nil })
 			}
 		}
-		c.start(2)
-		prune(2)
-		checkPruned(t, c, 2, marks)
-		c.crash(2)
-		c.start(2)
-		prune(2)
-		checkPruned(t, c, 2, marks)
-		writeMany(t, e, next, next+600)
-		next += 1000
-		checkPruned(t, c, 2, marks)
-		marks["2027"] += 2 * tiles.BundleSize
+		next, end := 10_000, e.Status().Applied
 		for i := range 3 {
+			n, node := c.node(i)
+			for node.FirstEntry() <= end { // later, all of it is in the state that is on the disk, or in files
+				write(t, e, next)
+				next++
+			}
+			awaitFiles(t, n, node)
 			prune(i)
 		}
-	}
+		for range 2 {
+			lost, _ := c.node(2)
+			c.crash(2)
+			for tree := range marks {
+				if err := os.RemoveAll(files(lost, tree)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			c.start(2)
+			prune(2)
+			checkPruned(t, c, 2, marks)
+			c.crash(2)
+			c.start(2)
+			prune(2)
+			checkPruned(t, c, 2, marks)
+			writeMany(t, e, next, next+600)
+			next += 1000
+			checkPruned(t, c, 2, marks)
+			marks["2027"] += 2 * tiles.BundleSize
+			for i := range 3 {
+				prune(i)
+			}
+		}
+	})
 }
 
 // checkPruned compares a node with the first, which had all entries once.

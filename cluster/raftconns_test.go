@@ -5,6 +5,7 @@ import (
 	"context"
 	"io"
 	"net"
+	"runtime"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -70,7 +71,9 @@ func TestAMemberThatReadsNothingHasABudget(t *testing.T) {
 	for range 3 { // the fourth would need room for the longest file
 		<-full
 	}
-	time.Sleep(100 * time.Millisecond) // more would come at once
+	for answers.Load() <= 4 && budget.TryAcquire(0) { // until a request waits for room
+		runtime.Gosched()
+	}
 	if n := answers.Load(); n > 4 {
 		t.Errorf("%d answers wait, of %d bytes each", n, maxBundle/2)
 	}

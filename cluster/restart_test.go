@@ -34,22 +34,24 @@ func TestANodeGetsNoTurnWhileTheOthersCannotReachEachOther(t *testing.T) {
 }
 
 func TestANodeGetsNoTurnWhileAnotherCannotSignHandshakes(t *testing.T) {
-	var broken atomic.Bool
-	c := startCluster(t, 2, Machine{}, func(cfg *cluster.Config) {
-		if own := cfg.Certificate; cfg.NodeID == "n1" {
-			cfg.Certificate = func() (*tls.Certificate, error) {
-				if broken.Load() {
-					return nil, errors.New("the module hangs")
+	inBubble(t, func(t *testing.T) {
+		var broken atomic.Bool
+		c := startCluster(t, 2, Machine{}, func(cfg *cluster.Config) {
+			if own := cfg.Certificate; cfg.NodeID == "n1" {
+				cfg.Certificate = func() (*tls.Certificate, error) {
+					if broken.Load() {
+						return nil, errors.New("the module hangs")
+					}
+					return own()
 				}
-				return own()
 			}
+		})
+		catchUp(t, c.engine(1))
+		broken.Store(true)
+		waited := 0
+		err := c.engine(0).AwaitTurn(within(t), func(error) { waited++; broken.Store(waited < 5) })
+		if err != nil || waited < 5 {
+			t.Errorf("%v, after waiting %d times", err, waited)
 		}
 	})
-	catchUp(t, c.engine(1))
-	broken.Store(true)
-	waited := 0
-	err := c.engine(0).AwaitTurn(within(t), func(error) { waited++; broken.Store(waited < 5) })
-	if err != nil || waited < 5 {
-		t.Errorf("%v, after waiting %d times", err, waited)
-	}
 }

@@ -3,13 +3,11 @@ package cluster_test
 import (
 	"archive/tar"
 	"bytes"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
 	"testing"
-	"time"
 
 	"filippo.io/torchwood"
 
@@ -81,155 +79,154 @@ func (c *testCluster) goOn(t *testing.T, i int, want int64) {
 }
 
 func TestAClusterComesBackFromBackups(t *testing.T) {
-	c := startSigning(t, 3, 64)
-	writeMany(t, c.engine(c.leader()), 1, 300)
-	if err := decide(t, c.engine(c.leader()), Begin(id(3_000_000), "2027")); err != nil {
-		t.Fatal(err)
-	}
-	writeMany(t, c.engine(c.leader()), 301, 900)
-	whole := c.backup(t, (c.leader()+1)%3, 0)
-	writeMany(t, c.engine(c.leader()), 901, 1500)
-	rest := c.backup(t, c.leader(), whole.To)
-	if again := c.backup(t, c.leader(), 0); rest.From != whole.To || rest.To <= whole.To || again.Len()-rest.Len() < 800*100 {
-		t.Errorf("a backup from entry %d on has %d bytes, and a whole one %d", rest.From, rest.Len(), again.Len())
-	}
-	heads, err := c.engine(c.leader()).Log().Heads()
-	if err != nil {
-		t.Fatal(err)
-	}
-	for i := range 3 {
-		c.crash(i)
-	}
+	inBubble(t, func(t *testing.T) {
+		c := startSigning(t, 3, 64)
+		writeMany(t, c.engine(c.leader()), 1, 300)
+		if err := decide(t, c.engine(c.leader()), Begin(id(3_000_000), "2027")); err != nil {
+			t.Fatal(err)
+		}
+		writeMany(t, c.engine(c.leader()), 301, 900)
+		whole := c.backup(t, (c.leader()+1)%3, 0)
+		writeMany(t, c.engine(c.leader()), 901, 1500)
+		rest := c.backup(t, c.leader(), whole.To)
+		if again := c.backup(t, c.leader(), 0); rest.From != whole.To || rest.To <= whole.To || again.Len()-rest.Len() < 800*100 {
+			t.Errorf("a backup from entry %d on has %d bytes, and a whole one %d", rest.From, rest.Len(), again.Len())
+		}
+		heads, err := c.engine(c.leader()).Log().Heads()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := range 3 {
+			c.crash(i)
+		}
 
-	for name, wrong := range map[string][]cluster.BackupFile{
-		"the log's beginning": filesOf(rest),
-		"a part of the log":   filesOf(whole, whole),
-		"a backup cut short":  {{About: whole.About, Reader: bytes.NewReader(whole.Bytes()[:whole.Len()/2])}},
-		"another state":       {{About: rest.About, Reader: bytes.NewReader(whole.Bytes())}},
-		"a changed state":     {{About: whole.About, Reader: bytes.NewReader(bytes.Replace(whole.Bytes(), []byte("s/r/x"), []byte("s/r/y"), 1))}},
-		"a changed entry":     {{About: whole.About, Reader: bytes.NewReader(bytes.ReplaceAll(whole.Bytes(), []byte(`"index":17,`), []byte(`"index":71,`)))}},
-	} {
-		cfg := c.idle(c.newNode())
-		if d, err := cluster.Restore(cfg, wrong, nil); err == nil {
-			t.Errorf("%s: it was taken", name)
-			d.Close()
-		} else {
-			t.Logf("%s: %v", name, err)
+		for name, wrong := range map[string][]cluster.BackupFile{
+			"the log's beginning": filesOf(rest),
+			"a part of the log":   filesOf(whole, whole),
+			"a backup cut short":  {{About: whole.About, Reader: bytes.NewReader(whole.Bytes()[:whole.Len()/2])}},
+			"another state":       {{About: rest.About, Reader: bytes.NewReader(whole.Bytes())}},
+			"a changed state":     {{About: whole.About, Reader: bytes.NewReader(bytes.Replace(whole.Bytes(), []byte("s/r/x"), []byte("s/r/y"), 1))}},
+			"a changed entry":     {{About: whole.About, Reader: bytes.NewReader(bytes.ReplaceAll(whole.Bytes(), []byte(`"index":17,`), []byte(`"index":71,`)))}},
+		} {
+			cfg := c.idle(c.newNode())
+			if d, err := cluster.Restore(cfg, wrong, nil); err == nil {
+				t.Errorf("%s: it was taken", name)
+				d.Close()
+			} else {
+				t.Logf("%s: %v", name, err)
+			}
+			for i := range wrong {
+				wrong[i].Reader.(*bytes.Reader).Seek(0, io.SeekStart)
+			}
+			if cluster.Verify(cfg, wrong, nil, func(cluster.Reader, []string) error { return nil }) == nil {
+				t.Errorf("%s: it was verified", name)
+			}
 		}
-		for i := range wrong {
-			wrong[i].Reader.(*bytes.Reader).Seek(0, io.SeekStart)
+		unwanted := func(key []byte) bool { return string(key) == "r/x" }
+		err = cluster.Verify(c.idle(c.newNode()), filesOf(whole, rest), unwanted, func(r cluster.Reader, signers []string) error {
+			if v, err := ReadRegister(r, "x"); v != 0 || err != nil {
+				t.Errorf("a record that isn't wanted is %d, %v", v, err)
+			}
+			if !slices.Equal(signers, rest.Signers) || len(signers) < 2 {
+				t.Errorf("signed by %v, and the first lines say %v", signers, rest.Signers)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Error(err)
 		}
-		if cluster.Verify(cfg, wrong, nil, func(cluster.Reader, []string) error { return nil }) == nil {
-			t.Errorf("%s: it was verified", name)
-		}
-	}
-	unwanted := func(key []byte) bool { return string(key) == "r/x" }
-	err = cluster.Verify(c.idle(c.newNode()), filesOf(whole, rest), unwanted, func(r cluster.Reader, signers []string) error {
-		if v, err := ReadRegister(r, "x"); v != 0 || err != nil {
-			t.Errorf("a record that isn't wanted is %d, %v", v, err)
-		}
-		if !slices.Equal(signers, rest.Signers) || len(signers) < 2 {
-			t.Errorf("signed by %v, and the first lines say %v", signers, rest.Signers)
-		}
-		return nil
-	})
-	if err != nil {
-		t.Error(err)
-	}
 
-	c.mu.Lock()
-	c.nodes = c.nodes[:3] // the tries
-	c.mu.Unlock()
-	n := c.newNode()
-	d, err := cluster.Restore(c.idle(n), filesOf(whole, rest), func(cluster.Reader) (map[string][]byte, error) {
-		return map[string][]byte{"r/note": {0, 0, 0, 0, 0, 0, 0, 7}}, nil
+		c.mu.Lock()
+		c.nodes = c.nodes[:3] // the tries
+		c.mu.Unlock()
+		n := c.newNode()
+		d, err := cluster.Restore(c.idle(n), filesOf(whole, rest), func(cluster.Reader) (map[string][]byte, error) {
+			return map[string][]byte{"r/note": {0, 0, 0, 0, 0, 0, 0, 7}}, nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if entry, head := d.End(); entry != rest.Entry || head != heads[1] {
+			t.Errorf("the disk ends with %d and %+v, and the cluster did with %d and %+v", entry, head, rest.Entry, heads[1])
+		}
+		if err := d.Close(); err != nil {
+			t.Fatal(err)
+		}
+		c.goOn(t, 3, 1500)
+		if v := reads(t, c.engine(3), "note"); v != 7 {
+			t.Errorf("a record that replaces one is %d", v)
+		}
+		c.admit(t, 4)
+		added := c.add()
+		writeMany(t, c.engine(added), 1501, 1600)
+		all := awaitFiles(t, c.nodes[added], c.engine(added))
+		checkWhole(t, c.engine(added), all)
+		if len(all) != 2 || all[0] != heads[0] {
+			t.Errorf("the log has the trees %+v", all)
+		}
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if entry, head := d.End(); entry != rest.Entry || head != heads[1] {
-		t.Errorf("the disk ends with %d and %+v, and the cluster did with %d and %+v", entry, head, rest.Entry, heads[1])
-	}
-	if err := d.Close(); err != nil {
-		t.Fatal(err)
-	}
-	c.goOn(t, 3, 1500)
-	if v := reads(t, c.engine(3), "note"); v != 7 {
-		t.Errorf("a record that replaces one is %d", v)
-	}
-	c.admit(t, 4)
-	added := c.add()
-	writeMany(t, c.engine(added), 1501, 1600)
-	all := awaitFiles(t, c.nodes[added], c.engine(added))
-	checkWhole(t, c.engine(added), all)
-	if len(all) != 2 || all[0] != heads[0] {
-		t.Errorf("the log has the trees %+v", all)
-	}
 }
 
 // The node that makes a backup leaves the signed state as it is, and changes the files of the log. Another node must notice that.
 func TestABackupWithOtherFilesOfTheLogIsNotGood(t *testing.T) {
-	c := startSigning(t, 1, 64)
-	writeMany(t, c.engine(0), 1, 300)
-	whole := c.backup(t, 0, 0)
-	in := tar.NewReader(whole)
-	_, errNext := in.Next()
-	state, errState := io.ReadAll(in)
-	entries, err := c.engine(0).Log().Entries(0, 256)
-	if err := errors.Join(errNext, errState, err); err != nil {
-		t.Fatal(err)
-	}
-	var tree audit.Tree
-	var bundle []byte
-	for _, e := range entries {
-		tree.Append(e)
-		bundle, _ = torchwood.AppendTileEntry(bundle, e)
-	}
-	root, one := tree.Root(), 2+len(entries[0])
-	type file struct {
-		name    string
-		content []byte
-	}
-	for name, files := range map[string][]file{
-		"":                       {{"log/0/0", bundle}},
-		"no entries, as pruned":  {{"pruned/0/0", root[:]}},
-		"a tree of another year": {{"log/0/0", bundle}, {"log/2027/0", bundle}},
-		"parts of a bundle":      {{"log/0/0", bundle[:one]}, {"log/0/1", bundle[one:]}},
-		"an empty file":          {{"pruned/0/0", nil}, {"log/0/0", bundle}},
-	} {
-		made := &copyOf{About: whole.About}
-		out := tar.NewWriter(made)
-		for _, f := range append(files, file{"state", state}) {
-			out.WriteHeader(&tar.Header{Name: f.name, Size: int64(len(f.content))})
-			out.Write(f.content)
+	inBubble(t, func(t *testing.T) {
+		c := startSigning(t, 1, 64)
+		writeMany(t, c.engine(0), 1, 300)
+		whole := c.backup(t, 0, 0)
+		in := tar.NewReader(whole)
+		_, errNext := in.Next()
+		state, errState := io.ReadAll(in)
+		entries, err := c.engine(0).Log().Entries(0, 256)
+		if err := errors.Join(errNext, errState, err); err != nil {
+			t.Fatal(err)
 		}
-		out.Close()
-		err := cluster.Verify(c.idle(c.newNode()), filesOf(made), nil, func(cluster.Reader, []string) error { return nil })
-		if (err == nil) != (name == "") {
-			t.Errorf("%q: %v", name, err)
+		var tree audit.Tree
+		var bundle []byte
+		for _, e := range entries {
+			tree.Append(e)
+			bundle, _ = torchwood.AppendTileEntry(bundle, e)
 		}
-	}
+		root, one := tree.Root(), 2+len(entries[0])
+		type file struct {
+			name    string
+			content []byte
+		}
+		for name, files := range map[string][]file{
+			"":                       {{"log/0/0", bundle}},
+			"no entries, as pruned":  {{"pruned/0/0", root[:]}},
+			"a tree of another year": {{"log/0/0", bundle}, {"log/2027/0", bundle}},
+			"parts of a bundle":      {{"log/0/0", bundle[:one]}, {"log/0/1", bundle[one:]}},
+			"an empty file":          {{"pruned/0/0", nil}, {"log/0/0", bundle}},
+		} {
+			made := &copyOf{About: whole.About}
+			out := tar.NewWriter(made)
+			for _, f := range append(files, file{"state", state}) {
+				out.WriteHeader(&tar.Header{Name: f.name, Size: int64(len(f.content))})
+				out.Write(f.content)
+			}
+			out.Close()
+			err := cluster.Verify(c.idle(c.newNode()), filesOf(made), nil, func(cluster.Reader, []string) error { return nil })
+			if (err == nil) != (name == "") {
+				t.Errorf("%q: %v", name, err)
+			}
+		}
+	})
 }
 
 // Nobody signs when a backup was made. A node could make the same one each day, and the others would say that it is good.
 func TestAnOldStateIsNoNewBackup(t *testing.T) {
-	c := startReal(t)
-	for i := range 3 {
-		n, e := c.node(i)
-		go func() {
-			for tick := time.Tick(10 * time.Millisecond); t.Context().Err() == nil; <-tick {
-				_ = e.SignState(func(text []byte) ([]byte, error) { return ed25519.Sign(stateKey(n.id), text), nil })
+	inBubble(t, func(t *testing.T) {
+		c := startReal(t)
+		c.signStates(t)
+		b := c.backup(t, c.leader(), 0)
+		for _, days := range []int{0, 30} {
+			b.Made = b.Made.AddDate(0, 0, days)
+			err := cluster.Verify(c.idle(c.newNode()), filesOf(b), nil, func(cluster.Reader, []string) error { return nil })
+			if (err == nil) != (days == 0) {
+				t.Errorf("dated %d days later: %v", days, err)
 			}
-		}()
-	}
-	b := c.backup(t, c.leader(), 0)
-	for _, days := range []int{0, 30} {
-		b.Made = b.Made.AddDate(0, 0, days)
-		err := cluster.Verify(c.idle(c.newNode()), filesOf(b), nil, func(cluster.Reader, []string) error { return nil })
-		if (err == nil) != (days == 0) {
-			t.Errorf("dated %d days later: %v", days, err)
 		}
-	}
+	})
 }
 
 func reads(t *testing.T, e *cluster.Raft, register string) (v int64) {
@@ -242,6 +239,7 @@ func reads(t *testing.T, e *cluster.Raft, register string) (v int64) {
 
 // The last node has more in its log than in its state. All of it counts.
 func TestTheLastNodeGoesOn(t *testing.T) {
+	t.Parallel()
 	c := startSigning(t, 3, 64)
 	writeMany(t, c.engine(c.leader()), 1, 500)
 	last := (c.leader() + 1) % 3

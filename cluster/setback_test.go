@@ -12,6 +12,7 @@ import (
 // A node whose disk was put back from a copy could vote twice. If another node is up that knows better, it doesn't
 // start. If none is up, it waits for them. Its newest disk starts as always, also if all nodes start at once.
 func TestADiskThatWasSetBackIsRefused(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t, 3, Machine{}, nil)
 	write(t, c.engine(c.leader()), 1)
 	n, _ := c.node(2)
@@ -89,13 +90,15 @@ func TestADiskThatWasSetBackIsRefused(t *testing.T) {
 
 // A member can't keep another one from starting: it would need its signature.
 func TestNobodyCanMakeUpHowFarANodeWas(t *testing.T) {
-	c := startCluster(t, 3, Machine{}, nil)
-	c.crash(2)
-	for i := range 2 {
-		if err := c.engine(i).MakeUp("n2"); err != nil {
-			t.Fatal(err)
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, Machine{}, nil)
+		c.crash(2)
+		for i := range 2 {
+			if err := c.engine(i).MakeUp("n2"); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	c.start(2)
-	write(t, c.engine(2), 1)
+		c.start(2)
+		write(t, c.engine(2), 1)
+	})
 }

@@ -79,6 +79,15 @@ func (m signing) Admitted(r cluster.Reader, node string, admission []byte) ([]by
 func startSigning(t *testing.T, n int, snapshotEntries uint64) *testCluster {
 	t.Helper()
 	c := startCluster(t, n, signing{}, func(cfg *cluster.Config) { cfg.SnapshotEntries = snapshotEntries })
+	c.signStates(t)
+	for i := range n {
+		c.admit(t, i)
+	}
+	return c
+}
+
+// signStates has the nodes sign their states until the test ends.
+func (c *testCluster) signStates(t *testing.T) {
 	done := make(chan struct{})
 	t.Cleanup(func() { close(done) })
 	go func() {
@@ -103,10 +112,6 @@ func startSigning(t *testing.T, n int, snapshotEntries uint64) *testCluster {
 			}
 		}
 	}()
-	for i := range n {
-		c.admit(t, i)
-	}
-	return c
 }
 
 // admit makes a node a member for those who sign.
@@ -118,31 +123,39 @@ func (c *testCluster) admit(t *testing.T, i int) {
 }
 
 // A member changes a record and gives its state to the others, as if it led. They keep their own.
-func TestAForgedStateIsRefused(t *testing.T) { testForged(t, startSigning(t, 3, 16)) }
+func TestAForgedStateIsRefused(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		testForged(t, startSigning(t, 3, 16))
+	})
+}
 
 // The same, and a new member has signed the state too: the lying one may have given it a false state.
 func TestANewMemberDoesntProveAState(t *testing.T) {
-	c := startSigning(t, 2, 16)
-	for i := range 2 {
-		eventually(t, "both members agree", func() bool { return c.engine(i).Agrees("n0") && c.engine(i).Agrees("n1") })
-	}
-	c.admit(t, 2)
-	testForged(t, c, "n2")
+	inBubble(t, func(t *testing.T) {
+		c := startSigning(t, 2, 16)
+		for i := range 2 {
+			eventually(t, "both members agree", func() bool { return c.engine(i).Agrees("n0") && c.engine(i).Agrees("n1") })
+		}
+		c.admit(t, 2)
+		testForged(t, c, "n2")
+	})
 }
 
 // A limit that the README names: a node without a state can't know who has to sign one.
 func TestANewNodeTakesAForgedState(t *testing.T) {
-	c := startSigning(t, 2, 16)
-	liar, evil := c.node(0)
-	n := c.join()
-	catchUp(t, evil)
-	evil.Expect(n.id)
-	alone := func(text []byte) map[string][]byte {
-		return map[string][]byte{liar.id: ed25519.Sign(stateKey(liar.id), text)}
-	}
-	if err := evil.Forge(n.id, n.address, []byte("r/n1"), make([]byte, 8), alone); err != nil {
-		t.Errorf("a state in which n1 is no member: %v", err)
-	}
+	inBubble(t, func(t *testing.T) {
+		c := startSigning(t, 2, 16)
+		liar, evil := c.node(0)
+		n := c.join()
+		catchUp(t, evil)
+		evil.Expect(n.id)
+		alone := func(text []byte) map[string][]byte {
+			return map[string][]byte{liar.id: ed25519.Sign(stateKey(liar.id), text)}
+		}
+		if err := evil.Forge(n.id, n.address, []byte("r/n1"), make([]byte, 8), alone); err != nil {
+			t.Errorf("a state in which n1 is no member: %v", err)
+		}
+	})
 }
 
 func testForged(t *testing.T, c *testCluster, helpers ...string) {
@@ -176,59 +189,63 @@ func testForged(t *testing.T, c *testCluster, helpers ...string) {
 
 // A node that was away for long, and a new one, get a state that most members have signed, and all that came after it.
 func TestASignedStateIsTaken(t *testing.T) {
-	c := startSigning(t, 3, 16)
-	next := 1
-	more := func() { write(t, c.engine(c.leader()), next); next++ }
-	more()
-	c.crash(2)
-	c.overrun(more)
-	c.start(2)
-	catchUp(t, c.engine(2))
-	c.admit(t, 3) // the others take no other node
-	added := c.add()
-	for _, i := range []int{2, added} {
-		if v := count(t, c.engine(i)); v != int64(next-1) {
-			t.Errorf("node %d reads %d, not %d", i, v, next-1)
+	inBubble(t, func(t *testing.T) {
+		c := startSigning(t, 3, 16)
+		next := 1
+		more := func() { write(t, c.engine(c.leader()), next); next++ }
+		more()
+		c.crash(2)
+		c.overrun(more)
+		c.start(2)
+		catchUp(t, c.engine(2))
+		c.admit(t, 3) // the others take no other node
+		added := c.add()
+		for _, i := range []int{2, added} {
+			if v := count(t, c.engine(i)); v != int64(next-1) {
+				t.Errorf("node %d reads %d, not %d", i, v, next-1)
+			}
 		}
-	}
+	})
 }
 
 // A new node gets a state that the members have signed because of it, and not all commands since the founding.
 func TestANewNodeReplaysLittle(t *testing.T) {
-	c := startSigning(t, 3, 4096)
-	const entries = 600                 // a state that is 256 entries old is new enough
-	long := strings.Repeat("x", 12<<10) // so that the log has several files: of the newest one nothing can be taken off
-	var writers sync.WaitGroup
-	for n := range 8 {
-		writers.Go(func() {
-			for i := n; i < entries; i += 8 {
-				err := untilDone(t.Context(), func(ctx context.Context) error {
-					_, err := c.engine(c.leader()).ProposeAlone(ctx, Add(id(i), long, 1))
-					return err
-				})
-				if err != nil {
-					t.Error(err)
+	inBubble(t, func(t *testing.T) {
+		c := startSigning(t, 3, 4096)
+		const entries = 600                 // a state that is 256 entries old is new enough
+		long := strings.Repeat("x", 12<<10) // so that the log has several files: of the newest one nothing can be taken off
+		var writers sync.WaitGroup
+		for n := range 8 {
+			writers.Go(func() {
+				for i := n; i < entries; i += 8 {
+					err := untilDone(t.Context(), func(ctx context.Context) error {
+						_, err := c.engine(c.leader()).ProposeAlone(ctx, Add(id(i), long, 1))
+						return err
+					})
+					if err != nil {
+						t.Error(err)
+					}
 				}
+			})
+		}
+		writers.Wait()
+		for next := 3; next < 7; next++ {
+			c.admit(t, next) // the others take no other node
+			term := c.engine(c.leader()).Status().Term
+			added := c.add()
+			if v := c.mustRead(t, added, long); v != entries {
+				t.Errorf("it reads %d, not %d", v, entries)
 			}
-		})
-	}
-	writers.Wait()
-	for next := 3; next < 7; next++ {
-		c.admit(t, next) // the others take no other node
-		term := c.engine(c.leader()).Status().Term
-		added := c.add()
-		if v := c.mustRead(t, added, long); v != entries {
-			t.Errorf("it reads %d, not %d", v, entries)
+			first := c.engine(added).FirstEntry()
+			if first >= entries/2 {
+				return
+			}
+			if c.engine(added).Status().Term == term { // a leader that takes over meanwhile sends its whole log
+				t.Fatalf("its log begins at entry %d", first)
+			}
 		}
-		first := c.engine(added).FirstEntry()
-		if first >= entries/2 {
-			return
-		}
-		if c.engine(added).Status().Term == term { // a leader that takes over meanwhile sends its whole log
-			t.Fatalf("its log begins at entry %d", first)
-		}
-	}
-	t.Error("no new node got the state")
+		t.Error("no new node got the state")
+	})
 }
 
 // erasing is a machine whose commands all erase something.
@@ -242,27 +259,29 @@ func (m erasing) Apply(tx cluster.Tx, command []byte) (cluster.Applied, error) {
 
 // A front-end can delete an empty account every second. A large state takes longer than that until it is signed.
 func TestErasuresDontKeepAStateFromBeingSigned(t *testing.T) {
-	c := startCluster(t, 1, erasing{}, func(cfg *cluster.Config) { cfg.EraseEvery = 50 * time.Millisecond })
-	c.admit(t, 0)
-	e, n := c.engine(0), 0
-	ctx, stop := context.WithCancel(within(t))
-	var signer sync.WaitGroup
-	defer signer.Wait()
-	defer stop()
-	signer.Go(func() {
-		for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
-			_ = e.SignState(func(text []byte) ([]byte, error) {
-				for range 20 {
-					n++
-					_, _ = e.Propose(ctx, Add(id(n), "x", 1))
-					<-tick
-				}
-				return ed25519.Sign(stateKey("n0"), text), nil
-			})
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 1, erasing{}, func(cfg *cluster.Config) { cfg.EraseEvery = 50 * time.Millisecond })
+		c.admit(t, 0)
+		e, n := c.engine(0), 0
+		ctx, stop := context.WithCancel(within(t))
+		var signer sync.WaitGroup
+		defer signer.Wait()
+		defer stop()
+		signer.Go(func() {
+			for tick := time.Tick(50 * time.Millisecond); ctx.Err() == nil; <-tick {
+				_ = e.SignState(func(text []byte) ([]byte, error) {
+					for range 20 {
+						n++
+						_, _ = e.Propose(ctx, Add(id(n), "x", 1))
+						<-tick
+					}
+					return ed25519.Sign(stateKey("n0"), text), nil
+				})
+			}
+		})
+		signed := errors.New("the state is signed")
+		if err := e.Backup(ctx, 0, func(backup.About) (io.WriteCloser, error) { return nil, signed }); err != signed {
+			t.Errorf("making a backup: %v", err)
 		}
 	})
-	signed := errors.New("the state is signed")
-	if err := e.Backup(ctx, 0, func(backup.About) (io.WriteCloser, error) { return nil, signed }); err != signed {
-		t.Errorf("making a backup: %v", err)
-	}
 }

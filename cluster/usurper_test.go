@@ -153,12 +153,14 @@ func (l usurpingLayer) Dial(a raft.ServerAddress, _ time.Duration) (net.Conn, er
 
 // Only a leader takes a node out of Raft. One that operators have removed could go on leading, and answer all commands.
 func TestALeaderThatWasRemovedIsReplaced(t *testing.T) {
-	c := startReal(t)
-	at := c.leader()
-	removed, _ := c.node(at)
-	c.order(t, machine.Command{Retire: &machine.Retire{ID: removed.id}})
-	eventually(t, "another node leads", func() bool {
-		leader := c.engine((at + 1) % 3).Status().Leader
-		return leader != "" && leader != removed.id
+	inBubble(t, func(t *testing.T) {
+		c := startReal(t)
+		at := c.leader()
+		removed, _ := c.node(at)
+		c.order(t, machine.Command{Retire: &machine.Retire{ID: removed.id}})
+		eventually(t, "another node leads", func() bool {
+			leader := c.engine((at + 1) % 3).Status().Leader
+			return leader != "" && leader != removed.id
+		})
 	})
 }
