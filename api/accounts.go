@@ -48,14 +48,14 @@ func (a *API) putAccount(ctx context.Context, c *call, r *wire.NewAccount) (*wir
 	if r.Class != nil {
 		class = *r.Class
 	}
-	state, result, err := a.commit(ctx, c, account.Command{Create: &account.Create{Class: class}})
+	state, result, err := a.proposeAndRead(ctx, c, account.Command{Create: &account.Create{Class: class}})
 	if err != nil {
 		return nil, err
 	}
 	c.existed = result.Outcome != account.Done
 	if c.existed && r.Class != nil && state != nil && state.Enrolment.Class != class {
 		c.also("class")
-		if state, _, err = a.commit(ctx, c, account.Command{Classify: &account.Classify{Class: class}}); err != nil {
+		if state, _, err = a.proposeAndRead(ctx, c, account.Command{Classify: &account.Classify{Class: class}}); err != nil {
 			return nil, err
 		}
 	}

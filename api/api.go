@@ -1,9 +1,9 @@
 // Package api is the HTTP API: JSON over HTTP/2 with mutual TLS.
 //
 // One operation is one row (operation.go): its route, who may call it, its documentation, and the function that does the
-// work. The rows are in the file of their noun. A request is routed and bounded (guard.go), its client is identified
-// (identity.go), its body or query is checked against the schema of its type (request.go), and then the row's function
-// turns it into a command for the cluster. An error becomes a problem through one table (problem.go).
+// work. The rows are in the file of their noun. A request is routed and bounded (http_guard.go), its client is identified
+// (http_identity.go), its body or query is checked against the schema of its type (http_request.go), and then the row's function
+// turns it into a command for the cluster. An error becomes a problem through one table (http_problem.go).
 //
 // openapi.json, the page docs.html and the methods of the Go client are generated from the rows: go generate ./api.
 package api
@@ -44,18 +44,18 @@ type API struct {
 	metrics        *metrics
 	mux            *http.ServeMux
 	publicInFlight atomic.Int64
-	streams        places          // of the log
-	backups        places          // that are being made
+	streams        quota           // of the log
+	backups        quota           // that are being made
 	heartbeat      time.Duration   // of streams
 	patience       time.Duration   // with a client that doesn't read its stream
 	ending         context.Context // ends streams, which would hold up the server's end
 	end            context.CancelFunc
-	receiving      places // requests whose body is on its way
-	open           places // requests of routes that need no certificate
-	waiting        places // requests that wait for something to happen
-	listening      places // of them, those that the same notices wake: a tenant's streams, or the waits for an account
-	working        places // all others
-	paused         places // answers to guesses
+	receiving      quota // requests whose body is on its way
+	open           quota // requests of routes that need no certificate
+	waiting        quota // requests that wait for something to happen
+	listening      quota // of them, those that the same notices wake: a tenant's streams, or the waits for an account
+	working        quota // all others
+	paused         quota // answers to guesses
 	guessing       guessing
 	readiness      readiness
 	admitted       memo.Memo[lookup] // by certificate
@@ -69,10 +69,10 @@ func New(c Config) (*API, error) {
 	a := &API{
 		node: c.Node, trustDomain: c.TrustDomain, log: c.Log, registry: c.Registry, mux: http.NewServeMux(),
 		heartbeat: streamHeartbeat, patience: streamWriteTimeout,
-		receiving: places{most: maxReceiving}, working: places{most: cmp.Or(c.MaxInFlight, maxInFlight)},
-		open: places{most: maxOpen}, waiting: places{most: maxPatient},
-		listening: places{most: 2 * maxPatient, each: maxListening},
-		paused:    places{most: maxPaused}, streams: places{most: maxLogStreams}, backups: places{most: maxBackups},
+		receiving: quota{most: maxReceiving}, working: quota{most: cmp.Or(c.MaxInFlight, maxInFlight)},
+		open: quota{most: maxOpen}, waiting: quota{most: maxPatient},
+		listening: quota{most: 2 * maxPatient, each: maxListening},
+		paused:    quota{most: maxPaused}, streams: quota{most: maxLogStreams}, backups: quota{most: maxBackups},
 		guessing: guessing{limit: float64(cmp.Or(c.MaxWrong, maxWrong))},
 	}
 	if a.log == nil {

@@ -12,17 +12,17 @@ import (
 )
 
 // propose commits a command about the account of a call. The caller says what kind of command it is; the rest is filled
-// in here. A refusal is a result and no error: answer with done, answered or judged.
+// in here. A refusal is a result and no error: answer with done, answered or attemptAnswer.
 func (a *API) propose(ctx context.Context, c *call, cmd account.Command) (account.Result, error) {
-	return a.command(ctx, c, cmd, a.node.Propose)
+	return a.submit(ctx, c, cmd, a.node.Propose)
 }
 
 // require is propose for a command whose refusal is an error: see Node.Require.
 func (a *API) require(ctx context.Context, c *call, cmd account.Command) (account.Result, error) {
-	return a.command(ctx, c, cmd, a.node.Require)
+	return a.submit(ctx, c, cmd, a.node.Require)
 }
 
-func (a *API) command(
+func (a *API) submit(
 	ctx context.Context, c *call, cmd account.Command,
 	propose func(context.Context, *account.Command) (account.Result, uint64, error),
 ) (account.Result, error) {
@@ -38,16 +38,16 @@ func (a *API) command(
 	return result, err
 }
 
-// ask is require for a command that may be refused for now: see answered.
-func (a *API) ask(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, account.Result, error) {
+// proposeAndAnswer is require for a command that may be refused for now: see answered.
+func (a *API) proposeAndAnswer(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, account.Result, error) {
 	result, err := a.require(ctx, c, cmd)
 	answer, err := answered(result, err)
 	return answer, result, err
 }
 
-// commit is require for callers that need the account, too: it reads the account as it is then; nil if it was
+// proposeAndRead is require for callers that need the account, too: it reads the account as it is then; nil if it was
 // deleted.
-func (a *API) commit(ctx context.Context, c *call, cmd account.Command) (*account.State, account.Result, error) {
+func (a *API) proposeAndRead(ctx context.Context, c *call, cmd account.Command) (*account.State, account.Result, error) {
 	result, err := a.require(ctx, c, cmd)
 	if err == nil {
 		err = node.Refusal(result.Outcome)
@@ -116,8 +116,8 @@ func (a *API) known(ctx context.Context, c *call) (*account.State, account.Polic
 	return state, policy, err
 }
 
-// order commits a command about the cluster and returns the index of its entry.
-func (a *API) order(ctx context.Context, c *call, cmd machine.Command) (int64, error) {
+// proposeCluster commits a command about the cluster and returns the index of its entry.
+func (a *API) proposeCluster(ctx context.Context, c *call, cmd machine.Command) (int64, error) {
 	cmd.Actor = c.Identity
 	return a.node.CommitCluster(ctx, cmd)
 }
@@ -168,7 +168,7 @@ func answered(r account.Result, err error) (*wire.Answer, error) {
 
 // removed is the answer to a command that removes an account or a credential. It may have to wait.
 func (a *API) removed(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, error) {
-	answer, _, err := a.ask(ctx, c, cmd)
+	answer, _, err := a.proposeAndAnswer(ctx, c, cmd)
 	if err != nil || answer.Outcome != wire.TooSoon || !answer.RetryAt.IsZero() {
 		return answer, err
 	}
@@ -185,8 +185,8 @@ var laterOutcomes = map[account.Outcome]string{
 	account.NoEvidence: wire.EvidenceNeeded,
 }
 
-// judged is the answer to an attempt to prove something, or err. It tells no more than the policy of the tenant allows.
-func (a *API) judged(c *call, r account.Result, err error) (*wire.Answer, error) {
+// attemptAnswer is the answer to an attempt to prove something, or err. It tells no more than the policy of the tenant allows.
+func (a *API) attemptAnswer(c *call, r account.Result, err error) (*wire.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -261,12 +261,12 @@ func oneOf(names string, present ...bool) error {
 	return invalid("body", "must have exactly one of "+names)
 }
 
-// proved is the answer to a proof that signs nobody in, such as the code that confirms a phone: a right one is done.
-func (a *API) proved(c *call, r account.Result, err error) (*wire.Answer, error) {
+// confirmAnswer is the answer to a proof that signs nobody in, such as the code that confirms a phone: a right one is done.
+func (a *API) confirmAnswer(c *call, r account.Result, err error) (*wire.Answer, error) {
 	if r.Outcome == account.Done {
 		r.Outcome = account.Accepted
 	}
-	w, err := a.judged(c, r, err)
+	w, err := a.attemptAnswer(c, r, err)
 	if err == nil && w.Outcome == wire.Accepted {
 		w.Outcome, w.Assurance, w.Credential = wire.Done, "", ""
 	}

@@ -69,7 +69,7 @@ func (a *API) addCredential(ctx context.Context, c *call, r *wire.NewCredential)
 // add commits a command that adds a credential. The answer has its id: that of the first one, if the request is
 // repeated.
 func (a *API) add(ctx context.Context, c *call, cmd account.Command) (*account.State, *wire.Answer, error) {
-	state, result, err := a.commit(ctx, c, cmd)
+	state, result, err := a.proposeAndRead(ctx, c, cmd)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -149,7 +149,7 @@ func (a *API) changeCredential(ctx context.Context, c *call, r *wire.CredentialC
 		}
 		cmd.UpdateDevice = &account.UpdateDevice{Device: c.ID, Name: name, SystemVersion: r.SystemVersion}
 	}
-	_, result, err := a.commit(ctx, c, *cmd)
+	_, result, err := a.proposeAndRead(ctx, c, *cmd)
 	answer := done(result)
 	if err == nil && cmd.UpdateDevice != nil {
 		answer.Issued, err = a.issuedDevice(ctx, c, c.ID)
@@ -206,7 +206,7 @@ func (a *API) removeCredentials(ctx context.Context, c *call, r *wire.Removals) 
 	if r.Kind == wire.KindBrowser {
 		cmd = account.Command{EndTrust: &account.EndTrust{}}
 	}
-	_, _, err := a.commit(ctx, c, cmd)
+	_, _, err := a.proposeAndRead(ctx, c, cmd)
 	return none{}, err
 }
 
@@ -225,7 +225,7 @@ func (a *API) confirmCredential(ctx context.Context, c *call, r *wire.Confirmati
 	default:
 		result, err = a.attemptPhone(ctx, c, r.Code, nil)
 	}
-	return a.proved(c, result, err)
+	return a.confirmAnswer(c, result, err)
 }
 
 const recoveryKeyID = "recovery-key"

@@ -235,6 +235,6 @@ func (a *API) writeLogRemark(ctx context.Context, c *call, r *wire.LogRemark) (*
 	if err := checkTexts("text", r.Text); err != nil {
 		return nil, err
 	}
-	entry, err := a.order(ctx, c, machine.Command{Remark: &machine.Remark{Text: r.Text}})
+	entry, err := a.proposeCluster(ctx, c, machine.Command{Remark: &machine.Remark{Text: r.Text}})
 	return &wire.Answer{Outcome: wire.Done, Entry: entry}, err
 }

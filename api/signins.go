@@ -84,7 +84,7 @@ func (a *API) beginSignIn(ctx context.Context, c *call, r *wire.NewSignIn) (*wir
 	if begin.Nonce, err = a.node.Draw(account.NonceSize); err != nil {
 		return nil, err
 	}
-	state, result, err := a.commit(ctx, c, account.Command{Begin: &begin})
+	state, result, err := a.proposeAndRead(ctx, c, account.Command{Begin: &begin})
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (a *API) getSignIn(ctx context.Context, c *call, r *wire.SignInQuery) (*wir
 }
 
 func (a *API) cancelSignIn(ctx context.Context, c *call, _ *none) (none, error) {
-	_, _, err := a.commit(ctx, c, account.Command{Cancel: &account.Cancel{SignIn: c.ID}})
+	_, _, err := a.proposeAndRead(ctx, c, account.Command{Cancel: &account.Cancel{SignIn: c.ID}})
 	return none{}, err
 }
 
@@ -163,7 +163,7 @@ func (a *API) decideSignIn(ctx context.Context, c *call, r *wire.Decision) (*wir
 	case !validID(r.Signed.By):
 		return nil, invalid("signed.by", idRule)
 	}
-	state, result, err := a.commit(ctx, c, account.Command{Decide: &account.Decide{
+	state, result, err := a.proposeAndRead(ctx, c, account.Command{Decide: &account.Decide{
 		SignIn: c.ID, Device: r.Signed.By, Allow: r.Decision == wire.Allow, Reason: reason,
 		Time: account.Time(r.Signed.TimeMS), Signature: r.Signed.Signature,
 	}})

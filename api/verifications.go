@@ -176,7 +176,7 @@ func (a *API) verifyCode(ctx context.Context, c *call, credential string, code o
 		q.MACs += m.MACs
 		return err
 	})
-	return a.judged(c, result, err)
+	return a.attemptAnswer(c, result, err)
 }
 
 // typedMAC stands for a typed text in a command; nil without an Idempotency-Key.
@@ -246,7 +246,7 @@ func (a *API) verifyPasswordAndCode(ctx context.Context, c *call, r *wire.Verifi
 		cmd.Enter.Evaluated = true
 		return a.compare(ctx, c, state, cmd, r.Credential, about, tails)
 	})
-	answer, err := a.judged(c, result, err)
+	answer, err := a.attemptAnswer(c, result, err)
 	if err != nil || answer.Outcome != wire.Accepted {
 		return answer, err
 	}

@@ -30,7 +30,7 @@ func (verifier) Apply(tx Tx, command []byte) (Applied, error) {
 	}, nil
 }
 
-// BenchmarkApply measures one command in the state machine, with its log entry; -tags nolog leaves that out.
+// BenchmarkApply measures one command in the state machine, with its log entry.
 func BenchmarkApply(b *testing.B) {
 	cfg := Config{TrustDomain: "d.test", Machine: verifier{}, CacheBytes: 64 << 20}.withDefaults()
 	f, err := openFSM(&cfg, b.TempDir(), func(err error) { b.Fatal(err) })

@@ -23,7 +23,7 @@ import (
 
 // A backup contains a tar archive of these files:
 //
-//	state                       a signed state, as another node gets it: see stream.go
+//	state                       a signed state, as another node gets it: see snapshot_wire.go
 //	pruned/<tree>/<position>    the roots of pruned bundles of the key-usage log, from this position on: 32 bytes each
 //	log/<tree>/<position>       entries of the log from this position on, each after its length in two bytes: whole bundles, or
 //	                            the end of a tree

@@ -41,25 +41,12 @@ func (s State) Members() (members []Member, err error) {
 	return members, err
 }
 
-// AddToken lets one node join once, until Expires.
-type AddToken struct {
-	Hash    [sha256.Size]byte `cbor:"1,keyasint"` // of the token's secret
-	Expires account.Time      `cbor:"2,keyasint"`
-}
-
-// token is the record of an AddToken.
+// token is the record of an ApproveNode, or of an AddToken.
 type token struct {
 	Expires account.Time `cbor:"1,keyasint"`
 }
 
 func tokenKey(hash [sha256.Size]byte) string { return tokenPrefix + hex.EncodeToString(hash[:]) }
-
-func (t *AddToken) decide(tx Tx, _ account.Time) (decision, error) {
-	return decision{
-		keyUse: keyUse{operation: "create-join-token", detail: "expires " + rfc3339(t.Expires)}, outcome: account.Done,
-		write: func() { tx.Set([]byte(tokenKey(t.Hash)), Encode(token{Expires: t.Expires})) },
-	}, nil
-}
 
 // Admittable says whether a token lets a node join under an id: Done; NotFound for a token that is unknown, used or
 // expired; Exists for an id that was used before.

@@ -91,27 +91,6 @@ func (n *Node) refused(s machine.State, c *machine.Client, now account.Time) err
 	return nil
 }
 
-// certified reads the name in a certificate of the authority. Only clusters of earlier releases, without operators' keys,
-// believe it.
-func certified(leaf *x509.Certificate, authority []byte, now time.Time) (string, error) {
-	root, err := x509.ParseCertificate(authority)
-	if err != nil {
-		return "", fmt.Errorf("reading the authority's certificate: %w", err)
-	}
-	if now.After(leaf.NotAfter) {
-		return "", EndedError{leaf.NotAfter}
-	}
-	roots := x509.NewCertPool()
-	roots.AddCert(root)
-	_, err = leaf.Verify(x509.VerifyOptions{
-		Roots: roots, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	})
-	if err != nil || len(leaf.URIs) != 1 {
-		return "", fmt.Errorf("%w: %w", ErrUnknownClient, errors.Join(err, errors.New("not a certificate of this cluster")))
-	}
-	return leaf.URIs[0].String(), nil
-}
-
 // The signature of a session is in the name of its certificate, after the scheme, in base64.
 const (
 	sessionScheme    = "strongroom-session"

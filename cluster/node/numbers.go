@@ -39,21 +39,3 @@ func (n *Node) numberKeys(ctx context.Context, tenant, name string) ([][]byte, e
 	}
 	return keys, nil
 }
-
-// sealNumbers seals the numbers that an account has in clear from an earlier release.
-func (n *Node) sealNumbers(ctx context.Context, tenant, name string, state *account.State) error {
-	if !state.HasClearNumbers() {
-		return nil
-	}
-	keys, err := n.numberKeys(ctx, tenant, name)
-	if err != nil {
-		return err
-	}
-	cmd, err := n.Command(Caller{Tenant: tenant}, "", name)
-	if err != nil {
-		return err
-	}
-	cmd.SealPhones = &account.SealPhones{Keys: keys}
-	_, _, err = n.Propose(ctx, cmd)
-	return err
-}

@@ -30,7 +30,7 @@ func mainCode() int {
 	var o options
 	flag.IntVar(&o.accounts, "accounts", 24_000, "accounts that are verified, a third on each node")
 	flag.IntVar(&o.large, "large", 1_000_000, "accounts of the large state; 0 leaves it out")
-	flag.StringVar(&o.only, "only", "", "measure only this part: floor, small, large, repairs or log")
+	flag.StringVar(&o.only, "only", "", "measure only this part: floor, small, large or repairs")
 	flag.StringVar(&o.before, "before", "", "compare only with this strongroom program, of an earlier version")
 	flag.BoolVar(&o.keep, "keep", false, "keep the racks' directories")
 	flag.Parse()
@@ -38,8 +38,8 @@ func mainCode() int {
 	case flag.NArg() > 0, o.accounts < 1000, o.large < 0:
 		fmt.Fprintln(os.Stderr, "bench: -accounts must be at least 1000, -large not negative, and nothing may follow the flags")
 		return 2
-	case !slices.Contains([]string{"", "floor", "small", "large", "repairs", "log"}, o.only):
-		fmt.Fprintln(os.Stderr, "bench: -only must be floor, small, large, repairs or log")
+	case !slices.Contains([]string{"", "floor", "small", "large", "repairs"}, o.only):
+		fmt.Fprintln(os.Stderr, "bench: -only must be floor, small, large or repairs")
 		return 2
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -75,12 +75,7 @@ func bench(ctx context.Context, o options) error {
 	}
 	compare(small, large)
 	if wanted("repairs") && o.large > 0 {
-		if err := measureRepairs(ctx, o); err != nil {
-			return err
-		}
-	}
-	if wanted("log") {
-		return compareLog(ctx)
+		return measureRepairs(ctx, o)
 	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"time"
@@ -25,22 +24,6 @@ const (
 // build is a strongroom program to compare.
 type build struct {
 	name, binary string
-}
-
-// compareLog compares this version with a build of it that keeps no key-usage log (the tag nolog).
-func compareLog(ctx context.Context) error {
-	return inTemporary(func(dir string) error {
-		pair := [2]build{{"without the log", "nolog"}, {"with the log", ""}}
-		for i, tag := range []string{"nolog", ""} {
-			pair[i].binary = filepath.Join(dir, "strongroom"+tag)
-			c := exec.CommandContext(ctx, "go", "build", "-tags", tag, "-o", pair[i].binary,
-				"strongroom.internal/appliance/cmd/strongroom")
-			if out, err := c.CombinedOutput(); err != nil {
-				return fmt.Errorf("building strongroom: %w: %s", err, out)
-			}
-		}
-		return comparePair(ctx, dir, pair)
-	})
 }
 
 // compareVersions compares an earlier strongroom program with this version.

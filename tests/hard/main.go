@@ -41,11 +41,6 @@ const (
 
 ` + "`make verify-hard`" + ` runs what is listed here, and writes this page. If a part finds something wrong, it fails, and its
 section stays as it was.
-
-It has found these mistakes, and all of them are mended:
-- A leader whose clock was set wrong, while another node was away, could put that node out until the wrong time came.
-- No test noticed that an approval of an image was believed without its signature, that a client's key was renewed without the
-  old key or while the client was suspended, or that an act was done though its text had changed.
 `
 )
 

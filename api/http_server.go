@@ -33,7 +33,7 @@ func (s *Server) Run(ctx context.Context) error {
 	own := newHTTPServer(s.API, s.API.log)
 	own.RegisterOnShutdown(s.API.end)
 	own.ConnState = func(c net.Conn, state http.ConnState) {
-		if t := c.(*tls.Conn); state == http.StateClosed && !t.ConnectionState().HandshakeComplete && t.NetConn().(*visit).spoke.Load() {
+		if t := c.(*tls.Conn); state == http.StateClosed && !t.ConnectionState().HandshakeComplete && t.NetConn().(*conn).spoke.Load() {
 			s.API.metrics.refused.Add(1)
 		}
 	}
@@ -41,7 +41,7 @@ func (s *Server) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("reading how many files the process may open: %w", err)
 	}
-	servers := map[*http.Server]net.Listener{own: tls.NewListener(newDoor(s.Listener, files), s.TLS)}
+	servers := map[*http.Server]net.Listener{own: tls.NewListener(newListener(s.Listener, files), s.TLS)}
 	if s.Public != nil {
 		public := newHTTPServer(s.API.Public(), s.API.log)
 		public.IdleTimeout = publicTimeout // connections are few

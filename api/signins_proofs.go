@@ -63,7 +63,7 @@ func (a *API) finishSignIn(ctx context.Context, c *call, r *wire.Verification) (
 		e.Device, err = a.newDevice(ctx, c, r.Trust.Name, device)
 		return err
 	})
-	answer, err := a.judged(c, result, err)
+	answer, err := a.attemptAnswer(c, result, err)
 	if err != nil || answer.Outcome != wire.Accepted {
 		return answer, err
 	}

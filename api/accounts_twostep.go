@@ -76,7 +76,7 @@ func (a *API) beginTwoStep(ctx context.Context, c *call, r *wire.ProtectionChang
 		}
 		q.Phones = append(q.Phones, account.StepPhone{ID: id, Number: number, Label: p.Name})
 	}
-	answer, result, err := a.ask(ctx, c, account.Command{EnrolTwoStep: q})
+	answer, result, err := a.proposeAndAnswer(ctx, c, account.Command{EnrolTwoStep: q})
 	if err != nil {
 		return nil, err
 	}
@@ -104,7 +104,7 @@ func (a *API) verifyTwoStep(ctx context.Context, c *call, r *wire.Verification) 
 	} else {
 		result, err = a.attemptRecoveryKey(ctx, c, r.RecoveryKey)
 	}
-	answer, err := a.judged(c, result, err)
+	answer, err := a.attemptAnswer(c, result, err)
 	if err == nil {
 		answer.Credential = "" // the phone brought the code, and proves nothing else
 	}

@@ -53,7 +53,7 @@ func CallerFromIdentity(td, uri string) (node.Caller, error) {
 
 // peer is who is at the other end of a connection, and when that was last looked up.
 type peer struct {
-	visit *visit // nil: it didn't come through the door
+	conn *conn // nil: it isn't one of the listener
 
 	mu sync.Mutex
 	lookup
@@ -73,7 +73,7 @@ type peerKey struct{}
 func withPeer(ctx context.Context, c net.Conn) context.Context {
 	p := &peer{}
 	if t, ok := c.(*tls.Conn); ok {
-		p.visit, _ = t.NetConn().(*visit)
+		p.conn, _ = t.NetConn().(*conn)
 	}
 	return context.WithValue(ctx, peerKey{}, p)
 }
@@ -96,7 +96,7 @@ func (a *API) caller(w http.ResponseWriter, r *http.Request) (node.Caller, error
 	defer p.mu.Unlock()
 	if time.Since(p.at) > believedFor {
 		p.lookup = a.lookUp(r.Context(), r.TLS.PeerCertificates[0], p.lookup)
-		if p.err == nil && p.visit != nil && !p.visit.welcome(partyOf(p.caller)) {
+		if p.err == nil && p.conn != nil && !p.conn.welcome(partyOf(p.caller)) {
 			p.stale, p.err = true, errOverloaded
 		}
 	}

@@ -33,7 +33,7 @@ const (
 // does can be done again: the files of a bundle are a function of its entries, and entries are dropped from the state only
 // when their files are durable. DESIGN.md has the crash points.
 //
-// A state that came as a snapshot lacks the older entries. They are fetched from peers: see backfill.go.
+// A state that came as a snapshot lacks the older entries. They are fetched from peers: see auditlog_backfill.go.
 type logWriter struct {
 	r   *Raft
 	dir string

@@ -311,21 +311,3 @@ func (s *states) due() bool {
 		applied > best.at.index+2*s.cfg.SnapshotEntries ||
 		applied > best.at.index && since >= stateEvery
 }
-
-// marksKnown says whether most voters know marks. A node of an earlier release stops at one, so that most nodes have to be
-// upgraded first; and no single one can keep the others from signing.
-func (r *Raft) marksKnown() bool {
-	voters, know := 0, 0
-	r.watch.mu.Lock()
-	defer r.watch.mu.Unlock()
-	for _, m := range r.known() {
-		if !m.Voter {
-			continue
-		}
-		voters++
-		if h := r.watch.heard[m.ID]; m.ID == r.cfg.NodeID || h.marks && time.Since(h.at) < heardFor {
-			know++
-		}
-	}
-	return 2*know > voters
-}

@@ -70,7 +70,7 @@ func (a *API) verifyBrowser(ctx context.Context, c *call, browser, token wire.Se
 	case account.Expired, account.Reused, account.RefusedByPolicy:
 		result.Outcome = account.Wrong
 	}
-	answer, err := a.judged(c, result, err)
+	answer, err := a.attemptAnswer(c, result, err)
 	if err != nil || answer.Outcome != wire.Accepted {
 		return answer, err
 	}

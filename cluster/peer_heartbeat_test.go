@@ -63,7 +63,8 @@ func TestAPausedLeaderAppliesNothingThatWasNotCommitted(t *testing.T) {
 		})
 		_, want, _ := successor.StateHash()
 		if _, got, err := e.StateHash(); err != nil || !bytes.Equal(got, want) {
-			t.Errorf("the paused leader has another state: x is %d there, and %d on the leader (%v)", reads(t, e, "x"), reads(t, successor, "x"), err)
+			t.Errorf("the paused leader has another state: x is %d there, and %d on the leader (%v)",
+				reads(t, e, "x"), reads(t, successor, "x"), err)
 		}
 	})
 }

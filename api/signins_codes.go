@@ -37,7 +37,7 @@ func (a *API) sendCode(ctx context.Context, c *call, r *wire.CodeRequest) (*wire
 }
 
 func (a *API) send(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, error) {
-	answer, result, err := a.ask(ctx, c, cmd)
+	answer, result, err := a.proposeAndAnswer(ctx, c, cmd)
 	if result.Outcome == account.Exists {
 		return nil, node.ErrExists // the phone is confirmed: it needs no code
 	}
@@ -57,7 +57,7 @@ func (a *API) fetchCode(ctx context.Context, c *call, r *wire.CodeRequest) (*wir
 		return nil, err
 	}
 	c.Key = ""
-	_, result, err := a.commit(ctx, c, account.Command{Fetch: &account.Fetch{
+	_, result, err := a.proposeAndRead(ctx, c, account.Command{Fetch: &account.Fetch{
 		SignIn: r.SignIn, Device: r.Signed.By, Time: account.Time(r.Signed.TimeMS), Signature: r.Signed.Signature,
 	}})
 	if err != nil {

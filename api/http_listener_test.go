@@ -16,10 +16,10 @@ import (
 	"strongroom.internal/cluster/node/nodetest"
 )
 
-// behind serves the API behind a door for 8 strangers and 16 clients.
-func (r *rig) behind(t *testing.T, patience time.Duration) (*rig, *door) {
+// behind serves the API behind a listener for 8 strangers and 16 clients.
+func (r *rig) behind(t *testing.T, patience time.Duration) (*rig, *listener) {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -28,7 +28,7 @@ func (r *rig) behind(t *testing.T, patience time.Duration) (*rig, *door) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := newDoor(listener, 64)
+	d := newListener(socket, 64)
 	d.patience = patience
 	server := newHTTPServer(r.api, r.api.log)
 	ended := make(chan error, 1)
@@ -46,11 +46,11 @@ func (r *rig) behind(t *testing.T, patience time.Duration) (*rig, *door) {
 			return nil
 		})
 	})
-	return &rig{Node: r.Node, api: r.api, addr: listener.Addr().String()}, d
+	return &rig{Node: r.Node, api: r.api, addr: socket.Addr().String()}, d
 }
 
 // crowded is how many strangers are connected.
-func (d *door) crowded() int {
+func (d *listener) crowded() int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return len(d.strangers)

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"runtime/debug"
-	"sync"
 	"time"
 
 	"strongroom.internal/cluster/node"
@@ -151,7 +150,7 @@ func (a *API) guard(o *operation, w http.ResponseWriter, r *http.Request) error 
 		}
 	}
 	if !o.always {
-		leave, ok := a.placesFor(o).enter(e.party())
+		leave, ok := a.quotaFor(o).enter(e.party())
 		if !ok {
 			return errOverloaded
 		}
@@ -191,66 +190,6 @@ func (a *API) receive(e *exchange, w http.ResponseWriter, r *http.Request) ([]by
 	}
 	defer leave()
 	return readBody(w, r)
-}
-
-// placesFor are the places that an operation's requests share.
-func (a *API) placesFor(o *operation) *places {
-	switch {
-	case o.allowed == anybody:
-		return &a.open
-	case o.patience != 0:
-		return &a.waiting
-	}
-	return &a.working
-}
-
-// party is for whom a request takes a place: a tenant, strangers, or one operator, auditor or node.
-func (e *exchange) party() string {
-	if !e.identified {
-		return "(strangers)" // no tenant's name has parentheses
-	}
-	return partyOf(e.caller)
-}
-
-func partyOf(c node.Caller) string { return cmp.Or(c.Tenant, c.Identity) }
-
-// places bounds how many requests of a kind are under way. A party gets a place only while more are free than it has. So
-// one party gets half of them, the next one half of the rest, and a few together still leave some to the others.
-type places struct {
-	most int
-	each int // of one party, in any case; 0: there is no such bound
-
-	mu    sync.Mutex // guards what follows
-	taken int
-	of    map[string]int
-}
-
-// enter takes a place until leave is called. It is false when there is none for the party.
-func (p *places) enter(party string) (leave func(), ok bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.of[party] >= p.most-p.taken || p.each > 0 && p.of[party] >= p.each {
-		return nil, false
-	}
-	if p.of == nil {
-		p.of = map[string]int{}
-	}
-	p.taken++
-	p.of[party]++
-	return func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.taken--
-		if p.of[party]--; p.of[party] == 0 {
-			delete(p.of, party)
-		}
-	}, true
-}
-
-func (p *places) count() int {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.taken
 }
 
 // admit notes who asks, and refuses clients that the operation's row doesn't allow.

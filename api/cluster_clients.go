@@ -103,7 +103,7 @@ func (a *API) renewClient(ctx context.Context, c *call, r *wire.ClientRenewal) (
 	if err != nil {
 		return nil, err
 	}
-	_, err = a.order(ctx, c, machine.Command{RenewClient: &machine.RenewClient{
+	_, err = a.proposeCluster(ctx, c, machine.Command{RenewClient: &machine.RenewClient{
 		Old: c.r.TLS.PeerCertificates[0].RawSubjectPublicKeyInfo, New: r.PublicKey, Signature: r.Signature, Proof: r.Proof,
 	}})
 	if errors.Is(err, node.ErrConflict) {

@@ -28,23 +28,21 @@ It ends all other open proposals.`, (*API).putOperators).creating(),
 // proposalLife is how long operators have to decide.
 const proposalLife = 24 * time.Hour
 
-// act proposes an act to the operators. A cluster of an earlier release has no roster: there, an operator's certificate is
-// enough.
+// act proposes an act to the operators.
 func (a *API) act(ctx context.Context, c *call, act machine.Command) (*wire.Proposal, error) {
 	roster, err := a.roster()
 	if err != nil {
 		return nil, err
 	}
 	if len(roster.Operators) == 0 {
-		_, err := a.order(ctx, c, act)
-		return &wire.Proposal{State: "done"}, err
+		return a.actWithoutRoster(ctx, c, act)
 	}
 	id, err := a.node.NewID()
 	if err != nil {
 		return nil, err
 	}
 	until := account.Time(a.node.Now().Add(proposalLife).Truncate(time.Second).UnixMilli())
-	_, err = a.order(ctx, c, machine.Command{Propose: &machine.Propose{
+	_, err = a.proposeCluster(ctx, c, machine.Command{Propose: &machine.Propose{
 		ID: id, Until: until, Act: act, By: path.Base(c.Identity), Node: a.node.NodeID,
 	}})
 	if err != nil {

@@ -112,9 +112,6 @@ func (l *ledger) append(a *Applied, keep func(index int64, entry []byte) error) 
 		return 0, errors.New("a new tree needs an entry to begin with")
 	}
 	first = -1
-	if !keepsLog {
-		return first, nil
-	}
 	for i, e := range a.Entries {
 		if n := a.NewTree; n != nil && n.At == i {
 			if err := l.roll(n); err != nil {
@@ -169,9 +166,6 @@ func (l *ledger) begin() {
 }
 
 func (l *ledger) write(key, value []byte) {
-	if !keepsLog {
-		return
-	}
 	var head [9]byte
 	binary.BigEndian.PutUint32(head[:], uint32(len(key)))
 	binary.BigEndian.PutUint32(head[4:], uint32(len(value)))

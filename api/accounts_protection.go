@@ -105,7 +105,7 @@ func (a *API) confirmAndProtect(ctx context.Context, c *call, r *wire.Confirmati
 		}
 		return a.preparing(ctx, c, state.VerifiedWith(c.ID, cmd.Time), cmd, &q, p)
 	})
-	answer, err := a.proved(c, result, err)
+	answer, err := a.confirmAnswer(c, result, err)
 	if err != nil || answer.Outcome != wire.Done {
 		return answer, err
 	}

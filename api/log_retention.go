@@ -60,7 +60,7 @@ func (a *API) recordLogArchive(ctx context.Context, c *call, r *wire.LogArchive)
 	if !bytes.Equal(root[:], r.Root) {
 		return none{}, invalid("root", "must be the root of this log's tree at that size")
 	}
-	_, err = a.order(ctx, c, machine.Command{Archive: &machine.Archive{
+	_, err = a.proposeCluster(ctx, c, machine.Command{Archive: &machine.Archive{
 		Tree: r.Tree, Size: r.Size, Root: root, Where: r.Where,
 	}})
 	return none{}, err

@@ -39,7 +39,7 @@ func (a *API) startRecovery(ctx context.Context, c *call, _ *none) (*wire.Answer
 	if err != nil {
 		return nil, err
 	}
-	answer, result, err := a.ask(ctx, c, account.Command{StartRecovery: &account.StartRecovery{ID: id, Nonce: nonce}})
+	answer, result, err := a.proposeAndAnswer(ctx, c, account.Command{StartRecovery: &account.StartRecovery{ID: id, Nonce: nonce}})
 	c.existed = result.Outcome != account.Done
 	if err != nil || answer.Outcome != wire.Done {
 		return answer, err
@@ -63,7 +63,7 @@ func (a *API) getRecovery(ctx context.Context, c *call, _ *none) (*wire.Recovery
 }
 
 func (a *API) withdrawRecovery(ctx context.Context, c *call, _ *none) (none, error) {
-	_, _, err := a.commit(ctx, c, account.Command{
+	_, _, err := a.proposeAndRead(ctx, c, account.Command{
 		RecoveryAct: &account.RecoveryAct{Recovery: c.ID, Act: account.RecoveryWithdraw},
 	})
 	return none{}, err
@@ -122,7 +122,7 @@ func (a *API) decideRecovery(ctx context.Context, c *call, r *wire.Decision) (*w
 		try.Attempt.MACs, try.Attempt.Evaluated, try.Attempt.Matched = macs, true, right
 		return nil
 	})
-	answer, err := a.proved(c, result, err)
+	answer, err := a.confirmAnswer(c, result, err)
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +171,7 @@ func (a *API) claimRecovery(ctx context.Context, c *call, _ *none) (*wire.Answer
 	if err != nil {
 		return nil, err
 	}
-	answer, result, err := a.ask(ctx, c, account.Command{
+	answer, result, err := a.proposeAndAnswer(ctx, c, account.Command{
 		RecoveryAct: &account.RecoveryAct{Recovery: c.ID, Act: account.RecoveryClaim, Random: random},
 	})
 	if err != nil {

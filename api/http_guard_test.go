@@ -118,7 +118,7 @@ func TestALoadedNodeShedsRequestsAndIsStillAlive(t *testing.T) {
 
 // Each party leaves as many places as it has, so that two together don't take them all.
 func TestATenantDoesNotTakeThePlacesOfOthers(t *testing.T) {
-	p := places{most: 8}
+	p := quota{most: 8}
 	var all []func()
 	enter := func(party string, want bool) {
 		t.Helper()

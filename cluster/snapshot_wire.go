@@ -32,7 +32,7 @@ import (
 // Numbers are big-endian. The receiver writes the records to a database of its own while they arrive, and takes the
 // database only if everything agrees. Of the log it has the edge of the tree and the entries that the sender's files may
 // not have; these must be the log's last ones, reach back to the last full bundle, and hash to the end of the edge. All
-// earlier ones are fetched from peers as files, each against the edge (see backfill.go).
+// earlier ones are fetched from peers as files, each against the edge (see auditlog_backfill.go).
 const (
 	streamMagic = "strongroom state 3\n"
 	macDomain   = "strongroom snapshot mac v1\x00"

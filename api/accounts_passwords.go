@@ -26,7 +26,7 @@ func (a *API) changePassword(ctx context.Context, c *call, r *wire.PasswordChang
 			q.Device = result.Credential
 		}
 	}
-	_, result, err := a.commit(ctx, c, account.Command{ChangePassword: q})
+	_, result, err := a.proposeAndRead(ctx, c, account.Command{ChangePassword: q})
 	return done(result), err
 }
 
@@ -49,7 +49,7 @@ func (a *API) grantReset(ctx context.Context, c *call, r *wire.Verification) (*w
 	if q.Random, err = a.node.Draw(account.GrantSize); err != nil {
 		return nil, err
 	}
-	answer, result, err := a.ask(ctx, c, account.Command{ResetPassword: q})
+	answer, result, err := a.proposeAndAnswer(ctx, c, account.Command{ResetPassword: q})
 	if err != nil || answer.Outcome != wire.Done {
 		return answer, err
 	}

@@ -130,7 +130,7 @@ func (a *API) verifyDevice(ctx context.Context, c *call, s *wire.Signed) (*wire.
 	if result.Outcome == account.NotFound || result.Outcome == account.BadSignature {
 		result.Outcome = account.Wrong
 	}
-	return a.judged(c, result, err)
+	return a.attemptAnswer(c, result, err)
 }
 
 func wireDevice(p account.Policy, k *account.Credential) wire.Credential {

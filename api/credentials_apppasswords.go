@@ -96,7 +96,7 @@ func (a *API) verifyAppPassword(ctx context.Context, c *call, r *wire.Verificati
 	case account.OutOfScope, account.Expired, account.RefusedByPolicy:
 		result.Outcome = account.Wrong
 	}
-	answer, err := a.judged(c, result, err)
+	answer, err := a.attemptAnswer(c, result, err)
 	if err == nil {
 		answer.Assurance = "" // an app password proves nothing about a person
 	}

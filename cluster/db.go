@@ -22,7 +22,7 @@ import (
 
 // The state is one Pebble database. Its keys:
 //
-//	l/<index>    log entries that the log's files may not have yet, see ledger.go; the index of the first in eight
+//	l/<index>    log entries that the log's files may not have yet, see auditlog_ledger.go; the index of the first in eight
 //	             bytes, big-endian
 //	m/config     the index (8 bytes) and raft encoding of the newest committed configuration
 //	m/floor      index and term (8 bytes each) up to which Raft's log may be truncated

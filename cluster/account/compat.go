@@ -1,0 +1,57 @@
+package account
+
+import (
+	"slices"
+)
+
+// This file has what only the data of an earlier release needs.
+
+// SealPhones seals the numbers that an earlier release stored in clear. A node proposes it by itself.
+//
+// The command has the account's keys, and not the sealed numbers: so no node can put another phone in the place of one.
+// The keys are in Raft's log until it is cut, as the numbers were.
+type SealPhones struct {
+	Keys [][]byte `cbor:"1,keyasint"`
+}
+
+func (*SealPhones) operation() string { return "seal-phones" }
+
+func (q *SealPhones) validate(v *validation) {
+	v.check(len(q.Keys) == 2 && len(q.Keys[0]) == MACSize && len(q.Keys[1]) == MACSize, "keys", "must be two of 32 bytes")
+}
+
+func (*SealPhones) fingerprint() (kind uint8, about uint64) { return requestSealPhones, 0 }
+
+func (q *SealPhones) decide(_ Policy, s *State, c *Command) Decision {
+	n := next(s, c)
+	n.Phones, n.TwoStep.Phones = slices.Clone(s.Phones), slices.Clone(s.TwoStep.Phones)
+	n.Channels.Sent = slices.Clone(s.Channels.Sent)
+	a := act{outcome: NotFound}
+	for _, number := range n.clearNumbers() {
+		sealed := SealNumber(q.Keys, *number)
+		for i := range n.Channels.Sent {
+			if x := &n.Channels.Sent[i]; x.Number == digest(*number) {
+				x.Number = digest(sealed)
+			}
+		}
+		*number, a.outcome = sealed, Done
+	}
+	return changed(n, c, a)
+}
+
+func (s *State) clearNumbers() (list []*string) {
+	for i := range s.Phones {
+		if number := &s.Phones[i].Number; !isSealed(*number) {
+			list = append(list, number)
+		}
+	}
+	for i := range s.TwoStep.Phones {
+		if number := &s.TwoStep.Phones[i].Number; !isSealed(*number) {
+			list = append(list, number)
+		}
+	}
+	return list
+}
+
+// HasClearNumbers says that SealPhones has something to do.
+func (s *State) HasClearNumbers() bool { return s != nil && len(s.clearNumbers()) > 0 }
