@@ -50,15 +50,17 @@ type API struct {
 	patience       time.Duration   // with a client that doesn't read its stream
 	ending         context.Context // ends streams, which would hold up the server's end
 	end            context.CancelFunc
-	receiving      quota // requests whose body is on its way
-	open           quota // requests of routes that need no certificate
-	waiting        quota // requests that wait for something to happen
-	listening      quota // of them, those that the same notices wake: a tenant's streams, or the waits for an account
-	working        quota // all others
-	paused         quota // answers to guesses
-	guessing       guessing
-	readiness      readiness
-	admitted       memo.Memo[lookup] // by certificate
+	caughtUp       atomic.Bool // the state has been up to date once since the node started
+
+	receiving quota // requests whose body is on its way
+	open      quota // requests of routes that need no certificate
+	waiting   quota // requests that wait for something to happen
+	listening quota // of them, those that the same notices wake: a tenant's streams, or the waits for an account
+	working   quota // all others
+	paused    quota // answers to guesses
+	guessing  guessing
+	readiness readiness
+	admitted  memo.Memo[lookup] // by certificate
 }
 
 // New makes the handler. It does no I/O.

@@ -126,10 +126,13 @@ func (a *API) lookUp(ctx context.Context, leaf *x509.Certificate, last lookup) l
 // identify looks a client up by the key that it has proved to have. Its certificate is only the envelope of that key.
 func (a *API) identify(ctx context.Context, leaf *x509.Certificate) (_ node.Caller, stale bool, err error) {
 	identity, stale, err := a.node.Identify(leaf)
-	if errors.Is(err, node.ErrUnknownClient) { // perhaps not yet: this node's state may be behind
+	// This node's state may be behind. It may not have a new client yet, and after a power cut it may have lost a suspension.
+	// Operators and auditors don't wait for that: they need a node most when it has no majority.
+	if errors.Is(err, node.ErrUnknownClient) || !a.caughtUp.Load() && strings.Contains(identity, "/tenant/") {
 		if err := a.node.Sync(ctx); err != nil {
 			return node.Caller{}, false, err
 		}
+		a.caughtUp.Store(true)
 		identity, stale, err = a.node.Identify(leaf)
 	}
 	if err != nil {
