@@ -334,13 +334,14 @@ func TestMemoryIsFlat(t *testing.T) {
 		most[i] = max(archiving, checking)
 		t.Logf("%d entries: %d bytes while archiving, %d while checking", l.last().Size, archiving, checking)
 	}
-	// Memory that is allocated during a collection counts too. An entry and its row are more than a kilobyte.
+	// An entry and its row are more than a kilobyte.
 	if most[1] > most[0]+6<<20 {
 		t.Errorf("%d bytes are live for 1,000 entries and %d for 10,000", most[0], most[1])
 	}
 }
 
-// liveDuring is the most that f keeps alive, in bytes.
+// liveDuring is the most that f keeps alive in two collections in a row, in bytes. One collection alone also counts all that was
+// allocated while it ran, which is much if the machine is busy.
 func liveDuring(f func()) int64 {
 	live := func() int64 {
 		sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}} // that the last collection has found
@@ -353,7 +354,7 @@ func liveDuring(f func()) int64 {
 	go func() {
 		var m int64
 		for look := time.NewTicker(10 * time.Millisecond); ; {
-			m = max(m, live()-before)
+			m = max(m, min(live(), live())-before)
 			select {
 			case <-done:
 				look.Stop()
