@@ -151,6 +151,7 @@ func TestCodesAreVerifiedWhileSeedsAreSealedAgain(t *testing.T) {
 
 // TestADamagedSeedDoesNotKeepAVersionAlive: the other seeds are sealed again, and operators can give the damaged one up.
 func TestADamagedSeedDoesNotKeepAVersionAlive(t *testing.T) {
+	t.Parallel() // it has a rack of its own
 	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1})
 	x := r.Tenant(t)
 	ann, bob := x.Named("ann"), x.Named("bob")

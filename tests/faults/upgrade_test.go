@@ -19,6 +19,7 @@ import (
 // TestARollingUpgrade follows the manual, line by line, while codes are verified. It goes back on one node, and tries
 // that again when it is too late.
 func TestARollingUpgrade(t *testing.T) {
+	t.Parallel() // it has a rack of its own
 	next, err := firmwaresim.TestBinary(rig.Deadline(t, 2*rig.Patience))
 	rig.Check(t, err)
 	m := manual{programs: t.TempDir()}
