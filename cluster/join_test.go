@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"crypto/ed25519"
 	"fmt"
 	"path/filepath"
 	"testing"
@@ -46,6 +47,27 @@ func TestAJoinWaitsForNoOtherNewNode(t *testing.T) {
 		c.cutLog(c.engine(0).Status().Applied, more) // so that each signed state has both
 		c.join()
 		c.finishJoin(t, 1)
+	})
+}
+
+// A new node is away while another new one may get its vote. From then on, the first node alone isn't a majority.
+func TestAJoinTakesNoSecondStateFromOneOfSeveralMembers(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c, _ := startAlone(t)
+		c.admit(t, 1)
+		c.admit(t, 2)
+		n := c.join()
+		liar, evil := c.node(0)
+		if err := evil.AddWithoutVote(within(t), n.id, n.address); err != nil {
+			t.Fatal(err)
+		}
+		eventually(t, "the new node knows of the other one", func() bool { return reads(t, c.engine(1), "n2") == 1 })
+		alone := func(text []byte) map[string][]byte {
+			return map[string][]byte{liar.id: ed25519.Sign(stateKey(liar.id), text)}
+		}
+		if evil.Forge(n.id, n.address, []byte("r/x"), make([]byte, 8), alone) == nil {
+			t.Error("it takes a state that only the first node has signed")
+		}
 	})
 }
 

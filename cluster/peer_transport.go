@@ -117,9 +117,16 @@ func (t transport) SetHeartbeatHandler(func(raft.RPC)) {
 		}
 		select {
 		case t.vetted <- m:
+			return
 		default:
-			if !t.r.confirm(m) {
-				t.pass(m)
+		}
+		for !t.r.confirm(m) {
+			select {
+			case t.vetted <- m:
+				return
+			case <-t.r.stopping:
+				return
+			case <-time.After(t.r.cfg.Heartbeat / ticks): // the main loop may have learnt of this leader, and be writing its entries
 			}
 		}
 	})
@@ -153,19 +160,17 @@ func (t transport) run() {
 	for {
 		select {
 		case m := <-t.NetworkTransport.Consumer():
-			if m, ok := t.r.vet(m); ok {
-				t.pass(m)
+			m, ok := t.r.vet(m)
+			if !ok {
+				continue
+			}
+			select {
+			case t.vetted <- m:
+			case <-t.r.stopping:
+				return
 			}
 		case <-t.r.stopping:
 			return
 		}
-	}
-}
-
-// pass waits until Raft's main loop takes a message.
-func (t transport) pass(m raft.RPC) {
-	select {
-	case t.vetted <- m:
-	case <-t.r.stopping:
 	}
 }

@@ -241,8 +241,9 @@ func (s *states) check(src pebble.Reader, text []byte, all signatures) (good sig
 // says who they are. A node that is no member there yet has to go by the state that came: then most of the others have
 // signed it.
 //
-// A member without a vote counts only if it has signed. It may have no state yet, or be this node, which can't have signed a state
-// that it lacks. Otherwise a join to a cluster of one could wait for ever.
+// A node without a vote doesn't count itself: it can't have signed a state that it lacks. For its first state, it doesn't count other
+// new nodes either. Otherwise a join to a cluster of one could wait for ever. Later it counts them, because they may have got their
+// votes meanwhile.
 func (s *states) admit(own pebble.Reader, came *pebble.DB, h streamHeader, config raft.Configuration) error {
 	if s.who == nil {
 		return nil
@@ -264,21 +265,20 @@ func (s *states) admit(own pebble.Reader, came *pebble.DB, h streamHeader, confi
 	if err != nil {
 		return err
 	}
-	_, applied := s.r.fsm.configuration()
-	servers := slices.Concat(applied.Servers, s.r.latest().Servers) // a new vote counts before it is committed
-	if !slices.Contains(members, s.cfg.NodeID) {
+	votes := func(c raft.Configuration, id string) bool {
+		return slices.ContainsFunc(c.Servers, func(m raft.Server) bool { return string(m.ID) == id && m.Suffrage == raft.Voter })
+	}
+	self := s.cfg.NodeID
+	if !slices.Contains(members, self) {
 		if good, members, err = s.check(came, text, all); err != nil {
 			return err
 		}
-		members = slices.DeleteFunc(members, func(id string) bool { return id == s.cfg.NodeID })
-		servers = config.Servers
+		members = slices.DeleteFunc(members, func(id string) bool { return id == self || good[id] == nil && !votes(config, id) })
 	} else if err := s.doubt(own, good); err != nil {
 		return err
+	} else if !votes(s.r.latest(), self) {
+		members = slices.DeleteFunc(members, func(id string) bool { return id == self })
 	}
-	members = slices.DeleteFunc(members, func(id string) bool {
-		votes := func(m raft.Server) bool { return string(m.ID) == id && m.Suffrage == raft.Voter }
-		return good[id] == nil && !slices.ContainsFunc(servers, votes)
-	})
 	if 2*len(good) <= len(members) {
 		return fmt.Errorf("%w: of the members %v, only %v have signed it", errSnapshot, members, slices.Sorted(maps.Keys(good)))
 	}
