@@ -194,6 +194,9 @@ func (a *API) receive(e *exchange, w http.ResponseWriter, r *http.Request) ([]by
 
 // admit notes who asks, and refuses clients that the operation's row doesn't allow.
 func (a *API) admit(e *exchange, w http.ResponseWriter, r *http.Request) error {
+	if e.operation.allowed == anybody && a.mustCatchUp(r) {
+		return nil // a health check is answered at once, as a stranger's
+	}
 	caller, err := a.caller(w, r)
 	if err == nil {
 		e.caller, e.identified = caller, true

@@ -125,10 +125,11 @@ func (a *API) lookUp(ctx context.Context, leaf *x509.Certificate, last lookup) l
 
 // identify looks a client up by the key that it has proved to have. Its certificate is only the envelope of that key.
 func (a *API) identify(ctx context.Context, leaf *x509.Certificate) (_ node.Caller, stale bool, err error) {
+	caughtUp := a.caughtUp.Load() // before the state is read
 	identity, stale, err := a.node.Identify(leaf)
 	// This node's state may be behind. It may not have a new client yet, and after a power cut it may have lost a suspension.
 	// Operators and auditors don't wait for that: they need a node most when it has no majority.
-	if errors.Is(err, node.ErrUnknownClient) || !a.caughtUp.Load() && strings.Contains(identity, "/tenant/") {
+	if errors.Is(err, node.ErrUnknownClient) || !caughtUp && ofTenant(identity) {
 		if err := a.node.Sync(ctx); err != nil {
 			return node.Caller{}, false, err
 		}
@@ -143,6 +144,17 @@ func (a *API) identify(ctx context.Context, leaf *x509.Certificate) (_ node.Call
 		return node.Caller{}, true, fmt.Errorf("%w: %w", node.ErrUnknownClient, err)
 	}
 	return caller, stale, nil
+}
+
+func ofTenant(identity string) bool { return strings.Contains(identity, "/tenant/") }
+
+// mustCatchUp says whether identify would wait for the cluster, because a tenant's client asks a node that has just started.
+func (a *API) mustCatchUp(r *http.Request) bool {
+	if a.caughtUp.Load() || r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
+		return false
+	}
+	identity, _, _ := a.node.Identify(r.TLS.PeerCertificates[0]) // identify reports the error
+	return ofTenant(identity)
 }
 
 // watchCaller ends a long request soon after its client may not ask any more.

@@ -1,10 +1,17 @@
 package api
 
 import (
+	"context"
+	"crypto/x509"
+	"errors"
 	"net/url"
 	"strings"
+	"sync"
 	"testing"
 
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/node"
 )
 
@@ -63,4 +70,64 @@ func FuzzCallerFromIdentity(f *testing.F) {
 			t.Fatalf("%q was read as %+v", uri, c)
 		}
 	})
+}
+
+// restarted is the engine of a node whose state on disk was older than its Raft log. It shows that state until it has caught up.
+type restarted struct {
+	cluster.Engine
+	mu  sync.Mutex // held while old is read
+	old cluster.Reader
+}
+
+func (e *restarted) show(old cluster.Reader) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.old = old
+}
+
+func (e *restarted) View(fn func(cluster.Reader) error) error {
+	e.mu.Lock()
+	if e.old != nil {
+		defer e.mu.Unlock()
+		return fn(e.old)
+	}
+	e.mu.Unlock()
+	return e.Engine.View(fn)
+}
+
+func (e *restarted) Sync(ctx context.Context) error {
+	if ctx.Value(e) != nil { // what the node does in the background doesn't count
+		e.show(nil)
+	}
+	return e.Engine.Sync(ctx)
+}
+
+func TestASuspensionHoldsBeforeARestartedNodeHasCaughtUp(t *testing.T) {
+	engine := &restarted{}
+	r := newRigWith(t, func(c *node.Config) { engine.Engine, c.Engine = c.Engine, engine })
+	operator := r.client(t, "operator/test")
+	_, tenant := r.tenant(t, wire.Policy{})
+	key, public := newClientKey(t)
+	_, errAdmit := operator.AdmitClient(t.Context(), wire.ClientRequest{PublicKey: public, Role: "frontend", Tenant: tenant, Name: "web"})
+	certificate, err := client.SelfSigned(key, "web")
+	if err := errors.Join(errAdmit, err); err != nil {
+		t.Fatal(err)
+	}
+	leaf, err := x509.ParseCertificate(certificate.Certificate[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = engine.Engine.View(func(before cluster.Reader) error {
+		if _, err := operator.Suspend(t.Context(), wire.Suspension{Tenant: tenant}); err != nil {
+			return err
+		}
+		engine.show(before)
+		defer engine.show(nil)
+		r.api.caughtUp.Store(false)
+		_, _, err := r.api.identify(context.WithValue(t.Context(), engine, true), leaf)
+		return err
+	})
+	if !errors.Is(err, node.ErrSuspended) {
+		t.Errorf("a suspended client is answered with: %v", err)
+	}
 }
