@@ -12,14 +12,15 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-// failing is an engine that refuses one command, when it is told to: the one after so many others.
+// failing is an engine that refuses one command of a request, when it is told to: the one after so many others. The node's own
+// commands don't count.
 type failing struct {
 	cluster.Engine
 	after atomic.Int32 // 0: none
 }
 
 func (e *failing) Propose(ctx context.Context, command []byte) (cluster.Result, error) {
-	if e.after.Load() > 0 && e.after.Add(-1) == 0 {
+	if ctx.Value(exchangeKey{}) != nil && e.after.Load() > 0 && e.after.Add(-1) == 0 {
 		return cluster.Result{}, fmt.Errorf("no leader: %w", cluster.ErrNoEffect)
 	}
 	return e.Engine.Propose(ctx, command)
