@@ -43,7 +43,6 @@ func newDocument(c comments) *document {
 		Info: &huma.Info{
 			Title: "Strongroom", Version: "1", Description: apiDescription,
 			Contact: &huma.Contact{Name: "The operators of your Strongroom cluster"},
-			License: &huma.License{Name: "Proprietary", Identifier: "LicenseRef-Proprietary"},
 		},
 		Servers: []*huma.Server{{URL: "https://{node}", Description: "Any node of the cluster", Variables: map[string]*huma.ServerVariable{
 			"node": {Default: "n1.strongroom.example:7300", Description: "host:port of a node's API"},

@@ -28,7 +28,7 @@ over the same challenge. So draw a new challenge for each request, and accept no
 If you began a sign-in, always send its id in `+"`sign_in`"+`. Without it, the code is checked on its own, and a denial by the
 owner doesn't count.
 
-Two proofs are done and not accepted, because nobody has checked a password. For password_and_code, check the password
+Two proofs have the outcome done instead of accepted, because nobody has checked a password. For password_and_code, check the password
 yourself: it has password_length bytes. A sign-in with the purpose password_reset gives a grant.`, (*API).verify),
 	op("GET /v1/accounts/{account}/receipts/{entry}", verifier|enroller, "get-receipt", "Prove that an entry is in the log", `
 For entries about the account. Anybody can check the answer offline: it is a C2SP tlog-proof with the entry, its
