@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"syscall"
+	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
 
@@ -27,6 +29,11 @@ func boots(ts *testscript.TestScript, neg bool, args []string) {
 	}
 	dir := ts.MkAbs(args[0])
 	t, err := tpm.Dial(filepath.Join(dir, "tpm", "socket"))
+	// swtpm makes its socket a moment before it listens on it.
+	began := time.Now()
+	for tick := time.Tick(10 * time.Millisecond); errors.Is(err, syscall.ECONNREFUSED) && time.Since(began) < time.Minute; <-tick {
+		t, err = tpm.Dial(filepath.Join(dir, "tpm", "socket"))
+	}
 	ts.Check(err)
 	ts.Check(errors.Join(boot.Measure(t, 4, []byte(args[1])), t.Close()))
 	if len(args) == 2 {

@@ -1,4 +1,4 @@
-// Command strongroom is Strongroom's program. It founds and joins clusters, runs a node, and is the command line for
+// Command strongroom is Strongroom's program. It creates and joins clusters, runs a node, and is the command line for
 // operators, auditors and front-ends.
 //
 // Data goes to stdout, and everything else to stderr. Secrets are never in flags or in the environment: the program

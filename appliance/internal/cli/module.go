@@ -20,7 +20,7 @@ func newModule(t *term.Terminal) *cobra.Command {
 	check := &cobra.Command{
 		Use:   "check",
 		Short: "Show what the module can and can't do, and how fast it is",
-		Long: `Do this before you found a cluster, and before you buy many modules. It tries everything that Strongroom needs,
+		Long: `Do this before you create a cluster, and before you buy many modules. It tries everything that Strongroom needs,
 with temporary keys, and leaves nothing on the token. It logs in, so a wrong PIN costs one of the tries. The
 configuration can be that of a safe too: only the table [module] counts.
 

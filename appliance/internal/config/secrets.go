@@ -71,8 +71,11 @@ func (c *Config) CheckFiles() error {
 	return errors.Join(p...)
 }
 
-// ModuleUser is the user of the module's service in the package.
-const ModuleUser = "strongroom-module"
+// The user and the socket of the module's service in the package.
+const (
+	ModuleUser   = "strongroom-module"
+	ModuleSocket = "/run/strongroom-module/socket"
+)
 
 // CheckService finds what the service can't use, though root can. The service is the owner of the data directory.
 func (c *Config) CheckService() error {
@@ -114,7 +117,7 @@ func (c *Config) moduleUser() string {
 	if socket, err := os.Stat(c.Module.Socket); err == nil {
 		return owner(socket)
 	}
-	if u, err := user.Lookup(ModuleUser); err == nil {
+	if u, err := user.Lookup(ModuleUser); err == nil && c.Module.Socket == ModuleSocket {
 		return u.Uid
 	}
 	return ""

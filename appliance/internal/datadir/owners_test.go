@@ -25,7 +25,7 @@ func serviceFolder(t *testing.T, path string) {
 // A service swaps its folder for a link to a folder of root, again and again.
 func TestAServiceGetsNoFileOfRootBySwappingAFolder(t *testing.T) {
 	if os.Geteuid() != 0 {
-		return // nobody else can give a file away
+		t.Skip("only root can give a file away: run make test as root")
 	}
 	dir := t.TempDir()
 	folder, link, secret := filepath.Join(dir, "folder"), filepath.Join(dir, "link"), filepath.Join(dir, "secret")

@@ -5,12 +5,9 @@ import "strongroom.internal/appliance/internal/config"
 // DefaultConfig is where the services look for the configuration.
 const DefaultConfig = "/etc/strongroom/strongroom.toml"
 
-// ModuleSocket is where the service strongroom-module answers its node.
-const ModuleSocket = "/run/strongroom-module/socket"
-
 // HowToStart says how the node of a configuration is started.
 func HowToStart(cfg *config.Config) string {
-	if cfg.Module.Socket == ModuleSocket {
+	if cfg.Module.Socket == config.ModuleSocket {
 		return "`strongroom setup` starts the services of the node"
 	}
 	return "start the node with `strongroom serve --config " + cfg.Path() + "`"

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/datadir"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/process"
 )
@@ -35,7 +34,7 @@ func Await(
 	if c.Module.Socket != "" {
 		start = func(ctx context.Context) (io.ReadWriteCloser, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, "unix", c.Module.Socket)
-			if err != nil && c.Module.Socket == datadir.ModuleSocket {
+			if err != nil && c.Module.Socket == config.ModuleSocket {
 				err = fmt.Errorf("%w; see `systemctl status strongroom-module`, and start that service", err)
 			}
 			return conn, err

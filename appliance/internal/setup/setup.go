@@ -97,7 +97,7 @@ func packaged(id, host string, m config.Module) *config.Config {
 	c.Node.ID, c.Node.DataDir, c.Module = id, nodeData, m
 	c.API.Listen, c.API.Advertise, c.API.MetricsListen = ":7300", net.JoinHostPort(host, "7300"), "127.0.0.1:7302"
 	c.Cluster.Listen, c.Cluster.Advertise = ":7301", net.JoinHostPort(host, "7301")
-	c.Module.Socket, c.Module.PINFile = datadir.ModuleSocket, modulePIN
+	c.Module.Socket, c.Module.PINFile = config.ModuleSocket, modulePIN
 	return &c
 }
 
