@@ -53,11 +53,11 @@ TESTED = $(shell PATH="$(PATH)" go list ./... | sed 's/^strongroom.internal/./' 
 # These packages start nodes or other programs. They mostly wait, for elections and for pages, so the longest begin first.
 RACKS := ./tests/faults ./tests/browser ./appliance/cmd/strongroom ./tests/manual ./tests/e2e ./tests/compat ./tests/tpm \
 	./firmware-sim ./firmware-sim/cmd/firmware-sim ./cluster/audit/archive ./tests/postgres
-# These packages share memory between goroutines. "make long" gives all others the race detector too, and the nodes.
+# These packages have most of the concurrency. "make long" gives all others the race detector too, and the nodes.
 RACED := ./cluster ./cluster/node ./api ./api/client ./api/radius ./api/siem ./api/demo ./hsm ./hsm/process ./cluster/memo \
-	./cluster/audit/index
-# hsm/pkcs11 spends its time in SoftHSM, which makes RSA keys.
-SLOW := ./hsm/pkcs11 ./hsm/tpm
+	./hsm/pkcs11 ./hsm/tpm ./appliance/internal/backups ./appliance/internal/bulk
+# These packages take too long for "make quick": most of their tests start a node in the process, or make RSA keys.
+SLOW := ./hsm/pkcs11 ./hsm/tpm ./cluster/node
 GOTEST = go test -vet=off -p $$(($$(nproc) + 1)) -timeout 30m
 
 .PHONY: quick
@@ -66,15 +66,15 @@ quick: install-test go-version ## Run the tests that need no running nodes, with
 
 # The nodes have the points at which a test can kill them. Both halves run at once, because each of them often waits.
 .PHONY: test
-test: install-test go-version ## Run all tests; those of concurrent packages under the race detector (TESTFLAGS='-v -run X' to choose)
+test: install-test go-version ## Also run the tests with real nodes, and those of RACED under the race detector (TESTFLAGS='-v -run X' to choose)
 	go build -tags failpoints -o bin/test/ ./appliance/cmd/strongroom
 	@export STRONGROOM_BINARY=$(CURDIR)/bin/test/strongroom; failed=0; \
 		$(GOTEST) -p 2 -race $(TESTFLAGS) $(RACED) >bin/test/raced.log 2>&1 & \
-		$(GOTEST) $(TESTFLAGS) $(RACKS) $(SLOW) $(filter-out $(RACKS) $(SLOW) $(RACED),$(TESTED)) || failed=1; \
+		$(GOTEST) $(TESTFLAGS) $(RACKS) $(filter-out $(RACKS) $(RACED),$(TESTED)) || failed=1; \
 		wait $$! || failed=1; cat bin/test/raced.log; exit $$failed
 
 .PHONY: long
-long: install-test go-version ## Run all tests and nodes under the race detector, with all that random tests can try; takes an hour
+long: install-test go-version ## Run the same tests and their nodes under the race detector, with all that random tests can try; takes an hour
 	go build -race -tags failpoints -o bin/race/ ./appliance/cmd/strongroom
 	STRONGROOM_LONG=1 STRONGROOM_BINARY=$(CURDIR)/bin/race/strongroom go test -race -timeout 3h $(TESTFLAGS) $(TESTED)
 	STRONGROOM_HARDWARE=tpm STRONGROOM_BINARY=$(CURDIR)/bin/race/strongroom \
