@@ -16,7 +16,7 @@ type watcher struct {
 
 func (w *watcher) watch(ctx context.Context) {
 	defer func() {
-		if w.session != nil && w.pending == nil {
+		if w.pending == nil && w.session != nil { // a ping that is still under way owns the session
 			_ = w.session.Close()
 		}
 	}()
