@@ -9,6 +9,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/google/go-tpm/tpm2"
 	"github.com/google/go-tpm/tpm2/transport"
@@ -35,7 +36,8 @@ var home = hsm.Binding{Tenant: "t", Account: "a", Credential: "c", Version: 1}
 func newVictim(t *testing.T) (hsmtest.Module, thief) {
 	t.Helper()
 	k := swtpm.New(t)
-	m := hsmtest.Start(t, rigOf(k), open(t, k), hsm.PoolConfig{})
+	// The thief shares the TPM without a resource manager. A ping could take the thief's objects away.
+	m := hsmtest.Start(t, rigOf(k), open(t, k), hsm.PoolConfig{PingEvery: time.Hour})
 	check(t, m.CreateWrappingKey(t.Context(), 1))
 	return m, thiefAt(t, k)
 }
