@@ -70,7 +70,9 @@ func TestOpenMakesRoom(t *testing.T) {
 
 // A TPM that is cleared has lost all keys. The node must not go on as if it were new.
 func TestClearedTPMIsGone(t *testing.T) {
-	m, f := newVictim(t)
+	k := swtpm.New(t)
+	m, f := hsmtest.Start(t, rigOf(k), open(t, k), hsm.PoolConfig{}), thiefAt(t, k)
+	check(t, m.CreateWrappingKey(t.Context(), 1))
 	_, err := tpm2.Clear{AuthHandle: tpm2.AuthHandle{Handle: tpm2.TPMRHLockout, Auth: tpm2.PasswordAuth(nil)}}.Execute(f.tpm)
 	check(t, err)
 	tick := time.NewTicker(5 * time.Millisecond)
