@@ -9,6 +9,9 @@ import (
 )
 
 func TestChecksHoldForOneTest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("rapid tries fewer cases with -short: make test runs it")
+	}
 	count := func(t *testing.T) (n int) {
 		rapid.Check(t, func(t *rapid.T) {
 			rapid.Bool().Draw(t, "any")
