@@ -113,7 +113,7 @@ func (t *tx) note(err error) {
 
 const (
 	// recentBytes bounds each half of recent. Most values are accounts' records of about half a KiB.
-	recentBytes = 2 << 20
+	recentBytes = 4 << 20
 	// recentOverhead is about what a map needs for an entry, in bytes.
 	recentOverhead = 64
 )

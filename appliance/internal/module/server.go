@@ -16,6 +16,7 @@ import (
 
 	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/process"
 )
 
@@ -88,19 +89,15 @@ func Listen(ctx context.Context, cfg *config.Config, log hclog.Logger) error {
 // guessesFile counts wrong codes. systemd gives a service with a user of its own a folder for it.
 const guessesFile = "guesses"
 
-// GCPercent lets garbage grow to four times what is alive before it is collected, unless GOGC says otherwise. A node
-// keeps little alive on Go's heap, the state's cache being outside of it: at the default of 100 a busy node collects
-// several times a second.
-const GCPercent = 400
+// GCPercent lets garbage grow to twice what is alive before it is collected, unless GOGC says otherwise. At Go's default, a busy node
+// collects several times a second. With more, a node with a million accounts needs over 300 MB.
+const GCPercent = 200
 
 // openServer confines this process, and opens the module.
 func openServer(ctx context.Context, cfg *config.Config, log hclog.Logger) (*process.Server, error) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(GCPercent)
 	}
-	// With more, threads wake each other for each code, which costs more than the code. Calls in the library don't
-	// count.
-	runtime.GOMAXPROCS(1)
 	if err := errors.Join(lockMemory(), confine(cfg)); err != nil {
 		return nil, err
 	}
@@ -113,9 +110,12 @@ func openServer(ctx context.Context, cfg *config.Config, log hclog.Logger) (*pro
 		return nil, errors.Join(blameConfinement(cfg, err), guard.Close())
 	}
 	server := &process.Server{Pool: pool, Guard: guard}
+	inLibrary := min(cmp.Or(cfg.Module.Sessions, hsm.DefaultSessions), 64) + 1 // the watcher has a session of its own
 	if pool.Info().Software {
 		server.Lanes = max(1, runtime.NumCPU()/2)
-		runtime.GOMAXPROCS(server.Lanes + 1) // while one is idle, Go leaves the calls in the library alone
+		inLibrary = server.Lanes
 	}
+	// While one place is idle, Go leaves the calls in the library alone. Otherwise it wakes another thread for each of them.
+	runtime.GOMAXPROCS(inLibrary + 1)
 	return server, nil
 }
