@@ -2,9 +2,12 @@ package process
 
 import (
 	"bytes"
+	"context"
 	"io"
 	"testing"
 	"testing/synctest"
+
+	"golang.org/x/sys/unix"
 )
 
 // writes counts writes, and the messages in them.
@@ -51,4 +54,25 @@ func TestACallThatHangsInALaneStopsNoOther(t *testing.T) {
 			l.look()
 		}
 	})
+}
+
+// slack answers the timer slack of its thread, and leaves that of a small machine behind.
+var slack = row("slack", func(context.Context, *Server, none) (int, error) {
+	found, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1_000_000, 0, 0, 0)
+	return found, err
+})
+
+func TestCallsOutsideOfLanesSleepExactly(t *testing.T) {
+	r, exact := newRig(t), 0
+	for range 100 {
+		found, err := slack(t.Context(), r.Client, none{})
+		check(t, err)
+		if found == linuxSlack {
+			exact++
+		}
+	}
+	if exact < 80 { // Go can move a call to another thread at any time
+		t.Errorf("%d of 100 calls have the timer slack of Linux", exact)
+	}
 }
