@@ -19,6 +19,8 @@ const (
 	// headStart is how long a batch is under way alone. Each batch costs all nodes a write to the disk, so a second one is
 	// worth it only if the first is slow, or has left maxBatch commands behind.
 	headStart = 20 * time.Millisecond
+	busyBatch = 4                     // commands in a batch, from which the leader rests after it
+	maxRest   = 10 * time.Millisecond // see restAfter
 )
 
 var (
@@ -152,6 +154,7 @@ func (r *Raft) pack() {
 			<-slots
 			continue
 		}
+		began, commands := time.Now(), len(batch)
 		alone, done := context.WithTimeout(r.life, headStart)
 		r.running.Go(func() {
 			defer func() { <-slots; done() }()
@@ -160,7 +163,19 @@ func (r *Raft) pack() {
 		if len(r.queue) < maxBatch {
 			<-alone.Done()
 		}
+		if r.raft.State() == raft.Leader {
+			time.Sleep(restAfter(commands, time.Since(began), len(r.queue)))
+		}
 	}
+}
+
+// restAfter is how long the leader waits after a batch. Busy callers otherwise form two groups that take turns, and each pays for its
+// own entry. To wait as long as the batch took joins the groups, and makes them no slower. With few callers, or a long queue, it can't help.
+func restAfter(commands int, took time.Duration, waiting int) time.Duration {
+	if commands < busyBatch || waiting >= maxBatch/4 {
+		return 0
+	}
+	return min(took, maxRest)
 }
 
 // gather takes what waits, up to the bounds of a batch, and leaves out what its caller gave up.
