@@ -30,9 +30,12 @@
     for (const named of [publicKey.user, publicKey.allowCredentials, publicKey.excludeCredentials].flat()) {
       if (named) named.id = decode(named.id);
     }
-    // The browser's own timeout looks like a cancellation, so ours comes first.
-    const options = { publicKey, signal: AbortSignal.timeout(publicKey.timeout * 0.99) };
-    const key = /** @type {PublicKeyCredential} */ (await navigator.credentials[publicKey.user ? "create" : "get"](options));
+    // The browser's own timeout looks like a cancellation. The clock tells them apart: in a hidden tab, our timer can be late.
+    const patience = publicKey.timeout * 0.99, began = Date.now();
+    const asked = navigator.credentials[publicKey.user ? "create" : "get"]({ publicKey, signal: AbortSignal.timeout(patience) });
+    const key = /** @type {PublicKeyCredential} */ (await asked.catch((error) => {
+      throw Date.now() - began >= patience ? new DOMException("", "TimeoutError") : error;
+    }));
     /** @type {Record<string, string>} */
     const response = {};
     for (const name of ["clientDataJSON", "attestationObject", "authenticatorData", "signature", "userHandle"]) {

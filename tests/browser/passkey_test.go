@@ -294,6 +294,8 @@ func (p *keyPortal) advice(h keyHolder) {
 	h.touch(k, false)
 	h.options(`o.timeout = 100`)
 	h.advised("#use-passkey", "stopped waiting")
+	h.eval(`void(AbortSignal.timeout = () => undefined)`, nil) // as if the page's timer were late
+	h.advised("#use-passkey", "stopped waiting")
 	h.press("#use-code", kb.Enter)
 	h.on("timeout", "Use your passkey")
 	h.touch(k, true)
