@@ -113,6 +113,9 @@ func Start(t testing.TB, r Rig, b hsm.Backend, c hsm.PoolConfig) Module {
 		}
 	})
 	check(t, p.Start(t.Context()))
+	if trust := r.Trust; trust != nil { // without pings, as at a safe
+		r.Trust = func(t testing.TB, pkix []byte) { _ = p.Unwatched(func() error { trust(t, pkix); return nil }) }
+	}
 	return Module{Rig: r, Backend: b, Pool: p}
 }
 

@@ -199,7 +199,7 @@ func TestOnlyTheSafePassesKeysOn(t *testing.T) {
 	if err := pool.ImportFrom(t.Context(), pack); err != nil {
 		t.Fatal(err)
 	}
-	node.Trust(t, transport)
+	victim{token: node, pool: pool}.Trust(t, transport)
 	passesOn(node, 0, raw.Error(raw.CKR_KEY_UNEXTRACTABLE))
 	if _, err := pool.ExportTo(t.Context(), transport, hsm.AllKeys); err == nil || errors.Is(err, hsm.ErrUntrusted) {
 		t.Errorf("a node passed its keys on: %v", err)

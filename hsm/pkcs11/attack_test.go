@@ -53,6 +53,12 @@ type victim struct {
 	sealed hsm.SealedSeed
 }
 
+// Trust keeps pings away meanwhile, as a safe does.
+func (v victim) Trust(t testing.TB, pkix []byte) {
+	t.Helper()
+	_ = v.pool.Unwatched(func() error { v.token.Trust(t, pkix); return nil })
+}
+
 var victimSeed = []byte("an imported seed that's 32 long.")
 
 func newPool(t *testing.T, k token) (*hsm.Pool, *pkcs11.Backend) {

@@ -62,7 +62,7 @@ func TestForeignObjectsSurvive(t *testing.T) {
 	}
 	pkix, err := x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: modulus, E: 65537})
 	check(t, err)
-	k.Trust(t, pkix)
+	m.Trust(t, pkix)
 	pack, err := m.ExportTo(ctx, pkix, hsm.AllKeys)
 	check(t, err)
 	if err := m.ImportFrom(ctx, pack); err == nil { // which destroys all transport keys

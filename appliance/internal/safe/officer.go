@@ -43,11 +43,20 @@ func (s *Safe) AsOfficer(ctx context.Context, transport []byte, give string) ([]
 			return nil, errors.Join(err, stdin.Close())
 		}
 	}
-	if err := errors.Join(stdin.Close(), c.Run()); err != nil {
+	if err := errors.Join(stdin.Close(), s.unwatched(c.Run)); err != nil {
 		why := strings.TrimPrefix(strings.TrimSpace(said.String()), "strongroom: ")
 		return nil, term.WithExit(term.ExitFailure, fmt.Errorf("asking the safe as its security officer: %s", why))
 	}
 	return wrapped.Bytes(), nil
+}
+
+// unwatched keeps pings away while another process writes to the safe's token. SoftHSM can take a file that is being written for a
+// damaged one, and then doesn't find the officer's key.
+func (s *Safe) unwatched(run func() error) error {
+	if s.pool == nil {
+		return run()
+	}
+	return s.pool.Unwatched(run)
 }
 
 // askPIN asks once.
