@@ -75,7 +75,7 @@ type state struct {
 const maxManifest = 1
 
 // memTable is the size of Pebble's buffer for writes, in bytes. Pebble keeps two of them, and takes their memory from the cache.
-// A larger one is faster for a small state, but a node with a million accounts would need more than 300 MB.
+// A larger one is faster for a small state, but a node with a million accounts has to stay under 300 MB.
 const memTable = 16 << 20
 
 // openState opens the database in dir; create says whether it must be new or must be there.

@@ -90,7 +90,7 @@ func Listen(ctx context.Context, cfg *config.Config, log hclog.Logger) error {
 const guessesFile = "guesses"
 
 // GCPercent lets garbage grow to twice what is alive before it is collected, unless GOGC says otherwise. At Go's default, a busy node
-// collects several times a second. With more, a node with a million accounts needs over 300 MB.
+// collects several times a second. More would leave the caches too little of a node's 300 MB.
 const GCPercent = 200
 
 // openServer confines this process, and opens the module.
