@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync"
 	"testing"
 	"time"
@@ -77,7 +78,7 @@ func testLinearizable(t *testing.T, c *testCluster) {
 					if !in.write || isNoEffect(err) {
 						continue
 					}
-					op.Return = int64(time.Hour) // unknown: at any time from here on
+					op.Return = unknownReturn
 				}
 				mu.Lock()
 				history = append(history, op)
@@ -92,7 +93,7 @@ func testLinearizable(t *testing.T, c *testCluster) {
 		c.must(t, c.leader(), Add(newID(), "unrelated", 1))
 	}
 	wg.Wait()
-	result, info := porcupine.CheckOperationsVerbose(registers, history, patience)
+	result, info := porcupine.CheckOperationsVerbose(registers, settled(history), patience)
 	switch result {
 	case porcupine.Illegal:
 		path := t.TempDir() + "/history.html"
@@ -102,6 +103,50 @@ func testLinearizable(t *testing.T, c *testCluster) {
 		t.Errorf("whether the history of %d operations is linearizable could not be told in %v", len(history), patience)
 	}
 	t.Logf("%d operations", len(history))
+}
+
+// unknownReturn ends a write that may take effect at any later time.
+const unknownReturn = int64(time.Hour)
+
+// settled gives the same verdict without unknown writes, each of which would double the search. No two writes have one value. So a
+// write that was read has taken effect before that read returned, and any other can come after everything else.
+func settled(history []porcupine.Operation) (known []porcupine.Operation) {
+	for _, op := range history {
+		if op.Return == unknownReturn {
+			for _, read := range history {
+				if read.Output == op.Input.(registerInput).value {
+					op.Return = max(op.Call, min(op.Return, read.Return))
+				}
+			}
+		}
+		if op.Return != unknownReturn {
+			known = append(known, op)
+		}
+	}
+	return known
+}
+
+func TestSettledHistoriesKeepTheirVerdict(t *testing.T) {
+	random, verdicts := rand.New(rand.NewPCG(1, 2)), map[bool]int{}
+	for range 2000 {
+		var history []porcupine.Operation
+		for i := range int64(7) {
+			op := porcupine.Operation{Input: registerInput{write: i < 4, value: i + 1}, Call: random.Int64N(20)}
+			if op.Return = op.Call + random.Int64N(10); i >= 4 {
+				op.Output = random.Int64N(5)
+			} else if random.IntN(2) == 0 {
+				op.Return = unknownReturn
+			}
+			history = append(history, op)
+		}
+		want := porcupine.CheckOperations(registers, history)
+		if verdicts[want]++; porcupine.CheckOperations(registers, settled(history)) != want {
+			t.Fatalf("the verdict on %+v was %v", history, want)
+		}
+	}
+	if min(verdicts[true], verdicts[false]) < 100 {
+		t.Errorf("the verdicts are too alike: %v", verdicts)
+	}
 }
 
 func isNoEffect(err error) bool { return errors.Is(err, cluster.ErrNoEffect) }
