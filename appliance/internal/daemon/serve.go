@@ -28,9 +28,8 @@ import (
 // closeTimeout bounds an orderly end: hand over the lead, finish requests, flush the state.
 const closeTimeout = 30 * time.Second
 
-// leastThreads is how many threads a node may use at least, unless GOMAXPROCS says otherwise. On a machine with two cores, Go
-// would else take the place of each call that waits for the disk away, and look for such calls 50,000 times a second. That was
-// a tenth of the node's CPU time.
+// leastThreads is how many threads a node may use at least, unless GOMAXPROCS says otherwise. With fewer, calls that wait for the
+// disk can hold all of them, until Go's monitor thread notices. The timer slack makes it notice later: see slack.go.
 const leastThreads = 4
 
 // Serve runs a node until ctx ends.
