@@ -18,9 +18,11 @@ import (
 //	   Operators can give these up
 //	4  suspensions, backup codes, managed tenants, folded names and passkeys. An unused seed is no factor, and a wrong code
 //	   counts once
+//	5  a suspension, a reset and keys only end earlier proofs for good. Unused seeds expire, and sign-ins of all purposes make
+//	   room for a new one
 //
 // Only a test changes it, to have the program of an earlier release.
-var Known uint32 = 4
+var Known uint32 = 5
 
 // Level is the feature level of a state. It rises when all members know the next one, and never falls.
 type Level struct {
