@@ -150,6 +150,7 @@ func TestImportsPointInward(t *testing.T) {
 var jobs = []string{
 	"release", "textfile", "config", "bulk", "console", "term", "datadir", "module",
 	"backups", "safe", "daemon", "bootstrap", "directory", "mail", "oidc", "portal", "sms", "privacyidea", "connect", "setup", "cli",
+	"frontdoor",
 }
 
 const (

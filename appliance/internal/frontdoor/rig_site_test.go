@@ -1,0 +1,160 @@
+package frontdoor
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/tests/rig"
+)
+
+const (
+	tenant       = "acme"
+	relyingParty = "localhost"
+)
+
+// siteConfig says how a site differs from the usual one.
+type siteConfig struct {
+	people             []string           // the uids in the directory; default: ann and bob. All have rig.Password
+	policy             func(*wire.Policy) // changes the tenant's first policy
+	enrolWithPassword  bool
+	noAccountAttribute bool   // [ldap] lacks account_attribute
+	lowerCase          bool   // for RADIUS and privacyIDEA
+	portalKeys         string // more lines for the top level of the portal's configuration
+}
+
+// site is a company's installation: a node with one managed tenant, a directory, and all connectors that face people.
+// Its methods end the test if something can't be asked. They aren't safe for concurrent use.
+type site struct {
+	t         testing.TB
+	config    siteConfig
+	clock     *clock
+	node      *servedNode
+	directory *rig.Directory
+	policy    wire.Policy // as it is now; see changePolicy
+
+	operator *client.Client
+	frontend *client.Client // may do all that the portal may
+	officers []officer
+	texts    *inbox[wire.Message] // what the cluster sends to phones
+	notices  *inbox[wire.Notice]  // what it tells the front-end
+
+	portalURL      string
+	radiusAddress  string
+	privacyIDEAURL string
+	web            *http.Client // follows no redirect, and has no cookies
+	browserCount   int
+}
+
+// startSite runs a site until the test ends. Sites share nothing, so their tests can be parallel.
+func startSite(t testing.TB, config siteConfig) *site {
+	t.Helper()
+	if config.people == nil {
+		config.people = []string{"ann", "bob"}
+	}
+	s := &site{t: t, config: config, clock: &clock{}}
+	s.web = &http.Client{
+		Transport:     &http.Transport{},
+		Timeout:       rig.Patience,
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	s.directory = rig.StartDirectory(t, config.people...)
+	s.node = startNode(t, s.clock)
+	s.operator = s.node.newClient("operator/olga")
+	s.frontend = s.node.newClient("tenant/" + tenant + "/frontend/test")
+
+	portalAddress := rig.FreeAddress(t)
+	s.portalURL = "http://" + strings.Replace(portalAddress, "127.0.0.1", relyingParty, 1)
+	s.createTenant()
+	s.startPortal(portalAddress)
+	s.startRADIUS()
+	s.startPrivacyIDEA()
+	t.Cleanup(s.web.CloseIdleConnections) // first, so that no connector waits for them
+	return s
+}
+
+func (s *site) createTenant() {
+	s.t.Helper()
+	s.policy = wire.Policy{
+		Managed:             true,
+		Officers:            []string{s.addOfficer("otto"), s.addOfficer("omar")},
+		AllowReveal:         true,
+		AllowAppPasswords:   true,
+		PasskeyRPID:         relyingParty,
+		PasskeyOrigins:      []string{s.portalURL},
+		SendCooldownSeconds: 1,
+		SendsPerPhone:       20,
+		SendsPerAccount:     40,
+	}
+	s.changePolicy(func(p *wire.Policy) {
+		if s.config.policy != nil {
+			s.config.policy(p)
+		}
+	})
+	s.texts = startInbox[wire.Message](s, "gateway")
+	s.notices = startInbox[wire.Notice](s, "frontend")
+}
+
+func (s *site) startPortal(address string) {
+	s.t.Helper()
+	s.startConnector(connect.Portal, "frontend", fmt.Sprintf(`listen = %q
+url = %q
+proxies = ["127.0.0.1"]
+company = "ACME"
+help = "the help desk"
+secret_file = "secret"
+enrol_with_password = %t
+%s
+%s
+%s`, address, s.portalURL, s.config.enrolWithPassword, s.config.portalKeys, s.ldapTable(), s.oidcTable()))
+	rig.AwaitPort(s.t, address)
+}
+
+func (s *site) ldapTable() string {
+	if s.config.noAccountAttribute {
+		return strings.Replace(s.directory.Table(), "account_attribute", "# account_attribute", 1)
+	}
+	return s.directory.Table()
+}
+
+// startConnector runs a connector as `strongroom connect` does. The file "secret" beside its configuration has rig.Secret.
+// If the test fails, it shows the end of the connector's log.
+func (s *site) startConnector(connector connect.Connector, role, settings string) {
+	s.t.Helper()
+	dir := s.t.TempDir()
+	credentials := s.node.issueCredentials(fmt.Sprintf("tenant/%s/%s/%s", tenant, role, connector.Name))
+	rig.Write(s.t, filepath.Join(dir, "secret"), rig.Secret)
+	path := rig.Write(s.t, filepath.Join(dir, "config.toml"),
+		fmt.Sprintf("nodes = [%q]\ncredentials = %q\n%s\n", s.node.connectorAddress, credentials, settings))
+	logFile, err := os.Create(filepath.Join(dir, "log"))
+	rig.Check(s.t, err)
+	log := hclog.New(&hclog.LoggerOptions{Output: logFile, DisableTime: true})
+	rig.Check(s.t, connector.Check(path, log))
+
+	ctx, stop := context.WithCancel(context.Background())
+	done := make(chan error, 1)
+	go func() { done <- connector.Run(ctx, path, log) }()
+	s.t.Cleanup(func() {
+		stop()
+		if err := <-done; err != nil {
+			s.t.Errorf("running the connector %s: %v", connector.Name, err)
+		}
+		_ = logFile.Close()
+		if written, _ := os.ReadFile(logFile.Name()); s.t.Failed() {
+			s.t.Logf("the log of %s ends with:\n%s", connector.Name, written[max(0, len(written)-1000):])
+		}
+	})
+}
+
+// newToken returns a token that nobody has seen.
+func newToken() wire.Secret { return wire.NewSecret(rand.Text()) }
