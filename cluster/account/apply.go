@@ -17,6 +17,9 @@ func Apply(p Policy, s *State, c *Command) Decision {
 		}
 		s = s.widened()
 	}
+	if p.Level >= levelUnusedSeedsExpire {
+		s = s.withSeedExpiries(c.Time)
+	}
 	d := apply(p, s, c)
 	if d.Next != nil {
 		d.Next.forgetRequest(p)
@@ -46,10 +49,16 @@ func Apply(p Policy, s *State, c *Command) Decision {
 			d.cancelRecovery(p, c, d.Result.Credential, "by the first factor")
 		}
 	}
+	if d.Next != nil && p.Level >= levelUnusedSeedsExpire {
+		d.expireUnusedSeeds(p, c)
+	}
+	if d.Next != nil && s != nil && p.Level >= levelProofsEndForGood {
+		d.Next.endProofsOfClosedCredentials(s, c)
+	}
 	if d.Next != nil {
 		d.Next.lift(func(id string) bool { return !d.Next.has(id) })
 		d.Next.manage(p, s)
-		d.tellOfKeysOnly(c, s)
+		d.tellOfKeysOnly(p, c, s)
 	}
 	return d
 }

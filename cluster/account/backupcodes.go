@@ -81,6 +81,9 @@ func (q *MakeBackupCodes) decide(p Policy, s *State, c *Command) Decision {
 	default:
 		n.endBackupCodes()
 		n.BackupCodes = BackupCodes{Left: q.Codes, Added: n.Time}
+		if p.Level >= levelProofsEndForGood { // the new set has the id of the old one
+			n.endProofsOf(BackupCodesID, q.SignIn)
+		}
 		a.outcome, a.credential = Done, BackupCodesID
 		d := changed(n, c, a)
 		d.notify(c, s.backupCodesNotice(NoticeDeviceAdded))

@@ -55,7 +55,8 @@ func (q *Begin) decide(p Policy, s *State, c *Command) Decision {
 		a.outcome = Full
 		return changed(n, c, a)
 	}
-	if !n.makeRoom(q.Purpose, p.Level >= 4 && q.Purpose == ForLegacy && len(n.deciders(&SignIn{})) == 0) {
+	displaced, hasRoom := n.makeRoom(p, q.Purpose)
+	if !hasRoom {
 		a.outcome = TooMany
 		return changed(n, c, a)
 	}
@@ -66,11 +67,23 @@ func (q *Begin) decide(p Policy, s *State, c *Command) Decision {
 	a.outcome = Done
 	d := changed(n, c, a)
 	x := &n.SignIns[len(n.SignIns)-1]
+	if p.Level >= levelNoCodesInVain && p.refusesCodesIn(x) {
+		x.Quiet = true
+	}
+	wasFull := displaced != nil && p.Level >= levelSignInsMakeRoom
+	if wasFull { // so the places still bound the prompts on the devices
+		x.Quiet = true
+	}
 	if q.Passkey != nil && p.HasPasskeys() {
 		x.Challenge = n.challenge(c, q)
 	}
 	if s.Phantom {
 		return d // nobody to tell
+	}
+	if wasFull {
+		cancelled := noticeOf(NoticeCancelled, displaced)
+		cancelled.Devices = s.deciders(displaced)
+		d.notify(c, cancelled)
 	}
 	notice := noticeOf(NoticeBegun, x)
 	if !x.Quiet {
@@ -78,41 +91,6 @@ func (q *Begin) decide(p Policy, s *State, c *Command) Decision {
 	}
 	d.notify(c, notice)
 	return d
-}
-
-// makeRoom drops the sign-ins that ended long ago and, if there is no place left for this purpose, the one that ended
-// first. It is false if all are open. Password resets have MaxResets places, and never take those of others. s is the
-// new state.
-//
-// With displace, the oldest open sign-in of this purpose goes if none has ended. That is for older software, which can't cancel what
-// people abandon, and for accounts without devices: for the others, the limit also bounds the prompts.
-func (s *State) makeRoom(p Purpose, displace bool) bool {
-	kept := slices.DeleteFunc(slices.Clone(s.SignIns), func(x SignIn) bool { return s.Time-x.Expires >= KeepSignIns })
-	reset, places := p == ForPasswordReset, MaxSignIns
-	if reset {
-		places = MaxResets
-	}
-	taken, oldest := 0, -1
-	for i := range kept {
-		if (kept[i].Purpose == ForPasswordReset) != reset {
-			continue
-		}
-		taken++
-		if !kept[i].Open(s.Time) && (oldest < 0 || kept[i].over() < kept[oldest].over()) {
-			oldest = i
-		}
-	}
-	if taken >= places {
-		if oldest < 0 && displace {
-			oldest = slices.IndexFunc(kept, func(x SignIn) bool { return x.Purpose == p })
-		}
-		if oldest < 0 {
-			return false
-		}
-		kept = slices.Delete(kept, oldest, oldest+1)
-	}
-	s.SignIns = kept
-	return true
 }
 
 // over is when a sign-in that isn't open ended or expired.
@@ -193,6 +171,9 @@ type PhoneOption struct {
 // Options lists them. A name without an account pretends to have a device and one phone, always the same one, unless it
 // PretendsApp. A suspended account lists what it would have otherwise.
 func (s *State) Options(p Policy, x *SignIn) Options {
+	if p.refusesCodesIn(x) {
+		return Options{}
+	}
 	if s.Phantom && !s.PretendsApp(p) {
 		id, masked := s.phantomPhone()
 		return Options{Devices: true, Phones: []PhoneOption{{id, masked}}}

@@ -69,6 +69,8 @@ type Credential struct {
 	Trend  Trend `cbor:"25,keyasint,omitzero"`
 	// Wide says that the code of a right clock is accepted too, although it is outside the window: see widened.
 	Wide bool `cbor:"26,keyasint,omitempty"`
+	// Expires is when an unused seed stops working; 0: it was used, or no command has come since feature level 5.
+	Expires Time `cbor:"27,keyasint,omitempty"`
 }
 
 func (c *Credential) validate(v *validation) {
@@ -91,6 +93,7 @@ func (c *Credential) validate(v *validation) {
 	v.text("label", c.Label, 0, MaxText)
 	v.check(c.Counter == 0 || c.Params.Mode == otp.HOTP && c.Counter > 0 && c.Counter <= MaxCounter+MaxCounter/2,
 		"counter", "out of bounds")
+	v.check(c.Expires >= 0 && c.Expires <= MaxTime+MaxRecovery && (c.Unused || c.Expires == 0), "expiry", "out of bounds")
 	c.Presence.validate(v)
 }
 

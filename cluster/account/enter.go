@@ -187,18 +187,17 @@ func (q *Enter) accepted(p Policy, s, n *State, c *Command, a act, i int, by str
 	return d
 }
 
-// CodeMethod is the method of an accepted code that is of this credential, or that came by this channel. The names are in the API
-// and in log entries: never change one.
+// CodeMethod is the method of an accepted code that is of this credential, or that came by this channel.
 func CodeMethod(by string) string {
 	switch {
 	case strings.HasPrefix(by, phonePrefix):
-		return "phone"
+		return methodPhone
 	case strings.HasPrefix(by, devicePrefix):
-		return "push"
+		return methodPush
 	case by == BackupCodesID:
-		return "backup_code"
+		return methodBackupCode
 	}
-	return "otp"
+	return methodOTP
 }
 
 // liveCode finds the open sign-in that has this live code: the named one, or any if signIn is empty.

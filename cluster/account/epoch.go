@@ -41,7 +41,11 @@ func (s *State) Enter(e Epoch) *State {
 	}
 	n.ownCredentials()
 	for i := range n.Credentials {
-		n.Credentials[i].skip(e.Gap, gaps)
+		k := &n.Credentials[i]
+		k.skip(e.Gap, gaps)
+		if k.Expires != 0 && k.ID == s.Invitation.Credential { // it ends with its invitation
+			k.Expires = k.Added
+		}
 	}
 	n.Attempts.Charge = max(n.Attempts.Charge, Budget) // the next wrong code begins the delays
 	n.SignIns, n.Browsers, n.Invitation = nil, Browsers{}, Invitation{}

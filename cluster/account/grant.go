@@ -178,7 +178,7 @@ func (q *RedeemGrant) decide(p Policy, s *State, c *Command) Decision {
 		return stale
 	case !q.Matched:
 		a.outcome = Wrong
-	case q.Purpose == GrantRecovery && !p.Recovery.Allow:
+	case q.Purpose == GrantRecovery && s.refusesRecovery(p, n.Time):
 		a.outcome = RefusedByPolicy
 	case q.Purpose == GrantRecovery:
 		return q.bindAnew(p, s, c, a)
@@ -259,6 +259,7 @@ func (q *RedeemGrant) bindAnew(p Policy, s *State, c *Command, a act) Decision {
 	d.Also = append(d.Also, enrolled.Entries()...)
 	d.Notices = append(d.Notices, enrolled.Notices...)
 	d.notify(c, cancelled...)
+	d.endPendingWaysIn(p, c, s, "", "by a recovery")
 	if stepped {
 		d.endedTwoStep(c, n)
 	}

@@ -43,17 +43,20 @@ func (q *SetKeysOnly) decide(p Policy, s *State, c *Command) Decision {
 	}
 	d := changed(n, c, act{outcome: Done})
 	d.ownerSeen(p, c, s.SignIn(q.SignIn).By)
+	if q.On {
+		d.endPendingWaysIn(p, c, s, q.SignIn, "by keys only")
+	}
 	return d
 }
 
 // tellOfKeysOnly tells the owner if keys only has begun or ended. A reset or a recovery ends it too. d has a new state.
-func (d *Decision) tellOfKeysOnly(c *Command, former *State) {
+func (d *Decision) tellOfKeysOnly(p Policy, c *Command, former *State) {
 	switch on := d.Next.Passkeys.Only; {
 	case former == nil || former.Passkeys.Only == on:
 	case on:
-		d.tellAll(c, Notice{Kind: NoticeKeysOnlyOn}, d.Next.Time+TellFor)
+		d.tellAll(c, d.Next, Notice{Kind: NoticeKeysOnlyOn}, d.Next.Time+TellFor)
 	default:
-		d.tellAll(c, Notice{Kind: NoticeKeysOnlyOff}, d.Next.Time+TellFor)
+		d.tellAll(c, d.stateToWarn(p, former), Notice{Kind: NoticeKeysOnlyOff}, d.Next.Time+TellFor)
 	}
 }
 

@@ -119,6 +119,9 @@ const (
 	MaxPrior    = 20 << 10
 	// maxSuspensions is more than an account has credentials of all kinds.
 	maxSuspensions = 128
+	// UnusedSeedLife is for how long a seed that was shown without an invitation waits for its first code, in milliseconds. It outlasts
+	// a holiday.
+	UnusedSeedLife = MaxInvitationLife
 	// MaxLost is how many lost and erased devices are remembered.
 	MaxLost = 10
 	// These keep a whole policy short enough for a log entry's detail.

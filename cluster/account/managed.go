@@ -111,16 +111,16 @@ func (*Manage) decide(p Policy, s *State, c *Command) Decision {
 	}
 	d := replaced(n, c, act{outcome: Done})
 	if n.Management.From > n.Time {
-		d.tellAll(c, Notice{Kind: NoticeManaged, Ready: n.Management.From}, n.Management.From)
+		d.tellAll(c, n, Notice{Kind: NoticeManaged, Ready: n.Management.From}, n.Management.From)
 	}
 	return d
 }
 
-// tellAll tells the front-end, and the devices and phones of the new state. A text that can't be sent before a time is dropped.
-func (d *Decision) tellAll(c *Command, about Notice, until Time) {
-	about.Devices = d.Next.deciders(&SignIn{})
+// tellAll tells the front-end, and the devices and phones of a state. A text that can't be sent before a time is dropped.
+func (d *Decision) tellAll(c *Command, s *State, about Notice, until Time) {
+	about.Devices = s.deciders(&SignIn{})
 	d.notify(c, about)
-	d.tellPhones(c, d.Next, Notice{About: about.Kind, Link: about.Link, Ready: about.Ready, Expires: until})
+	d.tellPhones(c, s, Notice{About: about.Kind, Link: about.Link, Ready: about.Ready, Expires: until})
 }
 
 // leaves reports that a deletion is that of a leaver: the account is managed, and its owner hasn't agreed.
@@ -146,6 +146,7 @@ func (s *State) leave(p Policy, c *Command) Decision {
 	n.forgetVerified("")
 	d := changed(n, c, act{outcome: NotYet, retryAt: n.Management.Erase})
 	d.notify(c, cancelled...)
-	d.tellAll(c, Notice{Kind: NoticeLeft, Ready: n.Management.Erase}, n.Management.Erase)
+	d.endPendingWaysIn(p, c, s, "", "by a deletion")
+	d.tellAll(c, n, Notice{Kind: NoticeLeft, Ready: n.Management.Erase}, n.Management.Erase)
 	return d
 }

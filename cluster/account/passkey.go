@@ -31,6 +31,8 @@ type Passkey struct {
 	Counter  uint32 `cbor:"9,keyasint,omitempty"` // of its last signature
 	Added    Time   `cbor:"10,keyasint"`
 	LastUsed Time   `cbor:"11,keyasint,omitempty"`
+
+	Transports Transports `cbor:"12,keyasint,omitempty"`
 }
 
 // PasskeyAlgorithms are the COSE identifiers of the accepted algorithms, the preferred one first. Windows Hello needs the last.
@@ -87,6 +89,8 @@ type AddPasskey struct {
 	Attestation []byte `cbor:"5,keyasint,omitempty"`
 	SignIn      string `cbor:"6,keyasint,omitempty"` // SignIn and Invitation are as in Enrol
 	Invitation  string `cbor:"7,keyasint,omitempty"`
+	// Transports are those that the browser has named. They need LevelPasskeyTransports.
+	Transports Transports `cbor:"8,keyasint,omitempty"`
 }
 
 func (*AddPasskey) operation() string { return "add-passkey" }
@@ -117,7 +121,7 @@ func (q *AddPasskey) Passkey(p Policy, s *State) (Passkey, error) {
 	}
 	k := Passkey{
 		ID: q.ID, Name: q.Name, Handle: made.ID, RPID: p.PasskeyRPID, Algorithm: int(made.Key.Algorithm), PublicKey: made.Key.Public,
-		Synced: made.BackupEligible, Counter: made.Counter,
+		Synced: made.BackupEligible, Counter: made.Counter, Transports: q.Transports,
 	}
 	if made.AAGUID != [16]byte{} {
 		k.AAGUID = made.AAGUID[:]

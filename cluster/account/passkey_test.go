@@ -87,14 +87,14 @@ func init() {
 			ID: "s1", Nonce: []byte("0123456789abcdef"), Purpose: ForChange, Begun: start, Expires: start + minute,
 			Challenge: &Challenge{"serial", []byte("sum"), actionDelete, []byte("change"), true, true},
 		}},
-		Passkeys: Passkeys{[]Passkey{{"k1", "blue", []byte("handle"), rpID, -7, []byte("key"), []byte("model"), true, 5, start, start}}, true, 9},
+		Passkeys: Passkeys{[]Passkey{{"k1", "blue", []byte("handle"), rpID, -7, []byte("key"), []byte("model"), true, 5, start, start, 0}}, true, 9},
 	}
 	for name, set := range map[string]func(*Command){
 		"command-begin-passkey": func(c *Command) {
 			c.Begin = &Begin{SignIn: "s1", Nonce: c.Salt, Purpose: ForChange, Passkey: &ChallengeRequest{c.Salt, actionRemove, "k1"}}
 		},
 		"command-add-passkey": func(c *Command) {
-			c.AddPasskey = &AddPasskey{"k1", "blue", "s1", []byte("client data"), []byte("attestation"), "s2", "token"}
+			c.AddPasskey = &AddPasskey{"k1", "blue", "s1", []byte("client data"), []byte("attestation"), "s2", "token", 0}
 		},
 		"command-verify-passkey": func(c *Command) {
 			c.VerifyPasskey = &VerifyPasskey{"s1", []byte("handle"), []byte("user"), []byte("client data"), []byte("data"), []byte("signature")}

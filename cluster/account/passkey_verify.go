@@ -95,7 +95,7 @@ func (q *VerifyPasskey) decide(p Policy, s *State, c *Command) Decision {
 
 // describeAssertion is the detail of an accepted assertion's entry. Front-ends look for its parts in receipts: never change one.
 func (s *State) describeAssertion(x *Challenge, f webauthn.Flags, fell bool) string {
-	parts := []string{x.describe("passkey")}
+	parts := []string{x.describe(methodPasskey)}
 	add := func(is bool, part string) {
 		if is {
 			parts = append(parts, part)

@@ -73,6 +73,9 @@ func (q *ChangePassword) decide(p Policy, s *State, c *Command) Decision {
 	}
 	notices = append(notices, Notice{Kind: NoticePasswordChanged, Credential: q.Device, Devices: s.deciders(&SignIn{})})
 	d.notify(c, notices...)
+	if q.Security {
+		d.endAllProofs(p, c, s, q.SignIn)
+	}
 	if bereft {
 		d.tellOfRemoval(c, s)
 	}

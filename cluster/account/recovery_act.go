@@ -273,7 +273,7 @@ func (q *RecoveryAct) claim(p Policy, s *State, c *Command, a act) Decision {
 	n := next(s, c)
 	r := &n.Access.Recovery
 	switch {
-	case !p.Recovery.Allow:
+	case s.refusesRecovery(p, n.Time):
 		a.outcome = RefusedByPolicy
 	case n.Time < r.ReadyAt():
 		a.outcome, a.retryAt = NotYet, r.ReadyAt()

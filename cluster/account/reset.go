@@ -46,12 +46,22 @@ func (q *Reset) decide(p Policy, s *State, c *Command) Decision {
 	n.revoke(GrantReset)
 	ended := q.end(p, n)
 	from := n.Time + Time(p.ResetWaitMinutes)*60*1000
-	n.Invitation = Invitation{Hash: q.Invitation, From: from, Expires: from + InvitationLife, Reset: true}
 	d := replaced(n, c, act{outcome: Done})
 	d.Entry.Detail = "credentials removed: " + strings.Join(ended, " ")
 	d.notify(c, cancelled...)
-	d.tellAll(c, Notice{Kind: NoticeReset, Ready: from, Link: n.resetLink(n.Time)}, n.Invitation.Expires)
+	d.endPendingWaysIn(p, c, s, "", "by a reset")
+	n.Invitation = Invitation{Hash: q.Invitation, From: from, Expires: from + InvitationLife, Reset: true}
+	d.tellAll(c, d.stateToWarn(p, s), Notice{Kind: NoticeReset, Ready: from, Link: n.resetLink(n.Time)}, n.Invitation.Expires)
 	return d
+}
+
+// stateToWarn is the state whose devices and phones are told of a command that may have removed some of them. It is the former one:
+// otherwise a false reset would keep the news from the owner. d has a new state.
+func (d *Decision) stateToWarn(p Policy, former *State) *State {
+	if p.Level < levelResetWarnsFormerOwner {
+		return d.Next
+	}
+	return former
 }
 
 // end removes the credentials from a new state, and those that were never used or confirmed. It returns their ids.

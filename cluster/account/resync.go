@@ -35,7 +35,7 @@ func (q *Resync) decide(p Policy, s *State, c *Command) Decision {
 		return stale
 	}
 	n := next(s, c)
-	if k == nil {
+	if k == nil || k.hasExpired(n.Time) {
 		return changed(n, c, act{outcome: NotFound, macs: q.MACs})
 	}
 	outcome := Wrong

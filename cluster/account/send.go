@@ -38,6 +38,9 @@ func (q *Send) decide(p Policy, s *State, c *Command) Decision {
 	case !p.Gateway, s.SignIns[i].Purpose == ForPasswordReset && !p.Reset.ByCode: // such a code would be for nothing
 		a.outcome = RefusedByPolicy
 		return changed(n, c, a)
+	case p.Level >= levelNoCodesInVain && p.refusesCodesIn(&s.SignIns[i]):
+		a.outcome = RefusedByPolicy
+		return changed(n, c, a)
 	case p.NoticesFull:
 		a.outcome = Full
 		return changed(n, c, a)
@@ -56,6 +59,9 @@ func (q *Send) decide(p Policy, s *State, c *Command) Decision {
 	}
 	x := &n.SignIns[i]
 	x.Sends++
+	if p.Level >= levelRemembersCalls {
+		x.noteChannel(phone.ID, q.Voice)
+	}
 	a.outcome = Done
 	d := changed(n, c, a)
 	d.also(opMakeCode, CodeKey, phone.ID)

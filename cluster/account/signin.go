@@ -25,7 +25,7 @@ type SignIn struct {
 	// Codes are the newest codes of each channel. The digits aren't stored: they are computed from the number.
 	Codes []LiveCode `cbor:"12,keyasint,omitempty"`
 	Sends uint8      `cbor:"13,keyasint,omitempty"` // codes sent by text or voice
-	// Quiet says that the devices weren't told of it, because too many sign-ins were denied before.
+	// Quiet says that the devices weren't told of it: too many sign-ins were denied before or are still open, or it takes no code.
 	Quiet bool `cbor:"14,keyasint,omitempty"`
 	// Reason is why the person denied it, if they said so.
 	Reason DenyReason `cbor:"20,keyasint,omitempty"`
@@ -35,6 +35,8 @@ type SignIn struct {
 	Granted bool `cbor:"46,keyasint,omitempty"`
 	// Challenge is for passkeys; nil: the front-end asked for none.
 	Challenge *Challenge `cbor:"47,keyasint,omitempty"`
+	// Called are the phones whose newest code went by a call, and not by a text message.
+	Called []string `cbor:"48,keyasint,omitempty"`
 }
 
 // Purpose is what a sign-in is for.
@@ -173,6 +175,7 @@ func (x *SignIn) validate(v *validation) {
 	x.Device.validate(v)
 	x.Place.validate(v)
 	v.check(len(x.Codes) <= MaxLive, "codes", "too many")
+	v.check(len(x.Called) <= MaxSendsPerSignIn, "called phones", "too many")
 	for _, l := range x.Codes {
 		v.text("channel", l.Channel, 1, MaxChannel)
 	}

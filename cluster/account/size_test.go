@@ -20,7 +20,7 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 	s.SignIns = slices.Repeat([]SignIn{{
 		ID: id, Nonce: zeros(NonceSize), Begun: at, Expires: at, Own: id, Device: NewDevice{text, text, text, text, text},
 		Place: Place{Label: text}, Codes: slices.Repeat([]LiveCode{{DeviceChannel(id), 1000}}, MaxLive),
-		Challenge: &Challenge{id[:32], zeros(32), actionRemove, zeros(32), true, true},
+		Challenge: &Challenge{id[:32], zeros(32), actionRemove, zeros(32), true, true}, Called: slices.Repeat([]string{id}, MaxSendsPerSignIn),
 	}}, MaxSignIns+MaxResets)
 	s.Phones = slices.Repeat([]Phone{{id, id[:sealedNumber], text, at, at, 0, 0}}, MaxPhones)
 	s.TwoStep.Phones = slices.Repeat([]StepPhone{{id, id[:sealedNumber], text, at, at}}, MaxStepPhones)
@@ -31,10 +31,11 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 	s.Access.Recovery = Recovery{ID: id, Nonce: zeros(NonceSize), Started: at, Phone: id}
 	s.Access.Grants = slices.Repeat([]Grant{{GrantReset, id, zeros(GrantSize), at}}, 2)
 	s.Suspensions = slices.Repeat([]Suspension{{id, at}}, maxSuspensions)
+	s.EndedProofs = EndedProofs{1 << 40, slices.Repeat([]EndedCredentialProofs{{id, 1 << 40}}, maxSuspensions)}
 	s.WrongTexts = slices.Repeat([]WrongText{{zeros(RepeatSize), Wrong, 1 << 40}}, MaxWrongTexts)
 	s.BackupCodes = BackupCodes{slices.Repeat([][]byte{zeros(MACSize)}, BackupCodesInSet), at, at}
 	s.Tickets = Tickets{slices.Repeat([]Ticket{{zeros(TicketSize), at, zeros(TicketSize)}}, MaxTickets), at}
-	s.Passkeys.List = slices.Repeat([]Passkey{{id, text, zeros(1023), text + text, -257, zeros(1024), zeros(16), true, 1 << 31, at, at}}, MaxPasskeys)
+	s.Passkeys.List = slices.Repeat([]Passkey{{id, text, zeros(1023), text + text, -257, zeros(1024), zeros(16), true, 1 << 31, at, at, 63}}, MaxPasskeys)
 	if n := len(EncodeState(s)); n > MaxState {
 		t.Errorf("it has %d bytes, and MaxState is %d", n, MaxState)
 	}

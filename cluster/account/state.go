@@ -48,6 +48,8 @@ type State struct {
 	Invitation Invitation `cbor:"31,keyasint,omitzero"`
 	Tickets    Tickets    `cbor:"34,keyasint,omitzero"`
 	Passkeys   Passkeys   `cbor:"35,keyasint,omitzero"`
+
+	EndedProofs EndedProofs `cbor:"36,keyasint,omitzero"`
 }
 
 // validate checks what transitions rely on.
@@ -91,6 +93,7 @@ func (s *State) validate() error {
 	s.Management.validate(v)
 	s.Invitation.validate(v)
 	s.Tickets.validate(v)
+	s.EndedProofs.validate(v)
 	v.check(!s.Phantom || len(s.Access.Grants) == 0, "phantom", "has grants")
 	v.check(!s.Phantom || s.Enrolment.Mode == Unprotected && len(s.Enrolment.Lost) == 0,
 		"phantom", "has what only accounts have")

@@ -1,9 +1,6 @@
 package account
 
-import (
-	"slices"
-	"strings"
-)
+import "slices"
 
 // Suspend suspends an account or one of its credentials, or lifts the suspension. It needs no proof and no wait, because
 // it opens nothing: what is suspended proves nothing, and still counts as a factor. It needs feature level 4.
@@ -64,6 +61,9 @@ func (q *Suspend) decide(p Policy, s *State, c *Command) Decision {
 		n.WrongTexts = nil // some may be right now
 	}
 	d := changed(n, c, a)
+	if !q.Lift && q.Credential == "" {
+		d.endAllProofs(p, c, s, "")
+	}
 	d.tellOfSuspension(c, kind, q.Credential)
 	return d
 }
@@ -121,7 +121,7 @@ func (s *State) stopped(by string) bool {
 	if s.Suspended != 0 {
 		return true
 	}
-	id := strings.TrimPrefix(strings.TrimPrefix(by, devicePrefix), phonePrefix)
+	id := credentialOfChannel(by)
 	return slices.ContainsFunc(s.Suspensions, func(x Suspension) bool {
 		return x.Credential == id || sameSeed(s.Find(x.Credential), s.Find(id))
 	})

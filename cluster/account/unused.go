@@ -7,22 +7,51 @@ import "slices"
 //
 // On an account without a factor, anybody with a front-end's key can add one. It must not outlast that time, or its first
 // code would let them in next year. So it ends with the next credential that is added, and with the account's first factor.
+//
+// Whoever has seen the QR code can use it, so it also expires: with its invitation, or else after UnusedSeedLife.
 
 // endUnused removes the unused seeds, and returns them. Where policy lets anybody add a credential, ending them would
 // protect nothing, and they stay. s is the new state.
 func (s *State) endUnused(p Policy) (ended []Credential) {
-	for !p.OpenEnrolment {
-		i := slices.IndexFunc(s.Credentials, func(k Credential) bool { return k.Unused })
-		if i < 0 {
-			break
-		}
-		ended = append(ended, s.Credentials[i])
-		s.drop(p, i)
+	if p.OpenEnrolment {
+		return nil
 	}
-	return ended
+	return s.dropSeeds(p, func(k Credential) bool { return k.Unused })
 }
 
-// endedUnused adds an entry and a notice for each seed that endUnused has removed. d has a new state.
+// withSeedExpiries returns the state in which each unused seed has its expiry. A seed from before feature level 5 that no invitation
+// has shown gets its whole life from now: its owner may have scanned it long ago, and not have needed it yet.
+func (s *State) withSeedExpiries(at Time) *State {
+	lacksExpiry := func(k Credential) bool { return k.Unused && k.Expires == 0 }
+	if s == nil || !slices.ContainsFunc(s.Credentials, lacksExpiry) {
+		return s
+	}
+	n := *s
+	n.ownCredentials()
+	for i := range n.Credentials {
+		switch k := &n.Credentials[i]; {
+		case !lacksExpiry(*k):
+		case k.ID == n.Invitation.Credential:
+			k.Expires = n.Invitation.Expires
+		default:
+			k.Expires = max(at, n.Time) + UnusedSeedLife
+		}
+	}
+	return &n
+}
+
+func (c *Credential) hasExpired(at Time) bool { return c.Expires != 0 && at >= c.Expires }
+
+// expireUnusedSeeds gives a new unused seed its expiry, and removes those that have expired. d has a new state.
+func (d *Decision) expireUnusedSeeds(p Policy, c *Command) {
+	n := d.Next
+	n.Credentials = n.withSeedExpiries(n.Time).Credentials
+	if d.Entry != nil { // otherwise the removal would have no record. An expired seed matches no code meanwhile
+		d.endedUnused(c, n.dropSeeds(p, func(k Credential) bool { return k.hasExpired(n.Time) }))
+	}
+}
+
+// endedUnused adds an entry and a notice for each seed that was removed unused. d has a new state.
 func (d *Decision) endedUnused(c *Command, ended []Credential) {
 	if d.Entry == nil {
 		return

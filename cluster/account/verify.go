@@ -94,14 +94,14 @@ type Match struct {
 	Step       otp.Step `cbor:"2,keyasint"`
 }
 
-// match finds the credential of a match, or -1 if the attempt wasn't about it or the step is outside its window. The
-// window is computed again, so that a node that is slow or lies can't widen it.
+// match finds the credential of a match, or -1 if the attempt wasn't about it, it has expired, or the step is outside its window.
+// The window is computed again, so that a node that is slow or lies can't widen it.
 func (s *State) match(device string, m Match, at Time) int {
 	if device != "" && m.Credential != device {
 		return -1
 	}
 	i := s.index(m.Credential)
-	if i < 0 {
+	if i < 0 || s.Credentials[i].hasExpired(max(at, s.Time)) {
 		return -1
 	}
 	if k := &s.Credentials[i]; k.Wide && m.Step == otp.StepAt(int64(at), k.Params.Period) {
@@ -128,7 +128,7 @@ func (s *State) accept(p Policy, i int, step otp.Step, by *Command) {
 	s.ownCredentials()
 	c := &s.Credentials[i]
 	c.Watermark = step
-	c.LastUsed, c.Unused = s.Time, false
+	c.LastUsed, c.Unused, c.Expires = s.Time, false, 0
 	s.succeed()
 	for j := range s.Credentials {
 		if p.Level >= 4 && j != i && twin(c, &s.Credentials[j]) {

@@ -1,0 +1,62 @@
+package account
+
+import "slices"
+
+// makeRoom makes a place for a new sign-in. It drops the sign-ins that ended long ago and, if that isn't enough, the one that ended
+// first, or else an open one, which it returns. It is false if the feature level lets no open one go. Password resets have MaxResets
+// places, and never take those of others. s is the new state.
+func (s *State) makeRoom(p Policy, purpose Purpose) (displaced *SignIn, ok bool) {
+	kept := slices.DeleteFunc(slices.Clone(s.SignIns), func(x SignIn) bool { return s.Time-x.Expires >= KeepSignIns })
+	isReset, places := purpose == ForPasswordReset, MaxSignIns
+	if isReset {
+		places = MaxResets
+	}
+	var rivals []SignIn
+	for _, x := range kept {
+		if (x.Purpose == ForPasswordReset) == isReset {
+			rivals = append(rivals, x)
+		}
+	}
+	if len(rivals) < places {
+		s.SignIns = kept
+		return nil, true
+	}
+	leaving := firstEnded(rivals, s.Time)
+	if leaving == nil {
+		displaced = s.chooseDisplaced(p, purpose, rivals)
+		leaving = displaced
+	}
+	if leaving == nil {
+		return nil, false
+	}
+	s.SignIns = slices.DeleteFunc(kept, func(x SignIn) bool { return x.ID == leaving.ID })
+	return displaced, true
+}
+
+// firstEnded is nil if all sign-ins are open.
+func firstEnded(list []SignIn, now Time) (first *SignIn) {
+	for i := range list {
+		if x := &list[i]; !x.Open(now) && (first == nil || x.over() < first.over()) {
+			first = x
+		}
+	}
+	return first
+}
+
+// chooseDisplaced chooses the open sign-in that gives way to a new one; nil: none does. It is the oldest of the purpose that has the
+// most places, so that prompts which were abandoned in a browser end no sign-in to a VPN.
+func (s *State) chooseDisplaced(p Policy, purpose Purpose, open []SignIn) *SignIn {
+	if p.Level < levelSignInsMakeRoom {
+		i := slices.IndexFunc(open, func(x SignIn) bool { return x.Purpose == ForLegacy })
+		if p.Level < 4 || purpose != ForLegacy || i < 0 || len(s.deciders(&SignIn{})) > 0 {
+			return nil
+		}
+		return &open[i]
+	}
+	var places [len(purposeNames)]int
+	for _, x := range open {
+		places[x.Purpose]++
+	}
+	most := slices.Max(places[:])
+	return &open[slices.IndexFunc(open, func(x SignIn) bool { return places[x.Purpose] == most })]
+}

@@ -1,0 +1,83 @@
+package account
+
+import "slices"
+
+// Methods by which a sign-in can be finished. The names are in the API and in log entries: never change one.
+const (
+	methodPasskey    = "passkey"
+	methodOTP        = "otp"
+	methodPush       = "push"
+	methodPhone      = "phone"
+	methodBackupCode = "backup_code"
+)
+
+// Methods lists what can finish an open sign-in. It is never nil.
+//
+// A name without an account pretends to have some factors, always the same. An account without a factor that works lists otp, as
+// many such names do. A suspended account lists what it would have otherwise.
+func (s *State) Methods(p Policy, x *SignIn) []string {
+	has, options := s.workingFactors(p, x), s.Options(p, x)
+	methods := []string{}
+	if has.passkey && x.Challenge != nil {
+		methods = append(methods, methodPasskey)
+	}
+	if has.keysOnly || p.refusesCodesIn(x) {
+		return methods
+	}
+	hasOther := has.passkey || has.backupCodes || options.Devices || len(options.Phones) > 0
+	if has.seed || !hasOther {
+		methods = append(methods, methodOTP)
+	}
+	if options.Devices {
+		methods = append(methods, methodPush)
+	}
+	if len(options.Phones) > 0 {
+		methods = append(methods, methodPhone)
+	}
+	if has.backupCodes {
+		methods = append(methods, methodBackupCode)
+	}
+	return methods
+}
+
+// factorKinds says which kinds of factor an account can use. Options has its devices and phones.
+type factorKinds struct{ seed, passkey, backupCodes, keysOnly bool }
+
+func (s *State) workingFactors(p Policy, x *SignIn) factorKinds {
+	if s.Phantom {
+		return s.pretendedFactors(p)
+	}
+	return factorKinds{
+		seed: slices.ContainsFunc(s.Credentials, func(k Credential) bool {
+			return k.ID != x.Own && s.SuspendedAt(k.ID) == 0 && !k.hasExpired(x.Begun)
+		}),
+		passkey:     s.UsablePasskeys(p) > 0,
+		backupCodes: len(s.BackupCodes.Left) > 0 && s.SuspendedAt(BackupCodesID) == 0,
+		keysOnly:    s.Passkeys.Only,
+	}
+}
+
+// pretendedFactors derives the factors of a name without an account from its salt, so that no usual answer proves that a name is an
+// account.
+func (s *State) pretendedFactors(p Policy) factorKinds {
+	bits := digest("strongroom/phantom-factors/v1", string(s.Salt))
+	has := factorKinds{seed: true, backupCodes: bits&1 != 0, passkey: p.PasskeyRPID != "" && bits&2 != 0}
+	if has.passkey && s.PretendsApp(p) {
+		has.seed = bits&4 != 0
+		has.keysOnly = bits&(8|16) == 0
+	}
+	return has
+}
+
+// refusesCodesIn reports that policy lets only a passkey finish the sign-in.
+func (p PasskeyPolicy) refusesCodesIn(x *SignIn) bool {
+	return p.PasskeyRequired && x.Purpose != InvalidPurpose && x.Purpose != ForChange
+}
+
+// noteChannel remembers whether the newest code for a phone went by a call. x is of a new state.
+func (x *SignIn) noteChannel(phone string, isCall bool) {
+	x.Called = removed(x.Called, func(called string) bool { return called == phone })
+	if isCall {
+		x.Called = append(x.Called, phone)
+	}
+}

@@ -1,0 +1,38 @@
+package account
+
+import "slices"
+
+// endPendingWaysIn ends everything that could still open the account and isn't a factor: proofs, open sign-ins and grants, the
+// invitation, a recovery, unused seeds and unconfirmed phones. A reset, a completed recovery, keys only and a leaver's deletion call
+// it, so a new way in has to be added here and nowhere else. cause is for the log, such as "by a reset". d has a new state.
+func (d *Decision) endPendingWaysIn(p Policy, c *Command, former *State, spared, cause string) {
+	if p.Level < levelPendingWaysEnd {
+		return
+	}
+	n := d.Next
+	d.endAllProofs(p, c, former, spared)
+	d.endedUnused(c, n.dropSeeds(p, func(k Credential) bool { return k.Unused }))
+	n.dropPending()
+	n.Invitation = Invitation{}
+	if n.Access.Recovery.Running(n.Time) {
+		d.cancelRecovery(p, c, "", cause)
+	}
+}
+
+// dropSeeds removes some devices and authenticators, and returns them. s is the new state.
+func (s *State) dropSeeds(p Policy, isEnded func(Credential) bool) (ended []Credential) {
+	for {
+		i := slices.IndexFunc(s.Credentials, isEnded)
+		if i < 0 {
+			return ended
+		}
+		ended = append(ended, s.Credentials[i])
+		s.drop(p, i)
+	}
+}
+
+// refusesRecovery reports that only officers can open the account. Otherwise a recovery, for which a front-end's word is enough
+// evidence, would be a way round the invitation of a reset.
+func (s *State) refusesRecovery(p Policy, at Time) bool {
+	return !p.Recovery.Allow || p.Level >= levelPendingWaysEnd && s.awaitsOfficers(p, at)
+}

@@ -1,0 +1,139 @@
+package account
+
+import (
+	"slices"
+	"strings"
+
+	"strongroom.internal/hsm/message"
+)
+
+// EndedProofs counts how often earlier proofs were ended. A suspension that is lifted leaves no other trace, so without these
+// counters a front-end's session from before it would work again. They aren't times, because clocks get corrected.
+type EndedProofs struct {
+	All         uint64                  `cbor:"1,keyasint,omitempty"` // of every credential
+	Credentials []EndedCredentialProofs `cbor:"2,keyasint,omitempty"`
+}
+
+// EndedCredentialProofs counts how often the proofs of one credential were ended.
+type EndedCredentialProofs struct {
+	Credential string `cbor:"1,keyasint"`
+	Count      uint64 `cbor:"2,keyasint"`
+}
+
+func (e *EndedProofs) validate(v *validation) {
+	v.check(len(e.Credentials) <= maxSuspensions, "ended proofs", "too many")
+	for _, ended := range e.Credentials {
+		v.text("ended proofs", ended.Credential, 1, MaxID)
+	}
+}
+
+func (e *EndedProofs) countOf(credential string) uint64 {
+	for _, ended := range e.Credentials {
+		if ended.Credential == credential {
+			return ended.Count
+		}
+	}
+	return 0
+}
+
+// ProofGeneration is a text that changes whenever the proofs that were made with a credential end, and never comes back. It also
+// changes with a restore, which may have forgotten a suspension, and when the account is created again. It is empty while the
+// credential proves nothing.
+func (s *State) ProofGeneration(credential string) string {
+	if !s.canProve(credential) {
+		return ""
+	}
+	return salted(s.Salt, message.New("strongroom/proof-generation/v1", credential, message.Uint32(s.Epoch),
+		message.Uint64(s.EndedProofs.All), message.Uint64(s.EndedProofs.countOf(credential))))
+}
+
+// canProve reports whether the account has a credential, and neither a suspension nor keys only bars it.
+func (s *State) canProve(credential string) bool {
+	if s.Passkey(credential) != nil {
+		return !s.stopped(credential)
+	}
+	return s.has(credential) && !s.barred(credential)
+}
+
+// Prover is the id of the credential whose proof has finished a verified sign-in.
+func (x *SignIn) Prover() string { return credentialOfChannel(x.By) }
+
+// credentialOfChannel is the id of a channel's device or phone. The id of a credential stays as it is.
+func credentialOfChannel(channel string) string {
+	return strings.TrimPrefix(strings.TrimPrefix(channel, devicePrefix), phonePrefix)
+}
+
+// endAllProofs ends all earlier proofs for good, but that of the spared sign-in. Open sign-ins end too, because they began with a
+// password that somebody else may have. d has a new state.
+func (d *Decision) endAllProofs(p Policy, c *Command, former *State, spared string) {
+	if p.Level < levelProofsEndForGood {
+		return
+	}
+	n := d.Next
+	n.EndedProofs.All++
+	n.forgetVerified(spared)
+	n.TwoStep.Proved = 0
+	n.revoke(GrantReset)
+	n.revoke(GrantRecovery) // the recovery goes on, and can be asked for another grant
+	d.notify(c, n.cancelSignIns(former)...)
+}
+
+// endProofsOf ends the proofs that were made with one credential for good, but that of the spared sign-in. s is the new state.
+func (s *State) endProofsOf(credential, spared string) {
+	s.SignIns = removed(s.SignIns, func(x SignIn) bool {
+		return x.End == Verified && x.Prover() == credential && x.ID != spared
+	})
+	if g := s.Access.grant(GrantReset); g != nil && credentialOfChannel(g.By) == credential {
+		s.revoke(GrantReset)
+	}
+	count := s.EndedProofs.countOf(credential) + 1
+	others := removed(s.EndedProofs.Credentials, func(e EndedCredentialProofs) bool { return e.Credential == credential })
+	s.EndedProofs.Credentials = append(others, EndedCredentialProofs{credential, count})
+}
+
+// endProofsOfClosedCredentials ends the proofs of each credential that a command has suspended or removed. Apply calls it after
+// every command, so that no kind of command can forget it. s is the new state.
+func (s *State) endProofsOfClosedCredentials(former *State, c *Command) {
+	spared := ""
+	if c.ChangePassword != nil { // the owner needs the sign-in at hand to add a device in the place of those that are removed
+		spared = c.ChangePassword.SignIn
+	}
+	for _, credential := range s.closedSince(former) {
+		s.endProofsOf(credential, spared)
+	}
+	// A credential that is gone has no generation. Only the backup codes can come back under their id.
+	s.EndedProofs.Credentials = removed(s.EndedProofs.Credentials, func(e EndedCredentialProofs) bool {
+		return e.Credential != BackupCodesID && !s.has(e.Credential)
+	})
+}
+
+// closedSince lists the credentials that were suspended since the former state, those that share a seed with them, and the removed
+// ones that a sign-in or a grant names as its proof.
+func (s *State) closedSince(former *State) (closed []string) {
+	for _, suspension := range s.Suspensions {
+		if former.SuspendedAt(suspension.Credential) != 0 {
+			continue
+		}
+		closed = append(closed, suspension.Credential)
+		for i := range s.Credentials {
+			if k := &s.Credentials[i]; sameSeed(k, s.Find(suspension.Credential)) {
+				closed = append(closed, k.ID)
+			}
+		}
+	}
+	noteIfRemoved := func(credential string) {
+		if !s.has(credential) && former.has(credential) {
+			closed = append(closed, credential)
+		}
+	}
+	for i := range s.SignIns {
+		if x := &s.SignIns[i]; x.End == Verified {
+			noteIfRemoved(x.Prover())
+		}
+	}
+	if g := s.Access.grant(GrantReset); g != nil {
+		noteIfRemoved(credentialOfChannel(g.By))
+	}
+	slices.Sort(closed)
+	return slices.Compact(closed)
+}
