@@ -37,7 +37,10 @@ suspended credential proves nothing, and stops no deletion or recovery. A suspen
 Verifications say wrong and are charged; only the log says suspended. Every device and phone is told.
 
 What is suspended still counts as a factor, so nothing can be added in its place without a proof. A veto goes on working.
-Only an enroller can lift a suspension. The suspensions of an account and of its credentials are independent.`,
+Only an enroller can lift a suspension. The suspensions of an account and of its credentials are independent.
+
+From feature level 5 on, the proofs from before a suspension stay ended when it is lifted: see Proof. The suspension of an account also
+cancels its open sign-ins.`,
 		(*API).putSuspension),
 	op("POST /v1/accounts/{account}/vetoes", verifier|enroller, "veto", "Stop a deletion, a recovery or a reset", `
 For the link in your message about it. It works while the account is locked, and needs no device and no phone.`,
@@ -152,6 +155,9 @@ func (a *API) accountOf(c *call, state *account.State) (*wire.Account, error) {
 		if x := &state.SignIns[i]; x.Open(now) {
 			w.SignIns = append(w.SignIns, *wireSignIn(policy, state, x, now, 0))
 		}
+	}
+	for i := range w.Credentials {
+		w.Credentials[i].Generation = a.proofGeneration(state, w.Credentials[i].ID)
 	}
 	withManagement(w, policy, state, now)
 	if c.helps() {

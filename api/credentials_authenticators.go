@@ -211,7 +211,8 @@ func otpParams(r *wire.Authenticator) otp.Params {
 func wireAuthenticator(k *account.Credential) wire.Credential {
 	return wire.Credential{
 		ID: k.ID, Kind: wire.KindAuthenticator, Name: cmp.Or(k.Name, k.Label), State: wire.StateActive,
-		AddedAt: node.Moment(k.Added), UsedAt: node.Moment(k.LastUsed), Unused: k.Unused, DriftSeconds: driftOf(k),
+		AddedAt: node.Moment(k.Added), UsedAt: node.Moment(k.LastUsed), Unused: k.Unused, ExpiresAt: node.Moment(k.Expires),
+		DriftSeconds: driftOf(k),
 		Authenticator: &wire.Authenticator{
 			Issuer: k.Issuer, Type: k.Params.Mode.String(), Algorithm: k.Params.Hash.String(), Digits: int(k.Params.Digits),
 			Period: int(k.Params.Period),

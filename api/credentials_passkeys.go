@@ -76,7 +76,7 @@ func changeSubject(r *wire.PasskeyChange) (string, error) {
 }
 
 // passkeyOptions are those of an open sign-in that has a challenge.
-func passkeyOptions(c *call, p account.Policy, state *account.State, x *account.SignIn) *wire.PasskeyOptions {
+func (a *API) passkeyOptions(c *call, p account.Policy, state *account.State, x *account.SignIn) *wire.PasskeyOptions {
 	const publicKey = "public-key"
 	encode := base64.RawURLEncoding.EncodeToString
 	get := wire.PasskeyGet{Challenge: encode(x.Challenge.Sum), Timeout: int64(x.Expires - x.Begun), RPID: p.PasskeyRPID, UserVerification: "preferred"}
@@ -84,7 +84,11 @@ func passkeyOptions(c *call, p account.Policy, state *account.State, x *account.
 		get.UserVerification = "required"
 	}
 	for _, handle := range state.PasskeyHandles(p) {
-		get.AllowCredentials = append(get.AllowCredentials, wire.PasskeyDescriptor{Type: publicKey, ID: encode(handle)})
+		allowed := wire.PasskeyDescriptor{Type: publicKey, ID: encode(handle)}
+		if a.node.AtLevel(account.LevelPasskeyTransports) { // before, only pretended passkeys would have some
+			allowed.Transports = state.PasskeyTransports(handle).Names()
+		}
+		get.AllowCredentials = append(get.AllowCredentials, allowed)
 	}
 	w := &wire.PasskeyOptions{Tenant: c.Tenant, Account: c.Account, Serial: x.Challenge.Serial, Required: p.PasskeyRequired, Get: get}
 	if x.Purpose != account.ForChange {
@@ -126,6 +130,9 @@ func (a *API) addPasskey(ctx context.Context, c *call, r *wire.NewCredential) (*
 	q := &account.AddPasskey{
 		Name: r.Name, Challenge: r.Passkey.SignIn, ClientData: made.ClientDataJSON, Attestation: made.AttestationObject, SignIn: c.StepUp,
 		Invitation: c.invitation,
+	}
+	if a.node.AtLevel(account.LevelPasskeyTransports) {
+		q.Transports = account.ParseTransports(made.Transports)
 	}
 	if q.ID, err = a.node.NewID(); err != nil {
 		return nil, err

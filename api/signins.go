@@ -28,9 +28,9 @@ device, and use it once.
 
 With passkey, the answer has the options for the browser. Compute their challenge yourself before you pass them on.
 
-An account has at most eight open sign-ins, and two for a password reset. Then the answer is the problem limit. Cancel one, or wait
-until one expires, and ask again with a new Idempotency-Key. From feature level 4 on, a sign-in with the purpose legacy takes the place
-of the oldest such one instead, if the account has no trusted device.`,
+An account has at most eight open sign-ins, and two for a password reset. One more ends the oldest of the purpose that has the most,
+and asks no device. Below feature level 5 the answer can be the problem limit instead. Then cancel one, or wait until one expires, and
+ask again with a new Idempotency-Key.`,
 		(*API).beginSignIn).creating(),
 	op("GET /v1/accounts/{account}/sign-ins/{id}", verifier|helpdesk, "get-sign-in", "Read a sign-in, or wait for a decision", `
 With wait, the answer comes when the owner has decided, or after that many seconds. After allowed, the person
@@ -121,6 +121,7 @@ func (a *API) trustedAlready(ctx context.Context, c *call, r *wire.NewSignIn, pu
 		State: wire.SignInTrusted, Purpose: wireName(purpose.String()), Protection: state.Enrolment.Mode.String(), Device: r.Device,
 		Phones: []wire.PhoneChoice{}, BegunAt: a.node.Now().UTC().Truncate(time.Millisecond), Assurance: answer.Assurance,
 		Method: answer.Method, Credential: answer.Credential, Issued: answer.Issued, Entry: answer.Entry,
+		Proof: a.proofOf(state, answer.Credential, purpose),
 	}, nil
 }
 
@@ -199,8 +200,9 @@ func (a *API) signInOf(c *call, state *account.State, id string, entry int64) (*
 	now := max(state.Time, a.node.Time())
 	w := wireSignIn(policy, state, x, now, entry)
 	if x.Challenge != nil && x.Open(now) && policy.PasskeyRPID != "" {
-		w.Passkey = passkeyOptions(c, policy, state, x)
+		w.Passkey = a.passkeyOptions(c, policy, state, x)
 	}
+	w.Proof = a.proofOfSignIn(state, x)
 	return w, nil
 }
 
@@ -211,6 +213,9 @@ func wireSignIn(p account.Policy, state *account.State, x *account.SignIn, now a
 		Nonce: x.Nonce, Device: wireNewDevice(x.Device), Place: wirePlace(x.Place), Devices: options.Devices,
 		Phones: phoneChoices(options.Phones), BegunAt: node.Moment(x.Begun), ExpiresAt: node.Moment(x.Expires),
 		EndedAt: node.Moment(x.Ended), Reason: x.Reason.String(), Entry: entry,
+	}
+	if x.Open(now) {
+		w.Methods, w.Asked = state.Methods(p, x), options.Devices && !x.Quiet
 	}
 	if w.State == wire.SignInExpired {
 		w.EndedAt = w.ExpiresAt

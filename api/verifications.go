@@ -129,6 +129,9 @@ func (a *API) prove(ctx context.Context, c *call, r *wire.Verification) (*wire.A
 	if !answer.Replayed {
 		a.metrics.accepted.WithLabelValues(answer.Method).Inc()
 	}
+	if r.SignIn != "" {
+		return a.addProof(ctx, c, r.SignIn, answer)
+	}
 	return answer, nil
 }
 

@@ -14,9 +14,9 @@ import (
 // not, the sign-in waits for a code. Nodes don't remember challenges, so the same signature is right again. Take the
 // challenge from your own session, never from the device, and use it once. With passkey, the answer has the options for
 // the browser. Compute their challenge yourself before you pass them on. An account has at most eight open sign-ins,
-// and two for a password reset. Then the answer is the problem limit. Cancel one, or wait until one expires, and ask
-// again with a new Idempotency-Key. From feature level 4 on, a sign-in with the purpose legacy takes the place of the
-// oldest such one instead, if the account has no trusted device.
+// and two for a password reset. One more ends the oldest of the purpose that has the most, and asks no device. Below
+// feature level 5 the answer can be the problem limit instead. Then cancel one, or wait until one expires, and ask
+// again with a new Idempotency-Key.
 func (c *Client) BeginSignIn(ctx context.Context, account string, r wire.NewSignIn) (*wire.SignIn, error) {
 	return ask[wire.SignIn](ctx, c, "POST", "/v1/accounts/{account}/sign-ins", r, account)
 }
@@ -96,7 +96,8 @@ func (c *Client) DeleteAccount(ctx context.Context, account string) (*wire.Answe
 // stops no deletion or recovery. A suspended account accepts no proof of any kind. Verifications say wrong and are
 // charged; only the log says suspended. Every device and phone is told. What is suspended still counts as a factor, so
 // nothing can be added in its place without a proof. A veto goes on working. Only an enroller can lift a suspension.
-// The suspensions of an account and of its credentials are independent.
+// The suspensions of an account and of its credentials are independent. From feature level 5 on, the proofs from before
+// a suspension stay ended when it is lifted: see Proof. The suspension of an account also cancels its open sign-ins.
 func (c *Client) PutSuspension(ctx context.Context, account string, r wire.AccountSuspension) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "PUT", "/v1/accounts/{account}/suspension", r, account)
 }
@@ -146,8 +147,8 @@ func (c *Client) Invite(ctx context.Context, account string, r wire.NewInvitatio
 }
 
 // ResetAccounts proposes to reset or unlock managed accounts. Officers decide the proposal. A reset ends the
-// credentials, open sign-ins and the lock, and makes an invitation for 7 days. The remaining devices and phones and the
-// webhook are told, with the token of a veto.
+// credentials, earlier proofs, open sign-ins, a recovery and the lock, and makes an invitation for 7 days. The webhook
+// and all devices and phones, also those that the reset ends, are told, with the token of a veto.
 func (c *Client) ResetAccounts(ctx context.Context, r wire.Resets) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/resets", r)
 }

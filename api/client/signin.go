@@ -14,6 +14,16 @@ type Prompt struct {
 	Address string // the IP address of the person; any other text is left out
 }
 
+// TakesNoCode reports that the cluster says that nothing can finish a sign-in of AskForCode: the account or its tenant takes only
+// passkeys. Tell the person so, and don't ask.
+func TakesNoCode(x *wire.SignIn) bool { return x.Methods != nil && len(x.Methods) == 0 }
+
+// AnswersPrompt reports that an answer is accepted, and isn't that of a sign-in with another purpose than AskForCode gives it. A
+// sign-in for a change takes codes even if the tenant requires passkeys.
+func AnswersPrompt(a *wire.Answer) bool {
+	return a.Outcome == wire.Accepted && (a.Proof == nil || a.Proof.Purpose == wire.PurposeLegacy)
+}
+
 // AskForCode begins a sign-in for software that has only one field for a code. The trusted devices show a code after Allow. If
 // there is none, a phone gets a text message. Send the id of the sign-in with the code.
 func (c *Client) AskForCode(ctx context.Context, p Prompt) (*wire.SignIn, error) {

@@ -63,7 +63,11 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (h *Handler) begin(ctx context.Context, q request) (bool, error) {
-	_, err := h.Cluster.AskForCode(ctx, client.Prompt{Account: q.User, Service: h.Service, Address: q.Address})
+	signIn, err := h.Cluster.AskForCode(ctx, client.Prompt{Account: q.User, Service: h.Service, Address: q.Address})
+	if err == nil && client.TakesNoCode(signIn) {
+		h.Log.Info("refused", "why", "the account or its tenant takes only passkeys, or there is no such account")
+		return false, nil
+	}
 	return err == nil, err
 }
 

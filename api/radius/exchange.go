@@ -68,6 +68,9 @@ func (x exchange) decide(ctx context.Context, request *layeh.Packet) reply {
 	if err != nil {
 		return x.refused(err)
 	}
+	if client.TakesNoCode(signIn) {
+		return x.reject("the account or its tenant takes only passkeys, or there is no such account", "entry", signIn.Entry)
+	}
 	x.note("Access-Challenge", "entry", signIn.Entry)
 	return reply{code: layeh.CodeAccessChallenge, prompt: "Enter your code", state: x.state(a.name, signIn.ID)}
 }
@@ -107,13 +110,16 @@ func (x exchange) verify(ctx context.Context, name string, person Person, proof 
 		return x.refused(err)
 	}
 	// Done: the code is right, and the gateway has checked the password before it.
-	if v.Outcome == wire.Accepted || v.Outcome == wire.Done && !proof.PasswordAndCode.IsZero() {
+	if client.AnswersPrompt(v) || v.Outcome == wire.Done && !proof.PasswordAndCode.IsZero() {
 		x.note("Access-Accept", "entry", v.Entry)
 		return reply{code: layeh.CodeAccessAccept, attributes: x.from.attributes(person.Groups)}
 	}
 	why := v.Outcome
-	if why == wire.Wrong {
+	switch why {
+	case wire.Wrong:
 		why = x.whyWrong(ctx, person.Account)
+	case wire.Accepted:
+		why = "the State names a sign-in that no gateway has begun"
 	}
 	if proof.SignIn != "" && (v.Outcome == wire.Wrong || v.Outcome == wire.Spent || v.Outcome == wire.Expired) {
 		// The sign-in and the code that was sent for it are still good.

@@ -36,12 +36,14 @@
     const key = /** @type {PublicKeyCredential} */ (await asked.catch((error) => {
       throw Date.now() - began >= patience ? new DOMException("", "TimeoutError") : error;
     }));
-    /** @type {Record<string, string>} */
+    /** @type {Record<string, string | string[]>} */
     const response = {};
     for (const name of ["clientDataJSON", "attestationObject", "authenticatorData", "signature", "userHandle"]) {
       const bytes = Reflect.get(key.response, name);
       if (bytes) response[name] = encode(bytes);
     }
+    const transports = Reflect.get(key.response, "getTransports")?.call(key.response);
+    if (transports) response.transports = transports;
     return JSON.stringify({ id: key.id, rawId: key.id, type: key.type, response });
   };
 

@@ -122,17 +122,23 @@ func (k *CSRF) Token(browser string) string {
 	return base64.RawURLEncoding.EncodeToString(mac.Sum(nil))
 }
 
-// ReadForm parses a form of at most 128 KiB, and reports whether it has this browser's token.
+// MaxForm is the size of the largest form in bytes. A new passkey can have 32 KiB, and a form can carry it sealed.
+const MaxForm = 128 << 10
+
+// ReadForm parses a URL-encoded form of at most MaxForm bytes, and reports whether it has this browser's token.
 func (k *CSRF) ReadForm(w http.ResponseWriter, r *http.Request, browser string) bool {
-	r.Body = http.MaxBytesReader(w, r.Body, 128<<10) // a new passkey can have 32 KiB, and a form can carry it sealed
+	r.Body = http.MaxBytesReader(w, r.Body, MaxForm)
 	return r.ParseForm() == nil && browser != "" && hmac.Equal([]byte(r.PostForm.Get("csrf")), []byte(k.Token(browser)))
 }
 
-// Once gives a call the Idempotency-Key of the request's form, so that a form that is sent twice acts once.
+// Once gives a call an Idempotency-Key that follows from the request's form, so that a form that is sent twice acts once. The form
+// must have been read. The sender chooses the form's key, so the route and the link are a part of the result: otherwise a key that is
+// used twice would show which names have an account.
 func Once(r *http.Request) context.Context {
-	key := r.PostFormValue("key")
+	key := r.PostForm.Get("key")
 	if key == "" || len(key) > 64 {
 		return r.Context()
 	}
-	return client.WithIdempotencyKey(r.Context(), key)
+	sum := sha256.Sum256(fmt.Appendf(nil, "strongroom/form-key/v1 %q %q %q", r.URL.Path, r.PostForm.Get("link"), key))
+	return client.WithIdempotencyKey(r.Context(), base64.RawURLEncoding.EncodeToString(sum[:]))
 }

@@ -42,7 +42,10 @@ type Credential struct {
 	SuspendedAt time.Time `json:"suspended_at,omitzero"`
 	// From then on it proves nothing. Absent: it doesn't end by itself.
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
-	// An authenticator whose seed was shown, and of which no code was right yet. It is no factor.
+	// Changes whenever the proofs that were made with it end: see Proof. Absent while it proves nothing, and below feature level 5.
+	Generation string `json:"generation,omitzero" example:"5f1b7c0de2a94c3880d6b1a7e49f2c35"`
+	// An authenticator whose seed was shown, and of which no code was right yet. It is no factor. It expires with its invitation, or
+	// else after 30 days.
 	Unused bool `json:"unused,omitzero"`
 	// How far the clock of a device or authenticator is ahead, as three codes in a row have shown. Negative: it is behind.
 	DriftSeconds int `json:"drift_seconds,omitzero"`

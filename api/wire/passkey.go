@@ -82,6 +82,8 @@ type PasskeyCreate struct {
 type PasskeyDescriptor struct {
 	Type string `json:"type" enum:"public-key"`
 	ID   string `json:"id"`
+	// How the browser can reach the passkey, as it said when the passkey was created.
+	Transports []string `json:"transports,omitzero" enum:"usb,nfc,ble,smart-card,hybrid,internal"`
 }
 
 // PasskeyEntity is the relying party or the user. You can replace the names with those that people know.
@@ -137,6 +139,8 @@ type PasskeyPolicy struct {
 // PasskeyResponse has the decoded members of what a browser returns. Those that it doesn't have are empty.
 type PasskeyResponse struct {
 	ID, ClientDataJSON, AttestationObject, AuthenticatorData, Signature, UserHandle []byte
+	// Transports are those of a new passkey.
+	Transports []string
 }
 
 var errPasskeyResponse = errors.New("must be a PublicKeyCredential as JSON.stringify writes it, with its bytes in base64url")
@@ -152,6 +156,7 @@ func ParsePasskeyResponse(text string) (r PasskeyResponse, err error) {
 			AuthenticatorData string `json:"authenticatorData"`
 			Signature         string `json:"signature"`
 			UserHandle        string `json:"userHandle"`
+			Transports        any    `json:"transports"` // only a hint, so one of another form is ignored
 		} `json:"response"`
 	}
 	err = Unmarshal([]byte(text), &form)
@@ -163,7 +168,12 @@ func ParsePasskeyResponse(text string) (r PasskeyResponse, err error) {
 	x := &form.Response
 	r = PasskeyResponse{
 		decode(cmp.Or(form.RawID, form.ID)), decode(x.ClientDataJSON), decode(x.AttestationObject), decode(x.AuthenticatorData),
-		decode(x.Signature), decode(x.UserHandle),
+		decode(x.Signature), decode(x.UserHandle), nil,
+	}
+	transports, _ := x.Transports.([]any)
+	for _, transport := range transports {
+		name, _ := transport.(string)
+		r.Transports = append(r.Transports, name)
 	}
 	if err != nil || len(r.ClientDataJSON) == 0 {
 		return PasskeyResponse{}, errPasskeyResponse

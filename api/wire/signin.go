@@ -62,6 +62,13 @@ type SignIn struct {
 	// The account has trusted devices. They ask their owner, and show codes. An authenticator is none, so offer the field for
 	// the code in any case. Always false if the state is trusted.
 	Devices bool `json:"devices"`
+	// The trusted devices were told to ask their owner. If the account has some and this is absent, tell the person to take the code
+	// from a device's settings.
+	Asked bool `json:"asked,omitzero"`
+	// What can finish the sign-in, while it is open. Offer nothing else. If it is empty, nothing can: the account or the tenant takes only
+	// passkeys. A name without an account pretends to have some, and an account without a factor that works lists otp. Absent in the
+	// answers of release 1.6. New values can be added.
+	Methods []string `json:"methods,omitzero" enum:"passkey,otp,push,phone,backup_code"`
 	// The phones to which a code can be sent.
 	Phones  []PhoneChoice `json:"phones"`
 	BegunAt time.Time     `json:"begun_at"`
@@ -78,6 +85,8 @@ type SignIn struct {
 	Credential string `json:"credential,omitzero"`
 	// If the state is trusted: the browser's next token.
 	Issued *Issued `json:"issued,omitzero"`
+	// If the state is trusted or finished.
+	Proof *Proof `json:"proof,omitzero"`
 	// If you asked for them, and the sign-in is open.
 	Passkey *PasskeyOptions `json:"passkey,omitzero"`
 	// The index of the entry in the key-usage log, if something was done.

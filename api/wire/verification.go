@@ -55,6 +55,8 @@ type Answer struct {
 	// The credential whose proof was accepted.
 	Credential string  `json:"credential,omitzero" example:"c4tq7m2zyh5wn8kd"`
 	Issued     *Issued `json:"issued,omitzero"`
+	// If an accepted proof has finished a sign-in.
+	Proof *Proof `json:"proof,omitzero"`
 	// A C2SP tlog-proof of the entry. Absent if no checkpoint came in time: ask for it later.
 	Receipt    string      `json:"receipt,omitzero"`
 	Protection *Protection `json:"protection,omitzero"`

@@ -114,6 +114,9 @@ func (l *pamLogin) run(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		if client.TakesNoCode(x) {
+			return term.WithExit(term.ExitRefused, fmt.Errorf("account %q: it or its tenant takes only passkeys, or there is no such account", l.Account))
+		}
 		signIn = x.ID
 	}
 	why := "the text has a form that isn't accepted here"
