@@ -1,8 +1,8 @@
 // Package privacyidea answers the calls that privacyIDEA's plugins make: /validate/check and its companions.
 //
 // The plugin's host checks the password. A call without a transaction_id begins a sign-in, whatever its pass is, and the answer is
-// a challenge with the sign-in's id as its transaction_id. A call with that id and a code is a verification. The cluster has all
-// the state, so any connector can answer any call.
+// a challenge with a transaction_id that is bound to the account. A call with that id and a code is a verification. The cluster
+// has all the state, so any connector can answer any call.
 //
 // A pass without a transaction_id is never read. It may be a password, also if it looks like a code. And a code that belongs to
 // no sign-in would pass although the owner has denied the sign-in.
@@ -51,7 +51,7 @@ func (h *Handler) answer(w http.ResponseWriter, r *http.Request) reply {
 		return failure(http.StatusForbidden, "The second-factor service doesn't know this caller. An administrator has to check the "+
 			"secret in the plugin's URL, and the networks in the connector's configuration.")
 	}
-	x := exchange{cluster: h.Cluster, service: from.Service, log: h.Log.With("service", from.Service, "caller", caller.Addr())}
+	x := exchange{cluster: h.Cluster, from: from, log: h.Log.With("service", from.Service, "caller", caller.Addr())}
 	switch r.Method + " " + call {
 	case "POST auth":
 		return reply{token: true}
@@ -66,6 +66,13 @@ func (h *Handler) answer(w http.ResponseWriter, r *http.Request) reply {
 	if x.request, err = readRequest(r, from); err != nil {
 		x.log.Info("invalid", "why", err)
 		return failure(http.StatusBadRequest, "The second-factor service can't use this request: "+err.Error()+".")
+	}
+	if x.transaction != "" {
+		var isOwn bool
+		if x.signIn, isOwn = from.openTransaction(x.account, x.transaction); !isOwn {
+			x.log.Warn(reject, "why", "the transaction id wasn't given out for this account")
+			return verdict(wire.Ended)
+		}
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), askTimeout)
 	defer cancel()
@@ -89,18 +96,23 @@ func route(r *http.Request) (secret, call string) {
 type exchange struct {
 	request
 	cluster *client.Client
-	service string
+	from    Client
+	signIn  string // of the transaction id; empty before the challenge
 	log     hclog.Logger
 }
 
 // begin begins a sign-in. The person reads preface before the question.
 func (x exchange) begin(ctx context.Context, preface string) reply {
-	signIn, text, err := x.cluster.AskForCodeAndReport(ctx, client.Prompt{Account: x.account, Service: x.service, Address: x.address})
+	signIn, text, err := x.cluster.AskForCodeAndReport(ctx, client.Prompt{Account: x.account, Service: x.from.Service, Address: x.address})
 	if err != nil {
 		return x.refused(err)
 	}
+	if client.TakesNoCode(signIn) {
+		x.log.Info(reject, "why", "the account or its tenant takes only passkeys, or there is no such account", "entry", signIn.Entry)
+		return reply{authentication: reject, message: "Only a passkey signs this name in, and passkeys don't work here. Check the name, or ask your help desk."}
+	}
 	x.log.Info(challenge, "entry", signIn.Entry)
-	return reply{authentication: challenge, signIn: signIn.ID, message: preface + question(signIn, text)}
+	return reply{authentication: challenge, transaction: x.from.sealTransaction(x.account, signIn.ID), message: preface + question(signIn, text)}
 }
 
 func (x exchange) verify(ctx context.Context) reply {
@@ -116,6 +128,9 @@ func (x exchange) verify(ctx context.Context) reply {
 	}
 	if answer.Outcome == wire.Ended && x.timedOut(ctx) {
 		return x.begin(ctx, "That took too long. ")
+	}
+	if answer.Outcome == wire.Accepted && !client.AnswersPrompt(answer) {
+		answer.Outcome = wire.Ended
 	}
 	r, why := verdict(answer.Outcome), answer.Outcome
 	if why == wire.Wrong {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
 
 	"strongroom.internal/api/web"
@@ -17,7 +18,7 @@ type reply struct {
 	status         int    // of a failure; 0 otherwise
 	authentication string // of a decision or a challenge
 	message        string // plugins show it to the person, so it has nothing of the request
-	signIn         string // of a challenge
+	transaction    string // the id of a challenge
 	token          bool   // it answers /auth
 	pending        bool   // it answers a poll: Allow alone finishes no sign-in, so there is nothing to wait for
 }
@@ -47,8 +48,12 @@ func verdict(outcome string) reply {
 func question(x *wire.SignIn, text *wire.Answer) string {
 	const instead = " Enter the code of your authenticator or a backup code, or start again later. Messages for earlier sign-ins don't work here."
 	switch {
+	case x.Devices && !x.Asked && x.Methods != nil:
+		return "Your devices weren't asked this time. Enter the code from a device's settings, or the code of your authenticator."
 	case x.Devices:
 		return "Allow the sign-in on your device and enter the code that it shows, or enter the code of your authenticator."
+	case len(x.Phones) == 0 && slices.Equal(x.Methods, []string{wire.MethodBackupCode}):
+		return "Enter one of your backup codes."
 	case len(x.Phones) == 0:
 		return "Enter the code of your authenticator."
 	case text == nil:
@@ -83,11 +88,11 @@ func (r reply) body(now time.Time) object {
 	case r.pending:
 		detail["challenge_status"] = "pending"
 	case r.authentication == challenge:
-		detail["transaction_id"], detail["transaction_ids"] = r.signIn, []string{r.signIn}
+		detail["transaction_id"], detail["transaction_ids"] = r.transaction, []string{r.transaction}
 		detail["messages"], detail["preferred_client_mode"] = []string{r.message}, "interactive"
-		// With the type push, the module for simpleSAMLphp would offer to wait for Allow.
+		// With the type push, some plugins would offer to wait for Allow.
 		detail["multi_challenge"] = []object{{
-			"type": "totp", "client_mode": "interactive", "serial": "strongroom", "transaction_id": r.signIn, "message": r.message,
+			"type": "totp", "client_mode": "interactive", "serial": "strongroom", "transaction_id": r.transaction, "message": r.message,
 		}}
 	}
 	return object{"jsonrpc": "2.0", "id": 1, "time": now.Unix(), "result": result, "detail": detail}

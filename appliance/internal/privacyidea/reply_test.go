@@ -40,7 +40,7 @@ func TestOnlyAcceptedGivesATrueValue(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.OneOf(rapid.String(), rapid.StringMatching(`(?i) ?accept(ed)? ?`)).Draw(t, "text")
 		check(t, text)
-		for _, r := range []reply{{}, {pending: true}, {authentication: challenge, signIn: text, message: text}} {
+		for _, r := range []reply{{}, {pending: true}, {authentication: challenge, transaction: text, message: text}} {
 			if got := result(t, r, time.Unix(0, 0)); got["value"] != false || got["authentication"] == accept {
 				t.Fatalf("%+v gives %v", r, got)
 			}

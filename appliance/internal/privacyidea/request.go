@@ -16,17 +16,17 @@ import (
 
 // request is what a plugin asks about a person.
 type request struct {
-	account string
-	pass    wire.Secret
-	signIn  string // empty before the challenge
-	address string // of the person; the client leaves out what is no IP address
+	account     string
+	pass        wire.Secret
+	transaction string // its id; empty before the challenge
+	address     string // of the person; the client leaves out what is no IP address
 }
 
-// Limits in bytes. Those of names and ids are the API's.
+// Limits in bytes. That of names is the API's.
 const (
-	maxBody    = 16 << 10
-	maxAccount = 128
-	maxSignIn  = 64
+	maxBody        = 16 << 10
+	maxAccount     = 128
+	maxTransaction = 64
 )
 
 // readRequest reads a form, URL-encoded or multipart. The query doesn't count, and other fields are ignored. Errors quote nothing
@@ -52,7 +52,7 @@ func readRequest(r *http.Request, from Client) (request, error) {
 	}
 	q := request{
 		account: typed.StripDomain(form["user"], from.StripDomains), pass: wire.NewSecret(form["pass"]),
-		signIn: cmp.Or(form["transaction_id"], form["state"]), address: cmp.Or(form["client"], form["clientip"]),
+		transaction: cmp.Or(form["transaction_id"], form["state"]), address: cmp.Or(form["client"], form["clientip"]),
 	}
 	isText := utf8.ValidString(q.account)
 	if from.LowerCase {
@@ -61,8 +61,8 @@ func readRequest(r *http.Request, from Client) (request, error) {
 	switch realm := form["realm"]; {
 	case !isText || q.account == "" || len(q.account) > maxAccount:
 		return request{}, fmt.Errorf("its form must have the field user, with 1 to %d bytes in UTF-8", maxAccount)
-	case len(q.signIn) > maxSignIn || strings.ContainsFunc(q.signIn, func(c rune) bool { return (c < '0' || c > '9') && (c < 'a' || c > 'z') }):
-		return request{}, fmt.Errorf("transaction_id must have at most %d small letters and digits, so start the sign-in again", maxSignIn)
+	case len(q.transaction) > maxTransaction || strings.ContainsFunc(q.transaction, func(c rune) bool { return (c < '0' || c > '9') && (c < 'a' || c > 'z') }):
+		return request{}, fmt.Errorf("transaction_id must have at most %d small letters and digits, so start the sign-in again", maxTransaction)
 	case realm != "" && !slices.ContainsFunc(from.StripDomains, func(d string) bool { return strings.EqualFold(d, realm) }):
 		// Ann of another realm is another person.
 		return request{}, errors.New("an administrator has to empty the plugin's realm, or add it to the connector's strip_domains")

@@ -42,7 +42,7 @@ func TestARequestNamesOneAccount(t *testing.T) {
 		{plain, "user=" + strings.Repeat("a", maxAccount+1), "", "128"},
 		{plain, "user=ann&user=bob", "", "twice"},
 		{plain, "user=ann&transaction_id=..", "", "transaction_id"},
-		{plain, "user=ann&state=" + strings.Repeat("a", maxSignIn+1), "", "64"},
+		{plain, "user=ann&state=" + strings.Repeat("a", maxTransaction+1), "", "64"},
 		{plain, "user=ann&pass=%zz", "", "must be a form"},
 	} {
 		got, err := readRequest(post("/?user=eve", urlEncoded, c.body), c.from)
@@ -95,7 +95,7 @@ func FuzzReadRequest(f *testing.F) {
 	f.Add("multipart/form-data; boundary=b", "--b\r\nContent-Disposition: form-data; name=\"user\"\r\n\r\nann\r\n--b--\r\n", false)
 	f.Fuzz(func(t *testing.T, contentType, body string, twice bool) {
 		q, err := readRequest(post("/", contentType, body[:min(len(body), maxBody)]), Client{DoubleEncoded: twice, LowerCase: true})
-		if err == nil && (q.account == "" || len(q.account) > maxAccount || !utf8.ValidString(q.account) || len(q.signIn) > maxSignIn) {
+		if err == nil && (q.account == "" || len(q.account) > maxAccount || !utf8.ValidString(q.account) || len(q.transaction) > maxTransaction) {
 			t.Errorf("read %+v", q)
 		}
 	})
