@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/radius"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/config"
@@ -64,19 +65,29 @@ func readAuthorities(path string) (*x509.CertPool, error) {
 }
 
 // ldapForRadius is a radius.Directory.
-type ldapForRadius struct{ *directory.Directory }
+type ldapForRadius struct {
+	*directory.Directory
+	cluster *client.Client
+}
 
 func (d ldapForRadius) Find(ctx context.Context, name string) (radius.Person, error) {
-	return radiusPerson(d.Directory.Find(ctx, name))
+	person, err := d.Directory.Find(ctx, name)
+	return d.findRadiusPerson(ctx, person, err)
 }
 
 func (d ldapForRadius) Authenticate(ctx context.Context, name string, password wire.Secret) (radius.Person, error) {
-	return radiusPerson(d.Directory.Authenticate(ctx, name, password))
+	person, err := d.Directory.Authenticate(ctx, name, password)
+	return d.findRadiusPerson(ctx, person, err)
 }
 
-func radiusPerson(p directory.Person, err error) (radius.Person, error) {
+// findRadiusPerson adds the account to an answer of the directory.
+func (d ldapForRadius) findRadiusPerson(ctx context.Context, p directory.Person, err error) (radius.Person, error) {
 	if refusal, refused := errors.AsType[directory.Refusal](err); refused {
 		return radius.Person{Refused: string(refusal)}, nil
 	}
-	return radius.Person{Account: p.Account, Groups: p.Groups}, err
+	if err != nil {
+		return radius.Person{}, err
+	}
+	account, err := p.FindAccount(ctx, d.cluster)
+	return radius.Person{Account: account, Groups: p.Groups}, err
 }

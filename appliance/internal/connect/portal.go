@@ -49,6 +49,9 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 	if c.Directory != nil {
 		s.watch("directory", c.Directory.Ready)
 	}
+	if c.EnrolWithPassword && !c.Directory.HasOneNameEach() {
+		s.log.Warn("enrol_with_password offers nothing to people whom the filter finds by several names: set account_attribute in [ldap]")
+	}
 	c.Cluster, c.Log = s.cluster, s.log
 	pages, err := portal.New(c)
 	if err != nil {

@@ -41,11 +41,13 @@ func openRadius(s *service, path string) (func(context.Context) error, error) {
 	if err := s.connect(cfg.serviceConfig, (*client.Client).CanVerify); err != nil {
 		return nil, err
 	}
+	var people radius.Directory
 	if cfg.directory != nil {
 		s.watch("directory", cfg.directory.Ready)
+		people = ldapForRadius{cfg.directory, s.cluster}
 	}
 	server, err := radius.New(radius.Config{
-		Cluster: s.cluster, Clients: cfg.clients, Directory: cfg.directory, Log: s.log, Count: func(outcome string) { s.count(outcome, 1) },
+		Cluster: s.cluster, Clients: cfg.clients, Directory: people, Log: s.log, Count: func(outcome string) { s.count(outcome, 1) },
 	})
 	return func(ctx context.Context) error { return serveRadius(ctx, server, cfg.listen, s.log) }, err
 }
@@ -72,7 +74,7 @@ func serveRadius(ctx context.Context, server *radius.Server, addresses []netip.A
 type radiusConfig struct {
 	serviceConfig
 	listen    []netip.AddrPort
-	directory radius.Directory // nil without [ldap]
+	directory *directory.Directory // nil without [ldap]
 	clients   []radius.Client
 }
 
@@ -111,10 +113,10 @@ func readRadiusConfig(path string) (*radiusConfig, error) {
 		t.problem("credentials: is needed, a directory")
 	}
 	if k.Exists("ldap") {
-		c.directory = ldapForRadius{readDirectory(t)}
+		c.directory = readDirectory(t)
 	}
 	for _, gateway := range t.tables("clients", radiusClientKeys...) {
-		c.clients = append(c.clients, readRadiusClient(gateway, c.directory != nil))
+		c.clients = append(c.clients, readRadiusClient(gateway, k.Exists("ldap")))
 	}
 	if !k.Exists("clients") {
 		t.problem("clients: at least one table [[clients]] is needed")

@@ -23,7 +23,7 @@ type Config struct {
 	BindPassword     wire.Secret
 	BaseDN           string
 	Filter           string // RFC 4515, with {name} for the name
-	AccountAttribute string // its value names the account; empty: the name does
+	AccountAttribute string // its value names the account; empty: the attribute that Filter compares with the name does
 	MailAttribute    string // empty: mail
 }
 

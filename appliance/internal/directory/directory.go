@@ -36,6 +36,8 @@ const (
 	errAmbiguous Refusal = "the directory has several people with this name"
 	errPassword  Refusal = "the directory refuses the password"
 	errAccount   Refusal = "the person's account_attribute must have one value of 1 to 128 bytes of text"
+
+	errSharedAccount Refusal = "the directory has several people with this value of account_attribute"
 )
 
 // serverTimeout bounds all steps with one server, so that a server that hangs leaves time for another.
@@ -59,7 +61,7 @@ func (d *Directory) Find(ctx context.Context, name string) (p Person, err error)
 	err = d.ask(ctx, func(conn *ldap.Conn) error {
 		entry, err := d.search(conn, name)
 		if err == nil {
-			p, err = personOf(entry, name, d.config.AccountAttribute)
+			p, err = d.identify(conn, entry, name)
 		}
 		return err
 	})
@@ -82,7 +84,10 @@ func (d *Directory) Authenticate(ctx context.Context, name string, password wire
 		err = conn.Bind(entry.DN, password.Reveal())
 		switch {
 		case err == nil:
-			p, err = personOf(entry, name, d.config.AccountAttribute)
+			if err := d.bind(conn); err != nil { // the person may not be allowed to see other entries
+				return fmt.Errorf("signing in with bind_dn and bind_password_file: %w", plain(err))
+			}
+			p, err = d.identify(conn, entry, name)
 			return err
 		case ldap.IsErrorWithCode(err, ldap.LDAPResultInvalidCredentials):
 			return errPassword
@@ -167,10 +172,15 @@ func (d *Directory) bind(conn *ldap.Conn) error {
 
 // search finds the only entry of a name.
 func (d *Directory) search(conn *ldap.Conn, name string) (*ldap.Entry, error) {
-	if d.config.AccountAttribute == "" {
-		return d.only(conn, d.config.filter(name), groupAttribute)
+	if d.config.AccountAttribute != "" {
+		return d.only(conn, d.config.filter(name), groupAttribute, d.config.AccountAttribute)
 	}
-	return d.only(conn, d.config.filter(name), groupAttribute, d.config.AccountAttribute)
+	attributes := []string{groupAttribute}
+	comparisons, _ := d.config.nameComparisons()
+	for _, comparison := range comparisons {
+		attributes = append(attributes, comparison.attribute)
+	}
+	return d.only(conn, d.config.filter(name), attributes...)
 }
 
 func (d *Directory) only(conn *ldap.Conn, filter string, attributes ...string) (*ldap.Entry, error) {

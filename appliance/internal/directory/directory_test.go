@@ -39,7 +39,7 @@ var password = wire.NewSecret(rig.Password)
 
 func TestAuthenticateWantsOnePersonAndTheirPassword(t *testing.T) {
 	server := rig.StartDirectory(t, "ann", "ben", "zoë (sales)")
-	ann := Person{"ann", []string{"cn=admins,ou=groups,dc=acme,dc=example"}}
+	ann := Person{Account: "ann", Groups: []string{"cn=admins,ou=groups,dc=acme,dc=example"}}
 	for _, url := range []string{server.LDAPS, server.StartTLS} {
 		d := open(t, server, func(c *Config) { c.URLs = []string{url} })
 		rig.Check(t, d.Ready(t.Context()))
@@ -65,7 +65,7 @@ func TestAuthenticateWantsOnePersonAndTheirPassword(t *testing.T) {
 			}
 		}
 	}
-	for attribute, want := range map[string]string{"": "^Ben$", "entryUUID": "^[0-9a-f-]{36}$", "title": "^$"} {
+	for attribute, want := range map[string]string{"": "^ben$", "entryUUID": "^[0-9a-f-]{36}$", "title": "^$"} {
 		got, err := open(t, server, func(c *Config) { c.AccountAttribute = attribute }).Find(t.Context(), "Ben")
 		if !regexp.MustCompile(want).MatchString(got.Account) || errors.Is(err, errAccount) != (got.Account == "") {
 			t.Errorf("the account by %q: %v, %v; want %s", attribute, got, err, want)

@@ -12,8 +12,12 @@ import (
 
 // Person is what the directory says about somebody.
 type Person struct {
-	Account string   // the name of their account in the cluster
-	Groups  []string // as NormalDN spells them
+	// Account names their account as the directory spells it. It may be stored under one of OtherSpellings instead: see FindAccount.
+	Account        string
+	OtherSpellings []string
+	// Doubt says why they may have an account under yet another name; empty: they can't.
+	Doubt  string
+	Groups []string // as NormalDN spells them
 }
 
 const (
@@ -21,6 +25,10 @@ const (
 	// maxAccount is the length of the longest account name in bytes, as in the API.
 	maxAccount = 128
 )
+
+func isAccountName(name string) bool {
+	return name != "" && len(name) <= maxAccount && utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
+}
 
 func personOf(entry *ldap.Entry, name, accountAttribute string) (Person, error) {
 	p := Person{Account: name}
@@ -34,7 +42,7 @@ func personOf(entry *ldap.Entry, name, accountAttribute string) (Person, error) 
 			order := binary.LittleEndian // of the first three fields: so it is the text that Windows shows
 			p.Account = fmt.Sprintf("%08x-%04x-%04x-%x-%x", order.Uint32(id), order.Uint16(id[4:]), order.Uint16(id[6:]), id[8:10], id[10:])
 		}
-		if p.Account == "" || len(p.Account) > maxAccount || !utf8.ValidString(p.Account) || strings.ContainsFunc(p.Account, unicode.IsControl) {
+		if !isAccountName(p.Account) {
 			return Person{}, errAccount
 		}
 	}
