@@ -112,7 +112,7 @@ func (p *Portal) change(w http.ResponseWriter, r *http.Request, c change) {
 		return
 	}
 	if c.form.Get("do") == "add-passkey" {
-		if err := p.offerPasskey(w, r, c.account, wire.Secret{}); err != nil {
+		if err := p.offerPasskey(w, r, c.account.Account, wire.Secret{}); err != nil {
 			p.fail(w, r, "beginning to add a passkey", err)
 		}
 		return
@@ -135,12 +135,15 @@ func (p *Portal) change(w http.ResponseWriter, r *http.Request, c change) {
 	case do == "add-app":
 		p.showSeed(w, r, enrolment{Account: c.Account, Credential: answer.Issued.Credential}, answer.Issued, saying{})
 	case do == "add-backup-codes" && !answer.Issued.BackupCodes.IsZero():
-		p.followBackupCodes(w, r, c, answer.Issued.Credential)
+		p.renewSession(w, r, c.session)
 		p.show(w, r, view{
 			Page: "backup-codes", Title: "Your backup codes", Data: map[string]any{"Codes": answer.Issued.BackupCodes.Reveal(), "SignedIn": true},
 		})
 	case do == "add-app-password" && !answer.Issued.Password.IsZero():
 		p.show(w, r, view{Page: "app-password", Title: "Your app password", Data: answer.Issued.Password.Reveal()})
+	case do == "keys-only-on":
+		p.renewSession(w, r, c.session)
+		p.home(w, r, saying{Text: done})
 	default:
 		p.home(w, r, saying{Text: done})
 	}
@@ -205,12 +208,21 @@ func (p *Portal) act(r *http.Request, c change) (answer *wire.Answer, done strin
 	return answer, done, err
 }
 
-// followBackupCodes keeps a session going that was opened with one of the codes that it has just replaced.
-func (p *Portal) followBackupCodes(w http.ResponseWriter, r *http.Request, c change, id string) {
-	if _, byCodes := c.By[id]; byCodes {
-		if a, err := p.Cluster.GetAccount(r.Context(), c.Account); err == nil {
-			c.By = provers(a, id)
-			p.keepSession(w, r, c.session)
-		}
+// renewSession keeps the acting session going after a change that has ended all other proofs of its credential.
+func (p *Portal) renewSession(w http.ResponseWriter, r *http.Request, s session) {
+	in, err := p.Cluster.GetSignIn(r.Context(), s.Account, s.SignIn, wire.SignInQuery{})
+	if err != nil {
+		return // the person signs in again
+	}
+	by := proof{}.withDetails(in.Proof)
+	if _, byBackupCode := s.By[backupCodesID]; in.Proof == nil && byBackupCode { // a node of release 1.6 doesn't say
+		by.Credential = backupCodesID
+	}
+	if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil && by.Credential != "" {
+		s.proofRecord = recordProof(a, by)
+		p.keepSession(w, r, s)
 	}
 }
+
+// backupCodesID is the API's id of each set of backup codes.
+const backupCodesID = "backup-codes"

@@ -50,8 +50,8 @@ func (p *Portal) newApp() wire.NewCredential {
 }
 
 func (p *Portal) redeem(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
-	if r.PostFormValue("with") == "passkey" {
-		return p.invitationFailed(w, r, l, p.offerPasskey(w, r, &wire.Account{Account: l.Account}, l.Token))
+	if r.PostForm.Get("with") == "passkey" {
+		return p.invitationFailed(w, r, l, p.offerPasskey(w, r, l.Account, l.Token))
 	}
 	q := p.newApp()
 	q.Invitation = l.Token
@@ -62,12 +62,10 @@ func (p *Portal) redeem(w http.ResponseWriter, r *http.Request, l Link) (wrong b
 	return p.invitationFailed(w, r, l, err)
 }
 
-// invitationFailed shows why an invitation didn't work, if there is an error.
+// invitationFailed shows why an invitation didn't work, if there is an error. Only the problems that it names need a right token. All
+// other refusals get one page, so that they tell nothing about the name.
 func (p *Portal) invitationFailed(w http.ResponseWriter, r *http.Request, l Link, err error) (wrong bool) {
 	switch problemName(err) {
-	case "invitation", "not-found", "invalid":
-		p.refuse(w, r, http.StatusForbidden, usedInvitation)
-		return true
 	case "invitation-waits":
 		when := "later"
 		if a, err := p.Cluster.GetAccount(r.Context(), l.Account); err == nil && a.Invitation != nil {
@@ -78,8 +76,13 @@ func (p *Portal) invitationFailed(w http.ResponseWriter, r *http.Request, l Link
 		})
 	case "not-eligible":
 		p.refuse(w, r, http.StatusForbidden, suspended)
+	case "policy", "limit":
+		p.fail(w, r, "redeeming an invitation", err)
 	default:
-		if err != nil {
+		if client.IsRejection(err) {
+			p.refuse(w, r, http.StatusForbidden, usedInvitation)
+			return true
+		} else if err != nil {
 			p.fail(w, r, "redeeming an invitation", err)
 		}
 	}
@@ -98,7 +101,7 @@ func (p *Portal) showSeed(w http.ResponseWriter, r *http.Request, e enrolment, i
 func (p *Portal) firstCode(w http.ResponseWriter, r *http.Request) {
 	var e enrolment
 	over := note{"Please begin again", "This QR code is too old, or a newer one has replaced it. Open your invitation or your account again."}
-	if !p.unseal(p.inBrowser(w, r, "enrolment"), r.PostFormValue("flow"), &e) {
+	if !p.unseal(p.inBrowser(w, r, "enrolment"), r.PostForm.Get("flow"), &e) {
 		p.refuse(w, r, http.StatusBadRequest, over)
 		return
 	}
@@ -108,52 +111,52 @@ func (p *Portal) firstCode(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	switch k := find(a, e.Credential); {
-	case k == nil:
+	case k == nil || k.Unused && !k.ExpiresAt.IsZero() && time.Now().After(k.ExpiresAt):
 		p.refuse(w, r, http.StatusBadRequest, over)
 	case !k.Unused: // otherwise, this form would sign in without a password
 		p.refuse(w, r, http.StatusBadRequest, note{
 			"Your app is set up already", "You are done. Backup codes are shown only once: if you didn't save them, make new ones in your account.",
 		})
 	default:
-		if signIn, said := p.checkFirstCode(r, a, e); said.Bad {
+		if by, said := p.checkFirstCode(r, e); said.Bad {
 			p.showSeed(w, r, e, &wire.Issued{}, said)
 		} else {
-			p.enrolled(w, r, a, proof{Credential: k.ID, SignIn: signIn}, "app")
+			p.enrolled(w, r, a, by, "app")
 		}
 	}
 }
 
 // checkFirstCode verifies the code in a sign-in, because making backup codes needs one.
-func (p *Portal) checkFirstCode(r *http.Request, a *wire.Account, e enrolment) (signIn string, _ saying) {
-	q, ok := typed.ParseProof(r.PostFormValue("code"))
+func (p *Portal) checkFirstCode(r *http.Request, e enrolment) (proof, saying) {
+	q, ok := typed.ParseProof(r.PostForm.Get("code"))
 	if !ok || q.Code.IsZero() {
-		return "", complains("Type the six digits that the app shows.")
+		return proof{}, complains("Type the six digits that the app shows.")
 	}
 	var answer *wire.Answer
-	in, _, err := p.beginSignIn(r, a, wire.NewSignIn{Purpose: wire.PurposeChange})
+	in, _, err := p.beginSignIn(r, e.Account, wire.NewSignIn{Purpose: wire.PurposeChange})
 	if err == nil {
 		q.SignIn, q.Credential = in.ID, e.Credential
 		if answer, err = p.Cluster.Verify(r.Context(), e.Account, q); err == nil && answer.Outcome == wire.Accepted {
 			p.Log.Info("enrolled", "account", e.Account, "credential", e.Credential, "entry", answer.Entry, "address", address(r))
-			return in.ID, saying{}
+			return proofOfAnswer(answer, in.ID, ""), saying{}
 		}
 		_ = p.Cluster.CancelSignIn(r.Context(), e.Account, in.ID) // otherwise it expires
 	}
 	if err != nil {
 		said, _ := p.explain("checking a first code", err)
-		return "", said
+		return proof{}, said
 	}
 	if answer.Outcome == wire.Wrong {
-		return "", complains("That code is not right. Use the newest entry in the app, and check that your phone sets its clock automatically.")
+		return proof{}, complains("That code is not right. Use the newest entry in the app, and check that your phone sets its clock automatically.")
 	}
-	return "", complains(web.Refusal(answer))
+	return proof{}, complains(web.Refusal(answer))
 }
 
 // enrolled makes backup codes for an account that has none. what is the new factor, as people call it.
 func (p *Portal) enrolled(w http.ResponseWriter, r *http.Request, a *wire.Account, by proof, what string) {
 	s, signedIn := p.session(w, r)
-	if signedIn = signedIn && s.holds(a); signedIn { // so it goes on when the former app is removed
-		s.By, s.SignIn, s.Proved = provers(a, by.Credential), by.SignIn, time.Now()
+	if signedIn = signedIn && s.isValidFor(a); signedIn { // so it goes on when the former app is removed
+		s.proofRecord, s.SignIn, s.Proved = recordProof(a, by), by.SignIn, time.Now()
 		p.keepSession(w, r, s)
 	}
 	data := map[string]any{"Enrolled": what, "SignedIn": signedIn}

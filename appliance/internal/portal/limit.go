@@ -32,13 +32,14 @@ func (l *limiter) take(key string, n int, now time.Time) bool {
 
 // limits count wrong passwords and links. Right ones are free, so any number of people can share an address. The cluster
 // counts codes.
-type limits struct{ address, name, pair limiter }
+type limits struct{ address, name, knownBrowsers, pair limiter }
 
 func newLimits() *limits {
 	return &limits{
-		address: limiter{burst: 1000, every: time.Second, seed: maphash.MakeSeed()},
-		name:    limiter{burst: 30, every: 30 * time.Second, seed: maphash.MakeSeed()},
-		pair:    limiter{burst: 10, every: time.Minute, seed: maphash.MakeSeed()}, // a name, at an address or in a browser
+		address:       limiter{burst: 1000, every: time.Second, seed: maphash.MakeSeed()},
+		name:          limiter{burst: 30, every: 30 * time.Second, seed: maphash.MakeSeed()},
+		knownBrowsers: limiter{burst: 30, every: 30 * time.Second, seed: maphash.MakeSeed()},
+		pair:          limiter{burst: 10, every: time.Minute, seed: maphash.MakeSeed()}, // a name, at an address or in a browser
 	}
 }
 

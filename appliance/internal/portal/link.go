@@ -34,22 +34,29 @@ func ParseLink(text string) (Link, bool) {
 	return Link{account, wire.NewSecret(token)}, err == nil && account != "" && len(account) <= 128 && token != "" && len(token) <= 64
 }
 
+// linkHandler acts on a link. wrong says that the token wasn't right, which is charged to the sender's address.
+type linkHandler func(w http.ResponseWriter, r *http.Request, l Link) (wrong bool)
+
 // linkForm is the page to which a link leads. Its script copies the link into the form; without it, the person pastes the link.
-func (p *Portal) linkForm(name string, next func(w http.ResponseWriter, r *http.Request, l Link) (wrong bool), page func(*http.Request) view) {
+func (p *Portal) linkForm(name string, next linkHandler, page func(*http.Request) view) {
 	p.mux.HandleFunc("GET /"+name, func(w http.ResponseWriter, r *http.Request) { p.show(w, r, page(r)) })
 	p.form("/"+name, func(w http.ResponseWriter, r *http.Request) {
-		l, ok := ParseLink(r.PostFormValue("link"))
+		l, ok := ParseLink(r.PostForm.Get("link"))
 		if !ok {
 			again := page(r)
 			again.Status, again.Said = http.StatusBadRequest, complains("That link is not complete. Copy all of it from the message, and paste it here.")
 			p.show(w, r, again)
 			return
 		}
-		refund, ok := charge(bucket{&p.limits.address, network(r)})
-		if !ok {
-			p.refuse(w, r, http.StatusTooManyRequests, note{"Too many tries", "Wait a minute, and then open the link again."})
-		} else if !next(w, r, l) {
-			refund()
-		}
+		p.chargeWrongLink(w, r, l, next)
 	})
+}
+
+func (p *Portal) chargeWrongLink(w http.ResponseWriter, r *http.Request, l Link, next linkHandler) {
+	refund, ok := charge(bucket{&p.limits.address, network(r)})
+	if !ok {
+		p.refuse(w, r, http.StatusTooManyRequests, note{"Too many tries", "Wait a minute, and then try again."})
+	} else if !next(w, r, l) {
+		refund()
+	}
 }

@@ -53,6 +53,7 @@ type view struct {
 	Said        saying
 	Flow        string // sealed; the template "form" puts it into the field "flow"
 	Back        string // the origin of another site to which forms may lead, also by a redirect
+	OffersVeto  bool   // the page links to the one that stops a change
 	Data        any
 
 	// show sets these.

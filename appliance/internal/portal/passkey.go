@@ -38,9 +38,12 @@ func (p *Portal) passkeyPolicy(r *http.Request) (keyPolicy, error) {
 	return keyPolicy{Offered: listed, Astray: !listed, Required: e.Passkeys.Required}, nil
 }
 
+// isAllowedPasskey is true for a suspended passkey too. Otherwise, whoever can suspend it would let codes in again.
+func isAllowedPasskey(k wire.Credential) bool { return k.Passkey != nil && k.Passkey.Usable }
+
 func hasKeys(a *wire.Account, least int) bool {
 	for _, k := range a.Credentials {
-		if k.State == wire.StateActive && k.Passkey != nil && k.Passkey.Usable {
+		if k.State == wire.StateActive && isAllowedPasskey(k) {
 			least--
 		}
 	}
@@ -52,8 +55,9 @@ var (
 	passkeyNeeded  = note{
 		"You need a passkey", "Only a passkey signs you in here, and you have none that works. Add one in your account, or ask for a reset.",
 	}
-	passkeyAstray = note{"Passkeys don't work at this address", "Only a passkey signs you in, but they are not set up for this site. Please ask for help."}
-	codeNeeded    = note{"This site takes no passkeys", "Your account takes only passkeys, and the site that you came from asks for a code. Please ask for help."}
+	passkeySuspended = note{"Your passkey is suspended", "Only a passkey signs you in here. Ask for help to have it back, or for a reset."}
+	passkeyAstray    = note{"Passkeys don't work at this address", "Only a passkey signs you in, but they are not set up for this site. Please ask for help."}
+	codeNeeded       = note{"This site takes no passkeys", "Your account takes only passkeys, and the site that you came from asks for a code. Please ask for help."}
 )
 
 // signed tells people what their passkey is about to sign: the browser doesn't.
@@ -67,7 +71,7 @@ var signed = map[string]string{
 // choose decides what the step offers, and asks for a passkey in q. It returns an obstacle if nothing could finish the step.
 func (s *step) choose(a *wire.Account, policy keyPolicy, q *wire.NewSignIn) (obstacle *note) {
 	keys := hasKeys(a, 1)
-	if policy.Required && !keys && s.For == "account" {
+	if policy.Required && !slices.ContainsFunc(a.Credentials, isAllowedPasskey) && s.For == "account" {
 		s.Change, policy.Required = true, false // a code still lets people add their first key
 	}
 	s.NoCodes = s.NoCodes || policy.Required || a.Protection.KeysOnly || s.signs != nil
@@ -76,12 +80,14 @@ func (s *step) choose(a *wire.Account, policy keyPolicy, q *wire.NewSignIn) (obs
 		s.Why = signed[s.signs.Action]
 	}
 	switch {
-	case keys && policy.Offered && !s.NoKey:
+	case keys && policy.Offered && s.allows(methodPasskey):
 		q.Passkey = &wire.PasskeyRequest{Change: s.signs}
 	case !s.NoCodes:
+	case !keys && slices.ContainsFunc(a.Credentials, isAllowedPasskey):
+		return &passkeySuspended
 	case !keys:
 		return &passkeyNeeded
-	case s.NoKey:
+	case !s.allows(methodPasskey):
 		return &codeNeeded
 	default:
 		return &passkeyAstray
@@ -98,7 +104,7 @@ const (
 
 // keyAnswer is what the browser has sent, or a complaint.
 func keyAnswer(r *http.Request) (answer string, _ saying) {
-	switch answer = r.PostFormValue("passkey"); {
+	switch answer = r.PostForm.Get("passkey"); {
 	case answer == "":
 		return "", complains(noScript)
 	case len(answer) > 32<<10:
@@ -125,7 +131,7 @@ func (p *Portal) usePasskey(w http.ResponseWriter, r *http.Request, s step) {
 	answer, err := checker.Verify(r.Context(), s.Attempt, wire.Verification{Passkey: response})
 	switch {
 	case err == nil && answer.Outcome == wire.Accepted:
-		p.proved(w, r, s, proof{Method: methodPasskey, Credential: answer.Credential, SignIn: s.SignIn, Entry: answer.Entry})
+		p.proved(w, r, s, proofOfAnswer(answer, s.SignIn, ""))
 	case err == nil && answer.Outcome == wire.Wrong:
 		p.showStep(w, r, s, complains("That passkey was refused. It may be suspended, removed or copied. Use another one, or ask for help."), http.StatusBadRequest)
 	case problemName(err) == "policy":
@@ -146,18 +152,18 @@ type creation struct {
 }
 
 // offerPasskey shows the page that creates a passkey, unless it fails. The cluster checks an invitation before it begins a sign-in.
-func (p *Portal) offerPasskey(w http.ResponseWriter, r *http.Request, a *wire.Account, invitation wire.Secret) error {
-	in, _, err := p.beginSignIn(r, a, wire.NewSignIn{Purpose: wire.PurposeChange, Passkey: &wire.PasskeyRequest{Invitation: invitation}})
+func (p *Portal) offerPasskey(w http.ResponseWriter, r *http.Request, account string, invitation wire.Secret) error {
+	in, _, err := p.beginSignIn(r, account, wire.NewSignIn{Purpose: wire.PurposeChange, Passkey: &wire.PasskeyRequest{Invitation: invitation}})
 	if err != nil {
 		return err
 	} else if in.Passkey == nil || in.Passkey.Create == nil {
 		return &wire.Problem{Type: "policy"}
 	}
 	c := creation{
-		Account: a.Account, SignIn: in.ID, Options: in.Passkey.Create, Until: time.Now().Add(in.ExpiresAt.Sub(in.BegunAt)), Required: in.Passkey.Required,
+		Account: account, SignIn: in.ID, Options: in.Passkey.Create, Until: time.Now().Add(in.ExpiresAt.Sub(in.BegunAt)), Required: in.Passkey.Required,
 	}
 	if c.Options.RP.Name = p.Company; !invitation.IsZero() {
-		c.Link = Link{a.Account, invitation}.Invitation(p.URL)
+		c.Link = Link{account, invitation}.Invitation(p.URL)
 	}
 	p.showCreation(w, r, c, saying{})
 	return nil
@@ -169,12 +175,12 @@ func (p *Portal) showCreation(w http.ResponseWriter, r *http.Request, c creation
 
 func (p *Portal) savePasskey(w http.ResponseWriter, r *http.Request) {
 	var c creation
-	if !p.unseal(p.inBrowser(w, r, "creation"), r.PostFormValue("flow"), &c) {
+	if !p.unseal(p.inBrowser(w, r, "creation"), r.PostForm.Get("flow"), &c) {
 		p.refuse(w, r, http.StatusBadRequest, note{"Please begin again", "That took too long. Open your invitation or your account again."})
 		return
 	}
 	response, said := keyAnswer(r)
-	if c.Name = strings.TrimSpace(r.PostFormValue("name")); len(c.Name) > 128 {
+	if c.Name = strings.TrimSpace(r.PostForm.Get("name")); len(c.Name) > 128 {
 		c.Name, said = "", complains("A name can have 128 bytes. Choose a shorter one, and create the passkey again.")
 	}
 	l, invited := ParseLink(c.Link)

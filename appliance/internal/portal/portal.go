@@ -154,9 +154,14 @@ func (p *Portal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	web.Harden(p.mux).ServeHTTP(w, r.WithContext(ctx))
 }
 
-// form is the route of a form on one of our pages.
+// form is the route of a form on one of our pages. Handlers read only r.PostForm: r.PostFormValue would take uploads of any size.
 func (p *Portal) form(path string, next http.HandlerFunc) {
 	p.mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
+		r.Body = http.MaxBytesReader(w, r.Body, web.MaxForm)
+		if _, tooLarge := errors.AsType[*http.MaxBytesError](r.ParseForm()); tooLarge {
+			p.refuse(w, r, http.StatusRequestEntityTooLarge, note{"That form is too large", "A form can have 128 KiB. Go back, and shorten what you entered."})
+			return
+		}
 		if !p.csrf.ReadForm(w, r, p.cookie(r, browserCookie)) {
 			p.refuse(w, r, http.StatusForbidden, note{
 				"That form wasn't accepted", "Allow cookies for this site. Then go back, load the page again, and send it once more.",

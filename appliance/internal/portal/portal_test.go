@@ -82,18 +82,20 @@ func TestLimitsCountOnlyWrongPasswords(t *testing.T) {
 
 func TestSessionEndsWithWhatOpenedIt(t *testing.T) {
 	then := time.Unix(1e9, 0)
-	s := session{Account: "ann", By: map[string]int64{"codes": then.UnixMilli()}}
+	s := session{Account: "ann", proofRecord: proofRecord{By: map[string]int64{"codes": then.UnixMilli()}}}
 	for what, change := range map[string]func(*wire.Account){
 		"":                     func(*wire.Account) {},
 		"account suspended":    func(a *wire.Account) { a.SuspendedAt = then },
 		"partial reset":        func(a *wire.Account) { a.Invitation = &wire.Invitation{Reset: true, ReadyAt: then} },
 		"credential suspended": func(a *wire.Account) { a.Credentials[0].State = wire.StateSuspended },
 		"credential removed":   func(a *wire.Account) { a.Credentials = nil },
+		"keys only":            func(a *wire.Account) { a.Protection.KeysOnly = true },
+		"another generation":   func(a *wire.Account) { a.Credentials[0].Generation = "next" },
 		"new backup codes":     func(a *wire.Account) { a.Credentials[0].AddedAt = then.Add(time.Hour) },
 	} {
 		a := &wire.Account{Account: "ann", Credentials: []wire.Credential{{ID: "codes", State: wire.StateActive, AddedAt: then}}}
-		if change(a); s.holds(a) != (what == "") {
-			t.Errorf("%q: the session holds: %v", what, s.holds(a))
+		if change(a); s.isValidFor(a) != (what == "") {
+			t.Errorf("%q: the session is valid: %v", what, s.isValidFor(a))
 		}
 	}
 }

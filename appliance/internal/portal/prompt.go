@@ -29,13 +29,13 @@ var requestUsed = note{
 func (p *Portal) promptRoutes() {
 	p.mux.HandleFunc("GET "+oidc.AuthorizePath, p.authorize)
 	p.mux.HandleFunc("POST "+oidc.AuthorizePath, p.authorize)
-	p.form(promptPath, func(w http.ResponseWriter, r *http.Request) { p.promptSealed(w, r, "prompt", r.PostFormValue("flow")) })
+	p.form(promptPath, func(w http.ResponseWriter, r *http.Request) { p.promptSealed(w, r, "prompt", r.PostForm.Get("flow")) })
 	p.endings["prompt"] = ending{
 		proved: p.promptProved,
 		cancelled: func(w http.ResponseWriter, r *http.Request, s step) {
 			q := carried(s)
 			_, _ = p.spend(r.Context(), q.Account, p.ticket(w, r, q)) // otherwise it expires, and only this browser has it
-			p.sendError(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has cancelled"})
+			p.sendError(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has cancelled, or has no second factor that works"})
 		},
 	}
 }
@@ -89,21 +89,29 @@ func (p *Portal) prompt(w http.ResponseWriter, r *http.Request, q oidc.Request) 
 		person, err := p.Directory.Find(r.Context(), q.Account)
 		if _, refused := errors.AsType[directory.Refusal](err); refused {
 			p.Log.Warn("an OpenID request names nobody", "client", q.Client, "name", q.Account, "reason", err)
-			p.refuse(w, r, http.StatusForbidden, noFactor)
+			p.refuseStep(w, r, promptStep(q), http.StatusForbidden, noFactor)
 			return
 		} else if err != nil {
 			p.fail(w, r, "asking the directory", err)
 			return
 		}
-		q.Account = person.Account
+		if q.Account, err = person.FindAccount(r.Context(), p.Cluster); err != nil {
+			p.fail(w, r, "reading an account", err)
+			return
+		}
 	}
 	hold := p.ticket(w, r, q)
 	if hold.Keep = true; p.spendProof(w, r, q, hold) {
-		carry, _ := json.Marshal(q) // strings and a time
-		p.begin(w, r, step{
-			For: "prompt", Account: q.Account, Name: q.Name, Carry: string(carry), Back: q.Origin(), Fresh: q.Fresh,
-			NoKey: !q.Allows(methodPasskey), NoCodes: !slices.ContainsFunc([]string{methodOTP, methodText, methodCall, methodBrowser}, q.Allows),
-		})
+		p.begin(w, r, promptStep(q))
+	}
+}
+
+func promptStep(q oidc.Request) step {
+	carry, _ := json.Marshal(q) // strings and a time
+	return step{
+		For: "prompt", Account: q.Account, Name: q.Name, Carry: string(carry), Back: q.Origin(), Fresh: q.Fresh,
+		Refused: slices.DeleteFunc([]string{methodPasskey, methodOTP, methodText, methodCall, methodBackup, methodBrowser}, q.Allows),
+		NoCodes: !slices.ContainsFunc([]string{methodOTP, methodText, methodCall, methodBrowser}, q.Allows),
 	}
 }
 
@@ -145,8 +153,15 @@ func (p *Portal) promptProved(w http.ResponseWriter, r *http.Request, s step, by
 	case !q.Allows(by.Method):
 		p.sendError(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has used a method that claims doesn't allow"})
 	case q.Challenge != "":
+		a, err := p.Cluster.GetAccount(r.Context(), q.Account)
+		if err != nil {
+			p.Log.Error("reading an account", "error", err)
+			p.sendError(w, r, q, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster doesn't answer"})
+			return
+		}
 		g.State, g.Proof, g.Issued = "", rand.Text(), now // the code is a ticket of its own
-		p.sendBack(w, r, q, url.Values{"code": {p.seal("code\x00"+q.Client, now.Add(oidc.CodeLife), g)}, "iss": {p.OIDC.Issuer}})
+		code := p.seal("code\x00"+q.Client, now.Add(oidc.CodeLife), authorisationCode{g, recordProof(a, by)})
+		p.sendBack(w, r, q, url.Values{"code": {code}, "iss": {p.OIDC.Issuer}})
 	default:
 		if token, err := p.idToken(g); err != nil {
 			p.sendError(w, r, q, err)

@@ -57,12 +57,19 @@ func (p *Portal) push(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Er
 	return map[string]any{"request_uri": pushedPrefix + p.seal("pushed\x00"+c.ID, until, q), "expires_in": max(1, int(time.Until(until).Seconds()))}, nil
 }
 
-// exchange spends the code last, so that a request that is wrong doesn't use it up.
+// authorisationCode is sealed into the code that a client redeems.
+type authorisationCode struct {
+	oidc.Grant
+	Record proofRecord
+}
+
+// exchange spends the code only for a request that is right. It looks at the account afterwards: a deletion forgets which codes were
+// spent.
 func (p *Portal) exchange(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Error) {
 	if r.PostForm.Get("grant_type") != "authorization_code" {
 		return nil, &oidc.Error{Code: "unsupported_grant_type", Description: "grant_type must be authorization_code"}
 	}
-	var g oidc.Grant
+	var g authorisationCode
 	if !p.unseal("code\x00"+c.ID, r.PostForm.Get("code"), &g) {
 		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the code is unknown, has expired, or is for another client"}
 	}
@@ -75,7 +82,14 @@ func (p *Portal) exchange(r *http.Request, c *oidc.Client) (map[string]any, *oid
 	} else if !ok {
 		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the code was used before"}
 	}
-	token, err := p.idToken(g)
+	switch a, err := p.Cluster.GetAccount(r.Context(), g.Account); {
+	case err != nil && problemName(err) != "not-found":
+		p.Log.Error("reading an account", "error", err)
+		return nil, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster doesn't answer"}
+	case err != nil || !g.Record.isValidFor(a):
+		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the account or its credential was closed after the code was issued"}
+	}
+	token, err := p.idToken(g.Grant)
 	// OAuth demands an access token. Nothing accepts this one.
 	return map[string]any{"id_token": token, "access_token": rand.Text(), "token_type": "Bearer", "expires_in": int(oidc.TokenLife.Seconds())}, err
 }

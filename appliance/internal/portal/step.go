@@ -16,13 +16,13 @@ import (
 type step struct {
 	For     string // the key of its ending in Portal.endings
 	Account string
-	Name    string // shown to the person; default: Account
-	Carry   string // for the ending, up to 64 KiB
-	Back    string // as in view
-	Change  bool   // a step-up: a trusted browser isn't enough
-	Fresh   bool   // a sign-in for which a trusted browser isn't enough
-	NoCodes bool   // only a passkey counts. begin also sets it if the account or the policy says so
-	NoKey   bool   // a passkey doesn't count
+	Name    string   // shown to the person; default: Account
+	Carry   string   // for the ending, up to 64 KiB
+	Back    string   // as in view
+	Change  bool     // a step-up: a trusted browser isn't enough
+	Fresh   bool     // a sign-in for which a trusted browser isn't enough
+	NoCodes bool     // only a passkey counts. begin also sets it if the account or the policy says so
+	Refused []string // the methods of a proof that don't count
 
 	Why   string              // tells the person what their passkey signs
 	signs *wire.PasskeyChange // the change that a passkey has to sign, if any
@@ -34,28 +34,8 @@ type step struct {
 	Astray  bool             // there are passkeys, but the policy doesn't list the portal's origin
 	SignIn  string
 	Until   time.Time
-	Devices bool
-	App     bool
-	Phones  []wire.PhoneChoice
 	Channel string // of the last code that was sent to a phone
-}
-
-// Methods of a proof. The first three are values of amr (RFC 8176).
-const (
-	methodOTP     = "otp"
-	methodText    = "sms"
-	methodCall    = "tel"
-	methodBackup  = "backup_code"
-	methodBrowser = "browser"
-	methodPasskey = "passkey"
-)
-
-// proof is how a step has ended well.
-type proof struct {
-	Method     string
-	Credential string // empty for a code that was sent to a phone or a device: the API doesn't say which
-	SignIn     string // empty for a trusted browser
-	Entry      int64  // in the key-usage log
+	offer
 }
 
 // ending answers the last request of a step.
@@ -75,12 +55,13 @@ var (
 )
 
 func (p *Portal) stepRoutes() {
+	p.form("/step/back", p.leaveRefusedStep)
 	for path, next := range map[string]func(http.ResponseWriter, *http.Request, step){
 		"/step/code": p.enterCode, "/step/passkey": p.usePasskey, "/step/send": p.sendCode, "/step/cancel": p.cancelStep,
 	} {
 		p.form(path, func(w http.ResponseWriter, r *http.Request) {
 			var s step
-			if !p.unseal(p.inBrowser(w, r, "step"), r.PostFormValue("flow"), &s) || p.endings[s.For].proved == nil {
+			if !p.unseal(p.inBrowser(w, r, "step"), r.PostForm.Get("flow"), &s) || p.endings[s.For].proved == nil {
 				p.refuse(w, r, http.StatusBadRequest, stepOver)
 				return
 			}
@@ -105,10 +86,10 @@ func (p *Portal) begin(w http.ResponseWriter, r *http.Request, s step) {
 		p.fail(w, r, "reading an account", err)
 		return
 	case err == nil && !a.SuspendedAt.IsZero():
-		p.refuse(w, r, http.StatusForbidden, suspended)
+		p.refuseStep(w, r, s, http.StatusForbidden, suspended)
 		return
 	case err != nil || !slices.ContainsFunc(a.Credentials, isFactor):
-		p.refuse(w, r, http.StatusForbidden, noFactor)
+		p.refuseStep(w, r, s, http.StatusForbidden, noFactor)
 		return
 	}
 	q := wire.NewSignIn{Purpose: wire.PurposeBrowser, Device: &wire.Device{Kind: "browser", Name: browserName(r.UserAgent())}}
@@ -121,41 +102,69 @@ func (p *Portal) begin(w http.ResponseWriter, r *http.Request, s step) {
 		return
 	}
 	if obstacle := s.choose(a, policy, &q); obstacle != nil {
-		p.refuse(w, r, http.StatusForbidden, *obstacle)
+		p.refuseStep(w, r, s, http.StatusForbidden, *obstacle)
 		return
 	}
 	if s.Fresh = s.Fresh || p.ReceiptsFor != ""; s.Change { // no receipt can confirm a trusted browser
 		q.Purpose = wire.PurposeChange
-	} else if !s.Fresh {
+	} else if !s.Fresh && s.allows(methodBrowser) {
 		q.Browser, q.BrowserToken = p.trust(r, s.Account)
 	}
-	in, attempt, err := p.beginSignIn(r, a, q)
+	in, attempt, err := p.beginSignIn(r, a.Account, q)
 	if err != nil {
 		p.fail(w, r, "beginning a sign-in", err)
 		return
 	}
 	if in.State == wire.SignInTrusted {
 		p.keepTrust(w, s.Account, q.Browser, in.Issued)
-		p.proved(w, r, s, proof{Method: methodBrowser, Credential: in.Credential, Entry: in.Entry})
+		p.proved(w, r, s, proof{Method: methodBrowser, Credential: in.Credential, Entry: in.Entry}.withDetails(in.Proof))
 		return
 	}
-	s.SignIn, s.Until, s.Devices, s.Phones = in.ID, time.Now().Add(in.ExpiresAt.Sub(in.BegunAt)), in.Devices, in.Phones
+	s.SignIn, s.Until, s.offer = in.ID, time.Now().Add(in.ExpiresAt.Sub(in.BegunAt)), s.makeOffer(a, in)
 	if s.Attempt = attempt; q.Passkey != nil && in.Passkey != nil {
 		s.Key, s.Tenant = &in.Passkey.Get, in.Passkey.Tenant
 	}
-	s.App = slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool { return k.Kind == wire.KindAuthenticator && k.State == wire.StateActive })
+	if s.NoCodes = s.NoCodes || s.offer.isEmpty(); s.NoCodes && s.Key == nil {
+		_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
+		p.refuseStep(w, r, s, http.StatusForbidden, s.explainNoMethod(a))
+		return
+	}
 	p.showStep(w, r, s, saying{}, http.StatusOK)
 }
 
-// beginSignIn makes room if the account has too many open sign-ins. Otherwise, some closed windows would lock its owner out.
-func (p *Portal) beginSignIn(r *http.Request, a *wire.Account, q wire.NewSignIn) (*wire.SignIn, client.Attempt, error) {
-	in, attempt, err := p.keys.Begin(r.Context(), a.Account, q)
-	if problemName(err) != "limit" || len(a.SignIns) == 0 {
+// refuseStep says why a step can't go on. A person who came from another site can go back there.
+func (p *Portal) refuseStep(w http.ResponseWriter, r *http.Request, s step, status int, n note) {
+	v := view{Page: "note", Title: n.Title, Status: status, OffersVeto: true, Data: n.Text}
+	if s.Back != "" {
+		v.Back, v.Flow = s.Back, p.seal(p.inBrowser(w, r, "refused step"), time.Now().Add(time.Hour), step{For: s.For, Carry: s.Carry})
+	}
+	p.show(w, r, v)
+}
+
+// leaveRefusedStep is the way back from the page of refuseStep.
+func (p *Portal) leaveRefusedStep(w http.ResponseWriter, r *http.Request) {
+	var s step
+	if !p.unseal(p.inBrowser(w, r, "refused step"), r.PostForm.Get("flow"), &s) || p.endings[s.For].cancelled == nil {
+		p.refuse(w, r, http.StatusBadRequest, stepOver)
+		return
+	}
+	p.endings[s.For].cancelled(w, r, s)
+}
+
+// beginSignIn makes room if the account has too many open sign-ins, as the cluster does from feature level 5 on. Otherwise, some closed
+// windows would lock its owner out.
+func (p *Portal) beginSignIn(r *http.Request, account string, q wire.NewSignIn) (*wire.SignIn, client.Attempt, error) {
+	in, attempt, err := p.keys.Begin(r.Context(), account, q)
+	if problemName(err) != "limit" {
+		return in, attempt, err
+	}
+	a, unread := p.Cluster.GetAccount(r.Context(), account)
+	if unread != nil || len(a.SignIns) == 0 {
 		return in, attempt, err
 	}
 	oldest := slices.MinFunc(a.SignIns, func(x, y wire.SignIn) int { return x.BegunAt.Compare(y.BegunAt) })
-	_ = p.Cluster.CancelSignIn(r.Context(), a.Account, oldest.ID) // the next call tells
-	return p.keys.Begin(r.Context(), a.Account, q)
+	_ = p.Cluster.CancelSignIn(r.Context(), account, oldest.ID) // the next call tells
+	return p.keys.Begin(r.Context(), account, q)
 }
 
 func (p *Portal) showStep(w http.ResponseWriter, r *http.Request, s step, said saying, status int) {
@@ -164,12 +173,12 @@ func (p *Portal) showStep(w http.ResponseWriter, r *http.Request, s step, said s
 		title = "Use your passkey"
 	}
 	p.show(w, r, view{
-		Page: "step", Title: title, Status: status, Said: said, Back: s.Back,
+		Page: "step", Title: title, Status: status, Said: said, Back: s.Back, OffersVeto: !s.Change,
 		Flow: p.seal(p.inBrowser(w, r, "step"), s.Until, s),
 		Data: struct {
 			step
 			Trust, Backup, Coding bool // as they were in the form
-		}{s, r.PostFormValue("trust") != "", r.PostFormValue("backup") != "", r.URL.Path == "/step/code" || r.URL.Path == "/step/send"},
+		}{s, r.PostForm.Get("trust") != "", r.PostForm.Get("backup") != "", r.URL.Path == "/step/code" || r.URL.Path == "/step/send"},
 	})
 }
 
@@ -177,7 +186,7 @@ const notACode = "Type the digits that your app or the message shows, or one of 
 
 // enterCode doesn't use the form's Idempotency-Key. Otherwise, a form that is sent again would be accepted again.
 func (p *Portal) enterCode(w http.ResponseWriter, r *http.Request, s step) {
-	q, ok := typed.ParseProof(cmp.Or(r.PostFormValue("code"), r.PostFormValue("backup")))
+	q, ok := typed.ParseProof(cmp.Or(r.PostForm.Get("code"), r.PostForm.Get("backup")))
 	if s.NoCodes {
 		p.showStep(w, r, s, complains("Only a passkey works here."), http.StatusBadRequest)
 		return
@@ -190,20 +199,11 @@ func (p *Portal) enterCode(w http.ResponseWriter, r *http.Request, s step) {
 		p.stepRefused(w, r, s, answer, err)
 		return
 	}
-	by := proof{Method: methodOTP, Credential: answer.Credential, SignIn: s.SignIn, Entry: answer.Entry}
-	switch {
-	case answer.Method == wire.MethodBackupCode:
-		by.Method = methodBackup
-	case answer.Method == wire.MethodPhone && s.Channel == wire.ChannelVoice:
-		by.Method = methodCall
-	case answer.Method == wire.MethodPhone:
-		by.Method = methodText
-	}
-	p.proved(w, r, s, by)
+	p.proved(w, r, s, proofOfAnswer(answer, s.SignIn, s.Channel))
 }
 
 func (p *Portal) proved(w http.ResponseWriter, r *http.Request, s step, by proof) {
-	if r.PostFormValue("trust") != "" && by.SignIn != "" && !s.Change && !s.Fresh {
+	if r.PostForm.Get("trust") != "" && by.SignIn != "" && !s.Change && !s.Fresh {
 		p.trustBrowser(w, r, s)
 	}
 	p.Log.Info("second factor accepted", "for", s.For, "account", s.Account, "method", by.Method, "entry", by.Entry, "address", address(r))
@@ -213,7 +213,7 @@ func (p *Portal) proved(w http.ResponseWriter, r *http.Request, s step, by proof
 func (p *Portal) stepRefused(w http.ResponseWriter, r *http.Request, s step, answer *wire.Answer, err error) {
 	switch name := problemName(err); {
 	case name == "ended" || name == "not-found" || err == nil && answer.Outcome == wire.Ended:
-		p.refuse(w, r, http.StatusBadRequest, stepOver)
+		p.refuseStep(w, r, s, http.StatusBadRequest, stepOver)
 	case err != nil:
 		said, status := p.explain("asking for a second factor", err)
 		p.showStep(w, r, s, said, status)
@@ -236,7 +236,11 @@ func refusal(a *wire.Answer) saying {
 }
 
 func (p *Portal) sendCode(w http.ResponseWriter, r *http.Request, s step) {
-	q := wire.CodeRequest{SignIn: s.SignIn, Phone: r.PostFormValue("phone"), Channel: r.PostFormValue("channel")}
+	q := wire.CodeRequest{SignIn: s.SignIn, Phone: r.PostForm.Get("phone"), Channel: r.PostForm.Get("channel")}
+	if isCall := q.Channel == wire.ChannelVoice; s.NoCodes || isCall && s.NoCalls || !isCall && s.NoTexts {
+		p.showStep(w, r, s, complains("Such a code doesn't work here."), http.StatusBadRequest)
+		return
+	}
 	answer, err := p.Cluster.SendCode(web.Once(r), s.Account, q)
 	if err != nil || answer.Outcome != wire.Sent {
 		p.stepRefused(w, r, s, answer, err)

@@ -1,0 +1,97 @@
+package portal
+
+import (
+	"cmp"
+	"time"
+
+	"strongroom.internal/api/wire"
+)
+
+// Methods of a proof. The first three are values of amr (RFC 8176).
+const (
+	methodOTP     = "otp"
+	methodText    = "sms"
+	methodCall    = "tel"
+	methodBackup  = "backup_code"
+	methodBrowser = "browser"
+	methodPasskey = "passkey"
+)
+
+// proof is how a step has ended well.
+type proof struct {
+	Method     string
+	Credential string // a node of release 1.6 doesn't name the phone or the device that got a code
+	Generation string // of the credential; empty below feature level 5
+	SignIn     string // empty for a trusted browser
+	Entry      int64  // in the key-usage log
+}
+
+// proofOfAnswer reads an accepted answer. lastChannel is that of the last code that the portal had sent. It counts only below feature
+// level 5, where the cluster doesn't say how a code came.
+func proofOfAnswer(answer *wire.Answer, signIn, lastChannel string) proof {
+	by := proof{Method: methodOTP, Credential: answer.Credential, SignIn: signIn, Entry: answer.Entry}.withDetails(answer.Proof)
+	channel := lastChannel
+	if answer.Proof != nil {
+		channel = cmp.Or(answer.Proof.Channel, lastChannel)
+	}
+	switch {
+	case answer.Method == wire.MethodPasskey:
+		by.Method = methodPasskey
+	case answer.Method == wire.MethodBackupCode:
+		by.Method = methodBackup
+	case answer.Method == wire.MethodPhone && channel == wire.ChannelVoice:
+		by.Method = methodCall
+	case answer.Method == wire.MethodPhone:
+		by.Method = methodText
+	}
+	return by
+}
+
+// withDetails adds what the cluster says about the proof, if anything. A credential that is known stays: a receipt may have proved it.
+func (by proof) withDetails(said *wire.Proof) proof {
+	if said != nil {
+		by.Credential, by.Generation = cmp.Or(by.Credential, said.Credential), said.Generation
+	}
+	return by
+}
+
+// proofRecord is what a session or an authorisation code keeps of its proof, to compare it with the account later.
+type proofRecord struct {
+	Generation string
+	// Below feature level 5, only the account's present state can tell whether a proof still counts.
+	By    map[string]int64 // the credentials that may have given the proof, each with the time when it was added
+	Reset time.Time        // of a reset that was under way before the proof
+}
+
+func recordProof(a *wire.Account, by proof) proofRecord {
+	record := proofRecord{Generation: by.Generation, By: map[string]int64{}, Reset: resetOf(a)}
+	for _, k := range a.Credentials {
+		getsCodes := k.State == wire.StateActive && (k.Kind == wire.KindPhone || k.Kind == wire.KindDevice)
+		if k.ID == by.Credential || by.Credential == "" && getsCodes {
+			record.By[k.ID] = k.AddedAt.UnixMilli()
+		}
+	}
+	return record
+}
+
+// isValidFor reports whether the proof still counts for the account.
+func (r proofRecord) isValidFor(a *wire.Account) bool {
+	for id, added := range r.By {
+		k := find(a, id)
+		if k == nil || k.Generation != r.Generation || k.State != wire.StateActive || k.AddedAt.UnixMilli() != added {
+			return false
+		}
+		if a.Protection.KeysOnly && k.Kind != wire.KindPasskey {
+			return false
+		}
+	}
+	reset := resetOf(a)
+	return len(r.By) > 0 && a.SuspendedAt.IsZero() && (reset.IsZero() || reset.Equal(r.Reset))
+}
+
+func resetOf(a *wire.Account) time.Time {
+	if a.Invitation != nil && a.Invitation.Reset {
+		return a.Invitation.ReadyAt
+	}
+	return time.Time{}
+}
