@@ -3,28 +3,51 @@ package compat
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"strongroom.internal/tests/rig"
 )
 
-// configFiles says how to learn the keys of each kind of file: one command prints an example, and another reads a file.
-var configFiles = []struct{ name, example, reader string }{
-	{"node", "strongroom config example", "strongroom config check --without-module --config"},
-	{"client", "strongroom connect siem example", "strongroom cluster status --client-config"}, // a connector is a client
-	{"radius", "strongroom connect radius example", "strongroom connect radius --config"},
-	{"lemonldap", "strongroom connect lemonldap example", "strongroom connect lemonldap --config"},
-	{"siem", "strongroom connect siem example", "strongroom connect siem --config"},
+// configFile says how to learn the keys of one kind of file: one command prints an example, and another reads a file.
+//
+// A key is written as its path, with dots. A list of tables is in brackets: "oidc.[clients].id".
+type configFile struct{ name, example, reader string }
+
+// connectorsWithoutFile have no configuration of their own. PAM reads that of a client.
+var connectorsWithoutFile = []string{"pam"}
+
+// configFiles lists the files of the node, of a client, and of every connector that the program offers.
+func (p *product) configFiles(t *testing.T) []configFile {
+	t.Helper()
+	files := []configFile{
+		{"node", "strongroom config example", "strongroom config check --without-module --config"},
+		{"client", "strongroom connect siem example", "strongroom cluster status --client-config"}, // a connector is a client
+	}
+	help, _ := p.run(t, "", "strongroom connect --help")
+	_, commands, found := strings.Cut(help, "\nAvailable Commands:\n")
+	if !found {
+		t.Fatalf("strongroom connect --help lists no connectors:\n%s", help)
+	}
+	commands, _, _ = strings.Cut(commands, "\n\n")
+	for _, m := range helpCommand.FindAllStringSubmatch(commands, -1) {
+		if command := "strongroom connect " + m[1]; !slices.Contains(connectorsWithoutFile, m[1]) {
+			files = append(files, configFile{m[1], command + " example", command + " --config"})
+		}
+	}
+	return files
 }
 
 // complaints tell the type of a key from the error about a value of another type. The first match counts.
 var complaints = []struct{ words, claim string }{
 	{"must be a list", "type list"},
+	{"must be a table", "type table"},
+	{`such as ["`, "type list"},
 	{"must be a duration", "type duration"},
 	{"must be a whole number", "type integer"},
 	{"must be true or false", "type boolean"},
@@ -32,29 +55,33 @@ var complaints = []struct{ words, claim string }{
 	{"is needed", "type string"},
 }
 
-var exampleLine = regexp.MustCompile(`(?m)^(?:# )?(?:\[(\[?\w+\]?)\]$|(\w+) = )`)
-
-// observeConfig gives each program a file in which every key has a date, which no key accepts. The program answers for
-// each key with the type that it wants, or that it has no such key.
+// observeConfig asks the program for the type of each key in an example, in a baseline, or in the program's own lists of keys.
+// It fails for a connector whose keys it can't learn. Otherwise, the next baseline would lack them.
 func observeConfig(t *testing.T, p *product, known facts) facts {
 	f := facts{}
-	for _, file := range configFiles {
-		example, _ := p.run(t, "", file.example)
-		keys := slices.Concat(exampleKeys(example), keysOf(known, file.name))
-		slices.Sort(keys)
-		keys = slices.Compact(keys)
-		out, _ := p.run(t, "", file.reader+" "+rig.Write(t, filepath.Join(t.TempDir(), "probe.toml"), probe(keys)))
-		for _, key := range keys {
-			_, name, inList := strings.Cut(key, "].")
-			if !inList {
-				name = key
+	for _, file := range p.configFiles(t) {
+		example, code := p.run(t, "", file.example)
+		advertised := exampleKeys(example)
+		if code != 0 || len(advertised) == 0 {
+			t.Errorf("`%s` shows no keys, so they can't be probed. Give the connector an example, or add it to connectorsWithoutFile:\n%s",
+				file.example, example)
+			continue
+		}
+		probe := &configProbe{product: p, file: file, dir: t.TempDir(), types: map[string]string{}}
+		listed := probe.listKeys(t, "")
+		probe.probeKeys(t, slices.Concat(advertised, listed, keysOf(known, file.name)))
+		for key, claim := range probe.types {
+			if claim != "" {
+				f.add(file.name+" "+key, claim)
 			}
-			said := regexp.MustCompile(`(?m)(^ +|: )` + regexp.QuoteMeta(name) + `: .*`).FindString(out)
-			for _, c := range complaints {
-				if strings.Contains(said, c.words) {
-					f.add(file.name+" "+key, c.claim)
-					break
-				}
+		}
+		if file.name == "client" { // it has only some keys of its example
+			continue
+		}
+		for _, key := range slices.Concat(advertised, probe.listed) {
+			if probe.types[key] == "" {
+				t.Errorf("%s %s: can't be probed, because the program doesn't name its type. For a value of another type, "+
+					`it has to say "KEY: must be ..."`, file.name, key)
 			}
 		}
 	}
@@ -62,17 +89,121 @@ func observeConfig(t *testing.T, p *product, known facts) facts {
 	return f
 }
 
-// exampleKeys lists the keys of an example, also those in comments. A key in a list of tables is "[table].key".
+// configProbe learns the keys of one kind of file from the program's complaints.
+type configProbe struct {
+	*product
+	file   configFile
+	dir    string
+	types  map[string]string // the claim for each key that was probed; empty if the program has named no type
+	listed []string          // the keys that the program has listed itself
+}
+
+// probeKeys gives the program one file for each key, with a date as its value, which no key accepts. It goes on with the keys of
+// each table that it finds.
+func (c *configProbe) probeKeys(t *testing.T, keys []string) {
+	t.Helper()
+	for _, key := range keys {
+		if _, done := c.types[key]; done {
+			continue
+		}
+		said := strings.Join(complaintsAbout(key).FindAllString(c.readWithDate(t, key), -1), "\n")
+		c.types[key] = claimIn(said)
+		switch table, name := splitKey(key); {
+		case strings.Contains(said, "must be a list of tables"):
+			c.probeKeys(t, c.listKeys(t, table+"["+name+"]."))
+		case strings.Contains(said, "must be a table"):
+			c.probeKeys(t, c.listKeys(t, key+"."))
+		}
+	}
+}
+
+var keyList = regexp.MustCompile(`"unknown_key": no such key; there are \[(.*)\]`)
+
+// listKeys returns the keys that the program offers in the place of an unknown one. The table is empty, or ends with a dot.
+func (c *configProbe) listKeys(t *testing.T, table string) (keys []string) {
+	t.Helper()
+	if m := keyList.FindStringSubmatch(c.readWithDate(t, table+"unknown_key")); m != nil {
+		for name := range strings.FieldsSeq(m[1]) {
+			keys = append(keys, table+name)
+		}
+	}
+	c.listed = append(c.listed, keys...)
+	return keys
+}
+
+// readWithDate returns what the program says about a file that has only this key.
+func (c *configProbe) readWithDate(t *testing.T, key string) string {
+	t.Helper()
+	out, _ := c.run(t, "", c.file.reader+" "+rig.Write(t, filepath.Join(c.dir, "probe.toml"), assignDate(key)+"\n"))
+	if _, name := splitKey(key); name != "unknown_key" && strings.Contains(out, `"`+name+`": no such key`) {
+		return "" // other complaints may still name the key
+	}
+	return out
+}
+
+// splitKey splits after the last dot.
+func splitKey(key string) (table, name string) {
+	at := strings.LastIndex(key, ".") + 1
+	return key[:at], key[at:]
+}
+
+// assignDate writes a key and a date as one line of TOML.
+func assignDate(key string) string {
+	table, rest, isNested := strings.Cut(key, ".")
+	switch {
+	case !isNested:
+		return key + " = 1979-05-27"
+	case strings.HasPrefix(table, "["):
+		return strings.Trim(table, "[]") + " = [{ " + assignDate(rest) + " }]"
+	default:
+		return table + " = { " + assignDate(rest) + " }"
+	}
+}
+
+// complaintsAbout matches the lines about a key, such as "node.id: ..." or "oidc: clients, number 1: id: ...". It omits the lines
+// about the keys inside a table.
+func complaintsAbout(key string) *regexp.Regexp {
+	path := strings.NewReplacer("[", "", "].", ", number 1: ", ".", `(?:\.|: )`).Replace(key)
+	return regexp.MustCompile(`(?m)^ +` + path + `: \w+ .*`)
+}
+
+func claimIn(said string) string {
+	for _, c := range complaints {
+		if strings.Contains(said, c.words) {
+			return c.claim
+		}
+	}
+	return ""
+}
+
+var exampleLine = regexp.MustCompile(`(?m)^(?:# )?(?:\[(\[?)([\w.]+)\]\]?$|(\w+) = )`)
+
+// exampleKeys lists the keys of an example, also those in comments.
 func exampleKeys(example string) (keys []string) {
-	table := ""
+	table, isList := "", map[string]bool{}
 	for _, m := range exampleLine.FindAllStringSubmatch(example, -1) {
-		if m[1] != "" {
-			table = m[1] + "."
-		} else {
-			keys = append(keys, table+m[2])
+		if m[3] != "" {
+			keys = append(keys, table+m[3])
+			continue
+		}
+		table, isList[m[2]] = "", m[1] != ""
+		names := strings.Split(m[2], ".")
+		for i, name := range names {
+			if isList[strings.Join(names[:i+1], ".")] {
+				name = "[" + name + "]"
+			}
+			table += name + "."
 		}
 	}
 	return keys
+}
+
+func TestExampleKeysFollowNestedTables(t *testing.T) {
+	const example = "url = 1\n# [oidc]\n# file = 1\n[[oidc.clients]]\nid = 1\n[[providers]]\n[providers.text]\n# form = 1\n"
+	want := []string{"url", "oidc.file", "oidc.[clients].id", "[providers].text.form"}
+	if diff := cmp.Diff(want, exampleKeys(example)); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
 }
 
 func keysOf(known facts, file string) (keys []string) {
@@ -82,22 +213,6 @@ func keysOf(known facts, file string) (keys []string) {
 		}
 	}
 	return keys
-}
-
-func probe(keys []string) string {
-	tables := map[string]string{}
-	for _, key := range keys {
-		header := ""
-		if table, name, inList := strings.Cut(key, "]."); inList {
-			header, key = "["+table+"]]", name
-		}
-		tables[header] += key + " = 1979-05-27\n"
-	}
-	var text strings.Builder
-	for _, header := range slices.Sorted(maps.Keys(tables)) {
-		text.WriteString(header + "\n" + tables[header])
-	}
-	return text.String()
 }
 
 // policyKeys adds each setting that `strongroom policy set` accepts in a file. The file has the names of the API.
