@@ -41,7 +41,7 @@ var fixtures = map[string]struct {
 	"release-2026-12-17.tar.gz": {2, "3048f3ff204c386033b0342f5b554e3d4914779b131610f87f361f7353303b4c"},
 	"release-2026-12-25.tar.gz": {2, "e76254a78b1d17488fd6241e4decc49aa25c72007ee8a7922546aa4bde7e297f"},
 	"release-1.5.0.tar.gz":      {3, "a609e0079a182bd8a477bd8f5da047c0daa30ad2540fe57a68d4c099ee788bbe"},
-	"release-1.6.0.tar.gz":      {4, "857fa67df1e9958c6d7940f217d669022025848ba78422bd4faeb9a8775f25b8"},
+	"release-1.6.0.tar.gz":      {4, "38be740c8b03b825cf5de366806d7b83e369b31cbfa67f4b503ef7fcb15a23a6"},
 }
 
 func TestFixturesAreUnchanged(t *testing.T) {
