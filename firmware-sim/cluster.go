@@ -17,8 +17,8 @@ import (
 )
 
 // Up brings the whole rack up: it puts tokens back, founds the cluster if there is none, powers all chassis on, joins
-// nodes that aren't members yet, and returns when every node is ready and votes. A node whose disk was wiped comes back
-// as a new one. If Up fails, the nodes stay on.
+// nodes that aren't members yet, and returns when every node is ready, votes, and has the highest feature level that
+// all of them know. A node whose disk was wiped comes back as a new one. If Up fails, the nodes stay on.
 func (r *Rack) Up(ctx context.Context) error {
 	if err := r.Safe.chip.on(ctx); err != nil { // for commands that people type
 		return err
@@ -68,7 +68,10 @@ func (r *Rack) Up(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.AwaitVoters(ctx)
+	if err := r.AwaitVoters(ctx); err != nil {
+		return err
+	}
+	return r.awaitLevel(ctx)
 }
 
 // members are the chassis with an identity of the cluster on their disk.

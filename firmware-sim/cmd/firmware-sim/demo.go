@@ -73,24 +73,24 @@ func (d *demo) make(ctx context.Context) (err error) {
 	return d.writeConfigs()
 }
 
-// authenticator finds the one of an earlier run, or adds one.
+// authenticator finds the one of an earlier run, or adds one. It replaces one that was never used, because such a seed can expire.
 func (d *demo) authenticator(ctx context.Context, frontend *client.Client) error {
 	if err := os.MkdirAll(d.path(""), 0o700); err != nil {
 		return err
 	}
-	raw, err := os.ReadFile(d.path(uriFile))
-	if err == nil {
-		d.uri = wire.NewSecret(strings.TrimSpace(string(raw)))
-		return d.writeSeed()
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	// An authenticator whose URI we lost is of no use.
 	former, err := frontend.GetAccount(ctx, demoAccount)
 	if err != nil {
 		return err
 	}
+	raw, err := os.ReadFile(d.path(uriFile))
+	if err == nil && former.HadFactor {
+		d.uri = wire.NewSecret(strings.TrimSpace(string(raw)))
+		return d.writeSeed()
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	// An authenticator whose URI we lost is of no use either.
 	for _, k := range former.Credentials {
 		if _, err := frontend.RemoveCredential(ctx, demoAccount, k.ID, wire.Removal{}); err != nil {
 			return err

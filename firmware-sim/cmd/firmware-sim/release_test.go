@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/rig"
+)
+
+// TestDemoStartsOnTheFolderOfEachRelease does what `make run` does after an upgrade. testdata/README.md describes the folders.
+func TestDemoStartsOnTheFolderOfEachRelease(t *testing.T) {
+	t.Setenv(firmwaresim.HardwareVariable, "") // the folders have SoftHSM
+	archives, err := filepath.Glob("testdata/run-*.tar.gz")
+	if err != nil || len(archives) == 0 {
+		t.Fatalf("testdata has no folder of a release: %v", err)
+	}
+	programs := filepath.Join(t.TempDir(), "bin")
+	link(rig.Deadline(t, 4*time.Minute), t, programs)
+	start := func(t *testing.T, makeRack func(ctx context.Context, rack string)) {
+		ctx, dir := rig.Deadline(t, 4*time.Minute), t.TempDir()
+		rig.Check(t, os.Symlink(programs, filepath.Join(dir, "bin")))
+		makeRack(ctx, filepath.Join(dir, "run"))
+		powerUp(ctx, t, dir, func(lines []string, _, invitation string) {
+			if out := bash(ctx, t, dir, lines[:4]); !strings.Contains(out, `"outcome":"accepted"`) {
+				t.Errorf("alice's code isn't accepted:\n%s", out)
+			}
+			enrol(ctx, t, invitation, "dora")
+		})
+	}
+	for _, archive := range archives {
+		t.Run(filepath.Base(archive), func(t *testing.T) {
+			start(t, func(_ context.Context, rack string) { unpackRack(t, archive, rack) })
+		})
+	}
+	// One node often has the new level when it is ready. Three take longer, because the leader has to hear from the others.
+	t.Run("three nodes at level 3", func(t *testing.T) {
+		start(t, func(ctx context.Context, rack string) {
+			makeRackAtLevel3(ctx, t, rack, filepath.Join(programs, "strongroom"))
+		})
+	})
+}
+
+// unpackRack gives the rack in an archive a folder and free ports.
+func unpackRack(t *testing.T, archive, rack string) {
+	t.Helper()
+	rig.Check(t, os.Mkdir(rack, 0o700))
+	if out, err := exec.Command("tar", "-xzf", archive, "-C", rack).CombinedOutput(); err != nil {
+		t.Fatalf("unpacking %s: %v\n%s", archive, err, out)
+	}
+	record, err := os.ReadFile(filepath.Join(rack, "rack.json"))
+	rig.Check(t, err)
+	replacements := []string{"@RACK@", rack}
+	for _, port := range regexp.MustCompile(`\b\d{5}\b`).FindAllString(string(record), -1) {
+		free, err := firmwaresim.ChoosePorts(1)
+		rig.Check(t, err)
+		replacements = append(replacements, port, strconv.Itoa(free[0]))
+	}
+	for _, pattern := range []string{"rack.json", "*/*.toml", "*/*.conf"} {
+		paths, err := filepath.Glob(filepath.Join(rack, pattern))
+		rig.Check(t, err)
+		for _, path := range paths {
+			text, err := os.ReadFile(path)
+			rig.Check(t, err)
+			rig.Write(t, path, strings.NewReplacer(replacements...).Replace(string(text)))
+		}
+	}
+	// Other tests may have chosen the former ports of the two sites.
+	rig.Check(t, errors.Join(os.RemoveAll(filepath.Join(rack, "demo/portal.port")), os.RemoveAll(filepath.Join(rack, "site/address"))))
+}
+
+// makeRackAtLevel3 leaves three nodes that are off, with the feature level of release 1.5.0 and the keys of the demo's clients.
+func makeRackAtLevel3(ctx context.Context, t *testing.T, rack, program string) {
+	t.Helper()
+	earlier := filepath.Join(t.TempDir(), "strongroom")
+	rig.Check(t, os.WriteFile(earlier, []byte("#!/bin/sh\nSTRONGROOM_KNOWN=3 exec '"+program+"' \"$@\"\n"), 0o700))
+	r, err := firmwaresim.Create(ctx, firmwaresim.Config{Dir: rack, Binary: earlier})
+	rig.Check(t, err)
+	defer func() { rig.Check(t, r.Close()) }()
+	rig.Check(t, r.Up(ctx))
+	_, errWeb := r.IssueClient(ctx, firmwaresim.Frontend, demoTenant, "web")
+	_, errSite := r.IssueClient(ctx, firmwaresim.Frontend, demoTenant, "site")
+	_, errAuditor := r.IssueClient(ctx, firmwaresim.Auditor, "", "demo")
+	seen, err := r.Cluster(ctx, r.Chassis[0])
+	rig.Check(t, errors.Join(errWeb, errSite, errAuditor, err))
+	if seen.FeatureLevel != 3 {
+		t.Fatalf("the rack has feature level %d, want 3; the program needs the build tag failpoints", seen.FeatureLevel)
+	}
+}
