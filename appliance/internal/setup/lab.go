@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/appliance/internal/datadir"
 	"strongroom.internal/appliance/internal/term"
@@ -23,6 +24,9 @@ import (
 
 // labDir has all that belongs to other people and machines in a real cluster: the safe, the operator, a front-end, and a seed.
 const labDir = "/var/lib/strongroom-lab"
+
+// labOperator has the key of the lab's operator.
+const labOperator client.Folder = labDir + "/admin"
 
 const labLines = `The lab runs. Ask it whether this is really alice. A code works once:
 
@@ -81,12 +85,12 @@ func (s *installer) labFiles() error {
 	authorized, _ := ssh.NewPublicKey(public)
 	cfg := packaged("lab", "127.0.0.1", own)
 	cfg.API.Listen, cfg.Cluster.Listen = cfg.API.Advertise, cfg.Cluster.Advertise
-	client := func(name string) []byte {
+	clientConfig := func(name string) []byte {
 		return fmt.Appendf(nil, "nodes = [%q]\ncredentials = %q\n", cfg.APIAddress(), name)
 	}
 	for name, content := range map[string][]byte{
 		"admin/operator": pem.EncodeToMemory(private), "admin.pub": ssh.MarshalAuthorizedKey(authorized),
-		"admin.toml": client("admin"), "web.toml": client("web"),
+		"admin.toml": clientConfig("admin"), "web.toml": clientConfig("web"),
 	} {
 		err = errors.Join(err, writeAs(0, 0o600, name, content))
 	}
@@ -124,6 +128,9 @@ func (s *installer) labCluster() error {
 func (s *installer) labAccount() error {
 	authority, err := os.ReadFile(filepath.Join(nodeData, datadir.AuthorityFile))
 	if err = errors.Join(err, writeAs(0, 0o644, "admin/"+datadir.AuthorityFile, authority), os.RemoveAll("web")); err != nil {
+		return err
+	}
+	if err := s.awaitLevel(labOperator, labNode); err != nil {
 		return err
 	}
 	var out string

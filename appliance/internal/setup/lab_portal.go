@@ -44,6 +44,9 @@ If you chose an app and not a passkey, ask about its next code:
 
 // labPortal starts the portal, and prints an invitation.
 func (s *installer) labPortal(out io.Writer) error {
+	if err := s.awaitLevel(labOperator, labNode); err != nil {
+		return err
+	}
 	former, _ := os.ReadFile(portalConfig)
 	if !bytes.HasPrefix(former, []byte(labPortalMark)) {
 		if exists(portalConfig) || exists(portalSecret) || exists(portalKey+"/key.pem") {
