@@ -148,7 +148,7 @@ func TestImportsPointInward(t *testing.T) {
 
 // jobs are the packages of appliance/internal. Each imports only those before it.
 var jobs = []string{
-	"release", "textfile", "config", "bulk", "console", "term", "datadir", "module",
+	"release", "textfile", "httpserver", "config", "bulk", "console", "term", "datadir", "module",
 	"backups", "safe", "daemon", "bootstrap", "directory", "mail", "oidc", "portal", "sms", "privacyidea", "connect", "setup", "cli",
 	"frontdoor",
 }

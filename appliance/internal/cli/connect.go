@@ -35,7 +35,10 @@ func newConnector(t *term.Terminal, k connect.Connector) *cobra.Command {
 		Long: k.Long + "\n\nIt runs until SIGTERM or SIGINT" + renews + ". Exit code 78: the configuration is wrong. The " +
 			"package\nruns it as the service strongroom-connect@" + k.Name + ".",
 		Example: fmt.Sprintf("%s\n  strongroom connect %s --config %[2]s.toml", start, k.Name),
-		RunE:    func(c *cobra.Command, _ []string) error { return k.Run(c.Context(), path, hardened(t, k)) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			connect.SetMemoryLimit()
+			return k.Run(c.Context(), path, hardened(t, k))
+		},
 	}
 	check := &cobra.Command{
 		Use: "check", Short: "Check the configuration and the files that it names",

@@ -47,12 +47,6 @@ func openLemonLDAP(s *service, path string) (func(context.Context) error, error)
 		return nil, err
 	}
 	handler := &lemonldap.Handler{Cluster: s.cluster, Secret: wire.NewSecret(string(secret.Reveal())), Service: cfg.Service, Log: s.log}
-	return func(ctx context.Context) error {
-		listener, err := ListenLoopback(cfg.Listen)
-		if err != nil {
-			return err
-		}
-		s.log.Info("listening", "address", listener.Addr().String())
-		return ServeHTTP(ctx, listener, s.counted(handler))
-	}, nil
+	loopback := &listener{address: cfg.Listen}
+	return func(ctx context.Context) error { return loopback.serve(ctx, s, handler) }, nil
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/httpserver"
 	"strongroom.internal/appliance/internal/textfile"
 )
 
@@ -67,25 +68,34 @@ func readListener(t table) *listener {
 
 // serve answers and counts requests until ctx ends. Their RemoteAddr is that of the caller, also behind a named proxy.
 func (l *listener) serve(ctx context.Context, s *service, h http.Handler) error {
-	socket, err := net.Listen("tcp", l.address)
+	socket, err := listenTCP(l.address)
 	if err != nil {
 		return err
 	}
+	server := httpserver.Server{Limits: httpserver.ConnectorLimits(), OnRefusal: s.refusals.newRecorder(mainListener)}
 	if l.certificate != nil {
-		socket = tls.NewListener(socket, &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+		server.TLS = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 			pair, err := l.certificate.get(time.Now())
 			if err != nil {
 				s.log.Warn("tls_cert_file and tls_key_file can't be loaded; the former certificate stays", "error", err)
 			}
 			return pair, nil
-		}})
+		}}
 	}
-	s.log.Info("listening", "address", socket.Addr().String())
-	return ServeHTTP(ctx, socket, s.counted(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(time.Minute)) // for a body that trickles
+	server.Handler = s.counted(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		r.RemoteAddr = netip.AddrPortFrom(l.caller(r), 0).String()
 		h.ServeHTTP(w, r)
-	})))
+	}))
+	s.log.Info("listening", "address", socket.Addr().String())
+	return server.Serve(ctx, socket)
+}
+
+func listenTCP(address string) (*net.TCPListener, error) {
+	socket, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	return socket.(*net.TCPListener), nil
 }
 
 // caller is the last address on the request's way that is no named proxy. The caller can make up anything before it.

@@ -27,7 +27,8 @@ func checkLoopback(address string) error {
 	return nil
 }
 
-// ServeHTTP answers until ctx ends. Requests that are under way then get some seconds more.
+// ServeHTTP serves the console until ctx ends. Requests that are under way then get some seconds more. Connectors use listener.serve,
+// whose limits would cut off the console's export of a long log.
 func ServeHTTP(ctx context.Context, l net.Listener, h http.Handler) error {
 	server := &http.Server{Handler: h, ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute}
 	failed := make(chan error, 1)

@@ -16,6 +16,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/appliance/internal/daemon"
+	"strongroom.internal/appliance/internal/httpserver"
 	"strongroom.internal/appliance/internal/term"
 	"strongroom.internal/cluster/node"
 )
@@ -25,6 +27,7 @@ type monitor struct {
 	log      hclog.Logger
 	labels   prometheus.Labels
 	requests *prometheus.CounterVec
+	refusals *refusals
 	// These two are complete before the connector serves.
 	probes     []probe
 	collectors []prometheus.Collector
@@ -62,6 +65,7 @@ func newMonitor(connector string, log hclog.Logger) *monitor {
 	m.requests = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strongroom_connector_requests_total", Help: "Requests, or events for a SIEM, by outcome.", ConstLabels: m.labels,
 	}, []string{"outcome"})
+	m.refusals = newRefusals(m.labels, log)
 	for _, outcome := range []string{done, failed, invalid} {
 		m.count(outcome, 0) // a rate needs the 0 before the first one
 	}
@@ -149,13 +153,33 @@ func (m *monitor) logChange() {
 	}
 }
 
+// serveMonitoring answers /metrics, /livez and /readyz until stop is called. That includes the time in which the connector shuts down.
+func (m *monitor) serveMonitoring(address string, credentials client.Folder) (stop func(), err error) {
+	socket, err := listenTCP(address)
+	if err != nil {
+		return nil, err
+	}
+	server := httpserver.Server{
+		Handler: daemon.NewHealthHandler(m.metrics(credentials), m.ready),
+		Limits:  httpserver.MonitoringLimits(), OnRefusal: m.refusals.newRecorder(metricsListener),
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	var serving sync.WaitGroup
+	serving.Go(func() {
+		if err := server.Serve(ctx, socket); err != nil {
+			m.log.Error("monitoring is not answered any more", "error", err)
+		}
+	})
+	return func() { cancel(); serving.Wait() }, nil
+}
+
 // metrics is the page for Prometheus.
 func (m *monitor) metrics(credentials client.Folder) http.Handler {
 	ready := prometheus.NewDesc("strongroom_connector_ready", "1 for each check that passes.", []string{"check"}, m.labels)
 	age := prometheus.NewDesc("strongroom_connector_key_age_seconds", "Time since the key was renewed; +Inf if it is gone.", nil, m.labels)
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(m.collectors...)
-	registry.MustRegister(m.requests, scrape(func(ch chan<- prometheus.Metric) {
+	registry.MustRegister(m.requests, m.refusals.counter, scrape(func(ch chan<- prometheus.Metric) {
 		for _, c := range m.ready(context.Background()) {
 			passes := 0.0
 			if c.Err == nil {

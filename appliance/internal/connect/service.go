@@ -11,7 +11,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/appliance/internal/daemon"
 	"strongroom.internal/appliance/internal/term"
 )
 
@@ -49,7 +48,7 @@ func (k Connector) Run(ctx context.Context, path string, log hclog.Logger) error
 	}
 	folder := client.Folder(s.config.Credentials)
 	if s.config.MetricsListen != "" {
-		stop, err := daemon.ServeHealth(s.config.MetricsListen, s.metrics(folder), s.ready, log)
+		stop, err := s.serveMonitoring(s.config.MetricsListen, folder)
 		if err != nil {
 			return fmt.Errorf("listening for monitoring (metrics_listen): %w", err)
 		}

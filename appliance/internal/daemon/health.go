@@ -46,13 +46,6 @@ func listenHealth(cfg *config.Config, log hclog.Logger) (*healthServer, error) {
 	return h, nil
 }
 
-// ServeHealth answers /metrics, /livez and /readyz as a node does, until stop is called. It is for the connectors.
-func ServeHealth(address string, metrics http.Handler, ready func(context.Context) []node.Check, log hclog.Logger) (stop func(), err error) {
-	h := &healthServer{}
-	h.serve(metrics, ready)
-	return h.close, h.listen(address, log)
-}
-
 func (h *healthServer) listen(address string, log hclog.Logger) error {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
@@ -73,6 +66,11 @@ func (h *healthServer) listen(address string, log hclog.Logger) error {
 
 // serve takes answers: those of the node once it is up.
 func (h *healthServer) serve(metrics http.Handler, ready func(context.Context) []node.Check) {
+	h.mux.Store(NewHealthHandler(metrics, ready))
+}
+
+// NewHealthHandler answers /metrics, /livez and /readyz, for a node or a connector.
+func NewHealthHandler(metrics http.Handler, ready func(context.Context) []node.Check) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", metrics)
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNoContent) })
@@ -88,7 +86,7 @@ func (h *healthServer) serve(metrics http.Handler, ready func(context.Context) [
 		}
 		_, _ = io.WriteString(w, "ready\n")
 	})
-	h.mux.Store(mux)
+	return mux
 }
 
 func (h *healthServer) close() {
