@@ -6,8 +6,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"net/url"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
@@ -21,6 +24,8 @@ var (
 
 // skew is how far a client's clock may be ahead.
 const skew = time.Minute
+
+const hintParameter = "id_token_hint"
 
 // signed is a JWT whose signature is right.
 type signed struct {
@@ -67,9 +72,10 @@ func (c *Client) verify(ctx context.Context, name, text string, now time.Time) (
 	_ = json.Unmarshal(claims["aud"], &s.audience) // otherwise it is for nobody
 	// One payload can have many signatures and spellings, so only the payload names the proof.
 	sum := sha256.Sum256(payload)
-	s.Proof, s.Issued = hex.EncodeToString(sum[:]), s.time("iat")
-	if now.Sub(s.Issued) > RequestLife || s.Issued.Sub(now) > skew || s.time("nbf").Sub(now) > skew {
-		return nil, Invalid(name + " must have an iat of the last 5 minutes: if it is new, compare the clocks")
+	s.Proof, s.Issued, s.IsHint = hex.EncodeToString(sum[:]), s.time("iat"), name == hintParameter
+	if now.After(s.OpenUntil()) || s.Issued.Sub(now) > skew || s.time("nbf").Sub(now) > skew {
+		minutes := s.OpenUntil().Sub(s.Issued).Minutes()
+		return nil, Invalid(fmt.Sprintf("%s must have an iat of the last %.0f minutes: if it is new, compare the clocks", name, minutes))
 	}
 	return s, nil
 }
@@ -85,19 +91,37 @@ func (s *signed) time(claim string) time.Time {
 
 // hint checks an id_token_hint. It ignores exp: Entra ID issues hints that have expired.
 func (c *Client) hint(ctx context.Context, text string, now time.Time) (Person, *Error) {
-	s, err := c.verify(ctx, "id_token_hint", text, now)
-	switch {
-	case err != nil:
+	s, err := c.verify(ctx, hintParameter, text, now)
+	if err != nil {
 		return Person{}, err
-	case s.form.Get("iss") != c.HintIssuer:
+	}
+	accountClaim, isGuest := cmp.Or(c.AccountClaim, "oid"), s.form.Get("iss") != c.HintIssuer
+	switch {
+	case isGuest && !c.isIssuerOfGuests(s.form.Get("iss")):
 		return Person{}, Invalid("the hint's iss is not the client's hint_issuer")
+	case isGuest && accountClaim != "oid": // another tenant chooses a guest's names, and could choose an employee's
+		return Person{}, Invalid("the hint's iss names another tenant, and guests need the account_claim oid")
 	case !s.audience.Contains(cmp.Or(c.HintAudience, c.ID)):
 		return Person{}, Invalid("the hint's aud is not the client's hint_audience")
 	case c.HintTenant != "" && s.form.Get("tid") != c.HintTenant:
 		return Person{}, Invalid("the hint's tid is not the client's hint_tenant")
 	}
-	s.Subject, s.Name, s.Account = s.form.Get("sub"), s.form.Get("preferred_username"), s.form.Get(cmp.Or(c.AccountClaim, "oid"))
+	s.Subject, s.Name, s.Account = s.form.Get("sub"), s.form.Get("preferred_username"), s.form.Get(accountClaim)
 	return s.Person, nil
+}
+
+var tenantID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+
+// isIssuerOfGuests reports whether issuer is HintIssuer with another tenant's id in the place of HintTenant. Entra ID signs for all
+// tenants with the same keys, so the client must name the tid and the aud that tie such a hint to its own tenant.
+func (c *Client) isIssuerOfGuests(issuer string) bool {
+	before, after, hasTenant := strings.Cut(c.HintIssuer, "/"+c.HintTenant+"/")
+	if c.HintTenant == "" || c.HintAudience == "" || !hasTenant || strings.HasSuffix(before, "/") { // the tenant must not be the host
+		return false
+	}
+	rest, sameBeginning := strings.CutPrefix(issuer, before+"/")
+	tenant, sameEnd := strings.CutSuffix(rest, "/"+after)
+	return sameBeginning && sameEnd && tenantID.MatchString(tenant)
 }
 
 // signedRequest checks a request object, and returns its parameters. Those beside it aren't signed, and don't count.

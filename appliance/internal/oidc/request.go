@@ -33,11 +33,23 @@ type Person struct {
 	// Proof tells the proof from all others. Issued is its time. The caller must spend it.
 	Proof  string
 	Issued time.Time
+	IsHint bool `json:",omitempty"`
+}
+
+// OpenUntil is the last moment at which the proof can open the prompt.
+func (p Person) OpenUntil() time.Time {
+	if p.IsHint {
+		return p.Issued.Add(hintLife)
+	}
+	return p.Issued.Add(RequestLife)
 }
 
 const (
-	// RequestLife is for how long a hint, a signed request or a pushed one can open the prompt.
+	// RequestLife is for how long a signed request or a pushed one can open the prompt.
 	RequestLife = 5 * time.Minute
+	// hintLife is the same for a hint. Entra ID dates its tokens 5 minutes back. The cluster takes a ticket for 10 minutes longer than
+	// the longest sign-in, so the person has the prompt's whole time also after the oldest hint.
+	hintLife = 10 * time.Minute
 	// MaxForm bounds the parameters of a request, in bytes.
 	MaxForm = 32 << 10
 	// maxRequest bounds a Request as JSON, which has to fit into the forms of the prompt.
@@ -75,7 +87,7 @@ func (p *Provider) read(ctx context.Context, c *Client, form url.Values, who Per
 	var err *Error
 	switch {
 	case c.HintIssuer != "":
-		who, err = c.hint(ctx, form.Get("id_token_hint"), now)
+		who, err = c.hint(ctx, form.Get(hintParameter), now)
 	case form.Has("request"):
 		form, who, err = c.signedRequest(ctx, form.Get("request"), p.Issuer, now)
 	case who.Proof == "":

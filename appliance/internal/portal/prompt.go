@@ -80,7 +80,7 @@ func (p *Portal) prompt(w http.ResponseWriter, r *http.Request, q oidc.Request) 
 	// The browser must have its cookie first. Otherwise, a double click would reserve the proof for a cookie that never arrives.
 	if p.cookie(r, browserCookie) == "" {
 		p.show(w, r, view{
-			Page: "onward", Title: "One moment", Back: q.Origin(), Flow: p.seal("prompt", q.Issued.Add(oidc.RequestLife), q), Data: onward{To: promptPath},
+			Page: "onward", Title: "One moment", Back: q.Origin(), Flow: p.seal("prompt", q.OpenUntil(), q), Data: onward{To: promptPath},
 		})
 		return
 	}

@@ -53,7 +53,7 @@ func (p *Portal) push(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Er
 	if err != nil {
 		return nil, err
 	}
-	until := q.Issued.Add(oidc.RequestLife)
+	until := q.OpenUntil()
 	return map[string]any{"request_uri": pushedPrefix + p.seal("pushed\x00"+c.ID, until, q), "expires_in": max(1, int(time.Until(until).Seconds()))}, nil
 }
 
