@@ -214,3 +214,9 @@ groups:
         annotations:
           summary: A connector does not answer.
           runbook: Read `journalctl -u 'strongroom-connect@*'` on its machine.
+      - alert: StrongroomSMSLimitReached
+        expr: increase(strongroom_sms_messages_total{outcome="total_limit"}[10m]) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: The SMS connector has reached total_per_hour. Codes by phone come late or not at all.
+          runbook: Look for fraud in `journalctl -u strongroom-connect@sms`, or raise the limit. See "The total limit" in sms.md.

@@ -27,6 +27,7 @@ tests:
       - {series: 'strongroom_backup_scheduled{job="strongroom", instance="n1"}', values: '1x240 0x240'}
       - {series: 'up{job="connectors-strongroom", instance="c1"}', values: '1x240 0x240'}
       - {series: 'strongroom_connector_ready{job="connectors-strongroom", instance="c2", check="key"}', values: '1x240 0x240'}
+      - {series: 'strongroom_sms_messages_total{job="connectors-strongroom", instance="c3", outcome="total_limit"}', values: '0x240 0+1x240'}
       - {series: 'strongroom_guessed_tenants{job="strongroom", instance="n1"}', values: '0x240 1x240'}
       - {series: 'strongroom_locked_accounts{job="strongroom", instance="n1"}', values: '9x240 10x240'}
       - {series: 'strongroom_notices_oldest_seconds{job="strongroom", instance="n1"}', values: '2x240 60x240'}
@@ -67,6 +68,7 @@ tests:
           - {labels: '{alertname="StrongroomNoBackups"}', value: 1}
           - {labels: '{alertname="StrongroomConnectorDown"}', value: 1}
           - {labels: '{alertname="StrongroomConnectorNotReady"}', value: 1}
+          - {labels: '{alertname="StrongroomSMSLimitReached"}', value: 1}
 
   - name: a restart wakes nobody
     interval: 1m

@@ -123,6 +123,7 @@ func TestEachAlertFires(t *testing.T) {
 var testedElsewhere = []string{
 	"NoNodeReady", "ClientExpired", "ClientsRefused", "CodesUndelivered", "ConnectorNotReady", "ConnectorDown", // TestEachStopIsSeen
 	"DiskFills", "AuthorityEnds", "ArchiveBehind", "WitnessFails", "ClockSteps", // they take hours or years: alerts_test.yml, TestTroubleRules
+	"SMSLimitReached", // alerts_test.yml, TestTotalLimitPostponesAndRefills
 }
 
 // prometheus watches a rack.

@@ -29,6 +29,9 @@ var SMS = Connector{
 		"it tries the next. It needs the webhook's secret, and no key.",
 }
 
+// defaultTotalPerHour lets 20,000 people get a code in a morning's busiest hour: half of them at once, and half while the limit refills.
+const defaultTotalPerHour = 10_000
+
 // smsConfig is the TOML file of the connector; see sms.example.toml.
 type smsConfig struct {
 	metricsListen string
@@ -61,7 +64,7 @@ func readSMS(path string, log hclog.Logger) (*smsConfig, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; `strongroom connect sms example` prints one to start from", err)
 	}
-	t := newTable(path, k, "listen", "tls_cert_file", "tls_key_file", "metrics_listen", "secret_file", "countries", "per_hour", "providers")
+	t := newTable(path, k, "listen", "tls_cert_file", "tls_key_file", "metrics_listen", "secret_file", "countries", "per_hour", "total_per_hour", "providers")
 	c := &smsConfig{metricsListen: t.text("metrics_listen"), listener: readListener(t)}
 	g := sms.Config{Countries: t.rawList("countries"), PerHour: int(value(t, "per_hour", int64(10), "a whole number")), Log: log}
 	if err := g.Countries.Check(); err != nil {
@@ -69,6 +72,10 @@ func readSMS(path string, log hclog.Logger) (*smsConfig, error) {
 	}
 	if g.PerHour < 1 || g.PerHour > 1000 {
 		t.problem("per_hour: must be 1 to 1000")
+	}
+	g.TotalPerHour = int(value(t, "total_per_hour", int64(defaultTotalPerHour), "a whole number"))
+	if g.TotalPerHour < 1 || g.TotalPerHour > 1_000_000 {
+		t.problem("total_per_hour: must be 1 to 1000000")
 	}
 	for _, t := range t.tables("providers", "name", "user", "password_file", wire.ChannelText, wire.ChannelVoice) {
 		p := readProvider(t)

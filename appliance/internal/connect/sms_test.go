@@ -23,10 +23,12 @@ import (
 
 var smsKey = []byte("a key of at least 24 bytes")
 
+// writeSMS writes the example with its table for calls turned on, and with some texts replaced.
 func writeSMS(t *testing.T, oldNew ...string) string {
+	example := strings.NewReplacer("# [providers.voice]", "[providers.voice]", "# url =", "url =", "# form =", "form =").Replace(smsExample)
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"sms.toml": strings.NewReplacer(oldNew...).Replace(smsExample), "twilio.secret": "token\n",
+		"sms.toml": strings.NewReplacer(oldNew...).Replace(example), "twilio.secret": "token\n",
 		"sms.secret": "whsec_" + base64.StdEncoding.EncodeToString(smsKey) + " \t\n",
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
@@ -104,6 +106,23 @@ func TestSMSExampleWorksWithTwilio(t *testing.T) {
 	}
 }
 
+func TestSMSExampleHasATotalAndMakesNoCalls(t *testing.T) {
+	path := writeSMS(t)
+	if err := os.WriteFile(path, []byte(smsExample), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, err := readSMS(path, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, calls := c.gateway.Providers[0].Requests[wire.ChannelVoice]; calls {
+		t.Error("the example makes calls, which voicemail can answer")
+	}
+	if line := fmt.Sprintf("# total_per_hour = %d\n", c.gateway.TotalPerHour); !strings.Contains(smsExample, line) {
+		t.Errorf("the example lacks the default, %q", line)
+	}
+}
+
 func TestSMSCheckSaysWhatIsWrong(t *testing.T) {
 	if err := SMS.Check(writeSMS(t), hclog.NewNullLogger()); err != nil {
 		t.Fatal(err)
@@ -112,6 +131,7 @@ func TestSMSCheckSaysWhatIsWrong(t *testing.T) {
 		`countries: "UK"`:                       {`"CA"`, `"UK"`},
 		"countries: is needed":                  {"countries =", "#"},
 		"per_hour: must be 1":                   {"# per_hour = 10", "per_hour = 0"},
+		"total_per_hour: must be 1":             {"# total_per_hour = 10000", "total_per_hour = 0"},
 		"secret_file: must be whsec_":           {`"sms.secret"`, `"twilio.secret"`},
 		"password_file: is needed":              {"password_file =", "#"},
 		"metrics_listen":                        {"# metrics_listen = ", "metrics_listen = 'x' #"},

@@ -36,6 +36,16 @@ func (c Countries) admit(number string) (country string, ok bool) {
 	return country, slices.Contains(c, "*") || slices.Contains(c, country)
 }
 
+// isPremiumRate reports whether the number's owner earns from what is sent to it. No person's own phone has such a number.
+func isPremiumRate(number string) bool {
+	parsed, err := phonenumbers.Parse(number, "")
+	if err != nil {
+		return false
+	}
+	kind := phonenumbers.GetNumberType(parsed)
+	return kind == phonenumbers.PREMIUM_RATE || kind == phonenumbers.SHARED_COST
+}
+
 // bucket allows perHour messages at once, and refills in an hour.
 type bucket struct {
 	key     [4]string

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"net/http"
 	"net/http/httptrace"
@@ -28,7 +30,7 @@ type Provider struct {
 	Password wire.Secret
 	Requests map[string]Request // by channel
 
-	failed atomic.Int64 // Unix time of the last try, if it failed and the message was not the reason
+	health health
 }
 
 // Request is the template of an HTTP request.
@@ -41,7 +43,7 @@ type Request struct {
 
 const (
 	maxAnswer = 64 << 10
-	// maxValidity bounds {seconds}. Providers refuse long periods.
+	// maxValidity bounds {seconds} and {minutes}. Providers refuse long periods.
 	maxValidity = 4 * time.Hour
 )
 
@@ -59,9 +61,10 @@ func sample(channel, to string) wire.MessageData {
 }
 
 func (p *Provider) filler(m wire.MessageData) (f *filler, content string) {
+	validity := min(max(time.Until(m.ExpiresAt), time.Second), maxValidity)
 	f = &filler{used: map[string]bool{}, values: map[string]string{
 		"{to}": m.To.Reveal(), "{to_digits}": strings.TrimPrefix(m.To.Reveal(), "+"),
-		"{seconds}": strconv.Itoa(int(min(max(time.Until(m.ExpiresAt), time.Second), maxValidity).Seconds())),
+		"{seconds}": strconv.Itoa(int(validity.Seconds())), "{minutes}": strconv.Itoa(int(math.Ceil(validity.Minutes()))),
 	}}
 	if password := p.Password.Reveal(); password != "" {
 		f.values["{password}"] = password
@@ -152,6 +155,25 @@ type attempt struct {
 	answer []byte // not for logs: it may quote the request
 }
 
+// isRefusal reports whether the provider has understood the request, and won't send this message. The reason may be the number, or the
+// provider's settings: Twilio answers 400 for both.
+func (a attempt) isRefusal() bool {
+	return a.status == http.StatusBadRequest || a.status == http.StatusUnprocessableEntity
+}
+
+// maxErrorCodeDigits is enough for Twilio's codes. A longer number could be the person's code or phone number, quoted.
+const maxErrorCodeDigits = 5
+
+// errorCode is the number in the member "code" of an answer in JSON, or 0.
+func (a attempt) errorCode() int {
+	var answer struct{ Code json.Number }
+	_ = json.Unmarshal(a.answer, &answer) // otherwise there is no code
+	if code, err := strconv.Atoi(answer.Code.String()); err == nil && len(answer.Code) <= maxErrorCodeDigits {
+		return code
+	}
+	return 0
+}
+
 func (p *Provider) send(ctx context.Context, via http.RoundTripper, m wire.MessageData) (a attempt) {
 	r, err := p.request(m)
 	if err != nil {
@@ -172,6 +194,9 @@ func (p *Provider) send(ctx context.Context, via http.RoundTripper, m wire.Messa
 		a.err = fmt.Errorf("it answers %d, and redirects aren't followed; give the final url", a.status)
 	case a.status/100 != 2:
 		a.err, a.unsure = fmt.Errorf("it answers %d %s", a.status, http.StatusText(a.status)), a.status == http.StatusGatewayTimeout
+		if code := a.errorCode(); code != 0 {
+			a.err = fmt.Errorf("%w, with the error code %d", a.err, code)
+		}
 	case success != nil && !success.Match(a.answer):
 		a.err, a.unsure = fmt.Errorf("it answers %d, but the body doesn't match the pattern in success", a.status), true
 	}
@@ -188,8 +213,4 @@ func withoutContent(err error) error {
 		return certificate
 	}
 	return errors.New("the connection ended without an answer in HTTP; check the scheme and the port in url, and any proxy")
-}
-
-func (p *Provider) failedWithin(d time.Duration) bool {
-	return time.Since(time.Unix(p.failed.Load(), 0)) < d
 }

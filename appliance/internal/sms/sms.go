@@ -5,13 +5,9 @@ package sms
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
-	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -26,7 +22,9 @@ type Config struct {
 	Providers []*Provider // best first
 	Countries Countries
 	PerHour   int // codes for one number of one account
-	Log       hclog.Logger
+	// TotalPerHour bounds the codes for all numbers. It bounds the notices apart from them, so that codes can't crowd out a warning.
+	TotalPerHour int
+	Log          hclog.Logger
 }
 
 // Gateway sends messages.
@@ -35,6 +33,7 @@ type Gateway struct {
 	transport          *http.Transport
 	timeout            time.Duration
 	limits             *limiter
+	totals             *limiter // apart from limits, which forgets buckets in a flood
 	messages, attempts *prometheus.CounterVec
 }
 
@@ -47,27 +46,31 @@ const (
 	accountsPerNumber = 3
 	// unsurePerHour bounds the tries of a message that may have arrived. Otherwise a slow provider would send it again and again.
 	unsurePerHour = 3
+	// maxRefusals is the number of tries, each refused by all providers, after which a message is given up. Otherwise the cluster would
+	// repeat a notice to a blocked number for a day.
+	maxRefusals = 5
 
 	lastFor    = time.Minute      // a provider that failed is tried last for so long
 	unreadyFor = 10 * time.Minute // longer than a node waits between two tries
 )
 
-// The outcomes of a message. The cluster repeats it after failed and postponed.
+// The outcomes of a message. The cluster repeats it after failed, postponed and overTotal.
 const (
 	sent, failed, postponed                        = "sent", "failed", "postponed"
 	expired, otherCountry, overLimit, notSupported = "expired", "country", "limit", "unsupported"
+	overTotal, premiumRate, refused                = "total_limit", "premium", "refused"
 )
 
 // New returns a gateway for a configuration whose countries and templates were checked.
 func New(c Config) *Gateway {
-	g := &Gateway{Config: c, transport: newTransport(), timeout: sendTimeout, limits: newLimiter()}
+	g := &Gateway{Config: c, transport: newTransport(), timeout: sendTimeout, limits: newLimiter(), totals: newLimiter()}
 	g.messages = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strongroom_sms_messages_total", Help: "Texts and calls that the cluster asked for, by outcome.",
 	}, []string{"outcome"})
 	g.attempts = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strongroom_sms_attempts_total", Help: "Requests to providers, by outcome.",
 	}, []string{"provider", "outcome"})
-	for _, outcome := range []string{sent, failed, postponed, expired, otherCountry, overLimit, notSupported} {
+	for _, outcome := range []string{sent, failed, postponed, expired, otherCountry, overLimit, notSupported, overTotal, premiumRate, refused} {
 		g.messages.WithLabelValues(outcome) // a rate needs the 0 before the first one
 	}
 	for _, p := range c.Providers {
@@ -84,7 +87,7 @@ func (g *Gateway) Metrics() []prometheus.Collector {
 
 // Ready fails while the last try of each provider has failed.
 func (g *Gateway) Ready(context.Context) error {
-	if slices.ContainsFunc(g.Providers, func(p *Provider) bool { return !p.failedWithin(unreadyFor) }) {
+	if slices.ContainsFunc(g.Providers, func(p *Provider) bool { return !p.health.hasFailedWithin(unreadyFor) }) {
 		return nil
 	}
 	return errors.New("no provider has taken the last message; `strongroom connect sms test` shows their answers")
@@ -100,7 +103,7 @@ func (g *Gateway) Take(ctx context.Context, body []byte) error {
 		// If the node hangs up, finish anyway: its next try is then a repetition.
 		outcome = g.deliver(context.WithoutCancel(ctx), m)
 	}
-	if g.messages.WithLabelValues(outcome).Inc(); outcome == failed || outcome == postponed {
+	if g.messages.WithLabelValues(outcome).Inc(); outcome == failed || outcome == postponed || outcome == overTotal {
 		return client.ErrPostponed
 	}
 	return nil
@@ -126,6 +129,9 @@ func (g *Gateway) deliver(ctx context.Context, message wire.Message) (outcome st
 	case isCode && !admitted: // notices go to confirmed numbers only
 		log.Warn("dropped: the number's country is not in countries")
 		return otherCountry
+	case isPremiumRate(number):
+		log.Warn("dropped: the number is a premium-rate or shared-cost number")
+		return premiumRate
 	case g.limits.charge(limits...):
 	case isCode:
 		log.Warn("dropped: the number has had too many codes (per_hour)")
@@ -134,28 +140,49 @@ func (g *Gateway) deliver(ctx context.Context, message wire.Message) (outcome st
 		log.Warn("postponed: the number has had too many notices of this kind (per_hour)")
 		return postponed
 	}
-	tries := bucket{[4]string{m.Account, number, m.Text.Reveal() + m.Digits.Reveal(), message.Timestamp.String()}, unsurePerHour}
+	if outcome = g.sendWithinTotal(ctx, message, providers, log); outcome != sent {
+		g.limits.refund(limits...) // an outage must not use up a person's codes
+	}
+	return outcome
+}
+
+// sendWithinTotal tries a message that its number may get, unless the connector has sent too many, or has tried this one too often.
+func (g *Gateway) sendWithinTotal(ctx context.Context, message wire.Message, providers []*Provider, log hclog.Logger) (outcome string) {
+	m := message.Data
+	content := m.Text.Reveal() + m.Digits.Reveal()
+	total := bucket{[4]string{message.Type}, g.TotalPerHour}
+	tries := bucket{[4]string{m.Account, m.To.Reveal(), content, message.Timestamp.String()}, unsurePerHour}
+	repeats := bucket{[4]string{m.Account, m.To.Reveal(), content, "refused " + message.Timestamp.String()}, maxRefusals - 1}
+	if !g.totals.charge(total) {
+		log.Error("postponed: the connector has sent too many messages (total_per_hour); look for fraud, or raise the limit")
+		return overTotal
+	}
 	if !g.limits.charge(tries) {
-		g.limits.refund(limits...)
+		g.totals.refund(total)
 		log.Warn("postponed: earlier tries may have arrived")
 		return postponed
 	}
-	taken, unsure := g.send(ctx, providers, m, log)
-	if taken || !unsure {
+	result := g.send(ctx, providers, m, log)
+	if result == taken {
 		g.limits.refund(tries)
+		return sent
 	}
-	if !taken {
-		g.limits.refund(limits...) // an outage must not use up a person's codes
-		return failed
+	if result != maybeTaken {
+		g.limits.refund(tries)
+		g.totals.refund(total)
 	}
-	return sent
+	if result == refusedByAll && !g.limits.charge(repeats) {
+		log.Warn("dropped: all providers have refused it again and again")
+		return refused
+	}
+	return failed
 }
 
 // offering lists the providers of a channel. Those that have just failed come last.
 func (g *Gateway) offering(channel string) []*Provider {
 	var first, last []*Provider
 	for _, p := range g.Providers {
-		if _, offers := p.Requests[channel]; offers && p.failedWithin(lastFor) {
+		if _, offers := p.Requests[channel]; offers && p.health.hasFailedWithin(lastFor) {
 			last = append(last, p)
 		} else if offers {
 			first = append(first, p)
@@ -164,62 +191,36 @@ func (g *Gateway) offering(channel string) []*Provider {
 	return append(first, last...)
 }
 
+// sendResult is how one try of a message went at all providers.
+type sendResult int
+
+const (
+	notTaken sendResult = iota
+	taken
+	maybeTaken
+	refusedByAll // and each of them works for other numbers, as far as is known
+)
+
 // send tries one provider after the other. Each gets an equal share of the time that is left.
-func (g *Gateway) send(ctx context.Context, providers []*Provider, m wire.MessageData, log hclog.Logger) (taken, unsure bool) {
-	end := time.Now().Add(g.timeout)
+func (g *Gateway) send(ctx context.Context, providers []*Provider, m wire.MessageData, log hclog.Logger) sendResult {
+	end, result := time.Now().Add(g.timeout), refusedByAll
 	for i, p := range providers {
 		ctx, cancel := context.WithTimeout(ctx, time.Until(end)/time.Duration(len(providers)-i))
 		a := p.send(ctx, g.transport, m)
 		cancel()
+		hasFailed := p.health.recordAttempt(a, m.To.Reveal())
 		if a.err == nil {
-			p.failed.Store(0)
 			g.attempts.WithLabelValues(p.Name, sent).Inc()
 			log.Info("sent", "provider", p.Name)
-			return true, false
-		}
-		if a.status != http.StatusBadRequest && a.status != http.StatusUnprocessableEntity { // these are about one number
-			p.failed.Store(time.Now().Unix())
+			return taken
 		}
 		g.attempts.WithLabelValues(p.Name, failed).Inc()
 		log.Warn("not sent", "provider", p.Name, "error", a.err)
-		unsure = unsure || a.unsure
-	}
-	return false, unsure
-}
-
-var (
-	e164  = regexp.MustCompile(`^\+[1-9][0-9]{6,14}$`)
-	words = regexp.MustCompile(`[A-Za-z0-9]+`)
-)
-
-// Test sends a message without a real code through each provider of a channel, and reports each result.
-func (g *Gateway) Test(ctx context.Context, channel, to string, report func(line string)) error {
-	providers := g.offering(channel)
-	if !e164.MatchString(to) {
-		return errors.New("the number must be + and the country code, and digits only, such as +12025550123")
-	} else if country, ok := g.Countries.admit(to); !ok {
-		return fmt.Errorf("the number's country %q is not in countries, so it gets no codes", country)
-	} else if len(providers) == 0 {
-		return fmt.Errorf("no provider has a table [providers.%s]", channel)
-	}
-	var problems []error
-	for _, p := range providers {
-		ctx, cancel := context.WithTimeout(ctx, g.timeout/time.Duration(len(providers)))
-		a := p.send(ctx, g.transport, sample(channel, to))
-		cancel()
-		if a.err == nil {
-			report(p.Name + ": taken")
-			continue
+		if a.unsure {
+			result = maybeTaken
+		} else if hasFailed && result == refusedByAll {
+			result = notTaken
 		}
-		// An answer may quote the password in any escaping, and letters and digits stay the same in all of them.
-		answer, password := string(a.answer), p.Password.Reveal()
-		for _, word := range words.FindAllString(base64.StdEncoding.EncodeToString([]byte(p.User+":"+password))+" "+password, -1) {
-			answer = strings.ReplaceAll(answer, word, "*")
-		}
-		if answer != "" {
-			a.err = fmt.Errorf("%w: %.300q", a.err, answer)
-		}
-		problems = append(problems, fmt.Errorf("%s: %w", p.Name, a.err))
 	}
-	return errors.Join(problems...)
+	return result
 }

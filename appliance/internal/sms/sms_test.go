@@ -47,7 +47,7 @@ func quotes(status int) http.HandlerFunc {
 
 func gateway(t *testing.T, providers ...*Provider) *Gateway {
 	var log bytes.Buffer
-	g := New(Config{Providers: providers, Countries: Countries{"US", "RU"}, PerHour: 2, Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
+	g := New(Config{Providers: providers, Countries: Countries{"US", "RU"}, PerHour: 2, TotalPerHour: 100, Log: hclog.New(&hclog.LoggerOptions{Output: &log})})
 	t.Cleanup(func() {
 		g.transport.CloseIdleConnections()
 		for _, secret := range []string{password, code, number[1:]} {
