@@ -110,7 +110,7 @@ type PasskeySelection struct {
 type NewPasskey struct {
 	// The sign-in whose options the browser got. It needn't be finished, and serves for one passkey.
 	SignIn string `json:"sign_in" minLength:"1" maxLength:"64"`
-	// The result of navigator.credentials.create, as JSON.stringify writes it.
+	// The result of navigator.credentials.create as JSON, with its bytes in base64url. See "The response" in passkeys.md.
 	Response string `json:"response" minLength:"1" maxLength:"32768"`
 }
 
@@ -143,7 +143,7 @@ type PasskeyResponse struct {
 	Transports []string
 }
 
-var errPasskeyResponse = errors.New("must be a PublicKeyCredential as JSON.stringify writes it, with its bytes in base64url")
+var errPasskeyResponse = errors.New("must be a PublicKeyCredential as JSON, with its bytes in base64url")
 
 // ParsePasskeyResponse reads the JSON form of a PublicKeyCredential. It ignores other members, because browsers add some.
 func ParsePasskeyResponse(text string) (r PasskeyResponse, err error) {
