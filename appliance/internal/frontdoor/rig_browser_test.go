@@ -19,19 +19,28 @@ type browser struct {
 	site    *site
 	address string
 	cookies map[string]string
+	lasting map[string]bool // the names of the cookies that outlast a restart
+
+	ticksTrust bool // the person chooses "Trust this browser" wherever a form offers it
 }
 
 func (s *site) newBrowser() *browser {
 	s.browserCount++
 	address := fmt.Sprintf("10.0.%d.%d", s.browserCount/256%256, s.browserCount%256)
-	return &browser{site: s, address: address, cookies: map[string]string{}}
+	return &browser{site: s, address: address, cookies: map[string]string{}, lasting: map[string]bool{}}
 }
 
 // clone returns another browser with a copy of the cookies.
 func (b *browser) clone() *browser {
 	other := b.site.newBrowser()
 	other.cookies = maps.Clone(b.cookies)
+	other.lasting = maps.Clone(b.lasting)
 	return other
+}
+
+// restart closes the browser and opens it again. It forgets the cookies that have no lifetime.
+func (b *browser) restart() {
+	maps.DeleteFunc(b.cookies, func(name, _ string) bool { return !b.lasting[name] })
 }
 
 func (b *browser) get(path string) *page {
@@ -66,6 +75,7 @@ func (b *browser) send(method, path string, fields url.Values) *page {
 
 	for _, cookie := range response.Cookies() {
 		b.cookies[cookie.Name] = cookie.Value
+		b.lasting[cookie.Name] = cookie.MaxAge > 0
 		if cookie.MaxAge < 0 {
 			delete(b.cookies, cookie.Name)
 		}
@@ -87,7 +97,6 @@ var (
 	pageNamePattern = regexp.MustCompile(`<body class="p-([\w-]+)`)
 	mainPattern     = regexp.MustCompile(`(?s)<main.*</main>`)
 	markupPattern   = regexp.MustCompile(`(?s)<script.*?</script>|<[^>]*>`)
-	formPattern     = regexp.MustCompile(`(?s)<form\b([^>]*)>(.*?)</form>`)
 	controlPattern  = regexp.MustCompile(`<(input|button)\b([^>]*)>`)
 )
 
@@ -137,14 +146,16 @@ type form struct {
 }
 
 func (p *page) forms() (all []form) {
-	for _, found := range formPattern.FindAllStringSubmatch(p.html, -1) {
+	for _, markup := range strings.Split(p.html, "<form")[1:] {
+		markup, _, _ = strings.Cut(markup, "</form>")
+		attributes, content, _ := strings.Cut(markup, ">")
 		f := form{
-			action:         readAttribute(found[1], "action"),
-			passkeyOptions: readAttribute(found[1], "data-passkey"),
+			action:         readAttribute(attributes, "action"),
+			passkeyOptions: readAttribute(attributes, "data-passkey"),
 			hidden:         url.Values{},
 			buttons:        url.Values{},
 		}
-		for _, control := range controlPattern.FindAllStringSubmatch(found[2], -1) {
+		for _, control := range controlPattern.FindAllStringSubmatch(content, -1) {
 			name, value := readAttribute(control[2], "name"), readAttribute(control[2], "value")
 			switch {
 			case control[1] == "button":
@@ -195,7 +206,11 @@ func (p *page) submit(action string, entered fields) *page {
 	if !found {
 		p.browser.site.t.Fatalf("no form for %s takes %v on %v", action, entered, p)
 	}
-	return p.browser.post(action, f.fillIn(entered))
+	values := f.fillIn(entered)
+	if p.browser.ticksTrust && slices.Contains(f.inputs, "trust") {
+		values.Set("trust", "yes")
+	}
+	return p.browser.post(action, values)
 }
 
 func (f form) fillIn(entered fields) url.Values {

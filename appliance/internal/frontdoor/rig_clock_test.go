@@ -33,6 +33,12 @@ func (c *clock) advance(by time.Duration) {
 	c.jumps = append(c.jumps, jump{at: time.Now(), by: by})
 }
 
+// sumAdvances returns how far the clock is ahead of the machine's.
+func (c *clock) sumAdvances() time.Duration {
+	machineTime := time.Now()
+	return c.convertMachineTime(machineTime).Sub(machineTime)
+}
+
 // convertMachineTime returns what the node's clock shows when that of the machine shows a time.
 func (c *clock) convertMachineTime(machineTime time.Time) time.Time {
 	c.mu.Lock()

@@ -44,8 +44,13 @@ func (a *app) nextCode() string {
 		a.clock.advance(totpPeriod)
 	}
 	a.lastStep = a.currentStep()
+	return a.computeCode(a.lastStep)
+}
+
+// computeCode follows RFC 6238, and shares no code with the server.
+func (a *app) computeCode(step int64) string {
 	mac := hmac.New(sha1.New, a.seed)
-	mac.Write(binary.BigEndian.AppendUint64(nil, uint64(a.lastStep)))
+	mac.Write(binary.BigEndian.AppendUint64(nil, uint64(step)))
 	sum := mac.Sum(nil)
 	offset := sum[len(sum)-1] & 0x0f
 	return fmt.Sprintf("%06d", binary.BigEndian.Uint32(sum[offset:])&0x7fffffff%1_000_000)
@@ -99,8 +104,15 @@ func (p *page) readChallenge(action string) []byte {
 func (s *site) receiveCode(number string, ask func()) string {
 	s.t.Helper()
 	s.clock.advance(2 * time.Second)
-	asked := s.clock.now().Truncate(time.Millisecond)
+	asked := s.clock.now()
 	ask()
+	return s.awaitCode(number, asked)
+}
+
+// awaitCode waits until a phone has got a code that was asked for at a time of the node's clock, or later.
+func (s *site) awaitCode(number string, asked time.Time) string {
+	s.t.Helper()
+	asked = asked.Truncate(time.Millisecond)
 	return rig.CodeIn(s.t, s.texts.await(func(m wire.Message) bool {
 		return m.Type == wire.NoticeCodeSend && m.Data.To.Reveal() == number && !m.Timestamp.Before(asked)
 	}))

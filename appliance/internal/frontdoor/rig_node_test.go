@@ -16,6 +16,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -39,8 +40,13 @@ type servedNode struct {
 	connectorAddress string // for connectors; see clock.convertRequestTimes
 }
 
+// startingNode lets one node start at a time. SoftHSM has one free slot, which two new tokens would both take.
+var startingNode sync.Mutex
+
 func startNode(t testing.TB, c *clock) *servedNode {
 	t.Helper()
+	startingNode.Lock()
+	defer startingNode.Unlock()
 	n := &servedNode{t: t}
 	n.Node = nodetest.New(t, func(config *node.Config) {
 		config.Now = c.now
@@ -51,7 +57,11 @@ func startNode(t testing.TB, c *clock) *servedNode {
 	n.authority, err = x509.ParseCertificate(block.Bytes)
 	rig.Check(t, err)
 
-	handler, err := api.New(api.Config{Node: n.Node.Node, TrustDomain: nodetest.TrustDomain})
+	handler, err := api.New(api.Config{
+		Node:        n.Node.Node,
+		TrustDomain: nodetest.TrustDomain,
+		MaxWrong:    1_000_000, // otherwise, after 100 wrong codes in the tenant, each answer waits two seconds
+	})
 	rig.Check(t, err)
 	t.Cleanup(handler.Close)
 	n.address = n.serveAPI(handler)

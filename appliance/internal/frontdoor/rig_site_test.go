@@ -19,8 +19,9 @@ import (
 )
 
 const (
-	tenant       = "acme"
-	relyingParty = "localhost"
+	tenant        = "acme"
+	relyingParty  = "localhost"
+	sendsPerPhone = 20 // in an hour; the most that a policy can allow
 )
 
 // siteConfig says how a site differs from the usual one.
@@ -29,6 +30,7 @@ type siteConfig struct {
 	policy             func(*wire.Policy) // changes the tenant's first policy
 	enrolWithPassword  bool
 	noAccountAttribute bool   // [ldap] lacks account_attribute
+	filterByUIDOnly    bool   // the filter of [ldap] doesn't also find people by their mail address
 	lowerCase          bool   // for RADIUS and privacyIDEA
 	portalKeys         string // more lines for the top level of the portal's configuration
 }
@@ -93,7 +95,7 @@ func (s *site) createTenant() {
 		PasskeyRPID:         relyingParty,
 		PasskeyOrigins:      []string{s.portalURL},
 		SendCooldownSeconds: 1,
-		SendsPerPhone:       20,
+		SendsPerPhone:       sendsPerPhone,
 		SendsPerAccount:     40,
 	}
 	s.changePolicy(func(p *wire.Policy) {
@@ -121,10 +123,14 @@ enrol_with_password = %t
 }
 
 func (s *site) ldapTable() string {
+	table := s.directory.Table()
 	if s.config.noAccountAttribute {
-		return strings.Replace(s.directory.Table(), "account_attribute", "# account_attribute", 1)
+		table = strings.Replace(table, "account_attribute", "# account_attribute", 1)
 	}
-	return s.directory.Table()
+	if s.config.filterByUIDOnly {
+		table = strings.Replace(table, "(|(uid={name})(mail={name}))", "(uid={name})", 1)
+	}
+	return table
 }
 
 // startConnector runs a connector as `strongroom connect` does. The file "secret" beside its configuration has rig.Secret.

@@ -53,18 +53,27 @@ func (s *site) resetAccount(account string, credentials ...string) (link string)
 	s.t.Helper()
 	token := newToken()
 	hash := sha256.Sum256([]byte(token.Reveal()))
-	proposal, err := s.officers[0].ResetAccounts(client.WithTenant(s.t.Context(), tenant), wire.Resets{
-		Accounts: []wire.Reset{{Account: account, Credentials: credentials, InvitationSHA256: hash[:]}},
-	})
+	s.signAsOfficers(wire.Resets{Accounts: []wire.Reset{{Account: account, Credentials: credentials, InvitationSHA256: hash[:]}}})
+	return s.makeLink("/invitation", account, token)
+}
+
+// unlockAccount has both officers take back the account's wrong codes.
+func (s *site) unlockAccount(account string) {
+	s.t.Helper()
+	s.signAsOfficers(wire.Resets{Accounts: []wire.Reset{{Account: account}}, Unlock: true})
+}
+
+func (s *site) signAsOfficers(request wire.Resets) {
+	s.t.Helper()
+	proposal, err := s.officers[0].ResetAccounts(client.WithTenant(s.t.Context(), tenant), request)
 	rig.Check(s.t, err)
 	for _, o := range s.officers {
 		proposal, err = o.Approve(s.t.Context(), proposal, o.key)
 		rig.Check(s.t, err)
 	}
 	if proposal.State != "done" {
-		s.t.Fatalf("after both officers have signed the reset of %s, it is %+v", account, proposal)
+		s.t.Fatalf("after both officers have signed, the proposal is %+v", proposal)
 	}
-	return s.makeLink("/invitation", account, token)
 }
 
 // makeLink writes a link as the manual specifies it. path is /invitation or /veto.
