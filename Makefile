@@ -44,6 +44,10 @@ build: go-version ## Build the programs into ./bin
 package: install-package go-version ## Build the Debian package, a tarball and their bill of materials into ./bin
 	@appliance/package/build bin
 
+.PHONY: smoke
+smoke: install-run package ## Build the Debian package, and sign in through its PAM module and its program without installing them
+	STRONGROOM_PACKAGE="$(CURDIR)/bin/$$(appliance/package/build --name).deb" go test -tags packaged -count=1 ./tests/pam
+
 .PHONY: install
 install: package ## Build the Debian package and install it on this machine; needs root or sudo
 	@.ci/install-debian file "bin/$$(appliance/package/build --name).deb"
@@ -53,9 +57,11 @@ TESTED = $(shell PATH="$(PATH)" go list ./... | sed 's/^strongroom.internal/./' 
 # These packages start nodes or other programs. They mostly wait, for elections and for pages, so the longest begin first.
 RACKS := ./tests/faults ./tests/browser ./appliance/cmd/strongroom ./tests/manual ./tests/e2e ./tests/compat ./tests/tpm \
 	./firmware-sim ./firmware-sim/cmd/firmware-sim ./cluster/audit/archive ./tests/postgres
-# These packages have most of the concurrency. "make long" gives all others the race detector too, and the nodes.
-RACED := ./cluster ./cluster/node ./api ./api/client ./api/radius ./api/siem ./api/demo ./hsm ./hsm/process ./cluster/memo \
-	./hsm/pkcs11 ./hsm/tpm ./appliance/internal/backups ./appliance/internal/bulk
+# The portal and the connectors serve many strangers at once. The packages below these folders count too.
+CONNECTORS := $(addprefix ./appliance/internal/,portal connect oidc privacyidea sms directory mail) ./api/lemonldap ./api/web
+# They and these packages have most of the concurrency. "make long" gives all others the race detector too, and the nodes.
+RACED = ./cluster ./cluster/node ./api ./api/client ./api/radius ./api/siem ./api/demo ./hsm ./hsm/process ./cluster/memo \
+	./hsm/pkcs11 ./hsm/tpm ./appliance/internal/backups ./appliance/internal/bulk $(filter $(CONNECTORS) $(CONNECTORS:=/%),$(TESTED))
 # "make test" spares the race detector the arithmetic of TLS, Pebble and Raft's encoding; "make long" doesn't. Without intrinsics, the
 # detector still sees their atomic operations. Pebble's generic code is compiled into our packages too, and then fails checkptr.
 RACE := -race $(foreach p,edwards25519 nistec mlkem bigmod sha3,-gcflags=crypto/internal/fips140/$(p)/...=-race=false) \
