@@ -145,6 +145,12 @@ func (x *deed) grantsThen() map[GrantPurpose]grantPage {
 	if recovery := x.recoveryThen(); recovery.over || c.StartRecovery != nil && x.done() {
 		delete(then, GrantRecovery)
 	}
+	if x.endsAllProofs() {
+		clear(then)
+	}
+	if g, is := then[GrantReset]; is && x.policy.Level >= 5 && x.asTransition().endsProofsOf(g.by[strings.Index(g.by, "/")+1:]) {
+		delete(then, GrantReset)
+	}
 	switch {
 	case c.RecoveryAct != nil && c.RecoveryAct.Act == RecoveryClaim && x.done():
 		then[GrantRecovery] = grantPage{string(c.RecoveryAct.Random), x.book.recovery.id, x.at + 15*minute}

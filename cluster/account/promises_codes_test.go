@@ -64,7 +64,7 @@ func (x *deed) deaf() string {
 	want := Wrong
 	for _, m := range x.c.Verify.Matches {
 		k := s.Find(m.Credential)
-		if k == nil || x.c.Verify.Device != "" && x.c.Verify.Device != k.ID || !inWindow(k, m.Step, x.c.Time) {
+		if k == nil || x.isExpiredSeed(k.ID) || x.c.Verify.Device != "" && x.c.Verify.Device != k.ID || !inWindow(k, m.Step, x.c.Time) {
 			continue
 		}
 		if want = Spent; m.Step > k.Watermark {
@@ -76,7 +76,7 @@ func (x *deed) deaf() string {
 	}
 	if want != Wrong && x.policy.Level >= 2 && slices.ContainsFunc(x.c.Verify.Matches, func(m Match) bool {
 		k := s.Find(m.Credential)
-		return k != nil && inWindow(k, m.Step, x.c.Time) && m.Step <= k.Watermark
+		return k != nil && !x.isExpiredSeed(k.ID) && inWindow(k, m.Step, x.c.Time) && m.Step <= k.Watermark
 	}) {
 		want = Spent // by a credential that may have the same seed
 	}
@@ -290,12 +290,12 @@ func (x *deed) harassed() string {
 		return ""
 	}
 	denied := x.book.denied
-	quiet := len(denied) == 3 && x.at-denied[0] < hour
+	quiet := len(denied) == 3 && x.at-denied[0] < hour || x.displacesSignIn()
 	if x.after.SignIn(x.c.Begin.SignIn).Quiet != quiet {
 		return fmt.Sprintf("after denials at %v the devices are asked: %v", denied, quiet)
 	}
 	for _, n := range x.d.Notices {
-		if quiet && len(n.Devices) > 0 {
+		if quiet && n.Kind == NoticeBegun && len(n.Devices) > 0 {
 			return "they are asked all the same"
 		}
 	}
@@ -339,7 +339,7 @@ func (x *deed) reopened() string {
 			return y.ID + " was verified by what is no right code, or after its end"
 		}
 	}
-	if y := x.ended(Cancelled); y != nil && (!x.revokesPasswords() && (x.c.Cancel == nil || x.c.Cancel.SignIn != y.ID)) {
+	if y := x.ended(Cancelled); y != nil && (!x.revokesPasswords() && !x.endsAllProofs() && (x.c.Cancel == nil || x.c.Cancel.SignIn != y.ID)) {
 		return y.ID + " was cancelled by nobody"
 	}
 	return ""

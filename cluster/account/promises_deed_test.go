@@ -75,7 +75,7 @@ func (x *deed) revokesPasswords() bool {
 // trust is which credentials the command was to add and to take away, if it was answered so.
 func (x *deed) trust() (added []Credential, removed []string) {
 	added, removed = x.trustNamed()
-	return added, slices.Compact(slices.Sorted(slices.Values(append(removed, x.endsUnused()...))))
+	return added, slices.Compact(slices.Sorted(slices.Values(slices.Concat(removed, x.endsUnused(), x.expiredSeeds()))))
 }
 
 // trustNamed is trust without the unused seeds that end by the way.

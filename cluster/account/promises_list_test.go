@@ -50,6 +50,9 @@ var promises = []promise{
 	{"the same wrong code counts once, and stays refused", "The same wrong code", (*deed).recharged},
 	{"a guess costs its chance, with drift too, and a right clock counts", "Time, drift and Keys", (*deed).misjudged},
 	{"backup codes take a fresh second factor, and each opens once, also on a locked account", "Backup codes", (*deed).backedUp},
+	{"a proof that was ended stays so, and no other ends", "Which proofs still count", (*deed).revivesProof},
+	{"a seed that was never used expires", "Unused seeds", (*deed).usesExpiredSeed},
+	{"a new sign-in finds a place", "Sign-ins", (*deed).findsNoPlace},
 	{"a name without an account has nothing", "Names without an account", (*deed).haunted},
 }
 

@@ -47,6 +47,13 @@ func (e *employee) deliver(c *Command) {
 			e.t.Fatalf("after %s, the state can't be read: %v", kindOf(c), err)
 		}
 	}
+	stored := after
+	if d.Erase {
+		stored = nil
+	}
+	if wrong := e.proofs.check(e.policy, transition{before, stored, c, &d}); wrong != "" {
+		e.t.Fatalf("after %s: %s", kindOf(c), wrong)
+	}
 	switch {
 	case e.leavesAt != 0 && d.Result.Outcome == Accepted && !d.Result.Replayed:
 		e.t.Fatalf("a leaver is accepted by %s", kindOf(c))
@@ -99,6 +106,9 @@ func (e *employee) checkAdditions(before, after *State, c *Command) {
 			e.signed = ""
 		}
 	case c.RedeemGrant != nil: // a recovery, which has promises of its own
+		if e.policy.Level >= 5 && !before.factors() {
+			e.t.Fatal("a recovery opens an account that waits for officers")
+		}
 	case !before.factors() && !slices.ContainsFunc(before.SignIns, func(x SignIn) bool { return x.End == Verified }):
 		e.t.Fatalf("%s gives the account a new first factor, with no proof", kindOf(c))
 	}
@@ -112,7 +122,8 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 		e := &employee{house: newHouse(rt, map[string]int{}), name: names[0]}
 		e.furnish(rt, e.name) // before the tenant is managed
 		e.tally, e.policy = tally, policies[0]
-		e.policy.Level, e.policy.Managed, e.policy.ResetWaitMinutes = 4, true, evenly([]uint16{0, 60}).Draw(rt, "wait")
+		e.policy.Level, e.policy.Managed, e.policy.ResetWaitMinutes = evenly([]uint32{4, 5, 5}).Draw(rt, "level"), true,
+			evenly([]uint16{0, 60}).Draw(rt, "wait")
 		send := func(rt *rapid.T, set func(*hand)) { h := e.hand(rt, e.name); set(h); e.deliver(h.c) }
 		token := func() [sha256.Size]byte {
 			e.tokens = append(e.tokens, string(rune('a'+len(e.tokens))))

@@ -37,6 +37,7 @@ type house struct {
 	encoded  map[name][]byte // of states, as they were made
 	books    map[name]*book
 	ledger   ledger
+	proofs   proofLedger
 	requests []RequestID
 	late     []*Command // evaluated, and not delivered yet
 	past     []*Command // delivered
@@ -234,7 +235,7 @@ func TestPromises(t *testing.T) {
 			}
 		}
 		whose := func(rt *rapid.T) name { return evenly(names).Draw(rt, "account") }
-		h.level = evenly([]uint32{0, 4, 4}).Draw(rt, "level")
+		h.level = evenly([]uint32{0, 4, 5, 5}).Draw(rt, "level")
 		for _, n := range names {
 			h.policies[n.tenant] = policies[0]
 			h.furnish(rt, n)

@@ -57,6 +57,9 @@ func (g *siege) deliver(c *Command) Result {
 	if wrong := g.broken(before, after, c, &d); wrong != "" {
 		g.t.Fatalf("%s, answered %v: %s", kindOf(c), d.Result.Outcome, wrong)
 	}
+	if wrong := g.proofs.check(g.policy, transition{before, after, c, &d}); wrong != "" {
+		g.t.Fatalf("%s, answered %v: %s", kindOf(c), d.Result.Outcome, wrong)
+	}
 	for _, n := range d.Notices {
 		g.told[n.Kind] = n.Time
 	}
@@ -224,7 +227,8 @@ func TestPromisesOfKeysOnly(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		g := &siege{house: newHouse(rt, map[string]int{}), name: names[0], meant: map[string][2]string{}, told: map[NoticeKind]Time{}}
 		g.policy = policies[0]
-		g.policy.Level, g.policy.PasskeyPolicy = 4, PasskeyPolicy{PasskeyRPID: rpID, PasskeyOrigins: []string{origin}}
+		g.policy.Level = evenly([]uint32{4, 5, 5}).Draw(rt, "level")
+		g.policy.PasskeyPolicy = PasskeyPolicy{PasskeyRPID: rpID, PasskeyOrigins: []string{origin}}
 		g.policy.Managed, g.policy.OpenEnrolment = rapid.Bool().Draw(rt, "managed"), rapid.Bool().Draw(rt, "open")
 		defer func() {
 			for answer, n := range g.tally {

@@ -24,6 +24,9 @@ func (x *deed) stepsThen() stepPage {
 	if x.silent() {
 		return p
 	}
+	if x.endsAllProofs() {
+		p.proved = 0
+	}
 	off := stepPage{made: p.made, sent: p.sent, wrong: p.wrong}
 	switch c := x.c; {
 	case c.Create != nil && x.done(), c.EndTwoStep != nil && x.done(), x.turnsOn() != nil, x.bindsAnew(),

@@ -101,7 +101,7 @@ func (s *State) endProofsOfClosedCredentials(former *State, c *Command) {
 	for _, credential := range s.closedSince(former) {
 		s.endProofsOf(credential, spared)
 	}
-	// A credential that is gone has no generation. Only the backup codes can come back under their id.
+	// Ids are random, so only the backup codes come back under theirs.
 	s.EndedProofs.Credentials = removed(s.EndedProofs.Credentials, func(e EndedCredentialProofs) bool {
 		return e.Credential != BackupCodesID && !s.has(e.Credential)
 	})

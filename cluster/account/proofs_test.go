@@ -1,0 +1,66 @@
+package account
+
+import "testing"
+
+func (w *world) suspend(credential string, lift bool) {
+	w.t.Helper()
+	w.want(Done, w.commandOf(func(c *Command) { c.Suspend = &Suspend{Credential: credential, Lift: lift} }))
+}
+
+func TestStepUpStaysEnded(t *testing.T) {
+	for name, event := range map[string]func(w *world){
+		"account suspended and resumed":    func(w *world) { w.suspend("", false); w.suspend("", true) },
+		"credential suspended and resumed": func(w *world) { w.suspend("phone", false); w.suspend("phone", true) },
+		"credential suspended and removed": func(w *world) { w.suspend("phone", false); w.want(Done, w.remove("phone")) },
+		"credential reported lost":         func(w *world) { w.want(Done, w.lose("phone", false)) },
+	} {
+		for level, want := range map[uint32]Outcome{4: Done, 5: StepUp} { // older commands are decided as they were
+			t.Run(name, func(t *testing.T) {
+				w := holder(t, "phone", "tablet")
+				w.policy.Level = level
+				w.signsIn("s1", ForChange)
+				event(w)
+				w.want(want, w.another("thief", "s1"))
+			})
+		}
+	}
+}
+
+func TestStepUpOutlastsTheSuspensionOfAnotherCredential(t *testing.T) {
+	w := holder(t, "phone", "tablet")
+	w.policy.Level = 5
+	w.signsIn("s1", ForChange)
+	w.suspend("tablet", false)
+	w.want(Done, w.remove("tablet"))
+	w.want(Done, w.another("new", "s1"))
+}
+
+func TestProofGenerationChangesWithARestoreAndANewAccount(t *testing.T) {
+	w := holder(t, "phone")
+	first := w.state.ProofGeneration("phone")
+	restored := w.state.Enter(Epoch{Number: 2, Gap: w.now}).ProofGeneration("phone")
+	w.state = nil
+	w.want(Done, w.create())
+	w.want(Done, w.device("phone"))
+	if again := w.state.ProofGeneration("phone"); first == "" || first == restored || first == again {
+		t.Errorf("the generation is %q, after a restore %q, and in a new account %q", first, restored, again)
+	}
+}
+
+func init() {
+	goldenStates["state-ended-proofs"] = &State{
+		Version: 1, Salt: []byte("0123456789abcdef"), Created: start, Time: start, Keys: 0x303132333436,
+		Credentials: []Credential{{ID: "app", Kind: Authenticator, Params: totp6, Added: start, Watermark: -1, Unused: true, Expires: start + day}},
+		SignIns: []SignIn{{
+			ID: "s1", Nonce: []byte("0123456789abcdef"), Purpose: ForBrowser, Begun: start, Expires: start + minute, Called: []string{"p1"},
+		}},
+		Passkeys: Passkeys{List: []Passkey{{
+			ID: "k1", Handle: []byte("handle"), RPID: rpID, Algorithm: -7, PublicKey: []byte("key"), Added: start,
+			Transports: ParseTransports([]string{"usb", "nfc", "internal"}),
+		}}},
+		EndedProofs: EndedProofs{All: 2, Credentials: []EndedCredentialProofs{{"k1", 3}}},
+	}
+	goldenCommands["command-add-passkey-transports"] = goldenCommand(func(c *Command) {
+		c.AddPasskey = &AddPasskey{ID: "k1", Challenge: "s1", Transports: ParseTransports([]string{"ble", "smart-card", "hybrid"})}
+	})
+}
