@@ -244,6 +244,8 @@ func TestChallenge(t *testing.T) {
 		t.Errorf("after a wrong code the State is %q, and was %q", again, state)
 	}
 	ask("locked", "123456", state, wire.Answer{Outcome: wire.Locked}, layeh.CodeAccessReject, verify)
+	forChange := wire.Answer{Outcome: wire.Accepted, Proof: &wire.Proof{Purpose: wire.PurposeChange}}
+	ask("right code in a sign-in for a change", "123456", state, forChange, layeh.CodeAccessReject, verify)
 	ask("right code", "123456", state, wire.Answer{Outcome: wire.Accepted}, layeh.CodeAccessAccept, verify)
 }
 

@@ -66,8 +66,8 @@ type SignIn struct {
 	// from a device's settings.
 	Asked bool `json:"asked,omitzero"`
 	// What can finish the sign-in, while it is open. Offer nothing else. If it is empty, nothing can: the account or the tenant takes only
-	// passkeys. A name without an account pretends to have some, and an account without a factor that works lists otp. Absent in the
-	// answers of release 1.6. New values can be added.
+	// passkeys. A name without an account pretends to have some. So that accounts look like such names, one without a factor that works
+	// lists otp, and one with a device lists backup_code. Absent in the answers of release 1.6. New values can be added.
 	Methods []string `json:"methods,omitzero" enum:"passkey,otp,push,phone,backup_code"`
 	// The phones to which a code can be sent.
 	Phones  []PhoneChoice `json:"phones"`

@@ -14,7 +14,8 @@ const (
 // Methods lists what can finish an open sign-in. It is never nil.
 //
 // A name without an account pretends to have some factors, always the same. An account without a factor that works lists otp, as
-// many such names do. A suspended account lists what it would have otherwise.
+// many such names do. An account with a device always lists backup_code, so that one pretended list fits all those. A suspended
+// account lists what it would have otherwise.
 func (s *State) Methods(p Policy, x *SignIn) []string {
 	has, options := s.workingFactors(p, x), s.Options(p, x)
 	methods := []string{}
@@ -34,7 +35,7 @@ func (s *State) Methods(p Policy, x *SignIn) []string {
 	if len(options.Phones) > 0 {
 		methods = append(methods, methodPhone)
 	}
-	if has.backupCodes {
+	if has.backupCodes || options.Devices {
 		methods = append(methods, methodBackupCode)
 	}
 	return methods

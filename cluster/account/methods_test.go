@@ -38,7 +38,7 @@ func TestMethodsAreWhatCanFinishTheSignIn(t *testing.T) {
 	expect(ForLegacy, "")
 	w.want(Done, w.device("tablet"))
 	w.phone("mobile", "+14155550101")
-	expect(ForBrowser, "passkey otp push phone")
+	expect(ForBrowser, "passkey otp push phone backup_code")
 	w.suspend("tablet", false)
 	expect(ForLegacy, "phone")
 	w.policy.PasskeyRequired = true
@@ -68,7 +68,7 @@ func TestNamesWithoutAnAccountListEveryUsualSetOfMethods(t *testing.T) {
 		x := w.beginFor("s1", ForBrowser)
 		lists = append(lists, strings.Join(w.state.Methods(w.policy, x), " "))
 	}
-	for _, usual := range []string{"otp", "otp backup_code", "passkey", "passkey backup_code", "passkey otp backup_code", "otp push phone"} {
+	for _, usual := range []string{"otp", "otp backup_code", "passkey", "passkey backup_code", "passkey otp backup_code", "otp push phone backup_code"} {
 		if !slices.Contains(lists, usual) {
 			t.Errorf("the list %q proves that a name is an account", usual)
 		}

@@ -66,7 +66,9 @@ func listProvers(s *State) []string {
 	return ids
 }
 
-func (x transition) isDone() bool { return x.decision.Result.Outcome == Done && !x.decision.Result.Replayed }
+func (x transition) isDone() bool {
+	return x.decision.Result.Outcome == Done && !x.decision.Result.Replayed
+}
 
 func (x transition) endsAllProofs() bool {
 	switch c := x.command; {

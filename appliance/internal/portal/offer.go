@@ -36,8 +36,9 @@ func (s step) makeOffer(a *wire.Account, in *wire.SignIn) offer {
 	o := offer{
 		Devices: takesOTP && asked, DeviceCodes: takesOTP && in.Devices, App: takesOTP && slices.ContainsFunc(a.Credentials, isActiveApp),
 		NoTexts: !s.allows(methodText), NoCalls: !s.allows(methodCall),
-		NoBackup: !slices.Contains(methods, wire.MethodBackupCode) || !s.allows(methodBackup),
 	}
+	// The cluster lists backup codes for some accounts that have none, because it can't know that the password was checked.
+	o.NoBackup = !slices.Contains(methods, wire.MethodBackupCode) || !s.allows(methodBackup) || !slices.ContainsFunc(a.Credentials, hasBackupCodes)
 	if !o.NoTexts || !o.NoCalls {
 		o.Phones = in.Phones
 	}
