@@ -154,8 +154,8 @@ func TestPrivacyIDEAFollowsTheSignIn(t *testing.T) {
 	enter := func(user, id, pass string) piAnswer {
 		return piPHP.post(t, k, piCheck, piForm{"user": user, "state": id, "pass": pass})
 	}
-	signIn := func(id string) *wire.SignIn {
-		found, err := x.At(0).GetSignIn(t.Context(), "ann", id, wire.SignInQuery{})
+	signIn := func(transaction string) *wire.SignIn {
+		found, err := x.At(0).GetSignIn(t.Context(), "ann", transaction[:16], wire.SignInQuery{})
 		rig.Check(t, err)
 		return found
 	}
@@ -172,8 +172,11 @@ func TestPrivacyIDEAFollowsTheSignIn(t *testing.T) {
 	ann.Decide(0, signIn(denied), phone.Deny(signIn(denied), "mistake"))
 	enter("ann", denied, backup[0]).is(t, "REJECT")
 
-	// The cluster forgets a sign-in that was left open.
-	again := enter("ann", "mfzgk5dfon2gs3th", backup[0]).is(t, "CHALLENGE")
+	forgotten := begin("ann")
+	for range 16 { // more than an account remembers
+		begin("ann")
+	}
+	again := enter("ann", forgotten, backup[0]).is(t, "CHALLENGE")
 	enter("ann", again, backup[0]).is(t, "ACCEPT")
 	enter("ann", begin("ann"), backup[0]).is(t, "REJECT")
 
@@ -200,9 +203,10 @@ func TestPrivacyIDEAFollowsTheSignIn(t *testing.T) {
 func TestPrivacyIDEARejectsNobodyWhileItIsRefused(t *testing.T) {
 	x := tenant(t)
 	k := x.Rack.Connector(t, "privacyidea", issue(t, x, "verifier"), piWindows.config())
+	begun := piWindows.post(t, k, piCheck, piForm{"user": "ann"}).is(t, "CHALLENGE")
 	suspend(t, x, wire.Suspension{Client: verifierOf(x)})
 	k.Shows("/readyz", "not ready: key")
-	for _, id := range []string{"", "mfzgk5dfon2gs3th"} {
+	for _, id := range []string{"", begun} {
 		a := piWindows.post(t, k, piCheck, piForm{"user": "ann", "pass": "123456", "transaction_id": id})
 		if got := fmt.Sprint(a.Status, a.Result); got != "503 {false <nil>  {903}}" {
 			t.Errorf("got %s", got)

@@ -88,12 +88,16 @@ func TestSignInsDontStepOnEachOther(t *testing.T) {
 	alice := tenant(t).Person()
 	phone := alice.Device()
 	var open []*wire.SignIn
-	for i := range 8 {
+	for i := range 9 {
 		open = append(open, alice.Begin(i, rig.NewMac))
 	}
-	if got := problem(alice.At(0).BeginSignIn(t.Context(), alice.Account, rig.NewMac)); got != "limit" {
-		t.Errorf("a ninth: %q", got)
+	if !open[7].Asked || open[8].Asked {
+		t.Errorf("the phone is asked for the eighth: %v, and for the ninth: %v", open[7].Asked, open[8].Asked)
 	}
+	if v := alice.Enter(0, phone.Code(), open[0]); v.Outcome != wire.Ended {
+		t.Errorf("the sign-in whose place the ninth has taken: %+v", v)
+	}
+	open = open[1:]
 	codes := []string{phone.Allowed(0, open[0]), phone.Allowed(1, open[1]), phone.Allowed(2, open[2])}
 	if v := alice.Enter(0, codes[1], open[0]); codes[0] != codes[1] && v.Outcome != wire.Wrong {
 		t.Errorf("the code of another sign-in: %+v", v)
