@@ -12,10 +12,10 @@ var (
 	codeSpan      = regexp.MustCompile("`([^`]+)`")
 )
 
-// checkSuccessors finds each route, field, value, command and flag that upgrade.md names as a successor.
+// checkSuccessors finds each route, field, value, command and flag that upgrade-programs.md names as a successor.
 func checkSuccessors(t *testing.T, page string, api, commands facts) {
-	_, tables, _ := strings.Cut(page, "\n### Routes\n")
-	routeTable, commandTable, _ := strings.Cut(tables, "\n### Commands\n")
+	_, tables, _ := strings.Cut(page, "\n## Routes\n")
+	routeTable, commandTable, _ := strings.Cut(tables, "\n## Commands\n")
 	for _, name := range successors(t, routeTable) {
 		name = strings.Replace(name, "…", "/v1/accounts/{account}", 1)
 		found := false
@@ -24,18 +24,18 @@ func checkSuccessors(t *testing.T, page string, api, commands facts) {
 				slices.Contains(claims, `value "`+name+`"`)
 		}
 		if !found {
-			t.Errorf("upgrade.md names %s, which the API doesn't have", name)
+			t.Errorf("upgrade-programs.md names %s, which the API doesn't have", name)
 		}
 	}
 	for _, name := range successors(t, commandTable) {
 		parts := strings.Split("strongroom "+name, " --")
 		for _, flag := range parts[1:] {
 			if _, found := commands[parts[0]+" --"+flag]; !found {
-				t.Errorf("upgrade.md names --%s, which `%s` doesn't have", flag, parts[0])
+				t.Errorf("upgrade-programs.md names --%s, which `%s` doesn't have", flag, parts[0])
 			}
 		}
 		if _, found := commands[parts[0]]; !found {
-			t.Errorf("upgrade.md names `%s`, which doesn't exist", parts[0])
+			t.Errorf("upgrade-programs.md names `%s`, which doesn't exist", parts[0])
 		}
 	}
 }
@@ -48,7 +48,7 @@ func successors(t *testing.T, table string) (names []string) {
 		}
 	}
 	if names == nil {
-		t.Error("a table of successors is missing in upgrade.md")
+		t.Error("a table of successors is missing in upgrade-programs.md")
 	}
 	return names
 }

@@ -25,6 +25,10 @@ strongroom client admit --role helpdesk --tenant acme --name hal --out hal
 	run(invite[0])
 	enrol("grep -oP '^dora,.*token=\\K\\w+' invitations.csv")
 	run(blocks(t, "managed.md#List accounts", "sh")...)
+	run("printf 'alice\\ndora\\nerik\\n' >logins.txt; strongroom account invite ªlice --client-config web-1.toml\n")
+	if said := run(blocks(t, "upgrade.md#Accounts under a second spelling", "sh")...); !strings.Contains(said, "ªlice") || strings.Contains(said, "dora") {
+		t.Errorf("the accounts under a second spelling are:\n%s", said)
+	}
 
 	const anID = `[a-z2-7]{16}`
 	credential := regexp.MustCompile(`(?m)^` + anID).FindString(run("strongroom credential list dora --credentials hal"))
