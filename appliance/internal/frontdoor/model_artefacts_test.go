@@ -104,8 +104,9 @@ func (h *history) keepStepUp(signIn string, c *credential) {
 		ctx := client.WithStepUp(h.t.Context(), signIn)
 		answer, err := h.site.frontend.AddCredential(ctx, person, wire.NewCredential{BackupCodes: true})
 		got := h.judgeCall(answer, err)
-		if got.opened {
+		if got.opened && p.endReason == "" {
 			h.addBackupCodes(strings.Fields(answer.Issued.BackupCodes.Reveal()))
+			h.oracle.spareProofAtHand(p)
 		}
 		return got
 	}

@@ -71,6 +71,14 @@ func (o *oracle) endProofsOf(c *credential, reason string) {
 	}
 }
 
+// spareProofAtHand is called after a proof has made new backup codes. If an old code had given it, it goes on with the new set.
+func (o *oracle) spareProofAtHand(p *proof) {
+	if p.credential.kind == wire.KindBackupCodes {
+		p.credential = o.listLiving(wire.KindBackupCodes)[0]
+		p.endReason = ""
+	}
+}
+
 func (o *oracle) endAllProofs(reason string) {
 	for _, p := range o.proofs {
 		p.end(reason)
@@ -128,7 +136,7 @@ func (o *oracle) turnOnKeysOnly(signer *credential) {
 			p.end("keys only was turned on")
 		}
 	}
-	o.endInvitation("keys only was turned on")
+	o.endEnrolments("keys only was turned on")
 }
 
 func (o *oracle) addInvitation(link string, life time.Duration) *invitation {
@@ -154,18 +162,22 @@ func (o *oracle) endInvitedSeed(reason string) {
 	}
 }
 
-// resetAccount ends the named credentials, and those that were never confirmed.
-func (o *oracle) resetAccount(named []*credential) {
-	const reason = "officers have reset the account"
-	o.endAllProofs(reason)
+// endEnrolments ends the invitation, and all seeds that were never confirmed.
+func (o *oracle) endEnrolments(reason string) {
 	o.endInvitation(reason)
-	for _, c := range named {
-		o.endCredential(c, reason)
-	}
 	for _, c := range o.listLiving() {
 		if c.isUnconfirmed {
 			o.endCredential(c, reason)
 		}
+	}
+}
+
+func (o *oracle) resetAccount(named []*credential) {
+	const reason = "officers have reset the account"
+	o.endAllProofs(reason)
+	o.endEnrolments(reason)
+	for _, c := range named {
+		o.endCredential(c, reason)
 	}
 }
 
@@ -175,7 +187,7 @@ func (o *oracle) deleteLeaver() {
 	o.account.isSuspended = true
 	o.account.erasure = o.startLifetime(erasureWait)
 	o.endAllProofs(reason)
-	o.endInvitation(reason)
+	o.endEnrolments(reason)
 }
 
 func (o *oracle) eraseAccount() {

@@ -87,6 +87,7 @@ var kinds = map[string]kind{
 }
 
 // readAppCode returns a code that no other app of the account shows. Otherwise, an ended seed could get in by chance.
+// It also returns no code twice: an account goes on refusing a code that was wrong, even when it has become right.
 func readAppCode(h *history, c *credential, _ time.Time) string {
 	for {
 		h.site.clock.advance(totpPeriod) // always, so that the history doesn't depend on the second in which it began
@@ -94,7 +95,8 @@ func readAppCode(h *history, c *credential, _ time.Time) string {
 		isAmbiguous := slices.ContainsFunc(h.oracle.credentials, func(other *credential) bool {
 			return other != c && other.app != nil && other.app.showsAboutNow(code)
 		})
-		if !isAmbiguous {
+		if !isAmbiguous && !slices.Contains(h.typedCodes, code) {
+			h.typedCodes = append(h.typedCodes, code)
 			return code
 		}
 	}

@@ -55,8 +55,12 @@ func addApp(h *history) {
 }
 
 func makeBackupCodes(h *history) {
-	answer := h.openAnySession().changeAccount(fields{"do": "add-backup-codes"})
+	s := h.openAnySession()
+	answer := s.changeAccount(fields{"do": "add-backup-codes"})
+	atHand := h.oracle.addProof(s.proof.credential, sessionLife) // the cookie that was kept before is an earlier proof
 	h.addBackupCodes(answer.requireText("Save your backup codes").readBackupCodes())
+	h.oracle.spareProofAtHand(atHand)
+	h.keepSession(s.browser, atHand)
 }
 
 func addPhone(h *history) {

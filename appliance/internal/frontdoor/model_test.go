@@ -63,6 +63,7 @@ type history struct {
 
 	artefacts    []*artefact
 	colleagueApp *credential
+	typedCodes   []string       // of all apps
 	wrongCodes   int            // since the last right one; see makeRoomForWrongCode
 	actionCounts map[string]int // by name
 	stepCount    int
