@@ -58,7 +58,7 @@ TESTED = $(shell PATH="$(PATH)" go list ./... | sed 's/^strongroom.internal/./' 
 RACKS := ./tests/faults ./tests/browser ./appliance/cmd/strongroom ./tests/manual ./tests/e2e ./tests/compat ./tests/tpm \
 	./firmware-sim ./firmware-sim/cmd/firmware-sim ./cluster/audit/archive ./tests/postgres
 # The portal and the connectors serve many strangers at once. The packages below these folders count too.
-CONNECTORS := $(addprefix ./appliance/internal/,portal connect oidc privacyidea sms directory mail) ./api/lemonldap ./api/web
+CONNECTORS := $(addprefix ./appliance/internal/,portal connect httpserver oidc privacyidea sms directory mail) ./api/lemonldap ./api/web
 # They and these packages have most of the concurrency. "make long" gives all others the race detector too, and the nodes.
 RACED = ./cluster ./cluster/node ./api ./api/client ./api/radius ./api/siem ./api/demo ./hsm ./hsm/process ./cluster/memo \
 	./hsm/pkcs11 ./hsm/tpm ./appliance/internal/backups ./appliance/internal/bulk $(filter $(CONNECTORS) $(CONNECTORS:=/%),$(TESTED))
@@ -76,6 +76,10 @@ LONG := $(LONG)|TestTheManualBringsAClusterBack
 IN_MEMORY = $(shell findmnt -nb -o AVAIL,OPTIONS /dev/shm 2>/dev/null | awk '$$1 > 4e9 && !/noexec/ { print "TMPDIR=/dev/shm"; exit }')
 GOTEST = $(IN_MEMORY) GOGC=400 go test -vet=off -p $$(($$(nproc) + 1)) -timeout 30m $(if $(findstring -run,$(TESTFLAGS)),,-skip '$(LONG)')
 
+# Most handlers of the portal and the connectors run only in the tests of frontdoor. So these run a second time under the race
+# detector, except for the random histories, which take minutes there.
+RACE_FRONTDOOR = -skip '$(if $(findstring -run,$(TESTFLAGS)),,$(LONG)|)TestRandomHistories' ./appliance/internal/frontdoor
+
 .PHONY: quick
 quick: install-test go-version ## Run the tests that need no running nodes, without the race detector
 	$(GOTEST) -short $(TESTFLAGS) $(filter-out $(RACKS) $(SLOW),$(TESTED))
@@ -88,7 +92,7 @@ test: install-test go-version ## Also run the tests with real nodes, and those o
 	@dir=$$(mktemp -d); trap 'rm -r "$$dir"' EXIT; chmod 755 "$$dir"; \
 		gcc -O2 -Wall -shared -fPIC -Wl,-z,lazy -o "$$dir/primes.so" tests/primes/primes.c; \
 		export LD_PRELOAD=$$dir/primes.so STRONGROOM_BINARY=$(CURDIR)/bin/test/strongroom; failed=0; \
-		$(GOTEST) -p 2 $(RACE) $(TESTFLAGS) $(RACED) >bin/test/raced.log 2>&1 & \
+		$(GOTEST) -p 2 $(RACE) $(TESTFLAGS) $(RACE_FRONTDOOR) $(RACED) >bin/test/raced.log 2>&1 & \
 		$(GOTEST) $(TESTFLAGS) $(RACKS) $(filter-out $(RACKS) $(RACED),$(TESTED)) || failed=1; \
 		wait $$! || failed=1; cat bin/test/raced.log; exit $$failed
 
