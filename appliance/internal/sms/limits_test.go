@@ -57,6 +57,9 @@ func TestTotalLimitPostponesAndRefills(t *testing.T) {
 	if got := countMessages(t, g, "total_limit"); got != 1 {
 		t.Errorf("the metric of the alert is %v", got)
 	}
+	for i, want := range []string{sent, sent, sent, overTotal} {
+		expect(t, g, notice("suspension.lifted", nthNumber(i)), want)
+	}
 	expect(t, g, notice("reset.started", number), sent)
 
 	for key, full := range g.totals.full { // a third of an hour passes

@@ -22,7 +22,7 @@ type Config struct {
 	Providers []*Provider // best first
 	Countries Countries
 	PerHour   int // codes for one number of one account
-	// TotalPerHour bounds the codes for all numbers. It bounds the notices apart from them, so that codes can't crowd out a warning.
+	// TotalPerHour bounds the codes for all numbers. It bounds each kind of notice apart, so that nothing else crowds out a warning.
 	TotalPerHour int
 	Log          hclog.Logger
 }
@@ -150,7 +150,7 @@ func (g *Gateway) deliver(ctx context.Context, message wire.Message) (outcome st
 func (g *Gateway) sendWithinTotal(ctx context.Context, message wire.Message, providers []*Provider, log hclog.Logger) (outcome string) {
 	m := message.Data
 	content := m.Text.Reveal() + m.Digits.Reveal()
-	total := bucket{[4]string{message.Type}, g.TotalPerHour}
+	total := bucket{[4]string{message.Type, m.About}, g.TotalPerHour}
 	tries := bucket{[4]string{m.Account, m.To.Reveal(), content, message.Timestamp.String()}, unsurePerHour}
 	repeats := bucket{[4]string{m.Account, m.To.Reveal(), content, "refused " + message.Timestamp.String()}, maxRefusals - 1}
 	if !g.totals.charge(total) {
