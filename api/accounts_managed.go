@@ -23,8 +23,9 @@ Only for an account that has never had a factor. Send the token to the person in
 authenticator or passkey. It works until that credential is a factor, and signs nobody in. A new invitation ends the one before. The answer to a
 repeated request lacks the token: invite again.`, (*API).invite).creating(),
 	op("POST /v1/resets", officer, "reset-accounts", "Propose to reset or unlock managed accounts", `
-Officers decide the proposal. A reset ends the credentials, earlier proofs, open sign-ins, a recovery and the lock, and makes an
-invitation for 7 days. The webhook and all devices and phones, also those that the reset ends, are told, with the token of a veto.`, (*API).resetAccounts).creating(),
+Officers decide the proposal. A reset ends the credentials, all trusted browsers, earlier proofs, open sign-ins, a recovery and the lock,
+and makes an invitation for 7 days. The webhook and all devices and phones, also those that the reset ends, are told,
+with the token of a veto.`, (*API).resetAccounts).creating(),
 }
 
 // scope fills in the tenant of an operator or officer, and the name under which the account is stored.

@@ -250,7 +250,7 @@ func credentialsOf(p account.Policy, state *account.State, now account.Time) []w
 	for i := range state.Credentials {
 		if k := &state.Credentials[i]; k.Kind == account.Device {
 			list = append(list, wireDevice(p, k))
-		} else {
+		} else if k.Expires == 0 || now < k.Expires {
 			list = append(list, wireAuthenticator(k))
 		}
 	}

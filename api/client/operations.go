@@ -147,8 +147,9 @@ func (c *Client) Invite(ctx context.Context, account string, r wire.NewInvitatio
 }
 
 // ResetAccounts proposes to reset or unlock managed accounts. Officers decide the proposal. A reset ends the
-// credentials, earlier proofs, open sign-ins, a recovery and the lock, and makes an invitation for 7 days. The webhook
-// and all devices and phones, also those that the reset ends, are told, with the token of a veto.
+// credentials, all trusted browsers, earlier proofs, open sign-ins, a recovery and the lock, and makes an invitation
+// for 7 days. The webhook and all devices and phones, also those that the reset ends, are told, with the token of a
+// veto.
 func (c *Client) ResetAccounts(ctx context.Context, r wire.Resets) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/resets", r)
 }

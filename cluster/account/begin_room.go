@@ -1,6 +1,9 @@
 package account
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // makeRoom makes a place for a new sign-in. It drops the sign-ins that ended long ago and, if that isn't enough, the one that ended
 // first, or else an open one, which it returns. It is false if the feature level lets no open one go. Password resets have MaxResets
@@ -21,6 +24,9 @@ func (s *State) makeRoom(p Policy, purpose Purpose) (displaced *SignIn, ok bool)
 		s.SignIns = kept
 		return nil, true
 	}
+	if p.Level >= levelSignInsMakeRoom {
+		rivals = withoutNewestProofs(rivals, min(keptProofs, places-1), s.Time-p.stepUpWithin())
+	}
 	leaving := firstEnded(rivals, s.Time)
 	if leaving == nil {
 		displaced = s.chooseDisplaced(p, purpose, rivals)
@@ -31,6 +37,17 @@ func (s *State) makeRoom(p Policy, purpose Purpose) (displaced *SignIn, ok bool)
 	}
 	s.SignIns = slices.DeleteFunc(kept, func(x SignIn) bool { return x.ID == leaving.ID })
 	return displaced, true
+}
+
+// withoutNewestProofs takes up to n sign-ins out of a list: those that were verified last, after a time. Otherwise, among abandoned
+// sign-ins, the next one would end the step-up that the owner has just made.
+func withoutNewestProofs(list []SignIn, n int, after Time) []SignIn {
+	proofs := removed(list, func(x SignIn) bool { return x.End != Verified || x.Ended <= after })
+	slices.SortStableFunc(proofs, func(x, y SignIn) int { return cmp.Compare(x.Ended, y.Ended) })
+	newest := proofs[max(0, len(proofs)-n):]
+	return removed(list, func(x SignIn) bool {
+		return slices.ContainsFunc(newest, func(proof SignIn) bool { return proof.ID == x.ID })
+	})
 }
 
 // firstEnded is nil if all sign-ins are open.

@@ -52,6 +52,8 @@ const (
 
 	// MaxSignIns is how many sign-ins an account remembers, open and ended. Nobody signs in on nine devices at once.
 	MaxSignIns = 8
+	// keptProofs is how many fresh proofs keep their places among them: a sign-in, and a step-up after it.
+	keptProofs = 2
 	// MaxResets is how many of the sign-ins for a password reset it remembers. They have places of their own, because
 	// anybody can begin one without a password.
 	MaxResets = 2

@@ -1,6 +1,7 @@
 package account
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -121,10 +122,14 @@ func (x *deed) isExpiredSeed(id string) bool {
 	return x.policy.Level >= 5 && x.book.unused[id] && x.at >= x.before.Find(id).Added+30*day
 }
 
-// expiredSeeds are those that must be gone after the deed: it has an entry that can record that.
+// expiredSeeds are the unused seeds that must be gone after the deed: it has an entry that can record that, or it suspends an account
+// with a factor.
 func (x *deed) expiredSeeds() []string {
 	if x.d.Next == nil || x.d.Entry == nil {
 		return nil
+	}
+	if x.c.Suspend != nil && x.endsAllProofs() && x.before.factors() {
+		return slices.Sorted(maps.Keys(x.book.unused))
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.book.unused)), func(id string) bool { return !x.isExpiredSeed(id) })
 }
@@ -143,16 +148,24 @@ func (x *deed) findsNoPlace() string {
 	return ""
 }
 
-// displacesSignIn says that all places for the new sign-in were taken by open ones.
+// displacesSignIn says that all places for the new sign-in were taken by open ones, and by the newest proofs.
 func (x *deed) displacesSignIn() bool {
 	if x.policy.Level < 5 || x.before == nil {
 		return false
 	}
-	isReset, open := x.c.Begin.Purpose == ForPasswordReset, 0
+	isReset, open, fresh := x.c.Begin.Purpose == ForPasswordReset, 0, 0
+	within := cmp.Or(Time(x.policy.StepUpMinutes), 10) * minute
 	for _, y := range x.before.SignIns {
-		if y.Open(x.at) && (y.Purpose == ForPasswordReset) == isReset {
+		switch {
+		case (y.Purpose == ForPasswordReset) != isReset:
+		case y.Open(x.at):
 			open++
+		case y.End == Verified && x.at-y.Ended < within:
+			fresh++
 		}
 	}
-	return open >= 8 || isReset && open >= 2
+	if isReset {
+		return open+min(fresh, 1) >= 2
+	}
+	return open+min(fresh, 2) >= 8
 }

@@ -80,6 +80,9 @@ func (q *Reset) end(p Policy, n *State) (ended []string) {
 	}
 	n.dropPasskeys(ends)
 	n.without(func(b *Browser) bool { return ends(b.ID) })
+	if p.Level >= levelProofsEndForGood { // a thief may have trusted theirs with a credential that ends
+		ended = append(ended, n.without(everyBrowser)...)
+	}
 	n.AppPasswords.List = removed(n.AppPasswords.List, func(x AppPassword) bool { return ends(x.ID) })
 	if n.BackupCodes.Added != 0 && ends(BackupCodesID) {
 		n.endBackupCodes()

@@ -61,11 +61,25 @@ func (q *Suspend) decide(p Policy, s *State, c *Command) Decision {
 		n.WrongTexts = nil // some may be right now
 	}
 	d := changed(n, c, a)
-	if !q.Lift && q.Credential == "" {
-		d.endAllProofs(p, c, s, "")
+	if p.Level >= levelProofsEndForGood {
+		q.endWhatWasUnderWay(p, s, c, &d)
 	}
 	d.tellOfSuspension(c, kind, q.Credential)
 	return d
+}
+
+// endWhatWasUnderWay ends what a thief may have begun, and could finish after the suspension.
+func (q *Suspend) endWhatWasUnderWay(p Policy, former *State, c *Command, d *Decision) {
+	switch n := d.Next; {
+	case q.Lift: // only now, so that the log could tell a right code from a wrong one meanwhile
+		n.silence(PhoneChannel(q.Credential))
+		n.silence(DeviceChannel(q.Credential))
+	case q.Credential == "":
+		d.endAllProofs(p, c, former, "")
+		if n.factors() { // then a proof has added them
+			d.endedUnused(c, n.dropSeeds(p, func(k Credential) bool { return k.Unused && k.ID != n.Invitation.Credential }))
+		}
+	}
 }
 
 // tellOfSuspension tells all devices and phones, the suspended ones too. Otherwise a thief with a front-end's key could

@@ -1,6 +1,7 @@
 package frontdoor
 
 import (
+	"slices"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -118,6 +119,11 @@ func (o *oracle) setPasskeyRequired(required bool) {
 func (o *oracle) suspendAccount() {
 	o.account.isSuspended = true
 	o.endAllProofs("the account was suspended")
+	for _, c := range o.listLiving() {
+		if c.isUnconfirmed && c.invitation == nil && o.hasFactor() {
+			o.endCredential(c, "the account was suspended before its first code")
+		}
+	}
 }
 
 // resumeAccount also takes a deletion back.
@@ -176,7 +182,7 @@ func (o *oracle) resetAccount(named []*credential) {
 	const reason = "officers have reset the account"
 	o.endAllProofs(reason)
 	o.endEnrolments(reason)
-	for _, c := range named {
+	for _, c := range slices.Concat(named, o.listLiving(wire.KindBrowser)) {
 		o.endCredential(c, reason)
 	}
 }
