@@ -18,6 +18,10 @@ type Prompt struct {
 // passkeys. Tell the person so, and don't ask.
 func TakesNoCode(x *wire.SignIn) bool { return x.Methods != nil && len(x.Methods) == 0 }
 
+// AsksNoDevice reports that the account has trusted devices, and that the cluster hasn't told them of this sign-in. Their settings
+// still have a code.
+func AsksNoDevice(x *wire.SignIn) bool { return x.Devices && !x.Asked && x.Methods != nil }
+
 // AnswersPrompt reports that an answer is accepted, and isn't that of a sign-in with another purpose than AskForCode gives it. A
 // sign-in for a change takes codes even if the tenant requires passkeys.
 func AnswersPrompt(a *wire.Answer) bool {

@@ -56,7 +56,7 @@ func (x exchange) decide(ctx context.Context, request *layeh.Packet) reply {
 	if person.Account == "" {
 		return x.reject(cmp.Or(person.Refused, "the directory refuses"))
 	}
-	if x.from.LowerCase {
+	if x.from.LowerCase && !person.Exact {
 		person.Account = strings.ToLower(person.Account)
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
@@ -72,7 +72,11 @@ func (x exchange) decide(ctx context.Context, request *layeh.Packet) reply {
 		return x.reject("the account or its tenant takes only passkeys, or there is no such account", "entry", signIn.Entry)
 	}
 	x.note("Access-Challenge", "entry", signIn.Entry)
-	return reply{code: layeh.CodeAccessChallenge, prompt: "Enter your code", state: x.state(a.name, signIn.ID)}
+	prompt := "Enter your code"
+	if client.AsksNoDevice(signIn) {
+		prompt = "Enter the code from the settings of your device"
+	}
+	return reply{code: layeh.CodeAccessChallenge, prompt: prompt, state: x.state(a.name, signIn.ID)}
 }
 
 func (x exchange) checksPassword() bool { return x.directory != nil && !x.from.ChecksPassword }

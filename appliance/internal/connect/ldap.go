@@ -89,5 +89,5 @@ func (d ldapForRadius) findRadiusPerson(ctx context.Context, p directory.Person,
 		return radius.Person{}, err
 	}
 	account, err := p.FindAccount(ctx, d.cluster)
-	return radius.Person{Account: account, Groups: p.Groups}, err
+	return radius.Person{Account: account, Exact: len(p.OtherSpellings) > 0, Groups: p.Groups}, err
 }

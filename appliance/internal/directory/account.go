@@ -13,26 +13,29 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// FindAccount returns the name of the person's account. All connectors use it, so they agree on who somebody is. If accounts exist
-// under several spellings, it is the first one that is in use, and the directory's own spelling comes first. Most people have one
-// spelling, and then the cluster isn't asked.
+// FindAccount returns the name of the person's account. All connectors use it, so they agree on who somebody is. If accounts are in use
+// under several spellings, it is the oldest: a later one may have been enrolled with a stolen password. Most people have one spelling,
+// and then the cluster isn't asked.
 func (p Person) FindAccount(ctx context.Context, cluster *client.Client) (string, error) {
 	if len(p.OtherSpellings) == 0 {
 		return p.Account, nil
 	}
-	var existing []string
+	var best *wire.Account
 	for _, name := range append([]string{p.Account}, p.OtherSpellings...) {
 		account, err := cluster.GetAccount(ctx, name)
-		switch problem, _ := errors.AsType[*wire.Problem](err); {
-		case err == nil && isInUse(account):
-			return name, nil
-		case err == nil:
-			existing = append(existing, name)
-		case problem == nil || !problem.Named("not-found") && !problem.Named("invalid"):
+		if problem, is := errors.AsType[*wire.Problem](err); is && (problem.Named("not-found") || problem.Named("invalid")) {
+			continue
+		} else if err != nil {
 			return "", fmt.Errorf("looking for a person's account: %w", err)
 		}
+		if best == nil || isInUse(account) && (!isInUse(best) || account.CreatedAt.Before(best.CreatedAt)) {
+			account.Account, best = name, account // the name is ours, whatever the node says
+		}
 	}
-	return append(existing, p.Account)[0], nil
+	if best == nil {
+		return p.Account, nil
+	}
+	return best.Account, nil
 }
 
 // isInUse is false for an account in which somebody has at most begun to enrol. A suspension counts: closing one account must not
@@ -44,17 +47,31 @@ func isInUse(a *wire.Account) bool {
 // accountsPerPage is the API's maximum.
 const accountsPerPage = 2000
 
-// FindTwinAccount returns an account of the tenant whose name is another spelling of this one; empty if there is none. It needs the
-// key of a front-end.
-func FindTwinAccount(ctx context.Context, cluster *client.Client, account string) (twin string, err error) {
-	folded := FoldName(account)
+// FindOtherAccount returns an account besides this one that has one of the person's names, in any spelling; empty if there is none.
+// It needs the key of a front-end.
+func (p Person) FindOtherAccount(ctx context.Context, cluster *client.Client, account string) (string, error) {
+	names := []string{FoldName(account)}
+	for _, alias := range p.Aliases {
+		names = append(names, FoldName(alias))
+	}
+	slices.Sort(names)
+	for _, folded := range slices.Compact(names) {
+		if other, err := findFoldedName(ctx, cluster, folded, account); other != "" || err != nil {
+			return other, err
+		}
+	}
+	return "", nil
+}
+
+// findFoldedName returns an account, but not the excepted one, whose name folds to this.
+func findFoldedName(ctx context.Context, cluster *client.Client, folded, except string) (string, error) {
 	for after := ""; ; {
 		page, err := cluster.ListAccounts(ctx, wire.AccountQuery{After: after, Limit: accountsPerPage})
 		if err != nil {
 			return "", fmt.Errorf("looking for another spelling of a name: %w", err)
 		}
 		for _, row := range page.Accounts {
-			if row.Account != account && FoldName(row.Account) == folded {
+			if row.Account != except && FoldName(row.Account) == folded {
 				return row.Account, nil
 			}
 		}

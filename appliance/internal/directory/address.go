@@ -14,7 +14,7 @@ const errNoAddress Refusal = "the directory has no mail address for this person"
 
 // Address is the mail address of an account's owner. Of several, it is the first that the server names.
 func (d *Directory) Address(ctx context.Context, account string) (address string, err error) {
-	attribute := cmp.Or(d.config.MailAttribute, "mail")
+	attribute := d.config.mailAttribute()
 	err = d.ask(ctx, func(conn *ldap.Conn) error {
 		entry, err := d.only(conn, d.config.ownerFilter(account), attribute)
 		if err != nil {
@@ -27,6 +27,8 @@ func (d *Directory) Address(ctx context.Context, account string) (address string
 	})
 	return address, err
 }
+
+func (c Config) mailAttribute() string { return cmp.Or(c.MailAttribute, "mail") }
 
 // ownerFilter finds the entry from which personOf gets this account.
 func (c Config) ownerFilter(account string) string {

@@ -172,10 +172,10 @@ func (d *Directory) bind(conn *ldap.Conn) error {
 
 // search finds the only entry of a name.
 func (d *Directory) search(conn *ldap.Conn, name string) (*ldap.Entry, error) {
+	attributes := []string{groupAttribute, d.config.mailAttribute()}
 	if d.config.AccountAttribute != "" {
-		return d.only(conn, d.config.filter(name), groupAttribute, d.config.AccountAttribute)
+		attributes = append(attributes, d.config.AccountAttribute)
 	}
-	attributes := []string{groupAttribute}
 	comparisons, _ := d.config.nameComparisons()
 	for _, comparison := range comparisons {
 		attributes = append(attributes, comparison.attribute)

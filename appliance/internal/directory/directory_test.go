@@ -13,6 +13,7 @@ import (
 
 	"github.com/go-ldap/ldap/v3"
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/tests/rig"
@@ -60,7 +61,7 @@ func TestAuthenticateWantsOnePersonAndTheirPassword(t *testing.T) {
 			{"Example", rig.Password, Person{}, errAmbiguous},
 		} {
 			got, err := d.Authenticate(t.Context(), c.name, wire.NewSecret(c.password))
-			if !errors.Is(err, c.err) || !cmp.Equal(got, c.want) {
+			if !errors.Is(err, c.err) || !cmp.Equal(got, c.want, cmpopts.IgnoreFields(Person{}, "Aliases")) {
 				t.Errorf("%s, %q with %q: %v, %v; want %v, %v", url, c.name, c.password, got, err, c.want, c.err)
 			}
 		}

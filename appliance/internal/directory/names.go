@@ -72,8 +72,8 @@ func FoldName(name string) string {
 
 // Reasons for Person.Doubt.
 const (
-	doubtOwnName   = "the directory doesn't give this person exactly one name: set account_attribute"
-	doubtUniqueOne = "the directory didn't say whether another entry has the same account_attribute: let bind_dn search by it, and index it"
+	doubtOwnName     = "the directory doesn't give this person exactly one name: set account_attribute"
+	doubtSharedValue = "the directory didn't say whether another entry has the same account_attribute: let bind_dn search by it, and index it"
 )
 
 // identify turns the entry that was found for a typed name into a person.
@@ -88,7 +88,7 @@ func (d *Directory) identify(conn *ldap.Conn, entry *ldap.Entry, typed string) (
 		if isOnly, err := d.isOnlyOwner(conn, entry, p.Account); errors.Is(err, errAmbiguous) {
 			return Person{}, errSharedAccount
 		} else if !isOnly {
-			p.Doubt = doubtUniqueOne
+			p.Doubt = doubtSharedValue
 		}
 	}
 	if lower := strings.ToLower(p.Account); lower != p.Account {
@@ -96,9 +96,15 @@ func (d *Directory) identify(conn *ldap.Conn, entry *ldap.Entry, typed string) (
 			p.OtherSpellings = append(p.OtherSpellings, lower)
 		}
 	}
-	if d.config.AccountAttribute == "" && typed != p.Account && !slices.Contains(p.OtherSpellings, typed) && isAccountName(typed) {
+	switch {
+	case d.config.AccountAttribute != "" || typed == p.Account || !isAccountName(typed):
+	case slices.Contains(p.OtherSpellings, typed): // a new account is in lower case then, as connectors with lower_case need it
+		p.Account, p.OtherSpellings = typed, []string{p.Account}
+	default:
 		p.OtherSpellings = append(p.OtherSpellings, typed)
 	}
+	names, _ := d.config.ownNames(entry)
+	p.Aliases = slices.Concat([]string{typed}, names, entry.GetEqualFoldAttributeValues(d.config.mailAttribute()))
 	return p, nil
 }
 

@@ -21,6 +21,7 @@ func TestAccountIsNamedAsTheEntrySpellsIt(t *testing.T) {
 		{"(uid={name})", "", "ann", []string{"ann"}, false},
 		{"(uid={name})", "", "ªnn", []string{"ann", "ªnn"}, false},
 		{"(&(objectClass=person)(UID={name}))", "", "QUINN", []string{"Quinn", "quinn", "QUINN"}, false},
+		{"(uid={name})", "", "quinn", []string{"quinn", "Quinn"}, false},
 		{"(mail={name}@MAIL.example)", "", "ANN", []string{"ann", "ANN"}, false},
 		{"(|(uid={name})(cn={name}))", "", "ANN", []string{"ann", "ANN"}, false},
 		{"(|(uid={name})(mail={name}))", "", "ANN@mail.example", []string{"ann@mail.example", "ANN@mail.example"}, true},

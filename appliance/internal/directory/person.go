@@ -15,6 +15,8 @@ type Person struct {
 	// Account names their account as the directory spells it. It may be stored under one of OtherSpellings instead: see FindAccount.
 	Account        string
 	OtherSpellings []string
+	// Aliases are their other names, and their address. An account may have one of them from an earlier configuration.
+	Aliases []string
 	// Doubt says why they may have an account under yet another name; empty: they can't.
 	Doubt  string
 	Groups []string // as NormalDN spells them

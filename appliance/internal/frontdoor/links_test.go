@@ -16,7 +16,7 @@ func TestTextAboutAResetLeadsToItsVeto(t *testing.T) {
 		credentials []string
 		paste       func(text string) string
 	}{
-		"ann": {nil, func(text string) string { return text + "\r\n" }},
+		"ann": {nil, func(text string) string { return text + "\r\nReply STOP to opt out. 14:32" }},
 		"bob": {[]string{"backup-codes"}, func(text string) string { return strings.ToUpper(text[len(text)-32:]) }},
 	} {
 		app, _ := s.enrolApp(s.invite(name))
@@ -31,8 +31,8 @@ func TestTextAboutAResetLeadsToItsVeto(t *testing.T) {
 			t.Errorf("the page where people sign in doesn't lead to the veto: %v", signIn)
 		}
 		veto := phone.get("/veto")
-		veto.submit("/veto/text", fields{"user": "nobody", "token": c.paste(text)}).requireText("no longer works")
-		veto.submit("/veto/text", fields{"user": strings.ToUpper(name), "token": c.paste(text)}).requireText("It is stopped")
+		veto.submit("/veto/text", fields{"user": "nobody", "token": c.paste(text)}).requireText("Nothing was stopped").
+			submit("/veto/text", fields{"user": strings.ToUpper(name), "token": c.paste(text)}).requireText("It is stopped")
 		s.newBrowser().openLink(link).requireText("This invitation no longer works")
 	}
 }
@@ -81,4 +81,14 @@ func TestKnownBrowsersOfANameShareALimit(t *testing.T) {
 		t.Errorf("%d of 120 wrong passwords reach the directory", reachedDirectory)
 	}
 	s.newBrowser().enterPassword("ann").requireName("step")
+}
+
+func TestTextedVetoWorksWhileTheDirectoryIsDown(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, siteConfig{})
+	s.enrolApp(s.invite("ann"))
+	s.resetAccount("ann")
+	token := s.notices.await(func(n wire.Notice) bool { return n.Type == wire.NoticeResetStarted }).Data.LinkToken
+	s.directory.Stop()
+	s.newBrowser().get("/veto").submit("/veto/text", fields{"user": "ann", "token": token.Reveal()}).requireText("It is stopped")
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/tests/rig"
@@ -29,6 +30,19 @@ func TestAbandonedPromptsKeepNobodyOut(t *testing.T) {
 	s.newBrowser().enterPassword("ann").requireName("step")
 	if reply := s.beginPlugin("ann").enterCode(app.nextCode()); !reply.isAccept() {
 		t.Errorf("the plugin answers %v", reply)
+	}
+	s.signInWithCode("ann", app.nextCode()).addPasskey() // with no second code
+}
+
+func TestPromptThatHasExpiredLeadsBackToTheClient(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, siteConfig{})
+	app, _ := s.enrolApp(s.invite("ann"))
+	prompt := s.newBrowser().openPrompt("ann")
+	s.clock.advance(11 * time.Minute)
+	answer := prompt.enterCode(app.nextCode()).requireText("This sign-in is over").submit("/step/back", nil).readRedirect()
+	if answer.Get("error") != "access_denied" {
+		t.Errorf("she comes back with %v", answer)
 	}
 }
 

@@ -92,9 +92,11 @@ func TestSuspendedPasskeyLetsNoCodeIn(t *testing.T) {
 	s := startSite(t, siteConfig{})
 	app, _ := s.enrolApp(s.invite("ann"))
 	s.changePolicy(func(p *wire.Policy) { p.PasskeyRequired = true })
+	earlierPrompt := s.newBrowser().enterPassword("ann")
 	s.signInWithCode("ann", app.nextCode()).addPasskey()
 	s.suspendCredential("ann", s.findNewestCredential("ann", wire.KindPasskey))
 	s.newBrowser().enterPassword("ann").requireText("Your passkey is suspended")
+	earlierPrompt.enterCode(app.nextCode()).submit("/change", fields{"do": "add-passkey"}).requireText("Your passkey is suspended")
 
 	key, _ := s.enrolPasskey(s.resetAccount("ann"))
 	s.signInWithPasskey("ann", key)
@@ -109,4 +111,30 @@ func TestSeedExpiresWithItsInvitation(t *testing.T) {
 		t.Error("the VPN accepts the seed of an invitation that has expired")
 	}
 	s.enrolApp(s.invite("ann"))
+}
+
+func TestWhatAThiefHasBegunEndsWithTheirProof(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, siteConfig{})
+	app, _ := s.enrolApp(s.invite("ann"))
+	thief := s.newBrowser()
+	thief.enterPassword("ann").submit("/step/code", fields{"code": app.nextCode(), "trust": "yes"}).requireName("account")
+	thief.addPhone(annsNumber)
+	unfinished := thief.changeAccount(fields{"do": "add-app"}).scanSeed()
+
+	var challenge radiusReply
+	textedCode := s.receiveCode(annsNumber, func() { challenge = s.beginVPN("ann") })
+	phone := s.findNewestCredential("ann", wire.KindPhone)
+	s.suspendCredential("ann", phone)
+	s.resumeCredential("ann", phone)
+	if challenge.enterCode(textedCode).isAccept() {
+		t.Error("a code outlasts the suspension of its phone")
+	}
+	s.suspendAccount("ann")
+	s.resumeAccount("ann")
+	if s.beginPlugin("ann").enterCode(unfinished.nextCode()).isAccept() {
+		t.Error("an unused seed outlasts the suspension of the account")
+	}
+	s.resetAccount("ann", phone)
+	thief.enterPassword("ann").requireName("step") // the browser is no longer trusted
 }

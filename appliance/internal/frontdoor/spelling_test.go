@@ -42,3 +42,25 @@ func TestAccountMayBeSpelledOtherwiseThanTheEntry(t *testing.T) {
 		t.Errorf("the tenant has the accounts %q", accounts)
 	}
 }
+
+func TestPasswordAloneEnrolsNobodyWhoHasAnAccountUnderTheirAddress(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, siteConfig{enrolWithPassword: true})
+	s.enrolApp(s.invite("Ann@mail.example")) // from a time without account_attribute
+	for _, name := range []string{"ann", "ann@mail.example"} {
+		s.newBrowser().enterPassword(name).requireText("You need an invitation")
+	}
+}
+
+func TestPortalAndGatewayWithLowerCaseUseTheOlderAccount(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, siteConfig{people: []string{"Sam", "Kim"}, lowerCase: true})
+	for older, newer := range map[string]string{"Sam": "sam", "kim": "Kim"} {
+		own, _ := s.enrolApp(s.invite(older))
+		thiefs, _ := s.enrolApp(s.invite(newer))
+		s.signInWithCode(newer, own.nextCode())
+		if s.beginVPN(newer).enterCode(thiefs.nextCode()).isAccept() || !s.beginVPN(newer).enterCode(own.nextCode()).isAccept() {
+			t.Errorf("the VPN doesn't use the account %s", older)
+		}
+	}
+}

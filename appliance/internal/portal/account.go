@@ -107,7 +107,7 @@ func (p *Portal) change(w http.ResponseWriter, r *http.Request, c change) {
 		p.home(w, r, complains(words))
 		return
 	}
-	if c.signs() != nil && !c.steppedUp || c.needsCode() && (c.SignIn == "" || time.Since(c.Proved) > freshFor) {
+	if c.signs() != nil && !c.steppedUp || c.needsCode() && (c.SignIn == "" || time.Since(c.Proved) > freshFor || p.lacksRequiredPasskey(r, c)) {
 		p.stepUp(w, r, c)
 		return
 	}
@@ -147,6 +147,17 @@ func (p *Portal) change(w http.ResponseWriter, r *http.Request, c change) {
 	default:
 		p.home(w, r, saying{Text: done})
 	}
+}
+
+// lacksRequiredPasskey reports that policy demands a passkey, that the account has one by now, and that the session has used none. If
+// the policy can't be read, the step-up says so.
+func (p *Portal) lacksRequiredPasskey(r *http.Request, c change) bool {
+	passkeys := slices.DeleteFunc(slices.Clone(c.account.Credentials), func(k wire.Credential) bool { return !isAllowedPasskey(k) })
+	if len(passkeys) == 0 || slices.ContainsFunc(passkeys, func(k wire.Credential) bool { return c.By[k.ID] != 0 }) {
+		return false
+	}
+	policy, err := p.passkeyPolicy(r)
+	return err != nil || policy.Required
 }
 
 // stepUp asks for a second factor, and then makes the change, so that nothing has to be typed again.

@@ -111,7 +111,7 @@ func (p *Portal) firstCode(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	switch k := find(a, e.Credential); {
-	case k == nil || k.Unused && !k.ExpiresAt.IsZero() && time.Now().After(k.ExpiresAt):
+	case k == nil:
 		p.refuse(w, r, http.StatusBadRequest, over)
 	case !k.Unused: // otherwise, this form would sign in without a password
 		p.refuse(w, r, http.StatusBadRequest, note{

@@ -3,6 +3,7 @@ package portal
 import (
 	"slices"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 )
 
@@ -28,9 +29,9 @@ func (s step) allows(method string) bool { return !slices.Contains(s.Refused, me
 
 // makeOffer keeps those of a sign-in's methods that the step allows.
 func (s step) makeOffer(a *wire.Account, in *wire.SignIn) offer {
-	methods, asked := in.Methods, in.Asked
+	methods, asked := in.Methods, in.Devices && !client.AsksNoDevice(in)
 	if methods == nil { // a node of release 1.6 doesn't say
-		methods, asked = []string{wire.MethodOTP, wire.MethodBackupCode}, in.Devices
+		methods = []string{wire.MethodOTP, wire.MethodBackupCode}
 	}
 	takesOTP := slices.Contains(methods, wire.MethodOTP) && s.allows(methodOTP)
 	o := offer{

@@ -68,7 +68,7 @@ func (p *Portal) checkPassword(w http.ResponseWriter, r *http.Request) {
 		p.fail(w, r, "reading an account", err)
 		return
 	}
-	if !p.EnrolWithPassword || !p.inviteNewcomer(w, r, account, person.Doubt) {
+	if !p.EnrolWithPassword || !p.inviteNewcomer(w, r, person, account) {
 		p.begin(w, r, step{For: "account", Account: account, Name: name})
 	}
 }
@@ -80,9 +80,9 @@ func isNewcomer(a *wire.Account) bool {
 
 var invitationNeeded = note{"You need an invitation", "Your password is right, but it isn't enough to set up a second factor. Ask for an invitation."}
 
-// inviteNewcomer lets somebody enrol who has never had a factor. For anybody else it is false, and answers nothing. doubt is that of
-// directory.Person. While the person may have an account under another name, their password must not get them a second one.
-func (p *Portal) inviteNewcomer(w http.ResponseWriter, r *http.Request, account, doubt string) (answered bool) {
+// inviteNewcomer lets somebody enrol who has never had a factor. For anybody else it is false, and answers nothing. While the person
+// may have an account under another name, their password must not get them a second one.
+func (p *Portal) inviteNewcomer(w http.ResponseWriter, r *http.Request, person directory.Person, account string) (answered bool) {
 	a, err := p.Cluster.GetAccount(r.Context(), account)
 	switch {
 	case err == nil && isNewcomer(a):
@@ -90,13 +90,14 @@ func (p *Portal) inviteNewcomer(w http.ResponseWriter, r *http.Request, account,
 	case problemName(err) != "not-found":
 		return false
 	}
-	twin, err := directory.FindTwinAccount(r.Context(), p.Cluster, account)
+	other, err := person.FindOtherAccount(r.Context(), p.Cluster, account)
 	if err != nil {
 		p.fail(w, r, "inviting a newcomer", err)
 		return true
 	}
-	if twin != "" {
-		doubt = "the account " + twin + " has another spelling of the same name"
+	doubt := person.Doubt
+	if other != "" {
+		doubt = "the account " + other + " has one of this person's names"
 	}
 	if doubt != "" {
 		p.Log.Warn("enrol_with_password offers nothing, so this person needs an invitation", "account", account, "reason", doubt)

@@ -132,11 +132,14 @@ func (p *Portal) begin(w http.ResponseWriter, r *http.Request, s step) {
 	p.showStep(w, r, s, saying{}, http.StatusOK)
 }
 
+// wayBackLife is for how long the page of a step that is over still leads back to the site that the person came from.
+const wayBackLife = time.Hour
+
 // refuseStep says why a step can't go on. A person who came from another site can go back there.
 func (p *Portal) refuseStep(w http.ResponseWriter, r *http.Request, s step, status int, n note) {
 	v := view{Page: "note", Title: n.Title, Status: status, OffersVeto: true, Data: n.Text}
 	if s.Back != "" {
-		v.Back, v.Flow = s.Back, p.seal(p.inBrowser(w, r, "refused step"), time.Now().Add(time.Hour), step{For: s.For, Carry: s.Carry})
+		v.Back, v.Flow = s.Back, p.seal(p.inBrowser(w, r, "refused step"), time.Now().Add(wayBackLife), step{For: s.For, Carry: s.Carry})
 	}
 	p.show(w, r, v)
 }
@@ -174,7 +177,7 @@ func (p *Portal) showStep(w http.ResponseWriter, r *http.Request, s step, said s
 	}
 	p.show(w, r, view{
 		Page: "step", Title: title, Status: status, Said: said, Back: s.Back, OffersVeto: !s.Change,
-		Flow: p.seal(p.inBrowser(w, r, "step"), s.Until, s),
+		Flow: p.seal(p.inBrowser(w, r, "step"), s.Until.Add(wayBackLife), s),
 		Data: struct {
 			step
 			Trust, Backup, Coding bool // as they were in the form

@@ -1,7 +1,7 @@
 package portal
 
 import (
-	"errors"
+	"cmp"
 	"net/http"
 	"regexp"
 	"strings"
@@ -9,7 +9,6 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/directory"
 )
 
 func (p *Portal) vetoRoutes() {
@@ -21,34 +20,34 @@ func vetoPage(r *http.Request) view {
 	return view{Page: "veto", Title: "Stop a change to your account", Data: r.PostForm.Get("user")}
 }
 
-// textedToken finds the token at the end of a text message, or on its own.
-var textedToken = regexp.MustCompile(`([a-z2-7]{32})\W*$`)
+var textedToken = regexp.MustCompile(`\b[a-z2-7]{32}\b`)
+
+// findTextedToken finds the token in a text message, or one that was typed in groups. It is empty if there is none.
+func findTextedToken(text string) string {
+	text = strings.ToLower(text)
+	return cmp.Or(textedToken.FindString(text), textedToken.FindString(strings.Join(strings.Fields(text), "")))
+}
 
 // vetoByText takes a name and the token of a text message, which has no link and doesn't name the account.
 func (p *Portal) vetoByText(w http.ResponseWriter, r *http.Request) {
-	name := p.typedName(r)
-	token := textedToken.FindStringSubmatch(strings.ToLower(strings.Join(strings.Fields(r.PostForm.Get("token")), "")))
-	if name == "" || len(name) > maxName || token == nil {
+	name, token := p.typedName(r), findTextedToken(r.PostForm.Get("token"))
+	if name == "" || len(name) > maxName || token == "" {
 		again := vetoPage(r)
 		again.Status, again.Said = http.StatusBadRequest, complains("Type your name, and paste the message, or the 32 letters and digits at its end.")
 		p.show(w, r, again)
 		return
 	}
 	r.PostForm.Del("key") // the person may correct the name, and send the same form again
-	p.chargeWrongLink(w, r, Link{name, wire.NewSecret(token[1])}, p.vetoForName)
+	p.chargeWrongLink(w, r, Link{name, wire.NewSecret(token)}, p.vetoForName)
 }
 
-// vetoForName is veto for a link that has a person's name in the place of their account. A name that the directory doesn't know may
-// still be that of an account.
+// vetoForName is veto for a link that has a person's name in the place of their account. If the directory doesn't know the name, or
+// doesn't answer, the name may still be that of the account.
 func (p *Portal) vetoForName(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
 	if p.Directory != nil {
-		person, err := p.Directory.Find(r.Context(), l.Account)
-		if err == nil {
-			l.Account, err = person.FindAccount(r.Context(), p.Cluster)
-		}
-		if _, refused := errors.AsType[directory.Refusal](err); err != nil && !refused {
-			p.fail(w, r, "looking for an account", err)
-			return false
+		if person, err := p.Directory.Find(r.Context(), l.Account); err == nil {
+			account, _ := person.FindAccount(r.Context(), p.Cluster) // if the cluster fails, the veto says so
+			l.Account = cmp.Or(account, l.Account)
 		}
 	}
 	return p.veto(w, r, l)
@@ -56,12 +55,17 @@ func (p *Portal) vetoForName(w http.ResponseWriter, r *http.Request, l Link) (wr
 
 func (p *Portal) veto(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
 	answer, err := p.Cluster.Veto(web.Once(r), l.Account, wire.Veto{LinkToken: l.Token})
-	switch {
-	case client.IsRejection(err), err == nil && answer.Outcome != wire.Done:
+	switch isWrong := client.IsRejection(err) || err == nil && answer.Outcome != wire.Done; {
+	case isWrong && r.PostForm.Has("token"):
+		again := vetoPage(r)
+		again.Status, again.Said = http.StatusForbidden, complains("Nothing was stopped. Check the name and the message. If both are right, "+
+			"the change was stopped already, or it is complete: ask for help now.")
+		p.show(w, r, again)
+		return true
+	case isWrong:
 		p.refuse(w, r, http.StatusForbidden, note{
 			"This link no longer works",
-			"The change was stopped already, it is complete, or something was mistyped. " +
-				"If you didn't ask for it, somebody else may have your account: ask for help now.",
+			"The change was stopped already, or it is complete. If you didn't ask for it, somebody else may have your account: ask for help now.",
 		})
 		return true
 	case err != nil:

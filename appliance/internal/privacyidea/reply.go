@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 )
@@ -48,7 +49,7 @@ func verdict(outcome string) reply {
 func question(x *wire.SignIn, text *wire.Answer) string {
 	const instead = " Enter the code of your authenticator or a backup code, or start again later. Messages for earlier sign-ins don't work here."
 	switch {
-	case x.Devices && !x.Asked && x.Methods != nil:
+	case client.AsksNoDevice(x):
 		return "Your devices weren't asked this time. Enter the code from a device's settings, or the code of your authenticator."
 	case x.Devices:
 		return "Allow the sign-in on your device and enter the code that it shows, or enter the code of your authenticator."
