@@ -149,8 +149,9 @@ func TestImportsPointInward(t *testing.T) {
 // jobs are the packages of appliance/internal. Each imports only those before it.
 var jobs = []string{
 	"release", "textfile", "httpserver", "config", "bulk", "console", "term", "datadir", "module",
-	"backups", "safe", "daemon", "bootstrap", "directory", "mail", "oidc", "portal", "sms", "privacyidea", "connect", "setup", "cli",
-	"frontdoor",
+	"backups", "safe", "daemon", "bootstrap",
+	"connect/directory", "connect/mail", "connect/oidc", "connect/portal", "connect/sms", "connect/privacyidea", "connect",
+	"setup", "cli", "frontdoor",
 }
 
 const (
@@ -182,6 +183,19 @@ func TestApplianceImportsRunOneWay(t *testing.T) {
 	for _, name := range jobs {
 		if _, found := packages[jobsFolder+name]; !found {
 			t.Errorf("the list of jobs has %s, which doesn't exist", name)
+		}
+	}
+}
+
+// The packages below connect are clients like any other. Only connect itself, which runs them, shares code with a node's daemon.
+func TestConnectorsImportNothingOfTheServer(t *testing.T) {
+	server := []string{"api", "cluster", "cluster/account", "cluster/machine", "cluster/node", jobsFolder + "daemon", jobsFolder + "module"}
+	_, packages := packagesOfOurs(t)
+	for p, imports := range packages {
+		for _, i := range imports {
+			if strings.HasPrefix(p, jobsFolder+"connect/") && slices.Contains(server, strings.TrimPrefix(i, module)) {
+				t.Errorf("%s imports %s: a connector has no other way in than the API", p, i)
+			}
 		}
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/appliance/internal/connect"
-	"strongroom.internal/appliance/internal/oidc"
+	"strongroom.internal/appliance/internal/connect/oidc"
 	"strongroom.internal/appliance/internal/term"
 )
 

@@ -5,8 +5,8 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/mail"
-	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/connect/mail"
+	"strongroom.internal/appliance/internal/connect/portal"
 )
 
 // readMail reads the table [smtp]. It is nil after a problem.

@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/oidc"
-	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/connect/oidc"
+	"strongroom.internal/appliance/internal/connect/portal"
 )
 
 // readOIDC reads the portal's table [oidc]; nil if there is none.

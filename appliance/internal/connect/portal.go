@@ -10,7 +10,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/connect/portal"
 	"strongroom.internal/appliance/internal/textfile"
 	"strongroom.internal/cluster/audit"
 )

@@ -12,7 +12,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/typed"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/privacyidea"
+	"strongroom.internal/appliance/internal/connect/privacyidea"
 )
 
 //go:embed privacyidea.example.toml

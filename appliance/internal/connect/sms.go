@@ -14,7 +14,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/sms"
+	"strongroom.internal/appliance/internal/connect/sms"
 	"strongroom.internal/appliance/internal/term"
 )
 

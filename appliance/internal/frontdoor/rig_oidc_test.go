@@ -15,7 +15,7 @@ import (
 	"sync"
 	"time"
 
-	"strongroom.internal/appliance/internal/oidc"
+	"strongroom.internal/appliance/internal/connect/oidc"
 	"strongroom.internal/tests/rig"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/connect/directory"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/connect/directory"
 )
 
 func TestPagesReadNoUpload(t *testing.T) {

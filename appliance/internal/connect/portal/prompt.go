@@ -15,8 +15,8 @@ import (
 
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/directory"
-	"strongroom.internal/appliance/internal/oidc"
+	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/connect/oidc"
 )
 
 // promptPath is where a browser that had no cookie comes back with one.

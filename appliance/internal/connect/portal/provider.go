@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/oidc"
+	"strongroom.internal/appliance/internal/connect/oidc"
 )
 
 // pushedPrefix is followed by the sealed request.

@@ -24,9 +24,9 @@ import (
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/directory"
-	"strongroom.internal/appliance/internal/mail"
-	"strongroom.internal/appliance/internal/oidc"
+	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/connect/mail"
+	"strongroom.internal/appliance/internal/connect/oidc"
 )
 
 // Config describes a portal. Errors name its fields by the keys of the configuration file.

@@ -8,8 +8,8 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/directory"
-	"strongroom.internal/appliance/internal/mail"
+	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/connect/mail"
 )
 
 // noticeRoutes receives the tenant's webhook for the front-end, and mails the owners of accounts.

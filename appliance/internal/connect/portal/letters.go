@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"strongroom.internal/appliance/internal/mail"
+	"strongroom.internal/appliance/internal/connect/mail"
 )
 
 // letter frames the text of a mail. It quotes the account, so that its name can't pass for more of our text.
