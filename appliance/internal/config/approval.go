@@ -14,8 +14,8 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// makeApprovalKey is how people make one.
-const makeApprovalKey = "make one with `ssh-keygen -t ecdsa -b 256 -f approval`"
+// approvalKeyAdvice tells people how to make the key.
+const approvalKeyAdvice = "make one with `ssh-keygen -t ecdsa -b 256 -f approval`"
 
 // ApprovalKey reads the public key that lets the keys of a TPM go to other nodes.
 func (c *Config) ApprovalKey() (*ecdsa.PublicKey, error) {
@@ -25,14 +25,14 @@ func (c *Config) ApprovalKey() (*ecdsa.PublicKey, error) {
 	}
 	parsed, _, _, _, err := ssh.ParseAuthorizedKey(raw)
 	if err != nil {
-		return nil, fmt.Errorf("%s is not a public SSH key: %s", c.Module.ApprovalKey, makeApprovalKey)
+		return nil, fmt.Errorf("%s is not a public SSH key: %s", c.Module.ApprovalKey, approvalKeyAdvice)
 	}
 	if held, ok := parsed.(ssh.CryptoPublicKey); ok {
 		if key, ok := held.CryptoPublicKey().(*ecdsa.PublicKey); ok && key.Curve == elliptic.P256() {
 			return key, nil
 		}
 	}
-	return nil, fmt.Errorf("%s has a key of type %s, and a TPM verifies P-256 only: %s", c.Module.ApprovalKey, parsed.Type(), makeApprovalKey)
+	return nil, fmt.Errorf("%s has a key of type %s, and a TPM verifies P-256 only: %s", c.Module.ApprovalKey, parsed.Type(), approvalKeyAdvice)
 }
 
 // Approver reads the private half, which is in the file without ".pub". It is there only while somebody lets a node in.

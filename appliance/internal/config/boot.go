@@ -24,8 +24,8 @@ type Boot struct {
 	Approvals string `toml:"approvals"`
 }
 
-// approvals reads the approvals that come with the image.
-func (b *Boot) approvals() (boot.Approvals, error) {
+// readApprovals reads the approvals that come with the image.
+func (b *Boot) readApprovals() (boot.Approvals, error) {
 	file, err := textfile.Read(b.Approvals, textfile.Small)
 	if err != nil {
 		return nil, fmt.Errorf("boot.approvals: %w", err)
@@ -33,7 +33,7 @@ func (b *Boot) approvals() (boot.Approvals, error) {
 	return boot.ParseApprovals(file)
 }
 
-func (b *Boot) imageKey() (*rsa.PublicKey, error) {
+func (b *Boot) readImageKey() (*rsa.PublicKey, error) {
 	file, err := textfile.Read(b.ImageKey, textfile.Small)
 	if err != nil {
 		return nil, fmt.Errorf("boot.image_key: %w", err)
@@ -43,11 +43,11 @@ func (b *Boot) imageKey() (*rsa.PublicKey, error) {
 
 // Prove has the TPM say what the machine has booted, for a request with this hash.
 func (b *Boot) Prove(request []byte) (proof []byte, err error) {
-	key, err := b.imageKey()
+	key, err := b.readImageKey()
 	if err != nil {
 		return nil, err
 	}
-	err = b.ask(func(t transport.TPM, approvals boot.Approvals) error {
+	err = b.withTPM(func(t transport.TPM, approvals boot.Approvals) error {
 		p, err := boot.Prove(t, request, key, approvals)
 		if err == nil {
 			proof = p.Bytes()
@@ -59,12 +59,12 @@ func (b *Boot) Prove(request []byte) (proof []byte, err error) {
 
 // Unlock is boot.Unlock.
 func (b *Boot) Unlock(other *tpm2.AuthHandle, contents ...*[]byte) error {
-	return b.ask(func(t transport.TPM, _ boot.Approvals) error { return boot.Unlock(t, other, contents...) })
+	return b.withTPM(func(t transport.TPM, _ boot.Approvals) error { return boot.Unlock(t, other, contents...) })
 }
 
-// ask opens the TPM, and reads the approvals.
-func (b *Boot) ask(question func(transport.TPM, boot.Approvals) error) error {
-	approvals, err := b.approvals()
+// withTPM reads the approvals, opens the TPM, and calls a function with both.
+func (b *Boot) withTPM(question func(transport.TPM, boot.Approvals) error) error {
+	approvals, err := b.readApprovals()
 	if err != nil {
 		return err
 	}
@@ -75,9 +75,9 @@ func (b *Boot) ask(question func(transport.TPM, boot.Approvals) error) error {
 	return errors.Join(question(t, approvals), t.Close())
 }
 
-// unseal opens a PIN that SealPIN has written. It returns nil if the PIN in the file isn't sealed.
-func (c *Config) unseal() (pin *hsm.Secret, err error) {
-	file, err := textfile.Read(c.pinFile(), textfile.Small)
+// unsealPIN opens a PIN that SealPIN has written. It returns nil if the PIN in the file isn't sealed.
+func (c *Config) unsealPIN() (pin *hsm.Secret, err error) {
+	file, err := textfile.Read(c.pinFilePath(), textfile.Small)
 	if err != nil {
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func (c *Config) unseal() (pin *hsm.Secret, err error) {
 	if err != nil || sealed == nil {
 		return nil, err
 	}
-	err = c.Boot.ask(func(t transport.TPM, approvals boot.Approvals) error {
+	err = c.Boot.withTPM(func(t transport.TPM, approvals boot.Approvals) error {
 		raw, err := sealed.Open(t, approvals)
 		pin = hsm.NewSecret(raw)
 		return err
@@ -100,15 +100,15 @@ func (c *Config) unseal() (pin *hsm.Secret, err error) {
 
 // SealPIN has the TPM seal the PIN for all images that are approved by the same key as the running one.
 func (c *Config) SealPIN(pin *hsm.Secret) error {
-	if c.pinFile() == "" {
+	if c.pinFilePath() == "" {
 		return errors.New("module.pin_file is missing: name the file for the sealed PIN")
 	}
-	key, err := c.Boot.imageKey()
+	key, err := c.Boot.readImageKey()
 	if err != nil {
 		return err
 	}
-	return c.Boot.ask(func(t transport.TPM, approvals boot.Approvals) error {
-		sealed, err := boot.Seal(t, key, approvals, secureBoot(), pin.Reveal())
+	return c.Boot.withTPM(func(t transport.TPM, approvals boot.Approvals) error {
+		sealed, err := boot.Seal(t, key, approvals, isSecureBootOn(), pin.Reveal())
 		if err != nil {
 			return fmt.Errorf("sealing the PIN: %w", err)
 		}
@@ -120,12 +120,12 @@ func (c *Config) SealPIN(pin *hsm.Secret) error {
 		if err != nil {
 			return fmt.Errorf("sealing the PIN: the TPM doesn't open it again, so the file stays as it was: %w", err)
 		}
-		return durable.WriteFile(c.pinFile(), sealed.PEM(), 0o600)
+		return durable.WriteFile(c.pinFilePath(), sealed.PEM(), 0o600)
 	})
 }
 
-// secureBoot says whether the firmware of this machine starts only what was signed. Linux puts four bytes before the value.
-func secureBoot() bool {
+// isSecureBootOn says whether the firmware of this machine starts only what was signed. Linux puts four bytes before the value.
+func isSecureBootOn() bool {
 	value, err := os.ReadFile("/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c")
 	return err == nil && len(value) == 5 && value[4] == 1
 }

@@ -20,26 +20,26 @@ import (
 
 // Load reads the file and checks it: syntax, keys, values, and the files that it names. The error lists everything that
 // is wrong, one problem a line.
-func Load(path string) (*Config, error) { return load(path, (*Config).Validate) }
+func Load(path string) (*Config, error) { return loadAndCheck(path, (*Config).Validate) }
 
 // LoadSafe reads the configuration of a safe, of which only the table module counts. That of a node is one too.
-func LoadSafe(path string) (*Config, error) { return load(path, (*Config).validateModule) }
+func LoadSafe(path string) (*Config, error) { return loadAndCheck(path, (*Config).validateModule) }
 
-func load(path string, validate func(*Config) error) (*Config, error) {
-	c, err := read(path, validate)
+func loadAndCheck(path string, validate func(*Config) error) (*Config, error) {
+	c, err := readNodeFile(path, validate)
 	if err != nil {
 		return nil, err
 	}
 	if err := errors.Join(validate(c), c.CheckFiles()); err != nil {
-		return nil, &Error{Path: path, Problems: unjoin(err)}
+		return nil, &Error{Path: path, Problems: flattenErrors(err)}
 	}
 	return c, nil
 }
 
 // Read reads the file and checks its syntax and keys only.
-func Read(path string) (*Config, error) { return read(path, (*Config).Validate) }
+func Read(path string) (*Config, error) { return readNodeFile(path, (*Config).Validate) }
 
-func read(path string, validate func(*Config) error) (*Config, error) {
+func readNodeFile(path string, validate func(*Config) error) (*Config, error) {
 	path, err := filepath.Abs(path)
 	if err != nil {
 		return nil, fmt.Errorf("finding the configuration: %w", err)
@@ -53,7 +53,7 @@ func read(path string, validate func(*Config) error) (*Config, error) {
 	}
 	c := Defaults()
 	c.path, c.credentials = path, os.Getenv("CREDENTIALS_DIRECTORY")
-	fields := c.fields()
+	fields := c.fieldsByKey()
 	var problems []error
 	for _, key := range slices.Sorted(slices.Values(k.Keys())) {
 		field, known := fields[key]
@@ -69,13 +69,13 @@ func read(path string, validate func(*Config) error) (*Config, error) {
 			problems = append(problems, Unknown(key, maps.Keys(fields)))
 			continue
 		}
-		if err := assign(field, k.Get(key)); err != nil {
+		if err := setField(field, k.Get(key)); err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", key, err))
 		}
 	}
 	if len(problems) > 0 {
 		// Check the values too, so that one run shows everything.
-		problems = append(problems, unjoin(validate(&c))...)
+		problems = append(problems, flattenErrors(validate(&c))...)
 		return nil, &Error{Path: path, Problems: problems}
 	}
 	return &c, nil
@@ -86,7 +86,7 @@ func Parse(path string) (*koanf.Koanf, error) {
 	k := koanf.New(".")
 	content, err := textfile.Read(path, textfile.Small)
 	if err == nil {
-		err = k.Load(provider(content), toml.Parser())
+		err = k.Load(bytesProvider(content), toml.Parser())
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the configuration %s: %w", path, WithLine(err))
@@ -94,11 +94,11 @@ func Parse(path string) (*koanf.Koanf, error) {
 	return k, nil
 }
 
-// provider gives koanf a text that has been read.
-type provider []byte
+// bytesProvider gives koanf a text that has been read.
+type bytesProvider []byte
 
-func (p provider) ReadBytes() ([]byte, error)  { return p, nil }
-func (provider) Read() (map[string]any, error) { return nil, errors.ErrUnsupported }
+func (p bytesProvider) ReadBytes() ([]byte, error)  { return p, nil }
+func (bytesProvider) Read() (map[string]any, error) { return nil, errors.ErrUnsupported }
 
 // WithLine adds the line and the column to an error in the syntax of TOML.
 func WithLine(err error) error {
@@ -132,7 +132,7 @@ func ReadInto(path string, into any) error {
 			continue
 		}
 		value := root.FieldByIndex(f.Index)
-		if err := assign(value, k.Get(key)); err != nil {
+		if err := setField(value, k.Get(key)); err != nil {
 			p.add("%s: %w", key, err)
 		} else if _, isPath := f.Tag.Lookup("path"); isPath {
 			value.SetString(Beside(path, value.String()))
@@ -160,14 +160,14 @@ type Error struct {
 
 func (e *Error) Error() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "the configuration %s has %s:", e.Path, count(len(e.Problems), "problem"))
+	fmt.Fprintf(&b, "the configuration %s has %s:", e.Path, pluralise(len(e.Problems), "problem"))
 	for _, p := range e.Problems {
 		b.WriteString("\n  " + p.Error())
 	}
 	return b.String()
 }
 
-func count(n int, noun string) string {
+func pluralise(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
 	}
@@ -176,15 +176,14 @@ func count(n int, noun string) string {
 
 // Keys lists every key of the file, sorted.
 func Keys() []string {
-	return slices.Sorted(maps.Keys((&Config{}).fields()))
+	return slices.Sorted(maps.Keys((&Config{}).fieldsByKey()))
 }
 
 func isSection(name string) bool {
 	return slices.ContainsFunc(Keys(), func(key string) bool { return strings.HasPrefix(key, name+".") })
 }
 
-// fields finds each field by its key.
-func (c *Config) fields() map[string]reflect.Value {
+func (c *Config) fieldsByKey() map[string]reflect.Value {
 	found := make(map[string]reflect.Value)
 	root := reflect.ValueOf(c).Elem()
 	for i := range root.NumField() {
@@ -199,7 +198,7 @@ func (c *Config) fields() map[string]reflect.Value {
 	return found
 }
 
-func assign(field reflect.Value, value any) error {
+func setField(field reflect.Value, value any) error {
 	switch field.Interface().(type) {
 	case string:
 		s, ok := value.(string)
@@ -242,14 +241,14 @@ func assign(field reflect.Value, value any) error {
 	return nil
 }
 
-func unjoin(err error) []error {
+func flattenErrors(err error) []error {
 	if err == nil {
 		return nil
 	}
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		var all []error
 		for _, e := range joined.Unwrap() {
-			all = append(all, unjoin(e)...)
+			all = append(all, flattenErrors(e)...)
 		}
 		return all
 	}

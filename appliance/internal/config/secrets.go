@@ -51,10 +51,10 @@ func (c *Config) CheckFiles() error {
 			p.add("%s: %s is not %s", f.key, f.path, f.what)
 		}
 	}
-	if path := c.pinFile(); path != "" && c.Module.Socket == "" {
+	if path := c.pinFilePath(); path != "" && c.Module.Socket == "" {
 		info, err := os.Stat(path)
 		if err == nil {
-			err = onlyOwner(path, info)
+			err = checkOwnerOnly(path, info)
 		}
 		if err != nil {
 			p.add("module.pin_file: %w", err)
@@ -88,33 +88,33 @@ func (c *Config) CheckService() error {
 	if dir.Mode().Perm()&0o700 != 0o700 || unix.Access(c.Node.DataDir, unix.W_OK) != nil {
 		return fmt.Errorf("node.data_dir: the service can't write to %s; check its owner, its mode, and how it is mounted", c.Node.DataDir)
 	}
-	service := owner(dir)
+	service := ownerUID(dir)
 	for key, path := range map[string]string{"backup.to": c.Backup.To, "backup.key_file": c.Backup.KeyFile} {
-		if info, err := os.Stat(path); err == nil && service != "0" && owner(info) != service && info.Mode()&0o022 == 0 {
+		if info, err := os.Stat(path); err == nil && service != "0" && ownerUID(info) != service && info.Mode()&0o022 == 0 {
 			return fmt.Errorf("%s: the service (user %s) can't use it; run `chown %[2]s %s`", key, service, path)
 		}
 	}
 	if c.Module.Socket != "" {
-		service = c.moduleUser()
+		service = c.moduleUserID()
 	}
-	if c.pinFile() == "" || service == "" {
+	if c.pinFilePath() == "" || service == "" {
 		return nil
 	}
-	pin, err := os.Stat(c.pinFile())
+	pin, err := os.Stat(c.pinFilePath())
 	if err != nil {
 		return fmt.Errorf("module.pin_file: %w", err)
 	}
-	if service != "0" && service != owner(pin) {
+	if service != "0" && service != ownerUID(pin) {
 		return fmt.Errorf("module.pin_file: the service (user %s) can't read it, because it belongs to user %s; run `chown %[1]s %[3]s`",
-			service, owner(pin), c.pinFile())
+			service, ownerUID(pin), c.pinFilePath())
 	}
 	return nil
 }
 
-// moduleUser is the id of the user of a module that has a service of its own; empty if it isn't known.
-func (c *Config) moduleUser() string {
+// moduleUserID is the id of the user of a module that has a service of its own; empty if it isn't known.
+func (c *Config) moduleUserID() string {
 	if socket, err := os.Stat(c.Module.Socket); err == nil {
-		return owner(socket)
+		return ownerUID(socket)
 	}
 	if u, err := user.Lookup(ModuleUser); err == nil && c.Module.Socket == ModuleSocket {
 		return u.Uid
@@ -122,13 +122,13 @@ func (c *Config) moduleUser() string {
 	return ""
 }
 
-func owner(info fs.FileInfo) string { return fmt.Sprint(info.Sys().(*syscall.Stat_t).Uid) }
+func ownerUID(info fs.FileInfo) string { return fmt.Sprint(info.Sys().(*syscall.Stat_t).Uid) }
 
 // PIN reads the user PIN. The caller destroys it.
 func (c *Config) PIN() (*hsm.Secret, error) {
-	pin, err := c.unseal()
+	pin, err := c.unsealPIN()
 	if pin == nil && err == nil {
-		pin, err = ReadSecret(c.pinFile(), "the PIN", 1, maxPIN)
+		pin, err = ReadSecret(c.pinFilePath(), "the PIN", 1, maxPIN)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("module.pin_file: %w", err)
@@ -136,7 +136,7 @@ func (c *Config) PIN() (*hsm.Secret, error) {
 	return pin, nil
 }
 
-func (c *Config) pinFile() string {
+func (c *Config) pinFilePath() string {
 	if c.Module.PINFile == "" && c.credentials != "" && c.Module.Kind != TPM {
 		return filepath.Join(c.credentials, pinCredential)
 	}
@@ -154,7 +154,7 @@ func ReadSecret(path, what string, least, most int) (*hsm.Secret, error) {
 	defer f.Close()
 	info, err := f.Stat()
 	if err == nil {
-		err = onlyOwner(path, info)
+		err = checkOwnerOnly(path, info)
 	}
 	if err != nil {
 		return nil, err
@@ -170,8 +170,8 @@ func ReadSecret(path, what string, least, most int) (*hsm.Secret, error) {
 	return hsm.NewSecret(secret), nil
 }
 
-// onlyOwner refuses a secret that others can read.
-func onlyOwner(path string, info fs.FileInfo) error {
+// checkOwnerOnly refuses a secret that others can read.
+func checkOwnerOnly(path string, info fs.FileInfo) error {
 	if !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a file", path)
 	}

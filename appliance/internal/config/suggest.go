@@ -18,8 +18,8 @@ func Unknown(key string, known iter.Seq[string]) error {
 func Similar(key string, known iter.Seq[string]) string {
 	best, distance := "", len(key)
 	for candidate := range known {
-		d := edits(key, candidate)
-		if lastPart(key) == lastPart(candidate) {
+		d := editDistance(key, candidate)
+		if lastKeyPart(key) == lastKeyPart(candidate) {
 			d = min(d, 2) // the right name in the wrong section
 		}
 		if d < distance || d == distance && candidate < best {
@@ -32,10 +32,10 @@ func Similar(key string, known iter.Seq[string]) string {
 	return ""
 }
 
-func lastPart(key string) string { return key[strings.LastIndexByte(key, '.')+1:] }
+func lastKeyPart(key string) string { return key[strings.LastIndexByte(key, '.')+1:] }
 
-// edits is the Levenshtein distance in bytes.
-func edits(a, b string) int {
+// editDistance is the Levenshtein distance in bytes.
+func editDistance(a, b string) int {
 	row := make([]int, len(b)+1)
 	for j := range row {
 		row[j] = j

@@ -14,7 +14,7 @@ var exampleLine = regexp.MustCompile(`^(?:# )?([a-z0-9_]+) = `)
 // named, or all. Only texts and switches can differ from their defaults.
 func (c *Config) Text(tables ...string) []byte {
 	defaults := Defaults()
-	values, usual := c.fields(), defaults.fields()
+	values, usual := c.fieldsByKey(), defaults.fieldsByKey()
 	var text []byte
 	table := ""
 	for line := range strings.Lines(Example) {

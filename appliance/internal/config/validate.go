@@ -14,15 +14,15 @@ import (
 )
 
 var (
-	nodeID   = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	hostName = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9.-]{0,251}[a-zA-Z0-9])?$`)
+	nodeIDPattern   = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	hostNamePattern = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9.-]{0,251}[a-zA-Z0-9])?$`)
 )
 
 const maxNames = 16
 
 // CheckID refuses what can't be the id of a node.
 func CheckID(id string) error {
-	if !nodeID.MatchString(id) {
+	if !nodeIDPattern.MatchString(id) {
 		return fmt.Errorf("%q is none: 1 to 63 lower-case letters, digits and inner hyphens", id)
 	}
 	return nil
@@ -30,7 +30,7 @@ func CheckID(id string) error {
 
 // CheckHost refuses what can't be the name of a machine.
 func CheckHost(name string) error {
-	if net.ParseIP(name) == nil && !hostName.MatchString(name) {
+	if net.ParseIP(name) == nil && !hostNamePattern.MatchString(name) {
 		return fmt.Errorf("%q is neither a host name nor an IP address", name)
 	}
 	return nil
@@ -39,17 +39,17 @@ func CheckHost(name string) error {
 // Validate checks the values, without looking at the disk, and reports everything that is wrong, joined.
 func (c *Config) Validate() error {
 	var p problems
-	p.require("node.id", c.Node.ID)
+	p.checkPresent("node.id", c.Node.ID)
 	if err := CheckID(c.Node.ID); c.Node.ID != "" && err != nil {
 		p.add("node.id: %w", err)
 	}
-	p.require("node.data_dir", c.Node.DataDir)
-	p.absolute("node.data_dir", c.Node.DataDir)
-	p.listener("cluster", c.Cluster.Listen, c.Cluster.Advertise)
-	p.listener("api", c.API.Listen, c.API.Advertise)
+	p.checkPresent("node.data_dir", c.Node.DataDir)
+	p.checkAbsolutePath("node.data_dir", c.Node.DataDir)
+	p.checkListener("cluster", c.Cluster.Listen, c.Cluster.Advertise)
+	p.checkListener("api", c.API.Listen, c.API.Advertise)
 	for _, peer := range c.Cluster.Peers {
 		id, address, _ := strings.Cut(peer, "=")
-		if p.address("cluster.peers", address); !nodeID.MatchString(id) {
+		if p.checkHostPort("cluster.peers", address); !nodeIDPattern.MatchString(id) {
 			p.add("cluster.peers: %q must be the id of a node, = and its address, such as \"n2=192.0.2.2:7301\"", peer)
 		}
 	}
@@ -69,7 +69,7 @@ func (c *Config) Validate() error {
 	}
 	for _, l := range listeners[2:] {
 		if l[1] != "" {
-			p.address(l[0], l[1])
+			p.checkHostPort(l[0], l[1])
 		}
 	}
 	for i, l := range listeners {
@@ -83,16 +83,16 @@ func (c *Config) Validate() error {
 		p.add("cluster.heartbeat: %v is not between 20ms and 1m", c.Cluster.Heartbeat)
 	}
 	c.Module.validate(&p, c.credentials != "")
-	p.absolute("boot.tpm", c.Boot.TPM)
-	p.absolute("boot.image_key", c.Boot.ImageKey)
-	p.absolute("boot.approvals", c.Boot.Approvals)
-	p.oneOf("log.level", c.Log.Level, "trace", "debug", "info", "warn", "error")
-	p.oneOf("log.format", c.Log.Format, "text", "json")
-	p.between("limits.requests_in_flight", c.Limits.RequestsInFlight, 1, 1<<20)
-	p.between("limits.wrong_codes", c.Limits.WrongCodes, 1, 1<<30)
-	p.between("limits.cache_mib", c.Limits.CacheMiB, 1, 1<<20)
-	p.between("limits.min_free_mib", c.Limits.MinFreeMiB, 1, 1<<20)
-	p.absolute("place.mmdb", c.Place.MMDB)
+	p.checkAbsolutePath("boot.tpm", c.Boot.TPM)
+	p.checkAbsolutePath("boot.image_key", c.Boot.ImageKey)
+	p.checkAbsolutePath("boot.approvals", c.Boot.Approvals)
+	p.checkOneOf("log.level", c.Log.Level, "trace", "debug", "info", "warn", "error")
+	p.checkOneOf("log.format", c.Log.Format, "text", "json")
+	p.checkRange("limits.requests_in_flight", c.Limits.RequestsInFlight, 1, 1<<20)
+	p.checkRange("limits.wrong_codes", c.Limits.WrongCodes, 1, 1<<30)
+	p.checkRange("limits.cache_mib", c.Limits.CacheMiB, 1, 1<<20)
+	p.checkRange("limits.min_free_mib", c.Limits.MinFreeMiB, 1, 1<<20)
+	p.checkAbsolutePath("place.mmdb", c.Place.MMDB)
 	c.Backup.validate(&p)
 	return errors.Join(p...)
 }
@@ -106,18 +106,18 @@ func (b *Backup) Check() error {
 
 func (b *Backup) validate(p *problems) {
 	if bucket, remote := strings.CutPrefix(b.To, "s3://"); !remote {
-		p.absolute("backup.to", b.To)
+		p.checkAbsolutePath("backup.to", b.To)
 	} else if bucket == "" || b.KeyFile == "" {
 		p.add("backup.to: S3 needs the name of a bucket, as in s3://BUCKET/PREFIX, and backup.key_file")
 	}
 	if b.Every < time.Second {
 		p.add("backup.every: %v is less than a second", b.Every)
 	}
-	p.between("backup.keep", b.Keep, 1, 10_000)
+	p.checkRange("backup.keep", b.Keep, 1, 10_000)
 	if u, err := url.Parse(b.Endpoint); err != nil || u.Host == "" || u.Scheme != "https" && u.Scheme != "http" {
 		p.add("backup.endpoint: %q is no URL, such as https://s3.eu-central-1.amazonaws.com", b.Endpoint)
 	}
-	p.absolute("backup.key_file", b.KeyFile)
+	p.checkAbsolutePath("backup.key_file", b.KeyFile)
 }
 
 func (c *Config) validateModule() error {
@@ -127,9 +127,9 @@ func (c *Config) validateModule() error {
 }
 
 func (m *Module) validate(p *problems, credentials bool) {
-	p.oneOf("module.kind", m.Kind, PKCS11, TPM)
-	p.require("module.path", m.Path)
-	p.absolute("module.path", m.Path)
+	p.checkOneOf("module.kind", m.Kind, PKCS11, TPM)
+	p.checkPresent("module.path", m.Path)
+	p.checkAbsolutePath("module.path", m.Path)
 	if m.Kind == TPM {
 		for _, k := range [][2]string{
 			{"init_args", m.InitArgs},
@@ -141,15 +141,15 @@ func (m *Module) validate(p *problems, credentials bool) {
 				p.add("module.%s: is for PKCS#11 tokens; leave it out for a TPM", k[0])
 			}
 		}
-		p.require("module.approval_key", m.ApprovalKey)
-		p.absolute("module.approval_key", m.ApprovalKey)
+		p.checkPresent("module.approval_key", m.ApprovalKey)
+		p.checkAbsolutePath("module.approval_key", m.ApprovalKey)
 	} else {
 		m.validateToken(p, credentials)
 	}
-	p.absolute("module.pin_file", m.PINFile)
-	p.absolute("module.socket", m.Socket)
-	p.between("module.sessions", m.Sessions, 0, 4096)
-	p.between("module.resident", m.Resident, 0, 1<<24)
+	p.checkAbsolutePath("module.pin_file", m.PINFile)
+	p.checkAbsolutePath("module.socket", m.Socket)
+	p.checkRange("module.sessions", m.Sessions, 0, 4096)
+	p.checkRange("module.resident", m.Resident, 0, 1<<24)
 }
 
 func (m *Module) validateToken(p *problems, credentials bool) {
@@ -169,7 +169,7 @@ func (m *Module) validateToken(p *problems, credentials bool) {
 	if m.ApprovalKey != "" {
 		p.add("module.approval_key: is for a TPM; leave it out for a PKCS#11 token")
 	}
-	p.absolute("module.softhsm2_conf", m.SoftHSM2Conf)
+	p.checkAbsolutePath("module.softhsm2_conf", m.SoftHSM2Conf)
 }
 
 // problems gathers what is wrong.
@@ -177,31 +177,31 @@ type problems []error
 
 func (p *problems) add(format string, args ...any) { *p = append(*p, fmt.Errorf(format, args...)) }
 
-func (p *problems) require(key, value string) {
+func (p *problems) checkPresent(key, value string) {
 	if value == "" {
 		p.add("%s: is needed", key)
 	}
 }
 
-func (p *problems) absolute(key, value string) {
+func (p *problems) checkAbsolutePath(key, value string) {
 	if value != "" && !filepath.IsAbs(value) {
 		p.add("%s: %q is not an absolute path", key, value)
 	}
 }
 
-func (p *problems) between(key string, value, least, most int) {
+func (p *problems) checkRange(key string, value, least, most int) {
 	if value < least || value > most {
 		p.add("%s: %d is not between %d and %d", key, value, least, most)
 	}
 }
 
-func (p *problems) oneOf(key, value string, allowed ...string) {
+func (p *problems) checkOneOf(key, value string, allowed ...string) {
 	if !slices.Contains(allowed, value) {
 		p.add("%s: %q is none of %s", key, value, strings.Join(allowed, ", "))
 	}
 }
 
-func (p *problems) address(key, value string) {
+func (p *problems) checkHostPort(key, value string) {
 	_, port, err := net.SplitHostPort(value)
 	if err != nil {
 		p.add("%s: %q is not host:port", key, value)
@@ -212,15 +212,15 @@ func (p *problems) address(key, value string) {
 	}
 }
 
-// listener checks a listener and what others dial, which must be an address that they can dial.
-func (p *problems) listener(section, listen, advertise string) {
-	p.require(section+".listen", listen)
+// checkListener checks a listener and what others dial, which must be an address that they can dial.
+func (p *problems) checkListener(section, listen, advertise string) {
+	p.checkPresent(section+".listen", listen)
 	if listen != "" {
-		p.address(section+".listen", listen)
+		p.checkHostPort(section+".listen", listen)
 	}
 	key, dialled := section+".advertise", advertise
 	if advertise != "" {
-		p.address(key, advertise)
+		p.checkHostPort(key, advertise)
 	} else {
 		dialled = listen
 	}
