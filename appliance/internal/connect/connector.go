@@ -1,5 +1,3 @@
-// Package connect runs the connectors as services: RADIUS, LemonLDAP::NG and the feed of a SIEM. It reads their configurations,
-// keeps their client keys renewed, and answers monitoring. The protocols are in the packages under api.
 package connect
 
 import (
@@ -13,9 +11,9 @@ import (
 type Connector struct {
 	Name, Short, Long string
 	Example           string // of its configuration
-	Keyless           bool   // it only receives webhooks, so open doesn't call s.connect
+	Keyless           bool   // it only receives webhooks, so open doesn't call s.createClusterClient
 
-	// open reads the configuration and the files that it names, and calls s.connect. It listens nowhere, and asks nobody: serve
+	// open reads the configuration and the files that it names, and calls s.createClusterClient. It listens nowhere, and asks nobody: serve
 	// does that, until its context ends. Each error of open is one of the configuration.
 	open func(s *service, path string) (serve func(context.Context) error, err error)
 }

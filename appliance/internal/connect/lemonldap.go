@@ -32,15 +32,15 @@ func openLemonLDAP(s *service, path string) (func(context.Context) error, error)
 	if err := config.ReadInto(path, &cfg); err != nil {
 		return nil, err
 	}
-	if !serviceID.MatchString(cfg.Service) {
-		return nil, fmt.Errorf("service: must match %v", serviceID)
+	if !serviceIDPattern.MatchString(cfg.Service) {
+		return nil, fmt.Errorf("service: must match %v", serviceIDPattern)
 	}
 	secret, err := config.ReadSecret(cfg.SecretFile, "the secret shared with the portal", radius.MinSecret, maxSharedSecret)
 	if err != nil {
 		return nil, fmt.Errorf("secret_file: %w", err)
 	}
 	defer secret.Destroy()
-	if err := s.connect(cfg.serviceConfig, (*client.Client).CanVerify); err != nil {
+	if err := s.createClusterClient(cfg.serviceConfig, (*client.Client).CanVerify); err != nil {
 		return nil, err
 	}
 	if err := checkLoopback(cfg.Listen); err != nil {

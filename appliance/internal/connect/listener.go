@@ -47,7 +47,7 @@ func readListener(t table) *listener {
 		t.problem("tls_cert_file, tls_key_file: give both, or neither behind a proxy on this machine")
 	case cert != "":
 		l.certificate = &certificateFiles{cert: cert, key: key}
-		if _, err := l.certificate.get(time.Now()); err != nil {
+		if _, err := l.certificate.loadCertificate(time.Now()); err != nil {
 			t.problem("tls_cert_file, tls_key_file: %w", err)
 		}
 	case !at.Addr().IsLoopback():
@@ -75,15 +75,15 @@ func (l *listener) serve(ctx context.Context, s *service, h http.Handler) error 
 	server := httpserver.Server{Limits: httpserver.ConnectorLimits(), OnRefusal: s.refusals.newRecorder(mainListener)}
 	if l.certificate != nil {
 		server.TLS = &tls.Config{GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) {
-			pair, err := l.certificate.get(time.Now())
+			pair, err := l.certificate.loadCertificate(time.Now())
 			if err != nil {
 				s.log.Warn("tls_cert_file and tls_key_file can't be loaded; the former certificate stays", "error", err)
 			}
 			return pair, nil
 		}}
 	}
-	server.Handler = s.counted(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		r.RemoteAddr = netip.AddrPortFrom(l.caller(r), 0).String()
+	server.Handler = s.withRequestCounting(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.RemoteAddr = netip.AddrPortFrom(l.callerAddress(r), 0).String()
 		h.ServeHTTP(w, r)
 	}))
 	s.log.Info("listening", "address", socket.Addr().String())
@@ -98,8 +98,8 @@ func listenTCP(address string) (*net.TCPListener, error) {
 	return socket.(*net.TCPListener), nil
 }
 
-// caller is the last address on the request's way that is no named proxy. The caller can make up anything before it.
-func (l *listener) caller(r *http.Request) (caller netip.Addr) {
+// callerAddress is the last address on the request's way that is no named proxy. The caller can make up anything before it.
+func (l *listener) callerAddress(r *http.Request) (caller netip.Addr) {
 	way := append(strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ","), r.RemoteAddr)
 	for _, text := range slices.Backward(way) {
 		text = strings.TrimSpace(text)
@@ -122,19 +122,19 @@ func (l *listener) caller(r *http.Request) (caller netip.Addr) {
 type certificateFiles struct {
 	cert, key string
 
-	mu   sync.Mutex // guards the rest
-	pair *tls.Certificate
-	read time.Time
+	mu     sync.Mutex // guards the rest
+	pair   *tls.Certificate
+	readAt time.Time
 }
 
-// get returns the last good pair, also with an error: a renewal replaces one file before the other.
-func (c *certificateFiles) get(now time.Time) (*tls.Certificate, error) {
+// loadCertificate returns the last good pair, also with an error: a renewal replaces one file before the other.
+func (c *certificateFiles) loadCertificate(now time.Time) (*tls.Certificate, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if now.Sub(c.read) < 10*time.Second {
+	if now.Sub(c.readAt) < 10*time.Second {
 		return c.pair, nil
 	}
-	c.read = now
+	c.readAt = now
 	cert, noCert := textfile.Read(c.cert, textfile.Small)
 	key, noKey := textfile.Read(c.key, textfile.Small)
 	if err := errors.Join(noCert, noKey); err != nil {

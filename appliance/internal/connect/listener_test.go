@@ -18,7 +18,7 @@ func TestListenerBelievesOnlyNamedProxies(t *testing.T) {
 		{"[::ffff:192.0.2.1]:9", "203.0.113.7, unknown", "192.0.2.1"},
 		{"192.0.2.1:9", "", "192.0.2.1"},
 	} {
-		if got := l.caller(&http.Request{RemoteAddr: c.peer, Header: http.Header{"X-Forwarded-For": {c.forwarded}}}); got.String() != c.want {
+		if got := l.callerAddress(&http.Request{RemoteAddr: c.peer, Header: http.Header{"X-Forwarded-For": {c.forwarded}}}); got.String() != c.want {
 			t.Errorf("%+v: got %v", c, got)
 		}
 	}
@@ -34,14 +34,14 @@ func TestListenerFollowsARenewedCertificate(t *testing.T) {
 			t.Fatalf("%v: %s", err, out)
 		}
 		now = now.Add(10 * time.Second)
-		if pair, err := files.get(now); err != nil || pair.Leaf.Subject.CommonName != name {
+		if pair, err := files.loadCertificate(now); err != nil || pair.Leaf.Subject.CommonName != name {
 			t.Fatalf("the %s certificate is not used: %v", name, err)
 		}
 	}
 	if err := os.Remove(files.key); err != nil {
 		t.Fatal(err)
 	}
-	if pair, err := files.get(now.Add(time.Minute)); err == nil || pair == nil {
+	if pair, err := files.loadCertificate(now.Add(time.Minute)); err == nil || pair == nil {
 		t.Errorf("halfway through a renewal: %v, %v", pair, err)
 	}
 }

@@ -27,35 +27,35 @@ type monitor struct {
 	log      hclog.Logger
 	labels   prometheus.Labels
 	requests *prometheus.CounterVec
-	refusals *refusals
+	refusals *refusalCounter
 	// These two are complete before the connector serves.
-	probes     []probe
+	probes     []healthProbe
 	collectors []prometheus.Collector
 
-	mu      sync.Mutex
-	asked   time.Time
-	checks  []node.Check
-	failing string // the first check that failed then
+	mu        sync.Mutex
+	checkedAt time.Time
+	checks    []node.Check
+	failing   string // the first check that failed then
 }
 
-type probe struct {
+type healthProbe struct {
 	name string
-	ask  func(context.Context) error
+	run  func(context.Context) error
 }
 
 // The outcomes of a request.
 const (
-	done    = "done"    // it got a decision, yes or no
-	failed  = "failed"  // it got none, and the fault is not the sender's
-	invalid = "invalid" // it is malformed, or its sender may not ask
+	outcomeDone    = "done"    // it got a decision, yes or no
+	outcomeFailed  = "failed"  // it got none, and the fault is not the sender's
+	outcomeInvalid = "invalid" // it is malformed, or its sender may not ask
 )
 
 // One question to the cluster decides these two checks.
 const checkKey, checkCluster = "key", "cluster"
 
 const (
-	// readyAge bounds how old an answer of /readyz may be. Anybody who reaches the port may ask, and each probe costs the cluster.
-	readyAge = time.Second
+	// maxReadinessAge bounds how old an answer of /readyz may be. Anybody who reaches the port may ask, and each probe costs the cluster.
+	maxReadinessAge = time.Second
 	// probeTimeout leaves time for a second node or directory server if the first one hangs.
 	probeTimeout = 4 * time.Second
 )
@@ -65,32 +65,34 @@ func newMonitor(connector string, log hclog.Logger) *monitor {
 	m.requests = prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strongroom_connector_requests_total", Help: "Requests, or events for a SIEM, by outcome.", ConstLabels: m.labels,
 	}, []string{"outcome"})
-	m.refusals = newRefusals(m.labels, log)
-	for _, outcome := range []string{done, failed, invalid} {
-		m.count(outcome, 0) // a rate needs the 0 before the first one
+	m.refusals = newRefusalCounter(m.labels, log)
+	for _, outcome := range []string{outcomeDone, outcomeFailed, outcomeInvalid} {
+		m.countRequests(outcome, 0) // a rate needs the 0 before the first one
 	}
 	return m
 }
 
-// watch adds a check. The connector is ready while all pass.
-func (m *monitor) watch(name string, ask func(context.Context) error) {
-	m.probes = append(m.probes, probe{name, ask})
+// addHealthCheck adds a check. The connector is ready while all pass.
+func (m *monitor) addHealthCheck(name string, ask func(context.Context) error) {
+	m.probes = append(m.probes, healthProbe{name, ask})
 }
 
-func (m *monitor) count(outcome string, n int) { m.requests.WithLabelValues(outcome).Add(float64(n)) }
+func (m *monitor) countRequests(outcome string, n int) {
+	m.requests.WithLabelValues(outcome).Add(float64(n))
+}
 
-// counted counts the requests of a connector that speaks HTTP, by their status.
-func (m *monitor) counted(h http.Handler) http.Handler {
+// withRequestCounting counts the requests of a connector that speaks HTTP, by their status.
+func (m *monitor) withRequestCounting(h http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := &statusWriter{ResponseWriter: w}
 		h.ServeHTTP(answer, r)
 		switch {
 		case answer.status >= 500, answer.status == http.StatusFailedDependency:
-			m.count(failed, 1)
+			m.countRequests(outcomeFailed, 1)
 		case answer.status >= 400:
-			m.count(invalid, 1)
+			m.countRequests(outcomeInvalid, 1)
 		default:
-			m.count(done, 1)
+			m.countRequests(outcomeDone, 1)
 		}
 	})
 }
@@ -107,11 +109,11 @@ func (w *statusWriter) WriteHeader(status int) {
 
 func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
-// ready runs all probes at once, unless they have just run. The answer is for everybody who waits, so it doesn't end with ctx.
-func (m *monitor) ready(ctx context.Context) []node.Check {
+// runHealthChecks runs all probes at once, unless they have just run. The answer is for everybody who waits, so it doesn't end with ctx.
+func (m *monitor) runHealthChecks(ctx context.Context) []node.Check {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if time.Since(m.asked) < readyAge {
+	if time.Since(m.checkedAt) < maxReadinessAge {
 		return m.checks
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), probeTimeout)
@@ -121,7 +123,7 @@ func (m *monitor) ready(ctx context.Context) []node.Check {
 	var all sync.WaitGroup
 	for i, p := range m.probes {
 		all.Go(func() {
-			err := p.ask(ctx)
+			err := p.run(ctx)
 			if problem, is := errors.AsType[*client.Problem](err); is && p.name == checkCluster && problem.Status == http.StatusForbidden {
 				checks[0].Err, err = err, nil
 			}
@@ -129,16 +131,16 @@ func (m *monitor) ready(ctx context.Context) []node.Check {
 		})
 	}
 	all.Wait()
-	if !slices.ContainsFunc(m.probes, func(p probe) bool { return p.name == checkCluster }) {
+	if !slices.ContainsFunc(m.probes, func(p healthProbe) bool { return p.name == checkCluster }) {
 		checks = checks[1:] // it has no key
 	}
-	m.checks, m.asked = checks, time.Now()
-	m.logChange()
+	m.checks, m.checkedAt = checks, time.Now()
+	m.logReadinessChange()
 	return checks
 }
 
-// logChange says why the connector isn't ready. /readyz doesn't, because anybody may ask it.
-func (m *monitor) logChange() {
+// logReadinessChange says why the connector isn't ready. /readyz doesn't, because anybody may ask it.
+func (m *monitor) logReadinessChange() {
 	before := m.failing
 	for _, c := range m.checks {
 		if c.Err != nil {
@@ -160,7 +162,7 @@ func (m *monitor) serveMonitoring(address string, credentials client.Folder) (st
 		return nil, err
 	}
 	server := httpserver.Server{
-		Handler: daemon.NewHealthHandler(m.metrics(credentials), m.ready),
+		Handler: daemon.NewHealthHandler(m.newMetricsHandler(credentials), m.runHealthChecks),
 		Limits:  httpserver.MonitoringLimits(), OnRefusal: m.refusals.newRecorder(metricsListener),
 	}
 	ctx, cancel := context.WithCancel(context.Background())
@@ -173,14 +175,14 @@ func (m *monitor) serveMonitoring(address string, credentials client.Folder) (st
 	return func() { cancel(); serving.Wait() }, nil
 }
 
-// metrics is the page for Prometheus.
-func (m *monitor) metrics(credentials client.Folder) http.Handler {
+// newMetricsHandler returns the page for Prometheus.
+func (m *monitor) newMetricsHandler(credentials client.Folder) http.Handler {
 	ready := prometheus.NewDesc("strongroom_connector_ready", "1 for each check that passes.", []string{"check"}, m.labels)
 	age := prometheus.NewDesc("strongroom_connector_key_age_seconds", "Time since the key was renewed; +Inf if it is gone.", nil, m.labels)
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(m.collectors...)
-	registry.MustRegister(m.requests, m.refusals.counter, scrape(func(ch chan<- prometheus.Metric) {
-		for _, c := range m.ready(context.Background()) {
+	registry.MustRegister(m.requests, m.refusals.counter, collectorFunc(func(ch chan<- prometheus.Metric) {
+		for _, c := range m.runHealthChecks(context.Background()) {
 			passes := 0.0
 			if c.Err == nil {
 				passes = 1
@@ -199,9 +201,9 @@ func (m *monitor) metrics(credentials client.Folder) http.Handler {
 	return promhttp.HandlerFor(registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4})
 }
 
-// scrape is a prometheus.Collector that describes nothing, so that registering it runs no probe.
-type scrape func(chan<- prometheus.Metric)
+// collectorFunc is a prometheus.Collector that describes nothing, so that registering it runs no probe.
+type collectorFunc func(chan<- prometheus.Metric)
 
-func (scrape) Describe(chan<- *prometheus.Desc) {}
+func (collectorFunc) Describe(chan<- *prometheus.Desc) {}
 
-func (f scrape) Collect(ch chan<- prometheus.Metric) { f(ch) }
+func (f collectorFunc) Collect(ch chan<- prometheus.Metric) { f(ch) }

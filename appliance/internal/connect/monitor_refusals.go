@@ -11,8 +11,8 @@ import (
 	"strongroom.internal/appliance/internal/httpserver"
 )
 
-// refusals counts and logs what a connector's listeners refuse before the connector sees it.
-type refusals struct {
+// refusalCounter counts and logs what a connector's listeners refuse before the connector sees it.
+type refusalCounter struct {
 	log     hclog.Logger
 	counter *prometheus.CounterVec
 }
@@ -20,14 +20,14 @@ type refusals struct {
 // The values of the label "listener".
 const mainListener, metricsListener = "main", "metrics"
 
-func newRefusals(labels prometheus.Labels, log hclog.Logger) *refusals {
-	return &refusals{log: log, counter: prometheus.NewCounterVec(prometheus.CounterOpts{
+func newRefusalCounter(labels prometheus.Labels, log hclog.Logger) *refusalCounter {
+	return &refusalCounter{log: log, counter: prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "strongroom_connector_refusals_total", Help: "Requests and connections that a listener has refused, by reason.", ConstLabels: labels,
 	}, []string{"listener", "reason"})}
 }
 
 // newRecorder returns the OnRefusal of a listener. It logs each reason at most once a minute, so that strangers can't fill the disk.
-func (r *refusals) newRecorder(listener string) func(httpserver.Refusal, net.Addr) {
+func (r *refusalCounter) newRecorder(listener string) func(httpserver.Refusal, net.Addr) {
 	for _, reason := range httpserver.Reasons {
 		r.counter.WithLabelValues(listener, string(reason)) // a rate needs the 0 before the first one
 	}

@@ -43,11 +43,11 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 	if len(*t.problems) > 0 {
 		return nil, &config.Error{Path: path, Problems: *t.problems}
 	}
-	if err := s.connect(service, canEnrol); err != nil {
+	if err := s.createClusterClient(service, checkFrontEndRole); err != nil {
 		return nil, err
 	}
 	if c.Directory != nil {
-		s.watch("directory", c.Directory.Ready)
+		s.addHealthCheck("directory", c.Directory.Ready)
 	}
 	if c.EnrolWithPassword && !c.Directory.HasOneNameEach() {
 		s.log.Warn("enrol_with_password offers nothing to people whom the filter finds by several names: set account_attribute in [ldap]")
@@ -94,8 +94,8 @@ func readPortal(t table) portal.Config {
 	return c
 }
 
-// canEnrol is the health check of a front-end. A verifier may not list accounts.
-func canEnrol(c *client.Client, ctx context.Context) error {
+// checkFrontEndRole is the health check of a front-end. A verifier may not list accounts.
+func checkFrontEndRole(c *client.Client, ctx context.Context) error {
 	if err := c.CanVerify(ctx); err != nil {
 		return err
 	}

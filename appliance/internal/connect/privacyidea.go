@@ -43,23 +43,23 @@ func openPrivacyIDEA(s *service, path string) (func(context.Context) error, erro
 	if len(*t.problems) > 0 {
 		return nil, &config.Error{Path: path, Problems: *t.problems}
 	}
-	if err := s.connect(service, (*client.Client).CanVerify); err != nil {
+	if err := s.createClusterClient(service, (*client.Client).CanVerify); err != nil {
 		return nil, err
 	}
 	h.Cluster = s.cluster
 	return func(ctx context.Context) error { return listener.serve(ctx, s, h) }, nil
 }
 
-// pathSecret passes through each plugin's URL unchanged.
-var pathSecret = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
+// pathSecretPattern passes through each plugin's URL unchanged.
+var pathSecretPattern = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
 func readPlugin(t table, others []privacyidea.Client) privacyidea.Client {
 	c := privacyidea.Client{
 		Service: t.rawText("service"), DoubleEncoded: t.boolean("double_encoded", false),
 		StripDomains: t.list("strip_domains"), LowerCase: t.boolean("lower_case", false),
 	}
-	if !serviceID.MatchString(c.Service) {
-		t.problem("service: must be in quotes and match %v", serviceID)
+	if !serviceIDPattern.MatchString(c.Service) {
+		t.problem("service: must be in quotes and match %v", serviceIDPattern)
 	}
 	if err := typed.CheckDomains(c.StripDomains); err != nil {
 		t.problem("strip_domains: %w", err)
@@ -77,7 +77,7 @@ func readPlugin(t table, others []privacyidea.Client) privacyidea.Client {
 	if secret := t.word("secret_file", "the secret in the plugin's URL", privacyidea.MinSecret, maxSharedSecret); secret != nil {
 		defer secret.Destroy()
 		c.Secret = sha256.Sum256(secret.Reveal())
-		if !pathSecret.Match(secret.Reveal()) {
+		if !pathSecretPattern.Match(secret.Reveal()) {
 			t.problem("secret_file: must have only letters, digits, - and _, because it is part of a URL; use openssl rand -hex 24")
 		}
 		if slices.ContainsFunc(others, func(other privacyidea.Client) bool { return other.Secret == c.Secret }) {

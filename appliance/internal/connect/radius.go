@@ -37,17 +37,17 @@ func openRadius(s *service, path string) (func(context.Context) error, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.onClose(cfg.destroy)
-	if err := s.connect(cfg.serviceConfig, (*client.Client).CanVerify); err != nil {
+	s.onClose(cfg.destroySecrets)
+	if err := s.createClusterClient(cfg.serviceConfig, (*client.Client).CanVerify); err != nil {
 		return nil, err
 	}
 	var people radius.Directory
 	if cfg.directory != nil {
-		s.watch("directory", cfg.directory.Ready)
+		s.addHealthCheck("directory", cfg.directory.Ready)
 		people = ldapForRadius{cfg.directory, s.cluster}
 	}
 	server, err := radius.New(radius.Config{
-		Cluster: s.cluster, Clients: cfg.clients, Directory: people, Log: s.log, Count: func(outcome string) { s.count(outcome, 1) },
+		Cluster: s.cluster, Clients: cfg.clients, Directory: people, Log: s.log, Count: func(outcome string) { s.countRequests(outcome, 1) },
 	})
 	return func(ctx context.Context) error { return serveRadius(ctx, server, cfg.listen, s.log) }, err
 }
@@ -81,10 +81,10 @@ type radiusConfig struct {
 // maxSharedSecret bounds a RADIUS secret in bytes: no client takes a longer one.
 const maxSharedSecret = 253
 
-// serviceID is what the API takes as the id of a service.
-var serviceID = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
+// serviceIDPattern is what the API takes as the id of a service.
+var serviceIDPattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
 
-func (c *radiusConfig) destroy() {
+func (c *radiusConfig) destroySecrets() {
 	for _, k := range c.clients {
 		k.Secret.Destroy()
 	}
@@ -122,7 +122,7 @@ func readRadiusConfig(path string) (*radiusConfig, error) {
 		t.problem("clients: at least one table [[clients]] is needed")
 	}
 	if len(*t.problems) > 0 {
-		c.destroy()
+		c.destroySecrets()
 		return nil, &config.Error{Path: path, Problems: *t.problems}
 	}
 	return c, nil
@@ -154,8 +154,8 @@ func readRadiusClient(t table, hasDirectory bool) radius.Client {
 	if c.Network, err = netip.ParsePrefix(t.rawText("network")); err != nil {
 		t.problem(`network: must be CIDR in quotes, such as "192.0.2.0/24"`)
 	}
-	if c.Service = t.rawText("service"); !serviceID.MatchString(c.Service) {
-		t.problem("service: must be in quotes and match %v", serviceID)
+	if c.Service = t.rawText("service"); !serviceIDPattern.MatchString(c.Service) {
+		t.problem("service: must be in quotes and match %v", serviceIDPattern)
 	}
 	for _, group := range t.tables("groups", "dn", "class", "filter_id") {
 		name, err := directory.NormalDN(group.rawText("dn"))

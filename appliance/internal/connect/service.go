@@ -63,9 +63,10 @@ func (k Connector) Run(ctx context.Context, path string, log hclog.Logger) error
 	return serve(ctx)
 }
 
-// connect makes s.cluster. probe is the health check: a cheap question that needs the key and the role of the connector.
-func (s *service) connect(c serviceConfig, probe func(*client.Client, context.Context) error) error {
-	if err := c.checkMetrics(); err != nil {
+// createClusterClient makes s.cluster. probe is the health check: a cheap question that needs the key and the role of the
+// connector.
+func (s *service) createClusterClient(c serviceConfig, probe func(*client.Client, context.Context) error) error {
+	if err := c.checkMetricsListen(); err != nil {
 		return err
 	}
 	if c.Credentials == "" {
@@ -80,11 +81,11 @@ func (s *service) connect(c serviceConfig, probe func(*client.Client, context.Co
 	}
 	s.config = c
 	s.onClose(s.cluster.Close)
-	s.watch(checkCluster, func(ctx context.Context) error { return probe(s.cluster, ctx) })
+	s.addHealthCheck(checkCluster, func(ctx context.Context) error { return probe(s.cluster, ctx) })
 	return nil
 }
 
-func (c serviceConfig) checkMetrics() error {
+func (c serviceConfig) checkMetricsListen() error {
 	if c.MetricsListen != "" {
 		_, port, _ := net.SplitHostPort(c.MetricsListen)
 		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {

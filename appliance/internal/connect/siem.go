@@ -44,32 +44,32 @@ func openSIEM(s *service, path string) (func(context.Context) error, error) {
 	if err := config.ReadInto(path, &cfg); err != nil {
 		return nil, err
 	}
-	sink, err := cfg.sink()
+	sink, err := cfg.newSink()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	if err := s.connect(cfg.serviceConfig, canReadLog); err != nil {
+	if err := s.createClusterClient(cfg.serviceConfig, checkLogAccess); err != nil {
 		return nil, err
 	}
 	var last atomic.Pointer[error] // of the last attempt
 	last.Store(new(error))
-	s.watch("siem", func(context.Context) error { return *last.Load() })
+	s.addHealthCheck("siem", func(context.Context) error { return *last.Load() })
 	f := siem.Forwarder{Cluster: s.cluster, Sink: sink, PositionFile: filepath.Join(cfg.Credentials, "siem-position.json"), Log: s.log}
 	f.Report = func(sent int, err error) {
 		last.Store(&err)
-		if s.count(done, sent); err != nil {
-			s.count(failed, 1)
+		if s.countRequests(outcomeDone, sent); err != nil {
+			s.countRequests(outcomeFailed, 1)
 		}
 	}
 	return f.Run, nil
 }
 
-func canReadLog(c *client.Client, ctx context.Context) error {
+func checkLogAccess(c *client.Client, ctx context.Context) error {
 	_, err := c.GetLog(ctx)
 	return err
 }
 
-func (c *siemConfig) sink() (siem.Sink, error) {
+func (c *siemConfig) newSink() (siem.Sink, error) {
 	if (c.File == "") == (c.Syslog == "") {
 		return nil, errors.New("give either syslog or file")
 	}

@@ -46,8 +46,8 @@ func openSMS(s *service, path string) (func(context.Context) error, error) {
 		return nil, err
 	}
 	s.config.MetricsListen, s.collectors = c.metricsListen, c.gateway.Metrics()
-	s.watch("provider", c.gateway.Ready)
-	return func(ctx context.Context) error { return c.listener.serve(ctx, s, c.webhook) }, s.config.checkMetrics()
+	s.addHealthCheck("provider", c.gateway.Ready)
+	return func(ctx context.Context) error { return c.listener.serve(ctx, s, c.webhook) }, s.config.checkMetricsListen()
 }
 
 // TrySMS reads a configuration, and sends a test message through each of its providers.
@@ -79,7 +79,7 @@ func readSMS(path string, log hclog.Logger) (*smsConfig, error) {
 	}
 	for _, t := range t.tables("providers", "name", "user", "password_file", wire.ChannelText, wire.ChannelVoice) {
 		p := readProvider(t)
-		if !providerName.MatchString(p.Name) || slices.ContainsFunc(g.Providers, func(q *sms.Provider) bool { return q.Name == p.Name }) {
+		if !providerNamePattern.MatchString(p.Name) || slices.ContainsFunc(g.Providers, func(q *sms.Provider) bool { return q.Name == p.Name }) {
 			t.problem("name: must be 1 to 32 letters, digits, - and _, and differ from the other providers' names")
 			continue
 		}
@@ -100,7 +100,7 @@ func readSMS(path string, log hclog.Logger) (*smsConfig, error) {
 	return c, nil
 }
 
-var providerName = regexp.MustCompile(`^[\w-]{1,32}$`)
+var providerNamePattern = regexp.MustCompile(`^[\w-]{1,32}$`)
 
 func readProvider(t table) *sms.Provider {
 	p := &sms.Provider{Name: t.text("name"), User: t.text("user"), Requests: map[string]sms.Request{}}

@@ -15,8 +15,8 @@ const errNoAddress Refusal = "the directory has no mail address for this person"
 // Address is the mail address of an account's owner. Of several, it is the first that the server names.
 func (d *Directory) Address(ctx context.Context, account string) (address string, err error) {
 	attribute := d.config.mailAttribute()
-	err = d.ask(ctx, func(conn *ldap.Conn) error {
-		entry, err := d.only(conn, d.config.ownerFilter(account), attribute)
+	err = d.queryWithFailover(ctx, func(conn *ldap.Conn) error {
+		entry, err := d.searchOneEntry(conn, d.config.ownerFilter(account), attribute)
 		if err != nil {
 			return err
 		}
@@ -30,10 +30,10 @@ func (d *Directory) Address(ctx context.Context, account string) (address string
 
 func (c Config) mailAttribute() string { return cmp.Or(c.MailAttribute, "mail") }
 
-// ownerFilter finds the entry from which personOf gets this account.
+// ownerFilter finds the entry from which personFromEntry gets this account.
 func (c Config) ownerFilter(account string) string {
 	if c.AccountAttribute == "" {
-		return c.filter(account)
+		return c.filterForName(account)
 	}
 	id, err := hex.DecodeString(strings.ReplaceAll(account, "-", ""))
 	if err == nil && len(id) == 16 && strings.EqualFold(c.AccountAttribute, "objectGUID") {

@@ -28,11 +28,11 @@ type Config struct {
 }
 
 const (
-	maxServers  = 8
-	placeholder = "{name}"
+	maxServers      = 8
+	namePlaceholder = "{name}"
 )
 
-var attributeName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9-]*$`)
+var attributeNamePattern = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9-]*$`)
 
 // Problems lists everything that is wrong.
 func (c Config) Problems() (problems []error) {
@@ -50,21 +50,21 @@ func (c Config) Problems() (problems []error) {
 	if _, err := NormalDN(c.BaseDN); err != nil {
 		problems = append(problems, fmt.Errorf("base_dn: %w", err))
 	}
-	if _, err := ldap.CompileFilter(c.filter("name")); err != nil || !strings.Contains(c.Filter, placeholder) {
+	if _, err := ldap.CompileFilter(c.filterForName("name")); err != nil || !strings.Contains(c.Filter, namePlaceholder) {
 		problems = append(problems, fmt.Errorf(`filter: must be an LDAP filter with {name} in it, such as "(uid={name})", not %q`, c.Filter))
 	}
-	if c.AccountAttribute != "" && !attributeName.MatchString(c.AccountAttribute) {
+	if c.AccountAttribute != "" && !attributeNamePattern.MatchString(c.AccountAttribute) {
 		problems = append(problems, fmt.Errorf(`account_attribute: must be the name of an attribute, such as "uid", not %q`, c.AccountAttribute))
 	}
-	if c.MailAttribute != "" && !attributeName.MatchString(c.MailAttribute) {
+	if c.MailAttribute != "" && !attributeNamePattern.MatchString(c.MailAttribute) {
 		problems = append(problems, fmt.Errorf(`mail_attribute: must be the name of an attribute, such as "mail", not %q`, c.MailAttribute))
 	}
 	return problems
 }
 
-// filter finds a name. The name stays text, whatever characters it has.
-func (c Config) filter(name string) string {
-	return strings.ReplaceAll(c.Filter, placeholder, ldap.EscapeFilter(name))
+// filterForName returns the search filter for a name. The name is escaped, whatever characters it has.
+func (c Config) filterForName(name string) string {
+	return strings.ReplaceAll(c.Filter, namePlaceholder, ldap.EscapeFilter(name))
 }
 
 // NormalDN spells a distinguished name as Person.Groups does, so that case, spaces and escapes don't matter.

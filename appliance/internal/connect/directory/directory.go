@@ -20,9 +20,9 @@ import (
 
 // Directory asks LDAP servers. It is safe for concurrent use.
 type Directory struct {
-	config  Config
-	servers []server
-	first   atomic.Int32 // the server to begin with: it stays until it fails
+	config          Config
+	servers         []server
+	preferredServer atomic.Int32 // the server to begin with: it stays until it fails
 }
 
 // Refusal is an error with which the directory has decided against a person. After any other error, nothing is decided.
@@ -31,11 +31,11 @@ type Refusal string
 func (r Refusal) Error() string { return string(r) }
 
 const (
-	errEmpty     Refusal = "the password is empty"
-	errUnknown   Refusal = "the directory has no such person, or the filter excludes them"
-	errAmbiguous Refusal = "the directory has several people with this name"
-	errPassword  Refusal = "the directory refuses the password"
-	errAccount   Refusal = "the person's account_attribute must have one value of 1 to 128 bytes of text"
+	errEmptyPassword       Refusal = "the password is empty"
+	errUnknownPerson       Refusal = "the directory has no such person, or the filter excludes them"
+	errAmbiguousName       Refusal = "the directory has several people with this name"
+	errWrongPassword       Refusal = "the directory refuses the password"
+	errBadAccountAttribute Refusal = "the person's account_attribute must have one value of 1 to 128 bytes of text"
 
 	errSharedAccount Refusal = "the directory has several people with this value of account_attribute"
 )
@@ -58,10 +58,10 @@ func New(c Config) (*Directory, error) {
 
 // Find looks a name up. It proves nothing about who typed the name.
 func (d *Directory) Find(ctx context.Context, name string) (p Person, err error) {
-	err = d.ask(ctx, func(conn *ldap.Conn) error {
-		entry, err := d.search(conn, name)
+	err = d.queryWithFailover(ctx, func(conn *ldap.Conn) error {
+		entry, err := d.searchByName(conn, name)
 		if err == nil {
-			p, err = d.identify(conn, entry, name)
+			p, err = d.identifyPerson(conn, entry, name)
 		}
 		return err
 	})
@@ -71,12 +71,12 @@ func (d *Directory) Find(ctx context.Context, name string) (p Person, err error)
 // Authenticate is Find, and refuses unless the password is that person's.
 func (d *Directory) Authenticate(ctx context.Context, name string, password wire.Secret) (p Person, err error) {
 	if password.Reveal() == "" { // servers answer such a bind with success: RFC 4513, Section 5.1.2
-		return p, errEmpty
+		return p, errEmptyPassword
 	}
-	err = d.ask(ctx, func(conn *ldap.Conn) error {
-		entry, err := d.search(conn, name)
-		if errors.Is(err, errUnknown) {
-			_ = d.bind(conn) // so that an unknown name takes as many round trips as a wrong password
+	err = d.queryWithFailover(ctx, func(conn *ldap.Conn) error {
+		entry, err := d.searchByName(conn, name)
+		if errors.Is(err, errUnknownPerson) {
+			_ = d.bindAsSearchUser(conn) // so that an unknown name takes as many round trips as a wrong password
 		}
 		if err != nil {
 			return err
@@ -84,38 +84,38 @@ func (d *Directory) Authenticate(ctx context.Context, name string, password wire
 		err = conn.Bind(entry.DN, password.Reveal())
 		switch {
 		case err == nil:
-			if err := d.bind(conn); err != nil { // the person may not be allowed to see other entries
-				return fmt.Errorf("signing in with bind_dn and bind_password_file: %w", plain(err))
+			if err := d.bindAsSearchUser(conn); err != nil { // the person may not be allowed to see other entries
+				return fmt.Errorf("signing in with bind_dn and bind_password_file: %w", stripServerText(err))
 			}
-			p, err = d.identify(conn, entry, name)
+			p, err = d.identifyPerson(conn, entry, name)
 			return err
 		case ldap.IsErrorWithCode(err, ldap.LDAPResultInvalidCredentials):
-			return errPassword
+			return errWrongPassword
 		case ldap.IsErrorAnyOf(err, ldap.LDAPResultConstraintViolation, ldap.LDAPResultInappropriateAuthentication,
 			ldap.LDAPResultInsufficientAccessRights, ldap.LDAPResultUnwillingToPerform):
-			return Refusal("the directory doesn't let this person sign in: " + plain(err).Error())
+			return Refusal("the directory doesn't let this person sign in: " + stripServerText(err).Error())
 		}
-		return fmt.Errorf("checking a password: %w", plain(err))
+		return fmt.Errorf("checking a password: %w", stripServerText(err))
 	})
 	return p, err
 }
 
 // Ready says whether a server answers, and accepts the one who searches.
 func (d *Directory) Ready(ctx context.Context) error {
-	return d.ask(ctx, func(*ldap.Conn) error { return nil })
+	return d.queryWithFailover(ctx, func(*ldap.Conn) error { return nil })
 }
 
-// ask puts a question to one server after the other, until one decides.
-func (d *Directory) ask(ctx context.Context, question func(*ldap.Conn) error) error {
+// queryWithFailover runs a query on one server after the other, until one decides.
+func (d *Directory) queryWithFailover(ctx context.Context, question func(*ldap.Conn) error) error {
 	var failures []error
-	first := int(d.first.Load())
+	first := int(d.preferredServer.Load())
 	for i := range d.servers {
 		at := (first + i) % len(d.servers)
-		err := d.askServer(ctx, d.servers[at], question)
+		err := d.queryServer(ctx, d.servers[at], question)
 		if _, refused := errors.AsType[Refusal](err); err == nil || refused {
 			return err
 		}
-		d.first.CompareAndSwap(int32(at), int32((at+1)%len(d.servers)))
+		d.preferredServer.CompareAndSwap(int32(at), int32((at+1)%len(d.servers)))
 		failures = append(failures, fmt.Errorf("asking %s: %w", d.servers[at].address, err))
 		if ctx.Err() != nil {
 			break
@@ -124,7 +124,7 @@ func (d *Directory) ask(ctx context.Context, question func(*ldap.Conn) error) er
 	return errors.Join(failures...)
 }
 
-func (d *Directory) askServer(ctx context.Context, s server, question func(*ldap.Conn) error) (err error) {
+func (d *Directory) queryServer(ctx context.Context, s server, question func(*ldap.Conn) error) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
 	socket, err := new(net.Dialer).DialContext(ctx, "tcp", s.address)
@@ -156,22 +156,21 @@ func (d *Directory) askServer(ctx context.Context, s server, question func(*ldap
 			return fmt.Errorf("starting TLS: %w", err)
 		}
 	}
-	if err := d.bind(conn); err != nil {
-		return fmt.Errorf("signing in with bind_dn and bind_password_file: %w", plain(err))
+	if err := d.bindAsSearchUser(conn); err != nil {
+		return fmt.Errorf("signing in with bind_dn and bind_password_file: %w", stripServerText(err))
 	}
 	return question(conn)
 }
 
-// bind signs in as the one who searches.
-func (d *Directory) bind(conn *ldap.Conn) error {
+func (d *Directory) bindAsSearchUser(conn *ldap.Conn) error {
 	if d.config.BindDN == "" {
 		return conn.UnauthenticatedBind("")
 	}
 	return conn.Bind(d.config.BindDN, d.config.BindPassword.Reveal())
 }
 
-// search finds the only entry of a name.
-func (d *Directory) search(conn *ldap.Conn, name string) (*ldap.Entry, error) {
+// searchByName finds the only entry of a name.
+func (d *Directory) searchByName(conn *ldap.Conn, name string) (*ldap.Entry, error) {
 	attributes := []string{groupAttribute, d.config.mailAttribute()}
 	if d.config.AccountAttribute != "" {
 		attributes = append(attributes, d.config.AccountAttribute)
@@ -180,26 +179,26 @@ func (d *Directory) search(conn *ldap.Conn, name string) (*ldap.Entry, error) {
 	for _, comparison := range comparisons {
 		attributes = append(attributes, comparison.attribute)
 	}
-	return d.only(conn, d.config.filter(name), attributes...)
+	return d.searchOneEntry(conn, d.config.filterForName(name), attributes...)
 }
 
-func (d *Directory) only(conn *ldap.Conn, filter string, attributes ...string) (*ldap.Entry, error) {
+func (d *Directory) searchOneEntry(conn *ldap.Conn, filter string, attributes ...string) (*ldap.Entry, error) {
 	found, err := conn.Search(&ldap.SearchRequest{
 		BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, Filter: filter, Attributes: attributes, SizeLimit: 2, EnforceSizeLimit: true,
 	})
 	switch {
 	case ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded), found != nil && len(found.Entries) > 1:
-		return nil, errAmbiguous
+		return nil, errAmbiguousName
 	case err != nil:
-		return nil, fmt.Errorf("searching under base_dn: %w", plain(err))
+		return nil, fmt.Errorf("searching under base_dn: %w", stripServerText(err))
 	case len(found.Entries) == 0 || found.Entries[0].DN == "":
-		return nil, errUnknown
+		return nil, errUnknownPerson
 	}
 	return found.Entries[0], nil
 }
 
-// plain is an error without the server's own text, which can quote a name.
-func plain(err error) error {
+// stripServerText removes the server's own text from an error, because it can quote a name.
+func stripServerText(err error) error {
 	if e, is := errors.AsType[*ldap.Error](err); is && e.ResultCode != ldap.ErrorNetwork {
 		return fmt.Errorf("LDAP result %d, %s", e.ResultCode, ldap.LDAPResultCodeMap[e.ResultCode])
 	}

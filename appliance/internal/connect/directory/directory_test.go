@@ -52,13 +52,13 @@ func TestAuthenticateWantsOnePersonAndTheirPassword(t *testing.T) {
 			{"ann", rig.Password, ann, nil},
 			{"ANN@mail.example", rig.Password, ann, nil},
 			{"zoë (sales)", rig.Password, Person{Account: "zoë (sales)"}, nil},
-			{"ann", "wrong", Person{}, errPassword},
-			{"ann", "", Person{}, errEmpty},
-			{"nobody", rig.Password, Person{}, errUnknown},
-			{"an*", rig.Password, Person{}, errUnknown},
-			{"x)(uid=ann", rig.Password, Person{}, errUnknown},
-			{`\61nn`, rig.Password, Person{}, errUnknown},
-			{"Example", rig.Password, Person{}, errAmbiguous},
+			{"ann", "wrong", Person{}, errWrongPassword},
+			{"ann", "", Person{}, errEmptyPassword},
+			{"nobody", rig.Password, Person{}, errUnknownPerson},
+			{"an*", rig.Password, Person{}, errUnknownPerson},
+			{"x)(uid=ann", rig.Password, Person{}, errUnknownPerson},
+			{`\61nn`, rig.Password, Person{}, errUnknownPerson},
+			{"Example", rig.Password, Person{}, errAmbiguousName},
 		} {
 			got, err := d.Authenticate(t.Context(), c.name, wire.NewSecret(c.password))
 			if !errors.Is(err, c.err) || !cmp.Equal(got, c.want, cmpopts.IgnoreFields(Person{}, "Aliases")) {
@@ -68,7 +68,7 @@ func TestAuthenticateWantsOnePersonAndTheirPassword(t *testing.T) {
 	}
 	for attribute, want := range map[string]string{"": "^ben$", "entryUUID": "^[0-9a-f-]{36}$", "title": "^$"} {
 		got, err := open(t, server, func(c *Config) { c.AccountAttribute = attribute }).Find(t.Context(), "Ben")
-		if !regexp.MustCompile(want).MatchString(got.Account) || errors.Is(err, errAccount) != (got.Account == "") {
+		if !regexp.MustCompile(want).MatchString(got.Account) || errors.Is(err, errBadAccountAttribute) != (got.Account == "") {
 			t.Errorf("the account by %q: %v, %v; want %s", attribute, got, err, want)
 		}
 	}
@@ -104,22 +104,22 @@ func TestTheNextServerTakesOver(t *testing.T) {
 			t.Errorf("%s, a server that hangs: %v", scheme, err)
 		}
 		cancel()
-		if got, err := d.Authenticate(t.Context(), "ann", password); got.Account != "ann" || d.first.Load() != 2 {
-			t.Errorf("%s, the next request: %v, %v, and then server %d is first", scheme, got, err, d.first.Load())
+		if got, err := d.Authenticate(t.Context(), "ann", password); got.Account != "ann" || d.preferredServer.Load() != 2 {
+			t.Errorf("%s, the next request: %v, %v, and then server %d is first", scheme, got, err, d.preferredServer.Load())
 		}
 	}
 }
 
 func TestAGUIDIsWrittenAsWindowsShowsIt(t *testing.T) {
 	entry := ldap.NewEntry("cn=ann", map[string][]string{"objectGUID": {"\x33\x22\x11\x00\x55\x44\x77\x66\x88\x99\xaa\xbb\xcc\xdd\xee\xff"}})
-	if got, err := personOf(entry, "ann", "objectguid"); got.Account != "00112233-4455-6677-8899-aabbccddeeff" {
+	if got, err := personFromEntry(entry, "ann", "objectguid"); got.Account != "00112233-4455-6677-8899-aabbccddeeff" {
 		t.Errorf("%v, %v", got, err)
 	}
 }
 
 func TestOwnerFilterUndoesTheSpellingOfAGUID(t *testing.T) {
 	id := "\x80\x81\x82\x83\x84\x85\x86\x87\x88\x89\x8a\x8b\x8c\x8d\x8e*"
-	p, err := personOf(ldap.NewEntry("cn=ann", map[string][]string{"objectGUID": {id}}), "ann", "objectGUID")
+	p, err := personFromEntry(ldap.NewEntry("cn=ann", map[string][]string{"objectGUID": {id}}), "ann", "objectGUID")
 	const want = `(objectGUID=\80\81\82\83\84\85\86\87\88\89\8a\8b\8c\8d\8e\2a)`
 	if got := (Config{AccountAttribute: "objectGUID"}).ownerFilter(p.Account); err != nil || got != want {
 		t.Errorf("the filter of %s is %s, %v", p.Account, got, err)

@@ -25,7 +25,7 @@ func (c Config) nameComparisons() (list []nameComparison, areAll bool) {
 	for _, match := range nameComparisonPattern.FindAllStringSubmatch(c.Filter, -1) {
 		list = append(list, nameComparison{attribute: match[1], prefix: match[2], suffix: match[3]})
 	}
-	return list, len(list) == strings.Count(c.Filter, placeholder)
+	return list, len(list) == strings.Count(c.Filter, namePlaceholder)
 }
 
 // HasOneNameEach reports whether the configuration can give each person exactly one name. If not, nobody can enrol with a password.
@@ -34,12 +34,12 @@ func (d *Directory) HasOneNameEach() bool {
 	return d.config.AccountAttribute != "" || areAll && len(list) == 1
 }
 
-// ownNames lists the names by which the filter finds an entry, as the entry spells them. areAll is false if there may be others.
-func (c Config) ownNames(entry *ldap.Entry) (names []string, areAll bool) {
+// namesOfEntry lists the names by which the filter finds an entry, as the entry spells them. areAll is false if there may be others.
+func (c Config) namesOfEntry(entry *ldap.Entry) (names []string, areAll bool) {
 	comparisons, areAll := c.nameComparisons()
 	for _, comparison := range comparisons {
 		for _, value := range entry.GetEqualFoldAttributeValues(comparison.attribute) {
-			if name, ok := comparison.nameIn(value); ok && !slices.Contains(names, name) {
+			if name, ok := comparison.extractName(value); ok && !slices.Contains(names, name) {
 				names = append(names, name)
 			}
 		}
@@ -47,8 +47,8 @@ func (c Config) ownNames(entry *ldap.Entry) (names []string, areAll bool) {
 	return names, areAll
 }
 
-// nameIn is the part of an attribute's value that stands in the place of the name.
-func (c nameComparison) nameIn(value string) (name string, ok bool) {
+// extractName returns the part of an attribute's value that stands in the place of the name.
+func (c nameComparison) extractName(value string) (name string, ok bool) {
 	start, end := len(c.prefix), len(value)-len(c.suffix)
 	if start >= end || !strings.EqualFold(value[:start], c.prefix) || !strings.EqualFold(value[end:], c.suffix) {
 		return "", false
@@ -76,16 +76,16 @@ const (
 	doubtSharedValue = "the directory didn't say whether another entry has the same account_attribute: let bind_dn search by it, and index it"
 )
 
-// identify turns the entry that was found for a typed name into a person.
-func (d *Directory) identify(conn *ldap.Conn, entry *ldap.Entry, typed string) (Person, error) {
-	p, err := personOf(entry, typed, d.config.AccountAttribute)
+// identifyPerson turns the entry that was found for a typed name into a person.
+func (d *Directory) identifyPerson(conn *ldap.Conn, entry *ldap.Entry, typed string) (Person, error) {
+	p, err := personFromEntry(entry, typed, d.config.AccountAttribute)
 	if err != nil {
 		return Person{}, err
 	}
 	if d.config.AccountAttribute == "" {
-		p.Account, p.Doubt = d.config.chooseOwnName(entry, typed)
+		p.Account, p.Doubt = d.config.chooseNameOfEntry(entry, typed)
 	} else if !d.config.isAccountAttributeUnique() {
-		if isOnly, err := d.isOnlyOwner(conn, entry, p.Account); errors.Is(err, errAmbiguous) {
+		if isOnly, err := d.isOnlyOwner(conn, entry, p.Account); errors.Is(err, errAmbiguousName) {
 			return Person{}, errSharedAccount
 		} else if !isOnly {
 			p.Doubt = doubtSharedValue
@@ -103,14 +103,14 @@ func (d *Directory) identify(conn *ldap.Conn, entry *ldap.Entry, typed string) (
 	default:
 		p.OtherSpellings = append(p.OtherSpellings, typed)
 	}
-	names, _ := d.config.ownNames(entry)
+	names, _ := d.config.namesOfEntry(entry)
 	p.Aliases = slices.Concat([]string{typed}, names, entry.GetEqualFoldAttributeValues(d.config.mailAttribute()))
 	return p, nil
 }
 
-// chooseOwnName returns the entry's spelling of a typed name, and a doubt unless that is the entry's only name.
-func (c Config) chooseOwnName(entry *ldap.Entry, typed string) (name, doubt string) {
-	names, areAll := c.ownNames(entry)
+// chooseNameOfEntry returns the entry's spelling of a typed name, and a doubt unless that is the entry's only name.
+func (c Config) chooseNameOfEntry(entry *ldap.Entry, typed string) (name, doubt string) {
+	names, areAll := c.namesOfEntry(entry)
 	if len(names) == 1 && areAll {
 		return names[0], ""
 	}
@@ -135,9 +135,9 @@ func (c Config) isAccountAttributeUnique() bool {
 func (d *Directory) isOnlyOwner(conn *ldap.Conn, entry *ldap.Entry, account string) (bool, error) {
 	filter := d.config.ownerFilter(account)
 	if _, areAll := d.config.nameComparisons(); areAll && d.config.AccountAttribute != "" {
-		filter = "(&" + filter + strings.ReplaceAll(d.config.Filter, placeholder, "*") + ")"
+		filter = "(&" + filter + strings.ReplaceAll(d.config.Filter, namePlaceholder, "*") + ")"
 	}
 	const noAttributes = "1.1" // RFC 4511, Section 4.5.1.8
-	found, err := d.only(conn, filter, noAttributes)
+	found, err := d.searchOneEntry(conn, filter, noAttributes)
 	return err == nil && found.DN == entry.DN, err
 }

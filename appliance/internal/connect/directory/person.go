@@ -32,12 +32,12 @@ func isAccountName(name string) bool {
 	return name != "" && len(name) <= maxAccount && utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
 }
 
-func personOf(entry *ldap.Entry, name, accountAttribute string) (Person, error) {
+func personFromEntry(entry *ldap.Entry, name, accountAttribute string) (Person, error) {
 	p := Person{Account: name}
 	if accountAttribute != "" {
 		values := entry.GetEqualFoldRawAttributeValues(accountAttribute)
 		if len(values) != 1 { // their order isn't defined
-			return Person{}, errAccount
+			return Person{}, errBadAccountAttribute
 		}
 		p.Account = string(values[0])
 		if id := values[0]; len(id) == 16 && strings.EqualFold(accountAttribute, "objectGUID") {
@@ -45,7 +45,7 @@ func personOf(entry *ldap.Entry, name, accountAttribute string) (Person, error) 
 			p.Account = fmt.Sprintf("%08x-%04x-%04x-%x-%x", order.Uint32(id), order.Uint16(id[4:]), order.Uint16(id[6:]), id[8:10], id[10:])
 		}
 		if !isAccountName(p.Account) {
-			return Person{}, errAccount
+			return Person{}, errBadAccountAttribute
 		}
 	}
 	for _, text := range entry.GetEqualFoldAttributeValues(groupAttribute) {

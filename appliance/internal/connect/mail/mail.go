@@ -42,7 +42,7 @@ func (m Message) encode(from *netmail.Address, now time.Time) []byte {
 		{"To", m.To},
 		{"Subject", strings.ReplaceAll(mime.QEncoding.Encode("utf-8", strings.Join(strings.Fields(m.Subject), " ")), "?= =?", "?=\r\n =?")},
 		{"Date", now.Format(time.RFC1123Z)},
-		{"Message-ID", fmt.Sprintf("<%x@%s>", id[:16], domain(from))},
+		{"Message-ID", fmt.Sprintf("<%x@%s>", id[:16], domainOf(from))},
 		{"Auto-Submitted", "auto-generated"}, // so that no out-of-office reply quotes the link: RFC 3834
 		{"MIME-Version", "1.0"},
 		{"Content-Type", "text/plain; charset=utf-8"},
@@ -57,4 +57,4 @@ func (m Message) encode(from *netmail.Address, now time.Time) []byte {
 	return b.Bytes()
 }
 
-func domain(a *netmail.Address) string { return a.Address[strings.LastIndex(a.Address, "@")+1:] }
+func domainOf(a *netmail.Address) string { return a.Address[strings.LastIndex(a.Address, "@")+1:] }

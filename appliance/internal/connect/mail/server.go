@@ -42,8 +42,8 @@ type Rejection struct {
 	Temporary bool
 }
 
-// timeout bounds all steps of one message.
-const timeout = time.Minute
+// sendTimeout bounds all steps of one message.
+const sendTimeout = time.Minute
 
 // New makes a Server, or lists everything that is wrong. It doesn't connect.
 func New(c Config) (_ *Server, problems []error) {
@@ -69,7 +69,7 @@ func New(c Config) (_ *Server, problems []error) {
 
 // Ready says whether the server answers, and accepts the password and the sender. It sends nothing.
 func (s *Server) Ready(ctx context.Context) error {
-	return s.begin(ctx, (*smtp.Client).Reset)
+	return s.withSession(ctx, (*smtp.Client).Reset)
 }
 
 // Send returns nil when the server has taken the message.
@@ -77,27 +77,28 @@ func (s *Server) Send(ctx context.Context, m Message) error {
 	if err := CheckAddress(m.To); err != nil {
 		return Rejection{error: err}
 	}
-	return s.begin(ctx, func(c *smtp.Client) error {
+	return s.withSession(ctx, func(c *smtp.Client) error {
 		if err := c.Rcpt(m.To); err != nil {
-			return rejection("the address", err)
+			return wrapRejection("the address", err)
 		}
 		w, err := c.Data()
 		if err == nil {
 			_, err = w.Write(m.encode(s.from, time.Now()))
 		}
 		if err != nil {
-			return rejection("the message", err)
+			return wrapRejection("the message", err)
 		}
 		err = w.Close()
 		if _, answered := errors.AsType[*textproto.Error](err); err != nil && !answered {
 			return fmt.Errorf("it may have taken the message, and didn't say so: %w", err)
 		}
-		return rejection("the message", err)
+		return wrapRejection("the message", err)
 	})
 }
 
-// rejection leaves all other errors as they are. With 421, the server ends the connection.
-func rejection(what string, err error) error {
+// wrapRejection turns the server's refusal into a Rejection, and leaves all other errors as they are. With 421, the server ends
+// the connection.
+func wrapRejection(what string, err error) error {
 	reply, is := errors.AsType[*textproto.Error](err)
 	if !is || reply.Code == 421 {
 		return err
@@ -106,9 +107,9 @@ func rejection(what string, err error) error {
 	return Rejection{fmt.Errorf("it refuses %s: %d %+.200q", what, reply.Code, text), reply.Code < 500}
 }
 
-// begin connects, signs in and names the sender. Then it calls rest.
-func (s *Server) begin(ctx context.Context, rest func(*smtp.Client) error) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+// withSession connects, signs in and names the sender. Then it calls rest.
+func (s *Server) withSession(ctx context.Context, rest func(*smtp.Client) error) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
 	defer func() {
 		if err != nil {
@@ -127,18 +128,18 @@ func (s *Server) begin(ctx context.Context, rest func(*smtp.Client) error) (err 
 	}
 	c, err := smtp.NewClient(transport, s.host)
 	if err == nil {
-		err = c.Hello(domain(s.from))
+		err = c.Hello(domainOf(s.from))
 	}
 	if err != nil {
 		return fmt.Errorf("connecting: %w; smtps:// is for port 465, smtp:// for STARTTLS, and ca_file for a private authority", err)
 	}
-	if s.startTLS && !s.inClear(socket.RemoteAddr()) {
+	if s.startTLS && !s.canSkipTLS(socket.RemoteAddr()) {
 		if err := c.StartTLS(security); err != nil {
 			return fmt.Errorf("starting TLS, without which nothing is sent: %w; ca_file is for a private authority", err)
 		}
 	}
 	if s.config.User != "" {
-		if err := c.Auth(&login{user: s.config.User, password: s.config.Password}); err != nil {
+		if err := c.Auth(&passwordAuth{user: s.config.User, password: s.config.Password}); err != nil {
 			return fmt.Errorf("signing in with user and password_file: %w", err)
 		}
 	}
@@ -151,20 +152,20 @@ func (s *Server) begin(ctx context.Context, rest func(*smtp.Client) error) (err 
 	return err
 }
 
-// inClear is for a relay on this machine, whose certificate is usually self-signed. The URL has to say so: a name that DNS
-// resolves to loopback isn't enough.
-func (s *Server) inClear(peer net.Addr) bool {
+// canSkipTLS is true for a relay on this machine, whose certificate is usually self-signed. The URL has to say so: a name that
+// DNS resolves to loopback isn't enough.
+func (s *Server) canSkipTLS(peer net.Addr) bool {
 	return s.config.Authorities == nil && (s.host == "localhost" || net.ParseIP(s.host) != nil) && peer.(*net.TCPAddr).IP.IsLoopback()
 }
 
-// login signs in with PLAIN (RFC 4616), or else with LOGIN, the only one of the two that Exchange offers.
-type login struct {
+// passwordAuth signs in with PLAIN (RFC 4616), or else with LOGIN, the only one of the two that Exchange offers.
+type passwordAuth struct {
 	user     string
 	password wire.Secret
 	answers  []string // to the questions that are still to come
 }
 
-func (l *login) Start(server *smtp.ServerInfo) (string, []byte, error) {
+func (l *passwordAuth) Start(server *smtp.ServerInfo) (string, []byte, error) {
 	switch {
 	case slices.Contains(server.Auth, "PLAIN"):
 		return "PLAIN", []byte("\x00" + l.user + "\x00" + l.password.Reveal()), nil
@@ -175,7 +176,7 @@ func (l *login) Start(server *smtp.ServerInfo) (string, []byte, error) {
 	return "", nil, fmt.Errorf("it offers neither PLAIN nor LOGIN, but %q", server.Auth)
 }
 
-func (l *login) Next(_ []byte, more bool) (answer []byte, err error) {
+func (l *passwordAuth) Next(_ []byte, more bool) (answer []byte, err error) {
 	switch {
 	case !more:
 	case len(l.answers) == 0:

@@ -23,15 +23,15 @@ type ClientKeys struct {
 	read   func(context.Context) ([]byte, error)
 	log    hclog.Logger
 
-	mu            sync.Mutex // guards the rest
-	keys          []jose.JSONWebKey
-	loaded, tried time.Time
+	mu                sync.Mutex // guards the rest
+	keys              []jose.JSONWebKey
+	loadedAt, triedAt time.Time
 }
 
 const (
-	maxKeySet    = 1 << 20
-	keysLife     = time.Hour
-	fetchTimeout = 5 * time.Second
+	maxKeySet        = 1 << 20
+	clientKeysMaxAge = time.Hour
+	fetchTimeout     = 5 * time.Second
 	// fetchPause limits the fetches that strangers can cause with unknown key ids.
 	fetchPause = 10 * time.Second
 )
@@ -83,16 +83,16 @@ func (k *ClientKeys) load(ctx context.Context, now time.Time) error {
 	if len(keys) == 0 {
 		return fmt.Errorf(`%s must be a JWK set, {"keys": [...]}, with a public key for signatures; RSA needs 2048 bits`, k.source)
 	}
-	k.keys, k.loaded = keys, now
+	k.keys, k.loadedAt = keys, now
 	return nil
 }
 
-// find returns the keys with an id, or all keys if the id is empty.
-func (k *ClientKeys) find(ctx context.Context, id string, now time.Time) ([]any, error) {
+// findKeys returns the keys with an id, or all keys if the id is empty.
+func (k *ClientKeys) findKeys(ctx context.Context, id string, now time.Time) ([]any, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if (len(k.named(id)) == 0 || now.Sub(k.loaded) > keysLife) && now.Sub(k.tried) > fetchPause {
-		k.tried = now
+	if (len(k.keysWithID(id)) == 0 || now.Sub(k.loadedAt) > clientKeysMaxAge) && now.Sub(k.triedAt) > fetchPause {
+		k.triedAt = now
 		if err := k.load(context.WithoutCancel(ctx), now); err != nil { // others wait for it too
 			k.log.Error("reading the keys of an OpenID client", "from", k.source, "error", err)
 		}
@@ -100,10 +100,10 @@ func (k *ClientKeys) find(ctx context.Context, id string, now time.Time) ([]any,
 	if len(k.keys) == 0 {
 		return nil, errors.New("no keys")
 	}
-	return k.named(id), nil
+	return k.keysWithID(id), nil
 }
 
-func (k *ClientKeys) named(id string) (keys []any) {
+func (k *ClientKeys) keysWithID(id string) (keys []any) {
 	for _, key := range k.keys {
 		if id == "" || key.KeyID == id {
 			keys = append(keys, key.Key)

@@ -40,8 +40,8 @@ func TestTokenKeyIsPublishedBeforeAndAfterItSigns(t *testing.T) {
 	}{{time.Minute, old, 2}, {3*day - time.Minute, old, 2}, {3 * day, next, 2}, {10*day - time.Minute, next, 2}, {11 * day, next, 1}} {
 		at := now.Add(c.after)
 		set, err := json.Marshal(k.Set(at))
-		if check(t, err); k.signing(at).KeyID != c.signs.ID || bytes.Count(set, []byte(`"x5c"`)) != c.published || bytes.Contains(set, []byte(`"d"`)) {
-			t.Errorf("after %v, %s signs, and the set is %s", c.after, k.signing(at).KeyID, set)
+		if check(t, err); k.signingKey(at).KeyID != c.signs.ID || bytes.Count(set, []byte(`"x5c"`)) != c.published || bytes.Contains(set, []byte(`"d"`)) {
+			t.Errorf("after %v, %s signs, and the set is %s", c.after, k.signingKey(at).KeyID, set)
 		}
 	}
 
@@ -50,7 +50,7 @@ func TestTokenKeyIsPublishedBeforeAndAfterItSigns(t *testing.T) {
 		t.Errorf("a file that came late: %v, %s", err, said)
 	}
 	check(t, os.Truncate(path, 3000))
-	if _, err := PlanKey(path, now); err == nil || k.signing(now.Add(12*day)).KeyID != next.ID {
+	if _, err := PlanKey(path, now); err == nil || k.signingKey(now.Add(12*day)).KeyID != next.ID {
 		t.Error("a damaged file was overwritten, or has ended the keys in use")
 	}
 
@@ -64,7 +64,7 @@ func TestTokenKeyIsPublishedBeforeAndAfterItSigns(t *testing.T) {
 	client, err := KeysIn(path, log)
 	check(t, err)
 	has := func(id string, after time.Duration) bool {
-		keys, err := client.find(t.Context(), id, now.Add(after))
+		keys, err := client.findKeys(t.Context(), id, now.Add(after))
 		return err == nil && len(keys) == 1
 	}
 	unknown := has(next.ID, 0)

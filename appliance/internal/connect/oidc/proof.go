@@ -18,38 +18,38 @@ import (
 )
 
 var (
-	withKey    = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.ES256}
-	withSecret = []jose.SignatureAlgorithm{jose.HS256, jose.HS384, jose.HS512}
+	publicKeyAlgorithms = []jose.SignatureAlgorithm{jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.ES256}
+	hmacAlgorithms      = []jose.SignatureAlgorithm{jose.HS256, jose.HS384, jose.HS512}
 )
 
-// skew is how far a client's clock may be ahead.
-const skew = time.Minute
+// maxClockSkew is how far a client's clock may be ahead.
+const maxClockSkew = time.Minute
 
 const hintParameter = "id_token_hint"
 
-// signed is a JWT whose signature is right.
-type signed struct {
+// verifiedJWT is a JWT whose signature is right.
+type verifiedJWT struct {
 	form     url.Values // its claims. Those that aren't strings are JSON, as in a request's parameters
 	audience jwt.Audience
 	Person
 }
 
-// verify checks the signature and the age of a JWT. name is that of its parameter.
-func (c *Client) verify(ctx context.Context, name, text string, now time.Time) (*signed, *Error) {
+// verifyJWT checks the signature and the age of a JWT. name is that of its parameter.
+func (c *Client) verifyJWT(ctx context.Context, name, text string, now time.Time) (*verifiedJWT, *Error) {
 	var algorithms []jose.SignatureAlgorithm
 	if c.Keys != nil {
-		algorithms = withKey
+		algorithms = publicKeyAlgorithms
 	}
 	if c.HintIssuer == "" && !c.Secret.IsZero() {
-		algorithms = slices.Concat(algorithms, withSecret)
+		algorithms = slices.Concat(algorithms, hmacAlgorithms)
 	}
 	token, err := jose.ParseSignedCompact(text, algorithms)
 	if err != nil {
 		return nil, Invalid(name + " is missing, or isn't a JWT that is signed with an algorithm of this client")
 	}
 	header, keys := token.Signatures[0].Header, []any{[]byte(c.Secret.Reveal())}
-	if slices.Contains(withKey, jose.SignatureAlgorithm(header.Algorithm)) {
-		if keys, err = c.Keys.find(ctx, header.KeyID, now); err != nil {
+	if slices.Contains(publicKeyAlgorithms, jose.SignatureAlgorithm(header.Algorithm)) {
+		if keys, err = c.Keys.findKeys(ctx, header.KeyID, now); err != nil {
 			return nil, &Error{Unavailable, "the client's keys can't be read; the portal's log says why"}
 		}
 	}
@@ -61,7 +61,7 @@ func (c *Client) verify(ctx context.Context, name, text string, now time.Time) (
 	if json.Unmarshal(payload, &claims) != nil {
 		return nil, Invalid(name + " has no JSON object in it")
 	}
-	s := &signed{form: url.Values{}}
+	s := &verifiedJWT{form: url.Values{}}
 	for claim, raw := range claims {
 		var value string
 		if json.Unmarshal(raw, &value) != nil {
@@ -72,16 +72,16 @@ func (c *Client) verify(ctx context.Context, name, text string, now time.Time) (
 	_ = json.Unmarshal(claims["aud"], &s.audience) // otherwise it is for nobody
 	// One payload can have many signatures and spellings, so only the payload names the proof.
 	sum := sha256.Sum256(payload)
-	s.Proof, s.Issued, s.IsHint = hex.EncodeToString(sum[:]), s.time("iat"), name == hintParameter
-	if now.After(s.OpenUntil()) || s.Issued.Sub(now) > skew || s.time("nbf").Sub(now) > skew {
+	s.Proof, s.Issued, s.IsHint = hex.EncodeToString(sum[:]), s.timeClaim("iat"), name == hintParameter
+	if now.After(s.OpenUntil()) || s.Issued.Sub(now) > maxClockSkew || s.timeClaim("nbf").Sub(now) > maxClockSkew {
 		minutes := s.OpenUntil().Sub(s.Issued).Minutes()
 		return nil, Invalid(fmt.Sprintf("%s must have an iat of the last %.0f minutes: if it is new, compare the clocks", name, minutes))
 	}
 	return s, nil
 }
 
-// time is zero for a claim that is absent, or no time. Apache can only send the number as a string.
-func (s *signed) time(claim string) time.Time {
+// timeClaim is zero for a claim that is absent, or no time. Apache can only send the number as a string.
+func (s *verifiedJWT) timeClaim(claim string) time.Time {
 	var t *jwt.NumericDate
 	if json.Unmarshal([]byte(s.form.Get(claim)), &t) != nil {
 		return time.Time{}
@@ -89,9 +89,9 @@ func (s *signed) time(claim string) time.Time {
 	return t.Time()
 }
 
-// hint checks an id_token_hint. It ignores exp: Entra ID issues hints that have expired.
-func (c *Client) hint(ctx context.Context, text string, now time.Time) (Person, *Error) {
-	s, err := c.verify(ctx, hintParameter, text, now)
+// verifyHint checks an id_token_hint. It ignores exp: Entra ID issues hints that have expired.
+func (c *Client) verifyHint(ctx context.Context, text string, now time.Time) (Person, *Error) {
+	s, err := c.verifyJWT(ctx, hintParameter, text, now)
 	if err != nil {
 		return Person{}, err
 	}
@@ -110,7 +110,7 @@ func (c *Client) hint(ctx context.Context, text string, now time.Time) (Person, 
 	return s.Person, nil
 }
 
-var tenantID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+var tenantIDPattern = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
 // isIssuerOfGuests reports whether issuer is HintIssuer with another tenant's id in the place of HintTenant. Entra ID signs for all
 // tenants with the same keys, so the client must name the tid and the aud that tie such a hint to its own tenant.
@@ -121,18 +121,18 @@ func (c *Client) isIssuerOfGuests(issuer string) bool {
 	}
 	rest, sameBeginning := strings.CutPrefix(issuer, before+"/")
 	tenant, sameEnd := strings.CutSuffix(rest, "/"+after)
-	return sameBeginning && sameEnd && tenantID.MatchString(tenant)
+	return sameBeginning && sameEnd && tenantIDPattern.MatchString(tenant)
 }
 
-// signedRequest checks a request object, and returns its parameters. Those beside it aren't signed, and don't count.
-func (c *Client) signedRequest(ctx context.Context, text, issuer string, now time.Time) (url.Values, Person, *Error) {
-	s, err := c.verify(ctx, "request", text, now)
+// verifyRequestObject checks a request object, and returns its parameters. Those beside it aren't signed, and don't count.
+func (c *Client) verifyRequestObject(ctx context.Context, text, issuer string, now time.Time) (url.Values, Person, *Error) {
+	s, err := c.verifyJWT(ctx, "request", text, now)
 	switch {
 	case err != nil:
 		return nil, Person{}, err
 	case s.form.Get("iss") != c.ID || cmp.Or(s.form.Get("client_id"), c.ID) != c.ID || !s.audience.Contains(issuer):
 		return nil, Person{}, Invalid("the request's iss must be the client's id, and its aud the portal's url")
-	case s.form.Has("exp") && now.Sub(s.time("exp")) > skew:
+	case s.form.Has("exp") && now.Sub(s.timeClaim("exp")) > maxClockSkew:
 		return nil, Person{}, Invalid("the request has expired")
 	}
 	return s.form, s.Person, nil

@@ -60,11 +60,11 @@ func TestHintLastsTenMinutesAndRequestFive(t *testing.T) {
 	for age, want := range map[int64]struct{ hint, request bool }{
 		-61: {}, -60: {true, true}, 300: {true, true}, 301: {hint: true}, 600: {hint: true}, 601: {},
 	} {
-		_, err := c.hint(t.Context(), sign(claims{"iat": now.Unix() - age}), now)
+		_, err := c.verifyHint(t.Context(), sign(claims{"iat": now.Unix() - age}), now)
 		if (err == nil) != want.hint {
 			t.Errorf("a hint of %d seconds: %v", age, err)
 		}
-		_, _, err = c.signedRequest(t.Context(), sign(claims{"iat": now.Unix() - age, "iss": c.ID, "aud": "portal"}), "portal", now)
+		_, _, err = c.verifyRequestObject(t.Context(), sign(claims{"iat": now.Unix() - age, "iss": c.ID, "aud": "portal"}), "portal", now)
 		if (err == nil) != want.request {
 			t.Errorf("a request of %d seconds: %v", age, err)
 		}
@@ -81,12 +81,12 @@ func TestGuestHintNeedsOurTenantAndAudience(t *testing.T) {
 	const guestIssuer, wrongIssuer = issuerHost + otherTenant + "/v2.0", "iss is not"
 	now := time.Now()
 	base, sign := newHintClient(t, now)
-	if who, err := base.hint(t.Context(), sign(claims{"iss": guestIssuer}), now); err != nil || who.Account != "ann" {
+	if who, err := base.verifyHint(t.Context(), sign(claims{"iss": guestIssuer}), now); err != nil || who.Account != "ann" {
 		t.Fatalf("a guest is %+v, %v", who, err)
 	}
 	expectRefusal := func(c Client, hint claims, want string) {
 		t.Helper()
-		if _, err := c.hint(t.Context(), sign(hint), now); err == nil || !strings.Contains(err.Description, want) {
+		if _, err := c.verifyHint(t.Context(), sign(hint), now); err == nil || !strings.Contains(err.Description, want) {
 			t.Errorf("%v: %v, want %q", hint, err, want)
 		}
 	}

@@ -49,7 +49,7 @@ type Client struct {
 
 // Problems lists everything that is wrong with the client.
 func (c *Client) Problems() (problems []error) {
-	if c.ID == "" || len(c.ID) > 128 || !printable(c.ID) {
+	if c.ID == "" || len(c.ID) > 128 || !isPrintableASCII(c.ID) {
 		problems = append(problems, errors.New("id: must be 1 to 128 characters of ASCII"))
 	}
 	if len(c.RedirectURIs) == 0 {
@@ -73,7 +73,7 @@ func (c *Client) Problems() (problems []error) {
 
 func checkURL(text string) error {
 	u, err := url.Parse(text)
-	if err == nil && len(text) <= 512 && printable(text) && !strings.ContainsAny(text, "#* ") && u.User == nil &&
+	if err == nil && len(text) <= 512 && isPrintableASCII(text) && !strings.ContainsAny(text, "#* ") && u.User == nil &&
 		u.Hostname() != "" && !strings.ContainsAny(u.Host, `;,'"`) {
 		at, _ := netip.ParseAddr(u.Hostname())
 		if u.Scheme == "https" || u.Scheme == "http" && (at.IsLoopback() || strings.HasSuffix("."+u.Hostname(), ".localhost")) {
@@ -83,7 +83,7 @@ func checkURL(text string) error {
 	return fmt.Errorf("%q must be an exact https URL of up to 512 characters, without # or *; only localhost may have http", text)
 }
 
-func printable(text string) bool {
+func isPrintableASCII(text string) bool {
 	return !strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' })
 }
 
@@ -106,7 +106,7 @@ const (
 // Invalid is the error invalid_request.
 func Invalid(description string) *Error { return &Error{"invalid_request", description} }
 
-func (p *Provider) client(id string) *Client {
+func (p *Provider) findClient(id string) *Client {
 	if i := slices.IndexFunc(p.Clients, func(c *Client) bool { return c.ID == id }); i >= 0 {
 		return p.Clients[i]
 	}
@@ -122,14 +122,14 @@ func (p *Provider) Authenticate(r *http.Request) (*Client, *Error) {
 		tries = [][2]string{{plainID, plainSecret}, {id, secret}}
 	}
 	for _, try := range tries {
-		if c := p.client(try[0]); c != nil && !c.Secret.IsZero() && same(try[1], c.Secret.Reveal()) {
+		if c := p.findClient(try[0]); c != nil && !c.Secret.IsZero() && equalInConstantTime(try[1], c.Secret.Reveal()) {
 			return c, nil
 		}
 	}
 	return nil, &Error{InvalidClient, "the client is unknown, or its secret is wrong"}
 }
 
-func same(a, b string) bool {
+func equalInConstantTime(a, b string) bool {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }
@@ -146,10 +146,10 @@ func (p *Provider) Discovery() map[string]any {
 		"grant_types_supported":                          []string{"authorization_code", "implicit"},
 		"subject_types_supported":                        []string{"public"},
 		"id_token_signing_alg_values_supported":          []string{"RS256"},
-		"request_object_signing_alg_values_supported":    slices.Concat(withKey, withSecret),
+		"request_object_signing_alg_values_supported":    slices.Concat(publicKeyAlgorithms, hmacAlgorithms),
 		"token_endpoint_auth_methods_supported":          []string{"client_secret_basic", "client_secret_post"},
 		"code_challenge_methods_supported":               []string{"S256"},
-		"acr_values_supported":                           possession,
+		"acr_values_supported":                           possessionACRs,
 		"claim_types_supported":                          []string{"normal"},
 		"claims_supported":                               []string{"sub", "acr", "amr", "auth_time", "preferred_username"},
 		"claims_parameter_supported":                     true,

@@ -56,17 +56,17 @@ const (
 	maxRequest = 5 << 10
 )
 
-// possession are the values of acr that our factors satisfy. The names are those of Entra ID.
-var possession = []string{"possession", "possessionorinherence", "knowledgeorpossession", "knowledgeorpossessionorinherence"}
+// possessionACRs are the values of acr that our factors satisfy. The names are those of Entra ID.
+var possessionACRs = []string{"possession", "possessionorinherence", "knowledgeorpossession", "knowledgeorpossessionorinherence"}
 
 // Authorize checks the parameters of the authorisation endpoint. If it returns a Request with an error, the proof and the
 // redirect URI are right, and the error goes back to the client. Without a Request, nothing may go to any redirect URI.
 func (p *Provider) Authorize(ctx context.Context, form url.Values, now time.Time) (*Request, *Error) {
-	c := p.client(form.Get("client_id"))
+	c := p.findClient(form.Get("client_id"))
 	if c == nil {
 		return nil, &Error{InvalidClient, "client_id is not among the portal's clients"}
 	}
-	return p.read(ctx, c, form, Person{}, now)
+	return p.parseRequest(ctx, c, form, Person{}, now)
 }
 
 // Push is Authorize for a client that has shown its secret.
@@ -74,11 +74,11 @@ func (p *Provider) Push(ctx context.Context, c *Client, form url.Values, now tim
 	if form.Has("request_uri") {
 		return nil, Invalid("request_uri can't be pushed")
 	}
-	return p.read(ctx, c, form, Person{Proof: rand.Text(), Issued: now}, now)
+	return p.parseRequest(ctx, c, form, Person{Proof: rand.Text(), Issued: now}, now)
 }
 
-// read checks a request. who has a Proof if the request was pushed.
-func (p *Provider) read(ctx context.Context, c *Client, form url.Values, who Person, now time.Time) (*Request, *Error) {
+// parseRequest checks a request. who has a Proof if the request was pushed.
+func (p *Provider) parseRequest(ctx context.Context, c *Client, form url.Values, who Person, now time.Time) (*Request, *Error) {
 	for _, values := range form {
 		if len(slices.Compact(slices.Clone(values))) > 1 {
 			return nil, Invalid("a parameter has two values")
@@ -87,9 +87,9 @@ func (p *Provider) read(ctx context.Context, c *Client, form url.Values, who Per
 	var err *Error
 	switch {
 	case c.HintIssuer != "":
-		who, err = c.hint(ctx, form.Get(hintParameter), now)
+		who, err = c.verifyHint(ctx, form.Get(hintParameter), now)
 	case form.Has("request"):
-		form, who, err = c.signedRequest(ctx, form.Get("request"), p.Issuer, now)
+		form, who, err = c.verifyRequestObject(ctx, form.Get("request"), p.Issuer, now)
 	case who.Proof == "":
 		err = Invalid("a name alone doesn't prove that a password was checked: sign the request, or push it")
 	}
@@ -107,15 +107,15 @@ func (p *Provider) read(ctx context.Context, c *Client, form url.Values, who Per
 	switch {
 	case !slices.Contains(c.RedirectURIs, q.RedirectURI):
 		return nil, Invalid("redirect_uri is not exactly one of the client's redirect_uris")
-	case len(q.State) > 4096 || len(q.Nonce) > 256 || !printable(q.State+q.Nonce):
+	case len(q.State) > 4096 || len(q.Nonce) > 256 || !isPrintableASCII(q.State+q.Nonce):
 		return nil, Invalid("state can have 4096 characters of ASCII, and nonce 256")
-	case !isName(q.Account, 128) || !isName(q.Subject, 255):
+	case !isValidName(q.Account, 128) || !isValidName(q.Subject, 255):
 		return q, Invalid("login_hint, or the hint's account_claim, must be a name of 1 to 128 bytes; the hint's sub can have 255")
 	}
-	if !isName(q.Name, 255) {
+	if !isValidName(q.Name, 255) {
 		q.Name = q.Account
 	}
-	if err := cmp.Or(q.readFlow(c, form), q.readDemands(c, form)); err != nil {
+	if err := cmp.Or(q.parseResponseType(c, form), q.parseClaimRequests(c, form)); err != nil {
 		return q, err
 	}
 	if plain, _ := json.Marshal(q); len(plain) > maxRequest {
@@ -124,11 +124,11 @@ func (p *Provider) read(ctx context.Context, c *Client, form url.Values, who Per
 	return q, nil
 }
 
-func isName(text string, most int) bool {
+func isValidName(text string, most int) bool {
 	return text != "" && len(text) <= most && utf8.ValidString(text) && !strings.ContainsFunc(text, unicode.IsControl)
 }
 
-func (q *Request) readFlow(c *Client, form url.Values) *Error {
+func (q *Request) parseResponseType(c *Client, form url.Values) *Error {
 	if !slices.Contains(strings.Fields(form.Get("scope")), "openid") {
 		return &Error{"invalid_scope", "scope must include openid"}
 	}
@@ -153,43 +153,43 @@ func (q *Request) readFlow(c *Client, form url.Values) *Error {
 	return nil
 }
 
-// demand is what the parameter claims asks of one claim.
-type demand struct {
+// claimRequest is what the parameter claims asks of one claim.
+type claimRequest struct {
 	Essential bool
 	Value     string
 	Values    []string
 }
 
-func (d demand) values() []string {
+func (d claimRequest) allValues() []string {
 	if d.Value != "" {
 		return append(d.Values, d.Value)
 	}
 	return d.Values
 }
 
-// readDemands refuses what no factor can satisfy, before anybody is asked for a code.
-func (q *Request) readDemands(c *Client, form url.Values) *Error {
+// parseClaimRequests refuses what no factor can satisfy, before anybody is asked for a code.
+func (q *Request) parseClaimRequests(c *Client, form url.Values) *Error {
 	var claims struct {
-		Token struct{ Sub, ACR, AMR demand } `json:"id_token"`
+		Token struct{ Sub, ACR, AMR claimRequest } `json:"id_token"`
 	}
 	if json.Unmarshal([]byte(cmp.Or(form.Get("claims"), "{}")), &claims) != nil {
 		return Invalid("claims must be a JSON object as in OpenID Connect Core, Section 5.5")
 	}
 	want, prompt := claims.Token, strings.Fields(form.Get("prompt"))
-	if subjects := want.Sub.values(); len(subjects) > 0 && !slices.Contains(subjects, q.Subject) {
+	if subjects := want.Sub.allValues(); len(subjects) > 0 && !slices.Contains(subjects, q.Subject) {
 		return &Error{AccessDenied, "claims asks for another sub"}
 	}
-	q.ACR = possession[0]
-	asked := append(want.ACR.values(), strings.Fields(form.Get("acr_values"))...)
-	if want.ACR.Essential && len(want.ACR.values()) > 0 {
-		asked, q.ACR = want.ACR.values(), ""
+	q.ACR = possessionACRs[0]
+	asked := append(want.ACR.allValues(), strings.Fields(form.Get("acr_values"))...)
+	if want.ACR.Essential && len(want.ACR.allValues()) > 0 {
+		asked, q.ACR = want.ACR.allValues(), ""
 	}
-	if i := slices.IndexFunc(asked, func(acr string) bool { return slices.Contains(possession, acr) }); i >= 0 {
+	if i := slices.IndexFunc(asked, func(acr string) bool { return slices.Contains(possessionACRs, acr) }); i >= 0 {
 		q.ACR = asked[i]
 	}
-	restricted := want.AMR.Essential && len(want.AMR.values()) > 0
+	restricted := want.AMR.Essential && len(want.AMR.allValues()) > 0
 	if restricted {
-		q.AMR = slices.DeleteFunc([]string{"fido", "otp", "sms", "tel", "swk"}, func(amr string) bool { return !slices.Contains(want.AMR.values(), amr) })
+		q.AMR = slices.DeleteFunc([]string{"fido", "otp", "sms", "tel", "swk"}, func(amr string) bool { return !slices.Contains(want.AMR.allValues(), amr) })
 	}
 	q.Fresh = !c.TrustedBrowsers || form.Has("max_age") || slices.Contains(prompt, "login") || !q.Allows("browser")
 	switch {
@@ -201,12 +201,12 @@ func (q *Request) readDemands(c *Client, form url.Values) *Error {
 	return nil
 }
 
-// amrOf is the value of amr (RFC 8176) for each method of the portal.
-var amrOf = map[string]string{"passkey": "fido", "otp": "otp", "backup_code": "otp", "sms": "sms", "tel": "tel", "browser": "swk"}
+// amrOfMethod is the value of amr (RFC 8176) for each method of the portal.
+var amrOfMethod = map[string]string{"passkey": "fido", "otp": "otp", "backup_code": "otp", "sms": "sms", "tel": "tel", "browser": "swk"}
 
 // Allows reports whether the client takes a method.
 func (q *Request) Allows(method string) bool {
-	return amrOf[method] != "" && (len(q.AMR) == 0 || slices.Contains(q.AMR, amrOf[method]))
+	return amrOfMethod[method] != "" && (len(q.AMR) == 0 || slices.Contains(q.AMR, amrOfMethod[method]))
 }
 
 // Origin is that of the redirect URI.

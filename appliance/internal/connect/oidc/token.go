@@ -31,7 +31,7 @@ func (g *Grant) Redeems(form url.Values) *Error {
 	switch {
 	case form.Get("redirect_uri") != g.RedirectURI:
 		return &Error{InvalidGrant, "redirect_uri is not that of the authorisation request"}
-	case !same(base64.RawURLEncoding.EncodeToString(sum[:]), g.Challenge):
+	case !equalInConstantTime(base64.RawURLEncoding.EncodeToString(sum[:]), g.Challenge):
 		return &Error{InvalidGrant, "code_verifier doesn't match the code_challenge"}
 	}
 	return nil
@@ -39,13 +39,13 @@ func (g *Grant) Redeems(form url.Values) *Error {
 
 // IDToken signs the token of a grant.
 func (p *Provider) IDToken(g Grant, now time.Time) (string, error) {
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: p.Keys.signing(now)}, new(jose.SignerOptions).WithType("JWT"))
+	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: p.Keys.signingKey(now)}, new(jose.SignerOptions).WithType("JWT"))
 	if err != nil {
 		return "", err
 	}
 	claims := map[string]any{
 		"iss": p.Issuer, "aud": g.Client, "sub": g.Subject, "preferred_username": g.Name, "jti": rand.Text(),
-		"iat": now.Unix(), "exp": now.Add(TokenLife).Unix(), "auth_time": g.At.Unix(), "acr": g.ACR, "amr": []string{amrOf[g.Method]},
+		"iat": now.Unix(), "exp": now.Add(TokenLife).Unix(), "auth_time": g.At.Unix(), "acr": g.ACR, "amr": []string{amrOfMethod[g.Method]},
 		"strongroom_account": g.Account, "strongroom_method": g.Method, "strongroom_entry": g.Entry,
 	}
 	if g.Nonce != "" {

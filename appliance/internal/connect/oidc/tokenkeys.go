@@ -31,26 +31,26 @@ type TokenKeys struct {
 	path string
 	log  hclog.Logger
 
-	mu           sync.Mutex // guards the rest
-	keys         []tokenKey // by from
-	read, warned time.Time
+	mu               sync.Mutex // guards the rest
+	keys             []tokenKey // sorted by signsFrom
+	readAt, warnedAt time.Time
 }
 
 type tokenKey struct {
 	jose.JSONWebKey
-	from time.Time
-	pem  []byte
+	signsFrom time.Time
+	pem       []byte
 }
 
 const (
 	day = 24 * time.Hour
 	// publishFor is for how long clients have to see a key before it signs: Entra ID asks for two days. A new key gets one more,
 	// in which to copy the file.
-	publishFor = 2 * day
-	keepFor    = 7 * day // an old key stays published
-	changeAt   = 365 * day
-	rereadAt   = 10 * time.Second
-	fromHeader = "Signs-From"
+	publishFor  = 2 * day
+	keepFor     = 7 * day // an old key stays published
+	rotateAfter = 365 * day
+	rereadAfter = 10 * time.Second
+	fromHeader  = "Signs-From"
 )
 
 // OpenTokenKeys reads the file, and logs what its owner should do. It is read again every 10 seconds while it is in use.
@@ -62,14 +62,14 @@ func OpenTokenKeys(path string, log hclog.Logger) (*TokenKeys, error) {
 	if err != nil {
 		return nil, err
 	}
-	k, now := &TokenKeys{path: path, log: log, keys: keys, read: time.Now()}, time.Now()
+	k, now := &TokenKeys{path: path, log: log, keys: keys, readAt: time.Now()}, time.Now()
 	if info, err := os.Stat(path); err == nil && len(keys) > 1 {
-		if from := keys[len(keys)-1].from; from.After(now) && from.Sub(info.ModTime()) < publishFor {
+		if from := keys[len(keys)-1].signsFrom; from.After(now) && from.Sub(info.ModTime()) < publishFor {
 			log.Warn("the next token key came here less than two days before it signs: clients that haven't seen it will refuse its tokens",
 				"file", path, "signs_from", from)
 		}
 	}
-	k.published(now)
+	k.publishedKeys(now)
 	return k, nil
 }
 
@@ -91,7 +91,7 @@ func readTokenKeys(path string) (keys []tokenKey, _ error) {
 		}
 		keys = append(keys, key)
 	}
-	slices.SortStableFunc(keys, func(x, y tokenKey) int { return x.from.Compare(y.from) })
+	slices.SortStableFunc(keys, func(x, y tokenKey) int { return x.signsFrom.Compare(y.signsFrom) })
 	return keys, nil
 }
 
@@ -111,35 +111,36 @@ func parseTokenKey(private, public *pem.Block) (_ tokenKey, ok bool) {
 	return tokenKey{jwk, from, append(pem.EncodeToMemory(private), pem.EncodeToMemory(public)...)}, err == nil
 }
 
-// current drops the keys whose successor has signed for long enough.
-func current(keys []tokenKey, now time.Time) []tokenKey {
-	for len(keys) > 1 && now.Sub(keys[1].from) > keepFor {
+// dropRetiredKeys drops the keys whose successor has signed for long enough.
+func dropRetiredKeys(keys []tokenKey, now time.Time) []tokenKey {
+	for len(keys) > 1 && now.Sub(keys[1].signsFrom) > keepFor {
 		keys = keys[1:]
 	}
 	return keys
 }
 
-func (k *TokenKeys) published(now time.Time) []tokenKey {
+// publishedKeys returns the keys that clients should know. It reads the file again every few seconds, and warns of an old key.
+func (k *TokenKeys) publishedKeys(now time.Time) []tokenKey {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if now.Sub(k.read).Abs() > rereadAt {
-		k.read = now
+	if now.Sub(k.readAt).Abs() > rereadAfter {
+		k.readAt = now
 		if keys, err := readTokenKeys(k.path); err == nil {
 			k.keys = keys
 		} else {
 			k.log.Error("reading the token keys again; the old ones stay", "error", err)
 		}
 	}
-	if now.Sub(k.keys[len(k.keys)-1].from) > changeAt && now.Sub(k.warned) > day {
-		k.warned = now
+	if now.Sub(k.keys[len(k.keys)-1].signsFrom) > rotateAfter && now.Sub(k.warnedAt) > day {
+		k.warnedAt = now
 		k.log.Warn("the token key is more than a year old: plan the next one with `strongroom connect portal key`", "file", k.path)
 	}
-	return current(k.keys, now)
+	return dropRetiredKeys(k.keys, now)
 }
 
-func (k *TokenKeys) signing(now time.Time) jose.JSONWebKey {
-	keys := k.published(now)
-	for len(keys) > 1 && !keys[1].from.After(now) {
+func (k *TokenKeys) signingKey(now time.Time) jose.JSONWebKey {
+	keys := k.publishedKeys(now)
+	for len(keys) > 1 && !keys[1].signsFrom.After(now) {
 		keys = keys[1:]
 	}
 	return keys[0].JSONWebKey
@@ -147,7 +148,7 @@ func (k *TokenKeys) signing(now time.Time) jose.JSONWebKey {
 
 // Set has the public keys: the one that signs, the next one, and the last one.
 func (k *TokenKeys) Set(now time.Time) (set jose.JSONWebKeySet) {
-	for _, key := range k.published(now) {
+	for _, key := range k.publishedKeys(now) {
 		set.Keys = append(set.Keys, key.Public())
 	}
 	return set
@@ -170,18 +171,18 @@ func PlanKey(path string, now time.Time) (Planned, error) {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return Planned{}, err
 	}
-	if len(keys) == 0 || !keys[len(keys)-1].from.After(now) {
+	if len(keys) == 0 || !keys[len(keys)-1].signsFrom.After(now) {
 		key, err := newTokenKey(from, now)
 		if err != nil {
 			return Planned{}, err
 		}
-		keys = append(current(keys, now), key)
+		keys = append(dropRetiredKeys(keys, now), key)
 		if err := writeTokenKeys(path, keys); err != nil {
 			return Planned{}, fmt.Errorf("writing %s: %w", path, err)
 		}
 	}
 	newest := keys[len(keys)-1]
-	return Planned{path, newest.KeyID, newest.from}, nil
+	return Planned{path, newest.KeyID, newest.signsFrom}, nil
 }
 
 func newTokenKey(from, now time.Time) (tokenKey, error) {

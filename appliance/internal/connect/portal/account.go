@@ -14,7 +14,7 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-func (p *Portal) accountPage(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
+func (p *Portal) showAccountPage(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
 	kinds := map[string][]wire.Credential{}
 	for _, k := range a.Credentials {
 		if k.Kind == wire.KindAuthenticator && k.Name == a.Account { // the API's default says nothing here
@@ -22,37 +22,37 @@ func (p *Portal) accountPage(w http.ResponseWriter, r *http.Request, s session, 
 		}
 		kinds[k.Kind] = append(kinds[k.Kind], k)
 	}
-	policy, _ := p.passkeyPolicy(r) // without it the page only lists the passkeys
-	p.show(w, r, view{Page: "account", Title: "My account", Said: p.heard(w, r), Data: map[string]any{
+	policy, _ := p.fetchPasskeyPolicy(r) // without it the page only lists the passkeys
+	p.renderPage(w, r, view{Page: "account", Title: "My account", Said: p.takeFlash(w, r), Data: map[string]any{
 		"Name": s.Name, "Kinds": kinds, "Policy": policy, "KeysOnly": a.Protection.KeysOnly,
 	}})
 }
 
-// change is what a form on "my account" asks for.
-type change struct {
+// accountChange is what a form on "my account" asks for.
+type accountChange struct {
 	session
 	account   *wire.Account
 	form      url.Values // "do" names the act, and "id" the credential
 	steppedUp bool       // this request has proved a second factor
 }
 
-// freshFor is how long a code counts for changes. The tenant's policy can demand less.
-const freshFor = 5 * time.Minute
+// maxProofAge is how long a code counts for changes. The tenant's policy can demand less.
+const maxProofAge = 5 * time.Minute
 
-// needsCode says whether a change opens a way into the account, or can take the owner's away for good. Suspending never
+// needsFreshProof says whether a change opens a way into the account, or can take the owner's away for good. Suspending never
 // needs a code: the phone may be gone.
-func (c change) needsCode() bool {
+func (c accountChange) needsFreshProof() bool {
 	// A keys-only account signs the new key, after the browser has made it.
-	return c.removesFactor() || strings.HasPrefix(c.form.Get("do"), "add-") && !c.account.Protection.KeysOnly
+	return c.isFactorRemoval() || strings.HasPrefix(c.form.Get("do"), "add-") && !c.account.Protection.KeysOnly
 }
 
-func (c change) removesFactor() bool {
-	k := find(c.account, c.form.Get("id"))
+func (c accountChange) isFactorRemoval() bool {
+	k := findCredential(c.account, c.form.Get("id"))
 	return (c.form.Get("do") == "remove" || c.form.Get("do") == "lost") && k != nil && isFactor(*k)
 }
 
-// signs is what a passkey has to sign for the change; nil: nothing.
-func (c change) signs() *wire.PasskeyChange {
+// changeToSign returns what a passkey has to sign for the change, or nil.
+func (c accountChange) changeToSign() *wire.PasskeyChange {
 	switch do := c.form.Get("do"); {
 	case do == "keys-only-on":
 		on := &wire.PasskeyChange{Action: wire.ActionKeysOnlyOn}
@@ -73,110 +73,110 @@ func (c change) signs() *wire.PasskeyChange {
 	return nil
 }
 
-// obstacle says why a change isn't tried; empty: it is.
-func (c change) obstacle() string {
+// refusalReason says why a change isn't tried; empty: it is.
+func (c accountChange) refusalReason() string {
 	do, id := c.form.Get("do"), c.form.Get("id")
-	k := find(c.account, id)
+	k := findCredential(c.account, id)
 	another := slices.ContainsFunc(c.account.Credentials, func(x wire.Credential) bool {
 		return x.ID != id && isFactor(x) && x.State == wire.StateActive && x.Kind != wire.KindBackupCodes
 	})
 	switch name := strings.TrimSpace(c.form.Get("name")); {
-	case do == "keys-only-on" && !hasKeys(c.account, 2):
+	case do == "keys-only-on" && !hasActivePasskeys(c.account, 2):
 		return "“Passkeys only” needs two passkeys that work, so that you can lose one. Add another one first."
 	case k == nil && !strings.HasPrefix(do, "add-") && !strings.HasPrefix(do, "keys-only-"): // without an id, a suspension would be that of the whole account
 		return "That is no longer there."
 	case len(name) > 128 || name == "" && (do == "rename" || do == "add-app-password"):
 		return "A name must have 1 to 128 bytes."
-	case do == "add-phone" && !phoneNumber.MatchString(plainNumber(c.form.Get("number"))):
+	case do == "add-phone" && !phoneNumberPattern.MatchString(normalisePhoneNumber(c.form.Get("number"))):
 		return "Type the number with its country code, such as +41 44 555 01 67."
-	case c.removesFactor() && !another:
+	case c.isFactorRemoval() && !another:
 		return "That is your only second factor. Add another one first. If it is lost, suspend it meanwhile."
 	}
 	return ""
 }
 
-var phoneNumber = regexp.MustCompile(`^\+[1-9][0-9]{6,14}$`)
+var phoneNumberPattern = regexp.MustCompile(`^\+[1-9][0-9]{6,14}$`)
 
-// plainNumber takes out what people put between the digits of a phone number.
-func plainNumber(text string) string {
+// normalisePhoneNumber takes out what people put between the digits of a phone number.
+func normalisePhoneNumber(text string) string {
 	return strings.Map(typed.Plain, strings.NewReplacer("(0)", "", "(", "", ")", "", ".", "", "/", "").Replace(text))
 }
 
-func (p *Portal) change(w http.ResponseWriter, r *http.Request, c change) {
-	if words := c.obstacle(); words != "" {
-		p.home(w, r, complains(words))
+func (p *Portal) handleAccountChange(w http.ResponseWriter, r *http.Request, c accountChange) {
+	if words := c.refusalReason(); words != "" {
+		p.redirectHome(w, r, errorFlash(words))
 		return
 	}
-	if c.signs() != nil && !c.steppedUp || c.needsCode() && (c.SignIn == "" || time.Since(c.Proved) > freshFor || p.lacksRequiredPasskey(r, c)) {
-		p.stepUp(w, r, c)
+	if c.changeToSign() != nil && !c.steppedUp || c.needsFreshProof() && (c.SignIn == "" || time.Since(c.Proved) > maxProofAge || p.lacksRequiredPasskey(r, c)) {
+		p.beginStepUp(w, r, c)
 		return
 	}
 	if c.form.Get("do") == "add-passkey" {
-		if err := p.offerPasskey(w, r, c.account.Account, wire.Secret{}); err != nil {
-			p.fail(w, r, "beginning to add a passkey", err)
+		if err := p.beginPasskeyCreation(w, r, c.account.Account, wire.Secret{}); err != nil {
+			p.showCallError(w, r, "beginning to add a passkey", err)
 		}
 		return
 	}
-	answer, done, err := p.act(r, c)
+	answer, done, err := p.submitChange(r, c)
 	switch do := c.form.Get("do"); {
 	case problemName(err) == "step-up" && !c.steppedUp:
-		p.stepUp(w, r, c)
+		p.beginStepUp(w, r, c)
 	case err != nil && do == "add-created-passkey":
-		p.home(w, r, p.keyRefused(err))
+		p.redirectHome(w, r, p.explainPasskeyRefusal(err))
 	case err != nil:
-		said, _ := p.explain("changing an account", err)
-		p.home(w, r, said)
+		said, _ := p.logAndExplainError("changing an account", err)
+		p.redirectHome(w, r, said)
 	case answer.Outcome == wire.Sent:
-		p.home(w, r, saying{Text: codeSent + " Type it under “Phones”."})
+		p.redirectHome(w, r, flash{Text: codeSentText + " Type it under “Phones”."})
 	case answer.Outcome == wire.Ended:
-		p.home(w, r, complains("That took too long. Remove the number, and add it again."))
+		p.redirectHome(w, r, errorFlash("That took too long. Remove the number, and add it again."))
 	case answer.Outcome != wire.Done:
-		p.home(w, r, complains(web.Refusal(answer)))
+		p.redirectHome(w, r, errorFlash(web.Refusal(answer)))
 	case do == "add-app":
-		p.showSeed(w, r, enrolment{Account: c.Account, Credential: answer.Issued.Credential}, answer.Issued, saying{})
+		p.showSeed(w, r, enrolment{Account: c.Account, Credential: answer.Issued.Credential}, answer.Issued, flash{})
 	case do == "add-backup-codes" && !answer.Issued.BackupCodes.IsZero():
 		p.renewSession(w, r, c.session)
-		p.show(w, r, view{
+		p.renderPage(w, r, view{
 			Page: "backup-codes", Title: "Your backup codes", Data: map[string]any{"Codes": answer.Issued.BackupCodes.Reveal(), "SignedIn": true},
 		})
 	case do == "add-app-password" && !answer.Issued.Password.IsZero():
-		p.show(w, r, view{Page: "app-password", Title: "Your app password", Data: answer.Issued.Password.Reveal()})
+		p.renderPage(w, r, view{Page: "app-password", Title: "Your app password", Data: answer.Issued.Password.Reveal()})
 	case do == "keys-only-on":
 		p.renewSession(w, r, c.session)
-		p.home(w, r, saying{Text: done})
+		p.redirectHome(w, r, flash{Text: done})
 	default:
-		p.home(w, r, saying{Text: done})
+		p.redirectHome(w, r, flash{Text: done})
 	}
 }
 
 // lacksRequiredPasskey reports that policy demands a passkey, that the account has one by now, and that the session has used none. If
 // the policy can't be read, the step-up says so.
-func (p *Portal) lacksRequiredPasskey(r *http.Request, c change) bool {
+func (p *Portal) lacksRequiredPasskey(r *http.Request, c accountChange) bool {
 	passkeys := slices.DeleteFunc(slices.Clone(c.account.Credentials), func(k wire.Credential) bool { return !isAllowedPasskey(k) })
 	if len(passkeys) == 0 || slices.ContainsFunc(passkeys, func(k wire.Credential) bool { return c.By[k.ID] != 0 }) {
 		return false
 	}
-	policy, err := p.passkeyPolicy(r)
+	policy, err := p.fetchPasskeyPolicy(r)
 	return err != nil || policy.Required
 }
 
-// stepUp asks for a second factor, and then makes the change, so that nothing has to be typed again.
-func (p *Portal) stepUp(w http.ResponseWriter, r *http.Request, c change) {
+// beginStepUp asks for a second factor, and then makes the change, so that nothing has to be typed again.
+func (p *Portal) beginStepUp(w http.ResponseWriter, r *http.Request, c accountChange) {
 	carry := url.Values{}
 	for _, field := range []string{"do", "id", "name", "number", "channel", "passkey", "sign_in"} {
 		carry.Set(field, c.form.Get(field))
 	}
-	p.begin(w, r, step{For: "account", Account: c.Account, Name: c.Name, Change: true, Carry: carry.Encode(), signs: c.signs()})
+	p.beginStep(w, r, step{For: "account", Account: c.Account, Name: c.Name, Change: true, Carry: carry.Encode(), changeToSign: c.changeToSign()})
 }
 
-// act asks the cluster for a change. done is what the person reads if it went well, and there is no secret to show.
-func (p *Portal) act(r *http.Request, c change) (answer *wire.Answer, done string, err error) {
+// submitChange asks the cluster for a change. done is what the person reads if it went well, and there is no secret to show.
+func (p *Portal) submitChange(r *http.Request, c accountChange) (answer *wire.Answer, done string, err error) {
 	ctx := client.WithStepUp(web.Once(r), c.SignIn)
 	id, name, channel := c.form.Get("id"), strings.TrimSpace(c.form.Get("name")), c.form.Get("channel")
 	done = "That is shown only once. If you didn't save it, make a new one."
 	switch c.form.Get("do") {
 	case "add-app":
-		answer, err = p.Cluster.AddCredential(ctx, c.Account, p.newApp())
+		answer, err = p.Cluster.AddCredential(ctx, c.Account, p.newAuthenticatorRequest())
 	case "add-created-passkey":
 		done = "Your passkey is added."
 		key := &wire.NewPasskey{SignIn: c.form.Get("sign_in"), Response: c.form.Get("passkey")}
@@ -196,7 +196,7 @@ func (p *Portal) act(r *http.Request, c change) (answer *wire.Answer, done strin
 		answer, err = p.Cluster.AddCredential(ctx, c.Account, wire.NewCredential{Name: name, AppPassword: &wire.AppPassword{}})
 	case "add-phone":
 		done = "That number is there already."
-		phone := &wire.Phone{Number: wire.NewSecret(plainNumber(c.form.Get("number"))), Channel: channel}
+		phone := &wire.Phone{Number: wire.NewSecret(normalisePhoneNumber(c.form.Get("number"))), Channel: channel}
 		answer, err = p.Cluster.AddCredential(ctx, c.Account, wire.NewCredential{Phone: phone})
 	case "send":
 		answer, err = p.Cluster.SendCode(ctx, c.Account, wire.CodeRequest{Phone: id, Channel: channel})
@@ -230,8 +230,8 @@ func (p *Portal) renewSession(w http.ResponseWriter, r *http.Request, s session)
 		by.Credential = backupCodesID
 	}
 	if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil && by.Credential != "" {
-		s.proofRecord = recordProof(a, by)
-		p.keepSession(w, r, s)
+		s.proofRecord = newProofRecord(a, by)
+		p.setSessionCookie(w, r, s)
 	}
 }
 

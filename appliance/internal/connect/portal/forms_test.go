@@ -47,7 +47,7 @@ func TestEveryRefusalOfAnInvitationIsChargedUnlessItsTokenWasRight(t *testing.T)
 	p.Log = hclog.NewNullLogger()
 	for name, want := range map[string]bool{"invitation": true, "keys-only": true, "idempotency-key-reused": true, "not-eligible": false} {
 		refusal := &wire.Problem{Type: wire.ProblemPrefix + name, Status: http.StatusConflict}
-		if got := p.invitationFailed(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/invitation", nil), Link{}, refusal); got != want {
+		if got := p.showInvitationError(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/invitation", nil), Link{}, refusal); got != want {
 			t.Errorf("the problem %s is charged: %v", name, got)
 		}
 	}

@@ -16,13 +16,13 @@ type Link struct {
 }
 
 // Invitation is the link on which the person enrols, at the portal with this URL.
-func (l Link) Invitation(portal string) string { return l.at(portal, "invitation") }
+func (l Link) Invitation(portal string) string { return l.pageURL(portal, "invitation") }
 
 // Veto is the link that stops a reset, a removal or a recovery.
-func (l Link) Veto(portal string) string { return l.at(portal, "veto") }
+func (l Link) Veto(portal string) string { return l.pageURL(portal, "veto") }
 
-// at puts the token last, because mail programs drop punctuation at the end of a link.
-func (l Link) at(portal, page string) string {
+// pageURL puts the token last, because mail programs drop punctuation at the end of a link.
+func (l Link) pageURL(portal, page string) string {
 	return strings.TrimSuffix(portal, "/") + "/" + page + "#" + url.Values{"account": {l.Account}, "token": {l.Token.Reveal()}}.Encode()
 }
 
@@ -37,25 +37,26 @@ func ParseLink(text string) (Link, bool) {
 // linkHandler acts on a link. wrong says that the token wasn't right, which is charged to the sender's address.
 type linkHandler func(w http.ResponseWriter, r *http.Request, l Link) (wrong bool)
 
-// linkForm is the page to which a link leads. Its script copies the link into the form; without it, the person pastes the link.
-func (p *Portal) linkForm(name string, next linkHandler, page func(*http.Request) view) {
-	p.mux.HandleFunc("GET /"+name, func(w http.ResponseWriter, r *http.Request) { p.show(w, r, page(r)) })
-	p.form("/"+name, func(w http.ResponseWriter, r *http.Request) {
+// addLinkRoutes adds the page to which a link leads, and its form. The page's script copies the link into the form; without it,
+// the person pastes the link.
+func (p *Portal) addLinkRoutes(name string, next linkHandler, page func(*http.Request) view) {
+	p.mux.HandleFunc("GET /"+name, func(w http.ResponseWriter, r *http.Request) { p.renderPage(w, r, page(r)) })
+	p.handleForm("/"+name, func(w http.ResponseWriter, r *http.Request) {
 		l, ok := ParseLink(r.PostForm.Get("link"))
 		if !ok {
 			again := page(r)
-			again.Status, again.Said = http.StatusBadRequest, complains("That link is not complete. Copy all of it from the message, and paste it here.")
-			p.show(w, r, again)
+			again.Status, again.Said = http.StatusBadRequest, errorFlash("That link is not complete. Copy all of it from the message, and paste it here.")
+			p.renderPage(w, r, again)
 			return
 		}
-		p.chargeWrongLink(w, r, l, next)
+		p.handleLinkWithRateLimit(w, r, l, next)
 	})
 }
 
-func (p *Portal) chargeWrongLink(w http.ResponseWriter, r *http.Request, l Link, next linkHandler) {
-	refund, ok := charge(bucket{&p.limits.address, network(r)})
+func (p *Portal) handleLinkWithRateLimit(w http.ResponseWriter, r *http.Request, l Link, next linkHandler) {
+	refund, ok := chargeBuckets(bucket{&p.limits.address, clientNetwork(r)})
 	if !ok {
-		p.refuse(w, r, http.StatusTooManyRequests, note{"Too many tries", "Wait a minute, and then try again."})
+		p.showMessage(w, r, http.StatusTooManyRequests, messagePage{"Too many tries", "Wait a minute, and then try again."})
 	} else if !next(w, r, l) {
 		refund()
 	}

@@ -12,12 +12,12 @@ import (
 	"strongroom.internal/appliance/internal/connect/mail"
 )
 
-// noticeRoutes receives the tenant's webhook for the front-end, and mails the owners of accounts.
-func (p *Portal) noticeRoutes() error {
+// addNoticeRoutes adds the receiver of the tenant's front-end webhook, which mails the owners of accounts.
+func (p *Portal) addNoticeRoutes() error {
 	if p.WebhookSecret.IsZero() {
 		return nil
 	}
-	receiver, err := client.NewWebhookHandler(p.WebhookSecret, p.takeNotice)
+	receiver, err := client.NewWebhookHandler(p.WebhookSecret, p.mailNotice)
 	if err != nil {
 		return fmt.Errorf("webhook_secret_file: %w, as `strongroom webhook set` prints it", err)
 	}
@@ -25,14 +25,14 @@ func (p *Portal) noticeRoutes() error {
 	return nil
 }
 
-// takeNotice returns an error if the notice should come again.
-func (p *Portal) takeNotice(ctx context.Context, body []byte) error {
+// mailNotice mails the owner about a notice. It returns an error if the cluster should send the notice again.
+func (p *Portal) mailNotice(ctx context.Context, body []byte) error {
 	var n wire.Notice
 	if err := wire.Unmarshal(body, &n); err != nil {
 		p.Log.Error("a notice can't be read; is this the webhook of the front-end?")
 		return nil
 	}
-	m, wanted := p.noticeMail(n)
+	m, wanted := p.composeNoticeMail(n)
 	if !wanted {
 		return nil
 	}
@@ -66,10 +66,10 @@ var kindsInMail = map[string]string{
 	wire.KindPasskey: "a passkey",
 }
 
-// noticeMail leaves out sign-ins, and the browsers that they trust. It never has a credential's name: an intruder chooses
+// composeNoticeMail leaves out sign-ins, and the browsers that they trust. It never has a credential's name: an intruder chooses
 // that, and mail programs would make a link of it.
-func (c Config) noticeMail(n wire.Notice) (_ mail.Message, wanted bool) {
-	kind, ready := cmp.Or(kindsInMail[n.Data.Kind], "a second factor"), moment(n.Data.ReadyAt)
+func (c Config) composeNoticeMail(n wire.Notice) (_ mail.Message, wanted bool) {
+	kind, ready := cmp.Or(kindsInMail[n.Data.Kind], "a second factor"), formatTime(n.Data.ReadyAt)
 	var subject, text string
 	switch n.Type {
 	case wire.NoticeResetStarted:
@@ -102,11 +102,11 @@ func (c Config) noticeMail(n wire.Notice) (_ mail.Message, wanted bool) {
 		}
 		subject, text = kind+" was used", "Somebody has used "+kind+" of your account."
 	}
-	text += "\nTime: " + moment(n.Timestamp) + "\n\nIf that was you, or you asked for it, there is nothing to do. Otherwise, "
+	text += "\nTime: " + formatTime(n.Timestamp) + "\n\nIf that was you, or you asked for it, there is nothing to do. Otherwise, "
 	if n.Data.LinkToken.IsZero() {
 		text += "change your password and ask for help now."
 	} else {
 		text += "stop it now:\n\n" + Link{n.Data.Account, n.Data.LinkToken}.Veto(c.URL)
 	}
-	return c.letter(n.Data.Account, subject, text), subject != "" && n.Data.Kind != wire.KindBrowser
+	return c.composeMail(n.Data.Account, subject, text), subject != "" && n.Data.Kind != wire.KindBrowser
 }

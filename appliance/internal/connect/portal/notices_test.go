@@ -33,7 +33,7 @@ func TestNoticesAreMailedWithTheirVeto(t *testing.T) {
 		{wire.NoticeSignInAccepted, "", wire.Secret{}, ""},
 		{wire.NoticeProtectionOn, "", token, ""}, // its token is no veto
 	} {
-		m, wanted := c.noticeMail(wire.Notice{Type: x.notice, Data: wire.NoticeData{
+		m, wanted := c.composeNoticeMail(wire.Notice{Type: x.notice, Data: wire.NoticeData{
 			Account: "ann\u202e", Kind: x.kind, Name: "see https://evil.example", LinkToken: x.token,
 		}})
 		veto := strings.Contains(m.Body, "\nhttps://2fa.example/veto#account=ann%E2%80%AE&token=t0ken\n")

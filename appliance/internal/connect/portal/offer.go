@@ -7,8 +7,8 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// offer is what the page of a step offers besides a passkey: the methods that can finish the sign-in and that the step allows.
-type offer struct {
+// offeredMethods is what the page of a step offers besides a passkey: the methods that can finish the sign-in and that the step allows.
+type offeredMethods struct {
 	Devices     bool // a trusted device was asked, and shows a code after Allow
 	DeviceCodes bool // a trusted device has a code in its settings
 	App         bool
@@ -18,28 +18,30 @@ type offer struct {
 	NoBackup    bool
 }
 
-// hasOwnCode reports whether the person can read a code without having one sent.
-func (o offer) hasOwnCode() bool { return o.Devices || o.DeviceCodes || o.App }
+// hasCodeWithoutSending reports whether the person can read a code without having one sent.
+func (o offeredMethods) hasCodeWithoutSending() bool { return o.Devices || o.DeviceCodes || o.App }
 
 // isEmpty reports that no code can finish the step.
-func (o offer) isEmpty() bool { return !o.hasOwnCode() && len(o.Phones) == 0 && o.NoBackup }
+func (o offeredMethods) isEmpty() bool {
+	return !o.hasCodeWithoutSending() && len(o.Phones) == 0 && o.NoBackup
+}
 
-// allows reports whether the step takes a method of a proof.
-func (s step) allows(method string) bool { return !slices.Contains(s.Refused, method) }
+// isMethodAllowed reports whether the step takes a method of a proof.
+func (s step) isMethodAllowed(method string) bool { return !slices.Contains(s.Refused, method) }
 
-// makeOffer keeps those of a sign-in's methods that the step allows.
-func (s step) makeOffer(a *wire.Account, in *wire.SignIn) offer {
+// offerMethods keeps those of a sign-in's methods that the step allows.
+func (s step) offerMethods(a *wire.Account, in *wire.SignIn) offeredMethods {
 	methods, asked := in.Methods, in.Devices && !client.AsksNoDevice(in)
 	if methods == nil { // a node of release 1.6 doesn't say
 		methods = []string{wire.MethodOTP, wire.MethodBackupCode}
 	}
-	takesOTP := slices.Contains(methods, wire.MethodOTP) && s.allows(methodOTP)
-	o := offer{
+	takesOTP := slices.Contains(methods, wire.MethodOTP) && s.isMethodAllowed(methodOTP)
+	o := offeredMethods{
 		Devices: takesOTP && asked, DeviceCodes: takesOTP && in.Devices, App: takesOTP && slices.ContainsFunc(a.Credentials, isActiveApp),
-		NoTexts: !s.allows(methodText), NoCalls: !s.allows(methodCall),
+		NoTexts: !s.isMethodAllowed(methodText), NoCalls: !s.isMethodAllowed(methodCall),
 	}
 	// The cluster lists backup codes for some accounts that have none, because it can't know that the password was checked.
-	o.NoBackup = !slices.Contains(methods, wire.MethodBackupCode) || !s.allows(methodBackup) || !slices.ContainsFunc(a.Credentials, hasBackupCodes)
+	o.NoBackup = !slices.Contains(methods, wire.MethodBackupCode) || !s.isMethodAllowed(methodBackup) || !slices.ContainsFunc(a.Credentials, hasBackupCodes)
 	if !o.NoTexts || !o.NoCalls {
 		o.Phones = in.Phones
 	}
@@ -51,18 +53,18 @@ func isActiveApp(k wire.Credential) bool {
 }
 
 // explainNoMethod says why nothing can finish a step of an account that has a factor.
-func (s step) explainNoMethod(a *wire.Account) note {
+func (s step) explainNoMethod(a *wire.Account) messagePage {
 	if !slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool { return isFactor(k) && k.State == wire.StateActive }) {
-		return note{"Your second factor is suspended", "You have no other one that works. Ask for help to have it back, or for a reset."}
+		return messagePage{"Your second factor is suspended", "You have no other one that works. Ask for help to have it back, or for a reset."}
 	}
 	if s.Astray {
-		return passkeyAstray
+		return originNotListedPage
 	}
 	if len(s.Refused) > 0 {
-		return note{
+		return messagePage{
 			"This site needs another kind of second factor",
 			"The site that you came from takes none of yours. Add another kind in your account, or ask for help.",
 		}
 	}
-	return note{"None of your second factors works here", "Your organisation no longer allows them. Ask for a reset."}
+	return messagePage{"None of your second factors works here", "Your organisation no longer allows them. Ask for a reset."}
 }

@@ -50,37 +50,37 @@ var pages = func() map[string]*template.Template {
 type view struct {
 	Page, Title string
 	Status      int // default: 200
-	Said        saying
+	Said        flash
 	Flow        string // sealed; the template "form" puts it into the field "flow"
 	Back        string // the origin of another site to which forms may lead, also by a redirect
 	OffersVeto  bool   // the page links to the one that stops a change
 	Data        any
 
-	// show sets these.
+	// renderPage sets these.
 	Company, Help, CSRF, Nonce, Style string
 	Logo                              bool
 	Script                            template.JS
 }
 
-// anywhere is the Back of a page whose form goes to a site that redirects to others, or to an app.
-const anywhere = "*"
+// anyOrigin is the Back of a page whose form goes to a site that redirects to others, or to an app.
+const anyOrigin = "*"
 
-// saying is the message at the top of a page.
-type saying struct {
+// flash is the message at the top of a page.
+type flash struct {
 	Text string
 	Bad  bool
 }
 
-func complains(text string) saying { return saying{text, true} }
+func errorFlash(text string) flash { return flash{text, true} }
 
-func (p *Portal) show(w http.ResponseWriter, r *http.Request, v view) {
+func (p *Portal) renderPage(w http.ResponseWriter, r *http.Request, v view) {
 	v.Company, v.Help, v.Logo, v.Style, v.Script = p.Company, p.Help, p.Logo != nil, stylePath, template.JS(script)
-	v.CSRF, v.Nonce = p.csrf.Token(p.browser(w, r)), rand.Text()
+	v.CSRF, v.Nonce = p.csrf.Token(p.ensureBrowserID(w, r)), rand.Text()
 	if v.Back != "" { // a sign-in in a pop-up has to find the window that opened it
 		w.Header().Del("Cross-Origin-Opener-Policy")
 	}
 	page := web.Page{Template: pages[v.Page], Data: v, Nonce: v.Nonce, Policy: "frame-ancestors 'none'"}
-	if v.Back != anywhere {
+	if v.Back != anyOrigin {
 		page.Policy += strings.TrimSpace("; form-action 'self' " + v.Back)
 	}
 	if err := page.Write(w, cmp.Or(v.Status, http.StatusOK)); err != nil {
@@ -88,21 +88,21 @@ func (p *Portal) show(w http.ResponseWriter, r *http.Request, v view) {
 	}
 }
 
-// note is a page that only says what happened, and what to do. The layout says whom to ask.
-type note struct{ Title, Text string }
+// messagePage is a page that only says what happened, and what to do. The layout says whom to ask.
+type messagePage struct{ Title, Text string }
 
-func (p *Portal) refuse(w http.ResponseWriter, r *http.Request, status int, n note) {
-	p.show(w, r, view{Page: "note", Title: n.Title, Status: status, Data: n.Text})
+func (p *Portal) showMessage(w http.ResponseWriter, r *http.Request, status int, n messagePage) {
+	p.renderPage(w, r, view{Page: "note", Title: n.Title, Status: status, Data: n.Text})
 }
 
-// fail shows why a call of the cluster has failed.
-func (p *Portal) fail(w http.ResponseWriter, r *http.Request, doing string, err error) {
-	said, status := p.explain(doing, err)
-	p.refuse(w, r, status, note{"That didn't work", said.Text})
+// showCallError shows why a call of the cluster has failed.
+func (p *Portal) showCallError(w http.ResponseWriter, r *http.Request, doing string, err error) {
+	said, status := p.logAndExplainError(doing, err)
+	p.showMessage(w, r, status, messagePage{"That didn't work", said.Text})
 }
 
-// problemWords say what to do about a problem, where the portal knows more than web.Explain.
-var problemWords = map[string]string{
+// problemAdvice says what to do about a problem, where the portal knows more than web.Explain.
+var problemAdvice = map[string]string{
 	"policy":       "Your organisation doesn't allow that. Ask for help if you need it.",
 	"not-eligible": "This account or credential is suspended. Ask for help to have it back.",
 	"limit":        "You can't have more of these. Remove one first.",
@@ -110,15 +110,15 @@ var problemWords = map[string]string{
 	"not-found":    "That is no longer there. Please begin again.",
 }
 
-// explain says in plain words why a call has failed. The log gets the reason.
-func (p *Portal) explain(doing string, err error) (_ saying, status int) {
-	words := cmp.Or(problemWords[problemName(err)], web.Explain(err))
+// logAndExplainError logs why a call has failed, and returns plain words and a status for the person.
+func (p *Portal) logAndExplainError(doing string, err error) (_ flash, status int) {
+	words := cmp.Or(problemAdvice[problemName(err)], web.Explain(err))
 	if words != "" && client.IsRejection(err) {
 		p.Log.Info(doing, "refused", err)
-		return complains(words), http.StatusBadRequest
+		return errorFlash(words), http.StatusBadRequest
 	}
 	p.Log.Error(doing, "error", err)
-	return complains(cmp.Or(words, "The fault is ours. Please try again in a few minutes.")), http.StatusServiceUnavailable
+	return errorFlash(cmp.Or(words, "The fault is ours. Please try again in a few minutes.")), http.StatusServiceUnavailable
 }
 
 // problemName is the end of a problem's type; empty for any other error.

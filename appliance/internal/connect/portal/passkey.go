@@ -13,35 +13,35 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// keyPolicy is what the tenant's policy means for this portal. The zero value is a tenant without passkeys.
-type keyPolicy struct {
+// passkeyPolicy is what the tenant's policy means for this portal. The zero value is a tenant without passkeys.
+type passkeyPolicy struct {
 	Offered  bool
 	Astray   bool // the tenant has passkeys, but not at this portal's origin
 	Required bool
 }
 
-// passkeyPolicy asks each time, so that a new policy holds at once.
-func (p *Portal) passkeyPolicy(r *http.Request) (keyPolicy, error) {
+// fetchPasskeyPolicy asks the cluster each time, so that a new policy holds at once.
+func (p *Portal) fetchPasskeyPolicy(r *http.Request) (passkeyPolicy, error) {
 	e, err := p.Cluster.GetEligibility(r.Context(), wire.EligibilityQuery{Platform: "none"})
 	if err != nil || e.Passkeys == nil {
-		return keyPolicy{}, err
+		return passkeyPolicy{}, err
 	}
 	origin := strings.ToLower(p.URL)
-	if p.secure {
+	if p.isHTTPS {
 		origin = strings.TrimSuffix(origin, ":443") // as browsers write it
 	}
 	listed := slices.Contains(e.Passkeys.Origins, origin)
-	if period := time.Now().Unix() / 600; !listed && p.warned.Swap(period) != period {
+	if period := time.Now().Unix() / 600; !listed && p.originWarningPeriod.Swap(period) != period {
 		p.Log.Warn("passkeys don't work on this portal: add its origin to passkey_origins with `strongroom policy set`",
 			"origin", origin, "passkey_origins", e.Passkeys.Origins)
 	}
-	return keyPolicy{Offered: listed, Astray: !listed, Required: e.Passkeys.Required}, nil
+	return passkeyPolicy{Offered: listed, Astray: !listed, Required: e.Passkeys.Required}, nil
 }
 
 // isAllowedPasskey is true for a suspended passkey too. Otherwise, whoever can suspend it would let codes in again.
 func isAllowedPasskey(k wire.Credential) bool { return k.Passkey != nil && k.Passkey.Usable }
 
-func hasKeys(a *wire.Account, least int) bool {
+func hasActivePasskeys(a *wire.Account, least int) bool {
 	for _, k := range a.Credentials {
 		if k.State == wire.StateActive && isAllowedPasskey(k) {
 			least--
@@ -51,98 +51,98 @@ func hasKeys(a *wire.Account, least int) bool {
 }
 
 var (
-	passkeyIsSetUp = note{"Your passkey is set up", "That is all. You can close this window."}
-	passkeyNeeded  = note{
+	passkeyIsSetUpPage = messagePage{"Your passkey is set up", "That is all. You can close this window."}
+	passkeyNeededPage  = messagePage{
 		"You need a passkey", "Only a passkey signs you in here, and you have none that works. Add one in your account, or ask for a reset.",
 	}
-	passkeySuspended = note{"Your passkey is suspended", "Only a passkey signs you in here. Ask for help to have it back, or for a reset."}
-	passkeyAstray    = note{"Passkeys don't work at this address", "Only a passkey signs you in, but they are not set up for this site. Please ask for help."}
-	codeNeeded       = note{"This site takes no passkeys", "Your account takes only passkeys, and the site that you came from asks for a code. Please ask for help."}
+	passkeySuspendedPage = messagePage{"Your passkey is suspended", "Only a passkey signs you in here. Ask for help to have it back, or for a reset."}
+	originNotListedPage  = messagePage{"Passkeys don't work at this address", "Only a passkey signs you in, but they are not set up for this site. Please ask for help."}
+	codeNeededPage       = messagePage{"This site takes no passkeys", "Your account takes only passkeys, and the site that you came from asks for a code. Please ask for help."}
 )
 
-// signed tells people what their passkey is about to sign: the browser doesn't.
-var signed = map[string]string{
+// signingHints tell people what their passkey is about to sign: the browser doesn't.
+var signingHints = map[string]string{
 	wire.ActionAddPasskey:       "To add the new passkey, use one that you had before.",
 	wire.ActionRemoveCredential: "Use a passkey that you still have, to end the one that you chose.",
 	wire.ActionKeysOnlyOn:       "Use a passkey to turn on “passkeys only”.",
 	wire.ActionKeysOnlyOff:      "Use a passkey to allow codes again.",
 }
 
-// choose decides what the step offers, and asks for a passkey in q. It returns an obstacle if nothing could finish the step.
-func (s *step) choose(a *wire.Account, policy keyPolicy, q *wire.NewSignIn) (obstacle *note) {
-	keys := hasKeys(a, 1)
+// chooseMethods decides what the step offers, and asks for a passkey in q. It returns an obstacle if nothing could finish the step.
+func (s *step) chooseMethods(a *wire.Account, policy passkeyPolicy, q *wire.NewSignIn) (obstacle *messagePage) {
+	keys := hasActivePasskeys(a, 1)
 	if policy.Required && !slices.ContainsFunc(a.Credentials, isAllowedPasskey) && s.For == "account" {
 		s.Change, policy.Required = true, false // a code still lets people add their first key
 	}
-	s.NoCodes = s.NoCodes || policy.Required || a.Protection.KeysOnly || s.signs != nil
+	s.NoCodes = s.NoCodes || policy.Required || a.Protection.KeysOnly || s.changeToSign != nil
 	s.Fresh, s.Astray = s.Fresh || s.NoCodes, keys && policy.Astray
-	if s.signs != nil {
-		s.Why = signed[s.signs.Action]
+	if s.changeToSign != nil {
+		s.Why = signingHints[s.changeToSign.Action]
 	}
 	switch {
-	case keys && policy.Offered && s.allows(methodPasskey):
-		q.Passkey = &wire.PasskeyRequest{Change: s.signs}
+	case keys && policy.Offered && s.isMethodAllowed(methodPasskey):
+		q.Passkey = &wire.PasskeyRequest{Change: s.changeToSign}
 	case !s.NoCodes:
 	case !keys && slices.ContainsFunc(a.Credentials, isAllowedPasskey):
-		return &passkeySuspended
+		return &passkeySuspendedPage
 	case !keys:
-		return &passkeyNeeded
-	case !s.allows(methodPasskey):
-		return &codeNeeded
+		return &passkeyNeededPage
+	case !s.isMethodAllowed(methodPasskey):
+		return &codeNeededPage
 	default:
-		return &passkeyAstray
+		return &originNotListedPage
 	}
 	return nil
 }
 
 const (
-	noScript       = "No passkey has arrived. Turn on JavaScript for this site, and try again."
-	keyTooLong     = "That passkey's answer has more than 32 KiB. Use another device or key."
-	keyPolicyWords = "Your organisation doesn't allow that passkey. It may require one that asks for a PIN or a fingerprint, or one that stays on " +
+	noScriptText       = "No passkey has arrived. Turn on JavaScript for this site, and try again."
+	passkeyTooLongText = "That passkey's answer has more than 32 KiB. Use another device or key."
+	passkeyPolicyText  = "Your organisation doesn't allow that passkey. It may require one that asks for a PIN or a fingerprint, or one that stays on " +
 		"one device, such as a security key. Use another one."
 )
 
-// keyAnswer is what the browser has sent, or a complaint.
-func keyAnswer(r *http.Request) (answer string, _ saying) {
+// readPasskeyResponse returns the WebAuthn response in the form, or an error message.
+func readPasskeyResponse(r *http.Request) (answer string, _ flash) {
 	switch answer = r.PostForm.Get("passkey"); {
 	case answer == "":
-		return "", complains(noScript)
+		return "", errorFlash(noScriptText)
 	case len(answer) > 32<<10:
-		return "", complains(keyTooLong)
+		return "", errorFlash(passkeyTooLongText)
 	}
-	return answer, saying{}
+	return answer, flash{}
 }
 
-// usePasskey believes the receipt, not the node that answers.
-func (p *Portal) usePasskey(w http.ResponseWriter, r *http.Request, s step) {
-	response, said := keyAnswer(r)
+// handlePasskeyForm verifies a passkey. It believes the receipt, not the node that answers.
+func (p *Portal) handlePasskeyForm(w http.ResponseWriter, r *http.Request, s step) {
+	response, said := readPasskeyResponse(r)
 	if s.Key == nil {
-		p.refuse(w, r, http.StatusBadRequest, stepOver)
+		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
 		return
 	} else if said.Bad {
 		p.showStep(w, r, s, said, http.StatusBadRequest)
 		return
 	}
-	checker, tenant := p.checker.Load(), cmp.Or(p.ReceiptsFor, s.Tenant, "?") // without a tenant, no receipt would be checked
+	checker, tenant := p.passkeyVerifier.Load(), cmp.Or(p.ReceiptsFor, s.Tenant, "?") // without a tenant, no receipt would be checked
 	if checker == nil || checker.Tenant != tenant {
 		checker = &client.Passkeys{Client: p.Cluster, Tenant: tenant, LogPolicy: p.LogPolicy}
-		p.checker.Store(checker)
+		p.passkeyVerifier.Store(checker)
 	}
 	answer, err := checker.Verify(r.Context(), s.Attempt, wire.Verification{Passkey: response})
 	switch {
 	case err == nil && answer.Outcome == wire.Accepted:
-		p.proved(w, r, s, proofOfAnswer(answer, s.SignIn, ""))
+		p.completeStep(w, r, s, proofOfAnswer(answer, s.SignIn, ""))
 	case err == nil && answer.Outcome == wire.Wrong:
-		p.showStep(w, r, s, complains("That passkey was refused. It may be suspended, removed or copied. Use another one, or ask for help."), http.StatusBadRequest)
+		p.showStep(w, r, s, errorFlash("That passkey was refused. It may be suspended, removed or copied. Use another one, or ask for help."), http.StatusBadRequest)
 	case problemName(err) == "policy":
-		p.showStep(w, r, s, complains(keyPolicyWords), http.StatusBadRequest)
+		p.showStep(w, r, s, errorFlash(passkeyPolicyText), http.StatusBadRequest)
 	default:
-		p.stepRefused(w, r, s, answer, err)
+		p.showStepFailure(w, r, s, answer, err)
 	}
 }
 
-// creation is a passkey that a browser is about to create. It is sealed into the form.
-type creation struct {
+// passkeyCreation is a passkey that a browser is about to create. It is sealed into the form.
+type passkeyCreation struct {
 	Account, SignIn string
 	Options         *wire.PasskeyCreate
 	Until           time.Time
@@ -151,79 +151,79 @@ type creation struct {
 	Name            string // as it was in the form
 }
 
-// offerPasskey shows the page that creates a passkey, unless it fails. The cluster checks an invitation before it begins a sign-in.
-func (p *Portal) offerPasskey(w http.ResponseWriter, r *http.Request, account string, invitation wire.Secret) error {
+// beginPasskeyCreation shows the page that creates a passkey, unless it fails. The cluster checks an invitation before it begins a sign-in.
+func (p *Portal) beginPasskeyCreation(w http.ResponseWriter, r *http.Request, account string, invitation wire.Secret) error {
 	in, _, err := p.beginSignIn(r, account, wire.NewSignIn{Purpose: wire.PurposeChange, Passkey: &wire.PasskeyRequest{Invitation: invitation}})
 	if err != nil {
 		return err
 	} else if in.Passkey == nil || in.Passkey.Create == nil {
 		return &wire.Problem{Type: "policy"}
 	}
-	c := creation{
+	c := passkeyCreation{
 		Account: account, SignIn: in.ID, Options: in.Passkey.Create, Until: time.Now().Add(in.ExpiresAt.Sub(in.BegunAt)), Required: in.Passkey.Required,
 	}
 	if c.Options.RP.Name = p.Company; !invitation.IsZero() {
 		c.Link = Link{account, invitation}.Invitation(p.URL)
 	}
-	p.showCreation(w, r, c, saying{})
+	p.showPasskeyCreation(w, r, c, flash{})
 	return nil
 }
 
-func (p *Portal) showCreation(w http.ResponseWriter, r *http.Request, c creation, said saying) {
-	p.show(w, r, view{Page: "passkey", Title: "Create a passkey", Said: said, Flow: p.seal(p.inBrowser(w, r, "creation"), c.Until, c), Data: c})
+func (p *Portal) showPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation, said flash) {
+	p.renderPage(w, r, view{Page: "passkey", Title: "Create a passkey", Said: said, Flow: p.seal(p.bindToBrowser(w, r, "creation"), c.Until, c), Data: c})
 }
 
 func (p *Portal) savePasskey(w http.ResponseWriter, r *http.Request) {
-	var c creation
-	if !p.unseal(p.inBrowser(w, r, "creation"), r.PostForm.Get("flow"), &c) {
-		p.refuse(w, r, http.StatusBadRequest, note{"Please begin again", "That took too long. Open your invitation or your account again."})
+	var c passkeyCreation
+	if !p.unseal(p.bindToBrowser(w, r, "creation"), r.PostForm.Get("flow"), &c) {
+		p.showMessage(w, r, http.StatusBadRequest, messagePage{"Please begin again", "That took too long. Open your invitation or your account again."})
 		return
 	}
-	response, said := keyAnswer(r)
+	response, said := readPasskeyResponse(r)
 	if c.Name = strings.TrimSpace(r.PostForm.Get("name")); len(c.Name) > 128 {
-		c.Name, said = "", complains("A name can have 128 bytes. Choose a shorter one, and create the passkey again.")
+		c.Name, said = "", errorFlash("A name can have 128 bytes. Choose a shorter one, and create the passkey again.")
 	}
 	l, invited := ParseLink(c.Link)
 	switch {
 	case said.Bad:
-		p.showCreation(w, r, c, said)
+		p.showPasskeyCreation(w, r, c, said)
 	case invited:
-		p.saveFirstKey(w, r, c, wire.NewCredential{Name: c.Name, Invitation: l.Token, Passkey: &wire.NewPasskey{SignIn: c.SignIn, Response: response}})
+		p.saveFirstPasskey(w, r, c, wire.NewCredential{Name: c.Name, Invitation: l.Token, Passkey: &wire.NewPasskey{SignIn: c.SignIn, Response: response}})
 	default:
-		p.signedIn(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
+		p.requireSession(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
 			r.PostForm.Set("do", "add-created-passkey")
 			r.PostForm.Set("sign_in", c.SignIn)
-			p.change(w, r, change{session: s, account: a, form: r.PostForm})
+			p.handleAccountChange(w, r, accountChange{session: s, account: a, form: r.PostForm})
 		})(w, r)
 	}
 }
 
-// saveFirstKey redeems an invitation. Then it asks for the new passkey, because making backup codes needs a sign-in.
-func (p *Portal) saveFirstKey(w http.ResponseWriter, r *http.Request, c creation, q wire.NewCredential) {
+// saveFirstPasskey redeems an invitation. Then it asks for the new passkey, because making backup codes needs a sign-in.
+func (p *Portal) saveFirstPasskey(w http.ResponseWriter, r *http.Request, c passkeyCreation, q wire.NewCredential) {
 	answer, err := p.Cluster.AddCredential(web.Once(r), c.Account, q)
 	if name := problemName(err); name == "invalid" || name == "policy" {
-		p.showCreation(w, r, c, p.keyRefused(err))
+		p.showPasskeyCreation(w, r, c, p.explainPasskeyRefusal(err))
 		return
 	} else if err != nil {
-		p.invitationFailed(w, r, Link{Account: c.Account}, err)
+		p.showInvitationError(w, r, Link{Account: c.Account}, err)
 		return
 	}
-	p.Log.Info("enrolled", "account", c.Account, "credential", answer.Issued.Credential, "entry", answer.Entry, "address", address(r))
+	p.Log.Info("enrolled", "account", c.Account, "credential", answer.Issued.Credential, "entry", answer.Entry, "address", clientAddress(r))
 	a, err := p.Cluster.GetAccount(r.Context(), c.Account)
 	if err != nil || c.Required || a.Protection.KeysOnly || slices.ContainsFunc(a.Credentials, hasBackupCodes) {
-		p.refuse(w, r, http.StatusOK, passkeyIsSetUp)
+		p.showMessage(w, r, http.StatusOK, passkeyIsSetUpPage)
 		return
 	}
-	p.begin(w, r, step{For: "first-key", Account: c.Account, Change: true, NoCodes: true})
+	p.beginStep(w, r, step{For: "first-key", Account: c.Account, Change: true, NoCodes: true})
 }
 
-// keyRefused says why a new passkey wasn't added.
-func (p *Portal) keyRefused(err error) saying {
-	said, _ := p.explain("adding a passkey", err)
+// explainPasskeyRefusal says why a new passkey wasn't added.
+func (p *Portal) explainPasskeyRefusal(err error) flash {
+	said, _ := p.logAndExplainError("adding a passkey", err)
 	if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Named("invalid") && len(problem.Errors) > 0 {
-		return complains("That passkey can't be added: " + problem.Errors[0].Reason + ".")
+		return errorFlash("That passkey can't be added: " + problem.Errors[0].Reason + ".")
 	} else if problemName(err) == "policy" {
-		return complains(keyPolicyWords)
+		return errorFlash(passkeyPolicyText)
 	}
 	return said
 }

@@ -13,72 +13,72 @@ import (
 )
 
 const (
-	knownCookie = "known" // has the last name whose password was right in this browser
+	knownNameCookie = "known" // has the last name whose password was right in this browser
 
 	maxName, maxPassword = 256, 1024
 )
 
-func (p *Portal) askPassword(w http.ResponseWriter, r *http.Request, said saying, status int) {
-	p.show(w, r, view{Page: "password", Title: "Sign in", Status: status, Said: said, OffersVeto: true, Data: r.PostForm.Get("user")})
+func (p *Portal) showPasswordPage(w http.ResponseWriter, r *http.Request, said flash, status int) {
+	p.renderPage(w, r, view{Page: "password", Title: "Sign in", Status: status, Said: said, OffersVeto: true, Data: r.PostForm.Get("user")})
 }
 
-// typedName is the name in a form, without the domains that the portal strips.
-func (p *Portal) typedName(r *http.Request) string {
+// readUserName returns the name in a form, without the domains that the portal strips.
+func (p *Portal) readUserName(r *http.Request) string {
 	return typed.StripDomain(strings.TrimSpace(r.PostForm.Get("user")), p.StripDomains)
 }
 
-// passwordBuckets limit wrong passwords. The browsers in which the name's password was right have buckets apart from those of
+// passwordLimitBuckets limit wrong passwords. The browsers in which the name's password was right have buckets apart from those of
 // strangers, so that strangers can't keep its owner out. They share one, because whoever once knew the password can have any number
 // of such browsers.
-func (p *Portal) passwordBuckets(w http.ResponseWriter, r *http.Request, name string) []bucket {
+func (p *Portal) passwordLimitBuckets(w http.ResponseWriter, r *http.Request, name string) []bucket {
 	var known string
-	if p.unseal(p.inBrowser(w, r, knownCookie), p.cookie(r, knownCookie), &known) && directory.FoldName(known) == name {
-		return []bucket{{&p.limits.pair, p.inBrowser(w, r, name)}, {&p.limits.knownBrowsers, name}}
+	if p.unseal(p.bindToBrowser(w, r, knownNameCookie), p.readCookie(r, knownNameCookie), &known) && directory.FoldName(known) == name {
+		return []bucket{{&p.limits.pair, p.bindToBrowser(w, r, name)}, {&p.limits.knownBrowsers, name}}
 	}
-	return []bucket{{&p.limits.pair, name + "\x00" + network(r)}, {&p.limits.name, name}, {&p.limits.address, network(r)}}
+	return []bucket{{&p.limits.pair, name + "\x00" + clientNetwork(r)}, {&p.limits.name, name}, {&p.limits.address, clientNetwork(r)}}
 }
 
-func (p *Portal) checkPassword(w http.ResponseWriter, r *http.Request) {
-	name, password := p.typedName(r), r.PostForm.Get("password")
+func (p *Portal) handlePasswordForm(w http.ResponseWriter, r *http.Request) {
+	name, password := p.readUserName(r), r.PostForm.Get("password")
 	if name == "" || len(name) > maxName || password == "" || len(password) > maxPassword {
-		p.askPassword(w, r, complains("Type your name, of up to 256 bytes, and your password, of up to 1,024."), http.StatusBadRequest)
+		p.showPasswordPage(w, r, errorFlash("Type your name, of up to 256 bytes, and your password, of up to 1,024."), http.StatusBadRequest)
 		return
 	}
 	folded := directory.FoldName(name)
-	refund, ok := charge(p.passwordBuckets(w, r, folded)...)
+	refund, ok := chargeBuckets(p.passwordLimitBuckets(w, r, folded)...)
 	if !ok {
-		p.askPassword(w, r, complains("There were too many wrong passwords. Wait a minute, and try again."), http.StatusTooManyRequests)
+		p.showPasswordPage(w, r, errorFlash("There were too many wrong passwords. Wait a minute, and try again."), http.StatusTooManyRequests)
 		return
 	}
 	person, err := p.Directory.Authenticate(r.Context(), name, wire.NewSecret(password))
 	if why, refused := errors.AsType[directory.Refusal](err); refused {
-		p.Log.Info("password refused", "reason", string(why), "address", address(r)) // not the name: people type passwords there
-		p.askPassword(w, r, complains("That name and password don't go together. Check both, and try again."), http.StatusForbidden)
+		p.Log.Info("password refused", "reason", string(why), "address", clientAddress(r)) // not the name: people type passwords there
+		p.showPasswordPage(w, r, errorFlash("That name and password don't go together. Check both, and try again."), http.StatusForbidden)
 		return
 	}
 	refund()
 	if err != nil {
-		p.fail(w, r, "asking the directory", err)
+		p.showCallError(w, r, "asking the directory", err)
 		return
 	}
-	p.setCookie(w, knownCookie, p.seal(p.inBrowser(w, r, knownCookie), time.Now().Add(year), name), year)
+	p.setCookie(w, knownNameCookie, p.seal(p.bindToBrowser(w, r, knownNameCookie), time.Now().Add(year), name), year)
 	p.setCookie(w, sessionCookie, "", 0)
 	account, err := person.FindAccount(r.Context(), p.Cluster)
 	if err != nil {
-		p.fail(w, r, "reading an account", err)
+		p.showCallError(w, r, "reading an account", err)
 		return
 	}
 	if !p.EnrolWithPassword || !p.inviteNewcomer(w, r, person, account) {
-		p.begin(w, r, step{For: "account", Account: account, Name: name})
+		p.beginStep(w, r, step{For: "account", Account: account, Name: name})
 	}
 }
 
 // isNewcomer reports whether an account has never had a factor, and nobody has closed it.
 func isNewcomer(a *wire.Account) bool {
-	return !a.HadFactor && a.SuspendedAt.IsZero() && resetOf(a).IsZero() && !slices.ContainsFunc(a.Credentials, isFactor)
+	return !a.HadFactor && a.SuspendedAt.IsZero() && pendingResetTime(a).IsZero() && !slices.ContainsFunc(a.Credentials, isFactor)
 }
 
-var invitationNeeded = note{"You need an invitation", "Your password is right, but it isn't enough to set up a second factor. Ask for an invitation."}
+var invitationNeededPage = messagePage{"You need an invitation", "Your password is right, but it isn't enough to set up a second factor. Ask for an invitation."}
 
 // inviteNewcomer lets somebody enrol who has never had a factor. For anybody else it is false, and answers nothing. While the person
 // may have an account under another name, their password must not get them a second one.
@@ -92,7 +92,7 @@ func (p *Portal) inviteNewcomer(w http.ResponseWriter, r *http.Request, person d
 	}
 	other, err := person.FindOtherAccount(r.Context(), p.Cluster, account)
 	if err != nil {
-		p.fail(w, r, "inviting a newcomer", err)
+		p.showCallError(w, r, "inviting a newcomer", err)
 		return true
 	}
 	doubt := person.Doubt
@@ -101,21 +101,21 @@ func (p *Portal) inviteNewcomer(w http.ResponseWriter, r *http.Request, person d
 	}
 	if doubt != "" {
 		p.Log.Warn("enrol_with_password offers nothing, so this person needs an invitation", "account", account, "reason", doubt)
-		p.refuse(w, r, http.StatusForbidden, invitationNeeded)
+		p.showMessage(w, r, http.StatusForbidden, invitationNeededPage)
 		return true
 	}
 	if a, err = p.Cluster.PutAccount(r.Context(), account, wire.NewAccount{}); err != nil || !isNewcomer(a) {
 		return false
 	}
-	answer, err := p.Cluster.Invite(r.Context(), account, wire.NewInvitation{ExpiresAt: time.Now().Add(enrolmentLife)})
+	answer, err := p.Cluster.Invite(r.Context(), account, wire.NewInvitation{ExpiresAt: time.Now().Add(enrolmentLifetime)})
 	if err != nil {
-		p.fail(w, r, "inviting a newcomer", err)
+		p.showCallError(w, r, "inviting a newcomer", err)
 		return true
 	}
 	r.PostForm.Del("key") // the invitation is a new one, also if the form comes again
-	if policy, _ := p.passkeyPolicy(r); policy.Offered {
+	if policy, _ := p.fetchPasskeyPolicy(r); policy.Offered {
 		r.PostForm.Set("with", "passkey")
 	}
-	p.redeem(w, r, Link{account, answer.Issued.Invitation})
+	p.redeemInvitation(w, r, Link{account, answer.Issued.Invitation})
 	return true
 }

@@ -66,7 +66,7 @@ func (c Config) Problems() (problems []error) {
 	if c.Help == "" || len(c.Help) > 200 {
 		problems = append(problems, errors.New(`help: must say whom to ask in 1 to 200 bytes, such as "the help desk, extension 4357"`))
 	}
-	if c.Logo != nil && (len(c.Logo) > maxLogo || imageType(c.Logo) == "") {
+	if c.Logo != nil && (len(c.Logo) > maxLogo || detectImageType(c.Logo) == "") {
 		problems = append(problems, fmt.Errorf("logo_file: must be SVG, PNG, JPEG or WebP of at most %d KiB", maxLogo>>10))
 	}
 	if err := typed.CheckDomains(c.StripDomains); err != nil {
@@ -79,18 +79,18 @@ func (c Config) Problems() (problems []error) {
 func CheckURL(text string) error {
 	u, err := url.Parse(text)
 	if err != nil || u.Host == "" || strings.TrimSuffix(text, "/") != u.Scheme+"://"+u.Host ||
-		u.Scheme != "https" && (u.Scheme != "http" || !loopback(u.Hostname())) {
+		u.Scheme != "https" && (u.Scheme != "http" || !isLoopbackHost(u.Hostname())) {
 		return errors.New("must be https://HOST[:PORT] without a path, or http://localhost:PORT")
 	}
 	return nil
 }
 
-func loopback(host string) bool {
+func isLoopbackHost(host string) bool {
 	at, _ := netip.ParseAddr(host)
 	return at.IsLoopback() || host == "localhost" || strings.HasSuffix(host, ".localhost")
 }
 
-func imageType(image []byte) string {
+func detectImageType(image []byte) string {
 	if media := http.DetectContentType(image); strings.HasPrefix(media, "image/") {
 		return media
 	}
@@ -103,15 +103,15 @@ func imageType(image []byte) string {
 // Portal serves the pages. A request's RemoteAddr must be that of the person.
 type Portal struct {
 	Config
-	mux     *http.ServeMux
-	csrf    web.CSRF
-	secure  bool // people reach it by HTTPS
-	limits  *limits
-	keys    *client.Passkeys                // begins sign-ins, and verifies codes
-	checker atomic.Pointer[client.Passkeys] // verifies passkeys, always with a receipt
-	warned  atomic.Int64                    // the ten minutes in which the log last said that the origin is missing
-	// endings say what follows the second factor, by step.For.
-	endings map[string]ending
+	mux                 *http.ServeMux
+	csrf                web.CSRF
+	isHTTPS             bool // people reach it by HTTPS
+	limits              *rateLimits
+	signIns             *client.Passkeys                // begins sign-ins, and verifies codes
+	passkeyVerifier     atomic.Pointer[client.Passkeys] // verifies passkeys, always with a receipt
+	originWarningPeriod atomic.Int64                    // the ten minutes in which the log last said that the origin is missing
+	// stepCallbacks say what follows the second factor, by step.For.
+	stepCallbacks map[string]stepCallbacks
 }
 
 // New makes a portal from a Config without Problems. It asks nobody.
@@ -121,26 +121,26 @@ func New(c Config) (*Portal, error) {
 	}
 	c.URL = strings.TrimSuffix(c.URL, "/")
 	p := &Portal{
-		Config: c, mux: http.NewServeMux(), secure: strings.HasPrefix(c.URL, "https:"), limits: newLimits(), endings: map[string]ending{},
-		csrf: sha256.Sum256([]byte("strongroom/portal/csrf/v1\x00" + c.Secret.Reveal())),
-		keys: &client.Passkeys{Client: c.Cluster, Tenant: c.ReceiptsFor, LogPolicy: c.LogPolicy},
+		Config: c, mux: http.NewServeMux(), isHTTPS: strings.HasPrefix(c.URL, "https:"), limits: newRateLimits(), stepCallbacks: map[string]stepCallbacks{},
+		csrf:    sha256.Sum256([]byte("strongroom/portal/csrf/v1\x00" + c.Secret.Reveal())),
+		signIns: &client.Passkeys{Client: c.Cluster, Tenant: c.ReceiptsFor, LogPolicy: c.LogPolicy},
 	}
 	p.mux.Handle("GET "+stylePath, style)
 	p.mux.Handle("GET /icon.svg", web.Icon())
-	p.mux.HandleFunc("GET /logo", p.logo)
+	p.mux.HandleFunc("GET /logo", p.serveLogo)
 	p.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		p.refuse(w, r, http.StatusNotFound, note{"There is no such page", "Check the address, or begin again where you came from."})
+		p.showMessage(w, r, http.StatusNotFound, messagePage{"There is no such page", "Check the address, or begin again where you came from."})
 	})
-	p.stepRoutes()
-	p.enrolRoutes()
-	p.vetoRoutes()
-	if err := p.noticeRoutes(); err != nil {
+	p.addStepRoutes()
+	p.addEnrolRoutes()
+	p.addVetoRoutes()
+	if err := p.addNoticeRoutes(); err != nil {
 		return nil, err
 	}
-	p.sessionRoutes()
+	p.addSessionRoutes()
 	if p.OIDC != nil {
-		p.promptRoutes()
-		p.providerRoutes()
+		p.addPromptRoutes()
+		p.addProviderRoutes()
 	}
 	return p, nil
 }
@@ -148,22 +148,23 @@ func New(c Config) (*Portal, error) {
 func (p *Portal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), callTimeout)
 	defer cancel()
-	if p.secure {
+	if p.isHTTPS {
 		w.Header().Set("Strict-Transport-Security", "max-age=31536000")
 	}
 	web.Harden(p.mux).ServeHTTP(w, r.WithContext(ctx))
 }
 
-// form is the route of a form on one of our pages. Handlers read only r.PostForm: r.PostFormValue would take uploads of any size.
-func (p *Portal) form(path string, next http.HandlerFunc) {
+// handleForm adds the route of a form on one of our pages. Handlers read only r.PostForm: r.PostFormValue would take uploads of
+// any size.
+func (p *Portal) handleForm(path string, next http.HandlerFunc) {
 	p.mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, web.MaxForm)
 		if _, tooLarge := errors.AsType[*http.MaxBytesError](r.ParseForm()); tooLarge {
-			p.refuse(w, r, http.StatusRequestEntityTooLarge, note{"That form is too large", "A form can have 128 KiB. Go back, and shorten what you entered."})
+			p.showMessage(w, r, http.StatusRequestEntityTooLarge, messagePage{"That form is too large", "A form can have 128 KiB. Go back, and shorten what you entered."})
 			return
 		}
-		if !p.csrf.ReadForm(w, r, p.cookie(r, browserCookie)) {
-			p.refuse(w, r, http.StatusForbidden, note{
+		if !p.csrf.ReadForm(w, r, p.readCookie(r, browserCookie)) {
+			p.showMessage(w, r, http.StatusForbidden, messagePage{
 				"That form wasn't accepted", "Allow cookies for this site. Then go back, load the page again, and send it once more.",
 			})
 			return
@@ -172,19 +173,19 @@ func (p *Portal) form(path string, next http.HandlerFunc) {
 	})
 }
 
-func (p *Portal) logo(w http.ResponseWriter, r *http.Request) {
+func (p *Portal) serveLogo(w http.ResponseWriter, r *http.Request) {
 	if p.Logo == nil {
 		http.NotFound(w, r)
 		return
 	}
-	w.Header().Set("Content-Type", imageType(p.Logo))
+	w.Header().Set("Content-Type", detectImageType(p.Logo))
 	w.Header().Set("Cache-Control", "public, max-age=3600")
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; sandbox") // SVG can have scripts
 	_, _ = w.Write(p.Logo)
 }
 
-// address is that of the person.
-func address(r *http.Request) netip.Addr {
+// clientAddress is the IP address of the person.
+func clientAddress(r *http.Request) netip.Addr {
 	at, _ := netip.ParseAddrPort(r.RemoteAddr)
 	return at.Addr()
 }

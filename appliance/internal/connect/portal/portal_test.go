@@ -51,7 +51,9 @@ func TestLinksKeepAnyName(t *testing.T) {
 func TestLimitsCountOnlyWrongPasswords(t *testing.T) {
 	p := newPortal(t, "ours")
 	r := httptest.NewRequest(http.MethodPost, "/", nil)
-	try := func(name string) (func(), bool) { return charge(p.passwordBuckets(httptest.NewRecorder(), r, name)...) }
+	try := func(name string) (func(), bool) {
+		return chargeBuckets(p.passwordLimitBuckets(httptest.NewRecorder(), r, name)...)
+	}
 	for i := range 2000 { // the staff behind one address; every third mistypes once
 		name := fmt.Sprint("person", i)
 		if i%3 == 0 {
@@ -70,11 +72,11 @@ func TestLimitsCountOnlyWrongPasswords(t *testing.T) {
 	if wrong < 5 || wrong > 10 { // somebody may share her slot
 		t.Errorf("%d wrong passwords were tried", wrong)
 	}
-	if !p.limits.pair.take("ann\x00"+network(r), 1, time.Now().Add(time.Minute)) {
+	if !p.limits.pair.takeTokens("ann\x00"+clientNetwork(r), 1, time.Now().Add(time.Minute)) {
 		t.Error("the limit doesn't end")
 	}
-	known := p.seal(p.inBrowser(httptest.NewRecorder(), r, knownCookie), time.Now().Add(time.Hour), "ann")
-	r.AddCookie(&http.Cookie{Name: p.cookieName(knownCookie), Value: known})
+	known := p.seal(p.bindToBrowser(httptest.NewRecorder(), r, knownNameCookie), time.Now().Add(time.Hour), "ann")
+	r.AddCookie(&http.Cookie{Name: p.cookieName(knownNameCookie), Value: known})
 	if _, ok := try("ann"); !ok {
 		t.Error("a stranger keeps her own browser out")
 	}

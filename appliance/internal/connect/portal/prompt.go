@@ -22,65 +22,67 @@ import (
 // promptPath is where a browser that had no cookie comes back with one.
 const promptPath = "/oidc/prompt"
 
-var requestUsed = note{
+var requestUsedPage = messagePage{
 	"This sign-in is over", "It took too long, is finished, or was opened in another browser. Begin again where you came from.",
 }
 
-func (p *Portal) promptRoutes() {
-	p.mux.HandleFunc("GET "+oidc.AuthorizePath, p.authorize)
-	p.mux.HandleFunc("POST "+oidc.AuthorizePath, p.authorize)
-	p.form(promptPath, func(w http.ResponseWriter, r *http.Request) { p.promptSealed(w, r, "prompt", r.PostForm.Get("flow")) })
-	p.endings["prompt"] = ending{
-		proved: p.promptProved,
-		cancelled: func(w http.ResponseWriter, r *http.Request, s step) {
-			q := carried(s)
-			_, _ = p.spend(r.Context(), q.Account, p.ticket(w, r, q)) // otherwise it expires, and only this browser has it
-			p.sendError(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has cancelled, or has no second factor that works"})
+func (p *Portal) addPromptRoutes() {
+	p.mux.HandleFunc("GET "+oidc.AuthorizePath, p.handleAuthorize)
+	p.mux.HandleFunc("POST "+oidc.AuthorizePath, p.handleAuthorize)
+	p.handleForm(promptPath, func(w http.ResponseWriter, r *http.Request) {
+		p.promptFromSealedRequest(w, r, "prompt", r.PostForm.Get("flow"))
+	})
+	p.stepCallbacks["prompt"] = stepCallbacks{
+		onProved: p.completePrompt,
+		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) {
+			q := requestOfStep(s)
+			_, _ = p.spendTicket(r.Context(), q.Account, p.newBrowserTicket(w, r, q)) // otherwise it expires, and only this browser has it
+			p.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has cancelled, or has no second factor that works"})
 		},
 	}
 }
 
-func (p *Portal) authorize(w http.ResponseWriter, r *http.Request) {
+func (p *Portal) handleAuthorize(w http.ResponseWriter, r *http.Request) {
 	var q *oidc.Request
-	err := readParameters(w, r)
+	err := parseOIDCForm(w, r)
 	switch {
 	case err != nil:
 	case r.Method == http.MethodHead: // a link checker must not use the request up
 		return
 	case r.Form.Has("request_uri"):
-		p.promptSealed(w, r, "pushed\x00"+r.Form.Get("client_id"), strings.TrimPrefix(r.Form.Get("request_uri"), pushedPrefix))
+		p.promptFromSealedRequest(w, r, "pushed\x00"+r.Form.Get("client_id"), strings.TrimPrefix(r.Form.Get("request_uri"), pushedPrefix))
 		return
 	default:
 		q, err = p.OIDC.Authorize(r.Context(), r.Form, time.Now())
 	}
 	switch {
 	case err == nil:
-		p.prompt(w, r, *q)
+		p.beginPrompt(w, r, *q)
 	case q != nil:
-		p.sendError(w, r, *q, err)
+		p.returnErrorToClient(w, r, *q, err)
 	default:
-		p.Log.Warn("an OpenID request is refused", "reason", err, "address", address(r))
-		p.refuse(w, r, statusOf(err), note{
+		p.Log.Warn("an OpenID request is refused", "reason", err, "address", clientAddress(r))
+		p.showMessage(w, r, httpStatusOf(err), messagePage{
 			"This sign-in can't begin", "Begin again where you came from. If that doesn't help, pass this on: " + err.Description + ".",
 		})
 	}
 }
 
-func (p *Portal) promptSealed(w http.ResponseWriter, r *http.Request, purpose, sealed string) {
+func (p *Portal) promptFromSealedRequest(w http.ResponseWriter, r *http.Request, purpose, sealed string) {
 	var q oidc.Request
 	if !p.unseal(purpose, sealed, &q) {
-		p.refuse(w, r, http.StatusBadRequest, requestUsed)
+		p.showMessage(w, r, http.StatusBadRequest, requestUsedPage)
 		return
 	}
-	p.prompt(w, r, q)
+	p.beginPrompt(w, r, q)
 }
 
-// prompt reserves the request's proof for this browser, which can load the page again, and asks for the second factor.
-func (p *Portal) prompt(w http.ResponseWriter, r *http.Request, q oidc.Request) {
+// beginPrompt reserves the request's proof for this browser, which can load the page again, and asks for the second factor.
+func (p *Portal) beginPrompt(w http.ResponseWriter, r *http.Request, q oidc.Request) {
 	// The browser must have its cookie first. Otherwise, a double click would reserve the proof for a cookie that never arrives.
-	if p.cookie(r, browserCookie) == "" {
-		p.show(w, r, view{
-			Page: "onward", Title: "One moment", Back: q.Origin(), Flow: p.seal("prompt", q.OpenUntil(), q), Data: onward{To: promptPath},
+	if p.readCookie(r, browserCookie) == "" {
+		p.renderPage(w, r, view{
+			Page: "onward", Title: "One moment", Back: q.Origin(), Flow: p.seal("prompt", q.OpenUntil(), q), Data: onwardPage{To: promptPath},
 		})
 		return
 	}
@@ -89,24 +91,24 @@ func (p *Portal) prompt(w http.ResponseWriter, r *http.Request, q oidc.Request) 
 		person, err := p.Directory.Find(r.Context(), q.Account)
 		if _, refused := errors.AsType[directory.Refusal](err); refused {
 			p.Log.Warn("an OpenID request names nobody", "client", q.Client, "name", q.Account, "reason", err)
-			p.refuseStep(w, r, promptStep(q), http.StatusForbidden, noFactor)
+			p.refuseStep(w, r, newPromptStep(q), http.StatusForbidden, noFactorPage)
 			return
 		} else if err != nil {
-			p.fail(w, r, "asking the directory", err)
+			p.showCallError(w, r, "asking the directory", err)
 			return
 		}
 		if q.Account, err = person.FindAccount(r.Context(), p.Cluster); err != nil {
-			p.fail(w, r, "reading an account", err)
+			p.showCallError(w, r, "reading an account", err)
 			return
 		}
 	}
-	hold := p.ticket(w, r, q)
-	if hold.Keep = true; p.spendProof(w, r, q, hold) {
-		p.begin(w, r, promptStep(q))
+	hold := p.newBrowserTicket(w, r, q)
+	if hold.Keep = true; p.spendTicketOrRefuse(w, r, q, hold) {
+		p.beginStep(w, r, newPromptStep(q))
 	}
 }
 
-func promptStep(q oidc.Request) step {
+func newPromptStep(q oidc.Request) step {
 	carry, _ := json.Marshal(q) // strings and a time
 	return step{
 		For: "prompt", Account: q.Account, Name: q.Name, Carry: string(carry), Back: q.Origin(), Fresh: q.Fresh,
@@ -115,88 +117,88 @@ func promptStep(q oidc.Request) step {
 	}
 }
 
-func carried(s step) (q oidc.Request) {
-	_ = json.Unmarshal([]byte(s.Carry), &q) // prompt has written it
+func requestOfStep(s step) (q oidc.Request) {
+	_ = json.Unmarshal([]byte(s.Carry), &q) // newPromptStep has written it
 	return q
 }
 
-func (p *Portal) ticket(w http.ResponseWriter, r *http.Request, q oidc.Request) wire.Ticket {
-	holder := fmt.Sprintf("%x", sha256.Sum256([]byte(p.browser(w, r))))
+func (p *Portal) newBrowserTicket(w http.ResponseWriter, r *http.Request, q oidc.Request) wire.Ticket {
+	holder := fmt.Sprintf("%x", sha256.Sum256([]byte(p.ensureBrowserID(w, r))))
 	return wire.Ticket{ID: wire.NewSecret(q.Proof), IssuedAt: q.Issued, Holder: wire.NewSecret(holder)}
 }
 
-func (p *Portal) spend(ctx context.Context, account string, t wire.Ticket) (ok bool, _ error) {
+func (p *Portal) spendTicket(ctx context.Context, account string, t wire.Ticket) (ok bool, _ error) {
 	answer, err := p.Cluster.Verify(ctx, account, wire.Verification{Ticket: &t})
 	return err == nil && answer.Outcome == wire.Done, err
 }
 
-// spendProof shows a page if it fails.
-func (p *Portal) spendProof(w http.ResponseWriter, r *http.Request, q oidc.Request, t wire.Ticket) bool {
-	ok, err := p.spend(r.Context(), q.Account, t)
+// spendTicketOrRefuse spends the ticket of a request, and shows an error page if that fails.
+func (p *Portal) spendTicketOrRefuse(w http.ResponseWriter, r *http.Request, q oidc.Request, t wire.Ticket) bool {
+	ok, err := p.spendTicket(r.Context(), q.Account, t)
 	if err != nil {
-		p.fail(w, r, "spending an OpenID request", err)
+		p.showCallError(w, r, "spending an OpenID request", err)
 	} else if !ok {
-		p.Log.Warn("an OpenID request was used before", "client", q.Client, "account", q.Account, "address", address(r))
-		p.refuse(w, r, http.StatusBadRequest, requestUsed)
+		p.Log.Warn("an OpenID request was used before", "client", q.Client, "account", q.Account, "address", clientAddress(r))
+		p.showMessage(w, r, http.StatusBadRequest, requestUsedPage)
 	}
 	return ok
 }
 
-// promptProved spends the proof: a browser that has loaded the prompt twice has two sign-ins, and gets one token.
-func (p *Portal) promptProved(w http.ResponseWriter, r *http.Request, s step, by proof) {
-	q, now := carried(s), time.Now()
-	if !p.spendProof(w, r, q, p.ticket(w, r, q)) {
+// completePrompt spends the proof: a browser that has loaded the prompt twice has two sign-ins, and gets one token.
+func (p *Portal) completePrompt(w http.ResponseWriter, r *http.Request, s step, by proof) {
+	q, now := requestOfStep(s), time.Now()
+	if !p.spendTicketOrRefuse(w, r, q, p.newBrowserTicket(w, r, q)) {
 		return
 	}
 	g := oidc.Grant{Request: q, Method: by.Method, Entry: by.Entry, At: now}
 	switch {
 	case !q.Allows(by.Method):
-		p.sendError(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has used a method that claims doesn't allow"})
+		p.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has used a method that claims doesn't allow"})
 	case q.Challenge != "":
 		a, err := p.Cluster.GetAccount(r.Context(), q.Account)
 		if err != nil {
 			p.Log.Error("reading an account", "error", err)
-			p.sendError(w, r, q, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster doesn't answer"})
+			p.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster doesn't answer"})
 			return
 		}
 		g.State, g.Proof, g.Issued = "", rand.Text(), now // the code is a ticket of its own
-		code := p.seal("code\x00"+q.Client, now.Add(oidc.CodeLife), authorisationCode{g, recordProof(a, by)})
-		p.sendBack(w, r, q, url.Values{"code": {code}, "iss": {p.OIDC.Issuer}})
+		code := p.seal("code\x00"+q.Client, now.Add(oidc.CodeLife), authorisationCode{g, newProofRecord(a, by)})
+		p.returnToClient(w, r, q, url.Values{"code": {code}, "iss": {p.OIDC.Issuer}})
 	default:
-		if token, err := p.idToken(g); err != nil {
-			p.sendError(w, r, q, err)
+		if token, err := p.issueIDToken(g); err != nil {
+			p.returnErrorToClient(w, r, q, err)
 		} else {
-			p.sendBack(w, r, q, url.Values{"id_token": {token}})
+			p.returnToClient(w, r, q, url.Values{"id_token": {token}})
 		}
 	}
 }
 
-func (p *Portal) sendError(w http.ResponseWriter, r *http.Request, q oidc.Request, err *oidc.Error) {
+func (p *Portal) returnErrorToClient(w http.ResponseWriter, r *http.Request, q oidc.Request, err *oidc.Error) {
 	p.Log.Info("an OpenID request ends with an error", "client", q.Client, "error", err.Code, "reason", err)
-	p.sendBack(w, r, q, url.Values{"error": {err.Code}, "error_description": {err.Description}, "iss": {p.OIDC.Issuer}})
+	p.returnToClient(w, r, q, url.Values{"error": {err.Code}, "error_description": {err.Description}, "iss": {p.OIDC.Issuer}})
 }
 
-// onward is a page that leads on by itself: by a link, or by a form with our own fields or with Fields.
-type onward struct {
+// onwardPage is a page that leads on by itself: by a link, or by a form with our own fields or with Fields.
+type onwardPage struct {
 	To     string
 	Link   bool
 	Fields url.Values
 }
 
-// sendBack sends the person to the client. A form of ours is never answered with a redirect: browsers would hold all the client's
+// returnToClient sends the person to the client. A form of ours is never answered with a redirect: browsers would hold all the client's
 // own redirects to that page's form-action.
-func (p *Portal) sendBack(w http.ResponseWriter, r *http.Request, q oidc.Request, answer url.Values) {
+func (p *Portal) returnToClient(w http.ResponseWriter, r *http.Request, q oidc.Request, answer url.Values) {
 	if q.State != "" {
 		answer.Set("state", q.State)
 	}
-	to := onward{To: q.RedirectURI, Fields: answer}
+	to := onwardPage{To: q.RedirectURI, Fields: answer}
 	if !q.FormPost {
 		separator := "?"
 		if strings.Contains(q.RedirectURI, "?") {
 			separator = "&"
 		}
-		to = onward{To: q.RedirectURI + separator + answer.Encode(), Link: true}
+		to = onwardPage{To: q.RedirectURI + separator + answer.Encode(), Link: true}
 		w.Header().Set("Refresh", "0; url="+to.To)
 	}
-	p.show(w, r, view{Page: "onward", Title: "Taking you back", Back: anywhere, Data: to})
+	p.renderPage(w, r, view{Page: "onward", Title: "Taking you back", Back: anyOrigin, Data: to})
 }

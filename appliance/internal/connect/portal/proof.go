@@ -17,7 +17,7 @@ const (
 	methodPasskey = "passkey"
 )
 
-// proof is how a step has ended well.
+// proof says which second factor has completed a step.
 type proof struct {
 	Method     string
 	Credential string // a node of release 1.6 doesn't name the phone or the device that got a code
@@ -63,8 +63,8 @@ type proofRecord struct {
 	Reset time.Time        // of a reset that was under way before the proof
 }
 
-func recordProof(a *wire.Account, by proof) proofRecord {
-	record := proofRecord{Generation: by.Generation, By: map[string]int64{}, Reset: resetOf(a)}
+func newProofRecord(a *wire.Account, by proof) proofRecord {
+	record := proofRecord{Generation: by.Generation, By: map[string]int64{}, Reset: pendingResetTime(a)}
 	for _, k := range a.Credentials {
 		getsCodes := k.State == wire.StateActive && (k.Kind == wire.KindPhone || k.Kind == wire.KindDevice)
 		if k.ID == by.Credential || by.Credential == "" && getsCodes {
@@ -77,7 +77,7 @@ func recordProof(a *wire.Account, by proof) proofRecord {
 // isValidFor reports whether the proof still counts for the account.
 func (r proofRecord) isValidFor(a *wire.Account) bool {
 	for id, added := range r.By {
-		k := find(a, id)
+		k := findCredential(a, id)
 		if k == nil || k.Generation != r.Generation || k.State != wire.StateActive || k.AddedAt.UnixMilli() != added {
 			return false
 		}
@@ -85,11 +85,12 @@ func (r proofRecord) isValidFor(a *wire.Account) bool {
 			return false
 		}
 	}
-	reset := resetOf(a)
+	reset := pendingResetTime(a)
 	return len(r.By) > 0 && a.SuspendedAt.IsZero() && (reset.IsZero() || reset.Equal(r.Reset))
 }
 
-func resetOf(a *wire.Account) time.Time {
+// pendingResetTime returns when the invitation of a pending reset becomes usable, or zero if there is no reset.
+func pendingResetTime(a *wire.Account) time.Time {
 	if a.Invitation != nil && a.Invitation.Reset {
 		return a.Invitation.ReadyAt
 	}

@@ -14,20 +14,20 @@ import (
 // pushedPrefix is followed by the sealed request.
 const pushedPrefix = "urn:ietf:params:oauth:request_uri:"
 
-// providerRoutes are the endpoints of OpenID Connect that programs call.
-func (p *Portal) providerRoutes() {
+// addProviderRoutes adds the endpoints of OpenID Connect that programs call.
+func (p *Portal) addProviderRoutes() {
 	p.mux.HandleFunc("GET "+oidc.DiscoveryPath, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, p.OIDC.Discovery()) })
 	p.mux.HandleFunc("GET "+oidc.KeysPath, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, p.OIDC.Keys.Set(time.Now())) })
-	p.backChannel(oidc.PushPath, http.StatusCreated, p.push)
-	p.backChannel(oidc.TokenPath, http.StatusOK, p.exchange)
+	p.addBackChannelRoute(oidc.PushPath, http.StatusCreated, p.handlePushedRequest)
+	p.addBackChannelRoute(oidc.TokenPath, http.StatusOK, p.exchangeCodeForToken)
 }
 
-// backChannel is the route of an endpoint that needs a client's secret.
-func (p *Portal) backChannel(path string, status int, next func(*http.Request, *oidc.Client) (map[string]any, *oidc.Error)) {
+// addBackChannelRoute adds an endpoint that needs a client's secret.
+func (p *Portal) addBackChannelRoute(path string, status int, next func(*http.Request, *oidc.Client) (map[string]any, *oidc.Error)) {
 	p.mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		var c *oidc.Client
 		var answer map[string]any
-		err := readParameters(w, r)
+		err := parseOIDCForm(w, r)
 		if err == nil {
 			c, err = p.OIDC.Authenticate(r)
 		}
@@ -38,17 +38,17 @@ func (p *Portal) backChannel(path string, status int, next func(*http.Request, *
 			writeJSON(w, status, answer)
 			return
 		}
-		p.Log.Warn("an OpenID request is refused", "endpoint", path, "reason", err, "address", address(r))
+		p.Log.Warn("an OpenID request is refused", "endpoint", path, "reason", err, "address", clientAddress(r))
 		if err.Code == oidc.InvalidClient {
 			w.Header().Set("WWW-Authenticate", `Basic realm="OpenID Connect"`)
 			writeJSON(w, http.StatusUnauthorized, err)
 			return
 		}
-		writeJSON(w, statusOf(err), err)
+		writeJSON(w, httpStatusOf(err), err)
 	})
 }
 
-func (p *Portal) push(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Error) {
+func (p *Portal) handlePushedRequest(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Error) {
 	q, err := p.OIDC.Push(r.Context(), c, r.PostForm, time.Now())
 	if err != nil {
 		return nil, err
@@ -63,9 +63,9 @@ type authorisationCode struct {
 	Record proofRecord
 }
 
-// exchange spends the code only for a request that is right. It looks at the account afterwards: a deletion forgets which codes were
-// spent.
-func (p *Portal) exchange(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Error) {
+// exchangeCodeForToken spends the code only for a request that is right. It looks at the account afterwards: a deletion forgets
+// which codes were spent.
+func (p *Portal) exchangeCodeForToken(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Error) {
 	if r.PostForm.Get("grant_type") != "authorization_code" {
 		return nil, &oidc.Error{Code: "unsupported_grant_type", Description: "grant_type must be authorization_code"}
 	}
@@ -76,7 +76,7 @@ func (p *Portal) exchange(r *http.Request, c *oidc.Client) (map[string]any, *oid
 	if err := g.Redeems(r.PostForm); err != nil {
 		return nil, err
 	}
-	if ok, err := p.spend(r.Context(), g.Account, wire.Ticket{ID: wire.NewSecret(g.Proof), IssuedAt: g.Issued}); err != nil {
+	if ok, err := p.spendTicket(r.Context(), g.Account, wire.Ticket{ID: wire.NewSecret(g.Proof), IssuedAt: g.Issued}); err != nil {
 		p.Log.Error("spending an authorisation code", "error", err)
 		return nil, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster doesn't answer"}
 	} else if !ok {
@@ -89,12 +89,12 @@ func (p *Portal) exchange(r *http.Request, c *oidc.Client) (map[string]any, *oid
 	case err != nil || !g.Record.isValidFor(a):
 		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the account or its credential was closed after the code was issued"}
 	}
-	token, err := p.idToken(g.Grant)
+	token, err := p.issueIDToken(g.Grant)
 	// OAuth demands an access token. Nothing accepts this one.
 	return map[string]any{"id_token": token, "access_token": rand.Text(), "token_type": "Bearer", "expires_in": int(oidc.TokenLife.Seconds())}, err
 }
 
-func (p *Portal) idToken(g oidc.Grant) (string, *oidc.Error) {
+func (p *Portal) issueIDToken(g oidc.Grant) (string, *oidc.Error) {
 	token, err := p.OIDC.IDToken(g, time.Now())
 	if err != nil {
 		p.Log.Error("signing an ID token", "error", err)
@@ -104,14 +104,14 @@ func (p *Portal) idToken(g oidc.Grant) (string, *oidc.Error) {
 	return token, nil
 }
 
-func readParameters(w http.ResponseWriter, r *http.Request) *oidc.Error {
+func parseOIDCForm(w http.ResponseWriter, r *http.Request) *oidc.Error {
 	if r.Body = http.MaxBytesReader(w, r.Body, oidc.MaxForm); len(r.URL.RawQuery) > oidc.MaxForm || r.ParseForm() != nil {
 		return oidc.Invalid("the parameters must be URL-encoded, and have at most 32 KiB")
 	}
 	return nil
 }
 
-func statusOf(err *oidc.Error) int {
+func httpStatusOf(err *oidc.Error) int {
 	if err.Code == oidc.Unavailable {
 		return http.StatusServiceUnavailable
 	}

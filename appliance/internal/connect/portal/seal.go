@@ -11,14 +11,14 @@ import (
 	"golang.org/x/crypto/chacha20poly1305"
 )
 
-// envelope is what a sealed text has in it.
+// envelope is the plaintext of a sealed value.
 type envelope struct {
 	Until time.Time
 	Value any
 }
 
-// key is the key of one purpose, so that a sealed text is good for nothing else.
-func (p *Portal) key(purpose string) []byte {
+// deriveSealingKey gives each purpose its own key, so that a sealed text is good for nothing else.
+func (p *Portal) deriveSealingKey(purpose string) []byte {
 	key := sha256.Sum256([]byte("strongroom/portal/seal/v1\x00" + p.Secret.Reveal() + "\x00" + purpose))
 	return key[:]
 }
@@ -29,7 +29,7 @@ func (p *Portal) seal(purpose string, until time.Time, value any) string {
 	if err != nil {
 		panic(err) // only our own structs are sealed
 	}
-	aead, _ := chacha20poly1305.NewX(p.key(purpose)) // the key has the right size
+	aead, _ := chacha20poly1305.NewX(p.deriveSealingKey(purpose)) // the key has the right size
 	nonce := make([]byte, aead.NonceSize())
 	_, _ = rand.Read(nonce)
 	return base64.RawURLEncoding.EncodeToString(aead.Seal(nonce, nonce, plain, nil))
@@ -37,7 +37,7 @@ func (p *Portal) seal(purpose string, until time.Time, value any) string {
 
 // unseal is false for a text that is forged, too old, or for another purpose. Then value must not be used.
 func (p *Portal) unseal(purpose, text string, value any) bool {
-	aead, _ := chacha20poly1305.NewX(p.key(purpose))
+	aead, _ := chacha20poly1305.NewX(p.deriveSealingKey(purpose))
 	sealed, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(sealed) < aead.NonceSize() {
 		return false
@@ -53,13 +53,13 @@ const browserCookie = "browser"
 const year = 365 * 24 * time.Hour
 
 func (p *Portal) cookieName(name string) string {
-	if p.secure {
+	if p.isHTTPS {
 		return "__Host-strongroom-" + name // no other host of the domain can set it
 	}
 	return "strongroom-" + name
 }
 
-func (p *Portal) cookie(r *http.Request, name string) string {
+func (p *Portal) readCookie(r *http.Request, name string) string {
 	if c, err := r.Cookie(p.cookieName(name)); err == nil {
 		return c.Value
 	}
@@ -69,10 +69,10 @@ func (p *Portal) cookie(r *http.Request, name string) string {
 // setCookie sets a cookie; with a life of 0 until the browser is closed. An empty value deletes it.
 func (p *Portal) setCookie(w http.ResponseWriter, name, value string, life time.Duration) *http.Cookie {
 	c := &http.Cookie{
-		Name: p.cookieName(name), Value: value, Path: "/", MaxAge: int(life.Seconds()), HttpOnly: true, Secure: p.secure,
+		Name: p.cookieName(name), Value: value, Path: "/", MaxAge: int(life.Seconds()), HttpOnly: true, Secure: p.isHTTPS,
 		SameSite: http.SameSiteLaxMode,
 	}
-	if p.secure && life > 0 { // a sign-in service sends people here by a cross-site POST, and their browser must be known then
+	if p.isHTTPS && life > 0 { // a sign-in service sends people here by a cross-site POST, and their browser must be known then
 		c.SameSite = http.SameSiteNoneMode
 	}
 	if value == "" {
@@ -82,9 +82,9 @@ func (p *Portal) setCookie(w http.ResponseWriter, name, value string, life time.
 	return c
 }
 
-// browser is the id of the request's browser, which gets one if it has none.
-func (p *Portal) browser(w http.ResponseWriter, r *http.Request) string {
-	id := p.cookie(r, browserCookie)
+// ensureBrowserID returns the id of the request's browser, and sets the cookie if there is none yet.
+func (p *Portal) ensureBrowserID(w http.ResponseWriter, r *http.Request) string {
+	id := p.readCookie(r, browserCookie)
 	if id == "" {
 		id = rand.Text()
 		r.AddCookie(p.setCookie(w, browserCookie, id, year))
@@ -92,7 +92,7 @@ func (p *Portal) browser(w http.ResponseWriter, r *http.Request) string {
 	return id
 }
 
-// inBrowser is a purpose that holds only in the request's browser.
-func (p *Portal) inBrowser(w http.ResponseWriter, r *http.Request, purpose string) string {
-	return purpose + "\x00" + p.browser(w, r)
+// bindToBrowser appends the browser's id to a purpose, so that a value that is sealed for it opens only in this browser.
+func (p *Portal) bindToBrowser(w http.ResponseWriter, r *http.Request, purpose string) string {
+	return purpose + "\x00" + p.ensureBrowserID(w, r)
 }

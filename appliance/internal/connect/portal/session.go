@@ -19,53 +19,53 @@ type session struct {
 }
 
 const (
-	sessionCookie = "session"
-	sessionLife   = 30 * time.Minute
-	saidCookie    = "said" // has the message for the page after a redirect
+	sessionCookie   = "session"
+	sessionLifetime = 30 * time.Minute
+	flashCookie     = "said" // has the message for the page after a redirect
 )
 
-func (p *Portal) sessionRoutes() {
+func (p *Portal) addSessionRoutes() {
 	if p.Directory == nil {
 		p.mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, r *http.Request) {
-			p.show(w, r, view{Page: "note", Title: "Two-factor sign-in", OffersVeto: true, Data: "To set it up, open the link in your invitation."})
+			p.renderPage(w, r, view{Page: "note", Title: "Two-factor sign-in", OffersVeto: true, Data: "To set it up, open the link in your invitation."})
 		})
 		return
 	}
-	p.endings["account"] = ending{
-		proved:    p.openSession,
-		cancelled: func(w http.ResponseWriter, r *http.Request, _ step) { p.home(w, r, saying{}) },
+	p.stepCallbacks["account"] = stepCallbacks{
+		onProved:    p.openSession,
+		onCancelled: func(w http.ResponseWriter, r *http.Request, _ step) { p.redirectHome(w, r, flash{}) },
 	}
-	p.mux.HandleFunc("GET /{$}", p.signedIn(p.accountPage))
-	p.form("/{$}", p.checkPassword)
-	p.form("/change", p.signedIn(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
-		p.change(w, r, change{session: s, account: a, form: r.PostForm})
+	p.mux.HandleFunc("GET /{$}", p.requireSession(p.showAccountPage))
+	p.handleForm("/{$}", p.handlePasswordForm)
+	p.handleForm("/change", p.requireSession(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
+		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: r.PostForm})
 	}))
-	p.form("/sign-out", func(w http.ResponseWriter, r *http.Request) {
+	p.handleForm("/sign-out", func(w http.ResponseWriter, r *http.Request) {
 		p.setCookie(w, sessionCookie, "", 0)
-		p.home(w, r, saying{Text: "You are signed out."})
+		p.redirectHome(w, r, flash{Text: "You are signed out."})
 	})
 }
 
-func (p *Portal) session(w http.ResponseWriter, r *http.Request) (s session, ok bool) {
-	ok = p.unseal(p.inBrowser(w, r, sessionCookie), p.cookie(r, sessionCookie), &s)
+func (p *Portal) readSession(w http.ResponseWriter, r *http.Request) (s session, ok bool) {
+	ok = p.unseal(p.bindToBrowser(w, r, sessionCookie), p.readCookie(r, sessionCookie), &s)
 	return s, ok
 }
 
-func (p *Portal) keepSession(w http.ResponseWriter, r *http.Request, s session) {
-	p.setCookie(w, sessionCookie, p.seal(p.inBrowser(w, r, sessionCookie), s.Until, s), 0)
+func (p *Portal) setSessionCookie(w http.ResponseWriter, r *http.Request, s session) {
+	p.setCookie(w, sessionCookie, p.seal(p.bindToBrowser(w, r, sessionCookie), s.Until, s), 0)
 }
 
 func (s session) isValidFor(a *wire.Account) bool {
 	return a.Account == s.Account && s.proofRecord.isValidFor(a)
 }
 
-// signedIn asks for the password unless the request has a valid session.
-func (p *Portal) signedIn(next func(http.ResponseWriter, *http.Request, session, *wire.Account)) http.HandlerFunc {
+// requireSession asks for the password unless the request has a valid session.
+func (p *Portal) requireSession(next func(http.ResponseWriter, *http.Request, session, *wire.Account)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if s, ok := p.session(w, r); ok {
+		if s, ok := p.readSession(w, r); ok {
 			a, err := p.Cluster.GetAccount(r.Context(), s.Account)
 			if err != nil && problemName(err) != "not-found" {
-				p.fail(w, r, "reading an account", err)
+				p.showCallError(w, r, "reading an account", err)
 				return
 			}
 			if err == nil && s.isValidFor(a) {
@@ -73,46 +73,47 @@ func (p *Portal) signedIn(next func(http.ResponseWriter, *http.Request, session,
 				return
 			}
 		}
-		said := p.heard(w, r)
-		if p.cookie(r, sessionCookie) != "" || r.Method == http.MethodPost {
+		said := p.takeFlash(w, r)
+		if p.readCookie(r, sessionCookie) != "" || r.Method == http.MethodPost {
 			p.setCookie(w, sessionCookie, "", 0)
 			said.Text = strings.TrimSpace(said.Text + " Your session has ended. Please sign in again.")
 		}
-		p.askPassword(w, r, said, http.StatusOK)
+		p.showPasswordPage(w, r, said, http.StatusOK)
 	}
 }
 
-// home leads to the first page, which then says something.
-func (p *Portal) home(w http.ResponseWriter, r *http.Request, said saying) {
+// redirectHome redirects to the first page, which then shows the message.
+func (p *Portal) redirectHome(w http.ResponseWriter, r *http.Request, said flash) {
 	if said.Text != "" {
-		p.setCookie(w, saidCookie, p.seal(saidCookie, time.Now().Add(time.Minute), said), 0)
+		p.setCookie(w, flashCookie, p.seal(flashCookie, time.Now().Add(time.Minute), said), 0)
 	}
 	http.Redirect(w, r, "/", http.StatusSeeOther)
 }
 
-func (p *Portal) heard(w http.ResponseWriter, r *http.Request) (said saying) {
-	if !p.unseal(saidCookie, p.cookie(r, saidCookie), &said) {
-		return saying{}
+// takeFlash returns the message that redirectHome has left in a cookie, and deletes the cookie.
+func (p *Portal) takeFlash(w http.ResponseWriter, r *http.Request) (said flash) {
+	if !p.unseal(flashCookie, p.readCookie(r, flashCookie), &said) {
+		return flash{}
 	}
-	p.setCookie(w, saidCookie, "", 0)
+	p.setCookie(w, flashCookie, "", 0)
 	return said
 }
 
-// openSession is the ending of a sign-in and of a step-up. The step-up carries the change that has asked for it.
+// openSession starts a session after a sign-in or a step-up. After a step-up, it also applies the change that was waiting.
 func (p *Portal) openSession(w http.ResponseWriter, r *http.Request, from step, by proof) {
 	a, err := p.Cluster.GetAccount(r.Context(), from.Account)
 	if err != nil {
-		p.fail(w, r, "reading an account", err)
+		p.showCallError(w, r, "reading an account", err)
 		return
 	}
 	s := session{
-		Account: a.Account, Name: from.Name, Until: time.Now().Add(sessionLife), SignIn: by.SignIn, Proved: time.Now(),
-		proofRecord: recordProof(a, by),
+		Account: a.Account, Name: from.Name, Until: time.Now().Add(sessionLifetime), SignIn: by.SignIn, Proved: time.Now(),
+		proofRecord: newProofRecord(a, by),
 	}
-	p.keepSession(w, r, s)
+	p.setSessionCookie(w, r, s)
 	if form, _ := url.ParseQuery(from.Carry); len(form) > 0 && s.isValidFor(a) {
-		p.change(w, r, change{session: s, account: a, form: form, steppedUp: true})
+		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: form, steppedUp: true})
 		return
 	}
-	p.home(w, r, saying{})
+	p.redirectHome(w, r, flash{})
 }

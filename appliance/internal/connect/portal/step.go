@@ -14,20 +14,20 @@ import (
 
 // step is the second factor of somebody whose first factor was checked. It travels in the forms of its page, sealed to the browser.
 type step struct {
-	For     string // the key of its ending in Portal.endings
+	For     string // its key in Portal.stepCallbacks
 	Account string
 	Name    string   // shown to the person; default: Account
-	Carry   string   // for the ending, up to 64 KiB
+	Carry   string   // for the callbacks, up to 64 KiB
 	Back    string   // as in view
 	Change  bool     // a step-up: a trusted browser isn't enough
 	Fresh   bool     // a sign-in for which a trusted browser isn't enough
-	NoCodes bool     // only a passkey counts. begin also sets it if the account or the policy says so
+	NoCodes bool     // only a passkey counts. beginStep also sets it if the account or the policy says so
 	Refused []string // the methods of a proof that don't count
 
-	Why   string              // tells the person what their passkey signs
-	signs *wire.PasskeyChange // the change that a passkey has to sign, if any
+	Why          string              // tells the person what their passkey signs
+	changeToSign *wire.PasskeyChange // the change that a passkey has to sign, if any
 
-	// begin sets these.
+	// beginStep sets these.
 	Attempt client.Attempt
 	Key     *wire.PasskeyGet // nil: no passkey is offered
 	Tenant  string           // as the node has named it
@@ -35,34 +35,34 @@ type step struct {
 	SignIn  string
 	Until   time.Time
 	Channel string // of the last code that was sent to a phone
-	offer
+	offeredMethods
 }
 
-// ending answers the last request of a step.
-type ending struct {
-	// proved is called at most once for a step: the cluster finishes a sign-in once.
-	proved func(w http.ResponseWriter, r *http.Request, s step, by proof)
-	// cancelled is called if the person gives up.
-	cancelled func(w http.ResponseWriter, r *http.Request, s step)
+// stepCallbacks answer the last request of a step.
+type stepCallbacks struct {
+	// onProved is called at most once for a step: the cluster finishes a sign-in once.
+	onProved func(w http.ResponseWriter, r *http.Request, s step, by proof)
+	// onCancelled is called if the person gives up.
+	onCancelled func(w http.ResponseWriter, r *http.Request, s step)
 }
 
 var (
-	noFactor = note{
+	noFactorPage = messagePage{
 		"You have no second factor yet", "Open the link in your invitation to set one up. If you have none, or it has expired, ask for a new one.",
 	}
-	suspended = note{"Your account is suspended", "Nobody can sign in with it for now. Ask for help to have it back."}
-	stepOver  = note{"This sign-in is over", "It took too long, was refused on one of your devices, or is finished. Begin again where you came from."}
+	accountSuspendedPage = messagePage{"Your account is suspended", "Nobody can sign in with it for now. Ask for help to have it back."}
+	signInOverPage       = messagePage{"This sign-in is over", "It took too long, was refused on one of your devices, or is finished. Begin again where you came from."}
 )
 
-func (p *Portal) stepRoutes() {
-	p.form("/step/back", p.leaveRefusedStep)
+func (p *Portal) addStepRoutes() {
+	p.handleForm("/step/back", p.leaveRefusedStep)
 	for path, next := range map[string]func(http.ResponseWriter, *http.Request, step){
-		"/step/code": p.enterCode, "/step/passkey": p.usePasskey, "/step/send": p.sendCode, "/step/cancel": p.cancelStep,
+		"/step/code": p.handleCodeForm, "/step/passkey": p.handlePasskeyForm, "/step/send": p.sendCode, "/step/cancel": p.cancelStep,
 	} {
-		p.form(path, func(w http.ResponseWriter, r *http.Request) {
+		p.handleForm(path, func(w http.ResponseWriter, r *http.Request) {
 			var s step
-			if !p.unseal(p.inBrowser(w, r, "step"), r.PostForm.Get("flow"), &s) || p.endings[s.For].proved == nil {
-				p.refuse(w, r, http.StatusBadRequest, stepOver)
+			if !p.unseal(p.bindToBrowser(w, r, "step"), r.PostForm.Get("flow"), &s) || p.stepCallbacks[s.For].onProved == nil {
+				p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
 				return
 			}
 			next(w, r, s)
@@ -76,88 +76,88 @@ func isFactor(k wire.Credential) bool {
 		slices.Contains([]string{wire.KindAuthenticator, wire.KindDevice, wire.KindPhone, wire.KindBackupCodes, wire.KindPasskey}, k.Kind)
 }
 
-// begin begins a step and shows its page. In a trusted browser it goes straight to the ending. It tells whether the account
+// beginStep begins a step and shows its page. In a trusted browser it goes straight to onProved. It tells whether the account
 // exists, and can ring its phones, so call it only when the first factor was checked.
-func (p *Portal) begin(w http.ResponseWriter, r *http.Request, s step) {
+func (p *Portal) beginStep(w http.ResponseWriter, r *http.Request, s step) {
 	s.Name = cmp.Or(s.Name, s.Account)
 	a, err := p.Cluster.GetAccount(r.Context(), s.Account)
 	switch {
 	case err != nil && problemName(err) != "not-found":
-		p.fail(w, r, "reading an account", err)
+		p.showCallError(w, r, "reading an account", err)
 		return
 	case err == nil && !a.SuspendedAt.IsZero():
-		p.refuseStep(w, r, s, http.StatusForbidden, suspended)
+		p.refuseStep(w, r, s, http.StatusForbidden, accountSuspendedPage)
 		return
 	case err != nil || !slices.ContainsFunc(a.Credentials, isFactor):
-		p.refuseStep(w, r, s, http.StatusForbidden, noFactor)
+		p.refuseStep(w, r, s, http.StatusForbidden, noFactorPage)
 		return
 	}
 	q := wire.NewSignIn{Purpose: wire.PurposeBrowser, Device: &wire.Device{Kind: "browser", Name: browserName(r.UserAgent())}}
-	if at := address(r); at.IsValid() {
+	if at := clientAddress(r); at.IsValid() {
 		q.Address = at.String()
 	}
-	policy, err := p.passkeyPolicy(r)
+	policy, err := p.fetchPasskeyPolicy(r)
 	if err != nil {
-		p.fail(w, r, "reading the policy for passkeys", err)
+		p.showCallError(w, r, "reading the policy for passkeys", err)
 		return
 	}
-	if obstacle := s.choose(a, policy, &q); obstacle != nil {
+	if obstacle := s.chooseMethods(a, policy, &q); obstacle != nil {
 		p.refuseStep(w, r, s, http.StatusForbidden, *obstacle)
 		return
 	}
 	if s.Fresh = s.Fresh || p.ReceiptsFor != ""; s.Change { // no receipt can confirm a trusted browser
 		q.Purpose = wire.PurposeChange
-	} else if !s.Fresh && s.allows(methodBrowser) {
-		q.Browser, q.BrowserToken = p.trust(r, s.Account)
+	} else if !s.Fresh && s.isMethodAllowed(methodBrowser) {
+		q.Browser, q.BrowserToken = p.readTrustCookie(r, s.Account)
 	}
 	in, attempt, err := p.beginSignIn(r, a.Account, q)
 	if err != nil {
-		p.fail(w, r, "beginning a sign-in", err)
+		p.showCallError(w, r, "beginning a sign-in", err)
 		return
 	}
 	if in.State == wire.SignInTrusted {
-		p.keepTrust(w, s.Account, q.Browser, in.Issued)
-		p.proved(w, r, s, proof{Method: methodBrowser, Credential: in.Credential, Entry: in.Entry}.withDetails(in.Proof))
+		p.setTrustCookie(w, s.Account, q.Browser, in.Issued)
+		p.completeStep(w, r, s, proof{Method: methodBrowser, Credential: in.Credential, Entry: in.Entry}.withDetails(in.Proof))
 		return
 	}
-	s.SignIn, s.Until, s.offer = in.ID, time.Now().Add(in.ExpiresAt.Sub(in.BegunAt)), s.makeOffer(a, in)
+	s.SignIn, s.Until, s.offeredMethods = in.ID, time.Now().Add(in.ExpiresAt.Sub(in.BegunAt)), s.offerMethods(a, in)
 	if s.Attempt = attempt; q.Passkey != nil && in.Passkey != nil {
 		s.Key, s.Tenant = &in.Passkey.Get, in.Passkey.Tenant
 	}
-	if s.NoCodes = s.NoCodes || s.offer.isEmpty(); s.NoCodes && s.Key == nil {
+	if s.NoCodes = s.NoCodes || s.offeredMethods.isEmpty(); s.NoCodes && s.Key == nil {
 		_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
 		p.refuseStep(w, r, s, http.StatusForbidden, s.explainNoMethod(a))
 		return
 	}
-	p.showStep(w, r, s, saying{}, http.StatusOK)
+	p.showStep(w, r, s, flash{}, http.StatusOK)
 }
 
 // wayBackLife is for how long the page of a step that is over still leads back to the site that the person came from.
 const wayBackLife = time.Hour
 
 // refuseStep says why a step can't go on. A person who came from another site can go back there.
-func (p *Portal) refuseStep(w http.ResponseWriter, r *http.Request, s step, status int, n note) {
+func (p *Portal) refuseStep(w http.ResponseWriter, r *http.Request, s step, status int, n messagePage) {
 	v := view{Page: "note", Title: n.Title, Status: status, OffersVeto: true, Data: n.Text}
 	if s.Back != "" {
-		v.Back, v.Flow = s.Back, p.seal(p.inBrowser(w, r, "refused step"), time.Now().Add(wayBackLife), step{For: s.For, Carry: s.Carry})
+		v.Back, v.Flow = s.Back, p.seal(p.bindToBrowser(w, r, "refused step"), time.Now().Add(wayBackLife), step{For: s.For, Carry: s.Carry})
 	}
-	p.show(w, r, v)
+	p.renderPage(w, r, v)
 }
 
 // leaveRefusedStep is the way back from the page of refuseStep.
 func (p *Portal) leaveRefusedStep(w http.ResponseWriter, r *http.Request) {
 	var s step
-	if !p.unseal(p.inBrowser(w, r, "refused step"), r.PostForm.Get("flow"), &s) || p.endings[s.For].cancelled == nil {
-		p.refuse(w, r, http.StatusBadRequest, stepOver)
+	if !p.unseal(p.bindToBrowser(w, r, "refused step"), r.PostForm.Get("flow"), &s) || p.stepCallbacks[s.For].onCancelled == nil {
+		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
 		return
 	}
-	p.endings[s.For].cancelled(w, r, s)
+	p.stepCallbacks[s.For].onCancelled(w, r, s)
 }
 
 // beginSignIn makes room if the account has too many open sign-ins, as the cluster does from feature level 5 on. Otherwise, some closed
 // windows would lock its owner out.
 func (p *Portal) beginSignIn(r *http.Request, account string, q wire.NewSignIn) (*wire.SignIn, client.Attempt, error) {
-	in, attempt, err := p.keys.Begin(r.Context(), account, q)
+	in, attempt, err := p.signIns.Begin(r.Context(), account, q)
 	if problemName(err) != "limit" {
 		return in, attempt, err
 	}
@@ -167,17 +167,17 @@ func (p *Portal) beginSignIn(r *http.Request, account string, q wire.NewSignIn) 
 	}
 	oldest := slices.MinFunc(a.SignIns, func(x, y wire.SignIn) int { return x.BegunAt.Compare(y.BegunAt) })
 	_ = p.Cluster.CancelSignIn(r.Context(), account, oldest.ID) // the next call tells
-	return p.keys.Begin(r.Context(), account, q)
+	return p.signIns.Begin(r.Context(), account, q)
 }
 
-func (p *Portal) showStep(w http.ResponseWriter, r *http.Request, s step, said saying, status int) {
+func (p *Portal) showStep(w http.ResponseWriter, r *http.Request, s step, said flash, status int) {
 	title := "Enter your code"
 	if s.Key != nil {
 		title = "Use your passkey"
 	}
-	p.show(w, r, view{
+	p.renderPage(w, r, view{
 		Page: "step", Title: title, Status: status, Said: said, Back: s.Back, OffersVeto: !s.Change,
-		Flow: p.seal(p.inBrowser(w, r, "step"), s.Until.Add(wayBackLife), s),
+		Flow: p.seal(p.bindToBrowser(w, r, "step"), s.Until.Add(wayBackLife), s),
 		Data: struct {
 			step
 			Trust, Backup, Coding bool // as they were in the form
@@ -185,77 +185,77 @@ func (p *Portal) showStep(w http.ResponseWriter, r *http.Request, s step, said s
 	})
 }
 
-const notACode = "Type the digits that your app or the message shows, or one of your backup codes."
+const notACodeText = "Type the digits that your app or the message shows, or one of your backup codes."
 
-// enterCode doesn't use the form's Idempotency-Key. Otherwise, a form that is sent again would be accepted again.
-func (p *Portal) enterCode(w http.ResponseWriter, r *http.Request, s step) {
+// handleCodeForm doesn't use the form's Idempotency-Key. Otherwise, a form that is sent again would be accepted again.
+func (p *Portal) handleCodeForm(w http.ResponseWriter, r *http.Request, s step) {
 	q, ok := typed.ParseProof(cmp.Or(r.PostForm.Get("code"), r.PostForm.Get("backup")))
 	if s.NoCodes {
-		p.showStep(w, r, s, complains("Only a passkey works here."), http.StatusBadRequest)
+		p.showStep(w, r, s, errorFlash("Only a passkey works here."), http.StatusBadRequest)
 		return
 	} else if !ok {
-		p.showStep(w, r, s, complains(notACode), http.StatusBadRequest)
+		p.showStep(w, r, s, errorFlash(notACodeText), http.StatusBadRequest)
 		return
 	}
-	answer, err := p.keys.Verify(r.Context(), s.Attempt, q)
+	answer, err := p.signIns.Verify(r.Context(), s.Attempt, q)
 	if err != nil || answer.Outcome != wire.Accepted {
-		p.stepRefused(w, r, s, answer, err)
+		p.showStepFailure(w, r, s, answer, err)
 		return
 	}
-	p.proved(w, r, s, proofOfAnswer(answer, s.SignIn, s.Channel))
+	p.completeStep(w, r, s, proofOfAnswer(answer, s.SignIn, s.Channel))
 }
 
-func (p *Portal) proved(w http.ResponseWriter, r *http.Request, s step, by proof) {
+func (p *Portal) completeStep(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	if r.PostForm.Get("trust") != "" && by.SignIn != "" && !s.Change && !s.Fresh {
 		p.trustBrowser(w, r, s)
 	}
-	p.Log.Info("second factor accepted", "for", s.For, "account", s.Account, "method", by.Method, "entry", by.Entry, "address", address(r))
-	p.endings[s.For].proved(w, r, s, by)
+	p.Log.Info("second factor accepted", "for", s.For, "account", s.Account, "method", by.Method, "entry", by.Entry, "address", clientAddress(r))
+	p.stepCallbacks[s.For].onProved(w, r, s, by)
 }
 
-func (p *Portal) stepRefused(w http.ResponseWriter, r *http.Request, s step, answer *wire.Answer, err error) {
+func (p *Portal) showStepFailure(w http.ResponseWriter, r *http.Request, s step, answer *wire.Answer, err error) {
 	switch name := problemName(err); {
 	case name == "ended" || name == "not-found" || err == nil && answer.Outcome == wire.Ended:
-		p.refuseStep(w, r, s, http.StatusBadRequest, stepOver)
+		p.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
 	case err != nil:
-		said, status := p.explain("asking for a second factor", err)
+		said, status := p.logAndExplainError("asking for a second factor", err)
 		p.showStep(w, r, s, said, status)
 	case s.Channel != "" && r.URL.Path == "/step/send":
-		p.showStep(w, r, s, complains(refusal(answer).Text+" The last code that you got for this sign-in may still work."), http.StatusBadRequest)
+		p.showStep(w, r, s, errorFlash(explainCodeRefusal(answer).Text+" The last code that you got for this sign-in may still work."), http.StatusBadRequest)
 	default:
-		p.showStep(w, r, s, refusal(answer), http.StatusBadRequest)
+		p.showStep(w, r, s, explainCodeRefusal(answer), http.StatusBadRequest)
 	}
 }
 
-// refusal says why a code wasn't accepted or sent, and what to do.
-func refusal(a *wire.Answer) saying {
+// explainCodeRefusal says why a code wasn't accepted or sent, and what to do.
+func explainCodeRefusal(a *wire.Answer) flash {
 	switch a.Outcome {
 	case wire.Wrong, wire.Spent, wire.Expired:
-		return complains("That code is not right, or was used before. Try the next one.")
+		return errorFlash("That code is not right, or was used before. Try the next one.")
 	case wire.Locked, wire.Limit:
-		return complains(web.Refusal(a) + " A backup code still works.")
+		return errorFlash(web.Refusal(a) + " A backup code still works.")
 	}
-	return complains(web.Refusal(a))
+	return errorFlash(web.Refusal(a))
 }
 
 func (p *Portal) sendCode(w http.ResponseWriter, r *http.Request, s step) {
 	q := wire.CodeRequest{SignIn: s.SignIn, Phone: r.PostForm.Get("phone"), Channel: r.PostForm.Get("channel")}
 	if isCall := q.Channel == wire.ChannelVoice; s.NoCodes || isCall && s.NoCalls || !isCall && s.NoTexts {
-		p.showStep(w, r, s, complains("Such a code doesn't work here."), http.StatusBadRequest)
+		p.showStep(w, r, s, errorFlash("Such a code doesn't work here."), http.StatusBadRequest)
 		return
 	}
 	answer, err := p.Cluster.SendCode(web.Once(r), s.Account, q)
 	if err != nil || answer.Outcome != wire.Sent {
-		p.stepRefused(w, r, s, answer, err)
+		p.showStepFailure(w, r, s, answer, err)
 		return
 	}
 	s.Channel = cmp.Or(q.Channel, wire.ChannelText)
-	p.showStep(w, r, s, saying{Text: codeSent}, http.StatusOK)
+	p.showStep(w, r, s, flash{Text: codeSentText}, http.StatusOK)
 }
 
-const codeSent = "The code is on its way to your phone."
+const codeSentText = "The code is on its way to your phone."
 
 func (p *Portal) cancelStep(w http.ResponseWriter, r *http.Request, s step) {
 	_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
-	p.endings[s.For].cancelled(w, r, s)
+	p.stepCallbacks[s.For].onCancelled(w, r, s)
 }

@@ -12,27 +12,27 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// trusted is the cookie of a browser that an account trusts.
-type trusted struct{ Browser, Token string }
+// browserTrust is the cookie of a browser that an account trusts.
+type browserTrust struct{ Browser, Token string }
 
-// trustCookie has a name for each account, because people share computers.
-func trustCookie(account string) string {
+// trustCookieName differs for each account, because people share computers.
+func trustCookieName(account string) string {
 	return fmt.Sprintf("trust-%.6x", sha256.Sum256([]byte(account)))
 }
 
-// trust is the browser's proof for an account; zero if it has none.
-func (p *Portal) trust(r *http.Request, account string) (browser, token wire.Secret) {
-	var t trusted
-	if p.unseal("trust\x00"+account, p.cookie(r, trustCookie(account)), &t) {
+// readTrustCookie returns the browser's id and token for an account; zero if it has none.
+func (p *Portal) readTrustCookie(r *http.Request, account string) (browser, token wire.Secret) {
+	var t browserTrust
+	if p.unseal("trust\x00"+account, p.readCookie(r, trustCookieName(account)), &t) {
 		return wire.NewSecret(t.Browser), wire.NewSecret(t.Token)
 	}
 	return browser, token
 }
 
-func (p *Portal) keepTrust(w http.ResponseWriter, account string, browser wire.Secret, issued *wire.Issued) {
+func (p *Portal) setTrustCookie(w http.ResponseWriter, account string, browser wire.Secret, issued *wire.Issued) {
 	if issued != nil && !issued.BrowserToken.IsZero() {
-		t := trusted{browser.Reveal(), issued.BrowserToken.Reveal()}
-		p.setCookie(w, trustCookie(account), p.seal("trust\x00"+account, issued.ExpiresAt, t), time.Until(issued.ExpiresAt))
+		t := browserTrust{browser.Reveal(), issued.BrowserToken.Reveal()}
+		p.setCookie(w, trustCookieName(account), p.seal("trust\x00"+account, issued.ExpiresAt, t), time.Until(issued.ExpiresAt))
 	}
 }
 
@@ -44,7 +44,7 @@ func (p *Portal) trustBrowser(w http.ResponseWriter, r *http.Request, s step) {
 		p.Log.Warn("a browser doesn't become trusted", "account", s.Account, "error", err)
 		return
 	}
-	p.keepTrust(w, s.Account, q.Browser, answer.Issued)
+	p.setTrustCookie(w, s.Account, q.Browser, answer.Issued)
 }
 
 // browserName is what the owner reads in the list of browsers. None of the header's own text gets into it.

@@ -11,68 +11,68 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-func (p *Portal) vetoRoutes() {
-	p.linkForm("veto", p.veto, vetoPage)
-	p.form("/veto/text", p.vetoByText)
+func (p *Portal) addVetoRoutes() {
+	p.addLinkRoutes("veto", p.submitVeto, newVetoView)
+	p.handleForm("/veto/text", p.vetoByText)
 }
 
-func vetoPage(r *http.Request) view {
+func newVetoView(r *http.Request) view {
 	return view{Page: "veto", Title: "Stop a change to your account", Data: r.PostForm.Get("user")}
 }
 
-var textedToken = regexp.MustCompile(`\b[a-z2-7]{32}\b`)
+var textedTokenPattern = regexp.MustCompile(`\b[a-z2-7]{32}\b`)
 
 // findTextedToken finds the token in a text message, or one that was typed in groups. It is empty if there is none.
 func findTextedToken(text string) string {
 	text = strings.ToLower(text)
-	return cmp.Or(textedToken.FindString(text), textedToken.FindString(strings.Join(strings.Fields(text), "")))
+	return cmp.Or(textedTokenPattern.FindString(text), textedTokenPattern.FindString(strings.Join(strings.Fields(text), "")))
 }
 
 // vetoByText takes a name and the token of a text message, which has no link and doesn't name the account.
 func (p *Portal) vetoByText(w http.ResponseWriter, r *http.Request) {
-	name, token := p.typedName(r), findTextedToken(r.PostForm.Get("token"))
+	name, token := p.readUserName(r), findTextedToken(r.PostForm.Get("token"))
 	if name == "" || len(name) > maxName || token == "" {
-		again := vetoPage(r)
-		again.Status, again.Said = http.StatusBadRequest, complains("Type your name, and paste the message, or the 32 letters and digits at its end.")
-		p.show(w, r, again)
+		again := newVetoView(r)
+		again.Status, again.Said = http.StatusBadRequest, errorFlash("Type your name, and paste the message, or the 32 letters and digits at its end.")
+		p.renderPage(w, r, again)
 		return
 	}
 	r.PostForm.Del("key") // the person may correct the name, and send the same form again
-	p.chargeWrongLink(w, r, Link{name, wire.NewSecret(token)}, p.vetoForName)
+	p.handleLinkWithRateLimit(w, r, Link{name, wire.NewSecret(token)}, p.submitVetoForName)
 }
 
-// vetoForName is veto for a link that has a person's name in the place of their account. If the directory doesn't know the name, or
-// doesn't answer, the name may still be that of the account.
-func (p *Portal) vetoForName(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
+// submitVetoForName is submitVeto for a link that has a person's name in the place of their account. If the directory doesn't
+// know the name, or doesn't answer, the name may still be that of the account.
+func (p *Portal) submitVetoForName(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
 	if p.Directory != nil {
 		if person, err := p.Directory.Find(r.Context(), l.Account); err == nil {
 			account, _ := person.FindAccount(r.Context(), p.Cluster) // if the cluster fails, the veto says so
 			l.Account = cmp.Or(account, l.Account)
 		}
 	}
-	return p.veto(w, r, l)
+	return p.submitVeto(w, r, l)
 }
 
-func (p *Portal) veto(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
+func (p *Portal) submitVeto(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
 	answer, err := p.Cluster.Veto(web.Once(r), l.Account, wire.Veto{LinkToken: l.Token})
 	switch isWrong := client.IsRejection(err) || err == nil && answer.Outcome != wire.Done; {
 	case isWrong && r.PostForm.Has("token"):
-		again := vetoPage(r)
-		again.Status, again.Said = http.StatusForbidden, complains("Nothing was stopped. Check the name and the message. If both are right, "+
+		again := newVetoView(r)
+		again.Status, again.Said = http.StatusForbidden, errorFlash("Nothing was stopped. Check the name and the message. If both are right, "+
 			"the change was stopped already, or it is complete: ask for help now.")
-		p.show(w, r, again)
+		p.renderPage(w, r, again)
 		return true
 	case isWrong:
-		p.refuse(w, r, http.StatusForbidden, note{
+		p.showMessage(w, r, http.StatusForbidden, messagePage{
 			"This link no longer works",
 			"The change was stopped already, or it is complete. If you didn't ask for it, somebody else may have your account: ask for help now.",
 		})
 		return true
 	case err != nil:
-		p.fail(w, r, "stopping a change", err)
+		p.showCallError(w, r, "stopping a change", err)
 	default:
-		p.Log.Info("veto", "account", l.Account, "entry", answer.Entry, "address", address(r))
-		p.show(w, r, view{Page: "note", Title: "It is stopped", Data: "Somebody may have tried to take your account over. Change your password, " +
+		p.Log.Info("veto", "account", l.Account, "entry", answer.Entry, "address", clientAddress(r))
+		p.renderPage(w, r, view{Page: "note", Title: "It is stopped", Data: "Somebody may have tried to take your account over. Change your password, " +
 			"and report it. If it was a reset, the credentials that it removed don't come back: ask for a new reset if you can't sign in."})
 	}
 	return false

@@ -27,8 +27,8 @@ type Client struct {
 	LowerCase bool
 }
 
-// find returns the client with this secret, if the caller is in one of its networks. The error is for the log.
-func find(clients []Client, secret string, caller netip.Addr) (Client, error) {
+// authenticateClient returns the client with this secret, if the caller is in one of its networks. The error is for the log.
+func authenticateClient(clients []Client, secret string, caller netip.Addr) (Client, error) {
 	hash := sha256.Sum256([]byte(secret))
 	i := slices.IndexFunc(clients, func(c Client) bool { return subtle.ConstantTimeCompare(c.Secret[:], hash[:]) == 1 })
 	if i < 0 {

@@ -30,61 +30,61 @@ type Handler struct {
 	Clients []Client
 	Log     hclog.Logger // never gets a path, a secret or a pass
 
-	warned atomic.Int64 // the minute in which an unknown caller was last logged
+	lastWarningMinute atomic.Int64 // the minute in which an unknown caller was last logged
 }
 
 // askTimeout ends a call before the Java plugins give up, after 10 seconds.
 const askTimeout = 8 * time.Second
 
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	h.answer(w, r).write(w, time.Now())
+	h.handleRequest(w, r).write(w, time.Now())
 }
 
-func (h *Handler) answer(w http.ResponseWriter, r *http.Request) reply {
-	secret, call := route(r)
+func (h *Handler) handleRequest(w http.ResponseWriter, r *http.Request) reply {
+	secret, call := splitSecretAndCall(r)
 	caller, _ := netip.ParseAddrPort(r.RemoteAddr)
-	from, err := find(h.Clients, secret, caller.Addr())
+	from, err := authenticateClient(h.Clients, secret, caller.Addr())
 	if err != nil {
-		if minute := time.Now().Unix() / 60; h.warned.Swap(minute) != minute {
+		if minute := time.Now().Unix() / 60; h.lastWarningMinute.Swap(minute) != minute {
 			h.Log.Warn("a caller is refused; at most one is logged each minute", "caller", caller.Addr(), "why", err)
 		}
-		return failure(http.StatusForbidden, "The second-factor service doesn't know this caller. An administrator has to check the "+
+		return failureReply(http.StatusForbidden, "The second-factor service doesn't know this caller. An administrator has to check the "+
 			"secret in the plugin's URL, and the networks in the connector's configuration.")
 	}
 	x := exchange{cluster: h.Cluster, from: from, log: h.Log.With("service", from.Service, "caller", caller.Addr())}
 	switch r.Method + " " + call {
 	case "POST auth":
-		return reply{token: true}
+		return reply{isAuthToken: true}
 	case "GET validate/polltransaction":
 		return reply{pending: true}
 	case "POST validate/check", "POST validate/triggerchallenge":
 	default:
-		return failure(http.StatusNotFound, "The second-factor service takes only codes. An administrator has to turn off the plugin's "+
+		return failureReply(http.StatusNotFound, "The second-factor service takes only codes. An administrator has to turn off the plugin's "+
 			"passkeys, enrolment and offline codes.")
 	}
 	r.Body = http.MaxBytesReader(w, r.Body, maxBody)
 	if x.request, err = readRequest(r, from); err != nil {
 		x.log.Info("invalid", "why", err)
-		return failure(http.StatusBadRequest, "The second-factor service can't use this request: "+err.Error()+".")
+		return failureReply(http.StatusBadRequest, "The second-factor service can't use this request: "+err.Error()+".")
 	}
 	if x.transaction != "" {
 		var isOwn bool
 		if x.signIn, isOwn = from.openTransaction(x.account, x.transaction); !isOwn {
 			x.log.Warn(reject, "why", "the transaction id wasn't given out for this account")
-			return verdict(wire.Ended)
+			return replyToOutcome(wire.Ended)
 		}
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), askTimeout)
 	defer cancel()
 	if x.signIn == "" || call == "validate/triggerchallenge" {
-		return x.begin(ctx, "")
+		return x.beginSignIn(ctx, "")
 	}
-	return x.verify(ctx)
+	return x.verifyCode(ctx)
 }
 
-// route splits a path into the secret and the call. A path without a secret needs the header. Plugins add a call to their URL as
+// splitSecretAndCall splits a path into the secret and the call. A path without a secret needs the header. Plugins add a call to their URL as
 // it was typed, so slashes may be doubled.
-func route(r *http.Request) (secret, call string) {
+func splitSecretAndCall(r *http.Request) (secret, call string) {
 	parts := strings.FieldsFunc(r.URL.Path, func(c rune) bool { return c == '/' })
 	if len(parts) > 0 && len(parts[0]) >= MinSecret {
 		return parts[0], strings.Join(parts[1:], "/")
@@ -101,21 +101,21 @@ type exchange struct {
 	log     hclog.Logger
 }
 
-// begin begins a sign-in. The person reads preface before the question.
-func (x exchange) begin(ctx context.Context, preface string) reply {
+// beginSignIn begins a sign-in. The person reads preface before the question.
+func (x exchange) beginSignIn(ctx context.Context, preface string) reply {
 	signIn, text, err := x.cluster.AskForCodeAndReport(ctx, client.Prompt{Account: x.account, Service: x.from.Service, Address: x.address})
 	if err != nil {
-		return x.refused(err)
+		return x.replyToError(err)
 	}
 	if client.TakesNoCode(signIn) {
 		x.log.Info(reject, "why", "the account or its tenant takes only passkeys, or there is no such account", "entry", signIn.Entry)
 		return reply{authentication: reject, message: "Only a passkey signs this name in, and passkeys don't work here. Check the name, or ask your help desk."}
 	}
 	x.log.Info(challenge, "entry", signIn.Entry)
-	return reply{authentication: challenge, transaction: x.from.sealTransaction(x.account, signIn.ID), message: preface + question(signIn, text)}
+	return reply{authentication: challenge, transaction: x.from.sealTransaction(x.account, signIn.ID), message: preface + challengeText(signIn, text)}
 }
 
-func (x exchange) verify(ctx context.Context) reply {
+func (x exchange) verifyCode(ctx context.Context) reply {
 	proof, ok := typed.ParseProof(x.pass.Reveal())
 	if !ok { // it may be the password, so it doesn't leave the machine
 		x.log.Info(reject, "why", "the text is not a code")
@@ -124,17 +124,17 @@ func (x exchange) verify(ctx context.Context) reply {
 	proof.SignIn = x.signIn
 	answer, err := x.cluster.Verify(ctx, x.account, proof)
 	if err != nil {
-		return x.refused(err)
+		return x.replyToError(err)
 	}
-	if answer.Outcome == wire.Ended && x.timedOut(ctx) {
-		return x.begin(ctx, "That took too long. ")
+	if answer.Outcome == wire.Ended && x.hasSignInExpired(ctx) {
+		return x.beginSignIn(ctx, "That took too long. ")
 	}
 	if answer.Outcome == wire.Accepted && !client.AnswersPrompt(answer) {
 		answer.Outcome = wire.Ended
 	}
-	r, why := verdict(answer.Outcome), answer.Outcome
+	r, why := replyToOutcome(answer.Outcome), answer.Outcome
 	if why == wire.Wrong {
-		if _, err := x.cluster.GetAccount(ctx, x.account); notFound(err) { // only the log learns it
+		if _, err := x.cluster.GetAccount(ctx, x.account); isNotFound(err) { // only the log learns it
 			why = "no such account (see strip_domains, lower_case and double_encoded)"
 		}
 	}
@@ -142,27 +142,27 @@ func (x exchange) verify(ctx context.Context) reply {
 	return r
 }
 
-// timedOut tells a sign-in that was left open too long from one that was decided. Plugins keep a transaction_id until they get
+// hasSignInExpired tells a sign-in that was left open too long from one that was decided. Plugins keep a transaction_id until they get
 // another, so a person who comes back to the page needs a new one.
-func (x exchange) timedOut(ctx context.Context) bool {
+func (x exchange) hasSignInExpired(ctx context.Context) bool {
 	signIn, err := x.cluster.GetSignIn(ctx, x.account, x.signIn, wire.SignInQuery{})
-	return notFound(err) || err == nil && signIn.State == wire.SignInExpired
+	return isNotFound(err) || err == nil && signIn.State == wire.SignInExpired
 }
 
-func notFound(err error) bool {
+func isNotFound(err error) bool {
 	problem, is := errors.AsType[*wire.Problem](err)
 	return is && problem.Named("not-found")
 }
 
-// refused is the reply after an error of the client. It is a rejection only if the cluster has decided about the person.
-func (x exchange) refused(err error) reply {
+// replyToError is the reply after an error of the client. It is a rejection only if the cluster has decided about the person.
+func (x exchange) replyToError(err error) reply {
 	if problem, _ := errors.AsType[*wire.Problem](err); client.IsRejection(err) {
 		x.log.Info(reject, "why", problem.Title)
 		if problem.Named("limit") {
 			return reply{authentication: reject, message: "You have eight open sign-ins. Finish one, deny one on your device, or try again later."}
 		}
-		return verdict("")
+		return replyToOutcome("")
 	}
 	x.log.Error("the cluster could not be asked, or refuses this connector", "error", err)
-	return failure(http.StatusServiceUnavailable, "The second-factor service is not available. Try again in a minute, or ask your help desk.")
+	return failureReply(http.StatusServiceUnavailable, "The second-factor service is not available. Try again in a minute, or ask your help desk.")
 }

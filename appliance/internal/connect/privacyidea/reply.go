@@ -20,15 +20,15 @@ type reply struct {
 	authentication string // of a decision or a challenge
 	message        string // plugins show it to the person, so it has nothing of the request
 	transaction    string // the id of a challenge
-	token          bool   // it answers /auth
+	isAuthToken    bool   // it answers /auth
 	pending        bool   // it answers a poll: Allow alone finishes no sign-in, so there is nothing to wait for
 }
 
 // The values of result.authentication.
 const accept, reject, challenge = "ACCEPT", "REJECT", "CHALLENGE"
 
-// verdict is the reply to a verification. It is the only source of accept.
-func verdict(outcome string) reply {
+// replyToOutcome is the reply to a verification. It is the only source of accept.
+func replyToOutcome(outcome string) reply {
 	message := "You can't sign in. Ask your help desk."
 	switch outcome {
 	case wire.Accepted:
@@ -45,8 +45,8 @@ func verdict(outcome string) reply {
 	return reply{authentication: reject, message: message}
 }
 
-// question says where the code is, after client.AskForCodeAndReport.
-func question(x *wire.SignIn, text *wire.Answer) string {
+// challengeText says where the code is, after client.AskForCodeAndReport.
+func challengeText(x *wire.SignIn, text *wire.Answer) string {
 	const instead = " Enter the code of your authenticator or a backup code, or start again later. Messages for earlier sign-ins don't work here."
 	switch {
 	case client.AsksNoDevice(x):
@@ -65,7 +65,7 @@ func question(x *wire.SignIn, text *wire.Answer) string {
 	return "Enter the code of your authenticator, or the code that was sent to your phone."
 }
 
-func failure(status int, message string) reply { return reply{status: status, message: message} }
+func failureReply(status int, message string) reply { return reply{status: status, message: message} }
 
 // errorCodes are privacyIDEA's numbers for our failures. Its 904, an unknown user, is never sent: it would tell who has an account.
 var errorCodes = map[int]int{
@@ -74,9 +74,9 @@ var errorCodes = map[int]int{
 
 type object = map[string]any
 
-// body is the reply as JSON. Plugins let a person in for any true result.value, so a challenge has false where privacyIDEA has
+// jsonBody is the reply as JSON. Plugins let a person in for any true result.value, so a challenge has false where privacyIDEA has
 // the number of challenges.
-func (r reply) body(now time.Time) object {
+func (r reply) jsonBody(now time.Time) object {
 	result, detail := object{"status": true, "value": r.authentication == accept}, object{"message": r.message}
 	if r.authentication != "" {
 		result["authentication"] = r.authentication
@@ -84,8 +84,8 @@ func (r reply) body(now time.Time) object {
 	switch {
 	case r.status != 0:
 		result = object{"status": false, "error": object{"code": errorCodes[r.status], "message": r.message}}
-	case r.token:
-		result["value"] = object{"token": token(now), "role": "admin"} // the PHP client takes no other role
+	case r.isAuthToken:
+		result["value"] = object{"token": newUnsignedToken(now), "role": "admin"} // the PHP client takes no other role
 	case r.pending:
 		detail["challenge_status"] = "pending"
 	case r.authentication == challenge:
@@ -103,12 +103,12 @@ func (r reply) write(w http.ResponseWriter, now time.Time) {
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
 	w.WriteHeader(cmp.Or(r.status, http.StatusOK))
-	_ = json.NewEncoder(w).Encode(r.body(now))
+	_ = json.NewEncoder(w).Encode(r.jsonBody(now))
 }
 
-// token is an unsigned JWT (RFC 7519, Section 6) for plugins that insist on a service account. It opens nothing, and nobody checks
+// newUnsignedToken is an unsigned JWT (RFC 7519, Section 6) for plugins that insist on a service account. It opens nothing, and nobody checks
 // it: each call needs the client's secret. The Java client reads exp with standard base64, which is the same for these characters.
-func token(now time.Time) string {
+func newUnsignedToken(now time.Time) string {
 	encode := base64.RawURLEncoding.EncodeToString
 	return encode([]byte(`{"alg":"none"}`)) + "." + encode(fmt.Appendf(nil, `{"exp":%d}`, now.Add(24*time.Hour).Unix())) + "."
 }

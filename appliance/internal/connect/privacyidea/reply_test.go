@@ -29,7 +29,7 @@ func TestOnlyAcceptedGivesATrueValue(t *testing.T) {
 	field, _ := reflect.TypeFor[wire.Answer]().FieldByName("Outcome")
 	known := strings.Split(field.Tag.Get("enum"), ",")
 	check := func(t rapid.TB, outcome string) {
-		got, want := result(t, verdict(outcome), time.Unix(0, 0)), outcome == wire.Accepted
+		got, want := result(t, replyToOutcome(outcome), time.Unix(0, 0)), outcome == wire.Accepted
 		if got["value"] != want || (got["authentication"] == accept) != want {
 			t.Fatalf("the outcome %q gives %v", outcome, got)
 		}
@@ -50,7 +50,7 @@ func TestOnlyAcceptedGivesATrueValue(t *testing.T) {
 
 func TestAFailureHasACodeButNoValue(t *testing.T) {
 	for status := range errorCodes {
-		got := result(t, failure(status, "text"), time.Unix(0, 0))
+		got := result(t, failureReply(status, "text"), time.Unix(0, 0))
 		if code := got["error"].(map[string]any)["code"]; len(got) != 2 || got["status"] != false || code == 904.0 || code == 0.0 {
 			t.Errorf("status %d gives %v", status, got)
 		}
@@ -60,7 +60,7 @@ func TestAFailureHasACodeButNoValue(t *testing.T) {
 func TestTheTokenIsStandardBase64AtAnyTime(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		now := rapid.Int64Range(0, 1<<33).Draw(t, "now")
-		value := result(t, reply{token: true}, time.Unix(now, 0))["value"].(map[string]any)
+		value := result(t, reply{isAuthToken: true}, time.Unix(now, 0))["value"].(map[string]any)
 		payload, err := base64.RawStdEncoding.DecodeString(strings.Split(value["token"].(string), ".")[1])
 		var claims struct{ Exp int64 }
 		if err != nil || json.Unmarshal(payload, &claims) != nil || claims.Exp < now+3600 || value["role"] != "admin" {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// health says whether a provider works, judged by its last answers.
-type health struct {
+// providerHealth says whether a provider works, judged by its last answers.
+type providerHealth struct {
 	mu             sync.Mutex
 	failedAt       time.Time // of the last try, if it failed and the message was not the reason
 	refusedNumbers []uint64  // hashes of the numbers that the provider has refused since it last took a message
@@ -20,7 +20,7 @@ const maxRefusedNumbers = 5
 var numberSeed = maphash.MakeSeed()
 
 // recordAttempt reports whether the provider, and not the number, is to blame for a failure.
-func (h *health) recordAttempt(a attempt, number string) (hasFailed bool) {
+func (h *providerHealth) recordAttempt(a attempt, number string) (hasFailed bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if a.err == nil {
@@ -39,7 +39,7 @@ func (h *health) recordAttempt(a attempt, number string) (hasFailed bool) {
 	return true
 }
 
-func (h *health) hasFailedWithin(d time.Duration) bool {
+func (h *providerHealth) hasFailedWithin(d time.Duration) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return time.Since(h.failedAt) < d

@@ -28,8 +28,9 @@ func (c Countries) Check() error {
 	return nil
 }
 
-// admit goes by the numbering plans and not by prefix: +1 is also Jamaica, and +7 is also Kazakhstan.
-func (c Countries) admit(number string) (country string, ok bool) {
+// checkNumber returns a number's country, and whether it is allowed. It goes by the numbering plans and not by prefix: +1 is
+// also Jamaica, and +7 is also Kazakhstan.
+func (c Countries) checkNumber(number string) (country string, ok bool) {
 	if parsed, err := phonenumbers.Parse(number, ""); err == nil {
 		country = phonenumbers.GetRegionCodeForNumber(parsed)
 	}
@@ -57,12 +58,12 @@ const maxBuckets = 100_000
 
 // limiter has token buckets, each as the time at which it is full again. It keeps no numbers.
 type limiter struct {
-	seed maphash.Seed
-	mu   sync.Mutex
-	full map[uint64]time.Time
+	seed   maphash.Seed
+	mu     sync.Mutex
+	fullAt map[uint64]time.Time
 }
 
-func newLimiter() *limiter { return &limiter{seed: maphash.MakeSeed(), full: map[uint64]time.Time{}} }
+func newLimiter() *limiter { return &limiter{seed: maphash.MakeSeed(), fullAt: map[uint64]time.Time{}} }
 
 // charge takes a token from each bucket, or from none.
 func (l *limiter) charge(buckets ...bucket) bool {
@@ -71,18 +72,18 @@ func (l *limiter) charge(buckets ...bucket) bool {
 	now, next := time.Now(), map[uint64]time.Time{}
 	for _, b := range buckets {
 		key, full := maphash.Comparable(l.seed, b.key), now
-		if l.full[key].After(now) {
-			full = l.full[key]
+		if l.fullAt[key].After(now) {
+			full = l.fullAt[key]
 		}
 		if next[key] = full.Add(time.Hour / time.Duration(b.perHour)); next[key].Sub(now) > time.Hour {
 			return false
 		}
 	}
 	// Forget the fullest buckets first. Refusing new numbers would lock everybody out.
-	for ahead := time.Duration(0); len(l.full) >= maxBuckets || ahead > 0 && len(l.full) > maxBuckets*9/10; ahead += 5 * time.Minute {
-		maps.DeleteFunc(l.full, func(_ uint64, full time.Time) bool { return full.Sub(now) <= ahead })
+	for ahead := time.Duration(0); len(l.fullAt) >= maxBuckets || ahead > 0 && len(l.fullAt) > maxBuckets*9/10; ahead += 5 * time.Minute {
+		maps.DeleteFunc(l.fullAt, func(_ uint64, full time.Time) bool { return full.Sub(now) <= ahead })
 	}
-	maps.Copy(l.full, next)
+	maps.Copy(l.fullAt, next)
 	return true
 }
 
@@ -90,8 +91,8 @@ func (l *limiter) refund(buckets ...bucket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, b := range buckets {
-		if key := maphash.Comparable(l.seed, b.key); !l.full[key].IsZero() {
-			l.full[key] = l.full[key].Add(-time.Hour / time.Duration(b.perHour))
+		if key := maphash.Comparable(l.seed, b.key); !l.fullAt[key].IsZero() {
+			l.fullAt[key] = l.fullAt[key].Add(-time.Hour / time.Duration(b.perHour))
 		}
 	}
 }

@@ -62,8 +62,8 @@ func TestTotalLimitPostponesAndRefills(t *testing.T) {
 	}
 	expect(t, g, notice("reset.started", number), sent)
 
-	for key, full := range g.totals.full { // a third of an hour passes
-		g.totals.full[key] = full.Add(-20 * time.Minute)
+	for key, full := range g.totals.fullAt { // a third of an hour passes
+		g.totals.fullAt[key] = full.Add(-20 * time.Minute)
 	}
 	expect(t, g, late, sent, overTotal)
 }

@@ -30,7 +30,7 @@ type Provider struct {
 	Password wire.Secret
 	Requests map[string]Request // by channel
 
-	health health
+	health providerHealth
 }
 
 // Request is the template of an HTTP request.
@@ -49,20 +49,20 @@ const (
 
 // Check says what is wrong with the template for a channel.
 func (p *Provider) Check(channel string) error {
-	_, err := p.request(sample(channel, "+12025550123"))
+	_, err := p.buildRequest(newTestMessage(channel, "+12025550123"))
 	return err
 }
 
-func sample(channel, to string) wire.MessageData {
+func newTestMessage(channel, to string) wire.MessageData {
 	return wire.MessageData{
 		Channel: channel, To: wire.NewSecret(to), ExpiresAt: time.Now().Add(10 * time.Minute),
 		Text: wire.NewSecret("This is a test of Strongroom's text messages."), Digits: wire.NewSecret("1 2 3 4 5 6"),
 	}
 }
 
-func (p *Provider) filler(m wire.MessageData) (f *filler, content string) {
+func (p *Provider) newTemplateFiller(m wire.MessageData) (f *templateFiller, content string) {
 	validity := min(max(time.Until(m.ExpiresAt), time.Second), maxValidity)
-	f = &filler{used: map[string]bool{}, values: map[string]string{
+	f = &templateFiller{used: map[string]bool{}, values: map[string]string{
 		"{to}": m.To.Reveal(), "{to_digits}": strings.TrimPrefix(m.To.Reveal(), "+"),
 		"{seconds}": strconv.Itoa(int(validity.Seconds())), "{minutes}": strconv.Itoa(int(math.Ceil(validity.Minutes()))),
 	}}
@@ -78,10 +78,10 @@ func (p *Provider) filler(m wire.MessageData) (f *filler, content string) {
 	return f, "{text}"
 }
 
-func (p *Provider) request(m wire.MessageData) (*http.Request, error) {
+func (p *Provider) buildRequest(m wire.MessageData) (*http.Request, error) {
 	t := p.Requests[m.Channel]
-	f, content := p.filler(m)
-	method, address, body, mediaType := cmp.Or(t.Method, http.MethodPost), f.url(t.URL), "", ""
+	f, content := p.newTemplateFiller(m)
+	method, address, body, mediaType := cmp.Or(t.Method, http.MethodPost), f.fillURL(t.URL), "", ""
 	key := "url"
 	switch {
 	case f.err != nil:
@@ -91,19 +91,19 @@ func (p *Provider) request(m wire.MessageData) (*http.Request, error) {
 		return nil, errors.New("body: goes neither with form nor with GET")
 	case t.Body != "":
 		key = "body"
-		body, mediaType = f.document(t.Body)
+		body, mediaType = f.fillDocument(t.Body)
 	case len(t.Form) > 0 && method != http.MethodGet:
-		key, body, mediaType = "form", f.form(t.Form), "application/x-www-form-urlencoded"
+		key, body, mediaType = "form", f.fillForm(t.Form), "application/x-www-form-urlencoded"
 	case len(t.Form) > 0 && strings.Contains(address, "?"):
-		key, address = "form", address+"&"+f.form(t.Form)
+		key, address = "form", address+"&"+f.fillForm(t.Form)
 	case len(t.Form) > 0:
-		key, address = "form", address+"?"+f.form(t.Form)
+		key, address = "form", address+"?"+f.fillForm(t.Form)
 	}
 	if f.err != nil {
 		return nil, fmt.Errorf("%s: %w", key, f.err)
 	}
 	r, err := http.NewRequest(method, address, strings.NewReader(body))
-	if err != nil || r.URL.Hostname() == "" || r.URL.User != nil || r.URL.Scheme != "https" && !plainOnLoopback(r) {
+	if err != nil || r.URL.Hostname() == "" || r.URL.User != nil || r.URL.Scheme != "https" && !isHTTPOnLoopback(r) {
 		return nil, errors.New("url: must be https://HOST/..., without a user; http is only for a loopback address or localhost")
 	}
 	if !f.used["{to}"] && !f.used["{to_digits}"] || !f.used[content] {
@@ -118,9 +118,9 @@ func (p *Provider) request(m wire.MessageData) (*http.Request, error) {
 	}
 	delete(f.values, "{text}") // a header has no escape for its line breaks
 	for name, value := range t.Headers {
-		value = f.replace(value, verbatim)
-		if !headerName.MatchString(name) || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r == 0x7f }) {
-			f.refuse("a name may have letters, digits, - and _, and a value must be one line")
+		value = f.replacePlaceholders(value, verbatim)
+		if !headerNamePattern.MatchString(name) || strings.ContainsFunc(value, func(r rune) bool { return r < ' ' || r == 0x7f }) {
+			f.recordError("a name may have letters, digits, - and _, and a value must be one line")
 		}
 		r.Header.Set(name, value)
 	}
@@ -130,9 +130,9 @@ func (p *Provider) request(m wire.MessageData) (*http.Request, error) {
 	return r, nil
 }
 
-var headerName = regexp.MustCompile(`^[\w-]+$`)
+var headerNamePattern = regexp.MustCompile(`^[\w-]+$`)
 
-func plainOnLoopback(r *http.Request) bool {
+func isHTTPOnLoopback(r *http.Request) bool {
 	at, _ := netip.ParseAddr(r.URL.Hostname())
 	return r.URL.Scheme == "http" && (at.IsLoopback() || r.URL.Hostname() == "localhost")
 }
@@ -149,10 +149,10 @@ func newTransport() *http.Transport {
 
 // attempt is how a request to a provider went.
 type attempt struct {
-	err    error  // has no secret in it
-	unsure bool   // it failed, but the message may have been sent
-	status int    // 0: no answer
-	answer []byte // not for logs: it may quote the request
+	err            error  // has no secret in it
+	mayHaveArrived bool   // it failed, but the message may have been sent
+	status         int    // 0: no answer
+	answer         []byte // not for logs: it may quote the request
 }
 
 // isRefusal reports whether the provider has understood the request, and won't send this message. The reason may be the number, or the
@@ -175,7 +175,7 @@ func (a attempt) errorCode() int {
 }
 
 func (p *Provider) send(ctx context.Context, via http.RoundTripper, m wire.MessageData) (a attempt) {
-	r, err := p.request(m)
+	r, err := p.buildRequest(m)
 	if err != nil {
 		return attempt{err: err}
 	}
@@ -184,7 +184,7 @@ func (p *Provider) send(ctx context.Context, via http.RoundTripper, m wire.Messa
 		WroteHeaders: func() { wrote.Store(true) },
 	})))
 	if err != nil {
-		return attempt{err: withoutContent(err), unsure: wrote.Load()}
+		return attempt{err: redactError(err), mayHaveArrived: wrote.Load()}
 	}
 	defer answer.Body.Close()
 	a.status = answer.StatusCode
@@ -193,18 +193,18 @@ func (p *Provider) send(ctx context.Context, via http.RoundTripper, m wire.Messa
 	case a.status/100 == 3:
 		a.err = fmt.Errorf("it answers %d, and redirects aren't followed; give the final url", a.status)
 	case a.status/100 != 2:
-		a.err, a.unsure = fmt.Errorf("it answers %d %s", a.status, http.StatusText(a.status)), a.status == http.StatusGatewayTimeout
+		a.err, a.mayHaveArrived = fmt.Errorf("it answers %d %s", a.status, http.StatusText(a.status)), a.status == http.StatusGatewayTimeout
 		if code := a.errorCode(); code != 0 {
 			a.err = fmt.Errorf("%w, with the error code %d", a.err, code)
 		}
 	case success != nil && !success.Match(a.answer):
-		a.err, a.unsure = fmt.Errorf("it answers %d, but the body doesn't match the pattern in success", a.status), true
+		a.err, a.mayHaveArrived = fmt.Errorf("it answers %d, but the body doesn't match the pattern in success", a.status), true
 	}
 	return a
 }
 
-// withoutContent keeps only errors that can't quote what was sent or received.
-func withoutContent(err error) error {
+// redactError keeps only errors that can't quote what was sent or received.
+func redactError(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return errors.New("it didn't answer in time")
 	} else if network, is := errors.AsType[*net.OpError](err); is {

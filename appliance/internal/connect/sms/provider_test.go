@@ -88,9 +88,9 @@ func TestRefusedMessageIsGivenUp(t *testing.T) {
 func TestMinutesAreRoundedUp(t *testing.T) {
 	p := &Provider{Requests: map[string]Request{"text": {URL: "https://sms.example/?to={to}&text={text}&validity={minutes}"}}}
 	for left, want := range map[time.Duration]string{0: "1", 59 * time.Second: "1", 10 * time.Minute: "10", 24 * time.Hour: "240"} {
-		m := sample("text", number)
+		m := newTestMessage("text", number)
 		m.ExpiresAt = time.Now().Add(left)
-		r, err := p.request(m)
+		r, err := p.buildRequest(m)
 		if err != nil {
 			t.Fatal(err)
 		}

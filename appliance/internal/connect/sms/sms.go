@@ -44,13 +44,13 @@ const (
 	sendTimeout = 13 * time.Second
 	// accountsPerNumber times PerHour is the limit of a number. So one stranger who adds it to an account can't use it up.
 	accountsPerNumber = 3
-	// unsurePerHour bounds the tries of a message that may have arrived. Otherwise a slow provider would send it again and again.
-	unsurePerHour = 3
+	// maxUnsureTriesPerHour bounds the tries of a message that may have arrived. Otherwise a slow provider would send it again and again.
+	maxUnsureTriesPerHour = 3
 	// maxRefusals is the number of tries, each refused by all providers, after which a message is given up. Otherwise the cluster would
 	// repeat a notice to a blocked number for a day.
 	maxRefusals = 5
 
-	lastFor    = time.Minute      // a provider that failed is tried last for so long
+	tryLastFor = time.Minute      // a provider that failed is tried last for so long
 	unreadyFor = 10 * time.Minute // longer than a node waits between two tries
 )
 
@@ -111,8 +111,8 @@ func (g *Gateway) Take(ctx context.Context, body []byte) error {
 
 func (g *Gateway) deliver(ctx context.Context, message wire.Message) (outcome string) {
 	m, isCode := message.Data, message.Type == wire.NoticeCodeSend
-	number, providers := m.To.Reveal(), g.offering(m.Channel)
-	country, admitted := g.Countries.admit(number)
+	number, providers := m.To.Reveal(), g.providersForChannel(m.Channel)
+	country, admitted := g.Countries.checkNumber(number)
 	log := g.Log.With("account", m.Account, "type", message.Type, "channel", m.Channel, "country", country)
 	// Notices have a bucket for each kind, so that neither codes nor harmless notices can crowd out a warning.
 	limits := []bucket{{[4]string{message.Type, number, m.Account, m.About}, g.PerHour}}
@@ -151,7 +151,7 @@ func (g *Gateway) sendWithinTotal(ctx context.Context, message wire.Message, pro
 	m := message.Data
 	content := m.Text.Reveal() + m.Digits.Reveal()
 	total := bucket{[4]string{message.Type, m.About}, g.TotalPerHour}
-	tries := bucket{[4]string{m.Account, m.To.Reveal(), content, message.Timestamp.String()}, unsurePerHour}
+	tries := bucket{[4]string{m.Account, m.To.Reveal(), content, message.Timestamp.String()}, maxUnsureTriesPerHour}
 	repeats := bucket{[4]string{m.Account, m.To.Reveal(), content, "refused " + message.Timestamp.String()}, maxRefusals - 1}
 	if !g.totals.charge(total) {
 		log.Error("postponed: the connector has sent too many messages (total_per_hour); look for fraud, or raise the limit")
@@ -162,7 +162,7 @@ func (g *Gateway) sendWithinTotal(ctx context.Context, message wire.Message, pro
 		log.Warn("postponed: earlier tries may have arrived")
 		return postponed
 	}
-	result := g.send(ctx, providers, m, log)
+	result := g.sendWithFailover(ctx, providers, m, log)
 	if result == taken {
 		g.limits.refund(tries)
 		return sent
@@ -178,11 +178,11 @@ func (g *Gateway) sendWithinTotal(ctx context.Context, message wire.Message, pro
 	return failed
 }
 
-// offering lists the providers of a channel. Those that have just failed come last.
-func (g *Gateway) offering(channel string) []*Provider {
+// providersForChannel lists the providers of a channel. Those that have just failed come last.
+func (g *Gateway) providersForChannel(channel string) []*Provider {
 	var first, last []*Provider
 	for _, p := range g.Providers {
-		if _, offers := p.Requests[channel]; offers && p.health.hasFailedWithin(lastFor) {
+		if _, offers := p.Requests[channel]; offers && p.health.hasFailedWithin(tryLastFor) {
 			last = append(last, p)
 		} else if offers {
 			first = append(first, p)
@@ -201,8 +201,8 @@ const (
 	refusedByAll // and each of them works for other numbers, as far as is known
 )
 
-// send tries one provider after the other. Each gets an equal share of the time that is left.
-func (g *Gateway) send(ctx context.Context, providers []*Provider, m wire.MessageData, log hclog.Logger) sendResult {
+// sendWithFailover tries one provider after the other. Each gets an equal share of the time that is left.
+func (g *Gateway) sendWithFailover(ctx context.Context, providers []*Provider, m wire.MessageData, log hclog.Logger) sendResult {
 	end, result := time.Now().Add(g.timeout), refusedByAll
 	for i, p := range providers {
 		ctx, cancel := context.WithTimeout(ctx, time.Until(end)/time.Duration(len(providers)-i))
@@ -216,7 +216,7 @@ func (g *Gateway) send(ctx context.Context, providers []*Provider, m wire.Messag
 		}
 		g.attempts.WithLabelValues(p.Name, failed).Inc()
 		log.Warn("not sent", "provider", p.Name, "error", a.err)
-		if a.unsure {
+		if a.mayHaveArrived {
 			result = maybeTaken
 		} else if hasFailed && result == refusedByAll {
 			result = notTaken

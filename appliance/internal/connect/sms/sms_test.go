@@ -60,7 +60,7 @@ func gateway(t *testing.T, providers ...*Provider) *Gateway {
 }
 
 func codeFor(account, to string) wire.Message {
-	m := wire.Message{Type: wire.NoticeCodeSend, Timestamp: time.Now(), Data: sample("text", to)}
+	m := wire.Message{Type: wire.NoticeCodeSend, Timestamp: time.Now(), Data: newTestMessage("text", to)}
 	m.Data.Account, m.Data.Text = account, wire.NewSecret(code+" is your code")
 	return m
 }
@@ -96,7 +96,7 @@ func TestGatewayFallsBack(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			first, tried := provider(t, h)
-			first.Requests["text"] = Request{URL: first.Requests["text"].URL, Success: headerName}
+			first.Requests["text"] = Request{URL: first.Requests["text"].URL, Success: headerNamePattern}
 			second, got := provider(t, takes)
 			g := gateway(t, first, second)
 			g.timeout = 3 * time.Second
@@ -217,8 +217,8 @@ func TestLimiterRefillsAndIsBounded(t *testing.T) {
 		for i := range maxBuckets + 10 {
 			l.charge(bucket{[4]string{fmt.Sprint(i)}, 7})
 		}
-		if len(l.full) > maxBuckets || l.charge(b) {
-			t.Errorf("there are %d buckets, or a flood has refilled the empty one", len(l.full))
+		if len(l.fullAt) > maxBuckets || l.charge(b) {
+			t.Errorf("there are %d buckets, or a flood has refilled the empty one", len(l.fullAt))
 		}
 		time.Sleep(time.Hour / 7)
 		if !l.charge(b) || l.charge(b) {

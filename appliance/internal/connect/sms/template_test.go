@@ -18,7 +18,7 @@ func FuzzTemplate(f *testing.F) {
 		if strings.ContainsFunc(text, func(r rune) bool { return r < ' ' && r != '\n' || r >= 0xfffd || r == '•' }) {
 			return // XML can't have these
 		}
-		m := sample("text", "+12025550123")
+		m := newTestMessage("text", "+12025550123")
 		m.Text = wire.NewSecret(text)
 		const say = `<Say a='{text}'>{text}</Say>`
 		fromXML := func(s string) string {
@@ -59,7 +59,7 @@ func FuzzTemplate(f *testing.F) {
 			"XML":            {Request{Body: say}, steps{fromXML}},
 		} {
 			c.URL = "https://sms.example/{to}" + c.URL
-			r, err := (&Provider{Password: wire.NewSecret(password), Requests: map[string]Request{"text": c.Request}}).request(m)
+			r, err := (&Provider{Password: wire.NewSecret(password), Requests: map[string]Request{"text": c.Request}}).buildRequest(m)
 			if err != nil {
 				t.Fatalf("%s: %v", name, err)
 			}

@@ -11,16 +11,16 @@ import (
 )
 
 var (
-	e164  = regexp.MustCompile(`^\+[1-9][0-9]{6,14}$`)
-	words = regexp.MustCompile(`[A-Za-z0-9]+`)
+	e164        = regexp.MustCompile(`^\+[1-9][0-9]{6,14}$`)
+	wordPattern = regexp.MustCompile(`[A-Za-z0-9]+`)
 )
 
 // Test sends a message without a real code through each provider of a channel, and reports each result.
 func (g *Gateway) Test(ctx context.Context, channel, to string, report func(line string)) error {
-	providers := g.offering(channel)
+	providers := g.providersForChannel(channel)
 	if !e164.MatchString(to) {
 		return errors.New("the number must be + and the country code, and digits only, such as +12025550123")
-	} else if country, ok := g.Countries.admit(to); !ok {
+	} else if country, ok := g.Countries.checkNumber(to); !ok {
 		return fmt.Errorf("the number's country %q is not in countries, so it gets no codes", country)
 	} else if isPremiumRate(to) {
 		return errors.New("the number is a premium-rate or shared-cost number, so it gets no messages")
@@ -30,7 +30,7 @@ func (g *Gateway) Test(ctx context.Context, channel, to string, report func(line
 	var problems []error
 	for _, p := range providers {
 		ctx, cancel := context.WithTimeout(ctx, g.timeout/time.Duration(len(providers)))
-		a := p.send(ctx, g.transport, sample(channel, to))
+		a := p.send(ctx, g.transport, newTestMessage(channel, to))
 		cancel()
 		if a.err == nil {
 			report(p.Name + ": taken")
@@ -38,7 +38,7 @@ func (g *Gateway) Test(ctx context.Context, channel, to string, report func(line
 		}
 		// An answer may quote the password in any escaping, and letters and digits stay the same in all of them.
 		answer, password := string(a.answer), p.Password.Reveal()
-		for _, word := range words.FindAllString(base64.StdEncoding.EncodeToString([]byte(p.User+":"+password))+" "+password, -1) {
+		for _, word := range wordPattern.FindAllString(base64.StdEncoding.EncodeToString([]byte(p.User+":"+password))+" "+password, -1) {
 			answer = strings.ReplaceAll(answer, word, "*")
 		}
 		if answer != "" {

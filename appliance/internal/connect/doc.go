@@ -1,0 +1,26 @@
+// Package connect runs the connectors: services between other software and the cluster. It reads their configurations, keeps their
+// client keys renewed, and answers monitoring. The protocols are in other packages.
+//
+// Each connector has a file with its [Connector] and its settings, and an example of its configuration:
+//
+//	radius.go       RADIUS, for VPN gateways                api/radius
+//	lemonldap.go    the second factor of LemonLDAP::NG      api/lemonldap
+//	siem.go         the key-usage log, sent to a SIEM       api/siem
+//	portal.go       enrolment and self-service pages        ./portal
+//	privacyidea.go  the plugins of privacyIDEA              ./privacyidea
+//	sms.go          text messages and calls                 ./sms
+//
+// Three tables of a configuration have a file of their own:
+//
+//	ldap.go  [ldap], for RADIUS and the portal  ./directory
+//	mail.go  [smtp], for the portal             ./mail
+//	oidc.go  [oidc], for the portal             ./oidc
+//
+// All connectors share the rest:
+//
+//	connector.go  what a connector is, and the settings of a client
+//	service.go    checks and runs a connector, and renews its key
+//	listener*.go  HTTP with TLS or on loopback, behind proxies
+//	loopback.go   HTTP on loopback, also for the console
+//	monitor*.go   metrics and health checks
+package connect
