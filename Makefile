@@ -25,6 +25,7 @@ OUTAGES   ?= 20
 INTEROP   ?= 100000
 RACK      ?= run
 HARDWARE  ?=
+BASE      ?= HEAD
 TOOL      := go tool -modfile=tests/tools/go.mod
 
 .PHONY: help
@@ -84,6 +85,13 @@ RACE_FRONTDOOR = -skip '$(if $(findstring -run,$(TESTFLAGS)),,$(LONG)|)TestRando
 quick: install-test go-version ## Run the tests that need no running nodes, without the race detector
 	$(GOTEST) -short $(TESTFLAGS) $(filter-out $(RACKS) $(SLOW),$(TESTED))
 
+# The packages in RACKS link nearly everything, and take minutes. So they run only if their own files have changed.
+.PHONY: changed
+changed: install-test go-version ## Run the tests of the packages that depend on what has changed since BASE (default: the last commit)
+	@changed=$$(.ci/changed-packages $(BASE) $(RACKS)); \
+		packages=$$(grep -Fx $(addprefix -e ,$(TESTED)) <<<"$$changed") || { echo "No test depends on the changes since $(BASE)."; exit; }; \
+		$(GOTEST) $(TESTFLAGS) $$packages
+
 # Nodes are built with failpoints. The tests with and without the race detector run in parallel, because both often wait.
 # tests/primes has SoftHSM make RSA keys faster. It is built outside the checkout, where tests that run as another user can read it.
 .PHONY: test
@@ -93,8 +101,10 @@ test: install-test go-version ## Also run the tests with real nodes, and those o
 		gcc -O2 -Wall -shared -fPIC -Wl,-z,lazy -o "$$dir/primes.so" tests/primes/primes.c; \
 		export LD_PRELOAD=$$dir/primes.so STRONGROOM_BINARY=$(CURDIR)/bin/test/strongroom; failed=0; \
 		$(GOTEST) -p 2 $(RACE) $(TESTFLAGS) $(RACE_FRONTDOOR) $(RACED) >bin/test/raced.log 2>&1 & \
-		$(GOTEST) $(TESTFLAGS) $(RACKS) $(filter-out $(RACKS) $(RACED),$(TESTED)) || failed=1; \
-		wait $$! || failed=1; cat bin/test/raced.log; exit $$failed
+		$(GOTEST) $(TESTFLAGS) $(RACKS) $(filter-out $(RACKS) $(RACED),$(TESTED)) | tee bin/test/plain.log || failed=1; \
+		wait $$! || failed=1; cat bin/test/raced.log; echo "The slowest packages:"; \
+		awk -F '\t' '/^(ok|FAIL) *\t/ && $$3 ~ /^[0-9.]+s/ { printf "%6.0f s  %s\n", $$3, $$2 }' bin/test/{plain,raced}.log | sort -rn | sed -n 1,8p; \
+		exit $$failed
 
 .PHONY: long
 long: install-test go-version ## Run all tests and their nodes under the race detector, with all that random tests can try; takes an hour
