@@ -8,11 +8,11 @@ import (
 	"time"
 )
 
-// endless is RFC 5280's date for "no well-defined expiration".
-var endless = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
+// noExpiry is RFC 5280's date for "no well-defined expiration".
+var noExpiry = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 
-// certificatesOf reads PEM, and skips whatever is no certificate.
-func certificatesOf(text []byte) (all []*x509.Certificate) {
+// parseCertificates reads PEM, and skips each block that isn't a certificate.
+func parseCertificates(text []byte) (all []*x509.Certificate) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 			all = append(all, c)
@@ -21,31 +21,31 @@ func certificatesOf(text []byte) (all []*x509.Certificate) {
 	return all
 }
 
-// rootsOf trusts the certificates of an authority.pem; nil if it has none. Their expiry is ignored: the authority's key lasts
-// as long as its cluster, and operators never renew the file that they have copied.
-func rootsOf(authority []byte) *x509.CertPool {
-	all := certificatesOf(authority)
+// parseRootPool returns a pool with the certificates of an authority.pem, or nil if it has none. Their expiry is ignored: the
+// authority's key lasts as long as its cluster, and operators never renew the file that they have copied.
+func parseRootPool(authority []byte) *x509.CertPool {
+	all := parseCertificates(authority)
 	if len(all) == 0 {
 		return nil
 	}
 	roots := x509.NewCertPool()
 	for _, c := range all {
-		c.NotAfter = endless
+		c.NotAfter = noExpiry
 		roots.AddCert(c)
 	}
 	return roots
 }
 
-// withRenewal appends to an authority.pem the first offered certificate that renews one in it, for other programs that read
+// appendRenewedAuthority appends to an authority.pem the first offered certificate that renews one in it, for other programs that read
 // the file. A node can neither add a key nor take a certificate away.
-func withRenewal(kept, offered []byte) []byte {
-	known := certificatesOf(kept)
-	for _, next := range certificatesOf(offered) {
+func appendRenewedAuthority(kept, offered []byte) []byte {
+	known := parseCertificates(kept)
+	for _, next := range parseCertificates(offered) {
 		same := slices.DeleteFunc(slices.Clone(known), func(c *x509.Certificate) bool {
 			return !bytes.Equal(c.RawSubject, next.RawSubject) || !bytes.Equal(c.RawSubjectPublicKeyInfo, next.RawSubjectPublicKeyInfo)
 		})
-		renewed := slices.ContainsFunc(same, func(c *x509.Certificate) bool { return c.NotAfter.Equal(endless) })
-		if len(same) == 0 || renewed || !next.NotAfter.Equal(endless) || next.CheckSignatureFrom(same[0]) != nil {
+		renewed := slices.ContainsFunc(same, func(c *x509.Certificate) bool { return c.NotAfter.Equal(noExpiry) })
+		if len(same) == 0 || renewed || !next.NotAfter.Equal(noExpiry) || next.CheckSignatureFrom(same[0]) != nil {
 			continue
 		}
 		if !bytes.HasSuffix(kept, []byte("\n")) {

@@ -15,38 +15,38 @@ import (
 // Backup writes a backup. from is the index of its first log entry: 0, or the end of an earlier backup. After an error, what was
 // written is not a complete backup.
 func (c *Client) Backup(ctx context.Context, from int64, to io.Writer) error {
-	nodes, healing := &c.nodes, c.healing()
-	for r := nodes.rounds(); ; {
-		at, addr := r.next()
-		err := c.download(ctx, addr, "/v1/backup?from="+strconv.FormatInt(from, 10), to)
+	nodes, healing := &c.nodes, c.newKeyRefusalRetry()
+	for r := nodes.newFailover(); ; {
+		at, addr := r.nextNode()
+		err := c.downloadBackup(ctx, addr, "/v1/backup?from="+strconv.FormatInt(from, 10), to)
 		failure, again := err.(*attemptError)
 		if !again {
-			if again, err = healing.after(ctx, err); !again {
+			if again, err = healing.renewIfRefused(ctx, err); !again {
 				return err
 			}
-			r = nodes.rounds()
+			r = nodes.newFailover()
 			continue
 		}
-		nodes.failed(at, failure.retryAfter, time.Now())
-		if !r.goOn(ctx, failure.hopeless) {
-			return gaveUp(nil, failure.err, ctx.Err())
+		nodes.markFailed(at, failure.retryAfter, time.Now())
+		if !r.waitForRetry(ctx, failure.permanent) {
+			return exhaustedError(nil, failure.err, ctx.Err())
 		}
 	}
 }
 
-func (c *Client) download(ctx context.Context, addr, path string, to io.Writer) error {
+func (c *Client) downloadBackup(ctx context.Context, addr, path string, to io.Writer) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+addr+path, nil)
 	if err != nil {
 		return err
 	}
 	answer, err := c.http.Do(r)
 	if err != nil {
-		return notAsked(addr, err)
+		return transportError(addr, err)
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
 		body, _ := io.ReadAll(io.LimitReader(answer.Body, maxEventData))
-		return decision(addr, answer, body)
+		return parseProblem(addr, answer, body)
 	}
 	sum := sha256.New()
 	if _, err := io.Copy(io.MultiWriter(to, sum), answer.Body); err != nil {

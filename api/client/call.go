@@ -22,17 +22,17 @@ import (
 const maxAnswer = 64 << 20
 
 type call struct {
-	method, path string        // path with its query, escaped
-	body         []byte        // nil: none
-	keyed        bool          // it has an Idempotency-Key, so that a repetition has no second effect
-	once         bool          // a repetition would have a second effect
-	patience     time.Duration // how long a node may wait before it answers
+	method, path      string        // path with its query, escaped
+	body              []byte        // nil: none
+	hasIdempotencyKey bool          // it has an Idempotency-Key, so that a repetition has no second effect
+	unsafeToRepeat    bool          // a repetition would have a second effect
+	extraWait         time.Duration // how long a node may wait before it answers
 }
 
-// receiptTime is how long a node waits for the checkpoint of a receipt.
-const receiptTime = 3 * time.Second
+// receiptWait is how long a node waits for the checkpoint of a receipt.
+const receiptWait = 3 * time.Second
 
-// ask is do for operations whose answer is an A, a type of package wire.
+// ask calls an operation, and decodes its answer into an A, a type of package wire.
 func ask[A any](ctx context.Context, c *Client, method, path string, request any, variables ...string) (*A, error) {
 	answer := new(A)
 	if err := c.do(ctx, method, path, request, answer, variables...); err != nil {
@@ -41,7 +41,7 @@ func ask[A any](ctx context.Context, c *Client, method, path string, request any
 	return answer, nil
 }
 
-// askText is do for operations whose answer is a text.
+// askText calls an operation whose answer is a text.
 func askText(ctx context.Context, c *Client, method, path string, request any, variables ...string) ([]byte, error) {
 	var answer []byte
 	err := c.do(ctx, method, path, request, &answer, variables...)
@@ -55,7 +55,7 @@ func (c *Client) do(ctx context.Context, method, path string, request, answer an
 		return fmt.Errorf("%s %s: %w", method, path, err)
 	}
 	defer clear(k.body)
-	raw, err := c.send(ctx, k)
+	raw, err := c.sendWithFailover(ctx, k)
 	switch answer := answer.(type) {
 	case nil:
 	case *[]byte:
@@ -70,9 +70,9 @@ func (c *Client) do(ctx context.Context, method, path string, request, answer an
 }
 
 func newCall(method, path string, request any, variables []string) (k call, err error) {
-	k.method, k.patience = method, patienceOf(path, request)
-	k.keyed = method != http.MethodGet && strings.HasPrefix(path, "/v1/accounts/")
-	k.once = method == http.MethodPost && !k.keyed && !strings.HasPrefix(path, "/v1/log/")
+	k.method, k.extraWait = method, extraWaitFor(path, request)
+	k.hasIdempotencyKey = method != http.MethodGet && strings.HasPrefix(path, "/v1/accounts/")
+	k.unsafeToRepeat = method == http.MethodPost && !k.hasIdempotencyKey && !strings.HasPrefix(path, "/v1/log/")
 	for _, v := range variables {
 		before, rest, _ := strings.Cut(path, "{")
 		_, after, _ := strings.Cut(rest, "}")
@@ -90,7 +90,7 @@ func newCall(method, path string, request any, variables []string) (k call, err 
 	if k.body, err = wire.Marshal(request); err != nil || method != http.MethodGet && method != http.MethodDelete {
 		return k, err
 	}
-	query, err := queryOf(k.body)
+	query, err := encodeJSONAsQuery(k.body)
 	if query != "" {
 		k.path += "?" + query
 	}
@@ -98,7 +98,8 @@ func newCall(method, path string, request any, variables []string) (k call, err 
 	return k, err
 }
 
-func patienceOf(path string, request any) time.Duration {
+// extraWaitFor returns how long a node may hold a request on purpose, for a long poll or a receipt.
+func extraWaitFor(path string, request any) time.Duration {
 	waits := strings.HasSuffix(path, "/receipts/{entry}")
 	switch r := request.(type) {
 	case wire.SignInQuery:
@@ -109,12 +110,12 @@ func patienceOf(path string, request any) time.Duration {
 		waits = true
 	}
 	if waits {
-		return receiptTime
+		return receiptWait
 	}
 	return 0
 }
 
-func queryOf(object []byte) (string, error) {
+func encodeJSONAsQuery(object []byte) (string, error) {
 	var fields map[string]any
 	if err := wire.Unmarshal(object, &fields); err != nil {
 		return "", err
@@ -129,29 +130,29 @@ func queryOf(object []byte) (string, error) {
 	return query.Encode(), nil
 }
 
-// send sends a call to one node after the other, until one answers or decides.
-func (c *Client) send(ctx context.Context, k call) ([]byte, error) {
+// sendWithFailover sends a call to one node after the other, until one answers or decides.
+func (c *Client) sendWithFailover(ctx context.Context, k call) ([]byte, error) {
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, c.timeout+k.patience)
+		ctx, cancel = context.WithTimeout(ctx, c.timeout+k.extraWait)
 		defer cancel()
 	}
 	key := ""
-	if k.keyed {
+	if k.hasIdempotencyKey {
 		if key, _ = ctx.Value(keyContext{}).(string); key == "" {
 			key = rand.Text()
 		}
 	}
 	var unknown error // the first failure after which the call may have been done
-	healing := c.healing()
-	for r := c.nodes.rounds(); ; {
-		at, addr := r.next()
-		answer, err := c.attempt(ctx, addr, k, key)
+	healing := c.newKeyRefusalRetry()
+	for r := c.nodes.newFailover(); ; {
+		at, addr := r.nextNode()
+		answer, err := c.sendToNode(ctx, addr, k, key)
 		failure, again := err.(*attemptError)
 		if !again {
-			c.nodes.answered(at)
-			if again, err = healing.after(ctx, err); again {
-				r = c.nodes.rounds()
+			c.nodes.markAnswered(at)
+			if again, err = healing.renewIfRefused(ctx, err); again {
+				r = c.nodes.newFailover()
 				continue
 			}
 			var p *Problem
@@ -161,20 +162,20 @@ func (c *Client) send(ctx context.Context, k call) ([]byte, error) {
 			return answer, err
 		}
 		if ctx.Err() == nil || failure.effect == wire.EffectNone {
-			c.nodes.failed(at, failure.retryAfter, time.Now())
+			c.nodes.markFailed(at, failure.retryAfter, time.Now())
 		}
 		if unknown == nil && failure.effect == wire.EffectUnknown && k.method != http.MethodGet {
 			unknown = failure.err
 		}
-		if unknown != nil && k.once || !r.goOn(ctx, failure.hopeless) {
-			return nil, gaveUp(unknown, failure.err, ctx.Err())
+		if unknown != nil && k.unsafeToRepeat || !r.waitForRetry(ctx, failure.permanent) {
+			return nil, exhaustedError(unknown, failure.err, ctx.Err())
 		}
 	}
 }
 
-// gaveUp is the error of a call that no node answered: the first failure with an unknown outcome, or the last one, and
-// the end of the context.
-func gaveUp(unknown, last, end error) error {
+// exhaustedError returns the error of a call that no node answered. It wraps the first failure with an unknown outcome, or else
+// the last failure, and the context's error.
+func exhaustedError(unknown, last, end error) error {
 	err := fmt.Errorf("%w: %w", ErrUnavailable, last)
 	if unknown != nil {
 		err = fmt.Errorf("%w: %w", ErrUnknownOutcome, unknown)
@@ -189,15 +190,15 @@ func gaveUp(unknown, last, end error) error {
 type attemptError struct {
 	err        error
 	effect     string // wire.EffectNone or wire.EffectUnknown
-	hopeless   bool   // this node will say the same again
+	permanent  bool   // this node will say the same again
 	retryAfter time.Duration
 }
 
 func (e *attemptError) Error() string { return e.err.Error() }
 
-// attempt sends a call to one node. Its error is an *attemptError, or what the node decided.
-func (c *Client) attempt(ctx context.Context, addr string, k call, key string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.attemptTimeout+k.patience)
+// sendToNode sends a call to one node. Its error is an *attemptError, or what the node decided.
+func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.attemptTimeout+k.extraWait)
 	defer cancel()
 	var connected atomic.Bool // then the node may have read the request
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -205,7 +206,7 @@ func (c *Client) attempt(ctx context.Context, addr string, k call, key string) (
 	})
 	r, err := http.NewRequestWithContext(ctx, k.method, "https://"+addr+k.path, bytes.NewReader(k.body))
 	if err != nil {
-		return nil, fmt.Errorf("asking %s: %w", addr, withoutURL(err))
+		return nil, fmt.Errorf("asking %s: %w", addr, stripURLFromError(err))
 	}
 	if k.body == nil {
 		r.Body, r.GetBody, r.ContentLength = nil, nil, 0
@@ -215,7 +216,7 @@ func (c *Client) attempt(ctx context.Context, addr string, k call, key string) (
 	if key != "" {
 		r.Header["Idempotency-Key"] = []string{key}
 	}
-	if signIn, _ := ctx.Value(stepUpContext{}).(string); signIn != "" && k.keyed {
+	if signIn, _ := ctx.Value(stepUpContext{}).(string); signIn != "" && k.hasIdempotencyKey {
 		r.Header["Step-Up"] = []string{signIn}
 	}
 	if tenant, _ := ctx.Value(tenantContext{}).(string); tenant != "" {
@@ -223,8 +224,8 @@ func (c *Client) attempt(ctx context.Context, addr string, k call, key string) (
 	}
 	answer, err := c.http.Do(r)
 	if err != nil {
-		failure := notAsked(addr, err)
-		if connected.Load() && !failure.hopeless {
+		failure := transportError(addr, err)
+		if connected.Load() && !failure.permanent {
 			failure.effect = wire.EffectUnknown
 		}
 		return nil, failure
@@ -241,29 +242,28 @@ func (c *Client) attempt(ctx context.Context, addr string, k call, key string) (
 	if answer.StatusCode >= 200 && answer.StatusCode < 300 {
 		return read, nil
 	}
-	return nil, decision(addr, answer, read)
+	return nil, parseProblem(addr, answer, read)
 }
 
-// notAsked is a failure of net/http before an answer. If one side refused the certificate of the other, it was in the
-// handshake, and the node didn't read the request.
-func notAsked(addr string, err error) *attemptError {
+// transportError wraps a failure of net/http before an answer. If one side refused the other's certificate, that happened in
+// the handshake, so the node didn't read the request.
+func transportError(addr string, err error) *attemptError {
 	return &attemptError{
-		err:    fmt.Errorf("asking %s: %w", addr, withoutURL(err)),
-		effect: wire.EffectNone, hopeless: certificateTrouble(err),
+		err:    fmt.Errorf("asking %s: %w", addr, stripURLFromError(err)),
+		effect: wire.EffectNone, permanent: isCertificateError(err),
 	}
 }
 
-// withoutURL is an error of net/http without the URL, because that has the name of the account.
-func withoutURL(err error) error {
+// stripURLFromError removes the URL from an error of net/http, because the URL has the account's name.
+func stripURLFromError(err error) error {
 	if u := (*url.Error)(nil); errors.As(err, &u) {
 		return u.Err
 	}
 	return err
 }
 
-// decision is the error of an answer that isn't a success: a *Problem. It is in an *attemptError if another node may do
-// better.
-func decision(addr string, answer *http.Response, body []byte) error {
+// parseProblem turns an unsuccessful answer into a *Problem. It wraps that in an *attemptError if another node may do better.
+func parseProblem(addr string, answer *http.Response, body []byte) error {
 	p := &Problem{}
 	if wire.Unmarshal(body, p) != nil || p.Type == "" || p.Status != answer.StatusCode {
 		p = &Problem{Type: "about:blank", Title: "An answer that is not Strongroom's", Status: answer.StatusCode}

@@ -40,7 +40,7 @@ var (
 	ErrUnknownOutcome = errors.New("the outcome is unknown")
 )
 
-// Config is what a Client is made of. Nodes and TLS are required.
+// Config configures a Client. Nodes and TLS are required.
 type Config struct {
 	// Nodes are the nodes' API addresses, host:port, best first.
 	Nodes []string
@@ -80,7 +80,7 @@ func (c Config) Validate() error {
 // Client calls one cluster. It is safe for concurrent use.
 type Client struct {
 	http           *http.Client
-	nodes          nodes
+	nodes          nodePool
 	timeout        time.Duration
 	attemptTimeout time.Duration
 	config         Config
@@ -105,13 +105,13 @@ func New(c Config) (*Client, error) {
 		MaxResponseHeaderBytes: 16 << 10,
 		HTTP2:                  &http.HTTP2Config{SendPingTimeout: hangs / 2, PingTimeout: hangs / 2},
 	}
-	client.http = &http.Client{Transport: transport, CheckRedirect: noRedirect}
+	client.http = &http.Client{Transport: transport, CheckRedirect: refuseRedirect}
 	client.nodes.init(c.Nodes)
 	return client, nil
 }
 
-// noRedirect: a node never redirects, and a request with a code in it follows nobody.
-func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+// refuseRedirect keeps a request, which may carry a code, from going elsewhere. Nodes never redirect.
+func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // Close closes the connections that are idle.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
@@ -126,7 +126,7 @@ func WithIdempotencyKey(ctx context.Context, key string) context.Context {
 
 type stepUpContext struct{}
 
-// WithStepUp has the calls made with the context show a fresh second factor: a sign-in with the purpose change, that a
+// WithStepUp makes the calls with the context present a fresh second factor: a sign-in with the purpose change, that a
 // code has just finished.
 func WithStepUp(ctx context.Context, signIn string) context.Context {
 	return context.WithValue(ctx, stepUpContext{}, signIn)

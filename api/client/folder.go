@@ -19,7 +19,7 @@ import (
 	"strongroom.internal/cluster/durable"
 )
 
-// Folder has a client's credentials: key.pem, cert.pem and authority.pem. Its key ends after some days, so renew it every
+// Folder has a client's credentials: key.pem, cert.pem and authority.pem. Its key expires after some days, so renew it every
 // day: see KeepRenewed.
 type Folder string
 
@@ -32,7 +32,7 @@ const (
 	RenewalsFile  = "renewals.json" // the signatures of the last renewals, for a cluster that was restored; not secret
 )
 
-func (f Folder) file(name string) string { return filepath.Join(string(f), name) }
+func (f Folder) filePath(name string) string { return filepath.Join(string(f), name) }
 
 // NewKey makes the key of a new client, or takes the one that an interrupted run left, and returns its public half. It
 // refuses a folder that has a certificate: credentials are never overwritten.
@@ -40,23 +40,23 @@ func (f Folder) NewKey() (public []byte, err error) {
 	if err := os.MkdirAll(string(f), 0o700); err != nil {
 		return nil, fmt.Errorf("making the folder of the credentials: %w", err)
 	}
-	if _, err := os.Stat(f.file(CertFile)); err == nil {
+	if _, err := os.Stat(f.filePath(CertFile)); err == nil {
 		return nil, fmt.Errorf("%s has credentials already; give another folder", f)
 	}
-	_, public, err = f.key(KeyFile, true)
+	_, public, err = f.loadKey(KeyFile, true)
 	return public, err
 }
 
 // PublicKey is the public half of the present key, PKIX DER.
 func (f Folder) PublicKey() ([]byte, error) {
-	_, public, err := f.key(KeyFile, false)
+	_, public, err := f.loadKey(KeyFile, false)
 	return public, err
 }
 
 // Finish adds the authority's certificate and the client's own. The client signs its own, because the cluster looks only at
 // the key; the name is for people.
 func (f Folder) Finish(name string, authority []byte) error {
-	key, _, err := f.key(KeyFile, false)
+	key, _, err := f.loadKey(KeyFile, false)
 	if err != nil {
 		return err
 	}
@@ -65,16 +65,16 @@ func (f Folder) Finish(name string, authority []byte) error {
 		return err
 	}
 	chain := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: own.Certificate[0]})
-	err = errors.Join(durable.WriteFile(f.file(AuthorityFile), authority, 0o644), durable.WriteFile(f.file(CertFile), chain, 0o644))
+	err = errors.Join(durable.WriteFile(f.filePath(AuthorityFile), authority, 0o644), durable.WriteFile(f.filePath(CertFile), chain, 0o644))
 	if err != nil {
 		return fmt.Errorf("keeping the client's certificate: %w", err)
 	}
 	return nil
 }
 
-// key reads a key, or makes it if it may. Errors never quote what was read.
-func (f Folder) key(name string, make bool) (key *ecdsa.PrivateKey, public []byte, err error) {
-	path := f.file(name)
+// loadKey reads a key. With make, it generates a missing one. Errors never quote what was read.
+func (f Folder) loadKey(name string, make bool) (key *ecdsa.PrivateKey, public []byte, err error) {
+	path := f.filePath(name)
 	raw, err := os.ReadFile(path)
 	defer clear(raw)
 	switch {
@@ -109,15 +109,15 @@ func (f Folder) key(name string, make bool) (key *ecdsa.PrivateKey, public []byt
 
 // TLS is the configuration of a Client. New connections use the newest key in the folder.
 func (f Folder) TLS() (*tls.Config, error) {
-	if err := OwnersOnly(f.file(KeyFile)); err != nil {
+	if err := OwnersOnly(f.filePath(KeyFile)); err != nil {
 		return nil, err
 	}
-	newest := f.newest()
+	newest := f.newCertificateLoader()
 	first, err := newest()
 	if err != nil {
 		return nil, err
 	}
-	config, err := f.config(first)
+	config, err := f.newTLSConfig(first)
 	if err == nil {
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return newest() }
 	}
@@ -130,45 +130,45 @@ func (f Folder) Session(operator ssh.Signer) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	return f.config(session)
+	return f.newTLSConfig(session)
 }
 
-func (f Folder) config(own *tls.Certificate) (*tls.Config, error) {
+func (f Folder) newTLSConfig(own *tls.Certificate) (*tls.Config, error) {
 	authority, err := f.Authority()
 	if err != nil {
 		return nil, err
 	}
-	roots := rootsOf(authority)
+	roots := parseRootPool(authority)
 	if roots == nil {
-		return nil, fmt.Errorf("reading the credentials: no certificate is in %s", f.file(AuthorityFile))
+		return nil, fmt.Errorf("reading the credentials: no certificate is in %s", f.filePath(AuthorityFile))
 	}
 	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots, Certificates: []tls.Certificate{*own}}, nil
 }
 
 // Authority is the certificate by which a client knows the cluster, as PEM.
 func (f Folder) Authority() ([]byte, error) {
-	authority, err := os.ReadFile(f.file(AuthorityFile))
+	authority, err := os.ReadFile(f.filePath(AuthorityFile))
 	if err != nil {
 		return nil, fmt.Errorf("reading the credentials: %w; %s is in the data directory of each node", err, AuthorityFile)
 	}
 	return authority, nil
 }
 
-// newest reads the key and its certificate again when the file of the key has changed.
-func (f Folder) newest() func() (*tls.Certificate, error) {
+// newCertificateLoader returns a function that reads the key and its certificate again whenever the key's file has changed.
+func (f Folder) newCertificateLoader() func() (*tls.Certificate, error) {
 	var mu sync.Mutex
 	var changed time.Time
 	var pair *tls.Certificate
 	return func() (*tls.Certificate, error) {
 		mu.Lock()
 		defer mu.Unlock()
-		info, err := os.Stat(f.file(KeyFile))
+		info, err := os.Stat(f.filePath(KeyFile))
 		if err == nil && pair != nil && info.ModTime().Equal(changed) {
 			return pair, nil
 		}
-		next, errPair := tls.LoadX509KeyPair(f.file(CertFile), f.file(KeyFile))
+		next, errPair := tls.LoadX509KeyPair(f.filePath(CertFile), f.filePath(KeyFile))
 		if errPair != nil { // a renewal is under way, or was interrupted: the key alone is enough
-			key, _, err := f.key(KeyFile, false)
+			key, _, err := f.loadKey(KeyFile, false)
 			if err != nil {
 				return nil, err
 			}
@@ -182,7 +182,7 @@ func (f Folder) newest() func() (*tls.Certificate, error) {
 	}
 }
 
-// OwnersOnly refuses a key that others can read.
+// OwnersOnly returns an error if anybody but its owner has access to a key file.
 func OwnersOnly(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {

@@ -13,21 +13,21 @@ import (
 
 const (
 	// joinTimeout is longer than a call's: the hardware signs.
-	joinTimeout = 60 * time.Second
-	askAgain    = time.Second
+	joinTimeout       = 60 * time.Second
+	joinRetryInterval = time.Second
 )
 
 // Join asks the nodes of the cluster with this authority (PEM) to let a new node in, again and again until operators have
-// approved exactly this request and the safe has wrapped the keys for it, or ctx ends. Each time that it has to wait, waiting
-// hears why: not-approved or no-keys. The same request gets its answer again until the node runs.
+// approved exactly this request and the safe has wrapped the keys for it, or ctx ends. Before each wait, it calls waiting
+// with the reason: not-approved or no-keys. The same request gets its answer again until the node runs.
 func Join(
 	ctx context.Context, nodes []string, authority []byte, r wire.JoinRequest, waiting func(*Problem),
 ) (*wire.Admission, error) {
-	roots := rootsOf(authority)
+	roots := parseRootPool(authority)
 	if roots == nil {
 		return nil, errors.New("joining: the authority is not a certificate as PEM")
 	}
-	c, err := New(Config{Nodes: nodes, TLS: anyNodeOf(roots), Timeout: joinTimeout, AttemptTimeout: joinTimeout})
+	c, err := New(Config{Nodes: nodes, TLS: tlsConfigForAnyNode(roots), Timeout: joinTimeout, AttemptTimeout: joinTimeout})
 	if err != nil {
 		return nil, fmt.Errorf("joining: %w", err)
 	}
@@ -44,16 +44,16 @@ func Join(
 		select {
 		case <-ctx.Done():
 			return nil, err
-		case <-time.After(askAgain):
+		case <-time.After(joinRetryInterval):
 		}
 	}
 }
 
-var errStranger = errors.New("the node is not of the cluster that this authority is of")
+var errForeignNode = errors.New("the node is not of the cluster that this authority is of")
 
-// anyNodeOf trusts every node of an authority. The node's name is not compared, because a new node may reach it by another
+// tlsConfigForAnyNode trusts every node of an authority. The node's name is not compared, because a new node may reach it by another
 // address than its own.
-func anyNodeOf(roots *x509.CertPool) *tls.Config {
+func tlsConfigForAnyNode(roots *x509.CertPool) *tls.Config {
 	return &tls.Config{
 		InsecureSkipVerify: true, // VerifyConnection does it
 		VerifyConnection: func(s tls.ConnectionState) error {
@@ -61,15 +61,15 @@ func anyNodeOf(roots *x509.CertPool) *tls.Config {
 				Roots: roots, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 			})
 			if err != nil {
-				return fmt.Errorf("%w: %w", errStranger, err)
+				return fmt.Errorf("%w: %w", errForeignNode, err)
 			}
 			return nil
 		},
 	}
 }
 
-// certificateTrouble says that the node's certificate is not of this cluster. Then the node didn't read the request.
-func certificateTrouble(err error) bool {
+// isCertificateError reports whether the node's certificate is not of this cluster. Then the node didn't read the request.
+func isCertificateError(err error) bool {
 	var refused *tls.CertificateVerificationError
-	return errors.Is(err, errStranger) || errors.As(err, &refused)
+	return errors.Is(err, errForeignNode) || errors.As(err, &refused)
 }

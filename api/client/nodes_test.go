@@ -7,11 +7,11 @@ import (
 
 func TestNodes(t *testing.T) {
 	now := time.Now()
-	var n nodes
+	var n nodePool
 	n.init([]string{"a", "b", "c"})
 	pick := func(want string, tried ...bool) int {
 		t.Helper()
-		at, addr := n.pick(append(tried, make([]bool, 3-len(tried))...), now)
+		at, addr := n.pickUntried(append(tried, make([]bool, 3-len(tried))...), now)
 		if addr != want {
 			t.Errorf("picked %s, want %s", addr, want)
 		}
@@ -19,26 +19,26 @@ func TestNodes(t *testing.T) {
 	}
 	pick("a")
 	pick("b", true)
-	n.failed(0, 0, now)
-	n.answered(pick("b"))
+	n.markFailed(0, 0, now)
+	n.markAnswered(pick("b"))
 	pick("b")
-	n.failed(1, 10*time.Second, now)
+	n.markFailed(1, 10*time.Second, now)
 	pick("c")
-	n.failed(2, 5*time.Second, now)
+	n.markFailed(2, 5*time.Second, now)
 	now = now.Add(time.Second)
 	pick("a") // has rested
-	n.failed(0, 20*time.Second, now)
+	n.markFailed(0, 20*time.Second, now)
 	pick("c") // nobody has rested: the one that will be first
-	n.answered(2)
+	n.markAnswered(2)
 	pick("c")
-	n.failed(2, 0, now)
-	if rest := n.list[2].until.Sub(now); rest < minRest/2 || rest > minRest {
+	n.markFailed(2, 0, now)
+	if rest := n.list[2].backoffUntil.Sub(now); rest < minBackoff/2 || rest > minBackoff {
 		t.Errorf("after an answer the first failure costs %v", rest)
 	}
 	for range 40 {
-		n.failed(2, time.Hour, now)
+		n.markFailed(2, time.Hour, now)
 	}
-	if rest := n.list[2].until.Sub(now); rest != maxRest {
+	if rest := n.list[2].backoffUntil.Sub(now); rest != maxBackoff {
 		t.Errorf("a rest of %v", rest)
 	}
 }

@@ -35,7 +35,7 @@ type Passkeys struct {
 	// it is empty, the keys are those that more than half of Config.Nodes report. So list every node there, each once.
 	LogPolicy string
 
-	learned atomic.Pointer[learnedKeys]
+	cachedKeys atomic.Pointer[cachedLogKeys]
 }
 
 // Attempt is a sign-in that waits for its proof. Keep it where the person can't change it, for one browser, and use it once.
@@ -62,21 +62,21 @@ func (p *Passkeys) Begin(ctx context.Context, account string, begin wire.NewSign
 	}
 	attempt := Attempt{Account: account, SignIn: x.ID}
 	if x.Passkey != nil || p.Tenant != "" {
-		if attempt.Challenge, err = p.challenge(ctx, account, &begin, x); err != nil {
-			return nil, Attempt{}, p.unproven(err)
+		if attempt.Challenge, err = p.computeAndCheckChallenge(ctx, account, &begin, x); err != nil {
+			return nil, Attempt{}, p.abandonNodeAsUnproven(err)
 		}
 	}
 	return x, attempt, nil
 }
 
-func (p *Passkeys) challenge(ctx context.Context, account string, begin *wire.NewSignIn, x *wire.SignIn) ([]byte, error) {
+func (p *Passkeys) computeAndCheckChallenge(ctx context.Context, account string, begin *wire.NewSignIn, x *wire.SignIn) ([]byte, error) {
 	o := x.Passkey
 	if o == nil || x.State == wire.SignInTrusted {
 		return nil, errors.New("the sign-in has no options for a passkey; set passkey_rp_id in the tenant's policy")
 	}
 	stored, err := o.Account, error(nil)
 	if p.Tenant != "" && stored != account { // the tenant folds names, or the node offers an account of its own
-		if stored, err = p.Client.agreed(ctx, storedName, "/v1/accounts/{account}/sign-ins/{id}", account, x.ID); err != nil {
+		if stored, err = p.Client.getFromMajority(ctx, parseStoredAccountName, "/v1/accounts/{account}/sign-ins/{id}", account, x.ID); err != nil {
 			return nil, fmt.Errorf("confirming the account's stored name: %w", err)
 		}
 	}
@@ -87,7 +87,7 @@ func (p *Passkeys) challenge(ctx context.Context, account string, begin *wire.Ne
 	return challenge, err
 }
 
-func storedName(signIn []byte) string {
+func parseStoredAccountName(signIn []byte) string {
 	var x wire.SignIn
 	if wire.Unmarshal(signIn, &x) != nil || x.Passkey == nil {
 		return ""
@@ -109,16 +109,16 @@ func (p *Passkeys) Verify(ctx context.Context, attempt Attempt, proof wire.Verif
 	if err != nil || p.Tenant == "" || answer.Outcome != wire.Accepted && answer.Outcome != wire.Done {
 		return answer, err
 	}
-	entry, err := p.open(ctx, attempt.Account, answer.Receipt, keysLast)
+	entry, err := p.verifyReceipt(ctx, attempt.Account, answer.Receipt, logKeysMaxAge)
 	if err != nil { // the checkpoint was late, or a node was replaced
 		var receipt []byte
 		if receipt, err = p.Client.GetReceipt(ctx, attempt.Account, fmt.Sprint(answer.Entry)); err == nil {
 			answer.Receipt = string(receipt)
-			entry, err = p.open(ctx, attempt.Account, answer.Receipt, 0)
+			entry, err = p.verifyReceipt(ctx, attempt.Account, answer.Receipt, 0)
 		}
 	}
 	if err != nil {
-		return nil, p.unproven(err)
+		return nil, p.abandonNodeAsUnproven(err)
 	}
 	said := map[string]string{}
 	for part := range strings.SplitSeq(entry.Detail, ", ") {
@@ -129,7 +129,7 @@ func (p *Passkeys) Verify(ctx context.Context, attempt Attempt, proof wire.Verif
 	sum := sha256.Sum256(attempt.Challenge)
 	if entry.Outcome != wire.Accepted || entry.Tenant != p.Tenant || entry.Subject != attempt.SignIn ||
 		said["challenge"] != hex.EncodeToString(sum[:]) || (said["method"] == wire.MethodPasskey) != (proof.Passkey != "") {
-		return nil, p.unproven(fmt.Errorf("entry %d of the log doesn't say that this proof finished this sign-in", entry.Index))
+		return nil, p.abandonNodeAsUnproven(fmt.Errorf("entry %d of the log doesn't say that this proof finished this sign-in", entry.Index))
 	}
 	answer.Method, answer.Assurance = said["method"], cmp.Or(said["assurance"], "password")
 	if proof.Passkey != "" {
@@ -138,36 +138,37 @@ func (p *Passkeys) Verify(ctx context.Context, attempt Attempt, proof wire.Verif
 	return answer, nil
 }
 
-// unproven hides the type of the cause: a node's problem must not pass for a decision about the person.
-func (p *Passkeys) unproven(cause error) error {
-	p.Client.nodes.leave()
+// abandonNodeAsUnproven sends the next call to another node, and returns ErrUnproven. It hides the type of the cause, because a
+// node's problem must not pass for a decision about the person.
+func (p *Passkeys) abandonNodeAsUnproven(cause error) error {
+	p.Client.nodes.abandonCurrent()
 	return fmt.Errorf("%w: %v", ErrUnproven, cause)
 }
 
-// keysLast is how long the keys of the log are used before the nodes are asked again. It bounds how long the key of a
+// logKeysMaxAge is how long the keys of the log are used before the nodes are asked again. It bounds how long the key of a
 // removed node counts.
-const keysLast = time.Minute
+const logKeysMaxAge = time.Minute
 
-type learnedKeys struct {
-	text  string
-	asked time.Time
+type cachedLogKeys struct {
+	text      string
+	fetchedAt time.Time
 }
 
-// open checks a receipt with keys that are no older than maxAge. If the nodes don't agree on newer ones, the old ones stay.
-func (p *Passkeys) open(ctx context.Context, account, receipt string, maxAge time.Duration) (*audit.Entry, error) {
-	keys := cmp.Or(p.learned.Load(), &learnedKeys{})
+// verifyReceipt checks a receipt with keys that are no older than maxAge. If the nodes don't agree on newer ones, the old ones stay.
+func (p *Passkeys) verifyReceipt(ctx context.Context, account, receipt string, maxAge time.Duration) (*audit.Entry, error) {
+	keys := cmp.Or(p.cachedKeys.Load(), &cachedLogKeys{})
 	if p.LogPolicy != "" {
 		text, err := os.ReadFile(p.LogPolicy)
 		if err != nil {
 			return nil, fmt.Errorf("reading the keys of the log: %w", err)
 		}
-		keys = &learnedKeys{text: string(text)}
-	} else if time.Since(keys.asked) >= maxAge {
-		text, err := p.Client.agreed(ctx, func(b []byte) string { return string(b) }, "/v1/accounts/{account}/receipts/policy", account)
-		if keys = (&learnedKeys{cmp.Or(text, keys.text), time.Now()}); keys.text == "" {
+		keys = &cachedLogKeys{text: string(text)}
+	} else if time.Since(keys.fetchedAt) >= maxAge {
+		text, err := p.Client.getFromMajority(ctx, func(b []byte) string { return string(b) }, "/v1/accounts/{account}/receipts/policy", account)
+		if keys = (&cachedLogKeys{cmp.Or(text, keys.text), time.Now()}); keys.text == "" {
 			return nil, fmt.Errorf("asking for the keys of the log: %w", err)
 		}
-		p.learned.Store(keys)
+		p.cachedKeys.Store(keys)
 	}
 	policy, err := audit.ParsePolicy([]byte(keys.text))
 	if err != nil {
@@ -180,8 +181,8 @@ func (p *Passkeys) open(ctx context.Context, account, receipt string, maxAge tim
 	return proven.Entry, nil
 }
 
-// agreed reads from all nodes at once, and returns the text that more than half of them have in their answers.
-func (c *Client) agreed(ctx context.Context, text func([]byte) string, path string, variables ...string) (string, error) {
+// getFromMajority reads from all nodes at once, and returns the text that more than half of them have in their answers.
+func (c *Client) getFromMajority(ctx context.Context, text func([]byte) string, path string, variables ...string) (string, error) {
 	k, failure := newCall("GET", path, nil, variables)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -192,7 +193,7 @@ func (c *Client) agreed(ctx context.Context, text func([]byte) string, path stri
 	votes, counts := make(chan vote, len(c.config.Nodes)), map[string]int{}
 	for _, addr := range c.config.Nodes {
 		go func() {
-			answer, err := c.attempt(ctx, addr, k, "")
+			answer, err := c.sendToNode(ctx, addr, k, "")
 			votes <- vote{text(answer), err}
 		}()
 	}

@@ -19,7 +19,7 @@ import (
 	"strongroom.internal/cluster/durable"
 )
 
-// Renewal has the old key and the new one sign that one follows the other.
+// Renewal returns the request that replaces the old key by the next one. Both keys sign it.
 func Renewal(old, next *ecdsa.PrivateKey) (*wire.ClientRenewal, error) {
 	before, err := x509.MarshalPKIXPublicKey(old.Public())
 	if err != nil {
@@ -46,19 +46,19 @@ func (f Folder) Renew(ctx context.Context, c *Client) (*wire.Client, error) {
 		return nil, err
 	}
 	defer unlock()
-	return f.renew(ctx, c)
+	return f.renewLocked(ctx, c)
 }
 
-// maxEarlier is how many renewals a folder keeps. A key of seven days that is older than 40 daily ones can't renew itself.
-const maxEarlier = 40
+// maxKeptRenewals is how many renewals a folder keeps. A key of seven days that is older than 40 daily ones can't renew itself.
+const maxKeptRenewals = 40
 
-func (f Folder) renew(ctx context.Context, c *Client) (*wire.Client, error) {
-	old, public, err := f.key(KeyFile, false)
+func (f Folder) renewLocked(ctx context.Context, c *Client) (*wire.Client, error) {
+	old, public, err := f.loadKey(KeyFile, false)
 	if err != nil {
 		return nil, err
 	}
-	_, none := os.Stat(f.file(NextKeyFile))
-	next, _, err := f.key(NextKeyFile, true)
+	_, none := os.Stat(f.filePath(NextKeyFile))
+	next, _, err := f.loadKey(NextKeyFile, true)
 	if err != nil {
 		return nil, err
 	}
@@ -66,19 +66,19 @@ func (f Folder) renew(ctx context.Context, c *Client) (*wire.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	earlier, err := f.keepRenewal(wire.EarlierRenewal{OldKey: public, Signature: renewal.Signature, Proof: renewal.Proof})
+	earlier, err := f.saveRenewal(wire.EarlierRenewal{OldKey: public, Signature: renewal.Signature, Proof: renewal.Proof})
 	if err != nil {
 		return nil, err
 	}
-	renewed, err := f.renewAs(ctx, c, old, renewal)
-	if refused(err) && len(earlier) > 0 { // not at first: a node of an earlier release doesn't know the field
+	renewed, err := f.sendRenewalWithKey(ctx, c, old, renewal)
+	if isKeyRefused(err) && len(earlier) > 0 { // not at first: a node of an earlier release doesn't know the field
 		renewal.Earlier = earlier
-		renewed, err = f.renewAs(ctx, c, old, renewal)
+		renewed, err = f.sendRenewalWithKey(ctx, c, old, renewal)
 	}
 	taken := false
-	if refused(err) && none == nil { // the cluster may have taken the next key in an interrupted run
+	if isKeyRefused(err) && none == nil { // the cluster may have taken the next key in an interrupted run
 		renewal.Earlier = nil
-		_, repeated := f.renewAs(ctx, c, next, renewal)
+		_, repeated := f.sendRenewalWithKey(ctx, c, next, renewal)
 		taken = repeated == nil
 	}
 	if err != nil && !taken {
@@ -88,26 +88,26 @@ func (f Folder) renew(ctx context.Context, c *Client) (*wire.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := durable.Rename(f.file(NextKeyFile), f.file(KeyFile)); err != nil {
+	if err := durable.Rename(f.filePath(NextKeyFile), f.filePath(KeyFile)); err != nil {
 		return nil, fmt.Errorf("keeping the new key: %w", err)
 	}
 	if taken { // it may have expired since
-		return f.renew(ctx, c)
+		return f.renewLocked(ctx, c)
 	}
-	authority, renewed.Authority = withRenewal(authority, []byte(renewed.Authority)), "" // `client renew` would print it
+	authority, renewed.Authority = appendRenewedAuthority(authority, []byte(renewed.Authority)), "" // `client renew` would print it
 	return renewed, f.Finish(renewed.Identity, authority)
 }
 
-// keepRenewal stores a renewal before it is sent, and returns those before it. A damaged file is begun anew: only a restore needs it.
-func (f Folder) keepRenewal(r wire.EarlierRenewal) (earlier []wire.EarlierRenewal, err error) {
-	if raw, err := os.ReadFile(f.file(RenewalsFile)); err != nil || wire.Unmarshal(raw, &earlier) != nil {
+// saveRenewal stores a renewal before it is sent, and returns those before it. A damaged file is begun anew: only a restore needs it.
+func (f Folder) saveRenewal(r wire.EarlierRenewal) (earlier []wire.EarlierRenewal, err error) {
+	if raw, err := os.ReadFile(f.filePath(RenewalsFile)); err != nil || wire.Unmarshal(raw, &earlier) != nil {
 		earlier = nil
 	}
 	earlier = slices.DeleteFunc(earlier, func(e wire.EarlierRenewal) bool { return bytes.Equal(e.OldKey, r.OldKey) })
-	earlier = earlier[max(0, len(earlier)-maxEarlier):]
+	earlier = earlier[max(0, len(earlier)-maxKeptRenewals):]
 	raw, err := wire.Marshal(append(slices.Clip(earlier), r))
 	if err == nil {
-		err = durable.WriteFile(f.file(RenewalsFile), raw, 0o644)
+		err = durable.WriteFile(f.filePath(RenewalsFile), raw, 0o644)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("keeping the renewal: %w", err)
@@ -115,9 +115,9 @@ func (f Folder) keepRenewal(r wire.EarlierRenewal) (earlier []wire.EarlierRenewa
 	return earlier, nil
 }
 
-// renewAs asks over a connection of its own. Those of c may still show an earlier key.
-func (f Folder) renewAs(ctx context.Context, c *Client, key *ecdsa.PrivateKey, r *wire.ClientRenewal) (*wire.Client, error) {
-	own, err := SelfSigned(key, f.name())
+// sendRenewalWithKey uses a connection of its own, because those of c may still present an earlier key.
+func (f Folder) sendRenewalWithKey(ctx context.Context, c *Client, key *ecdsa.PrivateKey, r *wire.ClientRenewal) (*wire.Client, error) {
+	own, err := SelfSigned(key, f.clientName())
 	if err != nil {
 		return nil, err
 	}
@@ -135,9 +135,9 @@ func (f Folder) renewAs(ctx context.Context, c *Client, key *ecdsa.PrivateKey, r
 	return other.RenewClient(ctx, *r)
 }
 
-// name is what the client calls itself. If its key is refused, operators have only this name to find it.
-func (f Folder) name() string {
-	own, err := tls.LoadX509KeyPair(f.file(CertFile), f.file(KeyFile))
+// clientName returns the name in the client's certificate. If its key is refused, operators have only this name to find it.
+func (f Folder) clientName() string {
+	own, err := tls.LoadX509KeyPair(f.filePath(CertFile), f.filePath(KeyFile))
 	switch {
 	case err != nil || own.Leaf == nil:
 		return "client"
@@ -147,20 +147,20 @@ func (f Folder) name() string {
 	return own.Leaf.Subject.CommonName
 }
 
-// refused says whether a node doesn't accept the client's key.
-func refused(err error) bool {
+// isKeyRefused reports whether a node doesn't accept the client's key.
+func isKeyRefused(err error) bool {
 	p, is := errors.AsType[*Problem](err)
 	return is && p.Named("unknown-client")
 }
 
-// KeepRenewed renews the key every day until ctx ends, and more often if it lasts for less than seven days. It tells of each failure,
+// KeepRenewed renews the key every day until ctx ends, and more often if it lasts for less than seven days. It calls failed after each failure,
 // and tries again after some minutes. It includes RenewWhenRefused.
 func (f Folder) KeepRenewed(ctx context.Context, c *Client, failed func(error)) {
 	const daily, again = 24 * time.Hour, 10 * time.Minute
 	f.RenewWhenRefused(c, func(error) {}) // the call that was refused reports it
 	defer c.renewer.Store(nil)
 	wait := time.Duration(0)
-	if info, err := os.Stat(f.file(KeyFile)); err == nil {
+	if info, err := os.Stat(f.filePath(KeyFile)); err == nil {
 		wait = min(daily, daily-time.Since(info.ModTime()))
 	}
 	for {
@@ -184,25 +184,26 @@ func (f Folder) KeepRenewed(ctx context.Context, c *Client, failed func(error)) 
 // and after a restore. c must have the configuration of f.TLS. tried gets the result of each such renewal.
 func (f Folder) RenewWhenRefused(c *Client, tried func(error)) {
 	public, _ := f.PublicKey() // a renewal reports the error
-	c.renewer.Store(&renewer{folder: f, tried: tried, seen: public})
+	c.renewer.Store(&renewer{folder: f, onResult: tried, lastPublicKey: public})
 }
 
 // renewer renews a refused key once for all calls that were refused with it.
 type renewer struct {
-	folder Folder
-	tried  func(error)
+	folder   Folder
+	onResult func(error)
 
-	mu   sync.Mutex
-	seen []byte    // the public key that was in the folder at the last look
-	at   time.Time // when the last renewal ended
-	err  error     // its result
+	mu            sync.Mutex
+	lastPublicKey []byte    // the public key that was in the folder at the last look
+	finishedAt    time.Time // when the last renewal ended
+	err           error     // its result
 }
 
-// renewAgain is how long a failed renewal isn't tried again. Otherwise each call of a suspended client would make four requests.
-const renewAgain = 2 * time.Second
+// renewalRetryDelay is how long a failed renewal isn't tried again. Otherwise each call of a suspended client would make four requests.
+const renewalRetryDelay = 2 * time.Second
 
-// renew is nil if the folder has a newer key than a request may have shown that was sent at a time.
-func (r *renewer) renew(ctx context.Context, c *Client, sent time.Time) error {
+// renewUnlessNewer renews the key after the refusal of a request that left at the time sent. It returns nil if the folder then
+// has a newer key than that request may have presented.
+func (r *renewer) renewUnlessNewer(ctx context.Context, c *Client, sent time.Time) error {
 	unlock, err := r.folder.lock(ctx) // before mu, because it gives up when ctx ends
 	if err != nil {
 		return err
@@ -214,37 +215,40 @@ func (r *renewer) renew(ctx context.Context, c *Client, sent time.Time) error {
 	switch {
 	case err != nil:
 		return err
-	case !bytes.Equal(public, r.seen): // a timer or another process has renewed it
+	case !bytes.Equal(public, r.lastPublicKey): // a timer or another process has renewed it
 		r.err = nil
-	case r.at.After(sent) || r.err != nil && time.Since(r.at) < renewAgain:
+	case r.finishedAt.After(sent) || r.err != nil && time.Since(r.finishedAt) < renewalRetryDelay:
 		return r.err
 	default:
-		_, r.err = r.folder.renew(ctx, c)
-		r.tried(r.err)
+		_, r.err = r.folder.renewLocked(ctx, c)
+		r.onResult(r.err)
 		public, _ = r.folder.PublicKey()
 	}
-	r.seen, r.at = public, time.Now()
+	r.lastPublicKey, r.finishedAt = public, time.Now()
 	return r.err
 }
 
-// healing is what one call has done about a refused key.
-type healing struct {
+// keyRefusalRetry counts how often one call was repeated after its key was refused.
+type keyRefusalRetry struct {
 	client *Client
 	sent   time.Time
 	tries  int
 }
 
-func (c *Client) healing() healing { return healing{client: c, sent: time.Now()} }
+func (c *Client) newKeyRefusalRetry() keyRefusalRetry {
+	return keyRefusalRetry{client: c, sent: time.Now()}
+}
 
-// after says whether to repeat a call that ended with err. If not, it returns the call's error.
-func (h *healing) after(ctx context.Context, err error) (again bool, _ error) {
+// renewIfRefused renews the key if err is its refusal, and reports whether to repeat the call. If not, it returns the call's
+// error.
+func (h *keyRefusalRetry) renewIfRefused(ctx context.Context, err error) (again bool, _ error) {
 	r := h.client.renewer.Load()
-	if err == nil || r == nil || h.tries == 2 || !refused(err) { // the first try may only find a newer key, which has expired too
+	if err == nil || r == nil || h.tries == 2 || !isKeyRefused(err) { // the first try may only find a newer key, which has expired too
 		return false, err
 	}
 	h.tries++
-	switch failure := r.renew(ctx, h.client, h.sent); {
-	case refused(failure):
+	switch failure := r.renewUnlessNewer(ctx, h.client, h.sent); {
+	case isKeyRefused(failure):
 		return false, failure
 	case failure != nil: // not wrapped: its outcome isn't that of the call
 		return false, fmt.Errorf("%w; renewing the key: %s", err, failure.Error())

@@ -26,10 +26,10 @@ func SelfSigned(key *ecdsa.PrivateKey, name string) (*tls.Certificate, error) {
 	if u, err := url.Parse(name); err == nil && u.Scheme == "spiffe" {
 		names, name = append(names, u), path.Base(u.Path)
 	}
-	return selfSigned(key, name, time.Now().AddDate(10, 0, 0), names...)
+	return newSelfSignedCertificate(key, name, time.Now().AddDate(10, 0, 0), names...)
 }
 
-func selfSigned(key *ecdsa.PrivateKey, name string, ends time.Time, names ...*url.URL) (*tls.Certificate, error) {
+func newSelfSignedCertificate(key *ecdsa.PrivateKey, name string, ends time.Time, names ...*url.URL) (*tls.Certificate, error) {
 	now := time.Now()
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(now.UnixNano()), Subject: pkix.Name{CommonName: name}, URIs: names,
@@ -63,7 +63,7 @@ func NewSession(operator ssh.Signer) (*tls.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("signing the session: %w", err)
 	}
-	return selfSigned(key, "operator", until, &url.URL{
+	return newSelfSignedCertificate(key, "operator", until, &url.URL{
 		Scheme: "strongroom-session", Opaque: base64.RawURLEncoding.EncodeToString(signature.Marshal()),
 	})
 }

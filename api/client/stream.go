@@ -24,13 +24,13 @@ type NoticeEvent struct {
 // Notices calls fn for each notice of the tenant, after the event with the given id, or from now on if the id is empty.
 // If a node fails, it continues on another one. It returns an error when ctx ends, fn fails, or a node refuses it.
 func (c *Client) Notices(ctx context.Context, after string, fn func(NoticeEvent) error) error {
-	s := stream{client: c, path: func() string { return "/v1/notices" }, resume: true, last: after}
-	return s.follow(ctx, func(e serverEvent) error {
+	s := stream{client: c, path: func() string { return "/v1/notices" }, resume: true, lastEventID: after}
+	return s.followWithFailover(ctx, func(e serverEvent) error {
 		n := NoticeEvent{ID: e.id, Missed: e.name == "missed"}
 		if !n.Missed && wire.Unmarshal(e.data, &n.Notice) != nil { // without the cause, which can quote the notice
 			return fmt.Errorf("%w: a notice that is not JSON", errEvent)
 		}
-		return s.give(fn(n))
+		return s.recordCallbackError(fn(n))
 	})
 }
 
@@ -58,13 +58,13 @@ func (c *Client) FollowLog(ctx context.Context, from int64, fn func(LogEvent) er
 	var origin []byte
 	var size int64 // of the last checkpoint, under that origin
 	s := stream{client: c, path: func() string { return "/v1/log/stream?from=" + strconv.FormatInt(from, 10) }}
-	return s.follow(ctx, func(e serverEvent) error {
+	return s.followWithFailover(ctx, func(e serverEvent) error {
 		switch e.name {
 		case "entry":
 			if e.id != strconv.FormatInt(from, 10) {
 				return fmt.Errorf("%w: entry %.32q came where entry %d was next", errEvent, e.id, from)
 			}
-			if err := s.give(fn(LogEvent{Index: from, Entry: e.data})); err != nil {
+			if err := s.recordCallbackError(fn(LogEvent{Index: from, Entry: e.data})); err != nil {
 				return err
 			}
 			from++
@@ -79,64 +79,64 @@ func (c *Client) FollowLog(ctx context.Context, from int64, fn func(LogEvent) er
 				return nil // from a node that is behind the one before
 			}
 			origin, size = bytes.Clone(name), n
-			return s.give(fn(LogEvent{Checkpoint: e.data}))
+			return s.recordCallbackError(fn(LogEvent{Checkpoint: e.data}))
 		}
 		return nil
 	})
 }
 
-// streamSilence is how long a stream may be silent before the next node is asked. Nodes send something every 15 s.
-const streamSilence = 45 * time.Second
+// streamIdleTimeout is how long a stream may be silent before the next node is asked. Nodes send something every 15 s.
+const streamIdleTimeout = 45 * time.Second
 
 // stream is a stream of events. If a node fails, it continues on another one.
 type stream struct {
-	client *Client
-	path   func() string // with its query
-	resume bool          // continue with Last-Event-ID; otherwise the path says where
-	last   string        // id of the last event
-	own    error         // of the caller's function
+	client      *Client
+	path        func() string // with its query
+	resume      bool          // continue with Last-Event-ID; otherwise the path says where
+	lastEventID string        // id of the last event
+	callbackErr error         // of the caller's function
 }
 
-// give notes an error of the caller's function. It ends the stream.
-func (s *stream) give(err error) error {
-	s.own = err
+// recordCallbackError keeps an error of the caller's function, which ends the stream.
+func (s *stream) recordCallbackError(err error) error {
+	s.callbackErr = err
 	return err
 }
 
-func (s *stream) follow(ctx context.Context, fn func(serverEvent) error) error {
-	nodes, healing := &s.client.nodes, s.client.healing()
-	for r := nodes.rounds(); ; {
-		at, addr := r.next()
-		heard, err := s.listen(ctx, addr, fn)
+func (s *stream) followWithFailover(ctx context.Context, fn func(serverEvent) error) error {
+	nodes, healing := &s.client.nodes, s.client.newKeyRefusalRetry()
+	for r := nodes.newFailover(); ; {
+		at, addr := r.nextNode()
+		heard, err := s.readFromNode(ctx, addr, fn)
 		if heard {
-			healing = s.client.healing()
+			healing = s.client.newKeyRefusalRetry()
 		}
 		failure, again := err.(*attemptError)
 		switch {
-		case s.own != nil:
-			return s.own
+		case s.callbackErr != nil:
+			return s.callbackErr
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case !again:
-			if again, err = healing.after(ctx, err); !again {
+			if again, err = healing.renewIfRefused(ctx, err); !again {
 				return err
 			}
-			r = nodes.rounds()
+			r = nodes.newFailover()
 			continue
 		case heard:
-			nodes.answered(at)
+			nodes.markAnswered(at)
 			r.pause = minPause
 		}
-		nodes.failed(at, failure.retryAfter, time.Now())
-		if !r.goOn(ctx, failure.hopeless) && ctx.Err() == nil {
-			return gaveUp(nil, failure.err, nil)
+		nodes.markFailed(at, failure.retryAfter, time.Now())
+		if !r.waitForRetry(ctx, failure.permanent) && ctx.Err() == nil {
+			return exhaustedError(nil, failure.err, nil)
 		}
 	}
 }
 
-// listen reads the events of one node. Its error is never nil; it is an *attemptError if the next node may be asked.
-// heard says that there was an event.
-func (s *stream) listen(ctx context.Context, addr string, fn func(serverEvent) error) (heard bool, err error) {
+// readFromNode reads the events of one node. Its error is never nil; it is an *attemptError if the next node may be asked.
+// heard reports whether an event arrived.
+func (s *stream) readFromNode(ctx context.Context, addr string, fn func(serverEvent) error) (heard bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(s.client.attemptTimeout, cancel)
@@ -145,19 +145,19 @@ func (s *stream) listen(ctx context.Context, addr string, fn func(serverEvent) e
 	if err != nil {
 		return false, fmt.Errorf("following a stream: %w", err)
 	}
-	if s.last != "" {
-		r.Header.Set("Last-Event-ID", s.last)
+	if s.lastEventID != "" {
+		r.Header.Set("Last-Event-ID", s.lastEventID)
 	}
 	answer, err := s.client.http.Do(r)
 	if err != nil {
-		return false, notAsked(addr, err)
+		return false, transportError(addr, err)
 	}
 	defer answer.Body.Close()
 	if answer.StatusCode != http.StatusOK {
 		body, _ := io.ReadAll(io.LimitReader(answer.Body, maxEventData))
-		return false, decision(addr, answer, body)
+		return false, parseProblem(addr, answer, body)
 	}
-	err = readEvents(answer.Body, func() { silence.Reset(streamSilence) }, func(e serverEvent) error {
+	err = readEvents(answer.Body, func() { silence.Reset(streamIdleTimeout) }, func(e serverEvent) error {
 		if e.data != nil {
 			if err := fn(e); err != nil {
 				return err
@@ -165,7 +165,7 @@ func (s *stream) listen(ctx context.Context, addr string, fn func(serverEvent) e
 			heard = true
 		}
 		if s.resume && e.id != "" {
-			s.last = e.id
+			s.lastEventID = e.id
 		}
 		return nil
 	})

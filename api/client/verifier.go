@@ -21,13 +21,13 @@ func (c *Client) CanVerify(ctx context.Context) error {
 	return c.Readyz(ctx)
 }
 
-// notAboutThePerson are the problems that a client would get for every account.
-var notAboutThePerson = []string{"unknown-client", "certificate-required", "forbidden", "feature-level", "no-route", "method"}
+// clientWideProblems are the problems that a client would get for every account.
+var clientWideProblems = []string{"unknown-client", "certificate-required", "forbidden", "feature-level", "no-route", "method"}
 
 // IsRejection reports whether an error is the cluster's decision about the account or the request. It is false if nothing was
 // decided, or if the cluster refuses the client itself. Then don't reject the person: another front-end may still work.
 func IsRejection(err error) bool {
 	p, decided := errors.AsType[*Problem](err)
 	return decided && p.Status < 500 && !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrUnknownOutcome) &&
-		!slices.ContainsFunc(notAboutThePerson, p.Named)
+		!slices.ContainsFunc(clientWideProblems, p.Named)
 }

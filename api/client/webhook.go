@@ -20,11 +20,11 @@ import (
 // If take returns nil, the handler drops repetitions of the message. Otherwise it answers 503, and the cluster sends the message
 // again while later ones wait; see ErrPostponed. Return nil for a message that can never be handled.
 func NewWebhookHandler(secret Secret, take func(ctx context.Context, body []byte) error) (http.Handler, error) {
-	key, err := parseSecret(secret)
+	key, err := parseWebhookSecret(secret)
 	if err != nil {
 		return nil, err
 	}
-	return &hook{key: key, take: take, known: map[string]chan struct{}{}}, nil
+	return &webhookHandler{key: key, handle: take, progressByID: map[string]chan struct{}{}}, nil
 }
 
 // ErrPostponed makes a webhook's handler answer 424. The cluster sends this message again, and later ones don't wait for it.
@@ -40,7 +40,7 @@ const (
 	keepHookIDs = 4096
 )
 
-func parseSecret(s Secret) ([]byte, error) {
+func parseWebhookSecret(s Secret) ([]byte, error) {
 	encoded, ok := strings.CutPrefix(s.Reveal(), secretPrefix)
 	key, err := base64.StdEncoding.DecodeString(encoded)
 	if !ok || err != nil || len(key) < 24 || len(key) > 64 {
@@ -81,16 +81,16 @@ func verifyWebhook(key []byte, h http.Header, body []byte, now time.Time) (id st
 	return id, nil
 }
 
-type hook struct {
-	key  []byte
-	take func(ctx context.Context, body []byte) error
+type webhookHandler struct {
+	key    []byte
+	handle func(ctx context.Context, body []byte) error
 
-	mu    sync.Mutex
-	known map[string]chan struct{} // by id: nil once it is taken; else closed when the current try ends
-	taken []string                 // ids, newest last
+	mu           sync.Mutex
+	progressByID map[string]chan struct{} // by id: nil once it is taken; else closed when the current try ends
+	handledIDs   []string                 // ids, newest last
 }
 
-func (h *hook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (h *webhookHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxHookBody))
 	if err != nil {
 		http.Error(w, "the body can't be read", http.StatusBadRequest)
@@ -101,7 +101,7 @@ func (h *hook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusUnauthorized)
 		return
 	}
-	if err := h.once(r.Context(), id, body); errors.Is(err, ErrPostponed) {
+	if err := h.handleOnce(r.Context(), id, body); errors.Is(err, ErrPostponed) {
 		http.Error(w, ErrPostponed.Error(), http.StatusFailedDependency)
 		return
 	} else if err != nil {
@@ -111,11 +111,11 @@ func (h *hook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.WriteHeader(http.StatusNoContent)
 }
 
-// once takes a message, unless it was taken. It comes at least once: a leader that dies after its post leaves the next
-// one to post it again.
-func (h *hook) once(ctx context.Context, id string, body []byte) error {
+// handleOnce handles a message, unless that was done before. Delivery is at least once: if a leader dies after its post, the
+// next one posts the message again.
+func (h *webhookHandler) handleOnce(ctx context.Context, id string, body []byte) error {
 	h.mu.Lock()
-	for trying, known := h.known[id]; known; trying, known = h.known[id] {
+	for trying, known := h.progressByID[id]; known; trying, known = h.progressByID[id] {
 		h.mu.Unlock()
 		if trying == nil {
 			return nil
@@ -128,23 +128,23 @@ func (h *hook) once(ctx context.Context, id string, body []byte) error {
 		h.mu.Lock()
 	}
 	trying, taken := make(chan struct{}), false
-	h.known[id] = trying
+	h.progressByID[id] = trying
 	h.mu.Unlock()
 	defer func() { // also after a panic
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		close(trying)
 		if !taken {
-			delete(h.known, id)
+			delete(h.progressByID, id)
 			return
 		}
-		h.known[id], h.taken = nil, append(h.taken, id)
-		if len(h.taken) > keepHookIDs {
-			delete(h.known, h.taken[0])
-			h.taken = h.taken[1:]
+		h.progressByID[id], h.handledIDs = nil, append(h.handledIDs, id)
+		if len(h.handledIDs) > keepHookIDs {
+			delete(h.progressByID, h.handledIDs[0])
+			h.handledIDs = h.handledIDs[1:]
 		}
 	}()
-	err := h.take(ctx, body)
+	err := h.handle(ctx, body)
 	taken = err == nil
 	return err
 }

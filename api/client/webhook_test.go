@@ -31,7 +31,7 @@ func hookHeader(id string, at int64, signature string) http.Header {
 }
 
 func TestWebhookByTheStandard(t *testing.T) {
-	key, err := parseSecret(wire.NewSecret(exampleSecret))
+	key, err := parseWebhookSecret(wire.NewSecret(exampleSecret))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,7 +73,7 @@ func TestWebhookSecrets(t *testing.T) {
 		"", "whsec_", exampleSecret[6:], "whsec_c2hvcnQ=", "whsec_!",
 		"whsec_" + strings.Repeat("A", 120),
 	} {
-		if _, err := parseSecret(wire.NewSecret(bad)); err == nil {
+		if _, err := parseWebhookSecret(wire.NewSecret(bad)); err == nil {
 			t.Errorf("%q is taken", bad)
 		}
 	}
@@ -82,7 +82,7 @@ func TestWebhookSecrets(t *testing.T) {
 func TestHookTakesAMessageOnce(t *testing.T) {
 	key := []byte("a key of at least 24 bytes")
 	taken, fail := 0, true
-	h := &hook{key: key, known: map[string]chan struct{}{}, take: func(context.Context, []byte) error {
+	h := &webhookHandler{key: key, progressByID: map[string]chan struct{}{}, handle: func(context.Context, []byte) error {
 		if fail {
 			return errors.New("not now")
 		}
@@ -114,8 +114,8 @@ func TestHookTakesAMessageOnce(t *testing.T) {
 	for n := range keepHookIDs + 10 {
 		post(fmt.Sprint(n))
 	}
-	if len(h.taken) != keepHookIDs || len(h.known) != keepHookIDs {
-		t.Errorf("%d ids are remembered", len(h.taken))
+	if len(h.handledIDs) != keepHookIDs || len(h.progressByID) != keepHookIDs {
+		t.Errorf("%d ids are remembered", len(h.handledIDs))
 	}
 	big := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(strings.Repeat("x", maxHookBody+1)))
 	w := httptest.NewRecorder()
@@ -127,17 +127,17 @@ func TestHookTakesAMessageOnce(t *testing.T) {
 func TestHookHoldsOnlyARepetitionWhileItTakesAMessage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		results, answers := make(chan error), make(chan error, 3)
-		h := &hook{known: map[string]chan struct{}{}, take: func(_ context.Context, slow []byte) error {
+		h := &webhookHandler{progressByID: map[string]chan struct{}{}, handle: func(_ context.Context, slow []byte) error {
 			if slow == nil {
 				return nil
 			}
 			return <-results
 		}}
 		for range 3 {
-			go func() { answers <- h.once(t.Context(), "a", []byte("slow")) }()
+			go func() { answers <- h.handleOnce(t.Context(), "a", []byte("slow")) }()
 		}
 		synctest.Wait()
-		if err := h.once(t.Context(), "b", nil); err != nil || len(answers) > 0 {
+		if err := h.handleOnce(t.Context(), "b", nil); err != nil || len(answers) > 0 {
 			t.Fatalf("another message: %v; %d early answers", err, len(answers))
 		}
 		results <- errors.New("not now")
@@ -153,7 +153,7 @@ func TestHookHoldsOnlyARepetitionWhileItTakesAMessage(t *testing.T) {
 
 func FuzzVerifyWebhook(f *testing.F) {
 	f.Add(exampleID, fmt.Sprint(exampleTime), exampleSignature, []byte(exampleBody))
-	key, _ := parseSecret(wire.NewSecret(exampleSecret))
+	key, _ := parseWebhookSecret(wire.NewSecret(exampleSecret))
 	f.Fuzz(func(t *testing.T, id, at, signature string, body []byte) {
 		got, err := verifyWebhook(key, http.Header{
 			"Webhook-Id": {id}, "Webhook-Timestamp": {at}, "Webhook-Signature": {signature},
