@@ -5,6 +5,8 @@
 //
 // The portal keeps nothing for us between the two calls, and they may come from two machines. So /verify looks the sign-in
 // up in the account.
+//
+// Users aren't meant to import this package.
 package lemonldap
 
 import (
@@ -43,7 +45,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, "the password in the URL must be the secret of the connector", http.StatusForbidden)
 		return
 	}
-	decide := map[string]func(context.Context, request) (bool, error){"POST /begin": h.begin, "POST /verify": h.verify}[r.Method+" "+r.URL.Path]
+	routes := map[string]func(context.Context, request) (bool, error){"POST /begin": h.beginSignIn, "POST /verify": h.verifyCode}
+	decide := routes[r.Method+" "+r.URL.Path]
 	var q request
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequest))
 	if decide == nil || err != nil || wire.Unmarshal(body, &q) != nil || q.User == "" {
@@ -62,7 +65,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, `{"result":%t}`, result)
 }
 
-func (h *Handler) begin(ctx context.Context, q request) (bool, error) {
+func (h *Handler) beginSignIn(ctx context.Context, q request) (bool, error) {
 	signIn, err := h.Cluster.AskForCode(ctx, client.Prompt{Account: q.User, Service: h.Service, Address: q.Address})
 	if err == nil && client.TakesNoCode(signIn) {
 		h.Log.Info("refused", "why", "the account or its tenant takes only passkeys, or there is no such account")
@@ -71,7 +74,7 @@ func (h *Handler) begin(ctx context.Context, q request) (bool, error) {
 	return err == nil, err
 }
 
-func (h *Handler) verify(ctx context.Context, q request) (bool, error) {
+func (h *Handler) verifyCode(ctx context.Context, q request) (bool, error) {
 	proof, ok := typed.ParseProof(q.Code.Reveal())
 	if !ok { // it may be the password, so it doesn't leave the machine
 		h.Log.Info("refused", "why", "the text is not a code")
@@ -81,7 +84,7 @@ func (h *Handler) verify(ctx context.Context, q request) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if proof.SignIn = waiting(account.SignIns, h.Service); proof.SignIn == "" {
+	if proof.SignIn = pickOpenSignIn(account.SignIns, h.Service); proof.SignIn == "" {
 		h.Log.Info("refused", "why", "no sign-in is open: the owner has denied it, or it is too old, or rest2fInitUrl isn't set")
 		return false, nil
 	}
@@ -93,9 +96,9 @@ func (h *Handler) verify(ctx context.Context, q request) (bool, error) {
 	return answer.Outcome == wire.Accepted, nil
 }
 
-// waiting chooses the sign-in that a code is for: the newest one of the service. One that the owner has allowed comes first,
+// pickOpenSignIn chooses the sign-in that a code is for: the newest one of the service. One that the owner has allowed comes first,
 // so that somebody with the password can't push it aside.
-func waiting(oldestFirst []wire.SignIn, service string) (id string) {
+func pickOpenSignIn(oldestFirst []wire.SignIn, service string) (id string) {
 	allowed := false
 	for _, x := range oldestFirst {
 		ours := x.Purpose == wire.PurposeLegacy && x.Device != nil && x.Device.Name == service

@@ -43,13 +43,13 @@ var (
 	errEAP        = errors.New(`EAP needs a proxy. See "Wi-Fi and EAP: FreeRADIUS in front" in radius.md`)
 )
 
-func readAttempt(p *layeh.Packet, from Client) (a attempt, err error) {
-	hidden, passwords := single(p, rfc2865.UserPassword_Type)
+func parseAttempt(p *layeh.Packet, from Client) (a attempt, err error) {
+	hidden, passwords := findAttribute(p, rfc2865.UserPassword_Type)
 	if passwords != 1 {
-		return a, otherMethod(p)
+		return a, unsupportedMethodError(p)
 	}
-	name, names := single(p, rfc2865.UserName_Type)
-	if a.name = from.strip(string(name)); names != 1 || a.name == "" || len(a.name) > maxAccount || !utf8.ValidString(a.name) {
+	name, names := findAttribute(p, rfc2865.UserName_Type)
+	if a.name = from.stripDomain(string(name)); names != 1 || a.name == "" || len(a.name) > maxAccount || !utf8.ValidString(a.name) {
 		return a, errName
 	}
 	password, err := layeh.UserPassword(hidden, p.Secret, p.Authenticator[:])
@@ -61,12 +61,12 @@ func readAttempt(p *layeh.Packet, from Client) (a attempt, err error) {
 		return a, errUnreadable
 	}
 	a.typed = wire.NewSecret(string(password))
-	if station, n := single(p, rfc2865.CallingStationID_Type); n == 1 {
+	if station, n := findAttribute(p, rfc2865.CallingStationID_Type); n == 1 {
 		if address, err := netip.ParseAddr(string(station)); err == nil {
 			a.address = address.Unmap().WithZone("").String()
 		}
 	}
-	if state, n := single(p, rfc2865.State_Type); n == 1 && slices.Contains(from.Accepts, Challenge) {
+	if state, n := findAttribute(p, rfc2865.State_Type); n == 1 && slices.Contains(from.Accepts, Challenge) {
 		if id, ours := strings.CutPrefix(string(state), statePrefix); ours {
 			a.signIn = id
 		}
@@ -74,14 +74,14 @@ func readAttempt(p *layeh.Packet, from Client) (a attempt, err error) {
 	return a, nil
 }
 
-// otherMethod says what a request has in the place of a password.
-func otherMethod(p *layeh.Packet) error {
+// unsupportedMethodError names the method that a request uses in the place of a password.
+func unsupportedMethodError(p *layeh.Packet) error {
 	microsoft := []byte{0, 0, 1, 55} // the vendor 311
 	const challenge = 11             // MS-CHAP-Challenge, in both versions: RFC 2548, Section 2.1.2
 	switch {
-	case has(p, rfc2865.CHAPPassword_Type):
+	case hasAttribute(p, rfc2865.CHAPPassword_Type):
 		return errCHAP
-	case has(p, rfc2869.EAPMessage_Type):
+	case hasAttribute(p, rfc2869.EAPMessage_Type):
 		return errEAP
 	case slices.ContainsFunc(p.Attributes, func(a *layeh.AVP) bool {
 		return a.Type == rfc2865.VendorSpecific_Type && bytes.HasPrefix(a.Attribute, append(microsoft, challenge))
@@ -94,32 +94,33 @@ func otherMethod(p *layeh.Packet) error {
 // statePrefix marks a State of ours: the id of a sign-in follows. Gateways also send the State of others.
 const statePrefix = "strongroom:"
 
-// sealState adds a MAC to the id of a sign-in. It says that the password of this name was right. Otherwise the id of any sign-in
-// would skip the password. Each server with the gateway's secret can check it, and it is good until the sign-in ends.
-func sealState(from Client, name, signIn string) string {
+// signState adds a MAC to the id of a sign-in. The MAC attests that the password of this name was right. Otherwise the id of
+// any sign-in would skip the password. Each server with the gateway's secret can check it, and it is valid until the sign-in
+// ends.
+func signState(from Client, name, signIn string) string {
 	mac := hmac.New(sha256.New, from.Secret.Reveal())
 	mac.Write(message.New("strongroom/radius-state/v1", from.Service, name, signIn))
 	return signIn + ":" + hex.EncodeToString(mac.Sum(nil)[:16])
 }
 
-// openState returns the id of the sign-in, or nothing if sealState didn't make the text for this name.
-func openState(from Client, name, sealed string) (signIn string) {
+// verifyState returns the id of the sign-in, or "" if signState didn't make the text for this name.
+func verifyState(from Client, name, sealed string) (signIn string) {
 	signIn, _, _ = strings.Cut(sealed, ":")
-	if !hmac.Equal([]byte(sealed), []byte(sealState(from, name, signIn))) {
+	if !hmac.Equal([]byte(sealed), []byte(signState(from, name, signIn))) {
 		return ""
 	}
 	return signIn
 }
 
-// reading is the meaning of what was typed.
-type reading struct {
+// parsedInput is what a person typed, split into a password and a proof.
+type parsedInput struct {
 	form     Form              // empty if the gateway doesn't accept the text
 	password wire.Secret       // for the directory; zero if it checks none
 	proof    wire.Verification // for the cluster; zero for a Challenge
 }
 
-// read finds the form of what was typed. checked says that the directory checks passwords for this gateway.
-func (a *attempt) read(from Client, checked bool) reading {
+// parseInput finds the form of what was typed. checked says that the directory checks passwords for this gateway.
+func (a *attempt) parseInput(from Client, checked bool) parsedInput {
 	text := a.typed.Reveal()
 	for _, f := range from.Accepts {
 		if f == Challenge && a.signIn != "" {
@@ -128,35 +129,35 @@ func (a *attempt) read(from Client, checked bool) reading {
 		switch f {
 		case Challenge:
 			if checked {
-				return reading{form: f, password: a.typed}
+				return parsedInput{form: f, password: a.typed}
 			}
-			return reading{form: f}
+			return parsedInput{form: f}
 		case Code:
 			if proof, ok := typed.ParseProof(text); ok {
 				proof.SignIn = a.signIn
-				return reading{form: f, proof: proof}
+				return parsedInput{form: f, proof: proof}
 			}
 		case AppPassword:
 			if p, err := typed.ParseAppPassword(text); err == nil {
 				p.Destroy()
-				return reading{form: f, proof: wire.Verification{AppPassword: a.typed, Service: from.Service, Address: a.address}}
+				return parsedInput{form: f, proof: wire.Verification{AppPassword: a.typed, Service: from.Service, Address: a.address}}
 			}
 		case PasswordAndCode:
 			if !checked {
-				if proof, ok := unsplit(text); ok {
-					return reading{form: f, proof: proof}
+				if proof, ok := parseUnsplitPasswordAndCode(text); ok {
+					return parsedInput{form: f, proof: proof}
 				}
 			} else if password, code, ok := typed.SplitCode(text, cmp.Or(from.CodeDigits, otp.MinDigits)); ok {
 				proof, _ := typed.ParseProof(code)
-				return reading{f, wire.NewSecret(password), proof}
+				return parsedInput{f, wire.NewSecret(password), proof}
 			}
 		}
 	}
-	return reading{}
+	return parsedInput{}
 }
 
-// unsplit leaves it to the cluster to find where the code begins, because it knows the lengths of the account's codes.
-func unsplit(text string) (wire.Verification, bool) {
+// parseUnsplitPasswordAndCode leaves it to the cluster to find where the code begins, because it knows the lengths of the account's codes.
+func parseUnsplitPasswordAndCode(text string) (wire.Verification, bool) {
 	for digits := otp.MaxDigits; digits >= otp.MinDigits; digits-- {
 		if password, code, ok := typed.SplitCode(text, digits); ok {
 			proof, _ := typed.ParseProof(code)

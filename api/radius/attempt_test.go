@@ -40,11 +40,11 @@ func TestReadAttempt(t *testing.T) {
 		{"challenged", "alice", "p", with(rfc2865.State_Type, "strongroom:abc"), attributes{"alice", "p", "", "abc"}},
 		{"State of others", "alice", "p", with(rfc2865.State_Type, "abc"), attributes{"alice", "p", "", ""}},
 	} {
-		p, err := read(newRequest(t, c.account, c.password, c.change), strict)
+		p, err := parseAndAuthenticate(newRequest(t, c.account, c.password, c.change), strict)
 		if err != nil {
 			t.Fatalf("%s: %v", c.name, err)
 		}
-		a, err := readAttempt(p, strict)
+		a, err := parseAttempt(p, strict)
 		got := attributes{a.name, a.typed.Reveal(), a.address, a.signIn}
 		if err != nil {
 			got = attributes{}
@@ -76,7 +76,7 @@ func TestForm(t *testing.T) {
 	} {
 		for i, accepts := range gateways {
 			a := attempt{typed: wire.NewSecret(c.typed), signIn: c.signIn}
-			if got := a.read(Client{Accepts: accepts}, false).form; got != c.want[i] {
+			if got := a.parseInput(Client{Accepts: accepts}, false).form; got != c.want[i] {
 				t.Errorf("%q, sign-in %q, at a gateway with %v: %q, want %q", c.typed, c.signIn, accepts, got, c.want[i])
 			}
 		}
@@ -89,7 +89,7 @@ func TestStripRemovesOnlyTheGatewaysDomains(t *testing.T) {
 		`acme\ann`: "ann", "ann@ACME.example": "ann", "ann": "ann", "ann@home@acme.example": "ann@home",
 		`OTHER\ann`: `OTHER\ann`, "ann@other.example": "ann@other.example", `ACME\`: `ACME\`, "@acme": "@acme",
 	} {
-		if got := from.strip(name); got != want {
+		if got := from.stripDomain(name); got != want {
 			t.Errorf("%s: %s, want %s", name, got, want)
 		}
 	}

@@ -20,41 +20,41 @@ type exchange struct {
 	*Server
 	from    Client
 	gateway netip.Addr
-	id      identity
+	id      requestID
 }
 
 const (
-	noCluster   = "the cluster could not be asked"
-	noKey       = "the cluster refuses this server"
-	noDirectory = "the directory could not be asked"
+	reasonNoCluster   = "the cluster could not be asked"
+	reasonKeyRefused  = "the cluster refuses this server"
+	reasonNoDirectory = "the directory could not be asked"
 )
 
-// decide has the directory and the cluster decide a request. Without a decision there is no reply. Each call to the cluster has
+// decideRequest has the directory and the cluster decide a request. Without a decision there is no reply. Each call to the cluster has
 // an Idempotency-Key that follows from the request. So a repeated request charges no second attempt, also after this server was
 // started again.
-func (x exchange) decide(ctx context.Context, request *layeh.Packet) reply {
+func (x exchange) decideRequest(ctx context.Context, request *layeh.Packet) reply {
 	if request.Code == layeh.CodeStatusServer {
-		return x.status(ctx)
+		return x.answerStatusServer(ctx)
 	}
-	a, err := readAttempt(request, x.from)
+	a, err := parseAttempt(request, x.from)
 	if err != nil {
-		return x.reject(err.Error())
+		return x.rejectRequest(err.Error())
 	}
-	if x.checksPassword() && a.signIn != "" {
-		if a.signIn = openState(x.from, a.name, a.signIn); a.signIn == "" {
-			return x.reject("the State doesn't show that this name's password was right")
+	if x.hasDirectoryPasswordCheck() && a.signIn != "" {
+		if a.signIn = verifyState(x.from, a.name, a.signIn); a.signIn == "" {
+			return x.rejectRequest("the State doesn't show that this name's password was right")
 		}
 	}
-	r := a.read(x.from, x.checksPassword())
+	r := a.parseInput(x.from, x.hasDirectoryPasswordCheck())
 	if r.form == "" {
-		return x.reject("the password has a form that the gateway doesn't accept")
+		return x.rejectRequest("the password has a form that the gateway doesn't accept")
 	}
-	person, err := x.identify(ctx, a.name, r.password)
+	person, err := x.lookUpPerson(ctx, a.name, r.password)
 	if err != nil {
-		return x.drop(noDirectory, err)
+		return x.dropRequest(reasonNoDirectory, err)
 	}
 	if person.Account == "" {
-		return x.reject(cmp.Or(person.Refused, "the directory refuses"))
+		return x.rejectRequest(cmp.Or(person.Refused, "the directory refuses"))
 	}
 	if x.from.LowerCase && !person.Exact {
 		person.Account = strings.ToLower(person.Account)
@@ -62,41 +62,44 @@ func (x exchange) decide(ctx context.Context, request *layeh.Packet) reply {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	if r.form != Challenge {
-		return x.verify(ctx, a.name, person, r.proof)
+		return x.verifyProof(ctx, a.name, person, r.proof)
 	}
-	signIn, err := x.cluster.AskForCode(x.id.once(ctx, "begin"), client.Prompt{Account: person.Account, Service: x.from.Service, Address: a.address})
+	who := client.Prompt{Account: person.Account, Service: x.from.Service, Address: a.address}
+	signIn, err := x.cluster.AskForCode(x.id.withIdempotencyKey(ctx, "begin"), who)
 	if err != nil {
-		return x.refused(err)
+		return x.replyToClusterError(err)
 	}
 	if client.TakesNoCode(signIn) {
-		return x.reject("the account or its tenant takes only passkeys, or there is no such account", "entry", signIn.Entry)
+		return x.rejectRequest("the account or its tenant takes only passkeys, or there is no such account", "entry", signIn.Entry)
 	}
-	x.note("Access-Challenge", "entry", signIn.Entry)
+	x.logAnswer("Access-Challenge", "entry", signIn.Entry)
 	prompt := "Enter your code"
 	if client.AsksNoDevice(signIn) {
 		prompt = "Enter the code from the settings of your device"
 	}
-	return reply{code: layeh.CodeAccessChallenge, prompt: prompt, state: x.state(a.name, signIn.ID)}
+	return reply{code: layeh.CodeAccessChallenge, prompt: prompt, state: x.encodeState(a.name, signIn.ID)}
 }
 
-func (x exchange) checksPassword() bool { return x.directory != nil && !x.from.ChecksPassword }
+func (x exchange) hasDirectoryPasswordCheck() bool {
+	return x.directory != nil && !x.from.ChecksPassword
+}
 
-func (x exchange) status(ctx context.Context) reply {
+func (x exchange) answerStatusServer(ctx context.Context) reply {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	if err := x.cluster.CanVerify(ctx); err != nil {
-		return x.undecided(err)
+		return x.dropForClusterError(err)
 	}
 	if x.directory != nil {
 		if err := x.directory.Ready(ctx); err != nil {
-			return x.drop(noDirectory, err)
+			return x.dropRequest(reasonNoDirectory, err)
 		}
 	}
 	return reply{code: layeh.CodeAccessAccept}
 }
 
-// identify asks the directory about a name, and about the password unless that is zero.
-func (x exchange) identify(ctx context.Context, name string, password wire.Secret) (Person, error) {
+// lookUpPerson asks the directory about a name, and about the password unless that is zero.
+func (x exchange) lookUpPerson(ctx context.Context, name string, password wire.Secret) (Person, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	switch {
@@ -108,33 +111,33 @@ func (x exchange) identify(ctx context.Context, name string, password wire.Secre
 	return x.directory.Authenticate(ctx, name, password)
 }
 
-func (x exchange) verify(ctx context.Context, name string, person Person, proof wire.Verification) reply {
-	v, err := x.cluster.Verify(x.id.once(ctx, "verify"), person.Account, proof)
+func (x exchange) verifyProof(ctx context.Context, name string, person Person, proof wire.Verification) reply {
+	v, err := x.cluster.Verify(x.id.withIdempotencyKey(ctx, "verify"), person.Account, proof)
 	if err != nil {
-		return x.refused(err)
+		return x.replyToClusterError(err)
 	}
 	// Done: the code is right, and the gateway has checked the password before it.
 	if client.AnswersPrompt(v) || v.Outcome == wire.Done && !proof.PasswordAndCode.IsZero() {
-		x.note("Access-Accept", "entry", v.Entry)
-		return reply{code: layeh.CodeAccessAccept, attributes: x.from.attributes(person.Groups)}
+		x.logAnswer("Access-Accept", "entry", v.Entry)
+		return reply{code: layeh.CodeAccessAccept, attributes: x.from.attributesForGroups(person.Groups)}
 	}
 	why := v.Outcome
 	switch why {
 	case wire.Wrong:
-		why = x.whyWrong(ctx, person.Account)
+		why = x.diagnoseWrongProof(ctx, person.Account)
 	case wire.Accepted:
 		why = "the State names a sign-in that no gateway has begun"
 	}
 	if proof.SignIn != "" && (v.Outcome == wire.Wrong || v.Outcome == wire.Spent || v.Outcome == wire.Expired) {
 		// The sign-in and the code that was sent for it are still good.
-		x.note("Access-Challenge", "why", why, "entry", v.Entry)
-		return reply{code: layeh.CodeAccessChallenge, prompt: "Wrong code. Try again", state: x.state(name, proof.SignIn)}
+		x.logAnswer("Access-Challenge", "why", why, "entry", v.Entry)
+		return reply{code: layeh.CodeAccessChallenge, prompt: "Wrong code. Try again", state: x.encodeState(name, proof.SignIn)}
 	}
-	return x.reject(why, "entry", v.Entry)
+	return x.rejectRequest(why, "entry", v.Entry)
 }
 
-// whyWrong tells a wrong proof from an account for which no proof is right. Only the log learns it.
-func (x exchange) whyWrong(ctx context.Context, account string) string {
+// diagnoseWrongProof tells a wrong proof from an account for which no proof is right. Only the log learns it.
+func (x exchange) diagnoseWrongProof(ctx context.Context, account string) string {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	found, err := x.cluster.GetAccount(ctx, account)
@@ -154,40 +157,40 @@ func (x exchange) whyWrong(ctx context.Context, account string) string {
 	return "no such account"
 }
 
-// state is what the gateway sends back with the code.
-func (x exchange) state(name, signIn string) string {
-	if x.checksPassword() {
-		signIn = sealState(x.from, name, signIn)
+// encodeState returns the State attribute, which the gateway sends back with the code.
+func (x exchange) encodeState(name, signIn string) string {
+	if x.hasDirectoryPasswordCheck() {
+		signIn = signState(x.from, name, signIn)
 	}
 	return statePrefix + signIn
 }
 
-// refused is the reply after an error of the client. It is a rejection if the cluster decided, and none otherwise. If only this
-// server's key is refused, the gateway's other server may still work.
-func (x exchange) refused(err error) reply {
+// replyToClusterError rejects the request if the cluster has decided, and drops it otherwise. If only this server's key is
+// refused, the gateway's other server may still work.
+func (x exchange) replyToClusterError(err error) reply {
 	if problem, _ := errors.AsType[*wire.Problem](err); client.IsRejection(err) {
-		return x.reject(problem.Title)
+		return x.rejectRequest(problem.Title)
 	}
-	return x.undecided(err)
+	return x.dropForClusterError(err)
 }
 
-func (x exchange) undecided(err error) reply {
+func (x exchange) dropForClusterError(err error) reply {
 	if problem, is := errors.AsType[*wire.Problem](err); is && problem.Status == http.StatusForbidden {
-		return x.drop(noKey, err)
+		return x.dropRequest(reasonKeyRefused, err)
 	}
-	return x.drop(noCluster, err)
+	return x.dropRequest(reasonNoCluster, err)
 }
 
-func (x exchange) drop(why string, cause error) reply {
+func (x exchange) dropRequest(why string, cause error) reply {
 	x.drops.add(x.gateway, why, cause)
 	return reply{}
 }
 
-func (x exchange) reject(why string, more ...any) reply {
-	x.note("Access-Reject", append([]any{"why", why}, more...)...)
+func (x exchange) rejectRequest(why string, more ...any) reply {
+	x.logAnswer("Access-Reject", append([]any{"why", why}, more...)...)
 	return reply{code: layeh.CodeAccessReject}
 }
 
-func (x exchange) note(answer string, fields ...any) {
+func (x exchange) logAnswer(answer string, fields ...any) {
 	x.log.Info(answer, append(append([]any{"service", x.from.Service}, fields...), "gateway", x.gateway)...)
 }

@@ -22,9 +22,9 @@ var (
 	errSecret     = errors.New("accounting with a wrong secret")
 )
 
-// read reads a request and checks that its sender has the secret. Nothing shows that in an unsigned Access-Request, but without
-// the secret nobody can put a password into one.
-func read(b []byte, from Client) (*layeh.Packet, error) {
+// parseAndAuthenticate parses a request and checks that its sender has the secret. Nothing shows that in an unsigned
+// Access-Request, but without the secret nobody can put a password into one.
+func parseAndAuthenticate(b []byte, from Client) (*layeh.Packet, error) {
 	if len(b) > layeh.MaxPacketLength {
 		return nil, errMalformed
 	}
@@ -34,7 +34,7 @@ func read(b []byte, from Client) (*layeh.Packet, error) {
 	}
 	switch p.Code {
 	case layeh.CodeAccessRequest, layeh.CodeStatusServer:
-		err = checkSignature(p, from.AllowUnsigned && p.Code == layeh.CodeAccessRequest) // RFC 5997, Section 3
+		err = checkMessageAuthenticator(p, from.AllowUnsigned && p.Code == layeh.CodeAccessRequest) // RFC 5997, Section 3
 	case layeh.CodeAccountingRequest:
 		if !from.Accounting {
 			err = errAccounting
@@ -50,13 +50,13 @@ func read(b []byte, from Client) (*layeh.Packet, error) {
 	return p, nil
 }
 
-// checkSignature checks the Message-Authenticator. One that is there must be right, also if it is optional.
-func checkSignature(p *layeh.Packet, optional bool) error {
-	field, n := single(p, rfc2869.MessageAuthenticator_Type)
+// checkMessageAuthenticator refuses a wrong Message-Authenticator, also if it is optional.
+func checkMessageAuthenticator(p *layeh.Packet, optional bool) error {
+	field, n := findAttribute(p, rfc2869.MessageAuthenticator_Type)
 	switch {
 	case n == 0 && !optional:
 		return errUnsigned
-	case n == 0 && has(p, rfc2865.ProxyState_Type): // the answer would repeat it, and CVE-2024-3596 puts its collision there
+	case n == 0 && hasAttribute(p, rfc2865.ProxyState_Type): // the answer would repeat it, and CVE-2024-3596 puts its collision there
 		return errProxied
 	case n == 0:
 		return nil
@@ -65,7 +65,7 @@ func checkSignature(p *layeh.Packet, optional bool) error {
 		return errMalformed
 	}
 	got := [md5.Size]byte(field)
-	want, err := messageAuthenticator(p, field)
+	want, err := computeMessageAuthenticator(p, field)
 	if err != nil {
 		return errMalformed
 	}
@@ -76,10 +76,10 @@ func checkSignature(p *layeh.Packet, optional bool) error {
 	return nil
 }
 
-// messageAuthenticator computes the Message-Authenticator of a packet (RFC 3579, Section 3.2): HMAC-MD5 over the
+// computeMessageAuthenticator computes the Message-Authenticator of a packet (RFC 3579, Section 3.2): HMAC-MD5 over the
 // packet, with the authenticator of the request, and with zeros in the attribute itself. field is that attribute; it
 // stays zero.
-func messageAuthenticator(p *layeh.Packet, field layeh.Attribute) ([]byte, error) {
+func computeMessageAuthenticator(p *layeh.Packet, field layeh.Attribute) ([]byte, error) {
 	clear(field)
 	raw, err := p.MarshalBinary()
 	if err != nil {
@@ -119,7 +119,7 @@ func (r reply) encode(request *layeh.Packet) ([]byte, error) {
 			p.Add(a.Type, a.Attribute)
 		}
 	}
-	mac, err := messageAuthenticator(p, field)
+	mac, err := computeMessageAuthenticator(p, field)
 	if err != nil {
 		return nil, err
 	}
@@ -127,8 +127,8 @@ func (r reply) encode(request *layeh.Packet) ([]byte, error) {
 	return p.Encode()
 }
 
-// single returns the first attribute of a type, and how many there are.
-func single(p *layeh.Packet, t layeh.Type) (first layeh.Attribute, n int) {
+// findAttribute returns the first attribute of a type, and how many there are.
+func findAttribute(p *layeh.Packet, t layeh.Type) (first layeh.Attribute, n int) {
 	for _, a := range p.Attributes {
 		if a.Type == t {
 			if n == 0 {
@@ -140,7 +140,7 @@ func single(p *layeh.Packet, t layeh.Type) (first layeh.Attribute, n int) {
 	return first, n
 }
 
-func has(p *layeh.Packet, t layeh.Type) bool {
-	_, n := single(p, t)
+func hasAttribute(p *layeh.Packet, t layeh.Type) bool {
+	_, n := findAttribute(p, t)
 	return n > 0
 }

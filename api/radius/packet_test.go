@@ -35,7 +35,7 @@ func newRequest(t testing.TB, account, password string, change func(*layeh.Packe
 	if change != nil {
 		change(p)
 	}
-	mac, err := messageAuthenticator(p, field)
+	mac, err := computeMessageAuthenticator(p, field)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -78,11 +78,11 @@ func TestRead(t *testing.T) {
 		{"accounting", newRequest(t, "", "x", func(p *layeh.Packet) { p.Code = layeh.CodeAccountingRequest }), errAccounting},
 		{"an answer", newRequest(t, "", "x", func(p *layeh.Packet) { p.Code = layeh.CodeAccessAccept }), errCode},
 	} {
-		if _, err := read(c.b, strict); !errors.Is(err, c.want) {
+		if _, err := parseAndAuthenticate(c.b, strict); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, err, c.want)
 		}
 	}
-	if _, err := read(good, Client{Secret: hsm.NewSecret([]byte("another secret of theirs"))}); !errors.Is(err, errForged) {
+	if _, err := parseAndAuthenticate(good, Client{Secret: hsm.NewSecret([]byte("another secret of theirs"))}); !errors.Is(err, errForged) {
 		t.Errorf("with another secret: %v, want %v", err, errForged)
 	}
 }
@@ -111,7 +111,7 @@ func TestReadFromAnExemptGateway(t *testing.T) {
 		{"accounting, padded", append(unsigned(layeh.CodeAccountingRequest), 0), nil},
 		{"accounting, changed", changed, errSecret},
 	} {
-		if _, err := read(c.b, lenient); !errors.Is(err, c.want) {
+		if _, err := parseAndAuthenticate(c.b, lenient); !errors.Is(err, c.want) {
 			t.Errorf("%s: %v, want %v", c.name, err, c.want)
 		}
 	}
@@ -124,7 +124,7 @@ func TestReply(t *testing.T) {
 		p.Add(rfc2865.NASIdentifier_Type, layeh.Attribute("vpn"))
 		p.Add(rfc2865.ProxyState_Type, layeh.Attribute("a first hop"))
 	})
-	request, err := read(raw, strict)
+	request, err := parseAndAuthenticate(raw, strict)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -145,7 +145,7 @@ func TestReply(t *testing.T) {
 	}
 	got := bytes.Clone(p.Attributes[0].Attribute)
 	p.Authenticator = request.Authenticator
-	if want, err := messageAuthenticator(p, p.Attributes[0].Attribute); err != nil || !bytes.Equal(got, want) {
+	if want, err := computeMessageAuthenticator(p, p.Attributes[0].Attribute); err != nil || !bytes.Equal(got, want) {
 		t.Errorf("Message-Authenticator is %x, want %x, %v", got, want, err)
 	}
 }
@@ -157,8 +157,8 @@ func FuzzRead(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, err := layeh.Parse(b, []byte(testSecret))
 		if err == nil { // sign it, or nothing gets further
-			if field, n := single(p, rfc2869.MessageAuthenticator_Type); n == 1 && len(field) == md5.Size {
-				mac, err := messageAuthenticator(p, field)
+			if field, n := findAttribute(p, rfc2869.MessageAuthenticator_Type); n == 1 && len(field) == md5.Size {
+				mac, err := computeMessageAuthenticator(p, field)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -166,11 +166,11 @@ func FuzzRead(f *testing.F) {
 				b, _ = p.MarshalBinary()
 			}
 		}
-		p, err = read(b, strict)
+		p, err = parseAndAuthenticate(b, strict)
 		if err != nil {
 			return
 		}
-		if a, err := readAttempt(p, strict); err == nil && (a.name == "" || len(a.name) > maxAccount || a.typed.IsZero()) {
+		if a, err := parseAttempt(p, strict); err == nil && (a.name == "" || len(a.name) > maxAccount || a.typed.IsZero()) {
 			t.Errorf("an attempt with %q", a.name)
 		}
 		answer, err := reply{code: layeh.CodeAccessAccept}.encode(p)

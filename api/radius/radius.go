@@ -16,6 +16,8 @@
 // Message-Authenticator (RFC 3579, Section 3.2) unless its gateway is exempt, and each answer to one begins with one. RADIUS
 // is still not fit for an open network: somebody who sees a packet can guess a weak shared secret, and then read the
 // password.
+//
+// Users aren't meant to import this package.
 package radius
 
 import (
@@ -33,7 +35,7 @@ import (
 // MinSecret is the shortest shared secret in bytes (RFC 2865, Section 3).
 const MinSecret = 16
 
-// Client describes the gateways of a network. They may ask.
+// Client describes the RADIUS gateways of one network, which may send requests.
 type Client struct {
 	Network netip.Prefix // the bits behind the mask are zero
 	Secret  *hsm.Secret  // shared with the gateways; at least MinSecret bytes
@@ -69,10 +71,11 @@ type Group struct {
 // maxAttribute is the length of the longest value of an attribute in bytes (RFC 2865, Section 5).
 const maxAttribute = 253
 
-func (a Attributes) fit() bool { return max(len(a.Class), len(a.FilterID)) <= maxAttribute }
+func (a Attributes) isWithinSizeLimit() bool {
+	return max(len(a.Class), len(a.FilterID)) <= maxAttribute
+}
 
-// attributes are those of a member of these groups.
-func (c Client) attributes(groups []string) Attributes {
+func (c Client) attributesForGroups(groups []string) Attributes {
 	for _, g := range c.Groups {
 		if slices.Contains(groups, g.Name) {
 			return Attributes{cmp.Or(g.Attributes.Class, c.Attributes.Class), cmp.Or(g.Attributes.FilterID, c.Attributes.FilterID)}
@@ -81,10 +84,10 @@ func (c Client) attributes(groups []string) Attributes {
 	return c.Attributes
 }
 
-func (c Client) strip(name string) string { return typed.StripDomain(name, c.StripDomains) }
+func (c Client) stripDomain(name string) string { return typed.StripDomain(name, c.StripDomains) }
 
-// oneFactor says whether a code gets a person in although nobody is known to check their password.
-func (c Client) oneFactor(hasDirectory bool) bool {
+// isPasswordUnchecked reports whether a code gets a person in although nobody is known to check their password.
+func (c Client) isPasswordUnchecked(hasDirectory bool) bool {
 	return !c.ChecksPassword && slices.ContainsFunc(c.Accepts, func(f Form) bool { return f == Code || f != AppPassword && !hasDirectory })
 }
 
@@ -148,7 +151,7 @@ func (c Client) Validate() error {
 	if err := typed.CheckDomains(c.StripDomains); err != nil {
 		errs = append(errs, fmt.Errorf("strip_domains: %w", err))
 	}
-	if !c.Attributes.fit() || slices.ContainsFunc(c.Groups, func(g Group) bool { return !g.Attributes.fit() }) {
+	if !c.Attributes.isWithinSizeLimit() || slices.ContainsFunc(c.Groups, func(g Group) bool { return !g.Attributes.isWithinSizeLimit() }) {
 		errs = append(errs, fmt.Errorf("class, filter_id: each must have %d bytes at most", maxAttribute))
 	}
 	return errors.Join(errs...)
@@ -173,8 +176,8 @@ func (l clients) validate() error {
 	return errors.Join(errs...)
 }
 
-// find returns the client with the narrowest network that has the address.
-func (l clients) find(source netip.Addr) (found Client, ok bool) {
+// findByAddress returns the client with the narrowest network that has the address.
+func (l clients) findByAddress(source netip.Addr) (found Client, ok bool) {
 	source = source.Unmap().WithZone("")
 	for _, c := range l {
 		if c.Network.Contains(source) && (!ok || c.Network.Bits() > found.Network.Bits()) {

@@ -22,11 +22,11 @@ const (
 	askTimeout = 5 * time.Second
 )
 
-// Config is what a Server is made of. Directory and Count are optional.
+// Config configures a Server. Directory and Count are optional.
 type Config struct {
-	// Cluster is asked. The caller closes it.
+	// Cluster verifies the codes. The caller closes it.
 	Cluster *client.Client
-	// Clients may ask. If an address is in several networks, the narrowest one counts.
+	// Clients are the gateways that may send requests. If an address is in several networks, the narrowest one counts.
 	Clients []Client
 	// Directory is asked about each name before the cluster is.
 	Directory Directory
@@ -45,8 +45,8 @@ type Server struct {
 	clients   clients
 	log       hclog.Logger
 	count     func(outcome string)
-	drops     drops
-	recent    recent
+	drops     dropLog
+	answers   answerCache
 	slots     chan struct{}
 }
 
@@ -62,7 +62,7 @@ func New(c Config) (*Server, error) {
 		if len(k.Groups) > 0 && c.Directory == nil {
 			return nil, fmt.Errorf("making a RADIUS server: client %d: groups: need a directory", i+1)
 		}
-		if k.oneFactor(c.Directory != nil) {
+		if k.isPasswordUnchecked(c.Directory != nil) {
 			c.Log.Warn("nobody is known to check the password at this gateway, so a code alone may get people in. "+
 				`See "Who checks the password" in radius.md`, "network", k.Network, "service", k.Service)
 		}
@@ -71,7 +71,7 @@ func New(c Config) (*Server, error) {
 		c.Count = func(string) {}
 	}
 	return &Server{
-		cluster: c.Cluster, directory: c.Directory, clients: c.Clients, log: c.Log, count: c.Count, drops: drops{log: c.Log},
+		cluster: c.Cluster, directory: c.Directory, clients: c.Clients, log: c.Log, count: c.Count, drops: dropLog{log: c.Log},
 		slots: make(chan struct{}, maxInFlight),
 	}, nil
 }
@@ -96,21 +96,21 @@ func (s *Server) Serve(ctx context.Context, conn *net.UDPConn) error {
 		if err != nil {
 			return fmt.Errorf("receiving: %w", err)
 		}
-		s.receive(buffer[:n], source, &work, func(answer []byte) {
+		s.handlePacket(buffer[:n], source, &work, func(answer []byte) {
 			_, _ = conn.WriteToUDPAddrPort(answer, source) // if it is lost, the gateway repeats the request
 		})
 	}
 }
 
-// receive begins the work on one packet. It keeps nothing of b.
-func (s *Server) receive(b []byte, source netip.AddrPort, work *sync.WaitGroup, send func([]byte)) {
-	from, ok := s.clients.find(source.Addr())
+// handlePacket begins the work on one packet. It keeps nothing of b.
+func (s *Server) handlePacket(b []byte, source netip.AddrPort, work *sync.WaitGroup, send func([]byte)) {
+	from, ok := s.clients.findByAddress(source.Addr())
 	if !ok {
 		s.count("invalid")
 		s.drops.add(source.Addr(), "in no network of the configuration", nil)
 		return
 	}
-	request, err := read(b, from)
+	request, err := parseAndAuthenticate(b, from)
 	if err != nil {
 		s.count("invalid")
 		s.drops.add(source.Addr(), err.Error(), nil)
@@ -130,20 +130,20 @@ func (s *Server) receive(b []byte, source netip.AddrPort, work *sync.WaitGroup, 
 		return
 	}
 	raw, _ := request.MarshalBinary() // without padding; it was parsed, so this can't fail
-	id := identify(request.Secret, from.Network, raw)
-	answer, fresh := s.recent.begin(id, time.Now())
+	id := computeRequestID(request.Secret, from.Network, raw)
+	answer, fresh := s.answers.lookUpOrReserve(id, time.Now())
 	work.Go(func() {
 		defer func() { <-s.slots }()
 		if fresh {
 			x := exchange{s, from, source.Addr().Unmap(), id}
 			// Not the context of Serve: it answers what it has begun.
-			if r := x.decide(context.Background(), request); r.code != 0 {
+			if r := x.decideRequest(context.Background(), request); r.code != 0 {
 				var err error
 				if answer, err = r.encode(request); err != nil {
 					s.drops.add(source.Addr(), "too much Proxy-State for an answer", err)
 				}
 			}
-			s.recent.end(id, answer)
+			s.answers.storeAnswer(id, answer)
 			if request.Code == layeh.CodeAccessRequest && answer != nil {
 				s.count("done")
 			} else if request.Code == layeh.CodeAccessRequest {

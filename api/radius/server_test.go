@@ -290,7 +290,7 @@ func TestRepeatedRequest(t *testing.T) {
 	if other := r.ask(t, newRequest(t, "alice", "123456", nil)); layeh.Code(other[0]) != layeh.CodeAccessReject {
 		t.Errorf("another request has the answer of the first: %d", other[0])
 	}
-	r.server.recent.forget()
+	r.server.answers.forget()
 	r.ask(t, b)
 	key := asked[0].key
 	if later := n.will(nil); len(later) != 2 || later[0].key == key || later[1].key != key || len(key) > 128 {
@@ -355,35 +355,35 @@ func TestNoAnswer(t *testing.T) {
 }
 
 // forget is what a new start does.
-func (r *recent) forget() {
+func (r *answerCache) forget() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.seen, r.order = nil, nil
 }
 
 func TestRecent(t *testing.T) {
-	var r recent
+	var r answerCache
 	now, accept := time.Unix(1e9, 0), []byte{2}
-	a := identity{1}
-	if _, fresh := r.begin(a, now); !fresh {
+	a := requestID{1}
+	if _, fresh := r.lookUpOrReserve(a, now); !fresh {
 		t.Error("the first request is not fresh")
 	}
-	if answer, fresh := r.begin(a, now.Add(time.Second)); fresh || answer != nil {
+	if answer, fresh := r.lookUpOrReserve(a, now.Add(time.Second)); fresh || answer != nil {
 		t.Error("a second one begins before the first has its answer")
 	}
-	r.end(a, nil)
-	if _, fresh := r.begin(a, now.Add(2*time.Second)); !fresh {
+	r.storeAnswer(a, nil)
+	if _, fresh := r.lookUpOrReserve(a, now.Add(2*time.Second)); !fresh {
 		t.Error("after no answer, a repeated request is not fresh")
 	}
-	r.end(a, accept)
-	if answer, fresh := r.begin(a, now.Add(remember+time.Second)); fresh || !bytes.Equal(answer, accept) {
+	r.storeAnswer(a, accept)
+	if answer, fresh := r.lookUpOrReserve(a, now.Add(retransmissionWindow+time.Second)); fresh || !bytes.Equal(answer, accept) {
 		t.Errorf("29 s later: %v, fresh %v; want the answer", answer, fresh)
 	}
-	if _, fresh := r.begin(a, now.Add(remember+2*time.Second)); !fresh {
+	if _, fresh := r.lookUpOrReserve(a, now.Add(retransmissionWindow+2*time.Second)); !fresh {
 		t.Error("30 s later it is still remembered")
 	}
 	for i := range maxRecent + 10 {
-		r.begin(identity{2, byte(i), byte(i >> 8), byte(i >> 16)}, now.Add(remember+2*time.Second))
+		r.lookUpOrReserve(requestID{2, byte(i), byte(i >> 8), byte(i >> 16)}, now.Add(retransmissionWindow+2*time.Second))
 	}
 	if len(r.order) > maxRecent || len(r.seen) > maxRecent {
 		t.Errorf("%d are remembered", len(r.seen))
@@ -405,7 +405,7 @@ func TestClients(t *testing.T) {
 		"192.0.2.1": "wide", "192.0.2.17": "narrow", "::ffff:192.0.2.17": "narrow",
 		"198.51.100.1": "", "2001:db8::1": "",
 	} {
-		if c, ok := l.find(netip.MustParseAddr(address)); c.Service != want || ok != (want != "") {
+		if c, ok := l.findByAddress(netip.MustParseAddr(address)); c.Service != want || ok != (want != "") {
 			t.Errorf("%s is %q, want %q", address, c.Service, want)
 		}
 	}
@@ -431,7 +431,7 @@ func TestClients(t *testing.T) {
 
 func TestDropsNameALimitedNumberOfSenders(t *testing.T) {
 	var log bytes.Buffer
-	d := drops{log: hclog.New(&hclog.LoggerOptions{Output: &log}), said: time.Now()}
+	d := dropLog{log: hclog.New(&hclog.LoggerOptions{Output: &log}), loggedAt: time.Now()}
 	for i := range 200 {
 		d.add(netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}), "malformed", nil)
 	}

@@ -51,14 +51,14 @@ func (f *Forwarder) Run(ctx context.Context) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("reading %s: %w; remove it to send all entries again", f.PositionFile, err)
 	}
-	if err := f.keep(at); err != nil { // fail now: without this file, each start would send the same events
+	if err := f.savePosition(at); err != nil { // fail now: without this file, each start would send the same events
 		return err
 	}
 	f.Log.Info("sending", "index", at.Index)
 	var complained time.Time
 	for f.batch = maxBatch; ; {
 		full := f.batch
-		sent, err := f.send(ctx, &at)
+		sent, err := f.sendBatch(ctx, &at)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -82,7 +82,7 @@ func (f *Forwarder) Run(ctx context.Context) error {
 	}
 }
 
-func (f *Forwarder) keep(at position) error {
+func (f *Forwarder) savePosition(at position) error {
 	raw, err := wire.Marshal(at)
 	if err == nil {
 		err = durable.WriteFile(f.PositionFile, raw, 0o600)
@@ -93,36 +93,36 @@ func (f *Forwarder) keep(at position) error {
 	return nil
 }
 
-// send sends one batch, and moves the position past it.
-func (f *Forwarder) send(ctx context.Context, at *position) (sent int, err error) {
+// sendBatch sends one batch, and moves the position past it.
+func (f *Forwarder) sendBatch(ctx context.Context, at *position) (sent int, err error) {
 	log, err := f.Cluster.GetLog(ctx)
 	if err != nil {
 		return 0, err
 	}
-	if at.beyond(log.Trees) {
+	if at.isPastEnd(log.Trees) {
 		return 0, fmt.Errorf("the node's log ends before index %d of %q. If this lasts, a node has lied: remove %s, and restart "+
 			"the connector to send all entries again", at.Index, at.Origin, f.PositionFile)
 	}
-	from, end := at.within(log.Trees)
-	events, err := f.read(ctx, from, min(end, from.Index+int64(f.batch)))
+	from, end := at.nextUnsentRange(log.Trees)
+	events, err := f.fetchEvents(ctx, from, min(end, from.Index+int64(f.batch)))
 	if err != nil || len(events) == 0 {
 		return 0, err
 	}
 	began := time.Now()
 	err = f.Sink(ctx, events)
-	if f.batch = nextBatch(f.batch, len(events), time.Since(began), err); err != nil {
+	if f.batch = nextBatchSize(f.batch, len(events), time.Since(began), err); err != nil {
 		return 0, err
 	}
 	if from.Index != at.Index {
 		f.Log.Warn("the log goes on at another index: it was pruned, or restored from a backup", "expected", at.Index, "index", from.Index)
 	}
 	*at = position{from.Origin, from.Index + int64(len(events))}
-	return len(events), f.keep(*at)
+	return len(events), f.savePosition(*at)
 }
 
-// nextBatch halves the batch after a failure: otherwise a slow receiver would never get past a backlog. It doubles the batch when
+// nextBatchSize halves the batch after a failure: otherwise a slow receiver would never get past a backlog. It doubles the batch when
 // twice as many events would fit well into the time, too.
-func nextBatch(batch, tried int, took time.Duration, err error) int {
+func nextBatchSize(batch, tried int, took time.Duration, err error) int {
 	switch {
 	case err != nil:
 		return max(tried/2, 1)
@@ -132,16 +132,16 @@ func nextBatch(batch, tried int, took time.Duration, err error) int {
 	return batch
 }
 
-// beyond reports whether more was sent than the log has: this node is behind, or a node has made entries up.
-func (p position) beyond(trees []wire.LogTree) bool {
-	if from, end := p.within(trees); from.Index < end {
+// isPastEnd reports whether more was sent than the log has: this node is behind, or a node has made entries up.
+func (p position) isPastEnd(trees []wire.LogTree) bool {
+	if from, end := p.nextUnsentRange(trees); from.Index < end {
 		return false
 	}
 	return !slices.ContainsFunc(trees, func(t wire.LogTree) bool { return t.Origin >= p.Origin && p.Index <= t.First+t.Size })
 }
 
-// within finds what there is to send: entries of one tree, up to the index end.
-func (p position) within(trees []wire.LogTree) (from position, end int64) {
+// nextUnsentRange returns the entries to send next: those of one tree, up to the index end.
+func (p position) nextUnsentRange(trees []wire.LogTree) (from position, end int64) {
 	i := slices.IndexFunc(trees, func(t wire.LogTree) bool { return t.Origin == p.Origin })
 	if i < 0 && p.Origin != "" { // this node is behind, or a restore has lost the whole tree; names sort by age
 		if i = slices.IndexFunc(trees, func(t wire.LogTree) bool { return t.Origin > p.Origin }); i < 0 {
@@ -160,8 +160,8 @@ func (p position) within(trees []wire.LogTree) (from position, end int64) {
 	return p, p.Index
 }
 
-// read may give fewer events than it was asked for, and never leaves one out.
-func (f *Forwarder) read(ctx context.Context, from position, end int64) (events []Event, err error) {
+// fetchEvents may return fewer events than it was asked for, but never skips one.
+func (f *Forwarder) fetchEvents(ctx context.Context, from position, end int64) (events []Event, err error) {
 	for next := from.Index; next < end; {
 		page, err := f.Cluster.GetLogEntries(ctx, wire.LogQuery{
 			From: strconv.FormatInt(next, 10), Order: "oldest", Limit: int(min(pageSize, end-next)),

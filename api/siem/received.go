@@ -21,10 +21,10 @@ type Received struct {
 	Skipped     int     // lines without an event
 	Malformed   []int64 // numbers of the lines that a SIEM may take for events, though no connector writes them so
 
-	events map[position]summary
+	events map[position]eventSummary
 }
 
-type summary struct {
+type eventSummary struct {
 	digest digest
 	time   int64 // Unix milliseconds; 0 if it can't be read
 }
@@ -43,14 +43,14 @@ const maxLine = 1 << 20
 // Read reads one event from each line, in any order. There may be text before it, such as the header of syslog, and the
 // SIEM may have added members or sorted them.
 func Read(from io.Reader) (*Received, error) {
-	r := &Received{First: math.MaxInt64, events: map[position]summary{}}
+	r := &Received{First: math.MaxInt64, events: map[position]eventSummary{}}
 	lines := bufio.NewScanner(from)
 	lines.Buffer(nil, maxLine)
 	for number := int64(1); lines.Scan(); number++ {
 		var e Event
 		start := bytes.IndexByte(lines.Bytes(), '{')
 		if start < 0 || json.Unmarshal(lines.Bytes()[start:], &e) != nil || e.Origin == "" || e.Index < 0 {
-			if start >= 0 && resemblesEvent(lines.Bytes()[start:]) {
+			if start >= 0 && looksLikeEvent(lines.Bytes()[start:]) {
 				r.Malformed = append(r.Malformed, number)
 			} else {
 				r.Skipped++
@@ -62,14 +62,14 @@ func Read(from io.Reader) (*Received, error) {
 			d = digest{}
 		}
 		at, _ := time.Parse(time.RFC3339, e.Time)
-		r.events[name], r.First, r.Last = summary{d, max(0, at.UnixMilli())}, min(r.First, e.Index), max(r.Last, e.Index)
+		r.events[name], r.First, r.Last = eventSummary{d, max(0, at.UnixMilli())}, min(r.First, e.Index), max(r.Last, e.Index)
 	}
 	r.Events = len(r.events)
 	return r, lines.Err()
 }
 
-// resemblesEvent reads as leniently as a SIEM may. Half a line resembles nothing.
-func resemblesEvent(text []byte) bool {
+// looksLikeEvent parses as leniently as a SIEM may. Half a line is no event.
+func looksLikeEvent(text []byte) bool {
 	var e struct {
 		Entry jsontext.Value `json:"entry"`
 	}
@@ -77,7 +77,7 @@ func resemblesEvent(text []byte) bool {
 	return json.UnmarshalDecode(d, &e) == nil && e.Entry != nil
 }
 
-// Excuse ticks off the events that are outside of a comparison, and counts them. outside gets times in Unix milliseconds.
+// Excuse removes the events that are outside the compared range, and counts them. outside gets times in Unix milliseconds.
 func (r *Received) Excuse(outside func(index, time int64) bool) (count int) {
 	for name, s := range r.events {
 		if s.time != 0 && outside(name.Index, s.time) {
@@ -88,7 +88,7 @@ func (r *Received) Excuse(outside func(index, time int64) bool) (count int) {
 	return count
 }
 
-// Take compares an event of the log with what the SIEM has, and ticks it off.
+// Take compares an event of the log with what the SIEM has, and removes it from r.
 func (r *Received) Take(e Event) (found, same bool) {
 	name := position{e.Origin, e.Index}
 	s, found := r.events[name]
@@ -96,7 +96,7 @@ func (r *Received) Take(e Event) (found, same bool) {
 	return found, s.digest == e.digest()
 }
 
-// Rest are the sorted indexes of the events that were not taken.
+// Rest returns the sorted indexes of the events that neither Take nor Excuse has removed.
 func (r *Received) Rest() (indexes []int64) {
 	for name := range r.events {
 		indexes = append(indexes, name.Index)

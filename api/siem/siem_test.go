@@ -39,7 +39,7 @@ func TestThePositionFollowsTheTrees(t *testing.T) {
 		"a node is behind":       {position{"2026-e2", 360}, position{"2026-e2", 360}, 360},
 		"a node lacks the tree":  {position{"2027", 360}, position{"2027", 360}, 360},
 	} {
-		if from, end := x.at.within(trees); from != x.from || end != x.end {
+		if from, end := x.at.nextUnsentRange(trees); from != x.from || end != x.end {
 			t.Errorf("%s: %v to %d, want %v to %d", name, from, end, x.from, x.end)
 		}
 	}
@@ -47,7 +47,7 @@ func TestThePositionFollowsTheTrees(t *testing.T) {
 
 func TestAPositionBeyondTheLogIsNoticed(t *testing.T) {
 	for at, want := range map[position]bool{{}: false, {"2025", 99}: false, {"2026", 50}: false, {"2026", 51}: true, {"9999", 5}: true} {
-		if got := at.beyond([]wire.LogTree{{Origin: "2026", Size: 50}}); got != want {
+		if got := at.isPastEnd([]wire.LogTree{{Origin: "2026", Size: 50}}); got != want {
 			t.Errorf("%v: %v, want %v", at, got, want)
 		}
 	}

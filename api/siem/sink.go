@@ -43,8 +43,8 @@ func File(path string) Sink {
 }
 
 const (
-	syslogTimeout = 30 * time.Second
-	priority      = 13*8 + 6 // facility "log audit", severity "informational"
+	syslogTimeout  = 30 * time.Second
+	syslogPriority = 13*8 + 6 // facility "log audit", severity "informational"
 )
 
 // Syslog sends events as messages of RFC 5424, over TLS as RFC 5425 has it.
@@ -68,21 +68,21 @@ func Syslog(address string, config *tls.Config) Sink {
 		defer context.AfterFunc(ctx, func() { _ = c.NetConn().Close() })()
 		w := bufio.NewWriter(c)
 		for _, e := range events {
-			message := fmt.Sprintf("<%d>1 %s %s strongroom - entry - %s", priority, e.Time, host, e.JSON())
+			message := fmt.Sprintf("<%d>1 %s %s strongroom - entry - %s", syslogPriority, e.Time, host, e.JSON())
 			fmt.Fprintf(w, "%d %s", len(message), message)
 		}
 		if err := w.Flush(); err != nil {
 			return err
 		}
-		return confirm(c)
+		return awaitReceiverClose(c)
 	}
 }
 
-// linger is how long a receiver must keep the connection after the last message. One that refuses the sender, or that is
+// minReceiverLinger is how long a receiver must keep the connection after the last message. One that refuses the sender, or that is
 // stopping, closes it first. That must not be taken for its answer.
-const linger = 500 * time.Millisecond
+const minReceiverLinger = 500 * time.Millisecond
 
-func confirm(c *tls.Conn) error {
+func awaitReceiverClose(c *tls.Conn) error {
 	closed := make(chan error, 1)
 	go func() {
 		_, err := io.Copy(io.Discard, c)
@@ -91,7 +91,7 @@ func confirm(c *tls.Conn) error {
 	select {
 	case err := <-closed:
 		return errors.Join(errors.New("the receiver has closed the connection early; check that it accepts this sender's certificate"), err)
-	case <-time.After(linger):
+	case <-time.After(minReceiverLinger):
 	}
 	err := c.CloseWrite()
 	// TLS 1.3 lets a receiver keep its half open after close_notify (RFC 8446, 6.1), and Netty does. It closes when TCP ends.

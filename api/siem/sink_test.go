@@ -47,18 +47,18 @@ func TestBatchesFollowTheSpeedOfTheReceiver(t *testing.T) {
 	rounds := func(perSecond int) (failures int) {
 		for range 20 {
 			var err error
-			took := linger + time.Duration(batch)*time.Second/time.Duration(perSecond)
+			took := minReceiverLinger + time.Duration(batch)*time.Second/time.Duration(perSecond)
 			if took > syslogTimeout {
 				took, err, failures = syslogTimeout, errors.New("too slow"), failures+1
 			}
-			batch = nextBatch(batch, batch, took, err)
+			batch = nextBatchSize(batch, batch, took, err)
 		}
 		return failures
 	}
 	if failures := rounds(50); failures != 3 || batch != 1250 {
 		t.Errorf("at 50 events a second: %d failures, and batches of %d", failures, batch)
 	}
-	if batch = nextBatch(batch, 1, 0, errors.New("away")); batch != 1 {
+	if batch = nextBatchSize(batch, 1, 0, errors.New("away")); batch != 1 {
 		t.Errorf("after one event has failed: batches of %d", batch)
 	}
 	if failures := rounds(100_000); failures != 0 || batch != maxBatch {
