@@ -1,4 +1,4 @@
-// Package device is the side of a trusted device: what an app on a phone has to do. README.md explains it for people
+// Package device implements the protocol of a trusted device, such as an app on a phone. README.md explains it for people
 // who port it to another language, with the byte formats. testdata has vectors to test a port with.
 //
 // A device has one P-256 key. With it, the device signs its decisions, proves that it got a text message, and opens
@@ -37,8 +37,8 @@ const (
 
 // Key is a device's key. Real devices keep it in hardware: one that can sign with ECDSA and agree on keys with ECDH.
 type Key struct {
-	sign  *ecdsa.PrivateKey
-	agree *ecdh.PrivateKey
+	signingKey   *ecdsa.PrivateKey
+	agreementKey *ecdh.PrivateKey
 }
 
 // NewKey makes a key.
@@ -47,7 +47,7 @@ func NewKey() (*Key, error) {
 	if err != nil {
 		return nil, fmt.Errorf("making a device's key: %w", err)
 	}
-	return keyOf(k)
+	return newKeyFromECDSA(k)
 }
 
 // ParseKey reads what MarshalPrivate wrote.
@@ -57,10 +57,10 @@ func ParseKey(pkcs8 []byte) (*Key, error) {
 	if err != nil || !ok || k.Curve != elliptic.P256() {
 		return nil, errors.New("reading a device's key: it must be a P-256 key as PKCS#8 DER")
 	}
-	return keyOf(k)
+	return newKeyFromECDSA(k)
 }
 
-func keyOf(k *ecdsa.PrivateKey) (*Key, error) {
+func newKeyFromECDSA(k *ecdsa.PrivateKey) (*Key, error) {
 	agree, err := k.ECDH()
 	if err != nil {
 		return nil, fmt.Errorf("making a device's key: %w", err)
@@ -69,11 +69,11 @@ func keyOf(k *ecdsa.PrivateKey) (*Key, error) {
 }
 
 // MarshalPrivate writes the key as PKCS#8 DER, for devices that have no better place for it.
-func (k *Key) MarshalPrivate() ([]byte, error) { return x509.MarshalPKCS8PrivateKey(k.sign) }
+func (k *Key) MarshalPrivate() ([]byte, error) { return x509.MarshalPKCS8PrivateKey(k.signingKey) }
 
 // Public is the key to enrol with: PKIX DER.
 func (k *Key) Public() []byte {
-	b, err := x509.MarshalPKIXPublicKey(&k.sign.PublicKey)
+	b, err := x509.MarshalPKIXPublicKey(&k.signingKey.PublicKey)
 	if err != nil {
 		panic(err) // a P-256 key can be written
 	}
@@ -131,7 +131,7 @@ func (k *Key) Fetch(s SignIn, at time.Time) (timeMS int64, signature []byte, err
 	return timeMS, signature, err
 }
 
-// ProveText signs that this device, which is signed in on, received the text with that code on that phone. SignIn.Device
+// ProveText signs that the device on which the person signs in has received this code by text message. SignIn.Device
 // plays no part: the device has no id yet.
 func (k *Key) ProveText(s SignIn, phone, code string) ([]byte, error) {
 	return k.signMessage(TextProofMessage(s, phone, code))
@@ -156,17 +156,17 @@ func (k *Key) AskReset(s SignIn, present bool, at time.Time) (timeMS int64, sign
 // Recovery is what a device knows of a recovery that it is told of: the same as of a sign-in.
 type Recovery SignIn
 
-// CancelRecovery signs the owner's no to a recovery.
+// CancelRecovery signs the owner's veto of a recovery.
 func (k *Key) CancelRecovery(r Recovery, at time.Time) (timeMS int64, signature []byte, err error) {
-	return k.recovery(r, true, at)
+	return k.signRecoveryDecision(r, true, at)
 }
 
 // ConfirmRecovery signs that the person who recovers the account has this device.
 func (k *Key) ConfirmRecovery(r Recovery, at time.Time) (timeMS int64, signature []byte, err error) {
-	return k.recovery(r, false, at)
+	return k.signRecoveryDecision(r, false, at)
 }
 
-func (k *Key) recovery(r Recovery, cancel bool, at time.Time) (timeMS int64, signature []byte, err error) {
+func (k *Key) signRecoveryDecision(r Recovery, cancel bool, at time.Time) (timeMS int64, signature []byte, err error) {
 	timeMS = at.UnixMilli()
 	signature, err = k.signMessage(RecoveryMessage(r, cancel, timeMS))
 	return timeMS, signature, err
@@ -174,7 +174,7 @@ func (k *Key) recovery(r Recovery, cancel bool, at time.Time) (timeMS int64, sig
 
 func (k *Key) signMessage(m []byte) ([]byte, error) {
 	sum := sha256.Sum256(m)
-	signature, err := ecdsa.SignASN1(rand.Reader, k.sign, sum[:])
+	signature, err := ecdsa.SignASN1(rand.Reader, k.signingKey, sum[:])
 	if err != nil {
 		return nil, fmt.Errorf("signing with a device's key: %w", err)
 	}

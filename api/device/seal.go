@@ -40,8 +40,8 @@ type Envelope struct {
 // is. It is ErrSealed when the envelope is not for this device and binding.
 func (k *Key) OpenSeed(b Binding, e Envelope) (*Seed, error) {
 	if e.Format == 3 {
-		place := sha256.Sum256(message.New(placeDomain, b.Tenant, b.Account, b.Credential, four(b.Version)))
-		seed, err := duplicate.OpenSeed(k.agree, e.Ephemeral, e.Wrapped, place)
+		place := sha256.Sum256(message.New(placeDomain, b.Tenant, b.Account, b.Credential, encodeUint32(b.Version)))
+		seed, err := duplicate.OpenSeed(k.agreementKey, e.Ephemeral, e.Wrapped, place)
 		if err != nil {
 			return nil, ErrSealed
 		}
@@ -51,12 +51,12 @@ func (k *Key) OpenSeed(b Binding, e Envelope) (*Seed, error) {
 	if err != nil {
 		return nil, ErrSealed
 	}
-	x, err := k.agree.ECDH(point)
+	x, err := k.agreementKey.ECDH(point)
 	if err != nil {
 		return nil, ErrSealed
 	}
-	context := sha256.Sum256(message.New(envelopeDomain, b.Tenant, b.Account, b.Credential, four(b.Version),
-		string(k.agree.PublicKey().Bytes()), string(e.Ephemeral)))
+	context := sha256.Sum256(message.New(envelopeDomain, b.Tenant, b.Account, b.Credential, encodeUint32(b.Version),
+		string(k.agreementKey.PublicKey().Bytes()), string(e.Ephemeral)))
 	wrapping := make([]byte, len(context))
 	switch e.Format {
 	case 0, 1:
@@ -85,7 +85,7 @@ func (k *Key) OpenSeed(b Binding, e Envelope) (*Seed, error) {
 // OpenCode opens the code of a sign-in that this device allowed and returns its digits. n is the code's number, which came
 // with it. It is ErrSealed when it is another device's, sign-in's or number's.
 func (k *Key) OpenCode(s SignIn, n uint32, sealed []byte) (string, error) {
-	private, err := hpke.NewDHKEMPrivateKey(k.agree)
+	private, err := hpke.NewDHKEMPrivateKey(k.agreementKey)
 	if err != nil {
 		return "", fmt.Errorf("opening a code: %w", err)
 	}
@@ -97,8 +97,8 @@ func (k *Key) OpenCode(s SignIn, n uint32, sealed []byte) (string, error) {
 	return string(digits), nil
 }
 
-// four is a number as four bytes, high byte first.
-func four(n uint32) string { return string(binary.BigEndian.AppendUint32(nil, n)) }
+// encodeUint32 returns four bytes, high byte first.
+func encodeUint32(n uint32) string { return string(binary.BigEndian.AppendUint32(nil, n)) }
 
 // Seed is what a device computes the codes of its settings from. It doesn't print.
 type Seed struct{ bytes []byte }

@@ -195,7 +195,7 @@ func (v *vectors) renew(t *testing.T, k *Key) {
 	}
 	v.Seed.Ephemeral, v.Seed.Wrapped = seal(t, k, v.binding(), v.Seed.Seed, 1)
 	v.SeedInFormat2.Ephemeral, v.SeedInFormat2.Wrapped = seal(t, k, v.binding(), v.Seed.Seed, 2)
-	public, err := hpke.NewDHKEMPublicKey(k.agree.PublicKey())
+	public, err := hpke.NewDHKEMPublicKey(k.agreementKey.PublicKey())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -212,7 +212,7 @@ func seal(t *testing.T, k *Key, b Binding, seed []byte, format uint32) (ephemera
 	if err != nil {
 		t.Fatal(err)
 	}
-	x, err := e.ECDH(k.agree.PublicKey())
+	x, err := e.ECDH(k.agreementKey.PublicKey())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -220,7 +220,7 @@ func seal(t *testing.T, k *Key, b Binding, seed []byte, format uint32) (ephemera
 	if err != nil {
 		t.Fatal(err)
 	}
-	context := hsm.EnvelopeContext(hsm.Binding(b), k.agree.PublicKey().Bytes(), e.PublicKey().Bytes())
+	context := hsm.EnvelopeContext(hsm.Binding(b), k.agreementKey.PublicKey().Bytes(), e.PublicKey().Bytes())
 	wrapping := make([]byte, len(context))
 	if cipher.NewCBCEncrypter(block, make([]byte, aes.BlockSize)).CryptBlocks(wrapping, context[:]); format == 2 {
 		h := sha256.New()
@@ -253,7 +253,7 @@ func TestVectors(t *testing.T) {
 	}
 	verify := func(what string, message, signature []byte) {
 		t.Helper()
-		if sum := sha256.Sum256(message); !ecdsa.VerifyASN1(&k.sign.PublicKey, sum[:], signature) {
+		if sum := sha256.Sum256(message); !ecdsa.VerifyASN1(&k.signingKey.PublicKey, sum[:], signature) {
 			t.Errorf("%s: the signature is not the key's", what)
 		}
 	}
@@ -315,7 +315,7 @@ func TestVectors(t *testing.T) {
 	if err != nil || !bytes.Equal(ofTPM.Reveal(), v.TPMSeed.Seed) {
 		t.Fatalf("the seed from a TPM: %v", err)
 	}
-	private, err := k.sign.ECDH()
+	private, err := k.signingKey.ECDH()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -448,7 +448,7 @@ func FuzzOpenSeed(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add([]byte{4}, []byte("wrapped"))
-	f.Add(k.agree.PublicKey().Bytes(), make([]byte, 162)) // as long as a TPM's
+	f.Add(k.agreementKey.PublicKey().Bytes(), make([]byte, 162)) // as long as a TPM's
 	f.Fuzz(func(t *testing.T, ephemeral, wrapped []byte) {
 		for format := range uint32(4) {
 			if _, err := k.OpenSeed(Binding{}, Envelope{format, ephemeral, wrapped}); err == nil {

@@ -1,8 +1,10 @@
-// Package place says about where an IP address is used. It reads a database in MaxMind's format (MMDB) with the fields
+// Package place finds the approximate location of an IP address (GeoIP). It reads a database in MaxMind's format (MMDB) with the fields
 // of GeoIP2: city.names, country.names, location.latitude, location.longitude and location.accuracy_radius.
 //
 // Places are approximate: coordinates are rounded to a tenth of a degree, about 11 km. If an address is unknown, or the
 // database is absent or broken, there is no place and no error, because a sign-in must not depend on it.
+//
+// Users aren't meant to import this package.
 package place
 
 import (
@@ -26,8 +28,8 @@ const maxAccuracy = 20_000
 // assumedAccuracy, in km, is for databases that state none, such as DB-IP's. It is a guess: about a region.
 const assumedAccuracy = 200
 
-// sampled is how many networks Open looks at to find one with a place.
-const sampled = 10_000
+// maxSampledNetworks is how many networks Open looks at to find one with a place.
+const maxSampledNetworks = 10_000
 
 // Database is a database in memory. Its methods are safe for concurrent use. A nil Database knows no place.
 type Database struct{ reader *maxminddb.Reader }
@@ -48,10 +50,10 @@ func Open(path string) (*Database, error) {
 	}
 	tried := 0
 	for network := range r.Networks() {
-		if placeOf(network) != (account.Place{}) {
+		if decodePlace(network) != (account.Place{}) {
 			return &Database{r}, nil
 		}
-		if tried++; tried == sampled {
+		if tried++; tried == maxSampledNetworks {
 			break
 		}
 	}
@@ -79,17 +81,17 @@ func (d *Database) Locate(address netip.Addr) account.Place {
 	if d == nil || !address.IsValid() {
 		return account.Place{}
 	}
-	return placeOf(d.reader.Lookup(address.Unmap()))
+	return decodePlace(d.reader.Lookup(address.Unmap()))
 }
 
-func placeOf(result maxminddb.Result) account.Place {
+func decodePlace(result maxminddb.Result) account.Place {
 	var r record
 	if !result.Found() || result.Decode(&r) != nil {
 		return account.Place{}
 	}
-	p := account.Place{Label: label(r.City.Names["en"], r.Country.Names["en"])}
-	latitude, ok := rounded(r.Location.Latitude, 90)
-	longitude, also := rounded(r.Location.Longitude, 180)
+	p := account.Place{Label: joinLabel(r.City.Names["en"], r.Country.Names["en"])}
+	latitude, ok := roundCoordinate(r.Location.Latitude, 90)
+	longitude, also := roundCoordinate(r.Location.Longitude, 180)
 	if ok && also {
 		p.Latitude, p.Longitude = latitude, longitude
 		// Rounding alone is off by up to 8 km.
@@ -98,16 +100,16 @@ func placeOf(result maxminddb.Result) account.Place {
 	return p
 }
 
-// rounded is a coordinate in hundredths of a degree, rounded to a tenth; false when it isn't one.
-func rounded(degrees *float64, most float64) (int32, bool) {
+// roundCoordinate rounds to a tenth of a degree, and returns hundredths. It reports false for a missing or invalid coordinate.
+func roundCoordinate(degrees *float64, most float64) (int32, bool) {
 	if degrees == nil || math.IsNaN(*degrees) || math.Abs(*degrees) > most {
 		return 0, false
 	}
 	return int32(math.Round(*degrees*10)) * 10, true
 }
 
-// label joins what is there, and cuts what is too long or can't be shown.
-func label(parts ...string) string {
+// joinLabel joins the parts that aren't empty, removes unprintable characters, and cuts the result to its limit.
+func joinLabel(parts ...string) string {
 	var kept []string
 	for _, p := range parts {
 		p = strings.Map(func(r rune) rune {

@@ -25,11 +25,11 @@ var ErrAppPassword = errors.New("an app password is 16 letters, l and o not amon
 // Anything else is ErrAppPassword. So a person who typed another password by mistake isn't charged, and that password
 // is compared with nothing.
 func ParseAppPassword(s string) (AppPassword, error) {
-	letters := parse(s, appPasswordLength, func(r rune) byte {
+	letters := normalizeSecret(s, appPasswordLength, func(r rune) byte {
 		if r >= 'A' && r <= 'Z' {
 			r += 'a' - 'A'
 		}
-		return among(appPasswordLetters, r)
+		return byteIfInAlphabet(appPasswordLetters, r)
 	})
 	if letters == nil {
 		return AppPassword{}, ErrAppPassword
@@ -61,10 +61,10 @@ func NewAppPassword(rand io.Reader) (AppPassword, error) {
 }
 
 // Grouped is the password as it is shown: four groups of four letters, with hyphens.
-func (p AppPassword) Grouped() *hsm.Secret { return grouped(p.Secret) }
+func (p AppPassword) Grouped() *hsm.Secret { return formatInGroups(p.Secret) }
 
 // Message is what the pepper MACs for an account. testdata/app-password.hex fixes the bytes, because MACs of them are
 // stored. Wipe it after use: it has the password.
 func (p AppPassword) Message(tenant, account string) []byte {
-	return peppered("strongroom/app-password/v1", tenant, account, p.Secret)
+	return macMessage("strongroom/app-password/v1", tenant, account, p.Secret)
 }

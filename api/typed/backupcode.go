@@ -19,7 +19,7 @@ var ErrBackupCode = errors.New("a backup code is 16 letters and digits, and begi
 
 // ParseBackupCode reads what people type, as ParseRecoveryKey does.
 func ParseBackupCode(s string) (BackupCode, error) {
-	code := parse(s, backupCodeLength, crockford)
+	code := normalizeSecret(s, backupCodeLength, toCrockfordBase32)
 	if code == nil || code[0] < '2' || code[0] > '9' {
 		clear(code)
 		return BackupCode{}, ErrBackupCode
@@ -41,10 +41,10 @@ func NewBackupCode(rand io.Reader) (BackupCode, error) {
 }
 
 // Grouped is the code as it is shown: four groups of four characters, with hyphens.
-func (c BackupCode) Grouped() *hsm.Secret { return grouped(c.Secret) }
+func (c BackupCode) Grouped() *hsm.Secret { return formatInGroups(c.Secret) }
 
 // Message is what the pepper MACs for an account. testdata/backup-code.hex fixes the bytes, because MACs of them are
 // stored. Wipe it after use: it has the code.
 func (c BackupCode) Message(tenant, account string) []byte {
-	return peppered("strongroom/backup-code/v1", tenant, account, c.Secret)
+	return macMessage("strongroom/backup-code/v1", tenant, account, c.Secret)
 }

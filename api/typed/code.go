@@ -15,7 +15,7 @@ import (
 // be neither. Such a text may be a password, so send it nowhere.
 func ParseProof(text string) (wire.Verification, bool) {
 	for n := otp.MinDigits; n <= otp.MaxDigits; n++ {
-		if code := parse(text, n, digit); code != nil {
+		if code := normalizeSecret(text, n, toASCIIDigit); code != nil {
 			defer clear(code)
 			return wire.Verification{Code: wire.NewSecret(string(code))}, true
 		}
@@ -41,9 +41,9 @@ func SplitCode(text string, digits int) (password, code string, ok bool) {
 	for missing := digits; missing > 0; {
 		r, size := utf8.DecodeLastRuneInString(password)
 		switch {
-		case digit(r) != 0:
+		case toASCIIDigit(r) != 0:
 			missing--
-		case isGap(r) && missing < digits:
+		case isSeparator(r) && missing < digits:
 			gaps = append(gaps, missing)
 		default:
 			return "", "", false
@@ -61,22 +61,22 @@ func Plain(r rune) rune {
 	switch {
 	case r >= '０' && r <= '９':
 		return r - '０' + '0'
-	case isGap(r):
+	case isSeparator(r):
 		return -1
 	}
 	return r
 }
 
-// digit is the ASCII digit that r means, or 0.
-func digit(r rune) byte {
-	if isGap(r) {
+// toASCIIDigit returns the ASCII digit that r means, or 0.
+func toASCIIDigit(r rune) byte {
+	if isSeparator(r) {
 		return 0
 	}
-	return among("0123456789", Plain(r))
+	return byteIfInAlphabet("0123456789", Plain(r))
 }
 
-// isGap says whether people put r between the characters of a secret. With full-width digits, the hyphen key of a Japanese
+// isSeparator reports whether people put r between the characters of a secret. With full-width digits, the hyphen key of a Japanese
 // keyboard types U+30FC or U+2212.
-func isGap(r rune) bool {
+func isSeparator(r rune) bool {
 	return unicode.IsSpace(r) || unicode.Is(unicode.Pd, r) || r == '\u30fc' || r == '\u2212'
 }

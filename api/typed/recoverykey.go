@@ -26,8 +26,8 @@ const (
 // ErrRecoveryKey: the text can't be a recovery key. It doesn't quote the text.
 var ErrRecoveryKey = errors.New("a recovery key is 28 characters, and at least one of these is wrong")
 
-// times multiplies in GF(2^5).
-func times(a, b byte) (product byte) {
+// multiplyGF32 multiplies in GF(2^5).
+func multiplyGF32(a, b byte) (product byte) {
 	for ; b > 0; b >>= 1 {
 		if b&1 == 1 {
 			product ^= a
@@ -45,18 +45,18 @@ const (
 	recoveryRoot2 = 4 // a^2
 )
 
-// recoveryCheck computes the two check symbols: the remainder of the symbols, moved up by two, by the generator.
-func recoveryCheck(symbols []byte) (high, low byte) {
-	sum, product := byte(recoveryRoot1^recoveryRoot2), times(recoveryRoot1, recoveryRoot2)
+// computeCheckSymbols returns the remainder of dividing the symbols, shifted by two places, by the generator.
+func computeCheckSymbols(symbols []byte) (high, low byte) {
+	sum, product := byte(recoveryRoot1^recoveryRoot2), multiplyGF32(recoveryRoot1, recoveryRoot2)
 	for _, s := range symbols {
 		feedback := s ^ high
-		high, low = low^times(feedback, sum), times(feedback, product)
+		high, low = low^multiplyGF32(feedback, sum), multiplyGF32(feedback, product)
 	}
 	return high, low
 }
 
-// crockford is the character that is meant by one that was typed, or 0.
-func crockford(r rune) byte {
+// toCrockfordBase32 returns the character of Crockford's alphabet that r means, or 0.
+func toCrockfordBase32(r rune) byte {
 	if r >= 'a' && r <= 'z' {
 		r -= 'a' - 'A'
 	}
@@ -66,13 +66,13 @@ func crockford(r rune) byte {
 	case 'I', 'L':
 		r = '1'
 	}
-	return among(recoveryCharacters, r)
+	return byteIfInAlphabet(recoveryCharacters, r)
 }
 
 // ParseRecoveryKey reads what people type: upper and lower case mean the same, O is 0, I and L are 1, spaces and
 // hyphens mean nothing. Anything else is ErrRecoveryKey, so a person who mistyped a key isn't charged for it.
 func ParseRecoveryKey(s string) (RecoveryKey, error) {
-	key := parse(s, recoveryLength, crockford)
+	key := normalizeSecret(s, recoveryLength, toCrockfordBase32)
 	if key == nil {
 		return RecoveryKey{}, ErrRecoveryKey
 	}
@@ -82,7 +82,7 @@ func ParseRecoveryKey(s string) (RecoveryKey, error) {
 		symbols[i] = byte(strings.IndexByte(recoveryCharacters, b))
 	}
 	const data = recoveryLength - recoveryChecks
-	if high, low := recoveryCheck(symbols[:data]); symbols[data] != high || symbols[data+1] != low {
+	if high, low := computeCheckSymbols(symbols[:data]); symbols[data] != high || symbols[data+1] != low {
 		clear(key)
 		return RecoveryKey{}, ErrRecoveryKey
 	}
@@ -100,7 +100,7 @@ func NewRecoveryKey(rand io.Reader) (RecoveryKey, error) {
 	for i := range data {
 		data[i] &= 0x1f // 256 is a multiple of 32: each is as likely as any other
 	}
-	symbols[recoveryLength-2], symbols[recoveryLength-1] = recoveryCheck(data)
+	symbols[recoveryLength-2], symbols[recoveryLength-1] = computeCheckSymbols(data)
 	key := make([]byte, recoveryLength)
 	for i, s := range symbols {
 		key[i] = recoveryCharacters[s]
@@ -109,10 +109,10 @@ func NewRecoveryKey(rand io.Reader) (RecoveryKey, error) {
 }
 
 // Grouped is the key as it is shown: seven groups of four characters, with hyphens.
-func (k RecoveryKey) Grouped() *hsm.Secret { return grouped(k.Secret) }
+func (k RecoveryKey) Grouped() *hsm.Secret { return formatInGroups(k.Secret) }
 
 // Message is what the pepper MACs for an account. testdata/recovery-key.hex fixes the bytes, because MACs of them are
 // stored. Wipe it after use: it has the key.
 func (k RecoveryKey) Message(tenant, account string) []byte {
-	return peppered("strongroom/recovery-key/v1", tenant, account, k.Secret)
+	return macMessage("strongroom/recovery-key/v1", tenant, account, k.Secret)
 }

@@ -1,5 +1,7 @@
 // Package typed has the secrets that people read off a screen and type later: app passwords, backup codes and recovery
 // keys. Each is shown once. Only its MAC under the pepper is stored. For connectors, it also reads codes as people type them.
+//
+// Users aren't meant to import this package.
 package typed
 
 import (
@@ -10,8 +12,8 @@ import (
 	"strongroom.internal/hsm/message"
 )
 
-// grouped is a secret as it is shown: groups of four characters, with hyphens.
-func grouped(s *hsm.Secret) *hsm.Secret {
+// formatInGroups returns a secret as it is shown: groups of four characters, with hyphens.
+func formatInGroups(s *hsm.Secret) *hsm.Secret {
 	const group = 4
 	characters := s.Reveal()
 	shown := make([]byte, 0, len(characters)+len(characters)/group)
@@ -24,17 +26,17 @@ func grouped(s *hsm.Secret) *hsm.Secret {
 	return hsm.NewSecret(shown)
 }
 
-// peppered is the message whose MAC is stored. The domain string keeps each kind of secret apart.
-func peppered(domain, tenant, account string, s *hsm.Secret) []byte {
+// macMessage returns the message whose MAC under the pepper is stored. The domain string keeps the kinds of secrets apart.
+func macMessage(domain, tenant, account string, s *hsm.Secret) []byte {
 	return message.Append(message.New(domain, tenant, account), s.Reveal())
 }
 
-// parse reads a secret of some length, without the spaces and hyphens that people type. next returns the character that
+// normalizeSecret reads a secret of some length, without the spaces and hyphens that people type. next returns the character that
 // is meant by one that was typed, or 0 if there is none. The result is nil if the text can't be the secret.
-func parse(text string, length int, next func(rune) byte) []byte {
+func normalizeSecret(text string, length int, next func(rune) byte) []byte {
 	secret := make([]byte, 0, length)
 	for _, r := range text {
-		if isGap(r) {
+		if isSeparator(r) {
 			continue
 		}
 		b := next(r)
@@ -51,7 +53,7 @@ func parse(text string, length int, next func(rune) byte) []byte {
 	return secret
 }
 
-func among(alphabet string, r rune) byte {
+func byteIfInAlphabet(alphabet string, r rune) byte {
 	if r > unicode.MaxASCII || !strings.ContainsRune(alphabet, r) {
 		return 0
 	}

@@ -1,5 +1,7 @@
 // Package web has what the demo and the portal share: a style sheet, parts of templates, a strict content security policy,
 // protection against CSRF, and plain words for the API's refusals.
+//
+// Users aren't meant to import this package.
 package web
 
 import (
@@ -34,13 +36,13 @@ var (
 // Style serves the base style sheet, followed by a site's own rules. The path changes with the content.
 func Style(own []byte) (path string, h http.Handler) {
 	sheet := append([]byte(baseStyle), own...)
-	return fmt.Sprintf("/style-%.8x.css", sha256.Sum256(sheet)), serve("text/css; charset=utf-8", "max-age=31536000, immutable", sheet)
+	return fmt.Sprintf("/style-%.8x.css", sha256.Sum256(sheet)), staticHandler("text/css; charset=utf-8", "max-age=31536000, immutable", sheet)
 }
 
 // Icon serves a lock, as SVG.
-func Icon() http.Handler { return serve("image/svg+xml", "max-age=86400", icon) }
+func Icon() http.Handler { return staticHandler("image/svg+xml", "max-age=86400", icon) }
 
-func serve(media, cache string, body []byte) http.HandlerFunc {
+func staticHandler(media, cache string, body []byte) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.Header().Set("Content-Type", media)
 		w.Header().Set("Cache-Control", "public, "+cache)
@@ -54,7 +56,7 @@ func serve(media, cache string, body []byte) http.HandlerFunc {
 func Parts() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"key":     rand.Text,
-		"seed":    seedOf,
+		"seed":    formatSeed,
 		"drawing": func(svg wire.Secret) template.HTML { return template.HTML(svg.Reveal()) },
 		"json": func(value any) (string, error) {
 			text, err := wire.Marshal(value)
@@ -66,8 +68,8 @@ func Parts() *template.Template {
 
 var fourLetters = regexp.MustCompile(".{4}")
 
-// seedOf is the seed of an otpauth URI, in groups of four letters.
-func seedOf(uri wire.Secret) string {
+// formatSeed returns the seed of an otpauth URI, in groups of four letters.
+func formatSeed(uri wire.Secret) string {
 	u, err := url.Parse(uri.Reveal())
 	if err != nil {
 		return "" // not the error: it quotes

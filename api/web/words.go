@@ -11,8 +11,8 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// inWords is what people read of a problem, by its name.
-var inWords = map[string]string{
+// problemTexts has the sentence that people read for each problem, by its name.
+var problemTexts = map[string]string{
 	"not-found":    "That is no longer there.",
 	"exists":       "That is there already.",
 	"ended":        "That is over. Please begin again.",
@@ -45,7 +45,7 @@ func Explain(err error) string {
 		return "That can't be done right now. Please try again in a moment."
 	}
 	if p, ok := errors.AsType[*client.Problem](err); ok {
-		return inWords[strings.TrimPrefix(p.Type, wire.ProblemPrefix)]
+		return problemTexts[strings.TrimPrefix(p.Type, wire.ProblemPrefix)]
 	}
 	return ""
 }
@@ -54,21 +54,21 @@ func Explain(err error) string {
 func Refusal(a *wire.Answer) string {
 	switch {
 	case a.Outcome == wire.TooSoon && a.Entry == 0: // the cluster was restored a moment ago
-		return "Codes can't be checked yet." + until(a.RetryAt)
+		return "Codes can't be checked yet." + retryHint(a.RetryAt)
 	case a.Outcome == wire.TooSoon:
-		return "No new code was sent: there was one a moment ago, or too many within an hour." + until(a.RetryAt)
+		return "No new code was sent: there was one a moment ago, or too many within an hour." + retryHint(a.RetryAt)
 	case a.Outcome == wire.Limit:
 		return "No more codes can be sent for now."
 	case a.Outcome == wire.Locked:
-		return "There were too many wrong codes." + until(a.RetryAt)
+		return "There were too many wrong codes." + retryHint(a.RetryAt)
 	case a.Outcome == wire.Ended:
-		return inWords["ended"]
+		return problemTexts["ended"]
 	}
 	return "That code is not right."
 }
 
-// until avoids times of day, because the reader may be in another time zone.
-func until(t time.Time) string {
+// retryHint says how long to wait. It avoids times of day, because the reader may be in another time zone.
+func retryHint(t time.Time) string {
 	switch wait := time.Until(t); {
 	case t.IsZero():
 		return ""
