@@ -18,28 +18,28 @@ type panel struct {
 }
 
 var panels = []panel{
-	{Name: "protection", Title: "Two-factor authentication", data: protectionData},
-	{Name: "devices", Title: "Devices", data: devicesData},
+	{Name: "protection", Title: "Two-factor authentication", data: loadProtectionPanel},
+	{Name: "devices", Title: "Devices", data: loadDevicesPanel},
 	{Name: "browsers", Title: "Trusted browsers", kind: wire.KindBrowser},
 	{Name: "phones", Title: "Phone numbers", kind: wire.KindPhone},
 	{Name: "passkeys", Title: "Passkeys", kind: wire.KindPasskey},
 	{Name: "authenticators", Title: "Authenticator apps", kind: wire.KindAuthenticator},
 	{Name: "app_passwords", Title: "App passwords", kind: wire.KindAppPassword},
 	{Name: "password", Title: "Password"},
-	{Name: "notices", Title: "Recent activity", data: noticesData},
+	{Name: "notices", Title: "Recent activity", data: loadNoticesPanel},
 }
 
-func newPhone(number, name, channel string) wire.NewCredential {
-	return wire.NewCredential{Name: name, Phone: &wire.Phone{Number: wire.NewSecret(plain(number)), Channel: channel}}
+func newPhoneCredential(number, name, channel string) wire.NewCredential {
+	return wire.NewCredential{Name: name, Phone: &wire.Phone{Number: wire.NewSecret(stripSeparators(number)), Channel: channel}}
 }
 
 // changeAccount does what a form of the account page asks for. It posts to /account/<panel>/<change>.
 func (s *Site) changeAccount(w http.ResponseWriter, r *http.Request, h *home) {
-	x, ok := s.signedIn(w, r, h)
+	x, ok := s.requireSignIn(w, r, h)
 	if !ok {
 		return
 	}
-	ctx, account, form := x.stepUp(r), h.person.Account, r.PostFormValue
+	ctx, account, form := x.stepUpContext(r), h.person.Account, r.PostFormValue
 	id := form("id")
 	done, answer, err := "", (*wire.Answer)(nil), error(nil)
 	switch r.PathValue("change") {
@@ -47,7 +47,7 @@ func (s *Site) changeAccount(w http.ResponseWriter, r *http.Request, h *home) {
 		done = "It was removed. Nothing of it works any more."
 		answer, err = s.api.RemoveCredential(ctx, account, id, wire.Removal{})
 		if err == nil && answer.Outcome == wire.TooSoon {
-			answer, done = nil, "Nothing else proves that the account is yours. It can be removed from "+day(answer.RetryAt)+" on."
+			answer, done = nil, "Nothing else proves that the account is yours. It can be removed from "+formatDateTime(answer.RetryAt)+" on."
 		}
 	case "remove-all":
 		done = "They were all removed. None of them works any more."
@@ -64,7 +64,7 @@ func (s *Site) changeAccount(w http.ResponseWriter, r *http.Request, h *home) {
 		answer, err = s.api.ChangeCredential(ctx, account, id, wire.CredentialChange{State: form("state")})
 	case "add-phone":
 		done = "That number is there already."
-		answer, err = s.api.AddCredential(ctx, account, newPhone(form("number"), form("name"), form("channel")))
+		answer, err = s.api.AddCredential(ctx, account, newPhoneCredential(form("number"), form("name"), form("channel")))
 	case "send":
 		answer, err = s.api.SendCode(ctx, account, wire.CodeRequest{Phone: id, Channel: form("channel")})
 	case "confirm":
@@ -72,30 +72,30 @@ func (s *Site) changeAccount(w http.ResponseWriter, r *http.Request, h *home) {
 		answer, err = s.api.ConfirmCredential(ctx, account, id, wire.Confirmation{Code: typedCode(r)})
 	case "protect":
 		done = "Two-factor authentication is on. We sent you a mail with a link that turns it off again."
-		mac := h.now().mac
-		if answer, err = s.api.PutProtection(ctx, account, *protectionOn(mac)); err == nil {
-			s.enrolled(h, mac, answer.Issued)
+		mac := h.snapshot().mac
+		if answer, err = s.api.PutProtection(ctx, account, *newProtectionOnRequest(mac)); err == nil {
+			s.completeEnrolment(h, mac, answer.Issued)
 		}
 	default:
 		http.NotFound(w, r)
 		return
 	}
-	h.leave(paneAccount, s.said("changing an account", answer, err, done))
-	h.changed(paneBrowser, paneMac, panePhone)
-	back(w, r, "/account#"+r.PathValue("panel"))
+	h.setFlash(paneAccount, s.flashForAnswer("changing an account", answer, err, done))
+	h.notifyChanged(paneBrowser, paneMac, panePhone)
+	redirectTo(w, r, "/account#"+r.PathValue("panel"))
 }
 
-// signedIn sends a person who isn't signed in to the page where they can.
-func (s *Site) signedIn(w http.ResponseWriter, r *http.Request, h *home) (x session, ok bool) {
+// requireSignIn redirects a person who isn't signed in to the sign-in page.
+func (s *Site) requireSignIn(w http.ResponseWriter, r *http.Request, h *home) (x session, ok bool) {
 	x = s.sessions.get(r)
-	if ok = x.in && x.account == h.person.Account; !ok {
-		back(w, r, "/mac")
+	if ok = x.signedIn && x.account == h.person.Account; !ok {
+		redirectTo(w, r, "/mac")
 	}
 	return x, ok
 }
 
 func (s *Site) accountPage(w http.ResponseWriter, r *http.Request, h *home) {
-	if _, ok := s.signedIn(w, r, h); !ok {
+	if _, ok := s.requireSignIn(w, r, h); !ok {
 		return
 	}
 	type shown struct {
@@ -112,21 +112,21 @@ func (s *Site) accountPage(w http.ResponseWriter, r *http.Request, h *home) {
 		if p.data != nil {
 			x.Data, err = p.data(r.Context(), s, h, a)
 		} else {
-			x.Data = ofKind(a, p.kind)
+			x.Data = credentialsOfKind(a, p.kind)
 		}
 		list = append(list, x)
 	}
 	v := view{
 		Title: "Your account", Page: "account", Pane: paneAccount,
-		Data: map[string]any{"Person": h.who(), "Panels": list},
+		Data: map[string]any{"Person": h.currentPerson(), "Panels": list},
 	}
 	if err != nil {
-		v.Said = complains(s.explain("reading an account", err))
+		v.Said = errorFlash(s.explainError("reading an account", err))
 	}
-	s.show(w, r, http.StatusOK, v)
+	s.renderPage(w, r, http.StatusOK, v)
 }
 
-func ofKind(a *wire.Account, kind string) []wire.Credential {
+func credentialsOfKind(a *wire.Account, kind string) []wire.Credential {
 	return slices.DeleteFunc(slices.Clone(a.Credentials), func(k wire.Credential) bool { return k.Kind != kind })
 }
 
@@ -136,13 +136,13 @@ type shownDevice struct {
 	WhyNot     string // why it shows no codes
 }
 
-func devicesData(ctx context.Context, s *Site, h *home, a *wire.Account) (any, error) {
-	now := h.now()
+func loadDevicesPanel(ctx context.Context, s *Site, h *home, a *wire.Account) (any, error) {
+	now := h.snapshot()
 	var devices []shownDevice
-	for _, k := range ofKind(a, wire.KindDevice) {
+	for _, k := range credentialsOfKind(a, wire.KindDevice) {
 		x := shownDevice{Credential: k, Here: k.ID == now.mac.ID(), Held: k.ID == now.phone.ID()}
 		if k.State == wire.StateActive && !k.Device.ShowsCodes {
-			words, err := s.whyNot(ctx, k.Device, "")
+			words, err := s.explainIneligibility(ctx, k.Device, "")
 			if err != nil {
 				return nil, err
 			}
@@ -153,8 +153,8 @@ func devicesData(ctx context.Context, s *Site, h *home, a *wire.Account) (any, e
 	return devices, nil
 }
 
-// whyNot says why a device, or the account on that device, can't have protection; empty: it can.
-func (s *Site) whyNot(ctx context.Context, d *wire.Device, account string) (string, error) {
+// explainIneligibility says why a device, or the account on that device, can't have protection. It returns "" if it can.
+func (s *Site) explainIneligibility(ctx context.Context, d *wire.Device, account string) (string, error) {
 	if d.Platform == "" {
 		return "Its system is not known.", nil
 	}
@@ -166,12 +166,12 @@ func (s *Site) whyNot(ctx context.Context, d *wire.Device, account string) (stri
 	}
 	words := ""
 	for _, reason := range e.Reasons {
-		words += reasonWords(reason, d, e.Minimum)
+		words += describeIneligibleReason(reason, d, e.Minimum)
 	}
 	return words, nil
 }
 
-func reasonWords(reason string, d *wire.Device, minimum string) string {
+func describeIneligibleReason(reason string, d *wire.Device, minimum string) string {
 	switch reason {
 	case "version_below_minimum":
 		return d.Platform + " " + d.SystemVersion + " is older than " + minimum + "."
@@ -185,8 +185,8 @@ func reasonWords(reason string, d *wire.Device, minimum string) string {
 	return ""
 }
 
-func protectionData(ctx context.Context, s *Site, h *home, a *wire.Account) (any, error) {
-	mac := h.now().mac
+func loadProtectionPanel(ctx context.Context, s *Site, h *home, a *wire.Account) (any, error) {
+	mac := h.snapshot().mac
 	shown := struct {
 		wire.Protection
 		Trusted  bool   // the Mac that this page is on
@@ -196,18 +196,19 @@ func protectionData(ctx context.Context, s *Site, h *home, a *wire.Account) (any
 		return shown, nil
 	}
 	var err error
-	shown.Obstacle, err = s.whyNot(ctx, mac.About(), a.Account)
+	shown.Obstacle, err = s.explainIneligibility(ctx, mac.About(), a.Account)
 	return shown, err
 }
 
-const freshFor = 10 * time.Minute
+const freshProofMaxAge = 10 * time.Minute
 
-// fresh says whether the person has just shown a second factor: a code, or the key of a trusted Mac, which signs now.
-func (s *Site) fresh(ctx context.Context, h *home, x session) (bool, error) {
-	if time.Since(x.proved) < freshFor {
+// hasFreshProof reports whether the person has just shown a second factor: a code, or the key of a trusted Mac, which signs
+// now.
+func (s *Site) hasFreshProof(ctx context.Context, h *home, x session) (bool, error) {
+	if time.Since(x.provedAt) < freshProofMaxAge {
 		return true, nil
 	}
-	proof := prove(h.now().mac, x.account)
+	proof := signTrustChallenge(h.snapshot().mac, x.account)
 	if proof == nil {
 		return false, nil
 	}
@@ -215,40 +216,40 @@ func (s *Site) fresh(ctx context.Context, h *home, x session) (bool, error) {
 	return err == nil && answer.Outcome == wire.Accepted, err
 }
 
-// freshlySignedIn is signedIn for a change that opens the account later on.
-func (s *Site) freshlySignedIn(w http.ResponseWriter, r *http.Request, h *home) (x session, ok bool) {
-	if x, ok = s.signedIn(w, r, h); !ok {
+// requireFreshProof is requireSignIn for a change that adds a way into the account.
+func (s *Site) requireFreshProof(w http.ResponseWriter, r *http.Request, h *home) (x session, ok bool) {
+	if x, ok = s.requireSignIn(w, r, h); !ok {
 		return x, false
 	}
-	fresh, err := s.fresh(r.Context(), h, x)
+	fresh, err := s.hasFreshProof(r.Context(), h, x)
 	switch {
 	case fresh:
 		return x, true
 	case err != nil:
-		h.leave(paneAccount, complains(s.explain("checking a trusted Mac", err)))
+		h.setFlash(paneAccount, errorFlash(s.explainError("checking a trusted Mac", err)))
 	default:
-		h.leave(paneAccount, complains("For this, sign in with a code first, or on a trusted Mac."))
+		h.setFlash(paneAccount, errorFlash("For this, sign in with a code first, or on a trusted Mac."))
 	}
-	back(w, r, "/account")
+	redirectTo(w, r, "/account")
 	return x, false
 }
 
-// issue makes what is shown once: an app password, or the seed of an authenticator app. The page that answers the form
-// shows it, and nothing keeps it.
-func (s *Site) issue(page, title string, credential func(r *http.Request, h *home) wire.NewCredential) at {
+// issueSecretHandler adds a credential whose secret is shown once: an app password, or the seed of an authenticator app. The
+// page that answers the form shows it, and nothing keeps it.
+func (s *Site) issueSecretHandler(page, title string, credential func(r *http.Request, h *home) wire.NewCredential) homeHandler {
 	return func(w http.ResponseWriter, r *http.Request, h *home) {
-		x, ok := s.freshlySignedIn(w, r, h)
+		x, ok := s.requireFreshProof(w, r, h)
 		if !ok {
 			return
 		}
-		answer, err := s.api.AddCredential(x.stepUp(r), x.account, credential(r, h))
+		answer, err := s.api.AddCredential(x.stepUpContext(r), x.account, credential(r, h))
 		if err != nil {
-			h.leave(paneAccount, complains(s.explain("adding a credential", err)))
-			back(w, r, "/account")
+			h.setFlash(paneAccount, errorFlash(s.explainError("adding a credential", err)))
+			redirectTo(w, r, "/account")
 			return
 		}
-		h.changed(paneAccount)
-		s.show(w, r, http.StatusOK, view{Title: title, Page: page, Data: answer.Issued})
+		h.notifyChanged(paneAccount)
+		s.renderPage(w, r, http.StatusOK, view{Title: title, Page: page, Data: answer.Issued})
 	}
 }
 

@@ -14,6 +14,8 @@
 //
 // Pages are HTML forms and work without JavaScript; a small script keeps them live. There is no build step, and no
 // asset from elsewhere.
+//
+// Users aren't meant to import this package.
 package demo
 
 import (
@@ -32,7 +34,7 @@ import (
 	"strongroom.internal/api/web"
 )
 
-// Config is what a Site is made of. Client, Tenant, Dir and the secrets are required.
+// Config configures a Site. Client, Tenant, Dir and the secrets are required.
 type Config struct {
 	// Client has the credentials of a front-end of the tenant.
 	Client *client.Client
@@ -80,8 +82,8 @@ func Open(c Config) (*Site, error) {
 		options: &client.Passkeys{Client: c.Client}, receipts: &client.Passkeys{Client: c.Client, Tenant: c.Tenant},
 	}
 	var err, wrong error
-	s.frontend, err = client.NewWebhookHandler(c.FrontendSecret, s.takeNotice)
-	s.gateway, wrong = client.NewWebhookHandler(c.GatewaySecret, s.takeMessage)
+	s.frontend, err = client.NewWebhookHandler(c.FrontendSecret, s.handleNotice)
+	s.gateway, wrong = client.NewWebhookHandler(c.GatewaySecret, s.handlePhoneMessage)
 	if err := cmp.Or(err, wrong); err != nil {
 		return nil, fmt.Errorf("opening the demo's site: the secret of a webhook %w", err)
 	}

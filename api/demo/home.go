@@ -33,32 +33,32 @@ type home struct {
 	person person // its password is guarded by mu
 	number string // of the SIM in the phone, E.164
 
-	said sync.Map // sayings by pane
+	flashes sync.Map // by pane
 
 	mu       sync.Mutex // guards what follows
-	state               // read it with now, change it with set
+	state               // read it with snapshot, change it with update
 	watchers map[chan pane]bool
 }
 
-// state is what comes and goes in a home. Nobody changes an element of a list: now gives the lists away.
+// state is what comes and goes in a home. Nobody changes an element of a list: snapshot shares the lists.
 type state struct {
-	phone, mac *app.Device
-	macAt      string // IP address that the Mac has
-	messages   []message
-	notices    []wire.Notice
-	calls      []apiCall
-	mails      []mail
-	setup      setup
-	turns      turningOn
+	phone, mac      *app.Device
+	macAt           string // IP address that the Mac has
+	messages        []message
+	notices         []wire.Notice
+	calls           []apiCall
+	mails           []mail
+	setup           phoneSetup
+	protectionSetup protectionProgress
 }
 
-func (h *home) now() state {
+func (h *home) snapshot() state {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.state
 }
 
-func (h *home) set(change func(*state)) {
+func (h *home) update(change func(*state)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	change(&h.state)
@@ -73,8 +73,8 @@ const (
 	maxWatchers = 32
 )
 
-// remember adds to a list and forgets the oldest.
-func remember[T any](list []T, x T, most int) []T {
+// appendCapped appends to a list, and drops the oldest elements beyond the limit.
+func appendCapped[T any](list []T, x T, most int) []T {
 	list = append(list, x)
 	return list[max(0, len(list)-most):]
 }
@@ -92,51 +92,51 @@ type apiCall struct {
 	Method, Path string
 }
 
-// traced has a home note the requests that are made with a context, one after the other.
-func (h *home) traced(ctx context.Context) context.Context {
+// withCallTrace returns a context whose API requests are recorded in the home. Make them one after the other.
+func (h *home) withCallTrace(ctx context.Context) context.Context {
 	var method atomic.Value // an attempt that took too long may still be writing
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaderField: func(name string, value []string) {
 		switch name {
 		case ":method":
 			method.Store(value[0])
 		case ":path":
-			h.called(method.Load().(string), value[0])
+			h.recordAPICall(method.Load().(string), value[0])
 		}
 	}})
 }
 
-func (h *home) called(method, path string) {
+func (h *home) recordAPICall(method, path string) {
 	path = strings.Replace(path, "/v1/accounts/"+url.PathEscape(h.person.Account), "…", 1)
-	h.set(func(x *state) { x.calls = remember(x.calls, apiCall{time.Now(), method, path}, maxCalls) })
-	h.changed(paneStage)
+	h.update(func(x *state) { x.calls = appendCapped(x.calls, apiCall{time.Now(), method, path}, maxCalls) })
+	h.notifyChanged(paneStage)
 }
 
-// saying is a sentence about the last thing that was done in a pane. Every window with the pane shows it for a while,
-// or until something else is done there.
-type saying struct {
+// flash is a message about the last action in a pane. Every window with the pane shows it for a while, or until the next action
+// there.
+type flash struct {
 	Text string
 	Bad  bool
 	at   time.Time
 }
 
-const sayFor = time.Minute
+const flashLifetime = time.Minute
 
-func says(text string) saying { return saying{Text: text, at: time.Now()} }
+func infoFlash(text string) flash { return flash{Text: text, at: time.Now()} }
 
-func complains(text string) saying { return saying{Text: text, Bad: true, at: time.Now()} }
+func errorFlash(text string) flash { return flash{Text: text, Bad: true, at: time.Now()} }
 
-// leave has a pane say something; with the zero saying, nothing.
-func (h *home) leave(p pane, s saying) { h.said.Store(p, s) }
+// setFlash sets a pane's message. The zero flash clears it.
+func (h *home) setFlash(p pane, s flash) { h.flashes.Store(p, s) }
 
-func (h *home) hear(p pane) saying {
-	if s, ok := h.said.Load(p); ok && time.Since(s.(saying).at) < sayFor {
-		return s.(saying)
+func (h *home) currentFlash(p pane) flash {
+	if s, ok := h.flashes.Load(p); ok && time.Since(s.(flash).at) < flashLifetime {
+		return s.(flash)
 	}
-	return saying{}
+	return flash{}
 }
 
-// watch sends the panes that change from now on, until end is called. It is false when there are too many watchers.
-func (h *home) watch() (changes <-chan pane, end func(), ok bool) {
+// watchPanes sends the panes that change from now on, until end is called. It is false when there are too many watchers.
+func (h *home) watchPanes() (changes <-chan pane, end func(), ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.watchers) >= maxWatchers {
@@ -154,8 +154,8 @@ func (h *home) watch() (changes <-chan pane, end func(), ok bool) {
 	}, true
 }
 
-// changed tells the watchers. One that doesn't keep up has other changes before it, so it looks again anyway.
-func (h *home) changed(panes ...pane) {
+// notifyChanged tells the watchers. One that doesn't keep up has other changes before it, so it looks again anyway.
+func (h *home) notifyChanged(panes ...pane) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for c := range h.watchers {
@@ -168,12 +168,12 @@ func (h *home) changed(panes ...pane) {
 	}
 }
 
-const eventBeat = 15 * time.Second
+const heartbeatInterval = 15 * time.Second
 
-// events tells a page which of the home's panes have changed (server-sent events, WHATWG HTML, Section 9.2). What
+// streamPaneChanges tells a page which of the home's panes have changed (server-sent events, WHATWG HTML, Section 9.2). What
 // changed is not in it: the page is loaded again, and a stream that was interrupted has lost nothing.
-func (s *Site) events(w http.ResponseWriter, r *http.Request, h *home) {
-	changes, end, ok := h.watch()
+func (s *Site) streamPaneChanges(w http.ResponseWriter, r *http.Request, h *home) {
+	changes, end, ok := h.watchPanes()
 	if !ok {
 		http.Error(w, "There are too many pages open.", http.StatusServiceUnavailable)
 		return
@@ -183,14 +183,14 @@ func (s *Site) events(w http.ResponseWriter, r *http.Request, h *home) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
 	write := func(text string) bool {
-		_ = control.SetWriteDeadline(time.Now().Add(eventBeat))
+		_ = control.SetWriteDeadline(time.Now().Add(heartbeatInterval))
 		_, err := w.Write([]byte(text))
 		return err == nil && control.Flush() == nil
 	}
 	if !write("retry: 1000\nevent: begun\ndata: \n\n") {
 		return
 	}
-	beat := time.NewTicker(eventBeat)
+	beat := time.NewTicker(heartbeatInterval)
 	defer beat.Stop()
 	for {
 		select {

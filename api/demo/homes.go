@@ -85,13 +85,13 @@ func readHome(file string) (*home, error) {
 	return h, nil
 }
 
-func (a *homes) of(cookie string) *home {
+func (a *homes) findByCookie(cookie string) *home {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.byID[homeID(cookie)]
 }
 
-func (a *homes) ofAccount(account string) *home {
+func (a *homes) findByAccount(account string) *home {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.byAccount[account]
@@ -116,8 +116,8 @@ func (a *homes) add(h *home) error {
 func (a *homes) save(h *home) error {
 	a.mu.Lock() // before it is looked at, so that what is written last is the newest
 	defer a.mu.Unlock()
-	now := h.now()
-	r := homeRecord{Person: h.who(), Number: h.number, MacAt: now.macAt, Mails: now.mails}
+	now := h.snapshot()
+	r := homeRecord{Person: h.currentPerson(), Number: h.number, MacAt: now.macAt, Mails: now.mails}
 	var err error
 	if r.Phone, err = now.phone.Record(); err != nil {
 		return err
@@ -142,10 +142,10 @@ func (a *homes) save(h *home) error {
 	return nil
 }
 
-// drawNumber draws a phone number that is kept for stories: 555-0100 to 555-0199 of some area.
-func drawNumber() string {
+// randomPhoneNumber returns a number that is reserved for fiction: 555-0100 to 555-0199 of some area.
+func randomPhoneNumber() string {
 	areas := [...]string{"202", "212", "303", "312", "415", "503", "617", "702", "808", "907"}
 	return fmt.Sprintf("+1%s55501%02d", areas[mathrand.IntN(len(areas))], mathrand.IntN(100))
 }
 
-func serial() string { return "C02" + rand.Text()[:9] }
+func randomSerialNumber() string { return "C02" + rand.Text()[:9] }

@@ -11,59 +11,59 @@ import (
 
 var errNotice = errors.New("the webhook has no notice that this site can read") // the cause may quote it
 
-// takeNotice is the push service: it tells the devices, and keeps the newest notices for the account page.
-func (s *Site) takeNotice(_ context.Context, body []byte) error {
+// handleNotice is the push service: it tells the devices, and keeps the newest notices for the account page.
+func (s *Site) handleNotice(_ context.Context, body []byte) error {
 	var n wire.Notice
 	if wire.Unmarshal(body, &n) != nil {
 		return errNotice
 	}
-	h := s.homes.ofAccount(n.Data.Account)
+	h := s.homes.findByAccount(n.Data.Account)
 	if h == nil {
 		return nil // another front-end of the tenant may have this person
 	}
-	now := h.now()
+	now := h.snapshot()
 	for _, d := range []*app.Device{now.phone, now.mac} {
 		if _, err := d.Push(n); err != nil {
 			return err
 		}
 	}
-	h.set(func(x *state) { x.notices = remember(x.notices, n, maxNotices) })
-	mailed := h.mailed(n)
+	h.update(func(x *state) { x.notices = appendCapped(x.notices, n, maxNotices) })
+	mailed := h.addMailForNotice(n)
 	if mailed || n.Type == wire.NoticeCredentialRemoved || n.Type == wire.NoticeCredentialLost || n.Data.Recovery != "" {
-		s.keep(h)
+		s.saveHome(h)
 	}
 	if mailed {
-		h.changed(paneMessages)
+		h.notifyChanged(paneMessages)
 	}
-	h.changed(panePhone, paneMac, paneAccount)
+	h.notifyChanged(panePhone, paneMac, paneAccount)
 	return nil
 }
 
-// takeMessage is the telephone company: it delivers the text message, or calls.
-func (s *Site) takeMessage(_ context.Context, body []byte) error {
+// handlePhoneMessage is the telephone company: it delivers the text message, or calls.
+func (s *Site) handlePhoneMessage(_ context.Context, body []byte) error {
 	var m wire.Message
 	if wire.Unmarshal(body, &m) != nil {
 		return errNotice
 	}
-	h := s.homes.ofAccount(m.Data.Account)
+	h := s.homes.findByAccount(m.Data.Account)
 	if h == nil || m.Type != wire.NoticeCodeSend && m.Type != wire.NoticeTextSend {
 		return nil
 	}
-	h.set(func(x *state) {
+	h.update(func(x *state) {
 		id := 1
 		if len(x.messages) > 0 {
 			id = x.messages[len(x.messages)-1].id + 1
 		}
-		x.messages = remember(x.messages, message{MessageData: m.Data, id: id, at: time.Now()}, maxMessages)
+		x.messages = appendCapped(x.messages, message{MessageData: m.Data, id: id, at: time.Now()}, maxMessages)
 	})
-	h.changed(paneMessages)
+	h.notifyChanged(paneMessages)
 	if m.Type == wire.NoticeCodeSend && m.Data.Channel == wire.ChannelText {
-		s.work.Go(func() { s.textArrived(h, m.Data) })
+		s.work.Go(func() { s.proveReceivedText(h, m.Data) })
 	}
 	return nil
 }
 
-func (s *Site) keep(h *home) {
+func (s *Site) saveHome(h *home) {
 	if err := s.homes.save(h); err != nil {
 		s.log.Error("keeping a home", "error", err)
 	}

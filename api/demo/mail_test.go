@@ -15,10 +15,10 @@ func TestMailOfProtection(t *testing.T) {
 	const token = "abcdefghijklmnopabcdefghijklmnop"
 	on := wire.Notice{Type: wire.NoticeProtectionOn, Timestamp: at}
 	on.Data.LinkToken, on.Data.ExpiresAt = wire.NewSecret(token), at.AddDate(0, 0, 14)
-	if !h.mailed(on) || h.mailed(on) || h.mailed(wire.Notice{Type: wire.NoticeCredentialAdded, Timestamp: at}) {
-		t.Errorf("the mails are %d", len(h.now().mails))
+	if !h.addMailForNotice(on) || h.addMailForNotice(on) || h.addMailForNotice(wire.Notice{Type: wire.NoticeCredentialAdded, Timestamp: at}) {
+		t.Errorf("the mails are %d", len(h.snapshot().mails))
 	}
-	if !h.mailed(wire.Notice{Type: wire.NoticeProtectionOff, Timestamp: at.Add(time.Hour)}) {
+	if !h.addMailForNotice(wire.Notice{Type: wire.NoticeProtectionOff, Timestamp: at.Add(time.Hour)}) {
 		t.Error("there is no mail when it is turned off")
 	}
 	if err := s.homes.save(h); err != nil {
@@ -28,7 +28,7 @@ func TestMailOfProtection(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if kept := again.of(ours).now().mails; len(kept) != 2 || kept[0].Token != token || !kept[1].Off {
+	if kept := again.findByCookie(ours).snapshot().mails; len(kept) != 2 || kept[0].Token != token || !kept[1].Off {
 		t.Errorf("kept: %+v", kept)
 	}
 	page := body(t, ask(s, "GET", "/messages", ours, nil))
@@ -37,10 +37,10 @@ func TestMailOfProtection(t *testing.T) {
 		t.Errorf("the newest is not first, or the link is not there: %s", page)
 	}
 	for i := range 2 * maxMails {
-		h.mailed(wire.Notice{Type: wire.NoticeProtectionOff, Timestamp: at.AddDate(0, 0, i)})
+		h.addMailForNotice(wire.Notice{Type: wire.NoticeProtectionOff, Timestamp: at.AddDate(0, 0, i)})
 	}
-	if len(h.now().mails) != maxMails {
-		t.Errorf("%d mails are kept", len(h.now().mails))
+	if len(h.snapshot().mails) != maxMails {
+		t.Errorf("%d mails are kept", len(h.snapshot().mails))
 	}
 }
 

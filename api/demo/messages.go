@@ -28,25 +28,25 @@ type shownMessage struct {
 
 func (s *Site) messagesPage(w http.ResponseWriter, r *http.Request, h *home) {
 	var list []shownMessage
-	now := h.now()
+	now := h.snapshot()
 	for _, m := range now.messages {
-		list = append(list, shown(m, time.Now()))
+		list = append(list, formatMessage(m, time.Now()))
 	}
 	for _, m := range now.mails {
 		list = append(list, shownMessage{At: m.At, To: h.person.Account, Mail: &m})
 	}
 	slices.SortStableFunc(list, func(a, b shownMessage) int { return b.At.Compare(a.At) })
-	s.show(w, r, http.StatusOK, view{
+	s.renderPage(w, r, http.StatusOK, view{
 		Title: "Messages, calls and mail", Page: "messages", Pane: paneMessages, Refresh: 5, Data: list,
 	})
 }
 
-const ringFor = 2 * time.Minute
+const ringDuration = 2 * time.Minute
 
-func shown(m message, now time.Time) shownMessage {
+func formatMessage(m message, now time.Time) shownMessage {
 	x := shownMessage{ID: m.id, At: m.at, To: m.To.Reveal(), Voice: m.Channel == wire.ChannelVoice}
 	if x.Voice {
-		x.Ringing = !m.answered && now.Sub(m.at) < ringFor
+		x.Ringing = !m.answered && now.Sub(m.at) < ringDuration
 		if m.answered {
 			x.Spoken = strings.Fields(m.Digits.Reveal())
 		}
@@ -60,26 +60,26 @@ func shown(m message, now time.Time) shownMessage {
 	return x
 }
 
-func (s *Site) answerCall(_ http.ResponseWriter, r *http.Request, h *home) saying {
-	h.set(func(x *state) {
+func (s *Site) answerCall(_ http.ResponseWriter, r *http.Request, h *home) flash {
+	h.update(func(x *state) {
 		x.messages = slices.Clone(x.messages)
 		for i := range x.messages {
 			m := &x.messages[i]
 			m.answered = m.answered || strconv.Itoa(m.id) == r.PostFormValue("id")
 		}
 	})
-	return saying{}
+	return flash{}
 }
 
-// awaitText waits for the text message with the code that confirms a phone; empty: it didn't come.
-func (h *home) awaitText(phone string, done <-chan struct{}) (code string) {
-	changes, end, ok := h.watch()
+// awaitTextedCode waits for the text message with the code that confirms a phone; empty: it didn't come.
+func (h *home) awaitTextedCode(phone string, done <-chan struct{}) (code string) {
+	changes, end, ok := h.watchPanes()
 	if !ok {
 		return ""
 	}
 	defer end()
 	for {
-		for _, m := range slices.Backward(h.now().messages) {
+		for _, m := range slices.Backward(h.snapshot().messages) {
 			if code := textCode.FindString(m.Text.Reveal()); m.Phone == phone && code != "" {
 				return code
 			}
@@ -105,9 +105,9 @@ type mail struct {
 	Stop string `json:"stop,omitempty"`
 }
 
-// mailed writes to the person about protection, a deletion or a recovery. The link in the mail about a recovery has a token
+// addMailForNotice writes to the person about protection, a deletion or a recovery. The link in the mail about a recovery has a token
 // of this service. A notice can come twice, the mail comes once.
-func (h *home) mailed(n wire.Notice) (changed bool) {
+func (h *home) addMailForNotice(n wire.Notice) (changed bool) {
 	m := mail{
 		Off: n.Type == wire.NoticeProtectionOff, At: n.Timestamp, Token: n.Data.LinkToken.Reveal(), Until: n.Data.ExpiresAt,
 	}
@@ -120,20 +120,20 @@ func (h *home) mailed(n wire.Notice) (changed bool) {
 	default:
 		return false
 	}
-	h.set(func(x *state) {
+	h.update(func(x *state) {
 		changed = !slices.ContainsFunc(x.mails, func(old mail) bool {
 			return old.Off == m.Off && old.Recovery == m.Recovery && old.Stop == m.Stop && old.At.Equal(m.At)
 		})
 		if changed {
-			x.mails = remember(x.mails, m, maxMails)
+			x.mails = appendCapped(x.mails, m, maxMails)
 		}
 	})
 	return changed
 }
 
-// recoveryOf is the recovery for which the link with a token is evidence; empty: there is no such link.
-func (h *home) recoveryOf(token string) (id string) {
-	for _, m := range h.now().mails {
+// findRecoveryByToken returns the recovery for which the mailed link with this token is evidence, or "".
+func (h *home) findRecoveryByToken(token string) (id string) {
+	for _, m := range h.snapshot().mails {
 		if m.Recovery != "" && subtle.ConstantTimeCompare([]byte(m.Token), []byte(token)) == 1 {
 			id = m.Recovery
 		}

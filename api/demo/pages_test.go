@@ -42,9 +42,9 @@ func TestMessagesAreTakenApart(t *testing.T) {
 			message{at: now, answered: true, MessageData: call},
 			shownMessage{Voice: true, Spoken: []string{"1", "2", "3"}},
 		},
-		{"a missed call", message{at: now.Add(-ringFor), MessageData: call}, shownMessage{Voice: true}},
+		{"a missed call", message{at: now.Add(-ringDuration), MessageData: call}, shownMessage{Voice: true}},
 	} {
-		if d := cmp.Diff(c.want, shown(c.m, now), cmpopts.IgnoreFields(shownMessage{}, "At")); d != "" {
+		if d := cmp.Diff(c.want, formatMessage(c.m, now), cmpopts.IgnoreFields(shownMessage{}, "At")); d != "" {
 			t.Errorf("%s: %s", c.name, d)
 		}
 	}
@@ -57,7 +57,7 @@ func TestMapKnowsLand(t *testing.T) {
 		"Alice Springs": {133.9, -23.7}, "Yakutsk": {129.7, 62}, "Nuuk's inland": {-45, 65},
 		"Kyoto": {135.8, 35}, "Birmingham": {-1.9, 52.5},
 	} {
-		if !onLand(at[0], at[1]) {
+		if !isOnLand(at[0], at[1]) {
 			t.Errorf("%s is in the sea", name)
 		}
 	}
@@ -65,7 +65,7 @@ func TestMapKnowsLand(t *testing.T) {
 		"the Atlantic": {-35, 30}, "the Pacific": {-150, 0}, "the Indian Ocean": {75, -20},
 		"the Black Sea": {34, 43.5}, "Hudson Bay": {-85, 60},
 	} {
-		if onLand(at[0], at[1]) {
+		if isOnLand(at[0], at[1]) {
 			t.Errorf("%s is land", name)
 		}
 	}
@@ -108,27 +108,27 @@ func TestMapIsMarkup(t *testing.T) {
 
 func TestWatchersHearWhatChanges(t *testing.T) {
 	var h home
-	changes, end, ok := h.watch()
+	changes, end, ok := h.watchPanes()
 	if !ok {
 		t.Fatal("nobody may watch")
 	}
-	h.changed(panePhone, paneMac)
+	h.notifyChanged(panePhone, paneMac)
 	if a, b := <-changes, <-changes; a != panePhone || b != paneMac {
 		t.Errorf("changed: %s, %s", a, b)
 	}
 	for range 100 { // nobody reads, and nobody waits for that
-		h.changed(paneMac)
+		h.notifyChanged(paneMac)
 	}
 	end()
 	if len(h.watchers) != 0 {
 		t.Error("it watches still")
 	}
 	for range maxWatchers {
-		if _, _, ok := h.watch(); !ok {
+		if _, _, ok := h.watchPanes(); !ok {
 			t.Fatal("too few may watch")
 		}
 	}
-	if _, _, ok := h.watch(); ok {
+	if _, _, ok := h.watchPanes(); ok {
 		t.Error("too many watch")
 	}
 }
@@ -138,15 +138,15 @@ func TestWhatAHomeRemembersIsBounded(t *testing.T) {
 	notice := answered(t, wire.Notice{Data: wire.NoticeData{Account: h.person.Account}})
 	message := answered(t, wire.Message{Type: wire.NoticeTextSend, Data: wire.MessageData{Account: h.person.Account}})
 	for range 100 {
-		if err := errors.Join(s.takeNotice(t.Context(), []byte(notice)), s.takeMessage(t.Context(), []byte(message))); err != nil {
+		if err := errors.Join(s.handleNotice(t.Context(), []byte(notice)), s.handlePhoneMessage(t.Context(), []byte(message))); err != nil {
 			t.Fatal(err)
 		}
-		h.called("GET", "/livez")
+		h.recordAPICall("GET", "/livez")
 	}
-	if len(h.now().notices) != maxNotices || len(h.now().messages) != maxMessages || len(h.now().calls) != maxCalls {
-		t.Errorf("%d notices, %d messages, %d calls", len(h.now().notices), len(h.now().messages), len(h.now().calls))
+	if len(h.snapshot().notices) != maxNotices || len(h.snapshot().messages) != maxMessages || len(h.snapshot().calls) != maxCalls {
+		t.Errorf("%d notices, %d messages, %d calls", len(h.snapshot().notices), len(h.snapshot().messages), len(h.snapshot().calls))
 	}
-	if newest := h.now().messages[maxMessages-1]; newest.id != 100 {
+	if newest := h.snapshot().messages[maxMessages-1]; newest.id != 100 {
 		t.Errorf("the newest is %d", newest.id)
 	}
 }
@@ -159,7 +159,7 @@ func TestNoticesHaveWords(t *testing.T) {
 		{wire.NoticeProtectionOn, "", wire.ProtectionTwoStep, "Two-step verification was turned on"},
 		{wire.NoticeProtectionOn, "", wire.ProtectionTwoFactor, "Two-factor authentication was turned on"},
 	} {
-		if got := wordsOf(wire.Notice{Type: c.kind, Data: wire.NoticeData{Kind: c.of, Mode: c.mode}}); got != c.words {
+		if got := describeNotice(wire.Notice{Type: c.kind, Data: wire.NoticeData{Kind: c.of, Mode: c.mode}}); got != c.words {
 			t.Errorf("%s: %q, want %q", c.kind, got, c.words)
 		}
 	}
@@ -171,16 +171,16 @@ func TestTextsWithoutACodeArrive(t *testing.T) {
 	for _, kind := range []string{wire.NoticeTextSend, "another.kind"} {
 		m := text("Somebody recovers your account.")
 		m.Account, m.Phone = h.person.Account, "p1"
-		if err := s.takeMessage(t.Context(), []byte(answered(t, wire.Message{Type: kind, Data: m}))); err != nil {
+		if err := s.handlePhoneMessage(t.Context(), []byte(answered(t, wire.Message{Type: kind, Data: m}))); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if list := h.now().messages; len(list) != 1 {
+	if list := h.snapshot().messages; len(list) != 1 {
 		t.Errorf("the inbox has %+v", list)
 	}
 	done := make(chan struct{})
 	close(done)
-	if code := h.awaitText("p1", done); code != "" {
+	if code := h.awaitTextedCode("p1", done); code != "" {
 		t.Errorf("the code is %q", code)
 	}
 }

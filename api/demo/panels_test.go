@@ -39,14 +39,14 @@ func TestAppPasswordsNeedASecondFactor(t *testing.T) {
 		to, said string
 	}{
 		{"not signed in", session{account: account}, "/mac", ""},
-		{"another's", session{account: "another", in: true, proved: time.Now()}, "/mac", ""},
-		{"only the password", session{account: account, in: true}, "/account", first},
-		{"an old code", session{account: account, in: true, proved: time.Now().Add(-freshFor)}, "/account", first},
-		{"a code", session{account: account, in: true, proved: time.Now()}, "/account", "right now"}, // no node answers
+		{"another's", session{account: "another", signedIn: true, provedAt: time.Now()}, "/mac", ""},
+		{"only the password", session{account: account, signedIn: true}, "/account", first},
+		{"an old code", session{account: account, signedIn: true, provedAt: time.Now().Add(-freshProofMaxAge)}, "/account", first},
+		{"a code", session{account: account, signedIn: true, provedAt: time.Now()}, "/account", "right now"}, // no node answers
 	} {
-		h.leave(paneAccount, saying{})
+		h.setFlash(paneAccount, flash{})
 		to := post(c.x).Header.Get("Location")
-		said := h.hear(paneAccount).Text
+		said := h.currentFlash(paneAccount).Text
 		if to != c.to || (c.said == "") != (said == "") || !strings.Contains(said, c.said) {
 			t.Errorf("%s: to %q, said %q", c.name, to, said)
 		}
@@ -59,7 +59,7 @@ func TestFormOfAppPasswords(t *testing.T) {
 		"abcd-efgh-ijkm-npq": false, "amber-basil-cedar123456": false, "abcdefghijkmnpq1": false, "abcdefghijkmnpql": false,
 		"äbcd-efgh-ijkm-npq": false, "": false,
 	} {
-		if got := maybeAppPassword(text); got != want {
+		if got := looksLikeAppPassword(text); got != want {
 			t.Errorf("%q: %v", text, got)
 		}
 	}
@@ -76,7 +76,7 @@ func TestPasswordAloneOpensNothing(t *testing.T) {
 		}
 	}
 	ask(s, http.MethodPost, "/legacy", ours, form)
-	if said := h.hear(paneMac); !said.Bad || !strings.Contains(said.Text, "right now") {
+	if said := h.currentFlash(paneMac); !said.Bad || !strings.Contains(said.Text, "right now") {
 		t.Errorf("older software: %q", said.Text)
 	}
 }
@@ -86,7 +86,7 @@ func TestReasonsAreWords(t *testing.T) {
 		"version_below_minimum": "OS X 10.9 is older than 10.11.", "platform_not_listed": "not known",
 		"version_not_readable": "can't be read", "class_excluded": "Accounts like this one",
 	} {
-		got := reasonWords(reason, &wire.Device{Platform: "OS X", SystemVersion: "10.9"}, "10.11")
+		got := describeIneligibleReason(reason, &wire.Device{Platform: "OS X", SystemVersion: "10.9"}, "10.11")
 		if !strings.Contains(got, want) {
 			t.Errorf("%s: %q", reason, got)
 		}

@@ -63,10 +63,10 @@ func newPassword(text string, rounds int) password {
 
 // checkPassword costs as much for a name that is nobody's, so that the time doesn't tell.
 func (a *homes) checkPassword(account, typed string) (h *home, ok bool) {
-	h = a.ofAccount(account)
+	h = a.findByAccount(account)
 	p := password{Rounds: a.rounds, Salt: make([]byte, 16), Hash: make([]byte, sha256.Size)}
 	if h != nil {
-		p = h.who().password
+		p = h.currentPerson().password
 	}
 	if len(typed) > maxPassword {
 		typed = ""
@@ -81,8 +81,8 @@ const (
 	maxPassword = 1024
 )
 
-// unfit says in words why a new password won't do; empty: it will.
-func unfit(text string) string {
+// passwordProblem says in words why a new password is refused. It returns "" for a good one.
+func passwordProblem(text string) string {
 	switch {
 	case len(text) < minPassword:
 		return "A password needs at least eight characters."
@@ -99,7 +99,7 @@ func (a *homes) setPassword(h *home, text string) {
 	h.person.password = p
 }
 
-func (h *home) who() person {
+func (h *home) currentPerson() person {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.person
@@ -109,35 +109,35 @@ func (h *home) who() person {
 // see recovery.go.
 
 func (s *Site) forgotPage(w http.ResponseWriter, r *http.Request, h *home) {
-	s.show(w, r, http.StatusOK, view{Title: "Forgot the password?", Page: "forgot", Pane: paneMac, Data: h.who()})
+	s.renderPage(w, r, http.StatusOK, view{Title: "Forgot the password?", Page: "forgot", Pane: paneMac, Data: h.currentPerson()})
 }
 
 func (s *Site) phonePasswordPage(w http.ResponseWriter, r *http.Request, h *home) {
-	if h.now().phone.ID() == "" {
-		back(w, r, "/phone")
+	if h.snapshot().phone.ID() == "" {
+		redirectTo(w, r, "/phone")
 		return
 	}
-	s.show(w, r, http.StatusOK, view{
+	s.renderPage(w, r, http.StatusOK, view{
 		Title: "New password", Page: "phone-password", Pane: panePhone,
 		Data: map[string]any{"Account": h.person.Account, "Tab": "protection"},
 	})
 }
 
-func (s *Site) resetPassword(_ http.ResponseWriter, r *http.Request, h *home) saying {
+func (s *Site) resetPassword(_ http.ResponseWriter, r *http.Request, h *home) flash {
 	text := r.PostFormValue("new")
-	if words := unfit(text); words != "" {
-		return complains(words)
+	if words := passwordProblem(text); words != "" {
+		return errorFlash(words)
 	}
-	if err := s.reset(r, h.person.Account, h.now().phone); err != nil {
-		return complains(s.explain("setting a new password", err))
+	if err := s.authorizePasswordReset(r, h.person.Account, h.snapshot().phone); err != nil {
+		return errorFlash(s.explainError("setting a new password", err))
 	}
-	s.takePassword(h, text, nil)
-	return says("The new password is set. App passwords no longer work.")
+	s.storePasswordAndEndSessions(h, text, nil)
+	return infoFlash("The new password is set. App passwords no longer work.")
 }
 
-// reset has the phone sign that its owner is there and wants another password. The answer has a grant, which is
+// authorizePasswordReset has the phone sign that its owner is there and wants another password. The answer has a grant, which is
 // redeemed right before the new password is set.
-func (s *Site) reset(r *http.Request, account string, d *app.Device) error {
+func (s *Site) authorizePasswordReset(r *http.Request, account string, d *app.Device) error {
 	about := d.About()
 	about.ID = d.ID()
 	in, err := s.api.BeginSignIn(web.Once(r), account, wire.NewSignIn{
@@ -165,36 +165,36 @@ func (s *Site) reset(r *http.Request, account string, d *app.Device) error {
 
 // changePassword tells the API before it takes the new password. If it fails halfway, there is less trust, not more.
 func (s *Site) changePassword(w http.ResponseWriter, r *http.Request, h *home) {
-	if x, ok := s.signedIn(w, r, h); ok {
-		h.leave(paneAccount, s.changeTo(r.PostFormValue("new"), x, r, h))
-		back(w, r, "/account#password")
+	if x, ok := s.requireSignIn(w, r, h); ok {
+		h.setFlash(paneAccount, s.checkAndChangePassword(r.PostFormValue("new"), x, r, h))
+		redirectTo(w, r, "/account#password")
 	}
 }
 
-func (s *Site) changeTo(text string, x session, r *http.Request, h *home) saying {
+func (s *Site) checkAndChangePassword(text string, x session, r *http.Request, h *home) flash {
 	if _, right := s.homes.checkPassword(h.person.Account, r.PostFormValue("password")); !right {
-		return complains("That is not your password.")
+		return errorFlash("That is not your password.")
 	}
-	if words := unfit(text); words != "" {
-		return complains(words)
+	if words := passwordProblem(text); words != "" {
+		return errorFlash(words)
 	}
-	q := wire.PasswordChange{Security: r.PostFormValue("known") != "", Device: h.now().mac.ID()}
-	if _, err := s.api.ChangePassword(x.stepUp(r), h.person.Account, q); err != nil {
-		return complains(s.explain("changing a password", err))
+	q := wire.PasswordChange{Security: r.PostFormValue("known") != "", Device: h.snapshot().mac.ID()}
+	if _, err := s.api.ChangePassword(x.stepUpContext(r), h.person.Account, q); err != nil {
+		return errorFlash(s.explainError("changing a password", err))
 	}
-	s.takePassword(h, text, r)
+	s.storePasswordAndEndSessions(h, text, r)
 	if q.Security {
-		return says("The password was changed. Only this Mac is still trusted.")
+		return infoFlash("The password was changed. Only this Mac is still trusted.")
 	}
-	return says("The password was changed. App passwords no longer work.")
+	return infoFlash("The password was changed. App passwords no longer work.")
 }
 
-// takePassword sets a password about which the API was told. It ends all sessions but that of a request on the Mac;
+// storePasswordAndEndSessions sets a password about which the API was told. It ends all sessions but that of a request on the Mac;
 // nil: all.
-func (s *Site) takePassword(h *home, text string, r *http.Request) {
+func (s *Site) storePasswordAndEndSessions(h *home, text string, r *http.Request) {
 	s.homes.setPassword(h, text)
 	s.sessions.endOthers(h.person.Account, r)
 	s.visits.endOthers(h.person.Account, nil)
-	s.keep(h)
-	h.changed(paneMac, paneBrowser, panePhone, paneAccount)
+	s.saveHome(h)
+	h.notifyChanged(paneMac, paneBrowser, panePhone, paneAccount)
 }

@@ -15,13 +15,13 @@ import (
 // The pages of the trusted phone show what package app has.
 
 func (s *Site) phonePage(w http.ResponseWriter, r *http.Request, h *home) {
-	d := h.now().phone
+	d := h.snapshot().phone
 	if d.ID() == "" {
 		s.setupPage(w, r, h)
 		return
 	}
-	open, past := requests(d)
-	s.show(w, r, http.StatusOK, view{
+	open, past := splitOpenAndPastRequests(d)
+	s.renderPage(w, r, http.StatusOK, view{
 		Title: "Phone", Page: "phone", Pane: panePhone, Decide: "/phone/decide", Refresh: 5,
 		Data: map[string]any{
 			"Requests": open, "Past": past[:min(2, len(past))], "Recovery": d.Recovery(), "Now": time.Now(), "Tab": "requests",
@@ -29,8 +29,8 @@ func (s *Site) phonePage(w http.ResponseWriter, r *http.Request, h *home) {
 	})
 }
 
-// requests are those that a device was asked about, newest first.
-func requests(d *app.Device) (open, past []app.Request) {
+// splitOpenAndPastRequests returns the sign-ins that a device was asked about, newest first.
+func splitOpenAndPastRequests(d *app.Device) (open, past []app.Request) {
 	for _, r := range d.Requests() {
 		if r.Open(time.Now()) {
 			open = append(open, r)
@@ -43,13 +43,13 @@ func requests(d *app.Device) (open, past []app.Request) {
 
 // settingsPage shows the code that works without a network, and for how long.
 func (s *Site) settingsPage(w http.ResponseWriter, r *http.Request, h *home) {
-	now, phone := time.Now(), h.now().phone
+	now, phone := time.Now(), h.snapshot().phone
 	code, left, err := phone.Code(now)
 	if err != nil {
-		back(w, r, "/phone")
+		redirectTo(w, r, "/phone")
 		return
 	}
-	s.show(w, r, http.StatusOK, view{
+	s.renderPage(w, r, http.StatusOK, view{
 		Title: "Code", Page: "phone-code", Pane: panePhone, Refresh: int(left/time.Second) + 1,
 		Data: map[string]any{
 			"Code": code, "Left": int(left/time.Second) + 1, "Until": now.Add(left).UnixMilli(),
@@ -58,12 +58,12 @@ func (s *Site) settingsPage(w http.ResponseWriter, r *http.Request, h *home) {
 	})
 }
 
-// decideOn has the device in a pane sign Allow or Don't Allow, or show its code again.
-func (s *Site) decideOn(p pane) deed {
-	return func(_ http.ResponseWriter, r *http.Request, h *home) saying {
-		d := h.now().phone
+// decisionAction has the device in a pane sign Allow or Don't Allow, or show its code again.
+func (s *Site) decisionAction(p pane) formAction {
+	return func(_ http.ResponseWriter, r *http.Request, h *home) flash {
+		d := h.snapshot().phone
 		if p == paneMac {
-			d = h.now().mac
+			d = h.snapshot().mac
 		}
 		id, err := r.PostFormValue("sign_in"), error(nil)
 		// No key of the form: each signature is another request, and the same decision twice is one.
@@ -73,7 +73,7 @@ func (s *Site) decideOn(p pane) deed {
 		case "again":
 			err = d.FetchAgain(r.Context(), s.api, id)
 		}
-		return s.said("deciding on a device", nil, err, "")
+		return s.flashForAnswer("deciding on a device", nil, err, "")
 	}
 }
 
@@ -81,100 +81,100 @@ func (s *Site) decideOn(p pane) deed {
 // with its own key that it received the text message, and nothing is typed. Otherwise the person types the code of
 // another device.
 
-// setup is such a sign-in, as far as it has come.
-type setup struct {
+// phoneSetup is such a sign-in, as far as it has come.
+type phoneSetup struct {
 	device *app.Device
 	signIn *wire.SignIn
 	phone  string // id of the number that gets a text message; empty: the person types a code
 }
 
-func (h *home) setsUp(to setup) { h.set(func(x *state) { x.setup = to }) }
+func (h *home) setPhoneSetup(to phoneSetup) { h.update(func(x *state) { x.setup = to }) }
 
 func (s *Site) setupPage(w http.ResponseWriter, r *http.Request, h *home) {
-	now := h.now()
+	now := h.snapshot()
 	d, x := now.phone, now.setup
 	if d.ID() != "" {
-		back(w, r, "/phone")
+		redirectTo(w, r, "/phone")
 		return
 	}
 	// Without protection there is nothing to prove: the phone becomes trusted when protection is turned on.
-	if a, err := s.api.GetAccount(r.Context(), h.person.Account); err == nil && passwordIsEnough(a.Protection.Mode) {
+	if a, err := s.api.GetAccount(r.Context(), h.person.Account); err == nil && isPasswordEnough(a.Protection.Mode) {
 		s.protectionPage(w, r, h)
 		return
 	}
 	waits := x.device == d && time.Now().Before(x.signIn.ExpiresAt)
 	if waits {
 		in, err := s.api.GetSignIn(r.Context(), h.person.Account, x.signIn.ID, wire.SignInQuery{})
-		if err == nil && endings[in.State] != "" && in.State != wire.SignInFinished { // accepted: see textArrived
-			h.setsUp(setup{})
-			h.leave(panePhone, complains(endings[in.State]))
+		if err == nil && endedSignInTexts[in.State] != "" && in.State != wire.SignInFinished { // accepted: see proveReceivedText
+			h.setPhoneSetup(phoneSetup{})
+			h.setFlash(panePhone, errorFlash(endedSignInTexts[in.State]))
 			waits = false
 		}
 	}
-	s.show(w, r, http.StatusOK, view{
+	s.renderPage(w, r, http.StatusOK, view{
 		Title: "Set up this phone", Page: "phone-setup", Pane: panePhone,
 		Data: map[string]any{"Removed": d.Removed(), "Waits": waits, "Texted": x.phone != "", "Account": h.person.Account},
 	})
 }
 
-func (s *Site) setUp(_ http.ResponseWriter, r *http.Request, h *home) saying {
-	d := h.now().phone
+func (s *Site) beginPhoneSetup(_ http.ResponseWriter, r *http.Request, h *home) flash {
+	d := h.snapshot().phone
 	if _, ok := s.homes.checkPassword(h.person.Account, r.PostFormValue("password")); !ok || d.ID() != "" {
-		return complains("That password is not right.")
+		return errorFlash("That password is not right.")
 	}
 	in, err := s.api.BeginSignIn(web.Once(r), h.person.Account, wire.NewSignIn{Device: d.About(), Address: addresses[0].IP})
 	if err != nil {
-		return complains(s.explain("beginning a sign-in", err))
+		return errorFlash(s.explainError("beginning a sign-in", err))
 	}
-	x := setup{device: d, signIn: in}
+	x := phoneSetup{device: d, signIn: in}
 	// This phone has its owner's number. The service knows only the last digits of the account's numbers, as people do.
 	same := func(p wire.PhoneChoice) bool { return p.Masked[len(p.Masked)-2:] == h.number[len(h.number)-2:] }
 	if i := slices.IndexFunc(in.Phones, same); i >= 0 && r.PostFormValue("text") != "" {
 		x.phone = in.Phones[i].ID
-		h.setsUp(x) // before the text message can come
+		h.setPhoneSetup(x) // before the text message can come
 		answer, err := s.api.SendCode(r.Context(), h.person.Account, wire.CodeRequest{SignIn: in.ID, Phone: x.phone})
 		if err == nil && answer.Outcome == wire.Sent {
-			return saying{}
+			return flash{}
 		}
 		x.phone = ""
 	}
-	h.setsUp(x)
-	return saying{}
+	h.setPhoneSetup(x)
+	return flash{}
 }
 
 var textCode = regexp.MustCompile(`^[0-9]{6}`)
 
-// textArrived is the phone's system. It sees the text message, and the phone proves that it has it.
-func (s *Site) textArrived(h *home, m wire.MessageData) {
-	x := h.now().setup
+// proveReceivedText acts as the phone's system: it reads the text message, and has the phone prove that it has received it.
+func (s *Site) proveReceivedText(h *home, m wire.MessageData) {
+	x := h.snapshot().setup
 	code := textCode.FindString(m.Text.Reveal())
 	if x.device == nil || x.phone != m.Phone || code == "" || m.To.Reveal() != h.number {
 		return
 	}
-	ctx, cancel := context.WithTimeout(h.traced(s.closing), callTimeout)
+	ctx, cancel := context.WithTimeout(h.withCallTrace(s.closing), callTimeout)
 	defer cancel()
 	proof, err := x.device.ProveText(s.tenant, h.person.Account, x.signIn, x.phone, code)
 	if err != nil {
 		s.log.Error("proving a text message", "error", err)
 		return
 	}
-	s.finishSetup(ctx, h, x, wire.Verification{TextProof: proof})
+	s.finishPhoneSetup(ctx, h, x, wire.Verification{TextProof: proof})
 }
 
-func (s *Site) setupCode(_ http.ResponseWriter, r *http.Request, h *home) saying {
-	if x := h.now().setup; x.device != nil {
-		s.finishSetup(web.Once(r), h, x, wire.Verification{Code: typedCode(r)})
+func (s *Site) submitSetupCode(_ http.ResponseWriter, r *http.Request, h *home) flash {
+	if x := h.snapshot().setup; x.device != nil {
+		s.finishPhoneSetup(web.Once(r), h, x, wire.Verification{Code: typedCode(r)})
 	}
-	return saying{}
+	return flash{}
 }
 
-func (s *Site) finishSetup(ctx context.Context, h *home, x setup, q wire.Verification) {
-	defer h.changed(panePhone, paneAccount)
+func (s *Site) finishPhoneSetup(ctx context.Context, h *home, x phoneSetup, q wire.Verification) {
+	defer h.notifyChanged(panePhone, paneAccount)
 	q.SignIn, q.Trust = x.signIn.ID, &wire.NewCredential{Device: x.device.About()}
 	answer, err := s.api.Verify(ctx, h.person.Account, q)
 	if err == nil && answer.Outcome == wire.Accepted {
-		h.setsUp(setup{})
-		s.enrolled(h, x.device, answer.Issued)
+		h.setPhoneSetup(phoneSetup{})
+		s.completeEnrolment(h, x.device, answer.Issued)
 	}
-	h.leave(panePhone, s.said("setting up a phone", answer, err, "This phone is trusted now."))
+	h.setFlash(panePhone, s.flashForAnswer("setting up a phone", answer, err, "This phone is trusted now."))
 }

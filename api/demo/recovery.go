@@ -27,13 +27,13 @@ var recoveryPages = map[string]string{wire.RecoveryWaiting: "recovery", wire.Rec
 func (s *Site) recoveryPage(w http.ResponseWriter, r *http.Request, h *home) {
 	x, err := s.api.GetRecovery(r.Context(), h.person.Account, "latest")
 	if isProblem(err, "not-found") {
-		back(w, r, "/mac/forgot")
+		redirectTo(w, r, "/mac/forgot")
 		return
 	}
 	if err != nil {
-		s.show(w, r, http.StatusOK, view{
-			Title: "Recovery", Page: "forgot", Pane: paneMac, Data: h.who(),
-			Said: complains(s.explain("reading a recovery", err)),
+		s.renderPage(w, r, http.StatusOK, view{
+			Title: "Recovery", Page: "forgot", Pane: paneMac, Data: h.currentPerson(),
+			Said: errorFlash(s.explainError("reading a recovery", err)),
 		})
 		return
 	}
@@ -44,16 +44,16 @@ func (s *Site) recoveryPage(w http.ResponseWriter, r *http.Request, h *home) {
 		if slices.Contains(x.Evidence, e.Kind) {
 			given = append(given, e.given)
 		} else if hours, ok := x.Hours[e.Kind]; ok && e.Kind != "device" {
-			helps = append(helps, help{e.Kind, sooner(hours)})
+			helps = append(helps, help{e.Kind, describeTimeSaved(hours)})
 		}
 	}
-	s.show(w, r, http.StatusOK, view{
+	s.renderPage(w, r, http.StatusOK, view{
 		Title: "Recover your account", Page: cmp.Or(recoveryPages[x.State], "recovery-over"), Pane: paneMac,
 		Data: map[string]any{"Recovery": x, "Helps": helps, "Given": given, "Account": h.person.Account},
 	})
 }
 
-func sooner(hours int) string {
+func describeTimeSaved(hours int) string {
 	switch {
 	case hours == 0:
 		return ""
@@ -70,102 +70,102 @@ func (s *Site) startRecovery(w http.ResponseWriter, r *http.Request, h *home) {
 	to := "/mac/forgot"
 	switch {
 	case err != nil:
-		h.leave(paneMac, complains(s.explain("starting a recovery", err)))
+		h.setFlash(paneMac, errorFlash(s.explainError("starting a recovery", err)))
 	case answer.Outcome == wire.TooSoon:
-		h.leave(paneMac, complains("None can be started before "+day(answer.RetryAt)+
+		h.setFlash(paneMac, errorFlash("None can be started before "+formatDateTime(answer.RetryAt)+
 			": the owner stopped one, or one was started not long ago."))
 	default:
 		to = "/mac/recovery"
 	}
-	back(w, r, to)
+	redirectTo(w, r, to)
 }
 
-// recovering is a form about the recovery that is under way.
-func (s *Site) recovering(do func(r *http.Request, h *home, id string) saying) at {
-	return act("/mac/recovery", func(_ http.ResponseWriter, r *http.Request, h *home) saying {
+// recoveryFormHandler handles a form about the recovery that is under way.
+func (s *Site) recoveryFormHandler(do func(r *http.Request, h *home, id string) flash) homeHandler {
+	return formHandler("/mac/recovery", func(_ http.ResponseWriter, r *http.Request, h *home) flash {
 		return do(r, h, r.PostFormValue("recovery"))
 	}, paneMac)
 }
 
-func (s *Site) withdrawRecovery(r *http.Request, h *home, id string) saying {
+func (s *Site) withdrawRecovery(r *http.Request, h *home, id string) flash {
 	err := s.api.WithdrawRecovery(web.Once(r), h.person.Account, id)
-	return s.said("withdrawing a recovery", nil, err, "The recovery was stopped.")
+	return s.flashForAnswer("withdrawing a recovery", nil, err, "The recovery was stopped.")
 }
 
-func (s *Site) sendRecoveryCode(r *http.Request, h *home, id string) saying {
+func (s *Site) sendRecoveryCode(r *http.Request, h *home, id string) flash {
 	answer, err := s.api.SendCode(web.Once(r), h.person.Account, wire.CodeRequest{
 		Recovery: id, Phone: r.PostFormValue("phone"), Channel: r.PostFormValue("channel"),
 	})
-	return s.said("sending a code", answer, err, "")
+	return s.flashForAnswer("sending a code", answer, err, "")
 }
 
-func (s *Site) recoveryCode(r *http.Request, h *home, id string) saying {
-	return s.confirm(r, h, id, wire.Decision{Code: typedCode(r)})
+func (s *Site) confirmRecoveryByCode(r *http.Request, h *home, id string) flash {
+	return s.sendRecoveryEvidence(r, h, id, wire.Decision{Code: typedCode(r)})
 }
 
-// recoveryPassword: this service vouches that the password was right.
-func (s *Site) recoveryPassword(r *http.Request, h *home, id string) saying {
+// confirmRecoveryByPassword checks the password, and vouches for it to the cluster.
+func (s *Site) confirmRecoveryByPassword(r *http.Request, h *home, id string) flash {
 	if _, right := s.homes.checkPassword(h.person.Account, r.PostFormValue("password")); !right {
-		return complains("That is not the password.")
+		return errorFlash("That is not the password.")
 	}
-	return s.confirm(r, h, id, wire.Decision{Vouched: "password"})
+	return s.sendRecoveryEvidence(r, h, id, wire.Decision{Vouched: "password"})
 }
 
-func (s *Site) confirm(r *http.Request, h *home, id string, q wire.Decision) saying {
+func (s *Site) sendRecoveryEvidence(r *http.Request, h *home, id string, q wire.Decision) flash {
 	q.Decision = wire.Confirm
 	answer, err := s.api.DecideRecovery(web.Once(r), h.person.Account, id, q)
 	done := ""
 	if err == nil && answer.Recovery != nil {
-		done = "Thank you. The recovery can be completed from " + day(answer.Recovery.ReadyAt) + " on."
+		done = "Thank you. The recovery can be completed from " + formatDateTime(answer.Recovery.ReadyAt) + " on."
 	}
-	return s.said("giving evidence for a recovery", answer, err, done)
+	return s.flashForAnswer("giving evidence for a recovery", answer, err, done)
 }
 
 // completeRecovery binds the account to the Mac, and sets a new password. It asks for the grant and redeems it at once.
-func (s *Site) completeRecovery(r *http.Request, h *home, id string) saying {
+func (s *Site) completeRecovery(r *http.Request, h *home, id string) flash {
 	text := r.PostFormValue("new")
-	if words := unfit(text); words != "" {
-		return complains(words)
+	if words := passwordProblem(text); words != "" {
+		return errorFlash(words)
 	}
 	claim, err := s.api.ClaimRecovery(r.Context(), h.person.Account, id)
 	switch {
 	case err != nil || claim.Outcome == wire.Ended:
-		return s.said("claiming a recovery", claim, err, "")
+		return s.flashForAnswer("claiming a recovery", claim, err, "")
 	case claim.Outcome == wire.TooSoon:
-		return complains("It can be completed from " + day(claim.RetryAt) + " on.")
+		return errorFlash("It can be completed from " + formatDateTime(claim.RetryAt) + " on.")
 	case claim.Issued == nil:
-		return complains("There has to be some evidence first.")
+		return errorFlash("There has to be some evidence first.")
 	}
-	mac := h.now().mac
+	mac := h.snapshot().mac
 	answer, err := s.api.CompleteRecovery(web.Once(r), h.person.Account, id, wire.Completion{
 		Grant: claim.Issued.Grant, Device: *mac.About(),
 	})
 	if err != nil {
-		return complains(s.explain("completing a recovery", err))
+		return errorFlash(s.explainError("completing a recovery", err))
 	}
-	s.enrolled(h, mac, answer.Issued)
-	s.takePassword(h, text, nil)
-	return says("The account is yours again. Only this Mac is trusted now.")
+	s.completeEnrolment(h, mac, answer.Issued)
+	s.storePasswordAndEndSessions(h, text, nil)
+	return infoFlash("The account is yours again. Only this Mac is trusted now.")
 }
 
 // stopRecovery has the phone sign the veto of its owner.
-func (s *Site) stopRecovery(_ http.ResponseWriter, r *http.Request, h *home) saying {
-	if err := h.now().phone.StopRecovery(r.Context(), s.api, r.PostFormValue("recovery")); err != nil {
-		return complains(s.explain("stopping a recovery", err))
+func (s *Site) stopRecovery(_ http.ResponseWriter, r *http.Request, h *home) flash {
+	if err := h.snapshot().phone.StopRecovery(r.Context(), s.api, r.PostFormValue("recovery")); err != nil {
+		return errorFlash(s.explainError("stopping a recovery", err))
 	}
-	s.keep(h)
-	return says("The recovery was stopped. Nobody can start one for a while.")
+	s.saveHome(h)
+	return infoFlash("The recovery was stopped. Nobody can start one for a while.")
 }
 
-// speakPage is where the link in the mail leads.
-func (s *Site) speakPage(w http.ResponseWriter, r *http.Request, h *home) {
-	s.linkPage(w, r, h, "speak", "Recover your account")
+// recoveryLinkPage is where the link in the mail leads.
+func (s *Site) recoveryLinkPage(w http.ResponseWriter, r *http.Request, h *home) {
+	s.showMailLinkPage(w, r, h, "speak", "Recover your account")
 }
 
-func (s *Site) speak(_ http.ResponseWriter, r *http.Request, h *home) saying {
-	id := h.recoveryOf(r.PostFormValue("token"))
+func (s *Site) confirmRecoveryByMail(_ http.ResponseWriter, r *http.Request, h *home) flash {
+	id := h.findRecoveryByToken(r.PostFormValue("token"))
 	if id == "" {
-		return complains(web.Explain(&wire.Problem{Type: "link"}))
+		return errorFlash(web.Explain(&wire.Problem{Type: "link"}))
 	}
-	return s.confirm(r, h, id, wire.Decision{Vouched: "email"})
+	return s.sendRecoveryEvidence(r, h, id, wire.Decision{Vouched: "email"})
 }

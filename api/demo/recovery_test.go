@@ -54,7 +54,7 @@ func TestCompletingARecovery(t *testing.T) {
 			"POST claims":      answered(t, claim),
 			"POST completions": answered(t, wire.Answer{Issued: &wire.Issued{Binding: &wire.Binding{Credential: "mac1"}}}),
 		})
-		visit(s.sessions, session{account: h.person.Account, in: true})
+		visit(s.sessions, session{account: h.person.Account, signedIn: true})
 		s.submit("/mac/recovery/complete", url.Values{"recovery": {"r1"}, "new": {text}})
 		return s, h, n
 	}
@@ -62,7 +62,7 @@ func TestCompletingARecovery(t *testing.T) {
 		wire.TooSoon: "9 Dec 2026", wire.EvidenceNeeded: "some evidence first", wire.Ended: "That is over",
 	} {
 		s, h, n := complete(wire.Answer{Outcome: outcome, RetryAt: recoveryIn("").ReadyAt})
-		if said := h.hear(paneMac); !said.Bad || !strings.Contains(said.Text, words) {
+		if said := h.currentFlash(paneMac); !said.Bad || !strings.Contains(said.Text, words) {
 			t.Errorf("%s: it says %q", outcome, said.Text)
 		}
 		if _, changed := s.homes.checkPassword(h.person.Account, text); changed || n.was("completions") ||
@@ -71,10 +71,10 @@ func TestCompletingARecovery(t *testing.T) {
 		}
 	}
 	s, h, n := complete(wire.Answer{Outcome: wire.Done, Issued: &wire.Issued{Grant: wire.NewSecret("a grant")}})
-	if said := h.hear(paneMac); said.Bad || !strings.Contains(said.Text, "yours again") {
+	if said := h.currentFlash(paneMac); said.Bad || !strings.Contains(said.Text, "yours again") {
 		t.Errorf("it says %q", said.Text)
 	}
-	mac := h.now().mac
+	mac := h.snapshot().mac
 	if !n.was("POST", "/recoveries/r1/completions", `"grant":"a grant"`, "MacBook Air") || mac.ID() != "mac1" {
 		t.Errorf("the Mac is %q, and asked was %q", mac.ID(), n.asked)
 	}
@@ -95,14 +95,14 @@ func TestMailStopsADeletion(t *testing.T) {
 	s, h, n := withNode(t, map[string]string{"POST vetoes": answered(t, wire.Answer{Outcome: wire.Done})})
 	notice := wire.Notice{Type: wire.NoticeRemovalStarted, Timestamp: time.Now()}
 	notice.Data.LinkToken = wire.NewSecret("abcdefgh")
-	if !h.mailed(notice) {
+	if !h.addMailForNotice(notice) {
 		t.Fatal("there is no mail")
 	}
 	if page := body(t, ask(s, "GET", "/messages", ours, nil)); !strings.Contains(page, "/messages/stop?token=abcdefgh") {
 		t.Errorf("the link isn't there: %s", page)
 	}
 	s.submit("/messages/stop", url.Values{"token": {"abcdefgh"}})
-	if said := h.hear(paneMessages); said.Bad || !n.was("/vetoes", `"link_token":"abcdefgh"`) {
+	if said := h.currentFlash(paneMessages); said.Bad || !n.was("/vetoes", `"link_token":"abcdefgh"`) {
 		t.Errorf("%q, asked %q", said.Text, n.asked)
 	}
 }
@@ -114,17 +114,17 @@ func TestMailIsEvidenceForARecovery(t *testing.T) {
 		"POST decisions": answered(t, wire.Answer{Outcome: wire.Done, Recovery: &waiting}),
 	})
 	notice := wire.Notice{Type: wire.NoticeRecoveryStarted, Timestamp: time.Now(), Data: wire.NoticeData{Recovery: "r1"}}
-	if !h.mailed(notice) || h.mailed(notice) || len(h.now().mails) != 1 {
-		t.Fatalf("mails: %+v", h.now().mails)
+	if !h.addMailForNotice(notice) || h.addMailForNotice(notice) || len(h.snapshot().mails) != 1 {
+		t.Fatalf("mails: %+v", h.snapshot().mails)
 	}
 	for _, token := range []string{"", "another"} {
 		s.submit("/messages/recovery", url.Values{"token": {token}})
-		if said := h.hear(paneMessages); !said.Bad || len(n.asked) != 0 {
+		if said := h.currentFlash(paneMessages); !said.Bad || len(n.asked) != 0 {
 			t.Errorf("with %q: %q, asked %q", token, said.Text, n.asked)
 		}
 	}
-	s.submit("/messages/recovery", url.Values{"token": {h.now().mails[0].Token}})
-	if said := h.hear(paneMessages); said.Bad || !strings.Contains(said.Text, "9 Dec 2026") ||
+	s.submit("/messages/recovery", url.Values{"token": {h.snapshot().mails[0].Token}})
+	if said := h.currentFlash(paneMessages); said.Bad || !strings.Contains(said.Text, "9 Dec 2026") ||
 		!n.was("/recoveries/r1/decisions", `"vouched":"email"`) {
 		t.Errorf("with the link's: %q, asked %q", said.Text, n.asked)
 	}

@@ -8,24 +8,23 @@ import (
 	"strongroom.internal/api/web"
 )
 
-// at is a handler of a page that belongs to a home.
-type at func(w http.ResponseWriter, r *http.Request, h *home)
+// homeHandler handles a request of a visitor who has a home.
+type homeHandler func(w http.ResponseWriter, r *http.Request, h *home)
 
-// deed does what a form asks for, and says what came of it.
-type deed func(w http.ResponseWriter, r *http.Request, h *home) saying
+// formAction does what a form asks for, and returns a message about the result.
+type formAction func(w http.ResponseWriter, r *http.Request, h *home) flash
 
-// act is the handler of a form. The page at a path then says what came of the deed. If it went well, the other panes
-// look again.
-func act(to string, do deed, others ...pane) at {
+// formHandler runs an action, and redirects to a page that shows its message. After a success, the other panes reload.
+func formHandler(to string, do formAction, others ...pane) homeHandler {
 	return func(w http.ResponseWriter, r *http.Request, h *home) {
 		said := do(w, r, h)
 		if said.Text != "" {
-			h.leave(paneOf(r.URL.Path), said)
+			h.setFlash(paneForPath(r.URL.Path), said)
 		}
 		if !said.Bad {
-			h.changed(others...)
+			h.notifyChanged(others...)
 		}
-		back(w, r, to)
+		redirectTo(w, r, to)
 	}
 }
 
@@ -37,10 +36,10 @@ func (s *Site) routes() http.Handler {
 	mux.Handle("GET /icon.svg", web.Icon())
 
 	pages := http.NewServeMux()
-	pages.HandleFunc("GET /{$}", s.stage)
-	pages.HandleFunc("POST /start", s.form(s.start))
-	for pattern, f := range map[string]at{
-		"GET /events": s.events,
+	pages.HandleFunc("GET /{$}", s.stagePage)
+	pages.HandleFunc("POST /start", s.requireCSRFToken(s.createPerson))
+	for pattern, f := range map[string]homeHandler{
+		"GET /events": s.streamPaneChanges,
 
 		"GET /mac":          s.macPage,
 		"GET /mac/forgot":   s.forgotPage,
@@ -59,73 +58,73 @@ func (s *Site) routes() http.Handler {
 		"GET /phone/password":   s.phonePasswordPage,
 
 		"GET /messages":          s.messagesPage,
-		"GET /messages/undo":     s.undoPage,
-		"GET /messages/stop":     s.stopPage,
-		"GET /messages/recovery": s.speakPage,
+		"GET /messages/undo":     s.turnOffPage,
+		"GET /messages/stop":     s.vetoPage,
+		"GET /messages/recovery": s.recoveryLinkPage,
 	} {
-		pages.HandleFunc(pattern, s.athome(f))
+		pages.HandleFunc(pattern, s.requireHome(f))
 	}
-	mac, browser := s.macDesk(), s.browserDesk()
-	for pattern, f := range map[string]at{
-		"POST /stage/mac":   s.newMac,
-		"POST /stage/phone": s.newPhone,
+	mac, browser := s.macTerminal(), s.browserTerminal()
+	for pattern, f := range map[string]homeHandler{
+		"POST /stage/mac":   s.replaceMac,
+		"POST /stage/phone": s.replacePhone,
 		"POST /stage/move":  s.moveMac,
 
-		"POST /mac/password": s.password(mac),
-		"POST /mac/code":     s.code(mac),
-		"POST /mac/passkey":  s.passkey(mac),
-		"POST /mac/send":     s.send(mac),
-		"POST /mac/cancel":   s.cancel(mac),
-		"POST /mac/sign-out": act("/mac", s.leaveMac),
-		"POST /mac/decide":   act("/mac", s.decideOn(paneMac), paneMac, panePhone),
-		"POST /mac/update":   act("/mac", s.updateMac, paneAccount),
-		"POST /legacy":       act("/legacy", s.legacy, paneAccount), // it shows when an app password was last used
+		"POST /mac/password": s.passwordHandler(mac),
+		"POST /mac/code":     s.codeHandler(mac),
+		"POST /mac/passkey":  s.passkeyHandler(mac),
+		"POST /mac/send":     s.sendCodeHandler(mac),
+		"POST /mac/cancel":   s.cancelHandler(mac),
+		"POST /mac/sign-out": formHandler("/mac", s.signOutOfMac),
+		"POST /mac/decide":   formHandler("/mac", s.decisionAction(paneMac), paneMac, panePhone),
+		"POST /mac/update":   formHandler("/mac", s.updateMac, paneAccount),
+		"POST /legacy":       formHandler("/legacy", s.submitLegacyPassword, paneAccount), // it shows when an app password was last used
 
 		"POST /mac/recovery/start":    s.startRecovery,
-		"POST /mac/recovery/withdraw": s.recovering(s.withdrawRecovery),
-		"POST /mac/recovery/send":     s.recovering(s.sendRecoveryCode),
-		"POST /mac/recovery/code":     s.recovering(s.recoveryCode),
-		"POST /mac/recovery/password": s.recovering(s.recoveryPassword),
-		"POST /mac/recovery/complete": s.recovering(s.completeRecovery),
+		"POST /mac/recovery/withdraw": s.recoveryFormHandler(s.withdrawRecovery),
+		"POST /mac/recovery/send":     s.recoveryFormHandler(s.sendRecoveryCode),
+		"POST /mac/recovery/code":     s.recoveryFormHandler(s.confirmRecoveryByCode),
+		"POST /mac/recovery/password": s.recoveryFormHandler(s.confirmRecoveryByPassword),
+		"POST /mac/recovery/complete": s.recoveryFormHandler(s.completeRecovery),
 
-		"POST /browser/password": s.password(browser),
-		"POST /browser/code":     s.code(browser),
-		"POST /browser/passkey":  s.passkey(browser),
-		"POST /browser/send":     s.send(browser),
-		"POST /browser/cancel":   s.cancel(browser),
-		"POST /browser/sign-out": act("/browser", s.leaveBrowser, paneAccount),
+		"POST /browser/password": s.passwordHandler(browser),
+		"POST /browser/code":     s.codeHandler(browser),
+		"POST /browser/passkey":  s.passkeyHandler(browser),
+		"POST /browser/send":     s.sendCodeHandler(browser),
+		"POST /browser/cancel":   s.cancelHandler(browser),
+		"POST /browser/sign-out": formHandler("/browser", s.signOutOfBrowser, paneAccount),
 
 		"POST /account/{panel}/{change}":     s.changeAccount,
-		"POST /account/app_passwords/create": s.issue("app-password", "App password", newAppPassword),
-		"POST /account/authenticators/add":   s.issue("authenticator", "Authenticator app", newAuthenticator),
+		"POST /account/app_passwords/create": s.issueSecretHandler("app-password", "App password", newAppPassword),
+		"POST /account/authenticators/add":   s.issueSecretHandler("authenticator", "Authenticator app", newAuthenticator),
 		"POST /account/passkeys/offer":       s.offerPasskey,
 		"POST /account/passkeys/add":         s.addPasskey,
 		"POST /account/password/change":      s.changePassword,
 
-		"POST /phone/decide": act("/phone", s.decideOn(panePhone), paneMac, panePhone),
-		"POST /phone/setup":  act("/phone", s.setUp),
-		"POST /phone/code":   act("/phone", s.setupCode),
+		"POST /phone/decide": formHandler("/phone", s.decisionAction(panePhone), paneMac, panePhone),
+		"POST /phone/setup":  formHandler("/phone", s.beginPhoneSetup),
+		"POST /phone/code":   formHandler("/phone", s.submitSetupCode),
 
-		"POST /phone/protection": act("/phone/protection", s.turnOn, panePhone, paneMac, paneAccount),
-		"POST /phone/password":   act("/phone/password", s.resetPassword),
-		"POST /phone/recovery":   act("/phone", s.stopRecovery, panePhone, paneMac, paneAccount),
+		"POST /phone/protection": formHandler("/phone/protection", s.submitProtectionStep, panePhone, paneMac, paneAccount),
+		"POST /phone/password":   formHandler("/phone/password", s.resetPassword),
+		"POST /phone/recovery":   formHandler("/phone", s.stopRecovery, panePhone, paneMac, paneAccount),
 
-		"POST /messages/answer":   act("/messages", s.answerCall, paneMessages),
-		"POST /messages/undo":     act("/messages", s.undo, panePhone, paneMac, paneAccount),
-		"POST /messages/stop":     act("/messages", s.stop, panePhone, paneMac, paneAccount),
-		"POST /messages/recovery": act("/messages", s.speak, paneMac),
+		"POST /messages/answer":   formHandler("/messages", s.answerCall, paneMessages),
+		"POST /messages/undo":     formHandler("/messages", s.turnProtectionOff, panePhone, paneMac, paneAccount),
+		"POST /messages/stop":     formHandler("/messages", s.submitVeto, panePhone, paneMac, paneAccount),
+		"POST /messages/recovery": formHandler("/messages", s.confirmRecoveryByMail, paneMac),
 	} {
-		pages.HandleFunc(pattern, s.form(s.athome(f)))
+		pages.HandleFunc(pattern, s.requireCSRFToken(s.requireHome(f)))
 	}
 	// The tokens in the forms are enough. This refuses earlier, if the browser says that another site asks.
 	mux.Handle("/", http.NewCrossOriginProtection().Handler(pages))
 	return web.Harden(mux)
 }
 
-// athome sends visitors without a home to the page where they get one.
-func (s *Site) athome(next at) http.HandlerFunc {
+// requireHome sends visitors without a home to the page where they get one.
+func (s *Site) requireHome(next homeHandler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		h := s.home(r)
+		h := s.visitorHome(r)
 		if h == nil {
 			http.Redirect(w, r, "/", http.StatusSeeOther)
 			return
@@ -134,31 +133,31 @@ func (s *Site) athome(next at) http.HandlerFunc {
 			next(w, r, h)
 			return
 		}
-		ctx, cancel := context.WithTimeout(h.traced(r.Context()), callTimeout)
+		ctx, cancel := context.WithTimeout(h.withCallTrace(r.Context()), callTimeout)
 		defer cancel()
 		next(w, r.WithContext(ctx), h)
 	}
 }
 
-// form refuses forms that weren't on one of our pages.
-func (s *Site) form(next http.HandlerFunc) http.HandlerFunc {
+// requireCSRFToken refuses forms that weren't on one of our pages.
+func (s *Site) requireCSRFToken(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if c, err := r.Cookie(browserCookie); err != nil || !s.csrf.ReadForm(w, r, c.Value) {
-			s.show(w, r, http.StatusForbidden, view{
+			s.renderPage(w, r, http.StatusForbidden, view{
 				Title: "Not accepted", Page: "note",
-				Said: complains("This form is not from a page of this site, or this site was restarted meanwhile. Go back, load the " +
+				Said: errorFlash("This form is not from a page of this site, or this site was restarted meanwhile. Go back, load the " +
 					"page again and send it once more."),
 			})
 			return
 		}
-		if h := s.home(r); h != nil {
-			h.leave(paneOf(r.URL.Path), saying{})
+		if h := s.visitorHome(r); h != nil {
+			h.setFlash(paneForPath(r.URL.Path), flash{})
 		}
 		next(w, r)
 	}
 }
 
-func paneOf(path string) pane {
+func paneForPath(path string) pane {
 	first, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	if first == "legacy" {
 		return paneMac
@@ -166,6 +165,6 @@ func paneOf(path string) pane {
 	return pane(first)
 }
 
-func back(w http.ResponseWriter, r *http.Request, to string) {
+func redirectTo(w http.ResponseWriter, r *http.Request, to string) {
 	http.Redirect(w, r, to, http.StatusSeeOther)
 }

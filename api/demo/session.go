@@ -24,19 +24,19 @@ const (
 
 // session is a person who signs in, or is signed in.
 type session struct {
-	account string
-	signIn  *wire.SignIn   // waits for its code
-	attempt client.Attempt // or for a passkey
-	in      bool
-	opened  string    // id of the sign-in whose code opened the session; empty: no code was needed
-	trust   string    // id of the trust in the Mac or browser
-	proved  time.Time // when a second factor was shown; zero: only the password was
-	expires time.Time
+	account  string
+	signIn   *wire.SignIn   // waits for its code
+	attempt  client.Attempt // or for a passkey
+	signedIn bool
+	signInID string    // id of the sign-in whose code opened the session; empty: no code was needed
+	trust    string    // id of the trust in the Mac or browser
+	provedAt time.Time // when a second factor was shown; zero: only the password was
+	expires  time.Time
 }
 
-// stepUp has a call show the second factor that opened the session. Some changes need it.
-func (x session) stepUp(r *http.Request) context.Context {
-	return client.WithStepUp(web.Once(r), x.opened)
+// stepUpContext makes a call present the second factor that opened the session. Some changes need it.
+func (x session) stepUpContext(r *http.Request) context.Context {
+	return client.WithStepUp(web.Once(r), x.signInID)
 }
 
 // sessions are kept in memory, by the hash of their cookie.
@@ -88,8 +88,8 @@ func (s *sessions) begin(w http.ResponseWriter, r *http.Request, x session) {
 	setCookie(w, r, s.cookie, token, 0)
 }
 
-// decided notes the new state of a sign-in that waits for its code.
-func (s *sessions) decided(in *wire.SignIn) {
+// updateSignIn notes the new state of a sign-in that waits for its code.
+func (s *sessions) updateSignIn(in *wire.SignIn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, x := range s.list {
@@ -131,8 +131,8 @@ func setCookie(w http.ResponseWriter, r *http.Request, name, value string, maxAg
 	})
 }
 
-// browserToken is the visitor's, or a new one.
-func browserToken(w http.ResponseWriter, r *http.Request) string {
+// ensureBrowserCookie returns the visitor's cookie, and sets a new one if there is none.
+func ensureBrowserCookie(w http.ResponseWriter, r *http.Request) string {
 	if c, err := r.Cookie(browserCookie); err == nil && len(c.Value) >= 26 && len(c.Value) <= 64 {
 		return c.Value
 	}

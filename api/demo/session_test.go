@@ -32,11 +32,11 @@ func newSite(t *testing.T) (*Site, *home) {
 		t.Fatal(err)
 	}
 	t.Cleanup(s.Close)
-	h := &home{id: homeID(ours), person: newPerson(10), number: drawNumber(), state: state{macAt: addresses[0].IP}}
-	if h.phone, err = app.New(iPhone()); err != nil {
+	h := &home{id: homeID(ours), person: newPerson(10), number: randomPhoneNumber(), state: state{macAt: addresses[0].IP}}
+	if h.phone, err = app.New(describeNewIPhone()); err != nil {
 		t.Fatal(err)
 	}
-	if h.mac, err = app.New(macBook()); err != nil {
+	if h.mac, err = app.New(describeNewMacBook()); err != nil {
 		t.Fatal(err)
 	}
 	if err := s.homes.add(h); err != nil {
@@ -111,14 +111,14 @@ func TestFormsAreOfOurPages(t *testing.T) {
 		if c.change == nil {
 			c.change = func(*http.Request) {}
 		}
-		if at := h.now().macAt; at != addresses[0].IP {
+		if at := h.snapshot().macAt; at != addresses[0].IP {
 			t.Fatalf("before %s, the Mac is at %s", c.name, at)
 		}
 		if got := ask(s, http.MethodPost, "/stage/move", c.browser, c.form, c.change); got.StatusCode != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got.StatusCode, c.want)
 		}
 	}
-	if at := h.now().macAt; at != addresses[1].IP {
+	if at := h.snapshot().macAt; at != addresses[1].IP {
 		t.Errorf("the Mac is at %s", at)
 	}
 }
@@ -188,14 +188,14 @@ func TestSessionsHaveNewNames(t *testing.T) {
 	first, w := httptest.NewRequest(http.MethodGet, "/", nil), httptest.NewRecorder()
 	planted := &http.Cookie{Name: sessionCookie, Value: "planted"}
 	first.AddCookie(planted)
-	s.begin(w, first, session{account: "a", in: true})
+	s.begin(w, first, session{account: "a", signedIn: true})
 	given := w.Result().Cookies()[0]
-	if given.Value == planted.Value || s.get(first).in {
+	if given.Value == planted.Value || s.get(first).signedIn {
 		t.Error("a name that was planted is a session's")
 	}
 	second := httptest.NewRequest(http.MethodGet, "/", nil)
 	second.AddCookie(given)
-	if x := s.get(second); !x.in || x.account != "a" {
+	if x := s.get(second); !x.signedIn || x.account != "a" {
 		t.Errorf("the session is %+v", x)
 	}
 	s.begin(httptest.NewRecorder(), second, session{account: "b"})
@@ -239,8 +239,8 @@ func TestHomesAreFoundAgain(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := again.of(ours)
-	if found == nil || found != again.ofAccount(h.person.Account) || found.number != h.number || again.of(theirs) != nil {
+	found := again.findByCookie(ours)
+	if found == nil || found != again.findByAccount(h.person.Account) || found.number != h.number || again.findByCookie(theirs) != nil {
 		t.Fatalf("found: %+v", found)
 	}
 	if _, ok := again.checkPassword(h.person.Account, h.person.Password); !ok {

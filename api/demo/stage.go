@@ -24,67 +24,67 @@ var addresses = [...]place{
 	{"10.0.0.7", "nowhere known"},
 }
 
-func (s *Site) stage(w http.ResponseWriter, r *http.Request) {
-	h := s.home(r)
+func (s *Site) stagePage(w http.ResponseWriter, r *http.Request) {
+	h := s.visitorHome(r)
 	if h == nil {
-		s.show(w, r, http.StatusOK, view{Title: "Strongroom", Page: "start"})
+		s.renderPage(w, r, http.StatusOK, view{Title: "Strongroom", Page: "start"})
 		return
 	}
-	now := h.now()
+	now := h.snapshot()
 	calls := slices.Clone(now.calls)
 	slices.Reverse(calls)
-	s.show(w, r, http.StatusOK, view{
+	s.renderPage(w, r, http.StatusOK, view{
 		Title: "Strongroom", Page: "stage", Pane: paneStage, Frame: true,
-		Data: map[string]any{"Person": h.who(), "Places": addresses, "At": now.macAt, "Calls": calls},
+		Data: map[string]any{"Person": h.currentPerson(), "Places": addresses, "At": now.macAt, "Calls": calls},
 	})
 }
 
-func iPhone() wire.Device {
+func describeNewIPhone() wire.Device {
 	return wire.Device{
-		Kind: "phone", Name: "Ada's iPhone", Model: "iPhone", Serial: serial(), Platform: "iOS", SystemVersion: "18.2",
+		Kind: "phone", Name: "Ada's iPhone", Model: "iPhone", Serial: randomSerialNumber(), Platform: "iOS", SystemVersion: "18.2",
 	}
 }
 
-func macBook() wire.Device {
+func describeNewMacBook() wire.Device {
 	return wire.Device{
-		Kind: "computer", Name: "Ada's MacBook Air", Model: "MacBook Air", Serial: serial(), Platform: "macOS", SystemVersion: "15.2",
+		Kind: "computer", Name: "Ada's MacBook Air", Model: "MacBook Air", Serial: randomSerialNumber(), Platform: "macOS", SystemVersion: "15.2",
 	}
 }
 
-// oldMac has a system that is too old to show codes, until it is updated.
-func oldMac() wire.Device {
+// describeOldMac returns a Mac whose system is too old to show codes, until it is updated.
+func describeOldMac() wire.Device {
 	return wire.Device{
-		Kind: "computer", Name: "Ada's old MacBook", Model: "MacBook", Serial: serial(), Platform: "OS X", SystemVersion: "10.9.5",
+		Kind: "computer", Name: "Ada's old MacBook", Model: "MacBook", Serial: randomSerialNumber(), Platform: "OS X", SystemVersion: "10.9.5",
 	}
 }
 
 const updatedTo = "10.11.6"
 
-// start makes a person: one with a trusted phone, or one with only a password.
-func (s *Site) start(w http.ResponseWriter, r *http.Request) {
-	former := s.home(r)
-	h, err := s.newHome(r.Context(), browserToken(w, r), r.PostFormValue("with") == "password")
+// createPerson makes a person: one with a trusted phone, or one with only a password.
+func (s *Site) createPerson(w http.ResponseWriter, r *http.Request) {
+	former := s.visitorHome(r)
+	h, err := s.newHome(r.Context(), ensureBrowserCookie(w, r), r.PostFormValue("with") == "password")
 	if err != nil {
-		s.show(w, r, http.StatusServiceUnavailable, view{
-			Title: "Strongroom", Page: "start", Said: complains(s.explain("making a person", err)),
+		s.renderPage(w, r, http.StatusServiceUnavailable, view{
+			Title: "Strongroom", Page: "start", Said: errorFlash(s.explainError("making a person", err)),
 		})
 		return
 	}
 	s.sessions.end(w, r)
-	s.keep(h)
+	s.saveHome(h)
 	if former != nil { // nobody signs in there any more
-		if err := s.leave(r.Context(), former); err != nil {
+		if err := s.deleteAccount(r.Context(), former); err != nil {
 			s.log.Warn("deleting the account of a former person", "error", err)
 		}
 	}
-	back(w, r, "/")
+	redirectTo(w, r, "/")
 }
 
-// leave deletes a person's account. Their phone proves that they agree. Without it, the account is deleted after a wait,
+// deleteAccount deletes a person's account. Their phone proves that they agree. Without it, the account is deleted after a wait,
 // if anybody asks again.
-func (s *Site) leave(ctx context.Context, h *home) error {
+func (s *Site) deleteAccount(ctx context.Context, h *home) error {
 	account := h.person.Account
-	if code, _, err := h.now().phone.Code(time.Now()); err == nil {
+	if code, _, err := h.snapshot().phone.Code(time.Now()); err == nil {
 		in, err := s.api.BeginSignIn(ctx, account, wire.NewSignIn{Purpose: wire.PurposeChange})
 		if err != nil {
 			return err
@@ -99,15 +99,15 @@ func (s *Site) leave(ctx context.Context, h *home) error {
 }
 
 func (s *Site) newHome(ctx context.Context, cookie string, plain bool) (*home, error) {
-	h := &home{id: homeID(cookie), person: newPerson(s.homes.rounds), number: drawNumber()}
+	h := &home{id: homeID(cookie), person: newPerson(s.homes.rounds), number: randomPhoneNumber()}
 	h.macAt = addresses[0].IP
-	ctx, cancel := context.WithTimeout(h.traced(ctx), callTimeout)
+	ctx, cancel := context.WithTimeout(h.withCallTrace(ctx), callTimeout)
 	defer cancel()
 	var err error
-	if h.phone, err = app.New(iPhone()); err != nil {
+	if h.phone, err = app.New(describeNewIPhone()); err != nil {
 		return nil, err
 	}
-	if h.mac, err = app.New(macBook()); err != nil {
+	if h.mac, err = app.New(describeNewMacBook()); err != nil {
 		return nil, err
 	}
 	if _, err := s.api.PutAccount(ctx, h.person.Account, wire.NewAccount{}); err != nil {
@@ -116,63 +116,63 @@ func (s *Site) newHome(ctx context.Context, cookie string, plain bool) (*home, e
 	if err := s.homes.add(h); err != nil || plain {
 		return h, err
 	}
-	return h, s.protect(ctx, h)
+	return h, s.turnProtectionOn(ctx, h)
 }
 
-// protect turns protection on, on the phone, in two calls: the number gets a code, and the code confirms it. If the
+// turnProtectionOn turns protection on, on the phone, in two calls: the number gets a code, and the code confirms it. If the
 // text message doesn't come in time, the phone goes on from there.
-func (s *Site) protect(ctx context.Context, h *home) error {
+func (s *Site) turnProtectionOn(ctx context.Context, h *home) error {
 	account := h.person.Account
-	added, err := s.api.AddCredential(ctx, account, newPhone(h.number, "Ada's iPhone", wire.ChannelText))
+	added, err := s.api.AddCredential(ctx, account, newPhoneCredential(h.number, "Ada's iPhone", wire.ChannelText))
 	if err != nil {
 		return err
 	}
 	phone := added.Issued.Credential
-	h.turn(turningOn{h.phone, phone})
-	code := h.awaitText(phone, ctx.Done())
+	h.setProtectionProgress(protectionProgress{h.phone, phone})
+	code := h.awaitTextedCode(phone, ctx.Done())
 	if code == "" {
 		return nil
 	}
 	on, err := s.api.ConfirmCredential(ctx, account, phone, wire.Confirmation{
-		Code: wire.NewSecret(code), Protection: protectionOn(h.phone),
+		Code: wire.NewSecret(code), Protection: newProtectionOnRequest(h.phone),
 	})
 	if err != nil {
 		return err
 	}
-	s.enrolled(h, h.phone, on.Issued)
-	h.turn(turningOn{})
+	s.completeEnrolment(h, h.phone, on.Issued)
+	h.setProtectionProgress(protectionProgress{})
 	return nil
 }
 
-func (s *Site) newMac(w http.ResponseWriter, r *http.Request, h *home) {
-	about := macBook()
+func (s *Site) replaceMac(w http.ResponseWriter, r *http.Request, h *home) {
+	about := describeNewMacBook()
 	if r.PostFormValue("system") == "old" {
-		about = oldMac()
+		about = describeOldMac()
 	}
 	mac, err := app.New(about)
 	if err == nil {
-		h.set(func(x *state) { x.mac = mac })
-		s.keep(h)
+		h.update(func(x *state) { x.mac = mac })
+		s.saveHome(h)
 	}
 	s.sessions.end(w, r)
-	back(w, r, "/")
+	redirectTo(w, r, "/")
 }
 
-func (s *Site) newPhone(w http.ResponseWriter, r *http.Request, h *home) {
-	phone, err := app.New(iPhone())
+func (s *Site) replacePhone(w http.ResponseWriter, r *http.Request, h *home) {
+	phone, err := app.New(describeNewIPhone())
 	if err == nil {
-		h.set(func(x *state) { x.phone, x.setup, x.turns = phone, setup{}, turningOn{} })
-		s.keep(h)
+		h.update(func(x *state) { x.phone, x.setup, x.protectionSetup = phone, phoneSetup{}, protectionProgress{} })
+		s.saveHome(h)
 	}
-	back(w, r, "/")
+	redirectTo(w, r, "/")
 }
 
 func (s *Site) moveMac(w http.ResponseWriter, r *http.Request, h *home) {
 	for _, a := range addresses {
 		if a.IP == r.PostFormValue("address") {
-			h.set(func(x *state) { x.macAt = a.IP })
-			s.keep(h)
+			h.update(func(x *state) { x.macAt = a.IP })
+			s.saveHome(h)
 		}
 	}
-	back(w, r, "/")
+	redirectTo(w, r, "/")
 }

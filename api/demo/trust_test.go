@@ -65,7 +65,7 @@ func TestPageShowsTheDecision(t *testing.T) {
 		"POST sign-ins": answered(t, wire.SignIn{ID: "s1", State: wire.SignInOpen, Protection: wire.ProtectionTwoFactor}),
 		"GET s1":        answered(t, wire.SignIn{ID: "s1", State: wire.SignInDenied}),
 	})
-	changes, end, _ := h.watch()
+	changes, end, _ := h.watchPanes()
 	defer end()
 	in := s.submit("/mac/password", url.Values{"account": {h.person.Account}, "password": {h.person.Password}})
 	for <-changes != paneMac { // others are calls
@@ -79,14 +79,14 @@ func TestPageShowsTheDecision(t *testing.T) {
 // TestChangingAPassword: the API hears of it first; who is signed in elsewhere is signed out.
 func TestChangingAPassword(t *testing.T) {
 	s, h, n := withNode(t, map[string]string{})
-	x := session{account: h.person.Account, in: true, opened: "s1"}
+	x := session{account: h.person.Account, signedIn: true, signInID: "s1"}
 	mine := visit(s.sessions, x)
 	visit(s.sessions, x)
 	visit(s.visits, x)
 	old, account := h.person.Password, h.person.Account
-	change := func(password, text string) saying {
+	change := func(password, text string) flash {
 		s.submit("/account/password/change", url.Values{"password": {password}, "new": {text}, "known": {"yes"}}, mine)
-		return h.hear(paneAccount)
+		return h.currentFlash(paneAccount)
 	}
 	for _, c := range [][2]string{
 		{"wrong", "long-enough"},

@@ -24,7 +24,7 @@ type view struct {
 	Nonce  string
 	Style  string // path of the style sheet
 	Script template.JS
-	Said   saying
+	Said   flash
 	Decide string // path for decisions on its requests
 	// Refresh is the time in seconds after which a page without JavaScript is loaded again; 0: never, because somebody
 	// types on it.
@@ -33,14 +33,13 @@ type view struct {
 	Data    any
 }
 
-// day is a moment that may not be today.
-func day(t time.Time) string { return t.Local().Format("2 Jan 2006, 15:04") }
+func formatDateTime(t time.Time) string { return t.Local().Format("2 Jan 2006, 15:04") }
 
 // pages are the templates, each with the layout and the parts.
 var pages = func() map[string]*template.Template {
 	base := template.Must(web.Parts().Funcs(template.FuncMap{
 		"clock": func(t time.Time) string { return t.Local().Format("15:04") },
-		"day":   day,
+		"day":   formatDateTime,
 		"stamp": func(t time.Time) string { return t.UTC().Format(time.RFC3339) },
 		"map":   drawMap,
 		"split": func(code string) string { return code[:len(code)/2] + " " + code[len(code)/2:] },
@@ -82,11 +81,11 @@ func mustRead(name string) []byte {
 	return b
 }
 
-func (s *Site) show(w http.ResponseWriter, r *http.Request, status int, v view) {
+func (s *Site) renderPage(w http.ResponseWriter, r *http.Request, status int, v view) {
 	v.Nonce, v.Style, v.Script = rand.Text(), stylePath, script
-	v.CSRF = s.csrf.Token(browserToken(w, r))
-	if h := s.home(r); h != nil && v.Pane != "" && v.Said.Text == "" {
-		v.Said = h.hear(v.Pane)
+	v.CSRF = s.csrf.Token(ensureBrowserCookie(w, r))
+	if h := s.visitorHome(r); h != nil && v.Pane != "" && v.Said.Text == "" {
+		v.Said = h.currentFlash(v.Pane)
 	}
 	frames := "frame-src 'none'"
 	if v.Frame {
@@ -98,11 +97,11 @@ func (s *Site) show(w http.ResponseWriter, r *http.Request, status int, v view) 
 	}
 }
 
-// home is the visitor's; nil, if there is none yet.
-func (s *Site) home(r *http.Request) *home {
+// visitorHome returns nil if the visitor has no home yet.
+func (s *Site) visitorHome(r *http.Request) *home {
 	c, err := r.Cookie(browserCookie)
 	if err != nil {
 		return nil
 	}
-	return s.homes.of(c.Value)
+	return s.homes.findByCookie(c.Value)
 }

@@ -15,11 +15,11 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// over is what people read of a sign-in that has ended.
-var over = web.Refusal(&wire.Answer{Outcome: wire.Ended})
+// signInEndedText is what people read of a sign-in that has ended.
+var signInEndedText = web.Refusal(&wire.Answer{Outcome: wire.Ended})
 
-// explain says in plain words what went wrong. The log gets errors that aren't for people.
-func (s *Site) explain(doing string, err error) string {
+// explainError says in plain words what went wrong. The log gets errors that aren't for people.
+func (s *Site) explainError(doing string, err error) string {
 	switch {
 	case errors.Is(err, errTooMany):
 		return "This demo can't have more people."
@@ -37,17 +37,17 @@ func (s *Site) explain(doing string, err error) string {
 	return "That did not work."
 }
 
-// said is what people read of an answer; done is what they read if it was done.
-func (s *Site) said(doing string, a *wire.Answer, err error, done string) saying {
+// flashForAnswer turns an answer or an error into a message for people. done is the text for a success.
+func (s *Site) flashForAnswer(doing string, a *wire.Answer, err error, done string) flash {
 	switch {
 	case err != nil:
-		return complains(s.explain(doing, err))
+		return errorFlash(s.explainError(doing, err))
 	case a == nil || a.Outcome == wire.Done || a.Outcome == wire.Accepted:
-		return says(done)
+		return infoFlash(done)
 	case a.Outcome == wire.Sent:
-		return says("The code is on its way to the phone.")
+		return infoFlash("The code is on its way to the phone.")
 	}
-	return complains(web.Refusal(a))
+	return errorFlash(web.Refusal(a))
 }
 
 func isProblem(err error, name string) bool {
@@ -56,15 +56,17 @@ func isProblem(err error, name string) bool {
 }
 
 // typedCode is the code in a form, without what people put between its digits.
-func typedCode(r *http.Request) wire.Secret { return wire.NewSecret(plain(r.PostFormValue("code"))) }
+func typedCode(r *http.Request) wire.Secret {
+	return wire.NewSecret(stripSeparators(r.PostFormValue("code")))
+}
 
-// plain takes out what people put between the digits of codes and numbers.
-func plain(typed string) string {
+// stripSeparators takes out what people put between the digits of codes and numbers.
+func stripSeparators(typed string) string {
 	return strings.NewReplacer(" ", "", "-", "", "(", "", ")", "", "\u00a0", "").Replace(typed)
 }
 
-// passwordIsEnough says whether the password alone opens an account with this protection.
-func passwordIsEnough(protection string) bool {
+// isPasswordEnough says whether the password alone opens an account with this protection.
+func isPasswordEnough(protection string) bool {
 	return protection == wire.ProtectionOff || protection == wire.ProtectionPending
 }
 
@@ -109,7 +111,7 @@ var kindWords = map[string]string{
 	wire.KindPasskey: "passkey",
 }
 
-func wordsOf(n wire.Notice) string {
+func describeNotice(n wire.Notice) string {
 	words := cmp.Or(noticeWords[n.Type+" "+n.Data.Kind], noticeWords[n.Type], n.Type)
 	if n.Data.Mode == wire.ProtectionTwoStep {
 		words = strings.Replace(words, "Two-factor authentication", "Two-step verification", 1)
@@ -121,17 +123,17 @@ func wordsOf(n wire.Notice) string {
 	return strings.Replace(words, "*", kind, 1)
 }
 
-func noticesData(_ context.Context, _ *Site, h *home, _ *wire.Account) (any, error) {
+func loadNoticesPanel(_ context.Context, _ *Site, h *home, _ *wire.Account) (any, error) {
 	type shown struct {
 		Words, Detail string
 		At            time.Time
 	}
 	var list []shown
-	for _, n := range slices.Backward(h.now().notices) {
-		x := shown{Words: wordsOf(n), At: n.Timestamp, Detail: n.Data.Name}
+	for _, n := range slices.Backward(h.snapshot().notices) {
+		x := shown{Words: describeNotice(n), At: n.Timestamp, Detail: n.Data.Name}
 		switch d := n.Data; {
 		case !d.ReadyAt.IsZero() && n.Type != wire.NoticeRecoveryCancelled && n.Type != wire.NoticeRecoveryCompleted:
-			x.Detail = "It can be completed from " + day(d.ReadyAt) + " on"
+			x.Detail = "It can be completed from " + formatDateTime(d.ReadyAt) + " on"
 		case d.Masked != "":
 			x.Detail = d.Masked
 		case d.Device != nil && d.Place != nil && d.Place.Label != "":

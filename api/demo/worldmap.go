@@ -29,14 +29,14 @@ const (
 var land = func() (dots [rowsOfLand][columns]bool) {
 	for row := range dots {
 		for column := range dots[row] {
-			dots[row][column] = onLand(longitude(column), latitude(row))
+			dots[row][column] = isOnLand(longitudeOfColumn(column), latitudeOfRow(row))
 		}
 	}
 	return dots
 }()
 
-func longitude(column int) float64 { return -180 + grid*(float64(column)+0.5) }
-func latitude(row int) float64     { return northmost - grid*(float64(row)+0.5) }
+func longitudeOfColumn(column int) float64 { return -180 + grid*(float64(column)+0.5) }
+func latitudeOfRow(row int) float64        { return northmost - grid*(float64(row)+0.5) }
 
 // world has rough outlines by name: longitude, latitude, and so on around. The seas are waters inside of the lands.
 var world = func() (w struct{ Lands, Seas map[string][]float64 }) {
@@ -46,10 +46,10 @@ var world = func() (w struct{ Lands, Seas map[string][]float64 }) {
 	return w
 }()
 
-func onLand(x, y float64) bool {
+func isOnLand(x, y float64) bool {
 	in := func(outlines map[string][]float64) bool {
 		for _, outline := range outlines {
-			if inside(outline, x, y) {
+			if isInsidePolygon(outline, x, y) {
 				return true
 			}
 		}
@@ -58,8 +58,8 @@ func onLand(x, y float64) bool {
 	return in(world.Lands) && !in(world.Seas)
 }
 
-// inside says whether a point is in a polygon of longitudes and latitudes, by counting the edges to its right.
-func inside(outline []float64, x, y float64) (in bool) {
+// isInsidePolygon says whether a point is in a polygon of longitudes and latitudes, by counting the edges to its right.
+func isInsidePolygon(outline []float64, x, y float64) (in bool) {
 	n := len(outline)
 	for i := 0; i < n; i += 2 {
 		x1, y1, x2, y2 := outline[i], outline[i+1], outline[(i+2)%n], outline[(i+3)%n]
@@ -80,12 +80,12 @@ func drawMap(p *wire.Place) template.HTML {
 		mapWidth, mapHeight, template.HTMLEscapeString(cmp.Or(p.Label, "an unnamed place")))
 	b.WriteString(`<path class="land" d="`)
 	for row := range land {
-		y := north - latitude(row)
+		y := north - latitudeOfRow(row)
 		if y < 0 || y > mapHeight {
 			continue
 		}
 		for column := range land[row] {
-			if x := math.Mod(longitude(column)-west+720, 360); land[row][column] && x < mapWidth {
+			if x := math.Mod(longitudeOfColumn(column)-west+720, 360); land[row][column] && x < mapWidth {
 				fmt.Fprintf(&b, "M%.1f %.1fh0", x, y)
 			}
 		}

@@ -3,6 +3,8 @@
 // The demo runs it on its own server, in the place of a real device. Everything else is real: the device has its own
 // key, opens its own seed and codes, and signs its own decisions. It reaches Strongroom only through a [Relay], which
 // can't read or forge what it carries. The package imports only api/device and api/wire.
+//
+// Users aren't meant to import this package.
 package app
 
 import (
@@ -42,21 +44,21 @@ type Device struct {
 	removed  bool
 	requests []Request
 	recovery *Recovery // that is under way; nil: none
-	// recovered is the newest recovery that is over. The notice of its start may come once more.
-	recovered string
+	// lastEndedRecovery is the newest recovery that is over. The notice of its start may come once more.
+	lastEndedRecovery string
 }
 
 // New makes a device with a new key. Its public key is not taken from about.
 func New(about wire.Device) (*Device, error) {
 	d := &Device{about: about}
-	if err := d.renew(); err != nil {
+	if err := d.replaceKey(); err != nil {
 		return nil, err
 	}
 	return d, nil
 }
 
-// renew makes a new key, which makes it a device that nobody knows.
-func (d *Device) renew() error {
+// replaceKey generates a new key. With it, nobody knows the device.
+func (d *Device) replaceKey() error {
 	key, err := device.NewKey()
 	if err != nil {
 		return err
@@ -124,12 +126,12 @@ func (d *Device) Removed() bool {
 func (d *Device) Forget() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.forget(false)
+	return d.eraseEnrolment(false)
 }
 
-func (d *Device) forget(removed bool) error {
+func (d *Device) eraseEnrolment(removed bool) error {
 	d.binding, d.seed, d.requests, d.recovery, d.removed = device.Binding{}, nil, nil, nil, removed
-	return d.renew()
+	return d.replaceKey()
 }
 
 // Code is the code that the settings show at a moment, and how long it lasts. It works in flight mode.
@@ -174,7 +176,7 @@ type Record struct {
 	Recovery *Recovery `json:"recovery,omitempty"`
 }
 
-// Record writes the device down.
+// Record returns the device in the form in which it is stored.
 func (d *Device) Record() (Record, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -189,7 +191,7 @@ func (d *Device) Record() (Record, error) {
 	return r, nil
 }
 
-// Restore makes the device that was written down, without the sign-ins that it was asked about.
+// Restore makes a device from its Record, without the sign-ins that it was asked about.
 func Restore(r Record) (*Device, error) {
 	key, err := device.ParseKey(r.Private)
 	if err != nil {

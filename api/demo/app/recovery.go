@@ -29,7 +29,7 @@ func (d *Device) Recovery() *Recovery {
 	return d.recovery
 }
 
-func (d *Device) toldOfRecovery(n wire.Notice) (changed bool, err error) {
+func (d *Device) applyRecoveryNotice(n wire.Notice) (changed bool, err error) {
 	data := n.Data
 	if data.Recovery == "" || !slices.Contains(data.Devices, d.binding.Credential) {
 		return false, nil
@@ -37,15 +37,15 @@ func (d *Device) toldOfRecovery(n wire.Notice) (changed bool, err error) {
 	running := d.recovery != nil && d.recovery.ID == data.Recovery
 	switch n.Type {
 	case wire.NoticeRecoveryStarted:
-		if running || data.Recovery == d.recovered {
+		if running || data.Recovery == d.lastEndedRecovery {
 			return false, nil
 		}
 		d.recovery = &Recovery{ID: data.Recovery, Nonce: data.Nonce, At: n.Timestamp, Ready: data.ReadyAt}
 		return true, nil
 	case wire.NoticeRecoveryCompleted: // the devices that it names are no longer trusted
-		return true, d.forget(true)
+		return true, d.eraseEnrolment(true)
 	case wire.NoticeRecoveryCancelled:
-		d.recovered = data.Recovery
+		d.lastEndedRecovery = data.Recovery
 		if running {
 			d.recovery = nil
 		}
@@ -81,7 +81,7 @@ func (d *Device) StopRecovery(ctx context.Context, relay Relay, id string) error
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.recovered = id
+	d.lastEndedRecovery = id
 	if d.recovery != nil && d.recovery.ID == id {
 		d.recovery = nil
 	}

@@ -19,9 +19,9 @@ type Request struct {
 }
 
 // Open says that the request can still be decided, or its code be used.
-func (r Request) Open(now time.Time) bool { return r.undecided() && now.Before(r.ExpiresAt) }
+func (r Request) Open(now time.Time) bool { return r.isPending() && now.Before(r.ExpiresAt) }
 
-func (r Request) undecided() bool { return r.State == wire.SignInOpen || r.State == wire.SignInAllowed }
+func (r Request) isPending() bool { return r.State == wire.SignInOpen || r.State == wire.SignInAllowed }
 
 const maxRequests = 8
 
@@ -34,26 +34,26 @@ func (d *Device) Push(n wire.Notice) (changed bool, err error) {
 	}
 	switch n.Type {
 	case wire.NoticeSignInBegun:
-		return d.asked(n), nil
+		return d.addRequest(n), nil
 	case wire.NoticeSignInAllowed:
-		return d.turned(n.Data.SignIn, wire.SignInAllowed), nil
+		return d.advanceRequest(n.Data.SignIn, wire.SignInAllowed), nil
 	case wire.NoticeSignInDenied, wire.NoticeSignInNotMe:
-		return d.turned(n.Data.SignIn, wire.SignInDenied), nil
+		return d.advanceRequest(n.Data.SignIn, wire.SignInDenied), nil
 	case wire.NoticeSignInAccepted:
-		return d.turned(n.Data.SignIn, wire.SignInFinished), nil
+		return d.advanceRequest(n.Data.SignIn, wire.SignInFinished), nil
 	case wire.NoticeSignInCancelled:
-		return d.turned(n.Data.SignIn, wire.SignInCancelled), nil
+		return d.advanceRequest(n.Data.SignIn, wire.SignInCancelled), nil
 	case wire.NoticeCredentialRemoved, wire.NoticeCredentialLost:
 		if n.Data.Credential != d.binding.Credential {
 			return false, nil
 		}
-		return true, d.forget(true)
+		return true, d.eraseEnrolment(true)
 	}
-	return d.toldOfRecovery(n)
+	return d.applyRecoveryNotice(n)
 }
 
-func (d *Device) asked(n wire.Notice) bool {
-	if !slices.Contains(n.Data.Devices, d.binding.Credential) || d.find(n.Data.SignIn) != nil {
+func (d *Device) addRequest(n wire.Notice) bool {
+	if !slices.Contains(n.Data.Devices, d.binding.Credential) || d.findRequest(n.Data.SignIn) != nil {
 		return false
 	}
 	r := Request{NoticeData: n.Data, At: n.Timestamp, State: wire.SignInOpen}
@@ -67,10 +67,10 @@ func (d *Device) asked(n wire.Notice) bool {
 	return true
 }
 
-// turned moves a request on, never back: the device may know more than a notice that was on its way.
-func (d *Device) turned(signIn, to string) bool {
-	r := d.find(signIn)
-	if r == nil || r.State == to || !r.undecided() {
+// advanceRequest moves a request to a later state, never back: the device may know more than a notice that was on its way.
+func (d *Device) advanceRequest(signIn, to string) bool {
+	r := d.findRequest(signIn)
+	if r == nil || r.State == to || !r.isPending() {
 		return false
 	}
 	r.State = to
@@ -80,7 +80,7 @@ func (d *Device) turned(signIn, to string) bool {
 	return true
 }
 
-func (d *Device) find(signIn string) *Request {
+func (d *Device) findRequest(signIn string) *Request {
 	for i := range d.requests {
 		if d.requests[i].SignIn == signIn {
 			return &d.requests[i]
@@ -98,11 +98,11 @@ func (d *Device) Requests() []Request {
 	return list
 }
 
-// begin returns what the device signs of a request, and the key to sign it with outside of the lock.
-func (d *Device) begin(signIn string) (device.SignIn, *device.Key, error) {
+// signInAndKey returns what the device signs of a request, and the key to sign it with outside of the lock.
+func (d *Device) signInAndKey(signIn string) (device.SignIn, *device.Key, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	r := d.find(signIn)
+	r := d.findRequest(signIn)
 	if r == nil {
 		return device.SignIn{}, nil, ErrUnknownSignIn
 	}
@@ -113,7 +113,7 @@ func (d *Device) begin(signIn string) (device.SignIn, *device.Key, error) {
 
 // Decide signs Allow or Don't Allow and has it carried. After Allow the request has its code.
 func (d *Device) Decide(ctx context.Context, relay Relay, signIn string, allow bool) error {
-	s, key, err := d.begin(signIn)
+	s, key, err := d.signInAndKey(signIn)
 	if err != nil {
 		return err
 	}
@@ -134,17 +134,17 @@ func (d *Device) Decide(ctx context.Context, relay Relay, signIn string, allow b
 	case answer.Outcome == wire.Ended:
 		return ErrUnknownSignIn
 	case allow:
-		return d.open(s, key, answer)
+		return d.decryptAndStoreCode(s, key, answer)
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.turned(signIn, wire.SignInDenied)
+	d.advanceRequest(signIn, wire.SignInDenied)
 	return nil
 }
 
 // FetchAgain has the code of a request that this device allowed brought once more.
 func (d *Device) FetchAgain(ctx context.Context, relay Relay, signIn string) error {
-	s, key, err := d.begin(signIn)
+	s, key, err := d.signInAndKey(signIn)
 	if err != nil {
 		return err
 	}
@@ -158,10 +158,10 @@ func (d *Device) FetchAgain(ctx context.Context, relay Relay, signIn string) err
 	if err != nil {
 		return err
 	}
-	return d.open(s, key, answer)
+	return d.decryptAndStoreCode(s, key, answer)
 }
 
-func (d *Device) open(s device.SignIn, key *device.Key, answer *wire.Answer) error {
+func (d *Device) decryptAndStoreCode(s device.SignIn, key *device.Key, answer *wire.Answer) error {
 	if len(answer.SealedCode) == 0 {
 		return ErrUnknownSignIn
 	}
@@ -171,8 +171,8 @@ func (d *Device) open(s device.SignIn, key *device.Key, answer *wire.Answer) err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.turned(s.ID, wire.SignInAllowed)
-	if r := d.find(s.ID); r != nil && r.State == wire.SignInAllowed {
+	d.advanceRequest(s.ID, wire.SignInAllowed)
+	if r := d.findRequest(s.ID); r != nil && r.State == wire.SignInAllowed {
 		r.Code = code
 	}
 	return nil
