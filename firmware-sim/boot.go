@@ -25,26 +25,26 @@ const (
 	uncheckedFile = "unchecked"    // is there while the check of signatures is turned off
 )
 
-func (c *Chassis) slots() []firmware.Image {
+func (c *Chassis) imageSlots() []firmware.Image {
 	return []firmware.Image{firmware.Image(c.path("slot-a")), firmware.Image(c.path("slot-b"))}
 }
 
-// booted is the image that runs, or ran last.
-func (c *Chassis) booted() firmware.Image { return firmware.Image(c.path(bootedLink)) }
+// bootedImage is the image that runs, or ran last.
+func (c *Chassis) bootedImage() firmware.Image { return firmware.Image(c.path(bootedLink)) }
 
 // runFirmware has the firmware choose an image and measure it. The TPM has just got power. The caller holds mu.
 func (c *Chassis) runFirmware() error {
-	vendor, err := c.rack.vendor()
+	vendor, err := c.rack.loadVendorKey()
 	if err != nil {
 		return err
 	}
 	_, unchecked := os.Stat(c.path(uncheckedFile))
-	return c.tpm.ask(func(t transport.TPM) error {
+	return c.tpm.withTransport(func(t transport.TPM) error {
 		i, log, refused, err := firmware.Board{
-			TPM: t, Slots: c.slots(), Vendor: &vendor.PublicKey, Unchecked: unchecked == nil,
+			TPM: t, Slots: c.imageSlots(), Vendor: &vendor.PublicKey, Unchecked: unchecked == nil,
 		}.Boot()
 		if refused != nil {
-			c.rack.say("%s: %v", c.ID(), refused)
+			c.rack.printProgress("%s: %v", c.ID(), refused)
 		}
 		if err != nil {
 			return err
@@ -69,7 +69,7 @@ func (c *Chassis) sealPIN(ctx context.Context) error {
 	if err == nil {
 		_, err = c.rack.Run(ctx, pin, "module", "seal-pin", "--config", c.ConfigFile())
 	}
-	return errors.Join(err, c.tpm.off())
+	return errors.Join(err, c.tpm.shutDown())
 }
 
 // Update puts the rack's program into the slot that isn't in use, in an image that the vendor has signed. A chassis
@@ -93,11 +93,11 @@ func (c *Chassis) Update(ctx context.Context) error {
 }
 
 func (c *Chassis) writeImage() error {
-	vendor, err := c.rack.vendor()
+	vendor, err := c.rack.loadVendorKey()
 	if err != nil {
 		return err
 	}
-	slots := c.slots()
+	slots := c.imageSlots()
 	a, _ := slots[0].Version() // 0: it is empty
 	b, _ := slots[1].Version()
 	idle := slots[0]
@@ -110,10 +110,10 @@ func (c *Chassis) writeImage() error {
 	return idle.Write(c.rack.binary, max(a, b)+1, vendor)
 }
 
-// outdated says whether the rack's program was built after the chassis got its images.
-func (c *Chassis) outdated() bool {
+// hasOutdatedImages says whether the rack's program was built after the chassis got its images.
+func (c *Chassis) hasOutdatedImages() bool {
 	built, err := os.Stat(c.rack.binary)
-	for _, i := range c.slots() {
+	for _, i := range c.imageSlots() {
 		updated, none := os.Stat(i.Program())
 		if err != nil || none == nil && !built.ModTime().After(updated.ModTime()) {
 			return false
@@ -128,11 +128,11 @@ func (c *Chassis) Tamper() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	err := ErrNotMeasured
-	if c.on() {
+	if c.isOn() {
 		err = ErrOn
 	} else if c.rack.measured {
 		var program *os.File
-		if program, err = os.OpenFile(c.booted().Program(), os.O_APPEND|os.O_WRONLY, 0); err == nil {
+		if program, err = os.OpenFile(c.bootedImage().Program(), os.O_APPEND|os.O_WRONLY, 0); err == nil {
 			_, err = program.Write([]byte{0})
 			err = errors.Join(err, program.Close(), os.WriteFile(c.path(uncheckedFile), nil, 0o600))
 		}
@@ -158,9 +158,9 @@ func (c *Chassis) OpenCase(ctx context.Context) error {
 		}
 	}
 	if err == nil && c.tpm != nil {
-		err = c.tpm.on(ctx)
+		err = c.tpm.powerOn(ctx)
 		if err == nil {
-			err = errors.Join(c.tpm.ask(firmware.Clear), c.tpm.off())
+			err = errors.Join(c.tpm.withTransport(firmware.Clear), c.tpm.shutDown())
 		}
 	}
 	if err != nil {
@@ -172,7 +172,7 @@ func (c *Chassis) OpenCase(ctx context.Context) error {
 // vendorFile has the key that signs images.
 const vendorFile = "vendor.pem"
 
-func (r *Rack) makeVendor() error {
+func (r *Rack) generateVendorKey() error {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		return err
@@ -181,7 +181,7 @@ func (r *Rack) makeVendor() error {
 	return os.WriteFile(r.path(vendorFile), der, 0o600)
 }
 
-func (r *Rack) vendor() (*rsa.PrivateKey, error) {
+func (r *Rack) loadVendorKey() (*rsa.PrivateKey, error) {
 	text, err := os.ReadFile(r.path(vendorFile))
 	if err != nil {
 		return nil, err

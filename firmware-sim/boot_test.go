@@ -51,7 +51,7 @@ func testSealedPIN(t *testing.T, hardware Hardware) {
 	if err := errors.Join(c.OpenCase(ctx), c.PowerOn(ctx)); err != nil {
 		t.Fatal(err)
 	}
-	err = poll(ctx, never, func(ctx context.Context) error {
+	err = poll(ctx, neverFatal, func(ctx context.Context) error {
 		log, err := c.Logs()
 		ready := fmt.Sprint(c.Ready(ctx))
 		if ready == "not ready: keys" || strings.Contains(log, "this one was cleared") { // the PIN is gone too
@@ -60,7 +60,7 @@ func testSealedPIN(t *testing.T, hardware Hardware) {
 		return errors.New(ready)
 	})
 	if err != nil {
-		t.Errorf("after the case was opened: %v", c.withLog(err))
+		t.Errorf("after the case was opened: %v", c.appendLogTail(err))
 	}
 	if err := c.Kill(); err != nil { // it may be about to end by itself, as a failure
 		t.Error(err)

@@ -18,9 +18,9 @@ import (
 type Chassis struct {
 	Token
 	rack  *Rack
-	tpm   *chip  // the module's, or one that only measures what boots; nil: the chassis has none
-	slot  string // its place in the rack and its directory; never changes
-	ports []int  // cluster, API, monitoring, public log
+	tpm   *softwareTPM // the module's, or one that only measures what boots; nil: the chassis has none
+	slot  string       // its place in the rack and its directory; never changes
+	ports []int        // cluster, API, monitoring, public log
 
 	id string // guarded by rack.ids
 
@@ -44,24 +44,24 @@ type chassisRecord struct {
 }
 
 func newChassis(r *Rack, record chassisRecord) *Chassis {
-	c := &Chassis{Token: r.token(record.Slot), rack: r, slot: record.Slot, id: record.ID, ports: record.Ports}
+	c := &Chassis{Token: r.tokenInFolder(record.Slot), rack: r, slot: record.Slot, id: record.ID, ports: record.Ports}
 	if c.tpm = c.chip; c.tpm == nil && r.measured {
-		c.tpm = &chip{memory: c.path("tpm")}
+		c.tpm = &softwareTPM{stateDir: c.path("tpm")}
 	}
 	return c
 }
 
-// build makes the directory of a chassis as new, with an initialised token. It removes what an interrupted build has
+// provision makes the directory of a chassis as new, with an initialised token. It removes what an interrupted build has
 // left.
-func (c *Chassis) build(ctx context.Context) error {
-	err := c.tpm.cut()
+func (c *Chassis) provision(ctx context.Context) error {
+	err := c.tpm.cutPower()
 	if err == nil {
-		err = c.make(ctx)
+		err = c.createEmpty(ctx)
 	}
 	if err == nil && c.chip != nil {
 		var public []byte
-		if public, err = os.ReadFile(c.rack.Safe.approvalKey() + ".pub"); err == nil {
-			err = os.WriteFile(c.approvalKey()+".pub", public, 0o644)
+		if public, err = os.ReadFile(c.rack.Safe.approvalKeyFile() + ".pub"); err == nil {
+			err = os.WriteFile(c.approvalKeyFile()+".pub", public, 0o644)
 		}
 	}
 	if err == nil {
@@ -85,9 +85,9 @@ func (c *Chassis) writeConfig() error {
 		}
 		boot = append(boot, [][2]string{
 			{"[boot]"},
-			{"tpm", c.tpm.socket()},
-			{"image_key", c.booted().ImageKey()},
-			{"approvals", c.booted().Approvals()},
+			{"tpm", c.tpm.socketPath()},
+			{"image_key", c.bootedImage().ImageKey()},
+			{"approvals", c.bootedImage().Approvals()},
 		}...)
 	}
 	return c.writeTOML(slices.Concat([][2]string{
@@ -100,8 +100,8 @@ func (c *Chassis) writeConfig() error {
 		{"listen", c.APIAddr()},
 		{"metrics_listen", c.MetricsAddr()},
 		{"[audit]"},
-		{"public_listen", loopback(c.ports[3])},
-	}, c.module(), boot, [][2]string{
+		{"public_listen", loopbackAddr(c.ports[3])},
+	}, c.moduleConfig(), boot, [][2]string{
 		{"[place]"},
 		{"mmdb", c.rack.PlacesFile()},
 	}))
@@ -121,20 +121,20 @@ func (c *Chassis) SetEnv(env ...string) {
 	c.env = env
 }
 
-// Folders and files of the chassis. DataDir is the node's disk, and LogFile what the node said, over all its lives.
+// Folders and files of the chassis. DataDir is the node's disk, and LogFile the node's output of all its runs.
 
 func (c *Chassis) DataDir() string { return c.path("data") }
 func (c *Chassis) LogFile() string { return c.path("log") }
 
 // Where others reach the node, as host:port: other nodes, clients, and monitoring over plain HTTP.
 
-func (c *Chassis) ClusterAddr() string { return loopback(c.ports[0]) }
-func (c *Chassis) APIAddr() string     { return loopback(c.ports[1]) }
-func (c *Chassis) MetricsAddr() string { return loopback(c.ports[2]) }
+func (c *Chassis) ClusterAddr() string { return loopbackAddr(c.ports[0]) }
+func (c *Chassis) APIAddr() string     { return loopbackAddr(c.ports[1]) }
+func (c *Chassis) MetricsAddr() string { return loopbackAddr(c.ports[2]) }
 
 // LogURL is where everybody reads the node's key-usage log: the tree of a name is at LogURL/<name>, as C2SP tlog-tiles
 // has it.
-func (c *Chassis) LogURL() string { return "http://" + loopback(c.ports[3]) + "/log" }
+func (c *Chassis) LogURL() string { return "http://" + loopbackAddr(c.ports[3]) + "/log" }
 
 // Initialised says whether the node is in a cluster.
 func (c *Chassis) Initialised() bool {
@@ -149,16 +149,16 @@ const (
 	lastPort  = 32000
 )
 
-// leases keep the ports that this process has chosen from other processes, also before a node listens there.
-var leases struct {
+// portLeases keep the ports that this process has chosen from other processes, also before a node listens there.
+var portLeases struct {
 	sync.Mutex
 	all []net.Listener
 }
 
 // ChoosePorts finds n free loopback ports.
 func ChoosePorts(n int) ([]int, error) {
-	leases.Lock()
-	defer leases.Unlock()
+	portLeases.Lock()
+	defer portLeases.Unlock()
 	var ports []int
 	for range 100 * n {
 		port := firstPort + mathrand.IntN(lastPort-firstPort)
@@ -169,8 +169,8 @@ func ChoosePorts(n int) ([]int, error) {
 		if err != nil {
 			return nil, fmt.Errorf("keeping a port from others: %w", err)
 		}
-		leases.all = append(leases.all, lease)
-		listener, err := net.Listen("tcp", loopback(port))
+		portLeases.all = append(portLeases.all, lease)
+		listener, err := net.Listen("tcp", loopbackAddr(port))
 		if errors.Is(err, syscall.EADDRINUSE) {
 			continue
 		}
@@ -185,7 +185,7 @@ func ChoosePorts(n int) ([]int, error) {
 	return nil, fmt.Errorf("looking for free ports: %d of %d found", len(ports), n)
 }
 
-func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
+func loopbackAddr(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
 // Move gives a chassis that is off other addresses.
 func (r *Rack) Move(c *Chassis) error {
@@ -194,5 +194,5 @@ func (r *Rack) Move(c *Chassis) error {
 		return fmt.Errorf("moving %s: %w", c.ID(), err)
 	}
 	c.ports = ports
-	return errors.Join(c.writeConfig(), r.keep())
+	return errors.Join(c.writeConfig(), r.saveRecord())
 }

@@ -16,46 +16,46 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// Up brings the whole rack up: it puts tokens back, founds the cluster if there is none, powers all chassis on, joins
+// Up brings the whole rack up: it puts tokens back, creates the cluster if there is none, powers all chassis on, joins
 // nodes that aren't members yet, and returns when every node is ready, votes, and has the highest feature level that
 // all of them know. A node whose disk was wiped comes back as a new one. If Up fails, the nodes stay on.
 func (r *Rack) Up(ctx context.Context) error {
-	if err := r.Safe.chip.on(ctx); err != nil { // for commands that people type
+	if err := r.Safe.chip.powerOn(ctx); err != nil { // for commands that people type
 		return err
 	}
 	for _, c := range r.Chassis {
 		if !c.TokenIn() {
-			r.say("putting the token of %s back", c.ID())
+			r.printProgress("putting the token of %s back", c.ID())
 			if err := c.InsertToken(); err != nil {
 				return err
 			}
 		}
-		if c.outdated() {
-			r.say("updating %s", c.ID())
+		if c.hasOutdatedImages() {
+			r.printProgress("updating %s", c.ID())
 			if err := c.Update(ctx); err != nil {
 				return err
 			}
 		}
 	}
-	members := r.members()
-	if len(members) == 0 || !r.founded() {
+	members := r.initialisedChassis()
+	if len(members) == 0 || !r.hasCluster() {
 		if err := r.Init(ctx, r.Chassis[0]); err != nil {
 			return err
 		}
-		members = r.members()
+		members = r.initialisedChassis()
 	}
 	// The last run of this rack may be weeks ago. Its clock is that of this machine.
 	if _, err := r.Run(ctx, "", "clock", "--yes", "--config", members[0].ConfigFile()); err != nil {
 		return err
 	}
-	if err := r.powerOn(ctx, members); err != nil {
+	if err := r.powerOnAndAwaitReady(ctx, members); err != nil {
 		return err
 	}
 	for _, c := range r.Chassis {
 		if c.Initialised() {
 			continue
 		}
-		if err := r.renewIfWiped(ctx, c); err != nil {
+		if err := r.replaceIfWiped(ctx, c); err != nil {
 			return err
 		}
 		if err := r.NameOperators(ctx); err != nil { // the safe goes by their signatures
@@ -64,7 +64,7 @@ func (r *Rack) Up(ctx context.Context) error {
 		if err := r.Join(ctx, c); err != nil {
 			return err
 		}
-		if err := r.powerOn(ctx, []*Chassis{c}); err != nil {
+		if err := r.powerOnAndAwaitReady(ctx, []*Chassis{c}); err != nil {
 			return err
 		}
 	}
@@ -74,13 +74,13 @@ func (r *Rack) Up(ctx context.Context) error {
 	return r.awaitLevel(ctx)
 }
 
-// members are the chassis with an identity of the cluster on their disk.
-func (r *Rack) members() []*Chassis {
+// initialisedChassis are the chassis with an identity of the cluster on their disk.
+func (r *Rack) initialisedChassis() []*Chassis {
 	return slices.DeleteFunc(slices.Clone(r.Chassis), func(c *Chassis) bool { return !c.Initialised() })
 }
 
-// renewIfWiped replaces a chassis whose node is a member of the cluster but has lost its disk.
-func (r *Rack) renewIfWiped(ctx context.Context, c *Chassis) error {
+// replaceIfWiped replaces a chassis whose node is a member of the cluster but has lost its disk.
+func (r *Rack) replaceIfWiped(ctx context.Context, c *Chassis) error {
 	leader, err := r.Leader(ctx)
 	if err != nil {
 		return err
@@ -92,18 +92,18 @@ func (r *Rack) renewIfWiped(ctx context.Context, c *Chassis) error {
 	if !slices.ContainsFunc(seen.Nodes, func(n wire.Node) bool { return n.ID == c.ID() }) {
 		return nil
 	}
-	r.say("%s has lost its disk: replacing it", c.ID())
+	r.printProgress("%s has lost its disk: replacing it", c.ID())
 	return r.Replace(ctx, c)
 }
 
-// powerOn powers several chassis on at once, those that are off, and waits until they are ready.
-func (r *Rack) powerOn(ctx context.Context, chassis []*Chassis) error {
+// powerOnAndAwaitReady powers several chassis on at once, those that are off, and waits until they are ready.
+func (r *Rack) powerOnAndAwaitReady(ctx context.Context, chassis []*Chassis) error {
 	errs := make([]error, len(chassis))
 	var wg sync.WaitGroup
 	for i, c := range chassis {
 		wg.Go(func() {
 			if c.Power() != On {
-				r.say("powering %s on", c.ID())
+				r.printProgress("powering %s on", c.ID())
 			}
 			if errs[i] = c.PowerOn(ctx); errors.Is(errs[i], ErrOn) {
 				errs[i] = nil
@@ -117,21 +117,21 @@ func (r *Rack) powerOn(ctx context.Context, chassis []*Chassis) error {
 	return errors.Join(errs...)
 }
 
-// founded says whether the operators know the cluster.
-func (r *Rack) founded() bool {
+// hasCluster reports whether the cluster was created, and its operators have its certificate.
+func (r *Rack) hasCluster() bool {
 	_, err := os.Stat(r.Operator().AuthorityFile())
 	return err == nil
 }
 
-// Init founds the cluster on a chassis that is off, with the rack's operators.
+// Init creates the cluster on a chassis that is off, with the rack's operators.
 func (r *Rack) Init(ctx context.Context, c *Chassis) error {
-	r.say("founding the cluster on %s", c.ID())
-	operators, err := r.makeOperators()
+	r.printProgress("founding the cluster on %s", c.ID())
+	operators, err := r.generateOperatorKeys()
 	if err != nil {
 		return err
 	}
 	pin, err := readLine(r.Safe.SOPINFile())
-	if err = errors.Join(err, r.Safe.chip.on(ctx), c.SetUp(ctx)); err != nil {
+	if err = errors.Join(err, r.Safe.chip.powerOn(ctx), c.SetUp(ctx)); err != nil {
 		return err
 	}
 	_, err = r.Run(ctx, pin, append([]string{
@@ -140,7 +140,7 @@ func (r *Rack) Init(ctx context.Context, c *Chassis) error {
 	if err != nil {
 		return fmt.Errorf("founding the cluster on %s: %w", c.ID(), err)
 	}
-	return r.shareAuthority(filepath.Join(c.DataDir(), "authority.pem"))
+	return r.copyAuthorityToOperators(filepath.Join(c.DataDir(), "authority.pem"))
 }
 
 // Join lets a chassis that is off into the cluster: the operators approve its request. Power it on afterwards.
@@ -196,11 +196,11 @@ func (r *Rack) RotateKey(ctx context.Context) error {
 // joinFile is where a node writes its request to join.
 func (c *Chassis) joinFile() string { return filepath.Join(c.DataDir(), "join.json") }
 
-// AskToJoin has a chassis that is off write its request, and wait for the operators and a Ceremony. joined hears when it is in
-// the cluster, or why not.
+// AskToJoin has a chassis that is off write its request, and wait for the operators and a Ceremony. joined receives nil when
+// the node is in the cluster, or else the error.
 func (r *Rack) AskToJoin(ctx context.Context, c *Chassis) (joined <-chan error, err error) {
-	r.say("%s asks to join", c.ID())
-	peer, err := r.readyPeer(ctx, c)
+	r.printProgress("%s asks to join", c.ID())
+	peer, err := r.awaitReadyPeer(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("joining %s: %w", c.ID(), err)
 	}
@@ -231,11 +231,11 @@ func (r *Rack) AskToJoin(ctx context.Context, c *Chassis) (joined <-chan error, 
 	}
 }
 
-// readyPeer waits for a node that can let a chassis in. During an election, none is ready.
-func (r *Rack) readyPeer(ctx context.Context, c *Chassis) (peer *Chassis, err error) {
+// awaitReadyPeer waits for a node that can let a chassis in. During an election, none is ready.
+func (r *Rack) awaitReadyPeer(ctx context.Context, c *Chassis) (peer *Chassis, err error) {
 	ctx, cancel := context.WithTimeout(ctx, liveTimeout)
 	defer cancel()
-	err = poll(ctx, never, func(context.Context) error {
+	err = poll(ctx, neverFatal, func(context.Context) error {
 		for _, p := range slices.Backward(r.Chassis) {
 			if p != c && p.Ready(ctx) == nil { // each has its own time: a paused one uses up that of a round
 				peer = p
@@ -250,7 +250,7 @@ func (r *Rack) readyPeer(ctx context.Context, c *Chassis) (peer *Chassis, err er
 // Replace puts a new box in the place of a chassis that is off: an empty disk, a new token and a new node id. It
 // removes the former node from the cluster. Join lets the new one in.
 func (r *Rack) Replace(ctx context.Context, c *Chassis) error {
-	if r.founded() {
+	if r.hasCluster() {
 		if err := r.RemoveNode(ctx, c.ID()); err != nil {
 			return fmt.Errorf("replacing %s: %w", c.ID(), err)
 		}
@@ -258,27 +258,27 @@ func (r *Rack) Replace(ctx context.Context, c *Chassis) error {
 	return r.Renew(ctx, c)
 }
 
-// Renew is Replace without a word to the cluster, which may be lost.
+// Renew is like Replace, but doesn't contact the cluster, which may be lost.
 func (r *Rack) Renew(ctx context.Context, c *Chassis) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	former := c.ID()
-	if c.on() {
+	if c.isOn() {
 		return fmt.Errorf("replacing %s: %w", former, ErrOn)
 	}
 	r.ids.Lock()
 	c.id = nextID(c.slot, former)
 	r.ids.Unlock()
-	if err := c.build(ctx); err != nil {
+	if err := c.provision(ctx); err != nil {
 		return fmt.Errorf("replacing %s: %w", former, err)
 	}
-	return r.keep()
+	return r.saveRecord()
 }
 
 // Restore has the cluster go on with one chassis: from backups, if it is a new one. Two operators sign what that means.
 func (r *Rack) Restore(ctx context.Context, c *Chassis, args ...string) error {
 	pin, err := readLine(r.Safe.SOPINFile())
-	if err = errors.Join(err, r.Safe.chip.on(ctx), c.SetUp(ctx)); err != nil {
+	if err = errors.Join(err, r.Safe.chip.powerOn(ctx), c.SetUp(ctx)); err != nil {
 		return err
 	}
 	args = append([]string{"restore", "--config", c.ConfigFile(), "--safe", r.Safe.ConfigFile()}, args...)
@@ -287,7 +287,7 @@ func (r *Rack) Restore(ctx context.Context, c *Chassis, args ...string) error {
 	}
 	text := filepath.Join(c.DataDir(), "begin-epoch.txt")
 	for _, name := range Operators[1:] {
-		key := r.OperatorNamed(name).operatorFile()
+		key := r.OperatorNamed(name).operatorKeyFile()
 		out, err := exec.CommandContext(ctx, "ssh-keygen", "-Y", "sign", "-n", "strongroom-act-v1", "-f", key, text).CombinedOutput()
 		if err == nil {
 			err = os.Rename(text+".sig", key+".sig")
@@ -337,7 +337,7 @@ func (r *Rack) Cluster(ctx context.Context, c *Chassis) (*wire.Cluster, error) {
 // waits for an election as long as ctx lasts.
 func (r *Rack) Leader(ctx context.Context) (*Chassis, error) {
 	var leader *Chassis
-	err := poll(ctx, never, func(ctx context.Context) error {
+	err := poll(ctx, neverFatal, func(ctx context.Context) error {
 		leader = nil
 		var term uint64
 		var errs []error
@@ -368,7 +368,7 @@ func (r *Rack) Leader(ctx context.Context) (*Chassis, error) {
 
 // AwaitVoters returns when the leader says that every chassis votes.
 func (r *Rack) AwaitVoters(ctx context.Context) error {
-	err := poll(ctx, never, func(ctx context.Context) error {
+	err := poll(ctx, neverFatal, func(ctx context.Context) error {
 		leader, err := r.Leader(ctx)
 		if err != nil {
 			return err
@@ -390,4 +390,4 @@ func (r *Rack) AwaitVoters(ctx context.Context) error {
 	return nil
 }
 
-func never() error { return nil }
+func neverFatal() error { return nil }

@@ -42,7 +42,7 @@ func (c Credentials) AuthorityFile() string { return filepath.Join(c.Dir, "autho
 
 // TLS is a client's configuration.
 func (c Credentials) TLS() (*tls.Config, error) {
-	operator, err := c.operator()
+	operator, err := c.loadOperatorKey()
 	if err != nil {
 		return nil, fmt.Errorf("reading credentials: %w", err)
 	}
@@ -52,12 +52,11 @@ func (c Credentials) TLS() (*tls.Config, error) {
 	return client.Folder(c.Dir).TLS()
 }
 
-// operatorFile is an operator's SSH key.
-func (c Credentials) operatorFile() string { return filepath.Join(c.Dir, "operator") }
+func (c Credentials) operatorKeyFile() string { return filepath.Join(c.Dir, "operator") }
 
-// operator is the SSH key of an operator's credentials; nil for those of others.
-func (c Credentials) operator() (ssh.Signer, error) {
-	raw, err := os.ReadFile(c.operatorFile())
+// loadOperatorKey returns nil for credentials that aren't an operator's.
+func (c Credentials) loadOperatorKey() (ssh.Signer, error) {
+	raw, err := os.ReadFile(c.operatorKeyFile())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -67,43 +66,43 @@ func (c Credentials) operator() (ssh.Signer, error) {
 	return ssh.ParsePrivateKey(raw)
 }
 
-func (c Credentials) present() bool {
+func (c Credentials) hasCertificate() bool {
 	_, err := os.Stat(c.CertFile())
 	return err == nil
 }
 
-// renewAfter is the age from which a key is replaced; it ends after seven days.
+// renewAfter is the age from which a key is replaced; it expires after seven days.
 const renewAfter = 5 * 24 * time.Hour
 
-// complete says whether all files are there, and the key is good for some time.
-func (c Credentials) complete() bool {
+// isCompleteAndFresh says whether all files are there, and the key is good for some time.
+func (c Credentials) isCompleteAndFresh() bool {
 	_, err := os.Stat(c.AuthorityFile())
 	made, errKey := os.Stat(c.CertFile())
 	return err == nil && errKey == nil && time.Since(made.ModTime()) < renewAfter
 }
 
-// Operators are the names of the rack's operators. Two of them must approve what gives power.
+// Operators are the names of the rack's operators. Two of them must approve a privileged operation.
 var Operators = []string{"alice", "bob", "carol"}
 
 // Operator is the credentials of the first operator.
 func (r *Rack) Operator() Credentials {
-	if former := r.formerOperator(); former.present() {
+	if former := r.legacyOperator(); former.hasCertificate() {
 		return former
 	}
 	return r.OperatorNamed(Operators[0])
 }
 
-// formerOperator is the only one of a cluster of an earlier release, which knows operators by certificates.
-func (r *Rack) formerOperator() Credentials { return Credentials{r.path(credentialsDir, "operator")} }
+// legacyOperator returns the only operator of a cluster of an earlier release, which knows operators by certificates.
+func (r *Rack) legacyOperator() Credentials { return Credentials{r.path(credentialsDir, "operator")} }
 
 // NameOperators gives a cluster of an earlier release operators with keys. Its clients have to be let in again.
 func (r *Rack) NameOperators(ctx context.Context) error {
-	former := r.formerOperator()
-	if !former.present() {
+	former := r.legacyOperator()
+	if !former.hasCertificate() {
 		return nil
 	}
-	r.say("naming the operators of a cluster of an earlier release")
-	if _, err := r.makeOperators(); err != nil {
+	r.printProgress("naming the operators of a cluster of an earlier release")
+	if _, err := r.generateOperatorKeys(); err != nil {
 		return err
 	}
 	operator, err := r.Client(former)
@@ -113,7 +112,7 @@ func (r *Rack) NameOperators(ctx context.Context) error {
 	defer operator.Close()
 	roster := wire.Roster{Approvals: 2}
 	for _, name := range Operators {
-		key, err := os.ReadFile(r.OperatorNamed(name).operatorFile() + ".pub")
+		key, err := os.ReadFile(r.OperatorNamed(name).operatorKeyFile() + ".pub")
 		if err != nil {
 			return err
 		}
@@ -122,7 +121,7 @@ func (r *Rack) NameOperators(ctx context.Context) error {
 	if _, err := operator.PutOperators(ctx, roster); err != nil {
 		return fmt.Errorf("naming the operators: %w", err)
 	}
-	if err := r.shareAuthority(former.AuthorityFile()); err != nil {
+	if err := r.copyAuthorityToOperators(former.AuthorityFile()); err != nil {
 		return err
 	}
 	folders, err := filepath.Glob(r.path(credentialsDir, "*"))
@@ -134,8 +133,8 @@ func (r *Rack) NameOperators(ctx context.Context) error {
 	return err
 }
 
-// shareAuthority gives all operators the certificate by which they know the cluster.
-func (r *Rack) shareAuthority(path string) error {
+// copyAuthorityToOperators gives all operators the certificate by which they know the cluster.
+func (r *Rack) copyAuthorityToOperators(path string) error {
 	authority, err := os.ReadFile(path)
 	for _, name := range Operators {
 		if err == nil {
@@ -150,31 +149,31 @@ func (r *Rack) OperatorNamed(name string) Credentials {
 	return Credentials{r.path(credentialsDir, "operator-"+name)}
 }
 
-// makeOperators makes the operators' keys, and returns the flags with which init takes them.
-func (r *Rack) makeOperators() (flags []string, err error) {
+// generateOperatorKeys makes the operators' keys, and returns the flags with which init takes them.
+func (r *Rack) generateOperatorKeys() (flags []string, err error) {
 	for _, name := range Operators {
 		if err := r.OperatorNamed(name).MakeOperator(); err != nil {
 			return nil, fmt.Errorf("making the key of operator %s: %w", name, err)
 		}
-		flags = append(flags, "--operator", name+"="+r.OperatorNamed(name).operatorFile()+".pub")
+		flags = append(flags, "--operator", name+"="+r.OperatorNamed(name).operatorKeyFile()+".pub")
 	}
 	return flags, nil
 }
 
 // MakeOperator makes an operator's SSH key, as ssh-keygen does, unless there is one.
 func (c Credentials) MakeOperator() error {
-	if key, err := c.operator(); key != nil || err != nil {
+	if key, err := c.loadOperatorKey(); key != nil || err != nil {
 		return err
 	}
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return err
 	}
-	return errors.Join(os.MkdirAll(c.Dir, 0o700), writeKey(c.operatorFile(), key, ""))
+	return errors.Join(os.MkdirAll(c.Dir, 0o700), writeSSHKeyPair(c.operatorKeyFile(), key, ""))
 }
 
-// writeKey writes an SSH key and its public half. Without a passphrase, the key is in clear.
-func writeKey(path string, key crypto.Signer, passphrase string) error {
+// writeSSHKeyPair writes an SSH key and its public half. Without a passphrase, the key is in clear.
+func writeSSHKeyPair(path string, key crypto.Signer, passphrase string) error {
 	private, err := ssh.MarshalPrivateKey(key, "")
 	if passphrase != "" {
 		private, err = ssh.MarshalPrivateKeyWithPassphrase(key, "", []byte(passphrase))
@@ -205,7 +204,7 @@ func (r *Rack) Approved(ctx context.Context) func(*wire.Proposal, error) error {
 			if p.State != "open" {
 				break
 			}
-			key, err := r.OperatorNamed(name).operator()
+			key, err := r.OperatorNamed(name).loadOperatorKey()
 			if err != nil {
 				return err
 			}
@@ -221,7 +220,7 @@ func (r *Rack) Approved(ctx context.Context) func(*wire.Proposal, error) error {
 }
 
 // IssueClient makes a key, has the operators let its owner in, and keeps it in the rack. Tenant is empty for auditors.
-// Credentials that were made before are answered again.
+// If it has made these credentials before, it returns them.
 func (r *Rack) IssueClient(ctx context.Context, role, tenant, name string) (Credentials, error) {
 	issued := Credentials{r.path(credentialsDir, filepath.Join(role, tenant, name))}
 	if role == Auditor {
@@ -229,16 +228,16 @@ func (r *Rack) IssueClient(ctx context.Context, role, tenant, name string) (Cred
 	}
 	r.issuing.Lock()
 	defer r.issuing.Unlock()
-	if issued.complete() {
+	if issued.isCompleteAndFresh() {
 		return issued, nil
 	}
-	if err := r.issue(ctx, issued, wire.ClientRequest{Role: role, Tenant: tenant, Name: name}); err != nil {
+	if err := r.admitNewClient(ctx, issued, wire.ClientRequest{Role: role, Tenant: tenant, Name: name}); err != nil {
 		return Credentials{}, fmt.Errorf("letting %s %s in: %w", role, name, err)
 	}
 	return issued, nil
 }
 
-func (r *Rack) issue(ctx context.Context, to Credentials, request wire.ClientRequest) error {
+func (r *Rack) admitNewClient(ctx context.Context, to Credentials, request wire.ClientRequest) error {
 	if err := os.RemoveAll(to.Dir); err != nil {
 		return err
 	}
@@ -275,10 +274,10 @@ func (r *Rack) Client(c Credentials, chassis ...*Chassis) (*client.Client, error
 	if err != nil {
 		return nil, err
 	}
-	return client.New(client.Config{Nodes: addresses(chassis), TLS: config})
+	return client.New(client.Config{Nodes: apiAddresses(chassis), TLS: config})
 }
 
-func addresses(chassis []*Chassis) []string {
+func apiAddresses(chassis []*Chassis) []string {
 	var all []string
 	for _, c := range chassis {
 		all = append(all, c.APIAddr())

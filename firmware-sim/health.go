@@ -64,7 +64,7 @@ func (c *Chassis) probe(ctx context.Context, path string) error {
 	return nil
 }
 
-func (c *Chassis) live(ctx context.Context) error { return c.probe(ctx, "/livez") }
+func (c *Chassis) checkLive(ctx context.Context) error { return c.probe(ctx, "/livez") }
 
 // Ready asks the node once whether it can verify codes; the error says what it lacks.
 func (c *Chassis) Ready(ctx context.Context) error {
@@ -84,30 +84,30 @@ func (c *Chassis) AwaitReady(ctx context.Context) error {
 	if p == nil {
 		return fmt.Errorf("waiting for %s: %w", id, ErrOff)
 	}
-	err := poll(ctx, func() error { return c.ended(p) },
+	err := poll(ctx, func() error { return c.errorIfExited(p) },
 		func(ctx context.Context) error { return c.probe(ctx, "/readyz") })
 	if err != nil {
-		return c.withLog(fmt.Errorf("waiting for %s to be ready: %w", id, err))
+		return c.appendLogTail(fmt.Errorf("waiting for %s to be ready: %w", id, err))
 	}
 	return nil
 }
 
 // AwaitNotReady returns once the node says that it can't verify codes.
 func (c *Chassis) AwaitNotReady(ctx context.Context) error {
-	err := poll(ctx, never, func(ctx context.Context) error {
+	err := poll(ctx, neverFatal, func(ctx context.Context) error {
 		if c.Ready(ctx) == nil {
 			return errors.New("it says that it is ready")
 		}
 		return nil
 	})
 	if err != nil {
-		return c.withLog(fmt.Errorf("waiting for %s to be not ready: %w", c.ID(), err))
+		return c.appendLogTail(fmt.Errorf("waiting for %s to be not ready: %w", c.ID(), err))
 	}
 	return nil
 }
 
-func (c *Chassis) ended(p *process) error {
-	if !p.ended() {
+func (c *Chassis) errorIfExited(p *process) error {
+	if !p.hasExited() {
 		return nil
 	}
 	return fmt.Errorf("the node ended: %s", p.cmd.ProcessState)

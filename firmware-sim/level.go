@@ -21,7 +21,7 @@ func (r *Rack) awaitLevel(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, levelTimeout)
 	defer cancel()
 	announced := false
-	err := poll(ctx, never, func(ctx context.Context) error {
+	err := poll(ctx, neverFatal, func(ctx context.Context) error {
 		var seen *wire.Cluster
 		var level, known uint32 = math.MaxUint32, math.MaxUint32
 		for _, c := range r.Chassis {
@@ -35,7 +35,7 @@ func (r *Rack) awaitLevel(ctx context.Context) error {
 			return nil
 		}
 		if !announced {
-			r.say("waiting for the feature level to rise from %d to %d", level, known)
+			r.printProgress("waiting for the feature level to rise from %d to %d", level, known)
 			announced = true
 		}
 		return r.explainLowLevel(seen.Nodes, level, known)

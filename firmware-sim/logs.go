@@ -12,7 +12,7 @@ import (
 // tailSize is how much of the end of a log goes along with an error.
 const tailSize = 3 << 10
 
-// Logs is what the node said, over all its lives.
+// Logs returns the node's output of all its runs.
 func (c *Chassis) Logs() (string, error) {
 	raw, err := os.ReadFile(c.LogFile())
 	if err != nil && !os.IsNotExist(err) {
@@ -21,17 +21,17 @@ func (c *Chassis) Logs() (string, error) {
 	return string(raw), nil
 }
 
-// withLog adds the end of the node's log to an error.
-func (c *Chassis) withLog(err error) error {
-	tail, tailErr := tailOf(c.LogFile())
+// appendLogTail adds the end of the node's log to an error.
+func (c *Chassis) appendLogTail(err error) error {
+	tail, tailErr := readLastLines(c.LogFile())
 	if tailErr != nil {
 		return errors.Join(err, tailErr)
 	}
 	return fmt.Errorf("%w\nthe end of %s:\n%s", err, c.LogFile(), tail)
 }
 
-// tailOf reads the last whole lines of a file.
-func tailOf(path string) (string, error) {
+// readLastLines reads the last whole lines of a file.
+func readLastLines(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return "", err

@@ -223,7 +223,7 @@ type cables struct {
 func (x *cables) connect(r *Rack) error {
 	x.rack, x.off = r, make([]atomic.Bool, len(r.Chassis))
 	for i, c := range r.Chassis {
-		l, err := net.Listen("tcp", loopback(0))
+		l, err := net.Listen("tcp", loopbackAddr(0))
 		if err != nil {
 			return err
 		}

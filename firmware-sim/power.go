@@ -20,7 +20,7 @@ const (
 var (
 	// ErrOff: the chassis is not powered on.
 	ErrOff = errors.New("the chassis is off")
-	// ErrOn: it is.
+	// ErrOn: the chassis is powered on.
 	ErrOn = errors.New("the chassis is on")
 )
 
@@ -29,7 +29,7 @@ var (
 func (c *Chassis) PowerOn(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.on() {
+	if c.isOn() {
 		return fmt.Errorf("powering %s on: %w", c.ID(), ErrOn)
 	}
 	if err := c.boot(ctx); err != nil {
@@ -37,20 +37,20 @@ func (c *Chassis) PowerOn(ctx context.Context) error {
 	}
 	program := c.rack.binary
 	if c.rack.measured {
-		program = c.booted().Program()
+		program = c.bootedImage().Program()
 	}
-	p, err := start(program, c.LogFile(), c.env, "serve", "--config", c.ConfigFile())
+	p, err := startProcess(program, c.LogFile(), c.env, "serve", "--config", c.ConfigFile())
 	if err != nil {
 		return fmt.Errorf("powering %s on: %w", c.ID(), err)
 	}
 	c.running = p
 	ctx, cancel := context.WithTimeout(ctx, liveTimeout)
 	defer cancel()
-	if err := poll(ctx, func() error { return c.ended(p) }, c.live); err != nil {
-		_ = p.signal(syscall.SIGKILL)
+	if err := poll(ctx, func() error { return c.errorIfExited(p) }, c.checkLive); err != nil {
+		_ = p.signalGroup(syscall.SIGKILL)
 		<-p.done
 		c.running = nil
-		return errors.Join(c.withLog(fmt.Errorf("powering %s on: %w", c.ID(), err)), c.tpm.off())
+		return errors.Join(c.appendLogTail(fmt.Errorf("powering %s on: %w", c.ID(), err)), c.tpm.shutDown())
 	}
 	return nil
 }
@@ -63,7 +63,7 @@ func (c *Chassis) boot(ctx context.Context) error {
 		}
 		return nil
 	}
-	err := errors.Join(c.tpm.off(), c.tpm.on(ctx))
+	err := errors.Join(c.tpm.shutDown(), c.tpm.powerOn(ctx))
 	if err == nil && c.rack.measured {
 		err = c.runFirmware()
 	}
@@ -74,37 +74,37 @@ func (c *Chassis) boot(ctx context.Context) error {
 func (c *Chassis) SetUp(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.on() {
+	if c.isOn() {
 		return ErrOn
 	}
 	return c.boot(ctx)
 }
 
-// on says whether the node's process runs. The caller holds mu.
-func (c *Chassis) on() bool { return c.running != nil && !c.running.ended() }
+// isOn says whether the node's process runs. The caller holds mu.
+func (c *Chassis) isOn() bool { return c.running != nil && !c.running.hasExited() }
 
 // PowerOff ends the node in order and waits for its end. A chassis that is off stays off; a node that ended otherwise
 // than in order is an error.
 func (c *Chassis) PowerOff() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.on() {
+	if !c.isOn() {
 		c.running = nil
-		return c.tpm.off()
+		return c.tpm.shutDown()
 	}
 	p := c.running
-	if err := errors.Join(p.signal(syscall.SIGCONT), p.signal(syscall.SIGTERM)); err != nil {
+	if err := errors.Join(p.signalGroup(syscall.SIGCONT), p.signalGroup(syscall.SIGTERM)); err != nil {
 		return fmt.Errorf("powering %s off: %w", c.ID(), err)
 	}
 	select {
 	case <-p.done:
 	case <-time.After(offTimeout):
-		return c.withLog(fmt.Errorf("powering %s off: still running after %v", c.ID(), offTimeout))
+		return c.appendLogTail(fmt.Errorf("powering %s off: still running after %v", c.ID(), offTimeout))
 	}
 	c.running = nil
-	err := c.tpm.off()
+	err := c.tpm.shutDown()
 	if p.err != nil {
-		err = errors.Join(c.withLog(fmt.Errorf("powering %s off: %w", c.ID(), p.err)), err)
+		err = errors.Join(c.appendLogTail(fmt.Errorf("powering %s off: %w", c.ID(), p.err)), err)
 	}
 	return err
 }
@@ -114,13 +114,13 @@ func (c *Chassis) Kill() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running != nil {
-		if err := c.running.signal(syscall.SIGKILL); err != nil {
+		if err := c.running.signalGroup(syscall.SIGKILL); err != nil {
 			return fmt.Errorf("killing %s: %w", c.ID(), err)
 		}
 		<-c.running.done
 		c.running = nil
 	}
-	return c.tpm.cut()
+	return c.tpm.cutPower()
 }
 
 // Pause stops the node where it stands, as a hung machine; Resume lets it go on. Both are ErrOff when it isn't running.
@@ -132,10 +132,10 @@ func (c *Chassis) Resume() error { return c.setPaused("resuming", syscall.SIGCON
 func (c *Chassis) setPaused(doing string, s syscall.Signal) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.on() {
+	if !c.isOn() {
 		return fmt.Errorf("%s %s: %w", doing, c.ID(), ErrOff)
 	}
-	if err := c.running.signal(s); err != nil {
+	if err := c.running.signalGroup(s); err != nil {
 		return fmt.Errorf("%s %s: %w", doing, c.ID(), err)
 	}
 	c.running.paused = s == syscall.SIGSTOP
@@ -146,7 +146,7 @@ func (c *Chassis) setPaused(doing string, s syscall.Signal) error {
 func (c *Chassis) PID() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.on() {
+	if !c.isOn() {
 		return 0
 	}
 	return c.running.cmd.Process.Pid
@@ -195,7 +195,7 @@ func (c *Chassis) AwaitEnd(ctx context.Context) error {
 func (c *Chassis) WipeDisk() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.on() {
+	if c.isOn() {
 		return fmt.Errorf("wiping the disk of %s: %w", c.ID(), ErrOn)
 	}
 	if err := os.RemoveAll(c.DataDir()); err != nil {

@@ -46,13 +46,13 @@ func TestPowerOnTellsWhyTheNodeEnded(t *testing.T) {
 func TestGroupEndsWithTheProgram(t *testing.T) {
 	dir := t.TempDir()
 	helper := filepath.Join(dir, "helper")
-	p, err := start(program(t, "sleep 600 & echo $! > "+helper+".new; mv "+helper+".new "+helper+"; wait"),
+	p, err := startProcess(program(t, "sleep 600 & echo $! > "+helper+".new; mv "+helper+".new "+helper+"; wait"),
 		filepath.Join(dir, "log"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer func() { _ = p.signal(syscall.SIGKILL) }()
-	err = poll(t.Context(), never, func(context.Context) error { _, err := os.Stat(helper); return err })
+	defer func() { _ = p.signalGroup(syscall.SIGKILL) }()
+	err = poll(t.Context(), neverFatal, func(context.Context) error { _, err := os.Stat(helper); return err })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,12 +60,12 @@ func TestGroupEndsWithTheProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.signal(syscall.SIGSTOP); err != nil {
+	if err := p.signalGroup(syscall.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
 	awaitState(t, pid, "T")
 	// A stopped group whose last parent ends is hung up by the kernel: it has to run for us to be the ones who end it.
-	if err := p.signal(syscall.SIGCONT); err != nil {
+	if err := p.signalGroup(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}
 	awaitState(t, pid, "S")
@@ -103,7 +103,7 @@ func awaitState(t *testing.T, pid string, want ...string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	err := poll(ctx, never, func(context.Context) error {
+	err := poll(ctx, neverFatal, func(context.Context) error {
 		state := "gone"
 		if raw, err := os.ReadFile("/proc/" + pid + "/stat"); err == nil {
 			_, rest, _ := strings.Cut(string(raw), ") ")

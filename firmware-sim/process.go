@@ -37,9 +37,9 @@ var launcher = sync.OnceValue(func() chan<- func() {
 	return work
 })
 
-// start starts a program that ends with this process, in a process group of its own, so that a Ctrl-C on the terminal
+// startProcess starts a program that ends with this process, in a process group of its own, so that a Ctrl-C on the terminal
 // reaches it only through us, with its output at the end of a file, and env besides our environment.
-func start(binary, logFile string, env []string, args ...string) (*process, error) {
+func startProcess(binary, logFile string, env []string, args ...string) (*process, error) {
 	log, err := os.OpenFile(logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("opening the log: %w", err)
@@ -63,8 +63,7 @@ func start(binary, logFile string, env []string, args ...string) (*process, erro
 	return p, nil
 }
 
-// signal reaches the whole group.
-func (p *process) signal(s syscall.Signal) error {
+func (p *process) signalGroup(s syscall.Signal) error {
 	err := syscall.Kill(-p.cmd.Process.Pid, s)
 	if errors.Is(err, syscall.ESRCH) {
 		return nil // it has just ended
@@ -72,7 +71,7 @@ func (p *process) signal(s syscall.Signal) error {
 	return err
 }
 
-func (p *process) ended() bool {
+func (p *process) hasExited() bool {
 	select {
 	case <-p.done:
 		return true
@@ -116,17 +115,17 @@ func (r *Rack) Run(ctx context.Context, stdin string, args ...string) (string, e
 
 // Serve starts the strongroom program with its output in a file, and waits until it listens at an address.
 func (r *Rack) Serve(ctx context.Context, address, logFile string, args ...string) (stop func(), err error) {
-	p, err := start(r.binary, logFile, nil, args...)
+	p, err := startProcess(r.binary, logFile, nil, args...)
 	if err != nil {
 		return nil, err
 	}
 	stop = func() {
-		if !p.ended() {
-			_ = p.signal(syscall.SIGKILL)
+		if !p.hasExited() {
+			_ = p.signalGroup(syscall.SIGKILL)
 		}
 		<-p.done
 	}
-	for tick := time.Tick(20 * time.Millisecond); !p.ended() && ctx.Err() == nil; <-tick {
+	for tick := time.Tick(20 * time.Millisecond); !p.hasExited() && ctx.Err() == nil; <-tick {
 		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", address); err == nil {
 			_ = conn.Close()
 			return stop, nil
@@ -138,5 +137,5 @@ func (r *Rack) Serve(ctx context.Context, address, logFile string, args ...strin
 
 // RunAs runs a command of a client, with credentials and all nodes.
 func (r *Rack) RunAs(ctx context.Context, c Credentials, stdin string, args ...string) (string, error) {
-	return r.Run(ctx, stdin, append(args, "--nodes", strings.Join(addresses(r.Chassis), ","), "--credentials", c.Dir)...)
+	return r.Run(ctx, stdin, append(args, "--nodes", strings.Join(apiAddresses(r.Chassis), ","), "--credentials", c.Dir)...)
 }

@@ -9,6 +9,8 @@
 // the process that started them ends. Errors have the last lines of the node's log.
 //
 // Use it for tests and to try things out. It protects nothing: the PINs are next to the tokens.
+//
+// Users aren't meant to import this package.
 package firmwaresim
 
 import (
@@ -28,7 +30,7 @@ import (
 	"strongroom.internal/cluster/durable"
 )
 
-// Config is what a rack is made of.
+// Config configures a rack.
 type Config struct {
 	// Dir is the rack's directory. Required.
 	Dir string
@@ -45,7 +47,7 @@ type Config struct {
 	Measured bool
 	// TrustDomain is the SPIFFE trust domain of a new rack's cluster. Default: strongroom.test.
 	TrustDomain string
-	// Progress hears a line on each step that takes a while. Default: nobody.
+	// Progress gets a line for each step that takes a while. Default: none is written.
 	Progress io.Writer
 }
 
@@ -131,7 +133,7 @@ func Create(ctx context.Context, c Config) (*Rack, error) {
 		return nil, fmt.Errorf("creating a rack: %s has one", c.Dir)
 	}
 	r.trustDomain = cmp.Or(c.TrustDomain, defaultDomain)
-	r.use(c.Hardware, c.Measured)
+	r.setHardware(c.Hardware, c.Measured)
 	boxes := c.Nodes
 	if c.Spare {
 		boxes++
@@ -147,7 +149,7 @@ func Create(ctx context.Context, c Config) (*Rack, error) {
 		}))
 	}
 	if c.Measured {
-		if err := r.makeVendor(); err != nil {
+		if err := r.generateVendorKey(); err != nil {
 			return nil, fmt.Errorf("creating a rack: making the vendor's key: %w", err)
 		}
 	}
@@ -155,8 +157,8 @@ func Create(ctx context.Context, c Config) (*Rack, error) {
 		return nil, fmt.Errorf("creating a rack: making the safe: %w", err)
 	}
 	for _, c := range r.Chassis {
-		r.say("building chassis %s", c.slot)
-		if err := c.build(ctx); err != nil {
+		r.printProgress("building chassis %s", c.slot)
+		if err := c.provision(ctx); err != nil {
 			return nil, fmt.Errorf("creating a rack: %w", err)
 		}
 	}
@@ -164,7 +166,7 @@ func Create(ctx context.Context, c Config) (*Rack, error) {
 		r.Spare, r.Chassis = r.Chassis[c.Nodes], r.Chassis[:c.Nodes]
 	}
 	// The record goes last: without it there is no rack, and building starts over.
-	if err := r.keep(); err != nil {
+	if err := r.saveRecord(); err != nil {
 		return nil, fmt.Errorf("creating a rack: %w", err)
 	}
 	return r, nil
@@ -188,7 +190,7 @@ func Open(c Config) (*Rack, error) {
 		return nil, fmt.Errorf("opening a rack: %s has format %d, which is not known", rackFile, record.Format)
 	}
 	r.trustDomain = record.TrustDomain
-	r.use(record.Hardware, record.Measured)
+	r.setHardware(record.Hardware, record.Measured)
 	if c.Hardware != "" && c.Hardware != r.hardware {
 		return nil, fmt.Errorf("opening a rack: the one in %s has %s; delete the folder, or choose another one",
 			r.dir, r.hardware)
@@ -213,10 +215,10 @@ func Open(c Config) (*Rack, error) {
 			return nil, fmt.Errorf("opening a rack: giving it ports for the public log: %w", err)
 		}
 	}
-	if err := r.findSafe(); err != nil {
+	if err := r.ensureSafe(); err != nil {
 		return nil, fmt.Errorf("opening a rack: %w", err)
 	}
-	for _, c := range r.boxes() { // that of an earlier version may have what is refused now
+	for _, c := range r.chassisWithSpare() { // that of an earlier version may have what is refused now
 		if err := c.writeConfig(); err != nil {
 			return nil, fmt.Errorf("opening a rack: %w", err)
 		}
@@ -224,10 +226,9 @@ func Open(c Config) (*Rack, error) {
 	return r, nil
 }
 
-// use gives the rack tokens of a kind.
-func (r *Rack) use(h Hardware, measured bool) {
+func (r *Rack) setHardware(h Hardware, measured bool) {
 	r.hardware, r.measured = cmp.Or(h, SoftHSM), measured
-	r.Safe = r.token("safe")
+	r.Safe = r.tokenInFolder("safe")
 }
 
 // addPorts gives the chassis of a rack that was made before the log was public a port for it. An interrupted one is
@@ -243,7 +244,7 @@ func (r *Rack) addPorts(n int) error {
 		}
 		c.ports, ports = append(c.ports, ports[0]), ports[1:]
 	}
-	return r.keep()
+	return r.saveRecord()
 }
 
 // OpenOrCreate opens the rack of c.Dir, and creates it when there is none.
@@ -270,8 +271,8 @@ func newRack(c Config) (*Rack, error) {
 	return r, os.MkdirAll(r.dir, 0o700)
 }
 
-// keep writes the record.
-func (r *Rack) keep() error {
+// saveRecord writes rackFile.
+func (r *Rack) saveRecord() error {
 	r.ids.Lock()
 	defer r.ids.Unlock()
 	record := rackRecord{Format: 1, TrustDomain: r.trustDomain, Hardware: r.hardware, Measured: r.measured}
@@ -301,8 +302,7 @@ func (r *Rack) path(elements ...string) string {
 	return filepath.Join(append([]string{r.dir}, elements...)...)
 }
 
-// say tells of progress.
-func (r *Rack) say(format string, args ...any) {
+func (r *Rack) printProgress(format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.progress != nil {
@@ -312,9 +312,9 @@ func (r *Rack) say(format string, args ...any) {
 
 // Close powers everything off in order and kills what does not go.
 func (r *Rack) Close() error {
-	errs := make([]error, len(r.boxes()))
+	errs := make([]error, len(r.chassisWithSpare()))
 	var wg sync.WaitGroup
-	for i, c := range r.boxes() {
+	for i, c := range r.chassisWithSpare() {
 		wg.Go(func() {
 			if errs[i] = c.PowerOff(); errs[i] != nil {
 				errs[i] = errors.Join(errs[i], c.Kill())
@@ -322,11 +322,10 @@ func (r *Rack) Close() error {
 		})
 	}
 	wg.Wait()
-	return errors.Join(append(errs, r.Safe.chip.off())...)
+	return errors.Join(append(errs, r.Safe.chip.shutDown())...)
 }
 
-// boxes are all chassis, with the spare one.
-func (r *Rack) boxes() []*Chassis {
+func (r *Rack) chassisWithSpare() []*Chassis {
 	if r.Spare == nil {
 		return r.Chassis
 	}
@@ -335,7 +334,7 @@ func (r *Rack) boxes() []*Chassis {
 
 // Find finds a chassis by its number, its slot or its node's id.
 func (r *Rack) Find(name string) (*Chassis, error) {
-	for i, c := range r.boxes() {
+	for i, c := range r.chassisWithSpare() {
 		if name == strconv.Itoa(i+1) || name == c.slot || name == c.ID() {
 			return c, nil
 		}

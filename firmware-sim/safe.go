@@ -12,24 +12,24 @@ import (
 
 // makeSafe makes the token that can pass the wrapping keys on.
 func (r *Rack) makeSafe(ctx context.Context) error {
-	err := r.Safe.make(ctx)
+	err := r.Safe.createEmpty(ctx)
 	if err == nil && r.hardware == TPM {
 		err = r.Safe.makeApprovalKey()
 	}
 	if err != nil {
 		return err
 	}
-	return r.Safe.writeTOML(r.Safe.module())
+	return r.Safe.writeTOML(r.Safe.moduleConfig())
 }
 
-// findSafe makes the safe of a rack that was made before there was one. There, each node's token can pass the wrapping
+// ensureSafe makes the safe of a rack that was made before there was one. There, each node's token can pass the wrapping
 // key on, so a copy of one is a safe. Only virtual hardware can be copied.
-func (r *Rack) findSafe() error {
+func (r *Rack) ensureSafe() error {
 	if _, err := os.Stat(r.Safe.ConfigFile()); !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	first := r.Chassis[0].Token
-	r.say("copying the token of %s: the copy is the safe", r.Chassis[0].slot)
+	r.printProgress("copying the token of %s: the copy is the safe", r.Chassis[0].slot)
 	if err := errors.Join(os.RemoveAll(r.Safe.dir), os.CopyFS(r.Safe.path(tokenDir), os.DirFS(first.path(tokenDir)))); err != nil {
 		return err
 	}
@@ -43,12 +43,12 @@ func (r *Rack) findSafe() error {
 		}
 	}
 	copied := Token{dir: r.Safe.dir, label: first.label}
-	return errors.Join(copied.writeSoftHSMConf(), copied.writeTOML(copied.module()))
+	return errors.Join(copied.writeSoftHSMConf(), copied.writeTOML(copied.moduleConfig()))
 }
 
-// approvalKey is the file of the key that says to which TPMs the keys of the cluster may go. Nodes have only its public
+// approvalKeyFile is the file of the key that says to which TPMs the keys of the cluster may go. Nodes have only its public
 // half.
-func (c Token) approvalKey() string { return c.path("approval") }
+func (c Token) approvalKeyFile() string { return c.path("approval") }
 
 // makeApprovalKey makes it, as ssh-keygen does.
 func (c Token) makeApprovalKey() error {
@@ -58,5 +58,5 @@ func (c Token) makeApprovalKey() error {
 		return err
 	}
 	return errors.Join(os.WriteFile(c.SOPINFile(), []byte(passphrase+"\n"), 0o600),
-		writeKey(c.approvalKey(), key, passphrase))
+		writeSSHKeyPair(c.approvalKeyFile(), key, passphrase))
 }

@@ -42,7 +42,7 @@ func (c *Chassis) Power() Power {
 	switch {
 	case c.running == nil:
 		return Off
-	case c.running.ended():
+	case c.running.hasExited():
 		return Ended
 	case c.running.paused:
 		return Paused
@@ -84,9 +84,9 @@ func (c *Chassis) Status(ctx context.Context) Status {
 
 // Status looks at all chassis at once.
 func (r *Rack) Status(ctx context.Context) []Status {
-	all := make([]Status, len(r.boxes()))
+	all := make([]Status, len(r.chassisWithSpare()))
 	var wg sync.WaitGroup
-	for i, c := range r.boxes() {
+	for i, c := range r.chassisWithSpare() {
 		wg.Go(func() { all[i] = c.Status(ctx) })
 	}
 	wg.Wait()

@@ -33,14 +33,13 @@ const (
 // a SoftHSM token with its PINs, or a TPM in software.
 type Token struct {
 	dir, label string
-	chip       *chip // nil: a SoftHSM token
+	chip       *softwareTPM // nil: a SoftHSM token
 }
 
-// token is the one in a folder of the rack.
-func (r *Rack) token(name string) Token {
+func (r *Rack) tokenInFolder(name string) Token {
 	t := Token{dir: r.path(name), label: "strongroom-" + name}
 	if r.hardware == TPM {
-		t.chip = &chip{memory: t.path(tokenDir)}
+		t.chip = &softwareTPM{stateDir: t.path(tokenDir)}
 	}
 	return t
 }
@@ -70,14 +69,14 @@ func (c Token) SoftHSMConf() string { return c.path("softhsm2.conf") }
 // TokenLabel is the label of the token.
 func (c Token) TokenLabel() string { return c.label }
 
-// module is the table of a configuration that names the token.
-func (c Token) module() [][2]string {
+// moduleConfig returns the configuration's table [module] for this token.
+func (c Token) moduleConfig() [][2]string {
 	if c.chip != nil {
 		return [][2]string{
 			{"[module]"},
 			{"kind", "tpm"},
-			{"path", c.chip.socket()},
-			{"approval_key", c.approvalKey() + ".pub"},
+			{"path", c.chip.socketPath()},
+			{"approval_key", c.approvalKeyFile() + ".pub"},
 		}
 	}
 	return [][2]string{
@@ -107,13 +106,13 @@ func (c Token) writeTOML(lines [][2]string) error {
 	return nil
 }
 
-// make makes the folder as new, with a token that has no keys yet.
-func (c Token) make(ctx context.Context) error {
-	err := errors.Join(c.chip.cut(), os.RemoveAll(c.dir), os.MkdirAll(c.path(tokenDir), 0o700))
+// createEmpty replaces the folder by a new one, with a token that has no keys yet.
+func (c Token) createEmpty(ctx context.Context) error {
+	err := errors.Join(c.chip.cutPower(), os.RemoveAll(c.dir), os.MkdirAll(c.path(tokenDir), 0o700))
 	switch {
 	case err != nil:
 	case c.chip != nil: // it writes its memory when it first has power
-		err = errors.Join(c.chip.on(ctx), c.chip.off())
+		err = errors.Join(c.chip.powerOn(ctx), c.chip.shutDown())
 	default:
 		err = c.initToken(ctx)
 	}
@@ -168,7 +167,7 @@ func (c Token) ModuleEnv() []string {
 func (c *Chassis) PullToken() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return errors.Join(c.chip.cut(), c.moveToken("pulling", tokenDir, pulledDir, ErrNoToken))
+	return errors.Join(c.chip.cutPower(), c.moveToken("pulling", tokenDir, pulledDir, ErrNoToken))
 }
 
 // InsertToken puts the token back. It is ErrToken when it is in.
@@ -176,15 +175,15 @@ func (c *Chassis) InsertToken() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	err := c.moveToken("inserting", pulledDir, tokenDir, ErrToken)
-	if err == nil && c.on() {
-		err = c.chip.on(context.Background())
+	if err == nil && c.isOn() {
+		err = c.chip.powerOn(context.Background())
 	}
 	return err
 }
 
 // moveToken is for callers who hold mu.
 func (c *Chassis) moveToken(doing, from, to string, missing error) error {
-	err := move(c.path(from), c.path(to))
+	err := moveDirContents(c.path(from), c.path(to))
 	if errors.Is(err, fs.ErrNotExist) {
 		err = missing
 	}
@@ -200,8 +199,8 @@ func (c *Chassis) TokenIn() bool {
 	return err == nil && len(entries) > 0
 }
 
-// move renames what is in one directory to another, fs.ErrNotExist when there is nothing.
-func move(from, to string) error {
+// moveDirContents renames what is in one directory to another, fs.ErrNotExist when there is nothing.
+func moveDirContents(from, to string) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {
 		return err

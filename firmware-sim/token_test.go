@@ -76,7 +76,7 @@ func TestTPMHasPowerWithItsChassis(t *testing.T) {
 	})
 	c := r.Chassis[0]
 	root := func() string { // name of a key that is the same until the TPM is cleared
-		way, err := linuxudstpm.Open(c.chip.socket())
+		way, err := linuxudstpm.Open(c.chip.socketPath())
 		if err != nil {
 			return "no TPM"
 		}

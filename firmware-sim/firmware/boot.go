@@ -28,25 +28,25 @@ type Board struct {
 // Boot takes the newest image that may boot, and measures it. From then on, no older image boots. log is what was
 // measured, as the TCG specifies it. refused says why newer images were not taken.
 func (b Board) Boot() (i Image, log []byte, refused, err error) {
-	i, number, refused, err := b.choose()
+	i, number, refused, err := b.chooseImage()
 	if err != nil {
 		return "", nil, nil, err
 	}
-	events, err := i.events(!b.Unchecked)
+	events, err := i.bootEvents(!b.Unchecked)
 	for _, e := range events {
 		if err == nil {
 			err = boot.Measure(b.TPM, e.register, e.what)
 		}
 	}
 	if err == nil && !b.Unchecked {
-		err = b.raise(number)
+		err = b.raiseMinimumVersion(number)
 	}
-	return i, eventLog(events), refused, errors.Join(err, b.lock())
+	return i, encodeEventLog(events), refused, errors.Join(err, b.lockPlatformHierarchy())
 }
 
-// choose finds the image.
-func (b Board) choose() (i Image, number uint64, refused, err error) {
-	oldest, err := b.oldest()
+// chooseImage returns the newest image that may boot, and why newer ones were refused.
+func (b Board) chooseImage() (i Image, number uint64, refused, err error) {
+	oldest, err := b.readMinimumVersion()
 	if err != nil {
 		return "", 0, nil, err
 	}
@@ -58,7 +58,7 @@ func (b Board) choose() (i Image, number uint64, refused, err error) {
 	for _, i := range b.Slots {
 		number, err := i.Version()
 		if err == nil && !b.Unchecked {
-			err = i.verify(number, b.Vendor)
+			err = i.verifySignature(number, b.Vendor)
 		}
 		if err == nil && !b.Unchecked && number < oldest {
 			err = fmt.Errorf("it has version %d, and version %d has run here", number, oldest)
@@ -71,22 +71,22 @@ func (b Board) choose() (i Image, number uint64, refused, err error) {
 	return "", 0, nil, fmt.Errorf("no image boots: %w", refused)
 }
 
-// counterAt is an NV index that counts up to the newest version that has run. It survives TPM2_Clear, and can't go
+// versionCounterIndex is an NV index that counts up to the newest version that has run. It survives TPM2_Clear, and can't go
 // back: a new counter begins above all that were ever in this TPM.
-const counterAt tpm2.TPMHandle = 0x01400000
+const versionCounterIndex tpm2.TPMHandle = 0x01400000
 
 var platform = tpm2.AuthHandle{Handle: tpm2.TPMRHPlatform, Auth: tpm2.PasswordAuth(nil)}
 
-// oldest is the oldest version that may boot.
-func (b Board) oldest() (uint64, error) {
-	index, err := tpm2.NVReadPublic{NVIndex: counterAt}.Execute(b.TPM)
+// readMinimumVersion returns the oldest version that may boot.
+func (b Board) readMinimumVersion() (uint64, error) {
+	index, err := tpm2.NVReadPublic{NVIndex: versionCounterIndex}.Execute(b.TPM)
 	if errors.Is(err, tpm2.TPMRCHandle) { // nothing has run here yet
 		return 0, nil
 	}
 	var read *tpm2.NVReadResponse
 	if err == nil {
 		read, err = tpm2.NVRead{
-			AuthHandle: platform, NVIndex: tpm2.NamedHandle{Handle: counterAt, Name: index.NVName}, Size: 8,
+			AuthHandle: platform, NVIndex: tpm2.NamedHandle{Handle: versionCounterIndex, Name: index.NVName}, Size: 8,
 		}.Execute(b.TPM)
 	}
 	if errors.Is(err, tpm2.TPMRCNVUninitialized) { // the power was cut while it was made
@@ -98,12 +98,12 @@ func (b Board) oldest() (uint64, error) {
 	return binary.BigEndian.Uint64(read.Data.Buffer), nil
 }
 
-// raise counts up to a version.
-func (b Board) raise(version uint64) error {
-	now, err := b.oldest()
+// raiseMinimumVersion counts up to a version.
+func (b Board) raiseMinimumVersion(version uint64) error {
+	now, err := b.readMinimumVersion()
 	if err == nil && now == 0 {
 		_, err = tpm2.NVDefineSpace{AuthHandle: platform, PublicInfo: tpm2.New2B(tpm2.TPMSNVPublic{
-			NVIndex: counterAt, NameAlg: tpm2.TPMAlgSHA256, DataSize: 8,
+			NVIndex: versionCounterIndex, NameAlg: tpm2.TPMAlgSHA256, DataSize: 8,
 			Attributes: tpm2.TPMANV{
 				NT: tpm2.TPMNTCounter, PPWrite: true, PPRead: true, PlatformCreate: true, NoDA: true,
 			},
@@ -114,9 +114,9 @@ func (b Board) raise(version uint64) error {
 	}
 	for ; err == nil && now < version; now++ {
 		var index *tpm2.NVReadPublicResponse // its name changes when it is written
-		if index, err = (tpm2.NVReadPublic{NVIndex: counterAt}).Execute(b.TPM); err == nil {
+		if index, err = (tpm2.NVReadPublic{NVIndex: versionCounterIndex}).Execute(b.TPM); err == nil {
 			_, err = tpm2.NVIncrement{
-				AuthHandle: platform, NVIndex: tpm2.NamedHandle{Handle: counterAt, Name: index.NVName},
+				AuthHandle: platform, NVIndex: tpm2.NamedHandle{Handle: versionCounterIndex, Name: index.NVName},
 			}.Execute(b.TPM)
 		}
 	}
@@ -126,8 +126,8 @@ func (b Board) raise(version uint64) error {
 	return nil
 }
 
-// lock keeps what runs next from using the firmware's rights. They are back after the next power-up.
-func (b Board) lock() error {
+// lockPlatformHierarchy keeps what runs next from using the firmware's rights. They are back after the next power-up.
+func (b Board) lockPlatformHierarchy() error {
 	secret := make([]byte, sha256.Size)
 	_, _ = rand.Read(secret)
 	_, err := tpm2.HierarchyChangeAuth{AuthHandle: platform, NewAuth: tpm2.TPM2BAuth{Buffer: secret}}.Execute(b.TPM)

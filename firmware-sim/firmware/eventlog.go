@@ -23,9 +23,9 @@ const (
 	variableDriver = 0x80000001
 )
 
-// eventLog writes the log of the "TCG PC Client Platform Firmware Profile", Section 10, with SHA-256 only. Programs
+// encodeEventLog writes the log of the "TCG PC Client Platform Firmware Profile", Section 10, with SHA-256 only. Programs
 // such as tpm2_eventlog compute from it what the registers must be.
-func eventLog(events []event) []byte {
+func encodeEventLog(events []event) []byte {
 	little := binary.LittleEndian
 	header := append([]byte("Spec ID Event03\x00"),
 		0, 0, 0, 0, // for PCs
@@ -50,8 +50,8 @@ func eventLog(events []event) []byte {
 	return log
 }
 
-// secureBoot says whether signatures are checked, as the UEFI variable of this name.
-func secureBoot(on bool) event {
+// secureBootEvent returns the UEFI variable SecureBoot, which says whether signatures are checked.
+func secureBootEvent(on bool) event {
 	little := binary.LittleEndian
 	name := utf16.Encode([]rune("SecureBoot"))
 	// EFI_GLOBAL_VARIABLE

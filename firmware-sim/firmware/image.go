@@ -3,6 +3,8 @@
 //
 // An image is a folder with the parts below, a version, and a signature of the vendor. A chassis has two slots for
 // images, so that an update doesn't change the one that runs.
+//
+// Users aren't meant to import this package.
 package firmware
 
 import (
@@ -59,7 +61,7 @@ func (i Image) Write(binary string, number uint64, vendor *rsa.PrivateKey) error
 	write(version, strconv.AppendUint(nil, number, 10))
 	key, errKey := x509.MarshalPKIXPublicKey(&vendor.PublicKey)
 	write(imageKey, pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: key}))
-	events, errEvents := i.events(true)
+	events, errEvents := i.bootEvents(true)
 	if err = errors.Join(err, errKey, errEvents); err != nil {
 		return fmt.Errorf("making an image: %w", err)
 	}
@@ -73,7 +75,7 @@ func (i Image) Write(binary string, number uint64, vendor *rsa.PrivateKey) error
 	}
 	file, err := boot.File(approval)
 	write(approvals, file)
-	hash := sha256.Sum256(signed(number, events))
+	hash := sha256.Sum256(imageSignatureMessage(number, events))
 	signs, errSign := rsa.SignPKCS1v15(nil, vendor, crypto.SHA256, hash[:])
 	write(signature, signs)
 	return errors.Join(err, errSign)
@@ -99,9 +101,9 @@ func (i Image) Version() (uint64, error) {
 	return strconv.ParseUint(strings.TrimSpace(string(text)), 10, 64)
 }
 
-// events are what is measured when the image is booted, with the check of its signature or without it.
-func (i Image) events(checked bool) ([]event, error) {
-	events := []event{secureBoot(checked)}
+// bootEvents returns what is measured when the image boots, with or without the check of its signature.
+func (i Image) bootEvents(checked bool) ([]event, error) {
+	events := []event{secureBootEvent(checked)}
 	for _, p := range parts {
 		if p.section != "" {
 			events = append(events, event{p.register, ipl, p.section, []byte(p.section + "\x00")})
@@ -115,8 +117,8 @@ func (i Image) events(checked bool) ([]event, error) {
 	return events, nil
 }
 
-// signed is what the vendor signs.
-func signed(number uint64, events []event) []byte {
+// imageSignatureMessage returns the bytes that the vendor signs.
+func imageSignatureMessage(number uint64, events []event) []byte {
 	text := fmt.Appendf(nil, "strongroom virtual image v1\nversion %d\n", number)
 	for _, e := range events {
 		text = fmt.Appendf(text, "%x\n", sha256.Sum256(e.what))
@@ -124,9 +126,9 @@ func signed(number uint64, events []event) []byte {
 	return text
 }
 
-// verify checks the signature of the vendor.
-func (i Image) verify(number uint64, vendor *rsa.PublicKey) error {
-	events, err := i.events(true)
+// verifySignature checks the signature of the vendor.
+func (i Image) verifySignature(number uint64, vendor *rsa.PublicKey) error {
+	events, err := i.bootEvents(true)
 	if err != nil {
 		return err
 	}
@@ -134,7 +136,7 @@ func (i Image) verify(number uint64, vendor *rsa.PublicKey) error {
 	if err != nil {
 		return err
 	}
-	hash := sha256.Sum256(signed(number, events))
+	hash := sha256.Sum256(imageSignatureMessage(number, events))
 	if rsa.VerifyPKCS1v15(vendor, crypto.SHA256, hash[:], signs) != nil {
 		return errors.New("it isn't as the vendor has signed it")
 	}

@@ -1,5 +1,7 @@
 // Package site runs the demo's sign-in site (api/demo) on a rack. First it does the operator's part: a certificate, a
 // policy and two webhooks. Then it serves the site on a loopback address.
+//
+// Users aren't meant to import this package.
 package site
 
 import (
@@ -23,7 +25,7 @@ import (
 	firmwaresim "strongroom.internal/firmware-sim"
 )
 
-// Config is what a site is made of. Tenant is required.
+// Config configures a site. Tenant is required.
 type Config struct {
 	Tenant string
 	// SendCooldown is the time between two codes to one number, in whole seconds. Default: 5 s.
@@ -71,7 +73,7 @@ func Start(ctx context.Context, r *firmwaresim.Rack, c Config) (_ *Site, err err
 			s.client.Close()
 		}
 	}()
-	frontend, gateway := newSecret(), newSecret()
+	frontend, gateway := newWebhookSecret(), newWebhookSecret()
 	s.demo, err = demo.Open(demo.Config{
 		Client: s.client, Tenant: c.Tenant, Dir: at, FrontendSecret: frontend, GatewaySecret: gateway, Log: c.Log,
 		PasswordRounds: c.PasswordRounds,
@@ -79,7 +81,7 @@ func Start(ctx context.Context, r *firmwaresim.Rack, c Config) (_ *Site, err err
 	if err != nil {
 		return nil, err
 	}
-	listener, err := listen(filepath.Join(at, addressFile))
+	listener, err := listenAtSavedAddress(filepath.Join(at, addressFile))
 	if err != nil {
 		return nil, err
 	}
@@ -96,14 +98,14 @@ func Start(ctx context.Context, r *firmwaresim.Rack, c Config) (_ *Site, err err
 		}
 	})
 	go func() { s.served <- s.server.Serve(listener) }()
-	if err := s.connect(ctx, r, c, frontend, gateway); err != nil {
+	if err := s.setPolicyAndWebhooks(ctx, r, c, frontend, gateway); err != nil {
 		return nil, errors.Join(err, s.Close())
 	}
 	return s, nil
 }
 
-// connect is the operator's part. The secrets are new each time; the nodes sign with them from then on.
-func (s *Site) connect(ctx context.Context, r *firmwaresim.Rack, c Config, frontend, gateway client.Secret) error {
+// setPolicyAndWebhooks does the operators' part. The secrets are new each time; the nodes sign with them from then on.
+func (s *Site) setPolicyAndWebhooks(ctx context.Context, r *firmwaresim.Rack, c Config, frontend, gateway client.Secret) error {
 	operator, err := r.Client(r.Operator())
 	if err != nil {
 		return err
@@ -141,15 +143,15 @@ var minimumVersions = map[string]string{
 	"iOS": "9", "iPadOS": "", "OS X": "10.11", "macOS": "", "watchOS": "2", "tvOS": "", "iCloud for Windows": "5",
 }
 
-// newSecret is one of Standard Webhooks.
-func newSecret() client.Secret {
+// newWebhookSecret returns a secret in the format of Standard Webhooks.
+func newWebhookSecret() client.Secret {
 	key := make([]byte, 32)
 	_, _ = rand.Read(key)
 	return wire.NewSecret("whsec_" + base64.StdEncoding.EncodeToString(key))
 }
 
-// listen takes the address of the last time, or another.
-func listen(file string) (net.Listener, error) {
+// listenAtSavedAddress listens at the address in the file if it is free. Otherwise it takes another one, and saves it.
+func listenAtSavedAddress(file string) (net.Listener, error) {
 	former, err := os.ReadFile(file)
 	if host, _, bad := net.SplitHostPort(strings.TrimSpace(string(former))); err == nil && bad == nil &&
 		host == "127.0.0.1" {

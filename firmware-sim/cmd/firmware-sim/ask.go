@@ -19,8 +19,8 @@ import (
 	firmwaresim "strongroom.internal/firmware-sim"
 )
 
-// ask asks the program that holds the rack.
-func ask(ctx context.Context, dir, method, path string, into any) error {
+// callControlSocket sends a request to the program that runs the rack, and decodes its answer.
+func callControlSocket(ctx context.Context, dir, method, path string, into any) error {
 	client := &http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -49,7 +49,7 @@ func ask(ctx context.Context, dir, method, path string, into any) error {
 	return json.Unmarshal(body, into)
 }
 
-func newStatus(dir *string) *cobra.Command {
+func newStatusCommand(dir *string) *cobra.Command {
 	var asJSON bool
 	c := &cobra.Command{
 		Use:   "status",
@@ -57,30 +57,30 @@ func newStatus(dir *string) *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var s rackStatus
-			if err := ask(c.Context(), *dir, http.MethodGet, "/status", &s); err != nil {
+			if err := callControlSocket(c.Context(), *dir, http.MethodGet, "/status", &s); err != nil {
 				return err
 			}
 			if asJSON {
 				return json.NewEncoder(c.OutOrStdout()).Encode(s)
 			}
-			return table(c.OutOrStdout(), s)
+			return printStatusTable(c.OutOrStdout(), s)
 		},
 	}
 	c.Flags().BoolVar(&asJSON, "json", false, "as JSON")
 	return c
 }
 
-func table(to io.Writer, s rackStatus) error {
+func printStatusTable(to io.Writer, s rackStatus) error {
 	w := tabwriter.NewWriter(to, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, "NODE\tPOWER\tTOKEN\tREADY\tROLE\tAPI\tPID")
 	for _, c := range s.Chassis {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", c.ID, c.Power, pick(c.TokenIn, "in", "pulled"), readiness(c),
-			pick(c.ID == s.Leader, "leader", "-"), c.API, pick(c.PID != 0, fmt.Sprint(c.PID), "-"))
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", c.ID, c.Power, ifElse(c.TokenIn, "in", "pulled"), describeReadiness(c),
+			ifElse(c.ID == s.Leader, "leader", "-"), c.API, ifElse(c.PID != 0, fmt.Sprint(c.PID), "-"))
 	}
 	return w.Flush()
 }
 
-func readiness(c firmwaresim.Status) string {
+func describeReadiness(c firmwaresim.Status) string {
 	switch {
 	case c.Ready:
 		return "yes"
@@ -93,21 +93,21 @@ func readiness(c firmwaresim.Status) string {
 	}
 }
 
-func pick(yes bool, a, b string) string {
+func ifElse(yes bool, a, b string) string {
 	if yes {
 		return a
 	}
 	return b
 }
 
-func newLeader(dir *string) *cobra.Command {
+func newLeaderCommand(dir *string) *cobra.Command {
 	return &cobra.Command{
 		Use:   "leader",
 		Short: "Print the id of the node that leads; wait for an election",
 		Args:  cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			var id string
-			if err := ask(c.Context(), *dir, http.MethodGet, "/leader", &id); err != nil {
+			if err := callControlSocket(c.Context(), *dir, http.MethodGet, "/leader", &id); err != nil {
 				return err
 			}
 			fmt.Fprintln(c.OutOrStdout(), id)
@@ -116,18 +116,18 @@ func newLeader(dir *string) *cobra.Command {
 	}
 }
 
-func newVerb(dir *string, v verb) *cobra.Command {
+func newChassisCommand(dir *string, v verb) *cobra.Command {
 	return &cobra.Command{
 		Use:   v.name + " N",
 		Short: v.short,
 		Args:  cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			var s firmwaresim.Status
-			if err := ask(c.Context(), *dir, http.MethodPost, "/chassis/"+url.PathEscape(args[0])+"/"+v.name, &s); err != nil {
+			if err := callControlSocket(c.Context(), *dir, http.MethodPost, "/chassis/"+url.PathEscape(args[0])+"/"+v.name, &s); err != nil {
 				return err
 			}
 			fmt.Fprintf(c.ErrOrStderr(), "firmware-sim: %s is %s, its token is %s\n", s.ID, s.Power,
-				pick(s.TokenIn, "in", "pulled"))
+				ifElse(s.TokenIn, "in", "pulled"))
 			return nil
 		},
 	}

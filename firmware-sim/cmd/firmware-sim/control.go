@@ -39,7 +39,7 @@ var verbs = []verb{
 	{"open", "Open the case of a chassis: its power goes, and its token forgets all keys", withContext((*firmwaresim.Chassis).OpenCase)},
 	{"wipe", "Erase the disk of a chassis that is off", onChassis((*firmwaresim.Chassis).WipeDisk)},
 	{"ask-to-join", "Have a new chassis ask to join; when the safe has given it the keys, it is powered on", askToJoin},
-	{"replace", "Replace a chassis that is off by a new one, which joins as a new node", replace},
+	{"replace", "Replace a chassis that is off by a new one, which joins as a new node", replaceChassis},
 }
 
 func onChassis(do func(*firmwaresim.Chassis) error) action {
@@ -50,8 +50,8 @@ func withContext(do func(*firmwaresim.Chassis, context.Context) error) action {
 	return func(ctx context.Context, _ *firmwaresim.Rack, c *firmwaresim.Chassis) error { return do(c, ctx) }
 }
 
-// replace does what an operator does whose box burned down.
-func replace(ctx context.Context, r *firmwaresim.Rack, c *firmwaresim.Chassis) error {
+// replaceChassis does what an operator does for a lost machine: remove its node, let a new one join, and start it.
+func replaceChassis(ctx context.Context, r *firmwaresim.Rack, c *firmwaresim.Chassis) error {
 	if err := r.Replace(ctx, c); err != nil {
 		return err
 	}
@@ -83,14 +83,14 @@ func askToJoin(ctx context.Context, r *firmwaresim.Rack, c *firmwaresim.Chassis)
 // operationTimeout bounds one operation.
 const operationTimeout = 90 * time.Second
 
-// control is the server that the other commands ask.
-type control struct {
+// controlServer is the server that the other commands ask.
+type controlServer struct {
 	rack   *firmwaresim.Rack
 	server *http.Server
 	done   chan struct{}
 }
 
-func listen(r *firmwaresim.Rack) (*control, error) {
+func startControlServer(r *firmwaresim.Rack) (*controlServer, error) {
 	path := filepath.Join(r.Dir(), socketName)
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) { // of an up that was killed
 		return nil, fmt.Errorf("listening for commands: %w", err)
@@ -99,12 +99,12 @@ func listen(r *firmwaresim.Rack) (*control, error) {
 	if err != nil {
 		return nil, fmt.Errorf("listening for commands: %w", err)
 	}
-	c := &control{rack: r, done: make(chan struct{})}
+	c := &controlServer{rack: r, done: make(chan struct{})}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET /status", c.status)
-	mux.HandleFunc("GET /leader", c.leader)
+	mux.HandleFunc("GET /status", c.serveStatus)
+	mux.HandleFunc("GET /leader", c.serveLeader)
 	for _, v := range verbs {
-		mux.HandleFunc("POST /chassis/{n}/"+v.name, c.do(v))
+		mux.HandleFunc("POST /chassis/{n}/"+v.name, c.verbHandler(v))
 	}
 	c.server = &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
 	go func() {
@@ -114,7 +114,7 @@ func listen(r *firmwaresim.Rack) (*control, error) {
 	return c, nil
 }
 
-func (c *control) close() {
+func (c *controlServer) close() {
 	_ = c.server.Close()
 	<-c.done
 }
@@ -125,52 +125,52 @@ type rackStatus struct {
 	Leader  string               `json:"leader,omitempty"`
 }
 
-func (c *control) status(w http.ResponseWriter, request *http.Request) {
+func (c *controlServer) serveStatus(w http.ResponseWriter, request *http.Request) {
 	s := rackStatus{Chassis: c.rack.Status(request.Context())}
 	if leader, err := c.findLeader(request.Context(), 2*time.Second); err == nil {
 		s.Leader = leader.ID()
 	}
-	answer(w, s)
+	writeJSON(w, s)
 }
 
-func (c *control) leader(w http.ResponseWriter, request *http.Request) {
+func (c *controlServer) serveLeader(w http.ResponseWriter, request *http.Request) {
 	leader, err := c.findLeader(request.Context(), 15*time.Second)
 	if err != nil {
-		refuse(w, err)
+		writeError(w, err)
 		return
 	}
-	answer(w, leader.ID())
+	writeJSON(w, leader.ID())
 }
 
-func (c *control) findLeader(ctx context.Context, timeout time.Duration) (*firmwaresim.Chassis, error) {
+func (c *controlServer) findLeader(ctx context.Context, timeout time.Duration) (*firmwaresim.Chassis, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return c.rack.Leader(ctx)
 }
 
-func (c *control) do(v verb) http.HandlerFunc {
+func (c *controlServer) verbHandler(v verb) http.HandlerFunc {
 	return func(w http.ResponseWriter, request *http.Request) {
 		chassis, err := c.rack.Find(request.PathValue("n"))
 		if err != nil {
-			refuse(w, err)
+			writeError(w, err)
 			return
 		}
 		ctx, cancel := context.WithTimeout(request.Context(), operationTimeout)
 		defer cancel()
 		if err := v.do(ctx, c.rack, chassis); err != nil {
-			refuse(w, err)
+			writeError(w, err)
 			return
 		}
-		answer(w, chassis.Status(ctx))
+		writeJSON(w, chassis.Status(ctx))
 	}
 }
 
-func answer(w http.ResponseWriter, data any) {
+func writeJSON(w http.ResponseWriter, data any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(data)
 }
 
-func refuse(w http.ResponseWriter, err error) {
+func writeError(w http.ResponseWriter, err error) {
 	w.WriteHeader(http.StatusConflict)
 	_, _ = w.Write([]byte(err.Error()))
 }

@@ -37,13 +37,13 @@ type demo struct {
 // newDemo makes the demo, or finds it.
 func newDemo(ctx context.Context, r *firmwaresim.Rack) (*demo, error) {
 	d := &demo{rack: r}
-	if err := d.make(ctx); err != nil {
+	if err := d.setUp(ctx); err != nil {
 		return nil, fmt.Errorf("preparing the demo: %w", err)
 	}
 	return d, nil
 }
 
-func (d *demo) make(ctx context.Context) (err error) {
+func (d *demo) setUp(ctx context.Context) (err error) {
 	if d.frontend, err = d.rack.IssueClient(ctx, firmwaresim.Frontend, demoTenant, "web"); err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (d *demo) make(ctx context.Context) (err error) {
 		return err
 	}
 	defer operator.Close()
-	policy := wire.Policy{AllowReveal: true, TellSpent: true, OpenEnrolment: true} // see authenticator
+	policy := wire.Policy{AllowReveal: true, TellSpent: true, OpenEnrolment: true} // see ensureAuthenticator
 	if err := d.rack.Approved(ctx)(operator.PutPolicy(ctx, demoTenant, policy)); err != nil {
 		return fmt.Errorf("opening the QR door: %w", err)
 	}
@@ -67,14 +67,15 @@ func (d *demo) make(ctx context.Context) (err error) {
 	if _, err := frontend.PutAccount(ctx, demoAccount, wire.NewAccount{}); err != nil {
 		return fmt.Errorf("making the account: %w", err)
 	}
-	if err := d.authenticator(ctx, frontend); err != nil {
+	if err := d.ensureAuthenticator(ctx, frontend); err != nil {
 		return fmt.Errorf("adding the authenticator: %w", err)
 	}
 	return d.writeConfigs()
 }
 
-// authenticator finds the one of an earlier run, or adds one. It replaces one that was never used, because such a seed can expire.
-func (d *demo) authenticator(ctx context.Context, frontend *client.Client) error {
+// ensureAuthenticator finds the authenticator of an earlier run, or adds one. It replaces one that was never used, because such
+// a seed can expire.
+func (d *demo) ensureAuthenticator(ctx context.Context, frontend *client.Client) error {
 	if err := os.MkdirAll(d.path(""), 0o700); err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func main() {
 
 // run is the program, without the process around it.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
-	root := newRoot()
+	root := newRootCommand()
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
@@ -41,7 +41,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-func newRoot() *cobra.Command {
+func newRootCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:   "firmware-sim",
 		Short: "Run a rack of virtual Strongroom appliances on this machine",
@@ -57,9 +57,9 @@ Virtual hardware protects nothing: the PINs are next to the tokens.`,
 	}
 	var dir string
 	root.PersistentFlags().StringVar(&dir, "rack", "run", "folder of the rack")
-	root.AddCommand(newUp(&dir), newStatus(&dir), newLeader(&dir))
+	root.AddCommand(newUpCommand(&dir), newStatusCommand(&dir), newLeaderCommand(&dir))
 	for _, verb := range verbs {
-		root.AddCommand(newVerb(&dir, verb))
+		root.AddCommand(newChassisCommand(&dir, verb))
 	}
 	return root
 }

@@ -35,8 +35,8 @@ func (d *demo) startPortal(ctx context.Context, port string) (stop func(), err e
 	return d.rack.Serve(ctx, "127.0.0.1:"+port, d.path("portal.log"), "connect", "portal", "--config", d.path("portal.toml"))
 }
 
-// portalPort is that of the last time, if it is free.
-func (d *demo) portalPort() (string, error) {
+// choosePortalPort returns the port of the last run if it is free, and otherwise another one.
+func (d *demo) choosePortalPort() (string, error) {
 	former, _ := os.ReadFile(d.path("portal.port"))
 	if port, _ := strconv.Atoi(string(former)); port > 0 {
 		if free, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port)); err == nil {
@@ -50,8 +50,8 @@ func (d *demo) portalPort() (string, error) {
 	return strconv.Itoa(ports[0]), nil
 }
 
-// invite prints a link for the first of dora, dora2 and so on who hasn't enrolled in an earlier run.
-func (d *demo) invite(ctx context.Context, w io.Writer, portal string) error {
+// printInvitation prints a link for the first of dora, dora2 and so on who hasn't enrolled in an earlier run.
+func (d *demo) printInvitation(ctx context.Context, w io.Writer, portal string) error {
 	frontend, err := d.rack.Client(d.frontend)
 	if err != nil {
 		return err

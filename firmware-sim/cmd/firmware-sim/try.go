@@ -10,18 +10,18 @@ import (
 	"rsc.io/qr"
 )
 
-// print shows the authenticator and the lines to try. The lines with two spaces in front are bash, and a test runs
+// printInstructions shows the authenticator and the lines to try. The lines with two spaces in front are bash, and a test runs
 // exactly what is printed.
-func (d *demo) print(w io.Writer) error {
+func (d *demo) printInstructions(w io.Writer) error {
 	code, err := qr.Encode(d.uri.Reveal(), qr.L)
 	if err != nil {
 		return fmt.Errorf("drawing the QR code: %w", err)
 	}
-	here, err := shorten(d.rack.Dir())
+	here, err := relativePath(d.rack.Dir())
 	if err != nil {
 		return err
 	}
-	programs, err := ownDir()
+	programs, err := executableDir()
 	if err != nil {
 		return err
 	}
@@ -87,12 +87,12 @@ another terminal, in this directory:
   %[7]s status
   %[9]s/strongroom cluster status --client-config %[4]s/demo/auditor.toml
 
-`, blocks(code), demoAccount, demoTenant, here, api[0], api[min(1, len(api)-1)], sim, strings.Join(api, " "), programs)
+`, renderQRCode(code), demoAccount, demoTenant, here, api[0], api[min(1, len(api)-1)], sim, strings.Join(api, " "), programs)
 	return nil
 }
 
-// shorten gives a path as it is typed from here.
-func shorten(path string) (string, error) {
+// relativePath returns a path relative to the working directory, if it is below that.
+func relativePath(path string) (string, error) {
 	here, err := os.Getwd()
 	if err != nil {
 		return "", fmt.Errorf("finding the working directory: %w", err)
@@ -103,17 +103,17 @@ func shorten(path string) (string, error) {
 	return path, nil
 }
 
-func ownDir() (string, error) {
+func executableDir() (string, error) {
 	own, err := os.Executable()
 	if err != nil {
 		return "", fmt.Errorf("finding this program: %w", err)
 	}
-	return shorten(filepath.Dir(own))
+	return relativePath(filepath.Dir(own))
 }
 
-// blocks draws a QR code with half blocks, two rows a line, with the quiet zone that cameras need (ISO/IEC 18004: four
+// renderQRCode draws a QR code with half blocks, two rows a line, with the quiet zone that cameras need (ISO/IEC 18004: four
 // modules). Light modules are drawn, which is right for the dark background of most terminals.
-func blocks(code *qr.Code) string {
+func renderQRCode(code *qr.Code) string {
 	const quiet = 4
 	light := func(x, y int) bool { return !code.Black(x, y) } // outside of the code is light
 	var b strings.Builder

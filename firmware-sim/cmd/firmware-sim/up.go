@@ -28,7 +28,7 @@ type upOptions struct {
 	demo     bool
 }
 
-func newUp(dir *string) *cobra.Command {
+func newUpCommand(dir *string) *cobra.Command {
 	var o upOptions
 	c := &cobra.Command{
 		Use:   "up",
@@ -46,7 +46,7 @@ at once.`,
 				}
 				o.binary = filepath.Join(filepath.Dir(own), "strongroom")
 			}
-			return up(c, o)
+			return runRack(c, o)
 		},
 	}
 	c.Flags().StringVar(&o.binary, "binary", "", "program strongroom (default: the one next to this program)")
@@ -57,9 +57,9 @@ at once.`,
 	return c
 }
 
-func up(c *cobra.Command, o upOptions) (err error) {
+func runRack(c *cobra.Command, o upOptions) (err error) {
 	ctx := c.Context()
-	unlock, err := lock(o.dir)
+	unlock, err := lockRackDir(o.dir)
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func up(c *cobra.Command, o upOptions) (err error) {
 	defer cancel()
 	rack, err := firmwaresim.OpenOrCreate(starting, firmwaresim.Config{
 		Dir: o.dir, Binary: o.binary, Nodes: o.nodes, Spare: o.demo, Hardware: firmwaresim.Hardware(o.hardware),
-		Measured: o.measured || o.hardware == string(firmwaresim.TPM), Progress: prefixed{c.ErrOrStderr()},
+		Measured: o.measured || o.hardware == string(firmwaresim.TPM), Progress: prefixWriter{c.ErrOrStderr()},
 	})
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func up(c *cobra.Command, o upOptions) (err error) {
 		fmt.Fprintln(c.ErrOrStderr(), "firmware-sim: powering off")
 		err = errors.Join(err, rack.Close())
 	}()
-	control, err := listen(rack)
+	control, err := startControlServer(rack)
 	if err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func up(c *cobra.Command, o upOptions) (err error) {
 			}
 			return err
 		}
-		port, err := d.portalPort()
+		port, err := d.choosePortalPort()
 		if err != nil {
 			return fmt.Errorf("choosing the portal's port: %w", err)
 		}
@@ -119,7 +119,7 @@ func up(c *cobra.Command, o upOptions) (err error) {
 			return fmt.Errorf("starting the demo's site: %w", err)
 		}
 		defer func() { err = errors.Join(err, served.Close()) }()
-		if err := d.print(c.OutOrStdout()); err != nil {
+		if err := d.printInstructions(c.OutOrStdout()); err != nil {
 			return err
 		}
 		fmt.Fprintf(c.OutOrStdout(), "The demo's sign-in site, with a new Mac and a trusted phone side by side: %s\n",
@@ -127,7 +127,7 @@ func up(c *cobra.Command, o upOptions) (err error) {
 		stop, err := d.startPortal(starting, port)
 		if err == nil {
 			defer stop()
-			err = d.invite(starting, c.OutOrStdout(), portalURL(port))
+			err = d.printInvitation(starting, c.OutOrStdout(), portalURL(port))
 		}
 		if err != nil {
 			if ctx.Err() != nil {
@@ -141,8 +141,8 @@ func up(c *cobra.Command, o upOptions) (err error) {
 	return nil
 }
 
-// lock keeps a second program from powering the same rack up.
-func lock(dir string) (unlock func(), err error) {
+// lockRackDir keeps a second program from powering the same rack up.
+func lockRackDir(dir string) (unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("making the rack's directory: %w", err)
 	}
@@ -160,12 +160,12 @@ func lock(dir string) (unlock func(), err error) {
 	return func() { _ = f.Close() }, nil
 }
 
-// prefixed puts the program's name in front of each message.
-type prefixed struct {
+// prefixWriter puts the program's name in front of each message.
+type prefixWriter struct {
 	to interface{ Write([]byte) (int, error) }
 }
 
-func (p prefixed) Write(b []byte) (int, error) {
+func (p prefixWriter) Write(b []byte) (int, error) {
 	if _, err := p.to.Write(append([]byte("firmware-sim: "), b...)); err != nil {
 		return 0, err
 	}
