@@ -125,7 +125,7 @@ func (r *Rack) hasCluster() bool {
 
 // Init creates the cluster on a chassis that is off, with the rack's operators.
 func (r *Rack) Init(ctx context.Context, c *Chassis) error {
-	r.printProgress("founding the cluster on %s", c.ID())
+	r.printProgress("creating the cluster on %s", c.ID())
 	operators, err := r.generateOperatorKeys()
 	if err != nil {
 		return err
@@ -138,7 +138,7 @@ func (r *Rack) Init(ctx context.Context, c *Chassis) error {
 		"init", "--config", c.ConfigFile(), "--safe", r.Safe.ConfigFile(), "--trust-domain", r.trustDomain,
 	}, operators...)...)
 	if err != nil {
-		return fmt.Errorf("founding the cluster on %s: %w", c.ID(), err)
+		return fmt.Errorf("creating the cluster on %s: %w", c.ID(), err)
 	}
 	return r.copyAuthorityToOperators(filepath.Join(c.DataDir(), "authority.pem"))
 }

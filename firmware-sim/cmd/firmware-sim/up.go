@@ -33,7 +33,7 @@ func newUpCommand(dir *string) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "up",
 		Short: "Run the rack until Ctrl-C",
-		Long: `The first time, it makes the rack, founds a cluster, and has all nodes join. Later, it continues with the same
+		Long: `The first time, it makes the rack, creates a cluster, and has all nodes join. Later, it continues with the same
 cluster. It puts back tokens that were pulled, and replaces a node whose disk was wiped. A second Ctrl-C ends everything
 at once.`,
 		Args: cobra.NoArgs,
