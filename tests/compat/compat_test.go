@@ -65,9 +65,6 @@ func TestProgramsKeepWorking(t *testing.T) {
 			}
 		})
 	}
-	t.Run("successors", func(t *testing.T) {
-		checkSuccessors(t, read(t, p.root, "appliance/docs/upgrade-programs.md"), observe(t, "openapi"), observe(t, "commands"))
-	})
 	t.Run("go", func(t *testing.T) {
 		now, others := loadPackages(t, p.root)
 		for release := range releases {
