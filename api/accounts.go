@@ -11,13 +11,13 @@ import (
 )
 
 var accountOperations = []operation{
-	op("PUT /v1/accounts/{account}", enroller, "put-account", "Create an account, or change its class", `
-Repeat it as often as you like: an account that exists stays as it is.`, (*API).putAccount).creating(),
-	op("GET /v1/accounts/{account}", verifier|enroller|helpdesk|officer, "get-account", "Read an account", `
+	newOperation("PUT /v1/accounts/{account}", enroller, "put-account", "Create an account, or change its class", `
+Repeat it as often as you like: an account that exists stays as it is.`, (*API).putAccount).withStatusCreated(),
+	newOperation("GET /v1/accounts/{account}", verifier|enroller|helpdesk|officer, "get-account", "Read an account", `
 The answer has all credentials and the open sign-ins. The help desk and officers see only the ends of serial numbers, and
 they alone see the last attempts.`,
 		(*API).getAccount),
-	op("DELETE /v1/accounts/{account}", enroller, "delete-account", "Delete an account", `
+	newOperation("DELETE /v1/accounts/{account}", enroller, "delete-account", "Delete an account", `
 The log keeps its entries, and nobody can link them to the person any more.
 
 An account that has a credential, a confirmed phone or two-step verification is deleted at once only if its owner agrees:
@@ -30,7 +30,7 @@ that. An enroller can, by lifting the suspension.
 
 Only the outcome done says that the account is gone. Its Idempotency-Keys go with it, so a repeated request gets not-found.`,
 		(*API).deleteAccount),
-	op("PUT /v1/accounts/{account}/suspension", enroller|helpdesk|operator, "put-suspension",
+	newOperation("PUT /v1/accounts/{account}/suspension", enroller|helpdesk|operator, "put-suspension",
 		"Suspend an account or a credential, or lift that", `
 For a stolen phone, or a person who leaves. It needs no second factor, and counts on every node with the next request. A
 suspended credential proves nothing, and stops no deletion or recovery. A suspended account accepts no proof of any kind.
@@ -42,10 +42,10 @@ Only an enroller can lift a suspension. The suspensions of an account and of its
 From feature level 5 on, the proofs from before a suspension stay ended when it is lifted: see Proof. The suspension of an account also
 cancels its open sign-ins.`,
 		(*API).putSuspension),
-	op("POST /v1/accounts/{account}/vetoes", verifier|enroller, "veto", "Stop a deletion, a recovery or a reset", `
+	newOperation("POST /v1/accounts/{account}/vetoes", verifier|enroller, "veto", "Stop a deletion, a recovery or a reset", `
 For the link in your message about it. It works while the account is locked, and needs no device and no phone.`,
-		(*API).veto),
-	op("PUT /v1/accounts/{account}/protection", enroller, "put-protection", "Turn protection on or off", `
+		(*API).vetoByLinkToken),
+	newOperation("PUT /v1/accounts/{account}/protection", enroller, "put-protection", "Turn protection on or off", `
 To turn on two_factor, first confirm a phone. You can do both in one step: see the confirmation of a credential. The
 answer has a link_token for your message to the person. For 14 days it turns protection off again.
 
@@ -55,13 +55,13 @@ to two_factor, verify a code or the recovery key of two-step verification first.
 With keys_only, the account takes nothing but passkeys. It needs two usable ones. To turn it on or off, a passkey has to sign
 that change: see passkey in a new sign-in.`,
 		(*API).putProtection),
-	op("POST /v1/accounts/{account}/password-changes", enroller, "change-password", "Tell that the password was changed", `
+	newOperation("POST /v1/accounts/{account}/password-changes", enroller, "change-password", "Tell that the password was changed", `
 App passwords and open sign-ins end. With security, browsers and devices are removed too, and authenticators, passkeys and
 backup codes are suspended. That spares the credential in device, the one that finished the sign-in in Step-Up, and the passkeys of
 a keys-only account. Confirmed phones stay. Have the person check the list, and lift the suspension of what is theirs.
 
 To reset a forgotten password, send the grant right before you set the new password.`, (*API).changePassword),
-	op("GET /v1/eligibility", verifier|enroller|helpdesk, "get-eligibility", "Ask whether protection is possible", `
+	newOperation("GET /v1/eligibility", verifier|enroller|helpdesk, "get-eligibility", "Ask whether protection is possible", `
 Ask about a device, an account, or both.`, (*API).getEligibility),
 }
 
@@ -70,18 +70,18 @@ func (a *API) putAccount(ctx context.Context, c *call, r *wire.NewAccount) (*wir
 	if r.Class != nil {
 		class = *r.Class
 	}
-	state, result, err := a.proposeAndRead(ctx, c, account.Command{Create: &account.Create{Class: class}})
+	state, result, err := a.commitAndReadAccount(ctx, c, account.Command{Create: &account.Create{Class: class}})
 	if err != nil {
 		return nil, err
 	}
 	c.existed = result.Outcome != account.Done
 	if c.existed && r.Class != nil && state != nil && state.Enrolment.Class != class {
-		c.also("class")
-		if state, _, err = a.proposeAndRead(ctx, c, account.Command{Classify: &account.Classify{Class: class}}); err != nil {
+		c.extendIdempotencyKey("class")
+		if state, _, err = a.commitAndReadAccount(ctx, c, account.Command{Classify: &account.Classify{Class: class}}); err != nil {
 			return nil, err
 		}
 	}
-	return a.accountOf(c, state)
+	return a.wireAccount(c, state)
 }
 
 func (a *API) getAccount(ctx context.Context, c *call, _ *none) (*wire.Account, error) {
@@ -89,22 +89,21 @@ func (a *API) getAccount(ctx context.Context, c *call, _ *none) (*wire.Account, 
 	if err != nil {
 		return nil, err
 	}
-	w, err := a.accountOf(c, state)
-	if err == nil && c.helps() {
-		w.Attempts = a.lastAttempts(ctx, c)
+	w, err := a.wireAccount(c, state)
+	if err == nil && c.isHelpdeskOrOfficer() {
+		w.Attempts = a.readLastAttempts(ctx, c)
 	}
 	return w, err
 }
 
-// helps says that the caller is the help desk or an officer.
-func (c *call) helps() bool { return c.Role == node.Helpdesk || c.officer != "" }
+func (c *call) isHelpdeskOrOfficer() bool { return c.Role == node.Helpdesk || c.officer != "" }
 
 func (a *API) deleteAccount(ctx context.Context, c *call, _ *none) (*wire.Answer, error) {
-	return a.removed(ctx, c, account.Command{Delete: &account.Delete{SignIn: c.StepUp}})
+	return a.commitRemoval(ctx, c, account.Command{Delete: &account.Delete{SignIn: c.StepUp}})
 }
 
-// veto compares the token with that of each link that would stop something.
-func (a *API) veto(ctx context.Context, c *call, r *wire.Veto) (*wire.Answer, error) {
+// vetoByLinkToken compares the token with that of each link that would stop something.
+func (a *API) vetoByLinkToken(ctx context.Context, c *call, r *wire.Veto) (*wire.Answer, error) {
 	result, err := a.attempt(ctx, c, r.LinkToken.Reveal(), func(state *account.State, cmd *account.Command) error {
 		q := &account.Veto{}
 		if cmd.Veto != nil {
@@ -117,7 +116,7 @@ func (a *API) veto(ctx context.Context, c *call, r *wire.Veto) (*wire.Answer, er
 				return err
 			}
 			q.MACs++
-			q.Matched = equalToken(right, r.LinkToken)
+			q.Matched = isSameToken(right, r.LinkToken)
 			if right.Destroy(); q.Matched {
 				break
 			}
@@ -127,11 +126,11 @@ func (a *API) veto(ctx context.Context, c *call, r *wire.Veto) (*wire.Answer, er
 	if result.Outcome == account.Wrong {
 		return nil, node.ErrLink
 	}
-	return answered(result, err)
+	return answerOrRefusal(result, err)
 }
 
-// accountOf is an account as its reader may see it.
-func (a *API) accountOf(c *call, state *account.State) (*wire.Account, error) {
+// wireAccount converts an account to what its reader may see.
+func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) {
 	if state == nil {
 		return nil, node.ErrNotFound // deleted meanwhile
 	}
@@ -142,8 +141,8 @@ func (a *API) accountOf(c *call, state *account.State) (*wire.Account, error) {
 	now := max(state.Time, a.node.Time())
 	w := &wire.Account{
 		Account: c.Account, Class: state.Enrolment.Class, CreatedAt: node.Moment(state.Created),
-		Protection: protectionOf(policy, state, now), Failures: int(state.Failures),
-		Credentials: credentialsOf(policy, state, now), SignIns: []wire.SignIn{}, Advice: adviceOn(policy, state, now),
+		Protection: wireProtection(policy, state, now), Failures: int(state.Failures),
+		Credentials: wireCredentials(policy, state, now), SignIns: []wire.SignIn{}, Advice: securityAdviceFor(policy, state, now),
 		RemovableAt: node.Moment(state.Removable), SuspendedAt: node.Moment(state.Suspended),
 	}
 	if retryAt, locked := state.LockedAt(now); locked {
@@ -159,19 +158,19 @@ func (a *API) accountOf(c *call, state *account.State) (*wire.Account, error) {
 	for i := range w.Credentials {
 		w.Credentials[i].Generation = a.proofGeneration(state, w.Credentials[i].ID)
 	}
-	withManagement(w, policy, state, now)
-	if c.helps() {
+	addManagementFields(w, policy, state, now)
+	if c.isHelpdeskOrOfficer() {
 		for _, k := range w.Credentials {
 			if k.Device != nil {
-				k.Device.Serial = lastFour(k.Device.Serial)
+				k.Device.Serial = maskSerial(k.Device.Serial)
 			}
 		}
 	}
 	return w, nil
 }
 
-// lastFour is a serial number as the help desk sees it.
-func lastFour(serial string) string {
+// maskSerial leaves the last four characters of a serial number, for the help desk.
+func maskSerial(serial string) string {
 	r := []rune(serial)
 	if len(r) <= 4 {
 		return ""
@@ -183,7 +182,7 @@ func lastFour(serial string) string {
 // it.
 const checkPhoneAfter = account.Time(365 * 24 * time.Hour / time.Millisecond)
 
-func adviceOn(policy account.Policy, state *account.State, now account.Time) []string {
+func securityAdviceFor(policy account.Policy, state *account.State, now account.Time) []string {
 	advice := []string{}
 	if state.Passkeys.Only { // which takes neither a phone nor a device
 		if state.UsablePasskeys(policy) < account.MinKeysOnly {
@@ -213,11 +212,11 @@ func adviceOn(policy account.Policy, state *account.State, now account.Time) []s
 func (a *API) getEligibility(ctx context.Context, c *call, r *wire.EligibilityQuery) (*wire.Eligibility, error) {
 	switch {
 	case r.Platform == "" && r.Account == "":
-		return nil, invalid("platform", "or account is required")
+		return nil, invalidField("platform", "or account is required")
 	case r.Version != "" && r.Platform == "":
-		return nil, invalid("version", "needs platform")
-	case r.Account != "" && !validAccount(r.Account):
-		return nil, invalid("account", accountRule)
+		return nil, invalidField("version", "needs platform")
+	case r.Account != "" && !isValidAccountName(r.Account):
+		return nil, invalidField("account", accountRule)
 	}
 	if err := a.node.Sync(ctx); err != nil {
 		return nil, err
@@ -263,7 +262,7 @@ func (a *API) getEligibility(ctx context.Context, c *call, r *wire.EligibilityQu
 		}
 	}
 	for i, reason := range w.Reasons {
-		w.Reasons[i] = wireName(reason)
+		w.Reasons[i] = hyphensToUnderscores(reason)
 	}
 	w.Eligible = len(w.Reasons) == 0
 	return w, nil

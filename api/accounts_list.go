@@ -18,10 +18,10 @@ func (a *API) listAccounts(ctx context.Context, c *call, r *wire.AccountQuery) (
 	if err := a.node.Sync(ctx); err != nil {
 		return nil, err
 	}
-	w, now := &wire.Accounts{Accounts: []wire.AccountRow{}, Counts: a.counts(c.Tenant), Caller: c.Identity}, a.node.Time()
+	w, now := &wire.Accounts{Accounts: []wire.AccountRow{}, Counts: a.accountCounts(c.Tenant), Caller: c.Identity}, a.node.Time()
 	return node.View(a.node, func(s machine.State) (_ *wire.Accounts, err error) {
 		w.Next, err = s.Accounts(c.Tenant, r.After, func(x machine.Listed) bool {
-			if row := rowOf(x, now); !x.State.Phantom && selects(r, &row) {
+			if row := wireAccountRow(x, now); !x.State.Phantom && matchesAccountQuery(r, &row) {
 				w.Accounts = append(w.Accounts, row)
 			}
 			return len(w.Accounts) < cmp.Or(r.Limit, 100)
@@ -30,7 +30,7 @@ func (a *API) listAccounts(ctx context.Context, c *call, r *wire.AccountQuery) (
 	})
 }
 
-func rowOf(a machine.Listed, now account.Time) wire.AccountRow {
+func wireAccountRow(a machine.Listed, now account.Time) wire.AccountRow {
 	x := a.State.Summary(now)
 	row := wire.AccountRow{
 		Account: a.Name, Class: a.State.Enrolment.Class, CreatedAt: node.Moment(a.State.Created), Factor: x.Factor,
@@ -42,7 +42,7 @@ func rowOf(a machine.Listed, now account.Time) wire.AccountRow {
 	return row
 }
 
-func selects(q *wire.AccountQuery, row *wire.AccountRow) bool {
+func matchesAccountQuery(q *wire.AccountQuery, row *wire.AccountRow) bool {
 	if !q.UnusedSince.IsZero() && !row.UsedAt.Before(q.UnusedSince) {
 		return false
 	}
@@ -61,7 +61,7 @@ func selects(q *wire.AccountQuery, row *wire.AccountRow) bool {
 	return true
 }
 
-func (a *API) counts(tenant string) *wire.AccountCounts {
+func (a *API) accountCounts(tenant string) *wire.AccountCounts {
 	c, found := a.node.Counts(tenant)
 	if !found {
 		return nil
@@ -77,8 +77,8 @@ const (
 	searchedEntries = 100
 )
 
-// lastAttempts reads an account's last attempts from the log, the newest first. The account is worth showing without them.
-func (a *API) lastAttempts(ctx context.Context, c *call) (attempts []wire.Attempt) {
+// readLastAttempts reads an account's last attempts from the log, the newest first. The account is worth showing without them.
+func (a *API) readLastAttempts(ctx context.Context, c *call) (attempts []wire.Attempt) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	page, err := a.node.SearchLog(ctx, node.LogQuery{Query: index.Query{Tenant: c.Tenant}, Name: c.Account, Limit: searchedEntries})

@@ -16,28 +16,28 @@ import (
 )
 
 var managedOperations = []operation{
-	op("GET /v1/accounts", enroller|helpdesk|officer, "list-accounts", "List the accounts of a tenant", `
+	newOperation("GET /v1/accounts", enroller|helpdesk|officer, "list-accounts", "List the accounts of a tenant", `
 A page looks at 2,000 accounts at most, so with a filter it can be empty and still have a next.`, (*API).listAccounts),
-	op("POST /v1/accounts/{account}/invitations", enroller, "invite", "Invite the owner of an account to add a first credential", `
+	newOperation("POST /v1/accounts/{account}/invitations", enroller, "invite", "Invite the owner of an account to add a first credential", `
 Only for an account that has never had a factor. Send the token to the person in a link, and name it when you add their device,
 authenticator or passkey. It works until that credential is a factor, and signs nobody in. A new invitation ends the one before. The answer to a
-repeated request lacks the token: invite again.`, (*API).invite).creating(),
-	op("POST /v1/resets", officer, "reset-accounts", "Propose to reset or unlock managed accounts", `
+repeated request lacks the token: invite again.`, (*API).createInvitation).withStatusCreated(),
+	newOperation("POST /v1/resets", officer, "reset-accounts", "Propose to reset or unlock managed accounts", `
 Officers decide the proposal. A reset ends the credentials, all trusted browsers, earlier proofs, open sign-ins, a recovery and the lock,
 and makes an invitation for 7 days. The webhook and all devices and phones, also those that the reset ends, are told,
-with the token of a veto.`, (*API).resetAccounts).creating(),
+with the token of a veto.`, (*API).resetAccounts).withStatusCreated(),
 }
 
-// scope fills in the tenant of an operator or officer, and the name under which the account is stored.
-func (a *API) scope(ctx context.Context, o *operation, c *call) (err error) {
-	if named := c.r.Header["Tenant"]; o.namesTenant() {
+// resolveTenantAndAccount fills in the tenant of an operator or officer, and the name under which the account is stored.
+func (a *API) resolveTenantAndAccount(ctx context.Context, o *operation, c *call) (err error) {
+	if named := c.r.Header["Tenant"]; o.takesTenantHeader() {
 		switch {
 		case len(named) > 1 || len(named) == 1 && (!node.ValidName(named[0]) || c.Tenant != "" && c.Tenant != named[0]):
-			return invalid("Tenant", "must be the name of one tenant, and your own if you belong to one")
-		case c.Tenant == "": // admit has seen that there is one
+			return invalidField("Tenant", "must be the name of one tenant, and your own if you belong to one")
+		case c.Tenant == "": // authorize has seen that there is one
 			c.Tenant = named[0]
 			if o.allowed&operator == 0 || c.Role != node.Operator {
-				c.officer, err = a.officerName(ctx, c)
+				c.officer, err = a.lookUpOfficerName(ctx, c)
 			}
 			if errors.Is(err, node.ErrNoOfficer) || errors.Is(err, node.ErrNotManaged) {
 				a.node.NoteRefusal(c.Caller, o.pattern)
@@ -50,48 +50,48 @@ func (a *API) scope(ctx context.Context, o *operation, c *call) (err error) {
 	return err
 }
 
-func (a *API) officerName(ctx context.Context, c *call) (string, error) {
+func (a *API) lookUpOfficerName(ctx context.Context, c *call) (string, error) {
 	if err := a.node.Sync(ctx); err != nil {
 		return "", err
 	}
 	return node.View(a.node, func(s machine.State) (string, error) { return node.OfficerName(s, c.Caller, c.Tenant) })
 }
 
-func (a *API) invite(ctx context.Context, c *call, r *wire.NewInvitation) (*wire.Answer, error) {
-	if err := a.node.NeedLevel(ctx, 4); err != nil {
+func (a *API) createInvitation(ctx context.Context, c *call, r *wire.NewInvitation) (*wire.Answer, error) {
+	if err := a.node.NeedLevel(ctx, levelInvitations); err != nil {
 		return nil, err
 	}
 	now := a.node.Time()
 	expires := now + account.InvitationLife
 	if !r.ExpiresAt.IsZero() {
 		if expires = account.Time(r.ExpiresAt.UnixMilli()); expires <= now || expires > now+account.MaxInvitationLife {
-			return nil, invalid("expires_at", "must be in the next 30 days")
+			return nil, invalidField("expires_at", "must be in the next 30 days")
 		}
 	}
 	token := strings.ToLower(rand.Text())
-	_, result, err := a.proposeAndRead(ctx, c, account.Command{Invite: &account.Invite{Hash: sha256.Sum256([]byte(token)), Expires: expires}})
+	_, result, err := a.commitAndReadAccount(ctx, c, account.Command{Invite: &account.Invite{Hash: sha256.Sum256([]byte(token)), Expires: expires}})
 	if err != nil {
 		return nil, err
 	}
-	answer := done(result)
+	answer := doneAnswer(result)
 	if !result.Replayed {
 		answer.Issued = &wire.Issued{Invitation: wire.NewSecret(token), ExpiresAt: node.Moment(expires)}
 	}
 	return answer, nil
 }
 
-// redeeming notes the invitation of a new credential on the call.
-func (a *API) redeeming(ctx context.Context, c *call, r *wire.NewCredential) error {
+// attachInvitation validates the invitation of a new credential, and stores it in the call.
+func (a *API) attachInvitation(ctx context.Context, c *call, r *wire.NewCredential) error {
 	if r.Invitation.IsZero() {
 		return nil
 	}
 	if r.Device == nil && r.Authenticator == nil && r.Passkey == nil {
-		return invalid("invitation", "goes with a device, an authenticator or a passkey")
+		return invalidField("invitation", "goes with a device, an authenticator or a passkey")
 	}
 	if c.invitation = strings.TrimSpace(r.Invitation.Reveal()); c.invitation == "" {
 		return node.ErrInvitation
 	}
-	return a.node.NeedLevel(ctx, 4)
+	return a.node.NeedLevel(ctx, levelInvitations)
 }
 
 func (a *API) resetAccounts(ctx context.Context, c *call, r *wire.Resets) (*wire.Proposal, error) {
@@ -101,32 +101,32 @@ func (a *API) resetAccounts(ctx context.Context, c *call, r *wire.Resets) (*wire
 	}
 	q := &machine.ResetAccounts{Tenant: c.Tenant, Unlock: r.Unlock}
 	for i, x := range r.Accounts {
-		reset, err := a.accountReset(ctx, c, policy, r, i)
+		reset, err := a.prepareAccountReset(ctx, c, policy, r, i)
 		if err != nil {
 			return nil, err
 		}
 		if slices.ContainsFunc(q.Accounts, func(o machine.AccountReset) bool { return o.Name == reset.Name }) {
-			return nil, invalid(fmt.Sprintf("accounts[%d]", i), "is there twice")
+			return nil, invalidField(fmt.Sprintf("accounts[%d]", i), "is there twice")
 		}
 		copy(reset.Invitation[:], x.InvitationSHA256)
 		q.Accounts = append(q.Accounts, reset)
 	}
 	if len(strings.Join(q.Lines(), "\n")) > 15<<10 {
-		return nil, invalid("accounts", "make a text of more than 15 KiB: send fewer")
+		return nil, invalidField("accounts", "make a text of more than 15 KiB: send fewer")
 	}
 	return a.openProposal(ctx, c, c.officer, machine.Command{ResetAccounts: q})
 }
 
-// accountReset checks one account of an act, so that nobody signs in vain.
-func (a *API) accountReset(ctx context.Context, c *call, p account.Policy, r *wire.Resets, i int) (reset machine.AccountReset, err error) {
+// prepareAccountReset validates account i of a reset, so that officers don't sign a proposal that must fail.
+func (a *API) prepareAccountReset(ctx context.Context, c *call, p account.Policy, r *wire.Resets, i int) (reset machine.AccountReset, err error) {
 	x, field := r.Accounts[i], fmt.Sprintf("accounts[%d]", i)
 	switch {
-	case !validAccount(x.Account):
-		return reset, invalid(field, accountRule)
+	case !isValidAccountName(x.Account):
+		return reset, invalidField(field, accountRule)
 	case r.Unlock && len(x.Credentials)+len(x.InvitationSHA256) > 0:
-		return reset, invalid(field, "must have only the account with unlock")
+		return reset, invalidField(field, "must have only the account with unlock")
 	case !r.Unlock && len(x.InvitationSHA256) != sha256.Size:
-		return reset, invalid(field, "must have an invitation_sha256 of 32 bytes")
+		return reset, invalidField(field, "must have an invitation_sha256 of 32 bytes")
 	}
 	if reset.Name, err = a.node.AccountName(ctx, c.Tenant, x.Account); err != nil {
 		return reset, err
@@ -137,26 +137,26 @@ func (a *API) accountReset(ctx context.Context, c *call, p account.Policy, r *wi
 	case err != nil:
 		return reset, err
 	case state == nil || state.Phantom:
-		return reset, invalid(field, "is no account of this tenant")
+		return reset, invalidField(field, "is no account of this tenant")
 	case state.Management.Erase != 0:
-		return reset, invalid(field, "was deleted: an enroller has to resume it first")
+		return reset, invalidField(field, "was deleted: an enroller has to resume it first")
 	case state.Management.From > now:
-		return reset, invalid(field, "is older than the policy, and becomes managed at "+node.Moment(state.Management.From).Format("2006-01-02 15:04 MST"))
+		return reset, invalidField(field, "is older than the policy, and becomes managed at "+node.Moment(state.Management.From).Format("2006-01-02 15:04 MST"))
 	case !state.ManagedAt(p, now):
-		return reset, invalid(field, "is older than the policy, and its owner wasn't told yet: see whether notices wait")
+		return reset, invalidField(field, "is older than the policy, and its owner wasn't told yet: see whether notices wait")
 	}
-	has := credentialsOf(p, state, now)
+	has := wireCredentials(p, state, now)
 	for _, id := range x.Credentials {
 		if !slices.ContainsFunc(has, func(k wire.Credential) bool { return k.ID == id && k.Kind != wire.KindRecoveryKey }) {
-			return reset, invalid(field, "names a credential that the account doesn't have, or a recovery key: name its phone")
+			return reset, invalidField(field, "names a credential that the account doesn't have, or a recovery key: name its phone")
 		}
 	}
 	reset.Credentials = x.Credentials
 	return reset, nil
 }
 
-// withManagement adds to an account what its employer sees.
-func withManagement(w *wire.Account, p account.Policy, state *account.State, now account.Time) {
+// addManagementFields adds to an account what its employer sees.
+func addManagementFields(w *wire.Account, p account.Policy, state *account.State, now account.Time) {
 	if p.Managed {
 		w.Managed, w.ManagedFrom = state.ManagedAt(p, now), node.Moment(state.Management.From)
 	}

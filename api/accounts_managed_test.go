@@ -214,7 +214,7 @@ func TestTheOwnerStopsAResetDuringItsWait(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	expect(t, wire.Done)(f.Veto(t.Context(), f.name, wire.Veto{LinkToken: revealed(link)}))
+	expect(t, wire.Done)(f.Veto(t.Context(), f.name, wire.Veto{LinkToken: moveToWireSecret(link)}))
 	wait(time.Hour)
 	problem(t, errorOf(f.scan(t, token)), "invitation")
 
@@ -373,7 +373,7 @@ func TestFoldedNamesAreOneAccount(t *testing.T) {
 	}
 	for _, twin := range []string{"Bob", "ann", "ANN"} { // as a node that doesn't fold them
 		c := &call{Caller: node.Caller{Tenant: o.tenant}, Account: twin}
-		if got, err := r.api.propose(t.Context(), c, account.Command{Create: &account.Create{}}); err != nil || got.Outcome != account.Conflict {
+		if got, err := r.api.commitCommand(t.Context(), c, account.Command{Create: &account.Create{}}); err != nil || got.Outcome != account.Conflict {
 			t.Errorf("creating %s beside its account: %v, %v", twin, got.Outcome, err)
 		}
 	}

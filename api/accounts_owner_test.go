@@ -112,7 +112,7 @@ func (r *rig) digits(t testing.TB, code hsm.SentCode) wire.Secret {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return revealed(digits)
+	return moveToWireSecret(digits)
 }
 
 // policy replaces the policy of the owner's tenant.

@@ -12,35 +12,35 @@ import (
 // changePassword ends what stood for the old password. A grant is redeemed first; the device that asked for it is then
 // the one that the person uses.
 func (a *API) changePassword(ctx context.Context, c *call, r *wire.PasswordChange) (*wire.Answer, error) {
-	if r.Device != "" && !validID(r.Device) {
-		return nil, invalid("device", idRule)
+	if r.Device != "" && !isValidID(r.Device) {
+		return nil, invalidField("device", idRule)
 	}
 	q := &account.ChangePassword{Security: r.Security, Device: r.Device, SignIn: c.StepUp}
 	if !r.Grant.IsZero() {
-		result, err := a.redeem(ctx, c, r.Grant, account.RedeemGrant{Purpose: account.GrantReset}, nil)
+		result, err := a.redeemGrant(ctx, c, r.Grant, account.RedeemGrant{Purpose: account.GrantReset}, nil)
 		if err != nil || !r.Security {
-			return done(result), err
+			return doneAnswer(result), err
 		}
-		c.also("security")
+		c.extendIdempotencyKey("security")
 		if q.Device == "" && !strings.Contains(result.Credential, "/") { // not the channel of a phone
 			q.Device = result.Credential
 		}
 	}
-	_, result, err := a.proposeAndRead(ctx, c, account.Command{ChangePassword: q})
-	return done(result), err
+	_, result, err := a.commitAndReadAccount(ctx, c, account.Command{ChangePassword: q})
+	return doneAnswer(result), err
 }
 
-// grantReset gives a grant for a new password. Either the device of the sign-in has signed for it, or a code has just
+// grantPasswordReset gives a grant for a new password. Either the device of the sign-in has signed for it, or a code has just
 // finished the sign-in.
-func (a *API) grantReset(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
+func (a *API) grantPasswordReset(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
 	if err := a.node.Usable(); err != nil {
 		return nil, err
 	}
 	q := &account.ResetPassword{SignIn: r.SignIn}
 	if s := r.Signed; s == nil {
-		c.also("grant")
+		c.extendIdempotencyKey("grant")
 	} else {
-		if err := checkSigned(s); err != nil {
+		if err := validateSignedFields(s); err != nil {
 			return nil, err
 		}
 		q.Device, q.Present, q.Time, q.Signature = s.By, s.LocalPresence == "present", account.Time(s.TimeMS), s.Signature
@@ -49,32 +49,33 @@ func (a *API) grantReset(ctx context.Context, c *call, r *wire.Verification) (*w
 	if q.Random, err = a.node.Draw(account.GrantSize); err != nil {
 		return nil, err
 	}
-	answer, result, err := a.proposeAndAnswer(ctx, c, account.Command{ResetPassword: q})
+	answer, result, err := a.commitAndAnswer(ctx, c, account.Command{ResetPassword: q})
 	if err != nil || answer.Outcome != wire.Done {
 		return answer, err
 	}
-	answer.Issued, err = a.issuedGrant(ctx, c, account.GrantReset, result.Credential)
+	answer.Issued, err = a.issueGrantToken(ctx, c, account.GrantReset, result.Credential)
 	return answer, err
 }
 
-// checkSigned checks the signature of a device over something with a time.
-func checkSigned(s *wire.Signed) error {
+// validateSignedFields checks that a device's signature comes with its id and a time. It doesn't verify the signature.
+func validateSignedFields(s *wire.Signed) error {
 	switch {
-	case !validID(s.By):
-		return invalid("signed.by", idRule)
+	case !isValidID(s.By):
+		return invalidField("signed.by", idRule)
 	case s.TimeMS == 0:
-		return invalid("signed.time_ms", "is required")
+		return invalidField("signed.time_ms", "is required")
 	case len(s.Signature) == 0:
-		return invalid("signed.signature", "is required")
+		return invalidField("signed.signature", "is required")
 	}
 	return nil
 }
 
-// issuedGrant is the grant that a command gave. A repeated request gets it again, until it is used or replaced.
-func (a *API) issuedGrant(
+// issueGrantToken returns the token of the grant that a command gave. A repeated request gets it again, until it is used or
+// replaced.
+func (a *API) issueGrantToken(
 	ctx context.Context, c *call, purpose account.GrantPurpose, handle string,
 ) (*wire.Issued, error) {
-	state, err := a.account(ctx, c)
+	state, err := a.readAccount(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -86,11 +87,11 @@ func (a *API) issuedGrant(
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Issued{Grant: revealed(token), ExpiresAt: node.Moment(g.Expires)}, nil
+	return &wire.Issued{Grant: moveToWireSecret(token), ExpiresAt: node.Moment(g.Expires)}, nil
 }
 
-// redeem uses a grant up. right, if there is one, is called when the token is right, and completes the command.
-func (a *API) redeem(
+// redeemGrant uses a grant up. The function right, if there is one, is called when the token is right, and completes the command.
+func (a *API) redeemGrant(
 	ctx context.Context, c *call, typed wire.Secret, q account.RedeemGrant, right func(*account.RedeemGrant) error,
 ) (account.Result, error) {
 	macs := uint32(0)
@@ -108,7 +109,7 @@ func (a *API) redeem(
 		}
 		defer token.Destroy()
 		macs++
-		try.MACs, try.Random, try.Matched = macs, g.Random, equalToken(token, typed)
+		try.MACs, try.Random, try.Matched = macs, g.Random, isSameToken(token, typed)
 		if try.Matched && right != nil && g.By == q.Recovery {
 			return right(&try)
 		}

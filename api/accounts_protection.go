@@ -12,8 +12,7 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// protectionOf is the protection of an account.
-func protectionOf(p account.Policy, state *account.State, now account.Time) wire.Protection {
+func wireProtection(p account.Policy, state *account.State, now account.Time) wire.Protection {
 	e := &state.Enrolment
 	w := wire.Protection{
 		Mode: e.Mode.String(), Assurance: state.Assurance().String(), StartedAt: node.Moment(e.Since), Born: e.Born,
@@ -30,7 +29,7 @@ func protectionOf(p account.Policy, state *account.State, now account.Time) wire
 }
 
 func (a *API) putProtection(ctx context.Context, c *call, r *wire.ProtectionChange) (*wire.Answer, error) {
-	if err := checkProtection(r); err != nil {
+	if err := validateProtectionChange(r); err != nil {
 		return nil, err
 	}
 	switch {
@@ -43,7 +42,7 @@ func (a *API) putProtection(ctx context.Context, c *call, r *wire.ProtectionChan
 	case r.Mode == wire.ProtectionOff:
 		return a.undoProtection(ctx, c, r.LinkToken)
 	}
-	p, err := a.protecting(c, "", r)
+	p, err := a.parseProtectRequest(c, "", r)
 	if err != nil {
 		return nil, err
 	}
@@ -61,103 +60,103 @@ func (a *API) putProtection(ctx context.Context, c *call, r *wire.ProtectionChan
 			q.Move = state.Repeats(cmd) // this request may have moved the account
 			return nil
 		}
-		return a.preparing(ctx, c, state, cmd, &q, p)
+		return a.completeProtectCommand(ctx, c, state, cmd, &q, p)
 	})
-	answer, err := answered(result, err)
+	answer, err := answerOrRefusal(result, err)
 	if err != nil {
 		return nil, err
 	}
-	return a.protected(ctx, c, answer, p, result)
+	return a.completeProtectAnswer(ctx, c, answer, p, result)
 }
 
-// checkProtection wants only fields that go with the mode.
-func checkProtection(r *wire.ProtectionChange) error {
+// validateProtectionChange accepts only fields that go with the mode.
+func validateProtectionChange(r *wire.ProtectionChange) error {
 	if r.Mode == "" && r.KeysOnly == nil {
-		return invalid("mode", "is required, except with keys_only")
+		return invalidField("mode", "is required, except with keys_only")
 	}
 	if r.Mode == wire.ProtectionTwoStep && len(r.Phones) == 0 {
-		return invalid("phones", "is required with two_step")
+		return invalidField("phones", "is required with two_step")
 	}
-	return choose([]choice{
+	return validateChoice([]fieldChoice{
 		{"two_factor", r.Mode == wire.ProtectionTwoFactor, "device earlier_settings checked"},
 		{"two_step", r.Mode == wire.ProtectionTwoStep, "device phones imported"},
 		{"off", r.Mode == wire.ProtectionOff, "link_token"},
 		{"keys_only", r.KeysOnly != nil, ""},
-	}, extra{"device", r.Device != nil}, extra{"earlier_settings", !r.EarlierSettings.IsZero()},
-		extra{"checked", r.Checked}, extra{"link_token", !r.LinkToken.IsZero()}, extra{"phones", len(r.Phones) > 0},
-		extra{"imported", r.Imported})
+	}, extraField{"device", r.Device != nil}, extraField{"earlier_settings", !r.EarlierSettings.IsZero()},
+		extraField{"checked", r.Checked}, extraField{"link_token", !r.LinkToken.IsZero()}, extraField{"phones", len(r.Phones) > 0},
+		extraField{"imported", r.Imported})
 }
 
 // confirmAndProtect confirms a phone and turns protection on in the same step, or does neither. An error says what is
 // in the way of protection, before the code is compared.
 func (a *API) confirmAndProtect(ctx context.Context, c *call, r *wire.Confirmation) (*wire.Answer, error) {
 	if r.Protection.Mode != wire.ProtectionTwoFactor {
-		return nil, invalid("protection.mode", "must be two_factor")
+		return nil, invalidField("protection.mode", "must be two_factor")
 	}
-	if err := checkProtection(r.Protection); err != nil {
+	if err := validateProtectionChange(r.Protection); err != nil {
 		return nil, err
 	}
-	p, err := a.protecting(c, "protection.", r.Protection)
+	p, err := a.parseProtectRequest(c, "protection.", r.Protection)
 	if err != nil {
 		return nil, err
 	}
 	defer p.settings.Destroy()
-	result, err := a.attemptPhone(ctx, c, r.Code, func(state *account.State, cmd *account.Command) error {
+	result, err := a.attemptPhoneConfirmation(ctx, c, r.Code, func(state *account.State, cmd *account.Command) error {
 		q := p.Protect
 		cmd.VerifyPhone.Protect = &q
 		q.Move = state != nil && state.Enrolment.Mode == account.TwoStep
 		if !cmd.VerifyPhone.Matched || state.Answered(cmd.Request, cmd.Time) {
 			return nil
 		}
-		return a.preparing(ctx, c, state.VerifiedWith(c.ID, cmd.Time), cmd, &q, p)
+		return a.completeProtectCommand(ctx, c, state.VerifiedWith(c.ID, cmd.Time), cmd, &q, p)
 	})
-	answer, err := a.confirmAnswer(c, result, err)
+	answer, err := a.confirmationAnswer(c, result, err)
 	if err != nil || answer.Outcome != wire.Done {
 		return answer, err
 	}
-	return a.protected(ctx, c, answer, p, result)
+	return a.completeProtectAnswer(ctx, c, answer, p, result)
 }
 
-// protecting is a request to turn protection on, with its fields checked.
-type protecting struct {
+// protectRequest is a request to turn protection on, with its fields checked.
+type protectRequest struct {
 	account.Protect              // as far as it doesn't depend on the account
 	device          *wire.Device // that becomes trusted; nil: one of the account's
 	settings        *hsm.Secret  // that the front-end may want back; empty: none
 }
 
-// protecting checks a request. prefix is where it is in the body.
-func (a *API) protecting(c *call, prefix string, r *wire.ProtectionChange) (*protecting, error) {
+// parseProtectRequest validates a request to turn protection on. prefix is its place in the body.
+func (a *API) parseProtectRequest(c *call, prefix string, r *wire.ProtectionChange) (*protectRequest, error) {
 	d := r.Device
 	if d == nil || (d.ID == "") == (len(d.PublicKey) == 0) {
-		return nil, invalid(prefix+"device", "must have either the id of a trusted device or the public_key of a new one")
+		return nil, invalidField(prefix+"device", "must have either the id of a trusted device or the public_key of a new one")
 	}
 	link, err := a.node.Draw(account.LinkSize)
 	if err != nil {
 		return nil, err
 	}
-	p := &protecting{Protect: account.Protect{
+	p := &protectRequest{Protect: account.Protect{
 		Own: d.ID, Register: d.ID == "", Link: link, SignIn: c.StepUp, Checked: r.Checked, Guarded: true,
 	}}
 	if p.Register {
-		if err := checkDevice(prefix+"device", d); err != nil {
+		if err := validateNewDevice(prefix+"device", d); err != nil {
 			return nil, err
 		}
-		p.device, p.Key, p.Platform, p.SystemVersion = d, keyDigest(d), d.Platform, d.SystemVersion
-	} else if !validID(d.ID) {
-		return nil, invalid(prefix+"device.id", idRule)
+		p.device, p.Key, p.Platform, p.SystemVersion = d, deviceKeyDigest(d), d.Platform, d.SystemVersion
+	} else if !isValidID(d.ID) {
+		return nil, invalidField(prefix+"device.id", idRule)
 	}
 	settings, err := base64.StdEncoding.Strict().DecodeString(r.EarlierSettings.Reveal())
 	if err != nil || len(settings) > account.MaxSettings {
-		return nil, invalid(prefix+"earlier_settings", "must be at most 16 KiB in base64")
+		return nil, invalidField(prefix+"earlier_settings", "must be at most 16 KiB in base64")
 	}
 	p.settings = hsm.NewSecret(settings)
 	return p, nil
 }
 
-// preparing adds to a command what turning protection on needs: the sealed settings, and the new device if nothing is
+// completeProtectCommand adds to a command what turning protection on needs: the sealed settings, and the new device if nothing is
 // in the way of it.
-func (a *API) preparing(
-	ctx context.Context, c *call, state *account.State, cmd *account.Command, q *account.Protect, p *protecting,
+func (a *API) completeProtectCommand(
+	ctx context.Context, c *call, state *account.State, cmd *account.Command, q *account.Protect, p *protectRequest,
 ) (err error) {
 	if len(p.settings.Reveal()) > 0 {
 		q.PriorDay = account.DayOf(cmd.Time)
@@ -172,24 +171,24 @@ func (a *API) preparing(
 	if err != nil || state.Protectable(policy, q, cmd) != account.Done {
 		return err
 	}
-	q.Device, err = a.newDevice(ctx, c, "", p.device)
+	q.Device, err = a.newDeviceCredential(ctx, c, "", p.device)
 	return err
 }
 
-// protected completes the answer to a request that turned protection on, or found it on.
-func (a *API) protected(
-	ctx context.Context, c *call, answer *wire.Answer, p *protecting, result account.Result,
+// completeProtectAnswer completes the answer to a request that turned protection on, or found it on.
+func (a *API) completeProtectAnswer(
+	ctx context.Context, c *call, answer *wire.Answer, p *protectRequest, result account.Result,
 ) (*wire.Answer, error) {
 	if result.Outcome == account.Exists && p.device != nil {
 		return nil, node.ErrProtected // the new device did not become trusted
 	}
-	state, policy, err := a.withProtection(ctx, c, answer)
+	state, policy, err := a.addProtectionToAnswer(ctx, c, answer)
 	if err != nil || result.Outcome == account.Exists {
 		return answer, err
 	}
 	answer.Issued = &wire.Issued{}
 	if p.device != nil {
-		if answer.Issued, err = a.issuedDevice(ctx, c, result.Credential); err != nil {
+		if answer.Issued, err = a.issueDeviceBinding(ctx, c, result.Credential); err != nil {
 			return nil, err
 		}
 	}
@@ -201,23 +200,23 @@ func (a *API) protected(
 	if err != nil {
 		return nil, err
 	}
-	answer.Issued.LinkToken, answer.Issued.ExpiresAt = revealed(token), node.Moment(until)
+	answer.Issued.LinkToken, answer.Issued.ExpiresAt = moveToWireSecret(token), node.Moment(until)
 	return answer, nil
 }
 
-// revealed moves a secret into an answer.
-func revealed(s *hsm.Secret) wire.Secret {
+// moveToWireSecret copies a secret for an answer, and destroys the original.
+func moveToWireSecret(s *hsm.Secret) wire.Secret {
 	defer s.Destroy()
 	return wire.NewSecret(string(s.Reveal()))
 }
 
-// withProtection adds to an answer how the account is protected from then on.
-func (a *API) withProtection(
+// addProtectionToAnswer adds how the account is protected after the call's commands.
+func (a *API) addProtectionToAnswer(
 	ctx context.Context, c *call, answer *wire.Answer,
 ) (*account.State, account.Policy, error) {
-	state, policy, err := a.known(ctx, c)
+	state, policy, err := a.readAccountAndPolicy(ctx, c)
 	if err == nil {
-		protection := protectionOf(policy, state, a.node.Time())
+		protection := wireProtection(policy, state, a.node.Time())
 		answer.Protection = &protection
 	}
 	return state, policy, err
@@ -249,7 +248,7 @@ func (a *API) undoProtection(ctx context.Context, c *call, typed wire.Secret) (*
 		}
 		defer right.Destroy()
 		q.MACs++
-		q.Link, q.Matched = state.Enrolment.Link, equalToken(right, typed)
+		q.Link, q.Matched = state.Enrolment.Link, isSameToken(right, typed)
 		policy, err := a.node.Policy(c.Tenant)
 		if err == nil && q.Matched && state.WayBackUntil(policy, cmd.Time) != 0 {
 			// Before protection is off: a node that can't open them leaves it to one that can.
@@ -260,7 +259,7 @@ func (a *API) undoProtection(ctx context.Context, c *call, typed wire.Secret) (*
 	if result.Outcome == account.Wrong {
 		return nil, node.ErrLink
 	}
-	answer, err := answered(result, err)
+	answer, err := answerOrRefusal(result, err)
 	if err != nil {
 		return nil, err
 	}
@@ -270,11 +269,11 @@ func (a *API) undoProtection(ctx context.Context, c *call, typed wire.Secret) (*
 		}
 	}
 	answer.Lost = lostCapabilities
-	_, _, err = a.withProtection(ctx, c, answer)
+	_, _, err = a.addProtectionToAnswer(ctx, c, answer)
 	return answer, err
 }
 
-// equalToken compares a token with what was sent, in constant time.
-func equalToken(right *hsm.Secret, typed wire.Secret) bool {
+// isSameToken compares a token with what was sent, in constant time.
+func isSameToken(right *hsm.Secret, typed wire.Secret) bool {
 	return subtle.ConstantTimeCompare(right.Reveal(), []byte(typed.Reveal())) == 1
 }

@@ -12,21 +12,21 @@ import (
 )
 
 var recoveryOperations = []operation{
-	op("POST /v1/accounts/{account}/recoveries", enroller, "start-recovery", "Start a recovery", `
+	newOperation("POST /v1/accounts/{account}/recoveries", enroller, "start-recovery", "Start a recovery", `
 Every device and phone of the account is told. The recovery then waits for days. The outcome is done, running (one is
-under way, and was not changed) or too_soon.`, (*API).startRecovery).creating(),
-	op("GET /v1/accounts/{account}/recoveries/{id}", verifier|enroller|helpdesk, "get-recovery", "Read a recovery", `
+under way, and was not changed) or too_soon.`, (*API).startRecovery).withStatusCreated(),
+	newOperation("GET /v1/accounts/{account}/recoveries/{id}", verifier|enroller|helpdesk, "get-recovery", "Read a recovery", `
 The id latest is the newest one.`, (*API).getRecovery),
-	op("DELETE /v1/accounts/{account}/recoveries/{id}", enroller, "withdraw-recovery", "Withdraw a recovery", `
+	newOperation("DELETE /v1/accounts/{account}/recoveries/{id}", enroller, "withdraw-recovery", "Withdraw a recovery", `
 For the person who started it.`, (*API).withdrawRecovery),
-	op("POST /v1/accounts/{account}/recoveries/{id}/decisions", verifier|enroller, "decide-recovery",
+	newOperation("POST /v1/accounts/{account}/recoveries/{id}/decisions", verifier|enroller, "decide-recovery",
 		"Give evidence for a recovery, or cancel it", `
 Confirm is evidence: it shortens the wait, but never below the floor. Cancel is the veto of the owner: by a device, or
 by a code that was sent to a phone. Any accepted verification cancels the recovery too.`, (*API).decideRecovery),
-	op("POST /v1/accounts/{account}/recoveries/{id}/claims", enroller, "claim-recovery", "Ask for the grant of a recovery", `
+	newOperation("POST /v1/accounts/{account}/recoveries/{id}/claims", enroller, "claim-recovery", "Ask for the grant of a recovery", `
 Every device and phone is told. The outcome is done, with a grant, or too_soon, evidence_needed or ended. Only the newest
 grant counts.`, (*API).claimRecovery),
-	op("POST /v1/accounts/{account}/recoveries/{id}/completions", enroller, "complete-recovery", "Complete a recovery", `
+	newOperation("POST /v1/accounts/{account}/recoveries/{id}/completions", enroller, "complete-recovery", "Complete a recovery", `
 Only the new device and the phones stay.`, (*API).completeRecovery),
 }
 
@@ -39,7 +39,7 @@ func (a *API) startRecovery(ctx context.Context, c *call, _ *none) (*wire.Answer
 	if err != nil {
 		return nil, err
 	}
-	answer, result, err := a.proposeAndAnswer(ctx, c, account.Command{StartRecovery: &account.StartRecovery{ID: id, Nonce: nonce}})
+	answer, result, err := a.commitAndAnswer(ctx, c, account.Command{StartRecovery: &account.StartRecovery{ID: id, Nonce: nonce}})
 	c.existed = result.Outcome != account.Done
 	if err != nil || answer.Outcome != wire.Done {
 		return answer, err
@@ -47,7 +47,7 @@ func (a *API) startRecovery(ctx context.Context, c *call, _ *none) (*wire.Answer
 	if c.existed {
 		answer.Outcome = wire.Running
 	}
-	answer.Recovery, err = a.recovery(ctx, c, result.Credential)
+	answer.Recovery, err = a.readRecovery(ctx, c, result.Credential)
 	return answer, err
 }
 
@@ -59,11 +59,11 @@ func (a *API) getRecovery(ctx context.Context, c *call, _ *none) (*wire.Recovery
 	if id == "latest" {
 		id = ""
 	}
-	return a.recovery(ctx, c, id)
+	return a.readRecovery(ctx, c, id)
 }
 
 func (a *API) withdrawRecovery(ctx context.Context, c *call, _ *none) (none, error) {
-	_, _, err := a.proposeAndRead(ctx, c, account.Command{
+	_, _, err := a.commitAndReadAccount(ctx, c, account.Command{
 		RecoveryAct: &account.RecoveryAct{Recovery: c.ID, Act: account.RecoveryWithdraw},
 	})
 	return none{}, err
@@ -71,19 +71,19 @@ func (a *API) withdrawRecovery(ctx context.Context, c *call, _ *none) (none, err
 
 // sendRecoveryCode sends a code to a phone. With it, the owner of the phone confirms the recovery or cancels it.
 func (a *API) sendRecoveryCode(ctx context.Context, c *call, r *wire.CodeRequest) (*wire.Answer, error) {
-	if !validID(r.Phone) {
-		return nil, invalid("phone", idRule)
+	if !isValidID(r.Phone) {
+		return nil, invalidField("phone", idRule)
 	}
-	if !validID(r.Recovery) {
-		return nil, invalid("recovery", idRule)
+	if !isValidID(r.Recovery) {
+		return nil, invalidField("recovery", idRule)
 	}
-	return a.send(ctx, c, account.Command{RecoveryAct: &account.RecoveryAct{
+	return a.commitSendCode(ctx, c, account.Command{RecoveryAct: &account.RecoveryAct{
 		Recovery: r.Recovery, Act: account.RecoverySend, Phone: r.Phone, Voice: r.Channel == wire.ChannelVoice,
 	}})
 }
 
 func (a *API) decideRecovery(ctx context.Context, c *call, r *wire.Decision) (*wire.Answer, error) {
-	q, code, err := recoveryDecision(c.ID, r)
+	q, code, err := parseRecoveryDecision(c.ID, r)
 	if err != nil {
 		return nil, err
 	}
@@ -91,7 +91,7 @@ func (a *API) decideRecovery(ctx context.Context, c *call, r *wire.Decision) (*w
 	if err != nil {
 		return nil, err
 	}
-	typed := reduced(r.Code).Reveal()
+	typed := normalizeCode(r.Code).Reveal()
 	if r.Signed != nil {
 		typed = string(r.Signed.Signature)
 	}
@@ -122,29 +122,29 @@ func (a *API) decideRecovery(ctx context.Context, c *call, r *wire.Decision) (*w
 		try.Attempt.MACs, try.Attempt.Evaluated, try.Attempt.Matched = macs, true, right
 		return nil
 	})
-	answer, err := a.confirmAnswer(c, result, err)
+	answer, err := a.confirmationAnswer(c, result, err)
 	if err != nil {
 		return nil, err
 	}
-	answer.Recovery, err = a.recovery(ctx, c, c.ID)
+	answer.Recovery, err = a.readRecovery(ctx, c, c.ID)
 	return answer, err
 }
 
-// recoveryDecision is what a command says of a decision, and the code that was typed, if one was.
-func recoveryDecision(id string, r *wire.Decision) (*account.RecoveryAct, otp.Code, error) {
+// parseRecoveryDecision returns the command for a decision, and the code that was typed, if one was.
+func parseRecoveryDecision(id string, r *wire.Decision) (*account.RecoveryAct, otp.Code, error) {
 	q, code := &account.RecoveryAct{Recovery: id, Act: account.RecoveryEvidence}, otp.Code{}
-	if err := oneOf("signed, code and vouched", r.Signed != nil, !r.Code.IsZero(), r.Vouched != ""); err != nil {
+	if err := requireExactlyOne("signed, code and vouched", r.Signed != nil, !r.Code.IsZero(), r.Vouched != ""); err != nil {
 		return nil, code, err
 	}
 	switch {
 	case r.Reason != "":
-		return nil, code, invalid("reason", "is only for sign-ins")
+		return nil, code, invalidField("reason", "is only for sign-ins")
 	case r.Decision == wire.Cancel && r.Vouched != "":
-		return nil, code, invalid("vouched", "goes with confirm: only a device or a phone cancels a recovery")
+		return nil, code, invalidField("vouched", "goes with confirm: only a device or a phone cancels a recovery")
 	case r.Decision == wire.Cancel:
 		q.Act = account.RecoveryCancel
 	case r.Decision != wire.Confirm:
-		return nil, code, invalid("decision", "must be confirm or cancel for a recovery")
+		return nil, code, invalidField("decision", "must be confirm or cancel for a recovery")
 	}
 	var err error
 	switch {
@@ -153,7 +153,7 @@ func recoveryDecision(id string, r *wire.Decision) (*account.RecoveryAct, otp.Co
 		q.Signed = &account.RecoverySigned{
 			Device: r.Signed.By, Time: account.Time(r.Signed.TimeMS), Signature: r.Signed.Signature,
 		}
-		err = checkSigned(r.Signed)
+		err = validateSignedFields(r.Signed)
 	case r.Vouched != "":
 		q.Kind = account.ParseEvidence(r.Vouched)
 	default:
@@ -171,7 +171,7 @@ func (a *API) claimRecovery(ctx context.Context, c *call, _ *none) (*wire.Answer
 	if err != nil {
 		return nil, err
 	}
-	answer, result, err := a.proposeAndAnswer(ctx, c, account.Command{
+	answer, result, err := a.commitAndAnswer(ctx, c, account.Command{
 		RecoveryAct: &account.RecoveryAct{Recovery: c.ID, Act: account.RecoveryClaim, Random: random},
 	})
 	if err != nil {
@@ -179,10 +179,10 @@ func (a *API) claimRecovery(ctx context.Context, c *call, _ *none) (*wire.Answer
 	}
 	switch {
 	case answer.Outcome == wire.Done:
-		answer.Issued, err = a.issuedGrant(ctx, c, account.GrantRecovery, result.Credential)
+		answer.Issued, err = a.issueGrantToken(ctx, c, account.GrantRecovery, result.Credential)
 	case answer.Outcome == wire.TooSoon && answer.RetryAt.IsZero(): // repeated: only the outcome is remembered
 		var x *wire.Recovery
-		if x, err = a.recovery(ctx, c, c.ID); err == nil {
+		if x, err = a.readRecovery(ctx, c, c.ID); err == nil {
 			answer.RetryAt = x.ReadyAt
 		}
 	}
@@ -190,24 +190,24 @@ func (a *API) claimRecovery(ctx context.Context, c *call, _ *none) (*wire.Answer
 }
 
 func (a *API) completeRecovery(ctx context.Context, c *call, r *wire.Completion) (*wire.Answer, error) {
-	if err := checkDevice("device", &r.Device); err != nil {
+	if err := validateNewDevice("device", &r.Device); err != nil {
 		return nil, err
 	}
-	q := account.RedeemGrant{Purpose: account.GrantRecovery, Recovery: c.ID, Key: keyDigest(&r.Device)}
-	result, err := a.redeem(ctx, c, r.Grant, q, func(q *account.RedeemGrant) (err error) {
-		q.Device, err = a.newDevice(ctx, c, "", &r.Device)
+	q := account.RedeemGrant{Purpose: account.GrantRecovery, Recovery: c.ID, Key: deviceKeyDigest(&r.Device)}
+	result, err := a.redeemGrant(ctx, c, r.Grant, q, func(q *account.RedeemGrant) (err error) {
+		q.Device, err = a.newDeviceCredential(ctx, c, "", &r.Device)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	answer := done(result)
-	answer.Issued, err = a.issuedDevice(ctx, c, result.Credential)
+	answer := doneAnswer(result)
+	answer.Issued, err = a.issueDeviceBinding(ctx, c, result.Credential)
 	return answer, err
 }
 
-// explanations say what a state means, for the person or the help desk.
-var explanations = map[account.RecoveryState]string{
+// recoveryExplanations say what a state means, for the person or the help desk.
+var recoveryExplanations = map[account.RecoveryState]string{
 	account.RecoveryWaiting: "The recovery waits until the time in ready_at. Only more evidence can shorten the wait. " +
 		"Every device and phone of the account can cancel the recovery, and a sign-in cancels it too.",
 	account.RecoveryReady: "The wait is over. Until the time in expires_at, the person can complete the recovery with a " +
@@ -220,9 +220,9 @@ var explanations = map[account.RecoveryState]string{
 	account.RecoveryExpired:   "Nobody completed the recovery in time. A new one can start, and has to wait again.",
 }
 
-// recovery is one of the account. An empty id is that of the newest one.
-func (a *API) recovery(ctx context.Context, c *call, id string) (*wire.Recovery, error) {
-	state, policy, err := a.known(ctx, c)
+// readRecovery reads a recovery of the account. An empty id means the newest one.
+func (a *API) readRecovery(ctx context.Context, c *call, id string) (*wire.Recovery, error) {
+	state, policy, err := a.readAccountAndPolicy(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -236,10 +236,10 @@ func wireRecovery(p account.Policy, state *account.State, now account.Time) *wir
 	r := &state.Access.Recovery
 	is := r.State(now)
 	w := &wire.Recovery{
-		ID: r.ID, State: is.String(), Explanation: explanations[is], Nonce: r.Nonce, StartedAt: node.Moment(r.Started),
+		ID: r.ID, State: is.String(), Explanation: recoveryExplanations[is], Nonce: r.Nonce, StartedAt: node.Moment(r.Started),
 		ReadyAt: node.Moment(r.ReadyAt()), FloorAt: node.Moment(r.Started + r.Terms.Floor),
 		ExpiresAt: node.Moment(r.Until()), GrantedAt: node.Moment(r.Granted), EndedAt: node.Moment(r.Ended),
-		Evidence: []string{}, Hours: map[string]int{}, Phones: phoneChoices(state.RecoveryPhones(p)),
+		Evidence: []string{}, Hours: map[string]int{}, Phones: wirePhoneChoices(state.RecoveryPhones(p)),
 	}
 	if is == account.RecoveryExpired {
 		w.EndedAt = w.ExpiresAt

@@ -11,17 +11,17 @@ import (
 
 func (a *API) putSuspension(ctx context.Context, c *call, r *wire.AccountSuspension) (*wire.Answer, error) {
 	if !r.Suspended && rolesOf[c.Role]&enroller == 0 {
-		a.node.NoteRefusal(c.Caller, exchangeOf(ctx).route())
+		a.node.NoteRefusal(c.Caller, exchangeFromContext(ctx).route())
 		return nil, fmt.Errorf("%v asks to lift a suspension: %w", c.Role, errLift)
 	}
-	if r.Credential != "" && !validID(r.Credential) {
-		return nil, invalid("credential", idRule)
+	if r.Credential != "" && !isValidID(r.Credential) {
+		return nil, invalidField("credential", idRule)
 	}
-	if err := a.node.NeedLevel(ctx, 4); err != nil {
+	if err := a.node.NeedLevel(ctx, levelAccountSuspension); err != nil {
 		return nil, err
 	}
 	suspend := &account.Suspend{Credential: r.Credential, Lift: !r.Suspended}
-	answer, _, err := a.proposeAndAnswer(ctx, c, account.Command{Suspend: suspend})
+	answer, _, err := a.commitAndAnswer(ctx, c, account.Command{Suspend: suspend})
 	return answer, err
 }
 

@@ -37,7 +37,7 @@ func TestTheHelpDeskSeesOnlyTheEndsOfSerialNumbers(t *testing.T) {
 	if got := o.credential(t, o.device).Device.Serial; got != "F2LXK0ABCD12" {
 		t.Errorf("a front-end sees %q", got)
 	}
-	if lastFour("CD12") != "" {
+	if maskSerial("CD12") != "" {
 		t.Error("the help desk sees the whole of a short serial number")
 	}
 }
@@ -112,14 +112,14 @@ func TestAdviceSaysWhatIsMissing(t *testing.T) {
 		"add_device":             {Phones: []account.Phone{recent}},
 		"add_device check_phone": {Phones: []account.Phone{old}},
 	} {
-		if got := strings.Join(adviceOn(account.Policy{}, state, now), " "); got != want {
+		if got := strings.Join(securityAdviceFor(account.Policy{}, state, now), " "); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 	for _, state := range []*account.State{
 		{Phones: []account.Phone{old, old}}, {Phones: []account.Phone{old}, Credentials: []account.Credential{app}},
 	} {
-		if got := adviceOn(account.Policy{}, state, now); !slices.Equal(got, []string{"add_device"}) {
+		if got := securityAdviceFor(account.Policy{}, state, now); !slices.Equal(got, []string{"add_device"}) {
 			t.Errorf("with another way to get a code: %q", got)
 		}
 	}

@@ -21,16 +21,16 @@ import (
 
 // endTwoStep turns two-step verification off, or drops its phone that isn't confirmed yet.
 func (a *API) endTwoStep(ctx context.Context, c *call) (*wire.Answer, error) {
-	result, err := a.propose(ctx, c, account.Command{EndTwoStep: &account.EndTwoStep{}})
+	result, err := a.commitCommand(ctx, c, account.Command{EndTwoStep: &account.EndTwoStep{}})
 	off := result.Outcome == account.NotFound // there was nothing to turn off
 	if off {
 		result.Outcome = account.Done
 	}
-	answer, err := answered(result, err)
+	answer, err := answerOrRefusal(result, err)
 	if err != nil {
 		return nil, err
 	}
-	state, _, err := a.withProtection(ctx, c, answer)
+	state, _, err := a.addProtectionToAnswer(ctx, c, answer)
 	switch {
 	case err != nil:
 		return nil, err
@@ -48,11 +48,11 @@ func (a *API) endTwoStep(ctx context.Context, c *call) (*wire.Answer, error) {
 // another system has verified turn it on at once.
 func (a *API) beginTwoStep(ctx context.Context, c *call, r *wire.ProtectionChange) (*wire.Answer, error) {
 	if len(r.Phones) > 1 && !r.Imported {
-		return nil, invalid("phones", "must be one, unless imported")
+		return nil, invalidField("phones", "must be one, unless imported")
 	}
 	q := &account.EnrolTwoStep{Imported: r.Imported, SignIn: c.StepUp}
 	if d := r.Device; d != nil && !r.Imported {
-		if err := checkTexts("device.platform", d.Platform, "device.system_version", d.SystemVersion); err != nil {
+		if err := validateTexts("device.platform", d.Platform, "device.system_version", d.SystemVersion); err != nil {
 			return nil, err
 		}
 		q.Platform, q.SystemVersion = d.Platform, d.SystemVersion
@@ -60,9 +60,9 @@ func (a *API) beginTwoStep(ctx context.Context, c *call, r *wire.ProtectionChang
 	for i, p := range r.Phones {
 		field := fmt.Sprintf("phones[%d]", i)
 		if p.Phone == nil {
-			return nil, invalid(field+".phone", "is required")
+			return nil, invalidField(field+".phone", "is required")
 		}
-		err := cmp.Or(checkTexts(field+".name", p.Name), checkNumber(field+".phone.number", p.Phone.Number))
+		err := cmp.Or(validateTexts(field+".name", p.Name), validatePhoneNumber(field+".phone.number", p.Phone.Number))
 		if err != nil {
 			return nil, err
 		}
@@ -76,11 +76,11 @@ func (a *API) beginTwoStep(ctx context.Context, c *call, r *wire.ProtectionChang
 		}
 		q.Phones = append(q.Phones, account.StepPhone{ID: id, Number: number, Label: p.Name})
 	}
-	answer, result, err := a.proposeAndAnswer(ctx, c, account.Command{EnrolTwoStep: q})
+	answer, result, err := a.commitAndAnswer(ctx, c, account.Command{EnrolTwoStep: q})
 	if err != nil {
 		return nil, err
 	}
-	if _, _, err = a.withProtection(ctx, c, answer); err != nil || r.Imported || result.Credential == "" {
+	if _, _, err = a.addProtectionToAnswer(ctx, c, answer); err != nil || r.Imported || result.Credential == "" {
 		return answer, err
 	}
 	answer.Issued = &wire.Issued{Credential: result.Credential}
@@ -88,7 +88,7 @@ func (a *API) beginTwoStep(ctx context.Context, c *call, r *wire.ProtectionChang
 	if channel == "" {
 		return answer, nil
 	}
-	c.also("code")
+	c.extendIdempotencyKey("code")
 	sent, err := a.sendTwoStepCode(ctx, c, &wire.CodeRequest{Phone: result.Credential, Channel: channel})
 	if err != nil {
 		return nil, err
@@ -100,7 +100,7 @@ func (a *API) beginTwoStep(ctx context.Context, c *call, r *wire.ProtectionChang
 func (a *API) verifyTwoStep(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
 	result, err := account.Result{}, error(nil)
 	if r.RecoveryKey.IsZero() {
-		result, err = a.attemptStepCode(ctx, c, "", r.Code)
+		result, err = a.attemptTwoStepCode(ctx, c, "", r.Code)
 	} else {
 		result, err = a.attemptRecoveryKey(ctx, c, r.RecoveryKey)
 	}
@@ -115,10 +115,10 @@ func (a *API) verifyTwoStep(ctx context.Context, c *call, r *wire.Verification) 
 // phones to choose from. A name without an account, or without two-step verification, gets an answer that looks the
 // same.
 func (a *API) sendTwoStepCode(ctx context.Context, c *call, r *wire.CodeRequest) (*wire.Answer, error) {
-	if r.Phone != "" && !validID(r.Phone) {
-		return nil, invalid("phone", idRule)
+	if r.Phone != "" && !isValidID(r.Phone) {
+		return nil, invalidField("phone", idRule)
 	}
-	answer, err := a.send(ctx, c, account.Command{
+	answer, err := a.commitSendCode(ctx, c, account.Command{
 		SendTwoStep: &account.SendTwoStep{Phone: r.Phone, Voice: r.Channel == wire.ChannelVoice},
 	})
 	if err != nil {
@@ -129,16 +129,16 @@ func (a *API) sendTwoStepCode(ctx context.Context, c *call, r *wire.CodeRequest)
 	}
 	state, err := a.node.Account(c.Tenant, c.Account)
 	if err == nil && state != nil { // it may have been deleted meanwhile
-		answer.Phones = phoneChoices(state.StepPhones())
+		answer.Phones = wirePhoneChoices(state.StepPhones())
 	}
 	return answer, err
 }
 
-// attemptStepCode compares four digits with the code that was sent. With a phone, they have to confirm this new phone.
-func (a *API) attemptStepCode(ctx context.Context, c *call, phone string, text wire.Secret) (account.Result, error) {
+// attemptTwoStepCode compares four digits with the code that was sent. With a phone, they have to confirm this new phone.
+func (a *API) attemptTwoStepCode(ctx context.Context, c *call, phone string, text wire.Secret) (account.Result, error) {
 	code, err := otp.ParseShort(text.Reveal())
 	if err != nil {
-		return account.Result{}, invalid("code", "must be 4 digits")
+		return account.Result{}, invalidField("code", "must be 4 digits")
 	}
 	if phone != "" {
 		if err := a.node.Sync(ctx); err != nil {
@@ -154,7 +154,7 @@ func (a *API) attemptStepCode(ctx context.Context, c *call, phone string, text w
 			return nil
 		}
 		if phone != "" {
-			if err := confirmable(state, phone); err != nil {
+			if err := checkPhoneUnconfirmed(state, phone); err != nil {
 				return err
 			}
 		}
@@ -174,7 +174,7 @@ func (a *API) attemptStepCode(ctx context.Context, c *call, phone string, text w
 	})
 }
 
-func confirmable(state *account.State, id string) error {
+func checkPhoneUnconfirmed(state *account.State, id string) error {
 	if state == nil {
 		return node.ErrNotFound
 	}
@@ -192,7 +192,7 @@ func confirmable(state *account.State, id string) error {
 func (a *API) attemptRecoveryKey(ctx context.Context, c *call, text wire.Secret) (account.Result, error) {
 	key, err := typed.ParseRecoveryKey(text.Reveal())
 	if err != nil {
-		return account.Result{}, invalid("recovery_key", "is not a recovery key: at least one of the 28 characters is wrong")
+		return account.Result{}, invalidField("recovery_key", "is not a recovery key: at least one of the 28 characters is wrong")
 	}
 	defer key.Destroy()
 	var mac []byte
@@ -230,11 +230,11 @@ func (a *API) makeRecoveryKey(ctx context.Context, c *call) (*wire.Answer, error
 		q.MACs = 1
 		return err
 	})
-	answer, err := answered(result, err)
+	answer, err := answerOrRefusal(result, err)
 	if err != nil {
 		return nil, err
 	}
-	state, err := a.account(ctx, c)
+	state, err := a.readAccount(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -243,7 +243,7 @@ func (a *API) makeRecoveryKey(ctx context.Context, c *call) (*wire.Answer, error
 	}
 	answer.Issued = &wire.Issued{Credential: recoveryKeyID}
 	if hmac.Equal(state.TwoStep.Key, q.MAC) {
-		answer.Issued.RecoveryKey = revealed(key.Grouped())
+		answer.Issued.RecoveryKey = moveToWireSecret(key.Grouped())
 	}
 	return answer, nil
 }

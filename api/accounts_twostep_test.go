@@ -184,7 +184,7 @@ func TestARecoveryKeyOfNobodyIsWrong(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{o.name, "nobody"} {
-		v := wire.Verification{RecoveryKey: revealed(key.Grouped())}
+		v := wire.Verification{RecoveryKey: moveToWireSecret(key.Grouped())}
 		answer := expect(t, wire.Wrong)(o.Verify(t.Context(), name, v))
 		entry, err := o.rig.LogEntries(t.Context(), answer.Entry, 1)
 		if err != nil || !strings.Contains(string(entry[0]), `"macs":1,"outcome":"wrong"`) {

@@ -66,14 +66,14 @@ func watchAnswers(a *API) {
 	inner := a.mux
 	watch := func(w http.ResponseWriter, r *http.Request) {
 		inner.ServeHTTP(w, r)
-		if e := exchangeOf(r.Context()); e.operation != nil && e.operation.name != "" && e.status != 0 {
+		if e := exchangeFromContext(r.Context()); e.operation != nil && e.operation.name != "" && e.status != 0 {
 			if err := checkDocumented(e.operation.name, e.status, w.Header()); err != nil {
 				undocumented.Store(err.Error(), nil)
 			}
 		}
 	}
-	a.mux = http.NewServeMux() // with the same patterns, because unrouted asks it for them
-	for _, o := range operations() {
+	a.mux = http.NewServeMux() // with the same patterns, because serveUnknownRoute asks it for them
+	for _, o := range allOperations() {
 		a.mux.HandleFunc(o.pattern, watch)
 	}
 	a.mux.HandleFunc("/v1/log/{tree}/tile", watch)

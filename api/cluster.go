@@ -13,31 +13,31 @@ import (
 )
 
 var clusterOperations = []operation{
-	op("GET /livez", anybody, "livez", "Ask whether the process is alive", "", (*API).livez).unlimited(),
-	op("GET /readyz", anybody, "readyz", "Ask whether the node can verify codes", `
+	newOperation("GET /livez", anybody, "livez", "Ask whether the process is alive", "", (*API).livez).withoutQuota(),
+	newOperation("GET /readyz", anybody, "readyz", "Ask whether the node can verify codes", `
 If not, the answer is the problem unavailable. Clients that the cluster knows are told what is missing.`,
-		(*API).readyz).unlimited(),
-	op("GET /v1/cluster", operator|auditor|member, "get-cluster", "Read the state of the cluster", `
+		(*API).readyz).withoutQuota(),
+	newOperation("GET /v1/cluster", operator|auditor|member, "get-cluster", "Read the state of the cluster", `
 As the node that answers sees it.`, (*API).getCluster),
-	op("POST /v1/nodes", operator, "admit-node", "Propose to let a node join", `
+	newOperation("POST /v1/nodes", operator, "admit-node", "Propose to let a node join", `
 With the request that `+"`strongroom join`"+` has written. Only a node with exactly these keys can join then.`,
-		(*API).admitNode).creating(),
-	op("POST /v1/join", anybody, "join", "Join the cluster", `
+		(*API).admitNode).withStatusCreated(),
+	newOperation("POST /v1/join", anybody, "join", "Join the cluster", `
 For new nodes. Until operators have approved exactly this request, the answer is the problem not-approved, and nothing is
 stored. Then it is no-keys until the safe has wrapped the cluster's keys for the node. The command is strongroom join.`,
-		(*API).join).creating(),
-	op("POST /v1/ceremony", operator, "ceremony", "Ask what the safe has to do next", `
+		(*API).joinCluster).withStatusCreated(),
+	newOperation("POST /v1/ceremony", operator, "ceremony", "Ask what the safe has to do next", `
 The safe is the token that can pass the wrapping keys on. The request says what it has just done. The answer has the next
-step, or nothing if no approved act waits for the safe. The command is strongroom ceremony.`, (*API).ceremony),
-	op("POST /v1/wrapping-key", operator, "rotate-key", "Propose a new version of the wrapping key", `
-For all nodes that are members now. When operators have approved it, the safe makes it in a ceremony.`, (*API).rotateKey).creating(),
-	op("DELETE /v1/wrapping-key/{version}", operator, "retire-key", "Propose to destroy an old version of the wrapping key", `
+step, or nothing if no approved act waits for the safe. The command is strongroom ceremony.`, (*API).nextCeremonyStep),
+	newOperation("POST /v1/wrapping-key", operator, "rotate-key", "Propose a new version of the wrapping key", `
+For all nodes that are members now. When operators have approved it, the safe makes it in a ceremony.`, (*API).rotateKey).withStatusCreated(),
+	newOperation("DELETE /v1/wrapping-key/{version}", operator, "retire-key", "Propose to destroy an old version of the wrapping key", `
 It is the problem sealed while anything is sealed under it.`, (*API).retireKey),
-	raw[wire.BackupQuery]("GET /v1/backup", operator, "get-backup", "application/octet-stream", "Make a backup", `
+	newRawOperation[wire.BackupQuery]("GET /v1/backup", operator, "get-backup", "application/octet-stream", "Make a backup", `
 Only hardware with the keys of the cluster can open it. Most nodes sign the state first, which takes some seconds. The trailer
 Content-Digest has the SHA-256 of the whole answer (RFC 9530). Without it, the backup isn't complete. The command is strongroom
-backup make.`, (*API).serveBackup).waiting(forever),
-	op("DELETE /v1/nodes/{id}", operator, "remove-node", "Remove a node from the cluster", "", (*API).removeNode),
+backup make.`, (*API).serveBackup).withMaxWait(forever),
+	newOperation("DELETE /v1/nodes/{id}", operator, "remove-node", "Remove a node from the cluster", "", (*API).removeNode),
 }
 
 func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, error) {
@@ -63,7 +63,7 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 	if w.Troubles, err = a.troubles(ctx, &s); err != nil {
 		return nil, err
 	}
-	roster, err := a.roster()
+	roster, err := a.operatorRoster()
 	if err != nil {
 		return nil, err
 	}
@@ -93,13 +93,13 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 }
 
 func (a *API) admitNode(ctx context.Context, c *call, r *wire.JoinRequest) (*wire.Proposal, error) {
-	request := joinRequest(r)
+	request := nodeJoinRequest(r)
 	if err := request.Validate(); err != nil {
 		return nil, err
 	}
 	if r.BootProof != nil {
 		if _, err := boot.ParseProof(r.BootProof); err != nil {
-			return nil, invalid("boot_proof", "must be what `strongroom join` has written")
+			return nil, invalidField("boot_proof", "must be what `strongroom join` has written")
 		}
 	}
 	members, err := node.View(a.node, machine.State.Members)
@@ -107,15 +107,15 @@ func (a *API) admitNode(ctx context.Context, c *call, r *wire.JoinRequest) (*wir
 		return nil, err
 	}
 	if slices.ContainsFunc(members, func(m machine.Member) bool { return m.ID == r.Node && m.Retired }) {
-		return nil, invalid("node", "is the id of a node that was removed; give the new node another node.id, and let it ask again")
+		return nil, invalidField("node", "is the id of a node that was removed; give the new node another node.id, and let it ask again")
 	}
 	until := account.Time(a.node.Now().Add(proposalLife).UnixMilli())
-	return a.act(ctx, c, machine.Command{ApproveNode: &machine.ApproveNode{
+	return a.proposeToOperators(ctx, c, machine.Command{ApproveNode: &machine.ApproveNode{
 		Member: request.Member(), Transport: r.TransportKey, Until: until, Boot: r.BootProof,
 	}})
 }
 
-func joinRequest(r *wire.JoinRequest) *node.JoinRequest {
+func nodeJoinRequest(r *wire.JoinRequest) *node.JoinRequest {
 	return &node.JoinRequest{
 		NodeID: r.Node, ClusterAddr: r.ClusterAddress, APIAddr: r.APIAddress, IdentityKey: r.IdentityKey,
 		LogKey: r.LogKey, TransportKey: r.TransportKey, ModuleSerial: r.ModuleSerial, ModuleDetails: r.ModuleDetails,
@@ -123,8 +123,8 @@ func joinRequest(r *wire.JoinRequest) *node.JoinRequest {
 	}
 }
 
-func (a *API) join(ctx context.Context, _ *call, r *wire.JoinRequest) (*wire.Admission, error) {
-	joined, err := a.node.Join(ctx, *joinRequest(r))
+func (a *API) joinCluster(ctx context.Context, _ *call, r *wire.JoinRequest) (*wire.Admission, error) {
+	joined, err := a.node.Join(ctx, *nodeJoinRequest(r))
 	return &wire.Admission{
 		ClusterID: joined.ClusterID, TrustDomain: joined.TrustDomain, Certificate: string(joined.Certificate),
 		Authority: string(joined.Authority), Keys: joined.Keys, Signature: joined.Signature, SafeKey: joined.Safe,
@@ -133,7 +133,7 @@ func (a *API) join(ctx context.Context, _ *call, r *wire.JoinRequest) (*wire.Adm
 }
 
 // JoinMember is the node that asks, as the cluster will know it.
-func JoinMember(r *wire.JoinRequest) machine.Member { return joinRequest(r).Member() }
+func JoinMember(r *wire.JoinRequest) machine.Member { return nodeJoinRequest(r).Member() }
 
 // WireJoinRequest is the form in which a node that joins sends r with the client.
 func WireJoinRequest(r node.JoinRequest) wire.JoinRequest {
@@ -156,5 +156,5 @@ func JoinResponse(w *wire.Admission) node.JoinResponse {
 // removeNode ends a membership. The module of the node keeps the keys until they are destroyed there: after a theft,
 // rotate the wrapping key too.
 func (a *API) removeNode(ctx context.Context, c *call, _ *none) (*wire.Proposal, error) {
-	return a.act(ctx, c, machine.Command{Retire: &machine.Retire{ID: c.ID}})
+	return a.proposeToOperators(ctx, c, machine.Command{Retire: &machine.Retire{ID: c.ID}})
 }

@@ -11,42 +11,42 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// download is an answer that takes as long as its client reads it.
-type download struct {
+// backupWriter sends a backup, for as long as its client reads it fast enough.
+type backupWriter struct {
 	http.ResponseWriter
 	control  *http.ResponseController
-	patience time.Duration // with a client that doesn't read
-	left     time.Duration // of it
+	maxWait  time.Duration // for a client that doesn't read
+	waitLeft time.Duration // of it
 	sum      hash.Hash
 	begun    bool
 }
 
 var errSlowReader = errors.New("the client reads it too slowly: less than 64 KiB a second")
 
-func (d *download) Write(b []byte) (int, error) {
+func (d *backupWriter) Write(b []byte) (int, error) {
 	d.begun = true
 	began := time.Now()
-	if err := d.control.SetWriteDeadline(began.Add(d.left)); err != nil {
+	if err := d.control.SetWriteDeadline(began.Add(d.waitLeft)); err != nil {
 		return 0, err
 	}
 	d.sum.Write(b)
 	n, err := d.ResponseWriter.Write(b)
 	took := time.Since(began)
-	if err != nil && took >= d.left {
+	if err != nil && took >= d.waitLeft {
 		return n, fmt.Errorf("%w: %w", errSlowReader, err)
 	}
-	d.left = min(d.left-took+time.Duration(n)*time.Second/backupRate, d.patience)
+	d.waitLeft = min(d.waitLeft-took+time.Duration(n)*time.Second/backupRate, d.maxWait)
 	return n, err
 }
 
 func (a *API) serveBackup(w http.ResponseWriter, c *call, q *wire.BackupQuery) error {
-	leave, ok := a.backups.enter(partyOf(c.Caller))
+	leave, ok := a.backupQuota.enter(quotaPartyOf(c.Caller))
 	if !ok {
 		return errBackups
 	}
 	defer leave()
-	d := &download{
-		ResponseWriter: w, control: http.NewResponseController(w), patience: a.patience, left: a.patience, sum: sha256.New(),
+	d := &backupWriter{
+		ResponseWriter: w, control: http.NewResponseController(w), maxWait: a.writeTimeout, waitLeft: a.writeTimeout, sum: sha256.New(),
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Trailer", wire.ContentDigest)

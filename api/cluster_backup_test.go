@@ -16,7 +16,7 @@ func TestANodeMakesFewBackupsAtOnce(t *testing.T) {
 	url := "GET https://" + r.addr + "/v1/backup"
 	var all []func()
 	for _, operator := range []string{"mallory", "mallory", "oscar", "trudy"} {
-		if leave, ok := r.api.backups.enter(operator); ok {
+		if leave, ok := r.api.backupQuota.enter(operator); ok {
 			all = append(all, leave)
 		}
 	}
@@ -62,8 +62,8 @@ func TestABackupEndsIfItIsReadTooSlowly(t *testing.T) {
 	for rate, want := range map[int]error{backupRate * 3 / 4: errSlowReader, backupRate * 5 / 4: nil} {
 		synctest.Test(t, func(t *testing.T) {
 			w := &slowWire{rate: rate}
-			d := &download{
-				ResponseWriter: w, control: http.NewResponseController(w), patience: streamWriteTimeout, left: streamWriteTimeout, sum: sha256.New(),
+			d := &backupWriter{
+				ResponseWriter: w, control: http.NewResponseController(w), maxWait: streamWriteTimeout, waitLeft: streamWriteTimeout, sum: sha256.New(),
 			}
 			var err error
 			for began := time.Now(); err == nil && time.Since(began) < time.Hour; {

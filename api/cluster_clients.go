@@ -21,24 +21,24 @@ import (
 )
 
 var clientOperations = []operation{
-	op("GET /v1/clients", operator|auditor, "get-clients", "Read who may use the API", "", (*API).getClients),
-	op("POST /v1/clients", operator, "admit-client", "Propose to let a client in", `
+	newOperation("GET /v1/clients", operator|auditor, "get-clients", "Read who may use the API", "", (*API).getClients),
+	newOperation("POST /v1/clients", operator, "admit-client", "Propose to let a client in", `
 Only its key counts. The client makes its own certificate, and renews its key every few days until the end that you
-give.`, (*API).admitClient).creating(),
-	op("POST /v1/clients/renewals", verifier|enroller|helpdesk|auditor, renewal, "Put a new key in the place of yours",
+give.`, (*API).admitClient).withStatusCreated(),
+	newOperation("POST /v1/clients/renewals", verifier|enroller|helpdesk|auditor, renewClientOperation, "Put a new key in the place of yours",
 		`
 Ask over a connection with the old key, which works for ten more minutes. The function KeepRenewed of the Go client does
 this every day. For 30 days after its expiry, a key that is neither suspended nor replaced can still do this, and nothing else.
 
 If no answer came and the old key is refused, send the same request with the new key: a success says that the renewal was done.`,
 		(*API).renewClient),
-	op("POST /v1/suspensions", operator, "suspend", "Propose to suspend a client or a tenant, or to let it in again", `
+	newOperation("POST /v1/suspensions", operator, "suspend", "Propose to suspend a client or a tenant, or to let it in again", `
 One operator is enough to suspend. Within a second, all nodes refuse it, also on open connections. Nothing is lost. To reopen or
 extend many clients with one proposal, give extend.`,
-		(*API).suspend).creating(),
+		(*API).suspendClientOrTenant).withStatusCreated(),
 }
 
-const renewal = "renew-client"
+const renewClientOperation = "renew-client"
 
 // A client may renew its key for so long.
 const (
@@ -51,7 +51,7 @@ func (a *API) admitClient(ctx context.Context, c *call, r *wire.ClientRequest) (
 	if err != nil {
 		return nil, err
 	}
-	key, err := clientKey(r.PublicKey)
+	key, err := hashClientKey(r.PublicKey)
 	if err != nil {
 		return nil, err
 	}
@@ -62,38 +62,38 @@ func (a *API) admitClient(ctx context.Context, c *call, r *wire.ClientRequest) (
 	identity := node.SPIFFE(cluster.TrustDomain, path...).String()
 	caller, err := CallerFromIdentity(a.trustDomain, identity)
 	if err != nil || caller.Role == node.Operator || caller.Role == node.Peer {
-		return nil, invalid("name", node.NameRule+"; so must the tenant, which only auditors don't have")
+		return nil, invalidField("name", node.NameRule+"; so must the tenant, which only auditors don't have")
 	}
-	until, life, err := a.terms(ctx, r.LifetimeSeconds, r.KeyLifetimeSeconds)
+	until, life, err := a.parseClientLifetimes(ctx, r.LifetimeSeconds, r.KeyLifetimeSeconds)
 	if err != nil {
 		return nil, err
 	}
-	return a.act(ctx, c, machine.Command{AdmitClient: &machine.AdmitClient{Identity: identity, Key: key, RenewUntil: until, Life: life}})
+	return a.proposeToOperators(ctx, c, machine.Command{AdmitClient: &machine.AdmitClient{Identity: identity, Key: key, RenewUntil: until, Life: life}})
 }
 
-// terms are the end of an admission that begins now, and the lifetime of its keys.
-func (a *API) terms(ctx context.Context, seconds, keySeconds int64) (until, keyLife account.Time, err error) {
+// parseClientLifetimes returns the end of an admission that begins now, and the lifetime of its keys.
+func (a *API) parseClientLifetimes(ctx context.Context, seconds, keySeconds int64) (until, keyLife account.Time, err error) {
 	life := cmp.Or(time.Duration(seconds)*time.Second, clientLifetime)
 	if life < time.Minute || life > maxClientLifetime {
-		return 0, 0, invalid("lifetime_seconds", fmt.Sprintf("must be from 60 to %d", int64(maxClientLifetime.Seconds())))
+		return 0, 0, invalidField("lifetime_seconds", fmt.Sprintf("must be from 60 to %d", int64(maxClientLifetime.Seconds())))
 	}
 	keyLife = account.Time(keySeconds * 1000)
 	if err := machine.CheckKeyLife(keyLife); err != nil {
-		return 0, 0, invalid("key_lifetime_seconds", err.Error())
+		return 0, 0, invalidField("key_lifetime_seconds", err.Error())
 	}
 	if keyLife != 0 {
-		err = a.node.NeedLevel(ctx, 4)
+		err = a.node.NeedLevel(ctx, levelClientKeyLifetime)
 	}
 	return account.Time(a.node.Now().Add(life).Truncate(time.Second).UnixMilli()), keyLife, err
 }
 
-// clientKey is the hash by which the state knows a client's key.
-func clientKey(der []byte) (hash [sha256.Size]byte, err error) {
+// hashClientKey validates a client's public key, and returns the hash by which the state knows it.
+func hashClientKey(der []byte) (hash [sha256.Size]byte, err error) {
 	parsed, err := x509.ParsePKIXPublicKey(der)
 	p256, is := parsed.(*ecdsa.PublicKey)
 	_, ed := parsed.(ed25519.PublicKey)
 	if err != nil || !ed && (!is || p256.Curve != elliptic.P256()) {
-		return hash, invalid("public_key", "must be a P-256 or Ed25519 key, PKIX DER in base64")
+		return hash, invalidField("public_key", "must be a P-256 or Ed25519 key, PKIX DER in base64")
 	}
 	return sha256.Sum256(der), nil
 }
@@ -122,12 +122,12 @@ func wireClient(s machine.State, c *machine.Client, now account.Time) (wire.Clie
 }
 
 func (a *API) renewClient(ctx context.Context, c *call, r *wire.ClientRenewal) (*wire.Client, error) {
-	key, err := clientKey(r.PublicKey)
+	key, err := hashClientKey(r.PublicKey)
 	if err != nil {
 		return nil, err
 	}
 	if c.Role == node.Auditor && c.Identity != "" {
-		if err := a.auditors.take(c.Identity, a.node.Now()); err != nil {
+		if err := a.auditorLimit.chargeEntry(c.Identity, a.node.Now()); err != nil {
 			return nil, err
 		}
 	}
@@ -142,10 +142,10 @@ func (a *API) renewClient(ctx context.Context, c *call, r *wire.ClientRenewal) (
 	q := &machine.RenewClient{Old: old, New: r.PublicKey, Signature: r.Signature, Proof: r.Proof}
 	// A client that got no answer repeats its request with the new key. If it gets this far, the renewal was done.
 	if repeated := bytes.Equal(q.Old, q.New) && !q.Signed(); err == nil && !repeated {
-		_, err = a.proposeCluster(ctx, c, machine.Command{RenewClient: q})
+		_, err = a.commitClusterCommand(ctx, c, machine.Command{RenewClient: q})
 	}
 	if errors.Is(err, node.ErrConflict) {
-		return nil, invalid("public_key", "is in use, or the old key was replaced already; if you didn't replace it, tell an operator")
+		return nil, invalidField("public_key", "is in use, or the old key was replaced already; if you didn't replace it, tell an operator")
 	}
 	if err != nil {
 		return nil, err
@@ -165,33 +165,33 @@ func (a *API) renewClient(ctx context.Context, c *call, r *wire.ClientRenewal) (
 	})
 }
 
-func (a *API) suspend(ctx context.Context, c *call, r *wire.Suspension) (*wire.Proposal, error) {
+func (a *API) suspendClientOrTenant(ctx context.Context, c *call, r *wire.Suspension) (*wire.Proposal, error) {
 	if r.Extend != nil && r.Client == "" && r.Tenant == "" {
 		return a.extendClients(ctx, c, r.Extend, r.Reopen)
 	}
-	if err := oneOf("client and tenant", r.Client != "", r.Tenant != ""); err != nil {
+	if err := requireExactlyOne("client and tenant", r.Client != "", r.Tenant != ""); err != nil {
 		return nil, err
 	}
 	if r.Extend != nil {
-		return nil, invalid("extend", "must not be given with client or tenant")
+		return nil, invalidField("extend", "must not be given with client or tenant")
 	}
 	if r.Tenant != "" {
-		return a.act(ctx, c, machine.Command{SuspendTenant: &machine.SuspendTenant{Tenant: r.Tenant, Reopen: r.Reopen}})
+		return a.proposeToOperators(ctx, c, machine.Command{SuspendTenant: &machine.SuspendTenant{Tenant: r.Tenant, Reopen: r.Reopen}})
 	}
 	if r.Reopen {
-		ends, err := a.admissions(ctx)
+		ends, err := a.admissionEndsByClient(ctx)
 		if err != nil {
 			return nil, err
 		}
 		if end, known := ends[r.Client]; known && end <= a.node.Time() {
-			return nil, invalid("client", "its admission has ended: extend it, or admit the client again")
+			return nil, invalidField("client", "its admission has ended: extend it, or admit the client again")
 		}
 	}
-	return a.act(ctx, c, machine.Command{SuspendClient: &machine.SuspendClient{Identity: r.Client, Reopen: r.Reopen}})
+	return a.proposeToOperators(ctx, c, machine.Command{SuspendClient: &machine.SuspendClient{Identity: r.Client, Reopen: r.Reopen}})
 }
 
-// admissions says when that of each client ends.
-func (a *API) admissions(ctx context.Context) (map[string]account.Time, error) {
+// admissionEndsByClient returns when the admission of each client ends, by its identity.
+func (a *API) admissionEndsByClient(ctx context.Context) (map[string]account.Time, error) {
 	if err := a.node.Sync(ctx); err != nil {
 		return nil, err
 	}
@@ -204,14 +204,14 @@ func (a *API) admissions(ctx context.Context) (map[string]account.Time, error) {
 }
 
 func (a *API) extendClients(ctx context.Context, c *call, r *wire.Extension, reopen bool) (*wire.Proposal, error) {
-	if err := a.node.NeedLevel(ctx, 4); err != nil {
+	if err := a.node.NeedLevel(ctx, levelExtendClients); err != nil {
 		return nil, err
 	}
-	until, life, err := a.terms(ctx, r.LifetimeSeconds, r.KeyLifetimeSeconds)
+	until, life, err := a.parseClientLifetimes(ctx, r.LifetimeSeconds, r.KeyLifetimeSeconds)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := a.admissions(ctx)
+	ends, err := a.admissionEndsByClient(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +219,7 @@ func (a *API) extendClients(ctx context.Context, c *call, r *wire.Extension, reo
 	for i, identity := range r.Clients {
 		end, known := ends[identity]
 		if !known || slices.Index(r.Clients, identity) != i {
-			return nil, invalid(fmt.Sprintf("extend.clients[%d]", i), "must be the SPIFFE ID of a client, and be given once")
+			return nil, invalidField(fmt.Sprintf("extend.clients[%d]", i), "must be the SPIFFE ID of a client, and be given once")
 		}
 		if !reopen || r.LifetimeSeconds != 0 || end <= a.node.Time() {
 			end = max(end, until)
@@ -227,7 +227,7 @@ func (a *API) extendClients(ctx context.Context, c *call, r *wire.Extension, reo
 		act.Clients = append(act.Clients, machine.ClientTerm{Identity: identity, Until: end})
 	}
 	if fits, err := node.View(a.node, act.Fits); err != nil || !fits {
-		return nil, cmp.Or(err, invalid("extend.clients", "make the text of the proposal longer than 16 KiB: name fewer"))
+		return nil, cmp.Or(err, invalidField("extend.clients", "make the text of the proposal longer than 16 KiB: name fewer"))
 	}
-	return a.act(ctx, c, machine.Command{ExtendClients: act})
+	return a.proposeToOperators(ctx, c, machine.Command{ExtendClients: act})
 }

@@ -14,14 +14,14 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-func (a *API) ceremony(ctx context.Context, c *call, r *wire.SafeReport) (*wire.SafeTask, error) {
+func (a *API) nextCeremonyStep(ctx context.Context, c *call, r *wire.SafeReport) (*wire.SafeTask, error) {
 	report := node.SafeReport{Roster: r.Roster, Versions: r.Versions, Signature: r.Signature, Refused: r.Refused}
 	if r.Wrapped != nil {
 		report.Wrapped = (*node.WrappedKeys)(r.Wrapped)
 	}
 	for _, b := range r.Resealed {
 		if len(b.Was) != sha256.Size {
-			return nil, invalid("resealed.was", "must be a SHA-256")
+			return nil, invalidField("resealed.was", "must be a SHA-256")
 		}
 		report.Resealed = append(report.Resealed, node.ResealedBlob{Was: [sha256.Size]byte(b.Was), Blob: b.Blob})
 	}
@@ -48,9 +48,9 @@ func (a *API) ceremony(ctx context.Context, c *call, r *wire.SafeReport) (*wire.
 // rotateKey proposes the next version, for all nodes that are members now.
 func (a *API) rotateKey(ctx context.Context, c *call, r *wire.NewVersion) (*wire.Proposal, error) {
 	if key, err := x509.ParsePKIXPublicKey(r.SafeKey); err != nil {
-		return nil, invalid("safe_key", "must be a public key as PKIX DER")
+		return nil, invalidField("safe_key", "must be a public key as PKIX DER")
 	} else if _, ok := key.(*ecdsa.PublicKey); !ok {
-		return nil, invalid("safe_key", "must be a P-256 key")
+		return nil, invalidField("safe_key", "must be a P-256 key")
 	}
 	act, err := node.View(a.node, func(s machine.State) (*machine.RotateKey, error) {
 		w, err := s.Wrapping()
@@ -67,13 +67,13 @@ func (a *API) rotateKey(ctx context.Context, c *call, r *wire.NewVersion) (*wire
 	if err != nil {
 		return nil, err
 	}
-	return a.act(ctx, c, machine.Command{RotateKey: act})
+	return a.proposeToOperators(ctx, c, machine.Command{RotateKey: act})
 }
 
 func (a *API) retireKey(ctx context.Context, c *call, q *wire.Retirement) (*wire.Proposal, error) {
-	version, err := strconv.ParseUint(c.path("version"), 10, 32)
+	version, err := strconv.ParseUint(c.pathValue("version"), 10, 32)
 	if err != nil {
-		return nil, detailed{node.ErrNotFound, "a version of the wrapping key is a number. `strongroom cluster status` shows the versions"}
+		return nil, detailedError{node.ErrNotFound, "a version of the wrapping key is a number. `strongroom cluster status` shows the versions"}
 	}
 	act := machine.RetireKey{Version: uint32(version), Lose: q.Lose}
 	var w machine.Wrapping
@@ -88,15 +88,15 @@ func (a *API) retireKey(ctx context.Context, c *call, q *wire.Retirement) (*wire
 	}
 	switch outcome {
 	case account.NotFound:
-		return nil, detailed{node.ErrNotFound, notOld(&w, act.Version)}
+		return nil, detailedError{node.ErrNotFound, explainNotRetirable(&w, act.Version)}
 	case account.TooSoon:
 		return nil, errSealed
 	}
-	return a.act(ctx, c, machine.Command{RetireKey: &act})
+	return a.proposeToOperators(ctx, c, machine.Command{RetireKey: &act})
 }
 
-// notOld says why a version that isn't among the old ones can't be retired.
-func notOld(w *machine.Wrapping, version uint32) string {
+// explainNotRetirable says why a version that isn't among the old ones can't be retired.
+func explainNotRetirable(w *machine.Wrapping, version uint32) string {
 	switch {
 	case version == 0 || version > w.Newest():
 		return fmt.Sprintf("the wrapping key has no version %d; the active one is %d", version, w.Active)

@@ -16,27 +16,27 @@ import (
 )
 
 var proposalOperations = []operation{
-	op("GET /v1/proposals", operator|auditor|officer, "get-proposals", "Read the proposals", `
+	newOperation("GET /v1/proposals", operator|auditor|officer, "get-proposals", "Read the proposals", `
 Those that are open, and those that ended in the last 30 days. Only the officers of a tenant see those about its accounts.`, (*API).getProposals),
-	op("GET /v1/proposals/{id}", operator|auditor|officer, "get-proposal", "Read a proposal", "", (*API).getProposal),
-	op("POST /v1/proposals/{id}/decisions", operator|officer, "decide-proposal", "Approve or reject a proposal", `
+	newOperation("GET /v1/proposals/{id}", operator|auditor|officer, "get-proposal", "Read a proposal", "", (*API).getProposal),
+	newOperation("POST /v1/proposals/{id}/decisions", operator|officer, "decide-proposal", "Approve or reject a proposal", `
 The signature counts, and not who sends it. A rejection is a vote, not a veto: a proposal ends when too few operators are
 left to approve it. But whoever made a proposal withdraws it with their rejection.`, (*API).decideProposal),
-	op("PUT /v1/operators", operator, "put-operators", "Propose other operators, or another number of approvals", `
-It ends all other open proposals.`, (*API).putOperators).creating(),
+	newOperation("PUT /v1/operators", operator, "put-operators", "Propose other operators, or another number of approvals", `
+It ends all other open proposals.`, (*API).putOperators).withStatusCreated(),
 }
 
 // proposalLife is how long operators have to decide.
 const proposalLife = 24 * time.Hour
 
-// act proposes an act to the operators.
-func (a *API) act(ctx context.Context, c *call, act machine.Command) (*wire.Proposal, error) {
-	roster, err := a.roster()
+// proposeToOperators opens a proposal that operators have to approve.
+func (a *API) proposeToOperators(ctx context.Context, c *call, act machine.Command) (*wire.Proposal, error) {
+	roster, err := a.operatorRoster()
 	if err != nil {
 		return nil, err
 	}
 	if len(roster.Operators) == 0 {
-		return a.actWithoutRoster(ctx, c, act)
+		return a.commitWithoutApproval(ctx, c, act)
 	}
 	return a.openProposal(ctx, c, path.Base(c.Identity), act)
 }
@@ -48,30 +48,31 @@ func (a *API) openProposal(ctx context.Context, c *call, by string, act machine.
 		return nil, err
 	}
 	until := account.Time(a.node.Now().Add(proposalLife).Truncate(time.Second).UnixMilli())
-	_, err = a.proposeCluster(ctx, c, machine.Command{Propose: &machine.Propose{
+	_, err = a.commitClusterCommand(ctx, c, machine.Command{Propose: &machine.Propose{
 		ID: id, Until: until, Act: act, By: by, Node: a.node.NodeID,
 	}})
 	if err != nil {
 		return nil, err
 	}
-	return a.proposal(ctx, c, id)
+	return a.readWireProposal(ctx, c, id)
 }
 
-func (a *API) roster() (machine.Roster, error) {
+func (a *API) operatorRoster() (machine.Roster, error) {
 	return node.View(a.node, func(s machine.State) (machine.Roster, error) {
 		r, _, err := s.Roster()
 		return r, err
 	})
 }
 
-// shownProposal is a proposal that the caller may see, and who decides it.
-type shownProposal struct {
+// visibleProposal is a proposal that the caller may see, and who decides it.
+type visibleProposal struct {
 	machine.Proposal
 	deciders machine.Roster
 }
 
-// show is ErrNotFound if the caller may not see a proposal. Those of officers name accounts, so they are for these officers alone.
-func show(s machine.State, c *call, p machine.Proposal) (x shownProposal, err error) {
+// proposalVisibleTo returns ErrNotFound if the caller may not see a proposal. Those of officers name accounts, so they are for
+// these officers alone.
+func proposalVisibleTo(s machine.State, c *call, p machine.Proposal) (x visibleProposal, err error) {
 	if q := p.Act.ResetAccounts; q != nil {
 		_, err = node.OfficerName(s, c.Caller, q.Tenant)
 	} else if c.Role == node.Officer {
@@ -81,24 +82,24 @@ func show(s machine.State, c *call, p machine.Proposal) (x shownProposal, err er
 		return x, node.ErrNotFound
 	}
 	deciders, _, errDeciders := s.Deciders(&p.Act)
-	return shownProposal{p, deciders}, errors.Join(err, errDeciders)
+	return visibleProposal{p, deciders}, errors.Join(err, errDeciders)
 }
 
 // findProposal reads one as it is after all that was committed before.
-func (a *API) findProposal(ctx context.Context, c *call, id string) (shownProposal, error) {
+func (a *API) findProposal(ctx context.Context, c *call, id string) (visibleProposal, error) {
 	if err := a.node.Sync(ctx); err != nil {
-		return shownProposal{}, err
+		return visibleProposal{}, err
 	}
-	return node.View(a.node, func(s machine.State) (shownProposal, error) {
+	return node.View(a.node, func(s machine.State) (visibleProposal, error) {
 		p, found, err := s.Proposal(id)
 		if err != nil || !found {
-			return shownProposal{}, cmp.Or(err, node.ErrNotFound)
+			return visibleProposal{}, cmp.Or(err, node.ErrNotFound)
 		}
-		return show(s, c, p)
+		return proposalVisibleTo(s, c, p)
 	})
 }
 
-func (a *API) proposal(ctx context.Context, c *call, id string) (*wire.Proposal, error) {
+func (a *API) readWireProposal(ctx context.Context, c *call, id string) (*wire.Proposal, error) {
 	p, err := a.findProposal(ctx, c, id)
 	return a.wireProposal(&p.Proposal, &p.deciders), err
 }
@@ -134,7 +135,7 @@ func (a *API) getProposals(ctx context.Context, c *call, _ *none) (*wire.Proposa
 		all, err := s.Proposals()
 		w := &wire.Proposals{Proposals: []wire.Proposal{}}
 		for i := range all {
-			p, err := show(s, c, all[i])
+			p, err := proposalVisibleTo(s, c, all[i])
 			if errors.Is(err, node.ErrNotFound) {
 				continue
 			}
@@ -150,19 +151,19 @@ func (a *API) getProposals(ctx context.Context, c *call, _ *none) (*wire.Proposa
 }
 
 func (a *API) getProposal(ctx context.Context, c *call, _ *none) (*wire.Proposal, error) {
-	return a.proposal(ctx, c, c.path("id"))
+	return a.readWireProposal(ctx, c, c.pathValue("id"))
 }
 
 func (a *API) decideProposal(ctx context.Context, c *call, r *wire.Ballot) (*wire.Proposal, error) {
 	signature, err := sshsig.Unarmor([]byte(r.Signature))
 	if err != nil {
-		return nil, invalid("signature", "must be what `ssh-keygen -Y sign` writes")
+		return nil, invalidField("signature", "must be what `ssh-keygen -Y sign` writes")
 	}
-	of, err := a.findProposal(ctx, c, c.path("id"))
+	of, err := a.findProposal(ctx, c, c.pathValue("id"))
 	if errors.Is(err, node.ErrNotFound) && c.Role == node.Operator { // which the log shall have
-		of.deciders, err = a.roster()
+		of.deciders, err = a.operatorRoster()
 	} else if errors.Is(err, node.ErrNotFound) {
-		a.node.NoteRefusal(c.Caller, exchangeOf(ctx).route())
+		a.node.NoteRefusal(c.Caller, exchangeFromContext(ctx).route())
 	}
 	if q := of.Act.SetPolicy; err == nil && q != nil && q.Policy.FoldNames && r.Approve { // accounts were made since it was proposed
 		err = a.node.CheckFolding(ctx, q.Tenant)
@@ -170,15 +171,15 @@ func (a *API) decideProposal(ctx context.Context, c *call, r *wire.Ballot) (*wir
 	if err != nil {
 		return nil, err
 	}
-	d := &machine.Decide{ID: c.path("id"), Approve: r.Approve, Signature: signature.Marshal()}
+	d := &machine.Decide{ID: c.pathValue("id"), Approve: r.Approve, Signature: signature.Marshal()}
 	for _, o := range of.deciders.Operators {
 		if string(o.Key) == string(signature.PublicKey.Marshal()) {
 			d.Operator = o.Name
 		}
 	}
 	if d.Operator == "" {
-		a.node.NoteRefusal(c.Caller, exchangeOf(ctx).route())
-		return nil, invalid("signature", "must be by the key of an operator, or for accounts by that of an officer; `strongroom operators list` and `strongroom policy get` list them")
+		a.node.NoteRefusal(c.Caller, exchangeFromContext(ctx).route())
+		return nil, invalidField("signature", "must be by the key of an operator, or for accounts by that of an officer; `strongroom operators list` and `strongroom policy get` list them")
 	}
 	d.Withdraw = !r.Approve && d.Operator == of.By
 	result, _, err := a.node.ProposeCluster(ctx, machine.Command{Actor: c.Identity, Decide: d})
@@ -186,9 +187,9 @@ func (a *API) decideProposal(ctx context.Context, c *call, r *wire.Ballot) (*wir
 		return nil, err
 	}
 	if result.Outcome == account.BadSignature {
-		return nil, invalid("signature", "must be over the text of the proposal as it is, with the right namespace")
+		return nil, invalidField("signature", "must be over the text of the proposal as it is, with the right namespace")
 	}
-	p, err := a.proposal(ctx, c, d.ID)
+	p, err := a.readWireProposal(ctx, c, d.ID)
 	if err == nil && result.Outcome == account.Ended && p.State == "open" {
 		return nil, node.Refusal(account.Ended) // the operators have changed
 	}
@@ -200,7 +201,7 @@ func (a *API) putOperators(ctx context.Context, c *call, r *wire.Roster) (*wire.
 	if err != nil {
 		return nil, err
 	}
-	return a.act(ctx, c, machine.Command{SetRoster: &machine.SetRoster{Roster: *roster}})
+	return a.proposeToOperators(ctx, c, machine.Command{SetRoster: &machine.SetRoster{Roster: *roster}})
 }
 
 // WireRoster is the reverse of Roster.
@@ -218,12 +219,12 @@ func Roster(r *wire.Roster) (*machine.Roster, error) {
 	for _, o := range r.Operators {
 		parsed, err := machine.ParseOperator(o.Name, o.Key)
 		if err != nil {
-			return nil, invalid("operators", err.Error())
+			return nil, invalidField("operators", err.Error())
 		}
 		roster.Operators = append(roster.Operators, parsed)
 	}
 	if err := roster.Validate(); err != nil {
-		return nil, invalid("operators", err.Error())
+		return nil, invalidField("operators", err.Error())
 	}
 	return roster, nil
 }

@@ -11,11 +11,11 @@ import (
 // readinessAge bounds how old an answer of readyz may be: it asks the cluster, and strangers may ask it.
 const readinessAge = 250 * time.Millisecond
 
-// readiness remembers the last answer for a moment, and has callers wait for the one who asks.
-type readiness struct {
-	mu    sync.Mutex
-	at    time.Time
-	lacks []wire.FieldError
+// readinessCache remembers the last answer for a moment, and has callers wait for the one who asks.
+type readinessCache struct {
+	mu           sync.Mutex
+	at           time.Time
+	failedChecks []wire.FieldError
 }
 
 // errNotReady says what a node lacks. Only clients that the cluster knows are told.
@@ -33,19 +33,19 @@ func (a *API) readyz(ctx context.Context, c *call, _ *none) (none, error) {
 		// The answer is for everybody who waits: it must not end with the first one's request.
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
 		defer cancel()
-		r.lacks = nil
+		r.failedChecks = nil
 		for _, check := range a.node.Ready(ctx) {
 			if check.Err != nil {
-				r.lacks = append(r.lacks, wire.FieldError{Field: check.Name, Reason: check.Err.Error()})
+				r.failedChecks = append(r.failedChecks, wire.FieldError{Field: check.Name, Reason: check.Err.Error()})
 			}
 		}
 		r.at = time.Now()
 	}
 	switch {
-	case len(r.lacks) == 0:
+	case len(r.failedChecks) == 0:
 		return none{}, nil
 	case c.Identity == "":
 		return none{}, errNotReady(nil)
 	}
-	return none{}, errNotReady(r.lacks)
+	return none{}, errNotReady(r.failedChecks)
 }

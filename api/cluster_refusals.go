@@ -59,7 +59,7 @@ func (k *refusedKeys) note(leaf *x509.Certificate, trustDomain string, now time.
 	// The weakest claim makes room first. Otherwise a scanner would push out the clients that a restore has lost.
 	weight := func(r refusedKey) float64 {
 		_, err := CallerFromIdentity(trustDomain, r.name)
-		return one(r.proven) + one(err == nil)
+		return boolToFloat(r.proven) + boolToFloat(err == nil)
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()

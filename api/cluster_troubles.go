@@ -51,7 +51,7 @@ const (
 func (f *facts) troubles() (all []wire.Trouble) {
 	for _, r := range troubleRules {
 		found := r.find(f)
-		slices.SortStableFunc(found, func(a, b wire.Trouble) int { return int(one(b.StopsSignIns) - one(a.StopsSignIns)) })
+		slices.SortStableFunc(found, func(a, b wire.Trouble) int { return int(boolToFloat(b.StopsSignIns) - boolToFloat(a.StopsSignIns)) })
 		for _, t := range found[:min(len(found), maxTroubles)] {
 			t.Cause = r.cause
 			all = append(all, t)

@@ -13,18 +13,18 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-// propose commits a command about the account of a call. The caller says what kind of command it is; the rest is filled
-// in here. A refusal is a result and no error: answer with done, answered or attemptAnswer.
-func (a *API) propose(ctx context.Context, c *call, cmd account.Command) (account.Result, error) {
-	return a.submit(ctx, c, cmd, a.node.Propose)
+// commitCommand commits a command about the account of a call. The caller says what kind of command it is; the rest is filled
+// in here. A refusal is a result and no error: answer with doneAnswer, answerOrRefusal or attemptAnswer.
+func (a *API) commitCommand(ctx context.Context, c *call, cmd account.Command) (account.Result, error) {
+	return a.fillAndSubmitCommand(ctx, c, cmd, a.node.Propose)
 }
 
-// require is propose for a command whose refusal is an error: see Node.Require.
-func (a *API) require(ctx context.Context, c *call, cmd account.Command) (account.Result, error) {
-	return a.submit(ctx, c, cmd, a.node.Require)
+// commitOrRefuse is commitCommand for a command whose refusal is an error: see Node.Require.
+func (a *API) commitOrRefuse(ctx context.Context, c *call, cmd account.Command) (account.Result, error) {
+	return a.fillAndSubmitCommand(ctx, c, cmd, a.node.Require)
 }
 
-func (a *API) submit(
+func (a *API) fillAndSubmitCommand(
 	ctx context.Context, c *call, cmd account.Command,
 	propose func(context.Context, *account.Command) (account.Result, uint64, error),
 ) (account.Result, error) {
@@ -36,28 +36,27 @@ func (a *API) submit(
 	cmd.Request, cmd.Salt, cmd.Node, cmd.Module, cmd.Strict = x.Request, x.Salt, x.Node, x.Module, true
 	result, position, err := propose(ctx, &cmd)
 	c.position = position
-	note(ctx, result, err)
+	recordCommandEffect(ctx, result, err)
 	return result, err
 }
 
-// proposeAndAnswer is require for a command that may be refused for now: see answered.
-func (a *API) proposeAndAnswer(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, account.Result, error) {
-	result, err := a.require(ctx, c, cmd)
-	answer, err := answered(result, err)
+// commitAndAnswer is commitOrRefuse for a command that may be refused for now: see answerOrRefusal.
+func (a *API) commitAndAnswer(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, account.Result, error) {
+	result, err := a.commitOrRefuse(ctx, c, cmd)
+	answer, err := answerOrRefusal(result, err)
 	return answer, result, err
 }
 
-// proposeAndRead is require for callers that need the account, too: it reads the account as it is then; nil if it was
-// deleted.
-func (a *API) proposeAndRead(ctx context.Context, c *call, cmd account.Command) (*account.State, account.Result, error) {
-	result, err := a.require(ctx, c, cmd)
+// commitAndReadAccount is commitOrRefuse, and then reads the account. That is nil if it was deleted.
+func (a *API) commitAndReadAccount(ctx context.Context, c *call, cmd account.Command) (*account.State, account.Result, error) {
+	result, err := a.commitOrRefuse(ctx, c, cmd)
 	if err == nil {
 		err = node.Refusal(result.Outcome)
 	}
 	if err != nil {
 		return nil, result, err
 	}
-	state, err := a.account(ctx, c)
+	state, err := a.readAccount(ctx, c)
 	return state, result, err
 }
 
@@ -82,7 +81,7 @@ func (a *API) judge(ctx context.Context, c *call, evaluate evaluation) (account.
 		}
 	}
 	c.position = position
-	note(ctx, result, err)
+	recordCommandEffect(ctx, result, err)
 	if err == nil && guessable {
 		counted := result
 		counted.Replayed = result.Replayed || repeated // a client that has saved a code tries no new one
@@ -108,14 +107,14 @@ func (a *API) attempt(ctx context.Context, c *call, typed string, evaluate evalu
 	})
 }
 
-// account reads the account of a call as it is after the call's newest command; nil if there is none.
-func (a *API) account(ctx context.Context, c *call) (*account.State, error) {
+// readAccount reads the account of a call as it is after the call's newest command; nil if there is none.
+func (a *API) readAccount(ctx context.Context, c *call) (*account.State, error) {
 	return a.node.AccountAt(ctx, c.position, c.Tenant, c.Account)
 }
 
-// known is account with the policy of its tenant. It is ErrNotFound if there is no account.
-func (a *API) known(ctx context.Context, c *call) (*account.State, account.Policy, error) {
-	state, err := a.account(ctx, c)
+// readAccountAndPolicy is readAccount with the policy of the tenant. It returns ErrNotFound if there is no account.
+func (a *API) readAccountAndPolicy(ctx context.Context, c *call) (*account.State, account.Policy, error) {
+	state, err := a.readAccount(ctx, c)
 	if err == nil && state == nil {
 		err = node.ErrNotFound // deleted meanwhile
 	}
@@ -126,71 +125,71 @@ func (a *API) known(ctx context.Context, c *call) (*account.State, account.Polic
 	return state, policy, err
 }
 
-// proposeCluster commits a command about the cluster and returns the index of its entry.
-func (a *API) proposeCluster(ctx context.Context, c *call, cmd machine.Command) (int64, error) {
+// commitClusterCommand commits a command about the cluster and returns the index of its entry.
+func (a *API) commitClusterCommand(ctx context.Context, c *call, cmd machine.Command) (int64, error) {
 	cmd.Actor = c.Identity
 	return a.node.CommitCluster(ctx, cmd)
 }
 
-// note notes on the exchange that a command has done something. From then on, no error of the request says that nothing
-// was done: many requests need two commands, and the second one can fail. A refusal that has a problem of its own did
+// recordCommandEffect notes on the exchange that a command has done something. From then on, no error of the request says that
+// nothing was done: many requests need two commands, and the second one can fail. A refusal that has a problem of its own did
 // nothing.
-func note(ctx context.Context, result account.Result, err error) {
-	e := exchangeOf(ctx)
+func recordCommandEffect(ctx context.Context, result account.Result, err error) {
+	e := exchangeFromContext(ctx)
 	if e == nil || err != nil || result.Outcome == account.InvalidOutcome || result.Outcome == account.Exists {
 		return
 	}
 	if refusal := node.Refusal(result.Outcome); refusal != nil && result.Outcome != account.Suspended { // that may be charged
-		if _, kind := problemOf(refusal); kind.name != internalKind.name {
+		if _, kind := problemForError(refusal); kind.name != internalKind.name {
 			return
 		}
 	}
-	e.done = true
+	e.hadEffect = true
 }
 
-// afterwards is the problem of a request that has done something already. It doesn't say that nothing was done: another
-// node may complete the request. A refusal stays as it is, because it says nothing about what was done before.
-func afterwards(p wire.Problem, kind problemKind) (wire.Problem, problemKind) {
+// problemAfterEffect returns the problem of a request that has done something already. It doesn't say that nothing was done:
+// another node may complete the request. A refusal stays as it is, because it says nothing about what was done before.
+func problemAfterEffect(p wire.Problem, kind problemKind) (wire.Problem, problemKind) {
 	if kind.effect == wire.EffectNone {
-		return problemOf(node.ErrUnknown)
+		return problemForError(node.ErrUnknown)
 	}
 	return p, kind
 }
 
-// done is the answer to a command that was not refused.
-func done(r account.Result) *wire.Answer {
+// doneAnswer is the answer to a command that was not refused.
+func doneAnswer(r account.Result) *wire.Answer {
 	return &wire.Answer{Outcome: wire.Done, Entry: r.Entry, Replayed: r.Replayed, RetryAt: node.Moment(r.RetryAt)}
 }
 
-// answered is the answer to a command whose decision is an answer: what was asked for is done, or may be done later. A
-// refusal is an error. err is that of the command.
-func answered(r account.Result, err error) (*wire.Answer, error) {
+// answerOrRefusal returns an answer if what was asked for is done, or may be done later. A refusal becomes an error. err is
+// that of the command.
+func answerOrRefusal(r account.Result, err error) (*wire.Answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := done(r)
-	if later := laterOutcomes[r.Outcome]; later != "" {
+	w := doneAnswer(r)
+	if later := retryLaterOutcomes[r.Outcome]; later != "" {
 		w.Outcome = later
 		return w, nil
 	}
 	return w, node.Refusal(r.Outcome)
 }
 
-// removed is the answer to a command that removes an account or a credential. It may have to wait.
-func (a *API) removed(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, error) {
-	answer, _, err := a.proposeAndAnswer(ctx, c, cmd)
+// commitRemoval commits a command that removes an account or a credential. The answer may say that it has to wait.
+func (a *API) commitRemoval(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, error) {
+	answer, _, err := a.commitAndAnswer(ctx, c, cmd)
 	if err != nil || answer.Outcome != wire.TooSoon || !answer.RetryAt.IsZero() {
 		return answer, err
 	}
-	state, _, err := a.known(ctx, c) // repeated: only the outcome is remembered
+	state, _, err := a.readAccountAndPolicy(ctx, c) // repeated: only the outcome is remembered
 	if err == nil {
 		answer.RetryAt = node.Moment(cmp.Or(state.Management.Erase, state.Removable))
 	}
 	return answer, err
 }
 
-// laterOutcomes are the decisions that say: not now.
-var laterOutcomes = map[account.Outcome]string{
+// retryLaterOutcomes are the decisions that say: not now.
+var retryLaterOutcomes = map[account.Outcome]string{
 	account.TooSoon: wire.TooSoon, account.NotYet: wire.TooSoon, account.TooMany: wire.Limit, account.Ended: wire.Ended,
 	account.NoEvidence: wire.EvidenceNeeded,
 }
@@ -230,21 +229,21 @@ func (a *API) attemptAnswer(c *call, r account.Result, err error) (*wire.Answer,
 	return w, nil
 }
 
-// choice is one of several things that a request can have, and the names of the fields that go with it.
-type choice struct {
-	name    string
-	present bool
-	with    string
+// fieldChoice is one of several things that a request can have, and the names of the fields that go with it.
+type fieldChoice struct {
+	name          string
+	present       bool
+	allowedExtras string
 }
 
-type extra struct {
+type extraField struct {
 	name    string
 	present bool
 }
 
-// choose checks that a request has exactly one of the choices, and only fields that go with it.
-func choose(choices []choice, fields ...extra) error {
-	var chosen choice
+// validateChoice checks that a request has exactly one of the choices, and only fields that go with it.
+func validateChoice(choices []fieldChoice, fields ...extraField) error {
+	var chosen fieldChoice
 	names, present := make([]string, len(choices)), make([]bool, len(choices))
 	for i, c := range choices {
 		if names[i], present[i] = c.name, c.present; c.present {
@@ -252,18 +251,18 @@ func choose(choices []choice, fields ...extra) error {
 		}
 	}
 	last := len(names) - 1
-	if err := oneOf(strings.Join(names[:last], ", ")+" and "+names[last], present...); err != nil {
+	if err := requireExactlyOne(strings.Join(names[:last], ", ")+" and "+names[last], present...); err != nil {
 		return err
 	}
 	for _, f := range fields {
-		if f.present && !slices.Contains(strings.Fields(chosen.with), f.name) {
-			return invalid(f.name, "doesn't go with "+chosen.name)
+		if f.present && !slices.Contains(strings.Fields(chosen.allowedExtras), f.name) {
+			return invalidField(f.name, "doesn't go with "+chosen.name)
 		}
 	}
 	return nil
 }
 
-func oneOf(names string, present ...bool) error {
+func requireExactlyOne(names string, present ...bool) error {
 	n := 0
 	for _, p := range present {
 		if p {
@@ -273,11 +272,11 @@ func oneOf(names string, present ...bool) error {
 	if n == 1 {
 		return nil
 	}
-	return invalid("body", "must have exactly one of "+names)
+	return invalidField("body", "must have exactly one of "+names)
 }
 
-// confirmAnswer is the answer to a proof that signs nobody in, such as the code that confirms a phone: a right one is done.
-func (a *API) confirmAnswer(c *call, r account.Result, err error) (*wire.Answer, error) {
+// confirmationAnswer is the answer to a proof that signs nobody in, such as the code that confirms a phone: a right one is done.
+func (a *API) confirmationAnswer(c *call, r account.Result, err error) (*wire.Answer, error) {
 	if r.Outcome == account.Done {
 		r.Outcome = account.Accepted
 	}

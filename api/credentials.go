@@ -11,7 +11,7 @@ import (
 )
 
 var credentialOperations = []operation{
-	op("POST /v1/accounts/{account}/credentials", enroller, "add-credential", "Add a credential", `
+	newOperation("POST /v1/accounts/{account}/credentials", enroller, "add-credential", "Add a credential", `
 An account that has a credential, a confirmed phone or protection needs a fresh second factor for it: name the sign-in in
 Step-Up. An app password needs it only if protection is on. A phone that was just confirmed is enough for the first
 device. To trust a browser, name the browser sign-in that a code has just finished.
@@ -25,11 +25,11 @@ without a wait. On an account without a factor, it ends when another device or a
 Backup codes always need a fresh second factor. A new set ends the old one.
 
 For a passkey, begin a sign-in with the purpose change and with passkey, and give its options to the browser. An account can
-have ten. A keys-only account takes no other kind, and one of its passkeys has to sign for the new one.`, (*API).addCredential).creating(),
-	op("PATCH /v1/accounts/{account}/credentials/{id}", enroller, "change-credential", "Change a credential", `
+have ten. A keys-only account takes no other kind, and one of its passkeys has to sign for the new one.`, (*API).addCredential).withStatusCreated(),
+	newOperation("PATCH /v1/accounts/{account}/credentials/{id}", enroller, "change-credential", "Change a credential", `
 Send one change. A device that now meets the minimum version of the policy gets its seed in the answer.`,
 		(*API).changeCredential),
-	op("DELETE /v1/accounts/{account}/credentials/{id}", enroller, "remove-credential", "Remove a credential", `
+	newOperation("DELETE /v1/accounts/{account}/credentials/{id}", enroller, "remove-credential", "Remove a credential", `
 When the outcome is done, its trust has ended on every node. The last confirmed phone stays.
 
 If nothing else can prove who owns the account, its owner has to agree, or it takes a wait, as for the deletion of the
@@ -38,13 +38,13 @@ the time in removable_at of the account, except with a fresh second factor.
 
 On a keys-only account, a passkey has to sign the removal or the loss of a passkey. Without one, suspend it.`,
 		(*API).removeCredential),
-	op("DELETE /v1/accounts/{account}/credentials", enroller, "remove-credentials",
+	newOperation("DELETE /v1/accounts/{account}/credentials", enroller, "remove-credentials",
 		"Remove all browsers or app passwords", "", (*API).removeCredentials),
-	op("POST /v1/accounts/{account}/credentials/{id}/confirmations", enroller, "confirm-credential",
+	newOperation("POST /v1/accounts/{account}/credentials/{id}/confirmations", enroller, "confirm-credential",
 		"Confirm a phone, or set the clock of an authenticator", `
 Wrong codes are charged to the account. Nobody is signed in by this: the outcome is done. Four digits confirm the phone of
 two-step verification, and turn that on.`, (*API).confirmCredential),
-	op("POST /v1/accounts/{account}/codes", verifier|enroller, "send-code", "Send a code to a phone", `
+	newOperation("POST /v1/accounts/{account}/codes", verifier|enroller, "send-code", "Send a code to a phone", `
 For a sign-in, a recovery, or a phone that is not confirmed yet. Without any of them, it sends the four digits of
 two-step verification, which are compared once: after a wrong code, send another. The outcome is sent, too_soon, limit or
 ended. A new phone gets codes for as long as a fresh second factor counts, normally ten minutes. Then add it again.
@@ -53,16 +53,16 @@ With signed, a device gets its sealed code again.`, (*API).sendCode),
 }
 
 func (a *API) addCredential(ctx context.Context, c *call, r *wire.NewCredential) (*wire.Answer, error) {
-	one := oneOf("device, authenticator, passkey, phone, app_password, backup_codes, recovery_key and browser", r.Device != nil,
+	one := requireExactlyOne("device, authenticator, passkey, phone, app_password, backup_codes, recovery_key and browser", r.Device != nil,
 		r.Authenticator != nil, r.Passkey != nil, r.Phone != nil, r.AppPassword != nil, r.BackupCodes, r.RecoveryKey, !r.Browser.IsZero())
-	if err := cmp.Or(one, checkTexts("name", r.Name), a.node.Usable(), a.redeeming(ctx, c, r)); err != nil {
+	if err := cmp.Or(one, validateTexts("name", r.Name), a.node.Usable(), a.attachInvitation(ctx, c, r)); err != nil {
 		return nil, err
 	}
 	if c.createAccount = r.CreateAccount; c.createAccount {
 		if r.Authenticator == nil {
-			return nil, invalid("create_account", "goes with an authenticator")
+			return nil, invalidField("create_account", "goes with an authenticator")
 		}
-		if err := a.node.NeedLevel(ctx, 4); err != nil {
+		if err := a.node.NeedLevel(ctx, levelCreateAccountWithCredential); err != nil {
 			return nil, err
 		}
 	}
@@ -85,32 +85,33 @@ func (a *API) addCredential(ctx context.Context, c *call, r *wire.NewCredential)
 	return a.trustBrowser(ctx, c, c.StepUp, r)
 }
 
-// add commits a command that adds a credential. The answer has its id: that of the first one, if the request is
+// commitNewCredential commits a command that adds a credential. The answer has its id: that of the first one, if the request is
 // repeated.
-func (a *API) add(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, error) {
-	result, err := a.require(ctx, c, cmd)
+func (a *API) commitNewCredential(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, error) {
+	result, err := a.commitOrRefuse(ctx, c, cmd)
 	if err = cmp.Or(err, node.Refusal(result.Outcome)); err != nil {
 		return nil, err
 	}
-	answer := done(result)
+	answer := doneAnswer(result)
 	answer.Issued = &wire.Issued{Credential: result.Credential}
 	c.existed = result.Outcome != account.Done
 	return answer, nil
 }
 
-// enrolment is the command with which a call adds a credential that has a seed.
-func (c *call) enrolment(k *account.Credential, door account.Door) *account.Enrol {
+// enrolCommand returns the command with which a call adds a credential that has a seed.
+func (c *call) enrolCommand(k *account.Credential, door account.Door) *account.Enrol {
 	return &account.Enrol{Credential: *k, Door: door, SignIn: c.StepUp, Guarded: true, Invitation: c.invitation, CreateAccount: c.createAccount}
 }
 
-// wantsSeed says that only the seed of a new credential is missing. A seed takes the module long. So none is made for
-// an account that may not get the credential, and the command goes on without it: then the log has the refusal.
-func (a *API) wantsSeed(ctx context.Context, c *call, k *account.Credential, door account.Door) (bool, error) {
+// isOnlySeedMissing reports whether a new credential would be accepted once it has a seed. A seed takes the module long. So
+// none is made for an account that may not get the credential, and the command goes on without it: then the log has the
+// refusal.
+func (a *API) isOnlySeedMissing(ctx context.Context, c *call, k *account.Credential, door account.Door) (bool, error) {
 	cmd, err := a.node.Command(c.Caller, c.Key, c.Account)
 	if err != nil {
 		return false, err
 	}
-	cmd.Strict, cmd.Enrol = true, c.enrolment(k, door)
+	cmd.Strict, cmd.Enrol = true, c.enrolCommand(k, door)
 	if cmd.Validate() != nil {
 		return false, nil // the same command is refused for that
 	}
@@ -123,9 +124,9 @@ func (a *API) changeCredential(ctx context.Context, c *call, r *wire.CredentialC
 	if r.Name != nil {
 		name = *r.Name
 	}
-	one := oneOf("state, signed_in, and the other fields", r.State != "", r.SignedIn != nil,
+	one := requireExactlyOne("state, signed_in, and the other fields", r.State != "", r.SignedIn != nil,
 		r.Name != nil || r.Position != nil || r.SystemVersion != "")
-	if err := cmp.Or(one, checkTexts("name", name, "system_version", r.SystemVersion)); err != nil {
+	if err := cmp.Or(one, validateTexts("name", name, "system_version", r.SystemVersion)); err != nil {
 		return nil, err
 	}
 	state, err := a.node.Current(ctx, c.Tenant, c.Account)
@@ -153,19 +154,19 @@ func (a *API) changeCredential(ctx context.Context, c *call, r *wire.CredentialC
 		cmd.Presence = &account.ReportPresence{Device: c.ID, SignedIn: *r.SignedIn}
 	case state.Phone(c.ID) != nil:
 		if r.SystemVersion != "" {
-			return nil, invalid("system_version", "is only for devices")
+			return nil, invalidField("system_version", "is only for devices")
 		}
-		cmd.EditPhone = editedPhone(state, c, r)
+		cmd.EditPhone = editPhoneCommand(state, c, r)
 	default:
 		if r.Position != nil {
-			return nil, invalid("position", "is only for phones")
+			return nil, invalidField("position", "is only for phones")
 		}
 		cmd.UpdateDevice = &account.UpdateDevice{Device: c.ID, Name: name, SystemVersion: r.SystemVersion}
 	}
-	_, result, err := a.proposeAndRead(ctx, c, *cmd)
-	answer := done(result)
+	_, result, err := a.commitAndReadAccount(ctx, c, *cmd)
+	answer := doneAnswer(result)
 	if k := state.Find(c.ID); err == nil && cmd.UpdateDevice != nil && state.Passkey(c.ID) == nil && (k == nil || k.Kind == account.Device) {
-		answer.Issued, err = a.issuedDevice(ctx, c, c.ID)
+		answer.Issued, err = a.issueDeviceBinding(ctx, c, c.ID)
 	}
 	return answer, err
 }
@@ -195,21 +196,21 @@ func (a *API) removeCredential(ctx context.Context, c *call, r *wire.Removal) (*
 		}
 		cmd.EndTrust = &account.EndTrust{Digest: digest, MACs: 1}
 	case signedOut:
-		return nil, invalid("reason", "signed_out is only for devices and browsers")
+		return nil, invalidField("reason", "signed_out is only for devices and browsers")
 	case state.Phone(c.ID) != nil:
 		cmd.EditPhone = &account.EditPhone{Phone: c.ID, Remove: true, SignIn: c.StepUp, Guarded: true}
 	case state.AppPassword(c.ID) != nil:
 		cmd.RevokeAppPassword = &account.RevokeAppPassword{ID: c.ID}
-	case state.Enrolment.Mode == account.TwoStep && ofTwoStep(state, c.ID):
+	case state.Enrolment.Mode == account.TwoStep && isTwoStepCredential(state, c.ID):
 		return nil, node.ErrTwoStepOn
 	default:
 		cmd.Remove = &account.Remove{Credential: c.ID, SignIn: c.StepUp}
 	}
-	return a.removed(ctx, c, *cmd)
+	return a.commitRemoval(ctx, c, *cmd)
 }
 
-// ofTwoStep says whether a credential belongs to two-step verification. It goes when that is turned off.
-func ofTwoStep(state *account.State, id string) bool {
+// isTwoStepCredential says whether a credential belongs to two-step verification. It goes when that is turned off.
+func isTwoStepCredential(state *account.State, id string) bool {
 	return id == recoveryKeyID ||
 		slices.ContainsFunc(state.TwoStep.Phones, func(p account.StepPhone) bool { return p.ID == id })
 }
@@ -219,33 +220,33 @@ func (a *API) removeCredentials(ctx context.Context, c *call, r *wire.Removals) 
 	if r.Kind == wire.KindBrowser {
 		cmd = account.Command{EndTrust: &account.EndTrust{}}
 	}
-	_, _, err := a.proposeAndRead(ctx, c, cmd)
+	_, _, err := a.commitAndReadAccount(ctx, c, cmd)
 	return none{}, err
 }
 
 func (a *API) confirmCredential(ctx context.Context, c *call, r *wire.Confirmation) (*wire.Answer, error) {
-	if err := oneOf("code and codes", !r.Code.IsZero(), len(r.Codes) > 0); err != nil {
+	if err := requireExactlyOne("code and codes", !r.Code.IsZero(), len(r.Codes) > 0); err != nil {
 		return nil, err
 	}
-	r.Code = reduced(r.Code)
+	r.Code = normalizeCode(r.Code)
 	result, err := account.Result{}, error(nil)
 	switch {
 	case r.Protection != nil && len(r.Codes) > 0:
-		return nil, invalid("protection", "goes with the code of a phone")
+		return nil, invalidField("protection", "goes with the code of a phone")
 	case r.Protection != nil:
 		return a.confirmAndProtect(ctx, c, r)
 	case len(r.Codes) > 0:
-		result, err = a.resynchronise(ctx, c, r.Codes)
+		result, err = a.resynchroniseAuthenticator(ctx, c, r.Codes)
 	default:
-		result, err = a.attemptPhone(ctx, c, r.Code, nil)
+		result, err = a.attemptPhoneConfirmation(ctx, c, r.Code, nil)
 	}
-	return a.confirmAnswer(c, result, err)
+	return a.confirmationAnswer(c, result, err)
 }
 
 const recoveryKeyID = account.RecoveryKeyID
 
-// credentialsOf lists everything that an account trusts, and the devices that it no longer does.
-func credentialsOf(p account.Policy, state *account.State, now account.Time) []wire.Credential {
+// wireCredentials lists everything that an account trusts, and the devices that it no longer does.
+func wireCredentials(p account.Policy, state *account.State, now account.Time) []wire.Credential {
 	list := []wire.Credential{}
 	for i := range state.Credentials {
 		if k := &state.Credentials[i]; k.Kind == account.Device {
@@ -258,7 +259,7 @@ func credentialsOf(p account.Policy, state *account.State, now account.Time) []w
 		list = append(list, wirePasskey(p, &state.Passkeys.List[i]))
 	}
 	for i := range state.Enrolment.Lost {
-		list = append(list, wireLost(&state.Enrolment.Lost[i]))
+		list = append(list, wireLostDevice(&state.Enrolment.Lost[i]))
 	}
 	for i := range state.Phones {
 		x := &state.Phones[i]

@@ -13,7 +13,7 @@ import (
 // addAppPassword makes an app password and keeps its MAC under the pepper. If the policy forbids it, none is made, and
 // the log has the refusal.
 func (a *API) addAppPassword(ctx context.Context, c *call, r *wire.NewCredential) (*wire.Answer, error) {
-	record, err := a.newAppPassword(r)
+	record, err := a.newAppPasswordRecord(r)
 	if err != nil {
 		return nil, err
 	}
@@ -33,29 +33,29 @@ func (a *API) addAppPassword(ctx context.Context, c *call, r *wire.NewCredential
 		}
 		create.MACs = 1
 	}
-	answer, err := a.add(ctx, c, account.Command{CreateAppPassword: create})
+	answer, err := a.commitNewCredential(ctx, c, account.Command{CreateAppPassword: create})
 	if err == nil && answer.Issued.Credential == record.ID { // else a repeated request: its password was shown before
-		answer.Issued.Password = revealed(password.Grouped())
+		answer.Issued.Password = moveToWireSecret(password.Grouped())
 	}
 	return answer, err
 }
 
-// newAppPassword is what is kept of a request, with an id and without the MAC.
-func (a *API) newAppPassword(r *wire.NewCredential) (account.AppPassword, error) {
+// newAppPasswordRecord validates a request, and returns what is stored of it: with an id, and without the MAC.
+func (a *API) newAppPasswordRecord(r *wire.NewCredential) (account.AppPassword, error) {
 	k := account.AppPassword{Label: r.Name, Service: r.AppPassword.Service}
-	if k.Service != "" && !validID(k.Service) {
-		return k, invalid("app_password.service", idRule)
+	if k.Service != "" && !isValidID(k.Service) {
+		return k, invalidField("app_password.service", idRule)
 	}
 	if r.AppPassword.Network != "" {
 		network, err := netip.ParsePrefix(r.AppPassword.Network)
 		if err != nil || network.Addr().Is4In6() {
-			return k, invalid("app_password.network", "must be CIDR, such as 192.0.2.0/24, and not IPv4 mapped into IPv6")
+			return k, invalidField("app_password.network", "must be CIDR, such as 192.0.2.0/24, and not IPv4 mapped into IPv6")
 		}
 		k.Network = network.Masked().String()
 	}
 	if at := r.AppPassword.ExpiresAt; !at.IsZero() {
 		if k.Expires = account.Time(at.UnixMilli()); !at.After(a.node.Now()) || k.Expires > account.MaxTime {
-			return k, invalid("app_password.expires_at", "must be in the future and before the year 10000")
+			return k, invalidField("app_password.expires_at", "must be in the future and before the year 10000")
 		}
 	}
 	id, err := a.node.NewID()
@@ -67,24 +67,24 @@ func (a *API) newAppPassword(r *wire.NewCredential) (account.AppPassword, error)
 func (a *API) verifyAppPassword(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
 	password, err := typed.ParseAppPassword(r.AppPassword.Reveal())
 	if err != nil {
-		return nil, invalid("app_password", "must be 16 letters, without l and o")
+		return nil, invalidField("app_password", "must be 16 letters, without l and o")
 	}
 	defer password.Destroy()
 	q := &account.VerifyAppPassword{Service: r.Service}
-	if r.Service != "" && !validID(r.Service) {
-		return nil, invalid("service", idRule)
+	if r.Service != "" && !isValidID(r.Service) {
+		return nil, invalidField("service", idRule)
 	}
 	if r.Address != "" {
 		address, err := netip.ParseAddr(r.Address)
 		if err != nil {
-			return nil, invalid("address", "must be an IP address")
+			return nil, invalidField("address", "must be an IP address")
 		}
 		q.Source = address.Unmap().WithZone("").String()
 	}
 	text := string(password.Reveal())
 	result, err := a.attempt(ctx, c, text, func(state *account.State, cmd *account.Command) (err error) {
 		cmd.VerifyAppPassword = q
-		settled := state.Answered(cmd.Request, cmd.Time) || node.Settled(state, cmd) && !a.node.AtLevel(4)
+		settled := state.Answered(cmd.Request, cmd.Time) || node.Settled(state, cmd) && !a.node.AtLevel(levelAppPasswordWhileLocked)
 		if len(q.MAC) > 0 || settled { // the MAC is the same on every state
 			return nil
 		}

@@ -26,27 +26,27 @@ func (a *API) addAuthenticator(ctx context.Context, c *call, r *wire.NewCredenti
 	}
 	k := &account.Credential{ID: id, Kind: account.Authenticator, SeedVersion: 1, Name: r.Name}
 	if r.Authenticator.URI.IsZero() {
-		return a.revealAuthenticator(ctx, c, k, r.Authenticator)
+		return a.addAuthenticatorWithNewSeed(ctx, c, k, r.Authenticator)
 	}
 	if *r.Authenticator != (wire.Authenticator{URI: r.Authenticator.URI}) {
-		return nil, invalid("authenticator", "must have no other field with uri: it has its own")
+		return nil, invalidField("authenticator", "must have no other field with uri: it has its own")
 	}
 	typed := r.Authenticator.URI.Reveal()
 	uri, err := otp.ParseURI(typed)
 	if err != nil {
-		return nil, invalid("authenticator.uri", err.Error())
+		return nil, invalidField("authenticator.uri", err.Error())
 	}
 	seed := hsm.NewSecret(uri.Secret.Reveal())
 	defer seed.Destroy()
 	if most := hsm.LastCounter - 1_000_000; uri.Counter > most { // no token shows a million more codes
-		return nil, invalid("authenticator.uri", fmt.Sprintf("must have a counter of at most %d", most))
+		return nil, invalidField("authenticator.uri", fmt.Sprintf("must have a counter of at most %d", most))
 	}
 	k.Params, k.Counter, k.Issuer, k.Label = uri.Params, uri.Counter, uri.Issuer, uri.Account
-	wants, err := a.wantsSeed(ctx, c, k, account.ImportedDoor)
+	wants, err := a.isOnlySeedMissing(ctx, c, k, account.ImportedDoor)
 	if err != nil {
 		return nil, err
 	}
-	seedMAC, codeMAC, err := a.seedMACs(ctx, c, &uri, typedMessage(c, typed))
+	seedMAC, codeMAC, err := a.computeSeedMACs(ctx, c, &uri, typedMessage(c, typed))
 	if err != nil {
 		return nil, err
 	}
@@ -57,21 +57,21 @@ func (a *API) addAuthenticator(ctx context.Context, c *call, r *wire.NewCredenti
 		}
 		k.Seed, k.KeyVersion, k.SeedMAC = machine.Encode(sealed), sealed.KeyVersion, seedMAC
 	}
-	return a.add(ctx, c, account.Command{Enrol: c.enrolment(k, account.ImportedDoor), CodeMAC: codeMAC})
+	return a.commitNewCredential(ctx, c, account.Command{Enrol: c.enrolCommand(k, account.ImportedDoor), CodeMAC: codeMAC})
 }
 
-func (a *API) revealAuthenticator(
+func (a *API) addAuthenticatorWithNewSeed(
 	ctx context.Context, c *call, k *account.Credential, r *wire.Authenticator,
 ) (*wire.Answer, error) {
-	k.Params, k.Issuer, k.Label = otpParams(r), r.Issuer, cmp.Or(k.Name, c.Account)
+	k.Params, k.Issuer, k.Label = otpParamsWithDefaults(r), r.Issuer, cmp.Or(k.Name, c.Account)
 	// The names are checked before there is a seed; zeros stand in for it.
 	uri := otp.URI{
 		Params: k.Params, Issuer: k.Issuer, Account: k.Label, Secret: otp.NewSecret(make([]byte, otp.MinSecret)),
 	}
 	if err := uri.Validate(); err != nil {
-		return nil, invalid("authenticator", err.Error())
+		return nil, invalidField("authenticator", err.Error())
 	}
-	wants, err := a.wantsSeed(ctx, c, k, account.RevealedDoor)
+	wants, err := a.isOnlySeedMissing(ctx, c, k, account.RevealedDoor)
 	if err != nil {
 		return nil, err
 	}
@@ -83,11 +83,11 @@ func (a *API) revealAuthenticator(
 		defer seed.Destroy()
 		k.Seed, k.KeyVersion = machine.Encode(sealed), sealed.KeyVersion
 		uri.Secret = otp.NewSecret(seed.Reveal())
-		if k.SeedMAC, _, err = a.seedMACs(ctx, c, &uri, nil); err != nil {
+		if k.SeedMAC, _, err = a.computeSeedMACs(ctx, c, &uri, nil); err != nil {
 			return nil, err
 		}
 	}
-	answer, err := a.add(ctx, c, account.Command{Enrol: c.enrolment(k, account.RevealedDoor)})
+	answer, err := a.commitNewCredential(ctx, c, account.Command{Enrol: c.enrolCommand(k, account.RevealedDoor)})
 	if err != nil || answer.Issued.Credential != k.ID { // a repeated request: its seed was shown before
 		return answer, err
 	}
@@ -96,13 +96,13 @@ func (a *API) revealAuthenticator(
 	if err != nil {
 		return nil, fmt.Errorf("drawing a QR code: %w", err)
 	}
-	answer.Issued.URI, answer.Issued.QR = wire.NewSecret(text), wire.NewSecret(drawSVG(code))
+	answer.Issued.URI, answer.Issued.QR = wire.NewSecret(text), wire.NewSecret(drawQRCodeSVG(code))
 	return answer, nil
 }
 
-// seedMACs makes two MACs in one call to the module. One is the SeedMAC of a credential; nil while some nodes may not know that
+// computeSeedMACs makes two MACs in one call to the module. One is the SeedMAC of a credential; nil while some nodes may not know that
 // field. The other is the CodeMAC of a typedMessage, if there is one.
-func (a *API) seedMACs(ctx context.Context, c *call, uri *otp.URI, typed []byte) (seedMAC, codeMAC []byte, err error) {
+func (a *API) computeSeedMACs(ctx context.Context, c *call, uri *otp.URI, typed []byte) (seedMAC, codeMAC []byte, err error) {
 	// Different bytes can be the same key: HMAC pads short keys with zeros, and hashes long ones.
 	key := hmac.New(uri.Params.Hash.Crypto().New, uri.Secret.Reveal()).Sum(nil)
 	messages := [][]byte{message.New("strongroom/same-seed/v1", c.Tenant, c.Account, string(key))}
@@ -113,7 +113,7 @@ func (a *API) seedMACs(ctx context.Context, c *call, uri *otp.URI, typed []byte)
 	if err != nil {
 		return nil, nil, err
 	}
-	if a.node.AtLevel(2) {
+	if a.node.AtLevel(levelSeedMAC) {
 		seedMAC = macs[0]
 	}
 	if typed != nil {
@@ -122,8 +122,8 @@ func (a *API) seedMACs(ctx context.Context, c *call, uri *otp.URI, typed []byte)
 	return seedMAC, codeMAC, nil
 }
 
-// drawSVG draws a QR code as one path, a run of black squares at a time, with the quiet zone of four squares around it.
-func drawSVG(code *qr.Code) string {
+// drawQRCodeSVG draws a QR code as one path, a run of black squares at a time, with the quiet zone of four squares around it.
+func drawQRCodeSVG(code *qr.Code) string {
 	const quiet = 4
 	side := code.Size + 2*quiet
 	var b strings.Builder
@@ -145,8 +145,8 @@ func drawSVG(code *qr.Code) string {
 	return b.String()
 }
 
-// resynchronise searches a wider window for two codes that follow each other (RFC 4226, Section 7.4).
-func (a *API) resynchronise(ctx context.Context, c *call, typed []wire.Secret) (account.Result, error) {
+// resynchroniseAuthenticator searches a wider window for two codes that follow each other (RFC 4226, Section 7.4).
+func (a *API) resynchroniseAuthenticator(ctx context.Context, c *call, typed []wire.Secret) (account.Result, error) {
 	var codes [2]otp.Code
 	for i := range codes {
 		var err error
@@ -188,8 +188,8 @@ func (a *API) resynchronise(ctx context.Context, c *call, typed []wire.Secret) (
 	return result, err
 }
 
-// otpParams fills in what every authenticator app understands. The schema has the names.
-func otpParams(r *wire.Authenticator) otp.Params {
+// otpParamsWithDefaults fills in what every authenticator app understands. The schema has the names.
+func otpParamsWithDefaults(r *wire.Authenticator) otp.Params {
 	p := otp.Params{Mode: otp.TOTP, Hash: otp.SHA1, Digits: 6, Period: uint16(r.Period)}
 	if r.Type == otp.HOTP.String() {
 		p.Mode = otp.HOTP
@@ -212,7 +212,7 @@ func wireAuthenticator(k *account.Credential) wire.Credential {
 	return wire.Credential{
 		ID: k.ID, Kind: wire.KindAuthenticator, Name: cmp.Or(k.Name, k.Label), State: wire.StateActive,
 		AddedAt: node.Moment(k.Added), UsedAt: node.Moment(k.LastUsed), Unused: k.Unused, ExpiresAt: node.Moment(k.Expires),
-		DriftSeconds: driftOf(k),
+		DriftSeconds: driftSeconds(k),
 		Authenticator: &wire.Authenticator{
 			Issuer: k.Issuer, Type: k.Params.Mode.String(), Algorithm: k.Params.Hash.String(), Digits: int(k.Params.Digits),
 			Period: int(k.Params.Period),
@@ -220,4 +220,4 @@ func wireAuthenticator(k *account.Credential) wire.Credential {
 	}
 }
 
-func driftOf(k *account.Credential) (seconds int) { return int(k.Drift) * int(k.Params.Period) }
+func driftSeconds(k *account.Credential) (seconds int) { return int(k.Drift) * int(k.Params.Period) }

@@ -12,7 +12,7 @@ import (
 
 // makeBackupCodes makes a set of backup codes, and keeps their MACs under the pepper.
 func (a *API) makeBackupCodes(ctx context.Context, c *call) (*wire.Answer, error) {
-	if err := a.node.NeedLevel(ctx, 4); err != nil {
+	if err := a.node.NeedLevel(ctx, levelBackupCodes); err != nil {
 		return nil, err
 	}
 	q := &account.MakeBackupCodes{SignIn: c.StepUp, MACs: account.BackupCodesInSet}
@@ -27,9 +27,9 @@ func (a *API) makeBackupCodes(ctx context.Context, c *call) (*wire.Answer, error
 		if err != nil {
 			return nil, err
 		}
-		q.Codes, shown = append(q.Codes, mac), append(shown, revealed(code.Grouped()).Reveal())
+		q.Codes, shown = append(q.Codes, mac), append(shown, moveToWireSecret(code.Grouped()).Reveal())
 	}
-	answer, err := a.add(ctx, c, account.Command{MakeBackupCodes: q})
+	answer, err := a.commitNewCredential(ctx, c, account.Command{MakeBackupCodes: q})
 	if err == nil && !answer.Replayed { // else another set was made, and shown before
 		answer.Issued.BackupCodes = wire.NewSecret(strings.Join(shown, "\n"))
 	}
@@ -40,16 +40,16 @@ func (a *API) makeBackupCodes(ctx context.Context, c *call) (*wire.Answer, error
 func (a *API) verifyBackupCode(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
 	code, err := typed.ParseBackupCode(r.BackupCode.Reveal())
 	if err != nil {
-		return nil, invalid("backup_code", "must be 16 letters and digits, and begin with a digit from 2 to 9")
+		return nil, invalidField("backup_code", "must be 16 letters and digits, and begin with a digit from 2 to 9")
 	}
 	defer code.Destroy()
-	if r.SignIn != "" && !validID(r.SignIn) {
-		return nil, invalid("sign_in", idRule)
+	if r.SignIn != "" && !isValidID(r.SignIn) {
+		return nil, invalidField("sign_in", idRule)
 	}
-	if err := a.node.NeedLevel(ctx, 4); err != nil {
+	if err := a.node.NeedLevel(ctx, levelBackupCodes); err != nil {
 		return nil, err
 	}
-	if err := a.beforeSignIn(c, r); err != nil {
+	if err := a.checkSignInPolicy(c, r); err != nil {
 		return nil, err
 	}
 	q := &account.VerifyBackupCode{SignIn: r.SignIn, MACs: 1}
@@ -62,7 +62,7 @@ func (a *API) verifyBackupCode(ctx context.Context, c *call, r *wire.Verificatio
 	if err != nil || answer.Outcome != wire.Accepted || r.SignIn == "" {
 		return answer, err
 	}
-	state, err := a.account(ctx, c)
+	state, err := a.readAccount(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (a *API) verifyBackupCode(ctx context.Context, c *call, r *wire.Verificatio
 	case x == nil:
 		return &wire.Answer{Outcome: wire.Ended, Entry: result.Entry}, nil // repeated, and the sign-in is forgotten
 	case x.Purpose == account.ForPasswordReset:
-		return a.grantReset(ctx, c, r) // nobody has checked a password: this is never accepted
+		return a.grantPasswordReset(ctx, c, r) // nobody has checked a password: this is never accepted
 	}
 	return answer, nil
 }

@@ -30,14 +30,14 @@ func (a *API) trustBrowser(ctx context.Context, c *call, signIn string, r *wire.
 	if err != nil {
 		return nil, err
 	}
-	c.also("browser")
-	answer, err := a.add(ctx, c, account.Command{TrustBrowser: &account.TrustBrowser{
+	c.extendIdempotencyKey("browser")
+	answer, err := a.commitNewCredential(ctx, c, account.Command{TrustBrowser: &account.TrustBrowser{
 		Browser: account.Browser{ID: id, Digest: digest, Name: r.Name}, SignIn: signIn, MACs: 1,
 	}})
 	if err != nil {
 		return nil, err
 	}
-	answer.Issued, err = a.issuedBrowser(ctx, c, answer.Issued.Credential)
+	answer.Issued, err = a.issueBrowserToken(ctx, c, answer.Issued.Credential)
 	return answer, err
 }
 
@@ -45,7 +45,7 @@ func (a *API) trustBrowser(ctx context.Context, c *call, signIn string, r *wire.
 // minute ago ends the trust, because two browsers have had it.
 func (a *API) verifyBrowser(ctx context.Context, c *call, browser, token wire.Secret) (*wire.Answer, error) {
 	if browser.IsZero() {
-		return nil, invalid("browser", "is required with browser_token")
+		return nil, invalidField("browser", "is required with browser_token")
 	}
 	if err := a.node.Usable(); err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func (a *API) verifyBrowser(ctx context.Context, c *call, browser, token wire.Se
 	if !check.Genuine { // only an account could remember the request, and then a repeated one would tell that there is one
 		c.Key = ""
 	}
-	result, err := a.propose(ctx, c, account.Command{CheckBrowser: check, CodeMAC: mac})
+	result, err := a.commitCommand(ctx, c, account.Command{CheckBrowser: check, CodeMAC: mac})
 	switch result.Outcome {
 	case account.Expired, account.Reused, account.RefusedByPolicy:
 		result.Outcome = account.Wrong
@@ -79,7 +79,7 @@ func (a *API) verifyBrowser(ctx context.Context, c *call, browser, token wire.Se
 			return nil, err
 		}
 	}
-	answer.Issued, err = a.issuedBrowser(ctx, c, result.Credential)
+	answer.Issued, err = a.issueBrowserToken(ctx, c, result.Credential)
 	if errors.Is(err, node.ErrNotFound) { // its trust has ended since
 		return &wire.Answer{Outcome: wire.Wrong, Entry: answer.Entry, Replayed: answer.Replayed}, nil
 	}
@@ -91,10 +91,10 @@ func (a *API) browserDigest(ctx context.Context, c *call, browser string) ([]byt
 	return a.node.Pepper(ctx, account.BrowserMessage(c.Tenant, c.Account, browser))
 }
 
-// issuedBrowser has the token of a browser that counts now; ErrNotFound if the browser isn't trusted. Call it when the
-// entry about the token is committed. If it fails, the request can be repeated with the same Idempotency-Key.
-func (a *API) issuedBrowser(ctx context.Context, c *call, id string) (*wire.Issued, error) {
-	state, policy, err := a.known(ctx, c)
+// issueBrowserToken returns a browser's current token, or ErrNotFound if the browser isn't trusted. Call it when the entry
+// about the token is committed. If it fails, the request can be repeated with the same Idempotency-Key.
+func (a *API) issueBrowserToken(ctx context.Context, c *call, id string) (*wire.Issued, error) {
+	state, policy, err := a.readAccountAndPolicy(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (a *API) issuedBrowser(ctx context.Context, c *call, id string) (*wire.Issu
 	if err != nil {
 		return nil, err
 	}
-	return &wire.Issued{Credential: id, BrowserToken: revealed(token), ExpiresAt: node.Moment(until)}, nil
+	return &wire.Issued{Credential: id, BrowserToken: moveToWireSecret(token), ExpiresAt: node.Moment(until)}, nil
 }
 
 func wireBrowser(p account.Policy, b *account.Browser, now account.Time) wire.Credential {
@@ -142,7 +142,7 @@ const (
 
 var browserTokenEncoding = base64.RawURLEncoding.Strict()
 
-// parseBrowserToken is false for what can't be a token. It takes no other text than secret makes.
+// parseBrowserToken is false for what can't be a token. It takes no other text than encode makes.
 func parseBrowserToken(text []byte) (t browserToken, ok bool) {
 	if len(text) > browserTokenEncoding.EncodedLen(browserTokenHead+maxBrowserSignature) {
 		return t, false
@@ -161,8 +161,8 @@ func parseBrowserToken(text []byte) (t browserToken, ok bool) {
 	return browserToken{id, binary.BigEndian.Uint32(b[11:]), b[browserTokenHead:]}, true
 }
 
-// secret is the token as it is given out. The id must be one that node.NewID drew.
-func (t browserToken) secret() (*hsm.Secret, error) {
+// encode returns the token as it is given out. The id must be one that node.NewID drew.
+func (t browserToken) encode() (*hsm.Secret, error) {
 	id, err := node.IDEncoding.DecodeString(t.id)
 	if err != nil {
 		return nil, err
@@ -178,7 +178,7 @@ func (a *API) signBrowserToken(ctx context.Context, c *call, b *account.Browser)
 		message := sha256.Sum256(account.BrowserTokenMessage(c.Tenant, c.Account, b.Digest, b.ID, b.N))
 		t := browserToken{id: b.ID, n: b.N}
 		if t.signature, err = signer.Sign(a.node.Rand, message[:], crypto.SHA256); err == nil {
-			return t.secret()
+			return t.encode()
 		}
 	}
 	return nil, fmt.Errorf("signing a browser's token: %w: %w", node.ErrUnknown, err)

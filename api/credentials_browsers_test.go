@@ -187,14 +187,14 @@ func TestWhatTimeDoesToCredentials(t *testing.T) {
 }
 
 func TestTokensOfBrowsersHaveTheirForm(t *testing.T) {
-	token, err := browserToken{"mfzgk5dfon2gs3th", 7, []byte("signature!")}.secret()
+	token, err := browserToken{"mfzgk5dfon2gs3th", 7, []byte("signature!")}.encode()
 	if err != nil {
 		t.Fatal(err)
 	}
 	if want := "AWFyZXRlc3RpbmcAAAAHc2lnbmF0dXJlIQ"; string(token.Reveal()) != want {
 		t.Errorf("the token is %s, not %s", token.Reveal(), want)
 	}
-	if _, err := (browserToken{id: "not an id"}).secret(); err == nil {
+	if _, err := (browserToken{id: "not an id"}).encode(); err == nil {
 		t.Error("a token has an id that nobody drew")
 	}
 }
@@ -217,7 +217,7 @@ func FuzzParseBrowserToken(f *testing.F) {
 			}
 			return
 		}
-		again, err := token.secret()
+		again, err := token.encode()
 		if err != nil || !bytes.Equal(again.Reveal(), text) || len(token.signature) == 0 ||
 			len(token.signature) > maxBrowserSignature {
 			t.Errorf("%q is read as %+v, which is %q, %v", text, token, again.Reveal(), err)

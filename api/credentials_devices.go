@@ -17,58 +17,58 @@ import (
 // deviceParams are how trusted devices compute their codes.
 var deviceParams = otp.Params{Mode: otp.TOTP, Hash: otp.SHA1, Digits: 6, Period: 30}
 
-// checkDevice checks a device that is to become trusted, before anything is made for it.
-func checkDevice(field string, d *wire.Device) error {
+// validateNewDevice checks a device that is to become trusted, before anything is made for it.
+func validateNewDevice(field string, d *wire.Device) error {
 	if d.ID != "" {
-		return invalid(field+".id", "must be absent: the device is new")
+		return invalidField(field+".id", "must be absent: the device is new")
 	}
 	if _, _, err := node.ParseDeviceKey(d.PublicKey); err != nil {
-		return invalid(field+".public_key", "must be a P-256 key, PKIX DER in base64")
+		return invalidField(field+".public_key", "must be a P-256 key, PKIX DER in base64")
 	}
-	return checkTexts(field+".name", d.Name, field+".model", d.Model, field+".serial", d.Serial, field+".kind", d.Kind,
+	return validateTexts(field+".name", d.Name, field+".model", d.Model, field+".serial", d.Serial, field+".kind", d.Kind,
 		field+".platform", d.Platform, field+".system_version", d.SystemVersion)
 }
 
-// keyDigest stands for a new device's key in commands, so that a repeated request is known by it.
-func keyDigest(d *wire.Device) uint64 {
+// deviceKeyDigest stands for a new device's key in commands, so that a repeated request is known by it.
+func deviceKeyDigest(d *wire.Device) uint64 {
 	sum := sha256.Sum256(d.PublicKey)
 	return binary.BigEndian.Uint64(sum[:])
 }
 
 func (a *API) addDevice(ctx context.Context, c *call, r *wire.NewCredential) (*wire.Answer, error) {
-	if err := checkDevice("device", r.Device); err != nil {
+	if err := validateNewDevice("device", r.Device); err != nil {
 		return nil, err
 	}
-	k, err := a.unsealedDevice(r.Name, r.Device)
+	k, err := a.newDeviceWithoutSeed(r.Name, r.Device)
 	if err != nil {
 		return nil, err
 	}
-	wants, err := a.wantsSeed(ctx, c, k, account.SealedDoor)
+	wants, err := a.isOnlySeedMissing(ctx, c, k, account.SealedDoor)
 	if err == nil && wants {
-		err = a.sealDevice(ctx, c, k)
+		err = a.addDeviceSeedAndCertificate(ctx, c, k)
 	}
 	if err != nil {
 		return nil, err
 	}
-	answer, err := a.add(ctx, c, account.Command{Enrol: c.enrolment(k, account.SealedDoor)})
+	answer, err := a.commitNewCredential(ctx, c, account.Command{Enrol: c.enrolCommand(k, account.SealedDoor)})
 	if err != nil {
 		return nil, err
 	}
-	answer.Issued, err = a.issuedDevice(ctx, c, answer.Issued.Credential)
+	answer.Issued, err = a.issueDeviceBinding(ctx, c, answer.Issued.Credential)
 	return answer, err
 }
 
-// newDevice makes a credential for a device.
-func (a *API) newDevice(ctx context.Context, c *call, name string, d *wire.Device) (*account.Credential, error) {
-	k, err := a.unsealedDevice(name, d)
+// newDeviceCredential makes a credential for a device.
+func (a *API) newDeviceCredential(ctx context.Context, c *call, name string, d *wire.Device) (*account.Credential, error) {
+	k, err := a.newDeviceWithoutSeed(name, d)
 	if err != nil {
 		return nil, err
 	}
-	return k, a.sealDevice(ctx, c, k)
+	return k, a.addDeviceSeedAndCertificate(ctx, c, k)
 }
 
-// unsealedDevice is the credential without what the module makes for it.
-func (a *API) unsealedDevice(name string, d *wire.Device) (*account.Credential, error) {
+// newDeviceWithoutSeed makes a device's credential without what the module makes for it.
+func (a *API) newDeviceWithoutSeed(name string, d *wire.Device) (*account.Credential, error) {
 	id, err := a.node.NewID()
 	return &account.Credential{
 		ID: id, Kind: account.Device, Params: deviceParams, SeedVersion: 1, PublicKey: d.PublicKey,
@@ -76,8 +76,8 @@ func (a *API) unsealedDevice(name string, d *wire.Device) (*account.Credential, 
 	}, err
 }
 
-// sealDevice adds a seed, sealed for the state and to the device's key, and a certificate for that key.
-func (a *API) sealDevice(ctx context.Context, c *call, k *account.Credential) error {
+// addDeviceSeedAndCertificate adds a seed, sealed for the state and to the device's key, and a certificate for that key.
+func (a *API) addDeviceSeedAndCertificate(ctx context.Context, c *call, k *account.Credential) error {
 	key, recipient, err := node.ParseDeviceKey(k.PublicKey)
 	if err != nil {
 		return err
@@ -93,10 +93,10 @@ func (a *API) sealDevice(ctx context.Context, c *call, k *account.Credential) er
 	return nil
 }
 
-// issuedDevice has what a new device needs. It is the same for a repeated request. A device that may not show codes
+// issueDeviceBinding returns what a new device needs. It is the same for a repeated request. A device that may not show codes
 // gets no seed.
-func (a *API) issuedDevice(ctx context.Context, c *call, id string) (*wire.Issued, error) {
-	state, policy, err := a.known(ctx, c)
+func (a *API) issueDeviceBinding(ctx context.Context, c *call, id string) (*wire.Issued, error) {
+	state, policy, err := a.readAccountAndPolicy(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -124,7 +124,7 @@ func (a *API) issuedDevice(ctx context.Context, c *call, id string) (*wire.Issue
 // request would tell that there is one.
 func (a *API) verifyDevice(ctx context.Context, c *call, s *wire.Signed) (*wire.Answer, error) {
 	c.Key = ""
-	result, err := a.propose(ctx, c, account.Command{CheckDevice: &account.CheckDevice{
+	result, err := a.commitCommand(ctx, c, account.Command{CheckDevice: &account.CheckDevice{
 		Device: s.By, Challenge: s.Challenge, Time: account.Time(s.TimeMS), Signature: s.Signature,
 	}})
 	if result.Outcome == account.NotFound || result.Outcome == account.BadSignature || result.Outcome == account.RefusedByPolicy {
@@ -145,11 +145,11 @@ func wireDevice(p account.Policy, k *account.Credential) wire.Credential {
 	}
 	return wire.Credential{
 		ID: k.ID, Kind: wire.KindDevice, Name: k.Name, State: wire.StateActive, AddedAt: node.Moment(k.Added),
-		UsedAt: node.Moment(k.LastUsed), DriftSeconds: driftOf(k), Device: d,
+		UsedAt: node.Moment(k.LastUsed), DriftSeconds: driftSeconds(k), Device: d,
 	}
 }
 
-func wireLost(l *account.LostDevice) wire.Credential {
+func wireLostDevice(l *account.LostDevice) wire.Credential {
 	w := wire.Credential{
 		ID: l.ID, Kind: wire.KindDevice, Name: l.Name, State: wire.StateLost, AddedAt: node.Moment(l.Added),
 		UsedAt: node.Moment(l.LastUsed), ReportedAt: node.Moment(l.At),

@@ -15,28 +15,29 @@ import (
 )
 
 var (
-	errNoPasskeys      = detailed{node.ErrPolicy, "the tenant has no passkeys: operators can set passkey_rp_id and passkey_origins"}
-	errPasskeyRequired = detailed{node.ErrPolicy, "the tenant requires a passkey: other proofs only finish a sign-in with the purpose change"}
-	errPasskeyRefused  = detailed{node.ErrPolicy, "the passkey checked no PIN or fingerprint, or can be synced, and the tenant doesn't allow that"}
+	errNoPasskeys      = detailedError{node.ErrPolicy, "the tenant has no passkeys: operators can set passkey_rp_id and passkey_origins"}
+	errPasskeyRequired = detailedError{node.ErrPolicy, "the tenant requires a passkey: other proofs only finish a sign-in with the purpose change"}
+	errPasskeyRefused  = detailedError{node.ErrPolicy, "the passkey checked no PIN or fingerprint, or can be synced, and the tenant doesn't allow that"}
 )
 
-// challengeRequest is the front-end's part of a sign-in's challenge; nil if it asks for none, or the tenant has no passkeys.
-func (a *API) challengeRequest(ctx context.Context, c *call, r *wire.NewSignIn, purpose account.Purpose) (*account.ChallengeRequest, error) {
+// parsePasskeyChallengeRequest returns the front-end's part of a sign-in's challenge; nil if it asks for none, or the tenant
+// has no passkeys.
+func (a *API) parsePasskeyChallengeRequest(ctx context.Context, c *call, r *wire.NewSignIn, purpose account.Purpose) (*account.ChallengeRequest, error) {
 	if r.Passkey == nil {
 		return nil, nil
 	}
 	q := &account.ChallengeRequest{Random: r.Passkey.Random}
 	switch n := len(q.Random); {
 	case purpose == account.ForLegacy:
-		return nil, invalid("passkey", "doesn't go with the purpose legacy")
+		return nil, invalidField("passkey", "doesn't go with the purpose legacy")
 	case n > 0 && n < account.MinChallenge || n > account.MaxChallenge:
-		return nil, invalid("passkey.random", "must have 16 to 64 bytes")
+		return nil, invalidField("passkey.random", "must have 16 to 64 bytes")
 	case r.Passkey.Change != nil && purpose != account.ForChange:
-		return nil, invalid("passkey.change", "needs the purpose change")
+		return nil, invalidField("passkey.change", "needs the purpose change")
 	}
 	if change := r.Passkey.Change; change != nil {
 		var err error
-		if q.Subject, err = changeSubject(change); err != nil {
+		if q.Subject, err = parsePasskeyChangeSubject(change); err != nil {
 			return nil, err
 		}
 		q.Action = change.Action
@@ -57,20 +58,20 @@ func (a *API) challengeRequest(ctx context.Context, c *call, r *wire.NewSignIn, 
 	return q, nil
 }
 
-// changeSubject wants only the fields that go with the action: the owner must not seem to have signed others.
-func changeSubject(r *wire.PasskeyChange) (string, error) {
+// parsePasskeyChangeSubject accepts only the fields that go with the action: the owner must not seem to have signed others.
+func parsePasskeyChangeSubject(r *wire.PasskeyChange) (string, error) {
 	n := len(r.Credentials)
 	switch {
 	case (r.Action == wire.ActionAddPasskey) != (r.Response != ""):
-		return "", invalid("passkey.change.response", "is required with add_passkey, and goes with no other action")
+		return "", invalidField("passkey.change.response", "is required with add_passkey, and goes with no other action")
 	case r.Action == wire.ActionRemoveCredential && n != 1, (r.Action == wire.ActionRemoveCredential || r.Action == wire.ActionKeysOnlyOn) != (n > 0):
-		return "", invalid("passkey.change.credentials", "must be one id with remove_credential, those of all passkeys with keys_only_on, and otherwise absent")
-	case slices.ContainsFunc(r.Credentials, func(id string) bool { return !validID(id) }):
-		return "", invalid("passkey.change.credentials", idRule)
+		return "", invalidField("passkey.change.credentials", "must be one id with remove_credential, those of all passkeys with keys_only_on, and otherwise absent")
+	case slices.ContainsFunc(r.Credentials, func(id string) bool { return !isValidID(id) }):
+		return "", invalidField("passkey.change.credentials", idRule)
 	}
 	subject, err := r.Subject()
 	if err != nil {
-		return "", invalid("passkey.change.response", err.Error())
+		return "", invalidField("passkey.change.response", err.Error())
 	}
 	return subject, nil
 }
@@ -109,13 +110,13 @@ func (a *API) passkeyOptions(c *call, p account.Policy, state *account.State, x 
 	return w
 }
 
-// checkPasskeyCommand refuses a command that has a part of a browser's response that is too long, and any below feature level 4.
+// checkPasskeyCommand refuses a command that has a part of a browser's response that is too long, and any below levelPasskeys.
 func (a *API) checkPasskeyCommand(ctx context.Context, c *call, field string, cmd account.Command) error {
 	cmd.Time, cmd.Tenant, cmd.Account = 1, c.Tenant, c.Account
 	if err := cmd.Validate(); err != nil {
-		return invalid(field, err.Error())
+		return invalidField(field, err.Error())
 	}
-	return a.node.NeedLevel(ctx, 4)
+	return a.node.NeedLevel(ctx, levelPasskeys)
 }
 
 func (a *API) addPasskey(ctx context.Context, c *call, r *wire.NewCredential) (*wire.Answer, error) {
@@ -123,9 +124,9 @@ func (a *API) addPasskey(ctx context.Context, c *call, r *wire.NewCredential) (*
 	made, err := wire.ParsePasskeyResponse(r.Passkey.Response)
 	switch {
 	case err != nil:
-		return nil, invalid(field, err.Error())
-	case !validID(r.Passkey.SignIn):
-		return nil, invalid("passkey.sign_in", idRule)
+		return nil, invalidField(field, err.Error())
+	case !isValidID(r.Passkey.SignIn):
+		return nil, invalidField("passkey.sign_in", idRule)
 	}
 	q := &account.AddPasskey{
 		Name: r.Name, Challenge: r.Passkey.SignIn, ClientData: made.ClientDataJSON, Attestation: made.AttestationObject, SignIn: c.StepUp,
@@ -140,14 +141,14 @@ func (a *API) addPasskey(ctx context.Context, c *call, r *wire.NewCredential) (*
 	if err := a.checkPasskeyCommand(ctx, c, field, account.Command{AddPasskey: q}); err != nil {
 		return nil, err
 	}
-	answer, err := a.add(ctx, c, account.Command{AddPasskey: q})
+	answer, err := a.commitNewCredential(ctx, c, account.Command{AddPasskey: q})
 	switch {
 	case errors.Is(err, node.ErrPolicy):
 		return nil, errNoPasskeys
 	case errors.Is(err, node.ErrSignature): // a result has no room for the reason
-		if state, policy, unread := a.known(ctx, c); unread == nil {
+		if state, policy, unread := a.readAccountAndPolicy(ctx, c); unread == nil {
 			if _, why := q.Passkey(policy, state); why != nil {
-				return nil, invalid(field, why.Error())
+				return nil, invalidField(field, why.Error())
 			}
 		}
 	}
@@ -159,21 +160,21 @@ func (a *API) verifyPasskey(ctx context.Context, c *call, r *wire.Verification) 
 	signed, err := wire.ParsePasskeyResponse(r.Passkey)
 	switch {
 	case err != nil:
-		return nil, invalid("passkey", err.Error())
+		return nil, invalidField("passkey", err.Error())
 	case r.SignIn == "":
-		return nil, invalid("passkey", "needs sign_in")
+		return nil, invalidField("passkey", "needs sign_in")
 	case r.Trust != nil && r.Trust.Device != nil:
-		return nil, invalid("trust.device", "doesn't go with passkey: add the device afterwards, with Step-Up")
+		return nil, invalidField("trust.device", "doesn't go with passkey: add the device afterwards, with Step-Up")
 	}
 	cmd := account.Command{VerifyPasskey: &account.VerifyPasskey{
 		SignIn: r.SignIn, Handle: signed.ID, User: signed.UserHandle, ClientData: signed.ClientDataJSON,
 		AuthenticatorData: signed.AuthenticatorData, Signature: signed.Signature,
 	}}
-	_, _, err = a.entering(r)
-	if err := cmp.Or(err, a.checkPasskeyCommand(ctx, c, "passkey", cmd), a.beforeSignIn(c, r)); err != nil {
+	_, _, err = a.parseSignInProof(r)
+	if err := cmp.Or(err, a.checkPasskeyCommand(ctx, c, "passkey", cmd), a.checkSignInPolicy(c, r)); err != nil {
 		return nil, err
 	}
-	result, err := a.propose(ctx, c, cmd)
+	result, err := a.commitCommand(ctx, c, cmd)
 	switch result.Outcome {
 	case account.BadSignature, account.Reused:
 		result.Outcome = account.Wrong
@@ -184,7 +185,7 @@ func (a *API) verifyPasskey(ctx context.Context, c *call, r *wire.Verification) 
 	if err != nil || answer.Outcome != wire.Accepted {
 		return answer, err
 	}
-	state, policy, err := a.known(ctx, c)
+	state, policy, err := a.readAccountAndPolicy(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +193,7 @@ func (a *API) verifyPasskey(ctx context.Context, c *call, r *wire.Verification) 
 	case x == nil:
 		return &wire.Answer{Outcome: wire.Ended, Entry: result.Entry}, nil // repeated, and the sign-in is forgotten
 	case x.Purpose == account.ForPasswordReset:
-		if answer, err = a.grantReset(ctx, c, r); err == nil { // nobody has checked a password: this is never accepted
+		if answer, err = a.grantPasswordReset(ctx, c, r); err == nil { // nobody has checked a password: this is never accepted
 			answer.Entry = result.Entry // its receipt has the challenge
 		}
 		return answer, err
@@ -207,14 +208,14 @@ func (a *API) verifyPasskey(ctx context.Context, c *call, r *wire.Verification) 
 }
 
 func (a *API) setKeysOnly(ctx context.Context, c *call, on bool) (*wire.Answer, error) {
-	if err := a.node.NeedLevel(ctx, 4); err != nil {
+	if err := a.node.NeedLevel(ctx, levelKeysOnly); err != nil {
 		return nil, err
 	}
-	answer, _, err := a.proposeAndAnswer(ctx, c, account.Command{SetKeysOnly: &account.SetKeysOnly{On: on, SignIn: c.StepUp}})
+	answer, _, err := a.commitAndAnswer(ctx, c, account.Command{SetKeysOnly: &account.SetKeysOnly{On: on, SignIn: c.StepUp}})
 	if err != nil {
 		return nil, err
 	}
-	_, _, err = a.withProtection(ctx, c, answer)
+	_, _, err = a.addProtectionToAnswer(ctx, c, answer)
 	return answer, err
 }
 

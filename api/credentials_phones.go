@@ -12,7 +12,7 @@ import (
 
 // addPhone adds a phone that a code has to confirm. A number that the account has already stays as it is.
 func (a *API) addPhone(ctx context.Context, c *call, r *wire.NewCredential) (*wire.Answer, error) {
-	if err := checkNumber("phone.number", r.Phone.Number); err != nil {
+	if err := validatePhoneNumber("phone.number", r.Phone.Number); err != nil {
 		return nil, err
 	}
 	id, err := a.node.NewID()
@@ -23,13 +23,13 @@ func (a *API) addPhone(ctx context.Context, c *call, r *wire.NewCredential) (*wi
 	if err != nil {
 		return nil, err
 	}
-	answer, err := a.add(ctx, c, account.Command{AddPhone: &account.AddPhone{
+	answer, err := a.commitNewCredential(ctx, c, account.Command{AddPhone: &account.AddPhone{
 		Phone: account.Phone{ID: id, Number: number, Label: r.Name}, SignIn: c.StepUp, Guarded: true,
 	}})
 	if err != nil || r.Phone.Channel == "" {
 		return answer, err
 	}
-	state, err := a.account(ctx, c)
+	state, err := a.readAccount(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -40,8 +40,8 @@ func (a *API) addPhone(ctx context.Context, c *call, r *wire.NewCredential) (*wi
 	if phone.Verified != 0 {
 		return answer, nil
 	}
-	c.also("code")
-	sent, err := a.send(ctx, c, account.Command{
+	c.extendIdempotencyKey("code")
+	sent, err := a.commitSendCode(ctx, c, account.Command{
 		SendPhone: &account.SendPhone{Phone: phone.ID, Voice: r.Phone.Channel == wire.ChannelVoice},
 	})
 	if err != nil {
@@ -51,8 +51,8 @@ func (a *API) addPhone(ctx context.Context, c *call, r *wire.NewCredential) (*wi
 	return sent, nil
 }
 
-// editedPhone is a change of a phone of the account. Fields that the request leaves out stay as they are.
-func editedPhone(state *account.State, c *call, r *wire.CredentialChange) *account.EditPhone {
+// editPhoneCommand returns the command that changes a phone. Fields that the request leaves out stay as they are.
+func editPhoneCommand(state *account.State, c *call, r *wire.CredentialChange) *account.EditPhone {
 	q := &account.EditPhone{Phone: c.ID, SignIn: c.StepUp}
 	for i := range state.Phones {
 		if state.Phones[i].ID == c.ID {
@@ -79,13 +79,13 @@ func wirePhone(id, label, masked string, added, verified account.Time) wire.Cred
 	return w
 }
 
-// attemptPhone judges one attempt with the code that was sent to the phone c.ID, which isn't confirmed yet. also, if
-// there is one, adds to the command what depends on the code being right. Answer with proved.
+// attemptPhoneConfirmation judges one attempt with the code that was sent to the phone c.ID, which isn't confirmed yet. also,
+// if there is one, adds to the command what depends on the code being right. Answer with confirmationAnswer.
 //
 // Four digits confirm a phone of two-step verification.
-func (a *API) attemptPhone(ctx context.Context, c *call, typed wire.Secret, also evaluation) (account.Result, error) {
-	if len(typed.Reveal()) == stepDigits && also == nil {
-		return a.attemptStepCode(ctx, c, c.ID, typed)
+func (a *API) attemptPhoneConfirmation(ctx context.Context, c *call, typed wire.Secret, also evaluation) (account.Result, error) {
+	if len(typed.Reveal()) == twoStepDigits && also == nil {
+		return a.attemptTwoStepCode(ctx, c, c.ID, typed)
 	}
 	code, err := parseCode("code", typed)
 	if err != nil {
@@ -120,12 +120,12 @@ func (a *API) attemptPhone(ctx context.Context, c *call, typed wire.Secret, also
 	return result, err
 }
 
-// checkNumber wants a number that can exist, in E.164 format.
-func checkNumber(field string, number wire.Secret) error {
+// validatePhoneNumber accepts a number that can exist, in E.164 format.
+func validatePhoneNumber(field string, number wire.Secret) error {
 	parsed, err := phonenumbers.Parse(number.Reveal(), "")
 	if err != nil || !phonenumbers.IsValidNumber(parsed) ||
 		phonenumbers.Format(parsed, phonenumbers.E164) != number.Reveal() {
-		return invalid(field, "must be a phone number in E.164 format, such as +14155550132")
+		return invalidField(field, "must be a phone number in E.164 format, such as +14155550132")
 	}
 	return nil
 }

@@ -92,7 +92,7 @@ func newDocument(c comments) *document {
 			"gateway":  d.webhook("message", "Send a text message or make a call", reflect.TypeFor[wire.Message]()),
 		},
 	}
-	for _, g := range groups() {
+	for _, g := range operationGroups() {
 		d.Tags = append(d.Tags, &huma.Tag{Name: g.name, Description: g.doc})
 		for _, o := range g.operations {
 			d.add(g.name, o)
@@ -158,7 +158,7 @@ func (d *document) add(tag string, o operation) {
 	if o.changesAccount() && o.allowed&enroller != 0 {
 		op.Parameters = append(op.Parameters, stepUpParameter)
 	}
-	if o.namesTenant() {
+	if o.takesTenantHeader() {
 		op.Parameters = append(op.Parameters, tenantParameter)
 	}
 	if o.request != reflect.TypeFor[none]() {

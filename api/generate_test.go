@@ -131,9 +131,9 @@ func clientMethods() ([]byte, error) {
 	var b bytes.Buffer
 	b.WriteString("// Code generated from the operations of package api by go generate. DO NOT EDIT.\n\n" +
 		"package client\n\nimport (\n\t\"context\"\n\n\t\"strongroom.internal/api/wire\"\n)\n")
-	for _, g := range groups() {
+	for _, g := range operationGroups() {
 		for _, o := range g.operations {
-			if !o.single {
+			if !o.hasSingleAnswer {
 				continue
 			}
 			parameters, request, variables := "ctx context.Context", "nil", ""

@@ -26,15 +26,15 @@ type exchange struct {
 	problem        string // name of the problem that was answered
 	err            error  // its cause
 	status         int
-	done           bool   // a command has done something
-	leave          func() // gives the request's place back; nil: it has none
+	hadEffect      bool   // a command has done something
+	releaseQuota   func() // gives the request's place back; nil: it has none
 }
 
-// release gives the request's place back, if it has one.
-func (e *exchange) release() {
-	if e.leave != nil {
-		e.leave()
-		e.leave = nil
+// releasePlace gives the request's place back, if it has one.
+func (e *exchange) releasePlace() {
+	if e.releaseQuota != nil {
+		e.releaseQuota()
+		e.releaseQuota = nil
 	}
 }
 
@@ -47,37 +47,37 @@ func (e *exchange) route() string {
 	return e.operation.pattern
 }
 
-func exchangeOf(ctx context.Context) *exchange {
+func exchangeFromContext(ctx context.Context) *exchange {
 	e, _ := ctx.Value(exchangeKey{}).(*exchange)
 	return e
 }
 
-type recorder struct {
+type statusRecorder struct {
 	http.ResponseWriter
 	e *exchange
 }
 
-func (w *recorder) WriteHeader(status int) {
+func (w *statusRecorder) WriteHeader(status int) {
 	w.e.status = cmp.Or(w.e.status, status)
 	w.ResponseWriter.WriteHeader(status)
 }
 
-func (w *recorder) Write(b []byte) (int, error) {
+func (w *statusRecorder) Write(b []byte) (int, error) {
 	w.e.status = cmp.Or(w.e.status, http.StatusOK)
 	return w.ResponseWriter.Write(b)
 }
 
 // Unwrap is for http.ResponseController.
-func (w *recorder) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+func (w *statusRecorder) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // ServeHTTP is the way in for every request of the API.
-func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.serve(a.mux, w, r) }
+func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.serveAndRecord(a.mux, w, r) }
 
-// serve names a request, routes it, and notes what became of it.
-func (a *API) serve(mux *http.ServeMux, rw http.ResponseWriter, r *http.Request) {
+// serveAndRecord gives a request an id, routes it, and records what became of it.
+func (a *API) serveAndRecord(mux *http.ServeMux, rw http.ResponseWriter, r *http.Request) {
 	start := time.Now()
-	e := &exchange{requestID: requestID(r.Header)}
-	w := &recorder{ResponseWriter: rw, e: e}
+	e := &exchange{requestID: requestIDOrRandom(r.Header)}
+	w := &statusRecorder{ResponseWriter: rw, e: e}
 	h := rw.Header()
 	h["X-Request-Id"] = []string{e.requestID}
 	h["Cache-Control"] = noStore
@@ -91,13 +91,13 @@ func (a *API) serve(mux *http.ServeMux, rw http.ResponseWriter, r *http.Request)
 			err := fmt.Errorf("panic: %v", p)
 			a.log.Error("panic while answering", "request", e.requestID, "route", e.route(), "panic", p, "stack", string(debug.Stack()))
 			if e.status == 0 {
-				a.fail(w, r, err)
+				a.respondWithProblem(w, r, err)
 			}
 		}
-		a.finish(r, e, time.Since(start))
+		a.countAndLogRequest(r, e, time.Since(start))
 	}()
-	if err := checkPath(r); err != nil {
-		a.fail(w, r, err)
+	if err := validatePath(r); err != nil {
+		a.respondWithProblem(w, r, err)
 		return
 	}
 	mux.ServeHTTP(w, r)
@@ -109,9 +109,9 @@ var (
 	noSniff = []string{"nosniff"}
 )
 
-// requestID is the client's, if it is well-formed, or 16 random bytes.
-func requestID(h http.Header) string {
-	if v := h["X-Request-Id"]; len(v) == 1 && len(v[0]) <= maxRequestID && validID(v[0]) {
+// requestIDOrRandom returns the client's id for the request if it is well-formed, or else 16 random bytes.
+func requestIDOrRandom(h http.Header) string {
+	if v := h["X-Request-Id"]; len(v) == 1 && len(v[0]) <= maxRequestID && isValidID(v[0]) {
 		return v[0]
 	}
 	var b [16]byte
@@ -119,52 +119,52 @@ func requestID(h http.Header) string {
 	return hex.EncodeToString(b[:])
 }
 
-// handler answers with what an operation, behind its guard, says is wrong.
-func (a *API) handler(
+// operationHandler runs an operation behind its guard, and answers an error with its problem.
+func (a *API) operationHandler(
 	o *operation, guard func(*API, *operation, http.ResponseWriter, *http.Request) error,
 ) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		exchangeOf(r.Context()).operation = o
+		exchangeFromContext(r.Context()).operation = o
 		if err := guard(a, o, w, r); err != nil {
-			a.fail(w, r, err)
+			a.respondWithProblem(w, r, err)
 		}
 	})
 }
 
-// guard stands before each operation: role, inputs that all operations share, overload, a deadline.
-func (a *API) guard(o *operation, w http.ResponseWriter, r *http.Request) error {
-	e, timeout := exchangeOf(r.Context()), cmp.Or(o.patience, requestTimeout)
-	if err := a.admit(e, w, r); err != nil {
+// guardAndServe checks the role, the inputs that all operations share and the quotas, sets a deadline, and runs the operation.
+func (a *API) guardAndServe(o *operation, w http.ResponseWriter, r *http.Request) error {
+	e, timeout := exchangeFromContext(r.Context()), cmp.Or(o.maxWait, requestTimeout)
+	if err := a.authorize(e, w, r); err != nil {
 		return err
 	}
-	if err := checkPathValues(r); err != nil {
+	if err := validatePathValues(r); err != nil {
 		return err
 	}
 	var err error
-	if e.idempotencyKey, err = idempotencyKey(r.Header, o.changesAccount()); err != nil {
+	if e.idempotencyKey, err = parseIdempotencyKey(r.Header, o.changesAccount()); err != nil {
 		return err
 	}
 	if hasBody(r.Method) { // before it takes a place to work: a client can be slow to send it, for up to readTimeout
-		if e.body, err = a.receive(e, w, r); err != nil {
+		if e.body, err = a.readBodyWithinQuota(e, w, r); err != nil {
 			return err
 		}
 	}
-	if !o.always {
-		leave, ok := a.quotaFor(o).enter(e.party())
+	if !o.exemptFromQuota {
+		leave, ok := a.quotaFor(o).enter(e.quotaParty())
 		if !ok {
 			return errOverloaded
 		}
-		e.leave = leave
-		defer e.release()
+		e.releaseQuota = leave
+		defer e.releasePlace()
 	}
-	if o.patience != 0 && e.caller.Tenant != "" {
-		leave, ok := a.listening.enter(e.caller.Tenant + "\x00" + r.PathValue("account"))
+	if o.maxWait != 0 && e.caller.Tenant != "" {
+		leave, ok := a.subscriberQuota.enter(e.caller.Tenant + "\x00" + r.PathValue("account"))
 		if !ok {
 			return errOverloaded
 		}
 		defer leave()
 	}
-	if o.patience != 0 {
+	if o.maxWait != 0 {
 		// The deadlines of other requests would end this one. Not every ResponseWriter has deadlines; a server's has.
 		control := http.NewResponseController(w)
 		_ = control.SetReadDeadline(time.Time{})
@@ -172,9 +172,9 @@ func (a *API) guard(o *operation, w http.ResponseWriter, r *http.Request) error 
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
 		r = r.WithContext(ctx)
-		go a.watchCaller(ctx, cancel, r)
+		go a.cancelWhenCallerRevoked(ctx, cancel, r)
 	}
-	if o.patience != forever {
+	if o.maxWait != forever {
 		ctx, cancel := context.WithTimeout(r.Context(), timeout)
 		defer cancel()
 		r = r.WithContext(ctx)
@@ -182,9 +182,9 @@ func (a *API) guard(o *operation, w http.ResponseWriter, r *http.Request) error 
 	return o.serve(a, w, r)
 }
 
-// receive reads the body. Bodies that are on their way have places of their own, which bound the memory that they take.
-func (a *API) receive(e *exchange, w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	leave, ok := a.receiving.enter(e.party())
+// readBodyWithinQuota reads the body. Bodies that are on their way have places of their own, which bound the memory that they take.
+func (a *API) readBodyWithinQuota(e *exchange, w http.ResponseWriter, r *http.Request) ([]byte, error) {
+	leave, ok := a.bodyQuota.enter(e.quotaParty())
 	if !ok {
 		return nil, errOverloaded
 	}
@@ -192,12 +192,12 @@ func (a *API) receive(e *exchange, w http.ResponseWriter, r *http.Request) ([]by
 	return readBody(w, r)
 }
 
-// admit notes who asks, and refuses clients that the operation's row doesn't allow.
-func (a *API) admit(e *exchange, w http.ResponseWriter, r *http.Request) error {
-	if e.operation.allowed == anybody && a.mustCatchUp(r) {
+// authorize records who asks, and refuses clients that the operation's row doesn't allow.
+func (a *API) authorize(e *exchange, w http.ResponseWriter, r *http.Request) error {
+	if e.operation.allowed == anybody && a.mustSyncToIdentify(r) {
 		return nil // a health check is answered at once, as a stranger's
 	}
-	caller, err := a.caller(w, r)
+	caller, err := a.authenticate(w, r)
 	if err == nil {
 		e.caller, e.identified = caller, true
 	}
@@ -210,15 +210,15 @@ func (a *API) admit(e *exchange, w http.ResponseWriter, r *http.Request) error {
 	case rolesOf[caller.Role]&allowed == 0:
 		a.node.NoteRefusal(caller, e.operation.pattern)
 		return fmt.Errorf("%v asks for %s: %w", caller.Role, e.operation.pattern, errForbidden)
-	case caller.Tenant == "" && e.operation.namesTenant() && len(r.Header["Tenant"]) == 0:
+	case caller.Tenant == "" && e.operation.takesTenantHeader() && len(r.Header["Tenant"]) == 0:
 		a.node.NoteRefusal(caller, e.operation.pattern)
 		return errNoTenant
 	}
 	return nil
 }
 
-// unrouted answers what no pattern matches.
-func (a *API) unrouted(w http.ResponseWriter, r *http.Request) {
+// serveUnknownRoute answers what no pattern matches.
+func (a *API) serveUnknownRoute(w http.ResponseWriter, r *http.Request) {
 	probe := &http.Request{URL: r.URL, Host: r.Host}
 	for _, probe.Method = range [...]string{
 		http.MethodGet, http.MethodPut, http.MethodPost, http.MethodPatch, http.MethodDelete,
@@ -228,15 +228,15 @@ func (a *API) unrouted(w http.ResponseWriter, r *http.Request) {
 		}
 	}
 	if w.Header().Get("Allow") != "" {
-		a.fail(w, r, errMethod)
+		a.respondWithProblem(w, r, errMethod)
 		return
 	}
-	a.fail(w, r, errNoRoute)
+	a.respondWithProblem(w, r, errNoRoute)
 }
 
-// finish counts the request and logs what an operator has to know. The key-usage log has the rest.
-func (a *API) finish(r *http.Request, e *exchange, took time.Duration) {
-	a.metrics.observe(e, took)
+// countAndLogRequest counts the request and logs what an operator has to know. The key-usage log has the rest.
+func (a *API) countAndLogRequest(r *http.Request, e *exchange, took time.Duration) {
+	a.metrics.observeRequest(e, took)
 	a.noteRefusal(r, e.err)
 	level := a.log.Debug
 	switch {
@@ -246,7 +246,7 @@ func (a *API) finish(r *http.Request, e *exchange, took time.Duration) {
 		level = a.log.Warn
 	case errors.Is(e.err, errForbidden):
 		level = a.log.Warn
-	case !a.debug:
+	case !a.logsRequests:
 		return
 	}
 	args := []any{"request", e.requestID, "method", r.Method, "route", e.route(), "status", e.status, "took", took}

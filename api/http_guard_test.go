@@ -30,9 +30,9 @@ func TestARoleMayDoWhatTheRowSaysAndNothingElse(t *testing.T) {
 		"auditor/ada": auditor, "node/n2": member, "": anybody,
 	} {
 		c := r.raw(t, identity)
-		for _, o := range operations() {
+		for _, o := range allOperations() {
 			method := o.method()
-			if o.patience == forever {
+			if o.maxWait == forever {
 				method = http.MethodHead // the stream itself has no end
 			}
 			got := send(t, c, method+" https://"+r.addr+fill.Replace(o.path()), "", "Tenant", "roles")
@@ -100,7 +100,7 @@ func TestMalformedRequestsAreRefused(t *testing.T) {
 
 func TestALoadedNodeShedsRequestsAndIsStillAlive(t *testing.T) {
 	r := newRig(t).over(t, func(c *Config) { c.MaxInFlight = 1 })
-	leave, _ := r.api.working.enter("acme")
+	leave, _ := r.api.requestQuota.enter("acme")
 	c := r.raw(t, "operator/olga")
 	got := send(t, c, "GET https://"+r.addr+"/v1/cluster", "")
 	if got.problem() != "overloaded" || got.header.Get("Retry-After") == "" ||
@@ -138,10 +138,10 @@ func TestATenantDoesNotTakeThePlacesOfOthers(t *testing.T) {
 		enter("other", true)
 	}
 	enter("other", false)
-	operator := partyOf(node.Caller{Role: node.Operator, Identity: "spiffe://test/operator/olga"})
+	operator := quotaPartyOf(node.Caller{Role: node.Operator, Identity: "spiffe://test/operator/olga"})
 	enter(operator, true)
 	enter(operator, false)
-	enter(partyOf(node.Caller{Role: node.Auditor, Identity: "spiffe://test/auditor/ada"}), true)
+	enter(quotaPartyOf(node.Caller{Role: node.Auditor, Identity: "spiffe://test/auditor/ada"}), true)
 	enter("fifth", false)
 	for _, leave := range all {
 		leave()
@@ -158,9 +158,9 @@ func TestFewRequestsWaitForTheSameNotices(t *testing.T) {
 	for _, about := range []string{"", "alice"} {
 		n := 0
 		for ok := true; ok; n++ {
-			_, ok = r.api.listening.enter("acme\x00" + about)
+			_, ok = r.api.subscriberQuota.enter("acme\x00" + about)
 		}
-		if n-1 != maxListening {
+		if n-1 != maxSubscribers {
 			t.Errorf("%d requests wait for notices about %q", n-1, about)
 		}
 	}
@@ -194,9 +194,9 @@ func TestStrangersDoNotTakeThePlacesOfClients(t *testing.T) {
 			}
 		})
 	}
-	for end := time.Now().Add(20 * time.Second); r.api.receiving.count() < bodies; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(20 * time.Second); r.api.bodyQuota.count() < bodies; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d of %d bodies are on their way", r.api.receiving.count(), bodies)
+			t.Fatalf("%d of %d bodies are on their way", r.api.bodyQuota.count(), bodies)
 		}
 	}
 	for path, want := range map[string]int{"/v1/cluster": 200, "/readyz": 204} {
@@ -217,7 +217,7 @@ func answerTo(a *API, h http.HandlerFunc, headers ...string) reply {
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Add(headers[i], headers[i+1])
 	}
-	a.serve(mux, w, r)
+	a.serveAndRecord(mux, w, r)
 	return reply{w.Code, w.Header(), w.Body.String()}
 }
 
@@ -238,7 +238,7 @@ func TestProblemsDoNotChange(t *testing.T) {
 		errors.New("a defect with PIN 4711 in it"),
 	} {
 		answer := answerTo(a, func(w http.ResponseWriter, r *http.Request) {
-			a.fail(w, r, fmt.Errorf("doing something inside: %w", err))
+			a.respondWithProblem(w, r, fmt.Errorf("doing something inside: %w", err))
 		}, "X-Request-Id", "r1")
 		retry := ""
 		if v := answer.header.Get("Retry-After"); v != "" {

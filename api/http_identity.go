@@ -51,59 +51,59 @@ func CallerFromIdentity(td, uri string) (node.Caller, error) {
 	return c, nil
 }
 
-// peer is who is at the other end of a connection, and when that was last looked up.
-type peer struct {
+// connectionIdentity is who is at the other end of a connection, and when that was last looked up.
+type connectionIdentity struct {
 	conn *conn // nil: it isn't one of the listener
 
 	mu sync.Mutex
-	lookup
+	identityLookup
 }
 
-// lookup is what the state said about a certificate, and when.
-type lookup struct {
+// identityLookup is what the state said about a certificate, and when.
+type identityLookup struct {
 	at     time.Time
 	caller node.Caller
 	stale  bool // its client should connect with a newer key
 	err    error
 }
 
-type peerKey struct{}
+type connectionIdentityKey struct{}
 
-// withPeer is the http.Server's ConnContext: the handshake has not happened yet, so there is nothing to read here.
-func withPeer(ctx context.Context, c net.Conn) context.Context {
-	p := &peer{}
+// withConnectionIdentity is the http.Server's ConnContext: the handshake has not happened yet, so there is nothing to read here.
+func withConnectionIdentity(ctx context.Context, c net.Conn) context.Context {
+	p := &connectionIdentity{}
 	if t, ok := c.(*tls.Conn); ok {
 		p.conn, _ = t.NetConn().(*conn)
 	}
-	return context.WithValue(ctx, peerKey{}, p)
+	return context.WithValue(ctx, connectionIdentityKey{}, p)
 }
 
-// believedFor is how long a client is taken for what it was. So a client that is suspended is refused on its open
-// connections too.
-const believedFor = 250 * time.Millisecond
+// identityCacheTTL is how long a client's identity is cached. It is short, so that a client that is suspended is refused on its
+// open connections too.
+const identityCacheTTL = 250 * time.Millisecond
 
-// caller is who sends r: errNoCertificate, node.ErrUnknownClient, or a Caller. If the client has a newer key, the answer
-// ends the connection. A key that has expired lately, or that a restore has lost, gets only to its renewal.
-func (a *API) caller(w http.ResponseWriter, r *http.Request) (node.Caller, error) {
+// authenticate returns who sends r: a Caller, errNoCertificate or node.ErrUnknownClient. If the client has a newer key, the
+// answer ends the connection. A key that has expired lately, or that a restore has lost, gets only to its renewal.
+func (a *API) authenticate(w http.ResponseWriter, r *http.Request) (node.Caller, error) {
 	if r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return node.Caller{}, errNoCertificate
 	}
-	p, ok := r.Context().Value(peerKey{}).(*peer)
+	p, ok := r.Context().Value(connectionIdentityKey{}).(*connectionIdentity)
 	if !ok {
-		p = &peer{}
+		p = &connectionIdentity{}
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if time.Since(p.at) > believedFor {
-		p.lookup = a.lookUp(r.Context(), r.TLS.PeerCertificates[0], p.lookup)
-		if p.err == nil && p.conn != nil && !p.conn.welcome(partyOf(p.caller)) {
+	if time.Since(p.at) > identityCacheTTL {
+		p.identityLookup = a.refreshIdentity(r.Context(), r.TLS.PeerCertificates[0], p.identityLookup)
+		if p.err == nil && p.conn != nil && !p.conn.welcome(quotaPartyOf(p.caller)) {
 			p.stale, p.err = true, errOverloaded
 		}
 	}
 	if p.stale && w != nil {
 		w.Header().Set("Connection", "close")
 	}
-	if e := exchangeOf(r.Context()); p.err != nil && e != nil && e.operation != nil && e.operation.name == renewal {
+	if e := exchangeFromContext(r.Context()); p.err != nil && e != nil && e.operation != nil && e.operation.name == renewClientOperation {
 		switch {
 		case errors.Is(p.err, node.ErrKeyRenewable):
 			return p.caller, nil
@@ -112,50 +112,50 @@ func (a *API) caller(w http.ResponseWriter, r *http.Request) (node.Caller, error
 		}
 	}
 	if p.err != nil {
-		a.warnRefused(p.caller, p.err)
+		a.warnOfRefusedClient(p.caller, p.err)
 	}
 	return p.caller, p.err
 }
 
-// warnRefused logs, once a minute for each client, that one is refused which operators have admitted. Keys that a restore may have
+// warnOfRefusedClient logs, once a minute for each client, that one is refused which operators have admitted. Keys that a restore may have
 // lost count as one client.
-func (a *API) warnRefused(c node.Caller, err error) {
+func (a *API) warnOfRefusedClient(c node.Caller, err error) {
 	if !errors.Is(err, node.ErrRestored) && (c.Identity == "" || !errors.Is(err, node.ErrUnknownClient)) {
 		return
 	}
-	if last, found := a.warned.Find([]byte(c.Identity)); found && time.Since(last) < time.Minute {
+	if last, found := a.lastRefusalWarning.Find([]byte(c.Identity)); found && time.Since(last) < time.Minute {
 		return
 	}
-	a.warned.Keep([]byte(c.Identity), time.Now())
+	a.lastRefusalWarning.Keep([]byte(c.Identity), time.Now())
 	a.log.Warn("a client is refused; `strongroom client list` shows its state", "error", err)
 }
 
-// lookUp renews a connection's last lookup. The open connections of a client share one until it is believedFor old. A new
+// refreshIdentity renews a connection's last lookup. The open connections of a client share one until it is identityCacheTTL old. A new
 // connection, or one that was refused, always reads the state.
-func (a *API) lookUp(ctx context.Context, leaf *x509.Certificate, last lookup) lookup {
-	l, found := a.admitted.Find(leaf.Raw)
-	if found && time.Since(l.at) <= believedFor && !last.at.IsZero() && last.err == nil {
+func (a *API) refreshIdentity(ctx context.Context, leaf *x509.Certificate, last identityLookup) identityLookup {
+	l, found := a.identityCache.Find(leaf.Raw)
+	if found && time.Since(l.at) <= identityCacheTTL && !last.at.IsZero() && last.err == nil {
 		return l
 	}
-	l.caller, l.stale, l.err = a.identify(ctx, leaf)
+	l.caller, l.stale, l.err = a.identifyByKey(ctx, leaf)
 	l.at = time.Now()
 	if l.err == nil {
-		a.admitted.Keep(leaf.Raw, l)
+		a.identityCache.Keep(leaf.Raw, l)
 		a.metrics.keys.served.Keep(leaf.RawSubjectPublicKeyInfo, servedKey{l.caller.Identity, a.node.Now()})
 	} else {
-		a.admitted.Take(leaf.Raw)
+		a.identityCache.Take(leaf.Raw)
 	}
 	return l
 }
 
-// identify looks a client up by the key that it has proved to have. Its certificate is only the envelope of that key. A known
+// identifyByKey looks a client up by the key that it has proved to have. Its certificate is only the envelope of that key. A known
 // client that is refused is returned with the error.
-func (a *API) identify(ctx context.Context, leaf *x509.Certificate) (_ node.Caller, stale bool, err error) {
+func (a *API) identifyByKey(ctx context.Context, leaf *x509.Certificate) (_ node.Caller, stale bool, err error) {
 	caughtUp := a.caughtUp.Load() // before the state is read
 	identity, stale, err := a.node.Identify(leaf)
 	// This node's state may be behind. It may not have a new client yet, and after a power cut it may have lost a suspension.
 	// Operators and auditors don't wait for that: they need a node most when it has no majority.
-	if errors.Is(err, node.ErrUnknownClient) || !caughtUp && ofTenant(identity) {
+	if errors.Is(err, node.ErrUnknownClient) || !caughtUp && isTenantIdentity(identity) {
 		if err := a.node.Sync(ctx); err != nil {
 			return node.Caller{}, false, err
 		}
@@ -172,20 +172,20 @@ func (a *API) identify(ctx context.Context, leaf *x509.Certificate) (_ node.Call
 	return caller, stale, nil
 }
 
-func ofTenant(identity string) bool { return strings.Contains(identity, "/tenant/") }
+func isTenantIdentity(identity string) bool { return strings.Contains(identity, "/tenant/") }
 
-// mustCatchUp says whether identify would wait for the cluster, because a tenant's client asks a node that has just started.
-func (a *API) mustCatchUp(r *http.Request) bool {
+// mustSyncToIdentify says whether identifyByKey would wait for the cluster, because a tenant's client asks a node that has just started.
+func (a *API) mustSyncToIdentify(r *http.Request) bool {
 	if a.caughtUp.Load() || r.TLS == nil || len(r.TLS.PeerCertificates) == 0 {
 		return false
 	}
-	identity, _, _ := a.node.Identify(r.TLS.PeerCertificates[0]) // identify reports the error
-	return ofTenant(identity)
+	identity, _, _ := a.node.Identify(r.TLS.PeerCertificates[0]) // identifyByKey reports the error
+	return isTenantIdentity(identity)
 }
 
-// watchCaller ends a long request soon after its client may not ask any more.
-func (a *API) watchCaller(ctx context.Context, end context.CancelFunc, r *http.Request) {
-	tick := time.NewTicker(2 * believedFor)
+// cancelWhenCallerRevoked ends a long request soon after its client may not ask any more.
+func (a *API) cancelWhenCallerRevoked(ctx context.Context, end context.CancelFunc, r *http.Request) {
+	tick := time.NewTicker(2 * identityCacheTTL)
 	defer tick.Stop()
 	for {
 		select {
@@ -193,7 +193,7 @@ func (a *API) watchCaller(ctx context.Context, end context.CancelFunc, r *http.R
 			return
 		case <-tick.C:
 		}
-		if _, err := a.caller(nil, r); err != nil && !errors.Is(err, node.ErrUnavailable) {
+		if _, err := a.authenticate(nil, r); err != nil && !errors.Is(err, node.ErrUnavailable) {
 			end()
 			return
 		}

@@ -124,7 +124,7 @@ func TestASuspensionHoldsBeforeARestartedNodeHasCaughtUp(t *testing.T) {
 		engine.show(before)
 		defer engine.show(nil)
 		r.api.caughtUp.Store(false)
-		_, _, err := r.api.identify(context.WithValue(t.Context(), engine, true), leaf)
+		_, _, err := r.api.identifyByKey(context.WithValue(t.Context(), engine, true), leaf)
 		return err
 	})
 	if !errors.Is(err, node.ErrSuspended) {

@@ -29,20 +29,20 @@ const (
 	maxRequestID      = 64
 	maxFieldErrors    = 20 // in a problem; otherwise a small request could get a large answer
 
-	maxStreams        = 256 // of one HTTP/2 connection
-	maxInFlight       = 1024
-	maxWrong          = 100  // see guessing
-	maxOpen           = 16   // requests of routes that need no certificate
-	maxReceiving      = 2048 // requests whose body is on its way
-	maxPatient        = 6144 // requests of routes that wait, streams among them
-	maxListening      = 128  // of them, those that one notice wakes
-	readHeaderTimeout = 5 * time.Second
-	readTimeout       = 10 * time.Second // of a whole request
-	writeTimeout      = 30 * time.Second // of a whole answer, its computation included
-	idleTimeout       = 2 * time.Minute
-	requestTimeout    = 10 * time.Second // of the use case
-	strangerTimeout   = 20 * time.Second // of a connection on which nobody has shown a key that the cluster knows
-	shutdownTimeout   = 15 * time.Second
+	maxStreams           = 256 // of one HTTP/2 connection
+	maxInFlight          = 1024
+	maxWrong             = 100  // see guessing
+	maxAnonymousRequests = 16   // requests of routes that need no certificate
+	maxReceiving         = 2048 // requests whose body is on its way
+	maxLongPolls         = 6144 // requests of routes that wait, streams among them
+	maxSubscribers       = 128  // of them, those that one notice wakes
+	readHeaderTimeout    = 5 * time.Second
+	readTimeout          = 10 * time.Second // of a whole request
+	writeTimeout         = 30 * time.Second // of a whole answer, its computation included
+	idleTimeout          = 2 * time.Minute
+	requestTimeout       = 10 * time.Second // of the use case
+	strangerTimeout      = 20 * time.Second // of a connection on which nobody has shown a key that the cluster knows
+	shutdownTimeout      = 15 * time.Second
 
 	maxBackups = 2        // that a node makes at once, one for each operator: each keeps a copy of the state
 	backupRate = 64 << 10 // bytes that a client has to read in a second
@@ -62,17 +62,17 @@ const (
 	publicTimeout        = 10 * time.Second
 )
 
-// checkPath refuses paths that ServeMux would answer with a redirect.
-func checkPath(r *http.Request) error {
+// validatePath refuses paths that ServeMux would answer with a redirect.
+func validatePath(r *http.Request) error {
 	p, query := r.URL.EscapedPath(), maxQuery
 	if p == logEntriesPath || p == "/v1/accounts" {
 		query = maxSearchQuery
 	}
 	if len(p) > maxPath {
-		return detailed{errTooLarge, fmt.Sprintf("the path is longer than %d bytes, percent-encoded", maxPath)}
+		return detailedError{errTooLarge, fmt.Sprintf("the path is longer than %d bytes, percent-encoded", maxPath)}
 	}
 	if len(r.URL.RawQuery) > query {
-		return detailed{errTooLarge, fmt.Sprintf("the query is longer than %d bytes, percent-encoded", query)}
+		return detailedError{errTooLarge, fmt.Sprintf("the query is longer than %d bytes, percent-encoded", query)}
 	}
 	if p == "" || p[0] != '/' || strings.Contains(p, "//") || strings.Contains(p, "/./") || strings.Contains(p, "/../") ||
 		strings.HasSuffix(p, "/.") || strings.HasSuffix(p, "/..") {
@@ -83,30 +83,30 @@ func checkPath(r *http.Request) error {
 
 const accountRule = "must be 1 to 128 bytes of UTF-8 without control characters, percent-encoded in the path, and not . or .."
 
-// checkPathValues checks the variables of a path. A credential or node that can't exist is not found, like one that
+// validatePathValues checks the variables of a path. A credential or node that can't exist is not found, like one that
 // does not; only what a client chooses itself has a rule to be told.
-func checkPathValues(r *http.Request) error {
-	if v := r.PathValue("account"); v != "" && !validAccount(v) {
-		return invalid("account", accountRule)
+func validatePathValues(r *http.Request) error {
+	if v := r.PathValue("account"); v != "" && !isValidAccountName(v) {
+		return invalidField("account", accountRule)
 	}
 	if v := r.PathValue("tenant"); v != "" && !node.ValidName(v) {
-		return invalid("tenant", "must be 1 to 64 characters from a-z, 0-9, dot, hyphen and underscore")
+		return invalidField("tenant", "must be 1 to 64 characters from a-z, 0-9, dot, hyphen and underscore")
 	}
 	// An id can be the front-end's own id of a browser.
-	if v := r.PathValue("id"); v != "" && !validAccount(v) {
-		return invalid("id", accountRule)
+	if v := r.PathValue("id"); v != "" && !isValidAccountName(v) {
+		return invalidField("id", accountRule)
 	}
 	return nil
 }
 
-func validAccount(s string) bool {
+func isValidAccountName(s string) bool {
 	return len(s) > 0 && len(s) <= maxAccount && s != "." && s != ".." && utf8.ValidString(s) &&
 		!strings.ContainsFunc(s, unicode.IsControl)
 }
 
-// checkTexts checks what people named and what devices say of themselves: field, value, field, value. The schema counts
+// validateTexts checks what people named and what devices say of themselves: field, value, field, value. The schema counts
 // characters, the core bytes.
-func checkTexts(fieldsAndValues ...string) error {
+func validateTexts(fieldsAndValues ...string) error {
 	var wrong fieldErrors
 	for i := 0; i < len(fieldsAndValues); i += 2 {
 		if v := fieldsAndValues[i+1]; len(v) > account.MaxText || strings.ContainsFunc(v, unicode.IsControl) {
@@ -121,18 +121,18 @@ func checkTexts(fieldsAndValues ...string) error {
 
 const idRule = "must be 1 to 64 characters from A-Z, a-z, 0-9, dot, hyphen and underscore"
 
-// validID is the rule for ids of credentials, nodes and requests.
-func validID(s string) bool {
+// isValidID checks the id of a credential, a node or a request.
+func isValidID(s string) bool {
 	const characters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789.-_"
 	return len(s) > 0 && len(s) <= maxID && strings.Trim(s, characters) == ""
 }
 
-// idempotencyKey is the request's key: at most one, of visible ASCII. Without one, a client that repeats a lost request
-// would be told that its right code is spent.
-func idempotencyKey(h http.Header, required bool) (string, error) {
+// parseIdempotencyKey returns the request's key: at most one, of visible ASCII. Without one, a client that repeats a lost
+// request would be told that its right code is spent.
+func parseIdempotencyKey(h http.Header, required bool) (string, error) {
 	values := h["Idempotency-Key"]
 	if len(values) == 0 && required {
-		return "", invalid("Idempotency-Key", "is required: send a new one with each request, and the same one to repeat it")
+		return "", invalidField("Idempotency-Key", "is required: send a new one with each request, and the same one to repeat it")
 	} else if len(values) == 0 {
 		return "", nil
 	}
@@ -142,7 +142,7 @@ func idempotencyKey(h http.Header, required bool) (string, error) {
 		ok = ok && key[i] > ' ' && key[i] <= '~'
 	}
 	if !ok {
-		return "", invalid("Idempotency-Key", "must be one header of 1 to 128 visible ASCII characters")
+		return "", invalidField("Idempotency-Key", "must be one header of 1 to 128 visible ASCII characters")
 	}
 	return key, nil
 }
@@ -155,7 +155,7 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	if r.ContentLength > maxBody {
 		return nil, errTooLarge
 	}
-	if !jsonMediaType(r.Header.Get("Content-Type")) {
+	if !isJSONMediaType(r.Header.Get("Content-Type")) {
 		return nil, errMediaType
 	}
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
@@ -172,8 +172,8 @@ func readBody(w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	return nil, errMalformed // cut off: nobody reads the answer
 }
 
-// jsonMediaType takes application/json with any parameters, and none at all.
-func jsonMediaType(t string) bool {
+// isJSONMediaType takes application/json with any parameters, and none at all.
+func isJSONMediaType(t string) bool {
 	if t == "" || t == "application/json" {
 		return true
 	}

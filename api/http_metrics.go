@@ -22,14 +22,14 @@ import (
 // metrics are the API's own, and at each scrape the node's state. Labels are routes, outcomes and names of problems: no
 // account and no tenant is ever among them.
 type metrics struct {
-	requests *prometheus.CounterVec
-	seconds  *prometheus.HistogramVec
-	accepted *prometheus.CounterVec
-	routes   map[string]*routeMetrics // by pattern; complete when New returns, read only after
-	page     http.Handler
-	refused  atomic.Uint64 // handshakes
-	keys     refusedKeys
-	growth   atomic.Pointer[logGrowth]
+	requests          *prometheus.CounterVec
+	seconds           *prometheus.HistogramVec
+	accepted          *prometheus.CounterVec
+	routes            map[string]*routeMetrics // by pattern; complete when New returns, read only after
+	page              http.Handler
+	refusedHandshakes atomic.Uint64 // handshakes
+	keys              refusedKeys
+	growth            atomic.Pointer[logGrowth]
 }
 
 // routeMetrics saves the hot path the look-up by labels.
@@ -63,7 +63,7 @@ func newMetrics(a *API, rows []operation) *metrics {
 	return m
 }
 
-func (m *metrics) observe(e *exchange, took time.Duration) {
+func (m *metrics) observeRequest(e *exchange, took time.Duration) {
 	outcome := "ok"
 	switch {
 	case e.problem != "":
@@ -79,7 +79,7 @@ func (m *metrics) observe(e *exchange, took time.Duration) {
 		m.requests.WithLabelValues("none", outcome).Inc()
 		return
 	}
-	if e.operation == nil || e.operation.patience == 0 { // the time of others is that of what they wait for
+	if e.operation == nil || e.operation.maxWait == 0 { // the time of others is that of what they wait for
 		r.seconds.Observe(took.Seconds())
 	}
 	if outcome == "ok" {
@@ -101,13 +101,13 @@ type nodeMetric struct {
 	value      float64
 }
 
-func (m nodeMetric) with(labels prometheus.Labels) prometheus.Metric {
+func (m nodeMetric) withLabels(labels prometheus.Labels) prometheus.Metric {
 	return prometheus.MustNewConstMetric(prometheus.NewDesc("strongroom_"+m.name, m.help, nil, labels), m.kind, m.value)
 }
 
 const gauge, counter = prometheus.GaugeValue, prometheus.CounterValue
 
-func (c *nodeCollector) all(s node.ClusterStatus, o node.Outlook) []nodeMetric {
+func (c *nodeCollector) statusMetrics(s node.ClusterStatus, o node.Outlook) []nodeMetric {
 	m, engine := s.Module, c.a.node.Members.Status()
 	left := func(end time.Time) float64 {
 		if end.IsZero() {
@@ -122,16 +122,16 @@ func (c *nodeCollector) all(s node.ClusterStatus, o node.Outlook) []nodeMetric {
 		{"disk_free_bytes", "Free space on the disk of the data directory.", gauge, float64(engine.FreeBytes)},
 		{"disk_size_bytes", "Size of that disk.", gauge, float64(engine.DiskBytes)},
 		{"locked_accounts", "Names that refuse attempts, with or without an account. It can be some minutes old.", gauge, float64(o.Locked)},
-		{"api_refused_handshakes_total", "TLS handshakes that failed on the port for clients.", counter, float64(c.a.metrics.refused.Load())},
+		{"api_refused_handshakes_total", "TLS handshakes that failed on the port for clients.", counter, float64(c.a.metrics.refusedHandshakes.Load())},
 		{"raft_refused_handshakes_total", "TLS handshakes that failed on the port for nodes.", counter, float64(engine.Refused)},
 		{"notices_oldest_seconds", "Age of the oldest notice that waits to be delivered.", gauge, max(0, -left(o.OldestNotice))},
-		{"api_in_flight_requests", "Requests under way.", gauge, float64(c.a.working.count())},
+		{"api_in_flight_requests", "Requests under way.", gauge, float64(c.a.requestQuota.count())},
 		{
 			"guessed_tenants", "Tenants with so many wrong codes that somebody may be guessing.",
 			gauge, float64(c.a.guessing.tenants(time.Now())),
 		},
-		{"log_streams", "Clients that follow the key-usage log on this node.", gauge, float64(c.a.streams.count())},
-		{"module_ready", "1 while the node's module can compute codes.", gauge, one(m.Status == hsm.Ready)},
+		{"log_streams", "Clients that follow the key-usage log on this node.", gauge, float64(c.a.logStreamQuota.count())},
+		{"module_ready", "1 while the node's module can compute codes.", gauge, boolToFloat(m.Status == hsm.Ready)},
 		{"module_check_seconds", "How long the last health check of the module took.", gauge, m.Check.Seconds()},
 		{"module_sessions", "Open sessions of the module.", gauge, float64(m.SessionsOpen)},
 		{"module_sessions_in_use", "Sessions of the module that compute.", gauge, float64(m.SessionsInUse)},
@@ -143,7 +143,7 @@ func (c *nodeCollector) all(s node.ClusterStatus, o node.Outlook) []nodeMetric {
 		{"module_recoveries_total", "How often the module came back.", counter, float64(m.Recoveries)},
 		{"raft_term", "Raft's term as this node knows it.", gauge, float64(s.Term)},
 		{"raft_applied_index", "Last command that this node applied.", gauge, float64(s.Applied)},
-		{"raft_is_leader", "1 on the leader.", gauge, one(s.Leader != "" && s.Leader == s.Node)},
+		{"raft_is_leader", "1 on the leader.", gauge, boolToFloat(s.Leader != "" && s.Leader == s.Node)},
 		{"raft_members", "Nodes in the cluster.", gauge, float64(len(s.Members))},
 		{"log_entries", "Entries of the key-usage log on this node.", gauge, float64(s.LogSize)},
 		{"log_signed_entries", "Entries of the key-usage log up to which a checkpoint counts.", gauge, float64(s.LogSigned)},
@@ -153,10 +153,10 @@ func (c *nodeCollector) all(s node.ClusterStatus, o node.Outlook) []nodeMetric {
 		{"notices_waiting", "Notices that wait to be delivered, of all tenants.", gauge, float64(s.NoticesWaiting)},
 		{
 			"backup_age_seconds", "Age of the newest backup, for nodes that make backups by themselves: NaN for others, +Inf if there is none.",
-			gauge, backupAge(s.LastBackup),
+			gauge, backupAgeSeconds(s.LastBackup),
 		},
-		{"backup_scheduled", "1 if this node makes backups by itself.", gauge, one(s.LastBackup != nil)},
-		{"backup_failed", "1 if the last try to make a backup has failed.", gauge, one(s.LastBackup != nil && s.LastBackup.Err != nil)},
+		{"backup_scheduled", "1 if this node makes backups by itself.", gauge, boolToFloat(s.LastBackup != nil)},
+		{"backup_failed", "1 if the last try to make a backup has failed.", gauge, boolToFloat(s.LastBackup != nil && s.LastBackup.Err != nil)},
 		{"notices_lost_total", "Notices that were dropped, because too many waited.", counter, float64(s.NoticesLost)},
 	}
 }
@@ -174,11 +174,11 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 		ch <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
 		return
 	}
-	for _, m := range c.all(s, o) {
-		ch <- m.with(nil)
+	for _, m := range c.statusMetrics(s, o) {
+		ch <- m.withLabels(nil)
 	}
 	ch <- nodeMetric{"build_info", "Always 1. The labels name the node and its program.", gauge, 1}.
-		with(prometheus.Labels{"node": s.Node, "version": s.Version, "goversion": runtime.Version()})
+		withLabels(prometheus.Labels{"node": s.Node, "version": s.Version, "goversion": runtime.Version()})
 	counts := map[[2]string]float64{}
 	for _, t := range troubles {
 		counts[[2]string{t.Cause, t.Severity}]++
@@ -186,16 +186,16 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, r := range troubleRules {
 		for _, severity := range []string{wire.SeverityCritical, wire.SeverityWarning} {
 			ch <- nodeMetric{"troubles", "Troubles that this node reports to `strongroom cluster status`.", gauge, counts[[2]string{r.cause, severity}]}.
-				with(prometheus.Labels{"cause": r.cause, "severity": severity})
+				withLabels(prometheus.Labels{"cause": r.cause, "severity": severity})
 		}
 	}
 	for _, check := range c.a.node.Ready(ctx) {
-		ch <- nodeMetric{"ready", "1 for each check that passes. A node verifies codes only if all do.", gauge, one(check.Err == nil)}.
-			with(prometheus.Labels{"check": check.Name})
+		ch <- nodeMetric{"ready", "1 for each check that passes. A node verifies codes only if all do.", gauge, boolToFloat(check.Err == nil)}.
+			withLabels(prometheus.Labels{"check": check.Name})
 	}
 }
 
-func backupAge(b *node.LastBackup) float64 {
+func backupAgeSeconds(b *node.LastBackup) float64 {
 	switch {
 	case b == nil || b.Unknown:
 		return math.NaN()
@@ -205,7 +205,7 @@ func backupAge(b *node.LastBackup) float64 {
 	return time.Since(b.Made).Seconds()
 }
 
-func one(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}

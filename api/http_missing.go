@@ -10,12 +10,12 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-const noAccount = "the tenant has no account of this name. Check the name and the tenant: `strongroom account list` lists the " +
+const noAccountDetail = "the tenant has no account of this name. Check the name and the tenant: `strongroom account list` lists the " +
 	"accounts, and `strongroom account create` makes one"
 
-// missingThings says what the problem not-found means. The first row whose part is in the route counts. No text has a value that
+// notFoundDetails says what the problem not-found means. The first row whose part is in the route counts. No text has a value that
 // was sent.
-var missingThings = []struct{ part, detail string }{
+var notFoundDetails = []struct{ part, detail string }{
 	{"/sign-ins", "the account has no such sign-in, or the sign-in has no such device. A sign-in that has ended is soon forgotten: " +
 		"begin a new one"},
 	{"/recoveries", "the account has no such recovery, or not the device, phone or key that the request names. Check the id, or " +
@@ -36,15 +36,15 @@ var missingThings = []struct{ part, detail string }{
 		"ask again in a second for what is new"},
 }
 
-// nameMissing adds to ErrNotFound what wasn't found and what to do, unless the operation has said that itself.
-func (a *API) nameMissing(ctx context.Context, c *call, err error) error {
+// explainNotFound adds to ErrNotFound what wasn't found and what to do, unless the operation has said that itself.
+func (a *API) explainNotFound(ctx context.Context, c *call, err error) error {
 	if !errors.Is(err, node.ErrNotFound) {
 		return err
 	}
-	if _, said := errors.AsType[detailed](err); said {
+	if _, said := errors.AsType[detailedError](err); said {
 		return err
 	}
-	e := exchangeOf(ctx)
+	e := exchangeFromContext(ctx)
 	route := e.route()
 	var named struct {
 		SignIn   string `json:"sign_in"`
@@ -60,13 +60,13 @@ func (a *API) nameMissing(ctx context.Context, c *call, err error) error {
 	anyName := slices.ContainsFunc([]string{"/sign-ins", "/recoveries", "/vetoes", "/verifications", "/codes"},
 		func(part string) bool { return strings.Contains(route, part) })
 	if c.Account != "" && !anyName {
-		if state, errRead := a.account(ctx, c); errRead == nil && (state == nil || state.Phantom) {
-			return detailed{err, noAccount}
+		if state, errRead := a.readAccount(ctx, c); errRead == nil && (state == nil || state.Phantom) {
+			return detailedError{err, noAccountDetail}
 		}
 	}
-	for _, m := range missingThings {
+	for _, m := range notFoundDetails {
 		if strings.Contains(route, m.part) {
-			return detailed{err, m.detail}
+			return detailedError{err, m.detail}
 		}
 	}
 	return err

@@ -8,7 +8,7 @@ import (
 	"net/http"
 )
 
-// Both are generated from the rows: see api.go.
+// Both are generated from the rows: see doc.go.
 var (
 	//go:embed openapi.json
 	openAPIFile []byte
@@ -22,25 +22,25 @@ var (
 //go:embed fields.json
 var Fields []byte
 
-// pages are for people and machines that look around. They have no name, so the documentation leaves them out.
-var pages = []operation{
-	page("GET /openapi.json", "application/json", openAPIFile),
-	page("GET /docs", "text/html; charset=utf-8", docsFile),
-	raw("GET /metrics", operator|auditor, "", "", "", "", func(a *API, w http.ResponseWriter, c *call, _ *none) error {
+// pageOperations are for people and machines that look around. They have no name, so the documentation leaves them out.
+var pageOperations = []operation{
+	staticPageOperation("GET /openapi.json", "application/json", openAPIFile),
+	staticPageOperation("GET /docs", "text/html; charset=utf-8", docsFile),
+	newRawOperation("GET /metrics", operator|auditor, "", "", "", "", func(a *API, w http.ResponseWriter, c *call, _ *none) error {
 		a.Metrics().ServeHTTP(w, c.r)
 		return nil
 	}),
 }
 
-// page is a row that always has the same answer. A browser may run its one script, and load nothing.
-func page(pattern, media string, body []byte) operation {
+// staticPageOperation is a row that always has the same answer. A browser may run its one script, and load nothing.
+func staticPageOperation(pattern, media string, body []byte) operation {
 	policy := "default-src 'none'; style-src 'unsafe-inline'"
 	if _, rest, found := bytes.Cut(body, []byte(`<script type="module">`)); found {
 		script, _, _ := bytes.Cut(rest, []byte("</script>"))
 		sum := sha256.Sum256(script)
 		policy += "; script-src 'sha256-" + base64.StdEncoding.EncodeToString(sum[:]) + "'"
 	}
-	return raw(pattern, anybody, "", "", "", "", func(a *API, w http.ResponseWriter, c *call, _ *none) error {
+	return newRawOperation(pattern, anybody, "", "", "", "", func(a *API, w http.ResponseWriter, c *call, _ *none) error {
 		w.Header().Set("Content-Security-Policy", policy)
 		w.Header().Set("Content-Type", media)
 		serveBytes(w, c.r, body)

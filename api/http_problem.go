@@ -117,13 +117,13 @@ var (
 	internalKind = problemKind{name: "internal", status: 500, title: "A defect; the node's log has it", effect: wire.EffectUnknown}
 )
 
-// detailed is an error with the detail of its problem. That never holds a text that was sent.
-type detailed struct {
+// detailedError is an error with the detail of its problem. That never holds a text that was sent.
+type detailedError struct {
 	error
 	detail string
 }
 
-func (e detailed) Unwrap() error { return e.error }
+func (e detailedError) Unwrap() error { return e.error }
 
 // fieldErrors are inputs that are wrong. It never holds a value that was sent.
 type fieldErrors []wire.FieldError
@@ -135,10 +135,10 @@ func (e fieldErrors) Error() string {
 	return e[0].Field + ": " + e[0].Reason
 }
 
-func invalid(field, reason string) error { return fieldErrors{{Field: field, Reason: reason}} }
+func invalidField(field, reason string) error { return fieldErrors{{Field: field, Reason: reason}} }
 
-// problemOf is the problem of an error and the row that it came from.
-func problemOf(err error) (wire.Problem, problemKind) {
+// problemForError returns the problem of an error, and the row that it came from.
+func problemForError(err error) (wire.Problem, problemKind) {
 	var fields fieldErrors
 	var field *node.InvalidError
 	var lacks errNotReady
@@ -164,7 +164,7 @@ func problemOf(err error) (wire.Problem, problemKind) {
 	if kind.detail {
 		p.Detail = kind.err.Error()
 	}
-	if d, is := errors.AsType[detailed](err); is {
+	if d, is := errors.AsType[detailedError](err); is {
 		p.Detail = d.detail
 	}
 	if len(fields) > maxFieldErrors {
@@ -176,12 +176,12 @@ func problemOf(err error) (wire.Problem, problemKind) {
 	return p, kind
 }
 
-// fail answers with the problem of err and logs what the answer does not say.
-func (a *API) fail(w http.ResponseWriter, r *http.Request, err error) {
-	p, kind := problemOf(err)
-	if e := exchangeOf(r.Context()); e != nil {
-		if e.done {
-			p, kind = afterwards(p, kind)
+// respondWithProblem answers with the problem of err and logs what the answer does not say.
+func (a *API) respondWithProblem(w http.ResponseWriter, r *http.Request, err error) {
+	p, kind := problemForError(err)
+	if e := exchangeFromContext(r.Context()); e != nil {
+		if e.hadEffect {
+			p, kind = problemAfterEffect(p, kind)
 		}
 		p.RequestID = e.requestID
 		e.problem, e.err = kind.name, err

@@ -50,19 +50,19 @@ func (p *quota) count() int {
 func (a *API) quotaFor(o *operation) *quota {
 	switch {
 	case o.allowed == anybody:
-		return &a.open
-	case o.patience != 0:
-		return &a.waiting
+		return &a.anonymousQuota
+	case o.maxWait != 0:
+		return &a.longPollQuota
 	}
-	return &a.working
+	return &a.requestQuota
 }
 
-// party is for whom a request takes a place: a tenant, strangers, or one operator, auditor or node.
-func (e *exchange) party() string {
+// quotaParty returns whose quota a request uses: that of a tenant, of all strangers, or of one operator, auditor or node.
+func (e *exchange) quotaParty() string {
 	if !e.identified {
 		return "(strangers)" // no tenant's name has parentheses
 	}
-	return partyOf(e.caller)
+	return quotaPartyOf(e.caller)
 }
 
-func partyOf(c node.Caller) string { return cmp.Or(c.Tenant, c.Identity) }
+func quotaPartyOf(c node.Caller) string { return cmp.Or(c.Tenant, c.Identity) }

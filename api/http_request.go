@@ -34,45 +34,45 @@ type call struct {
 	position uint64 // of the newest command
 }
 
-// also gives the next command of the request a key of its own, if the request has one.
-func (c *call) also(what string) {
+// extendIdempotencyKey gives the next command of the request a key of its own, if the request has one.
+func (c *call) extendIdempotencyKey(what string) {
 	if c.Key != "" {
 		c.Key += " " + what // no client can send a key with a space
 	}
 }
 
-// path is a variable of the path that has no field of its own.
-func (c *call) path(name string) string { return c.r.PathValue(name) }
+// pathValue is a variable of the path that has no field of its own.
+func (c *call) pathValue(name string) string { return c.r.PathValue(name) }
 
 // schemas has the JSON schemas of all requests and answers. It is only written while rows are made.
 var schemas = huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer)
 
 func init() { huma.ValidateStrictCasing = true }
 
-type reader struct {
+type requestDecoder struct {
 	schema *huma.Schema // nil: there is nothing to read
 }
 
-func newReader(t reflect.Type) reader {
+func newRequestDecoder(t reflect.Type) requestDecoder {
 	if t == reflect.TypeFor[none]() {
-		return reader{}
+		return requestDecoder{}
 	}
-	return reader{schemas.Schema(t, true, t.Name())}
+	return requestDecoder{schemas.Schema(t, true, t.Name())}
 }
 
-// read fills request, and refuses what its schema doesn't allow. Its errors never have a value that was sent.
-func (q reader) read(r *http.Request, request any) (*call, error) {
-	e := exchangeOf(r.Context())
+// decode fills request, and refuses what its schema doesn't allow. Its errors never have a value that was sent.
+func (q requestDecoder) decode(r *http.Request, request any) (*call, error) {
+	e := exchangeFromContext(r.Context())
 	c := &call{Caller: e.caller, Account: r.PathValue("account"), ID: r.PathValue("id"), Key: e.idempotencyKey, r: r}
 	if v := r.Header["Step-Up"]; len(v) > 0 {
-		if c.StepUp = v[0]; len(v) > 1 || !validID(c.StepUp) {
-			return nil, invalid("Step-Up", "must be the id of one sign-in")
+		if c.StepUp = v[0]; len(v) > 1 || !isValidID(c.StepUp) {
+			return nil, invalidField("Step-Up", "must be the id of one sign-in")
 		}
 	}
 	body := e.body
 	switch {
 	case !hasBody(r.Method):
-		query, err := q.query(r.URL.RawQuery)
+		query, err := q.parseQuery(r.URL.RawQuery)
 		if err != nil || q.schema == nil {
 			return c, err
 		}
@@ -80,16 +80,16 @@ func (q reader) read(r *http.Request, request any) (*call, error) {
 			return nil, err
 		}
 	case r.URL.RawQuery != "":
-		return nil, invalid("query", "must be empty")
+		return nil, invalidField("query", "must be empty")
 	case q.schema == nil:
 		if len(body) > 0 && strings.TrimSpace(string(body)) != "{}" {
-			return nil, invalid("body", "must be empty")
+			return nil, invalidField("body", "must be empty")
 		}
 		return c, nil
 	case len(body) == 0:
 		body = []byte("{}")
 	}
-	if err := q.check(body); err != nil {
+	if err := q.validateAgainstSchema(body); err != nil {
 		return nil, err
 	}
 	if wire.UnmarshalStrict(body, request) != nil {
@@ -98,15 +98,15 @@ func (q reader) read(r *http.Request, request any) (*call, error) {
 	return c, nil
 }
 
-// query turns a query into the object that its schema describes.
-func (q reader) query(raw string) (map[string]any, error) {
+// parseQuery turns a query into the object that its schema describes.
+func (q requestDecoder) parseQuery(raw string) (map[string]any, error) {
 	values, err := url.ParseQuery(raw)
 	if err != nil {
-		return nil, invalid("query", "must be percent-encoded")
+		return nil, invalidField("query", "must be percent-encoded")
 	}
 	if q.schema == nil {
 		if len(values) > 0 {
-			return nil, invalid("query", "must be empty")
+			return nil, invalidField("query", "must be empty")
 		}
 		return nil, nil
 	}
@@ -115,30 +115,30 @@ func (q reader) query(raw string) (map[string]any, error) {
 	for name, v := range values {
 		p := properties[name]
 		if p == nil || len(v) != 1 {
-			return nil, invalid("query", "must have only parameters of this operation, and each once")
+			return nil, invalidField("query", "must have only parameters of this operation, and each once")
 		}
 		if !utf8.ValidString(v[0]) {
-			return nil, invalid(name, "must be UTF-8")
+			return nil, invalidField(name, "must be UTF-8")
 		}
 		object[name] = v[0]
 		if p.Type == huma.TypeInteger {
 			if object[name], err = strconv.ParseInt(v[0], 10, 64); err != nil {
-				return nil, invalid(name, "must be a whole number")
+				return nil, invalidField(name, "must be a whole number")
 			}
 		}
 	}
 	return object, nil
 }
 
-// checker has what a check needs, so that it needn't be allocated each time.
-type checker struct {
+// schemaValidator has the buffers of a validation, so that they needn't be allocated each time.
+type schemaValidator struct {
 	path   *huma.PathBuffer
 	result huma.ValidateResult
 }
 
-var checkers = sync.Pool{New: func() any { return &checker{path: huma.NewPathBuffer(make([]byte, 0, 64), 0)} }}
+var schemaValidators = sync.Pool{New: func() any { return &schemaValidator{path: huma.NewPathBuffer(make([]byte, 0, 64), 0)} }}
 
-func (q reader) check(body []byte) error {
+func (q requestDecoder) validateAgainstSchema(body []byte) error {
 	var object any
 	if wire.Unmarshal(body, &object) != nil {
 		return errMalformed
@@ -151,11 +151,11 @@ func (q reader) check(body []byte) error {
 		// A field that must not be empty must not be null either. If a front-end has lost the id of a sign-in, null would count as
 		// absent, and the code would be checked on its own.
 		if p := schemas.SchemaFromRef(q.schema.Ref).Properties[name]; p != nil && p.MinLength != nil && *p.MinLength == 1 {
-			return invalid(name, "must not be null")
+			return invalidField(name, "must not be null")
 		}
 	}
-	c := checkers.Get().(*checker)
-	defer checkers.Put(c)
+	c := schemaValidators.Get().(*schemaValidator)
+	defer schemaValidators.Put(c)
 	c.path.Reset()
 	c.result.Reset()
 	huma.Validate(schemas, q.schema, c.path, huma.ModeWriteToServer, object, &c.result)
@@ -166,14 +166,14 @@ func (q reader) check(body []byte) error {
 	for _, err := range c.result.Errors {
 		var d *huma.ErrorDetail
 		if errors.As(err, &d) {
-			fields = append(fields, wire.FieldError{Field: fieldName(d.Location), Reason: d.Message})
+			fields = append(fields, wire.FieldError{Field: safeFieldName(d.Location), Reason: d.Message})
 		}
 	}
 	return fields
 }
 
-// fieldName is where a value was wrong. A name that the client made up is left out: it could be a code.
-func fieldName(location string) string {
+// safeFieldName returns where a value was wrong. A name that the client made up is left out: it could be a code.
+func safeFieldName(location string) string {
 	plain := location != "" && len(location) <= 64 && !strings.ContainsFunc(location, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && !strings.ContainsRune("._[]", r)
 	})
@@ -183,7 +183,7 @@ func fieldName(location string) string {
 	return location
 }
 
-func (a *API) answer(w http.ResponseWriter, c *call, answer any) error {
+func (a *API) writeAnswer(w http.ResponseWriter, c *call, answer any) error {
 	h := w.Header()
 	var body []byte
 	switch answer := answer.(type) {
@@ -194,7 +194,7 @@ func (a *API) answer(w http.ResponseWriter, c *call, answer any) error {
 		h["Content-Type"], body = []string{textType}, answer
 	default:
 		if x, ok := answer.(*wire.Answer); ok {
-			exchangeOf(c.r.Context()).outcome = x.Outcome
+			exchangeFromContext(c.r.Context()).outcome = x.Outcome
 		}
 		var err error
 		if body, err = wire.Marshal(answer); err != nil {
@@ -203,7 +203,7 @@ func (a *API) answer(w http.ResponseWriter, c *call, answer any) error {
 		h["Content-Type"] = jsonType
 	}
 	h["Content-Length"] = []string{strconv.Itoa(len(body))}
-	if exchangeOf(c.r.Context()).operation.creates && !c.existed {
+	if exchangeFromContext(c.r.Context()).operation.creates && !c.existed {
 		w.WriteHeader(http.StatusCreated)
 	}
 	_, _ = w.Write(body) // if the client has gone, nobody is left to tell

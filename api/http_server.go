@@ -31,10 +31,10 @@ type Server struct {
 // listeners. It returns nil after such an end.
 func (s *Server) Run(ctx context.Context) error {
 	own := newHTTPServer(s.API, s.API.log)
-	own.RegisterOnShutdown(s.API.end)
+	own.RegisterOnShutdown(s.API.beginShutdown)
 	own.ConnState = func(c net.Conn, state http.ConnState) {
 		if t := c.(*tls.Conn); state == http.StateClosed && !t.ConnectionState().HandshakeComplete && t.NetConn().(*conn).spoke.Load() {
-			s.API.metrics.refused.Add(1)
+			s.API.metrics.refusedHandshakes.Add(1)
 		}
 	}
 	files, err := openFiles()
@@ -78,7 +78,7 @@ func newHTTPServer(h http.Handler, log hclog.Logger) *http.Server {
 		WriteTimeout:      writeTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeader,
-		ConnContext:       withPeer,
+		ConnContext:       withConnectionIdentity,
 		HTTP2:             &http.HTTP2Config{MaxConcurrentStreams: maxStreams},
 		ErrorLog:          log.Named("http").StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}

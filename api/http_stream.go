@@ -15,16 +15,16 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-// feed has the events of a stream of server-sent events (HTML Living Standard, Section 9.2).
-type feed interface {
-	// gather writes the next events to b. more says that there may be others at once.
-	gather(ctx context.Context, b *bytes.Buffer) (more bool, err error)
-	// await returns when there may be other events, or with ctx.
-	await(ctx context.Context) error
+// eventFeed has the events of a stream of server-sent events (HTML Living Standard, Section 9.2).
+type eventFeed interface {
+	// writeNextEvents writes the next events to b. more says that there may be others at once.
+	writeNextEvents(ctx context.Context, b *bytes.Buffer) (more bool, err error)
+	// waitForEvents returns when there may be other events, or with ctx.
+	waitForEvents(ctx context.Context) error
 }
 
-// event writes an event. The id can be empty.
-func event(b *bytes.Buffer, name, id string, data []byte) {
+// writeEvent writes an event. The id can be empty.
+func writeEvent(b *bytes.Buffer, name, id string, data []byte) {
 	b.WriteString("event: " + name + "\n")
 	if id != "" {
 		b.WriteString("id: " + id + "\n")
@@ -37,60 +37,60 @@ func event(b *bytes.Buffer, name, id string, data []byte) {
 	b.WriteByte('\n')
 }
 
-// lastEvent is the id after which a client wants to continue; -1: it doesn't say.
-func (c *call) lastEvent() (int64, error) {
+// lastEventID is the id after which a client wants to continue; -1: it doesn't say.
+func (c *call) lastEventID() (int64, error) {
 	seen := c.r.Header.Values("Last-Event-ID")
 	if len(seen) == 0 {
 		return -1, nil
 	}
 	id, err := parseIndex(seen[0])
 	if err != nil || len(seen) > 1 {
-		return 0, invalid("Last-Event-ID", "must be the id of an event of this stream")
+		return 0, invalidField("Last-Event-ID", "must be the id of an event of this stream")
 	}
 	return id, nil
 }
 
-// stream sends the events of a feed until the client goes, it may no longer ask, or the node shuts down.
-func (a *API) stream(w http.ResponseWriter, r *http.Request, f feed) {
+// serveEventStream sends the events of a feed until the client goes, it may no longer ask, or the node shuts down.
+func (a *API) serveEventStream(w http.ResponseWriter, r *http.Request, f eventFeed) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(a.ending, cancel)()
+	defer context.AfterFunc(a.shutdown, cancel)()
 	h := w.Header()
 	h.Set("Content-Type", "text/event-stream")
 	h.Set("X-Accel-Buffering", "no") // of nginx, which would keep events back
 	if r.Method == http.MethodHead {
 		return
 	}
-	s := &stream{w: w, control: http.NewResponseController(w), patience: a.patience}
+	s := &eventStream{w: w, control: http.NewResponseController(w), writeTimeout: a.writeTimeout}
 	if err := s.run(ctx, f, a.heartbeat); err != nil && ctx.Err() == nil {
-		a.log.Debug("a stream ended", "request", exchangeOf(r.Context()).requestID, "error", err)
+		a.log.Debug("a stream ended", "request", exchangeFromContext(r.Context()).requestID, "error", err)
 	}
 }
 
-type stream struct {
-	w        http.ResponseWriter
-	control  *http.ResponseController
-	buffer   bytes.Buffer
-	patience time.Duration
+type eventStream struct {
+	w            http.ResponseWriter
+	control      *http.ResponseController
+	buffer       bytes.Buffer
+	writeTimeout time.Duration
 }
 
 // run sends what there is and what comes, until ctx ends or the client doesn't take it. A comment says that the node is
 // still there if there is no news.
-func (s *stream) run(ctx context.Context, f feed, heartbeat time.Duration) error {
+func (s *eventStream) run(ctx context.Context, f eventFeed, heartbeat time.Duration) error {
 	s.buffer.WriteString("retry: 1000\n\n") // so that the headers go out
 	for {
-		more, err := f.gather(ctx, &s.buffer)
+		more, err := f.writeNextEvents(ctx, &s.buffer)
 		if err != nil {
 			return err
 		}
-		if err := s.send(); err != nil {
+		if err := s.flush(); err != nil {
 			return err
 		}
 		if more {
 			continue
 		}
 		wait, cancel := context.WithTimeout(ctx, heartbeat)
-		err = f.await(wait)
+		err = f.waitForEvents(wait)
 		silent := wait.Err() != nil
 		cancel()
 		switch {
@@ -104,11 +104,11 @@ func (s *stream) run(ctx context.Context, f feed, heartbeat time.Duration) error
 	}
 }
 
-func (s *stream) send() error {
+func (s *eventStream) flush() error {
 	if s.buffer.Len() == 0 {
 		return nil
 	}
-	if err := s.control.SetWriteDeadline(time.Now().Add(s.patience)); err != nil {
+	if err := s.control.SetWriteDeadline(time.Now().Add(s.writeTimeout)); err != nil {
 		return fmt.Errorf("setting a deadline of writing: %w", err)
 	}
 	defer s.buffer.Reset()
@@ -129,21 +129,21 @@ type logFeed struct {
 }
 
 func (a *API) streamLog(w http.ResponseWriter, c *call, r *wire.LogStreamQuery) error {
-	leave, ok := a.streams.enter(partyOf(c.Caller))
+	leave, ok := a.logStreamQuota.enter(quotaPartyOf(c.Caller))
 	if !ok {
 		return errOverloaded
 	}
 	defer leave()
 	f, err := a.newLogFeed(c, r)
 	if err == nil {
-		a.stream(w, c.r, f)
+		a.serveEventStream(w, c.r, f)
 	}
 	return err
 }
 
 func (a *API) newLogFeed(c *call, r *wire.LogStreamQuery) (*logFeed, error) {
 	f := &logFeed{node: a.node}
-	last, err := c.lastEvent()
+	last, err := c.lastEventID()
 	switch {
 	case err != nil:
 		return nil, err
@@ -163,7 +163,7 @@ func (a *API) newLogFeed(c *call, r *wire.LogStreamQuery) (*logFeed, error) {
 	return f, err
 }
 
-func (f *logFeed) await(ctx context.Context) error {
+func (f *logFeed) waitForEvents(ctx context.Context) error {
 	// Entries that come within a moment go together.
 	timer := time.NewTimer(streamPause)
 	defer timer.Stop()
@@ -175,13 +175,13 @@ func (f *logFeed) await(ctx context.Context) error {
 	}
 }
 
-func (f *logFeed) gather(ctx context.Context, b *bytes.Buffer) (more bool, err error) {
+func (f *logFeed) writeNextEvents(ctx context.Context, b *bytes.Buffer) (more bool, err error) {
 	entries, err := f.node.LogEntries(ctx, f.next, streamBatch)
 	if err != nil {
 		return false, err
 	}
 	for _, e := range entries {
-		event(b, "entry", strconv.FormatInt(f.next, 10), e)
+		writeEvent(b, "entry", strconv.FormatInt(f.next, 10), e)
 		f.next++
 	}
 	if len(entries) == streamBatch {
@@ -195,15 +195,15 @@ func (f *logFeed) gather(ctx context.Context, b *bytes.Buffer) (more bool, err e
 		if t.Signed == 0 || t.First+t.Signed <= f.signed || t.First+t.Signed > f.next {
 			continue
 		}
-		if err := f.checkpoint(ctx, b, t); err != nil {
+		if err := f.writeCheckpoint(ctx, b, t); err != nil {
 			return false, err
 		}
 	}
 	return false, nil
 }
 
-// checkpoint writes the checkpoint of a tree, unless there is a new one by now that covers more than was sent.
-func (f *logFeed) checkpoint(ctx context.Context, b *bytes.Buffer, t node.LogTree) error {
+// writeCheckpoint writes the checkpoint of a tree, unless there is a new one by now that covers more than was sent.
+func (f *logFeed) writeCheckpoint(ctx context.Context, b *bytes.Buffer, t node.LogTree) error {
 	note, err := f.node.LogCheckpoint(ctx, t.Tree)
 	if err != nil {
 		return err
@@ -214,7 +214,7 @@ func (f *logFeed) checkpoint(ctx context.Context, b *bytes.Buffer, t node.LogTre
 		return fmt.Errorf("reading a checkpoint: %w", err)
 	}
 	if covered := t.First + checkpoint.N; covered <= f.next {
-		event(b, "checkpoint", "", note)
+		writeEvent(b, "checkpoint", "", note)
 		f.signed = covered
 	}
 	return nil

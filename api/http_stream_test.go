@@ -92,9 +92,9 @@ func TestAStreamOfTheLogBeginsWhereItIsAskedTo(t *testing.T) {
 	for _, name := range []string{"mallory", "ada"} { // one client doesn't keep the others from the log
 		caller := "spiffe://" + nodetest.TrustDomain + "/auditor/" + name
 		for ok := true; ok; {
-			_, ok = r.api.streams.enter(caller)
+			_, ok = r.api.logStreamQuota.enter(caller)
 		}
-		if r.api.streams.count() == maxLogStreams {
+		if r.api.logStreamQuota.count() == maxLogStreams {
 			t.Errorf("%s has the last place", name)
 		}
 	}
@@ -150,7 +150,7 @@ func TestAReaderIsToldThatItMissedNotices(t *testing.T) {
 	var b bytes.Buffer
 	f := &noticeFeed{node: r.Node.Node, tenant: "nobody", next: 1, missed: true}
 	for range 2 {
-		if more, err := f.gather(t.Context(), &b); more || err != nil {
+		if more, err := f.writeNextEvents(t.Context(), &b); more || err != nil {
 			t.Fatal(more, err)
 		}
 	}
@@ -165,15 +165,15 @@ type scriptedFeed struct {
 	next   string
 }
 
-func (f *scriptedFeed) gather(_ context.Context, b *bytes.Buffer) (bool, error) {
+func (f *scriptedFeed) writeNextEvents(_ context.Context, b *bytes.Buffer) (bool, error) {
 	if f.next != "" {
-		event(b, "x", "", []byte(f.next))
+		writeEvent(b, "x", "", []byte(f.next))
 	}
 	f.next = ""
 	return false, nil
 }
 
-func (f *scriptedFeed) await(ctx context.Context) error {
+func (f *scriptedFeed) waitForEvents(ctx context.Context) error {
 	select {
 	case f.next = <-f.events:
 		return nil
@@ -183,20 +183,20 @@ func (f *scriptedFeed) await(ctx context.Context) error {
 }
 
 // streaming serves a feed from a server whose deadlines are short. ended is closed when the stream has ended.
-func streaming(t *testing.T, http2 bool, f feed) (*API, *bufio.Reader, chan struct{}) {
+func streaming(t *testing.T, http2 bool, f eventFeed) (*API, *bufio.Reader, chan struct{}) {
 	t.Helper()
 	a, err := New(Config{Node: newRig(t).Node.Node, TrustDomain: "test"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	a.heartbeat, a.patience = 600*time.Millisecond, 400*time.Millisecond
+	a.heartbeat, a.writeTimeout = 600*time.Millisecond, 400*time.Millisecond
 	ended := make(chan struct{})
 	web := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		defer close(ended)
 		control := http.NewResponseController(w)
 		_ = control.SetReadDeadline(time.Time{}) // as guard does it
 		_ = control.SetWriteDeadline(time.Time{})
-		a.stream(w, r.WithContext(context.WithValue(r.Context(), exchangeKey{}, &exchange{})), f)
+		a.serveEventStream(w, r.WithContext(context.WithValue(r.Context(), exchangeKey{}, &exchange{})), f)
 	}))
 	web.EnableHTTP2 = http2
 	web.Config.ReadTimeout, web.Config.WriteTimeout = 400*time.Millisecond, 400*time.Millisecond
@@ -244,15 +244,15 @@ func TestASilentStreamLivesAndEndsWithTheServer(t *testing.T) {
 // flood has more than a client takes that doesn't read. It begins when the client has the header of the answer.
 type flood chan struct{}
 
-func (f flood) await(context.Context) error {
+func (f flood) waitForEvents(context.Context) error {
 	<-f
 	return nil
 }
 
-func (f flood) gather(_ context.Context, b *bytes.Buffer) (bool, error) {
+func (f flood) writeNextEvents(_ context.Context, b *bytes.Buffer) (bool, error) {
 	select {
 	case <-f:
-		event(b, "x", "", bytes.Repeat([]byte("x"), 1<<20))
+		writeEvent(b, "x", "", bytes.Repeat([]byte("x"), 1<<20))
 		return true, nil
 	default:
 		return false, nil

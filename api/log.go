@@ -19,38 +19,38 @@ import (
 const logEntriesPath = "/v1/log/entries"
 
 var logOperations = []operation{
-	op("GET /v1/log", operator|auditor, "get-log", "Read the state of the log", `
+	newOperation("GET /v1/log", operator|auditor, "get-log", "Read the state of the log", `
 Its trees, who signs them, and how long entries are kept.`, (*API).getLog),
-	op("GET "+logEntriesPath, operator|auditor, "get-log-entries", "Read entries, or search them", `
+	newOperation("GET "+logEntriesPath, operator|auditor, "get-log-entries", "Read entries, or search them", `
 An entry is found if it has each value that you give. A page can be empty and still have a cursor. A search proves nothing:
 ask for the proofs of what it finds.
 
 To export the log, send from as an index, the order oldest, and nothing that selects entries. If an entry of that range
 is pruned, the answer is the problem pruned. A search leaves such entries out.`, (*API).getLogEntries),
-	op("GET /v1/log/proofs", operator|auditor, "get-log-proof", "Prove that an entry is in the log", `
+	newOperation("GET /v1/log/proofs", operator|auditor, "get-log-proof", "Prove that an entry is in the log", `
 By the index of the entry, or by the request that it records. The answer is a C2SP tlog-proof: the entry, its inclusion
 proof and a checkpoint. If a request used several keys, it has several entries, and this is the proof of the first.`,
 		(*API).getLogProof),
-	raw[wire.LogStreamQuery]("GET /v1/log/stream", operator|auditor, "follow-log", "text/event-stream", "Follow the log", `
+	newRawOperation[wire.LogStreamQuery]("GET /v1/log/stream", operator|auditor, "follow-log", "text/event-stream", "Follow the log", `
 Server-sent events. entry: its id is the index, and its data is the exact text. checkpoint: its data is the signed note, and
 all entries that it covers came before it. To continue, send the last id in the header Last-Event-ID.`,
-		(*API).streamLog).waiting(forever),
-	raw[none]("GET /v1/log/{tree}/checkpoint", operator|auditor, "get-log-checkpoint", "text/plain",
+		(*API).streamLog).withMaxWait(forever),
+	newRawOperation[none]("GET /v1/log/{tree}/checkpoint", operator|auditor, "get-log-checkpoint", "text/plain",
 		"Read the newest checkpoint of a tree", `
 A C2SP tlog-checkpoint. A majority of the nodes has signed it.`, (*API).serveCheckpoint),
-	raw[none]("GET /v1/log/{tree}/tile/{path...}", operator|auditor, "get-log-tile", "application/octet-stream",
+	newRawOperation[none]("GET /v1/log/{tree}/tile/{path...}", operator|auditor, "get-log-tile", "application/octet-stream",
 		"Read a tile or a bundle of entries", `
 The path is that of C2SP tlog-tiles. A tile never changes: you can cache it.`, (*API).serveTile),
-	op("PUT /v1/log/retention", operator, "put-log-retention", "Set how long the log is kept", `
+	newOperation("PUT /v1/log/retention", operator, "put-log-retention", "Set how long the log is kept", `
 This alone removes nothing.`, (*API).putLogRetention),
-	op("PUT /v1/log/witnesses", operator, "put-log-witnesses", "Replace the list of witnesses", `
+	newOperation("PUT /v1/log/witnesses", operator, "put-log-witnesses", "Replace the list of witnesses", `
 A witness that doesn't answer holds nothing up.`, (*API).putLogWitnesses),
-	op("POST /v1/log/remarks", operator, "write-log-remark", "Write a remark into the log", `
+	newOperation("POST /v1/log/remarks", operator, "write-log-remark", "Write a remark into the log", `
 For auditors, for example before maintenance. Don't write names of people into it: the log can't forget them.`,
-		(*API).writeLogRemark).creating(),
-	op("POST /v1/log/archives", operator|auditor, "record-log-archive", "Record that entries are in an archive", `
+		(*API).writeLogRemark).withStatusCreated(),
+	newOperation("POST /v1/log/archives", operator|auditor, "record-log-archive", "Record that entries are in an archive", `
 Only an operator's record lets them be pruned. An auditor can only report a run, with warn_after_hours.`, (*API).recordLogArchive),
-	op("POST /v1/log/prunings", operator, "prune-log", "Remove old entries from all nodes", `
+	newOperation("POST /v1/log/prunings", operator, "prune-log", "Remove old entries from all nodes", `
 Only entries that are archived and older than the retention. Proofs of the other entries still work.`, (*API).pruneLog),
 }
 
@@ -88,13 +88,13 @@ func (a *API) getLog(ctx context.Context, _ *call, _ *none) (*wire.Log, error) {
 }
 
 func (a *API) getLogEntries(ctx context.Context, _ *call, r *wire.LogQuery) (*wire.LogEntries, error) {
-	q, err := logQuery(r)
+	q, err := parseLogQuery(r)
 	if err != nil {
 		return nil, err
 	}
 	if *r == (wire.LogQuery{From: r.From, To: r.To, Order: "oldest", Limit: r.Limit, Cursor: r.Cursor}) &&
 		r.From != "" && q.From.IsZero() && q.To.IsZero() {
-		return a.logRange(ctx, q)
+		return a.readLogRange(ctx, q)
 	}
 	found, err := a.node.SearchLog(ctx, q)
 	if err != nil {
@@ -110,13 +110,13 @@ func (a *API) getLogEntries(ctx context.Context, _ *call, r *wire.LogQuery) (*wi
 // maxRange bounds the entries of one answer, in bytes; the last entry may go beyond.
 const maxRange = 4 << 20
 
-// logRange reads entries as they are stored. Its cursors are indexes.
-func (a *API) logRange(ctx context.Context, q node.LogQuery) (*wire.LogEntries, error) {
+// readLogRange reads entries as they are stored. Its cursors are indexes.
+func (a *API) readLogRange(ctx context.Context, q node.LogQuery) (*wire.LogEntries, error) {
 	next := q.Begin
 	if q.Cursor != "" {
 		var err error
 		if next, err = parseIndex(q.Cursor); err != nil || next < q.Begin {
-			return nil, invalid("cursor", "must be from the last answer")
+			return nil, invalidField("cursor", "must be from the last answer")
 		}
 	}
 	q.Limit = cmp.Or(q.Limit, 100)
@@ -144,7 +144,7 @@ func (a *API) logRange(ctx context.Context, q node.LogQuery) (*wire.LogEntries, 
 	return w, nil
 }
 
-func logQuery(r *wire.LogQuery) (q node.LogQuery, err error) {
+func parseLogQuery(r *wire.LogQuery) (q node.LogQuery, err error) {
 	q = node.LogQuery{
 		Query: index.Query{
 			Tenant: r.Tenant, Account: r.Pseudonym, Key: r.Key, Subject: r.Subject, Actor: r.Actor, Operation: r.Operation,
@@ -154,22 +154,22 @@ func logQuery(r *wire.LogQuery) (q node.LogQuery, err error) {
 	}
 	id, err := hex.DecodeString(r.RequestOf)
 	if err != nil || r.RequestOf != "" && len(id) != len(q.RequestOf) {
-		return q, invalid("request_of", "must be 32 hexadecimal digits")
+		return q, invalidField("request_of", "must be 32 hexadecimal digits")
 	}
 	copy(q.RequestOf[:], id)
-	if r.Account != "" && !validAccount(r.Account) {
-		return q, invalid("account", accountRule)
+	if r.Account != "" && !isValidAccountName(r.Account) {
+		return q, invalidField("account", accountRule)
 	}
-	if q.Begin, q.From, err = indexOrTime("from", r.From); err != nil {
+	if q.Begin, q.From, err = parseIndexOrTime("from", r.From); err != nil {
 		return q, err
 	}
-	if q.End, q.To, err = indexOrTime("to", r.To); err == nil && r.To != "" && q.To.IsZero() && q.End <= q.Begin {
-		err = invalid("to", "must be above from")
+	if q.End, q.To, err = parseIndexOrTime("to", r.To); err == nil && r.To != "" && q.To.IsZero() && q.End <= q.Begin {
+		err = invalidField("to", "must be above from")
 	}
 	return q, err
 }
 
-func indexOrTime(field, s string) (index int64, t time.Time, err error) {
+func parseIndexOrTime(field, s string) (index int64, t time.Time, err error) {
 	if s == "" {
 		return 0, t, nil
 	}
@@ -177,7 +177,7 @@ func indexOrTime(field, s string) (index int64, t time.Time, err error) {
 		return index, t, nil
 	}
 	if t, err = time.Parse(time.RFC3339, s); err != nil {
-		return 0, t, invalid(field, "must be the index of an entry, or a time (RFC 3339)")
+		return 0, t, invalidField(field, "must be the index of an entry, or a time (RFC 3339)")
 	}
 	return 0, t, nil
 }
@@ -194,7 +194,7 @@ func parseIndex(s string) (int64, error) {
 }
 
 func (a *API) getLogProof(ctx context.Context, _ *call, r *wire.LogProofQuery) (text, error) {
-	if err := oneOf("entry and request", r.Entry != nil, r.Request != ""); err != nil {
+	if err := requireExactlyOne("entry and request", r.Entry != nil, r.Request != ""); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
@@ -203,7 +203,7 @@ func (a *API) getLogProof(ctx context.Context, _ *call, r *wire.LogProofQuery) (
 		return a.node.LogReceipt(ctx, *r.Entry)
 	}
 	if len(r.Request) != 32 || strings.Trim(r.Request, "0123456789abcdef") != "" {
-		return nil, invalid("request", "must be 32 lower-case hexadecimal digits")
+		return nil, invalidField("request", "must be 32 lower-case hexadecimal digits")
 	}
 	q := node.LogQuery{Query: index.Query{Request: r.Request}, Oldest: true, Limit: 1}
 	for {
@@ -220,7 +220,7 @@ func (a *API) getLogProof(ctx context.Context, _ *call, r *wire.LogProofQuery) (
 	}
 }
 
-func (a *API) logEntry(ctx context.Context, index int64) (*audit.Entry, error) {
+func (a *API) readLogEntry(ctx context.Context, index int64) (*audit.Entry, error) {
 	entries, err := a.node.LogEntries(ctx, index, 1)
 	if err != nil {
 		return nil, err
@@ -232,9 +232,9 @@ func (a *API) logEntry(ctx context.Context, index int64) (*audit.Entry, error) {
 }
 
 func (a *API) writeLogRemark(ctx context.Context, c *call, r *wire.LogRemark) (*wire.Answer, error) {
-	if err := checkTexts("text", r.Text); err != nil {
+	if err := validateTexts("text", r.Text); err != nil {
 		return nil, err
 	}
-	entry, err := a.proposeCluster(ctx, c, machine.Command{Remark: &machine.Remark{Text: r.Text}})
+	entry, err := a.commitClusterCommand(ctx, c, machine.Command{Remark: &machine.Remark{Text: r.Text}})
 	return &wire.Answer{Outcome: wire.Done, Entry: entry}, err
 }

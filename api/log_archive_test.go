@@ -70,7 +70,7 @@ func TestAnAuditorCantFillTheLog(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range maxAuditorEntries - 2 {
-		_ = r.api.auditors.take(identity, r.Now())
+		_ = r.api.auditorLimit.chargeEntry(identity, r.Now())
 	}
 	asks := func(hours int) (report, renewal error) {
 		ctx, c := t.Context(), r.from(t, folder)
@@ -79,10 +79,10 @@ func TestAnAuditorCantFillTheLog(t *testing.T) {
 	if err := errors.Join(asks(1)); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.api.auditors.take(identity, r.Now()); !errors.Is(err, errTooOften) {
+	if err := r.api.auditorLimit.chargeEntry(identity, r.Now()); !errors.Is(err, errTooOften) {
 		t.Errorf("after a report and a renewal: %v", err)
 	}
-	if err := r.api.auditors.take("another", r.Now()); err != nil {
+	if err := r.api.auditorLimit.chargeEntry("another", r.Now()); err != nil {
 		t.Errorf("another auditor: %v", err)
 	}
 	wait(time.Hour)

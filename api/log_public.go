@@ -11,9 +11,9 @@ import (
 // certificate and in clear: signatures protect the log. A tree is at /log/{tree}, so that its origin is its address
 // without the scheme if the trust domain is the name of the host.
 var publicOperations = []operation{
-	op("GET /log", anybody, "", "", "", (*API).getLog),
-	raw("GET /log/{tree}/checkpoint", anybody, "", "", "", "", (*API).serveCheckpoint),
-	raw("GET /log/{tree}/tile/{path...}", anybody, "", "", "", "", (*API).serveTile),
+	newOperation("GET /log", anybody, "", "", "", (*API).getLog),
+	newRawOperation("GET /log/{tree}/checkpoint", anybody, "", "", "", "", (*API).serveCheckpoint),
+	newRawOperation("GET /log/{tree}/tile/{path...}", anybody, "", "", "", "", (*API).serveTile),
 }
 
 // Public is the handler of the public listener. It allows all origins (CORS), so that a page in a browser can verify
@@ -21,29 +21,29 @@ var publicOperations = []operation{
 func (a *API) Public() http.Handler {
 	mux := http.NewServeMux()
 	for i := range publicOperations {
-		mux.Handle(publicOperations[i].pattern, a.handler(&publicOperations[i], (*API).public))
+		mux.Handle(publicOperations[i].pattern, a.operationHandler(&publicOperations[i], (*API).guardAndServePublic))
 	}
-	mux.HandleFunc("GET /log/{tree}/tile", a.nothing)
-	mux.HandleFunc("OPTIONS /log", preflight)
-	mux.HandleFunc("OPTIONS /log/", preflight)
+	mux.HandleFunc("GET /log/{tree}/tile", a.serveNotFound)
+	mux.HandleFunc("OPTIONS /log", serveCORSPreflight)
+	mux.HandleFunc("OPTIONS /log/", serveCORSPreflight)
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodGet && r.Method != http.MethodHead {
 			w.Header().Set("Allow", "GET, HEAD")
-			a.fail(w, r, errMethod)
+			a.respondWithProblem(w, r, errMethod)
 			return
 		}
-		a.fail(w, r, errNoRoute)
+		a.respondWithProblem(w, r, errNoRoute)
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
 		h.Set("Access-Control-Allow-Origin", "*")
 		h.Set("Access-Control-Expose-Headers", "ETag, Content-Range, Retry-After, X-Request-Id")
-		a.serve(mux, w, r)
+		a.serveAndRecord(mux, w, r)
 	})
 }
 
-// public stands before each public operation: overload, a deadline.
-func (a *API) public(o *operation, w http.ResponseWriter, r *http.Request) error {
+// guardAndServePublic checks for overload, sets a deadline, and runs a public operation.
+func (a *API) guardAndServePublic(o *operation, w http.ResponseWriter, r *http.Request) error {
 	defer a.publicInFlight.Add(-1)
 	if a.publicInFlight.Add(1) > maxPublicInFlight {
 		return errOverloaded
@@ -53,8 +53,8 @@ func (a *API) public(o *operation, w http.ResponseWriter, r *http.Request) error
 	return o.serve(a, w, r.WithContext(ctx))
 }
 
-// preflight answers browsers that ask before they send a Range or an If-None-Match.
-func preflight(w http.ResponseWriter, _ *http.Request) {
+// serveCORSPreflight answers browsers that ask before they send a Range or an If-None-Match.
+func serveCORSPreflight(w http.ResponseWriter, _ *http.Request) {
 	h := w.Header()
 	h.Set("Access-Control-Allow-Methods", "GET, HEAD")
 	h.Set("Access-Control-Allow-Headers", "Range, If-None-Match")

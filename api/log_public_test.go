@@ -46,7 +46,7 @@ func TestThePublicListenerServesNothingElse(t *testing.T) {
 		"GET /", "GET /log/", "GET /log/2026", "GET /log/2026/tile", "GET /log/2026/tile/0/0", "GET /debug/pprof/",
 		"GET /log/../v1/cluster", "POST /log/2026/checkpoint", "PUT /log", "DELETE /log/2026/tile/0/000", "GET /log?x=1",
 	}
-	for _, o := range operations() {
+	for _, o := range allOperations() {
 		requests = append(requests, strings.NewReplacer("{", "", "}", "", "...", "").Replace(o.pattern))
 	}
 	for _, request := range requests {

@@ -19,7 +19,7 @@ import (
 )
 
 func (a *API) putLogRetention(ctx context.Context, c *call, r *wire.LogRetention) (*wire.Proposal, error) {
-	return a.act(ctx, c, machine.Command{SetRetention: &machine.SetRetention{
+	return a.proposeToOperators(ctx, c, machine.Command{SetRetention: &machine.SetRetention{
 		Retention: machine.Retention{KeepDays: r.KeepDays},
 	}})
 }
@@ -28,13 +28,13 @@ func (a *API) putLogWitnesses(ctx context.Context, c *call, r *wire.LogWitnesses
 	list := make([]audit.Witness, len(r.Witnesses))
 	for i, w := range r.Witnesses {
 		if u, err := url.Parse(w.URL); err != nil || u.Scheme != "https" && u.Scheme != "http" || u.Host == "" {
-			return nil, invalid("witnesses.url", "must be an http or https URL, the submission prefix of C2SP tlog-witness")
+			return nil, invalidField("witnesses.url", "must be an http or https URL, the submission prefix of C2SP tlog-witness")
 		}
 		if _, err := audit.NewVerifier(w.Key); err != nil {
-			return nil, invalid("witnesses.key", "must be the verifier key of a cosigner (C2SP signed-note): "+err.Error())
+			return nil, invalidField("witnesses.key", "must be the verifier key of a cosigner (C2SP signed-note): "+err.Error())
 		}
 		if slices.ContainsFunc(list[:i], func(x audit.Witness) bool { return x.VKey == w.Key }) {
-			return nil, invalid("witnesses.key", "must be different for each witness")
+			return nil, invalidField("witnesses.key", "must be different for each witness")
 		}
 		list[i] = audit.Witness{VKey: w.Key, URL: w.URL}
 	}
@@ -47,9 +47,9 @@ func (a *API) putLogWitnesses(ctx context.Context, c *call, r *wire.LogWitnesses
 		return nil, err
 	}
 	if _, err := audit.ParsePolicy(policy); err != nil {
-		return nil, invalid("witnesses", "can't be in the policy of the log: "+err.Error())
+		return nil, invalidField("witnesses", "can't be in the policy of the log: "+err.Error())
 	}
-	return a.act(ctx, c, machine.Command{SetWitnesses: &machine.SetWitnesses{Witnesses: list}})
+	return a.proposeToOperators(ctx, c, machine.Command{SetWitnesses: &machine.SetWitnesses{Witnesses: list}})
 }
 
 // recordLogArchive refuses the root of another log, or of a damaged archive: what is in an archive can be pruned.
@@ -59,37 +59,37 @@ func (a *API) recordLogArchive(ctx context.Context, c *call, r *wire.LogArchive)
 		return none{}, fmt.Errorf("%v records an archive: %w", c.Role, errForbidden)
 	}
 	if strings.ContainsFunc(r.Where, unicode.IsControl) {
-		return none{}, invalid("where", "must have no control characters")
+		return none{}, invalidField("where", "must have no control characters")
 	}
 	root, err := a.node.LogRoot(r.Tree, r.Size)
 	if err != nil {
 		return none{}, err
 	}
 	if !bytes.Equal(root[:], r.Root) {
-		return none{}, invalid("root", "must be the root of this log's tree at that size")
+		return none{}, invalidField("root", "must be the root of this log's tree at that size")
 	}
 	archive := &machine.Archive{Tree: r.Tree, Size: r.Size, Root: root, Where: r.Where}
 	if r.WarnAfterHours != nil {
 		if c.Role == node.Operator { // a person, whom nobody expects to come back on time
 			return none{}, nil
 		}
-		if err := a.node.NeedLevel(ctx, 4); err != nil {
+		if err := a.node.NeedLevel(ctx, levelArchiveRuns); err != nil {
 			return none{}, err
 		}
 		archive.Run = &machine.ArchiveRun{Client: c.Identity, Hours: uint16(*r.WarnAfterHours)}
-		if known, err := a.ranJustNow(ctx, archive.Run); err != nil || known {
+		if known, err := a.hasRecentArchiveRun(ctx, archive.Run); err != nil || known {
 			return none{}, err
 		}
-		if err := a.auditors.take(c.Identity, a.node.Now()); err != nil {
+		if err := a.auditorLimit.chargeEntry(c.Identity, a.node.Now()); err != nil {
 			return none{}, err
 		}
 	}
-	_, err = a.proposeCluster(ctx, c, machine.Command{Archive: archive})
+	_, err = a.commitClusterCommand(ctx, c, machine.Command{Archive: archive})
 	return none{}, err
 }
 
-// ranJustNow says whether the cluster has the same report from the last five minutes.
-func (a *API) ranJustNow(ctx context.Context, run *machine.ArchiveRun) (bool, error) {
+// hasRecentArchiveRun says whether the cluster has the same report from the last five minutes.
+func (a *API) hasRecentArchiveRun(ctx context.Context, run *machine.ArchiveRun) (bool, error) {
 	if err := a.node.Sync(ctx); err != nil {
 		return false, err
 	}
@@ -100,9 +100,9 @@ func (a *API) ranJustNow(ctx context.Context, run *machine.ArchiveRun) (bool, er
 	}), err
 }
 
-// auditorEntries counts the entries of the log that auditors cause in the present hour. An auditor is trusted only to read, and must
+// auditorRateLimit counts the entries of the log that auditors cause in the present hour. An auditor is trusted only to read, and must
 // not be able to fill the disks.
-type auditorEntries struct {
+type auditorRateLimit struct {
 	mu   sync.Mutex
 	hour time.Time
 	made map[string]int // by identity
@@ -110,7 +110,7 @@ type auditorEntries struct {
 
 const maxAuditorEntries = 60
 
-func (e *auditorEntries) take(identity string, now time.Time) error {
+func (e *auditorRateLimit) chargeEntry(identity string, now time.Time) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.made == nil || now.Sub(e.hour).Abs() >= time.Hour {
@@ -129,9 +129,9 @@ func (a *API) pruneLog(ctx context.Context, c *call, r *wire.LogPruning) (*wire.
 		return nil, err
 	}
 	if last == nil {
-		return nil, invalid("position", "must be in the tree")
+		return nil, invalidField("position", "must be in the tree")
 	}
-	return a.act(ctx, c, machine.Command{Prune: &machine.Prune{
+	return a.proposeToOperators(ctx, c, machine.Command{Prune: &machine.Prune{
 		Tree: r.Tree, Position: r.Position, Last: account.Time(last.Time),
 	}})
 }

@@ -24,15 +24,17 @@ const (
 	publicCache  = "public, max-age=31536000, immutable"
 )
 
-// nothing is at a path that ServeMux would otherwise answer with a redirect.
-func (a *API) nothing(w http.ResponseWriter, r *http.Request) { a.fail(w, r, errNoRoute) }
+// serveNotFound is for paths that ServeMux would otherwise answer with a redirect.
+func (a *API) serveNotFound(w http.ResponseWriter, r *http.Request) {
+	a.respondWithProblem(w, r, errNoRoute)
+}
 
 func (a *API) serveCheckpoint(w http.ResponseWriter, c *call, _ *none) error {
-	checkpoint, err := a.node.LogCheckpoint(c.r.Context(), c.path("tree"))
+	checkpoint, err := a.node.LogCheckpoint(c.r.Context(), c.pathValue("tree"))
 	if err != nil {
 		return err
 	}
-	return a.answer(w, c, text(checkpoint))
+	return a.writeAnswer(w, c, text(checkpoint))
 }
 
 func (a *API) serveTile(w http.ResponseWriter, c *call, _ *none) error {
@@ -40,7 +42,7 @@ func (a *API) serveTile(w http.ResponseWriter, c *call, _ *none) error {
 	if !ok {
 		return errNoRoute
 	}
-	body, err := a.readTile(c.r.Context(), c.path("tree"), t)
+	body, err := a.readTile(c.r.Context(), c.pathValue("tree"), t)
 	if err != nil {
 		return err
 	}
@@ -82,25 +84,25 @@ func (a *API) readTile(ctx context.Context, tree string, t tlog.Tile) ([]byte, e
 
 // serveBytes answers with content, or a part of it, or that it has not changed.
 func serveBytes(w http.ResponseWriter, r *http.Request, b []byte) {
-	w.Header().Set("ETag", `"`+digest(b)+`"`)
+	w.Header().Set("ETag", `"`+contentETag(b)+`"`)
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(b))
 }
 
 // serveGzip is serveBytes of all of it, compressed. Its tag is a weak one, because two nodes may compress differently.
 func serveGzip(w http.ResponseWriter, r *http.Request, b []byte) {
 	var small bytes.Buffer
-	z := gzips.Get().(*gzip.Writer)
+	z := gzipWriters.Get().(*gzip.Writer)
 	z.Reset(&small)
 	_, _ = z.Write(b) // into memory
 	_ = z.Close()
-	gzips.Put(z)
+	gzipWriters.Put(z)
 	w.Header().Set("Content-Encoding", "gzip")
-	w.Header().Set("ETag", `W/"`+digest(b)+`-gzip"`)
+	w.Header().Set("ETag", `W/"`+contentETag(b)+`-gzip"`)
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(small.Bytes()))
 }
 
-// gzips are writers that are reused: one has a few hundred KiB of tables.
-var gzips = sync.Pool{New: func() any {
+// gzipWriters are writers that are reused: one has a few hundred KiB of tables.
+var gzipWriters = sync.Pool{New: func() any {
 	z, err := gzip.NewWriterLevel(nil, gzip.BestSpeed)
 	if err != nil {
 		panic(err)
@@ -108,7 +110,7 @@ var gzips = sync.Pool{New: func() any {
 	return z
 }}
 
-func digest(b []byte) string {
+func contentETag(b []byte) string {
 	h := sha256.Sum256(b)
 	return base64.RawURLEncoding.EncodeToString(h[:18])
 }

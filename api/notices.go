@@ -15,15 +15,15 @@ import (
 )
 
 var noticeOperations = []operation{
-	raw("GET /v1/notices", verifier|enroller, "stream-notices", "text/event-stream", "Follow the notices of your tenant", `
+	newRawOperation("GET /v1/notices", verifier|enroller, "stream-notices", "text/event-stream", "Follow the notices of your tenant", `
 Server-sent events. The name of an event is the type of its notice, its id is a number, and its data is a Notice. To
 continue on any node, send the last id in the header Last-Event-ID. The event missed says that some notices are no longer
 kept: read the accounts again. Only webhooks have link tokens. A node has at most 128 streams
-of a tenant.`, (*API).streamNotices).waiting(forever),
+of a tenant.`, (*API).streamNotices).withMaxWait(forever),
 }
 
 func (a *API) streamNotices(w http.ResponseWriter, c *call, _ *none) error {
-	last, err := c.lastEvent()
+	last, err := c.lastEventID()
 	if err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func (a *API) streamNotices(w http.ResponseWriter, c *call, _ *none) error {
 	if f.next, f.missed, err = a.node.NoticesAfter(c.r.Context(), c.Tenant, last); err != nil {
 		return err
 	}
-	a.stream(w, c.r, f)
+	a.serveEventStream(w, c.r, f)
 	return nil
 }
 
@@ -41,32 +41,32 @@ type noticeFeed struct {
 	tenant string
 	next   uint64
 	missed bool            // and the client has to be told
-	rung   <-chan struct{} // closed when there may be others than those that were read
+	wakeUp <-chan struct{} // closed when there may be others than those that were read
 }
 
-func (f *noticeFeed) gather(_ context.Context, b *bytes.Buffer) (more bool, err error) {
-	if f.rung == nil { // if this node fails before the first notice, the client continues there on another one
+func (f *noticeFeed) writeNextEvents(_ context.Context, b *bytes.Buffer) (more bool, err error) {
+	if f.wakeUp == nil { // if this node fails before the first notice, the client continues there on another one
 		fmt.Fprintf(b, "id: %d\n\n", f.next-1)
 	}
 	if f.missed {
-		event(b, "missed", "", nil)
+		writeEvent(b, "missed", "", nil)
 		f.missed = false
 	}
-	f.rung = f.node.Noticed(f.tenant, "")
+	f.wakeUp = f.node.Noticed(f.tenant, "")
 	notices, next, err := f.node.NoticesFrom(f.tenant, f.next)
 	if err != nil {
 		return false, err
 	}
 	for _, n := range notices {
-		event(b, noticeTypes[n.Kind].name, strconv.FormatUint(n.Number, 10), n.Body)
+		writeEvent(b, noticeTypes[n.Kind].name, strconv.FormatUint(n.Number, 10), n.Body)
 	}
 	f.next = next
 	return len(notices) > 0, nil
 }
 
-func (f *noticeFeed) await(ctx context.Context) error {
+func (f *noticeFeed) waitForEvents(ctx context.Context) error {
 	select {
-	case <-f.rung:
+	case <-f.wakeUp:
 		f.node.Settle(ctx)
 		return nil
 	case <-ctx.Done():
@@ -129,7 +129,7 @@ func NoticeBody(n node.Notice) ([]byte, error) {
 	}
 	t := noticeTypes[n.Kind]
 	if n.Kind.Gateway() {
-		return wire.Marshal(wire.Message{Type: t.name, Timestamp: node.Moment(n.Time), Data: messageData(n, secret)})
+		return wire.Marshal(wire.Message{Type: t.name, Timestamp: node.Moment(n.Time), Data: gatewayMessageData(n, secret)})
 	}
 	_, channel, _ := strings.Cut(n.Credential, "/") // phone/id: a code that was sent to that phone
 	data := wire.NoticeData{
@@ -139,7 +139,7 @@ func NoticeBody(n node.Notice) ([]byte, error) {
 		ExpiresAt: node.Moment(n.Expires), LinkToken: wire.NewSecret(secret),
 	}
 	if n.Purpose != account.InvalidPurpose {
-		data.Purpose = wireName(n.Purpose.String())
+		data.Purpose = hyphensToUnderscores(n.Purpose.String())
 	}
 	if data.Device != nil && n.SignIn == "" { // the notice is about this credential
 		if data.Kind, data.Device.Kind = data.Device.Kind, ""; data.Kind != wire.KindDevice {
@@ -149,24 +149,24 @@ func NoticeBody(n node.Notice) ([]byte, error) {
 	return wire.Marshal(wire.Notice{Type: t.name, Timestamp: node.Moment(n.Time), Data: data})
 }
 
-func messageData(n node.Notice, code string) wire.MessageData {
+func gatewayMessageData(n node.Notice, code string) wire.MessageData {
 	m := wire.MessageData{
 		Account: n.Account, Phone: n.Phone, Channel: "text", To: wire.NewSecret(n.Number), ExpiresAt: node.Moment(n.Expires),
 	}
 	switch {
 	case n.Kind == account.NoticeTell:
-		m.About, m.Text = noticeTypes[n.About].name, wire.NewSecret(messageAbout(n)+stopWith(code))
+		m.About, m.Text = noticeTypes[n.About].name, wire.NewSecret(noticeMessageText(n)+vetoInstructions(code))
 	case n.Voice:
 		m.Channel, m.Digits = "voice", wire.NewSecret(strings.Join(strings.Split(code, ""), " "))
 	default:
-		m.Text = wire.NewSecret(messageWithCode(n, code))
+		m.Text = wire.NewSecret(codeMessageText(n, code))
 	}
 	return m
 }
 
-// messageWithCode is a text message with a code. The last line binds the code to a domain, so that a phone fills it in
+// codeMessageText is a text message with a code. The last line binds the code to a domain, so that a phone fills it in
 // only there: "Origin-bound one-time codes delivered via SMS" (WICG).
-func messageWithCode(n node.Notice, code string) string {
+func codeMessageText(n node.Notice, code string) string {
 	const secret = " Nobody who works for us will ask you for it."
 	text := code + " is your sign-in code." + secret
 	switch {
@@ -181,17 +181,17 @@ func messageWithCode(n node.Notice, code string) string {
 	return fmt.Sprintf("%s\n\n@%s #%s", text, n.CodeDomain, code)
 }
 
-// stopWith is the end of a text message about something that can be stopped.
-func stopWith(token string) string {
+// vetoInstructions is the end of a text message about something that can be stopped.
+func vetoInstructions(token string) string {
 	if token == "" {
 		return ""
 	}
 	return " If you can't sign in, stop it by copying this into the page where you sign in: " + token
 }
 
-// messageAbout is a text message without a code. It has no link, so that people don't learn to follow links. It names
+// noticeMessageText is a text message without a code. It has no link, so that people don't learn to follow links. It names
 // neither the account nor the service: a number that somebody gave up may belong to a stranger now.
-func messageAbout(n node.Notice) string {
+func noticeMessageText(n node.Notice) string {
 	switch n.About {
 	case account.NoticePhoneRemoved:
 		if n.Masked == "" {

@@ -19,14 +19,14 @@ type operation struct {
 	summary string // one line that begins with a verb
 	doc     string // more, if there is more to say; Markdown
 
-	request  reflect.Type  // the body of POST, PUT and PATCH, the query of GET and DELETE
-	answer   reflect.Type  // of package wire, or text, or none
-	creates  bool          // a success is 201
-	patience time.Duration // how long it may wait for something to happen; forever: a stream
-	always   bool          // it is answered however many requests are under way
-	single   bool          // it has one answer, so the Go client has a method for it
-	media    string        // type of an answer that is text
-	serve    func(*API, http.ResponseWriter, *http.Request) error
+	request         reflect.Type  // the body of POST, PUT and PATCH, the query of GET and DELETE
+	answer          reflect.Type  // of package wire, or text, or none
+	creates         bool          // a success is 201
+	maxWait         time.Duration // how long it may wait for something to happen; forever: a stream
+	exemptFromQuota bool          // it is answered however many requests are under way
+	hasSingleAnswer bool          // it has one answer, so the Go client has a method for it
+	media           string        // type of an answer that is text
+	serve           func(*API, http.ResponseWriter, *http.Request) error
 }
 
 // none is the type of the request, or of the answer, of an operation that has none.
@@ -37,8 +37,8 @@ type text []byte
 
 const forever = time.Duration(-1)
 
-// op is a row whose use case is fn: a function from a request to an answer.
-func op[Q, A any](
+// newOperation returns a row whose use case is fn: a function from a request to an answer.
+func newOperation[Q, A any](
 	pattern string, allowed roles, name, summary, doc string, fn func(*API, context.Context, *call, *Q) (A, error),
 ) operation {
 	serve := func(a *API, w http.ResponseWriter, c *call, request *Q) error {
@@ -46,41 +46,41 @@ func op[Q, A any](
 		if err != nil {
 			return err
 		}
-		return a.answer(w, c, answer)
+		return a.writeAnswer(w, c, answer)
 	}
-	o := raw(pattern, allowed, name, "text/plain", summary, doc, serve)
-	o.answer, o.single = reflect.TypeFor[A](), true
+	o := newRawOperation(pattern, allowed, name, "text/plain", summary, doc, serve)
+	o.answer, o.hasSingleAnswer = reflect.TypeFor[A](), true
 	return o
 }
 
-// raw is a row that writes its answer itself, for streams and files.
-func raw[Q any](
+// newRawOperation returns a row that writes its answer itself, for streams and files.
+func newRawOperation[Q any](
 	pattern string, allowed roles, name, media, summary, doc string, fn func(*API, http.ResponseWriter, *call, *Q) error,
 ) operation {
 	o := operation{
 		pattern: pattern, allowed: allowed, name: name, summary: summary, doc: strings.TrimSpace(doc),
 		request: reflect.TypeFor[Q](), answer: reflect.TypeFor[text](), media: media,
 	}
-	q := newReader(o.request)
+	q := newRequestDecoder(o.request)
 	o.serve = func(a *API, w http.ResponseWriter, r *http.Request) error {
 		var request Q
-		c, err := q.read(r, &request)
+		c, err := q.decode(r, &request)
 		if err != nil {
 			return err
 		}
-		if err := a.scope(r.Context(), exchangeOf(r.Context()).operation, c); err != nil {
+		if err := a.resolveTenantAndAccount(r.Context(), exchangeFromContext(r.Context()).operation, c); err != nil {
 			return err
 		}
-		return a.nameMissing(r.Context(), c, fn(a, w, c, &request))
+		return a.explainNotFound(r.Context(), c, fn(a, w, c, &request))
 	}
 	return o
 }
 
-func (o operation) creating() operation { o.creates = true; return o }
+func (o operation) withStatusCreated() operation { o.creates = true; return o }
 
-func (o operation) waiting(patience time.Duration) operation { o.patience = patience; return o }
+func (o operation) withMaxWait(patience time.Duration) operation { o.maxWait = patience; return o }
 
-func (o operation) unlimited() operation { o.always = true; return o }
+func (o operation) withoutQuota() operation { o.exemptFromQuota = true; return o }
 
 func (o operation) method() string { method, _, _ := strings.Cut(o.pattern, " "); return method }
 
@@ -91,8 +91,8 @@ func (o operation) changesAccount() bool {
 	return o.method() != http.MethodGet && strings.HasPrefix(o.path(), "/v1/accounts/")
 }
 
-// namesTenant says that the operation is about accounts, and open to people who belong to no tenant. They send the header Tenant.
-func (o operation) namesTenant() bool {
+// takesTenantHeader says that the operation is about accounts, and open to people who belong to no tenant. They send the header Tenant.
+func (o operation) takesTenantHeader() bool {
 	return o.allowed&(operator|officer) != 0 && (strings.HasPrefix(o.path(), "/v1/accounts") || o.path() == "/v1/resets")
 }
 
@@ -121,18 +121,18 @@ const (
 var rolesOf = map[node.Role]roles{
 	node.Frontend: verifier | enroller, node.Verifier: verifier, node.Enroller: enroller, node.Helpdesk: helpdesk, node.Auditor: auditor,
 	node.Peer: member, node.Officer: officer,
-	node.Operator: operator | officer, // where a tenant says so: see scope
+	node.Operator: operator | officer, // where a tenant says so: see resolveTenantAndAccount
 }
 
-// group is the operations of one noun, as the documentation shows them.
-type group struct {
+// operationGroup is the operations of one noun, as the documentation shows them.
+type operationGroup struct {
 	name, doc  string
 	operations []operation
 }
 
-// groups are all documented operations, in the order of the documentation.
-func groups() []group {
-	return []group{
+// operationGroups are all documented operations, in the order of the documentation.
+func operationGroups() []operationGroup {
+	return []operationGroup{
 		{"sign-ins", "Sign a person in: begin, wait for the owner's decision, send the code.", signInOperations},
 		{"verifications", "Is this person really the owner of the account?", verificationOperations},
 		{"accounts", "Accounts of your tenant, and their protection.", accountOperations},
@@ -148,10 +148,10 @@ func groups() []group {
 	}
 }
 
-// operations are all rows, with the pages that the documentation leaves out.
-func operations() (all []operation) {
-	for _, g := range groups() {
+// allOperations are all rows, with the pages that the documentation leaves out.
+func allOperations() (all []operation) {
+	for _, g := range operationGroups() {
 		all = append(all, g.operations...)
 	}
-	return append(all, pages...)
+	return append(all, pageOperations...)
 }

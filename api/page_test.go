@@ -17,7 +17,7 @@ import (
 // docsPage makes the documentation for people: one page, with its search, and with nothing from elsewhere.
 func docsPage(c comments) ([]byte, error) {
 	var sections []section
-	for _, g := range groups() {
+	for _, g := range operationGroups() {
 		s := section{Name: g.name, Doc: g.doc}
 		for _, o := range g.operations {
 			v := operationDoc{
@@ -180,7 +180,7 @@ func typesOf(c comments) (list []typeDoc) {
 			walk(t.Field(i).Type)
 		}
 	}
-	for _, g := range groups() {
+	for _, g := range operationGroups() {
 		for _, o := range g.operations {
 			walk(o.request)
 			walk(o.answer)

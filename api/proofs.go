@@ -8,10 +8,10 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
-// addProof names the proof in the accepted answer for a sign-in. If the account has forgotten the sign-in, its proof may have been
+// addProofToAnswer names the proof in the accepted answer for a sign-in. If the account has forgotten the sign-in, its proof may have been
 // ended meanwhile, and the answer becomes ended.
-func (a *API) addProof(ctx context.Context, c *call, signIn string, answer *wire.Answer) (*wire.Answer, error) {
-	state, err := a.account(ctx, c)
+func (a *API) addProofToAnswer(ctx context.Context, c *call, signIn string, answer *wire.Answer) (*wire.Answer, error) {
+	state, err := a.readAccount(ctx, c)
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +28,7 @@ func (a *API) proofOfSignIn(state *account.State, x *account.SignIn) *wire.Proof
 	if x.End != account.Verified {
 		return nil
 	}
-	proof := a.proofOf(state, x.Prover(), x.Purpose)
+	proof := a.wireProof(state, x.Prover(), x.Purpose)
 	if account.CodeMethod(x.By) == wire.MethodPhone && a.node.AtLevel(account.LevelProofGenerations) {
 		proof.Channel = wire.ChannelText
 		if slices.Contains(x.Called, x.Prover()) {
@@ -38,8 +38,8 @@ func (a *API) proofOfSignIn(state *account.State, x *account.SignIn) *wire.Proof
 	return proof
 }
 
-func (a *API) proofOf(state *account.State, credential string, purpose account.Purpose) *wire.Proof {
-	return &wire.Proof{Credential: credential, Generation: a.proofGeneration(state, credential), Purpose: wireName(purpose.String())}
+func (a *API) wireProof(state *account.State, credential string, purpose account.Purpose) *wire.Proof {
+	return &wire.Proof{Credential: credential, Generation: a.proofGeneration(state, credential), Purpose: hyphensToUnderscores(purpose.String())}
 }
 
 // proofGeneration is empty below its feature level, where nothing is counted and older nodes would answer without it.

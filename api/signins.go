@@ -16,7 +16,7 @@ import (
 const maxWait = 30
 
 var signInOperations = []operation{
-	op("POST /v1/accounts/{account}/sign-ins", verifier, "begin-sign-in", "Begin a sign-in", `
+	newOperation("POST /v1/accounts/{account}/sign-ins", verifier, "begin-sign-in", "Begin a sign-in", `
 You have checked the password. You get the notice sign_in.begun with the ids of the trusted devices: push it to them. They
 ask their owner.
 
@@ -31,14 +31,14 @@ With passkey, the answer has the options for the browser. Compute their challeng
 An account has at most eight open sign-ins, and two for a password reset. One more ends the oldest of the purpose that has the most,
 and asks no device. Below feature level 5 the answer can be the problem limit instead. Then cancel one, or wait until one expires, and
 ask again with a new Idempotency-Key.`,
-		(*API).beginSignIn).creating(),
-	op("GET /v1/accounts/{account}/sign-ins/{id}", verifier|helpdesk, "get-sign-in", "Read a sign-in, or wait for a decision", `
+		(*API).beginSignIn).withStatusCreated(),
+	newOperation("GET /v1/accounts/{account}/sign-ins/{id}", verifier|helpdesk, "get-sign-in", "Read a sign-in, or wait for a decision", `
 With wait, the answer comes when the owner has decided, or after that many seconds. After allowed, the person
 still has to type the code. If the state becomes finished while you wait, another request has finished the sign-in: don't
-let in the person who waits.`, (*API).getSignIn).waiting((maxWait + 5) * time.Second),
-	op("DELETE /v1/accounts/{account}/sign-ins/{id}", verifier, "cancel-sign-in", "Cancel a sign-in", `
+let in the person who waits.`, (*API).getSignIn).withMaxWait((maxWait + 5) * time.Second),
+	newOperation("DELETE /v1/accounts/{account}/sign-ins/{id}", verifier, "cancel-sign-in", "Cancel a sign-in", `
 Its codes no longer work.`, (*API).cancelSignIn),
-	op("POST /v1/accounts/{account}/sign-ins/{id}/decisions", verifier, "decide-sign-in", "Carry a device's decision", `
+	newOperation("POST /v1/accounts/{account}/sign-ins/{id}/decisions", verifier, "decide-sign-in", "Carry a device's decision", `
 A trusted device signs allow or deny. After allow, the answer has the code for that device, sealed to its key. After deny,
 no code can finish the sign-in.
 
@@ -52,12 +52,12 @@ func (a *API) beginSignIn(ctx context.Context, c *call, r *wire.NewSignIn) (*wir
 		begin.Purpose = account.ParsePurpose(strings.ReplaceAll(r.Purpose, "_", "-"))
 	}
 	if d := r.Device; d != nil {
-		if err := checkTexts("device.kind", d.Kind, "device.name", d.Name, "device.model", d.Model, "device.platform", d.Platform,
+		if err := validateTexts("device.kind", d.Kind, "device.name", d.Name, "device.model", d.Model, "device.platform", d.Platform,
 			"device.system_version", d.SystemVersion); err != nil {
 			return nil, err
 		}
-		if d.ID != "" && !validID(d.ID) {
-			return nil, invalid("device.id", idRule)
+		if d.ID != "" && !isValidID(d.ID) {
+			return nil, invalidField("device.id", idRule)
 		}
 		begin.Own = d.ID
 		begin.Device = account.NewDevice{
@@ -67,19 +67,19 @@ func (a *API) beginSignIn(ctx context.Context, c *call, r *wire.NewSignIn) (*wir
 	if r.Address != "" {
 		address, err := netip.ParseAddr(r.Address)
 		if err != nil {
-			return nil, invalid("address", "must be an IP address")
+			return nil, invalidField("address", "must be an IP address")
 		}
 		begin.Place = a.node.Locate(address)
 	}
 	if !r.Browser.IsZero() && r.BrowserToken.IsZero() {
-		return nil, invalid("browser", "needs browser_token")
+		return nil, invalidField("browser", "needs browser_token")
 	}
 	var err error
-	if begin.Passkey, err = a.challengeRequest(ctx, c, r, begin.Purpose); err != nil {
+	if begin.Passkey, err = a.parsePasskeyChallengeRequest(ctx, c, r, begin.Purpose); err != nil {
 		return nil, err
 	}
 	if r.Signed != nil || !r.BrowserToken.IsZero() {
-		if x, err := a.trustedAlready(ctx, c, r, begin.Purpose); x != nil || err != nil {
+		if x, err := a.signInIfTrusted(ctx, c, r, begin.Purpose); x != nil || err != nil {
 			return x, err
 		}
 		// The signature was not right. So begin.Own stays as it is: anybody can name a device, and its owner must be told.
@@ -90,38 +90,38 @@ func (a *API) beginSignIn(ctx context.Context, c *call, r *wire.NewSignIn) (*wir
 	if begin.Nonce, err = a.node.Draw(account.NonceSize); err != nil {
 		return nil, err
 	}
-	state, result, err := a.proposeAndRead(ctx, c, account.Command{Begin: &begin})
+	state, result, err := a.commitAndReadAccount(ctx, c, account.Command{Begin: &begin})
 	if err != nil {
 		return nil, err
 	}
-	return a.signInOf(c, state, result.Credential, result.Entry)
+	return a.findWireSignIn(c, state, result.Credential, result.Entry)
 }
 
-// trustedAlready answers a sign-in on a device, or in a browser, that is trusted; nil if it isn't.
-func (a *API) trustedAlready(ctx context.Context, c *call, r *wire.NewSignIn, purpose account.Purpose) (*wire.SignIn, error) {
+// signInIfTrusted answers a sign-in on a device, or in a browser, that is trusted; nil if it isn't.
+func (a *API) signInIfTrusted(ctx context.Context, c *call, r *wire.NewSignIn, purpose account.Purpose) (*wire.SignIn, error) {
 	if purpose != account.ForDevice && purpose != account.ForBrowser {
-		return nil, invalid("purpose", "must be device or browser with a proof of trust: this purpose needs a code")
+		return nil, invalidField("purpose", "must be device or browser with a proof of trust: this purpose needs a code")
 	}
-	if err := oneOf("signed and browser_token", r.Signed != nil, !r.BrowserToken.IsZero()); err != nil {
+	if err := requireExactlyOne("signed and browser_token", r.Signed != nil, !r.BrowserToken.IsZero()); err != nil {
 		return nil, err
 	}
 	proof := *c
-	proof.also("trust")
-	answer, err := a.prove(ctx, &proof, &wire.Verification{
+	proof.extendIdempotencyKey("trust")
+	answer, err := a.verifyProof(ctx, &proof, &wire.Verification{
 		Signed: r.Signed, Browser: r.Browser, BrowserToken: r.BrowserToken,
 	})
 	if err != nil || answer.Outcome != wire.Accepted {
 		return nil, err
 	}
-	state, _, err := a.known(ctx, &proof)
+	state, _, err := a.readAccountAndPolicy(ctx, &proof)
 	if err != nil {
 		return nil, err
 	}
 	return &wire.SignIn{
-		State: wire.SignInTrusted, Purpose: wireName(purpose.String()), Protection: state.Enrolment.Mode.String(), Device: r.Device,
+		State: wire.SignInTrusted, Purpose: hyphensToUnderscores(purpose.String()), Protection: state.Enrolment.Mode.String(), Device: r.Device,
 		Phones: []wire.PhoneChoice{}, BegunAt: a.node.Now().UTC().Truncate(time.Millisecond), Assurance: answer.Assurance,
 		Method: answer.Method, Credential: answer.Credential, Issued: answer.Issued, Entry: answer.Entry,
-		Proof: a.proofOf(state, answer.Credential, purpose),
+		Proof: a.wireProof(state, answer.Credential, purpose),
 	}, nil
 }
 
@@ -137,7 +137,7 @@ func (a *API) getSignIn(ctx context.Context, c *call, r *wire.SignInQuery) (*wir
 		if err != nil {
 			return nil, err
 		}
-		x, err := a.signInOf(c, state, c.ID, 0)
+		x, err := a.findWireSignIn(c, state, c.ID, 0)
 		now := a.node.Now()
 		if err != nil || x.State != was || !now.Before(end) || ctx.Err() != nil {
 			return x, err
@@ -153,7 +153,7 @@ func (a *API) getSignIn(ctx context.Context, c *call, r *wire.SignInQuery) (*wir
 }
 
 func (a *API) cancelSignIn(ctx context.Context, c *call, _ *none) (none, error) {
-	_, _, err := a.proposeAndRead(ctx, c, account.Command{Cancel: &account.Cancel{SignIn: c.ID}})
+	_, _, err := a.commitAndReadAccount(ctx, c, account.Command{Cancel: &account.Cancel{SignIn: c.ID}})
 	return none{}, err
 }
 
@@ -162,33 +162,33 @@ func (a *API) decideSignIn(ctx context.Context, c *call, r *wire.Decision) (*wir
 	reason, ok := account.ParseDenyReason(r.Reason)
 	switch {
 	case r.Decision != wire.Allow && r.Decision != wire.Deny:
-		return nil, invalid("decision", "must be allow or deny for a sign-in")
+		return nil, invalidField("decision", "must be allow or deny for a sign-in")
 	case r.Signed == nil || !r.Code.IsZero() || r.Vouched != "":
-		return nil, invalid("signed", "is required, and nothing else proves a decision about a sign-in")
+		return nil, invalidField("signed", "is required, and nothing else proves a decision about a sign-in")
 	case !ok || reason != account.NoReason && r.Decision == wire.Allow:
-		return nil, invalid("reason", "goes with deny")
-	case !validID(r.Signed.By):
-		return nil, invalid("signed.by", idRule)
+		return nil, invalidField("reason", "goes with deny")
+	case !isValidID(r.Signed.By):
+		return nil, invalidField("signed.by", idRule)
 	}
-	state, result, err := a.proposeAndRead(ctx, c, account.Command{Decide: &account.Decide{
+	state, result, err := a.commitAndReadAccount(ctx, c, account.Command{Decide: &account.Decide{
 		SignIn: c.ID, Device: r.Signed.By, Allow: r.Decision == wire.Allow, Reason: reason,
 		Time: account.Time(r.Signed.TimeMS), Signature: r.Signed.Signature,
 	}})
 	if err != nil {
 		return nil, err
 	}
-	answer := done(result)
-	if answer.SignIn, err = a.signInOf(c, state, c.ID, 0); err != nil {
+	answer := doneAnswer(result)
+	if answer.SignIn, err = a.findWireSignIn(c, state, c.ID, 0); err != nil {
 		return nil, err
 	}
 	if r.Decision == wire.Allow {
-		err = a.sealCode(ctx, c, answer, c.ID, r.Signed.By)
+		err = a.addSealedCodeToAnswer(ctx, c, answer, c.ID, r.Signed.By)
 	}
 	return answer, err
 }
 
-// signInOf is a sign-in of an account; ErrNotFound if there is none.
-func (a *API) signInOf(c *call, state *account.State, id string, entry int64) (*wire.SignIn, error) {
+// findWireSignIn returns a sign-in of an account, or ErrNotFound.
+func (a *API) findWireSignIn(c *call, state *account.State, id string, entry int64) (*wire.SignIn, error) {
 	x := state.SignIn(id)
 	if x == nil {
 		return nil, node.ErrNotFound
@@ -209,9 +209,9 @@ func (a *API) signInOf(c *call, state *account.State, id string, entry int64) (*
 func wireSignIn(p account.Policy, state *account.State, x *account.SignIn, now account.Time, entry int64) *wire.SignIn {
 	options := state.Options(p, x)
 	w := &wire.SignIn{
-		ID: x.ID, State: signInState(x.State(now)), Purpose: wireName(x.Purpose.String()), Protection: protectionMode(p, state),
+		ID: x.ID, State: wireSignInState(x.State(now)), Purpose: hyphensToUnderscores(x.Purpose.String()), Protection: shownProtectionMode(p, state),
 		Nonce: x.Nonce, Device: wireNewDevice(x.Device), Place: wirePlace(x.Place), Devices: options.Devices,
-		Phones: phoneChoices(options.Phones), BegunAt: node.Moment(x.Begun), ExpiresAt: node.Moment(x.Expires),
+		Phones: wirePhoneChoices(options.Phones), BegunAt: node.Moment(x.Begun), ExpiresAt: node.Moment(x.Expires),
 		EndedAt: node.Moment(x.Ended), Reason: x.Reason.String(), Entry: entry,
 	}
 	if x.Open(now) {
@@ -223,7 +223,7 @@ func wireSignIn(p account.Policy, state *account.State, x *account.SignIn, now a
 	return w
 }
 
-func signInState(s account.SignInState) string {
+func wireSignInState(s account.SignInState) string {
 	switch s {
 	case account.SignInBegun:
 		return wire.SignInOpen
@@ -233,16 +233,16 @@ func signInState(s account.SignInState) string {
 	return s.String()
 }
 
-// protectionMode is that of a sign-in's account. A name without an account looks like one with two factors, or like one
+// shownProtectionMode is that of a sign-in's account. A name without an account looks like one with two factors, or like one
 // with only an authenticator.
-func protectionMode(p account.Policy, state *account.State) string {
+func shownProtectionMode(p account.Policy, state *account.State) string {
 	if state.Phantom && !state.PretendsApp(p) {
 		return wire.ProtectionTwoFactor
 	}
 	return state.Enrolment.Mode.String()
 }
 
-func wireName(s string) string { return strings.ReplaceAll(s, "-", "_") }
+func hyphensToUnderscores(s string) string { return strings.ReplaceAll(s, "-", "_") }
 
 func wireNewDevice(d account.NewDevice) *wire.Device {
 	if d == (account.NewDevice{}) {
@@ -261,7 +261,7 @@ func wirePlace(p account.Place) *wire.Place {
 	}
 }
 
-func phoneChoices(options []account.PhoneOption) []wire.PhoneChoice {
+func wirePhoneChoices(options []account.PhoneOption) []wire.PhoneChoice {
 	list := make([]wire.PhoneChoice, len(options))
 	for i, o := range options {
 		list[i] = wire.PhoneChoice(o)

@@ -11,17 +11,17 @@ import (
 func (a *API) sendCode(ctx context.Context, c *call, r *wire.CodeRequest) (*wire.Answer, error) {
 	switch {
 	case r.Signed != nil:
-		return a.fetchCode(ctx, c, r)
+		return a.resendSealedCode(ctx, c, r)
 	case r.SignIn != "" && r.Recovery != "":
-		return nil, invalid("recovery", "doesn't go with sign_in")
+		return nil, invalidField("recovery", "doesn't go with sign_in")
 	case r.Recovery != "":
 		return a.sendRecoveryCode(ctx, c, r)
 	case r.SignIn != "" && r.Phone == "":
-		return nil, invalid("phone", "is required with sign_in")
+		return nil, invalidField("phone", "is required with sign_in")
 	}
 	voice := r.Channel == wire.ChannelVoice
 	if r.SignIn != "" {
-		return a.send(ctx, c, account.Command{Send: &account.Send{SignIn: r.SignIn, Phone: r.Phone, Voice: voice}})
+		return a.commitSendCode(ctx, c, account.Command{Send: &account.Send{SignIn: r.SignIn, Phone: r.Phone, Voice: voice}})
 	}
 	if err := a.node.Sync(ctx); err != nil { // the phone may have been added on another node
 		return nil, err
@@ -33,11 +33,11 @@ func (a *API) sendCode(ctx context.Context, c *call, r *wire.CodeRequest) (*wire
 	if state.Phone(r.Phone) == nil {
 		return a.sendTwoStepCode(ctx, c, r)
 	}
-	return a.send(ctx, c, account.Command{SendPhone: &account.SendPhone{Phone: r.Phone, Voice: voice}})
+	return a.commitSendCode(ctx, c, account.Command{SendPhone: &account.SendPhone{Phone: r.Phone, Voice: voice}})
 }
 
-func (a *API) send(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, error) {
-	answer, result, err := a.proposeAndAnswer(ctx, c, cmd)
+func (a *API) commitSendCode(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, error) {
+	answer, result, err := a.commitAndAnswer(ctx, c, cmd)
 	if result.Outcome == account.Exists {
 		return nil, node.ErrExists // the phone is confirmed: it needs no code
 	}
@@ -47,24 +47,24 @@ func (a *API) send(ctx context.Context, c *call, cmd account.Command) (*wire.Ans
 	return answer, err
 }
 
-// fetchCode gives a device the code of a sign-in that it allowed once more. Each time is an entry of its own, because a
+// resendSealedCode gives a device the code of a sign-in that it allowed once more. Each time is an entry of its own, because a
 // key is used: the Idempotency-Key doesn't count.
-func (a *API) fetchCode(ctx context.Context, c *call, r *wire.CodeRequest) (*wire.Answer, error) {
+func (a *API) resendSealedCode(ctx context.Context, c *call, r *wire.CodeRequest) (*wire.Answer, error) {
 	if r.SignIn == "" || r.Phone != "" || r.Recovery != "" || r.Channel != "" {
-		return nil, invalid("signed", "needs sign_in, and nothing else goes with it")
+		return nil, invalidField("signed", "needs sign_in, and nothing else goes with it")
 	}
 	if err := a.node.Usable(); err != nil {
 		return nil, err
 	}
 	c.Key = ""
-	_, result, err := a.proposeAndRead(ctx, c, account.Command{Fetch: &account.Fetch{
+	_, result, err := a.commitAndReadAccount(ctx, c, account.Command{Fetch: &account.Fetch{
 		SignIn: r.SignIn, Device: r.Signed.By, Time: account.Time(r.Signed.TimeMS), Signature: r.Signed.Signature,
 	}})
 	if err != nil {
 		return nil, err
 	}
-	answer := done(result)
-	if err := a.sealCode(ctx, c, answer, r.SignIn, r.Signed.By); err != nil {
+	answer := doneAnswer(result)
+	if err := a.addSealedCodeToAnswer(ctx, c, answer, r.SignIn, r.Signed.By); err != nil {
 		return nil, err
 	}
 	if answer.SealedCode == nil {
@@ -73,10 +73,10 @@ func (a *API) fetchCode(ctx context.Context, c *call, r *wire.CodeRequest) (*wir
 	return answer, nil
 }
 
-// sealCode puts the live code of a device into an answer, sealed to the key of the device, so that nobody who
+// addSealedCodeToAnswer puts the live code of a device into an answer, sealed to the key of the device, so that nobody who
 // carries it can read it. The entry about it has been committed. The code may be over by now: then the answer has none.
 // The format is that of hsm.Pool.SealSent. The info string is account.CodeInfo.
-func (a *API) sealCode(ctx context.Context, c *call, answer *wire.Answer, signIn, device string) error {
+func (a *API) addSealedCodeToAnswer(ctx context.Context, c *call, answer *wire.Answer, signIn, device string) error {
 	state, err := a.node.Account(c.Tenant, c.Account)
 	if err != nil {
 		return err

@@ -16,21 +16,21 @@ import (
 // trusted in the same step, or not at all.
 func (a *API) finishSignIn(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
 	if r.Signed != nil {
-		return a.grantReset(ctx, c, r)
+		return a.grantPasswordReset(ctx, c, r)
 	}
-	enter, device, err := a.entering(r)
+	enter, device, err := a.parseSignInProof(r)
 	if err != nil {
 		return nil, err
 	}
 	var code otp.Code
 	if r.TextProof != nil {
 		if device == nil {
-			return nil, invalid("trust", "is required with text_proof: it has the key that signed")
+			return nil, invalidField("trust", "is required with text_proof: it has the key that signed")
 		}
 	} else if code, err = parseCode("code", r.Code); err != nil {
 		return nil, err
 	}
-	if err := a.beforeSignIn(c, r); err != nil {
+	if err := a.checkSignInPolicy(c, r); err != nil {
 		return nil, err
 	}
 	typed := code.Reveal() + " " + r.Credential
@@ -66,7 +66,7 @@ func (a *API) finishSignIn(ctx context.Context, c *call, r *wire.Verification) (
 		if device == nil || !acceptable(state, &e) {
 			return nil
 		}
-		e.Device, err = a.newDevice(ctx, c, r.Trust.Name, device)
+		e.Device, err = a.newDeviceCredential(ctx, c, r.Trust.Name, device)
 		return err
 	})
 	answer, err := a.attemptAnswer(c, result, err)
@@ -75,18 +75,18 @@ func (a *API) finishSignIn(ctx context.Context, c *call, r *wire.Verification) (
 	}
 	switch {
 	case purpose == account.ForPasswordReset:
-		return a.grantReset(ctx, c, r) // nobody has checked a password: this is never accepted
+		return a.grantPasswordReset(ctx, c, r) // nobody has checked a password: this is never accepted
 	case purpose == account.InvalidPurpose:
 		return &wire.Answer{Outcome: wire.Ended, Entry: result.Entry}, nil // repeated, and the sign-in is forgotten
 	case device != nil: // the result names the new device, and not what was right
-		state, err := a.account(ctx, c)
+		state, err := a.readAccount(ctx, c)
 		if err != nil {
 			return nil, err
 		}
 		if x := state.SignIn(r.SignIn); x != nil {
 			answer.Method = account.CodeMethod(x.By)
 		}
-		answer.Issued, err = a.issuedDevice(ctx, c, result.Credential)
+		answer.Issued, err = a.issueDeviceBinding(ctx, c, result.Credential)
 		return answer, err
 	case r.Trust != nil:
 		trusted, err := a.trustBrowser(ctx, c, r.SignIn, r.Trust)
@@ -98,35 +98,35 @@ func (a *API) finishSignIn(ctx context.Context, c *call, r *wire.Verification) (
 	return answer, nil
 }
 
-// entering is what a command says of a proof for a sign-in, and the device that is to become trusted.
-func (a *API) entering(r *wire.Verification) (account.Enter, *wire.Device, error) {
+// parseSignInProof returns the command for a sign-in's proof, and the device that is to become trusted.
+func (a *API) parseSignInProof(r *wire.Verification) (account.Enter, *wire.Device, error) {
 	e := account.Enter{SignIn: r.SignIn, Proof: r.TextProof != nil}
-	if !validID(r.SignIn) {
-		return e, nil, invalid("sign_in", idRule)
+	if !isValidID(r.SignIn) {
+		return e, nil, invalidField("sign_in", idRule)
 	}
 	if r.Trust == nil {
 		return e, nil, nil
 	}
-	one := oneOf("trust.device and trust.browser", r.Trust.Device != nil, !r.Trust.Browser.IsZero())
-	if err := cmp.Or(one, checkTexts("trust.name", r.Trust.Name)); err != nil {
+	one := requireExactlyOne("trust.device and trust.browser", r.Trust.Device != nil, !r.Trust.Browser.IsZero())
+	if err := cmp.Or(one, validateTexts("trust.name", r.Trust.Name)); err != nil {
 		return e, nil, err
 	}
 	if *r.Trust != (wire.NewCredential{Name: r.Trust.Name, Device: r.Trust.Device, Browser: r.Trust.Browser}) {
-		return e, nil, invalid("trust", "must have no other field than name, and device or browser")
+		return e, nil, invalidField("trust", "must have no other field than name, and device or browser")
 	}
 	device := r.Trust.Device
 	if device == nil {
 		return e, nil, nil
 	}
-	if err := checkDevice("trust.device", device); err != nil {
+	if err := validateNewDevice("trust.device", device); err != nil {
 		return e, nil, err
 	}
-	e.Register, e.Own = true, keyDigest(device)
+	e.Register, e.Own = true, deviceKeyDigest(device)
 	return e, device, nil
 }
 
-// beforeSignIn refuses what would be in vain after the code was spent.
-func (a *API) beforeSignIn(c *call, r *wire.Verification) error {
+// checkSignInPolicy refuses a request that would otherwise fail only after its code was spent.
+func (a *API) checkSignInPolicy(c *call, r *wire.Verification) error {
 	policy, err := a.node.Policy(c.Tenant)
 	if err != nil {
 		return err
@@ -142,15 +142,15 @@ func (a *API) beforeSignIn(c *call, r *wire.Verification) error {
 	case browser && policy.NoBrowserTrust:
 		return node.ErrPolicy
 	case browser && x != nil && x.Purpose != account.ForBrowser:
-		return invalid("trust.browser", "needs a sign-in with the purpose browser")
+		return invalidField("trust.browser", "needs a sign-in with the purpose browser")
 	case x == nil || x.Purpose != account.ForPasswordReset:
 		return nil
 	case r.Trust != nil:
-		return invalid("trust", "doesn't go with a sign-in for a password reset")
+		return invalidField("trust", "doesn't go with a sign-in for a password reset")
 	case !policy.Reset.ByCode:
 		return node.ErrPolicy
 	case x.Own != "": // that device isn't told, so nobody else may finish it
-		return invalid("code", "doesn't go with a sign-in that names a device: the device signs")
+		return invalidField("code", "doesn't go with a sign-in that names a device: the device signs")
 	}
 	return nil
 }

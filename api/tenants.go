@@ -18,16 +18,16 @@ import (
 )
 
 var tenantOperations = []operation{
-	op("GET /v1/tenants", operator|auditor, "get-tenants", "List the tenants", "", (*API).getTenants),
-	op("GET /v1/tenants/{tenant}", operator|auditor, "get-tenant", "Read a tenant", `
+	newOperation("GET /v1/tenants", operator|auditor, "get-tenants", "List the tenants", "", (*API).getTenants),
+	newOperation("GET /v1/tenants/{tenant}", operator|auditor, "get-tenant", "Read a tenant", `
 Its policy, its webhooks, and how their delivery stands. A tenant without a policy has the default one, which closes every
 door.`, (*API).getTenant),
-	op("PUT /v1/tenants/{tenant}/policy", operator, "put-policy", "Replace the policy of a tenant", "", (*API).putPolicy),
-	op("PUT /v1/tenants/{tenant}/webhooks/{destination}", operator, "put-webhook", "Post notices to a URL", `
+	newOperation("PUT /v1/tenants/{tenant}/policy", operator, "put-policy", "Replace the policy of a tenant", "", (*API).putPolicy),
+	newOperation("PUT /v1/tenants/{tenant}/webhooks/{destination}", operator, "put-webhook", "Post notices to a URL", `
 Notices that are written from now on are posted as Standard Webhooks specifies it: at least once, and in order for each
 account. The hardware signs them. Answer within 15 seconds. Retry-After in an answer with 429 or 5xx pauses the whole
 webhook, for 2 minutes at most.`, (*API).putWebhook),
-	op("DELETE /v1/tenants/{tenant}/webhooks/{destination}", operator, "delete-webhook", "Stop posting notices", `
+	newOperation("DELETE /v1/tenants/{tenant}/webhooks/{destination}", operator, "delete-webhook", "Stop posting notices", `
 Notices that wait are dropped.`, (*API).deleteWebhook),
 }
 
@@ -40,7 +40,7 @@ func (a *API) getTenants(ctx context.Context, _ *call, _ *none) (*wire.Tenants, 
 }
 
 func (a *API) getTenant(ctx context.Context, c *call, _ *none) (*wire.Tenant, error) {
-	name := c.path("tenant")
+	name := c.pathValue("tenant")
 	outboxes, lost, err := a.node.Outboxes(ctx, name)
 	if err != nil {
 		return nil, err
@@ -53,7 +53,7 @@ func (a *API) getTenant(ctx context.Context, c *call, _ *none) (*wire.Tenant, er
 	if err != nil {
 		return nil, err
 	}
-	t := &wire.Tenant{Name: name, Policy: *wirePolicy(&policy), Lost: lost, Suspended: suspended, Accounts: a.counts(name)}
+	t := &wire.Tenant{Name: name, Policy: *wirePolicy(&policy), Lost: lost, Suspended: suspended, Accounts: a.accountCounts(name)}
 	for _, o := range outboxes {
 		d := machine.ParseDestination(o.Destination)
 		w, found, err := a.node.Webhook(name, d)
@@ -79,26 +79,26 @@ func (a *API) putPolicy(ctx context.Context, c *call, r *wire.Policy) (*wire.Pro
 		return nil, err
 	}
 	if policy.FoldNames || policy.PasskeyRPID != "" || !reflect.ValueOf(policy.ManagedPolicy).IsZero() {
-		err = a.node.NeedLevel(ctx, 4)
+		err = a.node.NeedLevel(ctx, levelManagedAndPasskeyPolicy)
 	}
 	if err == nil && policy.FoldNames {
-		err = a.node.CheckFolding(ctx, c.path("tenant"))
+		err = a.node.CheckFolding(ctx, c.pathValue("tenant"))
 	}
 	if err != nil {
 		return nil, err
 	}
-	return a.act(ctx, c, machine.Command{SetPolicy: &machine.SetPolicy{Tenant: c.path("tenant"), Policy: *policy}})
+	return a.proposeToOperators(ctx, c, machine.Command{SetPolicy: &machine.SetPolicy{Tenant: c.pathValue("tenant"), Policy: *policy}})
 }
 
 const secretPrefix = "whsec_" // of Standard Webhooks
 
 func (a *API) putWebhook(ctx context.Context, c *call, r *wire.Webhook) (*wire.Proposal, error) {
-	tenant, d := c.path("tenant"), machine.ParseDestination(c.path("destination"))
+	tenant, d := c.pathValue("tenant"), machine.ParseDestination(c.pathValue("destination"))
 	switch {
 	case d == machine.InvalidDestination:
 		return nil, node.ErrNotFound
-	case !validWebhookURL(r.URL):
-		return nil, invalid("url", "must be an https URL, or an http URL of a loopback address")
+	case !isValidWebhookURL(r.URL):
+		return nil, invalidField("url", "must be an https URL, or an http URL of a loopback address")
 	}
 	if err := a.node.Usable(); err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (a *API) putWebhook(ctx context.Context, c *call, r *wire.Webhook) (*wire.P
 		text, ok := strings.CutPrefix(r.Secret.Reveal(), secretPrefix)
 		raw, wrong := base64.StdEncoding.DecodeString(text)
 		if !ok || wrong != nil || len(raw) < 24 || len(raw) > 64 {
-			return nil, invalid("secret", "must be whsec_ and 24 to 64 bytes in base64")
+			return nil, invalidField("secret", "must be whsec_ and 24 to 64 bytes in base64")
 		}
 		secret = hsm.NewSecret(raw)
 		sealed, err = a.node.Pool.ImportSeed(ctx, binding, hsm.SHA256, secret)
@@ -133,7 +133,7 @@ func (a *API) putWebhook(ctx context.Context, c *call, r *wire.Webhook) (*wire.P
 	}
 	secret.Destroy()
 	next.Seed = machine.Encode(sealed)
-	p, err := a.act(ctx, c, machine.Command{SetWebhook: &machine.SetWebhook{
+	p, err := a.proposeToOperators(ctx, c, machine.Command{SetWebhook: &machine.SetWebhook{
 		Tenant: tenant, Destination: d, Webhook: next,
 	}})
 	if err != nil {
@@ -143,8 +143,8 @@ func (a *API) putWebhook(ctx context.Context, c *call, r *wire.Webhook) (*wire.P
 	return p, nil
 }
 
-// validWebhookURL wants TLS, except for a gateway on the node itself.
-func validWebhookURL(raw string) bool {
+// isValidWebhookURL requires TLS, except for a gateway on the node itself.
+func isValidWebhookURL(raw string) bool {
 	u, err := url.Parse(raw)
 	if err != nil || u.Host == "" || u.User != nil || u.Fragment != "" {
 		return false
@@ -154,11 +154,11 @@ func validWebhookURL(raw string) bool {
 }
 
 func (a *API) deleteWebhook(ctx context.Context, c *call, _ *none) (*wire.Proposal, error) {
-	d := machine.ParseDestination(c.path("destination"))
+	d := machine.ParseDestination(c.pathValue("destination"))
 	if d == machine.InvalidDestination {
 		return nil, node.ErrNotFound
 	}
-	return a.act(ctx, c, machine.Command{SetWebhook: &machine.SetWebhook{Tenant: c.path("tenant"), Destination: d}})
+	return a.proposeToOperators(ctx, c, machine.Command{SetWebhook: &machine.SetWebhook{Tenant: c.pathValue("tenant"), Destination: d}})
 }
 
 func wirePolicy(p *account.Policy) *wire.Policy {
@@ -172,7 +172,7 @@ func wirePolicy(p *account.Policy) *wire.Policy {
 			w.MinimumVersions[x.Name] = x.Minimum
 		}
 	}
-	for kind, hours := range recoveryHours(p) {
+	for kind, hours := range recoveryHourFields(p) {
 		if *hours != 0 {
 			w.RecoveryHours[kind] = int(*hours)
 		}
@@ -193,25 +193,25 @@ func Policy(w *wire.Policy) (*account.Policy, error) {
 	}
 	officers, err := machine.ParseOfficers(w.Officers)
 	if err != nil {
-		return nil, invalid("officers", err.Error())
+		return nil, invalidField("officers", err.Error())
 	}
 	for _, o := range officers { // without the comment of the key
 		p.Officers = append(p.Officers, o.Name+" "+o.PublicKey())
 	}
-	weights := recoveryHours(p)
+	weights := recoveryHourFields(p)
 	for kind, hours := range w.RecoveryHours {
 		if weights[kind] == nil || hours < 0 || hours > account.MaxRecoveryDays*24 {
-			return nil, invalid("recovery_hours", "must be for phone_code, device, password or email, and at most 90 days")
+			return nil, invalidField("recovery_hours", "must be for phone_code, device, password or email, and at most 90 days")
 		}
 		*weights[kind] = uint16(hours)
 	}
 	if err := p.Validate(); err != nil {
-		return nil, invalid("policy", err.Error())
+		return nil, invalidField("policy", err.Error())
 	}
 	return p, nil
 }
 
-func recoveryHours(p *account.Policy) map[string]*uint16 {
+func recoveryHourFields(p *account.Policy) map[string]*uint16 {
 	x := &p.Recovery.Shorten
 	return map[string]*uint16{"phone_code": &x.PhoneCode, "device": &x.Device, "password": &x.Password, "email": &x.Email}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 var verificationOperations = []operation{
-	op("POST /v1/accounts/{account}/verifications", verifier, "verify", "Ask whether a person is the owner of the account", `
+	newOperation("POST /v1/accounts/{account}/verifications", verifier, "verify", "Ask whether a person is the owner of the account", `
 Send exactly one proof. Let the person in only if the outcome is accepted. A wrong code is charged to the account: after 33
 wrong codes of six digits, attempts are locked, first for a minute. A name without an account is answered like one with an
 account, and no proof is right for it.
@@ -40,7 +40,7 @@ yourself: it has password_length bytes. A sign-in with the purpose password_rese
 passkey, entry is then that of the signature and not of the grant, so that its receipt has the challenge.
 
 A ticket says nothing about the person, and is never accepted: it lets several front-ends use a value of their own only once.`, (*API).verify),
-	op("GET /v1/accounts/{account}/receipts/{entry}", verifier|enroller, "get-receipt", "Prove that an entry is in the log", `
+	newOperation("GET /v1/accounts/{account}/receipts/{entry}", verifier|enroller, "get-receipt", "Prove that an entry is in the log", `
 For entries about the account. Anybody can check the answer offline: it is a C2SP tlog-proof with the entry, its
 inclusion proof and a checkpoint. If the policy tell_spent is off, failed attempts have no receipt.
 
@@ -49,12 +49,12 @@ about them, so ask all nodes and believe their majority.`, (*API).getReceipt),
 }
 
 func (a *API) verify(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
-	r.Code = reduced(r.Code)
-	if err := checkProof(r); err != nil {
+	r.Code = normalizeCode(r.Code)
+	if err := validateProofFields(r); err != nil {
 		return nil, err
 	}
-	answer, err := a.prove(ctx, c, r)
-	if err != nil || !r.Receipt || answer.Entry == 0 || !a.mayShow(c.Tenant, answer.Outcome) {
+	answer, err := a.verifyProof(ctx, c, r)
+	if err != nil || !r.Receipt || answer.Entry == 0 || !a.canShowOutcome(c.Tenant, answer.Outcome) {
 		return answer, err
 	}
 	// The attempt is decided: a receipt that doesn't come in time must not hide the decision.
@@ -63,20 +63,20 @@ func (a *API) verify(ctx context.Context, c *call, r *wire.Verification) (*wire.
 	receipt, err := a.node.LogReceipt(wait, answer.Entry)
 	var entry *audit.Entry
 	if err == nil {
-		entry, err = a.logEntry(wait, answer.Entry)
+		entry, err = a.readLogEntry(wait, answer.Entry)
 	}
 	if err != nil {
 		a.log.Warn("a receipt did not come in time", "entry", answer.Entry, "error", err)
-	} else if a.mayShow(c.Tenant, entry.Outcome) { // the entry can say more than the answer
+	} else if a.canShowOutcome(c.Tenant, entry.Outcome) { // the entry can say more than the answer
 		answer.Receipt = string(receipt)
 	}
 	return answer, nil
 }
 
-// checkProof wants exactly one proof, and only fields that go with it. A field that was ignored could make a proof look
-// worth more than it is.
-func checkProof(r *wire.Verification) error {
-	if err := choose([]choice{
+// validateProofFields accepts exactly one proof, and only fields that go with it. A field that was ignored could make a proof
+// look worth more than it is.
+func validateProofFields(r *wire.Verification) error {
+	if err := validateChoice([]fieldChoice{
 		{"code", !r.Code.IsZero(), "credential sign_in trust"},
 		{"passkey", r.Passkey != "", "sign_in trust"},
 		{"password_and_code", !r.PasswordAndCode.IsZero(), "credential"},
@@ -87,26 +87,26 @@ func checkProof(r *wire.Verification) error {
 		{"recovery_key", !r.RecoveryKey.IsZero(), ""},
 		{"text_proof", r.TextProof != nil, "sign_in trust"},
 		{"ticket", r.Ticket != nil, ""},
-	}, extra{"credential", r.Credential != ""}, extra{"sign_in", r.SignIn != ""}, extra{"trust", r.Trust != nil},
-		extra{"browser", !r.Browser.IsZero()}, extra{"service", r.Service != ""}, extra{"address", r.Address != ""},
+	}, extraField{"credential", r.Credential != ""}, extraField{"sign_in", r.SignIn != ""}, extraField{"trust", r.Trust != nil},
+		extraField{"browser", !r.Browser.IsZero()}, extraField{"service", r.Service != ""}, extraField{"address", r.Address != ""},
 	); err != nil {
 		return err
 	}
 	switch {
 	case r.Trust != nil && r.SignIn == "":
-		return invalid("trust", "needs sign_in")
-	case r.Credential != "" && !validID(r.Credential):
-		return invalid("credential", idRule)
-	case r.Credential != "" && len(r.Code.Reveal()) == stepDigits:
-		return invalid("credential", "doesn't go with a code of two-step verification")
+		return invalidField("trust", "needs sign_in")
+	case r.Credential != "" && !isValidID(r.Credential):
+		return invalidField("credential", idRule)
+	case r.Credential != "" && len(r.Code.Reveal()) == twoStepDigits:
+		return invalidField("credential", "doesn't go with a code of two-step verification")
 	}
 	return nil
 }
 
-// prove judges the proof of a request, and names the method of one that is accepted. A code's is known from its result.
-func (a *API) prove(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
-	answer, err := a.judgeProof(ctx, c, r)
-	if _, explained := errors.AsType[detailed](err); !explained && errors.Is(err, node.ErrPolicy) && r.SignIn == "" {
+// verifyProof judges the proof of a request, and names the method of one that is accepted. A code's is known from its result.
+func (a *API) verifyProof(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
+	answer, err := a.verifyByKindOfProof(ctx, c, r)
+	if _, explained := errors.AsType[detailedError](err); !explained && errors.Is(err, node.ErrPolicy) && r.SignIn == "" {
 		err = errPasskeyRequired // no other policy refuses a proof without a sign-in
 	}
 	if err != nil || answer.Outcome != wire.Accepted {
@@ -123,19 +123,19 @@ func (a *API) prove(ctx context.Context, c *call, r *wire.Verification) (*wire.A
 		answer.Method = wire.MethodAppPassword
 	case !r.RecoveryKey.IsZero():
 		answer.Method = wire.MethodRecoveryKey
-	case len(r.Code.Reveal()) == stepDigits:
+	case len(r.Code.Reveal()) == twoStepDigits:
 		answer.Method = wire.MethodPhone
 	}
 	if !answer.Replayed {
 		a.metrics.accepted.WithLabelValues(answer.Method).Inc()
 	}
 	if r.SignIn != "" {
-		return a.addProof(ctx, c, r.SignIn, answer)
+		return a.addProofToAnswer(ctx, c, r.SignIn, answer)
 	}
 	return answer, nil
 }
 
-func (a *API) judgeProof(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
+func (a *API) verifyByKindOfProof(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
 	switch {
 	case r.Passkey != "":
 		return a.verifyPasskey(ctx, c, r)
@@ -151,12 +151,12 @@ func (a *API) judgeProof(ctx context.Context, c *call, r *wire.Verification) (*w
 		return a.verifyDevice(ctx, c, r.Signed)
 	case !r.AppPassword.IsZero():
 		return a.verifyAppPassword(ctx, c, r)
-	case !r.RecoveryKey.IsZero() || len(r.Code.Reveal()) == stepDigits:
+	case !r.RecoveryKey.IsZero() || len(r.Code.Reveal()) == twoStepDigits:
 		return a.verifyTwoStep(ctx, c, r)
 	case !r.PasswordAndCode.IsZero():
 		return a.verifyPasswordAndCode(ctx, c, r)
 	case r.TextProof != nil:
-		return nil, invalid("text_proof", "needs sign_in")
+		return nil, invalidField("text_proof", "needs sign_in")
 	}
 	code, err := parseCode("code", r.Code)
 	if err != nil {
@@ -165,10 +165,10 @@ func (a *API) judgeProof(ctx context.Context, c *call, r *wire.Verification) (*w
 	return a.verifyCode(ctx, c, r.Credential, code)
 }
 
-// mayShow says whether a tenant's front-ends may see an entry with this outcome. Many entries say why, where the answer
+// canShowOutcome says whether a tenant's front-ends may see an entry with this outcome. Many entries say why, where the answer
 // only says wrong: that a code was spent, or that an app password is right but for another service. So they see the
 // outcomes that an answer tells too.
-func (a *API) mayShow(tenant, outcome string) bool {
+func (a *API) canShowOutcome(tenant, outcome string) bool {
 	switch outcome {
 	case account.Accepted.String(), account.Done.String(), account.Exists.String(), account.Locked.String(),
 		account.Ended.String(), account.TooSoon.String(), account.TooMany.String():
@@ -180,8 +180,8 @@ func (a *API) mayShow(tenant, outcome string) bool {
 	return false
 }
 
-// stepDigits is the length of codes of two-step verification.
-const stepDigits = 4
+// twoStepDigits is the length of codes of two-step verification.
+const twoStepDigits = 4
 
 // receiptTimeout bounds how long an answer waits for a checkpoint. One takes a tenth of a second if all is well.
 const receiptTimeout = 3 * time.Second
@@ -189,12 +189,12 @@ const receiptTimeout = 3 * time.Second
 // getReceipt proves an entry about an account to a front-end of its tenant. Where a tenant isn't told spent codes from
 // wrong ones, failed attempts have no receipt: the entry says which it was.
 func (a *API) getReceipt(ctx context.Context, c *call, _ *none) (text, error) {
-	if c.path("entry") == "policy" { // without the leader, which could otherwise keep the others from contradicting it
+	if c.pathValue("entry") == "policy" { // without the leader, which could otherwise keep the others from contradicting it
 		return a.node.LogPolicyWith(nil)
 	}
-	entry, err := parseIndex(c.path("entry"))
+	entry, err := parseIndex(c.pathValue("entry"))
 	if err != nil {
-		return nil, invalid("entry", indexRule)
+		return nil, invalidField("entry", indexRule)
 	}
 	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
 	defer cancel()
@@ -202,13 +202,13 @@ func (a *API) getReceipt(ctx context.Context, c *call, _ *none) (text, error) {
 	if err != nil {
 		return nil, err
 	}
-	e, err := a.logEntry(ctx, entry)
+	e, err := a.readLogEntry(ctx, entry)
 	switch {
 	case err != nil:
 		return nil, err
 	case e.Tenant != c.Tenant || e.Account != account.Pseudonym(state.Salt, c.Tenant, c.Account):
 		return nil, node.ErrNotFound
-	case !a.mayShow(c.Tenant, e.Outcome):
+	case !a.canShowOutcome(c.Tenant, e.Outcome):
 		return nil, node.ErrPolicy
 	}
 	return a.node.LogReceipt(ctx, entry)
@@ -280,12 +280,12 @@ func (a *API) match(
 // forgotten. The same text again is refused again and costs nothing: see account.WrongText.
 func (a *API) verifyPasswordAndCode(ctx context.Context, c *call, r *wire.Verification) (*wire.Answer, error) {
 	whole := r.PasswordAndCode.Reveal()
-	end := endingOf(whole)
-	tails := end.codes()
+	end := findTrailingDigits(whole)
+	tails := end.possibleCodes()
 	if len(tails) == 0 {
-		return nil, invalid("password_and_code", "must end with the 6 to 8 digits of a code")
+		return nil, invalidField("password_and_code", "must end with the 6 to 8 digits of a code")
 	}
-	about := whole[:end.before(otp.MaxDigits)] + end.digits
+	about := whole[:end.lengthBeforeCode(otp.MaxDigits)] + end.digits
 	if r.Credential != "" { // the same text for another credential is another attempt
 		about = r.Credential + " " + about
 	}
@@ -311,7 +311,7 @@ func (a *API) verifyPasswordAndCode(ctx context.Context, c *call, r *wire.Verifi
 	}
 	digits := account.CodeDigits
 	if answer.Credential != "" {
-		state, err := a.account(ctx, c)
+		state, err := a.readAccount(ctx, c)
 		if err != nil {
 			return nil, err
 		}
@@ -321,7 +321,7 @@ func (a *API) verifyPasswordAndCode(ctx context.Context, c *call, r *wire.Verifi
 		}
 		digits = int(k.Params.Digits)
 	}
-	before := end.before(digits)
+	before := end.lengthBeforeCode(digits)
 	// Not accepted: nobody has checked the password. A caller that only looks for accepted must not let the person in.
 	answer.Outcome, answer.Assurance, answer.PasswordLength = wire.Done, "", &before
 	return answer, nil

@@ -13,8 +13,9 @@ import (
 	"strongroom.internal/hsm/otp"
 )
 
-// reduced is a code as it is compared and remembered: without gaps, and in ASCII. Otherwise one code would be many texts.
-func reduced(code wire.Secret) wire.Secret {
+// normalizeCode returns a code as it is compared and remembered: without gaps, and in ASCII. Otherwise one code would be many
+// texts.
+func normalizeCode(code wire.Secret) wire.Secret {
 	if digits := strings.Map(typed.Plain, code.Reveal()); digits != "" {
 		return wire.NewSecret(digits)
 	}
@@ -22,20 +23,20 @@ func reduced(code wire.Secret) wire.Secret {
 }
 
 func parseCode(field string, typed wire.Secret) (otp.Code, error) {
-	code, err := otp.ParseCode(reduced(typed).Reveal())
+	code, err := otp.ParseCode(normalizeCode(typed).Reveal())
 	if err != nil {
-		return code, invalid(field, "must be 6 to 8 digits")
+		return code, invalidField(field, "must be 6 to 8 digits")
 	}
 	return code, nil
 }
 
-// ending is the end of a text, which may be a code.
-type ending struct {
-	digits string // reduced; at most otp.MaxDigits
+// trailingDigits are the digits at the end of a text, which may be a code.
+type trailingDigits struct {
+	digits string // normalized; at most otp.MaxDigits
 	starts []int  // where each of them is in the text
 }
 
-func endingOf(text string) (e ending) {
+func findTrailingDigits(text string) (e trailingDigits) {
 	for at := len(text); at > 0 && len(e.digits) < otp.MaxDigits; {
 		r, size := utf8.DecodeLastRuneInString(text[:at])
 		at -= size
@@ -49,8 +50,8 @@ func endingOf(text string) (e ending) {
 	return e
 }
 
-// codes are the codes of each length with which the text may end.
-func (e ending) codes() (codes []otp.Code) {
+// possibleCodes are the codes of each length with which the text may end.
+func (e trailingDigits) possibleCodes() (codes []otp.Code) {
 	for n := otp.MinDigits; n <= len(e.digits); n++ {
 		if code, err := otp.ParseCode(e.digits[len(e.digits)-n:]); err == nil {
 			codes = append(codes, code)
@@ -59,8 +60,10 @@ func (e ending) codes() (codes []otp.Code) {
 	return codes
 }
 
-// before is the length of the text before a code of so many digits, in bytes.
-func (e ending) before(digits int) int { return e.starts[max(0, len(e.starts)-digits)] }
+// lengthBeforeCode is the length of the text before a code of so many digits, in bytes.
+func (e trailingDigits) lengthBeforeCode(digits int) int {
+	return e.starts[max(0, len(e.starts)-digits)]
+}
 
 // once has a wrong code count once: see account.WrongText. It sets repeat, and calls compare unless the account remembers
 // the text. about is the code, and all that decides with which codes it is compared.
@@ -71,7 +74,7 @@ func (a *API) once(
 ) error {
 	compared := state == nil || len(state.WrongTexts) == 0
 	if compared {
-		if right, err := compare(); err != nil || right || !a.node.AtLevel(4) {
+		if right, err := compare(); err != nil || right || !a.node.AtLevel(levelWrongCodeCountsOnce) {
 			return err
 		}
 	}

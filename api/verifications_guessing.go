@@ -109,7 +109,7 @@ func (a *API) slowGuesses(ctx context.Context, c *call, failed bool, result acco
 		return
 	}
 	defer leave()
-	exchangeOf(ctx).release() // its place is for somebody else
+	exchangeFromContext(ctx).releasePlace() // its place is for somebody else
 	select {
 	case <-time.After(guessPause):
 	case <-ctx.Done():

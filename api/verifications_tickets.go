@@ -12,21 +12,21 @@ func (a *API) spendTicket(ctx context.Context, c *call, r *wire.Ticket) (*wire.A
 	issued := account.Time(r.IssuedAt.UnixMilli())
 	switch {
 	case r.ID.IsZero() || len(r.ID.Reveal()) > 128 || len(r.Holder.Reveal()) > 128:
-		return nil, invalid("ticket.id", "is required; it and ticket.holder can have up to 128 bytes")
+		return nil, invalidField("ticket.id", "is required; it and ticket.holder can have up to 128 bytes")
 	case issued <= 0 || issued > account.MaxTime:
-		return nil, invalid("ticket.issued_at", "is required, and must be after 1970")
+		return nil, invalidField("ticket.issued_at", "is required, and must be after 1970")
 	case r.Keep && r.Holder.IsZero():
-		return nil, invalid("ticket.keep", "needs ticket.holder")
+		return nil, invalidField("ticket.keep", "needs ticket.holder")
 	}
-	if err := a.node.NeedLevel(ctx, 4); err != nil {
+	if err := a.node.NeedLevel(ctx, levelTickets); err != nil {
 		return nil, err
 	}
 	spend := account.Spend{Ticket: account.Ticket{ID: ticketDigest(r.ID), Issued: issued, Holder: ticketDigest(r.Holder)}, Keep: r.Keep}
-	result, err := a.require(ctx, c, account.Command{Spend: &spend})
+	result, err := a.commitOrRefuse(ctx, c, account.Command{Spend: &spend})
 	if err == nil && (result.Outcome == account.Spent || result.Outcome == account.Expired) {
 		return &wire.Answer{Outcome: result.Outcome.String(), Entry: result.Entry}, nil
 	}
-	return answered(result, err)
+	return answerOrRefusal(result, err)
 }
 
 func ticketDigest(text wire.Secret) []byte {
