@@ -15,13 +15,13 @@ import (
 // Backup writes a backup. from is the index of its first log entry: 0, or the end of an earlier backup. After an error, what was
 // written is not a complete backup.
 func (c *Client) Backup(ctx context.Context, from int64, to io.Writer) error {
-	nodes, healing := &c.nodes, c.newKeyRefusalRetry()
+	nodes, keyRetry := &c.nodes, c.newKeyRefusalRetry()
 	for r := nodes.newFailover(); ; {
 		at, addr := r.nextNode()
 		err := c.downloadBackup(ctx, addr, "/v1/backup?from="+strconv.FormatInt(from, 10), to)
 		failure, again := err.(*attemptError)
 		if !again {
-			if again, err = healing.renewIfRefused(ctx, err); !again {
+			if again, err = keyRetry.renewIfRefused(ctx, err); !again {
 				return err
 			}
 			r = nodes.newFailover()

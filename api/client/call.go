@@ -144,14 +144,14 @@ func (c *Client) sendWithFailover(ctx context.Context, k call) ([]byte, error) {
 		}
 	}
 	var unknown error // the first failure after which the call may have been done
-	healing := c.newKeyRefusalRetry()
+	keyRetry := c.newKeyRefusalRetry()
 	for r := c.nodes.newFailover(); ; {
 		at, addr := r.nextNode()
 		answer, err := c.sendToNode(ctx, addr, k, key)
 		failure, again := err.(*attemptError)
 		if !again {
 			c.nodes.markAnswered(at)
-			if again, err = healing.renewIfRefused(ctx, err); again {
+			if again, err = keyRetry.renewIfRefused(ctx, err); again {
 				r = c.nodes.newFailover()
 				continue
 			}

@@ -104,12 +104,12 @@ func (s *stream) recordCallbackError(err error) error {
 }
 
 func (s *stream) followWithFailover(ctx context.Context, fn func(serverEvent) error) error {
-	nodes, healing := &s.client.nodes, s.client.newKeyRefusalRetry()
+	nodes, keyRetry := &s.client.nodes, s.client.newKeyRefusalRetry()
 	for r := nodes.newFailover(); ; {
 		at, addr := r.nextNode()
 		heard, err := s.readFromNode(ctx, addr, fn)
 		if heard {
-			healing = s.client.newKeyRefusalRetry()
+			keyRetry = s.client.newKeyRefusalRetry()
 		}
 		failure, again := err.(*attemptError)
 		switch {
@@ -118,7 +118,7 @@ func (s *stream) followWithFailover(ctx context.Context, fn func(serverEvent) er
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case !again:
-			if again, err = healing.renewIfRefused(ctx, err); !again {
+			if again, err = keyRetry.renewIfRefused(ctx, err); !again {
 				return err
 			}
 			r = nodes.newFailover()
