@@ -13,8 +13,8 @@ func (r *Raft) Log() Log { return nodeLog{r} }
 
 type nodeLog struct{ r *Raft }
 
-func (n nodeLog) ledger() (l ledger, err error) {
-	st, err := n.r.fsm.current()
+func (n nodeLog) currentLedger() (l ledger, err error) {
+	st, err := n.r.fsm.acquireState()
 	if err != nil {
 		return l, err
 	}
@@ -25,15 +25,15 @@ func (n nodeLog) ledger() (l ledger, err error) {
 }
 
 func (n nodeLog) Heads() ([]audit.Head, error) {
-	l, err := n.ledger()
+	l, err := n.currentLedger()
 	if err != nil {
 		return nil, err
 	}
 	return append(l.closed, l.head().Head), nil
 }
 
-// find is the tree that has an index, or will have it.
-func find(heads []audit.Head, index int64) audit.Head {
+// headForIndex returns the head of the tree that has an index, or will have it.
+func headForIndex(heads []audit.Head, index int64) audit.Head {
 	for _, h := range heads[:len(heads)-1] {
 		if index < h.First+h.Size {
 			return h
@@ -49,24 +49,24 @@ func (n nodeLog) Tree(name string) (*tiles.Reader, error) {
 	}
 	for _, h := range heads {
 		if h.Tree == name {
-			return n.read(h)
+			return n.openReader(h)
 		}
 	}
 	return nil, ErrNoTree
 }
 
-func (n nodeLog) read(h audit.Head) (*tiles.Reader, error) {
-	s, err := n.r.writer.store(h.Tree)
+func (n nodeLog) openReader(h audit.Head) (*tiles.Reader, error) {
+	s, err := n.r.writer.openTreeStore(h.Tree)
 	if err != nil {
 		return nil, err
 	}
 	return tiles.NewReader(s, h.Size, func(from int64, count int) ([][]byte, error) {
-		st, err := n.r.fsm.current()
+		st, err := n.r.fsm.acquireState()
 		if err != nil {
 			return nil, err
 		}
 		defer st.release()
-		return entriesOf(st, h.First+from, count)
+		return readEntriesFromState(st, h.First+from, count)
 	}), nil
 }
 
@@ -78,12 +78,12 @@ func (n nodeLog) Entries(from int64, count int) ([][]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	h := find(heads, from)
+	h := headForIndex(heads, from)
 	at := from - h.First
 	if at >= h.Size {
 		return nil, nil
 	}
-	t, err := n.read(h)
+	t, err := n.openReader(h)
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +95,7 @@ func (n nodeLog) Search(ctx context.Context, tree string, q index.Query, o index
 	if err != nil {
 		return index.Page{}, err
 	}
-	s, err := n.r.writer.store(tree)
+	s, err := n.r.writer.openTreeStore(tree)
 	if err != nil {
 		return index.Page{}, err
 	}
@@ -103,19 +103,19 @@ func (n nodeLog) Search(ctx context.Context, tree string, q index.Query, o index
 }
 
 func (n nodeLog) Wait(ctx context.Context, index int64) error {
-	return n.r.fsm.logged.wait(ctx, n.r.stopping, uint64(index)+1)
+	return n.r.fsm.logged.waitFor(ctx, n.r.stopping, uint64(index)+1)
 }
 
 func (n nodeLog) Health() error {
-	if err := n.r.writer.health(); err != nil {
+	if err := n.r.writer.checkHealth(); err != nil {
 		return err
 	}
-	return n.r.cfg.checkSpace()
+	return n.r.cfg.checkFreeSpace()
 }
 
 func (n nodeLog) Prune(tree string, position int64) error {
-	n.r.writer.raise(tree, position)
-	s, err := n.r.writer.store(tree)
+	n.r.writer.raisePrunePosition(tree, position)
+	s, err := n.r.writer.openTreeStore(tree)
 	if err != nil {
 		return err
 	}

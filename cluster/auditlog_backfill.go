@@ -27,7 +27,7 @@ type logRequest struct {
 	Width int    `cbor:"4,keyasint"`
 }
 
-func (r *Raft) handleLog(payload []byte) ([]byte, error) {
+func (r *Raft) handleLogFileRequest(payload []byte) ([]byte, error) {
 	var q logRequest
 	if err := cbor.Unmarshal(payload, &q); err != nil {
 		return nil, fmt.Errorf("%w: reading the request: %v", ErrNoEffect, err)
@@ -51,10 +51,10 @@ func (r *Raft) handleLog(payload []byte) ([]byte, error) {
 // errFetch: this node could not get what it lacks, for now. It serves all the same.
 var errFetch = errors.New("fetching the log from other nodes")
 
-// fetch gets entries at a position of a tree, from the first peer that has them and proves them.
-func (w *logWriter) fetch(ctx context.Context, h audit.Head, at int64, n int) (entries [][]byte, err error) {
-	err = w.ask(ctx, h, func(p *peerTiles) (err error) {
-		entries, err = p.prove(h, at, n)
+// fetchFromPeers gets entries at a position of a tree, from the first peer that has them and proves them.
+func (w *logWriter) fetchFromPeers(ctx context.Context, h audit.Head, at int64, n int) (entries [][]byte, err error) {
+	err = w.tryEachPeer(ctx, h, func(p *peerTileReader) (err error) {
+		entries, err = p.fetchVerifiedEntries(h, at, n)
 		return err
 	})
 	if err != nil {
@@ -63,15 +63,15 @@ func (w *logWriter) fetch(ctx context.Context, h audit.Head, at int64, n int) (e
 	return entries, nil
 }
 
-// ask asks one peer after the other, until one has what is wanted.
-func (w *logWriter) ask(ctx context.Context, h audit.Head, one func(*peerTiles) error) error {
+// tryEachPeer asks one peer after the other, until one has what is wanted.
+func (w *logWriter) tryEachPeer(ctx context.Context, h audit.Head, one func(*peerTileReader) error) error {
 	errs := []error{errors.New("no other node has them")}
-	_, c := w.r.fsm.configuration() // Raft learns that of a new state later
-	for _, m := range members(c) {
+	_, c := w.r.fsm.appliedConfiguration() // Raft learns that of a new state later
+	for _, m := range membersOf(c) {
 		if m.ID == w.r.cfg.NodeID {
 			continue
 		}
-		err := one(&peerTiles{ctx, w.r, address(m.ID, m.Address), h.Tree})
+		err := one(&peerTileReader{ctx, w.r, address(m.ID, m.Address), h.Tree})
 		if err == nil {
 			return nil
 		}
@@ -80,36 +80,36 @@ func (w *logWriter) ask(ctx context.Context, h audit.Head, one func(*peerTiles) 
 	return errors.Join(errs...)
 }
 
-// peerTiles reads a peer's tiles. It is a tlog.TileReader.
-type peerTiles struct {
+// peerTileReader reads a peer's tiles. It is a tlog.TileReader.
+type peerTileReader struct {
 	ctx  context.Context
 	r    *Raft
 	peer raft.ServerAddress
 	tree string
 }
 
-// prove gets full bundles, or the last one of a tree, and compares them with hashes that lead to the tree's root.
-func (p *peerTiles) prove(h audit.Head, at int64, n int) ([][]byte, error) {
+// fetchVerifiedEntries gets full bundles, or the last one of a tree, and compares them with hashes that lead to the tree's root.
+func (p *peerTileReader) fetchVerifiedEntries(h audit.Head, at int64, n int) ([][]byte, error) {
 	if n < tiles.BundleSize {
-		want, err := p.verified(h, 0, at, n)
+		want, err := p.fetchVerifiedHashes(h, 0, at, n)
 		if err != nil {
 			return nil, err
 		}
-		return p.bundle(h, at, n, func(leaves []byte) bool {
+		return p.fetchBundle(h, at, n, func(leaves []byte) bool {
 			return slices.EqualFunc(want, slices.Collect(slices.Chunk(leaves, tlog.HashSize)),
 				func(a tlog.Hash, b []byte) bool { return a == tlog.Hash(b) })
 		})
 	}
-	roots, err := p.verified(h, p.Height(), at/tiles.BundleSize, n/tiles.BundleSize)
+	roots, err := p.fetchVerifiedHashes(h, p.Height(), at/tiles.BundleSize, n/tiles.BundleSize)
 	if err != nil {
 		return nil, err
 	}
 	bundles := make([][][]byte, len(roots))
 	var group errgroup.Group
-	group.SetLimit(fetchAtOnce)
+	group.SetLimit(maxParallelFetches)
 	for i, root := range roots {
 		group.Go(func() (err error) {
-			bundles[i], err = p.bundle(h, at+int64(i)*tiles.BundleSize, tiles.BundleSize,
+			bundles[i], err = p.fetchBundle(h, at+int64(i)*tiles.BundleSize, tiles.BundleSize,
 				func(leaves []byte) bool { return audit.PerfectRoot(leaves) == root })
 			return err
 		})
@@ -118,12 +118,12 @@ func (p *peerTiles) prove(h audit.Head, at int64, n int) ([][]byte, error) {
 	return slices.Concat(bundles...), err
 }
 
-// fetchAtOnce is how many bundles are asked for at once.
-const fetchAtOnce = 8
+// maxParallelFetches is how many bundles are asked for at once.
+const maxParallelFetches = 8
 
-// bundle gets n entries, whose leaf hashes have to be right.
-func (p *peerTiles) bundle(h audit.Head, at int64, n int, right func(leaves []byte) bool) ([][]byte, error) {
-	b, err := p.ask(logRequest{Tree: h.Tree, Level: -1, N: at / tiles.BundleSize, Width: n})
+// fetchBundle gets n entries, whose leaf hashes have to be right.
+func (p *peerTileReader) fetchBundle(h audit.Head, at int64, n int, right func(leaves []byte) bool) ([][]byte, error) {
+	b, err := p.requestFile(logRequest{Tree: h.Tree, Level: -1, N: at / tiles.BundleSize, Width: n})
 	if err != nil {
 		return nil, err
 	}
@@ -145,22 +145,22 @@ func (p *peerTiles) bundle(h audit.Head, at int64, n int, right func(leaves []by
 	return entries, nil
 }
 
-func (p *peerTiles) Height() int { return torchwood.TileHeight }
+func (p *peerTileReader) Height() int { return torchwood.TileHeight }
 
-func (p *peerTiles) ReadTiles(list []tlog.Tile) ([][]byte, error) {
+func (p *peerTileReader) ReadTiles(list []tlog.Tile) ([][]byte, error) {
 	all := make([][]byte, len(list))
 	for i, t := range list {
 		var err error
-		if all[i], err = p.ask(logRequest{Tree: p.tree, Level: t.L, N: t.N, Width: t.W}); err != nil {
+		if all[i], err = p.requestFile(logRequest{Tree: p.tree, Level: t.L, N: t.N, Width: t.W}); err != nil {
 			return nil, err
 		}
 	}
 	return all, nil
 }
 
-func (p *peerTiles) SaveTiles([]tlog.Tile, [][]byte) {}
+func (p *peerTileReader) SaveTiles([]tlog.Tile, [][]byte) {}
 
-func (p *peerTiles) ask(q logRequest) ([]byte, error) {
+func (p *peerTileReader) requestFile(q logRequest) ([]byte, error) {
 	payload, err := cbor.Marshal(q)
 	if err != nil {
 		return nil, err
@@ -170,30 +170,31 @@ func (p *peerTiles) ask(q logRequest) ([]byte, error) {
 	return p.r.peers.call(ctx, p.peer, kindLog, payload)
 }
 
-// raise notes the position below which a tree is pruned, as Log.Prune was told. No node has the entries any more: one
-// that hasn't had them yet is whole without them. A peer's word that it has pruned something would not be enough.
-func (w *logWriter) raise(tree string, position int64) {
+// raisePrunePosition records the position below which a tree is pruned, as Log.Prune was told. No node has the entries any
+// more, so a node that hasn't fetched them yet is complete without them. A peer's claim that it has pruned something would not
+// be enough.
+func (w *logWriter) raisePrunePosition(tree string, position int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.minimums[tree] = max(w.minimums[tree], position)
+	w.prunedBelow[tree] = max(w.prunedBelow[tree], position)
 }
 
-// skipPruned brings a tree's files past what is pruned and not on this node. Of that, peers have kept the roots of the
+// skipPrunedEntries brings a tree's files past what is pruned and not on this node. Of that, peers have kept the roots of the
 // level-0 tiles, which hash up to the tree's root as entries do.
-func (w *logWriter) skipPruned(ctx context.Context, st *state, s *tiles.Store, h audit.Head) error {
+func (w *logWriter) skipPrunedEntries(ctx context.Context, st *stateDB, s *tiles.Store, h audit.Head) error {
 	w.mu.Lock()
-	to := min(w.minimums[h.Tree], h.Size) &^ (tiles.BundleSize - 1)
+	to := min(w.prunedBelow[h.Tree], h.Size) &^ (tiles.BundleSize - 1)
 	w.mu.Unlock()
 	for at := s.Complete(); at < to && ctx.Err() == nil; at = s.Complete() {
-		here, err := entriesOf(st, h.First+at, tiles.BundleSize)
+		here, err := readEntriesFromState(st, h.First+at, tiles.BundleSize)
 		if err != nil || len(here) == tiles.BundleSize { // this node has them, and all after them, and will prune them itself
 			return err
 		}
 		first := at / tiles.BundleSize
 		n := min(to/tiles.BundleSize-first, tiles.BundleSize-first%tiles.BundleSize) // to the end of the level-1 tile
 		var roots []tlog.Hash
-		err = w.ask(ctx, h, func(p *peerTiles) (err error) {
-			roots, err = p.verified(h, p.Height(), first, int(n))
+		err = w.tryEachPeer(ctx, h, func(p *peerTileReader) (err error) {
+			roots, err = p.fetchVerifiedHashes(h, p.Height(), first, int(n))
 			return err
 		})
 		if err != nil {
@@ -206,8 +207,8 @@ func (w *logWriter) skipPruned(ctx context.Context, st *state, s *tiles.Store, h
 	return nil
 }
 
-// verified gets n hashes of a level of the tree, from a position on, that hash up to the tree's root.
-func (p *peerTiles) verified(h audit.Head, level int, from int64, n int) ([]tlog.Hash, error) {
+// fetchVerifiedHashes gets n hashes of a level of the tree, from a position on, that hash up to the tree's root.
+func (p *peerTileReader) fetchVerifiedHashes(h audit.Head, level int, from int64, n int) ([]tlog.Hash, error) {
 	indexes := make([]int64, n)
 	for i := range indexes {
 		indexes[i] = tlog.StoredHashIndex(level, from+int64(i))

@@ -18,7 +18,7 @@ func TestEntryGroups(t *testing.T) {
 	}
 	defer st.release()
 	rapid.Check(t, func(rt *rapid.T) {
-		if err := st.db.DeleteRange(entryKey(nil, 0), after([]byte(entryPrefix)), pebble.NoSync); err != nil {
+		if err := st.db.DeleteRange(entryKey(nil, 0), prefixUpperBound([]byte(entryPrefix)), pebble.NoSync); err != nil {
 			rt.Fatal(err)
 		}
 		var g entryGroup
@@ -28,7 +28,7 @@ func TestEntryGroups(t *testing.T) {
 			if rapid.IntRange(0, 3).Draw(rt, "what") == 0 {
 				below := int64(rapid.IntRange(0, int(next)+2).Draw(rt, "below"))
 				below = min(below, next)
-				if err := dropEntries(st, below); err != nil {
+				if err := deleteEntriesBelow(st, below); err != nil {
 					rt.Fatal(err)
 				}
 				kept = max(kept, below)
@@ -49,7 +49,7 @@ func TestEntryGroups(t *testing.T) {
 			}
 		}
 		from, n := int64(rapid.IntRange(0, int(next)+1).Draw(rt, "from")), rapid.IntRange(1, 30).Draw(rt, "n")
-		got, err := entriesOf(st, from, n)
+		got, err := readEntriesFromState(st, from, n)
 		if err != nil {
 			rt.Fatal(err)
 		}
@@ -86,10 +86,10 @@ func TestDropBesideKeep(t *testing.T) {
 			}
 			kept <- errors.Join(err, g.flush(b), b.Commit(pebble.NoSync))
 		}()
-		if err := errors.Join(dropEntries(st, from+each/2), <-kept); err != nil {
+		if err := errors.Join(deleteEntriesBelow(st, from+each/2), <-kept); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := entriesOf(st, from+each/2, each); err != nil || len(got) != each/2 {
+		if got, err := readEntriesFromState(st, from+each/2, each); err != nil || len(got) != each/2 {
 			t.Fatalf("round %d: %d entries are left of %d that are in no file: %v", round, len(got), each/2, err)
 		}
 	}

@@ -21,24 +21,24 @@ type logIndex struct {
 	x *index.Index
 
 	// Of run's goroutine alone.
-	forgotten map[string]int64 // by tree: bundles below this one
-	last      string           // error that was logged
+	forgottenBelow map[string]int64 // by tree: bundles below this one
+	lastError      string           // error that was logged
 }
 
 func newLogIndex(r *Raft) (*logIndex, error) {
 	x, err := index.Open(filepath.Join(r.cfg.DataDir, logIndexDir), index.Config{
-		Logger: r.cfg.Logger.Named("index"), OnFatal: r.die,
+		Logger: r.cfg.Logger.Named("index"), OnFatal: r.stopWithFatalError,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return &logIndex{r: r, x: x, forgotten: map[string]int64{}}, nil
+	return &logIndex{r: r, x: x, forgottenBelow: map[string]int64{}}, nil
 }
 
 func (i *logIndex) run() {
 	tick := time.Tick(indexEvery)
 	for {
-		i.note(i.catchUp(i.r.life))
+		i.logErrorOnce(i.indexNewBundles(i.r.life))
 		select {
 		case <-tick:
 		case <-i.r.stopping:
@@ -47,41 +47,41 @@ func (i *logIndex) run() {
 	}
 }
 
-func (i *logIndex) note(err error) {
+func (i *logIndex) logErrorOnce(err error) {
 	switch {
 	case err == nil:
-		i.last = ""
-	case err.Error() != i.last && i.r.life.Err() == nil:
-		i.last = err.Error()
+		i.lastError = ""
+	case err.Error() != i.lastError && i.r.life.Err() == nil:
+		i.lastError = err.Error()
 		i.r.cfg.Logger.Warn("the log's index is behind; searches read the log instead", "error", err)
 	}
 }
 
-// catchUp adds the bundles that are in files and not in the index, and forgets those that were pruned.
-func (i *logIndex) catchUp(ctx context.Context) error {
+// indexNewBundles adds the bundles that are in files and not in the index, and forgets those that were pruned.
+func (i *logIndex) indexNewBundles(ctx context.Context) error {
 	heads, err := i.r.Log().Heads()
-	if err != nil || i.r.writer.missing() > 0 { // a new node has to fetch the log before it gets a vote
+	if err != nil || i.r.writer.countMissingEntries() > 0 { // a new node has to fetch the log before it gets a vote
 		return nil //nolint:nilerr // the node is stopping
 	}
 	for _, h := range heads {
-		s, err := i.r.writer.store(h.Tree)
+		s, err := i.r.writer.openTreeStore(h.Tree)
 		if err != nil {
 			return err
 		}
-		if pruned := s.Pruned() / tiles.BundleSize; pruned > i.forgotten[h.Tree] {
+		if pruned := s.Pruned() / tiles.BundleSize; pruned > i.forgottenBelow[h.Tree] {
 			if err := i.x.Forget(h.Tree, pruned); err != nil {
 				return err
 			}
-			i.forgotten[h.Tree] = pruned
+			i.forgottenBelow[h.Tree] = pruned
 		}
-		if err := i.add(ctx, h, s); err != nil {
+		if err := i.indexTree(ctx, h, s); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (i *logIndex) add(ctx context.Context, h audit.Head, s *tiles.Store) error {
+func (i *logIndex) indexTree(ctx context.Context, h audit.Head, s *tiles.Store) error {
 	t := tiles.NewReader(s, h.Size, nil)
 	for b := i.x.Added(h.Tree); (b+1)*tiles.BundleSize <= min(s.Complete(), h.Size) && ctx.Err() == nil; b++ {
 		entries, err := t.Entries(b*tiles.BundleSize, tiles.BundleSize)
@@ -98,7 +98,7 @@ func (i *logIndex) add(ctx context.Context, h audit.Head, s *tiles.Store) error 
 	return nil
 }
 
-// search is of Log.
+// search implements Log.Search for one tree.
 func (i *logIndex) search(
 	ctx context.Context, t *tiles.Reader, s *tiles.Store, tree string, q index.Query, o index.Options,
 ) (index.Page, error) {

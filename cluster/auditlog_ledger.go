@@ -28,9 +28,9 @@ type ledger struct {
 	closed  []audit.Head // oldest first
 	tree    audit.Tree
 
-	sum   hash.Hash // of the command that is being applied
-	wrote bool
-	entry []byte // JSON of the last entry, kept for reuse
+	commandHash hash.Hash // of the command that is being applied
+	wrote       bool
+	entry       []byte // JSON of the last entry, kept for reuse
 }
 
 // ledgerRecord is the value of m/log, in CBOR. The tree's edge has a key of its own.
@@ -49,7 +49,7 @@ type closedTree struct {
 	Root  [32]byte `cbor:"4,keyasint"`
 }
 
-func (l *ledger) next() int64 { return l.first + l.tree.Size() }
+func (l *ledger) nextIndex() int64 { return l.first + l.tree.Size() }
 
 func (l *ledger) head() LogHead {
 	return LogHead{
@@ -95,30 +95,31 @@ func (l *ledger) decode(edge, record []byte) error {
 		next += c.Size
 		l.closed = append(l.closed, audit.Head{Tree: c.Name, First: c.First, Size: c.Size, Root: c.Root})
 	}
-	if l.first != next || !validTree(l.name) {
+	if l.first != next || !isValidTreeName(l.name) {
 		return errors.New("reading what is kept of the log: its trees don't follow one another")
 	}
 	return nil
 }
 
-// validTree is the rule for names of trees: they are parts of paths, and of origins.
-func validTree(name string) bool { return treeNames.MatchString(name) }
+// isValidTreeName is the rule for names of trees: they are parts of paths, and of origins.
+func isValidTreeName(name string) bool { return treeNamePattern.MatchString(name) }
 
-var treeNames = regexp.MustCompile(`^[a-zA-Z0-9-][a-zA-Z0-9.-]{0,63}$`)
+var treeNamePattern = regexp.MustCompile(`^[a-zA-Z0-9-][a-zA-Z0-9.-]{0,63}$`)
 
-// append puts a command's entries into the log, keeping each through keep, which copies it, and returns the index of the first, or -1.
-func (l *ledger) append(a *Applied, keep func(index int64, entry []byte) error) (first int64, err error) {
+// appendEntries puts a command's entries into the log, keeping each through keep, which copies it, and returns the index of the
+// first, or -1.
+func (l *ledger) appendEntries(a *Applied, keep func(index int64, entry []byte) error) (first int64, err error) {
 	if a.NewTree != nil && (a.NewTree.At < 0 || a.NewTree.At >= len(a.Entries)) {
 		return 0, errors.New("a new tree needs an entry to begin with")
 	}
 	first = -1
 	for i, e := range a.Entries {
 		if n := a.NewTree; n != nil && n.At == i {
-			if err := l.roll(n); err != nil {
+			if err := l.beginNewTree(n); err != nil {
 				return 0, err
 			}
 		}
-		index := l.next()
+		index := l.nextIndex()
 		if first < 0 {
 			first = index
 		}
@@ -133,8 +134,8 @@ func (l *ledger) append(a *Applied, keep func(index int64, entry []byte) error) 
 	return first, nil
 }
 
-func (l *ledger) roll(n *NewTree) error {
-	if !validTree(n.Name) {
+func (l *ledger) beginNewTree(n *NewTree) error {
+	if !isValidTreeName(n.Name) {
 		return fmt.Errorf("a tree can't be named %q", n.Name)
 	}
 	head := l.head().Head
@@ -156,35 +157,36 @@ func (l *ledger) roll(n *NewTree) error {
 	return nil
 }
 
-// begin is called before each command, wrote for each of its writes (a nil value: a deletion), and end after it.
-func (l *ledger) begin() {
-	if l.sum == nil {
-		l.sum = sha256.New()
+// beginCommand starts the hash of a command's writes. hashWrite is called for each write (a nil value is a deletion), and
+// endCommand adds the result to the hash of all effects.
+func (l *ledger) beginCommand() {
+	if l.commandHash == nil {
+		l.commandHash = sha256.New()
 	}
-	l.sum.Reset()
+	l.commandHash.Reset()
 	l.wrote = false
 }
 
-func (l *ledger) write(key, value []byte) {
+func (l *ledger) hashWrite(key, value []byte) {
 	var head [9]byte
 	binary.BigEndian.PutUint32(head[:], uint32(len(key)))
 	binary.BigEndian.PutUint32(head[4:], uint32(len(value)))
 	if value != nil {
 		head[8] = 1
 	}
-	l.sum.Write(head[:])
-	l.sum.Write(key)
-	l.sum.Write(value)
+	l.commandHash.Write(head[:])
+	l.commandHash.Write(key)
+	l.commandHash.Write(value)
 	l.wrote = true
 }
 
-func (l *ledger) end() {
+func (l *ledger) endCommand() {
 	if !l.wrote {
 		return
 	}
 	var b [2 * sha256.Size]byte
 	copy(b[:], l.effects[:])
-	l.sum.Sum(b[:sha256.Size])
+	l.commandHash.Sum(b[:sha256.Size])
 	l.effects = sha256.Sum256(b[:])
 }
 
@@ -192,8 +194,8 @@ func (l *ledger) end() {
 // left, under the index of the first, in the form of a tlog-tiles entry bundle (each after its length in two bytes). A
 // record for each would cost as much again as all else that a command writes.
 
-// maxGroup is where a group ends and another begins, in bytes.
-const maxGroup = 1 << 20
+// maxGroupBytes is where a group ends and another begins, in bytes.
+const maxGroupBytes = 1 << 20
 
 func entryKey(dst []byte, index int64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, entryPrefix...), uint64(index))
@@ -220,7 +222,7 @@ func (g *entryGroup) add(b *pebble.Batch, index int64, entry []byte) (err error)
 	if g.bytes, err = torchwood.AppendTileEntry(g.bytes, entry); err != nil {
 		return fmt.Errorf("entry %d: %w", index, err)
 	}
-	if len(g.bytes) < maxGroup {
+	if len(g.bytes) < maxGroupBytes {
 		return nil
 	}
 	return g.flush(b)
@@ -236,8 +238,8 @@ func (g *entryGroup) flush(b *pebble.Batch) error {
 	return err
 }
 
-// eachEntry calls fn with each entry of a group, and its index, until fn is false.
-func eachEntry(first int64, group []byte, fn func(index int64, entry []byte) bool) error {
+// forEachEntry calls fn with each entry of a group, and its index, until fn is false.
+func forEachEntry(first int64, group []byte, fn func(index int64, entry []byte) bool) error {
 	for index := first; len(group) > 0; index++ {
 		entry, rest, err := torchwood.ReadTileEntry(group)
 		if err != nil {
@@ -251,9 +253,9 @@ func eachEntry(first int64, group []byte, fn func(index int64, entry []byte) boo
 	return nil
 }
 
-// entriesOf reads up to n entries from an index on out of the state, without a gap.
-func entriesOf(st *state, from int64, n int) (all [][]byte, err error) {
-	it, err := st.db.NewIter(&pebble.IterOptions{LowerBound: []byte(entryPrefix), UpperBound: after([]byte(entryPrefix))})
+// readEntriesFromState reads up to n entries from an index on out of the state, without a gap.
+func readEntriesFromState(st *stateDB, from int64, n int) (all [][]byte, err error) {
+	it, err := st.db.NewIter(&pebble.IterOptions{LowerBound: []byte(entryPrefix), UpperBound: prefixUpperBound([]byte(entryPrefix))})
 	if err != nil {
 		return nil, err
 	}
@@ -271,7 +273,7 @@ func entriesOf(st *state, from int64, n int) (all [][]byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-		err = eachEntry(first, group, func(index int64, entry []byte) bool {
+		err = forEachEntry(first, group, func(index int64, entry []byte) bool {
 			if index == next {
 				all = append(all, append([]byte(nil), entry...))
 				next++
@@ -285,10 +287,10 @@ func entriesOf(st *state, from int64, n int) (all [][]byte, err error) {
 	return all, nil
 }
 
-// dropEntries removes the groups all of whose entries are below an index. Groups may be added meanwhile, also below it, when
+// deleteEntriesBelow removes the groups all of whose entries are below an index. Groups may be added meanwhile, also below it, when
 // Raft applies again what the state lost in a crash: they reach beyond what files have, perhaps, and stay.
-func dropEntries(st *state, below int64) error {
-	it, err := st.db.NewIter(&pebble.IterOptions{LowerBound: []byte(entryPrefix), UpperBound: after([]byte(entryPrefix))})
+func deleteEntriesBelow(st *stateDB, below int64) error {
+	it, err := st.db.NewIter(&pebble.IterOptions{LowerBound: []byte(entryPrefix), UpperBound: prefixUpperBound([]byte(entryPrefix))})
 	if err != nil {
 		return err
 	}
@@ -299,7 +301,7 @@ func dropEntries(st *state, below int64) error {
 		group, verr := it.ValueAndErr()
 		if err = errors.Join(kerr, verr); err == nil {
 			end = first + 1
-			err = eachEntry(first, group, func(index int64, _ []byte) bool {
+			err = forEachEntry(first, group, func(index int64, _ []byte) bool {
 				if index >= below {
 					end = first
 				}

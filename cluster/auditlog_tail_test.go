@@ -51,7 +51,7 @@ func TestSnapshotsLogTail(t *testing.T) {
 				}
 			}
 			if err == nil {
-				err = tail.check(&l)
+				err = tail.checkAgainstLedger(&l)
 			}
 			if (err == nil) != tc.good {
 				t.Errorf("%v", err)
@@ -63,10 +63,10 @@ func TestSnapshotsLogTail(t *testing.T) {
 	for i := range int64(512) {
 		full.tree.Append(entry(i))
 	}
-	if err := (&logTail{}).check(&full); err != nil {
+	if err := (&logTail{}).checkAgainstLedger(&full); err != nil {
 		t.Errorf("a full bundle: %v", err)
 	}
-	if err := (&logTail{}).check(&ledger{name: firstTree}); err != nil {
+	if err := (&logTail{}).checkAgainstLedger(&ledger{name: firstTree}); err != nil {
 		t.Errorf("an empty log: %v", err)
 	}
 }
@@ -83,7 +83,7 @@ func TestLedgerIsKept(t *testing.T) {
 		got.time != 99 {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if err := got.decode(nil, nil); err != nil || got.name != firstTree || got.next() != 0 {
+	if err := got.decode(nil, nil); err != nil || got.name != firstTree || got.nextIndex() != 0 {
 		t.Errorf("a new state: %+v, %v", got, err)
 	}
 	for name, change := range map[string]func(*ledger){

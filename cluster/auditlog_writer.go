@@ -22,11 +22,11 @@ const (
 	// maxLogLag is how many entries may wait for their files before the node says that it is not ready. Until then they
 	// are in the state, and go to a follower with it.
 	maxLogLag = 64 * tiles.BundleSize
-	// logStep is how many new entries the writer waits for, or for logRetry: each time it looks at the state and compares it
+	// logWriteThreshold is how many new entries the writer waits for, or for logRetry: each time it looks at the state and compares it
 	// with the files, which costs as much as writing a bundle.
-	logStep = 4 * tiles.BundleSize
-	// dropAfter is how many entries that are in files are dropped from the state at once.
-	dropAfter = 16 * tiles.BundleSize
+	logWriteThreshold = 4 * tiles.BundleSize
+	// dropThreshold is how many entries that are in files are dropped from the state at once.
+	dropThreshold = 16 * tiles.BundleSize
 )
 
 // logWriter moves the log's entries from the state into files, a bundle at a time, after they were applied. Everything it
@@ -38,36 +38,36 @@ type logWriter struct {
 	r   *Raft
 	dir string
 
-	mu       sync.Mutex // guards what follows
-	stores   map[string]*tiles.Store
-	minimums map[string]int64 // by tree, see raise
-	err      error            // why files can't be written now
-	whole    *state           // that has nothing missing: all entries are in it or in files
-	lag      int64            // entries of full bundles that wait for their files
+	mu            sync.Mutex // guards what follows
+	stores        map[string]*tiles.Store
+	prunedBelow   map[string]int64 // by tree, see raisePrunePosition
+	err           error            // why files can't be written now
+	completeState *stateDB         // that has nothing missing: all entries are in it or in files
+	lag           int64            // entries of full bundles that wait for their files
 
 	// Of run's goroutine alone.
-	finished map[string]bool  // closed trees that are whole
-	checked  map[string]int64 // sizes at which files and state agreed
-	dropped  int64            // entries below this index are no more in the state
-	dropOf   *state           // that dropped is about
+	finished     map[string]bool  // closed trees that are whole
+	checkedSizes map[string]int64 // sizes at which files and state agreed
+	droppedBelow int64            // entries below this index are no more in the state
+	droppedFrom  *stateDB         // that droppedBelow is about
 }
 
 func newLogWriter(r *Raft) (*logWriter, error) {
 	w := &logWriter{
 		r: r, dir: filepath.Join(r.cfg.DataDir, logFilesDir), stores: map[string]*tiles.Store{},
-		minimums: map[string]int64{}, finished: map[string]bool{}, checked: map[string]int64{},
+		prunedBelow: map[string]int64{}, finished: map[string]bool{}, checkedSizes: map[string]int64{},
 	}
 	return w, os.MkdirAll(w.dir, 0o700)
 }
 
-// store opens a tree's files, once.
-func (w *logWriter) store(tree string) (*tiles.Store, error) {
+// openTreeStore opens a tree's files, once.
+func (w *logWriter) openTreeStore(tree string) (*tiles.Store, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if s := w.stores[tree]; s != nil {
 		return s, nil
 	}
-	if !validTree(tree) {
+	if !isValidTreeName(tree) {
 		return nil, ErrNoTree
 	}
 	s, err := tiles.Open(filepath.Join(w.dir, tree))
@@ -80,15 +80,15 @@ func (w *logWriter) store(tree string) (*tiles.Store, error) {
 
 func (w *logWriter) run() {
 	for {
-		next := w.r.fsm.logged.now()
-		err := w.step(w.r.life)
-		w.note(err)
+		next := w.r.fsm.logged.load()
+		err := w.writePendingFiles(w.r.life)
+		w.recordError(err)
 		if err != nil {
 			// Nothing is lost by waiting: the entries stay in the state.
 			next = ^uint64(0) >> 1
 		}
 		ctx, cancel := context.WithTimeout(w.r.life, logRetry)
-		_ = w.r.fsm.logged.wait(ctx, w.r.stopping, next+logStep)
+		_ = w.r.fsm.logged.waitFor(ctx, w.r.stopping, next+logWriteThreshold)
 		cancel()
 		if w.r.life.Err() != nil {
 			return
@@ -96,7 +96,7 @@ func (w *logWriter) run() {
 	}
 }
 
-func (w *logWriter) note(err error) {
+func (w *logWriter) recordError(err error) {
 	w.mu.Lock()
 	before := w.err
 	w.err = err
@@ -109,8 +109,8 @@ func (w *logWriter) note(err error) {
 	}
 }
 
-func (w *logWriter) step(ctx context.Context) error {
-	st, err := w.r.fsm.current()
+func (w *logWriter) writePendingFiles(ctx context.Context) error {
+	st, err := w.r.fsm.acquireState()
 	if err != nil {
 		return nil //nolint:nilerr // the node is stopping
 	}
@@ -119,8 +119,8 @@ func (w *logWriter) step(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if w.dropOf != st {
-		w.dropOf, w.dropped = st, 0
+	if w.droppedFrom != st {
+		w.droppedFrom, w.droppedBelow = st, 0
 	}
 	for _, h := range l.closed {
 		if w.finished[h.Tree] {
@@ -134,29 +134,29 @@ func (w *logWriter) step(ctx context.Context) error {
 	if err := w.writeTree(ctx, st, growing, false); err != nil {
 		return err
 	}
-	if full := growing.Size &^ (tiles.BundleSize - 1); full != w.checked[growing.Tree] {
+	if full := growing.Size &^ (tiles.BundleSize - 1); full != w.checkedSizes[growing.Tree] {
 		floor := l.tree.Floor(tiles.BundleSize)
-		if err := w.compare(growing.Tree, full, floor.Root()); err != nil {
+		if err := w.checkRootMatchesState(growing.Tree, full, floor.Root()); err != nil {
 			return err
 		}
 	}
 	w.mu.Lock()
-	w.whole = st
+	w.completeState = st
 	w.mu.Unlock()
 	return nil
 }
 
 // writeTree brings a tree's files up to its last full bundle; those of a tree that is over, to its end.
-func (w *logWriter) writeTree(ctx context.Context, st *state, h audit.Head, closed bool) error {
+func (w *logWriter) writeTree(ctx context.Context, st *stateDB, h audit.Head, closed bool) error {
 	if h.Size == 0 {
 		return nil
 	}
-	s, err := w.store(h.Tree)
+	s, err := w.openTreeStore(h.Tree)
 	if err != nil {
 		return err
 	}
 	full := h.Size &^ (tiles.BundleSize - 1)
-	if err := w.skipPruned(ctx, st, s, h); err != nil {
+	if err := w.skipPrunedEntries(ctx, st, s, h); err != nil {
 		return err
 	}
 	fetching, cancel := context.WithCancel(ctx)
@@ -171,7 +171,7 @@ func (w *logWriter) writeTree(ctx context.Context, st *state, h audit.Head, clos
 			return nil
 		}
 		if next == nil {
-			next = func() ([][]byte, error) { return w.take(fetching, st, h, at, tiles.BundleSize) }
+			next = func() ([][]byte, error) { return w.readOrFetchEntries(fetching, st, h, at, tiles.BundleSize) }
 		}
 		entries, err := next()
 		next = nil
@@ -179,27 +179,27 @@ func (w *logWriter) writeTree(ctx context.Context, st *state, h audit.Head, clos
 			return err
 		}
 		if after := at + int64(len(entries)); len(entries) > tiles.BundleSize && after < full { // they came from peers
-			next = begin(func() ([][]byte, error) { return w.take(fetching, st, h, after, tiles.BundleSize) })
+			next = startAsync(func() ([][]byte, error) { return w.readOrFetchEntries(fetching, st, h, after, tiles.BundleSize) })
 		}
 		failpoint.Hit("log-tile")
 		if err := s.Append(entries); err != nil {
 			return fmt.Errorf("writing %d entries of the log's tree %s, from %d on: %w", len(entries), h.Tree, at, err)
 		}
 		failpoint.Hit("log-published")
-		w.waits(full - s.Complete())
-		if err := w.drop(st, h.First+s.Complete(), dropAfter); err != nil {
+		w.setLag(full - s.Complete())
+		if err := w.dropWrittenEntries(st, h.First+s.Complete(), dropThreshold); err != nil {
 			return err
 		}
 	}
-	w.waits(0)
+	w.setLag(0)
 	if closed {
-		return w.finish(ctx, st, s, h)
+		return w.finishClosedTree(ctx, st, s, h)
 	}
-	return w.drop(st, h.First+s.Complete(), 1)
+	return w.dropWrittenEntries(st, h.First+s.Complete(), 1)
 }
 
-// begin runs a function in the background. It returns a function that waits for the result.
-func begin[T any](fn func() (T, error)) func() (T, error) {
+// startAsync runs a function in the background. It returns a function that waits for the result.
+func startAsync[T any](fn func() (T, error)) func() (T, error) {
 	var v T
 	var err error
 	done := make(chan struct{})
@@ -213,11 +213,11 @@ func begin[T any](fn func() (T, error)) func() (T, error) {
 	}
 }
 
-// finish writes the right edge of a tree that grows no more.
-func (w *logWriter) finish(ctx context.Context, st *state, s *tiles.Store, h audit.Head) error {
+// finishClosedTree writes the right edge of a tree that grows no more.
+func (w *logWriter) finishClosedTree(ctx context.Context, st *stateDB, s *tiles.Store, h audit.Head) error {
 	full := h.Size &^ (tiles.BundleSize - 1)
 	if _, ok := s.Finished(); !ok {
-		entries, err := w.take(ctx, st, h, full, int(h.Size-full))
+		entries, err := w.readOrFetchEntries(ctx, st, h, full, int(h.Size-full))
 		if err != nil {
 			return err
 		}
@@ -225,27 +225,27 @@ func (w *logWriter) finish(ctx context.Context, st *state, s *tiles.Store, h aud
 			return fmt.Errorf("writing the end of the log's tree %s: %w", h.Tree, err)
 		}
 	}
-	if err := w.compare(h.Tree, h.Size, h.Root); err != nil {
+	if err := w.checkRootMatchesState(h.Tree, h.Size, h.Root); err != nil {
 		return err
 	}
 	w.finished[h.Tree] = true
-	return w.drop(st, h.First+h.Size, 1)
+	return w.dropWrittenEntries(st, h.First+h.Size, 1)
 }
 
-// rootOf is the root that a tree's files have at a size.
-func rootOf(s *tiles.Store, size int64) (tlog.Hash, error) {
+// rootFromFiles is the root that a tree's files have at a size.
+func rootFromFiles(s *tiles.Store, size int64) (tlog.Hash, error) {
 	none := func(int64, int) ([][]byte, error) { return nil, nil }
 	return tlog.TreeHash(size, tiles.NewReader(s, size, none))
 }
 
-// compare has the node stop when the files and the state are of different logs: one of the two was changed.
-func (w *logWriter) compare(tree string, size int64, root [audit.HashSize]byte) error {
-	s, err := w.store(tree)
+// checkRootMatchesState stops the node if the files and the state have different roots: one of the two was changed.
+func (w *logWriter) checkRootMatchesState(tree string, size int64, root [audit.HashSize]byte) error {
+	s, err := w.openTreeStore(tree)
 	if err != nil {
 		return err
 	}
 	if size > 0 {
-		got, err := rootOf(s, size)
+		got, err := rootFromFiles(s, size)
 		if errors.Is(err, tiles.ErrPruned) {
 			return nil // its leaves are gone, and with them what there was to compare
 		}
@@ -255,21 +255,21 @@ func (w *logWriter) compare(tree string, size int64, root [audit.HashSize]byte) 
 		if got != tlog.Hash(root) {
 			err := fmt.Errorf("the files of the log's tree %s have another root at size %d than the state: one of the two was changed",
 				tree, size)
-			w.r.die(err)
+			w.r.stopWithFatalError(err)
 			return err
 		}
 	}
-	w.checked[tree] = size
+	w.checkedSizes[tree] = size
 	return nil
 }
 
-// take gets entries that are to be written: from the state, or from peers. Of full bundles, peers give as many as can
+// readOrFetchEntries gets entries that are to be written: from the state, or from peers. Of full bundles, peers give as many as can
 // be written at once.
-func (w *logWriter) take(ctx context.Context, st *state, h audit.Head, at int64, n int) ([][]byte, error) {
+func (w *logWriter) readOrFetchEntries(ctx context.Context, st *stateDB, h audit.Head, at int64, n int) ([][]byte, error) {
 	if n == 0 {
 		return nil, nil
 	}
-	entries, err := entriesOf(st, h.First+at, n)
+	entries, err := readEntriesFromState(st, h.First+at, n)
 	if err != nil {
 		return nil, err
 	}
@@ -279,48 +279,48 @@ func (w *logWriter) take(ctx context.Context, st *state, h audit.Head, at int64,
 	if n == tiles.BundleSize {
 		n = int(min(h.Size-at, tiles.MaxAppend)) &^ (tiles.BundleSize - 1)
 	}
-	return w.fetch(ctx, h, at, n)
+	return w.fetchFromPeers(ctx, h, at, n)
 }
 
-// drop removes entries below an index from the state, once there are enough of them to be worth it.
-func (w *logWriter) drop(st *state, below, enough int64) error {
-	if below-w.dropped < enough {
+// dropWrittenEntries removes entries below an index from the state, once there are enough of them to be worth it.
+func (w *logWriter) dropWrittenEntries(st *stateDB, below, enough int64) error {
+	if below-w.droppedBelow < enough {
 		return nil
 	}
-	if err := dropEntries(st, below); err != nil {
+	if err := deleteEntriesBelow(st, below); err != nil {
 		return err
 	}
 	failpoint.Hit("log-dropped")
-	w.dropped = below
+	w.droppedBelow = below
 	return nil
 }
 
-// waits notes how many entries of full bundles have no files yet.
-func (w *logWriter) waits(lag int64) {
+// setLag records how many entries of full bundles have no files yet.
+func (w *logWriter) setLag(lag int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.lag = lag
 }
 
-// missing is the number of entries that this node has still to fetch, for all it knows. A state that was just installed
-// is taken for one that lacks something until the writer has been through it.
-func (w *logWriter) missing() int64 {
-	st, err := w.r.fsm.current()
+// countMissingEntries returns how many entries this node has still to fetch, as far as it knows. A state that was just
+// installed counts as incomplete until the writer has been through it.
+func (w *logWriter) countMissingEntries() int64 {
+	st, err := w.r.fsm.acquireState()
 	if err != nil {
 		return 0
 	}
 	defer st.release()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.whole == st {
+	if w.completeState == st {
 		return 0
 	}
 	return max(w.lag, 1)
 }
 
-// health says why the node must not go on as if all were well.
-func (w *logWriter) health() error {
-	missing := w.missing()
+// checkHealth returns an error if the files can't be written, or are too far behind.
+func (w *logWriter) checkHealth() error {
+	missing := w.countMissingEntries()
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {

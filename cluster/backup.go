@@ -35,22 +35,22 @@ const (
 	logMember    = "log"
 )
 
-// backupAtOnce is how many entries are in a file of the archive, at most.
-const backupAtOnce = 16 * tiles.BundleSize
+// maxEntriesPerBackupFile is how many entries are in a file of the archive, at most.
+const maxEntriesPerBackupFile = 16 * tiles.BundleSize
 
 // Backup writes a backup of the cluster as it is now. Most members sign the state first. from is the index of the first log entry:
 // 0, or About.To of an earlier backup. create begins the file.
 func (r *Raft) Backup(ctx context.Context, from int64, create func(backup.About) (io.WriteCloser, error)) error {
-	r.awaitEntry(ctx)
-	k, done, err := r.signedNow(ctx)
+	r.awaitRecentLogEntry(ctx)
+	k, done, err := r.awaitCurrentSignedState(ctx)
 	if err != nil {
 		return fmt.Errorf("having the members sign the state: %w", err)
 	}
 	defer done()
-	if err := r.signedByAll(ctx, k); err != nil {
+	if err := r.awaitAllSignatures(ctx, k); err != nil {
 		return err
 	}
-	proof, err := r.fsm.states.proof(k)
+	proof, err := r.fsm.states.encodeSignatures(k)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (r *Raft) Backup(ctx context.Context, from int64, create func(backup.About)
 		return err
 	}
 	archive := tar.NewWriter(w)
-	m, stream, err := snapshots{r.fsm}.send(k.st, k.snap, proof, func() error { return nil })
+	m, stream, err := snapshotStore{r.fsm}.streamState(k.st, k.snap, proof, func() error { return nil })
 	if err != nil {
 		return err
 	}
@@ -87,28 +87,28 @@ func (r *Raft) Backup(ctx context.Context, from int64, create func(backup.About)
 	}
 	done() // Raft's log must not grow while the key-usage log is read
 	for _, h := range append(k.ledger.closed[:len(k.ledger.closed):len(k.ledger.closed)], full) {
-		if err := r.backupLog(ctx, archive, h, max(from-h.First, 0)); err != nil {
+		if err := r.writeTreeToBackup(ctx, archive, h, max(from-h.First, 0)); err != nil {
 			return fmt.Errorf("writing the log's tree %s: %w", h.Tree, err)
 		}
 	}
 	return errors.Join(archive.Close(), w.Close())
 }
 
-// awaitEntry waits a while for the first log entry after all nodes were off for days. They write one as soon as they can.
-// Verify refuses a backup that is made before: see dated.
-func (r *Raft) awaitEntry(ctx context.Context) {
+// awaitRecentLogEntry waits a while for the first log entry after all nodes were off for days. They write one as soon as they
+// can. Verify refuses a backup that is made before that: see checkCreationTime.
+func (r *Raft) awaitRecentLogEntry(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 3*r.cfg.rpcTimeout())
 	defer cancel()
 	for tick := time.Tick(r.cfg.Heartbeat / 5); ctx.Err() == nil; <-tick {
 		// The hour is for the time until the members have signed.
-		if last := r.fsm.time.Load(); last == 0 || r.cfg.Clock().Sub(time.UnixMilli(last)) < maxPause-time.Hour {
+		if last := r.fsm.time.Load(); last == 0 || r.cfg.Clock().Sub(time.UnixMilli(last)) < maxLogPause-time.Hour {
 			return
 		}
 	}
 }
 
-// backupLog writes the entries of a tree from a position on.
-func (r *Raft) backupLog(ctx context.Context, to *tar.Writer, h audit.Head, at int64) error {
+// writeTreeToBackup writes the entries of a tree from a position on.
+func (r *Raft) writeTreeToBackup(ctx context.Context, to *tar.Writer, h audit.Head, at int64) error {
 	if at >= h.Size {
 		return nil
 	}
@@ -116,7 +116,7 @@ func (r *Raft) backupLog(ctx context.Context, to *tar.Writer, h audit.Head, at i
 	if err != nil {
 		return err
 	}
-	s, err := r.writer.store(h.Tree)
+	s, err := r.writer.openTreeStore(h.Tree)
 	if err != nil {
 		return err
 	}
@@ -146,7 +146,7 @@ func (r *Raft) backupLog(ctx context.Context, to *tar.Writer, h audit.Head, at i
 		at = pruned
 	}
 	for at < h.Size && ctx.Err() == nil {
-		entries, err := t.Entries(at, int(min(h.Size-at, backupAtOnce)))
+		entries, err := t.Entries(at, int(min(h.Size-at, maxEntriesPerBackupFile)))
 		if err != nil {
 			return err
 		}
@@ -164,10 +164,10 @@ func (r *Raft) backupLog(ctx context.Context, to *tar.Writer, h audit.Head, at i
 	return ctx.Err()
 }
 
-// signedNow returns a state that has all that was committed before the call, and that most members have signed.
-func (r *Raft) signedNow(ctx context.Context) (*keptState, func(), error) {
+// awaitCurrentSignedState returns a state that has all that was committed before the call, and that most members have signed.
+func (r *Raft) awaitCurrentSignedState(ctx context.Context) (*markedState, func(), error) {
 	s := r.fsm.states
-	if s.who == nil {
+	if s.signers == nil {
 		return nil, nil, errors.New("nobody signs states here")
 	}
 	ctx, cancel := context.WithTimeout(ctx, refreshPatience)
@@ -175,43 +175,43 @@ func (r *Raft) signedNow(ctx context.Context) (*keptState, func(), error) {
 	if err := r.Sync(ctx); err != nil {
 		return nil, nil, err
 	}
-	wanted := r.fsm.progress.now()
+	wanted := r.fsm.progress.load()
 	var asked time.Time
 	for {
 		s.mu.Lock()
-		better := s.better
+		better := s.signedChanged
 		s.mu.Unlock()
-		k, done := s.use(func() *keptState {
-			if s.best != nil && s.best.at.index >= wanted {
-				return s.best
+		k, done := s.acquire(func() *markedState {
+			if s.signed != nil && s.signed.at.index >= wanted {
+				return s.signed
 			}
 			return nil
 		})
 		if k != nil {
 			return k, done, nil
 		}
-		if time.Since(asked) > statePatience { // the leader may be another one by now
+		if time.Since(asked) > signaturePatience { // the leader may be another one by now
 			asked = time.Now()
-			if err := r.wantState(ctx, wanted); err != nil {
+			if err := r.requestSignedState(ctx, wanted); err != nil {
 				r.cfg.Logger.Debug("asking the leader to have a state signed", "error", err)
 			}
 		}
 		select {
 		case <-better:
-		case <-time.After(statePatience):
+		case <-time.After(signaturePatience):
 		case <-ctx.Done():
 			return nil, nil, ctx.Err()
 		}
 	}
 }
 
-// signedByAll waits a while for the signatures of all voters that answer. A node verifies only a backup that it has signed.
-func (r *Raft) signedByAll(ctx context.Context, k *keptState) error {
+// awaitAllSignatures waits a while for the signatures of all voters that answer. A node verifies only a backup that it has signed.
+func (r *Raft) awaitAllSignatures(ctx context.Context, k *markedState) error {
 	s := r.fsm.states
 	lacks := func(m MemberStatus) bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		return m.Voter && k.signed[m.ID] == nil && r.cfg.Clock().Sub(m.LastContact) < heardFor
+		return m.Voter && k.signed[m.ID] == nil && r.cfg.Clock().Sub(m.LastContact) < pongValidFor
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*r.cfg.rpcTimeout())
 	defer cancel()
@@ -221,26 +221,26 @@ func (r *Raft) signedByAll(ctx context.Context, k *keptState) error {
 		case <-ctx.Done():
 			return nil
 		}
-		if err := s.gather(ctx, k); err != nil {
+		if err := s.collectSignatures(ctx, k); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *Raft) wantState(ctx context.Context, index uint64) error {
+func (r *Raft) requestSignedState(ctx context.Context, index uint64) error {
 	payload := binary.BigEndian.AppendUint64(nil, index)
 	l := r.leadership.Load()
 	if l.leader == "" || r.isSelf(l.leader) {
-		_, err := r.handleWant(payload)
+		_, err := r.handleSignedStateRequest(payload)
 		return err
 	}
 	_, err := r.peers.call(ctx, l.leader, kindWant, payload)
 	return err
 }
 
-// handleWant has the leader mark a state that has the entry.
-func (r *Raft) handleWant(payload []byte) ([]byte, error) {
+// handleSignedStateRequest has the leader mark a state that has the entry.
+func (r *Raft) handleSignedStateRequest(payload []byte) ([]byte, error) {
 	if len(payload) != 8 {
 		return nil, fmt.Errorf("%w: an index has 8 bytes", ErrNoEffect)
 	}
@@ -248,7 +248,7 @@ func (r *Raft) handleWant(payload []byte) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	// A member could ask for an entry that never comes. Then the leader would have states signed for ever.
-	s.wanted = max(s.wanted, min(binary.BigEndian.Uint64(payload), r.fsm.progress.now()))
-	s.tell()
+	s.wantedIndex = max(s.wantedIndex, min(binary.BigEndian.Uint64(payload), r.fsm.progress.load()))
+	s.wake()
 	return nil, nil
 }

@@ -16,7 +16,7 @@ import (
 //	for each:   uvarint length, bytes
 //
 // and nothing after them. The same bytes carry commands from a follower to its leader. An entry that begins with 2 is
-// padding, see eraser: nothing in it counts. An entry of the one byte 3 is a mark: the nodes sign the state at it, see states.
+// padding, see eraser: nothing in it counts. An entry of the one byte 3 is a mark: the nodes sign the state at it, see markedStates.
 const (
 	batchFormat   = 1
 	paddingFormat = 2
@@ -25,12 +25,12 @@ const (
 	maxBatchBytes = 256 << 10 // of commands; at least one command fits whatever its size
 )
 
-// padding is an entry without effects, as large as entries get.
-var padding = append([]byte{paddingFormat}, make([]byte, maxBatchBytes-1)...)
+// paddingEntry is an entry without effects, as large as entries get.
+var paddingEntry = append([]byte{paddingFormat}, make([]byte, maxBatchBytes-1)...)
 
-var mark = []byte{markFormat}
+var markEntry = []byte{markFormat}
 
-func isMark(l *raft.Log) bool { return l.Type == raft.LogCommand && bytes.Equal(l.Data, mark) }
+func isMark(l *raft.Log) bool { return l.Type == raft.LogCommand && bytes.Equal(l.Data, markEntry) }
 
 func isPadding(entry []byte) bool { return len(entry) > 0 && entry[0] == paddingFormat }
 
@@ -52,13 +52,13 @@ func parseBatch(b []byte) ([][]byte, error) {
 	if len(b) == 0 || b[0] != batchFormat {
 		return nil, fmt.Errorf("%w: its version is not known", errBatch)
 	}
-	n, b, err := uvarint(b[1:])
+	n, b, err := readUvarint(b[1:])
 	if err != nil || n == 0 || n > maxBatch {
 		return nil, fmt.Errorf("%w: %d commands", errBatch, n)
 	}
 	commands := make([][]byte, n)
 	for i := range commands {
-		size, rest, err := uvarint(b)
+		size, rest, err := readUvarint(b)
 		if err != nil || size > MaxCommand || size > uint64(len(rest)) {
 			return nil, fmt.Errorf("%w: command %d is cut short or too large", errBatch, i)
 		}
@@ -70,8 +70,8 @@ func parseBatch(b []byte) ([][]byte, error) {
 	return commands, nil
 }
 
-// uvarint reads a number in its shortest form, and returns what follows it.
-func uvarint(b []byte) (uint64, []byte, error) {
+// readUvarint reads a number in its shortest form, and returns what follows it.
+func readUvarint(b []byte) (uint64, []byte, error) {
 	v, n := binary.Uvarint(b)
 	if n <= 0 || n > 1 && b[n-1] == 0 {
 		return 0, nil, errBatch

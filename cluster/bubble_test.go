@@ -13,7 +13,7 @@ import (
 // talk over a memoryNet. A test can't run in a bubble if it opens sockets itself, if its load never pauses, or if a node ends
 // itself, because such a node leaves its databases open. These tests run in parallel instead.
 //
-// When a node ends, some of Raft's futures stay open, and so do the goroutines that wait for them (see Raft.await). Any other
+// When a node ends, some of Raft's futures stay open, and so do the goroutines that wait for them (see Raft.awaitFuture). Any other
 // goroutine that is left is a failure.
 func inBubble(t *testing.T, test func(*testing.T)) {
 	// The race detector of Go 1.26 has crashed in a timer of a bubble, probably because two threads ran timers at once.

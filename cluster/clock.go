@@ -10,13 +10,13 @@ import (
 )
 
 const (
-	// maxPause is how long a running cluster may write no entry. One that nobody asks writes entries each day.
-	maxPause = 48 * time.Hour
-	// maxOff is how long after the log's last entry a node may start and still believe its clock: two weeks of holidays with the
+	// maxLogPause is how long a running cluster may write no entry. One that nobody asks writes entries each day.
+	maxLogPause = 48 * time.Hour
+	// maxDowntime is how long after the log's last entry a node may start and still believe its clock: two weeks of holidays with the
 	// weekends around them. It is also what a false time server gains if most nodes start while it lies.
-	maxOff = 18 * 24 * time.Hour
-	// maxBehind is how far before the log's last entry.
-	maxBehind = time.Minute
+	maxDowntime = 18 * 24 * time.Hour
+	// maxClockBehindLog is how far before the log's last entry a node's clock may be at its start.
+	maxClockBehindLog = time.Minute
 	// watchClockEvery is how often a node looks for steps of its clock, and for a confirmation.
 	watchClockEvery = 500 * time.Millisecond
 )
@@ -27,36 +27,39 @@ var ErrClock = errors.New("this node doesn't trust its clock")
 // steadyClock is what a node has decided about its wall clock. A time server that lies could else have all nodes accept codes of
 // another day.
 type steadyClock struct {
-	believed   atomic.Bool  // the clock has agreed with the log or with a person; for the rest of this process
-	moved      atomic.Int64 // see steady
-	used       atomic.Int64 // a stepSum
-	vouchUntil atomic.Int64 // by sinceBoot; see vouches
+	trusted        atomic.Bool  // the clock has agreed with the log or with a person; for the rest of this process
+	adjustment     atomic.Int64 // see steadyTime
+	stepsUsed      atomic.Int64 // a stepSum
+	confirmedUntil atomic.Int64 // by sinceBoot; see isRecentlyConfirmed
 
 	mu           sync.Mutex    // held to move the clock; guards what follows
-	usedAt       time.Duration // by sinceBoot
-	confirmation confirmation
+	stepsUsedAt  time.Duration // by sinceBoot
+	confirmation clockConfirmation
 }
 
-// vouches says whether a person has lately confirmed the steady clock, as it is now.
-func (c *steadyClock) vouches() bool { return sinceBoot() < time.Duration(c.vouchUntil.Load()) }
+// isRecentlyConfirmed reports whether a person has lately confirmed the steady clock, as it is now.
+func (c *steadyClock) isRecentlyConfirmed() bool {
+	return sinceBoot() < time.Duration(c.confirmedUntil.Load())
+}
 
-// unmoved is the wall clock of the start, and what has passed since. No step of the wall clock changes it.
-func (r *Raft) unmoved() time.Time { return r.atBoot.Add(sinceBoot()) }
+// unadjustedTime is the wall clock at the node's start, plus the time that has passed since. No step of the wall clock changes
+// it.
+func (r *Raft) unadjustedTime() time.Time { return r.atBoot.Add(sinceBoot()) }
 
-// steady is unmoved with the steps that this node has followed. After any other step, the wall clock is off, and the node answers
-// nothing.
-func (r *Raft) steady() time.Time { return r.unmoved().Add(r.moved()) }
+// steadyTime is unadjustedTime plus the steps that this node has followed. After any other step, the wall clock is off, and the
+// node answers nothing.
+func (r *Raft) steadyTime() time.Time { return r.unadjustedTime().Add(r.clockAdjustment()) }
 
-func (r *Raft) moved() time.Duration { return time.Duration(r.clock.moved.Load()) }
+func (r *Raft) clockAdjustment() time.Duration { return time.Duration(r.clock.adjustment.Load()) }
 
-// step is how far the wall clock is ahead of the steady one.
-func (r *Raft) step() time.Duration { return r.cfg.Clock().Round(0).Sub(r.steady()) }
+// wallClockLead is how far the wall clock is ahead of the steady one.
+func (r *Raft) wallClockLead() time.Duration { return r.cfg.Clock().Round(0).Sub(r.steadyTime()) }
 
 var processStart = time.Now()
 
 func (r *Raft) watchClock() {
 	for tick := time.Tick(watchClockEvery); ; {
-		r.followClock()
+		r.adjustSteadyClock()
 		select {
 		case <-tick:
 		case <-r.stopping:
@@ -65,39 +68,39 @@ func (r *Raft) watchClock() {
 	}
 }
 
-// followClock moves the steady clock to the wall clock, if the rules or a person allow it.
-func (r *Raft) followClock() {
+// adjustSteadyClock moves the steady clock to the wall clock, if the rules or a person allow it.
+func (r *Raft) adjustSteadyClock() {
 	k := &r.clock
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if !k.believed.Load() { // it has answered nothing yet, so this is as good as a new start
-		if step := r.step(); step.Abs() >= leastStep {
-			k.moved.Add(int64(step))
+	if !k.trusted.Load() { // it has answered nothing yet, so this is as good as a new start
+		if step := r.wallClockLead(); step.Abs() >= minClockStep {
+			k.adjustment.Add(int64(step))
 		}
 		last := r.fsm.time.Load()
-		away := r.steady().Sub(time.UnixMilli(last))
-		k.believed.Store(last == 0 || -maxBehind < away && away < maxOff)
+		away := r.steadyTime().Sub(time.UnixMilli(last))
+		k.trusted.Store(last == 0 || -maxClockBehindLog < away && away < maxDowntime)
 	}
-	here, now := r.takeConfirmation(), sinceBoot()
+	here, now := r.consumeClockConfirmation(), sinceBoot()
 	c := r.compareClocks()
 	c.confirmed = c.confirmed || here
-	move, used := stepSum(k.used.Load()).after(now - k.usedAt).follow(c.clocks)
+	move, used := stepSum(k.stepsUsed.Load()).decay(now - k.stepsUsedAt).decideAdjustment(c.clockOffsets)
 	if move != 0 {
-		k.vouchUntil.Store(0)
-		k.moved.Add(int64(move))
+		k.confirmedUntil.Store(0)
+		k.adjustment.Add(int64(move))
 	}
-	if move.Abs() >= leastStep {
+	if move.Abs() >= minClockStep {
 		r.cfg.Logger.Warn("this node follows a step of its clock", "step", move.Round(time.Millisecond), "confirmed", c.confirmed)
 	}
-	k.used.Store(int64(used))
-	k.usedAt = now
+	k.stepsUsed.Store(int64(used))
+	k.stepsUsedAt = now
 	if c.confirmed {
-		k.believed.Store(true)
+		k.trusted.Store(true)
 	}
 	if here {
-		k.vouchUntil.Store(int64(now + confirmedFor))
+		k.confirmedUntil.Store(int64(now + confirmedFor))
 	}
-	r.answerConfirmation()
+	r.writeClockAnswer()
 }
 
 // ClockOffset is how far this node's clock is ahead of the median of the members' clocks, its own among them: with three
@@ -116,27 +119,27 @@ func (r *Raft) ClockOffset() (offset time.Duration, ok bool) {
 // an entry of a time to come, which the others refuse.
 func (r *Raft) clusterTime() time.Time {
 	if c := r.compareClocks(); c.heard > 2 {
-		return r.unmoved().Add(c.moved + c.steady)
+		return r.unadjustedTime().Add(c.adjustment + c.steady)
 	}
-	return r.steady()
+	return r.steadyTime()
 }
 
-// compared are clocks, and where the steady clock was when they were compared.
-type compared struct {
-	clocks
-	moved time.Duration
+// clockComparison has the members' clocks, and this node's adjustment when they were compared.
+type clockComparison struct {
+	clockOffsets
+	adjustment time.Duration
 }
 
-func (r *Raft) compareClocks() compared {
-	all, now, c := r.latest().Servers, time.Now(), compared{moved: r.moved()}
-	c.own = r.cfg.Clock().Round(0).Sub(r.unmoved()) - c.moved
+func (r *Raft) compareClocks() clockComparison {
+	all, now, c := r.latestConfiguration().Servers, time.Now(), clockComparison{adjustment: r.clockAdjustment()}
+	c.own = r.cfg.Clock().Round(0).Sub(r.unadjustedTime()) - c.adjustment
 	steady, wall := make([]time.Duration, 1, maxMembers), append(make([]time.Duration, 0, maxMembers), c.own)
 	r.watch.mu.Lock()
 	for _, m := range all {
-		if h, ok := r.watch.heard[string(m.ID)]; ok && string(m.ID) != r.cfg.NodeID && now.Sub(h.at) < heardFor {
-			offset := h.offset - c.moved
+		if h, ok := r.watch.reports[string(m.ID)]; ok && string(m.ID) != r.cfg.NodeID && now.Sub(h.at) < pongValidFor {
+			offset := h.offset - c.adjustment
 			steady, wall = append(steady, offset), append(wall, offset+h.step)
-			c.confirmed = c.confirmed || h.vouches && (c.own-offset).Abs() <= maxClockOffset
+			c.confirmed = c.confirmed || h.clockConfirmed && (c.own-offset).Abs() <= maxClockOffset
 		}
 	}
 	r.watch.mu.Unlock()
@@ -156,16 +159,16 @@ func median(all []time.Duration) time.Duration {
 // nodes were heard to tell: such a node can commit nothing anyway. It is also an error when all clocks may have been set
 // wrong before the nodes were started.
 func (r *Raft) ClockError() error {
-	if r.judgeClock() == nil {
+	if r.checkClock() == nil {
 		return nil
 	}
-	r.followClock()
-	return r.judgeClock()
+	r.adjustSteadyClock()
+	return r.checkClock()
 }
 
-func (r *Raft) judgeClock() error {
+func (r *Raft) checkClock() error {
 	const cure = "If the clock is right, run strongroom clock on one node; else correct the clocks"
-	if !r.clock.believed.Load() {
+	if !r.clock.trusted.Load() {
 		return fmt.Errorf("%w: it says %s, and the last entry of the log is of %s. %s", ErrClock,
 			r.cfg.Clock().UTC().Format(time.RFC3339), time.UnixMilli(r.fsm.time.Load()).UTC().Format(time.RFC3339), cure)
 	}
@@ -173,9 +176,9 @@ func (r *Raft) judgeClock() error {
 	switch offset := c.own - c.steady; {
 	case c.heard == 0 || offset.Abs() <= maxClockOffset:
 		return nil
-	case c.together():
+	case c.isNearWallMedian():
 		return fmt.Errorf("%w: most clocks were stepped by %v, and the nodes follow only %v in all by themselves. %s", ErrClock,
-			offset.Round(time.Millisecond), maxSteps, cure)
+			offset.Round(time.Millisecond), maxClockStepSum, cure)
 	default:
 		return fmt.Errorf("%w: it is %v off the median of the cluster's. Correct the clock that is wrong", ErrClock,
 			offset.Round(time.Millisecond))

@@ -23,10 +23,10 @@ const (
 // ConfirmClock has the node of a data directory, running or not, believe its clock. Somebody has compared it with another
 // one. The nodes whose clocks agree with it follow.
 func ConfirmClock(dataDir string, now time.Time) error {
-	return durable.WriteFile(filepath.Join(dataDir, clockFile), []byte(stamp(now)), 0o600)
+	return durable.WriteFile(filepath.Join(dataDir, clockFile), []byte(formatClockConfirmation(now)), 0o600)
 }
 
-func stamp(t time.Time) string { return t.Format(time.RFC3339Nano) + "\n" }
+func formatClockConfirmation(t time.Time) string { return t.Format(time.RFC3339Nano) + "\n" }
 
 // clockAnswer says what a confirmation has done.
 type clockAnswer struct {
@@ -43,7 +43,7 @@ func AwaitClock(ctx context.Context, dataDir string, confirmed time.Time) (chang
 	for tick := time.Tick(watchClockEvery / 10); ; {
 		var a clockAnswer
 		raw, _ := os.ReadFile(filepath.Join(dataDir, clockAnswerFile)) // there is none at first
-		if json.Unmarshal(raw, &a) == nil && a.To == stamp(confirmed) {
+		if json.Unmarshal(raw, &a) == nil && a.To == formatClockConfirmation(confirmed) {
 			if a.Problem == "" {
 				return a.Refused, nil
 			}
@@ -57,15 +57,15 @@ func AwaitClock(ctx context.Context, dataDir string, confirmed time.Time) (chang
 	}
 }
 
-// confirmation is what a node knows of clockFile.
-type confirmation struct {
+// clockConfirmation is what a node knows of clockFile.
+type clockConfirmation struct {
 	seen             string      // the file's content
 	answer, answered clockAnswer // answer.To is empty when none is due
 }
 
-// takeConfirmation says whether there is a new confirmation of the wall clock. Each is looked at once. Otherwise a false time
-// server could set the clocks back to the time of an old one.
-func (r *Raft) takeConfirmation() bool {
+// consumeClockConfirmation reports whether there is a new confirmation of the wall clock. Each counts once. Otherwise a false
+// time server could set the clocks back to the time of an old one.
+func (r *Raft) consumeClockConfirmation() bool {
 	c := &r.clock.confirmation
 	raw, err := os.ReadFile(filepath.Join(r.cfg.DataDir, clockFile))
 	if err != nil || string(raw) == c.seen {
@@ -75,20 +75,20 @@ func (r *Raft) takeConfirmation() bool {
 	if at, err := time.Parse(time.RFC3339+"\n", c.seen); err != nil || r.cfg.Clock().Sub(at).Abs() >= confirmedFor {
 		return false
 	}
-	c.answer = clockAnswer{To: c.seen, Refused: r.judgeClock() != nil}
+	c.answer = clockAnswer{To: c.seen, Refused: r.checkClock() != nil}
 	return true
 }
 
-// answerConfirmation tells AwaitClock how things are, until they are well or the confirmation is over.
-func (r *Raft) answerConfirmation() {
+// writeClockAnswer tells AwaitClock the result, until the clock is accepted or the confirmation expires.
+func (r *Raft) writeClockAnswer() {
 	c := &r.clock.confirmation
-	if c.answer.To == "" || !r.clock.vouches() {
+	if c.answer.To == "" || !r.clock.isRecentlyConfirmed() {
 		return
 	}
 	c.answer.Problem = ""
 	if _, heard := r.ClockOffset(); !heard {
 		c.answer.Problem = "the node has taken the confirmation, but it reaches no majority: start the other nodes"
-	} else if r.judgeClock() != nil {
+	} else if r.checkClock() != nil {
 		c.answer.Problem = "the node has taken the confirmation, but most nodes have another time: correct their clocks"
 	}
 	if c.answer != c.answered {

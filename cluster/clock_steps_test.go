@@ -18,7 +18,7 @@ func newSteppedNodes(n int) *steppedNodes {
 }
 
 func (s *steppedNodes) follow(i int) {
-	move, sum := s.sums[i].follow(clocks{
+	move, sum := s.sums[i].decideAdjustment(clockOffsets{
 		own: s.wall[i] - s.steady[i], heard: len(s.wall),
 		steady: median(slices.Clone(s.steady)) - s.steady[i], wall: median(slices.Clone(s.wall)) - s.steady[i],
 	})
@@ -27,7 +27,7 @@ func (s *steppedNodes) follow(i int) {
 
 func (s *steppedNodes) pass(d time.Duration) {
 	for i, sum := range s.sums {
-		s.sums[i] = sum.after(d)
+		s.sums[i] = sum.decay(d)
 	}
 }
 
@@ -36,9 +36,9 @@ func TestStepsMoveNoClockBeyondTheBound(t *testing.T) {
 	var furthest time.Duration
 	for seed := range uint64(100) {
 		random, sign := rand.New(rand.NewPCG(seed, 0)), time.Duration(1-2*int(seed%2))
-		s, bound := newSteppedNodes(1+random.IntN(7)), maxSteps
+		s, bound := newSteppedNodes(1+random.IntN(7)), maxClockStepSum
 		for range 300 {
-			size := []time.Duration{maxClockOffset, maxSteps / 4, 3 * maxSteps}[random.IntN(3)]
+			size := []time.Duration{maxClockOffset, maxClockStepSum / 4, 3 * maxClockStepSum}[random.IntN(3)]
 			to := s.steady[random.IntN(len(s.wall))] + sign*(time.Duration(random.Int64N(int64(size)))-size/3)
 			for _, i := range random.Perm(len(s.wall))[random.IntN(len(s.wall)):] {
 				s.wall[i] = to
@@ -55,7 +55,7 @@ func TestStepsMoveNoClockBeyondTheBound(t *testing.T) {
 			}
 		}
 	}
-	if furthest < maxSteps {
+	if furthest < maxClockStepSum {
 		t.Errorf("no clock has moved by more than %v, so the bound wasn't tried", furthest)
 	}
 }
@@ -75,7 +75,7 @@ func TestStepsOfAnOrdinaryYearAreAllFollowed(t *testing.T) {
 				s.steady[i] += drift[i]
 			}
 			for _, i := range random.Perm(len(drift)) {
-				if s.follow(i); s.steady[i].Abs() >= leastStep {
+				if s.follow(i); s.steady[i].Abs() >= minClockStep {
 					t.Fatalf("seed %d, day %d: node %d stays %v off", seed, day, i, s.steady[i])
 				}
 			}

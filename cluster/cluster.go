@@ -1,8 +1,3 @@
-// Package cluster keeps the state of Strongroom on several nodes, and decides commands in one order.
-//
-// An engine takes a command, commits it on a majority, and lets a [Machine] decide it. It stores what the machine
-// wrote, the log entries and the position of the command in one step. The machine is pure; the engine does the I/O.
-// This package has the contract of an engine, and an engine on Raft.
 package cluster
 
 import (

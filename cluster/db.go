@@ -30,11 +30,11 @@ import (
 //	m/position   index and term of the last entry whose effects are here
 //	m/tree       the edge of the tree that grows
 //	s/<key>      what the machine keeps
-//	z/agreed/<id> nothing: see states.know
+//	z/agreed/<id> nothing: see markedStates.recordAgreeingMembers
 //	z/erase      index and term up to which there are deletions, and
 //	z/erased     up to which these are gone from the disk, and
 //	z/renewed    nothing: see eraser
-//	z/reached/<id> how far another node has signed that it is: see reached
+//	z/reached/<id> how far another node has signed that it is: see signedPosition
 //
 // Pebble's own write-ahead log is off: DESIGN.md, The state, says why nothing is lost.
 var (
@@ -53,19 +53,19 @@ const (
 // position is a place in Raft's log.
 type position struct{ index, term uint64 }
 
-func (p position) bytes() []byte {
+func (p position) encode() []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, p.index), p.term)
 }
 
-// state is an open database. It is closed when the last user lets it go, so that a state that a snapshot replaced lives
+// stateDB is an open database. It is closed when the last user lets it go, so that a state that a snapshot replaced lives
 // on for the views that still read it.
-type state struct {
+type stateDB struct {
 	db  *pebble.DB
 	dir string
 
-	mu     sync.Mutex // guards what follows
-	users  int
-	doomed bool // remove the directory once closed
+	mu            sync.Mutex // guards what follows
+	users         int
+	removeOnClose bool // remove the directory once closed
 
 	streams atomic.Int32 // that send this state to other nodes
 }
@@ -74,23 +74,23 @@ type state struct {
 // name of an erased account would stay in the list for ever.
 const maxManifest = 1
 
-// memTable is the size of Pebble's buffer for writes, in bytes. Pebble keeps two of them, and takes their memory from the cache.
+// memTableBytes is the size of Pebble's buffer for writes, in bytes. Pebble keeps two of them, and takes their memory from the cache.
 // A larger one is faster for a small state, but a node with a million accounts has to stay under 300 MB.
-const memTable = 16 << 20
+const memTableBytes = 16 << 20
 
 // openState opens the database in dir; create says whether it must be new or must be there.
-func openState(cfg *Config, dir string, create bool, fatal func(error)) (*state, error) {
-	cache := pebble.NewCache(cfg.CacheBytes + 2*memTable)
+func openState(cfg *Config, dir string, create bool, fatal func(error)) (*stateDB, error) {
+	cache := pebble.NewCache(cfg.CacheBytes + 2*memTableBytes)
 	defer cache.Unref()
 	o := &pebble.Options{
-		FS:                          vfs.Default, // awaitDisk watches the disk, and Pebble does not
+		FS:                          vfs.Default, // awaitDiskWrite watches the disk, and Pebble does not
 		Cache:                       cache,
 		DisableWAL:                  true,
 		ErrorIfExists:               create,
 		ErrorIfNotExists:            !create,
 		FormatMajorVersion:          pebble.FormatColumnarBlocks,
 		Logger:                      pebbles.Logger{Logger: cfg.Logger, Name: "state", Fatal: fatal},
-		MemTableSize:                memTable,
+		MemTableSize:                memTableBytes,
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       2,
 		MaxManifestFileSize:         maxManifest,
@@ -105,11 +105,11 @@ func openState(cfg *Config, dir string, create bool, fatal func(error)) (*state,
 	if err != nil {
 		return nil, fmt.Errorf("opening the state in %s: %w", dir, err)
 	}
-	return &state{db: db, dir: dir, users: 1}, nil
+	return &stateDB{db: db, dir: dir, users: 1}, nil
 }
 
 // acquire keeps the state open until release; it is false when the state is closed already.
-func (s *state) acquire() bool {
+func (s *stateDB) acquire() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.users == 0 {
@@ -119,7 +119,7 @@ func (s *state) acquire() bool {
 	return true
 }
 
-func (s *state) release() error {
+func (s *stateDB) release() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.users--
@@ -127,20 +127,20 @@ func (s *state) release() error {
 		return nil
 	}
 	err := s.db.Close()
-	if s.doomed {
+	if s.removeOnClose {
 		err = errors.Join(err, os.RemoveAll(s.dir))
 	}
 	return err
 }
 
-// doom has the directory removed when the last user is gone.
-func (s *state) doom() {
+// removeWhenUnused has the directory removed when the last user is gone.
+func (s *stateDB) removeWhenUnused() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.doomed = true
+	s.removeOnClose = true
 }
 
-type meta struct {
+type stateMeta struct {
 	at          position // the last position whose effects are in the state, entries without effects counted
 	applied     position // the last entry that had effects
 	configIndex uint64
@@ -151,7 +151,7 @@ type meta struct {
 }
 
 // readMeta reads the m/ keys. The state of a new node has none: everything is zero.
-func readMeta(g pebble.Reader) (m meta, err error) {
+func readMeta(g pebble.Reader) (m stateMeta, err error) {
 	var floor, erase, erased position
 	for _, place := range []struct {
 		key []byte
@@ -178,7 +178,7 @@ func readMeta(g pebble.Reader) (m meta, err error) {
 		return m, err
 	}
 	if b != nil {
-		if m.configIndex, m.config, err = parseConfig(b); err != nil {
+		if m.configIndex, m.config, err = parseRaftConfiguration(b); err != nil {
 			return m, err
 		}
 	}
@@ -198,8 +198,8 @@ func readLedger(g pebble.Reader) (l ledger, err error) {
 	return l, l.decode(edge, record)
 }
 
-// parseConfig reads the value of m/config. Raft's decoder panics on bytes that aren't its own.
-func parseConfig(b []byte) (index uint64, c raft.Configuration, err error) {
+// parseRaftConfiguration reads the value of m/config. Raft's decoder panics on bytes that aren't its own.
+func parseRaftConfiguration(b []byte) (index uint64, c raft.Configuration, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("reading the configuration: %v", p)
@@ -216,8 +216,8 @@ func parseConfig(b []byte) (index uint64, c raft.Configuration, err error) {
 // after it, the new one is current and the old an orphan. Orphans are removed at the next start.
 const currentFile = "CURRENT"
 
-// currentState returns the directory that is current, or "" when there is none.
-func currentState(root string) (string, error) {
+// currentStateDir returns the directory that is current, or "" when there is none.
+func currentStateDir(root string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(root, currentFile))
 	if errors.Is(err, os.ErrNotExist) {
 		return "", nil
@@ -232,11 +232,11 @@ func currentState(root string) (string, error) {
 	return filepath.Join(root, name), nil
 }
 
-func makeCurrent(root, dir string) error {
+func setCurrentStateDir(root, dir string) error {
 	return durable.WriteFile(filepath.Join(root, currentFile), []byte(filepath.Base(dir)+"\n"), 0o600)
 }
 
-func nextState(root string) (string, error) {
+func nextStateDir(root string) (string, error) {
 	all, err := os.ReadDir(root)
 	if err != nil {
 		return "", err
@@ -250,7 +250,7 @@ func nextState(root string) (string, error) {
 	return filepath.Join(root, fmt.Sprintf("%06d", last+1)), nil
 }
 
-func removeOrphans(root, current string) error {
+func removeOrphanStateDirs(root, current string) error {
 	all, err := os.ReadDir(root)
 	if err != nil {
 		return err

@@ -23,19 +23,19 @@ import (
 type eraser struct {
 	r *Raft
 
-	mu    sync.Mutex      // guards what follows
-	index uint64          // of the last entry that erased something that may still be on the disk; 0: none
-	since time.Time       // when the first of these was applied here
-	under map[string]bool // prefixes of the state's keys that are to be compacted
-	whole bool            // there are more than are in under
+	mu         sync.Mutex      // guards what follows
+	index      uint64          // of the last entry that erased something that may still be on the disk; 0: none
+	since      time.Time       // when the first of these was applied here
+	prefixes   map[string]bool // prefixes of the state's keys that are to be compacted
+	compactAll bool            // there are more than are in prefixes
 
-	stuck atomic.Bool // this node's log has to go on to another segment
+	needsPadding atomic.Bool // this node's log has to go on to another segment
 
 	// Of run's goroutine alone.
-	goal   uint64 // entry up to which Raft's log is to be cut now; 0: all is done
-	padded time.Time
-	spared time.Time // since when it waits for a state to be signed
-	rested time.Time // when the state may be compacted again
+	cutUpTo        uint64 // entry up to which Raft's log is to be cut now; 0: all is done
+	paddedAt       time.Time
+	waitingSince   time.Time // since when it waits for a state to be signed
+	nextCompaction time.Time // when the state may be compacted again
 }
 
 const (
@@ -43,10 +43,10 @@ const (
 	erasePatience = 10 * time.Minute
 	// eraseSlack is how many entries a busy log keeps: members are that far behind now and then, and a snapshot is dear.
 	eraseSlack = 1024
-	// maxErased is how many prefixes are remembered; when there are more, all of the machine's keys are compacted.
-	maxErased = 4096
-	// eraseRest is how many times as long as a compaction took the next one waits at least.
-	eraseRest = 10
+	// maxErasedPrefixes is how many prefixes are remembered; when there are more, all of the machine's keys are compacted.
+	maxErasedPrefixes = 4096
+	// compactionRestFactor is how many times as long as a compaction took the next one waits at least.
+	compactionRestFactor = 10
 	// padEvery is how many times Config.EraseEvery there are at least between two paddings.
 	padEvery = 5
 )
@@ -58,7 +58,7 @@ var (
 	keyRenewed = []byte("z/renewed") // nothing: see renewManifest
 )
 
-func (e *eraser) add(index uint64, under [][]byte) {
+func (e *eraser) scheduleErasure(index uint64, under [][]byte) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.index == 0 {
@@ -66,30 +66,30 @@ func (e *eraser) add(index uint64, under [][]byte) {
 	}
 	e.index = index
 	for _, prefix := range under {
-		e.put(userPrefix + string(prefix))
+		e.addPrefix(userPrefix + string(prefix))
 	}
 }
 
-// put remembers a prefix. The caller holds mu.
-func (e *eraser) put(prefix string) {
-	if e.whole || len(e.under) >= maxErased {
-		e.under, e.whole = nil, true
+// addPrefix remembers a prefix. The caller holds mu.
+func (e *eraser) addPrefix(prefix string) {
+	if e.compactAll || len(e.prefixes) >= maxErasedPrefixes {
+		e.prefixes, e.compactAll = nil, true
 		return
 	}
-	if e.under == nil {
-		e.under = map[string]bool{}
+	if e.prefixes == nil {
+		e.prefixes = map[string]bool{}
 	}
-	e.under[prefix] = true
+	e.prefixes[prefix] = true
 }
 
-// resume notes what a state says is left from before it was opened.
-func (e *eraser) resume(index uint64) {
+// resumeErasure schedules an erasure that was unfinished when the state was opened.
+func (e *eraser) resumeErasure(index uint64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.index == 0 {
 		e.since = time.Now()
 	}
-	e.index, e.under, e.whole = max(e.index, index), nil, true
+	e.index, e.prefixes, e.compactAll = max(e.index, index), nil, true
 }
 
 // run clears away until the node stops.
@@ -102,11 +102,11 @@ func (e *eraser) run() {
 			return
 		case <-tick:
 		}
-		err := errors.Join(e.step(e.r.life), e.pad())
+		err := errors.Join(e.erasePending(e.r.life), e.padRaftLog())
 		switch {
 		case err == nil:
 			last = ""
-		case errors.Is(err, errNotYet) && time.Since(e.oldest()) < erasePatience:
+		case errors.Is(err, errNotYet) && time.Since(e.pendingSince()) < erasePatience:
 		case err.Error() != last && e.r.life.Err() == nil:
 			last = err.Error()
 			e.r.cfg.Logger.Warn("what was erased is still on this disk; will try again", "error", err)
@@ -114,7 +114,7 @@ func (e *eraser) run() {
 	}
 }
 
-func (e *eraser) oldest() time.Time {
+func (e *eraser) pendingSince() time.Time {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.since
@@ -123,120 +123,122 @@ func (e *eraser) oldest() time.Time {
 // errNotYet: the erasure goes on the next time.
 var errNotYet = errors.New("waiting")
 
-// take hands over what there is to do; give puts back what was not done.
-func (e *eraser) take() (index uint64, under map[string]bool, whole bool) {
+// takePending hands over the erasures that are due.
+func (e *eraser) takePending() (index uint64, under map[string]bool, whole bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.index == 0 || time.Since(e.since) < e.r.cfg.EraseEvery {
 		return 0, nil, false
 	}
-	under, whole = e.under, e.whole
-	e.under, e.whole = nil, false
+	under, whole = e.prefixes, e.compactAll
+	e.prefixes, e.compactAll = nil, false
 	return e.index, under, whole
 }
 
-func (e *eraser) give(under map[string]bool, whole bool) {
+// putBackPending schedules prefixes again that were not compacted.
+func (e *eraser) putBackPending(under map[string]bool, whole bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.whole = e.whole || whole
+	e.compactAll = e.compactAll || whole
 	for prefix := range under {
-		e.put(prefix)
+		e.addPrefix(prefix)
 	}
 }
 
-// spares says whether to wait for a state that is being signed. A step drops that state. So with an erasure every few
-// seconds, a large one would never be signed: there would be no backup, and no state for a node that is behind.
-func (e *eraser) spares() bool {
-	if e.spared.IsZero() {
-		e.spared = time.Now()
+// deferForSigning reports whether to wait for a state that is being signed, and tracks how long it has waited. An erasure drops
+// that state. So with an erasure every few seconds, a large one would never be signed: there would be no backup, and no state
+// for a node that is behind.
+func (e *eraser) deferForSigning() bool {
+	if e.waitingSince.IsZero() {
+		e.waitingSince = time.Now()
 	}
-	if e.r.fsm.states.signing() && time.Since(e.spared) < refreshPatience {
+	if e.r.fsm.states.isSigningInProgress() && time.Since(e.waitingSince) < refreshPatience {
 		return true
 	}
-	e.spared = time.Time{}
+	e.waitingSince = time.Time{}
 	return false
 }
 
-func (e *eraser) step(ctx context.Context) error {
-	if e.spares() {
+func (e *eraser) erasePending(ctx context.Context) error {
+	if e.deferForSigning() {
 		return nil
 	}
-	index, under, whole := e.take()
+	index, under, whole := e.takePending()
 	if index == 0 {
 		return nil
 	}
-	st, err := e.r.fsm.current()
+	st, err := e.r.fsm.acquireState()
 	if err != nil {
 		return nil //nolint:nilerr // the node is stopping
 	}
 	defer st.release()
-	e.r.fsm.states.forget(index) // the leader has another one signed
-	err = e.compact(ctx, st, under, whole)
+	e.r.fsm.states.releaseBefore(index) // the leader has another one signed
+	err = e.compactPrefixes(ctx, st, under, whole)
 	if err != nil {
-		e.give(under, whole)
+		e.putBackPending(under, whole)
 	}
 	// New erasures must not move the goal, or it would never be reached.
-	if e.goal == 0 && err == nil {
-		e.goal = index
+	if e.cutUpTo == 0 && err == nil {
+		e.cutUpTo = index
 	}
-	if e.goal == 0 {
+	if e.cutUpTo == 0 {
 		return err
 	}
-	if err := e.cut(e.goal); err != nil {
+	if err := e.truncateRaftLog(e.cutUpTo); err != nil {
 		return err
 	}
 	// A crash that lost this would have all of the state compacted.
-	if err := errors.Join(st.db.Set(keyErased, position{index: e.goal}.bytes(), pebble.NoSync), st.db.Flush()); err != nil {
+	if err := errors.Join(st.db.Set(keyErased, position{index: e.cutUpTo}.encode(), pebble.NoSync), st.db.Flush()); err != nil {
 		return err
 	}
-	e.r.cfg.Logger.Info("what was erased is gone from this disk", "up to entry", e.goal)
+	e.r.cfg.Logger.Info("what was erased is gone from this disk", "up to entry", e.cutUpTo)
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.since = time.Now(); e.index == e.goal {
+	if e.since = time.Now(); e.index == e.cutUpTo {
 		e.index = 0
 	}
-	e.goal = 0
+	e.cutUpTo = 0
 	return nil
 }
 
-// compact leaves under the prefixes what a view shows. A view that was opened before the erasure would keep more; but for
+// compactPrefixes leaves under the prefixes what a view shows. A view that was opened before the erasure would keep more; but for
 // those that are sent to other nodes they are short, and Config.EraseEvery is waited for.
-func (e *eraser) compact(ctx context.Context, st *state, under map[string]bool, whole bool) error {
+func (e *eraser) compactPrefixes(ctx context.Context, st *stateDB, under map[string]bool, whole bool) error {
 	switch {
 	case len(under) == 0 && !whole:
 		return nil
 	case st.streams.Load() > 0:
 		return fmt.Errorf("%w: the state is being sent to another node", errNotYet)
-	case time.Now().Before(e.rested):
+	case time.Now().Before(e.nextCompaction):
 		return fmt.Errorf("%w: the state was compacted a while ago", errNotYet)
 	}
 	start := time.Now()
 	ranges := slices.Sorted(maps.Keys(under))
-	if whole || int64(len(ranges)) >= tables(st) { // each has at least one new table
+	if whole || int64(len(ranges)) >= countTables(st) { // each has at least one new table
 		ranges = []string{userPrefix}
 	}
 	for _, prefix := range ranges {
-		if err := st.db.Compact(ctx, []byte(prefix), after([]byte(prefix)), false); err != nil {
+		if err := st.db.Compact(ctx, []byte(prefix), prefixUpperBound([]byte(prefix)), false); err != nil {
 			return fmt.Errorf("compacting the state: %w", err)
 		}
 	}
 	err := renewManifest(st)
-	e.rested = time.Now().Add(eraseRest * time.Since(start))
+	e.nextCompaction = time.Now().Add(compactionRestFactor * time.Since(start))
 	return err
 }
 
 // renewManifest makes Pebble drop the MANIFESTs that there are, of which it keeps two. It begins a new one when as many
 // tables have come and gone as there are (see maxManifest): flushing a record of a few bytes makes one come.
-func renewManifest(st *state) error {
-	old, err := manifests(st)
+func renewManifest(st *stateDB) error {
+	old, err := listManifests(st)
 	if err != nil {
 		return err
 	}
-	for range 2*tables(st) + 16 {
+	for range 2*countTables(st) + 16 {
 		if err := errors.Join(st.db.Set(keyRenewed, nil, pebble.NoSync), st.db.Flush()); err != nil {
 			return err
 		}
-		now, err := manifests(st)
+		now, err := listManifests(st)
 		if err != nil {
 			return err
 		}
@@ -247,7 +249,7 @@ func renewManifest(st *state) error {
 	return errors.New("there is no new list of tables")
 }
 
-func tables(st *state) (n int64) {
+func countTables(st *stateDB) (n int64) {
 	m := st.db.Metrics()
 	for i := range m.Levels {
 		n += m.Levels[i].TablesCount
@@ -255,14 +257,14 @@ func tables(st *state) (n int64) {
 	return n
 }
 
-func manifests(st *state) ([]string, error) {
+func listManifests(st *stateDB) ([]string, error) {
 	return filepath.Glob(filepath.Join(st.dir, "MANIFEST-*"))
 }
 
-// cut has the segments of Raft's log removed that have entries up to index.
-func (e *eraser) cut(index uint64) error {
-	next, done, err := e.segmentAfter(index)
-	e.stuck.Store(false)
+// truncateRaftLog has the segments of Raft's log removed that have entries up to index.
+func (e *eraser) truncateRaftLog(index uint64) error {
+	next, done, err := e.findSegmentAfter(index)
+	e.needsPadding.Store(false)
 	if err != nil || done {
 		return err
 	}
@@ -271,31 +273,31 @@ func (e *eraser) cut(index uint64) error {
 		return err
 	}
 	if next == 0 || last < next { // Raft does not get on well with an empty log
-		e.stuck.Store(true)
+		e.needsPadding.Store(true)
 		return fmt.Errorf("%w: Raft's log has not gone on to another segment", errNotYet)
 	}
-	if time.Since(e.oldest()) < erasePatience {
-		id := e.behind(next - 1)
+	if time.Since(e.pendingSince()) < erasePatience {
+		id := e.findLaggingMember(next - 1)
 		if id == "" && last-next < eraseSlack {
-			id = e.behind(last)
+			id = e.findLaggingMember(last)
 		}
 		if id != "" {
 			return fmt.Errorf("%w: %s has not got so far", errNotYet, id)
 		}
 	}
-	e.r.fsm.states.forget(next) // Raft's log can't be cut behind them
-	if err := e.snapshot(next-1, last); err != nil {
+	e.r.fsm.states.releaseBefore(next) // Raft's log can't be cut behind them
+	if err := e.snapshotAndTruncate(next-1, last); err != nil {
 		return fmt.Errorf("cutting Raft's log: %w", err)
 	}
-	if _, done, err = e.segmentAfter(index); err == nil && !done {
+	if _, done, err = e.findSegmentAfter(index); err == nil && !done {
 		err = fmt.Errorf("%w: Raft's log was not cut", errNotYet)
 	}
 	return err
 }
 
-// segmentAfter finds the first entry of the first segment that has none up to index; 0 if there is no such segment. It is
+// findSegmentAfter finds the first entry of the first segment that has none up to index; 0 if there is no such segment. It is
 // done when all segments are such.
-func (e *eraser) segmentAfter(index uint64) (first uint64, done bool, err error) {
+func (e *eraser) findSegmentAfter(index uint64) (first uint64, done bool, err error) {
 	files, err := os.ReadDir(filepath.Join(e.r.cfg.DataDir, logDir))
 	if err != nil {
 		return 0, false, err
@@ -319,50 +321,50 @@ func (e *eraser) segmentAfter(index uint64) (first uint64, done bool, err error)
 	return first, done, nil
 }
 
-// pad is the leader's: it fills more than one segment of every log, if a node has need of that.
-func (e *eraser) pad() error {
-	if e.r.raft.State() != raft.Leader || !e.wanted() || time.Since(e.padded) < padEvery*e.r.cfg.EraseEvery {
+// padRaftLog runs on the leader. It fills more than one segment of every Raft log, if a node needs that.
+func (e *eraser) padRaftLog() error {
+	if e.r.raft.State() != raft.Leader || !e.isPaddingWanted() || time.Since(e.paddedAt) < padEvery*e.r.cfg.EraseEvery {
 		return nil
 	}
-	e.padded = time.Now()
+	e.paddedAt = time.Now()
 	for range walSegment/maxBatchBytes + 1 {
 		timeout := e.r.cfg.rpcTimeout()
-		if err := e.r.await(e.r.raft.Apply(padding, timeout), timeout); err != nil {
+		if err := e.r.awaitFuture(e.r.raft.Apply(paddingEntry, timeout), timeout); err != nil {
 			return fmt.Errorf("padding Raft's log: %w", err)
 		}
 	}
 	return nil
 }
 
-// wanted says whether this node, or one that answered recently, waits for padding.
-func (e *eraser) wanted() bool {
-	if e.stuck.Load() {
+// isPaddingWanted says whether this node, or one that answered recently, waits for padding.
+func (e *eraser) isPaddingWanted() bool {
+	if e.needsPadding.Load() {
 		return true
 	}
 	w := &e.r.watch
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for _, h := range w.heard {
-		if h.pad && time.Since(h.at) < heardFor {
+	for _, h := range w.reports {
+		if h.wantsPadding && time.Since(h.at) < pongValidFor {
 			return true
 		}
 	}
 	return false
 }
 
-// behind names a member that this node doesn't know to have applied all up to an entry, if there is one.
-func (e *eraser) behind(index uint64) string {
-	index = e.r.lastEffect(index)
+// findLaggingMember names a member that this node doesn't know to have applied all up to an entry, if there is one.
+func (e *eraser) findLaggingMember(index uint64) string {
+	index = e.r.lastEntryWithEffect(index)
 	for _, m := range e.r.Status().Members {
-		if m.Applied < index || time.Since(m.LastContact) > heardFor {
+		if m.Applied < index || time.Since(m.LastContact) > pongValidFor {
 			return m.ID
 		}
 	}
 	return ""
 }
 
-// snapshot has Raft flush the state and drop its log up to an entry; last is the log's last.
-func (e *eraser) snapshot(upTo, last uint64) error {
+// snapshotAndTruncate has Raft flush the state and drop its log up to an entry; last is the log's last.
+func (e *eraser) snapshotAndTruncate(upTo, last uint64) error {
 	conf := e.r.raft.ReloadableConfig()
 	keep := conf.TrailingLogs
 	defer func() {
@@ -373,15 +375,15 @@ func (e *eraser) snapshot(upTo, last uint64) error {
 	if err := e.r.raft.ReloadConfig(conf); err != nil {
 		return err
 	}
-	err := e.r.await(e.r.raft.Snapshot(), e.r.cfg.ProposeTimeout)
+	err := e.r.awaitFuture(e.r.raft.Snapshot(), e.r.cfg.ProposeTimeout)
 	if errors.Is(err, raft.ErrNothingNewToSnapshot) { // since this node started
 		return fmt.Errorf("%w: %w", errNotYet, err)
 	}
 	return err
 }
 
-// lastEffect is the last entry up to an index that the state machine gets to see.
-func (r *Raft) lastEffect(index uint64) uint64 {
+// lastEntryWithEffect is the last entry up to an index that the state machine gets to see.
+func (r *Raft) lastEntryWithEffect(index uint64) uint64 {
 	for ; index > 0; index-- {
 		var l raft.Log
 		if r.log.GetLog(index, &l) != nil || l.Type == raft.LogCommand || l.Type == raft.LogConfiguration {

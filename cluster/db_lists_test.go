@@ -28,13 +28,13 @@ func TestListsOfTablesGoWithWhatIsErased(t *testing.T) {
 	if err := errors.Join(err, st.db.Delete([]byte(under), pebble.NoSync), st.db.Flush()); err != nil {
 		t.Fatal(err)
 	}
-	if n := tables(st); n < 50 {
+	if n := countTables(st); n < 50 {
 		t.Fatalf("%d tables are too few: their lists go by themselves", n)
 	}
-	if err := (&eraser{}).compact(t.Context(), st, map[string]bool{under: true}, false); err != nil {
+	if err := (&eraser{}).compactPrefixes(t.Context(), st, map[string]bool{under: true}, false); err != nil {
 		t.Fatal(err)
 	}
-	lists, err := manifests(st)
+	lists, err := listManifests(st)
 	if err != nil || len(lists) == 0 {
 		t.Fatalf("%q, %v", lists, err)
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 func TestRecentValuesAreBoundedInBytes(t *testing.T) {
-	var r recent
+	var r recentCache
 	large := make([]byte, recentBytes/8)
 	for i := range 100 {
 		key := fmt.Append(nil, i)
@@ -19,7 +19,7 @@ func TestRecentValuesAreBoundedInBytes(t *testing.T) {
 }
 
 func TestRecentKeepsNoCopyOfADeletedValue(t *testing.T) {
-	var r recent
+	var r recentCache
 	r.put([]byte("a"), make([]byte, recentBytes))
 	r.put([]byte("a"), nil)
 	if value, known := r.get([]byte("a")); value != nil || !known || r.old["a"] != nil {

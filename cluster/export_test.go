@@ -34,8 +34,8 @@ func (r *Raft) FirstEntry() uint64 {
 
 // ProposeAlone is Propose without batches, on the leader: one entry for one command.
 func (r *Raft) ProposeAlone(ctx context.Context, command []byte) (Result, error) {
-	p := &proposal{command: command, done: make(chan outcome, 1)}
-	r.commitHere([]*proposal{p})
+	p := &proposal{command: command, done: make(chan proposalOutcome, 1)}
+	r.commitAsLeader([]*proposal{p})
 	o := <-p.done
 	return o.result, o.err
 }
@@ -73,7 +73,7 @@ func (r *Raft) CutForward() {
 	for _, slot := range r.peers.open {
 		if slot.mu.TryLock() {
 			if slot.p != nil {
-				slot.p.end()
+				slot.p.close()
 			}
 			slot.mu.Unlock()
 		}
@@ -84,13 +84,13 @@ func (r *Raft) CutForward() {
 func (r *Raft) Overwrite(id, hostPort string) error {
 	trans := r.secondTransport()
 	defer trans.Close()
-	term, at := r.raft.CurrentTerm()+1, r.fsm.progress.now()
+	term, at := r.raft.CurrentTerm()+1, r.fsm.progress.load()
 	var before raft.Log
 	if err := r.log.GetLog(at-1, &before); err != nil {
 		return err
 	}
 	return trans.AppendEntries(raft.ServerID(id), address(id, hostPort), &raft.AppendEntriesRequest{
-		RPCHeader: r.header(),
+		RPCHeader: r.rpcHeader(),
 		Term:      term, PrevLogEntry: before.Index, PrevLogTerm: before.Term,
 		Entries: []*raft.Log{{Index: at, Term: term, Type: raft.LogNoop}},
 	}, &raft.AppendEntriesResponse{})
@@ -98,7 +98,7 @@ func (r *Raft) Overwrite(id, hostPort string) error {
 
 // StateHash is the hash of the records that all nodes have in common, at the last entry that was applied.
 func (r *Raft) StateHash() (applied uint64, sum []byte, err error) {
-	st, err := r.fsm.current()
+	st, err := r.fsm.acquireState()
 	if err != nil {
 		return 0, nil, err
 	}
@@ -136,7 +136,7 @@ func init() {
 
 // Agrees says whether this node counts a member's signatures of states.
 func (r *Raft) Agrees(id string) bool {
-	st, err := r.fsm.current()
+	st, err := r.fsm.acquireState()
 	if err != nil {
 		return false
 	}
@@ -148,31 +148,31 @@ func (r *Raft) Agrees(id string) bool {
 // Forge changes a record of this node's state behind the machine's back, has the state signed, and gives it to another
 // node, as if this node led a later term.
 func (r *Raft) Forge(id, hostPort string, key, value []byte, sign func(text []byte) map[string][]byte) error {
-	st, err := r.fsm.current()
+	st, err := r.fsm.acquireState()
 	if err != nil {
 		return err
 	}
 	defer st.release()
-	ahead := position{r.fsm.progress.now() + 1000, r.raft.CurrentTerm()} // what the other node has in its log, it doesn't take
-	if err := errors.Join(st.db.Set(append([]byte(userPrefix), key...), value, pebble.NoSync), st.db.Set(keyPosition, ahead.bytes(), pebble.NoSync)); err != nil {
+	ahead := position{r.fsm.progress.load() + 1000, r.raft.CurrentTerm()} // what the other node has in its log, it doesn't take
+	if err := errors.Join(st.db.Set(append([]byte(userPrefix), key...), value, pebble.NoSync), st.db.Set(keyPosition, ahead.encode(), pebble.NoSync)); err != nil {
 		return err
 	}
 	snap := st.db.NewSnapshot()
 	defer snap.Close()
 	s := r.fsm.states
-	k := &keptState{snap: snap}
-	if k.meta, err = readMeta(snap); err != nil {
+	k := &markedState{snap: snap}
+	if k.stateMeta, err = readMeta(snap); err != nil {
 		return err
 	}
-	if err := s.hash(r.life, k); err != nil {
+	if err := s.hashState(r.life, k); err != nil {
 		return err
 	}
 	k.signed = sign(k.text)
-	proof, err := s.proof(k)
+	proof, err := s.encodeSignatures(k)
 	if err != nil {
 		return err
 	}
-	meta, data, err := snapshots{r.fsm}.send(st, snap, proof, func() error { return nil })
+	meta, data, err := snapshotStore{r.fsm}.streamState(st, snap, proof, func() error { return nil })
 	if err != nil {
 		return err
 	}
@@ -181,8 +181,8 @@ func (r *Raft) Forge(id, hostPort string, key, value []byte, sign func(text []by
 	defer trans.Close()
 	var answer raft.InstallSnapshotResponse
 	err = trans.InstallSnapshot(raft.ServerID(id), address(id, hostPort), &raft.InstallSnapshotRequest{
-		RPCHeader:       r.header(),
-		SnapshotVersion: meta.Version, Term: r.raft.CurrentTerm() + 1, Leader: r.header().Addr, LastLogIndex: meta.Index, LastLogTerm: meta.Term,
+		RPCHeader:       r.rpcHeader(),
+		SnapshotVersion: meta.Version, Term: r.raft.CurrentTerm() + 1, Leader: r.rpcHeader().Addr, LastLogIndex: meta.Index, LastLogTerm: meta.Term,
 		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex, Size: meta.Size,
 	}, &answer, data)
 	if err == nil && !answer.Success {
@@ -196,9 +196,9 @@ func (r *Raft) Drip(id, hostPort string, snapshot io.Reader) error {
 	trans := r.secondTransport()
 	defer trans.Close()
 	return trans.InstallSnapshot(raft.ServerID(id), address(id, hostPort), &raft.InstallSnapshotRequest{
-		RPCHeader:       r.header(),
-		SnapshotVersion: raft.SnapshotVersionMax, Term: r.raft.CurrentTerm() + 1, Leader: r.header().Addr, LastLogIndex: 1 << 40,
-		Configuration: raft.EncodeConfiguration(r.latest()), Size: 1 << 40,
+		RPCHeader:       r.rpcHeader(),
+		SnapshotVersion: raft.SnapshotVersionMax, Term: r.raft.CurrentTerm() + 1, Leader: r.rpcHeader().Addr, LastLogIndex: 1 << 40,
+		Configuration: raft.EncodeConfiguration(r.latestConfiguration()), Size: 1 << 40,
 	}, &raft.InstallSnapshotResponse{}, snapshot)
 }
 
@@ -226,7 +226,7 @@ const (
 
 // KnownOf is the last entry that another node has signed to have applied, as far as this one knows.
 func (r *Raft) KnownOf(node string) uint64 {
-	p, err := r.reachedBy(node)
+	p, err := r.loadPeerPosition(node)
 	if err != nil || p == nil {
 		return 0
 	}
@@ -235,7 +235,7 @@ func (r *Raft) KnownOf(node string) uint64 {
 
 // MakeUp has this node say that another one was much further.
 func (r *Raft) MakeUp(node string) error {
-	return r.keepReached(node, &reached{Term: 1 << 40, Applied: 1 << 40, Signature: make([]byte, 64)})
+	return r.storePeerPosition(node, &signedPosition{Term: 1 << 40, Applied: 1 << 40, Signature: make([]byte, 64)})
 }
 
 // Append makes something an entry of Raft's log on this leader, whatever it is.
@@ -249,7 +249,7 @@ func (r *Raft) AskVote(id, hostPort string, term uint64) error {
 	trans := r.secondTransport()
 	defer trans.Close()
 	return trans.RequestVote(raft.ServerID(id), address(id, hostPort), &raft.RequestVoteRequest{
-		RPCHeader: r.header(),
+		RPCHeader: r.rpcHeader(),
 		Term:      term, LeadershipTransfer: true,
 	}, &raft.RequestVoteResponse{})
 }
@@ -258,30 +258,32 @@ func (r *Raft) AskVote(id, hostPort string, term uint64) error {
 func (r *Raft) Heartbeat(id, hostPort string) error {
 	trans := r.secondTransport()
 	defer trans.Close()
-	q := &raft.AppendEntriesRequest{RPCHeader: r.header(), Term: r.raft.CurrentTerm()}
+	q := &raft.AppendEntriesRequest{RPCHeader: r.rpcHeader(), Term: r.raft.CurrentTerm()}
 	return trans.AppendEntries(raft.ServerID(id), address(id, hostPort), q, &raft.AppendEntriesResponse{})
 }
 
 // AddWithoutVote does the first half of AddNode.
 func (r *Raft) AddWithoutVote(ctx context.Context, id, hostPort string) error {
-	return r.changeTo(ctx, address(id, hostPort), r.raft.AddNonvoter)
+	return r.addOrMoveServer(ctx, address(id, hostPort), r.raft.AddNonvoter)
 }
 
 // Nominate tells another node to stand for election.
 func (r *Raft) Nominate(id, hostPort string) error {
 	trans := r.secondTransport()
 	defer trans.Close()
-	return r.tellToStand(trans, Member{ID: id, Address: hostPort})
+	return r.sendTimeoutNow(trans, Member{ID: id, Address: hostPort})
 }
 
 // Shun has this node take no messages of Raft from another one.
 func (r *Raft) Shun(id, hostPort string) { r.link.shun(address(id, hostPort)) }
 
 // Refused says whether this node has refused an entry of a leader.
-func (r *Raft) Refused() bool { return r.refused.Load() != nil }
+func (r *Raft) Refused() bool { return r.lastRefusal.Load() != nil }
 
-// VetEntries is vetEntries.
-func (r *Raft) VetEntries(q *raft.AppendEntriesRequest) (int, error) { return r.vetEntries(q) }
+// VetEntries is countAcceptableEntries.
+func (r *Raft) VetEntries(q *raft.AppendEntriesRequest) (int, error) {
+	return r.countAcceptableEntries(q)
+}
 
 // LastLog is the last entry of Raft's log.
 func (r *Raft) LastLog() (l raft.Log) {

@@ -22,23 +22,23 @@ type fsm struct {
 	root   string // of the states
 	fatal  func(error)
 	eraser *eraser
-	states *states
+	states *markedStates
 
 	// Of Raft's goroutine alone.
 	ledger  ledger
 	group   entryGroup
 	applied position
-	recent  recent
+	recent  recentCache
 	erased  [][]byte // prefixes, by the batch that is being applied
 
 	installed atomic.Bool // a snapshot has just replaced the state, and Raft's log is still the old one
 
-	progress progress     // the index up to which views contain everything that has effects
-	logged   progress     // the number of entries of the key-usage log
-	time     atomic.Int64 // of its last entry, in Unix milliseconds
+	progress progressCounter // the index up to which views contain everything that has effects
+	logged   progressCounter // the number of entries of the key-usage log
+	time     atomic.Int64    // of its last entry, in Unix milliseconds
 
 	mu          sync.Mutex // guards what follows
-	st          *state
+	st          *stateDB
 	configIndex uint64
 	config      raft.Configuration // the newest that is committed
 	incoming    map[string]string  // verified snapshots that wait to be installed: id to directory
@@ -48,60 +48,60 @@ type fsm struct {
 
 // openFSM opens the current state, or makes an empty one when there is none.
 func openFSM(cfg *Config, root string, fatal func(error)) (*fsm, error) {
-	dir, err := currentState(root)
+	dir, err := currentStateDir(root)
 	if err != nil {
 		return nil, err
 	}
 	create := dir == ""
 	if create {
-		if dir, err = nextState(root); err != nil {
+		if dir, err = nextStateDir(root); err != nil {
 			return nil, err
 		}
 	}
-	if err := removeOrphans(root, dir); err != nil {
+	if err := removeOrphanStateDirs(root, dir); err != nil {
 		return nil, err
 	}
-	f := &fsm{cfg: cfg, root: root, fatal: fatal, eraser: &eraser{}, states: newStates(cfg), incoming: map[string]string{}}
+	f := &fsm{cfg: cfg, root: root, fatal: fatal, eraser: &eraser{}, states: newMarkedStates(cfg), incoming: map[string]string{}}
 	if f.st, err = openState(cfg, dir, create, fatal); err != nil {
 		return nil, err
 	}
 	if create {
-		if err := makeCurrent(root, dir); err != nil {
+		if err := setCurrentStateDir(root, dir); err != nil {
 			return nil, errors.Join(err, f.st.release())
 		}
 	}
-	if err := f.load(f.st); err != nil {
+	if err := f.loadMeta(f.st); err != nil {
 		return nil, errors.Join(err, f.st.release())
 	}
 	return f, nil
 }
 
-func (f *fsm) load(st *state) error {
+func (f *fsm) loadMeta(st *stateDB) error {
 	m, err := readMeta(st.db)
 	if err != nil {
 		return fmt.Errorf("reading the state in %s: %w", st.dir, err)
 	}
-	if who := f.states.who; who != nil {
-		if err := who.Fits(&reader{src: st.db}); err != nil {
+	if who := f.states.signers; who != nil {
+		if err := who.Fits(&stateReader{src: st.db}); err != nil {
 			return err
 		}
 	}
 	f.ledger, f.applied = m.ledger, m.at
-	f.recent.forget()
+	f.recent.clear()
 	if m.erase > m.erased {
-		f.eraser.resume(m.erase)
+		f.eraser.resumeErasure(m.erase)
 	}
 	f.mu.Lock()
 	f.configIndex, f.config = m.configIndex, m.config
 	f.mu.Unlock()
 	f.progress.advance(m.at.index)
-	f.logged.advance(uint64(m.ledger.next()))
+	f.logged.advance(uint64(m.ledger.nextIndex()))
 	f.time.Store(m.ledger.time)
 	return nil
 }
 
-// current returns the state, held for the caller, who releases it, or errStopped.
-func (f *fsm) current() (*state, error) {
+// acquireState returns the state, held for the caller, who releases it, or errStopped.
+func (f *fsm) acquireState() (*stateDB, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.st.acquire() {
@@ -110,8 +110,8 @@ func (f *fsm) current() (*state, error) {
 	return f.st, nil
 }
 
-// configuration is the newest committed one that was applied.
-func (f *fsm) configuration() (uint64, raft.Configuration) {
+// appliedConfiguration returns the newest committed configuration that was applied, and its index.
+func (f *fsm) appliedConfiguration() (uint64, raft.Configuration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.configIndex, f.config
@@ -128,7 +128,7 @@ func (f *fsm) halt(err error) error {
 	return err
 }
 
-func (f *fsm) haltedBy() error {
+func (f *fsm) haltError() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.halted
@@ -138,15 +138,15 @@ func (f *fsm) haltedBy() error {
 // answers []Result for a batch of commands, or an error, after which nothing more is applied.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	answers := make([]any, len(logs))
-	err := f.haltedBy()
+	err := f.haltError()
 	for from := 0; from < len(logs) && err == nil; {
 		to := len(logs)
 		if i := slices.IndexFunc(logs[from:], isMark); i >= 0 {
 			to = from + i + 1
 		}
-		err = f.apply(logs[from:to], answers[from:to])
+		err = f.applyAndCommit(logs[from:to], answers[from:to])
 		if last := logs[to-1]; err == nil && isMark(last) && last.Index == f.applied.index {
-			f.states.take(f.st)
+			f.states.captureState(f.st)
 		}
 		from = to
 	}
@@ -158,7 +158,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	return answers
 }
 
-func (f *fsm) apply(logs []*raft.Log, answers []any) error {
+func (f *fsm) applyAndCommit(logs []*raft.Log, answers []any) error {
 	db := f.st.db // replaced by this goroutine only
 	b := db.NewIndexedBatch()
 	defer b.Close()
@@ -192,15 +192,15 @@ func (f *fsm) apply(logs []*raft.Log, answers []any) error {
 		return nil
 	}
 	edge, record := f.ledger.encode()
-	err := errors.Join(f.group.flush(b), b.Set(keyPosition, at.bytes(), nil), b.Set(keyTree, edge, nil), b.Set(keyLog, record, nil))
+	err := errors.Join(f.group.flush(b), b.Set(keyPosition, at.encode(), nil), b.Set(keyTree, edge, nil), b.Set(keyLog, record, nil))
 	if len(f.erased) > 0 {
-		err = errors.Join(err, b.Set(keyErase, at.bytes(), nil))
+		err = errors.Join(err, b.Set(keyErase, at.encode(), nil))
 	}
 	if err == nil {
 		// It waits for the disk only when several flushes are behind: a disk that hangs ends the node here too.
 		done := make(chan error, 1)
 		hung := time.AfterFunc(f.cfg.StoreDeadline, func() {
-			if err := awaitDisk(done, 3*f.cfg.StoreDeadline); errors.Is(err, errHangs) {
+			if err := awaitDiskWrite(done, 3*f.cfg.StoreDeadline); errors.Is(err, errDiskHangs) {
 				f.fatal(fmt.Errorf("keeping the state: %w", err))
 			}
 		})
@@ -214,7 +214,7 @@ func (f *fsm) apply(logs []*raft.Log, answers []any) error {
 	f.applied = at
 	f.installed.Store(false)
 	if len(f.erased) > 0 {
-		f.eraser.add(at.index, f.erased)
+		f.eraser.scheduleErasure(at.index, f.erased)
 		f.erased = nil
 	}
 	if config != nil {
@@ -223,7 +223,7 @@ func (f *fsm) apply(logs []*raft.Log, answers []any) error {
 		f.mu.Unlock()
 	}
 	f.progress.advance(at.index)
-	f.logged.advance(uint64(f.ledger.next()))
+	f.logged.advance(uint64(f.ledger.nextIndex()))
 	f.time.Store(f.ledger.time)
 	return nil
 }
@@ -237,16 +237,16 @@ func (f *fsm) applyEntry(b *pebble.Batch, l *raft.Log) ([]Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &tx{reader: reader{src: b}, b: b, recent: &f.recent, ledger: &f.ledger}
+	t := &stateTx{stateReader: stateReader{src: b}, b: b, recent: &f.recent, ledger: &f.ledger}
 	keep := func(index int64, entry []byte) error { return f.group.add(b, index, entry) }
 	results := make([]Result, len(commands))
 	for i, c := range commands {
-		f.ledger.begin()
+		f.ledger.beginCommand()
 		a, err := f.cfg.Machine.Apply(t, c)
 		if err != nil {
 			return nil, fmt.Errorf("command %d: %w", i, err)
 		}
-		first, err := f.ledger.append(&a, keep)
+		first, err := f.ledger.appendEntries(&a, keep)
 		if err != nil {
 			return nil, fmt.Errorf("command %d: %w", i, err)
 		}
@@ -258,7 +258,7 @@ func (f *fsm) applyEntry(b *pebble.Batch, l *raft.Log) ([]Result, error) {
 			return nil, t.err
 		}
 		f.erased = append(f.erased, a.Erases...)
-		f.ledger.end()
+		f.ledger.endCommand()
 	}
 	return results, nil
 }
@@ -280,10 +280,10 @@ func (f *fsm) Restore(r io.ReadCloser) error {
 	if !ok {
 		return fmt.Errorf("installing snapshot %q: it isn't there", id)
 	}
-	return f.install(dir)
+	return f.installSnapshot(dir)
 }
 
-func (f *fsm) install(dir string) error {
+func (f *fsm) installSnapshot(dir string) error {
 	st, err := openState(f.cfg, dir, false, f.fatal)
 	if err != nil {
 		return err
@@ -293,10 +293,10 @@ func (f *fsm) install(dir string) error {
 		err = fmt.Errorf("installing a snapshot at entry %d: entry %d is applied here", m.at.index, f.applied.index)
 	}
 	if err != nil {
-		st.doom()
+		st.removeWhenUnused()
 		return errors.Join(err, st.release())
 	}
-	if err := makeCurrent(f.root, dir); err != nil {
+	if err := setCurrentStateDir(f.root, dir); err != nil {
 		// Which of the two a restart finds isn't known: go no further on either.
 		return f.halt(fmt.Errorf("making an installed snapshot the current state: %w", err))
 	}
@@ -305,18 +305,18 @@ func (f *fsm) install(dir string) error {
 	f.st = st
 	f.mu.Unlock()
 	f.installed.Store(true)
-	if err := f.load(st); err != nil {
+	if err := f.loadMeta(st); err != nil {
 		return f.halt(err)
 	}
-	f.states.forget(^uint64(0))
-	old.doom()
+	f.states.releaseBefore(^uint64(0))
+	old.removeWhenUnused()
 	return old.release()
 }
 
-// mayCut refuses to truncate Raft's log if that would remove an applied entry. Applied entries are committed, and no
+// checkTruncation refuses to truncate Raft's log if that would remove an applied entry. Applied entries are committed, and no
 // honest leader replaces them. After a snapshot was installed, Raft empties the whole log, once.
-func (f *fsm) mayCut(from uint64) error {
-	applied := f.progress.now()
+func (f *fsm) checkTruncation(from uint64) error {
+	applied := f.progress.load()
 	if from > applied || f.installed.Swap(false) {
 		return nil
 	}
@@ -341,14 +341,14 @@ func (f *fsm) close(flush bool) error {
 	return errors.Join(err, st.release())
 }
 
-// progress is a number that grows and can be waited for.
-type progress struct {
+// progressCounter is a number that grows and can be waited for.
+type progressCounter struct {
 	mu    sync.Mutex // guards what follows
 	at    uint64
 	grown chan struct{} // closed when at grows; nil while nobody waits
 }
 
-func (p *progress) advance(to uint64) {
+func (p *progressCounter) advance(to uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if to <= p.at {
@@ -361,14 +361,14 @@ func (p *progress) advance(to uint64) {
 	}
 }
 
-func (p *progress) now() uint64 {
+func (p *progressCounter) load() uint64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.at
 }
 
-// wait returns nil when the number is at least to; stop ends the wait too, with errStopped.
-func (p *progress) wait(ctx context.Context, stop <-chan struct{}, to uint64) error {
+// waitFor returns nil when the number is at least to; stop ends the wait too, with errStopped.
+func (p *progressCounter) waitFor(ctx context.Context, stop <-chan struct{}, to uint64) error {
 	for {
 		p.mu.Lock()
 		if p.at >= to {

@@ -22,54 +22,54 @@ type leadership struct {
 	ctx    context.Context
 	end    context.CancelCauseFunc
 
-	mu      sync.Mutex // guards what follows
-	waiting int        // batches of commands that this node has sent there, and that have no answer
-	quiet   int        // ticks since the last batch was sent. If the process is paused, that is one tick
-	vain    int        // ticks since the first batch of which no command was committed; 0: the last one had some
-	stays   int        // ticks since operators have removed the leader
+	mu                 sync.Mutex // guards what follows
+	waiting            int        // batches of commands that this node has sent there, and that have no answer
+	ticksSinceSend     int        // ticks since the last batch was sent. If the process is paused, that is one tick
+	ticksWithoutCommit int        // ticks since the first batch of which no command was committed; 0: the last one had some
+	ticksSinceRemoval  int        // ticks since operators have removed the leader
 
 	useless atomic.Bool // the leader has committed no command of this node for long, or stays though it was removed
 }
 
-// ticks are in a Heartbeat.
-const ticks = 10
+const ticksPerHeartbeat = 10
 
-// send notes a batch of commands. The caller says when it has an answer, and whether any command was committed.
-func (l *leadership) send() (answered func(committed bool)) {
+// trackBatch counts a batch of commands that is sent to the leader. The caller says when it has an answer, and whether any
+// command was committed.
+func (l *leadership) trackBatch() (answered func(committed bool)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.waiting++
-	l.quiet, l.vain = 0, max(l.vain, 1)
+	l.ticksSinceSend, l.ticksWithoutCommit = 0, max(l.ticksWithoutCommit, 1)
 	return func(committed bool) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if l.waiting--; committed {
-			l.vain = min(l.waiting, 1)
+			l.ticksWithoutCommit = min(l.waiting, 1)
 		}
 	}
 }
 
-// tick counts the time.
-func (r *Raft) tick(l *leadership) {
-	most := int(r.patience() * ticks / r.cfg.Heartbeat)
+// tickLeaderTimers counts one tick, and decides whether the leader is useless.
+func (r *Raft) tickLeaderTimers(l *leadership) {
+	most := int(r.leaderStallTimeout() * ticksPerHeartbeat / r.cfg.Heartbeat)
 	id, _, _ := splitAddress(l.leader)
-	removed := id != "" && r.retired(id)
+	removed := id != "" && r.isRetired(id)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if removed {
-		l.stays++
+		l.ticksSinceRemoval++
 	}
-	if l.vain > 0 {
-		l.vain++
+	if l.ticksWithoutCommit > 0 {
+		l.ticksWithoutCommit++
 	}
-	if l.quiet++; l.quiet > most && l.waiting == 0 {
-		l.vain = 0
+	if l.ticksSinceSend++; l.ticksSinceSend > most && l.waiting == 0 {
+		l.ticksWithoutCommit = 0
 	}
-	l.useless.Store(l.vain > most || l.stays > most)
+	l.useless.Store(l.ticksWithoutCommit > most || l.ticksSinceRemoval > most)
 }
 
-// patience is how long this node waits for a leader that says it is well: its disk may stand still for a while.
-func (r *Raft) patience() time.Duration { return r.cfg.rpcTimeout() + r.cfg.StoreDeadline }
+// leaderStallTimeout is how long this node waits for a leader that says it is well: its disk may stand still for a while.
+func (r *Raft) leaderStallTimeout() time.Duration { return r.cfg.rpcTimeout() + r.cfg.StoreDeadline }
 
 // shunFor is how long a node can't lead again after it has served nobody.
 const shunFor = time.Minute
@@ -80,10 +80,10 @@ func (l *link) shun(a raft.ServerAddress) {
 	l.mu.Lock()
 	l.shunned, l.shunnedAt = id, time.Now()
 	l.mu.Unlock()
-	l.closeWhere("it has led and served nobody", func(c *peerConn) bool { return c.accepted && c.id == id })
+	l.closeWhere("it has led and served nobody", func(c *trackedConn) bool { return c.accepted && c.id == id })
 }
 
-func (l *link) shuns(id string) bool {
+func (l *link) isShunned(id string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return id == l.shunned && time.Since(l.shunnedAt) < shunFor
@@ -99,16 +99,16 @@ func (r *Raft) newLeadership(leader raft.ServerAddress, began time.Time) *leader
 
 func (r *Raft) isSelf(a raft.ServerAddress) bool { return a == address(r.cfg.NodeID, r.link.advertise) }
 
-// during has a context end with the leadership too.
-func (l *leadership) during(ctx context.Context) (context.Context, func()) {
+// bindContext returns a context that also ends with the leadership.
+func (l *leadership) bindContext(ctx context.Context) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(l.ctx, func() { cancel(errDeposed) })
 	return ctx, func() { stop(); cancel(nil) }
 }
 
-// followLeader notes when another node leads. Raft may drop an observation, so it also looks by itself.
-func (r *Raft) followLeader(observations <-chan raft.Observation) {
-	tick := time.Tick(r.cfg.Heartbeat / ticks)
+// watchLeaderChanges notes when another node leads. Raft may drop an observation, so it also looks by itself.
+func (r *Raft) watchLeaderChanges(observations <-chan raft.Observation) {
+	tick := time.Tick(r.cfg.Heartbeat / ticksPerHeartbeat)
 	for {
 		leader, _ := r.raft.LeaderWithID()
 		if was := r.leadership.Load(); leader != was.leader {
@@ -122,7 +122,7 @@ func (r *Raft) followLeader(observations <-chan raft.Observation) {
 		case <-observations:
 		case <-tick:
 			now := r.leadership.Load()
-			if r.tick(now); now.leader == "" && time.Since(now.began) > 3*r.cfg.Heartbeat {
+			if r.tickLeaderTimers(now); now.leader == "" && time.Since(now.began) > 3*r.cfg.Heartbeat {
 				r.link.shun("") // the others may have elected it again
 			}
 		case <-r.stopping:
@@ -142,7 +142,7 @@ const (
 	askAfter  = 0.3  // times Heartbeat, it is asked. It is gone if nobody is there to answer
 )
 
-func (r *Raft) replaceLeader(trans raft.Transport) {
+func (r *Raft) replaceFailedLeaders(trans raft.Transport) {
 	const steps = 20 // of a Heartbeat
 	var rest time.Time
 	tries := 0
@@ -152,22 +152,22 @@ func (r *Raft) replaceLeader(trans raft.Transport) {
 		case <-r.stopping:
 			return
 		}
-		r.deserted.Store(r.silence() > askAfter && !r.leaderAnswers())
-		if !r.alone() {
+		r.leaderUnreachable.Store(r.heartbeatsSinceLeaderContact() > askAfter && !r.isLeaderReachable())
+		if !r.isLeaderless() {
 			tries = 0
 		} else if time.Now().After(rest) {
 			// The election takes a moment. A node that was removed would ask the others for ever.
-			if tries++; r.nominate(trans) || tries > steps {
+			if tries++; r.nominateCandidate(trans) || tries > steps {
 				rest = time.Now().Add(r.cfg.Heartbeat)
 			}
 		}
 	}
 }
 
-// silence is how long this node has heard nothing of its leader, in Heartbeats.
-func (r *Raft) silence() float64 {
+// heartbeatsSinceLeaderContact is how long this node has heard nothing of its leader, in Heartbeats.
+func (r *Raft) heartbeatsSinceLeaderContact() float64 {
 	silent := time.Since(r.raft.LastContact())
-	if at := r.confirmed.Load(); at != nil {
+	if at := r.heartbeatAnsweredAt.Load(); at != nil {
 		silent = min(silent, time.Since(*at))
 	}
 	return float64(silent) / float64(r.cfg.Heartbeat)
@@ -175,11 +175,11 @@ func (r *Raft) silence() float64 {
 
 // HearsLeader says whether this node leads, or has just heard its leader. If not, its state may be old, and it may be unable to commit.
 func (r *Raft) HearsLeader() bool {
-	return r.raft.State() == raft.Leader || r.leadership.Load().leader != "" && r.silence() < askAfter
+	return r.raft.State() == raft.Leader || r.leadership.Load().leader != "" && r.heartbeatsSinceLeaderContact() < askAfter
 }
 
-// leaderAnswers is false if nobody is there to answer. A leader that hangs is waited for.
-func (r *Raft) leaderAnswers() bool {
+// isLeaderReachable is false if nobody is there to answer. A leader that hangs is waited for.
+func (r *Raft) isLeaderReachable() bool {
 	leader, _ := r.raft.LeaderWithID()
 	if leader == "" || r.isSelf(leader) {
 		return true
@@ -190,26 +190,27 @@ func (r *Raft) leaderAnswers() bool {
 	return err == nil || ctx.Err() != nil
 }
 
-// alone says whether this node follows nobody, or a leader that is gone or serves nobody. A candidate isn't disturbed.
-func (r *Raft) alone() bool {
+// isLeaderless reports whether this node follows nobody, or a leader that is gone or serves nobody. It is false for a
+// candidate, which must not be disturbed.
+func (r *Raft) isLeaderless() bool {
 	leader, _ := r.raft.LeaderWithID()
-	silence := r.silence()
-	gone := leader == "" || silence > goneAfter || silence > askAfter && r.deserted.Load() ||
+	silence := r.heartbeatsSinceLeaderContact()
+	gone := leader == "" || silence > goneAfter || silence > askAfter && r.leaderUnreachable.Load() ||
 		r.leadership.Load().useless.Load()
-	return gone && r.partakes.Load() && r.raft.State() == raft.Follower
+	return gone && r.participates.Load() && r.raft.State() == raft.Follower
 }
 
-var errNotAlone = fmt.Errorf("%w: this node doesn't miss its leader", ErrNoEffect)
+var errHasLeader = fmt.Errorf("%w: this node doesn't miss its leader", ErrNoEffect)
 
-func (r *Raft) handleAlone() ([]byte, error) {
-	if !r.alone() {
-		return nil, errNotAlone
+func (r *Raft) handleLeaderlessQuery() ([]byte, error) {
+	if !r.isLeaderless() {
+		return nil, errHasLeader
 	}
 	var last raft.Log
 	if err := r.log.GetLog(r.raft.LastIndex(), &last); err != nil && !errors.Is(err, raft.ErrLogNotFound) {
 		return nil, err
 	}
-	return position{last.Index, last.Term}.bytes(), nil
+	return position{last.Index, last.Term}.encode(), nil
 }
 
 // nominee is a voter without a leader.
@@ -218,16 +219,16 @@ type nominee struct {
 	last position // in its log
 }
 
-// nominate has the voter with the longest log stand for election, if most voters have no leader. Only the second one in
+// nominateCandidate has the voter with the longest log stand for election, if most voters have no leader. Only the second one in
 // line does so. It says whether it did.
-func (r *Raft) nominate(trans raft.Transport) bool {
+func (r *Raft) nominateCandidate(trans raft.Transport) bool {
 	ctx, cancel := context.WithTimeout(r.life, r.cfg.Heartbeat/10)
 	defer cancel()
 	var mu sync.Mutex // guards line
 	var line []nominee
 	var asked sync.WaitGroup
 	voters, now := 0, r.leadership.Load()
-	for _, m := range r.known() {
+	for _, m := range r.knownMembers() {
 		if !m.Voter {
 			continue
 		}
@@ -236,7 +237,7 @@ func (r *Raft) nominate(trans raft.Transport) bool {
 			continue // it could say anything
 		}
 		asked.Go(func() {
-			ask := r.handleAlone
+			ask := r.handleLeaderlessQuery
 			if m.ID != r.cfg.NodeID {
 				ask = func() ([]byte, error) { return r.peers.call(ctx, address(m.ID, m.Address), kindAlone, nil) }
 			}
@@ -263,24 +264,25 @@ func (r *Raft) nominate(trans raft.Transport) bool {
 	}
 	first := line[0]
 	r.cfg.Logger.Info("the leader is gone: another node stands for election", "node", first.ID)
-	err := r.tellToStand(trans, first.Member)
+	err := r.sendTimeoutNow(trans, first.Member)
 	if err != nil {
 		r.cfg.Logger.Warn("it can't be told", "node", first.ID, "error", err)
 	}
 	return err == nil
 }
 
-func (r *Raft) tellToStand(trans raft.Transport, m Member) error {
-	q := &raft.TimeoutNowRequest{RPCHeader: r.header()}
+// sendTimeoutNow tells a member to stand for election at once.
+func (r *Raft) sendTimeoutNow(trans raft.Transport, m Member) error {
+	q := &raft.TimeoutNowRequest{RPCHeader: r.rpcHeader()}
 	return trans.TimeoutNow(raft.ServerID(m.ID), address(m.ID, m.Address), q, &raft.TimeoutNowResponse{})
 }
 
-// mayStand says whether this node stands for election when another one tells it to: its leader hands over, or it misses its
-// leader. Raft itself would always obey, even just after it has won an election.
-func (r *Raft) mayStand(sender raft.ServerID) bool {
+// canStandForElection says whether this node stands for election when another one tells it to: its leader hands over, or it
+// misses its leader. Raft itself would always obey, even just after it has won an election.
+func (r *Raft) canStandForElection(sender raft.ServerID) bool {
 	if !r.started.Load() {
 		return false
 	}
 	_, leader := r.raft.LeaderWithID()
-	return sender == leader || r.alone()
+	return sender == leader || r.isLeaderless()
 }

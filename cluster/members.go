@@ -15,8 +15,8 @@ import (
 const (
 	// maxMembers bounds a cluster: more make each commit slower and nothing safer.
 	maxMembers = 7
-	// caughtUp is how many entries behind a new node may be when it becomes a voter.
-	caughtUp = 256
+	// maxCatchUpLag is how many entries behind a new node may be when it becomes a voter.
+	maxCatchUpLag = 256
 )
 
 // AddNode makes a node that was opened with OpenJoining a member: first one that has no vote, and a voter when it has
@@ -25,7 +25,7 @@ const (
 // error: it goes on where it was.
 // Errors are of Propose's two classes.
 func (r *Raft) AddNode(ctx context.Context, id, address string) error {
-	if err := r.lead(ctx, func(ctx context.Context) error { return r.leadAdd(ctx, id, address) }); err != nil {
+	if err := r.changeMembersAsLeader(ctx, func(ctx context.Context) error { return r.addMember(ctx, id, address) }); err != nil {
 		return fmt.Errorf("adding node %s: %w", id, err)
 	}
 	return nil
@@ -35,7 +35,7 @@ func (r *Raft) AddNode(ctx context.Context, id, address string) error {
 // another node lead, and fails with ErrNoEffect. For a node that isn't a member it does nothing. Errors are of Propose's two
 // classes.
 func (r *Raft) RemoveNode(ctx context.Context, id string) error {
-	if err := r.lead(ctx, func(ctx context.Context) error { return r.leadRemove(ctx, id) }); err != nil {
+	if err := r.changeMembersAsLeader(ctx, func(ctx context.Context) error { return r.removeMember(ctx, id) }); err != nil {
 		return fmt.Errorf("removing node %s: %w", id, err)
 	}
 	return nil
@@ -46,7 +46,7 @@ func (r *Raft) TransferLeadership(ctx context.Context) error {
 	if r.raft.State() != raft.Leader {
 		return nil
 	}
-	ctx, cancel := r.bound(ctx)
+	ctx, cancel := r.withDefaultTimeout(ctx)
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { done <- r.raft.LeadershipTransfer().Error() }()
@@ -61,25 +61,25 @@ func (r *Raft) TransferLeadership(ctx context.Context) error {
 	}
 }
 
-func (r *Raft) otherVoters() bool {
-	return slices.ContainsFunc(members(r.latest()), func(m Member) bool { return m.Voter && m.ID != r.cfg.NodeID })
+func (r *Raft) hasOtherVoters() bool {
+	return slices.ContainsFunc(membersOf(r.latestConfiguration()), func(m Member) bool { return m.Voter && m.ID != r.cfg.NodeID })
 }
 
-// lead changes the members on the leader, one change at a time.
-func (r *Raft) lead(ctx context.Context, change func(context.Context) error) error {
+// changeMembersAsLeader changes the members on the leader, one change at a time.
+func (r *Raft) changeMembersAsLeader(ctx context.Context, change func(context.Context) error) error {
 	if r.raft.State() != raft.Leader {
 		return errNoLeader
 	}
-	if !r.adding.TryLock() {
+	if !r.membersMu.TryLock() {
 		return fmt.Errorf("%w: another change of the members is under way", ErrNoEffect)
 	}
-	defer r.adding.Unlock()
-	ctx, cancel := r.bound(ctx)
+	defer r.membersMu.Unlock()
+	ctx, cancel := r.withDefaultTimeout(ctx)
 	defer cancel()
 	return change(ctx)
 }
 
-func (r *Raft) leadAdd(ctx context.Context, id, hostPort string) error {
+func (r *Raft) addMember(ctx context.Context, id, hostPort string) error {
 	if !isNodeID(id) {
 		return fmt.Errorf("%w: %q is not an id of a node", ErrNoEffect, id)
 	}
@@ -87,7 +87,7 @@ func (r *Raft) leadAdd(ctx context.Context, id, hostPort string) error {
 		return fmt.Errorf("%w: %q is not a host:port", ErrNoEffect, hostPort)
 	}
 	a := address(id, hostPort)
-	c := r.latest()
+	c := r.latestConfiguration()
 	var found *raft.Server
 	for i, s := range c.Servers {
 		if _, other, _ := splitAddress(s.Address); s.ID != raft.ServerID(id) && other == hostPort {
@@ -107,10 +107,10 @@ func (r *Raft) leadAdd(ctx context.Context, id, hostPort string) error {
 		if _, err := r.peers.call(ctx, a, kindPing, nil); err != nil {
 			return fmt.Errorf("%w: reaching the new node: %v", ErrNoEffect, err)
 		}
-		if err := r.preferState(ctx); err != nil {
+		if err := r.forceSnapshotForNewNode(ctx); err != nil {
 			r.cfg.Logger.Warn("the new node may have to replay a long log", "node", id, "error", err)
 		}
-		if err := r.changeTo(ctx, a, r.raft.AddNonvoter); err != nil {
+		if err := r.addOrMoveServer(ctx, a, r.raft.AddNonvoter); err != nil {
 			return err
 		}
 	case found.Address != a:
@@ -118,52 +118,52 @@ func (r *Raft) leadAdd(ctx context.Context, id, hostPort string) error {
 		if found.Suffrage == raft.Voter {
 			add = r.raft.AddVoter
 		}
-		if err := r.changeTo(ctx, a, add); err != nil || found.Suffrage == raft.Voter {
+		if err := r.addOrMoveServer(ctx, a, add); err != nil || found.Suffrage == raft.Voter {
 			return err
 		}
 	case found.Suffrage == raft.Voter:
 		return nil
 	}
-	if err := r.catchUp(ctx, a); err != nil {
+	if err := r.awaitCaughtUp(ctx, a); err != nil {
 		return err
 	}
-	return r.changeTo(ctx, a, r.raft.AddVoter)
+	return r.addOrMoveServer(ctx, a, r.raft.AddVoter)
 }
 
-// changeTo adds a node that is a member by the state, or gives it another address. No command may come between the look at the state
-// and the change: it could retire the node, or move it. The others would refuse the change then, and all that this leader commits
-// after it.
-func (r *Raft) changeTo(
+// addOrMoveServer adds a node that is a member by the state, or gives it another address. No command may come between the look at
+// the state and the change: it could retire the node, or move it. The others would refuse the change then, and all that this
+// leader commits after it.
+func (r *Raft) addOrMoveServer(
 	ctx context.Context, a raft.ServerAddress, add func(raft.ServerID, raft.ServerAddress, uint64, time.Duration) raft.IndexFuture,
 ) error {
 	id, hostPort, err := splitAddress(a)
 	if err != nil {
 		return err
 	}
-	r.changing.Lock()
-	defer r.changing.Unlock()
+	r.commitMu.Lock()
+	defer r.commitMu.Unlock()
 	if err := r.Sync(ctx); err != nil {
 		return err
 	}
-	if err := r.vetOwn(id, hostPort); err != nil {
+	if err := r.checkOwnMemberChange(id, hostPort); err != nil {
 		return err
 	}
-	return r.change(ctx, func(t time.Duration) raft.IndexFuture { return add(raft.ServerID(id), a, 0, t) })
+	return r.commitConfigurationChange(ctx, func(t time.Duration) raft.IndexFuture { return add(raft.ServerID(id), a, 0, t) })
 }
 
-// preferState has Raft send a new node the newest state. It would send every command since the founding, as long as its
-// log has the first one: so that one goes.
-func (r *Raft) preferState(ctx context.Context) error {
-	leading, ended := r.leadership.Load().during(ctx)
+// forceSnapshotForNewNode makes Raft send a new node the newest state. Raft would send every command since the cluster was
+// created, as long as its log has the first entry. So that entry is deleted.
+func (r *Raft) forceSnapshotForNewNode(ctx context.Context) error {
+	leading, ended := r.leadership.Load().bindContext(ctx)
 	defer ended()
-	err := r.fsm.states.refresh(leading)
-	signed, done := r.fsm.states.use(func() *keptState { return r.fsm.states.best })
+	err := r.fsm.states.awaitFreshSignedState(leading)
+	signed, done := r.fsm.states.acquire(func() *markedState { return r.fsm.states.signed })
 	defer done()
 	first, ferr := r.log.FirstIndex()
-	if ferr != nil || first != 1 || signed == nil || signed.at.index <= caughtUp {
+	if ferr != nil || first != 1 || signed == nil || signed.at.index <= maxCatchUpLag {
 		return errors.Join(err, ferr)
 	}
-	st, serr := r.fsm.current()
+	st, serr := r.fsm.acquireState()
 	if serr != nil {
 		return serr
 	}
@@ -172,14 +172,14 @@ func (r *Raft) preferState(ctx context.Context) error {
 	return errors.Join(err, st.db.Flush(), r.log.DeleteRange(1, 1))
 }
 
-// catchUp waits until the node has applied nearly what this leader has committed, and has the whole key-usage log: a
+// awaitCaughtUp waits until the node has applied nearly what this leader has committed, and has the whole key-usage log: a
 // voter is one that nothing is lost with but itself.
-func (r *Raft) catchUp(ctx context.Context, a raft.ServerAddress) error {
+func (r *Raft) awaitCaughtUp(ctx context.Context, a raft.ServerAddress) error {
 	for {
-		target := r.fsm.progress.now()
+		target := r.fsm.progress.load()
 		body, err := r.peers.call(ctx, a, kindPing, nil)
 		var p pong
-		if err == nil && cbor.Unmarshal(body, &p) == nil && p.Applied+caughtUp >= target && p.Applied > 0 && p.LogMissing == 0 {
+		if err == nil && cbor.Unmarshal(body, &p) == nil && p.Applied+maxCatchUpLag >= target && p.Applied > 0 && p.LogMissing == 0 {
 			return nil
 		}
 		if r.raft.State() != raft.Leader {
@@ -195,9 +195,9 @@ func (r *Raft) catchUp(ctx context.Context, a raft.ServerAddress) error {
 	}
 }
 
-func (r *Raft) leadRemove(ctx context.Context, id string) error {
-	all := members(r.latest())
-	if !has(all, id) {
+func (r *Raft) removeMember(ctx context.Context, id string) error {
+	all := membersOf(r.latestConfiguration())
+	if !hasMember(all, id) {
 		return nil
 	}
 	voters := 0
@@ -216,15 +216,15 @@ func (r *Raft) leadRemove(ctx context.Context, id string) error {
 		}
 		return errNoLeader
 	}
-	if err := r.vetOwn(id, ""); err != nil {
+	if err := r.checkOwnMemberChange(id, ""); err != nil {
 		return err
 	}
-	return r.change(ctx, func(t time.Duration) raft.IndexFuture {
+	return r.commitConfigurationChange(ctx, func(t time.Duration) raft.IndexFuture {
 		return r.raft.RemoveServer(raft.ServerID(id), 0, t)
 	})
 }
 
-func (r *Raft) change(ctx context.Context, fn func(time.Duration) raft.IndexFuture) error {
+func (r *Raft) commitConfigurationChange(ctx context.Context, fn func(time.Duration) raft.IndexFuture) error {
 	timeout := r.cfg.rpcTimeout()
 	if deadline, ok := ctx.Deadline(); ok {
 		timeout = min(timeout, time.Until(deadline))
@@ -233,11 +233,11 @@ func (r *Raft) change(ctx context.Context, fn func(time.Duration) raft.IndexFutu
 		return fmt.Errorf("%w: %w", ErrNoEffect, context.DeadlineExceeded)
 	}
 	f := fn(timeout)
-	if err := r.await(f, 2*timeout); err != nil {
-		return raftError(err)
+	if err := r.awaitFuture(f, 2*timeout); err != nil {
+		return classifyRaftError(err)
 	}
 	// This node's own view of the members follows when it has applied the entry.
-	if err := r.fsm.progress.wait(ctx, r.stopping, f.Index()); err != nil {
+	if err := r.fsm.progress.waitFor(ctx, r.stopping, f.Index()); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
 	r.link.sweep()

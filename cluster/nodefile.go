@@ -22,19 +22,19 @@ const (
 	logIndexDir = "key-usage-log-index"
 )
 
-type phase string
+type nodePhase string
 
 const (
-	creating phase = "creating" // a new cluster; nothing has been promised to anyone
-	joining  phase = "joining"  // waits to be added by a cluster
-	member   phase = "member"   // has had a configuration: its log and its vote are owed to others
+	phaseCreating nodePhase = "creating" // a new cluster; nothing has been promised to anyone
+	phaseJoining  nodePhase = "joining"  // waits to be added by a cluster
+	phaseMember   nodePhase = "member"   // has had a configuration: its log and its vote are owed to others
 )
 
-type identity struct {
-	Format      int    `json:"format"`
-	NodeID      string `json:"node_id"`
-	TrustDomain string `json:"trust_domain"`
-	Phase       phase  `json:"phase"`
+type nodeIdentity struct {
+	Format      int       `json:"format"`
+	NodeID      string    `json:"node_id"`
+	TrustDomain string    `json:"trust_domain"`
+	Phase       nodePhase `json:"phase"`
 }
 
 // Errors of Create, Open and OpenJoining.
@@ -46,7 +46,7 @@ var (
 )
 
 // readIdentity returns nil when there is no file.
-func readIdentity(dir string) (*identity, error) {
+func readIdentity(dir string) (*nodeIdentity, error) {
 	path := filepath.Join(dir, nodeFile)
 	b, err := os.ReadFile(path)
 	if errors.Is(err, os.ErrNotExist) {
@@ -55,7 +55,7 @@ func readIdentity(dir string) (*identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	var id identity
+	var id nodeIdentity
 	if err := json.Unmarshal(b, &id); err != nil {
 		return nil, fmt.Errorf("reading %s: %w", path, err)
 	}
@@ -65,7 +65,7 @@ func readIdentity(dir string) (*identity, error) {
 	return &id, nil
 }
 
-func (id *identity) write(dir string) error {
+func (id *nodeIdentity) write(dir string) error {
 	b, err := json.MarshalIndent(id, "", "\t")
 	if err != nil {
 		return err
@@ -73,14 +73,14 @@ func (id *identity) write(dir string) error {
 	return durable.WriteFile(filepath.Join(dir, nodeFile), append(b, '\n'), 0o600)
 }
 
-// prepareNew makes the data directory of a new node, up to and with its file. It removes what an interrupted
+// prepareDataDir makes the data directory of a new node, up to and with its file. It removes what an interrupted
 // Create or Restore has left: until that succeeds, nobody has been promised anything.
-func prepareNew(cfg *Config, p phase) (*identity, error) {
+func prepareDataDir(cfg *Config, p nodePhase) (*nodeIdentity, error) {
 	id, err := readIdentity(cfg.DataDir)
 	if err != nil {
 		return nil, err
 	}
-	if id != nil && id.Phase != creating {
+	if id != nil && id.Phase != phaseCreating {
 		return nil, fmt.Errorf("%s: %w: %s", cfg.DataDir, ErrExists, id.NodeID)
 	}
 	if id == nil {
@@ -95,7 +95,7 @@ func prepareNew(cfg *Config, p phase) (*identity, error) {
 	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
 		return nil, err
 	}
-	id = &identity{1, cfg.NodeID, cfg.TrustDomain, p}
+	id = &nodeIdentity{1, cfg.NodeID, cfg.TrustDomain, p}
 	if err := id.write(cfg.DataDir); err != nil {
 		return nil, err
 	}
@@ -114,13 +114,13 @@ func prepareNew(cfg *Config, p phase) (*identity, error) {
 	return id, durable.SyncDir(cfg.DataDir)
 }
 
-// findExisting checks that the data directory has the node that the configuration means.
-func findExisting(cfg *Config) (*identity, error) {
+// readExistingIdentity checks that the data directory has the node that the configuration means.
+func readExistingIdentity(cfg *Config) (*nodeIdentity, error) {
 	id, err := readIdentity(cfg.DataDir)
 	if err != nil {
 		return nil, err
 	}
-	if id == nil || id.Phase == creating {
+	if id == nil || id.Phase == phaseCreating {
 		return nil, fmt.Errorf("%s: %w", cfg.DataDir, ErrNoNode)
 	}
 	if id.NodeID != cfg.NodeID || id.TrustDomain != cfg.TrustDomain {
@@ -137,27 +137,27 @@ func findExisting(cfg *Config) (*identity, error) {
 
 // probeDisk writes and syncs a file before the node takes part: one with a bad disk must not win elections.
 func probeDisk(cfg *Config) error {
-	if err := cfg.checkSpace(); err != nil {
+	if err := cfg.checkFreeSpace(); err != nil {
 		return err
 	}
 	done := make(chan error, 1)
 	go func() { done <- durable.WriteFile(filepath.Join(cfg.DataDir, "probe"), make([]byte, 4096), 0o600) }()
-	if err := awaitDisk(done, cfg.StoreDeadline); err != nil {
+	if err := awaitDiskWrite(done, cfg.StoreDeadline); err != nil {
 		return fmt.Errorf("trying the disk: %w", err)
 	}
 	return nil
 }
 
-// checkSpace says whether there is enough of it on the disk.
-func (c *Config) checkSpace() error {
-	free, _, err := diskBytes(c.DataDir)
+// checkFreeSpace returns an error if the disk has less than MinFreeBytes free.
+func (c *Config) checkFreeSpace() error {
+	free, _, err := diskSpace(c.DataDir)
 	if err == nil && free < c.MinFreeBytes {
 		err = fmt.Errorf("the disk of %s has %d MiB free, %d MiB are needed", c.DataDir, free>>20, c.MinFreeBytes>>20)
 	}
 	return err
 }
 
-func diskBytes(dir string) (free, all uint64, err error) {
+func diskSpace(dir string) (free, all uint64, err error) {
 	var s syscall.Statfs_t
 	if err := syscall.Statfs(dir, &s); err != nil {
 		return 0, 0, fmt.Errorf("asking for the free space of %s: %w", dir, err)

@@ -9,19 +9,19 @@ import (
 // A node that was away doesn't know the members that joined meanwhile, and one of them may lead. So the others show it
 // admissions, in their answers to its pings: see package machine.
 
-// maxAdmission bounds an admission, in bytes.
-const maxAdmission = 256 << 10
+// maxAdmissionBytes bounds an admission, in bytes.
+const maxAdmissionBytes = 256 << 10
 
-// admissions returns the admissions of members. asked has their ids, CBOR.
-func (r *Raft) admissions(asked []byte) (map[string][]byte, error) {
+// lookUpAdmissions returns the admissions of members. asked has their ids, CBOR.
+func (r *Raft) lookUpAdmissions(asked []byte) (map[string][]byte, error) {
 	var ids []string
-	if r.fsm.states.who == nil || cbor.Unmarshal(asked, &ids) != nil || len(ids) == 0 || len(ids) > maxMembers {
+	if r.fsm.states.signers == nil || cbor.Unmarshal(asked, &ids) != nil || len(ids) == 0 || len(ids) > maxMembers {
 		return nil, nil
 	}
 	all := map[string][]byte{}
 	return all, r.View(func(s Reader) (err error) {
 		for _, id := range ids {
-			if all[id], err = r.fsm.states.who.Admission(s, id); err != nil {
+			if all[id], err = r.fsm.states.signers.Admission(s, id); err != nil {
 				return err
 			}
 		}
@@ -29,25 +29,25 @@ func (r *Raft) admissions(asked []byte) (map[string][]byte, error) {
 	})
 }
 
-// admitted returns those of the members named by another node that may be members. unknown are the ids that this node's own Raft
-// doesn't know.
-func (r *Raft) admitted(p *pong) (admitted []Member, unknown []string) {
-	if applied, _ := r.fsm.configuration(); p.ConfigIndex <= applied {
+// filterAdmittedMembers returns those of the members named by another node that may be members. unknown are the ids that this
+// node's own Raft doesn't know.
+func (r *Raft) filterAdmittedMembers(p *pong) (admitted []Member, unknown []string) {
+	if applied, _ := r.fsm.appliedConfiguration(); p.ConfigIndex <= applied {
 		return nil, nil
 	}
-	known := r.known()
+	known := r.knownMembers()
 	admitted = slices.DeleteFunc(p.Members, func(m Member) bool {
-		if has(known, m.ID) || r.fsm.states.who == nil {
+		if hasMember(known, m.ID) || r.fsm.states.signers == nil {
 			return false
 		}
 		unknown = append(unknown, m.ID)
 		admission := p.Admissions[m.ID]
-		if len(admission) > maxAdmission {
+		if len(admission) > maxAdmissionBytes {
 			return true
 		}
 		var key []byte
 		err := r.View(func(s Reader) (err error) {
-			key, err = r.fsm.states.who.Admitted(s, m.ID, admission)
+			key, err = r.fsm.states.signers.Admitted(s, m.ID, admission)
 			return err
 		})
 		if err != nil {

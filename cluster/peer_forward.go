@@ -105,8 +105,8 @@ func readFrame(r io.Reader, most uint32) (id uint64, kind byte, payload []byte, 
 	return binary.BigEndian.Uint64(head[4:]), head[12], payload, err
 }
 
-// peer is this node's open connection to another, on which it asks.
-type peer struct {
+// requestConn is this node's open connection to another, on which it asks.
+type requestConn struct {
 	conn    net.Conn
 	timeout time.Duration
 
@@ -116,16 +116,16 @@ type peer struct {
 	mu      sync.Mutex // guards what follows
 	next    uint64
 	waiting map[uint64]chan []byte // closed without a value when the connection ends
-	ended   bool
+	closed  bool
 }
 
-func newPeer(c net.Conn, timeout time.Duration) *peer {
-	p := &peer{conn: c, timeout: timeout, waiting: map[uint64]chan []byte{}}
-	go p.read()
+func newRequestConn(c net.Conn, timeout time.Duration) *requestConn {
+	p := &requestConn{conn: c, timeout: timeout, waiting: map[uint64]chan []byte{}}
+	go p.readAnswers()
 	return p
 }
 
-func (p *peer) read() {
+func (p *requestConn) readAnswers() {
 	r := bufio.NewReaderSize(p.conn, forwardRead)
 	for {
 		id, _, payload, err := readFrame(r, maxAnswer)
@@ -140,34 +140,34 @@ func (p *peer) read() {
 			ch <- payload
 		}
 	}
-	p.end()
+	p.close()
 }
 
-// end closes the connection; everyone who waits learns that no answer will come.
-func (p *peer) end() {
+// close closes the connection; everyone who waits learns that no answer will come.
+func (p *requestConn) close() {
 	p.conn.Close()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.ended = true
+	p.closed = true
 	for id, ch := range p.waiting {
 		close(ch)
 		delete(p.waiting, id)
 	}
 }
 
-func (p *peer) isEnded() bool {
+func (p *requestConn) isClosed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.ended
+	return p.closed
 }
 
 // call asks and waits for the answer, of which it returns what follows the status. Until the first byte is written, an
 // error is errNoLeader: the other node can't have seen the request. From then on it is ErrUnknown, unless the other node
 // said otherwise.
-func (p *peer) call(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
+func (p *requestConn) call(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
 	ch := make(chan []byte, 1)
 	p.mu.Lock()
-	if p.ended {
+	if p.closed {
 		p.mu.Unlock()
 		return nil, errNoLeader
 	}
@@ -185,7 +185,7 @@ func (p *peer) call(ctx context.Context, kind byte, payload []byte) ([]byte, err
 	}
 	p.wmu.Unlock()
 	if err != nil {
-		p.end() // part of a frame may have gone: the stream is of no more use
+		p.close() // part of a frame may have gone: the stream is of no more use
 	}
 	select {
 	case answer, ok := <-ch:
@@ -211,19 +211,19 @@ type peers struct {
 	timeout time.Duration
 
 	mu   sync.Mutex // guards what follows
-	open map[raft.ServerAddress]*peerSlot
+	open map[raft.ServerAddress]*connSlot
 }
 
-type peerSlot struct {
+type connSlot struct {
 	mu      sync.Mutex // guards what follows
-	p       *peer
-	attempt *attempt // to connect that is under way; nil: none is
+	p       *requestConn
+	attempt *dialAttempt // to connect that is under way; nil: none is
 }
 
-// attempt is one for all who want to ask the same node. Each of them leaves when its own context ends.
-type attempt struct {
+// dialAttempt is shared by all who want to ask the same node. Each of them leaves when its own context ends.
+type dialAttempt struct {
 	done chan struct{}
-	p    *peer // once done is closed, as is err
+	p    *requestConn // once done is closed, as is err
 	err  error
 }
 
@@ -232,31 +232,31 @@ func (ps *peers) call(ctx context.Context, a raft.ServerAddress, kind byte, payl
 	ps.mu.Lock()
 	slot := ps.open[a]
 	if slot == nil {
-		slot = &peerSlot{}
+		slot = &connSlot{}
 		ps.open[a] = slot
 	}
 	ps.mu.Unlock()
-	p, err := ps.connect(ctx, a, slot)
+	p, err := ps.getOrDial(ctx, a, slot)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", errNoLeader, err)
 	}
 	return p.call(ctx, kind, payload)
 }
 
-func (ps *peers) connect(ctx context.Context, a raft.ServerAddress, slot *peerSlot) (*peer, error) {
+func (ps *peers) getOrDial(ctx context.Context, a raft.ServerAddress, slot *connSlot) (*requestConn, error) {
 	slot.mu.Lock()
-	if slot.p != nil && !slot.p.isEnded() {
+	if slot.p != nil && !slot.p.isClosed() {
 		defer slot.mu.Unlock()
 		return slot.p, nil
 	}
 	now := slot.attempt
 	if now == nil {
-		now = &attempt{done: make(chan struct{})}
+		now = &dialAttempt{done: make(chan struct{})}
 		slot.attempt = now
 		go func() {
 			ctx, cancel := context.WithTimeout(ps.life, ps.timeout)
 			defer cancel()
-			var p *peer
+			var p *requestConn
 			c, err := ps.link.dial(ctx, a, alpnForward)
 			if err == nil {
 				p, err = ps.greet(ctx, c)
@@ -283,14 +283,14 @@ func (ps *peers) connect(ctx context.Context, a raft.ServerAddress, slot *peerSl
 // handshake has ended here, because this node was removed. Then a command would be lost, and its outcome unknown.
 //
 // The other node learns where this one is now.
-func (ps *peers) greet(ctx context.Context, c net.Conn) (*peer, error) {
+func (ps *peers) greet(ctx context.Context, c net.Conn) (*requestConn, error) {
 	own, err := cbor.Marshal(ps.link.advertise)
 	if err != nil {
 		return nil, err
 	}
-	p := newPeer(c, ps.timeout)
+	p := newRequestConn(c, ps.timeout)
 	if _, err := p.call(ctx, kindPing, own); err != nil {
-		p.end()
+		p.close()
 		return nil, err
 	}
 	return p, nil

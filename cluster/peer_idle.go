@@ -11,8 +11,8 @@ import (
 // idleFollowers holds back append requests that have no news. Raft sends one every CommitTimeout, which has to be short so that
 // followers soon learn of commits. Otherwise they would be most of an idle cluster's CPU time.
 type idleFollowers struct {
-	written progress // the last index that this node has begun to write
-	told    sync.Map // by raft.ServerID: the *idleAppend that the follower has accepted last
+	written      progressCounter // the last index that this node has begun to write
+	lastAccepted sync.Map        // by raft.ServerID: the *idleAppend that the follower has accepted last
 }
 
 // idleAppend is a request that says only that the whole log is committed, with its answer.
@@ -22,30 +22,33 @@ type idleAppend struct {
 	answered time.Time
 }
 
-func isIdle(q *raft.AppendEntriesRequest) bool {
+func isIdleAppend(q *raft.AppendEntriesRequest) bool {
 	return len(q.Entries) == 0 && q.PrevLogEntry > 0 && q.LeaderCommitIndex == q.PrevLogEntry
 }
 
-// note is told of each request that a follower has accepted.
-func (f *idleFollowers) note(id raft.ServerID, q *raft.AppendEntriesRequest, p *raft.AppendEntriesResponse) {
-	if isIdle(q) {
-		f.told.Store(id, &idleAppend{position{q.PrevLogEntry, q.Term}, *p, time.Now()})
+// recordAccepted is called for each request that a follower has accepted.
+func (f *idleFollowers) recordAccepted(id raft.ServerID, q *raft.AppendEntriesRequest, p *raft.AppendEntriesResponse) {
+	if isIdleAppend(q) {
+		f.lastAccepted.Store(id, &idleAppend{position{q.PrevLogEntry, q.Term}, *p, time.Now()})
 	}
 }
 
-// hold waits if the follower has just accepted this very request. If the log grows meanwhile, the request needn't be sent: it
-// gets the earlier answer again, as a network may repeat one, and Raft goes on with the new entries. No read counts that answer.
-func (f *idleFollowers) hold(ctx context.Context, id raft.ServerID, q *raft.AppendEntriesRequest, most time.Duration) *raft.AppendEntriesResponse {
-	told, _ := f.told.Load(id)
+// delayIdleAppend waits if the follower has just accepted this very request. If the log grows meanwhile, the request needn't be
+// sent: it gets the earlier answer again, as a network may repeat one, and Raft goes on with the new entries. No read counts that
+// answer.
+func (f *idleFollowers) delayIdleAppend(
+	ctx context.Context, id raft.ServerID, q *raft.AppendEntriesRequest, most time.Duration,
+) *raft.AppendEntriesResponse {
+	told, _ := f.lastAccepted.Load(id)
 	last, _ := told.(*idleAppend)
-	if last == nil || !isIdle(q) || last.at != (position{q.PrevLogEntry, q.Term}) {
+	if last == nil || !isIdleAppend(q) || last.at != (position{q.PrevLogEntry, q.Term}) {
 		return nil
 	}
-	f.told.Delete(id) // each answer is repeated once at most, and soon: the leader's lease counts it
+	f.lastAccepted.Delete(id) // each answer is repeated once at most, and soon: the leader's lease counts it
 	until := last.answered.Add(most)
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
-	if f.written.wait(ctx, nil, q.PrevLogEntry+1) != nil || time.Now().After(until) {
+	if f.written.waitFor(ctx, nil, q.PrevLogEntry+1) != nil || time.Now().After(until) {
 		return nil
 	}
 	return &last.response

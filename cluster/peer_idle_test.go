@@ -28,21 +28,21 @@ func TestOnlyAnAppendWithoutNewsIsHeldBack(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var f idleFollowers
-			f.note("n2", &idle, &raft.AppendEntriesResponse{Success: true})
+			f.recordAccepted("n2", &idle, &raft.AppendEntriesResponse{Success: true})
 			if c.writeAt > 0 {
 				time.AfterFunc(c.writeAt, func() { f.written.advance(8) })
 			}
 			began := time.Now()
-			if got := f.hold(t.Context(), c.to, &c.request, most); time.Since(began) != c.held || (got != nil) != c.answered {
+			if got := f.delayIdleAppend(t.Context(), c.to, &c.request, most); time.Since(began) != c.held || (got != nil) != c.answered {
 				t.Errorf("%s: it is held for %v, with the answer %+v", name, time.Since(began), got)
 			}
-			if got := f.hold(t.Context(), c.to, &c.request, most); got != nil {
+			if got := f.delayIdleAppend(t.Context(), c.to, &c.request, most); got != nil {
 				t.Errorf("%s: a follower that has said nothing since is taken to answer %+v", name, got)
 			}
-			f.note("n2", &idle, &raft.AppendEntriesResponse{Success: true})
+			f.recordAccepted("n2", &idle, &raft.AppendEntriesResponse{Success: true})
 			f.written.advance(8)
 			<-time.After(2 * most) // the leader is paused
-			if got := f.hold(t.Context(), c.to, &c.request, most); got != nil {
+			if got := f.delayIdleAppend(t.Context(), c.to, &c.request, most); got != nil {
 				t.Errorf("%s: an old answer is repeated: %+v", name, got)
 			}
 		})

@@ -34,8 +34,8 @@ const (
 	maxAddress       = 256 // bytes of a host:port
 )
 
-// errPeer: the other side is not the node that it should be.
-var errPeer = errors.New("peer refused")
+// errPeerRefused: the other side is not the node that it should be.
+var errPeerRefused = errors.New("peer refused")
 
 // link accepts and opens connections between nodes, and knows who is at the other end of each. A connection is kept
 // only while its peer is a member.
@@ -51,22 +51,22 @@ type link struct {
 	served    sync.WaitGroup         // everything that serve started
 	once      sync.Once
 
-	mu        sync.Mutex                     // guards what follows
-	conns     map[*peerConn]struct{}         // open ones, of both directions
-	homes     map[string]netip.Addr          // where this node reaches the others, by id
-	said      map[string]string              // where the others say that they are, as host:port, by id
-	leaves    map[string]*x509.Certificate   // of the others, as this node has reached them
-	budgets   map[string]*semaphore.Weighted // of the requests of each other node: see serveForward
-	shaking   map[netip.Prefix]int           // handshakes under way, by source
-	strangers int                            // handshakes under way from addresses that no member has
-	shunned   string                         // the node that has led and served nobody: see shun
-	shunnedAt time.Time
-	warnedAt  time.Time // of a connection that was refused
+	mu         sync.Mutex                     // guards what follows
+	conns      map[*trackedConn]struct{}      // open ones, of both directions
+	memberIPs  map[string]netip.Addr          // where this node reaches the others, by id
+	announced  map[string]string              // where the others say that they are, as host:port, by id
+	leaves     map[string]*x509.Certificate   // of the others, as this node has reached them
+	budgets    map[string]*semaphore.Weighted // of the requests of each other node: see serveForward
+	handshakes map[netip.Prefix]int           // handshakes under way, by source
+	strangers  int                            // handshakes under way from addresses that no member has
+	shunned    string                         // the node that has led and served nobody: see shun
+	shunnedAt  time.Time
+	warnedAt   time.Time // of a connection that was refused
 
 	refusals atomic.Uint64 // of handshakes
 }
 
-type peerConn struct {
+type trackedConn struct {
 	net.Conn
 	id       string
 	link     *link
@@ -74,7 +74,7 @@ type peerConn struct {
 	once     sync.Once
 }
 
-func (c *peerConn) Close() error {
+func (c *trackedConn) Close() error {
 	c.once.Do(func() {
 		c.link.mu.Lock()
 		delete(c.link.conns, c)
@@ -97,9 +97,9 @@ func listen(cfg *Config) (*link, error) {
 	}
 	return &link{
 		cfg: cfg, listener: l, advertise: advertise, raftConns: make(chan net.Conn), closed: make(chan struct{}),
-		conns: map[*peerConn]struct{}{}, homes: map[string]netip.Addr{}, said: map[string]string{}, leaves: map[string]*x509.Certificate{},
-		budgets: map[string]*semaphore.Weighted{},
-		shaking: map[netip.Prefix]int{},
+		conns: map[*trackedConn]struct{}{}, memberIPs: map[string]netip.Addr{}, announced: map[string]string{}, leaves: map[string]*x509.Certificate{},
+		budgets:    map[string]*semaphore.Weighted{},
+		handshakes: map[netip.Prefix]int{},
 	}, nil
 }
 
@@ -114,10 +114,10 @@ func splitAddress(a raft.ServerAddress) (id, hostPort string, err error) {
 	return id, hostPort, nil
 }
 
-// verify checks the peer's certificate and returns the id in it.
-func (l *link) verify(s tls.ConnectionState, usage x509.ExtKeyUsage) (string, error) {
+// verifyCertificate checks the peer's certificate and returns the id in it.
+func (l *link) verifyCertificate(s tls.ConnectionState, usage x509.ExtKeyUsage) (string, error) {
 	if len(s.PeerCertificates) == 0 {
-		return "", fmt.Errorf("%w: no certificate", errPeer)
+		return "", fmt.Errorf("%w: no certificate", errPeerRefused)
 	}
 	leaf := s.PeerCertificates[0]
 	intermediates := x509.NewCertPool()
@@ -129,24 +129,24 @@ func (l *link) verify(s tls.ConnectionState, usage x509.ExtKeyUsage) (string, er
 		KeyUsages: []x509.ExtKeyUsage{usage},
 	})
 	if err != nil {
-		return "", fmt.Errorf("%w: %v", errPeer, err)
+		return "", fmt.Errorf("%w: %v", errPeerRefused, err)
 	}
 	// SPIFFE X.509-SVID, Section 2: exactly one URI SAN.
 	if len(leaf.URIs) != 1 {
-		return "", fmt.Errorf("%w: its certificate has %d URIs", errPeer, len(leaf.URIs))
+		return "", fmt.Errorf("%w: its certificate has %d URIs", errPeerRefused, len(leaf.URIs))
 	}
 	u := leaf.URIs[0].String()
 	id, ok := strings.CutPrefix(u, "spiffe://"+l.cfg.TrustDomain+"/node/")
 	if !ok || !isNodeID(id) {
-		return "", fmt.Errorf("%w: %q is no node of %s", errPeer, u, l.cfg.TrustDomain)
+		return "", fmt.Errorf("%w: %q is no node of %s", errPeerRefused, u, l.cfg.TrustDomain)
 	}
 	if err := l.recognise(id, leaf.RawSubjectPublicKeyInfo); err != nil {
-		return "", fmt.Errorf("%w: %w", errPeer, err)
+		return "", fmt.Errorf("%w: %w", errPeerRefused, err)
 	}
 	return id, nil
 }
 
-func (l *link) config() *tls.Config {
+func (l *link) baseTLSConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		SessionTicketsDisabled: true, // each connection shows its certificate
@@ -163,14 +163,14 @@ func (l *link) meet(id, hostPort string) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.said[id] = hostPort
+	l.announced[id] = hostPort
 }
 
 // where is the address of a node: its own word, or else what Raft has.
 func (l *link) where(id, hostPort string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return cmp.Or(l.said[id], hostPort)
+	return cmp.Or(l.announced[id], hostPort)
 }
 
 // dial connects to a node and makes sure that it is the one.
@@ -195,22 +195,22 @@ func (l *link) dialAt(ctx context.Context, id, hostPort, alpn string, sure bool)
 	home := func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		l.homes[id] = ipOf(raw)
+		l.memberIPs[id] = remoteIP(raw)
 	}
 	if sure {
 		home()
 	}
-	c := l.config()
+	c := l.baseTLSConfig()
 	c.NextProtos = []string{alpn}
 	c.ServerName = id // not checked as a name: the identity in the certificate is
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(s tls.ConnectionState) error {
-		got, err := l.verify(s, x509.ExtKeyUsageServerAuth)
+		got, err := l.verifyCertificate(s, x509.ExtKeyUsageServerAuth)
 		if err == nil && got != id {
-			err = fmt.Errorf("%w: %s answers at the address of %s", errPeer, got, id)
+			err = fmt.Errorf("%w: %s answers at the address of %s", errPeerRefused, got, id)
 		}
 		if err == nil && s.NegotiatedProtocol != alpn {
-			err = fmt.Errorf("%w: it does not speak %s", errPeer, alpn)
+			err = fmt.Errorf("%w: it does not speak %s", errPeerRefused, alpn)
 		}
 		if err == nil {
 			home()
@@ -225,12 +225,12 @@ func (l *link) dialAt(ctx context.Context, id, hostPort, alpn string, sure bool)
 		raw.Close()
 		return nil, fmt.Errorf("connecting to node %s: %w", id, err)
 	}
-	return l.keep(t, id, false)
+	return l.trackConn(t, id, false)
 }
 
-// keep puts a connection under watch.
-func (l *link) keep(c net.Conn, id string, accepted bool) (*peerConn, error) {
-	p := &peerConn{Conn: c, id: id, link: l, accepted: accepted}
+// trackConn puts a connection under watch.
+func (l *link) trackConn(c net.Conn, id string, accepted bool) (*trackedConn, error) {
+	p := &trackedConn{Conn: c, id: id, link: l, accepted: accepted}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	select {
@@ -247,46 +247,47 @@ func (l *link) keep(c net.Conn, id string, accepted bool) (*peerConn, error) {
 	}
 	if open >= maxConnections {
 		c.Close()
-		return nil, fmt.Errorf("%w: %s has %d connections", errPeer, id, open)
+		return nil, fmt.Errorf("%w: %s has %d connections", errPeerRefused, id, open)
 	}
 	l.conns[p] = struct{}{}
 	return p, nil
 }
 
-// ipOf is the address at the other end; the zero Addr when it isn't an IP address.
-func ipOf(c net.Conn) netip.Addr {
+// remoteIP is the address at the other end; the zero Addr when it isn't an IP address.
+func remoteIP(c net.Conn) netip.Addr {
 	a, _ := netip.ParseAddrPort(c.RemoteAddr().String())
 	return a.Addr().Unmap()
 }
 
-// enter takes a place for a handshake, if there is one; leave gives it back. It never waits: strangers who connect and say
-// nothing would hold up the members. Each member's address has places of its own. A stranger may have a whole /64 of IPv6.
-func (l *link) enter(from netip.Addr) (leave func(), ok bool) {
+// reserveHandshake takes a place for a handshake, if there is one; leave gives it back. It never waits: strangers who connect
+// and say nothing would hold up the members. Each member's address has places of its own. A stranger may have a whole /64 of
+// IPv6.
+func (l *link) reserveHandshake(from netip.Addr) (leave func(), ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	bits, most, stranger := from.BitLen(), maxHandshakes, 0
-	if !l.isHome(from) {
+	if !l.isMemberIP(from) {
 		bits, most, stranger = min(bits, 64), maxFromStranger, 1
 	}
 	source, _ := from.Prefix(bits)
-	if l.shaking[source] >= most || stranger > 0 && l.strangers >= maxHandshakes {
+	if l.handshakes[source] >= most || stranger > 0 && l.strangers >= maxHandshakes {
 		return nil, false
 	}
-	l.shaking[source]++
+	l.handshakes[source]++
 	l.strangers += stranger
 	return func() {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.strangers -= stranger
-		if l.shaking[source]--; l.shaking[source] == 0 {
-			delete(l.shaking, source)
+		if l.handshakes[source]--; l.handshakes[source] == 0 {
+			delete(l.handshakes, source)
 		}
 	}, true
 }
 
-// isHome says whether a member has the address. The caller holds mu.
-func (l *link) isHome(a netip.Addr) bool {
-	for _, home := range l.homes {
+// isMemberIP says whether a member has the address. The caller holds mu.
+func (l *link) isMemberIP(a netip.Addr) bool {
+	for _, home := range l.memberIPs {
 		if home == a {
 			return true
 		}
@@ -305,26 +306,26 @@ func (l *link) serve() {
 				continue
 			}
 		}
-		leave, ok := l.enter(ipOf(raw))
+		leave, ok := l.reserveHandshake(remoteIP(raw))
 		if !ok {
 			raw.Close()
 			continue
 		}
 		l.served.Go(func() {
-			c, alpn, err := l.accept(raw)
+			c, alpn, err := l.acceptHandshake(raw)
 			leave()
 			if err != nil {
 				raw.Close()
-				l.refused(raw, err)
+				l.logRefusal(raw, err)
 				return
 			}
-			l.hand(c, alpn)
+			l.dispatchConn(c, alpn)
 		})
 	}
 }
 
-// refused warns of one connection a second at most. Anybody can cause the error, and it may quote what they have sent.
-func (l *link) refused(c net.Conn, err error) {
+// logRefusal warns of one connection a second at most. Anybody can cause the error, and it may quote what they have sent.
+func (l *link) logRefusal(c net.Conn, err error) {
 	if errors.Is(err, io.EOF) { // somebody has only looked whether the port is open
 		return
 	}
@@ -340,11 +341,11 @@ func (l *link) refused(c net.Conn, err error) {
 	}
 }
 
-func (l *link) accept(raw net.Conn) (c *peerConn, alpn string, err error) {
+func (l *link) acceptHandshake(raw net.Conn) (c *trackedConn, alpn string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	var id string
-	conf := l.config()
+	conf := l.baseTLSConfig()
 	conf.NextProtos = []string{alpnRaft, alpnForward}
 	conf.ClientAuth = tls.RequireAnyClientCert // and verify does the rest
 	if err := raw.SetReadDeadline(time.Now().Add(helloTimeout)); err != nil {
@@ -354,20 +355,20 @@ func (l *link) accept(raw net.Conn) (c *peerConn, alpn string, err error) {
 		return nil, raw.SetReadDeadline(time.Time{}) // from here on ctx is the bound
 	}
 	conf.VerifyConnection = func(s tls.ConnectionState) (err error) {
-		if id, err = l.verify(s, x509.ExtKeyUsageClientAuth); err != nil {
+		if id, err = l.verifyCertificate(s, x509.ExtKeyUsageClientAuth); err != nil {
 			return err
 		}
 		if id == l.cfg.NodeID {
-			return fmt.Errorf("%w: it has this node's own identity", errPeer)
+			return fmt.Errorf("%w: it has this node's own identity", errPeerRefused)
 		}
 		if !l.allowed(id) {
-			return fmt.Errorf("%w: %s is not a member", errPeer, id)
+			return fmt.Errorf("%w: %s is not a member", errPeerRefused, id)
 		}
 		if s.NegotiatedProtocol == "" {
-			return fmt.Errorf("%w: it speaks no protocol of ours", errPeer)
+			return fmt.Errorf("%w: it speaks no protocol of ours", errPeerRefused)
 		}
-		if s.NegotiatedProtocol == alpnRaft && l.shuns(id) {
-			return fmt.Errorf("%w: %s has led and served nobody", errPeer, id)
+		if s.NegotiatedProtocol == alpnRaft && l.isShunned(id) {
+			return fmt.Errorf("%w: %s has led and served nobody", errPeerRefused, id)
 		}
 		return nil
 	}
@@ -375,11 +376,11 @@ func (l *link) accept(raw net.Conn) (c *peerConn, alpn string, err error) {
 	if err := t.HandshakeContext(ctx); err != nil {
 		return nil, "", err
 	}
-	c, err = l.keep(t, id, true)
+	c, err = l.trackConn(t, id, true)
 	return c, t.ConnectionState().NegotiatedProtocol, err
 }
 
-func (l *link) hand(c *peerConn, alpn string) {
+func (l *link) dispatchConn(c *trackedConn, alpn string) {
 	if alpn == alpnForward {
 		l.forward(c, c.id)
 		c.Close()
@@ -392,8 +393,8 @@ func (l *link) hand(c *peerConn, alpn string) {
 	}
 }
 
-// budget is that of a node's requests.
-func (l *link) budget(id string) *semaphore.Weighted {
+// requestBudget returns the budget that all requests of a node share.
+func (l *link) requestBudget(id string) *semaphore.Weighted {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.budgets[id] == nil {
@@ -405,23 +406,23 @@ func (l *link) budget(id string) *semaphore.Weighted {
 // sweep closes the connections of nodes that aren't members any more.
 func (l *link) sweep() {
 	gone := func(id string) bool { return !l.allowed(id) }
-	l.closeWhere("it is not a member", func(c *peerConn) bool { return gone(c.id) })
+	l.closeWhere("it is not a member", func(c *trackedConn) bool { return gone(c.id) })
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	maps.DeleteFunc(l.said, func(id, _ string) bool { return gone(id) })
-	maps.DeleteFunc(l.homes, func(id string, _ netip.Addr) bool { return gone(id) })
+	maps.DeleteFunc(l.announced, func(id, _ string) bool { return gone(id) })
+	maps.DeleteFunc(l.memberIPs, func(id string, _ netip.Addr) bool { return gone(id) })
 	maps.DeleteFunc(l.leaves, func(id string, _ *x509.Certificate) bool { return gone(id) })
 }
 
 // drop closes all connections with a node that does not answer. Raft reads a snapshot in its main loop and with no
 // deadline: a leader that vanished half-way would hold the follower up until TCP gives in.
 func (l *link) drop(node string) {
-	l.closeWhere("it does not answer", func(c *peerConn) bool { return c.id == node })
+	l.closeWhere("it does not answer", func(c *trackedConn) bool { return c.id == node })
 }
 
-func (l *link) closeWhere(why string, is func(*peerConn) bool) {
+func (l *link) closeWhere(why string, is func(*trackedConn) bool) {
 	l.mu.Lock()
-	var gone []*peerConn
+	var gone []*trackedConn
 	for c := range l.conns {
 		if is(c) {
 			gone = append(gone, c)

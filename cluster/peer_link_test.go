@@ -17,7 +17,7 @@ func TestAnAskedNodeMayHaveBeenStartedAgain(t *testing.T) {
 		asked  int
 	}{{0, nil, 1}, {keptConnections, nil, keptConnections + 1}, {1, other, 2}} {
 		asked := 0
-		err := again(func() error {
+		err := retryOnClosedConn(func() error {
 			if asked++; asked <= tc.closed {
 				return fmt.Errorf("reading the answer: %w", io.EOF)
 			}
@@ -32,11 +32,11 @@ func TestAnAskedNodeMayHaveBeenStartedAgain(t *testing.T) {
 // Strangers share the places for handshakes, and none has many. Members have their own.
 func TestStrangersLeavePlacesForMembers(t *testing.T) {
 	member := netip.MustParseAddr("192.0.2.1")
-	l := &link{homes: map[string]netip.Addr{"n1": member}, shaking: map[netip.Prefix]int{}}
+	l := &link{memberIPs: map[string]netip.Addr{"n1": member}, handshakes: map[netip.Prefix]int{}}
 	var leave []func()
 	fill := func(from string) (n int) {
 		for {
-			l, ok := l.enter(netip.MustParseAddr(from))
+			l, ok := l.reserveHandshake(netip.MustParseAddr(from))
 			if !ok {
 				return n
 			}
@@ -63,7 +63,7 @@ func TestStrangersLeavePlacesForMembers(t *testing.T) {
 	for _, leave := range leave {
 		leave()
 	}
-	if len(l.shaking) != 0 || l.strangers != 0 {
-		t.Errorf("places are still taken: %v", l.shaking)
+	if len(l.handshakes) != 0 || l.strangers != 0 {
+		t.Errorf("places are still taken: %v", l.handshakes)
 	}
 }

@@ -19,7 +19,7 @@ type streamLayer struct{ *link }
 func (s streamLayer) Accept() (net.Conn, error) {
 	select {
 	case c := <-s.raftConns:
-		return &bounded{Conn: c}, nil
+		return &boundedConn{Conn: c}, nil
 	case <-s.closed:
 		return nil, net.ErrClosed
 	}
@@ -35,7 +35,7 @@ func (s streamLayer) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, err
 	}
-	return &bounded{Conn: c, asks: true}, nil
+	return &boundedConn{Conn: c, asks: true}, nil
 }
 
 // nodeAddr is a raft.ServerAddress as a net.Addr.
@@ -55,23 +55,23 @@ const (
 
 var errTooLong = errors.New("another node's message is too long")
 
-// bounded is a connection for Raft, which would take in a message however long it is. On each connection there is one request
+// boundedConn is a connection for Raft, which would take in a message however long it is. On each connection there is one request
 // at a time.
-type bounded struct {
+type boundedConn struct {
 	net.Conn
 	asks bool // this node does
 	left int64
 	head bytes.Buffer // of a message, read ahead
 }
 
-func (b *bounded) Write(p []byte) (int, error) {
+func (b *boundedConn) Write(p []byte) (int, error) {
 	b.left = 0 // the next message begins
 	return b.Conn.Write(p)
 }
 
-func (b *bounded) Read(p []byte) (int, error) {
+func (b *boundedConn) Read(p []byte) (int, error) {
 	if b.left == 0 {
-		if err := b.begin(); err != nil {
+		if err := b.readMessageLimit(); err != nil {
 			return 0, err
 		}
 	}
@@ -86,8 +86,8 @@ func (b *bounded) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// begin finds out how long the next message may be.
-func (b *bounded) begin() error {
+// readMessageLimit finds out how long the next message may be.
+func (b *boundedConn) readMessageLimit() error {
 	b.left = maxRaftMessage
 	if b.asks {
 		return nil

@@ -39,7 +39,7 @@ func TestMessagesOfRaftHaveABound(t *testing.T) {
 				_, err = there.Write(zeros)
 			}
 		}()
-		n, err := io.Copy(io.Discard, &bounded{Conn: here})
+		n, err := io.Copy(io.Discard, &boundedConn{Conn: here})
 		here.Close()
 		if err == nil || n < x.least || n > x.most {
 			t.Errorf("%s: %d bytes were read, %v", name, n, err)

@@ -17,8 +17,8 @@ import (
 // know them.
 const (
 	pingEvery = time.Second
-	// heardFor is how long a node's answer counts.
-	heardFor = 5 * time.Second
+	// pongValidFor is how long a node's answer counts.
+	pongValidFor = 5 * time.Second
 )
 
 // Member is one node of the cluster.
@@ -28,7 +28,7 @@ type Member struct {
 	Voter   bool   `cbor:"3,keyasint" json:"voter"`
 }
 
-func members(c raft.Configuration) []Member {
+func membersOf(c raft.Configuration) []Member {
 	all := make([]Member, 0, len(c.Servers))
 	for _, s := range c.Servers {
 		_, hostPort, err := splitAddress(s.Address)
@@ -40,21 +40,21 @@ func members(c raft.Configuration) []Member {
 	return all
 }
 
-func has(all []Member, id string) bool {
+func hasMember(all []Member, id string) bool {
 	return slices.ContainsFunc(all, func(m Member) bool { return m.ID == id })
 }
 
 // pong answers a ping.
 type pong struct {
-	Clock       int64    `cbor:"1,keyasint"` // steady, as Unix nanoseconds
-	Applied     uint64   `cbor:"2,keyasint"`
-	ConfigIndex uint64   `cbor:"3,keyasint"` // of the newest committed configuration
-	Members     []Member `cbor:"4,keyasint"` // in it, and where this node reaches them
-	LogMissing  int64    `cbor:"5,keyasint"` // entries of the key-usage log that it has still to fetch
-	WantsPad    bool     `cbor:"6,keyasint"` // its Raft log has to go on to another segment, see eraser
-	Marks       bool     `cbor:"7,keyasint"` // it knows marks: see states. An earlier release would stop at one
-	Reached     *reached `cbor:"8,keyasint"` // by this node
-	Yours       *reached `cbor:"9,keyasint"` // by the node that asks, as far as this one knows
+	Clock       int64           `cbor:"1,keyasint"` // steady, as Unix nanoseconds
+	Applied     uint64          `cbor:"2,keyasint"`
+	ConfigIndex uint64          `cbor:"3,keyasint"` // of the newest committed configuration
+	Members     []Member        `cbor:"4,keyasint"` // in it, and where this node reaches them
+	LogMissing  int64           `cbor:"5,keyasint"` // entries of the key-usage log that it has still to fetch
+	WantsPad    bool            `cbor:"6,keyasint"` // its Raft log has to go on to another segment, see eraser
+	Marks       bool            `cbor:"7,keyasint"` // it knows marks: see markedStates. An earlier release would stop at one
+	Reached     *signedPosition `cbor:"8,keyasint"` // by this node
+	Yours       *signedPosition `cbor:"9,keyasint"` // by the node that asks, as far as this one knows
 
 	Admissions map[string][]byte `cbor:"10,keyasint,omitempty"` // of the members of which the other node asks
 	Said       []byte            `cbor:"11,keyasint,omitempty"` // see Exchange
@@ -73,104 +73,105 @@ func (r *Raft) handlePing(sender string, payload []byte) ([]byte, error) {
 	if cbor.Unmarshal(payload, &at) == nil && at != "" {
 		r.link.meet(sender, at)
 	}
-	yours, err := r.reachedBy(sender)
+	yours, err := r.loadPeerPosition(sender)
 	if err != nil {
 		return nil, err
 	}
-	admissions, err := r.admissions(payload)
+	admissions, err := r.lookUpAdmissions(payload)
 	if err != nil {
 		return nil, err
 	}
-	index, c := r.fsm.configuration()
-	all := members(c)
+	index, c := r.fsm.appliedConfiguration()
+	all := membersOf(c)
 	for i, m := range all {
 		all[i].Address = r.link.where(m.ID, m.Address)
 	}
 	return cbor.Marshal(pong{
-		Clock: r.steady().UnixNano(), Applied: r.fsm.progress.now(), ConfigIndex: index, Members: all,
-		LogMissing: r.writer.missing(), WantsPad: r.fsm.eraser.stuck.Load(), Marks: true,
-		Reached: r.reached.Load(), Yours: yours, Admissions: admissions,
-		Said: r.watch.saying(), Level: r.cfg.Level,
-		Leaving: r.leaving.Load(), Unready: r.cfg.Ready != nil && !r.cfg.Ready(), Misses: r.missed(sender),
-		Step: r.step(), Vouches: r.clock.vouches(),
+		Clock: r.steadyTime().UnixNano(), Applied: r.fsm.progress.load(), ConfigIndex: index, Members: all,
+		LogMissing: r.writer.countMissingEntries(), WantsPad: r.fsm.eraser.needsPadding.Load(), Marks: true,
+		Reached: r.signedPosition.Load(), Yours: yours, Admissions: admissions,
+		Said: r.watch.ownExchangeMessage(), Level: r.cfg.Level,
+		Leaving: r.leaving.Load(), Unready: r.cfg.Ready != nil && !r.cfg.Ready(), Misses: r.findAbsentVoter(sender),
+		Step: r.wallClockLead(), Vouches: r.clock.isRecentlyConfirmed(),
 	})
 }
 
-// maxSaid bounds what a node says to the others, in bytes.
-const maxSaid = 16 << 10
+// maxExchangeBytes bounds what a node says to the others, in bytes.
+const maxExchangeBytes = 16 << 10
 
 // Exchange tells all other members something, with the answers to their pings, and returns what each of them has said last.
 func (r *Raft) Exchange(own []byte) map[string][]byte {
 	all := map[string][]byte{}
 	r.watch.mu.Lock()
 	defer r.watch.mu.Unlock()
-	r.watch.say = own
-	for id, h := range r.watch.heard {
-		if len(h.said) > 0 && time.Since(h.at) < heardFor {
-			all[id] = h.said
+	r.watch.ownMessage = own
+	for id, h := range r.watch.reports {
+		if len(h.message) > 0 && time.Since(h.at) < pongValidFor {
+			all[id] = h.message
 		}
 	}
 	return all
 }
 
-func (w *watch) saying() []byte {
+func (w *peerWatch) ownExchangeMessage() []byte {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.say
+	return w.ownMessage
 }
 
-// watch is what a node knows of its peers.
-type watch struct {
+// peerWatch is what a node knows of its peers.
+type peerWatch struct {
 	mu       sync.Mutex // guards what follows
-	heard    map[string]heard
+	reports  map[string]peerReport
 	absent   map[string]absence
 	newcomer string // the node that this leader is adding, and must reach before it is a member
 
-	say  []byte            // to the others
-	keys map[string][]byte // of other nodes (PKIX DER), by Config.Members and by admissions
+	ownMessage []byte            // to the others
+	keys       map[string][]byte // of other nodes (PKIX DER), by Config.Members and by admissions
 }
 
-func (w *watch) setNewcomer(id string) {
+func (w *peerWatch) setNewcomer(id string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.newcomer = id
 }
 
-type heard struct {
-	at      time.Time     // monotonic
-	offset  time.Duration // of its steady clock, from this node's unmoved one
-	step    time.Duration // see pong
-	vouches bool
-	applied uint64
-	pad     bool
-	marks   bool
+// peerReport is a peer's last answer to a ping.
+type peerReport struct {
+	at             time.Time     // monotonic
+	offset         time.Duration // of its steady clock, from this node's unadjustedTime
+	step           time.Duration // see pong
+	clockConfirmed bool
+	applied        uint64
+	wantsPadding   bool
+	knowsMarks     bool
 
 	configIndex uint64   // of the newest committed configuration that it knows
 	members     []Member // in it, if operators have let them in
 	unknown     []string // those of whom this node's own Raft doesn't know
-	said        []byte   // see Exchange
+	message     []byte   // see Exchange
 	level       uint32   // Config.Level
-	places      []Member // see seek
+	addresses   []Member // see searchMovedMember
 }
 
-func (w *watch) init(keys map[string][]byte) {
-	w.heard, w.absent, w.keys = map[string]heard{}, map[string]absence{}, map[string][]byte{}
+func (w *peerWatch) init(keys map[string][]byte) {
+	w.reports, w.absent, w.keys = map[string]peerReport{}, map[string]absence{}, map[string][]byte{}
 	maps.Copy(w.keys, keys)
 }
 
-// allowed tells whether a node may talk with this one. A node that waits to be added talks with those that it knows from
+// isPeerAllowed tells whether a node may talk with this one. A node that waits to be added talks with those that it knows from
 // its join.
-func (r *Raft) allowed(id string) bool {
+func (r *Raft) isPeerAllowed(id string) bool {
 	r.watch.mu.Lock()
 	newcomer := r.watch.newcomer
 	r.watch.mu.Unlock()
-	known := r.known()
-	waits := len(known) == 0 || r.cfg.Members != nil && !has(known, r.cfg.NodeID)
-	return id == newcomer || waits && (r.cfg.Members == nil || r.cfg.Members[id] != nil) || has(r.neighbours(), id)
+	known := r.knownMembers()
+	waits := len(known) == 0 || r.cfg.Members != nil && !hasMember(known, r.cfg.NodeID)
+	return id == newcomer || waits && (r.cfg.Members == nil || r.cfg.Members[id] != nil) || hasMember(r.knownAndReportedMembers(), id)
 }
 
-// recognise refuses a node whose key isn't that of the state.
-func (r *Raft) recognise(id string, key []byte) error {
+// checkPeerKey refuses a node whose key isn't that of the state.
+func (r *Raft) checkPeerKey(id string, key []byte) error {
 	r.watch.mu.Lock()
 	known := r.watch.keys[id]
 	r.watch.mu.Unlock()
@@ -189,33 +190,33 @@ func (r *Raft) recognise(id string, key []byte) error {
 	})
 }
 
-// latest is Raft's newest configuration, committed or not. Before Raft has started, it is that of the state.
-func (r *Raft) latest() raft.Configuration {
+// latestConfiguration is Raft's newest configuration, committed or not. Before Raft has started, it is that of the state.
+func (r *Raft) latestConfiguration() raft.Configuration {
 	if !r.started.Load() {
-		_, c := r.fsm.configuration()
+		_, c := r.fsm.appliedConfiguration()
 		return c
 	}
 	return r.raft.GetConfiguration().Configuration()
 }
 
-// known are the members by Raft's newest configuration. Other nodes can't change it: one of them may lie.
-func (r *Raft) known() []Member { return members(r.latest()) }
+// knownMembers are the members by Raft's newest configuration. Other nodes can't change it: one of them may lie.
+func (r *Raft) knownMembers() []Member { return membersOf(r.latestConfiguration()) }
 
-// neighbours are the known members, and the nodes that these name in a newer committed configuration. Without these, a
-// node that was down while others were replaced could never be told so by the new ones. A member's word isn't enough to let
-// a node in: see admitted. And it puts none out.
-func (r *Raft) neighbours() []Member {
-	all := r.known()
-	applied, _ := r.fsm.configuration()
+// knownAndReportedMembers returns the known members, and the nodes that these name in a newer committed configuration.
+// Otherwise a node that was down while others were replaced could never be told so by the new ones. A member's report isn't
+// enough to let a node in (see filterAdmittedMembers), and it removes none.
+func (r *Raft) knownAndReportedMembers() []Member {
+	all := r.knownMembers()
+	applied, _ := r.fsm.appliedConfiguration()
 	r.watch.mu.Lock()
 	defer r.watch.mu.Unlock()
 	known := all
-	for id, h := range r.watch.heard {
-		if !has(known, id) || h.configIndex <= applied || time.Since(h.at) > heardFor { // one that was removed names itself
+	for id, h := range r.watch.reports {
+		if !hasMember(known, id) || h.configIndex <= applied || time.Since(h.at) > pongValidFor { // one that was removed names itself
 			continue
 		}
 		for _, m := range h.members {
-			if !has(all, m.ID) {
+			if !hasMember(all, m.ID) {
 				all = append(all, m)
 			}
 		}
@@ -229,13 +230,13 @@ func (r *Raft) watchPeers() {
 	defer pings.Wait()
 	busy := map[string]chan struct{}{}
 	for {
-		if r.id.Phase == joining && len(r.latest().Servers) > 0 {
+		if r.id.Phase == phaseJoining && len(r.latestConfiguration().Servers) > 0 {
 			if err := r.becomeMember(); err != nil {
-				r.die(fmt.Errorf("noting that this node is a member: %w", err))
+				r.stopWithFatalError(fmt.Errorf("noting that this node is a member: %w", err))
 				return
 			}
 		}
-		for _, m := range r.neighbours() {
+		for _, m := range r.knownAndReportedMembers() {
 			if m.ID == r.cfg.NodeID {
 				continue
 			}
@@ -250,7 +251,7 @@ func (r *Raft) watchPeers() {
 			busy[m.ID] = done
 			pings.Go(func() {
 				defer close(done)
-				r.ping(m)
+				r.pingMember(m)
 			})
 		}
 		r.link.sweep()
@@ -262,26 +263,26 @@ func (r *Raft) watchPeers() {
 	}
 }
 
-// ping asks one node. If it does not answer, its connections are given up, so that what waits on them learns of it.
-func (r *Raft) ping(m Member) {
+// pingMember asks one node. If it does not answer, its connections are given up, so that what waits on them learns of it.
+func (r *Raft) pingMember(m Member) {
 	a := address(m.ID, m.Address)
 	ctx, cancel := context.WithTimeout(r.life, r.cfg.rpcTimeout())
 	defer cancel()
-	before := r.unmoved()
+	before := r.unadjustedTime()
 	began := time.Now()
 	r.watch.mu.Lock()
-	unknown, err := cbor.Marshal(r.watch.heard[m.ID].unknown)
+	unknown, err := cbor.Marshal(r.watch.reports[m.ID].unknown)
 	r.watch.mu.Unlock()
 	if err != nil {
 		return
 	}
 	body, err := r.peers.call(ctx, a, kindPing, unknown)
-	r.noteAbsence(m.ID, err)
+	r.logAbsence(m.ID, err)
 	if err != nil {
 		if ctx.Err() != nil {
 			r.link.drop(m.ID)
 		}
-		r.seek(m)
+		r.searchMovedMember(m)
 		return
 	}
 	took := time.Since(began)
@@ -290,33 +291,34 @@ func (r *Raft) ping(m Member) {
 		r.cfg.Logger.Warn("a node's answer can't be read", "node", m.ID, "error", err)
 		return
 	}
-	if err := r.hearReached(m.ID, p.Reached); err != nil {
+	if err := r.recordPeerPosition(m.ID, p.Reached); err != nil {
 		r.cfg.Logger.Warn("noting how far a node is", "node", m.ID, "error", err)
 	}
 	// Its clock was read at some moment of the exchange; half-way is off by at most half of what it took.
 	offset := time.Unix(0, p.Clock).Sub(before.Round(0).Add(took / 2))
-	admitted, strangers := r.admitted(&p)
-	if len(p.Said) > maxSaid {
+	admitted, strangers := r.filterAdmittedMembers(&p)
+	if len(p.Said) > maxExchangeBytes {
 		p.Said = nil
 	}
 	r.watch.mu.Lock()
 	defer r.watch.mu.Unlock()
 	// Of all offsets that fit, take the one nearest to the last one. Otherwise a slow answer would look like a wrong clock.
-	offset = min(max(r.watch.heard[m.ID].offset, offset-took/2), offset+took/2)
-	r.watch.heard[m.ID] = heard{
-		at: time.Now(), offset: offset, step: p.Step, vouches: p.Vouches, applied: p.Applied, pad: p.WantsPad, marks: p.Marks,
-		configIndex: p.ConfigIndex, members: admitted, unknown: strangers, said: p.Said, level: p.Level, places: p.Members,
+	offset = min(max(r.watch.reports[m.ID].offset, offset-took/2), offset+took/2)
+	r.watch.reports[m.ID] = peerReport{
+		at: time.Now(), offset: offset, step: p.Step, clockConfirmed: p.Vouches, applied: p.Applied, wantsPadding: p.WantsPad, knowsMarks: p.Marks,
+		configIndex: p.ConfigIndex, members: admitted, unknown: strangers, message: p.Said, level: p.Level, addresses: p.Members,
 	}
 }
 
-// seek looks for a node that doesn't answer where others say that it is: both may have moved. If it is there, it learns where this
-// node is, and comes back to it. So the word of others counts only until then, and nobody can answer without the node's key.
-func (r *Raft) seek(m Member) {
+// searchMovedMember looks for a node that doesn't answer where others say that it is: both may have moved. If it is there, it
+// learns where this node is, and comes back to it. So the word of others counts only until then, and nobody can answer without
+// the node's key.
+func (r *Raft) searchMovedMember(m Member) {
 	places := []string{r.cfg.Addresses[m.ID]}
 	r.watch.mu.Lock()
-	for _, h := range r.watch.heard {
-		for _, o := range h.places {
-			if o.ID == m.ID && time.Since(h.at) < heardFor {
+	for _, h := range r.watch.reports {
+		for _, o := range h.addresses {
+			if o.ID == m.ID && time.Since(h.at) < pongValidFor {
 				places = append(places, o.Address)
 			}
 		}
@@ -330,9 +332,9 @@ func (r *Raft) seek(m Member) {
 		ctx, cancel := context.WithTimeout(r.life, r.cfg.rpcTimeout())
 		c, err := r.link.dialAt(ctx, m.ID, place, alpnForward, false)
 		if err == nil {
-			var p *peer
+			var p *requestConn
 			if p, err = r.peers.greet(ctx, c); err == nil {
-				p.end()
+				p.close()
 			}
 		}
 		if cancel(); err == nil {

@@ -14,13 +14,13 @@ import (
 )
 
 const (
-	queueLength = 8192 // proposals that wait; more are turned away as busy
-	inFlight    = 2    // entries, or requests to the leader, under way at once; what comes meanwhile makes the next
+	queueLength        = 8192 // proposals that wait; more are turned away as busy
+	maxBatchesInFlight = 2    // entries, or requests to the leader, under way at once; what comes meanwhile makes the next
 	// headStart is how long a batch is under way alone. Each batch costs all nodes a write to the disk, so a second one is
 	// worth it only if the first is slow, or has left maxBatch commands behind.
 	headStart = 20 * time.Millisecond
 	busyBatch = 4                     // commands in a batch, from which the leader rests after it
-	maxRest   = 10 * time.Millisecond // see restAfter
+	maxRest   = 10 * time.Millisecond // see pauseAfterBatch
 )
 
 var (
@@ -32,44 +32,44 @@ var (
 
 type proposal struct {
 	command   []byte
-	forwarded bool         // it came from another node, and must not go to a third
-	taken     atomic.Int32 // 0: queued, 1: on its way, 2: its caller left before
-	done      chan outcome // of capacity 1
+	forwarded bool                 // it came from another node, and must not go to a third
+	taken     atomic.Int32         // 0: queued, 1: on its way, 2: its caller left before
+	done      chan proposalOutcome // of capacity 1
 }
 
-type outcome struct {
+type proposalOutcome struct {
 	result Result
 	err    error
 }
 
-func (p *proposal) finish(r Result, err error) { p.done <- outcome{r, err} }
+func (p *proposal) finish(r Result, err error) { p.done <- proposalOutcome{r, err} }
 
 // Propose implements Engine. It tries again while there is no leader, within the context or ProposeTimeout.
 func (r *Raft) Propose(ctx context.Context, command []byte) (Result, error) {
 	if len(command) > MaxCommand {
 		return Result{}, fmt.Errorf("%w: a command of %d bytes, at most %d are allowed", ErrNoEffect, len(command), MaxCommand)
 	}
-	ctx, cancel := r.bound(ctx)
+	ctx, cancel := r.withDefaultTimeout(ctx)
 	defer cancel()
 	for {
 		result, err := r.proposeOnce(ctx, command, false)
-		if err == nil || !errors.Is(err, errNoLeader) || !r.retry(ctx) {
+		if err == nil || !errors.Is(err, errNoLeader) || !r.waitBeforeRetry(ctx) {
 			return result, err
 		}
 	}
 }
 
-// bound adds a deadline to a context that has none.
-func (r *Raft) bound(ctx context.Context) (context.Context, context.CancelFunc) {
+// withDefaultTimeout adds a deadline to a context that has none.
+func (r *Raft) withDefaultTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	if _, ok := ctx.Deadline(); ok {
 		return ctx, func() {}
 	}
 	return context.WithTimeout(ctx, r.cfg.ProposeTimeout)
 }
 
-// retry waits for another leader, or a little, and tells whether to try again. If the last one has been gone for long,
+// waitBeforeRetry waits for another leader, or a little, and tells whether to try again. If the last one has been gone for long,
 // this node may be cut off, and its callers do better to ask another one.
-func (r *Raft) retry(ctx context.Context) bool {
+func (r *Raft) waitBeforeRetry(ctx context.Context) bool {
 	l := r.leadership.Load()
 	if l.leader == "" && !l.began.IsZero() && time.Since(l.began) > r.cfg.Heartbeat*3/2 {
 		return false
@@ -89,15 +89,15 @@ func (r *Raft) proposeOnce(ctx context.Context, command []byte, forwarded bool) 
 	if err := ctx.Err(); err != nil {
 		return Result{}, fmt.Errorf("%w: %w", ErrNoEffect, err)
 	}
-	p := &proposal{command: command, forwarded: forwarded, done: make(chan outcome, 1)}
+	p := &proposal{command: command, forwarded: forwarded, done: make(chan proposalOutcome, 1)}
 	if err := r.enqueue(p); err != nil {
 		return Result{}, err
 	}
-	return r.outcome(ctx, p)
+	return r.awaitOutcome(ctx, p)
 }
 
-// outcome waits for the outcome of a queued proposal.
-func (r *Raft) outcome(ctx context.Context, p *proposal) (Result, error) {
+// awaitOutcome waits for the outcome of a queued proposal.
+func (r *Raft) awaitOutcome(ctx context.Context, p *proposal) (Result, error) {
 	var why error
 	select {
 	case o := <-p.done:
@@ -133,10 +133,10 @@ func (r *Raft) enqueue(p *proposal) error {
 	}
 }
 
-// pack makes batches of the queue. An idle node sends a command at once; while a batch is under way, commands
+// batchProposals makes batches of the queue. An idle node sends a command at once; while a batch is under way, commands
 // gather, and the next batch takes all of them: the busier, the larger.
-func (r *Raft) pack() {
-	slots := make(chan struct{}, inFlight)
+func (r *Raft) batchProposals() {
+	slots := make(chan struct{}, maxBatchesInFlight)
 	for {
 		var first *proposal
 		select {
@@ -149,7 +149,7 @@ func (r *Raft) pack() {
 		case <-r.stopping:
 			return // the caller sees stopping too
 		}
-		batch := gather(first, r.queue)
+		batch := collectBatch(first, r.queue)
 		if len(batch) == 0 {
 			<-slots
 			continue
@@ -158,28 +158,29 @@ func (r *Raft) pack() {
 		alone, done := context.WithTimeout(r.life, headStart)
 		r.running.Go(func() {
 			defer func() { <-slots; done() }()
-			r.commit(batch)
+			r.commitBatch(batch)
 		})
 		if len(r.queue) < maxBatch {
 			<-alone.Done()
 		}
 		if r.raft.State() == raft.Leader {
-			time.Sleep(restAfter(commands, time.Since(began), len(r.queue)))
+			time.Sleep(pauseAfterBatch(commands, time.Since(began), len(r.queue)))
 		}
 	}
 }
 
-// restAfter is how long the leader waits after a batch. Busy callers otherwise form two groups that take turns, and each pays for its
-// own entry. To wait as long as the batch took joins the groups, and makes them no slower. With few callers, or a long queue, it can't help.
-func restAfter(commands int, took time.Duration, waiting int) time.Duration {
+// pauseAfterBatch is how long the leader waits after a batch. Busy callers otherwise form two groups that take turns, and each
+// pays for its own entry. To wait as long as the batch took joins the groups, and makes them no slower. With few callers, or a
+// long queue, it can't help.
+func pauseAfterBatch(commands int, took time.Duration, waiting int) time.Duration {
 	if commands < busyBatch || waiting >= maxBatch/4 {
 		return 0
 	}
 	return min(took, maxRest)
 }
 
-// gather takes what waits, up to the bounds of a batch, and leaves out what its caller gave up.
-func gather(first *proposal, queue <-chan *proposal) []*proposal {
+// collectBatch takes what waits, up to the bounds of a batch, and leaves out what its caller gave up.
+func collectBatch(first *proposal, queue <-chan *proposal) []*proposal {
 	var batch []*proposal
 	size := 0
 	for p := first; ; {
@@ -199,11 +200,11 @@ func gather(first *proposal, queue <-chan *proposal) []*proposal {
 	}
 }
 
-// commit sends a batch to where it is decided, and gives every proposal its outcome.
-func (r *Raft) commit(batch []*proposal) {
+// commitBatch sends a batch to where it is decided, and gives every proposal its outcome.
+func (r *Raft) commitBatch(batch []*proposal) {
 	if r.raft.State() == raft.Leader {
-		if batch = r.sound(batch); len(batch) > 0 {
-			r.commitHere(batch)
+		if batch = r.dropInvalidCommands(batch); len(batch) > 0 {
+			r.commitAsLeader(batch)
 		}
 		return
 	}
@@ -216,12 +217,12 @@ func (r *Raft) commit(batch []*proposal) {
 		}
 	}
 	if len(mine) > 0 {
-		r.commitThere(mine)
+		r.forwardToLeader(mine)
 	}
 }
 
-// sound drops commands that the other nodes would refuse. After such a command, this leader could commit nothing more.
-func (r *Raft) sound(batch []*proposal) []*proposal {
+// dropInvalidCommands drops commands that the other nodes would refuse. After such a command, this leader could commit nothing more.
+func (r *Raft) dropInvalidCommands(batch []*proposal) []*proposal {
 	now := r.clusterTime().UnixMilli()
 	return slices.DeleteFunc(batch, func(p *proposal) bool {
 		if p.forwarded { // it was checked when it came
@@ -235,7 +236,7 @@ func (r *Raft) sound(batch []*proposal) []*proposal {
 	})
 }
 
-func encode(batch []*proposal) []byte {
+func encodeProposals(batch []*proposal) []byte {
 	commands := make([][]byte, len(batch))
 	size := 8
 	for i, p := range batch {
@@ -245,8 +246,8 @@ func encode(batch []*proposal) []byte {
 	return appendBatch(make([]byte, 0, size), commands)
 }
 
-// share gives each proposal its result, or all of them the error.
-func share(batch []*proposal, results []Result, err error) {
+// finishProposals gives each proposal its result, or all of them the error.
+func finishProposals(batch []*proposal, results []Result, err error) {
 	if err == nil && len(results) != len(batch) {
 		err = fmt.Errorf("%w: %d results for %d commands", ErrUnknown, len(results), len(batch))
 	}
@@ -259,27 +260,27 @@ func share(batch []*proposal, results []Result, err error) {
 	}
 }
 
-// commitHere makes the batch an entry of Raft's log, on the leader.
-func (r *Raft) commitHere(batch []*proposal) {
-	r.changing.RLock()
-	defer r.changing.RUnlock()
-	f := r.raft.Apply(encode(batch), r.cfg.rpcTimeout())
-	if err := r.await(f, 2*r.cfg.ProposeTimeout); err != nil {
-		share(batch, nil, raftError(err))
+// commitAsLeader makes the batch an entry of Raft's log, on the leader.
+func (r *Raft) commitAsLeader(batch []*proposal) {
+	r.commitMu.RLock()
+	defer r.commitMu.RUnlock()
+	f := r.raft.Apply(encodeProposals(batch), r.cfg.rpcTimeout())
+	if err := r.awaitFuture(f, 2*r.cfg.ProposeTimeout); err != nil {
+		finishProposals(batch, nil, classifyRaftError(err))
 		return
 	}
 	switch answer := f.Response().(type) {
 	case []Result:
-		share(batch, answer, nil)
+		finishProposals(batch, answer, nil)
 	case error:
-		share(batch, nil, fmt.Errorf("%w: %w", ErrUnknown, answer))
+		finishProposals(batch, nil, fmt.Errorf("%w: %w", ErrUnknown, answer))
 	default:
-		share(batch, nil, fmt.Errorf("%w: no answer from the state", ErrUnknown))
+		finishProposals(batch, nil, fmt.Errorf("%w: no answer from the state", ErrUnknown))
 	}
 }
 
-// await waits for one of Raft's futures, which can stay pending for ever.
-func (r *Raft) await(f raft.Future, timeout time.Duration) error {
+// awaitFuture waits for one of Raft's futures, which can stay pending for ever.
+func (r *Raft) awaitFuture(f raft.Future, timeout time.Duration) error {
 	done := make(chan error, 1)
 	go func() { done <- f.Error() }()
 	select {
@@ -292,9 +293,9 @@ func (r *Raft) await(f raft.Future, timeout time.Duration) error {
 	}
 }
 
-// raftError sorts the errors of raft.Apply into the two classes. Only these three say that an entry was never appended.
+// classifyRaftError sorts the errors of raft.Apply into the two classes. Only these three say that an entry was never appended.
 // Everything else, an error of the log store too, leaves it open: the entry may be on disk.
-func raftError(err error) error {
+func classifyRaftError(err error) error {
 	switch {
 	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipTransferInProgress):
 		return errNoLeader
@@ -304,24 +305,24 @@ func raftError(err error) error {
 	return fmt.Errorf("%w: %v", ErrUnknown, err)
 }
 
-func (r *Raft) commitThere(batch []*proposal) {
+func (r *Raft) forwardToLeader(batch []*proposal) {
 	l := r.leadership.Load()
 	if l.leader == "" || r.isSelf(l.leader) {
-		share(batch, nil, errNoLeader)
+		finishProposals(batch, nil, errNoLeader)
 		return
 	}
 	ctx, cancel := context.WithTimeout(l.ctx, 2*r.cfg.ProposeTimeout)
 	defer cancel()
-	served, answered := false, l.send()
+	served, answered := false, l.trackBatch()
 	defer func() { answered(served) }()
-	body, err := r.peers.call(ctx, l.leader, kindPropose, encode(batch))
+	body, err := r.peers.call(ctx, l.leader, kindPropose, encodeProposals(batch))
 	if err != nil {
-		share(batch, nil, err)
+		finishProposals(batch, nil, err)
 		return
 	}
 	outcomes, err := parseOutcomes(body, len(batch))
 	if err != nil {
-		share(batch, nil, fmt.Errorf("%w: reading the leader's answer: %v", ErrUnknown, err))
+		finishProposals(batch, nil, fmt.Errorf("%w: reading the leader's answer: %v", ErrUnknown, err))
 		return
 	}
 	for i, p := range batch {
@@ -338,7 +339,7 @@ func (r *Raft) handlePropose(ctx context.Context, sender string, payload []byte)
 	if !r.isSelf(l.leader) {
 		return nil, errNoLeader
 	}
-	ctx, done := l.during(ctx)
+	ctx, done := l.bindContext(ctx)
 	defer done()
 	commands, err := parseBatch(payload)
 	if err != nil {
@@ -348,9 +349,9 @@ func (r *Raft) handlePropose(ctx context.Context, sender string, payload []byte)
 	defer cancel()
 	now := r.clusterTime().UnixMilli()
 	all := make([]*proposal, len(commands))
-	outcomes := make([]outcome, len(commands))
+	outcomes := make([]proposalOutcome, len(commands))
 	for i, c := range commands {
-		all[i] = &proposal{command: c, forwarded: true, done: make(chan outcome, 1)}
+		all[i] = &proposal{command: c, forwarded: true, done: make(chan proposalOutcome, 1)}
 		err := r.cfg.Machine.Check(c, sender, now)
 		if err != nil {
 			r.cfg.Logger.Warn("refused a command that another node sent", "node", sender, "error", err)
@@ -363,14 +364,14 @@ func (r *Raft) handlePropose(ctx context.Context, sender string, payload []byte)
 		}
 	}
 	for i, p := range all {
-		outcomes[i].result, outcomes[i].err = r.outcome(ctx, p)
+		outcomes[i].result, outcomes[i].err = r.awaitOutcome(ctx, p)
 	}
 	return appendOutcomes(nil, outcomes), nil
 }
 
 // The outcomes of a forwarded batch: for each command its status, and then either the uint64 position and the data, or
 // the message of the error; data and message are preceded by a uint32 length.
-func appendOutcomes(dst []byte, outcomes []outcome) []byte {
+func appendOutcomes(dst []byte, outcomes []proposalOutcome) []byte {
 	for _, o := range outcomes {
 		dst = append(dst, status(o.err))
 		data := o.result.Data
@@ -388,8 +389,8 @@ func appendOutcomes(dst []byte, outcomes []outcome) []byte {
 var errOutcomes = errors.New("not the outcomes of a batch")
 
 // parseOutcomes reads the outcomes of n commands.
-func parseOutcomes(b []byte, n int) ([]outcome, error) {
-	all := make([]outcome, n)
+func parseOutcomes(b []byte, n int) ([]proposalOutcome, error) {
+	all := make([]proposalOutcome, n)
 	s := cryptobyte.String(b)
 	for i := range all {
 		var kind byte

@@ -17,7 +17,7 @@ func TestTheLeaderRestsOnlyIfMoreCommandsCanJoinABatch(t *testing.T) {
 		"a slow disk":     {30, 30, 20 * ms, 10 * ms},
 		"a queue is long": {256, 64, 3 * ms, 0},
 	} {
-		if got := restAfter(c.commands, c.took, c.waiting); got != c.want {
+		if got := pauseAfterBatch(c.commands, c.took, c.waiting); got != c.want {
 			t.Errorf("%s: the leader rests for %v, want %v", name, got, c.want)
 		}
 	}

@@ -18,37 +18,37 @@ type Raft struct {
 	cfg    Config
 	clock  steadyClock
 	atBoot time.Time // what the wall clock of this node's start says of the time of sinceBoot's zero
-	id     *identity
+	id     *nodeIdentity
 	link   *link
 	log    raft.LogStore
 	store  *guardedStore
 	fsm    *fsm
 	raft   *raft.Raft
 	peers  *peers
-	watch  watch
+	watch  peerWatch
 
-	started  atomic.Bool             // raft is set; until then this node only answers pings
-	leaving  atomic.Bool             // see AwaitTurn
-	partakes atomic.Bool             // in Raft: see notSetBack
-	reached  atomic.Pointer[reached] // that this node has signed
+	started        atomic.Bool                    // raft is set; until then this node only answers pings
+	leaving        atomic.Bool                    // see AwaitTurn
+	participates   atomic.Bool                    // in Raft: see checkDiskRollback
+	signedPosition atomic.Pointer[signedPosition] // that this node has signed
 
 	writer *logWriter
 	index  *logIndex
 
-	queue       chan *proposal
-	reads       reads         // of Sync here
-	leaderReads reads         // of all nodes, while this one leads
-	openTerm    atomic.Uint64 // the last term in which this leader's barrier was applied
-	acks        acks          // of this leader's requests
-	idle        idleFollowers
-	leadership  atomic.Pointer[leadership]
-	transport   transport
-	refused     atomic.Pointer[refusal]   // the last one
-	rest        atomic.Pointer[time.Time] // until when no snapshot is taken: see hurried
-	confirmed   atomic.Pointer[time.Time] // when a heartbeat was last answered without Raft: see confirm
-	deserted    atomic.Bool               // by a leader that has ended: see replaceLeader
-	adding      sync.Mutex                // held while the leader changes the members
-	changing    sync.RWMutex              // held while a node is added, and shared by each batch that this leader commits
+	queue                chan *proposal
+	reads                readRounds    // of Sync here
+	leaderReads          readRounds    // of all nodes, while this one leads
+	openTerm             atomic.Uint64 // the last term in which this leader's barrier was applied
+	acks                 ackTracker    // of this leader's requests
+	idle                 idleFollowers
+	leadership           atomic.Pointer[leadership]
+	transport            transport
+	lastRefusal          atomic.Pointer[refusedEntry] // the last one
+	refuseSnapshotsUntil atomic.Pointer[time.Time]    // until when no snapshot is taken: see snapshotDeadlineReader
+	heartbeatAnsweredAt  atomic.Pointer[time.Time]    // when a heartbeat was last answered without Raft: see answerHeartbeat
+	leaderUnreachable    atomic.Bool                  // by a leader that has ended: see replaceFailedLeaders
+	membersMu            sync.Mutex                   // held while the leader changes the members
+	commitMu             sync.RWMutex                 // held while a node is added, and shared by each batch that this leader commits
 
 	life     context.Context // ends when Close begins, or with the first fatal error
 	endLife  context.CancelFunc
@@ -56,7 +56,7 @@ type Raft struct {
 	running  sync.WaitGroup  // goroutines of this engine
 	stopOnce sync.Once
 	closeErr error
-	cause    atomic.Pointer[error] // the first fatal error
+	fatalErr atomic.Pointer[error] // the first fatal error
 }
 
 var _ Engine = (*Raft)(nil)
@@ -64,35 +64,35 @@ var _ Engine = (*Raft)(nil)
 // Create makes a new cluster, whose one member is this node, and opens it. It answers ErrExists when the data directory
 // has anything in it; an interrupted Create can be repeated.
 func Create(cfg Config) (*Raft, error) {
-	return openWith(context.Background(), cfg, "creating a cluster", creating)
+	return openInPhase(context.Background(), cfg, "creating a cluster", phaseCreating)
 }
 
 // Open opens the node that the data directory has. It answers ErrNoNode when there is none, or when its log is gone: a
 // lost disk never becomes a new cluster or a voter without memory. The context bounds nothing but this call.
 func Open(ctx context.Context, cfg Config) (*Raft, error) {
-	return openWith(ctx, cfg, "opening a node", member)
+	return openInPhase(ctx, cfg, "opening a node", phaseMember)
 }
 
 // OpenJoining makes a new node that waits to be added to a cluster by AddNode on one of its nodes. It answers ErrExists
 // when the data directory has anything in it. Once it has succeeded, the node is opened by Open, whether it was added
 // meanwhile or not. While it waits, only Config.Members may talk with it.
 func OpenJoining(ctx context.Context, cfg Config) (*Raft, error) {
-	return openWith(ctx, cfg, "opening a new node", joining)
+	return openInPhase(ctx, cfg, "opening a new node", phaseJoining)
 }
 
-// openWith opens the member that there is, or makes a node in another phase.
-func openWith(ctx context.Context, cfg Config, doing string, p phase) (r *Raft, err error) {
-	var id *identity
+// openInPhase opens the member that there is, or makes a node in another phase.
+func openInPhase(ctx context.Context, cfg Config, doing string, p nodePhase) (r *Raft, err error) {
+	var id *nodeIdentity
 	if err = errors.Join(ctx.Err(), cfg.Validate()); err == nil {
 		cfg = cfg.withDefaults()
-		if p == member {
-			id, err = findExisting(&cfg)
+		if p == phaseMember {
+			id, err = readExistingIdentity(&cfg)
 		} else {
-			id, err = prepareNew(&cfg, p)
+			id, err = prepareDataDir(&cfg, p)
 		}
 	}
 	if err == nil {
-		r, err = open(cfg, id)
+		r, err = startNode(cfg, id)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", doing, err)
@@ -100,8 +100,8 @@ func openWith(ctx context.Context, cfg Config, doing string, p phase) (r *Raft, 
 	return r, nil
 }
 
-// open starts the node whose file is id.
-func open(cfg Config, id *identity) (_ *Raft, err error) {
+// startNode starts the node whose file is id.
+func startNode(cfg Config, id *nodeIdentity) (_ *Raft, err error) {
 	r := &Raft{
 		cfg: cfg, id: id, queue: make(chan *proposal, queueLength), atBoot: cfg.Clock().Round(0).Add(-sinceBoot()),
 	}
@@ -120,11 +120,11 @@ func open(cfg Config, id *identity) (_ *Raft, err error) {
 	if err := probeDisk(&r.cfg); err != nil {
 		return nil, err
 	}
-	w, err := openLog(&r.cfg)
+	w, err := openRaftLog(&r.cfg)
 	if err != nil {
 		return nil, err
 	}
-	r.store = &guardedStore{logStore: w, deadline: cfg.StoreDeadline, fatal: r.die, writing: &r.idle.written}
+	r.store = &guardedStore{logStore: w, deadline: cfg.StoreDeadline, fatal: r.stopWithFatalError, writing: &r.idle.written}
 	undo = append(undo, func() { w.Close() })
 	if testStore != nil {
 		r.store.logStore = testStore(r.cfg.NodeID, w)
@@ -132,7 +132,7 @@ func open(cfg Config, id *identity) (_ *Raft, err error) {
 	if r.log, err = raft.NewLogCache(128, r.store); err != nil {
 		return nil, err
 	}
-	if r.fsm, err = openFSM(&r.cfg, filepath.Join(cfg.DataDir, stateDir), r.die); err != nil {
+	if r.fsm, err = openFSM(&r.cfg, filepath.Join(cfg.DataDir, stateDir), r.stopWithFatalError); err != nil {
 		return nil, err
 	}
 	undo = append(undo, func() { r.fsm.close(false) })
@@ -144,42 +144,42 @@ func open(cfg Config, id *identity) (_ *Raft, err error) {
 		return nil, err
 	}
 	undo = append(undo, func() { r.index.x.Close() })
-	r.store.mayCut, r.store.keepFrom = r.fsm.mayCut, r.fsm.states.keepFrom
-	if err := r.reconcile(); err != nil {
+	r.store.checkTruncation, r.store.keepFrom = r.fsm.checkTruncation, r.fsm.states.firstIndexToKeep
+	if err := r.discardStaleRaftLog(); err != nil {
 		return nil, err
 	}
 	if r.link, err = listen(&r.cfg); err != nil {
 		return nil, err
 	}
 	undo = append(undo, r.link.close)
-	r.link.allowed, r.link.recognise = r.allowed, r.recognise
+	r.link.allowed, r.link.recognise = r.isPeerAllowed, r.checkPeerKey
 	r.link.forward = func(c net.Conn, id string) {
-		serveForward(c, r.cfg.rpcTimeout(), r.link.budget(id), func(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
-			return r.handle(ctx, id, kind, payload)
+		serveForward(c, r.cfg.rpcTimeout(), r.link.requestBudget(id), func(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
+			return r.handlePeerRequest(ctx, id, kind, payload)
 		})
 	}
-	r.peers = &peers{link: r.link, life: r.life, timeout: r.cfg.rpcTimeout(), open: map[raft.ServerAddress]*peerSlot{}}
+	r.peers = &peers{link: r.link, life: r.life, timeout: r.cfg.rpcTimeout(), open: map[raft.ServerAddress]*connSlot{}}
 	r.watch.init(cfg.Members)
-	r.reads.r, r.reads.ask = r, r.readIndex
+	r.reads.r, r.reads.ask = r, r.requestReadIndex
 	r.leaderReads.r, r.leaderReads.ask = r, r.leaderReadIndex
 
-	r.transport = transport{r: r, vetted: make(chan raft.RPC), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
+	r.transport = transport{r: r, filtered: make(chan raft.RPC), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: streamLayer{r.link}, MaxPool: keptConnections, Timeout: r.cfg.rpcTimeout(),
-		Logger:          calm{cfg.Logger.Named("transport")},
+		Logger:          quietLogger{cfg.Logger.Named("transport")},
 		MaxRPCsInFlight: 1, // pipelining wedges a follower after its disk stalled (hashicorp/raft issue 612)
 	})}
 	trans := r.transport
 	undo = append(undo, func() { trans.Close() })
 	conf := r.raftConfig()
-	if err := r.checkPhase(conf, trans); err != nil {
+	if err := r.bootstrapOrCheckRaftLog(conf, trans); err != nil {
 		return nil, err
 	}
 	r.link.served.Go(r.link.serve) // nodes that start together ask each other
-	if err := r.notSetBack(); err != nil {
+	if err := r.checkDiskRollback(); err != nil {
 		return nil, err
 	}
 	r.running.Go(r.transport.run)
-	if r.raft, err = raft.NewRaft(conf, r.fsm, r.log, r.store, snapshots{r.fsm}, trans); err != nil {
+	if r.raft, err = raft.NewRaft(conf, r.fsm, r.log, r.store, snapshotStore{r.fsm}, trans); err != nil {
 		return nil, fmt.Errorf("starting Raft: %w", err)
 	}
 	r.started.Store(true)
@@ -189,8 +189,9 @@ func open(cfg Config, id *identity) (_ *Raft, err error) {
 		return ok
 	}))
 	for _, loop := range []func(){
-		r.writer.run, r.index.run, r.fsm.eraser.run, r.fsm.states.run, r.pack, r.watchPeers, r.watchClock, r.signReached,
-		func() { r.followLeader(observations) }, func() { r.replaceLeader(trans) },
+		r.writer.run, r.index.run, r.fsm.eraser.run, r.fsm.states.run,
+		r.batchProposals, r.watchPeers, r.watchClock, r.keepSigningPosition,
+		func() { r.watchLeaderChanges(observations) }, func() { r.replaceFailedLeaders(trans) },
 	} {
 		r.running.Go(loop)
 	}
@@ -217,14 +218,14 @@ func (r *Raft) raftConfig() *raft.Config {
 	c.SnapshotInterval = 2 * r.cfg.Heartbeat   // how often the threshold is looked at
 	c.NoSnapshotRestoreOnStart = true          // the state is the snapshot
 	c.NoLegacyTelemetry = true
-	c.Logger = calm{r.cfg.Logger.Named("raft")}
+	c.Logger = quietLogger{r.cfg.Logger.Named("raft")}
 	return c
 }
 
-// reconcile clears a log that a crash left behind an installed snapshot. Raft empties its log after it has installed
+// discardStaleRaftLog clears a log that a crash left behind an installed snapshot. Raft empties its log after it has installed
 // one; if the node went down in between, the log ends before the state, or holds at the state's position an entry of
 // another term. Everything in such a log is either in the state or was never committed.
-func (r *Raft) reconcile() error {
+func (r *Raft) discardStaleRaftLog() error {
 	at := r.fsm.applied
 	first, err := r.store.FirstIndex()
 	if err != nil {
@@ -252,20 +253,20 @@ func (r *Raft) reconcile() error {
 	return r.store.DeleteRange(first, last)
 }
 
-// checkPhase finishes what a new node needs, and refuses a node that has lost its log.
-func (r *Raft) checkPhase(conf *raft.Config, trans raft.Transport) error {
-	has, err := raft.HasExistingState(r.log, r.store, snapshots{r.fsm})
+// bootstrapOrCheckRaftLog finishes what a new node needs, and refuses a node that has lost its log.
+func (r *Raft) bootstrapOrCheckRaftLog(conf *raft.Config, trans raft.Transport) error {
+	has, err := raft.HasExistingState(r.log, r.store, snapshotStore{r.fsm})
 	if err != nil {
 		return err
 	}
 	switch r.id.Phase {
-	case member:
+	case phaseMember:
 		// A member has a term since it first heard of a leader. Without it the vote is lost too.
 		if term, err := r.store.GetUint64([]byte(keyTerm)); !has || err != nil || term == 0 {
 			return fmt.Errorf("its log and its vote are gone: %w", ErrNoNode)
 		}
-	case creating:
-		err := raft.BootstrapCluster(conf, r.log, r.store, snapshots{r.fsm}, trans, raft.Configuration{
+	case phaseCreating:
+		err := raft.BootstrapCluster(conf, r.log, r.store, snapshotStore{r.fsm}, trans, raft.Configuration{
 			Servers: []raft.Server{{ID: conf.LocalID, Address: trans.LocalAddr(), Suffrage: raft.Voter}},
 		})
 		if err != nil {
@@ -277,21 +278,21 @@ func (r *Raft) checkPhase(conf *raft.Config, trans raft.Transport) error {
 }
 
 func (r *Raft) becomeMember() error {
-	r.id.Phase = member
+	r.id.Phase = phaseMember
 	return r.id.write(r.cfg.DataDir)
 }
 
-// die ends the node, once.
-func (r *Raft) die(err error) {
-	if r.cause.CompareAndSwap(nil, &err) {
+// stopWithFatalError ends the node and calls Config.OnFatal. Only the first call counts.
+func (r *Raft) stopWithFatalError(err error) {
+	if r.fatalErr.CompareAndSwap(nil, &err) {
 		r.endLife()
 		r.cfg.Logger.Error("this node must not go on", "error", err)
 		go r.cfg.OnFatal(err)
 	}
 }
 
-// handle answers a request of another node.
-func (r *Raft) handle(ctx context.Context, sender string, kind byte, payload []byte) ([]byte, error) {
+// handlePeerRequest answers a request of another node.
+func (r *Raft) handlePeerRequest(ctx context.Context, sender string, kind byte, payload []byte) ([]byte, error) {
 	if !r.started.Load() && kind != kindPing {
 		return nil, fmt.Errorf("%w: this node is starting", errNoLeader)
 	}
@@ -303,13 +304,13 @@ func (r *Raft) handle(ctx context.Context, sender string, kind byte, payload []b
 	case kindPing:
 		return r.handlePing(sender, payload)
 	case kindLog:
-		return r.handleLog(payload)
+		return r.handleLogFileRequest(payload)
 	case kindState:
-		return r.handleState(payload)
+		return r.handleSignaturesRequest(payload)
 	case kindAlone:
-		return r.handleAlone()
+		return r.handleLeaderlessQuery()
 	case kindWant:
-		return r.handleWant(payload)
+		return r.handleSignedStateRequest(payload)
 	}
 	return nil, fmt.Errorf("%w: a request of kind %d is not known", ErrNoEffect, kind)
 }
@@ -319,7 +320,7 @@ func (r *Raft) handle(ctx context.Context, sender string, kind byte, payload []b
 // still running is left to run. After a fatal error Close does not touch the disk.
 func (r *Raft) Close(ctx context.Context) error {
 	r.stopOnce.Do(func() {
-		if r.raft.State() == raft.Leader && r.otherVoters() {
+		if r.raft.State() == raft.Leader && r.hasOtherVoters() {
 			if err := r.TransferLeadership(ctx); err != nil {
 				r.cfg.Logger.Warn("leadership was not handed over", "error", err)
 			}
@@ -337,7 +338,7 @@ func (r *Raft) stop(ctx context.Context, flush bool) error {
 	go func() {
 		_ = r.transport.Close() // first: else it complains that nobody connects any more
 		r.link.close()
-		if r.cause.Load() != nil { // Raft may be blocked for ever in a write
+		if r.fatalErr.Load() != nil { // Raft may be blocked for ever in a write
 			ended <- nil
 			return
 		}

@@ -10,42 +10,42 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// errVetted: another node's Raft message would harm this one.
-var errVetted = errors.New("refused a message of another node's Raft")
+// errMessageRefused: another node's Raft message would harm this one.
+var errMessageRefused = errors.New("refused a message of another node's Raft")
 
-// vet refuses a message, and answers it, or returns what Raft may see of it. Of a leader's entries, these are the ones before
+// filterRPC refuses a message, and answers it, or returns what Raft may see of it. Of a leader's entries, these are the ones before
 // the first that is refused. Raft must not see more: it cuts its own log before it stores entries, and panics on some.
-func (r *Raft) vet(m raft.RPC) (raft.RPC, bool) {
-	if !r.partakes.Load() {
-		m.Respond(nil, errNotHeard)
+func (r *Raft) filterRPC(m raft.RPC) (raft.RPC, bool) {
+	if !r.participates.Load() {
+		m.Respond(nil, errNotParticipating)
 		return m, false
 	}
 	var err error
 	switch q := m.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		if err = r.vetTerm(q.Term); err == nil && len(q.Entries) > 0 {
-			return r.vetAppend(m, q), true
+		if err = r.checkTermBound(q.Term); err == nil && len(q.Entries) > 0 {
+			return r.filterAppendRequest(m, q), true
 		}
 	case *raft.RequestVoteRequest:
-		err = r.vetTerm(q.Term)
+		err = r.checkTermBound(q.Term)
 	case *raft.RequestPreVoteRequest:
-		err = r.vetTerm(q.Term)
+		err = r.checkTermBound(q.Term)
 	case *raft.TimeoutNowRequest:
-		if !r.mayStand(raft.ServerID(q.ID)) {
-			m.Respond(nil, errNotAlone)
+		if !r.canStandForElection(raft.ServerID(q.ID)) {
+			m.Respond(nil, errHasLeader)
 			return m, false
 		}
 	case *raft.InstallSnapshotRequest:
-		if err = r.vetTerm(q.Term); err == nil && q.SnapshotVersion != raft.SnapshotVersionMax {
-			err = fmt.Errorf("%w: a snapshot of version %d", errVetted, q.SnapshotVersion)
+		if err = r.checkTermBound(q.Term); err == nil && q.SnapshotVersion != raft.SnapshotVersionMax {
+			err = fmt.Errorf("%w: a snapshot of version %d", errMessageRefused, q.SnapshotVersion)
 		}
 		if err == nil { // the members in it are compared with the signed state
 			_, err = decodeConfiguration(q.Configuration)
 		}
-		if rest := r.rest.Load(); err == nil && rest != nil && time.Now().Before(*rest) {
-			err = fmt.Errorf("%w: the last snapshot came too slowly, and the next one is taken at %v", errVetted, *rest)
+		if rest := r.refuseSnapshotsUntil.Load(); err == nil && rest != nil && time.Now().Before(*rest) {
+			err = fmt.Errorf("%w: the last snapshot came too slowly, and the next one is taken at %v", errMessageRefused, *rest)
 		}
-		m.Reader = &hurried{m.Reader, r, time.Now(), r.patience()}
+		m.Reader = &snapshotDeadlineReader{m.Reader, r, time.Now(), r.leaderStallTimeout()}
 	}
 	if err != nil {
 		r.cfg.Logger.Warn("another node breaks the rules of Raft", "error", err)
@@ -61,60 +61,60 @@ const (
 	snapshotPatience = time.Hour
 )
 
-// hurried is a snapshot that is given up if it comes too slowly. Raft reads it in its main loop: a leader could hold
-// this node up with it for ever.
-type hurried struct {
+// snapshotDeadlineReader gives up a snapshot that comes too slowly. Raft reads it in its main loop, so a leader could hold this
+// node up with it for ever.
+type snapshotDeadlineReader struct {
 	io.Reader
 	r     *Raft
 	began time.Time
 	left  time.Duration // that this node waits for the next bytes
 }
 
-func (h *hurried) Read(b []byte) (int, error) {
+func (h *snapshotDeadlineReader) Read(b []byte) (int, error) {
 	began := time.Now()
-	late := time.AfterFunc(min(h.left, time.Until(h.began.Add(snapshotPatience))), h.giveUp)
+	late := time.AfterFunc(min(h.left, time.Until(h.began.Add(snapshotPatience))), h.abortTransfer)
 	defer late.Stop()
 	n, err := h.Reader.Read(b)
-	h.left = min(h.left-time.Since(began)+time.Duration(n)*time.Second/snapshotRate, h.r.patience())
+	h.left = min(h.left-time.Since(began)+time.Duration(n)*time.Second/snapshotRate, h.r.leaderStallTimeout())
 	return n, err
 }
 
-// giveUp ends the connection on which it comes. Which one that is, only Raft knows. The next snapshot has to wait for
-// as long as this one took: meanwhile this node can vote, and follow another leader.
-func (h *hurried) giveUp() {
+// abortTransfer closes all accepted connections, because only Raft knows on which one the snapshot comes. The next snapshot has
+// to wait for as long as this one took: meanwhile this node can vote, and follow another leader.
+func (h *snapshotDeadlineReader) abortTransfer() {
 	now := time.Now()
 	rest := now.Add(now.Sub(h.began))
-	h.r.rest.Store(&rest)
-	h.r.link.closeWhere("a snapshot comes too slowly", func(c *peerConn) bool { return c.accepted })
+	h.r.refuseSnapshotsUntil.Store(&rest)
+	h.r.link.closeWhere("a snapshot comes too slowly", func(c *trackedConn) bool { return c.accepted })
 }
 
-// vetTerm bounds terms by the clock, one for each millisecond since 1970: after the last possible one, nobody could lead. A
+// checkTermBound bounds terms by the clock, one for each millisecond since 1970: after the last possible one, nobody could lead. A
 // bound above this node's own term would keep a node out that was down while a member had the others count up.
-func (r *Raft) vetTerm(term uint64) error {
-	if most := uint64(r.steady().UnixMilli()); term > most {
-		return fmt.Errorf("%w: the term %d can't have come yet", errVetted, term)
+func (r *Raft) checkTermBound(term uint64) error {
+	if most := uint64(r.steadyTime().UnixMilli()); term > most {
+		return fmt.Errorf("%w: the term %d can't have come yet", errMessageRefused, term)
 	}
 	return nil
 }
 
-// refusal is of a leader's entry. The leader sends it again and again.
-type refusal struct {
+// refusedEntry is a leader's entry that this node refuses. The leader sends it again and again.
+type refusedEntry struct {
 	entry uint64
 	since time.Time
 }
 
-// vetAppend cuts off what is refused. The leader gets an error, and sends the same entries again: the state may only be behind.
-// Raft's own refusal would send the leader back by one entry, and just after a snapshot, back to another snapshot.
-func (r *Raft) vetAppend(m raft.RPC, q *raft.AppendEntriesRequest) raft.RPC {
-	q = r.withoutStored(q)
-	n, err := r.vetEntries(q)
+// filterAppendRequest cuts off what is refused. The leader gets an error, and sends the same entries again: the state may only be
+// behind. Raft's own refusal would send the leader back by one entry, and just after a snapshot, back to another snapshot.
+func (r *Raft) filterAppendRequest(m raft.RPC, q *raft.AppendEntriesRequest) raft.RPC {
+	q = r.trimStoredEntries(q)
+	n, err := r.countAcceptableEntries(q)
 	if err == nil {
 		m.Command = q
 		return m
 	}
 	at := q.PrevLogEntry + uint64(n) + 1
-	if was := r.refused.Load(); was == nil || was.entry != at {
-		r.refused.Store(&refusal{entry: at, since: time.Now()})
+	if was := r.lastRefusal.Load(); was == nil || was.entry != at {
+		r.lastRefusal.Store(&refusedEntry{entry: at, since: time.Now()})
 	} else if time.Since(was.since) > r.cfg.Heartbeat {
 		r.cfg.Logger.Warn("this node refuses an entry of its leader. If this goes on, stop the leader, and find out who changed it",
 			"leader", string(q.ID), "entry", at, "error", err)
@@ -137,9 +137,9 @@ func (r *Raft) vetAppend(m raft.RPC, q *raft.AppendEntriesRequest) raft.RPC {
 	return raft.RPC{Command: &part, RespChan: answers}
 }
 
-// withoutStored takes those entries off the beginning that this node's log has. Otherwise Raft would refuse the first entries after
-// a snapshot when they come a second time: it looks for the entry before them, which is in no log.
-func (r *Raft) withoutStored(q *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
+// trimStoredEntries takes those entries off the beginning that this node's log has. Otherwise Raft would refuse the first entries
+// after a snapshot when they come a second time: it looks for the entry before them, which is in no log.
+func (r *Raft) trimStoredEntries(q *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
 	rest := *q
 	for _, l := range q.Entries {
 		var own raft.Log
@@ -151,37 +151,37 @@ func (r *Raft) withoutStored(q *raft.AppendEntriesRequest) *raft.AppendEntriesRe
 	return &rest
 }
 
-// vetEntries returns how many of the entries may be stored, and why the next one may not. Raft cuts its log off at the first
-// entry that it doesn't have: it then stores all the following ones again, so they are vetted too.
-func (r *Raft) vetEntries(q *raft.AppendEntriesRequest) (int, error) {
+// countAcceptableEntries returns how many of the entries may be stored, and why the next one may not. Raft cuts its log off at
+// the first entry that it doesn't have: it then stores all the following ones again, so they are vetted too.
+func (r *Raft) countAcceptableEntries(q *raft.AppendEntriesRequest) (int, error) {
 	now := r.clusterTime().Add(maxClockOffset).UnixMilli() // the leader's may be ahead
-	_, applied := r.fsm.configuration()
-	before := []raft.Configuration{applied, r.latest()}
+	_, applied := r.fsm.appliedConfiguration()
+	before := []raft.Configuration{applied, r.latestConfiguration()}
 	term, stored := q.PrevLogTerm, true // stored: this entry and all before it
 	for i, l := range q.Entries {
 		switch {
 		case l == nil || l.Index != q.PrevLogEntry+uint64(i)+1 || l.Term < term || l.Term > q.Term:
-			return i, fmt.Errorf("%w: it has no place in the log", errVetted)
+			return i, fmt.Errorf("%w: it has no place in the log", errMessageRefused)
 		case len(l.Data)+len(l.Extensions) > 2*maxBatchBytes:
-			return i, fmt.Errorf("%w: it has %d bytes", errVetted, len(l.Data)+len(l.Extensions))
+			return i, fmt.Errorf("%w: it has %d bytes", errMessageRefused, len(l.Data)+len(l.Extensions))
 		}
-		term, stored = l.Term, stored && r.stored(l)
+		term, stored = l.Term, stored && r.hasEntry(l)
 		var err error
 		switch l.Type {
 		case raft.LogNoop, raft.LogBarrier: // no state advances with them, so the log keeps them
 			if len(l.Data)+len(l.Extensions) > 0 {
-				err = fmt.Errorf("%w: an entry that does nothing has data", errVetted)
+				err = fmt.Errorf("%w: an entry that does nothing has data", errMessageRefused)
 			}
 		case raft.LogCommand:
-			err = r.vetCommands(l, now)
+			err = r.checkCommands(l, now)
 		case raft.LogConfiguration:
 			var c raft.Configuration
 			if c, err = decodeConfiguration(l.Data); err == nil && !stored {
-				err = r.vetMembers(c, before)
+				err = r.checkNewConfiguration(c, before)
 				before = append(before, c)
 			}
 		default:
-			err = fmt.Errorf("%w: its type %d is not known", errVetted, l.Type)
+			err = fmt.Errorf("%w: its type %d is not known", errMessageRefused, l.Type)
 		}
 		if err != nil {
 			return i, err
@@ -190,16 +190,16 @@ func (r *Raft) vetEntries(q *raft.AppendEntriesRequest) (int, error) {
 	return len(q.Entries), nil
 }
 
-// stored says whether this node has an entry. Leaders send some twice, and then the state may be further.
-func (r *Raft) stored(l *raft.Log) bool {
+// hasEntry says whether this node has an entry. Leaders send some twice, and then the state may be further.
+func (r *Raft) hasEntry(l *raft.Log) bool {
 	var own raft.Log
 	if r.log.GetLog(l.Index, &own) != nil { // it was applied, and Raft's log begins behind it
-		return l.Index <= r.fsm.progress.now()
+		return l.Index <= r.fsm.progress.load()
 	}
 	return own.Term == l.Term
 }
 
-func (r *Raft) vetCommands(l *raft.Log, now int64) error {
+func (r *Raft) checkCommands(l *raft.Log, now int64) error {
 	if isPadding(l.Data) || isMark(l) {
 		return nil
 	}
@@ -210,50 +210,51 @@ func (r *Raft) vetCommands(l *raft.Log, now int64) error {
 	return err
 }
 
-// decodeConfiguration is Raft's, which panics. A member that is in a list more than once would have more than one vote.
+// decodeConfiguration decodes and validates a list of members. Raft's own decoder panics.
+// A member that is in a list more than once would have more than one vote.
 func decodeConfiguration(b []byte) (c raft.Configuration, err error) {
 	defer func() {
 		if why := recover(); why != nil {
-			err = fmt.Errorf("%w: %v", errVetted, why)
+			err = fmt.Errorf("%w: %v", errMessageRefused, why)
 		}
 	}()
 	c = raft.DecodeConfiguration(b)
 	if len(c.Servers) > maxMembers {
-		return c, fmt.Errorf("%w: a list of %d members", errVetted, len(c.Servers))
+		return c, fmt.Errorf("%w: a list of %d members", errMessageRefused, len(c.Servers))
 	}
 	seen := map[string]bool{}
 	for _, s := range c.Servers {
 		id, hostPort, err := splitAddress(s.Address)
 		if err != nil || id != string(s.ID) || seen[id] || seen[hostPort] {
-			return c, fmt.Errorf("%w: member %q is in the list twice, or has the address of another one", errVetted, s.ID)
+			return c, fmt.Errorf("%w: member %q is in the list twice, or has the address of another one", errMessageRefused, s.ID)
 		}
 		seen[id], seen[hostPort] = true, true
 	}
 	return c, nil
 }
 
-// vetMembers wants a change of the members to be one that the state knows: the new ones have joined, and have no vote yet. Only
-// those that were retired are gone. Members that are new or have moved are where the state has them. It is a change of the newest
-// members, or of an earlier list if that one was never committed.
-func (r *Raft) vetMembers(next raft.Configuration, before []raft.Configuration) error {
-	if r.fsm.states.who == nil {
+// checkNewConfiguration accepts only a change of the members that the state knows: the new ones have joined, and have no vote
+// yet. Only those that were retired are gone. Members that are new or have moved are where the state has them. It is a change
+// of the newest members, or of an earlier list if that one was never committed.
+func (r *Raft) checkNewConfiguration(next raft.Configuration, before []raft.Configuration) error {
+	if r.fsm.states.signers == nil {
 		return nil
 	}
-	joined, err := r.joined()
+	joined, err := r.membersInState()
 	if err != nil {
 		return err
 	}
 	for _, c := range before {
-		if err = vetChange(c, next, joined, r.retired, r.isAt); err == nil {
+		if err = checkMemberChange(c, next, joined, r.isRetired, r.hasAddressInState); err == nil {
 			break
 		}
 	}
 	return err
 }
 
-// retired says whether the state has a node that was removed.
-func (r *Raft) retired(id string) (is bool) {
-	who := r.fsm.states.who
+// isRetired reports whether the state says that a node was removed.
+func (r *Raft) isRetired(id string) (is bool) {
+	who := r.fsm.states.signers
 	if who == nil {
 		return false
 	}
@@ -261,36 +262,36 @@ func (r *Raft) retired(id string) (is bool) {
 	return err == nil && is
 }
 
-// isAt says whether the state has a node at an address.
-func (r *Raft) isAt(id, hostPort string) bool {
+// hasAddressInState says whether the state has a node at an address.
+func (r *Raft) hasAddressInState(id, hostPort string) bool {
 	at := ""
-	err := r.View(func(s Reader) (err error) { at, err = r.fsm.states.who.Address(s, id); return err })
+	err := r.View(func(s Reader) (err error) { at, err = r.fsm.states.signers.Address(s, id); return err })
 	return err == nil && at == hostPort
 }
 
-// joined are the members that the state has, without those that were retired; none on a node without a state.
-func (r *Raft) joined() ([]string, error) {
-	if r.fsm.states.who == nil {
+// membersInState returns the members that the state has, without those that were retired; none on a node without a state.
+func (r *Raft) membersInState() ([]string, error) {
+	if r.fsm.states.signers == nil {
 		return nil, nil
 	}
-	st, err := r.fsm.current()
+	st, err := r.fsm.acquireState()
 	if err != nil {
 		return nil, err
 	}
 	defer st.release()
-	_, joined, err := r.fsm.states.check(st.db, nil, nil)
+	_, joined, err := r.fsm.states.verifySignatures(st.db, nil, nil)
 	return joined, err
 }
 
-// vetOwn keeps this leader from a change that the others refuse: it could commit nothing any more. A node that is removed has no
-// address.
-func (r *Raft) vetOwn(id, hostPort string) error {
-	joined, err := r.joined()
+// checkOwnMemberChange keeps this leader from a change that the others refuse: it could commit nothing any more. A node that is
+// removed has no address.
+func (r *Raft) checkOwnMemberChange(id, hostPort string) error {
+	joined, err := r.membersInState()
 	switch is := slices.Contains(joined, id); {
 	case err != nil || len(joined) == 0:
 	case is != (hostPort != ""):
 		err = errors.New("the state says otherwise")
-	case is && !r.isAt(id, hostPort):
+	case is && !r.hasAddressInState(id, hostPort):
 		err = fmt.Errorf("by the state, node %s isn't at %s", id, hostPort)
 	}
 	if err != nil {
@@ -299,7 +300,7 @@ func (r *Raft) vetOwn(id, hostPort string) error {
 	return nil
 }
 
-func vetChange(
+func checkMemberChange(
 	before, next raft.Configuration, joined []string, retired func(id string) bool, isAt func(id, hostPort string) bool,
 ) error {
 	find := func(c raft.Configuration, id raft.ServerID) *raft.Server {
@@ -311,22 +312,22 @@ func vetChange(
 	for _, s := range next.Servers {
 		old := find(before, s.ID)
 		if (old == nil || old.Suffrage != s.Suffrage) && len(joined) > 0 && !slices.Contains(joined, string(s.ID)) {
-			return fmt.Errorf("%w: the state has no member %q", errVetted, s.ID)
+			return fmt.Errorf("%w: the state has no member %q", errMessageRefused, s.ID)
 		}
 		if old != nil && old.Suffrage == raft.Voter && s.Suffrage != raft.Voter {
-			return fmt.Errorf("%w: member %q loses its vote", errVetted, s.ID)
+			return fmt.Errorf("%w: member %q loses its vote", errMessageRefused, s.ID)
 		}
 		if old == nil && len(joined) > 0 && s.Suffrage == raft.Voter {
-			return fmt.Errorf("%w: the new member %q has a vote at once", errVetted, s.ID)
+			return fmt.Errorf("%w: the new member %q has a vote at once", errMessageRefused, s.ID)
 		}
 		moves := old == nil && len(joined) > 0 || old != nil && old.Address != s.Address
 		if _, hostPort, _ := splitAddress(s.Address); moves && !isAt(string(s.ID), hostPort) {
-			return fmt.Errorf("%w: member %q isn't at %s by the state", errVetted, s.ID, hostPort)
+			return fmt.Errorf("%w: member %q isn't at %s by the state", errMessageRefused, s.ID, hostPort)
 		}
 	}
 	for _, s := range before.Servers {
 		if find(next, s.ID) == nil && !retired(string(s.ID)) {
-			return fmt.Errorf("%w: member %q would be gone, and nobody has removed it", errVetted, s.ID)
+			return fmt.Errorf("%w: member %q would be gone, and nobody has removed it", errMessageRefused, s.ID)
 		}
 	}
 	return nil

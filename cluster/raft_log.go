@@ -23,8 +23,8 @@ type logStore interface {
 // ones go sooner, larger ones are begun less often.
 const walSegment = 4 << 20
 
-// openLog opens raft-wal's log. Before you take another version of it, read DESIGN.md, Disks.
-func openLog(cfg *Config) (logStore, error) {
+// openRaftLog opens raft-wal's log. Before you take another version of it, read DESIGN.md, Disks.
+func openRaftLog(cfg *Config) (logStore, error) {
 	w, err := wal.Open(filepath.Join(cfg.DataDir, logDir), wal.WithLogger(cfg.Logger.Named("log")),
 		wal.WithSegmentSize(walSegment))
 	if err != nil {
@@ -45,22 +45,22 @@ var errPoisoned = errors.New("the disk failed before")
 // being ended anyway.
 type guardedStore struct {
 	logStore
-	mayCut   func(from uint64) error // asked before the end of the log is cut off
-	keepFrom func() uint64           // the first entry that must stay when the beginning is; 0: none
-	writing  *progress               // if set, it is told of the last index of each write before it begins
-	deadline time.Duration
-	fatal    func(error)
-	poisoned atomic.Bool
-	never    chan struct{} // nil; tests close it to let go of what never returns
+	checkTruncation func(from uint64) error // asked before the end of the log is cut off
+	keepFrom        func() uint64           // the first entry that must stay when the beginning is; 0: none
+	writing         *progressCounter        // if set, it is told of the last index of each write before it begins
+	deadline        time.Duration
+	fatal           func(error)
+	poisoned        atomic.Bool
+	never           chan struct{} // nil; tests close it to let go of what never returns
 }
 
-func (g *guardedStore) guard(what string, write func() error) error {
+func (g *guardedStore) writeWithDeadline(what string, write func() error) error {
 	if g.poisoned.Load() {
 		return fmt.Errorf("%s: %w", what, errPoisoned)
 	}
 	done := make(chan error, 1) // the write may end after everyone has gone
 	go func() { done <- write() }()
-	if err := awaitDisk(done, g.deadline); err != nil {
+	if err := awaitDiskWrite(done, g.deadline); err != nil {
 		err = fmt.Errorf("%s: %w", what, err)
 		g.poisoned.Store(true)
 		g.fatal(err)
@@ -69,11 +69,11 @@ func (g *guardedStore) guard(what string, write func() error) error {
 	return nil
 }
 
-var errHangs = errors.New("the disk did not answer")
+var errDiskHangs = errors.New("the disk did not answer")
 
-// awaitDisk waits for the end of a write, for so long at most. It counts in steps: if the process or its machine was
+// awaitDiskWrite waits for the end of a write, for so long at most. It counts in steps: if the process or its machine was
 // paused, that is one step, however long it was.
-func awaitDisk(done <-chan error, most time.Duration) error {
+func awaitDiskWrite(done <-chan error, most time.Duration) error {
 	const steps = 10
 	for range steps {
 		select {
@@ -82,7 +82,7 @@ func awaitDisk(done <-chan error, most time.Duration) error {
 		case <-time.After(most / steps):
 		}
 	}
-	return fmt.Errorf("%w in %v", errHangs, most)
+	return fmt.Errorf("%w in %v", errDiskHangs, most)
 }
 
 func (g *guardedStore) StoreLog(l *raft.Log) error { return g.StoreLogs([]*raft.Log{l}) }
@@ -91,17 +91,17 @@ func (g *guardedStore) StoreLogs(l []*raft.Log) error {
 	if g.writing != nil && len(l) > 0 {
 		g.writing.advance(l[len(l)-1].Index)
 	}
-	return g.guard("writing the Raft log", func() error { return g.logStore.StoreLogs(l) })
+	return g.writeWithDeadline("writing the Raft log", func() error { return g.logStore.StoreLogs(l) })
 }
 
 func (g *guardedStore) DeleteRange(low, high uint64) error {
-	return g.guard("truncating the Raft log", func() error {
+	return g.writeWithDeadline("truncating the Raft log", func() error {
 		last, err := g.LastIndex()
 		if err != nil {
 			return err
 		}
 		if high >= last {
-			err = g.mayCut(low)
+			err = g.checkTruncation(low)
 		} else if keep := g.keepFrom(); keep > 0 {
 			high = min(high, keep-1)
 		}
@@ -113,14 +113,14 @@ func (g *guardedStore) DeleteRange(low, high uint64) error {
 }
 
 func (g *guardedStore) Set(key, value []byte) error {
-	return g.orNever(g.guard("writing the vote", func() error { return g.logStore.Set(key, value) }))
+	return g.blockOnError(g.writeWithDeadline("writing the vote", func() error { return g.logStore.Set(key, value) }))
 }
 
 func (g *guardedStore) SetUint64(key []byte, value uint64) error {
-	return g.orNever(g.guard("writing the term", func() error { return g.logStore.SetUint64(key, value) }))
+	return g.blockOnError(g.writeWithDeadline("writing the term", func() error { return g.logStore.SetUint64(key, value) }))
 }
 
-func (g *guardedStore) orNever(err error) error {
+func (g *guardedStore) blockOnError(err error) error {
 	if err != nil {
 		<-g.never
 	}

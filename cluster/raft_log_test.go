@@ -23,7 +23,7 @@ func newLog(t *testing.T) (*Config, logStore) {
 	if err := os.Mkdir(filepath.Join(cfg.DataDir, logDir), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	l, err := openLog(&cfg)
+	l, err := openRaftLog(&cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func TestLogSurvivesCutAndRestart(t *testing.T) {
 	if err := errors.Join(l.DeleteRange(8, 10), l.StoreLogs([]*raft.Log{logEntry(8, 2)}), l.Close()); err != nil {
 		t.Fatal(err)
 	}
-	l, err := openLog(cfg)
+	l, err := openRaftLog(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,19 +12,19 @@ import (
 
 // View implements Engine.
 func (r *Raft) View(fn func(Reader) error) error {
-	st, err := r.fsm.current()
+	st, err := r.fsm.acquireState()
 	if err != nil {
 		return err
 	}
 	defer st.release()
 	snap := st.db.NewSnapshot()
 	defer snap.Close()
-	return fn(&reader{src: snap})
+	return fn(&stateReader{src: snap})
 }
 
 // Get implements Engine.
 func (r *Raft) Get(key []byte) ([]byte, error) {
-	st, err := r.fsm.current()
+	st, err := r.fsm.acquireState()
 	if err != nil {
 		return nil, err
 	}
@@ -32,28 +32,28 @@ func (r *Raft) Get(key []byte) ([]byte, error) {
 	if value, known := r.fsm.recent.get(key); known {
 		return value, nil
 	}
-	return (&reader{src: st.db}).Get(key)
+	return (&stateReader{src: st.db}).Get(key)
 }
 
 // WaitApplied implements Engine.
 func (r *Raft) WaitApplied(ctx context.Context, position uint64) error {
-	return r.fsm.progress.wait(ctx, r.stopping, position)
+	return r.fsm.progress.waitFor(ctx, r.stopping, position)
 }
 
 // Sync implements Engine: the ReadIndex of the Raft thesis, Section 6.4. The clock plays no part in it, because a node that
 // was paused does not know how long.
 func (r *Raft) Sync(ctx context.Context) error {
-	ctx, cancel := r.bound(ctx)
+	ctx, cancel := r.withDefaultTimeout(ctx)
 	defer cancel()
 	for {
-		index, err := r.reads.join(ctx)
+		index, err := r.reads.awaitNextRound(ctx)
 		if err == nil {
-			err = r.fsm.progress.wait(ctx, r.stopping, index)
+			err = r.fsm.progress.waitFor(ctx, r.stopping, index)
 		}
 		if err == nil {
 			return nil
 		}
-		if ctx.Err() != nil || !errors.Is(err, errNoLeader) || !r.retry(ctx) {
+		if ctx.Err() != nil || !errors.Is(err, errNoLeader) || !r.waitBeforeRetry(ctx) {
 			if errors.Is(err, ErrNoEffect) {
 				return fmt.Errorf("synchronising: %w", err)
 			}
@@ -62,28 +62,28 @@ func (r *Raft) Sync(ctx context.Context) error {
 	}
 }
 
-// reads lets callers of Sync share rounds. A round that has begun before a call is of no use to it: it may have taken
+// readRounds lets callers of Sync share rounds. A round that has begun before a call is of no use to it: it may have taken
 // its index before a command that the caller knows of. So a caller joins the next one.
-type reads struct {
+type readRounds struct {
 	ask func(context.Context) (uint64, error) // one round
 	r   *Raft
 
 	mu      sync.Mutex // guards what follows
-	next    *round     // nil while nobody waits
+	next    *readRound // nil while nobody waits
 	running bool
 }
 
-type round struct {
+type readRound struct {
 	done  chan struct{}
 	index uint64
 	err   error
 }
 
-// join waits for the index that must be applied before a read that begins now.
-func (s *reads) join(ctx context.Context) (uint64, error) {
+// awaitNextRound waits for the index that must be applied before a read that begins now.
+func (s *readRounds) awaitNextRound(ctx context.Context) (uint64, error) {
 	s.mu.Lock()
 	if s.next == nil {
-		s.next = &round{done: make(chan struct{})}
+		s.next = &readRound{done: make(chan struct{})}
 	}
 	mine := s.next
 	if !s.running {
@@ -102,7 +102,7 @@ func (s *reads) join(ctx context.Context) (uint64, error) {
 }
 
 // run does rounds while somebody waits for one.
-func (s *reads) run() {
+func (s *readRounds) run() {
 	for {
 		s.mu.Lock()
 		now := s.next
@@ -120,16 +120,16 @@ func (s *reads) run() {
 	}
 }
 
-// readIndex asks the leader, which may be this node.
-func (r *Raft) readIndex(ctx context.Context) (uint64, error) {
+// requestReadIndex asks the leader, which may be this node.
+func (r *Raft) requestReadIndex(ctx context.Context) (uint64, error) {
 	if r.raft.State() == raft.Leader {
-		return r.leaderReads.join(ctx)
+		return r.leaderReads.awaitNextRound(ctx)
 	}
 	l := r.leadership.Load()
 	if l.leader == "" || r.isSelf(l.leader) {
 		return 0, errNoLeader
 	}
-	ctx, done := l.during(ctx)
+	ctx, done := l.bindContext(ctx)
 	defer done()
 	body, err := r.peers.call(ctx, l.leader, kindReadIndex, nil)
 	if err != nil {
@@ -148,7 +148,7 @@ func (r *Raft) leaderReadIndex(ctx context.Context) (uint64, error) {
 	timeout := r.cfg.rpcTimeout()
 	// A new leader does not know what of the earlier terms is committed until an entry of its own term is.
 	if r.openTerm.Load() != term {
-		if err := r.await(r.raft.Barrier(timeout), timeout); err != nil {
+		if err := r.awaitFuture(r.raft.Barrier(timeout), timeout); err != nil {
 			return 0, fmt.Errorf("%w: opening the term: %v", errNoLeader, err)
 		}
 		if r.raft.CurrentTerm() != term {
@@ -156,14 +156,14 @@ func (r *Raft) leaderReadIndex(ctx context.Context) (uint64, error) {
 		}
 		r.openTerm.Store(term)
 	}
-	index, err := r.visible(r.raft.CommitIndex())
+	index, err := r.lastIndexToAwait(r.raft.CommitIndex())
 	if err != nil {
 		return 0, fmt.Errorf("%w: %v", ErrNoEffect, err)
 	}
 	// A majority says that this node was still its leader after the index was taken. VerifyLeader sends the heartbeats for that.
-	since := ack{term: term, request: r.acks.next()}
-	if err = r.await(r.raft.VerifyLeader(), timeout); err == nil {
-		err = r.acks.await(ctx, raft.ServerID(r.cfg.NodeID), r.latest(), since)
+	since := ack{term: term, request: r.acks.nextRequestNumber()}
+	if err = r.awaitFuture(r.raft.VerifyLeader(), timeout); err == nil {
+		err = r.acks.awaitMajority(ctx, raft.ServerID(r.cfg.NodeID), r.latestConfiguration(), since)
 	}
 	if err != nil {
 		return 0, fmt.Errorf("%w: verifying the leadership: %v", errNoLeader, err)
@@ -174,14 +174,14 @@ func (r *Raft) leaderReadIndex(ctx context.Context) (uint64, error) {
 	return index, nil
 }
 
-// visible returns the last index, up to the given one, of an entry that the state machine gets to see: it can't wait for
+// lastIndexToAwait returns the last index, up to the given one, of an entry that the state machine gets to see: it can't wait for
 // a barrier or for the entry that opens a term.
-func (r *Raft) visible(index uint64) (uint64, error) {
-	for ; index > r.fsm.progress.now(); index-- {
+func (r *Raft) lastIndexToAwait(index uint64) (uint64, error) {
+	for ; index > r.fsm.progress.load(); index-- {
 		var l raft.Log
 		if err := r.log.GetLog(index, &l); err != nil {
 			if first, ferr := r.log.FirstIndex(); ferr == nil && index < first {
-				return r.fsm.progress.now(), nil // truncated, so it is in the state
+				return r.fsm.progress.load(), nil // truncated, so it is in the state
 			}
 			return 0, fmt.Errorf("reading entry %d: %w", index, err)
 		}
@@ -196,7 +196,7 @@ func (r *Raft) handleReadIndex(ctx context.Context) ([]byte, error) {
 	if r.raft.State() != raft.Leader {
 		return nil, errNoLeader
 	}
-	index, err := r.leaderReads.join(ctx)
+	index, err := r.leaderReads.awaitNextRound(ctx)
 	if err != nil {
 		return nil, err
 	}

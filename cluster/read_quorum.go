@@ -7,9 +7,9 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// acks records which of a leader's append requests each node has accepted. Raft's VerifyLeader isn't enough for a read: it also counts
-// nodes without a vote, and late answers to requests that were sent before the read began.
-type acks struct {
+// ackTracker records which of a leader's append requests each node has accepted. Raft's VerifyLeader isn't enough for a read: it
+// also counts nodes without a vote, and late answers to requests that were sent before the read began.
+type ackTracker struct {
 	mu      sync.Mutex // guards what follows
 	sent    uint64     // the number of the last request
 	latest  map[raft.ServerID]ack
@@ -19,15 +19,15 @@ type acks struct {
 // ack says that a node knew of no later term when the request with this number came.
 type ack struct{ term, request uint64 }
 
-// next returns a number that is higher than that of each request so far.
-func (a *acks) next() uint64 {
+// nextRequestNumber returns a number that is higher than that of each request so far.
+func (a *ackTracker) nextRequestNumber() uint64 {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.sent++
 	return a.sent
 }
 
-func (a *acks) add(id raft.ServerID, got ack) {
+func (a *ackTracker) add(id raft.ServerID, got ack) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if got.request < a.latest[id].request {
@@ -43,9 +43,9 @@ func (a *acks) add(id raft.ServerID, got ack) {
 	}
 }
 
-// await waits until a majority of the voters have accepted a request that was sent in since.term, after since.request. The leader
-// counts itself.
-func (a *acks) await(ctx context.Context, leader raft.ServerID, c raft.Configuration, since ack) error {
+// awaitMajority waits until a majority of the voters have accepted a request that was sent in since.term, after since.request.
+// The leader counts itself.
+func (a *ackTracker) awaitMajority(ctx context.Context, leader raft.ServerID, c raft.Configuration, since ack) error {
 	for {
 		a.mu.Lock()
 		voters, agree := 0, 0

@@ -24,11 +24,11 @@ func TestAcksConfirmAReadOnlyIfTheyAreNew(t *testing.T) {
 		"a node without a vote":        {"joiner", []ack{{5, 11}}, false},
 		"no member":                    {"stranger", []ack{{5, 11}}, false},
 	} {
-		var a acks
+		var a ackTracker
 		for _, got := range tc.got {
 			a.add(tc.from, got)
 		}
-		if err := a.await(over, "leader", c, since); (err == nil) != tc.confirmed {
+		if err := a.awaitMajority(over, "leader", c, since); (err == nil) != tc.confirmed {
 			t.Errorf("%s: got %v, want confirmed = %v", name, err, tc.confirmed)
 		}
 	}

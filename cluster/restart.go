@@ -17,7 +17,7 @@ import (
 // other, and steps back for a random time. A member that lies can hold up restarts, and nothing else.
 func (r *Raft) AwaitTurn(ctx context.Context, waiting func(why error)) error {
 	for {
-		applied := r.fsm.progress.now()
+		applied := r.fsm.progress.load()
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -25,9 +25,9 @@ func (r *Raft) AwaitTurn(ctx context.Context, waiting func(why error)) error {
 		}
 		r.leaving.Store(true)
 		var why error
-		for _, m := range r.known() {
+		for _, m := range r.knownMembers() {
 			if m.Voter && m.ID != r.cfg.NodeID {
-				why = errors.Join(why, r.stays(ctx, m, applied))
+				why = errors.Join(why, r.checkMemberCanGoOn(ctx, m, applied))
 			}
 		}
 		if why == nil {
@@ -38,8 +38,8 @@ func (r *Raft) AwaitTurn(ctx context.Context, waiting func(why error)) error {
 	}
 }
 
-// stays asks whether a member can go on without this node.
-func (r *Raft) stays(ctx context.Context, m Member, applied uint64) error {
+// checkMemberCanGoOn asks whether a member can go on without this node.
+func (r *Raft) checkMemberCanGoOn(ctx context.Context, m Member, applied uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.rpcTimeout())
 	defer cancel()
 	var p pong
@@ -51,7 +51,7 @@ func (r *Raft) stays(ctx context.Context, m Member, applied uint64) error {
 		return fmt.Errorf("node %s is about to restart", m.ID)
 	case p.Unready || p.Applied < applied:
 		return fmt.Errorf("node %s isn't ready", m.ID)
-	case has(r.known(), p.Misses):
+	case hasMember(r.knownMembers(), p.Misses):
 		return fmt.Errorf("node %s can't reach node %s", m.ID, p.Misses)
 	}
 	// An election needs new connections, and each needs the member's module. That may have begun to hang a moment ago.
@@ -63,9 +63,9 @@ func (r *Raft) stays(ctx context.Context, m Member, applied uint64) error {
 	return nil
 }
 
-// missed is the id of a voter that hasn't answered this node's last ping, or empty.
-func (r *Raft) missed(except string) string {
-	known := r.known()
+// findAbsentVoter returns the id of a voter that hasn't answered this node's last ping; empty if there is none.
+func (r *Raft) findAbsentVoter(except string) string {
+	known := r.knownMembers()
 	r.watch.mu.Lock()
 	defer r.watch.mu.Unlock()
 	for _, m := range known {

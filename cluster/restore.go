@@ -43,7 +43,7 @@ func openDisk(cfg *Config, root string) (*Disk, error) {
 }
 
 // View reads the state.
-func (d *Disk) View(fn func(Reader) error) error { return fn(&reader{src: d.fsm.st.db}) }
+func (d *Disk) View(fn func(Reader) error) error { return fn(&stateReader{src: d.fsm.st.db}) }
 
 // End is the last entry of Raft's log that is in the state, and the tree of the key-usage log that grows.
 func (d *Disk) End() (entry uint64, head audit.Head) {
@@ -72,12 +72,12 @@ var errBackup = errors.New("this backup can't be restored")
 // the directory, the ids, the machine and the MAC. revise can return records that replace those of the state, by their keys.
 func Restore(cfg Config, files []BackupFile, revise func(Reader) (map[string][]byte, error)) (*Disk, error) {
 	cfg = cfg.withDefaults()
-	if _, err := prepareNew(&cfg, creating); err != nil {
+	if _, err := prepareDataDir(&cfg, phaseCreating); err != nil {
 		return nil, err
 	}
 	root := filepath.Join(cfg.DataDir, stateDir)
-	b := &restoring{cfg: &cfg, logs: filepath.Join(cfg.DataDir, logFilesDir), stores: map[string]*tiles.Store{}}
-	dir, err := nextState(root)
+	b := &backupReader{cfg: &cfg, logs: filepath.Join(cfg.DataDir, logFilesDir), stores: map[string]*tiles.Store{}}
+	dir, err := nextStateDir(root)
 	if err != nil {
 		return nil, err
 	}
@@ -88,11 +88,11 @@ func Restore(cfg Config, files []BackupFile, revise func(Reader) (map[string][]b
 	err = b.readAll(files, st.db)
 	// These records are only about the node that has made the backup.
 	for _, prefix := range []string{agreedPrefix, reachedPrefix} {
-		err = errors.Join(err, st.db.DeleteRange([]byte(prefix), after([]byte(prefix)), pebble.NoSync))
+		err = errors.Join(err, st.db.DeleteRange([]byte(prefix), prefixUpperBound([]byte(prefix)), pebble.NoSync))
 	}
 	if err == nil && revise != nil {
 		var records map[string][]byte
-		records, err = revise(&reader{src: st.db})
+		records, err = revise(&stateReader{src: st.db})
 		for key, value := range records {
 			err = errors.Join(err, st.db.Set([]byte(userPrefix+key), value, pebble.NoSync))
 		}
@@ -100,7 +100,7 @@ func Restore(cfg Config, files []BackupFile, revise func(Reader) (map[string][]b
 	if err = errors.Join(err, st.db.Flush(), st.release()); err != nil {
 		return nil, err
 	}
-	if err := makeCurrent(root, dir); err != nil {
+	if err := setCurrentStateDir(root, dir); err != nil {
 		return nil, err
 	}
 	return openDisk(&cfg, root)
@@ -116,20 +116,20 @@ func Verify(cfg Config, files []BackupFile, skip func(key []byte) bool, check fu
 	if err != nil {
 		return err
 	}
-	b := &restoring{cfg: &cfg, skip: skip}
+	b := &backupReader{cfg: &cfg, skip: skip}
 	if err = b.readAll(files, db); err == nil {
-		err = errors.Join(b.complete(&reader{src: db}), b.dated(files[len(files)-1].Made))
+		err = errors.Join(b.checkNoEntriesMissing(&stateReader{src: db}), b.checkCreationTime(files[len(files)-1].Made))
 	}
 	if err == nil {
-		err = check(&reader{src: db}, b.signers)
+		err = check(&stateReader{src: db}, b.signers)
 	}
 	return errors.Join(err, db.Close())
 }
 
-// complete refuses a backup that has only the hashes of entries which the state hasn't pruned. Restore takes it: the accounts are
-// right, and there may be no other one.
-func (b *restoring) complete(r Reader) error {
-	allowed, err := newStates(b.cfg).who.Pruned(r)
+// checkNoEntriesMissing refuses a backup that has only the hashes of entries which the state hasn't pruned. Restore takes it: the
+// accounts are right, and there may be no other one.
+func (b *backupReader) checkNoEntriesMissing(r Reader) error {
+	allowed, err := newMarkedStates(b.cfg).signers.Pruned(r)
 	for tree, position := range b.pruned {
 		if err == nil && position > allowed[tree] {
 			err = fmt.Errorf("it lacks the entries of the log's tree %s before position %d, and its state has pruned only %d. Make a "+
@@ -139,16 +139,16 @@ func (b *restoring) complete(r Reader) error {
 	return err
 }
 
-// dated refuses a backup that says it is much newer than its state. Members sign only the state.
-func (b *restoring) dated(made time.Time) error {
-	if last := time.UnixMilli(b.end.time).UTC(); b.end.time > 0 && made.Sub(last) > maxPause {
+// checkCreationTime refuses a backup that says it is much newer than its state. Members sign only the state.
+func (b *backupReader) checkCreationTime(made time.Time) error {
+	if last := time.UnixMilli(b.end.time).UTC(); b.end.time > 0 && made.Sub(last) > maxLogPause {
 		return fmt.Errorf("it says that it was made at %s, and its last log entry is of %s. Make a backup on another node",
 			made.Format(time.RFC3339), last.Format(time.RFC3339))
 	}
 	return nil
 }
 
-type restoring struct {
+type backupReader struct {
 	cfg    *Config
 	logs   string // directory for the files of the log; empty: none
 	stores map[string]*tiles.Store
@@ -161,20 +161,20 @@ type restoring struct {
 	signers []string
 }
 
-func (b *restoring) readAll(files []BackupFile, into *pebble.DB) error {
+func (b *backupReader) readAll(files []BackupFile, into *pebble.DB) error {
 	b.trees, b.pruned = map[string]*audit.Tree{}, map[string]int64{}
 	for i, f := range files {
 		if i == len(files)-1 {
 			b.into = into
 		}
-		if err := b.read(f); err != nil {
+		if err := b.readFile(f); err != nil {
 			return fmt.Errorf("reading the backup of %s: %w", f.Made.Format(time.RFC3339), err)
 		}
 	}
-	return b.compare()
+	return b.checkLogMatchesState()
 }
 
-func (b *restoring) read(f BackupFile) error {
+func (b *backupReader) readFile(f BackupFile) error {
 	archive := tar.NewReader(f)
 	for {
 		m, err := archive.Next()
@@ -199,8 +199,8 @@ func (b *restoring) read(f BackupFile) error {
 }
 
 // readState takes a state only if most of the members that it names have signed it.
-func (b *restoring) readState(a backup.About, r io.Reader) error {
-	h, err := readStream(r, b.into, b.cfg.TrustDomain, b.cfg.SnapshotMAC, b.skip)
+func (b *backupReader) readState(a backup.About, r io.Reader) error {
+	h, err := readSnapshotStream(r, b.into, b.cfg.TrustDomain, b.cfg.SnapshotMAC, b.skip)
 	if err != nil {
 		return err
 	}
@@ -208,8 +208,8 @@ func (b *restoring) readState(a backup.About, r io.Reader) error {
 	if err := cbor.Unmarshal(h.signatures, &all); err != nil {
 		return fmt.Errorf("reading its signatures: %w", err)
 	}
-	text := stateText(b.cfg.TrustDomain, h.at, h.sum)
-	good, members, err := newStates(b.cfg).check(b.into, text, all)
+	text := stateTextToSign(b.cfg.TrustDomain, h.at, h.sum)
+	good, members, err := newMarkedStates(b.cfg).verifySignatures(b.into, text, all)
 	if err != nil {
 		return err
 	}
@@ -227,10 +227,10 @@ func (b *restoring) readState(a backup.About, r io.Reader) error {
 	return nil
 }
 
-func (b *restoring) readLog(kind, where string, r io.Reader) error {
+func (b *backupReader) readLog(kind, where string, r io.Reader) error {
 	tree, position, _ := strings.Cut(where, "/")
 	at, err := strconv.ParseInt(position, 10, 64)
-	if err != nil || !validTree(tree) || at%tiles.BundleSize != 0 {
+	if err != nil || !isValidTreeName(tree) || at%tiles.BundleSize != 0 {
 		return fmt.Errorf("%w: it has a file %s/%s", errBackup, kind, where)
 	}
 	t := b.trees[tree]
@@ -255,7 +255,7 @@ func (b *restoring) readLog(kind, where string, r io.Reader) error {
 			t.AppendPerfect(roots[i], tiles.BundleSize)
 		}
 		b.pruned[tree] = t.Size()
-		return b.write(tree, func(s *tiles.Store) error { return s.Skip(roots) })
+		return b.updateTreeFiles(tree, func(s *tiles.Store) error { return s.Skip(roots) })
 	}
 	var entries [][]byte
 	for len(content) > 0 {
@@ -269,7 +269,7 @@ func (b *restoring) readLog(kind, where string, r io.Reader) error {
 	if len(entries) > tiles.MaxAppend {
 		return fmt.Errorf("%w: its file %s/%s has %d entries", errBackup, kind, where, len(entries))
 	}
-	return b.write(tree, func(s *tiles.Store) error {
+	return b.updateTreeFiles(tree, func(s *tiles.Store) error {
 		full := len(entries) &^ (tiles.BundleSize - 1)
 		if full > 0 {
 			if err := s.Append(entries[:full]); err != nil {
@@ -283,8 +283,8 @@ func (b *restoring) readLog(kind, where string, r io.Reader) error {
 	})
 }
 
-// write changes the files of a tree, if they are wanted.
-func (b *restoring) write(tree string, change func(*tiles.Store) error) (err error) {
+// updateTreeFiles changes the files of a tree, if they are wanted.
+func (b *backupReader) updateTreeFiles(tree string, change func(*tiles.Store) error) (err error) {
 	if b.logs == "" {
 		return nil
 	}
@@ -298,8 +298,8 @@ func (b *restoring) write(tree string, change func(*tiles.Store) error) (err err
 	return change(s)
 }
 
-// compare checks that the entries of the log lead to the trees in the state.
-func (b *restoring) compare() error {
+// checkLogMatchesState checks that the entries of the log lead to the trees in the state.
+func (b *backupReader) checkLogMatchesState() error {
 	floor := b.end.tree.Floor(tiles.BundleSize)
 	grows := b.end.head().Head
 	grows.Size, grows.Root = floor.Size(), floor.Root()
@@ -328,10 +328,10 @@ func (b *restoring) compare() error {
 // node can still take part if the others come back.
 func LastDisk(cfg Config) (d *Disk, err error) {
 	cfg = cfg.withDefaults()
-	if _, err := findExisting(&cfg); err != nil {
+	if _, err := readExistingIdentity(&cfg); err != nil {
 		return nil, err
 	}
-	dir, err := currentState(filepath.Join(cfg.DataDir, stateDir))
+	dir, err := currentStateDir(filepath.Join(cfg.DataDir, stateDir))
 	if err != nil || dir == "" {
 		return nil, errors.Join(err, ErrNoNode)
 	}
@@ -349,22 +349,22 @@ func LastDisk(cfg Config) (d *Disk, err error) {
 		return nil, err
 	}
 	own := filepath.Join(root, filepath.Base(dir))
-	if err := errors.Join(st.db.Checkpoint(own), st.release(), makeCurrent(root, own)); err != nil {
+	if err := errors.Join(st.db.Checkpoint(own), st.release(), setCurrentStateDir(root, own)); err != nil {
 		return nil, fmt.Errorf("copying the state: %w", err)
 	}
 	if d, err = openDisk(&cfg, root); err != nil {
 		return nil, err
 	}
 	d.copy = root
-	if err := d.replay(&cfg); err != nil {
+	if err := d.replayRaftLog(&cfg); err != nil {
 		return nil, errors.Join(err, d.Close())
 	}
 	return d, nil
 }
 
-// replay applies all that Raft's log has beyond the state.
-func (d *Disk) replay(cfg *Config) error {
-	w, err := openLog(cfg)
+// replayRaftLog applies all that Raft's log has beyond the state.
+func (d *Disk) replayRaftLog(cfg *Config) error {
+	w, err := openRaftLog(cfg)
 	if err != nil {
 		return err
 	}
@@ -400,10 +400,10 @@ func GoOnAlone(cfg Config) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(d.replay(&cfg), d.Close()); err != nil {
+	if err := errors.Join(d.replayRaftLog(&cfg), d.Close()); err != nil {
 		return err
 	}
-	w, err := openLog(&cfg)
+	w, err := openRaftLog(&cfg)
 	if err != nil {
 		return err
 	}
@@ -430,7 +430,7 @@ func GoOnAlone(cfg Config) (err error) {
 	if err != nil {
 		return fmt.Errorf("writing the new members: %w", err)
 	}
-	id.Phase = member
+	id.Phase = phaseMember
 	return id.write(cfg.DataDir)
 }
 

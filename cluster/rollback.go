@@ -20,60 +20,61 @@ import (
 
 // A node that is started with an old copy of its own disk could vote twice in a term, and help others to forget what was
 // committed. It can't see that by itself. So each second it signs how far it is, and tells the others. They keep that in
-// their states. Before it takes part again, it asks them: see notSetBack.
+// their states. Before it takes part again, it asks them: see checkDiskRollback.
 
 // ErrSetBack: the node's disk is older than what the node has signed.
 var ErrSetBack = errors.New("this node's disk was set back")
 
-// reached is how far a node is. No number ever gets smaller on its disk.
-type reached struct {
+// signedPosition says how far a node is. No number ever gets smaller on its disk.
+type signedPosition struct {
 	Term      uint64 `cbor:"1,keyasint"` // in which it may have voted
 	Applied   uint64 `cbor:"2,keyasint"`
 	Signature []byte `cbor:"3,keyasint"` // of the key of its certificate: ECDSA over SHA-256, as ASN.1
 }
 
-// text is what a node signs. Its first line says what it is, so that no other signature can be taken for it.
-func (p *reached) text(trustDomain, node string) []byte {
+// textToSign begins with a line that says what it is, so that no other signature can be taken for it.
+func (p *signedPosition) textToSign(trustDomain, node string) []byte {
 	return fmt.Appendf(nil, "strongroom position v1\n%s\n%s\n%d %d\n", trustDomain, node, p.Term, p.Applied)
 }
 
-func (p *reached) after(q *reached) bool {
+func (p *signedPosition) isAfter(q *signedPosition) bool {
 	return p.Term >= q.Term && p.Applied >= q.Applied && (p.Term > q.Term || p.Applied > q.Applied)
 }
 
-// reachedPrefix is of what other nodes have signed.
+// reachedPrefix begins the keys of the positions that other nodes have signed.
 const reachedPrefix = "z/reached/"
 
-// setBackPatience is how long a node waits for an answer.
-const setBackPatience = 2 * time.Second
+// rollbackCheckTimeout is how long a node waits for an answer.
+const rollbackCheckTimeout = 2 * time.Second
 
-// errNotHeard: this node sends no message of Raft, and takes none, until it partakes.
-var errNotHeard = errors.New("this node waits for most members to say how far it was")
+// errNotParticipating: this node sends no message of Raft, and takes none, until checkDiskRollback has passed.
+var errNotParticipating = errors.New("this node waits for most members to say how far it was")
 
-// signReached keeps signing how far this node is. While its module is away, the others know of what it signed last.
-func (r *Raft) signReached() {
+// keepSigningPosition signs how far this node is, each second. While its module is away, the others know of what it signed
+// last.
+func (r *Raft) keepSigningPosition() {
 	tick := time.Tick(min(pingEvery, r.cfg.Heartbeat))
-	last := &reached{}
+	last := &signedPosition{}
 	for {
 		select {
 		case <-tick:
 		case <-r.stopping:
 			return
 		}
-		now := &reached{Term: r.raft.CurrentTerm(), Applied: r.fsm.progress.now()}
-		if !now.after(last) {
+		now := &signedPosition{Term: r.raft.CurrentTerm(), Applied: r.fsm.progress.load()}
+		if !now.isAfter(last) {
 			continue
 		}
-		if err := r.sign(now); err != nil {
+		if err := r.signPosition(now); err != nil {
 			r.cfg.Logger.Debug("signing how far this node is", "error", err)
 			continue
 		}
 		last = now
-		r.reached.Store(now)
+		r.signedPosition.Store(now)
 	}
 }
 
-func (r *Raft) sign(p *reached) error {
+func (r *Raft) signPosition(p *signedPosition) error {
 	certificate, err := r.cfg.Certificate()
 	if err != nil {
 		return err
@@ -82,31 +83,31 @@ func (r *Raft) sign(p *reached) error {
 	if !ok {
 		return errors.New("the certificate's key can't sign")
 	}
-	p.Signature, err = crypto.SignMessage(key, rand.Reader, p.text(r.cfg.TrustDomain, r.cfg.NodeID), crypto.SHA256)
+	p.Signature, err = crypto.SignMessage(key, rand.Reader, p.textToSign(r.cfg.TrustDomain, r.cfg.NodeID), crypto.SHA256)
 	return err
 }
 
-// signedHere says whether this node has signed it.
-func (r *Raft) signedHere(p *reached) bool {
+// hasOwnSignature reports whether this node has signed the position.
+func (r *Raft) hasOwnSignature(p *signedPosition) bool {
 	certificate, err := r.cfg.Certificate()
 	if err != nil || p == nil {
 		return false
 	}
 	leaf, err := x509.ParseCertificate(certificate.Certificate[0])
-	return err == nil && p.signedBy(leaf, r.cfg.TrustDomain, r.cfg.NodeID) == nil
+	return err == nil && p.verifySignature(leaf, r.cfg.TrustDomain, r.cfg.NodeID) == nil
 }
 
-func (p *reached) signedBy(leaf *x509.Certificate, trustDomain, node string) error {
-	return leaf.CheckSignature(x509.ECDSAWithSHA256, p.text(trustDomain, node), p.Signature)
+func (p *signedPosition) verifySignature(leaf *x509.Certificate, trustDomain, node string) error {
+	return leaf.CheckSignature(x509.ECDSAWithSHA256, p.textToSign(trustDomain, node), p.Signature)
 }
 
-// hearReached notes what another node says of itself, if it has signed that.
-func (r *Raft) hearReached(node string, p *reached) error {
+// recordPeerPosition stores the position that another node reports, if it is newer and has that node's signature.
+func (r *Raft) recordPeerPosition(node string, p *signedPosition) error {
 	if p == nil {
 		return nil
 	}
-	known, err := r.reachedBy(node)
-	if err != nil || known != nil && !p.after(known) {
+	known, err := r.loadPeerPosition(node)
+	if err != nil || known != nil && !p.isAfter(known) {
 		return err
 	}
 	r.link.mu.Lock()
@@ -115,16 +116,16 @@ func (r *Raft) hearReached(node string, p *reached) error {
 	if leaf == nil { // the connection has ended
 		return nil
 	}
-	if err := p.signedBy(leaf, r.cfg.TrustDomain, node); err != nil {
+	if err := p.verifySignature(leaf, r.cfg.TrustDomain, node); err != nil {
 		return err
 	}
-	return r.keepReached(node, p)
+	return r.storePeerPosition(node, p)
 }
 
-// keepReached notes what another node has signed. After a start, a node can be behind what it had applied, until it has read
+// storePeerPosition stores what another node has signed. After a start, a node can be behind what it had applied, until it has read
 // its log.
-func (r *Raft) keepReached(node string, p *reached) error {
-	st, err := r.fsm.current()
+func (r *Raft) storePeerPosition(node string, p *signedPosition) error {
+	st, err := r.fsm.acquireState()
 	if err != nil {
 		return err
 	}
@@ -136,9 +137,9 @@ func (r *Raft) keepReached(node string, p *reached) error {
 	return st.db.Set([]byte(reachedPrefix+node), b, pebble.NoSync)
 }
 
-// reachedBy is the newest that another node has signed; nil when this one has heard of nothing.
-func (r *Raft) reachedBy(node string) (*reached, error) {
-	st, err := r.fsm.current()
+// loadPeerPosition returns the newest position that another node has signed; nil if this node has heard of none.
+func (r *Raft) loadPeerPosition(node string) (*signedPosition, error) {
+	st, err := r.fsm.acquireState()
 	if err != nil {
 		return nil, err
 	}
@@ -147,36 +148,35 @@ func (r *Raft) reachedBy(node string) (*reached, error) {
 	if err != nil || b == nil {
 		return nil, err
 	}
-	p := &reached{}
+	p := &signedPosition{}
 	return p, cbor.Unmarshal(b, p)
 }
 
-// notSetBack refuses a disk that is older than what this node has signed. The node partakes in Raft as soon as most
-// voters have answered, itself included. If they are down, it waits for them in the background: the others may be
-// starting too.
-func (r *Raft) notSetBack() error {
+// checkDiskRollback refuses a disk that is older than what this node has signed. The node takes part in Raft as soon as most
+// voters have answered, itself included. If they are down, it waits for them in the background: the others may be starting too.
+func (r *Raft) checkDiskRollback() error {
 	term, err := r.store.GetUint64([]byte(keyTerm))
 	if err != nil {
 		return err
 	}
-	last, config, err := r.logged()
+	last, config, err := r.readLastIndexAndConfiguration()
 	if err != nil {
 		return err
 	}
-	own, all := &reached{Term: term, Applied: last}, members(config)
-	if err := r.askReached(own, all); err != nil || r.partakes.Load() {
+	own, all := &signedPosition{Term: term, Applied: last}, membersOf(config)
+	if err := r.checkRollbackWithMembers(own, all); err != nil || r.participates.Load() {
 		return err
 	}
-	r.cfg.Logger.Info(errNotHeard.Error())
+	r.cfg.Logger.Info(errNotParticipating.Error())
 	r.running.Go(func() {
-		for tick := time.Tick(r.cfg.Heartbeat / 10); !r.partakes.Load(); {
+		for tick := time.Tick(r.cfg.Heartbeat / 10); !r.participates.Load(); {
 			select {
 			case <-tick:
 			case <-r.stopping:
 				return
 			}
-			if err := r.askReached(own, all); err != nil {
-				r.die(err)
+			if err := r.checkRollbackWithMembers(own, all); err != nil {
+				r.stopWithFatalError(err)
 				return
 			}
 		}
@@ -184,21 +184,21 @@ func (r *Raft) notSetBack() error {
 	return nil
 }
 
-// askReached asks all members at once, and those that joined while this node was away. They can't make anything up,
+// checkRollbackWithMembers asks all members at once, and those that joined while this node was away. They can't make anything up,
 // because they have to show this node's own signature.
-func (r *Raft) askReached(own *reached, all []Member) error {
+func (r *Raft) checkRollbackWithMembers(own *signedPosition, all []Member) error {
 	voters := 0
 	for _, m := range all {
 		if m.Voter {
 			voters++
 		}
 	}
-	for _, m := range r.neighbours() {
-		if !has(all, m.ID) {
+	for _, m := range r.knownAndReportedMembers() {
+		if !hasMember(all, m.ID) {
 			all = append(all, m)
 		}
 	}
-	ctx, cancel := context.WithTimeout(r.life, min(setBackPatience, r.cfg.rpcTimeout()))
+	ctx, cancel := context.WithTimeout(r.life, min(rollbackCheckTimeout, r.cfg.rpcTimeout()))
 	defer cancel()
 	var mu sync.Mutex // guards heard and err
 	var asked sync.WaitGroup
@@ -206,7 +206,7 @@ func (r *Raft) askReached(own *reached, all []Member) error {
 	var err error
 	for _, m := range all {
 		asked.Go(func() {
-			answers, wrong := r.askSetBack(ctx, m, own)
+			answers, wrong := r.checkRollbackWithMember(ctx, m, own)
 			mu.Lock()
 			defer mu.Unlock()
 			if answers && m.Voter {
@@ -217,12 +217,12 @@ func (r *Raft) askReached(own *reached, all []Member) error {
 	}
 	asked.Wait()
 	if err == nil && (2*heard > voters || voters == 0) {
-		r.partakes.Store(true)
+		r.participates.Store(true)
 	}
 	return err
 }
 
-func (r *Raft) askSetBack(ctx context.Context, m Member, own *reached) (answers bool, err error) {
+func (r *Raft) checkRollbackWithMember(ctx context.Context, m Member, own *signedPosition) (answers bool, err error) {
 	if m.ID == r.cfg.NodeID {
 		return true, nil
 	}
@@ -231,7 +231,7 @@ func (r *Raft) askSetBack(ctx context.Context, m Member, own *reached) (answers 
 	if err != nil || cbor.Unmarshal(body, &p) != nil {
 		return false, nil
 	}
-	if !r.signedHere(p.Yours) || p.Yours.Term <= own.Term && p.Yours.Applied <= own.Applied {
+	if !r.hasOwnSignature(p.Yours) || p.Yours.Term <= own.Term && p.Yours.Applied <= own.Applied {
 		return true, nil
 	}
 	return true, fmt.Errorf("%w: it has all up to entry %d and term %d, and node %s shows this node's signature of entry %d and term %d. "+
@@ -239,9 +239,8 @@ func (r *Raft) askSetBack(ctx context.Context, m Member, own *reached) (answers 
 		"remove the node, and let a new one join", ErrSetBack, own.Applied, own.Term, m.ID, p.Yours.Applied, p.Yours.Term)
 }
 
-// logged is the last entry that this node's disk has, and the newest configuration.
-func (r *Raft) logged() (last uint64, config raft.Configuration, err error) {
-	_, config = r.fsm.configuration()
+func (r *Raft) readLastIndexAndConfiguration() (last uint64, config raft.Configuration, err error) {
+	_, config = r.fsm.appliedConfiguration()
 	if last, err = r.store.LastIndex(); err != nil {
 		return 0, config, err
 	}

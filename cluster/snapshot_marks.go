@@ -38,97 +38,97 @@ type stateSigners interface {
 }
 
 const (
-	stateEvery    = 10 * time.Minute // between two marks, while something changes
-	stateRest     = 100              // times as long as the last state took to hash, there is no other mark
-	statePatience = 5 * time.Second  // for a majority's signatures, before the leader tries another mark
-	stateEntries  = 64               // times Config.SnapshotEntries, Raft's log may grow behind a signed state
-	maxSignatures = 16 << 10         // bytes in a snapshot
+	markInterval         = 10 * time.Minute // between two marks, while something changes
+	markRestFactor       = 100              // times as long as the last state took to hash, there is no other mark
+	signaturePatience    = 5 * time.Second  // for a majority's signatures, before the leader tries another mark
+	signedStateLagFactor = 64               // times Config.SnapshotEntries, Raft's log may grow behind a signed state
+	maxSignatureBytes    = 16 << 10         // bytes in a snapshot
 
 	refreshPatience = 2 * time.Minute // for a majority's signatures, before a new node gets an older state
 )
 
-// keptState is a state as it was at one position.
-type keptState struct {
-	st   *state
+// markedState is a state as it was at one position.
+type markedState struct {
+	st   *stateDB
 	snap *pebble.Snapshot
-	meta
+	stateMeta
 	users int // guarded by states.mu, as is all that follows
 
-	text   []byte // to be signed; nil until the state is hashed
-	signed signatures
-	counts bool      // a majority has signed it
-	ripe   time.Time // when a member that is half as fast has hashed it too
+	text          []byte // to be signed; nil until the state is hashed
+	signed        signatures
+	hasMajority   bool      // a majority has signed it
+	hashedByAllAt time.Time // when a member that is half as fast has hashed it too
 }
 
-// states are those that this node keeps open.
-type states struct {
-	cfg  *Config
-	r    *Raft         // set before Raft starts
-	who  stateSigners  // nil: nobody signs
-	news chan struct{} // of capacity 1: a state was taken, or signed here
+// markedStates has the marked states that this node keeps open.
+type markedStates struct {
+	cfg     *Config
+	r       *Raft         // set before Raft starts
+	signers stateSigners  // nil: nobody signs
+	wakeUp  chan struct{} // of capacity 1: a state was taken, or signed here
 
 	// Of run's goroutine alone.
-	marked time.Time // when this leader last committed a mark
-	took   time.Duration
+	markedAt     time.Time // when this leader last committed a mark
+	hashDuration time.Duration
 
-	mu     sync.Mutex // guards what follows
-	open   []*keptState
-	newest *keptState    // that was marked last
-	best   *keptState    // the newest that a majority has signed
-	better chan struct{} // closed when there is another best
-	wanted uint64        // the entry that the best has to have: see refresh
-	served uint64        // the entry of the last best, also if that is forgotten
-	closed bool
+	mu            sync.Mutex // guards what follows
+	open          []*markedState
+	newest        *markedState  // that was marked last
+	signed        *markedState  // the newest that a majority has signed
+	signedChanged chan struct{} // closed when signed is replaced
+	wantedIndex   uint64        // the entry that signed has to have: see awaitFreshSignedState
+	signedIndex   uint64        // the entry of the last signed state, also after its release
+	closed        bool
 }
 
-func newStates(cfg *Config) *states {
-	s := &states{cfg: cfg, news: make(chan struct{}, 1), better: make(chan struct{})}
-	s.who, _ = cfg.Machine.(stateSigners)
+func newMarkedStates(cfg *Config) *markedStates {
+	s := &markedStates{cfg: cfg, wakeUp: make(chan struct{}, 1), signedChanged: make(chan struct{})}
+	s.signers, _ = cfg.Machine.(stateSigners)
 	return s
 }
 
-func (s *states) tell() {
+func (s *markedStates) wake() {
 	select {
-	case s.news <- struct{}{}:
+	case s.wakeUp <- struct{}{}:
 	default:
 	}
 }
 
-// take keeps the state as it is now. Only the goroutine that applies calls it.
-func (s *states) take(st *state) {
-	if s.who == nil || !st.acquire() {
+// captureState keeps the state as it is now. Only the goroutine that applies calls it.
+func (s *markedStates) captureState(st *stateDB) {
+	if s.signers == nil || !st.acquire() {
 		return
 	}
-	k := &keptState{st: st, snap: st.db.NewSnapshot(), users: 1, signed: signatures{}}
+	k := &markedState{st: st, snap: st.db.NewSnapshot(), users: 1, signed: signatures{}}
 	var err error
-	k.meta, err = readMeta(k.snap)
+	k.stateMeta, err = readMeta(k.snap)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.open = append(s.open, k)
 	if err != nil || s.closed {
-		s.leave(k)
+		s.releaseLocked(k)
 		return
 	}
-	if s.newest != nil && s.newest != s.best {
-		s.leave(s.newest)
+	if s.newest != nil && s.newest != s.signed {
+		s.releaseLocked(s.newest)
 	}
 	s.newest = k
-	s.tell()
+	s.wake()
 }
 
-// leave closes a state when nobody uses it any more. The caller holds mu.
-func (s *states) leave(k *keptState) {
+// releaseLocked closes a state when nobody uses it any more. The caller holds mu.
+func (s *markedStates) releaseLocked(k *markedState) {
 	if k.users--; k.users > 0 {
 		return
 	}
-	s.open = slices.DeleteFunc(s.open, func(o *keptState) bool { return o == k })
+	s.open = slices.DeleteFunc(s.open, func(o *markedState) bool { return o == k })
 	if err := errors.Join(k.snap.Close(), k.st.release()); err != nil {
 		s.cfg.Logger.Warn("closing a signed state", "error", err)
 	}
 }
 
-// use takes one of the states, for as long as the caller needs it; nil when there is none.
-func (s *states) use(which func() *keptState) (k *keptState, done func()) {
+// acquire holds the state that which selects, until done is called; nil when there is none.
+func (s *markedStates) acquire(which func() *markedState) (k *markedState, done func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if k = which(); k == nil {
@@ -138,45 +138,45 @@ func (s *states) use(which func() *keptState) (k *keptState, done func()) {
 	return k, sync.OnceFunc(func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.leave(k)
+		s.releaseLocked(k)
 	})
 }
 
-// forget lets go of states from before an entry. Those that are being sent stay open until they are.
-func (s *states) forget(before uint64) {
+// releaseBefore lets go of states from before an entry. Those that are being sent stay open until they are.
+func (s *markedStates) releaseBefore(before uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	newest, best := s.newest, s.best
+	newest, best := s.newest, s.signed
 	if newest != nil && newest.at.index < before {
 		s.newest = nil
-		s.leave(newest)
+		s.releaseLocked(newest)
 	}
 	if best != nil && best.at.index < before {
-		s.best = nil
+		s.signed = nil
 		if best != newest {
-			s.leave(best)
+			s.releaseLocked(best)
 		}
 	}
 }
 
-// signing says whether the members are at work on the newest state.
-func (s *states) signing() bool {
+// isSigningInProgress says whether the members are at work on the newest state.
+func (s *markedStates) isSigningInProgress() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	k := s.newest
-	return k != nil && (k.text == nil || time.Since(k.ripe) < 0 || !k.counts && time.Since(k.ripe) < statePatience)
+	return k != nil && (k.text == nil || time.Since(k.hashedByAllAt) < 0 || !k.hasMajority && time.Since(k.hashedByAllAt) < signaturePatience)
 }
 
 // close lets go of all states, for good.
-func (s *states) close() {
-	s.forget(^uint64(0))
+func (s *markedStates) close() {
+	s.releaseBefore(^uint64(0))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
 }
 
-// keepFrom is the first entry that Raft's log must keep, so that it leads on from each state; 0 when there is none.
-func (s *states) keepFrom() (first uint64) {
+// firstIndexToKeep is the first entry that Raft's log must keep, so that it leads on from each state; 0 when there is none.
+func (s *markedStates) firstIndexToKeep() (first uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, k := range s.open {
@@ -187,14 +187,14 @@ func (s *states) keepFrom() (first uint64) {
 	return first
 }
 
-// await returns the newest state that a majority has signed. If there is none, it waits a while.
-func (s *states) await() (*keptState, func(), error) {
+// awaitSignedState returns the newest state that a majority has signed. If there is none, it waits a while.
+func (s *markedStates) awaitSignedState() (*markedState, func(), error) {
 	timeout := time.After(s.cfg.rpcTimeout())
 	for {
 		s.mu.Lock()
-		better := s.better
+		better := s.signedChanged
 		s.mu.Unlock()
-		if k, done := s.use(func() *keptState { return s.best }); k != nil {
+		if k, done := s.acquire(func() *markedState { return s.signed }); k != nil {
 			return k, done, nil
 		}
 		select {
@@ -207,22 +207,22 @@ func (s *states) await() (*keptState, func(), error) {
 	}
 }
 
-// refresh has the members sign the state as it nearly is now, if they haven't: a new node has to replay all that comes
+// awaitFreshSignedState has the members sign the state as it nearly is now, if they haven't: a new node has to replay all that comes
 // after it.
-func (s *states) refresh(ctx context.Context) error {
-	applied := s.r.fsm.progress.now()
-	if s.who == nil || applied <= caughtUp {
+func (s *markedStates) awaitFreshSignedState(ctx context.Context) error {
+	applied := s.r.fsm.progress.load()
+	if s.signers == nil || applied <= maxCatchUpLag {
 		return nil
 	}
 	s.mu.Lock()
-	s.wanted = applied - caughtUp
+	s.wantedIndex = applied - maxCatchUpLag
 	s.mu.Unlock()
-	s.tell()
+	s.wake()
 	ctx, cancel := context.WithTimeout(ctx, refreshPatience)
 	defer cancel()
 	for {
 		s.mu.Lock()
-		better, done := s.better, s.best != nil && s.best.at.index+caughtUp >= applied
+		better, done := s.signedChanged, s.signed != nil && s.signed.at.index+maxCatchUpLag >= applied
 		s.mu.Unlock()
 		if done {
 			return nil
@@ -236,14 +236,14 @@ func (s *states) refresh(ctx context.Context) error {
 }
 
 // run hashes states and gathers signatures; on the leader it commits marks.
-func (s *states) run() {
-	if s.who == nil {
+func (s *markedStates) run() {
+	if s.signers == nil {
 		return
 	}
 	tick := time.Tick(min(pingEvery, s.cfg.Heartbeat))
 	var last string
 	for {
-		err := s.step(s.r.life)
+		err := s.advanceSigning(s.r.life)
 		if err == nil {
 			last = ""
 		} else if err.Error() != last && s.r.life.Err() == nil {
@@ -252,62 +252,62 @@ func (s *states) run() {
 		}
 		select {
 		case <-tick:
-		case <-s.news:
+		case <-s.wakeUp:
 		case <-s.r.stopping:
 			return
 		}
 	}
 }
 
-func (s *states) step(ctx context.Context) error {
-	if applied, most := s.r.fsm.progress.now(), stateEntries*s.cfg.SnapshotEntries; applied > most {
-		s.forget(applied - most)
+func (s *markedStates) advanceSigning(ctx context.Context) error {
+	if applied, most := s.r.fsm.progress.load(), signedStateLagFactor*s.cfg.SnapshotEntries; applied > most {
+		s.releaseBefore(applied - most)
 	}
-	k, done := s.use(func() *keptState { return s.newest })
+	k, done := s.acquire(func() *markedState { return s.newest })
 	defer done()
 	if k != nil {
-		if err := s.hash(ctx, k); err != nil {
+		if err := s.hashState(ctx, k); err != nil {
 			return err
 		}
-		if err := s.gather(ctx, k); err != nil {
+		if err := s.collectSignatures(ctx, k); err != nil {
 			return err
 		}
 	}
-	if !s.due() {
+	if !s.isMarkDue() {
 		return nil
 	}
-	s.marked = time.Now()
+	s.markedAt = time.Now()
 	timeout := s.cfg.rpcTimeout()
-	if err := s.r.await(s.r.raft.Apply(mark, timeout), timeout); err != nil {
+	if err := s.r.awaitFuture(s.r.raft.Apply(markEntry, timeout), timeout); err != nil {
 		return fmt.Errorf("marking a state: %w", err)
 	}
 	return nil
 }
 
-// due says whether this node leads and has to mark another state.
-func (s *states) due() bool {
-	if s.r.raft.State() != raft.Leader || !s.r.marksKnown() {
+// isMarkDue says whether this node leads and has to mark another state.
+func (s *markedStates) isMarkDue() bool {
+	if s.r.raft.State() != raft.Leader || !s.r.canMajorityApplyMarks() {
 		return false
 	}
 	s.mu.Lock()
-	newest, best, wanted := s.newest, s.best, s.wanted > s.served
+	newest, best, wanted := s.newest, s.signed, s.wantedIndex > s.signedIndex
 	s.mu.Unlock()
 	if newest == best && wanted {
 		return true
 	}
-	since := time.Since(s.marked)
-	if since < stateRest*s.took {
+	since := time.Since(s.markedAt)
+	if since < markRestFactor*s.hashDuration {
 		return false
 	}
 	if newest != best { // it is being signed
-		return since >= statePatience
+		return since >= signaturePatience
 	}
 	if best == nil {
 		return true
 	}
-	config, _ := s.r.fsm.configuration()
-	applied := s.r.fsm.progress.now()
+	config, _ := s.r.fsm.appliedConfiguration()
+	applied := s.r.fsm.progress.load()
 	return config > best.configIndex || // new members have signed nothing yet
 		applied > best.at.index+2*s.cfg.SnapshotEntries ||
-		applied > best.at.index && since >= stateEvery
+		applied > best.at.index && since >= markInterval
 }

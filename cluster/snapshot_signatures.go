@@ -19,18 +19,18 @@ import (
 	"strongroom.internal/cluster/pebbles"
 )
 
-// signatures are those of one state, by member.
+// signatures has the signatures of one state, by member.
 type signatures map[string][]byte
 
-// proof is the signatures of a state, as a snapshot has them.
-func (s *states) proof(k *keptState) ([]byte, error) {
+// encodeSignatures returns the signatures of a state, as a snapshot has them.
+func (s *markedStates) encodeSignatures(k *markedState) ([]byte, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return cbor.Marshal(k.signed)
 }
 
-// hash computes what is to be signed of a state.
-func (s *states) hash(ctx context.Context, k *keptState) error {
+// hashState computes what is to be signed of a state.
+func (s *markedStates) hashState(ctx context.Context, k *markedState) error {
 	s.mu.Lock()
 	hashed := k.text != nil
 	s.mu.Unlock()
@@ -53,11 +53,11 @@ func (s *states) hash(ctx context.Context, k *keptState) error {
 	if err := errors.Join(ctx.Err(), it.Error(), it.Close()); err != nil {
 		return fmt.Errorf("hashing the state: %w", err)
 	}
-	s.took = time.Since(began)
+	s.hashDuration = time.Since(began)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	k.ripe = time.Now().Add(s.took)
-	k.text = stateText(s.cfg.TrustDomain, k.at, sum.Sum(nil))
+	k.hashedByAllAt = time.Now().Add(s.hashDuration)
+	k.text = stateTextToSign(s.cfg.TrustDomain, k.at, sum.Sum(nil))
 	return nil
 }
 
@@ -82,15 +82,15 @@ func (h stateHash) add(key, value []byte) {
 	}
 }
 
-// stateText is what members sign. Its first line says what it is, so that no other signature can be taken for it.
-func stateText(trustDomain string, at position, sum []byte) []byte {
+// stateTextToSign returns what members sign. Its first line says what it is, so that no other signature can be taken for it.
+func stateTextToSign(trustDomain string, at position, sum []byte) []byte {
 	return fmt.Appendf(nil, "strongroom state v1\n%s\n%d %d\n%s\n", trustDomain, at.index, at.term, base64.StdEncoding.EncodeToString(sum))
 }
 
 // SignState has the newest state signed by this node, unless that was done: sign gets the text.
 func (r *Raft) SignState(sign func(text []byte) ([]byte, error)) error {
 	s := r.fsm.states
-	k, done := s.use(func() *keptState {
+	k, done := s.acquire(func() *markedState {
 		if k := s.newest; k != nil && k.text != nil && k.signed[r.cfg.NodeID] == nil {
 			return k
 		}
@@ -107,15 +107,15 @@ func (r *Raft) SignState(sign func(text []byte) ([]byte, error)) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	k.signed[r.cfg.NodeID] = signature
-	s.tell()
+	s.wake()
 	return nil
 }
 
-// gather asks the other voters for the signatures that a state lacks.
-func (s *states) gather(ctx context.Context, k *keptState) error {
+// collectSignatures asks the other voters for the signatures that a state lacks.
+func (s *markedStates) collectSignatures(ctx context.Context, k *markedState) error {
 	s.mu.Lock()
 	var lacking []Member
-	for _, m := range members(k.config) {
+	for _, m := range membersOf(k.config) {
 		if m.Voter && m.ID != s.cfg.NodeID && k.signed[m.ID] == nil {
 			lacking = append(lacking, m)
 		}
@@ -124,32 +124,32 @@ func (s *states) gather(ctx context.Context, k *keptState) error {
 	answers := make(chan signatures, len(lacking))
 	for _, m := range lacking {
 		go func() {
-			theirs, _ := s.ask(ctx, m, k.at) // it is down, or has not got so far: the next time
+			theirs, _ := s.fetchSignatures(ctx, m, k.at) // it is down, or has not got so far: the next time
 			answers <- theirs
 		}()
 	}
-	err := s.count(k, nil) // this node's own may be new
+	err := s.addValidSignatures(k, nil) // this node's own may be new
 	for range lacking {
-		err = errors.Join(err, s.count(k, <-answers))
+		err = errors.Join(err, s.addValidSignatures(k, <-answers))
 	}
 	return err
 }
 
-// count adds the good ones of some signatures. With those of most voters, the state can be sent.
-func (s *states) count(k *keptState, more signatures) error {
+// addValidSignatures keeps those of the signatures that are valid. With those of most voters, the state can be sent.
+func (s *markedStates) addValidSignatures(k *markedState, more signatures) error {
 	s.mu.Lock()
 	all := maps.Clone(k.signed)
-	counts := k.counts
+	counts := k.hasMajority
 	s.mu.Unlock()
 	maps.Copy(all, more)
 	if counts && len(more) == 0 {
 		return nil
 	}
-	good, signers, err := s.check(k.snap, k.text, all)
+	good, signers, err := s.verifySignatures(k.snap, k.text, all)
 	if err != nil {
 		return err
 	}
-	if err := s.know(k.st.db, signers, good); err != nil {
+	if err := s.recordAgreeingMembers(k.st.db, signers, good); err != nil {
 		return err
 	}
 	for id := range more {
@@ -158,7 +158,7 @@ func (s *states) count(k *keptState, more signatures) error {
 		}
 	}
 	voters, signed := 0, 0
-	for _, m := range members(k.config) {
+	for _, m := range membersOf(k.config) {
 		if m.Voter {
 			voters++
 			if good[m.ID] != nil {
@@ -169,26 +169,26 @@ func (s *states) count(k *keptState, more signatures) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.Copy(k.signed, good)
-	if k.counts || k != s.newest || 2*signed <= voters {
+	if k.hasMajority || k != s.newest || 2*signed <= voters {
 		return nil
 	}
 	s.cfg.Logger.Info("most members have signed the state", "entry", k.at.index, "signed", signed, "voters", voters)
-	k.counts = true
-	if s.best != nil {
-		s.leave(s.best)
+	k.hasMajority = true
+	if s.signed != nil {
+		s.releaseLocked(s.signed)
 	}
-	s.best, s.served = k, k.at.index
-	close(s.better)
-	s.better = make(chan struct{})
+	s.signed, s.signedIndex = k, k.at.index
+	close(s.signedChanged)
+	s.signedChanged = make(chan struct{})
 	return nil
 }
 
-// agreedPrefix is of the members that have signed a state which this node had too. A new member may have got a false state
-// from a lying leader: until it has agreed, its signature doesn't count here.
+// agreedPrefix begins the keys of the members that have signed a state which this node had too. A new member may have got a
+// false state from a lying leader: until it has agreed, its signature doesn't count here.
 const agreedPrefix = "z/agreed/"
 
-// know notes who agrees with this node. The first time, it has no reason to doubt the members that there are.
-func (s *states) know(db *pebble.DB, members []string, good signatures) error {
+// recordAgreeingMembers stores who agrees with this node. The first time, it has no reason to doubt the members that there are.
+func (s *markedStates) recordAgreeingMembers(db *pebble.DB, members []string, good signatures) error {
 	if !slices.Contains(members, s.cfg.NodeID) {
 		return nil
 	}
@@ -204,8 +204,8 @@ func (s *states) know(db *pebble.DB, members []string, good signatures) error {
 	return err
 }
 
-// doubt takes out the signatures of members that have yet to agree with this node.
-func (s *states) doubt(own pebble.Reader, good signatures) error {
+// dropSignersNotYetAgreed takes out the signatures of members that have yet to agree with this node.
+func (s *markedStates) dropSignersNotYetAgreed(own pebble.Reader, good signatures) error {
 	self, err := pebbles.Get(own, []byte(agreedPrefix+s.cfg.NodeID))
 	if err != nil || self == nil {
 		return err
@@ -222,9 +222,9 @@ func (s *states) doubt(own pebble.Reader, good signatures) error {
 	return nil
 }
 
-// check returns the signatures that are good by the members that a state has, and these members.
-func (s *states) check(src pebble.Reader, text []byte, all signatures) (good signatures, members []string, err error) {
-	who, err := s.who.StateSigners(&reader{src: src})
+// verifySignatures returns the signatures that are good by the members that a state has, and these members.
+func (s *markedStates) verifySignatures(src pebble.Reader, text []byte, all signatures) (good signatures, members []string, err error) {
+	who, err := s.signers.StateSigners(&stateReader{src: src})
 	if err != nil {
 		return nil, nil, fmt.Errorf("reading who signs states: %w", err)
 	}
@@ -237,18 +237,18 @@ func (s *states) check(src pebble.Reader, text []byte, all signatures) (good sig
 	return good, slices.Sorted(maps.Keys(who)), nil
 }
 
-// admit refuses a state that came from another node, unless most members have signed it. own is this node's state, and
+// checkIncomingState refuses a state that came from another node, unless most members have signed it. own is this node's state, and
 // says who they are. A node that is no member there yet has to go by the state that came: then most of the others have
 // signed it.
 //
 // A node without a vote doesn't count itself: it can't have signed a state that it lacks. For its first state, it doesn't count other
 // new nodes either. Otherwise a join to a cluster of one could wait for ever. Later it counts them, because they may have got their
 // votes meanwhile.
-func (s *states) admit(own pebble.Reader, came *pebble.DB, h streamHeader, config raft.Configuration) error {
-	if s.who == nil {
+func (s *markedStates) checkIncomingState(own pebble.Reader, came *pebble.DB, h streamHeader, config raft.Configuration) error {
+	if s.signers == nil {
 		return nil
 	}
-	if err := s.who.Fits(&reader{src: came}); err != nil {
+	if err := s.signers.Fits(&stateReader{src: came}); err != nil {
 		return fmt.Errorf("%w: %w", errSnapshot, err)
 	}
 	// Raft would drop all entries after it. No honest leader sends what its log leads on from.
@@ -260,8 +260,8 @@ func (s *states) admit(own pebble.Reader, came *pebble.DB, h streamHeader, confi
 	if err := cbor.Unmarshal(h.signatures, &all); err != nil {
 		return fmt.Errorf("%w: reading its signatures: %v", errSnapshot, err)
 	}
-	text := stateText(s.cfg.TrustDomain, h.at, h.sum)
-	good, members, err := s.check(own, text, all)
+	text := stateTextToSign(s.cfg.TrustDomain, h.at, h.sum)
+	good, members, err := s.verifySignatures(own, text, all)
 	if err != nil {
 		return err
 	}
@@ -270,13 +270,13 @@ func (s *states) admit(own pebble.Reader, came *pebble.DB, h streamHeader, confi
 	}
 	self := s.cfg.NodeID
 	if !slices.Contains(members, self) {
-		if good, members, err = s.check(came, text, all); err != nil {
+		if good, members, err = s.verifySignatures(came, text, all); err != nil {
 			return err
 		}
 		members = slices.DeleteFunc(members, func(id string) bool { return id == self || good[id] == nil && !votes(config, id) })
-	} else if err := s.doubt(own, good); err != nil {
+	} else if err := s.dropSignersNotYetAgreed(own, good); err != nil {
 		return err
-	} else if !votes(s.r.latest(), self) {
+	} else if !votes(s.r.latestConfiguration(), self) {
 		members = slices.DeleteFunc(members, func(id string) bool { return id == self })
 	}
 	if 2*len(good) <= len(members) {
@@ -285,23 +285,23 @@ func (s *states) admit(own pebble.Reader, came *pebble.DB, h streamHeader, confi
 	return nil
 }
 
-// ask gets the signatures that another member has of a state.
-func (s *states) ask(ctx context.Context, m Member, at position) (all signatures, err error) {
+// fetchSignatures gets the signatures that another member has of a state.
+func (s *markedStates) fetchSignatures(ctx context.Context, m Member, at position) (all signatures, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.rpcTimeout())
 	defer cancel()
-	body, err := s.r.peers.call(ctx, address(m.ID, m.Address), kindState, at.bytes())
+	body, err := s.r.peers.call(ctx, address(m.ID, m.Address), kindState, at.encode())
 	if err == nil {
 		err = cbor.Unmarshal(body, &all)
 	}
 	return all, err
 }
 
-func (r *Raft) handleState(payload []byte) ([]byte, error) {
+func (r *Raft) handleSignaturesRequest(payload []byte) ([]byte, error) {
 	s := r.fsm.states
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, k := range s.open {
-		if string(k.at.bytes()) == string(payload) {
+		if string(k.at.encode()) == string(payload) {
 			return cbor.Marshal(k.signed)
 		}
 	}

@@ -13,13 +13,13 @@ import (
 	"strongroom.internal/cluster/durable"
 )
 
-// snapshots is Raft's snapshot store. There is no second copy of the state: the database is the newest snapshot.
+// snapshotStore is Raft's snapshot store. There is no second copy of the state: the database is the newest snapshot.
 //
 //   - Taking one (Persist) flushes the database beyond the snapshot's index, so that Raft may truncate its log.
-//   - Listing and opening one, to send it to a follower, gives the newest state that most members have signed: see states.
+//   - Listing and opening one, to send it to a follower, gives the newest state that most members have signed: see markedStates.
 //     Position, configuration and records come from one Pebble snapshot, so they agree whatever is applied meanwhile.
 //   - A snapshot that arrives is written to a new database, verified, and then made the current one.
-type snapshots struct {
+type snapshotStore struct {
 	*fsm
 }
 
@@ -30,48 +30,48 @@ const (
 )
 
 // Snapshot implements raft.FSM. It costs nothing: see Persist.
-func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return flusher{}, nil }
+func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return flushSnapshot{}, nil }
 
-// flusher is the snapshot that this node takes of itself.
-type flusher struct{}
+// flushSnapshot is the snapshot that this node takes of itself.
+type flushSnapshot struct{}
 
-func (flusher) Release() {}
+func (flushSnapshot) Release() {}
 
 // Persist makes the state durable at least up to the sink's index.
-func (flusher) Persist(s raft.SnapshotSink) error {
-	k, ok := s.(*sink)
+func (flushSnapshot) Persist(s raft.SnapshotSink) error {
+	k, ok := s.(*snapshotSink)
 	if !ok {
 		return fmt.Errorf("keeping a snapshot in a %T", s)
 	}
-	return k.store.keep(k.at)
+	return k.store.flushWithFloor(k.at)
 }
 
-// keep makes the state durable. The floor is kept with it because Raft counts entries without effects: if it truncated
+// flushWithFloor makes the state durable. The floor is kept with it because Raft counts entries without effects: if it truncated
 // the log at one of those, and a restart then found only the last position that had effects, this node's log would end
 // before an entry that it once acknowledged.
-func (s snapshots) keep(at position) error {
-	st, err := s.current()
+func (s snapshotStore) flushWithFloor(at position) error {
+	st, err := s.acquireState()
 	if err != nil {
 		return err
 	}
 	defer st.release()
-	if err := st.db.Set(keyFloor, at.bytes(), pebble.NoSync); err != nil {
+	if err := st.db.Set(keyFloor, at.encode(), pebble.NoSync); err != nil {
 		return err
 	}
 	return st.db.Flush()
 }
 
 // List implements raft.SnapshotStore. While Raft starts, it asks what this node has; later, what it can send.
-func (s snapshots) List() ([]*raft.SnapshotMeta, error) {
-	if s.states.who != nil && s.states.r.started.Load() {
-		k, done, err := s.states.await()
+func (s snapshotStore) List() ([]*raft.SnapshotMeta, error) {
+	if s.states.signers != nil && s.states.r.started.Load() {
+		k, done, err := s.states.awaitSignedState()
 		if err != nil {
 			return nil, err
 		}
 		defer done()
-		return []*raft.SnapshotMeta{k.raft(signedID)}, nil
+		return []*raft.SnapshotMeta{k.raftSnapshotMeta(signedID)}, nil
 	}
-	st, err := s.current()
+	st, err := s.acquireState()
 	if err != nil {
 		return nil, err
 	}
@@ -82,10 +82,10 @@ func (s snapshots) List() ([]*raft.SnapshotMeta, error) {
 	if err != nil || m.at.index == 0 {
 		return nil, err
 	}
-	return []*raft.SnapshotMeta{m.raft(currentID)}, nil
+	return []*raft.SnapshotMeta{m.raftSnapshotMeta(currentID)}, nil
 }
 
-func (m *meta) raft(id string) *raft.SnapshotMeta {
+func (m *stateMeta) raftSnapshotMeta(id string) *raft.SnapshotMeta {
 	return &raft.SnapshotMeta{
 		Version: raft.SnapshotVersionMax, ID: id, Index: m.at.index, Term: m.at.term,
 		Configuration: m.config, ConfigurationIndex: m.configIndex,
@@ -93,32 +93,32 @@ func (m *meta) raft(id string) *raft.SnapshotMeta {
 }
 
 // Open implements raft.SnapshotStore: a state to be sent, or the id of a snapshot that arrived, for Restore.
-func (s snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
+func (s snapshotStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	switch {
 	case strings.HasPrefix(id, incomingID):
 		return &raft.SnapshotMeta{Version: raft.SnapshotVersionMax, ID: id}, io.NopCloser(strings.NewReader(id)), nil
 	case id == signedID:
-		k, done, err := s.states.await()
+		k, done, err := s.states.awaitSignedState()
 		if err != nil {
 			return nil, nil, err
 		}
-		proof, err := s.states.proof(k)
+		proof, err := s.states.encodeSignatures(k)
 		if err != nil {
 			done()
 			return nil, nil, err
 		}
-		return s.send(k.st, k.snap, proof, func() error { done(); return nil })
+		return s.streamState(k.st, k.snap, proof, func() error { done(); return nil })
 	}
-	st, err := s.current()
+	st, err := s.acquireState()
 	if err != nil {
 		return nil, nil, err
 	}
 	snap := st.db.NewSnapshot()
-	return s.send(st, snap, nil, func() error { return errors.Join(snap.Close(), st.release()) })
+	return s.streamState(st, snap, nil, func() error { return errors.Join(snap.Close(), st.release()) })
 }
 
-// send begins a stream of a state. It calls done when the state isn't needed any more.
-func (s snapshots) send(st *state, snap *pebble.Snapshot, proof []byte, done func() error) (*raft.SnapshotMeta, io.ReadCloser, error) {
+// streamState begins a stream of a state. It calls done when the state isn't needed any more.
+func (s snapshotStore) streamState(st *stateDB, snap *pebble.Snapshot, proof []byte, done func() error) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	st.streams.Add(1)
 	end := func() error {
 		defer st.streams.Add(-1)
@@ -130,41 +130,41 @@ func (s snapshots) send(st *state, snap *pebble.Snapshot, proof []byte, done fun
 		return fail(err)
 	}
 	h := streamHeader{trustDomain: s.cfg.TrustDomain, at: m.at, configIndex: m.configIndex, signatures: proof}
-	rm := m.raft(currentID)
-	if rm.Size, err = streamSize(snap, h, s.cfg.SnapshotMAC != nil); err != nil {
+	rm := m.raftSnapshotMeta(currentID)
+	if rm.Size, err = snapshotStreamSize(snap, h, s.cfg.SnapshotMAC != nil); err != nil {
 		return fail(err)
 	}
 	r, w := io.Pipe()
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
-		w.CloseWithError(errors.Join(writeStream(w, snap, h, s.cfg.SnapshotMAC), end()))
+		w.CloseWithError(errors.Join(writeSnapshotStream(w, snap, h, s.cfg.SnapshotMAC), end()))
 	}()
-	return rm, &outgoing{r, ended}, nil
+	return rm, &outgoingSnapshot{r, ended}, nil
 }
 
-// outgoing is a stream to a follower. Close waits until the database is let go.
-type outgoing struct {
+// outgoingSnapshot is a stream to a follower. Close waits until the database is let go.
+type outgoingSnapshot struct {
 	*io.PipeReader
 	done chan struct{}
 }
 
-func (o *outgoing) Close() error {
+func (o *outgoingSnapshot) Close() error {
 	err := o.PipeReader.Close()
 	<-o.done
 	return err
 }
 
 // Create implements raft.SnapshotStore, for snapshots that this node takes and for those that arrive.
-func (s snapshots) Create(_ raft.SnapshotVersion, index, term uint64, config raft.Configuration, configIndex uint64,
+func (s snapshotStore) Create(_ raft.SnapshotVersion, index, term uint64, config raft.Configuration, configIndex uint64,
 	_ raft.Transport,
 ) (raft.SnapshotSink, error) {
-	return &sink{store: s, at: position{index, term}, configIndex: configIndex, config: config}, nil
+	return &snapshotSink{store: s, at: position{index, term}, configIndex: configIndex, config: config}, nil
 }
 
-// sink takes a snapshot. Raft writes to it only when the snapshot comes from another node.
-type sink struct {
-	store       snapshots
+// snapshotSink takes a snapshot. Raft writes to it only when the snapshot comes from another node.
+type snapshotSink struct {
+	store       snapshotStore
 	at          position
 	configIndex uint64
 	config      raft.Configuration
@@ -174,17 +174,17 @@ type sink struct {
 	done chan error
 }
 
-func (k *sink) ID() string {
+func (k *snapshotSink) ID() string {
 	if k.w == nil {
 		return currentID
 	}
 	return fmt.Sprintf("%s%d-%d", incomingID, k.at.term, k.at.index)
 }
 
-func (k *sink) Write(b []byte) (int, error) {
+func (k *snapshotSink) Write(b []byte) (int, error) {
 	if k.w == nil {
 		var err error
-		if k.dir, err = nextState(k.store.root); err != nil {
+		if k.dir, err = nextStateDir(k.store.root); err != nil {
 			return 0, err
 		}
 		var r *io.PipeReader
@@ -200,20 +200,20 @@ func (k *sink) Write(b []byte) (int, error) {
 }
 
 // receive writes the stream to a database of its own and verifies it.
-func (k *sink) receive(r io.Reader) error {
+func (k *snapshotSink) receive(r io.Reader) error {
 	st, err := openState(k.store.cfg, k.dir, true, k.store.fatal)
 	if err != nil {
 		return err
 	}
-	if err = k.verify(r, st); err != nil {
+	if err = k.readAndVerify(r, st); err != nil {
 		k.store.cfg.Logger.Warn("this node keeps its own state, and not the one that another node sent", "entry", k.at.index, "error", err)
-		st.doom()
+		st.removeWhenUnused()
 	}
 	return errors.Join(err, st.release())
 }
 
-func (k *sink) verify(r io.Reader, st *state) error {
-	h, err := readStream(r, st.db, k.store.cfg.TrustDomain, k.store.cfg.SnapshotMAC, nil)
+func (k *snapshotSink) readAndVerify(r io.Reader, st *stateDB) error {
+	h, err := readSnapshotStream(r, st.db, k.store.cfg.TrustDomain, k.store.cfg.SnapshotMAC, nil)
 	if err != nil {
 		return err
 	}
@@ -224,19 +224,19 @@ func (k *sink) verify(r io.Reader, st *state) error {
 	if h.at != k.at || h.configIndex != k.configIndex || !bytes.Equal(raft.EncodeConfiguration(m.config), raft.EncodeConfiguration(k.config)) {
 		return fmt.Errorf("%w: it was announced as of entry %d and is of entry %d, or has other members", errSnapshot, k.at.index, h.at.index)
 	}
-	own, err := k.store.current()
+	own, err := k.store.acquireState()
 	if err != nil {
 		return err
 	}
 	defer own.release()
-	if err := k.store.states.admit(own.db, st.db, h, k.config); err != nil {
+	if err := k.store.states.checkIncomingState(own.db, st.db, h, k.config); err != nil {
 		return err
 	}
-	return keepKnown(own.db, st.db)
+	return copyNodeLocalRecords(own.db, st.db)
 }
 
 // Close ends the stream. When it succeeds, the snapshot is verified and durable.
-func (k *sink) Close() error {
+func (k *snapshotSink) Close() error {
 	if k.w == nil {
 		return nil
 	}
@@ -253,7 +253,7 @@ func (k *sink) Close() error {
 	return nil
 }
 
-func (k *sink) Cancel() error {
+func (k *snapshotSink) Cancel() error {
 	if k.w == nil {
 		return nil
 	}

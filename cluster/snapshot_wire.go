@@ -23,7 +23,7 @@ import (
 //	uint16 length, the trust domain
 //	uint64 index, uint64 term      of the position
 //	uint64 index                   of the configuration in it
-//	uint32 length, signatures      of members, in CBOR by their ids: see states
+//	uint32 length, signatures      of members, in CBOR by their ids: see markedStates
 //	records, by ascending key:     uint32 length, key, uint32 length, value
 //	uint32 0, uint64               the end, and the number of records
 //	32 bytes                       SHA-256 of all bytes before
@@ -50,47 +50,48 @@ type streamHeader struct {
 	configIndex uint64
 	signatures  []byte
 
-	sum []byte // what the signatures are of: computed by readStream, not sent
+	sum []byte // what the signatures are of: computed by readSnapshotStream, not sent
 }
 
-func (h *streamHeader) bytes() []byte {
+func (h *streamHeader) encode() []byte {
 	b := append([]byte(nil), streamMagic...)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(h.trustDomain)))
 	b = append(b, h.trustDomain...)
-	b = append(b, h.at.bytes()...)
+	b = append(b, h.at.encode()...)
 	b = binary.BigEndian.AppendUint64(b, h.configIndex)
 	b = binary.BigEndian.AppendUint32(b, uint32(len(h.signatures)))
 	return append(b, h.signatures...)
 }
 
-// isKnown says whether a record is what one node knows of the others. It is not sent: see keepKnown.
-func isKnown(key []byte) bool {
+// isNodeLocalKey reports whether a record has what one node knows of the others. Such records aren't sent: see
+// copyNodeLocalRecords.
+func isNodeLocalKey(key []byte) bool {
 	return bytes.HasPrefix(key, []byte(agreedPrefix)) || bytes.HasPrefix(key, []byte(reachedPrefix))
 }
 
-// keepKnown gives a state that came what this node knows of the others.
-func keepKnown(own pebble.Reader, came *pebble.DB) error {
+// copyNodeLocalRecords copies what this node knows of the others into a state that it has received.
+func copyNodeLocalRecords(own pebble.Reader, came *pebble.DB) error {
 	it, err := own.NewIter(&pebble.IterOptions{LowerBound: []byte(agreedPrefix)})
 	if err != nil {
 		return err
 	}
 	for ok := it.First(); ok && err == nil; ok = it.Next() {
-		if isKnown(it.Key()) {
+		if isNodeLocalKey(it.Key()) {
 			err = came.Set(it.Key(), it.Value(), pebble.NoSync)
 		}
 	}
 	return errors.Join(err, it.Error(), it.Close(), came.Flush())
 }
 
-// streamSize computes the length of the stream that writeStream makes of the same snapshot.
-func streamSize(snap *pebble.Snapshot, h streamHeader, mac bool) (int64, error) {
+// snapshotStreamSize computes the length of the stream that writeSnapshotStream makes of the same snapshot.
+func snapshotStreamSize(snap *pebble.Snapshot, h streamHeader, mac bool) (int64, error) {
 	it, err := snap.NewIter(nil)
 	if err != nil {
 		return 0, err
 	}
-	size := int64(len(h.bytes()))
+	size := int64(len(h.encode()))
 	for ok := it.First(); ok; ok = it.Next() {
-		if isKnown(it.Key()) {
+		if isNodeLocalKey(it.Key()) {
 			continue
 		}
 		v := it.LazyValue()
@@ -103,10 +104,10 @@ func streamSize(snap *pebble.Snapshot, h streamHeader, mac bool) (int64, error) 
 	return size, errors.Join(it.Error(), it.Close())
 }
 
-func writeStream(w io.Writer, snap *pebble.Snapshot, h streamHeader, mac func([]byte) ([]byte, error)) (err error) {
+func writeSnapshotStream(w io.Writer, snap *pebble.Snapshot, h streamHeader, mac func([]byte) ([]byte, error)) (err error) {
 	sum := sha256.New()
 	buf := bufio.NewWriterSize(io.MultiWriter(w, sum), 256<<10)
-	buf.Write(h.bytes()) // an error stays in buf until Flush
+	buf.Write(h.encode()) // an error stays in buf until Flush
 	it, err := snap.NewIter(nil)
 	if err != nil {
 		return err
@@ -115,7 +116,7 @@ func writeStream(w io.Writer, snap *pebble.Snapshot, h streamHeader, mac func([]
 	var n uint64
 	var length [4]byte
 	for ok := it.First(); ok; ok = it.Next() {
-		if isKnown(it.Key()) {
+		if isNodeLocalKey(it.Key()) {
 			continue
 		}
 		v, err := it.ValueAndErr()
@@ -140,7 +141,7 @@ func writeStream(w io.Writer, snap *pebble.Snapshot, h streamHeader, mac func([]
 	if err := buf.Flush(); err != nil {
 		return err
 	}
-	tail, err := streamTail(sum, mac)
+	tail, err := snapshotTrailer(sum, mac)
 	if err != nil {
 		return err
 	}
@@ -148,8 +149,8 @@ func writeStream(w io.Writer, snap *pebble.Snapshot, h streamHeader, mac func([]
 	return err
 }
 
-// streamTail is the end of a stream whose other bytes were hashed.
-func streamTail(sum hash.Hash, mac func([]byte) ([]byte, error)) ([]byte, error) {
+// snapshotTrailer returns the hash and the MAC that end a stream whose other bytes were hashed.
+func snapshotTrailer(sum hash.Hash, mac func([]byte) ([]byte, error)) ([]byte, error) {
 	digest := sum.Sum(nil)
 	if mac == nil {
 		return append(digest, 0), nil
@@ -164,10 +165,10 @@ func streamTail(sum hash.Hash, mac func([]byte) ([]byte, error)) ([]byte, error)
 	return append(append(digest, macSize), tag...), nil
 }
 
-// readStream checks a stream and puts its records into db, an empty database of which nothing may be used when there is
+// readSnapshotStream checks a stream and puts its records into db, an empty database of which nothing may be used when there is
 // an error. It returns the header, and the errors of reading r or of db, or errSnapshot. skip says which of the machine's records are
 // only checked; nil: none.
-func readStream(
+func readSnapshotStream(
 	r io.Reader, db *pebble.DB, trustDomain string, mac func([]byte) ([]byte, error), skip func(key []byte) bool,
 ) (streamHeader, error) {
 	refuse := func(format string, args ...any) error {
@@ -199,7 +200,7 @@ func readStream(
 		at:          position{binary.BigEndian.Uint64(fixed[:]), binary.BigEndian.Uint64(fixed[8:])},
 		configIndex: binary.BigEndian.Uint64(fixed[16:]),
 	}
-	if size := binary.BigEndian.Uint32(fixed[24:]); size > maxSignatures {
+	if size := binary.BigEndian.Uint32(fixed[24:]); size > maxSignatureBytes {
 		return h, refuse("signatures of %d bytes", size)
 	} else if h.signatures = make([]byte, size); size > 0 {
 		if err := read(h.signatures); err != nil {
@@ -248,7 +249,7 @@ func readStream(
 			}
 		}
 		common.add(key, value)
-		if isKnown(key) { // of a node of an earlier release
+		if isNodeLocalKey(key) { // of a node of an earlier release
 			continue
 		}
 		if user, is := bytes.CutPrefix(key, []byte(userPrefix)); is && skip != nil && skip(user) {
@@ -271,7 +272,7 @@ func readStream(
 	if binary.BigEndian.Uint64(fixed[:]) != n {
 		return h, refuse("%d records came of %d", n, binary.BigEndian.Uint64(fixed[:]))
 	}
-	want, err := streamTail(sum, mac)
+	want, err := snapshotTrailer(sum, mac)
 	if err != nil {
 		return h, err
 	}
@@ -295,24 +296,24 @@ func readStream(
 	if m.at != h.at || m.configIndex != h.configIndex {
 		return h, refuse("its records are not of the position that it names")
 	}
-	if err := tail.check(&m.ledger); err != nil {
+	if err := tail.checkAgainstLedger(&m.ledger); err != nil {
 		return h, refuse("%v", err)
 	}
 	h.sum = common.Sum(nil)
-	return h, keepProved(db, &m.ledger)
+	return h, dropUnprovenEntries(db, &m.ledger)
 }
 
-// keepProved drops the log entries before the last bundle that isn't full. Nobody has signed them, and the edge of the tree
+// dropUnprovenEntries drops the log entries before the last bundle that isn't full. Nobody has signed them, and the edge of the tree
 // doesn't prove them. They are fetched like all earlier ones.
-func keepProved(db *pebble.DB, l *ledger) error {
+func dropUnprovenEntries(db *pebble.DB, l *ledger) error {
 	from := l.first + l.tree.Size()&^(tiles.BundleSize-1)
-	entries, err := entriesOf(&state{db: db}, from, tiles.BundleSize)
+	entries, err := readEntriesFromState(&stateDB{db: db}, from, tiles.BundleSize)
 	if err != nil {
 		return err
 	}
 	b := db.NewBatch()
 	defer b.Close()
-	err = b.DeleteRange([]byte(entryPrefix), after([]byte(entryPrefix)), nil)
+	err = b.DeleteRange([]byte(entryPrefix), prefixUpperBound([]byte(entryPrefix)), nil)
 	var group entryGroup
 	for i, e := range entries {
 		err = errors.Join(err, group.add(b, from+int64(i), e))
@@ -320,8 +321,8 @@ func keepProved(db *pebble.DB, l *ledger) error {
 	return errors.Join(err, group.flush(b), b.Commit(pebble.NoSync), db.Flush())
 }
 
-// maxTail bounds the entries of a snapshot. A node that can't write its log's files is not ready long before.
-const maxTail = 1 << 20
+// maxTailEntries bounds the entries of a snapshot. A node that can't write its log's files is not ready long before.
+const maxTailEntries = 1 << 20
 
 // logTail gathers the log entries of a snapshot, which come by ascending index and before the tree.
 type logTail struct {
@@ -340,20 +341,20 @@ func (t *logTail) add(key, group []byte) error {
 	if first != t.first+int64(len(t.leaves)) {
 		return fmt.Errorf("log entry %d is missing", t.first+int64(len(t.leaves)))
 	}
-	err = eachEntry(first, group, func(_ int64, entry []byte) bool {
+	err = forEachEntry(first, group, func(_ int64, entry []byte) bool {
 		t.leaves = append(t.leaves, audit.LeafHash(entry))
-		return len(t.leaves) <= maxTail
+		return len(t.leaves) <= maxTailEntries
 	})
-	if len(t.leaves) > maxTail {
-		return fmt.Errorf("more than %d log entries", maxTail)
+	if len(t.leaves) > maxTailEntries {
+		return fmt.Errorf("more than %d log entries", maxTailEntries)
 	}
 	return err
 }
 
-// check compares the entries with what the state says of the log.
-func (t *logTail) check(l *ledger) error {
+// checkAgainstLedger compares the entries with what the state says of the log.
+func (t *logTail) checkAgainstLedger(l *ledger) error {
 	need := l.first + l.tree.Size()&^(tiles.BundleSize-1) // of the last bundle that isn't full
-	end := l.next()
+	end := l.nextIndex()
 	if need == end && len(t.leaves) == 0 {
 		return nil
 	}

@@ -81,7 +81,7 @@ func filledFSM(t testing.TB) *fsm {
 
 func stream(t *testing.T, f *fsm) (*raft.SnapshotMeta, []byte) {
 	t.Helper()
-	m, r, err := snapshots{f}.Open(currentID)
+	m, r, err := snapshotStore{f}.Open(currentID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -97,7 +97,7 @@ func stream(t *testing.T, f *fsm) (*raft.SnapshotMeta, []byte) {
 
 // send gives a stream to another node's snapshot store, as Raft does, and installs it.
 func send(f *fsm, m *raft.SnapshotMeta, b []byte) error {
-	s := snapshots{f}
+	s := snapshotStore{f}
 	k, err := s.Create(1, m.Index, m.Term, m.Configuration, m.ConfigurationIndex, nil)
 	if err != nil {
 		return err
@@ -157,10 +157,10 @@ func TestASnapshotBringsNoEntryWithoutProof(t *testing.T) {
 	if err := errors.Join(err, send(to, m, b)); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := entriesOf(to.st, 0, 1); len(got) > 0 || err != nil {
+	if got, err := readEntriesFromState(to.st, 0, 1); len(got) > 0 || err != nil {
 		t.Errorf("the node has taken %s, %v", got, err)
 	}
-	if got, err := entriesOf(to.st, 256, 256); len(got) != 304-256 || err != nil {
+	if got, err := readEntriesFromState(to.st, 256, 256); len(got) != 304-256 || err != nil {
 		t.Errorf("it has %d entries of the last bundle, %v", len(got), err)
 	}
 }
@@ -217,7 +217,7 @@ func TestSnapshotRefusesDamage(t *testing.T) {
 		if got := notes(t, to); got != "old=0 " {
 			t.Fatalf("%s: the state is now %q", what, got)
 		}
-		if to.haltedBy() != nil {
+		if to.haltError() != nil {
 			t.Fatalf("%s: the node was halted", what)
 		}
 	}
@@ -256,7 +256,7 @@ func TestSnapshotMACInputGolden(t *testing.T) {
 	var got []byte
 	sum := sha256.New()
 	sum.Write([]byte("stream"))
-	streamTail(sum, func(b []byte) ([]byte, error) { got = b; return make([]byte, 32), nil })
+	snapshotTrailer(sum, func(b []byte) ([]byte, error) { got = b; return make([]byte, 32), nil })
 	digest := sha256.Sum256([]byte("stream"))
 	want := "7374726f6e67726f6f6d20736e617073686f74206d6163207631" + "00" + hex.EncodeToString(digest[:])
 	if hex.EncodeToString(got) != want {
@@ -273,7 +273,7 @@ func TestStateTextGolden(t *testing.T) {
 	common := sha256.Sum256([]byte("\x00\x00\x00\x08m/config\x00\x00\x00\x01v\x00\x00\x00\x05m/log\x00\x00\x00\x01v" +
 		"\x00\x00\x00\x06m/tree\x00\x00\x00\x01v\x00\x00\x00\x03s/a\x00\x00\x00\x01v"))
 	want := "strongroom state v1\nd.test\n7 2\n" + base64.StdEncoding.EncodeToString(common[:]) + "\n"
-	if got := string(stateText("d.test", position{7, 2}, sum.Sum(nil))); got != want {
+	if got := string(stateTextToSign("d.test", position{7, 2}, sum.Sum(nil))); got != want {
 		t.Errorf("\n got %q\nwant %q", got, want)
 	}
 }
@@ -282,7 +282,7 @@ func TestStateTextGolden(t *testing.T) {
 // the node must still know that entry as its last one.
 func TestFloorCoversEntriesWithoutEffects(t *testing.T) {
 	f := filledFSM(t)
-	k, _ := snapshots{f}.Create(1, 6, 3, raft.Configuration{}, 1, nil)
+	k, _ := snapshotStore{f}.Create(1, 6, 3, raft.Configuration{}, 1, nil)
 	s, _ := f.Snapshot()
 	if err := errors.Join(s.Persist(k), k.Close(), f.close(false)); err != nil {
 		t.Fatal(err)
@@ -292,7 +292,7 @@ func TestFloorCoversEntriesWithoutEffects(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer again.close(false)
-	metas, err := snapshots{again}.List()
+	metas, err := snapshotStore{again}.List()
 	if err != nil || len(metas) != 1 || metas[0].Index != 6 || metas[0].Term != 3 {
 		t.Fatalf("%+v, %v", metas, err)
 	}
@@ -318,8 +318,8 @@ func TestReconcileAfterInstall(t *testing.T) {
 				t.Fatal(err)
 			}
 			r := &Raft{fsm: filledFSM(t)}
-			r.store = &guardedStore{logStore: l, mayCut: r.fsm.mayCut, deadline: 1 << 40, fatal: func(error) {}}
-			if err := r.reconcile(); (err != nil) != tc.fails {
+			r.store = &guardedStore{logStore: l, checkTruncation: r.fsm.checkTruncation, deadline: 1 << 40, fatal: func(error) {}}
+			if err := r.discardStaleRaftLog(); (err != nil) != tc.fails {
 				t.Fatal(err)
 			}
 			first, _ := l.FirstIndex()
@@ -360,7 +360,7 @@ func TestHalt(t *testing.T) {
 
 func FuzzReadStream(f *testing.F) {
 	src := filledFSM(f)
-	m, r, err := snapshots{src}.Open(currentID)
+	m, r, err := snapshotStore{src}.Open(currentID)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -378,9 +378,9 @@ func FuzzReadStream(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		st.doom()
+		st.removeWhenUnused()
 		defer st.release()
-		h, err := readStream(bytes.NewReader(b), st.db, cfg.TrustDomain, cfg.SnapshotMAC, nil)
+		h, err := readSnapshotStream(bytes.NewReader(b), st.db, cfg.TrustDomain, cfg.SnapshotMAC, nil)
 		if err == nil && h.at.index != m.Index {
 			t.Fatalf("a stream that nobody made was taken: %+v", h)
 		}
@@ -399,7 +399,7 @@ func FuzzParseBatch(f *testing.F) {
 }
 
 func FuzzParseOutcomes(f *testing.F) {
-	all := []outcome{{result: Result{[]byte("x"), 7}}, {err: errNoLeader}, {err: ErrUnknown}}
+	all := []proposalOutcome{{result: Result{[]byte("x"), 7}}, {err: errNoLeader}, {err: ErrUnknown}}
 	f.Add(appendOutcomes(nil, all), 3)
 	f.Fuzz(func(t *testing.T, b []byte, n int) {
 		if n < 0 || n > maxBatch {
@@ -424,7 +424,7 @@ func FuzzReadFrame(f *testing.F) {
 
 // Errors keep their class across the wire.
 func TestOutcomesKeepTheirClass(t *testing.T) {
-	sent := []outcome{
+	sent := []proposalOutcome{
 		{result: Result{[]byte("data"), 7}},
 		{err: errNoLeader},
 		{err: errBusy},

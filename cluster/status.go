@@ -43,28 +43,28 @@ type MemberStatus struct {
 func (r *Raft) Status() Status {
 	_, leader := r.raft.LeaderWithID()
 	s := Status{
-		ID: r.cfg.NodeID, State: r.state(), Leader: string(leader), Term: r.raft.CurrentTerm(),
-		Commit: r.raft.CommitIndex(), Applied: r.fsm.progress.now(),
+		ID: r.cfg.NodeID, State: r.stateName(), Leader: string(leader), Term: r.raft.CurrentTerm(),
+		Commit: r.raft.CommitIndex(), Applied: r.fsm.progress.load(),
 	}
 	if heads, err := r.Log().Heads(); err == nil { // of a node that stops: zero
 		h := heads[len(heads)-1]
 		s.LogSize, s.Tree, s.Root = h.First+h.Size, h.Tree, h.Root
 	}
-	s.Missing = r.writer.missing()
-	s.FreeBytes, s.DiskBytes, _ = diskBytes(r.cfg.DataDir)
-	s.Refused, s.ClockSteps = r.link.refusals.Load(), time.Duration(r.clock.used.Load())
+	s.Missing = r.writer.countMissingEntries()
+	s.FreeBytes, s.DiskBytes, _ = diskSpace(r.cfg.DataDir)
+	s.Refused, s.ClockSteps = r.link.refusals.Load(), time.Duration(r.clock.stepsUsed.Load())
 	voters, heardOf := 0, 0
-	for _, m := range r.known() {
+	for _, m := range r.knownMembers() {
 		ms := MemberStatus{Member: m}
 		fresh := m.ID == r.cfg.NodeID
 		if fresh {
 			ms.LastContact, ms.Applied, ms.Level = r.cfg.Clock(), s.Applied, r.cfg.Level
 		}
 		r.watch.mu.Lock()
-		if h, ok := r.watch.heard[m.ID]; ok && !fresh {
+		if h, ok := r.watch.reports[m.ID]; ok && !fresh {
 			age := time.Since(h.at)
-			ms.LastContact, ms.ClockOffset, ms.Applied = r.cfg.Clock().Add(-age), h.offset-r.moved(), h.applied
-			if fresh = age < heardFor; fresh {
+			ms.LastContact, ms.ClockOffset, ms.Applied = r.cfg.Clock().Add(-age), h.offset-r.clockAdjustment(), h.applied
+			if fresh = age < pongValidFor; fresh {
 				ms.Level = h.level
 			}
 		}
@@ -81,14 +81,14 @@ func (r *Raft) Status() Status {
 	return s
 }
 
-func (r *Raft) state() string {
-	all := r.known()
+func (r *Raft) stateName() string {
+	all := r.knownMembers()
 	switch {
 	case r.life.Err() != nil:
 		return "stopped"
 	case len(all) == 0:
 		return "joining"
-	case !has(all, r.cfg.NodeID):
+	case !hasMember(all, r.cfg.NodeID):
 		return "removed"
 	}
 	switch r.raft.State() {
@@ -105,11 +105,11 @@ func (r *Raft) state() string {
 // Health returns nil when this node can serve: it is a member, knows a leader and has disk space. All that is wrong is
 // reported, joined. The clock has a report of its own, ClockError.
 func (r *Raft) Health() error {
-	if cause := r.cause.Load(); cause != nil {
+	if cause := r.fatalErr.Load(); cause != nil {
 		return fmt.Errorf("this node has failed: %w", *cause)
 	}
 	var errs []error
-	switch state := r.state(); state {
+	switch state := r.stateName(); state {
 	case "joining":
 		errs = append(errs, errors.New("this node waits to be added to a cluster"))
 	case "removed":
@@ -121,5 +121,5 @@ func (r *Raft) Health() error {
 			errs = append(errs, errors.New("no leader is known"))
 		}
 	}
-	return errors.Join(append(errs, r.cfg.checkSpace())...)
+	return errors.Join(append(errs, r.cfg.checkFreeSpace())...)
 }
