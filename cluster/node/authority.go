@@ -46,7 +46,7 @@ func (n *Node) renewAuthority(ctx context.Context, info *machine.Cluster) error 
 	}
 	for block, rest := pem.Decode(kept); block != nil; block, rest = pem.Decode(rest) {
 		c, err := x509.ParseCertificate(block.Bytes)
-		if err == nil && c.NotAfter.Equal(endless) && bytes.Equal(c.RawSubjectPublicKeyInfo, first.RawSubjectPublicKeyInfo) {
+		if err == nil && c.NotAfter.Equal(noExpiry) && bytes.Equal(c.RawSubjectPublicKeyInfo, first.RawSubjectPublicKeyInfo) {
 			return nil
 		}
 	}
@@ -55,12 +55,12 @@ func (n *Node) renewAuthority(ctx context.Context, info *machine.Cluster) error 
 	}
 	next := authorityTemplate(info.ID, nil, n.Now())
 	next.RawSubject, next.SubjectKeyId, next.URIs, next.NotBefore = first.RawSubject, first.SubjectKeyId, first.URIs, first.NotBefore
-	der, err := n.sign(ctx, hsm.KeyAuthority, next, next, first.PublicKey)
+	der, err := n.signCertificateInModule(ctx, hsm.KeyAuthority, next, next, first.PublicKey)
 	if err != nil {
 		return err
 	}
 	if _, _, err := n.ProposeCluster(ctx, machine.Command{Certify: &machine.Certify{
-		Identity: SPIFFE(info.TrustDomain).String(), SHA256: sha256.Sum256(der), NotAfter: account.Time(endless.UnixMilli()),
+		Identity: SPIFFE(info.TrustDomain).String(), SHA256: sha256.Sum256(der), NotAfter: account.Time(noExpiry.UnixMilli()),
 	}}); err != nil {
 		return err
 	}

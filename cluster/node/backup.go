@@ -35,18 +35,18 @@ func (n *Node) Backup(ctx context.Context, from int64, to io.Writer) error {
 	}
 	return n.Members.Backup(ctx, from, func(a backup.About) (io.WriteCloser, error) {
 		a.Cluster, a.Epoch = info.ID, epoch.Number
-		if err := n.sealBackup(ctx, &a); err != nil {
+		if err := n.addBackupKeysAndSeed(ctx, &a); err != nil {
 			return nil, err
 		}
 		return backup.Create(backup.Gently(ctx, to), a, func(message []byte) ([]byte, error) { return n.Pool.BackupKey(ctx, message) })
 	})
 }
 
-// sealBackup names the versions of the wrapping key that a backup needs, and makes its seed. Below feature level 4 it gets none: nodes of
-// the earlier release have to verify it.
-func (n *Node) sealBackup(ctx context.Context, a *backup.About) error {
+// addBackupKeysAndSeed names the versions of the wrapping key that a backup needs, and makes its seed. Below feature level 4 it
+// gets none: nodes of the earlier release have to verify it.
+func (n *Node) addBackupKeysAndSeed(ctx context.Context, a *backup.About) error {
 	w, err := View(n, machine.State.Wrapping)
-	if a.Keys = append(w.Old, w.Active); err != nil || !n.AtLevel(4) {
+	if a.Keys = append(w.Old, w.Active); err != nil || !n.AtLevel(levelBackupHasSeed) {
 		return err
 	}
 	n.Pool.SealUnder(w.Active) // it may have become active a moment ago
@@ -62,7 +62,7 @@ func (n *Node) sealBackup(ctx context.Context, a *backup.About) error {
 }
 
 // Epoch reads the present epoch.
-func (n *Node) Epoch() (account.Epoch, error) { return n.newest().Epoch() }
+func (n *Node) Epoch() (account.Epoch, error) { return n.newestState().Epoch() }
 
 // Restored is the identity of the node with which a cluster goes on from a backup. Its module has the wrapping key already.
 func Restored(ctx context.Context, pool Module, s machine.State, m machine.Member) (Identity, error) {

@@ -14,8 +14,8 @@ type Counts struct {
 	Total, NoFactor, NeverUsed, Locked, Suspended int64
 }
 
-// census is what this node has found when it last read all accounts.
-type census struct {
+// accountCensus is what this node has found when it last read all accounts.
+type accountCensus struct {
 	wanted  atomic.Bool  // somebody has asked for it since then
 	locked  atomic.Int64 // with phantoms, or the metric would tell which names are accounts
 	tenants atomic.Pointer[map[string]Counts]
@@ -45,7 +45,7 @@ func (n *Node) countAccounts(ctx context.Context) error {
 	all, locked, now := make(map[string]Counts, len(tenants)), int64(0), n.Time()
 	for _, tenant := range tenants {
 		c := Counts{At: Moment(now)}
-		if err := n.eachAccount(ctx, tenant, func(_ machine.State, a machine.Listed) bool {
+		if err := n.forEachAccount(ctx, tenant, func(_ machine.State, a machine.Listed) bool {
 			x := a.State.Summary(now)
 			if locked += oneIf(x.Locked); !a.State.Phantom {
 				c.Total++

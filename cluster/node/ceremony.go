@@ -47,7 +47,7 @@ type SafeTask struct {
 // node checks what the safe has sealed.
 func (n *Node) Ceremony(ctx context.Context, actor string, r SafeReport) (task SafeTask, err error) {
 	if r.Wrapped != nil {
-		if err := n.deliverKeys(ctx, actor, r.Wrapped); err != nil {
+		if err := n.commitWrappedKeys(ctx, actor, r.Wrapped); err != nil {
 			return task, err
 		}
 	}
@@ -55,37 +55,37 @@ func (n *Node) Ceremony(ctx context.Context, actor string, r SafeReport) (task S
 		return task, err
 	}
 	if len(r.Resealed) > 0 {
-		if err := n.replaceSeals(ctx, actor, &r); err != nil {
+		if err := n.verifyAndReplaceSeals(ctx, actor, &r); err != nil {
 			return task, err
 		}
 	}
 	for {
 		var w machine.Wrapping
 		task, err = View(n, func(s machine.State) (task SafeTask, err error) {
-			if task, err = n.nextOrder(s, &r); err != nil || task.Order != nil || task.Offer != nil {
+			if task, err = n.nextSafeTask(s, &r); err != nil || task.Order != nil || task.Offer != nil {
 				return task, err
 			}
 			if w, err = s.Wrapping(); err != nil {
 				return task, err
 			}
-			if task.Behind, err = behind(s, &w); err != nil || w.Next != 0 { // the safe seals under its newest version, which isn't active yet
+			if task.Behind, err = listLaggingKeyHolders(s, &w); err != nil || w.Next != 0 { // the safe seals under its newest version, which isn't active yet
 				return task, err
 			}
-			task.Reseal, err = nextBlobs(s, &w, &r)
+			task.Reseal, err = nextBlobsToReseal(s, &w, &r)
 			return task, err
 		})
 		if err != nil || task.Order != nil || task.Offer != nil || len(task.Reseal) > 0 || w.Cursor == nil || w.Next != 0 {
 			task.Left = max(n.sealsLeft.Load(), int64(len(task.Reseal)))
 			return task, err
 		}
-		if err := n.replaceSeals(ctx, actor, &SafeReport{}); err != nil { // nothing here: goes on to the next accounts
+		if err := n.verifyAndReplaceSeals(ctx, actor, &SafeReport{}); err != nil { // nothing here: goes on to the next accounts
 			return task, err
 		}
 	}
 }
 
-// behind lists the members that haven't confirmed the newest version, or still have a retired one.
-func behind(s machine.State, w *machine.Wrapping) (ids []string, err error) {
+// listLaggingKeyHolders lists the members that haven't confirmed the newest version, or still have a retired one.
+func listLaggingKeyHolders(s machine.State, w *machine.Wrapping) (ids []string, err error) {
 	members, err := s.KeyHolders()
 	for _, m := range members {
 		held, err := s.Held(m.ID)
@@ -101,8 +101,8 @@ func behind(s machine.State, w *machine.Wrapping) (ids []string, err error) {
 	return ids, err
 }
 
-// nextOrder finds what the safe has to do besides sealing seeds again.
-func (n *Node) nextOrder(s machine.State, r *SafeReport) (task SafeTask, err error) {
+// nextSafeTask finds what the safe has to do besides sealing seeds again.
+func (n *Node) nextSafeTask(s machine.State, r *SafeReport) (task SafeTask, err error) {
 	w, err := s.Wrapping()
 	if err != nil {
 		return task, err
@@ -114,7 +114,7 @@ func (n *Node) nextOrder(s machine.State, r *SafeReport) (task SafeTask, err err
 			return slices.Contains(r.Refused, p.Act.ApproveNode.Member.ID)
 		})
 	} else {
-		waiting, err = unmade(s, &w)
+		waiting, err = findVersionApproval(s, &w)
 	}
 	if err != nil {
 		return task, err
@@ -157,12 +157,13 @@ func (n *Node) nextOrder(s machine.State, r *SafeReport) (task SafeTask, err err
 		task.Order = &waiting[0] // it refuses, and says why
 		return task, nil
 	}
-	task.Offer, err = waitingMember(s, &w)
+	task.Offer, err = findUnansweredKeyOffer(s, &w)
 	return task, err
 }
 
-// unmade is the approval of the newest version, which the safe doesn't have.
-func unmade(s machine.State, w *machine.Wrapping) ([]machine.Proposal, error) {
+// findVersionApproval returns the approval of the newest version, which the safe doesn't have. It is an error if another safe
+// has made that version.
+func findVersionApproval(s machine.State, w *machine.Wrapping) ([]machine.Proposal, error) {
 	members, err := s.KeyHolders()
 	if err != nil {
 		return nil, err
@@ -183,8 +184,8 @@ func unmade(s machine.State, w *machine.Wrapping) ([]machine.Proposal, error) {
 	return []machine.Proposal{p}, err
 }
 
-// waitingMember finds a member that lacks the newest version; nil if there is none.
-func waitingMember(s machine.State, w *machine.Wrapping) (*machine.OfferKey, error) {
+// findUnansweredKeyOffer returns the offer of a member that lacks the newest version; nil if there is none.
+func findUnansweredKeyOffer(s machine.State, w *machine.Wrapping) (*machine.OfferKey, error) {
 	members, err := s.KeyHolders()
 	if err != nil {
 		return nil, err
@@ -204,7 +205,7 @@ func waitingMember(s machine.State, w *machine.Wrapping) (*machine.OfferKey, err
 	return nil, nil
 }
 
-func (n *Node) deliverKeys(ctx context.Context, actor string, w *WrappedKeys) error {
+func (n *Node) commitWrappedKeys(ctx context.Context, actor string, w *WrappedKeys) error {
 	var pack hsm.KeyPackage
 	if err := machine.Decode(w.Keys, &pack); err != nil || len(pack.Recipient) != sha256.Size || len(pack.Wrapping) == 0 {
 		return &InvalidError{Field: "wrapped.keys", Reason: "must be what the safe has made"}
@@ -226,7 +227,7 @@ func (n *Node) deliverKeys(ctx context.Context, actor string, w *WrappedKeys) er
 		Version: pack.Wrapping[len(pack.Wrapping)-1].Version,
 	}})
 	if errors.Is(err, ErrSignature) {
-		return &InvalidError{Field: "wrapped.signature", Reason: notTheSafe}
+		return &InvalidError{Field: "wrapped.signature", Reason: reasonWrongSafe}
 	}
 	if errors.Is(err, ErrNotFound) { // it has them already: the safe says it again if an answer was lost
 		return nil
@@ -234,5 +235,5 @@ func (n *Node) deliverKeys(ctx context.Context, actor string, w *WrappedKeys) er
 	return err
 }
 
-const notTheSafe = "must be by the safe that operators have approved; to approve this one, " +
+const reasonWrongSafe = "must be by the safe that operators have approved; to approve this one, " +
 	"run strongroom key rotate with it"

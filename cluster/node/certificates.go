@@ -27,9 +27,9 @@ const (
 	backdate = 5 * time.Minute
 )
 
-// endless is RFC 5280's date for "no well-defined expiration" (Section 4.1.2.5). A device is trusted until it is removed, and
+// noExpiry is RFC 5280's date for "no well-defined expiration" (Section 4.1.2.5). A device is trusted until it is removed, and
 // the authority's key lasts as long as its cluster.
-var endless = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
+var noExpiry = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 
 // SPIFFE is the SPIFFE ID with a path.
 func SPIFFE(trustDomain string, path ...string) *url.URL {
@@ -40,12 +40,12 @@ func SPIFFE(trustDomain string, path ...string) *url.URL {
 const NameRule = "must be 1 to 64 characters from a-z, 0-9, dot, hyphen and underscore, and begin with a letter or digit"
 
 // ValidName is the rule for the names of tenants, nodes and clients, which are part of SPIFFE IDs and of keys of the state.
-func ValidName(s string) bool { return names.MatchString(s) }
+func ValidName(s string) bool { return namePattern.MatchString(s) }
 
 var (
-	names = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
-	// nodeIDs is the engine's rule for node ids.
-	nodeIDs = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	namePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]{0,63}$`)
+	// nodeIDPattern is the engine's rule for node ids.
+	nodeIDPattern = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 )
 
 const nodeIDRule = "must be 1 to 63 lower-case letters, digits and inner hyphens"
@@ -54,22 +54,22 @@ const nodeIDRule = "must be 1 to 63 lower-case letters, digits and inner hyphens
 func (n *Node) CertifyDevice(ctx context.Context, tenant, id string, key crypto.PublicKey) ([]byte, error) {
 	issuer := &x509.Certificate{Subject: pkix.Name{CommonName: "Strongroom device trust"}}
 	identity := SPIFFE(n.cluster.Load().TrustDomain, "tenant", tenant, "device", id)
-	template := leafTemplate(identity, n.Now(), endless, x509.ExtKeyUsageClientAuth)
-	return n.sign(ctx, hsm.KeyDeviceTrust, issuer, template, key)
+	template := leafTemplate(identity, n.Now(), noExpiry, x509.ExtKeyUsageClientAuth)
+	return n.signCertificateInModule(ctx, hsm.KeyDeviceTrust, issuer, template, key)
 }
 
-// certify signs a template under an authority whose certificate (DER) is given.
-func (n *Node) certify(
+// issueCertificate signs a template under an authority whose certificate (DER) is given.
+func (n *Node) issueCertificate(
 	ctx context.Context, name hsm.KeyName, authority []byte, template *x509.Certificate, key crypto.PublicKey,
 ) ([]byte, error) {
 	issuer, err := x509.ParseCertificate(authority)
 	if err != nil {
 		return nil, fmt.Errorf("parsing the authority's certificate: %w", err)
 	}
-	return n.sign(ctx, name, issuer, template, key)
+	return n.signCertificateInModule(ctx, name, issuer, template, key)
 }
 
-func (n *Node) sign(
+func (n *Node) signCertificateInModule(
 	ctx context.Context, name hsm.KeyName, issuer, template *x509.Certificate, key crypto.PublicKey,
 ) ([]byte, error) {
 	signer, err := n.Pool.Signer(ctx, name)
@@ -96,8 +96,8 @@ func signCertificate(
 	return x509.CreateCertificate(random, template, issuer, key, signer)
 }
 
-// safeName is the name of a safe's key (PKIX DER), as RFC 6920 names things by their hash.
-func safeName(key []byte) *url.URL {
+// safeKeyURI is the name of a safe's key (PKIX DER), as RFC 6920 names things by their hash.
+func safeKeyURI(key []byte) *url.URL {
 	sum := sha256.Sum256(key)
 	return &url.URL{Scheme: "ni", Path: "/sha-256;" + base64.RawURLEncoding.EncodeToString(sum[:])}
 }
@@ -107,13 +107,13 @@ func safeName(key []byte) *url.URL {
 func authorityTemplate(clusterID string, safe []byte, now time.Time) *x509.Certificate {
 	var names []*url.URL
 	if safe != nil {
-		names = []*url.URL{safeName(safe)}
+		names = []*url.URL{safeKeyURI(safe)}
 	}
 	return &x509.Certificate{
 		URIs:       names,
 		Subject:    pkix.Name{Organization: []string{"Strongroom"}, CommonName: "authority of cluster " + clusterID},
 		NotBefore:  now.Add(-backdate),
-		NotAfter:   endless,
+		NotAfter:   noExpiry,
 		KeyUsage:   x509.KeyUsageCertSign,
 		IsCA:       true,
 		MaxPathLen: 0, MaxPathLenZero: true,

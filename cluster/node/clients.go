@@ -55,7 +55,7 @@ func (n *Node) Identify(leaf *x509.Certificate) (identity string, replaced bool,
 		}
 		if known {
 			replaced = client.Replaced
-			return client.Identity, n.refused(s, &client, now)
+			return client.Identity, n.checkClientAllowed(s, &client, now)
 		}
 		members, err := s.Members()
 		if err != nil {
@@ -71,17 +71,17 @@ func (n *Node) Identify(leaf *x509.Certificate) (identity string, replaced bool,
 		case err != nil:
 			return "", err
 		case len(leaf.URIs) == 1 && leaf.URIs[0].Scheme == sessionScheme:
-			name, err := operatorOf(&roster, leaf, key, now)
+			name, err := verifySessionSigner(&roster, leaf, key, now)
 			if !errors.Is(err, ErrNoSigner) {
 				return SPIFFE(info.TrustDomain, Operator.String(), name).String(), err
 			}
 			officers, err := allOfficers(s)
 			if err == nil {
-				name, err = operatorOf(&officers, leaf, key, now)
+				name, err = verifySessionSigner(&officers, leaf, key, now)
 			}
 			return SPIFFE(info.TrustDomain, Officer.String(), name).String(), err
 		case !found:
-			return certified(leaf, info.Authority, n.Now())
+			return identityFromCertificate(leaf, info.Authority, n.Now())
 		}
 		if epoch, err := s.Epoch(); err != nil || epoch.Number > 0 {
 			return "", cmp.Or(err, fmt.Errorf("key sha256 %x: %w", key, ErrRestored))
@@ -91,8 +91,8 @@ func (n *Node) Identify(leaf *x509.Certificate) (identity string, replaced bool,
 	return identity, replaced, err
 }
 
-// refused says why a known client may not ask now.
-func (n *Node) refused(s machine.State, c *machine.Client, now account.Time) error {
+// checkClientAllowed returns an error if a known client is suspended, or its key has expired.
+func (n *Node) checkClientAllowed(s machine.State, c *machine.Client, now account.Time) error {
 	state, err := s.ClientState(c, now)
 	switch {
 	case err != nil:
@@ -103,13 +103,13 @@ func (n *Node) refused(s machine.State, c *machine.Client, now account.Time) err
 		return nil
 	}
 	err = EndedError{Moment(c.Ends)}
-	if why := whyEnded[state]; why != nil {
+	if why := expiryReasons[state]; why != nil {
 		err = fmt.Errorf("%w: %w", why, err)
 	}
 	return fmt.Errorf("%s: %w", c.Identity, err)
 }
 
-var whyEnded = map[machine.ClientState]error{
+var expiryReasons = map[machine.ClientState]error{
 	machine.ClientRenewable: ErrKeyRenewable, machine.ClientAdmissionEnded: ErrAdmissionEnded, machine.ClientReplaced: ErrKeyReplaced,
 }
 
@@ -127,7 +127,7 @@ func (n *Node) CatchUp(ctx context.Context, lost []machine.RenewClient) (identit
 				continue
 			}
 			lost = lost[i:]
-			switch err := n.refused(s, &c, n.Time()); {
+			switch err := n.checkClientAllowed(s, &c, n.Time()); {
 			case slices.ContainsFunc(lost, func(r machine.RenewClient) bool { return !r.Signed() }):
 				return "", ErrRestored
 			case c.Replaced:
@@ -160,8 +160,8 @@ func SessionText(key [sha256.Size]byte, until time.Time) string {
 	return fmt.Sprintf("strongroom session v1\nkey: SHA-256 %x\nuntil: %s\n", key, until.UTC().Format(time.RFC3339))
 }
 
-// operatorOf returns the name of the operator who has signed a session.
-func operatorOf(
+// verifySessionSigner returns the name of the operator who has signed a session.
+func verifySessionSigner(
 	r *machine.Roster, session *x509.Certificate, key [sha256.Size]byte, now account.Time,
 ) (string, error) {
 	until := session.NotAfter

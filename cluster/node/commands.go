@@ -51,14 +51,14 @@ type Caller struct {
 // Command starts a command about one of the caller's accounts: all but its kind is filled in. Requests with the same
 // caller and idempotency key have the same answer; an empty key is none.
 func (n *Node) Command(c Caller, idempotencyKey, name string) (*account.Command, error) {
-	if err := cmp.Or(n.oneHistory(), n.OnTime()); err != nil {
+	if err := cmp.Or(n.checkNoFork(), n.OnTime()); err != nil {
 		return nil, err
 	}
-	return n.command(c, idempotencyKey, name)
+	return n.newCommand(c, idempotencyKey, name)
 }
 
-// command is Command for callers that have looked at the clock.
-func (n *Node) command(c Caller, idempotencyKey, name string) (*account.Command, error) {
+// newCommand is Command without the checks, for callers that have made them.
+func (n *Node) newCommand(c Caller, idempotencyKey, name string) (*account.Command, error) {
 	salt, err := n.Draw(16)
 	if err != nil {
 		return nil, err
@@ -79,33 +79,33 @@ func (n *Node) Propose(ctx context.Context, cmd *account.Command) (account.Resul
 	if err := cmd.Validate(); err != nil {
 		return account.Result{}, 0, &InvalidError{Field: "request", Reason: err.Error()}
 	}
-	return propose[account.Result](ctx, n, machine.EncodeAccount(cmd))
+	return proposeAndDecode[account.Result](ctx, n, machine.EncodeAccount(cmd))
 }
 
 // Require is Propose for a command whose refusal is an error, so that no answer names its entry. A client that asks for
 // what doesn't exist, again and again, could fill the log. So from its second time on, within ten minutes, its requests
 // are counted and have one entry together. Commands that use a key or change anything have their own as always.
 func (n *Node) Require(ctx context.Context, cmd *account.Command) (account.Result, uint64, error) {
-	if n.missing.lately(cmd.Actor, n.Now()) {
-		operation, err := n.inVain(ctx, cmd)
+	if n.notFoundRefusals.hasRecentEntry(cmd.Actor, n.Now()) {
+		operation, err := n.operationIfTargetMissing(ctx, cmd)
 		if err != nil {
 			return account.Result{}, 0, err
 		}
 		if operation != "" {
-			n.missing.note(cmd.Actor, operation, account.NotFound)
+			n.notFoundRefusals.countRefusal(cmd.Actor, operation, account.NotFound)
 			return account.Result{Outcome: account.NotFound}, 0, nil
 		}
 	}
 	result, position, err := n.Propose(ctx, cmd)
 	if err == nil && result.Outcome == account.NotFound {
-		n.missing.wrote(cmd.Actor, n.Now())
+		n.notFoundRefusals.markLogged(cmd.Actor, n.Now())
 	}
 	return result, position, err
 }
 
-// inVain returns the operation of a command that is about something that doesn't exist; empty if the command has to be
-// proposed. It asks the other nodes only if this one, which may be behind, doesn't know the thing.
-func (n *Node) inVain(ctx context.Context, cmd *account.Command) (operation string, err error) {
+// operationIfTargetMissing returns the operation of a command that is about something that doesn't exist; empty if the command
+// has to be proposed. It asks the other nodes only if this one, which may be behind, doesn't know the thing.
+func (n *Node) operationIfTargetMissing(ctx context.Context, cmd *account.Command) (operation string, err error) {
 	if cmd.Validate() != nil {
 		return "", nil // Propose says what is wrong
 	}
@@ -139,7 +139,7 @@ func (n *Node) NeedLevel(ctx context.Context, level uint32) error {
 
 // AtLevel reports whether this node knows that the cluster has reached a feature level.
 func (n *Node) AtLevel(level uint32) bool {
-	reached, err := n.newest().Level()
+	reached, err := n.newestState().Level()
 	return err == nil && reached.Number >= level
 }
 
@@ -150,7 +150,7 @@ func (n *Node) Foresee(ctx context.Context, cmd *account.Command) (account.Outco
 		d, err := s.Decide(cmd)
 		return d.Result.Outcome, err
 	}
-	outcome, err := decide(n.newest())
+	outcome, err := decide(n.newestState())
 	if err != nil || outcome == account.Stale {
 		return outcome, err
 	}
@@ -191,7 +191,7 @@ func (n *Node) Attempt(
 	if err := n.Usable(); err != nil {
 		return result, 0, err
 	}
-	leave, err := n.gate.enter(ctx, c.Tenant, name)
+	leave, err := n.gate.awaitTurn(ctx, c.Tenant, name)
 	if err != nil {
 		return result, 0, err
 	}
@@ -202,7 +202,7 @@ func (n *Node) Attempt(
 			return result, 0, err
 		}
 	}
-	cmd, err := n.command(c, idempotencyKey, name)
+	cmd, err := n.newCommand(c, idempotencyKey, name)
 	if err != nil {
 		return result, 0, err
 	}
@@ -220,7 +220,7 @@ func (n *Node) Attempt(
 			return result, 0, err
 		}
 		if result.Outcome != account.Stale {
-			if err := n.sealNumbers(ctx, c.Tenant, name, state); err != nil {
+			if err := n.sealClearPhoneNumbers(ctx, c.Tenant, name, state); err != nil {
 				n.Log.Warn("phone numbers of an earlier release are still in clear", "error", err)
 			}
 			return result, position, nil
@@ -262,7 +262,7 @@ func (n *Node) ProposeCluster(ctx context.Context, cmd machine.Command) (machine
 		return machine.Result{}, 0, err
 	}
 	cmd.Time, cmd.Node, cmd.Module, cmd.Strict = n.Time(), n.NodeID, n.Pool.Info().Serial, true
-	return propose[machine.Result](ctx, n, cmd.Encode())
+	return proposeAndDecode[machine.Result](ctx, n, cmd.Encode())
 }
 
 // CommitCluster is ProposeCluster for commands whose refusal is an error. It returns the index of the log's entry.
@@ -274,11 +274,11 @@ func (n *Node) CommitCluster(ctx context.Context, cmd machine.Command) (int64, e
 	return result.Entry, Refusal(result.Outcome)
 }
 
-// propose commits a command and returns its result and its position.
-func propose[T any](ctx context.Context, n *Node, command []byte) (result T, position uint64, err error) {
+// proposeAndDecode commits a command and returns its result and its position.
+func proposeAndDecode[T any](ctx context.Context, n *Node, command []byte) (result T, position uint64, err error) {
 	committed, err := n.Engine.Propose(ctx, command)
 	if err != nil {
-		return result, 0, engineError(err)
+		return result, 0, translateEngineError(err)
 	}
 	if err := machine.Decode(committed.Data, &result); err != nil {
 		return result, 0, fmt.Errorf("reading the decision: %w", err)

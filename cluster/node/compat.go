@@ -12,9 +12,9 @@ import (
 
 // This file has what only the data of an earlier release needs.
 
-// certified reads the name in a certificate of the authority. Only clusters of earlier releases, without operators' keys,
-// believe it.
-func certified(leaf *x509.Certificate, authority []byte, now time.Time) (string, error) {
+// identityFromCertificate reads the name in a certificate of the authority. Only clusters of earlier releases, without operators'
+// keys, believe it.
+func identityFromCertificate(leaf *x509.Certificate, authority []byte, now time.Time) (string, error) {
 	root, err := x509.ParseCertificate(authority)
 	if err != nil {
 		return "", fmt.Errorf("reading the authority's certificate: %w", err)
@@ -33,12 +33,12 @@ func certified(leaf *x509.Certificate, authority []byte, now time.Time) (string,
 	return leaf.URIs[0].String(), nil
 }
 
-// sealNumbers seals the numbers that an account has in clear from an earlier release.
-func (n *Node) sealNumbers(ctx context.Context, tenant, name string, state *account.State) error {
+// sealClearPhoneNumbers seals the numbers that an account has in clear from an earlier release.
+func (n *Node) sealClearPhoneNumbers(ctx context.Context, tenant, name string, state *account.State) error {
 	if !state.HasClearNumbers() {
 		return nil
 	}
-	keys, err := n.numberKeys(ctx, tenant, name)
+	keys, err := n.derivePhoneNumberKeys(ctx, tenant, name)
 	if err != nil {
 		return err
 	}

@@ -29,18 +29,18 @@ import (
 // webhook-id.
 
 const (
-	maxDeliveries = 64 // accounts that are being posted for at once
-	maxPerHook    = 16 // of them, for one tenant and destination; 1 while that takes nothing
-	deliverEvery  = time.Second
+	maxDeliveries           = 64 // accounts that are being posted for at once
+	maxDeliveriesPerWebhook = 16 // of them, for one tenant and destination; 1 while that takes nothing
+	deliverEvery            = time.Second
 	// A backlog can take long to read. So the leader rests ten times as long before it reads it again. The other nodes rest for
 	// followerRest: otherwise each notice would have them look whether they lead.
 	followerRest = 50 * time.Millisecond
-	// deliverAtOnce bounds how many notices of one account are posted before it is said that they were taken.
-	deliverAtOnce = 32
+	// maxNoticesPerDelivery bounds how many notices of one account are posted before it is said that they were taken.
+	maxNoticesPerDelivery = 32
 )
 
-// queue is the pending notices of one account for one destination.
-type queue struct {
+// queueKey names the queue of pending notices of one account for one destination.
+type queueKey struct {
 	tenant, account string
 	to              machine.Destination
 }
@@ -48,50 +48,51 @@ type queue struct {
 // queueState is what the leader remembers of a queue between two looks; it is lost with the leader, and then every queue
 // is tried at once.
 type queueState struct {
-	busy     bool
-	failures int
-	next     time.Time // of the next try
-	passed   uint64    // notices after this one don't wait for next
-	ahead    bool      // only such notices are under way
+	busy        bool
+	failures    int
+	next        time.Time // of the next try
+	skippedUpTo uint64    // notices after this one don't wait for next
+	ahead       bool      // only such notices are under way
 }
 
-// delivery is a leader's memory of what it delivers.
-type delivery struct {
-	mu     sync.Mutex // guards what follows
-	queues map[queue]*queueState
-	last   map[hook]error     // the last failure, until something is taken
-	paused map[hook]time.Time // until when, by Retry-After
+// deliveryState is a leader's memory of what it delivers.
+type deliveryState struct {
+	mu          sync.Mutex // guards what follows
+	queues      map[queueKey]*queueState
+	lastFailure map[webhookKey]error     // the last failure, until something is taken
+	pausedUntil map[webhookKey]time.Time // until when, by Retry-After
 }
 
-// hook is where notices of a tenant and destination are posted.
-type hook struct {
+// webhookKey names the webhook of a tenant and destination.
+type webhookKey struct {
 	tenant string
 	to     machine.Destination
 }
 
-func (q queue) hook() hook { return hook{q.tenant, q.to} }
+func (q queueKey) webhook() webhookKey { return webhookKey{q.tenant, q.to} }
 
-// most is how many accounts may be posted for at once. One that takes nothing is tried with one: a tenant whose service
-// hangs, with thousands of accounts that wait, would have all places, and the others' codes would not be sent. mu is held.
-func (d *delivery) most(h hook) int {
-	if last := d.last[h]; last != nil && !unwanted(last) {
+// maxParallelPosts returns for how many accounts a webhook may be posted to at once. A failing webhook gets one. Otherwise a
+// tenant whose service hangs, with thousands of accounts that wait, would have all places, and the others' codes would not be
+// sent. The caller holds mu.
+func (d *deliveryState) maxParallelPosts(h webhookKey) int {
+	if last := d.lastFailure[h]; last != nil && !isNoticeRejected(last) {
 		return 1
 	}
-	return maxPerHook
+	return maxDeliveriesPerWebhook
 }
 
-// deliver posts pending notices while this node leads, until ctx ends.
-func (n *Node) deliver(ctx context.Context) error {
+// runNoticeDelivery posts pending notices while this node leads, until ctx ends.
+func (n *Node) runNoticeDelivery(ctx context.Context) error {
 	var workers sync.WaitGroup
 	defer workers.Wait()
 	again := make(chan struct{}, 1)
 	tick := time.Tick(deliverEvery)
-	var trouble trouble
+	var trouble errorLogger
 	for {
-		rung, looked := n.noticed.wait(), time.Now()
+		rung, looked := n.deliverySignal.waitChannel(), time.Now()
 		rest := followerRest
-		if n.cluster.Load() != nil && n.leads() {
-			trouble.note(ctx, n.Log, "reading the notices that wait", n.startDeliveries(ctx, &workers, again))
+		if n.cluster.Load() != nil && n.isLeader() {
+			trouble.warnOnce(ctx, n.Log, "reading the notices that wait", n.startDeliveries(ctx, &workers, again))
 			rest = min(10*time.Since(looked), deliverEvery)
 		}
 		select {
@@ -109,7 +110,7 @@ func (n *Node) deliver(ctx context.Context) error {
 	}
 }
 
-func (n *Node) leads() bool { return n.Members.Status().Leader == n.NodeID }
+func (n *Node) isLeader() bool { return n.Members.Status().Leader == n.NodeID }
 
 // startDeliveries starts what is due and not under way. It reads each backlog only up to the first account that has to wait
 // for a place: else a long one slows down its own delivery.
@@ -118,34 +119,34 @@ func (n *Node) startDeliveries(ctx context.Context, workers *sync.WaitGroup, aga
 	d.mu.Lock() // before reading: a queue whose notices were delivered since would look idle, and get them again
 	defer d.mu.Unlock()
 	now := time.Now()
-	busy, at := 0, map[hook]int{}
+	busy, at := 0, map[webhookKey]int{}
 	for q, state := range d.queues {
 		if state.busy {
 			busy++
-			at[q.hook()]++
-		} else if now.After(state.next.Add(lastRetry)) { // its notices are gone, or they are tried as if they were new
+			at[q.webhook()]++
+		} else if now.After(state.next.Add(maxRetryDelay)) { // its notices are gone, or they are tried as if they were new
 			delete(d.queues, q)
 		}
 	}
-	maps.DeleteFunc(d.paused, func(_ hook, until time.Time) bool { return now.After(until) })
-	waits, due := map[hook]bool{}, map[queue][]machine.Numbered{}
+	maps.DeleteFunc(d.pausedUntil, func(_ webhookKey, until time.Time) bool { return now.After(until) })
+	waits, due := map[webhookKey]bool{}, map[queueKey][]machine.Numbered{}
 	_, err := View(n, func(r machine.State) (any, error) {
 		return nil, r.Pending(func(tenant string, to machine.Destination, notice machine.Numbered) bool {
-			q := queue{tenant, notice.Notice.Account, to}
-			h := q.hook()
+			q := queueKey{tenant, notice.Notice.Account, to}
+			h := q.webhook()
 			waits[h] = true
 			if due[q] == nil {
-				if busy >= maxDeliveries || at[h] >= d.most(h) || !d.paused[h].IsZero() {
+				if busy >= maxDeliveries || at[h] >= d.maxParallelPosts(h) || !d.pausedUntil[h].IsZero() {
 					return false
 				}
 				state := d.queues[q]
-				if state != nil && (state.busy || now.Before(state.next) && notice.Number <= state.passed) {
+				if state != nil && (state.busy || now.Before(state.next) && notice.Number <= state.skippedUpTo) {
 					return true
 				}
 				busy++
 				at[h]++
 			}
-			if len(due[q]) < deliverAtOnce {
+			if len(due[q]) < maxNoticesPerDelivery {
 				due[q] = append(due[q], notice)
 			}
 			return true
@@ -154,10 +155,10 @@ func (n *Node) startDeliveries(ctx context.Context, workers *sync.WaitGroup, aga
 	if err != nil {
 		return err
 	}
-	maps.DeleteFunc(d.last, func(h hook, _ error) bool { return !waits[h] })
+	maps.DeleteFunc(d.lastFailure, func(h webhookKey, _ error) bool { return !waits[h] })
 	for q, list := range due {
 		if d.queues == nil {
-			d.queues, d.last, d.paused = map[queue]*queueState{}, map[hook]error{}, map[hook]time.Time{}
+			d.queues, d.lastFailure, d.pausedUntil = map[queueKey]*queueState{}, map[webhookKey]error{}, map[webhookKey]time.Time{}
 		}
 		if d.queues[q] == nil {
 			d.queues[q] = &queueState{}
@@ -166,7 +167,7 @@ func (n *Node) startDeliveries(ctx context.Context, workers *sync.WaitGroup, aga
 		state.busy, state.ahead = true, now.Before(state.next)
 		workers.Go(func() {
 			err := n.deliverQueue(ctx, q, list)
-			n.delivered(q, list[len(list)-1].Number, err)
+			n.recordDeliveryResult(q, list[len(list)-1].Number, err)
 			select {
 			case again <- struct{}{}:
 			default:
@@ -176,62 +177,62 @@ func (n *Node) startDeliveries(ctx context.Context, workers *sync.WaitGroup, aga
 	return nil
 }
 
-// delivered notes how the delivery of a queue's notices went, up to the last one.
-func (n *Node) delivered(q queue, last uint64, err error) {
+// recordDeliveryResult notes how the delivery of a queue's notices went, up to the last one.
+func (n *Node) recordDeliveryResult(q queueKey, last uint64, err error) {
 	d := &n.delivery
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	state := d.queues[q]
 	state.busy = false
-	where := q.hook()
-	state.passed = last
+	where := q.webhook()
+	state.skippedUpTo = last
 	switch {
 	case err == nil && state.ahead:
 		return
 	case err == nil:
-		if state.failures > 0 || !unwanted(d.last[where]) { // else a notice of another account is still refused
-			delete(d.last, where)
+		if state.failures > 0 || !isNoticeRejected(d.lastFailure[where]) { // else a notice of another account is still refused
+			delete(d.lastFailure, where)
 		}
 		delete(d.queues, q)
 		return
-	case !unwanted(err):
-		state.passed = math.MaxUint64 // so that the order is kept
+	case !isNoticeRejected(err):
+		state.skippedUpTo = math.MaxUint64 // so that the order is kept
 	}
-	if !state.ahead || !unwanted(err) {
+	if !state.ahead || !isNoticeRejected(err) {
 		state.next = time.Now().Add(backoff(state.failures))
 		state.failures++
 	}
-	if a, is := errors.AsType[*answerError](cause(err)); is && a.status == http.StatusGone {
+	if a, is := errors.AsType[*webhookStatusError](revealPrivateCause(err)); is && a.status == http.StatusGone {
 		// The webhook stays, and new notices are tried at once: push services answer 410 about a single device.
-		state.next = time.Now().Add(lastRetry)
+		state.next = time.Now().Add(maxRetryDelay)
 	} else if is && a.pause > 0 {
-		if until := time.Now().Add(a.pause); until.After(d.paused[where]) {
-			d.paused[where] = until
+		if until := time.Now().Add(a.pause); until.After(d.pausedUntil[where]) {
+			d.pausedUntil[where] = until
 		}
 		state.next = state.next.Add(a.pause) // other accounts go first, in case the answer was about this one
 	}
-	if before := d.last[where]; before == nil || cause(before).Error() != cause(err).Error() {
-		n.Log.Warn("a notice was not taken: will try again", "tenant", q.tenant, "destination", q.to, "error", cause(err))
+	if before := d.lastFailure[where]; before == nil || revealPrivateCause(before).Error() != revealPrivateCause(err).Error() {
+		n.Log.Warn("a notice was not taken: will try again", "tenant", q.tenant, "destination", q.to, "error", revealPrivateCause(err))
 	}
-	d.last[where] = err
+	d.lastFailure[where] = err
 }
 
 // deliverQueue posts an account's notices one after the other, and says which were taken. It passes over those that are
 // refused, and ends at any other failure.
-func (n *Node) deliverQueue(ctx context.Context, q queue, list []machine.Numbered) error {
+func (n *Node) deliverQueue(ctx context.Context, q queueKey, list []machine.Numbered) error {
 	var taken []uint64
 	var failed error
 	for _, notice := range list {
-		if !n.leads() || ctx.Err() != nil {
+		if !n.isLeader() || ctx.Err() != nil {
 			failed = errors.New("this node leads no more")
 			break
 		}
-		err := n.post(ctx, q, notice.Notice)
+		err := n.postNotice(ctx, q, notice.Notice)
 		if err == nil {
 			taken = append(taken, notice.Number)
 			continue
 		}
-		if failed = err; !unwanted(err) {
+		if failed = err; !isNoticeRejected(err) {
 			break
 		}
 	}
@@ -250,8 +251,8 @@ func (n *Node) deliverQueue(ctx context.Context, q queue, list []machine.Numbere
 	return errors.Join(failed, err)
 }
 
-// post has one notice taken. It is nil too for one that nobody needs any more.
-func (n *Node) post(ctx context.Context, q queue, notice account.Notice) error {
+// postNotice posts one notice to its webhook. It also returns nil for a notice that nobody needs any more.
+func (n *Node) postNotice(ctx context.Context, q queueKey, notice account.Notice) error {
 	ctx, cancel := context.WithTimeout(ctx, postTimeout)
 	defer cancel()
 	w, found, err := n.Webhook(q.tenant, q.to)
@@ -261,7 +262,7 @@ func (n *Node) post(ctx context.Context, q queue, notice account.Notice) error {
 	if !found {
 		return nil // it was removed, and all that waited for it
 	}
-	body, err := n.noticeBody(ctx, q.tenant, notice)
+	body, err := n.buildNoticeBody(ctx, q.tenant, notice)
 	if err != nil || body == nil {
 		return err
 	}
@@ -281,7 +282,7 @@ func (n *Node) post(ctx context.Context, q queue, notice account.Notice) error {
 	r.Header.Set("Webhook-Signature", signature)
 	var inside atomic.Bool
 	look := func(address string) {
-		if a, err := netip.ParseAddrPort(address); err != nil || !public(a.Addr()) {
+		if a, err := netip.ParseAddrPort(address); err != nil || !isPublicAddress(a.Addr()) {
 			inside.Store(true)
 		}
 	}
@@ -296,52 +297,51 @@ func (n *Node) post(ctx context.Context, q queue, notice account.Notice) error {
 		defer answer.Body.Close()
 		_, _ = io.Copy(io.Discard, io.LimitReader(answer.Body, 64<<10)) // so that the connection can be used again
 		if answer.StatusCode < 200 || answer.StatusCode > 299 {
-			err = &answerError{w.Host(), answer.StatusCode, pause(answer, n.Now())}
+			err = &webhookStatusError{w.Host(), answer.StatusCode, parseRetryAfter(answer, n.Now())}
 		}
 	}
 	if err != nil && inside.Load() {
-		return &insideError{w.Host(), err}
+		return &privateAddressError{w.Host(), err}
 	}
 	return err
 }
 
-// answerError is an answer that doesn't take a notice.
-type answerError struct {
+// webhookStatusError is an answer that doesn't take a notice.
+type webhookStatusError struct {
 	host   string
 	status int
 	pause  time.Duration // that it asks for
 }
 
-func (e *answerError) Error() string {
+func (e *webhookStatusError) Error() string {
 	if e.status == http.StatusGone {
 		return "posting to " + e.host + ": it answers 410. If the URL is gone for good, run `strongroom webhook set` or `webhook remove`"
 	}
 	return fmt.Sprintf("posting to %s: it answers %d", e.host, e.status)
 }
 
-// unwanted says that a receiver doesn't want this one notice, and may take the next.
-func unwanted(err error) bool {
-	a, is := errors.AsType[*answerError](cause(err))
+// isNoticeRejected reports whether a receiver has refused this one notice, and may take the next.
+func isNoticeRejected(err error) bool {
+	a, is := errors.AsType[*webhookStatusError](revealPrivateCause(err))
 	return is && a.status/100 == 4 && a.status != http.StatusRequestTimeout && a.status != http.StatusTooManyRequests
 }
 
-// public says that an address can be one of the internet.
-func public(a netip.Addr) bool { return a.Unmap().IsGlobalUnicast() && !a.Unmap().IsPrivate() }
+func isPublicAddress(a netip.Addr) bool { return a.Unmap().IsGlobalUnicast() && !a.Unmap().IsPrivate() }
 
-// insideError is a failure to post to an address that only the node's own network has. Clients of the API aren't told its
+// privateAddressError is a failure to post to an address that only the node's own network has. Clients of the API aren't told its
 // cause: with webhooks, they could find out which ports are open there. The node's log has the cause.
-type insideError struct {
+type privateAddressError struct {
 	host  string
 	cause error
 }
 
-func (e *insideError) Error() string {
+func (e *privateAddressError) Error() string {
 	return "posting to " + e.host + ": it wasn't taken. The address is private: see the leader's own log for the cause"
 }
 
-// cause is a failure as the node's log has it.
-func cause(err error) error {
-	if inside, is := errors.AsType[*insideError](err); is {
+// revealPrivateCause returns the error that a privateAddressError hides, for the node's log. Other errors stay as they are.
+func revealPrivateCause(err error) error {
+	if inside, is := errors.AsType[*privateAddressError](err); is {
 		return inside.cause
 	}
 	return err
@@ -357,7 +357,7 @@ func (n *Node) Webhook(tenant string, d machine.Destination) (w machine.Webhook,
 }
 
 // signWebhook is the signature of Standard Webhooks, "v1,<base64>", made in the module.
-func (n *Node) signWebhook(ctx context.Context, q queue, w machine.Webhook, content string) (string, error) {
+func (n *Node) signWebhook(ctx context.Context, q queueKey, w machine.Webhook, content string) (string, error) {
 	var seed hsm.SealedSeed
 	if err := machine.Decode(w.Seed, &seed); err != nil {
 		return "", fmt.Errorf("decoding a webhook's secret: %w", err)

@@ -68,8 +68,8 @@ type InvalidError struct {
 
 func (e *InvalidError) Error() string { return fmt.Sprintf("%s: %s", e.Field, e.Reason) }
 
-// engineError translates the two classes of an engine's errors into ErrUnavailable and ErrUnknown.
-func engineError(err error) error {
+// translateEngineError translates the two classes of an engine's errors into ErrUnavailable and ErrUnknown.
+func translateEngineError(err error) error {
 	switch {
 	case errors.Is(err, cluster.ErrNoEffect):
 		return fmt.Errorf("%w: %w", err, ErrUnavailable)

@@ -54,7 +54,7 @@ func Found(ctx context.Context, c FoundConfig) (Identity, []byte, error) {
 	if c.Rand != nil {
 		random = c.Rand
 	}
-	if !nodeIDs.MatchString(c.NodeID) {
+	if !nodeIDPattern.MatchString(c.NodeID) {
 		return Identity{}, nil, &InvalidError{Field: "node id", Reason: nodeIDRule}
 	}
 	if !ValidName(c.TrustDomain) {
@@ -75,7 +75,7 @@ func Found(ctx context.Context, c FoundConfig) (Identity, []byte, error) {
 	if err := c.Pool.InstallClusterKeys(ctx, keys); err != nil {
 		return Identity{}, nil, ModuleError("installing the cluster's keys", err)
 	}
-	node, err := nodeKeys(ctx, c.Pool)
+	node, err := createNodeKeys(ctx, c.Pool)
 	if err != nil {
 		return Identity{}, nil, err
 	}
@@ -104,8 +104,8 @@ func Found(ctx context.Context, c FoundConfig) (Identity, []byte, error) {
 			Keys:    keys,
 			Member: machine.Member{
 				ID: c.NodeID, ClusterAddr: c.ClusterAddr, APIAddr: c.APIAddr, IdentityKey: node.identityDER,
-				LogKey: node.logDER, Serial: info.Serial, Module: moduleDetails(info), Joined: true,
-				Transport: forGood(c.Transport, info.KeepsTransport),
+				LogKey: node.logDER, Serial: info.Serial, Module: describeModule(info), Joined: true,
+				Transport: permanentTransportHash(c.Transport, info.KeepsTransport),
 			},
 			Roster: c.Roster,
 			Level:  &machine.Level{Number: machine.Known, Release: c.Version},
@@ -117,13 +117,13 @@ func Found(ctx context.Context, c FoundConfig) (Identity, []byte, error) {
 	}, command.Encode(), nil
 }
 
-// ownKeys are the keys that never leave a node's module.
-type ownKeys struct {
+// nodePublicKeys are the public halves of the keys that never leave a node's module.
+type nodePublicKeys struct {
 	identity            crypto.PublicKey
 	identityDER, logDER []byte
 }
 
-func nodeKeys(ctx context.Context, pool *hsm.Pool) (k ownKeys, err error) {
+func createNodeKeys(ctx context.Context, pool *hsm.Pool) (k nodePublicKeys, err error) {
 	if k.identity, err = pool.CreateNodeKey(ctx, hsm.KeyIdentity); err != nil {
 		return k, ModuleError("making the identity key", err)
 	}
@@ -140,6 +140,6 @@ func nodeKeys(ctx context.Context, pool *hsm.Pool) (k ownKeys, err error) {
 	return k, nil
 }
 
-func moduleDetails(i hsm.Info) string {
+func describeModule(i hsm.Info) string {
 	return fmt.Sprintf("%s %s %s, firmware %s", i.Kind, i.Manufacturer, i.Model, i.Firmware)
 }

@@ -7,38 +7,38 @@ import (
 	"sync"
 )
 
-// maxWaiting bounds how many attempts on one account may wait on one node. A person has one at a time; a flood is told
+// maxWaitingAttempts bounds how many attempts on one account may wait on one node. A person has one at a time; a flood is told
 // to come back and costs nothing.
-const maxWaiting = 256
+const maxWaitingAttempts = 256
 
-// gate lets one attempt an account through at a time on this node. So the attempt before has been applied when the
+// attemptGate lets one attempt on an account through at a time on this node. So the attempt before has been applied when the
 // next one is let in, and the node computes nothing for a guess beyond the budget.
-type gate struct {
+type attemptGate struct {
 	mu    sync.Mutex
-	inUse map[string]*turnstile // of accounts with attempts now
+	inUse map[string]*accountTurn // of accounts with attempts now
 }
 
-type turnstile struct {
+type accountTurn struct {
 	token   chan struct{} // holds one value when free
 	holders int           // inside and waiting
 }
 
-// enter waits for the account's turn. The caller must call leave once.
-func (g *gate) enter(ctx context.Context, tenant, name string) (leave func(), err error) {
+// awaitTurn waits for the account's turn. The caller must call leave once.
+func (g *attemptGate) awaitTurn(ctx context.Context, tenant, name string) (leave func(), err error) {
 	key := tenant + "\x00" + name
 	g.mu.Lock()
 	t := g.inUse[key]
 	if t == nil {
-		t = &turnstile{token: make(chan struct{}, 1)}
+		t = &accountTurn{token: make(chan struct{}, 1)}
 		t.token <- struct{}{}
 		if g.inUse == nil {
-			g.inUse = make(map[string]*turnstile)
+			g.inUse = make(map[string]*accountTurn)
 		}
 		g.inUse[key] = t
 	}
-	if t.holders >= maxWaiting {
+	if t.holders >= maxWaitingAttempts {
 		g.mu.Unlock()
-		return nil, fmt.Errorf("%d attempts on this account are waiting: %w", maxWaiting, ErrUnavailable)
+		return nil, fmt.Errorf("%d attempts on this account are waiting: %w", maxWaitingAttempts, ErrUnavailable)
 	}
 	t.holders++
 	g.mu.Unlock()
@@ -59,37 +59,37 @@ func (g *gate) enter(ctx context.Context, tenant, name string) (leave func(), er
 	}
 }
 
-// bells are one for each account and one for each tenant, whose account is empty. Two may share one: then somebody is
-// woken for nothing.
-type bells struct {
+// accountSignals has a signal for each account, and one for each tenant under the empty account. Two may share one: then
+// somebody is woken for nothing.
+type accountSignals struct {
 	seed maphash.Seed
-	all  [4096]bell
+	all  [4096]signal
 }
 
-func (b *bells) of(tenant, account string) *bell {
+func (b *accountSignals) forAccount(tenant, account string) *signal {
 	return &b.all[maphash.Comparable(b.seed, changedAccount{tenant, account})%uint64(len(b.all))]
 }
 
-// bell wakes everyone who waits for it.
-type bell struct {
-	mu   sync.Mutex
-	rung chan struct{} // closed by the next tell; nil while nobody waits
+// signal wakes everyone who waits for it.
+type signal struct {
+	mu    sync.Mutex
+	fired chan struct{} // closed by the next broadcast; nil while nobody waits
 }
 
-func (b *bell) wait() <-chan struct{} {
+func (b *signal) waitChannel() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.rung == nil {
-		b.rung = make(chan struct{})
+	if b.fired == nil {
+		b.fired = make(chan struct{})
 	}
-	return b.rung
+	return b.fired
 }
 
-func (b *bell) tell() {
+func (b *signal) broadcast() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.rung != nil {
-		close(b.rung)
-		b.rung = nil
+	if b.fired != nil {
+		close(b.fired)
+		b.fired = nil
 	}
 }

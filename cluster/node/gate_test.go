@@ -16,12 +16,12 @@ import (
 
 func TestGateLetsOneAttemptAnAccountThrough(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g gate
+		var g attemptGate
 		var inside atomic.Int64
 		var wg sync.WaitGroup
 		for range 50 {
 			wg.Go(func() {
-				leave, err := g.enter(t.Context(), "t", "a")
+				leave, err := g.awaitTurn(t.Context(), "t", "a")
 				if err != nil {
 					t.Error(err)
 					return
@@ -42,13 +42,13 @@ func TestGateLetsOneAttemptAnAccountThrough(t *testing.T) {
 }
 
 func TestGateKeepsAccountsApart(t *testing.T) {
-	var g gate
-	leave, err := g.enter(t.Context(), "t", "a")
+	var g attemptGate
+	leave, err := g.awaitTurn(t.Context(), "t", "a")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer leave()
-	other, err := g.enter(t.Context(), "t", "b")
+	other, err := g.awaitTurn(t.Context(), "t", "b")
 	if err != nil {
 		t.Fatalf("another account waits for this one: %v", err)
 	}
@@ -57,18 +57,18 @@ func TestGateKeepsAccountsApart(t *testing.T) {
 
 func TestGateWaitsNoLongerThanTheContext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g gate
-		leave, err := g.enter(t.Context(), "t", "a")
+		var g attemptGate
+		leave, err := g.awaitTurn(t.Context(), "t", "a")
 		if err != nil {
 			t.Fatal(err)
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		if _, err := g.enter(ctx, "t", "a"); !errors.Is(err, ErrUnavailable) {
+		if _, err := g.awaitTurn(ctx, "t", "a"); !errors.Is(err, ErrUnavailable) {
 			t.Errorf("got %v, want ErrUnavailable: nothing was done", err)
 		}
 		leave()
-		again, err := g.enter(t.Context(), "t", "a")
+		again, err := g.awaitTurn(t.Context(), "t", "a")
 		if err != nil {
 			t.Fatalf("one that gave up left the gate shut: %v", err)
 		}
@@ -78,15 +78,15 @@ func TestGateWaitsNoLongerThanTheContext(t *testing.T) {
 
 func TestGateRefusesAFlood(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var g gate
-		leave, err := g.enter(t.Context(), "t", "a")
+		var g attemptGate
+		leave, err := g.awaitTurn(t.Context(), "t", "a")
 		if err != nil {
 			t.Fatal(err)
 		}
 		var wg sync.WaitGroup
-		for range maxWaiting - 1 {
+		for range maxWaitingAttempts - 1 {
 			wg.Go(func() {
-				leave, err := g.enter(t.Context(), "t", "a")
+				leave, err := g.awaitTurn(t.Context(), "t", "a")
 				if err != nil {
 					t.Error(err)
 					return
@@ -95,8 +95,8 @@ func TestGateRefusesAFlood(t *testing.T) {
 			})
 		}
 		synctest.Wait()
-		if _, err := g.enter(t.Context(), "t", "a"); !errors.Is(err, ErrUnavailable) {
-			t.Errorf("attempt %d: got %v, want ErrUnavailable", maxWaiting+1, err)
+		if _, err := g.awaitTurn(t.Context(), "t", "a"); !errors.Is(err, ErrUnavailable) {
+			t.Errorf("attempt %d: got %v, want ErrUnavailable", maxWaitingAttempts+1, err)
 		}
 		leave()
 		wg.Wait()

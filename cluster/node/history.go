@@ -17,33 +17,33 @@ import (
 // signs nothing, until operators have removed all others that have signed the other history. One member alone can't stop
 // the others in this way: it lacks the signatures.
 
-// secondHistory is the proof.
-type secondHistory struct {
+// forkProof proves that the log has two histories.
+type forkProof struct {
 	machine.Checkpoint
-	here   [audit.HashSize]byte // the root of this node's log at its size; zero: the tree isn't that long
-	signed []string             // the members that have signed it
-	both   []string             // those of them that have signed this node's history too
+	localRoot  [audit.HashSize]byte // the root of this node's log at its size; zero: the tree isn't that long
+	signers    []string             // the members that have signed it
+	signedBoth []string             // those of them that have signed this node's history too
 }
 
-func (s *secondHistory) Error() string {
+func (s *forkProof) Error() string {
 	who := "Compare what the nodes have signed."
-	if len(s.both) > 0 {
-		who = fmt.Sprintf("%v have signed both.", s.both)
+	if len(s.signedBoth) > 0 {
+		who = fmt.Sprintf("%v have signed both.", s.signedBoth)
 	}
 	return fmt.Sprintf("the log has two histories, so a node lies: at size %d of tree %s, %v have signed the root %x, and it is %x here. %s "+
-		`See "Two histories" in incidents.md`, s.Size, s.Tree, s.signed, s.Root, s.here, who)
+		`See "Two histories" in incidents.md`, s.Size, s.Tree, s.signers, s.Root, s.localRoot, who)
 }
 
-// oneHistory is ErrUnavailable while there is proof of another history of the log.
-func (n *Node) oneHistory() error {
-	if second := n.second.Load(); second != nil {
+// checkNoFork returns ErrUnavailable while there is proof of another history of the log.
+func (n *Node) checkNoFork() error {
+	if second := n.fork.Load(); second != nil {
 		return fmt.Errorf("%w: %w", second, ErrUnavailable)
 	}
 	return nil
 }
 
-// compareHistories tells the others of this node's newest checkpoint, and compares theirs with its own log.
-func (n *Node) compareHistories(context.Context) error {
+// detectLogFork tells the others of this node's newest checkpoint, and compares theirs with its own log.
+func (n *Node) detectLogFork(context.Context) error {
 	info := n.cluster.Load()
 	if info == nil {
 		return nil
@@ -52,10 +52,10 @@ func (n *Node) compareHistories(context.Context) error {
 	if err != nil {
 		return err
 	}
-	if second := n.second.Load(); second != nil {
-		if !slices.ContainsFunc(members, func(m machine.Member) bool { return m.Votes() && slices.Contains(second.signed, m.ID) }) {
+	if second := n.fork.Load(); second != nil {
+		if !slices.ContainsFunc(members, func(m machine.Member) bool { return m.Votes() && slices.Contains(second.signers, m.ID) }) {
 			n.Log.Info("all nodes that have signed another history of the log are removed: this node answers again")
-			n.second.Store(nil)
+			n.fork.Store(nil)
 		}
 		return nil
 	}
@@ -65,7 +65,7 @@ func (n *Node) compareHistories(context.Context) error {
 	}
 	var own machine.Checkpoint
 	for i := len(heads) - 1; i >= 0 && own.Size == 0; i-- {
-		if own, err = n.checkpoint(heads[i].Tree); err != nil {
+		if own, err = n.latestCheckpoint(heads[i].Tree); err != nil {
 			return err
 		}
 	}
@@ -83,16 +83,16 @@ func (n *Node) compareHistories(context.Context) error {
 	}
 	var same SignedHead // the last one that this node's log has too: mostly all nodes show the same
 	for id, said := range n.Members.Exchange(machine.Encode(own)) {
-		c, waits := n.ahead[id]
+		c, waits := n.checkpointsAhead[id]
 		if !waits && (machine.Decode(said, &c) != nil) || c.Size == 0 {
 			continue
 		}
 		newest := heads[len(heads)-1]
 		if c.Tree > newest.Tree || c.Tree == newest.Tree && c.Size > newest.Size {
-			n.ahead[id] = c // until this node's log is as long
+			n.checkpointsAhead[id] = c // until this node's log is as long
 			continue
 		}
-		delete(n.ahead, id)
+		delete(n.checkpointsAhead, id)
 		head := SignedHead{Tree: c.Tree, Size: c.Size, Root: c.Root}
 		if head == same {
 			continue
@@ -110,10 +110,10 @@ func (n *Node) compareHistories(context.Context) error {
 			errs = append(errs, fmt.Errorf("node %s shows a checkpoint of another log than this node's, and only %v have signed it", id, signed))
 			continue
 		}
-		second := &secondHistory{Checkpoint: c, here: here, signed: signed}
-		second.both = slices.DeleteFunc(own.Signers(info.TrustDomain, voters), func(id string) bool { return !slices.Contains(signed, id) })
+		second := &forkProof{Checkpoint: c, localRoot: here, signers: signed}
+		second.signedBoth = slices.DeleteFunc(own.Signers(info.TrustDomain, voters), func(id string) bool { return !slices.Contains(signed, id) })
 		n.Log.Error("this node answers nobody from now on", "error", second)
-		n.second.Store(second)
+		n.fork.Store(second)
 		return nil
 	}
 	return errors.Join(errs...)

@@ -46,7 +46,7 @@ func TestOneMemberAloneProvesNoHistory(t *testing.T) {
 	n := &Node{Config: Config{
 		Engine:  &lagging{behind: state, store: store, has: heldSize},
 		Members: others, Log: hclog.NewNullLogger(),
-	}, ahead: map[string]machine.Checkpoint{}}
+	}, checkpointsAhead: map[string]machine.Checkpoint{}}
 	n.cluster.Store(&machine.Cluster{TrustDomain: "d.test"})
 	show := func(size int64, change byte, signers ...string) error {
 		var log audit.Tree
@@ -63,12 +63,12 @@ func TestOneMemberAloneProvesNoHistory(t *testing.T) {
 			c.Lines = append(c.Lines, lines.Log, lines.Cosigner)
 		}
 		others.said = machine.Encode(c)
-		_ = n.compareHistories(t.Context())
-		return n.oneHistory()
+		_ = n.detectLogFork(t.Context())
+		return n.checkNoFork()
 	}
 	for _, size := range []int64{-1, -1 << 63} {
 		others.said = machine.Encode(machine.Checkpoint{Tree: "2026", Size: size})
-		if err := cmp.Or(n.compareHistories(t.Context()), n.oneHistory()); err != nil {
+		if err := cmp.Or(n.detectLogFork(t.Context()), n.checkNoFork()); err != nil {
 			t.Errorf("a checkpoint with the size %d: %v", size, err)
 		}
 	}
@@ -99,7 +99,7 @@ func TestOneMemberAloneProvesNoHistory(t *testing.T) {
 	if err := show(heldSize+1, 1, "n2", "n3"); err != nil {
 		t.Errorf("a checkpoint that this node's log hasn't reached: %v", err)
 	}
-	if len(n.ahead) != 1 {
+	if len(n.checkpointsAhead) != 1 {
 		t.Error("it isn't kept until then")
 	}
 }

@@ -26,7 +26,7 @@ func (n *Node) Join(ctx context.Context, r JoinRequest) (JoinResponse, error) {
 	if err := r.Validate(); err != nil {
 		return JoinResponse{}, err
 	}
-	if err := n.checkApproval(ctx, machine.JoinHash(r.Member(), r.TransportKey), r.NodeID); err != nil {
+	if err := n.checkJoinApproval(ctx, machine.JoinHash(r.Member(), r.TransportKey), r.NodeID); err != nil {
 		return JoinResponse{}, err
 	}
 	var signature, safe []byte
@@ -46,7 +46,7 @@ func (n *Node) Join(ctx context.Context, r JoinRequest) (JoinResponse, error) {
 	if err != nil {
 		return JoinResponse{}, fmt.Errorf("reading the identity key: %w", err)
 	}
-	chain, err := n.certify(ctx, hsm.KeyAuthority, info.Authority,
+	chain, err := n.issueCertificate(ctx, hsm.KeyAuthority, info.Authority,
 		nodeTemplate(info.TrustDomain, r.NodeID, n.Now(), r.ClusterAddr, r.APIAddr), identity)
 	if err != nil {
 		return JoinResponse{}, err
@@ -67,7 +67,7 @@ func (n *Node) Join(ctx context.Context, r JoinRequest) (JoinResponse, error) {
 	if err != nil {
 		return JoinResponse{}, err
 	}
-	if err := admission(result.Outcome, r.NodeID); err != nil {
+	if err := admissionError(result.Outcome, r.NodeID); err != nil {
 		return JoinResponse{}, err
 	}
 	return JoinResponse{
@@ -76,8 +76,8 @@ func (n *Node) Join(ctx context.Context, r JoinRequest) (JoinResponse, error) {
 	}, nil
 }
 
-// checkApproval refuses before the hardware is asked; the core checks again when it spends the approval.
-func (n *Node) checkApproval(ctx context.Context, hash [sha256.Size]byte, id string) error {
+// checkJoinApproval refuses before the hardware is asked; the core checks again when it spends the approval.
+func (n *Node) checkJoinApproval(ctx context.Context, hash [sha256.Size]byte, id string) error {
 	if err := n.Sync(ctx); err != nil {
 		return err
 	}
@@ -85,10 +85,10 @@ func (n *Node) checkApproval(ctx context.Context, hash [sha256.Size]byte, id str
 	if err != nil {
 		return err
 	}
-	return admission(outcome, id)
+	return admissionError(outcome, id)
 }
 
-func admission(o account.Outcome, id string) error {
+func admissionError(o account.Outcome, id string) error {
 	switch o {
 	case account.Done:
 		return nil
@@ -102,12 +102,13 @@ func admission(o account.Outcome, id string) error {
 func (r *JoinRequest) Member() machine.Member {
 	return machine.Member{
 		ID: r.NodeID, ClusterAddr: r.ClusterAddr, APIAddr: r.APIAddr, IdentityKey: r.IdentityKey, LogKey: r.LogKey,
-		Serial: r.ModuleSerial, Module: r.ModuleDetails, Transport: forGood(r.TransportKey, r.KeepsTransport),
+		Serial: r.ModuleSerial, Module: r.ModuleDetails, Transport: permanentTransportHash(r.TransportKey, r.KeepsTransport),
 	}
 }
 
-// forGood is machine.Member.Transport.
-func forGood(transport []byte, keeps bool) []byte {
+// permanentTransportHash returns the value of machine.Member.Transport: the key's hash if the module keeps the key, or else
+// nil.
+func permanentTransportHash(transport []byte, keeps bool) []byte {
 	if !keeps {
 		return nil
 	}
@@ -117,7 +118,7 @@ func forGood(transport []byte, keeps bool) []byte {
 
 // Validate reports what is wrong with the request.
 func (r *JoinRequest) Validate() error {
-	if !nodeIDs.MatchString(r.NodeID) {
+	if !nodeIDPattern.MatchString(r.NodeID) {
 		return &InvalidError{Field: "node", Reason: nodeIDRule}
 	}
 	for field, address := range map[string]string{"cluster_address": r.ClusterAddr, "api_address": r.APIAddr} {
@@ -148,7 +149,7 @@ type JoinConfig struct {
 
 // PrepareJoin makes the node's own keys and the transport key.
 func PrepareJoin(ctx context.Context, c JoinConfig) (JoinRequest, error) {
-	node, err := nodeKeys(ctx, c.Pool)
+	node, err := createNodeKeys(ctx, c.Pool)
 	if err != nil {
 		return JoinRequest{}, err
 	}
@@ -159,7 +160,7 @@ func PrepareJoin(ctx context.Context, c JoinConfig) (JoinRequest, error) {
 	info := c.Pool.Info()
 	r := JoinRequest{
 		NodeID: c.NodeID, ClusterAddr: c.ClusterAddr, APIAddr: c.APIAddr, IdentityKey: node.identityDER,
-		LogKey: node.logDER, TransportKey: transport, ModuleSerial: info.Serial, ModuleDetails: moduleDetails(info),
+		LogKey: node.logDER, TransportKey: transport, ModuleSerial: info.Serial, ModuleDetails: describeModule(info),
 		KeepsTransport: info.KeepsTransport,
 	}
 	return r, r.Validate()
@@ -171,11 +172,11 @@ func FinishJoin(ctx context.Context, pool Module, r JoinResponse, safe string) (
 	if err := r.Level.Fits(); err != nil {
 		return Identity{}, err
 	}
-	id, err := nodeIDOf(r.Certificate)
+	id, err := nodeIDFromCertificate(r.Certificate)
 	if err != nil {
 		return Identity{}, err
 	}
-	if err := r.fromSafe(id, safe); err != nil {
+	if err := r.checkSignedBySafe(id, safe); err != nil {
 		return Identity{}, err
 	}
 	if err := TakeKeys(ctx, pool, r.Keys); err != nil {
@@ -187,10 +188,11 @@ func FinishJoin(ctx context.Context, pool Module, r JoinResponse, safe string) (
 	}, nil
 }
 
-// fromSafe checks that the cluster's safe has signed the keys. Otherwise somebody could give the new node a key that they know, and
-// read what it seals. The check rests on the authority's certificate, which names the safe of the founding, or on what a person
-// says: a node that answers may lie. Only for an authority of an earlier release, which names no safe, is the node believed.
-func (r *JoinResponse) fromSafe(id, said string) error {
+// checkSignedBySafe checks that the cluster's safe has signed the keys. Otherwise somebody could give the new node a key that
+// they know, and read what it seals. The check rests on the authority's certificate, which names the safe of the founding, or on
+// what a person says: a node that answers may lie. Only for an authority of an earlier release, which names no safe, is the node
+// believed.
+func (r *JoinResponse) checkSignedBySafe(id, said string) error {
 	block, _ := pem.Decode(r.Authority)
 	if block == nil {
 		return errors.New("reading the authority's certificate: not PEM")
@@ -203,7 +205,7 @@ func (r *JoinResponse) fromSafe(id, said string) error {
 	switch {
 	case said != "" && !strings.EqualFold(said, sum):
 		return fmt.Errorf("the cluster's safe has the key SHA-256 %s, and not %s", sum, said)
-	case said == "" && len(authority.URIs) > 0 && authority.URIs[0].String() != safeName(r.Safe).String():
+	case said == "" && len(authority.URIs) > 0 && authority.URIs[0].String() != safeKeyURI(r.Safe).String():
 		return fmt.Errorf("the cluster has another safe than at its founding. If operators have approved the one with the key SHA-256 %s, "+
 			"run the command again with --safe-key %s", sum, sum)
 	case said == "" && len(authority.URIs) == 0 && r.Safe == nil:
@@ -226,7 +228,7 @@ func TakeKeys(ctx context.Context, pool Module, wrapped []byte) error {
 	return nil
 }
 
-func nodeIDOf(chain []byte) (string, error) {
+func nodeIDFromCertificate(chain []byte) (string, error) {
 	block, _ := pem.Decode(chain)
 	if block == nil {
 		return "", errors.New("reading the node's certificate: not PEM")

@@ -74,7 +74,7 @@ func TestANewNodeTakesKeysFromTheSafeAlone(t *testing.T) {
 		if r.Signature, err = ecdsa.SignASN1(rand.Reader, x.by, digest[:]); err != nil {
 			t.Fatal(err)
 		}
-		if err := r.fromSafe("n2", x.said); err == nil != (x.refusal == "") || err != nil && !strings.Contains(err.Error(), x.refusal) {
+		if err := r.checkSignedBySafe("n2", x.said); err == nil != (x.refusal == "") || err != nil && !strings.Contains(err.Error(), x.refusal) {
 			t.Errorf("keys %s: %v, want %q", x.name, err, x.refusal)
 		}
 	}

@@ -6,9 +6,9 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-// keepLevel notes the feature level of the state on this node's disk. On the leader, it raises the level when all
+// persistAndRaiseLevel notes the feature level of the state on this node's disk. On the leader, it raises the level when all
 // members know the next one. A member that is down may come back with any program, so it is waited for.
-func (n *Node) keepLevel(ctx context.Context) error {
+func (n *Node) persistAndRaiseLevel(ctx context.Context) error {
 	if n.cluster.Load() == nil || n.Memory == nil {
 		return nil
 	}
@@ -16,7 +16,7 @@ func (n *Node) keepLevel(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if level != n.levelKept && level.Number > 1 { // level 1 is that of programs which refuse a note
+	if level != n.levelKept && level.Number >= levelKeptOnDisk { // level 1 is that of programs which refuse a note
 		if err := n.Memory.KeepLevel(level); err != nil {
 			return err
 		}

@@ -76,7 +76,7 @@ func (n *Node) LogCheckpoint(_ context.Context, tree string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := n.checkpoint(tree)
+	c, err := n.latestCheckpoint(tree)
 	if err != nil {
 		return nil, err
 	}
@@ -86,15 +86,15 @@ func (n *Node) LogCheckpoint(_ context.Context, tree string) ([]byte, error) {
 	return c.Note(info.TrustDomain), nil
 }
 
-// fromTree reads from a tree. Other nodes may have more already, and the caller a checkpoint of it. So this
+// readFromTree reads from a tree. Other nodes may have more already, and the caller a checkpoint of it. So this
 // node catches up before it says that something is absent.
-func fromTree[T any](ctx context.Context, n *Node, tree string, read func(*tiles.Reader) (T, error)) (v T, err error) {
+func readFromTree[T any](ctx context.Context, n *Node, tree string, read func(*tiles.Reader) (T, error)) (v T, err error) {
 	for caughtUp := false; ; caughtUp = true {
 		t, err := n.Engine.Log().Tree(tree)
 		if err == nil {
 			v, err = read(t)
 		}
-		if err = logError(err); caughtUp || !errors.Is(err, ErrNotFound) {
+		if err = translateLogError(err); caughtUp || !errors.Is(err, ErrNotFound) {
 			return v, err
 		}
 		if err := n.Sync(ctx); err != nil {
@@ -106,12 +106,12 @@ func fromTree[T any](ctx context.Context, n *Node, tree string, read func(*tiles
 // LogTile is a hash tile of a tree, by C2SP tlog-tiles: width hashes of a level from n*256 on. ErrNotFound for one that
 // the tree doesn't have, ErrPruned, and ErrUnavailable for one that this node has yet to get.
 func (n *Node) LogTile(ctx context.Context, tree string, level int, at int64, width int) ([]byte, error) {
-	return fromTree(ctx, n, tree, func(t *tiles.Reader) ([]byte, error) { return t.Tile(level, at, width) })
+	return readFromTree(ctx, n, tree, func(t *tiles.Reader) ([]byte, error) { return t.Tile(level, at, width) })
 }
 
 // LogBundle is an entry bundle of a tree: width entries from n*256 on. Errors are those of LogTile.
 func (n *Node) LogBundle(ctx context.Context, tree string, at int64, width int) ([]byte, error) {
-	return fromTree(ctx, n, tree, func(t *tiles.Reader) ([]byte, error) { return t.Bundle(at, width) })
+	return readFromTree(ctx, n, tree, func(t *tiles.Reader) ([]byte, error) { return t.Bundle(at, width) })
 }
 
 // LogPolicy is the C2SP tlog-policy that this cluster proposes to auditors.
@@ -189,7 +189,7 @@ func (n *Node) logSigners() (signers []audit.Signer, err error) {
 // LogEntries returns the exact bytes of up to n entries, all of one tree.
 func (n *Node) LogEntries(_ context.Context, from int64, most int) ([][]byte, error) {
 	entries, err := n.Engine.Log().Entries(from, most)
-	return entries, logError(err)
+	return entries, translateLogError(err)
 }
 
 // LogNews returns when this node's log has an entry with this index, or a checkpoint counts that covers more entries of
@@ -202,7 +202,7 @@ func (n *Node) LogNews(ctx context.Context, index, signed int64) error {
 	logged := make(chan error, 1)
 	waiting.Go(func() { logged <- n.Engine.Log().Wait(ctx, index) })
 	for {
-		published := n.published.wait()
+		published := n.checkpointSignal.waitChannel()
 		trees, err := n.LogTrees(ctx)
 		if err != nil || SignedUpTo(trees) > signed {
 			return err
@@ -238,26 +238,26 @@ func (n *Node) LogReceipt(ctx context.Context, index int64) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		return n.receipt(*info, c, position)
+		return n.buildReceipt(*info, c, position)
 	}
 	return nil, ErrNotFound
 }
 
-func (n *Node) receipt(info machine.Cluster, c machine.Checkpoint, position int64) ([]byte, error) {
+func (n *Node) buildReceipt(info machine.Cluster, c machine.Checkpoint, position int64) ([]byte, error) {
 	t, err := n.Engine.Log().Tree(c.Tree)
 	if err != nil {
-		return nil, logError(err)
+		return nil, translateLogError(err)
 	}
 	entry, err := t.Entries(position, 1)
 	if err != nil {
-		return nil, logError(err)
+		return nil, translateLogError(err)
 	}
 	if len(entry) != 1 {
 		return nil, ErrNotFound
 	}
 	proof, err := tlog.ProveRecord(c.Size, position, t)
 	if err != nil {
-		return nil, logError(err)
+		return nil, translateLogError(err)
 	}
 	return audit.FormatReceipt(position, entry[0], proof, c.Note(info.TrustDomain)), nil
 }
@@ -271,26 +271,26 @@ func (n *Node) LogRoot(tree string, size int64) (root [audit.HashSize]byte, err 
 	if err == nil {
 		root, err = tlog.TreeHash(size, t)
 	}
-	return root, logError(err)
+	return root, translateLogError(err)
 }
 
 // LogEntry is the entry at a position of a tree; nil when the tree isn't that long. Errors are those of LogTile.
 func (n *Node) LogEntry(tree string, position int64) (*audit.Entry, error) {
 	t, err := n.Engine.Log().Tree(tree)
 	if err != nil {
-		return nil, logError(err)
+		return nil, translateLogError(err)
 	}
 	if position >= t.Size() {
 		return nil, nil
 	}
 	found, err := t.Entries(position, 1)
 	if err != nil || len(found) == 0 {
-		return nil, logError(err)
+		return nil, translateLogError(err)
 	}
 	return audit.ParseEntry(found[0])
 }
 
-func logError(err error) error {
+func translateLogError(err error) error {
 	switch {
 	case err == nil:
 		return nil

@@ -28,16 +28,30 @@ const (
 // with the state's. It returns an error only when this node must not go on: ErrRolledBack.
 func (n *Node) Run(ctx context.Context) error {
 	group, working := errgroup.WithContext(ctx)
-	group.Go(func() error { return n.forgetChanged(working) })
+	group.Go(func() error { return n.evictChangedSeeds(working) })
 	for _, chore := range []func(context.Context) error{
-		n.installKeys, n.watchLog, n.recordKeys, n.reconcile, n.pruneFiles, n.askWitnesses, n.keepDays, n.recordRefusals,
-		n.indexNotices, n.keepVersions, n.countSeals, n.compareHistories, n.keepLevel, n.announce, n.countAccounts,
-		n.eraseLeavers, n.sweep,
+		n.installClusterKeys,
+		n.recordLogHealth,
+		n.logKeysInstalled,
+		n.reconcileRaftMembers,
+		n.pruneLogFiles,
+		n.collectCosignatures,
+		n.maintainDayKeys,
+		n.logAllRefusals,
+		n.indexNotices,
+		n.maintainWrappingKeys,
+		n.countOldSeals,
+		n.detectLogFork,
+		n.persistAndRaiseLevel,
+		n.announceAddresses,
+		n.countAccounts,
+		n.eraseLeavers,
+		n.advanceSweeps,
 	} {
-		group.Go(func() error { return n.repeat(working, chore) })
+		group.Go(func() error { return n.runPeriodically(working, chore) })
 	}
-	group.Go(func() error { return n.signLog(working) })
-	group.Go(func() error { return n.deliver(working) })
+	group.Go(func() error { return n.runLogSigning(working) })
+	group.Go(func() error { return n.runNoticeDelivery(working) })
 	err := group.Wait()
 	if ctx.Err() != nil {
 		return nil
@@ -45,7 +59,7 @@ func (n *Node) Run(ctx context.Context) error {
 	return err
 }
 
-func (n *Node) forgetChanged(ctx context.Context) error {
+func (n *Node) evictChangedSeeds(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
@@ -56,12 +70,12 @@ func (n *Node) forgetChanged(ctx context.Context) error {
 	}
 }
 
-// repeat calls fn now and then again; what it could not do this time it does the next.
-func (n *Node) repeat(ctx context.Context, fn func(context.Context) error) error {
+// runPeriodically calls fn every reconcileEvery until ctx ends. What fails is tried again the next time.
+func (n *Node) runPeriodically(ctx context.Context, fn func(context.Context) error) error {
 	tick := time.Tick(reconcileEvery)
-	var trouble trouble
+	var trouble errorLogger
 	for {
-		trouble.note(ctx, n.Log, "upkeep", fn(ctx))
+		trouble.warnOnce(ctx, n.Log, "upkeep", fn(ctx))
 		select {
 		case <-ctx.Done():
 			return nil
@@ -70,22 +84,22 @@ func (n *Node) repeat(ctx context.Context, fn func(context.Context) error) error
 	}
 }
 
-// trouble is what a loop that tries again says of its errors: each once, until another comes or all is well.
-type trouble struct{ said string }
+// errorLogger logs the errors of a loop that tries again: each once, until another one comes or all is well.
+type errorLogger struct{ last string }
 
-func (t *trouble) note(ctx context.Context, log hclog.Logger, doing string, err error) {
+func (t *errorLogger) warnOnce(ctx context.Context, log hclog.Logger, doing string, err error) {
 	switch {
 	case err == nil:
-		t.said = ""
-	case ctx.Err() == nil && err.Error() != t.said:
-		t.said = err.Error()
+		t.last = ""
+	case ctx.Err() == nil && err.Error() != t.last:
+		t.last = err.Error()
 		log.Warn(doing+": will try again", "error", err)
 	}
 }
 
-// installKeys is done once: the cluster's keys are made at its birth. The Pool installs them again after a module's
-// return.
-func (n *Node) installKeys(ctx context.Context) error {
+// installClusterKeys gives the module the cluster's keys, once: they are made when the cluster is created. The Pool installs
+// them again after a module's return.
+func (n *Node) installClusterKeys(ctx context.Context) error {
 	if n.cluster.Load() != nil {
 		return nil
 	}
@@ -113,19 +127,19 @@ func (n *Node) installKeys(ctx context.Context) error {
 	return nil
 }
 
-// recordKeys puts on the log, once each time that this node starts, that its module holds the cluster's keys.
-func (n *Node) recordKeys(ctx context.Context) error {
-	if n.cluster.Load() == nil || n.recorded {
+// logKeysInstalled puts on the log, once each time that this node starts, that its module holds the cluster's keys.
+func (n *Node) logKeysInstalled(ctx context.Context) error {
+	if n.cluster.Load() == nil || n.keysLogged {
 		return nil
 	}
 	_, _, err := n.ProposeCluster(ctx, machine.Command{Install: &machine.Install{Node: n.NodeID}})
-	n.recorded = err == nil
+	n.keysLogged = err == nil
 	return err
 }
 
-// reconcile is the leader's: members of the state that are not in Raft are added, retired ones are removed, and those that have moved
-// get their new address.
-func (n *Node) reconcile(ctx context.Context) error {
+// reconcileRaftMembers runs on the leader. It adds the state's members that are not in Raft, removes retired ones, and gives
+// those that have moved their new address.
+func (n *Node) reconcileRaftMembers(ctx context.Context) error {
 	status := n.Members.Status()
 	if status.Leader != n.NodeID {
 		return nil
@@ -138,7 +152,7 @@ func (n *Node) reconcile(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	moves, err := View(n, func(s machine.State) (bool, error) { return s.AtLeast(2) })
+	moves, err := View(n, func(s machine.State) (bool, error) { return s.AtLeast(levelNodesCanMove) })
 	if err != nil {
 		return err
 	}
@@ -153,15 +167,15 @@ func (n *Node) reconcile(ctx context.Context) error {
 			}
 			n.Log.Info("removed a node", "node", m.ID)
 		case !m.Retired && (!is.Voter || moves && is.Address != m.ClusterAddr): // earlier releases refuse another address
-			problems = append(problems, n.add(ctx, m))
+			problems = append(problems, n.addRaftMember(ctx, m))
 		}
 	}
 	return errors.Join(problems...)
 }
 
-// add marks the member as joined before Raft hears of it: an id that may have voted is never given again. Nobody listens
+// addRaftMember marks the member as joined before Raft hears of it: an id that may have voted is never given again. Nobody listens
 // at its address before it has its identity on disk: a join whose answer was lost costs no id.
-func (n *Node) add(ctx context.Context, m machine.Member) error {
+func (n *Node) addRaftMember(ctx context.Context, m machine.Member) error {
 	if !m.Joined {
 		probe, err := (&net.Dialer{Timeout: reachTimeout}).DialContext(ctx, "tcp", m.ClusterAddr)
 		if err != nil {
@@ -181,8 +195,8 @@ func (n *Node) add(ctx context.Context, m machine.Member) error {
 	return nil
 }
 
-// pruneFiles does on this node's disk what the state says. It is repeated, and does nothing the second time.
-func (n *Node) pruneFiles(context.Context) error {
+// pruneLogFiles prunes the log's files on this node's disk as far as the state says. Repeating it is harmless.
+func (n *Node) pruneLogFiles(context.Context) error {
 	marks, err := View(n, machine.State.Pruned)
 	if err != nil {
 		return err

@@ -85,7 +85,7 @@ func (n *Node) Match(
 		q.Records = q.Records[:len(q.Records)-1]
 		m, err = n.Pool.Match(ctx, &q)
 	}
-	if errors.Is(err, hsm.ErrGuesses) && n.AtLevel(4) { // that is an answer: see Command.Throttled
+	if errors.Is(err, hsm.ErrGuesses) && n.AtLevel(levelThrottlingIsAnAnswer) { // that is an answer: see Command.Throttled
 		cmd.Throttled, err = account.Time(m.RetryAt), nil
 		if q.Typed != nil {
 			if m.Typed, err = n.Pepper(ctx, q.Typed); err != nil {
@@ -147,15 +147,15 @@ func (n *Node) Peppers(ctx context.Context, messages ...[]byte) ([][]byte, error
 
 // LinkToken is the token of the link with which a person turns protection off, or stops a removal or a recovery.
 func (n *Node) LinkToken(ctx context.Context, tenant, name string, link []byte) (*hsm.Secret, error) {
-	return n.token(ctx, account.LinkMessage(tenant, name, link), account.LinkTokenSize)
+	return n.deriveToken(ctx, account.LinkMessage(tenant, name, link), account.LinkTokenSize)
 }
 
 // GrantToken is the token with which a grant is redeemed.
 func (n *Node) GrantToken(ctx context.Context, tenant, name string, g *account.Grant) (*hsm.Secret, error) {
-	return n.token(ctx, account.GrantMessage(tenant, name, g), account.GrantTokenSize)
+	return n.deriveToken(ctx, account.GrantMessage(tenant, name, g), account.GrantTokenSize)
 }
 
-func (n *Node) token(ctx context.Context, message []byte, size int) (*hsm.Secret, error) {
+func (n *Node) deriveToken(ctx context.Context, message []byte, size int) (*hsm.Secret, error) {
 	mac, err := n.Pepper(ctx, message)
 	if err != nil {
 		return nil, err

@@ -22,9 +22,9 @@ type Addresses struct {
 	Names        []string // more host names and IP addresses of the API, for the certificate
 }
 
-// announce tells the cluster where this node is, if that has changed, and gives the node a certificate with its new names. It
-// can be repeated after each step.
-func (n *Node) announce(ctx context.Context) error {
+// announceAddresses tells the cluster where this node is, if that has changed, and gives the node a certificate with its new
+// names. It can be repeated after each step.
+func (n *Node) announceAddresses(ctx context.Context) error {
 	info, a := n.cluster.Load(), n.Addresses
 	if info == nil || a.Cluster == "" {
 		return nil
@@ -36,18 +36,18 @@ func (n *Node) announce(ctx context.Context) error {
 	}
 	m := all[i]
 	if m.ClusterAddr != a.Cluster || m.APIAddr != a.API || !slices.Equal(m.Names, a.Names) {
-		known, err := View(n, func(s machine.State) (bool, error) { return s.AtLeast(2) })
+		known, err := View(n, func(s machine.State) (bool, error) { return s.AtLeast(levelNodesCanMove) })
 		if err != nil || !known {
 			return err // a node of an earlier release would stop at this command
 		}
-		return n.move(ctx, info.ID, machine.Move{
+		return n.proposeAddressChange(ctx, info.ID, machine.Move{
 			ID: n.NodeID, ClusterAddr: a.Cluster, APIAddr: a.API, Names: a.Names, Number: m.Moves + 1,
 		})
 	}
 	return errors.Join(n.renewCertificate(ctx, *info, m), n.renewAuthority(ctx, info))
 }
 
-func (n *Node) move(ctx context.Context, cluster string, m machine.Move) error {
+func (n *Node) proposeAddressChange(ctx context.Context, cluster string, m machine.Move) error {
 	outcome, err := View(n, m.Outcome)
 	if err == nil && outcome == account.Exists { // it would only fill the log
 		err = fmt.Errorf("this node can't be at %s, with its API at %s: another node is there", m.ClusterAddr, m.APIAddr)
@@ -81,7 +81,7 @@ func (n *Node) renewCertificate(ctx context.Context, info machine.Cluster, m mac
 	if named && leaf.NotAfter.Sub(n.Now()) > nodeLifetime/10 || n.OnTime() != nil {
 		return nil
 	}
-	der, err := n.certify(ctx, hsm.KeyAuthority, info.Authority, next, leaf.PublicKey)
+	der, err := n.issueCertificate(ctx, hsm.KeyAuthority, info.Authority, next, leaf.PublicKey)
 	if err != nil {
 		return err
 	}

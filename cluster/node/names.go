@@ -11,8 +11,8 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-// fold applies the profile UsernameCaseMapped of RFC 8265 to each word of a name. A name that the profile refuses stays as it is.
-func fold(name string) string {
+// foldName applies the profile UsernameCaseMapped of RFC 8265 to each word of a name. A name that the profile refuses stays as it is.
+func foldName(name string) string {
 	words := strings.Split(name, " ")
 	for i, word := range words {
 		var err error
@@ -29,10 +29,10 @@ func fold(name string) string {
 // AccountName returns the name under which the account that somebody has named is stored, or would be. That is the same name
 // unless the tenant folds names.
 func (n *Node) AccountName(ctx context.Context, tenant, name string) (string, error) {
-	if folds, err := n.newest().FoldsNames(tenant); err != nil || !folds {
+	if folds, err := n.newestState().FoldsNames(tenant); err != nil || !folds {
 		return name, err
 	}
-	find := func(s machine.State) (string, error) { return storedName(s, tenant, name) }
+	find := func(s machine.State) (string, error) { return findStoredName(s, tenant, name) }
 	stored, err := View(n, find)
 	if err != nil || stored != "" {
 		return stored, err
@@ -46,9 +46,10 @@ func (n *Node) AccountName(ctx context.Context, tenant, name string) (string, er
 	return stored, err
 }
 
-// storedName is empty if the answer depends on an alias that may not be there yet.
-func storedName(s machine.State, tenant, name string) (string, error) {
-	folded := fold(name)
+// findStoredName returns the name under which an account is stored; empty if that depends on an alias that may not be there
+// yet.
+func findStoredName(s machine.State, tenant, name string) (string, error) {
+	folded := foldName(name)
 	alias, err := s.Alias(tenant, folded)
 	if err != nil {
 		return "", err
@@ -58,7 +59,7 @@ func storedName(s machine.State, tenant, name string) (string, error) {
 		return name, err
 	}
 	for _, candidate := range []string{name, alias, folded} { // an account is always found by its own name
-		if candidate == "" || fold(candidate) != folded {
+		if candidate == "" || foldName(candidate) != folded {
 			continue
 		}
 		if state, err := s.Account(tenant, candidate); err != nil || state != nil && !state.Phantom {
@@ -76,13 +77,13 @@ func (n *Node) CheckFolding(ctx context.Context, tenant string) error {
 	if err := n.Sync(ctx); err != nil {
 		return err
 	}
-	if folds, err := n.newest().FoldsNames(tenant); err != nil || folds {
+	if folds, err := n.newestState().FoldsNames(tenant); err != nil || folds {
 		return err
 	}
 	unfolded := map[string]string{} // by their folded names
 	var collision *InvalidError
-	err := n.eachAccount(ctx, tenant, func(s machine.State, a machine.Listed) bool {
-		folded := fold(a.Name)
+	err := n.forEachAccount(ctx, tenant, func(s machine.State, a machine.Listed) bool {
+		folded := foldName(a.Name)
 		if folded == a.Name || a.State.Phantom {
 			return true
 		}
@@ -103,8 +104,8 @@ func (n *Node) CheckFolding(ctx context.Context, tenant string) error {
 	return err
 }
 
-// eachAccount gives fn all accounts of a tenant, until it returns false. They aren't of one state.
-func (n *Node) eachAccount(ctx context.Context, tenant string, fn func(machine.State, machine.Listed) bool) (err error) {
+// forEachAccount gives fn all accounts of a tenant, until it returns false. They aren't of one state.
+func (n *Node) forEachAccount(ctx context.Context, tenant string, fn func(machine.State, machine.Listed) bool) (err error) {
 	for after, more := "", true; more && err == nil; more = more && after != "" {
 		if err := ctx.Err(); err != nil {
 			return err

@@ -1,6 +1,3 @@
-// Package node is one node of the cluster. It has what a node does by itself, such as signing the log and delivering
-// notices, and what the operations of the API are made of. The module computes, package machine decides, and an answer
-// goes out only after its log entry is committed.
 package node
 
 import (
@@ -80,37 +77,37 @@ type Node struct {
 
 	LastBackup atomic.Pointer[LastBackup] // nil: this node has no schedule for backups, or has just started
 
-	gate    gate
+	gate    attemptGate
 	cluster atomic.Pointer[machine.Cluster] // set once the cluster keys are installed
 
-	logTrouble atomic.Pointer[error] // why the log's files can't be kept; nil: they can
-	changed    chan changedAccount
+	logFilesError atomic.Pointer[error] // why the log's files can't be kept; nil: they can
+	changed       chan changedAccount
 
-	recorded    bool                       // recordKeys has done its part; of its goroutine alone
-	pruned      map[string]int64           // by tree; of pruneFiles's goroutine alone
-	witnesses   map[audit.Witness]*witness // of askWitnesses's goroutine alone
-	unwitnessed atomic.Pointer[[]WitnessTrouble]
-	second      atomic.Pointer[secondHistory]
-	ahead       map[string]machine.Checkpoint // of other nodes, that this node's log hasn't reached; of compareHistories's goroutine alone
-	http        *http.Client                  // for witnesses and webhooks
-	logChanged  chan struct{}                 // of capacity 1
-	published   bell                          // rung when there may be a new checkpoint
+	keysLogged       bool                            // logKeysInstalled has done its part; of its goroutine alone
+	pruned           map[string]int64                // by tree; of pruneLogFiles's goroutine alone
+	witnesses        map[audit.Witness]*witnessState // of collectCosignatures's goroutine alone
+	witnessTroubles  atomic.Pointer[[]WitnessTrouble]
+	fork             atomic.Pointer[forkProof]
+	checkpointsAhead map[string]machine.Checkpoint // of other nodes, that this node's log hasn't reached; of detectLogFork's goroutine alone
+	http             *http.Client                  // for witnesses and webhooks
+	logChanged       chan struct{}                 // of capacity 1
+	checkpointSignal signal                        // fired when there may be a new checkpoint
 
-	refusals refusals
-	missing  refusals // of commands about what doesn't exist
-	noticed  bell     // rung when there may be new notices to deliver
-	told     bells    // rung when there may be new notices of an account, or of a tenant
-	delivery delivery
-	days     dayKeeping
+	refusals         refusalCounter
+	notFoundRefusals refusalCounter // of commands about what doesn't exist
+	deliverySignal   signal         // fired when there may be new notices to deliver
+	noticeSignals    accountSignals // fired when there may be new notices of an account, or of a tenant
+	delivery         deliveryState
+	days             dayKeyState
 
-	versionsKept []byte        // the machine.Wrapping that keepVersions has done its part for; of its goroutine alone
-	levelKept    machine.Level // in Memory; of keepLevel's goroutine alone
-	sealsLeft    atomic.Int64  // seeds under old versions, when they were counted last
-	countNext    time.Time     // of countSeals's goroutine alone
+	versionsKept  []byte        // the machine.Wrapping that maintainWrappingKeys has done its part for; of its goroutine alone
+	levelKept     machine.Level // in Memory; of persistAndRaiseLevel's goroutine alone
+	sealsLeft     atomic.Int64  // seeds under old versions, when they were counted last
+	nextSealCount time.Time     // of countOldSeals's goroutine alone
 
-	census          census
-	swept           map[machine.Sweep]string  // the last name that is done; of sweep's goroutine alone
-	certificateEnds atomic.Pointer[time.Time] // nil until announce has read the certificate
+	census          accountCensus
+	sweptUpTo       map[machine.Sweep]string  // the last name that is done; of advanceSweeps's goroutine alone
+	certificateEnds atomic.Pointer[time.Time] // nil until announceAddresses has read the certificate
 }
 
 type changedAccount struct{ tenant, account string }
@@ -134,9 +131,9 @@ func New(c Config) (*Node, error) {
 	}
 	n := &Node{
 		Config: c, changed: make(chan changedAccount, 1024), logChanged: make(chan struct{}, 1),
-		pruned: map[string]int64{}, ahead: map[string]machine.Checkpoint{},
-		told: bells{seed: maphash.MakeSeed()},
-		http: outsideClient(),
+		pruned: map[string]int64{}, checkpointsAhead: map[string]machine.Checkpoint{},
+		noticeSignals: accountSignals{seed: maphash.MakeSeed()},
+		http:          newExternalHTTPClient(),
 	}
 	if c.Machine != nil {
 		// A full queue only means that a seed stays resident until it is the least recently used: no state names it.
@@ -147,9 +144,9 @@ func New(c Config) (*Node, error) {
 			}
 		}
 		c.Machine.Noticed = func(tenant, name string) {
-			n.noticed.tell()
-			n.told.of(tenant, name).tell()
-			n.told.of(tenant, "").tell()
+			n.deliverySignal.broadcast()
+			n.noticeSignals.forAccount(tenant, name).broadcast()
+			n.noticeSignals.forAccount(tenant, "").broadcast()
 		}
 		c.Machine.LogChanged = func() {
 			select {
@@ -195,10 +192,10 @@ func (n *Node) Usable() error {
 	if n.cluster.Load() == nil {
 		return errNoKeys
 	}
-	if trouble := n.logTrouble.Load(); trouble != nil {
+	if trouble := n.logFilesError.Load(); trouble != nil {
 		return fmt.Errorf("the key-usage log: %w: %w", *trouble, ErrUnavailable)
 	}
-	if err := n.oneHistory(); err != nil {
+	if err := n.checkNoFork(); err != nil {
 		return err
 	}
 	return n.OnTime()
@@ -213,12 +210,13 @@ func (n *Node) OnTime() error {
 	return nil
 }
 
-// watchLog notes whether this node can keep the log's files. One that can't computes no codes: it must not go blind.
-func (n *Node) watchLog(context.Context) error {
+// recordLogHealth records whether this node can keep the log's files. One that can't computes no codes, because they wouldn't
+// be logged.
+func (n *Node) recordLogHealth(context.Context) error {
 	if err := n.Engine.Log().Health(); err != nil {
-		n.logTrouble.Store(&err)
+		n.logFilesError.Store(&err)
 	} else {
-		n.logTrouble.Store(nil)
+		n.logFilesError.Store(nil)
 	}
 	return nil
 }

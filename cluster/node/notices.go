@@ -19,9 +19,9 @@ type Notice struct {
 	CodeDomain string
 }
 
-// noticeBody is the body of a notice; nil if nobody needs it any more. A code is computed here, when it is delivered,
+// buildNoticeBody is the body of a notice; nil if nobody needs it any more. A code is computed here, when it is delivered,
 // and is kept nowhere. The log has had the entry since somebody asked for the code.
-func (n *Node) noticeBody(ctx context.Context, tenant string, notice account.Notice) ([]byte, error) {
+func (n *Node) buildNoticeBody(ctx context.Context, tenant string, notice account.Notice) ([]byte, error) {
 	if notice.Kind == account.NoticeTell && n.Time() >= notice.Expires {
 		return nil, nil
 	}
@@ -33,18 +33,18 @@ func (n *Node) noticeBody(ctx context.Context, tenant string, notice account.Not
 	if err != nil {
 		return nil, err
 	}
-	if notice.Kind == account.NoticeSend && !wanted(policy, state, notice, n.Time()) { // first: its number may never open
+	if notice.Kind == account.NoticeSend && !isCodeStillValid(policy, state, notice, n.Time()) { // first: its number may never open
 		return nil, nil
 	}
 	if notice.Number != "" {
-		if notice.Number, err = n.openNumber(ctx, tenant, notice.Account, notice.Number); err != nil {
+		if notice.Number, err = n.decryptPhoneNumber(ctx, tenant, notice.Account, notice.Number); err != nil {
 			return nil, err
 		}
 	}
 	told := Notice{Notice: notice, CodeDomain: policy.CodeDomain}
 	switch {
 	case notice.Kind == account.NoticeSend:
-		told.Secret, err = n.codeOf(ctx, tenant, notice)
+		told.Secret, err = n.computeNoticeCode(ctx, tenant, notice)
 	case state.LinkWorks(policy, notice.Link, n.Time()):
 		told.Secret, err = n.LinkToken(ctx, tenant, notice.Account, notice.Link)
 	}
@@ -59,7 +59,7 @@ func (n *Node) noticeBody(ctx context.Context, tenant string, notice account.Not
 
 // indexNotices has the index of notices made where there is none: in outboxes of an earlier release, and in new ones.
 func (n *Node) indexNotices(ctx context.Context) error {
-	if !n.leads() {
+	if !n.isLeader() {
 		return nil
 	}
 	tenants, err := View(n, func(r machine.State) (tenants []string, err error) {
@@ -79,8 +79,8 @@ func (n *Node) indexNotices(ctx context.Context) error {
 	return err
 }
 
-// codeOf computes the code that a notice asks the gateway to send.
-func (n *Node) codeOf(ctx context.Context, tenant string, notice account.Notice) (*hsm.Secret, error) {
+// computeNoticeCode computes the code that a notice asks the gateway to send.
+func (n *Node) computeNoticeCode(ctx context.Context, tenant string, notice account.Notice) (*hsm.Secret, error) {
 	code := SentCode(account.CodeMessage(
 		tenant, notice.Account, notice.SignIn+notice.Recovery, account.PhoneChannel(notice.Phone), notice.N))
 	if notice.TwoStep {
@@ -103,8 +103,8 @@ func StepCode(message []byte) hsm.SentCode {
 	return hsm.SentCode{Message: message, Digits: otp.ShortDigits}
 }
 
-// wanted says whether the code of a notice would still be right.
-func wanted(p account.Policy, state *account.State, n account.Notice, now account.Time) bool {
+// isCodeStillValid reports whether the code of a notice would still be right.
+func isCodeStillValid(p account.Policy, state *account.State, n account.Notice, now account.Time) bool {
 	if n.TwoStep {
 		live, phone := state.LiveStepCode(now)
 		return live == n.N && phone == n.Phone
@@ -146,8 +146,8 @@ func (n *Node) NoticesAfter(ctx context.Context, tenant string, number int64) (n
 	return next, next < oldest, nil
 }
 
-// maxStreamed is how many notices are read at a time.
-const maxStreamed = 100
+// maxStreamedNotices is how many notices are read at a time.
+const maxStreamedNotices = 100
 
 // NoticesFrom reads the next notices of a tenant from a number on, and the number after them. Codes and messages that a
 // gateway sends are never among them.
@@ -160,13 +160,13 @@ func (n *Node) NoticesFrom(tenant string, from uint64) ([]NoticeEvent, uint64, e
 			return nil, err
 		}
 		next = max(next, outbox.Next+1)
-		return r.Notices(tenant, from, maxStreamed)
+		return r.Notices(tenant, from, maxStreamedNotices)
 	})
 	if err != nil {
 		return nil, from, err
 	}
-	if len(list) == maxStreamed {
-		next = list[maxStreamed-1].Number + 1
+	if len(list) == maxStreamedNotices {
+		next = list[maxStreamedNotices-1].Number + 1
 	}
 	for _, notice := range list {
 		// Without the token of a link: each client of the tenant may read all notices that are kept.

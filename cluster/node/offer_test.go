@@ -37,7 +37,7 @@ func TestANodeThatIsBehindKeepsItsTransportKey(t *testing.T) {
 		current: written{"w/wrapping": wrapping, "w/offer/n1": machine.OfferKey{Node: "n1", Version: 2, Transport: []byte("mine")}},
 	}
 	n := &Node{Config: Config{NodeID: "n1", Engine: engine}}
-	if err := n.receiveKeys(t.Context(), &machine.Cluster{}); err != nil || engine.proposed > 0 {
+	if err := n.importOrRequestWrappingKey(t.Context(), &machine.Cluster{}); err != nil || engine.proposed > 0 {
 		t.Errorf("%v, and it has proposed %d other keys", err, engine.proposed)
 	}
 }

@@ -38,16 +38,16 @@ func (n *Node) Outboxes(ctx context.Context, tenant string) (list []Outbox, lost
 		return list, nil
 	})
 	for i := range list {
-		list[i].Failure = n.delivery.failure(hook{tenant, machine.Destinations[i]})
+		list[i].Failure = n.delivery.lastFailureText(webhookKey{tenant, machine.Destinations[i]})
 	}
 	return list, lost, err
 }
 
-// failure is the last failure of a hook; empty when something was taken since.
-func (d *delivery) failure(h hook) string {
+// lastFailureText returns the last failure of a webhook; empty if a notice was taken since.
+func (d *deliveryState) lastFailureText(h webhookKey) string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.last[h]; err != nil {
+	if err := d.lastFailure[h]; err != nil {
 		return err.Error()
 	}
 	return ""

@@ -9,17 +9,17 @@ import (
 
 // How a node treats the services outside the cluster that it posts to: webhooks and witnesses.
 const (
-	postTimeout = 15 * time.Second // Standard Webhooks advises 15 to 30 s
-	pingAfter   = 5 * time.Second  // of silence on an HTTP/2 connection; the answer may take as long again
-	firstRetry  = time.Second
-	lastRetry   = 5 * time.Minute
-	// maxPause bounds a Retry-After. It holds up the codes of a whole tenant, and a gateway may mean only one number.
-	maxPause = 2 * time.Minute
+	postTimeout     = 15 * time.Second // Standard Webhooks advises 15 to 30 s
+	pingAfter       = 5 * time.Second  // of silence on an HTTP/2 connection; the answer may take as long again
+	firstRetryDelay = time.Second
+	maxRetryDelay   = 5 * time.Minute
+	// maxRetryAfter bounds a Retry-After. It holds up the codes of a whole tenant, and a gateway may mean only one number.
+	maxRetryAfter = 2 * time.Minute
 )
 
-// outsideClient follows no redirects, and takes proxies and authorities from the environment. It pings, because a request that
-// times out doesn't end an HTTP/2 connection: after a load balancer's failover, all requests would go into the dead one.
-func outsideClient() *http.Client {
+// newExternalHTTPClient follows no redirects, and takes proxies and authorities from the environment. It pings, because a request
+// that times out doesn't end an HTTP/2 connection: after a load balancer's failover, all requests would go into the dead one.
+func newExternalHTTPClient() *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{
 			Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: postTimeout,
@@ -31,17 +31,20 @@ func outsideClient() *http.Client {
 }
 
 // backoff is how long to wait after a failure that so many came before.
-func backoff(failures int) time.Duration { return min(firstRetry<<min(failures, 16), lastRetry) }
+func backoff(failures int) time.Duration {
+	return min(firstRetryDelay<<min(failures, 16), maxRetryDelay)
+}
 
-// pause is how long an overloaded service asks to be left alone, with Retry-After in seconds or as a date (RFC 9110, 10.2.3).
-func pause(a *http.Response, now time.Time) time.Duration {
+// parseRetryAfter is how long an overloaded service asks to be left alone, with Retry-After in seconds or as a date (RFC 9110,
+// 10.2.3).
+func parseRetryAfter(a *http.Response, now time.Time) time.Duration {
 	if a.StatusCode != http.StatusTooManyRequests && a.StatusCode/100 != 5 {
 		return 0
 	}
 	after := a.Header.Get("Retry-After")
 	if until, err := http.ParseTime(after); err == nil {
-		return min(max(until.Sub(now), 0), maxPause)
+		return min(max(until.Sub(now), 0), maxRetryAfter)
 	}
 	seconds, _ := strconv.ParseUint(after, 10, 32) // 0 if it is no number, and the largest if it is too large
-	return min(time.Duration(seconds)*time.Second, maxPause)
+	return min(time.Duration(seconds)*time.Second, maxRetryAfter)
 }

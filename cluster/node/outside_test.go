@@ -29,7 +29,7 @@ func TestADeadHTTP2ConnectionIsReplaced(t *testing.T) {
 	server.EnableHTTP2 = true
 	server.StartTLS()
 	defer server.Close()
-	client := outsideClient()
+	client := newExternalHTTPClient()
 	defer client.CloseIdleConnections()
 	transport := client.Transport.(*http.Transport)
 	transport.TLSClientConfig = server.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
@@ -71,13 +71,13 @@ func TestRetryAfterIsBounded(t *testing.T) {
 		{429, "90", 90 * time.Second},
 		{503, "Wed, 01 Jul 2026 09:00:30 GMT", 30 * time.Second},
 		{503, "Wed, 01 Jul 2026 08:00:00 GMT", 0},
-		{503, "Fri, 31 Dec 9999 23:59:59 GMT", maxPause},
-		{429, "99999999999999999999999", maxPause},
+		{503, "Fri, 31 Dec 9999 23:59:59 GMT", maxRetryAfter},
+		{429, "99999999999999999999999", maxRetryAfter},
 		{429, "-1", 0},
 		{429, "", 0},
 		{403, "90", 0},
 	} {
-		if got := pause(&http.Response{StatusCode: x.status, Header: http.Header{"Retry-After": {x.after}}}, now); got != x.want {
+		if got := parseRetryAfter(&http.Response{StatusCode: x.status, Header: http.Header{"Retry-After": {x.after}}}, now); got != x.want {
 			t.Errorf("%d with %q: %v, want %v", x.status, x.after, got, x.want)
 		}
 	}

@@ -31,12 +31,12 @@ import (
 // priorKeySize is AES-256's.
 const priorKeySize = 32
 
-// priorContext is what a box is bound to: GCM's associated data.
-func priorContext(day uint32, tenant, name string) []byte {
+// priorAssociatedData returns GCM's associated data for the earlier settings of an account.
+func priorAssociatedData(day uint32, tenant, name string) []byte {
 	return binary.BigEndian.AppendUint32(message.New("strongroom/earlier-settings/v1", tenant, name), day)
 }
 
-func priorCipher(key []byte) (cipher.AEAD, error) {
+func newPriorCipher(key []byte) (cipher.AEAD, error) {
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		return nil, err
@@ -47,7 +47,7 @@ func priorCipher(key []byte) (cipher.AEAD, error) {
 // SealPrior seals earlier settings to the nodes that have published a key of the day. Less than a majority of them is
 // refused: one node's end must not be the settings'.
 func (n *Node) SealPrior(day uint32, tenant, name string, settings *hsm.Secret) ([]byte, error) {
-	keys, members, err := n.dayKeysOf(day)
+	keys, members, err := n.publishedDayKeys(day)
 	if err != nil {
 		return nil, err
 	}
@@ -57,11 +57,11 @@ func (n *Node) SealPrior(day uint32, tenant, name string, settings *hsm.Secret) 
 	}
 	key, nonce := fresh[:priorKeySize], fresh[priorKeySize:]
 	defer clear(key)
-	aead, err := priorCipher(key)
+	aead, err := newPriorCipher(key)
 	if err != nil {
 		return nil, err
 	}
-	r := machine.Prior{Box: aead.Seal(slices.Clone(nonce), nonce, settings.Reveal(), priorContext(day, tenant, name))}
+	r := machine.Prior{Box: aead.Seal(slices.Clone(nonce), nonce, settings.Reveal(), priorAssociatedData(day, tenant, name))}
 	for _, id := range members {
 		if k, ok := keys[id]; ok {
 			sealed, err := k.Seal(key)
@@ -77,8 +77,8 @@ func (n *Node) SealPrior(day uint32, tenant, name string, settings *hsm.Secret) 
 	return machine.Encode(r), nil
 }
 
-// dayKeysOf are the published keys of a day, by node, and the members that should have one.
-func (n *Node) dayKeysOf(day uint32) (keys map[string]hsm.DayKey, members []string, err error) {
+// publishedDayKeys returns the published keys of a day, by node, and the members that should have one.
+func (n *Node) publishedDayKeys(day uint32) (keys map[string]hsm.DayKey, members []string, err error) {
 	members, err = View(n, func(r machine.State) (ids []string, err error) {
 		if keys, err = r.DayKeysOf(day); err != nil {
 			return nil, err
@@ -109,23 +109,23 @@ func (n *Node) OpenPrior(ctx context.Context, tenant, name string, state *accoun
 	if err != nil || !known {
 		return nil, err
 	}
-	key, err := n.openSlot(ctx, day, record)
+	key, err := n.decryptOwnKeySlot(ctx, day, record)
 	if err != nil {
 		return nil, err
 	}
 	defer key.Destroy()
-	aead, err := priorCipher(key.Reveal())
+	aead, err := newPriorCipher(key.Reveal())
 	if err != nil || len(record.Box) < aead.NonceSize() {
 		return nil, errors.Join(err, errors.New("opening earlier settings: the record is damaged"))
 	}
-	opened, err := aead.Open(nil, record.Box[:aead.NonceSize()], record.Box[aead.NonceSize():], priorContext(day, tenant, name))
+	opened, err := aead.Open(nil, record.Box[:aead.NonceSize()], record.Box[aead.NonceSize():], priorAssociatedData(day, tenant, name))
 	if err != nil {
 		return nil, fmt.Errorf("opening earlier settings: %w", err)
 	}
 	return hsm.NewSecret(opened), nil
 }
 
-func (n *Node) openSlot(ctx context.Context, day uint32, r machine.Prior) (*hsm.Secret, error) {
+func (n *Node) decryptOwnKeySlot(ctx context.Context, day uint32, r machine.Prior) (*hsm.Secret, error) {
 	for _, slot := range r.Slots {
 		if slot.Node != n.NodeID {
 			continue
@@ -145,18 +145,18 @@ func (n *Node) openSlot(ctx context.Context, day uint32, r machine.Prior) (*hsm.
 const (
 	// dayAhead is how long before a day its key is made.
 	dayAhead = 6 * time.Hour
-	// keepDaysEvery is how often a node looks after its keys of days.
-	keepDaysEvery = 10 * time.Second
+	// dayKeyInterval is how often a node maintains its keys of days.
+	dayKeyInterval = 10 * time.Second
 )
 
-// keepDays makes this node's keys of the days that need one, destroys those that are over, and seals what it can open to
+// maintainDayKeys makes this node's keys of the days that need one, destroys those that are over, and seals what it can open to
 // nodes that can't yet. If something fails, the next call tries it again.
-func (n *Node) keepDays(ctx context.Context) error {
+func (n *Node) maintainDayKeys(ctx context.Context) error {
 	if n.cluster.Load() == nil {
 		return nil
 	}
 	if n.Now().Before(n.days.next) {
-		return n.days.refusal()
+		return n.days.lastError()
 	}
 	if err := n.OnTime(); err != nil {
 		return err
@@ -166,44 +166,44 @@ func (n *Node) keepDays(ctx context.Context) error {
 	if err != nil {
 		return ModuleError("listing the keys of days", err)
 	}
-	published, kept, err := n.daysInState()
+	published, kept, err := n.listDaysInState()
 	if err != nil {
 		return err
 	}
 	// Ask the module for its keys, and not only the state: a state from a backup must keep no key alive.
-	for _, day := range union(have, kept, published[n.NodeID]) {
+	for _, day := range sortedUnion(have, kept, published[n.NodeID]) {
 		if now < machine.DayOver(day) {
 			continue
 		}
-		if err := n.destroyDay(ctx, day); err != nil {
+		if err := n.destroyDayKey(ctx, day); err != nil {
 			return err
 		}
 	}
 	need := append(kept, account.DayOf(now), account.DayOf(now+account.Time(dayAhead/time.Millisecond)))
-	for _, day := range union(need) {
+	for _, day := range sortedUnion(need) {
 		if now >= machine.DayOver(day) || slices.Contains(have, day) && slices.Contains(published[n.NodeID], day) {
 			continue
 		}
 		key, err := n.Pool.CreateDayKey(ctx, day)
 		if err != nil {
 			n.days.problem.Store(&err)
-			n.days.next = n.Now().Add(keepDaysEvery) // a TPM has better things to do than to refuse each second
-			return errors.Join(n.days.refusal(), n.resealAll(ctx, now))
+			n.days.next = n.Now().Add(dayKeyInterval) // a TPM has better things to do than to refuse each second
+			return errors.Join(n.days.lastError(), n.resealSettingsForNewMembers(ctx, now))
 		}
 		if _, _, err := n.ProposeCluster(ctx, machine.Command{PublishDay: &machine.PublishDay{Node: n.NodeID, Key: key}}); err != nil {
 			return err
 		}
 	}
 	n.days.problem.Store(nil)
-	if err := n.resealAll(ctx, now); err != nil {
+	if err := n.resealSettingsForNewMembers(ctx, now); err != nil {
 		return err
 	}
-	n.days.next = n.Now().Add(keepDaysEvery)
+	n.days.next = n.Now().Add(dayKeyInterval)
 	return nil
 }
 
-// destroyDay writes down that the key is destroyed, and destroys it. A node that crashes in between repeats it.
-func (n *Node) destroyDay(ctx context.Context, day uint32) error {
+// destroyDayKey writes down that the key is destroyed, and destroys it. A node that crashes in between repeats it.
+func (n *Node) destroyDayKey(ctx context.Context, day uint32) error {
 	result, _, err := n.ProposeCluster(ctx, machine.Command{DestroyDay: &machine.DestroyDay{Node: n.NodeID, Day: day}})
 	if err != nil {
 		return err
@@ -218,14 +218,14 @@ func (n *Node) destroyDay(ctx context.Context, day uint32) error {
 	return nil
 }
 
-func union(lists ...[]uint32) []uint32 {
+func sortedUnion(lists ...[]uint32) []uint32 {
 	all := slices.Concat(lists...)
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// daysInState lists the days of published keys, by node, and the days of which there are settings.
-func (n *Node) daysInState() (published map[string][]uint32, kept []uint32, err error) {
+// listDaysInState lists the days of published keys, by node, and the days of which there are settings.
+func (n *Node) listDaysInState() (published map[string][]uint32, kept []uint32, err error) {
 	published = map[string][]uint32{}
 	kept, err = View(n, func(r machine.State) ([]uint32, error) {
 		if err := r.DayKeys(func(node string, k hsm.DayKey) { published[node] = append(published[node], k.Day) }); err != nil {
@@ -236,10 +236,10 @@ func (n *Node) daysInState() (published map[string][]uint32, kept []uint32, err 
 	return published, kept, err
 }
 
-// resealAll seals what this node can open to the members that can't. The first of a record's nodes that is still a member
-// does it. It looks again only when members or their keys have changed.
-func (n *Node) resealAll(ctx context.Context, now account.Time) error {
-	_, kept, err := n.daysInState()
+// resealSettingsForNewMembers seals what this node can open to the members that can't. The first of a record's nodes that is
+// still a member does it. It looks again only when members or their keys have changed.
+func (n *Node) resealSettingsForNewMembers(ctx context.Context, now account.Time) error {
+	_, kept, err := n.listDaysInState()
 	if err != nil {
 		return err
 	}
@@ -248,7 +248,7 @@ func (n *Node) resealAll(ctx context.Context, now account.Time) error {
 		if now >= machine.DayOver(day) {
 			continue
 		}
-		keys, members, err := n.dayKeysOf(day)
+		keys, members, err := n.publishedDayKeys(day)
 		if err != nil {
 			return err
 		}
@@ -260,7 +260,7 @@ func (n *Node) resealAll(ctx context.Context, now account.Time) error {
 		if strings.HasPrefix(n.days.resealed, seen) {
 			continue
 		}
-		if err := n.resealDay(ctx, day, keys, members); err != nil {
+		if err := n.resealSettingsOfDay(ctx, day, keys, members); err != nil {
 			return err
 		}
 	}
@@ -268,7 +268,7 @@ func (n *Node) resealAll(ctx context.Context, now account.Time) error {
 	return nil
 }
 
-func (n *Node) resealDay(ctx context.Context, day uint32, keys map[string]hsm.DayKey, members []string) error {
+func (n *Node) resealSettingsOfDay(ctx context.Context, day uint32, keys map[string]hsm.DayKey, members []string) error {
 	todo, err := View(n, func(r machine.State) (todo []machine.Reseal, err error) {
 		err = r.Priors(day, func(tenant, name string, p machine.Prior) {
 			first := slices.IndexFunc(p.Slots, func(slot machine.Slot) bool { return slices.Contains(members, slot.Node) })
@@ -305,14 +305,14 @@ func (n *Node) resealDay(ctx context.Context, day uint32, keys map[string]hsm.Da
 	return nil
 }
 
-// dayKeeping is what keepDays remembers; all but the problem is of its goroutine alone.
-type dayKeeping struct {
+// dayKeyState is what maintainDayKeys remembers; all but the problem is of its goroutine alone.
+type dayKeyState struct {
 	next     time.Time
 	resealed string                // the days, members and keys that all settings were sealed to
 	problem  atomic.Pointer[error] // why the module has made no key; nil: it has all
 }
 
-func (d *dayKeeping) refusal() error {
+func (d *dayKeyState) lastError() error {
 	if err := d.problem.Load(); err != nil {
 		return *err
 	}

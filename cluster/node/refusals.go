@@ -13,23 +13,23 @@ import (
 )
 
 const (
-	// refusedActors bounds for how many clients at once a node tells refusals apart; those of others are one client's.
-	refusedActors = 1024
+	// maxRefusedActors bounds for how many clients at once a node tells refusals apart; those of others are one client's.
+	maxRefusedActors = 1024
 	// subjectOthers is the subject of theirs.
 	subjectOthers = "others"
 )
 
-// refusals are requests that a node refused before they got anywhere: by the client's role, or because there is nothing that
-// they could be about (see Require). Nothing was done for them, so they don't wait for their entry, and no client may fill
-// the log with them. The first one of each client has an entry. Those within account.CoalesceFor of it are counted, and then
-// have one together. A node that ends takes its counts along.
-type refusals struct {
+// refusalCounter counts requests that a node refused at once: by the client's role, or because there is nothing that they could
+// be about (see Require). Nothing was done for them, so they don't wait for their entry, and no client may fill the log with
+// them. The first one of each client has an entry. Those within account.CoalesceFor of it are counted, and then have one
+// together. The counts are lost when a node ends.
+type refusalCounter struct {
 	mu      sync.Mutex // guards byActor
-	byActor map[string]*refused
+	byActor map[string]*actorRefusals
 }
 
-// refused is what a client was refused since its last entry.
-type refused struct {
+// actorRefusals is what a client was refused since its last entry.
+type actorRefusals struct {
 	subject string // of the first
 	outcome account.Outcome
 	count   uint32
@@ -38,21 +38,21 @@ type refused struct {
 
 // NoteRefusal notes for the log that a request was refused by its client's role. It doesn't wait.
 func (n *Node) NoteRefusal(c Caller, route string) {
-	n.refusals.note(c.Identity, route, account.RefusedByPolicy)
+	n.refusals.countRefusal(c.Identity, route, account.RefusedByPolicy)
 }
 
-func (r *refusals) note(actor, subject string, outcome account.Outcome) {
+func (r *refusalCounter) countRefusal(actor, subject string, outcome account.Outcome) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	x := r.byActor[actor]
-	if x == nil && len(r.byActor) >= refusedActors {
+	if x == nil && len(r.byActor) >= maxRefusedActors {
 		actor, subject = subjectOthers, subjectOthers
 		x = r.byActor[actor]
 	}
 	if x == nil {
-		x = &refused{}
+		x = &actorRefusals{}
 		if r.byActor == nil {
-			r.byActor = make(map[string]*refused)
+			r.byActor = make(map[string]*actorRefusals)
 		}
 		r.byActor[actor] = x
 	}
@@ -64,31 +64,31 @@ func (r *refusals) note(actor, subject string, outcome account.Outcome) {
 	}
 }
 
-// lately says that a client had an entry a moment ago, under which the next refusals are counted.
-func (r *refusals) lately(actor string, now time.Time) bool {
+// hasRecentEntry says that a client had an entry a moment ago, under which the next refusals are counted.
+func (r *refusalCounter) hasRecentEntry(actor string, now time.Time) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	x := r.byActor[actor]
 	return x != nil && now.Sub(x.written) < coalesceFor
 }
 
-// wrote notes that a client's refusal has an entry already.
-func (r *refusals) wrote(actor string, now time.Time) {
+// markLogged notes that a client's refusal has an entry already.
+func (r *refusalCounter) markLogged(actor string, now time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.byActor[actor] == nil && len(r.byActor) < refusedActors {
+	if r.byActor[actor] == nil && len(r.byActor) < maxRefusedActors {
 		if r.byActor == nil {
-			r.byActor = make(map[string]*refused)
+			r.byActor = make(map[string]*actorRefusals)
 		}
-		r.byActor[actor] = &refused{written: now}
+		r.byActor[actor] = &actorRefusals{written: now}
 	}
 }
 
-// due returns the refusals to log now, by actor, and resets their counts. It forgets actors that weren't refused for a while.
-func (r *refusals) due(now time.Time) map[string]refused {
+// takeDue returns the refusals to log now, by actor, and resets their counts. It forgets actors that weren't refused for a while.
+func (r *refusalCounter) takeDue(now time.Time) map[string]actorRefusals {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	due := make(map[string]refused)
+	due := make(map[string]actorRefusals)
 	for actor, x := range r.byActor {
 		switch {
 		case now.Sub(x.written) < coalesceFor:
@@ -102,7 +102,7 @@ func (r *refusals) due(now time.Time) map[string]refused {
 	return due
 }
 
-func (r *refusals) putBack(actor string, x refused) {
+func (r *refusalCounter) putBack(actor string, x actorRefusals) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if now := r.byActor[actor]; now != nil {
@@ -113,13 +113,13 @@ func (r *refusals) putBack(actor string, x refused) {
 
 const coalesceFor = time.Duration(account.CoalesceFor) * time.Millisecond
 
-func (n *Node) recordRefusals(ctx context.Context) error {
-	return errors.Join(n.record(ctx, &n.refusals), n.record(ctx, &n.missing))
+func (n *Node) logAllRefusals(ctx context.Context) error {
+	return errors.Join(n.logDueRefusals(ctx, &n.refusals), n.logDueRefusals(ctx, &n.notFoundRefusals))
 }
 
-func (n *Node) record(ctx context.Context, r *refusals) error {
+func (n *Node) logDueRefusals(ctx context.Context, r *refusalCounter) error {
 	var errs []error
-	due := r.due(n.Now())
+	due := r.takeDue(n.Now())
 	for _, actor := range slices.Sorted(maps.Keys(due)) {
 		x := due[actor]
 		name := actor

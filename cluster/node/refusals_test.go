@@ -9,11 +9,11 @@ import (
 )
 
 func TestRefusalsAreCountedByClient(t *testing.T) {
-	var r refusals
+	var r refusalCounter
 	at := time.UnixMilli(1_767_225_600_000)
 	want := func(when string, want map[string]uint32) {
 		t.Helper()
-		due := r.due(at)
+		due := r.takeDue(at)
 		if len(due) != len(want) {
 			t.Errorf("%s: %+v are due, want %v", when, due, want)
 		}
@@ -24,22 +24,22 @@ func TestRefusalsAreCountedByClient(t *testing.T) {
 		}
 	}
 	want("nobody was refused", nil)
-	r.note("web", "GET /v1/cluster", account.RefusedByPolicy)
-	r.note("", "join", account.NotFound)
-	if due := r.due(at); due["web"].subject != "GET /v1/cluster" || due[""].outcome != account.NotFound || len(due) != 2 {
+	r.countRefusal("web", "GET /v1/cluster", account.RefusedByPolicy)
+	r.countRefusal("", "join", account.NotFound)
+	if due := r.takeDue(at); due["web"].subject != "GET /v1/cluster" || due[""].outcome != account.NotFound || len(due) != 2 {
 		t.Errorf("%+v are due", due)
 	}
 	for range 1000 {
-		r.note("web", "POST /v1/clients", account.RefusedByPolicy)
+		r.countRefusal("web", "POST /v1/clients", account.RefusedByPolicy)
 	}
 	at = at.Add(coalesceFor - 1)
 	want("within ten minutes", nil)
 	at = at.Add(1)
-	due := r.due(at)
+	due := r.takeDue(at)
 	if due["web"].count != 1000 || len(due) != 1 {
 		t.Errorf("after ten minutes %+v are due", due)
 	}
-	r.note("web", "POST /v1/clients", account.RefusedByPolicy)
+	r.countRefusal("web", "POST /v1/clients", account.RefusedByPolicy)
 	r.putBack("web", due["web"]) // there was no leader
 	want("after a failure", map[string]uint32{"web": 1001})
 	at = at.Add(coalesceFor)
@@ -50,15 +50,15 @@ func TestRefusalsAreCountedByClient(t *testing.T) {
 }
 
 func TestRefusalsAreBounded(t *testing.T) {
-	var r refusals
-	for i := range 3 * refusedActors {
-		r.note(fmt.Sprint(i), "GET /v1/cluster", account.RefusedByPolicy)
+	var r refusalCounter
+	for i := range 3 * maxRefusedActors {
+		r.countRefusal(fmt.Sprint(i), "GET /v1/cluster", account.RefusedByPolicy)
 	}
-	due, sum := r.due(time.UnixMilli(1)), uint32(0)
+	due, sum := r.takeDue(time.UnixMilli(1)), uint32(0)
 	for _, x := range due {
 		sum += x.count
 	}
-	if len(due) != refusedActors+1 || sum != 3*refusedActors || due[subjectOthers].subject != subjectOthers {
+	if len(due) != maxRefusedActors+1 || sum != 3*maxRefusedActors || due[subjectOthers].subject != subjectOthers {
 		t.Errorf("%d clients with %d refusals, %+v", len(due), sum, due[subjectOthers])
 	}
 }

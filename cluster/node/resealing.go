@@ -25,52 +25,52 @@ type ResealedBlob struct {
 	Blob []byte
 }
 
-// resealed lists what the safe has signed.
-func (r *SafeReport) resealed() (all []machine.Resealed) {
+// resealedRecords lists what the safe has signed.
+func (r *SafeReport) resealedRecords() (all []machine.Resealed) {
 	for _, b := range r.Resealed {
 		all = append(all, machine.NewResealed(b.Was, b.Blob))
 	}
 	return all
 }
 
-// bySafe says whether the safe has signed the report.
-func (r *SafeReport) bySafe(s machine.State, version uint32) (bool, error) {
+// isSignedBySafe says whether the safe has signed the report.
+func (r *SafeReport) isSignedBySafe(s machine.State, version uint32) (bool, error) {
 	info, _, err := s.Cluster()
 	if err != nil {
 		return false, err
 	}
 	safe, err := s.Safe()
-	return err == nil && machine.Signed(safe, machine.ResealedText(info.ID, version, r.resealed()), r.Signature), err
+	return err == nil && machine.Signed(safe, machine.ResealedText(info.ID, version, r.resealedRecords()), r.Signature), err
 }
 
 // oldSeal is a record that an old version has sealed: a cluster key, or a seed with its place.
 type oldSeal struct {
-	key     hsm.SealedKey
-	binding hsm.Binding
-	seed    hsm.SealedSeed
-	raw     []byte // the seed's record
-	ofHook  bool   // the seed is that of a webhook
+	key           hsm.SealedKey
+	binding       hsm.Binding
+	seed          hsm.SealedSeed
+	raw           []byte // the seed's record
+	isWebhookSeed bool   // the seed is that of a webhook
 }
 
-func (o *oldSeal) blob() SealedBlob {
+func (o *oldSeal) sealedBlob() SealedBlob {
 	if o.raw == nil {
 		return SealedBlob{Version: o.key.KeyVersion, Blob: o.key.Blob}
 	}
 	return SealedBlob{Version: o.seed.KeyVersion, Blob: o.seed.Blob}
 }
 
-func (o *oldSeal) placed() machine.PlacedSeed {
+func (o *oldSeal) placedSeed() machine.PlacedSeed {
 	return machine.PlacedSeed{Binding: o.binding, Record: o.raw}
 }
 
-// newBlob finds the blob that the safe has made of it. placed says that the safe has to make whole records of seeds.
-func (o *oldSeal) newBlob(made map[[sha256.Size]byte][]byte, placed bool) (blob []byte, found bool, err error) {
-	blob, found = made[sha256.Sum256(o.blob().Blob)]
+// findResealedBlob finds the blob that the safe has made of it. placed says that the safe has to make whole records of seeds.
+func (o *oldSeal) findResealedBlob(made map[[sha256.Size]byte][]byte, placed bool) (blob []byte, found bool, err error) {
+	blob, found = made[sha256.Sum256(o.sealedBlob().Blob)]
 	if !placed || o.raw == nil {
 		return blob, found, nil
 	}
 	var next hsm.SealedSeed
-	record, whole := made[o.placed().Hash()]
+	record, whole := made[o.placedSeed().Hash()]
 	if found && !whole || len(record) > 0 && machine.Decode(record, &next) != nil {
 		return nil, false, &InvalidError{
 			Field: "resealed", Reason: "must have whole records: run strongroom ceremony again, with the release that the nodes have",
@@ -79,15 +79,15 @@ func (o *oldSeal) newBlob(made map[[sha256.Size]byte][]byte, placed bool) (blob 
 	return next.Blob, whole, nil
 }
 
-// resealAtOnce is how many bytes of blobs the safe gets at once. A request in JSON has at most 64 KiB, and a TPM seals a
+// maxResealBytes is how many bytes of blobs the safe gets at once. A request in JSON has at most 64 KiB, and a TPM seals a
 // seed in several times as many bytes as a token.
-const resealAtOnce = 16 << 10
+const maxResealBytes = 16 << 10
 
-// oldSeals lists the next records that old versions have sealed.
-func oldSeals(s machine.State, w *machine.Wrapping) (old []oldSeal, err error) {
+// listOldSeals lists the next records that old versions have sealed.
+func listOldSeals(s machine.State, w *machine.Wrapping) (old []oldSeal, err error) {
 	size := 0
 	seed := func(b hsm.Binding, raw []byte, ofHook bool) {
-		o := oldSeal{binding: b, raw: raw, ofHook: ofHook}
+		o := oldSeal{binding: b, raw: raw, isWebhookSeed: ofHook}
 		if machine.Decode(raw, &o.seed) != nil {
 			o.seed = hsm.SealedSeed{KeyVersion: w.Old[0], Blob: raw} // which no module opens
 		}
@@ -103,7 +103,7 @@ func oldSeals(s machine.State, w *machine.Wrapping) (old []oldSeal, err error) {
 		old = append(old, oldSeal{key: k})
 	}
 	err = s.OldWebhooks(w, func(tenant string, d machine.Destination, hook machine.Webhook) {
-		if size < resealAtOnce {
+		if size < maxResealBytes {
 			seed(machine.WebhookBinding(tenant, d, hook.Version), hook.Seed, true)
 		}
 	})
@@ -116,43 +116,43 @@ func oldSeals(s machine.State, w *machine.Wrapping) (old []oldSeal, err error) {
 				seed(machine.Binding(tenant, name, k), k.Seed, false)
 			}
 		}
-		return size < resealAtOnce
+		return size < maxResealBytes
 	})
 	return old, err
 }
 
-// nextBlobs lists what the safe seals again next.
-func nextBlobs(s machine.State, w *machine.Wrapping, r *SafeReport) (blobs []SealedBlob, err error) {
-	placed, err := s.AtLeast(3)
+// nextBlobsToReseal lists what the safe seals again next.
+func nextBlobsToReseal(s machine.State, w *machine.Wrapping, r *SafeReport) (blobs []SealedBlob, err error) {
+	placed, err := s.AtLeast(levelSafeSealsWholeRecords)
 	if placed {
-		placed, err = r.bySafe(s, w.Active)
+		placed, err = r.isSignedBySafe(s, w.Active)
 	}
 	if err != nil {
 		return nil, err
 	}
-	old, err := oldSeals(s, w)
+	old, err := listOldSeals(s, w)
 	for _, o := range old {
-		b := o.blob()
+		b := o.sealedBlob()
 		if placed && o.raw != nil {
-			b.Placed = machine.Encode(o.placed())
+			b.Placed = machine.Encode(o.placedSeed())
 		}
 		blobs = append(blobs, b)
 	}
 	return blobs, err
 }
 
-// replaceSeals has the module compare what the safe has sealed with the old records, and commits what is the same. It
+// verifyAndReplaceSeals has the module compare what the safe has sealed with the old records, and commits what is the same. It
 // lists a seed as damaged if the module can't compare it. An attacker can plant such a seed, and it must not hold up the others.
-func (n *Node) replaceSeals(ctx context.Context, actor string, r *SafeReport) error {
+func (n *Node) verifyAndReplaceSeals(ctx context.Context, actor string, r *SafeReport) error {
 	blobs := make(map[[sha256.Size]byte][]byte, len(r.Resealed))
-	q := machine.ReplaceSeals{Resealed: r.resealed(), Signature: r.Signature}
+	q := machine.ReplaceSeals{Resealed: r.resealedRecords(), Signature: r.Signature}
 	for _, b := range r.Resealed {
 		blobs[b.Was] = b.Blob
 	}
 	var w machine.Wrapping
 	old, err := View(n, func(s machine.State) (old []oldSeal, err error) {
 		if w, err = s.Wrapping(); err == nil {
-			old, err = oldSeals(s, &w)
+			old, err = listOldSeals(s, &w)
 		}
 		return old, err
 	})
@@ -161,15 +161,15 @@ func (n *Node) replaceSeals(ctx context.Context, actor string, r *SafeReport) er
 	}
 	n.Pool.SealUnder(w.Active)
 	q.Version = w.Active
-	if err := n.checkResealed(r, w.Active); err != nil {
+	if err := n.checkReportSignature(r, w.Active); err != nil {
 		return err
 	}
-	placed, err := View(n, func(s machine.State) (bool, error) { return s.AtLeast(3) })
+	placed, err := View(n, func(s machine.State) (bool, error) { return s.AtLeast(levelSafeSealsWholeRecords) })
 	if err != nil {
 		return err
 	}
 	for _, o := range old {
-		blob, ok, err := o.newBlob(blobs, placed)
+		blob, ok, err := o.findResealedBlob(blobs, placed)
 		if err != nil {
 			return err
 		}
@@ -179,7 +179,7 @@ func (n *Node) replaceSeals(ctx context.Context, actor string, r *SafeReport) er
 		if o.raw == nil {
 			key, err := n.Pool.ReplaceClusterKey(ctx, o.key, blob)
 			if err != nil {
-				return notSame("the "+string(o.key.Name)+" key", err)
+				return resealComparisonError("the "+string(o.key.Name)+" key", err)
 			}
 			q.Keys = append(q.Keys, key)
 			continue
@@ -187,7 +187,7 @@ func (n *Node) replaceSeals(ctx context.Context, actor string, r *SafeReport) er
 		seed, err := n.Pool.ReplaceSeed(ctx, o.binding, o.seed, blob)
 		lasts := err != nil && !errors.Is(ModuleError("comparing a seed", err), ErrUnavailable)
 		swapped := len(blob) > 0 && errors.Is(err, hsm.ErrAnotherKey)
-		if lasts && !swapped && !o.ofHook {
+		if lasts && !swapped && !o.isWebhookSeed {
 			at := o.binding
 			n.Log.Error("a seed is damaged and can't be sealed again: remove its credential",
 				"tenant", at.Tenant, "account", at.Account, "credential", at.Credential, "error", err)
@@ -197,13 +197,13 @@ func (n *Node) replaceSeals(ctx context.Context, actor string, r *SafeReport) er
 			continue
 		}
 		if err != nil {
-			return notSame("the seed of credential "+o.binding.Credential, err)
+			return resealComparisonError("the seed of credential "+o.binding.Credential, err)
 		}
 		q.Seeds = append(q.Seeds, machine.ReplacementSeed{Was: sha256.Sum256(o.raw), Seed: machine.Encode(seed)})
 	}
 	failpoint.Hit("seeds-compared")
 	if _, err = n.CommitCluster(ctx, machine.Command{Actor: actor, ReplaceSeals: &q}); errors.Is(err, ErrSignature) {
-		return &InvalidError{Field: "signature", Reason: notTheSafe}
+		return &InvalidError{Field: "signature", Reason: reasonWrongSafe}
 	} else if err != nil {
 		return err
 	}
@@ -212,30 +212,30 @@ func (n *Node) replaceSeals(ctx context.Context, actor string, r *SafeReport) er
 	return nil
 }
 
-// checkResealed refuses before the hardware is asked; the core checks the signature of the safe again.
-func (n *Node) checkResealed(r *SafeReport, version uint32) error {
+// checkReportSignature refuses before the hardware is asked; the core checks the signature of the safe again.
+func (n *Node) checkReportSignature(r *SafeReport, version uint32) error {
 	bySafe, err := View(n, func(s machine.State) (bool, error) {
 		if safe, err := s.Safe(); safe == nil { // an earlier release has made the version
 			return true, err
 		}
-		return r.bySafe(s, version)
+		return r.isSignedBySafe(s, version)
 	})
 	if err == nil && !bySafe && len(r.Resealed) > 0 {
-		return &InvalidError{Field: "signature", Reason: notTheSafe}
+		return &InvalidError{Field: "signature", Reason: reasonWrongSafe}
 	}
 	return err
 }
 
-func notSame(what string, err error) error {
+func resealComparisonError(what string, err error) error {
 	if errors.Is(err, hsm.ErrAnotherKey) {
 		return &InvalidError{Field: "resealed", Reason: "must be the same seeds and keys as before, under the active version"}
 	}
 	return ModuleError("comparing "+what+" with what the safe has sealed", err)
 }
 
-// countSeals counts the seeds that old versions have sealed, for the status.
-func (n *Node) countSeals(ctx context.Context) error {
-	if n.Now().Before(n.countNext) {
+// countOldSeals counts the seeds that old versions have sealed, for the status.
+func (n *Node) countOldSeals(ctx context.Context) error {
+	if n.Now().Before(n.nextSealCount) {
 		return nil
 	}
 	began, left := time.Now(), int64(0)
@@ -255,6 +255,6 @@ func (n *Node) countSeals(ctx context.Context) error {
 	if err == nil {
 		n.sealsLeft.Store(left)
 	}
-	n.countNext = n.Now().Add(20 * time.Since(began)) // it takes a twentieth of a core at most
+	n.nextSealCount = n.Now().Add(20 * time.Since(began)) // it takes a twentieth of a core at most
 	return err
 }

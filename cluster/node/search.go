@@ -31,7 +31,7 @@ type LogQuery struct {
 // MaxFound is the most entries of a LogPage.
 const MaxFound = index.MaxLimit
 
-const defaultFound = 100
+const defaultSearchLimit = 100
 
 // LogPage is what a search found before its limit, or before it had looked at as much as one search may cost.
 type LogPage struct {
@@ -96,7 +96,7 @@ func (n *Node) SearchLog(ctx context.Context, q LogQuery) (LogPage, error) {
 	if !q.Oldest {
 		slices.Reverse(heads)
 	}
-	heads, at, err := resume(heads, q)
+	heads, at, err := resumeFromCursor(heads, q)
 	if err != nil {
 		return LogPage{}, err
 	}
@@ -108,18 +108,18 @@ func (n *Node) SearchLog(ctx context.Context, q LogQuery) (LogPage, error) {
 func (n *Node) searchTrees(ctx context.Context, page *LogPage, q LogQuery, heads []audit.Head, at int64) error {
 	limit := q.Limit
 	if limit == 0 {
-		limit = defaultFound
+		limit = defaultSearchLimit
 	}
 	for i, h := range heads {
 		if i > 0 {
-			at = beginning(h, q)
+			at = searchStartPosition(h, q)
 		}
 		if len(page.Found) == limit {
-			page.Cursor = cursor(h.Tree, at)
+			page.Cursor = encodeCursor(h.Tree, at)
 			return nil
 		}
 		o := index.Options{Descending: !q.Oldest, Limit: limit - len(page.Found)}
-		if o.Begin, o.End = q.bounds(h); q.Oldest {
+		if o.Begin, o.End = q.positionRange(h); q.Oldest {
 			o.Begin = max(o.Begin, at)
 		} else {
 			o.End = min(o.End, at)
@@ -129,21 +129,21 @@ func (n *Node) searchTrees(ctx context.Context, page *LogPage, q LogQuery, heads
 		}
 		p, err := n.Engine.Log().Search(ctx, h.Tree, q.Query, o)
 		if err != nil {
-			return logError(err)
+			return translateLogError(err)
 		}
 		for _, f := range p.Found {
 			page.Found = append(page.Found, LogFound{Index: h.First + f.Position, Tree: h.Tree, Position: f.Position, Entry: f.Entry})
 		}
 		if p.More {
-			page.Cursor = cursor(h.Tree, p.Next)
+			page.Cursor = encodeCursor(h.Tree, p.Next)
 			return nil
 		}
 	}
 	return nil
 }
 
-// bounds are the lowest position of a tree that may be found, and the one above the highest.
-func (q *LogQuery) bounds(h audit.Head) (low, high int64) {
+// positionRange are the lowest position of a tree that may be found, and the one above the highest.
+func (q *LogQuery) positionRange(h audit.Head) (low, high int64) {
 	low, high = max(q.Begin-h.First, 0), h.Size
 	if q.End > 0 {
 		high = min(high, q.End-h.First)
@@ -151,22 +151,22 @@ func (q *LogQuery) bounds(h audit.Head) (low, high int64) {
 	return low, max(high, 0)
 }
 
-func beginning(h audit.Head, q LogQuery) int64 {
+func searchStartPosition(h audit.Head, q LogQuery) int64 {
 	if q.Oldest {
 		return 0
 	}
 	return h.Size
 }
 
-// A cursor is a tree and a position in it, in a form that nobody is tempted to make up.
-func cursor(tree string, at int64) string {
+// encodeCursor writes a tree and a position in it, in a form that nobody is tempted to make up.
+func encodeCursor(tree string, at int64) string {
 	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "%s:%d", tree, at))
 }
 
-// resume is the trees that a search has still to go through, and where in the first of them.
-func resume(heads []audit.Head, q LogQuery) ([]audit.Head, int64, error) {
+// resumeFromCursor returns the trees that a search has still to go through, and the position in the first of them.
+func resumeFromCursor(heads []audit.Head, q LogQuery) ([]audit.Head, int64, error) {
 	if q.Cursor == "" {
-		return heads, beginning(heads[0], q), nil
+		return heads, searchStartPosition(heads[0], q), nil
 	}
 	unknown := &InvalidError{Field: "cursor", Reason: "must be one that a search gave"}
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(q.Cursor)
@@ -175,7 +175,7 @@ func resume(heads []audit.Head, q LogQuery) ([]audit.Head, int64, error) {
 	}
 	tree, number, _ := strings.Cut(string(raw), ":")
 	at, err := strconv.ParseInt(number, 10, 64)
-	if err != nil || cursor(tree, at) != q.Cursor {
+	if err != nil || encodeCursor(tree, at) != q.Cursor {
 		return nil, 0, unknown
 	}
 	for i, h := range heads {

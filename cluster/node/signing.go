@@ -19,8 +19,8 @@ import (
 const (
 	// checkpointEvery is how often the leader has the log signed when there is news.
 	checkpointEvery = time.Second
-	// lookAgain is how often who waits for a checkpoint looks whether there is one.
-	lookAgain = 100 * time.Millisecond
+	// checkpointPollInterval is how often a caller that waits for a checkpoint looks whether there is one.
+	checkpointPollInterval = 100 * time.Millisecond
 	// signTimeout bounds one signature with the module, and its way into the log.
 	signTimeout = 5 * time.Second
 )
@@ -32,8 +32,10 @@ type SignedHead struct {
 	Root [32]byte `json:"root"`
 }
 
-// headOf is what an intent has nodes sign.
-func headOf(i machine.Intent) SignedHead { return SignedHead{Tree: i.Tree, Size: i.Size, Root: i.Root} }
+// headOfIntent returns the head that an intent asks the nodes to sign.
+func headOfIntent(i machine.Intent) SignedHead {
+	return SignedHead{Tree: i.Tree, Size: i.Size, Root: i.Root}
+}
 
 // Memory keeps what this node signed last, outside of the replicated state: a state that was rolled back can't make it
 // sign another root at a size. It also keeps the feature level, for the next start.
@@ -49,18 +51,18 @@ type Memory interface {
 // ErrRolledBack ends the node: see Node.Run.
 var ErrRolledBack = errors.New("this node's state is not the one that the node has signed")
 
-// signLog is a node's part in the log's checkpoints, until ctx ends: it signs what is to be signed, and on the leader it
+// runLogSigning is a node's part in the log's checkpoints, until ctx ends: it signs what is to be signed, and on the leader it
 // asks for more when there is news. It tries again what fails; only a state that was rolled back is an error.
-func (n *Node) signLog(ctx context.Context) error {
+func (n *Node) runLogSigning(ctx context.Context) error {
 	tick := time.Tick(checkpointEvery)
-	var trouble trouble
+	var trouble errorLogger
 	for {
-		err := n.signOnce(ctx)
+		err := n.signPendingCheckpoint(ctx)
 		if errors.Is(err, ErrRolledBack) {
 			return err
 		}
 		// A leader that can't sign, because it is still fetching its log or its module is away, asks the others all the same.
-		trouble.note(ctx, n.Log, "signing the log", errors.Join(err, n.askForCheckpoint(ctx), n.signState(ctx)))
+		trouble.warnOnce(ctx, n.Log, "signing the log", errors.Join(err, n.proposeCheckpointAsLeader(ctx), n.signMarkedState(ctx)))
 		select {
 		case <-ctx.Done():
 			return nil
@@ -68,13 +70,13 @@ func (n *Node) signLog(ctx context.Context) error {
 		case <-n.logChanged:
 			n.Settle(ctx)
 		}
-		n.published.tell()
+		n.checkpointSignal.broadcast()
 	}
 }
 
-func (n *Node) signOnce(ctx context.Context) error {
+func (n *Node) signPendingCheckpoint(ctx context.Context) error {
 	info := n.cluster.Load()
-	if info == nil || n.Memory == nil || n.second.Load() != nil {
+	if info == nil || n.Memory == nil || n.fork.Load() != nil {
 		return nil
 	}
 	i, err := View(n, machine.State.Intent)
@@ -84,7 +86,7 @@ func (n *Node) signOnce(ctx context.Context) error {
 	failpoint.Hit("log-intent")
 	ctx, cancel := context.WithTimeout(ctx, signTimeout)
 	defer cancel()
-	if may, err := n.remember(ctx, headOf(i)); err != nil || !may {
+	if may, err := n.checkAndPersistHead(ctx, headOfIntent(i)); err != nil || !may {
 		return err
 	}
 	failpoint.Hit("log-remembered")
@@ -98,26 +100,26 @@ func (n *Node) signOnce(ctx context.Context) error {
 		return ModuleError("signing a checkpoint", err)
 	}
 	sign := &machine.Sign{Tree: i.Tree, Size: i.Size, Root: i.Root, Effects: i.Effects, Log: lines.Log, Cosigner: lines.Cosigner}
-	known, err := View(n, func(s machine.State) (bool, error) { return s.AtLeast(2) })
+	known, err := View(n, func(s machine.State) (bool, error) { return s.AtLeast(levelEffectsAreSigned) })
 	if err != nil {
 		return err
 	}
 	if known { // a node of an earlier release would stop at this signature
-		if sign.EffectsSignature, err = n.signPlain(key, sign.EffectsText(info.TrustDomain)); err != nil {
+		if sign.EffectsSignature, err = n.signWithLogKey(key, sign.EffectsText(info.TrustDomain)); err != nil {
 			return ModuleError("signing a checkpoint", err)
 		}
 	}
 	failpoint.Hit("log-signed")
-	if err = n.proposeLog(ctx, machine.LogCommand{Sign: sign}); err == nil {
+	if err = n.proposeLogCommand(ctx, machine.LogCommand{Sign: sign}); err == nil {
 		failpoint.Hit("log-voted")
 	}
 	return err
 }
 
-// signState signs the state that the engine has marked, if there is one: other nodes take no state without the signatures
+// signMarkedState signs the state that the engine has marked, if there is one: other nodes take no state without the signatures
 // of a majority.
-func (n *Node) signState(ctx context.Context) error {
-	if n.cluster.Load() == nil || n.second.Load() != nil {
+func (n *Node) signMarkedState(ctx context.Context) error {
+	if n.cluster.Load() == nil || n.fork.Load() != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, signTimeout)
@@ -127,12 +129,12 @@ func (n *Node) signState(ctx context.Context) error {
 		if err != nil {
 			return nil, ModuleError("signing the state", err)
 		}
-		return n.signPlain(key, text)
+		return n.signWithLogKey(key, text)
 	})
 }
 
-// signPlain signs a text that is no checkpoint with the log key.
-func (n *Node) signPlain(key crypto.Signer, text []byte) ([]byte, error) {
+// signWithLogKey signs a text that is no checkpoint with the log key.
+func (n *Node) signWithLogKey(key crypto.Signer, text []byte) ([]byte, error) {
 	if _, ok := key.Public().(ed25519.PublicKey); ok {
 		return key.Sign(n.Rand, text, crypto.Hash(0))
 	}
@@ -140,10 +142,10 @@ func (n *Node) signPlain(key crypto.Signer, text []byte) ([]byte, error) {
 	return key.Sign(n.Rand, digest[:], crypto.SHA256)
 }
 
-// remember notes durably what is about to be signed. A head that was noted before is signed again: it may never have got
-// out. It is false for an intent that is over: a node that has just started sees it again while it catches up. It is
-// errNotHeld for a root that this node's log does not have.
-func (n *Node) remember(ctx context.Context, h SignedHead) (may bool, err error) {
+// checkAndPersistHead durably records what is about to be signed, and reports whether it may be signed. A head that was
+// recorded before is signed again: it may never have got out. It returns false for an intent that is over: a node that has just
+// started sees it again while it catches up. It returns errRootMismatch for a root that this node's log does not have.
+func (n *Node) checkAndPersistHead(ctx context.Context, h SignedHead) (may bool, err error) {
 	last, err := n.Memory.Last()
 	if err != nil {
 		return false, fmt.Errorf("reading what this node signed last: %w", err)
@@ -151,20 +153,20 @@ func (n *Node) remember(ctx context.Context, h SignedHead) (may bool, err error)
 	switch {
 	case last == h:
 		return true, nil
-	case h.before(last):
+	case h.isBefore(last):
 		// It had seen the noted intent committed. So a state with all that is committed has that intent, or a later one.
 		if err := n.Sync(ctx); err != nil {
 			return false, err
 		}
 		i, err := View(n, machine.State.Intent)
-		if err != nil || !headOf(i).before(last) {
+		if err != nil || !headOfIntent(i).isBefore(last) {
 			return false, err
 		}
-		return false, rolledBack(last, headOf(i))
+		return false, rollbackError(last, headOfIntent(i))
 	case h.Tree == last.Tree && h.Size == last.Size:
-		return false, rolledBack(last, h)
+		return false, rollbackError(last, h)
 	}
-	if err := n.vouch(last, h); err != nil {
+	if err := n.checkRootsAgainstOwnLog(last, h); err != nil {
 		return false, err
 	}
 	if err := n.Memory.Keep(h); err != nil {
@@ -173,13 +175,13 @@ func (n *Node) remember(ctx context.Context, h SignedHead) (may bool, err error)
 	return true, nil
 }
 
-// errNotHeld: this node's log has another root at that size.
-var errNotHeld = errors.New("the root to be signed is not that of this node's log")
+// errRootMismatch: this node's log has another root at that size.
+var errRootMismatch = errors.New("the root to be signed is not that of this node's log")
 
-// vouch compares what is to be signed, and what was signed last, with the entries and tiles that this node holds. The
-// intent's own root isn't enough: it may have come in a snapshot with the whole state, from a leader that made it up, and
-// that one's signature and this one's would be a majority. A node that has yet to fetch its part of the log signs nothing.
-func (n *Node) vouch(last, h SignedHead) error {
+// checkRootsAgainstOwnLog compares what is to be signed, and what was signed last, with the entries and tiles that this node
+// holds. The intent's own root isn't enough: it may have come in a snapshot with the whole state, from a leader that made it up,
+// and that one's signature and this one's would be a majority. A node that has yet to fetch its part of the log signs nothing.
+func (n *Node) checkRootsAgainstOwnLog(last, h SignedHead) error {
 	if last.Size > 0 {
 		root, err := n.LogRoot(last.Tree, last.Size)
 		switch {
@@ -187,7 +189,7 @@ func (n *Node) vouch(last, h SignedHead) error {
 		case err != nil:
 			return fmt.Errorf("reading the log that was signed last: %w", err)
 		case root != last.Root:
-			return rolledBack(last, SignedHead{Tree: last.Tree, Size: last.Size, Root: root})
+			return rollbackError(last, SignedHead{Tree: last.Tree, Size: last.Size, Root: root})
 		}
 	}
 	root, err := n.LogRoot(h.Tree, h.Size)
@@ -195,23 +197,24 @@ func (n *Node) vouch(last, h SignedHead) error {
 		return fmt.Errorf("reading the log that is to be signed: %w", err)
 	}
 	if root != h.Root {
-		return fmt.Errorf("size %d of tree %s, root %x, and %x here: %w", h.Size, h.Tree, h.Root, root, errNotHeld)
+		return fmt.Errorf("size %d of tree %s, root %x, and %x here: %w", h.Size, h.Tree, h.Root, root, errRootMismatch)
 	}
 	return nil
 }
 
-func (h SignedHead) before(other SignedHead) bool {
+func (h SignedHead) isBefore(other SignedHead) bool {
 	return h.Tree < other.Tree || h.Tree == other.Tree && h.Size < other.Size
 }
 
-func rolledBack(signed, state SignedHead) error {
+func rollbackError(signed, state SignedHead) error {
 	return fmt.Errorf("%w: size %d of tree %s with root %x was signed, and size %d of tree %s with root %x is in the state. "+
 		"Remove the node, and let a new one join", ErrRolledBack, signed.Size, signed.Tree, signed.Root, state.Size, state.Tree, state.Root)
 }
 
-// askForCheckpoint is the leader's: a new tree with the new year, and an intent when there is news.
-func (n *Node) askForCheckpoint(ctx context.Context) error {
-	if n.cluster.Load() == nil || !n.leads() || n.Members.ClockError() != nil {
+// proposeCheckpointAsLeader begins a new tree with the new year, and proposes an intent to sign when the log has grown. Other
+// nodes do nothing.
+func (n *Node) proposeCheckpointAsLeader(ctx context.Context) error {
+	if n.cluster.Load() == nil || !n.isLeader() || n.Members.ClockError() != nil {
 		return nil
 	}
 	heads, err := n.Engine.Log().Heads()
@@ -220,7 +223,7 @@ func (n *Node) askForCheckpoint(ctx context.Context) error {
 	}
 	head := heads[len(heads)-1]
 	if year := machine.TreeAt(n.Time()); head.Size > 0 && head.Tree < year {
-		return n.proposeLog(ctx, machine.LogCommand{Begin: &machine.Begin{Tree: year}})
+		return n.proposeLogCommand(ctx, machine.LogCommand{Begin: &machine.Begin{Tree: year}})
 	}
 	i, err := View(n, machine.State.Intent)
 	if err != nil {
@@ -230,39 +233,39 @@ func (n *Node) askForCheckpoint(ctx context.Context) error {
 	if head.Size == 0 || !i.Due(head, now) || i.Published && now-i.Time < account.Time(checkpointEvery/time.Millisecond)*9/10 {
 		return nil
 	}
-	if err := n.proposeLog(ctx, machine.LogCommand{Intend: &machine.Intend{}}); err != nil {
+	if err := n.proposeLogCommand(ctx, machine.LogCommand{Intend: &machine.Intend{}}); err != nil {
 		return err
 	}
 	failpoint.Hit("log-intended")
 	return nil
 }
 
-func (n *Node) proposeLog(ctx context.Context, cmd machine.LogCommand) error {
+func (n *Node) proposeLogCommand(ctx context.Context, cmd machine.LogCommand) error {
 	cmd.Time, cmd.Node = n.Time(), n.NodeID
 	_, err := n.Engine.Propose(ctx, cmd.Encode())
-	return engineError(err)
+	return translateEngineError(err)
 }
 
-// checkpoint is the newest of a tree that this node knows of; its size is 0 while there is none.
-func (n *Node) checkpoint(tree string) (machine.Checkpoint, error) {
+// latestCheckpoint returns the newest checkpoint of a tree that this node knows of; its size is 0 while there is none.
+func (n *Node) latestCheckpoint(tree string) (machine.Checkpoint, error) {
 	return View(n, func(r machine.State) (machine.Checkpoint, error) { return r.Checkpoint(tree) })
 }
 
-// askIfDue proposes to sign the log as it is, unless that would be refused: many wait for one checkpoint, and look again
-// and again while there is no majority.
-func (n *Node) askIfDue(ctx context.Context, i machine.Intent) error {
+// proposeCheckpointIfDue proposes to sign the log as it is, unless that would be refused: many wait for one checkpoint, and look
+// again and again while there is no majority.
+func (n *Node) proposeCheckpointIfDue(ctx context.Context, i machine.Intent) error {
 	heads, err := n.Engine.Log().Heads()
 	if err != nil || !i.Due(heads[len(heads)-1], n.Time()) {
 		return err
 	}
-	return n.proposeLog(ctx, machine.LogCommand{Intend: &machine.Intend{}})
+	return n.proposeLogCommand(ctx, machine.LogCommand{Intend: &machine.Intend{}})
 }
 
 // awaitCheckpoint returns a checkpoint of the tree of at least that size, asking for one if need be.
 func (n *Node) awaitCheckpoint(ctx context.Context, tree string, size int64) (machine.Checkpoint, error) {
 	for {
-		published := n.published.wait()
-		c, err := n.checkpoint(tree)
+		published := n.checkpointSignal.waitChannel()
+		c, err := n.latestCheckpoint(tree)
 		if err != nil || c.Size >= size {
 			return c, err
 		}
@@ -271,13 +274,13 @@ func (n *Node) awaitCheckpoint(ctx context.Context, tree string, size int64) (ma
 			return c, err
 		}
 		if i.Tree != tree || i.Size < size {
-			if err := n.askIfDue(ctx, i); err != nil {
+			if err := n.proposeCheckpointIfDue(ctx, i); err != nil {
 				return c, err
 			}
 		}
 		select {
 		case <-published:
-		case <-time.After(lookAgain):
+		case <-time.After(checkpointPollInterval):
 		case <-ctx.Done():
 		}
 		if ctx.Err() != nil {

@@ -138,7 +138,7 @@ func TestALeaderThatCantSignAsksTheOthers(t *testing.T) {
 		s.cluster.Store(&machine.Cluster{TrustDomain: "d.test"})
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		if err := s.signLog(ctx); err != nil {
+		if err := s.runLogSigning(ctx); err != nil {
 			t.Fatal(err)
 		}
 		if engine.proposed == 0 {
@@ -180,8 +180,8 @@ func TestWhatIsSigned(t *testing.T) {
 		"set back":                    {head("2026", 5), head("2026", 3), head("2026", 4), all, false, ErrRolledBack},
 		"set back by a tree":          {head("2027", 1), head("2026", 9), head("2026", 9), all, false, ErrRolledBack},
 		"another root":                {head("2026", 5), other(head("2026", 5)), head("2026", 9), all, false, ErrRolledBack},
-		"a root made up":              {head("2026", 5), other(head("2026", 9)), other(head("2026", 9)), all, false, errNotHeld},
-		"the first made up":           {now: other(head("2026", 9)), later: other(head("2026", 9)), has: all, err: errNotHeld},
+		"a root made up":              {head("2026", 5), other(head("2026", 9)), other(head("2026", 9)), all, false, errRootMismatch},
+		"the first made up":           {now: other(head("2026", 9)), later: other(head("2026", 9)), has: all, err: errRootMismatch},
 		"the next of another history": {other(head("2026", 5)), head("2026", 9), head("2026", 9), all, false, ErrRolledBack},
 		"of another tree's history":   {other(head("2026", 5)), head("2027", 1), head("2027", 1), all, false, ErrRolledBack},
 		"what is still being fetched": {head("2026", 5), head("2026", 9), head("2026", 9), 7, false, ErrUnavailable},
@@ -195,7 +195,7 @@ func TestWhatIsSigned(t *testing.T) {
 			noted := &slate{tc.signed}
 			engine := &lagging{behind: with(tc.now), current: with(tc.later), store: store, has: tc.has}
 			s := &Node{Config: Config{Engine: engine, Memory: noted}}
-			may, err := s.remember(t.Context(), tc.now)
+			may, err := s.checkAndPersistHead(t.Context(), tc.now)
 			if may != tc.may || !errors.Is(err, tc.err) {
 				t.Errorf("%v, %v; want %v, %v", may, err, tc.may, tc.err)
 			}

@@ -12,32 +12,32 @@ import (
 )
 
 const (
-	// sweepAtOnce is how many accounts the leader changes in one step.
-	sweepAtOnce = machine.MaxAliases
-	// sweepNotices is how many waiting notices stop a sweep that tells owners. A full outbox would refuse sign-ins.
-	sweepNotices = 1_000
+	// sweepBatchSize is how many accounts the leader changes in one step.
+	sweepBatchSize = machine.MaxAliases
+	// maxNoticesDuringSweep is how many waiting notices stop a sweep that tells owners. A full outbox would refuse sign-ins.
+	maxNoticesDuringSweep = 1_000
 )
 
 // eraseLeavers has the leader erase the accounts of leavers whose wait is over.
 func (n *Node) eraseLeavers(ctx context.Context) error {
-	if !n.leads() {
+	if !n.isLeader() {
 		return nil
 	}
 	due, err := View(n, func(s machine.State) (due []machine.Listed, err error) {
 		err = s.DueLeavers(n.Time(), func(tenant, name string) bool {
 			due = append(due, machine.Listed{Tenant: tenant, Name: name})
-			return len(due) < sweepAtOnce
+			return len(due) < sweepBatchSize
 		})
 		return due, err
 	})
 	if err != nil {
 		return err
 	}
-	return n.proposeEach(ctx, due, func(cmd *account.Command) { cmd.Delete = &account.Delete{Leaver: true} })
+	return n.proposeForEachAccount(ctx, due, func(cmd *account.Command) { cmd.Delete = &account.Delete{Leaver: true} })
 }
 
-// proposeEach commits a command of the cluster's own for each account.
-func (n *Node) proposeEach(ctx context.Context, accounts []machine.Listed, kind func(*account.Command)) error {
+// proposeForEachAccount commits a command of the cluster's own for each account.
+func (n *Node) proposeForEachAccount(ctx context.Context, accounts []machine.Listed, kind func(*account.Command)) error {
 	var group errgroup.Group
 	for _, a := range accounts {
 		group.Go(func() error {
@@ -54,31 +54,31 @@ func (n *Node) proposeEach(ctx context.Context, accounts []machine.Listed, kind 
 	return group.Wait()
 }
 
-// sweep has the leader go on with each sweep. A new leader begins again at the first account, and passes over what is done.
-func (n *Node) sweep(ctx context.Context) error {
-	if !n.leads() {
+// advanceSweeps has the leader go on with each sweep. A new leader begins again at the first account, and passes over what is done.
+func (n *Node) advanceSweeps(ctx context.Context) error {
+	if !n.isLeader() {
 		return nil
 	}
 	all, err := View(n, machine.State.Sweeps)
 	swept := make(map[machine.Sweep]string, len(all))
 	for _, w := range all {
-		after, failed := n.sweepFrom(ctx, w, n.swept[w])
+		after, failed := n.sweepAccountsAfter(ctx, w, n.sweptUpTo[w])
 		if swept[w] = after; failed != nil {
 			err = errors.Join(err, fmt.Errorf("going through the accounts of tenant %s: %w", w.Tenant, failed))
 		}
 	}
-	n.swept = swept
+	n.sweptUpTo = swept
 	return err
 }
 
-// sweepFrom goes on after a name for as long as it can, and returns the last name that is done.
-func (n *Node) sweepFrom(ctx context.Context, w machine.Sweep, after string) (string, error) {
+// sweepAccountsAfter goes on after a name for as long as it can, and returns the last name that is done.
+func (n *Node) sweepAccountsAfter(ctx context.Context, w machine.Sweep, after string) (string, error) {
 	for {
 		step := machine.SweepStep{Sweep: w}
 		var unmanaged []machine.Listed
 		last, err := View(n, func(s machine.State) (string, error) {
 			outbox, err := s.Outbox(w.Tenant)
-			if err == nil && w.Kind == machine.ManageSweep && max(outbox.Waiting[machine.ToFrontend], outbox.Waiting[machine.ToGateway]) > sweepNotices {
+			if err == nil && w.Kind == machine.ManageSweep && max(outbox.Waiting[machine.ToFrontend], outbox.Waiting[machine.ToGateway]) > maxNoticesDuringSweep {
 				err = errors.New("the owners can't be told that their accounts become managed, because too many notices wait")
 			}
 			if running, errRunning := s.Sweeping(w.Tenant, w.Kind); err != nil || !running {
@@ -89,14 +89,14 @@ func (n *Node) sweepFrom(ctx context.Context, w machine.Sweep, after string) (st
 				case a.State.Phantom:
 				case w.Kind == machine.ManageSweep && a.State.Management.From == 0:
 					unmanaged = append(unmanaged, a)
-				case w.Kind == machine.FoldSweep && fold(a.Name) != a.Name:
-					step.Aliases = append(step.Aliases, machine.Alias{Folded: fold(a.Name), Name: a.Name})
+				case w.Kind == machine.FoldSweep && foldName(a.Name) != a.Name:
+					step.Aliases = append(step.Aliases, machine.Alias{Folded: foldName(a.Name), Name: a.Name})
 				}
-				return len(unmanaged)+len(step.Aliases) < sweepAtOnce
+				return len(unmanaged)+len(step.Aliases) < sweepBatchSize
 			})
 		})
 		if err == nil {
-			err = n.proposeEach(ctx, unmanaged, func(cmd *account.Command) { cmd.Manage = &account.Manage{} })
+			err = n.proposeForEachAccount(ctx, unmanaged, func(cmd *account.Command) { cmd.Manage = &account.Manage{} })
 		}
 		if step.Finished = last == ""; err == nil && (step.Finished || len(step.Aliases) > 0) {
 			_, _, err = n.ProposeCluster(ctx, machine.Command{SweepStep: &step})

@@ -22,37 +22,37 @@ func View[T any](n *Node, read func(machine.State) (T, error)) (v T, err error) 
 	return v, err
 }
 
-// newest is for questions that need one record.
-func (n *Node) newest() machine.State { return machine.State{Reader: records{n.Engine}} }
+// newestState is for reads of a single record, which need no consistent view.
+func (n *Node) newestState() machine.State { return machine.State{Reader: newestReader{n.Engine}} }
 
-// records reads each record from the newest state, so two of them may be of different states.
-type records struct{ cluster.Engine }
+// newestReader reads each record from the newest state, so two of them may be of different states.
+type newestReader struct{ cluster.Engine }
 
-func (r records) Scan(prefix, from []byte, fn func(key, value []byte) bool) error {
+func (r newestReader) Scan(prefix, from []byte, fn func(key, value []byte) bool) error {
 	return r.View(func(v cluster.Reader) error { return v.Scan(prefix, from, fn) })
 }
 
 // Sync returns when this node's state has all that was committed before the call: what is read then is linearizable.
 // Without a majority it is ErrUnavailable.
-func (n *Node) Sync(ctx context.Context) error { return engineError(n.Engine.Sync(ctx)) }
+func (n *Node) Sync(ctx context.Context) error { return translateEngineError(n.Engine.Sync(ctx)) }
 
 // Account reads an account from this node's state, which may be behind; nil when there is none. A phantom, the record
 // of failed attempts on a name that has no account, is returned like an account.
 func (n *Node) Account(tenant, name string) (*account.State, error) {
-	return n.newest().Account(tenant, name)
+	return n.newestState().Account(tenant, name)
 }
 
 // AccountAt is Account from a state that contains the command at a position, such as Propose returns.
 func (n *Node) AccountAt(ctx context.Context, position uint64, tenant, name string) (*account.State, error) {
 	if err := n.Engine.WaitApplied(ctx, position); err != nil {
-		return nil, engineError(err)
+		return nil, translateEngineError(err)
 	}
 	return n.Account(tenant, name)
 }
 
 // Current reads an account linearizably. It is ErrNotFound for a name that has no account.
 func (n *Node) Current(ctx context.Context, tenant, name string) (*account.State, error) {
-	if err := cmp.Or(n.oneHistory(), n.Sync(ctx)); err != nil {
+	if err := cmp.Or(n.checkNoFork(), n.Sync(ctx)); err != nil {
 		return nil, err
 	}
 	state, err := n.Account(tenant, name)
@@ -67,7 +67,7 @@ func (n *Node) Current(ctx context.Context, tenant, name string) (*account.State
 
 // Policy reads a tenant's policy from this node's state; a tenant without one has the zero policy.
 func (n *Node) Policy(tenant string) (account.Policy, error) {
-	p, err := n.newest().Policy(tenant)
+	p, err := n.newestState().Policy(tenant)
 	if err != nil {
 		return account.Policy{}, fmt.Errorf("reading the policy of %q: %w", tenant, err)
 	}
@@ -76,7 +76,9 @@ func (n *Node) Policy(tenant string) (account.Policy, error) {
 
 // Noticed returns a channel that is closed when the next notice of an account is written, or of a whole tenant if the
 // account is empty. Get it before reading the state, wait for it, and call Settle before reading again.
-func (n *Node) Noticed(tenant, name string) <-chan struct{} { return n.told.of(tenant, name).wait() }
+func (n *Node) Noticed(tenant, name string) <-chan struct{} {
+	return n.noticeSignals.forAccount(tenant, name).waitChannel()
+}
 
 // Settle waits a moment for this node's state to contain what the machine has just told of.
 func (n *Node) Settle(ctx context.Context) {
@@ -126,7 +128,7 @@ func (n *Node) Status(ctx context.Context) (ClusterStatus, error) {
 		return ClusterStatus{}, err
 	}
 	status.Level, status.SealsLeft, status.LastBackup = level.Number, n.sealsLeft.Load(), n.LastBackup.Load()
-	if err := n.days.refusal(); err != nil {
+	if err := n.days.lastError(); err != nil {
 		status.DayKeyProblem = err.Error()
 	}
 	status.Clock, _ = n.Members.ClockOffset()
@@ -153,7 +155,7 @@ func (n *Node) Ready(ctx context.Context) []Check {
 		{"keys", nil},
 		{"clock", n.Members.ClockError()},
 		{"quorum", n.Engine.Sync(ctx)},
-		{"log", cmp.Or(n.oneHistory(), n.Engine.Log().Health())},
+		{"log", cmp.Or(n.checkNoFork(), n.Engine.Log().Health())},
 	}
 	if state := n.Pool.State(); state.Status != hsm.Ready {
 		checks[0].Err = fmt.Errorf("%v since %s: %s", state.Status, state.Since.UTC().Format("15:04:05"), state.Reason)

@@ -42,21 +42,21 @@ type WitnessTrouble struct {
 
 // WitnessTroubles is empty on all nodes but the leader.
 func (n *Node) WitnessTroubles() []WitnessTrouble {
-	if list := n.unwitnessed.Load(); list != nil && n.leads() {
+	if list := n.witnessTroubles.Load(); list != nil && n.isLeader() {
 		return *list
 	}
 	return nil
 }
 
-// witness is what a leader remembers of one.
-type witness struct {
+// witnessState is what the leader remembers of one witness.
+type witnessState struct {
 	audit.Witness
-	paused time.Time           // until when, by Retry-After
-	trees  map[string]*showing // by origin; with "before " for the question whether it knows one
+	pausedUntil time.Time                    // until when, by Retry-After
+	trees       map[string]*witnessTreeState // by origin; with "before " for the question whether it knows one
 }
 
-// showing is how a witness stands with one tree.
-type showing struct {
+// witnessTreeState is what the leader remembers of one witness and one tree.
+type witnessTreeState struct {
 	seen     int64 // the size that it saw last, as far as this node knows
 	failure  error
 	failures int
@@ -64,11 +64,11 @@ type showing struct {
 	next     time.Time // of the next try
 }
 
-// try asks about a tree, unless the witness has to be left alone for now.
-func (w *witness) try(tree string, now time.Time, ask func(*showing) error) *showing {
-	s := cmp.Or(w.trees[tree], &showing{})
+// askWithBackoff asks about a tree, unless the witness has to be left alone for now.
+func (w *witnessState) askWithBackoff(tree string, now time.Time, ask func(*witnessTreeState) error) *witnessTreeState {
+	s := cmp.Or(w.trees[tree], &witnessTreeState{})
 	w.trees[tree] = s
-	if time.Now().Before(s.next) || time.Now().Before(w.paused) {
+	if time.Now().Before(s.next) || time.Now().Before(w.pausedUntil) {
 		return s
 	}
 	if s.failure = ask(s); s.failure == nil {
@@ -83,13 +83,13 @@ func (w *witness) try(tree string, now time.Time, ask func(*showing) error) *sho
 	return s
 }
 
-// askWitnesses is the leader's: it shows the newest checkpoints to every witness that has not cosigned them.
-func (n *Node) askWitnesses(ctx context.Context) error {
+// collectCosignatures runs on the leader. It shows the newest checkpoints to every witness that has not cosigned them.
+func (n *Node) collectCosignatures(ctx context.Context) error {
 	info := n.cluster.Load()
 	list, err := View(n, machine.State.Witnesses)
-	if info == nil || !n.leads() || err != nil || len(list) == 0 {
+	if info == nil || !n.isLeader() || err != nil || len(list) == 0 {
 		n.witnesses = nil
-		n.unwitnessed.Store(nil)
+		n.witnessTroubles.Store(nil)
 		return err
 	}
 	heads, err := n.Engine.Log().Heads()
@@ -98,7 +98,7 @@ func (n *Node) askWitnesses(ctx context.Context) error {
 	}
 	var checkpoints []machine.Checkpoint
 	for _, h := range heads[max(0, len(heads)-2):] { // the last checkpoint of the tree before comes when the new one has begun
-		c, err := n.checkpoint(h.Tree)
+		c, err := n.latestCheckpoint(h.Tree)
 		if err != nil {
 			return err
 		}
@@ -107,29 +107,32 @@ func (n *Node) askWitnesses(ctx context.Context) error {
 		}
 	}
 	var asking sync.WaitGroup
-	kept, found := map[audit.Witness]*witness{}, make([][]WitnessTrouble, len(list))
+	kept, found := map[audit.Witness]*witnessState{}, make([][]WitnessTrouble, len(list))
 	for i, listed := range list {
-		w := cmp.Or(n.witnesses[listed], &witness{Witness: listed, trees: map[string]*showing{}})
+		w := cmp.Or(n.witnesses[listed], &witnessState{Witness: listed, trees: map[string]*witnessTreeState{}})
 		kept[listed] = w
-		asking.Go(func() { found[i] = n.visitWitness(ctx, *info, w, checkpoints) })
+		asking.Go(func() { found[i] = n.submitCheckpointsToWitness(ctx, *info, w, checkpoints) })
 	}
 	asking.Wait()
 	troubles := slices.Concat(found...)
 	n.witnesses = kept
-	n.unwitnessed.Store(&troubles)
+	n.witnessTroubles.Store(&troubles)
 	for _, t := range troubles {
 		err = errors.Join(err, errors.New(t.Text))
 	}
 	return err
 }
 
-// visitWitness has checkpoints cosigned. Only the last one is worth a warning: a witness that is new doesn't know last year's tree.
-func (n *Node) visitWitness(ctx context.Context, info machine.Cluster, w *witness, checkpoints []machine.Checkpoint) (found []WitnessTrouble) {
+// submitCheckpointsToWitness has checkpoints cosigned. Only the last one is worth a warning: a witness that is new doesn't know
+// last year's tree.
+func (n *Node) submitCheckpointsToWitness(
+	ctx context.Context, info machine.Cluster, w *witnessState, checkpoints []machine.Checkpoint,
+) (found []WitnessTrouble) {
 	const orDrop = "or drop the witness with `strongroom log set-witnesses`"
 	now := n.Now().UTC()
 	for i, c := range checkpoints {
 		origin := audit.Origin(info.TrustDomain, c.Tree)
-		s := w.try(origin, now, func(s *showing) error { return n.askWitness(ctx, info, w, s, c) })
+		s := w.askWithBackoff(origin, now, func(s *witnessTreeState) error { return n.requestCosignature(ctx, info, w, s, c) })
 		if s.failure != nil && i == len(checkpoints)-1 {
 			found = append(found, WitnessTrouble{URL: w.URL, Since: s.since, Text: fmt.Sprintf(
 				"the witness at %s doesn't cosign %s: %v. Send its owner what `strongroom audit policy` prints, %s",
@@ -138,7 +141,8 @@ func (n *Node) visitWitness(ctx context.Context, info machine.Cluster, w *witnes
 	}
 	if next := now.Add(newYearWarning).Year(); next > now.Year() {
 		origin := audit.Origin(info.TrustDomain, strconv.Itoa(next))
-		if s := w.try("before "+origin, now, func(s *showing) error { return n.witnessKnows(ctx, w, s, origin) }); s.failure != nil {
+		ask := func(s *witnessTreeState) error { return n.checkWitnessKnowsOrigin(ctx, w, s, origin) }
+		if s := w.askWithBackoff("before "+origin, now, ask); s.failure != nil {
 			found = append(found, WitnessTrouble{URL: w.URL, Since: s.since, Next: true, Text: fmt.Sprintf(
 				"the witness at %s may stop cosigning at New Year, when %s begins: %v. Send its owner the field next of "+
 					"`strongroom log get --output json`, %s", w.URL, origin, s.failure, orDrop)})
@@ -149,12 +153,12 @@ func (n *Node) visitWitness(ctx context.Context, info machine.Cluster, w *witnes
 
 var errUnknownOrigin = errors.New("it doesn't know this origin (404)")
 
-// witnessKnows asks whether a witness knows an origin, with an empty checkpoint that nobody has signed. The answer has to be
-// 404 if it doesn't, and 403 if it does. The protocol has no way to register an origin.
-func (n *Node) witnessKnows(ctx context.Context, w *witness, s *showing, origin string) error {
+// checkWitnessKnowsOrigin asks whether a witness knows an origin, with an empty checkpoint that nobody has signed. The answer has
+// to be 404 if it doesn't, and 403 if it does. The protocol has no way to register an origin.
+func (n *Node) checkWitnessKnowsOrigin(ctx context.Context, w *witnessState, s *witnessTreeState, origin string) error {
 	text := audit.CheckpointText(origin, 0, sha256.Sum256(nil))
 	unsigned := "— unsigned " + base64.StdEncoding.EncodeToString(make([]byte, 68)) + "\n"
-	status, _, err := n.postWitness(ctx, w, append([]byte("old 0\n\n"), audit.Checkpoint(text, unsigned)...))
+	status, _, err := n.postToWitness(ctx, w, append([]byte("old 0\n\n"), audit.Checkpoint(text, unsigned)...))
 	switch {
 	case err != nil:
 		return err
@@ -167,27 +171,27 @@ func (n *Node) witnessKnows(ctx context.Context, w *witness, s *showing, origin 
 	return nil
 }
 
-func (n *Node) askWitness(ctx context.Context, info machine.Cluster, w *witness, s *showing, c machine.Checkpoint) error {
+func (n *Node) requestCosignature(ctx context.Context, info machine.Cluster, w *witnessState, s *witnessTreeState, c machine.Checkpoint) error {
 	if slices.ContainsFunc(c.Witnesses, func(x machine.Cosignature) bool { return x.VKey == w.VKey }) {
 		return nil
 	}
 	for range 2 {
-		body, err := n.witnessRequest(info, c, s.seen)
+		body, err := n.buildWitnessRequest(info, c, s.seen)
 		if err != nil {
 			return err
 		}
-		status, answer, err := n.postWitness(ctx, w, body)
+		status, answer, err := n.postToWitness(ctx, w, body)
 		if err != nil {
 			return err
 		}
 		switch status {
 		case http.StatusOK:
-			line, err := witnessLine(answer, c.Text(info.TrustDomain), w.VKey)
+			line, err := findCosignatureLine(answer, c.Text(info.TrustDomain), w.VKey)
 			if err != nil {
 				return err
 			}
 			s.seen = c.Size
-			return n.proposeLog(ctx, machine.LogCommand{Cosign: &machine.Cosign{Tree: c.Tree, Size: c.Size, VKey: w.VKey, Line: line}})
+			return n.proposeLogCommand(ctx, machine.LogCommand{Cosign: &machine.Cosign{Tree: c.Tree, Size: c.Size, VKey: w.VKey, Line: line}})
 		case http.StatusConflict: // it says which size it knows
 			size, err := strconv.ParseInt(strings.TrimSpace(string(answer)), 10, 64)
 			if err != nil || size < 0 || size > c.Size {
@@ -205,8 +209,8 @@ func (n *Node) askWitness(ctx context.Context, info machine.Cluster, w *witness,
 	return errors.New("it changes its mind about what it has seen")
 }
 
-// witnessRequest is the body of add-checkpoint: "old <size>", the consistency proof, an empty line, the checkpoint.
-func (n *Node) witnessRequest(info machine.Cluster, c machine.Checkpoint, seen int64) ([]byte, error) {
+// buildWitnessRequest is the body of add-checkpoint: "old <size>", the consistency proof, an empty line, the checkpoint.
+func (n *Node) buildWitnessRequest(info machine.Cluster, c machine.Checkpoint, seen int64) ([]byte, error) {
 	b := fmt.Appendf(nil, "old %d\n", seen)
 	if seen > 0 && seen < c.Size {
 		t, err := n.Engine.Log().Tree(c.Tree)
@@ -224,7 +228,7 @@ func (n *Node) witnessRequest(info machine.Cluster, c machine.Checkpoint, seen i
 	return append(append(b, '\n'), c.Note(info.TrustDomain)...), nil
 }
 
-func (n *Node) postWitness(ctx context.Context, w *witness, body []byte) (status int, answer []byte, err error) {
+func (n *Node) postToWitness(ctx context.Context, w *witnessState, body []byte) (status int, answer []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, postTimeout)
 	defer cancel()
 	q, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimSuffix(w.URL, "/")+"/add-checkpoint", bytes.NewReader(body))
@@ -236,13 +240,13 @@ func (n *Node) postWitness(ctx context.Context, w *witness, body []byte) (status
 		return 0, nil, err
 	}
 	defer a.Body.Close()
-	w.paused = time.Now().Add(pause(a, n.Now()))
+	w.pausedUntil = time.Now().Add(parseRetryAfter(a, n.Now()))
 	answer, err = io.ReadAll(io.LimitReader(a.Body, maxWitnessBody))
 	return a.StatusCode, answer, err
 }
 
-// witnessLine finds the one signature line of a witness's answer that is of its key.
-func witnessLine(answer []byte, text, vkey string) (string, error) {
+// findCosignatureLine finds the one signature line of a witness's answer that is of its key.
+func findCosignatureLine(answer []byte, text, vkey string) (string, error) {
 	for line := range strings.Lines(string(answer)) {
 		if len(line) <= machine.MaxWitnessLine && audit.CheckLine(text, line, vkey) == nil {
 			return line, nil

@@ -26,9 +26,9 @@ func SignText(ctx context.Context, pool Module, text string) ([]byte, error) {
 	return key.Sign(rand.Reader, digest[:], crypto.SHA256)
 }
 
-// keepVersions is a node's part in the life of the wrapping key: it takes in new versions, and destroys those that were retired.
-// The leader also makes a version active. Each step can be repeated.
-func (n *Node) keepVersions(ctx context.Context) error {
+// maintainWrappingKeys is a node's part in the life of the wrapping key: it takes in new versions, and destroys those that were
+// retired. The leader also makes a version active. Each step can be repeated.
+func (n *Node) maintainWrappingKeys(ctx context.Context) error {
 	info := n.cluster.Load()
 	if info == nil {
 		return nil
@@ -38,32 +38,32 @@ func (n *Node) keepVersions(ctx context.Context) error {
 		return err
 	}
 	n.Pool.SealUnder(w.Active)
-	if err := n.activate(ctx, &w); err != nil {
+	if err := n.activateNextVersionIfHeld(ctx, &w); err != nil {
 		return err
 	}
 	if w.Newest() == 1 || bytes.Equal(n.versionsKept, machine.Encode(w)) {
 		return nil
 	}
-	have, err := n.heldVersions(ctx)
+	have, err := n.listHeldWrappingVersions(ctx)
 	if err != nil {
 		return err
 	}
 	switch {
 	case !slices.Contains(have, w.Newest()):
-		return n.receiveKeys(ctx, info)
+		return n.importOrRequestWrappingKey(ctx, info)
 	case slices.ContainsFunc(have, func(v uint32) bool { return !slices.Contains(w.Versions(), v) }):
-		return n.destroyVersions(ctx, &w, have)
+		return n.destroyRetiredVersions(ctx, &w, have)
 	}
 	hold := machine.HoldKeys{Node: n.NodeID, Versions: have}
 	// Another node may have spoilt the keys that were sealed again. Only the next version mends that, so it must not wait for them.
 	var spoilt error
-	if hold.Opened, spoilt = n.openResealed(ctx, &w); errors.Is(spoilt, ErrUnavailable) {
+	if hold.Opened, spoilt = n.installResealedKeys(ctx, &w); errors.Is(spoilt, ErrUnavailable) {
 		return spoilt
 	}
 	var me machine.KeyHolder
 	signs := false
 	held, err := View(n, func(s machine.State) (held machine.HoldKeys, err error) {
-		if signs, err = s.AtLeast(2); err != nil {
+		if signs, err = s.AtLeast(levelHeldKeysAreSigned); err != nil {
 			return held, err
 		}
 		if me, err = s.Holder(n.NodeID); err != nil {
@@ -93,9 +93,9 @@ func (n *Node) keepVersions(ctx context.Context) error {
 	return spoilt
 }
 
-// openResealed installs the cluster's keys as the active version has sealed them, and returns this version; 0 if the safe has not
-// sealed all of them yet.
-func (n *Node) openResealed(ctx context.Context, w *machine.Wrapping) (uint32, error) {
+// installResealedKeys installs the cluster's keys as the active version has sealed them, and returns this version; 0 if the safe
+// has not sealed all of them yet.
+func (n *Node) installResealedKeys(ctx context.Context, w *machine.Wrapping) (uint32, error) {
 	var missing []hsm.SealedKey
 	keys, err := View(n, func(s machine.State) (keys []hsm.SealedKey, err error) {
 		keys, missing, err = s.ResealedKeys(w)
@@ -110,7 +110,7 @@ func (n *Node) openResealed(ctx context.Context, w *machine.Wrapping) (uint32, e
 	return w.Active, nil
 }
 
-func (n *Node) heldVersions(ctx context.Context) (have []uint32, err error) {
+func (n *Node) listHeldWrappingVersions(ctx context.Context) (have []uint32, err error) {
 	checks, err := n.Pool.KeyChecks(ctx)
 	if err != nil {
 		return nil, ModuleError("looking for versions of the wrapping key", err)
@@ -123,9 +123,9 @@ func (n *Node) heldVersions(ctx context.Context) (have []uint32, err error) {
 	return have, nil
 }
 
-// activate is the leader's.
-func (n *Node) activate(ctx context.Context, w *machine.Wrapping) error {
-	if w.Next == 0 || !n.leads() {
+// activateNextVersionIfHeld runs on the leader. It makes the next version of the wrapping key active once all members hold it.
+func (n *Node) activateNextVersionIfHeld(ctx context.Context, w *machine.Wrapping) error {
+	if w.Next == 0 || !n.isLeader() {
 		return nil
 	}
 	ready, err := View(n, func(s machine.State) (bool, error) {
@@ -138,10 +138,10 @@ func (n *Node) activate(ctx context.Context, w *machine.Wrapping) error {
 	return err
 }
 
-// receiveKeys takes in the keys that the safe has wrapped for this node, or says to which transport key it may wrap them. A state
-// that is behind doesn't have this node's last offer: then each call would make another key, and what the safe wraps would always
-// be for an older one.
-func (n *Node) receiveKeys(ctx context.Context, info *machine.Cluster) error {
+// importOrRequestWrappingKey takes in the keys that the safe has wrapped for this node, or says to which transport key it may
+// wrap them. A state that is behind doesn't have this node's last offer: then each call would make another key, and what the safe
+// wraps would always be for an older one.
+func (n *Node) importOrRequestWrappingKey(ctx context.Context, info *machine.Cluster) error {
 	if err := n.Sync(ctx); err != nil {
 		return err
 	}
@@ -197,8 +197,8 @@ func (n *Node) receiveKeys(ctx context.Context, info *machine.Cluster) error {
 	return err
 }
 
-// destroyVersions destroys the versions that operators have retired. The cluster's keys are sealed under another one by now.
-func (n *Node) destroyVersions(ctx context.Context, w *machine.Wrapping, have []uint32) error {
+// destroyRetiredVersions destroys the versions that operators have retired. The cluster's keys are sealed under another one by now.
+func (n *Node) destroyRetiredVersions(ctx context.Context, w *machine.Wrapping, have []uint32) error {
 	keys, err := View(n, machine.State.Keys)
 	if err != nil {
 		return err
@@ -210,7 +210,7 @@ func (n *Node) destroyVersions(ctx context.Context, w *machine.Wrapping, have []
 		if slices.Contains(w.Versions(), v) {
 			continue
 		}
-		if _, retired, err := n.retired(v); err != nil || !retired {
+		if _, retired, err := n.findRetireOrder(v); err != nil || !retired {
 			return errors.Join(err, fmt.Errorf("the module has version %d of the wrapping key, which nobody has approved", v))
 		}
 		if err := n.Pool.DestroyWrappingKey(ctx, v); err != nil {
@@ -222,7 +222,7 @@ func (n *Node) destroyVersions(ctx context.Context, w *machine.Wrapping, have []
 	return nil
 }
 
-func (n *Node) retired(version uint32) (p machine.Proposal, retired bool, err error) {
+func (n *Node) findRetireOrder(version uint32) (p machine.Proposal, retired bool, err error) {
 	p, err = View(n, func(s machine.State) (p machine.Proposal, err error) {
 		p, retired, err = s.RetireOrder(version)
 		return p, err

@@ -1,4 +1,5 @@
-// Package nodetest founds a node for tests, with a real SoftHSM token and a Raft cluster of one.
+// Package nodetest starts a node for tests, with a real SoftHSM token and a Raft cluster of one. It is for Strongroom's own
+// tests, and not meant for import by other programs.
 package nodetest
 
 import (
@@ -47,7 +48,7 @@ func New(t testing.TB, options ...func(*node.Config)) *Node {
 	return n
 }
 
-// Start founds a cluster of one node in a folder and waits until it is ready. The options change the configuration before
+// Start creates a cluster of one node in a folder and waits until it is ready. The options change the configuration before
 // the node is made. Tests must run under softhsm.Run.
 func Start(ctx context.Context, dir string, options ...func(*node.Config)) (*Node, func() error, error) {
 	token, err := softhsm.Make(ctx)
@@ -93,7 +94,7 @@ func Start(ctx context.Context, dir string, options ...func(*node.Config)) (*Nod
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(identity.Authority)
 	m := &machine.Machine{}
-	timed := &timed{Machine: m, now: time.Now}
+	timed := &clockedMachine{Machine: m, now: time.Now}
 	raft, err := cluster.Create(cluster.Config{
 		NodeID: "n1", DataDir: dir, Listener: listener, TrustDomain: TrustDomain, Roots: roots, Machine: timed,
 		Heartbeat:   50 * time.Millisecond,
@@ -105,7 +106,7 @@ func Start(ctx context.Context, dir string, options ...func(*node.Config)) (*Nod
 		return nil, nil, err
 	}
 	config := node.Config{
-		NodeID: "n1", Pool: pool, Engine: raft, Members: raft, Machine: m, Memory: &memory{},
+		NodeID: "n1", Pool: pool, Engine: raft, Members: raft, Machine: m, Memory: &volatileMemory{},
 		Body: func(n node.Notice) ([]byte, error) { return json.Marshal(n.Notice) }, // an API has its own
 	}
 	for _, option := range options {
@@ -142,12 +143,12 @@ func Start(ctx context.Context, dir string, options ...func(*node.Config)) (*Nod
 	return &Node{n, certificate, identity, raft}, stop, nil
 }
 
-// memory is what a node signed last, for as long as a test.
-type memory struct{ last node.SignedHead }
+// volatileMemory keeps what a node signed last, for as long as a test.
+type volatileMemory struct{ last node.SignedHead }
 
-func (m *memory) Last() (node.SignedHead, error) { return m.last, nil }
-func (m *memory) Keep(h node.SignedHead) error   { m.last = h; return nil }
-func (m *memory) KeepLevel(machine.Level) error  { return nil }
+func (m *volatileMemory) Last() (node.SignedHead, error) { return m.last, nil }
+func (m *volatileMemory) Keep(h node.SignedHead) error   { m.last = h; return nil }
+func (m *volatileMemory) KeepLevel(machine.Level) error  { return nil }
 
 // Await waits until a condition has no error, for a minute at most.
 func Await(condition func() error) error {
@@ -172,12 +173,12 @@ func Eventually(t testing.TB, condition func() error) {
 	}
 }
 
-// timed is a machine that goes by the clock of the test. The engine goes by that of this computer.
-type timed struct {
+// clockedMachine is a machine that goes by the clock of the test. The engine goes by that of this computer.
+type clockedMachine struct {
 	*machine.Machine
 	now func() time.Time
 }
 
-func (m *timed) Check(command []byte, sender string, _ int64) error {
+func (m *clockedMachine) Check(command []byte, sender string, _ int64) error {
 	return m.Machine.Check(command, sender, m.now().UnixMilli())
 }
