@@ -22,7 +22,7 @@ import (
 	"golang.org/x/mod/sumdb/tlog"
 )
 
-// Head is what there is to say of a tree at one size.
+// Head describes a tree at one size.
 type Head struct {
 	Tree  string         // its name
 	First int64          // index of its first entry in the whole log
@@ -36,8 +36,8 @@ func Origin(trustDomain, tree string) string { return trustDomain + "/log/" + tr
 // CosignerName is the key name under which a node cosigns: "<trust domain>/node/<id>".
 func CosignerName(trustDomain, node string) string { return trustDomain + "/node/" + node }
 
-// family is what the origins of all trees of one log have in common: all up to the last slash, that included.
-func family(origin string) string { return origin[:strings.LastIndexByte(origin, '/')+1] }
+// originPrefix returns what the origins of all trees of one log have in common: all up to and including the last slash.
+func originPrefix(origin string) string { return origin[:strings.LastIndexByte(origin, '/')+1] }
 
 // CheckpointText is the text of a C2SP tlog-checkpoint: origin, size and root, a line each.
 func CheckpointText(origin string, size int64, root [HashSize]byte) string {
@@ -85,18 +85,18 @@ func CosignerVerifierKey(name string, key crypto.PublicKey) (string, error) {
 func verifierKey(name string, algorithm byte, key crypto.PublicKey) (string, error) {
 	switch k := key.(type) {
 	case ed25519.PublicKey:
-		return formatKey(name, algorithm, k), nil
+		return formatVerifierKey(name, algorithm, k), nil
 	case *ecdsa.PublicKey:
 		if k.Curve != elliptic.P256() {
 			return "", errors.New("a log key must be on P-256 or Ed25519")
 		}
 		spki, err := x509.MarshalPKIXPublicKey(k)
-		return formatKey(name, algECDSA, spki), err
+		return formatVerifierKey(name, algECDSA, spki), err
 	}
 	return "", fmt.Errorf("a log key can't be a %T", key)
 }
 
-func formatKey(name string, algorithm byte, key []byte) string {
+func formatVerifierKey(name string, algorithm byte, key []byte) string {
 	encoded := append([]byte{algorithm}, key...)
 	hashed := key
 	if algorithm != algECDSA {
@@ -247,7 +247,7 @@ func CheckLine(text, line, vkey string) error {
 	return nil
 }
 
-// Checkpoint is a signed one, as C2SP tlog-checkpoint writes it.
+// Checkpoint joins the text of a checkpoint and its signature lines, as C2SP tlog-checkpoint specifies.
 func Checkpoint(text string, lines ...string) []byte {
 	return []byte(text + "\n" + strings.Join(lines, ""))
 }

@@ -101,7 +101,7 @@ type Entry struct {
 	Module     string // serial of its module
 
 	// Coalesced is the number of attempts on the account that were refused because it was locked, and have no entry of
-	// their own, since the account's entry before this one; of a client that was refused at the door, the like.
+	// their own, since the account's entry before this one; likewise for the refused requests of a client.
 	Coalesced uint32
 	// Detail is what the other members can't say, in a form that the operation determines: what a policy is now, which
 	// module a new node has.
@@ -135,16 +135,16 @@ func (e *Entry) AppendJSON(dst []byte) []byte {
 	dst = appendString(append(dst, `,"module":`...), e.Module)
 	if version >= 2 {
 		dst = strconv.AppendUint(append(dst, `,"coalesced":`...), uint64(e.Coalesced), 10)
-		dst = appendBounded(append(dst, `,"detail":`...), e.Detail, MaxDetail)
+		dst = appendBoundedString(append(dst, `,"detail":`...), e.Detail, MaxDetail)
 	}
 	return append(dst, '}')
 }
 
-func appendString(dst []byte, s string) []byte { return appendBounded(dst, s, MaxField) }
+func appendString(dst []byte, s string) []byte { return appendBoundedString(dst, s, MaxField) }
 
-// appendBounded appends s as a JSON string, by the rules of the package comment.
-func appendBounded(dst []byte, s string, most int) []byte {
-	s = cut(s, most)
+// appendBoundedString appends s as a JSON string, by the rules of the package comment.
+func appendBoundedString(dst []byte, s string, most int) []byte {
+	s = truncateUTF8(s, most)
 	dst = append(dst, '"')
 	start := 0 // of the run that needs no escape
 	for i := 0; i < len(s); {
@@ -177,9 +177,9 @@ func appendBounded(dst []byte, s string, most int) []byte {
 	return append(dst, '"')
 }
 
-// cut shortens s to a number of bytes before escaping. A bad byte counts as the three bytes of U+FFFD, so a text that
+// truncateUTF8 shortens s to a number of bytes before escaping. A bad byte counts as the three bytes of U+FFFD, so a text that
 // was cut is never cut again when it is parsed and written.
-func cut(s string, most int) string {
+func truncateUTF8(s string, most int) string {
 	if len(s) <= most/3 {
 		return s
 	}
@@ -209,29 +209,29 @@ func ParseEntry(b []byte) (*Entry, error) {
 	}
 	s := string(b)
 	p := &entryParser{rest: s}
-	e := &Entry{Version: uint8(p.number(`{"v":`, math.MaxUint8))}
+	e := &Entry{Version: uint8(p.readNumber(`{"v":`, math.MaxUint8))}
 	if !p.failed && e.Version != 1 && e.Version != formatVersion {
 		return nil, fmt.Errorf("%w: version %d is not known", ErrEntry, e.Version)
 	}
-	e.Index = int64(p.number(`,"index":`, math.MaxInt64))
-	e.Time = int64(p.number(`,"time":`, math.MaxInt64))
-	e.Tenant = p.string(`,"tenant":"`, MaxField)
-	e.Account = p.string(`,"account":"`, MaxField)
-	e.Actor = p.string(`,"actor":"`, MaxField)
-	e.Request = p.string(`,"request":"`, MaxField)
-	e.Operation = p.string(`,"operation":"`, MaxField)
-	e.Key = p.string(`,"key":"`, MaxField)
-	e.Subject = p.string(`,"subject":"`, MaxField)
-	e.KeyVersion = uint32(p.number(`,"key_version":`, math.MaxUint32))
-	e.MACs = uint32(p.number(`,"macs":`, math.MaxUint32))
-	e.Outcome = p.string(`,"outcome":"`, MaxField)
-	e.Node = p.string(`,"node":"`, MaxField)
-	e.Module = p.string(`,"module":"`, MaxField)
+	e.Index = int64(p.readNumber(`,"index":`, math.MaxInt64))
+	e.Time = int64(p.readNumber(`,"time":`, math.MaxInt64))
+	e.Tenant = p.readString(`,"tenant":"`, MaxField)
+	e.Account = p.readString(`,"account":"`, MaxField)
+	e.Actor = p.readString(`,"actor":"`, MaxField)
+	e.Request = p.readString(`,"request":"`, MaxField)
+	e.Operation = p.readString(`,"operation":"`, MaxField)
+	e.Key = p.readString(`,"key":"`, MaxField)
+	e.Subject = p.readString(`,"subject":"`, MaxField)
+	e.KeyVersion = uint32(p.readNumber(`,"key_version":`, math.MaxUint32))
+	e.MACs = uint32(p.readNumber(`,"macs":`, math.MaxUint32))
+	e.Outcome = p.readString(`,"outcome":"`, MaxField)
+	e.Node = p.readString(`,"node":"`, MaxField)
+	e.Module = p.readString(`,"module":"`, MaxField)
 	if e.Version >= 2 {
-		e.Coalesced = uint32(p.number(`,"coalesced":`, math.MaxUint32))
-		e.Detail = p.string(`,"detail":"`, MaxDetail)
+		e.Coalesced = uint32(p.readNumber(`,"coalesced":`, math.MaxUint32))
+		e.Detail = p.readString(`,"detail":"`, MaxDetail)
 	}
-	p.literal("}")
+	p.expectLiteral("}")
 	if p.failed || p.rest != "" {
 		return nil, fmt.Errorf("%w: it isn't written the one way, from byte %d on", ErrEntry, len(s)-len(p.rest))
 	}
@@ -244,7 +244,7 @@ type entryParser struct {
 	failed bool
 }
 
-func (p *entryParser) literal(want string) {
+func (p *entryParser) expectLiteral(want string) {
 	after, ok := strings.CutPrefix(p.rest, want)
 	if p.failed || !ok {
 		p.failed = true
@@ -253,9 +253,9 @@ func (p *entryParser) literal(want string) {
 	p.rest = after
 }
 
-// number reads what strconv.AppendUint writes of numbers up to most, which is at least 9, after a literal.
-func (p *entryParser) number(before string, most uint64) uint64 {
-	p.literal(before)
+// readNumber reads what strconv.AppendUint writes of numbers up to most, which is at least 9, after a literal.
+func (p *entryParser) readNumber(before string, most uint64) uint64 {
+	p.expectLiteral(before)
 	if p.failed {
 		return 0
 	}
@@ -276,9 +276,9 @@ func (p *entryParser) number(before string, most uint64) uint64 {
 	return n
 }
 
-// string reads what appendBounded writes, after a literal that ends with the opening quotation mark.
-func (p *entryParser) string(before string, most int) string {
-	p.literal(before)
+// readString reads what appendBoundedString writes, after a literal that ends with the opening quotation mark.
+func (p *entryParser) readString(before string, most int) string {
+	p.expectLiteral(before)
 	if p.failed {
 		return ""
 	}

@@ -27,17 +27,17 @@ import (
 type Policy struct {
 	logs      []logKey
 	witnesses map[string]note.Verifier
-	groups    map[string]group
+	groups    map[string]witnessGroup
 	quorum    string // "none", or a name of the two
 }
 
 type logKey struct {
-	family string
-	alg    byte
-	key    []byte // after the algorithm's byte
+	originPrefix string
+	alg          byte
+	key          []byte // after the algorithm's byte
 }
 
-type group struct {
+type witnessGroup struct {
 	need    int
 	members []string
 }
@@ -53,7 +53,7 @@ func ParsePolicy(b []byte) (*Policy, error) {
 	if len(b) > maxPolicy {
 		return nil, errors.New("reading a policy: it is too long")
 	}
-	p := &Policy{witnesses: map[string]note.Verifier{}, groups: map[string]group{}}
+	p := &Policy{witnesses: map[string]note.Verifier{}, groups: map[string]witnessGroup{}}
 	keys := map[string]bool{}   // of logs and of witnesses: each once
 	member := map[string]bool{} // names that are in a group already
 	for i, line := range strings.Split(string(b), "\n") {
@@ -81,25 +81,25 @@ func ParsePolicy(b []byte) (*Policy, error) {
 			if err != nil {
 				return fail("%v", err)
 			}
-			raw := rawKey(f[1])
+			raw := decodeVerifierKey(f[1])
 			if raw[0] == algCosignature {
 				return fail("a log's key must be of type 0x01 or 0x02")
 			}
-			k := logKey{family: family(v.Name()), alg: raw[0], key: raw[1:]}
-			k.family = cmp.Or(k.family, v.Name())
-			if keys["log "+k.family+string(k.key)] {
+			k := logKey{originPrefix: originPrefix(v.Name()), alg: raw[0], key: raw[1:]}
+			k.originPrefix = cmp.Or(k.originPrefix, v.Name())
+			if keys["log "+k.originPrefix+string(k.key)] {
 				return fail("the same key of a log twice")
 			}
-			keys["log "+k.family+string(k.key)] = true
+			keys["log "+k.originPrefix+string(k.key)] = true
 			p.logs = append(p.logs, k)
 		case f[0] == "witness" && (len(f) == 3 || len(f) == 4):
 			v, err := NewVerifier(f[2])
 			if err != nil {
 				return fail("%v", err)
 			}
-			raw := string(rawKey(f[2])[1:])
+			raw := string(decodeVerifierKey(f[2])[1:])
 			switch {
-			case rawKey(f[2])[0] == algEd25519:
+			case decodeVerifierKey(f[2])[0] == algEd25519:
 				return fail("a witness's key must be of type 0x04 or 0x02")
 			case f[1] == "none" || known(f[1]):
 				return fail("the name %s is taken", f[1])
@@ -112,7 +112,7 @@ func ParsePolicy(b []byte) (*Policy, error) {
 			if f[1] == "none" || known(f[1]) {
 				return fail("the name %s is taken", f[1])
 			}
-			g := group{members: f[3:]}
+			g := witnessGroup{members: f[3:]}
 			switch f[2] {
 			case "any":
 				g.need = 1
@@ -156,8 +156,8 @@ func ParsePolicy(b []byte) (*Policy, error) {
 	return p, nil
 }
 
-// rawKey is the decoded last part of a vkey that NewVerifier has taken.
-func rawKey(vkey string) []byte {
+// decodeVerifierKey decodes the last part of a vkey that NewVerifier has accepted.
+func decodeVerifierKey(vkey string) []byte {
 	_, rest, _ := strings.Cut(vkey, "+")
 	_, encoded, _ := strings.Cut(rest, "+") // base64 has plus signs of its own
 	raw, _ := base64.StdEncoding.DecodeString(encoded)
@@ -170,7 +170,7 @@ var ErrCheckpoint = errors.New("the checkpoint is refused")
 // maxNote bounds a signed checkpoint, in bytes.
 const maxNote = 64 << 10
 
-// SignedHead is the content of a checkpoint that a policy was content with.
+// SignedHead is the content of a checkpoint that satisfies a policy.
 type SignedHead struct {
 	Origin string
 	Size   int64
@@ -193,7 +193,7 @@ func (p *Policy) Open(checkpoint []byte) (SignedHead, error) {
 		return refuse("it has %d bytes", len(checkpoint))
 	}
 	origin, _, _ := bytes.Cut(checkpoint, []byte("\n"))
-	verifiers, err := p.verifiers(string(origin))
+	verifiers, err := p.verifiersFor(string(origin))
 	if err != nil {
 		return refuse("%v", err)
 	}
@@ -220,36 +220,36 @@ func (p *Policy) Open(checkpoint []byte) (SignedHead, error) {
 	if !byLog {
 		return refuse("no key of the log has signed it")
 	}
-	if p.quorum != "none" && !p.reached(p.quorum, h.Signed) {
+	if p.quorum != "none" && !p.isQuorumReached(p.quorum, h.Signed) {
 		return refuse("%v have cosigned it, which is no quorum", h.Signed)
 	}
 	return h, nil
 }
 
-func (p *Policy) reached(name string, signed []string) bool {
+func (p *Policy) isQuorumReached(name string, signed []string) bool {
 	g, ok := p.groups[name]
 	if !ok {
 		return slices.Contains(signed, name)
 	}
 	n := 0
 	for _, m := range g.members {
-		if p.reached(m, signed) {
+		if p.isQuorumReached(m, signed) {
 			n++
 		}
 	}
 	return n >= g.need
 }
 
-// verifiers are the policy's keys as they sign checkpoints of an origin.
-func (p *Policy) verifiers(origin string) (note.Verifiers, error) {
+// verifiersFor returns the policy's keys, with the names under which they sign checkpoints of an origin.
+func (p *Policy) verifiersFor(origin string) (note.Verifiers, error) {
 	var list []note.Verifier
 	known := false
 	for _, l := range p.logs {
-		if l.family != family(origin) && l.family != origin {
+		if l.originPrefix != originPrefix(origin) && l.originPrefix != origin {
 			continue
 		}
 		known = true
-		v, err := NewVerifier(formatKey(origin, l.alg, l.key))
+		v, err := NewVerifier(formatVerifierKey(origin, l.alg, l.key))
 		if err != nil {
 			return nil, err
 		}
@@ -277,12 +277,12 @@ type Witness struct {
 }
 
 // FormatPolicy writes the policy that a cluster proposes: any node's key for the log, and a majority of its nodes as
-// cosigners. Witnesses are listed and not required: how many of them an auditor wants is the auditor's to say.
+// cosigners. Witnesses are listed and not required: each auditor decides how many of them must sign.
 func FormatPolicy(trustDomain, tree string, nodes []Signer, witnesses []Witness) ([]byte, error) {
 	var b bytes.Buffer
 	origin := Origin(trustDomain, tree)
 	fmt.Fprintf(&b, "# Keys of the key-usage log of %s, and how many have to have signed a checkpoint.\n", trustDomain)
-	fmt.Fprintf(&b, "# C2SP tlog-policy. A log line stands for all trees %s*.\n\n", family(origin))
+	fmt.Fprintf(&b, "# C2SP tlog-policy. A log line stands for all trees %s*.\n\n", originPrefix(origin))
 	for _, n := range nodes {
 		vkey, err := LogVerifierKey(origin, n.Key)
 		if err != nil {
