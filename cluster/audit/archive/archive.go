@@ -1,6 +1,8 @@
 // Package archive keeps the key-usage log as rows in PostgreSQL or CockroachDB. People can search it with SQL, and keep
 // it longer than the cluster does.
 //
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
+//
 // # What is stored
 //
 // Table log_entries has a row for each entry. Its primary key is the origin of the tree and the position in it, so an
@@ -52,7 +54,7 @@ type Options struct {
 
 const (
 	defaultBatch = 2048
-	mostBatch    = 8192
+	maxBatch     = 8192
 	// batchBytes ends a batch early: entries are at most 64 KiB, so a transaction has at most this and one bundle more.
 	batchBytes = 8 << 20
 )
@@ -86,23 +88,23 @@ type Result struct {
 // If it fails, what it has stored stays. Errors: audit.ErrCheckpoint, ErrSource, ErrOlder, ErrPruned, ErrNoArchive,
 // *Fork, and *Fault for a row that is there and isn't the log's. When ctx ends during a statement, db is closed.
 func Archive(ctx context.Context, db *pgx.Conn, source Source, policy *audit.Policy, o Options) (*Result, error) {
-	if o.Batch < 0 || o.Batch > mostBatch {
-		return nil, fmt.Errorf("a batch of %d entries: at most %d are possible", o.Batch, mostBatch)
+	if o.Batch < 0 || o.Batch > maxBatch {
+		return nil, fmt.Errorf("a batch of %d entries: at most %d are possible", o.Batch, maxBatch)
 	}
 	o.Batch = cmp.Or(o.Batch, defaultBatch)
 	if err := Migrate(ctx, db); err != nil {
 		return nil, err
 	}
-	chain, err := heads(ctx, db, source, policy)
+	chain, err := fetchTreeChain(ctx, db, source, policy)
 	if err != nil {
 		return nil, err
 	}
 	result := &Result{}
-	if result.Unlisted, err = unlisted(ctx, db, chain); err != nil {
+	if result.Unlisted, err = findUnlistedTrees(ctx, db, chain); err != nil {
 		return nil, err
 	}
 	for _, h := range chain {
-		if err := h.archive(ctx, db, source, policy, o, result); err != nil {
+		if err := h.archiveTree(ctx, db, source, policy, o, result); err != nil {
 			return result, err
 		}
 		result.Trees = append(result.Trees, Extent{h.origin, h.name, h.first, h.size, h.root})
@@ -110,51 +112,51 @@ func Archive(ctx context.Context, db *pgx.Conn, source Source, policy *audit.Pol
 	return result, nil
 }
 
-// unlisted are the trees of the database that the log doesn't have. Another log's are refused.
-func unlisted(ctx context.Context, db *pgx.Conn, chain []*head) ([]string, error) {
-	archived, err := origins(ctx, db)
+// findUnlistedTrees returns the trees of the database that the log doesn't have. Those of another log are an error.
+func findUnlistedTrees(ctx context.Context, db *pgx.Conn, chain []*treeHead) ([]string, error) {
+	archived, err := listOrigins(ctx, db)
 	if err != nil {
 		return nil, err
 	}
 	var list []string
 	for _, origin := range archived {
-		if family(origin) != family(chain[0].origin) {
+		if originPrefix(origin) != originPrefix(chain[0].origin) {
 			return nil, fmt.Errorf("this database has the log %s already, and is not for %s: give each log a database or a schema of its own",
-				quoted(family(origin)), family(chain[0].origin))
+				quoteTruncated(originPrefix(origin)), originPrefix(chain[0].origin))
 		}
-		if !slices.ContainsFunc(chain, func(h *head) bool { return h.origin == origin }) {
+		if !slices.ContainsFunc(chain, func(h *treeHead) bool { return h.origin == origin }) {
 			list = append(list, origin)
 		}
 	}
 	return list, nil
 }
 
-func (h *head) archive(ctx context.Context, db *pgx.Conn, source Source, policy *audit.Policy, o Options, result *Result) error {
-	r := newReader(source, h.name, h.size, h.root)
-	if err := h.follows(ctx, db, r, policy); err != nil {
+func (h *treeHead) archiveTree(ctx context.Context, db *pgx.Conn, source Source, policy *audit.Policy, o Options, result *Result) error {
+	r := newTreeReader(source, h.name, h.size, h.root)
+	if err := h.checkConsistentWithArchive(ctx, db, r, policy); err != nil {
 		return err
 	}
-	if err := h.store(ctx, db); err != nil {
+	if err := h.storeTreeAndCheckpoint(ctx, db); err != nil {
 		return err
 	}
-	next, err := firstMissing(ctx, db, h.origin)
+	next, err := firstMissingPosition(ctx, db, h.origin)
 	if err != nil || next >= h.size {
 		return err
 	}
 	if next < h.minimum {
 		return fmt.Errorf("%w: tree %s, positions %d to %d", ErrPruned, h.name, next, h.minimum-1)
 	}
-	return h.copy(ctx, db, r, next, o, result)
+	return h.copyEntries(ctx, db, r, next, o, result)
 }
 
-// follows makes sure that what is archived of the tree is its past: the newest checkpoint that is stored stands for all
+// checkConsistentWithArchive checks that the tree extends what is archived of it. The newest stored checkpoint stands for all
 // rows below it.
-func (h *head) follows(ctx context.Context, db *pgx.Conn, r *reader, policy *audit.Policy) error {
+func (h *treeHead) checkConsistentWithArchive(ctx context.Context, db *pgx.Conn, r *treeReader, policy *audit.Policy) error {
 	c, err := newestCheckpoint(ctx, db, h.origin)
 	if err != nil || c == nil {
 		return err
 	}
-	root, err := c.read()
+	root, err := c.parseRoot()
 	if err != nil {
 		return err
 	}
@@ -167,8 +169,8 @@ func (h *head) follows(ctx context.Context, db *pgx.Conn, r *reader, policy *aud
 		}
 		return fmt.Errorf("%w: tree %s has size %d, and %d in the archive", ErrOlder, h.name, h.size, size)
 	}
-	err = r.contains(ctx, size, root)
-	if !errors.Is(err, ErrSource) || r.failed != nil {
+	err = r.checkConsistency(ctx, size, root)
+	if !errors.Is(err, ErrSource) || r.sourceErr != nil {
 		return err
 	}
 	if _, err2 := policy.Open([]byte(c.note)); err2 != nil {
@@ -177,15 +179,14 @@ func (h *head) follows(ctx context.Context, db *pgx.Conn, r *reader, policy *aud
 	return &Fork{Archived: []byte(c.note), Served: h.note}
 }
 
-// store makes the rows that say which tree this is and which checkpoint its entries come under.
-func (h *head) store(ctx context.Context, db *pgx.Conn) error {
+func (h *treeHead) storeTreeAndCheckpoint(ctx context.Context, db *pgx.Conn) error {
 	return inTx(ctx, db, func() error {
 		_, err := db.Exec(ctx, `INSERT INTO log_trees (origin, name, first_index, previous) VALUES ($1, $2, $3, $4)
 			ON CONFLICT (origin) DO NOTHING`, h.origin, h.name, h.first, h.previous)
 		if err != nil {
 			return fmt.Errorf("storing tree %s: %w", h.name, err)
 		}
-		if err := h.checkTree(ctx, db); err != nil {
+		if err := h.checkTreeRow(ctx, db); err != nil {
 			return err
 		}
 		_, err = db.Exec(ctx, `INSERT INTO log_checkpoints (origin, size, root, note) VALUES ($1, $2, $3, $4)
@@ -197,15 +198,15 @@ func (h *head) store(ctx context.Context, db *pgx.Conn) error {
 	})
 }
 
-// copy stores the entries from a position on. One goroutine reads and verifies ahead of the one that stores.
-func (h *head) copy(ctx context.Context, db *pgx.Conn, r *reader, next int64, o Options, result *Result) error {
+// copyEntries stores the entries from a position on. One goroutine reads and verifies ahead of the one that stores.
+func (h *treeHead) copyEntries(ctx context.Context, db *pgx.Conn, r *treeReader, next int64, o Options, result *Result) error {
 	ahead, cancel := context.WithCancel(ctx)
 	defer cancel()
 	batches := make(chan *batch, 1)
 	var g errgroup.Group
 	g.Go(func() error {
 		defer close(batches)
-		return h.read(ahead, r, next, o.Batch, batches)
+		return h.readBatches(ahead, r, next, o.Batch, batches)
 	})
 	var err error
 	for b := range batches {
@@ -219,19 +220,19 @@ func (h *head) copy(ctx context.Context, db *pgx.Conn, r *reader, next int64, o 
 		}
 	}
 	cancel()
-	return errors.Join(err, ended(g.Wait(), err))
+	return errors.Join(err, dropCancellation(g.Wait(), err))
 }
 
-// ended is the reader's error, unless it is only that the other one has given up.
-func ended(reading, storing error) error {
+// dropCancellation returns the reader's error, unless the reader was only cancelled because storing has failed.
+func dropCancellation(reading, storing error) error {
 	if storing != nil && errors.Is(reading, context.Canceled) {
 		return nil
 	}
 	return reading
 }
 
-// read gives batches of verified entries until the tree's end.
-func (h *head) read(ctx context.Context, r *reader, next int64, most int, batches chan<- *batch) error {
+// readBatches gives batches of verified entries until the tree's end.
+func (h *treeHead) readBatches(ctx context.Context, r *treeReader, next int64, most int, batches chan<- *batch) error {
 	b := &batch{}
 	give := func() error {
 		select {
@@ -244,12 +245,12 @@ func (h *head) read(ctx context.Context, r *reader, next int64, most int, batche
 	}
 	for next < h.size {
 		n := next / torchwood.TileWidth
-		bundle, err := r.bundle(ctx, n)
+		bundle, err := r.readVerifiedBundle(ctx, n)
 		if err != nil {
 			return err
 		}
 		for _, raw := range bundle[next-n*torchwood.TileWidth:] {
-			e, err := parse(raw, h.name, h.first, next)
+			e, err := parseEntryAt(raw, h.name, h.first, next)
 			if err != nil {
 				return err
 			}
@@ -271,7 +272,7 @@ func (h *head) read(ctx context.Context, r *reader, next int64, most int, batche
 // insert stores a batch, and says how many of its rows were not there. One that is there with other bytes is a *Fault.
 func (b *batch) insert(ctx context.Context, db *pgx.Conn, origin string) (inserted int64, err error) {
 	err = inTx(ctx, db, func() error {
-		tag, err := db.Exec(ctx, insertRows, b.arguments(origin)...)
+		tag, err := db.Exec(ctx, insertRows, b.insertArguments(origin)...)
 		if err != nil {
 			return fmt.Errorf("storing entries from position %d on: %w", b.first, err)
 		}
@@ -280,7 +281,7 @@ func (b *batch) insert(ctx context.Context, db *pgx.Conn, origin string) (insert
 		}
 		return scanBytes(ctx, db, origin, b.first, b.first+b.len(), func(position int64, raw []byte) error {
 			if !bytes.Equal(raw, b.bytes[position-b.first]) {
-				return fault(origin, position, "bytes", "the row that is there has other bytes than the log")
+				return entryFault(origin, position, "bytes", "the row that is there has other bytes than the log")
 			}
 			return nil
 		})

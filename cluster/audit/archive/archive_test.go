@@ -464,7 +464,7 @@ func TestRights(t *testing.T) {
 func TestOptions(t *testing.T) {
 	db := emptyDatabase(t)
 	l := newLog(19).add(1000).sign()
-	for _, batch := range []int{-1, mostBatch + 1} {
+	for _, batch := range []int{-1, maxBatch + 1} {
 		if _, err := Archive(deadline(t), db, l, l.policy, Options{Batch: batch}); err == nil {
 			t.Errorf("a batch of %d was taken", batch)
 		}

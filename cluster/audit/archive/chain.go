@@ -15,8 +15,8 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-// head is a tree as it is to be archived.
-type head struct {
+// treeHead describes a tree that is to be archived.
+type treeHead struct {
 	origin, name string
 	size         int64
 	root         [audit.HashSize]byte
@@ -36,14 +36,14 @@ const (
 	maxNote = 64 << 10
 )
 
-// family is what the origins of all trees of one log have in common.
-func family(origin string) string { return origin[:strings.LastIndexByte(origin, '/')+1] }
+// originPrefix is what the origins of all trees of one log have in common.
+func originPrefix(origin string) string { return origin[:strings.LastIndexByte(origin, '/')+1] }
 
 func treeName(origin string) string { return origin[strings.LastIndexByte(origin, '/')+1:] }
 
-// heads gives all trees of a log, oldest first. The newest checkpoint has to satisfy the policy; each older tree is known
+// fetchTreeChain gives all trees of a log, oldest first. The newest checkpoint has to satisfy the policy; each older tree is known
 // by the begin-tree entry of the tree that followed, so the keys that signed it years ago need not be known any more.
-func heads(ctx context.Context, db *pgx.Conn, source Source, policy *audit.Policy) ([]*head, error) {
+func fetchTreeChain(ctx context.Context, db *pgx.Conn, source Source, policy *audit.Policy) ([]*treeHead, error) {
 	trees, err := source.Trees(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("listing the log's trees: %w", err)
@@ -59,23 +59,23 @@ func heads(ctx context.Context, db *pgx.Conn, source Source, policy *audit.Polic
 		return nil, errors.New("the log has no checkpoint yet")
 	}
 	trees = trees[:newest+1]
-	h, err := signedHead(ctx, source, policy, trees[newest])
+	h, err := fetchSignedHead(ctx, source, policy, trees[newest])
 	if err != nil {
 		return nil, err
 	}
-	chain := []*head{h}
+	chain := []*treeHead{h}
 	for {
 		if i := slices.IndexFunc(trees, func(t Tree) bool { return t.Origin == h.origin }); i >= 0 {
 			h.minimum = trees[i].Minimum
 		}
-		older, err := h.link(ctx, db, source)
+		older, err := h.linkToPredecessor(ctx, db, source)
 		if err != nil {
 			return nil, err
 		}
 		if older == nil {
 			break
 		}
-		if len(chain) == maxTrees || slices.ContainsFunc(chain, func(c *head) bool { return c.origin == older.origin }) {
+		if len(chain) == maxTrees || slices.ContainsFunc(chain, func(c *treeHead) bool { return c.origin == older.origin }) {
 			return nil, fmt.Errorf("%w: its chain of trees has no beginning", ErrSource)
 		}
 		chain, h = append(chain, older), older
@@ -88,41 +88,41 @@ func heads(ctx context.Context, db *pgx.Conn, source Source, policy *audit.Polic
 		}
 	}
 	for _, t := range trees {
-		if !slices.ContainsFunc(chain, func(h *head) bool { return h.origin == t.Origin }) {
-			return nil, fmt.Errorf("%w: its tree %s is not in the chain of the newest one", ErrSource, quoted(t.Name))
+		if !slices.ContainsFunc(chain, func(h *treeHead) bool { return h.origin == t.Origin }) {
+			return nil, fmt.Errorf("%w: its tree %s is not in the chain of the newest one", ErrSource, quoteTruncated(t.Name))
 		}
 	}
 	return chain, nil
 }
 
-func signedHead(ctx context.Context, source Source, policy *audit.Policy, t Tree) (*head, error) {
+func fetchSignedHead(ctx context.Context, source Source, policy *audit.Policy, t Tree) (*treeHead, error) {
 	note, err := source.Read(ctx, t.Name, "checkpoint")
 	if err != nil {
-		return nil, fmt.Errorf("reading the checkpoint of tree %s: %w", quoted(t.Name), err)
+		return nil, fmt.Errorf("reading the checkpoint of tree %s: %w", quoteTruncated(t.Name), err)
 	}
 	signed, err := policy.Open(note)
 	if err != nil {
-		return nil, fmt.Errorf("the checkpoint of tree %s: %w", quoted(t.Name), err)
+		return nil, fmt.Errorf("the checkpoint of tree %s: %w", quoteTruncated(t.Name), err)
 	}
 	if signed.Origin != t.Origin || signed.Tree() != t.Name {
-		return nil, fmt.Errorf("%w: for tree %s it has a checkpoint of %s", ErrSource, quoted(t.Name), signed.Origin)
+		return nil, fmt.Errorf("%w: for tree %s it has a checkpoint of %s", ErrSource, quoteTruncated(t.Name), signed.Origin)
 	}
 	if signed.Size < 1 || signed.Size > maxSize {
 		return nil, fmt.Errorf("%w: a checkpoint of size %d", ErrSource, signed.Size)
 	}
-	return &head{origin: signed.Origin, name: t.Name, size: signed.Size, root: signed.Root, note: note}, nil
+	return &treeHead{origin: signed.Origin, name: t.Name, size: signed.Size, root: signed.Root, note: note}, nil
 }
 
-// link reads the tree's first entry, sets first and previous, and gives the tree before, or nil if there is none.
-func (h *head) link(ctx context.Context, db *pgx.Conn, source Source) (*head, error) {
-	r := newReader(source, h.name, h.size, h.root)
-	bundle, err := r.bundle(ctx, 0)
-	if err != nil && r.failed != nil && ctx.Err() == nil {
+// linkToPredecessor reads the tree's first entry, sets first and previous, and gives the tree before, or nil if there is none.
+func (h *treeHead) linkToPredecessor(ctx context.Context, db *pgx.Conn, source Source) (*treeHead, error) {
+	r := newTreeReader(source, h.name, h.size, h.root)
+	bundle, err := r.readVerifiedBundle(ctx, 0)
+	if err != nil && r.sourceErr != nil && ctx.Err() == nil {
 		// It may be pruned. The archived entry was in the tree when it was stored. If somebody has changed it since,
 		// the only effect is an error: nothing is stored that doesn't hash to the root.
 		var row []byte
-		if row, err = archivedRow(ctx, db, h.origin, 0); errors.Is(err, pgx.ErrNoRows) {
-			err = r.failed
+		if row, err = readEntryBytes(ctx, db, h.origin, 0); errors.Is(err, pgx.ErrNoRows) {
+			err = r.sourceErr
 		}
 		bundle = [][]byte{row}
 	}
@@ -134,7 +134,7 @@ func (h *head) link(ctx context.Context, db *pgx.Conn, source Source) (*head, er
 		return nil, fmt.Errorf("the first entry of tree %s: %w", h.name, err)
 	}
 	h.first = e.Index
-	older, err := predecessor(h.origin, e)
+	older, err := parsePredecessor(h.origin, e)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrSource, err)
 	}
@@ -142,12 +142,12 @@ func (h *head) link(ctx context.Context, db *pgx.Conn, source Source) (*head, er
 		return nil, nil
 	}
 	h.previous = older.origin
-	older.note = keptNote(ctx, source, older)
+	older.note = checkpointToStore(ctx, source, older)
 	return older, nil
 }
 
-// predecessor reads out of a tree's first entry which tree came before: nil for the first tree of a log.
-func predecessor(origin string, e *audit.Entry) (*head, error) {
+// parsePredecessor reads out of a tree's first entry which tree came before: nil for the first tree of a log.
+func parsePredecessor(origin string, e *audit.Entry) (*treeHead, error) {
 	if !e.Begins() {
 		if e.Index != 0 {
 			return nil, fmt.Errorf("tree %s begins at index %d without a begin-tree entry", treeName(origin), e.Index)
@@ -155,32 +155,31 @@ func predecessor(origin string, e *audit.Entry) (*head, error) {
 		return nil, nil
 	}
 	if e.Subject != treeName(origin) {
-		return nil, fmt.Errorf("tree %s begins with the begin-tree entry of %s", treeName(origin), quoted(e.Subject))
+		return nil, fmt.Errorf("tree %s begins with the begin-tree entry of %s", treeName(origin), quoteTruncated(e.Subject))
 	}
 	before, err := e.Before()
 	if err != nil {
 		return nil, fmt.Errorf("the begin-tree entry of tree %s: %w", treeName(origin), err)
 	}
 	old, size, root := before.Origin, before.Size, before.Root
-	if family(old) != family(origin) || treeName(old) == "" || !printable([]byte(old)) || size < 1 || size > maxSize {
-		return nil, fmt.Errorf("tree %s can't follow %s of size %d", treeName(origin), quoted(old), size)
+	if originPrefix(old) != originPrefix(origin) || treeName(old) == "" || !isPrintable([]byte(old)) || size < 1 || size > maxSize {
+		return nil, fmt.Errorf("tree %s can't follow %s of size %d", treeName(origin), quoteTruncated(old), size)
 	}
-	return &head{origin: old, name: treeName(old), size: size, root: root}, nil
+	return &treeHead{origin: old, name: treeName(old), size: size, root: root}, nil
 }
 
-// keptNote is the checkpoint of an older tree as it is stored: as served, if it says what the chain says, and otherwise
-// its text alone. Its signatures may be of keys that the policy doesn't have any more; an auditor with an older policy is
-// served by them still.
-func keptNote(ctx context.Context, source Source, h *head) []byte {
+// checkpointToStore returns the checkpoint of an older tree as it is served, if it agrees with the chain, and otherwise its
+// text alone. The policy may no longer have the keys of its signatures, but an auditor with an older policy can still use them.
+func checkpointToStore(ctx context.Context, source Source, h *treeHead) []byte {
 	text := audit.CheckpointText(h.origin, h.size, h.root)
 	note, err := source.Read(ctx, h.name, "checkpoint")
-	if err == nil && len(note) <= maxNote && bytes.HasPrefix(note, []byte(text+"\n")) && printable(note) {
+	if err == nil && len(note) <= maxNote && bytes.HasPrefix(note, []byte(text+"\n")) && isPrintable(note) {
 		return note
 	}
 	return audit.Checkpoint(text)
 }
 
-// printable says whether bytes are fit to be stored as text and shown.
-func printable(b []byte) bool {
+// isPrintable says whether bytes are fit to be stored as text and shown.
+func isPrintable(b []byte) bool {
 	return utf8.Valid(b) && !bytes.ContainsFunc(b, func(r rune) bool { return r != '\n' && unicode.IsControl(r) })
 }

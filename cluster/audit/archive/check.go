@@ -26,8 +26,8 @@ type Checked struct {
 	Unsigned    int
 }
 
-// page is how many rows are asked for at once. They are streamed, so memory doesn't grow with it.
-const page = 4096
+// pageSize is how many rows are asked for at once. They are streamed, so memory doesn't grow with it.
+const pageSize = 4096
 
 // Check computes the root of each tree from the column bytes, and compares it with every archived checkpoint. It checks
 // these with the policy, follows the chain of trees, and compares all other columns with the bytes. The first wrong row
@@ -36,17 +36,17 @@ const page = 4096
 // It only reads, and its memory doesn't grow with the log. If Archive runs at the same time, entries that are about to
 // be stored can seem to be missing.
 func Check(ctx context.Context, db *pgx.Conn, policy *audit.Policy) ([]Checked, error) {
-	if err := needSchema(ctx, db); err != nil {
+	if err := checkSchemaVersion(ctx, db); err != nil {
 		return nil, err
 	}
-	list, err := archivedTrees(ctx, db)
+	list, err := loadArchivedTrees(ctx, db)
 	if err != nil {
 		return nil, err
 	}
 	if len(list) == 0 {
 		return nil, fmt.Errorf("%w: it is empty", ErrNoArchive)
 	}
-	vouched := map[string]*head{} // by the tree that followed
+	vouched := map[string]*treeHead{} // by the tree that followed
 	for _, t := range list {
 		if t.older == nil {
 			continue
@@ -60,7 +60,7 @@ func Check(ctx context.Context, db *pgx.Conn, policy *audit.Policy) ([]Checked, 
 	}
 	var report []Checked
 	for _, t := range list {
-		c, err := t.check(ctx, db, policy, vouched[t.origin])
+		c, err := t.verify(ctx, db, policy, vouched[t.origin])
 		if err != nil {
 			return report, err
 		}
@@ -70,34 +70,34 @@ func Check(ctx context.Context, db *pgx.Conn, policy *audit.Policy) ([]Checked, 
 }
 
 type archivedTree struct {
-	head
-	older *head // the tree before, as this one's first entry has it; nil for the first
+	treeHead
+	older *treeHead // the tree before, as this one's first entry has it; nil for the first
 }
 
-// archivedTrees are all trees of the database, oldest first. Their first entries are proven only when all rows have
+// loadArchivedTrees returns all trees of the database, oldest first. Their first entries are proven only when all rows have
 // been checked.
-func archivedTrees(ctx context.Context, db *pgx.Conn) ([]*archivedTree, error) {
-	names, err := origins(ctx, db)
+func loadArchivedTrees(ctx context.Context, db *pgx.Conn) ([]*archivedTree, error) {
+	names, err := listOrigins(ctx, db)
 	if err != nil {
 		return nil, err
 	}
 	var list []*archivedTree
 	for _, origin := range names {
-		t := &archivedTree{head: head{origin: origin, name: treeName(origin)}}
-		raw, err := archivedRow(ctx, db, origin, 0)
+		t := &archivedTree{treeHead: treeHead{origin: origin, name: treeName(origin)}}
+		raw, err := readEntryBytes(ctx, db, origin, 0)
 		if errors.Is(err, pgx.ErrNoRows) {
-			return nil, fault(origin, 0, "position", "the row is missing")
+			return nil, entryFault(origin, 0, "position", "the row is missing")
 		}
 		if err != nil {
 			return nil, err
 		}
 		e, err := audit.ParseEntry(raw)
 		if err != nil {
-			return nil, fault(origin, 0, "bytes", "%v", err)
+			return nil, entryFault(origin, 0, "bytes", "%v", err)
 		}
 		t.first = e.Index
-		if t.older, err = predecessor(origin, e); err != nil {
-			return nil, fault(origin, 0, "bytes", "%v", err)
+		if t.older, err = parsePredecessor(origin, e); err != nil {
+			return nil, entryFault(origin, 0, "bytes", "%v", err)
 		}
 		if t.older != nil {
 			t.previous = t.older.origin
@@ -111,16 +111,17 @@ func archivedTrees(ctx context.Context, db *pgx.Conn) ([]*archivedTree, error) {
 		}
 		for _, o := range list {
 			if o.origin == t.older.origin && t.first < o.first+t.older.size {
-				return nil, fault(t.origin, 0, "bytes", "its index %d is one of tree %s", t.first, o.name)
+				return nil, entryFault(t.origin, 0, "bytes", "its index %d is one of tree %s", t.first, o.name)
 			}
 		}
 	}
 	return list, nil
 }
 
-// check checks one tree. vouched, if it isn't nil, is its head by the tree that followed.
-func (t *archivedTree) check(ctx context.Context, db *pgx.Conn, policy *audit.Policy, vouched *head) (*Checked, error) {
-	if err := t.checkTree(ctx, db); err != nil {
+// verify checks the rows and checkpoints of one tree. vouched, if it isn't nil, is its head according to the tree that
+// followed.
+func (t *archivedTree) verify(ctx context.Context, db *pgx.Conn, policy *audit.Policy, vouched *treeHead) (*Checked, error) {
+	if err := t.checkTreeRow(ctx, db); err != nil {
 		return nil, err
 	}
 	c := &Checked{Extent: Extent{Origin: t.origin, Tree: t.name, First: t.first}}
@@ -142,9 +143,9 @@ func (t *archivedTree) check(ctx context.Context, db *pgx.Conn, policy *audit.Po
 			stop = vouched.size
 		default:
 			c.Size, c.Root = tree.Size(), tree.Root()
-			return c, t.covers(ctx, db, c, covered, refusal)
+			return c, t.checkAllRowsCovered(ctx, db, c, covered, refusal)
 		}
-		if err := t.grow(ctx, db, &tree, stop); err != nil {
+		if err := t.appendCheckedRows(ctx, db, &tree, stop); err != nil {
 			return nil, err
 		}
 		if byNext && stop == vouched.size {
@@ -156,7 +157,7 @@ func (t *archivedTree) check(ctx context.Context, db *pgx.Conn, policy *audit.Po
 		if stored == nil || stop != stored.size {
 			continue
 		}
-		root, err := stored.read()
+		root, err := stored.parseRoot()
 		if err != nil {
 			return nil, err
 		}
@@ -180,8 +181,8 @@ func rangeFault(origin string, from, to int64, format string, args ...any) *Faul
 	return &Fault{tableEntries, origin, from, to - 1, "bytes", fmt.Sprintf(format, args...)}
 }
 
-// covers says whether all rows of a tree are under a root that counts, when all checkpoints have been seen.
-func (t *archivedTree) covers(ctx context.Context, db *pgx.Conn, c *Checked, covered int64, refusal error) error {
+// checkAllRowsCovered checks that all rows of a tree are under a trusted root. Call it after the last checkpoint.
+func (t *archivedTree) checkAllRowsCovered(ctx context.Context, db *pgx.Conn, c *Checked, covered int64, refusal error) error {
 	var highest int64
 	err := db.QueryRow(ctx, `SELECT COALESCE(max(position), -1) FROM log_entries WHERE origin = $1`, t.origin).Scan(&highest)
 	if err != nil {
@@ -189,22 +190,22 @@ func (t *archivedTree) covers(ctx context.Context, db *pgx.Conn, c *Checked, cov
 	}
 	switch {
 	case highest >= c.Size:
-		return fault(t.origin, c.Size, "position", "the row is under no checkpoint")
+		return entryFault(t.origin, c.Size, "position", "the row is under no checkpoint")
 	case covered < c.Size:
 		return &Fault{tableCheckpoints, t.origin, c.Size, c.Size, "note", refusal.Error()}
 	}
 	return nil
 }
 
-// grow appends the rows up to a size, each of them checked.
-func (t *archivedTree) grow(ctx context.Context, db *pgx.Conn, tree *audit.Tree, size int64) error {
+// appendCheckedRows appends the rows up to a size, each of them checked.
+func (t *archivedTree) appendCheckedRows(ctx context.Context, db *pgx.Conn, tree *audit.Tree, size int64) error {
 	for tree.Size() < size {
-		to := min(size, tree.Size()+page)
-		err := scanRows(ctx, db, t.origin, tree.Size(), to, func(r *row) error {
+		to := min(size, tree.Size()+pageSize)
+		err := scanRows(ctx, db, t.origin, tree.Size(), to, func(r *entryRow) error {
 			if r.position != tree.Size() {
 				return nil // the loop's end names the one that is missing
 			}
-			if err := t.compare(r); err != nil {
+			if err := t.checkRowColumns(r); err != nil {
 				return err
 			}
 			tree.Append(r.bytes)
@@ -214,32 +215,32 @@ func (t *archivedTree) grow(ctx context.Context, db *pgx.Conn, tree *audit.Tree,
 			return err
 		}
 		if tree.Size() != to {
-			return fault(t.origin, tree.Size(), "position", "the row is missing; the checkpoint it came under has size %d", size)
+			return entryFault(t.origin, tree.Size(), "position", "the row is missing; the checkpoint it came under has size %d", size)
 		}
 	}
 	return nil
 }
 
-// compare says whether a row's columns are what its bytes say.
-func (t *archivedTree) compare(r *row) error {
+// checkRowColumns checks that a row's columns agree with its bytes.
+func (t *archivedTree) checkRowColumns(r *entryRow) error {
 	e, err := audit.ParseEntry(r.bytes)
 	if err != nil {
-		return fault(t.origin, r.position, "bytes", "%v", err)
+		return entryFault(t.origin, r.position, "bytes", "%v", err)
 	}
 	if e.Index != t.first+r.position {
-		return fault(t.origin, r.position, "bytes", "its index is %d, which belongs to position %d", e.Index, e.Index-t.first)
+		return entryFault(t.origin, r.position, "bytes", "its index is %d, which belongs to position %d", e.Index, e.Index-t.first)
 	}
 	if at := timeOf(e); r.time.InfinityModifier != pgtype.Finite || !r.time.Time.Equal(at) {
-		return fault(t.origin, r.position, "time", "it is not %s, which is in the bytes", at)
+		return entryFault(t.origin, r.position, "time", "it is not %s, which is in the bytes", at)
 	}
-	for i, n := range numbers {
+	for i, n := range numberColumns {
 		if got, want := r.numbers[i], n.of(e); got != want {
-			return fault(t.origin, r.position, n.column, "it is %d, and %d in the bytes", got, want)
+			return entryFault(t.origin, r.position, n.column, "it is %d, and %d in the bytes", got, want)
 		}
 	}
-	for i, c := range texts {
+	for i, c := range textColumns {
 		if got, want := r.texts[i], sqlText(c.of(e)); got != want {
-			return fault(t.origin, r.position, c.column, "it is %s, and %s in the bytes", quoted(got), quoted(want))
+			return entryFault(t.origin, r.position, c.column, "it is %s, and %s in the bytes", quoteTruncated(got), quoteTruncated(want))
 		}
 	}
 	return nil
@@ -249,10 +250,10 @@ func (t *archivedTree) compare(r *row) error {
 // these rows, computed from their bytes. A cluster compares this root with its own, and prunes only below that size. It
 // reads the bytes of every row; its memory doesn't grow.
 func Archived(ctx context.Context, db *pgx.Conn) ([]Extent, error) {
-	if err := needSchema(ctx, db); err != nil {
+	if err := checkSchemaVersion(ctx, db); err != nil {
 		return nil, err
 	}
-	names, err := origins(ctx, db)
+	names, err := listOrigins(ctx, db)
 	if err != nil {
 		return nil, err
 	}
@@ -262,14 +263,14 @@ func Archived(ctx context.Context, db *pgx.Conn) ([]Extent, error) {
 		var tree audit.Tree
 		for more := true; more; {
 			from := tree.Size()
-			err := scanBytes(ctx, db, origin, from, from+page, func(position int64, raw []byte) error {
+			err := scanBytes(ctx, db, origin, from, from+pageSize, func(position int64, raw []byte) error {
 				if position != tree.Size() {
 					return nil // after a gap
 				}
 				if position == 0 {
 					e, err := audit.ParseEntry(raw)
 					if err != nil {
-						return fault(origin, 0, "bytes", "%v", err)
+						return entryFault(origin, 0, "bytes", "%v", err)
 					}
 					x.First = e.Index
 				}
@@ -279,7 +280,7 @@ func Archived(ctx context.Context, db *pgx.Conn) ([]Extent, error) {
 			if err != nil {
 				return nil, err
 			}
-			more = tree.Size() == from+page
+			more = tree.Size() == from+pageSize
 		}
 		x.Size, x.Root = tree.Size(), tree.Root()
 		list = append(list, x)
@@ -317,11 +318,11 @@ func (f *Fault) Error() string {
 	case f.Last > f.Position:
 		where = fmt.Sprintf("one of the positions %d to %d", f.Position, f.Last)
 	}
-	return fmt.Sprintf("the archive is wrong: table %s, tree %s, %s, column %s: %s", f.Table, quoted(f.Origin), where, f.Column, f.Reason)
+	return fmt.Sprintf("the archive is wrong: table %s, tree %s, %s, column %s: %s", f.Table, quoteTruncated(f.Origin), where, f.Column, f.Reason)
 }
 
-// fault is a Fault of one row of log_entries.
-func fault(origin string, position int64, column, format string, args ...any) *Fault {
+// entryFault is a Fault of one row of log_entries.
+func entryFault(origin string, position int64, column, format string, args ...any) *Fault {
 	return &Fault{tableEntries, origin, position, position, column, fmt.Sprintf(format, args...)}
 }
 
@@ -343,8 +344,8 @@ func (f *Fork) Error() string {
 	return fmt.Sprintf("the log was rewritten: no tree has both of these checkpoints\n\nin the archive:\n%s\nserved now:\n%s", f.Archived, f.Served)
 }
 
-// quoted is a string out of the database or an entry, in a message.
-func quoted(s string) string {
+// quoteTruncated quotes a string of the database or of an entry for a message.
+func quoteTruncated(s string) string {
 	const most = 80 // bytes
 	q := strconv.QuoteToASCII(s)
 	if len(q) > most {

@@ -54,7 +54,7 @@ func tableColumns(t *testing.T, db *pgx.Conn, table string) map[string]string {
 
 // TestEveryMemberHasAColumn: an entry that gets a new member gets a new column.
 func TestEveryMemberHasAColumn(t *testing.T) {
-	if got, want := len(numbers)+len(texts)+1, reflect.TypeFor[audit.Entry]().NumField(); got != want {
+	if got, want := len(numberColumns)+len(textColumns)+1, reflect.TypeFor[audit.Entry]().NumField(); got != want {
 		t.Errorf("an entry has %d members, a row %d", want, got)
 	}
 	db := emptyDatabase(t)
@@ -148,7 +148,7 @@ func TestTamperedRows(t *testing.T) {
 	}
 	// forge replaces an entry by another that is as well formed.
 	forge := func(origin string, position int64) {
-		raw, err := archivedRow(context.Background(), db, origin, position)
+		raw, err := readEntryBytes(context.Background(), db, origin, position)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -304,7 +304,7 @@ func TestNoArchive(t *testing.T) {
 
 // TestMigrationIsTakenUp ends the making of the tables after each of its statements.
 func TestMigrationIsTakenUp(t *testing.T) {
-	list := must(steps())
+	list := must(loadMigrations())
 	for n := range list[0].statements {
 		db := connect(t, emptySchema(t))
 		for _, s := range list[0].statements[:n+1] {

@@ -127,7 +127,7 @@ func inTx(ctx context.Context, db *pgx.Conn, fn func() error) error {
 // PostgreSQL, and on PostgreSQL they do what a savepoint can't: a repetition sees what has happened since.
 type plainTx struct{ db *pgx.Conn }
 
-const begin = "BEGIN TRANSACTION ISOLATION LEVEL SERIALIZABLE"
+const beginSerializable = "BEGIN TRANSACTION ISOLATION LEVEL SERIALIZABLE"
 
 // errRolledBack: the database answered COMMIT with a rollback, because a statement of the transaction had failed.
 var errRolledBack = errors.New("the transaction was rolled back where it should have been committed")
@@ -135,7 +135,7 @@ var errRolledBack = errors.New("the transaction was rolled back where it should 
 func (t plainTx) Exec(ctx context.Context, statement string, _ ...any) error {
 	switch statement {
 	case "SAVEPOINT cockroach_restart":
-		_, err := t.db.Exec(ctx, begin)
+		_, err := t.db.Exec(ctx, beginSerializable)
 		return err
 	case "RELEASE SAVEPOINT cockroach_restart":
 		tag, err := t.db.Exec(ctx, "COMMIT")
@@ -147,7 +147,7 @@ func (t plainTx) Exec(ctx context.Context, statement string, _ ...any) error {
 		if err := t.Rollback(ctx); err != nil {
 			return err
 		}
-		_, err := t.db.Exec(ctx, begin)
+		_, err := t.db.Exec(ctx, beginSerializable)
 		return err
 	}
 	// Another release of cockroach-go might ask for something else. Don't guess what it means.

@@ -27,7 +27,7 @@ func questions(t *testing.T) (titles []string, query map[string]string) {
 		t.Fatal(err)
 	}
 	query = map[string]string{}
-	for _, s := range statements(string(file)) {
+	for _, s := range splitStatements(string(file)) {
 		found := title.FindStringSubmatch(s)
 		if found == nil {
 			t.Fatalf("a statement has no comment:\n%s", s)

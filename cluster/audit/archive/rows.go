@@ -18,9 +18,9 @@ import (
 // maxOrigins bounds how many trees a database is believed to have.
 const maxOrigins = 2 * maxTrees
 
-// origins are the trees that any table knows, sorted. It asks for one after the other, which an index answers at once,
-// where DISTINCT would read all rows.
-func origins(ctx context.Context, db *pgx.Conn) ([]string, error) {
+// listOrigins returns the trees that any table knows, sorted. It asks for one after the other, which an index answers at once.
+// DISTINCT would read all rows.
+func listOrigins(ctx context.Context, db *pgx.Conn) ([]string, error) {
 	var list []string
 	for _, table := range []string{tableTrees, tableCheckpoints, tableEntries} {
 		query, args := `SELECT min(origin) FROM `+table, []any(nil)
@@ -43,9 +43,9 @@ func origins(ctx context.Context, db *pgx.Conn) ([]string, error) {
 	return slices.Compact(list), nil
 }
 
-// firstMissing is the lowest position of a tree that has no row. It counts, so it costs a scan of the primary key's
+// firstMissingPosition is the lowest position of a tree that has no row. It counts, so it costs a scan of the primary key's
 // index: a row that somebody deleted is found and filled in again.
-func firstMissing(ctx context.Context, db *pgx.Conn, origin string) (int64, error) {
+func firstMissingPosition(ctx context.Context, db *pgx.Conn, origin string) (int64, error) {
 	var count, highest int64
 	err := db.QueryRow(ctx, `SELECT count(*), COALESCE(max(position), -1) FROM log_entries WHERE origin = $1`, origin).Scan(&count, &highest)
 	if err != nil {
@@ -64,8 +64,8 @@ func firstMissing(ctx context.Context, db *pgx.Conn, origin string) (int64, erro
 	return missing, nil
 }
 
-// archivedRow is the bytes of one entry that is in the archive. It answers pgx.ErrNoRows if it isn't.
-func archivedRow(ctx context.Context, db *pgx.Conn, origin string, position int64) (raw []byte, err error) {
+// readEntryBytes returns pgx.ErrNoRows if the entry isn't in the archive.
+func readEntryBytes(ctx context.Context, db *pgx.Conn, origin string, position int64) (raw []byte, err error) {
 	err = db.QueryRow(ctx, `SELECT bytes FROM log_entries WHERE origin = $1 AND position = $2`, origin, position).Scan(&raw)
 	if err != nil {
 		err = fmt.Errorf("reading the archived entry at position %d of tree %s: %w", position, treeName(origin), err)
@@ -92,32 +92,32 @@ var (
 	boundedBytes   = fmt.Sprintf("substring(bytes, 1, %d)", audit.MaxEntry+1)
 	boundedColumns = func() string {
 		list := []string{"position", boundedBytes, "time"}
-		for _, n := range numbers {
+		for _, n := range numberColumns {
 			list = append(list, n.column)
 		}
-		for _, t := range texts {
+		for _, t := range textColumns {
 			list = append(list, fmt.Sprintf("substring(%s, 1, %d)", t.column, audit.MaxDetail+1))
 		}
 		return strings.Join(list, ", ")
 	}()
 )
 
-type row struct {
+type entryRow struct {
 	position int64
 	bytes    []byte
 	time     pgtype.Timestamptz // which may be infinite
-	numbers  [len(numbers)]int64
-	texts    [len(texts)]string
+	numbers  [len(numberColumns)]int64
+	texts    [len(textColumns)]string
 }
 
 // scanRows hands out the rows from a position to before another, in order, as scanBytes does.
-func scanRows(ctx context.Context, db *pgx.Conn, origin string, from, to int64, f func(*row) error) error {
+func scanRows(ctx context.Context, db *pgx.Conn, origin string, from, to int64, f func(*entryRow) error) error {
 	rows, err := db.Query(ctx, `SELECT `+boundedColumns+` FROM log_entries WHERE origin = $1 AND position >= $2 AND position < $3
 		ORDER BY position`, origin, from, to)
 	if err != nil {
 		return fmt.Errorf("reading archived entries: %w", err)
 	}
-	var r row
+	var r entryRow
 	into := []any{&r.position, &r.bytes, &r.time}
 	for i := range r.numbers {
 		into = append(into, &r.numbers[i])
@@ -129,8 +129,8 @@ func scanRows(ctx context.Context, db *pgx.Conn, origin string, from, to int64, 
 	return err
 }
 
-// checkpoint is a row of log_checkpoints.
-type checkpoint struct {
+// checkpointRow is a row of log_checkpoints.
+type checkpointRow struct {
 	origin string
 	size   int64
 	root   []byte
@@ -138,19 +138,19 @@ type checkpoint struct {
 }
 
 // checkpointAfter is the stored checkpoint of the smallest size above one, or nil.
-func checkpointAfter(ctx context.Context, db *pgx.Conn, origin string, size int64) (*checkpoint, error) {
-	return oneCheckpoint(db.QueryRow(ctx, `SELECT origin, size, root, note FROM log_checkpoints WHERE origin = $1 AND size > $2
+func checkpointAfter(ctx context.Context, db *pgx.Conn, origin string, size int64) (*checkpointRow, error) {
+	return scanCheckpoint(db.QueryRow(ctx, `SELECT origin, size, root, note FROM log_checkpoints WHERE origin = $1 AND size > $2
 		ORDER BY size LIMIT 1`, origin, size))
 }
 
 // newestCheckpoint is the stored checkpoint of the greatest size, or nil.
-func newestCheckpoint(ctx context.Context, db *pgx.Conn, origin string) (*checkpoint, error) {
-	return oneCheckpoint(db.QueryRow(ctx, `SELECT origin, size, root, note FROM log_checkpoints WHERE origin = $1
+func newestCheckpoint(ctx context.Context, db *pgx.Conn, origin string) (*checkpointRow, error) {
+	return scanCheckpoint(db.QueryRow(ctx, `SELECT origin, size, root, note FROM log_checkpoints WHERE origin = $1
 		ORDER BY size DESC LIMIT 1`, origin))
 }
 
-func oneCheckpoint(r pgx.Row) (*checkpoint, error) {
-	c := &checkpoint{}
+func scanCheckpoint(r pgx.Row) (*checkpointRow, error) {
+	c := &checkpointRow{}
 	err := r.Scan(&c.origin, &c.size, &c.root, &c.note)
 	if errors.Is(err, pgx.ErrNoRows) {
 		return nil, nil
@@ -161,8 +161,9 @@ func oneCheckpoint(r pgx.Row) (*checkpoint, error) {
 	return c, nil
 }
 
-// read is what the note's text says. It answers a *Fault unless the columns say the same. Signatures are not looked at.
-func (c *checkpoint) read() (root [audit.HashSize]byte, err error) {
+// parseRoot returns the root in the note's text, or a *Fault if the columns disagree with that text. It doesn't check
+// signatures.
+func (c *checkpointRow) parseRoot() (root [audit.HashSize]byte, err error) {
 	wrong := func(column, format string, args ...any) error {
 		return &Fault{tableCheckpoints, c.origin, c.size, c.size, column, fmt.Sprintf(format, args...)}
 	}
@@ -175,7 +176,7 @@ func (c *checkpoint) read() (root [audit.HashSize]byte, err error) {
 	case err != nil:
 		return root, wrong("note", "it is %v", err)
 	case origin != c.origin:
-		return root, wrong("origin", "its note is of %s", quoted(origin))
+		return root, wrong("origin", "its note is of %s", quoteTruncated(origin))
 	case size != c.size:
 		return root, wrong("size", "its note is of size %d", size)
 	case !bytes.Equal(root[:], c.root):
@@ -184,8 +185,8 @@ func (c *checkpoint) read() (root [audit.HashSize]byte, err error) {
 	return root, nil
 }
 
-// checkTree compares the row of log_trees with what is known of the tree.
-func (h *head) checkTree(ctx context.Context, db *pgx.Conn) error {
+// checkTreeRow compares the row of log_trees with what is known of the tree.
+func (h *treeHead) checkTreeRow(ctx context.Context, db *pgx.Conn) error {
 	wrong := func(column, format string, args ...any) error {
 		return &Fault{tableTrees, h.origin, 0, 0, column, fmt.Sprintf(format, args...)}
 	}
@@ -198,11 +199,11 @@ func (h *head) checkTree(ctx context.Context, db *pgx.Conn) error {
 	case err != nil:
 		return fmt.Errorf("reading the archived tree %s: %w", h.name, err)
 	case name != h.name:
-		return wrong("name", "it is %s, not %s", quoted(name), h.name)
+		return wrong("name", "it is %s, not %s", quoteTruncated(name), h.name)
 	case first != h.first:
 		return wrong("first_index", "it is %d, and %d in the tree's first entry", first, h.first)
 	case previous != h.previous:
-		return wrong("previous", "it is %s, and %s in the tree's first entry", quoted(previous), quoted(h.previous))
+		return wrong("previous", "it is %s, and %s in the tree's first entry", quoteTruncated(previous), quoteTruncated(h.previous))
 	}
 	return nil
 }
@@ -210,13 +211,13 @@ func (h *head) checkTree(ctx context.Context, db *pgx.Conn) error {
 // A row of log_entries is an entry's bytes and, for SQL, each of its members in a column. All columns follow from the
 // bytes by the two lists below and timeOf; Check relies on that, so there is one place that says how.
 
-// number is a column of type bigint, which holds an uint32 as well.
-type number struct {
+// numberColumn is a column of type bigint, which holds an uint32 as well.
+type numberColumn struct {
 	column string
 	of     func(*audit.Entry) int64
 }
 
-var numbers = [...]number{
+var numberColumns = [...]numberColumn{
 	{"version", func(e *audit.Entry) int64 { return int64(e.Version) }},
 	{"log_index", func(e *audit.Entry) int64 { return e.Index }}, // index is a reserved word on CockroachDB
 	{"key_version", func(e *audit.Entry) int64 { return int64(e.KeyVersion) }},
@@ -224,12 +225,12 @@ var numbers = [...]number{
 	{"coalesced", func(e *audit.Entry) int64 { return int64(e.Coalesced) }},
 }
 
-type text struct {
+type textColumn struct {
 	column string
 	of     func(*audit.Entry) string
 }
 
-var texts = [...]text{
+var textColumns = [...]textColumn{
 	{"tenant", func(e *audit.Entry) string { return e.Tenant }},
 	{"account", func(e *audit.Entry) string { return e.Account }},
 	{"actor", func(e *audit.Entry) string { return e.Actor }},
@@ -255,10 +256,10 @@ func timeOf(e *audit.Entry) time.Time { return time.UnixMilli(e.Time).UTC() }
 // columnList is the columns but origin, in the order of the statements below.
 var columnList = func() string {
 	list := []string{"position", "bytes", "time"}
-	for _, n := range numbers {
+	for _, n := range numberColumns {
 		list = append(list, n.column)
 	}
-	for _, t := range texts {
+	for _, t := range textColumns {
 		list = append(list, t.column)
 	}
 	return strings.Join(list, ", ")
@@ -268,10 +269,10 @@ var columnList = func() string {
 // rows. A row that is there stays as it is.
 var insertRows = func() string {
 	types := []string{"bigint", "bytea", "timestamptz"}
-	for range numbers {
+	for range numberColumns {
 		types = append(types, "bigint")
 	}
-	for range texts {
+	for range textColumns {
 		types = append(types, "text")
 	}
 	for i, t := range types {
@@ -288,8 +289,8 @@ type batch struct {
 	positions []int64
 	bytes     [][]byte
 	times     []time.Time
-	numbers   [len(numbers)][]int64
-	texts     [len(texts)][]string
+	numbers   [len(numberColumns)][]int64
+	texts     [len(textColumns)][]string
 	size      int // of bytes, summed
 }
 
@@ -300,10 +301,10 @@ func (b *batch) add(position int64, raw []byte, e *audit.Entry) {
 	b.positions = append(b.positions, position)
 	b.bytes = append(b.bytes, raw)
 	b.times = append(b.times, timeOf(e))
-	for i, n := range numbers {
+	for i, n := range numberColumns {
 		b.numbers[i] = append(b.numbers[i], n.of(e))
 	}
-	for i, t := range texts {
+	for i, t := range textColumns {
 		b.texts[i] = append(b.texts[i], sqlText(t.of(e)))
 	}
 	b.size += len(raw)
@@ -311,8 +312,8 @@ func (b *batch) add(position int64, raw []byte, e *audit.Entry) {
 
 func (b *batch) len() int64 { return int64(len(b.positions)) }
 
-// arguments are those of insertRows.
-func (b *batch) arguments(origin string) []any {
+// insertArguments returns the arguments for insertRows.
+func (b *batch) insertArguments(origin string) []any {
 	args := []any{origin, b.positions, b.bytes, b.times}
 	for i := range b.numbers {
 		args = append(args, b.numbers[i])

@@ -21,7 +21,7 @@ type migration struct {
 	statements []string
 }
 
-func steps() ([]migration, error) {
+func loadMigrations() ([]migration, error) {
 	files, err := migrations.ReadDir("migrations") // sorted by name
 	if err != nil {
 		return nil, err
@@ -37,13 +37,13 @@ func steps() ([]migration, error) {
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, migration{version, statements(string(b))})
+		list = append(list, migration{version, splitStatements(string(b))})
 	}
 	return list, nil
 }
 
-// statements splits a file of ours: a statement ends with a semicolon at the end of a line.
-func statements(file string) []string {
+// splitStatements splits a file of ours: a statement ends with a semicolon at the end of a line.
+func splitStatements(file string) []string {
 	var list []string
 	for _, s := range strings.Split(file, ";\n") {
 		if s = strings.TrimSpace(s); s != "" {
@@ -85,10 +85,10 @@ func schemaVersion(ctx context.Context, db *pgx.Conn) (int64, error) {
 	return v, nil
 }
 
-// needSchema refuses a database with an unknown schema. It changes nothing, so checking an archive needs no right to
+// checkSchemaVersion refuses a database with an unknown schema. It changes nothing, so checking an archive needs no right to
 // write.
-func needSchema(ctx context.Context, db *pgx.Conn) error {
-	list, err := steps()
+func checkSchemaVersion(ctx context.Context, db *pgx.Conn) error {
+	list, err := loadMigrations()
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func needSchema(ctx context.Context, db *pgx.Conn) error {
 // Migrate makes the tables, or brings them up to date. It needs the right to create tables only if there is something
 // to do; a run that ends at any point is taken up by the next, and several at once do no harm.
 func Migrate(ctx context.Context, db *pgx.Conn) error {
-	list, err := steps()
+	list, err := loadMigrations()
 	if err != nil {
 		return err
 	}

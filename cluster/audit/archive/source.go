@@ -23,54 +23,54 @@ type Source interface {
 // Tree is what a source says of a tree.
 type Tree = audit.TreeState
 
-// reader reads one tree as it was at one size, and verifies all it gives. It is a [torchwood.TileReader]: tiles that
+// treeReader reads one tree as it was at one size, and verifies all it gives. It is a [torchwood.TileReader]: tiles that
 // belong to the tree are kept, for the way from a tile up to the root is nearly the same for its neighbour.
-type reader struct {
-	source Source
-	name   string
-	tree   tlog.Tree
-	kept   map[tlog.Tile][]byte
-	failed error // of the source, and not of what it gave
+type treeReader struct {
+	source    Source
+	name      string
+	tree      tlog.Tree
+	tileCache map[tlog.Tile][]byte
+	sourceErr error // of the source, and not of what it gave
 }
 
-// maxKept bounds reader.kept. The edge of a tree is at most eight tiles high, and two such edges are in use; when more
+// maxCachedTiles bounds reader.kept. The edge of a tree is at most eight tiles high, and two such edges are in use; when more
 // than this has gathered, all goes, and the few that are needed are read again.
-const maxKept = 64
+const maxCachedTiles = 64
 
-func newReader(source Source, name string, size int64, root [audit.HashSize]byte) *reader {
-	return &reader{source: source, name: name, tree: tlog.Tree{N: size, Hash: root}, kept: map[tlog.Tile][]byte{}}
+func newTreeReader(source Source, name string, size int64, root [audit.HashSize]byte) *treeReader {
+	return &treeReader{source: source, name: name, tree: tlog.Tree{N: size, Hash: root}, tileCache: map[tlog.Tile][]byte{}}
 }
 
-func (r *reader) ReadEndpoint(ctx context.Context, path string) ([]byte, error) {
+func (r *treeReader) ReadEndpoint(ctx context.Context, path string) ([]byte, error) {
 	b, err := r.source.Read(ctx, r.name, path)
 	if err != nil {
 		err = fmt.Errorf("reading %s of tree %s: %w", path, r.name, err)
-		r.failed = err
+		r.sourceErr = err
 	}
 	return b, err
 }
 
 // readTile reads a tile or a bundle. A partial one may be gone as soon as the tree has outgrown it; then the beginning of
 // the full one is the same.
-func (r *reader) readTile(ctx context.Context, t tlog.Tile) (b []byte, full bool, err error) {
+func (r *treeReader) readTile(ctx context.Context, t tlog.Tile) (b []byte, full bool, err error) {
 	b, err = r.ReadEndpoint(ctx, torchwood.TilePath(t))
 	if err == nil || t.W == torchwood.TileWidth || ctx.Err() != nil {
 		return b, t.W == torchwood.TileWidth, err
 	}
-	before := r.failed
+	before := r.sourceErr
 	t.W = torchwood.TileWidth
 	if b, err2 := r.ReadEndpoint(ctx, torchwood.TilePath(t)); err2 == nil {
-		r.failed = nil
+		r.sourceErr = nil
 		return b, true, nil
 	}
-	r.failed = before
+	r.sourceErr = before
 	return nil, false, err
 }
 
-func (r *reader) ReadTiles(ctx context.Context, tiles []tlog.Tile) ([][]byte, error) {
+func (r *treeReader) ReadTiles(ctx context.Context, tiles []tlog.Tile) ([][]byte, error) {
 	data := make([][]byte, len(tiles))
 	for i, t := range tiles {
-		if b, ok := r.kept[t]; ok {
+		if b, ok := r.tileCache[t]; ok {
 			data[i] = b
 			continue
 		}
@@ -87,32 +87,32 @@ func (r *reader) ReadTiles(ctx context.Context, tiles []tlog.Tile) ([][]byte, er
 }
 
 // SaveTiles is part of torchwood.TileReader: these have been verified.
-func (r *reader) SaveTiles(tiles []tlog.Tile, data [][]byte) {
-	if len(r.kept)+len(tiles) > maxKept {
-		clear(r.kept)
+func (r *treeReader) SaveTiles(tiles []tlog.Tile, data [][]byte) {
+	if len(r.tileCache)+len(tiles) > maxCachedTiles {
+		clear(r.tileCache)
 	}
 	for i, t := range tiles {
-		r.kept[t] = data[i]
+		r.tileCache[t] = data[i]
 	}
 }
 
-func (r *reader) hashes(ctx context.Context) tlog.HashReader {
+func (r *treeReader) hashReader(ctx context.Context) tlog.HashReader {
 	return tlog.HashReaderFunc(func(indexes []int64) ([]tlog.Hash, error) {
-		r.failed = nil
+		r.sourceErr = nil
 		h, err := torchwood.TileHashReaderWithContext(ctx, r.tree, r).ReadHashes(indexes)
-		if err != nil && r.failed == nil {
+		if err != nil && r.sourceErr == nil {
 			err = fmt.Errorf("%w: the tiles of tree %s: %v", ErrSource, r.name, err)
 		}
 		return h, err
 	})
 }
 
-// bundle reads the entries from position n*256 on, as many as belong to that bundle at the tree's size. Each of them is
+// readVerifiedBundle reads the entries from position n*256 on, as many as belong to that bundle at the tree's size. Each of them is
 // in the tree, at its position.
-func (r *reader) bundle(ctx context.Context, n int64) ([][]byte, error) {
+func (r *treeReader) readVerifiedBundle(ctx context.Context, n int64) ([][]byte, error) {
 	first := n * torchwood.TileWidth
 	width := int(min(torchwood.TileWidth, r.tree.N-first))
-	r.failed = nil
+	r.sourceErr = nil
 	rest, full, err := r.readTile(ctx, tlog.Tile{H: torchwood.TileHeight, L: -1, N: n, W: width})
 	if err != nil {
 		return nil, err
@@ -121,7 +121,7 @@ func (r *reader) bundle(ctx context.Context, n int64) ([][]byte, error) {
 	for i := range indexes {
 		indexes[i] = tlog.StoredHashIndex(0, first+int64(i))
 	}
-	hashes, err := r.hashes(ctx).ReadHashes(indexes)
+	hashes, err := r.hashReader(ctx).ReadHashes(indexes)
 	if err != nil {
 		return nil, err
 	}
@@ -140,16 +140,16 @@ func (r *reader) bundle(ctx context.Context, n int64) ([][]byte, error) {
 	return entries, nil
 }
 
-// contains says whether a checkpoint of the same tree at a smaller size is one of its past. It answers ErrSource if it
-// isn't: all hashes that it was told come from the tiles of the tree.
-func (r *reader) contains(ctx context.Context, size int64, root [audit.HashSize]byte) error {
+// checkConsistency checks that the tree had this root at a smaller size. Otherwise the error is ErrSource: all hashes of the
+// proof come from the tiles of the tree.
+func (r *treeReader) checkConsistency(ctx context.Context, size int64, root [audit.HashSize]byte) error {
 	if size == r.tree.N {
 		if root != r.tree.Hash {
 			return fmt.Errorf("%w: two checkpoints of tree %s at size %d", ErrSource, r.name, size)
 		}
 		return nil
 	}
-	proof, err := tlog.ProveTree(r.tree.N, size, r.hashes(ctx))
+	proof, err := tlog.ProveTree(r.tree.N, size, r.hashReader(ctx))
 	if err != nil {
 		return err
 	}
@@ -159,8 +159,8 @@ func (r *reader) contains(ctx context.Context, size int64, root [audit.HashSize]
 	return nil
 }
 
-// parse reads the entry at a position and checks that it knows its place.
-func parse(raw []byte, name string, first, position int64) (*audit.Entry, error) {
+// parseEntryAt parses an entry, and checks that its index fits the position.
+func parseEntryAt(raw []byte, name string, first, position int64) (*audit.Entry, error) {
 	e, err := audit.ParseEntry(raw)
 	if err != nil {
 		return nil, fmt.Errorf("position %d of tree %s: %w", position, name, err)

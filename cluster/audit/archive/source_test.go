@@ -30,7 +30,7 @@ func FuzzBundle(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		served = b
 		for n := range int64(2) {
-			entries, err := newReader(l, "2026", tree.Size, tree.root(tree.Size)).bundle(context.Background(), n)
+			entries, err := newTreeReader(l, "2026", tree.Size, tree.root(tree.Size)).readVerifiedBundle(context.Background(), n)
 			if err != nil {
 				continue
 			}
