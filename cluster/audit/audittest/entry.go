@@ -58,8 +58,8 @@ func (l *Log) Checkpoint(text string, nodes ...Node) ([]byte, error) {
 	return audit.Checkpoint(text, append(logs, cosigners...)...), nil
 }
 
-// entry is the entry at an index of the whole log. It depends on nothing but the seed and the index.
-func (l *Log) entry(index int64) audit.Entry {
+// makeEntry returns the entry at an index of the whole log. It depends only on the seed and the index.
+func (l *Log) makeEntry(index int64) audit.Entry {
 	r := rand.New(rand.NewPCG(l.Config.Seed, uint64(index)))
 	account := r.IntN(500)
 	e := audit.Entry{
@@ -87,8 +87,8 @@ func (l *Log) entry(index int64) audit.Entry {
 	return e
 }
 
-// special makes an entry one of those that a tree begins or ends with.
-func special(e *audit.Entry, operation, subject, detail string) {
+// setTreeBoundary turns an entry into the one that begins or ends a tree.
+func setTreeBoundary(e *audit.Entry, operation, subject, detail string) {
 	*e = audit.Entry{
 		Index: e.Index, Time: e.Time, Operation: operation, Subject: subject, Outcome: "done", Node: e.Node, Module: e.Module, Detail: detail,
 	}

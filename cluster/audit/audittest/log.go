@@ -1,6 +1,8 @@
 // Package audittest makes signed key-usage logs for tests: any number of trees and entries, nodes' keys, and all static
 // resources of C2SP tlog-tiles. The same [Config] makes the same log, byte for byte, and a log that differs only in the
 // size of its last tree has the same entries as far as both go: it is the same log, earlier.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package audittest
 
 import (
@@ -103,14 +105,14 @@ func MakeLog(c Config) (*Log, error) {
 		return nil, fmt.Errorf("making a log: %w", err)
 	}
 	for k := range c.Trees {
-		if err := l.grow(k); err != nil {
+		if err := l.buildTree(k); err != nil {
 			return nil, fmt.Errorf("making a log: %w", err)
 		}
 	}
 	return l, nil
 }
 
-func (l *Log) grow(k int) error {
+func (l *Log) buildTree(k int) error {
 	t := &Tree{Head: audit.Head{Tree: l.treeName(k), Size: l.Config.Trees[k]}, Closed: k+1 < len(l.Config.Trees)}
 	t.Origin = audit.Origin(l.Config.TrustDomain, t.Tree)
 	least := int64(1)
@@ -125,13 +127,13 @@ func (l *Log) grow(k int) error {
 	}
 	var line, bundle []byte
 	for position := range t.Size {
-		e := l.entry(t.First + position)
+		e := l.makeEntry(t.First + position)
 		switch {
 		case position == 0 && k > 0:
 			old := l.All[k-1]
-			special(&e, "begin-tree", t.Tree, audit.CheckpointText(old.Origin, old.Size, old.Root))
+			setTreeBoundary(&e, "begin-tree", t.Tree, audit.CheckpointText(old.Origin, old.Size, old.Root))
 		case position == t.Size-1 && t.Closed:
-			special(&e, "end-tree", l.treeName(k+1), "")
+			setTreeBoundary(&e, "end-tree", l.treeName(k+1), "")
 		}
 		line = e.AppendJSON(line[:0])
 		if l.Config.Edit != nil {
@@ -223,7 +225,7 @@ func (l *Log) Policy(context.Context) ([]byte, error) {
 // Read reads a resource; fs.ErrNotExist when there is none, or it is pruned.
 func (l *Log) Read(_ context.Context, tree, path string) ([]byte, error) {
 	for _, t := range l.All {
-		if t.Tree == tree && t.pruned(path) {
+		if t.Tree == tree && t.isPruned(path) {
 			return nil, fmt.Errorf("%s/%s is pruned: %w", tree, path, fs.ErrNotExist)
 		}
 	}
@@ -269,8 +271,8 @@ func (l *Log) Receipt(ctx context.Context, index int64) ([]byte, error) {
 // RootAt is the root of a tree when it had a size.
 func (t *Tree) RootAt(size int64) ([audit.HashSize]byte, error) { return tlog.TreeHash(size, t.hashes) }
 
-// pruned says whether a resource lies wholly below the tree's minimum (C2SP tlog-tiles, Pruning).
-func (t *Tree) pruned(path string) bool {
+// isPruned says whether a resource lies wholly below the tree's minimum (C2SP tlog-tiles, Pruning).
+func (t *Tree) isPruned(path string) bool {
 	tile, err := torchwood.ParseTilePath(path)
 	if err != nil || tile.W < torchwood.TileWidth {
 		return false
