@@ -16,26 +16,26 @@ func TestParseRange(t *testing.T) {
 	}
 	for _, c := range []struct {
 		text  string
-		first bound // as the beginning of a range
-		last  bound // as its end
+		first rangeBound // as the beginning of a range
+		last  rangeBound // as its end
 	}{
-		{"", bound{kind: boundOpen}, bound{kind: boundOpen}},
-		{"0", bound{kind: boundIndex}, bound{kind: boundIndex}},
-		{"2026", bound{kind: boundIndex, index: 2026}, bound{kind: boundIndex, index: 2026}},
+		{"", rangeBound{kind: boundOpen}, rangeBound{kind: boundOpen}},
+		{"0", rangeBound{kind: boundIndex}, rangeBound{kind: boundIndex}},
+		{"2026", rangeBound{kind: boundIndex, index: 2026}, rangeBound{kind: boundIndex, index: 2026}},
 		{
 			"2026-03-31",
-			bound{kind: boundTime, milli: at("2026-03-31T00:00:00Z")},
-			bound{kind: boundTime, milli: at("2026-03-31T23:59:59.999Z")},
+			rangeBound{kind: boundTime, milli: at("2026-03-31T00:00:00Z")},
+			rangeBound{kind: boundTime, milli: at("2026-03-31T23:59:59.999Z")},
 		},
 		{
 			"2026-03-31T23:59:59Z",
-			bound{kind: boundTime, milli: at("2026-03-31T23:59:59Z")},
-			bound{kind: boundTime, milli: at("2026-03-31T23:59:59.999Z")},
+			rangeBound{kind: boundTime, milli: at("2026-03-31T23:59:59Z")},
+			rangeBound{kind: boundTime, milli: at("2026-03-31T23:59:59.999Z")},
 		},
 		{
 			"2026-03-31T23:59:59.25+02:00",
-			bound{kind: boundTime, milli: at("2026-03-31T21:59:59.250Z")},
-			bound{kind: boundTime, milli: at("2026-03-31T21:59:59.250Z")},
+			rangeBound{kind: boundTime, milli: at("2026-03-31T21:59:59.250Z")},
+			rangeBound{kind: boundTime, milli: at("2026-03-31T21:59:59.250Z")},
 		},
 	} {
 		f, l, err := parseRange(c.text, c.text)

@@ -10,8 +10,8 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-// maxBundle bounds a bundle of a width, in bytes: each entry has a length of two bytes before it.
-func maxBundle(width int) int { return width * (2 + audit.MaxEntry) }
+// maxBundleSize bounds a bundle of a width, in bytes: each entry has a length of two bytes before it.
+func maxBundleSize(width int) int { return width * (2 + audit.MaxEntry) }
 
 // leaf is an entry as a bundle has it. Its hash is what the tree vouches for; only then it matters whether it parses.
 type leaf struct {
@@ -21,26 +21,26 @@ type leaf struct {
 	err   error // of parsing
 }
 
-// content is a file's content with all that can be computed of it by itself, so that it can be done beside other files.
-type content struct {
-	data   []byte
-	local  bool   // it was there from a run before
-	wrong  string // what is wrong with its form; empty: nothing
-	hash   hash   // of a full tile
-	leaves []leaf // of a bundle, up to where its form is wrong
+// parsedFile is a file's content, with all that can be computed from it alone. So files can be parsed in parallel.
+type parsedFile struct {
+	data        []byte
+	local       bool   // it was there from a run before
+	formatError string // what is wrong with its form; empty: nothing
+	hash        hash   // of a full tile
+	leaves      []leaf // of a bundle, up to where its form is wrong
 }
 
-func (f file) read(data []byte) *content {
-	c := &content{data: data}
-	if f.L == bundles {
-		c.leaves, c.wrong = splitBundle(data, f.W)
+func (f tileFile) parse(data []byte) *parsedFile {
+	c := &parsedFile{data: data}
+	if f.L == bundleLevel {
+		c.leaves, c.formatError = splitBundle(data, f.W)
 		return c
 	}
 	if len(data) != f.W*audit.HashSize {
-		c.wrong = fmt.Sprintf("it has %d bytes, and %d hashes have %d", len(data), f.W, f.W*audit.HashSize)
+		c.formatError = fmt.Sprintf("it has %d bytes, and %d hashes have %d", len(data), f.W, f.W*audit.HashSize)
 		return c
 	}
-	if !f.partial() {
+	if !f.isPartial() {
 		c.hash = audit.PerfectRoot(data)
 	}
 	return c
@@ -65,11 +65,11 @@ func splitBundle(data []byte, width int) (leaves []leaf, wrong string) {
 	return leaves, ""
 }
 
-// cut makes of a full tile or bundle the partial one of a smaller tree. A log may delete partial ones once there is the
-// full one (C2SP tlog-tiles, Partial Tiles).
-func (f file) cut(full []byte) ([]byte, error) {
+// cutFromFull makes the partial tile or bundle of a smaller tree from the full one. A log may delete partial ones once there is
+// the full one (C2SP tlog-tiles, Partial Tiles).
+func (f tileFile) cutFromFull(full []byte) ([]byte, error) {
 	n := f.W * audit.HashSize
-	if f.L == bundles {
+	if f.L == bundleLevel {
 		rest := full
 		for range f.W {
 			_, after, err := torchwood.ReadTileEntry(rest)
@@ -86,20 +86,20 @@ func (f file) cut(full []byte) ([]byte, error) {
 	return full[:n], nil
 }
 
-func (f file) maxSize() int {
-	if f.L == bundles {
-		return maxBundle(f.W)
+func (f tileFile) maxSize() int {
+	if f.L == bundleLevel {
+		return maxBundleSize(f.W)
 	}
 	return f.W * audit.HashSize
 }
 
 type hash = [audit.HashSize]byte
 
-// rootOf is the root of a tree of a size, 1 at least, from its right edge: edge(level) gives the hashes of the last tile
+// rootFromRightEdge is the root of a tree of a size, 1 at least, from its right edge: edge(level) gives the hashes of the last tile
 // of a level, as many as the tree of that size has in it. It is asked only for levels where there are any.
-func rootOf(size int64, edge func(level int) []byte) (root hash) {
+func rootFromRightEdge(size int64, edge func(level int) []byte) (root hash) {
 	begun := false
-	for level := range levels(size) {
+	for level := range levelCount(size) {
 		w := int(size >> (tileHeight * level) % tileWidth)
 		if w == 0 {
 			continue

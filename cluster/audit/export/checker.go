@@ -7,8 +7,8 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-// head is what is known of a tree before its tiles are read.
-type head struct {
+// treeHead is what is known of a tree before its tiles are read.
+type treeHead struct {
 	root   hash
 	known  bool     // the root is: a checkpoint says it
 	signed []string // by whom the checkpoint was signed that satisfied the policy; nil when none did
@@ -19,33 +19,33 @@ type head struct {
 type checker struct {
 	manifest *Manifest
 	plans    []plan
-	heads    []head
-	from, to bound
+	heads    []treeHead
+	from, to rangeBound
 	// diagnose goes on when a right edge does not give the root, until what lies below shows which file is wrong.
 	diagnose bool
 	since    *audit.SignedHead          // to be consistent with; nil: nothing
-	count    func(e *audit.Entry) error // each entry of the range; nil: nobody
+	onEntry  func(e *audit.Entry) error // each entry of the range; nil: nobody
 	progress func(entries, total int64) // after each bundle
 
-	tree   *tree            // that is being read
-	unless error            // the fault of the tree before, unless a new epoch has cut it off
-	lost   map[string]int64 // how many entries of each tree are known to be lost
-	last   int64            // time of the last entry read, of whatever tree
-	done   int64            // entries read
-	total  int64            // entries to read
+	tree                *tree            // that is being read
+	faultUnlessNewEpoch error            // the fault of the tree before, unless a new epoch has cut it off
+	lost                map[string]int64 // how many entries of each tree are known to be lost
+	lastTime            int64            // time of the last entry read, of whatever tree
+	done                int64            // entries read
+	total               int64            // entries to read
 }
 
 // tree is what the checker holds of one tree.
 type tree struct {
 	plan
-	head     *head
-	edge     [8][]byte // the right edge's partial tiles, by level
-	full     [8]tile   // the newest full tile of each level
-	appended audit.Tree
-	bad      bool      // the edge does not give the root
-	agreed   [8]int    // of a bad edge: how many hashes of each tile what lies below has borne out
-	earlier  [8][]byte // the right edge of the tree when it had the size of since
-	ended    bool      // its end-tree entry was read
+	head         *treeHead
+	edge         [8][]byte // the right edge's partial tiles, by level
+	full         [8]tile   // the newest full tile of each level
+	appended     audit.Tree
+	edgeMismatch bool      // the edge does not give the root
+	confirmed    [8]int    // of a bad edge: how many hashes of each tile what lies below has borne out
+	earlier      [8][]byte // the right edge of the tree when it had the size of since
+	ended        bool      // its end-tree entry was read
 }
 
 type tile struct {
@@ -53,74 +53,75 @@ type tile struct {
 	data []byte
 }
 
-func newChecker(m *Manifest, heads []head) *checker {
-	c := &checker{manifest: m, plans: m.plans(), heads: heads, lost: map[string]int64{}}
+func newChecker(m *Manifest, heads []treeHead) *checker {
+	c := &checker{manifest: m, plans: m.treePlans(), heads: heads, lost: map[string]int64{}}
 	c.from, c.to, _ = parseRange(m.Asked.From, m.Asked.To) // validated
 	for _, p := range c.plans {
-		c.total += p.entries()
+		c.total += p.entryCount()
 	}
 	return c
 }
 
-func (c *checker) use(f file, got *content) error {
-	if err := c.vouch(f, got); err != nil {
+func (c *checker) verifyAndConsume(f tileFile, got *parsedFile) error {
+	if err := c.verifyFile(f, got); err != nil {
 		return err
 	}
-	return c.take(f, got)
+	return c.consumeFile(f, got)
 }
 
-// vouch says whether a file is what the root demands at its place. It may be asked again with other content.
-func (c *checker) vouch(f file, got *content) error {
+// verifyFile checks a file against the hashes above it. It may be called again with other content.
+func (c *checker) verifyFile(f tileFile, got *parsedFile) error {
 	if c.tree == nil || c.tree.plan.tree != f.tree {
-		if err := c.finish(); err != nil {
+		if err := c.finishTree(); err != nil {
 			return err
 		}
 		c.tree = &tree{plan: c.plans[f.tree], head: &c.heads[f.tree]}
 	}
 	t := c.tree
 	switch {
-	case f.L == bundles:
-		return c.vouchBundle(f, got)
-	case got.wrong != "":
-		return faultIn(f.name, f.path(), "%s", got.wrong)
-	case f.partial():
-		return c.vouchEdge(f, got)
+	case f.L == bundleLevel:
+		return c.verifyBundle(f, got)
+	case got.formatError != "":
+		return fileFault(f.name, f.path(), "%s", got.formatError)
+	case f.isPartial():
+		return c.verifyRightEdge(f, got)
 	}
-	above := t.above(f)
-	if k := int(f.N % tileWidth); !bytes.Equal(above.at(k), got.hash[:]) {
-		if t.bad && above.file.partial() {
-			return faultIn(f.name, above.file.path(), "its hash %d is not that of %s, and the tree's root is not that of its right edge",
+	above := t.parentOf(f)
+	if k := int(f.N % tileWidth); !bytes.Equal(above.hashAt(k), got.hash[:]) {
+		if t.edgeMismatch && above.file.isPartial() {
+			return fileFault(f.name, above.file.path(), "its hash %d is not that of %s, and the tree's root is not that of its right edge",
 				k, f.path())
 		}
-		return faultIn(f.name, f.path(), "its hash is not the one in %s", above.file.path())
+		return fileFault(f.name, f.path(), "its hash is not the one in %s", above.file.path())
 	}
 	return nil
 }
 
-// parent is a tile with a hash of something below it.
-type parent struct {
-	file file
+// parentTile is a tile with a hash of something below it.
+type parentTile struct {
+	file tileFile
 	data []byte
 }
 
-func (p parent) at(k int) []byte { return p.data[k*audit.HashSize : (k+1)*audit.HashSize] }
+func (p parentTile) hashAt(k int) []byte { return p.data[k*audit.HashSize : (k+1)*audit.HashSize] }
 
-// above is the tile that has the hash of a full tile, or the hashes of a bundle's entries. Their order has put it before.
-func (t *tree) above(f file) parent {
+// parentOf returns the tile that has the hash of a full tile, or the hashes of a bundle's entries. In the order of the files,
+// it has been read before.
+func (t *tree) parentOf(f tileFile) parentTile {
 	level, n := f.L+1, f.N
-	if f.L != bundles {
+	if f.L != bundleLevel {
 		n /= tileWidth
 	}
-	w := width(t.size, level, n)
-	p := parent{file: newFile(f.tree, f.name, level, n, w), data: t.edge[level]}
+	w := widthOfTile(t.size, level, n)
+	p := parentTile{file: newTileFile(f.tree, f.name, level, n, w), data: t.edge[level]}
 	if w == tileWidth {
 		p.data = t.full[level].data
 	}
 	return p
 }
 
-// vouchEdge checks the right edge as soon as all of it is there.
-func (c *checker) vouchEdge(f file, got *content) error {
+// verifyRightEdge checks the right edge as soon as all of it is there.
+func (c *checker) verifyRightEdge(f tileFile, got *parsedFile) error {
 	t := c.tree
 	t.edge[f.L] = got.data
 	for lower := range f.L {
@@ -128,10 +129,10 @@ func (c *checker) vouchEdge(f file, got *content) error {
 			return nil
 		}
 	}
-	root := rootOf(t.size, func(level int) []byte { return t.edge[level] })
-	t.bad = t.head.known && root != t.head.root
-	if t.bad && !c.diagnose {
-		return faultIn(f.name, f.path(), "the right edge (%s) does not give the root of the checkpoint", t.edges(nil))
+	root := rootFromRightEdge(t.size, func(level int) []byte { return t.edge[level] })
+	t.edgeMismatch = t.head.known && root != t.head.root
+	if t.edgeMismatch && !c.diagnose {
+		return fileFault(f.name, f.path(), "the right edge (%s) does not give the root of the checkpoint", t.listEdgePaths(nil))
 	}
 	if !t.head.known {
 		t.head.root, t.head.known = root, true
@@ -139,10 +140,10 @@ func (c *checker) vouchEdge(f file, got *content) error {
 	return nil
 }
 
-// edges lists the paths of the right edge's tiles that which chooses.
-func (t *tree) edges(which func(level, width int) bool) string {
+// listEdgePaths lists the paths of the right edge's tiles. If which isn't nil, it filters them.
+func (t *tree) listEdgePaths(which func(level, width int) bool) string {
 	var paths []string
-	for level := range levels(t.size) {
+	for level := range levelCount(t.size) {
 		if f := t.edgeFile(level); f.W > 0 && (which == nil || which(level, f.W)) {
 			paths = append(paths, f.path())
 		}
@@ -150,18 +151,18 @@ func (t *tree) edges(which func(level, width int) bool) string {
 	return strings.Join(paths, ", ")
 }
 
-func (t *tree) edgeFile(level int) file {
+func (t *tree) edgeFile(level int) tileFile {
 	n := t.size >> (tileHeight * level) / tileWidth
-	return newFile(t.plan.tree, t.name, level, n, width(t.size, level, n))
+	return newTileFile(t.plan.tree, t.name, level, n, widthOfTile(t.size, level, n))
 }
 
-// take keeps what a file that was vouched for has.
-func (c *checker) take(f file, got *content) error {
+// consumeFile checks the entries of a verified file, or keeps its hashes.
+func (c *checker) consumeFile(f tileFile, got *parsedFile) error {
 	t := c.tree
 	switch {
-	case f.L == bundles:
+	case f.L == bundleLevel:
 		for k := range got.leaves {
-			if err := c.takeEntry(f.N*tileWidth+int64(k), &got.leaves[k]); err != nil {
+			if err := c.consumeEntry(f.N*tileWidth+int64(k), &got.leaves[k]); err != nil {
 				return err
 			}
 		}
@@ -169,12 +170,12 @@ func (c *checker) take(f file, got *content) error {
 		if c.progress != nil {
 			c.progress(c.done, c.total)
 		}
-	case !f.partial():
+	case !f.isPartial():
 		t.full[f.L] = tile{f.N, got.data}
 	}
-	t.agree(f, got)
+	t.countConfirmedHashes(f, got)
 	// The right edge of an earlier tree consists of the beginnings of tiles of this one.
-	if s := c.sinceOf(t); s != nil && f.L != bundles {
+	if s := c.earlierCheckpointOf(t); s != nil && f.L != bundleLevel {
 		if w := int(s.Size >> (tileHeight * f.L) % tileWidth); w > 0 && f.N == s.Size>>(tileHeight*f.L)/tileWidth && f.W >= w {
 			t.earlier[f.L] = got.data[:w*audit.HashSize]
 		}
@@ -182,62 +183,62 @@ func (c *checker) take(f file, got *content) error {
 	return nil
 }
 
-// agree counts what bears out the tiles of a bad edge: whose hash they have is right.
-func (t *tree) agree(f file, got *content) {
-	above := t.above(f)
+// countConfirmedHashes counts the hashes of a mismatching edge that a file below confirms.
+func (t *tree) countConfirmedHashes(f tileFile, got *parsedFile) {
+	above := t.parentOf(f)
 	switch {
-	case !t.bad || above.file.W == tileWidth || f.L >= 0 && f.partial():
-	case f.L == bundles:
-		t.agreed[0] = len(got.leaves)
+	case !t.edgeMismatch || above.file.W == tileWidth || f.L >= 0 && f.isPartial():
+	case f.L == bundleLevel:
+		t.confirmed[0] = len(got.leaves)
 	default:
-		t.agreed[above.file.L]++
+		t.confirmed[above.file.L]++
 	}
 }
 
-func (c *checker) sinceOf(t *tree) *audit.SignedHead {
+func (c *checker) earlierCheckpointOf(t *tree) *audit.SignedHead {
 	if c.since == nil || c.manifest.Trees[t.plan.tree].Origin != c.since.Origin {
 		return nil
 	}
 	return c.since
 }
 
-// finish ends a tree, if one was begun, with what can be said only then.
-func (c *checker) finish() error {
+// finishTree runs the checks that need all files of the current tree, if there is one.
+func (c *checker) finishTree() error {
 	t := c.tree
 	if t == nil {
 		return nil
 	}
 	checkpoint := t.name + "/" + checkpointName
-	if t.bad {
-		suspects := t.edges(func(level, width int) bool { return t.agreed[level] < width })
+	if t.edgeMismatch {
+		suspects := t.listEdgePaths(func(level, width int) bool { return t.confirmed[level] < width })
 		if suspects == "" {
-			return faultIn(t.name, checkpoint, "all entries and tiles agree with each other, and their root is not the checkpoint's")
+			return fileFault(t.name, checkpoint, "all entries and tiles agree with each other, and their root is not the checkpoint's")
 		}
 		first, _, _ := strings.Cut(suspects, ", ")
-		return faultIn(t.name, first, "the right edge does not give the root of the checkpoint, and nothing in the export bears out all of %s", suspects)
+		return fileFault(t.name, first, "the right edge does not give the root of the checkpoint, and nothing in the export bears out all of %s", suspects)
 	}
-	if t.whole() && hash(t.appended.Root()) != t.head.root {
-		return faultIn(t.name, checkpoint, "its root is not that of the entries")
+	if t.hasAllEntries() && hash(t.appended.Root()) != t.head.root {
+		return fileFault(t.name, checkpoint, "its root is not that of the entries")
 	}
-	c.unless = nil
+	c.faultUnlessNewEpoch = nil
 	last := t.plan.tree == len(c.plans)-1
-	if !last && t.bundle((t.size-1)/tileWidth) && !t.ended {
-		c.unless = c.entryFault(t.size-1, "the tree is over, and this is no end-tree entry for tree %s",
+	if !last && t.hasBundle((t.size-1)/tileWidth) && !t.ended {
+		c.faultUnlessNewEpoch = c.entryFault(t.size-1, "the tree is over, and this is no end-tree entry for tree %s",
 			c.plans[t.plan.tree+1].name)
 	}
-	s := c.sinceOf(t)
+	s := c.earlierCheckpointOf(t)
 	switch {
 	case s == nil:
 		return nil
 	case s.Size > t.size && !last:
-		c.unless = c.shorter(t, s)
+		c.faultUnlessNewEpoch = c.tooShortFault(t, s)
 		return nil
 	}
 	return c.checkSince(t, s)
 }
 
-func (c *checker) shorter(t *tree, s *audit.SignedHead) error {
-	return faultIn(t.name, t.name+"/"+checkpointName, "it is earlier than what it should be consistent with: size %d, and that has %d",
+func (c *checker) tooShortFault(t *tree, s *audit.SignedHead) error {
+	return fileFault(t.name, t.name+"/"+checkpointName, "it is earlier than what it should be consistent with: size %d, and that has %d",
 		t.size, s.Size)
 }
 
@@ -245,19 +246,19 @@ func (c *checker) shorter(t *tree, s *audit.SignedHead) error {
 func (c *checker) checkSince(t *tree, s *audit.SignedHead) error {
 	checkpoint := t.name + "/" + checkpointName
 	if s.Size > t.size {
-		return c.shorter(t, s)
+		return c.tooShortFault(t, s)
 	}
-	for level := range levels(s.Size) {
+	for level := range levelCount(s.Size) {
 		count := s.Size >> (tileHeight * level)
 		if count%tileWidth != 0 && t.earlier[level] == nil {
 			n := count / tileWidth
-			f := newFile(t.plan.tree, t.name, level, n, width(t.size, level, n))
-			return faultIn(t.name, f.path(), "it isn't in the export, and is needed to prove consistency with size %d; export again with --since",
+			f := newTileFile(t.plan.tree, t.name, level, n, widthOfTile(t.size, level, n))
+			return fileFault(t.name, f.path(), "it isn't in the export, and is needed to prove consistency with size %d; export again with --since",
 				s.Size)
 		}
 	}
-	if rootOf(s.Size, func(level int) []byte { return t.earlier[level] }) != s.Root {
-		return faultIn(t.name, checkpoint, "it is not consistent with the earlier checkpoint of size %d: the log was rewritten", s.Size)
+	if rootFromRightEdge(s.Size, func(level int) []byte { return t.earlier[level] }) != s.Root {
+		return fileFault(t.name, checkpoint, "it is not consistent with the earlier checkpoint of size %d: the log was rewritten", s.Size)
 	}
 	return nil
 }
@@ -266,8 +267,8 @@ func (c *checker) checkSince(t *tree, s *audit.SignedHead) error {
 func (c *checker) entryFault(position int64, format string, args ...any) *Fault {
 	t := c.tree
 	n := position / tileWidth
-	f := newFile(t.plan.tree, t.name, bundles, n, width(t.size, bundles, n))
-	fault := faultIn(t.name, f.path(), format, args...)
+	f := newTileFile(t.plan.tree, t.name, bundleLevel, n, widthOfTile(t.size, bundleLevel, n))
+	fault := fileFault(t.name, f.path(), format, args...)
 	fault.Position = position
 	fault.Entry = c.manifest.Trees[t.plan.tree].First + position
 	return fault

@@ -28,8 +28,8 @@ type VerifyCommand struct {
 // Run writes a report to out: what the export shows, or, as JSON, where it is wrong. It answers an error for which Refused
 // is true when the export must not be believed.
 func (v VerifyCommand) Run(ctx context.Context, out io.Writer, progress func(done, total int64)) (err error) {
-	out = &escaping{to: out}
-	defer func() { err = refuse(out, v.JSON, err) }()
+	out = &escapingWriter{to: out}
+	defer func() { err = writeRefusalJSON(out, v.JSON, err) }()
 	o := Options{Progress: progress, SignIns: v.SignIns}
 	if o.Policy, err = ReadPolicy(v.Policy); err != nil {
 		return err
@@ -66,8 +66,8 @@ type ReceiptCommand struct {
 
 // Run writes to out what the receipt proves. Errors are those of VerifyCommand.Run.
 func (v ReceiptCommand) Run(out io.Writer) (err error) {
-	out = &escaping{to: out}
-	defer func() { err = refuse(out, v.JSON, err) }()
+	out = &escapingWriter{to: out}
+	defer func() { err = writeRefusalJSON(out, v.JSON, err) }()
 	p, err := ReadPolicy(v.Policy)
 	if err != nil {
 		return err
@@ -105,9 +105,9 @@ func writeReceipt(out io.Writer, r *audit.Receipt) error {
 	e := r.Entry
 	fmt.Fprintf(w, "verified\tthe entry is in the signed log\n")
 	fmt.Fprintf(w, "log\t%s, size %d, root %x\n", r.Head.Origin, r.Head.Size, r.Head.Root)
-	fmt.Fprintf(w, "signed by\t%s\n", plain(strings.Join(r.Head.Signed, " ")))
+	fmt.Fprintf(w, "signed by\t%s\n", quoteForTerminal(strings.Join(r.Head.Signed, " ")))
 	fmt.Fprintf(w, "entry\t%d, position %d\n", e.Index, r.Position)
-	fmt.Fprintf(w, "time\t%s\n", momentText(e.Time))
+	fmt.Fprintf(w, "time\t%s\n", formatTime(e.Time))
 	for _, f := range []struct{ name, value string }{
 		{"operation", e.Operation},
 		{"outcome", e.Outcome},
@@ -122,7 +122,7 @@ func writeReceipt(out io.Writer, r *audit.Receipt) error {
 		{"detail", e.Detail},
 	} {
 		if f.value != "" {
-			fmt.Fprintf(w, "%s\t%s\n", f.name, plain(f.value))
+			fmt.Fprintf(w, "%s\t%s\n", f.name, quoteForTerminal(f.value))
 		}
 	}
 	fmt.Fprintf(w, "key version\t%d\nMACs\t%d\ncoalesced\t%d\n", e.KeyVersion, e.MACs, e.Coalesced)
@@ -135,8 +135,8 @@ func Refused(err error) bool {
 	return errors.As(err, &f) || errors.Is(err, audit.ErrCheckpoint) || errors.Is(err, audit.ErrReceipt) || errors.Is(err, audit.ErrEntry)
 }
 
-// refuse writes as JSON why something is refused.
-func refuse(out io.Writer, asJSON bool, err error) error {
+// writeRefusalJSON writes as JSON why something is refused.
+func writeRefusalJSON(out io.Writer, asJSON bool, err error) error {
 	if !asJSON || !Refused(err) {
 		return err
 	}
@@ -172,19 +172,19 @@ func ReadPolicy(path string) (*audit.Policy, error) {
 	return p, nil
 }
 
-// every is how often something that takes long is told of.
-const every = 2 * time.Second
+// progressInterval is the time between two reports of progress.
+const progressInterval = 2 * time.Second
 
-// Progress tells of what takes long, with say: entries that are done, of how many, and how fast.
+// Progress returns a function that reports through say how many entries are done, of how many, and how fast.
 func Progress(say func(format string, args ...any)) func(done, total int64) {
 	began := time.Now()
-	next := began.Add(every)
+	next := began.Add(progressInterval)
 	return func(done, total int64) {
 		now := time.Now()
 		if now.Before(next) {
 			return
 		}
-		next = now.Add(every)
+		next = now.Add(progressInterval)
 		say("%d of %d entries, %.0f/s", done, total, float64(done)/now.Sub(began).Seconds())
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"strongroom.internal/cluster/durable"
 )
 
-// destination is where an export is made. Until it is done it has a file with the survey, and no export.json: whatever
-// happens, a directory with an export.json is a whole export.
+// destination is where an export is made. Until it is done it has a file with the exportState, and no export.json. So a
+// directory with an export.json is always a whole export.
 type destination struct {
 	dir     string // of its files
 	archive string // where they are packed to; empty: they are not
@@ -41,15 +41,15 @@ func openDestination(out string) (*destination, error) {
 		}
 	}
 	if _, err := os.Lstat(filepath.Join(d.dir, manifestName)); err == nil {
-		// A run that ended after its last file but one may have left the survey.
+		// A run that ended after its last file but one may have left the state.
 		_ = os.Remove(filepath.Join(d.dir, stateName))
 		return nil, fmt.Errorf("exporting to %s: %w, a finished export; give it another name", out, ErrExists)
 	}
 	return d, nil
 }
 
-// resume gives the survey of the run before; fs.ErrNotExist: there was none.
-func (d *destination) resume(c Config) (*survey, error) {
+// loadState returns the state of an interrupted run, or fs.ErrNotExist if there was none.
+func (d *destination) loadState(c Config) (*exportState, error) {
 	b, err := readBounded(filepath.Join(d.dir, stateName), maxState)
 	if errors.Is(err, fs.ErrNotExist) {
 		entries, err := os.ReadDir(d.dir)
@@ -64,7 +64,7 @@ func (d *destination) resume(c Config) (*survey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("going on with the export: %w", err)
 	}
-	v := &survey{}
+	v := &exportState{}
 	err = json.Unmarshal(b, v)
 	if err != nil || v.Manifest == nil || v.Manifest.validate() != nil || len(v.Checkpoints) != len(v.Manifest.Trees) {
 		return nil, fmt.Errorf("continuing the export: %s is damaged; remove %s and export again", stateName, d.dir)
@@ -81,8 +81,8 @@ func (d *destination) resume(c Config) (*survey, error) {
 	return v, nil
 }
 
-// begin keeps the survey, so that a later run goes on with the same checkpoint.
-func (d *destination) begin(v *survey) error {
+// saveState writes the state, so that a later run goes on with the same checkpoint.
+func (d *destination) saveState(v *exportState) error {
 	// The log is confidential: it shows who used which key, and when.
 	if err := os.MkdirAll(d.dir, 0o700); err != nil {
 		return fmt.Errorf("exporting: %w", err)
@@ -94,8 +94,8 @@ func (d *destination) begin(v *survey) error {
 	return d.write(stateName, b)
 }
 
-func (d *destination) read(f file) ([]byte, error) {
-	return folder{os.DirFS(d.dir)}.read(f.name, f.path(), f.maxSize())
+func (d *destination) read(f tileFile) ([]byte, error) {
+	return folderReader{os.DirFS(d.dir)}.read(f.name, f.path(), f.maxSize())
 }
 
 // write creates a file atomically, and leaves the sync to finish. A file that a crash loses before then is fetched again.
@@ -116,15 +116,15 @@ func (d *destination) write(path string, content []byte) error {
 	return nil
 }
 
-func (d *destination) finish(v *survey) error {
+func (d *destination) finish(v *exportState) error {
 	manifest, err := v.Manifest.encode()
 	if err != nil {
 		return fmt.Errorf("exporting: %w", err)
 	}
 	if d.archive != "" {
-		return d.pack(v, manifest)
+		return d.writeTarArchive(v, manifest)
 	}
-	err = v.heads(d.write)
+	err = v.writePolicyAndCheckpoints(d.write)
 	if err == nil {
 		err = durable.SyncTree(d.dir)
 	}
@@ -143,8 +143,8 @@ func (d *destination) finish(v *survey) error {
 	return nil
 }
 
-// heads gives the files that come between the manifest and the tiles, in the order of an archive.
-func (v *survey) heads(put func(path string, content []byte) error) error {
+// writePolicyAndCheckpoints calls put for the files between the manifest and the tiles, in the order of an archive.
+func (v *exportState) writePolicyAndCheckpoints(put func(path string, content []byte) error) error {
 	if err := put(policyName, v.Policy); err != nil {
 		return err
 	}
@@ -159,7 +159,7 @@ func (v *survey) heads(put func(path string, content []byte) error) error {
 	return nil
 }
 
-func (d *destination) pack(v *survey, manifest []byte) (err error) {
+func (d *destination) writeTarArchive(v *exportState, manifest []byte) (err error) {
 	f, err := os.OpenFile(d.archive+tempSuffix, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return fmt.Errorf("packing the export: %w", err)
@@ -183,10 +183,10 @@ func (d *destination) pack(v *survey, manifest []byte) (err error) {
 	if err := add(manifestName, manifest); err != nil {
 		return err
 	}
-	if err := v.heads(add); err != nil {
+	if err := v.writePolicyAndCheckpoints(add); err != nil {
 		return err
 	}
-	for file := range allFiles(v.Manifest.plans()) {
+	for file := range allFiles(v.Manifest.treePlans()) {
 		content, err := d.read(file)
 		if err != nil {
 			return err

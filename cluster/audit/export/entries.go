@@ -6,30 +6,30 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-// vouchBundle compares a bundle's entries with the hashes of the tile above it.
-func (c *checker) vouchBundle(f file, got *content) error {
-	above := c.tree.above(f)
+// verifyBundle compares a bundle's entries with the hashes of the tile above it.
+func (c *checker) verifyBundle(f tileFile, got *parsedFile) error {
+	above := c.tree.parentOf(f)
 	start := f.N * tileWidth
 	for k := range f.W {
 		if k == len(got.leaves) {
-			return c.entryFault(start+int64(k), "%s", got.wrong)
+			return c.entryFault(start+int64(k), "%s", got.formatError)
 		}
-		if bytes.Equal(above.at(k), got.leaves[k].hash[:]) {
+		if bytes.Equal(above.hashAt(k), got.leaves[k].hash[:]) {
 			continue
 		}
-		if c.tree.bad && above.file.partial() {
-			return faultIn(f.name, above.file.path(), "its hash %d is not that of entry %d in %s, and the tree's root is not that of its edge",
+		if c.tree.edgeMismatch && above.file.isPartial() {
+			return fileFault(f.name, above.file.path(), "its hash %d is not that of entry %d in %s, and the tree's root is not that of its edge",
 				k, c.manifest.Trees[f.tree].First+start+int64(k), f.path())
 		}
 		return c.entryFault(start+int64(k), "its hash is not the one in %s", above.file.path())
 	}
-	if got.wrong != "" {
-		return faultIn(f.name, f.path(), "%s", got.wrong)
+	if got.formatError != "" {
+		return fileFault(f.name, f.path(), "%s", got.formatError)
 	}
 	return nil
 }
 
-func (c *checker) takeEntry(position int64, l *leaf) error {
+func (c *checker) consumeEntry(position int64, l *leaf) error {
 	t := c.tree
 	if l.err != nil {
 		return c.entryFault(position, "%v", l.err)
@@ -39,21 +39,21 @@ func (c *checker) takeEntry(position int64, l *leaf) error {
 	if e.Index != index {
 		return c.entryFault(position, "it says that its index is %d", e.Index)
 	}
-	if e.Time < c.last {
-		return c.entryFault(position, "its time is before that of the entry before: %d, after %d", e.Time, c.last)
+	if e.Time < c.lastTime {
+		return c.entryFault(position, "its time is before that of the entry before: %d, after %d", e.Time, c.lastTime)
 	}
-	c.last = e.Time
-	if err := c.takeMark(position, e); err != nil {
+	c.lastTime = e.Time
+	if err := c.checkTreeBoundary(position, e); err != nil {
 		return err
 	}
-	if t.whole() {
+	if t.hasAllEntries() {
 		t.appended.Append(l.raw)
 	}
-	return c.place(index, e)
+	return c.checkRangeAndCount(index, e)
 }
 
-// takeMark checks the entries that trees begin and end with, and that they are nowhere else.
-func (c *checker) takeMark(position int64, e *audit.Entry) error {
+// checkTreeBoundary checks the entries that trees begin and end with, and that they are nowhere else.
+func (c *checker) checkTreeBoundary(position int64, e *audit.Entry) error {
 	t := c.tree
 	begins := position == 0 && c.manifest.Trees[t.plan.tree].First > 0
 	if begins != e.Begins() {
@@ -63,7 +63,7 @@ func (c *checker) takeMark(position int64, e *audit.Entry) error {
 		if e.Subject != t.name {
 			return c.entryFault(position, "it begins the tree %q", e.Subject)
 		}
-		if err := c.chain(e); err != nil {
+		if err := c.checkLinkToPreviousTree(e); err != nil {
 			return err
 		}
 	}
@@ -82,9 +82,9 @@ func (c *checker) takeMark(position int64, e *audit.Entry) error {
 
 const endTree = "end-tree"
 
-// chain checks what a tree's first entry says of the tree before: that vouches for it, for this entry is in a tree that is
-// vouched for itself. In a new epoch, the tree before may have been longer.
-func (c *checker) chain(e *audit.Entry) error {
+// checkLinkToPreviousTree checks what a tree's first entry says of the tree before. The entry is verified, so this verifies
+// that tree too. In a new epoch, the tree before may have been longer.
+func (c *checker) checkLinkToPreviousTree(e *audit.Entry) error {
 	t := c.tree
 	before, err := e.Before()
 	origin, size, root := before.Origin, before.Size, before.Root
@@ -96,21 +96,21 @@ func (c *checker) chain(e *audit.Entry) error {
 	}
 	old := c.manifest.Trees[t.plan.tree-1]
 	if origin != old.Origin || size != old.Size {
-		return faultIn(t.name, manifestName, "it says that %s of size %d comes before tree %s; the tree itself says that it is %s of size %d",
+		return fileFault(t.name, manifestName, "it says that %s of size %d comes before tree %s; the tree itself says that it is %s of size %d",
 			old.Origin, old.Size, t.name, origin, size)
 	}
 	if root != c.heads[t.plan.tree-1].root {
-		return faultIn(old.Name, old.Name+"/"+checkpointName, "tree %s begins after another root of %s than the one that is here", t.name, old.Name)
+		return fileFault(old.Name, old.Name+"/"+checkpointName, "tree %s begins after another root of %s than the one that is here", t.name, old.Name)
 	}
 	if before.Epoch {
-		return c.lose(old, before)
+		return c.recordLostEntries(old, before)
 	}
-	return c.unless
+	return c.faultUnlessNewEpoch
 }
 
-// lose notes how many entries of the tree before are known to be lost. The auditor's earlier checkpoint must not have more entries
-// than the newest checkpoint that the operators saw when they signed.
-func (c *checker) lose(old ManifestTree, before audit.Before) error {
+// recordLostEntries notes how many entries of the tree before are known to be lost. The auditor's earlier checkpoint must not
+// have more entries than the newest checkpoint that the operators saw when they signed.
+func (c *checker) recordLostEntries(old ManifestTree, before audit.Before) error {
 	var known audit.SignedHead
 	if before.Known != "" {
 		known.Origin, known.Size, known.Root, _ = audit.ParseCheckpointText(before.Known) // Before has read it
@@ -126,9 +126,9 @@ func (c *checker) lose(old ManifestTree, before audit.Before) error {
 		old.Size, s.Size)
 }
 
-// place checks that an entry is in the range if and only if the manifest has it there. Times never run backwards, so one
-// entry on either side shows that nothing of the range is missing.
-func (c *checker) place(index int64, e *audit.Entry) error {
+// checkRangeAndCount checks that an entry is in the range if and only if the manifest has it there. Times never run backwards,
+// so one entry on either side shows that nothing of the range is missing.
+func (c *checker) checkRangeAndCount(index int64, e *audit.Entry) error {
 	m := c.manifest
 	wrong := func(why string) error {
 		fault := c.entryFault(index-m.Trees[c.tree.plan.tree].First, "%s", why)
@@ -136,13 +136,13 @@ func (c *checker) place(index int64, e *audit.Entry) error {
 		return fault
 	}
 	switch {
-	case c.from.before(index, e.Time) != (index < m.From):
+	case c.from.isEntryBefore(index, e.Time) != (index < m.From):
 		return wrong("the range that was asked for begins elsewhere: this entry is on the wrong side of where it is said to begin")
-	case c.to.after(index, e.Time) != (index >= m.To):
+	case c.to.isEntryAfter(index, e.Time) != (index >= m.To):
 		return wrong("the range that was asked for ends elsewhere: this entry is on the wrong side of where it is said to end")
 	}
-	if index >= m.From && index < m.To && c.count != nil {
-		return c.count(e)
+	if index >= m.From && index < m.To && c.onEntry != nil {
+		return c.onEntry(e)
 	}
 	return nil
 }

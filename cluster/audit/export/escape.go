@@ -8,13 +8,14 @@ import (
 	"unicode/utf8"
 )
 
-// escaping writes unprintable characters as \uXXXX, so that nothing in an export can steer a terminal. JSON keeps its meaning.
-type escaping struct {
+// escapingWriter writes unprintable characters as \uXXXX, so that nothing in an export can steer a terminal. JSON keeps its
+// meaning.
+type escapingWriter struct {
 	to   io.Writer
 	rest []byte // the beginning of a character that the last write has cut
 }
 
-func (e *escaping) Write(b []byte) (int, error) {
+func (e *escapingWriter) Write(b []byte) (int, error) {
 	var out []byte
 	for e.rest = append(e.rest, b...); utf8.FullRune(e.rest); {
 		r, size := utf8.DecodeRune(e.rest)

@@ -86,7 +86,7 @@ func (m *Manifest) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	sealed.Digest = digest(b)
+	sealed.Digest = sha256Hex(b)
 	b, err = json.MarshalIndent(sealed, "", "  ")
 	return append(b, '\n'), err
 }
@@ -166,21 +166,21 @@ func (m *Manifest) validateTree(k int, t ManifestTree) error {
 	return nil
 }
 
-// end is the index after the log's last entry under the newest checkpoint.
-func (m *Manifest) end() int64 {
+// endIndex is the index after the log's last entry under the newest checkpoint.
+func (m *Manifest) endIndex() int64 {
 	last := m.Trees[len(m.Trees)-1]
 	return last.First + last.Size
 }
 
-// needed are the entries that the export has to have, from an index to before another: the range, and on either side of
-// a range by time one entry that shows that nothing of the range is missing.
-func (m *Manifest) needed() (lo, hi int64) {
+// neededRange returns the entries that the export must have, from lo to before hi. For a range by time, that includes one entry
+// on either side, which shows that nothing of the range is missing.
+func (m *Manifest) neededRange() (lo, hi int64) {
 	from, to, _ := parseRange(m.Asked.From, m.Asked.To)
 	lo, hi = m.From, m.To
 	if from.kind == boundTime && lo > 0 {
 		lo--
 	}
-	if to.kind == boundTime && hi < m.end() {
+	if to.kind == boundTime && hi < m.endIndex() {
 		hi++
 	}
 	return lo, hi
@@ -191,8 +191,8 @@ func (m *Manifest) validateRange() error {
 	if err != nil {
 		return fmt.Errorf("asked: %w", err)
 	}
-	oldest, end := m.Trees[0], m.end()
-	lo, hi := m.needed()
+	oldest, end := m.Trees[0], m.endIndex()
+	lo, hi := m.neededRange()
 	switch {
 	case m.From < oldest.First || m.From > m.To || m.To > end:
 		return errors.New("from, to: they are out of the log")
@@ -227,9 +227,9 @@ func (m *Manifest) validateSince() error {
 	return fmt.Errorf("since: the tree %q is not there", m.Since.Tree)
 }
 
-// plans says of each tree which files the export has to have of it.
-func (m *Manifest) plans() []plan {
-	lo, hi := m.needed()
+// treePlans says for each tree which of its files the export must have.
+func (m *Manifest) treePlans() []plan {
+	lo, hi := m.neededRange()
 	var all []plan
 	for k, t := range m.Trees {
 		p := plan{tree: k, name: t.Name, size: t.Size, minimum: t.Minimum, begin: k > 0}
@@ -248,8 +248,8 @@ func isDigest(s string) bool {
 	return err == nil && len(b) == audit.HashSize && hex.EncodeToString(b) == s
 }
 
-// bound is one end of a range: open, an index in the log, or a time.
-type bound struct {
+// rangeBound is one end of a range: open, an index in the log, or a time.
+type rangeBound struct {
 	kind  boundKind
 	index int64
 	milli int64 // Unix milliseconds
@@ -266,7 +266,7 @@ const (
 
 // parseRange reads what was asked for. Both ends belong to the range, and what names more than an instant is meant as a
 // whole: to the date 2026-03-31 is until that day is over (UTC), and to 23:59:59 until that second is.
-func parseRange(from, to string) (f, t bound, err error) {
+func parseRange(from, to string) (f, t rangeBound, err error) {
 	if f, err = parseBound(from, false); err != nil {
 		return f, t, fmt.Errorf("reading the range: from %q: %w", from, err)
 	}
@@ -280,16 +280,16 @@ func parseRange(from, to string) (f, t bound, err error) {
 	return f, t, nil
 }
 
-func parseBound(s string, end bool) (bound, error) {
+func parseBound(s string, end bool) (rangeBound, error) {
 	switch {
 	case s == "":
-		return bound{kind: boundOpen}, nil
+		return rangeBound{kind: boundOpen}, nil
 	case strings.Trim(s, "0123456789") == "":
 		n, err := strconv.ParseInt(s, 10, 64)
 		if err != nil || strconv.FormatInt(n, 10) != s || n == math.MaxInt64 {
-			return bound{}, errors.New("that is no index")
+			return rangeBound{}, errors.New("that is no index")
 		}
-		return bound{kind: boundIndex, index: n}, nil
+		return rangeBound{kind: boundIndex, index: n}, nil
 	}
 	unit := time.Millisecond // what the text names
 	at, err := time.Parse(time.DateOnly, s)
@@ -298,29 +298,30 @@ func parseBound(s string, end bool) (bound, error) {
 		unit = 24 * time.Hour
 	default:
 		if at, err = time.Parse(time.RFC3339, s); err != nil {
-			return bound{}, errors.New("it must be an index, a date such as 2026-03-31, or a time such as 2026-03-31T12:00:00Z")
+			return rangeBound{}, errors.New("it must be an index, a date such as 2026-03-31, or a time such as 2026-03-31T12:00:00Z")
 		}
 		if !strings.Contains(s, ".") {
 			unit = time.Second
 		}
 	}
 	if at.Nanosecond()%int(time.Millisecond) != 0 {
-		return bound{}, errors.New("the log's times are whole milliseconds")
+		return rangeBound{}, errors.New("the log's times are whole milliseconds")
 	}
 	if end {
 		at = at.Add(unit - time.Millisecond)
 	}
 	if at.UnixMilli() < 0 {
-		return bound{}, errors.New("it is before 1970")
+		return rangeBound{}, errors.New("it is before 1970")
 	}
-	return bound{kind: boundTime, milli: at.UnixMilli()}, nil
+	return rangeBound{kind: boundTime, milli: at.UnixMilli()}, nil
 }
 
-// before says whether an entry is before a range that begins at b, and after whether it is after one that ends at b.
-func (b bound) before(index, milli int64) bool {
+// isEntryBefore says whether an entry is before a range that begins at b.
+func (b rangeBound) isEntryBefore(index, milli int64) bool {
 	return b.kind == boundIndex && index < b.index || b.kind == boundTime && milli < b.milli
 }
 
-func (b bound) after(index, milli int64) bool {
+// isEntryAfter says whether an entry is after a range that ends at b.
+func (b rangeBound) isEntryAfter(index, milli int64) bool {
 	return b.kind == boundIndex && index > b.index || b.kind == boundTime && milli > b.milli
 }

@@ -22,11 +22,11 @@ type Export struct {
 
 // reader gives an export's files. They are asked for in the one order in which an archive has them.
 type reader interface {
-	// begin is called in order, and what it returns may be called beside others. fs.ErrNotExist: there is no such file;
-	// a *Fault: what is there can't be it.
-	begin(tree, path string, limit int) func() ([]byte, error)
-	// end says whether there is anything else than the files that known tells of.
-	end(known func(path string) bool) error
+	// startRead is called in order, and the functions that it returns may run in parallel. Their error is fs.ErrNotExist if
+	// there is no such file, and a *Fault if something else is in its place.
+	startRead(tree, path string, limit int) func() ([]byte, error)
+	// checkNoExtraFiles fails if there is a file for which known is false.
+	checkNoExtraFiles(known func(path string) bool) error
 }
 
 // Open opens an export: a directory, or a file, which has to be a tar archive as Run writes it.
@@ -42,22 +42,22 @@ func Open(path string) (*Export, error) {
 	if err != nil {
 		return nil, fmt.Errorf("opening an export: %w", err)
 	}
-	return &Export{newArchive(f), f.Close}, nil
+	return &Export{newTarReader(f), f.Close}, nil
 }
 
 // OpenFS opens an export that is a directory.
-func OpenFS(dir fs.FS) *Export { return &Export{folder{dir}, func() error { return nil }} }
+func OpenFS(dir fs.FS) *Export { return &Export{folderReader{dir}, func() error { return nil }} }
 
 // Close closes what Open opened.
 func (e *Export) Close() error { return e.close() }
 
-type folder struct{ dir fs.FS }
+type folderReader struct{ dir fs.FS }
 
-func (d folder) begin(tree, path string, limit int) func() ([]byte, error) {
+func (d folderReader) startRead(tree, path string, limit int) func() ([]byte, error) {
 	return func() ([]byte, error) { return d.read(tree, path, limit) }
 }
 
-func (d folder) read(tree, path string, limit int) ([]byte, error) {
+func (d folderReader) read(tree, path string, limit int) ([]byte, error) {
 	f, err := d.dir.Open(path)
 	if err != nil {
 		return nil, err
@@ -68,26 +68,26 @@ func (d folder) read(tree, path string, limit int) ([]byte, error) {
 		return nil, err
 	}
 	if !info.Mode().IsRegular() {
-		return nil, faultIn(tree, path, "it is not a plain file")
+		return nil, fileFault(tree, path, "it is not a plain file")
 	}
 	if info.Size() > int64(limit) {
-		return nil, tooLong(tree, path, limit)
+		return nil, tooLongFault(tree, path, limit)
 	}
 	b := make([]byte, info.Size(), info.Size()+1)
 	if _, err := io.ReadFull(f, b); err != nil {
 		return nil, err
 	}
 	if n, _ := f.Read(b[len(b):cap(b)]); n > 0 {
-		return nil, faultIn(tree, path, "it grows while it is read")
+		return nil, fileFault(tree, path, "it grows while it is read")
 	}
 	return b, nil
 }
 
-func tooLong(tree, path string, limit int) *Fault {
-	return faultIn(tree, path, "it is larger than the %d bytes that it can have", limit)
+func tooLongFault(tree, path string, limit int) *Fault {
+	return fileFault(tree, path, "it is larger than the %d bytes that it can have", limit)
 }
 
-func (d folder) end(known func(path string) bool) error {
+func (d folderReader) checkNoExtraFiles(known func(path string) bool) error {
 	return fs.WalkDir(d.dir, ".", func(path string, entry fs.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
@@ -97,20 +97,20 @@ func (d folder) end(known func(path string) bool) error {
 			if tree == path {
 				tree = ""
 			}
-			return faultIn(tree, path, "it does not belong to the export")
+			return fileFault(tree, path, "it does not belong to the export")
 		}
 		return nil
 	})
 }
 
-// missing makes of a file that isn't there a fault.
-func missing(tree, path string, err error) error {
+// faultIfMissing turns fs.ErrNotExist into a *Fault.
+func faultIfMissing(tree, path string, err error) error {
 	var fault *Fault
 	switch {
 	case err == nil || errors.As(err, &fault):
 		return err
 	case errors.Is(err, fs.ErrNotExist):
-		return faultIn(tree, path, "it is missing")
+		return fileFault(tree, path, "it is missing")
 	}
 	return fmt.Errorf("reading %s: %w", path, err)
 }
@@ -131,18 +131,18 @@ func fileHeader(path string, size int64) *tar.Header {
 	}
 }
 
-func padding(size int64) int64 { return -size & (tarBlock - 1) }
+func tarPadding(size int64) int64 { return -size & (tarBlock - 1) }
 
-// archive reads an archive. A file that is not the next one is not there.
-type archive struct {
+// tarReader reads an archive. A file that is not the next one is not there.
+type tarReader struct {
 	from   *bufio.Reader
 	header []byte // of the next file, if it was read; empty: the archive's end was
 	failed error  // once it has, nothing is read any more
 }
 
-func newArchive(r io.Reader) *archive { return &archive{from: bufio.NewReaderSize(r, 1<<20)} }
+func newTarReader(r io.Reader) *tarReader { return &tarReader{from: bufio.NewReaderSize(r, 1<<20)} }
 
-func (a *archive) begin(tree, path string, limit int) func() ([]byte, error) {
+func (a *tarReader) startRead(tree, path string, limit int) func() ([]byte, error) {
 	var b []byte
 	if a.failed == nil {
 		b, a.failed = a.read(tree, path, limit)
@@ -151,8 +151,8 @@ func (a *archive) begin(tree, path string, limit int) func() ([]byte, error) {
 	return func() ([]byte, error) { return b, err }
 }
 
-// peek reads the next header; nil at the end of the archive.
-func (a *archive) peek() ([]byte, error) {
+// peekHeader reads the next header; nil at the end of the archive.
+func (a *tarReader) peekHeader() ([]byte, error) {
 	if a.header == nil {
 		a.header = make([]byte, tarBlock)
 		if _, err := io.ReadFull(a.from, a.header); err != nil {
@@ -165,9 +165,9 @@ func (a *archive) peek() ([]byte, error) {
 	return a.header, nil
 }
 
-func (a *archive) read(tree, path string, limit int) ([]byte, error) {
-	fault := func(format string, args ...any) ([]byte, error) { return nil, faultIn(tree, path, format, args...) }
-	header, err := a.peek()
+func (a *tarReader) read(tree, path string, limit int) ([]byte, error) {
+	fault := func(format string, args ...any) ([]byte, error) { return nil, fileFault(tree, path, format, args...) }
+	header, err := a.peekHeader()
 	switch {
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return fault("the archive is cut short before it")
@@ -188,7 +188,7 @@ func (a *archive) read(tree, path string, limit int) ([]byte, error) {
 		return fault("its header in the archive is not the one that it must have; %s", packedElsewhere)
 	}
 	a.header = nil
-	b := make([]byte, size+padding(size))
+	b := make([]byte, size+tarPadding(size))
 	if _, err := io.ReadFull(a.from, b); err != nil {
 		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			return fault("the archive is cut short in it")
@@ -211,14 +211,14 @@ func headerName(h []byte) string {
 	return strings.ToValidUTF8(name, "?")
 }
 
-// end wants the second block of zeros and nothing after it.
-func (a *archive) end(func(path string) bool) error {
+// checkNoExtraFiles expects the second block of zeros, and nothing after it.
+func (a *tarReader) checkNoExtraFiles(func(path string) bool) error {
 	if a.failed != nil {
 		return a.failed
 	}
-	header, err := a.peek()
+	header, err := a.peekHeader()
 	if err == nil && len(header) > 0 {
-		return faultIn("", headerName(header), "it does not belong to the export")
+		return fileFault("", headerName(header), "it does not belong to the export")
 	}
 	rest := make([]byte, tarBlock+1)
 	n, err := io.ReadFull(a.from, rest)
@@ -226,7 +226,7 @@ func (a *archive) end(func(path string) bool) error {
 		return fmt.Errorf("reading the archive: %w", err)
 	}
 	if n != tarBlock || len(bytes.Trim(rest[:n], "\x00")) > 0 {
-		return faultIn("", "", "the archive does not end as one does: two blocks of zeros and nothing more")
+		return fileFault("", "", "the archive does not end as one does: two blocks of zeros and nothing more")
 	}
 	return nil
 }
@@ -251,7 +251,7 @@ func (f *Fault) Error() string {
 	return fmt.Sprintf("%s: entry %d (position %d of tree %s): %s", f.Path, f.Entry, f.Position, f.Tree, f.Why)
 }
 
-// faultIn is a fault of a whole file.
-func faultIn(tree, path, format string, args ...any) *Fault {
+// fileFault is a fault of a whole file.
+func fileFault(tree, path, format string, args ...any) *Fault {
 	return &Fault{Tree: tree, Path: path, Entry: -1, Position: -1, Why: fmt.Sprintf(format, args...)}
 }

@@ -3,4 +3,4 @@ package export
 import "io"
 
 // OpenArchive opens an export that is a tar archive.
-func OpenArchive(r io.Reader) *Export { return &Export{newArchive(r), func() error { return nil }} }
+func OpenArchive(r io.Reader) *Export { return &Export{newTarReader(r), func() error { return nil }} }

@@ -9,29 +9,29 @@ import (
 )
 
 const (
-	tileWidth  = torchwood.TileWidth
-	tileHeight = torchwood.TileHeight
-	bundles    = -1 // the level of entry bundles in a tlog.Tile
+	tileWidth   = torchwood.TileWidth
+	tileHeight  = torchwood.TileHeight
+	bundleLevel = -1 // the level of entry bundles in a tlog.Tile
 )
 
-// file is a tile or an entry bundle of a tree.
-type file struct {
+// tileFile is a tile or an entry bundle of a tree.
+type tileFile struct {
 	tree int // in the manifest
 	name string
 	tlog.Tile
 }
 
-func newFile(tree int, name string, level int, n int64, width int) file {
-	return file{tree, name, tlog.Tile{H: tileHeight, L: level, N: n, W: width}}
+func newTileFile(tree int, name string, level int, n int64, width int) tileFile {
+	return tileFile{tree, name, tlog.Tile{H: tileHeight, L: level, N: n, W: width}}
 }
 
-// resource is the file's path in its tree, path that in the export.
-func (f file) resource() string { return torchwood.TilePath(f.Tile) }
-func (f file) path() string     { return f.name + "/" + f.resource() }
-func (f file) partial() bool    { return f.W < tileWidth }
+// resourcePath is the file's path in its tree, and path is that in the export.
+func (f tileFile) resourcePath() string { return torchwood.TilePath(f.Tile) }
+func (f tileFile) path() string         { return f.name + "/" + f.resourcePath() }
+func (f tileFile) isPartial() bool      { return f.W < tileWidth }
 
-// width is the width of tile n at a level (bundles: as level 0) in a tree of a size; 0 when there is no such tile.
-func width(size int64, level int, n int64) int {
+// widthOfTile is the width of tile n at a level (bundleLevel: as level 0) in a tree of a size; 0 when there is no such tile.
+func widthOfTile(size int64, level int, n int64) int {
 	count := size >> (tileHeight * max(level, 0))
 	switch whole := count / tileWidth; {
 	case n < 0 || n > whole:
@@ -42,7 +42,7 @@ func width(size int64, level int, n int64) int {
 	return int(count % tileWidth)
 }
 
-func levels(size int64) (n int) {
+func levelCount(size int64) (n int) {
 	for ; size > 0; size >>= tileHeight {
 		n++
 	}
@@ -60,45 +60,44 @@ type plan struct {
 	since   int64 // size of an earlier checkpoint whose edge is needed; 0: none
 }
 
-// whole says whether all entries of the tree are there.
-func (p plan) whole() bool { return p.lo == 0 && p.hi == p.size }
+func (p plan) hasAllEntries() bool { return p.lo == 0 && p.hi == p.size }
 
-// has says whether a tile or bundle is in the export.
-func (p plan) has(t tlog.Tile) bool {
-	if t.W == 0 || t.L < bundles || t.L >= levels(p.size) || t.W != width(p.size, t.L, t.N) {
+// hasTile says whether a tile or bundle is in the export.
+func (p plan) hasTile(t tlog.Tile) bool {
+	if t.W == 0 || t.L < bundleLevel || t.L >= levelCount(p.size) || t.W != widthOfTile(p.size, t.L, t.N) {
 		return false
 	}
 	switch {
-	case t.L == bundles:
-		return p.bundle(t.N)
+	case t.L == bundleLevel:
+		return p.hasBundle(t.N)
 	case t.W < tileWidth:
 		return true
 	case t.L == 0:
-		return p.bundle(t.N) || p.since%tileWidth != 0 && t.N == p.since/tileWidth
+		return p.hasBundle(t.N) || p.since%tileWidth != 0 && t.N == p.since/tileWidth
 	}
 	// A tile that ends at or below the minimum may be pruned (C2SP tlog-tiles); the hash of it is in the one above.
 	return (t.N+1)<<(tileHeight*(t.L+1)) > p.minimum
 }
 
-func (p plan) bundle(n int64) bool {
+func (p plan) hasBundle(n int64) bool {
 	return p.begin && n == 0 || p.lo < p.hi && n >= p.lo/tileWidth && n <= (p.hi-1)/tileWidth
 }
 
 // files gives the tiles and bundles in the order of an archive: first the right edge, from the top, then each full tile
 // before those under it, and a bundle after the tile with its hashes. So each file can be checked with the ones before
 // it, and a reader needs only one tile of each level.
-func (p plan) files() iter.Seq[file] {
-	return func(yield func(file) bool) {
-		top := levels(p.size) - 1
+func (p plan) files() iter.Seq[tileFile] {
+	return func(yield func(tileFile) bool) {
+		top := levelCount(p.size) - 1
 		for level := top; level >= 0; level-- {
 			n := p.size >> (tileHeight * level) / tileWidth
-			if w := width(p.size, level, n); w > 0 && !yield(newFile(p.tree, p.name, level, n, w)) {
+			if w := widthOfTile(p.size, level, n); w > 0 && !yield(newTileFile(p.tree, p.name, level, n, w)) {
 				return
 			}
 		}
 		give := func(level int, n int64) bool {
-			f := newFile(p.tree, p.name, level, n, width(p.size, level, n))
-			return !p.has(f.Tile) || level >= 0 && f.partial() || yield(f)
+			f := newTileFile(p.tree, p.name, level, n, widthOfTile(p.size, level, n))
+			return !p.hasTile(f.Tile) || level >= 0 && f.isPartial() || yield(f)
 		}
 		start := p.minimum / tileWidth // nothing below it is there
 		for n := start; n*tileWidth < p.size; n++ {
@@ -108,14 +107,14 @@ func (p plan) files() iter.Seq[file] {
 					return
 				}
 			}
-			if !give(0, n) || !give(bundles, n) {
+			if !give(0, n) || !give(bundleLevel, n) {
 				return
 			}
 		}
 	}
 }
 
-func (p plan) entries() (sum int64) {
+func (p plan) entryCount() (sum int64) {
 	if p.lo < p.hi {
 		first, last := p.lo/tileWidth, (p.hi-1)/tileWidth
 		sum = min((last+1)*tileWidth, p.size) - first*tileWidth
@@ -126,8 +125,8 @@ func (p plan) entries() (sum int64) {
 	return sum
 }
 
-func allFiles(plans []plan) iter.Seq[file] {
-	return func(yield func(file) bool) {
+func allFiles(plans []plan) iter.Seq[tileFile] {
+	return func(yield func(tileFile) bool) {
 		for _, p := range plans {
 			for f := range p.files() {
 				if !yield(f) {
@@ -138,8 +137,8 @@ func allFiles(plans []plan) iter.Seq[file] {
 	}
 }
 
-// parseTile reads a path in a tree as C2SP tlog-tiles has it, and no other spelling of it.
-func parseTile(resource string) (tlog.Tile, error) {
+// parseTilePath reads a path in a tree as C2SP tlog-tiles has it, and no other spelling of it.
+func parseTilePath(resource string) (tlog.Tile, error) {
 	t, err := torchwood.ParseTilePath(resource)
 	if err == nil && torchwood.TilePath(t) != resource {
 		err = errors.New("not written the one way")

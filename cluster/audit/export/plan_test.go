@@ -27,41 +27,41 @@ func TestPlanFiles(t *testing.T) {
 		seen := map[tlog.Tile]bool{}
 		entries, edges := int64(0), 0
 		for f := range p.files() {
-			if seen[f.Tile] || !p.has(f.Tile) || f.W != width(p.size, f.L, f.N) {
+			if seen[f.Tile] || !p.hasTile(f.Tile) || f.W != widthOfTile(p.size, f.L, f.N) {
 				t.Fatalf("%s comes twice, or is not in the plan", f.path())
 			}
 			seen[f.Tile] = true
-			if parsed, err := parseTile(f.resource()); err != nil || parsed != f.Tile {
-				t.Fatalf("%s is read as %v, %v", f.resource(), parsed, err)
+			if parsed, err := parseTilePath(f.resourcePath()); err != nil || parsed != f.Tile {
+				t.Fatalf("%s is read as %v, %v", f.resourcePath(), parsed, err)
 			}
-			if f.L == bundles {
+			if f.L == bundleLevel {
 				entries += int64(f.W)
 			}
-			if f.L >= 0 && f.partial() {
+			if f.L >= 0 && f.isPartial() {
 				if edges++; edges != len(seen) {
 					t.Fatalf("%s is of the edge and comes late", f.path())
 				}
 				continue
 			}
 			above := tlog.Tile{H: tileHeight, L: f.L + 1, N: f.N}
-			if f.L != bundles {
+			if f.L != bundleLevel {
 				above.N /= tileWidth
 			}
-			if above.W = width(p.size, above.L, above.N); !seen[above] {
+			if above.W = widthOfTile(p.size, above.L, above.N); !seen[above] {
 				t.Fatalf("%s comes before the tile with its hash", f.path())
 			}
 		}
-		if entries != p.entries() {
-			t.Errorf("%d entries are in the bundles, and %d are told of", entries, p.entries())
+		if entries != p.entryCount() {
+			t.Errorf("%d entries are in the bundles, and %d are told of", entries, p.entryCount())
 		}
 		// Nothing that the plan has is left out: looked for around all that matters.
-		for level := bundles; level < levels(p.size); level++ {
+		for level := bundleLevel; level < levelCount(p.size); level++ {
 			for _, position := range []int64{0, p.lo, p.hi - 1, p.hi, p.since, p.minimum, p.size - 1, p.size} {
 				for d := int64(-1); d <= 1; d++ {
 					n := max(position, 0)>>(tileHeight*(max(level, 0)+1)) + d
-					tile := tlog.Tile{H: tileHeight, L: level, N: n, W: width(p.size, level, n)}
-					if p.has(tile) != seen[tile] {
-						t.Errorf("level %d, tile %d: in the plan %v, given %v", level, n, p.has(tile), seen[tile])
+					tile := tlog.Tile{H: tileHeight, L: level, N: n, W: widthOfTile(p.size, level, n)}
+					if p.hasTile(tile) != seen[tile] {
+						t.Errorf("level %d, tile %d: in the plan %v, given %v", level, n, p.hasTile(tile), seen[tile])
 					}
 				}
 			}
@@ -78,7 +78,7 @@ func TestPlanOfAHugeTree(t *testing.T) {
 	} {
 		n := 0
 		for f := range p.files() {
-			if !p.has(f.Tile) {
+			if !p.hasTile(f.Tile) {
 				t.Errorf("%s is not in the plan", f.path())
 			}
 			if n++; n == 1000 {
@@ -96,10 +96,10 @@ func FuzzParseTile(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		tile, err := parseTile(s)
-		if err == nil && (tile.W < 1 || tile.W > tileWidth || tile.N < 0 || tile.L < bundles) {
+		tile, err := parseTilePath(s)
+		if err == nil && (tile.W < 1 || tile.W > tileWidth || tile.N < 0 || tile.L < bundleLevel) {
 			t.Errorf("%q is %+v", s, tile)
 		}
-		plan{size: 1 << 50, hi: 1 << 50}.has(tile)
+		plan{size: 1 << 50, hi: 1 << 50}.hasTile(tile)
 	})
 }

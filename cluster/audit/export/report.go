@@ -37,14 +37,14 @@ type Report struct {
 	Keys        int64         `json:"distinct_keys"`
 	SignIns     *SignInReport `json:"sign_ins,omitempty"` // if Options.SignIns names a tenant
 
-	most       []Total // of the keys, the most used first
-	keys       *tally
-	operations *tally // by operation, NUL, outcome
-	days       *tally
-	day        string // of today
-	today      int64  // days since 1970
-	first      int64  // Unix milliseconds
-	last       int64
+	mostUsedKeys []Total // of the keys, the most used first
+	keys         *tally
+	operations   *tally // by operation, NUL, outcome
+	days         *tally
+	day          string // of today
+	today        int64  // days since 1970
+	first        int64  // Unix milliseconds
+	last         int64
 }
 
 // TreeReport is what an export shows of a tree.
@@ -71,8 +71,8 @@ type SinceReport struct {
 
 const defaultDistinct = 1 << 16
 
-// mostKeys is how many of the most used keys are told of in text.
-const mostKeys = 20
+// maxKeysInText is how many of the most used keys the text lists.
+const maxKeysInText = 20
 
 func newReport(m *Manifest, most int) *Report {
 	if most <= 0 {
@@ -84,7 +84,7 @@ func newReport(m *Manifest, most int) *Report {
 	}
 }
 
-func (r *Report) count(e *audit.Entry) error {
+func (r *Report) countEntry(e *audit.Entry) error {
 	const dayMillis = 24 * 60 * 60 * 1000
 	if r.Entries == 0 {
 		r.first = e.Time
@@ -95,7 +95,7 @@ func (r *Report) count(e *audit.Entry) error {
 	}
 	r.Entries++
 	if r.SignIns != nil {
-		r.SignIns.count(e)
+		r.SignIns.countEntry(e)
 	}
 	r.MACs += int64(e.MACs)
 	r.Coalesced += int64(e.Coalesced)
@@ -114,9 +114,9 @@ func (r *Report) count(e *audit.Entry) error {
 func (r *Report) finish(c *checker, took time.Duration) error {
 	m := c.manifest
 	r.Verified, r.Seconds = c.done, took.Seconds()
-	r.LogEnds = r.To == m.end() && (c.to.kind == boundTime || c.to.kind == boundIndex && c.to.index >= r.To)
+	r.LogEnds = r.To == m.endIndex() && (c.to.kind == boundTime || c.to.kind == boundIndex && c.to.index >= r.To)
 	if r.Entries > 0 {
-		r.FirstTime, r.LastTime = momentText(r.first), momentText(r.last)
+		r.FirstTime, r.LastTime = formatTime(r.first), formatTime(r.last)
 	}
 	for k, t := range m.Trees {
 		tr := TreeReport{
@@ -131,17 +131,17 @@ func (r *Report) finish(c *checker, took time.Duration) error {
 	if c.since != nil {
 		r.Since = &SinceReport{c.since.Origin, c.since.Size, fmt.Sprintf("%x", c.since.Root)}
 	}
-	for total, err := range r.keys.all() {
+	for total, err := range r.keys.mergedTotals() {
 		if err != nil {
 			return err
 		}
 		r.Keys++
-		at, _ := slices.BinarySearchFunc(r.most, total, func(a, b Total) int {
+		at, _ := slices.BinarySearchFunc(r.mostUsedKeys, total, func(a, b Total) int {
 			return cmp.Or(cmp.Compare(b.Entries, a.Entries), strings.Compare(a.Name, b.Name))
 		})
-		if at < mostKeys {
-			r.most = slices.Insert(r.most, at, total)
-			r.most = r.most[:min(len(r.most), mostKeys)]
+		if at < maxKeysInText {
+			r.mostUsedKeys = slices.Insert(r.mostUsedKeys, at, total)
+			r.mostUsedKeys = r.mostUsedKeys[:min(len(r.mostUsedKeys), maxKeysInText)]
 		}
 	}
 	return nil
@@ -149,13 +149,13 @@ func (r *Report) finish(c *checker, took time.Duration) error {
 
 // ByKey gives the totals of the range for each key, by its id. They may be in files: an error says that they could not be
 // read. So for the others.
-func (r *Report) ByKey() iter.Seq2[Total, error] { return r.keys.all() }
+func (r *Report) ByKey() iter.Seq2[Total, error] { return r.keys.mergedTotals() }
 
 // ByDay gives the totals for each day (UTC), such as 2026-03-31.
-func (r *Report) ByDay() iter.Seq2[Total, error] { return r.days.all() }
+func (r *Report) ByDay() iter.Seq2[Total, error] { return r.days.mergedTotals() }
 
 // ByOperation gives the totals for each operation and outcome, which are divided by a NUL in the name.
-func (r *Report) ByOperation() iter.Seq2[Total, error] { return r.operations.all() }
+func (r *Report) ByOperation() iter.Seq2[Total, error] { return r.operations.mergedTotals() }
 
 // Close frees what the totals take.
 func (r *Report) Close() {
@@ -164,19 +164,19 @@ func (r *Report) Close() {
 	}
 }
 
-func momentText(milli int64) string {
+func formatTime(milli int64) string {
 	return time.UnixMilli(milli).UTC().Format("2006-01-02T15:04:05.000Z07:00")
 }
 
-// mostRows bounds the rows of a table in text; JSON has all.
-const mostRows = 400
+// maxRowsInText bounds the rows of a table in text; JSON has all.
+const maxRowsInText = 400
 
 // WriteText writes the report for people.
 func (r *Report) WriteText(to io.Writer) error {
 	w := tabwriter.NewWriter(to, 0, 8, 2, ' ', 0)
 	fmt.Fprintf(w, "verified\tevery entry and tile of the export, up to the signed root\n")
 	fmt.Fprintf(w, "log of\t%s\n", r.TrustDomain)
-	fmt.Fprintf(w, "range\t%s\n", r.rangeText())
+	fmt.Fprintf(w, "range\t%s\n", r.describeRange())
 	if r.Entries > 0 {
 		fmt.Fprintf(w, "first entry\t%d\t%s\nlast entry\t%d\t%s\n", r.From, r.FirstTime, r.To-1, r.LastTime)
 	}
@@ -193,45 +193,45 @@ func (r *Report) WriteText(to io.Writer) error {
 			fmt.Fprintf(w, "lost\t%d entries or more after the end of tree %s: the cluster went on from a backup\n", t.Lost, t.Name)
 		}
 	}
-	fmt.Fprintf(w, "speed\t%d entries in %.1f s, %.0f/s\n", r.Verified, r.Seconds, r.rate())
+	fmt.Fprintf(w, "speed\t%d entries in %.1f s, %.0f/s\n", r.Verified, r.Seconds, r.entriesPerSecond())
 	if r.SignIns != nil {
 		r.SignIns.writeText(w)
 	}
 	fmt.Fprintf(w, "\nTREE\tFROM INDEX\tSIZE\tSIGNED BY\tROOT\n")
 	for _, t := range r.Trees {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\n", t.Name, t.First, t.Size, t.signedText(), t.Root)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\n", t.Name, t.First, t.Size, t.describeSigners(), t.Root)
 	}
 	fmt.Fprintf(w, "\nOPERATION\tOUTCOME\tENTRIES\tMACS\n")
-	err := rows(w, r.ByOperation(), func(t Total) {
+	err := writeLimitedRows(w, r.ByOperation(), func(t Total) {
 		operation, outcome, _ := strings.Cut(t.Name, "\x00")
-		fmt.Fprintf(w, "%s\t%s\t%d\t%d\n", plain(operation), plain(outcome), t.Entries, t.MACs)
+		fmt.Fprintf(w, "%s\t%s\t%d\t%d\n", quoteForTerminal(operation), quoteForTerminal(outcome), t.Entries, t.MACs)
 	})
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(w, "\nDAY (UTC)\tENTRIES\tMACS\n")
-	err = rows(w, r.ByDay(), func(t Total) { fmt.Fprintf(w, "%s\t%d\t%d\n", t.Name, t.Entries, t.MACs) })
+	err = writeLimitedRows(w, r.ByDay(), func(t Total) { fmt.Fprintf(w, "%s\t%d\t%d\n", t.Name, t.Entries, t.MACs) })
 	if err != nil {
 		return err
 	}
 	fmt.Fprintf(w, "\nKEY\tENTRIES\tMACS\n")
-	for _, t := range r.most {
-		fmt.Fprintf(w, "%s\t%d\t%d\n", plain(t.Name), t.Entries, t.MACs)
+	for _, t := range r.mostUsedKeys {
+		fmt.Fprintf(w, "%s\t%d\t%d\n", quoteForTerminal(t.Name), t.Entries, t.MACs)
 	}
-	if more := r.Keys - int64(len(r.most)); more > 0 {
+	if more := r.Keys - int64(len(r.mostUsedKeys)); more > 0 {
 		fmt.Fprintf(w, "(these are the most used; %d more with --output json)\n", more)
 	}
 	return w.Flush()
 }
 
-func (r *Report) rate() float64 {
+func (r *Report) entriesPerSecond() float64 {
 	if r.Seconds == 0 {
 		return 0
 	}
 	return float64(r.Verified) / r.Seconds
 }
 
-func (r *Report) rangeText() string {
+func (r *Report) describeRange() string {
 	text := "everything"
 	switch a := r.Asked; {
 	case a.From != "" && a.To != "":
@@ -252,8 +252,8 @@ func (r *Report) rangeText() string {
 	return text
 }
 
-// signedText says who vouches for a tree.
-func (t TreeReport) signedText() string {
+// describeSigners says who vouches for a tree.
+func (t TreeReport) describeSigners() string {
 	text := strings.Join(t.Signed, " ")
 	if t.Chain != "" {
 		text = strings.TrimPrefix(text+", tree "+t.Chain, ", ")
@@ -264,24 +264,24 @@ func (t TreeReport) signedText() string {
 	return text
 }
 
-func rows(w io.Writer, all iter.Seq2[Total, error], row func(Total)) error {
+func writeLimitedRows(w io.Writer, all iter.Seq2[Total, error], row func(Total)) error {
 	n := 0
 	for t, err := range all {
 		if err != nil {
 			return err
 		}
-		if n++; n <= mostRows {
+		if n++; n <= maxRowsInText {
 			row(t)
 		}
 	}
-	if n > mostRows {
-		fmt.Fprintf(w, "(%d more with --output json)\n", n-mostRows)
+	if n > maxRowsInText {
+		fmt.Fprintf(w, "(%d more with --output json)\n", n-maxRowsInText)
 	}
 	return nil
 }
 
-// plain is text of the log for a terminal, which must not obey it.
-func plain(s string) string {
+// quoteForTerminal quotes a text of the log if it has unprintable characters, which a terminal might obey.
+func quoteForTerminal(s string) string {
 	if s == "" {
 		return "-"
 	}

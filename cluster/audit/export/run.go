@@ -81,51 +81,50 @@ func Run(ctx context.Context, s Source, c Config) (*Done, error) {
 	if err != nil {
 		return nil, err
 	}
-	v, err := d.resume(c)
+	v, err := d.loadState(c)
 	fresh := errors.Is(err, fs.ErrNotExist)
 	if fresh {
-		v, err = look(ctx, s, c)
+		v, err = planExport(ctx, s, c)
 	}
 	if err != nil {
 		return nil, err
 	}
-	heads, err := v.open(c.Policy)
+	heads, err := v.verifyCheckpoints(c.Policy)
 	if err == nil && fresh {
-		err = d.begin(v)
+		err = d.saveState(v)
 	}
 	if err != nil {
 		return nil, err
 	}
-	done, err := d.fill(ctx, s, c, v, heads)
+	done, err := d.fetchMissingFiles(ctx, s, c, v, heads)
 	if err != nil {
 		return nil, err
 	}
 	return done, d.finish(v)
 }
 
-// open checks the checkpoints of a survey.
-func (v *survey) open(p *audit.Policy) ([]head, error) {
+func (v *exportState) verifyCheckpoints(p *audit.Policy) ([]treeHead, error) {
 	if p == nil {
 		var err error
 		if p, err = audit.ParsePolicy(v.Policy); err != nil {
 			return nil, fmt.Errorf("the policy that the cluster proposes: %w", err)
 		}
 	}
-	heads := make([]head, len(v.Checkpoints))
+	heads := make([]treeHead, len(v.Checkpoints))
 	for k, t := range v.Manifest.Trees {
 		if t.Checkpoint == "" {
 			continue
 		}
 		var err error
-		if heads[k], err = t.open(v.Checkpoints[k], p, k == len(heads)-1); err != nil {
+		if heads[k], err = t.verifyCheckpoint(v.Checkpoints[k], p, k == len(heads)-1); err != nil {
 			return nil, err
 		}
 	}
 	return heads, nil
 }
 
-// fill fetches what isn't there yet. Everything goes through the checker, what was there too.
-func (d *destination) fill(ctx context.Context, s Source, c Config, v *survey, heads []head) (*Done, error) {
+// fetchMissingFiles fetches what isn't there yet. All files go through the checker, also those that were there.
+func (d *destination) fetchMissingFiles(ctx context.Context, s Source, c Config, v *exportState, heads []treeHead) (*Done, error) {
 	workers := c.Workers
 	if workers <= 0 {
 		workers = defaultWorkers
@@ -133,21 +132,21 @@ func (d *destination) fill(ctx context.Context, s Source, c Config, v *survey, h
 	checker := newChecker(v.Manifest, heads)
 	checker.progress = c.Progress
 	done := &Done{Manifest: v.Manifest}
-	download := func(ctx context.Context, f file) (*content, error) {
-		data, err := fetch(ctx, s, f)
+	download := func(ctx context.Context, f tileFile) (*parsedFile, error) {
+		data, err := fetchTile(ctx, s, f)
 		if err != nil {
 			return nil, err
 		}
-		return f.read(data), nil
+		return f.parse(data), nil
 	}
-	err := inOrder(ctx, allFiles(checker.plans), workers, 4*workers,
-		func(ctx context.Context, f file) func() (*content, error) {
-			return func() (*content, error) {
+	err := processInOrder(ctx, allFiles(checker.plans), workers, 4*workers,
+		func(ctx context.Context, f tileFile) func() (*parsedFile, error) {
+			return func() (*parsedFile, error) {
 				// The right edge is checked as a whole. If it is wrong, nobody knows which file is, so all are fetched
 				// again.
-				if f.L == bundles || !f.partial() {
+				if f.L == bundleLevel || !f.isPartial() {
 					if data, err := d.read(f); err == nil {
-						got := f.read(data)
+						got := f.parse(data)
 						got.local = true
 						return got, nil
 					}
@@ -155,11 +154,11 @@ func (d *destination) fill(ctx context.Context, s Source, c Config, v *survey, h
 				return download(ctx, f)
 			}
 		},
-		func(f file, got *content) error {
-			err := checker.vouch(f, got)
+		func(f tileFile, got *parsedFile) error {
+			err := checker.verifyFile(f, got)
 			if err != nil && got.local {
 				if got, err = download(ctx, f); err == nil {
-					err = checker.vouch(f, got)
+					err = checker.verifyFile(f, got)
 				}
 			}
 			if err == nil && !got.local {
@@ -170,26 +169,26 @@ func (d *destination) fill(ctx context.Context, s Source, c Config, v *survey, h
 				return err
 			}
 			done.Files++
-			return checker.take(f, got)
+			return checker.consumeFile(f, got)
 		})
 	if err == nil {
-		err = checker.finish()
+		err = checker.finishTree()
 	}
 	done.Entries = checker.done
 	return done, err
 }
 
-// inOrder has files read by workers ahead of their use, and uses them one by one in their order. begin is called in that
+// processInOrder has files read by workers ahead of their use, and uses them one by one in their order. begin is called in that
 // order too, and what it returns is run by a worker. At most window files are read and not used, so memory is bounded
-// whatever the log's size. The first error ends it, and everything that was begun has ended when inOrder returns.
-func inOrder(ctx context.Context, files iter.Seq[file], workers, window int,
-	begin func(context.Context, file) func() (*content, error), use func(file, *content) error,
+// whatever the log's size. The first error ends it, and everything that was begun has ended when processInOrder returns.
+func processInOrder(ctx context.Context, files iter.Seq[tileFile], workers, window int,
+	begin func(context.Context, tileFile) func() (*parsedFile, error), use func(tileFile, *parsedFile) error,
 ) error {
 	type job struct {
-		file file
-		run  func() (*content, error)
+		file tileFile
+		run  func() (*parsedFile, error)
 		done chan struct{}
-		got  *content
+		got  *parsedFile
 		err  error
 	}
 	group, ctx := errgroup.WithContext(ctx)

@@ -26,9 +26,9 @@ type Exception struct {
 	Actor     string `json:"actor"`
 }
 
-// count takes a kind of verification that it doesn't know for an exception. The code that confirms a phone signs nobody in.
-// A recovery, and a password reset for which a device has signed, open an account without any verification.
-func (r *SignInReport) count(e *audit.Entry) {
+// countEntry counts an unknown kind of verification as an exception. The code that confirms a phone signs nobody in. A
+// recovery, and a password reset for which a device has signed, open an account without any verification.
+func (r *SignInReport) countEntry(e *audit.Entry) {
 	verified := e.Outcome == "accepted" && strings.HasPrefix(e.Operation, "verify") && e.Operation != "verify-phone"
 	opened := e.Outcome == "done" && (e.Operation == "redeem-recovery" || e.Operation == "grant-password-reset" && e.Key != "")
 	switch {
@@ -36,8 +36,8 @@ func (r *SignInReport) count(e *audit.Entry) {
 	case e.Operation == "verify-passkey":
 		r.Passkeys++
 	default:
-		if r.Others++; r.Others <= mostRows {
-			r.Exceptions = append(r.Exceptions, Exception{e.Index, momentText(e.Time), e.Account, e.Operation, e.Actor})
+		if r.Others++; r.Others <= maxRowsInText {
+			r.Exceptions = append(r.Exceptions, Exception{e.Index, formatTime(e.Time), e.Account, e.Operation, e.Actor})
 		}
 	}
 }
@@ -50,14 +50,15 @@ func (r *SignInReport) writeText(w io.Writer) {
 	case r.Others == 0:
 		verdict = fmt.Sprintf("%d, all with passkeys", r.Passkeys)
 	}
-	fmt.Fprintf(w, "\nsign-ins of %s\t%s\n", plain(r.Tenant), verdict)
+	fmt.Fprintf(w, "\nsign-ins of %s\t%s\n", quoteForTerminal(r.Tenant), verdict)
 	if r.Others > 0 {
 		fmt.Fprintf(w, "\nWITHOUT A PASSKEY\tTIME\tACCOUNT\tOPERATION\tCLIENT\n")
 	}
 	for _, x := range r.Exceptions {
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", x.Index, x.Time, plain(x.Account), plain(x.Operation), plain(x.Actor))
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n",
+			x.Index, x.Time, quoteForTerminal(x.Account), quoteForTerminal(x.Operation), quoteForTerminal(x.Actor))
 	}
-	if r.Others > mostRows {
-		fmt.Fprintf(w, "(%d more: export a shorter range)\n", r.Others-mostRows)
+	if r.Others > maxRowsInText {
+		fmt.Fprintf(w, "(%d more: export a shorter range)\n", r.Others-maxRowsInText)
 	}
 }

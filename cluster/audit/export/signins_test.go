@@ -13,7 +13,7 @@ func TestSignInReportListsWhatWasNoPasskey(t *testing.T) {
 		t.Helper()
 		for i, e := range entries {
 			f := append(strings.Fields(e), "")
-			r.count(&audit.Entry{Index: int64(i), Tenant: f[0], Operation: f[1], Outcome: f[2], Key: f[3], Account: "9f86", Actor: "vpn\x1b"})
+			r.countEntry(&audit.Entry{Index: int64(i), Tenant: f[0], Operation: f[1], Outcome: f[2], Key: f[3], Account: "9f86", Actor: "vpn\x1b"})
 		}
 		var text strings.Builder
 		if r.writeText(&text); !strings.Contains(text.String(), want) {

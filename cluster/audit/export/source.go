@@ -25,48 +25,49 @@ type Source interface {
 // Tree is what a source says of a tree.
 type Tree = audit.TreeState
 
-// fetch reads a tile or bundle. A partial one that is gone is cut from the full one.
-func fetch(ctx context.Context, s Source, f file) ([]byte, error) {
-	b, err := s.Read(ctx, f.name, f.resource())
-	if errors.Is(err, fs.ErrNotExist) && f.partial() {
+// fetchTile reads a tile or bundle. A partial one that is gone is cut from the full one.
+func fetchTile(ctx context.Context, s Source, f tileFile) ([]byte, error) {
+	b, err := s.Read(ctx, f.name, f.resourcePath())
+	if errors.Is(err, fs.ErrNotExist) && f.isPartial() {
 		full := f
 		full.W = tileWidth
 		var all []byte
-		if all, err = s.Read(ctx, f.name, full.resource()); err == nil {
-			b, err = f.cut(all)
+		if all, err = s.Read(ctx, f.name, full.resourcePath()); err == nil {
+			b, err = f.cutFromFull(all)
 		}
 	}
 	if err != nil {
-		return nil, missing(f.name, f.path(), err)
+		return nil, faultIfMissing(f.name, f.path(), err)
 	}
 	if len(b) > f.maxSize() {
-		return nil, tooLong(f.name, f.path(), f.maxSize())
+		return nil, tooLongFault(f.name, f.path(), f.maxSize())
 	}
 	return b, nil
 }
 
-// survey is what an export of a source starts from: its head, which stays as it is until the export is done.
-type survey struct {
+// exportState is what an export starts from: the manifest, the policy and the checkpoints. It doesn't change until the export
+// is done.
+type exportState struct {
 	Manifest    *Manifest `json:"manifest"`
 	Policy      []byte    `json:"policy"`
 	Checkpoints [][]byte  `json:"checkpoints"` // of the manifest's trees; nil where there is none
 }
 
-// look surveys a source for an export.
-func look(ctx context.Context, s Source, c Config) (*survey, error) {
+// planExport reads the policy and the checkpoints of a source, and makes the manifest.
+func planExport(ctx context.Context, s Source, c Config) (*exportState, error) {
 	proposed, err := s.Policy(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("reading the proposed policy: %w", err)
 	}
 	if len(proposed) > maxPolicy {
-		return nil, tooLong("", policyName, maxPolicy)
+		return nil, tooLongFault("", policyName, maxPolicy)
 	}
-	trees, err := signedTrees(ctx, s)
+	trees, err := listSignedTrees(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	v := &survey{Policy: proposed, Manifest: &Manifest{
-		Format: manifestFormat, Asked: c.Asked, Policy: digest(proposed),
+	v := &exportState{Policy: proposed, Manifest: &Manifest{
+		Format: manifestFormat, Asked: c.Asked, Policy: sha256Hex(proposed),
 		TrustDomain: strings.TrimSuffix(trees[0].Origin, audit.Origin("", trees[0].Name)), // validate compares
 	}}
 	for k, t := range trees {
@@ -78,12 +79,12 @@ func look(ctx context.Context, s Source, c Config) (*survey, error) {
 		case err != nil:
 			return nil, fmt.Errorf("reading the checkpoint of tree %s: %w", t.Name, err)
 		case len(checkpoint) > maxCheckpoint:
-			return nil, tooLong(t.Name, t.Name+"/"+checkpointName, maxCheckpoint)
+			return nil, tooLongFault(t.Name, t.Name+"/"+checkpointName, maxCheckpoint)
 		default:
-			mt.Checkpoint = digest(checkpoint)
+			mt.Checkpoint = sha256Hex(checkpoint)
 			if newest { // it may have grown since it was listed
-				if _, mt.Size, _, err = unverified(checkpoint); err != nil {
-					return nil, faultIn(t.Name, t.Name+"/"+checkpointName, "%v", err)
+				if _, mt.Size, _, err = parseUnverifiedCheckpoint(checkpoint); err != nil {
+					return nil, fileFault(t.Name, t.Name+"/"+checkpointName, "%v", err)
 				}
 			}
 		}
@@ -93,7 +94,7 @@ func look(ctx context.Context, s Source, c Config) (*survey, error) {
 	if c.Since != nil {
 		v.Manifest.Since = &Since{Tree: c.Since.Tree(), Size: c.Since.Size}
 	}
-	if err := v.locate(ctx, s, trees); err != nil {
+	if err := v.resolveRange(ctx, s, trees); err != nil {
 		return nil, err
 	}
 	if err := v.Manifest.validate(); err != nil {
@@ -102,8 +103,8 @@ func look(ctx context.Context, s Source, c Config) (*survey, error) {
 	return v, nil
 }
 
-// signedTrees are the trees up to the newest that has a checkpoint.
-func signedTrees(ctx context.Context, s Source) ([]Tree, error) {
+// listSignedTrees returns the trees up to the newest that has a checkpoint.
+func listSignedTrees(ctx context.Context, s Source) ([]Tree, error) {
 	trees, err := s.Trees(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("listing the log's trees: %w", err)
@@ -125,15 +126,15 @@ func signedTrees(ctx context.Context, s Source) ([]Tree, error) {
 	return trees, nil
 }
 
-// locate finds where the range begins and ends that was asked for, and leaves only the trees that the export needs. What
+// resolveRange finds where the range begins and ends that was asked for, and leaves only the trees that the export needs. What
 // it reads is not verified yet: the export itself will show whether the range is right.
-func (v *survey) locate(ctx context.Context, s Source, trees []Tree) error {
+func (v *exportState) resolveRange(ctx context.Context, s Source, trees []Tree) error {
 	m := v.Manifest
 	from, to, err := parseRange(m.Asked.From, m.Asked.To)
 	if err != nil {
 		return err
 	}
-	l := locator{ctx: ctx, source: s}
+	l := timeLocator{ctx: ctx, source: s}
 	for k, t := range trees {
 		t.Size = m.Trees[k].Size
 		l.trees = append(l.trees, t)
@@ -144,27 +145,27 @@ func (v *survey) locate(ctx context.Context, s Source, trees []Tree) error {
 	case boundIndex:
 		m.From = from.index
 	case boundTime:
-		if m.From, err = l.first(func(milli int64) bool { return milli >= from.milli }); err != nil {
+		if m.From, err = l.findFirstEntry(func(milli int64) bool { return milli >= from.milli }); err != nil {
 			return err
 		}
 	}
 	switch to.kind {
 	case boundOpen:
-		m.To = m.end()
+		m.To = m.endIndex()
 	case boundIndex:
-		m.To = min(to.index+1, m.end())
+		m.To = min(to.index+1, m.endIndex())
 	case boundTime:
-		if m.To, err = l.first(func(milli int64) bool { return milli > to.milli }); err != nil {
+		if m.To, err = l.findFirstEntry(func(milli int64) bool { return milli > to.milli }); err != nil {
 			return err
 		}
 	}
-	if m.From >= m.end() && from.kind == boundIndex {
-		return fmt.Errorf("the log has no entry %d: its newest checkpoint ends with %d", m.From, m.end()-1)
+	if m.From >= m.endIndex() && from.kind == boundIndex {
+		return fmt.Errorf("the log has no entry %d: its newest checkpoint ends with %d", m.From, m.endIndex()-1)
 	}
 	if m.To < m.From {
 		return fmt.Errorf("the range from %s to %s ends before it begins", m.Asked.From, m.Asked.To)
 	}
-	lo, _ := m.needed()
+	lo, _ := m.neededRange()
 	oldest := 0
 	for ; oldest < len(m.Trees)-1; oldest++ {
 		if t := m.Trees[oldest]; lo < t.First+t.Size || m.Since != nil && m.Since.Tree == t.Name {
@@ -176,36 +177,36 @@ func (v *survey) locate(ctx context.Context, s Source, trees []Tree) error {
 		m.Trees[k].From = min(max(m.From-t.First, 0), t.Size)
 		m.Trees[k].To = min(max(m.To-t.First, 0), t.Size)
 		// Pruned entries can't prove the tree before them, so an export can't have that tree either.
-		if index := t.First + available(t); t.Minimum > 0 && (k > 0 || lo < index && lo < t.First+t.Size) {
+		if index := t.First + firstUnprunedPosition(t); t.Minimum > 0 && (k > 0 || lo < index && lo < t.First+t.Size) {
 			return fmt.Errorf("entries before %d are pruned, and entry %d is needed: export from there on (--from %d)", index, lo, index)
 		}
 	}
 	return nil
 }
 
-// locator looks up entries by time.
-type locator struct {
+// timeLocator looks up entries by time.
+type timeLocator struct {
 	ctx    context.Context
 	source Source
 	trees  []Tree
 }
 
-// available is the first position whose bundle is not pruned.
-func available(t Tree) int64 { return t.Minimum / tileWidth * tileWidth }
+// firstUnprunedPosition is the first position whose bundle is not pruned.
+func firstUnprunedPosition(t Tree) int64 { return t.Minimum / tileWidth * tileWidth }
 
-// first is the index of the first entry whose time is late enough, or the index after the last entry. Times never run
-// backwards, so it can be searched for.
-func (l *locator) first(late func(milli int64) bool) (int64, error) {
+// findFirstEntry returns the index of the first entry whose time is late enough, or the index after the last entry. Times never
+// run backwards, so a binary search works.
+func (l *timeLocator) findFirstEntry(late func(milli int64) bool) (int64, error) {
 	var all int64 // bundles that are there
 	for _, t := range l.trees {
-		all += l.bundles(t)
+		all += l.bundleCount(t)
 	}
 	var failed error
 	at := sort.Search(int(all), func(i int) bool {
 		if failed != nil {
 			return true
 		}
-		leaves, _, err := l.bundle(int64(i))
+		leaves, _, err := l.readBundle(int64(i))
 		if failed = err; err != nil {
 			return true
 		}
@@ -218,7 +219,7 @@ func (l *locator) first(late func(milli int64) bool) (int64, error) {
 	if int64(at) == all {
 		return end.First + end.Size, nil
 	}
-	leaves, index, err := l.bundle(int64(at))
+	leaves, index, err := l.readBundle(int64(at))
 	if err != nil {
 		return 0, err
 	}
@@ -230,34 +231,34 @@ func (l *locator) first(late func(milli int64) bool) (int64, error) {
 	return 0, errors.New("looking up a time: the log's server answers this way and that")
 }
 
-func (l *locator) bundles(t Tree) int64 {
+func (l *timeLocator) bundleCount(t Tree) int64 {
 	if t.Minimum == t.Size {
 		return 0
 	}
 	return (t.Size-1)/tileWidth + 1 - t.Minimum/tileWidth
 }
 
-// bundle reads the i-th bundle of those that are there.
-func (l *locator) bundle(i int64) (leaves []leaf, index int64, err error) {
+// readBundle reads the i-th bundle of those that are there.
+func (l *timeLocator) readBundle(i int64) (leaves []leaf, index int64, err error) {
 	for k, t := range l.trees {
-		n := l.bundles(t)
+		n := l.bundleCount(t)
 		if i >= n {
 			i -= n
 			continue
 		}
 		i += t.Minimum / tileWidth
-		f := newFile(k, t.Name, bundles, i, width(t.Size, bundles, i))
-		b, err := fetch(l.ctx, l.source, f)
+		f := newTileFile(k, t.Name, bundleLevel, i, widthOfTile(t.Size, bundleLevel, i))
+		b, err := fetchTile(l.ctx, l.source, f)
 		if err != nil {
 			return nil, 0, fmt.Errorf("looking up a time: %w", err)
 		}
-		c := f.read(b)
-		if c.wrong != "" {
-			return nil, 0, faultIn(t.Name, f.path(), "%s", c.wrong)
+		c := f.parse(b)
+		if c.formatError != "" {
+			return nil, 0, fileFault(t.Name, f.path(), "%s", c.formatError)
 		}
 		for k := range c.leaves {
 			if err := c.leaves[k].err; err != nil {
-				return nil, 0, faultIn(t.Name, f.path(), "entry %d: %v", t.First+i*tileWidth+int64(k), err)
+				return nil, 0, fileFault(t.Name, f.path(), "entry %d: %v", t.First+i*tileWidth+int64(k), err)
 			}
 		}
 		return c.leaves, t.First + i*tileWidth, nil

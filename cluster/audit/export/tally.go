@@ -23,21 +23,21 @@ type Total struct {
 // tally counts names. Its memory doesn't grow with their number, which the log decides: if there are too many, the
 // counts go to a temporary file in order, and counting begins again. At the end, the files are merged.
 type tally struct {
-	most   int
-	counts map[string]*Total
-	runs   []*os.File
+	maxInMemory int
+	counts      map[string]*Total
+	runs        []*os.File
 }
 
 // maxRuns bounds the files of a tally. When there are more they are merged to one.
 const maxRuns = 16
 
-func newTally(most int) *tally { return &tally{most: most, counts: map[string]*Total{}} }
+func newTally(most int) *tally { return &tally{maxInMemory: most, counts: map[string]*Total{}} }
 
 func (t *tally) add(name string, macs int64) error {
 	c := t.counts[name]
 	if c == nil {
-		if len(t.counts) == t.most {
-			if err := t.spill(); err != nil {
+		if len(t.counts) == t.maxInMemory {
+			if err := t.spillToFile(); err != nil {
 				return err
 			}
 		}
@@ -49,10 +49,10 @@ func (t *tally) add(name string, macs int64) error {
 	return nil
 }
 
-func (t *tally) spill() error {
-	full, totals := len(t.runs) == maxRuns, t.counted()
+func (t *tally) spillToFile() error {
+	full, totals := len(t.runs) == maxRuns, t.inMemoryTotals()
 	if full {
-		totals = t.all()
+		totals = t.mergedTotals()
 	}
 	run, err := writeRun(totals)
 	if err != nil {
@@ -66,7 +66,7 @@ func (t *tally) spill() error {
 	return nil
 }
 
-func (t *tally) counted() iter.Seq2[Total, error] {
+func (t *tally) inMemoryTotals() iter.Seq2[Total, error] {
 	return func(yield func(Total, error) bool) {
 		for _, name := range slices.Sorted(maps.Keys(t.counts)) {
 			if !yield(*t.counts[name], nil) {
@@ -85,7 +85,7 @@ func writeRun(totals iter.Seq2[Total, error]) (_ *os.File, err error) {
 	_ = os.Remove(f.Name())
 	defer func() {
 		if err != nil {
-			discard(f)
+			closeAndRemove(f)
 		}
 	}()
 	w := bufio.NewWriter(f)
@@ -123,10 +123,10 @@ func readTotal(r *bufio.Reader) (t Total, err error) {
 	return Total{string(name), int64(entries), int64(macs)}, nil
 }
 
-// all merges what is in memory and in files, by name. It can be asked for again.
-func (t *tally) all() iter.Seq2[Total, error] {
+// mergedTotals merges what is in memory and in files, by name. It can be asked for again.
+func (t *tally) mergedTotals() iter.Seq2[Total, error] {
 	return func(yield func(Total, error) bool) {
-		sources := []iter.Seq2[Total, error]{t.counted()}
+		sources := []iter.Seq2[Total, error]{t.inMemoryTotals()}
 		for _, run := range t.runs {
 			sources = append(sources, readRun(run))
 		}
@@ -184,12 +184,12 @@ func readRun(f *os.File) iter.Seq2[Total, error] {
 
 func (t *tally) close() {
 	for _, f := range t.runs {
-		discard(f)
+		closeAndRemove(f)
 	}
 	t.runs = nil
 }
 
-func discard(f *os.File) {
+func closeAndRemove(f *os.File) {
 	_ = f.Close()
 	_ = os.Remove(f.Name())
 }

@@ -33,7 +33,7 @@ func TestTallyCountsLikeAMap(t *testing.T) {
 		}
 		for range 2 { // it can be asked for again
 			var got []Total
-			for total, err := range y.all() {
+			for total, err := range y.mergedTotals() {
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -47,7 +47,7 @@ func TestTallyCountsLikeAMap(t *testing.T) {
 				t.Fatal(d)
 			}
 		}
-		for range y.all() { // nor does it have to be heard to the end
+		for range y.mergedTotals() { // nor does it have to be heard to the end
 			break
 		}
 	})
@@ -65,7 +65,7 @@ func TestTallySaysWhatItCantRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	var failed error
-	for _, err := range y.all() {
+	for _, err := range y.mergedTotals() {
 		failed = errors.Join(failed, err)
 	}
 	if failed == nil {
@@ -93,8 +93,8 @@ func FuzzSplitBundle(f *testing.F) {
 		if (wrong == "") != (len(leaves) == width && n == len(data)) {
 			t.Errorf("%d of %d entries in %d bytes: %q", len(leaves), width, len(data), wrong)
 		}
-		full := newFile(0, "t", bundles, 0, width)
-		if cut, err := full.cut(data); err == nil && len(cut) > len(data) {
+		full := newTileFile(0, "t", bundleLevel, 0, width)
+		if cut, err := full.cutFromFull(data); err == nil && len(cut) > len(data) {
 			t.Error("it was cut to be longer")
 		}
 	})
@@ -111,11 +111,11 @@ func FuzzParseManifest(f *testing.F) {
 		if err != nil {
 			return
 		}
-		lo, hi := m.needed()
-		if lo >= hi || lo < m.Trees[0].First || hi > m.end() {
+		lo, hi := m.neededRange()
+		if lo >= hi || lo < m.Trees[0].First || hi > m.endIndex() {
 			t.Errorf("needed are %d to before %d", lo, hi)
 		}
-		for _, p := range m.plans() {
+		for _, p := range m.treePlans() {
 			if p.lo > p.hi || p.hi > p.size || p.minimum > p.size || p.since > p.size {
 				t.Errorf("%+v", p)
 			}

@@ -44,20 +44,20 @@ func Verify(ctx context.Context, e *Export, o Options) (*Report, error) {
 	}
 	c := newChecker(m, heads)
 	c.diagnose, c.since, c.progress = true, o.Since, o.Progress
-	if err := c.sinceIsThere(); err != nil {
+	if err := c.checkSinceTreeIsExported(); err != nil {
 		return nil, err
 	}
 	r := newReport(m, o.MaxDistinct)
 	if o.SignIns != "" {
 		r.SignIns = &SignInReport{Tenant: o.SignIns, Exceptions: []Exception{}}
 	}
-	c.count = r.count
+	c.onEntry = r.countEntry
 	if o.Each != nil {
-		c.count = func(e *audit.Entry) error {
-			return errors.Join(o.Each(m.Trees[c.tree.plan.tree].Origin, e), r.count(e))
+		c.onEntry = func(e *audit.Entry) error {
+			return errors.Join(o.Each(m.Trees[c.tree.plan.tree].Origin, e), r.countEntry(e))
 		}
 	}
-	if err := e.check(ctx, c); err != nil {
+	if err := e.verifyTiles(ctx, c); err != nil {
 		r.Close()
 		return nil, err
 	}
@@ -68,43 +68,43 @@ func Verify(ctx context.Context, e *Export, o Options) (*Report, error) {
 	return r, nil
 }
 
-// check has everything checked that comes after the heads.
-func (e *Export) check(ctx context.Context, c *checker) error {
+// verifyTiles verifies all files after the checkpoints.
+func (e *Export) verifyTiles(ctx context.Context, c *checker) error {
 	workers := runtime.GOMAXPROCS(0)
-	err := inOrder(ctx, allFiles(c.plans), workers, 4*workers,
-		func(_ context.Context, f file) func() (*content, error) {
-			load := e.reader.begin(f.name, f.path(), f.maxSize())
-			return func() (*content, error) {
+	err := processInOrder(ctx, allFiles(c.plans), workers, 4*workers,
+		func(_ context.Context, f tileFile) func() (*parsedFile, error) {
+			load := e.reader.startRead(f.name, f.path(), f.maxSize())
+			return func() (*parsedFile, error) {
 				data, err := load()
 				if err != nil {
-					return nil, missing(f.name, f.path(), err)
+					return nil, faultIfMissing(f.name, f.path(), err)
 				}
-				return f.read(data), nil
+				return f.parse(data), nil
 			}
-		}, c.use)
+		}, c.verifyAndConsume)
 	if err != nil {
 		return err
 	}
-	if err := c.finish(); err != nil {
+	if err := c.finishTree(); err != nil {
 		return err
 	}
-	return e.reader.end(c.knows)
+	return e.reader.checkNoExtraFiles(c.isExpectedFile)
 }
 
-func (c *checker) sinceIsThere() error {
+func (c *checker) checkSinceTreeIsExported() error {
 	same := func(t ManifestTree) bool { return t.Origin == c.since.Origin }
 	if c.since == nil || slices.ContainsFunc(c.manifest.Trees, same) {
 		return nil
 	}
-	return faultIn(c.since.Tree(), manifestName, "it has nothing of %s, of which the earlier checkpoint is; export again with --since",
+	return fileFault(c.since.Tree(), manifestName, "it has nothing of %s, of which the earlier checkpoint is; export again with --since",
 		c.since.Origin)
 }
 
 // readHeads reads and checks what comes before the tiles: the manifest, the proposed policy, the trees' checkpoints.
-func readHeads(r reader, p *audit.Policy) (*Manifest, []head, error) {
+func readHeads(r reader, p *audit.Policy) (*Manifest, []treeHead, error) {
 	read := func(tree, path string, limit int) ([]byte, error) {
-		b, err := r.begin(tree, path, limit)()
-		return b, missing(tree, path, err)
+		b, err := r.startRead(tree, path, limit)()
+		return b, faultIfMissing(tree, path, err)
 	}
 	b, err := read("", manifestName, maxManifest)
 	if err != nil {
@@ -112,16 +112,16 @@ func readHeads(r reader, p *audit.Policy) (*Manifest, []head, error) {
 	}
 	m, err := parseManifest(b)
 	if err != nil {
-		return nil, nil, faultIn("", manifestName, "%v", err)
+		return nil, nil, fileFault("", manifestName, "%v", err)
 	}
 	proposed, err := read("", policyName, maxPolicy)
 	if err != nil {
 		return nil, nil, err
 	}
-	if digest(proposed) != m.Policy {
-		return nil, nil, faultIn("", policyName, "it is not the one whose SHA-256 is in %s", manifestName)
+	if sha256Hex(proposed) != m.Policy {
+		return nil, nil, fileFault("", policyName, "it is not the one whose SHA-256 is in %s", manifestName)
 	}
-	heads := make([]head, len(m.Trees))
+	heads := make([]treeHead, len(m.Trees))
 	for k, t := range m.Trees {
 		if t.Checkpoint == "" {
 			continue
@@ -130,42 +130,41 @@ func readHeads(r reader, p *audit.Policy) (*Manifest, []head, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		if heads[k], err = t.open(b, p, k == len(m.Trees)-1); err != nil {
+		if heads[k], err = t.verifyCheckpoint(b, p, k == len(m.Trees)-1); err != nil {
 			return nil, nil, err
 		}
 	}
 	return m, heads, nil
 }
 
-// open checks a tree's checkpoint. That of an older tree need not satisfy the policy, whose keys may be newer than it: the
-// tree after it vouches for it.
-func (t ManifestTree) open(checkpoint []byte, p *audit.Policy, newest bool) (head, error) {
+// verifyCheckpoint checks a tree's checkpoint. That of an older tree need not satisfy the policy, whose keys may be newer than
+// it: the tree after it vouches for it.
+func (t ManifestTree) verifyCheckpoint(checkpoint []byte, p *audit.Policy, newest bool) (treeHead, error) {
 	path := t.Name + "/" + checkpointName
 	h, err := p.Open(checkpoint)
 	var forged *note.InvalidSignatureError
 	if err != nil && (newest || errors.As(err, &forged)) {
-		return head{}, faultIn(t.Name, path, "%v", err)
+		return treeHead{}, fileFault(t.Name, path, "%v", err)
 	}
-	got := head{known: true, signed: h.Signed}
+	got := treeHead{known: true, signed: h.Signed}
 	if err != nil {
-		if h.Origin, h.Size, h.Root, err = unverified(checkpoint); err != nil {
-			return head{}, faultIn(t.Name, path, "%v", err)
+		if h.Origin, h.Size, h.Root, err = parseUnverifiedCheckpoint(checkpoint); err != nil {
+			return treeHead{}, fileFault(t.Name, path, "%v", err)
 		}
 	}
 	got.root = h.Root
 	switch {
 	case h.Origin != t.Origin:
-		return head{}, faultIn(t.Name, path, "it is one of %s, and %s says %s", h.Origin, manifestName, t.Origin)
+		return treeHead{}, fileFault(t.Name, path, "it is one of %s, and %s says %s", h.Origin, manifestName, t.Origin)
 	case h.Size != t.Size:
-		return head{}, faultIn(t.Name, path, "it is one of size %d, and %s says %d", h.Size, manifestName, t.Size)
-	case digest(checkpoint) != t.Checkpoint:
-		return head{}, faultIn(t.Name, path, "it is not the one whose SHA-256 is in %s", manifestName)
+		return treeHead{}, fileFault(t.Name, path, "it is one of size %d, and %s says %d", h.Size, manifestName, t.Size)
+	case sha256Hex(checkpoint) != t.Checkpoint:
+		return treeHead{}, fileFault(t.Name, path, "it is not the one whose SHA-256 is in %s", manifestName)
 	}
 	return got, nil
 }
 
-// unverified reads a checkpoint without a look at its signatures.
-func unverified(checkpoint []byte) (origin string, size int64, root hash, err error) {
+func parseUnverifiedCheckpoint(checkpoint []byte) (origin string, size int64, root hash, err error) {
 	var n *note.UnverifiedNoteError
 	if _, err := note.Open(checkpoint, nil); !errors.As(err, &n) {
 		return "", 0, root, fmt.Errorf("%w: %w", audit.ErrCheckpoint, err)
@@ -173,8 +172,8 @@ func unverified(checkpoint []byte) (origin string, size int64, root hash, err er
 	return audit.ParseCheckpointText(n.Note.Text)
 }
 
-// knows says whether a path is that of a file of the export.
-func (c *checker) knows(path string) bool {
+// isExpectedFile says whether a path is that of a file of the export.
+func (c *checker) isExpectedFile(path string) bool {
 	if path == manifestName || path == policyName {
 		return true
 	}
@@ -186,13 +185,13 @@ func (c *checker) knows(path string) bool {
 		if resource == checkpointName {
 			return c.manifest.Trees[k].Checkpoint != ""
 		}
-		t, err := parseTile(resource)
-		return err == nil && p.has(t)
+		t, err := parseTilePath(resource)
+		return err == nil && p.hasTile(t)
 	}
 	return false
 }
 
-func digest(b []byte) string {
+func sha256Hex(b []byte) string {
 	h := sha256.Sum256(b)
 	return hex.EncodeToString(h[:])
 }
@@ -213,7 +212,7 @@ func readHead(path string, p *audit.Policy) (audit.SignedHead, error) {
 		return audit.SignedHead{}, err
 	}
 	defer e.Close()
-	if a, ok := e.reader.(*archive); ok {
+	if a, ok := e.reader.(*tarReader); ok {
 		start, err := a.from.Peek(maxCheckpoint + 1)
 		if len(start) == 0 {
 			return audit.SignedHead{}, err
