@@ -19,7 +19,7 @@ var ErrNotNext = errors.New("not the next bundle of the tree")
 // for a tree that the index has never heard of, and for every tree when the index is damaged or closed.
 func (x *Index) Added(tree string) int64 {
 	var r treeRecord
-	err := x.use(func(db *pebble.DB) (err error) {
+	err := x.withDB(func(db *pebble.DB) (err error) {
 		r, err = readTree(db, tree)
 		return err
 	})
@@ -38,8 +38,8 @@ func readTree(r pebble.Reader, name string) (treeRecord, error) {
 	return parseTreeRecord(b)
 }
 
-// newTree gives a tree the lowest number above those of all others. The caller is alone in that.
-func newTree(db *pebble.DB, name string) (t treeRecord, err error) {
+// allocateTreeID gives a tree the lowest number above those of all others. The caller is alone in that.
+func allocateTreeID(db *pebble.DB, name string) (t treeRecord, err error) {
 	if name == "" || len(name) > maxTreeName {
 		return t, fmt.Errorf("%w: a name of %d bytes", ErrTree, len(name))
 	}
@@ -71,12 +71,12 @@ func newTree(db *pebble.DB, name string) (t treeRecord, err error) {
 // Entries can be found on return, but are durable only after a while, or after Close. A crash loses the last
 // bundles, and Added says so.
 func (x *Index) Add(tree string, first, bundle int64, entries [][]byte) error {
-	x.adding.Lock()
-	defer x.adding.Unlock()
-	if err := x.heal(); err != nil {
+	x.writeMu.Lock()
+	defer x.writeMu.Unlock()
+	if err := x.recreateIfDamaged(); err != nil {
 		return err
 	}
-	err := x.use(func(db *pebble.DB) error { return x.add(db, tree, first, bundle, entries) })
+	err := x.withDB(func(db *pebble.DB) error { return x.add(db, tree, first, bundle, entries) })
 	if err != nil {
 		return fmt.Errorf("adding bundle %d of tree %q to the index: %w", bundle, tree, err)
 	}
@@ -86,7 +86,7 @@ func (x *Index) Add(tree string, first, bundle int64, entries [][]byte) error {
 func (x *Index) add(db *pebble.DB, tree string, first, bundle int64, entries [][]byte) error {
 	t, err := readTree(db, tree)
 	if err == nil && t.id == 0 {
-		t, err = newTree(db, tree)
+		t, err = allocateTreeID(db, tree)
 	}
 	switch {
 	case err != nil:
@@ -98,7 +98,7 @@ func (x *Index) add(db *pebble.DB, tree string, first, bundle int64, entries [][
 	case len(entries) != BundleSize:
 		return fmt.Errorf("%w: a bundle of %d entries", audit.ErrEntry, len(entries))
 	}
-	x.builder.reset(appendSegment(nil, t.id, bundle>>x.layout.bits), x.layout.within(bundle))
+	x.builder.reset(appendSegmentPrefix(nil, t.id, bundle>>x.layout.bits), x.layout.offsetInSegment(bundle))
 	latest := t.latest
 	for i, raw := range entries {
 		e, err := audit.ParseEntry(raw)
@@ -110,7 +110,7 @@ func (x *Index) add(db *pebble.DB, tree string, first, bundle int64, entries [][
 		}
 		latest = max(latest, e.Time)
 		t.behind = max(t.behind, t.latest-e.Time)
-		x.builder.entry(i, e)
+		x.builder.addEntry(i, e)
 	}
 	t.latest = latest
 	t.added++
@@ -118,7 +118,7 @@ func (x *Index) add(db *pebble.DB, tree string, first, bundle int64, entries [][
 	return errors.Join(
 		x.builder.write(batch),
 		batch.Set(x.layout.timeKey(t.id, bundle), binary.BigEndian.AppendUint64(nil, uint64(t.latest)), nil),
-		batch.Set(treeKey(tree), t.bytes(), nil),
+		batch.Set(treeKey(tree), t.encode(), nil),
 		batch.Commit(pebble.NoSync),
 		batch.Close(),
 	)
@@ -129,12 +129,12 @@ func (x *Index) add(db *pebble.DB, tree string, first, bundle int64, entries [][
 //
 // Space is freed by whole segments of 8,192 bundles, and all of it once everything that was added is forgotten.
 func (x *Index) Forget(tree string, before int64) error {
-	x.adding.Lock()
-	defer x.adding.Unlock()
-	if err := x.heal(); err != nil {
+	x.writeMu.Lock()
+	defer x.writeMu.Unlock()
+	if err := x.recreateIfDamaged(); err != nil {
 		return err
 	}
-	if err := x.use(func(db *pebble.DB) error { return x.forget(db, tree, before) }); err != nil {
+	if err := x.withDB(func(db *pebble.DB) error { return x.forget(db, tree, before) }); err != nil {
 		return fmt.Errorf("forgetting bundles of tree %q: %w", tree, err)
 	}
 	return nil
@@ -146,20 +146,20 @@ func (x *Index) forget(db *pebble.DB, tree string, before int64) error {
 	}
 	t, err := readTree(db, tree)
 	if err == nil && t.id == 0 && before > 0 {
-		t, err = newTree(db, tree)
+		t, err = allocateTreeID(db, tree)
 	}
 	if err != nil || before <= t.begin {
 		return err
 	}
-	from, to := appendSegment(nil, t.id, t.begin>>x.layout.bits), appendSegment(nil, t.id, before>>x.layout.bits)
+	from, to := appendSegmentPrefix(nil, t.id, t.begin>>x.layout.bits), appendSegmentPrefix(nil, t.id, before>>x.layout.bits)
 	t.begin = before
 	if before >= t.added {
 		t.added = before
-		to = appendSegment(nil, t.id+1, 0)
+		to = appendSegmentPrefix(nil, t.id+1, 0)
 	}
 	batch := db.NewBatch()
 	if bytes.Compare(from, to) < 0 {
 		err = batch.DeleteRange(from, to, nil)
 	}
-	return errors.Join(err, batch.Set(treeKey(tree), t.bytes(), nil), batch.Commit(pebble.NoSync), batch.Close(), db.Flush())
+	return errors.Join(err, batch.Set(treeKey(tree), t.encode(), nil), batch.Commit(pebble.NoSync), batch.Close(), db.Flush())
 }

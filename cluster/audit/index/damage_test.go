@@ -156,7 +156,7 @@ func exactAfterDamage(t *testing.T, x *Index, l *testTree, what string) (later b
 func TestDamagedRecords(t *testing.T) {
 	l := newTestTree(t, "2026", 1, 10*BundleSize)
 	posting := func(field int, value string, bundle byte) []byte {
-		return append(appendPrefix(appendSegment(nil, 1, 0), field, value), 0, bundle)
+		return append(appendFieldAndHash(appendSegmentPrefix(nil, 1, 0), field, value), 0, bundle)
 	}
 	for name, record := range map[string]struct{ key, value []byte }{
 		"empty posting":   {posting(5, "op1", 1), nil},
@@ -166,9 +166,9 @@ func TestDamagedRecords(t *testing.T) {
 		"long key":        {append(posting(5, "op1", 1), 0), []byte{1}},
 		"short time":      {layout{2}.timeKey(1, 5), []byte{1}},
 		"tree":            {treeKey("2026"), []byte{1}},
-		"tree without id": {treeKey("2026"), treeRecord{added: 10}.bytes()},
-		"negative tree":   {treeKey("2026"), treeRecord{id: 1, added: -1}.bytes()},
-		"backward tree":   {treeKey("2026"), treeRecord{id: 1, begin: 2, added: 1}.bytes()},
+		"tree without id": {treeKey("2026"), treeRecord{added: 10}.encode()},
+		"negative tree":   {treeKey("2026"), treeRecord{id: 1, added: -1}.encode()},
+		"backward tree":   {treeKey("2026"), treeRecord{id: 1, begin: 2, added: 1}.encode()},
 	} {
 		x, err := openSmall(t, t.TempDir())
 		if err != nil {

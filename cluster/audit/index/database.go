@@ -36,10 +36,10 @@ func (x *Index) openDB() (*pebble.DB, error) {
 		MemTableStopWritesThreshold: 4,
 		EventListener: &pebble.EventListener{
 			// Called while something is read: it may not block, nor close the database.
-			DataCorruption: func(i pebble.DataCorruptionInfo) { x.damage(errors.New(i.String())) },
+			DataCorruption: func(i pebble.DataCorruptionInfo) { x.markDamaged(errors.New(i.String())) },
 			BackgroundError: func(err error) {
 				if pebble.IsCorruptionError(err) {
-					x.damage(err)
+					x.markDamaged(err)
 					return
 				}
 				// Pebble would try again, at once and for ever, and writers would wait for it.
@@ -106,24 +106,24 @@ var errRecord = errors.New("a record makes no sense")
 
 func treeKey(name string) []byte { return append([]byte{0, 0}, name...) }
 
-// appendSegment appends what all keys of a tree's segment begin with.
-func appendSegment(dst []byte, tree uint16, segment int64) []byte {
+// appendSegmentPrefix appends what all keys of a tree's segment begin with.
+func appendSegmentPrefix(dst []byte, tree uint16, segment int64) []byte {
 	dst = binary.BigEndian.AppendUint16(dst, tree)
 	return append(dst, byte(segment>>16), byte(segment>>8), byte(segment))
 }
 
 func (l layout) timeKey(tree uint16, bundle int64) []byte {
-	b := append(appendSegment(make([]byte, 0, timeSize), tree, bundle>>l.bits), kindTime)
-	return binary.BigEndian.AppendUint16(b, l.within(bundle))
+	b := append(appendSegmentPrefix(make([]byte, 0, timeSize), tree, bundle>>l.bits), kindTime)
+	return binary.BigEndian.AppendUint16(b, l.offsetInSegment(bundle))
 }
 
 // layout is how bundles are divided into segments; tests have small ones.
 type layout struct{ bits uint }
 
-func (l layout) within(bundle int64) uint16 { return uint16(bundle & (1<<l.bits - 1)) }
+func (l layout) offsetInSegment(bundle int64) uint16 { return uint16(bundle & (1<<l.bits - 1)) }
 
-// last is the last bundle of a bundle's segment, in the direction of a search.
-func (l layout) last(bundle int64, descending bool) int64 {
+// lastBundleOfSegment is the last bundle of a bundle's segment, in the direction of a search.
+func (l layout) lastBundleOfSegment(bundle int64, descending bool) int64 {
 	start := bundle >> l.bits << l.bits
 	if descending {
 		return start
@@ -134,8 +134,9 @@ func (l layout) last(bundle int64, descending bool) int64 {
 // maxBundle is above the numbers of all bundles.
 func (l layout) maxBundle() int64 { return maxSegments << l.bits }
 
-// appendPrefix completes what appendSegment appended to a posting's key up to its bundle. No value is longer than maxValue.
-func appendPrefix(dst []byte, field int, value string) []byte {
+// appendFieldAndHash completes what appendSegmentPrefix appended to a posting's key up to its bundle. No value is longer than
+// maxValue.
+func appendFieldAndHash(dst []byte, field int, value string) []byte {
 	var b [maxValue]byte // so that the conversion to bytes does not allocate
 	h := sha256.Sum256(b[:copy(b[:], value)])
 	return append(append(dst, byte(field+1)), h[:8]...)
@@ -153,7 +154,7 @@ type treeRecord struct {
 	behind int64
 }
 
-func (r treeRecord) bytes() []byte {
+func (r treeRecord) encode() []byte {
 	b := binary.BigEndian.AppendUint16(make([]byte, 0, 34), r.id)
 	for _, n := range []int64{r.begin, r.added, r.latest, r.behind} {
 		b = binary.BigEndian.AppendUint64(b, uint64(n))

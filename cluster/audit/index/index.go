@@ -11,6 +11,8 @@
 //	}
 //
 // DESIGN.md has the layout and the reasons.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package index
 
 import (
@@ -69,12 +71,12 @@ type Index struct {
 	// damaged is set as soon as anybody, Pebble in the background included, finds the database damaged.
 	damaged atomic.Bool
 
-	life   sync.RWMutex // read-locked while db is used, locked to close or replace it
+	dbMu   sync.RWMutex // read-locked while db is used, locked to close or replace it
 	db     *pebble.DB   // nil once closed, or while no new one can be made
 	closed bool
 
-	adding  sync.Mutex // guards what follows: one bundle is added at a time
-	builder builder
+	writeMu sync.Mutex // guards what follows: one bundle is added at a time
+	builder postingsBuilder
 }
 
 // Open opens the index in a folder of its own, and makes it if there is none. An index that is damaged, or has another
@@ -100,7 +102,7 @@ func open(fs vfs.FS, dir string, cfg Config, l layout, b budget) (*Index, error)
 	}
 	if x.db, err = x.openDB(); err != nil {
 		x.cfg.Logger.Warn("the index of the log can't be opened; a new one is made", "error", err)
-		err = x.replace()
+		err = x.recreateDB()
 	}
 	if err == nil {
 		err = errors.Join(x.syncDir(dir), x.syncDir(filepath.Dir(dir)))
@@ -123,8 +125,8 @@ func (x *Index) syncDir(dir string) error {
 // Close makes durable what was added and closes the index, after searches that are under way. A second Close does
 // nothing.
 func (x *Index) Close() error {
-	x.life.Lock()
-	defer x.life.Unlock()
+	x.dbMu.Lock()
+	defer x.dbMu.Unlock()
 	if x.closed {
 		return nil
 	}
@@ -136,10 +138,10 @@ func (x *Index) Close() error {
 	return errors.Join(err, x.closeDB(), x.lock.Close())
 }
 
-// use calls fn with the database, which stays open until it returns.
-func (x *Index) use(fn func(*pebble.DB) error) error {
-	x.life.RLock()
-	defer x.life.RUnlock()
+// withDB calls fn with the database, which stays open until it returns.
+func (x *Index) withDB(fn func(*pebble.DB) error) error {
+	x.dbMu.RLock()
+	defer x.dbMu.RUnlock()
 	switch {
 	case x.closed:
 		return ErrClosed
@@ -148,7 +150,7 @@ func (x *Index) use(fn func(*pebble.DB) error) error {
 	}
 	err := fn(x.db)
 	if pebble.IsCorruptionError(err) || errors.Is(err, errRecord) {
-		x.damage(err)
+		x.markDamaged(err)
 	}
 	switch {
 	case !x.damaged.Load():
@@ -159,31 +161,30 @@ func (x *Index) use(fn func(*pebble.DB) error) error {
 	return fmt.Errorf("%w: %v", ErrDamaged, err)
 }
 
-// damage notes that the database is damaged, if it isn't noted yet.
-func (x *Index) damage(cause error) {
+// markDamaged notes that the database is damaged, if it isn't noted yet.
+func (x *Index) markDamaged(cause error) {
 	if !x.damaged.Swap(true) {
 		x.cfg.Logger.Error("the index of the log is damaged; a new one is made", "error", cause)
 	}
 }
 
-// heal makes a new index if this one is damaged.
-func (x *Index) heal() error {
+func (x *Index) recreateIfDamaged() error {
 	if !x.damaged.Load() {
 		return nil
 	}
-	x.life.Lock()
-	defer x.life.Unlock()
+	x.dbMu.Lock()
+	defer x.dbMu.Unlock()
 	if x.closed || !x.damaged.Load() {
 		return nil
 	}
-	if err := x.replace(); err != nil {
+	if err := x.recreateDB(); err != nil {
 		return fmt.Errorf("making a new index: %w", err)
 	}
 	return nil
 }
 
-// replace makes a new, empty database. The caller holds life, or is alone.
-func (x *Index) replace() error {
+// recreateDB makes a new, empty database. The caller holds dbMu, or is alone.
+func (x *Index) recreateDB() error {
 	if err := x.closeDB(); err != nil {
 		x.cfg.Logger.Warn("closing the damaged index", "error", err)
 	}

@@ -143,7 +143,7 @@ func TestForgetDeletes(t *testing.T) {
 		t.Fatal(err)
 	}
 	keys := func(tree uint16, segment int64) (n int) {
-		bounds := &pebble.IterOptions{LowerBound: appendSegment(nil, tree, segment), UpperBound: appendSegment(nil, tree, segment+1)}
+		bounds := &pebble.IterOptions{LowerBound: appendSegmentPrefix(nil, tree, segment), UpperBound: appendSegmentPrefix(nil, tree, segment+1)}
 		it, err := x.db.NewIter(bounds)
 		if err != nil {
 			t.Fatal(err)

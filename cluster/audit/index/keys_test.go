@@ -80,7 +80,7 @@ func TestFormatGolden(t *testing.T) {
 func TestSet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		places := rapid.SliceOfNDistinct(rapid.IntRange(0, BundleSize-1), 1, BundleSize, rapid.ID).Draw(t, "places")
-		var s set
+		var s entrySet
 		for _, i := range places {
 			s.add(i)
 		}
@@ -92,14 +92,14 @@ func TestSet(t *testing.T) {
 		if slices.Reverse(back); !slices.Equal(back, places) {
 			t.Fatalf("%v in reverse", back)
 		}
-		again, err := parseSet(s.append(nil))
+		again, err := parseSet(s.appendEncoded(nil))
 		if err != nil || again != s || s.len() != len(places) {
 			t.Fatalf("%v, %v", again, err)
 		}
 		from := rapid.IntRange(0, BundleSize).Draw(t, "from")
 		to := rapid.IntRange(from, BundleSize).Draw(t, "to")
 		want := slices.DeleteFunc(places, func(i int) bool { return i < from || i >= to })
-		if got := slices.Collect(s.and(span(from, to)).all(false)); !slices.Equal(got, want) {
+		if got := slices.Collect(s.intersect(rangeSet(from, to)).all(false)); !slices.Equal(got, want) {
 			t.Fatalf("%v from %d to %d, not %v", got, from, to, want)
 		}
 	})
@@ -107,20 +107,20 @@ func TestSet(t *testing.T) {
 
 func FuzzParseSet(f *testing.F) {
 	f.Add([]byte{0, 7, 255})
-	f.Add(span(3, 200).append(nil))
-	f.Add(span(0, 31).append(nil))
+	f.Add(rangeSet(3, 200).appendEncoded(nil))
+	f.Add(rangeSet(0, 31).appendEncoded(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if s, err := parseSet(b); err == nil && !bytes.Equal(s.append(nil), b) {
+		if s, err := parseSet(b); err == nil && !bytes.Equal(s.appendEncoded(nil), b) {
 			t.Errorf("%x is read as %v", b, s)
 		}
 	})
 }
 
 func FuzzParseTreeRecord(f *testing.F) {
-	f.Add(treeRecord{1, 2, 3, 4, 5}.bytes())
+	f.Add(treeRecord{1, 2, 3, 4, 5}.encode())
 	f.Add(make([]byte, 34))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if r, err := parseTreeRecord(b); err == nil && !bytes.Equal(r.bytes(), b) {
+		if r, err := parseTreeRecord(b); err == nil && !bytes.Equal(r.encode(), b) {
 			t.Errorf("%s is read as %+v", hex.EncodeToString(b), r)
 		}
 	})

@@ -78,13 +78,13 @@ func (q Query) Match(e *audit.Entry) bool {
 			return false
 		}
 	}
-	first, last := q.times()
+	first, last := q.timeRange()
 	return first <= e.Time && e.Time <= last
 }
 
-// times are the first and the last Unix millisecond that are wanted. Entries' times are whole milliseconds, so both
-// bounds are rounded up to such.
-func (q Query) times() (first, last int64) {
+// timeRange returns the first and the last Unix millisecond that are wanted. Entries' times are whole milliseconds, so both
+// bounds are rounded up.
+func (q Query) timeRange() (first, last int64) {
 	ceil := func(t time.Time) int64 { return t.Add(time.Millisecond - time.Nanosecond).UnixMilli() }
 	last = math.MaxInt64
 	if !q.From.IsZero() {

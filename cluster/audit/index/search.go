@@ -51,7 +51,7 @@ type Page struct {
 	More bool // the end was not reached
 }
 
-// ErrOptions: the options can't be meant.
+// ErrOptions: the options are out of bounds.
 var ErrOptions = errors.New("not options of a search")
 
 // Read gives the entries of a bundle of a tree. A last bundle may have fewer than BundleSize. The page keeps those that
@@ -75,7 +75,7 @@ func (x *Index) Search(ctx context.Context, tree string, q Query, o Options, rea
 		o.Limit = MaxLimit
 	}
 	s := &search{x: x, tree: tree, query: q, o: o, read: read, left: x.budget}
-	err := x.use(func(db *pebble.DB) error {
+	err := x.withDB(func(db *pebble.DB) error {
 		s.db = db.NewSnapshot() // the postings are those of the tree's record, whatever is added or forgotten meanwhile
 		return errors.Join(s.run(ctx), s.db.Close())
 	})
@@ -102,7 +102,7 @@ type region struct {
 	indexed   bool
 }
 
-func (r region) has(bundle int64) bool { return r.low <= bundle && bundle < r.high }
+func (r region) contains(bundle int64) bool { return r.low <= bundle && bundle < r.high }
 
 // run searches until the page is full, the budget is spent or the end is reached.
 func (s *search) run(ctx context.Context) (err error) {
@@ -118,7 +118,7 @@ func (s *search) run(ctx context.Context) (err error) {
 	low, high := s.o.Begin/BundleSize, (s.o.End+BundleSize-1)/BundleSize
 	indexed := region{low, min(high, record.added), true}
 	rest := region{max(low, record.added), high, false}
-	if err := s.narrow(record, &indexed); err != nil {
+	if err := s.narrowByTime(record, &indexed); err != nil {
 		return err
 	}
 	ts := newTerms(s.db, record.id, s.x.layout, &s.query, s.o.Descending, &s.left.steps)
@@ -128,7 +128,7 @@ func (s *search) run(ctx context.Context) (err error) {
 		regions = []region{rest, indexed}
 	}
 	for _, r := range regions {
-		if full, err := s.scan(ctx, r, ts); full || err != nil {
+		if full, err := s.scanRegion(ctx, r, ts); full || err != nil {
 			return err
 		}
 	}
@@ -139,18 +139,18 @@ func (s *search) run(ctx context.Context) (err error) {
 	return nil
 }
 
-// narrow cuts off a region's bundles at both ends all of whose entries are too early or too late.
-func (s *search) narrow(record treeRecord, r *region) (err error) {
-	first, last := s.query.times()
+// narrowByTime cuts off a region's bundles at both ends all of whose entries are too early or too late.
+func (s *search) narrowByTime(record treeRecord, r *region) (err error) {
+	first, last := s.query.timeRange()
 	if !s.query.From.IsZero() {
-		r.low, err = s.firstBundle(record, *r, func(latest int64) bool { return latest >= first })
+		r.low, err = s.findBundleByTime(record, *r, func(latest int64) bool { return latest >= first })
 		if err != nil {
 			return err
 		}
 	}
 	if !s.query.To.IsZero() {
 		// Of the bundles after such a one no entry is early enough, however times ran.
-		end, err := s.firstBundle(record, *r, func(latest int64) bool { return latest-record.behind > last })
+		end, err := s.findBundleByTime(record, *r, func(latest int64) bool { return latest-record.behind > last })
 		if err != nil {
 			return err
 		}
@@ -159,9 +159,9 @@ func (s *search) narrow(record treeRecord, r *region) (err error) {
 	return nil
 }
 
-// firstBundle is the first bundle of a region for which is holds of the latest time up to its end, or the region's end.
-// These latest times never decrease.
-func (s *search) firstBundle(record treeRecord, r region, is func(latest int64) bool) (int64, error) {
+// findBundleByTime returns the first bundle of a region whose latest time satisfies is, or the region's end. A bundle's latest
+// time includes all earlier bundles, so it never decreases.
+func (s *search) findBundleByTime(record treeRecord, r region, is func(latest int64) bool) (int64, error) {
 	for r.low < r.high {
 		middle := r.low + (r.high-r.low)/2
 		b, err := pebbles.Get(s.db, s.x.layout.timeKey(record.id, middle))
@@ -180,54 +180,54 @@ func (s *search) firstBundle(record treeRecord, r region, is func(latest int64) 
 	return r.low, nil
 }
 
-// scan looks at the bundles of a region that can have entries that match. It says whether the page is full.
-func (s *search) scan(ctx context.Context, r region, ts *terms) (full bool, err error) {
+// scanRegion looks at the bundles of a region that can have entries that match. It says whether the page is full.
+func (s *search) scanRegion(ctx context.Context, r region, ts *terms) (full bool, err error) {
 	bundle, step := r.low, int64(1)
 	if s.o.Descending {
 		bundle, step = r.high-1, -1
 	}
-	for ; r.has(bundle); bundle += step {
+	for ; r.contains(bundle); bundle += step {
 		if err := ctx.Err(); err != nil {
 			return false, err
 		}
-		places := span(0, BundleSize)
+		places := rangeSet(0, BundleSize)
 		if r.indexed && len(ts.list) > 0 {
 			var found bool
 			from := bundle
-			if bundle, places, found, err = ts.next(from); err != nil {
+			if bundle, places, found, err = ts.nextCandidateBundle(from); err != nil {
 				return false, err
 			}
-			if !r.has(bundle) {
+			if !r.contains(bundle) {
 				return false, nil
 			}
 			if !found && s.left.steps > 0 { // no more in this segment
-				bundle = s.x.layout.last(from, s.o.Descending)
+				bundle = s.x.layout.lastBundleOfSegment(from, s.o.Descending)
 				continue
 			}
 			if !found {
-				return s.stop(bundle), nil
+				return s.endPageBeforeBundle(bundle), nil
 			}
 		}
 		if s.left.bundles == 0 {
-			return s.stop(bundle), nil
+			return s.endPageBeforeBundle(bundle), nil
 		}
-		if full, err := s.look(bundle, places); full || err != nil {
+		if full, err := s.collectMatches(bundle, places); full || err != nil {
 			return full, err
 		}
 	}
 	return false, nil
 }
 
-// stop ends the page before a bundle. The next search makes headway: what one may cost is enough for a bundle.
-func (s *search) stop(bundle int64) (full bool) {
+// endPageBeforeBundle ends the page before a bundle. The next search makes headway: what one may cost is enough for a bundle.
+func (s *search) endPageBeforeBundle(bundle int64) (full bool) {
 	if s.o.Descending {
-		return s.fill(min((bundle+1)*BundleSize, s.o.End))
+		return s.endPageAt(min((bundle+1)*BundleSize, s.o.End))
 	}
-	return s.fill(max(bundle*BundleSize, s.o.Begin))
+	return s.endPageAt(max(bundle*BundleSize, s.o.Begin))
 }
 
-// fill ends the page; the next begins, or ends, at that position.
-func (s *search) fill(next int64) (full bool) {
+// endPageAt ends the page; the next begins, or ends, at that position.
+func (s *search) endPageAt(next int64) (full bool) {
 	s.page.Next = next
 	s.page.More = next < s.o.End
 	if s.o.Descending {
@@ -236,10 +236,10 @@ func (s *search) fill(next int64) (full bool) {
 	return true
 }
 
-// look puts on the page those entries of a bundle at the given places that match.
-func (s *search) look(bundle int64, places set) (full bool, err error) {
+// collectMatches adds to the page the entries of a bundle that are at the given places and match.
+func (s *search) collectMatches(bundle int64, places entrySet) (full bool, err error) {
 	base := bundle * BundleSize
-	places = places.and(span(int(max(s.o.Begin-base, 0)), int(min(s.o.End-base, BundleSize))))
+	places = places.intersect(rangeSet(int(max(s.o.Begin-base, 0)), int(min(s.o.End-base, BundleSize))))
 	if places.len() == 0 {
 		return false, nil
 	}
@@ -266,7 +266,7 @@ func (s *search) look(bundle int64, places set) (full bool, err error) {
 			if !s.o.Descending {
 				at++
 			}
-			return s.fill(at), nil
+			return s.endPageAt(at), nil
 		}
 	}
 	return false, nil

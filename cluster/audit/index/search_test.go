@@ -88,8 +88,8 @@ func TestSearchLooksBehindTheHash(t *testing.T) {
 	if err := l.catchUp(x); err != nil {
 		t.Fatal(err)
 	}
-	key := append(appendPrefix(appendSegment(nil, 1, 0), 0, "collision"), 0, 0)
-	if err := x.db.Set(key, span(0, BundleSize).append(nil), pebble.NoSync); err != nil {
+	key := append(appendFieldAndHash(appendSegmentPrefix(nil, 1, 0), 0, "collision"), 0, 0)
+	if err := x.db.Set(key, rangeSet(0, BundleSize).appendEncoded(nil), pebble.NoSync); err != nil {
 		t.Fatal(err)
 	}
 	got, err := searchAll(x, l.name, Query{Request: "collision"}, Options{}, l.read)

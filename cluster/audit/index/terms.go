@@ -35,7 +35,7 @@ func newTerms(db *pebble.Snapshot, tree uint16, l layout, q *Query, descending b
 		if v := fields[f].query(q); v != "" {
 			var t term
 			// The segment comes later, in place.
-			appendPrefix(appendSegment(t.prefix[:0], tree, 0), f, v)
+			appendFieldAndHash(appendSegmentPrefix(t.prefix[:0], tree, 0), f, v)
 			ts.list = append(ts.list, t)
 		}
 	}
@@ -51,14 +51,14 @@ func (ts *terms) close() (err error) {
 	return err
 }
 
-func (ts *terms) enter(segment int64) error {
+func (ts *terms) moveToSegment(segment int64) error {
 	if segment == ts.segment {
 		return nil
 	}
 	ts.segment = segment
 	for i := range ts.list {
 		t := &ts.list[i]
-		appendSegment(t.prefix[:0], ts.tree, segment)
+		appendSegmentPrefix(t.prefix[:0], ts.tree, segment)
 		t.at, t.ended = noBundle, false
 		// No bundle has the number 0xffff in a segment of at most 2^15.
 		upper := append(t.prefix[:len(t.prefix):len(t.prefix)], 0xff, 0xff)
@@ -74,27 +74,27 @@ func (ts *terms) enter(segment int64) error {
 	return nil
 }
 
-// next finds, from a bundle on in the direction of the search, the first bundle of its segment in which some entry may
-// have all the values, and which entries may. It answers found false when there is none up to the segment's end, and
+// nextCandidateBundle finds, from a bundle on in the direction of the search, the first bundle of its segment in which some
+// entry may have all the values, and which entries may. It answers found false when there is none up to the segment's end, and
 // stops with *steps at 0 at the bundle from which it has to go on.
-func (ts *terms) next(from int64) (bundle int64, places set, found bool, err error) {
-	if err := ts.enter(from >> ts.layout.bits); err != nil {
-		return from, set{}, false, err
+func (ts *terms) nextCandidateBundle(from int64) (bundle int64, places entrySet, found bool, err error) {
+	if err := ts.moveToSegment(from >> ts.layout.bits); err != nil {
+		return from, entrySet{}, false, err
 	}
 	start := ts.segment << ts.layout.bits
 	at := from - start
 	// Leapfrog: a term without a posting at this bundle names its next one, and the others go there.
 	for agreed, i := 0, 0; ; i = (i + 1) % len(ts.list) {
 		if *ts.steps <= 0 {
-			return start + at, set{}, false, nil
+			return start + at, entrySet{}, false, nil
 		}
 		*ts.steps--
 		t := &ts.list[i]
 		if err := t.seek(at, ts.descending); err != nil {
-			return start + at, set{}, false, err
+			return start + at, entrySet{}, false, err
 		}
 		if t.ended {
-			return start + at, set{}, false, nil
+			return start + at, entrySet{}, false, nil
 		}
 		if t.at != at {
 			at, agreed = t.at, 0
@@ -102,7 +102,7 @@ func (ts *terms) next(from int64) (bundle int64, places set, found bool, err err
 		if agreed++; agreed < len(ts.list) {
 			continue
 		}
-		if places, err = ts.places(); err != nil || places.len() > 0 {
+		if places, err = ts.intersectPostings(); err != nil || places.len() > 0 {
 			return start + at, places, err == nil, err
 		}
 		agreed = 0
@@ -143,19 +143,19 @@ func (t *term) seek(bundle int64, descending bool) error {
 	return nil
 }
 
-// places are those at which all terms have their values, in the bundle that all iterators are at.
-func (ts *terms) places() (set, error) {
-	all := span(0, BundleSize)
+// intersectPostings returns the places at which all terms have their values, in the bundle that all iterators are at.
+func (ts *terms) intersectPostings() (entrySet, error) {
+	all := rangeSet(0, BundleSize)
 	for i := range ts.list {
 		v, err := ts.list[i].it.ValueAndErr()
 		if err != nil {
-			return set{}, err
+			return entrySet{}, err
 		}
 		s, err := parseSet(v)
 		if err != nil {
-			return set{}, err
+			return entrySet{}, err
 		}
-		all = all.and(s)
+		all = all.intersect(s)
 	}
 	return all, nil
 }
