@@ -64,8 +64,8 @@ func sparse(b *testing.B, bundles int64) string {
 	size := bundles * BundleSize
 	put(markFile, mark{size, 0, 0, -1}.encode())
 	put(tilePath(entriesLevel, bundles-1, BundleSize), make([]byte, 2*BundleSize))
-	for level := 1; hashesOf(size, level) > 0; level++ {
-		count := hashesOf(size, level)
+	for level := 1; hashCount(size, level) > 0; level++ {
+		count := hashCount(size, level)
 		for n := count / BundleSize * BundleSize; n < count; n++ {
 			put(tilePath(level-1, n, BundleSize), make([]byte, tileSize))
 		}

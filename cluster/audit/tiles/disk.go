@@ -49,17 +49,17 @@ const tmpDir = "tmp"
 // manyFiles is from how many on files are synced together. That waits for the rest of the file system too.
 const manyFiles = 8
 
-// output is a file that is to be, with its path in the tree's directory.
-type output struct {
+// pendingFile is a file to write, with its path in the tree's directory.
+type pendingFile struct {
 	path    string
 	content []byte
 }
 
 func (s *Store) path(rel string) string { return filepath.Join(s.dir, filepath.FromSlash(rel)) }
 
-// put writes files durably. If it fails, each of them may be as it was or as it should be, and calling it again does all
+// writeDurably writes files durably. If it fails, each of them may be as it was or as it should be, and calling it again does all
 // of it again. s.write is held.
-func (s *Store) put(outputs ...output) (err error) {
+func (s *Store) writeDurably(outputs ...pendingFile) (err error) {
 	tmp := func(i int) string { return s.path(tmpDir + "/" + strconv.Itoa(i)) }
 	defer func() {
 		if err == nil {
@@ -69,13 +69,13 @@ func (s *Store) put(outputs ...output) (err error) {
 		for i := range outputs {
 			_ = s.disk.remove(tmp(i))
 		}
-		clear(s.durable)
+		clear(s.durableDirs)
 	}()
-	if err := s.makeDir(tmpDir); err != nil {
+	if err := s.ensureDurableDir(tmpDir); err != nil {
 		return err
 	}
 	for i, o := range outputs {
-		if err := s.makeDir(path.Dir(o.path)); err != nil {
+		if err := s.ensureDurableDir(path.Dir(o.path)); err != nil {
 			return err
 		}
 		if err := s.writeFile(tmp(i), o.content, len(outputs) < manyFiles); err != nil {
@@ -118,14 +118,14 @@ func (s *Store) writeFile(path string, b []byte, sync bool) error {
 	return errors.Join(err, f.Close())
 }
 
-// makeDir sees to it that a directory of the tree is there and durable. That it was made is not enough: a process that
+// ensureDurableDir sees to it that a directory of the tree is there and durable. That it was made is not enough: a process that
 // ended before the sync leaves one that a power cut takes away, with all that was synced in it.
-func (s *Store) makeDir(rel string) error {
-	if rel == "." || s.durable[rel] {
+func (s *Store) ensureDurableDir(rel string) error {
+	if rel == "." || s.durableDirs[rel] {
 		return nil
 	}
 	parent := path.Dir(rel)
-	if err := s.makeDir(parent); err != nil {
+	if err := s.ensureDurableDir(parent); err != nil {
 		return err
 	}
 	if err := s.disk.mkdir(s.path(rel)); err != nil && !errors.Is(err, fs.ErrExist) {
@@ -134,18 +134,18 @@ func (s *Store) makeDir(rel string) error {
 	if err := s.disk.syncDir(s.path(parent)); err != nil {
 		return err
 	}
-	s.durable[rel] = true
+	s.durableDirs[rel] = true
 	return nil
 }
 
-// makeRoot is makeDir for the tree's directory itself, whose parents may be missing too.
-func makeRoot(d disk, dir string) error {
+// ensureRootDir is ensureDurableDir for the tree's directory itself, whose parents may be missing too.
+func ensureRootDir(d disk, dir string) error {
 	parent := filepath.Dir(dir)
 	if parent == dir {
 		return nil
 	}
 	if _, err := os.Stat(parent); errors.Is(err, fs.ErrNotExist) {
-		if err := makeRoot(d, parent); err != nil {
+		if err := ensureRootDir(d, parent); err != nil {
 			return err
 		}
 	}
@@ -180,8 +180,8 @@ func readFile(path string, most int64) ([]byte, error) {
 // errSize: what is at a file's place can't be that file.
 var errSize = errors.New("the wrong size")
 
-// changed is the error of a file that has not what was written to it.
-func (s *Store) changed(level int, n int64, width int) error {
+// tileChangedError is the error of a file that has not what was written to it.
+func (s *Store) tileChangedError(level int, n int64, width int) error {
 	return fmt.Errorf("%w: %s, or a tile above it, is not what was written", ErrDamaged, s.path(tilePath(level, n, width)))
 }
 

@@ -212,7 +212,7 @@ func scenarios() []scenario {
 	}
 	first := appending(0, func(*Store) {})
 	first.name = "first bundle"
-	marked := appending(2, func(s *Store) { s.marked = s.Complete() + BundleSize - markEvery })
+	marked := appending(2, func(s *Store) { s.markedComplete = s.Complete() + BundleSize - markEvery })
 	marked.name = "bundle with a mark"
 	level1 := appending(255, func(*Store) {})
 	level1.name = "bundle that fills a level-1 tile"
@@ -240,7 +240,7 @@ func scenarios() []scenario {
 		want: func(all map[string]string) {
 			bundle, _ := appendBundle(nil, rest)
 			all["tile/entries/003.p/5"] = string(bundle)
-			all["tile/0/003.p/5"] = string(leafTile(rest))
+			all["tile/0/003.p/5"] = string(hashEntries(rest))
 			all["tile/1/000.p/3"] = rootsOf(all, 3)
 		},
 	}, {

@@ -22,7 +22,7 @@ import (
 func Open(dir string) (*Store, error) { return open(dir, osDisk{}) }
 
 func open(dir string, d disk) (*Store, error) {
-	s := &Store{dir: filepath.Clean(dir), disk: d, marked: -1, durable: map[string]bool{}}
+	s := &Store{dir: filepath.Clean(dir), disk: d, markedComplete: -1, durableDirs: map[string]bool{}}
 	if err := s.load(); err != nil {
 		return nil, fmt.Errorf("opening the tree in %s: %w", dir, err)
 	}
@@ -30,10 +30,10 @@ func open(dir string, d disk) (*Store, error) {
 }
 
 func (s *Store) load() error {
-	if err := makeRoot(s.disk, s.dir); err != nil {
+	if err := ensureRootDir(s.disk, s.dir); err != nil {
 		return err
 	}
-	if err := s.emptyTmp(); err != nil {
+	if err := s.clearTmpDir(); err != nil {
 		return err
 	}
 	m, found, err := s.readMark()
@@ -41,14 +41,14 @@ func (s *Store) load() error {
 		return err
 	}
 	if found {
-		s.marked = m.complete
+		s.markedComplete = m.complete
 	}
-	st, err := s.rebuild(m, found)
+	st, err := s.rebuildState(m, found)
 	if err != nil {
 		return err
 	}
 	if !st.finished {
-		if st, err = s.probe(st); err != nil {
+		if st, err = s.recoverBundlesAfterMark(st); err != nil {
 			return err
 		}
 	}
@@ -63,7 +63,7 @@ func (s *Store) load() error {
 	return nil
 }
 
-func (s *Store) emptyTmp() error {
+func (s *Store) clearTmpDir() error {
 	left, err := os.ReadDir(s.path(tmpDir))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -76,8 +76,8 @@ func (s *Store) emptyTmp() error {
 	return nil
 }
 
-// rebuild makes the state that the mark tells of, from the tiles along the right edge.
-func (s *Store) rebuild(m mark, found bool) (*state, error) {
+// rebuildState makes the state that the mark describes, from the tiles along the right edge.
+func (s *Store) rebuildState(m mark, found bool) (*state, error) {
 	st := &state{complete: m.complete, pruned: m.pruned, removed: m.removed, finished: found && m.size >= 0}
 	if m.complete > m.pruned {
 		// The edge is of tiles. One look at the entries finds out that they are somewhere else.
@@ -86,9 +86,9 @@ func (s *Store) rebuild(m mark, found bool) (*state, error) {
 		}
 	}
 	for level := 1; level < levels; level++ {
-		count := hashesOf(m.complete, level)
+		count := hashCount(m.complete, level)
 		from := count / BundleSize * BundleSize
-		if w, ok := keptEdge(m.pruned, m.complete); ok && level == 1 {
+		if w, ok := keptEdgeWidth(m.pruned, m.complete); ok && level == 1 {
 			kept, err := s.readTile(1, from/BundleSize, w)
 			if err != nil {
 				return nil, err
@@ -114,24 +114,24 @@ func (s *Store) rebuild(m mark, found bool) (*state, error) {
 	return st, nil
 }
 
-// probe goes forward over the bundles that are wholly in place, and makes sure that they stay there.
-func (s *Store) probe(st *state) (*state, error) {
+// recoverBundlesAfterMark goes forward over the bundles that are wholly in place, and makes sure that they stay there.
+func (s *Store) recoverBundlesAfterMark(st *state) (*state, error) {
 	var dirs []string
 	for {
 		entries, err := s.readBundle(st.complete/BundleSize, BundleSize)
-		if ok, err := inPlace(err); err != nil {
+		if ok, err := isIntact(err); err != nil {
 			return nil, err
 		} else if !ok {
 			break
 		}
-		next, outputs, err := step(st, entries)
+		next, outputs, err := planBundleAppend(st, entries)
 		if err != nil {
 			return nil, err
 		}
 		whole := true
 		for _, o := range outputs[1:] {
 			b, err := readFile(s.path(o.path), tileSize)
-			ok, err := inPlace(err)
+			ok, err := isIntact(err)
 			if err != nil {
 				return nil, err
 			}
@@ -157,8 +157,8 @@ func (s *Store) probe(st *state) (*state, error) {
 	return st, nil
 }
 
-// inPlace tells a file that isn't whole, or isn't there, from one of which that can't be told.
-func inPlace(err error) (bool, error) {
+// isIntact is false after the error of a missing or incomplete file. It returns the errors that leave this open.
+func isIntact(err error) (bool, error) {
 	var pathErr *fs.PathError
 	switch {
 	case err == nil:
@@ -243,9 +243,9 @@ func (s *Store) readMark() (mark, bool, error) {
 
 // writeMark replaces the mark. s.write is held.
 func (s *Store) writeMark(st *state) error {
-	if err := s.put(output{markFile, st.mark().encode()}); err != nil {
+	if err := s.writeDurably(pendingFile{markFile, st.mark().encode()}); err != nil {
 		return err
 	}
-	s.marked = st.complete
+	s.markedComplete = st.complete
 	return nil
 }

@@ -20,7 +20,7 @@ func (s *Store) Prune(before int64) error {
 		return fmt.Errorf("pruning before %d: there are %d entries in files", before, old.size())
 	}
 	if to := min(before, old.complete) / BundleSize * BundleSize; to > old.pruned {
-		if err := s.raise(to); err != nil {
+		if err := s.raiseMinimum(to); err != nil {
 			return fmt.Errorf("pruning before %d: %w", before, err)
 		}
 	}
@@ -28,45 +28,45 @@ func (s *Store) Prune(before int64) error {
 	if st.removed == st.pruned {
 		return nil
 	}
-	if err := s.removeRange(st.removed/BundleSize, st.pruned/BundleSize); err != nil {
+	if err := s.removeBundles(st.removed/BundleSize, st.pruned/BundleSize); err != nil {
 		return fmt.Errorf("removing what was pruned: %w", err)
 	}
 	// The level-1 tile that was kept for an older minimum: there is a wider one, or the full one.
-	if w, _ := keptEdge(st.removed, st.complete); w > 0 {
-		if err := s.gone(tilePath(1, hashesOf(st.removed, 2), w)); err != nil {
+	if w, _ := keptEdgeWidth(st.removed, st.complete); w > 0 {
+		if err := s.removeIfExists(tilePath(1, hashCount(st.removed, 2), w)); err != nil {
 			return fmt.Errorf("removing what was pruned: %w", err)
 		}
 	}
-	if err := s.set(func(next *state) { next.removed = st.pruned }); err != nil {
+	if err := s.updateState(func(next *state) { next.removed = st.pruned }); err != nil {
 		return fmt.Errorf("removing what was pruned: %w", err)
 	}
 	return nil
 }
 
-// keptEdge is the width of the level-1 tile that a pruned tree keeps as a partial file: the roots of level-0 tiles that
+// keptEdgeWidth is the width of the level-1 tile that a pruned tree keeps as a partial file: the roots of level-0 tiles that
 // were removed while the level-1 tile over them isn't full. Without it they would be nowhere.
-func keptEdge(pruned, complete int64) (width int, ok bool) {
+func keptEdgeWidth(pruned, complete int64) (width int, ok bool) {
 	width = int(pruned / BundleSize % BundleSize)
-	return width, width > 0 && hashesOf(pruned, 2) == hashesOf(complete, 2)
+	return width, width > 0 && hashCount(pruned, 2) == hashCount(complete, 2)
 }
 
-// raise makes the new minimum durable, before anything is removed.
-func (s *Store) raise(to int64) error {
+// raiseMinimum makes the new minimum durable, before anything is removed.
+func (s *Store) raiseMinimum(to int64) error {
 	s.write.Lock()
 	st := s.state.Load()
 	var err error
-	if w, ok := keptEdge(to, st.complete); ok {
-		err = s.put(output{tilePath(1, hashesOf(to, 2), w), st.edge[1][:w*hashSize]})
+	if w, ok := keptEdgeWidth(to, st.complete); ok {
+		err = s.writeDurably(pendingFile{tilePath(1, hashCount(to, 2), w), st.edge[1][:w*hashSize]})
 	}
 	s.write.Unlock()
 	if err != nil {
 		return err
 	}
-	return s.set(func(next *state) { next.pruned = to })
+	return s.updateState(func(next *state) { next.pruned = to })
 }
 
-// set makes a changed state durable in the mark, and then true.
-func (s *Store) set(change func(next *state)) error {
+// updateState makes a changed state durable in the mark, and then publishes it.
+func (s *Store) updateState(change func(next *state)) error {
 	s.write.Lock()
 	defer s.write.Unlock()
 	next := *s.state.Load()
@@ -78,15 +78,15 @@ func (s *Store) set(change func(next *state)) error {
 	return nil
 }
 
-// removeRange removes bundles and their level-0 tiles, and directories that are empty by that. It answers nil for what is
+// removeBundles removes bundles and their level-0 tiles, and directories that are empty by that. It answers nil for what is
 // gone already.
-func (s *Store) removeRange(from, to int64) error {
+func (s *Store) removeBundles(from, to int64) error {
 	const inDir = 1000 // names of a directory, C2SP tlog-tiles
 	for _, level := range []int{entriesLevel, 0} {
 		top := path.Dir(tilePath(level, 0, BundleSize))
 		for n := from; n < to; n++ {
 			p := tilePath(level, n, BundleSize)
-			if err := s.gone(p); err != nil {
+			if err := s.removeIfExists(p); err != nil {
 				return err
 			}
 			d, after := path.Dir(p), n+1
@@ -96,7 +96,7 @@ func (s *Store) removeRange(from, to int64) error {
 				}
 			}
 			for ; after%inDir == 0 && d != top; after /= inDir {
-				if err := s.gone(d); err != nil {
+				if err := s.removeIfExists(d); err != nil {
 					return err
 				}
 				d = path.Dir(d)
@@ -106,7 +106,7 @@ func (s *Store) removeRange(from, to int64) error {
 	return nil
 }
 
-func (s *Store) gone(rel string) error {
+func (s *Store) removeIfExists(rel string) error {
 	if err := s.disk.remove(s.path(rel)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

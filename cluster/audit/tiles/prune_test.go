@@ -90,7 +90,7 @@ func TestPrune(t *testing.T) {
 		if diff := cmp.Diff(slices.Sorted(maps.Keys(want)), slices.Sorted(maps.Keys(got))); diff != "" {
 			rt.Fatal(diff)
 		}
-		if w, ok := keptEdge(lowest, s.Complete()); len(kept) > 1 || ok && (len(kept) != 1 || kept[0] != tilePath(1, lowest>>16, w)) {
+		if w, ok := keptEdgeWidth(lowest, s.Complete()); len(kept) > 1 || ok && (len(kept) != 1 || kept[0] != tilePath(1, lowest>>16, w)) {
 			rt.Fatalf("pruned to %d of %d, and %v are kept", lowest, s.Complete(), kept)
 		}
 	})
@@ -138,11 +138,11 @@ func TestPruneFinished(t *testing.T) {
 func TestPrunedWhileRead(t *testing.T) {
 	s := mustOpen(t, built(t, 3))
 	r := NewReader(s, 3*BundleSize, nil)
-	_, err := settled(r, func(st *state) ([][]byte, error) {
+	_, err := readWithRetry(r, func(st *state) ([][]byte, error) {
 		if err := s.Prune(BundleSize); err != nil {
 			return nil, err
 		}
-		return r.within(st, 0, 0, BundleSize)
+		return r.readBundleRange(st, 0, 0, BundleSize)
 	})
 	if !errors.Is(err, ErrPruned) {
 		t.Error(err)
@@ -153,7 +153,7 @@ func TestPrunedWhileRead(t *testing.T) {
 func TestRemoveRangeRemovesDirectories(t *testing.T) {
 	d := &recordingDisk{}
 	s := &Store{dir: "/", disk: d}
-	if err := s.removeRange(999_998, 1_001_001); err != nil {
+	if err := s.removeBundles(999_998, 1_001_001); err != nil {
 		t.Fatal(err)
 	}
 	var dirs []string
@@ -170,7 +170,7 @@ func TestRemoveRangeRemovesDirectories(t *testing.T) {
 		t.Errorf("%d removed", n)
 	}
 	d.removed = nil
-	if err := s.removeRange(1_999_999, 2_000_000); err != nil {
+	if err := s.removeBundles(1_999_999, 2_000_000); err != nil {
 		t.Fatal(err)
 	}
 	want = []string{

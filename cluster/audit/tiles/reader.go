@@ -21,11 +21,11 @@ type Reader struct {
 	tail  func(from int64, n int) ([][]byte, error)
 
 	mu    sync.Mutex // guards what was computed from the tail and stays the same at this size:
-	roots map[place]tlog.Hash
+	roots map[tileID]tlog.Hash
 	last  []byte // the partial tile of level 0
 }
 
-type place struct {
+type tileID struct {
 	level int
 	n     int64
 }
@@ -37,7 +37,7 @@ func NewReader(s *Store, size int64, tail func(from int64, n int) ([][]byte, err
 	if tail == nil {
 		tail = func(int64, int) ([][]byte, error) { return nil, nil }
 	}
-	return &Reader{store: s, size: size, tail: tail, roots: map[place]tlog.Hash{}}
+	return &Reader{store: s, size: size, tail: tail, roots: map[tileID]tlog.Hash{}}
 }
 
 // Size is the size that the tree is read at.
@@ -46,7 +46,7 @@ func (r *Reader) Size() int64 { return r.size }
 // Bundle gives the bytes of an entry bundle: the entries from n*256, width of them, 1 to 256. Errors are ErrNoTile,
 // ErrPruned, ErrAbsent, ErrDamaged, and those of the tail.
 func (r *Reader) Bundle(n int64, width int) ([]byte, error) {
-	if !r.has(0, n, width) {
+	if !r.hasTile(0, n, width) {
 		return nil, ErrNoTile
 	}
 	entries, err := r.Entries(n*BundleSize, width)
@@ -59,19 +59,19 @@ func (r *Reader) Bundle(n int64, width int) ([]byte, error) {
 // Tile gives the bytes of a tile: the hashes of a level from n*256, width of them, 1 to 256. Any is given that the tree
 // has, or had when it was smaller. Errors are those of Bundle.
 func (r *Reader) Tile(level int, n int64, width int) ([]byte, error) {
-	if !r.has(level, n, width) {
+	if !r.hasTile(level, n, width) {
 		return nil, ErrNoTile
 	}
-	b, err := r.hashes(level, n, width)
+	b, err := r.readTileHashes(level, n, width)
 	return slices.Clone(b), err
 }
 
-// has tells whether all hashes of a tile exist.
-func (r *Reader) has(level int, n int64, width int) bool {
+// hasTile tells whether all hashes of a tile exist.
+func (r *Reader) hasTile(level int, n int64, width int) bool {
 	if level < 0 || level >= levels || n < 0 || width < 1 || width > BundleSize {
 		return false
 	}
-	count := hashesOf(r.size, level)
+	count := hashCount(r.size, level)
 	return n <= count/BundleSize && n*BundleSize+int64(width) <= count
 }
 
@@ -84,8 +84,8 @@ func (r *Reader) Entries(from int64, n int) ([][]byte, error) {
 	var entries [][]byte
 	for n = int(min(int64(n), r.size-from)); n > 0; {
 		in := int(from % BundleSize)
-		part, err := settled(r, func(st *state) ([][]byte, error) {
-			return r.within(st, from/BundleSize, in, min(in+n, BundleSize))
+		part, err := readWithRetry(r, func(st *state) ([][]byte, error) {
+			return r.readBundleRange(st, from/BundleSize, in, min(in+n, BundleSize))
 		})
 		if err != nil {
 			return nil, err
@@ -97,18 +97,18 @@ func (r *Reader) Entries(from int64, n int) ([][]byte, error) {
 	return entries, nil
 }
 
-// within gives entries from, up to but without to, of bundle n.
-func (r *Reader) within(st *state, n int64, from, to int) ([][]byte, error) {
+// readBundleRange gives entries from, up to but without to, of bundle n.
+func (r *Reader) readBundleRange(st *state, n int64, from, to int) ([][]byte, error) {
 	full := st.complete / BundleSize
 	width := BundleSize
 	switch {
 	case (n+1)*BundleSize <= st.pruned:
 		return nil, ErrPruned
 	case n < full:
-	case n == full && to <= st.rest():
-		width = st.rest()
+	case n == full && to <= st.partialBundleLen():
+		width = st.partialBundleLen()
 	default:
-		return r.fromTail(n*BundleSize+int64(from), to-from)
+		return r.readFromTail(n*BundleSize+int64(from), to-from)
 	}
 	entries, err := r.store.readBundle(n, width)
 	if err != nil {
@@ -116,18 +116,18 @@ func (r *Reader) within(st *state, n int64, from, to int) ([][]byte, error) {
 	}
 	leaves := st.edge[0]
 	if n < full {
-		if leaves, err = r.fullTile(st, 0, n); err != nil {
+		if leaves, err = r.readVerifiedTile(st, 0, n); err != nil {
 			return nil, err
 		}
 	}
-	if !bytes.Equal(leafTile(entries), leaves) {
-		return nil, r.store.changed(entriesLevel, n, width)
+	if !bytes.Equal(hashEntries(entries), leaves) {
+		return nil, r.store.tileChangedError(entriesLevel, n, width)
 	}
 	return entries[from:to], nil
 }
 
-// fromTail gives exactly that many entries, or ErrAbsent.
-func (r *Reader) fromTail(from int64, n int) ([][]byte, error) {
+// readFromTail gives exactly that many entries, or ErrAbsent.
+func (r *Reader) readFromTail(from int64, n int) ([][]byte, error) {
 	var entries [][]byte
 	for len(entries) < n {
 		more, err := r.tail(from+int64(len(entries)), n-len(entries))
@@ -142,8 +142,9 @@ func (r *Reader) fromTail(from int64, n int) ([][]byte, error) {
 	return entries, nil
 }
 
-// settled reads from the store as it is, and once more if by then entries had gone from the tail to files, or were pruned.
-func settled[T any](r *Reader, read func(*state) (T, error)) (T, error) {
+// readWithRetry calls read with the store's state. It calls it again if entries have meanwhile moved from the tail to files, or
+// were pruned.
+func readWithRetry[T any](r *Reader, read func(*state) (T, error)) (T, error) {
 	for {
 		st := r.store.state.Load()
 		v, err := read(st)
@@ -159,19 +160,19 @@ func settled[T any](r *Reader, read func(*state) (T, error)) (T, error) {
 	}
 }
 
-// hashes gives the bytes of a tile that the tree has. They must not be changed.
-func (r *Reader) hashes(level int, n int64, width int) ([]byte, error) {
-	return settled(r, func(st *state) ([]byte, error) { return r.hashesIn(st, level, n, width) })
+// readTileHashes gives the bytes of a tile that the tree has. They must not be changed.
+func (r *Reader) readTileHashes(level int, n int64, width int) ([]byte, error) {
+	return readWithRetry(r, func(st *state) ([]byte, error) { return r.readTileHashesAt(st, level, n, width) })
 }
 
-func (r *Reader) hashesIn(st *state, level int, n int64, width int) ([]byte, error) {
-	full := hashesOf(st.complete, level) / BundleSize
+func (r *Reader) readTileHashesAt(st *state, level int, n int64, width int) ([]byte, error) {
+	full := hashCount(st.complete, level) / BundleSize
 	var known []byte
 	switch {
 	case level == 0 && (n+1)*BundleSize <= st.pruned:
 		return nil, ErrPruned
 	case n < full:
-		b, err := r.fullTile(st, level, n)
+		b, err := r.readVerifiedTile(st, level, n)
 		if err != nil {
 			return nil, err
 		}
@@ -183,12 +184,12 @@ func (r *Reader) hashesIn(st *state, level int, n int64, width int) ([]byte, err
 		return known[:width*hashSize], nil
 	}
 	if level == 0 {
-		return r.leaves(n, width)
+		return r.leafTileFromTail(n, width)
 	}
 	// Roots of tiles below that are wholly or partly in the tail.
 	b := slices.Clone(known)
 	for len(b) < width*hashSize {
-		root, err := r.root(st, level-1, n*BundleSize+int64(len(b)/hashSize))
+		root, err := r.computeTileRoot(st, level-1, n*BundleSize+int64(len(b)/hashSize))
 		if err != nil {
 			return nil, err
 		}
@@ -197,9 +198,9 @@ func (r *Reader) hashesIn(st *state, level int, n int64, width int) ([]byte, err
 	return b, nil
 }
 
-// fullTile reads a full tile from its file, and compares its root with the hash of it in the level above, and so on up to
+// readVerifiedTile reads a full tile from its file, and compares its root with the hash of it in the level above, and so on up to
 // the edge.
-func (r *Reader) fullTile(st *state, level int, n int64) ([]byte, error) {
+func (r *Reader) readVerifiedTile(st *state, level int, n int64) ([]byte, error) {
 	if c := r.store.checked[level].Load(); c != nil && c.n == n {
 		return c.content, nil
 	}
@@ -208,12 +209,12 @@ func (r *Reader) fullTile(st *state, level int, n int64) ([]byte, error) {
 		return nil, err
 	}
 	at := int(n % BundleSize)
-	above, err := r.hashesIn(st, level+1, n/BundleSize, at+1)
+	above, err := r.readTileHashesAt(st, level+1, n/BundleSize, at+1)
 	if err != nil {
 		return nil, err
 	}
 	if root := audit.PerfectRoot(b); !bytes.Equal(root[:], above[at*hashSize:]) {
-		return nil, r.store.changed(level, n, BundleSize)
+		return nil, r.store.tileChangedError(level, n, BundleSize)
 	}
 	if level > 0 { // 256 tiles of the level below need it, and most readers go on to the next of them
 		r.store.checked[level].Store(&fullTile{level, n, b})
@@ -221,16 +222,16 @@ func (r *Reader) fullTile(st *state, level int, n int64) ([]byte, error) {
 	return b, nil
 }
 
-// root is that of a full tile which isn't in files.
-func (r *Reader) root(st *state, level int, n int64) (tlog.Hash, error) {
-	at := place{level, n}
+// computeTileRoot returns the root of a full tile that isn't in files.
+func (r *Reader) computeTileRoot(st *state, level int, n int64) (tlog.Hash, error) {
+	at := tileID{level, n}
 	r.mu.Lock()
 	root, ok := r.roots[at]
 	r.mu.Unlock()
 	if ok {
 		return root, nil
 	}
-	tile, err := r.hashesIn(st, level, n, BundleSize)
+	tile, err := r.readTileHashesAt(st, level, n, BundleSize)
 	if err != nil {
 		return tlog.Hash{}, err
 	}
@@ -241,21 +242,21 @@ func (r *Reader) root(st *state, level int, n int64) (tlog.Hash, error) {
 	return root, nil
 }
 
-// leaves is a level-0 tile from the tail. The last one is kept: every proof has need of it.
-func (r *Reader) leaves(n int64, width int) ([]byte, error) {
+// leafTileFromTail computes a level-0 tile from the tail. The last one is cached: every proof needs it.
+func (r *Reader) leafTileFromTail(n int64, width int) ([]byte, error) {
 	if n < r.size/BundleSize {
-		entries, err := r.fromTail(n*BundleSize, width)
-		return leafTile(entries), err
+		entries, err := r.readFromTail(n*BundleSize, width)
+		return hashEntries(entries), err
 	}
 	r.mu.Lock()
 	last := r.last
 	r.mu.Unlock()
 	if last == nil {
-		entries, err := r.fromTail(n*BundleSize, int(r.size%BundleSize))
+		entries, err := r.readFromTail(n*BundleSize, int(r.size%BundleSize))
 		if err != nil {
 			return nil, err
 		}
-		last = leafTile(entries)
+		last = hashEntries(entries)
 		r.mu.Lock()
 		r.last = last
 		r.mu.Unlock()
@@ -266,23 +267,23 @@ func (r *Reader) leaves(n int64, width int) ([]byte, error) {
 // ReadHashes is [tlog.HashReader], for [tlog.ProveRecord] and [tlog.ProveTree] up to the reader's size, and
 // [tlog.TreeHash]. Errors are those of Bundle.
 func (r *Reader) ReadHashes(indexes []int64) ([]tlog.Hash, error) {
-	widths := map[place]int{} // no more than is needed: hashes that aren't in files are computed from the tail
+	widths := map[tileID]int{} // no more than is needed: hashes that aren't in files are computed from the tail
 	for _, x := range indexes {
 		if x < 0 || x >= tlog.StoredHashIndex(0, r.size) {
 			return nil, fmt.Errorf("reading hash %d: the tree of size %d has none", x, r.size)
 		}
 		t := tlog.TileForIndex(8, x)
-		at := place{t.L, t.N}
+		at := tileID{t.L, t.N}
 		widths[at] = max(widths[at], t.W)
 	}
 	hashes := make([]tlog.Hash, len(indexes))
-	read := map[place][]byte{}
+	read := map[tileID][]byte{}
 	for i, x := range indexes {
 		t := tlog.TileForIndex(8, x)
-		at := place{t.L, t.N}
+		at := tileID{t.L, t.N}
 		t.W = widths[at]
 		if read[at] == nil {
-			b, err := r.hashes(t.L, t.N, t.W)
+			b, err := r.readTileHashes(t.L, t.N, t.W)
 			if err != nil {
 				return nil, fmt.Errorf("reading %s: %w", tilePath(t.L, t.N, t.W), err)
 			}

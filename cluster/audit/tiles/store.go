@@ -21,9 +21,9 @@ type Store struct {
 
 	checked [levels]atomic.Pointer[fullTile] // the last of each level that was read and found right; none of level 0
 
-	write   sync.Mutex      // guards the steps from one state to the next, and what follows
-	marked  int64           // what the mark says is complete; -1 if there is none
-	durable map[string]bool // directories that are known to be there, synced in their parents
+	write          sync.Mutex      // guards the steps from one state to the next, and what follows
+	markedComplete int64           // what the mark says is complete; -1 if there is none
+	durableDirs    map[string]bool // directories that are known to be there, synced in their parents
 
 	removing sync.Mutex // held by the one Prune that removes files
 }
@@ -56,11 +56,11 @@ func (s *Store) Append(entries [][]byte) error {
 		return fmt.Errorf("appending to a tree: %w", ErrFinished)
 	}
 	next := st
-	var outputs []output
+	var outputs []pendingFile
 	for bundle := range slices.Chunk(entries, BundleSize) {
-		var files []output
+		var files []pendingFile
 		var err error
-		if next, files, err = step(next, bundle); err != nil {
+		if next, files, err = planBundleAppend(next, bundle); err != nil {
 			return fmt.Errorf("appending to a tree: %w", err)
 		}
 		outputs = append(outputs, files...)
@@ -70,14 +70,14 @@ func (s *Store) Append(entries [][]byte) error {
 
 // publish writes the files that a new state needs, and a mark if it has that many entries more than the last mark. The
 // mark comes before the state counts: an error after it counts would have the caller append a bundle twice. s.write is held.
-func (s *Store) publish(next *state, every int64, outputs []output, doing string) (err error) {
-	if s.marked < 0 { // the files of a tree without a mark would be those of a tree that lost it
+func (s *Store) publish(next *state, every int64, outputs []pendingFile, doing string) (err error) {
+	if s.markedComplete < 0 { // the files of a tree without a mark would be those of a tree that lost it
 		err = s.writeMark(s.state.Load())
 	}
 	if err == nil && len(outputs) > 0 {
-		err = s.put(outputs...)
+		err = s.writeDurably(outputs...)
 	}
-	if err == nil && next.complete-s.marked >= every {
+	if err == nil && next.complete-s.markedComplete >= every {
 		err = s.writeMark(next)
 	}
 	if err != nil {
@@ -87,16 +87,16 @@ func (s *Store) publish(next *state, every int64, outputs []output, doing string
 	return nil
 }
 
-// step says what a tree becomes by a full bundle, and what files that makes.
-func step(st *state, entries [][]byte) (*state, []output, error) {
+// planBundleAppend returns the state after one more full bundle, and the files to write for it.
+func planBundleAppend(st *state, entries [][]byte) (*state, []pendingFile, error) {
 	bundle, err := appendBundle(nil, entries)
 	if err != nil {
 		return nil, nil, err
 	}
-	outputs := []output{{tilePath(entriesLevel, st.complete/BundleSize, BundleSize), bundle}}
-	next, full := st.grow(leafTile(entries))
+	outputs := []pendingFile{{tilePath(entriesLevel, st.complete/BundleSize, BundleSize), bundle}}
+	next, full := st.withLeafTile(hashEntries(entries))
 	for _, t := range full {
-		outputs = append(outputs, output{tilePath(t.level, t.n, BundleSize), t.content})
+		outputs = append(outputs, pendingFile{tilePath(t.level, t.n, BundleSize), t.content})
 	}
 	return next, outputs, nil
 }
@@ -113,7 +113,7 @@ func (s *Store) Finish(rest [][]byte) error {
 	st := s.state.Load()
 	next := *st
 	next.finished = true
-	next.edge[0] = leafTile(rest)
+	next.edge[0] = hashEntries(rest)
 	if st.finished {
 		if !bytes.Equal(st.edge[0], next.edge[0]) {
 			return fmt.Errorf("finishing a tree: %w", ErrFinished)
@@ -124,21 +124,21 @@ func (s *Store) Finish(rest [][]byte) error {
 	if err != nil {
 		return fmt.Errorf("finishing a tree: %w", err)
 	}
-	var outputs []output
+	var outputs []pendingFile
 	if len(rest) > 0 {
-		outputs = append(outputs, output{tilePath(entriesLevel, st.complete/BundleSize, len(rest)), bundle})
+		outputs = append(outputs, pendingFile{tilePath(entriesLevel, st.complete/BundleSize, len(rest)), bundle})
 	}
 	for level, edge := range next.edge {
 		if width := len(edge) / hashSize; width > 0 {
-			n := hashesOf(st.complete, level) / BundleSize
-			outputs = append(outputs, output{tilePath(level, n, width), edge})
+			n := hashCount(st.complete, level) / BundleSize
+			outputs = append(outputs, pendingFile{tilePath(level, n, width), edge})
 		}
 	}
 	return s.publish(&next, 0, outputs, "finishing a tree")
 }
 
 // Skip goes on past bundles that were pruned elsewhere before they were here, by the roots of their level-0 tiles, which
-// are the tree's hashes of level 1 from Complete/256 on. That they are right is for the caller to see to. If it answers
+// are the tree's hashes of level 1 from Complete/256 on. The caller must have verified them. If it answers
 // nil, all bundles up to there are complete and pruned, and that is durable; what was here of them is for [Store.Prune] to
 // remove. If not, nothing has changed, and the same may be tried again. It is the writer's, as Append is.
 func (s *Store) Skip(roots []tlog.Hash) error {
@@ -151,18 +151,18 @@ func (s *Store) Skip(roots []tlog.Hash) error {
 	if old.finished {
 		return fmt.Errorf("skipping bundles: %w", ErrFinished)
 	}
-	var outputs []output
+	var outputs []pendingFile
 	next := old
 	for _, root := range roots {
 		var full []fullTile
-		next, full = next.growAbove(root)
+		next, full = next.withLeafTileRoot(root)
 		for _, t := range full {
-			outputs = append(outputs, output{tilePath(t.level, t.n, BundleSize), t.content})
+			outputs = append(outputs, pendingFile{tilePath(t.level, t.n, BundleSize), t.content})
 		}
 	}
 	next.pruned = next.complete
-	if w, ok := keptEdge(next.pruned, next.complete); ok {
-		outputs = append(outputs, output{tilePath(1, hashesOf(next.pruned, 2), w), next.edge[1]})
+	if w, ok := keptEdgeWidth(next.pruned, next.complete); ok {
+		outputs = append(outputs, pendingFile{tilePath(1, hashCount(next.pruned, 2), w), next.edge[1]})
 	}
 	return s.publish(next, 0, outputs, fmt.Sprintf("skipping bundles from %d on", old.complete/BundleSize))
 }

@@ -181,7 +181,7 @@ func TestGrowCarries(t *testing.T) {
 	st := &state{complete: 1<<24 - BundleSize}
 	st.edge[1], st.edge[2] = row(0, 255), row(1000, 1255)
 	leaf := row(5000, 5256)
-	next, full := st.grow(leaf)
+	next, full := st.withLeafTile(leaf)
 	level1 := append(row(0, 255), root(leaf)...)
 	level2 := append(row(1000, 1255), root(level1)...)
 	want := []fullTile{{0, 1<<16 - 1, leaf}, {1, 1<<8 - 1, level1}, {2, 0, level2}}
@@ -194,7 +194,7 @@ func TestGrowCarries(t *testing.T) {
 	if len(st.edge[1]) != 255*hashSize || st.complete != 1<<24-BundleSize || st.edge[3] != nil {
 		t.Error("the old state has changed")
 	}
-	after, full := next.grow(leaf)
+	after, full := next.withLeafTile(leaf)
 	if len(full) != 1 || full[0].n != 1<<16 || !bytes.Equal(after.edge[1], root(leaf)) {
 		t.Errorf("%v, %v", full, after)
 	}

@@ -1,6 +1,8 @@
 // Package tiles keeps the files of one tree of the key-usage log, in the layout of C2SP tlog-tiles. It reads them
 // together with the newest entries, which are not in files yet.
 //
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
+//
 // # What is on disk
 //
 // Any tool that knows tlog-tiles can read the folder of a tree. Two names are our own:
@@ -108,7 +110,7 @@ func splitBundle(b []byte, width int) ([][]byte, error) {
 	return entries, nil
 }
 
-func leafTile(entries [][]byte) []byte {
+func hashEntries(entries [][]byte) []byte {
 	tile := make([]byte, 0, len(entries)*hashSize)
 	for _, e := range entries {
 		h := tlog.RecordHash(e)
@@ -129,11 +131,11 @@ type state struct {
 	edge [levels][]byte
 }
 
-// rest is the number of entries in the partial bundle.
-func (st *state) rest() int { return len(st.edge[0]) / hashSize }
+// partialBundleLen is the number of entries in the partial bundle.
+func (st *state) partialBundleLen() int { return len(st.edge[0]) / hashSize }
 
 // size is the number of entries in files.
-func (st *state) size() int64 { return st.complete + int64(st.rest()) }
+func (st *state) size() int64 { return st.complete + int64(st.partialBundleLen()) }
 
 // fullTile is a tile that has got its last hash.
 type fullTile struct {
@@ -142,15 +144,14 @@ type fullTile struct {
 	content []byte
 }
 
-// grow says what a tree becomes by a full level-0 tile at its end, and which tiles are full by that: this one first, then
-// upward.
-func (st *state) grow(tile []byte) (*state, []fullTile) {
-	next, above := st.growAbove(audit.PerfectRoot(tile))
+// withLeafTile returns the state after one more full level-0 tile, and the tiles that become full: this one first, then upward.
+func (st *state) withLeafTile(tile []byte) (*state, []fullTile) {
+	next, above := st.withLeafTileRoot(audit.PerfectRoot(tile))
 	return next, append([]fullTile{{0, st.complete / BundleSize, tile}}, above...)
 }
 
-// growAbove is grow without level 0: root is that of the level-0 tile.
-func (st *state) growAbove(root tlog.Hash) (*state, []fullTile) {
+// withLeafTileRoot is withLeafTile without level 0: root is that of the level-0 tile.
+func (st *state) withLeafTileRoot(root tlog.Hash) (*state, []fullTile) {
 	next := *st
 	next.complete += BundleSize
 	var full []fullTile
@@ -168,5 +169,5 @@ func (st *state) growAbove(root tlog.Hash) (*state, []fullTile) {
 	}
 }
 
-// hashesOf is how many hashes of a level a tree of that size has.
-func hashesOf(size int64, level int) int64 { return size >> (8 * level) }
+// hashCount is how many hashes of a level a tree of that size has.
+func hashCount(size int64, level int) int64 { return size >> (8 * level) }
