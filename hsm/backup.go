@@ -26,7 +26,7 @@ func (p *Pool) BackupKey(ctx context.Context, about []byte) ([]byte, error) {
 		}
 	}
 	_ = json.NewDecoder(bytes.NewReader(about)).Decode(&described) // any other line has no seed
-	return call(ctx, p, func(s Session) ([]byte, error) {
+	return callWithRetry(ctx, p, func(s Session) ([]byte, error) {
 		bound, err := s.BindingMAC(backupMessage(about))
 		if err != nil || described.Seed == nil {
 			return bound, err

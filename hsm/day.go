@@ -89,7 +89,7 @@ func (k DayKey) sealX963(point *ecdh.PublicKey, secret []byte) ([]byte, error) {
 		return nil, fmt.Errorf("sealing to a day: %w", err)
 	}
 	ephemeral := own.PublicKey().Bytes()
-	aead, err := dayCipher(x963(x, append(dayInfo(k.Day), ephemeral...)))
+	aead, err := newDayCipher(x963KDF(x, append(dayInfo(k.Day), ephemeral...)))
 	if err != nil {
 		return nil, fmt.Errorf("sealing to a day: %w", err)
 	}
@@ -110,7 +110,7 @@ func OpenDayX963(
 		return nil, err
 	}
 	defer clear(key)
-	aead, err := dayCipher(key)
+	aead, err := newDayCipher(key)
 	if err != nil {
 		return nil, fmt.Errorf("opening what is sealed to a day: %w", err)
 	}
@@ -124,7 +124,7 @@ func OpenDayX963(
 // pointSize is the size of an uncompressed P-256 point.
 const pointSize = 65
 
-func dayCipher(key []byte) (cipher.AEAD, error) {
+func newDayCipher(key []byte) (cipher.AEAD, error) {
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		return nil, err
@@ -139,18 +139,20 @@ func dayInfo(day uint32) []byte {
 
 // CreateDayKey makes this node's key of a day unless there is one.
 func (p *Pool) CreateDayKey(ctx context.Context, day uint32) (DayKey, error) {
-	return call(ctx, p, func(s Session) (DayKey, error) { return s.CreateDayKey(day) })
+	return callWithRetry(ctx, p, func(s Session) (DayKey, error) { return s.CreateDayKey(day) })
 }
 
 // DayKeys lists the days whose keys are on the module, in order.
-func (p *Pool) DayKeys(ctx context.Context) ([]uint32, error) { return call(ctx, p, Session.DayKeys) }
+func (p *Pool) DayKeys(ctx context.Context) ([]uint32, error) {
+	return callWithRetry(ctx, p, Session.DayKeys)
+}
 
 // OpenDay opens what was sealed to this node's key of a day; ErrNoKey when that is destroyed.
 func (p *Pool) OpenDay(ctx context.Context, day uint32, sealed []byte) (*Secret, error) {
-	return call(ctx, p, func(s Session) (*Secret, error) { return s.OpenDay(day, sealed) })
+	return callWithRetry(ctx, p, func(s Session) (*Secret, error) { return s.OpenDay(day, sealed) })
 }
 
 // DestroyDayKey destroys this node's key of a day, and with it all that was sealed to it. Repeating it is harmless.
 func (p *Pool) DestroyDayKey(ctx context.Context, day uint32) error {
-	return do(ctx, p, func(s Session) error { return s.DestroyDayKey(day) })
+	return withSession(ctx, p, func(s Session) error { return s.DestroyDayKey(day) })
 }

@@ -54,7 +54,7 @@ func OpenEnvelope(device *ecdh.PrivateKey, b Binding, e Envelope) (*Secret, erro
 		}
 		cipher.NewCBCEncrypter(block, make([]byte, aes.BlockSize)).CryptBlocks(key, context[:])
 	case EnvelopeX963:
-		copy(key, x963(x, context[:]))
+		copy(key, x963KDF(x, context[:]))
 	default:
 		return nil, fmt.Errorf("there is no format %d: %w", e.Format, ErrEnvelope)
 	}
@@ -69,8 +69,8 @@ func OpenEnvelope(device *ecdh.PrivateKey, b Binding, e Envelope) (*Secret, erro
 	return NewSecret(seed), nil
 }
 
-// x963 is the KDF of ANSI X9.63 with SHA-256, for a key of 32 bytes (SEC 1, Section 3.6.1).
-func x963(x, info []byte) []byte {
+// x963KDF is the KDF of ANSI X9.63 with SHA-256, for a key of 32 bytes (SEC 1, Section 3.6.1).
+func x963KDF(x, info []byte) []byte {
 	h := sha256.New()
 	h.Write(x)
 	h.Write([]byte{0, 0, 0, 1})

@@ -18,11 +18,11 @@ type Evaluation struct {
 //
 // A node doesn't call it, because a MAC can be a right code: it calls Match.
 func (p *Pool) MAC(ctx context.Context, evaluations []Evaluation) ([][][]byte, error) {
-	return call(ctx, p, func(s Session) ([][][]byte, error) {
+	return callWithRetry(ctx, p, func(s Session) ([][][]byte, error) {
 		macs := make([][][]byte, len(evaluations))
 		for i, e := range evaluations {
 			var err error
-			if macs[i], err = p.evaluate(s, e); err != nil {
+			if macs[i], err = p.computeMACs(s, e); err != nil {
 				return nil, err
 			}
 		}
@@ -30,11 +30,11 @@ func (p *Pool) MAC(ctx context.Context, evaluations []Evaluation) ([][][]byte, e
 	})
 }
 
-func (p *Pool) evaluate(s Session, e Evaluation) ([][]byte, error) {
+func (p *Pool) computeMACs(s Session, e Evaluation) ([][]byte, error) {
 	if e.Key != "" {
 		return s.KeyedMAC(e.Key, e.Messages)
 	}
-	seed, release, err := p.resident.use(s, e)
+	seed, release, err := p.resident.acquire(s, e)
 	if err != nil {
 		return nil, err
 	}
@@ -50,11 +50,11 @@ const forgetTimeout = 5 * time.Second
 func (p *Pool) Forget(tenant, account string) {
 	ctx, cancel := context.WithTimeout(context.Background(), forgetTimeout)
 	defer cancel()
-	p.unload(ctx, p.resident.forget(func(b Binding) bool { return b.Tenant == tenant && b.Account == account }))
+	p.unloadSeeds(ctx, p.resident.removeMatching(func(b Binding) bool { return b.Tenant == tenant && b.Account == account }))
 }
 
-// unload destroys what was taken out of the resident seeds.
-func (p *Pool) unload(ctx context.Context, handles []Handle) {
+// unloadSeeds destroys seeds in the module that were removed from the cache.
+func (p *Pool) unloadSeeds(ctx context.Context, handles []Handle) {
 	if len(handles) == 0 {
 		return
 	}

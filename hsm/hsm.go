@@ -1,8 +1,10 @@
-// Package hsm is what Strongroom asks of hardware, and the pool that shares it.
+// Package hsm defines the interface to a hardware security module (HSM), and the pool that shares its sessions.
 //
 // A [Backend] is one module, for example a PKCS#11 token. It opens [Session]s, each of which does one operation at a
 // time. The [Pool] limits the sessions, keeps frequently used seeds loaded, notices when the module is gone, and brings
 // it back. Other packages use only the Pool.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 //
 // # What never leaves the module
 //
@@ -215,9 +217,9 @@ type Session interface {
 	// GenerateSeed makes a seed of h's output length inside the module and seals it (see Backend.SealUnder). With a
 	// recipient it also seals it to that device key; the envelope is bound to b. The seed object is destroyed.
 	GenerateSeed(b Binding, h Hash, recipient *ecdh.PublicKey) (SealedSeed, *Envelope, error)
-	// RevealSeed is the QR door: it makes a seed of h's output length that the caller sees once.
+	// RevealSeed makes a seed of h's output length that the caller sees once, for a QR code.
 	RevealSeed(b Binding, h Hash) (SealedSeed, *Secret, error)
-	// ImportSeed is the import door: 10 to 256 bytes that already exist elsewhere.
+	// ImportSeed seals a seed of 10 to 256 bytes that already exists elsewhere.
 	ImportSeed(b Binding, h Hash, seed *Secret) (SealedSeed, error)
 
 	// Load checks the tag (ErrTag) and unseals. MAC computes HMAC over each message with a loaded seed of hash h.

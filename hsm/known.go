@@ -10,37 +10,37 @@ import (
 	"fmt"
 )
 
-// known is a seed that opens nothing, and whose value this process knows. So a module can prove that it computes right
+// testSeed is a seed that belongs to no account, and whose value this process knows. It shows whether a module computes right
 // codes.
-type known struct {
+type testSeed struct {
 	epoch  uint64 // in which it was loaded
 	handle Handle
 	seed   []byte
 }
 
-// prove has the module compute a MAC that this process can check. A module that computes a wrong one is ErrGone.
+// selfTest has the module compute a MAC that this process can check. A module that computes a wrong one is ErrGone.
 //
-// It follows each answer that charges or refuses somebody, or that is stored. A right code needs no proof: no other code
+// It follows each answer that charges or refuses somebody, or that is stored. A right code needs no self-test: no other code
 // than the one that the person's device shows would have matched.
-func (p *Pool) prove(s Session) error {
-	k, epoch := p.known.Load(), p.epoch.Load()
+func (p *Pool) selfTest(s Session) error {
+	k, epoch := p.testSeed.Load(), p.epoch.Load()
 	if k != nil && k.epoch == epoch {
-		if err := k.check(s); !errors.Is(err, ErrSession) && !errors.Is(err, ErrNoKey) {
+		if err := k.checkMAC(s); !errors.Is(err, ErrSession) && !errors.Is(err, ErrNoKey) {
 			return err
 		} // the session that had loaded it is dead, or its version of the wrapping key was destroyed
 	}
-	made, err := learn(s, epoch)
+	made, err := loadTestSeed(s, epoch)
 	if made == nil {
 		return err
 	}
-	err = made.check(s)
-	if err != nil || !p.known.CompareAndSwap(k, made) {
+	err = made.checkMAC(s)
+	if err != nil || !p.testSeed.CompareAndSwap(k, made) {
 		_ = s.Unload(made.handle) // another caller's stays
 	}
 	return err
 }
 
-func (k *known) check(s Session) error {
+func (k *testSeed) checkMAC(s Session) error {
 	message := make([]byte, 8)
 	_, _ = rand.Read(message)
 	macs, err := s.MAC(k.handle, SHA1, [][]byte{message})
@@ -55,13 +55,14 @@ func (k *known) check(s Session) error {
 	return nil
 }
 
-// learn seals a seed and loads it. It returns nil if the module has no wrapping key or no room: then nothing can be proved.
-func learn(s Session, epoch uint64) (*known, error) {
-	k := &known{epoch: epoch, seed: make([]byte, sha1.Size)}
+// loadTestSeed seals a random seed and loads it. It returns nil if the module has no wrapping key or no room: then no self-test
+// is possible.
+func loadTestSeed(s Session, epoch uint64) (*testSeed, error) {
+	k := &testSeed{epoch: epoch, seed: make([]byte, sha1.Size)}
 	_, _ = rand.Read(k.seed)
 	sealed, err := s.ImportSeed(decoyBinding, SHA1, NewSecret(bytes.Clone(k.seed)))
 	if err == nil {
-		k.handle, err = open(s, decoyBinding, sealed)
+		k.handle, err = loadJustSealed(s, decoyBinding, sealed)
 	}
 	switch {
 	case err == nil:
@@ -72,8 +73,8 @@ func learn(s Session, epoch uint64) (*known, error) {
 	return nil, nil
 }
 
-// open loads what was sealed a moment ago. If that isn't possible, the module is as good as gone.
-func open(s Session, b Binding, sealed SealedSeed) (Handle, error) {
+// loadJustSealed loads a seed that was sealed a moment ago. A module that can't do so is ErrGone.
+func loadJustSealed(s Session, b Binding, sealed SealedSeed) (Handle, error) {
 	handle, err := s.Load(b, sealed)
 	if err != nil && !errors.Is(err, ErrSession) && !errors.Is(err, ErrFull) {
 		err = fmt.Errorf("%w: it can't open what it has just sealed: %s", ErrGone, err.Error())
@@ -81,39 +82,41 @@ func open(s Session, b Binding, sealed SealedSeed) (Handle, error) {
 	return handle, err
 }
 
-// proved does what call does, for an answer that charges or refuses somebody, or that is stored.
-func proved[T any](ctx context.Context, p *Pool, fn func(Session) (T, error)) (T, error) {
-	return call(ctx, p, func(s Session) (T, error) {
+// callWithSelfTest runs fn in a session, and then the self-test. It is for an answer that charges or refuses somebody, or that
+// is stored.
+func callWithSelfTest[T any](ctx context.Context, p *Pool, fn func(Session) (T, error)) (T, error) {
+	return callWithRetry(ctx, p, func(s Session) (T, error) {
 		value, err := fn(s)
-		return value, p.sure(s, err)
+		return value, p.confirmBySelfTest(s, err)
 	})
 }
 
-// sure is the error of a call, unless it may come from a module that computes wrong codes.
-func (p *Pool) sure(s Session, err error) error {
+// confirmBySelfTest returns err, unless the call has succeeded or refused a tag and the module fails the self-test. Then it
+// returns the error of the self-test.
+func (p *Pool) confirmBySelfTest(s Session, err error) error {
 	if err == nil || errors.Is(err, ErrTag) {
-		if wrong := p.prove(s); wrong != nil {
+		if wrong := p.selfTest(s); wrong != nil {
 			return wrong
 		}
 	}
 	return err
 }
 
-// sealed does what proved does, for a new record. It also checks that the module can open the record.
-func sealed[T any](
+// sealAndVerify runs fn, which seals a new seed, and checks that the module can open the record and passes the self-test.
+func sealAndVerify[T any](
 	ctx context.Context, p *Pool, b Binding, fn func(Session) (SealedSeed, T, error),
 ) (SealedSeed, T, error) {
 	type made struct {
 		seed SealedSeed
 		more T
 	}
-	m, err := proved(ctx, p, func(s Session) (m made, err error) {
+	m, err := callWithSelfTest(ctx, p, func(s Session) (m made, err error) {
 		if m.seed, m.more, err = fn(s); err != nil {
 			return m, err
 		}
-		handle, err := open(s, b, m.seed)
+		handle, err := loadJustSealed(s, b, m.seed)
 		if err != nil {
-			p.known.Store(nil) // the next proof seals too
+			p.testSeed.Store(nil) // the next self-test seals too
 			return made{}, err
 		}
 		return m, s.Unload(handle)

@@ -83,7 +83,7 @@ func (p *Pool) Match(ctx context.Context, a *Attempt) (Matched, error) {
 		return Matched{}, errors.New("comparing a code: this seed is for notices or a backup")
 	}
 	var ruled atomic.Bool // by any try: the second one may end sooner than the first
-	m, err := call(ctx, p, func(s Session) (m Matched, err error) {
+	m, err := callWithRetry(ctx, p, func(s Session) (m Matched, err error) {
 		defer func() { ruled.CompareAndSwap(false, m.Ruled) }()
 		if a.Typed != nil {
 			macs, err := s.KeyedMAC(KeyPepper, [][]byte{a.Typed})
@@ -92,17 +92,17 @@ func (p *Pool) Match(ctx context.Context, a *Attempt) (Matched, error) {
 			}
 			m.Typed = macs[0]
 		}
-		if err := a.matchSent(s, &m); err != nil || len(m.Sent) > 0 {
+		if err := a.matchSentCodes(s, &m); err != nil || len(m.Sent) > 0 {
 			return m, err
 		}
 		for i := range a.Records {
 			if done, err := p.matchRecord(s, a, i, &m); done {
 				return m, nil
 			} else if err != nil {
-				return m, p.sure(s, err)
+				return m, p.confirmBySelfTest(s, err)
 			}
 		}
-		return m, p.sure(s, nil)
+		return m, p.confirmBySelfTest(s, nil)
 	})
 	m.Ruled = ruled.Load()
 	return m, err
@@ -113,7 +113,7 @@ func (p *Pool) matchRecord(s Session, a *Attempt, i int, m *Matched) (done bool,
 	r := &a.Records[i]
 	e := Evaluation{Binding: Binding{a.Tenant, a.Account, r.Credential, r.Version}, Seed: r.Seed}
 	if r.Credential == "" {
-		if e.Binding, e.Seed, err = p.decoy(s, r.Cold); err != nil {
+		if e.Binding, e.Seed, err = p.loadOrCreateDecoy(s, r.Cold); err != nil {
 			return false, err
 		}
 	}
@@ -128,20 +128,20 @@ func (p *Pool) matchRecord(s Session, a *Attempt, i int, m *Matched) (done bool,
 	}
 	found := false
 	for _, steps := range parts {
-		e.Messages = messagesOf(steps)
-		macs, err := p.evaluate(s, e)
+		e.Messages = counterMessages(steps)
+		macs, err := p.computeMACs(s, e)
 		if err != nil {
 			return false, err
 		}
 		m.MACs += uint32(len(macs))
-		for _, n := range a.matches(macs, r.Params.Digits) {
+		for _, n := range a.matchingIndexes(macs, r.Params.Digits) {
 			if r.Credential == "" {
 				continue
 			}
 			m.Records = append(m.Records, StepMatch{i, steps[n]})
 			found, done = true, done || steps[n] > r.Spent
 		}
-		wipe(macs)
+		wipeMACs(macs)
 		if done {
 			return true, nil
 		}
@@ -150,9 +150,9 @@ func (p *Pool) matchRecord(s Session, a *Attempt, i int, m *Matched) (done bool,
 	return false, nil
 }
 
-// matches lists which MACs give the code of their length that was typed.
-func (a *Attempt) matches(macs [][]byte, digits uint8) []int {
-	found := a.code(digits).Matches(macs, digits)
+// matchingIndexes lists which MACs give the code of their length that was typed.
+func (a *Attempt) matchingIndexes(macs [][]byte, digits uint8) []int {
+	found := a.codeOfLength(digits).Matches(macs, digits)
 	if a.Next.Digits() == 0 {
 		return found
 	}
@@ -160,7 +160,7 @@ func (a *Attempt) matches(macs [][]byte, digits uint8) []int {
 	return slices.DeleteFunc(found, func(n int) bool { return !slices.Contains(next, n+1) })
 }
 
-func (a *Attempt) code(digits uint8) otp.Code {
+func (a *Attempt) codeOfLength(digits uint8) otp.Code {
 	for _, c := range a.Codes {
 		if c.Digits() == int(digits) {
 			return c
@@ -169,7 +169,7 @@ func (a *Attempt) code(digits uint8) otp.Code {
 	return otp.Code{}
 }
 
-func messagesOf(steps []otp.Step) [][]byte {
+func counterMessages(steps []otp.Step) [][]byte {
 	messages := make([][]byte, len(steps))
 	for i, step := range steps {
 		c := otp.Counter(step)
@@ -178,8 +178,8 @@ func messagesOf(steps []otp.Step) [][]byte {
 	return messages
 }
 
-// wipe forgets MACs: each is a code that may still be right.
-func wipe(macs [][]byte) {
+// wipeMACs zeroes MACs: each is a code that may still be right.
+func wipeMACs(macs [][]byte) {
 	for _, mac := range macs {
 		clear(mac)
 	}
@@ -188,10 +188,11 @@ func wipe(macs [][]byte) {
 // decoyBinding can be no account's: tenants are never empty.
 var decoyBinding = Binding{Account: "decoy", Credential: "decoy", Version: 1}
 
-// decoy returns a seed that opens nothing. It is made at the first need.
-func (p *Pool) decoy(s Session, cold bool) (Binding, SealedSeed, error) {
+// loadOrCreateDecoy returns a seed that belongs to no account. It is made at the first need. If cold is true, the module has to
+// unseal it again.
+func (p *Pool) loadOrCreateDecoy(s Session, cold bool) (Binding, SealedSeed, error) {
 	if cold {
-		for _, h := range p.resident.forget(func(b Binding) bool { return b == decoyBinding }) {
+		for _, h := range p.resident.removeMatching(func(b Binding) bool { return b == decoyBinding }) {
 			if err := s.Unload(h); err != nil {
 				return decoyBinding, SealedSeed{}, err
 			}
@@ -214,7 +215,7 @@ type SentCode struct {
 	Digits  uint8  `cbor:"2,keyasint"` // 6, or 4 for two-step verification
 }
 
-func (c SentCode) of(mac []byte) otp.Code {
+func (c SentCode) codeFromMAC(mac []byte) otp.Code {
 	defer clear(mac)
 	if c.Digits == otp.ShortDigits {
 		return otp.TruncateShort(mac)
@@ -222,8 +223,8 @@ func (c SentCode) of(mac []byte) otp.Code {
 	return otp.Truncate(mac, c.Digits)
 }
 
-// matchSent computes all codes of one length together, because modules MAC messages of one length together.
-func (a *Attempt) matchSent(s Session, m *Matched) error {
+// matchSentCodes computes all codes of one length together, because modules MAC messages of one length together.
+func (a *Attempt) matchSentCodes(s Session, m *Matched) error {
 	if len(a.Sent) == 0 {
 		return nil
 	}
@@ -237,8 +238,8 @@ func (a *Attempt) matchSent(s Session, m *Matched) error {
 	}
 	m.MACs += uint32(len(macs))
 	for i, c := range a.Sent {
-		code := c.of(macs[i])
-		if a.Proof != nil && a.Proof.verify(code) || a.Proof == nil && a.code(c.Digits).Equal(code) {
+		code := c.codeFromMAC(macs[i])
+		if a.Proof != nil && a.Proof.verify(code) || a.Proof == nil && a.codeOfLength(c.Digits).Equal(code) {
 			m.Sent = append(m.Sent, i)
 		}
 	}

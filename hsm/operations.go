@@ -15,20 +15,20 @@ import (
 func (p *Pool) GenerateSeed(
 	ctx context.Context, b Binding, h Hash, recipient *ecdh.PublicKey,
 ) (SealedSeed, *Envelope, error) {
-	return sealed(ctx, p, b, func(s Session) (SealedSeed, *Envelope, error) { return s.GenerateSeed(b, h, recipient) })
+	return sealAndVerify(ctx, p, b, func(s Session) (SealedSeed, *Envelope, error) { return s.GenerateSeed(b, h, recipient) })
 }
 
-// RevealSeed passes the QR door.
+// RevealSeed makes a seed that the caller sees once, for a QR code.
 func (p *Pool) RevealSeed(ctx context.Context, b Binding, h Hash) (SealedSeed, *Secret, error) {
-	return sealed(ctx, p, b, func(s Session) (SealedSeed, *Secret, error) { return s.RevealSeed(b, h) })
+	return sealAndVerify(ctx, p, b, func(s Session) (SealedSeed, *Secret, error) { return s.RevealSeed(b, h) })
 }
 
-// ImportSeed passes the import door. The caller may destroy the seed as soon as this returns. If the context ended while
+// ImportSeed seals an existing seed. The caller may destroy the seed as soon as this returns. If the context ended while
 // the module was at work, it works on with a copy, which is destroyed when it is done.
 func (p *Pool) ImportSeed(ctx context.Context, b Binding, h Hash, seed *Secret) (SealedSeed, error) {
 	own := NewSecret(bytes.Clone(seed.Reveal()))
 	var using sync.Mutex
-	made, _, err := sealed(ctx, p, b, func(s Session) (made SealedSeed, _ struct{}, err error) {
+	made, _, err := sealAndVerify(ctx, p, b, func(s Session) (made SealedSeed, _ struct{}, err error) {
 		using.Lock()
 		defer using.Unlock()
 		made, err = s.ImportSeed(b, h, own) // after the caller has left, there is nothing in it to import
@@ -49,12 +49,12 @@ func (p *Pool) ImportSeed(ctx context.Context, b Binding, h Hash, seed *Secret) 
 
 // GenerateClusterKey makes a sealed cluster key.
 func (p *Pool) GenerateClusterKey(ctx context.Context, name KeyName, version uint32) (SealedKey, error) {
-	return proved(ctx, p, func(s Session) (SealedKey, error) { return s.GenerateClusterKey(name, version) })
+	return callWithSelfTest(ctx, p, func(s Session) (SealedKey, error) { return s.GenerateClusterKey(name, version) })
 }
 
 // InstallClusterKeys installs keys now and after every recovery of the module.
 func (p *Pool) InstallClusterKeys(ctx context.Context, keys []SealedKey) error {
-	err := do(ctx, p, func(s Session) error {
+	err := withSession(ctx, p, func(s Session) error {
 		for _, k := range keys {
 			if err := s.InstallClusterKey(k); err != nil {
 				return err
@@ -73,27 +73,27 @@ func (p *Pool) InstallClusterKeys(ctx context.Context, keys []SealedKey) error {
 
 // KeyedMAC computes HMAC-SHA-256 with a cluster key.
 func (p *Pool) KeyedMAC(ctx context.Context, name KeyName, messages [][]byte) ([][]byte, error) {
-	return proved(ctx, p, func(s Session) ([][]byte, error) { return s.KeyedMAC(name, messages) })
+	return callWithSelfTest(ctx, p, func(s Session) ([][]byte, error) { return s.KeyedMAC(name, messages) })
 }
 
 // SnapshotMAC computes the MAC of a snapshot of the state, under the binding key: a joining node can check it before it
 // has any key of the replicated state.
 func (p *Pool) SnapshotMAC(ctx context.Context, message []byte) ([]byte, error) {
-	return proved(ctx, p, func(s Session) ([]byte, error) { return s.BindingMAC(snapshotMessage(message)) })
+	return callWithSelfTest(ctx, p, func(s Session) ([]byte, error) { return s.BindingMAC(snapshotMessage(message)) })
 }
 
 // KeyChecks gives the check values of the keys on the module.
 func (p *Pool) KeyChecks(ctx context.Context) ([]KeyCheck, error) {
-	return proved(ctx, p, Session.KeyChecks)
+	return callWithSelfTest(ctx, p, Session.KeyChecks)
 }
 
 // CreateNodeKey makes a key of this node unless there is one.
 func (p *Pool) CreateNodeKey(ctx context.Context, name KeyName) (crypto.PublicKey, error) {
-	return call(ctx, p, func(s Session) (crypto.PublicKey, error) { return s.CreateNodeKey(name) })
+	return callWithRetry(ctx, p, func(s Session) (crypto.PublicKey, error) { return s.CreateNodeKey(name) })
 }
 
-func do(ctx context.Context, p *Pool, fn func(Session) error) error {
-	_, err := call(ctx, p, func(s Session) (struct{}, error) { return struct{}{}, fn(s) })
+func withSession(ctx context.Context, p *Pool, fn func(Session) error) error {
+	_, err := callWithRetry(ctx, p, func(s Session) (struct{}, error) { return struct{}{}, fn(s) })
 	return err
 }
 
@@ -103,7 +103,7 @@ const signTimeout = 5 * time.Second
 // Signer gives a key of the node, or an installed cluster key, as the standard library wants it. The private half stays
 // in the module. Sign waits for a session at most 5 s.
 func (p *Pool) Signer(ctx context.Context, name KeyName) (crypto.Signer, error) {
-	public, err := call(ctx, p, func(s Session) (crypto.PublicKey, error) { return s.PublicKey(name) })
+	public, err := callWithRetry(ctx, p, func(s Session) (crypto.PublicKey, error) { return s.PublicKey(name) })
 	if err != nil {
 		return nil, fmt.Errorf("reading the %s key's public half: %w", name, err)
 	}
@@ -112,7 +112,7 @@ func (p *Pool) Signer(ctx context.Context, name KeyName) (crypto.Signer, error) 
 
 // Sign signs with a key of the node, or an installed cluster key.
 func (p *Pool) Sign(ctx context.Context, name KeyName, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
-	return call(ctx, p, func(s Session) ([]byte, error) { return s.Sign(name, digest, opts) })
+	return callWithRetry(ctx, p, func(s Session) ([]byte, error) { return s.Sign(name, digest, opts) })
 }
 
 // Signing is a module that signs: a Pool, or the way to one in another process.
@@ -120,7 +120,7 @@ type Signing interface {
 	Sign(ctx context.Context, name KeyName, digest []byte, opts crypto.SignerOpts) ([]byte, error)
 }
 
-// NewSigner makes a Signer's result.
+// NewSigner returns a crypto.Signer that signs with a key of the module.
 func NewSigner(module Signing, name KeyName, public crypto.PublicKey) crypto.Signer {
 	return &signer{module, name, public}
 }

@@ -30,21 +30,21 @@ type PoolConfig struct {
 const DefaultSessions = 16
 
 const (
-	defaultResident     = 4096
-	defaultPingEvery    = 500 * time.Millisecond
-	chipPingEvery       = 2 * time.Second
-	defaultRecoverEvery = time.Second
+	defaultResident      = 4096
+	defaultPingEvery     = 500 * time.Millisecond
+	slowBackendPingEvery = 2 * time.Second
+	defaultRecoverEvery  = time.Second
 	// pingDeadline is how long a module may take to say that it is there, and recoverDeadline to come back.
 	pingDeadline    = 1500 * time.Millisecond
 	recoverDeadline = 10 * time.Second
 )
 
-// chip is a Backend that runs one slow command at a time: a TPM. It keeps the seed that it has used last loaded, until Rest.
-type chip interface{ Rest() }
+// slowBackend is a Backend that runs one slow command at a time: a TPM. It keeps the seed that it has used last loaded, until Rest.
+type slowBackend interface{ Rest() }
 
-// rest ends a call.
-func (p *Pool) rest() {
-	if c, ok := p.backend.(chip); ok {
+// releaseHeldSeed lets a slowBackend unload the seed that it has used last. It follows each call.
+func (p *Pool) releaseHeldSeed() {
+	if c, ok := p.backend.(slowBackend); ok {
 		c.Rest()
 	}
 }
@@ -55,39 +55,39 @@ func (p *Pool) rest() {
 type Pool struct {
 	backend  Backend
 	config   PoolConfig
-	slots    chan *slot // free ones, in the order in which they came free
-	resident *resident
-	counters counters
+	slots    chan *sessionSlot // free ones, in the order in which they came free
+	resident *seedCache
+	counters poolCounters
 
 	mu        sync.Mutex
 	state     State
 	down      chan struct{} // closed while the module is not usable
 	installed []SealedKey   // to be installed again after a recovery
 
-	decoySeed atomic.Pointer[SealedSeed] // see decoy
-	known     atomic.Pointer[known]
+	decoySeed atomic.Pointer[SealedSeed] // see loadOrCreateDecoy
+	testSeed  atomic.Pointer[testSeed]
 
 	// epoch counts the times at which all sessions may have died together: a recovery, or one that was found dead.
 	epoch atomic.Uint64
 
-	watching chan struct{} // full during a ping, a recovery, or Unwatched
+	watchLock chan struct{} // full during a ping, a recovery, or Unwatched
 
-	stop  context.CancelFunc
-	done  chan struct{}
-	close func() error
+	stop      context.CancelFunc
+	done      chan struct{}
+	closeOnce func() error
 }
 
-// slot holds at most one session; who has the slot has the session.
-type slot struct {
+// sessionSlot holds at most one session. Only the holder of the slot uses the session.
+type sessionSlot struct {
 	session Session
-	born    uint64 // the epoch in which it was opened
+	epoch   uint64 // the epoch in which it was opened
 }
 
-type counters struct {
+type poolCounters struct {
 	open, inUse, waiting    atomic.Int64
 	hits, misses, evictions atomic.Uint64
 	recoveries              atomic.Uint64
-	check                   atomic.Int64
+	lastCheckTook           atomic.Int64
 }
 
 // NewPool makes a pool over an open backend, which it closes in the end. Start has to be called.
@@ -103,22 +103,22 @@ func NewPool(b Backend, c PoolConfig) *Pool {
 	c.Resident = max(1, min(c.Resident, limits.Resident))
 	if c.PingEvery <= 0 {
 		c.PingEvery = defaultPingEvery
-		if _, slow := b.(chip); slow {
-			c.PingEvery = chipPingEvery // a ping takes as long as most of a sign-in
+		if _, slow := b.(slowBackend); slow {
+			c.PingEvery = slowBackendPingEvery // a ping takes as long as most of a sign-in
 		}
 	}
 	if c.RecoverEvery <= 0 {
 		c.RecoverEvery = defaultRecoverEvery
 	}
 	p := &Pool{
-		backend: b, config: c, slots: make(chan *slot, c.Sessions), down: make(chan struct{}),
-		state: State{Status: Starting, Since: time.Now()}, done: make(chan struct{}), watching: make(chan struct{}, 1),
+		backend: b, config: c, slots: make(chan *sessionSlot, c.Sessions), down: make(chan struct{}),
+		state: State{Status: Starting, Since: time.Now()}, done: make(chan struct{}), watchLock: make(chan struct{}, 1),
 	}
 	close(p.down)
-	p.close = sync.OnceValue(p.end)
-	p.resident = newResident(c.Resident, &p.counters)
+	p.closeOnce = sync.OnceValue(p.shutdown)
+	p.resident = newSeedCache(c.Resident, &p.counters)
 	for range c.Sessions {
-		p.slots <- &slot{}
+		p.slots <- &sessionSlot{}
 	}
 	return p
 }
@@ -128,18 +128,18 @@ func (p *Pool) Start(ctx context.Context) error {
 	ctx, p.stop = context.WithCancel(context.WithoutCancel(ctx))
 	w := watcher{pool: p}
 	err := w.ping(ctx)
-	w.judge(ctx, err)
+	w.setStateFromResult(ctx, err)
 	go func() {
 		defer close(p.done)
-		w.watch(ctx)
+		w.run(ctx)
 	}()
 	return err
 }
 
 // Close ends the watching, waits for calls under way, and closes the backend. It may be called more than once.
-func (p *Pool) Close() error { return p.close() }
+func (p *Pool) Close() error { return p.closeOnce() }
 
-func (p *Pool) end() error {
+func (p *Pool) shutdown() error {
 	if p.stop != nil {
 		p.stop()
 		<-p.done
@@ -148,7 +148,7 @@ func (p *Pool) end() error {
 	for range cap(p.slots) {
 		select {
 		case s := <-p.slots:
-			p.drop(s)
+			p.closeSession(s)
 		case <-deadline:
 			return errors.New("closing the module: a call in it does not end")
 		}
@@ -159,13 +159,13 @@ func (p *Pool) end() error {
 // Info describes the module.
 func (p *Pool) Info() Info { return p.backend.Info() }
 
-// call runs fn in a session. A session that died is replaced, or room is made in a module that is full, and fn is run
+// callWithRetry runs fn in a session. A session that died is replaced, or room is made in a module that is full, and fn is run
 // once more. A module that is gone is latched, and every call fails at once until it is back.
-func call[T any](ctx context.Context, p *Pool, fn func(Session) (T, error)) (T, error) {
+func callWithRetry[T any](ctx context.Context, p *Pool, fn func(Session) (T, error)) (T, error) {
 	result, err := callOnce(ctx, p, fn)
 	full := errors.Is(err, ErrFull)
 	if full {
-		p.unload(ctx, p.resident.shrink())
+		p.unloadSeeds(ctx, p.resident.lowerLimit())
 	}
 	if (full || errors.Is(err, ErrSession)) && ctx.Err() == nil {
 		return callOnce(ctx, p, fn)
@@ -173,18 +173,18 @@ func call[T any](ctx context.Context, p *Pool, fn func(Session) (T, error)) (T, 
 	return result, err
 }
 
-type outcome[T any] struct {
+type callResult[T any] struct {
 	value T
 	err   error
 }
 
 func callOnce[T any](ctx context.Context, p *Pool, fn func(Session) (T, error)) (zero T, err error) {
-	s, err := p.acquire(ctx)
+	s, err := p.acquireSlot(ctx)
 	if err != nil {
 		return zero, err
 	}
 	work := func() (T, error) {
-		value, err := run(ctx, p, s, fn)
+		value, err := runInSlot(ctx, p, s, fn)
 		p.counters.inUse.Add(-1)
 		p.slots <- s
 		return value, err
@@ -192,10 +192,10 @@ func callOnce[T any](ctx context.Context, p *Pool, fn func(Session) (T, error)) 
 	if ctx.Done() == nil { // this caller never leaves
 		return work()
 	}
-	finished := make(chan outcome[T], 1)
+	finished := make(chan callResult[T], 1)
 	go func() {
 		value, err := work()
-		finished <- outcome[T]{value, err}
+		finished <- callResult[T]{value, err}
 	}()
 	select {
 	case o := <-finished:
@@ -210,8 +210,8 @@ func callOnce[T any](ctx context.Context, p *Pool, fn func(Session) (T, error)) 
 	}
 }
 
-// acquire waits for a slot, for as long as the module is there and the context lasts.
-func (p *Pool) acquire(ctx context.Context) (*slot, error) {
+// acquireSlot waits for a slot, for as long as the module is there and the context lasts.
+func (p *Pool) acquireSlot(ctx context.Context) (*sessionSlot, error) {
 	p.mu.Lock()
 	down, state := p.down, p.state
 	p.mu.Unlock()
@@ -231,24 +231,24 @@ func (p *Pool) acquire(ctx context.Context) (*slot, error) {
 	}
 }
 
-// run has fn's call in the slot's session, opening one if it has none.
-func run[T any](ctx context.Context, p *Pool, s *slot, fn func(Session) (T, error)) (zero T, err error) {
-	if s.born != p.epoch.Load() {
-		p.drop(s) // dead since the module came back, or in doubt since another one was found dead
+// runInSlot calls fn in the slot's session, and opens one if the slot has none.
+func runInSlot[T any](ctx context.Context, p *Pool, s *sessionSlot, fn func(Session) (T, error)) (zero T, err error) {
+	if s.epoch != p.epoch.Load() {
+		p.closeSession(s) // dead since the module came back, or in doubt since another one was found dead
 	}
 	if s.session == nil {
-		s.born = p.epoch.Load()
+		s.epoch = p.epoch.Load()
 		session, err := p.backend.OpenSession(context.WithoutCancel(ctx))
 		if err != nil {
-			p.noteFailure(err)
+			p.setStateFromError(err)
 			return zero, err
 		}
 		s.session = session
 		p.counters.open.Add(1)
 	}
 	value, err := fn(s.session)
-	p.rest()
-	if errors.Is(err, ErrGone) && p.ping(s.session, true) == nil {
+	p.releaseHeldSeed()
+	if errors.Is(err, ErrGone) && p.checkHealth(s.session, true) == nil {
 		// Modules also say that the device is broken when they can't read what they were given. One bad record must not
 		// take the module away from everybody.
 		err = fmt.Errorf("%w, and not the module: %s", ErrSession, err.Error())
@@ -256,30 +256,30 @@ func run[T any](ctx context.Context, p *Pool, s *slot, fn func(Session) (T, erro
 	if errors.Is(err, ErrSession) || errors.Is(err, ErrGone) {
 		// The seeds that this session loaded are dead with it, and whose they were nobody noted: all are loaded again.
 		// Sessions die together, so the others are replaced too before they are used: one retry is enough.
-		p.epoch.CompareAndSwap(s.born, s.born+1)
+		p.epoch.CompareAndSwap(s.epoch, s.epoch+1)
 		p.resident.clear()
-		p.drop(s)
-		p.noteFailure(err)
+		p.closeSession(s)
+		p.setStateFromError(err)
 	}
 	return value, err
 }
 
-// ping proves that the module is there, and computes right codes. It learns a new seed for that only if it may wait for
-// keys that are being made.
-func (p *Pool) ping(s Session, patient bool) error {
+// checkHealth checks that the module is there, and computes right codes. It loads a new test seed only if patient is true,
+// because that may wait for keys that are being made.
+func (p *Pool) checkHealth(s Session, patient bool) error {
 	began := time.Now()
-	defer func() { p.counters.check.Store(int64(time.Since(began))) }()
+	defer func() { p.counters.lastCheckTook.Store(int64(time.Since(began))) }()
 	if err := s.Ping(); err != nil && !errors.Is(err, ErrBusy) { // it is there, and has no session left
 		return err
 	}
-	if k := p.known.Load(); !patient && (k == nil || k.epoch != p.epoch.Load()) {
+	if k := p.testSeed.Load(); !patient && (k == nil || k.epoch != p.epoch.Load()) {
 		return nil
 	}
-	defer p.rest()
-	return p.prove(s)
+	defer p.releaseHeldSeed()
+	return p.selfTest(s)
 }
 
-func (p *Pool) drop(s *slot) {
+func (p *Pool) closeSession(s *sessionSlot) {
 	if s.session == nil {
 		return
 	}
@@ -288,8 +288,8 @@ func (p *Pool) drop(s *slot) {
 	p.counters.open.Add(-1)
 }
 
-// noteFailure latches a module that is gone.
-func (p *Pool) noteFailure(err error) {
+// setStateFromError records that the module is gone or has refused the PIN. It ignores other errors.
+func (p *Pool) setStateFromError(err error) {
 	switch {
 	case errors.Is(err, ErrPIN):
 		p.setState(PINRefused, err)

@@ -8,11 +8,11 @@ import (
 	"sync"
 )
 
-// resident is the seeds that stay unsealed in the module because they are in use: at most limit, the least recently
-// used first to go. It never calls the module under its lock.
-type resident struct {
+// seedCache has the resident seeds, which stay unsealed in the module because they are in use. It has at most limit of them,
+// and evicts the least recently used one. It never calls the module under its lock.
+type seedCache struct {
 	limit    int
-	counters *counters
+	counters *poolCounters
 
 	mu      sync.Mutex
 	entries map[residentKey]*list.Element // of *residentSeed
@@ -29,26 +29,27 @@ type residentKey struct {
 }
 
 type residentSeed struct {
-	key    residentKey
-	sealed SealedSeed // as it was when the module checked its tag
-	handle Handle
-	users  int
-	gone   bool // no longer in entries: the last user unloads it
-	born   uint64
+	key        residentKey
+	sealed     SealedSeed // as it was when the module checked its tag
+	handle     Handle
+	users      int
+	evicted    bool // no longer in entries: the last user unloads it
+	generation uint64
 }
 
-func newResident(limit int, c *counters) *resident {
-	return &resident{limit: limit, counters: c, entries: make(map[residentKey]*list.Element)}
+func newSeedCache(limit int, c *poolCounters) *seedCache {
+	return &seedCache{limit: limit, counters: c, entries: make(map[residentKey]*list.Element)}
 }
 
-func (r *resident) len() int {
+func (r *seedCache) len() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.entries)
 }
 
-// use gives the seed of a record, loading it if it is not resident, and the function that must be called after its use.
-func (r *resident) use(s Session, e Evaluation) (Handle, func(), error) {
+// acquire returns the handle of a seed, and the function that must be called after its use. It loads a seed that isn't
+// resident.
+func (r *seedCache) acquire(s Session, e Evaluation) (Handle, func(), error) {
 	key := residentKey{binding: e.Binding}
 	if copy(key.tag[:], e.Seed.Tag) != len(key.tag) || len(e.Seed.Tag) != len(key.tag) {
 		return 0, nil, ErrTag
@@ -65,20 +66,21 @@ func (r *resident) use(s Session, e Evaluation) (Handle, func(), error) {
 	generation := r.generation
 	r.mu.Unlock()
 	r.counters.misses.Add(1)
-	handle, err := r.load(s, e)
+	handle, err := r.loadEvictingIfFull(s, e)
 	if err != nil {
 		return 0, nil, err
 	}
-	seed := &residentSeed{key: key, sealed: e.Seed.clone(), handle: handle, users: 1, born: generation}
-	for _, dead := range r.keep(seed) {
+	seed := &residentSeed{key: key, sealed: e.Seed.clone(), handle: handle, users: 1, generation: generation}
+	for _, dead := range r.insert(seed) {
 		_ = s.Unload(dead)
 	}
 	return handle, func() { r.release(s, seed) }, nil
 }
 
-// load loads a seed. Vendors have their own codes for a module that is full. So after a refusal that means nothing else, it
-// unloads some seeds and tries again. Only if that helps, the limit is lowered: a damaged record must not lower it.
-func (r *resident) load(s Session, e Evaluation) (Handle, error) {
+// loadEvictingIfFull loads a seed. Vendors have their own codes for a module that is full. So after a refusal that means
+// nothing else, it unloads some seeds and tries again. Only if that helps, the limit is lowered: a damaged record must not
+// lower it.
+func (r *seedCache) loadEvictingIfFull(s Session, e Evaluation) (Handle, error) {
 	handle, err := s.Load(e.Binding, e.Seed)
 	explains := func(known error) bool { return errors.Is(err, known) }
 	if err == nil || slices.ContainsFunc([]error{ErrTag, ErrNoKey, ErrHash, ErrGone, ErrSession, ErrPIN, ErrBusy, ErrFull}, explains) {
@@ -86,7 +88,7 @@ func (r *resident) load(s Session, e Evaluation) (Handle, error) {
 	}
 	r.mu.Lock()
 	had := len(r.entries)
-	spared := r.evict(max(1, had-DefaultSessions)) // one for each session that may take the room first
+	spared := r.evictDownTo(max(1, had-DefaultSessions)) // one for each session that may take the room first
 	r.mu.Unlock()
 	if len(spared) == 0 {
 		return 0, err
@@ -102,29 +104,29 @@ func (r *resident) load(s Session, e Evaluation) (Handle, error) {
 	return handle, err
 }
 
-// keep enters a loaded seed and returns what has to be unloaded for it.
-func (r *resident) keep(seed *residentSeed) (unload []Handle) {
+// insert adds a loaded seed, and returns the evicted ones that have to be unloaded.
+func (r *seedCache) insert(seed *residentSeed) (unload []Handle) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if _, raced := r.entries[seed.key]; raced || seed.born != r.generation {
-		seed.gone = true // for this use only
+	if _, raced := r.entries[seed.key]; raced || seed.generation != r.generation {
+		seed.evicted = true // for this use only
 		return nil
 	}
 	r.entries[seed.key] = r.recent.PushFront(seed)
-	return r.evict(r.limit)
+	return r.evictDownTo(r.limit)
 }
 
-// shrink lowers the limit, because the module holds fewer seeds than it was thought to. It returns what has to be
+// lowerLimit lowers the limit, because the module holds fewer seeds than it was thought to. It returns what has to be
 // unloaded.
-func (r *resident) shrink() (unload []Handle) {
+func (r *seedCache) lowerLimit() (unload []Handle) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.limit = max(1, len(r.entries)*3/4)
-	return r.evict(r.limit)
+	return r.evictDownTo(r.limit)
 }
 
-// evict takes out what is above a limit.
-func (r *resident) evict(limit int) (unload []Handle) {
+// evictDownTo removes the oldest seeds above a limit, and returns those that nobody uses now.
+func (r *seedCache) evictDownTo(limit int) (unload []Handle) {
 	for len(r.entries) > limit {
 		oldest := r.recent.Back()
 		r.remove(oldest)
@@ -137,18 +139,18 @@ func (r *resident) evict(limit int) (unload []Handle) {
 }
 
 // release ends one use.
-func (r *resident) release(s Session, seed *residentSeed) {
+func (r *seedCache) release(s Session, seed *residentSeed) {
 	r.mu.Lock()
 	seed.users--
-	unload := seed.gone && seed.users == 0 && seed.born == r.generation
+	unload := seed.evicted && seed.users == 0 && seed.generation == r.generation
 	r.mu.Unlock()
 	if unload {
 		_ = s.Unload(seed.handle)
 	}
 }
 
-// forget takes out the seeds that match and returns those that nobody uses now.
-func (r *resident) forget(match func(Binding) bool) (unload []Handle) {
+// removeMatching takes out the seeds that match and returns those that nobody uses now.
+func (r *seedCache) removeMatching(match func(Binding) bool) (unload []Handle) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for key, at := range r.entries {
@@ -164,11 +166,11 @@ func (r *resident) forget(match func(Binding) bool) (unload []Handle) {
 }
 
 // clear forgets all without unloading: their sessions are dead.
-func (r *resident) clear() {
+func (r *seedCache) clear() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, at := range r.entries {
-		at.Value.(*residentSeed).gone = true
+		at.Value.(*residentSeed).evicted = true
 	}
 	clear(r.entries)
 	r.recent.Init()
@@ -185,9 +187,9 @@ func (s SealedSeed) clone() SealedSeed {
 	return s
 }
 
-func (r *resident) remove(at *list.Element) {
+func (r *seedCache) remove(at *list.Element) {
 	seed := at.Value.(*residentSeed)
-	seed.gone = true
+	seed.evicted = true
 	delete(r.entries, seed.key)
 	r.recent.Remove(at)
 }

@@ -10,12 +10,12 @@ import (
 
 // TextSent gives the digits of a code, for the text or the call that brings it to a person.
 func (p *Pool) TextSent(ctx context.Context, c SentCode) (*Secret, error) {
-	return proved(ctx, p, func(s Session) (*Secret, error) {
+	return callWithSelfTest(ctx, p, func(s Session) (*Secret, error) {
 		macs, err := s.KeyedMAC(KeyCode, [][]byte{c.Message})
 		if err != nil {
 			return nil, err
 		}
-		return NewSecret([]byte(c.of(macs[0]).Reveal())), nil
+		return NewSecret([]byte(c.codeFromMAC(macs[0]).Reveal())), nil
 	})
 }
 
@@ -55,8 +55,8 @@ func (p *Pool) SignNotice(ctx context.Context, b Binding, secret SealedSeed, con
 	if b.Account != webhookAccount {
 		return nil, fmt.Errorf("signing a notice: the seed is not a webhook's")
 	}
-	macs, err := proved(ctx, p, func(s Session) ([][]byte, error) {
-		return p.evaluate(s, Evaluation{Binding: b, Seed: secret, Messages: [][]byte{content}})
+	macs, err := callWithSelfTest(ctx, p, func(s Session) ([][]byte, error) {
+		return p.computeMACs(s, Evaluation{Binding: b, Seed: secret, Messages: [][]byte{content}})
 	})
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (p *Pool) SignNotice(ctx context.Context, b Binding, secret SealedSeed, con
 // Pepper computes MACs under the pepper: of passwords, of what was typed, and keys for what is stored. No code is made
 // with it. The messages may differ in length.
 func (p *Pool) Pepper(ctx context.Context, messages [][]byte) ([][]byte, error) {
-	return proved(ctx, p, func(s Session) (all [][]byte, err error) {
+	return callWithSelfTest(ctx, p, func(s Session) (all [][]byte, err error) {
 		for one := range slices.Chunk(messages, 1) {
 			macs, err := s.KeyedMAC(KeyPepper, one)
 			if err != nil {

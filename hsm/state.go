@@ -49,7 +49,7 @@ type State struct {
 	Check         time.Duration // that the last health check took
 }
 
-// Reason is an error as a State has it. That the module is gone, its Status says.
+// Reason returns the text of an error for State.Reason. It leaves out that the module is gone: State.Status says that.
 func Reason(err error) string { return strings.TrimPrefix(err.Error(), ErrGone.Error()+": ") }
 
 func (s State) err() error {
@@ -71,11 +71,11 @@ func (p *Pool) State() State {
 	s.SessionsOpen, s.SessionsInUse, s.Waiting = int(c.open.Load()), int(c.inUse.Load()), int(c.waiting.Load())
 	s.Resident = p.resident.len()
 	s.Hits, s.Misses, s.Evictions, s.Recoveries = c.hits.Load(), c.misses.Load(), c.evictions.Load(), c.recoveries.Load()
-	s.Check = time.Duration(c.check.Load())
+	s.Check = time.Duration(c.lastCheckTook.Load())
 	return s
 }
 
-// setState changes the status and says so. The status PINRefused is final.
+// setState changes the status and calls OnChange. The status PINRefused is final.
 func (p *Pool) setState(status Status, reason error) {
 	p.mu.Lock()
 	old := p.state.Status

@@ -14,7 +14,7 @@ type watcher struct {
 	pending chan error // of a ping or recovery that has not ended yet
 }
 
-func (w *watcher) watch(ctx context.Context) {
+func (w *watcher) run(ctx context.Context) {
 	defer func() {
 		if w.pending == nil && w.session != nil { // a ping that is still under way owns the session
 			_ = w.session.Close()
@@ -26,7 +26,7 @@ func (w *watcher) watch(ctx context.Context) {
 		w.pool.mu.Lock()
 		if w.pool.state.Status != Ready {
 			wait = w.pool.config.RecoverEvery
-		} else if _, rarely := w.pool.backend.(chip); rarely {
+		} else if _, rarely := w.pool.backend.(slowBackend); rarely {
 			down = w.pool.down // its recovery doesn't wait for the next ping
 		}
 		w.pool.mu.Unlock()
@@ -37,14 +37,14 @@ func (w *watcher) watch(ctx context.Context) {
 			continue
 		case <-time.After(wait):
 		}
-		w.look(ctx)
+		w.pingOrRecover(ctx)
 	}
 }
 
-func (w *watcher) look(ctx context.Context) {
+func (w *watcher) pingOrRecover(ctx context.Context) {
 	select {
-	case w.pool.watching <- struct{}{}:
-		defer func() { <-w.pool.watching }()
+	case w.pool.watchLock <- struct{}{}:
+		defer func() { <-w.pool.watchLock }()
 	case <-ctx.Done():
 		return
 	}
@@ -53,10 +53,10 @@ func (w *watcher) look(ctx context.Context) {
 	case Ready:
 		// A call can find the module gone during a ping that ends well. Then only a recovery makes it ready.
 		if err := w.ping(ctx); err != nil {
-			w.judge(ctx, err)
+			w.setStateFromResult(ctx, err)
 		}
 	default:
-		w.judge(ctx, w.bringBack(ctx))
+		w.setStateFromResult(ctx, w.recoverModule(ctx))
 		if w.pending != nil && ctx.Err() == nil && w.pool.config.OnHang != nil {
 			w.pool.config.OnHang()
 		}
@@ -66,13 +66,13 @@ func (w *watcher) look(ctx context.Context) {
 // Unwatched runs fn without pings, for work that keeps the module busy for longer than a ping may take. A TPM can need two
 // minutes for an RSA key.
 func (p *Pool) Unwatched(fn func() error) error {
-	p.watching <- struct{}{}
-	defer func() { <-p.watching }()
+	p.watchLock <- struct{}{}
+	defer func() { <-p.watchLock }()
 	return fn()
 }
 
-// judge turns the answer to a ping or a recovery into a state.
-func (w *watcher) judge(ctx context.Context, err error) {
+// setStateFromResult turns the answer to a ping or a recovery into a state.
+func (w *watcher) setStateFromResult(ctx context.Context, err error) {
 	if ctx.Err() != nil {
 		return
 	}
@@ -86,9 +86,9 @@ func (w *watcher) judge(ctx context.Context, err error) {
 	}
 }
 
-// within runs fn and gives it until the deadline. While an earlier one is still inside the module, no other is begun,
-// and what that one says is of no use any more.
-func (w *watcher) within(ctx context.Context, deadline time.Duration, fn func() error) error {
+// runWithDeadline runs fn and waits for it until the deadline. While an earlier call is still inside the module, no other one
+// begins. The result of that earlier call is dropped.
+func (w *watcher) runWithDeadline(ctx context.Context, deadline time.Duration, fn func() error) error {
 	timeout := time.After(deadline)
 	for late := w.pending != nil; ; late = false {
 		if !late {
@@ -110,7 +110,7 @@ func (w *watcher) within(ctx context.Context, deadline time.Duration, fn func() 
 }
 
 func (w *watcher) ping(ctx context.Context) error {
-	return w.within(ctx, pingDeadline, func() (err error) {
+	return w.runWithDeadline(ctx, pingDeadline, func() (err error) {
 		for range 2 { // a session can die in a module that is well
 			if w.session == nil {
 				if w.session, err = w.pool.backend.OpenSession(context.WithoutCancel(ctx)); err != nil {
@@ -118,7 +118,7 @@ func (w *watcher) ping(ctx context.Context) error {
 					return err
 				}
 			}
-			if err = w.pool.ping(w.session, w.pool.State().Status != Ready); err == nil {
+			if err = w.pool.checkHealth(w.session, w.pool.State().Status != Ready); err == nil {
 				return nil
 			}
 			_ = w.session.Close()
@@ -130,9 +130,9 @@ func (w *watcher) ping(ctx context.Context) error {
 	})
 }
 
-// bringBack recovers the module, installs the cluster's keys again, and lets the callers in.
-func (w *watcher) bringBack(ctx context.Context) error {
-	return w.within(ctx, recoverDeadline, func() error {
+// recoverModule recovers the module, installs the cluster's keys again, and lets the callers in.
+func (w *watcher) recoverModule(ctx context.Context) error {
+	return w.runWithDeadline(ctx, recoverDeadline, func() error {
 		w.session = nil
 		if err := w.pool.backend.Recover(context.WithoutCancel(ctx)); err != nil {
 			return err
@@ -143,7 +143,7 @@ func (w *watcher) bringBack(ctx context.Context) error {
 		}
 		w.session = session
 		w.pool.epoch.Add(1)
-		if err := w.pool.ping(session, true); err != nil {
+		if err := w.pool.checkHealth(session, true); err != nil {
 			return err
 		}
 		if took := w.pool.State().Check; took > pingDeadline {

@@ -33,10 +33,10 @@ func TestALatePingDoesntMakeAModuleReady(t *testing.T) {
 		module := pinged{answers: make(chan error)}
 		p := NewPool(module, PoolConfig{})
 		p.setState(Ready, nil)
-		go (&watcher{pool: p}).watch(t.Context())
+		go (&watcher{pool: p}).run(t.Context())
 		<-time.After(defaultPingEvery)
 		synctest.Wait() // the ping is in the module
-		p.noteFailure(ErrGone)
+		p.setStateFromError(ErrGone)
 		module.answers <- nil
 		synctest.Wait()
 		if got := p.State().Status; got != Gone {
@@ -69,7 +69,7 @@ func TestAChipIsPingedRarelyAndNotWhileUnwatched(t *testing.T) {
 		module := pingedChip{pings: new(atomic.Int32)}
 		p := NewPool(module, PoolConfig{})
 		p.setState(Ready, nil)
-		go (&watcher{pool: p}).watch(t.Context())
+		go (&watcher{pool: p}).run(t.Context())
 		<-time.After(11 * time.Second)
 		if n := module.pings.Load(); n != 5 {
 			t.Errorf("%d pings in 11 s, want 5", n)

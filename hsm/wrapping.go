@@ -10,7 +10,7 @@ import (
 
 // CreateWrappingKey makes a version of the wrapping key; version 1 is the birth of a cluster.
 func (p *Pool) CreateWrappingKey(ctx context.Context, version uint32) error {
-	return do(ctx, p, func(s Session) error { return s.CreateWrappingKey(version) })
+	return withSession(ctx, p, func(s Session) error { return s.CreateWrappingKey(version) })
 }
 
 // SealUnder sets the version that seals new records. It outlasts a loss of the module, and not the Pool.
@@ -31,54 +31,56 @@ func (p *Pool) DestroyWrappingKey(ctx context.Context, version uint32) error {
 	if decoy := p.decoySeed.Load(); decoy != nil && decoy.KeyVersion == version {
 		p.decoySeed.CompareAndSwap(decoy, nil)
 	}
-	return do(ctx, p, func(s Session) error { return s.DestroyWrappingKey(version) })
+	return withSession(ctx, p, func(s Session) error { return s.DestroyWrappingKey(version) })
 }
 
 // CreateTransportKey makes the key that receives the wrapping key for good.
 func (p *Pool) CreateTransportKey(ctx context.Context) ([]byte, error) {
-	return call(ctx, p, Session.CreateTransportKey)
+	return callWithRetry(ctx, p, Session.CreateTransportKey)
 }
 
 // CreateSpareKey makes the one-use key with which a second safe receives the wrapping key.
 func (p *Pool) CreateSpareKey(ctx context.Context) ([]byte, error) {
-	return call(ctx, p, Session.CreateSpareKey)
+	return callWithRetry(ctx, p, Session.CreateSpareKey)
 }
 
 // ExportTo wraps a version of the wrapping key, or AllKeys, to a trusted transport key.
 func (p *Pool) ExportTo(ctx context.Context, pkix []byte, version uint32) (KeyPackage, error) {
-	return call(ctx, p, func(s Session) (KeyPackage, error) { return s.ExportTo(pkix, version) })
+	return callWithRetry(ctx, p, func(s Session) (KeyPackage, error) { return s.ExportTo(pkix, version) })
 }
 
 // ImportFrom takes the keys in. It is not tried twice: the first try may destroy the transport key.
 func (p *Pool) ImportFrom(ctx context.Context, pack KeyPackage) error {
-	return once(ctx, p, func(s Session) error { return s.ImportFrom(pack) })
+	return withSessionNoRetry(ctx, p, func(s Session) error { return s.ImportFrom(pack) })
 }
 
 // CreateResealingKey makes the key that the security officer marks trusted before StartResealing.
 func (p *Pool) CreateResealingKey(ctx context.Context) ([]byte, error) {
-	return call(ctx, p, Session.CreateResealingKey)
+	return callWithRetry(ctx, p, Session.CreateResealingKey)
 }
 
 // StartResealing is not tried twice: the first try uses up what the security officer allowed.
-func (p *Pool) StartResealing(ctx context.Context) error { return once(ctx, p, Session.StartResealing) }
+func (p *Pool) StartResealing(ctx context.Context) error {
+	return withSessionNoRetry(ctx, p, Session.StartResealing)
+}
 
 // Reseal seals a blob under the version of SealUnder.
 func (p *Pool) Reseal(ctx context.Context, from uint32, blob []byte) ([]byte, error) {
-	return call(ctx, p, func(s Session) ([]byte, error) { return s.Reseal(from, blob) })
+	return callWithRetry(ctx, p, func(s Session) ([]byte, error) { return s.Reseal(from, blob) })
 }
 
 // ReplaceSeed makes the record that replaces one whose seed was sealed again.
 func (p *Pool) ReplaceSeed(ctx context.Context, b Binding, old SealedSeed, resealed []byte) (SealedSeed, error) {
-	return proved(ctx, p, func(s Session) (SealedSeed, error) { return s.ReplaceSeed(b, old, resealed) })
+	return callWithSelfTest(ctx, p, func(s Session) (SealedSeed, error) { return s.ReplaceSeed(b, old, resealed) })
 }
 
 // ReplaceClusterKey makes the record that replaces one whose key was sealed again.
 func (p *Pool) ReplaceClusterKey(ctx context.Context, old SealedKey, resealed []byte) (SealedKey, error) {
-	return proved(ctx, p, func(s Session) (SealedKey, error) { return s.ReplaceClusterKey(old, resealed) })
+	return callWithSelfTest(ctx, p, func(s Session) (SealedKey, error) { return s.ReplaceClusterKey(old, resealed) })
 }
 
-// once is do for what must not be tried a second time.
-func once(ctx context.Context, p *Pool, fn func(Session) error) error {
+// withSessionNoRetry is withSession for what must not be tried a second time.
+func withSessionNoRetry(ctx context.Context, p *Pool, fn func(Session) error) error {
 	_, err := callOnce(ctx, p, func(s Session) (struct{}, error) { return struct{}{}, fn(s) })
 	return err
 }
