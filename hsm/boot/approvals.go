@@ -36,11 +36,11 @@ type Approval struct {
 // Approve signs the register values that booting an image produces.
 func Approve(key *rsa.PrivateKey, image string, values Registers) (a Approval, err error) {
 	a = Approval{Registers: values.numbers(), Key: fingerprint(&key.PublicKey), Image: image, Values: values}
-	if a.Policy, err = values.policy(); err != nil {
+	if a.Policy, err = values.policyDigest(); err != nil {
 		return a, err
 	}
 	if a.Signature, err = sign(key, a.Policy); err == nil {
-		a.ImageSignature, err = sign(key, a.imageText())
+		a.ImageSignature, err = sign(key, a.signedImageText())
 	}
 	if err != nil {
 		return a, fmt.Errorf("approving an image: %w", err)
@@ -48,8 +48,8 @@ func Approve(key *rsa.PrivateKey, image string, values Registers) (a Approval, e
 	return a, nil
 }
 
-// imageText is longer than a policy, so one signature can't be taken for the other.
-func (a *Approval) imageText() []byte {
+// signedImageText is longer than a policy, so one signature can't be taken for the other.
+func (a *Approval) signedImageText() []byte {
 	image := strconv.QuoteToASCII(a.Image)
 	return fmt.Appendf(nil, "strongroom boot image v1\nimage: %s\npolicy: %x\n", image, []byte(a.Policy))
 }
@@ -58,7 +58,7 @@ func sign(key *rsa.PrivateKey, text []byte) ([]byte, error) {
 	return rsa.SignPKCS1v15(nil, key, crypto.SHA256, sha256Of(text))
 }
 
-func signed(key *rsa.PublicKey, text, signature []byte) bool {
+func isValidSignature(key *rsa.PublicKey, text, signature []byte) bool {
 	return rsa.VerifyPKCS1v15(key, crypto.SHA256, sha256Of(text), signature) == nil
 }
 
@@ -97,16 +97,16 @@ func ParseKey(file []byte) (*rsa.PublicKey, error) {
 	return public, nil
 }
 
-// nearest finds the approval by this key that these values fulfil. If there is none, it returns the approval from which the
+// findClosest finds the approval by this key that these values fulfil. If there is none, it returns the approval from which the
 // fewest registers differ, and an ErrOther that names them.
-func (a Approvals) nearest(key *rsa.PublicKey, values Registers) (*Approval, error) {
+func (a Approvals) findClosest(key *rsa.PublicKey, values Registers) (*Approval, error) {
 	var best *Approval
 	var differing []string
-	for _, one := range a.by(key) {
-		if one.fulfilled(values) {
+	for _, one := range a.signedBy(key) {
+		if one.isFulfilledBy(values) {
 			return &one, nil
 		}
-		if d := one.differing(values); best == nil || len(d) < len(differing) {
+		if d := one.differingRegisters(values); best == nil || len(d) < len(differing) {
 			best, differing = &one, d
 		}
 	}
@@ -117,59 +117,60 @@ func (a Approvals) nearest(key *rsa.PublicKey, values Registers) (*Approval, err
 	if len(differing) > 1 {
 		verb = "differ"
 	}
-	return best, fmt.Errorf("%w: %s %s from %s", ErrOther, list(differing), verb, best.name(key))
+	return best, fmt.Errorf("%w: %s %s from %s", ErrOther, joinWithAnd(differing), verb, best.displayName(key))
 }
 
-// by returns those that this key has signed.
-func (a Approvals) by(key *rsa.PublicKey) (good []Approval) {
+// signedBy returns the approvals that this key has signed.
+func (a Approvals) signedBy(key *rsa.PublicKey) (good []Approval) {
 	for _, one := range a[bank] {
-		if bytes.Equal(one.Key, fingerprint(key)) && one.possible() && signed(key, one.Policy, one.Signature) {
+		if bytes.Equal(one.Key, fingerprint(key)) && one.hasValidRegisters() && isValidSignature(key, one.Policy, one.Signature) {
 			good = append(good, one)
 		}
 	}
 	return good
 }
 
-// possible says whether its registers exist. Anybody can send a proof, with any numbers.
-func (a *Approval) possible() bool {
-	return len(a.Registers) > 0 && slices.Max(a.Registers) < registers
+// hasValidRegisters says whether its registers exist. Anybody can send a proof, with any numbers.
+func (a *Approval) hasValidRegisters() bool {
+	return len(a.Registers) > 0 && slices.Max(a.Registers) < registerCount
 }
 
-func (a *Approval) fulfilled(values Registers) bool {
-	policy, err := values.only(a.Registers).policy()
+func (a *Approval) isFulfilledBy(values Registers) bool {
+	policy, err := values.subset(a.Registers).policyDigest()
 	return err == nil && bytes.Equal(policy, a.Policy)
 }
 
-// differing names the registers that keep an approval from being fulfilled. Without the approved values, it could be
+// differingRegisters names the registers that keep an approval from being fulfilled. Without the approved values, it could be
 // any of them.
-func (a *Approval) differing(values Registers) (names []string) {
-	if slices.Equal(a.Values.numbers(), a.Registers) && a.fulfilled(a.Values) {
-		return values.differing(a.Values)
+func (a *Approval) differingRegisters(values Registers) (names []string) {
+	if slices.Equal(a.Values.numbers(), a.Registers) && a.isFulfilledBy(a.Values) {
+		return values.differingRegisters(a.Values)
 	}
 	for _, n := range a.Registers {
-		names = append(names, named(n))
+		names = append(names, describeRegister(n))
 	}
 	return names
 }
 
-// complete refuses approvals by this key that leave out register 4. With them, any system opens what is sealed without register 7.
-func (a Approvals) complete(key *rsa.PublicKey) error {
-	for _, one := range a.by(key) {
-		if !one.loader() {
+// checkAllCoverLoader refuses approvals by this key that leave out register 4. With them, any system opens what is sealed
+// without register 7.
+func (a Approvals) checkAllCoverLoader(key *rsa.PublicKey) error {
+	for _, one := range a.signedBy(key) {
+		if !one.coversLoader() {
 			return fmt.Errorf("%w: %s is approved without %s, and others are approved with it. Take another key for images, and always "+
-				"approve this register", ErrAny, one.name(key), named(loader))
+				"approve this register", ErrAny, one.displayName(key), describeRegister(loaderRegister))
 		}
 	}
 	return nil
 }
 
-// loader says whether it has the register with the programs that the firmware starts. Any of these programs can fill the registers
-// of the kernel image.
-func (a *Approval) loader() bool { return slices.Contains(a.Registers, loader) }
+// coversLoader says whether it has the register with the programs that the firmware starts. Any of these programs can fill the
+// registers of the kernel image.
+func (a *Approval) coversLoader() bool { return slices.Contains(a.Registers, loaderRegister) }
 
-// name is for people. Only a signed name counts.
-func (a *Approval) name(key *rsa.PublicKey) string {
-	if a.Image == "" || !signed(key, a.imageText(), a.ImageSignature) {
+// displayName names the image for people. Only a signed name counts.
+func (a *Approval) displayName(key *rsa.PublicKey) string {
+	if a.Image == "" || !isValidSignature(key, a.signedImageText(), a.ImageSignature) {
 		return "the approved image"
 	}
 	return "approved image " + strconv.QuoteToASCII(a.Image)

@@ -10,6 +10,8 @@
 // another system on the same machine could extend it to the same value. So approve register 4 too, which has the boot loader.
 // Otherwise Seal fixes register 7, which has the keys of Secure Boot, and Secure Boot must be on. A key that approves register 4
 // must never approve an image without it, because each approval by this key opens what is sealed.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package boot
 
 import (
@@ -69,19 +71,19 @@ func Measure(t transport.TPM, register uint, what []byte) error {
 	return nil
 }
 
-// registers is how many there are that can't be set back while the machine is on.
-const registers = 16
+// registerCount is how many there are that can't be set back while the machine is on.
+const registerCount = 16
 
-// loader is the register with the programs that the firmware starts.
-const loader = 4
+// loaderRegister is the register with the programs that the firmware starts.
+const loaderRegister = 4
 
-var all = []uint{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
+var allRegisters = []uint{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}
 
 // Read reads the registers.
 func Read(t transport.TPM) (Registers, error) {
-	values := make(Registers, registers)
-	for some := range slices.Chunk(all, 8) { // a TPM answers with eight at most
-		r, err := tpm2.PCRRead{PCRSelectionIn: selection(some)}.Execute(t)
+	values := make(Registers, registerCount)
+	for some := range slices.Chunk(allRegisters, 8) { // a TPM answers with eight at most
+		r, err := tpm2.PCRRead{PCRSelectionIn: pcrSelection(some)}.Execute(t)
 		if err != nil {
 			return nil, fmt.Errorf("reading boot registers: %w", err)
 		}
@@ -96,7 +98,7 @@ func Read(t transport.TPM) (Registers, error) {
 	return values, nil
 }
 
-func selection(registers []uint) tpm2.TPMLPCRSelection {
+func pcrSelection(registers []uint) tpm2.TPMLPCRSelection {
 	return tpm2.TPMLPCRSelection{PCRSelections: []tpm2.TPMSPCRSelection{{
 		Hash: tpm2.TPMAlgSHA256, PCRSelect: tpm2.PCClientCompatible.PCRs(registers...),
 	}}}
@@ -104,8 +106,8 @@ func selection(registers []uint) tpm2.TPMLPCRSelection {
 
 func (r Registers) numbers() []uint { return slices.Sorted(maps.Keys(r)) }
 
-// only returns the registers with these numbers.
-func (r Registers) only(numbers []uint) Registers {
+// subset returns the registers with these numbers.
+func (r Registers) subset(numbers []uint) Registers {
 	some := make(Registers, len(numbers))
 	for _, n := range numbers {
 		some[n] = r[n]
@@ -122,15 +124,15 @@ func (r Registers) digest() []byte {
 	return h.Sum(nil)
 }
 
-// require is the command for a policy that needs these values.
-func (r Registers) require() tpm2.PolicyPCR {
-	return tpm2.PolicyPCR{Pcrs: selection(r.numbers()), PcrDigest: tpm2.TPM2BDigest{Buffer: r.digest()}}
+// policyCommand returns the command for a policy that needs these values.
+func (r Registers) policyCommand() tpm2.PolicyPCR {
+	return tpm2.PolicyPCR{Pcrs: pcrSelection(r.numbers()), PcrDigest: tpm2.TPM2BDigest{Buffer: r.digest()}}
 }
 
-// policy is the digest that a policy session has after require.
-func (r Registers) policy() ([]byte, error) { return policyOf(r.require()) }
+// policyDigest returns the digest that a policy session has after policyCommand.
+func (r Registers) policyDigest() ([]byte, error) { return computePolicyDigest(r.policyCommand()) }
 
-func policyOf(commands ...tpm2.PolicyCommand) ([]byte, error) {
+func computePolicyDigest(commands ...tpm2.PolicyCommand) ([]byte, error) {
 	p, err := tpm2.NewPolicyCalculator(tpm2.TPMAlgSHA256)
 	for _, c := range commands {
 		if err == nil {
@@ -143,26 +145,26 @@ func policyOf(commands ...tpm2.PolicyCommand) ([]byte, error) {
 	return p.Hash().Digest, nil
 }
 
-// holds names what is in a register.
-var holds = map[uint]string{
-	0: "firmware", loader: "boot loader", 7: "Secure Boot", 11: "kernel image", 12: "kernel command line",
+// registerContents names what is in a register.
+var registerContents = map[uint]string{
+	0: "firmware", loaderRegister: "boot loader", 7: "Secure Boot", 11: "kernel image", 12: "kernel command line",
 }
 
-// differing names the registers that have other values.
-func (r Registers) differing(from Registers) (names []string) {
+// differingRegisters names the registers that have other values.
+func (r Registers) differingRegisters(from Registers) (names []string) {
 	for _, n := range from.numbers() {
 		if !bytes.Equal(r[n], from[n]) {
-			names = append(names, named(n))
+			names = append(names, describeRegister(n))
 		}
 	}
 	return names
 }
 
-func named(register uint) string {
-	if what, known := holds[register]; known {
+func describeRegister(register uint) string {
+	if what, known := registerContents[register]; known {
 		return fmt.Sprintf("register %d (%s)", register, what)
 	}
 	return fmt.Sprintf("register %d", register)
 }
 
-func list(names []string) string { return strings.Join(names, " and ") }
+func joinWithAnd(names []string) string { return strings.Join(names, " and ") }

@@ -19,11 +19,11 @@ import (
 // Where a TPM has the certificates of its endorsement keys, by the TCG's EK Credential Profile. With them, the maker says
 // that this is one of their TPMs.
 const (
-	rsaCertificateAt tpm2.TPMHandle = 0x01C00002
-	eccCertificateAt tpm2.TPMHandle = 0x01C0000A
+	rsaCertificateHandle tpm2.TPMHandle = 0x01C00002
+	eccCertificateHandle tpm2.TPMHandle = 0x01C0000A
 	// Intermediate certificates follow each other in these indexes.
-	firstChainAt tpm2.TPMHandle = 0x01C00100
-	lastChainAt  tpm2.TPMHandle = 0x01C001FF
+	firstChainHandle tpm2.TPMHandle = 0x01C00100
+	lastChainHandle  tpm2.TPMHandle = 0x01C001FF
 )
 
 // maxProof is the size of a proof, in bytes, that the API takes: 8,192 characters of base64.
@@ -35,17 +35,17 @@ func (p *Proof) Omitted(t transport.TPM) error { return new(*p).addCertificates(
 // addCertificates gives a proof the certificates that are in the TPM. It leaves out what others would refuse, and says why.
 func (p *Proof) addCertificates(t transport.TPM) error {
 	why := errors.New("the TPM has no certificate of its maker")
-	for _, at := range []tpm2.TPMHandle{rsaCertificateAt, eccCertificateAt} {
-		found := splitDER(readIndex(t, at))
+	for _, at := range []tpm2.TPMHandle{rsaCertificateHandle, eccCertificateHandle} {
+		found := splitDER(readNVIndex(t, at))
 		if len(found) == 0 {
 			continue
 		}
-		if _, _, why = endorsed(found[0]); why != nil {
+		if _, _, why = parseEndorsementCertificate(found[0]); why != nil {
 			continue
 		}
 		var chain []byte
-		for at := firstChainAt; at <= lastChainAt; at++ {
-			part := readIndex(t, at)
+		for at := firstChainHandle; at <= lastChainHandle; at++ {
+			part := readNVIndex(t, at)
 			if part == nil {
 				break
 			}
@@ -61,8 +61,8 @@ func (p *Proof) addCertificates(t transport.TPM) error {
 	return why
 }
 
-// readIndex is nil if the index isn't there, or can't be read.
-func readIndex(t transport.TPM, at tpm2.TPMHandle) []byte {
+// readNVIndex returns nil if the index isn't there, or can't be read.
+func readNVIndex(t transport.TPM, at tpm2.TPMHandle) []byte {
 	index, err := tpm2.NVReadPublic{NVIndex: at}.Execute(t)
 	if err != nil {
 		return nil
@@ -72,7 +72,7 @@ func readIndex(t transport.TPM, at tpm2.TPMHandle) []byte {
 		return nil
 	}
 	named := tpm2.NamedHandle{Handle: at, Name: index.NVName}
-	reader := owner
+	reader := ownerAuth
 	if !public.Attributes.OwnerRead && public.Attributes.NoDA {
 		reader = tpm2.AuthHandle{Handle: at, Name: index.NVName, Auth: tpm2.PasswordAuth(nil)}
 	}
@@ -101,8 +101,8 @@ func splitDER(b []byte) (all [][]byte) {
 	}
 }
 
-// splitFile splits a file of certificates in PEM or DER.
-func splitFile(file []byte) (all [][]byte) {
+// splitCertificateFile splits a file of certificates in PEM or DER.
+func splitCertificateFile(file []byte) (all [][]byte) {
 	for block, rest := pem.Decode(file); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" {
 			all = append(all, block.Bytes)
@@ -117,11 +117,11 @@ func splitFile(file []byte) (all [][]byte) {
 // UseCertificate gives a proof the certificate in a file (PEM or DER), for a TPM whose maker serves it on the web.
 // Intermediate certificates may follow it. It checks that the TPM has the key, which can take two minutes.
 func (p *Proof) UseCertificate(t transport.TPM, file []byte) error {
-	all := splitFile(file)
+	all := splitCertificateFile(file)
 	if len(all) == 0 {
 		return errors.New("reading the certificate of a TPM: the file has none, in PEM or DER")
 	}
-	_, public, err := endorsed(all[0])
+	_, public, err := parseEndorsementCertificate(all[0])
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (p *Proof) UseCertificate(t transport.TPM, file []byte) error {
 		return fmt.Errorf("a proof with these certificates has %d bytes, and may have %d: put the intermediate ones into the "+
 			"operators' tpm-makers.pem instead", size, maxProof)
 	}
-	err = withEndorsementKey(t, public.Type, func(key *primary) error {
+	err = withEndorsementKey(t, public.Type, func(key *primaryKey) error {
 		if !bytes.Equal(tpm2.Marshal(key.public), tpm2.Marshal(public)) {
 			return errors.New("the certificate is that of another TPM")
 		}
@@ -171,8 +171,8 @@ func parseCertificate(der []byte) (*x509.Certificate, error) {
 	return c, nil
 }
 
-// endorsed reads the certificate of a TPM, and gives the key in it as the TPM has it.
-func endorsed(der []byte) (*x509.Certificate, *tpm2.TPMTPublic, error) {
+// parseEndorsementCertificate reads the certificate of a TPM, and gives the key in it as the TPM has it.
+func parseEndorsementCertificate(der []byte) (*x509.Certificate, *tpm2.TPMTPublic, error) {
 	c, err := parseCertificate(der)
 	if err != nil {
 		return nil, nil, fmt.Errorf("reading the certificate of a TPM: %w", err)
@@ -202,15 +202,15 @@ func (p *Proof) Maker(authorities []byte) (string, error) {
 	if p.Certificate == nil {
 		return "", errors.New("the TPM has no certificate of its maker")
 	}
-	c, _, err := endorsed(p.Certificate)
+	c, _, err := parseEndorsementCertificate(p.Certificate)
 	if err != nil {
 		return "", err
 	}
-	roots, count := poolOf(splitFile(authorities))
+	roots, count := newCertPool(splitCertificateFile(authorities))
 	if count == 0 {
 		return "", errors.New("reading the certificates of makers of TPMs: there is none")
 	}
-	intermediates, _ := poolOf(p.Chain)
+	intermediates, _ := newCertPool(p.Chain)
 	c.UnhandledCriticalExtensions = nil // the name of the model, in a form that Go doesn't know
 	_, err = c.Verify(x509.VerifyOptions{
 		Roots: roots, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
@@ -222,8 +222,8 @@ func (p *Proof) Maker(authorities []byte) (string, error) {
 	return c.Issuer.String(), nil
 }
 
-// poolOf leaves out what can't be read.
-func poolOf(all [][]byte) (pool *x509.CertPool, count int) {
+// newCertPool leaves out certificates that can't be read.
+func newCertPool(all [][]byte) (pool *x509.CertPool, count int) {
 	pool = x509.NewCertPool()
 	for _, der := range all {
 		if c, err := parseCertificate(der); err == nil {

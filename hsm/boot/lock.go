@@ -14,8 +14,8 @@ import (
 	"github.com/google/go-tpm/tpm2/transport"
 )
 
-// locked is content that only one machine can decrypt.
-type locked struct {
+// lockedContent is content that only one machine can decrypt.
+type lockedContent struct {
 	Credential []byte `cbor:"1,keyasint"` // TPMS_ID_OBJECT
 	Secret     []byte `cbor:"2,keyasint"` // TPM2B_ENCRYPTED_SECRET
 	Content    []byte `cbor:"3,keyasint"` // AES-256-GCM; the key is used once
@@ -27,7 +27,7 @@ var lockedPrefix = []byte("strongroom locked v1\n")
 // key that has signed the proof, and the others with these names. So nobody gains anything from keys that were made in
 // software.
 func (p *Proof) Lock(content []byte, others ...tpm2.TPM2BName) ([]byte, error) {
-	_, public, err := endorsed(p.Certificate)
+	_, public, err := parseEndorsementCertificate(p.Certificate)
 	if err != nil {
 		return nil, err
 	}
@@ -35,7 +35,7 @@ func (p *Proof) Lock(content []byte, others ...tpm2.TPM2BName) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("locking to a machine: %w", err)
 	}
-	signer, err := p.signer()
+	signer, err := p.parseSigningKey()
 	if err != nil {
 		return nil, err
 	}
@@ -46,11 +46,11 @@ func (p *Proof) Lock(content []byte, others ...tpm2.TPM2BName) ([]byte, error) {
 	for _, name := range append(slices.Clone(others), *name) { // Unlock begins with the signer
 		key := make([]byte, 32)
 		_, _ = rand.Read(key)
-		var l locked
+		var l lockedContent
 		if l.Credential, l.Secret, err = tpm2.CreateCredential(rand.Reader, to, name.Buffer, key); err != nil {
 			return nil, fmt.Errorf("locking to a machine: %w", err)
 		}
-		l.Content = once(key).Seal(nil, make([]byte, 12), content, nil)
+		l.Content = newGCM(key).Seal(nil, make([]byte, 12), content, nil)
 		b, err := cbor.Marshal(l)
 		if err != nil {
 			return nil, fmt.Errorf("locking to a machine: %w", err)
@@ -60,7 +60,7 @@ func (p *Proof) Lock(content []byte, others ...tpm2.TPM2BName) ([]byte, error) {
 	return content, nil
 }
 
-func once(key []byte) cipher.AEAD {
+func newGCM(key []byte) cipher.AEAD {
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		panic(err) // all keys have 32 bytes
@@ -90,16 +90,16 @@ func Unlock(t transport.TPM, other *tpm2.AuthHandle, contents ...*[]byte) error 
 	if len(first.Secret) == rsaSecretSize {
 		kind = tpm2.TPMAlgRSA
 	}
-	signer, end, err := makePrimary(t, tpm2.TPMRHOwner, quoting)
+	signer, end, err := makePrimary(t, tpm2.TPMRHOwner, quotingKeyTemplate)
 	if err != nil {
 		return err
 	}
 	defer end()
-	keys := []tpm2.AuthHandle{signer.use()}
+	keys := []tpm2.AuthHandle{signer.authHandle()}
 	if other != nil {
 		keys = append(keys, *other)
 	}
-	return withEndorsementKey(t, kind, func(endorsement *primary) error {
+	return withEndorsementKey(t, kind, func(endorsement *primaryKey) error {
 		for _, c := range contents {
 			content := *c
 			for _, key := range keys {
@@ -120,7 +120,7 @@ func Unlock(t transport.TPM, other *tpm2.AuthHandle, contents ...*[]byte) error 
 	})
 }
 
-func parseLocked(content []byte) (l locked, err error) {
+func parseLocked(content []byte) (l lockedContent, err error) {
 	if err := cbor.Unmarshal(content[len(lockedPrefix):], &l); err != nil {
 		return l, fmt.Errorf("reading what is locked to this machine: %w", err)
 	}
@@ -129,7 +129,7 @@ func parseLocked(content []byte) (l locked, err error) {
 
 // withEndorsementKey calls fn with the endorsement key that the TPM has stored at the usual handle. If there is none, or fn
 // fails, the TPM makes the key: chips need 10 seconds for RSA, and some two minutes.
-func withEndorsementKey(t transport.TPM, kind tpm2.TPMAlgID, fn func(*primary) error) error {
+func withEndorsementKey(t transport.TPM, kind tpm2.TPMAlgID, fn func(*primaryKey) error) error {
 	at, template := tpm2.TPMHandle(0x81010001), tpm2.RSAEKTemplate
 	if kind == tpm2.TPMAlgECC {
 		at, template = 0x81010002, tpm2.ECCEKTemplate
@@ -137,7 +137,7 @@ func withEndorsementKey(t transport.TPM, kind tpm2.TPMAlgID, fn func(*primary) e
 	if r, err := (tpm2.ReadPublic{ObjectHandle: at}).Execute(t); err == nil {
 		public, err := r.OutPublic.Contents()
 		if err == nil && public.Type == kind && bytes.Equal(public.AuthPolicy.Buffer, template.AuthPolicy.Buffer) &&
-			fn(&primary{at, r.Name, *public}) == nil {
+			fn(&primaryKey{at, r.Name, *public}) == nil {
 			return nil
 		}
 	}
@@ -154,9 +154,9 @@ func withEndorsementKey(t transport.TPM, kind tpm2.TPMAlgID, fn func(*primary) e
 }
 
 // open works only if the TPM has the private half of the key, too.
-func (l *locked) open(t transport.TPM, key tpm2.AuthHandle, endorsement *primary) ([]byte, error) {
+func (l *lockedContent) open(t transport.TPM, key tpm2.AuthHandle, endorsement *primaryKey) ([]byte, error) {
 	policy := func(t transport.TPM, session tpm2.TPMISHPolicy, _ tpm2.TPM2BNonce) error {
-		_, err := tpm2.PolicySecret{AuthHandle: hierarchy(tpm2.TPMRHEndorsement), PolicySession: session}.Execute(t)
+		_, err := tpm2.PolicySecret{AuthHandle: hierarchyAuth(tpm2.TPMRHEndorsement), PolicySession: session}.Execute(t)
 		return err
 	}
 	r, err := tpm2.ActivateCredential{
@@ -172,5 +172,5 @@ func (l *locked) open(t transport.TPM, key tpm2.AuthHandle, endorsement *primary
 	if len(r.CertInfo.Buffer) != 32 {
 		return nil, errors.New("it is damaged")
 	}
-	return once(r.CertInfo.Buffer).Open(nil, make([]byte, 12), l.Content, nil)
+	return newGCM(r.CertInfo.Buffer).Open(nil, make([]byte, 12), l.Content, nil)
 }

@@ -26,8 +26,8 @@ type Proof struct {
 	Chain       [][]byte  `cbor:"7,keyasint,omitempty"` // intermediate certificates of the maker
 }
 
-// quoting is the template of the key that signs proofs. It signs nothing that doesn't come from its TPM.
-var quoting = tpm2.TPMTPublic{
+// quotingKeyTemplate describes the key that signs proofs. It signs nothing that doesn't come from its TPM.
+var quotingKeyTemplate = tpm2.TPMTPublic{
 	Type: tpm2.TPMAlgECC, NameAlg: tpm2.TPMAlgSHA256,
 	ObjectAttributes: tpm2.TPMAObject{
 		FixedTPM: true, FixedParent: true, SensitiveDataOrigin: true, UserWithAuth: true, NoDA: true,
@@ -42,50 +42,50 @@ var quoting = tpm2.TPMTPublic{
 	Unique: tpm2.NewTPMUPublicID(tpm2.TPMAlgECC, &tpm2.TPMSECCPoint{}),
 }
 
-// attempts is how often Prove asks the TPM. Each phase of a boot changes a register, and that takes a moment.
-const attempts = 10
+// maxQuoteAttempts is how often Prove asks the TPM. Each phase of a boot changes a register, and that takes a moment.
+const maxQuoteAttempts = 10
 
 // Prove has the TPM sign the boot registers together with a request, which is a hash. The proof also has the approval by this
 // key that fits best.
 func Prove(t transport.TPM, request []byte, key *rsa.PublicKey, approvals Approvals) (*Proof, error) {
-	signer, end, err := makePrimary(t, tpm2.TPMRHOwner, quoting)
+	signer, end, err := makePrimary(t, tpm2.TPMRHOwner, quotingKeyTemplate)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
 	p := &Proof{Key: tpm2.Marshal(signer.public)}
 	var r *tpm2.QuoteResponse
-	for range attempts { // a phase of the boot can end between the two commands
+	for range maxQuoteAttempts { // a phase of the boot can end between the two commands
 		if p.Registers, err = Read(t); err != nil {
 			return nil, err
 		}
 		r, err = tpm2.Quote{
-			SignHandle: signer.use(), QualifyingData: tpm2.TPM2BData{Buffer: request},
-			InScheme: tpm2.TPMTSigScheme{Scheme: tpm2.TPMAlgNull}, PCRSelect: selection(all),
+			SignHandle: signer.authHandle(), QualifyingData: tpm2.TPM2BData{Buffer: request},
+			InScheme: tpm2.TPMTSigScheme{Scheme: tpm2.TPMAlgNull}, PCRSelect: pcrSelection(allRegisters),
 		}.Execute(t)
 		if err != nil {
 			return nil, fmt.Errorf("proving a boot: %w", err)
 		}
 		p.Quoted, p.Signature = r.Quoted.Bytes(), tpm2.Marshal(r.Signature)
-		if err = p.check(request); err == nil {
+		if err = p.checkQuote(request); err == nil {
 			break
 		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("proving a boot: %w", err)
 	}
-	p.Approval, _ = approvals.nearest(key, p.Registers) // the reader of the proof decides whether it is enough
-	_ = p.addCertificates(t)                            // see Omitted
+	p.Approval, _ = approvals.findClosest(key, p.Registers) // the reader of the proof decides whether it is enough
+	_ = p.addCertificates(t)                                // see Omitted
 	return p, nil
 }
 
-// signer returns the key that has signed the proof. By its template, it signs only what comes from its TPM.
-func (p *Proof) signer() (*tpm2.TPMTPublic, error) {
+// parseSigningKey returns the key that has signed the proof. By its template, it signs only what comes from its TPM.
+func (p *Proof) parseSigningKey() (*tpm2.TPMTPublic, error) {
 	public, err := tpm2.Unmarshal[tpm2.TPMTPublic](p.Key)
 	if err != nil {
 		return nil, fmt.Errorf("reading a proof: %w", err)
 	}
-	template := quoting
+	template := quotingKeyTemplate
 	template.Unique = public.Unique
 	if !bytes.Equal(tpm2.Marshal(template), p.Key) {
 		return nil, errors.New("reading a proof: its key may sign other things too")
@@ -93,8 +93,8 @@ func (p *Proof) signer() (*tpm2.TPMTPublic, error) {
 	return public, nil
 }
 
-// check checks what the TPM has signed.
-func (p *Proof) check(request []byte) error {
+// checkQuote checks that the quote has the request and the registers of the proof. It doesn't check the signature.
+func (p *Proof) checkQuote(request []byte) error {
 	attest, err := tpm2.Unmarshal[tpm2.TPMSAttest](p.Quoted)
 	if err != nil {
 		return fmt.Errorf("reading a proof: %w", err)
@@ -106,8 +106,8 @@ func (p *Proof) check(request []byte) error {
 	if !bytes.Equal(attest.ExtraData.Buffer, request) {
 		return errors.New("the proof is for another request")
 	}
-	if !slices.Equal(p.Registers.numbers(), all) || !bytes.Equal(quote.PCRDigest.Buffer, p.Registers.digest()) ||
-		!bytes.Equal(tpm2.Marshal(quote.PCRSelect), tpm2.Marshal(selection(all))) {
+	if !slices.Equal(p.Registers.numbers(), allRegisters) || !bytes.Equal(quote.PCRDigest.Buffer, p.Registers.digest()) ||
+		!bytes.Equal(tpm2.Marshal(quote.PCRSelect), tpm2.Marshal(pcrSelection(allRegisters))) {
 		return errors.New("the proof has other boot registers than the TPM has signed")
 	}
 	return nil
@@ -115,10 +115,10 @@ func (p *Proof) check(request []byte) error {
 
 // Verify says which image the machine runs, by the approval of this key. An image that isn't approved is ErrOther.
 func (p *Proof) Verify(request []byte, key *rsa.PublicKey) (image string, err error) {
-	if err := p.check(request); err != nil {
+	if err := p.checkQuote(request); err != nil {
 		return "", err
 	}
-	signer, err := p.signer()
+	signer, err := p.parseSigningKey()
 	if err != nil {
 		return "", err
 	}
@@ -140,14 +140,14 @@ func (p *Proof) Verify(request []byte, key *rsa.PublicKey) (image string, err er
 	if p.Approval != nil {
 		approvals = Approvals{bank: {*p.Approval}}
 	}
-	a, err := approvals.nearest(key, p.Registers)
+	a, err := approvals.findClosest(key, p.Registers)
 	if err != nil {
 		return "", err
 	}
-	if !a.loader() {
-		return a.name(key) + ", if Secure Boot keeps other images out", nil
+	if !a.coversLoader() {
+		return a.displayName(key) + ", if Secure Boot keeps other images out", nil
 	}
-	return a.name(key), nil
+	return a.displayName(key), nil
 }
 
 // Bytes is the proof as others read it.
@@ -166,10 +166,10 @@ func ParseProof(b []byte) (*Proof, error) {
 		return nil, fmt.Errorf("reading a proof: %w", err)
 	}
 	if p.Certificate != nil {
-		if _, _, err := endorsed(p.Certificate); err != nil {
+		if _, _, err := parseEndorsementCertificate(p.Certificate); err != nil {
 			return nil, err
 		}
 	}
-	_, err := p.signer()
+	_, err := p.parseSigningKey()
 	return p, err
 }

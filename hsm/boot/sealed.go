@@ -33,31 +33,31 @@ func Seal(t transport.TPM, key *rsa.PublicKey, approvals Approvals, secureBoot b
 	if err != nil {
 		return nil, err
 	}
-	approval, err := approvals.nearest(key, now)
+	approval, err := approvals.findClosest(key, now)
 	if err != nil {
 		return nil, err
 	}
 	fixed := make(Registers)
-	if !approval.loader() {
+	if !approval.coversLoader() {
 		if !secureBoot {
 			return nil, fmt.Errorf("%w: Secure Boot is off, and %s is approved without %s. Turn Secure Boot on, with keys of your own, "+
-				"or approve this register too", ErrAny, approval.name(key), named(loader))
+				"or approve this register too", ErrAny, approval.displayName(key), describeRegister(loaderRegister))
 		}
-		fixed = now.only([]uint{7})
-	} else if err := approvals.complete(key); err != nil {
+		fixed = now.subset([]uint{7})
+	} else if err := approvals.checkAllCoverLoader(key); err != nil {
 		return nil, err
 	}
 	policy, err := sealingPolicy(key, fixed)
 	if err != nil {
 		return nil, err
 	}
-	parent, end, err := storage(t)
+	parent, end, err := makeStorageKey(t)
 	if err != nil {
 		return nil, err
 	}
 	defer end()
 	r, err := tpm2.Create{
-		ParentHandle: parent.use(),
+		ParentHandle: parent.authHandle(),
 		InSensitive: tpm2.TPM2BSensitiveCreate{Sensitive: &tpm2.TPMSSensitiveCreate{
 			Data: tpm2.NewTPMUSensitiveCreate(&tpm2.TPM2BSensitiveData{Buffer: secret}),
 		}},
@@ -66,7 +66,7 @@ func Seal(t transport.TPM, key *rsa.PublicKey, approvals Approvals, secureBoot b
 			ObjectAttributes: tpm2.TPMAObject{FixedTPM: true, FixedParent: true, NoDA: true},
 			Parameters:       tpm2.NewTPMUPublicParms(tpm2.TPMAlgKeyedHash, &tpm2.TPMSKeyedHashParms{}),
 		}),
-	}.Execute(t, tpm2.HMAC(tpm2.TPMAlgSHA256, nonceSize, parent.salted(), tpm2.AESEncryption(128, tpm2.EncryptIn)))
+	}.Execute(t, tpm2.HMAC(tpm2.TPMAlgSHA256, nonceSize, parent.saltOption(), tpm2.AESEncryption(128, tpm2.EncryptIn)))
 	if err != nil {
 		return nil, fmt.Errorf("sealing to a boot: %w", err)
 	}
@@ -77,15 +77,15 @@ func Seal(t transport.TPM, key *rsa.PublicKey, approvals Approvals, secureBoot b
 }
 
 func sealingPolicy(key *rsa.PublicKey, fixed Registers) ([]byte, error) {
-	name, err := tpm2.ObjectName(new(verifying(key)))
+	name, err := tpm2.ObjectName(new(verifyingKeyTemplate(key)))
 	if err != nil {
 		return nil, fmt.Errorf("reading the key that approves images: %w", err)
 	}
 	commands := []tpm2.PolicyCommand{tpm2.PolicyAuthorize{KeySign: *name}}
 	if len(fixed) > 0 {
-		commands = append(commands, fixed.require())
+		commands = append(commands, fixed.policyCommand())
 	}
-	return policyOf(commands...)
+	return computePolicyDigest(commands...)
 }
 
 // Open returns the secret. If none of these approvals is for what the machine has booted, the error is ErrOther.
@@ -112,21 +112,21 @@ func (s *Sealed) Open(t transport.TPM, approvals Approvals) ([]byte, error) {
 }
 
 func (s *Sealed) open(t transport.TPM, key *rsa.PublicKey, approvals Approvals, now Registers) ([]byte, error) {
-	if d := now.differing(s.Fixed); d != nil {
-		return nil, fmt.Errorf("%w: %s has changed since", ErrOther, list(d))
+	if d := now.differingRegisters(s.Fixed); d != nil {
+		return nil, fmt.Errorf("%w: %s has changed since", ErrOther, joinWithAnd(d))
 	}
-	a, err := approvals.nearest(key, now)
+	a, err := approvals.findClosest(key, now)
 	if err == nil && len(s.Fixed) == 0 {
-		err = approvals.complete(key)
+		err = approvals.checkAllCoverLoader(key)
 	}
 	if err != nil {
 		return nil, err
 	}
-	approved, err := a.authorize(t, key)
+	approved, err := a.verifyInTPM(t, key)
 	if err != nil {
 		return nil, err
 	}
-	parent, end, err := storage(t)
+	parent, end, err := makeStorageKey(t)
 	if err != nil {
 		return nil, err
 	}
@@ -135,26 +135,26 @@ func (s *Sealed) open(t transport.TPM, key *rsa.PublicKey, approvals Approvals, 
 		return nil, errors.New("opening a sealed secret: another TPM has sealed it, or this one was cleared since")
 	}
 	item, err := tpm2.Load{
-		ParentHandle: parent.use(), InPrivate: tpm2.TPM2BPrivate{Buffer: s.Private},
+		ParentHandle: parent.authHandle(), InPrivate: tpm2.TPM2BPrivate{Buffer: s.Private},
 		InPublic: tpm2.BytesAs2B[tpm2.TPMTPublic](s.Public),
 	}.Execute(t)
 	if err != nil {
 		return nil, fmt.Errorf("loading a sealed secret: %w", err)
 	}
 	defer flush(t, item.ObjectHandle)
-	session, endSession, err := tpm2.PolicySession(t, tpm2.TPMAlgSHA256, nonceSize, parent.salted(),
+	session, endSession, err := tpm2.PolicySession(t, tpm2.TPMAlgSHA256, nonceSize, parent.saltOption(),
 		tpm2.AESEncryption(128, tpm2.EncryptOut))
 	if err != nil {
 		return nil, fmt.Errorf("beginning a policy session: %w", err)
 	}
 	defer func() { _ = endSession() }()
-	err = now.only(a.Registers).meet(t, session)
+	err = now.subset(a.Registers).satisfyPolicy(t, session)
 	if err == nil {
 		approved.PolicySession = session.Handle()
 		_, err = approved.Execute(t)
 	}
 	if err == nil && len(s.Fixed) > 0 {
-		err = s.Fixed.meet(t, session)
+		err = s.Fixed.satisfyPolicy(t, session)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("proving the boot to the TPM: %w", err)
@@ -168,16 +168,16 @@ func (s *Sealed) open(t transport.TPM, key *rsa.PublicKey, approvals Approvals, 
 	return r.OutData.Buffer, nil
 }
 
-func (r Registers) meet(t transport.TPM, session tpm2.Session) error {
-	c := r.require()
+func (r Registers) satisfyPolicy(t transport.TPM, session tpm2.Session) error {
+	c := r.policyCommand()
 	c.PolicySession = session.Handle()
 	_, err := c.Execute(t)
 	return err
 }
 
-// authorize has the TPM verify an approval.
-func (a *Approval) authorize(t transport.TPM, key *rsa.PublicKey) (*tpm2.PolicyAuthorize, error) {
-	loaded, err := tpm2.LoadExternal{InPublic: tpm2.New2B(verifying(key)), Hierarchy: tpm2.TPMRHOwner}.Execute(t)
+// verifyInTPM has the TPM verify an approval, and returns the policy command that uses it.
+func (a *Approval) verifyInTPM(t transport.TPM, key *rsa.PublicKey) (*tpm2.PolicyAuthorize, error) {
+	loaded, err := tpm2.LoadExternal{InPublic: tpm2.New2B(verifyingKeyTemplate(key)), Hierarchy: tpm2.TPMRHOwner}.Execute(t)
 	if err != nil {
 		return nil, fmt.Errorf("loading the key that approves images: %w", err)
 	}

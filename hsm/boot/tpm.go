@@ -11,22 +11,22 @@ import (
 // nonceSize is that of the nonces of a TPM session, in bytes.
 const nonceSize = 16
 
-// primary is a key that the TPM makes from its own seed: the same template gives the same key, until the TPM is
+// primaryKey is a key that the TPM makes from its own seed: the same template gives the same key, until the TPM is
 // cleared.
-type primary struct {
+type primaryKey struct {
 	handle tpm2.TPMHandle
 	name   tpm2.TPM2BName
 	public tpm2.TPMTPublic
 }
 
-func hierarchy(h tpm2.TPMHandle) tpm2.AuthHandle {
+func hierarchyAuth(h tpm2.TPMHandle) tpm2.AuthHandle {
 	return tpm2.AuthHandle{Handle: h, Auth: tpm2.PasswordAuth(nil)}
 }
 
-var owner = hierarchy(tpm2.TPMRHOwner)
+var ownerAuth = hierarchyAuth(tpm2.TPMRHOwner)
 
-func makePrimary(t transport.TPM, under tpm2.TPMHandle, template tpm2.TPMTPublic) (*primary, func(), error) {
-	r, err := tpm2.CreatePrimary{PrimaryHandle: hierarchy(under), InPublic: tpm2.New2B(template)}.Execute(t)
+func makePrimary(t transport.TPM, under tpm2.TPMHandle, template tpm2.TPMTPublic) (*primaryKey, func(), error) {
+	r, err := tpm2.CreatePrimary{PrimaryHandle: hierarchyAuth(under), InPublic: tpm2.New2B(template)}.Execute(t)
 	if err != nil {
 		return nil, nil, fmt.Errorf("making a primary key in the TPM: %w", err)
 	}
@@ -36,25 +36,25 @@ func makePrimary(t transport.TPM, under tpm2.TPMHandle, template tpm2.TPMTPublic
 		end()
 		return nil, nil, fmt.Errorf("making a primary key in the TPM: %w", err)
 	}
-	return &primary{r.ObjectHandle, r.Name, *public}, end, nil
+	return &primaryKey{r.ObjectHandle, r.Name, *public}, end, nil
 }
 
-// storage is the parent of what is sealed.
-func storage(t transport.TPM) (*primary, func(), error) {
+// makeStorageKey makes the parent of what is sealed.
+func makeStorageKey(t transport.TPM) (*primaryKey, func(), error) {
 	return makePrimary(t, tpm2.TPMRHOwner, tpm2.ECCSRKTemplate)
 }
 
-func (p *primary) use() tpm2.AuthHandle {
+func (p *primaryKey) authHandle() tpm2.AuthHandle {
 	return tpm2.AuthHandle{Handle: p.handle, Name: p.name, Auth: tpm2.PasswordAuth(nil)}
 }
 
-// salted is for sessions that encrypt: an attacker can listen to the bus of a chip.
-func (p *primary) salted() tpm2.AuthOption { return tpm2.Salted(p.handle, p.public) }
+// saltOption is for sessions that encrypt: an attacker can listen to the bus of a chip.
+func (p *primaryKey) saltOption() tpm2.AuthOption { return tpm2.Salted(p.handle, p.public) }
 
 func flush(t transport.TPM, h tpm2.TPMHandle) { _, _ = tpm2.FlushContext{FlushHandle: h}.Execute(t) }
 
-// verifying is the template of a key that approves. Policies depend on its name, so it never changes.
-func verifying(key *rsa.PublicKey) tpm2.TPMTPublic {
+// verifyingKeyTemplate describes a key that approves. Policies depend on its name, so it never changes.
+func verifyingKeyTemplate(key *rsa.PublicKey) tpm2.TPMTPublic {
 	exponent := uint32(key.E)
 	if exponent == 65537 {
 		exponent = 0 // the TPM's default
