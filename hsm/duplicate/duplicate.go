@@ -3,6 +3,8 @@
 //
 // The format is that of the TPM 2.0 Library specification, part 1, "Duplication" and "Protected Storage", with SHA-256 and
 // AES-128 in CFB mode, and without an inner wrapper.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package duplicate
 
 import (
@@ -48,7 +50,7 @@ func Open(recipient *ecdh.PrivateKey, ephemeral, duplicate []byte) (auth, key []
 	}
 	seed := kdfe(z, ephemeral[1:33], recipient.PublicKey().Bytes()[1:33])
 	name, private := duplicate[:NameSize], duplicate[NameSize:]
-	mac, sealed, whole := field(private)
+	mac, sealed, whole := cutSizedField(private)
 	if !whole {
 		return nil, nil, ErrOpen
 	}
@@ -58,21 +60,21 @@ func Open(recipient *ecdh.PrivateKey, ephemeral, duplicate []byte) (auth, key []
 	if !hmac.Equal(check.Sum(nil), mac) {
 		return nil, nil, ErrOpen
 	}
-	sensitive, rest, whole := field(decrypt(kdfa(seed, "STORAGE", name, 128), sealed))
+	sensitive, rest, whole := cutSizedField(decryptCFB(kdfa(seed, "STORAGE", name, 128), sealed))
 	if !whole || len(rest) > 0 || len(sensitive) < 2 {
 		return nil, nil, ErrOpen
 	}
-	auth, rest, whole1 := field(sensitive[2:]) // after the object's type
-	_, rest, whole2 := field(rest)             // what its public area was made with
-	key, rest, whole3 := field(rest)
+	auth, rest, whole1 := cutSizedField(sensitive[2:]) // after the object's type
+	_, rest, whole2 := cutSizedField(rest)             // what its public area was made with
+	key, rest, whole3 := cutSizedField(rest)
 	if !whole1 || !whole2 || !whole3 || len(rest) > 0 {
 		return nil, nil, ErrOpen
 	}
 	return auth, key, nil
 }
 
-// field cuts off a field that has its length, of two bytes, before it.
-func field(b []byte) (field, rest []byte, whole bool) {
+// cutSizedField cuts off a field that has its length, of two bytes, before it.
+func cutSizedField(b []byte) (field, rest []byte, whole bool) {
 	if len(b) < 2 || len(b)-2 < int(binary.BigEndian.Uint16(b)) {
 		return nil, nil, false
 	}
@@ -99,8 +101,8 @@ func kdfa(seed []byte, label string, context []byte, bits uint32) []byte {
 	return h.Sum(nil)[:bits/8]
 }
 
-// decrypt is AES in CFB mode with a zero IV, which the standard library has deprecated.
-func decrypt(key, sealed []byte) []byte {
+// decryptCFB is AES in CFB mode with a zero IV, which the standard library has deprecated.
+func decryptCFB(key, sealed []byte) []byte {
 	block, err := aes.NewCipher(key)
 	if err != nil {
 		panic(err) // the key has 16 bytes
