@@ -10,19 +10,19 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// backupKeys: a node that didn't get a new version of the wrapping key opens no later backup. The others open all.
-func (s Suite) backupKeys(t *testing.T) {
-	safe, stolen := s.born(t, hsm.PoolConfig{}), s.bare(t, hsm.PoolConfig{})
+// testBackupKeys: a node that didn't get a new version of the wrapping key opens no later backup. The others open all.
+func (s Suite) testBackupKeys(t *testing.T) {
+	safe, stolen := s.newModuleWithKey(t, hsm.PoolConfig{}), s.newEmptyModule(t, hsm.PoolConfig{})
 	stolen.Receive(t, safe)
 	line := func(b hsm.Binding) []byte {
 		seed, _, err := safe.GenerateSeed(t.Context(), b, hsm.SHA256, nil)
-		check(t, err)
-		about := ok[[]byte](t)(json.Marshal(map[string]any{"version": seed.KeyVersion, "blob": seed.Blob, "tag": seed.Tag}))
+		fatalIfError(t, err)
+		about := must[[]byte](t)(json.Marshal(map[string]any{"version": seed.KeyVersion, "blob": seed.Blob, "tag": seed.Tag}))
 		return fmt.Appendf(nil, `{"entry":7,"seed":%s} SALT`, about)
 	}
-	key := func(m Module, line []byte) []byte { return ok[[]byte](t)(m.BackupKey(t.Context(), line)) }
+	key := func(m Module, line []byte) []byte { return must[[]byte](t)(m.BackupKey(t.Context(), line)) }
 	earlier := [][]byte{[]byte(`{"entry":7} SALT`), line(hsm.BackupBinding())}
-	check(t, safe.CreateWrappingKey(t.Context(), 2))
+	fatalIfError(t, safe.CreateWrappingKey(t.Context(), 2))
 	safe.SealUnder(2)
 	later := line(hsm.BackupBinding())
 
@@ -40,7 +40,7 @@ func (s Suite) backupKeys(t *testing.T) {
 	if bytes.Equal(key(safe, later), key(safe, bytes.Replace(later, []byte(`"entry":7`), []byte(`"entry":8`), 1))) {
 		t.Error("the key doesn't depend on the description")
 	}
-	if _, err := safe.BackupKey(t.Context(), line(binding("a"))); !errors.Is(err, hsm.ErrTag) {
+	if _, err := safe.BackupKey(t.Context(), line(bindingFor("a"))); !errors.Is(err, hsm.ErrTag) {
 		t.Errorf("the seed of an account, in a backup: %v", err)
 	}
 	if _, err := safe.Match(t.Context(), &hsm.Attempt{Account: hsm.BackupBinding().Account}); err == nil {

@@ -9,19 +9,19 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// binding: a record opens in its own place only, and every part of it is under the tag.
-func (s Suite) binding(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{})
+// testBinding: a record opens in its own place only, and every part of it is under the tag.
+func (s Suite) testBinding(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{})
 	home := hsm.Binding{Tenant: "t", Account: "ab", Credential: "c", Version: 1}
-	sealed := m.importSeed(t, home, hsm.SHA256, random(32))
-	other := m.importSeed(t, hsm.Binding{Tenant: "t", Account: "other", Credential: "c", Version: 1}, hsm.SHA256, random(32))
+	sealed := m.importSeed(t, home, hsm.SHA256, randomBytes(32))
+	other := m.importSeed(t, hsm.Binding{Tenant: "t", Account: "other", Credential: "c", Version: 1}, hsm.SHA256, randomBytes(32))
 	flip := func(b []byte) []byte {
 		b = append([]byte(nil), b...)
 		b[len(b)/2] ^= 1
 		return b
 	}
-	_, err := m.mac(t.Context(), home, sealed, counter(1))
-	check(t, err) // resident now: a swap must not find it there either
+	_, err := m.mac(t.Context(), home, sealed, counterMessage(1))
+	fatalIfError(t, err) // resident now: a swap must not find it there either
 	for name, swap := range map[string]func(*hsm.Binding, *hsm.SealedSeed){
 		"tenant":                 func(b *hsm.Binding, _ *hsm.SealedSeed) { b.Tenant = "u" },
 		"account":                func(b *hsm.Binding, _ *hsm.SealedSeed) { b.Account = "other" },
@@ -49,28 +49,28 @@ func (s Suite) binding(t *testing.T) {
 				}
 				b, swapped := home, sealed
 				swap(&b, &swapped)
-				if _, err := m.mac(t.Context(), b, swapped, counter(1)); !errors.Is(err, hsm.ErrTag) {
+				if _, err := m.mac(t.Context(), b, swapped, counterMessage(1)); !errors.Is(err, hsm.ErrTag) {
 					t.Errorf("resident %v: %v, want ErrTag", resident, err)
 				}
 			}
-			_, err := m.mac(t.Context(), home, sealed, counter(1))
-			check(t, err)
+			_, err := m.mac(t.Context(), home, sealed, counterMessage(1))
+			fatalIfError(t, err)
 		})
 	}
 }
 
-// envelope: what the device opens is the seed that was sealed; nobody else, and for nothing else.
-func (s Suite) envelope(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{})
-	device := ok[*ecdh.PrivateKey](t)(ecdh.P256().GenerateKey(rand.Reader))
-	stranger := ok[*ecdh.PrivateKey](t)(ecdh.P256().GenerateKey(rand.Reader))
-	for _, h := range s.hashes() {
-		b := binding(h.name)
+// testEnvelope: what the device opens is the seed that was sealed; nobody else, and for nothing else.
+func (s Suite) testEnvelope(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{})
+	device := must[*ecdh.PrivateKey](t)(ecdh.P256().GenerateKey(rand.Reader))
+	stranger := must[*ecdh.PrivateKey](t)(ecdh.P256().GenerateKey(rand.Reader))
+	for _, h := range s.supportedHashes() {
+		b := bindingFor(h.name)
 		sealed, envelope, err := m.GenerateSeed(t.Context(), b, h.hash, device.PublicKey())
-		check(t, err)
+		fatalIfError(t, err)
 		seed, err := hsm.OpenEnvelope(device, b, *envelope)
-		check(t, err)
-		if !sameMACs(ok[[][]byte](t)(m.mac(t.Context(), b, sealed, counter(3), counter(4))), h.hash, seed.Reveal(), 3, 4) {
+		fatalIfError(t, err)
+		if !areMACsOfSeed(must[[][]byte](t)(m.mac(t.Context(), b, sealed, counterMessage(3), counterMessage(4))), h.hash, seed.Reveal(), 3, 4) {
 			t.Errorf("%s: the device has another seed than the module", h.name)
 		}
 		if _, err := hsm.OpenEnvelope(stranger, b, *envelope); !errors.Is(err, hsm.ErrEnvelope) {
@@ -89,12 +89,12 @@ func (s Suite) envelope(t *testing.T) {
 			}
 		}
 		again, _, err := m.GenerateSeed(t.Context(), b, h.hash, device.PublicKey())
-		check(t, err)
+		fatalIfError(t, err)
 		if string(again.Blob) == string(sealed.Blob) {
 			t.Errorf("%s: two seeds are the same", h.name)
 		}
 	}
-	_, envelope, err := m.GenerateSeed(t.Context(), binding("alone"), hsm.SHA1, nil)
+	_, envelope, err := m.GenerateSeed(t.Context(), bindingFor("alone"), hsm.SHA1, nil)
 	if err != nil || envelope != nil {
 		t.Errorf("without a recipient: envelope %v, %v", envelope, err)
 	}

@@ -1,4 +1,6 @@
 // Package hsmtest tests that a hardware module keeps the contract of hsm.Backend.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package hsmtest
 
 import (
@@ -23,36 +25,36 @@ type Suite struct {
 // Run tests the contract of hsm.Backend, through the hsm.Pool that everybody uses. Each part gets modules of its own. No
 // part needs more sessions or loaded seeds than the backend allows.
 func (s Suite) Run(t *testing.T) {
-	t.Run("Vectors", s.vectors)
-	t.Run("SeedLengths", s.seedLengths)
-	t.Run("LongMessages", s.longMessages)
-	t.Run("Matching", s.matching)
-	t.Run("SentCodes", s.sentCodes)
-	t.Run("Binding", s.binding)
-	t.Run("Envelope", s.envelope)
-	t.Run("Reveal", s.reveal)
-	t.Run("Birth", s.birth)
-	t.Run("ClusterKeys", s.clusterKeys)
-	t.Run("NodeKeys", s.nodeKeys)
-	t.Run("DayKeys", s.dayKeys)
-	t.Run("Transfer", s.transfer)
-	t.Run("Versions", s.versions)
-	t.Run("BackupKeys", s.backupKeys)
-	t.Run("Resealing", s.resealing)
-	t.Run("Pings", s.pings)
-	t.Run("Concurrency", s.concurrency)
-	t.Run("Resident", s.resident)
-	t.Run("Removal", s.removal)
-	t.Run("RemovalUnderLoad", s.removedUnderLoad)
+	t.Run("Vectors", s.testRFCVectors)
+	t.Run("SeedLengths", s.testSeedLengths)
+	t.Run("LongMessages", s.testLongMessages)
+	t.Run("Matching", s.testMatching)
+	t.Run("SentCodes", s.testSentCodes)
+	t.Run("Binding", s.testBinding)
+	t.Run("Envelope", s.testEnvelope)
+	t.Run("Reveal", s.testRevealSeed)
+	t.Run("Birth", s.testFirstWrappingKey)
+	t.Run("ClusterKeys", s.testClusterKeys)
+	t.Run("NodeKeys", s.testNodeKeys)
+	t.Run("DayKeys", s.testDayKeys)
+	t.Run("Transfer", s.testKeyTransfer)
+	t.Run("Versions", s.testKeyVersions)
+	t.Run("BackupKeys", s.testBackupKeys)
+	t.Run("Resealing", s.testResealing)
+	t.Run("Pings", s.testPings)
+	t.Run("Concurrency", s.testConcurrency)
+	t.Run("Resident", s.testResidentSeeds)
+	t.Run("Removal", s.testRemoval)
+	t.Run("RemovalUnderLoad", s.testRemovalUnderLoad)
 	if s.NoSHA512 {
-		t.Run("NoSHA512", s.noSHA512)
+		t.Run("NoSHA512", s.testSHA512Refused)
 	}
 	if s.Logins {
-		t.Run("LostSessions", s.lostSessions)
-		t.Run("LostSessionsUnderLoad", s.lostUnderLoad)
-		t.Run("LostLogin", s.lostLogin)
-		t.Run("WrongPIN", s.wrongPIN)
-		t.Run("ChangedPIN", s.changedPIN)
+		t.Run("LostSessions", s.testLostSessions)
+		t.Run("LostSessionsUnderLoad", s.testLostSessionsUnderLoad)
+		t.Run("LostLogin", s.testLostLogin)
+		t.Run("WrongPIN", s.testWrongPIN)
+		t.Run("ChangedPIN", s.testChangedPIN)
 	}
 }
 
@@ -85,18 +87,18 @@ type Module struct {
 	*hsm.Pool
 }
 
-// bare opens a fresh module in a pool.
-func (s Suite) bare(t testing.TB, c hsm.PoolConfig) Module {
+// newEmptyModule opens a fresh module in a pool.
+func (s Suite) newEmptyModule(t testing.TB, c hsm.PoolConfig) Module {
 	t.Helper()
 	r := s.NewRig(t)
 	return Start(t, r, r.Open(t), c)
 }
 
-// born is a module at which a cluster was born.
-func (s Suite) born(t testing.TB, c hsm.PoolConfig) Module {
+// newModuleWithKey opens a fresh module, and creates version 1 of the wrapping key in it.
+func (s Suite) newModuleWithKey(t testing.TB, c hsm.PoolConfig) Module {
 	t.Helper()
-	m := s.bare(t, c)
-	check(t, m.CreateWrappingKey(t.Context(), 1))
+	m := s.newEmptyModule(t, c)
+	fatalIfError(t, m.CreateWrappingKey(t.Context(), 1))
 	return m
 }
 
@@ -112,45 +114,45 @@ func Start(t testing.TB, r Rig, b hsm.Backend, c hsm.PoolConfig) Module {
 			t.Errorf("closing the pool: %v", err)
 		}
 	})
-	check(t, p.Start(t.Context()))
+	fatalIfError(t, p.Start(t.Context()))
 	if trust := r.Trust; trust != nil { // without pings, as at a safe
 		r.Trust = func(t testing.TB, pkix []byte) { _ = p.Unwatched(func() error { trust(t, pkix); return nil }) }
 	}
 	return Module{Rig: r, Backend: b, Pool: p}
 }
 
-func check(t testing.TB, err error) {
+func fatalIfError(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// ok gives a value that came without an error.
-func ok[T any](t testing.TB) func(T, error) T {
+// must returns a function that gives a value, or ends the test at an error.
+func must[T any](t testing.TB) func(T, error) T {
 	return func(v T, err error) T {
 		t.Helper()
-		check(t, err)
+		fatalIfError(t, err)
 		return v
 	}
 }
 
-func binding(account string) hsm.Binding {
+func bindingFor(account string) hsm.Binding {
 	return hsm.Binding{Tenant: "tenant", Account: account, Credential: "c1", Version: 1}
 }
 
-func random(n int) []byte {
+func randomBytes(n int) []byte {
 	b := make([]byte, n)
 	_, _ = rand.Read(b)
 	return b
 }
 
-// importSeed passes the import door with a copy of raw.
+// importSeed imports a copy of raw.
 func (m Module) importSeed(t testing.TB, b hsm.Binding, h hsm.Hash, raw []byte) hsm.SealedSeed {
 	t.Helper()
 	seed := hsm.NewSecret(append([]byte(nil), raw...))
 	defer seed.Destroy()
-	return ok[hsm.SealedSeed](t)(m.Pool.ImportSeed(t.Context(), b, h, seed))
+	return must[hsm.SealedSeed](t)(m.Pool.ImportSeed(t.Context(), b, h, seed))
 }
 
 // mac computes MACs of messages of one length.
@@ -162,8 +164,7 @@ func (m Module) mac(ctx context.Context, b hsm.Binding, s hsm.SealedSeed, messag
 	return macs[0], nil
 }
 
-// until waits for a condition.
-func until(t testing.TB, limit time.Duration, what string, condition func() bool) {
+func waitUntil(t testing.TB, limit time.Duration, what string, condition func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(limit)
 	tick := time.NewTicker(2 * time.Millisecond)

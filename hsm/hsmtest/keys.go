@@ -17,25 +17,25 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// birth: before it nothing can be sealed, and there is only one.
-func (s Suite) birth(t *testing.T) {
-	m := s.bare(t, hsm.PoolConfig{})
-	if _, _, err := m.GenerateSeed(t.Context(), binding("a"), hsm.SHA1, nil); !errors.Is(err, hsm.ErrNoKey) {
+// testFirstWrappingKey: nothing can be sealed before version 1 exists, and it can be created only once.
+func (s Suite) testFirstWrappingKey(t *testing.T) {
+	m := s.newEmptyModule(t, hsm.PoolConfig{})
+	if _, _, err := m.GenerateSeed(t.Context(), bindingFor("a"), hsm.SHA1, nil); !errors.Is(err, hsm.ErrNoKey) {
 		t.Errorf("a seed before the wrapping key: %v", err)
 	}
 	if _, err := m.KeyChecks(t.Context()); !errors.Is(err, hsm.ErrNoKey) {
 		t.Errorf("check values before the wrapping key: %v", err)
 	}
-	check(t, m.CreateWrappingKey(t.Context(), 1))
-	before := ok[[]hsm.KeyCheck](t)(m.KeyChecks(t.Context()))
+	fatalIfError(t, m.CreateWrappingKey(t.Context(), 1))
+	before := must[[]hsm.KeyCheck](t)(m.KeyChecks(t.Context()))
 	if err := m.CreateWrappingKey(t.Context(), 1); err == nil {
 		t.Error("a second wrapping key was made over the first")
 	}
-	after := ok[[]hsm.KeyCheck](t)(m.KeyChecks(t.Context()))
+	after := must[[]hsm.KeyCheck](t)(m.KeyChecks(t.Context()))
 	if !equalChecks(before, after) || len(before) != 2 || len(before[0].Value) != 8 {
 		t.Errorf("check values %v, then %v", before, after)
 	}
-	if other := ok[[]hsm.KeyCheck](t)(s.born(t, hsm.PoolConfig{}).KeyChecks(t.Context())); equalChecks(before, other) {
+	if other := must[[]hsm.KeyCheck](t)(s.newModuleWithKey(t, hsm.PoolConfig{}).KeyChecks(t.Context())); equalChecks(before, other) {
 		t.Error("two clusters have the same check values")
 	}
 }
@@ -56,32 +56,32 @@ func equalChecks(a, b []hsm.KeyCheck) bool {
 func (m Module) makeClusterKeys(t testing.TB) (keys []hsm.SealedKey) {
 	t.Helper()
 	for _, name := range []hsm.KeyName{hsm.KeyDeviceTrust, hsm.KeyAuthority, hsm.KeyCode, hsm.KeyPepper} {
-		keys = append(keys, ok[hsm.SealedKey](t)(m.GenerateClusterKey(t.Context(), name, 1)))
+		keys = append(keys, must[hsm.SealedKey](t)(m.GenerateClusterKey(t.Context(), name, 1)))
 	}
 	return keys
 }
 
-func (s Suite) clusterKeys(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{})
+func (s Suite) testClusterKeys(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{})
 	keys := m.makeClusterKeys(t)
-	if _, err := m.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counter(1)}); !errors.Is(err, hsm.ErrNoKey) {
+	if _, err := m.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counterMessage(1)}); !errors.Is(err, hsm.ErrNoKey) {
 		t.Errorf("a key that is not installed: %v", err)
 	}
-	check(t, m.InstallClusterKeys(t.Context(), keys))
+	fatalIfError(t, m.InstallClusterKeys(t.Context(), keys))
 	for _, k := range keys[:2] {
-		signer := ok[crypto.Signer](t)(m.Signer(t.Context(), k.Name))
-		if der := ok[[]byte](t)(x509.MarshalPKIXPublicKey(signer.Public())); !bytes.Equal(der, k.Public) {
+		signer := must[crypto.Signer](t)(m.Signer(t.Context(), k.Name))
+		if der := must[[]byte](t)(x509.MarshalPKIXPublicKey(signer.Public())); !bytes.Equal(der, k.Public) {
 			t.Errorf("%s: another public key than the sealed record's", k.Name)
 		}
-		certifies(t, signer)
+		checkSignsCertificate(t, signer)
 	}
-	code := ok[[][]byte](t)(m.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counter(1), counter(2)}))
-	pepper := ok[[][]byte](t)(m.KeyedMAC(t.Context(), hsm.KeyPepper, [][]byte{counter(1), counter(2)}))
+	code := must[[][]byte](t)(m.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counterMessage(1), counterMessage(2)}))
+	pepper := must[[][]byte](t)(m.KeyedMAC(t.Context(), hsm.KeyPepper, [][]byte{counterMessage(1), counterMessage(2)}))
 	if len(code) != 2 || len(code[0]) != 32 || bytes.Equal(code[0], code[1]) || bytes.Equal(code[0], pepper[0]) {
 		t.Errorf("MACs %x and %x", code, pepper)
 	}
-	check(t, m.InstallClusterKeys(t.Context(), keys)) // again: replaces
-	if again := ok[[][]byte](t)(m.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counter(1)})); !bytes.Equal(again[0], code[0]) {
+	fatalIfError(t, m.InstallClusterKeys(t.Context(), keys)) // again: replaces
+	if again := must[[][]byte](t)(m.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counterMessage(1)})); !bytes.Equal(again[0], code[0]) {
 		t.Error("the key changed when it was installed again")
 	}
 	for _, k := range m.makeClusterKeys(t) {
@@ -89,7 +89,7 @@ func (s Suite) clusterKeys(t *testing.T) {
 			t.Errorf("another %s key in the place of the present one: %v, want ErrAnotherKey", k.Name, err)
 		}
 	}
-	if again := ok[[][]byte](t)(m.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counter(1)})); !bytes.Equal(again[0], code[0]) {
+	if again := must[[][]byte](t)(m.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counterMessage(1)})); !bytes.Equal(again[0], code[0]) {
 		t.Error("the key was replaced by another one")
 	}
 	for name, swap := range map[string]func(*hsm.SealedKey){
@@ -106,7 +106,7 @@ func (s Suite) clusterKeys(t *testing.T) {
 			t.Errorf("another %s: %v, want ErrTag", name, err)
 		}
 	}
-	if _, err := m.KeyedMAC(t.Context(), hsm.KeyAuthority, [][]byte{counter(1)}); err == nil {
+	if _, err := m.KeyedMAC(t.Context(), hsm.KeyAuthority, [][]byte{counterMessage(1)}); err == nil {
 		t.Error("a signing key made a MAC")
 	}
 	if _, err := m.GenerateClusterKey(t.Context(), hsm.KeyIdentity, 1); err == nil {
@@ -114,8 +114,8 @@ func (s Suite) clusterKeys(t *testing.T) {
 	}
 }
 
-// nodeKeys are made once, and are still there when the module is opened again.
-func (s Suite) nodeKeys(t *testing.T) {
+// testNodeKeys: they are made once, and are still there when the module is opened again.
+func (s Suite) testNodeKeys(t *testing.T) {
 	r := s.NewRig(t)
 	backend := r.Open(t)
 	m := Start(t, r, backend, hsm.PoolConfig{})
@@ -124,14 +124,14 @@ func (s Suite) nodeKeys(t *testing.T) {
 	}
 	made := make(map[hsm.KeyName]crypto.PublicKey)
 	for _, name := range []hsm.KeyName{hsm.KeyIdentity, hsm.KeyLog} {
-		made[name] = ok[crypto.PublicKey](t)(m.CreateNodeKey(t.Context(), name))
+		made[name] = must[crypto.PublicKey](t)(m.CreateNodeKey(t.Context(), name))
 	}
-	certifies(t, ok[crypto.Signer](t)(m.Signer(t.Context(), hsm.KeyIdentity)))
-	cosigns(t, ok[crypto.Signer](t)(m.Signer(t.Context(), hsm.KeyLog)))
-	check(t, m.Pool.Close())
+	checkSignsCertificate(t, must[crypto.Signer](t)(m.Signer(t.Context(), hsm.KeyIdentity)))
+	checkSignsCheckpoint(t, must[crypto.Signer](t)(m.Signer(t.Context(), hsm.KeyLog)))
+	fatalIfError(t, m.Pool.Close())
 	m = Start(t, r, r.Open(t), hsm.PoolConfig{})
 	for name, key := range made {
-		again := ok[crypto.PublicKey](t)(m.CreateNodeKey(t.Context(), name))
+		again := must[crypto.PublicKey](t)(m.CreateNodeKey(t.Context(), name))
 		if !key.(interface{ Equal(crypto.PublicKey) bool }).Equal(again) {
 			t.Errorf("%s: a second key was made", name)
 		}
@@ -141,33 +141,33 @@ func (s Suite) nodeKeys(t *testing.T) {
 	}
 }
 
-// certifies has a key sign a certificate as crypto/x509 wants it, and verifies it.
-func certifies(t testing.TB, signer crypto.Signer) {
+// checkSignsCertificate has a key sign a certificate as crypto/x509 wants it, and verifies it.
+func checkSignsCertificate(t testing.TB, signer crypto.Signer) {
 	t.Helper()
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "conformance"},
 		NotBefore: time.Unix(0, 0), NotAfter: time.Unix(1<<33, 0), IsCA: true, BasicConstraintsValid: true,
 	}
-	der := ok[[]byte](t)(x509.CreateCertificate(rand.Reader, template, template, signer.Public(), signer))
-	certificate := ok[*x509.Certificate](t)(x509.ParseCertificate(der))
-	check(t, certificate.CheckSignatureFrom(certificate))
+	der := must[[]byte](t)(x509.CreateCertificate(rand.Reader, template, template, signer.Public(), signer))
+	certificate := must[*x509.Certificate](t)(x509.ParseCertificate(der))
+	fatalIfError(t, certificate.CheckSignatureFrom(certificate))
 	if _, err := signer.Sign(nil, []byte("not a digest"), crypto.SHA256); err == nil {
 		t.Error("something that is not a digest was signed")
 	}
 }
 
-// cosigns has a log key sign: Ed25519 the message, P-256 its digest.
-func cosigns(t testing.TB, signer crypto.Signer) {
+// checkSignsCheckpoint has a log key sign: Ed25519 the message, P-256 its digest.
+func checkSignsCheckpoint(t testing.TB, signer crypto.Signer) {
 	t.Helper()
 	message := []byte("a checkpoint")
 	switch public := signer.Public().(type) {
 	case ed25519.PublicKey:
-		if !ed25519.Verify(public, message, ok[[]byte](t)(signer.Sign(nil, message, crypto.Hash(0)))) {
+		if !ed25519.Verify(public, message, must[[]byte](t)(signer.Sign(nil, message, crypto.Hash(0)))) {
 			t.Error("the signature does not verify")
 		}
 	case *ecdsa.PublicKey:
 		digest := sha256.Sum256(message)
-		if !ecdsa.VerifyASN1(public, digest[:], ok[[]byte](t)(signer.Sign(nil, digest[:], crypto.SHA256))) {
+		if !ecdsa.VerifyASN1(public, digest[:], must[[]byte](t)(signer.Sign(nil, digest[:], crypto.SHA256))) {
 			t.Error("the signature does not verify")
 		}
 	default:

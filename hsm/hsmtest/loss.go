@@ -23,53 +23,53 @@ const (
 	atOnce = 500 * time.Millisecond
 )
 
-// working is a module with all that has to work again after a loss.
-type working struct {
+// populatedModule is a module with all that has to work again after a loss.
+type populatedModule struct {
 	Module
-	changes *changes
+	changes *statusLog
 	sealed  []hsm.SealedSeed
 	macs    [][]byte
 	code    []byte
 }
 
-// changes notes a pool's states.
-type changes struct {
+// statusLog notes a pool's states.
+type statusLog struct {
 	mu   sync.Mutex
 	seen []hsm.Status
 }
 
-func (c *changes) note(s hsm.State) {
+func (c *statusLog) record(s hsm.State) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.seen = append(c.seen, s.Status)
 }
 
-func (c *changes) all() []hsm.Status {
+func (c *statusLog) all() []hsm.Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.seen)
 }
 
-func (s Suite) working(t *testing.T, r Rig, backend hsm.Backend) *working {
+func (s Suite) newPopulatedModule(t *testing.T, r Rig, backend hsm.Backend) *populatedModule {
 	t.Helper()
-	w := &working{changes: &changes{}}
-	w.Module = Start(t, r, backend, hsm.PoolConfig{OnChange: w.changes.note})
-	check(t, w.CreateWrappingKey(t.Context(), 1))
-	check(t, w.InstallClusterKeys(t.Context(), w.makeClusterKeys(t)))
+	w := &populatedModule{changes: &statusLog{}}
+	w.Module = Start(t, r, backend, hsm.PoolConfig{OnChange: w.changes.record})
+	fatalIfError(t, w.CreateWrappingKey(t.Context(), 1))
+	fatalIfError(t, w.InstallClusterKeys(t.Context(), w.makeClusterKeys(t)))
 	for i := range 3 {
-		b := binding(fmt.Sprint(i))
-		w.sealed = append(w.sealed, w.importSeed(t, b, hsm.SHA1, random(20)))
-		w.macs = append(w.macs, ok[[][]byte](t)(w.mac(t.Context(), b, w.sealed[i], counter(1)))[0])
+		b := bindingFor(fmt.Sprint(i))
+		w.sealed = append(w.sealed, w.importSeed(t, b, hsm.SHA1, randomBytes(20)))
+		w.macs = append(w.macs, must[[][]byte](t)(w.mac(t.Context(), b, w.sealed[i], counterMessage(1)))[0])
 	}
-	w.code = ok[[][]byte](t)(w.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counter(1)}))[0]
+	w.code = must[[][]byte](t)(w.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counterMessage(1)}))[0]
 	return w
 }
 
-// try uses everything once; the answers must be the ones from before.
-func (w *working) try(t *testing.T) error {
+// checkAllKeysWork uses everything once; the answers must be the ones from before.
+func (w *populatedModule) checkAllKeysWork(t *testing.T) error {
 	t.Helper()
 	for i, sealed := range w.sealed {
-		macs, err := w.mac(t.Context(), binding(fmt.Sprint(i)), sealed, counter(1))
+		macs, err := w.mac(t.Context(), bindingFor(fmt.Sprint(i)), sealed, counterMessage(1))
 		if err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func (w *working) try(t *testing.T) error {
 			t.Fatal("another MAC than before")
 		}
 	}
-	macs, err := w.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counter(1)})
+	macs, err := w.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counterMessage(1)})
 	if err != nil {
 		return err
 	}
@@ -92,15 +92,15 @@ func (w *working) try(t *testing.T) error {
 	return err
 }
 
-// removal takes the module away while it works: calls fail soon and quickly, and all works again when it is back.
-func (s Suite) removal(t *testing.T) {
+// testRemoval takes the module away while it works: calls fail soon and quickly, and all works again when it is back.
+func (s Suite) testRemoval(t *testing.T) {
 	r := s.NewRig(t)
-	w := s.working(t, r, r.Open(t))
+	w := s.newPopulatedModule(t, r, r.Open(t))
 	for round := range 2 {
 		w.Remove(t)
 		removed := time.Now()
-		until(t, goneWithin, "calls fail", func() bool {
-			err := w.try(t)
+		waitUntil(t, goneWithin, "calls fail", func() bool {
+			err := w.checkAllKeysWork(t)
 			// A library can drop the token's keys a moment before a ping says that it is gone. Both errors charge nobody.
 			if err != nil && !errors.Is(err, hsm.ErrGone) && !errors.Is(err, hsm.ErrSession) {
 				t.Fatalf("round %d: %v, want ErrGone", round, err)
@@ -108,9 +108,9 @@ func (s Suite) removal(t *testing.T) {
 			return errors.Is(err, hsm.ErrGone)
 		})
 		t.Logf("round %d: gone after %v", round, time.Since(removed).Round(time.Millisecond))
-		until(t, goneWithin-time.Since(removed), "the state says so", func() bool { return w.State().Status == hsm.Gone })
+		waitUntil(t, goneWithin-time.Since(removed), "the state says so", func() bool { return w.State().Status == hsm.Gone })
 		began := time.Now()
-		if err := w.try(t); !errors.Is(err, hsm.ErrGone) || time.Since(began) > atOnce {
+		if err := w.checkAllKeysWork(t); !errors.Is(err, hsm.ErrGone) || time.Since(began) > atOnce {
 			t.Errorf("round %d: a call after %v: %v", round, time.Since(began), err)
 		}
 		if state := w.State(); state.Reason == "" {
@@ -118,9 +118,9 @@ func (s Suite) removal(t *testing.T) {
 		}
 		w.Return(t)
 		returned := time.Now()
-		until(t, backWithin, "the module is back", func() bool { return w.State().Status == hsm.Ready })
+		waitUntil(t, backWithin, "the module is back", func() bool { return w.State().Status == hsm.Ready })
 		t.Logf("round %d: back after %v", round, time.Since(returned).Round(time.Millisecond))
-		check(t, w.try(t))
+		fatalIfError(t, w.checkAllKeysWork(t))
 		if state := w.State(); state.Recoveries != uint64(round)+1 {
 			t.Errorf("%d recoveries in round %d", state.Recoveries, round)
 		}
@@ -131,14 +131,14 @@ func (s Suite) removal(t *testing.T) {
 	}
 }
 
-// lostSessions: nobody notices but the counters. Every call is tried once more, in a new session with new handles.
-func (s Suite) lostSessions(t *testing.T) {
+// testLostSessions: nobody notices but the counters. Every call is tried once more, in a new session with new handles.
+func (s Suite) testLostSessions(t *testing.T) {
 	r := s.NewRig(t)
-	w := s.working(t, r, r.Open(t))
+	w := s.newPopulatedModule(t, r, r.Open(t))
 	before := w.State()
 	for range 3 {
 		w.CutSessions(t, w.Backend)
-		check(t, w.try(t))
+		fatalIfError(t, w.checkAllKeysWork(t))
 	}
 	after := w.State()
 	if after.Status != hsm.Ready || after.Recoveries != before.Recoveries {
@@ -149,14 +149,14 @@ func (s Suite) lostSessions(t *testing.T) {
 	}
 }
 
-// lostLogin: calls fail as on a module that is gone, or work, and soon all works again.
-func (s Suite) lostLogin(t *testing.T) {
+// testLostLogin: calls fail as on a module that is gone, or work, and soon all works again.
+func (s Suite) testLostLogin(t *testing.T) {
 	r := s.NewRig(t)
-	w := s.working(t, r, r.Open(t))
+	w := s.newPopulatedModule(t, r, r.Open(t))
 	for range 2 {
 		w.CutLogin(t, w.Backend)
-		until(t, backWithin, "all works again", func() bool {
-			err := w.try(t)
+		waitUntil(t, backWithin, "all works again", func() bool {
+			err := w.checkAllKeysWork(t)
 			if err != nil && !errors.Is(err, hsm.ErrGone) {
 				t.Fatalf("%v, want ErrGone", err)
 			}
@@ -165,8 +165,8 @@ func (s Suite) lostLogin(t *testing.T) {
 	}
 }
 
-// wrongPIN: a module that refuses the PIN is asked exactly once.
-func (s Suite) wrongPIN(t *testing.T) {
+// testWrongPIN: a module that refuses the PIN is asked exactly once.
+func (s Suite) testWrongPIN(t *testing.T) {
 	r := s.NewRig(t)
 	var asked atomic.Int32
 	_, err := r.OpenWith(func() (*hsm.Secret, error) {
@@ -182,15 +182,15 @@ func (s Suite) wrongPIN(t *testing.T) {
 	if !r.Warned(t) {
 		t.Error("the module has not counted the refused PIN: was it asked at all?")
 	}
-	check(t, r.Open(t).Close())
+	fatalIfError(t, r.Open(t).Close())
 	if r.Warned(t) {
 		t.Error("the module still counts after a good PIN")
 	}
 }
 
-// changedPIN: the PIN is no longer right when the module comes back. It is tried once, whatever is called, however
+// testChangedPIN: the PIN is no longer right when the module comes back. It is tried once, whatever is called, however
 // long the module is there.
-func (s Suite) changedPIN(t *testing.T) {
+func (s Suite) testChangedPIN(t *testing.T) {
 	r := s.NewRig(t)
 	var asked atomic.Int32
 	backend, err := r.OpenWith(func() (*hsm.Secret, error) {
@@ -199,14 +199,14 @@ func (s Suite) changedPIN(t *testing.T) {
 		}
 		return hsm.NewSecret([]byte(wrongPIN)), nil
 	})
-	check(t, err)
-	w := s.working(t, r, backend)
+	fatalIfError(t, err)
+	w := s.newPopulatedModule(t, r, backend)
 	w.Remove(t)
-	until(t, goneWithin, "the module is gone", func() bool { return w.State().Status == hsm.Gone })
+	waitUntil(t, goneWithin, "the module is gone", func() bool { return w.State().Status == hsm.Gone })
 	w.Return(t)
-	until(t, backWithin, "the PIN is refused", func() bool { return w.State().Status == hsm.PINRefused })
-	until(t, backWithin, "more calls", func() bool {
-		if err := w.try(t); !errors.Is(err, hsm.ErrPIN) {
+	waitUntil(t, backWithin, "the PIN is refused", func() bool { return w.State().Status == hsm.PINRefused })
+	waitUntil(t, backWithin, "more calls", func() bool {
+		if err := w.checkAllKeysWork(t); !errors.Is(err, hsm.ErrPIN) {
 			t.Fatalf("%v, want ErrPIN", err)
 		}
 		if err := w.Backend.Recover(t.Context()); !errors.Is(err, hsm.ErrPIN) {

@@ -14,36 +14,36 @@ import (
 	"strongroom.internal/hsm/otp"
 )
 
-// code is RFC 4226, Appendix D.
-func code(t testing.TB, step int) otp.Code {
+// rfc4226Code returns a code of RFC 4226, Appendix D.
+func rfc4226Code(t testing.TB, step int) otp.Code {
 	t.Helper()
-	return ok[otp.Code](t)(otp.ParseCode([]string{
+	return must[otp.Code](t)(otp.ParseCode([]string{
 		"755224", "287082", "359152", "969429", "338314", "254676", "287922", "162583", "399871", "520489",
 	}[step]))
 }
 
-func at(record int, step otp.Step) []hsm.StepMatch {
+func matchAt(record int, step otp.Step) []hsm.StepMatch {
 	return []hsm.StepMatch{{Record: record, Step: step}}
 }
 
-// matching: only a right code that isn't spent ends the work early, and only the seeds that it isn't of are ruled out.
-func (s Suite) matching(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{})
-	check(t, m.InstallClusterKeys(t.Context(), m.makeClusterKeys(t)))
+// testMatching: only a right code that isn't spent ends the work early, and only the seeds that it isn't of are ruled out.
+func (s Suite) testMatching(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{})
+	fatalIfError(t, m.InstallClusterKeys(t.Context(), m.makeClusterKeys(t)))
 	params := otp.Params{Mode: otp.TOTP, Hash: otp.SHA1, Digits: 6, Period: 30}
 	record := func(credential string, raw []byte) hsm.RecordWindow {
-		b := binding("ann")
+		b := bindingFor("ann")
 		b.Credential = credential
 		return hsm.RecordWindow{
 			Credential: credential, Version: 1, Seed: m.importSeed(t, b, hsm.SHA1, raw), Params: params, Steps: []otp.Step{4, 5, 6},
 		}
 	}
-	known, other := record("known", []byte("12345678901234567890")), record("other", random(20))
+	known, other := record("known", []byte("12345678901234567890")), record("other", randomBytes(20))
 	spent, wide, long := known, known, known
 	spent.Spent, wide.Steps, long.Params.Digits = 5, otp.Window(0, 8), 8
 	decoy := hsm.RecordWindow{Params: params, Steps: known.Steps, Cold: true}
-	eight := ok[otp.Code](t)(otp.ParseCode("68254676")) // step 5
-	sixAndEight := []otp.Code{code(t, 9), eight}
+	eight := must[otp.Code](t)(otp.ParseCode("68254676")) // step 5
+	sixAndEight := []otp.Code{rfc4226Code(t, 9), eight}
 	for name, x := range map[string]struct {
 		codes   []otp.Code
 		next    otp.Code
@@ -52,18 +52,18 @@ func (s Suite) matching(t *testing.T) {
 		macs    uint32
 		ruled   bool
 	}{
-		"the code of now":        {[]otp.Code{code(t, 5)}, otp.Code{}, []hsm.RecordWindow{known, other}, at(0, 5), 1, false},
-		"the code before it":     {[]otp.Code{code(t, 4)}, otp.Code{}, []hsm.RecordWindow{known, other}, at(0, 4), 2, false},
-		"another device's":       {[]otp.Code{code(t, 5)}, otp.Code{}, []hsm.RecordWindow{other, known}, at(1, 5), 4, true},
-		"a wrong one":            {[]otp.Code{code(t, 7)}, otp.Code{}, []hsm.RecordWindow{known, other}, nil, 6, true},
-		"a spent one":            {[]otp.Code{code(t, 5)}, otp.Code{}, []hsm.RecordWindow{spent, other}, at(0, 5), 6, true},
-		"a spent one, alone":     {[]otp.Code{code(t, 5)}, otp.Code{}, []hsm.RecordWindow{spent}, at(0, 5), 3, false},
-		"two in a row":           {[]otp.Code{code(t, 2)}, code(t, 3), []hsm.RecordWindow{wide}, at(0, 2), 9, false},
-		"two that don't follow":  {[]otp.Code{code(t, 2)}, code(t, 4), []hsm.RecordWindow{wide}, nil, 9, true},
-		"eight digits at an end": {sixAndEight, otp.Code{}, []hsm.RecordWindow{long}, at(0, 5), 1, false},
-		"no credential":          {[]otp.Code{code(t, 5)}, otp.Code{}, []hsm.RecordWindow{decoy}, nil, 3, true},
+		"the code of now":        {[]otp.Code{rfc4226Code(t, 5)}, otp.Code{}, []hsm.RecordWindow{known, other}, matchAt(0, 5), 1, false},
+		"the code before it":     {[]otp.Code{rfc4226Code(t, 4)}, otp.Code{}, []hsm.RecordWindow{known, other}, matchAt(0, 4), 2, false},
+		"another device's":       {[]otp.Code{rfc4226Code(t, 5)}, otp.Code{}, []hsm.RecordWindow{other, known}, matchAt(1, 5), 4, true},
+		"a wrong one":            {[]otp.Code{rfc4226Code(t, 7)}, otp.Code{}, []hsm.RecordWindow{known, other}, nil, 6, true},
+		"a spent one":            {[]otp.Code{rfc4226Code(t, 5)}, otp.Code{}, []hsm.RecordWindow{spent, other}, matchAt(0, 5), 6, true},
+		"a spent one, alone":     {[]otp.Code{rfc4226Code(t, 5)}, otp.Code{}, []hsm.RecordWindow{spent}, matchAt(0, 5), 3, false},
+		"two in a row":           {[]otp.Code{rfc4226Code(t, 2)}, rfc4226Code(t, 3), []hsm.RecordWindow{wide}, matchAt(0, 2), 9, false},
+		"two that don't follow":  {[]otp.Code{rfc4226Code(t, 2)}, rfc4226Code(t, 4), []hsm.RecordWindow{wide}, nil, 9, true},
+		"eight digits at an end": {sixAndEight, otp.Code{}, []hsm.RecordWindow{long}, matchAt(0, 5), 1, false},
+		"no credential":          {[]otp.Code{rfc4226Code(t, 5)}, otp.Code{}, []hsm.RecordWindow{decoy}, nil, 3, true},
 	} {
-		got := ok[hsm.Matched](t)(m.Match(t.Context(), &hsm.Attempt{
+		got := must[hsm.Matched](t)(m.Match(t.Context(), &hsm.Attempt{
 			Tenant: "tenant", Account: "ann", Codes: x.codes, Next: x.next, Records: x.records, Typed: []byte(name),
 		}))
 		if !slices.Equal(got.Records, x.want) || got.MACs != x.macs || got.Ruled != x.ruled || len(got.Typed) != 32 {
@@ -71,7 +71,7 @@ func (s Suite) matching(t *testing.T) {
 		}
 	}
 	notice := hsm.WebhookBinding("tenant", "gateway", 1)
-	if _, err := m.SignNotice(t.Context(), binding("ann"), known.Seed, counter(5)); err == nil {
+	if _, err := m.SignNotice(t.Context(), bindingFor("ann"), known.Seed, counterMessage(5)); err == nil {
 		t.Error("the seed of an account signs notices, and so computes any code")
 	}
 	if _, err := m.Match(t.Context(), &hsm.Attempt{Tenant: notice.Tenant, Account: notice.Account}); err == nil {
@@ -79,33 +79,33 @@ func (s Suite) matching(t *testing.T) {
 	}
 }
 
-// sentCodes: a code that was sent equals its digits, and the signature of a device over them.
-func (s Suite) sentCodes(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{})
-	check(t, m.InstallClusterKeys(t.Context(), m.makeClusterKeys(t)))
-	key := ok[*ecdsa.PrivateKey](t)(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
-	pkix := ok[[]byte](t)(x509.MarshalPKIXPublicKey(key.Public()))
+// testSentCodes: a code that was sent equals its digits, and the signature of a device over them.
+func (s Suite) testSentCodes(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{})
+	fatalIfError(t, m.InstallClusterKeys(t.Context(), m.makeClusterKeys(t)))
+	key := must[*ecdsa.PrivateKey](t)(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))
+	pkix := must[[]byte](t)(x509.MarshalPKIXPublicKey(key.Public()))
 	for _, digits := range []uint8{6, 4} {
-		sent := []hsm.SentCode{{Message: counter(1), Digits: digits}, {Message: counter(2), Digits: digits}}
-		text := ok[*hsm.Secret](t)(m.TextSent(t.Context(), sent[1])).Reveal()
+		sent := []hsm.SentCode{{Message: counterMessage(1), Digits: digits}, {Message: counterMessage(2), Digits: digits}}
+		text := must[*hsm.Secret](t)(m.TextSent(t.Context(), sent[1])).Reveal()
 		parse := func(s string) (otp.Code, error) { return otp.ParseCode(s) }
 		if digits == 4 {
 			parse = otp.ParseShort
 		}
-		right := ok[otp.Code](t)(parse(string(text)))
+		right := must[otp.Code](t)(parse(string(text)))
 		hash := sha256.Sum256(text)
 		signed := sha256.Sum256(message.New("domain", "phone", string(hash[:])))
-		signature := ok[[]byte](t)(ecdsa.SignASN1(rand.Reader, key, signed[:]))
+		signature := must[[]byte](t)(ecdsa.SignASN1(rand.Reader, key, signed[:]))
 		for name, a := range map[string]hsm.Attempt{
 			"typed":  {Codes: []otp.Code{right}},
 			"signed": {Proof: &hsm.Proof{Key: pkix, Signature: signature, Message: message.New("domain", "phone")}},
 		} {
 			a.Tenant, a.Account, a.Sent = "tenant", "ann", sent
-			if got := ok[hsm.Matched](t)(m.Match(t.Context(), &a)); !slices.Equal(got.Sent, []int{1}) || got.MACs != 2 || got.Ruled {
+			if got := must[hsm.Matched](t)(m.Match(t.Context(), &a)); !slices.Equal(got.Sent, []int{1}) || got.MACs != 2 || got.Ruled {
 				t.Errorf("%d digits, %s: %+v", digits, name, got)
 			}
 			a.Sent = sent[:1]
-			if got := ok[hsm.Matched](t)(m.Match(t.Context(), &a)); len(got.Sent) != 0 {
+			if got := must[hsm.Matched](t)(m.Match(t.Context(), &a)); len(got.Sent) != 0 {
 				t.Errorf("%d digits, %s: another code matches", digits, name)
 			}
 		}

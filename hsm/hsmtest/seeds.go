@@ -35,8 +35,7 @@ type hash struct {
 	length int
 }
 
-// hashes are those that the module has.
-func (s Suite) hashes() []hash {
+func (s Suite) supportedHashes() []hash {
 	all := []hash{{hsm.SHA1, "SHA1", 20}, {hsm.SHA256, "SHA256", 32}, {hsm.SHA512, "SHA512", 64}}
 	if s.NoSHA512 {
 		return all[:2]
@@ -44,12 +43,12 @@ func (s Suite) hashes() []hash {
 	return all
 }
 
-// noSHA512: a seed that the module couldn't use is refused before anybody relies on it.
-func (s Suite) noSHA512(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{})
-	_, err := m.Pool.ImportSeed(t.Context(), binding("a"), hsm.SHA512, hsm.NewSecret(random(64)))
-	_, _, generating := m.GenerateSeed(t.Context(), binding("a"), hsm.SHA512, nil)
-	_, _, revealing := m.RevealSeed(t.Context(), binding("a"), hsm.SHA512)
+// testSHA512Refused: a seed that the module couldn't use is refused before anybody relies on it.
+func (s Suite) testSHA512Refused(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{})
+	_, err := m.Pool.ImportSeed(t.Context(), bindingFor("a"), hsm.SHA512, hsm.NewSecret(randomBytes(64)))
+	_, _, generating := m.GenerateSeed(t.Context(), bindingFor("a"), hsm.SHA512, nil)
+	_, _, revealing := m.RevealSeed(t.Context(), bindingFor("a"), hsm.SHA512)
 	for what, err := range map[string]error{"importing": err, "generating": generating, "revealing": revealing} {
 		if !errors.Is(err, hsm.ErrHash) {
 			t.Errorf("%s a seed for SHA-512: %v, want ErrHash", what, err)
@@ -57,42 +56,42 @@ func (s Suite) noSHA512(t *testing.T) {
 	}
 }
 
-// longMessages: a module may take a message in pieces.
-func (s Suite) longMessages(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{})
-	raw := random(32)
-	sealed := m.importSeed(t, binding("a"), hsm.SHA256, raw)
+// testLongMessages: a module may take a message in pieces.
+func (s Suite) testLongMessages(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{})
+	raw := randomBytes(32)
+	sealed := m.importSeed(t, bindingFor("a"), hsm.SHA256, raw)
 	for _, n := range []int{0, 1024, 1025, 2048, 10_000} {
-		message := random(n)
+		message := randomBytes(n)
 		want := hmac.New(sha256.New, raw)
 		want.Write(message)
-		if got := ok[[][]byte](t)(m.mac(t.Context(), binding("a"), sealed, message)); !bytes.Equal(got[0], want.Sum(nil)) {
+		if got := must[[][]byte](t)(m.mac(t.Context(), bindingFor("a"), sealed, message)); !bytes.Equal(got[0], want.Sum(nil)) {
 			t.Errorf("%d bytes: another MAC than crypto/hmac's", n)
 		}
 	}
 }
 
-// truncated is RFC 4226, Section 5.3.
-func truncated(mac []byte, modulus uint32) uint32 {
+// truncateMAC is RFC 4226, Section 5.3.
+func truncateMAC(mac []byte, modulus uint32) uint32 {
 	offset := mac[len(mac)-1] & 0xf
 	return (binary.BigEndian.Uint32(mac[offset:]) & 0x7fffffff) % modulus
 }
 
-func counter(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
+func counterMessage(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
-func (s Suite) vectors(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{})
+func (s Suite) testRFCVectors(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{})
 	digits := bytes.Repeat([]byte("1234567890"), 7)
-	for i, h := range s.hashes() {
-		b := binding(h.name)
+	for i, h := range s.supportedHashes() {
+		b := bindingFor(h.name)
 		sealed := m.importSeed(t, b, h.hash, digits[:h.length])
 		var messages [][]byte
 		for _, v := range rfc6238 {
-			messages = append(messages, counter(v.seconds/30))
+			messages = append(messages, counterMessage(v.seconds/30))
 		}
-		macs := ok[[][]byte](t)(m.mac(t.Context(), b, sealed, messages...))
+		macs := must[[][]byte](t)(m.mac(t.Context(), b, sealed, messages...))
 		for j, v := range rfc6238 {
-			if got := truncated(macs[j], 1e8); got != v.codes[i] {
+			if got := truncateMAC(macs[j], 1e8); got != v.codes[i] {
 				t.Errorf("RFC 6238, Appendix B, %s at %d: %08d, want %08d", h.name, v.seconds, got, v.codes[i])
 			}
 		}
@@ -100,45 +99,45 @@ func (s Suite) vectors(t *testing.T) {
 			continue
 		}
 		for n, want := range rfc4226 {
-			mac := ok[[][]byte](t)(m.mac(t.Context(), b, sealed, counter(uint64(n))))[0]
-			if got := truncated(mac, 1e6); got != want {
+			mac := must[[][]byte](t)(m.mac(t.Context(), b, sealed, counterMessage(uint64(n))))[0]
+			if got := truncateMAC(mac, 1e6); got != want {
 				t.Errorf("RFC 4226, Appendix D, counter %d: %06d, want %06d", n, got, want)
 			}
 		}
 	}
 }
 
-// seedLengths compares with crypto/hmac around every length at which a module might round.
-func (s Suite) seedLengths(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{})
+// testSeedLengths compares with crypto/hmac around every length at which a module might round.
+func (s Suite) testSeedLengths(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{})
 	lengths := []int{10, 11, 16, 19, 20, 21, 31, 32, 33, 63, 64, 65, 72, 127, 128, 129, 200, 255, 256}
-	for _, h := range s.hashes() {
+	for _, h := range s.supportedHashes() {
 		for _, n := range lengths {
-			b, raw := binding(fmt.Sprintf("%s-%d", h.name, n)), random(n)
+			b, raw := bindingFor(fmt.Sprintf("%s-%d", h.name, n)), randomBytes(n)
 			sealed := m.importSeed(t, b, h.hash, raw)
-			if got := ok[[][]byte](t)(m.mac(t.Context(), b, sealed, counter(1), counter(2))); !sameMACs(got, h.hash, raw, 1, 2) {
+			if got := must[[][]byte](t)(m.mac(t.Context(), b, sealed, counterMessage(1), counterMessage(2))); !areMACsOfSeed(got, h.hash, raw, 1, 2) {
 				t.Errorf("%s, seed of %d bytes: another MAC than crypto/hmac's", h.name, n)
 			}
 		}
 	}
 	for _, n := range []int{0, 9, 257} {
-		_, err := m.Pool.ImportSeed(t.Context(), binding("x"), hsm.SHA1, hsm.NewSecret(random(n)))
+		_, err := m.Pool.ImportSeed(t.Context(), bindingFor("x"), hsm.SHA1, hsm.NewSecret(randomBytes(n)))
 		if !errors.Is(err, hsm.ErrSeedLength) {
 			t.Errorf("importing %d bytes: %v", n, err)
 		}
 	}
-	if _, err := m.Pool.ImportSeed(t.Context(), binding("x"), hsm.InvalidHash, hsm.NewSecret(random(20))); err == nil {
+	if _, err := m.Pool.ImportSeed(t.Context(), bindingFor("x"), hsm.InvalidHash, hsm.NewSecret(randomBytes(20))); err == nil {
 		t.Error("a seed without a hash was taken")
 	}
 }
 
-func sameMACs(macs [][]byte, h hsm.Hash, seed []byte, counters ...uint64) bool {
+func areMACsOfSeed(macs [][]byte, h hsm.Hash, seed []byte, counters ...uint64) bool {
 	if len(macs) != len(counters) {
 		return false
 	}
 	for i, n := range counters {
 		mac := hmac.New(h.Crypto().New, seed)
-		mac.Write(counter(n))
+		mac.Write(counterMessage(n))
 		if !bytes.Equal(mac.Sum(nil), macs[i]) {
 			return false
 		}
@@ -146,17 +145,17 @@ func sameMACs(macs [][]byte, h hsm.Hash, seed []byte, counters ...uint64) bool {
 	return true
 }
 
-// reveal: what the QR door shows is the seed that was sealed.
-func (s Suite) reveal(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{})
-	for _, h := range s.hashes() {
-		b := binding(h.name)
+// testRevealSeed: what RevealSeed returns is the seed that was sealed.
+func (s Suite) testRevealSeed(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{})
+	for _, h := range s.supportedHashes() {
+		b := bindingFor(h.name)
 		sealed, seed, err := m.RevealSeed(t.Context(), b, h.hash)
-		check(t, err)
+		fatalIfError(t, err)
 		if n := len(seed.Reveal()); n != h.length {
 			t.Errorf("%s: the seed has %d bytes, want %d", h.name, n, h.length)
 		}
-		if !sameMACs(ok[[][]byte](t)(m.mac(t.Context(), b, sealed, counter(7))), h.hash, seed.Reveal(), 7) {
+		if !areMACsOfSeed(must[[][]byte](t)(m.mac(t.Context(), b, sealed, counterMessage(7))), h.hash, seed.Reveal(), 7) {
 			t.Errorf("%s: the seed that was shown is not the one that was sealed", h.name)
 		}
 		if bytes.Contains(sealed.Blob, seed.Reveal()) {

@@ -10,9 +10,9 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// concurrency has many callers at few sessions and few resident seeds, so that all are taken, evicted and loaded again.
-func (s Suite) concurrency(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{Sessions: 4, Resident: 3})
+// testConcurrency has many callers at few sessions and few resident seeds, so that all are taken, evicted and loaded again.
+func (s Suite) testConcurrency(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{Sessions: 4, Resident: 3})
 	const accounts, callers, rounds = 8, 24, 12
 	type held struct {
 		binding hsm.Binding
@@ -21,7 +21,7 @@ func (s Suite) concurrency(t *testing.T) {
 	}
 	var seeds [accounts]held
 	for i := range seeds {
-		h := held{binding: binding(fmt.Sprint(i)), raw: random(20)}
+		h := held{binding: bindingFor(fmt.Sprint(i)), raw: randomBytes(20)}
 		h.sealed = m.importSeed(t, h.binding, hsm.SHA1, h.raw)
 		seeds[i] = h
 	}
@@ -30,11 +30,11 @@ func (s Suite) concurrency(t *testing.T) {
 		group.Go(func() {
 			for r := range rounds {
 				h := seeds[(c*7+r)%accounts]
-				macs, err := m.mac(t.Context(), h.binding, h.sealed, counter(uint64(r)))
+				macs, err := m.mac(t.Context(), h.binding, h.sealed, counterMessage(uint64(r)))
 				switch {
 				case err != nil:
 					t.Error(err)
-				case !sameMACs(macs, hsm.SHA1, h.raw, uint64(r)):
+				case !areMACsOfSeed(macs, hsm.SHA1, h.raw, uint64(r)):
 					t.Errorf("account %s: another's MAC", h.binding.Account)
 				}
 				if r%5 == 4 {
@@ -53,22 +53,22 @@ func (s Suite) concurrency(t *testing.T) {
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := m.mac(ended, seeds[0].binding, seeds[0].sealed, counter(1)); err != nil && !errors.Is(err, hsm.ErrBusy) {
+	if _, err := m.mac(ended, seeds[0].binding, seeds[0].sealed, counterMessage(1)); err != nil && !errors.Is(err, hsm.ErrBusy) {
 		t.Errorf("a caller whose context has ended: %v", err)
 	}
 }
 
-func (s Suite) resident(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{Resident: 2})
+func (s Suite) testResidentSeeds(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{Resident: 2})
 	limit := min(2, m.Backend.Limits().Resident)
 	sealed := make(map[string]hsm.SealedSeed)
 	use := func(account string) {
 		t.Helper()
 		if _, made := sealed[account]; !made {
-			sealed[account] = m.importSeed(t, binding(account), hsm.SHA1, random(20))
+			sealed[account] = m.importSeed(t, bindingFor(account), hsm.SHA1, randomBytes(20))
 		}
-		_, err := m.mac(t.Context(), binding(account), sealed[account], counter(1))
-		check(t, err)
+		_, err := m.mac(t.Context(), bindingFor(account), sealed[account], counterMessage(1))
+		fatalIfError(t, err)
 	}
 	expect := func(when string, hits, misses, evictions uint64, resident int) {
 		t.Helper()

@@ -8,75 +8,75 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// transfer is a join: the wrapping key goes from one module to another, once, under the security officer's approval.
-func (s Suite) transfer(t *testing.T) {
-	donor, joiner := s.born(t, hsm.PoolConfig{}), s.bare(t, hsm.PoolConfig{})
-	b := binding("a")
-	sealed := donor.importSeed(t, b, hsm.SHA1, random(20))
+// testKeyTransfer is a join: the wrapping key goes from one module to another, once, under the security officer's approval.
+func (s Suite) testKeyTransfer(t *testing.T) {
+	donor, joiner := s.newModuleWithKey(t, hsm.PoolConfig{}), s.newEmptyModule(t, hsm.PoolConfig{})
+	b := bindingFor("a")
+	sealed := donor.importSeed(t, b, hsm.SHA1, randomBytes(20))
 	keys := donor.makeClusterKeys(t)
-	check(t, donor.InstallClusterKeys(t.Context(), keys))
-	transport := ok[[]byte](t)(joiner.CreateTransportKey(t.Context()))
+	fatalIfError(t, donor.InstallClusterKeys(t.Context(), keys))
+	transport := must[[]byte](t)(joiner.CreateTransportKey(t.Context()))
 
 	if _, err := donor.ExportTo(t.Context(), transport, hsm.AllKeys); !errors.Is(err, hsm.ErrUntrusted) {
 		t.Fatalf("exporting to a key that nobody trusts: %v", err)
 	}
 	donor.Trust(t, transport)
-	pack := ok[hsm.KeyPackage](t)(donor.ExportTo(t.Context(), transport, hsm.AllKeys))
+	pack := must[hsm.KeyPackage](t)(donor.ExportTo(t.Context(), transport, hsm.AllKeys))
 	if _, err := donor.ExportTo(t.Context(), transport, hsm.AllKeys); !errors.Is(err, hsm.ErrUntrusted) {
 		t.Errorf("exporting again under the same approval: %v", err)
 	}
 
-	check(t, joiner.ImportFrom(t.Context(), pack))
+	fatalIfError(t, joiner.ImportFrom(t.Context(), pack))
 	if err := joiner.ImportFrom(t.Context(), pack); (err == nil) != joiner.Info().KeepsTransport {
 		t.Errorf("taking the package in twice: %v", err)
 	}
-	same := ok[[]hsm.KeyCheck](t)(donor.KeyChecks(t.Context()))
-	if got := ok[[]hsm.KeyCheck](t)(joiner.KeyChecks(t.Context())); !equalChecks(got, same) || !equalChecks(got, pack.Checks) {
+	same := must[[]hsm.KeyCheck](t)(donor.KeyChecks(t.Context()))
+	if got := must[[]hsm.KeyCheck](t)(joiner.KeyChecks(t.Context())); !equalChecks(got, same) || !equalChecks(got, pack.Checks) {
 		t.Errorf("check values %v at the joiner, %v at the donor", got, same)
 	}
-	want := ok[[][]byte](t)(donor.mac(t.Context(), b, sealed, counter(9)))
-	if got := ok[[][]byte](t)(joiner.mac(t.Context(), b, sealed, counter(9))); !bytes.Equal(got[0], want[0]) {
+	want := must[[][]byte](t)(donor.mac(t.Context(), b, sealed, counterMessage(9)))
+	if got := must[[][]byte](t)(joiner.mac(t.Context(), b, sealed, counterMessage(9))); !bytes.Equal(got[0], want[0]) {
 		t.Error("the joiner computes another MAC")
 	}
-	check(t, joiner.InstallClusterKeys(t.Context(), keys))
+	fatalIfError(t, joiner.InstallClusterKeys(t.Context(), keys))
 	message := [][]byte{[]byte("a sign-in")}
-	if !bytes.Equal(ok[[]byte](t)(donor.SnapshotMAC(t.Context(), []byte("m"))),
-		ok[[]byte](t)(joiner.SnapshotMAC(t.Context(), []byte("m")))) {
+	if !bytes.Equal(must[[]byte](t)(donor.SnapshotMAC(t.Context(), []byte("m"))),
+		must[[]byte](t)(joiner.SnapshotMAC(t.Context(), []byte("m")))) {
 		t.Error("a snapshot's MAC differs on the two modules")
 	}
-	if !bytes.Equal(ok[[][]byte](t)(donor.KeyedMAC(t.Context(), hsm.KeyCode, message))[0],
-		ok[[][]byte](t)(joiner.KeyedMAC(t.Context(), hsm.KeyCode, message))[0]) {
+	if !bytes.Equal(must[[][]byte](t)(donor.KeyedMAC(t.Context(), hsm.KeyCode, message))[0],
+		must[[][]byte](t)(joiner.KeyedMAC(t.Context(), hsm.KeyCode, message))[0]) {
 		t.Error("the joiner computes another code")
 	}
 	// And back: what the joiner seals, the donor opens.
-	b2 := binding("b")
-	sealed2 := joiner.importSeed(t, b2, hsm.SHA256, random(32))
-	if !bytes.Equal(ok[[][]byte](t)(donor.mac(t.Context(), b2, sealed2, counter(1)))[0],
-		ok[[][]byte](t)(joiner.mac(t.Context(), b2, sealed2, counter(1)))[0]) {
+	b2 := bindingFor("b")
+	sealed2 := joiner.importSeed(t, b2, hsm.SHA256, randomBytes(32))
+	if !bytes.Equal(must[[][]byte](t)(donor.mac(t.Context(), b2, sealed2, counterMessage(1)))[0],
+		must[[][]byte](t)(joiner.mac(t.Context(), b2, sealed2, counterMessage(1)))[0]) {
 		t.Error("the donor computes another MAC")
 	}
 	if err := joiner.CreateWrappingKey(t.Context(), 1); err == nil {
 		t.Error("a member of a cluster founded another")
 	}
-	s.transferOfOthers(t, donor, pack)
+	s.testBadPackagesRefused(t, donor, pack)
 }
 
-// transferOfOthers: a package is for one joiner, and whatever comes of it, a transport key for one use is gone.
-func (s Suite) transferOfOthers(t *testing.T, donor Module, pack hsm.KeyPackage) {
-	stranger := s.bare(t, hsm.PoolConfig{})
-	first := ok[[]byte](t)(stranger.CreateTransportKey(t.Context()))
+// testBadPackagesRefused: a package is for one joiner, and whatever comes of it, a transport key for one use is gone.
+func (s Suite) testBadPackagesRefused(t *testing.T, donor Module, pack hsm.KeyPackage) {
+	stranger := s.newEmptyModule(t, hsm.PoolConfig{})
+	first := must[[]byte](t)(stranger.CreateTransportKey(t.Context()))
 	if err := stranger.ImportFrom(t.Context(), pack); err == nil || errors.Is(err, hsm.ErrGone) {
 		t.Fatalf("a package for another joiner: %v", err)
 	}
 	donor.Trust(t, first)
-	own := ok[hsm.KeyPackage](t)(donor.ExportTo(t.Context(), first, hsm.AllKeys))
+	own := must[hsm.KeyPackage](t)(donor.ExportTo(t.Context(), first, hsm.AllKeys))
 	if !stranger.Info().KeepsTransport {
 		if err := stranger.ImportFrom(t.Context(), own); err == nil {
 			t.Error("the transport key outlived a package that was refused")
 		}
 	}
-	damaged := ok[hsm.KeyPackage](t)(func() (hsm.KeyPackage, error) {
-		key := ok[[]byte](t)(stranger.CreateTransportKey(t.Context()))
+	damaged := must[hsm.KeyPackage](t)(func() (hsm.KeyPackage, error) {
+		key := must[[]byte](t)(stranger.CreateTransportKey(t.Context()))
 		donor.Trust(t, key)
 		return donor.ExportTo(t.Context(), key, hsm.AllKeys)
 	}())
@@ -89,9 +89,9 @@ func (s Suite) transferOfOthers(t *testing.T, donor Module, pack hsm.KeyPackage)
 		t.Error("an empty package was taken in")
 	}
 	// A donor that claims other keys than it sent is found out.
-	second := ok[[]byte](t)(stranger.CreateTransportKey(t.Context()))
+	second := must[[]byte](t)(stranger.CreateTransportKey(t.Context()))
 	donor.Trust(t, second)
-	lie := ok[hsm.KeyPackage](t)(donor.ExportTo(t.Context(), second, hsm.AllKeys))
+	lie := must[hsm.KeyPackage](t)(donor.ExportTo(t.Context(), second, hsm.AllKeys))
 	lie.Checks = append([]hsm.KeyCheck(nil), lie.Checks...)
 	lie.Checks[0].Value = make([]byte, 8)
 	if err := stranger.ImportFrom(t.Context(), lie); err == nil {

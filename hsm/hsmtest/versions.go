@@ -11,41 +11,41 @@ import (
 // Receive gives a module all keys that the safe has.
 func (m Module) Receive(t testing.TB, safe Module) {
 	t.Helper()
-	check(t, m.ImportFrom(t.Context(), safe.wrapTo(t, ok[[]byte](t)(m.CreateTransportKey(t.Context())), hsm.AllKeys)))
+	fatalIfError(t, m.ImportFrom(t.Context(), safe.trustAndExport(t, must[[]byte](t)(m.CreateTransportKey(t.Context())), hsm.AllKeys)))
 }
 
-// wrapTo is the safe's part, with the security officer's act.
-func (m Module) wrapTo(t testing.TB, transport []byte, version uint32) hsm.KeyPackage {
+// trustAndExport is the safe's part, with the security officer's act.
+func (m Module) trustAndExport(t testing.TB, transport []byte, version uint32) hsm.KeyPackage {
 	t.Helper()
 	m.Trust(t, transport)
-	return ok[hsm.KeyPackage](t)(m.ExportTo(t.Context(), transport, version))
+	return must[hsm.KeyPackage](t)(m.ExportTo(t.Context(), transport, version))
 }
 
-// versions: the safe makes a second version, a node takes it in beside the first, and seals under it when it is told to. The
+// testKeyVersions: the safe makes a second version, a node takes it in beside the first, and seals under it when it is told to. The
 // safe got its own keys from another one, and can do what that one can.
-func (s Suite) versions(t *testing.T) {
-	first, safe := s.born(t, hsm.PoolConfig{}), s.bare(t, hsm.PoolConfig{})
-	spare := ok[[]byte](t)(safe.CreateSpareKey(t.Context()))
-	check(t, safe.ImportFrom(t.Context(), first.wrapTo(t, spare, hsm.AllKeys)))
+func (s Suite) testKeyVersions(t *testing.T) {
+	first, safe := s.newModuleWithKey(t, hsm.PoolConfig{}), s.newEmptyModule(t, hsm.PoolConfig{})
+	spare := must[[]byte](t)(safe.CreateSpareKey(t.Context()))
+	fatalIfError(t, safe.ImportFrom(t.Context(), first.trustAndExport(t, spare, hsm.AllKeys)))
 	r := s.NewRig(t)
 	node := Start(t, r, r.Open(t), hsm.PoolConfig{})
 	node.Receive(t, safe)
-	old := node.importSeed(t, binding("a"), hsm.SHA1, random(20))
+	old := node.importSeed(t, bindingFor("a"), hsm.SHA1, randomBytes(20))
 
 	for version, why := range map[uint32]string{0: "there is none", 1: "it exists"} {
 		if err := safe.CreateWrappingKey(t.Context(), version); err == nil {
 			t.Errorf("version %d was made: %s", version, why)
 		}
 	}
-	if err := s.bare(t, hsm.PoolConfig{}).CreateWrappingKey(t.Context(), 2); !errors.Is(err, hsm.ErrNoKey) {
+	if err := s.newEmptyModule(t, hsm.PoolConfig{}).CreateWrappingKey(t.Context(), 2); !errors.Is(err, hsm.ErrNoKey) {
 		t.Errorf("version 2 before version 1: %v", err)
 	}
-	check(t, safe.CreateWrappingKey(t.Context(), 2))
+	fatalIfError(t, safe.CreateWrappingKey(t.Context(), 2))
 
 	// The transport key waits for the package, also while the node is down.
-	transport := ok[[]byte](t)(node.CreateTransportKey(t.Context()))
-	check(t, node.Close())
-	pack := safe.wrapTo(t, transport, 2)
+	transport := must[[]byte](t)(node.CreateTransportKey(t.Context()))
+	fatalIfError(t, node.Close())
+	pack := safe.trustAndExport(t, transport, 2)
 	if len(pack.Wrapping) != 1 || pack.Binding != nil {
 		t.Errorf("%d versions were wrapped, want the new one alone", len(pack.Wrapping))
 	}
@@ -53,49 +53,49 @@ func (s Suite) versions(t *testing.T) {
 		t.Errorf("wrapping a version that there isn't: %v", err)
 	}
 	node = Start(t, r, r.Open(t), hsm.PoolConfig{})
-	check(t, node.ImportFrom(t.Context(), pack))
-	joiner := s.bare(t, hsm.PoolConfig{})
-	fresh := safe.wrapTo(t, ok[[]byte](t)(joiner.CreateTransportKey(t.Context())), 2)
+	fatalIfError(t, node.ImportFrom(t.Context(), pack))
+	joiner := s.newEmptyModule(t, hsm.PoolConfig{})
+	fresh := safe.trustAndExport(t, must[[]byte](t)(joiner.CreateTransportKey(t.Context())), 2)
 	if err := joiner.ImportFrom(t.Context(), fresh); err == nil || errors.Is(err, hsm.ErrGone) {
 		t.Errorf("a module without a binding key took a new version in: %v", err)
 	}
-	want := ok[[]hsm.KeyCheck](t)(safe.KeyChecks(t.Context()))
-	if got := ok[[]hsm.KeyCheck](t)(node.KeyChecks(t.Context())); len(got) != 3 || !equalChecks(got, want) {
+	want := must[[]hsm.KeyCheck](t)(safe.KeyChecks(t.Context()))
+	if got := must[[]hsm.KeyCheck](t)(node.KeyChecks(t.Context())); len(got) != 3 || !equalChecks(got, want) {
 		t.Errorf("check values %v at the node, %v at the safe", got, want)
 	}
 
-	if sealed := node.importSeed(t, binding("b"), hsm.SHA1, random(20)); sealed.KeyVersion != 1 {
+	if sealed := node.importSeed(t, bindingFor("b"), hsm.SHA1, randomBytes(20)); sealed.KeyVersion != 1 {
 		t.Errorf("version %d seals and was not chosen", sealed.KeyVersion)
 	}
-	check(t, node.Close())
+	fatalIfError(t, node.Close())
 	node = Start(t, r, r.Open(t), hsm.PoolConfig{})
-	if _, _, err := node.GenerateSeed(t.Context(), binding("b"), hsm.SHA1, nil); err == nil {
+	if _, _, err := node.GenerateSeed(t.Context(), bindingFor("b"), hsm.SHA1, nil); err == nil {
 		t.Error("a seed was sealed, and nobody chose one of two versions")
 	}
 	for version := uint32(1); version <= 2; version++ {
 		node.SealUnder(version)
-		sealed := node.importSeed(t, binding("b"), hsm.SHA1, random(20))
+		sealed := node.importSeed(t, bindingFor("b"), hsm.SHA1, randomBytes(20))
 		if sealed.KeyVersion != version {
 			t.Errorf("sealed under version %d, want %d", sealed.KeyVersion, version)
 		}
 		for _, m := range []Module{safe, node} {
-			_, err := m.mac(t.Context(), binding("b"), sealed, counter(1))
-			check(t, err)
+			_, err := m.mac(t.Context(), bindingFor("b"), sealed, counterMessage(1))
+			fatalIfError(t, err)
 		}
 	}
-	_, err := node.mac(t.Context(), binding("a"), old, counter(1))
-	check(t, err)
-	s.otherVersions(t, node)
+	_, err := node.mac(t.Context(), bindingFor("a"), old, counterMessage(1))
+	fatalIfError(t, err)
+	s.testForeignVersionsRefused(t, node)
 }
 
-// otherVersions: a package that doesn't agree with what the node has leaves nothing on it.
-func (s Suite) otherVersions(t *testing.T, node Module) {
-	before := ok[[]hsm.KeyCheck](t)(node.KeyChecks(t.Context()))
-	stranger := s.born(t, hsm.PoolConfig{})
+// testForeignVersionsRefused: a package that doesn't agree with what the node has leaves nothing on it.
+func (s Suite) testForeignVersionsRefused(t *testing.T, node Module) {
+	before := must[[]hsm.KeyCheck](t)(node.KeyChecks(t.Context()))
+	stranger := s.newModuleWithKey(t, hsm.PoolConfig{})
 	for version := uint32(2); version <= 3; version++ {
-		check(t, stranger.CreateWrappingKey(t.Context(), version))
+		fatalIfError(t, stranger.CreateWrappingKey(t.Context(), version))
 	}
-	pack := stranger.wrapTo(t, ok[[]byte](t)(node.CreateTransportKey(t.Context())), hsm.AllKeys)
+	pack := stranger.trustAndExport(t, must[[]byte](t)(node.CreateTransportKey(t.Context())), hsm.AllKeys)
 	if err := node.ImportFrom(t.Context(), pack); err == nil {
 		t.Error("another cluster's keys were taken in")
 	}
@@ -113,25 +113,25 @@ func (s Suite) otherVersions(t *testing.T, node Module) {
 			t.Errorf("a package with a version %s: %v", name, err)
 		}
 	}
-	if after := ok[[]hsm.KeyCheck](t)(node.KeyChecks(t.Context())); !equalChecks(before, after) {
+	if after := must[[]hsm.KeyCheck](t)(node.KeyChecks(t.Context())); !equalChecks(before, after) {
 		t.Errorf("check values %v, then %v", before, after)
 	}
 }
 
-// resealing: all records go from version 1 to version 2, and version 1 ends.
-func (s Suite) resealing(t *testing.T) {
-	safe, node := s.born(t, hsm.PoolConfig{}), s.bare(t, hsm.PoolConfig{})
+// testResealing: all records go from version 1 to version 2, and version 1 ends.
+func (s Suite) testResealing(t *testing.T) {
+	safe, node := s.newModuleWithKey(t, hsm.PoolConfig{}), s.newEmptyModule(t, hsm.PoolConfig{})
 	node.Receive(t, safe)
 	keys := node.makeClusterKeys(t)
-	check(t, node.InstallClusterKeys(t.Context(), keys))
-	code := ok[[][]byte](t)(node.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counter(1)}))
+	fatalIfError(t, node.InstallClusterKeys(t.Context(), keys))
+	code := must[[][]byte](t)(node.KeyedMAC(t.Context(), hsm.KeyCode, [][]byte{counterMessage(1)}))
 	var sealed []hsm.SealedSeed
 	var macs [][]byte
-	for i, h := range s.hashes() {
-		sealed = append(sealed, node.importSeed(t, binding(fmt.Sprint(i)), h.hash, random(20)))
-		macs = append(macs, ok[[][]byte](t)(node.mac(t.Context(), binding(fmt.Sprint(i)), sealed[i], counter(1)))[0])
+	for i, h := range s.supportedHashes() {
+		sealed = append(sealed, node.importSeed(t, bindingFor(fmt.Sprint(i)), h.hash, randomBytes(20)))
+		macs = append(macs, must[[][]byte](t)(node.mac(t.Context(), bindingFor(fmt.Sprint(i)), sealed[i], counterMessage(1)))[0])
 	}
-	check(t, safe.CreateWrappingKey(t.Context(), 2))
+	fatalIfError(t, safe.CreateWrappingKey(t.Context(), 2))
 	node.Receive(t, safe)
 	node.SealUnder(2)
 	safe.SealUnder(2)
@@ -142,53 +142,53 @@ func (s Suite) resealing(t *testing.T) {
 	if err := safe.StartResealing(t.Context()); !errors.Is(err, hsm.ErrNoKey) {
 		t.Errorf("starting without a key: %v", err)
 	}
-	transport := ok[[]byte](t)(safe.CreateResealingKey(t.Context()))
+	transport := must[[]byte](t)(safe.CreateResealingKey(t.Context()))
 	if err := safe.StartResealing(t.Context()); !errors.Is(err, hsm.ErrUntrusted) {
 		t.Errorf("starting without the security officer: %v", err)
 	}
 	safe.Trust(t, transport)
-	check(t, safe.StartResealing(t.Context()))
+	fatalIfError(t, safe.StartResealing(t.Context()))
 	reseal := func(blob []byte) []byte {
 		t.Helper()
-		return ok[[]byte](t)(safe.Reseal(t.Context(), 1, blob))
+		return must[[]byte](t)(safe.Reseal(t.Context(), 1, blob))
 	}
-	s.refusesResealed(t, node, keys, sealed, reseal)
+	s.testWrongResealedBlobsRefused(t, node, keys, sealed, reseal)
 
 	for i := range sealed {
-		b := binding(fmt.Sprint(i))
-		next := ok[hsm.SealedSeed](t)(node.ReplaceSeed(t.Context(), b, sealed[i], reseal(sealed[i].Blob)))
+		b := bindingFor(fmt.Sprint(i))
+		next := must[hsm.SealedSeed](t)(node.ReplaceSeed(t.Context(), b, sealed[i], reseal(sealed[i].Blob)))
 		if next.KeyVersion != 2 || next.Hash != sealed[i].Hash || len(next.Blob) != len(sealed[i].Blob) {
 			t.Errorf("%v was replaced by %v", sealed[i], next)
 		}
 		sealed[i] = next
 	}
 	for i := range keys {
-		keys[i] = ok[hsm.SealedKey](t)(node.ReplaceClusterKey(t.Context(), keys[i], reseal(keys[i].Blob)))
+		keys[i] = must[hsm.SealedKey](t)(node.ReplaceClusterKey(t.Context(), keys[i], reseal(keys[i].Blob)))
 	}
 
 	if err := node.DestroyWrappingKey(t.Context(), 1); err == nil {
 		t.Error("version 1 was destroyed, and installed keys are sealed under it")
 	}
-	check(t, node.InstallClusterKeys(t.Context(), keys))
+	fatalIfError(t, node.InstallClusterKeys(t.Context(), keys))
 	if err := node.DestroyWrappingKey(t.Context(), 2); err == nil {
 		t.Error("the version that seals was destroyed")
 	}
-	check(t, node.DestroyWrappingKey(t.Context(), 1))
-	check(t, node.DestroyWrappingKey(t.Context(), 1))
-	w := working{Module: node, changes: &changes{}, sealed: sealed, macs: macs, code: code[0]}
-	check(t, w.try(t))
+	fatalIfError(t, node.DestroyWrappingKey(t.Context(), 1))
+	fatalIfError(t, node.DestroyWrappingKey(t.Context(), 1))
+	w := populatedModule{Module: node, changes: &statusLog{}, sealed: sealed, macs: macs, code: code[0]}
+	fatalIfError(t, w.checkAllKeysWork(t))
 	node.Remove(t)
-	until(t, goneWithin, "the module is gone", func() bool { return node.State().Status == hsm.Gone })
+	waitUntil(t, goneWithin, "the module is gone", func() bool { return node.State().Status == hsm.Gone })
 	node.Return(t)
-	until(t, backWithin, "the module is back", func() bool { return node.State().Status == hsm.Ready })
-	check(t, w.try(t))
-	if next := node.importSeed(t, binding("new"), hsm.SHA1, random(20)); next.KeyVersion != 2 {
+	waitUntil(t, backWithin, "the module is back", func() bool { return node.State().Status == hsm.Ready })
+	fatalIfError(t, w.checkAllKeysWork(t))
+	if next := node.importSeed(t, bindingFor("new"), hsm.SHA1, randomBytes(20)); next.KeyVersion != 2 {
 		t.Errorf("after the module was lost, version %d seals", next.KeyVersion)
 	}
 }
 
-// refusesResealed: a node takes nothing but its own old seeds and keys, and stays well whatever it is given.
-func (s Suite) refusesResealed(
+// testWrongResealedBlobsRefused: a node takes nothing but its own old seeds and keys, and stays well whatever it is given.
+func (s Suite) testWrongResealedBlobsRefused(
 	t *testing.T, node Module, keys []hsm.SealedKey, sealed []hsm.SealedSeed, reseal func([]byte) []byte,
 ) {
 	damaged := reseal(sealed[0].Blob)
@@ -198,7 +198,7 @@ func (s Suite) refusesResealed(
 		"a cluster's key": reseal(keys[2].Blob), "a signing key": reseal(keys[0].Blob), "the old blob": sealed[0].Blob, "a damaged blob": damaged, "nothing": nil,
 		"a few bytes": {1, 2, 3}, "zeros": make([]byte, 72), "much": make([]byte, 1<<16),
 	} {
-		if _, err := node.ReplaceSeed(t.Context(), binding("0"), sealed[0], blob); !errors.Is(err, hsm.ErrAnotherKey) {
+		if _, err := node.ReplaceSeed(t.Context(), bindingFor("0"), sealed[0], blob); !errors.Is(err, hsm.ErrAnotherKey) {
 			t.Errorf("%s in the place of a seed: %v, want ErrAnotherKey", name, err)
 		}
 		for _, key := range []hsm.SealedKey{keys[1], keys[3]} {
@@ -208,7 +208,7 @@ func (s Suite) refusesResealed(
 		}
 	}
 	good := reseal(sealed[0].Blob)
-	if _, err := node.ReplaceSeed(t.Context(), binding("1"), sealed[0], good); !errors.Is(err, hsm.ErrTag) {
+	if _, err := node.ReplaceSeed(t.Context(), bindingFor("1"), sealed[0], good); !errors.Is(err, hsm.ErrTag) {
 		t.Errorf("a record of another account: %v", err)
 	}
 	swapped := keys[2]
@@ -221,20 +221,20 @@ func (s Suite) refusesResealed(
 	}
 }
 
-// pings: versions come and go, and each ping still asks the token for a key that is there.
-func (s Suite) pings(t *testing.T) {
-	m := s.born(t, hsm.PoolConfig{Sessions: 1})
-	session := ok[hsm.Session](t)(m.Backend.OpenSession(t.Context()))
+// testPings: versions come and go, and each ping still asks the token for a key that is there.
+func (s Suite) testPings(t *testing.T) {
+	m := s.newModuleWithKey(t, hsm.PoolConfig{Sessions: 1})
+	session := must[hsm.Session](t)(m.Backend.OpenSession(t.Context()))
 	defer func() { _ = session.Close() }()
 	for version := uint32(2); version <= 4; version++ {
-		check(t, session.Ping())
-		check(t, m.CreateWrappingKey(t.Context(), version))
-		check(t, session.Ping())
+		fatalIfError(t, session.Ping())
+		fatalIfError(t, m.CreateWrappingKey(t.Context(), version))
+		fatalIfError(t, session.Ping())
 		m.SealUnder(version)
-		m.importSeed(t, binding("a"), hsm.SHA1, random(20)) // the key's handle is remembered
-		check(t, m.DestroyWrappingKey(t.Context(), version-1))
+		m.importSeed(t, bindingFor("a"), hsm.SHA1, randomBytes(20)) // the key's handle is remembered
+		fatalIfError(t, m.DestroyWrappingKey(t.Context(), version-1))
 		for range 12 {
-			check(t, session.Ping())
+			fatalIfError(t, session.Ping())
 		}
 	}
 	m.Remove(t)
