@@ -2,6 +2,8 @@
 // has
 //
 //	func TestMain(m *testing.M) { os.Exit(softhsm.Run(m)) }
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package softhsm
 
 import (
@@ -39,7 +41,7 @@ const officerTask = "STRONGROOM_TEST_OFFICER"
 // Run runs a package's tests with a folder of tokens that is removed afterwards.
 func Run(m *testing.M) int {
 	if task := os.Getenv(officerTask); task != "" {
-		if err := beOfficer(task); err != nil {
+		if err := runOfficerTask(task); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
@@ -141,7 +143,7 @@ func (k Token) Trust(t testing.TB, pkix []byte) {
 	}
 }
 
-func beOfficer(task string) error {
+func runOfficerTask(task string) error {
 	label, encoded, _ := strings.Cut(task, " ")
 	pkix, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {
