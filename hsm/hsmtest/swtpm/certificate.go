@@ -51,28 +51,28 @@ func (c Chip) Endorse(path string) (maker, own []byte, err error) {
 		return nil, nil, fmt.Errorf("making the endorsement key: %w", err)
 	}
 	var issuer authority
-	root, err := issuer.descend(c.Manufacturer + " root")
+	root, err := issuer.becomeSubordinate(c.Manufacturer + " root")
 	if err != nil {
 		return nil, nil, err
 	}
 	var chain []byte
 	for i := 0; c.Certificate == WithChain && i < 3; i++ {
-		der, err := issuer.descend(fmt.Sprint(c.Manufacturer, " intermediate ", i))
+		der, err := issuer.becomeSubordinate(fmt.Sprint(c.Manufacturer, " intermediate ", i))
 		if err != nil {
 			return nil, nil, err
 		}
 		chain = append(der, chain...)
 	}
-	der, err := x509.CreateCertificate(rand.Reader, certificateOf("endorsement key"), issuer.certificate, key, issuer.key)
+	der, err := x509.CreateCertificate(rand.Reader, certificateTemplate("endorsement key"), issuer.certificate, key, issuer.key)
 	if err == nil && c.Certificate == PaddedSerial {
 		der, err = issuer.padSerial(der)
 	}
 	if err == nil && c.Certificate != OnTheWeb {
-		err = s.keep(at, append(slices.Clone(der), 0xFF, 0xFF, 0xFF)) // makers fill the rest of the index
+		err = s.writeNVIndex(at, append(slices.Clone(der), 0xFF, 0xFF, 0xFF)) // makers fill the rest of the index
 	}
 	at = 0x01C00100
 	for part := range slices.Chunk(chain, 1024) {
-		err = errors.Join(err, s.keep(at, part))
+		err = errors.Join(err, s.writeNVIndex(at, part))
 		at++
 	}
 	encode := func(der []byte) []byte { return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}) }
@@ -94,8 +94,7 @@ func (s socket) endorsementKey(template tpm2.TPMTPublic) (crypto.PublicKey, erro
 	return tpm2.Pub(*public)
 }
 
-// keep writes a new NV index.
-func (s socket) keep(at tpm2.TPMHandle, content []byte) error {
+func (s socket) writeNVIndex(at tpm2.TPMHandle, content []byte) error {
 	public := tpm2.TPMSNVPublic{
 		NVIndex: at, NameAlg: tpm2.TPMAlgSHA256, DataSize: uint16(len(content)),
 		Attributes: tpm2.TPMANV{OwnerWrite: true, OwnerRead: true, AuthRead: true, NoDA: true},
@@ -123,20 +122,20 @@ type authority struct {
 
 var serial = []byte{0x7F, 0x11, 0x22, 0x33, 0x44, 0x55, 0x66, 0x77}
 
-func certificateOf(name string) *x509.Certificate {
+func certificateTemplate(name string) *x509.Certificate {
 	made := time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
 	return &x509.Certificate{
 		SerialNumber: new(big.Int).SetBytes(serial), Subject: pkix.Name{CommonName: name}, NotBefore: made, NotAfter: made.AddDate(20, 0, 0),
 	}
 }
 
-// descend replaces the authority with one that it has signed. The zero value becomes a root.
-func (a *authority) descend(name string) ([]byte, error) {
+// becomeSubordinate replaces the authority with one that it has signed. The zero value becomes a root.
+func (a *authority) becomeSubordinate(name string) ([]byte, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	next := authority{certificateOf(name), key}
+	next := authority{certificateTemplate(name), key}
 	next.certificate.IsCA, next.certificate.BasicConstraintsValid = true, true
 	if a.key == nil {
 		*a = next

@@ -44,27 +44,27 @@ var Chips = map[string]Chip{
 // As is the same TPM with the limits of a chip. Endorse gives it the certificate.
 func (k *TPM) As(t testing.TB, c Chip) *TPM {
 	t.Helper()
-	return k.behind(t, "-chip", func(command []byte) ([]byte, error) { return c.answer(socket(k.Path), command) })
+	return k.newProxy(t, "-chip", func(command []byte) ([]byte, error) { return c.handleCommand(socket(k.Path), command) })
 }
 
 // Serve is As for the swtpm at a path. It returns when the listener is closed.
 func (c Chip) Serve(l net.Listener, path string) {
-	serve(l, func(command []byte) ([]byte, error) { return c.answer(socket(path), command) })
+	serve(l, func(command []byte) ([]byte, error) { return c.handleCommand(socket(path), command) })
 }
 
 // These mark an error as one of the first handle, or of the second parameter.
 const inHandle1, inParameter2 = 0x100, 0x240
 
-func (c Chip) answer(s socket, command []byte) ([]byte, error) {
-	switch codeOf(command) {
+func (c Chip) handleCommand(s socket, command []byte) ([]byte, error) {
+	switch commandCode(command) {
 	case tpm2.TPMCCNVDefineSpace:
 		const typeAt = 9 // in TPMS_NV_PUBLIC
-		if tpm2.TPMNT(secondParameter(command)[typeAt]>>4) == tpm2.TPMNTCounter && s.free(c.Counters, tpm2.TPMPTNVCounters) == 0 {
-			return refusal(tpm2.TPMRCNVSpace), nil
+		if tpm2.TPMNT(secondParameter(command)[typeAt]>>4) == tpm2.TPMNTCounter && s.freeCapacity(c.Counters, tpm2.TPMPTNVCounters) == 0 {
+			return errorResponse(tpm2.TPMRCNVSpace), nil
 		}
 	case tpm2.TPMCCEvictControl:
-		if tpm2.TPMHT(command[headerSize+4]) == tpm2.TPMHTTransient && s.free(c.Handles, tpm2.TPMPTHRPersistent) == 0 {
-			return refusal(tpm2.TPMRCNVSpace), nil
+		if tpm2.TPMHT(command[headerSize+4]) == tpm2.TPMHTTransient && s.freeCapacity(c.Handles, tpm2.TPMPTHRPersistent) == 0 {
+			return errorResponse(tpm2.TPMRCNVSpace), nil
 		}
 	case tpm2.TPMCCCreatePrimary:
 		if tpm2.TPMAlgID(binary.BigEndian.Uint16(secondParameter(command))) == tpm2.TPMAlgRSA {
@@ -73,24 +73,24 @@ func (c Chip) answer(s socket, command []byte) ([]byte, error) {
 	case tpm2.TPMCCCreate:
 		hmacSHA1 := []byte{0, byte(tpm2.TPMAlgHMAC), 0, byte(tpm2.TPMAlgSHA1), 0, 0} // the scheme, and an empty unique field
 		if c.NoSHA1 && bytes.HasSuffix(secondParameter(command), hmacSHA1) {
-			return refusal(tpm2.TPMRCHash + inParameter2), nil
+			return errorResponse(tpm2.TPMRCHash + inParameter2), nil
 		}
 	case tpm2.TPMCCLoad:
 		if c.ParametersFirst && len(secondParameter(command)) == 0 {
-			return refusal(tpm2.TPMRCSize + inParameter2), nil
+			return errorResponse(tpm2.TPMRCSize + inParameter2), nil
 		}
-		if c.ParentFirst && !s.isParent(handleOf(command, 0)) {
-			return refusal(tpm2.TPMRCType + inHandle1), nil
+		if c.ParentFirst && !s.isParent(commandHandle(command, 0)) {
+			return errorResponse(tpm2.TPMRCType + inHandle1), nil
 		}
 	case tpm2.TPMCCCertify:
-		if c.NoNullSigner && handleOf(command, 1) == tpm2.TPMRHNull {
-			return refusal(tpm2.TPMRCInsufficient), nil
+		if c.NoNullSigner && commandHandle(command, 1) == tpm2.TPMRHNull {
+			return errorResponse(tpm2.TPMRCInsufficient), nil
 		}
 	}
 	answer, err := s.Send(command)
-	if err == nil && succeeded(answer) && codeOf(command) == tpm2.TPMCCGetCapability &&
+	if err == nil && isSuccess(answer) && commandCode(command) == tpm2.TPMCCGetCapability &&
 		tpm2.TPMCap(binary.BigEndian.Uint32(command[headerSize:])) == tpm2.TPMCapTPMProperties {
-		c.describe(s, answer[propertiesAt:])
+		c.overrideProperties(s, answer[propertiesAt:])
 	}
 	return answer, err
 }
@@ -98,8 +98,8 @@ func (c Chip) answer(s socket, command []byte) ([]byte, error) {
 // propertiesAt is where an answer has its pairs of property and value.
 const propertiesAt = headerSize + 9
 
-// describe replaces the properties in which the chip differs from swtpm.
-func (c Chip) describe(s socket, pairs []byte) {
+// overrideProperties replaces the properties in which the chip differs from swtpm.
+func (c Chip) overrideProperties(s socket, pairs []byte) {
 	for ; len(pairs) >= 8; pairs = pairs[8:] {
 		value := pairs[4:8]
 		switch tpm2.TPMPT(binary.BigEndian.Uint32(pairs)) {
@@ -110,15 +110,15 @@ func (c Chip) describe(s socket, pairs []byte) {
 		case tpm2.TPMPTFirmwareVersion2:
 			binary.BigEndian.PutUint32(value, uint32(c.Firmware[2])<<16|uint32(c.Firmware[3]))
 		case tpm2.TPMPTNVCountersAvail:
-			binary.BigEndian.PutUint32(value, s.free(c.Counters, tpm2.TPMPTNVCounters))
+			binary.BigEndian.PutUint32(value, s.freeCapacity(c.Counters, tpm2.TPMPTNVCounters))
 		case tpm2.TPMPTHRPersistentAvail:
-			binary.BigEndian.PutUint32(value, s.free(c.Handles, tpm2.TPMPTHRPersistent))
+			binary.BigEndian.PutUint32(value, s.freeCapacity(c.Handles, tpm2.TPMPTHRPersistent))
 		}
 	}
 }
 
-// free is what remains of a limit, by the property that counts what is in use.
-func (s socket) free(limit uint32, used tpm2.TPMPT) uint32 {
+// freeCapacity is what remains of a limit, by the property that counts what is in use.
+func (s socket) freeCapacity(limit uint32, used tpm2.TPMPT) uint32 {
 	r, err := tpm2.GetCapability{Capability: tpm2.TPMCapTPMProperties, Property: uint32(used), PropertyCount: 1}.Execute(s)
 	if err != nil {
 		return 0
@@ -139,7 +139,7 @@ func (s socket) isParent(h tpm2.TPMHandle) bool {
 	return err == nil && public.ObjectAttributes.Restricted && public.ObjectAttributes.Decrypt
 }
 
-func handleOf(command []byte, i int) tpm2.TPMHandle {
+func commandHandle(command []byte, i int) tpm2.TPMHandle {
 	return tpm2.TPMHandle(binary.BigEndian.Uint32(command[headerSize+4*i:]))
 }
 
@@ -151,6 +151,6 @@ func secondParameter(command []byte) []byte {
 	return b[2 : 2+binary.BigEndian.Uint16(b)]
 }
 
-func refusal(code tpm2.TPMRC) []byte {
+func errorResponse(code tpm2.TPMRC) []byte {
 	return binary.BigEndian.AppendUint32([]byte{0x80, 0x01, 0, 0, 0, headerSize}, uint32(code))
 }

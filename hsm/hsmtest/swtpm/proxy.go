@@ -13,9 +13,9 @@ import (
 // headerSize is that of each command and answer: a tag, the size, and the code.
 const headerSize = 10
 
-func codeOf(command []byte) tpm2.TPMCC { return tpm2.TPMCC(binary.BigEndian.Uint32(command[6:])) }
+func commandCode(command []byte) tpm2.TPMCC { return tpm2.TPMCC(binary.BigEndian.Uint32(command[6:])) }
 
-func succeeded(answer []byte) bool { return binary.BigEndian.Uint32(answer[6:]) == 0 }
+func isSuccess(answer []byte) bool { return binary.BigEndian.Uint32(answer[6:]) == 0 }
 
 // socket is the path of a TPM, which takes one command on each connection.
 type socket string
@@ -29,10 +29,10 @@ func (s socket) Send(command []byte) ([]byte, error) {
 	if _, err := c.Write(command); err != nil {
 		return nil, err
 	}
-	return receive(c)
+	return readMessage(c)
 }
 
-func receive(c net.Conn) ([]byte, error) {
+func readMessage(c net.Conn) ([]byte, error) {
 	b := make([]byte, 4096)
 	n, err := io.ReadAtLeast(c, b, headerSize)
 	return b[:n], err
@@ -45,7 +45,7 @@ func serve(l net.Listener, answer func(command []byte) ([]byte, error)) {
 		if err != nil {
 			return
 		}
-		b, err := receive(c)
+		b, err := readMessage(c)
 		if err == nil {
 			b, err = answer(b)
 		}
@@ -61,8 +61,8 @@ type commandLog struct {
 	codes []tpm2.TPMCC
 }
 
-// behind is the same TPM at another socket, where a function answers.
-func (k *TPM) behind(t testing.TB, suffix string, answer func(command []byte) ([]byte, error)) *TPM {
+// newProxy returns the same TPM at another socket, where a function answers.
+func (k *TPM) newProxy(t testing.TB, suffix string, answer func(command []byte) ([]byte, error)) *TPM {
 	t.Helper()
 	log := new(commandLog)
 	l, err := net.Listen("unix", k.Path+suffix)
@@ -72,7 +72,7 @@ func (k *TPM) behind(t testing.TB, suffix string, answer func(command []byte) ([
 	t.Cleanup(func() { _ = l.Close() })
 	go serve(l, func(command []byte) ([]byte, error) {
 		log.mu.Lock()
-		log.codes = append(log.codes, codeOf(command))
+		log.codes = append(log.codes, commandCode(command))
 		log.mu.Unlock()
 		return answer(command)
 	})

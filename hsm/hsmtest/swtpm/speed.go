@@ -23,9 +23,9 @@ var Speeds = []Speed{
 	{"Infineon", 4.0, 14.6, 56.1, 71.1},
 }
 
-// of estimates what nobody has measured: loading a key takes as long as an HMAC, and everything with P-256 as long as a
+// commandMillis estimates what nobody has measured: loading a key takes as long as an HMAC, and everything with P-256 as long as a
 // signature.
-func (s Speed) of(code tpm2.TPMCC) float64 {
+func (s Speed) commandMillis(code tpm2.TPMCC) float64 {
 	switch code {
 	case tpm2.TPMCCHMAC, tpm2.TPMCCLoad:
 		return s.HMAC
@@ -43,7 +43,7 @@ func (s Speed) of(code tpm2.TPMCC) float64 {
 func (s Speed) Takes(commands []tpm2.TPMCC, managed bool) (took time.Duration) {
 	c := clock{Speed: s, managed: managed}
 	for _, code := range commands {
-		took += c.takes(code, true)
+		took += c.advance(code, true)
 	}
 	return took
 }
@@ -55,8 +55,8 @@ type clock struct {
 	loaded  float64 // objects
 }
 
-func (c *clock) takes(code tpm2.TPMCC, done bool) time.Duration {
-	took, before := c.of(code), c.loaded
+func (c *clock) advance(code tpm2.TPMCC, done bool) time.Duration {
+	took, before := c.commandMillis(code), c.loaded
 	switch {
 	case done && code == tpm2.TPMCCLoad:
 		c.loaded++
@@ -73,11 +73,11 @@ func (c *clock) takes(code tpm2.TPMCC, done bool) time.Duration {
 func (k *TPM) At(t testing.TB, s Speed, managed bool) *TPM {
 	t.Helper()
 	c := clock{Speed: s, managed: managed}
-	return k.behind(t, "-slow", func(command []byte) ([]byte, error) {
+	return k.newProxy(t, "-slow", func(command []byte) ([]byte, error) {
 		began := time.Now()
 		answer, err := socket(k.Path).Send(command)
 		if err == nil {
-			time.Sleep(c.takes(codeOf(command), succeeded(answer)) - time.Since(began))
+			time.Sleep(c.advance(commandCode(command), isSuccess(answer)) - time.Since(began))
 		}
 		return answer, err
 	})

@@ -1,4 +1,6 @@
 // Package swtpm makes TPMs for tests. Each is a process of swtpm, a TPM 2.0 in software.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package swtpm
 
 import (
