@@ -3,6 +3,8 @@
 // A message is a list of parts, each after its length in four bytes, high byte first. So two different lists never give
 // the same bytes. The first part is a domain string, such as "strongroom/seed/v1". So a message for one purpose can't
 // be used for another. These bytes never change: golden files next to the callers fix them.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package message
 
 import "encoding/binary"
