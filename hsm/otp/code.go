@@ -58,9 +58,9 @@ func Truncate(mac []byte, digits uint8) Code {
 }
 
 // Equal compares in constant time. It differs from == in one thing: the zero Code isn't equal to itself.
-func (c Code) Equal(d Code) bool { return c.equal(d) == 1 }
+func (c Code) Equal(d Code) bool { return c.constantTimeEqual(d) == 1 }
 
-func (c Code) equal(d Code) int {
+func (c Code) constantTimeEqual(d Code) int {
 	return subtle.ConstantTimeEq(int32(c.value), int32(d.value)) &
 		subtle.ConstantTimeByteEq(c.digits, d.digits) &
 		(1 - subtle.ConstantTimeByteEq(c.digits, 0))
@@ -72,7 +72,7 @@ func (c Code) Matches(macs [][]byte, digits uint8) []int {
 	var few [128]int // wider than any window, so that comparing allocates nothing
 	equal := few[:0]
 	for _, mac := range macs {
-		equal = append(equal, c.equal(Truncate(mac, digits)))
+		equal = append(equal, c.constantTimeEqual(Truncate(mac, digits)))
 	}
 	var matches []int
 	for i, e := range equal {

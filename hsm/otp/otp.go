@@ -4,6 +4,8 @@
 // A code is made in three steps. A [Step] becomes eight bytes ([Counter]). The module computes their HMAC with the
 // seed. [Truncate] turns the MAC into digits. To compare a code, [Code.Matches] truncates the MACs of all steps that
 // are allowed, and says which ones give the code. It always compares all of them, and takes no branch on a digit.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package otp
 
 import (

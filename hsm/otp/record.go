@@ -52,10 +52,10 @@ func (r *Record) Finish() {
 	case r.Err != nil:
 		r.Fail(r.Err.Error())
 		return
-	case !plain(r.Owner, maxOwner):
+	case !isPlainText(r.Owner, maxOwner):
 		r.Fail("its owner is too long or holds a character that it must not")
 		return
-	case !plain(r.Serial, MaxName) || !plain(r.Manufacturer, MaxName):
+	case !isPlainText(r.Serial, MaxName) || !isPlainText(r.Manufacturer, MaxName):
 		r.Fail("its serial number or manufacturer is too long or holds a character that it must not")
 		return
 	}
@@ -75,12 +75,12 @@ func (r *Record) Finish() {
 	if u.Params.Mode == TOTP {
 		u.Counter = 0
 	}
-	if fit(u.Account) != strings.TrimSpace(u.Account) {
+	if sanitizeName(u.Account) != strings.TrimSpace(u.Account) {
 		r.Note("its label is changed: a label has at most %d bytes, no colon and no control character", MaxName)
 	}
-	u.Issuer = fit(u.Issuer)
+	u.Issuer = sanitizeName(u.Issuer)
 	for _, label := range []string{u.Account, r.Serial, r.Owner, "token"} {
-		if u.Account = fit(label); u.Account != "" {
+		if u.Account = sanitizeName(label); u.Account != "" {
 			break
 		}
 	}
@@ -92,14 +92,14 @@ func (r *Record) Finish() {
 // Destroy overwrites the secret.
 func (r *Record) Destroy() { r.URI.Secret.Destroy() }
 
-// plain: text of people and devices, which ends up in reports and on terminals.
-func plain(s string, most int) bool {
+// isPlainText says whether a text is short enough, and safe for reports and terminals.
+func isPlainText(s string, most int) bool {
 	return len(s) <= most && utf8.ValidString(s) && !strings.ContainsFunc(s, unicode.IsControl)
 }
 
-// fit makes a name of any text: a colon, which divides issuer and account in a URI, becomes a hyphen; a tab or line end
+// sanitizeName makes a name of any text: a colon, which divides issuer and account in a URI, becomes a hyphen; a tab or line end
 // becomes a space; what can't be shown goes; and it is cut at MaxName bytes.
-func fit(s string) string {
+func sanitizeName(s string) string {
 	s = strings.Map(func(r rune) rune {
 		switch {
 		case r == ':':

@@ -37,7 +37,7 @@ func (s *Secret) Destroy() {
 	s.bytes = nil
 }
 
-// silent is a part of what refuses to be printed, logged or marshalled.
+// silent is embedded in types that refuse to be printed, logged or marshalled.
 type silent struct{}
 
 const redacted = "(redacted)"

@@ -88,7 +88,7 @@ func ParseURI(s string) (URI, error) {
 // parseNames reads label and issuer. The issuer parameter is the newer of the two places, and counts where they differ. A
 // colon in the issuer becomes a hyphen, so that every app reads what Format writes.
 func (uri *URI) parseNames(u *url.URL, query url.Values) error {
-	issuer, _, err := one(query, "issuer")
+	issuer, _, err := singleParam(query, "issuer")
 	if err != nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (uri *URI) parseParams(query url.Values) error {
 	}
 	values := make(map[string]string)
 	for _, name := range names {
-		value, found, err := one(query, name)
+		value, found, err := singleParam(query, name)
 		if err != nil {
 			return err
 		}
@@ -203,8 +203,8 @@ func (uri *URI) ParseParams(hash, digits, period, counter string) error {
 	return nil
 }
 
-// one reads a parameter that may be there at most once.
-func one(query url.Values, name string) (value string, found bool, err error) {
+// singleParam reads a parameter that may be there at most once.
+func singleParam(query url.Values, name string) (value string, found bool, err error) {
 	values := query[name]
 	if len(values) > 1 {
 		return "", false, uriError("its " + name + " is given twice")
@@ -216,7 +216,7 @@ func one(query url.Values, name string) (value string, found bool, err error) {
 }
 
 func parseSecret(query url.Values) (*Secret, error) {
-	text, found, err := one(query, "secret")
+	text, found, err := singleParam(query, "secret")
 	if err != nil {
 		return nil, err
 	}
@@ -269,15 +269,15 @@ func (uri URI) Format() string {
 	b.WriteString(uri.Params.Mode.String())
 	b.WriteByte('/')
 	if uri.Issuer != "" {
-		b.WriteString(escape(uri.Issuer))
+		b.WriteString(escapeComponent(uri.Issuer))
 		b.WriteByte(':')
 	}
-	b.WriteString(escape(uri.Account))
+	b.WriteString(escapeComponent(uri.Account))
 	b.WriteString("?secret=")
 	b.WriteString(base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(uri.Secret.Reveal()))
 	if uri.Issuer != "" {
 		b.WriteString("&issuer=")
-		b.WriteString(escape(uri.Issuer))
+		b.WriteString(escapeComponent(uri.Issuer))
 	}
 	fmt.Fprintf(&b, "&algorithm=%s&digits=%d", uri.Params.Hash, uri.Params.Digits)
 	if uri.Params.Mode == HOTP {
@@ -288,5 +288,5 @@ func (uri URI) Format() string {
 	return b.String()
 }
 
-// escape escapes for path and query alike: some apps read a plus in a query as a plus.
-func escape(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
+// escapeComponent escapes for path and query alike: some apps read a plus in a query as a plus.
+func escapeComponent(s string) string { return strings.ReplaceAll(url.QueryEscape(s), "+", "%20") }
