@@ -10,9 +10,9 @@ import (
 	"strongroom.internal/hsm/otp"
 )
 
-// file is one container that is being read.
-type file struct {
-	x     *reader
+// containerReader reads one KeyContainer.
+type containerReader struct {
+	x     *xmlReader
 	o     Options
 	keys  decryptor
 	rows  int
@@ -22,13 +22,13 @@ type file struct {
 	stateNoted bool // a record says that privacyIDEA exports no state
 }
 
-func (f *file) read(yield func(otp.Record, error) bool) error {
-	f.x.budget()
-	if err := f.root(); err != nil {
+func (f *containerReader) read(yield func(otp.Record, error) bool) error {
+	f.x.resetLimits()
+	if err := f.readRootStart(); err != nil {
 		return err
 	}
 	for {
-		t, err := f.x.next()
+		t, err := f.x.nextToken()
 		if errors.Is(err, io.EOF) {
 			return fileError("it ends in the middle")
 		}
@@ -37,28 +37,28 @@ func (f *file) read(yield func(otp.Record, error) bool) error {
 		}
 		switch t := t.(type) {
 		case xml.StartElement:
-			if err := f.element(t, yield); err != nil {
+			if err := f.readChild(t, yield); err != nil {
 				return err
 			}
-			f.x.budget()
+			f.x.resetLimits()
 		case xml.CharData:
-			if !space(t) {
+			if !isWhitespace(t) {
 				return fileError("line %d has text between elements", f.x.line())
 			}
 		case xml.EndElement:
-			return f.end()
+			return f.readToEOF()
 		}
 	}
 }
 
-func space(text []byte) bool {
+func isWhitespace(text []byte) bool {
 	return strings.TrimLeftFunc(string(text), unicode.IsSpace) == ""
 }
 
-// root reads up to and with the start of KeyContainer.
-func (f *file) root() error {
+// readRootStart reads up to and with the start of KeyContainer.
+func (f *containerReader) readRootStart() error {
 	for {
-		t, err := f.x.next()
+		t, err := f.x.nextToken()
 		if errors.Is(err, io.EOF) {
 			return fileError("it is empty")
 		}
@@ -67,12 +67,12 @@ func (f *file) root() error {
 		}
 		switch t := t.(type) {
 		case xml.CharData:
-			if !space(t) {
+			if !isWhitespace(t) {
 				return fileError("it is not XML")
 			}
 		case xml.StartElement:
 			if !strings.EqualFold(t.Name.Local, "KeyContainer") || t.Name.Space != nsPSKC {
-				return fileError("%s", otherRoot(t.Name))
+				return fileError("%s", describeWrongRoot(t.Name))
 			}
 			version := ""
 			for _, a := range t.Attr {
@@ -91,8 +91,8 @@ func (f *file) root() error {
 	}
 }
 
-// otherRoot names the formats that people take for PSKC.
-func otherRoot(root xml.Name) string {
+// describeWrongRoot names the formats that people take for PSKC.
+func describeWrongRoot(root xml.Name) string {
 	const ask = "; ask the maker for PSKC of RFC 6030"
 	switch name := strings.ToLower(root.Local); {
 	case name == "secretcontainer", name == "keycontainer" && root.Space != "":
@@ -109,17 +109,17 @@ func otherRoot(root xml.Name) string {
 	return "its root is not a KeyContainer of RFC 6030"
 }
 
-// end reads what may stand behind the container: nothing.
-func (f *file) end() error {
+// readToEOF checks that nothing follows the container, and reports the Info.
+func (f *containerReader) readToEOF() error {
 	for {
-		t, err := f.x.next()
+		t, err := f.x.nextToken()
 		if errors.Is(err, io.EOF) {
 			break
 		}
 		if err != nil {
 			return err
 		}
-		if text, ok := t.(xml.CharData); !ok || !space(text) {
+		if text, ok := t.(xml.CharData); !ok || !isWhitespace(text) {
 			return fileError("something stands behind the container")
 		}
 	}
@@ -132,26 +132,26 @@ func (f *file) end() error {
 	return nil
 }
 
-// element reads a child of the container.
-func (f *file) element(start xml.StartElement, yield func(otp.Record, error) bool) error {
+// readChild reads a child of the container.
+func (f *containerReader) readChild(start xml.StartElement, yield func(otp.Record, error) bool) error {
 	line := f.x.line()
 	name := strings.ToLower(start.Name.Local)
-	if !known(start.Name.Space) || name == "extensions" {
-		return f.x.skip()
+	if !isKnownNamespace(start.Name.Space) || name == "extensions" {
+		return f.x.skipElement()
 	}
 	if name == "signature" {
 		f.info.Signed = true
-		return f.x.skip()
+		return f.x.skipElement()
 	}
-	n, err := f.x.tree(start)
+	n, err := f.x.readElementTree(start)
 	if err != nil {
 		return err
 	}
 	switch name {
 	case "encryptionkey":
-		return f.once(&f.keys.encrypt, n, "EncryptionKey")
+		return f.setHeaderElement(&f.keys.encrypt, n, "EncryptionKey")
 	case "macmethod":
-		return f.once(&f.keys.method, n, "MACMethod")
+		return f.setHeaderElement(&f.keys.method, n, "MACMethod")
 	case "keypackage":
 	default:
 		return fileError("line %d has an element that RFC 6030 doesn't have there", line)
@@ -161,7 +161,7 @@ func (f *file) element(start xml.StartElement, yield func(otp.Record, error) boo
 	}
 	r := otp.Record{Row: f.rows, Line: line, Notes: f.notes}
 	f.notes = nil
-	if err := f.keyPackage(n, &r); err != nil {
+	if err := f.parseKeyPackage(n, &r); err != nil {
 		r.Destroy()
 		return err
 	}
@@ -176,8 +176,8 @@ func (f *file) element(start xml.StartElement, yield func(otp.Record, error) boo
 	return nil
 }
 
-// once takes what stands before the first package, one time.
-func (f *file) once(to **node, n *node, name string) error {
+// setHeaderElement keeps an element that may come only once, and before the first package.
+func (f *containerReader) setHeaderElement(to **node, n *node, name string) error {
 	if *to != nil || f.rows > 0 {
 		return fileError("%s is there twice, or after a KeyPackage", name)
 	}

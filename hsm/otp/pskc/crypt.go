@@ -90,12 +90,12 @@ type encrypted struct {
 
 func parseEncrypted(n *node) (encrypted, error) {
 	var f finder
-	method := f.one(n, "EncryptionMethod")
-	data := f.one(n, "CipherData")
-	if f.one(data, "CipherReference") != nil {
+	method := f.child(n, "EncryptionMethod")
+	data := f.child(n, "CipherData")
+	if f.child(data, "CipherReference") != nil {
 		f.fail("its value is not in the file")
 	}
-	value := f.one(data, "CipherValue")
+	value := f.child(data, "CipherValue")
 	if method == nil || value == nil {
 		f.fail("it lacks EncryptionMethod or CipherValue")
 	}
@@ -124,10 +124,10 @@ func (d *decryptor) decrypt(e encrypted, mac []byte) ([]byte, error) {
 			return nil, errMAC
 		}
 	}
-	return d.open(e)
+	return d.decryptWithoutMAC(e)
 }
 
-func (d *decryptor) open(e encrypted) ([]byte, error) {
+func (d *decryptor) decryptWithoutMAC(e encrypted) ([]byte, error) {
 	c, ok := ciphers[e.algorithm]
 	if !ok {
 		return nil, errors.New("its encryption algorithm is not known")
@@ -142,26 +142,26 @@ func (d *decryptor) open(e encrypted) ([]byte, error) {
 	return c.decrypt(block, e.value)
 }
 
-// ready asks for the key, once, and decrypts the MAC key.
-func (d *decryptor) ready(o Options) error {
+// initKeys asks for the key, once, and decrypts the MAC key.
+func (d *decryptor) initKeys(o Options) error {
 	if d.key != nil {
 		return nil
 	}
-	if err := d.findKey(o); err != nil {
+	if err := d.obtainKey(o); err != nil {
 		return err
 	}
 	if d.method == nil {
 		return nil
 	}
 	var f finder
-	key := f.one(d.method, "MACKey")
+	key := f.child(d.method, "MACKey")
 	mac, ok := macs[d.method.attrs["algorithm"]]
 	switch {
 	case f.err != nil:
 		return fileError("MACMethod: %v", f.err)
 	case !ok:
 		return fileError("its MAC algorithm is not known")
-	case f.one(d.method, "MACKeyReference") != nil:
+	case f.child(d.method, "MACKeyReference") != nil:
 		return fileError("its MAC key is not in the file")
 	case key == nil:
 		return fileError("its MACMethod has no key")
@@ -174,7 +174,7 @@ func (d *decryptor) ready(o Options) error {
 		return fileError("MACKey: its encryption algorithm is not known")
 	}
 	// It has no MAC itself. One that was changed fails at every value.
-	d.macKey, err = d.open(e)
+	d.macKey, err = d.decryptWithoutMAC(e)
 	switch {
 	case errors.Is(err, errPadding) || errors.Is(err, errUnwrap):
 		return ErrKey
@@ -187,10 +187,10 @@ func (d *decryptor) ready(o Options) error {
 	return nil
 }
 
-// findKey is Sections 6.1 and 6.2.
-func (d *decryptor) findKey(o Options) (err error) {
+// obtainKey asks for the pre-shared key, or derives one from the password: Sections 6.1 and 6.2.
+func (d *decryptor) obtainKey(o Options) (err error) {
 	var f finder
-	name, derived := f.one(d.encrypt, "KeyName"), f.one(d.encrypt, "DerivedKey")
+	name, derived := f.child(d.encrypt, "KeyName"), f.child(d.encrypt, "DerivedKey")
 	switch {
 	case f.err != nil:
 		return fileError("EncryptionKey: %v", f.err)
@@ -198,19 +198,19 @@ func (d *decryptor) findKey(o Options) (err error) {
 		if o.Key == nil {
 			return fileError("it is encrypted under a key and none is given")
 		}
-		d.key, err = o.Key(f.text(d.encrypt, "KeyName"))
+		d.key, err = o.Key(f.childText(d.encrypt, "KeyName"))
 		return err
 	case derived == nil:
 		return fileError("values are encrypted under a key of a kind that is not known: pre-shared keys and passwords are")
 	}
-	salt, iterations, length, prf, err := derivation(derived)
+	salt, iterations, length, prf, err := parsePBKDF2Params(derived)
 	if err != nil {
 		return err
 	}
 	if o.Password == nil {
 		return fileError("it is encrypted under a password and none is given")
 	}
-	label := f.text(derived, "MasterKeyName")
+	label := f.childText(derived, "MasterKeyName")
 	password, err := o.Password(label)
 	if err != nil {
 		return err
@@ -224,15 +224,15 @@ func (d *decryptor) findKey(o Options) (err error) {
 	return nil
 }
 
-// derivation reads PBKDF2's parameters: PKCS #5 v2.1, Appendix C, as XML.
-func derivation(n *node) (salt []byte, iterations, length int, prf func() hash.Hash, err error) {
+// parsePBKDF2Params reads PBKDF2's parameters: PKCS #5 v2.1, Appendix C, as XML.
+func parsePBKDF2Params(n *node) (salt []byte, iterations, length int, prf func() hash.Hash, err error) {
 	var f finder
-	method := f.one(n, "KeyDerivationMethod")
+	method := f.child(n, "KeyDerivationMethod")
 	if method == nil || !derivations[method.attrs["algorithm"]] {
 		return nil, 0, 0, nil, fileError("its key derivation is not PBKDF2")
 	}
-	params := f.one(method, "PBKDF2-params")
-	specified := f.path(params, "Salt", "Specified")
+	params := f.child(method, "PBKDF2-params")
+	specified := f.descendant(params, "Salt", "Specified")
 	if specified == nil {
 		return nil, 0, 0, nil, fileError("PBKDF2 has no salt in the file")
 	}
@@ -240,16 +240,16 @@ func derivation(n *node) (salt []byte, iterations, length int, prf func() hash.H
 	if err != nil || len(salt) == 0 || len(salt) > maxSalt {
 		return nil, 0, 0, nil, fileError("PBKDF2's salt is not 1 to %d bytes of base64", maxSalt)
 	}
-	iterations, err1 := strconv.Atoi(f.text(params, "IterationCount"))
+	iterations, err1 := strconv.Atoi(f.childText(params, "IterationCount"))
 	if err1 != nil || iterations < 1 || iterations > MaxIterations {
 		return nil, 0, 0, nil, fileError("PBKDF2's iteration count is not 1 to %d", MaxIterations)
 	}
-	length, err2 := strconv.Atoi(f.text(params, "KeyLength"))
+	length, err2 := strconv.Atoi(f.childText(params, "KeyLength"))
 	if err2 != nil || length != 16 && length != 24 && length != 32 {
 		return nil, 0, 0, nil, fileError("PBKDF2's key length is not 16, 24 or 32 bytes")
 	}
 	prf = sha1.New // the default
-	if p := f.one(params, "PRF"); p != nil && p.attrs["algorithm"] != "" {
+	if p := f.child(params, "PRF"); p != nil && p.attrs["algorithm"] != "" {
 		if prf = macs[p.attrs["algorithm"]]; prf == nil {
 			return nil, 0, 0, nil, fileError("PBKDF2's pseudo-random function is not known")
 		}

@@ -9,29 +9,29 @@ import (
 	"strongroom.internal/hsm/otp"
 )
 
-// keyPackage fills in a record. What is wrong with this token alone goes into it; an error is one of the whole file.
-func (f *file) keyPackage(n *node, r *otp.Record) error {
+// parseKeyPackage fills in a record. What is wrong with this token alone goes into it; an error is one of the whole file.
+func (f *containerReader) parseKeyPackage(n *node, r *otp.Record) error {
 	var in finder
-	device, key := in.one(n, "DeviceInfo"), in.one(n, "Key")
+	device, key := in.child(n, "DeviceInfo"), in.child(n, "Key")
 	if key == nil {
 		r.Fail("its package has no key")
 		return nil
 	}
-	r.Serial, r.Manufacturer = in.text(device, "SerialNo"), in.text(device, "Manufacturer")
-	r.URI.Issuer = in.text(key, "Issuer")
-	r.Owner = in.text(key, "UserId")
+	r.Serial, r.Manufacturer = in.childText(device, "SerialNo"), in.childText(device, "Manufacturer")
+	r.URI.Issuer = in.childText(key, "Issuer")
+	r.Owner = in.childText(key, "UserId")
 	if r.Owner == "" {
-		r.Owner = in.text(device, "UserId")
+		r.Owner = in.childText(device, "UserId")
 	}
 	r.URI.Account = r.Serial
 	r.URI.Account = cmp.Or(r.URI.Account, key.attrs["id"])
 	parseParams(&in, key, r)
-	parsePolicy(&in, device, in.one(key, "Policy"), r)
+	parsePolicy(&in, device, in.child(key, "Policy"), r)
 	if in.err != nil {
 		r.Fail(in.err.Error())
 		return nil
 	}
-	return f.data(&in, key, r)
+	return f.parseKeyData(&in, key, r)
 }
 
 // algorithms are the profiles that are read; see the package comment.
@@ -48,8 +48,8 @@ func parseParams(in *finder, key *node, r *otp.Record) {
 		return
 	}
 	p.Mode = mode
-	params := in.one(key, "AlgorithmParameters")
-	format := in.one(params, "ResponseFormat")
+	params := in.child(key, "AlgorithmParameters")
+	format := in.child(params, "ResponseFormat")
 	if format == nil {
 		in.fail("it doesn't say how many digits its codes have")
 		return
@@ -58,7 +58,7 @@ func parseParams(in *finder, key *node, r *otp.Record) {
 		in.fail("its codes are not decimal")
 	}
 	// Section 4.3.4: a Luhn digit is appended, and the code that is typed is no OTP of RFC 4226 any more.
-	if check := firstOf(format.attrs, "checkdigit", "checkdigits"); check != "" && check != "false" && check != "0" {
+	if check := firstNonEmptyAttr(format.attrs, "checkdigit", "checkdigits"); check != "" && check != "false" && check != "0" {
 		in.fail("its codes have a check digit")
 	}
 	digits, err := strconv.ParseUint(format.attrs["length"], 10, 8)
@@ -67,10 +67,10 @@ func parseParams(in *finder, key *node, r *otp.Record) {
 		return
 	}
 	p.Digits = uint8(digits)
-	p.Hash = suite(in, in.one(params, "Suite"))
+	p.Hash = parseSuiteHash(in, in.child(params, "Suite"))
 }
 
-func firstOf(attrs map[string]string, names ...string) string {
+func firstNonEmptyAttr(attrs map[string]string, names ...string) string {
 	for _, name := range names {
 		if v := attrs[name]; v != "" {
 			return v
@@ -79,8 +79,8 @@ func firstOf(attrs map[string]string, names ...string) string {
 	return ""
 }
 
-// suite is the hash: HMAC-SHA256, sha256 and the like, as text or as privacyIDEA's attribute. None is SHA-1.
-func suite(in *finder, n *node) otp.Hash {
+// parseSuiteHash reads HMAC-SHA256, sha256 and the like, as text or as privacyIDEA's attribute. The default is SHA-1.
+func parseSuiteHash(in *finder, n *node) otp.Hash {
 	if n == nil {
 		return otp.SHA1
 	}
@@ -98,26 +98,26 @@ func suite(in *finder, n *node) otp.Hash {
 	return hash
 }
 
-// data reads secret and moving factor.
-func (f *file) data(in *finder, key *node, r *otp.Record) error {
-	data := in.one(key, "Data")
-	secret, found, err := f.value(in, data, "Secret")
+// parseKeyData reads the secret and the moving factor.
+func (f *containerReader) parseKeyData(in *finder, key *node, r *otp.Record) error {
+	data := in.child(key, "Data")
+	secret, found, err := f.readValue(in, data, "Secret")
 	if err != nil || in.err != nil {
-		return settle(in, r, err)
+		return recordTokenError(in, r, err)
 	}
 	if !found { // Section 4.4: it is named, or derived from what is named
 		r.Fail("its secret is not in the file")
 		return nil
 	}
 	r.URI.Secret = otp.NewSecret(secret)
-	named := in.path(key, "AlgorithmParameters", "Suite")
+	named := in.descendant(key, "AlgorithmParameters", "Suite")
 	if (named == nil || named.String()+named.attrs["hashalgo"] == "") && (len(secret) == 32 || len(secret) == 64) {
 		r.Note("the file doesn't name the hash; SHA-1 is taken, though the seed is as long as one for SHA-256 or SHA-512")
 	}
 	if r.URI.Params.Mode == otp.HOTP {
-		counter, found, err := f.integer(in, data, "Counter", r)
+		counter, found, err := f.readInteger(in, data, "Counter", r)
 		if err != nil || in.err != nil {
-			return settle(in, r, err)
+			return recordTokenError(in, r, err)
 		}
 		if !found { // Section 10.1 wants one; Figure 7 has none
 			r.Note("the file has no counter; 0 is taken, so codes that were used before can work again")
@@ -129,11 +129,11 @@ func (f *file) data(in *finder, key *node, r *otp.Record) error {
 		r.URI.Counter = otp.Step(counter)
 		return nil
 	}
-	return settle(in, r, f.time(in, data, r))
+	return recordTokenError(in, r, f.parseTimeParams(in, data, r))
 }
 
-// settle divides an error of the whole file from one of the token.
-func settle(in *finder, r *otp.Record, err error) error {
+// recordTokenError puts the token's error into the record, unless there is an error of the whole file, which it returns.
+func recordTokenError(in *finder, r *otp.Record, err error) error {
 	if err == nil && in.err != nil {
 		r.Fail(in.err.Error())
 	}
@@ -147,11 +147,11 @@ const (
 	latest   = 4_102_444_800 // the year 2100
 )
 
-func (f *file) time(in *finder, data *node, r *otp.Record) (err error) {
+func (f *containerReader) parseTimeParams(in *finder, data *node, r *otp.Record) (err error) {
 	interval, found := int64(30), true
-	if in.text(in.one(data, "TimeInterval"), "PlainValue") == "None" {
+	if in.childText(in.child(data, "TimeInterval"), "PlainValue") == "None" {
 		r.Note("the file has no period; 30 s is taken")
-	} else if interval, found, err = f.integer(in, data, "TimeInterval", r); err != nil || in.err != nil {
+	} else if interval, found, err = f.readInteger(in, data, "TimeInterval", r); err != nil || in.err != nil {
 		return err
 	}
 	if !found {
@@ -163,7 +163,7 @@ func (f *file) time(in *finder, data *node, r *otp.Record) (err error) {
 		return nil
 	}
 	r.URI.Params.Period = uint16(interval)
-	passed, _, err := f.integer(in, data, "Time", r)
+	passed, _, err := f.readInteger(in, data, "Time", r)
 	if err != nil || in.err != nil {
 		return err
 	}
@@ -171,7 +171,7 @@ func (f *file) time(in *finder, data *node, r *otp.Record) (err error) {
 		in.fail("its time doesn't count from the Unix epoch")
 		return nil
 	}
-	drift := in.text(in.one(data, "TimeDrift"), "PlainValue")
+	drift := in.childText(in.child(data, "TimeDrift"), "PlainValue")
 	if drift == "None" {
 		return nil
 	}
@@ -180,17 +180,17 @@ func (f *file) time(in *finder, data *node, r *otp.Record) (err error) {
 		r.Drift = int64(math.Round(seconds / float64(interval)))
 		return nil
 	}
-	r.Drift, _, err = f.integer(in, data, "TimeDrift", r)
+	r.Drift, _, err = f.readInteger(in, data, "TimeDrift", r)
 	return err
 }
 
-// value reads a member of Data. What is wrong with it goes to in; an error is one of the file.
-func (f *file) value(in *finder, data *node, name string) (raw []byte, found bool, err error) {
-	n := in.one(data, name)
+// readValue reads a member of Data. What is wrong with it goes to in; an error is one of the file.
+func (f *containerReader) readValue(in *finder, data *node, name string) (raw []byte, found bool, err error) {
+	n := in.child(data, name)
 	if n == nil {
 		return nil, false, nil
 	}
-	plain, cipher, mac := in.one(n, "PlainValue"), in.one(n, "EncryptedValue"), in.one(n, "ValueMAC")
+	plain, cipher, mac := in.child(n, "PlainValue"), in.child(n, "EncryptedValue"), in.child(n, "ValueMAC")
 	switch {
 	case (plain == nil) == (cipher == nil):
 		in.fail(name + " has not one value")
@@ -199,7 +199,7 @@ func (f *file) value(in *finder, data *node, name string) (raw []byte, found boo
 		in.fail(name + " has a MAC and is not encrypted")
 		return nil, false, nil
 	case plain != nil && name != "Secret":
-		return plain.trimmed(), true, nil
+		return plain.trimmedText(), true, nil
 	case plain != nil:
 		raw, err := decodeBase64(plain)
 		if err != nil {
@@ -216,7 +216,7 @@ func (f *file) value(in *finder, data *node, name string) (raw []byte, found boo
 		in.fail(name + ": " + err.Error())
 		return nil, false, nil
 	}
-	if err := f.keys.ready(f.o); err != nil {
+	if err := f.keys.initKeys(f.o); err != nil {
 		return nil, false, err
 	}
 	if raw, err = f.keys.decrypt(e, sum); err != nil {
@@ -227,13 +227,13 @@ func (f *file) value(in *finder, data *node, name string) (raw []byte, found boo
 	return raw, true, nil
 }
 
-// integer reads a number. Encrypted ones have one to eight bytes, high byte first: Section 4.2. Only a drift can be negative.
-func (f *file) integer(in *finder, data *node, name string, r *otp.Record) (v int64, found bool, err error) {
-	raw, found, err := f.value(in, data, name)
+// readInteger reads a number. Encrypted ones have one to eight bytes, high byte first: Section 4.2. Only a drift can be negative.
+func (f *containerReader) readInteger(in *finder, data *node, name string, r *otp.Record) (v int64, found bool, err error) {
+	raw, found, err := f.readValue(in, data, name)
 	if err != nil || in.err != nil || !found {
 		return 0, false, err
 	}
-	if n := in.one(data, name); in.one(n, "PlainValue") == nil {
+	if n := in.child(data, name); in.child(n, "PlainValue") == nil {
 		if len(raw) == 0 || len(raw) > 8 {
 			in.fail(name + " is not a number of one to eight bytes")
 			return 0, false, nil

@@ -11,8 +11,8 @@ import (
 // errUnwrap: the wrapped key is not one under this key. No reason is given, so that there is no oracle.
 var errUnwrap = errors.New("unwrapping failed")
 
-// unwrapper turns around RFC 3394, Section 2.2.2, index based: a is the integrity check register and r the key data.
-func unwrapper(block cipher.Block, wrapped []byte) (a [8]byte, r []byte) {
+// unwrapBlocks is the index-based loop of RFC 3394, Section 2.2.2: a is the integrity check register and r the key data.
+func unwrapBlocks(block cipher.Block, wrapped []byte) (a [8]byte, r []byte) {
 	var b [aes.BlockSize]byte
 	copy(a[:], wrapped)
 	r = append([]byte(nil), wrapped[8:]...)
@@ -35,7 +35,7 @@ func unwrap(block cipher.Block, wrapped []byte) ([]byte, error) {
 	if len(wrapped) < 24 || len(wrapped)%8 != 0 {
 		return nil, errUnwrap
 	}
-	a, r := unwrapper(block, wrapped)
+	a, r := unwrapBlocks(block, wrapped)
 	want := [8]byte{0xa6, 0xa6, 0xa6, 0xa6, 0xa6, 0xa6, 0xa6, 0xa6} // Section 2.2.3.1
 	if subtle.ConstantTimeCompare(a[:], want[:]) != 1 {
 		clear(r)
@@ -58,7 +58,7 @@ func unwrapPadded(block cipher.Block, wrapped []byte) ([]byte, error) {
 		r = append(r, b[8:]...)
 		clear(b[:])
 	} else {
-		a, r = unwrapper(block, wrapped)
+		a, r = unwrapBlocks(block, wrapped)
 	}
 	length := int(binary.BigEndian.Uint32(a[4:]))
 	ok := subtle.ConstantTimeCompare(a[:4], []byte{0xa6, 0x59, 0x59, 0xa6})

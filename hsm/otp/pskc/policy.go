@@ -9,8 +9,8 @@ import (
 // parsePolicy reads DeviceInfo's and the key's policy. RFC 6030, Section 5: a policy that isn't understood forbids the use
 // of the key, and so does one that couldn't be kept.
 func parsePolicy(in *finder, device, policy *node, r *otp.Record) {
-	period(in, device, r)
-	period(in, policy, r)
+	narrowValidity(in, device, r)
+	narrowValidity(in, policy, r)
 	if policy == nil {
 		return
 	}
@@ -39,19 +39,19 @@ func parsePolicy(in *finder, device, policy *node, r *otp.Record) {
 	}
 }
 
-// period narrows the record's validity by an element's StartDate and ExpiryDate.
-func period(in *finder, n *node, r *otp.Record) {
-	if from := date(in, n, "StartDate"); from.After(r.NotBefore) {
+// narrowValidity narrows the record's validity by an element's StartDate and ExpiryDate.
+func narrowValidity(in *finder, n *node, r *otp.Record) {
+	if from := parseDate(in, n, "StartDate"); from.After(r.NotBefore) {
 		r.NotBefore = from
 	}
-	if until := date(in, n, "ExpiryDate"); !until.IsZero() && (r.NotAfter.IsZero() || until.Before(r.NotAfter)) {
+	if until := parseDate(in, n, "ExpiryDate"); !until.IsZero() && (r.NotAfter.IsZero() || until.Before(r.NotAfter)) {
 		r.NotAfter = until
 	}
 }
 
-// date reads an xs:dateTime, in UTC where it names no zone.
-func date(in *finder, n *node, name string) time.Time {
-	text := in.text(n, name)
+// parseDate reads an xs:dateTime, in UTC where it names no zone.
+func parseDate(in *finder, n *node, name string) time.Time {
+	text := in.childText(n, name)
 	if text == "" {
 		return time.Time{}
 	}

@@ -32,6 +32,8 @@
 // as it needs, and python-pskc leaves EncryptionKey empty if the key has no name. LinOTP exports no seeds; this package
 // reads what its import (linotp/lib/ImportOTP/PSKC.py) takes of RFC 6030. Files with the namespaces of earlier drafts,
 // which LinOTP calls "feitian", are refused.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package pskc
 
 import (
@@ -100,7 +102,7 @@ func Read(r io.Reader, o Options) iter.Seq2[otp.Record, error] {
 			return
 		}
 		defer clear(content)
-		f := &file{x: newReader(content), o: o, notes: notes}
+		f := &containerReader{x: newXMLReader(content), o: o, notes: notes}
 		defer f.keys.destroy()
 		if err := f.read(yield); err != nil && !errors.Is(err, errStopped) {
 			yield(otp.Record{}, err)

@@ -17,7 +17,7 @@ const (
 	nsPKCS5  = "http://www.rsasecurity.com/rsalabs/pkcs/schemas/pkcs-5v2-0#"
 )
 
-func known(namespace string) bool {
+func isKnownNamespace(namespace string) bool {
 	switch namespace {
 	case nsPSKC, nsDS, nsXenc, nsXenc11, nsPKCS5, "": // Figure 7 has elements of PBKDF2-params in none
 		return true
@@ -25,18 +25,18 @@ func known(namespace string) bool {
 	return false
 }
 
-// reader gives the elements of a document, within bounds and without what XML can do to a reader.
-type reader struct {
+// xmlReader gives the elements of a document, within bounds and without what XML can do to a reader.
+type xmlReader struct {
 	d        *xml.Decoder
-	in       *limited
+	in       *limitedReader
 	depth    int
 	elements int // left of what is being read
 	text     int // bytes left of it
 }
 
-// newReader reads a document that is in UTF-8 by now, whichever of the encodings of package text it declares.
-func newReader(content []byte) *reader {
-	in := &limited{Reader: bytes.NewReader(content)}
+// newXMLReader reads a document that is in UTF-8 by now, whichever of the encodings of package text it declares.
+func newXMLReader(content []byte) *xmlReader {
+	in := &limitedReader{Reader: bytes.NewReader(content)}
 	d := xml.NewDecoder(in)
 	d.Entity = nil // XML's own five and numbers alone
 	d.CharsetReader = func(name string, r io.Reader) (io.Reader, error) {
@@ -46,34 +46,34 @@ func newReader(content []byte) *reader {
 		}
 		return nil, errors.New("not UTF-8")
 	}
-	return &reader{d: d, in: in}
+	return &xmlReader{d: d, in: in}
 }
 
-// limited bounds the bytes of one XML token. The decoder reads through ReadByte alone.
-type limited struct {
+// limitedReader bounds the bytes of one XML token. The decoder reads through ReadByte alone.
+type limitedReader struct {
 	*bytes.Reader
 	left int
 }
 
 var errTooLarge = errors.New("too large")
 
-func (l *limited) ReadByte() (byte, error) {
+func (l *limitedReader) ReadByte() (byte, error) {
 	if l.left--; l.left < 0 {
 		return 0, errTooLarge
 	}
 	return l.Reader.ReadByte()
 }
 
-func (x *reader) line() int {
+func (x *xmlReader) line() int {
 	line, _ := x.d.InputPos()
 	return line
 }
 
-// budget bounds what is read until the next call.
-func (x *reader) budget() { x.elements, x.text = maxElements, maxText }
+// resetLimits bounds what is read until the next call.
+func (x *xmlReader) resetLimits() { x.elements, x.text = maxElements, maxText }
 
-// next is the next start, end or text. Its bytes are valid until the next call.
-func (x *reader) next() (xml.Token, error) {
+// nextToken is the next start, end or text. Its bytes are valid until the next call.
+func (x *xmlReader) nextToken() (xml.Token, error) {
 	for {
 		x.in.left = maxMarkup
 		t, err := x.d.Token()
@@ -128,10 +128,10 @@ type node struct {
 	children []*node
 }
 
-// tree reads an element whose start was read.
-func (x *reader) tree(start xml.StartElement) (*node, error) {
-	if !known(start.Name.Space) {
-		return &node{name: strings.ToLower(start.Name.Local), foreign: true}, x.skip()
+// readElementTree reads an element whose start was read.
+func (x *xmlReader) readElementTree(start xml.StartElement) (*node, error) {
+	if !isKnownNamespace(start.Name.Space) {
+		return &node{name: strings.ToLower(start.Name.Local), foreign: true}, x.skipElement()
 	}
 	n := &node{name: strings.ToLower(start.Name.Local), attrs: make(map[string]string, len(start.Attr))}
 	for _, a := range start.Attr {
@@ -145,7 +145,7 @@ func (x *reader) tree(start xml.StartElement) (*node, error) {
 		n.attrs[name] = a.Value
 	}
 	for {
-		t, err := x.next()
+		t, err := x.nextToken()
 		if err != nil {
 			if errors.Is(err, io.EOF) {
 				err = fileError("it ends in the middle")
@@ -154,7 +154,7 @@ func (x *reader) tree(start xml.StartElement) (*node, error) {
 		}
 		switch t := t.(type) {
 		case xml.StartElement:
-			child, err := x.tree(t)
+			child, err := x.readElementTree(t)
 			if err != nil {
 				return nil, err
 			}
@@ -167,10 +167,10 @@ func (x *reader) tree(start xml.StartElement) (*node, error) {
 	}
 }
 
-// skip reads to the end of an element whose start was read.
-func (x *reader) skip() error {
+// skipElement reads to the end of an element whose start was read.
+func (x *xmlReader) skipElement() error {
 	for depth := x.depth; x.depth >= depth; {
-		if _, err := x.next(); err != nil {
+		if _, err := x.nextToken(); err != nil {
 			if errors.Is(err, io.EOF) {
 				err = fileError("it ends in the middle")
 			}
@@ -180,9 +180,9 @@ func (x *reader) skip() error {
 	return nil
 }
 
-func (n *node) trimmed() []byte { return bytes.Trim(n.text, " \t\r\n") }
+func (n *node) trimmedText() []byte { return bytes.Trim(n.text, " \t\r\n") }
 
-func (n *node) String() string { return string(n.trimmed()) }
+func (n *node) String() string { return string(n.trimmedText()) }
 
 // finder looks into a tree and remembers the first thing that is wrong with it.
 type finder struct{ err error }
@@ -193,8 +193,8 @@ func (f *finder) fail(why string) {
 	}
 }
 
-// one is the child of that name, of which there may be one; nil when there is none. n may be nil.
-func (f *finder) one(n *node, name string) (found *node) {
+// child returns the only child of that name, or nil if there is none. n may be nil.
+func (f *finder) child(n *node, name string) (found *node) {
 	if n == nil {
 		return nil
 	}
@@ -209,17 +209,17 @@ func (f *finder) one(n *node, name string) (found *node) {
 	return found
 }
 
-// path follows one after the other.
-func (f *finder) path(n *node, names ...string) *node {
+// descendant follows the names from child to child.
+func (f *finder) descendant(n *node, names ...string) *node {
 	for _, name := range names {
-		n = f.one(n, name)
+		n = f.child(n, name)
 	}
 	return n
 }
 
-// text is a child's text, trimmed; empty when there is none.
-func (f *finder) text(n *node, name string) string {
-	if c := f.one(n, name); c != nil {
+// childText is a child's text, trimmed; empty when there is none.
+func (f *finder) childText(n *node, name string) string {
+	if c := f.child(n, name); c != nil {
 		return c.String()
 	}
 	return ""
