@@ -42,15 +42,15 @@ func (r Row) At(i int) string {
 
 // Get returns the cell of a column of the Header, by its first name. It is empty if the table has no such column.
 func (r Row) Get(column string) string {
-	if i, ok := r.table.at[column]; ok {
+	if i, ok := r.table.columnIndex[column]; ok {
 		return r.At(i)
 	}
 	return ""
 }
 
-// splitter cuts a text into rows, as RFC 4180 says. Unlike encoding/csv, it bounds a row, allows spaces around quotes, and
+// rowSplitter cuts a text into rows, as RFC 4180 says. Unlike encoding/csv, it bounds a row, allows spaces around quotes, and
 // continues with the next line after a stray quote.
-type splitter struct {
+type rowSplitter struct {
 	rest      []byte
 	line      int // the lines before rest
 	separator byte
@@ -61,8 +61,8 @@ var (
 	errAfterQuote = errors.New(`it has text after a closing quote; a quote within a value is written as ""`)
 )
 
-// next returns false at the end of the text.
-func (s *splitter) next() (row Row, ok bool, err error) {
+// nextRow returns false at the end of the text.
+func (s *rowSplitter) nextRow() (row Row, ok bool, err error) {
 	for len(s.rest) > 0 {
 		line, after, ended := bytes.Cut(s.rest, []byte("\n"))
 		if s.line++; len(line) > MaxLine {
@@ -79,7 +79,7 @@ func (s *splitter) next() (row Row, ok bool, err error) {
 			window = line
 		}
 		var size int
-		row.Cells, size, row.Err = s.cells(window)
+		row.Cells, size, row.Err = s.splitCells(window)
 		if row.Err == nil && size > MaxLine {
 			row.Cells, row.Err = nil, errOpenQuote
 		}
@@ -99,8 +99,8 @@ func (s *splitter) next() (row Row, ok bool, err error) {
 	return Row{}, false, nil
 }
 
-// cells reads the first row of b, and says how many bytes it has without its line end.
-func (s *splitter) cells(b []byte) (cells []string, size int, err error) {
+// splitCells reads the first row of b, and says how many bytes it has without its line end.
+func (s *rowSplitter) splitCells(b []byte) (cells []string, size int, err error) {
 	ends := func(i int) bool { return i == len(b) || b[i] == s.separator || b[i] == '\n' }
 	skipSpaces := func(i int) int {
 		for !ends(i) && (b[i] == ' ' || b[i] == '\t') {
@@ -115,7 +115,7 @@ func (s *splitter) cells(b []byte) (cells []string, size int, err error) {
 			for !ends(i) {
 				i++
 			}
-			cells = append(cells, clean(string(b[start:i])))
+			cells = append(cells, cleanCell(string(b[start:i])))
 		} else {
 			for i++; ; i++ {
 				if i == len(b) || lines == maxRowLines {
@@ -129,7 +129,7 @@ func (s *splitter) cells(b []byte) (cells []string, size int, err error) {
 					}
 				}
 			}
-			cells = append(cells, clean(strings.ReplaceAll(string(b[start+1:i-1]), `""`, `"`)))
+			cells = append(cells, cleanCell(strings.ReplaceAll(string(b[start+1:i-1]), `""`, `"`)))
 			if i = skipSpaces(i); !ends(i) {
 				return nil, 0, errAfterQuote
 			}
@@ -140,8 +140,9 @@ func (s *splitter) cells(b []byte) (cells []string, size int, err error) {
 	}
 }
 
-// clean removes what can't be seen around a value, and the two ways to tell a spreadsheet that a number is text: ="007" and '007.
-func clean(cell string) string {
+// cleanCell removes what can't be seen around a value, and the two ways to tell a spreadsheet that a number is text: ="007" and
+// '007.
+func cleanCell(cell string) string {
 	cell = strings.TrimFunc(cell, func(r rune) bool { return unicode.IsSpace(r) || r > unicode.MaxASCII && unicode.Is(unicode.Cf, r) })
 	if inner, ok := strings.CutPrefix(cell, `="`); ok && strings.HasSuffix(inner, `"`) {
 		return strings.TrimSpace(inner[:len(inner)-1])

@@ -15,10 +15,10 @@ type Table struct {
 	// Notes say what was guessed or left out. They are complete when all rows have been read.
 	Notes []string
 
-	body   splitter
-	header Row            // without cells if there is none
-	at     map[string]int // where each column is
-	width  int            // up to the last column that is read
+	body        rowSplitter
+	header      Row            // without cells if there is none
+	columnIndex map[string]int // where each column is
+	width       int            // up to the last column that is read
 }
 
 // Header describes the row that names a table's columns. Their order, letter case, spaces and hyphens don't matter.
@@ -38,18 +38,18 @@ func NewTable(content []byte, h Header) (*Table, error) {
 	var best *Table
 	var tooLong error
 	for _, separator := range separators {
-		s := splitter{rest: content, separator: separator}
+		s := rowSplitter{rest: content, separator: separator}
 		var above []Row
 		for range maxHead {
-			row, ok, err := s.next()
+			row, ok, err := s.nextRow()
 			if err != nil {
 				tooLong = err
 			}
 			if !ok {
 				break
 			}
-			t := &Table{body: s, header: row, at: h.find(row)}
-			if h.satisfied(t.at) && !inList(row, above) && t.better(best) {
+			t := &Table{body: s, header: row, columnIndex: h.findColumns(row)}
+			if h.hasNeededColumns(t.columnIndex) && !isItemOfWordList(row, above) && t.hasBetterHeaderThan(best) {
 				best = t
 			}
 			above = append(above, row)
@@ -65,7 +65,7 @@ func NewTable(content []byte, h Header) (*Table, error) {
 		}
 		return nil, fmt.Errorf("%w; it needs a header with %s", ErrNoHeader, strings.Join(needs, ", and "))
 	}
-	if err := errors.Join(best.noteTitles(content), best.noteColumns(h)); err != nil {
+	if err := errors.Join(best.checkRowsAboveHeader(content), best.checkAndNoteColumns(h)); err != nil {
 		return nil, err
 	}
 	return best, nil
@@ -75,21 +75,21 @@ func NewTable(content []byte, h Header) (*Table, error) {
 func NewPlainTable(content []byte) *Table {
 	t, most := &Table{}, -1
 	for _, separator := range separators {
-		s, cells := splitter{rest: content, separator: separator}, 0
+		s, cells := rowSplitter{rest: content, separator: separator}, 0
 		for range maxHead {
-			if row, _, _ := s.next(); !row.comment {
+			if row, _, _ := s.nextRow(); !row.comment {
 				cells += row.width
 			}
 		}
 		if cells > most {
-			t.body, most = splitter{rest: content, separator: separator}, cells
+			t.body, most = rowSplitter{rest: content, separator: separator}, cells
 		}
 	}
 	return t
 }
 
-// fold makes names equal that differ only in how they are written.
-func fold(name string) string {
+// normalizeName makes names equal that differ only in how they are written.
+func normalizeName(name string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsSpace(r) || strings.ContainsRune("_-.:#*()", r) {
 			return -1
@@ -98,15 +98,15 @@ func fold(name string) string {
 	}, name)
 }
 
-func (h Header) find(row Row) map[string]int {
+func (h Header) findColumns(row Row) map[string]int {
 	folded := make([]string, len(row.Cells))
 	for i, cell := range row.Cells {
-		folded[i] = fold(cell)
+		folded[i] = normalizeName(cell)
 	}
 	at := map[string]int{}
 	for _, names := range h.Columns {
 		for _, name := range names {
-			if i := slices.Index(folded, fold(name)); i >= 0 {
+			if i := slices.Index(folded, normalizeName(name)); i >= 0 {
 				at[names[0]] = i
 				break
 			}
@@ -115,7 +115,7 @@ func (h Header) find(row Row) map[string]int {
 	return at
 }
 
-func (h Header) satisfied(at map[string]int) bool {
+func (h Header) hasNeededColumns(at map[string]int) bool {
 	for _, columns := range h.Needs {
 		if !slices.ContainsFunc(columns, func(c string) bool { _, ok := at[c]; return ok }) {
 			return false
@@ -124,35 +124,35 @@ func (h Header) satisfied(at map[string]int) bool {
 	return true
 }
 
-// inList reports that a word which could be a header stands under other single words, and so is one of them.
-func inList(row Row, above []Row) bool {
+// isItemOfWordList reports that a word which could be a header stands under other single words, and so is one of them.
+func isItemOfWordList(row Row, above []Row) bool {
 	return len(row.Cells) == 1 && slices.ContainsFunc(above, func(r Row) bool {
 		return !r.comment && !strings.ContainsAny(strings.Join(r.Cells, " "), " =")
 	})
 }
 
-// better prefers the header that names more columns, then one that is no comment, then the first.
-func (t *Table) better(other *Table) bool {
+// hasBetterHeaderThan prefers the header that names more columns, then one that is no comment, then the first.
+func (t *Table) hasBetterHeaderThan(other *Table) bool {
 	switch {
 	case other == nil:
 		return true
-	case len(t.at) != len(other.at):
-		return len(t.at) > len(other.at)
+	case len(t.columnIndex) != len(other.columnIndex):
+		return len(t.columnIndex) > len(other.columnIndex)
 	case t.header.comment != other.header.comment:
 		return other.header.comment
 	}
 	return t.header.Line < other.header.Line
 }
 
-// noteTitles refuses data above the header, which is where sorting a sheet puts it.
-func (t *Table) noteTitles(content []byte) error {
-	s, titles := splitter{rest: content, separator: t.body.separator}, 0
+// checkRowsAboveHeader refuses data above the header, which is where sorting a sheet puts it.
+func (t *Table) checkRowsAboveHeader(content []byte) error {
+	s, titles := rowSplitter{rest: content, separator: t.body.separator}, 0
 	for {
-		row, ok, _ := s.next()
+		row, ok, _ := s.nextRow()
 		if !ok || row.Line >= t.header.Line {
 			break
 		}
-		if !row.comment && len(row.Cells) > 1 && hasData(row) {
+		if !row.comment && len(row.Cells) > 1 && hasSecretOrPhone(row) {
 			return fmt.Errorf("line %d has data above the header in line %d; move the header to the top", row.Line, t.header.Line)
 		}
 		if first := strings.ToLower(row.At(0)); !strings.HasPrefix(first, "#type ") && !strings.HasPrefix(first, "sep=") {
@@ -160,65 +160,65 @@ func (t *Table) noteTitles(content []byte) error {
 		}
 	}
 	if titles > 0 {
-		t.note("the header is in line %d; what stands above it is left out", t.header.Line)
+		t.addNote("the header is in line %d; what stands above it is left out", t.header.Line)
 	}
 	return nil
 }
 
-// hasData reports whether a row seems to have a secret or a phone number.
-func hasData(row Row) bool {
+// hasSecretOrPhone reports whether a row seems to have a secret or a phone number.
+func hasSecretOrPhone(row Row) bool {
 	return slices.ContainsFunc(row.Cells, func(c string) bool {
 		return LooksSecret(c) || len(c) > 7 && c[0] == '+' && '0' <= c[1] && c[1] <= '9'
 	})
 }
 
-func (t *Table) noteColumns(h Header) error {
+func (t *Table) checkAndNoteColumns(h Header) error {
 	read := map[int]bool{}
 	for _, names := range h.Columns {
-		i, ok := t.at[names[0]]
+		i, ok := t.columnIndex[names[0]]
 		if !ok {
 			continue
 		}
 		read[i], t.width = true, max(t.width, i+1)
-		name := fold(t.header.Cells[i])
-		if slices.ContainsFunc(t.header.Cells[i+1:], func(c string) bool { return fold(c) == name }) {
+		name := normalizeName(t.header.Cells[i])
+		if slices.ContainsFunc(t.header.Cells[i+1:], func(c string) bool { return normalizeName(c) == name }) {
 			return fmt.Errorf("line %d names the column %s twice", t.header.Line, names[0])
 		}
-		if name != fold(names[0]) {
-			t.note("the column %q is read as %s", t.header.Cells[i], names[0])
+		if name != normalizeName(names[0]) {
+			t.addNote("the column %q is read as %s", t.header.Cells[i], names[0])
 		}
 	}
 	var others []string
 	for i, name := range t.header.Cells {
 		if name != "" && !read[i] {
-			others = append(others, columnName(i, name))
+			others = append(others, safeColumnName(i, name))
 		}
 	}
 	if len(others) > 20 {
 		others = append(others[:20], fmt.Sprintf("and %d more", len(others)-20))
 	}
 	if len(others) > 0 {
-		t.note("unknown columns are left out: %s", strings.Join(others, ", "))
+		t.addNote("unknown columns are left out: %s", strings.Join(others, ", "))
 	}
 	return nil
 }
 
-// columnName quotes a name only if it can't be a secret or a phone number: a lost line end puts values into the header.
-func columnName(i int, name string) string {
-	if len(fold(name)) >= minSecretText || strings.ContainsFunc(name, unicode.IsDigit) {
+// safeColumnName quotes a name only if it can't be a secret or a phone number: a lost line end puts values into the header.
+func safeColumnName(i int, name string) string {
+	if len(normalizeName(name)) >= minSecretText || strings.ContainsFunc(name, unicode.IsDigit) {
 		return fmt.Sprintf("column %d", i+1)
 	}
 	return fmt.Sprintf("%q", name)
 }
 
-func (t *Table) note(format string, args ...any) {
+func (t *Table) addNote(format string, args ...any) {
 	t.Notes = append(t.Notes, fmt.Sprintf(format, args...))
 }
 
 // Name returns the name that the header gives a column, in lower case and without spaces. It is empty if there is no such column.
 func (t *Table) Name(column string) string {
-	if i, ok := t.at[column]; ok {
-		return fold(t.header.Cells[i])
+	if i, ok := t.columnIndex[column]; ok {
+		return normalizeName(t.header.Cells[i])
 	}
 	return ""
 }
@@ -230,11 +230,11 @@ func (t *Table) Rows() iter.Seq2[Row, error] {
 		once := func(format string, line int) {
 			if !noted[format] {
 				noted[format] = true
-				t.note(format, line)
+				t.addNote(format, line)
 			}
 		}
 		for s := t.body; ; {
-			row, ok, err := s.next()
+			row, ok, err := s.nextRow()
 			if err != nil {
 				yield(Row{}, err)
 			}
@@ -244,14 +244,14 @@ func (t *Table) Rows() iter.Seq2[Row, error] {
 			row.table = t
 			switch {
 			case t.isComment(row):
-				if t.at != nil || hasData(row) {
+				if t.columnIndex != nil || hasSecretOrPhone(row) {
 					once("line %d begins with #; it and all such lines are left out as comments", row.Line)
 				}
 				continue
-			case t.at != nil && slices.EqualFunc(row.Cells, t.header.Cells, strings.EqualFold):
+			case t.columnIndex != nil && slices.EqualFunc(row.Cells, t.header.Cells, strings.EqualFold):
 				once("line %d repeats the header, and is left out", row.Line)
 				continue
-			case t.at != nil && row.Err == nil:
+			case t.columnIndex != nil && row.Err == nil:
 				t.checkWidth(&row)
 				for i, name := range t.header.Cells {
 					if name == "" && row.At(i) != "" {
@@ -271,10 +271,10 @@ func (t *Table) isComment(row Row) bool {
 	switch first := row.At(0); {
 	case !row.comment, Damage(first) != nil:
 		return false
-	case t.at == nil, row.width < t.header.width, first == "#", strings.HasPrefix(first, "# "):
+	case t.columnIndex == nil, row.width < t.header.width, first == "#", strings.HasPrefix(first, "# "):
 		return true
 	}
-	for _, i := range t.at {
+	for _, i := range t.columnIndex {
 		if i == 0 {
 			return true
 		}

@@ -1,5 +1,7 @@
 // Package text reads text and tables as editors, shells and spreadsheets save them. It is pure, and it is here because
 // the readers of token files need it as well as the programs.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package text
 
 import (
