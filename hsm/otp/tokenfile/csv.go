@@ -60,21 +60,21 @@ var csvHeader = text.Header{
 //	upn,serial number,secret key,time interval,manufacturer,model
 //	issuer,username,algorithm,digits,period,secret
 func ReadCSV(r io.Reader) iter.Seq2[otp.Record, error] {
-	return read(r, func(f *file) error {
+	return readRecords(r, func(f *file) error {
 		t, err := text.NewTable(f.content, csvHeader)
 		if err != nil {
 			return err
 		}
 		if bytes.HasPrefix(f.content, []byte(autheliaHeader)) {
-			f.mend = joinIssuer
+			f.repairRow = joinAutheliaIssuer
 		}
-		entra := tableFormat(t) == Entra
-		return f.rows(t, func(row text.Row, record *otp.Record) error {
+		entra := detectTableFormat(t) == Entra
+		return f.addTableRows(t, func(row text.Row, record *otp.Record) error {
 			record.Owner, record.Serial, record.Manufacturer = row.Get("account"), row.Get("serial"), row.Get("manufacturer")
 			if entra { // which wants a single quote in a UPN twice
 				record.Owner = strings.ReplaceAll(record.Owner, "''", "'")
 			}
-			if err := checkState(row, record); err != nil {
+			if err := checkTokenInUse(row, record); err != nil {
 				return err
 			}
 			return parseRow(row, record)
@@ -84,8 +84,8 @@ func ReadCSV(r io.Reader) iter.Seq2[otp.Record, error] {
 
 const autheliaHeader = "issuer,username,algorithm,digits,period,secret\n"
 
-// joinIssuer reads a row of Authelia from the right. Authelia quotes nothing, so an issuer with commas is several values.
-func joinIssuer(row *text.Row) {
+// joinAutheliaIssuer reads a row of Authelia from the right. Authelia quotes nothing, so an issuer with commas is several values.
+func joinAutheliaIssuer(row *text.Row) {
 	user := len(row.Cells) - 5
 	if user < 2 || !strings.HasPrefix(row.Cells[user+1], "SHA") {
 		return
@@ -94,8 +94,8 @@ func joinIssuer(row *text.Row) {
 	row.Notes = append(row.Notes, "it has commas without quotes; they are taken as a part of the issuer, so check its account")
 }
 
-// tableFormat tells by the names of the columns which program a table is for.
-func tableFormat(t *text.Table) Format {
+// detectTableFormat tells by the names of the columns which program a table is for.
+func detectTableFormat(t *text.Table) Format {
 	switch {
 	case t.Name("account") == "upn" && t.Name("secret") == "secretkey":
 		return Entra
@@ -114,14 +114,14 @@ func parseRow(row text.Row, record *otp.Record) (err error) {
 	}
 	switch encoding {
 	case "", "base32":
-		if u.Secret, err = fromBase32(secret, record); err != nil {
-			if other, notHex := fromHex(secret); notHex == nil {
+		if u.Secret, err = parseBase32Secret(secret, record); err != nil {
+			if other, notHex := parseHexSecret(secret); notHex == nil {
 				other.Destroy()
 				return errors.New(`its secret is not base32; if it is hexadecimal, name its column "secret hex"`)
 			}
 		}
 	case "hex", "hexadecimal":
-		u.Secret, err = fromHex(secret)
+		u.Secret, err = parseHexSecret(secret)
 	default:
 		err = errors.New("its encoding must be base32 or hex")
 	}
@@ -135,5 +135,5 @@ func parseRow(row text.Row, record *otp.Record) (err error) {
 	if p.hash == "" && hashByLength(u.Secret, linotpHashes) != "SHA1" {
 		record.Note("the file doesn't name the hash; SHA-1 is taken, though the seed is as long as one for SHA-256 or SHA-512")
 	}
-	return p.parse(record)
+	return p.parseInto(record)
 }

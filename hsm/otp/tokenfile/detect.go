@@ -49,7 +49,7 @@ func detect(content []byte) (Format, error) {
 	case hasVersionLine(content):
 		return PrivacyIDEA, nil
 	}
-	for _, other := range foreign {
+	for _, other := range unsupportedFormats {
 		if has(other.marks...) {
 			return "", errors.New("it is " + other.what)
 		}
@@ -59,7 +59,7 @@ func detect(content []byte) (Format, error) {
 	}
 	t, err := text.NewTable(content, csvHeader)
 	if err == nil {
-		return tableFormat(t), nil
+		return detectTableFormat(t), nil
 	}
 	if !errors.Is(err, text.ErrNoHeader) {
 		return "", err
@@ -78,7 +78,7 @@ var (
 func detectByLines(content []byte) (Format, error) {
 	for raw := range bytes.Lines(content) {
 		line := strings.TrimSpace(string(raw))
-		switch uri := strings.ToLower(bareURI(line)); {
+		switch uri := strings.ToLower(stripURIDecoration(line)); {
 		case strings.HasPrefix(uri, "otpauth://"):
 			return OTPAuth, nil
 		case strings.HasPrefix(uri, "otpauth-migration://"):
@@ -93,7 +93,7 @@ func detectByLines(content []byte) (Format, error) {
 		switch first := strings.ToLower(row.At(0)); {
 		case first == "logging start" || first == "oath-hotp":
 			return Yubico, nil
-		case isExported(row) && text.LooksSecret(row.At(2)):
+		case isPrivacyIDEAExport(row) && text.LooksSecret(row.At(2)):
 			return PrivacyIDEA, nil
 		case isMultiOTP(row):
 			return "", errMultiOTP
@@ -108,8 +108,8 @@ func detectByLines(content []byte) (Format, error) {
 
 const asURIs = "; export the tokens as a text file of otpauth URIs"
 
-// foreign are formats that aren't read, and the texts that tell them.
-var foreign = []struct {
+// unsupportedFormats are formats that aren't read, and the texts that tell them.
+var unsupportedFormats = []struct {
 	marks []string
 	what  string
 }{

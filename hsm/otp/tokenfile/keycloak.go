@@ -34,18 +34,18 @@ type keycloakUser struct {
 // keycloakExport reads an export user by user, so that memory doesn't grow with what is left out.
 type keycloakExport struct {
 	*file
-	in              *jsontext.Decoder
-	offset, line    int // the lines have been counted up to offset
-	without, others int // users without a token, and other second factors
+	in                              *jsontext.Decoder
+	offset, line                    int // the lines have been counted up to offset
+	usersWithoutToken, otherFactors int // users without a token, and other second factors
 }
 
 // readKeycloak reads what `kc.sh export` writes: a realm, a list of realms, or a file of users. A secret is raw text, whose
 // UTF-8 bytes are the seed, unless secretEncoding says BASE32 (OTPCredentialModel.getDecodedSecret). The counter is that
 // of the next code (HmacOTP.validateHOTP).
 func readKeycloak(r io.Reader) iter.Seq2[otp.Record, error] {
-	return read(r, func(f *file) error {
+	return readRecords(r, func(f *file) error {
 		k := &keycloakExport{file: f, line: 1, in: jsontext.NewDecoder(bytes.NewBuffer(f.content), jsontext.AllowDuplicateNames(true))}
-		err := k.realms()
+		err := k.readRealms()
 		var syntax *jsontext.SyntacticError
 		switch {
 		case errors.As(err, &syntax): // which quotes the file
@@ -55,11 +55,11 @@ func readKeycloak(r io.Reader) iter.Seq2[otp.Record, error] {
 		case len(f.records) == 0:
 			return fmt.Errorf("%w; only `kc.sh export` writes users with their secrets, the admin console doesn't", errNoToken)
 		}
-		if k.without > 0 {
-			f.notes = append(f.notes, fmt.Sprintf("users without an OTP credential are left out: %d", k.without))
+		if k.usersWithoutToken > 0 {
+			f.notes = append(f.notes, fmt.Sprintf("users without an OTP credential are left out: %d", k.usersWithoutToken))
 		}
-		if k.others > 0 {
-			f.notes = append(f.notes, fmt.Sprintf("other credentials, such as passkeys and recovery codes, are left out: %d", k.others))
+		if k.otherFactors > 0 {
+			f.notes = append(f.notes, fmt.Sprintf("other credentials, such as passkeys and recovery codes, are left out: %d", k.otherFactors))
 		}
 		return nil
 	})
@@ -72,12 +72,12 @@ func (k *keycloakExport) lineAt(offset int) int {
 	return k.line
 }
 
-// realms reads all values of the file: the files of users may have been concatenated.
-func (k *keycloakExport) realms() error {
+// readRealms reads all values of the file: the files of users may have been concatenated.
+func (k *keycloakExport) readRealms() error {
 	realms := map[string]bool{} // that have tokens
 	realm := func() error {
 		before := len(k.records)
-		name, err := k.realm()
+		name, err := k.readRealm()
 		if len(k.records) > before {
 			realms[name] = true
 		}
@@ -90,7 +90,7 @@ func (k *keycloakExport) realms() error {
 		var err error
 		switch k.in.PeekKind() {
 		case '[':
-			err = k.within('[', realm)
+			err = k.forEachMember('[', realm)
 		case 0:
 			if _, err = k.in.ReadToken(); err == io.EOF {
 				return nil
@@ -104,8 +104,8 @@ func (k *keycloakExport) realms() error {
 	}
 }
 
-// within calls each until the end of an array or object.
-func (k *keycloakExport) within(kind jsontext.Kind, each func() error) error {
+// forEachMember calls each until the end of an array or object.
+func (k *keycloakExport) forEachMember(kind jsontext.Kind, each func() error) error {
 	start, err := k.in.ReadToken()
 	if err == nil && start.Kind() != kind {
 		err = fmt.Errorf("line %d is not what Keycloak exports", k.lineAt(int(k.in.InputOffset())))
@@ -119,15 +119,15 @@ func (k *keycloakExport) within(kind jsontext.Kind, each func() error) error {
 	return err
 }
 
-func (k *keycloakExport) realm() (name string, err error) {
-	err = k.within('{', func() error {
+func (k *keycloakExport) readRealm() (name string, err error) {
+	err = k.forEachMember('{', func() error {
 		token, err := k.in.ReadToken()
 		if err != nil {
 			return err
 		}
 		member := token.String()
 		if (member == "users" || member == "federatedUsers") && k.in.PeekKind() != 'n' {
-			return k.within('[', k.user)
+			return k.forEachMember('[', k.readUser)
 		}
 		value, err := k.in.ReadValue()
 		if member == "realm" {
@@ -138,7 +138,7 @@ func (k *keycloakExport) realm() (name string, err error) {
 	return name, err
 }
 
-func (k *keycloakExport) user() error {
+func (k *keycloakExport) readUser() error {
 	value, err := k.in.ReadValue()
 	if err != nil {
 		return err
@@ -149,7 +149,7 @@ func (k *keycloakExport) user() error {
 	}
 	var user keycloakUser
 	if json.Unmarshal(value, &user) != nil {
-		return k.add(otp.Record{Line: line}, errors.New("it is not a user as Keycloak exports one"))
+		return k.addRecord(otp.Record{Line: line}, errors.New("it is not a user as Keycloak exports one"))
 	}
 	before := len(k.records)
 	for _, c := range user.Credentials {
@@ -163,18 +163,18 @@ func (k *keycloakExport) user() error {
 		case strings.HasPrefix(c.Type, "password"):
 			continue
 		default:
-			k.others++
+			k.otherFactors++
 			continue
 		}
 		if user.Enabled != nil && !*user.Enabled {
 			wrong = errors.New("its user is disabled in Keycloak; leave it out with --skip-bad, or enable the user and export again")
 		}
-		if err := k.add(record, wrong); err != nil {
+		if err := k.addRecord(record, wrong); err != nil {
 			return err
 		}
 	}
 	if len(k.records) == before {
-		k.without++
+		k.usersWithoutToken++
 	}
 	return nil
 }
@@ -201,12 +201,12 @@ func parseKeycloakOTP(secretData, credentialData []byte, record *otp.Record) (er
 	case !strings.EqualFold(data.Encoding, "base32"):
 		return errors.New("its secretEncoding must be BASE32, or absent")
 	default:
-		if record.URI.Secret, err = fromBase32(secret.Value, record); err != nil {
+		if record.URI.Secret, err = parseBase32Secret(secret.Value, record); err != nil {
 			return err
 		}
 	}
 	return params{
 		mode: cmp.Or(data.SubType, "totp"), hash: data.Algorithm,
 		digits: strconv.Itoa(data.Digits), period: strconv.Itoa(data.Period), counter: strconv.Itoa(data.Counter),
-	}.parse(record)
+	}.parseInto(record)
 }

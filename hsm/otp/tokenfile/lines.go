@@ -15,14 +15,14 @@ import (
 // file is a text that is being read. The text, and with it each seed, stays in memory until it is collected: a program that
 // reads such files should end soon.
 type file struct {
-	content []byte
-	records []otp.Record
-	notes   []string        // about the whole file
-	mend    func(*text.Row) // if not nil, it undoes what the producer of a table does wrong
+	content   []byte
+	records   []otp.Record
+	notes     []string        // about the whole file
+	repairRow func(*text.Row) // if not nil, it undoes what the producer of a table does wrong
 }
 
-// read has parse fill a file with records, and returns them. The first one gets the notes about the whole file.
-func read(r io.Reader, parse func(*file) error) iter.Seq2[otp.Record, error] {
+// readRecords has parse fill a file with records, and returns them. The first one gets the notes about the whole file.
+func readRecords(r io.Reader, parse func(*file) error) iter.Seq2[otp.Record, error] {
 	return func(yield func(otp.Record, error) bool) {
 		f := &file{}
 		var err error
@@ -49,8 +49,8 @@ func read(r io.Reader, parse func(*file) error) iter.Seq2[otp.Record, error] {
 	}
 }
 
-// add finishes a record. If wrong is not nil, it is why the token can't be used.
-func (f *file) add(record otp.Record, wrong error) error {
+// addRecord finishes a record. If wrong is not nil, it is why the token can't be used.
+func (f *file) addRecord(record otp.Record, wrong error) error {
 	if len(f.records) == MaxRecords {
 		record.Destroy()
 		return errTooMany
@@ -64,8 +64,8 @@ func (f *file) add(record otp.Record, wrong error) error {
 	return nil
 }
 
-// lines calls each for the lines that are neither empty nor comments, without the spaces around them.
-func (f *file) lines(each func(number int, line string) error) error {
+// forEachLine calls each for the lines that are neither empty nor comments, without the spaces around them.
+func (f *file) forEachLine(each func(number int, line string) error) error {
 	number, noted := 0, false
 	for raw := range bytes.Lines(f.content) {
 		if number++; len(raw) > maxLine {
@@ -85,14 +85,14 @@ func (f *file) lines(each func(number int, line string) error) error {
 	return nil
 }
 
-// rows adds a record for each row of a table. parse fills it in and says what is wrong with it, or returns errSkip.
-func (f *file) rows(t *text.Table, parse func(text.Row, *otp.Record) error) error {
+// addTableRows adds a record for each row of a table. parse fills it in and says what is wrong with it, or returns errSkip.
+func (f *file) addTableRows(t *text.Table, parse func(text.Row, *otp.Record) error) error {
 	for row, err := range t.Rows() {
 		if err != nil {
 			return err
 		}
-		if f.mend != nil {
-			f.mend(&row)
+		if f.repairRow != nil {
+			f.repairRow(&row)
 		}
 		record, wrong := otp.Record{Line: row.Line, Notes: row.Notes}, row.Err
 		if wrong == nil {
@@ -104,7 +104,7 @@ func (f *file) rows(t *text.Table, parse func(text.Row, *otp.Record) error) erro
 		if damage := text.Damage(record.Serial); wrong == nil && damage != nil {
 			wrong = fmt.Errorf("its serial number is lost: %w", damage)
 		}
-		if err := f.add(record, wrong); err != nil {
+		if err := f.addRecord(record, wrong); err != nil {
 			return err
 		}
 	}

@@ -45,21 +45,21 @@ import (
 // There is no period: it is 30 s. Fields with other numbers are left alone, as protocol buffers want it. An export that
 // misses a code, or has one twice, is ErrFile; with incomplete, the missing are left out. A file may hold several exports.
 func ReadMigration(r io.Reader, incomplete bool) iter.Seq2[otp.Record, error] {
-	return read(r, func(f *file) error {
-		parts, err := readParts(f)
+	return readRecords(r, func(f *file) error {
+		parts, err := readMigrationParts(f)
 		if err == nil {
-			err = complete(parts, incomplete)
+			err = checkPartsComplete(parts, incomplete)
 		}
 		for _, p := range parts {
 			for _, record := range p.tokens {
 				if record.Line = p.line; err == nil {
-					err = f.add(record, nil)
+					err = f.addRecord(record, nil)
 				} else {
 					record.Destroy()
 				}
 			}
 		}
-		if err == nil && complete(parts, false) != nil {
+		if err == nil && checkPartsComplete(parts, false) != nil {
 			f.notes = append(f.notes, "QR codes of the export are missing, and with them their tokens")
 		}
 		return err
@@ -72,18 +72,18 @@ const (
 	maxBatch   = 10_000
 )
 
-// part is the payload of one QR code.
-type part struct {
+// migrationPart is the payload of one QR code.
+type migrationPart struct {
 	line            int
 	version         uint64
 	size, index, id uint64
 	tokens          []otp.Record
 }
 
-func readParts(f *file) (parts []*part, err error) {
+func readMigrationParts(f *file) (parts []*migrationPart, err error) {
 	tokens := 0
-	err = f.lines(func(number int, line string) error {
-		p, err := parsePart(bareURI(line))
+	err = f.forEachLine(func(number int, line string) error {
+		p, err := parseMigrationURI(stripURIDecoration(line))
 		if err != nil {
 			return fmt.Errorf("line %d: %w", number, err)
 		}
@@ -96,8 +96,8 @@ func readParts(f *file) (parts []*part, err error) {
 	return parts, err
 }
 
-// complete says whether all parts of each export are there, each once.
-func complete(parts []*part, incomplete bool) error {
+// checkPartsComplete checks that all parts of each export are there, each once. With incomplete, parts may be missing.
+func checkPartsComplete(parts []*migrationPart, incomplete bool) error {
 	exports := make(map[uint64]map[uint64]int) // id, index: line
 	sizes := make(map[uint64]uint64)
 	for _, p := range parts {
@@ -123,7 +123,7 @@ func complete(parts []*part, incomplete bool) error {
 	return nil
 }
 
-func parsePart(text string) (*part, error) {
+func parseMigrationURI(text string) (*migrationPart, error) {
 	const prefix = "otpauth-migration://offline?"
 	if len(text) < len(prefix) || !strings.EqualFold(text[:len(prefix)], prefix) {
 		return nil, errors.New("it must begin with otpauth-migration://offline?data=")
@@ -144,7 +144,7 @@ func parsePart(text string) (*part, error) {
 	if err != nil || strings.ContainsAny(data, "\r\n") || len(payload) > maxPayload {
 		return nil, errors.New("its data is not base64")
 	}
-	p := &part{}
+	p := &migrationPart{}
 	if err := p.parse(payload); err != nil {
 		return nil, err
 	}
@@ -153,14 +153,14 @@ func parsePart(text string) (*part, error) {
 
 var errProto = errors.New("its data is not what Google Authenticator writes")
 
-func (p *part) parse(payload []byte) error {
+func (p *migrationPart) parse(payload []byte) error {
 	seen := make(map[protowire.Number]bool)
-	err := fields(payload, func(n protowire.Number, v field) error {
+	err := forEachProtoField(payload, func(n protowire.Number, v protoField) error {
 		if n == 1 {
 			if v.bytes == nil {
 				return errProto
 			}
-			record, err := parseToken(v.bytes)
+			record, err := parseMigrationToken(v.bytes)
 			p.tokens = append(p.tokens, record)
 			return err
 		}
@@ -185,12 +185,12 @@ func (p *part) parse(payload []byte) error {
 	return nil
 }
 
-// parseToken reads one account. What makes it unusable is the record's error.
-func parseToken(b []byte) (record otp.Record, err error) {
+// parseMigrationToken reads one account. What makes it unusable is the record's error.
+func parseMigrationToken(b []byte) (record otp.Record, err error) {
 	var name, issuer string
 	var algorithm, digits, kind, counter uint64
 	seen := make(map[protowire.Number]bool)
-	err = fields(b, func(n protowire.Number, v field) error {
+	err = forEachProtoField(b, func(n protowire.Number, v protoField) error {
 		if n < 1 || n > 7 {
 			return nil
 		}
@@ -248,21 +248,21 @@ func parseToken(b []byte) (record otp.Record, err error) {
 	return record, nil
 }
 
-// field is a value of the wire format: a varint, or bytes, which are never nil.
-type field struct {
+// protoField is a value of the wire format: a varint, or bytes, which are never nil.
+type protoField struct {
 	number uint64
 	bytes  []byte
 }
 
-// fields goes through a message. It is flat: nothing recurses, so that no message can be too deep.
-func fields(b []byte, each func(protowire.Number, field) error) error {
+// forEachProtoField goes through a message. It is flat: nothing recurses, so that no message can be too deep.
+func forEachProtoField(b []byte, each func(protowire.Number, protoField) error) error {
 	for len(b) > 0 {
 		number, kind, n := protowire.ConsumeTag(b)
 		if n < 0 {
 			return errProto
 		}
 		b = b[n:]
-		var v field
+		var v protoField
 		switch kind {
 		case protowire.VarintType:
 			v.number, n = protowire.ConsumeVarint(b)

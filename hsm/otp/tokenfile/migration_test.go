@@ -258,7 +258,7 @@ func FuzzMigrationPayload(f *testing.F) {
 	f.Add(payload(f, golden))
 	f.Add(wirePayload(1, 2, 0, 9, ann(), ann()))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		p := &part{}
+		p := &migrationPart{}
 		if err := p.parse(b); err == nil && (p.index >= p.size || p.size > maxBatch) {
 			t.Errorf("part %d of %d", p.index, p.size)
 		}

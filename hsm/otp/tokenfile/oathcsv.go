@@ -33,8 +33,8 @@ var (
 
 func isMode(s string) bool { return strings.EqualFold(s, "hotp") || strings.EqualFold(s, "totp") }
 
-// isExported reports whether a row is of privacyIDEA's export, which begins with the owner.
-func isExported(row text.Row) bool { return !isMode(row.At(2)) && isMode(row.At(3)) }
+// isPrivacyIDEAExport reports whether a row is of privacyIDEA's export, which begins with the owner.
+func isPrivacyIDEAExport(row text.Row) bool { return !isMode(row.At(2)) && isMode(row.At(3)) }
 
 // isMultiOTP reports whether a row is: serial, manufacturer, type, seed, digits, period or counter.
 func isMultiOTP(row text.Row) bool {
@@ -57,10 +57,10 @@ func isHeading(row text.Row) bool {
 	})
 }
 
-// oathRows reads a table without a header. It leaves out what a person has added above it.
-func (f *file) oathRows(parse func(text.Row, *otp.Record) error) error {
+// addHeaderlessRows reads a table without a header. It leaves out what a person has added above it.
+func (f *file) addHeaderlessRows(parse func(text.Row, *otp.Record) error) error {
 	top := true
-	return f.rows(text.NewPlainTable(f.content), func(row text.Row, record *otp.Record) error {
+	return f.addTableRows(text.NewPlainTable(f.content), func(row text.Row, record *otp.Record) error {
 		if top = top && len(f.notes) < 10 && isHeading(row); top {
 			f.notes = append(f.notes, fmt.Sprintf("line %d is left out as a title or header; the columns are read by their places", row.Line))
 			return errSkip
@@ -80,17 +80,17 @@ func (f *file) oathRows(parse func(text.Row, *otp.Record) error) error {
 // counter: 0 is taken. LinOTP has no command that exports seeds (its "export token info" is a list without them), so this
 // is what makers ship for it and what scripts write out of its database.
 func ReadLinOTP(r io.Reader) iter.Seq2[otp.Record, error] {
-	return read(r, func(f *file) error { return f.oathRows(parseLinOTP) })
+	return readRecords(r, func(f *file) error { return f.addHeaderlessRows(parseLinOTP) })
 }
 
 func parseLinOTP(row text.Row, record *otp.Record) (err error) {
 	if record.Serial = row.At(0); record.Serial == "" {
 		return errNoSerial
 	}
-	if record.URI.Secret, err = fromHex(row.At(1)); err != nil {
+	if record.URI.Secret, err = parseHexSecret(row.At(1)); err != nil {
 		return err
 	}
-	p := params{mode: oathMode(row.At(2)), digits: row.At(3), period: row.At(4), hash: row.At(5)}
+	p := params{mode: normalizeMode(row.At(2)), digits: row.At(3), period: row.At(4), hash: row.At(5)}
 	if p.hash == "" {
 		if p.hash = hashByLength(record.URI.Secret, linotpHashes); p.hash != "SHA1" {
 			record.Note(noteHashByLength)
@@ -100,7 +100,7 @@ func parseLinOTP(row text.Row, record *otp.Record) (err error) {
 		p.counter = "0"
 		record.Note(noteNoCounter)
 	}
-	return p.parse(record)
+	return p.parseInto(record)
 }
 
 const (
@@ -109,8 +109,8 @@ const (
 	noteNoState      = "privacyIDEA exports disabled and revoked tokens like active ones; export with `pi-tokenjanitor find --active True export`"
 )
 
-// oathMode is LinOTP's default and its other name for HOTP.
-func oathMode(s string) string {
+// normalizeMode returns hotp for LinOTP's default and for its other name, hmac.
+func normalizeMode(s string) string {
 	switch s = strings.ToLower(s); s {
 	case "", "hmac":
 		return "hotp"
@@ -144,10 +144,10 @@ func hashByLength(secret *otp.Secret, hashes map[int]string) string {
 // SHA-384, which can't be served. The exporter leaves counters out, so its HOTP tokens are bad rows: their used codes would
 // work again. Older versions also leave the period out. The PSKC export has hash, period and counter.
 func ReadPrivacyIDEA(r io.Reader) iter.Seq2[otp.Record, error] {
-	return read(r, func(f *file) error {
+	return readRecords(r, func(f *file) error {
 		owners := hasVersionLine(f.content)
-		return f.oathRows(func(row text.Row, record *otp.Record) error {
-			if !owners && isExported(row) && !slices.Contains(f.notes, noteNoState) {
+		return f.addHeaderlessRows(func(row text.Row, record *otp.Record) error {
+			if !owners && isPrivacyIDEAExport(row) && !slices.Contains(f.notes, noteNoState) {
 				f.notes = append(f.notes, noteNoState)
 			}
 			return parsePrivacyIDEA(row, owners, record)
@@ -156,7 +156,7 @@ func ReadPrivacyIDEA(r io.Reader) iter.Seq2[otp.Record, error] {
 }
 
 func parsePrivacyIDEA(row text.Row, owners bool, record *otp.Record) error {
-	exported := !owners && isExported(row)
+	exported := !owners && isPrivacyIDEAExport(row)
 	skip := 0
 	switch {
 	case owners:
@@ -174,18 +174,21 @@ func parsePrivacyIDEA(row text.Row, owners bool, record *otp.Record) error {
 	if record.Serial = row.At(skip); record.Serial == "" {
 		return errNoSerial
 	}
-	if err := checkSecret(row.At(skip + 1)); err != nil {
+	if err := checkSecretIntact(row.At(skip + 1)); err != nil {
 		return err
 	}
-	secret, err := fromHex(row.At(skip + 1))
+	secret, err := parseHexSecret(row.At(skip + 1))
 	if err != nil {
-		secret, err = fromBase32(row.At(skip+1), record)
+		secret, err = parseBase32Secret(row.At(skip+1), record)
 	}
 	if err != nil {
 		return errors.New("its secret is neither hexadecimal nor base32")
 	}
 	record.URI.Secret = secret
-	p := params{mode: oathMode(row.At(skip + 2)), digits: row.At(skip + 3), period: row.At(skip + 4), hash: hashByLength(secret, privacyIDEAHashes)}
+	p := params{
+		mode: normalizeMode(row.At(skip + 2)), digits: row.At(skip + 3), period: row.At(skip + 4),
+		hash: hashByLength(secret, privacyIDEAHashes),
+	}
 	if p.mode == "hotp" {
 		if p.counter = p.period; p.counter == "" {
 			if exported {
@@ -198,7 +201,7 @@ func parsePrivacyIDEA(row text.Row, owners bool, record *otp.Record) error {
 	if exported || p.hash != "SHA1" {
 		record.Note(noteHashByLength)
 	}
-	return p.parse(record)
+	return p.parseInto(record)
 }
 
 // ReadYubico reads the log that the YubiKey Personalization Tool writes in its traditional format (src/yubikeylogger.cpp),
@@ -211,7 +214,7 @@ func parsePrivacyIDEA(row text.Row, owners bool, record *otp.Record) error {
 // for challenge and response looks like one for OATH-HOTP. The serial number is the public id, which the key may type
 // before each code.
 func ReadYubico(r io.Reader) iter.Seq2[otp.Record, error] {
-	return read(r, func(f *file) error { return f.rows(text.NewPlainTable(f.content), parseYubico) })
+	return readRecords(r, func(f *file) error { return f.addTableRows(text.NewPlainTable(f.content), parseYubico) })
 }
 
 func parseYubico(row text.Row, record *otp.Record) (err error) {
@@ -226,12 +229,12 @@ func parseYubico(row text.Row, record *otp.Record) (err error) {
 		return fmt.Errorf("it must have 18 columns, and has %d", len(row.Cells))
 	}
 	record.Serial, record.Manufacturer = row.At(3), "Yubico"
-	if record.URI.Secret, err = fromHex(row.At(5)); err != nil {
+	if record.URI.Secret, err = parseHexSecret(row.At(5)); err != nil {
 		return err
 	}
 	if record.Serial != "" {
 		record.Note("the key may type its public id before each code")
 	}
 	record.Note("the counter is the one that the key was made with, so codes that were used since can work again")
-	return params{mode: "hotp", digits: row.At(11), counter: row.At(12)}.parse(record)
+	return params{mode: "hotp", digits: row.At(11), counter: row.At(12)}.parseInto(record)
 }

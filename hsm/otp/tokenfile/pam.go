@@ -21,12 +21,12 @@ var oathType = regexp.MustCompile(`^HOTP(?:/(?:E|T(\d+))(?:/(\d+))?)?$`)
 //
 // The PIN is - or + if there is none. The seed is hexadecimal. After a login, the counter is that of the last code, not the next.
 func readUsersOATH(r io.Reader) iter.Seq2[otp.Record, error] {
-	return read(r, func(f *file) error {
-		return f.lines(func(number int, line string) error {
+	return readRecords(r, func(f *file) error {
+		return f.forEachLine(func(number int, line string) error {
 			record := otp.Record{Line: number}
 			line, _, _ = strings.Cut(strings.ReplaceAll(line, "\t", " "), " # ")
 			wrong := parseOATHUser(strings.Fields(line), &record)
-			return f.add(record, wrong)
+			return f.addRecord(record, wrong)
 		})
 	})
 }
@@ -39,7 +39,7 @@ func parseOATHUser(fields []string, record *otp.Record) (err error) {
 	if kind == nil {
 		return errors.New("its type must be HOTP, HOTP/E, HOTP/T30 or HOTP/T60, with or without digits")
 	}
-	if record.URI.Secret, err = fromHex(fields[3]); err != nil {
+	if record.URI.Secret, err = parseHexSecret(fields[3]); err != nil {
 		return err
 	}
 	record.Owner = fields[1]
@@ -53,7 +53,7 @@ func parseOATHUser(fields []string, record *otp.Record) (err error) {
 			p.counter = fields[4]
 		}
 	}
-	if err := p.parse(record); err != nil {
+	if err := p.parseInto(record); err != nil {
 		return err
 	}
 	if p.mode == "hotp" && len(fields) > 5 {
@@ -67,11 +67,11 @@ var scratchCode = regexp.MustCompile(`^\d{8}$`)
 // readGooglePAM reads one person's ~/.google_authenticator (google-authenticator-libpam, FILEFORMAT): the seed in base32,
 // options that begin with a quote, and scratch codes. HOTP_COUNTER is the counter of the next code, and overrides TOTP_AUTH.
 func readGooglePAM(r io.Reader) iter.Seq2[otp.Record, error] {
-	return read(r, func(f *file) error {
+	return readRecords(r, func(f *file) error {
 		var record otp.Record
 		p := params{period: "30"} // the module's default, and so no guess
 		secret, scratch := "", false
-		err := f.lines(func(number int, line string) error {
+		err := f.forEachLine(func(number int, line string) error {
 			option := append(strings.Fields(line), "", "")
 			switch {
 			case record.Line == 0:
@@ -97,13 +97,13 @@ func readGooglePAM(r io.Reader) iter.Seq2[otp.Record, error] {
 		if scratch {
 			record.Note("its scratch codes are not imported; make a recovery key instead")
 		}
-		if record.URI.Secret, err = fromBase32(secret, &record); err != nil {
-			return f.add(record, err)
+		if record.URI.Secret, err = parseBase32Secret(secret, &record); err != nil {
+			return f.addRecord(record, err)
 		}
 		if p.mode == "" {
-			return f.add(record, errors.New("it has neither the option TOTP_AUTH nor HOTP_COUNTER"))
+			return f.addRecord(record, errors.New("it has neither the option TOTP_AUTH nor HOTP_COUNTER"))
 		}
-		wrong := p.parse(&record)
-		return f.add(record, wrong)
+		wrong := p.parseInto(&record)
+		return f.addRecord(record, wrong)
 	})
 }

@@ -17,8 +17,8 @@ var (
 	notInUse = strings.Fields("inactive disabled deactivated revoked locked blocked suspended lost stolen expired deleted")
 )
 
-// checkState refuses a token that the old system doesn't accept. Otherwise, the import would make it work again.
-func checkState(row text.Row, record *otp.Record) error {
+// checkTokenInUse refuses a token that the old system doesn't accept. Otherwise, the import would make it work again.
+func checkTokenInUse(row text.Row, record *otp.Record) error {
 	for _, column := range []string{"enabled", "active", "disabled", "revoked", "locked", "status"} {
 		works, stopped := yes, no
 		if column == "disabled" || column == "revoked" || column == "locked" {

@@ -3,6 +3,8 @@
 //
 // If a token can't be used, its record has an error, and reading continues. No error quotes the file. A record's notes say
 // what was guessed or left out; those about the whole file are in the first record. Package text lists the encodings.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package tokenfile
 
 import (

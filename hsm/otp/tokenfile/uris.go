@@ -15,14 +15,14 @@ import (
 
 // ReadURIs reads otpauth URIs, one a line, as otp.ParseURI does. Lines that begin with # are comments.
 func ReadURIs(r io.Reader) iter.Seq2[otp.Record, error] {
-	return read(r, func(f *file) error {
-		return f.lines(func(number int, line string) error {
+	return readRecords(r, func(f *file) error {
+		return f.forEachLine(func(number int, line string) error {
 			if autheliaSummary.MatchString(line) {
 				return nil
 			}
 			record := otp.Record{Line: number}
-			wrong := parseURI(bareURI(line), &record)
-			return f.add(record, wrong)
+			wrong := parseURI(stripURIDecoration(line), &record)
+			return f.addRecord(record, wrong)
 		})
 	})
 }
@@ -30,14 +30,14 @@ func ReadURIs(r io.Reader) iter.Seq2[otp.Record, error] {
 // autheliaSummary is the last line that `authelia storage user totp export uri` prints.
 var autheliaSummary = regexp.MustCompile(`^Successfully exported \d+ TOTP configurations?[\w ']*$`)
 
-// bareURI removes what zbarimg, a spreadsheet and a web page add to a URI.
-func bareURI(line string) string {
+// stripURIDecoration removes what zbarimg, a spreadsheet and a web page add to a URI.
+func stripURIDecoration(line string) string {
 	line = strings.Trim(strings.TrimPrefix(line, "QR-Code:"), ",;\t \"'<>\u200b")
 	return strings.ReplaceAll(line, "&amp;", "&")
 }
 
-// plain removes what may differ between two spellings of one issuer.
-var plain = strings.NewReplacer(":", "", "-", "", "+", "", " ", "", "/", "")
+// issuerNormalizer removes what may differ between two spellings of one issuer.
+var issuerNormalizer = strings.NewReplacer(":", "", "-", "", "+", "", " ", "", "/", "")
 
 func parseURI(line string, record *otp.Record) (err error) {
 	if strings.Count(strings.ToLower(line), "otpauth://") > 1 {
@@ -47,18 +47,18 @@ func parseURI(line string, record *otp.Record) (err error) {
 		return errors.New(strings.TrimPrefix(err.Error(), otp.ErrURI.Error()+": "))
 	}
 	u, _ := url.Parse(line) // it has just been parsed
-	if err := checkDropped(u.Query()); err != nil {
+	if err := checkDroppedParams(u.Query()); err != nil {
 		return err
 	}
-	noteLength(u.Query().Get("secret"), record)
-	if at := strings.LastIndex(u.Path, ":"); at > 1 && plain.Replace(u.Path[:at]) != plain.Replace(record.URI.Issuer) {
+	noteUnusualLength(u.Query().Get("secret"), record)
+	if at := strings.LastIndex(u.Path, ":"); at > 1 && issuerNormalizer.Replace(u.Path[:at]) != issuerNormalizer.Replace(record.URI.Issuer) {
 		record.Note("its label and its issuer parameter name different issuers; the parameter is taken")
 	}
 	return nil
 }
 
-// checkDropped refuses parameters that otp.ParseURI drops, though they decide the code.
-func checkDropped(query url.Values) error {
+// checkDroppedParams refuses parameters that otp.ParseURI drops, though they decide the code.
+func checkDroppedParams(query url.Values) error {
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch lower, value := strings.ToLower(name), strings.ToLower(query.Get(name)); {
 		case strings.HasPrefix(lower, "2step_"):

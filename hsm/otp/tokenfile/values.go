@@ -26,7 +26,7 @@ var nulls = []string{"none", "null", `\n`, "n/a", "nan", "-"}
 
 const noteNoPeriod = "the file has no period; 30 s is taken"
 
-func (p params) parse(record *otp.Record) error {
+func (p params) parseInto(record *otp.Record) error {
 	u := &record.URI
 	switch strings.ToLower(p.mode) {
 	case "", "totp":
@@ -74,8 +74,8 @@ var rounded = regexp.MustCompile(`^[1-9]\d{14}0{5,}$`)
 
 var hexSeparators = strings.NewReplacer(" ", "", "\u00a0", "", ":", "", "-", "")
 
-func fromHex(s string) (*otp.Secret, error) {
-	if err := checkSecret(s); err != nil {
+func parseHexSecret(s string) (*otp.Secret, error) {
+	if err := checkSecretIntact(s); err != nil {
 		return nil, err
 	}
 	s = hexSeparators.Replace(strings.TrimPrefix(strings.TrimPrefix(s, "0x"), `\x`)) // the latter is PostgreSQL's
@@ -89,19 +89,19 @@ func fromHex(s string) (*otp.Secret, error) {
 	return otp.NewSecret(b), nil
 }
 
-func fromBase32(s string, record *otp.Record) (*otp.Secret, error) {
-	if err := checkSecret(s); err != nil {
+func parseBase32Secret(s string, record *otp.Record) (*otp.Secret, error) {
+	if err := checkSecretIntact(s); err != nil {
 		return nil, err
 	}
 	secret, err := otp.ParseBase32(s)
 	if err == nil {
-		noteLength(s, record)
+		noteUnusualLength(s, record)
 	}
 	return secret, err
 }
 
-// noteLength notes a length that no encoder writes. Either a site has drawn the characters at random, or some are lost.
-func noteLength(base32 string, record *otp.Record) {
+// noteUnusualLength notes a length that no encoder writes. Either a site has drawn the characters at random, or some are lost.
+func noteUnusualLength(base32 string, record *otp.Record) {
 	n := 0
 	for _, c := range base32 {
 		if c > ' ' && c <= 'z' && c != '-' && c != '=' {
@@ -113,7 +113,7 @@ func noteLength(base32 string, record *otp.Record) {
 	}
 }
 
-func checkSecret(s string) error {
+func checkSecretIntact(s string) error {
 	if err := text.Damage(s); err != nil {
 		return fmt.Errorf("its secret is lost: %w", err)
 	}
