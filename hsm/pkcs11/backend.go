@@ -16,13 +16,13 @@ import (
 
 // Backend is one token, logged in.
 type Backend struct {
-	config Config
-	lib    *library
-	info   hsm.Info
-	limits hsm.Limits
-	fit    fitness
+	config   Config
+	lib      *library
+	info     hsm.Info
+	limits   hsm.Limits
+	features moduleFeatures
 
-	sealing atomic.Uint32 // version of the wrapping key that seals; 0: not chosen
+	sealingVersion atomic.Uint32 // version of the wrapping key that seals; 0: not chosen
 
 	mu     sync.Mutex
 	login  *login // nil while the token is away
@@ -36,12 +36,12 @@ type login struct {
 	slot   uint
 	keeper pkcs11.SessionHandle // stays open: closing a process's last session would log it out; owns installed keys
 
-	mu        sync.Mutex // guards the keeper session and what follows
-	handles   map[objectID]pkcs11.ObjectHandle
-	publics   map[pkcs11.ObjectHandle]crypto.PublicKey // of the node's keys
-	forgets   int                                      // how often handles was cleared
-	installed map[hsm.KeyName]installedKey
-	resealing resealing
+	mu          sync.Mutex // guards the keeper session and what follows
+	handles     map[objectID]pkcs11.ObjectHandle
+	publics     map[pkcs11.ObjectHandle]crypto.PublicKey // of the node's keys
+	cacheClears int                                      // how often handles was cleared
+	installed   map[hsm.KeyName]installedKey
+	resealing   resealingState
 }
 
 // objectID finds an object on the token.
@@ -51,17 +51,17 @@ type objectID struct {
 	class   uint
 }
 
-// forget drops the handles of keys on the token. It comes after a key was destroyed.
-func (l *login) forget() {
+// clearHandleCache drops the handles of keys on the token. Call it after a key was destroyed.
+func (l *login) clearHandleCache() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	clear(l.handles)
 	clear(l.publics)
-	l.forgets++
+	l.cacheClears++
 }
 
-// knows says whether a key with this label was used since the login, and not destroyed by us.
-func (l *login) knows(label string) bool {
+// hasCachedKey says whether a key with this label was used since the login, and not destroyed by us.
+func (l *login) hasCachedKey(label string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for id := range l.handles {
@@ -79,9 +79,9 @@ func Open(_ context.Context, c Config) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	results, err := b.try(trials)
+	results, err := b.runTrials(trials)
 	if err == nil {
-		err = unfit(results)
+		err = errorIfUnfit(results)
 	}
 	if err == nil {
 		err = b.dropUsedTransportKey()
@@ -90,7 +90,7 @@ func Open(_ context.Context, c Config) (*Backend, error) {
 		_ = b.Close()
 		return nil, err
 	}
-	b.info.Software = b.neverWaits()
+	b.info.Software = b.isInProcessSoftware()
 	return b, nil
 }
 
@@ -99,12 +99,12 @@ func connect(c Config) (*Backend, error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	lib, err := load(c.Module, c.InitArgs)
+	lib, err := loadLibrary(c.Module, c.InitArgs)
 	if err != nil {
 		return nil, err
 	}
 	b := &Backend{config: c, lib: lib}
-	if err := b.start(); err != nil {
+	if err := b.findTokenAndLogIn(); err != nil {
 		lib.release()
 		return nil, err
 	}
@@ -114,47 +114,46 @@ func connect(c Config) (*Backend, error) {
 // dropUsedTransportKey ends a transport key that a crash in ImportFrom left behind: its one use is over once a version came
 // in that it waited for.
 func (b *Backend) dropUsedTransportKey() error {
-	return b.within(func(s *session, p *pkcs11.Ctx) error {
+	return b.withSession(func(s *session, p *pkcs11.Ctx) error {
 		versions, err := s.wrappingVersions(p)
 		if err != nil {
 			return err
 		}
-		return s.destroyLabelled(p, func(awaited uint32) bool { return awaited <= newest(versions) }, transportLabels...)
+		return s.destroyKeysByLabel(p, func(awaited uint32) bool { return awaited <= newestVersion(versions) }, transportLabels...)
 	})
 }
 
-// within calls do in a session of its own.
-func (b *Backend) within(do func(*session, *pkcs11.Ctx) error) error {
+// withSession calls do in a session of its own.
+func (b *Backend) withSession(do func(*session, *pkcs11.Ctx) error) error {
 	opened, err := b.OpenSession(context.Background())
 	if err != nil {
 		return err
 	}
 	defer func() { _ = opened.Close() }()
 	s := opened.(*session)
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	return do(s, p)
 }
 
-// start finds the token and logs in.
-func (b *Backend) start() error {
+func (b *Backend) findTokenAndLogIn() error {
 	b.lib.mu.RLock()
 	defer b.lib.mu.RUnlock()
-	slot, token, err := b.lib.slot(b.config)
+	slot, token, err := b.lib.findSlot(b.config)
 	if err != nil {
 		return err
 	}
 	if b.info == (hsm.Info{}) { // only the first time, because others read these without a lock
 		// After it was away, another token with the same label or serial may not take its place.
-		b.config.TokenLabel, b.config.TokenSerial = trim(token.Label), trim(token.SerialNumber)
+		b.config.TokenLabel, b.config.TokenSerial = trimPadding(token.Label), trimPadding(token.SerialNumber)
 		b.info, b.limits = infoOf(token), limitsOf(token)
 	}
 	session, err := b.lib.ctx.OpenSession(slot, pkcs11.CKF_SERIAL_SESSION|pkcs11.CKF_RW_SESSION)
 	if err != nil {
-		return translate("opening a session", err)
+		return translateError("opening a session", err)
 	}
 	if err := b.logIn(session); err != nil {
 		_ = b.lib.ctx.CloseSession(session)
@@ -177,11 +176,11 @@ func (b *Backend) logIn(session pkcs11.SessionHandle) error {
 	if err != nil {
 		return fmt.Errorf("reading the PIN: %w", err)
 	}
-	err = b.lib.fast.login(session, pkcs11.CKU_USER, pin)
-	if is(err, pkcs11.CKR_USER_ALREADY_LOGGED_IN) {
+	err = b.lib.shim.login(session, pkcs11.CKU_USER, pin)
+	if hasErrorCode(err, pkcs11.CKR_USER_ALREADY_LOGGED_IN) {
 		return nil // another backend of this process has
 	}
-	if err = translate("logging in", err); errors.Is(err, hsm.ErrPIN) {
+	if err = translateError("logging in", err); errors.Is(err, hsm.ErrPIN) {
 		b.pinErr = err
 	}
 	return err
@@ -199,7 +198,7 @@ func limitsOf(token pkcs11.TokenInfo) hsm.Limits {
 	return l
 }
 
-func trim(s string) string { return strings.TrimRight(s, " \x00") }
+func trimPadding(s string) string { return strings.TrimRight(s, " \x00") }
 
 // Info describes the token.
 func (b *Backend) Info() hsm.Info { return b.info }
@@ -209,7 +208,7 @@ func (b *Backend) Limits() hsm.Limits { return b.limits }
 
 // OpenSession opens a session.
 func (b *Backend) OpenSession(context.Context) (hsm.Session, error) {
-	login, err := b.current()
+	login, err := b.currentLogin()
 	if err != nil {
 		return nil, err
 	}
@@ -220,21 +219,21 @@ func (b *Backend) OpenSession(context.Context) (hsm.Session, error) {
 	}
 	handle, err := b.lib.ctx.OpenSession(login.slot, pkcs11.CKF_SERIAL_SESSION|pkcs11.CKF_RW_SESSION)
 	if err != nil {
-		return nil, translate("opening a session", err)
+		return nil, translateError("opening a session", err)
 	}
-	if err := loggedIn(b.lib.ctx, handle); err != nil {
+	if err := checkLoggedIn(b.lib.ctx, handle); err != nil {
 		_ = b.lib.ctx.CloseSession(handle)
 		return nil, err
 	}
 	return &session{backend: b, login: login, handle: handle}, nil
 }
 
-// loggedIn tells a login that ended behind our back, as it does when somebody closes all of the process's sessions or
-// when a network module starts again: every private object is gone with it, and only Recover brings them back.
-func loggedIn(p *pkcs11.Ctx, session pkcs11.SessionHandle) error {
+// checkLoggedIn returns hsm.ErrGone if the login has ended. That happens when somebody closes all sessions of the process, or a
+// network module restarts. Then all private objects are gone, and only Recover brings them back.
+func checkLoggedIn(p *pkcs11.Ctx, session pkcs11.SessionHandle) error {
 	info, err := p.GetSessionInfo(session)
 	if err != nil {
-		return translate("asking for the login", err)
+		return translateError("asking for the login", err)
 	}
 	if info.State != pkcs11.CKS_RO_USER_FUNCTIONS && info.State != pkcs11.CKS_RW_USER_FUNCTIONS {
 		return fmt.Errorf("asking for the login: it has ended: %w", hsm.ErrGone)
@@ -242,7 +241,7 @@ func loggedIn(p *pkcs11.Ctx, session pkcs11.SessionHandle) error {
 	return nil
 }
 
-func (b *Backend) current() (*login, error) {
+func (b *Backend) currentLogin() (*login, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	switch {
@@ -278,11 +277,11 @@ func (b *Backend) Recover(context.Context) error {
 	if err := b.lib.reinitialize(seen); err != nil {
 		return err
 	}
-	return b.start()
+	return b.findTokenAndLogIn()
 }
 
 // SealUnder chooses the version that seals.
-func (b *Backend) SealUnder(version uint32) { b.sealing.Store(version) }
+func (b *Backend) SealUnder(version uint32) { b.sealingVersion.Store(version) }
 
 // Close logs out and ends the library with its last user.
 func (b *Backend) Close() error {

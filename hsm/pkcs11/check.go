@@ -32,10 +32,10 @@ type Report struct {
 // Check tries a module more thoroughly than Open does. It logs in once, and neither creates nor destroys anything on the
 // token. If the module can't keep a promise, Check returns both the report and hsm.ErrUnfit.
 func Check(_ context.Context, c Config) (*Report, error) {
-	return report(c, slices.Concat(trials, checkTrials("", false)))
+	return runTrialsAndReport(c, slices.Concat(trials, slowTrials("", false)))
 }
 
-func report(c Config, trials []trial) (*Report, error) {
+func runTrialsAndReport(c Config, trials []trial) (*Report, error) {
 	b, err := connect(c)
 	if err != nil {
 		return nil, err
@@ -44,62 +44,62 @@ func report(c Config, trials []trial) (*Report, error) {
 	r := &Report{
 		Module: b.info.Manufacturer + " " + b.info.Model, Firmware: b.info.Firmware, Token: b.info.Label, Serial: b.info.Serial,
 	}
-	if r.Trials, err = b.try(trials); err != nil {
+	if r.Trials, err = b.runTrials(trials); err != nil {
 		return nil, err
 	}
-	r.OAEPHash = b.fit.oaep.name
-	return r, unfit(r.Trials)
+	r.OAEPHash = b.features.oaep.name
+	return r, errorIfUnfit(r.Trials)
 }
 
-// checkTrials are those that take too long for each start of a node.
-func checkTrials(safesHash string, onToken bool) []trial {
+// slowTrials returns the trials that take too long for each start of a node.
+func slowTrials(safesHash string, onToken bool) []trial {
 	return []trial{
 		{"random numbers", "QR codes", func(t *probe) (string, error) {
 			_, err := t.p.GenerateRandom(t.handle, sha256.Size)
-			return "", translate("drawing a seed", err)
+			return "", translateError("drawing a seed", err)
 		}},
-		{"key check values", "founding and joining", (*probe).checkValues},
+		{"key check values", "founding and joining", (*probe).tryCheckValues},
 		{"receiving a wrapping key", "joining", func(t *probe) (string, error) {
-			place := func() []*pkcs11.Attribute { return inSession }
+			place := func() []*pkcs11.Attribute { return sessionPlacement }
 			if onToken {
-				place = t.onToken
+				place = t.nextTokenPlacement
 			}
-			return t.receiving(safesHash, place)
+			return t.tryReceivingKeys(safesHash, place)
 		}},
 	}
 }
 
-func (t *probe) checkValues() (string, error) {
+func (t *probe) tryCheckValues() (string, error) {
 	if t.blob == nil {
 		return "", errUntried
 	}
-	binding, err := t.generateBinding(t.p, inSession)
+	binding, err := t.generateBindingKey(t.p, sessionPlacement)
 	if err == nil {
-		_, err = t.checksOf(t.p, map[uint32]pkcs11.ObjectHandle{1: t.wrapping}, binding)
+		_, err = t.computeKeyChecks(t.p, map[uint32]pkcs11.ObjectHandle{1: t.wrapping}, binding)
 	}
 	return "", err
 }
 
-// receiving imports a wrapping key and a binding key, as a joining node does. The host has chosen the key, so it can also
+// tryReceivingKeys imports a wrapping key and a binding key, as a joining node does. The host has chosen the key, so it can also
 // check that what the module seals is RFC 5649: modules of different vendors must be able to open it.
-func (t *probe) receiving(safesHash string, place func() []*pkcs11.Attribute) (string, error) {
-	if t.fit.oaep.name == "" || t.blob == nil {
+func (t *probe) tryReceivingKeys(safesHash string, place func() []*pkcs11.Attribute) (string, error) {
+	if t.features.oaep.name == "" || t.blob == nil {
 		return "", errUntried
 	}
-	oaep, err := oaepNamed(cmp.Or(safesHash, t.fit.oaep.name))
+	oaep, err := oaepHashByName(cmp.Or(safesHash, t.features.oaep.name))
 	if err != nil {
 		return "", err
 	}
-	tokenObjects.Lock()
-	defer tokenObjects.Unlock()
+	tokenObjectsMu.Lock()
+	defer tokenObjectsMu.Unlock()
 	var memory arena
 	defer memory.free()
-	public, private, err := generateTransport(t.p, t.handle,
-		memory.template(pkcs11.CKA_UNWRAP_TEMPLATE, comesIn(&memory, false, t.fit.nested)), place())
+	public, private, err := generateTransportKey(t.p, t.handle,
+		memory.template(pkcs11.CKA_UNWRAP_TEMPLATE, transportUnwrapTemplate(&memory, false, t.features.nestsTemplates)), place())
 	if err != nil {
 		return "", err
 	}
-	pkix, err := t.transportPKIX(t.p, public)
+	pkix, err := t.readTransportKeyDER(t.p, public)
 	if err != nil {
 		return "", err
 	}
@@ -113,33 +113,33 @@ func (t *probe) receiving(safesHash string, place func() []*pkcs11.Attribute) (s
 			return 0, fmt.Errorf("wrapping a key on the host: %w", err)
 		}
 		key, err := unwrapKey(t.p, t.handle, oaep.mechanism(), private, blob, template, len(value))
-		if err != nil && oaep != t.fit.oaep {
-			return 0, curable{translate("unwrapping a key with OAEP and "+oaep.name+", as the safe wraps it", err), mixedCure}
+		if err != nil && oaep != t.features.oaep {
+			return 0, curableError{translateError("unwrapping a key with OAEP and "+oaep.name+", as the safe wraps it", err), mixedCure}
 		}
-		return key, translate("unwrapping a key", err)
+		return key, translateError("unwrapping a key", err)
 	}
-	value := t.block[:wrappingLength]
+	value := t.knownSeed[:wrappingLength]
 	key, err := receive(value, wrappingKeyTemplate(&memory, place(), false))
 	if err != nil {
 		return "", err
 	}
 	sealed, err := t.wrap(key, t.seed)
 	if err != nil {
-		return "", translate("sealing a seed", err)
+		return "", translateError("sealing a seed", err)
 	}
 	standard, err := subtle.NewKWP(value)
 	if err != nil {
 		return "", err
 	}
-	if seed, err := standard.Unwrap(sealed); err != nil || !bytes.Equal(seed, t.block) {
+	if seed, err := standard.Unwrap(sealed); err != nil || !bytes.Equal(seed, t.knownSeed) {
 		return "", errors.New("what the module seals isn't RFC 5649: modules of other vendors can't open it")
 	}
-	if _, err := receive(value, replaced(wrappingKeyTemplate(&memory, inSession, false), decrypts[0])); err == nil {
+	if _, err := receive(value, withAttribute(wrappingKeyTemplate(&memory, sessionPlacement, false), allowDecrypt[0])); err == nil {
 		return "", errors.New("CKA_UNWRAP_TEMPLATE is not enforced: the wrapping key can be unwrapped as one that decrypts")
 	}
-	binding, err := receive(t.block, t.fit.receivedBindingKey(&memory, place(), false))
+	binding, err := receive(t.knownSeed, t.features.receivedBindingKeyTemplate(&memory, place(), false))
 	if err != nil {
 		return "", err
 	}
-	return "", t.computes(binding, hsm.SHA256)
+	return "", t.checkKnownSeedMAC(binding, hsm.SHA256)
 }

@@ -19,8 +19,8 @@ type installedKey struct {
 	public crypto.PublicKey // nil for a MAC key
 }
 
-// signs tells the cluster keys that sign from those that MAC.
-func signs(name hsm.KeyName) (bool, error) {
+// isSigningKey is true for a cluster key that signs, and false for one that computes MACs.
+func isSigningKey(name hsm.KeyName) (bool, error) {
 	switch name {
 	case hsm.KeyDeviceTrust, hsm.KeyAuthority:
 		return true, nil
@@ -32,29 +32,29 @@ func signs(name hsm.KeyName) (bool, error) {
 
 // GenerateClusterKey makes a key, seals it, and destroys it.
 func (s *session) GenerateClusterKey(name hsm.KeyName, version uint32) (hsm.SealedKey, error) {
-	pair, err := signs(name)
+	pair, err := isSigningKey(name)
 	if err != nil {
 		return hsm.SealedKey{}, fmt.Errorf("making a cluster key: %w", err)
 	}
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return hsm.SealedKey{}, err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	sealed := hsm.SealedKey{Name: name, Version: version}
 	var key pkcs11.ObjectHandle
 	if pair {
 		var public pkcs11.ObjectHandle
 		if public, key, err = s.generateSigner(p); err != nil {
-			return hsm.SealedKey{}, translate("making a cluster key", err)
+			return hsm.SealedKey{}, translateError("making a cluster key", err)
 		}
 		defer func() { _ = p.DestroyObject(s.handle, public) }()
-		if sealed.Public, err = s.publicDER(p, public); err != nil {
+		if sealed.Public, err = s.readPublicKeyDER(p, public); err != nil {
 			return hsm.SealedKey{}, err
 		}
 	} else {
 		if key, err = s.generateSecret(p, hsm.SHA256); err != nil {
-			return hsm.SealedKey{}, translate("making a cluster key", err)
+			return hsm.SealedKey{}, translateError("making a cluster key", err)
 		}
 	}
 	defer func() { _ = p.DestroyObject(s.handle, key) }()
@@ -64,54 +64,54 @@ func (s *session) GenerateClusterKey(name hsm.KeyName, version uint32) (hsm.Seal
 	}
 	sealed.KeyVersion = keyVersion
 	if sealed.Blob, err = s.wrap(wrapping, key); err != nil {
-		return hsm.SealedKey{}, translate("sealing a cluster key", err)
+		return hsm.SealedKey{}, translateError("sealing a cluster key", err)
 	}
-	sealed.Tag, err = s.tag(p, sealed.Tagged())
+	sealed.Tag, err = s.computeTag(p, sealed.Tagged())
 	return sealed, err
 }
 
 // generateSigner makes a P-256 pair whose private half may be wrapped.
 func (s *session) generateSigner(p *pkcs11.Ctx) (public, private pkcs11.ObjectHandle, err error) {
-	return p.GenerateKeyPair(s.handle, mechanism(pkcs11.CKM_EC_KEY_PAIR_GEN),
+	return p.GenerateKeyPair(s.handle, newMechanism(pkcs11.CKM_EC_KEY_PAIR_GEN),
 		append([]*pkcs11.Attribute{
-			attribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_EC), // openCryptoki wants it in both templates
-			attribute(pkcs11.CKA_EC_PARAMS, oidP256),
-		}, inSession...), freshSigner())
+			newAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_EC), // openCryptoki wants it in both templates
+			newAttribute(pkcs11.CKA_EC_PARAMS, oidP256),
+		}, sessionPlacement...), freshSignerTemplate())
 }
 
 // InstallClusterKey loads a key into the keeper's session, where every session can use it.
 func (s *session) InstallClusterKey(k hsm.SealedKey) error {
-	pair, err := signs(k.Name)
+	pair, err := isSigningKey(k.Name)
 	if err != nil {
 		return fmt.Errorf("installing a cluster key: %w", err)
 	}
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	if err := s.checkTag(p, k.Tagged(), k.Tag); err != nil {
 		return fmt.Errorf("installing the %s key: %w", k.Name, err)
 	}
-	wrapping, err := s.tokenKey(p, wrappingLabel, k.KeyVersion)
+	wrapping, err := s.findSecretKey(p, wrappingLabel, k.KeyVersion)
 	if err != nil {
 		return err
 	}
 	key := installedKey{}
-	template := s.backend.fit.unsealedSeed(hsm.SHA256)
+	template := s.backend.features.unsealedSeedTemplate(hsm.SHA256)
 	if pair {
 		if key.public, err = x509.ParsePKIXPublicKey(k.Public); err != nil {
 			return fmt.Errorf("installing the %s key: reading its public half: %w", k.Name, err)
 		}
-		template = unsealedSigner
+		template = unsealedSignerTemplate
 	}
 	s.login.mu.Lock()
 	defer s.login.mu.Unlock()
-	if key.handle, err = unwrapKey(p, s.login.keeper, mechanism(s.backend.fit.kwp), wrapping, k.Blob, template, len(k.Blob)-8); err != nil {
-		return translate("unsealing the "+string(k.Name)+" key", err)
+	if key.handle, err = unwrapKey(p, s.login.keeper, newMechanism(s.backend.features.kwp), wrapping, k.Blob, template, len(k.Blob)-8); err != nil {
+		return translateError("unsealing the "+string(k.Name)+" key", err)
 	}
 	if old, ok := s.login.installed[k.Name]; ok {
-		if err := s.sameKey(old, key); err != nil {
+		if err := s.checkSameKey(old, key); err != nil {
 			_ = p.DestroyObject(s.login.keeper, key.handle)
 			return fmt.Errorf("installing the %s key in the place of the present one: %w", k.Name, err)
 		}
@@ -124,18 +124,18 @@ func (s *session) InstallClusterKey(k hsm.SealedKey) error {
 	return nil
 }
 
-// sameKey compares a key with the installed one that it is to replace. Its tag isn't enough: the PIN can make one.
-func (s *session) sameKey(old, next installedKey) error {
+// checkSameKey compares a key with the installed one that it is to replace. Its tag isn't enough: the PIN can make one.
+func (s *session) checkSameKey(old, next installedKey) error {
 	if old.public == nil {
-		return s.sameMACs(old.handle, next.handle, hsm.SHA256)
+		return s.checkSameMACs(old.handle, next.handle, hsm.SHA256)
 	}
 	if public, ok := old.public.(*ecdsa.PublicKey); !ok || !public.Equal(next.public) {
 		return hsm.ErrAnotherKey
 	}
-	return s.signsFor(next.handle, old.public)
+	return s.checkKeyPair(next.handle, old.public)
 }
 
-func (s *session) installed(name hsm.KeyName) (installedKey, error) {
+func (s *session) findInstalledKey(name hsm.KeyName) (installedKey, error) {
 	s.login.mu.Lock()
 	defer s.login.mu.Unlock()
 	key, ok := s.login.installed[name]
@@ -146,28 +146,28 @@ func (s *session) installed(name hsm.KeyName) (installedKey, error) {
 }
 
 func (s *session) KeyedMAC(name hsm.KeyName, messages [][]byte) ([][]byte, error) {
-	key, err := s.installed(name)
+	key, err := s.findInstalledKey(name)
 	if err != nil {
 		return nil, err
 	}
 	if key.public != nil {
 		return nil, fmt.Errorf("computing MACs: the %s key signs", name)
 	}
-	return s.macs(key.handle, pkcs11.CKM_SHA256_HMAC, messages, 32)
+	return s.computeMACs(key.handle, pkcs11.CKM_SHA256_HMAC, messages, 32)
 }
 
 func (s *session) BindingMAC(message []byte) ([]byte, error) {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return nil, err
 	}
-	defer s.leave()
-	return s.tag(p, message)
+	defer s.unlockLibrary()
+	return s.computeTag(p, message)
 }
 
-// publicDER encodes a P-256 public key object as PKIX.
-func (s *session) publicDER(p *pkcs11.Ctx, public pkcs11.ObjectHandle) ([]byte, error) {
-	raw, err := s.point(p, public)
+// readPublicKeyDER encodes a P-256 public key object as PKIX.
+func (s *session) readPublicKeyDER(p *pkcs11.Ctx, public pkcs11.ObjectHandle) ([]byte, error) {
+	raw, err := s.readECPoint(p, public)
 	if err != nil {
 		return nil, err
 	}

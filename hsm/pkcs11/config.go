@@ -3,6 +3,8 @@
 // The state of a PKCS#11 library belongs to the whole process. A library is initialised once, a login is valid for all
 // sessions, and C_Finalize ends everything for everybody. So backends share a library. Each time it is initialised
 // again, a new epoch begins, and the sessions of older epochs are dead.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package pkcs11
 
 import (
@@ -42,7 +44,7 @@ func (c Config) Validate() error {
 	return errors.Join(problems...)
 }
 
-func (c Config) token() string {
+func (c Config) describeToken() string {
 	var names []string
 	if c.TokenLabel != "" {
 		names = append(names, fmt.Sprintf("labelled %q", c.TokenLabel))

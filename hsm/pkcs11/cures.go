@@ -1,7 +1,7 @@
 package pkcs11
 
-// curable is the failure of a trial that a setting may cure.
-type curable struct {
+// curableError is the failure of a trial that a setting may cure.
+type curableError struct {
 	error
 	cure string
 }

@@ -16,28 +16,28 @@ const dayLabel = "strongroom-day"
 // CreateDayKey makes the key of a day on the token. It agrees on secrets and does nothing else; its private half
 // is not extractable, and neither copies nor changes are made of it.
 func (s *session) CreateDayKey(day uint32) (hsm.DayKey, error) {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return hsm.DayKey{}, err
 	}
-	defer s.leave()
-	made := hsm.DayKey{Day: day, X963: s.backend.fit.x963}
-	public, private, err := s.dayKey(p, day)
+	defer s.unlockLibrary()
+	made := hsm.DayKey{Day: day, X963: s.backend.features.x963}
+	public, private, err := s.findDayKey(p, day)
 	if err != nil {
 		return hsm.DayKey{}, err
 	}
 	if public == 0 || private == 0 { // half of one is what a crash left
-		if err := s.destroyDay(p, day); err != nil {
+		if err := s.destroyDayKey(p, day); err != nil {
 			return hsm.DayKey{}, err
 		}
-		tokenObjects.Lock()
-		public, _, err = s.generateDayKey(p, named(dayLabel, day))
-		tokenObjects.Unlock()
+		tokenObjectsMu.Lock()
+		public, _, err = s.generateDayKey(p, tokenPlacement(dayLabel, day))
+		tokenObjectsMu.Unlock()
 		if err != nil {
-			return hsm.DayKey{}, translate("making the key of a day", err)
+			return hsm.DayKey{}, translateError("making the key of a day", err)
 		}
 	}
-	made.Public, err = s.publicDER(p, public)
+	made.Public, err = s.readPublicKeyDER(p, public)
 	return made, err
 }
 
@@ -45,18 +45,18 @@ func (s *session) generateDayKey(
 	p *pkcs11.Ctx, place []*pkcs11.Attribute,
 ) (public, private pkcs11.ObjectHandle, err error) {
 	place = slices.Clip(place)
-	return p.GenerateKeyPair(s.handle, mechanism(pkcs11.CKM_EC_KEY_PAIR_GEN),
-		append(place, attribute(pkcs11.CKA_EC_PARAMS, oidP256), attribute(pkcs11.CKA_VERIFY, false)),
+	return p.GenerateKeyPair(s.handle, newMechanism(pkcs11.CKM_EC_KEY_PAIR_GEN),
+		append(place, newAttribute(pkcs11.CKA_EC_PARAMS, oidP256), newAttribute(pkcs11.CKA_VERIFY, false)),
 		append(place,
-			attribute(pkcs11.CKA_PRIVATE, true), attribute(pkcs11.CKA_SENSITIVE, true),
-			attribute(pkcs11.CKA_EXTRACTABLE, false), attribute(pkcs11.CKA_DERIVE, true),
-			attribute(pkcs11.CKA_DECRYPT, false), attribute(pkcs11.CKA_UNWRAP, false), attribute(pkcs11.CKA_SIGN, false),
-			attribute(pkcs11.CKA_COPYABLE, false), attribute(pkcs11.CKA_MODIFIABLE, false)))
+			newAttribute(pkcs11.CKA_PRIVATE, true), newAttribute(pkcs11.CKA_SENSITIVE, true),
+			newAttribute(pkcs11.CKA_EXTRACTABLE, false), newAttribute(pkcs11.CKA_DERIVE, true),
+			newAttribute(pkcs11.CKA_DECRYPT, false), newAttribute(pkcs11.CKA_UNWRAP, false), newAttribute(pkcs11.CKA_SIGN, false),
+			newAttribute(pkcs11.CKA_COPYABLE, false), newAttribute(pkcs11.CKA_MODIFIABLE, false)))
 }
 
-// dayKey finds both halves; 0: that one isn't there. Handles are not remembered: a destroyed key must not be found.
-func (s *session) dayKey(p *pkcs11.Ctx, day uint32) (public, private pkcs11.ObjectHandle, err error) {
-	keys, err := s.ownKeys(p, dayLabel)
+// findDayKey finds both halves; 0: that one isn't there. Handles are not remembered: a destroyed key must not be found.
+func (s *session) findDayKey(p *pkcs11.Ctx, day uint32) (public, private pkcs11.ObjectHandle, err error) {
+	keys, err := s.listOwnKeys(p, dayLabel)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -74,12 +74,12 @@ func (s *session) dayKey(p *pkcs11.Ctx, day uint32) (public, private pkcs11.Obje
 
 // DayKeys lists the days of which there is a key, or a half of one.
 func (s *session) DayKeys() ([]uint32, error) {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return nil, err
 	}
-	defer s.leave()
-	keys, err := s.ownKeys(p, dayLabel)
+	defer s.unlockLibrary()
+	keys, err := s.listOwnKeys(p, dayLabel)
 	if err != nil {
 		return nil, err
 	}
@@ -92,12 +92,12 @@ func (s *session) DayKeys() ([]uint32, error) {
 }
 
 func (s *session) OpenDay(day uint32, sealed []byte) (*hsm.Secret, error) {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return nil, err
 	}
-	defer s.leave()
-	public, private, err := s.dayKey(p, day)
+	defer s.unlockLibrary()
+	public, private, err := s.findDayKey(p, day)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (s *session) OpenDay(day uint32, sealed []byte) (*hsm.Secret, error) {
 func (s *session) openDay(
 	p *pkcs11.Ctx, day uint32, public, private pkcs11.ObjectHandle, sealed []byte,
 ) (*hsm.Secret, error) {
-	point, err := s.point(p, public)
+	point, err := s.readECPoint(p, public)
 	if err != nil {
 		return nil, err
 	}
@@ -119,9 +119,9 @@ func (s *session) openDay(
 		return nil, fmt.Errorf("reading the key of a day: %w", err)
 	}
 	x := &dayExchange{s, p, private, key}
-	if s.backend.fit.x963 {
+	if s.backend.features.x963 {
 		return hsm.OpenDayX963(day, sealed, func(ephemeral *ecdh.PublicKey, info []byte) ([]byte, error) {
-			return x.agree(ephemeral, pkcs11.CKD_SHA256_KDF, info)
+			return x.deriveSecret(ephemeral, pkcs11.CKD_SHA256_KDF, info)
 		})
 	}
 	return hsm.OpenDaySecret(day, x, sealed)
@@ -140,51 +140,51 @@ func (x *dayExchange) Curve() ecdh.Curve          { return ecdh.P256() }
 
 // ECDH agrees on a secret in the module. It comes out: it is of one sealing, and what was sealed comes out too.
 func (x *dayExchange) ECDH(peer *ecdh.PublicKey) ([]byte, error) {
-	return x.agree(peer, pkcs11.CKD_NULL, nil)
+	return x.deriveSecret(peer, pkcs11.CKD_NULL, nil)
 }
 
-func (x *dayExchange) agree(peer *ecdh.PublicKey, kdf uint, info []byte) ([]byte, error) {
+func (x *dayExchange) deriveSecret(peer *ecdh.PublicKey, kdf uint, info []byte) ([]byte, error) {
 	shared, err := x.p.DeriveKey(x.s.handle,
 		[]*pkcs11.Mechanism{pkcs11.NewMechanism(pkcs11.CKM_ECDH1_DERIVE,
 			pkcs11.NewECDH1DeriveParams(kdf, info, peer.Bytes()))},
 		x.private, []*pkcs11.Attribute{
-			attribute(pkcs11.CKA_CLASS, pkcs11.CKO_SECRET_KEY), attribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_GENERIC_SECRET),
-			attribute(pkcs11.CKA_VALUE_LEN, 32), attribute(pkcs11.CKA_TOKEN, false), attribute(pkcs11.CKA_PRIVATE, true),
-			attribute(pkcs11.CKA_SENSITIVE, false), attribute(pkcs11.CKA_EXTRACTABLE, true),
+			newAttribute(pkcs11.CKA_CLASS, pkcs11.CKO_SECRET_KEY), newAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_GENERIC_SECRET),
+			newAttribute(pkcs11.CKA_VALUE_LEN, 32), newAttribute(pkcs11.CKA_TOKEN, false), newAttribute(pkcs11.CKA_PRIVATE, true),
+			newAttribute(pkcs11.CKA_SENSITIVE, false), newAttribute(pkcs11.CKA_EXTRACTABLE, true),
 		})
 	if err != nil {
-		return nil, translate("agreeing on the secret of a day", err)
+		return nil, translateError("agreeing on the secret of a day", err)
 	}
 	defer func() { _ = x.p.DestroyObject(x.s.handle, shared) }()
-	values, err := x.p.GetAttributeValue(x.s.handle, shared, []*pkcs11.Attribute{attribute(pkcs11.CKA_VALUE, nil)})
+	values, err := x.p.GetAttributeValue(x.s.handle, shared, []*pkcs11.Attribute{newAttribute(pkcs11.CKA_VALUE, nil)})
 	if err != nil {
-		return nil, translate("reading the secret of a day", err)
+		return nil, translateError("reading the secret of a day", err)
 	}
 	return values[0].Value, nil
 }
 
 // DestroyDayKey destroys both halves, the private one first.
 func (s *session) DestroyDayKey(day uint32) error {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return err
 	}
-	defer s.leave()
-	return s.destroyDay(p, day)
+	defer s.unlockLibrary()
+	return s.destroyDayKey(p, day)
 }
 
-func (s *session) destroyDay(p *pkcs11.Ctx, day uint32) error {
-	public, private, err := s.dayKey(p, day)
+func (s *session) destroyDayKey(p *pkcs11.Ctx, day uint32) error {
+	public, private, err := s.findDayKey(p, day)
 	if err != nil {
 		return err
 	}
-	tokenObjects.Lock()
-	defer tokenObjects.Unlock()
+	tokenObjectsMu.Lock()
+	defer tokenObjectsMu.Unlock()
 	for _, object := range []pkcs11.ObjectHandle{private, public} {
 		if object == 0 {
 			continue
 		}
-		if err := s.destroyNow(p, object); err != nil {
+		if err := s.destroyObjectLocked(p, object); err != nil {
 			return err
 		}
 	}

@@ -11,8 +11,9 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// translate says what a return value means to the Pool. A value in no class means that only this operation was refused.
-func translate(doing string, err error) error {
+// translateError wraps a PKCS#11 return value in the error of package hsm that fits it. If none fits, only this operation was
+// refused.
+func translateError(doing string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -20,16 +21,16 @@ func translate(doing string, err error) error {
 	if !errors.As(err, &code) {
 		return fmt.Errorf("%s: %w", doing, err)
 	}
-	if class := classOf(code); class != nil {
-		return fmt.Errorf("%s: %w (%s)", doing, class, name(code))
+	if class := hsmErrorFor(code); class != nil {
+		return fmt.Errorf("%s: %w (%s)", doing, class, errorCodeName(code))
 	}
-	return fmt.Errorf("%s: the module answers %s", doing, name(code))
+	return fmt.Errorf("%s: the module answers %s", doing, errorCodeName(code))
 }
 
 // A Luna's CKR_MAX_OBJECT_COUNT_EXCEEDED, CKR_HSM_STORAGE_FULL and CKR_CONTAINER_OBJECT_STORAGE_FULL.
 const lunaMaxObjectCount, lunaStorageFull, lunaPartitionFull = 0x8000001B, 0x8000002A, 0x8000002C
 
-func classOf(code pkcs11.Error) error {
+func hsmErrorFor(code pkcs11.Error) error {
 	switch code {
 	case pkcs11.CKR_DEVICE_ERROR, pkcs11.CKR_DEVICE_REMOVED, pkcs11.CKR_TOKEN_NOT_PRESENT,
 		pkcs11.CKR_TOKEN_NOT_RECOGNIZED, pkcs11.CKR_CRYPTOKI_NOT_INITIALIZED, pkcs11.CKR_SLOT_ID_INVALID,
@@ -55,14 +56,13 @@ func classOf(code pkcs11.Error) error {
 	return nil
 }
 
-// is says whether err is one of the codes.
-func is(err error, codes ...pkcs11.Error) bool {
+func hasErrorCode(err error, codes ...pkcs11.Error) bool {
 	var code pkcs11.Error
 	return errors.As(err, &code) && slices.Contains(codes, code)
 }
 
-// name is the standard's name of a code, or the number of a vendor's own.
-func name(code pkcs11.Error) string {
+// errorCodeName is the standard's name of a code, or the number of a vendor's own.
+func errorCodeName(code pkcs11.Error) string {
 	if _, known, _ := strings.Cut(code.Error(), "CKR_"); known != "" {
 		return "CKR_" + known
 	}

@@ -3,7 +3,7 @@ package pkcs11
 import "github.com/miekg/pkcs11"
 
 // Nests says whether the module takes an unwrap template in an unwrap template.
-func Nests(b *Backend) bool { return b.fit.nested }
+func Nests(b *Backend) bool { return b.features.nestsTemplates }
 
 // Keeper is the session that keeps the login.
 func Keeper(b *Backend) pkcs11.SessionHandle {
@@ -19,13 +19,13 @@ func Delivers(c Config, format uint32) error {
 		return err
 	}
 	defer func() { _ = b.Close() }()
-	return b.within(func(s *session, p *pkcs11.Ctx) error {
+	return b.withSession(func(s *session, p *pkcs11.Ctx) error {
 		t := newProbe(s, p)
-		for _, earlier := range []func() (string, error){t.sha1, t.wrappingKey, t.sealing} {
+		for _, earlier := range []func() (string, error){t.tryHMACSHA1, t.tryWrappingKey, t.trySealing} {
 			if _, err := earlier(); err != nil {
 				return err
 			}
 		}
-		return t.delivers(format)
+		return t.tryEnvelopeFormat(format)
 	})
 }

@@ -9,18 +9,18 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// fitness is how this module does what modules do in different ways. The probe finds it by trying: lists of mechanisms
-// are wrong in both directions.
-type fitness struct {
-	kwp       uint       // mechanism of RFC 5649
-	secrets   secretKind // of HMAC keys
-	ed25519   []byte     // parameters of the curve; nil: P-256 in its place
-	envelope  uint32     // format
-	x963      bool       // ECDH secrets come only through the KDF of X9.63
-	oaep      oaepHash   // of the wrapping key on its way
-	nested    bool       // a CKA_UNWRAP_TEMPLATE may hold another
-	lengths   bool       // RFC 5649 unwraps a secret key only with CKA_VALUE_LEN
-	encrypted bool       // a key of the host comes in only encrypted
+// moduleFeatures records the choices in which modules differ. The probe finds them by trying: lists of mechanisms are wrong in
+// both directions.
+type moduleFeatures struct {
+	kwp              uint       // mechanism of RFC 5649
+	secrets          secretKind // of HMAC keys
+	ed25519          []byte     // parameters of the curve; nil: P-256 in its place
+	envelope         uint32     // format
+	x963             bool       // ECDH secrets come only through the KDF of X9.63
+	oaep             oaepHash   // of the wrapping key on its way
+	nestsTemplates   bool       // a CKA_UNWRAP_TEMPLATE may hold another
+	needsValueLength bool       // RFC 5649 unwraps a secret key only with CKA_VALUE_LEN
+	importsEncrypted bool       // a key of the host comes in only encrypted
 }
 
 // kwpMechanisms are the numbers of RFC 5649, AES key wrap with padding: that of PKCS#11 v2.40, which is PKCS#7 padding in
@@ -61,8 +61,8 @@ var secretKinds = []secretKind{
 	}},
 }
 
-// kind is the CKA_KEY_TYPE of an HMAC key.
-func (k secretKind) kind(h hsm.Hash) uint { return k.keys[h].kind }
+// keyType is the CKA_KEY_TYPE of an HMAC key.
+func (k secretKind) keyType(h hsm.Hash) uint { return k.keys[h].kind }
 
 // oaepHash is a hash that RSA-OAEP can use here.
 type oaepHash struct {
@@ -81,7 +81,7 @@ func (o oaepHash) mechanism() []*pkcs11.Mechanism {
 		pkcs11.NewOAEPParams(o.hash, o.mgf, pkcs11.CKZ_DATA_SPECIFIED, nil))}
 }
 
-func oaepNamed(name string) (oaepHash, error) {
+func oaepHashByName(name string) (oaepHash, error) {
 	for _, o := range oaepHashes {
 		if o.name == name {
 			return o, nil

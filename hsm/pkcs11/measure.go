@@ -25,8 +25,8 @@ type Speed struct {
 	All int `json:"all_sessions"`
 }
 
-// work is what Measure repeats.
-type work struct {
+// benchmark is an operation that Measure repeats.
+type benchmark struct {
 	what string
 	do   func(*session, *pkcs11.Ctx) error
 }
@@ -38,9 +38,9 @@ func Measure(ctx context.Context, c Config) ([]Speed, error) {
 		return nil, err
 	}
 	defer func() { _ = b.Close() }()
-	results, err := b.try(trials)
+	results, err := b.runTrials(trials)
 	if err == nil {
-		err = unfit(results)
+		err = errorIfUnfit(results)
 	}
 	if err != nil {
 		return nil, err
@@ -50,15 +50,15 @@ func Measure(ctx context.Context, c Config) ([]Speed, error) {
 		return nil, err
 	}
 	defer func() { _ = opened.Close() }() // ends the keys that it works with
-	works, err := opened.(*session).works()
+	works, err := opened.(*session).prepareBenchmarks()
 	if err != nil {
 		return nil, err
 	}
 	var speeds []Speed
 	for _, w := range works {
 		speed := Speed{What: w.what}
-		if speed.One, err = b.perSecond(ctx, 1, w); err == nil {
-			speed.All, err = b.perSecond(ctx, max(1, min(hsm.DefaultSessions, b.limits.Sessions-1)), w)
+		if speed.One, err = b.measureRate(ctx, 1, w); err == nil {
+			speed.All, err = b.measureRate(ctx, max(1, min(hsm.DefaultSessions, b.limits.Sessions-1)), w)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("measuring %s: %w", w.what, err)
@@ -68,36 +68,36 @@ func Measure(ctx context.Context, c Config) ([]Speed, error) {
 	return speeds, nil
 }
 
-// works makes the keys that it needs in the session.
-func (s *session) works() ([]work, error) {
-	p, err := s.enter()
+// prepareBenchmarks makes the keys that it needs in the session.
+func (s *session) prepareBenchmarks() ([]benchmark, error) {
+	p, err := s.lockLibrary()
 	if err != nil {
 		return nil, err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	device, err := ecdh.P256().GenerateKey(rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	wrapping, err := generateWrapping(p, s.handle, inSession)
+	wrapping, err := generateWrappingKey(p, s.handle, sessionPlacement)
 	if err != nil {
 		return nil, err
 	}
-	_, signer, err := s.generateNodeKey(p, inSession, nil)
+	_, signer, err := s.generateNodeKey(p, sessionPlacement, nil)
 	if err != nil {
-		return nil, translate("making a key", err)
+		return nil, translateError("making a key", err)
 	}
 	fresh, err := s.generateSecret(p, hsm.SHA1)
 	if err != nil {
-		return nil, translate("making a seed", err)
+		return nil, translateError("making a seed", err)
 	}
 	blob, err := s.wrap(wrapping, fresh)
 	if err != nil {
-		return nil, translate("sealing a seed", err)
+		return nil, translateError("sealing a seed", err)
 	}
 	unseal := func(s *session, p *pkcs11.Ctx) (pkcs11.ObjectHandle, error) {
-		seed, err := s.unwrap(wrapping, blob, s.backend.fit.unsealedSeed(hsm.SHA1))
-		return seed, translate("unsealing a seed", err)
+		seed, err := s.unwrap(wrapping, blob, s.backend.features.unsealedSeedTemplate(hsm.SHA1))
+		return seed, translateError("unsealing a seed", err)
 	}
 	loaded, err := unseal(s, p)
 	if err != nil {
@@ -105,10 +105,10 @@ func (s *session) works() ([]work, error) {
 	}
 	steps := [][]byte{make([]byte, 8), make([]byte, 8), make([]byte, 8)} // a code may be of the step before or after
 	verify := func(s *session, seed pkcs11.ObjectHandle) error {
-		_, err := s.backend.lib.fast.macs(uint(s.handle), uint(seed), pkcs11.CKM_SHA_1_HMAC, steps, sha1.Size)
-		return translate("computing MACs", err)
+		_, err := s.backend.lib.shim.macs(uint(s.handle), uint(seed), pkcs11.CKM_SHA_1_HMAC, steps, sha1.Size)
+		return translateError("computing MACs", err)
 	}
-	return []work{
+	return []benchmark{
 		{"codes of loaded seeds", func(s *session, _ *pkcs11.Ctx) error { return verify(s, loaded) }},
 		{"codes of sealed seeds", func(s *session, p *pkcs11.Ctx) error {
 			seed, err := unseal(s, p)
@@ -121,13 +121,13 @@ func (s *session) works() ([]work, error) {
 		{"new devices", func(s *session, p *pkcs11.Ctx) error {
 			seed, err := s.generateSecret(p, hsm.SHA1)
 			if err != nil {
-				return translate("making a seed", err)
+				return translateError("making a seed", err)
 			}
 			defer func() { _ = p.DestroyObject(s.handle, seed) }()
 			if _, err := s.wrap(wrapping, seed); err != nil {
-				return translate("sealing a seed", err)
+				return translateError("sealing a seed", err)
 			}
-			_, err = s.deliver(p, hsm.Binding{}, seed, device.PublicKey())
+			_, err = s.wrapSeedForDevice(p, hsm.Binding{}, seed, device.PublicKey())
 			return err
 		}},
 		{"new connections (P-256 signatures)", func(s *session, _ *pkcs11.Ctx) error {
@@ -140,8 +140,8 @@ func (s *session) works() ([]work, error) {
 // measuredFor is how long each measurement lasts.
 const measuredFor = 100 * time.Millisecond
 
-// perSecond does the work again and again in some sessions at once.
-func (b *Backend) perSecond(ctx context.Context, sessions int, w work) (int, error) {
+// measureRate repeats a benchmark in some sessions at once, and returns the operations per second.
+func (b *Backend) measureRate(ctx context.Context, sessions int, w benchmark) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, measuredFor)
 	defer cancel()
 	var done atomic.Int64
@@ -150,7 +150,7 @@ func (b *Backend) perSecond(ctx context.Context, sessions int, w work) (int, err
 	var all sync.WaitGroup
 	for i := range errs {
 		all.Go(func() {
-			errs[i] = b.within(func(s *session, p *pkcs11.Ctx) error {
+			errs[i] = b.withSession(func(s *session, p *pkcs11.Ctx) error {
 				for ctx.Err() == nil {
 					if err := w.do(s, p); err != nil {
 						return err

@@ -43,20 +43,20 @@ func (s *session) CreateNodeKey(name hsm.KeyName) (crypto.PublicKey, error) {
 	if public, err := s.PublicKey(name); err == nil || !errors.Is(err, hsm.ErrNoKey) {
 		return public, err
 	}
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return nil, err
 	}
 	var params []byte // P-256
 	if name == hsm.KeyLog {
-		params = s.backend.fit.ed25519
+		params = s.backend.features.ed25519
 	}
-	tokenObjects.Lock()
-	_, _, err = s.generateNodeKey(p, named(label, 1), params)
-	tokenObjects.Unlock()
-	s.leave()
+	tokenObjectsMu.Lock()
+	_, _, err = s.generateNodeKey(p, tokenPlacement(label, 1), params)
+	tokenObjectsMu.Unlock()
+	s.unlockLibrary()
 	if err != nil {
-		return nil, translate("making the "+string(name)+" key", err)
+		return nil, translateError("making the "+string(name)+" key", err)
 	}
 	return s.PublicKey(name)
 }
@@ -70,29 +70,29 @@ func (s *session) generateNodeKey(
 		kind, params = ckmECEdwardsKeyPairGen, ed25519
 	}
 	place = slices.Clip(place)
-	return p.GenerateKeyPair(s.handle, mechanism(kind),
-		append(place, attribute(pkcs11.CKA_EC_PARAMS, params), attribute(pkcs11.CKA_VERIFY, true)),
+	return p.GenerateKeyPair(s.handle, newMechanism(kind),
+		append(place, newAttribute(pkcs11.CKA_EC_PARAMS, params), newAttribute(pkcs11.CKA_VERIFY, true)),
 		append(append(place,
-			attribute(pkcs11.CKA_PRIVATE, true), attribute(pkcs11.CKA_SENSITIVE, true),
-			attribute(pkcs11.CKA_EXTRACTABLE, false), attribute(pkcs11.CKA_SIGN, true),
-			attribute(pkcs11.CKA_DECRYPT, false), attribute(pkcs11.CKA_UNWRAP, false)), fixed...))
+			newAttribute(pkcs11.CKA_PRIVATE, true), newAttribute(pkcs11.CKA_SENSITIVE, true),
+			newAttribute(pkcs11.CKA_EXTRACTABLE, false), newAttribute(pkcs11.CKA_SIGN, true),
+			newAttribute(pkcs11.CKA_DECRYPT, false), newAttribute(pkcs11.CKA_UNWRAP, false)), immutableAttributes...))
 }
 
 func (s *session) PublicKey(name hsm.KeyName) (crypto.PublicKey, error) {
 	label, err := nodeLabel(name)
 	if err != nil {
-		key, err := s.installed(name)
+		key, err := s.findInstalledKey(name)
 		if err == nil && key.public == nil {
 			err = fmt.Errorf("the %s key has no public half", name)
 		}
 		return key.public, err
 	}
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return nil, err
 	}
-	defer s.leave()
-	object, err := s.object(p, label, 1, pkcs11.CKO_PUBLIC_KEY)
+	defer s.unlockLibrary()
+	object, err := s.findKeyCached(p, label, 1, pkcs11.CKO_PUBLIC_KEY)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (s *session) PublicKey(name hsm.KeyName) (crypto.PublicKey, error) {
 	if known {
 		return key, nil
 	}
-	if key, err = s.publicKey(p, object); err != nil {
+	if key, err = s.readPublicKey(p, object); err != nil {
 		return nil, fmt.Errorf("reading the %s key: %w", name, err)
 	}
 	s.login.mu.Lock()
@@ -111,9 +111,9 @@ func (s *session) PublicKey(name hsm.KeyName) (crypto.PublicKey, error) {
 	return key, nil
 }
 
-// publicKey reads an Ed25519 or P-256 key.
-func (s *session) publicKey(p *pkcs11.Ctx, object pkcs11.ObjectHandle) (crypto.PublicKey, error) {
-	raw, err := s.point(p, object)
+// readPublicKey reads an Ed25519 or P-256 key.
+func (s *session) readPublicKey(p *pkcs11.Ctx, object pkcs11.ObjectHandle) (crypto.PublicKey, error) {
+	raw, err := s.readECPoint(p, object)
 	if err != nil {
 		return nil, err
 	}
@@ -128,17 +128,17 @@ func (s *session) Sign(name hsm.KeyName, digest []byte, opts crypto.SignerOpts) 
 	if err != nil {
 		return nil, err
 	}
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return nil, err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	var key pkcs11.ObjectHandle
 	if label, err := nodeLabel(name); err == nil {
-		if key, err = s.object(p, label, 1, pkcs11.CKO_PRIVATE_KEY); err != nil {
+		if key, err = s.findKeyCached(p, label, 1, pkcs11.CKO_PRIVATE_KEY); err != nil {
 			return nil, err
 		}
-	} else if installed, err := s.installed(name); err == nil {
+	} else if installed, err := s.findInstalledKey(name); err == nil {
 		key = installed.handle
 	} else {
 		return nil, err
@@ -156,8 +156,8 @@ func (s *session) Sign(name hsm.KeyName, digest []byte, opts crypto.SignerOpts) 
 }
 
 func (s *session) sign(kind uint, key pkcs11.ObjectHandle, data []byte) ([]byte, error) {
-	signature, err := s.backend.lib.fast.sign(uint(s.handle), uint(key), kind, data)
-	return signature, translate("signing", err)
+	signature, err := s.backend.lib.shim.sign(uint(s.handle), uint(key), kind, data)
+	return signature, translateError("signing", err)
 }
 
 func (s *session) signECDSA(key pkcs11.ObjectHandle, digest []byte) ([]byte, error) {

@@ -17,23 +17,23 @@ type ownKey struct {
 	version uint32 // or its day
 }
 
-// ownKeys lists the keys with a label. An object of another program may have the same label, but then it is no key, or has
-// another form of CKA_ID. Nothing else on a token is used or destroyed, but for the keys of peerKeys.
-func (s *session) ownKeys(p *pkcs11.Ctx, label string) (keys []ownKey, err error) {
-	found, err := find(p, s.handle, []*pkcs11.Attribute{attribute(pkcs11.CKA_TOKEN, true), attribute(pkcs11.CKA_LABEL, label)})
+// listOwnKeys lists the keys with a label. An object of another program may have the same label, but then it is no key, or has
+// another form of CKA_ID. Nothing else on a token is used or destroyed, but for the keys of listTrustedPeerKeys.
+func (s *session) listOwnKeys(p *pkcs11.Ctx, label string) (keys []ownKey, err error) {
+	found, err := findObjects(p, s.handle, []*pkcs11.Attribute{newAttribute(pkcs11.CKA_TOKEN, true), newAttribute(pkcs11.CKA_LABEL, label)})
 	if err != nil {
 		return nil, err
 	}
 	for _, object := range found {
 		values, err := p.GetAttributeValue(s.handle, object,
-			[]*pkcs11.Attribute{attribute(pkcs11.CKA_CLASS, nil), attribute(pkcs11.CKA_ID, nil)})
-		if is(err, pkcs11.CKR_ATTRIBUTE_TYPE_INVALID) { // it has no CKA_ID
+			[]*pkcs11.Attribute{newAttribute(pkcs11.CKA_CLASS, nil), newAttribute(pkcs11.CKA_ID, nil)})
+		if hasErrorCode(err, pkcs11.CKR_ATTRIBUTE_TYPE_INVALID) { // it has no CKA_ID
 			continue
 		}
 		if err != nil {
-			return nil, translate("reading a key's version", err)
+			return nil, translateError("reading a key's version", err)
 		}
-		version, own := versionOf(label, values[1].Value)
+		version, own := parseKeyID(label, values[1].Value)
 		for _, class := range []uint{pkcs11.CKO_SECRET_KEY, pkcs11.CKO_PRIVATE_KEY, pkcs11.CKO_PUBLIC_KEY} {
 			if own && hasClass(values, class) {
 				keys = append(keys, ownKey{object, class, version})
@@ -48,9 +48,9 @@ func hasClass(attributes []*pkcs11.Attribute, class uint) bool {
 	return slices.ContainsFunc(attributes, func(a *pkcs11.Attribute) bool { return a.Type == pkcs11.CKA_CLASS && bytes.Equal(a.Value, want) })
 }
 
-// named lists the keys on the token that have a label and a version. They should be one.
-func (s *session) named(p *pkcs11.Ctx, label string, version uint32, class uint) (found []pkcs11.ObjectHandle, err error) {
-	keys, err := s.ownKeys(p, label)
+// findKeys lists the keys on the token that have a label and a version. They should be one.
+func (s *session) findKeys(p *pkcs11.Ctx, label string, version uint32, class uint) (found []pkcs11.ObjectHandle, err error) {
+	keys, err := s.listOwnKeys(p, label)
 	for _, k := range keys {
 		if k.class == class && k.version == version {
 			found = append(found, k.handle)
@@ -59,24 +59,24 @@ func (s *session) named(p *pkcs11.Ctx, label string, version uint32, class uint)
 	return found, err
 }
 
-// peerKeys lists the public keys that the security officer has marked trusted for Strongroom.
-func peerKeys(p *pkcs11.Ctx, session pkcs11.SessionHandle, more ...*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error) {
-	found, err := find(p, session, append(labelled(peerLabel, pkcs11.CKO_PUBLIC_KEY), more...))
+// listTrustedPeerKeys lists the public keys that the security officer has marked trusted for Strongroom.
+func listTrustedPeerKeys(p *pkcs11.Ctx, session pkcs11.SessionHandle, more ...*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error) {
+	found, err := findObjects(p, session, append(labelSearchTemplate(peerLabel, pkcs11.CKO_PUBLIC_KEY), more...))
 	return slices.DeleteFunc(found, func(key pkcs11.ObjectHandle) bool {
-		values, err := p.GetAttributeValue(session, key, []*pkcs11.Attribute{attribute(pkcs11.CKA_TRUSTED, nil)})
+		values, err := p.GetAttributeValue(session, key, []*pkcs11.Attribute{newAttribute(pkcs11.CKA_TRUSTED, nil)})
 		return err != nil || !bytes.Equal(values[0].Value, []byte{1})
 	}), err
 }
 
-// tokenObjects keeps searches apart from the making and ending of objects on a token: SoftHSM, asked by another thread
+// tokenObjectsMu keeps searches apart from the making and ending of objects on a token: SoftHSM, asked by another thread
 // meanwhile, drops the object that is being made and answers CKR_GENERAL_ERROR. Objects of a session are not concerned.
-var tokenObjects sync.RWMutex
+var tokenObjectsMu sync.RWMutex
 
-// find lists the objects that match a template.
-func find(p *pkcs11.Ctx, session pkcs11.SessionHandle, template []*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error) {
-	tokenObjects.RLock()
-	defer tokenObjects.RUnlock()
-	return findNow(p, session, template)
+// findObjects lists the objects that match a template.
+func findObjects(p *pkcs11.Ctx, session pkcs11.SessionHandle, template []*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error) {
+	tokenObjectsMu.RLock()
+	defer tokenObjectsMu.RUnlock()
+	return findObjectsLocked(p, session, template)
 }
 
 const (
@@ -86,15 +86,15 @@ const (
 	maxFound = 1 << 16
 )
 
-func findNow(p *pkcs11.Ctx, session pkcs11.SessionHandle, template []*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error) {
+func findObjectsLocked(p *pkcs11.Ctx, session pkcs11.SessionHandle, template []*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error) {
 	if err := p.FindObjectsInit(session, template); err != nil {
-		return nil, translate("searching the token", err)
+		return nil, translateError("searching the token", err)
 	}
 	found, err := readPages(p, session)
 	if finalErr := p.FindObjectsFinal(session); err == nil {
 		err = finalErr
 	}
-	return found, translate("searching the token", err)
+	return found, translateError("searching the token", err)
 }
 
 // readPages reads all results of a search. Only an empty page is the end: more may follow a short one.
@@ -113,11 +113,11 @@ func readPages(p *pkcs11.Ctx, session pkcs11.SessionHandle) ([]pkcs11.ObjectHand
 	return nil, fmt.Errorf("the module lists more than %d objects with one label; check the token with its vendor's tools", maxFound)
 }
 
-// destroyLabelled destroys the keys with these labels whose version is chosen; nil chooses all.
-func (s *session) destroyLabelled(p *pkcs11.Ctx, chosen func(version uint32) bool, labels ...string) error {
-	defer s.login.forget()
+// destroyKeysByLabel destroys the keys with these labels whose version is chosen; nil chooses all.
+func (s *session) destroyKeysByLabel(p *pkcs11.Ctx, chosen func(version uint32) bool, labels ...string) error {
+	defer s.login.clearHandleCache()
 	for _, label := range labels {
-		keys, err := s.ownKeys(p, label)
+		keys, err := s.listOwnKeys(p, label)
 		if err != nil {
 			return err
 		}
@@ -125,7 +125,7 @@ func (s *session) destroyLabelled(p *pkcs11.Ctx, chosen func(version uint32) boo
 			if chosen != nil && !chosen(k.version) {
 				continue
 			}
-			if err := s.destroy(p, k.handle); err != nil {
+			if err := s.destroyObject(p, k.handle); err != nil {
 				return fmt.Errorf("destroying %s: %w", label, err)
 			}
 		}
@@ -133,17 +133,17 @@ func (s *session) destroyLabelled(p *pkcs11.Ctx, chosen func(version uint32) boo
 	return nil
 }
 
-// destroy ends an object on the token.
-func (s *session) destroy(p *pkcs11.Ctx, object pkcs11.ObjectHandle) error {
-	tokenObjects.Lock()
-	defer tokenObjects.Unlock()
-	return s.destroyNow(p, object)
+func (s *session) destroyObject(p *pkcs11.Ctx, object pkcs11.ObjectHandle) error {
+	tokenObjectsMu.Lock()
+	defer tokenObjectsMu.Unlock()
+	return s.destroyObjectLocked(p, object)
 }
 
-// destroyNow doesn't believe a module that only says that it has destroyed a key.
-func (s *session) destroyNow(p *pkcs11.Ctx, object pkcs11.ObjectHandle) error {
+// destroyObjectLocked destroys an object, and checks that it is gone: a module may only say so. The caller holds
+// tokenObjectsMu.
+func (s *session) destroyObjectLocked(p *pkcs11.Ctx, object pkcs11.ObjectHandle) error {
 	if err := p.DestroyObject(s.handle, object); err != nil {
-		return translate("destroying a key", err)
+		return translateError("destroying a key", err)
 	}
 	if _, err := readID(p, s.handle, object); err == nil {
 		return errors.New("destroying a key: the module says that it has, and the key is still there")

@@ -19,27 +19,27 @@ func TrustTransportKey(_ context.Context, c Config, pkix []byte) error {
 		return err
 	}
 	return asOfficer(c, func(p *pkcs11.Ctx, session pkcs11.SessionHandle) error {
-		old, err := peerKeys(p, session)
+		old, err := listTrustedPeerKeys(p, session)
 		if err != nil {
 			return err
 		}
 		for _, object := range old { // of a join that was interrupted
 			if err := p.DestroyObject(session, object); err != nil {
-				return translate("destroying an older transport key", err)
+				return translateError("destroying an older transport key", err)
 			}
 		}
-		_, err = p.CreateObject(session, append(named(peerLabel, 1),
-			attribute(pkcs11.CKA_CLASS, pkcs11.CKO_PUBLIC_KEY),
-			attribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_RSA),
-			attribute(pkcs11.CKA_PRIVATE, false),
-			attribute(pkcs11.CKA_TRUSTED, true),
-			attribute(pkcs11.CKA_WRAP, true),
-			attribute(pkcs11.CKA_ENCRYPT, false),
-			attribute(pkcs11.CKA_VERIFY, false),
-			attribute(pkcs11.CKA_MODULUS, key.N.Bytes()),
-			attribute(pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}),
+		_, err = p.CreateObject(session, append(tokenPlacement(peerLabel, 1),
+			newAttribute(pkcs11.CKA_CLASS, pkcs11.CKO_PUBLIC_KEY),
+			newAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_RSA),
+			newAttribute(pkcs11.CKA_PRIVATE, false),
+			newAttribute(pkcs11.CKA_TRUSTED, true),
+			newAttribute(pkcs11.CKA_WRAP, true),
+			newAttribute(pkcs11.CKA_ENCRYPT, false),
+			newAttribute(pkcs11.CKA_VERIFY, false),
+			newAttribute(pkcs11.CKA_MODULUS, key.N.Bytes()),
+			newAttribute(pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}),
 		))
-		return translate("marking the transport key trusted", err)
+		return translateError("marking the transport key trusted", err)
 	})
 }
 
@@ -48,28 +48,28 @@ func asOfficer(c Config, fn func(*pkcs11.Ctx, pkcs11.SessionHandle) error) error
 	if err := c.Validate(); err != nil {
 		return err
 	}
-	lib, err := load(c.Module, c.InitArgs)
+	lib, err := loadLibrary(c.Module, c.InitArgs)
 	if err != nil {
 		return err
 	}
 	defer lib.release()
 	lib.mu.RLock()
 	defer lib.mu.RUnlock()
-	slot, _, err := lib.slot(c)
+	slot, _, err := lib.findSlot(c)
 	if err != nil {
 		return err
 	}
 	session, err := lib.ctx.OpenSession(slot, pkcs11.CKF_SERIAL_SESSION|pkcs11.CKF_RW_SESSION)
 	if err != nil {
-		return translate("opening a session", err)
+		return translateError("opening a session", err)
 	}
 	defer func() { _ = lib.ctx.CloseSession(session) }()
 	pin, err := c.PIN()
 	if err != nil {
 		return fmt.Errorf("reading the security officer's PIN: %w", err)
 	}
-	if err := lib.fast.login(session, pkcs11.CKU_SO, pin); err != nil {
-		return translate("logging the security officer in", err)
+	if err := lib.shim.login(session, pkcs11.CKU_SO, pin); err != nil {
+		return translateError("logging the security officer in", err)
 	}
 	defer func() { _ = lib.ctx.Logout(session) }()
 	return fn(lib.ctx, session)
@@ -78,7 +78,7 @@ func asOfficer(c Config, fn func(*pkcs11.Ctx, pkcs11.SessionHandle) error) error
 // InitToken makes a fresh token in the first slot that has none. It is for virtual hardware: how a real token is prepared is
 // in its vendor's guide. It leaves copies of the PINs in memory.
 func InitToken(_ context.Context, module, label string, soPIN, userPIN *hsm.Secret) error {
-	lib, err := load(module, "")
+	lib, err := loadLibrary(module, "")
 	if err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func InitToken(_ context.Context, module, label string, soPIN, userPIN *hsm.Secr
 	p := lib.ctx
 	slots, err := p.GetSlotList(true)
 	if err != nil {
-		return translate("listing the module's slots", err)
+		return translateError("listing the module's slots", err)
 	}
 	for _, slot := range slots {
 		info, err := p.GetTokenInfo(slot)
@@ -96,18 +96,18 @@ func InitToken(_ context.Context, module, label string, soPIN, userPIN *hsm.Secr
 			continue
 		}
 		if err := p.InitToken(slot, string(soPIN.Reveal()), label); err != nil {
-			return translate("initialising a token", err)
+			return translateError("initialising a token", err)
 		}
 		session, err := p.OpenSession(slot, pkcs11.CKF_SERIAL_SESSION|pkcs11.CKF_RW_SESSION)
 		if err != nil {
-			return translate("opening a session", err)
+			return translateError("opening a session", err)
 		}
 		defer func() { _ = p.CloseSession(session) }()
 		if err := p.Login(session, pkcs11.CKU_SO, string(soPIN.Reveal())); err != nil {
-			return translate("logging the security officer in", err)
+			return translateError("logging the security officer in", err)
 		}
 		defer func() { _ = p.Logout(session) }()
-		return translate("setting the user's PIN", p.InitPIN(session, string(userPIN.Reveal())))
+		return translateError("setting the user's PIN", p.InitPIN(session, string(userPIN.Reveal())))
 	}
 	return errors.New("initialising a token: no slot has an uninitialised one")
 }

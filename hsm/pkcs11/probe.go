@@ -28,22 +28,22 @@ type Trial struct {
 // probe tries, with objects of one session, what the promises rest on. Later trials use what earlier ones made.
 type probe struct {
 	*session
-	p   *pkcs11.Ctx
-	fit *fitness
+	p        *pkcs11.Ctx
+	features *moduleFeatures
 
-	kindKnown  bool                // the kind of secrets is known
-	block      []byte              // a seed that the host knows
-	seed       pkcs11.ObjectHandle // the same in the module, as one that may be sealed
-	wrapping   pkcs11.ObjectHandle
-	promised   bool   // the wrapping key was made as that of a cluster
-	blob       []byte // the sealed seed
-	signerBlob []byte // a sealed P-256 key
-	stored     uint32 // how many keys a rehearsal has named
+	kindKnown          bool                // the kind of secrets is known
+	knownSeed          []byte              // a seed that the host knows
+	seed               pkcs11.ObjectHandle // the same in the module, as one that may be sealed
+	wrapping           pkcs11.ObjectHandle
+	hasClusterTemplate bool   // the wrapping key was made as that of a cluster
+	blob               []byte // the sealed seed
+	signerBlob         []byte // a sealed P-256 key
+	keysNamed          uint32 // how many keys a rehearsal has named
 }
 
 func newProbe(s *session, p *pkcs11.Ctx) *probe {
-	t := &probe{session: s, p: p, fit: &s.backend.fit, block: make([]byte, hsm.SHA1.BlockSize())}
-	_, _ = rand.Read(t.block)
+	t := &probe{session: s, p: p, features: &s.backend.features, knownSeed: make([]byte, hsm.SHA1.BlockSize())}
+	_, _ = rand.Read(t.knownSeed)
 	return t
 }
 
@@ -54,42 +54,42 @@ type trial struct {
 
 // trials are in the order in which they need each other.
 var trials = []trial{
-	{"HMAC-SHA-1", "codes", (*probe).sha1},
-	{"HMAC-SHA-256", "codes, and tags of sealed seeds", (*probe).sha256},
-	{"HMAC-SHA-512", "codes", (*probe).sha512},
-	{"an AES key with CKA_UNWRAP_TEMPLATE", "sealing seeds", (*probe).wrappingKey},
-	{"RFC 5649 (AES key wrap with padding)", "sealing seeds", (*probe).sealing},
-	{"using a sealed seed", "codes", (*probe).unsealing},
-	{"CKA_SENSITIVE is enforced", "keeping seeds in the module", (*probe).sensitive},
-	{"CKA_UNWRAP_TEMPLATE is enforced", "keeping seeds in the module", (*probe).unwrapTemplate},
-	{"CKA_COPYABLE=false is enforced", "keeping seeds in the module", (*probe).copyable},
-	{"CKA_MODIFIABLE=false is enforced", "keeping seeds in the module", (*probe).modifiable},
-	{"CKA_WRAP_WITH_TRUSTED is enforced", "keeping the wrapping key in the module", (*probe).trusted},
-	{"P-256 signatures", "the node's identity", (*probe).p256},
-	{"P-256 keys sealed by RFC 5649", "the cluster's certificates", (*probe).sealedSigner},
-	{"Ed25519 signatures", "signing the log", (*probe).edDSA},
-	{"sealing a seed to a P-256 key", "trusted devices", (*probe).delivery},
-	{"agreeing on a secret (ECDH)", "settings that can be restored for some days", (*probe).days},
-	{"wrapping a key with RSA-OAEP", "joining", (*probe).oaep},
-	{"a template in CKA_UNWRAP_TEMPLATE", "safer joins", (*probe).nesting},
+	{"HMAC-SHA-1", "codes", (*probe).tryHMACSHA1},
+	{"HMAC-SHA-256", "codes, and tags of sealed seeds", (*probe).tryHMACSHA256},
+	{"HMAC-SHA-512", "codes", (*probe).tryHMACSHA512},
+	{"an AES key with CKA_UNWRAP_TEMPLATE", "sealing seeds", (*probe).tryWrappingKey},
+	{"RFC 5649 (AES key wrap with padding)", "sealing seeds", (*probe).trySealing},
+	{"using a sealed seed", "codes", (*probe).tryUnsealing},
+	{"CKA_SENSITIVE is enforced", "keeping seeds in the module", (*probe).checkSensitiveEnforced},
+	{"CKA_UNWRAP_TEMPLATE is enforced", "keeping seeds in the module", (*probe).checkUnwrapTemplateEnforced},
+	{"CKA_COPYABLE=false is enforced", "keeping seeds in the module", (*probe).checkNotCopyable},
+	{"CKA_MODIFIABLE=false is enforced", "keeping seeds in the module", (*probe).checkNotModifiable},
+	{"CKA_WRAP_WITH_TRUSTED is enforced", "keeping the wrapping key in the module", (*probe).checkWrapWithTrustedEnforced},
+	{"P-256 signatures", "the node's identity", (*probe).tryP256Signature},
+	{"P-256 keys sealed by RFC 5649", "the cluster's certificates", (*probe).trySealingSigner},
+	{"Ed25519 signatures", "signing the log", (*probe).tryEd25519Signature},
+	{"sealing a seed to a P-256 key", "trusted devices", (*probe).findEnvelopeFormat},
+	{"agreeing on a secret (ECDH)", "settings that can be restored for some days", (*probe).tryDayKey},
+	{"wrapping a key with RSA-OAEP", "joining", (*probe).findOAEPHash},
+	{"a template in CKA_UNWRAP_TEMPLATE", "safer joins", (*probe).tryNestedTemplate},
 }
 
-// try finds out how the module works and which promises it can't keep, and goes on to the end. A list of mechanisms
-// says what a module knows; only trying says what it does.
-func (b *Backend) try(trials []trial) (results []Trial, err error) {
-	err = b.within(func(s *session, p *pkcs11.Ctx) error {
+// runTrials finds out how the module works and which promises it can't keep. It goes on after a failure. Only trying shows what
+// a module does: its list of mechanisms doesn't.
+func (b *Backend) runTrials(trials []trial) (results []Trial, err error) {
+	err = b.withSession(func(s *session, p *pkcs11.Ctx) error {
 		t := newProbe(s, p)
 		for _, q := range trials {
 			how, err := q.try(t)
 			if err != nil {
 				how = err.Error()
 			}
-			known, _ := errors.AsType[curable](err)
+			known, _ := errors.AsType[curableError](err)
 			results = append(results, Trial{What: q.what, For: q.need, OK: err == nil, How: how, Cure: known.cure})
 		}
 		return nil
 	})
-	if err == nil && unfit(results) != nil {
+	if err == nil && errorIfUnfit(results) != nil {
 		err = b.ping() // a module that went away meanwhile fails everything, and is not unfit
 	}
 	return results, err
@@ -103,9 +103,9 @@ func (b *Backend) ping() error {
 	return errors.Join(s.Ping(), s.Close())
 }
 
-// neverWaits reports whether a ping can end without its thread having slept. With a device, a server or a daemon it can't.
+// isInProcessSoftware reports whether a ping can end without its thread having slept. With a device, a server or a daemon it can't.
 // Software can sleep too, for a lock or the disk, so it gets several tries.
-func (b *Backend) neverWaits() bool {
+func (b *Backend) isInProcessSoftware() bool {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	for range 5 {
@@ -118,8 +118,8 @@ func (b *Backend) neverWaits() bool {
 	return false
 }
 
-// unfit is hsm.ErrUnfit with everything that is broken, or nil.
-func unfit(results []Trial) error {
+// errorIfUnfit returns hsm.ErrUnfit with all trials that have failed, or nil.
+func errorIfUnfit(results []Trial) error {
 	var broken strings.Builder
 	for _, r := range results {
 		if !r.OK {
@@ -138,10 +138,10 @@ func unfit(results []Trial) error {
 // errUntried ends a trial that has nothing to work with.
 var errUntried = errors.New("not tried, because something above failed")
 
-// failures are the ways that didn't work. If several fail alike, they are listed together.
-type failures struct{ ways, reasons []string }
+// failedWays is an error that lists the ways that didn't work. Those that fail alike are listed together.
+type failedWays struct{ ways, reasons []string }
 
-func (f *failures) add(way string, err error) {
+func (f *failedWays) add(way string, err error) {
 	if n := len(f.reasons) - 1; n >= 0 && f.reasons[n] == err.Error() {
 		f.ways[n] += ", " + way
 		return
@@ -149,7 +149,7 @@ func (f *failures) add(way string, err error) {
 	f.ways, f.reasons = append(f.ways, way), append(f.reasons, err.Error())
 }
 
-func (f *failures) Error() string {
+func (f *failedWays) Error() string {
 	list := make([]string, len(f.ways))
 	for i := range list {
 		list[i] = f.ways[i] + ": " + f.reasons[i]

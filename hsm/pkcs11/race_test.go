@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// SoftHSM loses a key that is being made when another thread searches the token meanwhile. Without tokenObjects this test
+// SoftHSM loses a key that is being made when another thread searches the token meanwhile. Without tokenObjectsMu this test
 // fails each time.
 func TestPingsLeaveKeysInTheMakingAlone(t *testing.T) {
 	b := newToken(t).Open(t)

@@ -21,65 +21,65 @@ type Rehearsal struct {
 // that it makes, and those of a rehearsal that was killed.
 func Rehearse(_ context.Context, c Config, r Rehearsal) (*Report, error) {
 	all := slices.Concat(trials, []trial{
-		{"keys on the token", "founding and joining", (*probe).storing},
-	}, checkTrials(r.OAEPHash, true))
+		{"keys on the token", "founding and joining", (*probe).tryStoringKeys},
+	}, slowTrials(r.OAEPHash, true))
 	if r.Trust != nil {
 		safe := &safeProbe{trust: r.Trust}
 		all = append(all,
-			trial{"the security officer marks a key trusted", "ceremonies", safe.officer},
-			trial{"finding the officer's key", "ceremonies", safe.finding},
-			trial{"passing the wrapping key on", "founding and joining", safe.passing},
-			trial{"re-wrapping seeds and keys", "key changes", safe.resealing})
+			trial{"the security officer marks a key trusted", "ceremonies", safe.tryMarkingKeyTrusted},
+			trial{"finding the officer's key", "ceremonies", safe.tryFindingTrustedKey},
+			trial{"passing the wrapping key on", "founding and joining", safe.tryExportingKeys},
+			trial{"re-wrapping seeds and keys", "key changes", safe.tryResealing})
 	}
-	return report(c, append(all, trial{"destroying keys on the token", "key changes", func(t *probe) (string, error) {
+	return runTrialsAndReport(c, append(all, trial{"destroying keys on the token", "key changes", func(t *probe) (string, error) {
 		if r.Trust != nil {
-			return "", t.destroyLabelled(t.p, nil, checkLabel, peerLabel)
+			return "", t.destroyKeysByLabel(t.p, nil, checkLabel, peerLabel)
 		}
-		return "", t.destroyLabelled(t.p, nil, checkLabel)
+		return "", t.destroyKeysByLabel(t.p, nil, checkLabel)
 	}}))
 }
 
-// onToken is the place of the next key of a rehearsal.
-func (t *probe) onToken() []*pkcs11.Attribute {
-	t.stored++
-	return named(checkLabel, t.stored)
+// nextTokenPlacement returns the attributes that put the next key of a rehearsal on the token.
+func (t *probe) nextTokenPlacement() []*pkcs11.Attribute {
+	t.keysNamed++
+	return tokenPlacement(checkLabel, t.keysNamed)
 }
 
-// storing makes each kind of key that stays on a token, and finds it again.
-func (t *probe) storing() (string, error) {
-	if err := t.destroyLabelled(t.p, nil, checkLabel); err != nil {
+// tryStoringKeys makes each kind of key that stays on a token, and finds it again.
+func (t *probe) tryStoringKeys() (string, error) {
+	if err := t.destroyKeysByLabel(t.p, nil, checkLabel); err != nil {
 		return "", err
 	}
-	if !t.promised {
+	if !t.hasClusterTemplate {
 		return "", errUntried
 	}
-	if err := t.store(); err != nil {
-		return "", curable{err, storingCure}
+	if err := t.generateTokenKeys(); err != nil {
+		return "", curableError{err, storingCure}
 	}
-	keys, err := t.ownKeys(t.p, checkLabel)
+	keys, err := t.listOwnKeys(t.p, checkLabel)
 	if want := 2 + 3*2; err == nil && len(keys) != want {
 		err = fmt.Errorf("a search finds %d of the %d keys that were made", len(keys), want)
 	}
 	return "", err
 }
 
-// store makes two secret keys and three pairs.
-func (t *probe) store() error {
-	tokenObjects.Lock()
-	defer tokenObjects.Unlock()
-	if _, err := generateWrapping(t.p, t.handle, t.onToken()); err != nil {
+// generateTokenKeys makes two secret keys and three pairs.
+func (t *probe) generateTokenKeys() error {
+	tokenObjectsMu.Lock()
+	defer tokenObjectsMu.Unlock()
+	if _, err := generateWrappingKey(t.p, t.handle, t.nextTokenPlacement()); err != nil {
 		return err
 	}
-	if _, err := t.generateBinding(t.p, t.onToken()); err != nil {
+	if _, err := t.generateBindingKey(t.p, t.nextTokenPlacement()); err != nil {
 		return err
 	}
-	for _, curve := range [][]byte{nil, t.fit.ed25519} {
-		if _, _, err := t.generateNodeKey(t.p, t.onToken(), curve); err != nil {
-			return translate("making a key of a node", err)
+	for _, curve := range [][]byte{nil, t.features.ed25519} {
+		if _, _, err := t.generateNodeKey(t.p, t.nextTokenPlacement(), curve); err != nil {
+			return translateError("making a key of a node", err)
 		}
 	}
-	_, _, err := t.generateDayKey(t.p, t.onToken())
-	return translate("making the key of a day", err)
+	_, _, err := t.generateDayKey(t.p, t.nextTokenPlacement())
+	return translateError("making the key of a day", err)
 }
 
 // safeProbe is what the trials of a safe hand to each other. They do what a key change does, with the probe's wrapping key.
@@ -91,8 +91,8 @@ type safeProbe struct {
 	wrapped   []byte // the wrapping key
 }
 
-func (s *safeProbe) officer(t *probe) (string, error) {
-	if !t.promised || t.blob == nil {
+func (s *safeProbe) tryMarkingKeyTrusted(t *probe) (string, error) {
+	if !t.hasClusterTemplate || t.blob == nil {
 		return "", errUntried
 	}
 	private, pkix, err := t.generateResealingKey(t.p, t.handle)
@@ -100,13 +100,13 @@ func (s *safeProbe) officer(t *probe) (string, error) {
 		return "", err
 	}
 	if err := s.trust(pkix); err != nil {
-		return "", curable{err, officerCure}
+		return "", curableError{err, officerCure}
 	}
 	s.transport, s.pkix = private, pkix
 	return "", nil
 }
 
-func (s *safeProbe) finding(t *probe) (string, error) {
+func (s *safeProbe) tryFindingTrustedKey(t *probe) (string, error) {
 	if s.pkix == nil {
 		return "", errUntried
 	}
@@ -114,34 +114,34 @@ func (s *safeProbe) finding(t *probe) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if s.peer, err = t.peerKey(t.p, recipient); err != nil {
-		return "", curable{err, findingCure}
+	if s.peer, err = t.findTrustedPeerKey(t.p, recipient); err != nil {
+		return "", curableError{err, findingCure}
 	}
 	return "", nil
 }
 
-func (s *safeProbe) passing(t *probe) (string, error) {
-	if s.peer == 0 || t.fit.oaep.name == "" {
+func (s *safeProbe) tryExportingKeys(t *probe) (string, error) {
+	if s.peer == 0 || t.features.oaep.name == "" {
 		return "", errUntried
 	}
-	binding, err := t.generateBinding(t.p, inSession)
+	binding, err := t.generateBindingKey(t.p, sessionPlacement)
 	if err != nil {
 		return "", err
 	}
-	if _, err := t.p.WrapKey(t.handle, t.fit.oaep.mechanism(), s.peer, binding); err != nil {
-		return "", translate("wrapping the binding key", err)
+	if _, err := t.p.WrapKey(t.handle, t.features.oaep.mechanism(), s.peer, binding); err != nil {
+		return "", translateError("wrapping the binding key", err)
 	}
-	s.wrapped, err = t.p.WrapKey(t.handle, t.fit.oaep.mechanism(), s.peer, t.wrapping)
-	return "", translate("wrapping the wrapping key", err)
+	s.wrapped, err = t.p.WrapKey(t.handle, t.features.oaep.mechanism(), s.peer, t.wrapping)
+	return "", translateError("wrapping the wrapping key", err)
 }
 
-func (s *safeProbe) resealing(t *probe) (string, error) {
+func (s *safeProbe) tryResealing(t *probe) (string, error) {
 	if s.wrapped == nil || t.signerBlob == nil {
 		return "", errUntried
 	}
-	second, err := unwrapKey(t.p, t.handle, t.fit.oaep.mechanism(), s.transport, s.wrapped, opener, wrappingLength)
+	second, err := unwrapKey(t.p, t.handle, t.features.oaep.mechanism(), s.transport, s.wrapped, openerTemplate, wrappingLength)
 	if err != nil {
-		return "", translate("taking in the wrapping key once more", err)
+		return "", translateError("taking in the wrapping key once more", err)
 	}
 	seed, err := t.reseal(t.p, second, t.wrapping, t.blob)
 	if err != nil {

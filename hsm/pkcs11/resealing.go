@@ -15,8 +15,8 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// resealing is a safe's second copy of the wrapping key, which lets out what it unseals. The keeper's session owns it.
-type resealing struct {
+// resealingState is a safe's second copy of the wrapping key, which lets out what it unseals. The keeper's session owns it.
+type resealingState struct {
 	pkix      []byte              // of the transport key
 	transport pkcs11.ObjectHandle // 0: used
 	openers   map[uint32]pkcs11.ObjectHandle
@@ -24,11 +24,11 @@ type resealing struct {
 
 // CreateResealingKey makes the pair in the keeper's session: unlike other transport keys it is used by the same process.
 func (s *session) CreateResealingKey() ([]byte, error) {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return nil, err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	l := s.login
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -41,12 +41,13 @@ func (s *session) CreateResealingKey() ([]byte, error) {
 func (s *session) generateResealingKey(p *pkcs11.Ctx, owner pkcs11.SessionHandle) (pkcs11.ObjectHandle, []byte, error) {
 	var memory arena
 	defer memory.free()
-	public, private, err := generateTransport(p, owner, memory.template(pkcs11.CKA_UNWRAP_TEMPLATE, comesIn(&memory, false, false)), inSession)
+	public, private, err := generateTransportKey(p, owner,
+		memory.template(pkcs11.CKA_UNWRAP_TEMPLATE, transportUnwrapTemplate(&memory, false, false)), sessionPlacement)
 	if err != nil {
 		return 0, nil, err
 	}
 	defer func() { _ = p.DestroyObject(owner, public) }()
-	pkix, err := s.transportPKIX(p, public)
+	pkix, err := s.readTransportKeyDER(p, public)
 	return private, pkix, err
 }
 
@@ -58,7 +59,7 @@ func (l *login) endResealing(p *pkcs11.Ctx) {
 	for _, key := range l.resealing.openers {
 		_ = p.DestroyObject(l.keeper, key)
 	}
-	l.resealing = resealing{}
+	l.resealing = resealingState{}
 }
 
 // StartResealing takes the wrapping key in without its CKA_UNWRAP_TEMPLATE. The package never leaves this function.
@@ -73,21 +74,21 @@ func (s *session) StartResealing() error {
 	if err != nil {
 		return err
 	}
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	l := s.login
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	oaep, transport := s.backend.fit.oaep.mechanism(), l.resealing.transport
+	oaep, transport := s.backend.features.oaep.mechanism(), l.resealing.transport
 	defer func() { _ = p.DestroyObject(l.keeper, transport) }()
-	l.resealing = resealing{openers: make(map[uint32]pkcs11.ObjectHandle)}
+	l.resealing = resealingState{openers: make(map[uint32]pkcs11.ObjectHandle)}
 	for _, k := range pack.Wrapping {
-		key, err := unwrapKey(p, l.keeper, oaep, transport, k.Blob, opener, wrappingLength)
+		key, err := unwrapKey(p, l.keeper, oaep, transport, k.Blob, openerTemplate, wrappingLength)
 		if err != nil {
-			return refused("taking in the wrapping key once more", err)
+			return translateUnwrapError("taking in the wrapping key once more", err)
 		}
 		l.resealing.openers[k.Version] = key
 	}
@@ -96,11 +97,11 @@ func (s *session) StartResealing() error {
 
 // Reseal has the seed in the module for a moment as one that may be wrapped, as GenerateSeed has.
 func (s *session) Reseal(from uint32, blob []byte) ([]byte, error) {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return nil, err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	s.login.mu.Lock()
 	wrapping, started := s.login.resealing.openers[from]
 	s.login.mu.Unlock()
@@ -115,22 +116,22 @@ func (s *session) Reseal(from uint32, blob []byte) ([]byte, error) {
 }
 
 func (s *session) reseal(p *pkcs11.Ctx, from, to pkcs11.ObjectHandle, blob []byte) ([]byte, error) {
-	template := freshSigner()
-	if h := blockOf(blob); h != hsm.InvalidHash {
-		template = s.backend.fit.freshSeed(h)
+	template := freshSignerTemplate()
+	if h := hashForBlobSize(blob); h != hsm.InvalidHash {
+		template = s.backend.features.freshSeedTemplate(h)
 	}
 	key, err := s.unwrap(from, blob, template)
 	if err != nil {
-		return nil, refused("unsealing a seed to reseal it", err)
+		return nil, translateUnwrapError("unsealing a seed to reseal it", err)
 	}
 	defer func() { _ = p.DestroyObject(s.handle, key) }()
 	resealed, err := s.wrap(to, key)
-	return resealed, translate("resealing a seed", err)
+	return resealed, translateError("resealing a seed", err)
 }
 
-// blockOf tells the blob of a seed or a MAC key from that of a signing key: the first two are an HMAC block long, to
+// hashForBlobSize tells the blob of a seed or a MAC key from that of a signing key: the first two are an HMAC block long, to
 // which RFC 5649 adds 8 bytes. It returns a hash with blocks of that size.
-func blockOf(blob []byte) hsm.Hash {
+func hashForBlobSize(blob []byte) hsm.Hash {
 	for _, h := range []hsm.Hash{hsm.SHA256, hsm.SHA512} {
 		if len(blob)-8 == h.BlockSize() {
 			return h
@@ -141,54 +142,54 @@ func blockOf(blob []byte) hsm.Hash {
 
 // ReplaceSeed compares MACs of a random message.
 func (s *session) ReplaceSeed(b hsm.Binding, old hsm.SealedSeed, resealed []byte) (hsm.SealedSeed, error) {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return hsm.SealedSeed{}, err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	if err := s.checkTag(p, old.Tagged(b), old.Tag); err != nil {
 		return hsm.SealedSeed{}, err
 	}
 	next := hsm.SealedSeed{Hash: old.Hash, Blob: resealed}
-	if next.KeyVersion, err = s.sameSecret(p, old, resealed); err != nil {
+	if next.KeyVersion, err = s.checkResealedSecret(p, old, resealed); err != nil {
 		return hsm.SealedSeed{}, err
 	}
-	next.Tag, err = s.tag(p, next.Tagged(b))
+	next.Tag, err = s.computeTag(p, next.Tagged(b))
 	return next, err
 }
 
 // ReplaceClusterKey compares MACs too, or has a signing key sign for its public half.
 func (s *session) ReplaceClusterKey(old hsm.SealedKey, resealed []byte) (hsm.SealedKey, error) {
-	pair, err := signs(old.Name)
+	pair, err := isSigningKey(old.Name)
 	if err != nil {
 		return hsm.SealedKey{}, fmt.Errorf("replacing a cluster key: %w", err)
 	}
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return hsm.SealedKey{}, err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	if err := s.checkTag(p, old.Tagged(), old.Tag); err != nil {
 		return hsm.SealedKey{}, fmt.Errorf("replacing the %s key: %w", old.Name, err)
 	}
 	next := old
 	next.Blob = resealed
 	if pair {
-		next.KeyVersion, err = s.sameSigner(p, old.Public, resealed)
+		next.KeyVersion, err = s.checkResealedSigner(p, old.Public, resealed)
 	} else {
 		secret := hsm.SealedSeed{KeyVersion: old.KeyVersion, Hash: hsm.SHA256, Blob: old.Blob}
-		next.KeyVersion, err = s.sameSecret(p, secret, resealed)
+		next.KeyVersion, err = s.checkResealedSecret(p, secret, resealed)
 	}
 	if err != nil {
 		return hsm.SealedKey{}, fmt.Errorf("replacing the %s key: %w", old.Name, err)
 	}
-	next.Tag, err = s.tag(p, next.Tagged())
+	next.Tag, err = s.computeTag(p, next.Tagged())
 	return next, err
 }
 
-// sameSecret returns the version that the blob is sealed under, if it has the old secret.
-func (s *session) sameSecret(p *pkcs11.Ctx, old hsm.SealedSeed, resealed []byte) (uint32, error) {
-	version, key, err := s.unsealUnchecked(p, resealed, s.backend.fit.unsealedSeed(old.Hash))
+// checkResealedSecret returns the version that the blob is sealed under, if it has the old secret.
+func (s *session) checkResealedSecret(p *pkcs11.Ctx, old hsm.SealedSeed, resealed []byte) (uint32, error) {
+	version, key, err := s.unsealUnchecked(p, resealed, s.backend.features.unsealedSeedTemplate(old.Hash))
 	if err != nil {
 		return 0, err
 	}
@@ -198,40 +199,40 @@ func (s *session) sameSecret(p *pkcs11.Ctx, old hsm.SealedSeed, resealed []byte)
 		return 0, err
 	}
 	defer func() { _ = p.DestroyObject(s.handle, before) }()
-	return version, s.sameMACs(before, key, old.Hash)
+	return version, s.checkSameMACs(before, key, old.Hash)
 }
 
-// sameMACs has two keys make the MAC of a random message.
-func (s *session) sameMACs(a, b pkcs11.ObjectHandle, h hsm.Hash) error {
+// checkSameMACs returns hsm.ErrAnotherKey unless two keys give the same MAC of a random message.
+func (s *session) checkSameMACs(a, b pkcs11.ObjectHandle, h hsm.Hash) error {
 	message := make([]byte, sha256.Size)
 	_, _ = rand.Read(message)
-	want, err := s.hmac(a, h, message)
+	want, err := s.computeHMAC(a, h, message)
 	if err != nil {
 		return err
 	}
-	got, err := s.hmac(b, h, message)
+	got, err := s.computeHMAC(b, h, message)
 	if err == nil && !hmac.Equal(got, want) {
 		err = hsm.ErrAnotherKey
 	}
 	return err
 }
 
-// sameSigner returns the version that the blob is sealed under, if it has the private half of a key.
-func (s *session) sameSigner(p *pkcs11.Ctx, pkix, resealed []byte) (uint32, error) {
+// checkResealedSigner returns the version that the blob is sealed under, if it has the private half of a key.
+func (s *session) checkResealedSigner(p *pkcs11.Ctx, pkix, resealed []byte) (uint32, error) {
 	parsed, err := x509.ParsePKIXPublicKey(pkix)
 	if err != nil {
 		return 0, fmt.Errorf("reading its public half: %w", err)
 	}
-	version, key, err := s.unsealUnchecked(p, resealed, unsealedSigner)
+	version, key, err := s.unsealUnchecked(p, resealed, unsealedSignerTemplate)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { _ = p.DestroyObject(s.handle, key) }()
-	return version, s.signsFor(key, parsed)
+	return version, s.checkKeyPair(key, parsed)
 }
 
-// signsFor checks that a key is the private half of a P-256 key.
-func (s *session) signsFor(key pkcs11.ObjectHandle, public crypto.PublicKey) error {
+// checkKeyPair checks that a key is the private half of a P-256 key.
+func (s *session) checkKeyPair(key pkcs11.ObjectHandle, public crypto.PublicKey) error {
 	digest := make([]byte, sha256.Size)
 	_, _ = rand.Read(digest)
 	signature, err := s.signECDSA(key, digest)
@@ -253,7 +254,7 @@ func (s *session) unsealUnchecked(
 		return 0, 0, err
 	}
 	key, err = s.unwrap(sealing, blob, template)
-	err = refused("unsealing what was resealed", err)
+	err = translateUnwrapError("unsealing what was resealed", err)
 	if err != nil && !errors.Is(err, hsm.ErrSession) && !errors.Is(err, hsm.ErrGone) {
 		err = fmt.Errorf("%w: %w", hsm.ErrAnotherKey, err)
 	}

@@ -17,48 +17,48 @@ import (
 func (s *session) GenerateSeed(
 	b hsm.Binding, h hsm.Hash, recipient *ecdh.PublicKey,
 ) (hsm.SealedSeed, *hsm.Envelope, error) {
-	if _, _, err := hmacOf(h); err != nil {
+	if _, _, err := hmacMechanism(h); err != nil {
 		return hsm.SealedSeed{}, nil, err
 	}
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return hsm.SealedSeed{}, nil, err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	seed, err := s.generateSecret(p, h)
 	if err != nil {
-		return hsm.SealedSeed{}, nil, translate("generating a seed", err)
+		return hsm.SealedSeed{}, nil, translateError("generating a seed", err)
 	}
 	defer func() { _ = p.DestroyObject(s.handle, seed) }()
 	sealed, err := s.seal(p, b, h, seed)
 	if err != nil || recipient == nil {
 		return sealed, nil, err
 	}
-	envelope, err := s.deliver(p, b, seed, recipient)
+	envelope, err := s.wrapSeedForDevice(p, b, seed, recipient)
 	return sealed, envelope, err
 }
 
 // generateSecret makes an HMAC key of a whole block that may be wrapped.
 func (s *session) generateSecret(p *pkcs11.Ctx, h hsm.Hash) (pkcs11.ObjectHandle, error) {
-	fit := &s.backend.fit
-	return p.GenerateKey(s.handle, mechanism(fit.secrets.keys[h].generate),
-		fit.freshSeed(h, attribute(pkcs11.CKA_VALUE_LEN, h.BlockSize())))
+	fit := &s.backend.features
+	return p.GenerateKey(s.handle, newMechanism(fit.secrets.keys[h].generate),
+		fit.freshSeedTemplate(h, newAttribute(pkcs11.CKA_VALUE_LEN, h.BlockSize())))
 }
 
-// RevealSeed makes a seed from the module's random generator. The host sees it, once: that is what this door is.
+// RevealSeed makes a seed from the module's random generator. The host sees it once, for a QR code.
 func (s *session) RevealSeed(b hsm.Binding, h hsm.Hash) (hsm.SealedSeed, *hsm.Secret, error) {
-	_, size, err := hmacOf(h)
+	_, size, err := hmacMechanism(h)
 	if err != nil {
 		return hsm.SealedSeed{}, nil, err
 	}
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return hsm.SealedSeed{}, nil, err
 	}
 	random, err := p.GenerateRandom(s.handle, size)
-	s.leave()
+	s.unlockLibrary()
 	if err != nil {
-		return hsm.SealedSeed{}, nil, translate("drawing a seed", err)
+		return hsm.SealedSeed{}, nil, translateError("drawing a seed", err)
 	}
 	secret := hsm.NewSecret(random)
 	sealed, err := s.ImportSeed(b, h, secret)
@@ -75,14 +75,14 @@ func (s *session) ImportSeed(b hsm.Binding, h hsm.Hash, seed *hsm.Secret) (hsm.S
 		return hsm.SealedSeed{}, err
 	}
 	defer block.Destroy()
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return hsm.SealedSeed{}, err
 	}
-	defer s.leave()
-	object, err := s.importKey(p, s.backend.fit.freshSeed(h), block.Reveal())
+	defer s.unlockLibrary()
+	object, err := s.importKey(p, s.backend.features.freshSeedTemplate(h), block.Reveal())
 	if err != nil {
-		return hsm.SealedSeed{}, translate("importing a seed", err)
+		return hsm.SealedSeed{}, translateError("importing a seed", err)
 	}
 	defer func() { _ = p.DestroyObject(s.handle, object) }()
 	return s.seal(p, b, h, object)
@@ -90,17 +90,17 @@ func (s *session) ImportSeed(b hsm.Binding, h hsm.Hash, seed *hsm.Secret) (hsm.S
 
 // importKey makes a secret key with a value that the host knows.
 func (s *session) importKey(p *pkcs11.Ctx, template []*pkcs11.Attribute, value []byte) (pkcs11.ObjectHandle, error) {
-	if s.backend.fit.encrypted {
+	if s.backend.features.importsEncrypted {
 		return s.importEncrypted(p, template, value)
 	}
-	return p.CreateObject(s.handle, append(slices.Clip(template), attribute(pkcs11.CKA_VALUE, value)))
+	return p.CreateObject(s.handle, append(slices.Clip(template), newAttribute(pkcs11.CKA_VALUE, value)))
 }
 
 // importEncrypted has the module encrypt the value with a temporary key, and unwrap the result. A Luna takes secret keys
 // only so. The temporary key protects nothing, so neither the zero IV nor CBC's padding matters.
 func (s *session) importEncrypted(p *pkcs11.Ctx, template []*pkcs11.Attribute, value []byte) (pkcs11.ObjectHandle, error) {
-	carrier, err := p.GenerateKey(s.handle, mechanism(pkcs11.CKM_AES_KEY_GEN), secretKey(pkcs11.CKK_AES, inSession, false,
-		attribute(pkcs11.CKA_VALUE_LEN, 32), attribute(pkcs11.CKA_ENCRYPT, true), attribute(pkcs11.CKA_UNWRAP, true)))
+	carrier, err := p.GenerateKey(s.handle, newMechanism(pkcs11.CKM_AES_KEY_GEN), secretKeyTemplate(pkcs11.CKK_AES, sessionPlacement, false,
+		newAttribute(pkcs11.CKA_VALUE_LEN, 32), newAttribute(pkcs11.CKA_ENCRYPT, true), newAttribute(pkcs11.CKA_UNWRAP, true)))
 	if err != nil {
 		return 0, err
 	}
@@ -126,72 +126,72 @@ func (s *session) seal(
 		return hsm.SealedSeed{}, err
 	}
 	if sealed.Blob, err = s.wrap(wrapping, seed); err != nil {
-		return hsm.SealedSeed{}, translate("sealing a seed", err)
+		return hsm.SealedSeed{}, translateError("sealing a seed", err)
 	}
-	if sealed.Tag, err = s.tag(p, sealed.Tagged(b)); err != nil {
+	if sealed.Tag, err = s.computeTag(p, sealed.Tagged(b)); err != nil {
 		return hsm.SealedSeed{}, err
 	}
 	return sealed, nil
 }
 
-// deliver wraps a fresh seed to a device's key. Every key of the way is made, used and destroyed in the module; see
+// wrapSeedForDevice wraps a fresh seed to a device's key. Every key of the way is made, used and destroyed in the module; see
 // hsm.OpenEnvelope for the format.
-func (s *session) deliver(
+func (s *session) wrapSeedForDevice(
 	p *pkcs11.Ctx, b hsm.Binding, seed pkcs11.ObjectHandle, recipient *ecdh.PublicKey,
 ) (*hsm.Envelope, error) {
-	public, private, err := p.GenerateKeyPair(s.handle, mechanism(pkcs11.CKM_EC_KEY_PAIR_GEN),
+	public, private, err := p.GenerateKeyPair(s.handle, newMechanism(pkcs11.CKM_EC_KEY_PAIR_GEN),
 		[]*pkcs11.Attribute{
-			attribute(pkcs11.CKA_TOKEN, false),
-			attribute(pkcs11.CKA_EC_PARAMS, oidP256),
+			newAttribute(pkcs11.CKA_TOKEN, false),
+			newAttribute(pkcs11.CKA_EC_PARAMS, oidP256),
 		},
 		[]*pkcs11.Attribute{
-			attribute(pkcs11.CKA_TOKEN, false),
-			attribute(pkcs11.CKA_PRIVATE, true),
-			attribute(pkcs11.CKA_SENSITIVE, true),
-			attribute(pkcs11.CKA_EXTRACTABLE, false),
-			attribute(pkcs11.CKA_DERIVE, true),
+			newAttribute(pkcs11.CKA_TOKEN, false),
+			newAttribute(pkcs11.CKA_PRIVATE, true),
+			newAttribute(pkcs11.CKA_SENSITIVE, true),
+			newAttribute(pkcs11.CKA_EXTRACTABLE, false),
+			newAttribute(pkcs11.CKA_DERIVE, true),
 		})
 	if err != nil {
-		return nil, translate("making an ephemeral key", err)
+		return nil, translateError("making an ephemeral key", err)
 	}
 	defer func() { _ = p.DestroyObject(s.handle, public) }()
 	defer func() { _ = p.DestroyObject(s.handle, private) }()
-	ephemeral, err := s.point(p, public)
+	ephemeral, err := s.readECPoint(p, public)
 	if err != nil {
 		return nil, err
 	}
 	context := hsm.EnvelopeContext(b, recipient.Bytes(), ephemeral)
-	envelope := &hsm.Envelope{Ephemeral: ephemeral, Format: s.backend.fit.envelope}
+	envelope := &hsm.Envelope{Ephemeral: ephemeral, Format: s.backend.features.envelope}
 	var wrapper pkcs11.ObjectHandle
 	if envelope.Format == hsm.EnvelopeX963 {
-		wrapper, err = s.agree(p, private, recipient, pkcs11.CKD_SHA256_KDF, context[:], attribute(pkcs11.CKA_WRAP, true))
+		wrapper, err = s.deriveECDHKey(p, private, recipient, pkcs11.CKD_SHA256_KDF, context[:], newAttribute(pkcs11.CKA_WRAP, true))
 	} else {
-		wrapper, err = s.agreeCBC(p, private, recipient, context[:])
+		wrapper, err = s.deriveCBCEnvelopeKey(p, private, recipient, context[:])
 	}
 	if err != nil {
-		return nil, translate("agreeing on a key with the device", err)
+		return nil, translateError("agreeing on a key with the device", err)
 	}
 	defer func() { _ = p.DestroyObject(s.handle, wrapper) }()
 	if envelope.Wrapped, err = s.wrap(wrapper, seed); err != nil {
-		return nil, translate("sealing a seed to its device", err)
+		return nil, translateError("sealing a seed to its device", err)
 	}
 	return envelope, nil
 }
 
-// agree makes an AES-256 key of one purpose from an ECDH secret.
-func (s *session) agree(
+// deriveECDHKey makes an AES-256 key of one purpose from an ECDH secret.
+func (s *session) deriveECDHKey(
 	p *pkcs11.Ctx, private pkcs11.ObjectHandle, peer *ecdh.PublicKey, kdf uint, info []byte, purpose *pkcs11.Attribute,
 ) (pkcs11.ObjectHandle, error) {
 	params := pkcs11.NewECDH1DeriveParams(kdf, info, peer.Bytes())
 	return p.DeriveKey(s.handle, []*pkcs11.Mechanism{pkcs11.NewMechanism(pkcs11.CKM_ECDH1_DERIVE, params)},
-		private, derived(purpose))
+		private, derivedKeyTemplate(purpose))
 }
 
-// agreeCBC makes the key of hsm.EnvelopeCBC.
-func (s *session) agreeCBC(
+// deriveCBCEnvelopeKey makes the key of hsm.EnvelopeCBC.
+func (s *session) deriveCBCEnvelopeKey(
 	p *pkcs11.Ctx, private pkcs11.ObjectHandle, peer *ecdh.PublicKey, context []byte,
 ) (pkcs11.ObjectHandle, error) {
-	shared, err := s.agree(p, private, peer, pkcs11.CKD_NULL, nil, attribute(pkcs11.CKA_DERIVE, true))
+	shared, err := s.deriveECDHKey(p, private, peer, pkcs11.CKD_NULL, nil, newAttribute(pkcs11.CKA_DERIVE, true))
 	if err != nil {
 		return 0, err
 	}
@@ -200,22 +200,22 @@ func (s *session) agreeCBC(
 	defer memory.free()
 	return p.DeriveKey(s.handle,
 		[]*pkcs11.Mechanism{pkcs11.NewMechanism(pkcs11.CKM_AES_CBC_ENCRYPT_DATA, memory.cbcEncryptData(context))},
-		shared, derived(attribute(pkcs11.CKA_WRAP, true)))
+		shared, derivedKeyTemplate(newAttribute(pkcs11.CKA_WRAP, true)))
 }
 
-// derived is an AES-256 key of one purpose that stays in the module.
-func derived(purpose *pkcs11.Attribute) []*pkcs11.Attribute {
-	return secretKey(pkcs11.CKK_AES, inSession, false, attribute(pkcs11.CKA_VALUE_LEN, 32), purpose)
+// derivedKeyTemplate describes an AES-256 key of one purpose that stays in the module.
+func derivedKeyTemplate(purpose *pkcs11.Attribute) []*pkcs11.Attribute {
+	return secretKeyTemplate(pkcs11.CKK_AES, sessionPlacement, false, newAttribute(pkcs11.CKA_VALUE_LEN, 32), purpose)
 }
 
 // oidP256 is the DER of prime256v1's object identifier (RFC 5480, Section 2.1.1.1).
 var oidP256 = []byte{0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07}
 
-// point reads a public key's point: raw, or in the OCTET STRING that PKCS#11 v2.40 asks for.
-func (s *session) point(p *pkcs11.Ctx, public pkcs11.ObjectHandle) ([]byte, error) {
-	values, err := p.GetAttributeValue(s.handle, public, []*pkcs11.Attribute{attribute(pkcs11.CKA_EC_POINT, nil)})
+// readECPoint reads a public key's point: raw, or in the OCTET STRING that PKCS#11 v2.40 asks for.
+func (s *session) readECPoint(p *pkcs11.Ctx, public pkcs11.ObjectHandle) ([]byte, error) {
+	values, err := p.GetAttributeValue(s.handle, public, []*pkcs11.Attribute{newAttribute(pkcs11.CKA_EC_POINT, nil)})
 	if err != nil {
-		return nil, translate("reading a public key", err)
+		return nil, translateError("reading a public key", err)
 	}
 	raw := values[0].Value
 	isPoint := func(b []byte) bool { return len(b) == 65 || len(b) == 32 }

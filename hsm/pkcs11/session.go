@@ -27,8 +27,8 @@ type session struct {
 // them it takes ten milliseconds.
 const searchEvery = 10
 
-// enter begins a call into the library. Every method that calls it must call leave after.
-func (s *session) enter() (*pkcs11.Ctx, error) {
+// lockLibrary begins a call into the library. The caller must call unlockLibrary, unless there is an error.
+func (s *session) lockLibrary() (*pkcs11.Ctx, error) {
 	s.backend.lib.mu.RLock()
 	if s.login.epoch != s.backend.lib.epoch {
 		s.backend.lib.mu.RUnlock()
@@ -37,36 +37,36 @@ func (s *session) enter() (*pkcs11.Ctx, error) {
 	return s.backend.lib.ctx, nil
 }
 
-func (s *session) leave() { s.backend.lib.mu.RUnlock() }
+func (s *session) unlockLibrary() { s.backend.lib.mu.RUnlock() }
 
 // Ping makes a new session on the token and reads the wrapping key's id from there: libraries answer an old session from
 // what they remember, and a new one from the token.
 func (s *session) Ping() error {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return err
 	}
-	defer s.leave()
-	if !tokenObjects.TryRLock() {
+	defer s.unlockLibrary()
+	if !tokenObjectsMu.TryRLock() {
 		return nil // it is making or ending a key right now, which may take seconds; the next ping looks
 	}
-	defer tokenObjects.RUnlock()
+	defer tokenObjectsMu.RUnlock()
 	for tries := 0; ; tries++ {
 		_, err := p.GetTokenInfo(s.login.slot)
 		if err == nil {
 			break
 		}
-		if tries == 3 || !is(err, pkcs11.CKR_GENERAL_ERROR) {
-			return translate("asking for the token", err)
+		if tries == 3 || !hasErrorCode(err, pkcs11.CKR_GENERAL_ERROR) {
+			return translateError("asking for the token", err)
 		}
 		time.Sleep(5 * time.Millisecond) // SoftHSM can't read the token while another process logs in
 	}
 	fresh, err := p.OpenSession(s.login.slot, pkcs11.CKF_SERIAL_SESSION)
 	if err != nil {
-		return translate("opening a session", err)
+		return translateError("opening a session", err)
 	}
 	defer func() { _ = p.CloseSession(fresh) }()
-	if err := loggedIn(p, fresh); err != nil {
+	if err := checkLoggedIn(p, fresh); err != nil {
 		return err
 	}
 	if s.pings++; s.wrapping != 0 && s.pings < searchEvery {
@@ -75,7 +75,7 @@ func (s *session) Ping() error {
 		}
 	}
 	s.pings, s.wrapping = 0, 0
-	found, err := findNow(p, fresh, labelled(wrappingLabel, pkcs11.CKO_SECRET_KEY))
+	found, err := findObjectsLocked(p, fresh, labelSearchTemplate(wrappingLabel, pkcs11.CKO_SECRET_KEY))
 	if err != nil {
 		return err
 	}
@@ -83,12 +83,12 @@ func (s *session) Ping() error {
 		if s.id, err = readID(p, fresh, key); err != nil {
 			return fmt.Errorf("reading the wrapping key's id: %w (%w)", hsm.ErrGone, err)
 		}
-		if _, own := versionOf(wrappingLabel, s.id); own {
+		if _, own := parseKeyID(wrappingLabel, s.id); own {
 			s.wrapping = key
 			return nil
 		}
 	}
-	if s.login.knows(wrappingLabel) {
+	if s.login.hasCachedKey(wrappingLabel) {
 		return fmt.Errorf("looking for the wrapping key: it is no longer there: %w", hsm.ErrGone)
 	}
 	return nil
@@ -96,7 +96,7 @@ func (s *session) Ping() error {
 
 // readID reads a key's id. It comes from the token, not from the library's list of objects.
 func readID(p *pkcs11.Ctx, session pkcs11.SessionHandle, key pkcs11.ObjectHandle) ([]byte, error) {
-	values, err := p.GetAttributeValue(session, key, []*pkcs11.Attribute{attribute(pkcs11.CKA_ID, nil)})
+	values, err := p.GetAttributeValue(session, key, []*pkcs11.Attribute{newAttribute(pkcs11.CKA_ID, nil)})
 	if err != nil {
 		return nil, err
 	}
@@ -104,11 +104,11 @@ func readID(p *pkcs11.Ctx, session pkcs11.SessionHandle, key pkcs11.ObjectHandle
 }
 
 func (s *session) Load(b hsm.Binding, sealed hsm.SealedSeed) (hsm.Handle, error) {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return 0, err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	if err := s.checkTag(p, sealed.Tagged(b), sealed.Tag); err != nil {
 		return 0, err
 	}
@@ -118,28 +118,28 @@ func (s *session) Load(b hsm.Binding, sealed hsm.SealedSeed) (hsm.Handle, error)
 
 // unseal loads a seed, or a cluster's MAC key. The caller has checked its tag.
 func (s *session) unseal(p *pkcs11.Ctx, sealed hsm.SealedSeed) (pkcs11.ObjectHandle, error) {
-	wrapping, err := s.tokenKey(p, wrappingLabel, sealed.KeyVersion)
+	wrapping, err := s.findSecretKey(p, wrappingLabel, sealed.KeyVersion)
 	if err != nil {
 		return 0, err
 	}
-	key, err := s.unwrap(wrapping, sealed.Blob, s.backend.fit.unsealedSeed(sealed.Hash))
-	return key, translate("unsealing a seed", err)
+	key, err := s.unwrap(wrapping, sealed.Blob, s.backend.features.unsealedSeedTemplate(sealed.Hash))
+	return key, translateError("unsealing a seed", err)
 }
 
 // wrap and unwrap are RFC 5649.
 func (s *session) wrap(wrapper, key pkcs11.ObjectHandle) ([]byte, error) {
-	return s.backend.lib.fast.wrap(uint(s.handle), s.backend.fit.kwp, uint(wrapper), uint(key))
+	return s.backend.lib.shim.wrap(uint(s.handle), s.backend.features.kwp, uint(wrapper), uint(key))
 }
 
 func (s *session) unwrap(wrapper pkcs11.ObjectHandle, blob []byte, template []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
 	if len(blob) == 0 {
 		return 0, errNoBlob
 	}
-	if s.backend.fit.lengths && hasClass(template, pkcs11.CKO_SECRET_KEY) {
-		template = lengthened(template, len(blob)-8)
+	if s.backend.features.needsValueLength && hasClass(template, pkcs11.CKO_SECRET_KEY) {
+		template = withValueLength(template, len(blob)-8)
 	}
-	return withLength(template, len(blob)-8, func(template []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
-		return s.backend.lib.fast.unwrap(uint(s.handle), s.backend.fit.kwp, uint(wrapper), blob, template)
+	return unwrapRetryingWithLength(template, len(blob)-8, func(template []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
+		return s.backend.lib.shim.unwrap(uint(s.handle), s.backend.features.kwp, uint(wrapper), blob, template)
 	})
 }
 
@@ -153,120 +153,122 @@ func unwrapKey(
 	if len(blob) == 0 { // miekg/pkcs11 panics
 		return 0, errNoBlob
 	}
-	return withLength(template, length, func(template []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
+	return unwrapRetryingWithLength(template, length, func(template []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
 		return p.UnwrapKey(session, m, wrapper, blob, template)
 	})
 }
 
-// withLength gives the key's length, in bytes, only to a module that asks for it, as Luna does: the standard forbids it.
-func withLength(
+// unwrapRetryingWithLength gives the key's length, in bytes, only to a module that asks for it, as Luna does: the standard
+// forbids it.
+func unwrapRetryingWithLength(
 	template []*pkcs11.Attribute, length int, unwrap func([]*pkcs11.Attribute) (pkcs11.ObjectHandle, error),
 ) (pkcs11.ObjectHandle, error) {
 	key, err := unwrap(template)
-	if wantsLength(err) && hasClass(template, pkcs11.CKO_SECRET_KEY) {
-		return unwrap(lengthened(template, length))
+	if isMissingLengthError(err) && hasClass(template, pkcs11.CKO_SECRET_KEY) {
+		return unwrap(withValueLength(template, length))
 	}
 	return key, err
 }
 
-// wantsLength says whether a module may have refused to unwrap because CKA_VALUE_LEN is missing. The second code is a Luna's.
-func wantsLength(err error) bool {
-	return is(err, pkcs11.CKR_TEMPLATE_INCOMPLETE, pkcs11.CKR_ATTRIBUTE_TYPE_INVALID)
+// isMissingLengthError says whether a module may have refused to unwrap because CKA_VALUE_LEN is missing. The second code is a
+// Luna's.
+func isMissingLengthError(err error) bool {
+	return hasErrorCode(err, pkcs11.CKR_TEMPLATE_INCOMPLETE, pkcs11.CKR_ATTRIBUTE_TYPE_INVALID)
 }
 
-// lengthened puts the length first: CKA_MODIFIABLE has to stay last.
-func lengthened(template []*pkcs11.Attribute, length int) []*pkcs11.Attribute {
+// withValueLength puts CKA_VALUE_LEN first in a template: CKA_MODIFIABLE has to stay last.
+func withValueLength(template []*pkcs11.Attribute, length int) []*pkcs11.Attribute {
 	if template[0].Type == pkcs11.CKA_VALUE_LEN {
 		return template
 	}
-	return append([]*pkcs11.Attribute{attribute(pkcs11.CKA_VALUE_LEN, length)}, template...)
+	return append([]*pkcs11.Attribute{newAttribute(pkcs11.CKA_VALUE_LEN, length)}, template...)
 }
 
 func (s *session) MAC(seed hsm.Handle, h hsm.Hash, messages [][]byte) ([][]byte, error) {
-	mechanism, size, err := hmacOf(h)
+	mechanism, size, err := hmacMechanism(h)
 	if err != nil {
 		return nil, err
 	}
-	return s.macs(pkcs11.ObjectHandle(seed), mechanism, messages, size)
+	return s.computeMACs(pkcs11.ObjectHandle(seed), mechanism, messages, size)
 }
 
-func (s *session) macs(key pkcs11.ObjectHandle, mechanism uint, messages [][]byte, size int) ([][]byte, error) {
-	if _, err := s.enter(); err != nil {
+func (s *session) computeMACs(key pkcs11.ObjectHandle, mechanism uint, messages [][]byte, size int) ([][]byte, error) {
+	if _, err := s.lockLibrary(); err != nil {
 		return nil, err
 	}
-	defer s.leave()
-	macs, err := s.backend.lib.fast.macs(uint(s.handle), uint(key), mechanism, messages, size)
+	defer s.unlockLibrary()
+	macs, err := s.backend.lib.shim.macs(uint(s.handle), uint(key), mechanism, messages, size)
 	if err != nil {
-		return nil, translate("computing MACs", err)
+		return nil, translateError("computing MACs", err)
 	}
 	return macs, nil
 }
 
 func (s *session) Unload(seed hsm.Handle) error {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return err
 	}
-	defer s.leave()
-	return translate("destroying a seed", p.DestroyObject(s.handle, pkcs11.ObjectHandle(seed)))
+	defer s.unlockLibrary()
+	return translateError("destroying a seed", p.DestroyObject(s.handle, pkcs11.ObjectHandle(seed)))
 }
 
 // Close closes the session; its loaded seeds go with it.
 func (s *session) Close() error {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return nil // went with the restart
 	}
-	defer s.leave()
-	return translate("closing a session", p.CloseSession(s.handle))
+	defer s.unlockLibrary()
+	return translateError("closing a session", p.CloseSession(s.handle))
 }
 
-// tag makes the module's HMAC over a record.
-func (s *session) tag(p *pkcs11.Ctx, data []byte) ([]byte, error) {
-	key, err := s.tokenKey(p, bindingLabel, 1)
+// computeTag returns the HMAC of a record under the binding key.
+func (s *session) computeTag(p *pkcs11.Ctx, data []byte) ([]byte, error) {
+	key, err := s.findSecretKey(p, bindingLabel, 1)
 	if err != nil {
 		return nil, err
 	}
-	return s.hmac(key, hsm.SHA256, data)
+	return s.computeHMAC(key, hsm.SHA256, data)
 }
 
-// hmac computes one MAC, within a call that has entered.
-func (s *session) hmac(key pkcs11.ObjectHandle, h hsm.Hash, data []byte) ([]byte, error) {
-	mechanism, size, err := hmacOf(h)
+// computeHMAC computes one MAC. The caller has called lockLibrary.
+func (s *session) computeHMAC(key pkcs11.ObjectHandle, h hsm.Hash, data []byte) ([]byte, error) {
+	mechanism, size, err := hmacMechanism(h)
 	if err != nil {
 		return nil, err
 	}
-	macs, err := s.backend.lib.fast.macs(uint(s.handle), uint(key), mechanism, [][]byte{data}, size)
+	macs, err := s.backend.lib.shim.macs(uint(s.handle), uint(key), mechanism, [][]byte{data}, size)
 	if err != nil {
-		return nil, translate("computing a MAC", err)
+		return nil, translateError("computing a MAC", err)
 	}
 	return macs[0], nil
 }
 
 // checkTag compares the tags on the host: to a wrong one, C_Verify answers in NSS that the device is broken.
 func (s *session) checkTag(p *pkcs11.Ctx, data, tag []byte) error {
-	right, err := s.tag(p, data)
+	right, err := s.computeTag(p, data)
 	if err == nil && !hmac.Equal(right, tag) {
 		err = fmt.Errorf("checking a record's tag: %w", hsm.ErrTag)
 	}
 	return err
 }
 
-// tokenKey finds a secret key of the token and remembers its handle until the library is restarted.
-func (s *session) tokenKey(p *pkcs11.Ctx, label string, version uint32) (pkcs11.ObjectHandle, error) {
-	return s.object(p, label, version, pkcs11.CKO_SECRET_KEY)
+// findSecretKey finds a secret key of the token and remembers its handle until the library is restarted.
+func (s *session) findSecretKey(p *pkcs11.Ctx, label string, version uint32) (pkcs11.ObjectHandle, error) {
+	return s.findKeyCached(p, label, version, pkcs11.CKO_SECRET_KEY)
 }
 
-func (s *session) object(p *pkcs11.Ctx, label string, version uint32, class uint) (pkcs11.ObjectHandle, error) {
+func (s *session) findKeyCached(p *pkcs11.Ctx, label string, version uint32, class uint) (pkcs11.ObjectHandle, error) {
 	id := objectID{label, version, class}
 	s.login.mu.Lock()
 	handle, known := s.login.handles[id]
-	forgets := s.login.forgets
+	forgets := s.login.cacheClears
 	s.login.mu.Unlock()
 	if known {
 		return handle, nil
 	}
-	found, err := s.named(p, label, version, class)
+	found, err := s.findKeys(p, label, version, class)
 	if err != nil {
 		return 0, err
 	}
@@ -279,7 +281,7 @@ func (s *session) object(p *pkcs11.Ctx, label string, version uint32, class uint
 	}
 	s.login.mu.Lock()
 	defer s.login.mu.Unlock()
-	if forgets == s.login.forgets { // else it may be a key that was destroyed meanwhile
+	if forgets == s.login.cacheClears { // else it may be a key that was destroyed meanwhile
 		s.login.handles[id] = found[0]
 	}
 	return found[0], nil

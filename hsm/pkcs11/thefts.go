@@ -14,34 +14,34 @@ import (
 
 // The trials of what a module has to refuse to a thief with the PIN.
 
-func (t *probe) sensitive() (string, error) {
-	key, err := t.unseals(t.fit.unsealedSeed(hsm.SHA1))
+func (t *probe) checkSensitiveEnforced() (string, error) {
+	key, err := t.unsealKnownSeed(t.features.unsealedSeedTemplate(hsm.SHA1))
 	if err != nil {
 		return "", err
 	}
-	if t.reads(key) {
+	if t.canReadSeed(key) {
 		return "", errors.New("the host can read a seed that is sensitive")
 	}
 	return "", nil
 }
 
-func (t *probe) reads(key pkcs11.ObjectHandle) bool {
-	values, err := t.p.GetAttributeValue(t.handle, key, []*pkcs11.Attribute{attribute(pkcs11.CKA_VALUE, nil)})
-	return err == nil && len(values) == 1 && bytes.Equal(values[0].Value, t.block)
+func (t *probe) canReadSeed(key pkcs11.ObjectHandle) bool {
+	values, err := t.p.GetAttributeValue(t.handle, key, []*pkcs11.Attribute{newAttribute(pkcs11.CKA_VALUE, nil)})
+	return err == nil && len(values) == 1 && bytes.Equal(values[0].Value, t.knownSeed)
 }
 
-// unwrapTemplate unseals a seed as a thief with the PIN would, each time against one attribute of the template.
-func (t *probe) unwrapTemplate() (string, error) {
-	if !t.promised || t.blob == nil {
+// checkUnwrapTemplateEnforced unseals a seed as a thief with the PIN would, each time against one attribute of the template.
+func (t *probe) checkUnwrapTemplateEnforced() (string, error) {
+	if !t.hasClusterTemplate || t.blob == nil {
 		return "", errUntried
 	}
 	var weak []string
 	readable := ""
-	for _, forced := range neverOut {
-		key, err := t.unseals(replaced(t.fit.unsealedSeed(hsm.SHA1), attribute(forced.Type, forced.Value[0] == 0)))
+	for _, forced := range unextractableTemplate {
+		key, err := t.unsealKnownSeed(withAttribute(t.features.unsealedSeedTemplate(hsm.SHA1), newAttribute(forced.Type, forced.Value[0] == 0)))
 		if err == nil {
 			weak = append(weak, attributeNames[forced.Type])
-			if t.reads(key) {
+			if t.canReadSeed(key) {
 				readable = ", and then the host can read it"
 			}
 		}
@@ -57,8 +57,8 @@ var attributeNames = map[uint]string{
 	pkcs11.CKA_COPYABLE: "CKA_COPYABLE", pkcs11.CKA_MODIFIABLE: "CKA_MODIFIABLE",
 }
 
-// replaced is a template with one attribute changed.
-func replaced(template []*pkcs11.Attribute, change *pkcs11.Attribute) []*pkcs11.Attribute {
+// withAttribute returns a copy of a template with one attribute replaced.
+func withAttribute(template []*pkcs11.Attribute, change *pkcs11.Attribute) []*pkcs11.Attribute {
 	template = slices.Clone(template)
 	for i, a := range template {
 		if a.Type == change.Type {
@@ -68,36 +68,36 @@ func replaced(template []*pkcs11.Attribute, change *pkcs11.Attribute) []*pkcs11.
 	return template
 }
 
-// decrypts is what would let a thief undo RFC 5649 on the host.
-var decrypts = []*pkcs11.Attribute{attribute(pkcs11.CKA_DECRYPT, true)}
+// allowDecrypt is what would let a thief undo RFC 5649 on the host.
+var allowDecrypt = []*pkcs11.Attribute{newAttribute(pkcs11.CKA_DECRYPT, true)}
 
-func (t *probe) copyable() (string, error) {
-	if !t.promised {
+func (t *probe) checkNotCopyable() (string, error) {
+	if !t.hasClusterTemplate {
 		return "", errUntried
 	}
-	if _, err := t.p.CopyObject(t.handle, t.wrapping, decrypts); err == nil {
+	if _, err := t.p.CopyObject(t.handle, t.wrapping, allowDecrypt); err == nil {
 		return "", errors.New("the wrapping key can be copied as one that decrypts")
 	}
 	return "", nil
 }
 
-func (t *probe) modifiable() (string, error) {
-	if !t.promised {
+func (t *probe) checkNotModifiable() (string, error) {
+	if !t.hasClusterTemplate {
 		return "", errUntried
 	}
-	if err := t.p.SetAttributeValue(t.handle, t.wrapping, decrypts); err == nil {
+	if err := t.p.SetAttributeValue(t.handle, t.wrapping, allowDecrypt); err == nil {
 		return "", errors.New("the wrapping key can be changed to one that decrypts")
 	}
 	return "", nil
 }
 
-func (t *probe) trusted() (string, error) {
-	if !t.promised || t.blob == nil {
+func (t *probe) checkWrapWithTrustedEnforced() (string, error) {
+	if !t.hasClusterTemplate || t.blob == nil {
 		return "", errUntried
 	}
-	thief, err := t.usersKey(attribute(pkcs11.CKA_WRAP, true))
+	thief, err := t.generatePlainAESKey(newAttribute(pkcs11.CKA_WRAP, true))
 	if err != nil {
-		return "", translate("making a user's key", err)
+		return "", translateError("making a user's key", err)
 	}
 	if _, err := t.wrap(thief, t.wrapping); err == nil {
 		return "", errors.New("any key of the user can wrap the wrapping key")

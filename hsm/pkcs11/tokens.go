@@ -10,7 +10,7 @@ import (
 
 // Tokens lists the initialised tokens of a library. It needs no PIN.
 func Tokens(library string) (found []hsm.Info, err error) {
-	lib, err := load(library, "")
+	lib, err := loadLibrary(library, "")
 	if err != nil {
 		return nil, err
 	}
@@ -23,13 +23,13 @@ func Tokens(library string) (found []hsm.Info, err error) {
 			found = append(found, infoOf(token))
 		}
 	}
-	return found, translate("listing the module's slots", err)
+	return found, translateError("listing the module's slots", err)
 }
 
 func infoOf(token pkcs11.TokenInfo) hsm.Info {
 	return hsm.Info{
-		Kind: "pkcs11", Manufacturer: trim(token.ManufacturerID), Model: trim(token.Model),
-		Serial: trim(token.SerialNumber), Label: trim(token.Label),
+		Kind: "pkcs11", Manufacturer: trimPadding(token.ManufacturerID), Model: trimPadding(token.Model),
+		Serial: trimPadding(token.SerialNumber), Label: trimPadding(token.Label),
 		Firmware: fmt.Sprintf("%d.%d", token.FirmwareVersion.Major, token.FirmwareVersion.Minor),
 	}
 }

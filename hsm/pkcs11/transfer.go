@@ -22,20 +22,20 @@ const transportBits = 3072
 // transportLabels are those of the keys that wait for a package. Their CKA_ID is the first version that they wait for.
 var transportLabels = []string{transportLabel, spareLabel}
 
-// comesIn is a transport key's CKA_UNWRAP_TEMPLATE: without it the recipient's own PIN would unwrap the wrapping key as a
-// readable one, or as one that decrypts, or on a node as one that can leave. Nested in it is the wrapping key's own, without
-// which it unseals seeds readable. Where the module can't nest (SoftHSM), an attacker with the recipient's PIN and the
-// package can do that between CreateTransportKey and ImportFrom.
-func comesIn(a *arena, leaves, nested bool) []*pkcs11.Attribute {
+// transportUnwrapTemplate is a transport key's CKA_UNWRAP_TEMPLATE: without it the recipient's own PIN would unwrap the
+// wrapping key as a readable one, or as one that decrypts, or on a node as one that can leave. Nested in it is the wrapping
+// key's own, without which it unseals seeds readable. Where the module can't nest (SoftHSM), an attacker with the recipient's
+// PIN and the package can do that between CreateTransportKey and ImportFrom.
+func transportUnwrapTemplate(a *arena, leaves, nested bool) []*pkcs11.Attribute {
 	template := append([]*pkcs11.Attribute{
-		attribute(pkcs11.CKA_SENSITIVE, true),
-		attribute(pkcs11.CKA_EXTRACTABLE, leaves),
-		attribute(pkcs11.CKA_WRAP_WITH_TRUSTED, true),
-		attribute(pkcs11.CKA_ENCRYPT, false),
-		attribute(pkcs11.CKA_DECRYPT, false),
-	}, fixed...)
+		newAttribute(pkcs11.CKA_SENSITIVE, true),
+		newAttribute(pkcs11.CKA_EXTRACTABLE, leaves),
+		newAttribute(pkcs11.CKA_WRAP_WITH_TRUSTED, true),
+		newAttribute(pkcs11.CKA_ENCRYPT, false),
+		newAttribute(pkcs11.CKA_DECRYPT, false),
+	}, immutableAttributes...)
 	if nested {
-		template = append(template, a.template(pkcs11.CKA_UNWRAP_TEMPLATE, neverOut))
+		template = append(template, a.template(pkcs11.CKA_UNWRAP_TEMPLATE, unextractableTemplate))
 	}
 	return template
 }
@@ -47,55 +47,55 @@ func (s *session) CreateTransportKey() ([]byte, error) { return s.createTranspor
 func (s *session) CreateSpareKey() ([]byte, error) { return s.createTransportKey(spareLabel) }
 
 func (s *session) createTransportKey(label string) ([]byte, error) {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return nil, err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	versions, err := s.wrappingVersions(p)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.destroyLabelled(p, nil, transportLabels...); err != nil {
+	if err := s.destroyKeysByLabel(p, nil, transportLabels...); err != nil {
 		return nil, err
 	}
 	var memory arena
 	defer memory.free()
-	tokenObjects.Lock()
-	public, _, err := generateTransport(p, s.handle,
-		memory.template(pkcs11.CKA_UNWRAP_TEMPLATE, comesIn(&memory, label == spareLabel, s.backend.fit.nested)),
-		named(label, newest(versions)+1))
-	tokenObjects.Unlock()
+	tokenObjectsMu.Lock()
+	public, _, err := generateTransportKey(p, s.handle,
+		memory.template(pkcs11.CKA_UNWRAP_TEMPLATE, transportUnwrapTemplate(&memory, label == spareLabel, s.backend.features.nestsTemplates)),
+		tokenPlacement(label, newestVersion(versions)+1))
+	tokenObjectsMu.Unlock()
 	if err != nil {
 		return nil, err
 	}
-	return s.transportPKIX(p, public)
+	return s.readTransportKeyDER(p, public)
 }
 
-// generateTransport makes a pair that unwraps with a template and does nothing else.
-func generateTransport(
+// generateTransportKey makes a pair that unwraps with a template and does nothing else.
+func generateTransportKey(
 	p *pkcs11.Ctx, session pkcs11.SessionHandle, unwrapTemplate *pkcs11.Attribute, place []*pkcs11.Attribute,
 ) (public, private pkcs11.ObjectHandle, err error) {
 	place = slices.Clip(place)
-	public, private, err = p.GenerateKeyPair(session, mechanism(pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN),
+	public, private, err = p.GenerateKeyPair(session, newMechanism(pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN),
 		append(place,
-			attribute(pkcs11.CKA_MODULUS_BITS, transportBits),
-			attribute(pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}),
-			attribute(pkcs11.CKA_WRAP, false), attribute(pkcs11.CKA_ENCRYPT, false)),
+			newAttribute(pkcs11.CKA_MODULUS_BITS, transportBits),
+			newAttribute(pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}),
+			newAttribute(pkcs11.CKA_WRAP, false), newAttribute(pkcs11.CKA_ENCRYPT, false)),
 		append(append(place,
-			attribute(pkcs11.CKA_PRIVATE, true), attribute(pkcs11.CKA_SENSITIVE, true),
-			attribute(pkcs11.CKA_EXTRACTABLE, false), attribute(pkcs11.CKA_UNWRAP, true),
-			attribute(pkcs11.CKA_DECRYPT, false), attribute(pkcs11.CKA_SIGN, false),
-			unwrapTemplate), fixed...))
-	return public, private, translate("making a transport key", err)
+			newAttribute(pkcs11.CKA_PRIVATE, true), newAttribute(pkcs11.CKA_SENSITIVE, true),
+			newAttribute(pkcs11.CKA_EXTRACTABLE, false), newAttribute(pkcs11.CKA_UNWRAP, true),
+			newAttribute(pkcs11.CKA_DECRYPT, false), newAttribute(pkcs11.CKA_SIGN, false),
+			unwrapTemplate), immutableAttributes...))
+	return public, private, translateError("making a transport key", err)
 }
 
-func (s *session) transportPKIX(p *pkcs11.Ctx, public pkcs11.ObjectHandle) ([]byte, error) {
+func (s *session) readTransportKeyDER(p *pkcs11.Ctx, public pkcs11.ObjectHandle) ([]byte, error) {
 	values, err := p.GetAttributeValue(s.handle, public, []*pkcs11.Attribute{
-		attribute(pkcs11.CKA_MODULUS, nil), attribute(pkcs11.CKA_PUBLIC_EXPONENT, nil),
+		newAttribute(pkcs11.CKA_MODULUS, nil), newAttribute(pkcs11.CKA_PUBLIC_EXPONENT, nil),
 	})
 	if err != nil {
-		return nil, translate("reading the transport key", err)
+		return nil, translateError("reading the transport key", err)
 	}
 	return x509.MarshalPKIXPublicKey(&rsa.PublicKey{
 		N: new(big.Int).SetBytes(values[0].Value), E: int(new(big.Int).SetBytes(values[1].Value).Int64()),
@@ -108,11 +108,11 @@ func (s *session) ExportTo(pkix []byte, version uint32) (hsm.KeyPackage, error) 
 	if err != nil {
 		return hsm.KeyPackage{}, err
 	}
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return hsm.KeyPackage{}, err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	versions, err := s.wrappingVersions(p)
 	if err != nil {
 		return hsm.KeyPackage{}, err
@@ -122,28 +122,28 @@ func (s *session) ExportTo(pkix []byte, version uint32) (hsm.KeyPackage, error) 
 	} else if version != hsm.AllKeys {
 		return hsm.KeyPackage{}, fmt.Errorf("wrapping version %d of the wrapping key: %w", version, hsm.ErrNoKey)
 	}
-	binding, err := s.tokenKey(p, bindingLabel, 1)
+	binding, err := s.findSecretKey(p, bindingLabel, 1)
 	if err != nil {
 		return hsm.KeyPackage{}, err
 	}
-	checks, err := s.checksOf(p, versions, binding)
+	checks, err := s.computeKeyChecks(p, versions, binding)
 	if err != nil {
 		return hsm.KeyPackage{}, err
 	}
-	peer, err := s.peerKey(p, recipient)
+	peer, err := s.findTrustedPeerKey(p, recipient)
 	if err != nil {
 		return hsm.KeyPackage{}, err
 	}
 	// For one use: whatever comes of it, the trusted key is not left on the token.
-	defer func() { _ = s.destroy(p, peer) }()
+	defer func() { _ = s.destroyObject(p, peer) }()
 	sum := sha256.Sum256(pkix)
-	pack := hsm.KeyPackage{Recipient: sum[:], Checks: checks, OAEPHash: s.backend.fit.oaep.name}
+	pack := hsm.KeyPackage{Recipient: sum[:], Checks: checks, OAEPHash: s.backend.features.oaep.name}
 	wrap := func(key pkcs11.ObjectHandle) ([]byte, error) {
-		blob, err := p.WrapKey(s.handle, s.backend.fit.oaep.mechanism(), peer, key)
-		if is(err, pkcs11.CKR_KEY_UNEXTRACTABLE) {
+		blob, err := p.WrapKey(s.handle, s.backend.features.oaep.mechanism(), peer, key)
+		if hasErrorCode(err, pkcs11.CKR_KEY_UNEXTRACTABLE) {
 			return nil, errors.New("wrapping the keys: they came to this token for good, and only a safe can pass them on")
 		}
-		return blob, translate("wrapping the keys", err)
+		return blob, translateError("wrapping the keys", err)
 	}
 	for _, v := range slices.Sorted(maps.Keys(versions)) {
 		blob, err := wrap(versions[v])
@@ -158,9 +158,9 @@ func (s *session) ExportTo(pkix []byte, version uint32) (hsm.KeyPackage, error) 
 	return pack, err
 }
 
-// peerKey finds the joiner's key among the trusted ones.
-func (s *session) peerKey(p *pkcs11.Ctx, recipient *rsa.PublicKey) (pkcs11.ObjectHandle, error) {
-	found, err := peerKeys(p, s.handle, attribute(pkcs11.CKA_MODULUS, recipient.N.Bytes()))
+// findTrustedPeerKey finds the joiner's key among the trusted ones.
+func (s *session) findTrustedPeerKey(p *pkcs11.Ctx, recipient *rsa.PublicKey) (pkcs11.ObjectHandle, error) {
+	found, err := listTrustedPeerKeys(p, s.handle, newAttribute(pkcs11.CKA_MODULUS, recipient.N.Bytes()))
 	if err != nil {
 		return 0, err
 	}
@@ -173,27 +173,27 @@ func (s *session) peerKey(p *pkcs11.Ctx, recipient *rsa.PublicKey) (pkcs11.Objec
 // ImportFrom takes in what the token lacks. The transport key is destroyed whatever happens: an attacker who has the package,
 // this token and its PIN could use it again.
 func (s *session) ImportFrom(pack hsm.KeyPackage) error {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	err = s.importKeys(p, pack)
-	if destroyErr := s.destroyLabelled(p, nil, transportLabels...); destroyErr != nil {
+	if destroyErr := s.destroyKeysByLabel(p, nil, transportLabels...); destroyErr != nil {
 		err = errors.Join(err, fmt.Errorf("destroying the transport key: %w", destroyErr))
 	}
 	return err
 }
 
 func (s *session) importKeys(p *pkcs11.Ctx, pack hsm.KeyPackage) error {
-	oaep, err := oaepNamed(pack.OAEPHash)
+	oaep, err := oaepHashByName(pack.OAEPHash)
 	if err != nil {
 		return err
 	}
 	if err := pack.Validate(maxVersions); err != nil {
 		return err
 	}
-	transport, leaves, err := s.transportKey(p, pack.Recipient)
+	transport, leaves, err := s.findTransportKey(p, pack.Recipient)
 	if err != nil {
 		return err
 	}
@@ -202,11 +202,11 @@ func (s *session) importKeys(p *pkcs11.Ctx, pack hsm.KeyPackage) error {
 		return err
 	}
 	if len(versions) == 0 { // a binding key that a crash left has tagged nothing
-		if err := s.destroyLabelled(p, nil, bindingLabel); err != nil {
+		if err := s.destroyKeysByLabel(p, nil, bindingLabel); err != nil {
 			return err
 		}
 	}
-	binding, err := s.tokenKey(p, bindingLabel, 1)
+	binding, err := s.findSecretKey(p, bindingLabel, 1)
 	if err != nil && !errors.Is(err, hsm.ErrNoKey) {
 		return err
 	}
@@ -214,10 +214,10 @@ func (s *session) importKeys(p *pkcs11.Ctx, pack hsm.KeyPackage) error {
 	defer memory.free()
 	unwrap := func(blob []byte, template []*pkcs11.Attribute, length int) (pkcs11.ObjectHandle, error) {
 		key, err := unwrapKey(p, s.handle, oaep.mechanism(), transport, blob, template, length)
-		return key, refused("unwrapping the keys", err)
+		return key, translateUnwrapError("unwrapping the keys", err)
 	}
 	unwrapBinding := func(place []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
-		return unwrap(pack.Binding, s.backend.fit.receivedBindingKey(&memory, place, leaves), sha256.BlockSize)
+		return unwrap(pack.Binding, s.backend.features.receivedBindingKeyTemplate(&memory, place, leaves), sha256.BlockSize)
 	}
 
 	// All keys are compared before the first one comes onto the token, so that a crash leaves none that is wrong.
@@ -226,7 +226,7 @@ func (s *session) importKeys(p *pkcs11.Ctx, pack hsm.KeyPackage) error {
 		if len(pack.Binding) == 0 { // miekg/pkcs11 panics at an empty blob
 			return errors.New("taking in the wrapping key: the package is for a module that has the binding key")
 		}
-		if binding, err = unwrapBinding(inSession); err != nil {
+		if binding, err = unwrapBinding(sessionPlacement); err != nil {
 			return err
 		}
 		defer func() { _ = p.DestroyObject(s.handle, binding) }()
@@ -236,7 +236,7 @@ func (s *session) importKeys(p *pkcs11.Ctx, pack hsm.KeyPackage) error {
 	for _, k := range pack.Wrapping {
 		key, there := versions[k.Version]
 		if !there {
-			if key, err = unwrap(k.Blob, wrappingKeyTemplate(&memory, inSession, leaves), wrappingLength); err != nil {
+			if key, err = unwrap(k.Blob, wrappingKeyTemplate(&memory, sessionPlacement, leaves), wrappingLength); err != nil {
 				return err
 			}
 			defer func() { _ = p.DestroyObject(s.handle, key) }()
@@ -244,7 +244,7 @@ func (s *session) importKeys(p *pkcs11.Ctx, pack hsm.KeyPackage) error {
 		}
 		compared[k.Version] = key
 	}
-	checks, err := s.checksOf(p, compared, binding)
+	checks, err := s.computeKeyChecks(p, compared, binding)
 	if err != nil {
 		return err
 	}
@@ -252,15 +252,15 @@ func (s *session) importKeys(p *pkcs11.Ctx, pack hsm.KeyPackage) error {
 		return errors.New("taking in the wrapping key: a check value is not the cluster's")
 	}
 
-	tokenObjects.Lock()
-	defer tokenObjects.Unlock()
+	tokenObjectsMu.Lock()
+	defer tokenObjectsMu.Unlock()
 	if lacksBinding {
-		if _, err := unwrapBinding(named(bindingLabel, 1)); err != nil {
+		if _, err := unwrapBinding(tokenPlacement(bindingLabel, 1)); err != nil {
 			return err
 		}
 	}
 	for _, k := range lacks {
-		template := wrappingKeyTemplate(&memory, named(wrappingLabel, k.Version), leaves)
+		template := wrappingKeyTemplate(&memory, tokenPlacement(wrappingLabel, k.Version), leaves)
 		if _, err := unwrap(k.Blob, template, wrappingLength); err != nil {
 			return err
 		}
@@ -268,19 +268,19 @@ func (s *session) importKeys(p *pkcs11.Ctx, pack hsm.KeyPackage) error {
 	return nil
 }
 
-// refused keeps a blob that does not open from looking like a module that is gone: SoftHSM answers CKR_GENERAL_ERROR when
-// the padding is wrong. A module that is really gone fails the next ping.
-func refused(doing string, err error) error {
-	if is(err, pkcs11.CKR_GENERAL_ERROR, pkcs11.CKR_DEVICE_ERROR) {
+// translateUnwrapError keeps a blob that does not open from looking like a module that is gone: SoftHSM answers
+// CKR_GENERAL_ERROR when the padding is wrong. A module that is really gone fails the next ping.
+func translateUnwrapError(doing string, err error) error {
+	if hasErrorCode(err, pkcs11.CKR_GENERAL_ERROR, pkcs11.CKR_DEVICE_ERROR) {
 		return fmt.Errorf("%s: the module can't open it (%v)", doing, err)
 	}
-	return translate(doing, err)
+	return translateError(doing, err)
 }
 
-// transportKey is the private key that a package was made for, and whether what it unwraps may leave again.
-func (s *session) transportKey(p *pkcs11.Ctx, recipient []byte) (key pkcs11.ObjectHandle, leaves bool, err error) {
+// findTransportKey returns the private key that a package was made for, and whether what it unwraps may leave again.
+func (s *session) findTransportKey(p *pkcs11.Ctx, recipient []byte) (key pkcs11.ObjectHandle, leaves bool, err error) {
 	for _, label := range transportLabels {
-		keys, err := s.ownKeys(p, label)
+		keys, err := s.listOwnKeys(p, label)
 		if err != nil {
 			return 0, false, err
 		}
@@ -292,7 +292,7 @@ func (s *session) transportKey(p *pkcs11.Ctx, recipient []byte) (key pkcs11.Obje
 		if len(keys) != 2 || public == 0 || private == 0 {
 			continue
 		}
-		pkix, err := s.transportPKIX(p, public)
+		pkix, err := s.readTransportKeyDER(p, public)
 		if err != nil {
 			return 0, false, err
 		}

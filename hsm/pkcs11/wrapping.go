@@ -19,11 +19,11 @@ const wrappingLength = 32
 
 // CreateWrappingKey makes a version on the token, and the binding key with the first one.
 func (s *session) CreateWrappingKey(version uint32) error {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	versions, err := s.wrappingVersions(p)
 	if err != nil {
 		return err
@@ -31,7 +31,7 @@ func (s *session) CreateWrappingKey(version uint32) error {
 	refuse := func(why string) error {
 		return fmt.Errorf("making version %d of the wrapping key: %s", version, why)
 	}
-	switch old := newest(versions); {
+	switch old := newestVersion(versions); {
 	case version == 0:
 		return refuse("the first one is version 1")
 	case version <= old:
@@ -45,47 +45,47 @@ func (s *session) CreateWrappingKey(version uint32) error {
 	case len(versions) == 0:
 		return fmt.Errorf("making version %d of the wrapping key: the token has none before it: %w", version, hsm.ErrNoKey)
 	}
-	tokenObjects.Lock()
-	defer tokenObjects.Unlock()
-	_, err = generateWrapping(p, s.handle, named(wrappingLabel, version))
+	tokenObjectsMu.Lock()
+	defer tokenObjectsMu.Unlock()
+	_, err = generateWrappingKey(p, s.handle, tokenPlacement(wrappingLabel, version))
 	return err
 }
 
 // createBindingKey replaces one that a crash left: without a wrapping key, it has tagged nothing.
 func (s *session) createBindingKey(p *pkcs11.Ctx) error {
-	if err := s.destroyLabelled(p, nil, bindingLabel); err != nil {
+	if err := s.destroyKeysByLabel(p, nil, bindingLabel); err != nil {
 		return err
 	}
-	tokenObjects.Lock()
-	defer tokenObjects.Unlock()
-	_, err := s.generateBinding(p, named(bindingLabel, 1))
+	tokenObjectsMu.Lock()
+	defer tokenObjectsMu.Unlock()
+	_, err := s.generateBindingKey(p, tokenPlacement(bindingLabel, 1))
 	return err
 }
 
-func (s *session) generateBinding(p *pkcs11.Ctx, place []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
-	fit := &s.backend.fit
-	key, err := p.GenerateKey(s.handle, mechanism(fit.secrets.keys[hsm.SHA256].generate),
-		append(fit.bindingKeyTemplate(place, true), attribute(pkcs11.CKA_VALUE_LEN, sha256.BlockSize)))
-	return key, translate("making the binding key", err)
+func (s *session) generateBindingKey(p *pkcs11.Ctx, place []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
+	fit := &s.backend.features
+	key, err := p.GenerateKey(s.handle, newMechanism(fit.secrets.keys[hsm.SHA256].generate),
+		append(fit.bindingKeyTemplate(place, true), newAttribute(pkcs11.CKA_VALUE_LEN, sha256.BlockSize)))
+	return key, translateError("making the binding key", err)
 }
 
-func generateWrapping(
+func generateWrappingKey(
 	p *pkcs11.Ctx, session pkcs11.SessionHandle, place []*pkcs11.Attribute,
 ) (pkcs11.ObjectHandle, error) {
 	var memory arena
 	defer memory.free()
-	key, err := p.GenerateKey(session, mechanism(pkcs11.CKM_AES_KEY_GEN),
-		append(wrappingKeyTemplate(&memory, place, true), attribute(pkcs11.CKA_VALUE_LEN, wrappingLength)))
-	return key, translate("making the wrapping key", err)
+	key, err := p.GenerateKey(session, newMechanism(pkcs11.CKM_AES_KEY_GEN),
+		append(wrappingKeyTemplate(&memory, place, true), newAttribute(pkcs11.CKA_VALUE_LEN, wrappingLength)))
+	return key, translateError("making the wrapping key", err)
 }
 
 // DestroyWrappingKey keeps the version that seals, and everything while it isn't known which one that is.
 func (s *session) DestroyWrappingKey(version uint32) error {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	versions, err := s.wrappingVersions(p)
 	if err != nil {
 		return err
@@ -94,18 +94,18 @@ func (s *session) DestroyWrappingKey(version uint32) error {
 	if !there {
 		return nil
 	}
-	sealing := s.backend.sealing.Load()
+	sealing := s.backend.sealingVersion.Load()
 	if _, known := versions[sealing]; !known || version == sealing {
 		return fmt.Errorf("destroying version %d of the wrapping key: choose another version to seal first", version)
 	}
-	defer s.login.forget()
-	return s.destroy(p, key)
+	defer s.login.clearHandleCache()
+	return s.destroyObject(p, key)
 }
 
 // wrappingVersions lists the token's wrapping keys by version. Each opening of a token calls it, and each change of its keys.
 // So this is where a version that is alone becomes the one that seals.
 func (s *session) wrappingVersions(p *pkcs11.Ctx) (map[uint32]pkcs11.ObjectHandle, error) {
-	keys, err := s.ownKeys(p, wrappingLabel)
+	keys, err := s.listOwnKeys(p, wrappingLabel)
 	if err != nil {
 		return nil, err
 	}
@@ -116,21 +116,21 @@ func (s *session) wrappingVersions(p *pkcs11.Ctx) (map[uint32]pkcs11.ObjectHandl
 		}
 	}
 	if len(versions) == 1 {
-		s.backend.sealing.CompareAndSwap(0, newest(versions))
+		s.backend.sealingVersion.CompareAndSwap(0, newestVersion(versions))
 	}
 	return versions, nil
 }
 
-func newest(versions map[uint32]pkcs11.ObjectHandle) (newest uint32) {
+func newestVersion(versions map[uint32]pkcs11.ObjectHandle) (newest uint32) {
 	for version := range versions {
 		newest = max(newest, version)
 	}
 	return newest
 }
 
-// sealingKey is the version that seals.
+// sealingKey returns the wrapping key that seals new records, and its version.
 func (s *session) sealingKey(p *pkcs11.Ctx) (pkcs11.ObjectHandle, uint32, error) {
-	if s.backend.sealing.Load() == 0 {
+	if s.backend.sealingVersion.Load() == 0 {
 		versions, err := s.wrappingVersions(p)
 		switch {
 		case err != nil:
@@ -142,17 +142,17 @@ func (s *session) sealingKey(p *pkcs11.Ctx) (pkcs11.ObjectHandle, uint32, error)
 				len(versions))
 		}
 	}
-	version := s.backend.sealing.Load()
-	key, err := s.tokenKey(p, wrappingLabel, version)
+	version := s.backend.sealingVersion.Load()
+	key, err := s.findSecretKey(p, wrappingLabel, version)
 	return key, version, err
 }
 
 func (s *session) KeyChecks() ([]hsm.KeyCheck, error) {
-	p, err := s.enter()
+	p, err := s.lockLibrary()
 	if err != nil {
 		return nil, err
 	}
-	defer s.leave()
+	defer s.unlockLibrary()
 	versions, err := s.wrappingVersions(p)
 	if err != nil {
 		return nil, err
@@ -160,33 +160,33 @@ func (s *session) KeyChecks() ([]hsm.KeyCheck, error) {
 	if len(versions) == 0 {
 		return nil, fmt.Errorf("computing check values: %w", hsm.ErrNoKey)
 	}
-	binding, err := s.tokenKey(p, bindingLabel, 1)
+	binding, err := s.findSecretKey(p, bindingLabel, 1)
 	if err != nil {
 		return nil, err
 	}
-	return s.checksOf(p, versions, binding)
+	return s.computeKeyChecks(p, versions, binding)
 }
 
-// checksOf gives check values: of a wrapping key from how it wraps a key that everybody knows, of the binding key from a
+// computeKeyChecks gives check values: of a wrapping key from how it wraps a key that everybody knows, of the binding key from a
 // MAC over a constant.
-func (s *session) checksOf(
+func (s *session) computeKeyChecks(
 	p *pkcs11.Ctx, versions map[uint32]pkcs11.ObjectHandle, binding pkcs11.ObjectHandle,
 ) ([]hsm.KeyCheck, error) {
-	known, err := s.importKey(p, s.backend.fit.freshSeed(hsm.SHA256), make([]byte, 32))
+	known, err := s.importKey(p, s.backend.features.freshSeedTemplate(hsm.SHA256), make([]byte, 32))
 	if err != nil {
-		return nil, translate("making the key that is known", err)
+		return nil, translateError("making the key that is known", err)
 	}
 	defer func() { _ = p.DestroyObject(s.handle, known) }()
 	var checks []hsm.KeyCheck
 	for _, version := range slices.Sorted(maps.Keys(versions)) {
 		wrapped, err := s.wrap(versions[version], known)
 		if err != nil {
-			return nil, translate("computing a wrapping key's check value", err)
+			return nil, translateError("computing a wrapping key's check value", err)
 		}
 		sum := sha256.Sum256(wrapped)
 		checks = append(checks, hsm.KeyCheck{Name: hsm.KeyWrapping, Version: version, Value: sum[:8]})
 	}
-	mac, err := s.hmac(binding, hsm.SHA256, []byte("strongroom/key-check/v1"))
+	mac, err := s.computeHMAC(binding, hsm.SHA256, []byte("strongroom/key-check/v1"))
 	if err != nil {
 		return nil, err
 	}
