@@ -11,17 +11,18 @@ import (
 	"strongroom.internal/hsm/otp"
 )
 
-// The calls of a node. Each has a row that both ends share, and a method of Client. There are no others: so a caller
+// The calls of a node. Each has a registerCall that both ends share, and a method of Client. There are no others: so a caller
 // can't compute a MAC of its choice, pass a key on or unseal a seed.
 
-// call is the caller's end of a row.
-type call[Q, A any] func(ctx context.Context, c *Client, q Q) (A, error)
+// stub is the client's end of a call.
+type stub[Q, A any] func(ctx context.Context, c *Client, q Q) (A, error)
 
-// rows are the other end, by the name of the call.
-var rows = make(map[string]func(ctx context.Context, s *Server, raw []byte) (any, error))
+// handlers are the server's ends, by the name of the call.
+var handlers = make(map[string]func(ctx context.Context, s *Server, raw []byte) (any, error))
 
-func row[Q, A any](name string, do func(ctx context.Context, s *Server, q Q) (A, error)) call[Q, A] {
-	rows[name] = func(ctx context.Context, s *Server, raw []byte) (any, error) {
+// registerCall adds the handler of a call, and returns its stub.
+func registerCall[Q, A any](name string, do func(ctx context.Context, s *Server, q Q) (A, error)) stub[Q, A] {
+	handlers[name] = func(ctx context.Context, s *Server, raw []byte) (any, error) {
 		var q Q
 		if err := decode(raw, &q); err != nil {
 			return nil, fmt.Errorf("reading a request to the module: %w", err)
@@ -29,14 +30,14 @@ func row[Q, A any](name string, do func(ctx context.Context, s *Server, q Q) (A,
 		return do(ctx, s, q)
 	}
 	return func(ctx context.Context, c *Client, q Q) (a A, err error) {
-		return a, c.ask(ctx, name, q, &a)
+		return a, c.call(ctx, name, q, &a)
 	}
 }
 
 type none struct{}
 
-// attempt has the codes, which refuse to be marshalled, as text.
-type attempt struct {
+// matchRequest has the codes, which refuse to be marshalled, as text.
+type matchRequest struct {
 	hsm.Attempt
 	Digits []string `cbor:"10,keyasint,omitempty"`
 	After  string   `cbor:"11,keyasint,omitempty"`
@@ -49,7 +50,7 @@ func parseCode(digits string) (otp.Code, error) {
 	return otp.ParseCode(digits)
 }
 
-var match = row("match", func(ctx context.Context, s *Server, q attempt) (m hsm.Matched, err error) {
+var match = registerCall("match", func(ctx context.Context, s *Server, q matchRequest) (m hsm.Matched, err error) {
 	for _, digits := range q.Digits {
 		code, err := parseCode(digits)
 		if err != nil {
@@ -62,16 +63,16 @@ var match = row("match", func(ctx context.Context, s *Server, q attempt) (m hsm.
 			return m, err
 		}
 	}
-	if err := s.Guard.allow(&q.Attempt); err != nil {
+	if err := s.Guard.validateAttempt(&q.Attempt); err != nil {
 		return m, err
 	}
-	return s.Guard.charge(q.Attempt, func(a *hsm.Attempt) (hsm.Matched, error) { return s.Pool.Match(ctx, a) })
+	return s.Guard.compareWithRateLimit(q.Attempt, func(a *hsm.Attempt) (hsm.Matched, error) { return s.Pool.Match(ctx, a) })
 })
 
 // Match is hsm.Pool.Match. It refuses steps far from the clock of the module's process (hsm.ErrStep), and an account at
 // which too many wrong codes were tried (hsm.ErrGuesses, with Matched.RetryAt).
 func (c *Client) Match(ctx context.Context, a *hsm.Attempt) (hsm.Matched, error) {
-	q := attempt{Attempt: *a, After: a.Next.Reveal()}
+	q := matchRequest{Attempt: *a, After: a.Next.Reveal()}
 	for _, code := range a.Codes {
 		q.Digits = append(q.Digits, code.Reveal())
 	}
@@ -82,13 +83,13 @@ func (c *Client) Match(ctx context.Context, a *hsm.Attempt) (hsm.Matched, error)
 	return m, err
 }
 
-type sealing struct {
+type sealSentRequest struct {
 	Code   hsm.SentCode `cbor:"1,keyasint"`
 	Device []byte       `cbor:"2,keyasint"`
 	Info   []byte       `cbor:"3,keyasint"`
 }
 
-var sealSent = row("seal-sent", func(ctx context.Context, s *Server, q sealing) ([]byte, error) {
+var sealSent = registerCall("seal-sent", func(ctx context.Context, s *Server, q sealSentRequest) ([]byte, error) {
 	device, err := ecdh.P256().NewPublicKey(q.Device)
 	if err != nil {
 		return nil, err
@@ -98,27 +99,27 @@ var sealSent = row("seal-sent", func(ctx context.Context, s *Server, q sealing) 
 
 // SealSent is that of hsm.Pool; so are all methods that have no comment.
 func (c *Client) SealSent(ctx context.Context, code hsm.SentCode, device *ecdh.PublicKey, info []byte) ([]byte, error) {
-	return sealSent(ctx, c, sealing{code, device.Bytes(), info})
+	return sealSent(ctx, c, sealSentRequest{code, device.Bytes(), info})
 }
 
-var textSent = row("text-sent", func(ctx context.Context, s *Server, q hsm.SentCode) ([]byte, error) {
-	return revealed(s.Pool.TextSent(ctx, q))
+var textSent = registerCall("text-sent", func(ctx context.Context, s *Server, q hsm.SentCode) ([]byte, error) {
+	return revealSecret(s.Pool.TextSent(ctx, q))
 })
 
 func (c *Client) TextSent(ctx context.Context, code hsm.SentCode) (*hsm.Secret, error) {
-	return secret(textSent(ctx, c, code))
+	return wrapSecret(textSent(ctx, c, code))
 }
 
-func revealed(s *hsm.Secret, err error) ([]byte, error) { return s.Reveal(), err }
+func revealSecret(s *hsm.Secret, err error) ([]byte, error) { return s.Reveal(), err }
 
-func secret(b []byte, err error) (*hsm.Secret, error) {
+func wrapSecret(b []byte, err error) (*hsm.Secret, error) {
 	if err != nil {
 		return nil, err
 	}
 	return hsm.NewSecret(b), nil
 }
 
-var pepper = row("pepper", func(ctx context.Context, s *Server, messages [][]byte) ([][]byte, error) {
+var pepper = registerCall("pepper", func(ctx context.Context, s *Server, messages [][]byte) ([][]byte, error) {
 	return s.Pool.Pepper(ctx, messages)
 })
 
@@ -126,8 +127,8 @@ func (c *Client) Pepper(ctx context.Context, messages [][]byte) ([][]byte, error
 	return pepper(ctx, c, messages)
 }
 
-// seed is a question about one seed.
-type seed struct {
+// seedRequest is the request of all calls about one seed.
+type seedRequest struct {
 	Binding   hsm.Binding    `cbor:"1,keyasint"`
 	Hash      hsm.Hash       `cbor:"2,keyasint,omitempty"`
 	Recipient []byte         `cbor:"3,keyasint,omitempty"`
@@ -135,22 +136,21 @@ type seed struct {
 	Content   []byte         `cbor:"5,keyasint,omitempty"` // a notice to sign, a seed to import, or one that was resealed
 }
 
-// made is a new seed.
-type made struct {
+type newSeedResponse struct {
 	Sealed   hsm.SealedSeed `cbor:"1,keyasint"`
 	Envelope *hsm.Envelope  `cbor:"2,keyasint,omitempty"`
 	Shown    []byte         `cbor:"3,keyasint,omitempty"`
 }
 
-var signNotice = row("sign-notice", func(ctx context.Context, s *Server, q seed) ([]byte, error) {
+var signNotice = registerCall("sign-notice", func(ctx context.Context, s *Server, q seedRequest) ([]byte, error) {
 	return s.Pool.SignNotice(ctx, q.Binding, q.Sealed, q.Content)
 })
 
 func (c *Client) SignNotice(ctx context.Context, b hsm.Binding, secret hsm.SealedSeed, content []byte) ([]byte, error) {
-	return signNotice(ctx, c, seed{Binding: b, Sealed: secret, Content: content})
+	return signNotice(ctx, c, seedRequest{Binding: b, Sealed: secret, Content: content})
 }
 
-var generateSeed = row("generate-seed", func(ctx context.Context, s *Server, q seed) (m made, err error) {
+var generateSeed = registerCall("generate-seed", func(ctx context.Context, s *Server, q seedRequest) (m newSeedResponse, err error) {
 	var recipient *ecdh.PublicKey
 	if q.Recipient != nil {
 		if recipient, err = ecdh.P256().NewPublicKey(q.Recipient); err != nil {
@@ -164,7 +164,7 @@ var generateSeed = row("generate-seed", func(ctx context.Context, s *Server, q s
 func (c *Client) GenerateSeed(
 	ctx context.Context, b hsm.Binding, h hsm.Hash, recipient *ecdh.PublicKey,
 ) (hsm.SealedSeed, *hsm.Envelope, error) {
-	q := seed{Binding: b, Hash: h}
+	q := seedRequest{Binding: b, Hash: h}
 	if recipient != nil {
 		q.Recipient = recipient.Bytes()
 	}
@@ -172,7 +172,7 @@ func (c *Client) GenerateSeed(
 	return m.Sealed, m.Envelope, err
 }
 
-var revealSeed = row("reveal-seed", func(ctx context.Context, s *Server, q seed) (m made, err error) {
+var revealSeed = registerCall("reveal-seed", func(ctx context.Context, s *Server, q seedRequest) (m newSeedResponse, err error) {
 	var shown *hsm.Secret
 	m.Sealed, shown, err = s.Pool.RevealSeed(ctx, q.Binding, q.Hash)
 	m.Shown = shown.Reveal()
@@ -180,39 +180,39 @@ var revealSeed = row("reveal-seed", func(ctx context.Context, s *Server, q seed)
 })
 
 func (c *Client) RevealSeed(ctx context.Context, b hsm.Binding, h hsm.Hash) (hsm.SealedSeed, *hsm.Secret, error) {
-	m, err := revealSeed(ctx, c, seed{Binding: b, Hash: h})
+	m, err := revealSeed(ctx, c, seedRequest{Binding: b, Hash: h})
 	if err != nil {
 		return hsm.SealedSeed{}, nil, err
 	}
 	return m.Sealed, hsm.NewSecret(m.Shown), nil
 }
 
-var importSeed = row("import-seed", func(ctx context.Context, s *Server, q seed) (hsm.SealedSeed, error) {
+var importSeed = registerCall("import-seed", func(ctx context.Context, s *Server, q seedRequest) (hsm.SealedSeed, error) {
 	own := hsm.NewSecret(q.Content)
 	defer own.Destroy()
 	return s.Pool.ImportSeed(ctx, q.Binding, q.Hash, own)
 })
 
 func (c *Client) ImportSeed(ctx context.Context, b hsm.Binding, h hsm.Hash, s *hsm.Secret) (hsm.SealedSeed, error) {
-	return importSeed(ctx, c, seed{Binding: b, Hash: h, Content: s.Reveal()})
+	return importSeed(ctx, c, seedRequest{Binding: b, Hash: h, Content: s.Reveal()})
 }
 
-var replaceSeed = row("replace-seed", func(ctx context.Context, s *Server, q seed) (hsm.SealedSeed, error) {
+var replaceSeed = registerCall("replace-seed", func(ctx context.Context, s *Server, q seedRequest) (hsm.SealedSeed, error) {
 	return s.Pool.ReplaceSeed(ctx, q.Binding, q.Sealed, q.Content)
 })
 
 func (c *Client) ReplaceSeed(
 	ctx context.Context, b hsm.Binding, old hsm.SealedSeed, resealed []byte,
 ) (hsm.SealedSeed, error) {
-	return replaceSeed(ctx, c, seed{Binding: b, Sealed: old, Content: resealed})
+	return replaceSeed(ctx, c, seedRequest{Binding: b, Sealed: old, Content: resealed})
 }
 
-type place struct {
+type forgetRequest struct {
 	Tenant  string `cbor:"1,keyasint"`
 	Account string `cbor:"2,keyasint"`
 }
 
-var forget = row("forget", func(_ context.Context, s *Server, q place) (none, error) {
+var forget = registerCall("forget", func(_ context.Context, s *Server, q forgetRequest) (none, error) {
 	s.Pool.Forget(q.Tenant, q.Account)
 	return none{}, nil
 })
@@ -220,10 +220,10 @@ var forget = row("forget", func(_ context.Context, s *Server, q place) (none, er
 func (c *Client) Forget(tenant, account string) {
 	ctx, cancel := context.WithTimeout(context.Background(), callTimeout)
 	defer cancel()
-	_, _ = forget(ctx, c, place{tenant, account}) // if this fails, the process is gone and the seeds with it
+	_, _ = forget(ctx, c, forgetRequest{tenant, account}) // if this fails, the process is gone and the seeds with it
 }
 
-var installKeys = row("install-keys", func(ctx context.Context, s *Server, q []hsm.SealedKey) (none, error) {
+var installKeys = registerCall("install-keys", func(ctx context.Context, s *Server, q []hsm.SealedKey) (none, error) {
 	return none{}, s.Pool.InstallClusterKeys(ctx, q)
 })
 
@@ -237,20 +237,20 @@ func (c *Client) InstallClusterKeys(ctx context.Context, keys []hsm.SealedKey) e
 	return err
 }
 
-type resealedKey struct {
+type replaceKeyRequest struct {
 	Old      hsm.SealedKey `cbor:"1,keyasint"`
 	Resealed []byte        `cbor:"2,keyasint"`
 }
 
-var replaceKey = row("replace-key", func(ctx context.Context, s *Server, q resealedKey) (hsm.SealedKey, error) {
+var replaceKey = registerCall("replace-key", func(ctx context.Context, s *Server, q replaceKeyRequest) (hsm.SealedKey, error) {
 	return s.Pool.ReplaceClusterKey(ctx, q.Old, q.Resealed)
 })
 
 func (c *Client) ReplaceClusterKey(ctx context.Context, old hsm.SealedKey, resealed []byte) (hsm.SealedKey, error) {
-	return replaceKey(ctx, c, resealedKey{old, resealed})
+	return replaceKey(ctx, c, replaceKeyRequest{old, resealed})
 }
 
-var sealUnder = row("seal-under", func(_ context.Context, s *Server, version uint32) (none, error) {
+var sealUnder = registerCall("seal-under", func(_ context.Context, s *Server, version uint32) (none, error) {
 	s.Pool.SealUnder(version)
 	return none{}, nil
 })
@@ -269,7 +269,7 @@ func (c *Client) SealUnder(version uint32) {
 	_, _ = sealUnder(ctx, c, version) // if this fails, the next process is told
 }
 
-var destroyWrappingKey = row("destroy-wrapping-key", func(ctx context.Context, s *Server, version uint32) (none, error) {
+var destroyWrappingKey = registerCall("destroy-wrapping-key", func(ctx context.Context, s *Server, version uint32) (none, error) {
 	return none{}, s.Pool.DestroyWrappingKey(ctx, version)
 })
 
@@ -278,7 +278,7 @@ func (c *Client) DestroyWrappingKey(ctx context.Context, version uint32) error {
 	return err
 }
 
-var createTransportKey = row("create-transport-key", func(ctx context.Context, s *Server, _ none) ([]byte, error) {
+var createTransportKey = registerCall("create-transport-key", func(ctx context.Context, s *Server, _ none) ([]byte, error) {
 	return s.Pool.CreateTransportKey(ctx)
 })
 
@@ -286,7 +286,7 @@ func (c *Client) CreateTransportKey(ctx context.Context) ([]byte, error) {
 	return createTransportKey(ctx, c, none{})
 }
 
-var importKeys = row("import-keys", func(ctx context.Context, s *Server, q hsm.KeyPackage) (none, error) {
+var importKeys = registerCall("import-keys", func(ctx context.Context, s *Server, q hsm.KeyPackage) (none, error) {
 	return none{}, s.Pool.ImportFrom(ctx, q)
 })
 
@@ -295,7 +295,7 @@ func (c *Client) ImportFrom(ctx context.Context, keys hsm.KeyPackage) error {
 	return err
 }
 
-var keyChecks = row("key-checks", func(ctx context.Context, s *Server, _ none) ([]hsm.KeyCheck, error) {
+var keyChecks = registerCall("key-checks", func(ctx context.Context, s *Server, _ none) ([]hsm.KeyCheck, error) {
 	return s.Pool.KeyChecks(ctx)
 })
 
@@ -303,7 +303,7 @@ func (c *Client) KeyChecks(ctx context.Context) ([]hsm.KeyCheck, error) {
 	return keyChecks(ctx, c, none{})
 }
 
-var snapshotMAC = row("snapshot-mac", func(ctx context.Context, s *Server, message []byte) ([]byte, error) {
+var snapshotMAC = registerCall("snapshot-mac", func(ctx context.Context, s *Server, message []byte) ([]byte, error) {
 	return s.Pool.SnapshotMAC(ctx, message)
 })
 
@@ -312,7 +312,7 @@ func (c *Client) SnapshotMAC(ctx context.Context, message []byte) ([]byte, error
 }
 
 // backupKey has a name that release 1.5 refuses. Its process would ignore the backup's seed, and no later one could open the file.
-var backupKey = row("backup-key-v2", func(ctx context.Context, s *Server, about []byte) ([]byte, error) {
+var backupKey = registerCall("backup-key-v2", func(ctx context.Context, s *Server, about []byte) ([]byte, error) {
 	return s.Pool.BackupKey(ctx, about)
 })
 
@@ -320,49 +320,48 @@ func (c *Client) BackupKey(ctx context.Context, about []byte) ([]byte, error) {
 	return backupKey(ctx, c, about)
 }
 
-// day is a question about a key of a day.
-type day struct {
+type dayKeyRequest struct {
 	Day    uint32 `cbor:"1,keyasint"`
 	Sealed []byte `cbor:"2,keyasint,omitempty"`
 }
 
-var createDayKey = row("create-day-key", func(ctx context.Context, s *Server, q day) (hsm.DayKey, error) {
+var createDayKey = registerCall("create-day-key", func(ctx context.Context, s *Server, q dayKeyRequest) (hsm.DayKey, error) {
 	return s.Pool.CreateDayKey(ctx, q.Day)
 })
 
 func (c *Client) CreateDayKey(ctx context.Context, d uint32) (hsm.DayKey, error) {
-	return createDayKey(ctx, c, day{Day: d})
+	return createDayKey(ctx, c, dayKeyRequest{Day: d})
 }
 
-var dayKeys = row("day-keys", func(ctx context.Context, s *Server, _ none) ([]uint32, error) { return s.Pool.DayKeys(ctx) })
+var dayKeys = registerCall("day-keys", func(ctx context.Context, s *Server, _ none) ([]uint32, error) { return s.Pool.DayKeys(ctx) })
 
 func (c *Client) DayKeys(ctx context.Context) ([]uint32, error) { return dayKeys(ctx, c, none{}) }
 
-var openDay = row("open-day", func(ctx context.Context, s *Server, q day) ([]byte, error) {
-	return revealed(s.Pool.OpenDay(ctx, q.Day, q.Sealed))
+var openDay = registerCall("open-day", func(ctx context.Context, s *Server, q dayKeyRequest) ([]byte, error) {
+	return revealSecret(s.Pool.OpenDay(ctx, q.Day, q.Sealed))
 })
 
 func (c *Client) OpenDay(ctx context.Context, d uint32, sealed []byte) (*hsm.Secret, error) {
-	return secret(openDay(ctx, c, day{d, sealed}))
+	return wrapSecret(openDay(ctx, c, dayKeyRequest{d, sealed}))
 }
 
-var destroyDayKey = row("destroy-day-key", func(ctx context.Context, s *Server, q day) (none, error) {
+var destroyDayKey = registerCall("destroy-day-key", func(ctx context.Context, s *Server, q dayKeyRequest) (none, error) {
 	return none{}, s.Pool.DestroyDayKey(ctx, q.Day)
 })
 
 func (c *Client) DestroyDayKey(ctx context.Context, d uint32) error {
-	_, err := destroyDayKey(ctx, c, day{Day: d})
+	_, err := destroyDayKey(ctx, c, dayKeyRequest{Day: d})
 	return err
 }
 
-// signing is a question about a key that signs.
-type signing struct {
+// signRequest asks for a signature, or for a public key.
+type signRequest struct {
 	Name   hsm.KeyName `cbor:"1,keyasint"`
 	Digest []byte      `cbor:"2,keyasint,omitempty"`
 	Hash   crypto.Hash `cbor:"3,keyasint,omitempty"`
 }
 
-var publicKey = row("public-key", func(ctx context.Context, s *Server, q signing) ([]byte, error) {
+var publicKey = registerCall("public-key", func(ctx context.Context, s *Server, q signRequest) ([]byte, error) {
 	signer, err := s.Pool.Signer(ctx, q.Name)
 	if err != nil {
 		return nil, err
@@ -370,16 +369,16 @@ var publicKey = row("public-key", func(ctx context.Context, s *Server, q signing
 	return x509.MarshalPKIXPublicKey(signer.Public())
 })
 
-var sign = row("sign", func(ctx context.Context, s *Server, q signing) ([]byte, error) {
+var sign = registerCall("sign", func(ctx context.Context, s *Server, q signRequest) ([]byte, error) {
 	return s.Pool.Sign(ctx, q.Name, q.Digest, q.Hash)
 })
 
 func (c *Client) Sign(ctx context.Context, name hsm.KeyName, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
-	return sign(ctx, c, signing{name, digest, opts.HashFunc()})
+	return sign(ctx, c, signRequest{name, digest, opts.HashFunc()})
 }
 
 func (c *Client) Signer(ctx context.Context, name hsm.KeyName) (crypto.Signer, error) {
-	pkix, err := publicKey(ctx, c, signing{Name: name})
+	pkix, err := publicKey(ctx, c, signRequest{Name: name})
 	if err != nil {
 		return nil, err
 	}

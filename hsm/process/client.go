@@ -5,6 +5,8 @@
 // reads the clock and counts wrong codes by itself ([Guard]). So an attacker who takes over the node's process gets
 // neither stored seeds nor the PIN, and finds a seed's code no faster than by guessing. This needs a separate user for the
 // module: see the README. If the module's process dies, the Client starts it again.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package process
 
 import (
@@ -33,7 +35,7 @@ type Config struct {
 // callTimeout bounds calls whose callers have no deadline.
 const callTimeout = 30 * time.Second
 
-// A process that says nothing for a while is said to be gone, and then ended. News comes twice a second.
+// A process that says nothing for a while is said to be gone, and then ended. A status report comes twice a second.
 const (
 	goneAfter  = 3 // seconds
 	endedAfter = 10
@@ -52,23 +54,23 @@ type Client struct {
 	stop   context.CancelFunc
 	done   chan struct{}
 
-	silent atomic.Int32 // seconds since the last news
+	secondsSilent atomic.Int32 // seconds since the last status report
 
 	mu        sync.Mutex
-	link      *link // nil: there is no process
+	current   *connection // nil: there is no process
 	state     hsm.State
 	info      hsm.Info
 	installed []hsm.SealedKey // for the next process, as version
 	version   uint32
 }
 
-// link is a connection to one process.
-type link struct {
+// connection leads to one process.
+type connection struct {
 	conn io.ReadWriteCloser
 	out  *sender
 	next uint64
-	// waiting are the callers, by question. It is nil once the process is gone.
-	waiting map[uint64]chan answer
+	// waiting are the callers, by the ID of their request. It is nil once the process is gone.
+	waiting map[uint64]chan response
 	ended   chan struct{}
 }
 
@@ -98,7 +100,7 @@ func (c *Client) Close() error {
 
 // supervise starts the process again whenever it has ended. It doesn't if the PIN was refused: that would lock the
 // token.
-func (c *Client) supervise(ctx context.Context, l *link) {
+func (c *Client) supervise(ctx context.Context, l *connection) {
 	defer close(c.done)
 	second := time.NewTicker(time.Second)
 	defer second.Stop()
@@ -109,9 +111,9 @@ func (c *Client) supervise(ctx context.Context, l *link) {
 			<-l.ended
 			return
 		case <-second.C:
-			switch c.silent.Add(1) {
+			switch c.secondsSilent.Add(1) {
 			case goneAfter:
-				c.change(hsm.State{Status: hsm.Gone, Reason: "its process doesn't answer"})
+				c.setState(hsm.State{Status: hsm.Gone, Reason: "its process doesn't answer"})
 			case endedAfter:
 				_ = l.conn.Close()
 			}
@@ -128,7 +130,7 @@ func (c *Client) supervise(ctx context.Context, l *link) {
 			if errors.Is(err, hsm.ErrPIN) || errors.Is(err, hsm.ErrUnfit) {
 				status = hsm.PINRefused
 			}
-			c.change(hsm.State{Status: status, Reason: hsm.Reason(err)})
+			c.setState(hsm.State{Status: status, Reason: hsm.Reason(err)})
 			if status == hsm.PINRefused {
 				<-ctx.Done()
 				return
@@ -143,26 +145,26 @@ func (c *Client) supervise(ctx context.Context, l *link) {
 	}
 }
 
-// connect starts a process, waits for its first news, and gives it what the one before had.
-func (c *Client) connect(ctx context.Context) (*link, error) {
+// connect starts a process, waits for its first status report, and gives it what the one before had.
+func (c *Client) connect(ctx context.Context) (*connection, error) {
 	conn, err := c.config.Start(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("%w: starting its process: %w", hsm.ErrGone, err)
 	}
-	l := &link{conn: conn, out: &sender{to: conn}, waiting: make(map[uint64]chan answer), ended: make(chan struct{})}
-	first := make(chan answer, 1)
+	l := &connection{conn: conn, out: &sender{to: conn}, waiting: make(map[uint64]chan response), ended: make(chan struct{})}
+	first := make(chan response, 1)
 	l.waiting[0] = first
 	go func() {
-		_ = receive(conn, func(message []byte) error { return c.receive(l, message) })
+		_ = readMessages(conn, func(message []byte) error { return c.dispatchResponse(l, message) })
 		c.mu.Lock()
-		if c.link == l {
-			c.link = nil
+		if c.current == l {
+			c.current = nil
 		}
 		l.waiting = nil
 		c.mu.Unlock()
 		close(l.ended)
 	}()
-	var said *news
+	var said *statusReport
 	err = func() error {
 		select {
 		case a := <-first:
@@ -180,12 +182,12 @@ func (c *Client) connect(ctx context.Context) (*link, error) {
 		installed, version := c.installed, c.version
 		c.mu.Unlock()
 		if version != 0 {
-			if err := c.askOn(ctx, l, "seal-under", version, nil); err != nil {
+			if err := c.callOn(ctx, l, "seal-under", version, nil); err != nil {
 				return err
 			}
 		}
 		if installed != nil {
-			return c.askOn(ctx, l, "install-keys", installed, nil)
+			return c.callOn(ctx, l, "install-keys", installed, nil)
 		}
 		return nil
 	}()
@@ -195,35 +197,35 @@ func (c *Client) connect(ctx context.Context) (*link, error) {
 		return nil, err
 	}
 	c.mu.Lock()
-	c.link = l
+	c.current = l
 	c.mu.Unlock()
-	c.hear(said)
+	c.applyStatusReport(said)
 	return l, nil
 }
 
-// receive gives an answer to its caller.
-func (c *Client) receive(l *link, message []byte) error {
-	var a answer
+// dispatchResponse gives a response to its caller, or applies a status report.
+func (c *Client) dispatchResponse(l *connection, message []byte) error {
+	var a response
 	if err := decode(message, &a); err != nil {
 		return err
 	}
 	c.mu.Lock()
 	caller, waits := l.waiting[a.ID]
 	delete(l.waiting, a.ID)
-	current := c.link == l
+	current := c.current == l
 	c.mu.Unlock()
 	switch {
 	case waits:
 		caller <- a
 	case a.News != nil && current:
-		c.hear(a.News)
+		c.applyStatusReport(a.News)
 	}
 	return nil
 }
 
-// hear records the state that the module's process has reported.
-func (c *Client) hear(n *news) {
-	c.silent.Store(0)
+// applyStatusReport records the state that the module's process has reported.
+func (c *Client) applyStatusReport(n *statusReport) {
+	c.secondsSilent.Store(0)
 	c.mu.Lock()
 	c.info, c.info.Apart = n.Info, n.User != os.Getuid()
 	c.mu.Unlock()
@@ -232,10 +234,11 @@ func (c *Client) hear(n *news) {
 		n.State.Reason = fmt.Sprintf("the clock of its process is off by %v: end the process, and the node starts another",
 			off.Round(time.Second))
 	}
-	c.change(n.State)
+	c.setState(n.State)
 }
 
-func (c *Client) change(s hsm.State) {
+// setState records the state. If the module becomes unusable, it fails the calls that wait.
+func (c *Client) setState(s hsm.State) {
 	c.mu.Lock()
 	changed := c.state.Status != s.Status
 	if s.Since.IsZero() || changed {
@@ -245,12 +248,12 @@ func (c *Client) change(s hsm.State) {
 		s.Since = c.state.Since
 	}
 	c.state = s
-	if changed && s.Status != hsm.Ready && c.link != nil {
-		var gone answer // callers don't wait for a module that hangs: another node may do it
-		gone.fail(fmt.Errorf("%w: %s", hsm.ErrGone, s.Reason))
-		for id, caller := range c.link.waiting {
+	if changed && s.Status != hsm.Ready && c.current != nil {
+		var gone response // callers don't wait for a module that hangs: another node may do it
+		gone.setError(fmt.Errorf("%w: %s", hsm.ErrGone, s.Reason))
+		for id, caller := range c.current.waiting {
 			caller <- gone
-			delete(c.link.waiting, id)
+			delete(c.current.waiting, id)
 		}
 	}
 	c.mu.Unlock()
@@ -273,9 +276,9 @@ func (c *Client) Info() hsm.Info {
 	return c.info
 }
 
-func (c *Client) ask(ctx context.Context, name string, q, a any) error {
+func (c *Client) call(ctx context.Context, name string, q, a any) error {
 	c.mu.Lock()
-	l, state := c.link, c.state
+	l, state := c.current, c.state
 	c.mu.Unlock()
 	switch {
 	case state.Status == hsm.PINRefused:
@@ -283,16 +286,16 @@ func (c *Client) ask(ctx context.Context, name string, q, a any) error {
 	case l == nil:
 		return fmt.Errorf("%w: %s", hsm.ErrGone, state.Reason)
 	}
-	return c.askOn(ctx, l, name, q, a)
+	return c.callOn(ctx, l, name, q, a)
 }
 
-func (c *Client) askOn(ctx context.Context, l *link, name string, q, result any) error {
+func (c *Client) callOn(ctx context.Context, l *connection, name string, q, result any) error {
 	raw, err := encode(q)
 	if err != nil {
 		return err
 	}
 	defer clear(raw)
-	caller := make(chan answer, 1)
+	caller := make(chan response, 1)
 	c.mu.Lock()
 	if l.waiting == nil {
 		c.mu.Unlock()
@@ -302,7 +305,7 @@ func (c *Client) askOn(ctx context.Context, l *link, name string, q, result any)
 	id := l.next
 	l.waiting[id] = caller
 	c.mu.Unlock()
-	if err := l.out.send(question{ID: id, Call: name, Ask: raw}); err != nil {
+	if err := l.out.send(request{ID: id, Call: name, Ask: raw}); err != nil {
 		return fmt.Errorf("%w: asking its process: %w", hsm.ErrGone, err)
 	}
 	select {

@@ -9,25 +9,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// refused are system calls that the module's process has no use for: starting programs, reading other processes, and
+// blockedSyscalls are system calls that the module's process has no use for: starting programs, reading other processes, and
 // changing the system.
-var refused = []uint32{
+var blockedSyscalls = []uint32{
 	unix.SYS_EXECVE, unix.SYS_EXECVEAT, unix.SYS_PTRACE, unix.SYS_PROCESS_VM_READV, unix.SYS_PROCESS_VM_WRITEV,
 	unix.SYS_PIDFD_GETFD, unix.SYS_BPF, unix.SYS_MOUNT, unix.SYS_INIT_MODULE, unix.SYS_FINIT_MODULE, unix.SYS_KEXEC_LOAD,
 	unix.SYS_IO_URING_SETUP, unix.SYS_PERF_EVENT_OPEN, unix.SYS_USERFAULTFD, unix.SYS_SETTIMEOFDAY, unix.SYS_CLOCK_SETTIME,
 }
 
-// connections are those that open a connection. Connections that are open already can be used.
-var connections = []uint32{unix.SYS_SOCKET, unix.SYS_CONNECT, unix.SYS_BIND}
+// networkSyscalls open a connection. Connections that are open already can be used.
+var networkSyscalls = []uint32{unix.SYS_SOCKET, unix.SYS_CONNECT, unix.SYS_BIND}
 
 var architectures = map[string]uint32{"amd64": unix.AUDIT_ARCH_X86_64, "arm64": unix.AUDIT_ARCH_AARCH64}
 
 // Confine permanently blocks system calls that a module doesn't need. If network is true, the process may still open
 // connections: some libraries need them to reach their hardware. Call it before the library is loaded.
 func Confine(network bool) error {
-	calls := refused
+	calls := blockedSyscalls
 	if !network {
-		calls = append(calls[:len(calls):len(calls)], connections...)
+		calls = append(calls[:len(calls):len(calls)], networkSyscalls...)
 	}
 	architecture, known := architectures[runtime.GOARCH]
 	if !known {

@@ -21,28 +21,28 @@ import (
 // Bounds of what a node may ask. They are above those of the cluster's own rules. An attacker who has taken over the node
 // finds the code of a given credential with a chance of 1 in 2,400 a day, and of 1 in 8,300 more each time its owner uses it.
 const (
-	// guesses is how many wrong codes a credential has, and oneEvery how long it takes until one of them is back.
-	guesses  = 40
-	oneEvery = 15 * time.Minute
+	// maxGuesses is how many wrong codes a credential has, and refillEvery how long it takes until one of them is back.
+	maxGuesses  = 40
+	refillEvery = 15 * time.Minute
 
-	// drift is how many steps a code may be from now: ten for the clock of a device, one for its window, and one for
+	// maxDrift is how many steps a code may be from now: ten for the clock of a device, one for its window, and one for
 	// clocks that differ by a second.
-	drift = 12
-	// steps and counters are how many codes of one seed an attempt may be. With two codes in a row, it may be more.
-	steps, stepsOfTwo       = 3, 2*drift + 1
-	counters, countersOfTwo = 6, 102
-	// driftedSteps adds the step of a right clock. Such a guess takes a third more.
-	driftedSteps = steps + 1
+	maxDrift = 12
+	// maxSteps and maxCounters are how many codes of one seed an attempt may be. With two codes in a row, it may be more.
+	maxSteps, maxStepsForTwoCodes       = 3, 2*maxDrift + 1
+	maxCounters, maxCountersForTwoCodes = 6, 102
+	// maxStepsWithDrift adds the step of a right clock. Such a guess takes a third more.
+	maxStepsWithDrift = maxSteps + 1
 )
 
 // slots is how many credentials are told apart. If two share a slot, they share their guesses. That is rare: only credentials
 // with wrong codes in the last hours take one. A random secret at the end of the file decides which credentials do.
 // Otherwise anybody could compute names that share the guesses of a given account, and lock it.
 const (
-	slots      = 1 << 19
+	slotCount  = 1 << 19
 	slotSize   = 16
 	secretSize = 32
-	fileSize   = slotSize*slots + secretSize
+	fileSize   = slotSize*slotCount + secretSize
 )
 
 // Guard limits what the module's process tells about codes. The steps that may be compared are those of the system clock,
@@ -54,11 +54,11 @@ type Guard struct {
 	// clock, which may be wrong when this process starts.
 	origin func() time.Time
 
-	open  sync.RWMutex     // held for reading while full is in use
-	turns [4096]sync.Mutex // each guards some slots: the attempts of a credential take turns
-	// full has the slots, and then the secret. It is the memory of a file, so it outlasts the process, and no write has to be
+	mappingMu sync.RWMutex     // held for reading while mapping is in use
+	slotLocks [4096]sync.Mutex // each guards some slots: the attempts of a credential take turns
+	// mapping has the slots, and then the secret. It is the memory of a file, so it outlasts the process, and no write has to be
 	// waited for.
-	full []byte
+	mapping []byte
 }
 
 // OpenGuard opens the file of the counts, which is made if there is none.
@@ -87,26 +87,26 @@ func openGuard(path string, now func() time.Time, elapsed func() time.Duration) 
 		return nil, fmt.Errorf("making the counts of wrong codes: %w", err)
 	}
 	g := &Guard{now: now, elapsed: elapsed, origin: sync.OnceValue(func() time.Time { return now().Round(0).Add(-elapsed()) })}
-	g.full, err = unix.Mmap(int(file.Fd()), 0, fileSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
+	g.mapping, err = unix.Mmap(int(file.Fd()), 0, fileSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
 	if err != nil {
 		return nil, fmt.Errorf("reading the counts of wrong codes: %w", err)
 	}
 	// Linux may cache a file in pieces of megabytes, and then the first write to each page works through its whole piece.
 	// This advice has it read the file again, as single pages. The counts are the same without it.
 	_ = unix.Fadvise(int(file.Fd()), 0, 0, unix.FADV_DONTNEED)
-	_ = unix.Madvise(g.full, unix.MADV_RANDOM)
-	_ = unix.Madvise(g.full, unix.MADV_WILLNEED)
+	_ = unix.Madvise(g.mapping, unix.MADV_RANDOM)
+	_ = unix.Madvise(g.mapping, unix.MADV_WILLNEED)
 	return g, nil
 }
 
 // Close lets the file go. It doesn't wait for a comparison, which may hang: then the file stays until the process ends.
 func (g *Guard) Close() error {
-	if !g.open.TryLock() {
+	if !g.mappingMu.TryLock() {
 		return nil
 	}
-	defer g.open.Unlock()
-	full := g.full
-	g.full = nil
+	defer g.mappingMu.Unlock()
+	full := g.mapping
+	g.mapping = nil
 	return unix.Munmap(full)
 }
 
@@ -115,89 +115,89 @@ type slot []byte
 
 // The numbers of a slot.
 const (
-	fullAt  = 0  // when all guesses are back: seconds since 1970
-	owner   = 4  // a tag of the credential whose guesses are missing; 0: those of several are
-	seconds = 8  // the time of the newest code that gave guesses back
-	counter = 12 // the same for HOTP: its counter, plus one
+	fullAtField      = 0  // when all guesses are back: seconds since 1970
+	ownerField       = 4  // a tag of the credential whose guesses are missing; 0: those of several are
+	lastTimeField    = 8  // the time of the newest code that gave guesses back
+	lastCounterField = 12 // the same for HOTP: its counter, plus one
 )
 
 func (s slot) get(field int) uint32    { return binary.BigEndian.Uint32(s[field:]) }
 func (s slot) set(field int, n uint32) { binary.BigEndian.PutUint32(s[field:], n) }
 
-// count is the slot of a record.
-type count struct {
+// guessBucket is the token bucket that limits the guesses at one credential.
+type guessBucket struct {
 	slot
-	turn uint32
-	tag  uint32 // never 0
-	one  uint32 // what a guess takes, in seconds
+	lockIndex uint32
+	tag       uint32 // never 0
+	cost      uint32 // what a guess takes, in seconds
 }
 
-func (g *Guard) countOf(a *hsm.Attempt, r *hsm.RecordWindow) count {
-	secret := string(g.full[slotSize*slots:])
+func (g *Guard) bucketFor(a *hsm.Attempt, r *hsm.RecordWindow) guessBucket {
+	secret := string(g.mapping[slotSize*slotCount:])
 	sum := sha256.Sum256(message.New("strongroom/guesses/v3", secret, a.Tenant, a.Account, r.Credential))
-	n := binary.BigEndian.Uint32(sum[:]) % slots
-	c := count{
-		slot: g.full[slotSize*n:][:slotSize], turn: n % uint32(len(g.turns)), tag: binary.BigEndian.Uint32(sum[4:]) | 1,
-		one: uint32(oneEvery / time.Second),
+	n := binary.BigEndian.Uint32(sum[:]) % slotCount
+	c := guessBucket{
+		slot: g.mapping[slotSize*n:][:slotSize], lockIndex: n % uint32(len(g.slotLocks)), tag: binary.BigEndian.Uint32(sum[4:]) | 1,
+		cost: uint32(refillEvery / time.Second),
 	}
-	if r.Params.Mode == otp.TOTP && a.Next.Digits() == 0 && len(r.Steps) == driftedSteps {
-		c.one = c.one * driftedSteps / steps
+	if r.Params.Mode == otp.TOTP && a.Next.Digits() == 0 && len(r.Steps) == maxStepsWithDrift {
+		c.cost = c.cost * maxStepsWithDrift / maxSteps
 	}
 	return c
 }
 
-// take takes a guess. If there is none, it returns the time at which there is one again.
-func (c count) take(now uint32) (retryAt uint32) {
-	const all = guesses * uint32(oneEvery/time.Second)
-	was := min(c.get(fullAt), now+all) // a clock that was ahead doesn't lock a credential for longer
-	full := max(was, now) + c.one
+// takeGuess takes a guess. If there is none, it returns the time at which there is one again.
+func (c guessBucket) takeGuess(now uint32) (retryAt uint32) {
+	const all = maxGuesses * uint32(refillEvery/time.Second)
+	was := min(c.get(fullAtField), now+all) // a clock that was ahead doesn't lock a credential for longer
+	full := max(was, now) + c.cost
 	if full > now+all {
-		c.set(fullAt, was)
+		c.set(fullAtField, was)
 		return full - all
 	}
 	if was <= now {
-		c.set(owner, c.tag)
-	} else if c.get(owner) != c.tag {
-		c.set(owner, 0)
+		c.set(ownerField, c.tag)
+	} else if c.get(ownerField) != c.tag {
+		c.set(ownerField, 0)
 	}
-	c.set(fullAt, full)
+	c.set(fullAtField, full)
 	return 0
 }
 
-// refill gives all guesses back for a right code. Otherwise typos would add up, between any number of right codes.
+// refillForRightCode gives all guesses back for a right code. Otherwise typos would add up, between any number of right codes.
 //
 // A node that was taken over sees the codes that people type, so each code does this once. It can also import seeds until one
 // has the slot of its victim, so only the credential whose guesses are missing does this.
-func (c count) refill(r *hsm.RecordWindow, step otp.Step, now uint32) {
-	field, mark := seconds, uint32(step)*uint32(r.Params.Period)
+func (c guessBucket) refillForRightCode(r *hsm.RecordWindow, step otp.Step, now uint32) {
+	field, mark := lastTimeField, uint32(step)*uint32(r.Params.Period)
 	if r.Params.Mode == otp.HOTP {
-		field, mark = counter, uint32(step)+1
+		field, mark = lastCounterField, uint32(step)+1
 	}
-	if c.get(fullAt) > now && c.get(owner) == c.tag && mark > c.get(field) {
+	if c.get(fullAtField) > now && c.get(ownerField) == c.tag && mark > c.get(field) {
 		c.set(field, mark)
-		c.set(fullAt, now)
+		c.set(fullAtField, now)
 	}
 }
 
-// charge takes a guess of each record, calls compare, and gives back the guesses that have ruled out no code. A record without
-// a guess is left out: an error, the time of the answer, or a crash could tell whether the code was right. If nothing is left to
-// compare, the answer has only RetryAt.
-func (g *Guard) charge(a hsm.Attempt, compare func(*hsm.Attempt) (hsm.Matched, error)) (hsm.Matched, error) {
-	g.open.RLock()
-	defer g.open.RUnlock()
-	if g.full == nil {
+// compareWithRateLimit takes a guess of each record, calls compare, and gives back the guesses that have ruled out no code. A
+// record without a guess is left out: an error, the time of the answer, or a crash could tell whether the code was right. If
+// nothing is left to compare, the answer has only RetryAt.
+func (g *Guard) compareWithRateLimit(a hsm.Attempt, compare func(*hsm.Attempt) (hsm.Matched, error)) (hsm.Matched, error) {
+	g.mappingMu.RLock()
+	defer g.mappingMu.RUnlock()
+	if g.mapping == nil {
 		return hsm.Matched{}, hsm.ErrGone
 	}
 	records := a.Records
-	counts, turns, before := make([]count, len(records)), make([]uint32, len(records)), make([][slotSize]byte, len(records))
+	counts, turns, before := make([]guessBucket, len(records)), make([]uint32, len(records)), make([][slotSize]byte, len(records))
 	for i := range records {
-		counts[i] = g.countOf(&a, &records[i])
-		turns[i] = counts[i].turn
+		counts[i] = g.bucketFor(&a, &records[i])
+		turns[i] = counts[i].lockIndex
 	}
 	slices.Sort(turns)
 	for _, n := range slices.Compact(turns) {
-		g.turns[n].Lock()
-		defer g.turns[n].Unlock()
+		g.slotLocks[n].Lock()
+		defer g.slotLocks[n].Unlock()
 	}
 	steady := g.origin().Add(g.elapsed())
 	now, retryAt := uint32(steady.Unix()), uint32(math.MaxUint32)
@@ -205,7 +205,7 @@ func (g *Guard) charge(a hsm.Attempt, compare func(*hsm.Attempt) (hsm.Matched, e
 	a.Records = nil
 	for i, c := range counts {
 		before[i] = [slotSize]byte(c.slot)
-		if at := c.take(now); at != 0 {
+		if at := c.takeGuess(now); at != 0 {
 			retryAt = min(retryAt, at)
 		} else {
 			taken, a.Records = append(taken, i), append(a.Records, records[i])
@@ -228,17 +228,17 @@ func (g *Guard) charge(a hsm.Attempt, compare func(*hsm.Attempt) (hsm.Matched, e
 	}
 	for _, i := range taken {
 		if m.Ruled && i < right.Record && !slices.ContainsFunc(m.Records, func(x hsm.StepMatch) bool { return x.Record == i }) {
-			counts[i].take(now)
+			counts[i].takeGuess(now)
 		}
 	}
 	if i := right.Record; i < len(records) {
-		counts[i].refill(&records[i], right.Step, now)
+		counts[i].refillForRightCode(&records[i], right.Step, now)
 	}
 	return m, err
 }
 
-// allow refuses an attempt that asks for more than a person can type.
-func (g *Guard) allow(a *hsm.Attempt) error {
+// validateAttempt refuses an attempt that asks for more than a person can type.
+func (g *Guard) validateAttempt(a *hsm.Attempt) error {
 	two, now := a.Next.Digits() != 0, g.now().UnixMilli()
 	for i := range a.Records {
 		r := &a.Records[i]
@@ -250,15 +250,15 @@ func (g *Guard) allow(a *hsm.Attempt) error {
 				return fmt.Errorf("%w: a credential is named twice", hsm.ErrStep)
 			}
 		}
-		first, last, most := otp.Step(0), hsm.LastCounter, counters
+		first, last, most := otp.Step(0), hsm.LastCounter, maxCounters
 		if two {
-			most = countersOfTwo
+			most = maxCountersForTwoCodes
 		}
 		if r.Params.Mode == otp.TOTP {
 			step := otp.StepAt(now, r.Params.Period)
-			first, last, most = step-drift, step+drift, driftedSteps
+			first, last, most = step-maxDrift, step+maxDrift, maxStepsWithDrift
 			if two {
-				most = stepsOfTwo
+				most = maxStepsForTwoCodes
 			}
 		}
 		if len(r.Steps) > most {

@@ -27,7 +27,7 @@ func TestARightCodeGivesItsCredentialsGuessesBackOnce(t *testing.T) {
 		}
 	}
 	for _, step := range phone.Steps { // the token has no guess left after the second round
-		typos(guesses - 10)
+		typos(maxGuesses - 10)
 		m, err := r.try(t, codeOf(seed, step), drawer, phone)
 		if err != nil || !slices.Equal(m.Records, []hsm.StepMatch{{Record: 1, Step: step}}) {
 			t.Fatalf("a right code after typos: %+v, %v", m, err)
@@ -36,12 +36,12 @@ func TestARightCodeGivesItsCredentialsGuessesBackOnce(t *testing.T) {
 	if _, err := r.try(t, codeOf(seed, 0), drawer); !errors.Is(err, hsm.ErrGuesses) {
 		t.Errorf("the phone's codes have given the token's guesses back: %v", err)
 	}
-	typos(guesses - 1)
+	typos(maxGuesses - 1)
 	_, err := r.try(t, codeOf(seed, phone.Steps[2]), phone) // the same code again
 	check(t, err)
 	typos(1)
 	m, err := r.try(t, codeOf(seed, 0), phone)
-	if want := r.clock.Load()/1000*1000 + oneEvery.Milliseconds(); !errors.Is(err, hsm.ErrGuesses) || m.RetryAt != want {
+	if want := r.clock.Load()/1000*1000 + refillEvery.Milliseconds(); !errors.Is(err, hsm.ErrGuesses) || m.RetryAt != want {
 		t.Errorf("got %+v, %v; want a refusal until %d", m, err, want)
 	}
 }
@@ -51,14 +51,14 @@ func TestACredentialGivesNoGuessesOfAnotherOneInItsSlotBack(t *testing.T) {
 	check(t, err)
 	defer g.Close()
 	record := &hsm.RecordWindow{Credential: "phone", Params: params}
-	victim := g.countOf(&hsm.Attempt{}, record)
+	victim := g.bucketFor(&hsm.Attempt{}, record)
 	other := victim
 	other.tag += 2
 	const now = 1_800_000_000
-	other.take(now)
-	victim.take(now)
-	if other.refill(record, now/30, now); victim.get(fullAt) != now+2*victim.one {
-		t.Errorf("the guesses are back at %d", victim.get(fullAt))
+	other.takeGuess(now)
+	victim.takeGuess(now)
+	if other.refillForRightCode(record, now/30, now); victim.get(fullAtField) != now+2*victim.cost {
+		t.Errorf("the guesses are back at %d", victim.get(fullAtField))
 	}
 }
 
@@ -67,20 +67,20 @@ func TestGuessesAtFourStepsHaveNoBetterChance(t *testing.T) {
 	phone := r.record(t, "alice", "phone", seed)
 	phone.Steps = append(phone.Steps, phone.Steps[0]-4)
 	compared := 0
-	for n := range otp.Step(guesses) {
+	for n := range otp.Step(maxGuesses) {
 		if _, err := r.try(t, codeOf(seed, n), phone); err == nil {
 			compared += len(phone.Steps)
 		}
 	}
-	if compared != guesses*steps {
-		t.Errorf("%d codes were ruled out, want %d", compared, guesses*steps)
+	if compared != maxGuesses*maxSteps {
+		t.Errorf("%d codes were ruled out, want %d", compared, maxGuesses*maxSteps)
 	}
 }
 
 func TestAStepOfTheClockMovesTheCodesAndGivesNoGuessBack(t *testing.T) {
 	r, seed := newRig(t), []byte("the seed of her phone")
 	phone, stolen := r.record(t, "alice", "phone", seed), r.record(t, "alice", "stolen", seed)
-	for n := range otp.Step(guesses) {
+	for n := range otp.Step(maxGuesses) {
 		_, err := r.try(t, codeOf(seed, n), stolen)
 		check(t, err)
 	}
@@ -103,7 +103,7 @@ func TestAStepOfTheClockMovesTheCodesAndGivesNoGuessBack(t *testing.T) {
 			t.Errorf("a right code after a step of %v: %+v, %v", ahead, m, err)
 		}
 		m, err := try(codeOf(seed, 0), stolen)
-		if want := now/1000*1000 + oneEvery.Milliseconds(); !errors.Is(err, hsm.ErrGuesses) || m.RetryAt != want {
+		if want := now/1000*1000 + refillEvery.Milliseconds(); !errors.Is(err, hsm.ErrGuesses) || m.RetryAt != want {
 			t.Errorf("a guess after a step of %v: %+v, %v; want a refusal until %d", ahead, m, err, want)
 		}
 	}

@@ -2,8 +2,8 @@ package process
 
 import "sync/atomic"
 
-// frequent are the calls that come with each code or token. None of them takes long.
-var frequent = map[string]bool{"match": true, "pepper": true, "import-seed": true}
+// frequentCalls are the calls that come with each code or token. None of them takes long.
+var frequentCalls = map[string]bool{"match": true, "pepper": true, "import-seed": true}
 
 const (
 	laneQueue = 1024 // calls that wait for a lane; more begin at once
@@ -13,17 +13,17 @@ const (
 
 // lanes are goroutines that each answer one call after the other: see Server.Lanes. They end when the queue is closed.
 type lanes struct {
-	queue  chan *question
-	answer func(*question) // adds to out
-	out    *sender
-	stood  atomic.Bool // calls waited at the last look, and no lane has taken one since
+	queue   chan *request
+	handle  func(*request) // adds to out
+	out     *sender
+	stalled atomic.Bool // calls waited at the last check, and no lane has taken one since
 }
 
 func (l *lanes) run() {
 	answered := 0
 	for q := range l.queue {
-		l.stood.Store(false)
-		l.answer(q)
+		l.stalled.Store(false)
+		l.handle(q)
 		if answered++; answered == answersTogether || len(l.queue) == 0 {
 			answered = 0
 			_ = l.out.flush(func() {})
@@ -31,9 +31,10 @@ func (l *lanes) run() {
 	}
 }
 
-// look adds a lane if all have stood still since the last look. Otherwise one call that hangs would stop all codes.
-func (l *lanes) look() {
-	if l.stood.Swap(len(l.queue) > 0) {
+// addLaneIfStalled adds a lane if none has taken a call since the last check. Otherwise one call that hangs would stop all
+// codes.
+func (l *lanes) addLaneIfStalled() {
+	if l.stalled.Swap(len(l.queue) > 0) {
 		go l.run()
 	}
 }

@@ -15,16 +15,16 @@ type writes struct{ writes, messages int }
 
 func (w *writes) Write(b []byte) (int, error) {
 	w.writes++
-	_ = receive(bytes.NewReader(b), func([]byte) error { w.messages++; return nil })
+	_ = readMessages(bytes.NewReader(b), func([]byte) error { w.messages++; return nil })
 	return len(b), nil
 }
 
 func TestALaneWritesAnswersTogetherAndKeepsNone(t *testing.T) {
 	var w writes
-	l := &lanes{queue: make(chan *question, laneQueue), out: &sender{to: &w}}
-	l.answer = func(q *question) { check(t, l.out.add(answer{ID: q.ID})) }
+	l := &lanes{queue: make(chan *request, laneQueue), out: &sender{to: &w}}
+	l.handle = func(q *request) { check(t, l.out.enqueue(response{ID: q.ID})) }
 	for range 2*answersTogether + 1 {
-		l.queue <- &question{}
+		l.queue <- &request{}
 	}
 	close(l.queue)
 	l.run()
@@ -36,7 +36,7 @@ func TestALaneWritesAnswersTogetherAndKeepsNone(t *testing.T) {
 func TestACallThatHangsInALaneStopsNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hang, answered := make(chan struct{}), make(chan uint64, 3)
-		l := &lanes{queue: make(chan *question, laneQueue), out: &sender{to: io.Discard}, answer: func(q *question) {
+		l := &lanes{queue: make(chan *request, laneQueue), out: &sender{to: io.Discard}, handle: func(q *request) {
 			if q.ID == 1 {
 				<-hang
 			}
@@ -45,19 +45,19 @@ func TestACallThatHangsInALaneStopsNoOther(t *testing.T) {
 		defer close(l.queue)
 		defer close(hang)
 		go l.run()
-		l.queue <- &question{ID: 1}
-		l.queue <- &question{ID: 2}
+		l.queue <- &request{ID: 1}
+		l.queue <- &request{ID: 2}
 		for looks, want := range []int{0, 0, 1} {
 			if synctest.Wait(); len(answered) != want {
 				t.Fatalf("after %d looks, %d calls are answered; want %d", looks, len(answered), want)
 			}
-			l.look()
+			l.addLaneIfStalled()
 		}
 	})
 }
 
 // slack answers the timer slack of its thread, and leaves that of a small machine behind.
-var slack = row("slack", func(context.Context, *Server, none) (int, error) {
+var slack = registerCall("slack", func(context.Context, *Server, none) (int, error) {
 	found, err := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1_000_000, 0, 0, 0)
 	return found, err

@@ -14,39 +14,39 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// question is a message to the module's process.
-type question struct {
+// request is a message to the module's process.
+type request struct {
 	ID   uint64          `cbor:"1,keyasint"`
 	Call string          `cbor:"2,keyasint"`
 	Ask  cbor.RawMessage `cbor:"3,keyasint"`
 }
 
-// answer is a message from it. One without an ID is news.
-type answer struct {
+// response is a message from the module's process. One without an ID is a status report.
+type response struct {
 	ID     uint64          `cbor:"1,keyasint,omitempty"`
 	Answer cbor.RawMessage `cbor:"2,keyasint,omitempty"`
 	Error  string          `cbor:"3,keyasint,omitempty"`
-	Kind   int             `cbor:"4,keyasint,omitempty"` // index in kinds, from 1; 0: none of them
-	News   *news           `cbor:"5,keyasint,omitempty"`
+	Kind   int             `cbor:"4,keyasint,omitempty"` // index in errorKinds, from 1; 0: none of them
+	News   *statusReport   `cbor:"5,keyasint,omitempty"`
 }
 
-// news is how the module and its process are. It comes first, and then twice a second.
-type news struct {
+// statusReport describes the module and its process. It is the first message, and then comes twice a second.
+type statusReport struct {
 	State hsm.State `cbor:"1,keyasint"`
 	Info  hsm.Info  `cbor:"2,keyasint"`
 	Time  time.Time `cbor:"3,keyasint"` // by the system clock, as that process reads it
 	User  int       `cbor:"4,keyasint"`
 }
 
-// kinds are the errors that callers tell apart. Both ends are one program, so the order may change.
-var kinds = []error{
+// errorKinds are the errors that callers tell apart. Both ends are one program, so the order may change.
+var errorKinds = []error{
 	hsm.ErrGone, hsm.ErrSession, hsm.ErrPIN, hsm.ErrTag, hsm.ErrNoKey, hsm.ErrUntrusted, hsm.ErrAnotherKey, hsm.ErrBusy,
 	hsm.ErrFull, hsm.ErrGuesses, hsm.ErrStep, hsm.ErrUnfit, hsm.ErrSeedLength, hsm.ErrHash,
 }
 
-func (a *answer) fail(err error) {
+func (a *response) setError(err error) {
 	a.Error = err.Error()
-	for i, kind := range kinds {
+	for i, kind := range errorKinds {
 		if errors.Is(err, kind) {
 			a.Kind = i + 1
 			return
@@ -54,25 +54,25 @@ func (a *answer) fail(err error) {
 	}
 }
 
-func (a *answer) err() error {
+func (a *response) err() error {
 	if a.Error == "" {
 		return nil
 	}
-	e := &failure{text: a.Error}
-	if a.Kind > 0 && a.Kind <= len(kinds) {
-		e.kind = kinds[a.Kind-1]
+	e := &remoteError{text: a.Error}
+	if a.Kind > 0 && a.Kind <= len(errorKinds) {
+		e.kind = errorKinds[a.Kind-1]
 	}
 	return e
 }
 
-// failure is an error of the other process.
-type failure struct {
+// remoteError is an error of the other process.
+type remoteError struct {
 	text string
 	kind error
 }
 
-func (e *failure) Error() string { return e.text }
-func (e *failure) Unwrap() error { return e.kind }
+func (e *remoteError) Error() string { return e.text }
+func (e *remoteError) Unwrap() error { return e.kind }
 
 var encoding = func() cbor.EncMode {
 	mode, err := cbor.EncOptions{Time: cbor.TimeRFC3339Nano}.EncMode()
@@ -102,14 +102,14 @@ type sender struct {
 }
 
 func (s *sender) send(v any) error {
-	if err := s.add(v); err != nil {
+	if err := s.enqueue(v); err != nil {
 		return err
 	}
 	return s.flush(runtime.Gosched) // others may be about to send
 }
 
-// add has a message wait for the next flush.
-func (s *sender) add(v any) error {
+// enqueue adds a message to the next flush.
+func (s *sender) enqueue(v any) error {
 	message, err := encode(v)
 	if err != nil {
 		return err
@@ -148,8 +148,8 @@ func (s *sender) flush(pause func()) error {
 	return s.err
 }
 
-// receive reads messages until an error. It keeps nothing of them.
-func receive(from io.Reader, each func(message []byte) error) error {
+// readMessages reads messages until an error. It keeps nothing of them.
+func readMessages(from io.Reader, each func(message []byte) error) error {
 	buffer, filled := make([]byte, 64<<10), 0
 	for {
 		n, err := from.Read(buffer[filled:])

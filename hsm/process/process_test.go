@@ -133,20 +133,20 @@ func TestNoCodeIsFoundFasterThanTheBudgetAllows(t *testing.T) {
 			if len(m.Records) > 0 && m.Records[0].Record == 0 {
 				t.Fatal("a guess was right: repeat the test")
 			}
-			if n++; n > 10*guesses {
+			if n++; n > 10*maxGuesses {
 				return n
 			}
 		}
 	}
 
 	alice := r.record(t, "alice", "phone", victim)
-	for range 2 * guesses { // right codes cost nothing
+	for range 2 * maxGuesses { // right codes cost nothing
 		if m, err := try("alice", right, alice); err != nil || len(m.Records) != 1 {
 			t.Fatalf("%+v, %v", m, err)
 		}
 	}
-	if n := wrongs("alice", func(int) []hsm.RecordWindow { return []hsm.RecordWindow{alice} }); n != guesses {
-		t.Errorf("%d wrong codes were compared, want %d", n, guesses)
+	if n := wrongs("alice", func(int) []hsm.RecordWindow { return []hsm.RecordWindow{alice} }); n != maxGuesses {
+		t.Errorf("%d wrong codes were compared, want %d", n, maxGuesses)
 	}
 	if m, err := try("alice", right, alice); !errors.Is(err, hsm.ErrGuesses) {
 		t.Errorf("then, a right code gives %+v, %v", m, err)
@@ -167,8 +167,8 @@ func TestNoCodeIsFoundFasterThanTheBudgetAllows(t *testing.T) {
 	if n := wrongs("bob", func(n int) []hsm.RecordWindow {
 		known.Steps = []otp.Step{otp.Step(n)}
 		return []hsm.RecordWindow{bob, known}
-	}); n != guesses {
-		t.Errorf("with a code that is known, %d wrong codes were compared, want %d", n, guesses)
+	}); n != maxGuesses {
+		t.Errorf("with a code that is known, %d wrong codes were compared, want %d", n, maxGuesses)
 	}
 
 	carol := r.record(t, "carol", "phone", victim)
@@ -189,11 +189,11 @@ func TestNoCodeIsFoundFasterThanTheBudgetAllows(t *testing.T) {
 		t.Errorf("at the cost of another account: %v", err)
 	}
 	for _, name := range []string{"mac", "keyed-mac", "export-to", "reseal", ""} {
-		if err := r.ask(t.Context(), name, none{}, nil); err == nil || !strings.Contains(err.Error(), "no call") {
+		if err := r.call(t.Context(), name, none{}, nil); err == nil || !strings.Contains(err.Error(), "no call") {
 			t.Errorf("the call %q: %v", name, err)
 		}
 	}
-	r.clock.Add(int64(oneEvery/time.Millisecond) + 1000)
+	r.clock.Add(int64(refillEvery/time.Millisecond) + 1000)
 	// When the client hears that this clock is off, it ends the calls that are under way. Later ones get through.
 	for deadline, tick := time.Now().Add(time.Minute), time.Tick(time.Millisecond); r.State().Status == hsm.Ready; <-tick {
 		if time.Now().After(deadline) {
@@ -211,16 +211,16 @@ func TestAnErrorGivesNoGuessForFree(t *testing.T) {
 	r, seed := newRig(t), []byte("the seed of the victim")
 	records := []hsm.RecordWindow{r.record(t, "alice", "phone", seed), r.record(t, "bob", "not hers", seed)}
 	told := 0
-	for n := range otp.Step(10 * guesses) {
+	for n := range otp.Step(10 * maxGuesses) {
 		_, err := r.Match(t.Context(), &hsm.Attempt{
-			Tenant: "t", Account: "alice", Codes: []otp.Code{codeOf(seed, n%guesses)}, Records: records,
+			Tenant: "t", Account: "alice", Codes: []otp.Code{codeOf(seed, n%maxGuesses)}, Records: records,
 		})
 		if !errors.Is(err, hsm.ErrGuesses) {
 			told++
 		}
 	}
-	if told != guesses {
-		t.Errorf("the caller has learnt of %d codes that they are wrong, want %d", told, guesses)
+	if told != maxGuesses {
+		t.Errorf("the caller has learnt of %d codes that they are wrong, want %d", told, maxGuesses)
 	}
 }
 
@@ -230,14 +230,14 @@ func TestTwoCodesAreComparedWithStepsInARow(t *testing.T) {
 	r, seed := newRig(t), []byte("the seed of the victim")
 	token := r.record(t, "alice", "token", seed)
 	token.Params, token.Steps = otp.Params{Mode: otp.HOTP, Hash: otp.SHA1, Digits: 6}, nil
-	for n := range otp.Step(countersOfTwo / 2) {
+	for n := range otp.Step(maxCountersForTwoCodes / 2) {
 		token.Steps = append(token.Steps, 1, 100+n)
 	}
 	m, err := r.Match(t.Context(), &hsm.Attempt{
 		Tenant: "t", Account: "alice", Codes: []otp.Code{codeOf(seed, 1)}, Next: codeOf(seed, 140), Records: []hsm.RecordWindow{token},
 	})
 	if !errors.Is(err, hsm.ErrStep) {
-		t.Errorf("one guess at %d codes: %+v, %v", countersOfTwo/2, m, err)
+		t.Errorf("one guess at %d codes: %+v, %v", maxCountersForTwoCodes/2, m, err)
 	}
 }
 
@@ -246,12 +246,12 @@ func TestNobodyCanComputeWhichAccountsShareTheirGuesses(t *testing.T) {
 	placeOfAlice := func(path string) int {
 		g, err := OpenGuard(path)
 		check(t, err)
-		before := slices.Clone(g.full)
+		before := slices.Clone(g.mapping)
 		alice := hsm.Attempt{Tenant: "bank", Account: "alice", Records: []hsm.RecordWindow{{Credential: "phone"}}}
-		_, err = g.charge(alice, func(*hsm.Attempt) (hsm.Matched, error) { return hsm.Matched{Ruled: true}, nil })
+		_, err = g.compareWithRateLimit(alice, func(*hsm.Attempt) (hsm.Matched, error) { return hsm.Matched{Ruled: true}, nil })
 		check(t, err)
 		place := 0
-		for ; before[place] == g.full[place]; place++ {
+		for ; before[place] == g.mapping[place]; place++ {
 		}
 		check(t, g.Close())
 		return place / slotSize

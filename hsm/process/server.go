@@ -23,8 +23,8 @@ type Server struct {
 	Lanes int
 }
 
-// newsEvery is how often the module's state is sent to the node.
-const newsEvery = 500 * time.Millisecond
+// statusEvery is how often the module's state is sent to the node.
+const statusEvery = 500 * time.Millisecond
 
 // linuxSlack is how late Linux lets a sleep end, in nanoseconds, unless a program allows more. Calls outside of the lanes get it back,
 // because a vendor's library may sleep while it waits for its hardware.
@@ -33,32 +33,32 @@ const linuxSlack = 50_000
 // Serve answers until the node hangs up, which is no error. Callers that leave don't end their calls: a call in the
 // module can't be ended, and those that wait for it end when it is found dead.
 func (s *Server) Serve(conn io.ReadWriter) error {
-	out, ended, work := &sender{to: conn}, make(chan struct{}), make(chan *question)
+	out, ended, work := &sender{to: conn}, make(chan struct{}), make(chan *request)
 	defer close(ended)
-	l := &lanes{queue: make(chan *question, laneQueue), answer: func(q *question) { s.answer(out, q) }, out: out}
+	l := &lanes{queue: make(chan *request, laneQueue), handle: func(q *request) { s.handleRequest(out, q) }, out: out}
 	defer close(l.queue)
 	for range s.Lanes {
 		go l.run()
 	}
 	go func() {
-		tick := time.NewTicker(newsEvery)
+		tick := time.NewTicker(statusEvery)
 		defer tick.Stop()
-		for s.tell(out) == nil {
+		for s.sendStatusReport(out) == nil {
 			select {
 			case <-ended:
 				return
 			case <-tick.C:
-				l.look()
+				l.addLaneIfStalled()
 			}
 		}
 	}()
-	err := receive(conn, func(message []byte) error {
-		q := &question{}
+	err := readMessages(conn, func(message []byte) error {
+		q := &request{}
 		if err := decode(message, q); err != nil {
 			return fmt.Errorf("reading a request to the module: %w", err)
 		}
 		to := work
-		if s.Lanes > 0 && frequent[q.Call] {
+		if s.Lanes > 0 && frequentCalls[q.Call] {
 			to = l.queue
 		}
 		select {
@@ -69,7 +69,7 @@ func (s *Server) Serve(conn io.ReadWriter) error {
 		go func() { // and stays, because to grow the stack of a new goroutine costs more than the rest
 			for {
 				_ = unix.Prctl(unix.PR_SET_TIMERSLACK, linuxSlack, 0, 0, 0)
-				s.answer(out, q)
+				s.handleRequest(out, q)
 				_ = out.flush(runtime.Gosched)
 				select {
 				case q = <-work:
@@ -89,31 +89,31 @@ func (s *Server) Serve(conn io.ReadWriter) error {
 // Close closes the module.
 func (s *Server) Close() error { return errors.Join(s.Pool.Close(), s.Guard.Close()) }
 
-func (s *Server) tell(out *sender) error {
-	return out.send(answer{News: &news{
+func (s *Server) sendStatusReport(out *sender) error {
+	return out.send(response{News: &statusReport{
 		State: s.Pool.State(), Info: s.Pool.Info(), Time: s.Guard.now(), User: os.Getuid(),
 	}})
 }
 
-// answer adds the answer to what is flushed next. A node that is gone needs none, so errors of writing are dropped.
-func (s *Server) answer(out *sender, q *question) {
-	a := answer{ID: q.ID}
-	do, known := rows[q.Call]
+// handleRequest runs a call and enqueues its response. A node that is gone needs none, so errors of writing are dropped.
+func (s *Server) handleRequest(out *sender, q *request) {
+	a := response{ID: q.ID}
+	do, known := handlers[q.Call]
 	if !known {
-		a.fail(fmt.Errorf("the module's process has no call %q", q.Call))
+		a.setError(fmt.Errorf("the module's process has no call %q", q.Call))
 	} else if result, err := do(context.Background(), s, q.Ask); err != nil {
-		a.fail(err)
+		a.setError(err)
 	} else if a.Answer, err = encode(result); err != nil {
-		a.fail(err)
+		a.setError(err)
 	}
-	_ = out.add(a)
+	_ = out.enqueue(a)
 	clear(q.Ask)
 	clear(a.Answer)
 }
 
 // Refuse tells a node why the module can't be opened.
 func Refuse(conn io.Writer, err error) error {
-	var a answer
-	a.fail(err)
+	var a response
+	a.setError(err)
 	return (&sender{to: conn}).send(a)
 }
