@@ -22,7 +22,7 @@ const approvalRef = "strongroom/approval/v1"
 
 // approval is the TPM's ticket for a signature of the approval key: objects may go to one new parent.
 type approval struct {
-	policy  []byte // see onlyTo
+	policy  []byte // see duplicationPolicy
 	officer tpm2.TPM2BName
 	ticket  tpm2.TPMTTKVerified
 }
@@ -41,21 +41,23 @@ func policyDigest(steps ...tpm2.PolicyCommand) ([]byte, error) {
 	return calculator.Hash().Digest, nil
 }
 
-// onlyTo is the policy that lets an object go to one new parent.
-func onlyTo(parent tpm2.TPM2BName) ([]byte, error) {
+// duplicationPolicy returns the policy that lets an object go to one new parent.
+func duplicationPolicy(parent tpm2.TPM2BName) ([]byte, error) {
 	return policyDigest(tpm2.PolicyDuplicationSelect{NewParentName: parent})
 }
 
-// either is the policy that is met when one of two is.
-func either(one, other []byte) ([]byte, error) { return policyDigest(orOf(one, other)) }
+// orPolicyDigest returns the policy that is met when one of two is.
+func orPolicyDigest(one, other []byte) ([]byte, error) {
+	return policyDigest(orPolicyCommand(one, other))
+}
 
-func orOf(one, other []byte) tpm2.PolicyOr {
+func orPolicyCommand(one, other []byte) tpm2.PolicyOr {
 	return tpm2.PolicyOr{PHashList: tpm2.TPMLDigest{Digests: []tpm2.TPM2BDigest{{Buffer: one}, {Buffer: other}}}}
 }
 
 // approvalPolicy is the policy of all that belongs to the cluster: it goes where the approval key has signed that it may.
 func approvalPolicy(key *ecdsa.PublicKey) (officer tpm2.TPMTPublic, policy []byte, err error) {
-	if officer, err = verifying(key); err != nil {
+	if officer, err = verifyingKeyTemplate(key); err != nil {
 		return officer, nil, err
 	}
 	name, err := tpm2.ObjectName(&officer)
@@ -66,8 +68,8 @@ func approvalPolicy(key *ecdsa.PublicKey) (officer tpm2.TPMTPublic, policy []byt
 	return officer, policy, err
 }
 
-// recipient is a transport key, as its TPM knows it.
-func recipient(pkix []byte) (tpm2.TPMTPublic, error) {
+// parseTransportKey returns the public area that a transport key has in its TPM.
+func parseTransportKey(pkix []byte) (tpm2.TPMTPublic, error) {
 	parsed, err := x509.ParsePKIXPublicKey(pkix)
 	if err != nil {
 		return tpm2.TPMTPublic{}, fmt.Errorf("reading a transport key: %w", err)
@@ -80,37 +82,38 @@ func recipient(pkix []byte) (tpm2.TPMTPublic, error) {
 	if err != nil {
 		return tpm2.TPMTPublic{}, fmt.Errorf("reading a transport key: %w", err)
 	}
-	return receiver(pointOf(b)), nil
+	return transportKeyTemplate(parsePoint(b)), nil
 }
 
-// parent is what the approval key lets objects go to: a transport key, or a wrapping key of this TPM, to reseal them.
-func (l link) parent(pkix []byte) (tpm2.TPMTPublic, error) {
-	handles, err := l.handles(bindingAt + 1)
+// resolveNewParent returns the public area of a key that objects may be approved to go to: a transport key, or a wrapping key
+// of this TPM, to reseal them.
+func (l link) resolveNewParent(pkix []byte) (tpm2.TPMTPublic, error) {
+	handles, err := l.listHandles(bindingHandle + 1)
 	if err != nil {
 		return tpm2.TPMTPublic{}, err
 	}
 	for _, h := range handles {
-		if h > bindingAt+maxVersion {
+		if h > bindingHandle+maxVersion {
 			break
 		}
-		key, err := l.at(h)
+		key, err := l.findPersistentKey(h)
 		if err != nil {
 			return tpm2.TPMTPublic{}, err
 		}
-		if own, err := pkixOf(key.public); err == nil && bytes.Equal(own, pkix) {
+		if own, err := marshalPKIX(key.public); err == nil && bytes.Equal(own, pkix) {
 			return key.public, nil
 		}
 	}
-	return recipient(pkix)
+	return parseTransportKey(pkix)
 }
 
-// toSign is what an approval of a new parent signs. The TPM fixes its form.
-func toSign(parent tpm2.TPMTPublic) (policy, digest []byte, err error) {
+// approvalDigest returns what an approval of a new parent signs. The TPM fixes its form.
+func approvalDigest(parent tpm2.TPMTPublic) (policy, digest []byte, err error) {
 	name, err := tpm2.ObjectName(&parent)
 	if err != nil {
 		return nil, nil, fmt.Errorf("reading a transport key: %w", err)
 	}
-	if policy, err = onlyTo(*name); err != nil {
+	if policy, err = duplicationPolicy(*name); err != nil {
 		return nil, nil, err
 	}
 	sum := sha256.Sum256(append(policy[:len(policy):len(policy)], approvalRef...))
@@ -127,16 +130,16 @@ func TrustTransportKey(_ context.Context, c Config, officer crypto.Signer, pkix 
 	if !c.Approval.Equal(officer.Public()) {
 		return errors.New("approving a transport key: the private key is not that of the configured approval key")
 	}
-	l, err := share(c.Path)
+	l, err := dialShared(c.Path)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, l.Close()) }()
-	parent, err := l.parent(pkix)
+	parent, err := l.resolveNewParent(pkix)
 	if err != nil {
 		return err
 	}
-	_, digest, err := toSign(parent)
+	_, digest, err := approvalDigest(parent)
 	if err != nil {
 		return err
 	}
@@ -151,32 +154,32 @@ func TrustTransportKey(_ context.Context, c Config, officer crypto.Signer, pkix 
 	content := make([]byte, 64)
 	signature.R.FillBytes(content[:32])
 	signature.S.FillBytes(content[32:])
-	if err := l.undefine(approvalIndex); err != nil {
+	if err := l.deleteIndex(approvalIndex); err != nil {
 		return err
 	}
-	return l.write(approvalIndex, content)
+	return l.defineAndWriteIndex(approvalIndex, content)
 }
 
-// approved looks for the approval of a new parent and has the TPM verify it: hsm.ErrUntrusted.
-func (b *Backend) approved(parent tpm2.TPMTPublic) (*approval, error) {
-	policy, digest, err := toSign(parent)
+// verifyApproval reads the approval of a new parent and has the TPM verify it. Without one, the error is hsm.ErrUntrusted.
+func (b *Backend) verifyApproval(parent tpm2.TPMTPublic) (*approval, error) {
+	policy, digest, err := approvalDigest(parent)
 	if err != nil {
 		return nil, err
 	}
-	_, signature, err := b.tpm.read(approvalIndex)
+	_, signature, err := b.tpm.readIndex(approvalIndex)
 	if errors.Is(err, hsm.ErrNoKey) {
 		return nil, fmt.Errorf("looking for the approval of a transport key: %w", hsm.ErrUntrusted)
 	}
 	if err != nil {
 		return nil, err
 	}
-	officer, err := b.tpm.external(b.officer, tpm2.TPMRHOwner)
+	officer, err := b.tpm.loadExternalKey(b.officer, tpm2.TPMRHOwner)
 	if err != nil {
 		return nil, err
 	}
 	defer b.tpm.flush(officer.handle)
 	r, err := tpm2.VerifySignature{
-		KeyHandle: officer.named(), Digest: tpm2.TPM2BDigest{Buffer: digest},
+		KeyHandle: officer.namedHandle(), Digest: tpm2.TPM2BDigest{Buffer: digest},
 		Signature: tpm2.TPMTSignature{
 			SigAlg: tpm2.TPMAlgECDSA,
 			Signature: tpm2.NewTPMUSignature(tpm2.TPMAlgECDSA, &tpm2.TPMSSignatureECC{
@@ -194,8 +197,8 @@ func (b *Backend) approved(parent tpm2.TPMTPublic) (*approval, error) {
 	return &approval{policy: policy, officer: officer.name, ticket: r.Validation}, nil
 }
 
-// external loads a public key that is not in the TPM. The caller flushes it.
-func (l link) external(public tpm2.TPMTPublic, hierarchy tpm2.TPMIRHHierarchy) (object, error) {
+// loadExternalKey loads a public key that is not in the TPM. The caller flushes it.
+func (l link) loadExternalKey(public tpm2.TPMTPublic, hierarchy tpm2.TPMIRHHierarchy) (object, error) {
 	r, err := tpm2.LoadExternal{InPublic: tpm2.New2B(public), Hierarchy: hierarchy}.Execute(l)
 	if err != nil {
 		return object{}, fmt.Errorf("loading a public key: %w", err)
@@ -204,10 +207,10 @@ func (l link) external(public tpm2.TPMTPublic, hierarchy tpm2.TPMIRHHierarchy) (
 }
 
 // duplicate seals an object to a new parent. That takes an approval, or for a device's seed the policy that it was born with.
-func (b *Backend) duplicate(o, parent object, a *approval, device []byte) (stored, error) {
+func (b *Backend) duplicate(o, parent object, a *approval, device []byte) (sealedObject, error) {
 	session, end, err := tpm2.PolicySession(b.tpm, tpm2.TPMAlgSHA256, nonceSize)
 	if err != nil {
-		return stored{}, fmt.Errorf("beginning a policy session: %w", err)
+		return sealedObject{}, fmt.Errorf("beginning a policy session: %w", err)
 	}
 	defer func() { _ = end() }()
 	_, err = tpm2.PolicyDuplicationSelect{
@@ -220,32 +223,32 @@ func (b *Backend) duplicate(o, parent object, a *approval, device []byte) (store
 		}.Execute(b.tpm)
 	}
 	if err == nil && len(device) > 0 {
-		or := orOf(b.policy, device)
+		or := orPolicyCommand(b.policy, device)
 		or.PolicySession = session.Handle()
 		_, err = or.Execute(b.tpm)
 	}
 	if err != nil {
-		return stored{}, fmt.Errorf("meeting the policy of an object: %w", err)
+		return sealedObject{}, fmt.Errorf("meeting the policy of an object: %w", err)
 	}
 	r, err := tpm2.Duplicate{
-		ObjectHandle: tpm2.AuthHandle{Handle: o.handle, Name: o.name, Auth: session}, NewParentHandle: parent.named(),
+		ObjectHandle: tpm2.AuthHandle{Handle: o.handle, Name: o.name, Auth: session}, NewParentHandle: parent.namedHandle(),
 		Symmetric: tpm2.TPMTSymDef{Algorithm: tpm2.TPMAlgNull},
 	}.Execute(b.tpm)
 	if err != nil {
-		return stored{}, fmt.Errorf("sealing an object to a new parent: %w", err)
+		return sealedObject{}, fmt.Errorf("sealing an object to a new parent: %w", err)
 	}
-	return stored{Private: r.Duplicate.Buffer, Public: tpm2.Marshal(o.public), Secret: r.OutSymSeed.Buffer}, nil
+	return sealedObject{Private: r.Duplicate.Buffer, Public: tpm2.Marshal(o.public), Secret: r.OutSymSeed.Buffer}, nil
 }
 
-// receive takes a duplicate in, under its new parent.
-func (l link) receive(parent object, s stored) (stored, error) {
+// importDuplicate imports a duplicate under its new parent.
+func (l link) importDuplicate(parent object, s sealedObject) (sealedObject, error) {
 	r, err := tpm2.Import{
-		ParentHandle: parent.takes(tpm2.TPMCCImport), ObjectPublic: s.public2B(),
+		ParentHandle: parent.parentAuthHandle(tpm2.TPMCCImport), ObjectPublic: s.public2B(),
 		Duplicate: tpm2.TPM2BPrivate{Buffer: s.Private}, InSymSeed: tpm2.TPM2BEncryptedSecret{Buffer: s.Secret},
 		Symmetric: tpm2.TPMTSymDef{Algorithm: tpm2.TPMAlgNull},
 	}.Execute(l)
 	if err != nil {
-		return stored{}, fmt.Errorf("taking an object in: %w", err)
+		return sealedObject{}, fmt.Errorf("taking an object in: %w", err)
 	}
-	return stored{Private: r.OutPrivate.Buffer, Public: s.Public, Device: s.Device}, nil
+	return sealedObject{Private: r.OutPrivate.Buffer, Public: s.Public, Device: s.Device}, nil
 }

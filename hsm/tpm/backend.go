@@ -3,6 +3,8 @@
 //
 // A TPM has little room: three loaded objects and three sessions. So an object is loaded for one call only, and all calls
 // wait for each other. Everything that has to last is in the TPM's own memory, at the handles below.
+//
+// This package is a part of Strongroom's own programs, and isn't meant for import by others.
 package tpm
 
 import (
@@ -25,12 +27,12 @@ import (
 
 // Handles, in the ranges that the TCG leaves to the owner of a TPM.
 const (
-	bindingAt   tpm2.TPMHandle = 0x81530000 // the binding key; version N of the wrapping key is N further on
-	maxVersion                 = 0xFFFF
-	identityAt  tpm2.TPMHandle = 0x81540001
-	logAt       tpm2.TPMHandle = 0x81540002
-	transportAt tpm2.TPMHandle = 0x81540003
-	approvalAt  tpm2.TPMHandle = 0x01530000 // NV index: the approval of one recipient; those of the days follow
+	bindingHandle   tpm2.TPMHandle = 0x81530000 // the binding key; version N of the wrapping key is N further on
+	maxVersion                     = 0xFFFF
+	identityHandle  tpm2.TPMHandle = 0x81540001
+	logHandle       tpm2.TPMHandle = 0x81540002
+	transportHandle tpm2.TPMHandle = 0x81540003
+	approvalHandle  tpm2.TPMHandle = 0x01530000 // NV index: the approval of one recipient; those of the days follow
 )
 
 // Config says which TPM to use.
@@ -59,23 +61,23 @@ func (c Config) Validate() error {
 
 // Backend is one TPM.
 type Backend struct {
-	config    Config
-	info      hsm.Info
-	policy    []byte // under which the cluster's keys and seeds move
-	pin       []byte // its hash is the authorization value of wrapping keys; nil: there is none
-	formerPIN []byte // the same with its zero bytes, for keys of earlier releases
-	officer   tpm2.TPMTPublic
-	sealing   atomic.Uint32 // version of the wrapping key that seals; 0: not chosen
+	config         Config
+	info           hsm.Info
+	policy         []byte // under which the cluster's keys and seeds move
+	pin            []byte // its hash is the authorization value of wrapping keys; nil: there is none
+	legacyPIN      []byte // the same with its zero bytes, for keys of earlier releases
+	officer        tpm2.TPMTPublic
+	sealingVersion atomic.Uint32 // version of the wrapping key that seals; 0: not chosen
 
-	mu        sync.Mutex // one conversation with the TPM
-	tpm       link
-	found     map[tpm2.TPMHandle]object
-	entries   map[tpm2.TPMHandle]entry // see calendar
-	held      *held
-	seeds     map[hsm.Handle]seed
-	last      hsm.Handle
-	installed map[hsm.KeyName]clusterKey
-	resealing *resealing
+	mu         sync.Mutex // one conversation with the TPM
+	tpm        link
+	keyCache   map[tpm2.TPMHandle]object
+	entries    map[tpm2.TPMHandle]dayIndex // see readCalendar
+	held       *heldKey
+	seeds      map[hsm.Handle]loadedSeed
+	lastHandle hsm.Handle
+	installed  map[hsm.KeyName]clusterKey
+	resealing  *resealingState
 }
 
 // Open opens the TPM. One that can't keep the promises is hsm.ErrUnfit, one that does not answer hsm.ErrGone.
@@ -84,9 +86,9 @@ func Open(_ context.Context, c Config) (*Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.info, err = b.start()
+	b.info, err = b.connect()
 	if err == nil {
-		err = errors.Join(b.judgeFirmware(), b.tpm.complete())
+		err = errors.Join(b.refuseOrWarnOfLeakyFirmware(), b.tpm.checkRequiredCommands())
 	}
 	if err != nil {
 		return nil, errors.Join(err, b.Close())
@@ -98,13 +100,13 @@ func newBackend(c Config) (b *Backend, err error) {
 	if err := c.Validate(); err != nil {
 		return nil, err
 	}
-	b = &Backend{config: c, seeds: make(map[hsm.Handle]seed)}
+	b = &Backend{config: c, seeds: make(map[hsm.Handle]loadedSeed)}
 	b.officer, b.policy, err = approvalPolicy(c.Approval)
 	return b, err
 }
 
-// start connects to the TPM, and asks which one it is.
-func (b *Backend) start() (hsm.Info, error) {
+// connect connects to the TPM, and asks which one it is.
+func (b *Backend) connect() (hsm.Info, error) {
 	_ = b.tpm.Close()
 	err := b.readPIN() // first: the PIN may be sealed in the same TPM, which has little room
 	if err != nil {
@@ -113,23 +115,23 @@ func (b *Backend) start() (hsm.Info, error) {
 	if b.tpm, err = dial(b.config.Path); err != nil {
 		return hsm.Info{}, err
 	}
-	b.found, b.installed, b.resealing = make(map[tpm2.TPMHandle]object), make(map[hsm.KeyName]clusterKey), nil
+	b.keyCache, b.installed, b.resealing = make(map[tpm2.TPMHandle]object), make(map[hsm.KeyName]clusterKey), nil
 	b.entries, b.held = nil, nil
-	if err := b.tpm.clean(); err != nil {
+	if err := b.tpm.flushLeftovers(); err != nil {
 		return hsm.Info{}, err
 	}
-	if _, err := b.versions(); err != nil { // finds out whether they have another PIN
+	if _, err := b.wrappingVersions(); err != nil { // finds out whether they have another PIN
 		return hsm.Info{}, err
 	}
-	return b.tpm.describe()
+	return b.tpm.readInfo()
 }
 
-// clean unloads the objects and sessions that a killed process left. /dev/tpmrm0 does that itself, and hides those of other
-// processes.
-func (l link) clean() error {
+// flushLeftovers unloads the objects and sessions that a killed process left. /dev/tpmrm0 does that itself, and hides those of
+// other processes.
+func (l link) flushLeftovers() error {
 	const transient, loaded = 0x80000000, 0x02000000
 	for _, from := range []tpm2.TPMHandle{transient, loaded} {
-		left, err := l.handles(from)
+		left, err := l.listHandles(from)
 		if err != nil {
 			return err
 		}
@@ -140,9 +142,9 @@ func (l link) clean() error {
 	return nil
 }
 
-// describe asks who made the TPM. A TPM has no serial number. Its storage key takes that place: it is the same until the
+// readInfo asks who made the TPM. A TPM has no serial number. Its storage key takes that place: it is the same until the
 // TPM is cleared, and then all keys are gone too.
-func (l link) describe() (hsm.Info, error) {
+func (l link) readInfo() (hsm.Info, error) {
 	r, err := tpm2.GetCapability{
 		Capability: tpm2.TPMCapTPMProperties, Property: uint32(tpm2.TPMPTManufacturer), PropertyCount: 8,
 	}.Execute(l)
@@ -165,7 +167,7 @@ func (l link) describe() (hsm.Info, error) {
 		return strings.TrimRight(string(b), " \x00")
 	}
 	one, two := values[tpm2.TPMPTFirmwareVersion1], values[tpm2.TPMPTFirmwareVersion2]
-	storage, err := l.primary(root)
+	storage, err := l.createPrimary(rootKeyTemplate)
 	if err != nil {
 		return hsm.Info{}, err
 	}
@@ -177,16 +179,16 @@ func (l link) describe() (hsm.Info, error) {
 	}, nil
 }
 
-// needed are the commands that not every TPM has.
-var needed = map[tpm2.TPMCC]string{
+// requiredCommands are the commands that not every TPM has.
+var requiredCommands = map[tpm2.TPMCC]string{
 	tpm2.TPMCCHMAC: "HMAC", tpm2.TPMCCHMACStart: "HMAC_Start", tpm2.TPMCCDuplicate: "Duplicate", tpm2.TPMCCImport: "Import",
 	tpm2.TPMCCPolicyAuthorize: "PolicyAuthorize", tpm2.TPMCCPolicyDuplicationSelect: "PolicyDuplicationSelect",
 	tpm2.TPMCCPolicyNV: "PolicyNV", tpm2.TPMCCECDHZGen: "ECDH_ZGen",
 }
 
-// complete refuses a TPM that lacks a command.
-func (l link) complete() error {
-	for code, name := range needed {
+// checkRequiredCommands refuses a TPM that lacks a command.
+func (l link) checkRequiredCommands() error {
+	for code, name := range requiredCommands {
 		r, err := tpm2.GetCapability{Capability: tpm2.TPMCapCommands, Property: uint32(code), PropertyCount: 1}.Execute(l)
 		if err != nil {
 			return fmt.Errorf("asking for the TPM's commands: %w", err)
@@ -216,7 +218,7 @@ func (b *Backend) OpenSession(context.Context) (hsm.Session, error) { return &se
 func (b *Backend) Recover(context.Context) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	info, err := b.start()
+	info, err := b.connect()
 	if err == nil && info.Serial != b.info.Serial {
 		err = fmt.Errorf("opening the TPM: another one is in its place, or it was cleared: %w", hsm.ErrGone)
 	}
@@ -224,46 +226,46 @@ func (b *Backend) Recover(context.Context) error {
 }
 
 // SealUnder chooses the version that seals.
-func (b *Backend) SealUnder(version uint32) { b.sealing.Store(version) }
+func (b *Backend) SealUnder(version uint32) { b.sealingVersion.Store(version) }
 
 // Close closes the connection to the TPM.
 func (b *Backend) Close() error {
-	b.enter()
+	b.lockAndFlush()
 	defer b.mu.Unlock()
 	return b.tpm.Close()
 }
 
-// at is link.own with a cache: each use of a key needs its name.
-func (b *Backend) at(handle tpm2.TPMHandle) (object, error) {
-	if o, known := b.found[handle]; known {
+// findKeyCached is link.findOwnKey with a cache: each use of a key needs its name.
+func (b *Backend) findKeyCached(handle tpm2.TPMHandle) (object, error) {
+	if o, known := b.keyCache[handle]; known {
 		return o, nil
 	}
-	o, err := b.tpm.own(handle)
+	o, err := b.tpm.findOwnKey(handle)
 	if err == nil {
-		err = b.unlock(&o)
+		err = b.selectKeyPIN(&o)
 	}
 	if err == nil {
-		b.found[handle] = o
+		b.keyCache[handle] = o
 	}
 	return o, err
 }
 
-// evict is link.evict for what at has found.
-func (b *Backend) evict(handle tpm2.TPMHandle) error {
-	delete(b.found, handle)
-	return b.tpm.evict(handle)
+// destroyKey destroys a persistent key, and drops it from the cache.
+func (b *Backend) destroyKey(handle tpm2.TPMHandle) error {
+	delete(b.keyCache, handle)
+	return b.tpm.destroyOwnKey(handle)
 }
 
-// createAt makes a key under the TPM's storage key and has the TPM keep it.
-func (b *Backend) createAt(handle tpm2.TPMHandle, template tpm2.TPMTPublic) (object, error) {
-	parent, err := b.tpm.primary(root)
+// createPersistentKey makes a key under the TPM's storage key and has the TPM keep it.
+func (b *Backend) createPersistentKey(handle tpm2.TPMHandle, template tpm2.TPMTPublic) (object, error) {
+	parent, err := b.tpm.createPrimary(rootKeyTemplate)
 	if err != nil {
 		return object{}, err
 	}
 	defer b.tpm.flush(parent.handle)
-	made, err := b.tpm.create(parent, template, nil, nil)
-	if err == nil && (handle == identityAt || handle == logAt || handle == transportAt) {
-		made, err = b.lock(parent, made)
+	made, err := b.tpm.createObject(parent, template, nil, nil)
+	if err == nil && (handle == identityHandle || handle == logHandle || handle == transportHandle) {
+		made, err = b.protectWithPIN(parent, made)
 	}
 	if err != nil {
 		return object{}, err

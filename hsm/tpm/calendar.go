@@ -12,25 +12,25 @@ import (
 
 // The counter and the records of days are at the first free indexes in this range.
 const (
-	firstIndex = approvalAt + 1
-	lastIndex  = approvalAt + 0xFF
+	firstIndex = approvalHandle + 1
+	lastIndex  = approvalHandle + 0xFF
 )
 
-// Earlier releases made a counter for day N at formerAt + N. It has no mark, so only days of 2024 to 2052 count as ours.
+// Earlier releases made a counter for day N at legacyBaseHandle + N. It has no mark, so only days of 2024 to 2052 count as ours.
 const (
-	formerAt    tpm2.TPMHandle = 0x01900000
-	firstFormer                = formerAt + 20_000
-	lastFormer                 = formerAt + 30_000
+	legacyBaseHandle  tpm2.TPMHandle = 0x01900000
+	firstLegacyHandle                = legacyBaseHandle + 20_000
+	lastLegacyHandle                 = legacyBaseHandle + 30_000
 )
 
 // A record is the day (4 bytes), the limit (8 bytes) and a salt.
 const (
-	saltAt     = 12
-	recordSize = saltAt + 16
+	saltOffset = 12
+	recordSize = saltOffset + 16
 )
 
-// entry says what an NV index is to the keys of days.
-type entry struct {
+// dayIndex is an NV index, and what it means for the keys of days.
+type dayIndex struct {
 	kind  entryKind
 	index tpm2.TPMSNVPublic
 	day   uint32
@@ -44,29 +44,29 @@ const (
 	counterEntry
 	recordEntry
 	emptyEntry // a record that a crash left unwritten
-	formerEntry
+	legacyEntry
 )
 
-func (e entry) isDay() bool { return e.kind == recordEntry || e.kind == formerEntry }
+func (e dayIndex) isDay() bool { return e.kind == recordEntry || e.kind == legacyEntry }
 
 // calendar is the NV indexes in our ranges, in the order of their handles.
-type calendar []entry
+type calendar []dayIndex
 
-// calendar takes one command, unless there are new indexes: a node asks every few seconds.
-func (b *Backend) calendar() (calendar, error) {
-	handles, err := b.tpm.handles(firstIndex)
+// readCalendar takes one command, unless there are new indexes: a node asks every few seconds.
+func (b *Backend) readCalendar() (calendar, error) {
+	handles, err := b.tpm.listHandles(firstIndex)
 	if err != nil {
 		return nil, err
 	}
 	var c calendar
-	known := make(map[tpm2.TPMHandle]entry)
+	known := make(map[tpm2.TPMHandle]dayIndex)
 	for _, h := range handles {
-		if h > lastIndex && (h < firstFormer || h > lastFormer) {
+		if h > lastIndex && (h < firstLegacyHandle || h > lastLegacyHandle) {
 			continue
 		}
 		e, ok := b.entries[h]
 		if !ok {
-			if e, err = b.tpm.entry(h); err != nil {
+			if e, err = b.tpm.readDayIndex(h); err != nil {
 				return nil, err
 			}
 		}
@@ -76,47 +76,47 @@ func (b *Backend) calendar() (calendar, error) {
 	return c, nil
 }
 
-func (l link) entry(h tpm2.TPMHandle) (entry, error) {
-	x, err := l.anyIndex(h)
-	e := entry{index: x.public}
+func (l link) readDayIndex(h tpm2.TPMHandle) (dayIndex, error) {
+	x, err := l.findAnyIndex(h)
+	e := dayIndex{index: x.public}
 	switch {
 	case err != nil:
 	case h > lastIndex:
-		if x.is(formerIndex(h)) {
-			e.kind, e.day = formerEntry, uint32(h-formerAt)
+		if x.matchesTemplate(legacyCounterIndex(h)) {
+			e.kind, e.day = legacyEntry, uint32(h-legacyBaseHandle)
 		}
-	case x.is(counterIndex(h)):
+	case x.matchesTemplate(counterIndex(h)):
 		e.kind = counterEntry
-	case x.is(recordIndex(h)) && !x.written:
+	case x.matchesTemplate(recordIndex(h)) && !x.written:
 		e.kind = emptyEntry
-	case x.is(recordIndex(h)):
+	case x.matchesTemplate(recordIndex(h)):
 		var record []byte
-		if _, record, err = l.read(x.public); err == nil {
+		if _, record, err = l.readIndex(x.public); err == nil {
 			e.kind, e.day, e.limit = recordEntry, binary.BigEndian.Uint32(record), binary.BigEndian.Uint64(record[4:])
 		}
 	}
 	return e, err
 }
 
-// of lists the entries of a day, the former one first. A day has two if the node went back to an earlier release, and then
-// it has published the key of that release last.
-func (c calendar) of(day uint32) calendar {
-	c = slices.DeleteFunc(slices.Clone(c), func(e entry) bool { return !e.isDay() || e.day != day })
+// entriesOfDay lists the entries of a day, the legacy one first. A day has two if the node went back to an earlier release, and
+// then it has published the key of that release last.
+func (c calendar) entriesOfDay(day uint32) calendar {
+	c = slices.DeleteFunc(slices.Clone(c), func(e dayIndex) bool { return !e.isDay() || e.day != day })
 	slices.Reverse(c)
 	return c
 }
 
-// counter is hsm.ErrNoKey if there is none.
-func (c calendar) counter() (tpm2.TPMSNVPublic, error) {
-	if i := slices.IndexFunc(c, func(e entry) bool { return e.kind == counterEntry }); i >= 0 {
+// findCounter returns hsm.ErrNoKey if there is none.
+func (c calendar) findCounter() (tpm2.TPMSNVPublic, error) {
+	if i := slices.IndexFunc(c, func(e dayIndex) bool { return e.kind == counterEntry }); i >= 0 {
 		return c[i].index, nil
 	}
 	return tpm2.TPMSNVPublic{}, hsm.ErrNoKey
 }
 
-func (c calendar) free() (tpm2.TPMHandle, error) {
+func (c calendar) firstFreeHandle() (tpm2.TPMHandle, error) {
 	for h := firstIndex; h <= lastIndex; h++ {
-		if !slices.ContainsFunc(c, func(e entry) bool { return e.index.NVIndex == h }) {
+		if !slices.ContainsFunc(c, func(e dayIndex) bool { return e.index.NVIndex == h }) {
 			return h, nil
 		}
 	}
@@ -126,10 +126,10 @@ func (c calendar) free() (tpm2.TPMHandle, error) {
 // daysKept is how many keys of days a node has at a time.
 const daysKept = 16
 
-// limitFor chooses the limit of a new key. Limits rise by one with each day, so that an increment ends the oldest key. The
-// first one leaves room for the earlier days that a new node gets later.
-func (c calendar) limitFor(day uint32, counter uint64) uint64 {
-	var before, after *entry
+// chooseCounterLimit chooses the limit of a new key. Limits rise by one with each day, so that an increment ends the oldest
+// key. The first one leaves room for the earlier days that a new node gets later.
+func (c calendar) chooseCounterLimit(day uint32, counter uint64) uint64 {
+	var before, after *dayIndex
 	for _, e := range c {
 		switch {
 		case e.kind != recordEntry || e.limit <= counter:
@@ -150,8 +150,9 @@ func (c calendar) limitFor(day uint32, counter uint64) uint64 {
 	return counter + daysKept
 }
 
-// endOf is the value to which the counter rises when a key is destroyed: the key's limit, unless that would end another key.
-func (c calendar) endOf(key entry, counter uint64) uint64 {
+// counterAfterDestroying is the value to which the counter rises when a key is destroyed: the key's limit, unless that would
+// end another key.
+func (c calendar) counterAfterDestroying(key dayIndex, counter uint64) uint64 {
 	end := key.limit
 	for _, e := range c {
 		if e.kind == recordEntry && e.day != key.day && e.limit > counter {

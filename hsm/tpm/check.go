@@ -40,9 +40,9 @@ const anotherTPM = "look for a setting in the machine's firmware that disables i
 
 var trials = []trial{
 	{"firmware without a known leak", "all signatures", "update the firmware of the TPM", func(s *session) (string, error) {
-		return "", leaks(s.info)
+		return "", checkFirmwareLeak(s.info)
 	}},
-	{"the needed commands", "everything", anotherTPM, func(s *session) (string, error) { return "", s.tpm.complete() }},
+	{"the needed commands", "everything", anotherTPM, func(s *session) (string, error) { return "", s.tpm.checkRequiredCommands() }},
 	{"HMAC-SHA-1", "codes", anotherTPM, func(s *session) (string, error) { return "", s.tryCode(hsm.SHA1) }},
 	{"HMAC-SHA-256", "codes", anotherTPM, func(s *session) (string, error) { return "", s.tryCode(hsm.SHA256) }},
 	{"sealing a seed for a device", "enrolment, joining", anotherTPM, func(s *session) (string, error) { return "", s.tryDevice() }},
@@ -70,7 +70,7 @@ func Check(_ context.Context, c Config) (_ hsm.Info, results []Trial, err error)
 		return hsm.Info{}, nil, err
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
-	if b.info, err = b.start(); errors.Is(err, errOwnerPassword) {
+	if b.info, err = b.connect(); errors.Is(err, errOwnerPassword) {
 		return b.info, []Trial{{What: "an owner hierarchy without a password", For: "everything", How: "it has one", Cure: ownerCure}}, err
 	} else if err != nil {
 		return b.info, nil, err
@@ -83,7 +83,7 @@ func Check(_ context.Context, c Config) (_ hsm.Info, results []Trial, err error)
 		}
 		result := Trial{What: t.what, For: t.purpose, OK: err == nil, How: how}
 		if err != nil {
-			result.How, result.Cure = reasonOf(err), t.cure
+			result.How, result.Cure = unfitReason(err), t.cure
 			failed = append(failed, t.what)
 		}
 		results = append(results, result)
@@ -96,14 +96,14 @@ func Check(_ context.Context, c Config) (_ hsm.Info, results []Trial, err error)
 
 // withTrialKey runs fn with a wrapping key that is only loaded.
 func (s *session) withTrialKey(fn func() error) error {
-	parent, err := s.tpm.primary(root)
+	parent, err := s.tpm.createPrimary(rootKeyTemplate)
 	if err != nil {
 		return err
 	}
 	var key object
-	made, err := s.tpm.create(parent, storage(s.policy, tpm2.TPMSECCPoint{}), nil, nil)
+	made, err := s.tpm.createObject(parent, storageKeyTemplate(s.policy, tpm2.TPMSECCPoint{}), nil, nil)
 	if err == nil {
-		key, err = s.tpm.load(parent, made)
+		key, err = s.tpm.loadObject(parent, made)
 	}
 	s.tpm.flush(parent.handle)
 	if err != nil {
@@ -111,21 +111,21 @@ func (s *session) withTrialKey(fn func() error) error {
 	}
 	defer s.tpm.flush(key.handle)
 	defer s.Rest()
-	s.found[bindingAt+maxVersion] = key
-	defer delete(s.found, bindingAt+maxVersion)
+	s.keyCache[bindingHandle+maxVersion] = key
+	defer delete(s.keyCache, bindingHandle+maxVersion)
 	s.SealUnder(maxVersion)
 	return fn()
 }
 
-var trialPlace = hsm.Binding{Account: "trial", Credential: "trial", Version: 1}
+var trialBinding = hsm.Binding{Account: "trial", Credential: "trial", Version: 1}
 
 func (s *session) tryCode(h hsm.Hash) error {
 	return s.withTrialKey(func() error {
-		sealed, seed, err := s.RevealSeed(trialPlace, h)
+		sealed, seed, err := s.RevealSeed(trialBinding, h)
 		if err != nil {
 			return err
 		}
-		return s.compare(sealed, seed)
+		return s.compareMACWithHost(sealed, seed)
 	})
 }
 
@@ -135,22 +135,22 @@ func (s *session) tryDevice() error {
 		if err != nil {
 			return err
 		}
-		sealed, envelope, err := s.GenerateSeed(trialPlace, hsm.SHA256, device.PublicKey())
+		sealed, envelope, err := s.GenerateSeed(trialBinding, hsm.SHA256, device.PublicKey())
 		if err != nil {
 			return err
 		}
-		seed, err := hsm.OpenEnvelope(device, trialPlace, *envelope)
+		seed, err := hsm.OpenEnvelope(device, trialBinding, *envelope)
 		if err != nil {
 			return err
 		}
-		return s.compare(sealed, seed)
+		return s.compareMACWithHost(sealed, seed)
 	})
 }
 
-// compare computes a MAC in the TPM and on the host.
-func (s *session) compare(sealed hsm.SealedSeed, seed *hsm.Secret) error {
+// compareMACWithHost computes a MAC in the TPM and on the host.
+func (s *session) compareMACWithHost(sealed hsm.SealedSeed, seed *hsm.Secret) error {
 	defer seed.Destroy()
-	handle, err := s.Load(trialPlace, sealed)
+	handle, err := s.Load(trialBinding, sealed)
 	if err != nil {
 		return err
 	}
@@ -168,12 +168,12 @@ func (s *session) compare(sealed hsm.SealedSeed, seed *hsm.Secret) error {
 }
 
 func (s *session) trySignature() error {
-	key, err := s.tpm.primary(signing(nil))
+	key, err := s.tpm.createPrimary(signingKeyTemplate(nil))
 	if err != nil {
 		return err
 	}
 	defer s.tpm.flush(key.handle)
-	public, err := key.key()
+	public, err := key.publicKey()
 	if err != nil {
 		return err
 	}
@@ -192,21 +192,21 @@ const neededHandles = 6
 const likelyVersions = 100
 
 func (s *session) tryHandles() (string, error) {
-	free, err := s.tpm.property(tpm2.TPMPTHRPersistentAvail)
+	free, err := s.tpm.readProperty(tpm2.TPMPTHRPersistentAvail)
 	if err != nil {
 		return "", err
 	}
-	handles, err := s.tpm.handles(bindingAt)
+	handles, err := s.tpm.listHandles(bindingHandle)
 	if err != nil {
 		return "", err
 	}
 	var own uint32
 	for _, h := range handles {
-		_, err := s.tpm.own(h)
+		_, err := s.tpm.findOwnKey(h)
 		switch {
 		case err == nil:
 			own++
-		case !errors.Is(err, errForeign), h <= bindingAt+likelyVersions, h >= identityAt && h <= transportAt:
+		case !errors.Is(err, errForeign), h <= bindingHandle+likelyVersions, h >= identityHandle && h <= transportHandle:
 			return "", err
 		}
 	}
@@ -218,25 +218,25 @@ func (s *session) tryHandles() (string, error) {
 }
 
 func (s *session) tryCounter() (string, error) {
-	if _, err := s.tpm.index(approvalIndex); err != nil && !errors.Is(err, hsm.ErrNoKey) {
+	if _, err := s.tpm.findOwnIndex(approvalIndex); err != nil && !errors.Is(err, hsm.ErrNoKey) {
 		return "", err
 	}
-	c, err := s.calendar()
+	c, err := s.readCalendar()
 	if err != nil {
 		return "", err
 	}
-	if _, err := c.counter(); err == nil {
+	if _, err := c.findCounter(); err == nil {
 		return "Strongroom has its counter", nil
 	}
-	free, err := s.tpm.property(tpm2.TPMPTNVCountersAvail)
+	free, err := s.tpm.readProperty(tpm2.TPMPTNVCountersAvail)
 	if err != nil {
 		return "", err
 	}
 	// That is an estimate: Infineon's chips report 13 with a limit of 8. A limit of 0 is none.
-	limit, err := s.tpm.property(tpm2.TPMPTNVCountersMax)
+	limit, err := s.tpm.readProperty(tpm2.TPMPTNVCountersMax)
 	if err == nil && limit > 0 {
 		var used uint32
-		used, err = s.tpm.property(tpm2.TPMPTNVCounters)
+		used, err = s.tpm.readProperty(tpm2.TPMPTNVCounters)
 		free = min(free, limit-min(limit, used))
 	}
 	switch {
@@ -244,7 +244,7 @@ func (s *session) tryCounter() (string, error) {
 		return "", err
 	case free > 0:
 		return fmt.Sprintf("%d are free", free), nil
-	case slices.ContainsFunc(c, entry.isDay):
+	case slices.ContainsFunc(c, dayIndex.isDay):
 		return "one becomes free when the oldest key of a day ends", nil
 	}
 	return "", errors.New("none is free")
@@ -252,27 +252,27 @@ func (s *session) tryCounter() (string, error) {
 
 // Where the TCG's EK Credential Profile puts the endorsement key (RSA-2048), and the certificates (RSA-2048, P-256).
 const (
-	endorsementAt    tpm2.TPMHandle = 0x81010001
-	certificateAt    tpm2.TPMHandle = 0x01C00002
-	eccCertificateAt tpm2.TPMHandle = 0x01C0000A
+	endorsementHandle    tpm2.TPMHandle = 0x81010001
+	rsaCertificateHandle tpm2.TPMHandle = 0x01C00002
+	eccCertificateHandle tpm2.TPMHandle = 0x01C0000A
 )
 
 // tryEndorsement measures the slowest step of a join. A TPM without a certificate needs no endorsement key.
 func (s *session) tryEndorsement() (string, error) {
-	if versions, err := s.versions(); err != nil || len(versions) > 0 {
+	if versions, err := s.wrappingVersions(); err != nil || len(versions) > 0 {
 		return "not tried: the TPM is in a cluster, and its node would have to wait", err
 	}
-	indexes, err := s.tpm.handles(certificateAt)
+	indexes, err := s.tpm.listHandles(rsaCertificateHandle)
 	if err != nil {
 		return "", err
 	}
-	certified := slices.Contains(indexes, certificateAt) || slices.Contains(indexes, eccCertificateAt)
+	certified := slices.Contains(indexes, rsaCertificateHandle) || slices.Contains(indexes, eccCertificateHandle)
 	how := "the TPM has its maker's certificate"
 	if !certified {
 		how = "the TPM has no certificate of its maker"
 	}
 	template := tpm2.RSAEKTemplate
-	if _, err := s.tpm.at(endorsementAt); err == nil {
+	if _, err := s.tpm.findPersistentKey(endorsementHandle); err == nil {
 		how, template = "it is stored; "+how, tpm2.ECCEKTemplate // quick, and needs the same authorization
 	}
 	began := time.Now()

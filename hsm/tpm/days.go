@@ -21,17 +21,17 @@ import (
 type dayKey struct {
 	object
 	backend *Backend
-	alive   tpm2.PolicyNV // its policy
+	policy  tpm2.PolicyNV // its policy
 }
 
-// day loads the key of an entry: hsm.ErrNoKey if it has ended. The caller flushes it.
-func (b *Backend) day(c calendar, e entry) (k dayKey, err error) {
-	own, content, err := b.tpm.read(e.index)
+// loadDayKey loads the key of an entry: hsm.ErrNoKey if it has ended. The caller flushes it.
+func (b *Backend) loadDayKey(c calendar, e dayIndex) (k dayKey, err error) {
+	own, content, err := b.tpm.readIndex(e.index)
 	if err != nil {
 		return k, err
 	}
-	k.backend, k.alive = b, tpm2.PolicyNV{
-		AuthHandle: owner, NVIndex: own.NamedHandle, OperandB: tpm2.TPM2BOperand{Buffer: content}, Operation: tpm2.TPMEOEq,
+	k.backend, k.policy = b, tpm2.PolicyNV{
+		AuthHandle: ownerAuth, NVIndex: own.NamedHandle, OperandB: tpm2.TPM2BOperand{Buffer: content}, Operation: tpm2.TPMEOEq,
 	}
 	var unique tpm2.TPMSECCPoint
 	if e.kind == recordEntry {
@@ -42,14 +42,14 @@ func (b *Backend) day(c calendar, e entry) (k dayKey, err error) {
 		if err != nil {
 			return k, err
 		}
-		k.alive.NVIndex, k.alive.OperandB.Buffer, k.alive.Operation = counter.NamedHandle, content[4:saltAt], tpm2.TPMEOUnsignedLT
+		k.policy.NVIndex, k.policy.OperandB.Buffer, k.policy.Operation = counter.NamedHandle, content[4:saltOffset], tpm2.TPMEOUnsignedLT
 		unique.X.Buffer = content
 	}
-	policy, err := policyDigest(k.alive)
+	policy, err := policyDigest(k.policy)
 	if err != nil {
 		return k, err
 	}
-	k.object, err = b.tpm.primary(tpm2.TPMTPublic{
+	k.object, err = b.tpm.createPrimary(tpm2.TPMTPublic{
 		Type: tpm2.TPMAlgECC, NameAlg: tpm2.TPMAlgSHA256, AuthPolicy: tpm2.TPM2BDigest{Buffer: policy},
 		ObjectAttributes: tpm2.TPMAObject{FixedTPM: true, FixedParent: true, SensitiveDataOrigin: true, NoDA: true, Decrypt: true},
 		Parameters:       tpm2.NewTPMUPublicParms(tpm2.TPMAlgECC, &tpm2.TPMSECCParms{CurveID: tpm2.TPMECCNistP256}),
@@ -58,28 +58,28 @@ func (b *Backend) day(c calendar, e entry) (k dayKey, err error) {
 	return k, err
 }
 
-// readCounter is hsm.ErrNoKey if there is no counter, or it has no value yet.
-func (b *Backend) readCounter(c calendar) (index, uint64, error) {
-	template, err := c.counter()
+// readCounter returns hsm.ErrNoKey if there is no counter, or it has no value yet.
+func (b *Backend) readCounter(c calendar) (nvIndex, uint64, error) {
+	template, err := c.findCounter()
 	if err != nil {
-		return index{}, 0, err
+		return nvIndex{}, 0, err
 	}
-	counter, value, err := b.tpm.read(template)
+	counter, value, err := b.tpm.readIndex(template)
 	if err != nil {
-		return index{}, 0, err
+		return nvIndex{}, 0, err
 	}
 	return counter, binary.BigEndian.Uint64(value), nil
 }
 
-// withDay calls fn with the keys of a day, until it has no error: hsm.ErrNoKey if there is none.
-func (b *Backend) withDay(day uint32, fn func(dayKey) error) error {
-	c, err := b.calendar()
+// withDayKey calls fn with the keys of a day, until it has no error: hsm.ErrNoKey if there is none.
+func (b *Backend) withDayKey(day uint32, fn func(dayKey) error) error {
+	c, err := b.readCalendar()
 	if err != nil {
 		return err
 	}
 	failure := fmt.Errorf("finding the key of a day: %w", hsm.ErrNoKey)
-	for _, e := range c.of(day) {
-		key, err := b.day(c, e)
+	for _, e := range c.entriesOfDay(day) {
+		key, err := b.loadDayKey(c, e)
 		if err == nil {
 			err = fn(key)
 			b.tpm.flush(key.handle)
@@ -95,17 +95,17 @@ func (b *Backend) withDay(day uint32, fn func(dayKey) error) error {
 }
 
 func (s *session) CreateDayKey(day uint32) (hsm.DayKey, error) {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	made := hsm.DayKey{Day: day}
 	public := func(key dayKey) (err error) {
-		made.Public, err = pkixOf(key.public)
+		made.Public, err = marshalPKIX(key.public)
 		return err
 	}
-	err := s.withDay(day, public)
+	err := s.withDayKey(day, public)
 	if errors.Is(err, hsm.ErrNoKey) {
-		if err = s.startDay(day); err == nil {
-			err = s.withDay(day, public)
+		if err = s.writeDayRecord(day); err == nil {
+			err = s.withDayKey(day, public)
 		}
 	}
 	if err != nil {
@@ -114,24 +114,24 @@ func (s *session) CreateDayKey(day uint32) (hsm.DayKey, error) {
 	return made, nil
 }
 
-// startDay writes the record of a day that has no key. It replaces what a crash has left.
-func (b *Backend) startDay(day uint32) error {
-	c, err := b.calendar()
+// writeDayRecord writes the record of a day that has no key. It replaces what a crash has left.
+func (b *Backend) writeDayRecord(day uint32) error {
+	c, err := b.readCalendar()
 	if err != nil {
 		return err
 	}
 	for _, e := range c {
 		if e.kind == emptyEntry || e.isDay() && e.day == day {
-			if err := b.forget(e); err != nil {
+			if err := b.deleteDayIndex(e); err != nil {
 				return err
 			}
 		}
 	}
 	if _, _, err = b.readCounter(c); errors.Is(err, hsm.ErrNoKey) {
-		err = b.startCounter(c)
+		err = b.initCounter(c)
 	}
 	if err == nil {
-		c, err = b.calendar()
+		c, err = b.readCalendar()
 	}
 	if err != nil {
 		return err
@@ -140,41 +140,41 @@ func (b *Backend) startDay(day uint32) error {
 	if err != nil {
 		return err
 	}
-	at, err := c.free()
+	at, err := c.firstFreeHandle()
 	if err != nil {
 		return err
 	}
 	record := make([]byte, recordSize)
 	binary.BigEndian.PutUint32(record, day)
-	binary.BigEndian.PutUint64(record[4:], c.limitFor(day, counter))
-	_, _ = rand.Read(record[saltAt:])
-	return b.tpm.write(recordIndex(at), record)
+	binary.BigEndian.PutUint64(record[4:], c.chooseCounterLimit(day, counter))
+	_, _ = rand.Read(record[saltOffset:])
+	return b.tpm.defineAndWriteIndex(recordIndex(at), record)
 }
 
-func (b *Backend) startCounter(c calendar) error {
-	counter, err := c.counter()
+func (b *Backend) initCounter(c calendar) error {
+	counter, err := c.findCounter()
 	if err != nil {
-		at, err := c.free()
+		at, err := c.firstFreeHandle()
 		if err != nil {
 			return err
 		}
 		counter = counterIndex(at)
-		if _, err := b.tpm.define(counter); err != nil {
+		if _, err := b.tpm.defineIndex(counter); err != nil {
 			return err
 		}
 	}
-	return b.tpm.increment(counter)
+	return b.tpm.incrementCounter(counter)
 }
 
-func (b *Backend) forget(e entry) error {
+func (b *Backend) deleteDayIndex(e dayIndex) error {
 	delete(b.entries, e.index.NVIndex)
-	return b.tpm.undefine(e.index)
+	return b.tpm.deleteIndex(e.index)
 }
 
 func (s *session) DayKeys() (days []uint32, err error) {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
-	c, err := s.calendar()
+	c, err := s.readCalendar()
 	for _, e := range c {
 		if e.isDay() {
 			days = append(days, e.day)
@@ -185,9 +185,9 @@ func (s *session) DayKeys() (days []uint32, err error) {
 }
 
 func (s *session) OpenDay(day uint32, sealed []byte) (opened *hsm.Secret, err error) {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
-	err = s.withDay(day, func(key dayKey) (err error) {
+	err = s.withDayKey(day, func(key dayKey) (err error) {
 		opened, err = hsm.OpenDaySecret(day, key, sealed)
 		return err
 	})
@@ -196,7 +196,7 @@ func (s *session) OpenDay(day uint32, sealed []byte) (opened *hsm.Secret, err er
 
 // PublicKey, Curve and ECDH make it an ecdh.KeyExchanger.
 func (k dayKey) PublicKey() *ecdh.PublicKey {
-	public, err := k.key()
+	public, err := k.publicKey()
 	if err != nil {
 		return nil
 	}
@@ -216,13 +216,13 @@ func (k dayKey) ECDH(peer *ecdh.PublicKey) ([]byte, error) {
 		return nil, fmt.Errorf("beginning a policy session: %w", err)
 	}
 	defer func() { _ = end() }()
-	alive := k.alive
+	alive := k.policy
 	alive.PolicySession = session.Handle()
 	if _, err := alive.Execute(k.backend.tpm); err != nil {
 		return nil, fmt.Errorf("meeting the policy of a day: %w", err)
 	}
 	r, err := tpm2.ECDHZGen{
-		KeyHandle: tpm2.AuthHandle{Handle: k.handle, Name: k.name, Auth: session}, InPoint: tpm2.New2B(pointOf(peer.Bytes())),
+		KeyHandle: tpm2.AuthHandle{Handle: k.handle, Name: k.name, Auth: session}, InPoint: tpm2.New2B(parsePoint(peer.Bytes())),
 	}.Execute(k.backend.tpm)
 	if err != nil {
 		return nil, fmt.Errorf("agreeing on the secret of a day: %w", err)
@@ -231,25 +231,25 @@ func (k dayKey) ECDH(peer *ecdh.PublicKey) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("agreeing on the secret of a day: %w", err)
 	}
-	return uncompressed(point)[1:33], nil
+	return marshalPoint(point)[1:33], nil
 }
 
 // DestroyDayKey raises the counter, and then deletes the record. If an older day still has a key, the counter has to wait
 // for that one. Until then, the key is gone only because its salt is.
 func (s *session) DestroyDayKey(day uint32) error {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
-	c, err := s.calendar()
+	c, err := s.readCalendar()
 	if err != nil {
 		return err
 	}
-	for _, e := range c.of(day) {
+	for _, e := range c.entriesOfDay(day) {
 		counter, value, err := s.readCounter(c)
-		for end := c.endOf(e, value); err == nil && value < end; value++ {
-			err = s.tpm.increment(counter.public)
+		for end := c.counterAfterDestroying(e, value); err == nil && value < end; value++ {
+			err = s.tpm.incrementCounter(counter.public)
 		}
 		if err == nil || errors.Is(err, hsm.ErrNoKey) {
-			err = s.forget(e)
+			err = s.deleteDayIndex(e)
 		}
 		if err != nil {
 			return err

@@ -13,27 +13,27 @@ import (
 
 // A thief knows this too.
 var (
-	BindingAt   = bindingAt
-	IdentityAt  = identityAt
-	TransportAt = transportAt
+	BindingAt   = bindingHandle
+	IdentityAt  = identityHandle
+	TransportAt = transportHandle
 	ApprovalRef = []byte(approvalRef)
-	Parse       = parse
-	Storage     = storage
-	Receiver    = receiver
-	PointOf     = pointOf
-	OnlyTo      = onlyTo
-	Verifying   = verifying
+	Parse       = parseSealedObject
+	Storage     = storageKeyTemplate
+	Receiver    = transportKeyTemplate
+	PointOf     = parsePoint
+	OnlyTo      = duplicationPolicy
+	Verifying   = verifyingKeyTemplate
 )
 
 // ReceiverBranches are those of a transport key's policy.
-var ReceiverBranches = [][]byte{imports, loads}
+var ReceiverBranches = [][]byte{importPolicy, loadPolicy}
 
-type Stored = stored
+type Stored = sealedObject
 
-var Leaks = leaks
+var Leaks = checkFirmwareLeak
 
 // UseFormerPIN locks new keys as earlier releases did.
-func (b *Backend) UseFormerPIN() { b.pin = b.formerPIN }
+func (b *Backend) UseFormerPIN() { b.pin = b.legacyPIN }
 
 // ReplaceDevices has a function open what isn't a socket.
 func ReplaceDevices(t *testing.T, open func(string) (transport.TPMCloser, error)) {
@@ -49,31 +49,31 @@ func (b *Backend) CopyRecords(t *testing.T) (putBack func()) {
 			t.Fatal(err)
 		}
 	}
-	c, err := b.calendar()
+	c, err := b.readCalendar()
 	check(err)
 	copies := map[tpm2.TPMHandle][]byte{}
 	for _, e := range c {
 		if e.kind == recordEntry {
-			_, copies[e.index.NVIndex], err = b.tpm.read(e.index)
+			_, copies[e.index.NVIndex], err = b.tpm.readIndex(e.index)
 			check(err)
 		}
 	}
 	return func() {
 		for at, record := range copies {
-			check(errors.Join(b.tpm.undefine(recordIndex(at)), b.tpm.write(recordIndex(at), record)))
+			check(errors.Join(b.tpm.deleteIndex(recordIndex(at)), b.tpm.defineAndWriteIndex(recordIndex(at), record)))
 		}
 	}
 }
 
 // OpenWithoutLooking is OpenDay for a thief, who leaves it to the TPM to look at the counter.
 func (b *Backend) OpenWithoutLooking(day uint32, sealed []byte) error {
-	c, err := b.calendar()
+	c, err := b.readCalendar()
 	if err != nil {
 		return err
 	}
-	e := c.of(day)[0]
+	e := c.entriesOfDay(day)[0]
 	e.limit = math.MaxUint64
-	key, err := b.day(c, e)
+	key, err := b.loadDayKey(c, e)
 	if err != nil {
 		return err
 	}

@@ -20,29 +20,30 @@ var lastLeakyIntel = []int{403, 1}
 // worstIntel lists the firmware of which nine signatures are enough to compute the key, by the same survey.
 var worstIntel = []string{"11.5.0.1058", "11.6.10.1196", "303.12.0.0"}
 
-// judgeFirmware refuses leaky firmware, but only warns if the TPM has a wrapping key. Otherwise, an upgrade would lock out
-// the nodes and safes of release 1.5, which refuses only worstIntel.
-func (b *Backend) judgeFirmware() error {
-	leak := leaks(b.info)
+// refuseOrWarnOfLeakyFirmware refuses leaky firmware, but only warns if the TPM has a wrapping key. Otherwise, an upgrade would
+// lock out the nodes and safes of release 1.5, which refuses only worstIntel.
+func (b *Backend) refuseOrWarnOfLeakyFirmware() error {
+	leak := checkFirmwareLeak(b.info)
 	if leak == nil || b.info.Manufacturer == "INTC" && slices.Contains(worstIntel, b.info.Firmware) {
 		return leak
 	}
-	versions, err := b.versions()
+	versions, err := b.wrappingVersions()
 	if err != nil {
 		return err
 	}
 	if len(versions) == 0 {
 		return leak
 	}
-	b.info.Warning = reasonOf(leak) + `. An update can destroy the keys, so read "Leaky firmware" in tpm.md first`
+	b.info.Warning = unfitReason(leak) + `. An update can destroy the keys, so read "Leaky firmware" in tpm.md first`
 	return nil
 }
 
-// reasonOf is the text of an error without that of hsm.ErrUnfit.
-func reasonOf(err error) string { return strings.TrimSuffix(err.Error(), ": "+hsm.ErrUnfit.Error()) }
+// unfitReason is the text of an error without that of hsm.ErrUnfit.
+func unfitReason(err error) string { return strings.TrimSuffix(err.Error(), ": "+hsm.ErrUnfit.Error()) }
 
-// leaks refuses firmware whose signatures tell the key. Anybody can have the identity key sign, with a TLS handshake.
-func leaks(i hsm.Info) error {
+// checkFirmwareLeak refuses firmware whose signatures leak the key. Anybody can have the identity key sign, with a TLS
+// handshake.
+func checkFirmwareLeak(i hsm.Info) error {
 	var major, minor int
 	if _, err := fmt.Sscanf(i.Firmware, "%d.%d", &major, &minor); err != nil {
 		return fmt.Errorf("reading the version of the TPM's firmware: %w", err)

@@ -18,13 +18,13 @@ import (
 
 // clusterKey is an installed key. The TPM opens it at each use.
 type clusterKey struct {
-	stored stored
-	under  uint32
-	public *ecdsa.PublicKey // nil for a MAC key
+	stored     sealedObject
+	keyVersion uint32
+	public     *ecdsa.PublicKey // nil for a MAC key
 }
 
-// signs tells the cluster keys that sign from those that MAC.
-func signs(name hsm.KeyName) (bool, error) {
+// isSigningKey is true for a cluster key that signs, and false for one that computes MACs.
+func isSigningKey(name hsm.KeyName) (bool, error) {
 	switch name {
 	case hsm.KeyDeviceTrust, hsm.KeyAuthority:
 		return true, nil
@@ -36,31 +36,31 @@ func signs(name hsm.KeyName) (bool, error) {
 
 // GenerateClusterKey makes a key under the wrapping key.
 func (s *session) GenerateClusterKey(name hsm.KeyName, version uint32) (hsm.SealedKey, error) {
-	pair, err := signs(name)
+	pair, err := isSigningKey(name)
 	if err != nil {
 		return hsm.SealedKey{}, fmt.Errorf("making a cluster key: %w", err)
 	}
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	parent, under, err := s.sealingKey()
 	if err != nil {
 		return hsm.SealedKey{}, err
 	}
-	template := secret(tpm2.TPMAlgSHA256, true, s.policy)
+	template := hmacKeyTemplate(tpm2.TPMAlgSHA256, true, s.policy)
 	if pair {
-		template = signing(s.policy)
+		template = signingKeyTemplate(s.policy)
 	}
-	made, err := s.tpm.create(parent, template, nil, nil)
+	made, err := s.tpm.createObject(parent, template, nil, nil)
 	if err != nil {
 		return hsm.SealedKey{}, fmt.Errorf("making the %s key: %w", name, err)
 	}
-	sealed := hsm.SealedKey{Name: name, Version: version, KeyVersion: under, Blob: made.blob()}
+	sealed := hsm.SealedKey{Name: name, Version: version, KeyVersion: under, Blob: made.marshal()}
 	if pair {
-		public, err := made.public()
+		public, err := made.publicArea()
 		if err != nil {
 			return hsm.SealedKey{}, err
 		}
-		if sealed.Public, err = pkixOf(*public); err != nil {
+		if sealed.Public, err = marshalPKIX(*public); err != nil {
 			return hsm.SealedKey{}, err
 		}
 	}
@@ -68,16 +68,15 @@ func (s *session) GenerateClusterKey(name hsm.KeyName, version uint32) (hsm.Seal
 	return sealed, err
 }
 
-func pkixOf(public tpm2.TPMTPublic) ([]byte, error) {
-	key, err := keyOf(public)
+func marshalPKIX(public tpm2.TPMTPublic) ([]byte, error) {
+	key, err := parseP256Key(public)
 	if err != nil {
 		return nil, err
 	}
 	return x509.MarshalPKIXPublicKey(key)
 }
 
-// checkKey checks the tag of a cluster key.
-func (b *Backend) checkKey(k hsm.SealedKey) error {
+func (b *Backend) checkKeyTag(k hsm.SealedKey) error {
 	tag, err := b.bindingMAC(k.Tagged())
 	if err != nil {
 		return err
@@ -90,30 +89,30 @@ func (b *Backend) checkKey(k hsm.SealedKey) error {
 
 // InstallClusterKey keeps the sealed key on the host.
 func (s *session) InstallClusterKey(k hsm.SealedKey) error {
-	pair, err := signs(k.Name)
+	pair, err := isSigningKey(k.Name)
 	if err != nil {
 		return fmt.Errorf("installing a cluster key: %w", err)
 	}
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
-	if err := s.checkKey(k); err != nil {
+	if err := s.checkKeyTag(k); err != nil {
 		return fmt.Errorf("installing the %s key: %w", k.Name, err)
 	}
-	key := clusterKey{under: k.KeyVersion}
-	if key.stored, err = parse(k.Blob); err != nil {
+	key := clusterKey{keyVersion: k.KeyVersion}
+	if key.stored, err = parseSealedObject(k.Blob); err != nil {
 		return fmt.Errorf("installing the %s key: %w", k.Name, err)
 	}
 	// The public area has a hash of the secret, or the public key. A tag isn't enough: anybody with the PIN can make one.
 	if old, ok := s.installed[k.Name]; ok && !bytes.Equal(old.stored.Public, key.stored.Public) {
 		return fmt.Errorf("installing the %s key in the place of the present one: %w", k.Name, hsm.ErrAnotherKey)
 	}
-	loaded, err := s.loadKey(key)
+	loaded, err := s.loadClusterKey(key)
 	if err != nil {
 		return fmt.Errorf("installing the %s key: %w", k.Name, err)
 	}
 	defer s.tpm.flush(loaded.handle)
 	if pair {
-		if key.public, err = loaded.key(); err != nil {
+		if key.public, err = loaded.publicKey(); err != nil {
 			return fmt.Errorf("installing the %s key: %w", k.Name, err)
 		}
 	}
@@ -121,12 +120,12 @@ func (s *session) InstallClusterKey(k hsm.SealedKey) error {
 	return nil
 }
 
-func (b *Backend) loadKey(k clusterKey) (object, error) {
-	parent, err := b.parent(k.under)
+func (b *Backend) loadClusterKey(k clusterKey) (object, error) {
+	parent, err := b.findWrappingKey(k.keyVersion)
 	if err != nil {
 		return object{}, err
 	}
-	return b.tpm.load(parent, k.stored)
+	return b.tpm.loadObject(parent, k.stored)
 }
 
 func (b *Backend) installedKey(name hsm.KeyName) (clusterKey, error) {
@@ -147,25 +146,25 @@ func (s *session) KeyedMAC(name hsm.KeyName, messages [][]byte) ([][]byte, error
 	if key.public != nil {
 		return nil, fmt.Errorf("computing MACs: the %s key signs", name)
 	}
-	return s.macs(key.under, key.stored, nil, messages)
+	return s.computeMACs(key.keyVersion, key.stored, nil, messages)
 }
 
 func (s *session) BindingMAC(message []byte) ([]byte, error) {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	return s.bindingMAC(message)
 }
 
 func (b *Backend) bindingMAC(message []byte) ([]byte, error) {
-	key, err := b.at(bindingAt)
+	key, err := b.findKeyCached(bindingHandle)
 	if err != nil {
 		return nil, err
 	}
-	return b.tpm.hmac(key, nil, message)
+	return b.tpm.computeHMAC(key, nil, message)
 }
 
 // nodeKeys are the keys of a node, by their place in the TPM.
-var nodeKeys = map[hsm.KeyName]tpm2.TPMHandle{hsm.KeyIdentity: identityAt, hsm.KeyLog: logAt}
+var nodeKeys = map[hsm.KeyName]tpm2.TPMHandle{hsm.KeyIdentity: identityHandle, hsm.KeyLog: logHandle}
 
 // CreateNodeKey makes a key that stays in the TPM, unless there is one.
 func (s *session) CreateNodeKey(name hsm.KeyName) (crypto.PublicKey, error) {
@@ -173,27 +172,27 @@ func (s *session) CreateNodeKey(name hsm.KeyName) (crypto.PublicKey, error) {
 	if !ofNode {
 		return nil, fmt.Errorf("%q is not a key of a node", name)
 	}
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
-	key, err := s.at(handle)
+	key, err := s.findKeyCached(handle)
 	if errors.Is(err, hsm.ErrNoKey) {
-		key, err = s.createAt(handle, signing(nil))
+		key, err = s.createPersistentKey(handle, signingKeyTemplate(nil))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("making the %s key: %w", name, err)
 	}
-	return key.key()
+	return key.publicKey()
 }
 
 func (s *session) PublicKey(name hsm.KeyName) (crypto.PublicKey, error) {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	if handle, ofNode := nodeKeys[name]; ofNode {
-		key, err := s.at(handle)
+		key, err := s.findKeyCached(handle)
 		if err != nil {
 			return nil, err
 		}
-		return key.key()
+		return key.publicKey()
 	}
 	key, err := s.installedKey(name)
 	if err != nil {
@@ -209,10 +208,10 @@ func (s *session) Sign(name hsm.KeyName, digest []byte, opts crypto.SignerOpts) 
 	if opts.HashFunc() != crypto.SHA256 || len(digest) != crypto.SHA256.Size() {
 		return nil, errors.New("signing: a key in a TPM signs SHA-256 digests, and nothing else")
 	}
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	if handle, ofNode := nodeKeys[name]; ofNode {
-		key, err := s.at(handle)
+		key, err := s.findKeyCached(handle)
 		if err != nil {
 			return nil, err
 		}
@@ -225,7 +224,7 @@ func (s *session) Sign(name hsm.KeyName, digest []byte, opts crypto.SignerOpts) 
 	if installed.public == nil {
 		return nil, fmt.Errorf("signing: the %s key computes MACs", name)
 	}
-	key, err := s.loadKey(installed)
+	key, err := s.loadClusterKey(installed)
 	if err != nil {
 		return nil, err
 	}
@@ -235,7 +234,7 @@ func (s *session) Sign(name hsm.KeyName, digest []byte, opts crypto.SignerOpts) 
 
 func (l link) sign(key object, digest []byte) ([]byte, error) {
 	r, err := tpm2.Sign{
-		KeyHandle: key.use(nil), Digest: tpm2.TPM2BDigest{Buffer: digest},
+		KeyHandle: key.authHandle(nil), Digest: tpm2.TPM2BDigest{Buffer: digest},
 		Validation: tpm2.TPMTTKHashCheck{Tag: tpm2.TPMSTHashCheck},
 	}.Execute(l)
 	if err != nil {

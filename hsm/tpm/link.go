@@ -19,7 +19,7 @@ import (
 )
 
 // link is the connection to a TPM. A failure of the connection is hsm.ErrGone; all other errors are the TPM's answers.
-type link struct{ way transport.TPMCloser } // nil: closed
+type link struct{ transport transport.TPMCloser } // nil: closed
 
 var openDevice = linuxtpm.Open
 
@@ -39,8 +39,8 @@ func dial(path string) (link, error) {
 	return link{t}, nil
 }
 
-// share opens a TPM that a Backend may have open. Linux opens /dev/tpm0 only once, but /dev/tpmrm0 leads to the same chip.
-func share(path string) (link, error) {
+// dialShared opens a TPM that a Backend may have open. Linux opens /dev/tpm0 only once, but /dev/tpmrm0 leads to the same chip.
+func dialShared(path string) (link, error) {
 	l, err := dial(path)
 	if number, ok := strings.CutPrefix(path, "/dev/tpm"); ok && errors.Is(err, syscall.EBUSY) {
 		return dial("/dev/tpmrm" + number)
@@ -50,7 +50,7 @@ func share(path string) (link, error) {
 
 // Dial opens the way to a TPM for other uses than those of a Backend.
 func Dial(path string) (transport.TPMCloser, error) {
-	l, err := share(path)
+	l, err := dialShared(path)
 	if err != nil {
 		return nil, err
 	}
@@ -62,11 +62,11 @@ const testingTime = 5 * time.Second
 
 // Send sends a command. go-tpm sends it again when the answer is TPM_RC_RETRY.
 func (l link) Send(command []byte) ([]byte, error) {
-	if l.way == nil {
+	if l.transport == nil {
 		return nil, fmt.Errorf("asking the TPM: it is not open: %w", hsm.ErrGone)
 	}
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
-		response, err := l.way.Send(command)
+		response, err := l.transport.Send(command)
 		if err != nil {
 			return nil, fmt.Errorf("asking the TPM: %w: %w", hsm.ErrGone, err)
 		}
@@ -87,18 +87,18 @@ func (l link) Send(command []byte) ([]byte, error) {
 
 // Close may be called more than once.
 func (l *link) Close() error {
-	if l.way == nil {
+	if l.transport == nil {
 		return nil
 	}
-	defer func() { l.way = nil }()
-	return l.way.Close()
+	defer func() { l.transport = nil }()
+	return l.transport.Close()
 }
 
 // flush unloads an object. If that fails, the next start unloads it.
 func (l link) flush(h tpm2.TPMHandle) { _, _ = tpm2.FlushContext{FlushHandle: h}.Execute(l) }
 
-// handles lists the handles from one on, of its kind.
-func (l link) handles(from tpm2.TPMHandle) (all []tpm2.TPMHandle, _ error) {
+// listHandles lists the handles of one kind, beginning with from.
+func (l link) listHandles(from tpm2.TPMHandle) (all []tpm2.TPMHandle, _ error) {
 	for {
 		r, err := tpm2.GetCapability{Capability: tpm2.TPMCapHandles, Property: uint32(from), PropertyCount: 64}.Execute(l)
 		if err != nil {
@@ -116,8 +116,8 @@ func (l link) handles(from tpm2.TPMHandle) (all []tpm2.TPMHandle, _ error) {
 	}
 }
 
-// property reads one of the numbers that describe the TPM.
-func (l link) property(which tpm2.TPMPT) (uint32, error) {
+// readProperty reads one of the numbers that describe the TPM.
+func (l link) readProperty(which tpm2.TPMPT) (uint32, error) {
 	r, err := tpm2.GetCapability{Capability: tpm2.TPMCapTPMProperties, Property: uint32(which), PropertyCount: 1}.Execute(l)
 	if err != nil {
 		return 0, fmt.Errorf("asking for the TPM's limits: %w", err)

@@ -21,24 +21,24 @@ type object struct {
 	pin    []byte // nil: it needs none
 }
 
-// use authorizes the use of the object with its authorization value.
-func (o object) use(auth []byte) tpm2.AuthHandle {
+// authHandle authorizes the use of the object with its authorization value.
+func (o object) authHandle(auth []byte) tpm2.AuthHandle {
 	if o.pin != nil {
 		auth = o.pin
 	}
 	return tpm2.AuthHandle{Handle: o.handle, Name: o.name, Auth: tpm2.PasswordAuth(auth)}
 }
 
-// takes authorizes a command that has the object as a parent.
-func (o object) takes(command tpm2.TPMCC) tpm2.AuthHandle {
+// parentAuthHandle authorizes a command that has the object as a parent.
+func (o object) parentAuthHandle(command tpm2.TPMCC) tpm2.AuthHandle {
 	if o.public.ObjectAttributes.UserWithAuth {
-		return o.use(nil)
+		return o.authHandle(nil)
 	}
 	return tpm2.AuthHandle{Handle: o.handle, Name: o.name, Auth: tpm2.Policy(tpm2.TPMAlgSHA256, nonceSize,
 		func(l transport.TPM, session tpm2.TPMISHPolicy, _ tpm2.TPM2BNonce) error {
 			_, err := tpm2.PolicyCommandCode{PolicySession: session, Code: command}.Execute(l)
 			if err == nil {
-				or := orOf(imports, loads)
+				or := orPolicyCommand(importPolicy, loadPolicy)
 				or.PolicySession = session
 				_, err = or.Execute(l)
 			}
@@ -49,21 +49,23 @@ func (o object) takes(command tpm2.TPMCC) tpm2.AuthHandle {
 		}, tpm2.Auth(o.pin))}
 }
 
-func (o object) named() tpm2.NamedHandle { return tpm2.NamedHandle{Handle: o.handle, Name: o.name} }
+func (o object) namedHandle() tpm2.NamedHandle {
+	return tpm2.NamedHandle{Handle: o.handle, Name: o.name}
+}
 
-// key is the public half of a P-256 key.
-func (o object) key() (*ecdsa.PublicKey, error) { return keyOf(o.public) }
+// publicKey is the public half of a P-256 key.
+func (o object) publicKey() (*ecdsa.PublicKey, error) { return parseP256Key(o.public) }
 
-func keyOf(public tpm2.TPMTPublic) (*ecdsa.PublicKey, error) {
+func parseP256Key(public tpm2.TPMTPublic) (*ecdsa.PublicKey, error) {
 	point, err := public.Unique.ECC()
 	if err != nil {
 		return nil, fmt.Errorf("reading a public key: %w", err)
 	}
-	return ecdsa.ParseUncompressedPublicKey(elliptic.P256(), uncompressed(point))
+	return ecdsa.ParseUncompressedPublicKey(elliptic.P256(), marshalPoint(point))
 }
 
-// uncompressed is a point in 65 bytes.
-func uncompressed(p *tpm2.TPMSECCPoint) []byte {
+// marshalPoint returns the uncompressed form of a point, 65 bytes.
+func marshalPoint(p *tpm2.TPMSECCPoint) []byte {
 	b := make([]byte, 65)
 	b[0] = 4
 	if x, y := p.X.Buffer, p.Y.Buffer; len(x) <= 32 && len(y) <= 32 {
@@ -73,20 +75,20 @@ func uncompressed(p *tpm2.TPMSECCPoint) []byte {
 	return b
 }
 
-// pointOf takes an uncompressed point.
-func pointOf(b []byte) tpm2.TPMSECCPoint {
+// parsePoint takes an uncompressed point.
+func parsePoint(b []byte) tpm2.TPMSECCPoint {
 	return tpm2.TPMSECCPoint{X: tpm2.TPM2BECCParameter{Buffer: b[1:33]}, Y: tpm2.TPM2BECCParameter{Buffer: b[33:65]}}
 }
 
-// stored is an object outside of the TPM. Only its parent opens it.
-type stored struct {
+// sealedObject is an object outside of the TPM. Only its parent opens it.
+type sealedObject struct {
 	Private []byte `cbor:"1,keyasint"`           // TPM2B_PRIVATE
 	Public  []byte `cbor:"2,keyasint"`           // TPMT_PUBLIC
 	Secret  []byte `cbor:"3,keyasint,omitempty"` // of a duplicate: TPM2B_ENCRYPTED_SECRET
 	Device  []byte `cbor:"4,keyasint,omitempty"` // of a device's seed: the policy under which it may go there
 }
 
-func (s stored) blob() []byte {
+func (s sealedObject) marshal() []byte {
 	b, err := cbor.Marshal(s)
 	if err != nil {
 		panic(err) // byte strings can be encoded
@@ -94,14 +96,14 @@ func (s stored) blob() []byte {
 	return b
 }
 
-func parse(blob []byte) (s stored, err error) {
+func parseSealedObject(blob []byte) (s sealedObject, err error) {
 	if err := cbor.Unmarshal(blob, &s); err != nil {
 		return s, fmt.Errorf("reading a sealed object: %w", err)
 	}
 	return s, nil
 }
 
-func (s stored) public() (*tpm2.TPMTPublic, error) {
+func (s sealedObject) publicArea() (*tpm2.TPMTPublic, error) {
 	public, err := tpm2.Unmarshal[tpm2.TPMTPublic](s.Public)
 	if err != nil {
 		return nil, fmt.Errorf("reading a sealed object: %w", err)
@@ -109,11 +111,11 @@ func (s stored) public() (*tpm2.TPMTPublic, error) {
 	return public, nil
 }
 
-func (s stored) public2B() tpm2.TPM2BPublic { return tpm2.BytesAs2B[tpm2.TPMTPublic](s.Public) }
+func (s sealedObject) public2B() tpm2.TPM2BPublic { return tpm2.BytesAs2B[tpm2.TPMTPublic](s.Public) }
 
-// create makes an object under a parent. data is what comes from outside, or nil: it goes to the TPM encrypted, because
+// createObject makes an object under a parent. data is what comes from outside, or nil: it goes to the TPM encrypted, because
 // the bus to a chip can be listened to.
-func (l link) create(parent object, template tpm2.TPMTPublic, auth, data []byte) (stored, error) {
+func (l link) createObject(parent object, template tpm2.TPMTPublic, auth, data []byte) (sealedObject, error) {
 	sensitive := &tpm2.TPMSSensitiveCreate{UserAuth: tpm2.TPM2BAuth{Buffer: auth}}
 	var sessions []tpm2.Session
 	if data != nil {
@@ -122,23 +124,23 @@ func (l link) create(parent object, template tpm2.TPMTPublic, auth, data []byte)
 			tpm2.Salted(parent.handle, parent.public)))
 	}
 	r, err := tpm2.Create{
-		ParentHandle: parent.use(nil), InPublic: tpm2.New2B(template),
+		ParentHandle: parent.authHandle(nil), InPublic: tpm2.New2B(template),
 		InSensitive: tpm2.TPM2BSensitiveCreate{Sensitive: sensitive},
 	}.Execute(l, sessions...)
 	if err != nil {
-		return stored{}, fmt.Errorf("making an object: %w", err)
+		return sealedObject{}, fmt.Errorf("making an object: %w", err)
 	}
-	return stored{Private: r.OutPrivate.Buffer, Public: r.OutPublic.Bytes()}, nil
+	return sealedObject{Private: r.OutPrivate.Buffer, Public: r.OutPublic.Bytes()}, nil
 }
 
-// load opens an object with its parent. The caller flushes it.
-func (l link) load(parent object, s stored) (object, error) {
-	public, err := s.public()
+// loadObject opens an object with its parent. The caller flushes it.
+func (l link) loadObject(parent object, s sealedObject) (object, error) {
+	public, err := s.publicArea()
 	if err != nil {
 		return object{}, err
 	}
 	r, err := tpm2.Load{
-		ParentHandle: parent.takes(tpm2.TPMCCLoad), InPrivate: tpm2.TPM2BPrivate{Buffer: s.Private},
+		ParentHandle: parent.parentAuthHandle(tpm2.TPMCCLoad), InPrivate: tpm2.TPM2BPrivate{Buffer: s.Private},
 		InPublic: s.public2B(),
 	}.Execute(l)
 	if err != nil {
@@ -147,10 +149,10 @@ func (l link) load(parent object, s stored) (object, error) {
 	return object{handle: r.ObjectHandle, name: r.Name, public: *public}, nil
 }
 
-// primary makes an object from the owner's seed: the same template gives the same object, until the TPM is cleared. The
+// createPrimary makes an object from the owner's seed: the same template gives the same object, until the TPM is cleared. The
 // caller flushes it.
-func (l link) primary(template tpm2.TPMTPublic) (object, error) {
-	r, err := tpm2.CreatePrimary{PrimaryHandle: owner, InPublic: tpm2.New2B(template)}.Execute(l)
+func (l link) createPrimary(template tpm2.TPMTPublic) (object, error) {
+	r, err := tpm2.CreatePrimary{PrimaryHandle: ownerAuth, InPublic: tpm2.New2B(template)}.Execute(l)
 	if errors.Is(err, tpm2.TPMRCBadAuth) {
 		return object{}, fmt.Errorf("making a primary object: %w", errOwnerPassword)
 	}
@@ -168,11 +170,11 @@ const ownerCure = "remove it with `tpm2_changeauth -c owner -p PASSWORD`"
 
 var errOwnerPassword = fmt.Errorf("the TPM's owner hierarchy has a password: %s: %w", ownerCure, hsm.ErrUnfit)
 
-// owner authorizes what changes the TPM's memory.
-var owner = tpm2.AuthHandle{Handle: tpm2.TPMRHOwner, Auth: tpm2.PasswordAuth(nil)}
+// ownerAuth authorizes what changes the TPM's memory.
+var ownerAuth = tpm2.AuthHandle{Handle: tpm2.TPMRHOwner, Auth: tpm2.PasswordAuth(nil)}
 
-// at finds the object at a persistent handle: hsm.ErrNoKey when there is none.
-func (l link) at(handle tpm2.TPMHandle) (object, error) {
+// findPersistentKey finds the object at a persistent handle: hsm.ErrNoKey when there is none.
+func (l link) findPersistentKey(handle tpm2.TPMHandle) (object, error) {
 	r, err := tpm2.ReadPublic{ObjectHandle: handle}.Execute(l)
 	if errors.Is(err, tpm2.TPMRCHandle) {
 		return object{}, fmt.Errorf("finding the key at %#x: %w", uint32(handle), hsm.ErrNoKey)
@@ -188,19 +190,19 @@ func (l link) at(handle tpm2.TPMHandle) (object, error) {
 }
 
 // persist loads an object and has the TPM keep it.
-func (l link) persist(parent object, s stored, at tpm2.TPMHandle) (object, error) {
-	o, err := l.load(parent, s)
+func (l link) persist(parent object, s sealedObject, at tpm2.TPMHandle) (object, error) {
+	o, err := l.loadObject(parent, s)
 	if err != nil {
 		return object{}, err
 	}
 	defer l.flush(o.handle)
-	_, err = tpm2.EvictControl{Auth: owner, ObjectHandle: o.named(), PersistentHandle: at}.Execute(l)
+	_, err = tpm2.EvictControl{Auth: ownerAuth, ObjectHandle: o.namedHandle(), PersistentHandle: at}.Execute(l)
 	if errors.Is(err, tpm2.TPMRCNVSpace) {
 		return object{}, errors.New("keeping a key: the TPM's memory is full: `tpm2_getcap handles-persistent` lists what " +
 			"is in it")
 	}
 	if errors.Is(err, tpm2.TPMRCNVDefined) {
-		err = foreignKey(at)
+		err = foreignKeyError(at)
 	}
 	if err != nil {
 		return object{}, fmt.Errorf("keeping a key: %w", err)
@@ -209,16 +211,16 @@ func (l link) persist(parent object, s stored, at tpm2.TPMHandle) (object, error
 	return o, nil
 }
 
-// evict ends a persistent object of ours, if it is there.
-func (l link) evict(at tpm2.TPMHandle) error {
-	o, err := l.own(at)
+// destroyOwnKey destroys a persistent key of ours, if it is there.
+func (l link) destroyOwnKey(at tpm2.TPMHandle) error {
+	o, err := l.findOwnKey(at)
 	if errors.Is(err, hsm.ErrNoKey) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	if _, err := (tpm2.EvictControl{Auth: owner, ObjectHandle: o.named(), PersistentHandle: at}).Execute(l); err != nil {
+	if _, err := (tpm2.EvictControl{Auth: ownerAuth, ObjectHandle: o.namedHandle(), PersistentHandle: at}).Execute(l); err != nil {
 		return fmt.Errorf("destroying the key at %#x: %w", uint32(at), err)
 	}
 	return nil
@@ -227,18 +229,18 @@ func (l link) evict(at tpm2.TPMHandle) error {
 // maxHMAC is what one command takes. It is TPM_PT_INPUT_BUFFER, and no TPM has less.
 const maxHMAC = 1024
 
-// hmac computes a MAC. The object's template says with which hash.
-func (l link) hmac(key object, auth, message []byte) ([]byte, error) {
+// computeHMAC computes a MAC. The object's template says with which hash.
+func (l link) computeHMAC(key object, auth, message []byte) ([]byte, error) {
 	if len(message) <= maxHMAC {
 		r, err := tpm2.Hmac{
-			Handle: key.use(auth), Buffer: tpm2.TPM2BMaxBuffer{Buffer: message}, HashAlg: tpm2.TPMAlgNull,
+			Handle: key.authHandle(auth), Buffer: tpm2.TPM2BMaxBuffer{Buffer: message}, HashAlg: tpm2.TPMAlgNull,
 		}.Execute(l)
 		if err != nil {
 			return nil, fmt.Errorf("computing a MAC: %w", err)
 		}
 		return r.OutHMAC.Buffer, nil
 	}
-	started, err := tpm2.HmacStart{Handle: key.use(auth), HashAlg: tpm2.TPMAlgNull}.Execute(l)
+	started, err := tpm2.HmacStart{Handle: key.authHandle(auth), HashAlg: tpm2.TPMAlgNull}.Execute(l)
 	if err != nil {
 		return nil, fmt.Errorf("beginning a MAC: %w", err)
 	}

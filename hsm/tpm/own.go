@@ -13,48 +13,50 @@ import (
 // nothing reserves one. So we recognise our keys and indexes by their templates, and never use, change or destroy others.
 var errForeign = errors.New("belongs to another program, and Strongroom needs its place")
 
-func foreignKey(handle tpm2.TPMHandle) error {
+func foreignKeyError(handle tpm2.TPMHandle) error {
 	return fmt.Errorf("the key at %#x %w. Have that program use another handle", uint32(handle), errForeign)
 }
 
-// ours says whether a key has the template that belongs to its persistent handle. The policy of the cluster's keys may be
+// isOwnKey says whether a key has the template that belongs to its persistent handle. The policy of the cluster's keys may be
 // that of any approval key.
-func ours(key object) bool {
+func isOwnKey(key object) bool {
 	is := func(template tpm2.TPMTPublic) bool {
 		template.Unique = key.public.Unique
 		return template.Type == key.public.Type && bytes.Equal(tpm2.Marshal(template), tpm2.Marshal(key.public))
 	}
 	policy := key.public.AuthPolicy.Buffer
 	switch h := key.handle; {
-	case h == identityAt, h == logAt:
-		return is(signing(nil))
-	case h == transportAt:
-		return is(receiver(tpm2.TPMSECCPoint{})) || len(policy) == sha256.Size && is(storage(policy, tpm2.TPMSECCPoint{})) // of an earlier release
-	case h < bindingAt, h > bindingAt+maxVersion, len(policy) != sha256.Size:
+	case h == identityHandle, h == logHandle:
+		return is(signingKeyTemplate(nil))
+	case h == transportHandle:
+		return is(transportKeyTemplate(tpm2.TPMSECCPoint{})) ||
+			len(policy) == sha256.Size && is(storageKeyTemplate(policy, tpm2.TPMSECCPoint{})) // of an earlier release
+	case h < bindingHandle, h > bindingHandle+maxVersion, len(policy) != sha256.Size:
 		return false
-	case h == bindingAt:
-		return is(secret(tpm2.TPMAlgSHA256, true, policy))
+	case h == bindingHandle:
+		return is(hmacKeyTemplate(tpm2.TPMAlgSHA256, true, policy))
 	}
-	return is(storage(policy, tpm2.TPMSECCPoint{}))
+	return is(storageKeyTemplate(policy, tpm2.TPMSECCPoint{}))
 }
 
-// own is at for our keys: errForeign for others.
-func (l link) own(handle tpm2.TPMHandle) (object, error) {
-	key, err := l.at(handle)
-	if err == nil && !ours(key) {
-		return object{}, foreignKey(handle)
+// findOwnKey finds the key at a persistent handle. That of another program is errForeign.
+func (l link) findOwnKey(handle tpm2.TPMHandle) (object, error) {
+	key, err := l.findPersistentKey(handle)
+	if err == nil && !isOwnKey(key) {
+		return object{}, foreignKeyError(handle)
 	}
 	return key, err
 }
 
 // approvalIndex has the approval of one recipient.
 var approvalIndex = tpm2.TPMSNVPublic{
-	NVIndex: approvalAt, NameAlg: tpm2.TPMAlgSHA256, DataSize: 64,
+	NVIndex: approvalHandle, NameAlg: tpm2.TPMAlgSHA256, DataSize: 64,
 	Attributes: tpm2.TPMANV{OwnerWrite: true, OwnerRead: true, AuthRead: true, NoDA: true},
 }
 
-// marked is an index that only the owner can use. Its policy is a mark that no other program has: no attribute enables it.
-func marked(at tpm2.TPMHandle, kind tpm2.TPMNT, size uint16) tpm2.TPMSNVPublic {
+// markedIndexTemplate describes an index that only the owner can use. Its policy is a mark that no other program has: no
+// attribute enables it.
+func markedIndexTemplate(at tpm2.TPMHandle, kind tpm2.TPMNT, size uint16) tpm2.TPMSNVPublic {
 	mark := sha256.Sum256([]byte("strongroom/days/v2"))
 	return tpm2.TPMSNVPublic{
 		NVIndex: at, NameAlg: tpm2.TPMAlgSHA256, DataSize: size, AuthPolicy: tpm2.TPM2BDigest{Buffer: mark[:]},
@@ -63,15 +65,17 @@ func marked(at tpm2.TPMHandle, kind tpm2.TPMNT, size uint16) tpm2.TPMSNVPublic {
 }
 
 // counterIndex is the counter of all days.
-func counterIndex(at tpm2.TPMHandle) tpm2.TPMSNVPublic { return marked(at, tpm2.TPMNTCounter, 8) }
+func counterIndex(at tpm2.TPMHandle) tpm2.TPMSNVPublic {
+	return markedIndexTemplate(at, tpm2.TPMNTCounter, 8)
+}
 
 // recordIndex has the record of one day.
 func recordIndex(at tpm2.TPMHandle) tpm2.TPMSNVPublic {
-	return marked(at, tpm2.TPMNTOrdinary, recordSize)
+	return markedIndexTemplate(at, tpm2.TPMNTOrdinary, recordSize)
 }
 
-// formerIndex is the counter that earlier releases made for each day.
-func formerIndex(at tpm2.TPMHandle) tpm2.TPMSNVPublic {
+// legacyCounterIndex is the counter that earlier releases made for each day.
+func legacyCounterIndex(at tpm2.TPMHandle) tpm2.TPMSNVPublic {
 	template := counterIndex(at)
 	template.AuthPolicy.Buffer = nil
 	return template

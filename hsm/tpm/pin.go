@@ -29,71 +29,72 @@ func (b *Backend) readPIN() error {
 	}
 	sum := sha256.Sum256(pin.Reveal())
 	// In the HMAC of a session, go-tpm cuts an authorization value at its first zero byte. One hash in nine has one.
-	b.pin, b.formerPIN = bytes.ReplaceAll(sum[:], []byte{0}, []byte{1}), sum[:]
+	b.pin, b.legacyPIN = bytes.ReplaceAll(sum[:], []byte{0}, []byte{1}), sum[:]
 	return nil
 }
 
-// unlock finds out whether a key needs the PIN: those do that the node made or got when it had one. Another PIN is
-// hsm.ErrPIN.
-func (b *Backend) unlock(key *object) error {
-	if key.handle == bindingAt { // it never has one
+// selectKeyPIN finds out whether a key needs the PIN, and sets key.pin. A key does if the node had a PIN when it made or got
+// the key. A key with another PIN is hsm.ErrPIN.
+func (b *Backend) selectKeyPIN(key *object) error {
+	if key.handle == bindingHandle { // it never has one
 		return nil
 	}
-	for _, key.pin = range [][]byte{nil, b.pin, b.formerPIN} {
-		if err := b.tpm.authorize(*key); !errors.Is(err, tpm2.TPMRCBadAuth) {
+	for _, key.pin = range [][]byte{nil, b.pin, b.legacyPIN} {
+		if err := b.tpm.tryAuthValue(*key); !errors.Is(err, tpm2.TPMRCBadAuth) {
 			return err
 		}
 	}
 	return fmt.Errorf("using the key at %#x: it was made with another PIN: %w", uint32(key.handle), hsm.ErrPIN)
 }
 
-// authorize tries the authorization value of a key. The command has no effect, and is valid for all our keys: a TPM may
+// tryAuthValue tries the authorization value of a key. The command has no effect, and is valid for all our keys: a TPM may
 // check the parameters before the authorization.
-func (l link) authorize(key object) error {
+func (l link) tryAuthValue(key object) error {
 	_, err := tpm2.Certify{
-		ObjectHandle: key.use(nil), SignHandle: tpm2.AuthHandle{Handle: tpm2.TPMRHNull, Auth: tpm2.PasswordAuth(nil)},
+		ObjectHandle: key.authHandle(nil), SignHandle: tpm2.AuthHandle{Handle: tpm2.TPMRHNull, Auth: tpm2.PasswordAuth(nil)},
 		InScheme: tpm2.TPMTSigScheme{Scheme: tpm2.TPMAlgNull},
 	}.Execute(l)
-	if err != nil && !conclusive(err) {
+	if err != nil && !isBadAuthOrGone(err) {
 		// Some chips refuse the null signer. This Load is well-formed and always fails, after the authorization.
 		private := append([]byte{0, sha256.Size}, make([]byte, 2*sha256.Size)...)
 		_, err = tpm2.Load{
-			ParentHandle: key.takes(tpm2.TPMCCLoad), InPrivate: tpm2.TPM2BPrivate{Buffer: private}, InPublic: tpm2.New2B(key.public),
+			ParentHandle: key.parentAuthHandle(tpm2.TPMCCLoad), InPrivate: tpm2.TPM2BPrivate{Buffer: private}, InPublic: tpm2.New2B(key.public),
 		}.Execute(l)
 	}
-	if conclusive(err) {
+	if isBadAuthOrGone(err) {
 		return fmt.Errorf("trying the key at %#x: %w", uint32(key.handle), err)
 	}
 	return nil
 }
 
-// conclusive says whether an error is a wrong authorization value, or a TPM that doesn't answer.
-func conclusive(err error) bool {
+func isBadAuthOrGone(err error) bool {
 	return errors.Is(err, tpm2.TPMRCBadAuth) || errors.Is(err, hsm.ErrGone)
 }
 
-// tryPIN gives each kind of key a PIN, and checks that unlock takes this PIN and no other.
+// tryPIN gives each kind of key a PIN, and checks that selectKeyPIN takes this PIN and no other.
 func (s *session) tryPIN() error {
 	right := &Backend{tpm: s.tpm, pin: []byte("the PIN of a trial")}
 	wrong := &Backend{tpm: s.tpm, pin: []byte("another PIN")}
-	parent, err := s.tpm.primary(root)
+	parent, err := s.tpm.createPrimary(rootKeyTemplate)
 	if err != nil {
 		return err
 	}
 	defer s.tpm.flush(parent.handle)
-	for _, template := range []tpm2.TPMTPublic{storage(s.policy, tpm2.TPMSECCPoint{}), signing(nil), receiver(tpm2.TPMSECCPoint{})} {
-		made, err := s.tpm.create(parent, template, nil, nil)
+	for _, template := range []tpm2.TPMTPublic{
+		storageKeyTemplate(s.policy, tpm2.TPMSECCPoint{}), signingKeyTemplate(nil), transportKeyTemplate(tpm2.TPMSECCPoint{}),
+	} {
+		made, err := s.tpm.createObject(parent, template, nil, nil)
 		if err == nil {
-			made, err = right.lock(parent, made)
+			made, err = right.protectWithPIN(parent, made)
 		}
 		if err != nil {
 			return err
 		}
-		key, err := s.tpm.load(parent, made)
+		key, err := s.tpm.loadObject(parent, made)
 		if err != nil {
 			return err
 		}
-		refusal, err := wrong.unlock(&key), right.unlock(&key)
+		refusal, err := wrong.selectKeyPIN(&key), right.selectKeyPIN(&key)
 		s.tpm.flush(key.handle)
 		if err != nil {
 			return err
@@ -105,22 +106,22 @@ func (s *session) tryPIN() error {
 	return nil
 }
 
-// lock gives a key the PIN as its authorization value.
-func (b *Backend) lock(parent object, made stored) (stored, error) {
+// protectWithPIN gives a key the PIN as its authorization value.
+func (b *Backend) protectWithPIN(parent object, made sealedObject) (sealedObject, error) {
 	if b.pin == nil {
 		return made, nil
 	}
-	key, err := b.tpm.load(parent, made)
+	key, err := b.tpm.loadObject(parent, made)
 	if err != nil {
-		return stored{}, err
+		return sealedObject{}, err
 	}
 	defer b.tpm.flush(key.handle)
 	r, err := tpm2.ObjectChangeAuth{
-		ObjectHandle: key.use(nil), ParentHandle: parent.named(), NewAuth: tpm2.TPM2BAuth{Buffer: b.pin},
+		ObjectHandle: key.authHandle(nil), ParentHandle: parent.namedHandle(), NewAuth: tpm2.TPM2BAuth{Buffer: b.pin},
 	}.Execute(b.tpm, tpm2.HMAC(tpm2.TPMAlgSHA256, nonceSize, tpm2.AESEncryption(128, tpm2.EncryptIn),
 		tpm2.Salted(parent.handle, parent.public)))
 	if err != nil {
-		return stored{}, fmt.Errorf("giving a key the PIN: %w", err)
+		return sealedObject{}, fmt.Errorf("giving a key the PIN: %w", err)
 	}
 	made.Private = r.OutPrivate.Buffer
 	return made, nil

@@ -8,17 +8,17 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// resealing moves objects to the newest version of the wrapping key.
-type resealing struct {
+// resealingState moves objects to the newest version of the wrapping key.
+type resealingState struct {
 	to       uint32
 	approval *approval // nil before StartResealing
 }
 
 // CreateResealingKey makes no key: the newest version of the wrapping key is what has to be approved as a new parent.
 func (s *session) CreateResealingKey() ([]byte, error) {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
-	versions, err := s.versions()
+	versions, err := s.wrappingVersions()
 	if err != nil {
 		return nil, err
 	}
@@ -26,33 +26,33 @@ func (s *session) CreateResealingKey() ([]byte, error) {
 		return nil, fmt.Errorf("resealing: %w", hsm.ErrNoKey)
 	}
 	newest := versions[len(versions)-1]
-	key, err := s.parent(newest)
+	key, err := s.findWrappingKey(newest)
 	if err != nil {
 		return nil, err
 	}
-	s.resealing = &resealing{to: newest}
-	return pkixOf(key.public)
+	s.resealing = &resealingState{to: newest}
+	return marshalPKIX(key.public)
 }
 
 func (s *session) StartResealing() error {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	if s.resealing == nil {
 		return fmt.Errorf("resealing: there is no resealing key: %w", hsm.ErrNoKey)
 	}
-	key, err := s.parent(s.resealing.to)
+	key, err := s.findWrappingKey(s.resealing.to)
 	if err != nil {
 		return err
 	}
-	if s.resealing.approval, err = s.approved(key.public); err != nil {
+	if s.resealing.approval, err = s.verifyApproval(key.public); err != nil {
 		return err
 	}
-	return s.tpm.undefine(approvalIndex)
+	return s.tpm.deleteIndex(approvalIndex)
 }
 
 // Reseal moves a seed or a key from one parent to another inside the TPM. At no time it could be read.
 func (s *session) Reseal(from uint32, blob []byte) ([]byte, error) {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	if s.resealing == nil || s.resealing.approval == nil {
 		return nil, fmt.Errorf("resealing from version %d: it was not started: %w", from, hsm.ErrNoKey)
@@ -64,15 +64,15 @@ func (s *session) Reseal(from uint32, blob []byte) ([]byte, error) {
 	if version != s.resealing.to {
 		return nil, fmt.Errorf("resealing: version %d seals, and version %d was approved: %w", version, s.resealing.to, hsm.ErrNoKey)
 	}
-	old, err := s.parent(from)
+	old, err := s.findWrappingKey(from)
 	if err != nil {
 		return nil, err
 	}
-	before, err := parse(blob)
+	before, err := parseSealedObject(blob)
 	if err != nil {
 		return nil, err
 	}
-	o, err := s.tpm.load(old, before)
+	o, err := s.tpm.loadObject(old, before)
 	if err != nil {
 		return nil, err
 	}
@@ -82,50 +82,50 @@ func (s *session) Reseal(from uint32, blob []byte) ([]byte, error) {
 		return nil, err
 	}
 	moved.Device = before.Device
-	after, err := s.tpm.receive(parent, moved)
-	return after.blob(), err
+	after, err := s.tpm.importDuplicate(parent, moved)
+	return after.marshal(), err
 }
 
 func (s *session) ReplaceSeed(b hsm.Binding, old hsm.SealedSeed, resealed []byte) (hsm.SealedSeed, error) {
-	if !bytes.Equal(tag(b, old), old.Tag) {
+	if !bytes.Equal(computeSeedTag(b, old), old.Tag) {
 		return hsm.SealedSeed{}, fmt.Errorf("replacing a seed: %w", hsm.ErrTag)
 	}
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	next := hsm.SealedSeed{Hash: old.Hash}
 	place := b.Place()
 	var err error
-	next.KeyVersion, next.Blob, err = s.same(old.Blob, resealed, place[:], false)
-	next.Tag = tag(b, next)
+	next.KeyVersion, next.Blob, err = s.checkResealedObject(old.Blob, resealed, place[:], false)
+	next.Tag = computeSeedTag(b, next)
 	return next, err
 }
 
 func (s *session) ReplaceClusterKey(old hsm.SealedKey, resealed []byte) (hsm.SealedKey, error) {
-	pair, err := signs(old.Name)
+	pair, err := isSigningKey(old.Name)
 	if err != nil {
 		return hsm.SealedKey{}, fmt.Errorf("replacing a cluster key: %w", err)
 	}
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
-	if err := s.checkKey(old); err != nil {
+	if err := s.checkKeyTag(old); err != nil {
 		return hsm.SealedKey{}, fmt.Errorf("replacing the %s key: %w", old.Name, err)
 	}
 	next := old
-	if next.KeyVersion, next.Blob, err = s.same(old.Blob, resealed, nil, pair); err != nil {
+	if next.KeyVersion, next.Blob, err = s.checkResealedObject(old.Blob, resealed, nil, pair); err != nil {
 		return hsm.SealedKey{}, fmt.Errorf("replacing the %s key: %w", old.Name, err)
 	}
 	next.Tag, err = s.bindingMAC(next.Tagged())
 	return next, err
 }
 
-// same proves that a blob under the version that seals has the old object, and can be used like it. An object's public area
-// has a hash of its secret, or its public key. The TPM loads no object in which these don't fit.
-func (b *Backend) same(old, resealed, auth []byte, pair bool) (version uint32, blob []byte, err error) {
-	before, err := parse(old)
+// checkResealedObject proves that a blob under the version that seals has the old object, and can be used like it. An object's
+// public area has a hash of its secret, or its public key. The TPM loads no object in which these don't fit.
+func (b *Backend) checkResealedObject(old, resealed, auth []byte, pair bool) (version uint32, blob []byte, err error) {
+	before, err := parseSealedObject(old)
 	if err != nil {
 		return 0, nil, err
 	}
-	after, err := parse(resealed)
+	after, err := parseSealedObject(resealed)
 	if err != nil || !bytes.Equal(before.Public, after.Public) || !bytes.Equal(before.Device, after.Device) {
 		return 0, nil, hsm.ErrAnotherKey
 	}
@@ -133,17 +133,17 @@ func (b *Backend) same(old, resealed, auth []byte, pair bool) (version uint32, b
 	if err != nil {
 		return 0, nil, err
 	}
-	key, err := b.tpm.load(parent, after)
+	key, err := b.tpm.loadObject(parent, after)
 	if err == nil {
 		defer b.tpm.flush(key.handle)
 		if pair {
 			_, err = b.tpm.sign(key, make([]byte, 32))
 		} else {
-			_, err = b.tpm.hmac(key, auth, []byte("strongroom"))
+			_, err = b.tpm.computeHMAC(key, auth, []byte("strongroom"))
 		}
 	}
 	if err != nil && !errors.Is(err, hsm.ErrGone) {
 		err = fmt.Errorf("%w: %w", hsm.ErrAnotherKey, err)
 	}
-	return version, after.blob(), err
+	return version, after.marshal(), err
 }

@@ -18,20 +18,20 @@ import (
 // session is an hsm.Session, which says what its methods do.
 type session struct{ *Backend }
 
-// seed is a record whose place was checked. The TPM opens it at each use.
-type seed struct {
-	stored stored
-	place  [sha256.Size]byte
-	under  uint32 // version of the wrapping key
-	owner  *session
+// loadedSeed is a record whose place was checked. The TPM opens it at each use.
+type loadedSeed struct {
+	stored     sealedObject
+	place      [sha256.Size]byte
+	keyVersion uint32 // version of the wrapping key
+	owner      *session
 }
 
 // Ping has the TPM list the wrapping keys.
 func (s *session) Ping() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	versions, err := s.versions()
-	if err == nil && len(versions) == 0 && s.sealing.Load() != 0 {
+	versions, err := s.wrappingVersions()
+	if err == nil && len(versions) == 0 && s.sealingVersion.Load() != 0 {
 		return fmt.Errorf("looking for the wrapping key: it is no longer there: %w", hsm.ErrGone)
 	}
 	return err
@@ -40,13 +40,13 @@ func (s *session) Ping() error {
 func (s *session) GenerateSeed(
 	b hsm.Binding, h hsm.Hash, recipient *ecdh.PublicKey,
 ) (hsm.SealedSeed, *hsm.Envelope, error) {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	if recipient == nil {
 		sealed, _, err := s.seal(b, h, nil, nil)
 		return sealed, nil, err
 	}
-	device, err := s.tpm.external(storage(nil, pointOf(recipient.Bytes())), tpm2.TPMRHNull)
+	device, err := s.tpm.loadExternalKey(storageKeyTemplate(nil, parsePoint(recipient.Bytes())), tpm2.TPMRHNull)
 	if err != nil {
 		return hsm.SealedSeed{}, nil, err
 	}
@@ -55,11 +55,11 @@ func (s *session) GenerateSeed(
 	if err != nil {
 		return hsm.SealedSeed{}, nil, err
 	}
-	parent, err := s.parent(sealed.KeyVersion)
+	parent, err := s.findWrappingKey(sealed.KeyVersion)
 	if err != nil {
 		return hsm.SealedSeed{}, nil, err
 	}
-	born, err := s.tpm.load(parent, made)
+	born, err := s.tpm.loadObject(parent, made)
 	if err != nil {
 		return hsm.SealedSeed{}, nil, err
 	}
@@ -73,49 +73,49 @@ func (s *session) GenerateSeed(
 		return hsm.SealedSeed{}, nil, fmt.Errorf("sealing a seed to a device: %w", err)
 	}
 	return sealed, &hsm.Envelope{
-		Format: hsm.EnvelopeTPM, Ephemeral: uncompressed(ephemeral), Wrapped: slices.Concat(born.name.Buffer, sent.Private),
+		Format: hsm.EnvelopeTPM, Ephemeral: marshalPoint(ephemeral), Wrapped: slices.Concat(born.name.Buffer, sent.Private),
 	}, nil
 }
 
 // seal makes a seed, or takes data in as one. The TPM uses it only with the hash of its binding as authorization value. So
 // it is the TPM that refuses a record in another place. The tag only finds damage, early.
-func (s *session) seal(b hsm.Binding, h hsm.Hash, data []byte, device *object) (hsm.SealedSeed, stored, error) {
-	hash, err := hashOf(h)
+func (s *session) seal(b hsm.Binding, h hsm.Hash, data []byte, device *object) (hsm.SealedSeed, sealedObject, error) {
+	hash, err := hashAlgorithm(h)
 	if err != nil {
-		return hsm.SealedSeed{}, stored{}, err
+		return hsm.SealedSeed{}, sealedObject{}, err
 	}
 	parent, version, err := s.sealingKey()
 	if err != nil {
-		return hsm.SealedSeed{}, stored{}, err
+		return hsm.SealedSeed{}, sealedObject{}, err
 	}
 	policy, delivery := s.policy, []byte(nil)
 	if device != nil {
-		if delivery, err = onlyTo(device.name); err == nil {
-			policy, err = either(s.policy, delivery)
+		if delivery, err = duplicationPolicy(device.name); err == nil {
+			policy, err = orPolicyDigest(s.policy, delivery)
 		}
 		if err != nil {
-			return hsm.SealedSeed{}, stored{}, err
+			return hsm.SealedSeed{}, sealedObject{}, err
 		}
 	}
 	place := b.Place()
-	made, err := s.tpm.create(parent, secret(hash, data == nil, policy), place[:], data)
+	made, err := s.tpm.createObject(parent, hmacKeyTemplate(hash, data == nil, policy), place[:], data)
 	if err != nil {
-		return hsm.SealedSeed{}, stored{}, fmt.Errorf("sealing a seed: %w", err)
+		return hsm.SealedSeed{}, sealedObject{}, fmt.Errorf("sealing a seed: %w", err)
 	}
 	made.Device = delivery
-	sealed := hsm.SealedSeed{KeyVersion: version, Hash: h, Blob: made.blob()}
-	sealed.Tag = tag(b, sealed)
+	sealed := hsm.SealedSeed{KeyVersion: version, Hash: h, Blob: made.marshal()}
+	sealed.Tag = computeSeedTag(b, sealed)
 	return sealed, made, nil
 }
 
-func tag(b hsm.Binding, s hsm.SealedSeed) []byte {
+func computeSeedTag(b hsm.Binding, s hsm.SealedSeed) []byte {
 	sum := sha256.Sum256(s.Tagged(b))
 	return sum[:]
 }
 
 // RevealSeed takes the seed from the host's random numbers: the host sees it anyway, and the bus to the chip doesn't.
 func (s *session) RevealSeed(b hsm.Binding, h hsm.Hash) (hsm.SealedSeed, *hsm.Secret, error) {
-	if _, err := hashOf(h); err != nil {
+	if _, err := hashAlgorithm(h); err != nil {
 		return hsm.SealedSeed{}, nil, err
 	}
 	raw := make([]byte, h.Crypto().Size())
@@ -135,25 +135,25 @@ func (s *session) ImportSeed(b hsm.Binding, h hsm.Hash, seed *hsm.Secret) (hsm.S
 		return hsm.SealedSeed{}, err
 	}
 	defer block.Destroy()
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	sealed, _, err := s.seal(b, h, block.Reveal(), nil)
 	return sealed, err
 }
 
 func (s *session) Load(b hsm.Binding, sealed hsm.SealedSeed) (hsm.Handle, error) {
-	if !bytes.Equal(tag(b, sealed), sealed.Tag) {
+	if !bytes.Equal(computeSeedTag(b, sealed), sealed.Tag) {
 		return 0, fmt.Errorf("loading a seed: %w", hsm.ErrTag)
 	}
-	object, err := parse(sealed.Blob)
+	object, err := parseSealedObject(sealed.Blob)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", hsm.ErrTag, err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last++
-	s.seeds[s.last] = seed{stored: object, place: b.Place(), under: sealed.KeyVersion, owner: s}
-	return s.last, nil
+	s.lastHandle++
+	s.seeds[s.lastHandle] = loadedSeed{stored: object, place: b.Place(), keyVersion: sealed.KeyVersion, owner: s}
+	return s.lastHandle, nil
 }
 
 func (s *session) MAC(handle hsm.Handle, _ hsm.Hash, messages [][]byte) ([][]byte, error) {
@@ -163,24 +163,24 @@ func (s *session) MAC(handle hsm.Handle, _ hsm.Hash, messages [][]byte) ([][]byt
 	if !loaded {
 		return nil, fmt.Errorf("computing MACs: the seed is not loaded: %w", hsm.ErrSession)
 	}
-	return s.macs(seed.under, seed.stored, seed.place[:], messages)
+	return s.computeMACs(seed.keyVersion, seed.stored, seed.place[:], messages)
 }
 
-// held is the HMAC key that was used last. It stays loaded for the next step of a code, until Rest or any other use of
+// heldKey is the HMAC key that was used last. It stays loaded for the next step of a code, until Rest or any other use of
 // the TPM.
-type held struct {
+type heldKey struct {
 	object
-	stored stored
-	under  uint32
+	stored     sealedObject
+	keyVersion uint32
 }
 
-// enter begins a conversation that may need all the room in the TPM.
-func (b *Backend) enter() {
+// lockAndFlush locks b.mu and unloads the held key, for work that may need all the room in the TPM.
+func (b *Backend) lockAndFlush() {
 	b.mu.Lock()
-	b.release()
+	b.flushHeldKey()
 }
 
-func (b *Backend) release() {
+func (b *Backend) flushHeldKey() {
 	if b.held != nil {
 		b.tpm.flush(b.held.handle)
 		b.held = nil
@@ -189,45 +189,45 @@ func (b *Backend) release() {
 
 // Rest unloads the seed that was used last. An hsm.Pool calls it after each of its calls.
 func (b *Backend) Rest() {
-	b.enter()
+	b.lockAndFlush()
 	defer b.mu.Unlock()
 }
 
-// macs lets others use the TPM after each MAC. Otherwise a health check would give up during a long search for a counter.
-func (b *Backend) macs(under uint32, s stored, auth []byte, messages [][]byte) (macs [][]byte, err error) {
+// computeMACs lets others use the TPM after each MAC. Otherwise a health check would give up during a long search for a counter.
+func (b *Backend) computeMACs(under uint32, s sealedObject, auth []byte, messages [][]byte) (macs [][]byte, err error) {
 	macs = make([][]byte, len(messages))
 	for i, m := range messages {
-		if macs[i], err = b.mac(under, s, auth, m); err != nil {
-			return nil, misplaced(err)
+		if macs[i], err = b.computeMAC(under, s, auth, m); err != nil {
+			return nil, translateTagError(err)
 		}
 	}
 	return macs, nil
 }
 
-func (b *Backend) mac(under uint32, s stored, auth, message []byte) ([]byte, error) {
+func (b *Backend) computeMAC(under uint32, s sealedObject, auth, message []byte) ([]byte, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if h := b.held; h == nil || h.under != under || !bytes.Equal(h.stored.Private, s.Private) || !bytes.Equal(h.stored.Public, s.Public) {
-		b.release()
-		parent, err := b.parent(under)
+	if h := b.held; h == nil || h.keyVersion != under || !bytes.Equal(h.stored.Private, s.Private) || !bytes.Equal(h.stored.Public, s.Public) {
+		b.flushHeldKey()
+		parent, err := b.findWrappingKey(under)
 		if err != nil {
 			return nil, err
 		}
-		key, err := b.tpm.load(parent, s)
+		key, err := b.tpm.loadObject(parent, s)
 		if err != nil {
 			return nil, err
 		}
-		b.held = &held{key, s, under}
+		b.held = &heldKey{key, s, under}
 	}
-	mac, err := b.tpm.hmac(b.held.object, auth, message)
+	mac, err := b.tpm.computeHMAC(b.held.object, auth, message)
 	if err != nil {
-		b.release()
+		b.flushHeldKey()
 	}
 	return mac, err
 }
 
-// misplaced is hsm.ErrTag if the parent can't open an object, or if the TPM refuses its authorization value.
-func misplaced(err error) error {
+// translateTagError returns hsm.ErrTag if the parent can't open an object, or if the TPM refuses its authorization value.
+func translateTagError(err error) error {
 	for _, refusal := range []error{tpm2.TPMRCIntegrity, tpm2.TPMRCBadAuth, tpm2.TPMRCAuthFail} {
 		if errors.Is(err, refusal) {
 			return fmt.Errorf("%w: %w", hsm.ErrTag, err)
@@ -245,8 +245,8 @@ func (s *session) Unload(handle hsm.Handle) error {
 
 // Close forgets the seeds that the session loaded.
 func (s *session) Close() error {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
-	maps.DeleteFunc(s.seeds, func(_ hsm.Handle, seed seed) bool { return seed.owner == s })
+	maps.DeleteFunc(s.seeds, func(_ hsm.Handle, seed loadedSeed) bool { return seed.owner == s })
 	return nil
 }

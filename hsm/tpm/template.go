@@ -12,8 +12,8 @@ import (
 // nonceSize is that of the nonces of a TPM session, in bytes.
 const nonceSize = 16
 
-// storage is a P-256 key that other objects are under. Without a policy it never leaves the TPM.
-func storage(policy []byte, point tpm2.TPMSECCPoint) tpm2.TPMTPublic {
+// storageKeyTemplate describes a P-256 key that other objects are under. Without a policy it never leaves the TPM.
+func storageKeyTemplate(policy []byte, point tpm2.TPMSECCPoint) tpm2.TPMTPublic {
 	stays := policy == nil
 	return tpm2.TPMTPublic{
 		Type: tpm2.TPMAlgECC, NameAlg: tpm2.TPMAlgSHA256, AuthPolicy: tpm2.TPM2BDigest{Buffer: policy},
@@ -32,22 +32,22 @@ func storage(policy []byte, point tpm2.TPMSECCPoint) tpm2.TPMTPublic {
 	}
 }
 
-// root is the template of the TPM's own storage key.
-var root = storage(nil, tpm2.TPMSECCPoint{})
+// rootKeyTemplate describes the TPM's own storage key.
+var rootKeyTemplate = storageKeyTemplate(nil, tpm2.TPMSECCPoint{})
 
-// receiver is a key to which the cluster's keys are sent. It never leaves its TPM, and its policy allows only importing and
-// loading. Otherwise anybody with access to the TPM could extract the sent keys with TPM2_Rewrap.
-func receiver(point tpm2.TPMSECCPoint) tpm2.TPMTPublic {
-	public := storage(nil, point)
+// transportKeyTemplate describes a key to which the cluster's keys are sent. It never leaves its TPM, and its policy allows
+// only importing and loading. Otherwise anybody with access to the TPM could extract the sent keys with TPM2_Rewrap.
+func transportKeyTemplate(point tpm2.TPMSECCPoint) tpm2.TPMTPublic {
+	public := storageKeyTemplate(nil, point)
 	public.ObjectAttributes.UserWithAuth = false
-	public.AuthPolicy.Buffer = receiverPolicy
+	public.AuthPolicy.Buffer = transportKeyPolicy
 	return public
 }
 
 var (
-	imports        = must(policyDigest(tpm2.PolicyCommandCode{Code: tpm2.TPMCCImport}))
-	loads          = must(policyDigest(tpm2.PolicyCommandCode{Code: tpm2.TPMCCLoad}))
-	receiverPolicy = must(policyDigest(orOf(imports, loads), tpm2.PolicyAuthValue{})) // the PIN, if there is one
+	importPolicy       = must(policyDigest(tpm2.PolicyCommandCode{Code: tpm2.TPMCCImport}))
+	loadPolicy         = must(policyDigest(tpm2.PolicyCommandCode{Code: tpm2.TPMCCLoad}))
+	transportKeyPolicy = must(policyDigest(orPolicyCommand(importPolicy, loadPolicy), tpm2.PolicyAuthValue{})) // the PIN, if there is one
 )
 
 // must is for policies that don't depend on anything.
@@ -58,9 +58,9 @@ func must(policy []byte, err error) []byte {
 	return policy
 }
 
-// secret is an HMAC key that leaves its parent only under its policy. AdminWithPolicy keeps TPM2_ObjectChangeAuth from moving
-// a seed to another account: no policy allows it.
-func secret(hash tpm2.TPMIAlgHash, made bool, policy []byte) tpm2.TPMTPublic {
+// hmacKeyTemplate describes an HMAC key that leaves its parent only under its policy. AdminWithPolicy keeps
+// TPM2_ObjectChangeAuth from moving a seed to another account: no policy allows it.
+func hmacKeyTemplate(hash tpm2.TPMIAlgHash, made bool, policy []byte) tpm2.TPMTPublic {
 	return tpm2.TPMTPublic{
 		Type: tpm2.TPMAlgKeyedHash, NameAlg: tpm2.TPMAlgSHA256, AuthPolicy: tpm2.TPM2BDigest{Buffer: policy},
 		ObjectAttributes: tpm2.TPMAObject{
@@ -73,8 +73,8 @@ func secret(hash tpm2.TPMIAlgHash, made bool, policy []byte) tpm2.TPMTPublic {
 	}
 }
 
-// signing is a P-256 key for ECDSA with SHA-256. Without a policy it never leaves the TPM.
-func signing(policy []byte) tpm2.TPMTPublic {
+// signingKeyTemplate describes a P-256 key for ECDSA with SHA-256. Without a policy it never leaves the TPM.
+func signingKeyTemplate(policy []byte) tpm2.TPMTPublic {
 	stays := policy == nil
 	return tpm2.TPMTPublic{
 		Type: tpm2.TPMAlgECC, NameAlg: tpm2.TPMAlgSHA256, AuthPolicy: tpm2.TPM2BDigest{Buffer: policy},
@@ -91,21 +91,21 @@ func signing(policy []byte) tpm2.TPMTPublic {
 	}
 }
 
-// verifying is the public half of a key that is not in the TPM.
-func verifying(key *ecdsa.PublicKey) (tpm2.TPMTPublic, error) {
+// verifyingKeyTemplate describes the public half of a key that is not in the TPM.
+func verifyingKeyTemplate(key *ecdsa.PublicKey) (tpm2.TPMTPublic, error) {
 	b, err := key.Bytes()
 	if err != nil {
 		return tpm2.TPMTPublic{}, fmt.Errorf("reading a public key: %w", err)
 	}
-	point := pointOf(b)
-	public := signing(nil)
+	point := parsePoint(b)
+	public := signingKeyTemplate(nil)
 	public.ObjectAttributes = tpm2.TPMAObject{SignEncrypt: true, UserWithAuth: true}
 	public.Unique = tpm2.NewTPMUPublicID(tpm2.TPMAlgECC, &point)
 	return public, nil
 }
 
-// hashOf refuses what no TPM has.
-func hashOf(h hsm.Hash) (tpm2.TPMIAlgHash, error) {
+// hashAlgorithm returns the TPM's number for a hash, and refuses those that no TPM has.
+func hashAlgorithm(h hsm.Hash) (tpm2.TPMIAlgHash, error) {
 	switch h {
 	case hsm.SHA1:
 		return tpm2.TPMAlgSHA1, nil

@@ -15,41 +15,40 @@ import (
 // maxVersions bounds how many versions of the wrapping key are in a TPM, which may have room for seven objects in all.
 const maxVersions = 3
 
-// versions lists the wrapping keys. If there is only one, and none was chosen for sealing, it chooses that one.
-func (b *Backend) versions() ([]uint32, error) {
-	handles, err := b.tpm.handles(bindingAt + 1)
+// wrappingVersions lists the wrapping keys. If there is only one, and none was chosen for sealing, it chooses that one.
+func (b *Backend) wrappingVersions() ([]uint32, error) {
+	handles, err := b.tpm.listHandles(bindingHandle + 1)
 	if err != nil {
 		return nil, err
 	}
 	var versions []uint32
 	for _, h := range handles {
-		if h > bindingAt+maxVersion {
+		if h > bindingHandle+maxVersion {
 			break
 		}
-		if _, err := b.at(h); err == nil {
-			versions = append(versions, uint32(h-bindingAt))
+		if _, err := b.findKeyCached(h); err == nil {
+			versions = append(versions, uint32(h-bindingHandle))
 		} else if !errors.Is(err, errForeign) {
 			return nil, err
 		}
 	}
 	if len(versions) == 1 {
-		b.sealing.CompareAndSwap(0, versions[0])
+		b.sealingVersion.CompareAndSwap(0, versions[0])
 	}
 	return versions, nil
 }
 
-// parent is a version of the wrapping key.
-func (b *Backend) parent(version uint32) (object, error) {
+func (b *Backend) findWrappingKey(version uint32) (object, error) {
 	if version == 0 || version > maxVersion {
 		return object{}, fmt.Errorf("finding version %d of the wrapping key: %w", version, hsm.ErrNoKey)
 	}
-	return b.at(bindingAt + tpm2.TPMHandle(version))
+	return b.findKeyCached(bindingHandle + tpm2.TPMHandle(version))
 }
 
-// sealingKey is the version that seals.
+// sealingKey returns the wrapping key that seals new records, and its version.
 func (b *Backend) sealingKey() (object, uint32, error) {
-	if b.sealing.Load() == 0 {
-		versions, err := b.versions()
+	if b.sealingVersion.Load() == 0 {
+		versions, err := b.wrappingVersions()
 		switch {
 		case err != nil:
 			return object{}, 0, err
@@ -60,15 +59,15 @@ func (b *Backend) sealingKey() (object, uint32, error) {
 				len(versions))
 		}
 	}
-	version := b.sealing.Load()
-	key, err := b.parent(version)
+	version := b.sealingVersion.Load()
+	key, err := b.findWrappingKey(version)
 	return key, version, err
 }
 
 func (s *session) CreateWrappingKey(version uint32) error {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
-	versions, err := s.versions()
+	versions, err := s.wrappingVersions()
 	if err != nil {
 		return err
 	}
@@ -83,27 +82,27 @@ func (s *session) CreateWrappingKey(version uint32) error {
 	case len(versions) >= maxVersions:
 		return refuse(fmt.Sprintf("the TPM has %d older ones: destroy those that are retired", len(versions)))
 	case version == 1: // a binding key that a crash left has tagged nothing
-		if err := s.evict(bindingAt); err != nil {
+		if err := s.destroyKey(bindingHandle); err != nil {
 			return err
 		}
-		if _, err := s.createAt(bindingAt, secret(tpm2.TPMAlgSHA256, true, s.policy)); err != nil {
+		if _, err := s.createPersistentKey(bindingHandle, hmacKeyTemplate(tpm2.TPMAlgSHA256, true, s.policy)); err != nil {
 			return fmt.Errorf("making the binding key: %w", err)
 		}
 	case len(versions) == 0:
 		return fmt.Errorf("making version %d of the wrapping key: the TPM has none before it: %w", version, hsm.ErrNoKey)
 	}
-	if _, err = s.createAt(bindingAt+tpm2.TPMHandle(version), storage(s.policy, tpm2.TPMSECCPoint{})); err != nil {
+	if _, err = s.createPersistentKey(bindingHandle+tpm2.TPMHandle(version), storageKeyTemplate(s.policy, tpm2.TPMSECCPoint{})); err != nil {
 		return err
 	}
-	_, err = s.versions() // the first one seals from now on
+	_, err = s.wrappingVersions() // the first one seals from now on
 	return err
 }
 
 // DestroyWrappingKey refuses to destroy the version that seals. While that version is unknown, it destroys none.
 func (s *session) DestroyWrappingKey(version uint32) error {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
-	if _, err := s.parent(version); errors.Is(err, hsm.ErrNoKey) || errors.Is(err, errForeign) {
+	if _, err := s.findWrappingKey(version); errors.Is(err, hsm.ErrNoKey) || errors.Is(err, errForeign) {
 		return nil
 	} else if err != nil {
 		return err
@@ -111,20 +110,20 @@ func (s *session) DestroyWrappingKey(version uint32) error {
 	if _, sealing, err := s.sealingKey(); err != nil || version == sealing {
 		return fmt.Errorf("destroying version %d of the wrapping key: choose another version to seal first", version)
 	}
-	return s.evict(bindingAt + tpm2.TPMHandle(version))
+	return s.destroyKey(bindingHandle + tpm2.TPMHandle(version))
 }
 
 // checkValue is the beginning of a key's name, which is the hash of its public area.
 func checkValue(name tpm2.TPM2BName) []byte { return name.Buffer[2:10] }
 
 func (s *session) KeyChecks() ([]hsm.KeyCheck, error) {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	return s.keyChecks()
 }
 
 func (b *Backend) keyChecks() ([]hsm.KeyCheck, error) {
-	versions, err := b.versions()
+	versions, err := b.wrappingVersions()
 	if err != nil {
 		return nil, err
 	}
@@ -133,13 +132,13 @@ func (b *Backend) keyChecks() ([]hsm.KeyCheck, error) {
 	}
 	var checks []hsm.KeyCheck
 	for _, version := range versions {
-		key, err := b.parent(version)
+		key, err := b.findWrappingKey(version)
 		if err != nil {
 			return nil, err
 		}
 		checks = append(checks, hsm.KeyCheck{Name: hsm.KeyWrapping, Version: version, Value: checkValue(key.name)})
 	}
-	binding, err := b.at(bindingAt)
+	binding, err := b.findKeyCached(bindingHandle)
 	if err != nil {
 		return nil, err
 	}
@@ -149,24 +148,24 @@ func (b *Backend) keyChecks() ([]hsm.KeyCheck, error) {
 // CreateTransportKey makes the key to which the cluster's keys can be duplicated, unless there is one. An interrupted
 // join of an earlier release has left another kind.
 func (s *session) CreateTransportKey() ([]byte, error) {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
-	key, err := s.at(transportAt)
-	if err == nil && !bytes.Equal(key.public.AuthPolicy.Buffer, receiverPolicy) {
-		err = errors.Join(s.evict(transportAt), hsm.ErrNoKey)
+	key, err := s.findKeyCached(transportHandle)
+	if err == nil && !bytes.Equal(key.public.AuthPolicy.Buffer, transportKeyPolicy) {
+		err = errors.Join(s.destroyKey(transportHandle), hsm.ErrNoKey)
 	}
 	if errors.Is(err, hsm.ErrNoKey) {
-		key, err = s.createAt(transportAt, receiver(tpm2.TPMSECCPoint{}))
+		key, err = s.createPersistentKey(transportHandle, transportKeyTemplate(tpm2.TPMSECCPoint{}))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("making the transport key: %w", err)
 	}
-	return pkixOf(key.public)
+	return marshalPKIX(key.public)
 }
 
 // TransportName is the name that a transport key has in a TPM.
 func TransportName(pkix []byte) (*tpm2.TPM2BName, error) {
-	public, err := recipient(pkix)
+	public, err := parseTransportKey(pkix)
 	if err != nil {
 		return nil, err
 	}
@@ -175,16 +174,16 @@ func TransportName(pkix []byte) (*tpm2.TPM2BName, error) {
 
 // TransportKey lets package boot show that the transport key is in the TPM. It may be called while a node uses the TPM.
 func TransportKey(c Config) (*tpm2.AuthHandle, error) {
-	b := &Backend{config: c, found: make(map[tpm2.TPMHandle]object)}
+	b := &Backend{config: c, keyCache: make(map[tpm2.TPMHandle]object)}
 	err := b.readPIN()
 	if err != nil {
 		return nil, err
 	}
-	if b.tpm, err = share(c.Path); err != nil {
+	if b.tpm, err = dialShared(c.Path); err != nil {
 		return nil, err
 	}
-	key, err := b.at(transportAt)
-	use := key.use(nil)
+	key, err := b.findKeyCached(transportHandle)
+	use := key.authHandle(nil)
 	return &use, errors.Join(err, b.tpm.Close())
 }
 
@@ -192,11 +191,11 @@ func TransportKey(c Config) (*tpm2.AuthHandle, error) {
 func (s *session) CreateSpareKey() ([]byte, error) { return s.CreateTransportKey() }
 
 func (s *session) ExportTo(pkix []byte, version uint32) (hsm.KeyPackage, error) {
-	public, err := recipient(pkix)
+	public, err := parseTransportKey(pkix)
 	if err != nil {
 		return hsm.KeyPackage{}, err
 	}
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	checks, err := s.keyChecks()
 	if err != nil {
@@ -210,15 +209,15 @@ func (s *session) ExportTo(pkix []byte, version uint32) (hsm.KeyPackage, error) 
 			return hsm.KeyPackage{}, fmt.Errorf("wrapping version %d of the wrapping key: %w", version, hsm.ErrNoKey)
 		}
 	}
-	a, err := s.approved(public)
+	a, err := s.verifyApproval(public)
 	if err != nil {
 		return hsm.KeyPackage{}, err
 	}
 	// An approval works once, even if the wrapping fails.
-	if err := s.tpm.undefine(approvalIndex); err != nil {
+	if err := s.tpm.deleteIndex(approvalIndex); err != nil {
 		return hsm.KeyPackage{}, err
 	}
-	parent, err := s.tpm.external(public, tpm2.TPMRHNull)
+	parent, err := s.tpm.loadExternalKey(public, tpm2.TPMRHNull)
 	if err != nil {
 		return hsm.KeyPackage{}, err
 	}
@@ -226,13 +225,13 @@ func (s *session) ExportTo(pkix []byte, version uint32) (hsm.KeyPackage, error) 
 	sum := sha256.Sum256(pkix)
 	pack := hsm.KeyPackage{Recipient: sum[:], Checks: checks}
 	for _, check := range checks {
-		handle := bindingAt
+		handle := bindingHandle
 		if check.Name == hsm.KeyWrapping {
 			handle += tpm2.TPMHandle(check.Version)
 		} else if version != hsm.AllKeys {
 			continue
 		}
-		key, err := s.at(handle)
+		key, err := s.findKeyCached(handle)
 		if err == nil && key.pin != nil {
 			err = errors.New("passing the wrapping key on: it needs the PIN of this TPM, so it can't be used elsewhere; ask the safe")
 		}
@@ -244,16 +243,16 @@ func (s *session) ExportTo(pkix []byte, version uint32) (hsm.KeyPackage, error) 
 			return hsm.KeyPackage{}, err
 		}
 		if check.Name == hsm.KeyWrapping {
-			pack.Wrapping = append(pack.Wrapping, hsm.WrappedKey{Version: check.Version, Blob: sent.blob()})
+			pack.Wrapping = append(pack.Wrapping, hsm.WrappedKey{Version: check.Version, Blob: sent.marshal()})
 		} else {
-			pack.Binding = sent.blob()
+			pack.Binding = sent.marshal()
 		}
 	}
 	return pack, nil
 }
 
 func (s *session) ImportFrom(pack hsm.KeyPackage) error {
-	s.enter()
+	s.lockAndFlush()
 	defer s.mu.Unlock()
 	return s.importKeys(pack)
 }
@@ -263,38 +262,38 @@ func (b *Backend) importKeys(pack hsm.KeyPackage) error {
 	if err := pack.Validate(maxVersions); err != nil {
 		return err
 	}
-	transport, err := b.at(transportAt)
+	transport, err := b.findKeyCached(transportHandle)
 	if err != nil {
 		return err
 	}
-	pkix, err := pkixOf(transport.public)
+	pkix, err := marshalPKIX(transport.public)
 	if err != nil {
 		return err
 	}
 	if sum := sha256.Sum256(pkix); !bytes.Equal(sum[:], pack.Recipient) {
 		return errors.New("taking in the wrapping key: the package is for another transport key")
 	}
-	versions, err := b.versions()
+	versions, err := b.wrappingVersions()
 	if err != nil {
 		return err
 	}
 	if len(versions) == 0 { // a binding key that a crash left has tagged nothing
-		if err := b.evict(bindingAt); err != nil {
+		if err := b.destroyKey(bindingHandle); err != nil {
 			return err
 		}
 	}
 	type arrival struct {
 		at     tpm2.TPMHandle
-		stored stored
+		stored sealedObject
 	}
 	var lacks []arrival
 	var checks []hsm.KeyCheck
 	take := func(check hsm.KeyCheck, at tpm2.TPMHandle, blob []byte) error {
-		sent, err := parse(blob)
+		sent, err := parseSealedObject(blob)
 		if err != nil {
 			return err
 		}
-		public, err := sent.public()
+		public, err := sent.publicArea()
 		if err != nil {
 			return err
 		}
@@ -307,11 +306,11 @@ func (b *Backend) importKeys(pack hsm.KeyPackage) error {
 		}
 		check.Value = checkValue(*name)
 		checks = append(checks, check)
-		own, err := b.at(at)
+		own, err := b.findKeyCached(at)
 		if errors.Is(err, hsm.ErrNoKey) {
-			arrived, err := b.tpm.receive(transport, sent)
+			arrived, err := b.tpm.importDuplicate(transport, sent)
 			if err == nil && check.Name == hsm.KeyWrapping {
-				arrived, err = b.lock(transport, arrived)
+				arrived, err = b.protectWithPIN(transport, arrived)
 			}
 			lacks = append(lacks, arrival{at, arrived})
 			return err
@@ -326,16 +325,16 @@ func (b *Backend) importKeys(pack hsm.KeyPackage) error {
 			return fmt.Errorf("taking in the wrapping key: a TPM has versions 1 to %d", maxVersion)
 		}
 		check := hsm.KeyCheck{Name: hsm.KeyWrapping, Version: k.Version}
-		if err := take(check, bindingAt+tpm2.TPMHandle(k.Version), k.Blob); err != nil {
+		if err := take(check, bindingHandle+tpm2.TPMHandle(k.Version), k.Blob); err != nil {
 			return err
 		}
 	}
 	if binding := (hsm.KeyCheck{Name: hsm.KeyBinding, Version: 1}); len(pack.Binding) > 0 {
-		if err := take(binding, bindingAt, pack.Binding); err != nil {
+		if err := take(binding, bindingHandle, pack.Binding); err != nil {
 			return err
 		}
 	} else {
-		own, err := b.at(bindingAt)
+		own, err := b.findKeyCached(bindingHandle)
 		if err != nil {
 			return fmt.Errorf("taking in the wrapping key: the package is for a TPM that has the binding key: %w", err)
 		}
@@ -350,6 +349,6 @@ func (b *Backend) importKeys(pack hsm.KeyPackage) error {
 			return err
 		}
 	}
-	_, err = b.versions()
+	_, err = b.wrappingVersions()
 	return err
 }
