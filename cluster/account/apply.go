@@ -11,10 +11,10 @@ import (
 // argument. The command must be valid, as every decoded command is. Apply adds to the decision what is the same for all
 // kinds: what an accepted answer is worth, and what it says about the owner.
 func Apply(p Policy, s *State, c *Command) Decision {
-	if p.Level >= 4 {
-		if c.Enrol != nil && c.Enrol.CreateAccount && (s == nil || s.Phantom) {
-			return createAndEnrol(p, s, c)
-		}
+	if p.Level >= levelEnrolCreatesAccount && c.Enrol != nil && c.Enrol.CreateAccount && (s == nil || s.Phantom) {
+		return createAndEnrol(p, s, c)
+	}
+	if p.Level >= levelDriftFollowsTrend {
 		s = s.widened()
 	}
 	if p.Level >= levelUnusedSeedsExpire {
@@ -42,7 +42,7 @@ func Apply(p Policy, s *State, c *Command) Decision {
 	if c.Decide != nil && d.Result.Outcome == Done && d.Next != nil { // signed by a trusted device
 		d.keep(c, "by a device")
 	}
-	if p.Level >= 2 && s != nil && !s.factors() && d.Next != nil && d.Next.factors() { // it was told of no wait
+	if p.Level >= levelFirstFactorEndsWaits && s != nil && !s.factors() && d.Next != nil && d.Next.factors() { // it was told of no wait
 		d.endedUnused(c, d.Next.endUnused(p))
 		d.keep(c, "by the first factor")
 		if d.Next.Access.Recovery.Running(d.Next.Time) {
@@ -104,7 +104,7 @@ func apply(p Policy, s *State, c *Command) Decision {
 	if s.otherScheme(c) {
 		return refuseScheme(s, c)
 	}
-	if _, locked := s.LockedAt(c.Time); c.Throttled != 0 && p.Level >= 4 && !locked {
+	if _, locked := s.LockedAt(c.Time); c.Throttled != 0 && p.Level >= levelModuleThrottles && !locked {
 		return throttled(s, c)
 	}
 	return k.decide(p, s, c)
@@ -114,7 +114,7 @@ func apply(p Policy, s *State, c *Command) Decision {
 // was compared.
 func refuseUnseen(p Policy, s *State, c *Command, o Outcome) Decision {
 	a := act{outcome: o, macs: c.macs()}
-	if _, locked := s.LockedAt(c.Time); s == nil || p.Level < 2 || locked || !c.compared() {
+	if _, locked := s.LockedAt(c.Time); s == nil || p.Level < levelComparedCodesAreCharged || locked || !c.compared() {
 		return unchanged(s, c, a)
 	}
 	n := next(s, c)

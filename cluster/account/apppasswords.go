@@ -163,7 +163,7 @@ func (q *VerifyAppPassword) decide(p Policy, s *State, c *Command) Decision {
 	if s = s.orPhantom(c); s == nil {
 		return stale
 	}
-	if retryAt, is := s.LockedAt(c.Time); is && p.Level < 4 {
+	if retryAt, is := s.LockedAt(c.Time); is && p.Level < levelAppPasswordsIgnoreLock {
 		return locked(s, c, act{outcome: Locked, retryAt: retryAt, macs: q.MACs, named: PepperKey})
 	}
 	if len(q.MAC) == 0 {
@@ -200,7 +200,7 @@ func (q *VerifyAppPassword) decide(p Policy, s *State, c *Command) Decision {
 
 // failAppPassword charges an attempt before feature level 4, unless it repeats the last one. s is the new state.
 func (s *State) failAppPassword(p Policy, mac []byte) {
-	if p.Level >= 4 || subtle.ConstantTimeCompare(s.AppPasswords.Wrong, mac[:WrongSize]) == 1 {
+	if p.Level >= levelAppPasswordsIgnoreLock || subtle.ConstantTimeCompare(s.AppPasswords.Wrong, mac[:WrongSize]) == 1 {
 		return
 	}
 	s.AppPasswords.Wrong = slices.Clone(mac[:WrongSize])

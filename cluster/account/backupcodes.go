@@ -72,7 +72,7 @@ func (q *MakeBackupCodes) decide(p Policy, s *State, c *Command) Decision {
 	n := next(s, c)
 	a := act{named: PepperKey, subject: BackupCodesID, macs: q.MACs}
 	switch {
-	case p.Level < 4:
+	case p.Level < levelBackupCodes:
 		a.outcome = RefusedByPolicy
 	case s.Enrolment.Mode == TwoStep: // which has its recovery key
 		a.outcome = TwoStepOn

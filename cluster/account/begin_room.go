@@ -65,7 +65,7 @@ func firstEnded(list []SignIn, now Time) (first *SignIn) {
 func (s *State) chooseDisplaced(p Policy, purpose Purpose, open []SignIn) *SignIn {
 	if p.Level < levelSignInsMakeRoom {
 		i := slices.IndexFunc(open, func(x SignIn) bool { return x.Purpose == ForLegacy })
-		if p.Level < 4 || purpose != ForLegacy || i < 0 || len(s.deciders(&SignIn{})) > 0 {
+		if p.Level < levelLegacySignInsMakeRoom || purpose != ForLegacy || i < 0 || len(s.deciders(&SignIn{})) > 0 {
 			return nil
 		}
 		return &open[i]

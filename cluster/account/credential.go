@@ -227,7 +227,7 @@ func (s *State) drop(p Policy, i int) {
 	s.Keys++
 	if len(s.Credentials) == 0 {
 		s.Credentials = nil
-		if p.Level < 2 || !s.factors() { // otherwise there would be new guesses at a phone's code
+		if p.Level < levelRemovalKeepsAttempts || !s.factors() { // otherwise there would be new guesses at a phone's code
 			// NIST SP 800-63B, Section 5.2.2: an account that is locked for good has to bind a new credential.
 			s.succeed()
 		}

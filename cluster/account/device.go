@@ -99,7 +99,7 @@ func (q *UpdateDevice) fingerprint() (kind uint8, about uint64) {
 func (q *UpdateDevice) decide(p Policy, s *State, c *Command) Decision {
 	n := next(s, c)
 	i := s.index(q.Device)
-	renames := p.Level >= 4 && q.Name != "" && q.SystemVersion == "" // that works for an authenticator and a passkey too
+	renames := p.Level >= levelRenamesAnyCredential && q.Name != "" && q.SystemVersion == "" // that works for an authenticator and a passkey too
 	if i < 0 && renames && s.Passkey(q.Device) != nil {
 		n.ownPasskey(q.Device).Name = q.Name
 		return changed(n, c, act{outcome: Done, credential: q.Device, subject: q.Device})

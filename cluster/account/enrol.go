@@ -68,7 +68,7 @@ func (q *Enrol) decide(p Policy, s *State, c *Command) Decision {
 	case s.index(q.Credential.ID) >= 0, s.lost(q.Credential.ID) >= 0, s.Passkey(q.Credential.ID) != nil: // or Lose would find the old device
 		refused.outcome = Conflict
 		return changed(n, c, refused)
-	case p.Level >= 2 && original != nil: // a copy would accept the codes that the original has spent
+	case p.Level >= levelRefusesDuplicateSeeds && original != nil: // a copy would accept the codes that the original has spent
 		return changed(n, c, act{outcome: Exists, credential: original.ID, key: original, macs: q.MACs})
 	}
 	var ended []Credential
@@ -81,13 +81,13 @@ func (q *Enrol) decide(p Policy, s *State, c *Command) Decision {
 		return changed(next(s, c), c, refused)
 	}
 	k := q.Credential
-	k.Added, k.Unused = n.Time, p.Level >= 4 && q.Door == RevealedDoor
+	k.Added, k.Unused = n.Time, p.Level >= levelUnusedSeedIsNoFactor && q.Door == RevealedDoor
 	k.Watermark = -1
 	if k.Params.Mode == otp.HOTP {
 		k.Watermark = k.Counter - 1
 	}
 	for i := range had {
-		if p.Level >= 4 && twin(&had[i], &k) {
+		if p.Level >= levelSharedSeedsSpendTogether && twin(&had[i], &k) {
 			k.spend(had[i].Watermark)
 		}
 	}

@@ -87,7 +87,7 @@ func (q *Enter) decide(p Policy, s *State, c *Command) Decision {
 	switch {
 	case !q.Combined && (at < 0 || !s.SignIns[at].Open(n.Time)):
 		a.outcome = Ended
-		if p.Level >= 2 && c.compared() { // it has ended meanwhile
+		if p.Level >= levelComparedCodesAreCharged && c.compared() { // it has ended meanwhile
 			n.fail(s.cost(""), n.Time)
 		}
 		return changed(n, c, a)
@@ -97,12 +97,12 @@ func (q *Enter) decide(p Policy, s *State, c *Command) Decision {
 		return stale
 	case !q.Evaluated || q.Keys != s.Keys || q.Made != s.Channels.Made || c.Time < s.Time-MaxLag:
 		return stale
-	case p.Level < 2 && q.Register && !s.roomFor(p, deviceCost): // from level 2 on, only after a right code
+	case p.Level < levelRoomCheckedAfterCode && q.Register && !s.roomFor(p, deviceCost): // from level 2 on, only after a right code
 		a.outcome = TooMany
 		return changed(n, c, a)
 	}
 	outcome := Wrong
-	spent := p.Level >= 2 && s.spent(q.Matches, c.Time)
+	spent := p.Level >= levelSpentForAllCredentials && s.spent(q.Matches, c.Time)
 	for _, m := range q.Matches {
 		i := s.match("", m, c.Time)
 		if i < 0 || s.Phantom || at >= 0 && s.SignIns[at].Own == m.Credential {
@@ -134,7 +134,7 @@ func (q *Enter) decide(p Policy, s *State, c *Command) Decision {
 		return q.accepted(p, s, n, c, a, i, m.Channel)
 	}
 	n.fail(s.cost("")+s.live(q.SignIn, n.Time)*unit[CodeDigits], n.Time)
-	repeat := p.Level < 4 && q.Combined && len(q.Repeat) > 0
+	repeat := p.Level < levelWrongCodeCountsOnce && q.Combined && len(q.Repeat) > 0
 	if repeat {
 		n.Channels.Repeat, n.Channels.RepeatAt = q.Repeat, n.Time
 	}

@@ -50,7 +50,7 @@ func (*Invite) fingerprint() (kind uint8, about uint64) { return requestInvite, 
 func (q *Invite) decide(p Policy, s *State, c *Command) Decision {
 	n := next(s, c)
 	switch {
-	case p.Level < 4:
+	case p.Level < levelInvitations:
 		return changed(n, c, act{outcome: RefusedByPolicy})
 	case !s.Invitable(p, c.Time):
 		return changed(n, c, act{outcome: HadFactor})

@@ -2,6 +2,31 @@ package account
 
 // The feature levels from which rules hold. Compare them with Policy.Level: older commands are decided by the rules of their time.
 const (
+	levelRemovalKeepsAttempts    = 2 // removing the last seed gives no new guesses while another factor is left
+	levelFirstFactorEndsWaits    = 2 // the first factor ends unused seeds, a removal and a recovery
+	levelComparedCodesAreCharged = 2 // a code that a module has compared costs, even if it can open nothing
+	levelRefusesDuplicateSeeds   = 2 // a seed can't be enrolled twice
+	levelSpentForAllCredentials  = 2 // a code that one credential has spent is spent for all that show it
+	levelRoomCheckedAfterCode    = 2 // only a right code reveals that the account has no room for a new device
+	levelPendingPhoneCodesExpire = 2 // a pending phone's code stops working when the time to confirm the phone is over
+	levelRecoveryWarnsStepPhones = 2 // the phones of two-step verification are told of a recovery
+	levelKeepsNewerAnswers       = 2 // the newer half of the remembered requests is never dropped
+
+	levelEnrolCreatesAccount      = 4 // Enrol.CreateAccount
+	levelDriftFollowsTrend        = 4 // the window moves only after several codes agree, and a right clock's code still works
+	levelModuleThrottles          = 4 // Command.Throttled
+	levelAppPasswordsIgnoreLock   = 4 // app passwords work on a locked account, and wrong ones cost nothing
+	levelBackupCodes              = 4
+	levelLegacySignInsMakeRoom    = 4 // on an account without devices, a new legacy sign-in replaces an open one
+	levelRenamesAnyCredential     = 4 // UpdateDevice renames authenticators and passkeys too
+	levelUnusedSeedIsNoFactor     = 4 // Credential.Unused
+	levelSharedSeedsSpendTogether = 4 // a code is spent for all credentials that compute it from the same MAC
+	levelWrongCodeCountsOnce      = 4 // State.WrongTexts
+	levelInvitations              = 4
+	levelPasskeys                 = 4
+	levelPasswordChangeSuspends   = 4 // a change for security suspends the authenticators, passkeys and backup codes that aren't at hand
+	levelSuspensions              = 4
+
 	levelProofsEndForGood      = 5 // proofs.go
 	levelPendingWaysEnd        = 5 // pending.go
 	levelUnusedSeedsExpire     = 5

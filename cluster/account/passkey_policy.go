@@ -57,7 +57,7 @@ func validOrigin(s string) bool {
 }
 
 // HasPasskeys reports whether the tenant has passkeys.
-func (p Policy) HasPasskeys() bool { return p.Level >= 4 && p.PasskeyRPID != "" }
+func (p Policy) HasPasskeys() bool { return p.Level >= levelPasskeys && p.PasskeyRPID != "" }
 
 // Takes reports whether a passkey can sign in under this policy.
 func (p PasskeyPolicy) Takes(k *Passkey) bool {

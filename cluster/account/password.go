@@ -39,7 +39,7 @@ func (q *ChangePassword) fingerprint() (kind uint8, about uint64) {
 func (q *ChangePassword) decide(p Policy, s *State, c *Command) Decision {
 	n := next(s, c)
 	if k := s.Find(q.Device); q.Device != "" && (k == nil || k.Kind != Device) &&
-		(p.Level < 4 || k == nil && q.Device != BackupCodesID && s.Passkey(q.Device) == nil) {
+		(p.Level < levelPasswordChangeSuspends || k == nil && q.Device != BackupCodesID && s.Passkey(q.Device) == nil) {
 		return changed(n, c, act{outcome: NotFound, subject: q.Device})
 	}
 	detail := []string{"app-passwords"}
@@ -100,7 +100,7 @@ func (q *ChangePassword) suspend(p Policy, n *State) (suspended []string) {
 	}
 	for _, id := range ids {
 		spared := id == q.Device || id == prover || sameSeed(n.Find(id), n.Find(q.Device)) || sameSeed(n.Find(id), n.Find(prover))
-		if p.Level >= 4 && !spared && n.has(id) && n.SuspendedAt(id) == 0 {
+		if p.Level >= levelPasswordChangeSuspends && !spared && n.has(id) && n.SuspendedAt(id) == 0 {
 			n.Suspensions = append(slices.Clip(n.Suspensions), Suspension{id, n.Time})
 			suspended = append(suspended, id)
 		}

@@ -117,7 +117,7 @@ func (q *VerifyPhone) decide(p Policy, s *State, c *Command) Decision {
 	case s.Phones[i].Verified != 0:
 		a.outcome = Exists
 		return changed(n, c, a)
-	case code == 0, p.Level >= 2 && p.late(c, s.Phones[i].Added, n.Time):
+	case code == 0, p.Level >= levelPendingPhoneCodesExpire && p.late(c, s.Phones[i].Added, n.Time):
 		a.outcome = Ended // whatever was typed, so nothing is charged
 		return changed(n, c, a)
 	}

@@ -217,7 +217,7 @@ func (d *Decision) tellOfRecovery(p Policy, c *Command, s *State, k NoticeKind, 
 		}
 	}
 	for i := range s.TwoStep.Phones {
-		if x := &s.TwoStep.Phones[i]; x.Verified != 0 && p.Level >= 2 {
+		if x := &s.TwoStep.Phones[i]; x.Verified != 0 && p.Level >= levelRecoveryWarnsStepPhones {
 			tell(x.ID, x.Number)
 		}
 	}

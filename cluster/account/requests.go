@@ -215,7 +215,7 @@ func (s *State) forgetRequest(p Policy) {
 		return
 	}
 	old := s.Requests[:MaxRequests/2]
-	if p.Level < 2 {
+	if p.Level < levelKeepsNewerAnswers {
 		old = s.Requests[:MaxRequests]
 	}
 	i := max(0, slices.IndexFunc(old, func(r Request) bool { return r.Outcome != Accepted }))

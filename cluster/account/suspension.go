@@ -35,7 +35,7 @@ func (q *Suspend) decide(p Policy, s *State, c *Command) Decision {
 		since = s.SuspendedAt(q.Credential)
 	}
 	switch {
-	case p.Level < 4:
+	case p.Level < levelSuspensions:
 		return changed(n, c, act{outcome: RefusedByPolicy, subject: q.Credential})
 	case q.Credential != "" && !s.has(q.Credential):
 		return changed(n, c, act{outcome: NotFound, subject: q.Credential})

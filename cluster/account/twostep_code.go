@@ -192,7 +192,7 @@ func (q *VerifyTwoStep) decide(p Policy, s *State, c *Command) Decision {
 	phone, real := s.StepPhone(to)
 	pending := real && phone != nil && s.Enrolment.Mode != TwoStep
 	switch {
-	case code == 0, p.Level >= 2 && pending && p.late(c, phone.Added, n.Time):
+	case code == 0, p.Level >= levelPendingPhoneCodesExpire && pending && p.late(c, phone.Added, n.Time):
 		a.outcome = Ended // whatever was typed, so nothing is charged
 		return changed(n, c, a)
 	case !q.Evaluated || q.Code != code || c.Time < s.Time-MaxLag:

@@ -63,7 +63,7 @@ func (q *Verify) decide(p Policy, s *State, c *Command) Decision {
 		return stale
 	}
 	n := next(s, c)
-	spent := p.Level >= 2 && s.spent(q.Matches, c.Time)
+	spent := p.Level >= levelSpentForAllCredentials && s.spent(q.Matches, c.Time)
 	for _, m := range q.Matches {
 		i := s.match(q.Device, m, c.Time)
 		if i < 0 || spent || m.Step <= s.Credentials[i].Watermark {
@@ -131,7 +131,7 @@ func (s *State) accept(p Policy, i int, step otp.Step, by *Command) {
 	c.LastUsed, c.Unused, c.Expires = s.Time, false, 0
 	s.succeed()
 	for j := range s.Credentials {
-		if p.Level >= 4 && j != i && twin(c, &s.Credentials[j]) {
+		if p.Level >= levelSharedSeedsSpendTogether && j != i && twin(c, &s.Credentials[j]) {
 			s.Credentials[j].spend(step)
 		}
 	}
@@ -142,7 +142,7 @@ func (s *State) accept(p Policy, i int, step otp.Step, by *Command) {
 	}
 	seen := driftAt(c, step, by.Time)
 	drift := seen
-	if p.Level >= 4 && by.Resync == nil { // which has two codes that agree
+	if p.Level >= levelDriftFollowsTrend && by.Resync == nil { // which has two codes that agree
 		drift = c.learn(seen)
 	}
 	if drift == seen {
@@ -153,7 +153,7 @@ func (s *State) accept(p Policy, i int, step otp.Step, by *Command) {
 	}
 	c.Drift, c.Wide = drift, false
 	s.Keys++ // the window has moved: evaluations that are under way looked at the old one
-	if p.Level >= 4 {
+	if p.Level >= levelDriftFollowsTrend {
 		*s = *s.widened()
 	}
 }

@@ -54,7 +54,7 @@ func again(s *State, repeat []byte, macs uint32) Decision {
 // wronged is changed for an attempt that was charged. From feature level 4 on, it remembers the text.
 func wronged(p Policy, n *State, c *Command, a act, repeat []byte) Decision {
 	d := changed(n, c, a)
-	if p.Level >= 4 && len(repeat) > 0 {
+	if p.Level >= levelWrongCodeCountsOnce && len(repeat) > 0 {
 		kept := n.WrongTexts[max(0, len(n.WrongTexts)+1-MaxWrongTexts):]
 		n.WrongTexts, d.wrongText = append(slices.Clone(kept), WrongText{MAC: repeat, Outcome: a.outcome}), true
 	}

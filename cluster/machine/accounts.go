@@ -58,13 +58,13 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 		return account.Decision{}, err
 	}
 	policy.Level = level.Number
-	if level.Number >= 4 && policy.FoldNames && (cmd.Create != nil || cmd.Enrol != nil) && (state == nil || state.Phantom) {
+	if level.Number >= levelFoldedNames && policy.FoldNames && (cmd.Create != nil || cmd.Enrol != nil) && (state == nil || state.Phantom) {
 		if policy.Twin, err = s.twin(cmd.Tenant, cmd.Account); err != nil {
 			return account.Decision{}, err
 		}
 	}
 	d := account.Apply(policy, state, cmd)
-	if level.Number >= 2 {
+	if level.Number >= levelRefusesUnreadableStates {
 		d = account.Readable(d, state, cmd)
 	}
 	if d.Next != nil {
@@ -95,18 +95,19 @@ func (c *accountCommand) apply(m *Machine, tx Tx) (Applied, error) {
 	cmd := (*account.Command)(c)
 	if !cmd.Strict { // an attacker on a node says so, to delete accounts at once
 		var err error
-		if cmd.Strict, err = (State{tx}).AtLeast(1); err != nil {
+		if cmd.Strict, err = (State{tx}).AtLeast(levelStrictCommands); err != nil {
 			return Applied{}, err
 		}
 	}
-	level4, err := State{tx}.AtLeast(4)
+	level, err := State{tx}.Level()
 	if err != nil {
 		return Applied{}, err
 	}
-	if level4 && cmd.Enrol != nil { // an attacker on a node says otherwise, to add a factor without a proof
+	guarded := level.Number >= levelAdditionsAreGuarded // an attacker on a node says otherwise, to add a factor without a proof
+	if guarded && cmd.Enrol != nil {
 		cmd.Enrol.Guarded = true
 	}
-	if level4 && cmd.AddPhone != nil {
+	if guarded && cmd.AddPhone != nil {
 		cmd.AddPhone.Guarded = true
 	}
 	decision, err := State{tx}.Decide(cmd)
@@ -114,7 +115,7 @@ func (c *accountCommand) apply(m *Machine, tx Tx) (Applied, error) {
 		return Applied{}, err
 	}
 	keepIndexes := func() {}
-	if level4 && (cmd.Delete != nil || cmd.Suspend != nil) {
+	if level.Number >= levelAccountIndexes && (cmd.Delete != nil || cmd.Suspend != nil) {
 		if keepIndexes, err = prepareIndexes(tx, cmd, &decision); err != nil {
 			return Applied{}, err
 		}

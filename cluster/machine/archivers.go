@@ -38,7 +38,7 @@ func (a *Archive) decideRun(tx Tx, now account.Time) (decision, error) {
 	d := decision{keyUse: keyUse{
 		operation: "record-archive-run", subject: a.Tree, detail: fmt.Sprintf("size %d, root %x, next within %d hours", a.Size, a.Root, a.Run.Hours),
 	}, outcome: account.RefusedByPolicy}
-	if known, err := (State{tx}).AtLeast(4); err != nil || !known {
+	if known, err := (State{tx}).AtLeast(levelArchiveRuns); err != nil || !known {
 		return d, err
 	}
 	key := []byte(archiverPrefix + a.Run.Client)

@@ -141,7 +141,7 @@ func (s *Sign) count(tx Tx, node string, now account.Time, info Cluster) error {
 			voters[m.ID] = m
 		}
 	}
-	sure, err := State{tx}.AtLeast(2)
+	sure, err := State{tx}.AtLeast(levelEffectsAreSigned)
 	if err != nil || !s.genuine(voters[node], info.TrustDomain) ||
 		sure && !voters[node].signed(info.TrustDomain, s.EffectsText(info.TrustDomain), s.EffectsSignature) {
 		return err

@@ -75,7 +75,7 @@ func (q *ExtendClients) Fits(s State) (bool, error) {
 // decide changes all clients or none. Each has its entry in the log.
 func (q *ExtendClients) decide(tx Tx, now account.Time) (decision, error) {
 	d := decision{keyUse: keyUse{operation: q.operation()}, outcome: account.RefusedByPolicy}
-	if known, err := (State{tx}).AtLeast(4); err != nil || !known || q.check("") != nil {
+	if known, err := (State{tx}).AtLeast(levelExtendClients); err != nil || !known || q.check("") != nil {
 		return d, err
 	}
 	all, err := State{tx}.Clients()

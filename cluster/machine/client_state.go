@@ -37,7 +37,7 @@ func (s ClientState) Expired() bool {
 
 // ClientState is the state of a key at a time.
 func (s State) ClientState(c *Client, now account.Time) (ClientState, error) {
-	grace, err := s.AtLeast(4)
+	grace, err := s.AtLeast(levelExpiredKeysRenew)
 	closed := false
 	if tenant, _ := c.tenantAndRole(); err == nil && tenant != "" {
 		closed, err = s.TenantSuspended(tenant)

@@ -109,11 +109,11 @@ func (a *AdmitClient) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil {
 		return d, err
 	}
-	extends, err := State{tx}.AtLeast(2)
+	extends, err := State{tx}.AtLeast(levelAdmitExtendsClient)
 	if err != nil || found && (!extends || known.Identity != a.Identity || known.Replaced || known.Suspended) {
 		return d, err
 	}
-	if chosen, err := (State{tx}).AtLeast(4); err != nil || a.Life != 0 && !chosen {
+	if chosen, err := (State{tx}).AtLeast(levelChosenKeyLife); err != nil || a.Life != 0 && !chosen {
 		d.outcome = account.RefusedByPolicy
 		return d, err
 	}
@@ -248,7 +248,7 @@ func (q *SuspendClient) decide(tx Tx, now account.Time) (decision, error) {
 	d := decision{
 		keyUse: keyUse{operation: suspension("client", q.Reopen), subject: q.Identity}, outcome: account.NotFound,
 	}
-	exact, err := State{tx}.AtLeast(2)
+	exact, err := State{tx}.AtLeast(levelReopenNeedsAdmission)
 	if err != nil {
 		return d, err
 	}

@@ -180,7 +180,7 @@ func (c *Command) apply(m *Machine, tx Tx) (Applied, error) {
 	if k == nil {
 		return Applied{}, errKind
 	}
-	strict, err := State{tx}.AtLeast(1)
+	strict, err := State{tx}.AtLeast(levelStrictCommands)
 	if err != nil {
 		return Applied{}, err
 	}

@@ -128,7 +128,7 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil {
 		return d, err
 	}
-	ends, err := s.AtLeast(2)
+	ends, err := s.AtLeast(levelEpochEndsRemovals)
 	if err != nil {
 		return d, err
 	}

@@ -209,7 +209,7 @@ func (r *Retire) decide(tx Tx, _ account.Time) (decision, error) {
 	if err != nil || d.outcome == account.Done {
 		return d, err
 	}
-	if early, err := (State{tx}).AtLeast(2); err != nil || !early {
+	if early, err := (State{tx}).AtLeast(levelRetiresApprovedNodes); err != nil || !early {
 		return d, err
 	}
 	known, err := tx.Get([]byte(memberPrefix + r.ID))

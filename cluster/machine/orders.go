@@ -101,7 +101,7 @@ func (s State) Safe() ([]byte, error) {
 		return nil, err
 	}
 	// After a restore, the state lacks the orders of the versions that were made since the backup.
-	looksBack, err := s.AtLeast(2)
+	looksBack, err := s.AtLeast(levelSafeKeyFromEarlierOrder)
 	for v := w.Newest(); err == nil && looksBack && !found && v > 1; v-- {
 		p, found, err = s.VersionOrder(v - 1)
 	}
@@ -183,7 +183,7 @@ func (q *Deliver) decide(tx Tx, _ account.Time) (decision, error) {
 		d.outcome = account.BadSignature
 		return d, nil
 	}
-	if strict, err := (State{tx}).AtLeast(2); err != nil || strict && !q.signedAs() {
+	if strict, err := (State{tx}).AtLeast(levelDeliveryMatchesPackage); err != nil || strict && !q.signedAs() {
 		return d, err
 	}
 	d.outcome = account.Done

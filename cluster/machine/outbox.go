@@ -161,7 +161,7 @@ func (s State) noteOutbox(cmd *account.Command, p *account.Policy) error {
 		cmd.Delete != nil || cmd.Remove != nil // which may begin a wait
 	if cmd.Protecting() != nil { // its notice has the link that turns protection off
 		var err error
-		if tells, err = s.AtLeast(2); err != nil {
+		if tells, err = s.AtLeast(levelLinksAreNeverLost); err != nil {
 			return err
 		}
 	}
@@ -203,7 +203,7 @@ func prepareNotices(tx Tx, tenant string, notices []account.Notice) (write func(
 			return nil, err
 		}
 	}
-	keepsLinks, err := State{tx}.AtLeast(2)
+	keepsLinks, err := State{tx}.AtLeast(levelLinksAreNeverLost)
 	if err != nil {
 		return nil, err
 	}

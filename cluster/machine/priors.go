@@ -190,7 +190,7 @@ func (q *Reseal) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil || !known || now >= DayOver(q.Day) {
 		return d, err
 	}
-	strict, err := State{tx}.AtLeast(1)
+	strict, err := State{tx}.AtLeast(levelResealChecksSlot)
 	if err != nil {
 		return d, err
 	}

@@ -150,7 +150,7 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 		return d, err
 	}
 	// The text tells of one act. Another one could hide beside it.
-	if sure, err := s.AtLeast(2); err != nil || sure && len(q.Act.kinds()) > 1 {
+	if sure, err := s.AtLeast(levelOneActPerProposal); err != nil || sure && len(q.Act.kinds()) > 1 {
 		return d, err
 	}
 	all, err := s.Proposals()

@@ -195,7 +195,7 @@ func ResealedText(cluster string, version uint32, all []Resealed) string {
 
 // proves returns a function that says whether the safe has sealed one record again as another. It is nil if the signature is wrong.
 func (q *ReplaceSeals) proves(s State, placed bool) (func(was, next hsm.SealedSeed) bool, error) {
-	strict, err := s.AtLeast(1)
+	strict, err := s.AtLeast(levelSafeSignsReseals)
 	if err != nil || !strict {
 		return func(_, _ hsm.SealedSeed) bool { return true }, err
 	}
@@ -243,14 +243,14 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 	if err != nil || w.Active != q.Version {
 		return d, err
 	}
-	forgets, err := s.AtLeast(2)
+	forgets, err := s.AtLeast(levelForgetsRemovedSeeds)
 	if err == nil && forgets && len(q.Damaged) > 0 { // those that were removed make room
 		w.Damaged, err = s.Damaged(&w)
 	}
 	if err != nil {
 		return d, err
 	}
-	placed, err := s.AtLeast(3)
+	placed, err := s.AtLeast(levelSafeSignsPlacedSeeds)
 	if err != nil {
 		return d, err
 	}

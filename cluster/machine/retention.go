@@ -73,7 +73,7 @@ func (a *Archive) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil {
 		return d, err
 	}
-	corrects, err := State{tx}.AtLeast(2)
+	corrects, err := State{tx}.AtLeast(levelArchiveCanBeCorrected)
 	if err != nil {
 		return d, err
 	}
@@ -96,7 +96,7 @@ func (p *Prune) lines(s State) ([]string, error) {
 	lines := []string{
 		"act: prune-log", "tree: " + quoted(p.Tree), fmt.Sprintf("below: %d", p.Position), "last entry: " + rfc3339(p.Last),
 	}
-	strict, err := s.AtLeast(1)
+	strict, err := s.AtLeast(levelPruneNamesArchive)
 	if err != nil || !strict {
 		return lines, err
 	}

@@ -83,7 +83,7 @@ func (p *SetPolicy) decide(tx Tx, now account.Time) (decision, error) {
 func (p *SetPolicy) closes(s State) (bool, error) {
 	old, err := s.Policy(p.Tenant)
 	if err == nil && bytes.Equal(Encode(old), Encode(p.Policy)) {
-		counts, err := s.AtLeast(2)
+		counts, err := s.AtLeast(levelSamePolicyNeedsQuorum)
 		return !counts, err
 	}
 	for _, door := range []struct{ old, next *bool }{

@@ -263,7 +263,7 @@ func (s State) All(is func(HoldKeys) bool) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	signs, err := s.AtLeast(2)
+	signs, err := s.AtLeast(levelHeldKeysAreSigned)
 	if err != nil {
 		return false, err
 	}
@@ -314,7 +314,7 @@ func (s State) Retirable(q RetireKey) (account.Outcome, error) {
 	if err != nil || !slices.Contains(w.Old, q.Version) {
 		return account.NotFound, err
 	}
-	if loses, err := s.AtLeast(3); err != nil || q.Lose > 0 && !loses {
+	if loses, err := s.AtLeast(levelGivesUpDamagedSeeds); err != nil || q.Lose > 0 && !loses {
 		return account.TooSoon, err
 	}
 	_, missing, err := s.ResealedKeys(&w)

@@ -12,8 +12,8 @@ import (
 // don't know waits for the next level: see State.AtLeast. The levels are:
 //
 //	1  the first command with Command.Strict was decided
-//	2  the state names the release that it needs, and nodes can move. Many rules are stricter: each of them asks for
-//	   AtLeast(2), or for Policy.Level in package account
+//	2  the state names the release that it needs, and nodes can move. Many rules are stricter: the constants below and those
+//	   in levels.go of package account name them
 //	3  the safe signs the whole record of a seed that it has sealed again, and says which seeds are damaged.
 //	   Operators can give these up
 //	4  suspensions, backup codes, managed tenants, folded names and passkeys. An unused seed is no factor, and a wrong code
@@ -23,6 +23,40 @@ import (
 //
 // Only a test changes it, to have the program of an earlier release.
 var Known uint32 = 5
+
+// The feature levels from which rules hold. Pass them to State.AtLeast: older commands are decided by the rules of their time.
+const (
+	levelStrictCommands    = 1 // every account's command counts as Strict, and a cluster's can't be dated back
+	levelResealChecksSlot  = 1 // Reseal is only for a member, and replaces no slot
+	levelSafeSignsReseals  = 1 // ReplaceSeals needs the safe's signature
+	levelPruneNamesArchive = 1 // the text of a Prune names the archive
+
+	levelRefusesUnreadableStates = 2 // see account.Readable
+	levelEffectsAreSigned        = 2 // Sign.EffectsSignature
+	levelAdmitExtendsClient      = 2 // AdmitClient with the client's present key extends its admission
+	levelReopenNeedsAdmission    = 2 // a client whose admission has ended can't be reopened
+	levelEpochEndsRemovals       = 2 // account.Epoch.EndsRemovals
+	levelRetiresApprovedNodes    = 2 // Retire also ends the approval of a node that hasn't joined
+	levelSafeKeyFromEarlierOrder = 2 // without the newest version's order, State.Safe reads an earlier one
+	levelDeliveryMatchesPackage  = 2 // Deliver must name the recipient and the version of its package
+	levelLinksAreNeverLost       = 2 // a full outbox drops no notice with a link, and refuses to turn protection on
+	levelOneActPerProposal       = 2
+	levelForgetsRemovedSeeds     = 2 // a damaged seed leaves the list once its credential is removed
+	levelArchiveCanBeCorrected   = 2 // an Archive replaces one of the same size
+	levelSamePolicyNeedsQuorum   = 2 // one operator alone can't approve a policy that changes nothing
+	levelHeldKeysAreSigned       = 2 // HoldKeys counts only with the member's signature
+
+	levelSafeSignsPlacedSeeds = 3 // the safe signs whole records with their bindings, and says which seeds are damaged
+	levelGivesUpDamagedSeeds  = 3 // RetireKey.Lose
+
+	levelFoldedNames         = 4 // account.Policy.Twin
+	levelAdditionsAreGuarded = 4 // every Enrol and AddPhone counts as Guarded
+	levelArchiveRuns         = 4 // Archive.Run
+	levelExtendClients       = 4
+	levelExpiredKeysRenew    = 4 // an expired key can renew itself for keyGrace
+	levelChosenKeyLife       = 4 // AdmitClient.Life
+	levelAccountIndexes      = 4 // a deletion or a suspension updates the records of leavers, folded names and officers' proposals
+)
 
 // Level is the feature level of a state. It rises when all members know the next one, and never falls.
 type Level struct {
