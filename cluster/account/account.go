@@ -7,10 +7,10 @@ type Create struct {
 	Class string `cbor:"1,keyasint,omitempty"` // the account's class, for policy: see Enrolment
 }
 
-func (*Create) operation() string { return "create-account" }
+func (*Create) operationName() string { return "create-account" }
 
 func (q *Create) validate(v *validation) {
-	v.check(validClass(q.Class), "class", "must be of lower-case letters, digits and hyphens")
+	v.check(isValidClass(q.Class), "class", "must be of lower-case letters, digits and hyphens")
 }
 
 func (q *Create) fingerprint() (kind uint8, about uint64) {
@@ -20,32 +20,32 @@ func (q *Create) fingerprint() (kind uint8, about uint64) {
 	return requestCreate, digest(q.Class)
 }
 
-func (*Create) forAnyName() {}
+func (*Create) decidesAnyName() {}
 
 // decide makes an account, or turns a phantom into one. The guesses that were made at the phantom still count.
 func (q *Create) decide(p Policy, s *State, c *Command) Decision {
 	switch {
 	case s == nil && len(c.Salt) != SaltSize:
-		return stale
+		return staleDecision
 	case p.Twin:
-		return unchanged(s, c, act{outcome: Conflict})
+		return logOnly(s, c, verdict{outcome: Conflict})
 	case s == nil:
-		s = &State{Version: version, Salt: c.Salt}
+		s = &State{Version: stateVersion, Salt: c.Salt}
 	case !s.Phantom:
-		return changed(next(s, c), c, act{outcome: Exists})
+		return saveAndRemember(nextState(s, c), c, verdict{outcome: Exists})
 	}
-	n := next(s, c)
+	n := nextState(s, c)
 	n.Phantom = false
 	n.SignIns = nil // nobody could have completed them
-	n.TwoStep = s.TwoStep.off()
+	n.TwoStep = s.TwoStep.countersOnly()
 	n.Created = n.Time
-	n.Keys = firstKeys(n.Salt)
+	n.Keys = initialKeysValue(n.Salt)
 	n.Access = Access{} // the same goes for a recovery
 	n.Enrolment = Enrolment{Class: q.Class}
-	if p.BornProtected && !p.excludes(n.Enrolment.Class) {
+	if p.BornProtected && !p.excludesClass(n.Enrolment.Class) {
 		n.Enrolment.Born, n.Enrolment.Mode = true, Pending
 	}
-	return changed(n, c, act{outcome: Done})
+	return saveAndRemember(n, c, verdict{outcome: Done})
 }
 
 // createAndEnrol decides as Create and then Enrol do, with the entries of both. A refusal leaves no account.
@@ -61,15 +61,15 @@ func createAndEnrol(p Policy, s *State, c *Command) Decision {
 	case d.Entry == nil: // stale, or the answer that a phantom remembers
 		return d
 	case d.Result.Outcome != Done:
-		return unchanged(s, c, act{outcome: d.Result.Outcome, macs: c.macs()})
+		return logOnly(s, c, verdict{outcome: d.Result.Outcome, macs: c.macCount()})
 	}
-	d.created, first.Entry.Request = first.Entry, d.Entry.Request
+	d.creationEntry, first.Entry.Request = first.Entry, d.Entry.Request
 	return d
 }
 
-// firstKeys is the first value of State.Keys. It is never 0, which stands for "no account", and it differs from the
+// initialKeysValue is the first value of State.Keys. It is never 0, which stands for "no account", and it differs from the
 // values that an earlier account of the same name had.
-func firstKeys(salt []byte) uint64 {
+func initialKeysValue(salt []byte) uint64 {
 	var b [8]byte
 	copy(b[2:], salt)
 	return binary.BigEndian.Uint64(b[:]) + 1
@@ -83,22 +83,22 @@ type Delete struct {
 	Leaver bool `cbor:"2,keyasint,omitempty"`
 }
 
-func (*Delete) operation() string { return "delete-account" }
+func (*Delete) operationName() string { return "delete-account" }
 
-func (q *Delete) validate(v *validation) { v.text("sign-in", q.SignIn, 0, MaxID) }
+func (q *Delete) validate(v *validation) { v.checkText("sign-in", q.SignIn, 0, MaxID) }
 
 func (*Delete) fingerprint() (kind uint8, about uint64) { return requestDelete, 0 }
 
 func (q *Delete) decide(p Policy, s *State, c *Command) Decision {
 	switch leaver := s.Management.Erase != 0; {
 	case q.Leaver && !leaver:
-		return unchanged(s, c, act{outcome: Ended})
-	case s.leaves(p, c, q.SignIn):
-		return s.leave(p, c)
-	case !leaver && s.awaits(p, c, q.SignIn):
-		return s.removeLater(p, c, act{})
+		return logOnly(s, c, verdict{outcome: Ended})
+	case s.isLeaverDeletion(p, c, q.SignIn):
+		return s.scheduleLeaverErasure(p, c)
+	case !leaver && s.mustWaitToRemove(p, c, q.SignIn):
+		return s.deferRemoval(p, c, verdict{})
 	}
-	d := unchanged(s, c, act{outcome: Done})
+	d := logOnly(s, c, verdict{outcome: Done})
 	d.Entry.Coalesced = s.Refused.Count
 	d.Entry.MACs += s.Refused.MACs
 	d.Erase = true
@@ -110,18 +110,18 @@ type Classify struct {
 	Class string `cbor:"1,keyasint,omitempty"`
 }
 
-func (*Classify) operation() string { return "set-account-class" }
+func (*Classify) operationName() string { return "set-account-class" }
 
 func (q *Classify) validate(v *validation) {
-	v.check(validClass(q.Class), "class", "must be of lower-case letters, digits and hyphens")
+	v.check(isValidClass(q.Class), "class", "must be of lower-case letters, digits and hyphens")
 }
 
 func (q *Classify) fingerprint() (kind uint8, about uint64) { return requestClassify, digest(q.Class) }
 
 func (q *Classify) decide(_ Policy, s *State, c *Command) Decision {
-	n := next(s, c)
+	n := nextState(s, c)
 	n.Enrolment.Class = q.Class
-	d := changed(n, c, act{outcome: Done})
+	d := saveAndRemember(n, c, verdict{outcome: Done})
 	if d.Entry != nil {
 		d.Entry.Detail = q.Class
 	}

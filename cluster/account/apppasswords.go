@@ -38,13 +38,13 @@ type CreateAppPassword struct {
 	SignIn   string      `cbor:"3,keyasint,omitempty"` // verified recently, if the account is protected
 }
 
-func (*CreateAppPassword) operation() string { return "create-app-password" }
+func (*CreateAppPassword) operationName() string { return "create-app-password" }
 
 func (q *CreateAppPassword) validate(v *validation) {
 	k := &q.Password
 	k.validate(v)
 	v.check(len(k.MAC) == 0 || len(k.MAC) == MACSize, "app password", "its MAC must have 32 bytes")
-	v.text("sign-in", q.SignIn, 0, MaxID)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
 	v.check(k.Added == 0 && k.LastUsed == 0 && k.LastFrom == "", "app password", "has a past")
 }
 
@@ -53,33 +53,33 @@ func (q *CreateAppPassword) fingerprint() (kind uint8, about uint64) {
 	return requestCreateAppPassword, digest(k.Label, k.Service, k.Network, strconv.FormatInt(int64(k.Expires), 10))
 }
 
-func (q *CreateAppPassword) macs() uint32 { return q.MACs }
+func (q *CreateAppPassword) macCount() uint32 { return q.MACs }
 
 func (q *CreateAppPassword) decide(p Policy, s *State, c *Command) Decision {
 	k := q.Password
 	refuse := func(o Outcome) Decision {
-		return changed(next(s, c), c, act{outcome: o, macs: q.MACs, named: PepperKey, subject: k.ID})
+		return saveAndRemember(nextState(s, c), c, verdict{outcome: o, macs: q.MACs, clusterKey: PepperKey, subject: k.ID})
 	}
 	switch {
 	case !p.AllowAppPasswords:
 		return refuse(RefusedByPolicy)
-	case c.Strict && s.Enrolment.Mode >= TwoFactor && s.guards(p, c, q.SignIn): // or TwoStep
+	case c.Strict && s.Enrolment.Mode >= TwoFactor && s.lacksProofToAdd(p, c, q.SignIn): // or TwoStep
 		return refuse(StepUp)
 	case len(k.MAC) == 0:
-		return stale
-	case s.AppPasswords.index(k.ID) >= 0:
+		return staleDecision
+	case s.AppPasswords.indexOfID(k.ID) >= 0:
 		return refuse(Conflict)
 	case len(s.AppPasswords.List) >= p.maxAppPasswords():
 		return refuse(TooMany)
 	}
-	n := next(s, c)
+	n := nextState(s, c)
 	k.Added = n.Time
 	n.AppPasswords.List = append(slices.Clip(s.AppPasswords.List), k)
-	d := changed(n, c, act{outcome: Done, credential: k.ID, macs: q.MACs, named: PepperKey, subject: k.ID})
+	d := saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, macs: q.MACs, clusterKey: PepperKey, subject: k.ID})
 	if c.Strict {
-		d.notify(c, Notice{
+		d.addNotices(c, Notice{
 			Kind: NoticeDeviceAdded, Credential: k.ID, Name: k.Label, Device: NewDevice{Kind: "app_password"},
-			Devices: s.deciders(&SignIn{}),
+			Devices: s.devicesToNotify(&SignIn{}),
 		})
 	}
 	return d
@@ -90,34 +90,34 @@ type RevokeAppPassword struct {
 	ID string `cbor:"1,keyasint,omitempty"` // empty: all
 }
 
-func (*RevokeAppPassword) operation() string { return "revoke-app-password" }
+func (*RevokeAppPassword) operationName() string { return "revoke-app-password" }
 
-func (q *RevokeAppPassword) validate(v *validation) { v.text("app password", q.ID, 0, MaxID) }
+func (q *RevokeAppPassword) validate(v *validation) { v.checkText("app password", q.ID, 0, MaxID) }
 
 func (q *RevokeAppPassword) fingerprint() (kind uint8, about uint64) {
 	return requestRevokeAppPassword, digest(q.ID)
 }
 
 func (q *RevokeAppPassword) decide(_ Policy, s *State, c *Command) Decision {
-	n := next(s, c)
+	n := nextState(s, c)
 	id := q.ID
 	if id == "" {
 		revoked := n.revokeAppPasswords()
-		d := changed(n, c, act{outcome: Done, named: PepperKey})
+		d := saveAndRemember(n, c, verdict{outcome: Done, clusterKey: PepperKey})
 		if d.Entry != nil {
 			d.Entry.Detail = strings.Join(revoked, " ") // 25 ids of 16 bytes are far below audit.MaxDetail
 		}
 		return d
 	}
-	i := s.AppPasswords.index(id)
+	i := s.AppPasswords.indexOfID(id)
 	if i < 0 {
-		return changed(n, c, act{outcome: NotFound, named: PepperKey, subject: id})
+		return saveAndRemember(n, c, verdict{outcome: NotFound, clusterKey: PepperKey, subject: id})
 	}
 	n.AppPasswords.List = slices.Delete(slices.Clone(s.AppPasswords.List), i, i+1)
 	if len(n.AppPasswords.List) == 0 {
 		n.AppPasswords.List = nil
 	}
-	return changed(n, c, act{outcome: Done, credential: id, named: PepperKey, subject: id})
+	return saveAndRemember(n, c, verdict{outcome: Done, credential: id, clusterKey: PepperKey, subject: id})
 }
 
 // revokeAppPasswords revokes all app passwords and returns their ids. s is the new state.
@@ -140,40 +140,40 @@ type VerifyAppPassword struct {
 	MACs    uint32 `cbor:"4,keyasint,omitempty"`
 }
 
-func (*VerifyAppPassword) operation() string { return "verify-app-password" }
+func (*VerifyAppPassword) operationName() string { return "verify-app-password" }
 
 func (q *VerifyAppPassword) validate(v *validation) {
 	v.check(len(q.MAC) == 0 || len(q.MAC) == MACSize, "MAC", "must have 32 bytes")
-	v.text("service", q.Service, 0, MaxID)
-	v.check(q.Source == "" || validSource(q.Source), "source", "not an address, or not written the one way")
+	v.checkText("service", q.Service, 0, MaxID)
+	v.check(q.Source == "" || isCanonicalAddress(q.Source), "source", "not an address, or not written the one way")
 }
 
 func (q *VerifyAppPassword) fingerprint() (kind uint8, about uint64) {
 	return requestVerifyAppPassword, digest(q.Service, q.Source)
 }
 
-func (q *VerifyAppPassword) macs() uint32 { return q.MACs }
+func (q *VerifyAppPassword) macCount() uint32 { return q.MACs }
 
-func (*VerifyAppPassword) forAnyName() {}
+func (*VerifyAppPassword) decidesAnyName() {}
 
 // decide doesn't end a series of wrong codes after a right password. Otherwise a mail program that asks every five
 // minutes would give somebody who guesses codes a new budget each time. From feature level 4 on it ignores the lock and
 // charges nothing, because nobody can guess an app password: see ENROLMENT.md.
 func (q *VerifyAppPassword) decide(p Policy, s *State, c *Command) Decision {
 	if s = s.orPhantom(c); s == nil {
-		return stale
+		return staleDecision
 	}
 	if retryAt, is := s.LockedAt(c.Time); is && p.Level < levelAppPasswordsIgnoreLock {
-		return locked(s, c, act{outcome: Locked, retryAt: retryAt, macs: q.MACs, named: PepperKey})
+		return refuseLocked(s, c, verdict{outcome: Locked, retryAt: retryAt, macs: q.MACs, clusterKey: PepperKey})
 	}
 	if len(q.MAC) == 0 {
-		return stale
+		return staleDecision
 	}
-	n := next(s, c)
-	i := s.AppPasswords.match(q.MAC)
+	n := nextState(s, c)
+	i := s.AppPasswords.indexOfMAC(q.MAC)
 	if i < 0 {
-		n.failAppPassword(p, q.MAC)
-		return changed(n, c, act{outcome: Wrong, macs: q.MACs, named: PepperKey})
+		n.chargeWrongAppPassword(p, q.MAC)
+		return saveAndRemember(n, c, verdict{outcome: Wrong, macs: q.MACs, clusterKey: PepperKey})
 	}
 	k := &s.AppPasswords.List[i]
 	outcome := Accepted
@@ -182,36 +182,36 @@ func (q *VerifyAppPassword) decide(p Policy, s *State, c *Command) Decision {
 		outcome = RefusedByPolicy
 	case k.Expires != 0 && n.Time >= k.Expires:
 		outcome = Expired
-	case !k.inScope(q.Service, q.Source):
+	case !k.isInScope(q.Service, q.Source):
 		outcome = OutOfScope
-	case s.barred(k.ID):
+	case s.isBarred(k.ID):
 		outcome = Suspended
 	}
 	if outcome != Accepted {
 		// It costs as much as a wrong one. Otherwise the lock would tell that it was right.
-		n.failAppPassword(p, q.MAC)
-		return changed(n, c, act{outcome: outcome, macs: q.MACs, named: PepperKey, subject: k.ID})
+		n.chargeWrongAppPassword(p, q.MAC)
+		return saveAndRemember(n, c, verdict{outcome: outcome, macs: q.MACs, clusterKey: PepperKey, subject: k.ID})
 	}
 	n.AppPasswords.List = slices.Clone(s.AppPasswords.List)
 	used := &n.AppPasswords.List[i]
 	used.LastUsed, used.LastFrom = n.Time, q.Source
-	return changed(n, c, act{outcome: Accepted, credential: k.ID, macs: q.MACs, named: PepperKey, subject: k.ID})
+	return saveAndRemember(n, c, verdict{outcome: Accepted, credential: k.ID, macs: q.MACs, clusterKey: PepperKey, subject: k.ID})
 }
 
-// failAppPassword charges an attempt before feature level 4, unless it repeats the last one. s is the new state.
-func (s *State) failAppPassword(p Policy, mac []byte) {
+// chargeWrongAppPassword charges an attempt before feature level 4, unless it repeats the last one. s is the new state.
+func (s *State) chargeWrongAppPassword(p Policy, mac []byte) {
 	if p.Level >= levelAppPasswordsIgnoreLock || subtle.ConstantTimeCompare(s.AppPasswords.Wrong, mac[:WrongSize]) == 1 {
 		return
 	}
 	s.AppPasswords.Wrong = slices.Clone(mac[:WrongSize])
-	s.failCheaply(appPasswordCost)
+	s.chargeMinorFailure(appPasswordCost)
 }
 
 // decoyMAC is compared in the place of passwords that don't exist.
 var decoyMAC [MACSize]byte
 
-// match finds the password with this MAC; -1: there is none. It always makes MaxAppPasswords comparisons.
-func (a *AppPasswords) match(mac []byte) int {
+// indexOfMAC finds the password with this MAC; -1: there is none. It always makes MaxAppPasswords comparisons.
+func (a *AppPasswords) indexOfMAC(mac []byte) int {
 	found := -1
 	for i := range MaxAppPasswords {
 		stored, there := decoyMAC[:], 0
@@ -223,23 +223,23 @@ func (a *AppPasswords) match(mac []byte) int {
 	return found
 }
 
-func (a *AppPasswords) index(id string) int {
+func (a *AppPasswords) indexOfID(id string) int {
 	return slices.IndexFunc(a.List, func(k AppPassword) bool { return k.ID == id })
 }
 
 // AppPassword returns the app password with this id, or nil. Don't write to the result.
 func (s *State) AppPassword(id string) *AppPassword {
 	if s != nil {
-		if i := s.AppPasswords.index(id); i >= 0 {
+		if i := s.AppPasswords.indexOfID(id); i >= 0 {
 			return &s.AppPasswords.List[i]
 		}
 	}
 	return nil
 }
 
-// inScope reports whether the password opens this service from this address. If the front-end didn't give one, a bound
+// isInScope reports whether the password opens this service from this address. If the front-end didn't give one, a bound
 // on it isn't met.
-func (k *AppPassword) inScope(service, source string) bool {
+func (k *AppPassword) isInScope(service, source string) bool {
 	if k.Service != "" && k.Service != service {
 		return false
 	}
@@ -254,24 +254,24 @@ func (k *AppPassword) inScope(service, source string) bool {
 	return err == nil && network.Contains(address)
 }
 
-// validNetwork accepts networks in their one canonical form: masked, and IPv4 as IPv4.
-func validNetwork(s string) bool {
+// isCanonicalNetwork accepts networks in their one canonical form: masked, and IPv4 as IPv4.
+func isCanonicalNetwork(s string) bool {
 	p, err := netip.ParsePrefix(s)
 	return err == nil && p == p.Masked() && !p.Addr().Is4In6() && p.String() == s
 }
 
-// validSource accepts addresses in their one canonical form: without a zone, and IPv4 as IPv4.
-func validSource(s string) bool {
+// isCanonicalAddress accepts addresses in their one canonical form: without a zone, and IPv4 as IPv4.
+func isCanonicalAddress(s string) bool {
 	a, err := netip.ParseAddr(s)
 	return err == nil && a.Zone() == "" && !a.Is4In6() && a.String() == s
 }
 
 func (k *AppPassword) validate(v *validation) {
-	v.text("app password", k.ID, 1, MaxID)
-	v.text("label", k.Label, 0, MaxText)
-	v.text("service", k.Service, 0, MaxID)
-	v.check(k.Network == "" || validNetwork(k.Network), "network", "not CIDR, or not written the one way")
-	v.check(k.LastFrom == "" || validSource(k.LastFrom), "last from", "not an address, or not written the one way")
+	v.checkText("app password", k.ID, 1, MaxID)
+	v.checkText("label", k.Label, 0, MaxText)
+	v.checkText("service", k.Service, 0, MaxID)
+	v.check(k.Network == "" || isCanonicalNetwork(k.Network), "network", "not CIDR, or not written the one way")
+	v.check(k.LastFrom == "" || isCanonicalAddress(k.LastFrom), "last from", "not an address, or not written the one way")
 	for _, t := range []Time{k.Expires, k.Added, k.LastUsed} {
 		v.check(t >= 0 && t <= MaxTime, "time", "out of bounds")
 	}
@@ -284,6 +284,6 @@ func (a *AppPasswords) validate(v *validation) {
 		k := &a.List[i]
 		k.validate(v)
 		v.check(len(k.MAC) == MACSize, "app password", "its MAC must have 32 bytes")
-		v.check(a.index(k.ID) == i, "app password", "its id is there twice")
+		v.check(a.indexOfID(k.ID) == i, "app password", "its id is there twice")
 	}
 }

@@ -17,7 +17,7 @@ type Decide struct {
 	Reason DenyReason `cbor:"6,keyasint,omitempty"`
 }
 
-func (q *Decide) operation() string {
+func (q *Decide) operationName() string {
 	if q.Allow {
 		return "allow-sign-in"
 	}
@@ -25,101 +25,101 @@ func (q *Decide) operation() string {
 }
 
 func (q *Decide) validate(v *validation) {
-	v.text("sign-in", q.SignIn, 1, MaxID)
-	v.text("device", q.Device, 1, MaxID)
-	v.signature(q.Time, q.Signature)
+	v.checkText("sign-in", q.SignIn, 1, MaxID)
+	v.checkText("device", q.Device, 1, MaxID)
+	v.checkSignature(q.Time, q.Signature)
 	v.check(int(q.Reason) < len(denyReasons) && (q.Reason == NoReason || !q.Allow), "reason", "not known, or of Allow")
 }
 
-func (q *Decide) signature() uint64 { return signatureDigest(q.Time, q.Signature) }
+func (q *Decide) signatureDigest() uint64 { return digestSignature(q.Time, q.Signature) }
 
 func (q *Decide) fingerprint() (kind uint8, about uint64) {
 	if q.Reason != NoReason {
-		return requestDecide, digest(q.SignIn, q.Device, q.operation(), q.Reason.String())
+		return requestDecide, digest(q.SignIn, q.Device, q.operationName(), q.Reason.String())
 	}
-	return requestDecide, digest(q.SignIn, q.Device, q.operation())
+	return requestDecide, digest(q.SignIn, q.Device, q.operationName())
 }
 
 // decide gives the same decision the same effect, however often it is sent.
 func (q *Decide) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	i, k := s.signIn(q.SignIn), s.Find(q.Device)
-	a := act{outcome: NotFound, subject: q.SignIn}
+	n := nextState(s, c)
+	i, k := s.signInIndex(q.SignIn), s.Find(q.Device)
+	a := verdict{outcome: NotFound, subject: q.SignIn}
 	if i < 0 || k == nil || k.Kind != Device {
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	x := &s.SignIns[i]
 	a.key = k
 	switch {
-	case !k.signedBy(DecisionMessage(c.Tenant, c.Account, x, q), q.Signature):
+	case !k.hasSigned(DecisionMessage(c.Tenant, c.Account, x, q), q.Signature):
 		a.outcome = BadSignature
-		return changed(n, c, a)
-	case s.barred(k.ID):
+		return saveAndRemember(n, c, a)
+	case s.isBarred(k.ID):
 		a.outcome = Suspended
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case x.Own == k.ID, q.Allow && !p.ShowsCodes(k): // a device that may not show codes may still deny
 		a.outcome = NotEligible
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case x.End == Denied && !q.Allow && x.By == k.ID:
 		if x.Reason != NoReason || q.Reason == NoReason {
 			a.outcome = Done
-			return changed(n, c, a)
+			return saveAndRemember(n, c, a)
 		}
-		return q.deny(s, n, c, a, i) // the person gives the reason afterwards
+		return q.denySignIn(s, n, c, a, i) // the person gives the reason afterwards
 	case !x.Open(n.Time):
 		a.outcome = Ended
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case !q.Allow:
-		return q.deny(s, n, c, a, i)
+		return q.denySignIn(s, n, c, a, i)
 	case x.Code(DeviceChannel(k.ID)) != 0:
 		a.outcome = Done
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
-	if _, ok := n.makeLive(i, DeviceChannel(k.ID)); !ok {
+	if _, ok := n.issueCode(i, DeviceChannel(k.ID)); !ok {
 		a.outcome = TooMany
-		return changed(next(s, c), c, a)
+		return saveAndRemember(nextState(s, c), c, a)
 	}
 	a.outcome = Done
-	n.saw(k.ID)
-	d := changed(n, c, a)
-	d.also(opMakeCode, CodeKey, k.ID)
-	notice := noticeOf(NoticeAllowed, &n.SignIns[i])
-	notice.Credential, notice.Name, notice.Devices = k.ID, k.Name, s.deciders(x)
-	d.notify(c, notice)
+	n.markDeviceSeen(k.ID)
+	d := saveAndRemember(n, c, a)
+	d.addEntry(opMakeCode, CodeKey, k.ID)
+	notice := signInNotice(NoticeAllowed, &n.SignIns[i])
+	notice.Credential, notice.Name, notice.Devices = k.ID, k.Name, s.devicesToNotify(x)
+	d.addNotices(c, notice)
 	return d
 }
 
-// deny ends the sign-in at i of the new state, or adds the reason to an earlier denial by the same device: people say
+// denySignIn ends the sign-in at i of the new state, or adds the reason to an earlier denial by the same device: people say
 // Don't Allow first and are asked why afterwards.
-func (q *Decide) deny(s, n *State, c *Command, a act, i int) Decision {
+func (q *Decide) denySignIn(s, n *State, c *Command, a verdict, i int) Decision {
 	k, reason, first := a.key, q.Reason, n.SignIns[i].End != Denied
 	var x *SignIn
 	if first {
-		x = n.end(i, Denied, k.ID)
+		x = n.endSignIn(i, Denied, k.ID)
 	} else {
-		x = n.ownSignIn(i)
+		x = n.cloneSignIn(i)
 	}
 	x.Reason = reason
 	switch {
 	case first && reason != ByMistake:
-		n.Channels.deny(n.Time)
+		n.Channels.recordDenial(n.Time)
 	case !first && reason == ByMistake:
-		n.Channels.undeny(x.Ended)
+		n.Channels.forgetDenial(x.Ended)
 	}
 	a.outcome = Done
-	n.saw(k.ID)
-	d := changed(n, c, a)
+	n.markDeviceSeen(k.ID)
+	d := saveAndRemember(n, c, a)
 	if reason != NoReason && d.Entry != nil {
 		d.Entry.Detail = "reason " + reason.String()
 	}
-	notice := noticeOf(NoticeDenied, x)
-	notice.Credential, notice.Name, notice.Devices = k.ID, k.Name, s.deciders(x)
+	notice := signInNotice(NoticeDenied, x)
+	notice.Credential, notice.Name, notice.Devices = k.ID, k.Name, s.devicesToNotify(x)
 	if first {
-		d.notify(c, notice)
+		d.addNotices(c, notice)
 	}
 	if reason == NotMe { // a notice of its own, so that front-ends needn't search all denials for it
 		notice.Kind = NoticeNotMe
-		d.notify(c, notice)
+		d.addNotices(c, notice)
 	}
 	return d
 }
@@ -131,7 +131,7 @@ type DenyReason uint8
 const (
 	NoReason  DenyReason = iota
 	NotMe                // somebody else knows the password: the front-end is alerted
-	ByMistake            // it was the person's own sign-in: it doesn't count as a denial for harassed
+	ByMistake            // it was the person's own sign-in: it doesn't count towards hasTooManyDenials
 )
 
 var denyReasons = [...]string{"", "not_me", "mistake"}
@@ -158,15 +158,15 @@ type Fetch struct {
 	Signature []byte `cbor:"4,keyasint"`
 }
 
-func (*Fetch) operation() string { return "fetch-code" }
+func (*Fetch) operationName() string { return "fetch-code" }
 
 func (q *Fetch) validate(v *validation) {
-	v.text("sign-in", q.SignIn, 1, MaxID)
-	v.text("device", q.Device, 1, MaxID)
-	v.signature(q.Time, q.Signature)
+	v.checkText("sign-in", q.SignIn, 1, MaxID)
+	v.checkText("device", q.Device, 1, MaxID)
+	v.checkSignature(q.Time, q.Signature)
 }
 
-func (q *Fetch) signature() uint64 { return signatureDigest(q.Time, q.Signature) }
+func (q *Fetch) signatureDigest() uint64 { return digestSignature(q.Time, q.Signature) }
 
 func (q *Fetch) fingerprint() (kind uint8, about uint64) {
 	return requestFetch, digest(q.SignIn, q.Device)
@@ -174,17 +174,17 @@ func (q *Fetch) fingerprint() (kind uint8, about uint64) {
 
 // decide writes an entry each time, because each code uses a key.
 func (q *Fetch) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
+	n := nextState(s, c)
 	x, k := s.SignIn(q.SignIn), s.Find(q.Device)
-	a := act{outcome: NotFound, subject: q.SignIn}
+	a := verdict{outcome: NotFound, subject: q.SignIn}
 	if x == nil || k == nil || k.Kind != Device {
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	a.key = k
 	switch {
-	case !k.signedBy(FetchMessage(c.Tenant, c.Account, x, q), q.Signature):
+	case !k.hasSigned(FetchMessage(c.Tenant, c.Account, x, q), q.Signature):
 		a.outcome = BadSignature
-	case s.barred(k.ID):
+	case s.isBarred(k.ID):
 		a.outcome = Suspended
 	case !p.ShowsCodes(k):
 		a.outcome = NotEligible
@@ -194,12 +194,12 @@ func (q *Fetch) decide(p Policy, s *State, c *Command) Decision {
 		a.outcome = NotFound // the device hasn't allowed it
 	default:
 		a.outcome = Done
-		n.saw(k.ID)
-		d := changed(n, c, a)
-		d.also(opMakeCode, CodeKey, k.ID)
+		n.markDeviceSeen(k.ID)
+		d := saveAndRemember(n, c, a)
+		d.addEntry(opMakeCode, CodeKey, k.ID)
 		return d
 	}
-	return changed(n, c, a)
+	return saveAndRemember(n, c, a)
 }
 
 // Domain strings of what devices sign. api/device has the same ones, and a test compares them.

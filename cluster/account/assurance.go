@@ -32,11 +32,11 @@ func (s *State) Assurance() Assurance {
 	return PasswordLevel
 }
 
-// worth is what an accepted command proves, in addition to the password that the front-end checks. This is the complete
+// assuranceOf is what an accepted command proves, in addition to the password that the front-end checks. This is the complete
 // list. With two factors on: a code of a device, an authenticator or a phone, a backup code, a passkey, or a trusted browser or
-// device. Keys only counts as two factors. With two-step verification on: a code that was sent to one of its phones, or its recovery
-// key. The proofs of one scheme are worth nothing in the other: see otherScheme.
-func (s *State) worth(c *Command) Assurance {
+// device. Keys only counts as two factors. With two-step verification on: a code that was sent to one of its phones, or its
+// recovery key. The proofs of one scheme are worth nothing in the other: see isProofOfOtherScheme.
+func (s *State) assuranceOf(c *Command) Assurance {
 	switch {
 	case c.Verify != nil, c.Enter != nil, c.CheckBrowser != nil, c.CheckDevice != nil, c.VerifyBackupCode != nil, c.VerifyPasskey != nil:
 		if s.Assurance() == TwoFactorLevel {
@@ -49,19 +49,19 @@ func (s *State) worth(c *Command) Assurance {
 	return InvalidAssurance
 }
 
-// otherScheme reports that the command shows a proof of two factors while two-step verification is on. Such a proof is
+// isProofOfOtherScheme reports that the command shows a proof of two factors while two-step verification is on. Such a proof is
 // never accepted: it may be of a device that somebody had before, and it would bypass the code that is sent.
-func (s *State) otherScheme(c *Command) bool {
+func (s *State) isProofOfOtherScheme(c *Command) bool {
 	return s != nil && s.Enrolment.Mode == TwoStep &&
 		(c.Verify != nil || c.Enter != nil || c.CheckBrowser != nil || c.CheckDevice != nil || c.VerifyBackupCode != nil)
 }
 
-// refuseScheme is free, because the answer depends on nothing that was shown.
-func refuseScheme(s *State, c *Command) Decision {
-	a := act{outcome: TwoStepOn, key: s.first(""), macs: c.macs()}
+// refuseOtherScheme charges nothing, because the answer depends on nothing that was shown.
+func refuseOtherScheme(s *State, c *Command) Decision {
+	a := verdict{outcome: TwoStepOn, key: s.lastUsedCredential(""), macs: c.macCount()}
 	if retryAt, is := s.LockedAt(c.Time); is {
 		a.outcome, a.retryAt = Locked, retryAt
-		return locked(s, c, a)
+		return refuseLocked(s, c, a)
 	}
-	return changed(next(s, c), c, a)
+	return saveAndRemember(nextState(s, c), c, a)
 }

@@ -25,8 +25,8 @@ func (b *BackupCodes) validate(v *validation) {
 		"backup codes", "their times are out of bounds")
 }
 
-// match finds the code with this MAC; -1: there is none. It always makes BackupCodesInSet comparisons.
-func (b *BackupCodes) match(mac []byte) int {
+// indexOfMAC finds the code with this MAC; -1: there is none. It always makes BackupCodesInSet comparisons.
+func (b *BackupCodes) indexOfMAC(mac []byte) int {
 	found := -1
 	for i := range BackupCodesInSet {
 		stored, there := decoyMAC[:], 0
@@ -38,15 +38,15 @@ func (b *BackupCodes) match(mac []byte) int {
 	return found
 }
 
-// endBackupCodes removes the backup codes, and reports whether there were any. s is the new state.
-func (s *State) endBackupCodes() (had bool) {
+// removeBackupCodes removes the backup codes, and reports whether there were any. s is the new state.
+func (s *State) removeBackupCodes() (had bool) {
 	had, s.BackupCodes = s.BackupCodes.Added != 0, BackupCodes{}
-	s.lift(func(id string) bool { return id == BackupCodesID })
+	s.liftSuspensions(func(id string) bool { return id == BackupCodesID })
 	return had
 }
 
 func (s *State) backupCodesNotice(k NoticeKind) Notice {
-	return Notice{Kind: k, Credential: BackupCodesID, Device: NewDevice{Kind: "backup_codes"}, Devices: s.deciders(&SignIn{})}
+	return Notice{Kind: k, Credential: BackupCodesID, Device: NewDevice{Kind: "backup_codes"}, Devices: s.devicesToNotify(&SignIn{})}
 }
 
 // MakeBackupCodes gives the account a set of backup codes, in place of the old one. It always needs a fresh second factor.
@@ -56,53 +56,53 @@ type MakeBackupCodes struct {
 	MACs   uint32   `cbor:"3,keyasint,omitempty"`
 }
 
-func (*MakeBackupCodes) operation() string { return "make-backup-codes" }
+func (*MakeBackupCodes) operationName() string { return "make-backup-codes" }
 
 func (q *MakeBackupCodes) validate(v *validation) {
 	v.check(len(q.Codes) > 0, "backup codes", "missing")
 	(&BackupCodes{Left: q.Codes}).validate(v)
-	v.text("sign-in", q.SignIn, 0, MaxID)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
 }
 
 func (*MakeBackupCodes) fingerprint() (kind uint8, about uint64) { return requestMakeBackupCodes, 0 }
 
-func (q *MakeBackupCodes) macs() uint32 { return q.MACs }
+func (q *MakeBackupCodes) macCount() uint32 { return q.MACs }
 
 func (q *MakeBackupCodes) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	a := act{named: PepperKey, subject: BackupCodesID, macs: q.MACs}
+	n := nextState(s, c)
+	a := verdict{clusterKey: PepperKey, subject: BackupCodesID, macs: q.MACs}
 	switch {
 	case p.Level < levelBackupCodes:
 		a.outcome = RefusedByPolicy
 	case s.Enrolment.Mode == TwoStep: // which has its recovery key
 		a.outcome = TwoStepOn
-	case !s.Fresh(q.SignIn, p.stepUpWithin(), n.Time):
+	case !s.Fresh(q.SignIn, p.maxProofAge(), n.Time):
 		a.outcome = StepUp
 	default:
-		n.endBackupCodes()
+		n.removeBackupCodes()
 		n.BackupCodes = BackupCodes{Left: q.Codes, Added: n.Time}
 		if p.Level >= levelProofsEndForGood { // the new set has the id of the old one
 			n.endProofsOf(BackupCodesID, q.SignIn)
 		}
 		a.outcome, a.credential = Done, BackupCodesID
-		d := changed(n, c, a)
-		d.notify(c, s.backupCodesNotice(NoticeDeviceAdded))
+		d := saveAndRemember(n, c, a)
+		d.addNotices(c, s.backupCodesNotice(NoticeDeviceAdded))
 		return d
 	}
-	return changed(n, c, a)
+	return saveAndRemember(n, c, a)
 }
 
-// decideBackupCodes removes the backup codes. If they are the last factor, that takes a wait or a proof, as for any other.
-func (q *Remove) decideBackupCodes(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	a := act{subject: BackupCodesID}
-	n.endBackupCodes()
-	if !n.factors() && s.factors() && s.awaits(p, c, q.SignIn) {
-		return s.removeLater(p, c, a)
+// decideForBackupCodes removes the backup codes. If they are the last factor, that takes a wait or a proof, as for any other.
+func (q *Remove) decideForBackupCodes(p Policy, s *State, c *Command) Decision {
+	n := nextState(s, c)
+	a := verdict{subject: BackupCodesID}
+	n.removeBackupCodes()
+	if !n.hasFactor() && s.hasFactor() && s.mustWaitToRemove(p, c, q.SignIn) {
+		return s.deferRemoval(p, c, a)
 	}
 	a.outcome, a.credential = Done, BackupCodesID
-	d := changed(n, c, a)
-	d.notify(c, s.backupCodesNotice(NoticeDeviceRemoved))
+	d := saveAndRemember(n, c, a)
+	d.addNotices(c, s.backupCodesNotice(NoticeDeviceRemoved))
 	return d
 }
 
@@ -113,50 +113,50 @@ type VerifyBackupCode struct {
 	MACs   uint32 `cbor:"3,keyasint,omitempty"`
 }
 
-func (*VerifyBackupCode) operation() string { return "verify-backup-code" }
+func (*VerifyBackupCode) operationName() string { return "verify-backup-code" }
 
 func (q *VerifyBackupCode) validate(v *validation) {
 	v.check(len(q.MAC) == MACSize, "MAC", "must have 32 bytes")
-	v.text("sign-in", q.SignIn, 0, MaxID)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
 }
 
 func (q *VerifyBackupCode) fingerprint() (kind uint8, about uint64) {
 	return requestVerifyBackupCode, digest(q.SignIn, string(q.MAC))
 }
 
-func (q *VerifyBackupCode) macs() uint32 { return q.MACs }
+func (q *VerifyBackupCode) macCount() uint32 { return q.MACs }
 
-func (*VerifyBackupCode) forAnyName() {}
+func (*VerifyBackupCode) decidesAnyName() {}
 
 // decide charges nothing and ignores the lock, because nobody can guess a backup code. A right one ends the lock.
 func (q *VerifyBackupCode) decide(p Policy, s *State, c *Command) Decision {
 	if s = s.orPhantom(c); s == nil {
-		return stale
+		return staleDecision
 	}
-	n := next(s, c)
-	a := act{named: PepperKey, subject: q.SignIn, macs: q.MACs}
-	at, i := s.signIn(q.SignIn), s.BackupCodes.match(q.MAC)
+	n := nextState(s, c)
+	a := verdict{clusterKey: PepperKey, subject: q.SignIn, macs: q.MACs}
+	at, i := s.signInIndex(q.SignIn), s.BackupCodes.indexOfMAC(q.MAC)
 	switch {
 	case q.SignIn != "" && (at < 0 || !s.SignIns[at].Open(n.Time)):
 		a.outcome = Ended // the code stays good
-		return changed(n, c, a)
-	case i < 0 || s.barred(BackupCodesID):
+		return saveAndRemember(n, c, a)
+	case i < 0 || s.isBarred(BackupCodesID):
 		a.outcome = wrongOrSuspended(i >= 0)
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	b := &n.BackupCodes
 	b.Left = slices.DeleteFunc(slices.Clone(b.Left), func(mac []byte) bool { return slices.Equal(mac, q.MAC) })
 	b.LastUsed, a.credential = n.Time, BackupCodesID
-	n.succeed()
-	last := !n.factors() && !p.OpenEnrolment
-	if last { // the account stays closed, and only this sign-in can add a factor: see bereft
+	n.resetFailures()
+	last := !n.hasFactor() && !p.OpenEnrolment
+	if last { // the account stays closed, and only this sign-in can add a factor: see startWaitIfNoFactor
 		n.Removable = n.Time + p.removalWait()
 	}
-	d := new(Enter).accepted(p, s, n, c, a, at, BackupCodesID)
-	d.notify(c, s.backupCodesNotice(NoticeBackupCodeUsed))
-	d.tellPhones(c, s, Notice{About: NoticeBackupCodeUsed, Expires: n.Time + TellFor})
+	d := new(Enter).completeSignIn(p, s, n, c, a, at, BackupCodesID)
+	d.addNotices(c, s.backupCodesNotice(NoticeBackupCodeUsed))
+	d.notifyPhones(c, s, Notice{About: NoticeBackupCodeUsed, Expires: n.Time + TellFor})
 	if last {
-		d.tellOfRemoval(c, s)
+		d.notifyOfRemovalWait(c, s)
 	}
 	return d
 }

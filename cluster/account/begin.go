@@ -19,7 +19,7 @@ type Begin struct {
 	Passkey *ChallengeRequest `cbor:"7,keyasint,omitempty"`
 }
 
-func (*Begin) operation() string { return "begin-sign-in" }
+func (*Begin) operationName() string { return "begin-sign-in" }
 
 func (q *Begin) validate(v *validation) {
 	x := SignIn{ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Own: q.Own, Device: q.Device, Place: q.Place}
@@ -38,34 +38,34 @@ func (q *Begin) fingerprint() (kind uint8, about uint64) {
 	return requestBegin, about
 }
 
-func (*Begin) forAnyName() {}
+func (*Begin) decidesAnyName() {}
 
 func (q *Begin) decide(p Policy, s *State, c *Command) Decision {
 	if len(c.Salt) != SaltSize {
-		return stale
+		return staleDecision
 	}
 	s = s.orPhantom(c)
-	n := next(s, c)
-	a := act{credential: q.SignIn, subject: q.SignIn}
-	if s.signIn(q.SignIn) >= 0 {
+	n := nextState(s, c)
+	a := verdict{credential: q.SignIn, subject: q.SignIn}
+	if s.signInIndex(q.SignIn) >= 0 {
 		a.outcome = Conflict
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	if p.NoticesFull {
 		a.outcome = Full
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
-	displaced, hasRoom := n.makeRoom(p, q.Purpose)
+	displaced, hasRoom := n.makeRoomForSignIn(p, q.Purpose)
 	if !hasRoom {
 		a.outcome = TooMany
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	n.SignIns = append(slices.Clip(n.SignIns), SignIn{
-		ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Begun: n.Time, Expires: n.Time + p.signInLife(), Own: q.Own,
-		Device: q.Device, Place: q.Place, Quiet: s.harassed(n.Time),
+		ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Begun: n.Time, Expires: n.Time + p.signInLifetime(), Own: q.Own,
+		Device: q.Device, Place: q.Place, Quiet: s.hasTooManyDenials(n.Time),
 	})
 	a.outcome = Done
-	d := changed(n, c, a)
+	d := saveAndRemember(n, c, a)
 	x := &n.SignIns[len(n.SignIns)-1]
 	if p.Level >= levelNoCodesInVain && p.refusesCodesIn(x) {
 		x.Quiet = true
@@ -75,43 +75,44 @@ func (q *Begin) decide(p Policy, s *State, c *Command) Decision {
 		x.Quiet = true
 	}
 	if q.Passkey != nil && p.HasPasskeys() {
-		x.Challenge = n.challenge(c, q)
+		x.Challenge = n.newChallenge(c, q)
 	}
 	if s.Phantom {
 		return d // nobody to tell
 	}
 	if wasFull {
-		cancelled := noticeOf(NoticeCancelled, displaced)
-		cancelled.Devices = s.deciders(displaced)
-		d.notify(c, cancelled)
+		cancelled := signInNotice(NoticeCancelled, displaced)
+		cancelled.Devices = s.devicesToNotify(displaced)
+		d.addNotices(c, cancelled)
 	}
-	notice := noticeOf(NoticeBegun, x)
+	notice := signInNotice(NoticeBegun, x)
 	if !x.Quiet {
-		notice.Devices = s.deciders(x)
+		notice.Devices = s.devicesToNotify(x)
 	}
-	d.notify(c, notice)
+	d.addNotices(c, notice)
 	return d
 }
 
-// over is when a sign-in that isn't open ended or expired.
-func (x *SignIn) over() Time {
+// endTime is when a sign-in that isn't open ended or expired.
+func (x *SignIn) endTime() Time {
 	if x.End == InvalidEnd {
 		return x.Expires
 	}
 	return x.Ended
 }
 
-// harassed reports that so many sign-ins were denied recently that the devices aren't asked any more. Codes from a
-// device's settings and from phones still work.
-func (s *State) harassed(now Time) bool {
+// hasTooManyDenials reports that so many sign-ins were denied recently that the devices get no more prompts. That defends
+// against MFA fatigue. Codes from a device's settings and from phones still work.
+func (s *State) hasTooManyDenials(now Time) bool {
 	denied := s.Channels.Denied
 	return len(denied) == QuietAfter && now-denied[0] < QuietFor
 }
 
-// deciders are the devices that may decide a sign-in. For the zero SignIn they are all devices, the suspended ones too.
-func (s *State) deciders(x *SignIn) (ids []string) {
+// devicesToNotify lists the devices that may decide a sign-in. For the zero SignIn it lists all devices, the suspended ones
+// too.
+func (s *State) devicesToNotify(x *SignIn) (ids []string) {
 	for i := range s.Credentials {
-		if k := &s.Credentials[i]; k.Kind == Device && k.ID != x.Own && (x.ID == "" || !s.barred(k.ID)) {
+		if k := &s.Credentials[i]; k.Kind == Device && k.ID != x.Own && (x.ID == "" || !s.isBarred(k.ID)) {
 			ids = append(ids, k.ID)
 		}
 	}
@@ -123,35 +124,35 @@ type Cancel struct {
 	SignIn string `cbor:"1,keyasint"`
 }
 
-func (*Cancel) operation() string { return "cancel-sign-in" }
+func (*Cancel) operationName() string { return "cancel-sign-in" }
 
-func (q *Cancel) validate(v *validation) { v.text("sign-in", q.SignIn, 1, MaxID) }
+func (q *Cancel) validate(v *validation) { v.checkText("sign-in", q.SignIn, 1, MaxID) }
 
 func (q *Cancel) fingerprint() (kind uint8, about uint64) { return requestCancel, digest(q.SignIn) }
 
-func (*Cancel) forAnyName() {}
+func (*Cancel) decidesAnyName() {}
 
 func (q *Cancel) decide(_ Policy, s *State, c *Command) Decision {
-	a := act{outcome: NotFound, subject: q.SignIn}
-	i := s.signIn(q.SignIn)
+	a := verdict{outcome: NotFound, subject: q.SignIn}
+	i := s.signInIndex(q.SignIn)
 	if i < 0 {
-		return unchanged(s, c, a)
+		return logOnly(s, c, a)
 	}
-	n := next(s, c)
+	n := nextState(s, c)
 	if !s.SignIns[i].Open(n.Time) {
 		a.outcome = Ended
 		if s.SignIns[i].End == Cancelled {
 			a.outcome = Done
 		}
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
-	x := n.end(i, Cancelled, "")
+	x := n.endSignIn(i, Cancelled, "")
 	a.outcome = Done
-	d := changed(n, c, a)
+	d := saveAndRemember(n, c, a)
 	if !s.Phantom {
-		notice := noticeOf(NoticeCancelled, x)
-		notice.Devices = s.deciders(x)
-		d.notify(c, notice)
+		notice := signInNotice(NoticeCancelled, x)
+		notice.Devices = s.devicesToNotify(x)
+		d.addNotices(c, notice)
 	}
 	return d
 }
@@ -168,8 +169,8 @@ type PhoneOption struct {
 	Masked string
 }
 
-// Options lists them. A name without an account pretends to have a device and one phone, always the same one, unless it
-// PretendsApp. A suspended account lists what it would have otherwise.
+// Options lists the ways by which a code can come. A name without an account pretends to have a device and one phone, always the
+// same one, unless it PretendsApp. A suspended account lists what it would have otherwise.
 func (s *State) Options(p Policy, x *SignIn) Options {
 	if p.refusesCodesIn(x) {
 		return Options{}

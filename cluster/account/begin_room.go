@@ -5,10 +5,10 @@ import (
 	"slices"
 )
 
-// makeRoom makes a place for a new sign-in. It drops the sign-ins that ended long ago and, if that isn't enough, the one that ended
-// first, or else an open one, which it returns. It is false if the feature level lets no open one go. Password resets have MaxResets
-// places, and never take those of others. s is the new state.
-func (s *State) makeRoom(p Policy, purpose Purpose) (displaced *SignIn, ok bool) {
+// makeRoomForSignIn makes a place for a new sign-in. It drops the sign-ins that ended long ago and, if that isn't enough, the one
+// that ended first, or else an open one, which it returns. It is false if the feature level lets no open one go. Password resets
+// have MaxResets places, and never take those of others. s is the new state.
+func (s *State) makeRoomForSignIn(p Policy, purpose Purpose) (displaced *SignIn, ok bool) {
 	kept := slices.DeleteFunc(slices.Clone(s.SignIns), func(x SignIn) bool { return s.Time-x.Expires >= KeepSignIns })
 	isReset, places := purpose == ForPasswordReset, MaxSignIns
 	if isReset {
@@ -25,11 +25,11 @@ func (s *State) makeRoom(p Policy, purpose Purpose) (displaced *SignIn, ok bool)
 		return nil, true
 	}
 	if p.Level >= levelSignInsMakeRoom {
-		rivals = withoutNewestProofs(rivals, min(keptProofs, places-1), s.Time-p.stepUpWithin())
+		rivals = withoutNewestProofs(rivals, min(maxKeptProofs, places-1), s.Time-p.maxProofAge())
 	}
-	leaving := firstEnded(rivals, s.Time)
+	leaving := earliestEndedSignIn(rivals, s.Time)
 	if leaving == nil {
-		displaced = s.chooseDisplaced(p, purpose, rivals)
+		displaced = s.chooseSignInToDisplace(p, purpose, rivals)
 		leaving = displaced
 	}
 	if leaving == nil {
@@ -42,30 +42,30 @@ func (s *State) makeRoom(p Policy, purpose Purpose) (displaced *SignIn, ok bool)
 // withoutNewestProofs takes up to n sign-ins out of a list: those that were verified last, after a time. Otherwise, among abandoned
 // sign-ins, the next one would end the step-up that the owner has just made.
 func withoutNewestProofs(list []SignIn, n int, after Time) []SignIn {
-	proofs := removed(list, func(x SignIn) bool { return x.End != Verified || x.Ended <= after })
+	proofs := copyWithout(list, func(x SignIn) bool { return x.End != Verified || x.Ended <= after })
 	slices.SortStableFunc(proofs, func(x, y SignIn) int { return cmp.Compare(x.Ended, y.Ended) })
 	newest := proofs[max(0, len(proofs)-n):]
-	return removed(list, func(x SignIn) bool {
+	return copyWithout(list, func(x SignIn) bool {
 		return slices.ContainsFunc(newest, func(proof SignIn) bool { return proof.ID == x.ID })
 	})
 }
 
-// firstEnded is nil if all sign-ins are open.
-func firstEnded(list []SignIn, now Time) (first *SignIn) {
+// earliestEndedSignIn is nil if all sign-ins are open.
+func earliestEndedSignIn(list []SignIn, now Time) (first *SignIn) {
 	for i := range list {
-		if x := &list[i]; !x.Open(now) && (first == nil || x.over() < first.over()) {
+		if x := &list[i]; !x.Open(now) && (first == nil || x.endTime() < first.endTime()) {
 			first = x
 		}
 	}
 	return first
 }
 
-// chooseDisplaced chooses the open sign-in that gives way to a new one; nil: none does. It is the oldest of the purpose that has the
-// most places, so that prompts which were abandoned in a browser end no sign-in to a VPN.
-func (s *State) chooseDisplaced(p Policy, purpose Purpose, open []SignIn) *SignIn {
+// chooseSignInToDisplace chooses the open sign-in that gives way to a new one; nil: none does. It is the oldest of the purpose
+// that has the most places, so that prompts which were abandoned in a browser end no sign-in to a VPN.
+func (s *State) chooseSignInToDisplace(p Policy, purpose Purpose, open []SignIn) *SignIn {
 	if p.Level < levelSignInsMakeRoom {
 		i := slices.IndexFunc(open, func(x SignIn) bool { return x.Purpose == ForLegacy })
-		if p.Level < levelLegacySignInsMakeRoom || purpose != ForLegacy || i < 0 || len(s.deciders(&SignIn{})) > 0 {
+		if p.Level < levelLegacySignInsMakeRoom || purpose != ForLegacy || i < 0 || len(s.devicesToNotify(&SignIn{})) > 0 {
 			return nil
 		}
 		return &open[i]

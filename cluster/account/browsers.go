@@ -41,39 +41,38 @@ type BrowserPolicy struct {
 	OpenEnrolment bool `cbor:"25,keyasint,omitempty" json:"open_enrolment,omitempty"`
 }
 
-func (p BrowserPolicy) browserLife() Time {
-	return Time(or(p.BrowserDays, DefaultBrowserDays, MaxBrowserDays)) * 24 * 60 * 60 * 1000
+func (p BrowserPolicy) browserTrustLifetime() Time {
+	return Time(orDefaultCapped(p.BrowserDays, DefaultBrowserDays, MaxBrowserDays)) * 24 * 60 * 60 * 1000
 }
 
-// expired reports whether the trust has ended by time.
-func (b *Browser) expired(p BrowserPolicy, now Time) bool {
-	return now >= min(b.Expires, b.Added+p.browserLife())
+func (b *Browser) hasExpired(p BrowserPolicy, now Time) bool {
+	return now >= min(b.Expires, b.Added+p.browserTrustLifetime())
 }
 
 // TrustedUntil is when the trust ends; 0: the browser isn't trusted now.
 func (b *Browser) TrustedUntil(p BrowserPolicy, now Time) Time {
-	if p.NoBrowserTrust || b.expired(p, now) {
+	if p.NoBrowserTrust || b.hasExpired(p, now) {
 		return 0
 	}
-	return min(b.Expires, b.Added+p.browserLife())
+	return min(b.Expires, b.Added+p.browserTrustLifetime())
 }
 
 // Browser returns the browser with this id, or nil. Don't write to the result.
 func (s *State) Browser(id string) *Browser {
 	if s != nil {
-		if i := s.Browsers.index(id); i >= 0 {
+		if i := s.Browsers.indexOfID(id); i >= 0 {
 			return &s.Browsers.List[i]
 		}
 	}
 	return nil
 }
 
-func (b *Browsers) index(id string) int {
+func (b *Browsers) indexOfID(id string) int {
 	return slices.IndexFunc(b.List, func(x Browser) bool { return x.ID == id })
 }
 
-// match finds the browser with this id and digest; -1: there is none. It always makes MaxBrowsers comparisons.
-func (b *Browsers) match(id string, digest []byte) int {
+// indexOfIDAndDigest finds the browser with this id and digest; -1: there is none. It always makes MaxBrowsers comparisons.
+func (b *Browsers) indexOfIDAndDigest(id string, digest []byte) int {
 	found := -1
 	for i := range MaxBrowsers {
 		stored, there := decoyMAC[:], 0
@@ -85,8 +84,8 @@ func (b *Browsers) match(id string, digest []byte) int {
 	return found
 }
 
-// without removes the browsers for which drop is true, and returns their ids. s is the new state.
-func (s *State) without(drop func(*Browser) bool) (ids []string) {
+// removeBrowsers removes the browsers for which drop is true, and returns their ids. s is the new state.
+func (s *State) removeBrowsers(drop func(*Browser) bool) (ids []string) {
 	var kept []Browser
 	for i := range s.Browsers.List {
 		if b := &s.Browsers.List[i]; drop(b) {
@@ -102,8 +101,8 @@ func (s *State) without(drop func(*Browser) bool) (ids []string) {
 func everyBrowser(*Browser) bool { return true }
 
 func (b *Browser) validate(v *validation) {
-	v.text("browser", b.ID, 1, MaxID)
-	v.text("browser's name", b.Name, 0, MaxText)
+	v.checkText("browser", b.ID, 1, MaxID)
+	v.checkText("browser's name", b.Name, 0, MaxText)
 	v.check(len(b.Digest) == MACSize, "browser", "its digest must have 32 bytes")
 	for _, t := range []Time{b.Added, b.LastUsed} {
 		v.check(t >= 0 && t <= MaxTime, "browser", "its times are out of bounds")
@@ -116,7 +115,7 @@ func (b *Browsers) validate(v *validation) {
 	v.check(len(b.List) <= MaxBrowsers, "browsers", "too many")
 	for i := range b.List {
 		b.List[i].validate(v)
-		v.check(b.index(b.List[i].ID) == i, "browser", "its id is there twice")
+		v.check(b.indexOfID(b.List[i].ID) == i, "browser", "its id is there twice")
 	}
 }
 
@@ -128,11 +127,11 @@ type TrustBrowser struct {
 	MACs    uint32  `cbor:"3,keyasint,omitempty"`
 }
 
-func (*TrustBrowser) operation() string { return "trust-browser" }
+func (*TrustBrowser) operationName() string { return "trust-browser" }
 
 func (q *TrustBrowser) validate(v *validation) {
 	q.Browser.validate(v)
-	v.text("sign-in", q.SignIn, 1, MaxID)
+	v.checkText("sign-in", q.SignIn, 1, MaxID)
 	b := &q.Browser
 	v.check(b.N == 0 && b.Added == 0 && b.LastUsed == 0 && b.Expires == 0, "browser", "has a past")
 }
@@ -141,70 +140,70 @@ func (q *TrustBrowser) fingerprint() (kind uint8, about uint64) {
 	return requestTrustBrowser, digest(q.SignIn, q.Browser.Name, string(q.Browser.Digest))
 }
 
-func (q *TrustBrowser) macs() uint32 { return q.MACs }
+func (q *TrustBrowser) macCount() uint32 { return q.MACs }
 
-func (*TrustBrowser) forAnyName() {}
+func (*TrustBrowser) decidesAnyName() {}
 
 // decide answers a name without an account like an account whose sign-in isn't verified.
 func (q *TrustBrowser) decide(p Policy, s *State, c *Command) Decision {
-	a := act{outcome: StepUp, subject: q.Browser.ID, named: PepperKey, macs: q.MACs}
+	a := verdict{outcome: StepUp, subject: q.Browser.ID, clusterKey: PepperKey, macs: q.MACs}
 	if p.NoBrowserTrust {
 		a.outcome = RefusedByPolicy
 	}
 	if s == nil || s.Phantom {
-		return unchanged(s, c, a)
+		return logOnly(s, c, a)
 	}
-	n := next(s, c)
-	at := s.signIn(q.SignIn)
+	n := nextState(s, c)
+	at := s.signInIndex(q.SignIn)
 	switch {
 	case p.NoBrowserTrust, !s.Fresh(q.SignIn, TrustWithin, n.Time), s.SignIns[at].Trusted:
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case s.SignIns[at].Purpose != ForBrowser:
 		a.outcome = NotEligible
-		return changed(n, c, a)
-	case s.Browsers.index(q.Browser.ID) >= 0:
+		return saveAndRemember(n, c, a)
+	case s.Browsers.indexOfID(q.Browser.ID) >= 0:
 		a.outcome = Conflict
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
-	x := n.ownSignIn(at)
+	x := n.cloneSignIn(at)
 	x.Trusted = true
-	n.without(func(b *Browser) bool {
-		return b.expired(p.BrowserPolicy, n.Time) || subtle.ConstantTimeCompare(b.Digest, q.Browser.Digest) == 1
+	n.removeBrowsers(func(b *Browser) bool {
+		return b.hasExpired(p.BrowserPolicy, n.Time) || subtle.ConstantTimeCompare(b.Digest, q.Browser.Digest) == 1
 	})
 	var gone []string
 	if len(n.Browsers.List) >= MaxBrowsers { // the browser that was used longest ago will need a code again
 		oldest := slices.MinFunc(n.Browsers.List, func(x, y Browser) int {
 			return int(max(x.Added, x.LastUsed) - max(y.Added, y.LastUsed))
 		})
-		gone = n.without(func(b *Browser) bool { return b.ID == oldest.ID })
+		gone = n.removeBrowsers(func(b *Browser) bool { return b.ID == oldest.ID })
 	}
 	b := q.Browser
-	b.N, b.Added, b.Expires = firstToken(c.Salt), n.Time, n.Time+p.browserLife()
+	b.N, b.Added, b.Expires = firstTokenNumber(c.Salt), n.Time, n.Time+p.browserTrustLifetime()
 	n.Browsers.List = append(n.Browsers.List, b)
 	a.outcome, a.credential = Done, b.ID
-	d := changed(n, c, a)
+	d := saveAndRemember(n, c, a)
 	if len(gone) > 0 && d.Entry != nil {
 		d.Entry.Detail = "in the place of " + strings.Join(gone, " ")
 	}
-	d.signsToken(b.ID)
-	notice := noticeOf(NoticeBrowserTrusted, x)
+	d.logTokenSigning(b.ID)
+	notice := signInNotice(NoticeBrowserTrusted, x)
 	notice.Credential, notice.Name, notice.Nonce, notice.Expires = b.ID, b.Name, nil, b.Expires
-	notice.Devices = s.deciders(x)
-	d.notify(c, notice)
+	notice.Devices = s.devicesToNotify(x)
+	d.addNotices(c, notice)
 	return d
 }
 
-// firstToken is the number of a browser's first token. It is random, so that a later number doesn't tell how often the
+// firstTokenNumber is the number of a browser's first token. It is random, so that a later number doesn't tell how often the
 // browser was used.
-func firstToken(salt []byte) uint32 {
+func firstTokenNumber(salt []byte) uint32 {
 	var b [4]byte
 	copy(b[:], salt)
 	return binary.BigEndian.Uint32(b[:])>>2 + 1
 }
 
-// signsToken adds the entry for the token, which is signed once this decision is committed.
-func (d *Decision) signsToken(id string) {
-	if d.also(opSignToken, deviceTrustKey, id); len(d.Also) > 0 {
+// logTokenSigning adds the entry for the token, which is signed once this decision is committed.
+func (d *Decision) logTokenSigning(id string) {
+	if d.addEntry(opSignToken, deviceTrustKey, id); len(d.Also) > 0 {
 		e := d.Also[len(d.Also)-1]
 		e.MACs, e.Detail = 0, ""
 	}
@@ -221,10 +220,10 @@ type CheckBrowser struct {
 	MACs    uint32 `cbor:"5,keyasint,omitempty"`
 }
 
-func (*CheckBrowser) operation() string { return "verify-browser" }
+func (*CheckBrowser) operationName() string { return "verify-browser" }
 
 func (q *CheckBrowser) validate(v *validation) {
-	v.text("browser", q.ID, 0, MaxID)
+	v.checkText("browser", q.ID, 0, MaxID)
 	v.check(len(q.Digest) == MACSize, "browser", "its digest must have 32 bytes")
 	v.check(q.ID != "" || !q.Genuine && q.N == 0, "browser", "is a number without an id")
 }
@@ -233,36 +232,36 @@ func (q *CheckBrowser) fingerprint() (kind uint8, about uint64) {
 	return requestCheckBrowser, digest(q.ID, message.Uint64(uint64(q.N)), string(q.Digest))
 }
 
-func (q *CheckBrowser) macs() uint32 { return q.MACs }
+func (q *CheckBrowser) macCount() uint32 { return q.MACs }
 
-func (*CheckBrowser) forAnyName() {}
+func (*CheckBrowser) decidesAnyName() {}
 
 // decide charges nothing for a wrong token, because a signature can't be guessed. It also works on a locked account:
 // somebody who guesses codes must not lock out the owner's browser.
 func (q *CheckBrowser) decide(p Policy, s *State, c *Command) Decision {
-	a := act{outcome: Wrong, named: PepperKey, macs: q.MACs}
+	a := verdict{outcome: Wrong, clusterKey: PepperKey, macs: q.MACs}
 	if s == nil || s.Phantom {
-		(&Browsers{}).match(q.ID, q.Digest)
-		return unchanged(s, c, a)
+		(&Browsers{}).indexOfIDAndDigest(q.ID, q.Digest)
+		return logOnly(s, c, a)
 	}
-	n := next(s, c)
-	i := s.Browsers.match(q.ID, q.Digest)
+	n := nextState(s, c)
+	i := s.Browsers.indexOfIDAndDigest(q.ID, q.Digest)
 	if i < 0 || !q.Genuine {
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	b := s.Browsers.List[i]
 	a.subject = b.ID
 	switch {
 	case p.NoBrowserTrust:
 		a.outcome = RefusedByPolicy
-		return changed(n, c, a)
-	case b.expired(p.BrowserPolicy, n.Time):
-		n.without(func(x *Browser) bool { return x.ID == b.ID })
+		return saveAndRemember(n, c, a)
+	case b.hasExpired(p.BrowserPolicy, n.Time):
+		n.removeBrowsers(func(x *Browser) bool { return x.ID == b.ID })
 		a.outcome = Expired
-		return changed(n, c, a)
-	case s.barred(b.ID):
+		return saveAndRemember(n, c, a)
+	case s.isBarred(b.ID):
 		a.outcome = Suspended
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case q.N == b.N:
 		n.Browsers.List = slices.Clone(s.Browsers.List)
 		n.Browsers.List[i].N++
@@ -271,15 +270,15 @@ func (q *CheckBrowser) decide(p Policy, s *State, c *Command) Decision {
 		// Two pages loaded at once, or an answer was lost. The browser gets the token that N names.
 	default:
 		// Two browsers have had this token. Nobody can tell which one is the thief's.
-		n.without(func(x *Browser) bool { return x.ID == b.ID })
+		n.removeBrowsers(func(x *Browser) bool { return x.ID == b.ID })
 		a.outcome = Reused
-		d := changed(n, c, a)
-		d.notify(c, Notice{Kind: NoticeBrowserReused, Credential: b.ID, Name: b.Name, Devices: s.deciders(&SignIn{})})
+		d := saveAndRemember(n, c, a)
+		d.addNotices(c, Notice{Kind: NoticeBrowserReused, Credential: b.ID, Name: b.Name, Devices: s.devicesToNotify(&SignIn{})})
 		return d
 	}
 	a.outcome, a.credential = Accepted, b.ID
-	d := changed(n, c, a)
-	d.signsToken(b.ID)
+	d := saveAndRemember(n, c, a)
+	d.logTokenSigning(b.ID)
 	return d
 }
 

@@ -329,7 +329,7 @@ func TestTrustIsRevoked(t *testing.T) {
 
 // Nothing of a browser's number tells how often it was used.
 func TestFirstTokens(t *testing.T) {
-	a, b := firstToken(bytes.Repeat([]byte{0xff}, SaltSize)), firstToken(make([]byte, SaltSize))
+	a, b := firstTokenNumber(bytes.Repeat([]byte{0xff}, SaltSize)), firstTokenNumber(make([]byte, SaltSize))
 	if a == b || a > 1<<30 || b != 1 {
 		t.Errorf("they begin at %d and %d", a, b)
 	}

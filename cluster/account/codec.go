@@ -47,7 +47,7 @@ func DecodeState(b []byte) (*State, error) {
 	if err := decoder.Unmarshal(b, s); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrState, err)
 	}
-	if s.Version != version {
+	if s.Version != stateVersion {
 		return nil, fmt.Errorf("%w: version %d is not known", ErrState, s.Version)
 	}
 	if err := s.validate(); err != nil {

@@ -37,8 +37,8 @@ func (c *Channels) validate(v *validation) {
 	v.check(len(c.Repeat) == 0 || len(c.Repeat) == RepeatSize, "repeat", "must have 16 bytes")
 }
 
-// deny remembers that a sign-in is denied now. c is of the new state.
-func (c *Channels) deny(now Time) {
+// recordDenial remembers that a sign-in is denied now. c is of the new state.
+func (c *Channels) recordDenial(now Time) {
 	kept := c.Denied
 	if len(kept) == QuietAfter {
 		kept = kept[1:]
@@ -46,8 +46,8 @@ func (c *Channels) deny(now Time) {
 	c.Denied = append(slices.Clone(kept), now)
 }
 
-// undeny forgets a denial that was a mistake. c is of the new state.
-func (c *Channels) undeny(at Time) {
+// forgetDenial forgets a denial that was a mistake. c is of the new state.
+func (c *Channels) forgetDenial(at Time) {
 	if i := slices.Index(c.Denied, at); i >= 0 {
 		c.Denied = slices.Delete(slices.Clone(c.Denied), i, i+1)
 		if len(c.Denied) == 0 {
@@ -56,9 +56,9 @@ func (c *Channels) undeny(at Time) {
 	}
 }
 
-// note remembers that a code is sent now. If that is too soon, it returns the time from which it is allowed. s is the
-// new state.
-func (s *State) note(p Policy, number string) (retryAt Time, ok bool) {
+// recordSendIfAllowed applies the rate limits for codes to a number. It records a code that is sent now, or returns the time
+// from which one is allowed. s is the new state.
+func (s *State) recordSendIfAllowed(p Policy, number string) (retryAt Time, ok bool) {
 	recent := s.Channels.Sent
 	for len(recent) > 0 && s.Time-recent[0].Time >= SendsWithin {
 		recent = recent[1:]

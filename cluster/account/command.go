@@ -103,55 +103,55 @@ type RequestID [16]byte
 // kind is one kind of command. Each kind answers for itself, in the file of its noun. To add a kind, write its struct
 // with these methods, and add it to Command and to kinds.
 type kind interface {
-	// operation is its name in log entries. The names are signed: never change one.
-	operation() string
+	// operationName is its name in log entries. The names are signed: never change one.
+	operationName() string
 	// validate reports everything that is wrong with it. A later release may widen the bounds, but never narrow them.
 	validate(v *validation)
 	// fingerprint tells requests apart that must not share an id: a number that no other kind has, and a digest of what
 	// the request is about. It leaves out what a retry makes again: ids, seeds, certificates and matches. It is stored:
 	// add a new field to the digest only if the field is set.
 	fingerprint() (kind uint8, about uint64)
-	// decide is the transition: see Apply. The state is that of an account, unless the kind is an anyName.
+	// decide is the transition: see Apply. The state is that of an account, unless the kind is an anyNameKind.
 	decide(p Policy, s *State, c *Command) Decision
 }
 
-// signed is a kind that may have a device's signature. signature is a digest of it and of what else was signed; 0: there
+// signedKind is a kind that may have a device's signature. signatureDigest is a digest of it and of what else was signed; 0: there
 // is none. Another signature makes another request: otherwise a wrong one would get the answer of the right one.
-type signed interface{ signature() uint64 }
+type signedKind interface{ signatureDigest() uint64 }
 
-// computed is a kind for which a module computes MACs. macs is their number. It goes into the entry even if there is
+// macKind is a kind for which a module computes MACs. macCount is their number. It goes into the entry even if there is
 // nothing left to decide, because the account was deleted or the request id was used in between: a key was used all the
 // same.
-type computed interface{ macs() uint32 }
+type macKind interface{ macCount() uint32 }
 
-// anyName is a kind that also decides on names without an account, and answers for them as for an account. Its state
+// anyNameKind is a kind that also decides on names without an account, and answers for them as for an account. Its state
 // may be nil or a phantom. To all other kinds such a name is NotFound.
-type anyName interface{ forAnyName() }
+type anyNameKind interface{ decidesAnyName() }
 
 // kinds yields the kinds that are set: exactly one, in a valid command. The most frequent ones come first.
 func (c *Command) kinds(yield func(kind) bool) {
-	_ = each(yield, c.Verify) && each(yield, c.Enter) && each(yield, c.VerifyAppPassword) &&
-		each(yield, c.CheckBrowser) && each(yield, c.CheckDevice) &&
-		each(yield, c.Begin) && each(yield, c.Decide) && each(yield, c.Fetch) && each(yield, c.Send) &&
-		each(yield, c.Cancel) && each(yield, c.Spend) &&
-		each(yield, c.VerifyPasskey) && each(yield, c.AddPasskey) && each(yield, c.SetKeysOnly) &&
-		each(yield, c.Create) && each(yield, c.Delete) && each(yield, c.Classify) && each(yield, c.ChangePassword) &&
-		each(yield, c.Enrol) && each(yield, c.Remove) && each(yield, c.Resync) &&
-		each(yield, c.Lose) && each(yield, c.UpdateDevice) && each(yield, c.Presence) &&
-		each(yield, c.AddPhone) && each(yield, c.EditPhone) && each(yield, c.SendPhone) && each(yield, c.VerifyPhone) &&
-		each(yield, c.SealPhones) &&
-		each(yield, c.CreateAppPassword) && each(yield, c.RevokeAppPassword) &&
-		each(yield, c.TrustBrowser) && each(yield, c.EndTrust) && each(yield, c.Protect) && each(yield, c.Unprotect) &&
-		each(yield, c.Veto) && each(yield, c.Suspend) && each(yield, c.MakeBackupCodes) && each(yield, c.VerifyBackupCode) &&
-		each(yield, c.Invite) && each(yield, c.Manage) && each(yield, c.Reset) &&
-		each(yield, c.EnrolTwoStep) && each(yield, c.SendTwoStep) && each(yield, c.VerifyTwoStep) &&
-		each(yield, c.EndTwoStep) && each(yield, c.MakeRecoveryKey) &&
-		each(yield, c.StartRecovery) && each(yield, c.RecoveryAct) && each(yield, c.ResetPassword) &&
-		each(yield, c.RedeemGrant)
+	_ = yieldIfSet(yield, c.Verify) && yieldIfSet(yield, c.Enter) && yieldIfSet(yield, c.VerifyAppPassword) &&
+		yieldIfSet(yield, c.CheckBrowser) && yieldIfSet(yield, c.CheckDevice) &&
+		yieldIfSet(yield, c.Begin) && yieldIfSet(yield, c.Decide) && yieldIfSet(yield, c.Fetch) && yieldIfSet(yield, c.Send) &&
+		yieldIfSet(yield, c.Cancel) && yieldIfSet(yield, c.Spend) &&
+		yieldIfSet(yield, c.VerifyPasskey) && yieldIfSet(yield, c.AddPasskey) && yieldIfSet(yield, c.SetKeysOnly) &&
+		yieldIfSet(yield, c.Create) && yieldIfSet(yield, c.Delete) && yieldIfSet(yield, c.Classify) && yieldIfSet(yield, c.ChangePassword) &&
+		yieldIfSet(yield, c.Enrol) && yieldIfSet(yield, c.Remove) && yieldIfSet(yield, c.Resync) &&
+		yieldIfSet(yield, c.Lose) && yieldIfSet(yield, c.UpdateDevice) && yieldIfSet(yield, c.Presence) &&
+		yieldIfSet(yield, c.AddPhone) && yieldIfSet(yield, c.EditPhone) && yieldIfSet(yield, c.SendPhone) && yieldIfSet(yield, c.VerifyPhone) &&
+		yieldIfSet(yield, c.SealPhones) &&
+		yieldIfSet(yield, c.CreateAppPassword) && yieldIfSet(yield, c.RevokeAppPassword) &&
+		yieldIfSet(yield, c.TrustBrowser) && yieldIfSet(yield, c.EndTrust) && yieldIfSet(yield, c.Protect) && yieldIfSet(yield, c.Unprotect) &&
+		yieldIfSet(yield, c.Veto) && yieldIfSet(yield, c.Suspend) && yieldIfSet(yield, c.MakeBackupCodes) && yieldIfSet(yield, c.VerifyBackupCode) &&
+		yieldIfSet(yield, c.Invite) && yieldIfSet(yield, c.Manage) && yieldIfSet(yield, c.Reset) &&
+		yieldIfSet(yield, c.EnrolTwoStep) && yieldIfSet(yield, c.SendTwoStep) && yieldIfSet(yield, c.VerifyTwoStep) &&
+		yieldIfSet(yield, c.EndTwoStep) && yieldIfSet(yield, c.MakeRecoveryKey) &&
+		yieldIfSet(yield, c.StartRecovery) && yieldIfSet(yield, c.RecoveryAct) && yieldIfSet(yield, c.ResetPassword) &&
+		yieldIfSet(yield, c.RedeemGrant)
 }
 
-// each yields a kind if it is set, and reports whether to go on.
-func each[T any, K interface {
+// yieldIfSet yields a kind if it is set, and reports whether to go on.
+func yieldIfSet[T any, K interface {
 	*T
 	kind
 }](yield func(kind) bool, k K) bool {
@@ -166,11 +166,11 @@ func (c *Command) kind() kind {
 	panic("an account command is of no kind") // Validate refuses it
 }
 
-func (c *Command) operation() string { return c.kind().operation() }
+func (c *Command) operationName() string { return c.kind().operationName() }
 
-func (c *Command) macs() uint32 {
-	if k, is := c.kind().(computed); is {
-		return k.macs()
+func (c *Command) macCount() uint32 {
+	if k, is := c.kind().(macKind); is {
+		return k.macCount()
 	}
 	return 0
 }
@@ -179,13 +179,13 @@ func (c *Command) macs() uint32 {
 // at it. For the same reason a later release may widen the bounds, but never narrow them: the log holds commands of
 // earlier releases.
 func (c *Command) Validate() error {
-	v := &validation{at: c.Time}
+	v := &validation{commandTime: c.Time}
 	v.check(c.Time > 0 && c.Time <= MaxTime, "time", "out of bounds")
-	v.text("tenant", c.Tenant, 1, MaxTenant)
-	v.text("account", c.Account, 1, MaxAccount)
-	v.text("actor", c.Actor, 0, MaxActor)
-	v.text("node", c.Node, 0, MaxNode)
-	v.text("module", c.Module, 0, MaxModule)
+	v.checkText("tenant", c.Tenant, 1, MaxTenant)
+	v.checkText("account", c.Account, 1, MaxAccount)
+	v.checkText("actor", c.Actor, 0, MaxActor)
+	v.checkText("node", c.Node, 0, MaxNode)
+	v.checkText("module", c.Module, 0, MaxModule)
 	v.check(len(c.Salt) == 0 || len(c.Salt) == SaltSize, "salt", "must have 16 bytes")
 	v.check(len(c.CodeMAC) == 0 || len(c.CodeMAC) >= MinCodeMAC && len(c.CodeMAC) <= MACSize,
 		"code", "its MAC must have 8 to 32 bytes")
@@ -201,8 +201,8 @@ func (c *Command) Validate() error {
 
 // validation collects what is wrong. Without an error it allocates nothing more.
 type validation struct {
-	at   Time // the command's time
-	errs []error
+	commandTime Time // the command's time
+	errs        []error
 }
 
 func (v *validation) check(ok bool, field, wrong string) {
@@ -211,22 +211,22 @@ func (v *validation) check(ok bool, field, wrong string) {
 	}
 }
 
-func (v *validation) text(field, s string, least, most int) {
+func (v *validation) checkText(field, s string, least, most int) {
 	if len(s) < least || len(s) > most || !utf8.ValidString(s) {
 		v.errs = append(v.errs, fmt.Errorf("%s: must be %d to %d bytes of UTF-8", field, least, most))
 	}
 }
 
-// matches checks the matches that a node reports.
-func (v *validation) matches(list []Match) {
+// checkMatches checks the matches that a node reports.
+func (v *validation) checkMatches(list []Match) {
 	v.check(len(list) <= MaxMatches, "matches", "too many")
 	for i := range list {
-		v.text("match", list[i].Credential, 1, MaxID)
+		v.checkText("match", list[i].Credential, 1, MaxID)
 	}
 }
 
-// signature checks the form of a device's signature, and the time that is signed with it.
-func (v *validation) signature(at Time, signature []byte) {
+// checkSignature checks the form of a device's signature, and the time that is signed with it.
+func (v *validation) checkSignature(at Time, signature []byte) {
 	v.check(at > 0 && at <= MaxTime, "signed time", "out of bounds")
 	v.check(len(signature) > 0 && len(signature) <= MaxSignature, "signature", "too short or too long")
 }

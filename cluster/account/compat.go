@@ -14,7 +14,7 @@ type SealPhones struct {
 	Keys [][]byte `cbor:"1,keyasint"`
 }
 
-func (*SealPhones) operation() string { return "seal-phones" }
+func (*SealPhones) operationName() string { return "seal-phones" }
 
 func (q *SealPhones) validate(v *validation) {
 	v.check(len(q.Keys) == 2 && len(q.Keys[0]) == MACSize && len(q.Keys[1]) == MACSize, "keys", "must be two of 32 bytes")
@@ -23,11 +23,11 @@ func (q *SealPhones) validate(v *validation) {
 func (*SealPhones) fingerprint() (kind uint8, about uint64) { return requestSealPhones, 0 }
 
 func (q *SealPhones) decide(_ Policy, s *State, c *Command) Decision {
-	n := next(s, c)
+	n := nextState(s, c)
 	n.Phones, n.TwoStep.Phones = slices.Clone(s.Phones), slices.Clone(s.TwoStep.Phones)
 	n.Channels.Sent = slices.Clone(s.Channels.Sent)
-	a := act{outcome: NotFound}
-	for _, number := range n.clearNumbers() {
+	a := verdict{outcome: NotFound}
+	for _, number := range n.unsealedNumbers() {
 		sealed := SealNumber(q.Keys, *number)
 		for i := range n.Channels.Sent {
 			if x := &n.Channels.Sent[i]; x.Number == digest(*number) {
@@ -36,10 +36,10 @@ func (q *SealPhones) decide(_ Policy, s *State, c *Command) Decision {
 		}
 		*number, a.outcome = sealed, Done
 	}
-	return changed(n, c, a)
+	return saveAndRemember(n, c, a)
 }
 
-func (s *State) clearNumbers() (list []*string) {
+func (s *State) unsealedNumbers() (list []*string) {
 	for i := range s.Phones {
 		if number := &s.Phones[i].Number; !isSealed(*number) {
 			list = append(list, number)
@@ -54,4 +54,4 @@ func (s *State) clearNumbers() (list []*string) {
 }
 
 // HasClearNumbers says that SealPhones has something to do.
-func (s *State) HasClearNumbers() bool { return s != nil && len(s.clearNumbers()) > 0 }
+func (s *State) HasClearNumbers() bool { return s != nil && len(s.unsealedNumbers()) > 0 }

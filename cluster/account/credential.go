@@ -67,14 +67,14 @@ type Credential struct {
 	// before feature level 4 can't be told from imported ones, so they are factors.
 	Unused bool  `cbor:"24,keyasint,omitempty"`
 	Trend  Trend `cbor:"25,keyasint,omitzero"`
-	// Wide says that the code of a right clock is accepted too, although it is outside the window: see widened.
+	// Wide says that the code of a right clock is accepted too, although it is outside the window: see withWidenedWindows.
 	Wide bool `cbor:"26,keyasint,omitempty"`
 	// Expires is when an unused seed stops working; 0: it was used, or no command has come since feature level 5.
 	Expires Time `cbor:"27,keyasint,omitempty"`
 }
 
 func (c *Credential) validate(v *validation) {
-	v.text("credential", c.ID, 1, MaxID)
+	v.checkText("credential", c.ID, 1, MaxID)
 	v.check(c.Kind == Device || c.Kind == Authenticator, "kind", "not known")
 	if err := c.Params.Validate(); err != nil {
 		v.errs = append(v.errs, err)
@@ -84,13 +84,13 @@ func (c *Credential) validate(v *validation) {
 	v.check(len(c.Envelope) <= MaxEnvelope, "envelope", "too long")
 	v.check(len(c.Certificate) <= MaxCertificate, "certificate", "too long")
 	v.check(len(c.PublicKey) <= MaxPublicKey, "public key", "too long")
-	v.text("name", c.Name, 0, MaxText)
-	v.text("model", c.Model, 0, MaxText)
-	v.text("serial", c.Serial, 0, MaxText)
-	v.text("platform", c.Platform, 0, MaxText)
-	v.text("system version", c.SystemVersion, 0, MaxText)
-	v.text("issuer", c.Issuer, 0, MaxText)
-	v.text("label", c.Label, 0, MaxText)
+	v.checkText("name", c.Name, 0, MaxText)
+	v.checkText("model", c.Model, 0, MaxText)
+	v.checkText("serial", c.Serial, 0, MaxText)
+	v.checkText("platform", c.Platform, 0, MaxText)
+	v.checkText("system version", c.SystemVersion, 0, MaxText)
+	v.checkText("issuer", c.Issuer, 0, MaxText)
+	v.checkText("label", c.Label, 0, MaxText)
 	v.check(c.Counter == 0 || c.Params.Mode == otp.HOTP && c.Counter > 0 && c.Counter <= MaxCounter+MaxCounter/2,
 		"counter", "out of bounds")
 	v.check(c.Expires >= 0 && c.Expires <= MaxTime+MaxRecovery && (c.Unused || c.Expires == 0), "expiry", "out of bounds")
@@ -99,13 +99,13 @@ func (c *Credential) validate(v *validation) {
 
 // Find returns the credential with this id, or nil. Don't write to the result.
 func (s *State) Find(id string) *Credential {
-	if i := s.index(id); i >= 0 {
+	if i := s.credentialIndex(id); i >= 0 {
 		return &s.Credentials[i]
 	}
 	return nil
 }
 
-func (s *State) index(id string) int {
+func (s *State) credentialIndex(id string) int {
 	if s != nil {
 		for i := range s.Credentials {
 			if s.Credentials[i].ID == id {
@@ -116,36 +116,37 @@ func (s *State) index(id string) int {
 	return -1
 }
 
-// original finds the credential that shows the same codes as a new one; nil: none is known to.
-func (s *State) original(k *Credential) *Credential {
+// findDuplicateCredential finds the credential that shows the same codes as a new one; nil: none is known to.
+func (s *State) findDuplicateCredential(k *Credential) *Credential {
 	for i := range s.Credentials {
-		if c := &s.Credentials[i]; sameSeed(c, k) && c.Params == k.Params {
+		if c := &s.Credentials[i]; hasSameSeed(c, k) && c.Params == k.Params {
 			return c
 		}
 	}
 	return nil
 }
 
-// sameSeed reports whether two credentials are known to have one seed. Either may be nil.
-func sameSeed(a, b *Credential) bool {
+// hasSameSeed reports whether two credentials are known to have one seed. Either may be nil.
+func hasSameSeed(a, b *Credential) bool {
 	return a != nil && b != nil && len(a.SeedMAC) > 0 && slices.Equal(a.SeedMAC, b.SeedMAC)
 }
 
-// twin reports whether two credentials compute their codes from the same MACs. If one has 8 digits and the other 6, then
+// hasSameCodeStream reports whether two credentials compute their codes from the same MACs. If one has 8 digits and the other 6, then
 // each code of the first ends with that of the second.
-func twin(a, b *Credential) bool {
-	return sameSeed(a, b) && a.Params.Mode == b.Params.Mode && a.Params.Period == b.Params.Period
+func hasSameCodeStream(a, b *Credential) bool {
+	return hasSameSeed(a, b) && a.Params.Mode == b.Params.Mode && a.Params.Period == b.Params.Period
 }
 
-// spend spends the code of a step and all codes before it. c is of the new state.
-func (c *Credential) spend(step otp.Step) {
+// spendThrough spends the code of a step and all codes before it. c is of the new state.
+func (c *Credential) spendThrough(step otp.Step) {
 	if c.Watermark = max(c.Watermark, step); c.Params.Mode == otp.HOTP {
 		c.Counter = c.Watermark + 1
 	}
 }
 
-// first is the credential that was used last: it is compared first. It is nil if there is none.
-func (s *State) first(device string) (first *Credential) {
+// lastUsedCredential is the credential that is compared first: the named one, or the one that was used last. It is nil if there
+// is none.
+func (s *State) lastUsedCredential(device string) (first *Credential) {
 	for i := range s.Credentials {
 		c := &s.Credentials[i]
 		if (device == "" || c.ID == device) && (first == nil || c.LastUsed > first.LastUsed) {
@@ -155,15 +156,14 @@ func (s *State) first(device string) (first *Credential) {
 	return first
 }
 
-// described is how notices describe a credential.
-func (c *Credential) described() NewDevice {
+func (c *Credential) noticeDescription() NewDevice {
 	return NewDevice{
 		Kind: c.Kind.String(), Name: c.Name, Model: c.Model, Platform: c.Platform, SystemVersion: c.SystemVersion,
 	}
 }
 
-// signedBy reports whether the device's key signed the message.
-func (c *Credential) signedBy(message, signature []byte) bool {
+// hasSigned reports whether the device's key signed the message.
+func (c *Credential) hasSigned(message, signature []byte) bool {
 	parsed, err := x509.ParsePKIXPublicKey(c.PublicKey)
 	if err != nil {
 		return false
@@ -183,54 +183,54 @@ type Remove struct {
 	SignIn     string `cbor:"2,keyasint,omitempty"` // as in Delete
 }
 
-func (*Remove) operation() string { return "remove-credential" }
+func (*Remove) operationName() string { return "remove-credential" }
 
 func (q *Remove) validate(v *validation) {
-	v.text("credential", q.Credential, 1, MaxID)
-	v.text("sign-in", q.SignIn, 0, MaxID)
+	v.checkText("credential", q.Credential, 1, MaxID)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
 }
 
 func (q *Remove) fingerprint() (kind uint8, about uint64) { return requestRemove, digest(q.Credential) }
 
 func (q *Remove) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	i := s.index(q.Credential)
+	n := nextState(s, c)
+	i := s.credentialIndex(q.Credential)
 	switch {
-	case i < 0 && q.Credential == BackupCodesID && s.has(BackupCodesID):
-		return q.decideBackupCodes(p, s, c)
+	case i < 0 && q.Credential == BackupCodesID && s.hasCredential(BackupCodesID):
+		return q.decideForBackupCodes(p, s, c)
 	case i < 0 && s.Passkey(q.Credential) != nil:
-		return s.removePasskey(p, c, s.Passkey(q.Credential), q.SignIn, nil)
+		return s.decidePasskeyRemoval(p, c, s.Passkey(q.Credential), q.SignIn, nil)
 	case i < 0:
-		return q.decideLost(s, c)
+		return q.decideForLostDevice(s, c)
 	}
 	k := s.Credentials[i]
-	n.drop(p, i)
-	if !k.Unused && !n.factors() && s.awaits(p, c, q.SignIn) {
-		return s.removeLater(p, c, act{key: &k})
+	n.removeCredential(p, i)
+	if !k.Unused && !n.hasFactor() && s.mustWaitToRemove(p, c, q.SignIn) {
+		return s.deferRemoval(p, c, verdict{key: &k})
 	}
-	d := changed(n, c, act{outcome: Done, credential: k.ID, key: &k})
-	d.notify(c, removedNotice(s, &k))
+	d := saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, key: &k})
+	d.addNotices(c, credentialRemovedNotice(s, &k))
 	return d
 }
 
-func removedNotice(s *State, k *Credential) Notice {
+func credentialRemovedNotice(s *State, k *Credential) Notice {
 	return Notice{
-		Kind: NoticeDeviceRemoved, Credential: k.ID, Name: k.Name, Device: k.described(), Devices: s.deciders(&SignIn{}),
+		Kind: NoticeDeviceRemoved, Credential: k.ID, Name: k.Name, Device: k.noticeDescription(), Devices: s.devicesToNotify(&SignIn{}),
 	}
 }
 
-// drop removes the credential at i, and all codes that it was given. s is the new state.
-func (s *State) drop(p Policy, i int) {
+// removeCredential removes the credential at i, and all codes that it was given. s is the new state.
+func (s *State) removeCredential(p Policy, i int) {
 	id := s.Credentials[i].ID
-	s.ownCredentials()
+	s.cloneCredentials()
 	s.Credentials = slices.Delete(s.Credentials, i, i+1)
 	s.Keys++
 	if len(s.Credentials) == 0 {
 		s.Credentials = nil
-		if p.Level < levelRemovalKeepsAttempts || !s.factors() { // otherwise there would be new guesses at a phone's code
+		if p.Level < levelRemovalKeepsAttempts || !s.hasFactor() { // otherwise there would be new guesses at a phone's code
 			// NIST SP 800-63B, Section 5.2.2: an account that is locked for good has to bind a new credential.
-			s.succeed()
+			s.resetFailures()
 		}
 	}
-	s.silence(DeviceChannel(id))
+	s.revokeChannelCodes(DeviceChannel(id))
 }

@@ -126,12 +126,12 @@ type Decision struct {
 	// Keeps says that the command's sealed earlier settings are to be kept.
 	Keeps bool
 
-	created *audit.Entry // comes before Entry: the command has created the account too
+	creationEntry *audit.Entry // comes before Entry: the command has created the account too
 
-	recorded  bool // the last of Next.Requests is this command's
-	refused   bool // Next.Refused is about this entry
-	repeat    bool // Next.Channels.Repeat is about this entry
-	wrongText bool // the last of Next.WrongTexts is
+	addedRequest   bool // the last of Next.Requests is this command's
+	startedRefused bool // Next.Refused is about this entry
+	addedRepeat    bool // Next.Channels.Repeat is about this entry
+	addedWrongText bool // the last of Next.WrongTexts is about this entry
 }
 
 // Entries are all log entries, in order.
@@ -139,8 +139,8 @@ func (d *Decision) Entries() []*audit.Entry {
 	if d.Entry == nil {
 		return nil
 	}
-	if d.created != nil {
-		return append([]*audit.Entry{d.created, d.Entry}, d.Also...)
+	if d.creationEntry != nil {
+		return append([]*audit.Entry{d.creationEntry, d.Entry}, d.Also...)
 	}
 	return append([]*audit.Entry{d.Entry}, d.Also...)
 }
@@ -151,27 +151,27 @@ func (d *Decision) SetEntry(index int64) {
 	if d.Entry == nil {
 		return
 	}
-	if d.created != nil {
+	if d.creationEntry != nil {
 		index++
 	}
 	d.Entry.Index = index
 	d.Result.Entry = index
-	if d.recorded {
+	if d.addedRequest {
 		d.Next.Requests[len(d.Next.Requests)-1].Entry = index
 	}
-	if d.refused {
+	if d.startedRefused {
 		d.Next.Refused.Entry = index
 	}
-	if d.wrongText {
+	if d.addedWrongText {
 		d.Next.WrongTexts[len(d.Next.WrongTexts)-1].Entry = index
 	}
-	if d.repeat {
+	if d.addedRepeat {
 		d.Next.Channels.RepeatEntry = index
 	}
 }
 
-// also adds an entry for another key that the command uses. The key is used only after the entry is committed.
-func (d *Decision) also(operation, key, subject string) {
+// addEntry adds an entry for another key that the command uses. The key is used only after the entry is committed.
+func (d *Decision) addEntry(operation, key, subject string) {
 	if d.Entry == nil {
 		return
 	}
@@ -182,18 +182,18 @@ func (d *Decision) also(operation, key, subject string) {
 
 // Names of log entries that several kinds write, or that follow another entry. They are signed: never change one.
 const (
-	opSealed         = "enrol-device"
-	opSigned         = "sign-device-certificate"
-	opSignToken      = "sign-browser-token"
-	opMakeCode       = "make-code"
-	opMakeLink       = "make-link"
-	opMakeGrant      = "make-grant"
-	opOpenPrior      = "open-earlier-settings"
-	opProtect        = "turn-on-protection"
-	opTurnOnTwoStep  = "turn-on-two-step"
-	opEndTwoStep     = "turn-off-two-step"
-	opCancelRecovery = "cancel-recovery"
-	opCancelRemoval  = "cancel-removal"
+	opEnrolDevice     = "enrol-device"
+	opSignCertificate = "sign-device-certificate"
+	opSignToken       = "sign-browser-token"
+	opMakeCode        = "make-code"
+	opMakeLink        = "make-link"
+	opMakeGrant       = "make-grant"
+	opOpenPrior       = "open-earlier-settings"
+	opProtect         = "turn-on-protection"
+	opTurnOnTwoStep   = "turn-on-two-step"
+	opEndTwoStep      = "turn-off-two-step"
+	opCancelRecovery  = "cancel-recovery"
+	opCancelRemoval   = "cancel-removal"
 )
 
 // Keys of the cluster, as log entries name them: hsm.KeyCode, hsm.KeyPepper, the nodes' keys of each day, to which

@@ -15,51 +15,51 @@ type CheckDevice struct {
 	Signature []byte `cbor:"4,keyasint"` // ECDSA P-256 with SHA-256, ASN.1 DER
 }
 
-func (*CheckDevice) operation() string { return "verify-device" }
+func (*CheckDevice) operationName() string { return "verify-device" }
 
 func (q *CheckDevice) validate(v *validation) {
-	v.text("device", q.Device, 1, MaxID)
+	v.checkText("device", q.Device, 1, MaxID)
 	v.check(len(q.Challenge) >= MinChallenge && len(q.Challenge) <= MaxChallenge,
 		"challenge", "must have 16 to 64 bytes")
-	v.signature(q.Time, q.Signature)
+	v.checkSignature(q.Time, q.Signature)
 }
 
-func (q *CheckDevice) signature() uint64 { return signatureDigest(q.Time, q.Signature) }
+func (q *CheckDevice) signatureDigest() uint64 { return digestSignature(q.Time, q.Signature) }
 
 func (q *CheckDevice) fingerprint() (kind uint8, about uint64) {
 	return requestCheckDevice, digest(q.Device, string(q.Challenge))
 }
 
-func (*CheckDevice) forAnyName() {}
+func (*CheckDevice) decidesAnyName() {}
 
 // decide has one outcome for a device that isn't the account's and another one for a wrong signature. Front-ends are
 // told the same in both cases; the log entry says which it was.
 func (q *CheckDevice) decide(_ Policy, s *State, c *Command) Decision {
 	message := TrustMessage(c.Tenant, c.Account, q)
-	a := act{outcome: NotFound}
+	a := verdict{outcome: NotFound}
 	if s == nil || s.Phantom {
-		decoyDevice.signedBy(message, q.Signature)
-		return unchanged(s, c, a)
+		decoyDevice.hasSigned(message, q.Signature)
+		return logOnly(s, c, a)
 	}
-	n := next(s, c)
-	i := s.index(q.Device)
+	n := nextState(s, c)
+	i := s.credentialIndex(q.Device)
 	if i < 0 || s.Credentials[i].Kind != Device {
-		decoyDevice.signedBy(message, q.Signature)
-		return changed(n, c, a)
+		decoyDevice.hasSigned(message, q.Signature)
+		return saveAndRemember(n, c, a)
 	}
 	a.key = &s.Credentials[i]
-	if !a.key.signedBy(message, q.Signature) {
+	if !a.key.hasSigned(message, q.Signature) {
 		a.outcome = BadSignature
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
-	if s.barred(q.Device) {
+	if s.isBarred(q.Device) {
 		a.outcome = Suspended
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
-	n.ownCredentials()
+	n.cloneCredentials()
 	n.Credentials[i].LastUsed = n.Time
 	a.outcome, a.credential = Accepted, q.Device
-	return changed(n, c, a)
+	return saveAndRemember(n, c, a)
 }
 
 const trustDomain = "strongroom/device-trust/v1"
@@ -84,12 +84,12 @@ type UpdateDevice struct {
 	SystemVersion string `cbor:"3,keyasint,omitempty"`
 }
 
-func (*UpdateDevice) operation() string { return "update-device" }
+func (*UpdateDevice) operationName() string { return "update-device" }
 
 func (q *UpdateDevice) validate(v *validation) {
-	v.text("device", q.Device, 1, MaxID)
-	v.text("name", q.Name, 0, MaxText)
-	v.text("system version", q.SystemVersion, 0, MaxText)
+	v.checkText("device", q.Device, 1, MaxID)
+	v.checkText("name", q.Name, 0, MaxText)
+	v.checkText("system version", q.SystemVersion, 0, MaxText)
 }
 
 func (q *UpdateDevice) fingerprint() (kind uint8, about uint64) {
@@ -97,17 +97,17 @@ func (q *UpdateDevice) fingerprint() (kind uint8, about uint64) {
 }
 
 func (q *UpdateDevice) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	i := s.index(q.Device)
+	n := nextState(s, c)
+	i := s.credentialIndex(q.Device)
 	renames := p.Level >= levelRenamesAnyCredential && q.Name != "" && q.SystemVersion == "" // that works for an authenticator and a passkey too
 	if i < 0 && renames && s.Passkey(q.Device) != nil {
-		n.ownPasskey(q.Device).Name = q.Name
-		return changed(n, c, act{outcome: Done, credential: q.Device, subject: q.Device})
+		n.clonePasskey(q.Device).Name = q.Name
+		return saveAndRemember(n, c, verdict{outcome: Done, credential: q.Device, subject: q.Device})
 	}
 	if i < 0 || s.Credentials[i].Kind != Device && !renames {
-		return changed(n, c, act{outcome: NotFound, subject: q.Device})
+		return saveAndRemember(n, c, verdict{outcome: NotFound, subject: q.Device})
 	}
-	n.ownCredentials()
+	n.cloneCredentials()
 	k := &n.Credentials[i]
 	if q.Name != "" {
 		k.Name = q.Name
@@ -115,5 +115,5 @@ func (q *UpdateDevice) decide(p Policy, s *State, c *Command) Decision {
 	if q.SystemVersion != "" {
 		k.SystemVersion = q.SystemVersion
 	}
-	return changed(n, c, act{outcome: Done, credential: k.ID, subject: k.ID})
+	return saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, subject: k.ID})
 }

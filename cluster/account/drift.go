@@ -14,9 +14,9 @@ type Trend struct {
 	Codes uint8 `cbor:"2,keyasint,omitempty"` // how many; less than DriftCodes
 }
 
-// learn returns the drift after one more accepted code. One late code says nothing about the clock: the person may have
-// been slow. c is of the new state.
-func (c *Credential) learn(seen int32) (drift int32) {
+// observeDrift adds an accepted code to the trend, and returns the drift that follows. One late code says nothing about the
+// clock: the person may have been slow. c is of the new state.
+func (c *Credential) observeDrift(seen int32) (drift int32) {
 	if c.Trend.Drift != seen {
 		c.Trend = Trend{Drift: seen}
 	}
@@ -26,25 +26,25 @@ func (c *Credential) learn(seen int32) (drift int32) {
 	return seen
 }
 
-// drifted reports whether the step of a right clock is outside the credential's window.
-func (c *Credential) drifted() bool { return c.Drift < -skew || c.Drift > skew }
+// hasDrifted reports whether the step of a right clock is outside the credential's window.
+func (c *Credential) hasDrifted() bool { return c.Drift < -skewSteps || c.Drift > skewSteps }
 
-// widened returns the state in which drifted credentials also accept the code of a right clock. Otherwise a phone would stop
+// withWidenedWindows returns the state in which drifted credentials also accept the code of a right clock. Otherwise a phone would stop
 // working when its clock is corrected. That is one more code to guess, so it costs, and the budget must have room for it.
 // Apply calls it before each command, for credentials that drifted before feature level 4.
-func (s *State) widened() *State {
+func (s *State) withWidenedWindows() *State {
 	if s == nil {
 		return nil
 	}
 	for i := range s.Credentials {
 		k := &s.Credentials[i]
-		if k.Wide || !k.drifted() || s.cost("")+s.live("", s.Time)*unit[CodeDigits]+unit[k.Params.Digits] > Budget {
+		if k.Wide || !k.hasDrifted() || s.attemptCost("")+s.countLiveCodes("", s.Time)*costPerCode[CodeDigits]+costPerCode[k.Params.Digits] > Budget {
 			continue
 		}
 		n := *s
-		n.ownCredentials()
+		n.cloneCredentials()
 		n.Credentials[i].Wide = true
-		n.grown()
+		n.startDelayIfOverBudget()
 		s = &n
 	}
 	return s

@@ -25,20 +25,20 @@ type Enrol struct {
 	CreateAccount bool `cbor:"90,keyasint,omitempty"`
 }
 
-func (q *Enrol) operation() string {
+func (q *Enrol) operationName() string {
 	switch q.Door {
 	case ImportedDoor:
 		return "import-seed"
 	case RevealedDoor:
 		return "reveal-seed"
 	}
-	return opSealed
+	return opEnrolDevice
 }
 
 func (q *Enrol) validate(v *validation) {
 	q.Credential.validateNew(v, q.Door)
-	v.text("invitation", q.Invitation, 0, maxInvitation)
-	v.text("sign-in", q.SignIn, 0, MaxID)
+	v.checkText("invitation", q.Invitation, 0, maxInvitation)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
 }
 
 func (q *Enrol) fingerprint() (kind uint8, about uint64) {
@@ -50,35 +50,35 @@ func (q *Enrol) fingerprint() (kind uint8, about uint64) {
 		k.SystemVersion, k.Issuer, k.Label)
 }
 
-func (q *Enrol) macs() uint32 { return q.MACs }
+func (q *Enrol) macCount() uint32 { return q.MACs }
 
 func (q *Enrol) decide(p Policy, s *State, c *Command) Decision {
 	if q.Invitation != "" {
-		return q.redeem(p, s, c)
+		return q.enrolByInvitation(p, s, c)
 	}
-	n := next(s, c)
-	refused := act{key: &q.Credential, macs: q.MACs}
-	switch original := s.original(&q.Credential); {
-	case !p.open(q.Door):
+	n := nextState(s, c)
+	refused := verdict{key: &q.Credential, macs: q.MACs}
+	switch original := s.findDuplicateCredential(&q.Credential); {
+	case !p.allowsDoor(q.Door):
 		refused.outcome = RefusedByPolicy
-		return changed(n, c, refused)
-	case q.Guarded && s.guards(p, c, q.SignIn):
+		return saveAndRemember(n, c, refused)
+	case q.Guarded && s.lacksProofToAdd(p, c, q.SignIn):
 		refused.outcome = StepUp
-		return changed(n, c, refused)
-	case s.index(q.Credential.ID) >= 0, s.lost(q.Credential.ID) >= 0, s.Passkey(q.Credential.ID) != nil: // or Lose would find the old device
-		refused.outcome = Conflict
-		return changed(n, c, refused)
+		return saveAndRemember(n, c, refused)
+	case s.credentialIndex(q.Credential.ID) >= 0, s.lostDeviceIndex(q.Credential.ID) >= 0, s.Passkey(q.Credential.ID) != nil:
+		refused.outcome = Conflict // with the id of a lost device, Lose would find the old one
+		return saveAndRemember(n, c, refused)
 	case p.Level >= levelRefusesDuplicateSeeds && original != nil: // a copy would accept the codes that the original has spent
-		return changed(n, c, act{outcome: Exists, credential: original.ID, key: original, macs: q.MACs})
+		return saveAndRemember(n, c, verdict{outcome: Exists, credential: original.ID, key: original, macs: q.MACs})
 	}
 	var ended []Credential
-	if !s.factors() {
-		ended = n.endUnused(p)
+	if !s.hasFactor() {
+		ended = n.removeUnusedSeeds(p)
 	}
 	had := n.Credentials
 	if len(had) >= p.maxCredentials() {
 		refused.outcome = TooMany
-		return changed(next(s, c), c, refused)
+		return saveAndRemember(nextState(s, c), c, refused)
 	}
 	k := q.Credential
 	k.Added, k.Unused = n.Time, p.Level >= levelUnusedSeedIsNoFactor && q.Door == RevealedDoor
@@ -87,34 +87,34 @@ func (q *Enrol) decide(p Policy, s *State, c *Command) Decision {
 		k.Watermark = k.Counter - 1
 	}
 	for i := range had {
-		if p.Level >= levelSharedSeedsSpendTogether && twin(&had[i], &k) {
-			k.spend(had[i].Watermark)
+		if p.Level >= levelSharedSeedsSpendTogether && hasSameCodeStream(&had[i], &k) {
+			k.spendThrough(had[i].Watermark)
 		}
 	}
 	n.Credentials = append(slices.Clip(had), k)
-	if n.cost("")+n.live("", n.Time)*unit[CodeDigits] > Budget {
+	if n.attemptCost("")+n.countLiveCodes("", n.Time)*costPerCode[CodeDigits] > Budget {
 		// One attempt would have a better chance than the whole budget allows.
 		refused.outcome = TooMany
-		return changed(next(s, c), c, refused)
+		return saveAndRemember(nextState(s, c), c, refused)
 	}
 	if len(k.Seed) == 0 {
-		return stale
+		return staleDecision
 	}
 	n.Keys++
 	if len(had) == 0 {
-		n.succeed() // there was nothing that could be guessed before
+		n.resetFailures() // there was nothing that could be guessed before
 	}
-	n.grown()
-	d := changed(n, c, act{outcome: Done, credential: k.ID, key: &k, macs: q.MACs})
+	n.startDelayIfOverBudget()
+	d := saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, key: &k, macs: q.MACs})
 	if len(k.Certificate) > 0 && d.Entry != nil {
 		signed := *d.Entry
-		signed.Operation, signed.Key, signed.Subject, signed.MACs, signed.Coalesced = opSigned, deviceTrustKey, k.ID, 0, 0
+		signed.Operation, signed.Key, signed.Subject, signed.MACs, signed.Coalesced = opSignCertificate, deviceTrustKey, k.ID, 0, 0
 		signed.KeyVersion = 1
 		d.Also = append(d.Also, &signed)
 	}
-	d.endedUnused(c, ended)
-	d.notify(c, Notice{
-		Kind: NoticeDeviceAdded, Credential: k.ID, Name: k.Name, Device: k.described(), Devices: s.deciders(&SignIn{}),
+	d.reportRemovedSeeds(c, ended)
+	d.addNotices(c, Notice{
+		Kind: NoticeDeviceAdded, Credential: k.ID, Name: k.Name, Device: k.noticeDescription(), Devices: s.devicesToNotify(&SignIn{}),
 	})
 	return d
 }
@@ -130,8 +130,8 @@ const (
 	RevealedDoor      // the seed is shown once, as a QR code
 )
 
-// open reports whether policy lets seeds come in through the door.
-func (p Policy) open(d Door) bool {
+// allowsDoor reports whether policy lets seeds come in through the door.
+func (p Policy) allowsDoor(d Door) bool {
 	switch d {
 	case SealedDoor:
 		return true
@@ -156,60 +156,62 @@ func (c *Credential) validateNew(v *validation, by Door) {
 		"credential", "has a past")
 }
 
-// validateDevice checks a new device that is a part of another command.
-func (c *Credential) validateDevice(v *validation) {
+// validateNewDevice checks a new device that is a part of another command.
+func (c *Credential) validateNewDevice(v *validation) {
 	c.validateNew(v, SealedDoor)
 	v.check(len(c.Seed) > 0, "seed", "missing")
 }
 
-// enrolment makes a separate command of the enrolment of a device that is a part of this command.
-func (c *Command) enrolment(device *Credential) *Command {
+// enrolCommandFor makes a separate command of the enrolment of a device that is a part of this command.
+func (c *Command) enrolCommandFor(device *Credential) *Command {
 	return &Command{
 		Time: c.Time, Tenant: c.Tenant, Account: c.Account, Actor: c.Actor, Salt: c.Salt, Node: c.Node, Module: c.Module,
 		Enrol: &Enrol{Credential: *device, Door: SealedDoor, MACs: 1},
 	}
 }
 
-// guards reports that adding a credential, or adding or removing a phone, needs a second factor that was proved
-// recently, and that there is none. Without this rule, anyone with a front-end's certificate could add a device and
-// then allow any sign-in with it, or add a phone whose codes let them add a device. An account that has nothing to
-// prove it with may add its first factor freely, unless the last one has just been taken away: see bereft. A phone that
-// was verified recently is a proof, as for protection. So people can set up a phone and a device one after the other.
-func (s *State) guards(p Policy, c *Command, signIn string) bool {
-	if covered := s.covers(p, c, signIn); covered || s.Passkeys.Only {
+// lacksProofToAdd reports that adding a credential, or adding or removing a phone, needs a second factor that was proved
+// recently, and that there is none. Without this rule, anyone with a front-end's certificate could add a device and then allow
+// any sign-in with it, or add a phone whose codes let them add a device.
+//
+// An account that has nothing to prove it with may add its first factor freely, unless the last one has just been taken away:
+// see startWaitIfNoFactor. A phone that was verified recently is a proof, as for protection. So people can set up a phone and a
+// device one after the other.
+func (s *State) lacksProofToAdd(p Policy, c *Command, signIn string) bool {
+	if covered := s.hasPasskeyApproval(p, c, signIn); covered || s.Passkeys.Only {
 		return !covered
 	}
-	at, within := now(s, c), p.stepUpWithin()
+	at, within := committedTime(s, c), p.maxProofAge()
 	owned := s.Enrolment.Mode == TwoFactor || s.Enrolment.Mode == TwoStep ||
 		slices.ContainsFunc(s.Credentials, func(k Credential) bool { return k.Kind == Device })
 	if !owned && c.Strict {
-		owned = (s.factors() || at < s.Removable) && !s.phoneVerifiedSince(at-within)
+		owned = (s.hasFactor() || at < s.Removable) && !s.hasPhoneVerifiedSince(at-within)
 	}
-	return (owned || s.awaitsOfficers(p, at)) && !p.OpenEnrolment && !s.proved(signIn, within, at)
+	return (owned || s.needsOfficerReset(p, at)) && !p.OpenEnrolment && !s.hasFreshProof(signIn, within, at)
 }
 
-// proved reports whether the owner proved a second factor recently, by the account's own scheme: in this sign-in, or
+// hasFreshProof reports whether the owner proved a second factor recently, by the account's own scheme: in this sign-in, or
 // with two-step verification.
-func (s *State) proved(signIn string, within, now Time) bool {
+func (s *State) hasFreshProof(signIn string, within, now Time) bool {
 	if s.Enrolment.Mode == TwoStep {
 		return s.StepFresh(now)
 	}
 	return s.Fresh(signIn, within, now)
 }
 
-// stepUpWithin is the maximum age of the proof, where one is required whatever policy says.
-func (p SignInPolicy) stepUpWithin() Time {
-	return Time(or(p.StepUpMinutes, DefaultStepUpMinutes, 24*60)) * 60 * 1000
+// maxProofAge is the maximum age of the proof, where one is required whatever policy says.
+func (p SignInPolicy) maxProofAge() Time {
+	return Time(orDefaultCapped(p.StepUpMinutes, DefaultStepUpMinutes, 24*60)) * 60 * 1000
 }
 
-// roomFor reports whether the account may have one more credential that adds this cost to each attempt.
-func (s *State) roomFor(p Policy, cost uint32) bool {
-	sum := cost + s.live("", s.Time)*unit[CodeDigits]
+// hasRoomForCredential reports whether the account may have one more credential that adds this cost to each attempt.
+func (s *State) hasRoomForCredential(p Policy, cost uint32) bool {
+	sum := cost + s.countLiveCodes("", s.Time)*costPerCode[CodeDigits]
 	if len(s.Credentials) > 0 {
-		sum += s.cost("")
+		sum += s.attemptCost("")
 	}
 	return len(s.Credentials) < p.maxCredentials() && sum <= Budget
 }
 
 // deviceCost is what a device with 6-digit codes adds to the cost of an attempt.
-const deviceCost = (2*skew + 1) * 100
+const deviceCost = (2*skewSteps + 1) * 100

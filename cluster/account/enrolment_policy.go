@@ -35,7 +35,7 @@ func (p EnrolmentPolicy) validate() error {
 	}
 	for i, x := range p.Platforms {
 		v := &validation{}
-		v.text(fmt.Sprintf("platforms[%d].name", i), x.Name, 1, MaxPlatform)
+		v.checkText(fmt.Sprintf("platforms[%d].name", i), x.Name, 1, MaxPlatform)
 		errs = append(errs, v.errs...)
 		if _, ok := parseVersion(x.Minimum); x.Minimum != "" && (!ok || len(x.Minimum) > MaxVersion) {
 			errs = append(errs, fmt.Errorf("platforms[%d].minimum: must be numbers with dots between them, at most %d bytes",
@@ -49,15 +49,15 @@ func (p EnrolmentPolicy) validate() error {
 		errs = append(errs, fmt.Errorf("excluded_classes: must be at most %d", MaxClasses))
 	}
 	for i, class := range p.Excluded {
-		if class == "" || !validClass(class) {
+		if class == "" || !isValidClass(class) {
 			errs = append(errs, fmt.Errorf("excluded_classes[%d]: must be of lower-case letters, digits and hyphens", i))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// validClass accepts the name of a class, or nothing.
-func validClass(s string) bool {
+// isValidClass accepts the name of a class, or nothing.
+func isValidClass(s string) bool {
 	return len(s) <= MaxClass && !strings.ContainsFunc(s, func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < '0' || r > '9') && r != '-'
 	})
@@ -74,7 +74,7 @@ const (
 	ReasonTwoStep  = "two-step-on" // end it, or move
 )
 
-func (p EnrolmentPolicy) platform(name string) (Platform, bool) {
+func (p EnrolmentPolicy) findPlatform(name string) (Platform, bool) {
 	name = strings.TrimSpace(name)
 	for _, x := range p.Platforms {
 		if strings.EqualFold(x.Name, name) {
@@ -87,7 +87,7 @@ func (p EnrolmentPolicy) platform(name string) (Platform, bool) {
 // Judge returns why a system isn't eligible (empty: it is), whether it may show codes, and the minimum version of its
 // platform.
 func (p EnrolmentPolicy) Judge(platform, version string) (reason string, codes bool, minimum string) {
-	x, listed := p.platform(platform)
+	x, listed := p.findPlatform(platform)
 	switch {
 	case !listed && p.ListedOnly:
 		return ReasonPlatform, false, ""
@@ -120,13 +120,13 @@ func (p EnrolmentPolicy) ShowsCodes(k *Credential) bool {
 	return codes
 }
 
-func (p EnrolmentPolicy) excludes(class string) bool {
+func (p EnrolmentPolicy) excludesClass(class string) bool {
 	return class != "" && slices.Contains(p.Excluded, class)
 }
 
 // AccountReasons are the reasons against protection that come from the account's class and mode.
 func (p EnrolmentPolicy) AccountReasons(s *State) (reasons []string) {
-	if p.excludes(s.Enrolment.Class) {
+	if p.excludesClass(s.Enrolment.Class) {
 		reasons = append(reasons, ReasonClass)
 	}
 	if s.Enrolment.Mode == TwoFactor {

@@ -33,7 +33,7 @@ type Enter struct {
 	Own uint64 `cbor:"13,keyasint,omitempty"`
 }
 
-func (q *Enter) operation() string {
+func (q *Enter) operationName() string {
 	switch {
 	case q.Combined:
 		return "verify-combined"
@@ -45,66 +45,66 @@ func (q *Enter) operation() string {
 
 func (q *Enter) validate(v *validation) {
 	v.check(q.Combined == (q.SignIn == ""), "sign-in", "goes without combined, and combined without it")
-	v.text("sign-in", q.SignIn, 0, MaxID)
-	v.matches(q.Matches)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
+	v.checkMatches(q.Matches)
 	v.check(len(q.Codes) <= MaxLive, "codes", "too many")
 	for i := range q.Codes {
-		v.text("channel", q.Codes[i].Channel, 1, MaxChannel)
+		v.checkText("channel", q.Codes[i].Channel, 1, MaxChannel)
 	}
 	v.check(len(q.Repeat) == 0 || len(q.Repeat) == RepeatSize, "repeat", "must have 16 bytes")
 	v.check(!q.Register || !q.Combined, "register", "goes with a sign-in")
 	if q.Device != nil {
 		v.check(q.Register, "device", "was not asked for")
-		q.Device.validateDevice(v)
+		q.Device.validateNewDevice(v)
 	}
 }
 
 func (q *Enter) fingerprint() (kind uint8, about uint64) {
-	return requestEnter, digest(q.SignIn, q.operation(), message.Uint64(q.Own))
+	return requestEnter, digest(q.SignIn, q.operationName(), message.Uint64(q.Own))
 }
 
-func (q *Enter) macs() uint32 { return q.MACs }
+func (q *Enter) macCount() uint32 { return q.MACs }
 
-func (*Enter) forAnyName() {}
+func (*Enter) decidesAnyName() {}
 
-// decide asks the questions of Verify, and two more in between: has the sign-in ended, and was the same text refused a
+// decide makes the checks of Verify, and two more in between: has the sign-in ended, and was the same text refused a
 // moment ago?
 func (q *Enter) decide(p Policy, s *State, c *Command) Decision {
-	a := act{subject: q.SignIn, macs: q.MACs}
+	a := verdict{subject: q.SignIn, macs: q.MACs}
 	if s == nil && !q.Combined {
 		a.outcome = Ended
-		return unchanged(nil, c, a)
+		return logOnly(nil, c, a)
 	}
 	if s = s.orPhantom(c); s == nil {
-		return stale
+		return staleDecision
 	}
 	if retryAt, is := s.LockedAt(c.Time); is {
-		a.outcome, a.retryAt, a.key = Locked, retryAt, s.first("")
-		return locked(s, c, a)
+		a.outcome, a.retryAt, a.key = Locked, retryAt, s.lastUsedCredential("")
+		return refuseLocked(s, c, a)
 	}
-	n := next(s, c)
-	at := s.signIn(q.SignIn)
+	n := nextState(s, c)
+	at := s.signInIndex(q.SignIn)
 	switch {
 	case !q.Combined && (at < 0 || !s.SignIns[at].Open(n.Time)):
 		a.outcome = Ended
-		if p.Level >= levelComparedCodesAreCharged && c.compared() { // it has ended meanwhile
-			n.fail(s.cost(""), n.Time)
+		if p.Level >= levelComparedCodesAreCharged && c.hasComparedCode() { // it has ended meanwhile
+			n.chargeFailure(s.attemptCost(""), n.Time)
 		}
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case s.Repeated(q.Repeat, n.Time):
-		return again(s, q.Repeat, q.MACs)
-	case !q.Proof && s.unasked(q.Repeat):
-		return stale
+		return refuseRepeatedText(s, q.Repeat, q.MACs)
+	case !q.Proof && s.lacksRepeatMAC(q.Repeat):
+		return staleDecision
 	case !q.Evaluated || q.Keys != s.Keys || q.Made != s.Channels.Made || c.Time < s.Time-MaxLag:
-		return stale
-	case p.Level < levelRoomCheckedAfterCode && q.Register && !s.roomFor(p, deviceCost): // from level 2 on, only after a right code
+		return staleDecision
+	case p.Level < levelRoomCheckedAfterCode && q.Register && !s.hasRoomForCredential(p, deviceCost): // from level 2 on, only after a right code
 		a.outcome = TooMany
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	outcome := Wrong
-	spent := p.Level >= levelSpentForAllCredentials && s.spent(q.Matches, c.Time)
+	spent := p.Level >= levelSpentForAllCredentials && s.isCodeSpent(q.Matches, c.Time)
 	for _, m := range q.Matches {
-		i := s.match("", m, c.Time)
+		i := s.credentialIndexOfMatch("", m, c.Time)
 		if i < 0 || s.Phantom || at >= 0 && s.SignIns[at].Own == m.Credential {
 			continue
 		}
@@ -112,77 +112,77 @@ func (q *Enter) decide(p Policy, s *State, c *Command) Decision {
 			outcome = Spent
 			continue
 		}
-		if s.barred(m.Credential) {
+		if s.isBarred(m.Credential) {
 			outcome, a.key = Suspended, &s.Credentials[i]
 			break
 		}
-		n.accept(p, i, m.Step, c)
+		n.acceptCode(p, i, m.Step, c)
 		a.credential, a.key = m.Credential, &n.Credentials[i]
-		return q.accepted(p, s, n, c, a, at, m.Credential)
+		return q.completeSignIn(p, s, n, c, a, at, m.Credential)
 	}
 	for _, m := range q.Codes {
-		i := s.liveCode(q.SignIn, m, n.Time)
+		i := s.signInIndexOfCode(q.SignIn, m, n.Time)
 		if i < 0 || s.Phantom {
 			continue
 		}
-		if s.barred(m.Channel) {
+		if s.isBarred(m.Channel) {
 			outcome = Suspended
 			continue
 		}
-		n.succeed()
-		a.credential, a.named, a.subject = m.Channel, CodeKey, s.SignIns[i].ID
-		return q.accepted(p, s, n, c, a, i, m.Channel)
+		n.resetFailures()
+		a.credential, a.clusterKey, a.subject = m.Channel, CodeKey, s.SignIns[i].ID
+		return q.completeSignIn(p, s, n, c, a, i, m.Channel)
 	}
-	n.fail(s.cost("")+s.live(q.SignIn, n.Time)*unit[CodeDigits], n.Time)
+	n.chargeFailure(s.attemptCost("")+s.countLiveCodes(q.SignIn, n.Time)*costPerCode[CodeDigits], n.Time)
 	repeat := p.Level < levelWrongCodeCountsOnce && q.Combined && len(q.Repeat) > 0
 	if repeat {
 		n.Channels.Repeat, n.Channels.RepeatAt = q.Repeat, n.Time
 	}
-	a.outcome, a.key = outcome, cmp.Or(a.key, s.first(""))
-	d := wronged(p, n, c, a, q.Repeat)
-	d.repeat = repeat
+	a.outcome, a.key = outcome, cmp.Or(a.key, s.lastUsedCredential(""))
+	d := recordWrongCode(p, n, c, a, q.Repeat)
+	d.addedRepeat = repeat
 	return d
 }
 
-// accepted ends the sign-in at i of the new state, if there is one, and registers the new device in the same step.
-func (q *Enter) accepted(p Policy, s, n *State, c *Command, a act, i int, by string) Decision {
+// completeSignIn ends the sign-in at i of the new state, if there is one, and registers the new device in the same step.
+func (q *Enter) completeSignIn(p Policy, s, n *State, c *Command, a verdict, i int, by string) Decision {
 	a.outcome = Accepted
 	var notices []Notice
 	if i >= 0 {
-		x := n.end(i, Verified, by)
+		x := n.endSignIn(i, Verified, by)
 		if x.Challenge != nil && c.VerifyPasskey == nil { // so a receipt proves this sign-in, whatever finished it
-			a.detail = x.Challenge.describe(CodeMethod(by))
+			a.detail = x.Challenge.logDetail(CodeMethod(by))
 		}
 		if x.Purpose == ForDevice {
-			n.attend(x.Own, SignedIn)
+			n.setPresence(x.Own, SignedIn)
 		}
-		notice := noticeOf(NoticeVerified, x)
-		notice.Devices, notice.Credential = n.deciders(x), by
+		notice := signInNotice(NoticeVerified, x)
+		notice.Devices, notice.Credential = n.devicesToNotify(x), by
 		notices = append(notices, notice)
 	}
 	if !q.Register {
-		d := changed(n, c, a)
-		d.notify(c, notices...)
+		d := saveAndRemember(n, c, a)
+		d.addNotices(c, notices...)
 		return d
 	}
 	if q.Device == nil {
-		return stale // the node didn't know yet that the code is right
+		return staleDecision // the node didn't know yet that the code is right
 	}
 	before := n.Refused
-	enrolled := apply(p, n, c.enrolment(q.Device))
+	enrolled := dispatch(p, n, c.enrolCommandFor(q.Device))
 	if enrolled.Result.Outcome != Done {
 		a.outcome, a.key, a.credential = enrolled.Result.Outcome, nil, ""
-		return changed(next(s, c), c, a)
+		return saveAndRemember(nextState(s, c), c, a)
 	}
 	a.credential = q.Device.ID
-	enrolled.Next.attend(q.Device.ID, SignedIn)
-	d := changed(enrolled.Next, c, a)
+	enrolled.Next.setPresence(q.Device.ID, SignedIn)
+	d := saveAndRemember(enrolled.Next, c, a)
 	// The first entry has the attempts that were counted before.
 	d.Entry.Coalesced, enrolled.Entry.Coalesced = before.Count, 0
 	d.Entry.MACs += before.MACs
 	enrolled.Entry.MACs -= before.MACs
 	d.Also = enrolled.Entries()
-	d.notify(c, notices...)
+	d.addNotices(c, notices...)
 	d.Notices = append(d.Notices, enrolled.Notices...)
 	return d
 }
@@ -200,8 +200,8 @@ func CodeMethod(by string) string {
 	return methodOTP
 }
 
-// liveCode finds the open sign-in that has this live code: the named one, or any if signIn is empty.
-func (s *State) liveCode(signIn string, m LiveCode, now Time) int {
+// signInIndexOfCode finds the open sign-in that has this live code: the named one, or any if signIn is empty.
+func (s *State) signInIndexOfCode(signIn string, m LiveCode, now Time) int {
 	for i := range s.SignIns {
 		x := &s.SignIns[i]
 		if x.Open(now) && (signIn == "" || x.ID == signIn) && m.N != 0 && x.Code(m.Channel) == m.N {
@@ -239,5 +239,5 @@ type SignInCode struct {
 // suspended nor the own device.
 func (s *State) Acceptable(m Match, own string) bool {
 	k := s.Find(m.Credential)
-	return k != nil && m.Step > k.Watermark && m.Credential != own && !s.barred(k.ID)
+	return k != nil && m.Step > k.Watermark && m.Credential != own && !s.isBarred(k.ID)
 }

@@ -39,10 +39,10 @@ func (s *State) Enter(e Epoch) *State {
 	if !n.Phantom {
 		n.Keys++
 	}
-	n.ownCredentials()
+	n.cloneCredentials()
 	for i := range n.Credentials {
 		k := &n.Credentials[i]
-		k.skip(e.Gap, gaps)
+		k.spendCodesInGap(e.Gap, gaps)
 		if k.Expires != 0 && k.ID == s.Invitation.Credential { // it ends with its invitation
 			k.Expires = k.Added
 		}
@@ -50,10 +50,10 @@ func (s *State) Enter(e Epoch) *State {
 	n.Attempts.Charge = max(n.Attempts.Charge, Budget) // the next wrong code begins the delays
 	n.SignIns, n.Browsers, n.Invitation = nil, Browsers{}, Invitation{}
 	n.Access = Access{Next: s.Access.Next}
-	if n.BackupCodes.Left = nil; s.factors() && !n.factors() { // any may have been used. The account stays closed
+	if n.BackupCodes.Left = nil; s.hasFactor() && !n.hasFactor() { // any may have been used. The account stays closed
 		n.Removable = e.Gap + DefaultRemovalDays*24*60*60*1000
 	}
-	if e.EndsRemovals && n.factors() { // the owner may have stopped it. The next request begins a wait, and tells them
+	if e.EndsRemovals && n.hasFactor() { // the owner may have stopped it. The next request begins a wait, and tells them
 		n.Removable = 0
 	} else if n.Removable > 0 { // the wait begins again, and the account stays closed
 		n.Removable = max(n.Removable, e.Gap+DefaultRemovalDays*24*60*60*1000)
@@ -69,31 +69,31 @@ func (s *State) Enter(e Epoch) *State {
 	return &n
 }
 
-// skip spends all codes that can have been accepted in so many gaps. The clock of the device may have drifted meanwhile, so
+// spendCodesInGap spends all codes that can have been accepted in so many gaps. The clock of the device may have drifted meanwhile, so
 // it assumes the largest drift.
-func (c *Credential) skip(gap Time, gaps uint32) {
+func (c *Credential) spendCodesInGap(gap Time, gaps uint32) {
 	if c.Params.Mode == otp.HOTP {
 		c.Counter = min(c.Counter+otp.Step(gaps)*GapCounters, MaxCounter)
 		c.Watermark = max(c.Watermark, c.Counter-1)
 		return
 	}
-	c.Watermark = max(c.Watermark, lastInGap(gap, c.Params.Period))
+	c.Watermark = max(c.Watermark, lastStepInGap(gap, c.Params.Period))
 }
 
-// lastInGap is the last step whose code can have been accepted in a gap.
-func lastInGap(gap Time, period uint16) otp.Step {
-	return otp.StepAt(int64(gap), period) + MaxDrift + skew
+// lastStepInGap is the last step whose code can have been accepted in a gap.
+func lastStepInGap(gap Time, period uint16) otp.Step {
+	return otp.StepAt(int64(gap), period) + MaxDrift + skewSteps
 }
 
 // CodesFrom is when the codes of a TOTP credential with a right clock work again. It is one step after the first code that isn't
 // spent: people type a code some seconds after they have read it.
 func (e Epoch) CodesFrom(period uint16) Time {
-	return Time(lastInGap(e.Gap, period)+1+skew) * Time(period) * 1000
+	return Time(lastStepInGap(e.Gap, period)+1+skewSteps) * Time(period) * 1000
 }
 
-// Unjudged says until when a right code of an account, or of its named credential, may be one that Enter has spent; 0: it can't be.
-// Such a code must not be charged. A name without credentials has the time of an authenticator app. So has each account until then,
-// and only afterwards the later time of a slow clock or a long period.
+// Unjudged returns the time until which a right code of an account, or of its named credential, may be one that Enter has spent;
+// 0: it can't be. Such a code must not be charged. A name without credentials has the time of an authenticator app. So has each
+// account until then, and only afterwards the later time of a slow clock or a long period.
 func (e Epoch) Unjudged(s *State, device string, now Time) (until Time) {
 	if e.Number == 0 || now < e.Gap-MaxLag { // a restore with a clock that was far ahead must not stop every code
 		return 0
@@ -104,8 +104,8 @@ func (e Epoch) Unjudged(s *State, device string, now Time) (until Time) {
 		until = 0
 		for i := range s.Credentials {
 			c := &s.Credentials[i]
-			if period := c.Params.Period; (device == "" || c.ID == device) && c.Params.Mode == otp.TOTP && c.Watermark == lastInGap(e.Gap, period) {
-				until = max(until, e.CodesFrom(period)+Time(max(-c.Drift-skew, 0))*Time(period)*1000)
+			if period := c.Params.Period; (device == "" || c.ID == device) && c.Params.Mode == otp.TOTP && c.Watermark == lastStepInGap(e.Gap, period) {
+				until = max(until, e.CodesFrom(period)+Time(max(-c.Drift-skewSteps, 0))*Time(period)*1000)
 			}
 		}
 	}

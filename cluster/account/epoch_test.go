@@ -194,7 +194,7 @@ func TestARestoreEndsWhatSomebodyMayHaveEnded(t *testing.T) {
 	if len(s.SignIns) > 0 || len(s.Browsers.List) > 0 || s.Access.Recovery.ID != "" {
 		t.Errorf("something goes on: %+v", s)
 	}
-	if s.removable(d.now) || s.removable(d.now+6*day) || !s.removable(d.now+7*day) {
+	if s.isRemovalWaitOver(d.now) || s.isRemovalWaitOver(d.now+6*day) || !s.isRemovalWaitOver(d.now+7*day) {
 		t.Errorf("the account can be removed from %v on, and it is %v", s.Removable, d.now)
 	}
 	if s.Charge != Budget {

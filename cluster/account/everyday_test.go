@@ -37,7 +37,7 @@ func TestBackupCodesEndWithARestoreAndLeaveTheAccountClosed(t *testing.T) {
 	s := ann(t).state
 	s.BackupCodes = BackupCodes{Left: [][]byte{bytes.Repeat([]byte{1}, MACSize)}, Added: start}
 	s = s.Enter(Epoch{Number: 2, Gap: start + hour, EndsRemovals: true})
-	if len(s.BackupCodes.Left) > 0 || !s.guards(Policy{}, &Command{Time: start + day, Strict: true}, "") {
+	if len(s.BackupCodes.Left) > 0 || !s.lacksProofToAdd(Policy{}, &Command{Time: start + day, Strict: true}, "") {
 		t.Errorf("%+v", s)
 	}
 }

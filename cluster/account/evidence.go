@@ -43,7 +43,7 @@ func ParseEvidence(s string) EvidenceKind {
 // EvidenceKinds are all kinds.
 var EvidenceKinds = [...]EvidenceKind{PhoneCodeEvidence, DeviceEvidence, PasswordEvidence, EmailEvidence}
 
-func (r *Recovery) has(k EvidenceKind) bool {
+func (r *Recovery) hasEvidence(k EvidenceKind) bool {
 	return slices.ContainsFunc(r.Evidence, func(e Evidence) bool { return e.Kind == k })
 }
 
@@ -67,16 +67,16 @@ func RecoveryMessage(tenant, account string, r *Recovery, q *RecoverySigned, can
 		message.Uint64(uint64(q.Time)))
 }
 
-// recoverySigned checks a device's signature about the account's recovery.
-func (s *State) recoverySigned(c *Command, q *RecoverySigned, cancel bool) (*Credential, Outcome) {
+// checkRecoverySignature checks a device's signature about the account's recovery.
+func (s *State) checkRecoverySignature(c *Command, q *RecoverySigned, cancel bool) (*Credential, Outcome) {
 	k := s.Find(q.Device)
 	if k == nil || k.Kind != Device {
 		return nil, NotFound
 	}
-	if !k.signedBy(RecoveryMessage(c.Tenant, c.Account, &s.Access.Recovery, q, cancel), q.Signature) {
+	if !k.hasSigned(RecoveryMessage(c.Tenant, c.Account, &s.Access.Recovery, q, cancel), q.Signature) {
 		return k, BadSignature
 	}
-	if s.barred(k.ID) {
+	if s.isBarred(k.ID) {
 		return k, Suspended
 	}
 	return k, Done

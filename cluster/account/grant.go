@@ -53,12 +53,12 @@ func (g *Grant) Handle() string {
 
 func (g *Grant) validate(v *validation) {
 	v.check(g.Purpose > InvalidGrant && int(g.Purpose) < len(grantNames), "grant", "its purpose is not known")
-	v.text("grant", g.By, 1, MaxChannel)
+	v.checkText("grant", g.By, 1, MaxChannel)
 	v.check(len(g.Random) == GrantSize, "grant", "must have 16 bytes")
 	v.check(g.Expires > 0 && g.Expires <= MaxTime+GrantLife, "grant", "its time is out of bounds")
 }
 
-func (a *Access) grant(p GrantPurpose) *Grant {
+func (a *Access) findGrant(p GrantPurpose) *Grant {
 	if i := slices.IndexFunc(a.Grants, func(g Grant) bool { return g.Purpose == p }); i >= 0 {
 		return &a.Grants[i]
 	}
@@ -70,25 +70,25 @@ func (s *State) Grant(p GrantPurpose, now Time) *Grant {
 	if s == nil {
 		return nil
 	}
-	g := s.Access.grant(p)
-	if g == nil || max(now, s.Time) >= g.Expires || !s.stands(g, max(now, s.Time)) {
+	g := s.Access.findGrant(p)
+	if g == nil || max(now, s.Time) >= g.Expires || !s.isGrantProofValid(g, max(now, s.Time)) {
 		return nil
 	}
 	return g
 }
 
-// stands reports whether the grant's proof still holds. The grant of a device that was removed or suspended since is
+// isGrantProofValid reports whether the grant's proof still holds. The grant of a device that was removed or suspended since is
 // worthless.
-func (s *State) stands(g *Grant, now Time) bool {
+func (s *State) isGrantProofValid(g *Grant, now Time) bool {
 	switch {
 	case g.Purpose == GrantRecovery:
-		return !s.stopped(g.By) && s.Access.Recovery.ID == g.By && s.Access.Recovery.Running(now)
+		return !s.isSuspended(g.By) && s.Access.Recovery.ID == g.By && s.Access.Recovery.Running(now)
 	case s.Passkey(g.By) != nil:
-		return !s.stopped(g.By)
-	case s.barred(g.By):
+		return !s.isSuspended(g.By)
+	case s.isBarred(g.By):
 		return false
 	}
-	if g.By == BackupCodesID && s.has(g.By) {
+	if g.By == BackupCodesID && s.hasCredential(g.By) {
 		return true
 	}
 	if id, is := strings.CutPrefix(g.By, phonePrefix); is {
@@ -97,16 +97,16 @@ func (s *State) stands(g *Grant, now Time) bool {
 	return s.Find(strings.TrimPrefix(g.By, devicePrefix)) != nil
 }
 
-// give adds a grant, in place of an earlier one for the same purpose, and returns its handle. s is the new state.
-func (s *State) give(p GrantPurpose, by string, random []byte) string {
-	s.revoke(p)
+// issueGrant adds a grant, in place of an earlier one for the same purpose, and returns its handle. s is the new state.
+func (s *State) issueGrant(p GrantPurpose, by string, random []byte) string {
+	s.revokeGrant(p)
 	g := Grant{Purpose: p, By: by, Random: random, Expires: s.Time + GrantLife}
 	s.Access.Grants = append(s.Access.Grants, g)
 	return g.Handle()
 }
 
-// revoke removes the grant of a purpose. s is the new state.
-func (s *State) revoke(p GrantPurpose) {
+// revokeGrant removes the grant of a purpose. s is the new state.
+func (s *State) revokeGrant(p GrantPurpose) {
 	s.Access.Grants = slices.DeleteFunc(slices.Clone(s.Access.Grants), func(g Grant) bool { return g.Purpose == p })
 	if len(s.Access.Grants) == 0 {
 		s.Access.Grants = nil
@@ -129,7 +129,7 @@ type RedeemGrant struct {
 	Key      uint64      `cbor:"8,keyasint,omitempty"`
 }
 
-func (q *RedeemGrant) operation() string {
+func (q *RedeemGrant) operationName() string {
 	if q.Purpose == GrantRecovery {
 		return "redeem-recovery"
 	}
@@ -141,10 +141,10 @@ func (q *RedeemGrant) validate(v *validation) {
 	v.check(len(q.Random) == 0 || len(q.Random) == GrantSize, "grant", "must have 16 bytes")
 	v.check(len(q.Random) > 0 || !q.Matched, "matched", "there was nothing to match")
 	v.check((q.Purpose == GrantRecovery) == (q.Recovery != ""), "recovery", "goes with its purpose")
-	v.text("recovery", q.Recovery, 0, MaxID)
+	v.checkText("recovery", q.Recovery, 0, MaxID)
 	if q.Device != nil {
 		v.check(q.Purpose == GrantRecovery, "device", "was not asked for")
-		q.Device.validateDevice(v)
+		q.Device.validateNewDevice(v)
 	}
 }
 
@@ -152,101 +152,101 @@ func (q *RedeemGrant) fingerprint() (kind uint8, about uint64) {
 	return requestRedeemGrant, digest(q.Purpose.String(), q.Recovery, message.Uint64(q.Token), message.Uint64(q.Key))
 }
 
-func (q *RedeemGrant) macs() uint32 { return q.MACs }
+func (q *RedeemGrant) macCount() uint32 { return q.MACs }
 
-func (*RedeemGrant) forAnyName() {}
+func (*RedeemGrant) decidesAnyName() {}
 
 // decide charges nothing for a wrong token: it has 160 bits.
 func (q *RedeemGrant) decide(p Policy, s *State, c *Command) Decision {
 	if s == nil || s.Phantom { // the answer of an account that has no grant
-		return unchanged(s, c, act{outcome: Wrong, subject: q.Recovery, macs: q.MACs})
+		return logOnly(s, c, verdict{outcome: Wrong, subject: q.Recovery, macs: q.MACs})
 	}
-	n := next(s, c)
-	a := act{macs: q.MACs, subject: q.Recovery}
+	n := nextState(s, c)
+	a := verdict{macs: q.MACs, subject: q.Recovery}
 	if q.MACs > 0 {
-		a.named = PepperKey
+		a.clusterKey = PepperKey
 	}
 	g := s.Grant(q.Purpose, c.Time)
 	switch {
 	case g == nil || q.Purpose == GrantRecovery && g.By != q.Recovery:
 		a.outcome = Wrong // used, late, revoked or never given: the answer is the same
-		old := s.Access.grant(q.Purpose)
+		old := s.Access.findGrant(q.Purpose)
 		if old != nil && n.Time >= old.Expires && q.Matched && bytes.Equal(old.Random, q.Random) {
 			a.outcome = Expired
 		}
 	case !bytes.Equal(q.Random, g.Random):
-		return stale
+		return staleDecision
 	case !q.Matched:
 		a.outcome = Wrong
 	case q.Purpose == GrantRecovery && s.refusesRecovery(p, n.Time):
 		a.outcome = RefusedByPolicy
 	case q.Purpose == GrantRecovery:
-		return q.bindAnew(p, s, c, a)
+		return q.completeRecovery(p, s, c, a)
 	default:
 		a.outcome, a.credential = Done, g.By
-		n.revoke(GrantReset)
+		n.revokeGrant(GrantReset)
 		revoked := n.revokeAppPasswords()
 		cancelled := n.cancelSignIns(s)
-		d := changed(n, c, a)
+		d := saveAndRemember(n, c, a)
 		if len(revoked) > 0 && d.Entry != nil {
 			d.Entry.Detail = "app passwords revoked: " + strings.Join(revoked, " ")
 		}
-		d.notify(c, cancelled...)
-		d.notify(c, Notice{Kind: NoticePasswordReset, Credential: g.By, Devices: s.deciders(&SignIn{})})
+		d.addNotices(c, cancelled...)
+		d.addNotices(c, Notice{Kind: NoticePasswordReset, Credential: g.By, Devices: s.devicesToNotify(&SignIn{})})
 		return d
 	}
-	return changed(n, c, a)
+	return saveAndRemember(n, c, a)
 }
 
-// bindAnew completes a recovery. It adds the new device and, in the same step, removes what a stranger may have: all
+// completeRecovery completes a recovery. It adds the new device and, in the same step, removes what a stranger may have: all
 // other credentials, passkeys, backup codes, app passwords, trusted browsers, and verified sign-ins, with which one could add a device.
 // It ends two-step verification, because nothing else could: its phones and recovery key are lost, or the person would
 // have used them. The phones of two-factor protection stay, since it needs one. The new device can remove them.
-func (q *RedeemGrant) bindAnew(p Policy, s *State, c *Command, a act) Decision {
+func (q *RedeemGrant) completeRecovery(p Policy, s *State, c *Command, a verdict) Decision {
 	if q.Device == nil {
-		return stale // the node didn't know yet that the token is right
+		return staleDecision // the node didn't know yet that the token is right
 	}
-	n := next(s, c)
-	told := s.deciders(&SignIn{})
+	n := nextState(s, c)
+	told := s.devicesToNotify(&SignIn{})
 	var dropped []string
 	for len(n.Credentials) > 0 {
 		dropped = append(dropped, n.Credentials[0].ID)
-		n.drop(p, 0)
+		n.removeCredential(p, 0)
 	}
-	n.dropPasskeys(func(id string) bool {
+	n.removePasskeys(func(id string) bool {
 		dropped = append(dropped, id)
 		return true
 	})
-	n.succeed() // NIST SP 800-63B, Section 5.2.2: a new credential is bound
-	if n.endBackupCodes() {
+	n.resetFailures() // NIST SP 800-63B, Section 5.2.2: a new credential is bound
+	if n.removeBackupCodes() {
 		dropped = append(dropped, BackupCodesID)
 	}
 	passwords := n.revokeAppPasswords()
-	browsers := n.without(everyBrowser) // a stranger may have their tokens
+	browsers := n.removeBrowsers(everyBrowser) // a stranger may have their tokens
 	stepped := n.Enrolment.Mode == TwoStep
-	n.endTwoStep()
+	n.turnOffTwoStep()
 	cancelled := n.cancelSignIns(s)
-	n.forgetVerified("")
+	n.removeVerifiedSignIns("")
 	if c.Strict {
-		n.dropPending()
+		n.removePendingPhones()
 	}
-	n.revoke(GrantReset)
-	n.revoke(GrantRecovery)
+	n.revokeGrant(GrantReset)
+	n.revokeGrant(GrantRecovery)
 	n.Removable = 0
 	r := &n.Access.Recovery
 	r.End, r.Ended = RecoveryEndCompleted, n.Time
 
 	before := s.Refused // they go into the first entry
 	n.Refused = Refused{}
-	enrolled := apply(p, n, c.enrolment(q.Device))
+	enrolled := dispatch(p, n, c.enrolCommandFor(q.Device))
 	if enrolled.Result.Outcome != Done {
 		a.outcome = enrolled.Result.Outcome
-		return changed(next(s, c), c, a)
+		return saveAndRemember(nextState(s, c), c, a)
 	}
 	n = enrolled.Next
 	n.Refused = before
 	a.outcome, a.credential = Done, q.Device.ID
-	d := changed(n, c, a)
+	d := saveAndRemember(n, c, a)
 	if d.Entry != nil {
 		d.Entry.Detail = "credentials removed: " + strings.Join(dropped, " ")
 		if len(browsers) > 0 {
@@ -258,11 +258,11 @@ func (q *RedeemGrant) bindAnew(p Policy, s *State, c *Command, a act) Decision {
 	}
 	d.Also = append(d.Also, enrolled.Entries()...)
 	d.Notices = append(d.Notices, enrolled.Notices...)
-	d.notify(c, cancelled...)
+	d.addNotices(c, cancelled...)
 	d.endPendingWaysIn(p, c, s, "", "by a recovery")
 	if stepped {
-		d.endedTwoStep(c, n)
+		d.reportTwoStepEnded(c, n)
 	}
-	d.tellOfRecovery(p, c, s, NoticeRecoveryCompleted, told)
+	d.notifyOfRecovery(p, c, s, NoticeRecoveryCompleted, told)
 	return d
 }

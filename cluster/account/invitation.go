@@ -27,7 +27,7 @@ const (
 
 func (i *Invitation) validate(v *validation) {
 	v.check(i.From >= 0 && i.Expires >= i.From && i.Expires <= MaxTime+MaxRecovery, "invitation", "its times are out of bounds")
-	v.text("invitation", i.Credential, 0, MaxID)
+	v.checkText("invitation", i.Credential, 0, MaxID)
 }
 
 // Open reports whether the invitation works now, or will after its wait.
@@ -39,28 +39,28 @@ type Invite struct {
 	Expires Time              `cbor:"2,keyasint"`
 }
 
-func (*Invite) operation() string { return "invite" }
+func (*Invite) operationName() string { return "invite" }
 
 func (q *Invite) validate(v *validation) {
-	v.check(q.Expires > v.at && q.Expires <= v.at+MaxInvitationLife, "invitation", "must expire within 30 days")
+	v.check(q.Expires > v.commandTime && q.Expires <= v.commandTime+MaxInvitationLife, "invitation", "must expire within 30 days")
 }
 
 func (*Invite) fingerprint() (kind uint8, about uint64) { return requestInvite, 0 }
 
 func (q *Invite) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
+	n := nextState(s, c)
 	switch {
 	case p.Level < levelInvitations:
-		return changed(n, c, act{outcome: RefusedByPolicy})
+		return saveAndRemember(n, c, verdict{outcome: RefusedByPolicy})
 	case !s.Invitable(p, c.Time):
-		return changed(n, c, act{outcome: HadFactor})
+		return saveAndRemember(n, c, verdict{outcome: HadFactor})
 	}
-	n.dropInvited(p)
+	n.removeInvitedSeed(p)
 	n.Invitation = Invitation{Hash: q.Hash, From: min(n.Time, q.Expires), Expires: q.Expires}
-	return changed(n, c, act{outcome: Done})
+	return saveAndRemember(n, c, verdict{outcome: Done})
 }
 
-// Invited is Done if the token of an invitation works now, and otherwise says why it doesn't.
+// Invited checks the token of an invitation. It returns Done if the token works now, and otherwise the reason.
 func (s *State) Invited(p Policy, token string, at Time) Outcome {
 	if s == nil {
 		return NotInvited
@@ -76,18 +76,18 @@ func (s *State) Invited(p Policy, token string, at Time) Outcome {
 	return Done
 }
 
-// redeem is an enrolment with the token of an invitation. Each node compares the token itself, so no node can only claim to
-// have seen it.
-func (q *Enrol) redeem(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	refused := act{key: &q.Credential, macs: q.MACs}
+// enrolByInvitation decides an enrolment with the token of an invitation. Each node compares the token itself, so no node can
+// only claim to have seen it.
+func (q *Enrol) enrolByInvitation(p Policy, s *State, c *Command) Decision {
+	n := nextState(s, c)
+	refused := verdict{key: &q.Credential, macs: q.MACs}
 	if refused.outcome = s.Invited(p, q.Invitation, c.Time); refused.outcome != Done {
 		if refused.outcome == InvitationWaits {
 			refused.retryAt = s.Invitation.From
 		}
-		return changed(n, c, refused)
+		return saveAndRemember(n, c, refused)
 	}
-	n.dropInvited(p)
+	n.removeInvitedSeed(p)
 	plain := *q
 	plain.Invitation, plain.Guarded = "", false
 	d := plain.decide(p, n, c)
@@ -98,15 +98,15 @@ func (q *Enrol) redeem(p Policy, s *State, c *Command) Decision {
 		d.Entry.Detail = "by an invitation"
 	default: // the seed that was shown before stays
 		refused.outcome = d.Result.Outcome
-		return changed(next(s, c), c, refused)
+		return saveAndRemember(nextState(s, c), c, refused)
 	}
 	return d
 }
 
-// dropInvited removes the seed that the invitation has shown, which is unused. s is the new state.
-func (s *State) dropInvited(p Policy) {
-	if i := s.index(s.Invitation.Credential); i >= 0 {
-		s.drop(p, i)
+// removeInvitedSeed removes the seed that the invitation has shown, which is unused. s is the new state.
+func (s *State) removeInvitedSeed(p Policy) {
+	if i := s.credentialIndex(s.Invitation.Credential); i >= 0 {
+		s.removeCredential(p, i)
 	}
 	s.Invitation.Credential = ""
 }
@@ -118,13 +118,13 @@ func (s *State) endUsedInvitation() {
 	if i.Expires == 0 {
 		return
 	}
-	if k := s.Find(i.Credential); k != nil && !k.Unused || !i.Reset && s.factors() {
+	if k := s.Find(i.Credential); k != nil && !k.Unused || !i.Reset && s.hasFactor() {
 		*i = Invitation{}
 	}
 }
 
-// resetLink is the link with which the owner stops a reset's invitation; nil if there is none.
-func (s *State) resetLink(at Time) []byte {
+// resetVetoLink is the link with which the owner stops a reset's invitation; nil if there is none.
+func (s *State) resetVetoLink(at Time) []byte {
 	if i := &s.Invitation; !i.Reset || !i.Open(at) {
 		return nil
 	}
@@ -133,13 +133,13 @@ func (s *State) resetLink(at Time) []byte {
 	return sum[:LinkSize]
 }
 
-// stopReset ends the invitation of a reset. The credentials that the reset has ended don't come back.
-func (s *State) stopReset(p Policy, c *Command, a act) Decision {
-	n := next(s, c)
-	n.dropInvited(p)
+// cancelReset ends the invitation of a reset. The credentials that the reset has ended don't come back.
+func (s *State) cancelReset(p Policy, c *Command, a verdict) Decision {
+	n := nextState(s, c)
+	n.removeInvitedSeed(p)
 	n.Invitation = Invitation{}
-	d := changed(n, c, a)
+	d := saveAndRemember(n, c, a)
 	d.Entry.Detail = "of a reset"
-	d.notify(c, Notice{Kind: NoticeResetCancelled, Devices: n.deciders(&SignIn{})})
+	d.addNotices(c, Notice{Kind: NoticeResetCancelled, Devices: n.devicesToNotify(&SignIn{})})
 	return d
 }

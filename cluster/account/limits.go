@@ -30,9 +30,9 @@ const (
 	MaxDrift = 10
 	// DriftCodes is how many accepted codes in a row have to agree before the window moves. Anybody types two late.
 	DriftCodes = 3
-	// skew is how many steps before and after the expected one are accepted. RFC 6238, Section 5.2, recommends at most
+	// skewSteps is how many steps before and after the expected one are accepted. RFC 6238, Section 5.2, recommends at most
 	// one for the delay of the network; the other is for clocks.
-	skew = 1
+	skewSteps = 1
 	// LookAhead is how many counters after the expected one are accepted (RFC 4226, Section 7.4), for codes that were
 	// made and not used.
 	LookAhead = 5
@@ -52,8 +52,8 @@ const (
 
 	// MaxSignIns is how many sign-ins an account remembers, open and ended. Nobody signs in on nine devices at once.
 	MaxSignIns = 8
-	// keptProofs is how many fresh proofs keep their places among them: a sign-in, and a step-up after it.
-	keptProofs = 2
+	// maxKeptProofs is how many fresh proofs keep their places among them: a sign-in, and a step-up after it.
+	maxKeptProofs = 2
 	// MaxResets is how many of the sign-ins for a password reset it remembers. They have places of their own, because
 	// anybody can begin one without a password.
 	MaxResets = 2
@@ -210,9 +210,9 @@ const (
 	// repeat.
 	MinChallenge = 16
 	MaxChallenge = 64
-	// stepCost is the cost of a wrong code of four digits, in units of Budget: all of it. So one guess is free if
+	// twoStepCodeCost is the cost of a wrong code of four digits, in units of Budget: all of it. So one guess is free if
 	// nothing else was wrong.
-	stepCost = 10_000
+	twoStepCodeCost = 10_000
 	// MaxStepGuesses is how many codes of four digits may be wrong since the last right code or recovery key: a chance
 	// of 5 in 10,000. After that, codes are neither sent nor compared. With fewer, people who type the code of the
 	// previous message would be locked out.
@@ -222,8 +222,8 @@ const (
 	StepFreshFor Time = 10 * 60 * 1000
 	// MaxStepPhones is enough for a person's own phones and one or two others.
 	MaxStepPhones = 5
-	// recoveryCost is the cost of a wrong recovery key: the smallest possible.
-	recoveryCost = 1
+	// recoveryKeyCost is the cost of a wrong recovery key: the smallest possible.
+	recoveryKeyCost = 1
 
 	// MaxPasskeys is enough for a person's security keys, and a passkey on each platform that they use.
 	MaxPasskeys = 10

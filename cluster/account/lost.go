@@ -18,14 +18,14 @@ type LostDevice struct {
 }
 
 func (l *LostDevice) validate(v *validation) {
-	v.text("device", l.ID, 1, MaxID)
+	v.checkText("device", l.ID, 1, MaxID)
 	for _, text := range []string{l.Name, l.Model, l.Serial, l.Platform, l.SystemVersion} {
-		v.text("device", text, 0, MaxText)
+		v.checkText("device", text, 0, MaxText)
 	}
 	v.check(l.Added >= 0 && l.LastUsed >= 0 && l.At > 0 && l.At <= MaxTime, "device", "its times are out of bounds")
 }
 
-func (s *State) lost(id string) int {
+func (s *State) lostDeviceIndex(id string) int {
 	return slices.IndexFunc(s.Enrolment.Lost, func(l LostDevice) bool { return l.ID == id })
 }
 
@@ -34,10 +34,10 @@ func (s *State) lost(id string) int {
 type Lose struct {
 	Device string `cbor:"1,keyasint"`
 	Erased bool   `cbor:"2,keyasint,omitempty"`
-	SignIn string `cbor:"3,keyasint,omitempty"` // only for a passkey: see removePasskey
+	SignIn string `cbor:"3,keyasint,omitempty"` // only for a passkey: see decidePasskeyRemoval
 }
 
-func (q *Lose) operation() string {
+func (q *Lose) operationName() string {
 	if q.Erased {
 		return "report-device-erased"
 	}
@@ -45,49 +45,49 @@ func (q *Lose) operation() string {
 }
 
 func (q *Lose) validate(v *validation) {
-	v.text("device", q.Device, 1, MaxID)
-	v.text("sign-in", q.SignIn, 0, MaxID)
+	v.checkText("device", q.Device, 1, MaxID)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
 }
 
 func (q *Lose) fingerprint() (kind uint8, about uint64) {
-	return requestLose, digest(q.Device, q.operation())
+	return requestLose, digest(q.Device, q.operationName())
 }
 
 // decide removes the device as Remove does, and remembers that it was there.
 func (q *Lose) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	if i := s.lost(q.Device); i >= 0 {
+	n := nextState(s, c)
+	if i := s.lostDeviceIndex(q.Device); i >= 0 {
 		n.Enrolment.Lost = slices.Clone(s.Enrolment.Lost)
 		l := &n.Enrolment.Lost[i]
 		if q.Erased && !l.Erased { // it was erased remotely after it was reported lost
 			l.Erased, l.At = true, n.Time
 		}
-		return changed(n, c, act{outcome: Done, credential: l.ID, subject: l.ID})
+		return saveAndRemember(n, c, verdict{outcome: Done, credential: l.ID, subject: l.ID})
 	}
 	if k := s.Passkey(q.Device); k != nil {
-		return s.removePasskey(p, c, k, q.SignIn, q)
+		return s.decidePasskeyRemoval(p, c, k, q.SignIn, q)
 	}
 	k := s.Find(q.Device)
 	if k == nil || k.Kind != Device {
-		return changed(n, c, act{outcome: NotFound, subject: q.Device})
+		return saveAndRemember(n, c, verdict{outcome: NotFound, subject: q.Device})
 	}
-	n.rememberLost(LostDevice{
+	n.recordLostDevice(LostDevice{
 		ID: k.ID, Name: k.Name, Model: k.Model, Serial: k.Serial, Platform: k.Platform, SystemVersion: k.SystemVersion,
 		Added: k.Added, LastUsed: k.LastUsed, Erased: q.Erased,
 	})
-	told := s.deciders(&SignIn{Own: k.ID}) // not the device itself, which a stranger may have
-	n.drop(p, s.index(k.ID))
-	bereft := n.bereft(p, s, c, "")
-	d := changed(n, c, act{outcome: Done, credential: k.ID, key: k, subject: k.ID})
-	d.notify(c, Notice{Kind: NoticeDeviceLost, Credential: k.ID, Name: k.Name, Device: k.described(), Devices: told})
-	if bereft {
-		d.tellOfRemoval(c, s)
+	told := s.devicesToNotify(&SignIn{Own: k.ID}) // not the device itself, which a stranger may have
+	n.removeCredential(p, s.credentialIndex(k.ID))
+	waitStarted := n.startWaitIfNoFactor(p, s, c, "")
+	d := saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, key: k, subject: k.ID})
+	d.addNotices(c, Notice{Kind: NoticeDeviceLost, Credential: k.ID, Name: k.Name, Device: k.noticeDescription(), Devices: told})
+	if waitStarted {
+		d.notifyOfRemovalWait(c, s)
 	}
 	return d
 }
 
-// rememberLost adds to the list of lost devices. s is the new state.
-func (s *State) rememberLost(l LostDevice) {
+// recordLostDevice adds to the list of lost devices. s is the new state.
+func (s *State) recordLostDevice(l LostDevice) {
 	kept := s.Enrolment.Lost
 	if len(kept) == MaxLost {
 		kept = kept[1:]
@@ -96,16 +96,16 @@ func (s *State) rememberLost(l LostDevice) {
 	s.Enrolment.Lost = append(slices.Clone(kept), l)
 }
 
-// decideLost removes a lost device from the list.
-func (q *Remove) decideLost(s *State, c *Command) Decision {
-	n := next(s, c)
-	i := s.lost(q.Credential)
+// decideForLostDevice removes a lost device from the list.
+func (q *Remove) decideForLostDevice(s *State, c *Command) Decision {
+	n := nextState(s, c)
+	i := s.lostDeviceIndex(q.Credential)
 	if i < 0 {
-		return changed(n, c, act{outcome: NotFound})
+		return saveAndRemember(n, c, verdict{outcome: NotFound})
 	}
 	n.Enrolment.Lost = slices.Delete(slices.Clone(s.Enrolment.Lost), i, i+1)
 	if len(n.Enrolment.Lost) == 0 {
 		n.Enrolment.Lost = nil
 	}
-	return changed(n, c, act{outcome: Done, credential: q.Credential, subject: q.Credential})
+	return saveAndRemember(n, c, verdict{outcome: Done, credential: q.Credential, subject: q.Credential})
 }

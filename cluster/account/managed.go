@@ -27,7 +27,7 @@ const (
 
 // Approvals is how many officers must sign.
 func (p ManagedPolicy) Approvals() int {
-	return or(p.OfficerApprovals, DefaultOfficerApprovals, MaxOfficers)
+	return orDefaultCapped(p.OfficerApprovals, DefaultOfficerApprovals, MaxOfficers)
 }
 
 func (p ManagedPolicy) validate() error {
@@ -62,26 +62,26 @@ func (s *State) ManagedAt(p Policy, at Time) bool {
 	return p.Managed && s.Management.From != 0 && max(at, s.Time) >= s.Management.From
 }
 
-// awaitsOfficers reports that a managed account has lost all its factors. Otherwise a front-end's key could give it a new
+// needsOfficerReset reports that a managed account has lost all its factors. Otherwise a front-end's key could give it a new
 // first one.
-func (s *State) awaitsOfficers(p Policy, at Time) bool {
-	return s.ManagedAt(p, at) && s.Management.HadFactor && !s.factors()
+func (s *State) needsOfficerReset(p Policy, at Time) bool {
+	return s.ManagedAt(p, at) && s.Management.HadFactor && !s.hasFactor()
 }
 
 // Invitable reports whether an enroller may invite the owner: the account has never had a factor.
 func (s *State) Invitable(p Policy, at Time) bool {
-	return !s.factors() && !s.guards(p, &Command{Time: at, Strict: true}, "")
+	return !s.hasFactor() && !s.lacksProofToAdd(p, &Command{Time: at, Strict: true}, "")
 }
 
-// manage notes in a new state what follows from any command. former is nil for a new record.
-func (s *State) manage(p Policy, former *State) {
+// updateManagement updates Management and the invitation after any command. s is the new state; former is nil for a new record.
+func (s *State) updateManagement(p Policy, former *State) {
 	if s.Phantom {
 		return
 	}
 	if p.Managed && (former == nil || former.Phantom) {
 		s.Management.From = s.Time
 	}
-	if p.Managed && (s.factors() || former != nil && former.factors()) {
+	if p.Managed && (s.hasFactor() || former != nil && former.hasFactor()) {
 		s.Management.HadFactor = true
 	}
 	if s.Suspended == 0 { // an enroller has taken the deletion back
@@ -94,7 +94,7 @@ func (s *State) manage(p Policy, former *State) {
 // long as a removal. Otherwise one change of the policy would open all accounts to officers.
 type Manage struct{}
 
-func (*Manage) operation() string { return "manage-account" }
+func (*Manage) operationName() string { return "manage-account" }
 
 func (*Manage) validate(*validation) {}
 
@@ -102,51 +102,51 @@ func (*Manage) fingerprint() (kind uint8, about uint64) { return requestManage, 
 
 func (*Manage) decide(p Policy, s *State, c *Command) Decision {
 	if !p.Managed || s.Management.From != 0 {
-		return unchanged(s, c, act{outcome: RefusedByPolicy})
+		return logOnly(s, c, verdict{outcome: RefusedByPolicy})
 	}
-	n := next(s, c)
+	n := nextState(s, c)
 	n.Management.From = n.Time
-	if s.factors() || n.Time < s.Removable {
+	if s.hasFactor() || n.Time < s.Removable {
 		n.Management.From += p.removalWait()
 	}
-	d := replaced(n, c, act{outcome: Done})
+	d := saveState(n, c, verdict{outcome: Done})
 	if n.Management.From > n.Time {
-		d.tellAll(c, n, Notice{Kind: NoticeManaged, Ready: n.Management.From}, n.Management.From)
+		d.notifyDevicesAndPhones(c, n, Notice{Kind: NoticeManaged, Ready: n.Management.From}, n.Management.From)
 	}
 	return d
 }
 
-// tellAll tells the front-end, and the devices and phones of a state. A text that can't be sent before a time is dropped.
-func (d *Decision) tellAll(c *Command, s *State, about Notice, until Time) {
-	about.Devices = s.deciders(&SignIn{})
-	d.notify(c, about)
-	d.tellPhones(c, s, Notice{About: about.Kind, Link: about.Link, Ready: about.Ready, Expires: until})
+// notifyDevicesAndPhones tells the front-end, and the devices and phones of a state. A text that can't be sent before a time is dropped.
+func (d *Decision) notifyDevicesAndPhones(c *Command, s *State, about Notice, until Time) {
+	about.Devices = s.devicesToNotify(&SignIn{})
+	d.addNotices(c, about)
+	d.notifyPhones(c, s, Notice{About: about.Kind, Link: about.Link, Ready: about.Ready, Expires: until})
 }
 
-// leaves reports that a deletion is that of a leaver: the account is managed, and its owner hasn't agreed.
-func (s *State) leaves(p Policy, c *Command, signIn string) bool {
-	at := now(s, c)
+// isLeaverDeletion reports that a deletion is that of a leaver: the account is managed, and its owner hasn't agreed.
+func (s *State) isLeaverDeletion(p Policy, c *Command, signIn string) bool {
+	at := committedTime(s, c)
 	if s.Management.Erase != 0 {
 		return at < s.Management.Erase
 	}
-	return s.ManagedAt(p, at) && (s.awaits(p, c, signIn) || s.awaitsOfficers(p, at) && !p.OpenEnrolment && !s.removable(at))
+	return s.ManagedAt(p, at) && (s.mustWaitToRemove(p, c, signIn) || s.needsOfficerReset(p, at) && !p.OpenEnrolment && !s.isRemovalWaitOver(at))
 }
 
-// leave suspends a leaver's account. It is erased after the wait, so that a stolen front-end key can't create it again at once.
-// The owner has no veto.
-func (s *State) leave(p Policy, c *Command) Decision {
-	n := next(s, c)
+// scheduleLeaverErasure suspends a leaver's account. It is erased after the wait, so that a stolen front-end key can't create it
+// again at once. The owner has no veto.
+func (s *State) scheduleLeaverErasure(p Policy, c *Command) Decision {
+	n := nextState(s, c)
 	if s.Management.Erase != 0 {
-		return changed(n, c, act{outcome: NotYet, retryAt: s.Management.Erase})
+		return saveAndRemember(n, c, verdict{outcome: NotYet, retryAt: s.Management.Erase})
 	}
 	n.Management.Erase, n.Suspended = n.Time+p.removalWait(), cmp.Or(n.Suspended, n.Time)
-	n.dropInvited(p)
+	n.removeInvitedSeed(p)
 	n.Invitation = Invitation{}
 	cancelled := n.cancelSignIns(s)
-	n.forgetVerified("")
-	d := changed(n, c, act{outcome: NotYet, retryAt: n.Management.Erase})
-	d.notify(c, cancelled...)
+	n.removeVerifiedSignIns("")
+	d := saveAndRemember(n, c, verdict{outcome: NotYet, retryAt: n.Management.Erase})
+	d.addNotices(c, cancelled...)
 	d.endPendingWaysIn(p, c, s, "", "by a deletion")
-	d.tellAll(c, n, Notice{Kind: NoticeLeft, Ready: n.Management.Erase}, n.Management.Erase)
+	d.notifyDevicesAndPhones(c, n, Notice{Kind: NoticeLeft, Ready: n.Management.Erase}, n.Management.Erase)
 	return d
 }

@@ -14,8 +14,8 @@ func digest(parts ...string) uint64 {
 	return binary.BigEndian.Uint64(sum[:])
 }
 
-// signatureDigest stands for a signature and the time that is signed with it.
-func signatureDigest(at Time, signature []byte, more ...string) uint64 {
+// digestSignature is a digest of a signature and of the time that is signed with it.
+func digestSignature(at Time, signature []byte, more ...string) uint64 {
 	return digest(append([]string{message.Uint64(uint64(at)), string(signature)}, more...)...)
 }
 

@@ -75,9 +75,9 @@ func (p PasskeyPolicy) refusesCodesIn(x *SignIn) bool {
 	return p.PasskeyRequired && x.Purpose != InvalidPurpose && x.Purpose != ForChange
 }
 
-// noteChannel remembers whether the newest code for a phone went by a call. x is of a new state.
-func (x *SignIn) noteChannel(phone string, isCall bool) {
-	x.Called = removed(x.Called, func(called string) bool { return called == phone })
+// recordCallOrText remembers whether the newest code for a phone went by a call. x is of a new state.
+func (x *SignIn) recordCallOrText(phone string, isCall bool) {
+	x.Called = copyWithout(x.Called, func(called string) bool { return called == phone })
 	if isCall {
 		x.Called = append(x.Called, phone)
 	}

@@ -162,24 +162,24 @@ func (k NoticeKind) String() string {
 // Gateway reports whether the notice is for the operator's gateway, and not for the front-end.
 func (k NoticeKind) Gateway() bool { return k == NoticeSend || k == NoticeTell }
 
-// noticeOf begins a notice about a sign-in.
-func noticeOf(k NoticeKind, x *SignIn) Notice {
+// signInNotice begins a notice about a sign-in.
+func signInNotice(k NoticeKind, x *SignIn) Notice {
 	return Notice{
 		Kind: k, SignIn: x.ID, Nonce: x.Nonce, Purpose: x.Purpose, Expires: x.Expires, Device: x.Device, Place: x.Place,
 		Reason: x.Reason,
 	}
 }
 
-// notify adds notices to a decision. Their ids are derived from the command's random bytes. A decision without an entry
+// addNotices adds notices to a decision. Their ids are derived from the command's random bytes. A decision without an entry
 // has no notices.
-func (d *Decision) notify(c *Command, notices ...Notice) {
+func (d *Decision) addNotices(c *Command, notices ...Notice) {
 	if d.Entry == nil {
 		return
 	}
 	for _, x := range notices {
 		x.Account, x.Time = c.Account, Time(d.Entry.Time)
 		parts := []string{"strongroom/notice/v1", string(c.Salt), c.Account, x.Kind.String(), message.Uint64(uint64(x.Time))}
-		if n := d.told(x.Kind); n > 0 { // several notices of one kind
+		if n := d.countNotices(x.Kind); n > 0 { // several notices of one kind
 			parts = append(parts, message.Uint64(n))
 		}
 		sum := sha256.Sum256(message.Append(nil, parts...))
@@ -188,25 +188,24 @@ func (d *Decision) notify(c *Command, notices ...Notice) {
 	}
 }
 
-// tellPhones sends a text message to each verified phone of a state, also to those of two-step verification.
-func (d *Decision) tellPhones(c *Command, s *State, m Notice) {
+// notifyPhones sends a text message to each verified phone of a state, also to those of two-step verification.
+func (d *Decision) notifyPhones(c *Command, s *State, m Notice) {
 	m.Kind = NoticeTell
 	for i := range s.Phones {
 		if x := &s.Phones[i]; x.Verified != 0 {
 			m.Phone, m.Number = x.ID, x.Number
-			d.notify(c, m)
+			d.addNotices(c, m)
 		}
 	}
 	for i := range s.TwoStep.Phones {
 		if x := &s.TwoStep.Phones[i]; x.Verified != 0 {
 			m.Phone, m.Number = x.ID, x.Number
-			d.notify(c, m)
+			d.addNotices(c, m)
 		}
 	}
 }
 
-// told counts the decision's notices of a kind.
-func (d *Decision) told(k NoticeKind) (n uint64) {
+func (d *Decision) countNotices(k NoticeKind) (n uint64) {
 	for i := range d.Notices {
 		if d.Notices[i].Kind == k {
 			n++

@@ -21,10 +21,10 @@ import (
 // A sealed number is a tilde, the nonce and the ciphertext in base64, and the last two digits, which everybody may see.
 
 const (
-	// paddedNumber hides how long a number is. E.164 allows fifteen digits and a plus sign.
-	paddedNumber = 16
-	// sealedNumber is the length of the text: a nonce has 12 bytes, and a tag 16.
-	sealedNumber = 1 + (12+paddedNumber+16)*4/3 + 1 + 2
+	// paddedNumberSize hides how long a number is. E.164 allows fifteen digits and a plus sign.
+	paddedNumberSize = 16
+	// sealedNumberSize is the length of the text: a nonce has 12 bytes, and a tag 16.
+	sealedNumberSize = 1 + (12+paddedNumberSize+16)*4/3 + 1 + 2
 )
 
 // NumberMessages are the messages whose MACs under the pepper are an account's keys for phone numbers.
@@ -39,7 +39,7 @@ func SealNumber(keys [][]byte, number string) string {
 	h := hmac.New(sha256.New, keys[1])
 	h.Write([]byte(number))
 	nonce := h.Sum(nil)[:aead.NonceSize()]
-	padded := make([]byte, paddedNumber)
+	padded := make([]byte, paddedNumberSize)
 	copy(padded, number)
 	return "~" + base64.RawURLEncoding.EncodeToString(aead.Seal(nonce, nonce, padded, nil)) + number[len(number)-2:]
 }
@@ -76,12 +76,12 @@ func numberCipher(keys [][]byte) cipher.AEAD {
 	return aead
 }
 
-func isSealed(number string) bool { return len(number) == sealedNumber && number[0] == '~' }
+func isSealed(number string) bool { return len(number) == sealedNumberSize && number[0] == '~' }
 
-// validNumber accepts what is stored: a sealed number, or one in E.164 format, as earlier releases stored it.
-func validNumber(s string) bool { return isSealed(s) || validE164(s) }
+// isValidStoredNumber accepts what is stored: a sealed number, or one in E.164 format, as earlier releases stored it.
+func isValidStoredNumber(s string) bool { return isSealed(s) || isE164(s) }
 
-// newNumber checks that a number in a command is printable ASCII. Notices have its last two bytes, which must be text.
-func (v *validation) newNumber(s string) {
+// checkNewNumber checks that a number in a command is printable ASCII. Notices have its last two bytes, which must be text.
+func (v *validation) checkNewNumber(s string) {
 	v.check(!strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' }), "number", "must be printable ASCII")
 }

@@ -13,7 +13,7 @@ func TestNumbersAreSealed(t *testing.T) {
 	other := [][]byte{numberKeys[1], numberKeys[0]}
 	for _, number := range []string{"+14155550101", "+4930123456789", "+123456789012345", "+1234567"} {
 		sealed := SealNumber(numberKeys, number)
-		if !validNumber(sealed) || len(sealed) != len(SealNumber(numberKeys, "+14155550101")) ||
+		if !isValidStoredNumber(sealed) || len(sealed) != len(SealNumber(numberKeys, "+14155550101")) ||
 			!strings.HasSuffix(sealed, number[len(number)-2:]) {
 			t.Errorf("%s is sealed as %s", number, sealed)
 		}

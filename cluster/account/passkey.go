@@ -44,8 +44,8 @@ func (s *State) validatePasskeys(v *validation) {
 	v.check(!x.Only || len(x.List) > 0, "keys only", "without a passkey")
 	for i := range x.List {
 		k := &x.List[i]
-		v.text("passkey", k.ID, 1, MaxID)
-		v.text("name", k.Name, 0, MaxText)
+		v.checkText("passkey", k.ID, 1, MaxID)
+		v.checkText("name", k.Name, 0, MaxText)
 		v.check(s.Passkey(k.ID) == k, "passkey", "its id is there twice")
 	}
 }
@@ -64,20 +64,20 @@ func (s *State) findPasskey(is func(Passkey) bool) *Passkey {
 	return nil
 }
 
-// ownPasskey copies the passkeys of a new state, so that one can be changed.
-func (s *State) ownPasskey(id string) *Passkey {
+// clonePasskey copies the passkeys of a new state, so that one can be changed.
+func (s *State) clonePasskey(id string) *Passkey {
 	s.Passkeys.List = slices.Clone(s.Passkeys.List)
 	return s.Passkey(id)
 }
 
-// dropPasskeys removes some passkeys. Keys only ends with the last one. s is the new state.
-func (s *State) dropPasskeys(gone func(id string) bool) {
-	s.Passkeys.List = removed(s.Passkeys.List, func(k Passkey) bool { return gone(k.ID) })
+// removePasskeys removes some passkeys. Keys only ends with the last one. s is the new state.
+func (s *State) removePasskeys(gone func(id string) bool) {
+	s.Passkeys.List = copyWithout(s.Passkeys.List, func(k Passkey) bool { return gone(k.ID) })
 	s.Passkeys.Only = s.Passkeys.Only && len(s.Passkeys.List) > 0
 }
 
 func (s *State) passkeyNotice(kind NoticeKind, k *Passkey) Notice {
-	return Notice{Kind: kind, Credential: k.ID, Name: k.Name, Device: NewDevice{Kind: "passkey"}, Devices: s.deciders(&SignIn{})}
+	return Notice{Kind: kind, Credential: k.ID, Name: k.Name, Device: NewDevice{Kind: "passkey"}, Devices: s.devicesToNotify(&SignIn{})}
 }
 
 // AddPasskey adds the passkey that a browser has created. If the account has it already, the outcome is Exists, with its id.
@@ -93,14 +93,14 @@ type AddPasskey struct {
 	Transports Transports `cbor:"8,keyasint,omitempty"`
 }
 
-func (*AddPasskey) operation() string { return "add-passkey" }
+func (*AddPasskey) operationName() string { return "add-passkey" }
 
 func (q *AddPasskey) validate(v *validation) {
-	v.text("passkey", q.ID, 1, MaxID)
-	v.text("name", q.Name, 0, MaxText)
-	v.text("challenge", q.Challenge, 1, MaxID)
-	v.text("sign-in", q.SignIn, 0, MaxID)
-	v.text("invitation", q.Invitation, 0, maxInvitation)
+	v.checkText("passkey", q.ID, 1, MaxID)
+	v.checkText("name", q.Name, 0, MaxText)
+	v.checkText("challenge", q.Challenge, 1, MaxID)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
+	v.checkText("invitation", q.Invitation, 0, maxInvitation)
 	v.check(len(q.ClientData) <= webauthn.MaxClientData, "clientDataJSON", "must have at most 2048 bytes")
 	v.check(len(q.Attestation) <= webauthn.MaxAttestation, "attestationObject", "must have at most 16384 bytes")
 }
@@ -115,9 +115,9 @@ func (q *AddPasskey) Passkey(p Policy, s *State) (Passkey, error) {
 	if x == nil || x.Challenge == nil {
 		return Passkey{}, webauthn.ErrChallenge
 	}
-	made, err := webauthn.Register(p.expects(x), q.ClientData, q.Attestation)
+	made, err := webauthn.Register(p.expectedClientData(x), q.ClientData, q.Attestation)
 	if err == nil {
-		err = p.admits(made.Flags)
+		err = p.checkAuthenticatorFlags(made.Flags)
 	}
 	k := Passkey{
 		ID: q.ID, Name: q.Name, Handle: made.ID, RPID: p.PasskeyRPID, Algorithm: int(made.Key.Algorithm), PublicKey: made.Key.Public,
@@ -130,103 +130,104 @@ func (q *AddPasskey) Passkey(p Policy, s *State) (Passkey, error) {
 }
 
 func (q *AddPasskey) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	a := act{outcome: q.allowed(p, s, c), subject: q.ID}
+	n := nextState(s, c)
+	a := verdict{outcome: q.checkPermission(p, s, c), subject: q.ID}
 	if a.outcome != Done {
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	k, err := q.Passkey(p, s)
 	same := s.findPasskey(func(old Passkey) bool {
 		return bytes.Equal(old.Handle, k.Handle) || bytes.Equal(old.PublicKey, k.PublicKey)
 	})
-	switch at := s.signIn(q.Challenge); {
-	case at < 0 || !s.SignIns[at].registers(n.Time):
+	switch at := s.signInIndex(q.Challenge); {
+	case at < 0 || !s.SignIns[at].canRegisterPasskey(n.Time):
 		a.outcome = Ended
 	case err != nil:
 		a.outcome, a.detail = BadSignature, err.Error()
 	case same != nil:
 		a.outcome, a.credential, a.subject = Exists, same.ID, same.ID
-	case s.has(k.ID) || s.lost(k.ID) >= 0 || s.provedBy(k.ID):
+	case s.hasCredential(k.ID) || s.lostDeviceIndex(k.ID) >= 0 || s.isCitedAsProof(k.ID):
 		a.outcome = Conflict
 	case len(s.Passkeys.List) >= min(MaxPasskeys, p.maxCredentials()):
 		a.outcome = TooMany
 	default:
-		return q.add(p, s, c, k, at)
+		return q.storePasskey(p, s, c, k, at)
 	}
-	return changed(n, c, a)
+	return saveAndRemember(n, c, a)
 }
 
-// provedBy reports that a sign-in or a grant names this id as its proof. A node chooses the id of a new passkey. With that of a
+// isCitedAsProof reports that a sign-in or a grant names this id as its proof. A node chooses the id of a new passkey. With that of a
 // removed one, what the removed one has signed would count again.
-func (s *State) provedBy(id string) bool {
+func (s *State) isCitedAsProof(id string) bool {
 	return slices.ContainsFunc(s.SignIns, func(x SignIn) bool { return x.By == id }) ||
 		slices.ContainsFunc(s.Access.Grants, func(g Grant) bool { return g.By == id })
 }
 
-// allowed is Done if the sender may add a passkey, and otherwise says what is missing.
-func (q *AddPasskey) allowed(p Policy, s *State, c *Command) Outcome {
+// checkPermission returns Done if the sender may add a passkey, and otherwise what is missing.
+func (q *AddPasskey) checkPermission(p Policy, s *State, c *Command) Outcome {
 	switch {
 	case !p.HasPasskeys():
 		return RefusedByPolicy
 	case q.Invitation != "":
 		return s.Invited(p, q.Invitation, c.Time)
-	case s.guards(p, c, q.SignIn):
+	case s.lacksProofToAdd(p, c, q.SignIn):
 		return StepUp
 	}
 	return Done
 }
 
-// add adds a passkey that was created with the challenge of the sign-in at i. That sign-in serves for no other.
-func (q *AddPasskey) add(p Policy, s *State, c *Command, k Passkey, i int) Decision {
-	n := next(s, c)
+// storePasskey adds a passkey that was created with the challenge of the sign-in at i. That sign-in serves for no other.
+func (q *AddPasskey) storePasskey(p Policy, s *State, c *Command, k Passkey, i int) Decision {
+	n := nextState(s, c)
 	k.Added = n.Time
 	n.Passkeys.List = append(slices.Clip(s.Passkeys.List), k)
-	n.ownChallenge(i).Registered = true
+	n.cloneChallenge(i).Registered = true
 	var notices []Notice
 	if s.SignIns[i].Open(n.Time) {
-		cancelled := noticeOf(NoticeCancelled, n.end(i, Cancelled, ""))
-		cancelled.Devices = s.deciders(&s.SignIns[i])
+		cancelled := signInNotice(NoticeCancelled, n.endSignIn(i, Cancelled, ""))
+		cancelled.Devices = s.devicesToNotify(&s.SignIns[i])
 		notices = append(notices, cancelled)
 	}
-	a := act{outcome: Done, credential: k.ID, subject: k.ID, detail: "for " + k.RPID}
+	a := verdict{outcome: Done, credential: k.ID, subject: k.ID, detail: "for " + k.RPID}
 	if q.Invitation != "" {
-		n.dropInvited(p)
+		n.removeInvitedSeed(p)
 		n.Invitation, a.detail = Invitation{}, a.detail+", by an invitation"
 	}
-	if !s.factors() {
-		n.succeed() // there was nothing that could be guessed before
+	if !s.hasFactor() {
+		n.resetFailures() // there was nothing that could be guessed before
 	}
-	d := changed(n, c, a)
-	d.notify(c, append(notices, s.passkeyNotice(NoticeDeviceAdded, &k))...)
+	d := saveAndRemember(n, c, a)
+	d.addNotices(c, append(notices, s.passkeyNotice(NoticeDeviceAdded, &k))...)
 	return d
 }
 
-// removePasskey removes a passkey, or with lost set remembers it as lost. A lost one never waits: see bereft.
-func (s *State) removePasskey(p Policy, c *Command, k *Passkey, signIn string, lost *Lose) Decision {
-	n := next(s, c)
-	n.dropPasskeys(func(id string) bool { return id == k.ID })
-	a := act{subject: k.ID}
+// decidePasskeyRemoval removes a passkey. With lost set, it remembers the passkey as lost, and never waits: see
+// startWaitIfNoFactor.
+func (s *State) decidePasskeyRemoval(p Policy, c *Command, k *Passkey, signIn string, lost *Lose) Decision {
+	n := nextState(s, c)
+	n.removePasskeys(func(id string) bool { return id == k.ID })
+	a := verdict{subject: k.ID}
 	switch {
-	case s.Passkeys.Only && !s.covers(p, c, signIn):
+	case s.Passkeys.Only && !s.hasPasskeyApproval(p, c, signIn):
 		a.outcome = StepUp
-		return changed(next(s, c), c, a)
+		return saveAndRemember(nextState(s, c), c, a)
 	case s.Passkeys.Only && n.UsablePasskeys(p) == 0:
 		a.outcome = FewPasskeys
-		return changed(next(s, c), c, a)
-	case lost == nil && !n.factors() && s.awaits(p, c, signIn):
-		return s.removeLater(p, c, a)
+		return saveAndRemember(nextState(s, c), c, a)
+	case lost == nil && !n.hasFactor() && s.mustWaitToRemove(p, c, signIn):
+		return s.deferRemoval(p, c, a)
 	}
-	kind, bereft := NoticeDeviceRemoved, false
+	kind, waitStarted := NoticeDeviceRemoved, false
 	if lost != nil {
-		n.rememberLost(LostDevice{ID: k.ID, Name: k.Name, Added: k.Added, LastUsed: k.LastUsed, Erased: lost.Erased, Passkey: true})
-		n.SignIns = removed(n.SignIns, func(x SignIn) bool { return x.By == k.ID }) // its finder may have signed in
-		kind, bereft = NoticeDeviceLost, n.bereft(p, s, c, signIn)
+		n.recordLostDevice(LostDevice{ID: k.ID, Name: k.Name, Added: k.Added, LastUsed: k.LastUsed, Erased: lost.Erased, Passkey: true})
+		n.SignIns = copyWithout(n.SignIns, func(x SignIn) bool { return x.By == k.ID }) // its finder may have signed in
+		kind, waitStarted = NoticeDeviceLost, n.startWaitIfNoFactor(p, s, c, signIn)
 	}
 	a.outcome, a.credential = Done, k.ID
-	d := changed(n, c, a)
-	d.notify(c, s.passkeyNotice(kind, k))
-	if bereft {
-		d.tellOfRemoval(c, s)
+	d := saveAndRemember(n, c, a)
+	d.addNotices(c, s.passkeyNotice(kind, k))
+	if waitStarted {
+		d.notifyOfRemovalWait(c, s)
 	}
 	return d
 }

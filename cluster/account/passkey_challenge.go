@@ -13,7 +13,7 @@ import (
 // ChallengeRequest is the front-end's part of a challenge.
 type ChallengeRequest struct {
 	Random []byte `cbor:"1,keyasint,omitempty"`
-	// Action and Subject are the one change that the signature allows: see Command.change. Empty: none is named.
+	// Action and Subject are the one change that the signature allows: see Command.changeToSign. Empty: none is named.
 	Action  string `cbor:"2,keyasint,omitempty"`
 	Subject string `cbor:"3,keyasint,omitempty"`
 }
@@ -31,7 +31,7 @@ func (q *ChallengeRequest) validate(v *validation, p Purpose) {
 	v.check(len(q.Random) == 0 || len(q.Random) >= MinChallenge && len(q.Random) <= MaxChallenge, "random", "must have 16 to 64 bytes")
 	known := slices.Contains([]string{actionAddPasskey, actionRemove, actionKeysOnlyOn, actionKeysOnlyOff, actionDelete}, q.Action)
 	v.check(known && p == ForChange || q.Action == "" && q.Subject == "", "change", "not known, or of another purpose")
-	v.text("change", q.Subject, 0, MaxPasskeys*(MaxID+1))
+	v.checkText("change", q.Subject, 0, MaxPasskeys*(MaxID+1))
 }
 
 // Challenge is what a passkey signs in a sign-in.
@@ -46,14 +46,14 @@ type Challenge struct {
 	Registered bool   `cbor:"6,keyasint,omitempty"` // a passkey was created with it
 }
 
-// challenge makes the challenge of a new sign-in. No node can make it come again, and send a signature that it has recorded:
+// newChallenge makes the challenge of a new sign-in. No node can make it come again, and send a signature that it has recorded:
 // the counter rises here, and a restore that sets it back begins an epoch. s is the new state.
-func (s *State) challenge(c *Command, q *Begin) *Challenge {
+func (s *State) newChallenge(c *Command, q *Begin) *Challenge {
 	s.Passkeys.Challenges++
-	serial := salted(s.Salt, message.New("strongroom/passkey-serial/v1", message.Uint32(s.Epoch), message.Uint64(s.Passkeys.Challenges)))
+	serial := saltedHash(s.Salt, message.New("strongroom/passkey-serial/v1", message.Uint32(s.Epoch), message.Uint64(s.Passkeys.Challenges)))
 	x := &Challenge{Serial: serial, Sum: q.ChallengeOf(c.Tenant, c.Account, serial), Action: q.Passkey.Action}
 	if x.Action != "" {
-		x.Change = changeSum(x.Action, q.Passkey.Subject)
+		x.Change = hashChange(x.Action, q.Passkey.Subject)
 	}
 	return x
 }
@@ -66,39 +66,40 @@ func (q *Begin) ChallengeOf(tenant, account, serial string) []byte {
 	return sum[:]
 }
 
-// describe is how the entry of the proof that finishes the sign-in names the challenge. No other entry does.
-func (x *Challenge) describe(method string) string {
-	return "method " + method + ", challenge " + hexSum(x.Sum)
+// logDetail names the challenge in the entry of the proof that finishes the sign-in. No other entry names it.
+func (x *Challenge) logDetail(method string) string {
+	return "method " + method + ", challenge " + sha256Hex(x.Sum)
 }
 
-func changeSum(action, subject string) []byte {
+func hashChange(action, subject string) []byte {
 	sum := sha256.Sum256(message.New(action, subject))
 	return sum[:]
 }
 
-func hexSum(b []byte) string {
+func sha256Hex(b []byte) string {
 	sum := sha256.Sum256(b)
 	return hex.EncodeToString(sum[:])
 }
 
-// ownChallenge copies the challenge of the sign-in at i of a new state, so that it can be changed.
-func (s *State) ownChallenge(i int) *Challenge {
-	x := s.ownSignIn(i)
+// cloneChallenge copies the challenge of the sign-in at i of a new state, so that it can be changed.
+func (s *State) cloneChallenge(i int) *Challenge {
+	x := s.cloneSignIn(i)
 	own := *x.Challenge
 	x.Challenge = &own
 	return &own
 }
 
-// registers reports whether a passkey can be created with the sign-in's challenge.
-func (x *SignIn) registers(now Time) bool {
+// canRegisterPasskey reports whether a passkey can be created with the sign-in's challenge.
+func (x *SignIn) canRegisterPasskey(now Time) bool {
 	return x.Purpose == ForChange && x.Challenge != nil && !x.Challenge.Registered && (x.Open(now) || x.End == Verified)
 }
 
-// change is the command as a passkey signs for it, and the sign-in that it names as its proof. It is empty for other commands.
-func (c *Command) change(s *State) (action, subject, signIn string) {
+// changeToSign returns the action and subject that a passkey signs to allow the command, and the sign-in that the command names
+// as its proof. All are empty for a command that no passkey signs for.
+func (c *Command) changeToSign(s *State) (action, subject, signIn string) {
 	switch {
 	case c.AddPasskey != nil:
-		return actionAddPasskey, hexSum(c.AddPasskey.Attestation), c.AddPasskey.SignIn
+		return actionAddPasskey, sha256Hex(c.AddPasskey.Attestation), c.AddPasskey.SignIn
 	case c.Remove != nil:
 		return actionRemove, c.Remove.Credential, c.Remove.SignIn
 	case c.Lose != nil:
@@ -120,33 +121,33 @@ func (c *Command) change(s *State) (action, subject, signIn string) {
 	return "", "", ""
 }
 
-// signed reports whether a passkey has finished this sign-in recently, and can still be trusted.
-func (s *State) signed(signIn string, within, now Time) bool {
+// hasFreshPasskeyProof reports whether a passkey has finished this sign-in recently, and can still be trusted.
+func (s *State) hasFreshPasskeyProof(signIn string, within, now Time) bool {
 	x := s.SignIn(signIn)
-	return x != nil && x.Challenge != nil && x.Challenge.Signed && now-x.Ended < within && s.Passkey(x.By) != nil && !s.stopped(x.By)
+	return x != nil && x.Challenge != nil && x.Challenge.Signed && now-x.Ended < within && s.Passkey(x.By) != nil && !s.isSuspended(x.By)
 }
 
-// covers reports whether the owner has signed for this very command in the sign-in.
-func (s *State) covers(p Policy, c *Command, signIn string) bool {
-	if !s.signed(signIn, p.stepUpWithin(), now(s, c)) {
+// hasPasskeyApproval reports whether the owner's passkey has signed for this very command in the sign-in.
+func (s *State) hasPasskeyApproval(p Policy, c *Command, signIn string) bool {
+	if !s.hasFreshPasskeyProof(signIn, p.maxProofAge(), committedTime(s, c)) {
 		return false
 	}
-	action, subject, _ := c.change(s)
-	return slices.Equal(s.SignIn(signIn).Challenge.Change, changeSum(action, subject))
+	action, subject, _ := c.changeToSign(s)
+	return slices.Equal(s.SignIn(signIn).Challenge.Change, hashChange(action, subject))
 }
 
-// spendChange lets a signature allow its change only once. Otherwise a node could repeat it after the owner has undone it. d is
+// spendPasskeyApproval lets a signature allow its change only once. Otherwise a node could repeat it after the owner has undone it. d is
 // a change that was made to s.
-func (d *Decision) spendChange(p Policy, s *State, c *Command) {
-	_, _, signIn := c.change(s)
-	if i := d.Next.signIn(signIn); i >= 0 && s.covers(p, c, signIn) {
-		d.Next.ownChallenge(i).Change = nil
+func (d *Decision) spendPasskeyApproval(p Policy, s *State, c *Command) {
+	_, _, signIn := c.changeToSign(s)
+	if i := d.Next.signInIndex(signIn); i >= 0 && s.hasPasskeyApproval(p, c, signIn) {
+		d.Next.cloneChallenge(i).Change = nil
 	}
 }
 
 // UserHandle is the account's id in its passkeys. It doesn't come from the name, which authenticators shouldn't learn from it.
 func (s *State) UserHandle() []byte {
-	return []byte(salted(s.Salt, message.New("strongroom/passkey-user/v1")))
+	return []byte(saltedHash(s.Salt, message.New("strongroom/passkey-user/v1")))
 }
 
 // PasskeyHandles lists the passkeys as shown to somebody who hasn't proved yet who they are. A name without any pretends to have

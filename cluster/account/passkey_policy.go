@@ -27,13 +27,13 @@ func (p PasskeyPolicy) validate() error {
 		return errors.New("passkey_rp_id: is required with the other settings of passkeys")
 	case id == "":
 		return nil
-	case !validDomain(id) || strings.Trim(last, "0123456789") == "":
+	case !isValidDomain(id) || strings.Trim(last, "0123456789") == "":
 		return errors.New("passkey_rp_id: must be a domain name in lower-case ASCII, such as example.com or localhost: browsers take no IP address")
 	case len(p.PasskeyOrigins) == 0 || len(p.PasskeyOrigins) > MaxOrigins:
 		return fmt.Errorf("passkey_origins: must be 1 to %d origins, such as https://%s", MaxOrigins, id)
 	}
 	for i, origin := range p.PasskeyOrigins {
-		if !validOrigin(origin) {
+		if !isValidOrigin(origin) {
 			return fmt.Errorf("passkey_origins[%d]: must be as browsers write it, such as https://%s: in lower case, without a path, "+
 				"a final slash or the default port, and at most %d bytes. Only localhost can have http, and an Android app has %sHASH",
 				i, id, MaxOrigin, androidOrigin)
@@ -44,8 +44,8 @@ func (p PasskeyPolicy) validate() error {
 
 const androidOrigin = "android:apk-key-hash:"
 
-// validOrigin refuses what no browser sends: one wrong character would refuse every passkey.
-func validOrigin(s string) bool {
+// isValidOrigin refuses what no browser sends: one wrong character would refuse every passkey.
+func isValidOrigin(s string) bool {
 	if hash, is := strings.CutPrefix(s, androidOrigin); is {
 		return len(hash) == 43 && strings.Trim(hash, "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_") == ""
 	}
@@ -53,7 +53,7 @@ func validOrigin(s string) bool {
 	host, port, hasPort := strings.Cut(rest, ":")
 	n, err := strconv.ParseUint(port, 10, 16)
 	secure := scheme == "https" && n != 443 || scheme == "http" && n != 80 && strings.HasSuffix("."+host, ".localhost")
-	return secure && len(s) <= MaxOrigin && host != "" && validDomain(host) && (!hasPort || err == nil && port[0] != '0')
+	return secure && len(s) <= MaxOrigin && host != "" && isValidDomain(host) && (!hasPort || err == nil && port[0] != '0')
 }
 
 // HasPasskeys reports whether the tenant has passkeys.
@@ -64,13 +64,13 @@ func (p PasskeyPolicy) Takes(k *Passkey) bool {
 	return k.RPID == p.PasskeyRPID && !(k.Synced && p.PasskeyDeviceBound)
 }
 
-// expects is what a browser has to say in a sign-in.
-func (p PasskeyPolicy) expects(x *SignIn) webauthn.Expected {
+// expectedClientData is what a browser's response must contain in this sign-in.
+func (p PasskeyPolicy) expectedClientData(x *SignIn) webauthn.Expected {
 	return webauthn.Expected{RPID: p.PasskeyRPID, Origins: p.PasskeyOrigins, Challenge: x.Challenge.Sum}
 }
 
-// admits says why policy refuses what an authenticator says of itself.
-func (p PasskeyPolicy) admits(f webauthn.Flags) error {
+// checkAuthenticatorFlags returns an error if policy refuses what an authenticator says of itself.
+func (p PasskeyPolicy) checkAuthenticatorFlags(f webauthn.Flags) error {
 	switch {
 	case p.PasskeyUserVerification && !f.UserVerified:
 		return webauthn.ErrUserVerification
@@ -80,8 +80,9 @@ func (p PasskeyPolicy) admits(f webauthn.Flags) error {
 	return nil
 }
 
-// needsPasskey reports that policy refuses the command's proof. It refuses it for every name, right or wrong.
-func (s *State) needsPasskey(p Policy, c *Command) bool {
+// isRefusedAsNonPasskey reports that policy requires a passkey, and the command has another proof. That is refused for every
+// name, right or wrong.
+func (s *State) isRefusedAsNonPasskey(p Policy, c *Command) bool {
 	if !p.PasskeyRequired || !p.HasPasskeys() {
 		return false
 	}

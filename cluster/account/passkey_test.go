@@ -46,7 +46,7 @@ func TestChallengeNeverComesTwice(t *testing.T) {
 		}
 		return n
 	}
-	backup := &State{Version: version, Salt: []byte("0123456789abcdef"), Time: start}
+	backup := &State{Version: stateVersion, Salt: []byte("0123456789abcdef"), Time: start}
 	first := begin(backup)
 	forgotten := *first
 	forgotten.SignIns, forgotten.Requests = nil, nil

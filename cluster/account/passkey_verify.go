@@ -18,10 +18,10 @@ type VerifyPasskey struct {
 	Signature         []byte `cbor:"6,keyasint,omitempty"`
 }
 
-func (*VerifyPasskey) operation() string { return "verify-passkey" }
+func (*VerifyPasskey) operationName() string { return "verify-passkey" }
 
 func (q *VerifyPasskey) validate(v *validation) {
-	v.text("sign-in", q.SignIn, 1, MaxID)
+	v.checkText("sign-in", q.SignIn, 1, MaxID)
 	v.check(len(q.Handle) <= webauthn.MaxID, "id", "must have at most 1023 bytes")
 	v.check(len(q.User) <= MaxUserHandle, "userHandle", "must have at most 64 bytes")
 	v.check(len(q.ClientData) <= webauthn.MaxClientData, "clientDataJSON", "must have at most 2048 bytes")
@@ -34,7 +34,7 @@ func (q *VerifyPasskey) fingerprint() (kind uint8, about uint64) {
 		string(q.Signature))
 }
 
-func (*VerifyPasskey) forAnyName() {}
+func (*VerifyPasskey) decidesAnyName() {}
 
 // decoyPasskey stands in for an unknown one, so that a signature is checked in any case. It is never accepted.
 var decoyPasskey = Passkey{Algorithm: int(webauthn.ES256), PublicKey: decoyDevice.PublicKey[len(decoyDevice.PublicKey)-65:]}
@@ -42,33 +42,33 @@ var decoyPasskey = Passkey{Algorithm: int(webauthn.ES256), PublicKey: decoyDevic
 // decide charges nothing and ignores the lock, because nobody can guess a signature. A right one ends the lock. Front-ends are
 // told wrong for BadSignature, Suspended and Reused; the entry says why.
 func (q *VerifyPasskey) decide(p Policy, s *State, c *Command) Decision {
-	a := act{outcome: Ended, subject: q.SignIn}
-	at := s.signIn(q.SignIn)
+	a := verdict{outcome: Ended, subject: q.SignIn}
+	at := s.signInIndex(q.SignIn)
 	if at < 0 {
-		return unchanged(s, c, a)
+		return logOnly(s, c, a)
 	}
-	n, x := next(s, c), &s.SignIns[at]
+	n, x := nextState(s, c), &s.SignIns[at]
 	if !x.Open(n.Time) || x.Challenge == nil || !p.HasPasskeys() {
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	k := s.findPasskey(func(k Passkey) bool { return k.RPID == p.PasskeyRPID && bytes.Equal(k.Handle, q.Handle) })
 	key := cmp.Or(k, &decoyPasskey)
-	flags, err := webauthn.Assert(p.expects(x), webauthn.Key{Algorithm: webauthn.Algorithm(key.Algorithm), Public: key.PublicKey},
+	flags, err := webauthn.Assert(p.expectedClientData(x), webauthn.Key{Algorithm: webauthn.Algorithm(key.Algorithm), Public: key.PublicKey},
 		q.ClientData, q.AuthenticatorData, q.Signature)
 	if k == nil || len(q.User) > 0 && !bytes.Equal(q.User, s.UserHandle()) {
 		a.outcome, a.detail = BadSignature, "the account doesn't have this passkey"
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	a.key = &Credential{ID: k.ID}
 	flags.BackupEligible = flags.BackupEligible || k.Synced
 	// Synced passkeys count on each device apart, or not at all. Some that are bound to a device don't count either.
 	fell := flags.Counter < k.Counter || flags.Counter == k.Counter && k.Counter != 0 && !flags.BackupEligible
-	switch refused := p.admits(flags); {
+	switch refused := p.checkAuthenticatorFlags(flags); {
 	case err != nil:
 		a.outcome, a.detail = BadSignature, err.Error()
-	case s.stopped(k.ID):
+	case s.isSuspended(k.ID):
 		a.outcome = Suspended
-	case s.Enrolment.Mode == TwoStep: // see otherScheme
+	case s.Enrolment.Mode == TwoStep: // see isProofOfOtherScheme
 		a.outcome = TwoStepOn
 	case refused != nil:
 		a.outcome, a.detail = RefusedByPolicy, refused.Error()
@@ -79,23 +79,23 @@ func (q *VerifyPasskey) decide(p Policy, s *State, c *Command) Decision {
 	}
 	var d Decision
 	if a.outcome == Accepted {
-		used := n.ownPasskey(k.ID)
+		used := n.clonePasskey(k.ID)
 		used.Counter, used.Synced, used.LastUsed = flags.Counter, flags.BackupEligible, n.Time
-		n.ownChallenge(at).Signed = true
-		n.succeed()
-		d = new(Enter).accepted(p, s, n, c, a, at, k.ID)
+		n.cloneChallenge(at).Signed = true
+		n.resetFailures()
+		d = new(Enter).completeSignIn(p, s, n, c, a, at, k.ID)
 	} else {
-		d = changed(n, c, a)
+		d = saveAndRemember(n, c, a)
 	}
 	if a.outcome == Reused || a.outcome == Accepted && fell {
-		d.notify(c, s.passkeyNotice(NoticePasskeyCopied, k))
+		d.addNotices(c, s.passkeyNotice(NoticePasskeyCopied, k))
 	}
 	return d
 }
 
 // describeAssertion is the detail of an accepted assertion's entry. Front-ends look for its parts in receipts: never change one.
 func (s *State) describeAssertion(x *Challenge, f webauthn.Flags, fell bool) string {
-	parts := []string{x.describe(methodPasskey)}
+	parts := []string{x.logDetail(methodPasskey)}
 	add := func(is bool, part string) {
 		if is {
 			parts = append(parts, part)

@@ -18,7 +18,7 @@ type ChangePassword struct {
 	SignIn   string `cbor:"3,keyasint,omitempty"` // the verified sign-in at hand, which stays valid for other changes
 }
 
-func (q *ChangePassword) operation() string {
+func (q *ChangePassword) operationName() string {
 	if q.Security {
 		return "change-password-for-security"
 	}
@@ -26,66 +26,66 @@ func (q *ChangePassword) operation() string {
 }
 
 func (q *ChangePassword) validate(v *validation) {
-	v.text("device", q.Device, 0, MaxID)
-	v.text("sign-in", q.SignIn, 0, MaxID)
+	v.checkText("device", q.Device, 0, MaxID)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
 }
 
 func (q *ChangePassword) fingerprint() (kind uint8, about uint64) {
-	return requestChangePassword, digest(q.operation(), q.Device, q.SignIn)
+	return requestChangePassword, digest(q.operationName(), q.Device, q.SignIn)
 }
 
 // decide can remove all devices. A protected account always has a verified phone left for the next sign-in. Any other
-// account may have no factor left: see bereft.
+// account may have no factor left: see startWaitIfNoFactor.
 func (q *ChangePassword) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
+	n := nextState(s, c)
 	if k := s.Find(q.Device); q.Device != "" && (k == nil || k.Kind != Device) &&
 		(p.Level < levelPasswordChangeSuspends || k == nil && q.Device != BackupCodesID && s.Passkey(q.Device) == nil) {
-		return changed(n, c, act{outcome: NotFound, subject: q.Device})
+		return saveAndRemember(n, c, verdict{outcome: NotFound, subject: q.Device})
 	}
 	detail := []string{"app-passwords"}
 	detail = append(detail, n.revokeAppPasswords()...)
 	notices := n.cancelSignIns(s)
 	if q.Security {
-		detail = append(append(detail, "browsers"), n.without(everyBrowser)...)
+		detail = append(append(detail, "browsers"), n.removeBrowsers(everyBrowser)...)
 		detail = append(detail, "devices")
 		for i := range s.Credentials {
 			if k := &s.Credentials[i]; k.Kind == Device && k.ID != q.Device {
-				n.drop(p, n.index(k.ID))
+				n.removeCredential(p, n.credentialIndex(k.ID))
 				detail = append(detail, k.ID)
-				notices = append(notices, removedNotice(s, k))
+				notices = append(notices, credentialRemovedNotice(s, k))
 			}
 		}
-		if suspended := q.suspend(p, n); len(suspended) > 0 {
+		if suspended := q.suspendOtherCredentials(p, n); len(suspended) > 0 {
 			detail = append(append(detail, "suspended"), suspended...)
 			for _, id := range suspended {
 				notices = append(notices, n.suspensionNotice(NoticeSuspended, id))
 			}
 		}
-		n.forgetVerified(q.SignIn)
+		n.removeVerifiedSignIns(q.SignIn)
 		if c.Strict {
-			n.dropPending()
+			n.removePendingPhones()
 		}
 	}
-	bereft := n.bereft(p, s, c, q.SignIn)
-	d := changed(n, c, act{outcome: Done, subject: q.Device})
+	waitStarted := n.startWaitIfNoFactor(p, s, c, q.SignIn)
+	d := saveAndRemember(n, c, verdict{outcome: Done, subject: q.Device})
 	if d.Entry != nil {
 		d.Entry.Detail = strings.Join(detail, " ")
 	}
-	notices = append(notices, Notice{Kind: NoticePasswordChanged, Credential: q.Device, Devices: s.deciders(&SignIn{})})
-	d.notify(c, notices...)
+	notices = append(notices, Notice{Kind: NoticePasswordChanged, Credential: q.Device, Devices: s.devicesToNotify(&SignIn{})})
+	d.addNotices(c, notices...)
 	if q.Security {
 		d.endAllProofs(p, c, s, q.SignIn)
 	}
-	if bereft {
-		d.tellOfRemoval(c, s)
+	if waitStarted {
+		d.notifyOfRemovalWait(c, s)
 	}
 	return d
 }
 
-// suspend suspends the authenticators, passkeys and backup codes, and returns their ids: whoever had the password may have added
-// them. It spares the one at hand, and the one that verified the sign-in at hand. They aren't removed, because a token
-// can't be enrolled again as a device can. n is the new state.
-func (q *ChangePassword) suspend(p Policy, n *State) (suspended []string) {
+// suspendOtherCredentials suspends the authenticators, passkeys and backup codes, and returns their ids: whoever had the password
+// may have added them. It spares the one at hand, and the one that verified the sign-in at hand. They aren't removed, because a
+// token can't be enrolled again as a device can. n is the new state.
+func (q *ChangePassword) suspendOtherCredentials(p Policy, n *State) (suspended []string) {
 	ids, prover := []string{BackupCodesID}, ""
 	for i := range n.Credentials {
 		ids = append(ids, n.Credentials[i].ID)
@@ -99,8 +99,8 @@ func (q *ChangePassword) suspend(p Policy, n *State) (suspended []string) {
 		prover = x.By
 	}
 	for _, id := range ids {
-		spared := id == q.Device || id == prover || sameSeed(n.Find(id), n.Find(q.Device)) || sameSeed(n.Find(id), n.Find(prover))
-		if p.Level >= levelPasswordChangeSuspends && !spared && n.has(id) && n.SuspendedAt(id) == 0 {
+		spared := id == q.Device || id == prover || hasSameSeed(n.Find(id), n.Find(q.Device)) || hasSameSeed(n.Find(id), n.Find(prover))
+		if p.Level >= levelPasswordChangeSuspends && !spared && n.hasCredential(id) && n.SuspendedAt(id) == 0 {
 			n.Suspensions = append(slices.Clip(n.Suspensions), Suspension{id, n.Time})
 			suspended = append(suspended, id)
 		}
@@ -113,17 +113,17 @@ func (q *ChangePassword) suspend(p Policy, n *State) (suspended []string) {
 func (s *State) cancelSignIns(former *State) (notices []Notice) {
 	for i := range s.SignIns {
 		if s.SignIns[i].Open(s.Time) {
-			notice := noticeOf(NoticeCancelled, s.end(i, Cancelled, ""))
-			notice.Devices = former.deciders(&s.SignIns[i])
+			notice := signInNotice(NoticeCancelled, s.endSignIn(i, Cancelled, ""))
+			notice.Devices = former.devicesToNotify(&s.SignIns[i])
 			notices = append(notices, notice)
 		}
 	}
 	return notices
 }
 
-// forgetVerified removes the verified sign-ins, except one if it is named. So somebody who signed in with the old
+// removeVerifiedSignIns removes the verified sign-ins, except one if it is named. So somebody who signed in with the old
 // password has no proof of a second factor left. s is the new state.
-func (s *State) forgetVerified(but string) {
+func (s *State) removeVerifiedSignIns(but string) {
 	s.SignIns = slices.DeleteFunc(slices.Clone(s.SignIns), func(x SignIn) bool { return x.End == Verified && x.ID != but })
 	if len(s.SignIns) == 0 {
 		s.SignIns = nil
@@ -142,39 +142,39 @@ type ResetPassword struct {
 	Random    []byte `cbor:"6,keyasint"` // 16 random bytes for the grant
 }
 
-func (*ResetPassword) operation() string { return "grant-password-reset" }
+func (*ResetPassword) operationName() string { return "grant-password-reset" }
 
 func (q *ResetPassword) validate(v *validation) {
-	v.text("sign-in", q.SignIn, 1, MaxID)
-	v.text("device", q.Device, 0, MaxID)
+	v.checkText("sign-in", q.SignIn, 1, MaxID)
+	v.checkText("device", q.Device, 0, MaxID)
 	v.check(len(q.Random) == GrantSize, "grant", "must have 16 bytes")
 	if q.Device == "" {
 		v.check(!q.Present && q.Time == 0 && len(q.Signature) == 0, "signature", "goes with a device")
 		return
 	}
-	v.signature(q.Time, q.Signature)
+	v.checkSignature(q.Time, q.Signature)
 }
 
-func (q *ResetPassword) signature() uint64 {
+func (q *ResetPassword) signatureDigest() uint64 {
 	if q.Device == "" {
 		return 0
 	}
-	return signatureDigest(q.Time, q.Signature, strconv.FormatBool(q.Present))
+	return digestSignature(q.Time, q.Signature, strconv.FormatBool(q.Present))
 }
 
 func (q *ResetPassword) fingerprint() (kind uint8, about uint64) {
 	return requestResetPassword, digest(q.SignIn, q.Device)
 }
 
-func (*ResetPassword) forAnyName() {}
+func (*ResetPassword) decidesAnyName() {}
 
 func (q *ResetPassword) decide(p Policy, s *State, c *Command) Decision {
-	a := act{outcome: NotFound, subject: q.SignIn}
-	i := s.signIn(q.SignIn)
+	a := verdict{outcome: NotFound, subject: q.SignIn}
+	i := s.signInIndex(q.SignIn)
 	if i < 0 || s.SignIns[i].Purpose != ForPasswordReset {
-		return unchanged(s, c, a)
+		return logOnly(s, c, a)
 	}
-	n := next(s, c)
+	n := nextState(s, c)
 	x := &s.SignIns[i]
 	by := x.By
 	if q.Device == "" {
@@ -183,7 +183,7 @@ func (q *ResetPassword) decide(p Policy, s *State, c *Command) Decision {
 			a.outcome = RefusedByPolicy
 		case x.End == Verified && (x.Granted || x.By == x.Own):
 			a.outcome = Ended
-		case !s.Fresh(q.SignIn, GrantLife, n.Time) && !s.signed(q.SignIn, GrantLife, n.Time) || s.Phantom:
+		case !s.Fresh(q.SignIn, GrantLife, n.Time) && !s.hasFreshPasskeyProof(q.SignIn, GrantLife, n.Time) || s.Phantom:
 			a.outcome = StepUp // it isn't verified yet, or that was too long ago
 		default:
 			a.outcome = Done
@@ -191,13 +191,13 @@ func (q *ResetPassword) decide(p Policy, s *State, c *Command) Decision {
 	} else {
 		k := s.Find(q.Device)
 		if k == nil || k.Kind != Device {
-			return changed(n, c, a)
+			return saveAndRemember(n, c, a)
 		}
 		a.key, by = k, k.ID
 		switch {
-		case !k.signedBy(ResetMessage(c.Tenant, c.Account, x, q), q.Signature):
+		case !k.hasSigned(ResetMessage(c.Tenant, c.Account, x, q), q.Signature):
 			a.outcome = BadSignature
-		case s.barred(k.ID):
+		case s.isBarred(k.ID):
 			a.outcome = Suspended
 		case x.Own != k.ID || !p.ShowsCodes(k): // only the device on which the person signs in may ask
 			a.outcome = NotEligible
@@ -210,20 +210,20 @@ func (q *ResetPassword) decide(p Policy, s *State, c *Command) Decision {
 		}
 	}
 	if a.outcome != Done {
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	if q.Device != "" {
-		n.end(i, Verified, by)
+		n.endSignIn(i, Verified, by)
 	}
-	n.ownSignIn(i).Granted = true
-	a.credential = n.give(GrantReset, by, q.Random)
-	d := changed(n, c, a)
-	d.also(opMakeGrant, PepperKey, q.SignIn)
+	n.cloneSignIn(i).Granted = true
+	a.credential = n.issueGrant(GrantReset, by, q.Random)
+	d := saveAndRemember(n, c, a)
+	d.addEntry(opMakeGrant, PepperKey, q.SignIn)
 	if q.Device != "" {
-		notice := noticeOf(NoticeVerified, &n.SignIns[i])
-		notice.Credential, notice.Devices = by, s.deciders(x)
-		d.notify(c, notice)
-		d.ownerSeen(p, c, by)
+		notice := signInNotice(NoticeVerified, &n.SignIns[i])
+		notice.Credential, notice.Devices = by, s.devicesToNotify(x)
+		d.addNotices(c, notice)
+		d.cancelRecoveryAndRemoval(p, c, by)
 	}
 	return d
 }

@@ -11,28 +11,28 @@ func (d *Decision) endPendingWaysIn(p Policy, c *Command, former *State, spared,
 	}
 	n := d.Next
 	d.endAllProofs(p, c, former, spared)
-	d.endedUnused(c, n.dropSeeds(p, func(k Credential) bool { return k.Unused }))
-	n.dropPending()
+	d.reportRemovedSeeds(c, n.removeSeeds(p, func(k Credential) bool { return k.Unused }))
+	n.removePendingPhones()
 	n.Invitation = Invitation{}
 	if n.Access.Recovery.Running(n.Time) {
 		d.cancelRecovery(p, c, "", cause)
 	}
 }
 
-// dropSeeds removes some devices and authenticators, and returns them. s is the new state.
-func (s *State) dropSeeds(p Policy, isEnded func(Credential) bool) (ended []Credential) {
+// removeSeeds removes some devices and authenticators, and returns them. s is the new state.
+func (s *State) removeSeeds(p Policy, isEnded func(Credential) bool) (ended []Credential) {
 	for {
 		i := slices.IndexFunc(s.Credentials, isEnded)
 		if i < 0 {
 			return ended
 		}
 		ended = append(ended, s.Credentials[i])
-		s.drop(p, i)
+		s.removeCredential(p, i)
 	}
 }
 
 // refusesRecovery reports that only officers can open the account. Otherwise a recovery, for which a front-end's word is enough
 // evidence, would be a way round the invitation of a reset.
 func (s *State) refusesRecovery(p Policy, at Time) bool {
-	return !p.Recovery.Allow || p.Level >= levelPendingWaysEnd && s.awaitsOfficers(p, at)
+	return !p.Recovery.Allow || p.Level >= levelPendingWaysEnd && s.needsOfficerReset(p, at)
 }

@@ -23,14 +23,14 @@ type Phone struct {
 }
 
 func (p *Phone) validate(v *validation) {
-	v.text("phone", p.ID, 1, MaxID)
-	v.check(validNumber(p.Number), "number", "must be sealed, or E.164")
-	v.text("label", p.Label, 0, MaxText)
+	v.checkText("phone", p.ID, 1, MaxID)
+	v.check(isValidStoredNumber(p.Number), "number", "must be sealed, or E.164")
+	v.checkText("label", p.Label, 0, MaxText)
 }
 
-// validE164 accepts a plus sign and 7 to 15 digits, the first of which isn't 0 (ITU-T E.164, Section 6). The node
+// isE164 accepts a plus sign and 7 to 15 digits, the first of which isn't 0 (ITU-T E.164, Section 6). The node
 // checks whether the number can exist.
-func validE164(s string) bool {
+func isE164(s string) bool {
 	if len(s) < 8 || len(s) > 16 || s[0] != '+' || s[1] == '0' {
 		return false
 	}
@@ -44,19 +44,19 @@ func validE164(s string) bool {
 
 // Masked is the number as shown to somebody who hasn't proved yet who they are: only its last two digits, which tell
 // neither its length nor its country.
-func (p *Phone) Masked() string { return mask(p.Number[len(p.Number)-2:]) }
+func (p *Phone) Masked() string { return maskedNumber(p.Number[len(p.Number)-2:]) }
 
-func mask(last string) string { return "•••• •• " + last }
+func maskedNumber(last string) string { return "•••• •• " + last }
 
 // Phone returns the phone with this id, or nil. Don't write to the result.
 func (s *State) Phone(id string) *Phone {
-	if i := s.phone(id); i >= 0 {
+	if i := s.phoneIndex(id); i >= 0 {
 		return &s.Phones[i]
 	}
 	return nil
 }
 
-func (s *State) phone(id string) int {
+func (s *State) phoneIndex(id string) int {
 	if s == nil {
 		return -1
 	}
@@ -89,7 +89,7 @@ func (s *State) phoneOrPhantom(id string) *Phone {
 func (s *State) phantomPhone() (id, masked string) {
 	sum := sha256.Sum256(message.New("strongroom/phantom-phone/v1", string(s.Salt)))
 	last := []byte{'0' + sum[10]%10, '0' + sum[11]%10}
-	return idEncoding.EncodeToString(sum[:10]), mask(string(last))
+	return idEncoding.EncodeToString(sum[:10]), maskedNumber(string(last))
 }
 
 // idEncoding is the encoding of ids: 80 bits make 16 characters.
@@ -104,12 +104,12 @@ type AddPhone struct {
 	Guarded bool   `cbor:"34,keyasint,omitempty"` // as in Enrol
 }
 
-func (*AddPhone) operation() string { return "add-phone" }
+func (*AddPhone) operationName() string { return "add-phone" }
 
 func (q *AddPhone) validate(v *validation) {
 	q.Phone.validate(v)
-	v.newNumber(q.Phone.Number)
-	v.text("sign-in", q.SignIn, 0, MaxID)
+	v.checkNewNumber(q.Phone.Number)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
 }
 
 func (q *AddPhone) fingerprint() (kind uint8, about uint64) {
@@ -117,12 +117,12 @@ func (q *AddPhone) fingerprint() (kind uint8, about uint64) {
 }
 
 func (q *AddPhone) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	a := act{subject: q.Phone.ID}
-	unproved := s.stepUp(p, q.SignIn, n.Time) || q.Guarded && s.guards(p, c, q.SignIn)
+	n := nextState(s, c)
+	a := verdict{subject: q.Phone.ID}
+	unproved := s.needsStepUp(p, q.SignIn, n.Time) || q.Guarded && s.lacksProofToAdd(p, c, q.SignIn)
 	if unproved && c.Strict { // before the numbers are compared: else the outcome tells whether a guessed number is right
 		a.outcome = StepUp
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	for i := range s.Phones {
 		if s.Phones[i].Number == q.Phone.Number {
@@ -131,11 +131,11 @@ func (q *AddPhone) decide(p Policy, s *State, c *Command) Decision {
 				n.Phones = slices.Clone(s.Phones)
 				n.Phones[i].Added = n.Time
 			}
-			return changed(n, c, a)
+			return saveAndRemember(n, c, a)
 		}
 	}
 	switch {
-	case s.phone(q.Phone.ID) >= 0:
+	case s.phoneIndex(q.Phone.ID) >= 0:
 		a.outcome = Conflict
 	case unproved:
 		a.outcome = StepUp
@@ -146,33 +146,33 @@ func (q *AddPhone) decide(p Policy, s *State, c *Command) Decision {
 		n.Phones = append(slices.Clip(s.Phones), phone)
 		a.outcome, a.credential = Done, phone.ID
 	}
-	return changed(n, c, a)
+	return saveAndRemember(n, c, a)
 }
 
-// late reports that a pending phone can't be confirmed any more: it ends with the proof with which it was added.
+// isTooLateToConfirm reports that a pending phone can't be confirmed any more: it ends with the proof with which it was added.
 // Otherwise somebody could add a number today, and let themselves in with it next year.
-func (p Policy) late(c *Command, added, now Time) bool {
-	return c.Strict && now-added >= p.stepUpWithin()
+func (p Policy) isTooLateToConfirm(c *Command, added, now Time) bool {
+	return c.Strict && now-added >= p.maxProofAge()
 }
 
-// dropPending removes the phones that nobody has confirmed. s is the new state.
-func (s *State) dropPending() {
+// removePendingPhones removes the phones that nobody has confirmed. s is the new state.
+func (s *State) removePendingPhones() {
 	s.Phones = slices.DeleteFunc(slices.Clone(s.Phones), func(p Phone) bool { return p.Verified == 0 })
 	if len(s.Phones) == 0 {
 		s.Phones = nil
 	}
 	if s.Enrolment.Mode != TwoStep && len(s.TwoStep.Phones) > 0 {
-		s.endTwoStep()
+		s.turnOffTwoStep()
 	}
 }
 
-// stepUp reports that a change needs a second factor that was proved recently, and that there is none. An account that
+// needsStepUp reports that a change needs a second factor that was proved recently, and that there is none. An account that
 // has nothing to prove it with needs none.
-func (s *State) stepUp(p Policy, signIn string, now Time) bool {
-	if p.StepUpMinutes == 0 || !s.hasSeed() && s.VerifiedPhones() == 0 && len(s.BackupCodes.Left) == 0 && len(s.Passkeys.List) == 0 {
+func (s *State) needsStepUp(p Policy, signIn string, now Time) bool {
+	if p.StepUpMinutes == 0 || !s.hasSeedFactor() && s.VerifiedPhones() == 0 && len(s.BackupCodes.Left) == 0 && len(s.Passkeys.List) == 0 {
 		return false
 	}
-	return !s.proved(signIn, Time(p.StepUpMinutes)*60*1000, now)
+	return !s.hasFreshProof(signIn, Time(p.StepUpMinutes)*60*1000, now)
 }
 
 // EditPhone changes or removes a phone. The last verified phone can't be removed.
@@ -186,7 +186,7 @@ type EditPhone struct {
 	Guarded  bool   `cbor:"34,keyasint,omitempty"` // as in AddPhone; for removing a phone
 }
 
-func (q *EditPhone) operation() string {
+func (q *EditPhone) operationName() string {
 	if q.Remove {
 		return "remove-phone"
 	}
@@ -194,56 +194,56 @@ func (q *EditPhone) operation() string {
 }
 
 func (q *EditPhone) validate(v *validation) {
-	v.text("phone", q.Phone, 1, MaxID)
-	v.text("label", q.Label, 0, MaxText)
-	v.text("sign-in", q.SignIn, 0, MaxID)
+	v.checkText("phone", q.Phone, 1, MaxID)
+	v.checkText("label", q.Label, 0, MaxText)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
 }
 
 func (q *EditPhone) fingerprint() (kind uint8, about uint64) {
-	return requestEditPhone, digest(q.Phone, q.operation(), q.Label, message.Uint64(uint64(q.Position)))
+	return requestEditPhone, digest(q.Phone, q.operationName(), q.Label, message.Uint64(uint64(q.Position)))
 }
 
 func (q *EditPhone) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	a := act{outcome: NotFound, subject: q.Phone}
-	i := s.phone(q.Phone)
+	n := nextState(s, c)
+	a := verdict{outcome: NotFound, subject: q.Phone}
+	i := s.phoneIndex(q.Phone)
 	if i < 0 {
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	phone := s.Phones[i]
 	switch {
-	case s.stepUp(p, q.SignIn, n.Time) && !s.covers(p, c, q.SignIn), (q.Guarded || s.Passkeys.Only) && s.guards(p, c, q.SignIn):
+	case s.needsStepUp(p, q.SignIn, n.Time) && !s.hasPasskeyApproval(p, c, q.SignIn), (q.Guarded || s.Passkeys.Only) && s.lacksProofToAdd(p, c, q.SignIn):
 		a.outcome = StepUp
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case q.Remove && phone.Verified != 0 && s.VerifiedPhones() == 1:
 		a.outcome = LastPhone
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	n.Phones = slices.Delete(slices.Clone(s.Phones), i, i+1)
 	a.outcome, a.credential = Done, phone.ID
 	if !q.Remove {
 		phone.Label = q.Label
 		n.Phones = slices.Insert(n.Phones, min(int(q.Position), len(n.Phones)), phone)
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	if len(n.Phones) == 0 {
 		n.Phones = nil
 	}
-	n.silence(PhoneChannel(phone.ID))
-	d := changed(n, c, a)
+	n.revokeChannelCodes(PhoneChannel(phone.ID))
+	d := saveAndRemember(n, c, a)
 	if phone.Verified != 0 {
-		d.notify(c, Notice{
-			Kind: NoticePhoneRemoved, Phone: phone.ID, Masked: phone.Masked(), Devices: s.deciders(&SignIn{}),
+		d.addNotices(c, Notice{
+			Kind: NoticePhoneRemoved, Phone: phone.ID, Masked: phone.Masked(), Devices: s.devicesToNotify(&SignIn{}),
 		})
-		d.notify(c, s.messages(p, &phone, n.Time)...)
+		d.addNotices(c, s.phoneRemovedTexts(p, &phone, n.Time)...)
 	}
 	return d
 }
 
-// messages are the text messages about a removed phone, to all verified phones and to the removed one too: removing the
+// phoneRemovedTexts are the text messages about a removed phone, to all verified phones and to the removed one too: removing the
 // owner's number must not keep the news from them. There are none if policy doesn't want them, or if so many messages
 // wait that these would delay codes. The removal goes on in any case.
-func (s *State) messages(p Policy, removed *Phone, now Time) (list []Notice) {
+func (s *State) phoneRemovedTexts(p Policy, removed *Phone, now Time) (list []Notice) {
 	if !p.TellPhones || !p.Gateway || p.NoticesFull {
 		return nil
 	}

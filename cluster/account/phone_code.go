@@ -12,51 +12,51 @@ type SendPhone struct {
 	Voice bool   `cbor:"2,keyasint,omitempty"`
 }
 
-func (*SendPhone) operation() string { return "send-phone-code" }
+func (*SendPhone) operationName() string { return "send-phone-code" }
 
-func (q *SendPhone) validate(v *validation) { v.text("phone", q.Phone, 1, MaxID) }
+func (q *SendPhone) validate(v *validation) { v.checkText("phone", q.Phone, 1, MaxID) }
 
 func (q *SendPhone) fingerprint() (kind uint8, about uint64) {
 	return requestSendPhone, digest(q.Phone)
 }
 
 func (q *SendPhone) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	a := act{outcome: NotFound, subject: q.Phone}
-	i := s.phone(q.Phone)
+	n := nextState(s, c)
+	a := verdict{outcome: NotFound, subject: q.Phone}
+	i := s.phoneIndex(q.Phone)
 	switch {
 	case i < 0:
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case s.Phones[i].Verified != 0:
 		a.outcome = Exists
-		return changed(n, c, a)
-	case p.late(c, s.Phones[i].Added, n.Time):
+		return saveAndRemember(n, c, a)
+	case p.isTooLateToConfirm(c, s.Phones[i].Added, n.Time):
 		a.outcome = Ended
-		return changed(n, c, a)
-	case s.barred(q.Phone):
+		return saveAndRemember(n, c, a)
+	case s.isBarred(q.Phone):
 		a.outcome = Suspended
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case !p.Gateway:
 		a.outcome = RefusedByPolicy
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case p.NoticesFull:
 		a.outcome = Full
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
-	if retryAt, ok := n.note(p, s.Phones[i].Number); !ok {
+	if retryAt, ok := n.recordSendIfAllowed(p, s.Phones[i].Number); !ok {
 		a.outcome, a.retryAt = TooSoon, retryAt
-		return changed(next(s, c), c, a)
+		return saveAndRemember(nextState(s, c), c, a)
 	}
 	n.Phones = slices.Clone(s.Phones)
 	phone := &n.Phones[i]
 	n.Channels.Made++
 	phone.Code, phone.CodeAt = n.Channels.Made, n.Time
 	a.outcome = Done
-	d := changed(n, c, a)
-	d.also(opMakeCode, CodeKey, phone.ID)
-	d.notify(c, Notice{
+	d := saveAndRemember(n, c, a)
+	d.addEntry(opMakeCode, CodeKey, phone.ID)
+	d.addNotices(c, Notice{
 		Kind: NoticeSend, Phone: phone.ID, Number: phone.Number, Voice: q.Voice, N: phone.Code,
-		Expires: n.Time + p.signInLife(),
+		Expires: n.Time + p.signInLifetime(),
 	})
 	return d
 }
@@ -64,7 +64,7 @@ func (q *SendPhone) decide(p Policy, s *State, c *Command) Decision {
 // LivePhoneCode is the number of the code that would verify a pending phone now; 0: none.
 func (s *State) LivePhoneCode(p Policy, id string, now Time) uint32 {
 	phone := s.Phone(id)
-	if phone == nil || s.Phantom || phone.Verified != 0 || max(now, s.Time)-phone.CodeAt >= p.signInLife() {
+	if phone == nil || s.Phantom || phone.Verified != 0 || max(now, s.Time)-phone.CodeAt >= p.signInLifetime() {
 		return 0
 	}
 	return phone.Code
@@ -81,10 +81,10 @@ type VerifyPhone struct {
 	Protect *Protect `cbor:"6,keyasint,omitempty"`
 }
 
-func (*VerifyPhone) operation() string { return "verify-phone" }
+func (*VerifyPhone) operationName() string { return "verify-phone" }
 
 func (q *VerifyPhone) validate(v *validation) {
-	v.text("phone", q.Phone, 1, MaxID)
+	v.checkText("phone", q.Phone, 1, MaxID)
 	if q.Protect != nil {
 		q.Protect.validate(v)
 	}
@@ -97,61 +97,61 @@ func (q *VerifyPhone) fingerprint() (kind uint8, about uint64) {
 	return requestVerifyPhone, digest(q.Phone)
 }
 
-func (q *VerifyPhone) macs() uint32 { return q.MACs }
+func (q *VerifyPhone) macCount() uint32 { return q.MACs }
 
 // decide doesn't end a series of failures after a right code. The code proves that somebody has this phone, and that
 // may be the person who guesses.
 func (q *VerifyPhone) decide(p Policy, s *State, c *Command) Decision {
-	a := act{subject: q.Phone, macs: q.MACs, named: CodeKey}
+	a := verdict{subject: q.Phone, macs: q.MACs, clusterKey: CodeKey}
 	if retryAt, is := s.LockedAt(c.Time); is {
 		a.outcome, a.retryAt = Locked, retryAt
-		return locked(s, c, a)
+		return refuseLocked(s, c, a)
 	}
-	n := next(s, c)
-	i := s.phone(q.Phone)
+	n := nextState(s, c)
+	i := s.phoneIndex(q.Phone)
 	code := s.LivePhoneCode(p, q.Phone, n.Time)
 	switch {
 	case i < 0:
 		a.outcome = NotFound
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case s.Phones[i].Verified != 0:
 		a.outcome = Exists
-		return changed(n, c, a)
-	case code == 0, p.Level >= levelPendingPhoneCodesExpire && p.late(c, s.Phones[i].Added, n.Time):
+		return saveAndRemember(n, c, a)
+	case code == 0, p.Level >= levelPendingPhoneCodesExpire && p.isTooLateToConfirm(c, s.Phones[i].Added, n.Time):
 		a.outcome = Ended // whatever was typed, so nothing is charged
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	if q.Protect != nil { // before the code is looked at, so that the answer tells nothing about it
-		if a.outcome = n.verified(i).Protectable(p, q.Protect, c); a.outcome == Exists {
+		if a.outcome = n.withPhoneVerified(i).Protectable(p, q.Protect, c); a.outcome == Exists {
 			a.outcome = AlreadyOn
 		}
 		if a.outcome != Done {
-			return changed(n, c, a)
+			return saveAndRemember(n, c, a)
 		}
 	}
 	switch {
 	case !q.Evaluated || q.Code != code || c.Time < s.Time-MaxLag:
-		return stale
-	case !q.Matched || s.barred(q.Phone):
-		n.fail(unit[CodeDigits], n.Time)
+		return staleDecision
+	case !q.Matched || s.isBarred(q.Phone):
+		n.chargeFailure(costPerCode[CodeDigits], n.Time)
 		a.outcome = wrongOrSuspended(q.Matched)
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
-	n = n.verified(i)
+	n = n.withPhoneVerified(i)
 	phone := &n.Phones[i]
-	added := Notice{Kind: NoticePhoneAdded, Phone: phone.ID, Masked: phone.Masked(), Devices: s.deciders(&SignIn{})}
+	added := Notice{Kind: NoticePhoneAdded, Phone: phone.ID, Masked: phone.Masked(), Devices: s.devicesToNotify(&SignIn{})}
 	a.outcome, a.credential = Accepted, phone.ID
 	if q.Protect != nil {
-		return q.andProtect(p, s, n, c, a, added)
+		return q.protectWithVerifiedPhone(p, s, n, c, a, added)
 	}
-	d := changed(n, c, a)
-	d.complete(c, n)
-	d.notify(c, added)
+	d := saveAndRemember(n, c, a)
+	d.completePendingProtection(c, n)
+	d.addNotices(c, added)
 	return d
 }
 
-// verified is the new state with the pending phone at i verified.
-func (s *State) verified(i int) *State {
+// withPhoneVerified returns a copy of the state in which the pending phone at i is verified.
+func (s *State) withPhoneVerified(i int) *State {
 	n := *s
 	n.Phones = slices.Clone(s.Phones)
 	p := &n.Phones[i]
@@ -162,32 +162,32 @@ func (s *State) verified(i int) *State {
 // VerifiedWith is the account as it would be if a pending phone were verified now. Ask it what would prevent protection
 // then. If there is no such phone, it is the account itself.
 func (s *State) VerifiedWith(id string, at Time) *State {
-	i := s.phone(id)
+	i := s.phoneIndex(id)
 	if i < 0 {
 		return s
 	}
 	n := *s
 	n.Time = max(s.Time, at)
-	return n.verified(i)
+	return n.withPhoneVerified(i)
 }
 
-// andProtect turns protection on with the phone that was just verified. n is the new state, which has the phone.
-func (q *VerifyPhone) andProtect(p Policy, s, n *State, c *Command, a act, added Notice) Decision {
-	on := turnOn(p, n, c, q.Protect)
+// protectWithVerifiedPhone turns protection on with the phone that was just verified. n is the new state, which has the phone.
+func (q *VerifyPhone) protectWithVerifiedPhone(p Policy, s, n *State, c *Command, a verdict, added Notice) Decision {
+	on := turnOnProtection(p, n, c, q.Protect)
 	switch on.outcome {
 	case Stale:
-		return stale
+		return staleDecision
 	case Done:
 	default:
 		a.outcome, a.credential = on.outcome, ""
-		return changed(next(s, c), c, a)
+		return saveAndRemember(nextState(s, c), c, a)
 	}
 	a.credential = on.device
-	d := changed(on.next, c, a)
-	d.also(opProtect, "", on.device)
+	d := saveAndRemember(on.next, c, a)
+	d.addEntry(opProtect, "", on.device)
 	e := d.Also[len(d.Also)-1]
-	e.KeyVersion, e.MACs, e.Outcome, e.Detail = 0, 0, Done.String(), on.detail()
-	d.notify(c, added)
-	on.add(&d, c)
+	e.KeyVersion, e.MACs, e.Outcome, e.Detail = 0, 0, Done.String(), on.logDetail()
+	d.addNotices(c, added)
+	on.addEntriesAndNotices(&d, c)
 	return d
 }

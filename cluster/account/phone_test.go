@@ -182,7 +182,7 @@ func TestVerifyingTurnsItOn(t *testing.T) {
 	for i, texts := range [][]string{
 		{"verify-phone", `"outcome":"accepted"`},
 		{opProtect, `"subject":"mac"`, `"outcome":"done"`, "own questions"},
-		{opSealed, `"key":"mac"`},
+		{opEnrolDevice, `"key":"mac"`},
 		{opMakeLink, `"key":"pepper"`},
 	} {
 		for _, text := range texts {
@@ -357,7 +357,7 @@ func TestE164(t *testing.T) {
 		"+14155550101": true, "+41446681800": true, "+1234567": true, "+123456789012345": true, "+123456": false,
 		"+1234567890123456": false, "14155550101": false, "+04155550101": false, "+1415555010a": false, "+1 4155550101": false, "": false, "+": false,
 	} {
-		if validE164(number) != want {
+		if isE164(number) != want {
 			t.Errorf("%q: %v", number, !want)
 		}
 	}

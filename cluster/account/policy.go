@@ -82,10 +82,10 @@ func (p Policy) maxAppPasswords() int {
 
 // removalWait is how long a removal waits without a proof of the owner.
 func (p Policy) removalWait() Time {
-	return Time(or(p.RemovalDays, DefaultRemovalDays, MaxRecoveryDays)) * 24 * 60 * 60 * 1000
+	return Time(orDefaultCapped(p.RemovalDays, DefaultRemovalDays, MaxRecoveryDays)) * 24 * 60 * 60 * 1000
 }
 
-func or[T ~uint8 | ~uint16](n T, otherwise, most int) int {
+func orDefaultCapped[T ~uint8 | ~uint16](n T, otherwise, most int) int {
 	if n == 0 {
 		return otherwise
 	}

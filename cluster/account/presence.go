@@ -33,13 +33,13 @@ func (p *Presence) News(signedIn bool, now Time) bool {
 	return p.State != SignedIn || now-p.Seen >= SeenEvery
 }
 
-// attend sets whether a device is signed in. It ignores other credentials. s is the new state.
-func (s *State) attend(device string, state PresenceState) {
-	i := s.index(device)
+// setPresence sets whether a device is signed in. It ignores other credentials. s is the new state.
+func (s *State) setPresence(device string, state PresenceState) {
+	i := s.credentialIndex(device)
 	if i < 0 || s.Credentials[i].Kind != Device {
 		return
 	}
-	s.ownCredentials()
+	s.cloneCredentials()
 	p := &s.Credentials[i].Presence
 	if p.State != state {
 		p.State, p.Since = state, s.Time
@@ -49,10 +49,10 @@ func (s *State) attend(device string, state PresenceState) {
 	}
 }
 
-// saw records that a device has just shown that it is there. s is the new state.
-func (s *State) saw(device string) {
-	if i := s.index(device); i >= 0 {
-		s.ownCredentials()
+// markDeviceSeen records that a device has just shown that it is there. s is the new state.
+func (s *State) markDeviceSeen(device string) {
+	if i := s.credentialIndex(device); i >= 0 {
+		s.cloneCredentials()
 		s.Credentials[i].Presence.Seen = s.Time
 	}
 }
@@ -64,24 +64,24 @@ type ReportPresence struct {
 	SignedIn bool   `cbor:"2,keyasint,omitempty"`
 }
 
-func (q *ReportPresence) operation() string {
+func (q *ReportPresence) operationName() string {
 	if q.SignedIn {
 		return "report-device-signed-in"
 	}
 	return "report-device-signed-out"
 }
 
-func (q *ReportPresence) validate(v *validation) { v.text("device", q.Device, 1, MaxID) }
+func (q *ReportPresence) validate(v *validation) { v.checkText("device", q.Device, 1, MaxID) }
 
 func (q *ReportPresence) fingerprint() (kind uint8, about uint64) {
-	return requestPresence, digest(q.Device, q.operation())
+	return requestPresence, digest(q.Device, q.operationName())
 }
 
 func (q *ReportPresence) decide(_ Policy, s *State, c *Command) Decision {
-	n := next(s, c)
+	n := nextState(s, c)
 	k := s.Find(q.Device)
 	if k == nil || k.Kind != Device {
-		return changed(n, c, act{outcome: NotFound, subject: q.Device})
+		return saveAndRemember(n, c, verdict{outcome: NotFound, subject: q.Device})
 	}
 	if !k.Presence.News(q.SignedIn, n.Time) {
 		return Decision{Result: Result{Outcome: Done, Credential: k.ID}}
@@ -90,6 +90,6 @@ func (q *ReportPresence) decide(_ Policy, s *State, c *Command) Decision {
 	if q.SignedIn {
 		state = SignedIn
 	}
-	n.attend(k.ID, state)
-	return changed(n, c, act{outcome: Done, credential: k.ID, subject: k.ID})
+	n.setPresence(k.ID, state)
+	return saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, subject: k.ID})
 }

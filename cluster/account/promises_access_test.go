@@ -190,7 +190,7 @@ func (x *deed) granted() string {
 			return "it is late"
 		case q.Purpose == GrantRecovery && (!r.running(x.at) || q.Recovery != r.id || !x.policy.Recovery.Allow || len(x.after.Credentials) != 1):
 			return fmt.Sprintf("it was for another recovery, or left what there was: %+v", r)
-		case q.Purpose == GrantReset && phones && x.book.phones[phone] == "", q.Purpose == GrantReset && !phones && x.book.trusted[device].ID == "" && !x.before.has(g.by):
+		case q.Purpose == GrantReset && phones && x.book.phones[phone] == "", q.Purpose == GrantReset && !phones && x.book.trusted[device].ID == "" && !x.before.hasCredential(g.by):
 			return "who asked for it isn't trusted any more: " + g.by
 		}
 	}

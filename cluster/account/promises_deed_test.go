@@ -107,8 +107,8 @@ func (x *deed) trustNamed() (added []Credential, removed []string) {
 	return added, slices.DeleteFunc(removed, func(id string) bool { return x.book.trusted[id].ID == "" }) // of the list of lost ones
 }
 
-// macs is what the command says that modules computed.
-func (x *deed) macs() uint32 {
+// macCount is what the command says that modules computed.
+func (x *deed) macCount() uint32 {
 	if q := x.c.RecoveryAct; q != nil && q.Attempt != nil {
 		return q.Attempt.MACs
 	}
@@ -244,7 +244,7 @@ func live(s *State, signIn string, at Time) (sum uint32) {
 // inVain says that a code was compared, and that another request has ended its sign-in or taken its id meanwhile.
 func (x *deed) inVain() bool {
 	_, locked := x.before.LockedAt(x.at)
-	return x.policy.Level >= 2 && x.before != nil && !locked && !x.silent() && x.c.compared() &&
+	return x.policy.Level >= 2 && x.before != nil && !locked && !x.silent() && x.c.hasComparedCode() &&
 		(x.r.Outcome == Ended || x.r.Outcome == Conflict && x.before.Answered(x.c.Request, x.at))
 }
 

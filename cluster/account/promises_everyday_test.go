@@ -156,15 +156,15 @@ func (x *deed) misjudged() string {
 		}
 		right := stepAt(k, x.at)
 		for step := right - 15; step <= right+15; step++ {
-			if s.match("", Match{k.ID, step}, x.at) >= 0 {
+			if s.credentialIndexOfMatch("", Match{k.ID, step}, x.at) >= 0 {
 				codes++
 			}
 		}
-		if chance := codes * unit[k.Params.Digits]; chance != price(s.Credentials, k.ID) {
+		if chance := codes * costPerCode[k.Params.Digits]; chance != price(s.Credentials, k.ID) {
 			return fmt.Sprintf("a guess at %+v has a chance of %d units", *k, chance)
 		}
 		room := price(s.Credentials, "")+live(s, "", s.Time) <= 9_900
-		if x.policy.Level >= 4 && room && s.match("", Match{k.ID, right}, x.at) < 0 {
+		if x.policy.Level >= 4 && room && s.credentialIndexOfMatch("", Match{k.ID, right}, x.at) < 0 {
 			return fmt.Sprintf("%+v refuses the code of a right clock", *k)
 		}
 	}
@@ -204,7 +204,7 @@ func (x *deed) backedUp() string {
 func (h *house) upgrade() {
 	h.level = 4
 	for n, s := range h.states {
-		if wide := s.widened(); wide != s {
+		if wide := s.withWidenedWindows(); wide != s {
 			if h.states[n], h.encoded[n] = wide, EncodeState(wide); wide.RetryAt != s.RetryAt {
 				h.books[n].delays++
 			}

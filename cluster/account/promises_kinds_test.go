@@ -119,7 +119,7 @@ var accountKinds = map[string]func(*hand) *Command{
 			if k.Params = evenly([]otp.Params{totp6, totp8, hotp6}).Draw(h.rt, "params"); k.Params == hotp6 {
 				k.Counter = 40
 			}
-			if !h.policies[h.name.tenant].open(door) {
+			if !h.policies[h.name.tenant].allowsDoor(door) {
 				k.Seed = nil
 			}
 		}
@@ -128,7 +128,7 @@ var accountKinds = map[string]func(*hand) *Command{
 	},
 	"Remove": func(h *hand) *Command {
 		h.c.Remove = &Remove{Credential: h.credential(), SignIn: h.signInID()}
-		if h.s.has(BackupCodesID) && h.in(2) {
+		if h.s.hasCredential(BackupCodesID) && h.in(2) {
 			h.c.Remove.Credential = BackupCodesID
 		}
 		return h.c

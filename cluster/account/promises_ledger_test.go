@@ -175,12 +175,12 @@ func (b *book) note(x *deed) {
 	}
 	switch {
 	case x.d.Entry == nil:
-		b.counted, b.macs = b.counted+1, b.macs+x.macs()
+		b.counted, b.macs = b.counted+1, b.macs+x.macCount()
 	case x.d.Next != nil:
 		b.counted, b.macs = 0, 0
 	}
-	if x.d.recorded {
-		b.answers[c.Request] = answer{c.operation(), x.r.Credential, x.r.Outcome, x.r.Entry, string(c.CodeMAC)}
+	if x.d.addedRequest {
+		b.answers[c.Request] = answer{c.operationName(), x.r.Credential, x.r.Outcome, x.r.Entry, string(c.CodeMAC)}
 	}
 	switch {
 	case c.VerifyPhone != nil && x.accepted():

@@ -39,7 +39,7 @@ func (e *employee) deliver(c *Command) {
 	}
 	d := Apply(e.policy, before, c)
 	d.SetEntry(1)
-	after, at, done := before, now(before, c), d.Result.Outcome == Done && !d.Result.Replayed
+	after, at, done := before, committedTime(before, c), d.Result.Outcome == Done && !d.Result.Replayed
 	e.tally[kindOf(c)+" "+d.Result.Outcome.String()]++
 	if d.Next != nil {
 		var err error
@@ -57,7 +57,7 @@ func (e *employee) deliver(c *Command) {
 	switch {
 	case e.leavesAt != 0 && d.Result.Outcome == Accepted && !d.Result.Replayed:
 		e.t.Fatalf("a leaver is accepted by %s", kindOf(c))
-	case d.Erase && e.hadFactor && (e.leavesAt == 0 || at < e.leavesAt) && !before.removable(at) && !before.provedChange(e.policy, c.Delete.SignIn, at):
+	case d.Erase && e.hadFactor && (e.leavesAt == 0 || at < e.leavesAt) && !before.isRemovalWaitOver(at) && !before.hasFreshProofForChange(e.policy, c.Delete.SignIn, at):
 		e.t.Fatal("an account that had a factor is erased without a wait or a proof")
 	case c.Invite != nil && done && e.hadFactor:
 		e.t.Fatal("an enroller invites an account that had a factor")
@@ -82,7 +82,7 @@ func (e *employee) deliver(c *Command) {
 	if after.Management.Erase != e.leavesAt {
 		e.t.Fatalf("after %s, the account is erased at %d, and not at %d", kindOf(c), after.Management.Erase, e.leavesAt)
 	}
-	e.hadFactor, e.states[e.name] = e.hadFactor || after.factors(), after
+	e.hadFactor, e.states[e.name] = e.hadFactor || after.hasFactor(), after
 }
 
 // checkAdditions: an account that had a factor gets a credential or a phone only by a proof of its owner, or by the token that
@@ -96,7 +96,7 @@ func (e *employee) checkAdditions(before, after *State, c *Command) {
 	if !added || !e.hadFactor {
 		return
 	}
-	at := now(before, c)
+	at := committedTime(before, c)
 	switch {
 	case c.Enrol != nil && c.Enrol.Invitation != "":
 		if c.Enrol.Invitation != e.signed || at < e.signedFrom {
@@ -106,10 +106,10 @@ func (e *employee) checkAdditions(before, after *State, c *Command) {
 			e.signed = ""
 		}
 	case c.RedeemGrant != nil: // a recovery, which has promises of its own
-		if e.policy.Level >= 5 && !before.factors() {
+		if e.policy.Level >= 5 && !before.hasFactor() {
 			e.t.Fatal("a recovery opens an account that waits for officers")
 		}
-	case !before.factors() && !slices.ContainsFunc(before.SignIns, func(x SignIn) bool { return x.End == Verified }):
+	case !before.hasFactor() && !slices.ContainsFunc(before.SignIns, func(x SignIn) bool { return x.End == Verified }):
 		e.t.Fatalf("%s gives the account a new first factor, with no proof", kindOf(c))
 	}
 }
@@ -130,7 +130,7 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 			return sha256.Sum256([]byte(e.tokens[len(e.tokens)-1]))
 		}
 		send(rt, func(h *hand) { h.c.Manage = &Manage{} })
-		if s := e.states[e.name]; s != nil && s.factors() {
+		if s := e.states[e.name]; s != nil && s.hasFactor() {
 			if d := Apply(e.policy, s, &Command{Time: e.now + 6*day, Reset: &Reset{}}); d.Result.Outcome != NotManaged {
 				rt.Fatalf("six days after its owner was told, a reset is %v", d.Result.Outcome)
 			}

@@ -90,7 +90,7 @@ func (h *house) deliver(c *Command) Result {
 	}
 	x.kind = kindOf(c)
 	x.policy.Level = max(x.policy.Level, h.level)
-	x.at = now(x.before, c)
+	x.at = committedTime(x.before, c)
 	x.d = Apply(x.policy, x.before, x.c)
 	another := *x.c
 	another.Actor = roles[(slices.Index(roles, c.Actor)+1)%len(roles)]

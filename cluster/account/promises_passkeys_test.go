@@ -80,7 +80,7 @@ func (g *siege) broken(before, after *State, c *Command, d *Decision) string {
 		return ""
 	}
 	g.tally[kindOf(c)+" "+d.Result.Outcome.String()]++
-	at := now(before, c)
+	at := committedTime(before, c)
 	waited := func(k NoticeKind, wait Time) bool { return g.told[k] != 0 && at-g.told[k] >= wait }
 	agreed := func(change string) bool {
 		for signIn, signed := range g.agreed {
@@ -112,7 +112,7 @@ func (g *siege) broken(before, after *State, c *Command, d *Decision) string {
 	}
 	for _, k := range after.Passkeys.List {
 		if old := before.Passkey(k.ID); old == nil || !bytes.Equal(old.PublicKey, k.PublicKey) {
-			if q := c.AddPasskey; q == nil || (q.Invitation == "" || q.Invitation != g.token) && !agreed(actionAddPasskey+" "+hexSum(q.Attestation)) {
+			if q := c.AddPasskey; q == nil || (q.Invitation == "" || q.Invitation != g.token) && !agreed(actionAddPasskey+" "+sha256Hex(q.Attestation)) {
 				return "a passkey is added without a signature for it"
 			}
 			g.keys[k.ID] = passkeytest.New(passkeytest.Ed25519, k.Name)
@@ -208,7 +208,7 @@ func (g *siege) change(h *hand) (action, subject string, set func(c *Command, si
 	switch h.one("add", "add", "add", "remove", "lose", "off", "delete") {
 	case "add":
 		q := g.create()
-		return actionAddPasskey, hexSum(q.Attestation), func(c *Command, signIn string) { q.SignIn, c.AddPasskey = signIn, q }
+		return actionAddPasskey, sha256Hex(q.Attestation), func(c *Command, signIn string) { q.SignIn, c.AddPasskey = signIn, q }
 	case "remove":
 		return actionRemove, id, func(c *Command, signIn string) { c.Remove = &Remove{Credential: id, SignIn: signIn} }
 	case "lose":

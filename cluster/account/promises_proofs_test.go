@@ -37,7 +37,7 @@ func (l *proofLedger) check(p Policy, x transition) string {
 			return "an ended generation of " + id + " has come back"
 		case was != "" && ends == (is == was):
 			return fmt.Sprintf("the proofs of %s must end: %v, and its generation goes from %q to %q", id, ends, was, is)
-		case was != "" && ends && (id == BackupCodesID || x.after != nil && x.after.has(id)): // nodes draw other ids, but the model repeats them
+		case was != "" && ends && (id == BackupCodesID || x.after != nil && x.after.hasCredential(id)): // nodes draw other ids, but the model repeats them
 			l.endedGenerations[was] = true
 		}
 	}
@@ -86,11 +86,11 @@ func (x transition) endsAllProofs() bool {
 }
 
 func (x transition) endsProofsOf(id string) bool {
-	if x.endsAllProofs() || x.before.has(id) && !x.after.has(id) {
+	if x.endsAllProofs() || x.before.hasCredential(id) && !x.after.hasCredential(id) {
 		return true
 	}
 	if q := x.command.Suspend; q != nil && x.isDone() && !q.Lift && q.Credential != "" && x.before.SuspendedAt(q.Credential) == 0 {
-		return q.Credential == id || sameSeed(x.before.Find(id), x.before.Find(q.Credential))
+		return q.Credential == id || hasSameSeed(x.before.Find(id), x.before.Find(q.Credential))
 	}
 	return x.command.MakeBackupCodes != nil && x.isDone() && id == BackupCodesID
 }
@@ -128,7 +128,7 @@ func (x *deed) expiredSeeds() []string {
 	if x.d.Next == nil || x.d.Entry == nil {
 		return nil
 	}
-	if x.c.Suspend != nil && x.endsAllProofs() && x.before.factors() {
+	if x.c.Suspend != nil && x.endsAllProofs() && x.before.hasFactor() {
 		return slices.Sorted(maps.Keys(x.book.unused))
 	}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.book.unused)), func(id string) bool { return !x.isExpiredSeed(id) })

@@ -24,7 +24,7 @@ func (x *deed) repeated() string {
 		}
 	}
 	switch {
-	case x.r.Replayed && (!is || was != answer{x.c.operation(), x.r.Credential, x.r.Outcome, x.r.Entry, was.code}):
+	case x.r.Replayed && (!is || was != answer{x.c.operationName(), x.r.Credential, x.r.Outcome, x.r.Entry, was.code}):
 		return fmt.Sprintf("the first answer was %+v", was)
 	case x.r.Replayed && was.code != "" && was.code != string(x.c.CodeMAC):
 		return "another code is told what the first one was"
@@ -34,7 +34,7 @@ func (x *deed) repeated() string {
 		return ""
 	case remembered && !x.r.Replayed && (x.r.Outcome != Conflict || x.d.Next != nil):
 		return "it had an effect again"
-	case x.d.recorded || x.silent() || x.d.Next == nil || x.r.Outcome == Locked || x.d.Entry == nil:
+	case x.d.addedRequest || x.silent() || x.d.Next == nil || x.r.Outcome == Locked || x.d.Entry == nil:
 		return ""
 	}
 	return "its answer is not remembered"
@@ -51,9 +51,9 @@ func (x *deed) unrecorded() string {
 	b := x.book
 	if x.d.Entry == nil {
 		switch r := x.after.Refused; {
-		case x.r.Outcome != Locked && !x.repeatsText() && (x.r.Outcome != Wrong || x.c.Enter == nil), x.r.Outcome == Locked && x.macs() > 0:
+		case x.r.Outcome != Locked && !x.repeatsText() && (x.r.Outcome != Wrong || x.c.Enter == nil), x.r.Outcome == Locked && x.macCount() > 0:
 			return "there is no entry"
-		case r.Count != b.counted+1 || r.MACs != b.macs+x.macs() || x.r.Entry < 0 || x.r.Entry >= x.index:
+		case r.Count != b.counted+1 || r.MACs != b.macs+x.macCount() || x.r.Entry < 0 || x.r.Entry >= x.index:
 			return fmt.Sprintf("it was counted as %+v, after %d with %d MACs", r, b.counted, b.macs)
 		}
 		return ""
@@ -64,14 +64,14 @@ func (x *deed) unrecorded() string {
 			opened++ // the others are uses of a key, in the same step
 		}
 	}
-	e, want, counted := entries[0], x.macs(), uint32(0)
+	e, want, counted := entries[0], x.macCount(), uint32(0)
 	if x.d.Next != nil || x.d.Erase {
 		want, counted = want+b.macs, b.counted
 	}
 	switch {
 	case e.Coalesced != counted:
 		return fmt.Sprintf("%d attempts were counted, the entry says %d", b.counted, e.Coalesced)
-	case e.Outcome != x.r.Outcome.String() || x.r.Entry != x.index || e.Operation != x.c.operation():
+	case e.Outcome != x.r.Outcome.String() || x.r.Entry != x.index || e.Operation != x.c.operationName():
 		return fmt.Sprintf("the entry is %s", e.AppendJSON(nil))
 	case opened > 1 || (opened == 1) != x.accepted():
 		return fmt.Sprintf("%d entries say accepted", opened)

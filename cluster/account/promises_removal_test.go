@@ -66,7 +66,7 @@ func (x *deed) removableThen() Time {
 	c := x.c
 	signsIn := x.accepted() && (c.Verify != nil || c.Enter != nil || c.CheckBrowser != nil || c.CheckDevice != nil || c.VerifyBackupCode != nil || c.VerifyTwoStep != nil && x.stepsThen().on) ||
 		x.done() && (c.ResetPassword != nil && c.ResetPassword.Device != "" || c.Decide != nil)
-	vetoed := x.done() && c.Veto != nil && bytes.Equal(c.Veto.Link, x.before.removalLink())
+	vetoed := x.done() && c.Veto != nil && bytes.Equal(c.Veto.Link, x.before.removalVetoLink())
 	waits := Time(x.policy.RemovalDays) * day
 	if waits == 0 {
 		waits = 7 * day

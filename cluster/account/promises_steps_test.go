@@ -42,7 +42,7 @@ func (x *deed) stepsThen() stepPage {
 		p.on, p.pending, p.proved, p.live, p.wrong = true, false, x.at, 0, 0
 	case c.VerifyTwoStep != nil && !c.VerifyTwoStep.Recovery && (x.r.Outcome == Wrong || x.r.Outcome == Suspended):
 		p.live, p.wrong = 0, p.wrong+1
-	case c.Suspend != nil && x.done() && !c.Suspend.Lift && !x.book.suspended[c.Suspend.Credential] && x.before.ofTwoStep(c.Suspend.Credential):
+	case c.Suspend != nil && x.done() && !c.Suspend.Lift && !x.book.suspended[c.Suspend.Credential] && x.before.isTwoStepCredential(c.Suspend.Credential):
 		p.proved = 0
 	case c.MakeRecoveryKey != nil && x.done():
 		p.key = string(c.MakeRecoveryKey.MAC)

@@ -41,7 +41,7 @@ func (x *deed) suspendedThen() map[string]bool {
 			}
 		}
 	}
-	maps.DeleteFunc(then, func(id string, _ bool) bool { return id != wholeAccount && !x.after.has(id) })
+	maps.DeleteFunc(then, func(id string, _ bool) bool { return id != wholeAccount && !x.after.hasCredential(id) })
 	return then
 }
 

@@ -23,7 +23,7 @@ type EndedCredentialProofs struct {
 func (e *EndedProofs) validate(v *validation) {
 	v.check(len(e.Credentials) <= maxSuspensions, "ended proofs", "too many")
 	for _, ended := range e.Credentials {
-		v.text("ended proofs", ended.Credential, 1, MaxID)
+		v.checkText("ended proofs", ended.Credential, 1, MaxID)
 	}
 }
 
@@ -43,16 +43,16 @@ func (s *State) ProofGeneration(credential string) string {
 	if !s.canProve(credential) {
 		return ""
 	}
-	return salted(s.Salt, message.New("strongroom/proof-generation/v1", credential, message.Uint32(s.Epoch),
+	return saltedHash(s.Salt, message.New("strongroom/proof-generation/v1", credential, message.Uint32(s.Epoch),
 		message.Uint64(s.EndedProofs.All), message.Uint64(s.EndedProofs.countOf(credential))))
 }
 
 // canProve reports whether the account has a credential, and neither a suspension nor keys only bars it.
 func (s *State) canProve(credential string) bool {
 	if s.Passkey(credential) != nil {
-		return !s.stopped(credential)
+		return !s.isSuspended(credential)
 	}
-	return s.has(credential) && !s.barred(credential)
+	return s.hasCredential(credential) && !s.isBarred(credential)
 }
 
 // Prover is the id of the credential whose proof has finished a verified sign-in.
@@ -71,23 +71,23 @@ func (d *Decision) endAllProofs(p Policy, c *Command, former *State, spared stri
 	}
 	n := d.Next
 	n.EndedProofs.All++
-	n.forgetVerified(spared)
+	n.removeVerifiedSignIns(spared)
 	n.TwoStep.Proved = 0
-	n.revoke(GrantReset)
-	n.revoke(GrantRecovery) // the recovery goes on, and can be asked for another grant
-	d.notify(c, n.cancelSignIns(former)...)
+	n.revokeGrant(GrantReset)
+	n.revokeGrant(GrantRecovery) // the recovery goes on, and can be asked for another grant
+	d.addNotices(c, n.cancelSignIns(former)...)
 }
 
 // endProofsOf ends the proofs that were made with one credential for good, but that of the spared sign-in. s is the new state.
 func (s *State) endProofsOf(credential, spared string) {
-	s.SignIns = removed(s.SignIns, func(x SignIn) bool {
+	s.SignIns = copyWithout(s.SignIns, func(x SignIn) bool {
 		return x.End == Verified && x.Prover() == credential && x.ID != spared
 	})
-	if g := s.Access.grant(GrantReset); g != nil && credentialOfChannel(g.By) == credential {
-		s.revoke(GrantReset)
+	if g := s.Access.findGrant(GrantReset); g != nil && credentialOfChannel(g.By) == credential {
+		s.revokeGrant(GrantReset)
 	}
 	count := s.EndedProofs.countOf(credential) + 1
-	others := removed(s.EndedProofs.Credentials, func(e EndedCredentialProofs) bool { return e.Credential == credential })
+	others := copyWithout(s.EndedProofs.Credentials, func(e EndedCredentialProofs) bool { return e.Credential == credential })
 	s.EndedProofs.Credentials = append(others, EndedCredentialProofs{credential, count})
 }
 
@@ -98,31 +98,31 @@ func (s *State) endProofsOfClosedCredentials(former *State, c *Command) {
 	if c.ChangePassword != nil { // the owner needs the sign-in at hand to add a device in the place of those that are removed
 		spared = c.ChangePassword.SignIn
 	}
-	for _, credential := range s.closedSince(former) {
+	for _, credential := range s.credentialsClosedSince(former) {
 		s.endProofsOf(credential, spared)
 	}
 	// Ids are random, so only the backup codes come back under theirs.
-	s.EndedProofs.Credentials = removed(s.EndedProofs.Credentials, func(e EndedCredentialProofs) bool {
-		return e.Credential != BackupCodesID && !s.has(e.Credential)
+	s.EndedProofs.Credentials = copyWithout(s.EndedProofs.Credentials, func(e EndedCredentialProofs) bool {
+		return e.Credential != BackupCodesID && !s.hasCredential(e.Credential)
 	})
 }
 
-// closedSince lists the credentials that were suspended since the former state, those that share a seed with them, and the removed
-// ones that a sign-in or a grant names as its proof.
-func (s *State) closedSince(former *State) (closed []string) {
+// credentialsClosedSince lists the credentials that were suspended since the former state, those that share a seed with them, and
+// the removed ones that a sign-in or a grant names as its proof.
+func (s *State) credentialsClosedSince(former *State) (closed []string) {
 	for _, suspension := range s.Suspensions {
 		if former.SuspendedAt(suspension.Credential) != 0 {
 			continue
 		}
 		closed = append(closed, suspension.Credential)
 		for i := range s.Credentials {
-			if k := &s.Credentials[i]; sameSeed(k, s.Find(suspension.Credential)) {
+			if k := &s.Credentials[i]; hasSameSeed(k, s.Find(suspension.Credential)) {
 				closed = append(closed, k.ID)
 			}
 		}
 	}
 	noteIfRemoved := func(credential string) {
-		if !s.has(credential) && former.has(credential) {
+		if !s.hasCredential(credential) && former.hasCredential(credential) {
 			closed = append(closed, credential)
 		}
 	}
@@ -131,7 +131,7 @@ func (s *State) closedSince(former *State) (closed []string) {
 			noteIfRemoved(x.Prover())
 		}
 	}
-	if g := s.Access.grant(GrantReset); g != nil {
+	if g := s.Access.findGrant(GrantReset); g != nil {
 		noteIfRemoved(credentialOfChannel(g.By))
 	}
 	slices.Sort(closed)

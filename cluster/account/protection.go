@@ -59,7 +59,7 @@ func (e *Enrolment) validate(v *validation) {
 	v.check((len(e.Link) == 0) == (e.Until == 0) && e.Until >= 0 && e.Until <= MaxTime+WayBack,
 		"link", "has no time, or a time and is none")
 	v.check(e.Mode != Pending || e.Born, "protection", "can't be pending")
-	v.text("class", e.Class, 0, MaxClass)
+	v.checkText("class", e.Class, 0, MaxClass)
 	v.check(len(e.Lost) <= MaxLost, "lost devices", "too many")
 	for i := range e.Lost {
 		e.Lost[i].validate(v)
@@ -90,23 +90,23 @@ type Protect struct {
 	Move bool `cbor:"12,keyasint,omitempty"`
 }
 
-func (*Protect) operation() string { return opProtect }
+func (*Protect) operationName() string { return opProtect }
 
 func (q *Protect) validate(v *validation) {
-	v.text("device", q.Own, 0, MaxID)
+	v.checkText("device", q.Own, 0, MaxID)
 	v.check(q.Register == (q.Own == ""), "device", "either one of the account's or a new one")
 	v.check(len(q.Link) == LinkSize, "link", "must have 16 bytes")
-	v.text("sign-in", q.SignIn, 0, MaxID)
-	v.text("platform", q.Platform, 0, MaxText)
-	v.text("system version", q.SystemVersion, 0, MaxText)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
+	v.checkText("platform", q.Platform, 0, MaxText)
+	v.checkText("system version", q.SystemVersion, 0, MaxText)
 	v.check(len(q.Prior) <= MaxPrior && (len(q.Prior) > 0) == (q.PriorDay > 0),
 		"earlier settings", "too long, or without a day")
 	if d := q.Device; d != nil {
 		v.check(q.Register, "device", "was not asked for")
 		v.check(d.Platform == q.Platform && d.SystemVersion == q.SystemVersion, "device", "is another one")
-		d.validateDevice(v)
+		d.validateNewDevice(v)
 	}
-	if today := DayOf(v.at); q.PriorDay != 0 {
+	if today := DayOf(v.commandTime); q.PriorDay != 0 {
 		v.check(q.PriorDay == today || q.PriorDay+1 == today, "earlier settings", "not of this day")
 	}
 }
@@ -119,26 +119,26 @@ func (q *Protect) fingerprint() (kind uint8, about uint64) {
 }
 
 func (q *Protect) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	a := act{outcome: s.Protectable(p, q, c), subject: q.Own}
+	n := nextState(s, c)
+	a := verdict{outcome: s.Protectable(p, q, c), subject: q.Own}
 	if a.outcome != Done {
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
-	on := turnOn(p, n, c, q)
+	on := turnOnProtection(p, n, c, q)
 	switch on.outcome {
 	case Stale:
-		return stale
+		return staleDecision
 	case Done:
 	default:
 		a.outcome = on.outcome
-		return changed(next(s, c), c, a)
+		return saveAndRemember(nextState(s, c), c, a)
 	}
 	a.credential, a.subject = on.device, on.device
-	d := changed(on.next, c, a)
+	d := saveAndRemember(on.next, c, a)
 	if d.Entry != nil {
-		d.Entry.Detail = on.detail()
+		d.Entry.Detail = on.logDetail()
 	}
-	on.add(&d, c)
+	on.addEntriesAndNotices(&d, c)
 	return d
 }
 
@@ -156,9 +156,9 @@ func (c *Command) Protecting() *Protect {
 	return c.Protect
 }
 
-// Protectable is the outcome that turning protection on would have now: Done, or what prevents it.
+// Protectable checks whether protection can be turned on now. It returns Done, or the outcome that prevents it.
 func (s *State) Protectable(p Policy, q *Protect, c *Command) Outcome {
-	now := now(s, c)
+	now := committedTime(s, c)
 	own := s.Find(q.Own)
 	platform, version := q.Platform, q.SystemVersion
 	if own != nil {
@@ -171,7 +171,7 @@ func (s *State) Protectable(p Policy, q *Protect, c *Command) Outcome {
 		return TwoStepOn
 	case s.Enrolment.Mode != TwoStep && q.Move:
 		return NotFound
-	case p.excludes(s.Enrolment.Class):
+	case p.excludesClass(s.Enrolment.Class):
 		return Ineligible
 	case !q.Register && (own == nil || own.Kind != Device):
 		return NotFound
@@ -181,11 +181,11 @@ func (s *State) Protectable(p Policy, q *Protect, c *Command) Outcome {
 		return NoPhone
 	case q.Move && !s.StepFresh(now):
 		return StepUp
-	case s.stepUp(p, q.SignIn, now) && !s.phoneVerifiedSince(now-Time(p.StepUpMinutes)*60*1000):
+	case s.needsStepUp(p, q.SignIn, now) && !s.hasPhoneVerifiedSince(now-Time(p.StepUpMinutes)*60*1000):
 		return StepUp
-	case q.Guarded && q.Register && s.guards(p, c, q.SignIn):
+	case q.Guarded && q.Register && s.lacksProofToAdd(p, c, q.SignIn):
 		return StepUp // otherwise this would be a way to add a second device
-	case q.Register && !s.roomFor(p, deviceCost):
+	case q.Register && !s.hasRoomForCredential(p, deviceCost):
 		return TooMany
 	case p.NoticesFull:
 		return Full // the owner would not get the link that turns it off
@@ -193,31 +193,31 @@ func (s *State) Protectable(p Policy, q *Protect, c *Command) Outcome {
 	return Done
 }
 
-// phoneVerifiedSince reports whether a phone was verified since then. Here that counts as a second factor. Adding the
+// hasPhoneVerifiedSince reports whether a phone was verified since then. Here that counts as a second factor. Adding the
 // phone needed one too, unless the account had none.
-func (s *State) phoneVerifiedSince(t Time) bool {
-	return slices.ContainsFunc(s.Phones, func(p Phone) bool { return p.Verified > t && !s.barred(p.ID) })
+func (s *State) hasPhoneVerifiedSince(t Time) bool {
+	return slices.ContainsFunc(s.Phones, func(p Phone) bool { return p.Verified > t && !s.isBarred(p.ID) })
 }
 
-// turned is the result of turning protection on in a new state.
-type turned struct {
-	outcome  Outcome // Done, Stale, or why the new device can't be enrolled
-	next     *State
-	request  *Protect
-	device   string   // the device on which it was turned on
-	enrolled Decision // enrolment of the new device; the zero value if there is none
-	keeps    bool
+// protectionChange is the result of turning protection on in a new state.
+type protectionChange struct {
+	outcome    Outcome // Done, Stale, or why the new device can't be enrolled
+	next       *State
+	request    *Protect
+	device     string   // the device on which it was turned on
+	enrolled   Decision // enrolment of the new device; the zero value if there is none
+	keepsPrior bool
 }
 
-// turnOn turns protection on in the new state n. Protectable must have been Done.
-func turnOn(p Policy, n *State, c *Command, q *Protect) turned {
-	on := turned{outcome: Done, next: n, request: q, device: q.Own}
+// turnOnProtection turns protection on in the new state n. Protectable must have been Done.
+func turnOnProtection(p Policy, n *State, c *Command, q *Protect) protectionChange {
+	on := protectionChange{outcome: Done, next: n, request: q, device: q.Own}
 	if q.Register {
 		if q.Device == nil {
-			return turned{outcome: Stale} // the node didn't know yet that nothing prevents it
+			return protectionChange{outcome: Stale} // the node didn't know yet that nothing prevents it
 		}
 		refused := n.Refused
-		on.enrolled = apply(p, n, c.enrolment(q.Device))
+		on.enrolled = dispatch(p, n, c.enrolCommandFor(q.Device))
 		if on.outcome = on.enrolled.Result.Outcome; on.outcome != Done {
 			return on
 		}
@@ -225,58 +225,56 @@ func turnOn(p Policy, n *State, c *Command, q *Protect) turned {
 		on.next.Refused = refused // they go into the command's first entry
 		on.enrolled.Entry.Coalesced = 0
 		on.enrolled.Entry.MACs -= refused.MACs
-		on.next.attend(on.device, SignedIn)
+		on.next.setPresence(on.device, SignedIn)
 	}
-	on.next.endTwoStep() // also drops a phone that was pending
+	on.next.turnOffTwoStep() // also drops a phone that was pending
 	e := &on.next.Enrolment
 	e.Mode, e.Since = TwoFactor, n.Time
 	if !e.Born && !p.NoWayBack {
 		e.Link, e.Until = q.Link, n.Time+WayBack
 	}
 	e.PriorDay = 0
-	if on.keeps = len(e.Link) > 0 && len(q.Prior) > 0; on.keeps {
+	if on.keepsPrior = len(e.Link) > 0 && len(q.Prior) > 0; on.keepsPrior {
 		e.PriorDay = q.PriorDay
 	}
 	return on
 }
 
-// detail is the text in the log entry.
-func (on *turned) detail() string {
+func (on *protectionChange) logDetail() string {
 	if on.request.Checked {
 		return "the front-end asked its own questions"
 	}
 	return ""
 }
 
-// add adds the other entries and the notices to the decision.
-func (on *turned) add(d *Decision, c *Command) {
-	d.Keeps = on.keeps
+func (on *protectionChange) addEntriesAndNotices(d *Decision, c *Command) {
+	d.Keeps = on.keepsPrior
 	d.Also = append(d.Also, on.enrolled.Entries()...)
 	if on.request.Move {
-		d.endedTwoStep(c, on.next)
+		d.reportTwoStepEnded(c, on.next)
 	}
 	if len(on.next.Enrolment.Link) > 0 {
-		d.also(opMakeLink, PepperKey, on.device)
+		d.addEntry(opMakeLink, PepperKey, on.device)
 		d.Also[len(d.Also)-1].Detail = ""
 	}
 	d.Notices = append(d.Notices, on.enrolled.Notices...)
-	d.notify(c, Notice{
-		Kind: NoticeProtectionOn, Credential: on.device, Devices: on.next.deciders(&SignIn{}), Link: on.next.Enrolment.Link,
+	d.addNotices(c, Notice{
+		Kind: NoticeProtectionOn, Credential: on.device, Devices: on.next.devicesToNotify(&SignIn{}), Link: on.next.Enrolment.Link,
 		Expires: on.next.Enrolment.Until,
 	})
 }
 
-// complete completes the protection of an account that was created protected, when its first phone is verified. n is
+// completePendingProtection completes the protection of an account that was created protected, when its first phone is verified. n is
 // the new state.
-func (d *Decision) complete(c *Command, n *State) {
+func (d *Decision) completePendingProtection(c *Command, n *State) {
 	if n.Enrolment.Mode != Pending || d.Entry == nil {
 		return
 	}
 	n.Enrolment.Mode, n.Enrolment.Since = TwoFactor, n.Time
-	d.also(opProtect, "", "")
+	d.addEntry(opProtect, "", "")
 	e := d.Also[len(d.Also)-1]
 	e.KeyVersion, e.MACs, e.Outcome = 0, 0, Done.String()
-	d.notify(c, Notice{Kind: NoticeProtectionOn, Devices: n.deciders(&SignIn{})})
+	d.addNotices(c, Notice{Kind: NoticeProtectionOn, Devices: n.devicesToNotify(&SignIn{})})
 }
 
 // DayOf is the day of a moment, counted from 1970-01-01 in UTC.

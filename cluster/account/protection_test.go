@@ -75,7 +75,7 @@ func TestTurningOn(t *testing.T) {
 		t.Errorf("the notice is %+v", n)
 	}
 	for _, texts := range [][]string{
-		{opProtect, `"subject":"mac"`, "own questions"}, {opSealed, `"key":"mac"`}, {opMakeLink, `"key":"pepper"`},
+		{opProtect, `"subject":"mac"`, "own questions"}, {opEnrolDevice, `"key":"mac"`}, {opMakeLink, `"key":"pepper"`},
 	} {
 		if !w.logged(texts...) {
 			t.Errorf("no entry has %q", texts)

@@ -19,7 +19,7 @@ const (
 // nobody can find the account, not even by trying all names.
 func Pseudonym(salt []byte, tenant, account string) string {
 	var room [512]byte
-	return salted(salt, message.Append(room[:0], pseudonymDomain, tenant, account))
+	return saltedHash(salt, message.Append(room[:0], pseudonymDomain, tenant, account))
 }
 
 // LogRequest is a request's id in the account's log entries: the first 32 hex digits of HMAC-SHA-256 under the
@@ -30,11 +30,11 @@ func LogRequest(salt []byte, id RequestID) string {
 		return ""
 	}
 	var room [64]byte
-	return salted(salt, append(message.Append(room[:0], requestDomain), id[:]...))
+	return saltedHash(salt, append(message.Append(room[:0], requestDomain), id[:]...))
 }
 
-// salted is the first 32 hex digits of the message's HMAC. It overwrites the message.
-func salted(salt, message []byte) string {
+// saltedHash is the first 32 hex digits of the message's HMAC. It overwrites the message.
+func saltedHash(salt, message []byte) string {
 	h := hmac.New(sha256.New, salt)
 	h.Write(message)
 	return hex.EncodeToString(h.Sum(message[:0])[:16])

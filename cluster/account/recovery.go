@@ -121,8 +121,8 @@ func (r *Recovery) Running(now Time) bool {
 	return state == RecoveryWaiting || state == RecoveryReady
 }
 
-// describe is the recovery in log entries. Its times are in Unix milliseconds, so that an auditor can check them.
-func (r *Recovery) describe() string {
+// logDetail describes the recovery in log entries. Its times are in Unix milliseconds, so that an auditor can check them.
+func (r *Recovery) logDetail() string {
 	n := func(t Time) string { return strconv.FormatInt(int64(t), 10) }
 	return "started " + n(r.Started) + ", ready " + n(r.ReadyAt()) + ", floor " + n(r.Started+r.Terms.Floor)
 }
@@ -131,14 +131,14 @@ func (a *Access) validate(v *validation) {
 	v.check(a.Next >= 0 && a.Next <= MaxTime+MaxRecovery, "recovery", "its pause is out of bounds")
 	for i := range a.Grants {
 		a.Grants[i].validate(v)
-		v.check(a.grant(a.Grants[i].Purpose) == &a.Grants[i], "grants", "two are of one purpose")
+		v.check(a.findGrant(a.Grants[i].Purpose) == &a.Grants[i], "grants", "two are of one purpose")
 	}
 	r := &a.Recovery
 	if r.ID == "" {
 		v.check(r.Started == 0 && len(r.Evidence) == 0 && r.End == InvalidRecoveryEnd, "recovery", "has no id")
 		return
 	}
-	v.text("recovery", r.ID, 1, MaxID)
+	v.checkText("recovery", r.ID, 1, MaxID)
 	v.check(len(r.Nonce) == NonceSize, "recovery", "its nonce must have 16 bytes")
 	t := &r.Terms
 	v.check(r.Started > 0 && r.Started <= MaxTime, "recovery", "its start is out of bounds")
@@ -150,12 +150,12 @@ func (a *Access) validate(v *validation) {
 		v.check(known, "evidence", "not known")
 		v.check(!slices.ContainsFunc(r.Evidence[:i], func(f Evidence) bool { return e.Kind == f.Kind }),
 			"evidence", "is there twice")
-		v.text("evidence", e.By, 0, MaxID)
+		v.checkText("evidence", e.By, 0, MaxID)
 	}
 	v.check(r.End <= RecoveryEndWithdrawn, "recovery", "its end is not known")
 	v.check((r.End == InvalidRecoveryEnd) == (r.Ended == 0), "recovery", "has no end, or a time and no end")
-	v.text("by", r.By, 0, MaxChannel)
-	v.text("phone", r.Phone, 0, MaxID)
+	v.checkText("by", r.By, 0, MaxChannel)
+	v.checkText("phone", r.Phone, 0, MaxID)
 	v.check(r.Granted >= 0 && r.CodeAt >= 0 && r.Tries <= RecoveryTries,
 		"recovery", "its times or tries are out of bounds")
 }
@@ -165,20 +165,20 @@ func (a *Access) validate(v *validation) {
 func (s *State) endRecovery(how RecoveryEnd, by string) {
 	r := &s.Access.Recovery
 	r.End, r.Ended, r.By = how, s.Time, by
-	r.dropCode()
+	r.clearCode()
 	if how == RecoveryEndCancelled {
 		s.Access.Next = max(s.Access.Next, s.Time+r.Terms.Pause)
 	}
-	s.revoke(GrantRecovery)
+	s.revokeGrant(GrantRecovery)
 }
 
-// ownerSeen cancels a running recovery and a removal, because the owner has just signed in. d has a new state.
-func (d *Decision) ownerSeen(p Policy, c *Command, by string) {
+// cancelRecoveryAndRemoval cancels both if they are running, because the owner has just signed in. d has a new state.
+func (d *Decision) cancelRecoveryAndRemoval(p Policy, c *Command, by string) {
 	n := d.Next
 	if n == nil || d.Entry == nil || n.Phantom {
 		return
 	}
-	d.keep(c, "by a sign-in")
+	d.cancelRemoval(c, "by a sign-in")
 	if n.Access.Recovery.Running(n.Time) {
 		d.cancelRecovery(p, c, by, "by a sign-in")
 	}
@@ -189,14 +189,14 @@ func (d *Decision) ownerSeen(p Policy, c *Command, by string) {
 func (d *Decision) cancelRecovery(p Policy, c *Command, by, how string) {
 	n := d.Next
 	n.endRecovery(RecoveryEndCancelled, by)
-	d.also(opCancelRecovery, "", n.Access.Recovery.ID)
+	d.addEntry(opCancelRecovery, "", n.Access.Recovery.ID)
 	e := d.Also[len(d.Also)-1]
 	e.KeyVersion, e.MACs, e.Outcome, e.Detail = 0, 0, Done.String(), how
-	d.tellOfRecovery(p, c, n, NoticeRecoveryCancelled, n.deciders(&SignIn{}))
+	d.notifyOfRecovery(p, c, n, NoticeRecoveryCancelled, n.devicesToNotify(&SignIn{}))
 }
 
-// tellOfRecovery tells all devices through the front-end, and all phones through the gateway. s has the phones.
-func (d *Decision) tellOfRecovery(p Policy, c *Command, s *State, k NoticeKind, devices []string) {
+// notifyOfRecovery tells all devices through the front-end, and all phones through the gateway. s has the phones.
+func (d *Decision) notifyOfRecovery(p Policy, c *Command, s *State, k NoticeKind, devices []string) {
 	if s.Phantom {
 		return
 	}
@@ -204,9 +204,9 @@ func (d *Decision) tellOfRecovery(p Policy, c *Command, s *State, k NoticeKind, 
 	if d.Next != nil {
 		r = &d.Next.Access.Recovery
 	}
-	d.notify(c, recoveryNotice(k, s, r, devices))
+	d.addNotices(c, recoveryNotice(k, s, r, devices))
 	tell := func(phone, number string) {
-		d.notify(c, Notice{
+		d.addNotices(c, Notice{
 			Kind: NoticeTell, About: k, Phone: phone, Number: number, Link: r.Nonce,
 			Recovery: r.ID, Ready: r.ReadyAt(), Expires: r.Until(),
 		})

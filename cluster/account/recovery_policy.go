@@ -59,16 +59,16 @@ func (p RecoveryPolicy) validate() error {
 	} {
 		most("shorten."+name+"_hours", int(hours), MaxRecoveryDays*24)
 	}
-	if t := p.terms(); t.Floor > t.Wait {
+	if t := p.currentTerms(); t.Floor > t.Wait {
 		errs = append(errs, errors.New("recovery.floor_days: must not be longer than the wait"))
 	}
 	return errors.Join(errs...)
 }
 
-// terms are the terms of a recovery that starts now.
-func (p RecoveryPolicy) terms() Terms {
+// currentTerms are the terms of a recovery that starts now.
+func (p RecoveryPolicy) currentTerms() Terms {
 	days := func(n uint8, otherwise int) Time {
-		return Time(or(n, otherwise, MaxRecoveryDays)) * 24 * 60 * 60 * 1000
+		return Time(orDefaultCapped(n, otherwise, MaxRecoveryDays)) * 24 * 60 * 60 * 1000
 	}
 	return Terms{
 		Wait: days(p.WaitDays, DefaultRecoveryWait), Floor: days(p.FloorDays, DefaultRecoveryFloor),

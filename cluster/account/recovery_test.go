@@ -57,7 +57,7 @@ func TestRecovery(t *testing.T) {
 	if done := w.told(before, NoticeRecoveryCompleted); len(done) != 1 || !slices.Equal(done[0].Devices, []string{"phone", "mac"}) {
 		t.Errorf("its completion is told to %+v", done)
 	}
-	for _, texts := range [][]string{{"redeem-recovery", `"key":"pepper"`, "phone mac"}, {opSealed, `"key":"new"`}} {
+	for _, texts := range [][]string{{"redeem-recovery", `"key":"pepper"`, "phone mac"}, {opEnrolDevice, `"key":"new"`}} {
 		if !w.logged(texts...) {
 			t.Errorf("no entry has %q", texts)
 		}
@@ -479,7 +479,7 @@ func TestRecoveryPolicy(t *testing.T) {
 		if err := (Policy{Recovery: good}).Validate(); err != nil {
 			t.Error(err)
 		}
-		if terms := good.terms(); terms.Floor < MinRecoveryFloor || terms.Wait < terms.Floor {
+		if terms := good.currentTerms(); terms.Floor < MinRecoveryFloor || terms.Wait < terms.Floor {
 			t.Errorf("%+v makes %+v", good, terms)
 		}
 	}

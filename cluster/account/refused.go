@@ -11,39 +11,39 @@ type Refused struct {
 	MACs  uint32 `cbor:"4,keyasint,omitempty"` // that were computed for them
 }
 
-// count adds an attempt that has no entry.
-func (r *Refused) count(macs uint32) {
+// countAttempt adds an attempt that has no entry.
+func (r *Refused) countAttempt(macs uint32) {
 	if r.Count < 1<<32-2 {
 		r.Count++
 	}
 	r.MACs = min(r.MACs, 1<<31) + min(macs, 1<<20)
 }
 
-// throttled refuses a code that the node's module wouldn't compare. The account's own lock comes first.
-func throttled(s *State, c *Command) Decision {
+// refuseThrottled refuses a code that the node's module wouldn't compare. The account's own lock comes first.
+func refuseThrottled(s *State, c *Command) Decision {
 	if s = s.orPhantom(c); s == nil {
-		return stale
+		return staleDecision
 	}
-	d := locked(s, c, act{outcome: Locked, retryAt: c.Throttled, key: s.first(""), macs: c.macs()})
+	d := refuseLocked(s, c, verdict{outcome: Locked, retryAt: c.Throttled, key: s.lastUsedCredential(""), macs: c.macCount()})
 	if d.Next.Throttled = c.Throttled; d.Entry != nil {
 		d.Entry.Detail = "by the module's own count"
 	}
 	return d
 }
 
-// locked refuses an attempt on a locked account. The account's time doesn't change, so that evaluations that are under
+// refuseLocked refuses an attempt on a locked account. The account's time doesn't change, so that evaluations that are under
 // way stay valid.
-func locked(s *State, c *Command, a act) Decision {
+func refuseLocked(s *State, c *Command, a verdict) Decision {
 	n := *s
 	r := &n.Refused
-	if a.macs == 0 && r.Since != 0 && now(s, c)-r.Since < CoalesceFor {
-		r.count(0)
+	if a.macs == 0 && r.Since != 0 && committedTime(s, c)-r.Since < CoalesceFor {
+		r.countAttempt(0)
 		return Decision{Result: Result{Outcome: a.outcome, RetryAt: a.retryAt, Entry: r.Entry}, Next: &n}
 	}
-	d := unchanged(s, c, a)
+	d := logOnly(s, c, a)
 	d.Entry.Coalesced = r.Count
 	d.Entry.MACs += r.MACs
-	*r = Refused{Since: now(s, c)}
-	d.Next, d.refused = &n, true
+	*r = Refused{Since: committedTime(s, c)}
+	d.Next, d.startedRefused = &n, true
 	return d
 }

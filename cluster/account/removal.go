@@ -6,51 +6,52 @@ package account
 // told. The account goes on working, and its owner stops the removal: by signing in, by deciding about any sign-in on a
 // trusted device, or with the link in the notice. The last two work on a locked account too.
 
-// factors reports whether the account has something that can prove who owns it.
-func (s *State) factors() bool {
-	return s.hasSeed() || s.VerifiedPhones() > 0 || s.Enrolment.Mode == TwoStep || len(s.BackupCodes.Left) > 0 || len(s.Passkeys.List) > 0
+// hasFactor reports whether the account has something that can prove who owns it.
+func (s *State) hasFactor() bool {
+	return s.hasSeedFactor() || s.VerifiedPhones() > 0 || s.Enrolment.Mode == TwoStep || len(s.BackupCodes.Left) > 0 || len(s.Passkeys.List) > 0
 }
 
-// awaits reports that the account, or its last factor, can't be removed yet: nobody proved to be the owner, and the
+// mustWaitToRemove reports that the account, or its last factor, can't be removed yet: nobody proved to be the owner, and the
 // wait isn't over. An account whose last factor is gone has to wait too, or removing both would be a way round.
-func (s *State) awaits(p Policy, c *Command, signIn string) bool {
-	at := now(s, c)
-	return (c.Strict && !p.OpenEnrolment || s.Passkeys.Only) && (s.factors() || at < s.Removable) && !s.removable(at) &&
-		!s.provedChange(p, signIn, at) && !s.covers(p, c, signIn)
+func (s *State) mustWaitToRemove(p Policy, c *Command, signIn string) bool {
+	at := committedTime(s, c)
+	return (c.Strict && !p.OpenEnrolment || s.Passkeys.Only) && (s.hasFactor() || at < s.Removable) && !s.isRemovalWaitOver(at) &&
+		!s.hasFreshProofForChange(p, signIn, at) && !s.hasPasskeyApproval(p, c, signIn)
 }
 
-// removable reports whether the wait is over. If nobody comes for a while, the next request begins another one.
-func (s *State) removable(now Time) bool {
+// isRemovalWaitOver reports whether the account can be removed without a proof now. That lasts for RemovalOpen; after it, the
+// next request begins another wait.
+func (s *State) isRemovalWaitOver(now Time) bool {
 	return s.Removable != 0 && now >= s.Removable && now < s.Removable+RemovalOpen
 }
 
-// provedChange reports whether the owner proved a second factor recently, in a sign-in that was begun for a change.
+// hasFreshProofForChange reports whether the owner proved a second factor recently, in a sign-in that was begun for a change.
 // Another sign-in isn't enough: its owner didn't expect anything to be removed.
-func (s *State) provedChange(p Policy, signIn string, now Time) bool {
+func (s *State) hasFreshProofForChange(p Policy, signIn string, now Time) bool {
 	if x := s.SignIn(signIn); s.Enrolment.Mode != TwoStep && (x == nil || x.Purpose != ForChange) {
 		return false
 	}
-	return s.proved(signIn, p.stepUpWithin(), now)
+	return s.hasFreshProof(signIn, p.maxProofAge(), now)
 }
 
-// removeLater is the answer to a removal that has to wait.
-func (s *State) removeLater(p Policy, c *Command, a act) Decision {
-	n := next(s, c)
-	begun := n.beginRemoval(p)
+// deferRemoval answers a removal that has to wait, and begins the wait if there is none.
+func (s *State) deferRemoval(p Policy, c *Command, a verdict) Decision {
+	n := nextState(s, c)
+	begun := n.startRemovalWait(p)
 	if begun && p.NoticesFull {
 		a.outcome = Full // without the notices, the wait would protect nobody
-		return changed(next(s, c), c, a)
+		return saveAndRemember(nextState(s, c), c, a)
 	}
 	a.outcome, a.retryAt = NotYet, n.Removable
-	d := changed(n, c, a)
+	d := saveAndRemember(n, c, a)
 	if begun {
-		d.tellOfRemoval(c, s)
+		d.notifyOfRemovalWait(c, s)
 	}
 	return d
 }
 
-// beginRemoval begins the wait, unless there is one already. s is the new state.
-func (s *State) beginRemoval(p Policy) (begun bool) {
+// startRemovalWait begins the wait, unless there is one already. s is the new state.
+func (s *State) startRemovalWait(p Policy) (begun bool) {
 	if s.Removable != 0 && s.Time < s.Removable+RemovalOpen {
 		return false
 	}
@@ -58,30 +59,30 @@ func (s *State) beginRemoval(p Policy) (begun bool) {
 	return true
 }
 
-// bereft begins the wait if the last factor was taken away at once, without a proof of the owner. That is possible
+// startWaitIfNoFactor begins the wait if the last factor was taken away at once, without a proof of the owner. That is possible
 // because nobody should have to trust a stolen device any longer. Until the wait is over, nothing can be added without
 // a proof, as if the factor were still there. s is the new state.
-func (s *State) bereft(p Policy, former *State, c *Command, signIn string) (begun bool) {
-	return !s.factors() && former.awaits(p, c, signIn) && s.beginRemoval(p)
+func (s *State) startWaitIfNoFactor(p Policy, former *State, c *Command, signIn string) (begun bool) {
+	return !s.hasFactor() && former.mustWaitToRemove(p, c, signIn) && s.startRemovalWait(p)
 }
 
-// tellOfRemoval tells all devices and phones that a wait has begun. former is the state that has them.
-func (d *Decision) tellOfRemoval(c *Command, former *State) {
-	ready, link := d.Next.Removable, d.Next.removalLink()
-	d.notify(c, Notice{Kind: NoticeRemovalStarted, Ready: ready, Link: link, Devices: former.deciders(&SignIn{})})
-	d.tellPhones(c, former, Notice{About: NoticeRemovalStarted, Link: link, Ready: ready, Expires: ready})
+// notifyOfRemovalWait tells all devices and phones that a wait has begun. former is the state that has them.
+func (d *Decision) notifyOfRemovalWait(c *Command, former *State) {
+	ready, link := d.Next.Removable, d.Next.removalVetoLink()
+	d.addNotices(c, Notice{Kind: NoticeRemovalStarted, Ready: ready, Link: link, Devices: former.devicesToNotify(&SignIn{})})
+	d.notifyPhones(c, former, Notice{About: NoticeRemovalStarted, Link: link, Ready: ready, Expires: ready})
 }
 
-// keep stops the removal, because the owner is there: how says what showed it. d has a new state. An account without a
-// factor stays closed: a trusted browser may still sign in, but can't prove anything later.
-func (d *Decision) keep(c *Command, how string) {
+// cancelRemoval stops a removal, because the owner has shown up. how goes into the log entry. d has a new state. An account
+// without a factor stays closed: a trusted browser may still sign in, but can't prove anything later.
+func (d *Decision) cancelRemoval(c *Command, how string) {
 	n := d.Next
-	if n.Removable == 0 || n.Time >= n.Removable+RemovalOpen || !n.factors() {
+	if n.Removable == 0 || n.Time >= n.Removable+RemovalOpen || !n.hasFactor() {
 		return
 	}
 	n.Removable = 0
-	d.also(opCancelRemoval, "", "")
+	d.addEntry(opCancelRemoval, "", "")
 	e := d.Also[len(d.Also)-1]
 	e.KeyVersion, e.MACs, e.Outcome, e.Detail = 0, 0, Done.String(), how
-	d.notify(c, Notice{Kind: NoticeRemovalCancelled, Devices: n.deciders(&SignIn{})})
+	d.addNotices(c, Notice{Kind: NoticeRemovalCancelled, Devices: n.devicesToNotify(&SignIn{})})
 }

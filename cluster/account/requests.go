@@ -142,28 +142,28 @@ const (
 
 // Answered reports whether the id was used for this account recently. Then no code has to be compared: the command gets
 // the same answer again, or is a Conflict.
-func (s *State) Answered(id RequestID, now Time) bool { return s.request(id, now) != nil }
+func (s *State) Answered(id RequestID, now Time) bool { return s.findRequest(id, now) != nil }
 
 // Removed says whether the request has removed this credential.
 func (s *State) Removed(id RequestID, credential string, now Time) bool {
-	r := s.request(id, now)
+	r := s.findRequest(id, now)
 	return r != nil && r.Outcome == Done && r.Credential == credential
 }
 
 // Repeats says whether the command is a request that was answered, sent again.
 func (s *State) Repeats(c *Command) bool {
-	r := s.request(c.Request, c.Time)
-	return r != nil && c.repeats(r)
+	r := s.findRequest(c.Request, c.Time)
+	return r != nil && c.isRetryOf(r)
 }
 
-// request finds a request that is remembered; nil: there is none, or the id is zero.
-func (s *State) request(id RequestID, now Time) *Request {
+// findRequest finds a request that is remembered; nil: there is none, or the id is zero.
+func (s *State) findRequest(id RequestID, now Time) *Request {
 	if s == nil || id == (RequestID{}) {
 		return nil
 	}
 	now = max(now, s.Time)
 	for i := range s.Requests {
-		if r := &s.Requests[i]; r.ID == id && r.live(now) {
+		if r := &s.Requests[i]; r.ID == id && r.isRecent(now) {
 			return r
 		}
 	}
@@ -175,8 +175,8 @@ func (s *State) request(id RequestID, now Time) *Request {
 func (c *Command) fingerprint() (kind uint8, about uint64) {
 	k := c.kind()
 	kind, about = k.fingerprint()
-	if q, is := k.(signed); is && q.signature() != 0 {
-		about = digest(message.Uint64(about), message.Uint64(q.signature()))
+	if q, is := k.(signedKind); is && q.signatureDigest() != 0 {
+		about = digest(message.Uint64(about), message.Uint64(q.signatureDigest()))
 	}
 	if len(c.CodeMAC) > 0 {
 		about = digest(message.Uint64(about), string(c.CodeMAC))
@@ -184,20 +184,20 @@ func (c *Command) fingerprint() (kind uint8, about uint64) {
 	return kind, about
 }
 
-// repeats reports whether the command is the remembered request, sent again. Earlier releases remembered requests
+// isRetryOf reports whether the command is the remembered request, sent again. Earlier releases remembered requests
 // without what was typed or signed: those are repeated by any code or signature.
-func (c *Command) repeats(r *Request) bool {
+func (c *Command) isRetryOf(r *Request) bool {
 	kind, about := c.fingerprint()
 	_, uncoded := c.kind().fingerprint()
 	return kind == r.Operation && (about == r.Fingerprint || uncoded == r.Fingerprint)
 }
 
-func (r *Request) live(now Time) bool { return now-r.Time < RequestLife }
+func (r *Request) isRecent(now Time) bool { return now-r.Time < RequestLife }
 
-// remember adds an answer, and drops expired ones. s is the new state; the slice that it shares with the old one isn't written to.
-func (s *State) remember(c *Command, result Result) {
+// rememberAnswer adds an answer, and drops expired ones. s is the new state; the slice that it shares with the old one isn't written to.
+func (s *State) rememberAnswer(c *Command, result Result) {
 	kept := s.Requests
-	for len(kept) > 0 && !kept[0].live(s.Time) {
+	for len(kept) > 0 && !kept[0].isRecent(s.Time) {
 		kept = kept[1:]
 	}
 	operation, fingerprint := c.fingerprint()
@@ -208,9 +208,9 @@ func (s *State) remember(c *Command, result Result) {
 	})
 }
 
-// forgetRequest drops one answer if remember has added one too many. It takes the oldest that isn't Accepted: strangers can cause
-// other answers without a password, and the owner's retry must still get its own. The newer half always stays.
-func (s *State) forgetRequest(p Policy) {
+// trimRequests drops one answer if rememberAnswer has added one too many. It takes the oldest that isn't Accepted: strangers
+// can cause other answers without a password, and the owner's retry must still get its own. The newer half always stays.
+func (s *State) trimRequests(p Policy) {
 	if len(s.Requests) <= MaxRequests {
 		return
 	}

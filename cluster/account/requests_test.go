@@ -226,7 +226,7 @@ func TestAnotherCodeIsAConflict(t *testing.T) {
 				}
 			}
 			w.want(Conflict, request("")) // a release without CodeMAC can't say that it is the same code
-			if same := bytes.Equal(before, EncodeState(w.state)); same == request("").compared() {
+			if same := bytes.Equal(before, EncodeState(w.state)); same == request("").hasComparedCode() {
 				t.Error("a conflict must change the account if a code was compared, and only then")
 			}
 		})
@@ -278,10 +278,10 @@ func TestAnotherSignatureIsAConflict(t *testing.T) {
 		w.with(requestID(byte(i+1)), c)
 		first := w.apply(c)
 		if first.Outcome != Done && first.Outcome != Accepted {
-			t.Fatalf("%s: %+v", c.operation(), first)
+			t.Fatalf("%s: %+v", c.operationName(), first)
 		}
 		if again := w.want(first.Outcome, c); !again.Replayed || again.Credential != first.Credential {
-			t.Errorf("%s: repeated as %+v", c.operation(), again)
+			t.Errorf("%s: repeated as %+v", c.operationName(), again)
 		}
 		switch garbage := []byte("garbage"); {
 		case c.Decide != nil:

@@ -17,7 +17,7 @@ type Reset struct {
 	Unlock bool
 }
 
-func (q *Reset) operation() string {
+func (q *Reset) operationName() string {
 	if q.Unlock {
 		return "unlock-account"
 	}
@@ -29,29 +29,29 @@ func (*Reset) validate(*validation) {}
 func (*Reset) fingerprint() (kind uint8, about uint64) { return requestReset, 0 }
 
 func (q *Reset) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
+	n := nextState(s, c)
 	switch {
 	case !s.ManagedAt(p, n.Time):
-		return unchanged(s, c, act{outcome: NotManaged})
+		return logOnly(s, c, verdict{outcome: NotManaged})
 	case s.Management.Erase != 0:
-		return unchanged(s, c, act{outcome: Suspended})
+		return logOnly(s, c, verdict{outcome: Suspended})
 	}
 	if q.Unlock {
 		n.Attempts = Attempts{} // a code that a VPN client has saved stays remembered, and free
-		return replaced(n, c, act{outcome: Done})
+		return saveState(n, c, verdict{outcome: Done})
 	}
-	n.succeed()
+	n.resetFailures()
 	cancelled := n.cancelSignIns(s)
-	n.forgetVerified("") // a thief's sign-in would let them add a credential
-	n.revoke(GrantReset)
-	ended := q.end(p, n)
+	n.removeVerifiedSignIns("") // a thief's sign-in would let them add a credential
+	n.revokeGrant(GrantReset)
+	ended := q.removeCredentials(p, n)
 	from := n.Time + Time(p.ResetWaitMinutes)*60*1000
-	d := replaced(n, c, act{outcome: Done})
+	d := saveState(n, c, verdict{outcome: Done})
 	d.Entry.Detail = "credentials removed: " + strings.Join(ended, " ")
-	d.notify(c, cancelled...)
+	d.addNotices(c, cancelled...)
 	d.endPendingWaysIn(p, c, s, "", "by a reset")
 	n.Invitation = Invitation{Hash: q.Invitation, From: from, Expires: from + InvitationLife, Reset: true}
-	d.tellAll(c, d.stateToWarn(p, s), Notice{Kind: NoticeReset, Ready: from, Link: n.resetLink(n.Time)}, n.Invitation.Expires)
+	d.notifyDevicesAndPhones(c, d.stateToWarn(p, s), Notice{Kind: NoticeReset, Ready: from, Link: n.resetVetoLink(n.Time)}, n.Invitation.Expires)
 	return d
 }
 
@@ -64,8 +64,8 @@ func (d *Decision) stateToWarn(p Policy, former *State) *State {
 	return former
 }
 
-// end removes the credentials from a new state, and those that were never used or confirmed. It returns their ids.
-func (q *Reset) end(p Policy, n *State) (ended []string) {
+// removeCredentials removes the credentials from a new state, and those that were never used or confirmed. It returns their ids.
+func (q *Reset) removeCredentials(p Policy, n *State) (ended []string) {
 	named := func(id string) bool { return len(q.Credentials) == 0 || slices.Contains(q.Credentials, id) }
 	ends := func(id string) bool {
 		if named(id) {
@@ -75,33 +75,33 @@ func (q *Reset) end(p Policy, n *State) (ended []string) {
 	}
 	for _, k := range slices.Clone(n.Credentials) {
 		if ends(k.ID) || k.Unused {
-			n.drop(p, n.index(k.ID))
+			n.removeCredential(p, n.credentialIndex(k.ID))
 		}
 	}
-	n.dropPasskeys(ends)
-	n.without(func(b *Browser) bool { return ends(b.ID) })
+	n.removePasskeys(ends)
+	n.removeBrowsers(func(b *Browser) bool { return ends(b.ID) })
 	if p.Level >= levelProofsEndForGood { // a thief may have trusted theirs with a credential that ends
-		ended = append(ended, n.without(everyBrowser)...)
+		ended = append(ended, n.removeBrowsers(everyBrowser)...)
 	}
-	n.AppPasswords.List = removed(n.AppPasswords.List, func(x AppPassword) bool { return ends(x.ID) })
+	n.AppPasswords.List = copyWithout(n.AppPasswords.List, func(x AppPassword) bool { return ends(x.ID) })
 	if n.BackupCodes.Added != 0 && ends(BackupCodesID) {
-		n.endBackupCodes()
+		n.removeBackupCodes()
 	}
-	n.dropPending()
-	n.Phones = removed(n.Phones, func(x Phone) bool { return ends(x.ID) })
+	n.removePendingPhones()
+	n.Phones = copyWithout(n.Phones, func(x Phone) bool { return ends(x.ID) })
 	if e := &n.Enrolment; e.Mode == TwoFactor && n.VerifiedPhones() == 0 { // protection needs a phone
 		if e.Mode, e.Since, e.Link, e.Until = Unprotected, 0, nil, 0; e.Born {
 			e.Mode = Pending
 		}
 	}
 	if slices.ContainsFunc(n.TwoStep.Phones, func(x StepPhone) bool { return ends(x.ID) }) {
-		n.endTwoStep()
+		n.turnOffTwoStep()
 	}
 	return ended
 }
 
-// removed is a copy of a list without some elements; nil if none is left.
-func removed[T any](list []T, gone func(T) bool) (left []T) {
+// copyWithout is a copy of a list without some elements; nil if none is left.
+func copyWithout[T any](list []T, gone func(T) bool) (left []T) {
 	for _, x := range list {
 		if !gone(x) {
 			left = append(left, x)

@@ -14,32 +14,32 @@ type Resync struct {
 	MACs    uint32     `cbor:"5,keyasint"`
 }
 
-func (*Resync) operation() string { return "resynchronise" }
+func (*Resync) operationName() string { return "resynchronise" }
 
 func (q *Resync) validate(v *validation) {
-	v.text("credential", q.Credential, 1, MaxID)
+	v.checkText("credential", q.Credential, 1, MaxID)
 	v.check(len(q.Matches) <= MaxMatches, "matches", "too many")
 }
 
 func (q *Resync) fingerprint() (kind uint8, about uint64) { return requestResync, digest(q.Credential) }
 
-func (q *Resync) macs() uint32 { return q.MACs }
+func (q *Resync) macCount() uint32 { return q.MACs }
 
 // decide opens nothing. But two right codes prove that the credential is at hand, so they end a series of failures.
 func (q *Resync) decide(p Policy, s *State, c *Command) Decision {
 	k := s.Find(q.Credential)
 	if retryAt, is := s.LockedAt(c.Time); is {
-		return locked(s, c, act{outcome: Locked, retryAt: retryAt, key: k, macs: q.MACs})
+		return refuseLocked(s, c, verdict{outcome: Locked, retryAt: retryAt, key: k, macs: q.MACs})
 	}
 	if !q.Evaluated || q.Keys != s.Keys || c.Time < s.Time-MaxLag {
-		return stale
+		return staleDecision
 	}
-	n := next(s, c)
+	n := nextState(s, c)
 	if k == nil || k.hasExpired(n.Time) {
-		return changed(n, c, act{outcome: NotFound, macs: q.MACs})
+		return saveAndRemember(n, c, verdict{outcome: NotFound, macs: q.MACs})
 	}
 	outcome := Wrong
-	first, last := k.resyncWindow(c.Time)
+	first, last := k.resyncRange(c.Time)
 	for _, step := range q.Matches {
 		if step < first || step > last {
 			continue
@@ -48,27 +48,27 @@ func (q *Resync) decide(p Policy, s *State, c *Command) Decision {
 			outcome = Spent
 			continue
 		}
-		if s.barred(k.ID) {
+		if s.isBarred(k.ID) {
 			outcome = Suspended
 			continue
 		}
-		i := s.index(k.ID)
-		n.accept(p, i, step+1, c)
-		return changed(n, c, act{outcome: Accepted, credential: k.ID, key: &n.Credentials[i], macs: q.MACs})
+		i := s.credentialIndex(k.ID)
+		n.acceptCode(p, i, step+1, c)
+		return saveAndRemember(n, c, verdict{outcome: Accepted, credential: k.ID, key: &n.Credentials[i], macs: q.MACs})
 	}
-	n.fail(s.cost(""), n.Time)
-	return changed(n, c, act{outcome: outcome, key: k, macs: q.MACs})
+	n.chargeFailure(s.attemptCost(""), n.Time)
+	return saveAndRemember(n, c, verdict{outcome: outcome, key: k, macs: q.MACs})
 }
 
 // ResyncWindow lists the steps in which to search for two consecutive codes. The last step can only be that of the
 // second code.
 func ResyncWindow(c *Credential, now Time) []otp.Step {
-	first, last := c.resyncWindow(now)
+	first, last := c.resyncRange(now)
 	return otp.Window(first, last+1)
 }
 
-// resyncWindow is the range for the first of two codes.
-func (c *Credential) resyncWindow(now Time) (first, last otp.Step) {
+// resyncRange is the range for the first of two codes.
+func (c *Credential) resyncRange(now Time) (first, last otp.Step) {
 	if c.Params.Mode == otp.HOTP {
 		return c.Counter, c.Counter + ResyncCounters - 1
 	}

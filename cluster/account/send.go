@@ -7,69 +7,69 @@ type Send struct {
 	Voice  bool   `cbor:"3,keyasint,omitempty"`
 }
 
-func (*Send) operation() string { return "send-code" }
+func (*Send) operationName() string { return "send-code" }
 
 func (q *Send) validate(v *validation) {
-	v.text("sign-in", q.SignIn, 1, MaxID)
-	v.text("phone", q.Phone, 1, MaxID)
+	v.checkText("sign-in", q.SignIn, 1, MaxID)
+	v.checkText("phone", q.Phone, 1, MaxID)
 }
 
 func (q *Send) fingerprint() (kind uint8, about uint64) {
 	return requestSend, digest(q.SignIn, q.Phone)
 }
 
-func (*Send) forAnyName() {}
+func (*Send) decidesAnyName() {}
 
 func (q *Send) decide(p Policy, s *State, c *Command) Decision {
-	a := act{outcome: NotFound, subject: q.SignIn}
-	i := s.signIn(q.SignIn)
+	a := verdict{outcome: NotFound, subject: q.SignIn}
+	i := s.signInIndex(q.SignIn)
 	if i < 0 {
-		return unchanged(s, c, a)
+		return logOnly(s, c, a)
 	}
-	n := next(s, c)
+	n := nextState(s, c)
 	phone := s.phoneOrPhantom(q.Phone)
 	if phone == nil || phone.Verified == 0 || s.SuspendedAt(phone.ID) != 0 || s.Passkeys.Only {
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	switch {
 	case !s.SignIns[i].Open(n.Time):
 		a.outcome = Ended
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case !p.Gateway, s.SignIns[i].Purpose == ForPasswordReset && !p.Reset.ByCode: // such a code would be for nothing
 		a.outcome = RefusedByPolicy
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case p.Level >= levelNoCodesInVain && p.refusesCodesIn(&s.SignIns[i]):
 		a.outcome = RefusedByPolicy
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case p.NoticesFull:
 		a.outcome = Full
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case int(s.SignIns[i].Sends) >= p.sendsPerSignIn():
 		a.outcome = TooMany
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
-	if retryAt, ok := n.note(p, phone.Number); !ok {
+	if retryAt, ok := n.recordSendIfAllowed(p, phone.Number); !ok {
 		a.outcome, a.retryAt = TooSoon, retryAt
-		return changed(next(s, c), c, a)
+		return saveAndRemember(nextState(s, c), c, a)
 	}
-	number, ok := n.makeLive(i, PhoneChannel(phone.ID))
+	number, ok := n.issueCode(i, PhoneChannel(phone.ID))
 	if !ok {
 		a.outcome = TooMany
-		return changed(next(s, c), c, a)
+		return saveAndRemember(nextState(s, c), c, a)
 	}
 	x := &n.SignIns[i]
 	x.Sends++
 	if p.Level >= levelRemembersCalls {
-		x.noteChannel(phone.ID, q.Voice)
+		x.recordCallOrText(phone.ID, q.Voice)
 	}
 	a.outcome = Done
-	d := changed(n, c, a)
-	d.also(opMakeCode, CodeKey, phone.ID)
+	d := saveAndRemember(n, c, a)
+	d.addEntry(opMakeCode, CodeKey, phone.ID)
 	if !s.Phantom && s.Suspended == 0 { // both pretend
-		notice := noticeOf(NoticeSend, x)
+		notice := signInNotice(NoticeSend, x)
 		notice.Device, notice.Place = NewDevice{}, Place{}
 		notice.Phone, notice.Number, notice.Voice, notice.N = phone.ID, phone.Number, q.Voice, number
-		d.notify(c, notice)
+		d.addNotices(c, notice)
 	}
 	return d
 }

@@ -110,11 +110,11 @@ type NewDevice struct {
 }
 
 func (d *NewDevice) validate(v *validation) {
-	v.text("kind", d.Kind, 0, MaxText)
-	v.text("name", d.Name, 0, MaxText)
-	v.text("model", d.Model, 0, MaxText)
-	v.text("platform", d.Platform, 0, MaxText)
-	v.text("system version", d.SystemVersion, 0, MaxText)
+	v.checkText("kind", d.Kind, 0, MaxText)
+	v.checkText("name", d.Name, 0, MaxText)
+	v.checkText("model", d.Model, 0, MaxText)
+	v.checkText("platform", d.Platform, 0, MaxText)
+	v.checkText("system version", d.SystemVersion, 0, MaxText)
 }
 
 // Place is the approximate place of an IP address, from a database. It may be the place of the network. The zero value:
@@ -127,7 +127,7 @@ type Place struct {
 }
 
 func (p *Place) validate(v *validation) {
-	v.text("place", p.Label, 0, MaxText)
+	v.checkText("place", p.Label, 0, MaxText)
 	v.check(p.Latitude >= -90_00 && p.Latitude <= 90_00, "latitude", "out of bounds")
 	v.check(p.Longitude >= -180_00 && p.Longitude <= 180_00, "longitude", "out of bounds")
 }
@@ -163,56 +163,56 @@ func (x *SignIn) Code(channel string) (n uint32) {
 }
 
 func (x *SignIn) validate(v *validation) {
-	v.text("sign-in", x.ID, 1, MaxID)
+	v.checkText("sign-in", x.ID, 1, MaxID)
 	v.check(len(x.Nonce) == NonceSize, "nonce", "must have 16 bytes")
 	v.check(x.Purpose > InvalidPurpose && int(x.Purpose) < len(purposeNames), "purpose", "not known")
 	v.check(x.End <= Cancelled, "end", "not known")
 	v.check(int(x.Reason) < len(denyReasons) && (x.Reason == NoReason || x.End == Denied),
 		"reason", "not known, or of another end")
 	v.check((x.End == InvalidEnd) == (x.Ended == 0), "end", "has no time, or a time and no end")
-	v.text("by", x.By, 0, MaxChannel)
-	v.text("own", x.Own, 0, MaxID)
+	v.checkText("by", x.By, 0, MaxChannel)
+	v.checkText("own", x.Own, 0, MaxID)
 	x.Device.validate(v)
 	x.Place.validate(v)
 	v.check(len(x.Codes) <= MaxLive, "codes", "too many")
 	v.check(len(x.Called) <= MaxSendsPerSignIn, "called phones", "too many")
 	for _, l := range x.Codes {
-		v.text("channel", l.Channel, 1, MaxChannel)
+		v.checkText("channel", l.Channel, 1, MaxChannel)
 	}
 }
 
 // SignIn returns the sign-in with this id, or nil. Don't write to the result.
 func (s *State) SignIn(id string) *SignIn {
-	if i := s.signIn(id); i >= 0 {
+	if i := s.signInIndex(id); i >= 0 {
 		return &s.SignIns[i]
 	}
 	return nil
 }
 
-func (s *State) signIn(id string) int {
+func (s *State) signInIndex(id string) int {
 	if s == nil {
 		return -1
 	}
 	return slices.IndexFunc(s.SignIns, func(x SignIn) bool { return x.ID == id })
 }
 
-// ownSignIn copies the sign-ins of a new state, and the codes of the one at i, so that they can be changed.
-func (s *State) ownSignIn(i int) *SignIn {
+// cloneSignIn copies the sign-ins of a new state, and the codes of the one at i, so that they can be changed.
+func (s *State) cloneSignIn(i int) *SignIn {
 	s.SignIns = slices.Clone(s.SignIns)
 	x := &s.SignIns[i]
 	x.Codes = slices.Clone(x.Codes)
 	return x
 }
 
-// end ends the sign-in at i. s is the new state.
-func (s *State) end(i int, how End, by string) *SignIn {
-	x := s.ownSignIn(i)
+// endSignIn ends the sign-in at i and removes its codes. s is the new state.
+func (s *State) endSignIn(i int, how End, by string) *SignIn {
+	x := s.cloneSignIn(i)
 	x.End, x.Ended, x.By, x.Codes = how, s.Time, by, nil
 	return x
 }
 
-// live counts the live codes of one sign-in, or of all if signIn is empty.
-func (s *State) live(signIn string, now Time) (n uint32) {
+// countLiveCodes counts the live codes of one sign-in, or of all if signIn is empty.
+func (s *State) countLiveCodes(signIn string, now Time) (n uint32) {
 	for i := range s.SignIns {
 		if x := &s.SignIns[i]; x.Open(now) && (signIn == "" || x.ID == signIn) {
 			n += uint32(len(x.Codes))
@@ -221,14 +221,14 @@ func (s *State) live(signIn string, now Time) (n uint32) {
 	return n
 }
 
-// makeLive gives a channel of the sign-in at i a new code, in place of the old one. It is false if an attempt would
+// issueCode gives a channel of the sign-in at i a new code, in place of the old one. It is false if an attempt would
 // then have too good a chance. s is the new state.
-func (s *State) makeLive(i int, channel string) (n uint32, ok bool) {
-	x := s.ownSignIn(i)
+func (s *State) issueCode(i int, channel string) (n uint32, ok bool) {
+	x := s.cloneSignIn(i)
 	at := slices.IndexFunc(x.Codes, func(l LiveCode) bool { return l.Channel == channel })
 	if at < 0 {
-		live := s.live("", s.Time)
-		if live >= MaxLive || s.cost("")+(live+1)*unit[CodeDigits] > Budget {
+		live := s.countLiveCodes("", s.Time)
+		if live >= MaxLive || s.attemptCost("")+(live+1)*costPerCode[CodeDigits] > Budget {
 			return 0, false
 		}
 		x.Codes = append(x.Codes, LiveCode{Channel: channel})
@@ -236,27 +236,27 @@ func (s *State) makeLive(i int, channel string) (n uint32, ok bool) {
 	}
 	s.Channels.Made++
 	x.Codes[at].N = s.Channels.Made
-	s.grown()
+	s.startDelayIfOverBudget()
 	return s.Channels.Made, true
 }
 
-// silence removes the codes of a channel whose device or phone is no longer trusted. s is the new state.
-func (s *State) silence(channel string) {
+// revokeChannelCodes removes the codes of a channel whose device or phone is no longer trusted. s is the new state.
+func (s *State) revokeChannelCodes(channel string) {
 	for i := range s.SignIns {
 		if s.SignIns[i].Code(channel) != 0 {
-			x := s.ownSignIn(i)
+			x := s.cloneSignIn(i)
 			x.Codes = slices.DeleteFunc(x.Codes, func(l LiveCode) bool { return l.Channel == channel })
 			s.Channels.Made++ // evaluations that are under way looked at a code that is dead
 		}
 	}
 }
 
-// Fresh reports whether somebody proved a second factor in this sign-in recently. A device's signature for its own
-// password reset doesn't count: a stolen device must not vouch for itself. Neither does a signature for one change: see covers.
+// Fresh reports whether somebody proved a second factor in this sign-in recently. A device's signature for its own password reset
+// doesn't count: a stolen device must not vouch for itself. Neither does a signature for one change: see hasPasskeyApproval.
 func (s *State) Fresh(signIn string, within, now Time) bool {
 	x := s.SignIn(signIn)
 	if x != nil && x.Challenge != nil && x.Challenge.Signed && x.Challenge.Action != "" {
 		return false
 	}
-	return x != nil && x.End == Verified && (x.Own == "" || x.By != x.Own) && now-x.Ended < within && !s.barred(x.By)
+	return x != nil && x.End == Verified && (x.Own == "" || x.By != x.Own) && now-x.Ended < within && !s.isBarred(x.By)
 }

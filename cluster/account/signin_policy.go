@@ -34,14 +34,14 @@ func (p SignInPolicy) validate() error {
 	most("sends_per_account", int(p.SendsPerAccount), MaxSendsPerAccount)
 	most("send_cooldown_seconds", int(p.CooldownSeconds), MaxSendCooldown)
 	most("step_up_minutes", int(p.StepUpMinutes), 24*60)
-	if !validDomain(p.CodeDomain) {
+	if !isValidDomain(p.CodeDomain) {
 		errs = append(errs, errors.New("code_domain: must be a domain name in lower-case ASCII"))
 	}
 	return errors.Join(errs...)
 }
 
-// validDomain accepts a host name or nothing. The name is on the last line of text messages.
-func validDomain(s string) bool {
+// isValidDomain accepts a host name or nothing. The name is on the last line of text messages.
+func isValidDomain(s string) bool {
 	if len(s) > MaxDomain {
 		return false
 	}
@@ -58,22 +58,22 @@ func validDomain(s string) bool {
 	return true
 }
 
-func (p SignInPolicy) signInLife() Time {
-	return Time(or(p.SignInMinutes, DefaultSignInMinutes, MaxSignInMinutes)) * 60 * 1000
+func (p SignInPolicy) signInLifetime() Time {
+	return Time(orDefaultCapped(p.SignInMinutes, DefaultSignInMinutes, MaxSignInMinutes)) * 60 * 1000
 }
 
 func (p SignInPolicy) sendsPerSignIn() int {
-	return or(p.SendsPerSignIn, DefaultSendsPerSignIn, MaxSendsPerSignIn)
+	return orDefaultCapped(p.SendsPerSignIn, DefaultSendsPerSignIn, MaxSendsPerSignIn)
 }
 
 func (p SignInPolicy) sendsPerPhone() int {
-	return or(p.SendsPerPhone, DefaultSendsPerPhone, MaxSendsPerPhone)
+	return orDefaultCapped(p.SendsPerPhone, DefaultSendsPerPhone, MaxSendsPerPhone)
 }
 
 func (p SignInPolicy) sendsPerAccount() int {
-	return or(p.SendsPerAccount, DefaultSendsPerAccount, MaxSendsPerAccount)
+	return orDefaultCapped(p.SendsPerAccount, DefaultSendsPerAccount, MaxSendsPerAccount)
 }
 
 func (p SignInPolicy) sendCooldown() Time {
-	return Time(or(p.CooldownSeconds, DefaultSendCooldown, MaxSendCooldown)) * 1000
+	return Time(orDefaultCapped(p.CooldownSeconds, DefaultSendCooldown, MaxSendCooldown)) * 1000
 }

@@ -219,7 +219,7 @@ func TestPromptsStayEnded(t *testing.T) {
 		}
 		w.now += 2 * minute
 	}
-	if w.state.signIn("d1") >= 0 {
+	if w.state.signInIndex("d1") >= 0 {
 		t.Error("the list of sign-ins was never full: this shows nothing")
 	}
 	w.want(Done, w.begin("later"))

@@ -11,7 +11,7 @@ type EndTrust struct {
 	MACs    uint32 `cbor:"4,keyasint,omitempty"`
 }
 
-func (q *EndTrust) operation() string {
+func (q *EndTrust) operationName() string {
 	switch {
 	case q.Device != "":
 		return "sign-out-device"
@@ -24,8 +24,8 @@ func (q *EndTrust) operation() string {
 }
 
 func (q *EndTrust) validate(v *validation) {
-	v.text("browser", q.Browser, 0, MaxID)
-	v.text("device", q.Device, 0, MaxID)
+	v.checkText("browser", q.Browser, 0, MaxID)
+	v.checkText("device", q.Device, 0, MaxID)
 	v.check(len(q.Digest) == 0 || len(q.Digest) == MACSize, "browser", "its digest must have 32 bytes")
 	set := 0
 	for _, is := range []bool{q.Browser != "", q.Device != "", len(q.Digest) > 0} {
@@ -37,17 +37,17 @@ func (q *EndTrust) validate(v *validation) {
 }
 
 func (q *EndTrust) fingerprint() (kind uint8, about uint64) {
-	return requestEndTrust, digest(q.operation(), q.Browser, string(q.Digest), q.Device)
+	return requestEndTrust, digest(q.operationName(), q.Browser, string(q.Digest), q.Device)
 }
 
-func (q *EndTrust) macs() uint32 { return q.MACs }
+func (q *EndTrust) macCount() uint32 { return q.MACs }
 
 func (q *EndTrust) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
+	n := nextState(s, c)
 	if q.Device != "" {
-		return q.signOut(p, s, n, c)
+		return q.signOutDevice(p, s, n, c)
 	}
-	ended := n.without(func(b *Browser) bool {
+	ended := n.removeBrowsers(func(b *Browser) bool {
 		switch {
 		case q.Browser != "":
 			return b.ID == q.Browser
@@ -56,32 +56,32 @@ func (q *EndTrust) decide(p Policy, s *State, c *Command) Decision {
 		}
 		return true
 	})
-	a := act{outcome: Done, subject: q.Browser, credential: q.Browser, macs: q.MACs}
+	a := verdict{outcome: Done, subject: q.Browser, credential: q.Browser, macs: q.MACs}
 	if q.MACs > 0 {
-		a.named = PepperKey
+		a.clusterKey = PepperKey
 	}
 	if q.Browser != "" && len(ended) == 0 {
 		a.outcome, a.credential = NotFound, ""
 	}
-	d := changed(n, c, a)
+	d := saveAndRemember(n, c, a)
 	if q.Browser == "" && d.Entry != nil {
 		d.Entry.Detail = strings.Join(ended, " ")
 	}
 	return d
 }
 
-// signOut removes a device. It wasn't lost, so it isn't in the list of lost devices.
-func (q *EndTrust) signOut(p Policy, s, n *State, c *Command) Decision {
+// signOutDevice removes a device. It wasn't lost, so it isn't in the list of lost devices.
+func (q *EndTrust) signOutDevice(p Policy, s, n *State, c *Command) Decision {
 	k := s.Find(q.Device)
 	if k == nil || k.Kind != Device {
-		return changed(n, c, act{outcome: NotFound, subject: q.Device})
+		return saveAndRemember(n, c, verdict{outcome: NotFound, subject: q.Device})
 	}
-	n.drop(p, s.index(k.ID))
-	bereft := n.bereft(p, s, c, "")
-	d := changed(n, c, act{outcome: Done, credential: k.ID, key: k})
-	d.notify(c, removedNotice(s, k))
-	if bereft {
-		d.tellOfRemoval(c, s)
+	n.removeCredential(p, s.credentialIndex(k.ID))
+	waitStarted := n.startWaitIfNoFactor(p, s, c, "")
+	d := saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, key: k})
+	d.addNotices(c, credentialRemovedNotice(s, k))
+	if waitStarted {
+		d.notifyOfRemovalWait(c, s)
 	}
 	return d
 }

@@ -22,8 +22,8 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 		Place: Place{Label: text}, Codes: slices.Repeat([]LiveCode{{DeviceChannel(id), 1000}}, MaxLive),
 		Challenge: &Challenge{id[:32], zeros(32), actionRemove, zeros(32), true, true}, Called: slices.Repeat([]string{id}, MaxSendsPerSignIn),
 	}}, MaxSignIns+MaxResets)
-	s.Phones = slices.Repeat([]Phone{{id, id[:sealedNumber], text, at, at, 0, 0}}, MaxPhones)
-	s.TwoStep.Phones = slices.Repeat([]StepPhone{{id, id[:sealedNumber], text, at, at}}, MaxStepPhones)
+	s.Phones = slices.Repeat([]Phone{{id, id[:sealedNumberSize], text, at, at, 0, 0}}, MaxPhones)
+	s.TwoStep.Phones = slices.Repeat([]StepPhone{{id, id[:sealedNumberSize], text, at, at}}, MaxStepPhones)
 	s.AppPasswords.List = slices.Repeat([]AppPassword{{id, text, zeros(MACSize), id, id[:43], at, at, at, id[:39]}}, MaxAppPasswords)
 	s.Browsers.List = slices.Repeat([]Browser{{id, zeros(MACSize), 1 << 29, text, at, at, at}}, MaxBrowsers)
 	s.Enrolment.Lost = slices.Repeat([]LostDevice{{id, text, text, text, text, text, at, at, true, at, true}}, MaxLost)

@@ -2,8 +2,8 @@ package account
 
 import "errors"
 
-// version is the version of State's encoding. A node stops at any other version.
-const version = 1
+// stateVersion is the version of State's encoding. A node stops at any other version.
+const stateVersion = 1
 
 // State is everything that is stored of one account. Its encoding is CBOR, core deterministic (RFC 8949, Section 4.2):
 // [EncodeState] makes one encoding of a state and [DecodeState] accepts no other. A state never changes: transitions
@@ -73,19 +73,19 @@ func (s *State) validate() error {
 		c.validate(v)
 		v.check(c.Watermark >= -1, "watermark", "out of bounds")
 		v.check(c.Drift >= -MaxDrift && c.Drift <= MaxDrift, "drift", "out of bounds")
-		v.check(c.Trend.Codes < DriftCodes && (!c.Wide || c.drifted()), "drift", "not possible")
-		v.check(s.index(c.ID) == i, "credential", "its id is there twice")
+		v.check(c.Trend.Codes < DriftCodes && (!c.Wide || c.hasDrifted()), "drift", "not possible")
+		v.check(s.credentialIndex(c.ID) == i, "credential", "its id is there twice")
 	}
 	// An earlier release gave all MaxSignIns places to password resets. The others have theirs beside them.
 	v.check(len(s.SignIns) <= 2*MaxSignIns, "sign-ins", "too many")
 	for i := range s.SignIns {
 		s.SignIns[i].validate(v)
-		v.check(s.signIn(s.SignIns[i].ID) == i, "sign-in", "its id is there twice")
+		v.check(s.signInIndex(s.SignIns[i].ID) == i, "sign-in", "its id is there twice")
 	}
 	v.check(len(s.Phones) <= MaxPhones, "phones", "too many")
 	for i := range s.Phones {
 		s.Phones[i].validate(v)
-		v.check(s.phone(s.Phones[i].ID) == i, "phone", "its id is there twice")
+		v.check(s.phoneIndex(s.Phones[i].ID) == i, "phone", "its id is there twice")
 	}
 	s.Channels.validate(v)
 	s.Enrolment.validate(v)

@@ -9,7 +9,7 @@ type Suspend struct {
 	Lift       bool   `cbor:"2,keyasint,omitempty"`
 }
 
-func (q *Suspend) operation() string {
+func (q *Suspend) operationName() string {
 	verb := "suspend"
 	if q.Lift {
 		verb = "resume"
@@ -20,27 +20,27 @@ func (q *Suspend) operation() string {
 	return verb + "-credential"
 }
 
-func (q *Suspend) validate(v *validation) { v.text("credential", q.Credential, 0, MaxID) }
+func (q *Suspend) validate(v *validation) { v.checkText("credential", q.Credential, 0, MaxID) }
 
 func (q *Suspend) fingerprint() (kind uint8, about uint64) {
-	return requestSuspend, digest(q.operation(), q.Credential)
+	return requestSuspend, digest(q.operationName(), q.Credential)
 }
 
 // decide tells nobody if nothing changes. It goes on when too many notices wait: a full outbox must not keep a door open.
 func (q *Suspend) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	a := act{outcome: Done, credential: q.Credential, subject: q.Credential}
+	n := nextState(s, c)
+	a := verdict{outcome: Done, credential: q.Credential, subject: q.Credential}
 	since := s.Suspended
 	if q.Credential != "" {
 		since = s.SuspendedAt(q.Credential)
 	}
 	switch {
 	case p.Level < levelSuspensions:
-		return changed(n, c, act{outcome: RefusedByPolicy, subject: q.Credential})
-	case q.Credential != "" && !s.has(q.Credential):
-		return changed(n, c, act{outcome: NotFound, subject: q.Credential})
+		return saveAndRemember(n, c, verdict{outcome: RefusedByPolicy, subject: q.Credential})
+	case q.Credential != "" && !s.hasCredential(q.Credential):
+		return saveAndRemember(n, c, verdict{outcome: NotFound, subject: q.Credential})
 	case q.Lift == (since == 0):
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	kind := NoticeSuspended
 	switch {
@@ -48,52 +48,52 @@ func (q *Suspend) decide(p Policy, s *State, c *Command) Decision {
 		kind, n.Suspended = NoticeResumed, 0
 	case q.Lift:
 		kind = NoticeResumed
-		n.lift(func(id string) bool { return id == q.Credential })
+		n.liftSuspensions(func(id string) bool { return id == q.Credential })
 	case q.Credential == "":
 		n.Suspended = n.Time
 	default:
 		n.Suspensions = append(slices.Clip(s.Suspensions), Suspension{q.Credential, n.Time})
-		if s.ofTwoStep(q.Credential) {
+		if s.isTwoStepCredential(q.Credential) {
 			n.TwoStep.Proved = 0 // it doesn't say what the proof was
 		}
 	}
 	if q.Lift {
 		n.WrongTexts = nil // some may be right now
 	}
-	d := changed(n, c, a)
+	d := saveAndRemember(n, c, a)
 	if p.Level >= levelProofsEndForGood {
-		q.endWhatWasUnderWay(p, s, c, &d)
+		q.endPendingAccess(p, s, c, &d)
 	}
-	d.tellOfSuspension(c, kind, q.Credential)
+	d.notifyOfSuspension(c, kind, q.Credential)
 	return d
 }
 
-// endWhatWasUnderWay ends what a thief may have begun, and could finish after the suspension.
-func (q *Suspend) endWhatWasUnderWay(p Policy, former *State, c *Command, d *Decision) {
+// endPendingAccess ends what a thief may have begun, and could finish after the suspension.
+func (q *Suspend) endPendingAccess(p Policy, former *State, c *Command, d *Decision) {
 	switch n := d.Next; {
 	case q.Lift: // only now, so that the log could tell a right code from a wrong one meanwhile
-		n.silence(PhoneChannel(q.Credential))
-		n.silence(DeviceChannel(q.Credential))
+		n.revokeChannelCodes(PhoneChannel(q.Credential))
+		n.revokeChannelCodes(DeviceChannel(q.Credential))
 	case q.Credential == "":
 		d.endAllProofs(p, c, former, "")
-		if n.factors() { // then a proof has added them
-			d.endedUnused(c, n.dropSeeds(p, func(k Credential) bool { return k.Unused && k.ID != n.Invitation.Credential }))
+		if n.hasFactor() { // then a proof has added them
+			d.reportRemovedSeeds(c, n.removeSeeds(p, func(k Credential) bool { return k.Unused && k.ID != n.Invitation.Credential }))
 		}
 	}
 }
 
-// tellOfSuspension tells all devices and phones, the suspended ones too. Otherwise a thief with a front-end's key could
+// notifyOfSuspension tells all devices and phones, the suspended ones too. Otherwise a thief with a front-end's key could
 // keep the news from the owner. d has a new state.
-func (d *Decision) tellOfSuspension(c *Command, kind NoticeKind, credential string) {
+func (d *Decision) notifyOfSuspension(c *Command, kind NoticeKind, credential string) {
 	n := d.Next
-	d.notify(c, n.suspensionNotice(kind, credential))
-	d.tellPhones(c, n, Notice{About: kind, Credential: credential, Expires: n.Time + TellFor})
+	d.addNotices(c, n.suspensionNotice(kind, credential))
+	d.notifyPhones(c, n, Notice{About: kind, Credential: credential, Expires: n.Time + TellFor})
 }
 
 func (s *State) suspensionNotice(kind NoticeKind, credential string) Notice {
-	notice := Notice{Kind: kind, Credential: credential, Devices: s.deciders(&SignIn{})}
+	notice := Notice{Kind: kind, Credential: credential, Devices: s.devicesToNotify(&SignIn{})}
 	if k := s.Find(credential); k != nil {
-		notice.Name, notice.Device = k.Name, k.described()
+		notice.Name, notice.Device = k.Name, k.noticeDescription()
 	} else if k := s.Passkey(credential); k != nil {
 		return s.passkeyNotice(kind, k)
 	}
@@ -111,7 +111,7 @@ func (s *State) validateSuspensions(v *validation) {
 	v.check(len(s.Suspensions) <= maxSuspensions, "suspensions", "too many")
 	v.check(!s.Phantom || s.Suspended == 0 && len(s.Suspensions) == 0, "phantom", "is suspended")
 	for _, x := range s.Suspensions {
-		v.text("suspension", x.Credential, 1, MaxID)
+		v.checkText("suspension", x.Credential, 1, MaxID)
 		v.check(x.Since > 0 && x.Since <= MaxTime, "suspension", "its time is out of bounds")
 	}
 }
@@ -126,18 +126,18 @@ func (s *State) SuspendedAt(credential string) Time {
 	return 0
 }
 
-// barred reports that a credential that is no passkey, or the channel to it, proves nothing now: it is stopped, or the account is
-// keys only.
-func (s *State) barred(by string) bool { return s.Passkeys.Only || s.stopped(by) }
+// isBarred reports that a credential that is no passkey, or the channel to it, proves nothing now: it is suspended, or the
+// account is keys only.
+func (s *State) isBarred(by string) bool { return s.Passkeys.Only || s.isSuspended(by) }
 
-// stopped reports that a credential is suspended, or another one with its seed is, or the account is.
-func (s *State) stopped(by string) bool {
+// isSuspended reports that a credential is suspended, or another one with its seed is, or the account is.
+func (s *State) isSuspended(by string) bool {
 	if s.Suspended != 0 {
 		return true
 	}
 	id := credentialOfChannel(by)
 	return slices.ContainsFunc(s.Suspensions, func(x Suspension) bool {
-		return x.Credential == id || sameSeed(s.Find(x.Credential), s.Find(id))
+		return x.Credential == id || hasSameSeed(s.Find(x.Credential), s.Find(id))
 	})
 }
 
@@ -152,19 +152,19 @@ func wrongOrSuspended(right bool) Outcome {
 // RecoveryKeyID is the id of the recovery key. An account has at most one.
 const RecoveryKeyID = "recovery-key"
 
-// has reports whether the account has a credential of any kind with this id.
-func (s *State) has(id string) bool {
-	return s.Find(id) != nil || s.Phone(id) != nil || s.Browser(id) != nil || s.AppPassword(id) != nil || s.ofTwoStep(id) ||
+// hasCredential reports whether the account has a credential of any kind with this id.
+func (s *State) hasCredential(id string) bool {
+	return s.Find(id) != nil || s.Phone(id) != nil || s.Browser(id) != nil || s.AppPassword(id) != nil || s.isTwoStepCredential(id) ||
 		s.Passkey(id) != nil || id == BackupCodesID && s.BackupCodes.Added != 0
 }
 
-func (s *State) ofTwoStep(id string) bool {
+func (s *State) isTwoStepCredential(id string) bool {
 	return id == RecoveryKeyID && s.TwoStep.KeyAt != 0 ||
 		slices.ContainsFunc(s.TwoStep.Phones, func(p StepPhone) bool { return p.ID == id })
 }
 
-// lift ends the suspensions of some credentials. s is the new state.
-func (s *State) lift(of func(credential string) bool) {
+// liftSuspensions ends the suspensions of some credentials. s is the new state.
+func (s *State) liftSuspensions(of func(credential string) bool) {
 	var kept []Suspension
 	for _, x := range s.Suspensions {
 		if !of(x.Credential) {

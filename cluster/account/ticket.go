@@ -40,7 +40,7 @@ type Spend struct {
 	Keep   bool   `cbor:"2,keyasint,omitempty"`
 }
 
-func (q *Spend) operation() string {
+func (q *Spend) operationName() string {
 	if q.Keep {
 		return "hold-ticket"
 	}
@@ -53,23 +53,23 @@ func (q *Spend) validate(v *validation) {
 }
 
 func (q *Spend) fingerprint() (kind uint8, about uint64) {
-	return requestSpend, digest(q.operation(), string(q.Ticket.ID), string(q.Ticket.Holder), message.Uint64(uint64(q.Ticket.Issued)))
+	return requestSpend, digest(q.operationName(), string(q.Ticket.ID), string(q.Ticket.Holder), message.Uint64(uint64(q.Ticket.Issued)))
 }
 
-func (*Spend) forAnyName() {}
+func (*Spend) decidesAnyName() {}
 
 func (q *Spend) decide(_ Policy, s *State, c *Command) Decision {
 	if s = s.orPhantom(c); s == nil {
-		return stale
+		return staleDecision
 	}
-	n, t := next(s, c), q.Ticket
+	n, t := nextState(s, c), q.Ticket
 	list := slices.DeleteFunc(slices.Clone(s.Tickets.List), func(old Ticket) bool { return n.Time-old.Issued >= TicketLife })
 	i := slices.IndexFunc(list, func(old Ticket) bool { return bytes.Equal(old.ID, t.ID) })
 	switch {
 	case i >= 0 && (len(list[i].Holder) == 0 || !bytes.Equal(list[i].Holder, t.Holder)):
-		return unchanged(s, c, act{outcome: Spent})
+		return logOnly(s, c, verdict{outcome: Spent})
 	case i < 0 && (t.Issued <= s.Tickets.Forgotten || n.Time-t.Issued >= TicketLife || t.Issued-n.Time > TicketAhead):
-		return unchanged(s, c, act{outcome: Expired})
+		return logOnly(s, c, verdict{outcome: Expired})
 	case i < 0:
 		i, list = len(list), append(list, t)
 	}
@@ -81,5 +81,5 @@ func (q *Spend) decide(_ Policy, s *State, c *Command) Decision {
 		n.Tickets.Forgotten, list = max(s.Tickets.Forgotten, list[0].Issued), list[1:]
 	}
 	n.Tickets.List = list
-	return changed(n, c, act{outcome: Done})
+	return saveAndRemember(n, c, verdict{outcome: Done})
 }

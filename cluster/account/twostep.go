@@ -36,17 +36,17 @@ type StepPhone struct {
 }
 
 // Masked is the number as shown to somebody who hasn't proved yet who they are.
-func (p *StepPhone) Masked() string { return mask(p.Number[len(p.Number)-2:]) }
+func (p *StepPhone) Masked() string { return maskedNumber(p.Number[len(p.Number)-2:]) }
 
 func (p *StepPhone) validate(v *validation) {
-	v.text("phone", p.ID, 1, MaxID)
-	v.check(validNumber(p.Number), "number", "must be sealed, or E.164")
-	v.text("label", p.Label, 0, MaxText)
+	v.checkText("phone", p.ID, 1, MaxID)
+	v.check(isValidStoredNumber(p.Number), "number", "must be sealed, or E.164")
+	v.checkText("label", p.Label, 0, MaxText)
 	v.check(p.Added >= 0 && p.Added <= MaxTime && p.Verified >= 0 && p.Verified <= MaxTime,
 		"phone", "its times are out of bounds")
 }
 
-func validStepPhones(v *validation, list []StepPhone) {
+func validateStepPhones(v *validation, list []StepPhone) {
 	v.check(len(list) <= MaxStepPhones, "phones", "too many")
 	for i := range list {
 		p := &list[i]
@@ -60,7 +60,7 @@ func validStepPhones(v *validation, list []StepPhone) {
 func (s *State) validateTwoStep(v *validation) {
 	t := &s.TwoStep
 	on := s.Enrolment.Mode == TwoStep
-	validStepPhones(v, t.Phones)
+	validateStepPhones(v, t.Phones)
 	for _, at := range []Time{t.Since, t.Until, t.KeyAt, t.Proved} {
 		v.check(at >= 0 && at <= MaxTime+MaxSignInMinutes*60*1000,
 			"two-step verification", "its times are out of bounds")
@@ -82,14 +82,14 @@ func (s *State) validateTwoStep(v *validation) {
 	v.check((len(t.Key) == 0) == (t.KeyAt == 0), "recovery key", "has no time, or a time and is none")
 	v.check((t.Code == 0) == (t.Until == 0) && (t.Code == 0) == (t.To == "") && t.Code <= t.Made,
 		"two-step code", "not possible")
-	v.text("two-step code", t.To, 0, MaxID)
+	v.checkText("two-step code", t.To, 0, MaxID)
 	v.check(t.Wrong <= MaxStepGuesses, "two-step codes", "too many were wrong")
 	v.check(len(t.Sent) <= MaxSendsPerPhone, "two-step codes", "too many")
 }
 
-// off is what stays when two-step verification is turned off. The counts stay, so that turning it off and on again
-// gives no new allowance, and no code's number is used twice.
-func (t *TwoStepState) off() TwoStepState {
+// countersOnly is what stays when two-step verification is turned off. So turning it off and on again gives no new allowance,
+// and no code's number is used twice.
+func (t *TwoStepState) countersOnly() TwoStepState {
 	return TwoStepState{Made: t.Made, Sent: t.Sent, Wrong: t.Wrong}
 }
 
@@ -104,7 +104,7 @@ type EnrolTwoStep struct {
 	SignIn        string `cbor:"5,keyasint,omitempty"` // verified recently, if policy requires it
 }
 
-func (q *EnrolTwoStep) operation() string {
+func (q *EnrolTwoStep) operationName() string {
 	if q.Imported {
 		return "import-two-step"
 	}
@@ -113,18 +113,18 @@ func (q *EnrolTwoStep) operation() string {
 
 func (q *EnrolTwoStep) validate(v *validation) {
 	v.check(len(q.Phones) == 1 || q.Imported && len(q.Phones) > 0, "phones", "must be one, or some with an import")
-	validStepPhones(v, q.Phones)
+	validateStepPhones(v, q.Phones)
 	for i := range q.Phones {
-		v.newNumber(q.Phones[i].Number)
+		v.checkNewNumber(q.Phones[i].Number)
 		v.check(q.Phones[i].Added == 0 && q.Phones[i].Verified == 0, "phone", "has a past")
 	}
-	v.text("platform", q.Platform, 0, MaxText)
-	v.text("system version", q.SystemVersion, 0, MaxText)
-	v.text("sign-in", q.SignIn, 0, MaxID)
+	v.checkText("platform", q.Platform, 0, MaxText)
+	v.checkText("system version", q.SystemVersion, 0, MaxText)
+	v.checkText("sign-in", q.SignIn, 0, MaxID)
 }
 
 func (q *EnrolTwoStep) fingerprint() (kind uint8, about uint64) {
-	parts := []string{q.operation(), q.Platform, q.SystemVersion, q.SignIn}
+	parts := []string{q.operationName(), q.Platform, q.SystemVersion, q.SignIn}
 	for i := range q.Phones {
 		parts = append(parts, q.Phones[i].Number, q.Phones[i].Label)
 	}
@@ -132,30 +132,30 @@ func (q *EnrolTwoStep) fingerprint() (kind uint8, about uint64) {
 }
 
 func (q *EnrolTwoStep) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	a := act{subject: q.Phones[0].ID}
+	n := nextState(s, c)
+	a := verdict{subject: q.Phones[0].ID}
 	reason := ""
 	switch {
 	case s.Enrolment.Mode == TwoStep:
 		a.outcome, a.subject = Exists, ""
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case s.Enrolment.Mode != Unprotected:
 		a.outcome = TwoFactorFirst
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case q.Imported && !p.AllowTwoStepImport:
 		a.outcome = RefusedByPolicy
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case !q.Imported:
 		if reason = p.WhyNoTwoFactor(s, q.Platform, q.SystemVersion); reason == "" {
 			a.outcome = TwoFactorFirst
-			return changed(n, c, a)
+			return saveAndRemember(n, c, a)
 		}
 	}
-	if !q.Imported && s.stepUp(p, q.SignIn, n.Time) || c.Strict && s.guards(p, c, q.SignIn) {
+	if !q.Imported && s.needsStepUp(p, q.SignIn, n.Time) || c.Strict && s.lacksProofToAdd(p, c, q.SignIn) {
 		a.outcome = StepUp // otherwise this would be a way to replace the account's factors
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
-	n.TwoStep = s.TwoStep.off()
+	n.TwoStep = s.TwoStep.countersOnly()
 	n.TwoStep.Wrong = 0 // there was nothing that could be guessed before
 	n.TwoStep.Phones = slices.Clone(q.Phones)
 	for i := range n.TwoStep.Phones {
@@ -166,12 +166,12 @@ func (q *EnrolTwoStep) decide(p Policy, s *State, c *Command) Decision {
 		n.turnOnTwoStep()
 		n.TwoStep.Imported = true
 	}
-	d := changed(n, c, a)
+	d := saveAndRemember(n, c, a)
 	if d.Entry != nil && reason != "" {
 		d.Entry.Detail = "two factors are not eligible: " + reason
 	}
 	if q.Imported {
-		d.notify(c, n.twoStepNotice(NoticeTwoStepOn))
+		d.addNotices(c, n.twoStepNotice(NoticeTwoStepOn))
 	}
 	return d
 }
@@ -180,7 +180,7 @@ func (q *EnrolTwoStep) decide(p Policy, s *State, c *Command) Decision {
 // are those of a device that the account may not have. Without them, only the account's own devices count; an account
 // without devices can get one.
 func (p EnrolmentPolicy) WhyNoTwoFactor(s *State, platform, version string) (reason string) {
-	if p.excludes(s.Enrolment.Class) {
+	if p.excludesClass(s.Enrolment.Class) {
 		return ReasonClass
 	}
 	devices := false
@@ -202,7 +202,7 @@ func (p EnrolmentPolicy) WhyNoTwoFactor(s *State, platform, version string) (rea
 	return ""
 }
 
-// turnOnTwoStep turns it on and marks its phones as verified. s is the new state.
+// turnOnTwoStep turns two-step verification on and marks its phones as verified. s is the new state.
 func (s *State) turnOnTwoStep() {
 	s.TwoStep.Since = s.Time
 	s.Enrolment.Mode = TwoStep
@@ -221,49 +221,49 @@ func (s *State) StepFresh(at Time) bool {
 // EndTwoStep turns two-step verification off, or drops a pending phone.
 type EndTwoStep struct{}
 
-func (*EndTwoStep) operation() string { return opEndTwoStep }
+func (*EndTwoStep) operationName() string { return opEndTwoStep }
 
 func (*EndTwoStep) validate(*validation) {}
 
 func (*EndTwoStep) fingerprint() (kind uint8, about uint64) { return requestEndTwoStep, 0 }
 
 func (q *EndTwoStep) decide(_ Policy, s *State, c *Command) Decision {
-	n := next(s, c)
+	n := nextState(s, c)
 	on := s.Enrolment.Mode == TwoStep
 	switch {
 	case !on && len(s.TwoStep.Phones) == 0:
-		return changed(n, c, act{outcome: NotFound})
+		return saveAndRemember(n, c, verdict{outcome: NotFound})
 	case on && !s.StepFresh(c.Time):
-		return changed(n, c, act{outcome: StepUp})
+		return saveAndRemember(n, c, verdict{outcome: StepUp})
 	}
-	n.endTwoStep()
-	d := changed(n, c, act{outcome: Done})
+	n.turnOffTwoStep()
+	d := saveAndRemember(n, c, verdict{outcome: Done})
 	if on {
-		d.notify(c, n.twoStepNotice(NoticeTwoStepOff))
+		d.addNotices(c, n.twoStepNotice(NoticeTwoStepOff))
 	}
 	return d
 }
 
-// endTwoStep ends it. s is the new state.
-func (s *State) endTwoStep() {
-	s.TwoStep = s.TwoStep.off()
+// turnOffTwoStep also removes a pending phone. s is the new state.
+func (s *State) turnOffTwoStep() {
+	s.TwoStep = s.TwoStep.countersOnly()
 	if s.Enrolment.Mode == TwoStep {
 		s.Enrolment.Mode = Unprotected
 	}
 }
 
-// endedTwoStep adds the entry and the notice if two-step verification ended with another command. n is the new state.
-func (d *Decision) endedTwoStep(c *Command, n *State) {
+// reportTwoStepEnded adds the entry and the notice if two-step verification ended with another command. n is the new state.
+func (d *Decision) reportTwoStepEnded(c *Command, n *State) {
 	if d.Entry == nil {
 		return
 	}
-	d.also(opEndTwoStep, "", "")
+	d.addEntry(opEndTwoStep, "", "")
 	e := d.Also[len(d.Also)-1]
 	e.KeyVersion, e.MACs, e.Detail = 0, 0, ""
-	d.notify(c, n.twoStepNotice(NoticeTwoStepOff))
+	d.addNotices(c, n.twoStepNotice(NoticeTwoStepOff))
 }
 
 // twoStepNotice is a notice for the front-end and the account's devices. s is the new state.
 func (s *State) twoStepNotice(k NoticeKind) Notice {
-	return Notice{Kind: k, Devices: s.deciders(&SignIn{})}
+	return Notice{Kind: k, Devices: s.devicesToNotify(&SignIn{})}
 }

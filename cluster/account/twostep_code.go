@@ -13,54 +13,54 @@ type SendTwoStep struct {
 	Voice bool   `cbor:"2,keyasint,omitempty"`
 }
 
-func (*SendTwoStep) operation() string { return "send-two-step-code" }
+func (*SendTwoStep) operationName() string { return "send-two-step-code" }
 
-func (q *SendTwoStep) validate(v *validation) { v.text("phone", q.Phone, 0, MaxID) }
+func (q *SendTwoStep) validate(v *validation) { v.checkText("phone", q.Phone, 0, MaxID) }
 
 func (q *SendTwoStep) fingerprint() (kind uint8, about uint64) {
 	return requestSendTwoStep, digest(q.Phone)
 }
 
-func (*SendTwoStep) forAnyName() {}
+func (*SendTwoStep) decidesAnyName() {}
 
 func (q *SendTwoStep) decide(p Policy, s *State, c *Command) Decision {
 	if len(c.Salt) != SaltSize {
-		return stale
+		return staleDecision
 	}
 	s = s.orPhantom(c)
-	n := next(s, c)
-	a := act{outcome: NotFound, subject: q.Phone}
+	n := nextState(s, c)
+	a := verdict{outcome: NotFound, subject: q.Phone}
 	phone, real := s.StepPhone(q.Phone)
 	if phone == nil {
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	a.subject = phone.ID
 	switch {
-	case real && s.Enrolment.Mode != TwoStep && p.late(c, phone.Added, n.Time):
+	case real && s.Enrolment.Mode != TwoStep && p.isTooLateToConfirm(c, phone.Added, n.Time):
 		a.outcome = Ended
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case !p.Gateway:
 		a.outcome = RefusedByPolicy
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case p.NoticesFull:
 		a.outcome = Full
-		return changed(n, c, a)
-	case !s.stepsLeft():
+		return saveAndRemember(n, c, a)
+	case !s.hasTwoStepGuessesLeft():
 		a.outcome = TooMany
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
-	if retryAt, ok := n.noteStep(p); !ok {
+	if retryAt, ok := n.recordTwoStepSendIfAllowed(p); !ok {
 		a.outcome, a.retryAt = TooSoon, retryAt
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	n.TwoStep.Made++
-	n.TwoStep.Code, n.TwoStep.To, n.TwoStep.Until = n.TwoStep.Made, phone.ID, n.Time+p.signInLife()
-	n.grown()
+	n.TwoStep.Code, n.TwoStep.To, n.TwoStep.Until = n.TwoStep.Made, phone.ID, n.Time+p.signInLifetime()
+	n.startDelayIfOverBudget()
 	a.outcome, a.credential = Done, phone.ID
-	d := changed(n, c, a)
-	d.also(opMakeCode, CodeKey, phone.ID)
-	if real && !s.barred(phone.ID) {
-		d.notify(c, Notice{
+	d := saveAndRemember(n, c, a)
+	d.addEntry(opMakeCode, CodeKey, phone.ID)
+	if real && !s.isBarred(phone.ID) {
+		d.addNotices(c, Notice{
 			Kind: NoticeSend, Phone: phone.ID, Number: phone.Number, Voice: q.Voice, N: n.TwoStep.Code, Expires: n.TwoStep.Until,
 			TwoStep: true,
 		})
@@ -68,9 +68,9 @@ func (q *SendTwoStep) decide(p Policy, s *State, c *Command) Decision {
 	return d
 }
 
-// noteStep remembers that a code is sent now. If that is too soon, it returns the time from which it is allowed. s is
-// the new state.
-func (s *State) noteStep(p Policy) (retryAt Time, ok bool) {
+// recordTwoStepSendIfAllowed applies the rate limits for codes of two-step verification. It records a code that is sent now, or
+// returns the time from which one is allowed. s is the new state.
+func (s *State) recordTwoStepSendIfAllowed(p Policy) (retryAt Time, ok bool) {
 	recent := s.TwoStep.Sent
 	for len(recent) > 0 && s.Time-recent[0] >= SendsWithin {
 		recent = recent[1:]
@@ -92,7 +92,7 @@ func (s *State) noteStep(p Policy) (retryAt Time, ok bool) {
 // two-step verification, and a name without an account, pretend to have a phone: then real is false, and the phone is
 // derived from the salt. Don't write to the result.
 func (s *State) StepPhone(id string) (p *StepPhone, real bool) {
-	list, real := s.stepPhones()
+	list, real := s.stepPhonesOrDecoy()
 	i := slices.IndexFunc(list, func(p StepPhone) bool { return id == "" || p.ID == id })
 	if i < 0 {
 		return nil, real
@@ -102,14 +102,14 @@ func (s *State) StepPhone(id string) (p *StepPhone, real bool) {
 
 // StepPhones lists the phones as shown to somebody who hasn't proved yet who they are. That includes a pretended one.
 func (s *State) StepPhones() (list []PhoneOption) {
-	phones, _ := s.stepPhones()
+	phones, _ := s.stepPhonesOrDecoy()
 	for i := range phones {
 		list = append(list, PhoneOption{phones[i].ID, phones[i].Masked()})
 	}
 	return list
 }
 
-func (s *State) stepPhones() (list []StepPhone, real bool) {
+func (s *State) stepPhonesOrDecoy() (list []StepPhone, real bool) {
 	if len(s.TwoStep.Phones) > 0 {
 		return s.TwoStep.Phones, true
 	}
@@ -119,13 +119,13 @@ func (s *State) stepPhones() (list []StepPhone, real bool) {
 	}}, false
 }
 
-// stepsLeft reports whether one more wrong code is allowed. If not, codes are neither sent nor compared until the
+// hasTwoStepGuessesLeft reports whether one more wrong code is allowed. If not, codes are neither sent nor compared until the
 // recovery key is right.
-func (s *State) stepsLeft() bool { return s.TwoStep.Wrong < MaxStepGuesses }
+func (s *State) hasTwoStepGuessesLeft() bool { return s.TwoStep.Wrong < MaxStepGuesses }
 
 // LiveStepCode is the number and the phone of the code that would be accepted now; 0: none.
 func (s *State) LiveStepCode(at Time) (n uint32, phone string) {
-	if s == nil || s.TwoStep.Code == 0 || max(at, s.Time) >= s.TwoStep.Until || !s.stepsLeft() {
+	if s == nil || s.TwoStep.Code == 0 || max(at, s.Time) >= s.TwoStep.Until || !s.hasTwoStepGuessesLeft() {
 		return 0, ""
 	}
 	return s.TwoStep.Code, s.TwoStep.To
@@ -146,7 +146,7 @@ type VerifyTwoStep struct {
 	MACs     uint32 `cbor:"6,keyasint,omitempty"`
 }
 
-func (q *VerifyTwoStep) operation() string {
+func (q *VerifyTwoStep) operationName() string {
 	if q.Recovery {
 		return "verify-recovery-key"
 	}
@@ -160,79 +160,79 @@ func (q *VerifyTwoStep) validate(v *validation) {
 }
 
 func (q *VerifyTwoStep) fingerprint() (kind uint8, about uint64) {
-	return requestVerifyTwoStep, digest(q.operation())
+	return requestVerifyTwoStep, digest(q.operationName())
 }
 
-func (q *VerifyTwoStep) macs() uint32 { return q.MACs }
+func (q *VerifyTwoStep) macCount() uint32 { return q.MACs }
 
-func (*VerifyTwoStep) forAnyName() {}
+func (*VerifyTwoStep) decidesAnyName() {}
 
 // decide compares each code only once: right or wrong, it is dead.
 func (q *VerifyTwoStep) decide(p Policy, s *State, c *Command) Decision {
-	a := act{macs: q.MACs, named: CodeKey}
+	a := verdict{macs: q.MACs, clusterKey: CodeKey}
 	if q.Recovery {
-		a.named = PepperKey
+		a.clusterKey = PepperKey
 	}
 	if s == nil && !q.Recovery {
 		a.outcome = Ended
-		return unchanged(nil, c, a)
+		return logOnly(nil, c, a)
 	}
 	if s = s.orPhantom(c); s == nil {
-		return stale
+		return staleDecision
 	}
 	if retryAt, is := s.LockedAt(c.Time); is {
 		a.outcome, a.retryAt = Locked, retryAt
-		return locked(s, c, a)
+		return refuseLocked(s, c, a)
 	}
 	if q.Recovery {
-		return q.decideKey(s, c, a)
+		return q.decideRecoveryKey(s, c, a)
 	}
-	n := next(s, c)
+	n := nextState(s, c)
 	code, to := s.LiveStepCode(n.Time)
 	phone, real := s.StepPhone(to)
 	pending := real && phone != nil && s.Enrolment.Mode != TwoStep
 	switch {
-	case code == 0, p.Level >= levelPendingPhoneCodesExpire && pending && p.late(c, phone.Added, n.Time):
+	case code == 0, p.Level >= levelPendingPhoneCodesExpire && pending && p.isTooLateToConfirm(c, phone.Added, n.Time):
 		a.outcome = Ended // whatever was typed, so nothing is charged
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	case !q.Evaluated || q.Code != code || c.Time < s.Time-MaxLag:
-		return stale
+		return staleDecision
 	}
 	a.subject = to
-	n.killStepCode()
-	if !q.Matched || !real || s.barred(to) {
+	n.clearTwoStepCode()
+	if !q.Matched || !real || s.isBarred(to) {
 		n.TwoStep.Wrong++
-		n.fail(stepCost, n.Time)
+		n.chargeFailure(twoStepCodeCost, n.Time)
 		a.outcome = wrongOrSuspended(q.Matched && real)
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	a.outcome, a.credential = Accepted, to
 	if s.Enrolment.Mode == TwoStep {
-		n.proveTwoStep()
-		return changed(n, c, a)
+		n.recordTwoStepProof()
+		return saveAndRemember(n, c, a)
 	}
 	// The pending phone is verified. As with other phones, that doesn't end a series of failures: the phone may belong
 	// to the person who guesses.
 	n.turnOnTwoStep()
 	n.TwoStep.Proved, n.TwoStep.Wrong = n.Time, 0
-	d := changed(n, c, a)
-	d.also(opTurnOnTwoStep, "", to)
+	d := saveAndRemember(n, c, a)
+	d.addEntry(opTurnOnTwoStep, "", to)
 	if d.Entry != nil {
 		e := d.Also[len(d.Also)-1]
 		e.KeyVersion, e.MACs, e.Outcome = 0, 0, Done.String()
 	}
-	d.notify(c, n.twoStepNotice(NoticeTwoStepOn))
+	d.addNotices(c, n.twoStepNotice(NoticeTwoStepOn))
 	return d
 }
 
-// proveTwoStep records a right code or recovery key, which ends every series of failures. s is the new state.
-func (s *State) proveTwoStep() {
-	s.succeed()
+// recordTwoStepProof records a right code or recovery key, which ends every series of failures. s is the new state.
+func (s *State) recordTwoStepProof() {
+	s.resetFailures()
 	s.TwoStep.Proved, s.TwoStep.Wrong = s.Time, 0
 }
 
-// killStepCode ends the live code. s is the new state.
-func (s *State) killStepCode() { s.TwoStep.Code, s.TwoStep.To, s.TwoStep.Until = 0, "", 0 }
+// clearTwoStepCode ends the live code. s is the new state.
+func (s *State) clearTwoStepCode() { s.TwoStep.Code, s.TwoStep.To, s.TwoStep.Until = 0, "", 0 }
 
 // StepMessage is the message for a code of two-step verification: the domain string and SHA-256 over tenant, account,
 // phone and the code's number as eight bytes, high byte first, each after its length in four bytes.

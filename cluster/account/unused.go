@@ -10,13 +10,13 @@ import "slices"
 //
 // Whoever has seen the QR code can use it, so it also expires: with its invitation, or else after UnusedSeedLife.
 
-// endUnused removes the unused seeds, and returns them. Where policy lets anybody add a credential, ending them would
+// removeUnusedSeeds removes the unused seeds, and returns them. Where policy lets anybody add a credential, ending them would
 // protect nothing, and they stay. s is the new state.
-func (s *State) endUnused(p Policy) (ended []Credential) {
+func (s *State) removeUnusedSeeds(p Policy) (ended []Credential) {
 	if p.OpenEnrolment {
 		return nil
 	}
-	return s.dropSeeds(p, func(k Credential) bool { return k.Unused })
+	return s.removeSeeds(p, func(k Credential) bool { return k.Unused })
 }
 
 // withSeedExpiries returns the state in which each unused seed has its expiry. A seed from before feature level 5 that no invitation
@@ -27,7 +27,7 @@ func (s *State) withSeedExpiries(at Time) *State {
 		return s
 	}
 	n := *s
-	n.ownCredentials()
+	n.cloneCredentials()
 	for i := range n.Credentials {
 		switch k := &n.Credentials[i]; {
 		case !lacksExpiry(*k):
@@ -47,25 +47,25 @@ func (d *Decision) expireUnusedSeeds(p Policy, c *Command) {
 	n := d.Next
 	n.Credentials = n.withSeedExpiries(n.Time).Credentials
 	if d.Entry != nil { // otherwise the removal would have no record. An expired seed matches no code meanwhile
-		d.endedUnused(c, n.dropSeeds(p, func(k Credential) bool { return k.hasExpired(n.Time) }))
+		d.reportRemovedSeeds(c, n.removeSeeds(p, func(k Credential) bool { return k.hasExpired(n.Time) }))
 	}
 }
 
-// endedUnused adds an entry and a notice for each seed that was removed unused. d has a new state.
-func (d *Decision) endedUnused(c *Command, ended []Credential) {
+// reportRemovedSeeds adds an entry and a notice for each seed that was removed unused. d has a new state.
+func (d *Decision) reportRemovedSeeds(c *Command, ended []Credential) {
 	if d.Entry == nil {
 		return
 	}
 	for i := range ended {
 		k := &ended[i]
-		d.also((*Remove).operation(nil), k.ID, "")
+		d.addEntry((*Remove).operationName(nil), k.ID, "")
 		e := d.Also[len(d.Also)-1]
 		e.KeyVersion, e.MACs, e.Outcome, e.Detail = k.KeyVersion, 0, Done.String(), "never used"
-		d.notify(c, removedNotice(d.Next, k))
+		d.addNotices(c, credentialRemovedNotice(d.Next, k))
 	}
 }
 
-// hasSeed reports whether the account has a device or an authenticator that is a factor.
-func (s *State) hasSeed() bool {
+// hasSeedFactor reports whether the account has a device or an authenticator that is a factor.
+func (s *State) hasSeedFactor() bool {
 	return slices.ContainsFunc(s.Credentials, func(k Credential) bool { return !k.Unused })
 }

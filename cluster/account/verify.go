@@ -26,11 +26,11 @@ type Verify struct {
 	Repeat []byte `cbor:"6,keyasint,omitempty"`
 }
 
-func (*Verify) operation() string { return "verify" }
+func (*Verify) operationName() string { return "verify" }
 
 func (q *Verify) validate(v *validation) {
-	v.text("device", q.Device, 0, MaxID)
-	v.matches(q.Matches)
+	v.checkText("device", q.Device, 0, MaxID)
+	v.checkMatches(q.Matches)
 	v.check(len(q.Repeat) == 0 || len(q.Repeat) == RepeatSize, "repeat", "must have 16 bytes")
 }
 
@@ -41,51 +41,51 @@ func (q *Verify) fingerprint() (kind uint8, about uint64) {
 	return requestVerify, digest(q.Device)
 }
 
-func (q *Verify) macs() uint32 { return q.MACs }
+func (q *Verify) macCount() uint32 { return q.MACs }
 
-func (*Verify) forAnyName() {}
+func (*Verify) decidesAnyName() {}
 
 func (q *Verify) decide(p Policy, s *State, c *Command) Decision {
 	if s = s.orPhantom(c); s == nil {
-		return stale
+		return staleDecision
 	}
 	// A locked account gives its answer before anyone looks at what matched.
 	if retryAt, is := s.LockedAt(c.Time); is {
-		return locked(s, c, act{outcome: Locked, retryAt: retryAt, key: s.first(q.Device), macs: q.MACs})
+		return refuseLocked(s, c, verdict{outcome: Locked, retryAt: retryAt, key: s.lastUsedCredential(q.Device), macs: q.MACs})
 	}
-	if s.wrongText(q.Repeat) >= 0 {
-		return again(s, q.Repeat, q.MACs)
+	if s.wrongTextIndex(q.Repeat) >= 0 {
+		return refuseRepeatedText(s, q.Repeat, q.MACs)
 	}
-	if s.unasked(q.Repeat) {
-		return stale
+	if s.lacksRepeatMAC(q.Repeat) {
+		return staleDecision
 	}
 	if !q.Evaluated || q.Keys != s.Keys || c.Time < s.Time-MaxLag {
-		return stale
+		return staleDecision
 	}
-	n := next(s, c)
-	spent := p.Level >= levelSpentForAllCredentials && s.spent(q.Matches, c.Time)
+	n := nextState(s, c)
+	spent := p.Level >= levelSpentForAllCredentials && s.isCodeSpent(q.Matches, c.Time)
 	for _, m := range q.Matches {
-		i := s.match(q.Device, m, c.Time)
+		i := s.credentialIndexOfMatch(q.Device, m, c.Time)
 		if i < 0 || spent || m.Step <= s.Credentials[i].Watermark {
 			continue
 		}
-		if s.barred(m.Credential) {
-			n.fail(s.cost(q.Device), n.Time)
-			return wronged(p, n, c, act{outcome: Suspended, key: &s.Credentials[i], macs: q.MACs}, q.Repeat)
+		if s.isBarred(m.Credential) {
+			n.chargeFailure(s.attemptCost(q.Device), n.Time)
+			return recordWrongCode(p, n, c, verdict{outcome: Suspended, key: &s.Credentials[i], macs: q.MACs}, q.Repeat)
 		}
-		n.accept(p, i, m.Step, c)
+		n.acceptCode(p, i, m.Step, c)
 		k := &n.Credentials[i]
-		return changed(n, c, act{outcome: Accepted, credential: k.ID, key: k, macs: q.MACs})
+		return saveAndRemember(n, c, verdict{outcome: Accepted, credential: k.ID, key: k, macs: q.MACs})
 	}
 	// A spent code costs as much as a wrong one. Otherwise somebody who saw it over a shoulder could try similar codes
 	// for free, or learn from the lock that it was right.
-	n.fail(s.cost(q.Device), n.Time)
+	n.chargeFailure(s.attemptCost(q.Device), n.Time)
 	for _, m := range q.Matches {
-		if i := s.match(q.Device, m, c.Time); i >= 0 {
-			return wronged(p, n, c, act{outcome: Spent, key: &s.Credentials[i], macs: q.MACs}, q.Repeat)
+		if i := s.credentialIndexOfMatch(q.Device, m, c.Time); i >= 0 {
+			return recordWrongCode(p, n, c, verdict{outcome: Spent, key: &s.Credentials[i], macs: q.MACs}, q.Repeat)
 		}
 	}
-	return wronged(p, n, c, act{outcome: Wrong, key: s.first(q.Device), macs: q.MACs}, q.Repeat)
+	return recordWrongCode(p, n, c, verdict{outcome: Wrong, key: s.lastUsedCredential(q.Device), macs: q.MACs}, q.Repeat)
 }
 
 // Match says that the code equals this credential's code of this step or counter.
@@ -94,45 +94,46 @@ type Match struct {
 	Step       otp.Step `cbor:"2,keyasint"`
 }
 
-// match finds the credential of a match, or -1 if the attempt wasn't about it, it has expired, or the step is outside its window.
-// The window is computed again, so that a node that is slow or lies can't widen it.
-func (s *State) match(device string, m Match, at Time) int {
+// credentialIndexOfMatch finds the credential of a match, or -1 if the attempt wasn't about it, it has expired, or the step is
+// outside its window. The window is computed again, so that a node that is slow or lies can't widen it.
+func (s *State) credentialIndexOfMatch(device string, m Match, at Time) int {
 	if device != "" && m.Credential != device {
 		return -1
 	}
-	i := s.index(m.Credential)
+	i := s.credentialIndex(m.Credential)
 	if i < 0 || s.Credentials[i].hasExpired(max(at, s.Time)) {
 		return -1
 	}
 	if k := &s.Credentials[i]; k.Wide && m.Step == otp.StepAt(int64(at), k.Params.Period) {
 		return i
 	}
-	if first, last := s.Credentials[i].window(at); m.Step < first || m.Step > last {
+	if first, last := s.Credentials[i].acceptedSteps(at); m.Step < first || m.Step > last {
 		return -1
 	}
 	return i
 }
 
-// spent reports whether any credential that shows the code has spent it. Their seeds may be copies of one: somebody has
+// isCodeSpent reports whether any credential that shows the code has spent it. Their seeds may be copies of one: somebody has
 // scanned a QR code twice, or a front-end has imported a token again. A module stops at the first code that isn't spent,
 // so it has to compare what was last used first: see Candidates.
-func (s *State) spent(matches []Match, at Time) bool {
+func (s *State) isCodeSpent(matches []Match, at Time) bool {
 	return slices.ContainsFunc(matches, func(m Match) bool {
-		i := s.match("", m, at)
+		i := s.credentialIndexOfMatch("", m, at)
 		return i >= 0 && m.Step <= s.Credentials[i].Watermark
 	})
 }
 
-// accept spends the code of a step and all codes before it. s is the new state.
-func (s *State) accept(p Policy, i int, step otp.Step, by *Command) {
-	s.ownCredentials()
+// acceptCode spends the code of a step and all codes before it, ends a series of failures, and moves the counter or the drift.
+// s is the new state.
+func (s *State) acceptCode(p Policy, i int, step otp.Step, by *Command) {
+	s.cloneCredentials()
 	c := &s.Credentials[i]
 	c.Watermark = step
 	c.LastUsed, c.Unused, c.Expires = s.Time, false, 0
-	s.succeed()
+	s.resetFailures()
 	for j := range s.Credentials {
-		if p.Level >= levelSharedSeedsSpendTogether && j != i && twin(c, &s.Credentials[j]) {
-			s.Credentials[j].spend(step)
+		if p.Level >= levelSharedSeedsSpendTogether && j != i && hasSameCodeStream(c, &s.Credentials[j]) {
+			s.Credentials[j].spendThrough(step)
 		}
 	}
 	if c.Params.Mode == otp.HOTP {
@@ -143,7 +144,7 @@ func (s *State) accept(p Policy, i int, step otp.Step, by *Command) {
 	seen := driftAt(c, step, by.Time)
 	drift := seen
 	if p.Level >= levelDriftFollowsTrend && by.Resync == nil { // which has two codes that agree
-		drift = c.learn(seen)
+		drift = c.observeDrift(seen)
 	}
 	if drift == seen {
 		c.Trend = Trend{}
@@ -154,6 +155,6 @@ func (s *State) accept(p Policy, i int, step otp.Step, by *Command) {
 	c.Drift, c.Wide = drift, false
 	s.Keys++ // the window has moved: evaluations that are under way looked at the old one
 	if p.Level >= levelDriftFollowsTrend {
-		*s = *s.widened()
+		*s = *s.withWidenedWindows()
 	}
 }

@@ -13,45 +13,45 @@ import (
 // 160 bits.
 type Veto Unprotect
 
-func (*Veto) operation() string { return "veto" }
+func (*Veto) operationName() string { return "veto" }
 
 func (q *Veto) validate(v *validation) { (*Unprotect)(q).validate(v) }
 
 func (q *Veto) fingerprint() (kind uint8, about uint64) { return requestVeto, q.Token }
 
-func (q *Veto) macs() uint32 { return q.MACs }
+func (q *Veto) macCount() uint32 { return q.MACs }
 
 func (q *Veto) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	a := act{outcome: Wrong, macs: q.MACs}
+	n := nextState(s, c)
+	a := verdict{outcome: Wrong, macs: q.MACs}
 	if q.MACs > 0 {
-		a.named = PepperKey
+		a.clusterKey = PepperKey
 	}
 	links := s.VetoLinks(n.Time)
 	live := slices.ContainsFunc(links, func(link []byte) bool { return bytes.Equal(link, q.Link) })
 	switch {
 	case !live && len(links) > 0:
-		return stale
+		return staleDecision
 	case !live || !q.Matched:
-		return changed(n, c, a)
+		return saveAndRemember(n, c, a)
 	}
 	a.outcome = Done
-	if bytes.Equal(q.Link, s.resetLink(n.Time)) {
-		return s.stopReset(p, c, a)
+	if bytes.Equal(q.Link, s.resetVetoLink(n.Time)) {
+		return s.cancelReset(p, c, a)
 	}
-	if !bytes.Equal(q.Link, s.removalLink()) {
-		d := changed(n, c, a)
+	if !bytes.Equal(q.Link, s.removalVetoLink()) {
+		d := saveAndRemember(n, c, a)
 		d.cancelRecovery(p, c, "", "by a link")
 		return d
 	}
-	if n.factors() {
-		d := changed(n, c, a)
-		d.keep(c, "by a link")
+	if n.hasFactor() {
+		d := saveAndRemember(n, c, a)
+		d.cancelRemoval(c, "by a link")
 		return d
 	}
-	n.Removable = n.Time + p.removalWait() // an account without a factor has to stay closed: see bereft
-	d := changed(n, c, a)
-	d.tellOfRemoval(c, s)
+	n.Removable = n.Time + p.removalWait() // an account without a factor has to stay closed: see startWaitIfNoFactor
+	d := saveAndRemember(n, c, a)
+	d.notifyOfRemovalWait(c, s)
 	return d
 }
 
@@ -62,19 +62,19 @@ func (s *State) VetoLinks(at Time) (links [][]byte) {
 	}
 	at = max(at, s.Time)
 	if s.Removable != 0 && at < s.Removable+RemovalOpen {
-		links = append(links, s.removalLink())
+		links = append(links, s.removalVetoLink())
 	}
 	if s.Access.Recovery.Running(at) {
 		links = append(links, s.Access.Recovery.Nonce)
 	}
-	if link := s.resetLink(at); link != nil {
+	if link := s.resetVetoLink(at); link != nil {
 		links = append(links, link)
 	}
 	return links
 }
 
-// removalLink is the link of this removal alone. It needn't be random, since its token is a MAC under the pepper.
-func (s *State) removalLink() []byte {
+// removalVetoLink is the link of this removal alone. It needn't be random, since its token is a MAC under the pepper.
+func (s *State) removalVetoLink() []byte {
 	sum := sha256.Sum256(message.New("strongroom/removal/v1", string(s.Salt), message.Uint64(uint64(s.Removable))))
 	return sum[:LinkSize]
 }

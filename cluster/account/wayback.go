@@ -14,7 +14,7 @@ type Unprotect struct {
 	Token   uint64 `cbor:"4,keyasint,omitempty"` // digest of the token, for the fingerprint
 }
 
-func (*Unprotect) operation() string { return "turn-off-protection" }
+func (*Unprotect) operationName() string { return "turn-off-protection" }
 
 func (q *Unprotect) validate(v *validation) {
 	v.check(len(q.Link) == 0 || len(q.Link) == LinkSize, "link", "must have 16 bytes")
@@ -23,13 +23,13 @@ func (q *Unprotect) validate(v *validation) {
 
 func (q *Unprotect) fingerprint() (kind uint8, about uint64) { return requestUnprotect, q.Token }
 
-func (q *Unprotect) macs() uint32 { return q.MACs }
+func (q *Unprotect) macCount() uint32 { return q.MACs }
 
 func (q *Unprotect) decide(p Policy, s *State, c *Command) Decision {
-	n := next(s, c)
-	a := act{macs: q.MACs}
+	n := nextState(s, c)
+	a := verdict{macs: q.MACs}
 	if q.MACs > 0 {
-		a.named = PepperKey
+		a.clusterKey = PepperKey
 	}
 	switch {
 	case s.Enrolment.Mode == Unprotected, s.Enrolment.Mode == TwoStep:
@@ -37,20 +37,20 @@ func (q *Unprotect) decide(p Policy, s *State, c *Command) Decision {
 	case s.WayBackUntil(p, c.Time) == 0:
 		a.outcome = Permanent // the same answer for right and wrong tokens
 	case !bytes.Equal(q.Link, s.Enrolment.Link):
-		return stale
+		return staleDecision
 	case !q.Matched:
 		a.outcome = Wrong
 	default:
 		a.outcome = Done
 		n.Enrolment.Mode, n.Enrolment.Since, n.Enrolment.Link, n.Enrolment.Until = Unprotected, 0, nil, 0
-		d := changed(n, c, a)
+		d := saveAndRemember(n, c, a)
 		if n.Enrolment.PriorDay != 0 {
-			d.also(opOpenPrior, PriorKey, "")
+			d.addEntry(opOpenPrior, PriorKey, "")
 		}
-		d.notify(c, Notice{Kind: NoticeProtectionOff, Devices: n.deciders(&SignIn{})})
+		d.addNotices(c, Notice{Kind: NoticeProtectionOff, Devices: n.devicesToNotify(&SignIn{})})
 		return d
 	}
-	return changed(n, c, a)
+	return saveAndRemember(n, c, a)
 }
 
 // WayBackUntil is when the link's token stops working; 0: it doesn't work, and protection can't be turned off.

@@ -23,11 +23,11 @@ func (s *State) Candidates(device string, now Time) []Candidate {
 	for i := range s.Credentials {
 		if c := &s.Credentials[i]; device == "" || c.ID == device {
 			spent := c.Watermark
-			if s.barred(c.ID) {
+			if s.isBarred(c.ID) {
 				spent = MaxCounter // so a right code takes as long as a wrong one
 			}
 			steps := Window(c, now)
-			if c.drifted() { // Apply decides whether it counts: see widened
+			if c.hasDrifted() { // Apply decides whether it counts: see withWidenedWindows
 				steps = slices.Insert(steps, 0, otp.StepAt(int64(now), c.Params.Period))
 			}
 			candidates = append(candidates, Candidate{Credential: c, Steps: steps, Spent: spent})
@@ -48,24 +48,24 @@ func (s *State) Candidates(device string, now Time) []Candidate {
 // Window lists the steps whose codes are accepted. TOTP: the step that the credential's clock should show, and one on
 // each side. HOTP: the next counter and LookAhead more.
 func Window(c *Credential, now Time) []otp.Step {
-	first, last := c.window(now)
+	first, last := c.acceptedSteps(now)
 	return otp.Window(first, last)
 }
 
-// window is the range of Window. Transitions use it too, so that it is defined once.
-func (c *Credential) window(now Time) (first, last otp.Step) {
+// acceptedSteps is the range of Window. Transitions use it too, so that it is defined once.
+func (c *Credential) acceptedSteps(now Time) (first, last otp.Step) {
 	if c.Params.Mode == otp.HOTP {
 		return c.Counter, c.Counter + LookAhead
 	}
 	t := otp.StepAt(int64(now), c.Params.Period) + otp.Step(c.Drift)
-	return max(t-skew, 0), t + skew
+	return max(t-skewSteps, 0), t + skewSteps
 }
 
-// decoy stands in for a missing credential.
-var decoy = Credential{Params: DecoyParams}
+// decoyCredential stands in for a missing credential.
+var decoyCredential = Credential{Params: DecoyParams}
 
 // DecoyParams are those of most authenticator apps.
 var DecoyParams = otp.Params{Mode: otp.TOTP, Hash: otp.SHA1, Digits: otp.MinDigits, Period: 30}
 
 // DecoyWindow lists the steps to compute when there is no candidate, so that the answer takes as long.
-func DecoyWindow(now Time) []otp.Step { return Window(&decoy, now) }
+func DecoyWindow(now Time) []otp.Step { return Window(&decoyCredential, now) }

@@ -21,7 +21,7 @@ func (s *State) validateWrongTexts(v *validation) {
 	}
 }
 
-func (s *State) wrongText(mac []byte) int {
+func (s *State) wrongTextIndex(mac []byte) int {
 	return slices.IndexFunc(s.WrongTexts, func(w WrongText) bool { return bytes.Equal(w.MAC, mac) })
 }
 
@@ -31,18 +31,18 @@ func (s *State) Repeated(repeat []byte, now Time) bool {
 		return false
 	}
 	c := &s.Channels
-	return s.wrongText(repeat) >= 0 || bytes.Equal(repeat, c.Repeat) && max(now, s.Time)-c.RepeatAt < RepeatFor
+	return s.wrongTextIndex(repeat) >= 0 || bytes.Equal(repeat, c.Repeat) && max(now, s.Time)-c.RepeatAt < RepeatFor
 }
 
-// unasked reports that a text may be a repetition, and that the node hasn't looked.
-func (s *State) unasked(repeat []byte) bool { return len(repeat) == 0 && len(s.WrongTexts) > 0 }
+// lacksRepeatMAC reports that a text may repeat a wrong one, and that the node hasn't computed the MAC that would tell.
+func (s *State) lacksRepeatMAC(repeat []byte) bool { return len(repeat) == 0 && len(s.WrongTexts) > 0 }
 
-// again refuses a text that is Repeated. The attempt is counted, and has the entry of the first one. The text becomes the
+// refuseRepeatedText refuses a text that is Repeated. The attempt is counted, and has the entry of the first one. The text becomes the
 // newest, so that typos don't push it out.
-func again(s *State, repeat []byte, macs uint32) Decision {
+func refuseRepeatedText(s *State, repeat []byte, macs uint32) Decision {
 	n := *s
-	n.Refused.count(macs)
-	i := s.wrongText(repeat)
+	n.Refused.countAttempt(macs)
+	i := s.wrongTextIndex(repeat)
 	if i < 0 { // before feature level 4, only the last text after a password is remembered
 		return Decision{Result: Result{Outcome: Wrong, Entry: s.Channels.RepeatEntry}, Next: &n}
 	}
@@ -51,12 +51,13 @@ func again(s *State, repeat []byte, macs uint32) Decision {
 	return Decision{Result: Result{Outcome: w.Outcome, Entry: w.Entry}, Next: &n}
 }
 
-// wronged is changed for an attempt that was charged. From feature level 4 on, it remembers the text.
-func wronged(p Policy, n *State, c *Command, a act, repeat []byte) Decision {
-	d := changed(n, c, a)
+// recordWrongCode is saveAndRemember for an attempt that was charged. It also remembers the text's MAC, so that a repetition
+// isn't charged.
+func recordWrongCode(p Policy, n *State, c *Command, a verdict, repeat []byte) Decision {
+	d := saveAndRemember(n, c, a)
 	if p.Level >= levelWrongCodeCountsOnce && len(repeat) > 0 {
 		kept := n.WrongTexts[max(0, len(n.WrongTexts)+1-MaxWrongTexts):]
-		n.WrongTexts, d.wrongText = append(slices.Clone(kept), WrongText{MAC: repeat, Outcome: a.outcome}), true
+		n.WrongTexts, d.addedWrongText = append(slices.Clone(kept), WrongText{MAC: repeat, Outcome: a.outcome}), true
 	}
 	return d
 }
