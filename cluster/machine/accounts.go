@@ -17,11 +17,11 @@ func accountKey(tenant, name string) []byte {
 
 // Account reads an account, as it is in the present epoch; nil when there is none.
 func (s State) Account(tenant, name string) (*account.State, error) {
-	state, _, err := s.accountNow(tenant, name)
+	state, _, err := s.accountAndEpoch(tenant, name)
 	return state, err
 }
 
-func (s State) accountNow(tenant, name string) (*account.State, account.Epoch, error) {
+func (s State) accountAndEpoch(tenant, name string) (*account.State, account.Epoch, error) {
 	epoch, err := s.Epoch()
 	if err != nil {
 		return nil, epoch, err
@@ -46,11 +46,11 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 	if err != nil {
 		return account.Decision{}, err
 	}
-	state, epoch, err := s.accountNow(cmd.Tenant, cmd.Account)
+	state, epoch, err := s.accountAndEpoch(cmd.Tenant, cmd.Account)
 	if err != nil {
 		return account.Decision{}, err
 	}
-	if err := s.noteOutbox(cmd, &policy); err != nil {
+	if err := s.setOutboxFlags(cmd, &policy); err != nil {
 		return account.Decision{}, err
 	}
 	level, err := s.Level()
@@ -59,7 +59,7 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 	}
 	policy.Level = level.Number
 	if level.Number >= levelFoldedNames && policy.FoldNames && (cmd.Create != nil || cmd.Enrol != nil) && (state == nil || state.Phantom) {
-		if policy.Twin, err = s.twin(cmd.Tenant, cmd.Account); err != nil {
+		if policy.Twin, err = s.isOtherSpellingOfAccount(cmd.Tenant, cmd.Account); err != nil {
 			return account.Decision{}, err
 		}
 	}
@@ -126,29 +126,29 @@ func (c *accountCommand) apply(m *Machine, tx Tx) (Applied, error) {
 	}
 	keepSeals := func() {}
 	if cmd.Enrol != nil && decision.Next != nil {
-		if keepSeals, err = keepCursor(tx, cmd.Tenant, cmd.Account, decision.Next); err != nil {
+		if keepSeals, err = prepareCursorRewind(tx, cmd.Tenant, cmd.Account, decision.Next); err != nil {
 			return Applied{}, err
 		}
 	}
 	var priors [][]byte
 	if decision.Erase { // nobody is told of it
-		if keep, err = prepareErasure(tx, cmd.Tenant, cmd.Account); err != nil {
+		if keep, err = prepareNoticeErasure(tx, cmd.Tenant, cmd.Account); err != nil {
 			return Applied{}, err
 		}
-		if priors, err = priorsOf(tx, cmd); err != nil {
+		if priors, err = priorKeysOf(tx, cmd); err != nil {
 			return Applied{}, err
 		}
 	}
 	return Applied{
 		Entries: decision.Entries(),
-		Erases:  erases(cmd, decision.Erase),
+		Erases:  prefixesToErase(cmd, decision.Erase),
 		Finish: func(entry int64) []byte {
 			decision.SetEntry(entry)
 			keep()
 			keepSeals()
 			keepIndexes()
 			if len(decision.Notices) > 0 {
-				tell(m.Noticed, cmd.Tenant, cmd.Account)
+				callHook(m.Noticed, cmd.Tenant, cmd.Account)
 			}
 			key := accountKey(cmd.Tenant, cmd.Account)
 			if q := cmd.Protecting(); q != nil && decision.Keeps {
@@ -163,23 +163,23 @@ func (c *accountCommand) apply(m *Machine, tx Tx) (Applied, error) {
 			case decision.Next != nil:
 				tx.Set(key, account.EncodeState(decision.Next))
 			}
-			if dropsSeeds(cmd) && (decision.Erase || decision.Next != nil) {
-				tell(m.Changed, cmd.Tenant, cmd.Account)
+			if canRemoveSeeds(cmd) && (decision.Erase || decision.Next != nil) {
+				callHook(m.Changed, cmd.Tenant, cmd.Account)
 			}
 			return Encode(decision.Result)
 		},
 	}, nil
 }
 
-// dropsSeeds says that a command may take credentials away.
-func dropsSeeds(cmd *account.Command) bool {
+// canRemoveSeeds reports whether a command may take credentials away.
+func canRemoveSeeds(cmd *account.Command) bool {
 	return cmd.Remove != nil || cmd.Delete != nil || cmd.Lose != nil || cmd.ChangePassword != nil ||
 		cmd.RedeemGrant != nil || cmd.EndTrust != nil && cmd.EndTrust.Device != ""
 }
 
-// erases are the prefixes under which an account that is erased may have left something: its record, its earlier
-// settings, notices that were delivered long ago, its records in indexes, and proposals of officers.
-func erases(cmd *account.Command, erase bool) [][]byte {
+// prefixesToErase lists the prefixes under which an erased account may have left something: its record, its earlier settings,
+// notices that were delivered long ago, its records in indexes, and proposals of officers.
+func prefixesToErase(cmd *account.Command, erase bool) [][]byte {
 	if !erase {
 		return nil
 	}

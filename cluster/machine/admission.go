@@ -19,7 +19,7 @@ func (*Machine) Admission(r Reader, node string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	last, found, err := s.admission(node)
+	last, found, err := s.findAdmission(node)
 	if err != nil || !found || !bytes.Equal(last.Act.ApproveNode.Member.IdentityKey, m.IdentityKey) {
 		return nil, err
 	}
@@ -36,8 +36,8 @@ func (*Machine) Admission(r Reader, node string) ([]byte, error) {
 	return Encode(append(orders, last)), nil
 }
 
-// admission finds the newest proposal that has let a node in.
-func (s State) admission(node string) (p Proposal, found bool, err error) {
+// findAdmission finds the newest proposal that has let a node in.
+func (s State) findAdmission(node string) (p Proposal, found bool, err error) {
 	all, err := s.Proposals()
 	for _, o := range all {
 		if a := o.Act.ApproveNode; a != nil && a.Member.ID == node && o.Outcome == account.Done.String() && o.Ended >= p.Ended {
@@ -62,7 +62,7 @@ func (*Machine) Admitted(r Reader, node string, admission []byte) (key []byte, e
 	if err != nil || !found {
 		return nil, err
 	}
-	if own, found, err := s.admission(node); err != nil || found {
+	if own, found, err := s.findAdmission(node); err != nil || found {
 		return own.Act.ApproveNode.Member.IdentityKey, err
 	}
 	info, _, err := s.Cluster()
@@ -90,7 +90,7 @@ func (*Machine) Admitted(r Reader, node string, admission []byte) (key []byte, e
 	return nil, errors.New("no operator has let node " + node + " in")
 }
 
-// Introduced are the identity keys (PKIX DER) of the members, and of the nodes that are about to be members: when a new node is
+// Introduced returns the identity keys (PKIX DER) of the members, and of the nodes that are about to be members: when a new node is
 // added, one of them may lead.
 func (s State) Introduced() (map[string][]byte, error) {
 	keys := map[string][]byte{}

@@ -91,7 +91,7 @@ func TestNoActIsDoneWithoutTwoOperators(t *testing.T) {
 		if member.Name == "BeginEpoch" { // a cluster that works never does it: see TestAnEpochBeginsOnlyAtTheEndOfTheState
 			continue
 		}
-		if _, is := reflect.Zero(member.Type).Interface().(act); is && examples[member.Name] == nil {
+		if _, is := reflect.Zero(member.Type).Interface().(operatorAct); is && examples[member.Name] == nil {
 			t.Errorf("%s has no example: add one to actsOfSeveral", member.Name)
 		}
 	}

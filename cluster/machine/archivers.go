@@ -34,8 +34,8 @@ type ArchiveRun struct {
 	Hours  uint16 `cbor:"2,keyasint,omitempty"`
 }
 
-func (a *Archive) decideRun(tx Tx, now account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{
+func (a *Archive) decideArchiveRun(tx Tx, now account.Time) (decision, error) {
+	d := decision{entryDraft: entryDraft{
 		operation: "record-archive-run", subject: a.Tree, detail: fmt.Sprintf("size %d, root %x, next within %d hours", a.Size, a.Root, a.Run.Hours),
 	}, outcome: account.RefusedByPolicy}
 	if known, err := (State{tx}).AtLeast(levelArchiveRuns); err != nil || !known {

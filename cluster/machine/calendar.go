@@ -11,9 +11,9 @@ import (
 
 const dayLength account.Time = 24 * 60 * 60 * 1000
 
-// date is the year, month and day of a number of days since 1970-01-01. It counts years from March on, so that a leap
+// civilDate is the year, month and day of a number of days since 1970-01-01. It counts years from March on, so that a leap
 // day is the last of its year.
-func date(days int64) (year, month, day int64) {
+func civilDate(days int64) (year, month, day int64) {
 	const era = 400*365 + 97 // days in 400 years
 	days += 719468           // since 0000-03-01
 	eras := days / era
@@ -32,8 +32,8 @@ func date(days int64) (year, month, day int64) {
 	return year, month + 3, day
 }
 
-// midnight splits a moment into whole days since 1970-01-01 and the milliseconds of its day.
-func midnight(t account.Time) (days int64, rest account.Time) {
+// splitDays splits a moment into whole days since 1970-01-01 and the milliseconds of its day.
+func splitDays(t account.Time) (days int64, rest account.Time) {
 	days, rest = int64(t/dayLength), t%dayLength
 	if rest < 0 {
 		return days - 1, rest + dayLength
@@ -43,21 +43,21 @@ func midnight(t account.Time) (days int64, rest account.Time) {
 
 // rfc3339 is a moment to the second, such as 2026-01-31T23:59:59Z.
 func rfc3339(t account.Time) string {
-	days, rest := midnight(t)
-	year, month, day := date(days)
+	days, rest := splitDays(t)
+	year, month, day := civilDate(days)
 	seconds := rest / 1000
 	return fmt.Sprintf("%04d-%02d-%02dT%02d:%02d:%02dZ", year, month, day, seconds/3600, seconds/60%60, seconds%60)
 }
 
 // DayName is the date of a day since 1970-01-01, such as 2026-01-31.
 func DayName(day uint32) string {
-	year, month, d := date(int64(day))
+	year, month, d := civilDate(int64(day))
 	return fmt.Sprintf("%04d-%02d-%02d", year, month, d)
 }
 
 // TreeAt names the tree of the log that a moment belongs to: its year.
 func TreeAt(t account.Time) string {
-	days, _ := midnight(t)
-	year, _, _ := date(days)
+	days, _ := splitDays(t)
+	year, _, _ := civilDate(days)
 	return fmt.Sprint(year)
 }

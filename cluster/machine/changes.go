@@ -10,7 +10,7 @@ import (
 
 // Changes returns lines for the JSON fields in which two records differ, sorted by field name.
 func Changes(was, next any) []string {
-	old, now := fields(was), fields(next)
+	old, now := flattenJSON(was), flattenJSON(next)
 	var lines []string
 	all := maps.Clone(old)
 	maps.Copy(all, now)
@@ -29,14 +29,14 @@ func orNone(s string) string {
 	return s
 }
 
-// fields flattens a record: the fields of its objects, each with its path and its value as JSON in printable ASCII.
-func fields(record any) map[string]string {
+// flattenJSON maps the path of each field of a record to its value, as JSON in printable ASCII.
+func flattenJSON(record any) map[string]string {
 	flat := map[string]string{}
 	var add func(path string, raw json.RawMessage)
 	add = func(path string, raw json.RawMessage) {
 		var object map[string]json.RawMessage
 		if len(raw) == 0 || raw[0] != '{' || json.Unmarshal(raw, &object) != nil {
-			flat[path] = printable(string(raw))
+			flat[path] = escapeNonASCII(string(raw))
 			return
 		}
 		for name, value := range object {
@@ -46,12 +46,12 @@ func fields(record any) map[string]string {
 			add(name, value)
 		}
 	}
-	add("", json.RawMessage(inJSON(record)))
+	add("", json.RawMessage(jsonString(record)))
 	return flat
 }
 
-// printable writes everything but printable ASCII as an escape.
-func printable(s string) string {
+// escapeNonASCII writes everything but printable ASCII as an escape.
+func escapeNonASCII(s string) string {
 	b := make([]byte, 0, len(s))
 	for _, r := range s {
 		switch {
@@ -66,5 +66,5 @@ func printable(s string) string {
 	return string(b)
 }
 
-// quoted is a name in a text that is signed.
-func quoted(s string) string { return strconv.QuoteToASCII(s) }
+// quoteASCII quotes a name for a text that is signed.
+func quoteASCII(s string) string { return strconv.QuoteToASCII(s) }

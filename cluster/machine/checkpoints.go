@@ -27,7 +27,7 @@ import (
 // Intend asks all nodes to sign the log as it is.
 type Intend struct{}
 
-// Sign is one node's word on an intent.
+// Sign is one node's signature of an intent.
 type Sign struct {
 	Tree     string   `cbor:"1,keyasint"`
 	Size     int64    `cbor:"2,keyasint"`
@@ -84,11 +84,11 @@ func (s State) Checkpoint(tree string) (Checkpoint, error) {
 }
 
 const (
-	// intentPatience is how long, in milliseconds, an intent may wait for its majority before another may take its
+	// intentTimeout is how long, in milliseconds, an intent may wait for its majority before another may take its
 	// place.
-	intentPatience account.Time = 5_000
-	// intentEvery is the least time between two intents, for all nodes together.
-	intentEvery account.Time = 100
+	intentTimeout account.Time = 5_000
+	// minIntentInterval is the least time between two intents, for all nodes together.
+	minIntentInterval account.Time = 100
 )
 
 // Due says whether another intent may follow the one that there is.
@@ -101,9 +101,9 @@ func (i *Intent) Due(head audit.Head, at account.Time) bool {
 	case !i.Published && i.Tree != head.Tree: // nothing of a new tree is signed before the end of the old one
 		return false
 	case !i.Published:
-		return at-i.Time >= intentPatience
+		return at-i.Time >= intentTimeout
 	}
-	return at-i.Time >= intentEvery
+	return at-i.Time >= minIntentInterval
 }
 
 func (*Intend) apply(tx Tx, c *LogCommand, _ Cluster) (Applied, error) {
@@ -122,11 +122,11 @@ func (*Intend) apply(tx Tx, c *LogCommand, _ Cluster) (Applied, error) {
 }
 
 func (s *Sign) apply(tx Tx, c *LogCommand, info Cluster) (Applied, error) {
-	return Applied{}, s.count(tx, c.Node, c.Time, info)
+	return Applied{}, s.addVote(tx, c.Node, c.Time, info)
 }
 
-// count adds a node's signature to the intent. The one that completes a majority makes the checkpoint.
-func (s *Sign) count(tx Tx, node string, now account.Time, info Cluster) error {
+// addVote adds a node's signature to the intent. The one that completes a majority makes the checkpoint.
+func (s *Sign) addVote(tx Tx, node string, now account.Time, info Cluster) error {
 	i, err := State{tx}.Intent()
 	if err != nil || i.Tree == "" || i.Tree != s.Tree || i.Size != s.Size || i.SignedBy(node) {
 		return err
@@ -142,20 +142,20 @@ func (s *Sign) count(tx Tx, node string, now account.Time, info Cluster) error {
 		}
 	}
 	sure, err := State{tx}.AtLeast(levelEffectsAreSigned)
-	if err != nil || !s.genuine(voters[node], info.TrustDomain) ||
-		sure && !voters[node].signed(info.TrustDomain, s.EffectsText(info.TrustDomain), s.EffectsSignature) {
+	if err != nil || !s.isSignedBy(voters[node], info.TrustDomain) ||
+		sure && !voters[node].hasSigned(info.TrustDomain, s.EffectsText(info.TrustDomain), s.EffectsSignature) {
 		return err
 	}
 	i.Signed = append(i.Signed, Vote{Node: node, Root: s.Root, Effects: s.Effects, Log: s.Log, Cosigner: s.Cosigner})
 	slices.SortFunc(i.Signed, func(a, b Vote) int { return strings.Compare(a.Node, b.Node) })
 	// A member that signed and was removed since is no part of the majority.
 	i.Signed = slices.DeleteFunc(i.Signed, func(v Vote) bool { return voters[v.Node].ID == "" })
-	if agreed := i.agreeing(s.Root, s.Effects); len(agreed) >= audit.Majority(len(voters)) {
+	if agreed := i.votesFor(s.Root, s.Effects); len(agreed) >= audit.Majority(len(voters)) {
 		if s.Root != i.Root || s.Effects != i.Effects {
-			return i.diverged(tx, s, agreed)
+			return i.divergenceError(tx, s, agreed)
 		}
 		i.Published = true
-		if err := i.publish(tx, agreed, now); err != nil {
+		if err := i.publishCheckpoint(tx, agreed, now); err != nil {
 			return err
 		}
 	}
@@ -169,8 +169,8 @@ func (s *Sign) EffectsText(trustDomain string) []byte {
 		audit.CheckpointText(audit.Origin(trustDomain, s.Tree), s.Size, s.Root))
 }
 
-// genuine checks both signature lines with the member's key. A member whose key can't be read has no vote.
-func (s *Sign) genuine(m Member, trustDomain string) bool {
+// isSignedBy checks both signature lines with the member's key. A member whose key can't be read has no vote.
+func (s *Sign) isSignedBy(m Member, trustDomain string) bool {
 	key, err := x509.ParsePKIXPublicKey(m.LogKey)
 	if err != nil {
 		return false
@@ -180,8 +180,8 @@ func (s *Sign) genuine(m Member, trustDomain string) bool {
 	return lines.Check(text, audit.CosignerName(trustDomain, m.ID), key) == nil
 }
 
-// publish writes the checkpoint with the signatures of those that agreed.
-func (i *Intent) publish(tx Tx, agreed []Vote, now account.Time) error {
+// publishCheckpoint writes the checkpoint with the signatures of those that agreed.
+func (i *Intent) publishCheckpoint(tx Tx, agreed []Vote, now account.Time) error {
 	c, err := State{tx}.Checkpoint(i.Tree)
 	if err != nil {
 		return err
@@ -205,7 +205,7 @@ func (i *Intent) SignedBy(node string) bool {
 	return slices.ContainsFunc(i.Signed, func(v Vote) bool { return v.Node == node })
 }
 
-func (i *Intent) agreeing(root, effects [32]byte) (agreed []Vote) {
+func (i *Intent) votesFor(root, effects [32]byte) (agreed []Vote) {
 	for _, v := range i.Signed {
 		if v.Root == root && v.Effects == effects {
 			agreed = append(agreed, v)
@@ -214,8 +214,8 @@ func (i *Intent) agreeing(root, effects [32]byte) (agreed []Vote) {
 	return agreed
 }
 
-// diverged is the error that stops this node: it is the one whose state is another.
-func (i *Intent) diverged(tx Tx, s *Sign, agreed []Vote) error {
+// divergenceError is the error that stops this node, because its state differs from the majority's.
+func (i *Intent) divergenceError(tx Tx, s *Sign, agreed []Vote) error {
 	c, err := State{tx}.Checkpoint(i.Tree)
 	if err != nil {
 		return err

@@ -32,23 +32,23 @@ func (q *ExtendClients) check(string) error {
 	return CheckKeyLife(q.Life)
 }
 
-// about is the first client. Proposal.records adds the others.
-func (q *ExtendClients) about() string { return clientPrefix + q.Clients[0].Identity }
+// changedRecord is the first client. Proposal.changedRecords adds the others.
+func (q *ExtendClients) changedRecord() string { return clientPrefix + q.Clients[0].Identity }
 
-func (q *ExtendClients) operation() string {
+func (q *ExtendClients) operationName() string {
 	if q.Reopen {
-		return suspension("client", true)
+		return suspendOrReopenName("client", true)
 	}
 	return "extend-client"
 }
 
-// lines name the keys of suspended clients only. The others may renew theirs, and among many clients one would change the text
+// textLines names the keys of suspended clients only. The others may renew theirs, and among many clients one would change the text
 // before it is signed.
-func (q *ExtendClients) lines(s State) ([]string, error) {
+func (q *ExtendClients) textLines(s State) ([]string, error) {
 	all, err := s.Clients()
-	lines := []string{"act: " + q.operation()}
+	lines := []string{"act: " + q.operationName()}
 	for _, a := range q.Clients {
-		lines = append(lines, "client: "+quoted(a.Identity))
+		lines = append(lines, "client: "+quoteASCII(a.Identity))
 		for _, c := range all {
 			if c.Identity != a.Identity || c.Replaced {
 				continue
@@ -68,13 +68,13 @@ func (q *ExtendClients) lines(s State) ([]string, error) {
 // Fits says whether the text is short enough for a proposal.
 func (q *ExtendClients) Fits(s State) (bool, error) {
 	const head = 256 // the lines that each proposal has
-	lines, err := q.lines(s)
+	lines, err := q.textLines(s)
 	return len(strings.Join(lines, "\n")) <= maxActText-head, err
 }
 
 // decide changes all clients or none. Each has its entry in the log.
 func (q *ExtendClients) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{operation: q.operation()}, outcome: account.RefusedByPolicy}
+	d := decision{entryDraft: entryDraft{operation: q.operationName()}, outcome: account.RefusedByPolicy}
 	if known, err := (State{tx}).AtLeast(levelExtendClients); err != nil || !known || q.check("") != nil {
 		return d, err
 	}
@@ -83,7 +83,7 @@ func (q *ExtendClients) decide(tx Tx, now account.Time) (decision, error) {
 		return d, err
 	}
 	var changed []Client
-	var uses []keyUse
+	var uses []entryDraft
 	for _, a := range q.Clients {
 		d.subject = a.Identity
 		switch {
@@ -100,9 +100,9 @@ func (q *ExtendClients) decide(tx Tx, now account.Time) (decision, error) {
 			}
 			c.RenewUntil, c.Life, c.Suspended = a.Until, cmp.Or(q.Life, c.Life), c.Suspended && !q.Reopen
 			if !c.Replaced {
-				c.Ends = c.endFrom(now)
-				uses = append(uses, keyUse{
-					operation: q.operation(), subject: c.Identity,
+				c.Ends = c.keyExpiryFrom(now)
+				uses = append(uses, entryDraft{
+					operation: q.operationName(), subject: c.Identity,
 					detail: fmt.Sprintf("key sha256 %x, renewed until %s, %s", c.Key, rfc3339(a.Until), KeyLifeLine(c.KeyLifetime())),
 				})
 			}
@@ -110,7 +110,7 @@ func (q *ExtendClients) decide(tx Tx, now account.Time) (decision, error) {
 		}
 	}
 	if d.outcome = account.Done; len(uses) > 0 {
-		d.keyUse, d.also = uses[0], uses[1:]
+		d.entryDraft, d.moreEntries = uses[0], uses[1:]
 	}
 	d.write = func() {
 		for _, c := range changed {

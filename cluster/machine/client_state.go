@@ -64,8 +64,8 @@ func (s State) ClientState(c *Client, now account.Time) (ClientState, error) {
 // KeyLifetime is how long each key of the client lasts.
 func (c *Client) KeyLifetime() account.Time { return cmp.Or(c.Life, KeyLife) }
 
-// endFrom is when a key expires that begins now.
-func (c *Client) endFrom(now account.Time) account.Time {
+// keyExpiryFrom is when a key that begins now expires.
+func (c *Client) keyExpiryFrom(now account.Time) account.Time {
 	return min(now+c.KeyLifetime(), c.RenewUntil)
 }
 

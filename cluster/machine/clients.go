@@ -66,10 +66,10 @@ type AdmitClient struct {
 
 func (a *AdmitClient) check(string) error { return CheckKeyLife(a.Life) }
 
-func (a *AdmitClient) lines(s State) ([]string, error) {
-	former, err := s.keysOf(a.Identity)
+func (a *AdmitClient) textLines(s State) ([]string, error) {
+	former, err := s.keyLinesOf(a.Identity)
 	lines := []string{
-		"act: admit-client", "client: " + quoted(a.Identity), fmt.Sprintf("key: SHA-256 %x", a.Key),
+		"act: admit-client", "client: " + quoteASCII(a.Identity), fmt.Sprintf("key: SHA-256 %x", a.Key),
 		"renew until: " + rfc3339(a.RenewUntil),
 	}
 	if a.Life != 0 {
@@ -78,8 +78,8 @@ func (a *AdmitClient) lines(s State) ([]string, error) {
 	return append(lines, former...), err
 }
 
-// keysOf are lines about the keys that a client has now.
-func (s State) keysOf(identity string) (lines []string, err error) {
+// keyLinesOf describes a client's present keys, for the text of a proposal.
+func (s State) keyLinesOf(identity string) (lines []string, err error) {
 	all, err := s.Clients()
 	for _, c := range all {
 		if c.Identity == identity && !c.Replaced {
@@ -101,7 +101,7 @@ func (c *Client) keyLine() string {
 }
 
 func (a *AdmitClient) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{
+	d := decision{entryDraft: entryDraft{
 		operation: "admit-client", subject: a.Identity,
 		detail: fmt.Sprintf("key sha256 %x, renewed until %s", a.Key, rfc3339(a.RenewUntil)),
 	}, outcome: account.Exists}
@@ -129,7 +129,7 @@ func (a *AdmitClient) decide(tx Tx, now account.Time) (decision, error) {
 			}
 		}
 		c := Client{Identity: a.Identity, Key: a.Key, RenewUntil: a.RenewUntil, Life: a.Life}
-		c.Ends = c.endFrom(now)
+		c.Ends = c.keyExpiryFrom(now)
 		tx.Set(clientKey(c.Key), Encode(c))
 	}
 	return d, err
@@ -149,7 +149,7 @@ func RenewalText(old, next []byte) []byte {
 	return fmt.Appendf(nil, "strongroom renewal v1\nold: SHA-256 %x\nnew: SHA-256 %x\n", sha256.Sum256(old), sha256.Sum256(next))
 }
 
-func signedBy(der, text, signature []byte) bool {
+func verifyClientSignature(der, text, signature []byte) bool {
 	key, err := x509.ParsePKIXPublicKey(der)
 	if err != nil {
 		return false
@@ -167,12 +167,12 @@ func signedBy(der, text, signature []byte) bool {
 // Signed says whether both keys have signed.
 func (q *RenewClient) Signed() bool {
 	text := RenewalText(q.Old, q.New)
-	return signedBy(q.Old, text, q.Signature) && signedBy(q.New, text, q.Proof)
+	return verifyClientSignature(q.Old, text, q.Signature) && verifyClientSignature(q.New, text, q.Proof)
 }
 
 func (q *RenewClient) decide(tx Tx, now account.Time) (decision, error) {
 	key := sha256.Sum256(q.New)
-	d := decision{keyUse: keyUse{operation: "renew-client", detail: fmt.Sprintf("key sha256 %x", key)}}
+	d := decision{entryDraft: entryDraft{operation: "renew-client", detail: fmt.Sprintf("key sha256 %x", key)}}
 	d.outcome = account.BadSignature
 	if !q.Signed() {
 		return d, nil
@@ -203,7 +203,7 @@ func (q *RenewClient) decide(tx Tx, now account.Time) (decision, error) {
 	}
 	d.outcome = account.Done
 	next := old
-	next.Key, next.Ends, next.Renewed = key, old.endFrom(now), true
+	next.Key, next.Ends, next.Renewed = key, old.keyExpiryFrom(now), true
 	old.Replaced, old.Ends = true, min(old.Ends, now+KeyOverlap)
 	all, err := State{tx}.Clients()
 	d.write = func() {
@@ -224,20 +224,20 @@ type SuspendClient struct {
 	Reopen   bool   `cbor:"2,keyasint,omitempty"`
 }
 
-func (q *SuspendClient) closes(State) (bool, error) { return !q.Reopen, nil }
+func (q *SuspendClient) onlyRestricts(State) (bool, error) { return !q.Reopen, nil }
 
-// lines name the keys only if the client is let in again. A suspension is for all keys, and a thief who renews one again
+// textLines names the keys only if the client is let in again. A suspension is for all keys, and a thief who renews one again
 // and again would change the text before it is signed.
-func (q *SuspendClient) lines(s State) (lines []string, err error) {
-	lines = []string{"act: " + suspension("client", q.Reopen), "client: " + quoted(q.Identity)}
+func (q *SuspendClient) textLines(s State) (lines []string, err error) {
+	lines = []string{"act: " + suspendOrReopenName("client", q.Reopen), "client: " + quoteASCII(q.Identity)}
 	if !q.Reopen {
 		return lines, nil
 	}
-	keys, err := s.keysOf(q.Identity)
+	keys, err := s.keyLinesOf(q.Identity)
 	return append(lines, keys...), err
 }
 
-func suspension(of string, reopen bool) string {
+func suspendOrReopenName(of string, reopen bool) string {
 	if reopen {
 		return "reopen-" + of
 	}
@@ -246,7 +246,7 @@ func suspension(of string, reopen bool) string {
 
 func (q *SuspendClient) decide(tx Tx, now account.Time) (decision, error) {
 	d := decision{
-		keyUse: keyUse{operation: suspension("client", q.Reopen), subject: q.Identity}, outcome: account.NotFound,
+		entryDraft: entryDraft{operation: suspendOrReopenName("client", q.Reopen), subject: q.Identity}, outcome: account.NotFound,
 	}
 	exact, err := State{tx}.AtLeast(levelReopenNeedsAdmission)
 	if err != nil {
@@ -262,7 +262,7 @@ func (q *SuspendClient) decide(tx Tx, now account.Time) (decision, error) {
 			}
 			c.Suspended = !q.Reopen
 			if q.Reopen && !c.Replaced { // it may have been off for longer than its key lasts
-				c.Ends = c.endFrom(now)
+				c.Ends = c.keyExpiryFrom(now)
 			}
 			changed = append(changed, c)
 			d.outcome = account.Done
@@ -282,15 +282,15 @@ type SuspendTenant struct {
 	Reopen bool   `cbor:"2,keyasint,omitempty"`
 }
 
-func (q *SuspendTenant) closes(State) (bool, error) { return !q.Reopen, nil }
+func (q *SuspendTenant) onlyRestricts(State) (bool, error) { return !q.Reopen, nil }
 
-func (q *SuspendTenant) lines(State) ([]string, error) {
-	return []string{"act: " + suspension("tenant", q.Reopen), "tenant: " + quoted(q.Tenant)}, nil
+func (q *SuspendTenant) textLines(State) ([]string, error) {
+	return []string{"act: " + suspendOrReopenName("tenant", q.Reopen), "tenant: " + quoteASCII(q.Tenant)}, nil
 }
 
 func (q *SuspendTenant) decide(tx Tx, _ account.Time) (decision, error) {
 	d := decision{
-		keyUse: keyUse{operation: suspension("tenant", q.Reopen), subject: q.Tenant}, outcome: account.NotFound,
+		entryDraft: entryDraft{operation: suspendOrReopenName("tenant", q.Reopen), subject: q.Tenant}, outcome: account.NotFound,
 		write: func() {
 			if q.Reopen {
 				tx.Delete([]byte(tenantPrefix + q.Tenant))
@@ -299,7 +299,7 @@ func (q *SuspendTenant) decide(tx Tx, _ account.Time) (decision, error) {
 			}
 		},
 	}
-	known, err := State{tx}.knows(q.Tenant)
+	known, err := State{tx}.hasTenant(q.Tenant)
 	if err != nil || !known {
 		d.write = nil
 		return d, err
@@ -308,8 +308,8 @@ func (q *SuspendTenant) decide(tx Tx, _ account.Time) (decision, error) {
 	return d, nil
 }
 
-// knows says whether a tenant has a policy, a client or an account. So a misspelt name isn't suspended in its place.
-func (s State) knows(tenant string) (bool, error) {
+// hasTenant reports whether a tenant has a policy, a client or an account. So a misspelt name isn't suspended in its place.
+func (s State) hasTenant(tenant string) (bool, error) {
 	policy, err := s.Get([]byte(policyPrefix + tenant))
 	if err != nil || policy != nil {
 		return policy != nil, err

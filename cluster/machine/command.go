@@ -98,19 +98,19 @@ func (c *Command) kind() kind {
 // kinds are all pointers that are set: another node may have set more than one.
 func (c *Command) kinds() []kind {
 	return slices.DeleteFunc([]kind{
-		given(c.Found), given(c.SetPolicy), given(c.AddToken), given(c.Admit), given(c.Join), given(c.Retire),
-		given(c.Certify), given(c.Install), given(c.SetWitnesses), given(c.SetRetention), given(c.Archive), given(c.Prune),
-		given(c.SetWebhook), given(c.PublishDay), given(c.DestroyDay), given(c.Reseal), given(c.Refuse),
-		given(c.Remark), given(c.Propose), given(c.Decide), given(c.SetRoster), given(c.ApproveNode), given(c.AdmitClient),
-		given(c.RenewClient), given(c.SuspendClient), given(c.SuspendTenant), given(c.Deliver),
-		given(c.RotateKey), given(c.OfferKey), given(c.HoldKeys), given(c.Activate), given(c.ReplaceSeals), given(c.RetireKey),
-		given(c.ExtendClients),
-		given(c.BeginEpoch), given(c.Restore), given(c.Raise), given(c.Move), given(c.ResetAccounts), given(c.SweepStep),
+		kindOrNil(c.Found), kindOrNil(c.SetPolicy), kindOrNil(c.AddToken), kindOrNil(c.Admit), kindOrNil(c.Join), kindOrNil(c.Retire),
+		kindOrNil(c.Certify), kindOrNil(c.Install), kindOrNil(c.SetWitnesses), kindOrNil(c.SetRetention), kindOrNil(c.Archive), kindOrNil(c.Prune),
+		kindOrNil(c.SetWebhook), kindOrNil(c.PublishDay), kindOrNil(c.DestroyDay), kindOrNil(c.Reseal), kindOrNil(c.Refuse),
+		kindOrNil(c.Remark), kindOrNil(c.Propose), kindOrNil(c.Decide), kindOrNil(c.SetRoster), kindOrNil(c.ApproveNode), kindOrNil(c.AdmitClient),
+		kindOrNil(c.RenewClient), kindOrNil(c.SuspendClient), kindOrNil(c.SuspendTenant), kindOrNil(c.Deliver),
+		kindOrNil(c.RotateKey), kindOrNil(c.OfferKey), kindOrNil(c.HoldKeys), kindOrNil(c.Activate), kindOrNil(c.ReplaceSeals), kindOrNil(c.RetireKey),
+		kindOrNil(c.ExtendClients),
+		kindOrNil(c.BeginEpoch), kindOrNil(c.Restore), kindOrNil(c.Raise), kindOrNil(c.Move), kindOrNil(c.ResetAccounts), kindOrNil(c.SweepStep),
 	}, func(k kind) bool { return k == nil })
 }
 
-// checked is a kind with fields that must be right. An API checks them too; another node may not.
-type checked interface {
+// checkedKind is a kind with fields that must be right. An API checks them too; another node may not.
+type checkedKind interface {
 	// check says why no node makes such a command. The node is the one that made it.
 	check(node string) error
 }
@@ -124,22 +124,22 @@ func (c *Command) check() error {
 	if k == nil {
 		return errKind
 	}
-	if k, is := k.(checked); is {
+	if k, is := k.(checkedKind); is {
 		return k.check(c.Node)
 	}
 	return nil
 }
 
-// checkOwn refuses what one node says in the name of another.
-func checkOwn(about, node string) error {
+// checkIsSender refuses what one node says in the name of another.
+func checkIsSender(about, node string) error {
 	if about != node {
 		return fmt.Errorf("node %q speaks for node %q", node, about)
 	}
 	return nil
 }
 
-// given is nil for a pointer that is not set.
-func given[T any, K interface {
+// kindOrNil returns a nil interface for a pointer that is not set.
+func kindOrNil[T any, K interface {
 	*T
 	kind
 }](k K) kind {
@@ -151,12 +151,12 @@ func given[T any, K interface {
 
 // decision is the effect of one Command: its log entries, of one outcome, and its writes.
 type decision struct {
-	keyUse    // the first entry
-	outcome   account.Outcome
-	coalesced uint32   // of the first entry
-	write     func()   // nil: nothing
-	also      []keyUse // the entries that follow
-	tree      string   // that this command begins; empty: none
+	entryDraft  // the first entry
+	outcome     account.Outcome
+	coalesced   uint32       // of the first entry
+	write       func()       // nil: nothing
+	moreEntries []entryDraft // the entries that follow
+	newTree     string       // that this command begins; empty: none
 	// accounts are those that write changes. Their entries come last.
 	accounts []changedAccount
 }
@@ -166,8 +166,8 @@ type changedAccount struct {
 	entry        *audit.Entry
 }
 
-// keyUse is an act, as its log entry tells of it, and the key that it used or made.
-type keyUse struct {
+// entryDraft is what a decision says in one log entry: the operation, and the key that it used or made.
+type entryDraft struct {
 	operation string
 	key       hsm.KeyName // empty: none
 	version   uint32      // of the key; 0: the first
@@ -192,7 +192,7 @@ func (c *Command) apply(m *Machine, tx Tx) (Applied, error) {
 	if err != nil {
 		return Applied{}, err
 	}
-	if _, is := k.(act); is || c.AddToken != nil { // a token is an approval that nobody has signed
+	if _, is := k.(operatorAct); is || c.AddToken != nil { // a token is an approval that nobody has signed
 		// Only a proposal carries it out. Without a roster, in a cluster of an earlier release, an operator's certificate is
 		// enough.
 		_, found, err := State{tx}.Roster()
@@ -211,12 +211,12 @@ func (c *Command) apply(m *Machine, tx Tx) (Applied, error) {
 			d.write()
 		}
 		for _, a := range d.accounts {
-			tell(m.Noticed, a.tenant, a.name)
-			tell(m.Changed, a.tenant, a.name)
+			callHook(m.Noticed, a.tenant, a.name)
+			callHook(m.Changed, a.tenant, a.name)
 		}
 		return Encode(Result{Outcome: d.outcome, Entry: index})
 	}}
-	for _, use := range append([]keyUse{d.keyUse}, d.also...) {
+	for _, use := range append([]entryDraft{d.entryDraft}, d.moreEntries...) {
 		entry := &audit.Entry{
 			Time: int64(c.Time), Actor: c.Actor, Operation: use.operation, Outcome: d.outcome.String(),
 			Key: string(use.key), Subject: use.subject, Node: c.Node, Module: c.Module, Detail: use.detail,
@@ -231,21 +231,21 @@ func (c *Command) apply(m *Machine, tx Tx) (Applied, error) {
 		applied.Entries = append(applied.Entries, a.entry)
 	}
 	applied.Entries[0].Coalesced = d.coalesced
-	if d.tree != "" {
-		applied.NewTree = &NewTree{Name: d.tree}
+	if d.newTree != "" {
+		applied.NewTree = &NewTree{Name: d.newTree}
 	}
 	return applied, nil
 }
 
 // Operations of more than one kind of command. They are signed: never change one.
 const (
-	opCertify = "issue-certificate"
-	opMake    = "create-key"
-	opOwnKey  = "create-node-key"
+	opCertify       = "issue-certificate"
+	opCreateKey     = "create-key"
+	opCreateNodeKey = "create-node-key"
 )
 
-// inJSON is a record as the detail of an entry.
-func inJSON(v any) string {
+// jsonString encodes a record for the detail of an entry. It is empty if the record can't be encoded.
+func jsonString(v any) string {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return ""

@@ -210,7 +210,7 @@ func TestCheckRefusesWhatNoNodeSends(t *testing.T) {
 	var machine Machine
 	for name, command := range map[string][]byte{
 		"account":            about(func(*account.Command) {}),
-		"as late as allowed": about(func(c *account.Command) { c.Time = now - maxLate }),
+		"as late as allowed": about(func(c *account.Command) { c.Time = now - maxCommandAge }),
 		"earlier settings":   protect(Encode(Prior{Box: []byte("box")})),
 		"policy":             cluster(Command{SetPolicy: &SetPolicy{Tenant: "acme"}}),
 		"own key":            cluster(Command{PublishDay: &PublishDay{Node: "n1", Key: good}}),
@@ -227,7 +227,7 @@ func TestCheckRefusesWhatNoNodeSends(t *testing.T) {
 		if err := machine.Check(command, "", int64(now+1e9)); err != nil {
 			t.Errorf("%s: no entry may be old: %v", name, err)
 		}
-		if err := machine.Check(command, "", int64(now-maxLate-maxEarly)-1); err == nil {
+		if err := machine.Check(command, "", int64(now-maxCommandAge-maxCommandLead)-1); err == nil {
 			t.Errorf("%s: an entry may be of a time to come", name)
 		}
 	}
@@ -248,8 +248,8 @@ func TestCheckRefusesWhatNoNodeSends(t *testing.T) {
 		"no kind of cluster command":    cluster(Command{}),
 		"no kind of log command":        (&LogCommand{Time: now, Node: "n1"}).Encode(),
 		"no kind of notice command":     (&NoticeCommand{Time: now, Node: "n1"}).Encode(),
-		"too early":                     about(func(c *account.Command) { c.Time = now - maxLate - 1 }),
-		"too late":                      about(func(c *account.Command) { c.Time = now + maxEarly + 1 }),
+		"too early":                     about(func(c *account.Command) { c.Time = now - maxCommandAge - 1 }),
+		"too late":                      about(func(c *account.Command) { c.Time = now + maxCommandLead + 1 }),
 		"unreadable earlier settings":   protect([]byte("x")),
 		"an epoch without an order":     cluster(Command{Restore: &Restore{}}),
 		"an epoch with another node":    cluster(Command{Restore: &Restore{epochWith("n2", "")}}),

@@ -17,7 +17,7 @@ type AddToken struct {
 
 func (t *AddToken) decide(tx Tx, _ account.Time) (decision, error) {
 	return decision{
-		keyUse: keyUse{operation: "create-join-token", detail: "expires " + rfc3339(t.Expires)}, outcome: account.Done,
+		entryDraft: entryDraft{operation: "create-join-token", detail: "expires " + rfc3339(t.Expires)}, outcome: account.Done,
 		write: func() { tx.Set([]byte(tokenKey(t.Hash)), Encode(token{Expires: t.Expires})) },
 	}, nil
 }

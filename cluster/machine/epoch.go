@@ -35,7 +35,7 @@ type BeginEpoch struct {
 // NextEpoch is the lowest number that a BeginEpoch can have. It is higher if the same backup was restored before.
 func NextEpoch(e account.Epoch) uint32 { return max(e.Number, 1) + 1 }
 
-func (q *BeginEpoch) lines(State) ([]string, error) {
+func (q *BeginEpoch) textLines(State) ([]string, error) {
 	source := "the disk of the node below, without what the others had not sent it yet"
 	if q.State != [32]byte{} {
 		source = fmt.Sprintf("a backup, with the signed state SHA-256 %x", q.State)
@@ -46,7 +46,7 @@ func (q *BeginEpoch) lines(State) ([]string, error) {
 		if err != nil {
 			return nil, err
 		}
-		known = fmt.Sprintf("%s, %d entries, root %s", quoted(origin), size, base64.StdEncoding.EncodeToString(root[:]))
+		known = fmt.Sprintf("%s, %d entries, root %s", quoteASCII(origin), size, base64.StdEncoding.EncodeToString(root[:]))
 		switch tree := (audit.SignedHead{Origin: origin}).Tree(); {
 		case tree == q.Tree:
 			size = max(size-q.Size, 0)
@@ -59,10 +59,10 @@ func (q *BeginEpoch) lines(State) ([]string, error) {
 	return []string{
 		"act: begin-epoch", fmt.Sprintf("epoch: %d -> %d", q.Number-1, q.Number), "from: " + source,
 		fmt.Sprintf("up to: entry %d of Raft's log", q.Entry),
-		fmt.Sprintf("key-usage log: tree %s, %d entries, root %s", quoted(q.Tree), q.Size, base64.StdEncoding.EncodeToString(q.Root[:])),
+		fmt.Sprintf("key-usage log: tree %s, %d entries, root %s", quoteASCII(q.Tree), q.Size, base64.StdEncoding.EncodeToString(q.Root[:])),
 		"newest known checkpoint: " + known, "lost entries: " + lost,
-		"node: " + quoted(m.ID), "cluster address: " + quoted(m.ClusterAddr), "api address: " + quoted(m.APIAddr),
-		"module: " + quoted(m.Module), "module serial: " + quoted(m.Serial), fmt.Sprintf("keys: SHA-256 %x", JoinHash(m, q.Transport)),
+		"node: " + quoteASCII(m.ID), "cluster address: " + quoteASCII(m.ClusterAddr), "api address: " + quoteASCII(m.APIAddr),
+		"module: " + quoteASCII(m.Module), "module serial: " + quoteASCII(m.Serial), fmt.Sprintf("keys: SHA-256 %x", JoinHash(m, q.Transport)),
 		"all other nodes: off since " + rfc3339(q.Off) + ", and for ever",
 	}, nil
 }
@@ -75,13 +75,13 @@ func (q *BeginEpoch) check(string) error {
 	return nil
 }
 
-func (q *BeginEpoch) order(uint32) string { return fmt.Sprintf("epoch/%08x", q.Number) }
+func (q *BeginEpoch) orderName(uint32) string { return fmt.Sprintf("epoch/%08x", q.Number) }
 
-func (q *BeginEpoch) about() string { return epochRecord }
+func (q *BeginEpoch) changedRecord() string { return epochRecord }
 
 // decide refuses it in a cluster that works: only Restore carries it out.
 func (q *BeginEpoch) decide(Tx, account.Time) (decision, error) {
-	return decision{keyUse: keyUse{operation: opRestore, subject: q.Member.ID}, outcome: account.RefusedByPolicy}, nil
+	return decision{entryDraft: entryDraft{operation: opRestore, subject: q.Member.ID}, outcome: account.RefusedByPolicy}, nil
 }
 
 // opRestore is a new epoch that was refused.
@@ -98,12 +98,12 @@ func (q *Restore) check(node string) error {
 	if a == nil || q.Order.Act.kind() != kind(a) {
 		return errKind
 	}
-	return errors.Join(a.check(""), checkOwn(a.Member.ID, node))
+	return errors.Join(a.check(""), checkIsSender(a.Member.ID, node))
 }
 
 func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 	a, s := q.Order.Act.BeginEpoch, State{tx}
-	d := decision{keyUse: keyUse{operation: opRestore, subject: a.Member.ID}, outcome: account.Conflict}
+	d := decision{entryDraft: entryDraft{operation: opRestore, subject: a.Member.ID}, outcome: account.Conflict}
 	epoch, err := s.Epoch()
 	if err != nil {
 		return d, err
@@ -134,7 +134,7 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 	}
 	head := tx.LogHead()
 	switch {
-	case a.Number < NextEpoch(epoch) || a.Tree != head.Tree || a.Size != head.Size || a.Root != head.Root || !a.fits(members):
+	case a.Number < NextEpoch(epoch) || a.Tree != head.Tree || a.Size != head.Size || a.Root != head.Root || !a.canContinueWith(members):
 		return d, nil
 	case now >= q.Order.Until:
 		d.outcome = account.Ended
@@ -144,16 +144,16 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 		return d, nil
 	}
 	d.outcome = account.Done
-	d.tree = fmt.Sprintf("%s-e%d", TreeAt(now), a.Number)
-	d.keyUse = keyUse{
-		operation: audit.OpBeginEpoch, subject: d.tree,
+	d.newTree = fmt.Sprintf("%s-e%d", TreeAt(now), a.Number)
+	d.entryDraft = entryDraft{
+		operation: audit.OpBeginEpoch, subject: d.newTree,
 		detail: audit.CheckpointText(audit.Origin(info.TrustDomain, head.Tree), head.Size, head.Root) + a.Known,
 	}
-	d.also = []keyUse{{operation: "approve-act", subject: q.Order.ID, detail: fmt.Sprintf("approved by %q", q.Order.Yes)}}
-	d.also = append(d.also, a.Member.enters(info.TrustDomain)...)
+	d.moreEntries = []entryDraft{{operation: "approve-act", subject: q.Order.ID, detail: fmt.Sprintf("approved by %q", q.Order.Yes)}}
+	d.moreEntries = append(d.moreEntries, a.Member.joinEntries(info.TrustDomain)...)
 	d.write = func() {
 		tx.Set([]byte(epochRecord), Encode(account.Epoch{Number: a.Number, Gap: a.Off, EndsRemovals: ends}))
-		tx.Set([]byte(orderPrefix+a.order(0)), Encode(q.Order))
+		tx.Set([]byte(orderPrefix+a.orderName(0)), Encode(q.Order))
 		for _, m := range members { // none of them can come back
 			m.Retired = true
 			tx.Set([]byte(memberPrefix+m.ID), Encode(m))
@@ -199,8 +199,9 @@ func (s State) Revised(r *Roster, versions []uint32) (map[string][]byte, error) 
 	return records, nil
 }
 
-// fits says whether the cluster can go on with the node. It is a member with the same keys, or both its keys and its id are new.
-func (q *BeginEpoch) fits(members []Member) bool {
+// canContinueWith reports whether the cluster can go on with the node. It is a member with the same keys, or both its keys and
+// its id are new.
+func (q *BeginEpoch) canContinueWith(members []Member) bool {
 	for _, m := range members {
 		if m.ID == q.Member.ID {
 			return q.Transport == nil && !m.Retired && bytes.Equal(m.IdentityKey, q.Member.IdentityKey) &&

@@ -132,7 +132,7 @@ func TestANewEpochSaysHowManyEntriesAreLost(t *testing.T) {
 		audit.CheckpointText("a.example/log/2025", 9000, [32]byte{9}): "0 or more",
 		audit.CheckpointText("a.example/log/2027", 5, [32]byte{9}):    "5 or more",
 	} {
-		lines, err := (&BeginEpoch{Number: 2, Tree: "2026", Size: 300, Known: known}).lines(State{})
+		lines, err := (&BeginEpoch{Number: 2, Tree: "2026", Size: 300, Known: known}).textLines(State{})
 		if err != nil || !slices.Contains(lines, "lost entries: "+want) {
 			t.Errorf("with the checkpoint %q: %q, %v; want %s", known, lines, err, want)
 		}

@@ -67,7 +67,7 @@ func TestTheIndexFollowsTheOutbox(t *testing.T) {
 					t.Fatal(err)
 				}
 				want = append(want, fmt.Sprintf("o/own/acme\x00%02x%s%s", len(n.Notice.Account), n.Notice.Account, k))
-			case strings.HasPrefix(k, ownPrefixes):
+			case strings.HasPrefix(k, noticeIndexPrefix):
 				got = append(got, k)
 			}
 		}

@@ -27,7 +27,7 @@ func (s State) Keys() (keys []hsm.SealedKey, err error) {
 	return keys, err
 }
 
-// Found founds the cluster. It is the first command, and is refused with Exists later.
+// Found creates the cluster. It is the first command, and is refused with Exists later.
 type Found struct {
 	Cluster Cluster         `cbor:"1,keyasint"`
 	Keys    []hsm.SealedKey `cbor:"2,keyasint"`
@@ -44,7 +44,7 @@ func (f *Found) check(string) error {
 }
 
 func (f *Found) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{
+	d := decision{entryDraft: entryDraft{
 		operation: "found-cluster", subject: f.Cluster.ID, detail: "trust domain " + f.Cluster.TrustDomain,
 	}, outcome: account.Exists}
 	existing, err := tx.Get([]byte(clusterRecord))
@@ -52,12 +52,12 @@ func (f *Found) decide(tx Tx, now account.Time) (decision, error) {
 		return d, err
 	}
 	d.outcome = account.Done
-	d.tree = TreeAt(now)
-	d.also = []keyUse{{operation: opMake, key: hsm.KeyWrapping}, {operation: opMake, key: hsm.KeyBinding}}
+	d.newTree = TreeAt(now)
+	d.moreEntries = []entryDraft{{operation: opCreateKey, key: hsm.KeyWrapping}, {operation: opCreateKey, key: hsm.KeyBinding}}
 	for _, k := range f.Keys {
-		d.also = append(d.also, keyUse{operation: opMake, key: k.Name})
+		d.moreEntries = append(d.moreEntries, entryDraft{operation: opCreateKey, key: k.Name})
 	}
-	d.also = append(d.also, f.Member.enters(f.Cluster.TrustDomain)...)
+	d.moreEntries = append(d.moreEntries, f.Member.joinEntries(f.Cluster.TrustDomain)...)
 	d.write = func() {
 		tx.Set([]byte(clusterRecord), Encode(f.Cluster))
 		for _, k := range f.Keys {
@@ -79,10 +79,10 @@ type Install struct {
 	Node string `cbor:"1,keyasint"`
 }
 
-func (q *Install) check(node string) error { return checkOwn(q.Node, node) }
+func (q *Install) check(node string) error { return checkIsSender(q.Node, node) }
 
 func (q *Install) decide(Tx, account.Time) (decision, error) {
 	return decision{
-		keyUse: keyUse{operation: "install-keys", key: hsm.KeyWrapping, subject: q.Node}, outcome: account.Done,
+		entryDraft: entryDraft{operation: "install-keys", key: hsm.KeyWrapping, subject: q.Node}, outcome: account.Done,
 	}, nil
 }

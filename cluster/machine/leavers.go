@@ -7,17 +7,17 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
-const leaverTime = 16 // hex digits
+const leaverTimeDigits = 16 // hex digits
 
 func leaverKey(at account.Time, tenant, name string) []byte {
-	return fmt.Appendf(nil, "%s%0*x%s\x00%s", leaverPrefix, leaverTime, at, tenant, name)
+	return fmt.Appendf(nil, "%s%0*x%s\x00%s", leaverPrefix, leaverTimeDigits, at, tenant, name)
 }
 
 // DueLeavers gives fn the accounts of leavers whose wait is over, until fn returns false.
 func (s State) DueLeavers(now account.Time, fn func(tenant, name string) bool) error {
 	end := string(leaverKey(now+1, "", ""))
 	return s.Scan([]byte(leaverPrefix), nil, func(key, _ []byte) bool {
-		tenant, name, _ := strings.Cut(string(key[len(leaverPrefix)+leaverTime:]), "\x00")
+		tenant, name, _ := strings.Cut(string(key[len(leaverPrefix)+leaverTimeDigits:]), "\x00")
 		return string(key) < end && fn(tenant, name)
 	})
 }

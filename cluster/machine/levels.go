@@ -74,7 +74,7 @@ func (l *Level) Fits() error {
 		return nil
 	}
 	return fmt.Errorf("%w: start Strongroom %s or a later release. The cluster has feature level %d, and this program knows %d",
-		ErrOldProgram, quoted(l.Release), l.Number, Known)
+		ErrOldProgram, quoteASCII(l.Release), l.Number, Known)
 }
 
 var decodedLevels memo.Memo[Level]
@@ -88,7 +88,7 @@ func (s State) Level() (l Level, err error) {
 	if len(raw) == 1 && raw[0] == 0xf5 { // true
 		return Level{Number: 1}, nil
 	}
-	if l, err = decodeOnce(&decodedLevels, raw); err != nil {
+	if l, err = decodeCached(&decodedLevels, raw); err != nil {
 		return l, fmt.Errorf("decoding the feature level: %w", err)
 	}
 	return l, nil
@@ -101,7 +101,7 @@ func (s State) AtLeast(level uint32) (bool, error) {
 	return l.Number >= level, err
 }
 
-// Fits says why this program must not go on with a state.
+// Fits returns an error if this program is too old for a state.
 func (*Machine) Fits(r Reader) error {
 	l, err := State{r}.Level()
 	if err != nil {
@@ -122,8 +122,8 @@ func (l *Level) check(string) error {
 // log.
 func (l *Level) decide(tx Tx, _ account.Time) (decision, error) {
 	d := decision{
-		keyUse:  keyUse{operation: "raise-level", detail: fmt.Sprintf("to %d, by release %s", l.Number, quoted(l.Release))},
-		outcome: account.Exists,
+		entryDraft: entryDraft{operation: "raise-level", detail: fmt.Sprintf("to %d, by release %s", l.Number, quoteASCII(l.Release))},
+		outcome:    account.Exists,
 	}
 	now, err := State{tx}.Level()
 	if err == nil {

@@ -39,8 +39,8 @@ type Machine struct {
 	decoded memo.Memo[checkedCommand]
 }
 
-// tell calls a hook, if it is set.
-func tell(hook func(tenant, account string), tenant, name string) {
+// callHook calls a hook, if it is set.
+func callHook(hook func(tenant, account string), tenant, name string) {
 	if hook != nil {
 		hook(tenant, name)
 	}
@@ -105,12 +105,12 @@ func (m *Machine) Apply(tx Tx, command []byte) (Applied, error) {
 	return c.apply(m, tx)
 }
 
-// maxLate and maxEarly are how far a command's time may be from the leader's, in milliseconds. Clocks differ by a second
+// maxCommandAge and maxCommandLead are how far a command's time may be from the leader's, in milliseconds. Clocks differ by a second
 // at most, and a command may wait for a leader. One that is dated ahead moves the time of its account, and the right codes
 // of other nodes must still count.
 const (
-	maxLate  account.Time = 10_000
-	maxEarly              = account.MaxLag - 2_000
+	maxCommandAge  account.Time = 10_000
+	maxCommandLead              = account.MaxLag - 2_000
 )
 
 // Check says why a command must not be committed; now is in Unix milliseconds. A node may speak for itself only, and its time
@@ -129,10 +129,10 @@ func (m *Machine) Check(command []byte, sender string, now int64) error {
 	if sender != "" && c.node != sender {
 		return fmt.Errorf("the command is of node %q, and node %q sends it", c.node, sender)
 	}
-	if sender != "" && leads(c.command) {
+	if sender != "" && isLeaderOnly(c.command) {
 		return fmt.Errorf("only the leader makes such a command, and node %q sends it", sender)
 	}
-	if sender != "" && c.at < account.Time(now)-maxLate || c.at > account.Time(now)+maxEarly {
+	if sender != "" && c.at < account.Time(now)-maxCommandAge || c.at > account.Time(now)+maxCommandLead {
 		return fmt.Errorf("the command's time is %s, and it is %s", rfc3339(c.at), rfc3339(account.Time(now)))
 	}
 	if found {
@@ -145,9 +145,9 @@ func (m *Machine) Check(command []byte, sender string, now int64) error {
 	return nil
 }
 
-// leads says whether only the leader makes such a command. With one, another node could keep notices of its acts from
+// isLeaderOnly reports whether only the leader makes such a command. With one, another node could keep notices of its acts from
 // people, a node that operators have approved from joining, or a node that isn't upgraded yet from working.
-func leads(c command) bool {
+func isLeaderOnly(c command) bool {
 	if c, is := c.(*Command); is {
 		return c.Join != nil || c.Raise != nil || c.SweepStep != nil
 	}

@@ -48,7 +48,7 @@ type token struct {
 
 func tokenKey(hash [sha256.Size]byte) string { return tokenPrefix + hex.EncodeToString(hash[:]) }
 
-// Admittable says whether a token lets a node join under an id: Done; NotFound for a token that is unknown, used or
+// Admittable checks whether a token lets a node join under an id: Done; NotFound for a token that is unknown, used or
 // expired; Exists for an id that was used before.
 func (s State) Admittable(hash [sha256.Size]byte, id string, now account.Time) (account.Outcome, error) {
 	t, found, err := readRecord[token](s, tokenKey(hash))
@@ -64,7 +64,7 @@ func (s State) Admittable(hash [sha256.Size]byte, id string, now account.Time) (
 	return account.Done, nil
 }
 
-// Impostor says whether a node is known with another identity key than this one, PKIX DER.
+// Impostor reports whether a node is known with another identity key than this one, PKIX DER.
 func (s State) Impostor(id string, key []byte) (bool, error) {
 	m, found, err := readRecord[Member](s, memberPrefix+id)
 	return found && !bytes.Equal(m.IdentityKey, key), err
@@ -84,11 +84,11 @@ func JoinHash(m Member, transport []byte) [sha256.Size]byte {
 	return sha256.Sum256(Encode(ApproveNode{Member: m, Transport: transport}))
 }
 
-func (a *ApproveNode) lines(State) ([]string, error) {
+func (a *ApproveNode) textLines(State) ([]string, error) {
 	m := a.Member
 	lines := []string{
-		"act: admit-node", "node: " + quoted(m.ID), "cluster address: " + quoted(m.ClusterAddr),
-		"api address: " + quoted(m.APIAddr), "module: " + quoted(m.Module), "module serial: " + quoted(m.Serial),
+		"act: admit-node", "node: " + quoteASCII(m.ID), "cluster address: " + quoteASCII(m.ClusterAddr),
+		"api address: " + quoteASCII(m.APIAddr), "module: " + quoteASCII(m.Module), "module serial: " + quoteASCII(m.Serial),
 		fmt.Sprintf("keys: SHA-256 %x", JoinHash(m, a.Transport)), "module proof: none: the keys may have been made in software",
 	}
 	if len(m.Transport) > 0 {
@@ -103,9 +103,9 @@ func (a *ApproveNode) lines(State) ([]string, error) {
 func (a *ApproveNode) decide(tx Tx, _ account.Time) (decision, error) {
 	hash := JoinHash(a.Member, a.Transport)
 	return decision{
-		keyUse:  keyUse{operation: "approve-node", subject: a.Member.ID, detail: fmt.Sprintf("keys sha256 %x", hash)},
-		outcome: account.Done,
-		write:   func() { tx.Set([]byte(tokenKey(hash)), Encode(token{Expires: a.Until})) },
+		entryDraft: entryDraft{operation: "approve-node", subject: a.Member.ID, detail: fmt.Sprintf("keys sha256 %x", hash)},
+		outcome:    account.Done,
+		write:      func() { tx.Set([]byte(tokenKey(hash)), Encode(token{Expires: a.Until})) },
 	}, nil
 }
 
@@ -119,7 +119,7 @@ type Admit struct {
 func (a *Admit) decide(tx Tx, now account.Time) (d decision, err error) {
 	m := a.Member
 	// The wrapping key is what leaves a module here, whether or not the token turns out good.
-	d.keyUse = keyUse{
+	d.entryDraft = entryDraft{
 		operation: "admit-node", key: hsm.KeyWrapping, subject: m.ID,
 		detail: fmt.Sprintf("module %s %s, cluster %s, api %s", m.Serial, m.Module, m.ClusterAddr, m.APIAddr),
 	}
@@ -127,7 +127,7 @@ func (a *Admit) decide(tx Tx, now account.Time) (d decision, err error) {
 	if err != nil {
 		return d, err
 	}
-	d.also = m.enters(info.TrustDomain)
+	d.moreEntries = m.joinEntries(info.TrustDomain)
 	if _, approved, err := (State{tx}).Roster(); err != nil || approved && a.Token != JoinHash(m, a.Transport) {
 		d.outcome = account.NotFound
 		return d, err
@@ -135,7 +135,7 @@ func (a *Admit) decide(tx Tx, now account.Time) (d decision, err error) {
 	if d.outcome, err = (State{tx}).Admittable(a.Token, m.ID, now); err != nil || d.outcome != account.Done {
 		return d, err
 	}
-	_, ordered, err := State{tx}.order("node/" + m.ID)
+	_, ordered, err := State{tx}.readOrder("node/" + m.ID)
 	if err != nil {
 		return d, err
 	}
@@ -156,8 +156,8 @@ func (a *Admit) decide(tx Tx, now account.Time) (d decision, err error) {
 	return d, err
 }
 
-// enters is the keys that a node made before it became a member, and the certificate that it got.
-func (m Member) enters(trustDomain string) []keyUse {
+// joinEntries are the log entries for the keys that a node made before it became a member, and for its certificate.
+func (m Member) joinEntries(trustDomain string) []entryDraft {
 	vkey := "unreadable"
 	if key, err := x509.ParsePKIXPublicKey(m.LogKey); err == nil {
 		if v, err := audit.CosignerVerifierKey(audit.CosignerName(trustDomain, m.ID), key); err == nil {
@@ -165,9 +165,9 @@ func (m Member) enters(trustDomain string) []keyUse {
 		}
 	}
 	identity := fmt.Sprintf("sha256 %x", sha256.Sum256(m.IdentityKey))
-	return []keyUse{
-		{operation: opOwnKey, key: hsm.KeyIdentity, subject: m.ID, detail: identity},
-		{operation: opOwnKey, key: hsm.KeyLog, subject: m.ID, detail: vkey},
+	return []entryDraft{
+		{operation: opCreateNodeKey, key: hsm.KeyIdentity, subject: m.ID, detail: identity},
+		{operation: opCreateNodeKey, key: hsm.KeyLog, subject: m.ID, detail: vkey},
 		{operation: opCertify, key: hsm.KeyAuthority, subject: "spiffe://" + trustDomain + "/node/" + m.ID},
 	}
 }
@@ -178,11 +178,11 @@ type Join struct {
 }
 
 func (j *Join) decide(tx Tx, _ account.Time) (decision, error) {
-	d, err := changeMember(tx, "join-node", j.ID, func(m *Member) { m.Joined = true })
+	d, err := decideMemberChange(tx, "join-node", j.ID, func(m *Member) { m.Joined = true })
 	if err != nil || d.write == nil {
 		return d, err
 	}
-	p, found, err := State{tx}.order("node/" + j.ID)
+	p, found, err := State{tx}.readOrder("node/" + j.ID)
 	if a := p.Act.ApproveNode; found {
 		join := d.write
 		d.write = func() { // it runs, so it has its keys
@@ -200,12 +200,12 @@ type Retire struct {
 	ID string `cbor:"1,keyasint"`
 }
 
-func (r *Retire) lines(State) ([]string, error) {
-	return []string{"act: remove-node", "node: " + quoted(r.ID)}, nil
+func (r *Retire) textLines(State) ([]string, error) {
+	return []string{"act: remove-node", "node: " + quoteASCII(r.ID)}, nil
 }
 
 func (r *Retire) decide(tx Tx, _ account.Time) (decision, error) {
-	d, err := changeMember(tx, "remove-node", r.ID, func(m *Member) { m.Retired = true })
+	d, err := decideMemberChange(tx, "remove-node", r.ID, func(m *Member) { m.Retired = true })
 	if err != nil || d.outcome == account.Done {
 		return d, err
 	}
@@ -216,7 +216,7 @@ func (r *Retire) decide(tx Tx, _ account.Time) (decision, error) {
 	if err != nil {
 		return d, err
 	}
-	p, approved, err := State{tx}.order("node/" + r.ID)
+	p, approved, err := State{tx}.readOrder("node/" + r.ID)
 	if approved && known == nil { // it hasn't joined yet
 		m := p.Act.ApproveNode.Member
 		m.Retired = true
@@ -225,8 +225,8 @@ func (r *Retire) decide(tx Tx, _ account.Time) (decision, error) {
 	return d, err
 }
 
-func changeMember(tx Tx, operation, id string, change func(*Member)) (decision, error) {
-	d := decision{keyUse: keyUse{operation: operation, subject: id}, outcome: account.NotFound}
+func decideMemberChange(tx Tx, operation, id string, change func(*Member)) (decision, error) {
+	d := decision{entryDraft: entryDraft{operation: operation, subject: id}, outcome: account.NotFound}
 	m, found, err := readRecord[Member](tx, memberPrefix+id)
 	if err != nil || !found || m.Retired {
 		return d, err

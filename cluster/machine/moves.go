@@ -28,9 +28,9 @@ const (
 // Text is what the node signs.
 func (m *Move) Text(cluster string) string {
 	b := fmt.Sprintf("strongroom move v1\ncluster: %s\nnode: %s\nnumber: %d\ncluster address: %s\napi address: %s\n",
-		cluster, quoted(m.ID), m.Number, quoted(m.ClusterAddr), quoted(m.APIAddr))
+		cluster, quoteASCII(m.ID), m.Number, quoteASCII(m.ClusterAddr), quoteASCII(m.APIAddr))
 	for _, name := range m.Names {
-		b += "name: " + quoted(name) + "\n"
+		b += "name: " + quoteASCII(name) + "\n"
 	}
 	return b
 }
@@ -40,7 +40,7 @@ func (m *Move) check(node string) error {
 	if len(all) > maxAddresses || slices.ContainsFunc(all, func(s string) bool { return s == "" || len(s) > maxAddress }) {
 		return errors.New("a node's addresses are missing, too long or too many")
 	}
-	return checkOwn(m.ID, node)
+	return checkIsSender(m.ID, node)
 }
 
 // Outcome says whether the node can have these addresses: Exists if another member has one of them.
@@ -61,7 +61,7 @@ func (m *Move) Outcome(s State) (account.Outcome, error) {
 
 func (m *Move) decide(tx Tx, _ account.Time) (d decision, err error) {
 	s := State{tx}
-	d.keyUse = keyUse{
+	d.entryDraft = entryDraft{
 		operation: "move-node", subject: m.ID,
 		detail: fmt.Sprintf("cluster %s, api %s", m.ClusterAddr, strings.Join(append([]string{m.APIAddr}, m.Names...), " ")),
 	}

@@ -13,57 +13,57 @@ import (
 // An earlier release had no index. The leader proposes an IndexNotices for each outbox without one; until that is
 // applied, all nodes search through the whole outbox.
 
-// stored is the key of a notice's record, and the account that the notice is about; empty when there is no record.
-type stored struct {
+// noticeRecord is the key of a notice's record, and the account that the notice is about; empty when there is no record.
+type noticeRecord struct {
 	key     []byte
 	account string
 }
 
-func (s State) stored(key []byte) (stored, error) {
+func (s State) readNoticeRecord(key []byte) (noticeRecord, error) {
 	n, _, err := readRecord[Numbered](s, string(key))
-	return stored{key, n.Notice.Account}, err
+	return noticeRecord{key, n.Notice.Account}, err
 }
 
-// storedUnder lists the records under a prefix.
-func (s State) storedUnder(prefix string) (list []stored, err error) {
+// noticeRecordsUnder lists the records under a prefix.
+func (s State) noticeRecordsUnder(prefix string) (list []noticeRecord, err error) {
 	err = scanRecords(s, prefix, func(rest string, n Numbered) {
-		list = append(list, stored{[]byte(prefix + rest), n.Notice.Account})
+		list = append(list, noticeRecord{[]byte(prefix + rest), n.Notice.Account})
 	})
 	return list, err
 }
 
-// ownPrefix is the prefix of an account's records in the index. The name's length comes first, so that no name is the
+// noticeIndexPrefixOf is the prefix of an account's records in the index. The name's length comes first, so that no name is the
 // beginning of another.
-func ownPrefix(tenant, name string) string {
-	return fmt.Sprintf("%s%s\x00%02x%s", ownPrefixes, tenant, len(name), name)
+func noticeIndexPrefixOf(tenant, name string) string {
+	return fmt.Sprintf("%s%s\x00%02x%s", noticeIndexPrefix, tenant, len(name), name)
 }
 
-func ownKey(tenant string, r stored) []byte {
-	return append([]byte(ownPrefix(tenant, r.account)), r.key...)
+func noticeIndexKey(tenant string, r noticeRecord) []byte {
+	return append([]byte(noticeIndexPrefixOf(tenant, r.account)), r.key...)
 }
 
-// set writes a notice's record.
-func (o *Outbox) set(tx Tx, tenant string, r stored, value []byte) {
+// setNotice writes a notice's record, and its record in the index.
+func (o *Outbox) setNotice(tx Tx, tenant string, r noticeRecord, value []byte) {
 	tx.Set(r.key, value)
 	if o.Indexed {
-		tx.Set(ownKey(tenant, r), []byte{})
+		tx.Set(noticeIndexKey(tenant, r), []byte{})
 	}
 }
 
-// delete deletes a notice's record.
-func (o *Outbox) delete(tx Tx, tenant string, r stored) {
+// deleteNotice deletes a notice's record, and its record in the index.
+func (o *Outbox) deleteNotice(tx Tx, tenant string, r noticeRecord) {
 	tx.Delete(r.key)
 	if o.Indexed && r.account != "" {
-		tx.Delete(ownKey(tenant, r))
+		tx.Delete(noticeIndexKey(tenant, r))
 	}
 }
 
-// of lists the records of an account's notices.
-func (o *Outbox) of(tx Tx, tenant, name string) (list []stored, err error) {
+// noticeRecordsOf lists the records of an account's notices.
+func (o *Outbox) noticeRecordsOf(tx Tx, tenant, name string) (list []noticeRecord, err error) {
 	if o.Indexed {
-		prefix := []byte(ownPrefix(tenant, name))
+		prefix := []byte(noticeIndexPrefixOf(tenant, name))
 		err = tx.Scan(prefix, nil, func(k, _ []byte) bool {
-			list = append(list, stored{bytes.Clone(k[len(prefix):]), name})
+			list = append(list, noticeRecord{bytes.Clone(k[len(prefix):]), name})
 			return true
 		})
 		return list, err
@@ -76,7 +76,7 @@ func (o *Outbox) of(tx Tx, tenant, name string) (list []stored, err error) {
 			}
 			var n Numbered
 			if bad = Decode(raw, &n); bad == nil && n.Notice.Account == name {
-				list = append(list, stored{bytes.Clone(k), name})
+				list = append(list, noticeRecord{bytes.Clone(k), name})
 			}
 			return bad == nil
 		})
@@ -106,16 +106,16 @@ func (q *IndexNotices) apply(tx Tx) (Applied, error) {
 	if err != nil || outbox.Next == 0 || outbox.Indexed {
 		return Applied{}, err // there is none, or another leader has said so before
 	}
-	var all []stored
+	var all []noticeRecord
 	for _, prefix := range noticePrefixesOf(q.Tenant) {
-		list, err := State{tx}.storedUnder(prefix)
+		list, err := State{tx}.noticeRecordsUnder(prefix)
 		if err != nil {
 			return Applied{}, err
 		}
 		all = append(all, list...)
 	}
 	for _, r := range all {
-		tx.Set(ownKey(q.Tenant, r), []byte{})
+		tx.Set(noticeIndexKey(q.Tenant, r), []byte{})
 	}
 	outbox.Indexed = true
 	tx.Set([]byte(headPrefix+q.Tenant), Encode(outbox))

@@ -16,12 +16,12 @@ import (
 func ParseOfficers(lines []string) (all []Operator, err error) {
 	for _, line := range lines {
 		name, key, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if !validOperatorName(name) {
+		if !isValidOperatorName(name) {
 			return nil, errors.New("each officer must be a name from a-z, 0-9, dot, hyphen and underscore, a space, and an SSH public key")
 		}
 		o, err := ParseOperator(name, key)
 		if err == nil {
-			_, err = o.key()
+			_, err = o.parseKey()
 		}
 		if err != nil {
 			return nil, fmt.Errorf("officer %s: the name must be followed by a line of ssh-keygen -t ed25519, such as ssh-ed25519 AAAA…", name)
@@ -91,7 +91,7 @@ func (q *ResetAccounts) check(string) error {
 		return fmt.Errorf("a reset must have a tenant, and 1 to %d accounts", MaxResets)
 	}
 	for i, a := range q.Accounts {
-		if err := q.command(a, 1).Validate(); err != nil {
+		if err := q.accountCommandFor(a, 1).Validate(); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(q.Accounts[:i], func(b AccountReset) bool { return a.Name == b.Name }) {
@@ -101,22 +101,22 @@ func (q *ResetAccounts) check(string) error {
 	return nil
 }
 
-func (q *ResetAccounts) command(a AccountReset, now account.Time) *account.Command {
+func (q *ResetAccounts) accountCommandFor(a AccountReset, now account.Time) *account.Command {
 	return &account.Command{
 		Time: now, Tenant: q.Tenant, Account: a.Name, Strict: true,
 		Reset: &account.Reset{Credentials: a.Credentials, Invitation: a.Invitation, Unlock: q.Unlock},
 	}
 }
 
-func (q *ResetAccounts) operation() string {
+func (q *ResetAccounts) operationName() string {
 	if q.Unlock {
 		return "unlock-accounts"
 	}
 	return "reset-accounts"
 }
 
-func (q *ResetAccounts) about() string {
-	about := q.operation() + "\x00" + q.Tenant
+func (q *ResetAccounts) changedRecord() string {
+	about := q.operationName() + "\x00" + q.Tenant
 	for _, a := range q.Accounts {
 		about += "\x00" + a.Name
 	}
@@ -125,9 +125,9 @@ func (q *ResetAccounts) about() string {
 
 // Lines say what happens to each account. Whoever proposes the act compares them before signing.
 func (q *ResetAccounts) Lines() []string {
-	lines := []string{"act: " + q.operation(), "tenant: " + quoted(q.Tenant)}
+	lines := []string{"act: " + q.operationName(), "tenant: " + quoteASCII(q.Tenant)}
 	for _, a := range q.Accounts {
-		line := "account: " + quoted(a.Name)
+		line := "account: " + quoteASCII(a.Name)
 		switch {
 		case q.Unlock:
 		case len(a.Credentials) == 0:
@@ -140,7 +140,7 @@ func (q *ResetAccounts) Lines() []string {
 	return lines
 }
 
-func (q *ResetAccounts) lines(s State) ([]string, error) {
+func (q *ResetAccounts) textLines(s State) ([]string, error) {
 	p, err := s.sharedPolicy(q.Tenant)
 	if q.Unlock {
 		return q.Lines(), err
@@ -149,11 +149,11 @@ func (q *ResetAccounts) lines(s State) ([]string, error) {
 }
 
 func (q *ResetAccounts) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{operation: q.operation(), subject: q.Tenant}, outcome: account.NotFound}
+	d := decision{entryDraft: entryDraft{operation: q.operationName(), subject: q.Tenant}, outcome: account.NotFound}
 	decided := make([]account.Decision, len(q.Accounts))
 	var notices []account.Notice
 	for i, a := range q.Accounts {
-		x, err := State{tx}.Decide(q.command(a, now))
+		x, err := State{tx}.Decide(q.accountCommandFor(a, now))
 		if err != nil || x.Result.Outcome != account.Done {
 			if x.Result.Outcome != account.Stale { // which is the outcome for a name without a record
 				d.outcome = x.Result.Outcome

@@ -95,7 +95,7 @@ func TestOneOperatorTakesOfficersOffTheList(t *testing.T) {
 		next  []string
 		alone bool
 	}{"one leaves": {lines[1:3], true}, "one comes": {lines, false}, "one is replaced": {lines[1:], false}, "all leave": {nil, false}} {
-		if alone, err := with(x.next).closes(State{m}); err != nil || alone != x.alone {
+		if alone, err := with(x.next).onlyRestricts(State{m}); err != nil || alone != x.alone {
 			t.Errorf("%s: one operator is enough: %v, %v", name, alone, err)
 		}
 	}

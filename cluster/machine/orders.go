@@ -12,42 +12,44 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// ordered is an act in which the safe takes part. The safe believes no node, so it gets the whole proposal with its
+// orderedAct is an act in which the safe takes part. The safe believes no node, so it gets the whole proposal with its
 // signatures: an order.
-type ordered interface {
-	act
-	// order names the record. roster is the number of the operators who approved it.
-	order(roster uint32) string
+type orderedAct interface {
+	operatorAct
+	// orderName names the record of the order. roster is the number of the roster that approved it.
+	orderName(roster uint32) string
 }
 
-func (a *ApproveNode) order(uint32) string      { return "node/" + a.Member.ID }
-func (q *SetRoster) order(roster uint32) string { return rosterOrder(roster) }
+func (a *ApproveNode) orderName(uint32) string      { return "node/" + a.Member.ID }
+func (q *SetRoster) orderName(roster uint32) string { return rosterOrderName(roster) }
 
-func rosterOrder(roster uint32) string { return fmt.Sprintf("roster/%08x", roster) }
+func rosterOrderName(roster uint32) string { return fmt.Sprintf("roster/%08x", roster) }
 
-func (s State) order(name string) (p Proposal, found bool, err error) {
+func (s State) readOrder(name string) (p Proposal, found bool, err error) {
 	return readRecord[Proposal](s, orderPrefix+name)
 }
 
 // NextRoster reads the proposal that replaced the operators with this number.
 func (s State) NextRoster(number uint32) (p Proposal, found bool, err error) {
-	return s.order(rosterOrder(number))
+	return s.readOrder(rosterOrderName(number))
 }
 
-// known is the state as somebody outside of the cluster knows it. It has what the texts of orders need.
-type known map[string][]byte
+// mapReader is the state as somebody outside of the cluster knows it. It has what the texts of orders need.
+type mapReader map[string][]byte
 
-func (k known) Get(key []byte) ([]byte, error) { return k[string(key)], nil }
+func (k mapReader) Get(key []byte) ([]byte, error) { return k[string(key)], nil }
 
-func (k known) Scan(_, _ []byte, _ func(key, value []byte) bool) error { return errors.ErrUnsupported }
+func (k mapReader) Scan(_, _ []byte, _ func(key, value []byte) bool) error {
+	return errors.ErrUnsupported
+}
 
 // OrderText is what these operators sign to approve an order.
 func (r *Roster) OrderText(cluster string, p *Proposal) (string, error) {
-	a, is := p.Act.kind().(ordered)
+	a, is := p.Act.kind().(orderedAct)
 	if !is || len(p.Act.kinds()) > 1 {
 		return "", errors.New("it is nothing that the safe does")
 	}
-	text, err := p.text(State{known{clusterRecord: Encode(Cluster{ID: cluster}), rosterRecord: Encode(r)}}, a)
+	text, err := p.textToSign(State{mapReader{clusterRecord: Encode(Cluster{ID: cluster}), rosterRecord: Encode(r)}}, a)
 	if err != nil {
 		return "", fmt.Errorf("writing its text: %w", err)
 	}
@@ -117,7 +119,7 @@ func (s State) Safe() ([]byte, error) {
 
 // DeliveryText is what the safe signs: nobody takes keys from anybody else.
 func DeliveryText(cluster, node string, keys []byte) string {
-	return fmt.Sprintf("strongroom keys v1\ncluster: %s\nnode: %s\nkeys: SHA-256 %x\n", cluster, quoted(node), sha256.Sum256(keys))
+	return fmt.Sprintf("strongroom keys v1\ncluster: %s\nnode: %s\nkeys: SHA-256 %x\n", cluster, quoteASCII(node), sha256.Sum256(keys))
 }
 
 // Signed checks a signature of a text by a P-256 key (PKIX DER), such as that of a safe or a node.
@@ -158,11 +160,11 @@ type Deliver struct {
 const maxPackage = 32 << 10
 
 func (q *Deliver) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{
+	d := decision{entryDraft: entryDraft{
 		operation: "wrap-keys", key: hsm.KeyWrapping, version: q.Version, subject: q.Node,
 		detail: fmt.Sprintf("to the key sha256 %x", q.Recipient),
 	}, outcome: account.NotFound}
-	p, joins, err := State{tx}.order("node/" + q.Node)
+	p, joins, err := State{tx}.readOrder("node/" + q.Node)
 	if err != nil {
 		return d, err
 	}
@@ -183,7 +185,7 @@ func (q *Deliver) decide(tx Tx, _ account.Time) (decision, error) {
 		d.outcome = account.BadSignature
 		return d, nil
 	}
-	if strict, err := (State{tx}).AtLeast(levelDeliveryMatchesPackage); err != nil || strict && !q.signedAs() {
+	if strict, err := (State{tx}).AtLeast(levelDeliveryMatchesPackage); err != nil || strict && !q.matchesPackage() {
 		return d, err
 	}
 	d.outcome = account.Done
@@ -191,9 +193,9 @@ func (q *Deliver) decide(tx Tx, _ account.Time) (decision, error) {
 	return d, nil
 }
 
-// signedAs says whether the package is for this recipient, and has this version. The safe signs only the package: a
+// matchesPackage reports whether the package is for this recipient, and has this version. The safe signs only the package: a
 // member could call an old one the newest, and the node would never get the newest.
-func (q *Deliver) signedAs() bool {
+func (q *Deliver) matchesPackage() bool {
 	var pack hsm.KeyPackage
 	err := Decode(q.Keys, &pack)
 	return err == nil && bytes.Equal(pack.Recipient, q.Recipient[:]) && len(pack.Wrapping) > 0 &&

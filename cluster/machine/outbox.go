@@ -154,8 +154,8 @@ func (s State) Notices(tenant string, from uint64, most int) (list []Numbered, e
 	return list, err
 }
 
-// noteOutbox puts into the policy what a command's decision depends on in the outbox.
-func (s State) noteOutbox(cmd *account.Command, p *account.Policy) error {
+// setOutboxFlags sets Policy.NoticesFull and Policy.Gateway, if the command's decision depends on them.
+func (s State) setOutboxFlags(cmd *account.Command, p *account.Policy) error {
 	act := cmd.RecoveryAct
 	tells := cmd.StartRecovery != nil || act != nil && act.Act == account.RecoveryClaim ||
 		cmd.Delete != nil || cmd.Remove != nil // which may begin a wait
@@ -208,8 +208,8 @@ func prepareNotices(tx Tx, tenant string, notices []account.Notice) (write func(
 		return nil, err
 	}
 	droppable := func(n *account.Notice) bool { return !keepsLinks || len(n.Link) == 0 }
-	var drop []stored
-	var outdated []stored // for each notice, the one that leaves the ring
+	var drop []noticeRecord
+	var outdated []noticeRecord // for each notice, the one that leaves the ring
 	for i, n := range notices {
 		if d := destinationOf(n.Kind); configured[d] {
 			if head.Waiting[d] >= 2*maxPending {
@@ -218,7 +218,7 @@ func prepareNotices(tx Tx, tenant string, notices []account.Notice) (write func(
 					return nil, err
 				}
 				if first.Number > 0 {
-					drop = append(drop, stored{pendingKey(tenant, d, first.Number), first.Notice.Account})
+					drop = append(drop, noticeRecord{pendingKey(tenant, d, first.Number), first.Notice.Account})
 					head.Dropped[d] = first.Number
 					head.Waiting[d]--
 					head.Lost++
@@ -227,7 +227,7 @@ func prepareNotices(tx Tx, tenant string, notices []account.Notice) (write func(
 			head.Waiting[d]++
 		}
 		if next := head.Next + uint64(i) + 1; next > KeepNotices {
-			r, err := State{tx}.stored(noticeKey(tenant, next-KeepNotices))
+			r, err := State{tx}.readNoticeRecord(noticeKey(tenant, next-KeepNotices))
 			if err != nil {
 				return nil, err
 			}
@@ -236,20 +236,20 @@ func prepareNotices(tx Tx, tenant string, notices []account.Notice) (write func(
 	}
 	return func() {
 		for _, r := range drop {
-			head.delete(tx, tenant, r)
+			head.deleteNotice(tx, tenant, r)
 		}
 		for _, n := range notices {
 			head.Next++
 			encoded := Encode(Numbered{Number: head.Next, Notice: n})
 			d := destinationOf(n.Kind)
 			if configured[d] {
-				head.set(tx, tenant, stored{pendingKey(tenant, d, head.Next), n.Account}, encoded)
+				head.setNotice(tx, tenant, noticeRecord{pendingKey(tenant, d, head.Next), n.Account}, encoded)
 			}
 			if d == ToFrontend {
-				head.set(tx, tenant, stored{noticeKey(tenant, head.Next), n.Account}, encoded)
+				head.setNotice(tx, tenant, noticeRecord{noticeKey(tenant, head.Next), n.Account}, encoded)
 			}
 			if head.Next > KeepNotices {
-				head.delete(tx, tenant, outdated[0])
+				head.deleteNotice(tx, tenant, outdated[0])
 				outdated = outdated[1:]
 			}
 		}
@@ -257,14 +257,14 @@ func prepareNotices(tx Tx, tenant string, notices []account.Notice) (write func(
 	}, nil
 }
 
-// prepareErasure finds an account's notices, pending ones too. One names the account and the time of an act, which is
+// prepareNoticeErasure finds an account's notices, pending ones too. One names the account and the time of an act, which is
 // an entry's as well: it would link the key-usage log to a person after the account is gone.
-func prepareErasure(tx Tx, tenant, name string) (erase func(), err error) {
+func prepareNoticeErasure(tx Tx, tenant, name string) (erase func(), err error) {
 	head, err := State{tx}.Outbox(tenant)
 	if err != nil {
 		return nil, err
 	}
-	drop, err := head.of(tx, tenant, name)
+	drop, err := head.noticeRecordsOf(tx, tenant, name)
 	if err != nil {
 		return nil, fmt.Errorf("finding an account's notices: %w", err)
 	}
@@ -277,7 +277,7 @@ func prepareErasure(tx Tx, tenant, name string) (erase func(), err error) {
 	}
 	return func() {
 		for _, r := range drop {
-			head.delete(tx, tenant, r)
+			head.deleteNotice(tx, tenant, r)
 		}
 		if len(drop) > 0 {
 			tx.Set([]byte(headPrefix+tenant), Encode(head))
@@ -336,12 +336,12 @@ func (c *NoticeCommand) apply(_ *Machine, tx Tx) (Applied, error) {
 		return Applied{}, err
 	}
 	for _, n := range q.Numbers {
-		r, err := State{tx}.stored(pendingKey(q.Tenant, q.Destination, n))
+		r, err := State{tx}.readNoticeRecord(pendingKey(q.Tenant, q.Destination, n))
 		if err != nil {
 			return Applied{}, err
 		}
 		if r.account != "" { // another leader may have said so before
-			head.delete(tx, q.Tenant, r)
+			head.deleteNotice(tx, q.Tenant, r)
 			head.Waiting[q.Destination]--
 		}
 	}

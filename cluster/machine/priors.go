@@ -32,7 +32,7 @@ type Slot struct {
 // maxSlot bounds Slot.Sealed in bytes.
 const maxSlot = 512
 
-func dayKeyKey(day uint32, node string) string {
+func dayKeyRecord(day uint32, node string) string {
 	return fmt.Sprintf("%s%08x/%s", dayKeyPrefix, day, node)
 }
 
@@ -86,19 +86,19 @@ func (s State) DayKeys(fn func(node string, k hsm.DayKey)) error {
 // DayKeysOf reads the published keys of a day, by node.
 func (s State) DayKeysOf(day uint32) (map[string]hsm.DayKey, error) {
 	keys := map[string]hsm.DayKey{}
-	err := scanRecords(s, dayKeyKey(day, ""), func(node string, k hsm.DayKey) { keys[node] = k })
+	err := scanRecords(s, dayKeyRecord(day, ""), func(node string, k hsm.DayKey) { keys[node] = k })
 	return keys, err
 }
 
-// keptPriors is for how many days back an account's earlier settings are looked for when it is erased. They can't be
+// priorSearchDays is for how many days back an account's earlier settings are looked for when it is erased. They can't be
 // opened after WayBack, and the records go when a node next sweeps.
-const keptPriors = 60
+const priorSearchDays = 60
 
-// priorsOf are the keys of all earlier settings of the command's account: the newest, which its state names, and those
+// priorKeysOf are the keys of all earlier settings of the command's account: the newest, which its state names, and those
 // of earlier times that it was protected.
-func priorsOf(tx Tx, cmd *account.Command) (keys [][]byte, err error) {
+func priorKeysOf(tx Tx, cmd *account.Command) (keys [][]byte, err error) {
 	today := account.DayOf(cmd.Time)
-	for day := max(today, keptPriors) - keptPriors; day <= today+1; day++ {
+	for day := max(today, priorSearchDays) - priorSearchDays; day <= today+1; day++ {
 		key := priorKey(day, cmd.Tenant, cmd.Account)
 		raw, err := tx.Get(key)
 		if err != nil {
@@ -114,16 +114,16 @@ func priorsOf(tx Tx, cmd *account.Command) (keys [][]byte, err error) {
 const (
 	// daySlack is how long after its last settings ran out a key of a day is destroyed: nodes' clocks differ.
 	daySlack = account.Time(60 * 1000)
-	// sweepAtOnce bounds the records that one command deletes.
-	sweepAtOnce = 1000
+	// maxDeletesAtOnce bounds the records that one command deletes.
+	maxDeletesAtOnce = 1000
 )
 
 // DayOver is when the key of a day is destroyed: the settings that were sealed in its last moment have run out.
 func DayOver(day uint32) account.Time { return account.DayStart(day+1) + account.WayBack + daySlack }
 
-// ofDay is an act with a node's key of a day. Its names are signed: never change one.
-func ofDay(operation, node string, day uint32) keyUse {
-	return keyUse{operation: operation, key: hsm.KeyName(account.PriorKey), subject: node, detail: "of " + DayName(day)}
+// dayKeyEntry is the log entry of an operation with a node's key of a day. The operations' names are signed: never change one.
+func dayKeyEntry(operation, node string, day uint32) entryDraft {
+	return entryDraft{operation: operation, key: hsm.KeyName(account.PriorKey), subject: node, detail: "of " + DayName(day)}
 }
 
 // PublishDay says that a node has made its key of a day.
@@ -135,14 +135,14 @@ type PublishDay struct {
 // check refuses a key that nothing can be sealed to: then no account could be protected on that day.
 func (p *PublishDay) check(node string) error {
 	_, err := p.Key.Point()
-	return errors.Join(err, checkOwn(p.Node, node))
+	return errors.Join(err, checkIsSender(p.Node, node))
 }
 
 func (p *PublishDay) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{keyUse: ofDay("create-prior-key", p.Node, p.Key.Day), outcome: account.Ended}
+	d := decision{entryDraft: dayKeyEntry("create-prior-key", p.Node, p.Key.Day), outcome: account.Ended}
 	if now < DayOver(p.Key.Day) && p.Key.Day <= account.DayOf(now)+1 {
 		d.outcome = account.Done
-		d.write = func() { tx.Set([]byte(dayKeyKey(p.Key.Day, p.Node)), Encode(p.Key)) }
+		d.write = func() { tx.Set([]byte(dayKeyRecord(p.Key.Day, p.Node)), Encode(p.Key)) }
 	}
 	return d, nil
 }
@@ -153,10 +153,10 @@ type DestroyDay struct {
 	Day  uint32 `cbor:"2,keyasint"`
 }
 
-func (q *DestroyDay) check(node string) error { return checkOwn(q.Node, node) }
+func (q *DestroyDay) check(node string) error { return checkIsSender(q.Node, node) }
 
 func (q *DestroyDay) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{keyUse: ofDay("destroy-prior-key", q.Node, q.Day), outcome: account.TooSoon}
+	d := decision{entryDraft: dayKeyEntry("destroy-prior-key", q.Node, q.Day), outcome: account.TooSoon}
 	if now < DayOver(q.Day) {
 		return d, nil
 	}
@@ -164,13 +164,13 @@ func (q *DestroyDay) decide(tx Tx, now account.Time) (decision, error) {
 	var dead [][]byte
 	err := tx.Scan([]byte(priorPrefixOf(q.Day)), nil, func(key, _ []byte) bool {
 		dead = append(dead, bytes.Clone(key))
-		return len(dead) < sweepAtOnce
+		return len(dead) < maxDeletesAtOnce
 	})
 	d.write = func() {
 		for _, key := range dead {
 			tx.Delete(key)
 		}
-		tx.Delete([]byte(dayKeyKey(q.Day, q.Node)))
+		tx.Delete([]byte(dayKeyRecord(q.Day, q.Node)))
 	}
 	return d, err
 }
@@ -185,7 +185,7 @@ type Reseal struct {
 }
 
 func (q *Reseal) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{keyUse: ofDay("reseal-earlier-settings", q.Slot.Node, q.Day), outcome: account.NotFound}
+	d := decision{entryDraft: dayKeyEntry("reseal-earlier-settings", q.Slot.Node, q.Day), outcome: account.NotFound}
 	p, known, err := State{tx}.Prior(q.Day, q.Tenant, q.Account)
 	if err != nil || !known || now >= DayOver(q.Day) {
 		return d, err

@@ -51,34 +51,34 @@ const (
 	RejectNamespace = "strongroom-reject-v1"
 )
 
-// act is a kind of Command that only operators can decide. With a roster, it has an effect only as a proposal.
-type act interface {
+// operatorAct is a kind of Command that only operators can decide. With a roster, it has an effect only as a proposal.
+type operatorAct interface {
 	kind
-	// lines tell what will change. A line that replaces something names the old value too.
-	lines(s State) ([]string, error)
-	// about names the record that the act changes. Once it is done, all other open proposals about this record end:
+	// textLines describes the change, for the text that operators sign. A line that replaces something names the old value too.
+	textLines(s State) ([]string, error)
+	// changedRecord names the record that the act changes. Once it is done, all other open proposals about this record end:
 	// their signatures would be good again if the act were undone.
-	about() string
+	changedRecord() string
 }
 
-func (a *AdmitClient) about() string   { return clientPrefix + a.Identity }
-func (q *SuspendClient) about() string { return clientPrefix + q.Identity }
-func (q *SuspendTenant) about() string { return tenantPrefix + q.Tenant }
-func (p *SetPolicy) about() string     { return policyPrefix + p.Tenant }
-func (w *SetWebhook) about() string    { return webhookKey(w.Tenant, w.Destination) }
-func (a *ApproveNode) about() string   { return memberPrefix + a.Member.ID }
-func (r *Retire) about() string        { return memberPrefix + r.ID }
-func (q *SetRoster) about() string     { return rosterRecord }
-func (w *SetWitnesses) about() string  { return witnessesRecord }
-func (r *SetRetention) about() string  { return retentionRecord }
-func (p *Prune) about() string         { return prunedPrefix + p.Tree }
-func (q *RotateKey) about() string     { return orderPrefix + versionOrder(q.Version) }
-func (q *RetireKey) about() string     { return orderPrefix + retireOrder(q.Version) }
+func (a *AdmitClient) changedRecord() string   { return clientPrefix + a.Identity }
+func (q *SuspendClient) changedRecord() string { return clientPrefix + q.Identity }
+func (q *SuspendTenant) changedRecord() string { return tenantPrefix + q.Tenant }
+func (p *SetPolicy) changedRecord() string     { return policyPrefix + p.Tenant }
+func (w *SetWebhook) changedRecord() string    { return webhookKey(w.Tenant, w.Destination) }
+func (a *ApproveNode) changedRecord() string   { return memberPrefix + a.Member.ID }
+func (r *Retire) changedRecord() string        { return memberPrefix + r.ID }
+func (q *SetRoster) changedRecord() string     { return rosterRecord }
+func (w *SetWitnesses) changedRecord() string  { return witnessesRecord }
+func (r *SetRetention) changedRecord() string  { return retentionRecord }
+func (p *Prune) changedRecord() string         { return prunedPrefix + p.Tree }
+func (q *RotateKey) changedRecord() string     { return orderPrefix + versionOrderName(q.Version) }
+func (q *RetireKey) changedRecord() string     { return orderPrefix + retireOrderName(q.Version) }
 
-// closing is an act that one operator may decide alone, because it takes power away and loses nothing.
-type closing interface {
-	act
-	closes(s State) (bool, error)
+// restrictingAct is an act that one operator may decide alone, if it only takes power away and loses nothing.
+type restrictingAct interface {
+	operatorAct
+	onlyRestricts(s State) (bool, error)
 }
 
 // Proposals reads those that are open, and those that ended in the last days.
@@ -97,13 +97,13 @@ func (p *Proposal) RejectionText() string {
 	return fmt.Sprintf("strongroom reject v1\nid: %s\nact: SHA-256 %x\n", p.ID, sha256.Sum256([]byte(p.Text)))
 }
 
-// text is what operators read and sign to approve.
-func (p *Proposal) text(s State, a act) (string, error) {
+// textToSign is what operators read and sign to approve.
+func (p *Proposal) textToSign(s State, a operatorAct) (string, error) {
 	info, _, err := s.Cluster()
 	if err != nil {
 		return "", err
 	}
-	lines, err := a.lines(s)
+	lines, err := a.textLines(s)
 	if err != nil {
 		return "", err
 	}
@@ -133,18 +133,18 @@ func (q *Propose) check(node string) error {
 	if q.Node == "" {
 		return nil
 	}
-	return checkOwn(q.Node, node)
+	return checkIsSender(q.Node, node)
 }
 
-// ids are those that nodes draw. Other texts could hide something from the people who read them.
-var ids = regexp.MustCompile("^[a-z2-7]{16}$")
+// proposalIDPattern matches the ids that nodes draw. Other texts could hide something from the people who read them.
+var proposalIDPattern = regexp.MustCompile("^[a-z2-7]{16}$")
 
 func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{operation: "propose-act", subject: q.ID}, outcome: account.RefusedByPolicy}
+	d := decision{entryDraft: entryDraft{operation: "propose-act", subject: q.ID}, outcome: account.RefusedByPolicy}
 	s := State{tx}
-	a, is := q.Act.kind().(act)
+	a, is := q.Act.kind().(operatorAct)
 	roster, found, err := s.Deciders(&q.Act)
-	if err != nil || !found || !is || !ids.MatchString(q.ID) || q.Until <= now || q.Until > now+MaxProposalLife ||
+	if err != nil || !found || !is || !proposalIDPattern.MatchString(q.ID) || q.Until <= now || q.Until > now+MaxProposalLife ||
 		roster.Operator(q.By) == nil || q.Act.check() != nil {
 		d.subject = ""
 		return d, err
@@ -159,8 +159,8 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 	}
 	p := Proposal{ID: q.ID, By: q.By, Node: q.Node, Opened: now, Until: q.Until, Act: q.Act}
 	p.Roster, p.Needed = roster.Number, roster.Approvals
-	if c, is := a.(closing); is {
-		alone, err := c.closes(s)
+	if c, is := a.(restrictingAct); is {
+		alone, err := c.onlyRestricts(s)
 		if err != nil {
 			return d, err
 		}
@@ -168,7 +168,7 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 			p.Needed = 1
 		}
 	}
-	if p.Text, err = p.text(s, a); err != nil || len(p.Text) > maxActText {
+	if p.Text, err = p.textToSign(s, a); err != nil || len(p.Text) > maxActText {
 		return d, err
 	}
 	// The text can have what others may not read, such as the path of a URL. The log is public.
@@ -183,7 +183,7 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 		d.outcome = account.Exists
 		return d, nil
 	}
-	gone := superfluous(all, &p, now)
+	gone := proposalsToEvict(all, &p, now)
 	d.outcome = account.Done
 	d.write = func() {
 		for _, o := range gone {
@@ -197,11 +197,11 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 	return d, nil
 }
 
-// superfluous are the proposals that a new one pushes out: those that ended long ago, and the oldest of the same operator
+// proposalsToEvict are the proposals that a new one pushes out: those that ended long ago, and the oldest of the same operator
 // if they have too many from the same node. Those that are approved and open are the last to go. So nobody can push out
 // those of others, and no node those that an operator has opened at another one.
-func superfluous(all []Proposal, next *Proposal, now account.Time) (gone []Proposal) {
-	wanted := func(p *Proposal) int { return len(p.Yes) * boolInt(p.Open(now)) }
+func proposalsToEvict(all []Proposal, next *Proposal, now account.Time) (gone []Proposal) {
+	wanted := func(p *Proposal) int { return len(p.Yes) * boolToInt(p.Open(now)) }
 	slices.SortFunc(all, func(a, b Proposal) int {
 		return cmp.Or(wanted(&b)-wanted(&a), cmp.Compare(b.Opened, a.Opened))
 	})
@@ -218,7 +218,7 @@ func superfluous(all []Proposal, next *Proposal, now account.Time) (gone []Propo
 	return gone
 }
 
-func boolInt(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}
@@ -239,7 +239,7 @@ type Decide struct {
 }
 
 func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{operation: "reject-act", subject: q.ID, detail: "by " + q.Operator}}
+	d := decision{entryDraft: entryDraft{operation: "reject-act", subject: q.ID, detail: "by " + q.Operator}}
 	if q.Approve {
 		d.operation = "approve-act"
 	}
@@ -291,17 +291,17 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 	var over []Proposal // since the act is done
 	switch {
 	case len(p.Yes) >= p.Needed:
-		if done, err = p.carryOut(tx, now); err != nil {
+		if done, err = p.executeAct(tx, now); err != nil {
 			return d, err
 		}
 		if done.outcome == account.Done {
-			if over, err = p.others(s, now); err != nil {
+			if over, err = p.conflictingProposals(s, now); err != nil {
 				return d, err
 			}
 		}
 		p.Outcome, p.Ended, d.outcome = done.outcome.String(), now, done.outcome
 		d.detail += fmt.Sprintf("; approved by %q", p.Yes)
-		d.also, d.accounts = append([]keyUse{done.keyUse}, done.also...), done.accounts
+		d.moreEntries, d.accounts = append([]entryDraft{done.entryDraft}, done.moreEntries...), done.accounts
 	case q.Withdraw:
 		p.Outcome, p.Ended = Withdrawn, now
 	case len(roster.Operators)-len(p.No) < p.Needed:
@@ -310,8 +310,8 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 	d.write = func() {
 		if done.write != nil {
 			done.write()
-			if o, is := p.Act.kind().(ordered); is {
-				tx.Set([]byte(orderPrefix+o.order(p.Roster)), Encode(p))
+			if o, is := p.Act.kind().(orderedAct); is {
+				tx.Set([]byte(orderPrefix+o.orderName(p.Roster)), Encode(p))
 			}
 		}
 		for _, o := range over {
@@ -323,19 +323,19 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 	return d, nil
 }
 
-// others are the other open proposals about the same record.
-func (p *Proposal) others(s State, now account.Time) ([]Proposal, error) {
+// conflictingProposals are the other open proposals about the same record.
+func (p *Proposal) conflictingProposals(s State, now account.Time) ([]Proposal, error) {
 	all, err := s.Proposals()
-	changed := p.records()
+	changed := p.changedRecords()
 	return slices.DeleteFunc(all, func(o Proposal) bool {
 		return o.ID == p.ID || !o.Open(now) ||
-			!slices.ContainsFunc(o.records(), func(r string) bool { return slices.Contains(changed, r) })
+			!slices.ContainsFunc(o.changedRecords(), func(r string) bool { return slices.Contains(changed, r) })
 	}), err
 }
 
-// records are those that the act changes.
-func (p *Proposal) records() []string {
-	records := []string{p.Act.kind().(act).about()}
+// changedRecords names the records that the act changes.
+func (p *Proposal) changedRecords() []string {
+	records := []string{p.Act.kind().(operatorAct).changedRecord()}
 	if many, is := p.Act.kind().(*ExtendClients); is {
 		for _, c := range many.Clients {
 			records = append(records, clientPrefix+c.Identity)
@@ -344,10 +344,10 @@ func (p *Proposal) records() []string {
 	return records
 }
 
-// carryOut decides the act. The operators must have read the values that it replaces.
-func (p *Proposal) carryOut(tx Tx, now account.Time) (decision, error) {
-	a := p.Act.kind().(act)
-	text, err := p.text(State{tx}, a)
+// executeAct decides the act. The operators must have read the values that it replaces.
+func (p *Proposal) executeAct(tx Tx, now account.Time) (decision, error) {
+	a := p.Act.kind().(operatorAct)
+	text, err := p.textToSign(State{tx}, a)
 	if err != nil {
 		return decision{}, err
 	}

@@ -493,7 +493,7 @@ func TestActsReadTheSameForEver(t *testing.T) {
 			m.Set([]byte(levelRecord), Encode(true))
 		}
 		p := Proposal{ID: "id", Until: dayLength}
-		text, err := p.text(State{m}, cmd.kind().(act))
+		text, err := p.textToSign(State{m}, cmd.kind().(operatorAct))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -38,12 +38,12 @@ const (
 	clientPrefix   = "x/key/"      // x/key/<SHA-256 of the public key, PKIX DER>
 	tenantPrefix   = "x/tenant/"   // x/tenant/<tenant>, of a tenant that is suspended
 
-	outboxPrefix  = "o/"
-	headPrefix    = outboxPrefix + "head/"    // o/head/<tenant>
-	noticePrefix  = outboxPrefix + "notice/"  // o/notice/<tenant>\x00<number>
-	pendingPrefix = outboxPrefix + "pending/" // o/pending/<tenant>\x00<destination>/<number>
-	webhookPrefix = outboxPrefix + "webhook/" // o/webhook/<tenant>\x00<destination>
-	ownPrefixes   = outboxPrefix + "own/"     // o/own/<tenant>\x00<length><account><key of a notice>
+	outboxPrefix      = "o/"
+	headPrefix        = outboxPrefix + "head/"    // o/head/<tenant>
+	noticePrefix      = outboxPrefix + "notice/"  // o/notice/<tenant>\x00<number>
+	pendingPrefix     = outboxPrefix + "pending/" // o/pending/<tenant>\x00<destination>/<number>
+	webhookPrefix     = outboxPrefix + "webhook/" // o/webhook/<tenant>\x00<destination>
+	noticeIndexPrefix = outboxPrefix + "own/"     // o/own/<tenant>\x00<length><account><key of a notice>
 
 	intentRecord     = "g/intent"
 	checkpointPrefix = "g/checkpoint/" // g/checkpoint/<tree>
@@ -83,9 +83,9 @@ func Encode(v any) []byte { return must(encoder.Marshal(v)) }
 // Decode reads what Encode wrote. Unknown and repeated fields are errors.
 func Decode(b []byte, v any) error { return decoder.Unmarshal(b, v) }
 
-// decodeOnce decodes a record that each command needs and that seldom changes. The callers share the value's slices, and
+// decodeCached decodes a record that each command needs and that seldom changes. The callers share the value's slices, and
 // must not change them.
-func decodeOnce[T any](decoded *memo.Memo[T], raw []byte) (T, error) {
+func decodeCached[T any](decoded *memo.Memo[T], raw []byte) (T, error) {
 	if value, found := decoded.Find(raw); found {
 		return value, nil
 	}

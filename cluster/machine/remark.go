@@ -8,5 +8,5 @@ type Remark struct {
 }
 
 func (r *Remark) decide(Tx, account.Time) (decision, error) {
-	return decision{keyUse: keyUse{operation: "write-remark", detail: r.Text}, outcome: account.Done}, nil
+	return decision{entryDraft: entryDraft{operation: "write-remark", detail: r.Text}, outcome: account.Done}, nil
 }

@@ -22,7 +22,7 @@ func (s State) ResealedKeys(w *Wrapping) (resealed, missing []hsm.SealedKey, err
 	for _, k := range all {
 		next := k
 		if k.KeyVersion != w.Active {
-			if next, err = readOrZero[hsm.SealedKey](s, resealedPrefix+keyPlace(k)); err != nil {
+			if next, err = readOrZero[hsm.SealedKey](s, resealedPrefix+keyNameAndVersion(k)); err != nil {
 				return nil, nil, err
 			}
 		}
@@ -35,8 +35,8 @@ func (s State) ResealedKeys(w *Wrapping) (resealed, missing []hsm.SealedKey, err
 	return resealed, missing, nil
 }
 
-// sealedUnder is the version of a seed; 0 if it isn't one.
-func sealedUnder(seed []byte) uint32 {
+// wrappingVersionOf is the version of the wrapping key that has sealed a seed; 0 if it isn't a seed.
+func wrappingVersionOf(seed []byte) uint32 {
 	var sealed hsm.SealedSeed
 	if Decode(seed, &sealed) != nil {
 		return 0
@@ -47,7 +47,7 @@ func sealedUnder(seed []byte) uint32 {
 // OldWebhooks gives fn the webhooks whose secrets are sealed under old versions.
 func (s State) OldWebhooks(w *Wrapping, fn func(tenant string, d Destination, hook Webhook)) error {
 	return scanRecords(s, webhookPrefix, func(key string, hook Webhook) {
-		if slices.Contains(w.Old, sealedUnder(hook.Seed)) {
+		if slices.Contains(w.Old, wrappingVersionOf(hook.Seed)) {
 			tenant, name, _ := strings.Cut(key, "\x00")
 			fn(tenant, ParseDestination(name), hook)
 		}
@@ -96,7 +96,7 @@ func (s State) OldAccounts(
 // Outdated says whether a credential's seed is sealed under an old version, and can be sealed again.
 func (w *Wrapping) Outdated(tenant, name string, k *account.Credential) bool {
 	return len(k.Seed) > 0 && slices.Contains(w.Old, k.KeyVersion) &&
-		(len(w.Damaged) == 0 || !slices.Contains(w.Damaged, damagedSeed(tenant, name, k)))
+		(len(w.Damaged) == 0 || !slices.Contains(w.Damaged, newDamagedSeed(tenant, name, k)))
 }
 
 func hasOldSeeds(w *Wrapping, tenant, name string, s *account.State) bool {
@@ -115,14 +115,14 @@ type DamagedSeed struct {
 // maxDamaged bounds their list. From level 3 on, further ones are counted and passed over too.
 const maxDamaged = 100
 
-func damagedSeed(tenant, name string, k *account.Credential) DamagedSeed {
+func newDamagedSeed(tenant, name string, k *account.Credential) DamagedSeed {
 	return DamagedSeed{tenant, name, k.ID, sha256.Sum256(k.Seed)}
 }
 
 // Damaged lists the damaged seeds whose credentials nobody has removed.
 func (s State) Damaged(w *Wrapping) (left []DamagedSeed, err error) {
 	for _, d := range w.Damaged {
-		k, err := s.damaged(d)
+		k, err := s.findDamagedCredential(d)
 		if err != nil {
 			return nil, err
 		}
@@ -139,14 +139,14 @@ func (s State) CountDamaged(w *Wrapping) (int, error) {
 	return len(listed) + w.Unlisted, err
 }
 
-// damaged finds the credential that has the seed; nil if it was removed.
-func (s State) damaged(d DamagedSeed) (*account.Credential, error) {
+// findDamagedCredential finds the credential that has the seed; nil if it was removed.
+func (s State) findDamagedCredential(d DamagedSeed) (*account.Credential, error) {
 	state, err := s.Account(d.Tenant, d.Account)
 	if state == nil {
 		return nil, err
 	}
 	for i := range state.Credentials {
-		if k := &state.Credentials[i]; d == damagedSeed(d.Tenant, d.Account, k) {
+		if k := &state.Credentials[i]; d == newDamagedSeed(d.Tenant, d.Account, k) {
 			return k, nil
 		}
 	}
@@ -193,8 +193,9 @@ func ResealedText(cluster string, version uint32, all []Resealed) string {
 	return string(b)
 }
 
-// proves returns a function that says whether the safe has sealed one record again as another. It is nil if the signature is wrong.
-func (q *ReplaceSeals) proves(s State, placed bool) (func(was, next hsm.SealedSeed) bool, error) {
+// resealVerifier returns a function that says whether the safe has sealed one record again as another. It is nil if the signature
+// is wrong.
+func (q *ReplaceSeals) resealVerifier(s State, placed bool) (func(was, next hsm.SealedSeed) bool, error) {
 	strict, err := s.AtLeast(levelSafeSignsReseals)
 	if err != nil || !strict {
 		return func(_, _ hsm.SealedSeed) bool { return true }, err
@@ -214,15 +215,15 @@ func (q *ReplaceSeals) proves(s State, placed bool) (func(was, next hsm.SealedSe
 	}, nil
 }
 
-// provesDamage says whether the safe has refused all seeds that the command calls damaged. A seed under a version that nodes
+// isDamageProved reports whether the safe has refused all seeds that the command calls damaged. A seed under a version that nodes
 // don't have needs no proof. Only the safe may still open it.
-func (q *ReplaceSeals) provesDamage(s State, w *Wrapping) (bool, error) {
+func (q *ReplaceSeals) isDamageProved(s State, w *Wrapping) (bool, error) {
 	for _, d := range q.Damaged {
-		k, err := s.damaged(d)
+		k, err := s.findDamagedCredential(d)
 		if err != nil {
 			return false, err
 		}
-		if k != nil && slices.Contains(w.Versions(), sealedUnder(k.Seed)) &&
+		if k != nil && slices.Contains(w.Versions(), wrappingVersionOf(k.Seed)) &&
 			!slices.Contains(q.Resealed, NewResealed(PlacedSeed{Binding(d.Tenant, d.Account, k), k.Seed}.Hash(), nil)) {
 			return false, nil
 		}
@@ -231,7 +232,7 @@ func (q *ReplaceSeals) provesDamage(s State, w *Wrapping) (bool, error) {
 }
 
 func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{
+	d := decision{entryDraft: entryDraft{
 		operation: "reseal-seeds", key: hsm.KeyWrapping, version: q.Version,
 		detail: fmt.Sprintf("%d seeds, %d keys", len(q.Seeds), len(q.Keys)),
 	}, outcome: account.Conflict}
@@ -258,10 +259,10 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 		d.outcome = account.TooMany
 		return d, nil
 	}
-	proves, err := q.proves(s, placed)
+	proves, err := q.resealVerifier(s, placed)
 	signed := proves != nil
 	if err == nil && signed && placed {
-		signed, err = q.provesDamage(s, &w)
+		signed, err = q.isDamageProved(s, &w)
 	}
 	if err != nil || !signed {
 		d.outcome = account.BadSignature
@@ -269,7 +270,7 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 	}
 	seeds := make(map[[sha256.Size]byte][]byte, len(q.Seeds))
 	for _, r := range q.Seeds {
-		if sealedUnder(r.Seed) != w.Active || len(r.Seed) > account.MaxSeed {
+		if wrappingVersionOf(r.Seed) != w.Active || len(r.Seed) > account.MaxSeed {
 			return d, nil
 		}
 		seeds[r.Was] = r.Seed
@@ -289,9 +290,9 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 	}
 	for _, old := range missing {
 		for _, k := range q.Keys {
-			if keyPlace(k) == keyPlace(old) && k.KeyVersion == w.Active &&
+			if keyNameAndVersion(k) == keyNameAndVersion(old) && k.KeyVersion == w.Active &&
 				proves(hsm.SealedSeed{Blob: old.Blob}, hsm.SealedSeed{Blob: k.Blob}) {
-				records[resealedPrefix+keyPlace(k)] = Encode(k)
+				records[resealedPrefix+keyNameAndVersion(k)] = Encode(k)
 			}
 		}
 	}
@@ -327,9 +328,9 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 	return d, err
 }
 
-// keepCursor moves the cursor back to an account that has just got a seed under an old version: its node didn't know of the
-// active one yet.
-func keepCursor(tx Tx, tenant, name string, next *account.State) (move func(), err error) {
+// prepareCursorRewind returns a function that moves the cursor back to an account that has just got a seed under an old
+// version: its node didn't know of the active one yet.
+func prepareCursorRewind(tx Tx, tenant, name string, next *account.State) (move func(), err error) {
 	key := accountKey(tenant, name)
 	w, err := State{tx}.Wrapping()
 	if err != nil || !hasOldSeeds(&w, tenant, name, next) || w.Cursor != nil && bytes.Compare(w.Cursor, key) <= 0 {

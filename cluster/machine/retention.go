@@ -32,7 +32,7 @@ type SetRetention struct {
 	Retention Retention `cbor:"1,keyasint"`
 }
 
-func (r *SetRetention) lines(s State) ([]string, error) {
+func (r *SetRetention) textLines(s State) ([]string, error) {
 	old, err := s.Retention()
 	return append([]string{"act: set-retention"}, Changes(old, r.Retention)...), err
 }
@@ -41,18 +41,18 @@ func (r *SetRetention) check(string) error { return r.Retention.Validate() }
 
 func (r *SetRetention) decide(tx Tx, _ account.Time) (decision, error) {
 	return decision{
-		keyUse: keyUse{operation: "set-log-retention", detail: inJSON(r.Retention)}, outcome: account.Done,
+		entryDraft: entryDraft{operation: "set-log-retention", detail: jsonString(r.Retention)}, outcome: account.Done,
 		write: func() { tx.Set([]byte(retentionRecord), Encode(r.Retention)) },
 	}, nil
 }
 
-// Archive is an operator's word that entries of a tree are in an archive.
+// Archive is an operator's statement that entries of a tree are in an archive.
 type Archive struct {
 	Tree  string   `cbor:"1,keyasint"`
 	Size  int64    `cbor:"2,keyasint"` // all entries below it
 	Root  [32]byte `cbor:"3,keyasint"` // of the tree at that size
 	Where string   `cbor:"4,keyasint"` // for people
-	// Run makes it an auditor's word that its archiver works, from level 4 on. That lets nothing be pruned.
+	// Run makes it an auditor's statement that its archiver works, from level 4 on. That lets nothing be pruned.
 	Run *ArchiveRun `cbor:"5,keyasint,omitempty"`
 }
 
@@ -60,9 +60,9 @@ type Archive struct {
 // size must have counted, and the node compared the root.
 func (a *Archive) decide(tx Tx, now account.Time) (decision, error) {
 	if a.Run != nil {
-		return a.decideRun(tx, now)
+		return a.decideArchiveRun(tx, now)
 	}
-	d := decision{keyUse: keyUse{
+	d := decision{entryDraft: entryDraft{
 		operation: "record-archive", subject: a.Tree, detail: fmt.Sprintf("size %d, root %x, in %s", a.Size, a.Root, a.Where),
 	}, outcome: account.NotFound}
 	c, known, err := readRecord[Checkpoint](tx, checkpointPrefix+a.Tree)
@@ -84,7 +84,7 @@ func (a *Archive) decide(tx Tx, now account.Time) (decision, error) {
 	return d, nil
 }
 
-// Prune ends the keeping of a tree's entries below a position. Last is the time of the last of them, which the node has
+// Prune lets nodes delete a tree's entries below a position. Last is the time of the last of them, which the node has
 // read from its own log.
 type Prune struct {
 	Tree     string       `cbor:"1,keyasint"`
@@ -92,21 +92,21 @@ type Prune struct {
 	Last     account.Time `cbor:"3,keyasint"`
 }
 
-func (p *Prune) lines(s State) ([]string, error) {
+func (p *Prune) textLines(s State) ([]string, error) {
 	lines := []string{
-		"act: prune-log", "tree: " + quoted(p.Tree), fmt.Sprintf("below: %d", p.Position), "last entry: " + rfc3339(p.Last),
+		"act: prune-log", "tree: " + quoteASCII(p.Tree), fmt.Sprintf("below: %d", p.Position), "last entry: " + rfc3339(p.Last),
 	}
 	strict, err := s.AtLeast(levelPruneNamesArchive)
 	if err != nil || !strict {
 		return lines, err
 	}
 	archived, err := readOrZero[Archive](s, archivePrefix+p.Tree)
-	return append(lines, "archive: "+quoted(archived.Where),
+	return append(lines, "archive: "+quoteASCII(archived.Where),
 		"archive proof: none: a node may have made it up. Check that it has these entries before you sign"), err
 }
 
 func (p *Prune) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{
+	d := decision{entryDraft: entryDraft{
 		operation: "prune-log", subject: p.Tree, detail: fmt.Sprintf("below position %d", p.Position),
 	}, outcome: account.RefusedByPolicy}
 	policy, err := State{tx}.Retention()

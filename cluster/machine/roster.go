@@ -42,11 +42,11 @@ func (r *Roster) Validate() error {
 			"fewer than operators; or one operator and one approval, for a lab", n, r.Approvals, MaxOperators)
 	}
 	for i, o := range r.Operators {
-		if !validOperatorName(o.Name) {
+		if !isValidOperatorName(o.Name) {
 			return fmt.Errorf("operator %q: the name must be 1 to 64 characters from a-z, 0-9, dot, hyphen and underscore",
 				o.Name)
 		}
-		if _, err := o.key(); err != nil {
+		if _, err := o.parseKey(); err != nil {
 			return fmt.Errorf("operator %s: %w", o.Name, err)
 		}
 		if slices.ContainsFunc(r.Operators[:i], func(p Operator) bool { return p.Name == o.Name || bytes.Equal(p.Key, o.Key) }) {
@@ -56,7 +56,7 @@ func (r *Roster) Validate() error {
 	return nil
 }
 
-func validOperatorName(s string) bool {
+func isValidOperatorName(s string) bool {
 	for i := range len(s) {
 		c := s[i]
 		if letter := c >= 'a' && c <= 'z' || c >= '0' && c <= '9'; !letter && (i == 0 || c != '.' && c != '-' && c != '_') {
@@ -66,8 +66,8 @@ func validOperatorName(s string) bool {
 	return len(s) > 0 && len(s) <= 64
 }
 
-// key parses the operator's key. RSA keys come in too many strengths.
-func (o Operator) key() (ssh.PublicKey, error) {
+// parseKey parses the operator's key. RSA keys come in too many strengths.
+func (o Operator) parseKey() (ssh.PublicKey, error) {
 	key, err := ssh.ParsePublicKey(o.Key)
 	if err != nil {
 		return nil, fmt.Errorf("reading the SSH key: %w", err)
@@ -81,7 +81,7 @@ func (o Operator) key() (ssh.PublicKey, error) {
 
 // Fingerprint is the key's, as ssh-keygen -l prints it.
 func (o Operator) Fingerprint() string {
-	key, err := o.key()
+	key, err := o.parseKey()
 	if err != nil {
 		return "unreadable"
 	}
@@ -97,12 +97,12 @@ func (r *Roster) Operator(name string) *Operator {
 	return &r.Operators[i]
 }
 
-// touched is the flag of a FIDO key that somebody has touched it.
-const touched = 1
+// userPresentFlag is set in a FIDO key's signature if somebody has touched the key.
+const userPresentFlag = 1
 
 // Signed checks an operator's signature of a text: the one that ssh-keygen -Y sign makes, without its armour.
 func (o Operator) Signed(namespace, text string, signature []byte) error {
-	key, err := o.key()
+	key, err := o.parseKey()
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (o Operator) Signed(namespace, text string, signature []byte) error {
 		return fmt.Errorf("reading the signature: %w", err)
 	}
 	if sk := key.Type() == ssh.KeyAlgoSKED25519 || key.Type() == ssh.KeyAlgoSKECDSA256; sk &&
-		(len(s.Signature.Rest) == 0 || s.Signature.Rest[0]&touched == 0) {
+		(len(s.Signature.Rest) == 0 || s.Signature.Rest[0]&userPresentFlag == 0) {
 		return errors.New("nobody touched the key")
 	}
 	return sshsig.Verify(bytes.NewReader([]byte(text)), s, key, sshsig.HashSHA512, namespace)
@@ -125,7 +125,7 @@ type SetRoster struct {
 	Roster Roster `cbor:"1,keyasint"`
 }
 
-func (q *SetRoster) lines(s State) ([]string, error) {
+func (q *SetRoster) textLines(s State) ([]string, error) {
 	old, _, err := s.Roster()
 	return append([]string{"act: set-operators"}, q.Lines(&old)...), err
 }
@@ -135,7 +135,7 @@ func (q *SetRoster) Lines(old *Roster) (lines []string) {
 	difference := func(what string, all, others []Operator) {
 		for _, o := range all {
 			if !slices.ContainsFunc(others, func(p Operator) bool { return p.Name == o.Name && bytes.Equal(p.Key, o.Key) }) {
-				lines = append(lines, fmt.Sprintf("%s: %s, key %s", what, quoted(o.Name), o.Fingerprint()))
+				lines = append(lines, fmt.Sprintf("%s: %s, key %s", what, quoteASCII(o.Name), o.Fingerprint()))
 			}
 		}
 	}
@@ -148,8 +148,8 @@ func (q *SetRoster) Lines(old *Roster) (lines []string) {
 
 func (q *SetRoster) decide(tx Tx, _ account.Time) (decision, error) {
 	d := decision{
-		keyUse:  keyUse{operation: "set-operators", detail: q.Roster.String()},
-		outcome: account.RefusedByPolicy,
+		entryDraft: entryDraft{operation: "set-operators", detail: q.Roster.String()},
+		outcome:    account.RefusedByPolicy,
 	}
 	old, _, err := State{tx}.Roster()
 	// A cluster of several never becomes one person's, not even by mistake.
@@ -183,7 +183,7 @@ func ParseOperator(name, line string) (Operator, error) {
 
 // PublicKey is the key as a line of an SSH public key file.
 func (o Operator) PublicKey() string {
-	key, err := o.key()
+	key, err := o.parseKey()
 	if err != nil {
 		return ""
 	}

@@ -20,7 +20,7 @@ func (*Machine) StateSigners(r Reader) (map[string]func(text, signature []byte) 
 	signers := map[string]func(text, signature []byte) bool{}
 	for _, m := range members {
 		if m.Votes() {
-			signers[m.ID] = func(text, signature []byte) bool { return m.signed(info.TrustDomain, text, signature) }
+			signers[m.ID] = func(text, signature []byte) bool { return m.hasSigned(info.TrustDomain, text, signature) }
 		}
 	}
 	return signers, nil
@@ -41,7 +41,7 @@ func (*Machine) Address(r Reader, node string) (string, error) {
 	return m.ClusterAddr, err
 }
 
-func (m Member) signed(trustDomain string, text, signature []byte) bool {
+func (m Member) hasSigned(trustDomain string, text, signature []byte) bool {
 	key, err := x509.ParsePKIXPublicKey(m.LogKey)
 	if err != nil {
 		return false

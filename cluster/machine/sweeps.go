@@ -42,8 +42,8 @@ func (s State) Sweeping(tenant string, k SweepKind) (bool, error) {
 	return raw != nil, err
 }
 
-// keepSweeps begins the sweeps that a new policy needs, and ends those that it doesn't.
-func (p *SetPolicy) keepSweeps(tx Tx, old *account.Policy, now account.Time) {
+// updateSweeps begins the sweeps that a new policy needs, and ends those that it doesn't.
+func (p *SetPolicy) updateSweeps(tx Tx, old *account.Policy, now account.Time) {
 	keep := func(k SweepKind, was, is bool) {
 		if key := []byte(sweepKey(p.Tenant, k)); is && !was {
 			tx.Set(key, Encode(Sweep{p.Tenant, k, now}))
@@ -82,7 +82,7 @@ func (q *SweepStep) check(string) error {
 
 func (q *SweepStep) decide(tx Tx, _ account.Time) (decision, error) {
 	tenant := q.Sweep.Tenant
-	d := decision{keyUse: keyUse{operation: "sweep-accounts", subject: tenant}, outcome: account.Ended}
+	d := decision{entryDraft: entryDraft{operation: "sweep-accounts", subject: tenant}, outcome: account.Ended}
 	key := sweepKey(tenant, q.Sweep.Kind)
 	running, found, err := readRecord[Sweep](tx, key)
 	if err != nil || !found || running != q.Sweep {
@@ -123,9 +123,10 @@ func (s State) Alias(tenant, folded string) (string, error) {
 	return readOrZero[string](s, aliasPrefix+tenant+"\x00"+folded)
 }
 
-// twin reports that a name without an account leads to one when its ASCII letters are folded. An account is found by its own name
-// first. So otherwise one node could create Alice with its own passkey, and sign in where the front-end means alice.
-func (s State) twin(tenant, name string) (bool, error) {
+// isOtherSpellingOfAccount reports that a name without an account leads to one when its ASCII letters are folded. An account is
+// found by its own name first. So otherwise one node could create Alice with its own passkey, and sign in where the front-end
+// means alice.
+func (s State) isOtherSpellingOfAccount(tenant, name string) (bool, error) {
 	folded := strings.Map(func(r rune) rune {
 		if 'A' <= r && r <= 'Z' {
 			return r + 'a' - 'A'

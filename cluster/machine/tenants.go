@@ -48,7 +48,7 @@ var decodedPolicies memo.Memo[account.Policy]
 func (s State) sharedPolicy(tenant string) (p account.Policy, err error) {
 	raw, err := s.Get([]byte(policyPrefix + tenant))
 	if err == nil && raw != nil {
-		p, err = decodeOnce(&decodedPolicies, raw)
+		p, err = decodeCached(&decodedPolicies, raw)
 	}
 	if err != nil {
 		return p, fmt.Errorf("reading the policy of %q: %w", tenant, err)
@@ -70,17 +70,17 @@ func (p *SetPolicy) check(string) error {
 func (p *SetPolicy) decide(tx Tx, now account.Time) (decision, error) {
 	old, err := State{tx}.Policy(p.Tenant)
 	return decision{
-		keyUse: keyUse{operation: "set-policy", subject: p.Tenant, detail: inJSON(p.Policy)}, outcome: account.Done,
+		entryDraft: entryDraft{operation: "set-policy", subject: p.Tenant, detail: jsonString(p.Policy)}, outcome: account.Done,
 		write: func() {
 			tx.Set([]byte(policyPrefix+p.Tenant), Encode(p.Policy))
-			p.keepSweeps(tx, &old, now)
+			p.updateSweeps(tx, &old, now)
 		},
 	}, err
 }
 
-// closes says whether the policy only closes doors, which one operator may do: during an attack, nobody should have to wait.
-// If it closes none, it would only end the proposals of others.
-func (p *SetPolicy) closes(s State) (bool, error) {
+// onlyRestricts reports whether the new policy only turns permissions off, which one operator may do: during an attack, nobody
+// should have to wait. If it turns none off, it would only end the proposals of others.
+func (p *SetPolicy) onlyRestricts(s State) (bool, error) {
 	old, err := s.Policy(p.Tenant)
 	if err == nil && bytes.Equal(Encode(old), Encode(p.Policy)) {
 		counts, err := s.AtLeast(levelSamePolicyNeedsQuorum)
@@ -104,9 +104,9 @@ func (p *SetPolicy) closes(s State) (bool, error) {
 	return err == nil && bytes.Equal(Encode(old), Encode(p.Policy)), err
 }
 
-func (p *SetPolicy) lines(s State) ([]string, error) {
+func (p *SetPolicy) textLines(s State) ([]string, error) {
 	old, err := s.Policy(p.Tenant)
-	return append([]string{"act: set-policy", "tenant: " + quoted(p.Tenant)}, Changes(old, p.Policy)...), err
+	return append([]string{"act: set-policy", "tenant: " + quoteASCII(p.Tenant)}, Changes(old, p.Policy)...), err
 }
 
 // Certify records that the authority signed a client's certificate.
@@ -117,7 +117,7 @@ type Certify struct {
 }
 
 func (c *Certify) decide(Tx, account.Time) (decision, error) {
-	return decision{keyUse: keyUse{
+	return decision{entryDraft: entryDraft{
 		operation: opCertify, key: hsm.KeyAuthority, subject: c.Identity,
 		detail: fmt.Sprintf("sha256 %x, not after %s", c.SHA256, rfc3339(c.NotAfter)),
 	}, outcome: account.Done}, nil
@@ -132,6 +132,6 @@ type Refuse struct {
 
 func (q *Refuse) decide(Tx, account.Time) (decision, error) {
 	return decision{
-		keyUse: keyUse{operation: "refuse-request", subject: q.Subject}, outcome: q.Outcome, coalesced: q.Coalesced,
+		entryDraft: entryDraft{operation: "refuse-request", subject: q.Subject}, outcome: q.Outcome, coalesced: q.Coalesced,
 	}, nil
 }

@@ -41,11 +41,11 @@ type SetWebhook struct {
 	Webhook     Webhook     `cbor:"3,keyasint"`
 }
 
-func (w *SetWebhook) lines(s State) ([]string, error) {
+func (w *SetWebhook) textLines(s State) ([]string, error) {
 	old, _, err := s.Webhook(w.Tenant, w.Destination)
 	return []string{
-		"act: set-webhook", "tenant: " + quoted(w.Tenant), "destination: " + w.Destination.String(),
-		fmt.Sprintf("url: %s -> %s", quoted(old.URL), quoted(w.Webhook.URL)),
+		"act: set-webhook", "tenant: " + quoteASCII(w.Tenant), "destination: " + w.Destination.String(),
+		fmt.Sprintf("url: %s -> %s", quoteASCII(old.URL), quoteASCII(w.Webhook.URL)),
 		fmt.Sprintf("version: %d -> %d", old.Version, w.Webhook.Version), fmt.Sprintf("secret: SHA-256 %x", sha256.Sum256(w.Webhook.Seed)),
 	}, err
 }
@@ -55,19 +55,19 @@ func (w *SetWebhook) check(string) error { return w.Destination.check() }
 func (w *SetWebhook) decide(tx Tx, _ account.Time) (decision, error) {
 	key := webhookKey(w.Tenant, w.Destination)
 	if w.Webhook.URL != "" {
-		d := decision{keyUse: keyUse{
+		d := decision{entryDraft: entryDraft{
 			operation: "set-webhook", key: hsm.KeyWrapping, subject: w.Tenant,
 			detail: fmt.Sprintf("%v at %s", w.Destination, w.Webhook.Host()),
 		}, outcome: account.Done, write: func() { tx.Set([]byte(key), Encode(w.Webhook)) }}
 		versions, err := State{tx}.Wrapping()
-		if v := sealedUnder(w.Webhook.Seed); v != 0 && !slices.Contains(versions.Versions(), v) { // retired since it was proposed
+		if v := wrappingVersionOf(w.Webhook.Seed); v != 0 && !slices.Contains(versions.Versions(), v) { // retired since it was proposed
 			d.outcome, d.write = account.Conflict, nil
 		}
 		return d, err
 	}
 	d := decision{
-		keyUse:  keyUse{operation: "remove-webhook", subject: w.Tenant, detail: w.Destination.String()},
-		outcome: account.NotFound,
+		entryDraft: entryDraft{operation: "remove-webhook", subject: w.Tenant, detail: w.Destination.String()},
+		outcome:    account.NotFound,
 	}
 	_, found, err := State{tx}.Webhook(w.Tenant, w.Destination)
 	if err != nil || !found {
@@ -78,11 +78,11 @@ func (w *SetWebhook) decide(tx Tx, _ account.Time) (decision, error) {
 	if err != nil {
 		return d, err
 	}
-	pending, err := State{tx}.storedUnder(pendingPrefixOf(w.Tenant, w.Destination))
+	pending, err := State{tx}.noticeRecordsUnder(pendingPrefixOf(w.Tenant, w.Destination))
 	d.write = func() {
 		tx.Delete([]byte(key))
 		for _, r := range pending {
-			outbox.delete(tx, w.Tenant, r)
+			outbox.deleteNotice(tx, w.Tenant, r)
 		}
 		outbox.Waiting[w.Destination] = 0
 		tx.Set([]byte(headPrefix+w.Tenant), Encode(outbox))

@@ -20,7 +20,7 @@ type SetWitnesses struct {
 	Witnesses []audit.Witness `cbor:"1,keyasint"`
 }
 
-func (w *SetWitnesses) lines(s State) ([]string, error) {
+func (w *SetWitnesses) textLines(s State) ([]string, error) {
 	old, err := s.Witnesses()
 	return append([]string{"act: set-witnesses"},
 		Changes(map[string]any{"witnesses": old}, map[string]any{"witnesses": w.Witnesses})...), err
@@ -28,7 +28,7 @@ func (w *SetWitnesses) lines(s State) ([]string, error) {
 
 func (w *SetWitnesses) decide(tx Tx, _ account.Time) (decision, error) {
 	return decision{
-		keyUse: keyUse{operation: "set-log-witnesses", detail: inJSON(w.Witnesses)}, outcome: account.Done,
+		entryDraft: entryDraft{operation: "set-log-witnesses", detail: jsonString(w.Witnesses)}, outcome: account.Done,
 		write: func() { tx.Set([]byte(witnessesRecord), Encode(w.Witnesses)) },
 	}, nil
 }

@@ -94,7 +94,7 @@ type RotateKey struct {
 	Was []byte `cbor:"4,keyasint,omitempty"`
 }
 
-func (q *RotateKey) lines(State) ([]string, error) {
+func (q *RotateKey) textLines(State) ([]string, error) {
 	safe := fmt.Sprintf("key SHA-256 %x", sha256.Sum256(q.Safe))
 	if bytes.Equal(q.Was, q.Safe) {
 		safe = "unchanged, " + safe
@@ -103,7 +103,7 @@ func (q *RotateKey) lines(State) ([]string, error) {
 	}
 	lines := []string{"act: rotate-key", fmt.Sprintf("wrapping key: version %d", q.Version), "safe: " + safe}
 	for _, n := range q.Nodes {
-		line := fmt.Sprintf("node: %s, key SHA-256 %x", quoted(n.ID), sha256.Sum256(n.Key))
+		line := fmt.Sprintf("node: %s, key SHA-256 %x", quoteASCII(n.ID), sha256.Sum256(n.Key))
 		if len(n.Transport) > 0 {
 			line += fmt.Sprintf(", transport key SHA-256 %x", n.Transport)
 		}
@@ -112,17 +112,17 @@ func (q *RotateKey) lines(State) ([]string, error) {
 	return lines, nil
 }
 
-func (q *RotateKey) order(uint32) string { return versionOrder(q.Version) }
+func (q *RotateKey) orderName(uint32) string { return versionOrderName(q.Version) }
 
-func versionOrder(version uint32) string { return fmt.Sprintf("version/%08x", version) }
+func versionOrderName(version uint32) string { return fmt.Sprintf("version/%08x", version) }
 
 // VersionOrder reads the proposal that has approved a version; found is false for the first one.
 func (s State) VersionOrder(version uint32) (p Proposal, found bool, err error) {
-	return s.order(versionOrder(version))
+	return s.readOrder(versionOrderName(version))
 }
 
 func (q *RotateKey) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{
+	d := decision{entryDraft: entryDraft{
 		operation: "rotate-key", key: hsm.KeyWrapping, version: q.Version, detail: fmt.Sprintf("for %d nodes", len(q.Nodes)),
 	}, outcome: account.Conflict}
 	w, err := State{tx}.Wrapping()
@@ -156,7 +156,7 @@ type OfferKey struct {
 
 // Text is what the member signs.
 func (q *OfferKey) Text(cluster string) string {
-	return fmt.Sprintf("strongroom transport key v1\ncluster: %s\nnode: %s\nversion: %d\nkey: SHA-256 %x\n", cluster, quoted(q.Node),
+	return fmt.Sprintf("strongroom transport key v1\ncluster: %s\nnode: %s\nversion: %d\nkey: SHA-256 %x\n", cluster, quoteASCII(q.Node),
 		q.Version, sha256.Sum256(q.Transport))
 }
 
@@ -165,10 +165,10 @@ func (s State) Offer(node string) (q OfferKey, found bool, err error) {
 	return readRecord[OfferKey](s, offerPrefix+node)
 }
 
-func (q *OfferKey) check(node string) error { return checkOwn(q.Node, node) }
+func (q *OfferKey) check(node string) error { return checkIsSender(q.Node, node) }
 
 func (q *OfferKey) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{
+	d := decision{entryDraft: entryDraft{
 		operation: "offer-transport-key", subject: q.Node, detail: fmt.Sprintf("sha256 %x", sha256.Sum256(q.Transport)),
 	}, outcome: account.Conflict}
 	if me, err := (State{tx}).Holder(q.Node); err != nil || !me.Takes(q.Transport) {
@@ -191,11 +191,11 @@ type HoldKeys struct {
 
 // Text is what the member signs.
 func (q *HoldKeys) Text(cluster string) string {
-	return fmt.Sprintf("strongroom held keys v1\ncluster: %s\nnode: %s\nversions: %s\nopened: %d\n", cluster, quoted(q.Node),
-		q.versions(), q.Opened)
+	return fmt.Sprintf("strongroom held keys v1\ncluster: %s\nnode: %s\nversions: %s\nopened: %d\n", cluster, quoteASCII(q.Node),
+		q.formatVersions(), q.Opened)
 }
 
-func (q *HoldKeys) versions() string { return strings.Trim(fmt.Sprint(q.Versions), "[]") }
+func (q *HoldKeys) formatVersions() string { return strings.Trim(fmt.Sprint(q.Versions), "[]") }
 
 // Destroyed says whether the member has signed that it has the newest version, and no longer has the older one. A statement
 // from before it got the older one doesn't count.
@@ -212,12 +212,12 @@ func (s State) Held(node string) (HoldKeys, error) {
 	return held, err
 }
 
-func (q *HoldKeys) check(node string) error { return checkOwn(q.Node, node) }
+func (q *HoldKeys) check(node string) error { return checkIsSender(q.Node, node) }
 
 func (q *HoldKeys) decide(tx Tx, _ account.Time) (decision, error) {
 	return decision{
-		keyUse: keyUse{
-			operation: "hold-keys", key: hsm.KeyWrapping, subject: q.Node, detail: "versions " + q.versions(),
+		entryDraft: entryDraft{
+			operation: "hold-keys", key: hsm.KeyWrapping, subject: q.Node, detail: "versions " + q.formatVersions(),
 		}, outcome: account.Done,
 		write: func() {
 			tx.Set([]byte(heldPrefix+q.Node), Encode(q))
@@ -241,7 +241,7 @@ func (q *Activate) check(string) error {
 }
 
 func (q *Activate) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{keyUse: keyUse{operation: "activate-key", key: hsm.KeyWrapping, version: q.Version}, outcome: account.TooSoon}
+	d := decision{entryDraft: entryDraft{operation: "activate-key", key: hsm.KeyWrapping, version: q.Version}, outcome: account.TooSoon}
 	w, err := State{tx}.Wrapping()
 	if err != nil || w.Next != q.Version {
 		return d, err
@@ -256,7 +256,7 @@ func (q *Activate) decide(tx Tx, _ account.Time) (decision, error) {
 	return d, nil
 }
 
-// All says whether something is true of every member's keys. From level 2 on, the member must have signed it: a leader can
+// All reports whether a condition holds for every member's HoldKeys. From level 2 on, the member must have signed it: a leader can
 // make commands in the name of others.
 func (s State) All(is func(HoldKeys) bool) (bool, error) {
 	info, _, err := s.Cluster()
@@ -290,7 +290,7 @@ func (q *RetireKey) LoseLine() string {
 	return fmt.Sprintf("damaged seeds that are lost for good: at most %d", q.Lose)
 }
 
-func (q *RetireKey) lines(State) ([]string, error) {
+func (q *RetireKey) textLines(State) ([]string, error) {
 	lines := []string{"act: retire-key", fmt.Sprintf("wrapping key: version %d", q.Version)}
 	if q.Lose > 0 {
 		lines = append(lines, q.LoseLine())
@@ -298,13 +298,13 @@ func (q *RetireKey) lines(State) ([]string, error) {
 	return lines, nil
 }
 
-func (q *RetireKey) order(uint32) string { return retireOrder(q.Version) }
+func (q *RetireKey) orderName(uint32) string { return retireOrderName(q.Version) }
 
-func retireOrder(version uint32) string { return fmt.Sprintf("retired/%08x", version) }
+func retireOrderName(version uint32) string { return fmt.Sprintf("retired/%08x", version) }
 
 // RetireOrder reads the proposal that has retired a version; found is false if it isn't retired.
 func (s State) RetireOrder(version uint32) (p Proposal, found bool, err error) {
-	return s.order(retireOrder(version))
+	return s.readOrder(retireOrderName(version))
 }
 
 // Retirable says whether a version can be retired: Done; NotFound if it is not an old one; TooSoon while anything may be sealed
@@ -335,7 +335,7 @@ func (s State) Retirable(q RetireKey) (account.Outcome, error) {
 }
 
 func (q *RetireKey) decide(tx Tx, _ account.Time) (d decision, err error) {
-	d.keyUse = keyUse{operation: "retire-key", key: hsm.KeyWrapping, version: q.Version}
+	d.entryDraft = entryDraft{operation: "retire-key", key: hsm.KeyWrapping, version: q.Version}
 	if d.outcome, err = (State{tx}).Retirable(*q); err != nil || d.outcome != account.Done {
 		return d, err
 	}
@@ -354,10 +354,10 @@ func (q *RetireKey) decide(tx Tx, _ account.Time) (d decision, err error) {
 	d.write = func() {
 		tx.Set([]byte(wrappingRecord), Encode(w))
 		for _, k := range keys {
-			tx.Set([]byte(sealedPrefix+keyPlace(k)), Encode(k))
+			tx.Set([]byte(sealedPrefix+keyNameAndVersion(k)), Encode(k))
 		}
 	}
 	return d, err
 }
 
-func keyPlace(k hsm.SealedKey) string { return fmt.Sprintf("%s/%d", k.Name, k.Version) }
+func keyNameAndVersion(k hsm.SealedKey) string { return fmt.Sprintf("%s/%d", k.Name, k.Version) }

@@ -192,7 +192,7 @@ func TestAVersionLivesUntilNothingNeedsIt(t *testing.T) {
 func TestOnlyTheSafeReplacesSeeds(t *testing.T) {
 	m, c := founded(t)
 	code := hsm.SealedKey{Name: hsm.KeyCode, Version: 1, KeyVersion: 1, Blob: []byte("code")}
-	m.Set([]byte(sealedPrefix+keyPlace(code)), Encode(code))
+	m.Set([]byte(sealedPrefix+keyNameAndVersion(code)), Encode(code))
 	for i := range 3 {
 		m.enrol(t, fmt.Sprint("person", i), 1)
 	}
@@ -288,7 +288,7 @@ func TestAMemberCantChangeItsTransportKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	text, err := (&RotateKey{Version: 2, Nodes: nodes}).lines(State{m})
+	text, err := (&RotateKey{Version: 2, Nodes: nodes}).textLines(State{m})
 	want := fmt.Sprintf(", transport key SHA-256 %x", own)
 	if err != nil || strings.Count(strings.Join(text, "\n"), want) != 1 {
 		t.Errorf("operators read %q, %v", text, err)
@@ -307,7 +307,7 @@ func TestADamagedSeedHoldsUpNobody(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	damaged := damagedSeed("acme", "b", &state.Credentials[0])
+	damaged := newDamagedSeed("acme", "b", &state.Credentials[0])
 	twin, err := State{m}.Account("acme", "c")
 	if err != nil {
 		t.Fatal(err)
