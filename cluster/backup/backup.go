@@ -8,6 +8,8 @@
 // the first line, so nobody can change About either. The MAC needs the binding key, which never changes, and About.Seed, which is
 // sealed under the wrapping key. So a module that didn't get a new version of that key opens no later backup. Package cluster says
 // what is in the file.
+//
+// This package is a part of the server, and isn't meant to be imported by other programs.
 package backup
 
 import (
@@ -57,7 +59,7 @@ type Seed struct {
 	Tag        []byte `json:"tag"`
 }
 
-// Lasts says whether the backup is known to need no other versions of the wrapping key than these.
+// Lasts reports whether the backup is known to need no other versions of the wrapping key than these.
 func (a About) Lasts(versions []uint32) bool {
 	needed := a.Keys
 	if needed == nil {
@@ -72,7 +74,7 @@ func (a About) Entries() int64 { return a.To - a.From + a.Size%torchwood.TileWid
 // Key computes the key of a file from its first line: see BackupKey of hsm.Pool.
 type Key func(message []byte) ([]byte, error)
 
-const stanza = "strongroom"
+const stanzaType = "strongroom"
 
 var (
 	// ErrFormat: the file is no backup.
@@ -94,17 +96,17 @@ func Create(w io.Writer, a About, key Key) (io.WriteCloser, error) {
 
 // Open reads a backup. It ends with ErrDamaged if the file was cut off or changed.
 func Open(r io.Reader, key Key) (io.Reader, error) {
-	in, err := age.Decrypt(r, opener(key))
+	in, err := age.Decrypt(r, identity(key))
 	if none := (*age.NoIdentityMatchError)(nil); errors.As(err, &none) {
 		return nil, ErrKey
 	}
-	return whole{in}, err
+	return damageReader{in}, err
 }
 
-// whole wraps the read errors of package age in ErrDamaged.
-type whole struct{ io.Reader }
+// damageReader wraps the read errors of package age in ErrDamaged.
+type damageReader struct{ io.Reader }
 
-func (w whole) Read(b []byte) (int, error) {
+func (w damageReader) Read(b []byte) (int, error) {
 	n, err := w.Reader.Read(b)
 	if err != nil && !errors.Is(err, io.EOF) {
 		err = fmt.Errorf("%w (%w)", ErrDamaged, err)
@@ -121,31 +123,31 @@ func Read(r io.Reader) (a About, err error) {
 		}
 	}
 	words := strings.Split(strings.TrimSuffix(line, "\n"), " ")
-	if len(words) != 4 || words[1] != stanza || json.Unmarshal([]byte(words[2]), &a) != nil || len(a.State) != 32 || len(a.Root) != 32 {
+	if len(words) != 4 || words[1] != stanzaType || json.Unmarshal([]byte(words[2]), &a) != nil || len(a.State) != 32 || len(a.Root) != 32 {
 		return a, ErrFormat
 	}
 	return a, nil
 }
 
-// perSecond is how many bytes of a backup are read or written in a second, at most. Codes are verified meanwhile.
-const perSecond = 8 << 20
+// maxBytesPerSecond is how many bytes of a backup are read or written in a second, at most. Codes are verified meanwhile.
+const maxBytesPerSecond = 8 << 20
 
-type gentle struct {
+type throttledWriter struct {
 	ctx  context.Context
 	to   io.Writer
 	next time.Time
 }
 
-// Gently returns a writer that is limited to perSecond bytes a second. It fails when ctx ends.
-func Gently(ctx context.Context, to io.Writer) io.Writer { return &gentle{ctx: ctx, to: to} }
+// Gently returns a writer that is limited to maxBytesPerSecond. It fails when ctx ends.
+func Gently(ctx context.Context, to io.Writer) io.Writer { return &throttledWriter{ctx: ctx, to: to} }
 
-func (g *gentle) Write(b []byte) (int, error) {
+func (g *throttledWriter) Write(b []byte) (int, error) {
 	select {
 	case <-time.After(time.Until(g.next)):
 	case <-g.ctx.Done():
 		return 0, g.ctx.Err()
 	}
-	g.next = time.Now().Add(time.Duration(len(b)) * time.Second / perSecond)
+	g.next = time.Now().Add(time.Duration(len(b)) * time.Second / maxBytesPerSecond)
 	return g.to.Write(b)
 }
 
@@ -156,8 +158,8 @@ type recipient struct {
 
 // Wrap implements age.Recipient.
 func (r *recipient) Wrap(fileKey []byte) ([]*age.Stanza, error) {
-	s := &age.Stanza{Type: stanza, Args: []string{r.about, rand.Text()}}
-	a, err := r.key.aead(s)
+	s := &age.Stanza{Type: stanzaType, Args: []string{r.about, rand.Text()}}
+	a, err := r.key.cipherFor(s)
 	if err != nil {
 		return nil, err
 	}
@@ -165,14 +167,14 @@ func (r *recipient) Wrap(fileKey []byte) ([]*age.Stanza, error) {
 	return []*age.Stanza{s}, nil
 }
 
-type opener Key
+type identity Key
 
 // Unwrap implements age.Identity.
-func (o opener) Unwrap(all []*age.Stanza) ([]byte, error) {
-	if len(all) != 1 || all[0].Type != stanza || len(all[0].Args) != 2 {
+func (o identity) Unwrap(all []*age.Stanza) ([]byte, error) {
+	if len(all) != 1 || all[0].Type != stanzaType || len(all[0].Args) != 2 {
 		return nil, ErrFormat
 	}
-	a, err := Key(o).aead(all[0])
+	a, err := Key(o).cipherFor(all[0])
 	if err != nil {
 		return nil, err
 	}
@@ -183,7 +185,7 @@ func (o opener) Unwrap(all []*age.Stanza) ([]byte, error) {
 	return fileKey, nil
 }
 
-func (k Key) aead(s *age.Stanza) (cipher.AEAD, error) {
+func (k Key) cipherFor(s *age.Stanza) (cipher.AEAD, error) {
 	mac, err := k([]byte(strings.Join(s.Args, " ")))
 	if err != nil {
 		return nil, fmt.Errorf("computing the key of a backup: %w", err)

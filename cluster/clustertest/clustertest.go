@@ -1,4 +1,6 @@
 // Package clustertest has an authority for the certificates of nodes that run in tests and in the bench.
+//
+// This package serves Strongroom's own tests, and isn't meant to be imported by other programs.
 package clustertest
 
 import (

@@ -2,6 +2,8 @@
 //
 // To write and sync a file isn't enough. Its name belongs to its folder, so a new, changed or removed name survives
 // only when the folder is synced too. Each function here does both before it returns.
+//
+// This package is a part of the server, and isn't meant to be imported by other programs.
 package durable
 
 import (

@@ -23,4 +23,6 @@
 //	seeds-compared  it has compared seeds that were sealed again with the old ones
 //	seeds-replaced  the new records are committed
 //	key-destroyed   it has destroyed the old version
+//
+// This package serves Strongroom's own tests, and isn't meant to be imported by other programs.
 package failpoint

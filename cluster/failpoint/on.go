@@ -14,7 +14,7 @@ import (
 // STRONGROOM_FAILPOINT is name or name:n: the process kills itself with SIGKILL when it comes to that point for the n-th
 // time, 1 by default. @ and a path stand for what the file of that path says; it may come, change and go while the process
 // runs, so that a test can choose a node by what it has become, such as the leader.
-var wanted = os.Getenv("STRONGROOM_FAILPOINT")
+var setting = os.Getenv("STRONGROOM_FAILPOINT")
 
 var armed struct {
 	sync.Mutex
@@ -22,10 +22,10 @@ var armed struct {
 	hits int64
 }
 
-func want() string {
-	path, ok := strings.CutPrefix(wanted, "@")
+func requestedFailpoint() string {
+	path, ok := strings.CutPrefix(setting, "@")
 	if !ok {
-		return wanted
+		return setting
 	}
 	b, err := os.ReadFile(path)
 	if err != nil {
@@ -34,7 +34,7 @@ func want() string {
 	return strings.TrimSpace(string(b))
 }
 
-func parse(s string) (name string, times int64) {
+func parseFailpoint(s string) (name string, times int64) {
 	name, n, _ := strings.Cut(s, ":")
 	times, err := strconv.ParseInt(n, 10, 64)
 	if err != nil {
@@ -51,24 +51,24 @@ func Known(level uint32) uint32 {
 	return level
 }
 
-var ahead, _ = time.ParseDuration(os.Getenv("STRONGROOM_AHEAD"))
+var clockOffset, _ = time.ParseDuration(os.Getenv("STRONGROOM_AHEAD"))
 
 // Now is a clock that is ahead by STRONGROOM_AHEAD: a test can't set the clock of one process.
-func Now() time.Time { return time.Now().Add(ahead) }
+func Now() time.Time { return time.Now().Add(clockOffset) }
 
 // Hit kills the process if this is the point that was asked for.
 func Hit(point string) {
-	if wanted == "" {
+	if setting == "" {
 		return
 	}
-	now := want()
-	name, times := parse(now)
+	requested := requestedFailpoint()
+	name, times := parseFailpoint(requested)
 	if point != name {
 		return
 	}
 	armed.Lock()
-	if armed.by != now {
-		armed.by, armed.hits = now, 0
+	if armed.by != requested {
+		armed.by, armed.hits = requested, 0
 	}
 	armed.hits++
 	kill := armed.hits == times

@@ -1,4 +1,6 @@
 // Package memo caches values that are slow to compute.
+//
+// This package is a part of the server, and isn't meant to be imported by other programs.
 package memo
 
 import "sync"

@@ -1,4 +1,6 @@
 // Package pebbles has what the state and the index of the log, both Pebble databases, have in common.
+//
+// This package is a part of the server, and isn't meant to be imported by other programs.
 package pebbles
 
 import (

@@ -1,5 +1,7 @@
 // Package passkeytest is a WebAuthn authenticator and its browser in software, for tests. Its keys follow from a seed, so
 // they are no secrets.
+//
+// This package serves Strongroom's own tests, and isn't meant to be imported by other programs.
 package passkeytest
 
 import (
@@ -85,7 +87,8 @@ func New(algorithm int, seed string) *Key {
 // Create answers navigator.credentials.create, without attestation.
 func (k *Key) Create(rpID, origin string, challenge []byte) Response {
 	encoder := must(cbor.CTAP2EncOptions().EncMode())
-	data := slices.Concat(k.header(rpID), make([]byte, 16), binary.BigEndian.AppendUint16(nil, uint16(len(k.ID))), k.ID, must(encoder.Marshal(k.COSE)))
+	data := slices.Concat(k.authenticatorDataHeader(rpID), make([]byte, 16), binary.BigEndian.AppendUint16(nil, uint16(len(k.ID))), k.ID,
+		must(encoder.Marshal(k.COSE)))
 	data[32] |= 0x40 // a credential follows
 	object := must(encoder.Marshal(map[string]any{"fmt": "none", "attStmt": struct{}{}, "authData": data}))
 	return Response{ID: k.ID, ClientDataJSON: clientData("create", origin, challenge), AttestationObject: object}
@@ -94,7 +97,7 @@ func (k *Key) Create(rpID, origin string, challenge []byte) Response {
 // Get answers navigator.credentials.get.
 func (k *Key) Get(rpID, origin string, challenge []byte) Response {
 	k.Counter += k.Step
-	return k.Sign(clientData("get", origin, challenge), k.header(rpID))
+	return k.Sign(clientData("get", origin, challenge), k.authenticatorDataHeader(rpID))
 }
 
 // Sign makes an assertion of any bytes.
@@ -108,7 +111,7 @@ func (k *Key) Sign(clientDataJSON, authenticatorData []byte) Response {
 	return Response{ID: k.ID, ClientDataJSON: clientDataJSON, AuthenticatorData: authenticatorData, Signature: signature}
 }
 
-func (k *Key) header(rpID string) []byte {
+func (k *Key) authenticatorDataHeader(rpID string) []byte {
 	hash := sha256.Sum256([]byte(rpID))
 	return binary.BigEndian.AppendUint32(append(hash[:], k.Flags), k.Counter)
 }

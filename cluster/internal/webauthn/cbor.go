@@ -2,17 +2,17 @@ package webauthn
 
 import "math"
 
-// cborMap reads the map that data begins with. It returns nil if there is none or it is malformed.
-func cborMap(data []byte) (members map[any]any, rest []byte) {
-	value, rest, _ := cborItem(data, 1)
+// readCBORMap reads the map that data begins with. It returns nil if there is none or it is malformed.
+func readCBORMap(data []byte) (members map[any]any, rest []byte) {
+	value, rest, _ := readCBORItem(data, 1)
 	members, _ = value.(map[any]any)
 	return members, rest
 }
 
-// cborItem reads one item of RFC 8949 as an int64, a []byte, a string or a map. All other items are skipped and nil.
+// readCBORItem reads one item of RFC 8949 as an int64, a []byte, a string or a map. All other items are skipped and nil.
 // Tags and indefinite lengths are refused, as in CTAP2, but neither the shortest form nor an order is required. The keys
 // of a map are integers or strings, and none comes twice.
-func cborItem(data []byte, depth int) (value any, rest []byte, ok bool) {
+func readCBORItem(data []byte, depth int) (value any, rest []byte, ok bool) {
 	if len(data) == 0 || depth > maxDepth {
 		return nil, nil, false
 	}
@@ -43,7 +43,7 @@ func cborItem(data []byte, depth int) (value any, rest []byte, ok bool) {
 	}
 	members := map[any]any{}
 	for range n {
-		if value, rest, ok = cborItem(rest, depth+1); ok && major == table {
+		if value, rest, ok = readCBORItem(rest, depth+1); ok && major == table {
 			_, isInteger := value.(int64)
 			_, isText := value.(string)
 			if !isInteger && !isText {
@@ -52,7 +52,7 @@ func cborItem(data []byte, depth int) (value any, rest []byte, ok bool) {
 			if _, twice := members[value]; twice {
 				return nil, nil, false
 			}
-			members[value], rest, ok = cborItem(rest, depth+1)
+			members[value], rest, ok = readCBORItem(rest, depth+1)
 		}
 		if !ok {
 			return nil, nil, false

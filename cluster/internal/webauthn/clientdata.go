@@ -18,7 +18,7 @@ func (want Expected) checkClientData(ceremony string, data []byte) error {
 		return ErrMalformed
 	}
 	text := jsonText(strings.TrimPrefix(string(data), "\ufeff"))
-	value, _ := text.value(text.token(), 1)
+	value, _ := text.readValue(text.nextToken(), 1)
 	members, isObject := value.(map[string]any)
 	origin, hasOrigin := members["origin"].(string)
 	switch {
@@ -50,16 +50,16 @@ var (
 	jsonEscape = regexp.MustCompile(`\\(?:u....|.)`)
 )
 
-// token takes the next token, which is empty at the end and at a fault.
-func (t *jsonText) token() string {
+// nextToken consumes the next token, which is empty at the end and at an error.
+func (t *jsonText) nextToken() string {
 	rest := strings.TrimLeft(string(*t), jsonSpace)
 	token := jsonToken.FindString(rest)
 	*t = jsonText(rest[len(token):])
 	return token
 }
 
-// value takes the value that begins with a token. It is nil for null and at a fault. An array has no content.
-func (t *jsonText) value(first string, depth int) (value any, ok bool) {
+// readValue consumes the value that begins with a token. It is nil for null and at an error. An array has no content.
+func (t *jsonText) readValue(first string, depth int) (value any, ok bool) {
 	switch {
 	case first == "" || strings.Contains("]}:,", first) || depth > maxDepth:
 		return nil, false
@@ -71,19 +71,19 @@ func (t *jsonText) value(first string, depth int) (value any, ok bool) {
 		return jsonLiteral(first), true
 	}
 	members, last := map[string]any{}, string(first[0]+2) // the closing bracket
-	for n, token := 0, t.token(); token != last; n, token = n+1, t.token() {
+	for n, token := 0, t.nextToken(); token != last; n, token = n+1, t.nextToken() {
 		if n > 0 {
 			if token != "," {
 				return nil, false
 			}
-			token = t.token()
+			token = t.nextToken()
 		}
-		if value, ok = t.value(token, depth+1); ok && first == "{" {
+		if value, ok = t.readValue(token, depth+1); ok && first == "{" {
 			name, isString := value.(string)
-			if _, twice := members[name]; !isString || twice || t.token() != ":" {
+			if _, twice := members[name]; !isString || twice || t.nextToken() != ":" {
 				return nil, false
 			}
-			members[name], ok = t.value(t.token(), depth+1)
+			members[name], ok = t.readValue(t.nextToken(), depth+1)
 		}
 		if !ok {
 			return nil, false

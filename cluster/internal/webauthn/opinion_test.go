@@ -78,7 +78,7 @@ func disagreement(good, r passkeytest.Response, algorithm Algorithm, ours, their
 		return "we refuse invalid UTF-8"
 	case onlyWe && ours == ErrMalformed && !bytes.HasPrefix(r.AttestationObject, beforeData):
 		return "we want the member attStmt, also without attestation"
-	case onlyWe && ours == ErrMalformed && (flagsOf(r)&(eligible|backedUp) == backedUp):
+	case onlyWe && ours == ErrMalformed && (flagsOf(r)&(flagBackupEligible|flagBackedUp) == flagBackedUp):
 		return "we refuse backed up without eligible, which go-webauthn leaves to its package webauthn"
 	case onlyWe && ours == ErrKey && algorithm != ES256 && !bytes.Equal(good.AttestationObject, r.AttestationObject):
 		return "we check the curve and the point of Ed25519, and the modulus and the exponent of RSA"
@@ -98,7 +98,7 @@ func TestVerdictsAgreeWithGoWebAuthn(t *testing.T) {
 		random := rand.New(rand.NewPCG(seed, 27))
 		seldom := func(usual, other string) string { return []string{other, usual}[min(random.IntN(20), 1)] }
 		k, key := registered(algorithms[seed%3], fmt.Sprint(seed))
-		k.Counter, k.Flags = random.Uint32(), byte(random.Uint32())&0x2e|present
+		k.Counter, k.Flags = random.Uint32(), byte(random.Uint32())&0x2e|flagPresent
 		if random.IntN(8) == 0 {
 			k.Flags = byte(random.Uint32())
 		}

@@ -79,7 +79,7 @@ func Register(want Expected, clientDataJSON, attestationObject []byte) (Credenti
 	if len(attestationObject) > MaxAttestation {
 		return Credential{}, ErrMalformed
 	}
-	object, rest := cborMap(attestationObject)
+	object, rest := readCBORMap(attestationObject)
 	_, hasFormat := object["fmt"].(string)
 	_, hasStatement := object["attStmt"]
 	data, _ := object["authData"].([]byte)
@@ -93,7 +93,7 @@ func Register(want Expected, clientDataJSON, attestationObject []byte) (Credenti
 	if cose == nil {
 		return Credential{}, ErrMalformed
 	}
-	if credential.Key, err = keyOf(cose); err != nil {
+	if credential.Key, err = parseCOSEKey(cose); err != nil {
 		return Credential{}, err
 	}
 	return credential, nil
@@ -108,11 +108,11 @@ func Assert(want Expected, key Key, clientDataJSON, authenticatorData, signature
 	if err != nil {
 		return Flags{}, err
 	}
-	if err := key.check(); err != nil {
+	if err := key.validate(); err != nil {
 		return Flags{}, err
 	}
 	hash := sha256.Sum256(clientDataJSON)
-	if !key.signed(slices.Concat(authenticatorData, hash[:]), signature) {
+	if !key.verifySignature(slices.Concat(authenticatorData, hash[:]), signature) {
 		return Flags{}, ErrSignature
 	}
 	return said.Flags, nil
@@ -120,7 +120,7 @@ func Assert(want Expected, key Key, clientDataJSON, authenticatorData, signature
 
 // The bits of the flags in authenticator data. The two others are reserved and ignored.
 const (
-	present, verified, eligible, backedUp, attested, extended = 0x01, 0x04, 0x08, 0x10, 0x40, 0x80
+	flagPresent, flagVerified, flagBackupEligible, flagBackedUp, flagAttested, flagExtensions = 0x01, 0x04, 0x08, 0x10, 0x40, 0x80
 )
 
 // checkAuthenticatorData reads the structure of section 6.1. The credential has no key yet; cose is nil if the data has none.
@@ -129,8 +129,8 @@ func (want Expected) checkAuthenticatorData(data []byte) (c Credential, cose map
 		return c, nil, ErrMalformed
 	}
 	flags, rest := data[32], data[37:]
-	c.Flags = Flags{flags&verified != 0, flags&eligible != 0, flags&backedUp != 0, binary.BigEndian.Uint32(data[33:])}
-	if flags&attested != 0 {
+	c.Flags = Flags{flags&flagVerified != 0, flags&flagBackupEligible != 0, flags&flagBackedUp != 0, binary.BigEndian.Uint32(data[33:])}
+	if flags&flagAttested != 0 {
 		if len(rest) < 18 {
 			return c, nil, ErrMalformed
 		}
@@ -139,13 +139,13 @@ func (want Expected) checkAuthenticatorData(data []byte) (c Credential, cose map
 			return c, nil, ErrMalformed
 		}
 		c.AAGUID, c.ID = [16]byte(rest), bytes.Clone(rest[18:18+n])
-		if cose, rest = cborMap(rest[18+n:]); cose == nil {
+		if cose, rest = readCBORMap(rest[18+n:]); cose == nil {
 			return c, nil, ErrMalformed
 		}
 	}
-	if flags&extended != 0 {
+	if flags&flagExtensions != 0 {
 		var extensions map[any]any
-		if extensions, rest = cborMap(rest); extensions == nil {
+		if extensions, rest = readCBORMap(rest); extensions == nil {
 			return c, nil, ErrMalformed
 		}
 	}
@@ -154,7 +154,7 @@ func (want Expected) checkAuthenticatorData(data []byte) (c Credential, cose map
 		err = ErrMalformed
 	case [32]byte(data) != sha256.Sum256([]byte(want.RPID)):
 		err = ErrRPID
-	case flags&present == 0:
+	case flags&flagPresent == 0:
 		err = ErrPresence
 	case want.UserVerified && !c.UserVerified:
 		err = ErrUserVerification

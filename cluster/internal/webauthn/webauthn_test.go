@@ -266,7 +266,7 @@ func TestSignatureBounds(t *testing.T) {
 			s := slices.Clone(good[32:])
 			slices.Reverse(s)
 			order, _ := new(big.Int).SetString("1000000000000000000000000000000014def9dea2f79cd65812631a5cf5d3ed", 16)
-			order.Add(order, number(s)).FillBytes(s)
+			order.Add(order, bigInt(s)).FillBytes(s)
 			slices.Reverse(s)
 			refused = append(refused, slices.Concat(good[:32], s))
 		}
@@ -287,7 +287,7 @@ func TestEd25519VerifiesWithoutCofactor(t *testing.T) {
 		"b862409fb5c4c4123df2abf7462b88f041ad36dd6864ce872fd5472be363c5b1b111e9548f01b765d640f0b81feeccdb7499c82b51870ccbc75021125f11f604": true,
 		"359dbf604a3b3bedc20d5408b9d4770fbe52c922979b3178d02ab8d41c9c3a4e3b319802d11b2950872d53524e06ac550689de6af49f237414f00fd0abe7860b": false,
 	} {
-		if key.signed([]byte("cofactor"), must(hex.DecodeString(signature))) != valid {
+		if key.verifySignature([]byte("cofactor"), must(hex.DecodeString(signature))) != valid {
 			t.Errorf("%s: want %t", signature, valid)
 		}
 	}
@@ -315,12 +315,12 @@ func FuzzCeremonies(f *testing.F) {
 			if err := cbor.Wellformed(data); err != nil && !strings.Contains(err.Error(), "simple value") {
 				t.Errorf("%x passes as CBOR: %v", data, err)
 			}
-			c.Key.signed(data, signature)
+			c.Key.verifySignature(data, signature)
 		}
 		for _, key := range keys {
 			_, _ = Assert(want, key, assertion.ClientDataJSON, data, signature)
 			_, _ = Assert(want, Key{key.Algorithm, data}, assertion.ClientDataJSON, assertion.AuthenticatorData, signature)
-			if key.signed([]byte("never signed"), signature) {
+			if key.verifySignature([]byte("never signed"), signature) {
 				t.Errorf("%x passes as a signature", signature)
 			}
 		}
