@@ -1,11 +1,3 @@
-// Package account is the functional core: the state of one account and its transitions.
-//
-// It is pure. It has no clock, randomness, module, goroutine, logger or map iteration: the same command on the same
-// state gives the same result on every node and in every engine. Commands carry facts: the time, random bytes, sealed
-// blobs, and the steps whose codes matched. A node collects them before it proposes the command. A refusal is an
-// outcome with a log entry, like everything else.
-//
-// DESIGN.md is the place to start.
 package account
 
 import (
@@ -30,7 +22,7 @@ type Command struct {
 	// CodeMAC is a MAC of what was typed (a code, password, key or token), made in the module. The same Request with
 	// another CodeMAC is a Conflict. It is empty if nothing was typed, and in commands of releases that didn't have it.
 	CodeMAC []byte `cbor:"9,keyasint,omitempty"` // 8 to 32 bytes
-	// Strict says that every factor guards the account, and that its removal may have to wait: see removal.go. It is false
+	// Strict says that every factor guards the account, and that its removal may have to wait: see account_removal.go. It is false
 	// in commands of releases in which only devices and protection guarded it, and only against additions.
 	Strict bool `cbor:"57,keyasint,omitempty"`
 	// Throttled says that the node's module has compared too many wrong codes for the account, and compares none until

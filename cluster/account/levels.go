@@ -27,8 +27,8 @@ const (
 	levelPasswordChangeSuspends   = 4 // a change for security suspends the authenticators, passkeys and backup codes that aren't at hand
 	levelSuspensions              = 4
 
-	levelProofsEndForGood      = 5 // proofs.go
-	levelPendingWaysEnd        = 5 // pending.go
+	levelProofsEndForGood      = 5 // signin_proofs.go
+	levelPendingWaysEnd        = 5 // signin_pending.go
 	levelUnusedSeedsExpire     = 5
 	levelResetWarnsFormerOwner = 5 // the phones and devices that a reset removes are told of it
 	levelSignInsMakeRoom       = 5 // a new sign-in replaces an open one, whatever their purposes

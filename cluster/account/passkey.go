@@ -11,7 +11,7 @@ import (
 // feature level 4.
 type Passkeys struct {
 	List []Passkey `cbor:"1,keyasint,omitempty"` // in the order they were added
-	// Only says that the account is keys only: see keysonly.go. It has a passkey then.
+	// Only says that the account is keys only: see passkey_keysonly.go. It has a passkey then.
 	Only bool `cbor:"2,keyasint,omitempty"`
 	// Challenges counts the challenges that were ever made for the name.
 	Challenges uint64 `cbor:"3,keyasint,omitempty"`

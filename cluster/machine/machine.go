@@ -1,19 +1,3 @@
-// Package machine is the replicated state machine of a cluster. An engine calls [Machine.Apply] with each committed
-// command, in the same order on every node, and every node gets the same state, the same log entries and the same
-// answer.
-//
-// A command's first byte says what it is about:
-//
-//	a  one account; package account decides it
-//	e  the cluster, its tenants or its log's settings: a [Command]
-//	l  the signing of the log: a [LogCommand]
-//	n  the delivery of notices: a [NoticeCommand]
-//
-// Each kind of command is a type of its own, in the file of its noun, and decides itself. [State] reads the records
-// that commands have written. Stored and signed bytes never change: the files in testdata fix them.
-//
-// The package is pure. It has no clock, no randomness, no module and no goroutine; commands carry the facts. A node
-// that meets a command which it doesn't know stops, because skipping it would let two versions drift apart.
 package machine
 
 import (

@@ -212,7 +212,8 @@ func (q *EditPhone) decide(p Policy, s *State, c *Command) Decision {
 	}
 	phone := s.Phones[i]
 	switch {
-	case s.needsStepUp(p, q.SignIn, n.Time) && !s.hasPasskeyApproval(p, c, q.SignIn), (q.Guarded || s.Passkeys.Only) && s.lacksProofToAdd(p, c, q.SignIn):
+	case s.needsStepUp(p, q.SignIn, n.Time) && !s.hasPasskeyApproval(p, c, q.SignIn),
+		(q.Guarded || s.Passkeys.Only) && s.lacksProofToAdd(p, c, q.SignIn):
 		a.outcome = StepUp
 		return saveAndRemember(n, c, a)
 	case q.Remove && phone.Verified != 0 && s.VerifiedPhones() == 1:
