@@ -61,7 +61,7 @@ RACKS := ./tests/faults ./tests/browser ./appliance/cmd/strongroom ./tests/manua
 # The portal and the connectors serve many strangers at once. The packages below these folders count too.
 CONNECTORS := ./appliance/internal/connect ./appliance/internal/httpserver ./api/lemonldap ./api/web
 # They and these packages have most of the concurrency. "make long" gives all others the race detector too, and the nodes.
-RACED = ./cluster ./cluster/node ./api ./api/client ./api/radius ./api/siem ./api/demo ./hsm ./hsm/process ./cluster/memo \
+RACED = ./cluster ./cluster/internal/peer ./cluster/node ./api ./api/client ./api/radius ./api/siem ./api/demo ./hsm ./hsm/process ./cluster/memo \
 	./hsm/pkcs11 ./hsm/tpm ./appliance/internal/backups ./appliance/internal/bulk $(filter $(CONNECTORS) $(CONNECTORS:=/%),$(TESTED))
 # "make test" spares the race detector the arithmetic of TLS, Pebble and Raft's encoding; "make long" doesn't. Without intrinsics, the
 # detector still sees their atomic operations. Pebble's generic code is compiled into our packages too, and then fails checkptr.

@@ -14,6 +14,7 @@ import (
 
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/tiles"
+	"strongroom.internal/cluster/internal/peer"
 )
 
 // A node whose state came as a snapshot has the log's edge and its last entries. The files of all earlier ones it fetches
@@ -71,7 +72,7 @@ func (w *logWriter) tryEachPeer(ctx context.Context, h audit.Head, one func(*pee
 		if m.ID == w.r.cfg.NodeID {
 			continue
 		}
-		err := one(&peerTileReader{ctx, w.r, address(m.ID, m.Address), h.Tree})
+		err := one(&peerTileReader{ctx, w.r, peer.Address(m.ID, m.Address), h.Tree})
 		if err == nil {
 			return nil
 		}
@@ -167,7 +168,7 @@ func (p *peerTileReader) requestFile(q logRequest) ([]byte, error) {
 	}
 	ctx, cancel := context.WithTimeout(p.ctx, p.r.cfg.rpcTimeout())
 	defer cancel()
-	return p.r.peers.call(ctx, p.peer, kindLog, payload)
+	return p.r.peers.Call(ctx, p.peer, peer.KindLogFile, payload)
 }
 
 // raisePrunePosition records the position below which a tree is pruned, as Log.Prune was told. No node has the entries any

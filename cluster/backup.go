@@ -19,6 +19,7 @@ import (
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/tiles"
 	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/internal/peer"
 )
 
 // A backup contains a tar archive of these files:
@@ -235,7 +236,7 @@ func (r *Raft) requestSignedState(ctx context.Context, index uint64) error {
 		_, err := r.handleSignedStateRequest(payload)
 		return err
 	}
-	_, err := r.peers.call(ctx, l.leader, kindWant, payload)
+	_, err := r.peers.Call(ctx, l.leader, peer.KindSignedState, payload)
 	return err
 }
 

@@ -7,6 +7,7 @@ import (
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/index"
 	"strongroom.internal/cluster/audit/tiles"
+	"strongroom.internal/cluster/internal/peer"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -93,7 +94,7 @@ const MaxCommand = 64 << 10
 // The two classes of error that Propose never mixes. Errors wrap exactly one of them.
 var (
 	// ErrNoEffect: the command was not and will not be committed. Retrying is safe.
-	ErrNoEffect = errors.New("had no effect")
+	ErrNoEffect = peer.ErrNoEffect
 	// ErrUnknown: the command may have been committed. Retry it only with the same request id.
-	ErrUnknown = errors.New("outcome unknown")
+	ErrUnknown = peer.ErrUnknown
 )

@@ -9,10 +9,11 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"strongroom.internal/cluster/internal/peer"
 )
 
 // Config says how a node of a Raft cluster is run. Fields without a default are required.
@@ -85,17 +86,11 @@ type Config struct {
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// isNodeID uses no regular expression, because a node checks its peers' addresses many times a second.
-func isNodeID(id string) bool {
-	return id != "" && len(id) <= 63 && id[0] != '-' && id[len(id)-1] != '-' &&
-		strings.Trim(id, "abcdefghijklmnopqrstuvwxyz0123456789-") == ""
-}
-
 // Validate reports everything that is wrong, joined.
 func (c *Config) Validate() error {
 	var errs []error
 	wrong := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
-	if !isNodeID(c.NodeID) {
+	if !peer.IsNodeID(c.NodeID) {
 		wrong("NodeID %q: 1 to 63 lower-case letters, digits and inner hyphens are needed", c.NodeID)
 	}
 	if c.DataDir == "" {

@@ -49,6 +49,7 @@
 //
 // Other nodes, and time:
 //
+//	internal/peer      TLS connections and requests between nodes
 //	peer_transport.go  Raft's transport: retries and heartbeats
 //	peer_idle.go       holding back appends that have no news
 //	peer_watch.go      pings, and who may connect

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/hashicorp/raft"
 
+	"strongroom.internal/cluster/internal/peer"
 	"strongroom.internal/cluster/pebbles"
 )
 
@@ -67,18 +68,7 @@ func (s forgetful) GetLog(index uint64, l *raft.Log) error {
 type LogStore = logStore
 
 // CutForward ends this node's connections on which it asks others.
-func (r *Raft) CutForward() {
-	r.peers.mu.Lock()
-	defer r.peers.mu.Unlock()
-	for _, slot := range r.peers.open {
-		if slot.mu.TryLock() {
-			if slot.p != nil {
-				slot.p.close()
-			}
-			slot.mu.Unlock()
-		}
-	}
-}
+func (r *Raft) CutForward() { r.peers.CloseConnections() }
 
 // Overwrite has another node replace the last entry that this node has applied, as if this node led a later term.
 func (r *Raft) Overwrite(id, hostPort string) error {
@@ -89,7 +79,7 @@ func (r *Raft) Overwrite(id, hostPort string) error {
 	if err := r.log.GetLog(at-1, &before); err != nil {
 		return err
 	}
-	return trans.AppendEntries(raft.ServerID(id), address(id, hostPort), &raft.AppendEntriesRequest{
+	return trans.AppendEntries(raft.ServerID(id), peer.Address(id, hostPort), &raft.AppendEntriesRequest{
 		RPCHeader: r.rpcHeader(),
 		Term:      term, PrevLogEntry: before.Index, PrevLogTerm: before.Term,
 		Entries: []*raft.Log{{Index: at, Term: term, Type: raft.LogNoop}},
@@ -180,7 +170,7 @@ func (r *Raft) Forge(id, hostPort string, key, value []byte, sign func(text []by
 	trans := r.secondTransport()
 	defer trans.Close()
 	var answer raft.InstallSnapshotResponse
-	err = trans.InstallSnapshot(raft.ServerID(id), address(id, hostPort), &raft.InstallSnapshotRequest{
+	err = trans.InstallSnapshot(raft.ServerID(id), peer.Address(id, hostPort), &raft.InstallSnapshotRequest{
 		RPCHeader:       r.rpcHeader(),
 		SnapshotVersion: meta.Version, Term: r.raft.CurrentTerm() + 1, Leader: r.rpcHeader().Addr, LastLogIndex: meta.Index, LastLogTerm: meta.Term,
 		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex, Size: meta.Size,
@@ -195,7 +185,7 @@ func (r *Raft) Forge(id, hostPort string, key, value []byte, sign func(text []by
 func (r *Raft) Drip(id, hostPort string, snapshot io.Reader) error {
 	trans := r.secondTransport()
 	defer trans.Close()
-	return trans.InstallSnapshot(raft.ServerID(id), address(id, hostPort), &raft.InstallSnapshotRequest{
+	return trans.InstallSnapshot(raft.ServerID(id), peer.Address(id, hostPort), &raft.InstallSnapshotRequest{
 		RPCHeader:       r.rpcHeader(),
 		SnapshotVersion: raft.SnapshotVersionMax, Term: r.raft.CurrentTerm() + 1, Leader: r.rpcHeader().Addr, LastLogIndex: 1 << 40,
 		Configuration: raft.EncodeConfiguration(r.latestConfiguration()), Size: 1 << 40,
@@ -205,13 +195,13 @@ func (r *Raft) Drip(id, hostPort string, snapshot io.Reader) error {
 // secondTransport sends what Raft itself would not.
 func (r *Raft) secondTransport() *raft.NetworkTransport {
 	return raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: dialOnly{streamLayer{r.link}, make(chan struct{})}, MaxPool: 1, Timeout: time.Minute, Logger: r.cfg.Logger,
+		Stream: dialOnly{r.link.RaftStream(), make(chan struct{})}, MaxPool: 1, Timeout: time.Minute, Logger: r.cfg.Logger,
 	})
 }
 
 // dialOnly is a stream layer for a second transport, which nobody connects to.
 type dialOnly struct {
-	streamLayer
+	raft.StreamLayer
 	closed chan struct{}
 }
 
@@ -220,8 +210,8 @@ func (d dialOnly) Close() error              { close(d.closed); return nil }
 
 // ALPN of the two protocols.
 const (
-	ALPNRaft    = alpnRaft
-	ALPNForward = alpnForward
+	ALPNRaft    = peer.ALPNRaft
+	ALPNForward = peer.ALPNForward
 )
 
 // KnownOf is the last entry that another node has signed to have applied, as far as this one knows.
@@ -248,7 +238,7 @@ func (r *Raft) Expel(id string) { r.raft.RemoveServer(raft.ServerID(id), 0, time
 func (r *Raft) AskVote(id, hostPort string, term uint64) error {
 	trans := r.secondTransport()
 	defer trans.Close()
-	return trans.RequestVote(raft.ServerID(id), address(id, hostPort), &raft.RequestVoteRequest{
+	return trans.RequestVote(raft.ServerID(id), peer.Address(id, hostPort), &raft.RequestVoteRequest{
 		RPCHeader: r.rpcHeader(),
 		Term:      term, LeadershipTransfer: true,
 	}, &raft.RequestVoteResponse{})
@@ -259,12 +249,12 @@ func (r *Raft) Heartbeat(id, hostPort string) error {
 	trans := r.secondTransport()
 	defer trans.Close()
 	q := &raft.AppendEntriesRequest{RPCHeader: r.rpcHeader(), Term: r.raft.CurrentTerm()}
-	return trans.AppendEntries(raft.ServerID(id), address(id, hostPort), q, &raft.AppendEntriesResponse{})
+	return trans.AppendEntries(raft.ServerID(id), peer.Address(id, hostPort), q, &raft.AppendEntriesResponse{})
 }
 
 // AddWithoutVote does the first half of AddNode.
 func (r *Raft) AddWithoutVote(ctx context.Context, id, hostPort string) error {
-	return r.addOrMoveServer(ctx, address(id, hostPort), r.raft.AddNonvoter)
+	return r.addOrMoveServer(ctx, peer.Address(id, hostPort), r.raft.AddNonvoter)
 }
 
 // Nominate tells another node to stand for election.
@@ -275,7 +265,7 @@ func (r *Raft) Nominate(id, hostPort string) error {
 }
 
 // Shun has this node take no messages of Raft from another one.
-func (r *Raft) Shun(id, hostPort string) { r.link.shun(address(id, hostPort)) }
+func (r *Raft) Shun(id, hostPort string) { r.link.Shun(peer.Address(id, hostPort)) }
 
 // Refused says whether this node has refused an entry of a leader.
 func (r *Raft) Refused() bool { return r.lastRefusal.Load() != nil }

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"strongroom.internal/cluster/internal/peer"
 )
 
 // leadership is the time in which this node takes one node for the leader, or knows none. Calls to that node are cancelled
@@ -52,7 +54,7 @@ func (l *leadership) trackBatch() (answered func(committed bool)) {
 // tickLeaderTimers counts one tick, and decides whether the leader is useless.
 func (r *Raft) tickLeaderTimers(l *leadership) {
 	most := int(r.leaderStallTimeout() * ticksPerHeartbeat / r.cfg.Heartbeat)
-	id, _, _ := splitAddress(l.leader)
+	id, _, _ := peer.SplitAddress(l.leader)
 	removed := id != "" && r.isRetired(id)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -71,24 +73,6 @@ func (r *Raft) tickLeaderTimers(l *leadership) {
 // leaderStallTimeout is how long this node waits for a leader that says it is well: its disk may stand still for a while.
 func (r *Raft) leaderStallTimeout() time.Duration { return r.cfg.rpcTimeout() + r.cfg.StoreDeadline }
 
-// shunFor is how long a node can't lead again after it has served nobody.
-const shunFor = time.Minute
-
-// shun takes no messages of Raft from a node for a while. The node can still follow: others connect to it.
-func (l *link) shun(a raft.ServerAddress) {
-	id, _, _ := splitAddress(a)
-	l.mu.Lock()
-	l.shunned, l.shunnedAt = id, time.Now()
-	l.mu.Unlock()
-	l.closeWhere("it has led and served nobody", func(c *trackedConn) bool { return c.accepted && c.id == id })
-}
-
-func (l *link) isShunned(id string) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return id == l.shunned && time.Since(l.shunnedAt) < shunFor
-}
-
 var errDeposed = errors.New("that node leads no more")
 
 func (r *Raft) newLeadership(leader raft.ServerAddress, began time.Time) *leadership {
@@ -97,7 +81,9 @@ func (r *Raft) newLeadership(leader raft.ServerAddress, began time.Time) *leader
 	return l
 }
 
-func (r *Raft) isSelf(a raft.ServerAddress) bool { return a == address(r.cfg.NodeID, r.link.advertise) }
+func (r *Raft) isSelf(a raft.ServerAddress) bool {
+	return a == peer.Address(r.cfg.NodeID, r.link.Advertised())
+}
 
 // bindContext returns a context that also ends with the leadership.
 func (l *leadership) bindContext(ctx context.Context) (context.Context, func()) {
@@ -113,7 +99,7 @@ func (r *Raft) watchLeaderChanges(observations <-chan raft.Observation) {
 		leader, _ := r.raft.LeaderWithID()
 		if was := r.leadership.Load(); leader != was.leader {
 			if was.useless.Load() {
-				r.link.shun(was.leader)
+				r.link.Shun(was.leader)
 			}
 			r.leadership.Store(r.newLeadership(leader, time.Now()))
 			was.end(errDeposed)
@@ -123,7 +109,7 @@ func (r *Raft) watchLeaderChanges(observations <-chan raft.Observation) {
 		case <-tick:
 			now := r.leadership.Load()
 			if r.tickLeaderTimers(now); now.leader == "" && time.Since(now.began) > 3*r.cfg.Heartbeat {
-				r.link.shun("") // the others may have elected it again
+				r.link.Shun("") // the others may have elected it again
 			}
 		case <-r.stopping:
 			return
@@ -186,7 +172,7 @@ func (r *Raft) isLeaderReachable() bool {
 	}
 	ctx, cancel := context.WithTimeout(r.life, r.cfg.Heartbeat/10)
 	defer cancel()
-	_, err := r.peers.call(ctx, leader, kindPing, nil)
+	_, err := r.peers.Call(ctx, leader, peer.KindPing, nil)
 	return err == nil || ctx.Err() != nil
 }
 
@@ -233,13 +219,15 @@ func (r *Raft) nominateCandidate(trans raft.Transport) bool {
 			continue
 		}
 		voters++
-		if id, _, _ := splitAddress(now.leader); id == m.ID && now.useless.Load() {
+		if id, _, _ := peer.SplitAddress(now.leader); id == m.ID && now.useless.Load() {
 			continue // it could say anything
 		}
 		asked.Go(func() {
 			ask := r.handleLeaderlessQuery
 			if m.ID != r.cfg.NodeID {
-				ask = func() ([]byte, error) { return r.peers.call(ctx, address(m.ID, m.Address), kindAlone, nil) }
+				ask = func() ([]byte, error) {
+					return r.peers.Call(ctx, peer.Address(m.ID, m.Address), peer.KindLeaderless, nil)
+				}
 			}
 			if at, err := ask(); err == nil && len(at) == 16 {
 				mu.Lock()
@@ -253,7 +241,7 @@ func (r *Raft) nominateCandidate(trans raft.Transport) bool {
 		return false
 	}
 	if now.leader != "" && !now.useless.Load() { // it has failed, and the node that led before may be needed
-		r.link.shun("")
+		r.link.Shun("")
 	}
 	slices.SortFunc(line, func(a, b nominee) int {
 		return cmp.Or(cmp.Compare(b.last.term, a.last.term), cmp.Compare(b.last.index, a.last.index),
@@ -274,7 +262,7 @@ func (r *Raft) nominateCandidate(trans raft.Transport) bool {
 // sendTimeoutNow tells a member to stand for election at once.
 func (r *Raft) sendTimeoutNow(trans raft.Transport, m Member) error {
 	q := &raft.TimeoutNowRequest{RPCHeader: r.rpcHeader()}
-	return trans.TimeoutNow(raft.ServerID(m.ID), address(m.ID, m.Address), q, &raft.TimeoutNowResponse{})
+	return trans.TimeoutNow(raft.ServerID(m.ID), peer.Address(m.ID, m.Address), q, &raft.TimeoutNowResponse{})
 }
 
 // canStandForElection says whether this node stands for election when another one tells it to: its leader hands over, or it

@@ -10,6 +10,8 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/hashicorp/raft"
+
+	"strongroom.internal/cluster/internal/peer"
 )
 
 const (
@@ -80,17 +82,17 @@ func (r *Raft) changeMembersAsLeader(ctx context.Context, change func(context.Co
 }
 
 func (r *Raft) addMember(ctx context.Context, id, hostPort string) error {
-	if !isNodeID(id) {
+	if !peer.IsNodeID(id) {
 		return fmt.Errorf("%w: %q is not an id of a node", ErrNoEffect, id)
 	}
 	if _, port, err := net.SplitHostPort(hostPort); err != nil || port == "" {
 		return fmt.Errorf("%w: %q is not a host:port", ErrNoEffect, hostPort)
 	}
-	a := address(id, hostPort)
+	a := peer.Address(id, hostPort)
 	c := r.latestConfiguration()
 	var found *raft.Server
 	for i, s := range c.Servers {
-		if _, other, _ := splitAddress(s.Address); s.ID != raft.ServerID(id) && other == hostPort {
+		if _, other, _ := peer.SplitAddress(s.Address); s.ID != raft.ServerID(id) && other == hostPort {
 			return fmt.Errorf("%w: node %s has the address %s", ErrNoEffect, s.ID, hostPort)
 		}
 		if s.ID == raft.ServerID(id) {
@@ -104,7 +106,7 @@ func (r *Raft) addMember(ctx context.Context, id, hostPort string) error {
 		// Reach it first: a typing error in an address must not become a member.
 		r.watch.setNewcomer(id)
 		defer r.watch.setNewcomer("")
-		if _, err := r.peers.call(ctx, a, kindPing, nil); err != nil {
+		if _, err := r.peers.Call(ctx, a, peer.KindPing, nil); err != nil {
 			return fmt.Errorf("%w: reaching the new node: %v", ErrNoEffect, err)
 		}
 		if err := r.forceSnapshotForNewNode(ctx); err != nil {
@@ -136,7 +138,7 @@ func (r *Raft) addMember(ctx context.Context, id, hostPort string) error {
 func (r *Raft) addOrMoveServer(
 	ctx context.Context, a raft.ServerAddress, add func(raft.ServerID, raft.ServerAddress, uint64, time.Duration) raft.IndexFuture,
 ) error {
-	id, hostPort, err := splitAddress(a)
+	id, hostPort, err := peer.SplitAddress(a)
 	if err != nil {
 		return err
 	}
@@ -177,7 +179,7 @@ func (r *Raft) forceSnapshotForNewNode(ctx context.Context) error {
 func (r *Raft) awaitCaughtUp(ctx context.Context, a raft.ServerAddress) error {
 	for {
 		target := r.fsm.progress.load()
-		body, err := r.peers.call(ctx, a, kindPing, nil)
+		body, err := r.peers.Call(ctx, a, peer.KindPing, nil)
 		var p pong
 		if err == nil && cbor.Unmarshal(body, &p) == nil && p.Applied+maxCatchUpLag >= target && p.Applied > 0 && p.LogMissing == 0 {
 			return nil
@@ -240,6 +242,6 @@ func (r *Raft) commitConfigurationChange(ctx context.Context, fn func(time.Durat
 	if err := r.fsm.progress.waitFor(ctx, r.stopping, f.Index()); err != nil {
 		return fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
-	r.link.sweep()
+	r.link.DisconnectNonMembers()
 	return nil
 }

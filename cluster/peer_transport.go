@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"strongroom.internal/cluster/internal/peer"
 )
 
 // transport asks again when a connection was closed before an answer came: those that Raft has kept may be to a process
@@ -100,7 +102,7 @@ func (r *Raft) awaitMemberReturn(a raft.ServerAddress, term uint64) {
 	member := func(s raft.Server) bool { return s.Address == a }
 	for r.raft.State() == raft.Leader && r.raft.CurrentTerm() == term && slices.ContainsFunc(r.latestConfiguration().Servers, member) {
 		asking, asked := context.WithTimeout(ctx, r.cfg.rpcTimeout())
-		_, err := r.peers.call(asking, a, kindPing, nil)
+		_, err := r.peers.Call(asking, a, peer.KindPing, nil)
 		if asked(); err == nil {
 			return
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/fxamacker/cbor/v2"
 	"github.com/hashicorp/raft"
+
+	"strongroom.internal/cluster/internal/peer"
 )
 
 // Each second every node asks the others how they are: their clock, what they have applied, and the members as they
@@ -31,7 +33,7 @@ type Member struct {
 func membersOf(c raft.Configuration) []Member {
 	all := make([]Member, 0, len(c.Servers))
 	for _, s := range c.Servers {
-		_, hostPort, err := splitAddress(s.Address)
+		_, hostPort, err := peer.SplitAddress(s.Address)
 		if err != nil {
 			hostPort = string(s.Address)
 		}
@@ -71,7 +73,7 @@ type pong struct {
 func (r *Raft) handlePing(sender string, payload []byte) ([]byte, error) {
 	var at string
 	if cbor.Unmarshal(payload, &at) == nil && at != "" {
-		r.link.meet(sender, at)
+		r.link.RecordAddress(sender, at)
 	}
 	yours, err := r.loadPeerPosition(sender)
 	if err != nil {
@@ -84,7 +86,7 @@ func (r *Raft) handlePing(sender string, payload []byte) ([]byte, error) {
 	index, c := r.fsm.appliedConfiguration()
 	all := membersOf(c)
 	for i, m := range all {
-		all[i].Address = r.link.where(m.ID, m.Address)
+		all[i].Address = r.link.AddressOf(m.ID, m.Address)
 	}
 	return cbor.Marshal(pong{
 		Clock: r.steadyTime().UnixNano(), Applied: r.fsm.progress.load(), ConfigIndex: index, Members: all,
@@ -254,7 +256,7 @@ func (r *Raft) watchPeers() {
 				r.pingMember(m)
 			})
 		}
-		r.link.sweep()
+		r.link.DisconnectNonMembers()
 		select {
 		case <-tick:
 		case <-r.stopping:
@@ -265,7 +267,7 @@ func (r *Raft) watchPeers() {
 
 // pingMember asks one node. If it does not answer, its connections are given up, so that what waits on them learns of it.
 func (r *Raft) pingMember(m Member) {
-	a := address(m.ID, m.Address)
+	a := peer.Address(m.ID, m.Address)
 	ctx, cancel := context.WithTimeout(r.life, r.cfg.rpcTimeout())
 	defer cancel()
 	before := r.unadjustedTime()
@@ -276,11 +278,11 @@ func (r *Raft) pingMember(m Member) {
 	if err != nil {
 		return
 	}
-	body, err := r.peers.call(ctx, a, kindPing, unknown)
+	body, err := r.peers.Call(ctx, a, peer.KindPing, unknown)
 	r.logAbsence(m.ID, err)
 	if err != nil {
 		if ctx.Err() != nil {
-			r.link.drop(m.ID)
+			r.link.DisconnectSilent(m.ID)
 		}
 		r.searchMovedMember(m)
 		return
@@ -326,17 +328,11 @@ func (r *Raft) searchMovedMember(m Member) {
 	r.watch.mu.Unlock()
 	slices.Sort(places)
 	for _, place := range slices.Compact(places) {
-		if place == "" || place == r.link.where(m.ID, m.Address) {
+		if place == "" || place == r.link.AddressOf(m.ID, m.Address) {
 			continue
 		}
 		ctx, cancel := context.WithTimeout(r.life, r.cfg.rpcTimeout())
-		c, err := r.link.dialAt(ctx, m.ID, place, alpnForward, false)
-		if err == nil {
-			var p *requestConn
-			if p, err = r.peers.greet(ctx, c); err == nil {
-				p.close()
-			}
-		}
+		err := r.peers.GreetAt(ctx, m.ID, place)
 		if cancel(); err == nil {
 			return
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/raft"
 	"golang.org/x/crypto/cryptobyte"
+
+	"strongroom.internal/cluster/internal/peer"
 )
 
 const (
@@ -25,7 +27,7 @@ const (
 
 var (
 	// errNoLeader: another node is the one to ask, or nobody is for now. Propose and Sync try again on it.
-	errNoLeader = fmt.Errorf("%w: this node is not the leader or knows none", ErrNoEffect)
+	errNoLeader = peer.ErrNoLeader
 	errBusy     = fmt.Errorf("%w: too many commands are waiting", ErrNoEffect)
 	errStopped  = errors.New("this node is stopped")
 )
@@ -315,7 +317,7 @@ func (r *Raft) forwardToLeader(batch []*proposal) {
 	defer cancel()
 	served, answered := false, l.trackBatch()
 	defer func() { answered(served) }()
-	body, err := r.peers.call(ctx, l.leader, kindPropose, encodeProposals(batch))
+	body, err := r.peers.Call(ctx, l.leader, peer.KindPropose, encodeProposals(batch))
 	if err != nil {
 		finishProposals(batch, nil, err)
 		return
@@ -373,7 +375,7 @@ func (r *Raft) handlePropose(ctx context.Context, sender string, payload []byte)
 // the message of the error; data and message are preceded by a uint32 length.
 func appendOutcomes(dst []byte, outcomes []proposalOutcome) []byte {
 	for _, o := range outcomes {
-		dst = append(dst, status(o.err))
+		dst = append(dst, peer.StatusOf(o.err))
 		data := o.result.Data
 		if o.err == nil {
 			dst = binary.BigEndian.AppendUint64(dst, o.result.Position)
@@ -397,11 +399,11 @@ func parseOutcomes(b []byte, n int) ([]proposalOutcome, error) {
 		var position uint64
 		var size uint32
 		var data []byte
-		if !s.ReadUint8(&kind) || kind == statusOK && !s.ReadUint64(&position) || !s.ReadUint32(&size) ||
+		if !s.ReadUint8(&kind) || kind == peer.StatusOK && !s.ReadUint64(&position) || !s.ReadUint32(&size) ||
 			!s.ReadBytes(&data, int(size)) {
 			return nil, errOutcomes
 		}
-		if err := statusError(kind, string(data)); err != nil {
+		if err := peer.StatusError(kind, string(data)); err != nil {
 			all[i].err = err
 		} else {
 			all[i].result = Result{Data: slices.Clip(data), Position: position}

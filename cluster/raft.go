@@ -4,13 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"strongroom.internal/cluster/internal/peer"
 )
 
 // Raft is the engine on hashicorp/raft: one node of a cluster, in this process.
@@ -19,12 +20,12 @@ type Raft struct {
 	clock  steadyClock
 	atBoot time.Time // what the wall clock of this node's start says of the time of sinceBoot's zero
 	id     *nodeIdentity
-	link   *link
+	link   *peer.Link
 	log    raft.LogStore
 	store  *guardedStore
 	fsm    *fsm
 	raft   *raft.Raft
-	peers  *peers
+	peers  *peer.Client
 	watch  peerWatch
 
 	started        atomic.Bool                    // raft is set; until then this node only answers pings
@@ -148,23 +149,17 @@ func startNode(cfg Config, id *nodeIdentity) (_ *Raft, err error) {
 	if err := r.discardStaleRaftLog(); err != nil {
 		return nil, err
 	}
-	if r.link, err = listen(&r.cfg); err != nil {
+	if r.link, err = peer.Listen(r.peerConfig()); err != nil {
 		return nil, err
 	}
-	undo = append(undo, r.link.close)
-	r.link.allowed, r.link.recognise = r.isPeerAllowed, r.checkPeerKey
-	r.link.forward = func(c net.Conn, id string) {
-		serveForward(c, r.cfg.rpcTimeout(), r.link.requestBudget(id), func(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
-			return r.handlePeerRequest(ctx, id, kind, payload)
-		})
-	}
-	r.peers = &peers{link: r.link, life: r.life, timeout: r.cfg.rpcTimeout(), open: map[raft.ServerAddress]*connSlot{}}
+	undo = append(undo, r.link.Close)
+	r.peers = peer.NewClient(r.life, r.link)
 	r.watch.init(cfg.Members)
 	r.reads.r, r.reads.ask = r, r.requestReadIndex
 	r.leaderReads.r, r.leaderReads.ask = r, r.leaderReadIndex
 
 	r.transport = transport{r: r, filtered: make(chan raft.RPC), NetworkTransport: raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: streamLayer{r.link}, MaxPool: keptConnections, Timeout: r.cfg.rpcTimeout(),
+		Stream: r.link.RaftStream(), MaxPool: keptConnections, Timeout: r.cfg.rpcTimeout(),
 		Logger:          quietLogger{cfg.Logger.Named("transport")},
 		MaxRPCsInFlight: 1, // pipelining wedges a follower after its disk stalled (hashicorp/raft issue 612)
 	})}
@@ -174,7 +169,7 @@ func startNode(cfg Config, id *nodeIdentity) (_ *Raft, err error) {
 	if err := r.bootstrapOrCheckRaftLog(conf, trans); err != nil {
 		return nil, err
 	}
-	r.link.served.Go(r.link.serve) // nodes that start together ask each other
+	r.link.Start() // nodes that start together ask each other
 	if err := r.checkDiskRollback(); err != nil {
 		return nil, err
 	}
@@ -200,6 +195,24 @@ func startNode(cfg Config, id *nodeIdentity) (_ *Raft, err error) {
 
 // testStore lets tests put a faulty disk under a node.
 var testStore func(nodeID string, s logStore) logStore
+
+func (r *Raft) peerConfig() peer.Config {
+	return peer.Config{
+		NodeID:      r.cfg.NodeID,
+		TrustDomain: r.cfg.TrustDomain,
+		Listen:      r.cfg.Listen,
+		Listener:    r.cfg.Listener,
+		Advertise:   r.cfg.Advertise,
+		Certificate: r.cfg.Certificate,
+		Roots:       r.cfg.Roots,
+		Dial:        r.cfg.Dial,
+		Logger:      r.cfg.Logger,
+		Timeout:     r.cfg.rpcTimeout(),
+		CheckKey:    r.checkPeerKey,
+		IsAllowed:   r.isPeerAllowed,
+		Handle:      r.handlePeerRequest,
+	}
+}
 
 func (r *Raft) raftConfig() *raft.Config {
 	c := raft.DefaultConfig()
@@ -293,23 +306,23 @@ func (r *Raft) stopWithFatalError(err error) {
 
 // handlePeerRequest answers a request of another node.
 func (r *Raft) handlePeerRequest(ctx context.Context, sender string, kind byte, payload []byte) ([]byte, error) {
-	if !r.started.Load() && kind != kindPing {
+	if !r.started.Load() && kind != peer.KindPing {
 		return nil, fmt.Errorf("%w: this node is starting", errNoLeader)
 	}
 	switch kind {
-	case kindPropose:
+	case peer.KindPropose:
 		return r.handlePropose(ctx, sender, payload)
-	case kindReadIndex:
+	case peer.KindReadIndex:
 		return r.handleReadIndex(ctx)
-	case kindPing:
+	case peer.KindPing:
 		return r.handlePing(sender, payload)
-	case kindLog:
+	case peer.KindLogFile:
 		return r.handleLogFileRequest(payload)
-	case kindState:
+	case peer.KindSignatures:
 		return r.handleSignaturesRequest(payload)
-	case kindAlone:
+	case peer.KindLeaderless:
 		return r.handleLeaderlessQuery()
-	case kindWant:
+	case peer.KindSignedState:
 		return r.handleSignedStateRequest(payload)
 	}
 	return nil, fmt.Errorf("%w: a request of kind %d is not known", ErrNoEffect, kind)
@@ -337,7 +350,7 @@ func (r *Raft) stop(ctx context.Context, flush bool) error {
 	shutdown := r.raft.Shutdown()
 	go func() {
 		_ = r.transport.Close() // first: else it complains that nobody connects any more
-		r.link.close()
+		r.link.Close()
 		if r.fatalErr.Load() != nil { // Raft may be blocked for ever in a write
 			ended <- nil
 			return

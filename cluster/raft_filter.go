@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"strongroom.internal/cluster/internal/peer"
 )
 
 // errMessageRefused: another node's Raft message would harm this one.
@@ -85,7 +87,7 @@ func (h *snapshotDeadlineReader) abortTransfer() {
 	now := time.Now()
 	rest := now.Add(now.Sub(h.began))
 	h.r.refuseSnapshotsUntil.Store(&rest)
-	h.r.link.closeWhere("a snapshot comes too slowly", func(c *trackedConn) bool { return c.accepted })
+	h.r.link.CloseAccepted("a snapshot comes too slowly")
 }
 
 // checkTermBound bounds terms by the clock, one for each millisecond since 1970: after the last possible one, nobody could lead. A
@@ -224,7 +226,7 @@ func decodeConfiguration(b []byte) (c raft.Configuration, err error) {
 	}
 	seen := map[string]bool{}
 	for _, s := range c.Servers {
-		id, hostPort, err := splitAddress(s.Address)
+		id, hostPort, err := peer.SplitAddress(s.Address)
 		if err != nil || id != string(s.ID) || seen[id] || seen[hostPort] {
 			return c, fmt.Errorf("%w: member %q is in the list twice, or has the address of another one", errMessageRefused, s.ID)
 		}
@@ -321,7 +323,7 @@ func checkMemberChange(
 			return fmt.Errorf("%w: the new member %q has a vote at once", errMessageRefused, s.ID)
 		}
 		moves := old == nil && len(joined) > 0 || old != nil && old.Address != s.Address
-		if _, hostPort, _ := splitAddress(s.Address); moves && !isAt(string(s.ID), hostPort) {
+		if _, hostPort, _ := peer.SplitAddress(s.Address); moves && !isAt(string(s.ID), hostPort) {
 			return fmt.Errorf("%w: member %q isn't at %s by the state", errMessageRefused, s.ID, hostPort)
 		}
 	}

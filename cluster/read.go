@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"strongroom.internal/cluster/internal/peer"
 )
 
 // View implements Engine.
@@ -131,7 +133,7 @@ func (r *Raft) requestReadIndex(ctx context.Context) (uint64, error) {
 	}
 	ctx, done := l.bindContext(ctx)
 	defer done()
-	body, err := r.peers.call(ctx, l.leader, kindReadIndex, nil)
+	body, err := r.peers.Call(ctx, l.leader, peer.KindReadIndex, nil)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %v", errNoLeader, err) // a read has no effect whatever happened
 	}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/fxamacker/cbor/v2"
+
+	"strongroom.internal/cluster/internal/peer"
 )
 
 // AwaitTurn returns nil when this node can restart: all other voters are ready, and none of them is about to restart. Then no
@@ -43,7 +45,7 @@ func (r *Raft) checkMemberCanGoOn(ctx context.Context, m Member, applied uint64)
 	ctx, cancel := context.WithTimeout(ctx, r.cfg.rpcTimeout())
 	defer cancel()
 	var p pong
-	body, err := r.peers.call(ctx, address(m.ID, m.Address), kindPing, nil)
+	body, err := r.peers.Call(ctx, peer.Address(m.ID, m.Address), peer.KindPing, nil)
 	switch {
 	case err != nil || cbor.Unmarshal(body, &p) != nil:
 		return fmt.Errorf("node %s doesn't answer", m.ID)
@@ -55,11 +57,9 @@ func (r *Raft) checkMemberCanGoOn(ctx context.Context, m Member, applied uint64)
 		return fmt.Errorf("node %s can't reach node %s", m.ID, p.Misses)
 	}
 	// An election needs new connections, and each needs the member's module. That may have begun to hang a moment ago.
-	c, err := r.link.dial(ctx, address(m.ID, m.Address), alpnForward)
-	if err != nil {
+	if r.link.CheckConnectable(ctx, peer.Address(m.ID, m.Address)) != nil {
 		return fmt.Errorf("node %s takes no new connection", m.ID)
 	}
-	_ = c.Close()
 	return nil
 }
 

@@ -25,6 +25,7 @@ import (
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/tiles"
 	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/internal/peer"
 	"strongroom.internal/cluster/pebbles"
 )
 
@@ -420,7 +421,7 @@ func GoOnAlone(cfg Config) (err error) {
 		err = w.DeleteRange(first, last)
 	}
 	alone := raft.Configuration{Servers: []raft.Server{{
-		ID: raft.ServerID(cfg.NodeID), Address: address(cfg.NodeID, cfg.Advertise), Suffrage: raft.Voter,
+		ID: raft.ServerID(cfg.NodeID), Address: peer.Address(cfg.NodeID, cfg.Advertise), Suffrage: raft.Voter,
 	}}}
 	if err == nil {
 		err = errors.Join(w.SetUint64([]byte(keyTerm), term), w.StoreLogs([]*raft.Log{{

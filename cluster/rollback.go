@@ -15,6 +15,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 	"github.com/hashicorp/raft"
 
+	"strongroom.internal/cluster/internal/peer"
 	"strongroom.internal/cluster/pebbles"
 )
 
@@ -110,9 +111,7 @@ func (r *Raft) recordPeerPosition(node string, p *signedPosition) error {
 	if err != nil || known != nil && !p.isAfter(known) {
 		return err
 	}
-	r.link.mu.Lock()
-	leaf := r.link.leaves[node]
-	r.link.mu.Unlock()
+	leaf := r.link.CertificateOf(node)
 	if leaf == nil { // the connection has ended
 		return nil
 	}
@@ -226,7 +225,7 @@ func (r *Raft) checkRollbackWithMember(ctx context.Context, m Member, own *signe
 	if m.ID == r.cfg.NodeID {
 		return true, nil
 	}
-	body, err := r.peers.call(ctx, address(m.ID, m.Address), kindPing, nil)
+	body, err := r.peers.Call(ctx, peer.Address(m.ID, m.Address), peer.KindPing, nil)
 	var p pong
 	if err != nil || cbor.Unmarshal(body, &p) != nil {
 		return false, nil

@@ -16,6 +16,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 	"github.com/hashicorp/raft"
 
+	"strongroom.internal/cluster/internal/peer"
 	"strongroom.internal/cluster/pebbles"
 )
 
@@ -289,7 +290,7 @@ func (s *markedStates) checkIncomingState(own pebble.Reader, came *pebble.DB, h 
 func (s *markedStates) fetchSignatures(ctx context.Context, m Member, at position) (all signatures, err error) {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.rpcTimeout())
 	defer cancel()
-	body, err := s.r.peers.call(ctx, address(m.ID, m.Address), kindState, at.encode())
+	body, err := s.r.peers.Call(ctx, peer.Address(m.ID, m.Address), peer.KindSignatures, at.encode())
 	if err == nil {
 		err = cbor.Unmarshal(body, &all)
 	}

@@ -412,16 +412,6 @@ func FuzzParseOutcomes(f *testing.F) {
 	})
 }
 
-func FuzzReadFrame(f *testing.F) {
-	f.Add(appendFrame(nil, 7, kindPing, []byte("payload")))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		id, kind, payload, err := readFrame(bytes.NewReader(b), maxRequest)
-		if err == nil && !bytes.HasPrefix(b, appendFrame(nil, id, kind, payload)) {
-			t.Fatal("a frame reads as another")
-		}
-	})
-}
-
 // Errors keep their class across the wire.
 func TestOutcomesKeepTheirClass(t *testing.T) {
 	sent := []proposalOutcome{

@@ -52,7 +52,7 @@ func (r *Raft) Status() Status {
 	}
 	s.Missing = r.writer.countMissingEntries()
 	s.FreeBytes, s.DiskBytes, _ = diskSpace(r.cfg.DataDir)
-	s.Refused, s.ClockSteps = r.link.refusals.Load(), time.Duration(r.clock.stepsUsed.Load())
+	s.Refused, s.ClockSteps = r.link.Refusals(), time.Duration(r.clock.stepsUsed.Load())
 	voters, heardOf := 0, 0
 	for _, m := range r.knownMembers() {
 		ms := MemberStatus{Member: m}

@@ -60,6 +60,7 @@ var rules = []rule{
 		"the replicated state machine knows commands, records and entries; engines know it",
 	},
 	{"cluster/account", ours, []string{"cluster/audit", "cluster/internal/webauthn", "hsm/message", "hsm/otp"}, "the core knows codes, passkeys and entries, nothing else"},
+	{"cluster/internal/peer", ours, []string{"cluster/audit", "cluster/audit/tiles", "cluster/durable"}, "connections know no members and no state"},
 	{"cluster/internal/webauthn", ours, nil, "a verifier knows bytes and keys"},
 	{"cluster/audit", ours, nil, "an auditor verifies without the appliance"},
 	{"cluster/memo", ours, nil, "a memory doesn't know what it keeps"},

@@ -1,18 +1,13 @@
-package cluster
+package peer
 
 import (
 	"bytes"
-	"context"
 	"io"
 	"net"
-	"runtime"
-	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
-	"golang.org/x/sync/semaphore"
 )
 
 // Raft would keep a message in memory, however long it is.
@@ -44,37 +39,5 @@ func TestMessagesOfRaftHaveABound(t *testing.T) {
 		if err == nil || n < x.least || n > x.most {
 			t.Errorf("%s: %d bytes were read, %v", name, n, err)
 		}
-	}
-}
-
-// A member asks for much on several connections, and reads nothing.
-func TestAMemberThatReadsNothingHasABudget(t *testing.T) {
-	budget := semaphore.NewWeighted(maxBudget)
-	var answers atomic.Int64
-	full := make(chan struct{}, 100)
-	for range 4 {
-		here, there := net.Pipe()
-		defer there.Close()
-		go serveForward(here, time.Minute, budget, func(context.Context, byte, []byte) ([]byte, error) {
-			answers.Add(1)
-			full <- struct{}{}
-			return make([]byte, maxBundle/2), nil
-		})
-		go func() {
-			for id := uint64(0); ; id++ {
-				if _, err := there.Write(appendFrame(nil, id, kindLog, nil)); err != nil {
-					return
-				}
-			}
-		}()
-	}
-	for range 3 { // the fourth would need room for the longest file
-		<-full
-	}
-	for answers.Load() <= 4 && budget.TryAcquire(0) { // until a request waits for room
-		runtime.Gosched()
-	}
-	if n := answers.Load(); n > 4 {
-		t.Errorf("%d answers wait, of %d bytes each", n, maxBundle/2)
 	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package peer
 
 import (
 	"strings"
@@ -10,8 +10,8 @@ func TestNodeIDsAreDNSLabelsInLowerCase(t *testing.T) {
 		"n": true, "7": true, "n-1": true, "a--b": true, strings.Repeat("n", 63): true, strings.Repeat("n", 64): false,
 		"": false, "-": false, "-n": false, "n-": false, "N1": false, "a.b": false, "a@b": false, "aäb": false, "n1\n": false,
 	} {
-		if isNodeID(id) != want {
-			t.Errorf("isNodeID(%q) is %v", id, !want)
+		if IsNodeID(id) != want {
+			t.Errorf("IsNodeID(%q) is %v", id, !want)
 		}
 	}
 }

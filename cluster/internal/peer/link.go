@@ -1,4 +1,4 @@
-package cluster
+package peer
 
 import (
 	"cmp"
@@ -17,15 +17,18 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/semaphore"
 )
 
-// Nodes talk over one TCP port, TLS 1.3 with certificates on both sides. ALPN tells the two protocols apart.
+// The ALPN names of the two protocols.
 const (
-	alpnRaft    = "strongroom-raft/1"
-	alpnForward = "strongroom-forward/1"
+	ALPNRaft    = "strongroom-raft/1"
+	ALPNForward = "strongroom-forward/1"
+)
 
+const (
 	maxHandshakes    = 32          // at once, from the address of a member, and from all other addresses together
 	maxFromStranger  = 8           // of these, from one address
 	maxConnections   = 64          // that one node may open
@@ -37,18 +40,38 @@ const (
 // errPeerRefused: the other side is not the node that it should be.
 var errPeerRefused = errors.New("peer refused")
 
-// link accepts and opens connections between nodes, and knows who is at the other end of each. A connection is kept
+// Config says who this node is, and whom it lets in.
+type Config struct {
+	NodeID      string
+	TrustDomain string
+	Listen      string       // host:port; not used if Listener is set
+	Listener    net.Listener // the Link closes it
+	Advertise   string       // the host:port at which others reach this node; empty: that of the listener
+
+	Certificate func() (*tls.Certificate, error) // called for each handshake
+	Roots       *x509.CertPool
+	Dial        func(ctx context.Context, network, address string) (net.Conn, error)
+	Logger      hclog.Logger
+	Timeout     time.Duration // for opening a connection for requests, and for writing one frame
+
+	// CheckKey returns an error if a key (PKIX DER) is not that of the node. It is called for both directions.
+	CheckKey func(id string, key []byte) error
+	// IsAllowed reports whether a node may talk with this one now. It may be called with the Link's lock held, so it must
+	// not call the Link.
+	IsAllowed func(id string) bool
+	// Handle answers a request of another node. Calls are concurrent. The context ends with the connection.
+	Handle func(ctx context.Context, sender string, kind byte, payload []byte) ([]byte, error)
+}
+
+// Link accepts and opens connections between nodes, and knows who is at the other end of each. A connection is kept
 // only while its peer is a member.
-type link struct {
-	cfg       *Config
+type Link struct {
+	cfg       Config
 	listener  net.Listener
 	advertise string
-	recognise func(id string, key []byte) error
-	allowed   func(id string) bool   // whether a node may talk with this one now
-	forward   func(net.Conn, string) // serves a connection of the forward protocol until it ends
-	raftConns chan net.Conn          // accepted, for Raft
-	closed    chan struct{}          // by close
-	served    sync.WaitGroup         // everything that serve started
+	raftConns chan net.Conn  // accepted, for Raft
+	closed    chan struct{}  // by Close
+	served    sync.WaitGroup // everything that serve started
 	once      sync.Once
 
 	mu         sync.Mutex                     // guards what follows
@@ -56,10 +79,10 @@ type link struct {
 	memberIPs  map[string]netip.Addr          // where this node reaches the others, by id
 	announced  map[string]string              // where the others say that they are, as host:port, by id
 	leaves     map[string]*x509.Certificate   // of the others, as this node has reached them
-	budgets    map[string]*semaphore.Weighted // of the requests of each other node: see serveForward
+	budgets    map[string]*semaphore.Weighted // of the requests of each other node: see serveRequests
 	handshakes map[netip.Prefix]int           // handshakes under way, by source
 	strangers  int                            // handshakes under way from addresses that no member has
-	shunned    string                         // the node that has led and served nobody: see shun
+	shunned    string                         // the node that has led and served nobody: see Shun
 	shunnedAt  time.Time
 	warnedAt   time.Time // of a connection that was refused
 
@@ -69,7 +92,7 @@ type link struct {
 type trackedConn struct {
 	net.Conn
 	id       string
-	link     *link
+	link     *Link
 	accepted bool
 	once     sync.Once
 }
@@ -83,7 +106,8 @@ func (c *trackedConn) Close() error {
 	return c.Conn.Close()
 }
 
-func listen(cfg *Config) (*link, error) {
+// Listen opens the node's port. Connections wait there until Start is called.
+func Listen(cfg Config) (*Link, error) {
 	l := cfg.Listener
 	if l == nil {
 		var err error
@@ -95,27 +119,39 @@ func listen(cfg *Config) (*link, error) {
 	if advertise == "" {
 		advertise = l.Addr().String()
 	}
-	return &link{
-		cfg: cfg, listener: l, advertise: advertise, raftConns: make(chan net.Conn), closed: make(chan struct{}),
-		conns: map[*trackedConn]struct{}{}, memberIPs: map[string]netip.Addr{}, announced: map[string]string{}, leaves: map[string]*x509.Certificate{},
+	return &Link{
+		cfg:        cfg,
+		listener:   l,
+		advertise:  advertise,
+		raftConns:  make(chan net.Conn),
+		closed:     make(chan struct{}),
+		conns:      map[*trackedConn]struct{}{},
+		memberIPs:  map[string]netip.Addr{},
+		announced:  map[string]string{},
+		leaves:     map[string]*x509.Certificate{},
 		budgets:    map[string]*semaphore.Weighted{},
 		handshakes: map[netip.Prefix]int{},
 	}, nil
 }
 
-// address is how Raft names a server: who must answer, and where.
-func address(id, hostPort string) raft.ServerAddress { return raft.ServerAddress(id + "@" + hostPort) }
+// Start accepts connections in the background, until Close.
+func (l *Link) Start() { l.served.Go(l.serve) }
 
-func splitAddress(a raft.ServerAddress) (id, hostPort string, err error) {
-	id, hostPort, ok := strings.Cut(string(a), "@")
-	if !ok || !isNodeID(id) {
-		return "", "", fmt.Errorf("%q is not an address of a node", a)
-	}
-	return id, hostPort, nil
+// Advertised returns the host:port at which others reach this node.
+func (l *Link) Advertised() string { return l.advertise }
+
+// Refusals returns how many handshakes this node has refused since its start.
+func (l *Link) Refusals() uint64 { return l.refusals.Load() }
+
+// CertificateOf returns the certificate that a node showed when this one last connected to it; nil if there is none.
+func (l *Link) CertificateOf(id string) *x509.Certificate {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.leaves[id]
 }
 
 // verifyCertificate checks the peer's certificate and returns the id in it.
-func (l *link) verifyCertificate(s tls.ConnectionState, usage x509.ExtKeyUsage) (string, error) {
+func (l *Link) verifyCertificate(s tls.ConnectionState, usage x509.ExtKeyUsage) (string, error) {
 	if len(s.PeerCertificates) == 0 {
 		return "", fmt.Errorf("%w: no certificate", errPeerRefused)
 	}
@@ -137,16 +173,16 @@ func (l *link) verifyCertificate(s tls.ConnectionState, usage x509.ExtKeyUsage) 
 	}
 	u := leaf.URIs[0].String()
 	id, ok := strings.CutPrefix(u, "spiffe://"+l.cfg.TrustDomain+"/node/")
-	if !ok || !isNodeID(id) {
+	if !ok || !IsNodeID(id) {
 		return "", fmt.Errorf("%w: %q is no node of %s", errPeerRefused, u, l.cfg.TrustDomain)
 	}
-	if err := l.recognise(id, leaf.RawSubjectPublicKeyInfo); err != nil {
+	if err := l.cfg.CheckKey(id, leaf.RawSubjectPublicKeyInfo); err != nil {
 		return "", fmt.Errorf("%w: %w", errPeerRefused, err)
 	}
 	return id, nil
 }
 
-func (l *link) baseTLSConfig() *tls.Config {
+func (l *Link) baseTLSConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion:             tls.VersionTLS13,
 		SessionTicketsDisabled: true, // each connection shows its certificate
@@ -155,9 +191,9 @@ func (l *link) baseTLSConfig() *tls.Config {
 	}
 }
 
-// meet notes where a node says that it is. It may have moved: Raft and the state follow later. A lie harms only the node that tells it,
-// because nobody else has its key.
-func (l *link) meet(id, hostPort string) {
+// RecordAddress records where a node says that it is. It may have moved: Raft and the state follow later. A lie harms only the
+// node that tells it, because nobody else has its key.
+func (l *Link) RecordAddress(id, hostPort string) {
 	if _, port, err := net.SplitHostPort(hostPort); err != nil || port == "" || len(hostPort) > maxAddress {
 		return
 	}
@@ -166,26 +202,36 @@ func (l *link) meet(id, hostPort string) {
 	l.announced[id] = hostPort
 }
 
-// where is the address of a node: its own word, or else what Raft has.
-func (l *link) where(id, hostPort string) string {
+// AddressOf returns the host:port that a node has announced, or else the given one, which Raft has.
+func (l *Link) AddressOf(id, hostPort string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return cmp.Or(l.announced[id], hostPort)
 }
 
+// CheckConnectable opens a new connection to a node, and closes it.
+func (l *Link) CheckConnectable(ctx context.Context, a raft.ServerAddress) error {
+	c, err := l.dial(ctx, a, ALPNForward)
+	if err != nil {
+		return err
+	}
+	_ = c.Close()
+	return nil
+}
+
 // dial connects to a node and makes sure that it is the one.
-func (l *link) dial(ctx context.Context, a raft.ServerAddress, alpn string) (net.Conn, error) {
-	id, hostPort, err := splitAddress(a)
+func (l *Link) dial(ctx context.Context, a raft.ServerAddress, alpn string) (net.Conn, error) {
+	id, hostPort, err := SplitAddress(a)
 	if err != nil {
 		return nil, err
 	}
-	at := l.where(id, hostPort)
+	at := l.AddressOf(id, hostPort)
 	return l.dialAt(ctx, id, at, alpn, at == hostPort)
 }
 
 // dialAt is dial at an address. Unless that is sure, the address gets the places of a member only when the node has answered there:
 // it could be a stranger's.
-func (l *link) dialAt(ctx context.Context, id, hostPort, alpn string, sure bool) (net.Conn, error) {
+func (l *Link) dialAt(ctx context.Context, id, hostPort, alpn string, sure bool) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	raw, err := l.cfg.Dial(ctx, "tcp", hostPort)
@@ -229,7 +275,7 @@ func (l *link) dialAt(ctx context.Context, id, hostPort, alpn string, sure bool)
 }
 
 // trackConn puts a connection under watch.
-func (l *link) trackConn(c net.Conn, id string, accepted bool) (*trackedConn, error) {
+func (l *Link) trackConn(c net.Conn, id string, accepted bool) (*trackedConn, error) {
 	p := &trackedConn{Conn: c, id: id, link: l, accepted: accepted}
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -262,7 +308,7 @@ func remoteIP(c net.Conn) netip.Addr {
 // reserveHandshake takes a place for a handshake, if there is one; leave gives it back. It never waits: strangers who connect
 // and say nothing would hold up the members. Each member's address has places of its own. A stranger may have a whole /64 of
 // IPv6.
-func (l *link) reserveHandshake(from netip.Addr) (leave func(), ok bool) {
+func (l *Link) reserveHandshake(from netip.Addr) (leave func(), ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	bits, most, stranger := from.BitLen(), maxHandshakes, 0
@@ -286,7 +332,7 @@ func (l *link) reserveHandshake(from netip.Addr) (leave func(), ok bool) {
 }
 
 // isMemberIP says whether a member has the address. The caller holds mu.
-func (l *link) isMemberIP(a netip.Addr) bool {
+func (l *Link) isMemberIP(a netip.Addr) bool {
 	for _, home := range l.memberIPs {
 		if home == a {
 			return true
@@ -295,7 +341,7 @@ func (l *link) isMemberIP(a netip.Addr) bool {
 	return false
 }
 
-func (l *link) serve() {
+func (l *Link) serve() {
 	for {
 		raw, err := l.listener.Accept()
 		if err != nil {
@@ -325,7 +371,7 @@ func (l *link) serve() {
 }
 
 // logRefusal warns of one connection a second at most. Anybody can cause the error, and it may quote what they have sent.
-func (l *link) logRefusal(c net.Conn, err error) {
+func (l *Link) logRefusal(c net.Conn, err error) {
 	if errors.Is(err, io.EOF) { // somebody has only looked whether the port is open
 		return
 	}
@@ -341,13 +387,13 @@ func (l *link) logRefusal(c net.Conn, err error) {
 	}
 }
 
-func (l *link) acceptHandshake(raw net.Conn) (c *trackedConn, alpn string, err error) {
+func (l *Link) acceptHandshake(raw net.Conn) (c *trackedConn, alpn string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), handshakeTimeout)
 	defer cancel()
 	var id string
 	conf := l.baseTLSConfig()
-	conf.NextProtos = []string{alpnRaft, alpnForward}
-	conf.ClientAuth = tls.RequireAnyClientCert // and verify does the rest
+	conf.NextProtos = []string{ALPNRaft, ALPNForward}
+	conf.ClientAuth = tls.RequireAnyClientCert // and verifyCertificate does the rest
 	if err := raw.SetReadDeadline(time.Now().Add(helloTimeout)); err != nil {
 		return nil, "", err
 	}
@@ -361,13 +407,13 @@ func (l *link) acceptHandshake(raw net.Conn) (c *trackedConn, alpn string, err e
 		if id == l.cfg.NodeID {
 			return fmt.Errorf("%w: it has this node's own identity", errPeerRefused)
 		}
-		if !l.allowed(id) {
+		if !l.cfg.IsAllowed(id) {
 			return fmt.Errorf("%w: %s is not a member", errPeerRefused, id)
 		}
 		if s.NegotiatedProtocol == "" {
 			return fmt.Errorf("%w: it speaks no protocol of ours", errPeerRefused)
 		}
-		if s.NegotiatedProtocol == alpnRaft && l.isShunned(id) {
+		if s.NegotiatedProtocol == ALPNRaft && l.isShunned(id) {
 			return fmt.Errorf("%w: %s has led and served nobody", errPeerRefused, id)
 		}
 		return nil
@@ -380,9 +426,11 @@ func (l *link) acceptHandshake(raw net.Conn) (c *trackedConn, alpn string, err e
 	return c, t.ConnectionState().NegotiatedProtocol, err
 }
 
-func (l *link) dispatchConn(c *trackedConn, alpn string) {
-	if alpn == alpnForward {
-		l.forward(c, c.id)
+func (l *Link) dispatchConn(c *trackedConn, alpn string) {
+	if alpn == ALPNForward {
+		serveRequests(c, l.cfg.Timeout, l.requestBudget(c.id), func(ctx context.Context, kind byte, payload []byte) ([]byte, error) {
+			return l.cfg.Handle(ctx, c.id, kind, payload)
+		})
 		c.Close()
 		return
 	}
@@ -394,7 +442,7 @@ func (l *link) dispatchConn(c *trackedConn, alpn string) {
 }
 
 // requestBudget returns the budget that all requests of a node share.
-func (l *link) requestBudget(id string) *semaphore.Weighted {
+func (l *Link) requestBudget(id string) *semaphore.Weighted {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.budgets[id] == nil {
@@ -403,9 +451,9 @@ func (l *link) requestBudget(id string) *semaphore.Weighted {
 	return l.budgets[id]
 }
 
-// sweep closes the connections of nodes that aren't members any more.
-func (l *link) sweep() {
-	gone := func(id string) bool { return !l.allowed(id) }
+// DisconnectNonMembers closes the connections of nodes that aren't members any more.
+func (l *Link) DisconnectNonMembers() {
+	gone := func(id string) bool { return !l.cfg.IsAllowed(id) }
 	l.closeWhere("it is not a member", func(c *trackedConn) bool { return gone(c.id) })
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -414,13 +462,18 @@ func (l *link) sweep() {
 	maps.DeleteFunc(l.leaves, func(id string, _ *x509.Certificate) bool { return gone(id) })
 }
 
-// drop closes all connections with a node that does not answer. Raft reads a snapshot in its main loop and with no
+// DisconnectSilent closes all connections with a node that does not answer. Raft reads a snapshot in its main loop and with no
 // deadline: a leader that vanished half-way would hold the follower up until TCP gives in.
-func (l *link) drop(node string) {
+func (l *Link) DisconnectSilent(node string) {
 	l.closeWhere("it does not answer", func(c *trackedConn) bool { return c.id == node })
 }
 
-func (l *link) closeWhere(why string, is func(*trackedConn) bool) {
+// CloseAccepted closes all connections that other nodes have opened. The reason is for the log.
+func (l *Link) CloseAccepted(why string) {
+	l.closeWhere(why, func(c *trackedConn) bool { return c.accepted })
+}
+
+func (l *Link) closeWhere(why string, is func(*trackedConn) bool) {
 	l.mu.Lock()
 	var gone []*trackedConn
 	for c := range l.conns {
@@ -435,8 +488,8 @@ func (l *link) closeWhere(why string, is func(*trackedConn) bool) {
 	}
 }
 
-// close ends all connections and waits for what serve started.
-func (l *link) close() {
+// Close ends all connections and waits for what serve started.
+func (l *Link) Close() {
 	l.once.Do(func() {
 		l.mu.Lock()
 		close(l.closed)

@@ -1,4 +1,4 @@
-package cluster
+package peer
 
 import (
 	"bytes"
@@ -13,8 +13,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// streamLayer gives Raft its connections.
-type streamLayer struct{ *link }
+// RaftStream returns the layer that gives Raft its connections. Closing it does nothing.
+func (l *Link) RaftStream() raft.StreamLayer { return streamLayer{l} }
+
+type streamLayer struct{ *Link }
 
 func (s streamLayer) Accept() (net.Conn, error) {
 	select {
@@ -26,12 +28,12 @@ func (s streamLayer) Accept() (net.Conn, error) {
 }
 
 func (s streamLayer) Close() error   { return nil } // the link is closed by its owner
-func (s streamLayer) Addr() net.Addr { return nodeAddr(address(s.cfg.NodeID, s.advertise)) }
+func (s streamLayer) Addr() net.Addr { return nodeAddr(Address(s.cfg.NodeID, s.advertise)) }
 
 func (s streamLayer) Dial(a raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	c, err := s.dial(ctx, a, alpnRaft)
+	c, err := s.dial(ctx, a, ALPNRaft)
 	if err != nil {
 		return nil, err
 	}

@@ -1,38 +1,21 @@
-package cluster
+package peer
 
 import (
-	"errors"
-	"fmt"
-	"io"
+	"bytes"
+	"crypto/tls"
 	"net/netip"
+	"slices"
+	"strings"
 	"testing"
-)
+	"time"
 
-// A vote isn't lost because Raft has kept connections to a process that has ended since.
-func TestAnAskedNodeMayHaveBeenStartedAgain(t *testing.T) {
-	other := errors.New("refused")
-	for _, tc := range []struct {
-		closed int // connections
-		last   error
-		asked  int
-	}{{0, nil, 1}, {keptConnections, nil, keptConnections + 1}, {1, other, 2}} {
-		asked := 0
-		err := retryOnClosedConn(func() error {
-			if asked++; asked <= tc.closed {
-				return fmt.Errorf("reading the answer: %w", io.EOF)
-			}
-			return tc.last
-		})
-		if asked != tc.asked || !errors.Is(err, tc.last) {
-			t.Errorf("%+v: asked %d times, %v", tc, asked, err)
-		}
-	}
-}
+	"github.com/hashicorp/go-hclog"
+)
 
 // Strangers share the places for handshakes, and none has many. Members have their own.
 func TestStrangersLeavePlacesForMembers(t *testing.T) {
 	member := netip.MustParseAddr("192.0.2.1")
-	l := &link{memberIPs: map[string]netip.Addr{"n1": member}, handshakes: map[netip.Prefix]int{}}
+	l := &Link{memberIPs: map[string]netip.Addr{"n1": member}, handshakes: map[netip.Prefix]int{}}
 	var leave []func()
 	fill := func(from string) (n int) {
 		for {
@@ -65,5 +48,26 @@ func TestStrangersLeavePlacesForMembers(t *testing.T) {
 	}
 	if len(l.handshakes) != 0 || l.strangers != 0 {
 		t.Errorf("places are still taken: %v", l.handshakes)
+	}
+}
+
+// The error of a handshake quotes the protocols that the other side has asked for.
+func TestStrangersDontFillTheLogOfANode(t *testing.T) {
+	var log bytes.Buffer
+	l, err := Listen(Config{Listen: "127.0.0.1:0", Logger: hclog.New(&hclog.LoggerOptions{Output: &log})})
+	if err != nil {
+		t.Fatal(err)
+	}
+	began := time.Now()
+	l.Start()
+	for range 20 {
+		junk := &tls.Config{NextProtos: slices.Repeat([]string{strings.Repeat("x", 250)}, 60)}
+		if _, err := tls.Dial("tcp", l.advertise, junk); err == nil {
+			t.Error("a stranger was let in")
+		}
+	}
+	l.Close()
+	if most := 1000 * (1 + int(time.Since(began).Seconds())); log.Len() == 0 || log.Len() > most {
+		t.Errorf("the log has %d bytes, want 1 to %d", log.Len(), most)
 	}
 }
