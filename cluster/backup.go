@@ -240,7 +240,7 @@ func (r *Raft) requestSignedState(ctx context.Context, index uint64) error {
 	return err
 }
 
-// handleSignedStateRequest has the leader mark a state that has the entry.
+// handleSignedStateRequest makes the leader mark a state that contains the requested entry.
 func (r *Raft) handleSignedStateRequest(payload []byte) ([]byte, error) {
 	if len(payload) != 8 {
 		return nil, fmt.Errorf("%w: an index has 8 bytes", ErrNoEffect)

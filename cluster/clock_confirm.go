@@ -20,8 +20,8 @@ const (
 	confirmedFor = 10 * time.Minute
 )
 
-// ConfirmClock has the node of a data directory, running or not, believe its clock. Somebody has compared it with another
-// one. The nodes whose clocks agree with it follow.
+// ConfirmClock makes the node of a data directory trust its clock, whether it runs or not. A person has compared that clock with
+// another one. The nodes whose clocks agree with it follow.
 func ConfirmClock(dataDir string, now time.Time) error {
 	return durable.WriteFile(filepath.Join(dataDir, clockFile), []byte(formatClockConfirmation(now)), 0o600)
 }

@@ -43,8 +43,8 @@ type Config struct {
 
 	// Machine decides commands.
 	Machine Machine
-	// Impostor says whether the state knows a node with another key, PKIX DER. A certificate alone isn't enough: who has had
-	// a module of the cluster may have made one for themselves. Default: nobody is.
+	// Impostor reports whether the state has another key (PKIX DER) for a node. A certificate alone isn't enough: an attacker
+	// who once had a module of the cluster may have issued one to themselves. Default: no node is an impostor.
 	Impostor func(r Reader, node string, key []byte) (bool, error)
 	// Members are the keys (PKIX DER) of the members that a new node knows from its join, by their ids. It talks with no other
 	// node until it is a member. Default: with every node of its trust domain.

@@ -101,7 +101,8 @@ func (r *Raft) handlePing(sender string, payload []byte) ([]byte, error) {
 // maxExchangeBytes bounds what a node says to the others, in bytes.
 const maxExchangeBytes = 16 << 10
 
-// Exchange tells all other members something, with the answers to their pings, and returns what each of them has said last.
+// Exchange sets the message that this node sends to all other members with its answers to their pings. It returns the last
+// message of each of them.
 func (r *Raft) Exchange(own []byte) map[string][]byte {
 	all := map[string][]byte{}
 	r.watch.mu.Lock()

@@ -285,8 +285,8 @@ func (r *Raft) membersInState() ([]string, error) {
 	return joined, err
 }
 
-// checkOwnMemberChange keeps this leader from a change that the others refuse: it could commit nothing any more. A node that is
-// removed has no address.
+// checkOwnMemberChange keeps this leader from a change that the others would refuse: it could commit nothing any more. An empty
+// address means that the node is to be removed.
 func (r *Raft) checkOwnMemberChange(id, hostPort string) error {
 	joined, err := r.membersInState()
 	switch is := slices.Contains(joined, id); {

@@ -46,7 +46,7 @@ func openDisk(cfg *Config, root string) (*Disk, error) {
 // View reads the state.
 func (d *Disk) View(fn func(Reader) error) error { return fn(&stateReader{src: d.fsm.st.db}) }
 
-// End is the last entry of Raft's log that is in the state, and the tree of the key-usage log that grows.
+// End returns the last entry of Raft's log that is in the state, and the head of the key-usage log's current tree.
 func (d *Disk) End() (entry uint64, head audit.Head) {
 	return d.fsm.applied.index, d.fsm.ledger.head().Head
 }

@@ -64,7 +64,8 @@ func (n *Node) addBackupKeysAndSeed(ctx context.Context, a *backup.About) error 
 // Epoch reads the present epoch.
 func (n *Node) Epoch() (account.Epoch, error) { return n.newestState().Epoch() }
 
-// Restored is the identity of the node with which a cluster goes on from a backup. Its module has the wrapping key already.
+// Restored installs the cluster's keys and issues a certificate for the node with which a cluster goes on from a backup. It
+// returns that node's identity. Its module has the wrapping key already.
 func Restored(ctx context.Context, pool Module, s machine.State, m machine.Member) (Identity, error) {
 	info, _, err := s.Cluster()
 	if err != nil {

@@ -30,8 +30,8 @@ type WrappedKeys struct {
 	Signature []byte // over machine.DeliveryText
 }
 
-// SafeTask is what the safe does next: what an approved act says, wrapping the newest version for a member that lacks it, or
-// sealing blobs again. The zero SafeTask: nothing.
+// SafeTask is the safe's next task: to carry out an approved act, to wrap the newest version for a member that lacks it, or to
+// re-wrap blobs. The zero value means that there is none.
 type SafeTask struct {
 	Order  *machine.Proposal
 	Offer  *machine.OfferKey

@@ -229,7 +229,7 @@ func (n *Node) Attempt(
 	return result, 0, Refusal(account.Stale)
 }
 
-// Settled says that the module need not be asked: the account is locked, or the request was answered before.
+// Settled reports whether the module need not be asked: the account is locked, or the request was answered before.
 func Settled(state *account.State, cmd *account.Command) bool {
 	if state.Answered(cmd.Request, cmd.Time) {
 		return true

@@ -26,7 +26,7 @@ type Identity struct {
 	Members map[string][]byte // identity keys (PKIX DER) of the members when this node joined, by their ids
 }
 
-// FoundConfig is what the first node of a cluster is made of.
+// FoundConfig describes the first node of a new cluster.
 type FoundConfig struct {
 	Pool        *hsm.Pool
 	NodeID      string

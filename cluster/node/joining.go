@@ -76,7 +76,8 @@ func (n *Node) Join(ctx context.Context, r JoinRequest) (JoinResponse, error) {
 	}, nil
 }
 
-// checkJoinApproval refuses before the hardware is asked; the core checks again when it spends the approval.
+// checkJoinApproval refuses a node that operators haven't approved, before the hardware is asked. The core checks again when it
+// spends the approval.
 func (n *Node) checkJoinApproval(ctx context.Context, hash [sha256.Size]byte, id string) error {
 	if err := n.Sync(ctx); err != nil {
 		return err
@@ -257,7 +258,7 @@ type JoinRequest struct {
 	KeepsTransport bool
 }
 
-// JoinResponse lets it in.
+// JoinResponse has what an admitted node needs to start.
 type JoinResponse struct {
 	ClusterID   string
 	TrustDomain string

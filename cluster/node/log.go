@@ -60,7 +60,7 @@ func (n *Node) LogTrees(context.Context) ([]LogTree, error) {
 	})
 }
 
-// SignedUpTo is how many entries of the whole log there are up to which a checkpoint counts.
+// SignedUpTo returns how many entries of the whole log the newest checkpoint covers.
 func SignedUpTo(trees []LogTree) int64 {
 	for _, t := range slices.Backward(trees) {
 		if t.Signed > 0 {

@@ -106,9 +106,9 @@ func (n *Node) Match(
 	return m, matches, nil
 }
 
-// Decoy is compared in the place of credentials if there are none. So the answer takes the time of one authenticator
-// app. For a name without an account, that is one whose seed is cold, as that of a person who has not signed in for
-// long.
+// Decoy returns a dummy record to compare when an account has no credentials. So the answer takes as long as for one
+// authenticator app, and doesn't allow account enumeration. For a name without an account, the seed is cold, like that of a
+// person who has not signed in for long.
 func Decoy(state *account.State, now account.Time) []hsm.RecordWindow {
 	return []hsm.RecordWindow{{Params: account.DecoyParams, Steps: account.DecoyWindow(now), Cold: state == nil}}
 }

@@ -201,8 +201,8 @@ func (n *Node) Usable() error {
 	return n.OnTime()
 }
 
-// OnTime says whether this node's clock is good enough for a command; ErrUnavailable when not. The log's times never
-// run backwards, so a clock that is far ahead would hold them for all nodes.
+// OnTime returns ErrUnavailable unless this node's clock is good enough for a command. The log's times never run backwards, so a
+// clock that is far ahead would hold them for all nodes.
 func (n *Node) OnTime() error {
 	if err := n.Members.ClockError(); err != nil {
 		return fmt.Errorf("%w: %w", err, ErrUnavailable)
@@ -224,7 +224,7 @@ func (n *Node) recordLogHealth(context.Context) error {
 // Time is now, as commands have it.
 func (n *Node) Time() account.Time { return account.Time(n.Now().UnixMilli()) }
 
-// Moment is the time of a record or a result; the zero time for 0.
+// Moment converts the time of a record or a result; 0 becomes the zero time.
 func Moment(t account.Time) time.Time {
 	if t == 0 {
 		return time.Time{}

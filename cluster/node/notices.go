@@ -126,9 +126,8 @@ type NoticeEvent struct {
 	Body   []byte // of Config.Body
 }
 
-// NoticesAfter is the number of the notice with which a stream begins that continues after another number. If that is
-// negative, the stream begins with the next notice that is written. missed says that some notices of the stream are no
-// longer kept.
+// NoticesAfter returns the number of the first notice of a stream that resumes after the given number. If that is negative, the
+// stream begins with the next notice that is written. missed says that some notices of the stream are no longer kept.
 func (n *Node) NoticesAfter(ctx context.Context, tenant string, number int64) (next uint64, missed bool, err error) {
 	if err := n.Sync(ctx); err != nil {
 		return 0, false, err

@@ -7,7 +7,7 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-// Outbox is how the delivery of a tenant's notices stands.
+// Outbox is the delivery status of a tenant's notices for one destination.
 type Outbox struct {
 	Destination string
 	Waiting     int
@@ -15,7 +15,7 @@ type Outbox struct {
 	Failure     string    // of the last try; only the leader knows it
 }
 
-// Outboxes says how the delivery of a tenant's notices stands, and how many were dropped to make room.
+// Outboxes returns the delivery status of a tenant's notices, and how many were dropped to make room.
 func (n *Node) Outboxes(ctx context.Context, tenant string) (list []Outbox, lost uint64, err error) {
 	if err := n.Sync(ctx); err != nil {
 		return nil, 0, err

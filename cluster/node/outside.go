@@ -17,8 +17,9 @@ const (
 	maxRetryAfter = 2 * time.Minute
 )
 
-// newExternalHTTPClient follows no redirects, and takes proxies and authorities from the environment. It pings, because a request
-// that times out doesn't end an HTTP/2 connection: after a load balancer's failover, all requests would go into the dead one.
+// newExternalHTTPClient returns the client for webhooks and witnesses. It follows no redirects, and takes proxies and
+// authorities from the environment. It pings, because a request that times out doesn't end an HTTP/2 connection: after a load
+// balancer's failover, all requests would go into the dead one.
 func newExternalHTTPClient() *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{
@@ -30,7 +31,7 @@ func newExternalHTTPClient() *http.Client {
 	}
 }
 
-// backoff is how long to wait after a failure that so many came before.
+// backoff returns how long to wait before the next try, given the number of earlier failures.
 func backoff(failures int) time.Duration {
 	return min(firstRetryDelay<<min(failures, 16), maxRetryDelay)
 }

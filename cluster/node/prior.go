@@ -236,8 +236,8 @@ func (n *Node) listDaysInState() (published map[string][]uint32, kept []uint32, 
 	return published, kept, err
 }
 
-// resealSettingsForNewMembers seals what this node can open to the members that can't. The first of a record's nodes that is
-// still a member does it. It looks again only when members or their keys have changed.
+// resealSettingsForNewMembers seals the earlier settings that this node can open to the members that can't. The first of a
+// record's nodes that is still a member does it. It looks again only when members or their keys have changed.
 func (n *Node) resealSettingsForNewMembers(ctx context.Context, now account.Time) error {
 	_, kept, err := n.listDaysInState()
 	if err != nil {

@@ -212,7 +212,8 @@ func (n *Node) verifyAndReplaceSeals(ctx context.Context, actor string, r *SafeR
 	return nil
 }
 
-// checkReportSignature refuses before the hardware is asked; the core checks the signature of the safe again.
+// checkReportSignature refuses a report that the safe hasn't signed, before the hardware is asked. The core checks the signature
+// again.
 func (n *Node) checkReportSignature(r *SafeReport, version uint32) error {
 	bySafe, err := View(n, func(s machine.State) (bool, error) {
 		if safe, err := s.Safe(); safe == nil { // an earlier release has made the version

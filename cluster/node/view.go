@@ -80,7 +80,7 @@ func (n *Node) Noticed(tenant, name string) <-chan struct{} {
 	return n.noticeSignals.forAccount(tenant, name).waitChannel()
 }
 
-// Settle waits a moment for this node's state to contain what the machine has just told of.
+// Settle waits up to 20 ms until views contain the change that a hook of the machine has just announced.
 func (n *Node) Settle(ctx context.Context) {
 	applied := n.Members.Status().Applied
 	wait, cancel := context.WithTimeout(ctx, 20*time.Millisecond)

@@ -123,8 +123,8 @@ func (n *Node) collectCosignatures(ctx context.Context) error {
 	return err
 }
 
-// submitCheckpointsToWitness has checkpoints cosigned. Only the last one is worth a warning: a witness that is new doesn't know
-// last year's tree.
+// submitCheckpointsToWitness asks a witness to cosign checkpoints. Only a failure of the last one is worth a warning: a new
+// witness doesn't know last year's tree.
 func (n *Node) submitCheckpointsToWitness(
 	ctx context.Context, info machine.Cluster, w *witnessState, checkpoints []machine.Checkpoint,
 ) (found []WitnessTrouble) {

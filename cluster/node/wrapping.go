@@ -15,8 +15,8 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// SignText signs for machine.Signed, with the identity key of a module, which is also that of TLS: a text that begins with "strongroom" can't be a
-// handshake (RFC 8446, Section 4.4.3).
+// SignText signs a text with the module's identity key; machine.Signed verifies it. TLS uses the same key. That is safe, because
+// a text that begins with "strongroom" can't be a handshake (RFC 8446, Section 4.4.3).
 func SignText(ctx context.Context, pool Module, text string) ([]byte, error) {
 	key, err := pool.Signer(ctx, hsm.KeyIdentity)
 	if err != nil {
