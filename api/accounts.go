@@ -104,7 +104,7 @@ func (a *API) deleteAccount(ctx context.Context, c *call, _ *none) (*wire.Answer
 
 // vetoByLinkToken compares the token with that of each link that would stop something.
 func (a *API) vetoByLinkToken(ctx context.Context, c *call, r *wire.Veto) (*wire.Answer, error) {
-	result, err := a.attempt(ctx, c, r.LinkToken.Reveal(), func(state *account.State, cmd *account.Command) error {
+	result, err := a.runTypedAttempt(ctx, c, r.LinkToken.Reveal(), func(state *account.State, cmd *account.Command) error {
 		q := &account.Veto{}
 		if cmd.Veto != nil {
 			q.MACs = cmd.Veto.MACs

@@ -95,7 +95,7 @@ func (a *API) redeemGrant(
 	ctx context.Context, c *call, typed wire.Secret, q account.RedeemGrant, right func(*account.RedeemGrant) error,
 ) (account.Result, error) {
 	macs := uint32(0)
-	result, err := a.attempt(ctx, c, typed.Reveal(), func(state *account.State, cmd *account.Command) error {
+	result, err := a.runTypedAttempt(ctx, c, typed.Reveal(), func(state *account.State, cmd *account.Command) error {
 		try := q
 		try.MACs = macs
 		cmd.RedeemGrant = &try

@@ -48,7 +48,7 @@ func (a *API) putProtection(ctx context.Context, c *call, r *wire.ProtectionChan
 	}
 	defer p.settings.Destroy()
 	settings := sha256.Sum256(p.settings.Reveal())
-	result, err := a.attempt(ctx, c, string(settings[:]), func(state *account.State, cmd *account.Command) error {
+	result, err := a.runTypedAttempt(ctx, c, string(settings[:]), func(state *account.State, cmd *account.Command) error {
 		q := p.Protect
 		cmd.Protect = &q
 		if state == nil || state.Phantom {
@@ -229,7 +229,7 @@ var lostCapabilities = []string{"two_factor_assurance", "code_required", "perman
 func (a *API) undoProtection(ctx context.Context, c *call, typed wire.Secret) (*wire.Answer, error) {
 	var settings *hsm.Secret
 	defer func() { settings.Destroy() }()
-	result, err := a.attempt(ctx, c, typed.Reveal(), func(state *account.State, cmd *account.Command) (err error) {
+	result, err := a.runTypedAttempt(ctx, c, typed.Reveal(), func(state *account.State, cmd *account.Command) (err error) {
 		q := &account.Unprotect{}
 		if cmd.Unprotect != nil {
 			q.MACs = cmd.Unprotect.MACs

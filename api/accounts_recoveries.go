@@ -96,7 +96,7 @@ func (a *API) decideRecovery(ctx context.Context, c *call, r *wire.Decision) (*w
 		typed = string(r.Signed.Signature)
 	}
 	macs := uint32(0)
-	result, err := a.attempt(ctx, c, typed, func(state *account.State, cmd *account.Command) error {
+	result, err := a.runTypedAttempt(ctx, c, typed, func(state *account.State, cmd *account.Command) error {
 		try := *q
 		cmd.RecoveryAct = &try
 		if q.Kind != account.PhoneCodeEvidence {
@@ -114,7 +114,7 @@ func (a *API) decideRecovery(ctx context.Context, c *call, r *wire.Decision) (*w
 		}
 		sent := node.SentCode(account.CodeMessage(
 			c.Tenant, c.Account, c.ID, account.PhoneChannel(state.Access.Recovery.Phone), live))
-		right, err := a.node.MatchSent(ctx, cmd, code, sent, typedMessage(c, typed))
+		right, err := a.node.MatchSent(ctx, cmd, code, sent, a.newAttempt(c).TypedMessage(typed))
 		if err != nil {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"crypto/hmac"
 	"fmt"
 
+	"strongroom.internal/api/internal/attempt"
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
@@ -147,7 +148,7 @@ func (a *API) attemptTwoStepCode(ctx context.Context, c *call, phone string, tex
 	}
 	// The phone makes a confirmation another request than a verification with the same code.
 	typed := phone + " " + text.Reveal()
-	return a.attempt(ctx, c, typed, func(state *account.State, cmd *account.Command) error {
+	return a.runTypedAttempt(ctx, c, typed, func(state *account.State, cmd *account.Command) error {
 		q := &account.VerifyTwoStep{MACs: node.AttemptMACs(cmd)}
 		cmd.VerifyTwoStep = q
 		if state.Answered(cmd.Request, cmd.Time) {
@@ -163,7 +164,7 @@ func (a *API) attemptTwoStepCode(ctx context.Context, c *call, phone string, tex
 			return nil
 		}
 		right, err := a.node.MatchSent(ctx, cmd, code, node.StepCode(account.StepMessage(cmd.Tenant, cmd.Account, to, n)),
-			typedMessage(c, typed))
+			a.newAttempt(c).TypedMessage(typed))
 		if err != nil {
 			return err
 		}
@@ -196,7 +197,7 @@ func (a *API) attemptRecoveryKey(ctx context.Context, c *call, text wire.Secret)
 	}
 	defer key.Destroy()
 	var mac []byte
-	result, err := a.attempt(ctx, c, text.Reveal(), func(state *account.State, cmd *account.Command) (err error) {
+	result, err := a.runTypedAttempt(ctx, c, text.Reveal(), func(state *account.State, cmd *account.Command) (err error) {
 		q := &account.VerifyTwoStep{MACs: node.AttemptMACs(cmd), Recovery: true}
 		cmd.VerifyTwoStep = q
 		if mac == nil && !node.Settled(state, cmd) {
@@ -220,7 +221,7 @@ func (a *API) makeRecoveryKey(ctx context.Context, c *call) (*wire.Answer, error
 	}
 	defer key.Destroy()
 	q := &account.MakeRecoveryKey{}
-	result, err := a.judge(ctx, c, func(state *account.State, cmd *account.Command) (err error) {
+	result, err := a.runAttempt(ctx, c, attempt.Func(func(state *account.State, cmd *account.Command) (err error) {
 		cmd.MakeRecoveryKey = q
 		if len(q.MAC) > 0 || state == nil || state.Answered(cmd.Request, cmd.Time) ||
 			state.RecoveryKeyable(cmd.Time) != account.Done {
@@ -229,7 +230,7 @@ func (a *API) makeRecoveryKey(ctx context.Context, c *call) (*wire.Answer, error
 		q.MAC, err = a.node.Pepper(ctx, key.Message(c.Tenant, c.Account))
 		q.MACs = 1
 		return err
-	})
+	}))
 	answer, err := answerOrRefusal(result, err)
 	if err != nil {
 		return nil, err

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
+	"strongroom.internal/api/internal/attempt"
 	"strongroom.internal/cluster/memo"
 	"strongroom.internal/cluster/node"
 )
@@ -49,8 +50,8 @@ type API struct {
 	longPollQuota      quota // requests that wait for something to happen
 	subscriberQuota    quota // of them, those that the same notices wake: a tenant's streams, or the waits for an account
 	requestQuota       quota // all others
-	paused             quota // answers to guesses
-	guessing           guessing
+	delayQuota         quota // answers to guesses
+	guesses            attempt.GuessCounter
 	auditorLimit       auditorRateLimit
 	readiness          readinessCache
 	identityCache      memo.Memo[identityLookup] // by certificate
@@ -68,8 +69,8 @@ func New(c Config) (*API, error) {
 		bodyQuota: quota{most: maxReceiving}, requestQuota: quota{most: cmp.Or(c.MaxInFlight, maxInFlight)},
 		anonymousQuota: quota{most: maxAnonymousRequests}, longPollQuota: quota{most: maxLongPolls},
 		subscriberQuota: quota{most: 2 * maxLongPolls, each: maxSubscribers},
-		paused:          quota{most: maxPaused}, logStreamQuota: quota{most: maxLogStreams}, backupQuota: quota{most: maxBackups},
-		guessing: guessing{limit: float64(cmp.Or(c.MaxWrong, maxWrong))},
+		delayQuota:      quota{most: maxPaused}, logStreamQuota: quota{most: maxLogStreams}, backupQuota: quota{most: maxBackups},
+		guesses: attempt.GuessCounter{Limit: float64(cmp.Or(c.MaxWrong, maxWrong))},
 	}
 	if a.log == nil {
 		a.log = hclog.NewNullLogger()

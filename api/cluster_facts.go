@@ -52,7 +52,7 @@ func (a *API) troubles(ctx context.Context, status *node.ClusterStatus) (_ []wir
 	f := &facts{
 		now: a.node.Now(), node: status.Node, moduleCheck: status.Module.Check, clockOffset: status.Clock, clockSteps: engine.ClockSteps,
 		freeBytes: engine.FreeBytes, diskBytes: engine.DiskBytes, refused: a.metrics.keys.all(),
-		witnesses: a.node.WitnessTroubles(), guessed: a.guessing.tenants(time.Now()),
+		witnesses: a.node.WitnessTroubles(), guessed: a.guesses.CountGuessedTenants(time.Now()),
 	}
 	if f.Outlook, err = a.node.Outlook(); err != nil {
 		return nil, err

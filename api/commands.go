@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"strongroom.internal/api/internal/attempt"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
@@ -58,53 +59,6 @@ func (a *API) commitAndReadAccount(ctx context.Context, c *call, cmd account.Com
 	}
 	state, err := a.readAccount(ctx, c)
 	return state, result, err
-}
-
-// evaluation computes what an attempt proves: see Node.Attempt.
-type evaluation func(*account.State, *account.Command) error
-
-// judge is Node.Attempt for the account of a call.
-func (a *API) judge(ctx context.Context, c *call, evaluate evaluation) (account.Result, error) {
-	var failed, guessable, repeated bool
-	strict := func(state *account.State, cmd *account.Command) error {
-		cmd.Strict = true
-		err := evaluate(state, cmd)
-		failed = state != nil && state.Failures > 0
-		guessable = cmd.VerifyAppPassword == nil && cmd.VerifyBackupCode == nil
-		repeated = cmd.Verify != nil && state.Repeated(cmd.Verify.Repeat, cmd.Time) || cmd.Enter != nil && state.Repeated(cmd.Enter.Repeat, cmd.Time)
-		return err
-	}
-	result, position, err := a.node.Attempt(ctx, c.Caller, c.Key, c.Account, strict)
-	if _, early := errors.AsType[unjudged](err); early { // this node may be behind, and not know yet of a code that was sent
-		if err = a.node.Sync(ctx); err == nil {
-			result, position, err = a.node.Attempt(ctx, c.Caller, c.Key, c.Account, strict)
-		}
-	}
-	c.position = position
-	recordCommandEffect(ctx, result, err)
-	if err == nil && guessable {
-		counted := result
-		counted.Replayed = result.Replayed || repeated // a client that has saved a code tries no new one
-		a.slowGuesses(ctx, c, failed, counted)
-	}
-	return result, err
-}
-
-// attempt is judge for a request in which somebody typed something: the same Idempotency-Key with another text is
-// another request. If evaluate asks the module, it can have the CodeMAC made in the same call.
-func (a *API) attempt(ctx context.Context, c *call, typed string, evaluate evaluation) (account.Result, error) {
-	return a.judge(ctx, c, func(state *account.State, cmd *account.Command) (err error) {
-		if state.Answered(cmd.Request, cmd.Time) { // then evaluate may ask whether it was this very request
-			if cmd.CodeMAC, err = a.typedMAC(ctx, c, typed); err != nil {
-				return err
-			}
-		}
-		if err := evaluate(state, cmd); err != nil || cmd.CodeMAC != nil {
-			return err
-		}
-		cmd.CodeMAC, err = a.typedMAC(ctx, c, typed)
-		return err
-	})
 }
 
 // readAccount reads the account of a call as it is after the call's newest command; nil if there is none.
@@ -196,8 +150,8 @@ var retryLaterOutcomes = map[account.Outcome]string{
 
 // attemptAnswer is the answer to an attempt to prove something, or err. It tells no more than the policy of the tenant allows.
 func (a *API) attemptAnswer(c *call, r account.Result, err error) (*wire.Answer, error) {
-	if early, is := errors.AsType[unjudged](err); is {
-		return &wire.Answer{Outcome: wire.TooSoon, RetryAt: node.Moment(early.until)}, nil
+	if early, is := errors.AsType[attempt.TooSoonError](err); is {
+		return &wire.Answer{Outcome: wire.TooSoon, RetryAt: node.Moment(early.Until)}, nil
 	}
 	if err != nil {
 		return nil, err

@@ -82,7 +82,7 @@ func (a *API) verifyAppPassword(ctx context.Context, c *call, r *wire.Verificati
 		q.Source = address.Unmap().WithZone("").String()
 	}
 	text := string(password.Reveal())
-	result, err := a.attempt(ctx, c, text, func(state *account.State, cmd *account.Command) (err error) {
+	result, err := a.runTypedAttempt(ctx, c, text, func(state *account.State, cmd *account.Command) (err error) {
 		cmd.VerifyAppPassword = q
 		settled := state.Answered(cmd.Request, cmd.Time) || node.Settled(state, cmd) && !a.node.AtLevel(levelAppPasswordWhileLocked)
 		if len(q.MAC) > 0 || settled { // the MAC is the same on every state

@@ -9,6 +9,7 @@ import (
 
 	"rsc.io/qr"
 
+	"strongroom.internal/api/internal/attempt"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
@@ -46,7 +47,7 @@ func (a *API) addAuthenticator(ctx context.Context, c *call, r *wire.NewCredenti
 	if err != nil {
 		return nil, err
 	}
-	seedMAC, codeMAC, err := a.computeSeedMACs(ctx, c, &uri, typedMessage(c, typed))
+	seedMAC, codeMAC, err := a.computeSeedMACs(ctx, c, &uri, a.newAttempt(c).TypedMessage(typed))
 	if err != nil {
 		return nil, err
 	}
@@ -101,7 +102,7 @@ func (a *API) addAuthenticatorWithNewSeed(
 }
 
 // computeSeedMACs makes two MACs in one call to the module. One is the SeedMAC of a credential; nil while some nodes may not know that
-// field. The other is the CodeMAC of a typedMessage, if there is one.
+// field. The other is the CodeMAC of an Attempt.TypedMessage, if there is one.
 func (a *API) computeSeedMACs(ctx context.Context, c *call, uri *otp.URI, typed []byte) (seedMAC, codeMAC []byte, err error) {
 	// Different bytes can be the same key: HMAC pads short keys with zeros, and hashes long ones.
 	key := hmac.New(uri.Params.Hash.Crypto().New, uri.Secret.Reveal()).Sum(nil)
@@ -154,38 +155,7 @@ func (a *API) resynchroniseAuthenticator(ctx context.Context, c *call, typed []w
 			return account.Result{}, err
 		}
 	}
-	both := codes[0].Reveal() + " " + codes[1].Reveal()
-	result, err := a.attempt(ctx, c, both, func(state *account.State, cmd *account.Command) error {
-		q := &account.Resync{Credential: c.ID, MACs: node.AttemptMACs(cmd)}
-		cmd.Resync = q
-		if state != nil {
-			q.Keys = state.Keys
-			if node.Settled(state, cmd) {
-				return nil
-			}
-		}
-		q.Evaluated = true
-		k := state.Find(c.ID)
-		if k == nil {
-			return nil
-		}
-		if err := a.judgeable(state, cmd, k.ID); err != nil {
-			return err
-		}
-		steps := account.ResyncWindow(k, cmd.Time)
-		m, matches, err := a.node.Match(ctx, cmd, hsm.Attempt{
-			Codes: codes[:1], Next: codes[1], Typed: typedMessage(c, both),
-		}, []account.Candidate{{Credential: k, Steps: steps, Spent: k.Watermark}})
-		if err != nil {
-			return err
-		}
-		q.MACs += m.MACs
-		for _, match := range matches {
-			q.Matches = append(q.Matches, match.Step)
-		}
-		return nil
-	})
-	return result, err
+	return a.runAttempt(ctx, c, &attempt.Resync{Codes: codes, Credential: c.ID})
 }
 
 // otpParamsWithDefaults fills in what every authenticator app understands. The schema has the names.

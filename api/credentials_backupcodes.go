@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"strongroom.internal/api/internal/attempt"
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
@@ -53,11 +54,11 @@ func (a *API) verifyBackupCode(ctx context.Context, c *call, r *wire.Verificatio
 		return nil, err
 	}
 	q := &account.VerifyBackupCode{SignIn: r.SignIn, MACs: 1}
-	result, err := a.judge(ctx, c, func(_ *account.State, cmd *account.Command) (err error) {
+	result, err := a.runAttempt(ctx, c, attempt.Func(func(_ *account.State, cmd *account.Command) (err error) {
 		cmd.VerifyBackupCode = q
 		q.MAC, err = a.node.Pepper(ctx, code.Message(c.Tenant, c.Account))
 		return err
-	})
+	}))
 	answer, err := a.attemptAnswer(c, result, err)
 	if err != nil || answer.Outcome != wire.Accepted || r.SignIn == "" {
 		return answer, err

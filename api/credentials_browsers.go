@@ -58,7 +58,7 @@ func (a *API) verifyBrowser(ctx context.Context, c *call, browser, token wire.Se
 	if err != nil {
 		return nil, err
 	}
-	mac, err := a.typedMAC(ctx, c, token.Reveal())
+	mac, err := a.newAttempt(c).TypedMAC(ctx, token.Reveal())
 	if err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/nyaruka/phonenumbers"
 
+	"strongroom.internal/api/internal/attempt"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/node"
@@ -83,7 +84,7 @@ func wirePhone(id, label, masked string, added, verified account.Time) wire.Cred
 // if there is one, adds to the command what depends on the code being right. Answer with confirmationAnswer.
 //
 // Four digits confirm a phone of two-step verification.
-func (a *API) attemptPhoneConfirmation(ctx context.Context, c *call, typed wire.Secret, also evaluation) (account.Result, error) {
+func (a *API) attemptPhoneConfirmation(ctx context.Context, c *call, typed wire.Secret, also attempt.Func) (account.Result, error) {
 	if len(typed.Reveal()) == twoStepDigits && also == nil {
 		return a.attemptTwoStepCode(ctx, c, c.ID, typed)
 	}
@@ -95,14 +96,14 @@ func (a *API) attemptPhoneConfirmation(ctx context.Context, c *call, typed wire.
 	if err != nil {
 		return account.Result{}, err
 	}
-	result, err := a.attempt(ctx, c, typed.Reveal(), func(state *account.State, cmd *account.Command) error {
+	result, err := a.runTypedAttempt(ctx, c, typed.Reveal(), func(state *account.State, cmd *account.Command) error {
 		q := &account.VerifyPhone{
 			Phone: c.ID, MACs: node.AttemptMACs(cmd), Code: state.LivePhoneCode(policy, c.ID, cmd.Time),
 		}
 		cmd.VerifyPhone = q
 		if q.Code != 0 && !node.Settled(state, cmd) {
 			sent := node.SentCode(account.CodeMessage(cmd.Tenant, cmd.Account, "", account.PhoneChannel(c.ID), q.Code))
-			right, err := a.node.MatchSent(ctx, cmd, code, sent, typedMessage(c, typed.Reveal()))
+			right, err := a.node.MatchSent(ctx, cmd, code, sent, a.newAttempt(c).TypedMessage(typed.Reveal()))
 			if err != nil {
 				return err
 			}

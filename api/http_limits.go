@@ -31,7 +31,7 @@ const (
 
 	maxStreams           = 256 // of one HTTP/2 connection
 	maxInFlight          = 1024
-	maxWrong             = 100  // see guessing
+	maxWrong             = 100  // see attempt.GuessCounter
 	maxAnonymousRequests = 16   // requests of routes that need no certificate
 	maxReceiving         = 2048 // requests whose body is on its way
 	maxLongPolls         = 6144 // requests of routes that wait, streams among them

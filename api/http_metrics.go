@@ -128,7 +128,7 @@ func (c *nodeCollector) statusMetrics(s node.ClusterStatus, o node.Outlook) []no
 		{"api_in_flight_requests", "Requests under way.", gauge, float64(c.a.requestQuota.count())},
 		{
 			"guessed_tenants", "Tenants with so many wrong codes that somebody may be guessing.",
-			gauge, float64(c.a.guessing.tenants(time.Now())),
+			gauge, float64(c.a.guesses.CountGuessedTenants(time.Now())),
 		},
 		{"log_streams", "Clients that follow the key-usage log on this node.", gauge, float64(c.a.logStreamQuota.count())},
 		{"module_ready", "1 while the node's module can compute codes.", gauge, boolToFloat(m.Status == hsm.Ready)},

@@ -3,15 +3,13 @@ package api
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
+	"strongroom.internal/api/internal/attempt"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/node"
-	"strongroom.internal/hsm"
-	"strongroom.internal/hsm/message"
 	"strongroom.internal/hsm/otp"
 )
 
@@ -217,63 +215,8 @@ func (a *API) getReceipt(ctx context.Context, c *call, _ *none) (text, error) {
 // verifyCode judges a code on its own. The module computes the codes of the account's credentials, and the core decides
 // what the matches are worth.
 func (a *API) verifyCode(ctx context.Context, c *call, credential string, code otp.Code) (*wire.Answer, error) {
-	result, err := a.judge(ctx, c, func(state *account.State, cmd *account.Command) (err error) {
-		q := &account.Verify{Device: credential, MACs: node.AttemptMACs(cmd)}
-		cmd.Verify = q
-		if err := a.judgeable(state, cmd, credential); err != nil {
-			return err
-		}
-		if state != nil {
-			q.Keys = state.Keys
-			if node.Settled(state, cmd) || state.Enrolment.Mode == account.TwoStep { // which refuses such codes for free
-				cmd.CodeMAC, err = a.typedMAC(ctx, c, code.Reveal())
-				return err
-			}
-		}
-		err = a.once(ctx, state, cmd, code.Reveal()+" "+credential, &q.Repeat, func() (bool, error) {
-			q.Evaluated = true
-			about := hsm.Attempt{Codes: []otp.Code{code}, Typed: typedMessage(c, code.Reveal())}
-			m, matches, err := a.match(ctx, state, cmd, state.Candidates(credential, cmd.Time), about)
-			q.Matches = matches
-			q.MACs += m.MACs
-			return slices.ContainsFunc(matches, func(m account.Match) bool { return state.Acceptable(m, "") }), err
-		})
-		if err == nil && cmd.CodeMAC == nil {
-			cmd.CodeMAC, err = a.typedMAC(ctx, c, code.Reveal())
-		}
-		return err
-	})
+	result, err := a.runAttempt(ctx, c, &attempt.Code{Code: code, Credential: credential})
 	return a.attemptAnswer(c, result, err)
-}
-
-// typedMAC stands for a typed text in a command; nil without an Idempotency-Key.
-func (a *API) typedMAC(ctx context.Context, c *call, typed string) ([]byte, error) {
-	about := typedMessage(c, typed)
-	if about == nil {
-		return nil, nil
-	}
-	mac, err := a.node.Pepper(ctx, about)
-	if err != nil {
-		return nil, err
-	}
-	return mac[:account.MinCodeMAC], nil
-}
-
-func typedMessage(c *call, typed string) []byte {
-	if c.Key == "" {
-		return nil
-	}
-	return message.New("strongroom/typed/v1", c.Tenant, c.Account, c.Key, typed)
-}
-
-// match is Node.Match. Without any candidate, it takes as long as with one.
-func (a *API) match(
-	ctx context.Context, state *account.State, cmd *account.Command, candidates []account.Candidate, about hsm.Attempt,
-) (hsm.Matched, []account.Match, error) {
-	if len(candidates) == 0 {
-		about.Records = node.Decoy(state, cmd.Time)
-	}
-	return a.node.Match(ctx, cmd, about, candidates)
 }
 
 // verifyPasswordAndCode judges a text that ends with a code, as older software sends it. The text is compared and
@@ -289,22 +232,7 @@ func (a *API) verifyPasswordAndCode(ctx context.Context, c *call, r *wire.Verifi
 	if r.Credential != "" { // the same text for another credential is another attempt
 		about = r.Credential + " " + about
 	}
-	var repeat []byte
-	result, err := a.attempt(ctx, c, about, func(state *account.State, cmd *account.Command) error {
-		if repeat == nil {
-			mac, err := a.node.Pepper(ctx, message.New("strongroom/repeat/v1", c.Tenant, c.Account, about))
-			if err != nil {
-				return err
-			}
-			repeat = mac[:account.RepeatSize]
-		}
-		cmd.Enter = &account.Enter{Combined: true, Repeat: repeat, MACs: max(node.AttemptMACs(cmd), 1)}
-		if err := a.judgeable(state, cmd, r.Credential); err != nil || a.over(state, cmd) {
-			return err
-		}
-		cmd.Enter.Evaluated = true
-		return a.compare(ctx, c, state, cmd, r.Credential, about, tails)
-	})
+	result, err := a.runAttempt(ctx, c, &attempt.PasswordAndCode{Text: about, Codes: tails, Credential: r.Credential})
 	answer, err := a.attemptAnswer(c, result, err)
 	if err != nil || answer.Outcome != wire.Accepted {
 		return answer, err

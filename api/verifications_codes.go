@@ -1,15 +1,12 @@
 package api
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"unicode/utf8"
 
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster/account"
-	"strongroom.internal/hsm/message"
 	"strongroom.internal/hsm/otp"
 )
 
@@ -63,27 +60,4 @@ func (e trailingDigits) possibleCodes() (codes []otp.Code) {
 // lengthBeforeCode is the length of the text before a code of so many digits, in bytes.
 func (e trailingDigits) lengthBeforeCode(digits int) int {
 	return e.starts[max(0, len(e.starts)-digits)]
-}
-
-// once has a wrong code count once: see account.WrongText. It sets repeat, and calls compare unless the account remembers
-// the text. about is the code, and all that decides with which codes it is compared.
-//
-// Most codes are right, at an account that remembers nothing. They need no MAC.
-func (a *API) once(
-	ctx context.Context, state *account.State, cmd *account.Command, about string, repeat *[]byte, compare func() (right bool, err error),
-) error {
-	compared := state == nil || len(state.WrongTexts) == 0
-	if compared {
-		if right, err := compare(); err != nil || right || !a.node.AtLevel(levelWrongCodeCountsOnce) {
-			return err
-		}
-	}
-	mac, err := a.node.Pepper(ctx, message.New("strongroom/wrong-code/v1", cmd.Tenant, cmd.Account, about))
-	if err != nil {
-		return err
-	}
-	if *repeat = mac[:account.RepeatSize]; !compared && !state.Repeated(*repeat, cmd.Time) {
-		_, err = compare()
-	}
-	return err
 }

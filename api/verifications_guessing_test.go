@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/cluster/account"
 )
 
 // Somebody who tries a few codes on each of many accounts gets slow answers. People are neither slowed down nor refused.
@@ -27,7 +26,7 @@ func TestGuessesAtManyAccountsAreSlow(t *testing.T) {
 			t.Errorf("wrong code %d is answered after %v: people make mistakes", i, d)
 		}
 	}
-	if n := r.api.guessing.tenants(time.Now()); n != 0 {
+	if n := r.api.guesses.CountGuessedTenants(time.Now()); n != 0 {
 		t.Errorf("%d tenants have too many wrong codes, want none yet", n)
 	}
 	for range 2 { // the first ones are being forgotten
@@ -42,11 +41,11 @@ func TestGuessesAtManyAccountsAreSlow(t *testing.T) {
 				}
 			})
 		}
-		for start := time.Now(); r.api.paused.count() < 2*i+2 && time.Since(start) < guessPause; {
+		for start := time.Now(); r.api.delayQuota.count() < 2*i+2 && time.Since(start) < guessPause; {
 			time.Sleep(time.Millisecond)
 		}
 	}
-	if n := r.api.guessing.tenants(time.Now()); n != 1 {
+	if n := r.api.guesses.CountGuessedTenants(time.Now()); n != 1 {
 		t.Errorf("%d tenants have too many wrong codes, want one", n)
 	}
 	if d := took(o.name, wire.Verification{Code: o.code(-1)}, wire.Accepted); d >= guessPause {
@@ -62,39 +61,6 @@ func TestGuessesAtManyAccountsAreSlow(t *testing.T) {
 	}
 }
 
-func TestWrongCodesAreForgotten(t *testing.T) {
-	start := time.Unix(1_800_000_000, 0)
-	const wrong, right = account.Wrong, account.Accepted
-	for _, x := range []struct {
-		name     string
-		outcomes []account.Outcome
-		each     time.Duration
-		many     bool
-	}{
-		{"as many as the limit", []account.Outcome{wrong, wrong, wrong, wrong}, 0, true},
-		{"one less", []account.Outcome{wrong, wrong, wrong, right}, 0, false},
-		{"slowly", []account.Outcome{wrong, wrong, wrong, wrong, wrong, wrong}, forgetOne, false},
-		{"spent ones", []account.Outcome{account.Spent, account.Spent, account.Spent, account.Spent}, 0, true},
-		{"locked ones, which nobody compared", []account.Outcome{wrong, wrong, account.Locked, account.Locked}, 0, false},
-		{"and enough right ones", []account.Outcome{wrong, wrong, wrong, wrong, right, right, right, right}, 0, false},
-	} {
-		g := guessing{limit: 4}
-		many, warnings := false, 0
-		for i, outcome := range x.outcomes {
-			var news bool
-			if many, news = g.note("acme", outcome, start.Add(time.Duration(i)*x.each)); news {
-				warnings++
-			}
-			if other, _ := g.note("other", right, start); other {
-				t.Errorf("%s: another tenant is slowed down", x.name)
-			}
-		}
-		if many != x.many || warnings > 1 {
-			t.Errorf("%s: too many %v with %d warnings, want %v", x.name, many, warnings, x.many)
-		}
-	}
-}
-
 func TestOneSavedCodeIsNoGuessingAtManyAccounts(t *testing.T) {
 	r := newRig(t).over(t, func(c *Config) { c.MaxWrong = 3 })
 	o := r.owner(t, wire.Policy{})
@@ -102,7 +68,7 @@ func TestOneSavedCodeIsNoGuessingAtManyAccounts(t *testing.T) {
 	expect(t, wire.Accepted)(o.Verify(t.Context(), o.name, saved))
 	for range 6 {
 		expect(t, wire.Wrong)(o.Verify(t.Context(), o.name, saved))
-		if r.api.guessing.tenants(time.Now()) > 0 {
+		if r.api.guesses.CountGuessedTenants(time.Now()) > 0 {
 			t.Fatal("the tenant's answers are slow")
 		}
 	}

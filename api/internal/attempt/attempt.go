@@ -1,0 +1,133 @@
+// Package attempt judges one attempt to prove something about an account, such as a code that somebody typed.
+//
+// The module compares, this package writes what it found into a command, and package account decides what that is worth. Run has the
+// steps that all proofs share. Each kind of proof has one method evaluate, with its checks in their order.
+//
+//	attempt.go   Run, and the MAC that ties an Idempotency-Key to the typed text
+//	code.go      a code on its own, a password with a code at its end, and two codes that set an authenticator's clock
+//	signin.go    a code or a text proof that finishes a sign-in
+//	checks.go    what ends an attempt before the module is asked
+//	compare.go   the comparison in the module, and the rule that a wrong code counts once
+//	guessing.go  the count of a tenant's wrong codes, which decides whether answers are delayed
+package attempt
+
+import (
+	"context"
+	"errors"
+
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm/message"
+)
+
+// Attempt says who asks which node about which account.
+type Attempt struct {
+	Node    *node.Node
+	Caller  node.Caller
+	Account string
+	Key     string // the Idempotency-Key; empty: none
+}
+
+// Proof is what somebody shows in an attempt. A Proof is for one call of Run.
+type Proof interface {
+	// typedText returns the text to which Run ties the Idempotency-Key: the same key with another text is another request.
+	typedText() (text string, ok bool)
+	// evaluate fills in the command for one state of the account. If the state changes before the command is applied, it is
+	// called again with the same command. An error ends the attempt, and nothing is committed.
+	evaluate(ctx context.Context, e evaluation) error
+}
+
+// evaluation is an attempt, one state of its account, and the command that is being filled in.
+type evaluation struct {
+	Attempt
+	state *account.State // nil: the name has no account
+	cmd   *account.Command
+}
+
+// Verdict is what the cluster has decided about an attempt.
+type Verdict struct {
+	Result   account.Result
+	Position uint64 // of the command, for Node.AccountAt
+
+	guessable   bool // the proof is short enough to be guessed
+	hadFailures bool // the account had wrong codes since its owner's last right one
+	repeated    bool // the account remembers the same wrong text
+}
+
+// Run evaluates a proof and commits the command: see Node.Attempt. A refusal is a result and no error.
+func (a Attempt) Run(ctx context.Context, proof Proof) (v Verdict, err error) {
+	evaluate := func(state *account.State, cmd *account.Command) error {
+		cmd.Strict = true
+		err := evaluation{a, state, cmd}.fillCommand(ctx, proof)
+		v.noteGuessing(state, cmd)
+		return err
+	}
+	v.Result, v.Position, err = a.Node.Attempt(ctx, a.Caller, a.Key, a.Account, evaluate)
+	if _, early := errors.AsType[TooSoonError](err); early { // this node may be behind, and not know yet of a code that was sent
+		if err = a.Node.Sync(ctx); err == nil {
+			v.Result, v.Position, err = a.Node.Attempt(ctx, a.Caller, a.Key, a.Account, evaluate)
+		}
+	}
+	return v, err
+}
+
+// fillCommand evaluates a proof, and sees to it that the command has the CodeMAC of a typed text. A proof that asks the module can
+// have that MAC made in the same call.
+func (e evaluation) fillCommand(ctx context.Context, proof Proof) error {
+	text, typed := proof.typedText()
+	if typed && e.state.Answered(e.cmd.Request, e.cmd.Time) { // then the proof may ask whether it was this very request
+		if err := e.setCodeMAC(ctx, text); err != nil {
+			return err
+		}
+	}
+	if err := proof.evaluate(ctx, e); err != nil {
+		return err
+	}
+	if typed && e.cmd.CodeMAC == nil {
+		return e.setCodeMAC(ctx, text)
+	}
+	return nil
+}
+
+func (e evaluation) setCodeMAC(ctx context.Context, text string) (err error) {
+	e.cmd.CodeMAC, err = e.TypedMAC(ctx, text)
+	return err
+}
+
+// TypedMAC returns the MAC that stands for a typed text in a command; nil without an Idempotency-Key.
+func (a Attempt) TypedMAC(ctx context.Context, text string) ([]byte, error) {
+	about := a.TypedMessage(text)
+	if about == nil {
+		return nil, nil
+	}
+	mac, err := a.Node.Pepper(ctx, about)
+	if err != nil {
+		return nil, err
+	}
+	return mac[:account.MinCodeMAC], nil
+}
+
+// TypedMessage returns the message of which TypedMAC is the MAC; nil without an Idempotency-Key.
+func (a Attempt) TypedMessage(text string) []byte {
+	if a.Key == "" {
+		return nil
+	}
+	return message.New("strongroom/typed/v1", a.Caller.Tenant, a.Account, a.Key, text)
+}
+
+// Func is a proof that its caller evaluates: see Node.Attempt. The Idempotency-Key isn't tied to a text.
+type Func func(*account.State, *account.Command) error
+
+func (Func) typedText() (string, bool) { return "", false }
+
+func (f Func) evaluate(_ context.Context, e evaluation) error { return f(e.state, e.cmd) }
+
+// Typed is a Func for a request in which somebody typed a text. The same Idempotency-Key with another text is another request.
+type Typed struct {
+	Text     string
+	Evaluate Func
+}
+
+func (p Typed) typedText() (string, bool) { return p.Text, true }
+
+func (p Typed) evaluate(_ context.Context, e evaluation) error { return p.Evaluate(e.state, e.cmd) }

@@ -1,0 +1,135 @@
+package attempt
+
+import (
+	"context"
+	"slices"
+
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm"
+	"strongroom.internal/hsm/message"
+	"strongroom.internal/hsm/otp"
+)
+
+// Code is a code on its own, without a sign-in.
+type Code struct {
+	Code       otp.Code
+	Credential string // whose codes alone count; empty: all
+}
+
+// typedText is false, because evaluate sets the CodeMAC itself.
+func (*Code) typedText() (string, bool) { return "", false }
+
+func (p *Code) evaluate(ctx context.Context, e evaluation) error {
+	q := &account.Verify{Device: p.Credential, MACs: node.AttemptMACs(e.cmd)}
+	e.cmd.Verify = q
+	if err := e.checkPasskeyRequired(); err != nil {
+		return err
+	}
+	if err := e.checkRestoreWait(p.Credential); err != nil {
+		return err
+	}
+	if e.state != nil {
+		q.Keys = e.state.Keys
+		if e.isAlreadyDecided() {
+			return e.setCodeMAC(ctx, p.Code.Reveal())
+		}
+	}
+	if err := e.compareUnlessRepeated(ctx, p, p.Code.Reveal()+" "+p.Credential, &q.Repeat); err != nil {
+		return err
+	}
+	if e.cmd.CodeMAC == nil {
+		return e.setCodeMAC(ctx, p.Code.Reveal())
+	}
+	return nil
+}
+
+func (p *Code) compare(ctx context.Context, e evaluation) (right bool, err error) {
+	q := e.cmd.Verify
+	q.Evaluated = true
+	about := hsm.Attempt{Codes: []otp.Code{p.Code}, Typed: e.TypedMessage(p.Code.Reveal())}
+	m, matches, err := e.matchOrDecoy(ctx, e.state.Candidates(p.Credential, e.cmd.Time), about)
+	q.Matches = matches
+	q.MACs += m.MACs
+	return slices.ContainsFunc(matches, func(m account.Match) bool { return e.state.Acceptable(m, "") }), err
+}
+
+// PasswordAndCode is a text that ends with a code. The same text again is refused again and costs nothing: see account.WrongText.
+type PasswordAndCode struct {
+	Text       string     // equal for two attempts only if one repeats the other
+	Codes      []otp.Code // with which the text may end
+	Credential string     // whose codes alone count; empty: all
+
+	repeat []byte // the MAC of Text, which is the same on every state
+}
+
+func (p *PasswordAndCode) typedText() (string, bool) { return p.Text, true }
+
+func (p *PasswordAndCode) evaluate(ctx context.Context, e evaluation) error {
+	if p.repeat == nil {
+		mac, err := e.Node.Pepper(ctx, message.New("strongroom/repeat/v1", e.Caller.Tenant, e.Account, p.Text))
+		if err != nil {
+			return err
+		}
+		p.repeat = mac[:account.RepeatSize]
+	}
+	e.cmd.Enter = &account.Enter{Combined: true, Repeat: p.repeat, MACs: max(node.AttemptMACs(e.cmd), 1)}
+	if err := e.checkPasskeyRequired(); err != nil {
+		return err
+	}
+	if err := e.checkRestoreWait(p.Credential); err != nil {
+		return err
+	}
+	if e.state != nil {
+		e.bindEnterToState()
+		if e.isAlreadyDecided() || e.state.Repeated(p.repeat, e.cmd.Time) {
+			return nil
+		}
+	}
+	e.cmd.Enter.Evaluated = true
+	return e.compareEnteredCodes(ctx, p.Credential, p.Codes, p.Text)
+}
+
+// Resync is two codes of an authenticator that follow each other. They are searched in a wider window (RFC 4226, Section 7.4).
+type Resync struct {
+	Codes      [2]otp.Code
+	Credential string
+}
+
+func (p *Resync) typedText() (string, bool) { return p.bothCodes(), true }
+
+func (p *Resync) bothCodes() string { return p.Codes[0].Reveal() + " " + p.Codes[1].Reveal() }
+
+func (p *Resync) evaluate(ctx context.Context, e evaluation) error {
+	q := &account.Resync{Credential: p.Credential, MACs: node.AttemptMACs(e.cmd)}
+	e.cmd.Resync = q
+	if e.state != nil {
+		q.Keys = e.state.Keys
+		if node.Settled(e.state, e.cmd) {
+			return nil
+		}
+	}
+	q.Evaluated = true
+	k := e.state.Find(p.Credential)
+	if k == nil {
+		return nil
+	}
+	if err := e.checkPasskeyRequired(); err != nil {
+		return err
+	}
+	if err := e.checkRestoreWait(k.ID); err != nil {
+		return err
+	}
+	steps := account.ResyncWindow(k, e.cmd.Time)
+	m, matches, err := e.Node.Match(ctx, e.cmd, hsm.Attempt{
+		Codes: p.Codes[:1], Next: p.Codes[1], Typed: e.TypedMessage(p.bothCodes()),
+	}, []account.Candidate{{Credential: k, Steps: steps, Spent: k.Watermark}})
+	if err != nil {
+		return err
+	}
+	q.MACs += m.MACs
+	for _, match := range matches {
+		q.Matches = append(q.Matches, match.Step)
+	}
+	return nil
+}
