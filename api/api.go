@@ -13,6 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"strongroom.internal/api/internal/attempt"
+	"strongroom.internal/api/internal/health"
+	"strongroom.internal/api/internal/limit"
 	"strongroom.internal/cluster/memo"
 	"strongroom.internal/cluster/node"
 )
@@ -35,22 +37,23 @@ type API struct {
 	logsRequests   bool // log every request
 	registry       *prometheus.Registry
 	metrics        *metrics
+	health         *health.Monitor
 	mux            *http.ServeMux
 	publicInFlight atomic.Int64
-	logStreamQuota quota           // streams of the log
-	backupQuota    quota           // backups that are being made
+	logStreamQuota limit.Quota     // streams of the log
+	backupQuota    limit.Quota     // backups that are being made
 	heartbeat      time.Duration   // of streams
 	writeTimeout   time.Duration   // for a client that doesn't read its stream
 	shutdown       context.Context // ends streams, which would hold up the server's end
 	beginShutdown  context.CancelFunc
 	caughtUp       atomic.Bool // the state has been up to date once since the node started
 
-	bodyQuota          quota // requests whose body is on its way
-	anonymousQuota     quota // requests of routes that need no certificate
-	longPollQuota      quota // requests that wait for something to happen
-	subscriberQuota    quota // of them, those that the same notices wake: a tenant's streams, or the waits for an account
-	requestQuota       quota // all others
-	delayQuota         quota // answers to guesses
+	bodyQuota          limit.Quota // requests whose body is on its way
+	anonymousQuota     limit.Quota // requests of routes that need no certificate
+	longPollQuota      limit.Quota // requests that wait for something to happen
+	subscriberQuota    limit.Quota // of them, those that the same notices wake: a tenant's streams, or the waits for an account
+	requestQuota       limit.Quota // all others
+	delayQuota         limit.Quota // answers to guesses
 	guesses            attempt.GuessCounter
 	auditorLimit       auditorRateLimit
 	readiness          readinessCache
@@ -66,12 +69,17 @@ func New(c Config) (*API, error) {
 	a := &API{
 		node: c.Node, trustDomain: c.TrustDomain, log: c.Log, registry: c.Registry, mux: http.NewServeMux(),
 		heartbeat: streamHeartbeat, writeTimeout: streamWriteTimeout,
-		bodyQuota: quota{most: maxReceiving}, requestQuota: quota{most: cmp.Or(c.MaxInFlight, maxInFlight)},
-		anonymousQuota: quota{most: maxAnonymousRequests}, longPollQuota: quota{most: maxLongPolls},
-		subscriberQuota: quota{most: 2 * maxLongPolls, each: maxSubscribers},
-		delayQuota:      quota{most: maxPaused}, logStreamQuota: quota{most: maxLogStreams}, backupQuota: quota{most: maxBackups},
-		guesses: attempt.GuessCounter{Limit: float64(cmp.Or(c.MaxWrong, maxWrong))},
+		bodyQuota:       limit.Quota{Max: maxReceiving},
+		anonymousQuota:  limit.Quota{Max: maxAnonymousRequests},
+		longPollQuota:   limit.Quota{Max: maxLongPolls},
+		subscriberQuota: limit.Quota{Max: 2 * maxLongPolls, MaxPerParty: maxSubscribers},
+		requestQuota:    limit.Quota{Max: cmp.Or(c.MaxInFlight, maxInFlight)},
+		delayQuota:      limit.Quota{Max: maxPaused},
+		logStreamQuota:  limit.Quota{Max: maxLogStreams},
+		backupQuota:     limit.Quota{Max: maxBackups},
+		guesses:         attempt.GuessCounter{Limit: float64(cmp.Or(c.MaxWrong, maxWrong))},
 	}
+	a.health = health.NewMonitor(c.Node, a.isWellFormedIdentity)
 	if a.log == nil {
 		a.log = hclog.NewNullLogger()
 	}

@@ -48,7 +48,7 @@ func (a *API) runTypedAttempt(ctx context.Context, c *call, text string, evaluat
 
 // delayAnswer waits for guessPause, unless too many answers wait already.
 func (a *API) delayAnswer(ctx context.Context, tenant string) {
-	leave, ok := a.delayQuota.enter(tenant)
+	leave, ok := a.delayQuota.Enter(tenant)
 	if !ok {
 		return
 	}

@@ -60,7 +60,7 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 			w.Backup.Problem = b.Err.Error()
 		}
 	}
-	if w.Troubles, err = a.troubles(ctx, &s); err != nil {
+	if w.Troubles, err = a.findTroubles(ctx, &s); err != nil {
 		return nil, err
 	}
 	roster, err := a.operatorRoster()

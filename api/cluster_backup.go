@@ -40,7 +40,7 @@ func (d *backupWriter) Write(b []byte) (int, error) {
 }
 
 func (a *API) serveBackup(w http.ResponseWriter, c *call, q *wire.BackupQuery) error {
-	leave, ok := a.backupQuota.enter(quotaPartyOf(c.Caller))
+	leave, ok := a.backupQuota.Enter(quotaPartyOf(c.Caller))
 	if !ok {
 		return errBackups
 	}

@@ -16,7 +16,7 @@ func TestANodeMakesFewBackupsAtOnce(t *testing.T) {
 	url := "GET https://" + r.addr + "/v1/backup"
 	var all []func()
 	for _, operator := range []string{"mallory", "mallory", "oscar", "trudy"} {
-		if leave, ok := r.api.backupQuota.enter(operator); ok {
+		if leave, ok := r.api.backupQuota.Enter(operator); ok {
 			all = append(all, leave)
 		}
 	}

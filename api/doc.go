@@ -7,7 +7,7 @@
 //
 // # The way of a request
 //
-//	http_server.go    runs the listeners and TLS
+//	http_server.go    runs the listeners and TLS; internal/limit bounds their connections
 //	http_guard.go     routes the request, checks the role and the quotas, and sets a deadline
 //	http_identity.go  identifies the client by its key
 //	http_request.go   checks the body or query against the schema of its type, and writes the answer
@@ -25,7 +25,7 @@
 //	notices.go         the stream of notices, and the bodies of webhooks and text messages
 //	tenants.go         policies and webhooks
 //	log*.go            the key-usage log: search, proofs, tiles, retention, and the public listener
-//	cluster*.go        status, nodes, clients, wrapping keys, backups, proposals and readiness
+//	cluster*.go        status, nodes, clients, wrapping keys, backups, proposals and readiness; internal/health finds the troubles
 //
 // # Shared by all
 //
@@ -33,7 +33,7 @@
 //	levels.go        the feature level of each rule
 //	compat.go        what only the data of an earlier release needs
 //	http_limits.go   every bound, and the checks of names and ids
-//	http_quota.go    which quota a request uses
+//	http_quota.go    which quota of internal/limit a request uses
 //	http_stream.go   server-sent events
 //	http_metrics.go  Prometheus metrics
 //	http_pages.go    /docs, /openapi.json and /metrics

@@ -150,7 +150,7 @@ func (a *API) guardAndServe(o *operation, w http.ResponseWriter, r *http.Request
 		}
 	}
 	if !o.exemptFromQuota {
-		leave, ok := a.quotaFor(o).enter(e.quotaParty())
+		leave, ok := a.quotaFor(o).Enter(e.quotaParty())
 		if !ok {
 			return errOverloaded
 		}
@@ -158,7 +158,7 @@ func (a *API) guardAndServe(o *operation, w http.ResponseWriter, r *http.Request
 		defer e.releasePlace()
 	}
 	if o.maxWait != 0 && e.caller.Tenant != "" {
-		leave, ok := a.subscriberQuota.enter(e.caller.Tenant + "\x00" + r.PathValue("account"))
+		leave, ok := a.subscriberQuota.Enter(e.caller.Tenant + "\x00" + r.PathValue("account"))
 		if !ok {
 			return errOverloaded
 		}
@@ -184,7 +184,7 @@ func (a *API) guardAndServe(o *operation, w http.ResponseWriter, r *http.Request
 
 // readBodyWithinQuota reads the body. Bodies that are on their way have places of their own, which bound the memory that they take.
 func (a *API) readBodyWithinQuota(e *exchange, w http.ResponseWriter, r *http.Request) ([]byte, error) {
-	leave, ok := a.bodyQuota.enter(e.quotaParty())
+	leave, ok := a.bodyQuota.Enter(e.quotaParty())
 	if !ok {
 		return nil, errOverloaded
 	}
@@ -237,7 +237,7 @@ func (a *API) serveUnknownRoute(w http.ResponseWriter, r *http.Request) {
 // countAndLogRequest counts the request and logs what an operator has to know. The key-usage log has the rest.
 func (a *API) countAndLogRequest(r *http.Request, e *exchange, took time.Duration) {
 	a.metrics.observeRequest(e, took)
-	a.noteRefusal(r, e.err)
+	a.recordRefusedKey(r, e.err)
 	level := a.log.Debug
 	switch {
 	case e.problem == internalKind.name:

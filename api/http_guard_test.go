@@ -17,6 +17,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"strongroom.internal/api/internal/limit"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
 )
@@ -100,7 +101,7 @@ func TestMalformedRequestsAreRefused(t *testing.T) {
 
 func TestALoadedNodeShedsRequestsAndIsStillAlive(t *testing.T) {
 	r := newRig(t).over(t, func(c *Config) { c.MaxInFlight = 1 })
-	leave, _ := r.api.requestQuota.enter("acme")
+	leave, _ := r.api.requestQuota.Enter("acme")
 	c := r.raw(t, "operator/olga")
 	got := send(t, c, "GET https://"+r.addr+"/v1/cluster", "")
 	if got.problem() != "overloaded" || got.header.Get("Retry-After") == "" ||
@@ -118,13 +119,13 @@ func TestALoadedNodeShedsRequestsAndIsStillAlive(t *testing.T) {
 
 // Each party leaves as many places as it has, so that two together don't take them all.
 func TestATenantDoesNotTakeThePlacesOfOthers(t *testing.T) {
-	p := quota{most: 8}
+	p := limit.Quota{Max: 8}
 	var all []func()
 	enter := func(party string, want bool) {
 		t.Helper()
-		leave, ok := p.enter(party)
+		leave, ok := p.Enter(party)
 		if ok != want {
-			t.Errorf("%s gets a place: %v, with %d taken", party, ok, p.count())
+			t.Errorf("%s gets a place: %v, with %d taken", party, ok, p.Taken())
 		}
 		if ok {
 			all = append(all, leave)
@@ -146,8 +147,8 @@ func TestATenantDoesNotTakeThePlacesOfOthers(t *testing.T) {
 	for _, leave := range all {
 		leave()
 	}
-	if len(p.of) != 0 || p.count() != 0 {
-		t.Errorf("%d places of %v are still taken", p.count(), p.of)
+	if p.Taken() != 0 {
+		t.Errorf("%d places are still taken", p.Taken())
 	}
 }
 
@@ -158,7 +159,7 @@ func TestFewRequestsWaitForTheSameNotices(t *testing.T) {
 	for _, about := range []string{"", "alice"} {
 		n := 0
 		for ok := true; ok; n++ {
-			_, ok = r.api.subscriberQuota.enter("acme\x00" + about)
+			_, ok = r.api.subscriberQuota.Enter("acme\x00" + about)
 		}
 		if n-1 != maxSubscribers {
 			t.Errorf("%d requests wait for notices about %q", n-1, about)
@@ -194,9 +195,9 @@ func TestStrangersDoNotTakeThePlacesOfClients(t *testing.T) {
 			}
 		})
 	}
-	for end := time.Now().Add(20 * time.Second); r.api.bodyQuota.count() < bodies; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(20 * time.Second); r.api.bodyQuota.Taken() < bodies; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("%d of %d bodies are on their way", r.api.bodyQuota.count(), bodies)
+			t.Fatalf("%d of %d bodies are on their way", r.api.bodyQuota.Taken(), bodies)
 		}
 	}
 	for path, want := range map[string]int{"/v1/cluster": 200, "/readyz": 204} {

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"strongroom.internal/api/internal/limit"
 	"strongroom.internal/cluster/node"
 )
 
@@ -53,7 +54,7 @@ func CallerFromIdentity(td, uri string) (node.Caller, error) {
 
 // connectionIdentity is who is at the other end of a connection, and when that was last looked up.
 type connectionIdentity struct {
-	conn *conn // nil: it isn't one of the listener
+	conn *limit.Conn // nil: it isn't one of the listener
 
 	mu sync.Mutex
 	identityLookup
@@ -73,7 +74,7 @@ type connectionIdentityKey struct{}
 func withConnectionIdentity(ctx context.Context, c net.Conn) context.Context {
 	p := &connectionIdentity{}
 	if t, ok := c.(*tls.Conn); ok {
-		p.conn, _ = t.NetConn().(*conn)
+		p.conn, _ = t.NetConn().(*limit.Conn)
 	}
 	return context.WithValue(ctx, connectionIdentityKey{}, p)
 }
@@ -96,7 +97,7 @@ func (a *API) authenticate(w http.ResponseWriter, r *http.Request) (node.Caller,
 	defer p.mu.Unlock()
 	if time.Since(p.at) > identityCacheTTL {
 		p.identityLookup = a.refreshIdentity(r.Context(), r.TLS.PeerCertificates[0], p.identityLookup)
-		if p.err == nil && p.conn != nil && !p.conn.welcome(quotaPartyOf(p.caller)) {
+		if p.err == nil && p.conn != nil && !p.conn.PromoteToClient(quotaPartyOf(p.caller)) {
 			p.stale, p.err = true, errOverloaded
 		}
 	}
@@ -141,7 +142,7 @@ func (a *API) refreshIdentity(ctx context.Context, leaf *x509.Certificate, last 
 	l.at = time.Now()
 	if l.err == nil {
 		a.identityCache.Keep(leaf.Raw, l)
-		a.metrics.keys.served.Keep(leaf.RawSubjectPublicKeyInfo, servedKey{l.caller.Identity, a.node.Now()})
+		a.health.RecordServed(leaf, l.caller.Identity)
 	} else {
 		a.identityCache.Take(leaf.Raw)
 	}

@@ -13,11 +13,12 @@ import (
 	"testing"
 	"time"
 
+	"strongroom.internal/api/internal/limit"
 	"strongroom.internal/cluster/node/nodetest"
 )
 
 // behind serves the API behind a listener for 8 strangers and 16 clients.
-func (r *rig) behind(t *testing.T, patience time.Duration) (*rig, *listener) {
+func (r *rig) behind(t *testing.T, patience time.Duration) (*rig, *limit.Listener) {
 	t.Helper()
 	socket, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -28,8 +29,9 @@ func (r *rig) behind(t *testing.T, patience time.Duration) (*rig, *listener) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := newListener(socket, 64)
-	d.patience = patience
+	bounds := connectionLimits(64)
+	bounds.StrangerTimeout = patience
+	d := limit.NewListener(socket, bounds)
 	server := newHTTPServer(r.api, r.api.log)
 	ended := make(chan error, 1)
 	config := ServerTLS(func() (*tls.Certificate, error) { return r.Certificate, nil }, authority)
@@ -40,20 +42,13 @@ func (r *rig) behind(t *testing.T, patience time.Duration) (*rig, *listener) {
 			t.Error(err)
 		}
 		nodetest.Eventually(t, func() error {
-			if strangers, clients := d.crowded(), d.clients.count(); strangers+clients != 0 {
+			if strangers, clients := d.Count(); strangers+clients != 0 {
 				return fmt.Errorf("after the end, %d strangers and %d clients have a place", strangers, clients)
 			}
 			return nil
 		})
 	})
 	return &rig{Node: r.Node, api: r.api, addr: socket.Addr().String()}, d
-}
-
-// crowded is how many strangers are connected.
-func (d *listener) crowded() int {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return len(d.strangers)
 }
 
 // silent connects from an address, and says nothing.
@@ -83,11 +78,11 @@ func TestSilentStrangersKeepNoClientOut(t *testing.T) {
 	}
 	get(r.raw(t, "operator/otto"))
 	get(known)
-	if got := d.clients.count(); got != 2 {
+	if _, got := d.Count(); got != 2 {
 		t.Errorf("two clients have %d connections", got)
 	}
 	nodetest.Eventually(t, func() error {
-		if n := d.crowded(); n > d.most {
+		if n, _ := d.Count(); n > 8 {
 			return fmt.Errorf("%d strangers are connected", n)
 		}
 		return nil
@@ -117,7 +112,7 @@ func TestAStrangersConnectionEndsSoon(t *testing.T) {
 	if _, err := io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Error("a stranger who asks nothing is still connected")
 	}
-	if got := d.clients.count(); got != 1 {
+	if _, got := d.Count(); got != 1 {
 		t.Errorf("a client has %d connections, want its one", got)
 	}
 }

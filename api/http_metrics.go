@@ -14,6 +14,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"strongroom.internal/api/internal/health"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
@@ -28,8 +29,6 @@ type metrics struct {
 	routes            map[string]*routeMetrics // by pattern; complete when New returns, read only after
 	page              http.Handler
 	refusedHandshakes atomic.Uint64 // handshakes
-	keys              refusedKeys
-	growth            atomic.Pointer[logGrowth]
 }
 
 // routeMetrics saves the hot path the look-up by labels.
@@ -125,12 +124,12 @@ func (c *nodeCollector) statusMetrics(s node.ClusterStatus, o node.Outlook) []no
 		{"api_refused_handshakes_total", "TLS handshakes that failed on the port for clients.", counter, float64(c.a.metrics.refusedHandshakes.Load())},
 		{"raft_refused_handshakes_total", "TLS handshakes that failed on the port for nodes.", counter, float64(engine.Refused)},
 		{"notices_oldest_seconds", "Age of the oldest notice that waits to be delivered.", gauge, max(0, -left(o.OldestNotice))},
-		{"api_in_flight_requests", "Requests under way.", gauge, float64(c.a.requestQuota.count())},
+		{"api_in_flight_requests", "Requests under way.", gauge, float64(c.a.requestQuota.Taken())},
 		{
 			"guessed_tenants", "Tenants with so many wrong codes that somebody may be guessing.",
 			gauge, float64(c.a.guesses.CountGuessedTenants(time.Now())),
 		},
-		{"log_streams", "Clients that follow the key-usage log on this node.", gauge, float64(c.a.logStreamQuota.count())},
+		{"log_streams", "Clients that follow the key-usage log on this node.", gauge, float64(c.a.logStreamQuota.Taken())},
 		{"module_ready", "1 while the node's module can compute codes.", gauge, boolToFloat(m.Status == hsm.Ready)},
 		{"module_check_seconds", "How long the last health check of the module took.", gauge, m.Check.Seconds()},
 		{"module_sessions", "Open sessions of the module.", gauge, float64(m.SessionsOpen)},
@@ -169,7 +168,7 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	defer cancel()
 	s, errStatus := c.a.node.Status(ctx)
 	o, errOutlook := c.a.node.Outlook()
-	troubles, err := c.a.troubles(ctx, &s)
+	troubles, err := c.a.findTroubles(ctx, &s)
 	if err = errors.Join(errStatus, errOutlook, err); err != nil {
 		ch <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
 		return
@@ -183,10 +182,10 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	for _, t := range troubles {
 		counts[[2]string{t.Cause, t.Severity}]++
 	}
-	for _, r := range troubleRules {
+	for _, cause := range health.Causes() {
 		for _, severity := range []string{wire.SeverityCritical, wire.SeverityWarning} {
-			ch <- nodeMetric{"troubles", "Troubles that this node reports to `strongroom cluster status`.", gauge, counts[[2]string{r.cause, severity}]}.
-				withLabels(prometheus.Labels{"cause": r.cause, "severity": severity})
+			ch <- nodeMetric{"troubles", "Troubles that this node reports to `strongroom cluster status`.", gauge, counts[[2]string{cause, severity}]}.
+				withLabels(prometheus.Labels{"cause": cause, "severity": severity})
 		}
 	}
 	for _, check := range c.a.node.Ready(ctx) {

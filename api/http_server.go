@@ -15,6 +15,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
+
+	"strongroom.internal/api/internal/limit"
 )
 
 // Server runs an API on its listeners. API, TLS and Listener are required.
@@ -33,15 +35,15 @@ func (s *Server) Run(ctx context.Context) error {
 	own := newHTTPServer(s.API, s.API.log)
 	own.RegisterOnShutdown(s.API.beginShutdown)
 	own.ConnState = func(c net.Conn, state http.ConnState) {
-		if t := c.(*tls.Conn); state == http.StateClosed && !t.ConnectionState().HandshakeComplete && t.NetConn().(*conn).spoke.Load() {
+		if t := c.(*tls.Conn); state == http.StateClosed && !t.ConnectionState().HandshakeComplete && t.NetConn().(*limit.Conn).HasSentData() {
 			s.API.metrics.refusedHandshakes.Add(1)
 		}
 	}
-	files, err := openFiles()
+	files, err := limit.MaxOpenFiles()
 	if err != nil {
 		return fmt.Errorf("reading how many files the process may open: %w", err)
 	}
-	servers := map[*http.Server]net.Listener{own: tls.NewListener(newListener(s.Listener, files), s.TLS)}
+	servers := map[*http.Server]net.Listener{own: tls.NewListener(limit.NewListener(s.Listener, connectionLimits(files)), s.TLS)}
 	if s.Public != nil {
 		public := newHTTPServer(s.API.Public(), s.API.log)
 		public.IdleTimeout = publicTimeout // connections are few

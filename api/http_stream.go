@@ -129,7 +129,7 @@ type logFeed struct {
 }
 
 func (a *API) streamLog(w http.ResponseWriter, c *call, r *wire.LogStreamQuery) error {
-	leave, ok := a.logStreamQuota.enter(quotaPartyOf(c.Caller))
+	leave, ok := a.logStreamQuota.Enter(quotaPartyOf(c.Caller))
 	if !ok {
 		return errOverloaded
 	}

@@ -92,9 +92,9 @@ func TestAStreamOfTheLogBeginsWhereItIsAskedTo(t *testing.T) {
 	for _, name := range []string{"mallory", "ada"} { // one client doesn't keep the others from the log
 		caller := "spiffe://" + nodetest.TrustDomain + "/auditor/" + name
 		for ok := true; ok; {
-			_, ok = r.api.logStreamQuota.enter(caller)
+			_, ok = r.api.logStreamQuota.Enter(caller)
 		}
-		if r.api.logStreamQuota.count() == maxLogStreams {
+		if r.api.logStreamQuota.Taken() == maxLogStreams {
 			t.Errorf("%s has the last place", name)
 		}
 	}

@@ -41,7 +41,7 @@ func TestGuessesAtManyAccountsAreSlow(t *testing.T) {
 				}
 			})
 		}
-		for start := time.Now(); r.api.delayQuota.count() < 2*i+2 && time.Since(start) < guessPause; {
+		for start := time.Now(); r.api.delayQuota.Taken() < 2*i+2 && time.Since(start) < guessPause; {
 			time.Sleep(time.Millisecond)
 		}
 	}

@@ -77,6 +77,8 @@ var rules = []rule{
 	{"api/demo", ours, []string{"api/demo", "api/demo/app", "api/client", "api/device", "api/web", "api/wire", "cluster/audit", "cluster/durable", "hsm/duplicate", "hsm/message"}, "a customer has the public API and nothing else"},
 	{"api/demo/app", ours, []string{"api/demo/app", "api/device", "api/wire", "hsm/duplicate", "hsm/message"}, "a phone reaches its account through a front-end only"},
 	{"api/internal/attempt", append([]string{"api"}, aboveAPI...), nil, "an attempt knows the node and the account, and no request or answer"},
+	{"api/internal/health", append([]string{"api"}, aboveAPI...), []string{"api/wire"}, "troubles follow from a node's state, whoever asks for them"},
+	{"api/internal/limit", ours, nil, "a quota doesn't know what it counts"},
 	{"api/place", ours, []string{"hsm/message", "cluster/account", "cluster/audit", "cluster/internal/webauthn", "hsm/otp"}, "a reader of place databases knows places and nothing else"},
 	{"api/radius", ours, []string{"api/client", "api/typed", "api/wire", "cluster/audit", "cluster/durable", "hsm", "hsm/duplicate", "hsm/message", "hsm/otp"}, "a front-end like any other: it has the client and nothing of the server"},
 	{"api/lemonldap", ours, []string{"api/client", "api/typed", "api/wire", "cluster/audit", "cluster/durable", "hsm", "hsm/duplicate", "hsm/message", "hsm/otp"}, "a front-end like any other"},

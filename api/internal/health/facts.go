@@ -1,4 +1,4 @@
-package api
+package health
 
 import (
 	"context"
@@ -46,33 +46,35 @@ type waitingNotices struct {
 	since  time.Time
 }
 
-// troubles reads this node's state, without asking the others: operators need the answer most when there is no quorum.
-func (a *API) troubles(ctx context.Context, status *node.ClusterStatus) (_ []wire.Trouble, err error) {
-	engine := a.node.Members.Status()
+// Troubles returns what is wrong, or soon will be. guessedTenants is the number of tenants with too many wrong codes.
+//
+// It reads this node's state, without asking the others: operators need the answer most when there is no quorum.
+func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, guessedTenants int) (_ []wire.Trouble, err error) {
+	engine := m.node.Members.Status()
 	f := &facts{
-		now: a.node.Now(), node: status.Node, moduleCheck: status.Module.Check, clockOffset: status.Clock, clockSteps: engine.ClockSteps,
-		freeBytes: engine.FreeBytes, diskBytes: engine.DiskBytes, refused: a.metrics.keys.all(),
-		witnesses: a.node.WitnessTroubles(), guessed: a.guesses.CountGuessedTenants(time.Now()),
+		now: m.node.Now(), node: status.Node, moduleCheck: status.Module.Check, clockOffset: status.Clock, clockSteps: engine.ClockSteps,
+		freeBytes: engine.FreeBytes, diskBytes: engine.DiskBytes, refused: m.refused.list(),
+		witnesses: m.node.WitnessTroubles(), guessed: guessedTenants,
 	}
-	if f.Outlook, err = a.node.Outlook(); err != nil {
+	if f.Outlook, err = m.node.Outlook(); err != nil {
 		return nil, err
 	}
-	if _, err := node.View(a.node, func(s machine.State) (none, error) { return none{}, f.read(s) }); err != nil {
+	if _, err := node.View(m.node, func(s machine.State) (*facts, error) { return f, f.readState(s) }); err != nil {
 		return nil, err
 	}
-	if info, err := a.node.Cluster(); err == nil {
+	if info, err := m.node.Cluster(); err == nil {
 		if authority, err := x509.ParseCertificate(info.Authority); err == nil {
 			f.authorityEnds = authority.NotAfter
 		}
 	}
-	trees, _ := a.node.LogTrees(ctx) // the checks "keys" and "log" report its errors
-	f.entriesPerDay = a.entriesPerDay(ctx, trees, f.now)
-	f.unsigned = a.entryTime(trees, node.SignedUpTo(trees))
-	return f.troubles(), nil
+	trees, _ := m.node.LogTrees(ctx) // the checks "keys" and "log" report its errors
+	f.entriesPerDay = m.EntriesPerDay(ctx, trees, f.now)
+	f.unsigned = m.entryTime(trees, node.SignedUpTo(trees))
+	return f.findTroubles(), nil
 }
 
-// read fills in what the replicated state knows.
-func (f *facts) read(s machine.State) error {
+// readState fills in what the replicated state knows.
+func (f *facts) readState(s machine.State) error {
 	clients, err := s.Clients()
 	if err != nil {
 		return err
@@ -98,10 +100,10 @@ func (f *facts) read(s machine.State) error {
 }
 
 // entryTime is the time of an entry of the whole log; zero if this node can't read it.
-func (a *API) entryTime(trees []node.LogTree, index int64) time.Time {
+func (m *Monitor) entryTime(trees []node.LogTree, index int64) time.Time {
 	for _, t := range trees {
 		if index >= t.First && index < t.First+t.Size {
-			if e, err := a.node.LogEntry(t.Tree, index-t.First); err == nil && e != nil {
+			if e, err := m.node.LogEntry(t.Tree, index-t.First); err == nil && e != nil {
 				return time.UnixMilli(e.Time)
 			}
 		}
@@ -109,16 +111,16 @@ func (a *API) entryTime(trees []node.LogTree, index int64) time.Time {
 	return time.Time{}
 }
 
-// logGrowth is the last result of entriesPerDay.
+// logGrowth is the last result of EntriesPerDay.
 type logGrowth struct {
 	at     time.Time
 	perDay float64
 }
 
-// entriesPerDay is the mean of the last week, or of the last day if that is higher. It comes from the log's own times, so a restart
-// doesn't lose it.
-func (a *API) entriesPerDay(ctx context.Context, trees []node.LogTree, now time.Time) float64 {
-	if last := a.metrics.growth.Load(); last != nil && now.Sub(last.at).Abs() < 10*time.Minute {
+// EntriesPerDay returns the log's growth: the mean of the last week, or of the last day if that is higher.
+// It comes from the log's own times, so a restart doesn't lose it.
+func (m *Monitor) EntriesPerDay(ctx context.Context, trees []node.LogTree, now time.Time) float64 {
+	if last := m.growth.Load(); last != nil && now.Sub(last.at).Abs() < 10*time.Minute {
 		return last.perDay
 	}
 	if len(trees) == 0 {
@@ -127,11 +129,11 @@ func (a *API) entriesPerDay(ctx context.Context, trees []node.LogTree, now time.
 	newest := trees[len(trees)-1]
 	size := int(newest.First + newest.Size)
 	within := func(d time.Duration) float64 {
-		return float64(size - sort.Search(size, func(i int) bool { return ctx.Err() == nil && a.entryTime(trees, int64(i)).After(now.Add(-d)) }))
+		return float64(size - sort.Search(size, func(i int) bool { return ctx.Err() == nil && m.entryTime(trees, int64(i)).After(now.Add(-d)) }))
 	}
 	perDay := max(within(7*oneDay)/7, within(oneDay))
 	if ctx.Err() == nil {
-		a.metrics.growth.Store(&logGrowth{now, perDay})
+		m.growth.Store(&logGrowth{now, perDay})
 	}
 	return perDay
 }

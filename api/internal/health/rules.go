@@ -1,4 +1,4 @@
-package api
+package health
 
 import (
 	"fmt"
@@ -16,23 +16,23 @@ var troubleRules = []struct {
 	cause string
 	find  func(*facts) []wire.Trouble
 }{
-	{cause: "client-expired", find: eachClient(clientExpired)},
-	{cause: "client-key-ends", find: eachClient(renewalOverdue)},
-	{cause: "client-admission-ends", find: eachClient(admissionEnds)},
-	{cause: "clients-refused", find: clientsRefused},
-	{cause: "codes-undelivered", find: undelivered(machine.ToGateway)},
-	{cause: "notices-wait", find: undelivered(machine.ToFrontend)},
-	{cause: "certificate-ends", find: certificateEnds},
-	{cause: "authority-ends", find: authorityEnds},
-	{cause: "disk-low", find: diskLow},
-	{cause: "log-unsigned", find: logUnsigned},
-	{cause: "archive-behind", find: archiveBehind},
-	{cause: "witness-fails", find: witnessFails},
-	{cause: "module-slow", find: moduleSlow},
-	{cause: "clock-off", find: clockOff},
-	{cause: "clock-steps", find: clockSteps},
-	{cause: "guessing", find: guessingSeen},
-	{cause: "accounts-locked", find: accountsLocked},
+	{cause: "client-expired", find: forEachClient(checkClientExpired)},
+	{cause: "client-key-ends", find: forEachClient(checkRenewalOverdue)},
+	{cause: "client-admission-ends", find: forEachClient(checkAdmissionEnd)},
+	{cause: "clients-refused", find: findRefusedClients},
+	{cause: "codes-undelivered", find: findUndeliveredTo(machine.ToGateway)},
+	{cause: "notices-wait", find: findUndeliveredTo(machine.ToFrontend)},
+	{cause: "certificate-ends", find: checkCertificateEnd},
+	{cause: "authority-ends", find: checkAuthorityEnd},
+	{cause: "disk-low", find: checkDiskSpace},
+	{cause: "log-unsigned", find: checkLogSigned},
+	{cause: "archive-behind", find: findLateArchives},
+	{cause: "witness-fails", find: findFailingWitnesses},
+	{cause: "module-slow", find: checkModuleLatency},
+	{cause: "clock-off", find: checkClockOffset},
+	{cause: "clock-steps", find: checkClockSteps},
+	{cause: "guessing", find: checkGuessing},
+	{cause: "accounts-locked", find: checkLockedAccounts},
 }
 
 const (
@@ -47,11 +47,19 @@ const (
 	maxTroubles        = 200       // of one cause
 )
 
-// troubles applies all rules.
-func (f *facts) troubles() (all []wire.Trouble) {
+// Causes lists the causes of all troubles that a Monitor can report.
+func Causes() (causes []string) {
+	for _, r := range troubleRules {
+		causes = append(causes, r.cause)
+	}
+	return causes
+}
+
+// findTroubles applies all rules.
+func (f *facts) findTroubles() (all []wire.Trouble) {
 	for _, r := range troubleRules {
 		found := r.find(f)
-		slices.SortStableFunc(found, func(a, b wire.Trouble) int { return int(boolToFloat(b.StopsSignIns) - boolToFloat(a.StopsSignIns)) })
+		slices.SortStableFunc(found, func(a, b wire.Trouble) int { return boolToInt(b.StopsSignIns) - boolToInt(a.StopsSignIns) })
 		for _, t := range found[:min(len(found), maxTroubles)] {
 			t.Cause = r.cause
 			all = append(all, t)
@@ -60,36 +68,43 @@ func (f *facts) troubles() (all []wire.Trouble) {
 	return all
 }
 
-func severity(critical bool) string {
+func boolToInt(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+func severityName(critical bool) string {
 	if critical {
 		return wire.SeverityCritical
 	}
 	return wire.SeverityWarning
 }
 
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-// warnIf is a warning about the whole cluster, or nothing.
+// warnIf returns a warning about the whole cluster, or nothing.
 func warnIf(found bool, t wire.Trouble) []wire.Trouble {
 	if !found {
 		return nil
 	}
-	t.Severity = severity(t.Severity == wire.SeverityCritical)
+	t.Severity = severityName(t.Severity == wire.SeverityCritical)
 	return []wire.Trouble{t}
 }
 
-// warnOfNode is warnIf for a trouble of this node.
-func (f *facts) warnOfNode(found bool, t wire.Trouble) []wire.Trouble {
+// warnOfNodeIf is warnIf for a trouble of this node.
+func (f *facts) warnOfNodeIf(found bool, t wire.Trouble) []wire.Trouble {
 	t.Node, t.Text = f.node, "node "+f.node+": "+t.Text
 	return warnIf(found, t)
 }
 
-func eachClient(rule func(*clientFacts, time.Time) (wire.Trouble, bool)) func(*facts) []wire.Trouble {
+func forEachClient(rule func(*clientFacts, time.Time) (wire.Trouble, bool)) func(*facts) []wire.Trouble {
 	return func(f *facts) (all []wire.Trouble) {
 		for i := range f.clients {
 			c := &f.clients[i]
 			if t, found := rule(c, f.now); found {
-				t.Subject, t.StopsSignIns, t.Severity = c.Identity, c.SignsIn(), severity(c.SignsIn() && c.state.Expired())
+				t.Subject, t.StopsSignIns, t.Severity = c.Identity, c.SignsIn(), severityName(c.SignsIn() && c.state.Expired())
 				t.Text = "client " + c.Identity + ": " + t.Text
 				t.Fix += " If it is no longer needed, suspend it."
 				all = append(all, t)
@@ -101,36 +116,36 @@ func eachClient(rule func(*clientFacts, time.Time) (wire.Trouble, bool)) func(*f
 
 const renewFix = "Run `strongroom client renew` on its machine, and check its renewal timer."
 
-func clientExpired(c *clientFacts, _ time.Time) (wire.Trouble, bool) {
+func checkClientExpired(c *clientFacts, _ time.Time) (wire.Trouble, bool) {
 	t := wire.Trouble{Due: node.Moment(c.Ends), Fix: "Run `strongroom client reopen " + c.Identity + "`."}
-	t.Text = "it is refused, because its key expired at " + stamp(t.Due)
+	t.Text = "it is refused, because its key expired at " + formatTime(t.Due)
 	switch c.state {
 	case machine.ClientRenewable:
 		t.Fix = renewFix
 	case machine.ClientAdmissionEnded:
 		t.Due = node.Moment(c.RenewUntil)
-		t.Text = "it is refused, because its admission ended at " + stamp(t.Due)
+		t.Text = "it is refused, because its admission ended at " + formatTime(t.Due)
 	}
 	return t, c.state.Expired() && c.inUse
 }
 
-func renewalOverdue(c *clientFacts, _ time.Time) (wire.Trouble, bool) {
+func checkRenewalOverdue(c *clientFacts, _ time.Time) (wire.Trouble, bool) {
 	due := node.Moment(c.Ends)
-	return wire.Trouble{Due: due, Text: "it hasn't renewed its key, which expires at " + stamp(due), Fix: renewFix},
+	return wire.Trouble{Due: due, Text: "it hasn't renewed its key, which expires at " + formatTime(due), Fix: renewFix},
 		c.state == machine.ClientRenewalOverdue
 }
 
-func admissionEnds(c *clientFacts, now time.Time) (wire.Trouble, bool) {
+func checkAdmissionEnd(c *clientFacts, now time.Time) (wire.Trouble, bool) {
 	due := node.Moment(c.RenewUntil)
 	working := c.state == machine.ClientWorking || c.state == machine.ClientRenewalOverdue || c.state == machine.ClientRenewable && c.inUse
-	return wire.Trouble{Due: due, Text: "its admission ends at " + stamp(due), Fix: "Run `strongroom client extend --ending`."},
+	return wire.Trouble{Due: due, Text: "its admission ends at " + formatTime(due), Fix: "Run `strongroom client extend --ending`."},
 		working && due.Sub(now) < admissionWarning
 }
 
-// clientsRefused reports keys that the cluster doesn't know, or that were replaced, once for each name. Anybody can make up a key and
+// findRefusedClients reports keys that the cluster doesn't know, or that were replaced, once for each name. Anybody can make up a key and
 // a name. So a refusal is only a warning, unless the key is known to be a client's, or it names a client that hasn't had a new key
 // since a restore. Only the last kind counts for more than a short time.
-func clientsRefused(f *facts) (all []wire.Trouble) {
+func findRefusedClients(f *facts) (all []wire.Trouble) {
 	places := map[string]int{}
 	for _, r := range f.refused {
 		if i := slices.IndexFunc(f.clients, func(c clientFacts) bool { return c.Key == r.key }); i >= 0 {
@@ -138,7 +153,7 @@ func clientsRefused(f *facts) (all []wire.Trouble) {
 		}
 		t := wire.Trouble{
 			Subject: fmt.Sprintf("%x", r.key),
-			Text:    fmt.Sprintf("a client that calls itself %q was refused at %s: its key is unknown", r.name, stamp(r.at)),
+			Text:    fmt.Sprintf("a client that calls itself %q was refused at %s: its key is unknown", r.name, formatTime(r.at)),
 			Fix:     "If it is yours, have it load its newest key, or run `strongroom client admit`. If not, check the firewall.",
 		}
 		found := f.now.Sub(r.at) < refusalWarning
@@ -148,7 +163,7 @@ func clientsRefused(f *facts) (all []wire.Trouble) {
 			case c.Key == r.key, c.state == machine.ClientSuspended, node.Moment(issued).After(r.at.Add(-time.Second)):
 				found = false // another rule reports it, or operators have decided, or it has had a new key since
 			case r.proven:
-				t.StopsSignIns, t.Text = c.SignsIn(), "client "+r.name+": it was refused at "+stamp(r.at)+", because its key was replaced"
+				t.StopsSignIns, t.Text = c.SignsIn(), "client "+r.name+": it was refused at "+formatTime(r.at)+", because its key was replaced"
 				t.Fix = `Have it load its newest key. If it has none, see "A client key was stolen" in incidents.md.`
 			case f.epoch.Number > 0 && issued <= f.epoch.Gap:
 				found, t.StopsSignIns = true, c.SignsIn()
@@ -156,7 +171,7 @@ func clientsRefused(f *facts) (all []wire.Trouble) {
 				t.Fix = "Run `strongroom client renew` on its machine. If it is no longer needed, suspend it."
 			}
 		}
-		t.Severity = severity(t.StopsSignIns)
+		t.Severity = severityName(t.StopsSignIns)
 		switch i, listed := places[r.name]; {
 		case found && !listed:
 			places[r.name], all = len(all), append(all, t)
@@ -167,7 +182,7 @@ func clientsRefused(f *facts) (all []wire.Trouble) {
 	return all
 }
 
-func undelivered(to machine.Destination) func(*facts) []wire.Trouble {
+func findUndeliveredTo(to machine.Destination) func(*facts) []wire.Trouble {
 	return func(f *facts) (all []wire.Trouble) {
 		codes, what := to == machine.ToGateway, "notices to the front-end"
 		if codes {
@@ -175,8 +190,8 @@ func undelivered(to machine.Destination) func(*facts) []wire.Trouble {
 		}
 		for _, w := range f.waiting {
 			all = append(all, warnIf(w.to == to && f.now.Sub(w.since) > noticeWarning, wire.Trouble{
-				Subject: w.tenant, StopsSignIns: codes, Severity: severity(codes),
-				Text: fmt.Sprintf("tenant %s: its webhook has taken no %s since %s", w.tenant, what, stamp(w.since)),
+				Subject: w.tenant, StopsSignIns: codes, Severity: severityName(codes),
+				Text: fmt.Sprintf("tenant %s: its webhook has taken no %s since %s", w.tenant, what, formatTime(w.since)),
 				Fix:  "Repair the receiver. The page Tenants of `strongroom console` names it and the failure.",
 			})...)
 		}
@@ -184,28 +199,28 @@ func undelivered(to machine.Destination) func(*facts) []wire.Trouble {
 	}
 }
 
-func certificateEnds(f *facts) []wire.Trouble {
+func checkCertificateEnd(f *facts) []wire.Trouble {
 	due, verb := f.CertificateEnds, "expires"
 	if !f.now.Before(due) {
 		verb = "expired"
 	}
-	return f.warnOfNode(!due.IsZero() && due.Sub(f.now) < certificateWarning, wire.Trouble{
-		Due: due, StopsSignIns: true, Severity: severity(!f.now.Before(due)), Text: "its certificate " + verb + " at " + stamp(due),
+	return f.warnOfNodeIf(!due.IsZero() && due.Sub(f.now) < certificateWarning, wire.Trouble{
+		Due: due, StopsSignIns: true, Severity: severityName(!f.now.Before(due)), Text: "its certificate " + verb + " at " + formatTime(due),
 		Fix: "It renews that by itself. Check its clock; `journalctl -u strongroom` on the node says why it hasn't.",
 	})
 }
 
-// authorityEnds is for clusters that release 1.5.0 created. Nodes and Go clients go on without a person.
-func authorityEnds(f *facts) []wire.Trouble {
+// checkAuthorityEnd is for clusters that release 1.5.0 created. Nodes and Go clients go on without a person.
+func checkAuthorityEnd(f *facts) []wire.Trouble {
 	left := f.authorityEnds.Sub(f.now)
 	return warnIf(left > 0 && left < certificateWarning, wire.Trouble{
-		Due: f.authorityEnds, StopsSignIns: true, Text: "the authority's first certificate expires at " + stamp(f.authorityEnds),
+		Due: f.authorityEnds, StopsSignIns: true, Text: "the authority's first certificate expires at " + formatTime(f.authorityEnds),
 		Fix: "Run `strongroom client renew` for each client whose authority.pem has only one certificate. See \"Certificates\" in nodes.md.",
 	})
 }
 
-// diskLow estimates when the log fills the disk. Other files count only by the space that they take now.
-func diskLow(f *facts) []wire.Trouble {
+// checkDiskSpace estimates when the log fills the disk. Other files count only by the space that they take now.
+func checkDiskSpace(f *facts) []wire.Trouble {
 	t := wire.Trouble{
 		StopsSignIns: true, Text: fmt.Sprintf("its disk has %d of %d MiB free", f.freeBytes>>20, f.diskBytes>>20),
 		Fix: "Make the disk larger, or run `strongroom log prune`. See \"Delete old entries\" in audit.md.",
@@ -220,27 +235,27 @@ func diskLow(f *facts) []wire.Trouble {
 		t.Due = f.now.Add(time.Duration(room / daily * float64(oneDay))).Truncate(time.Hour)
 		t.Text += ", and the log will fill it by about " + t.Due.UTC().Format(time.DateOnly)
 	}
-	return f.warnOfNode(f.diskBytes > 0 && (soon || f.freeBytes < f.diskBytes/10), t)
+	return f.warnOfNodeIf(f.diskBytes > 0 && (soon || f.freeBytes < f.diskBytes/10), t)
 }
 
-func logUnsigned(f *facts) []wire.Trouble {
+func checkLogSigned(f *facts) []wire.Trouble {
 	return warnIf(!f.unsigned.IsZero() && f.now.Sub(f.unsigned) > 2*time.Minute, wire.Trouble{
-		Severity: wire.SeverityCritical, Text: "the entries of the key-usage log since " + stamp(f.unsigned) + " have no checkpoint",
+		Severity: wire.SeverityCritical, Text: "the entries of the key-usage log since " + formatTime(f.unsigned) + " have no checkpoint",
 		Fix: "Most nodes must sign. Start the nodes that are down, or give them their modules back.",
 	})
 }
 
-func archiveBehind(f *facts) (all []wire.Trouble) {
+func findLateArchives(f *facts) (all []wire.Trouble) {
 	for _, a := range f.archivers {
 		all = append(all, warnIf(f.now.After(node.Moment(a.Due)), wire.Trouble{
-			Subject: a.Client, Due: node.Moment(a.Due), Text: "the archive of " + a.Client + " last ran at " + stamp(node.Moment(a.Ran)),
+			Subject: a.Client, Due: node.Moment(a.Due), Text: "the archive of " + a.Client + " last ran at " + formatTime(node.Moment(a.Ran)),
 			Fix: "Read `journalctl -u strongroom-archive` on its machine. If it is no longer needed, suspend that client.",
 		})...)
 	}
 	return all
 }
 
-func witnessFails(f *facts) (all []wire.Trouble) {
+func findFailingWitnesses(f *facts) (all []wire.Trouble) {
 	for _, w := range f.witnesses {
 		t := wire.Trouble{Subject: w.URL, Text: w.Text}
 		if w.Next {
@@ -251,36 +266,36 @@ func witnessFails(f *facts) (all []wire.Trouble) {
 	return all
 }
 
-func moduleSlow(f *facts) []wire.Trouble {
-	return f.warnOfNode(f.moduleCheck > 250*time.Millisecond, wire.Trouble{
+func checkModuleLatency(f *facts) []wire.Trouble {
+	return f.warnOfNodeIf(f.moduleCheck > 250*time.Millisecond, wire.Trouble{
 		Text: fmt.Sprintf("its module took %v for a check. From 1.5s on, the node stops using it", f.moduleCheck.Round(time.Millisecond)),
 		Fix:  "Look at the load of the module, and at the network to it.",
 	})
 }
 
-func clockOff(f *facts) []wire.Trouble {
-	return f.warnOfNode(f.clockOffset.Abs() > 500*time.Millisecond, wire.Trouble{
+func checkClockOffset(f *facts) []wire.Trouble {
+	return f.warnOfNodeIf(f.clockOffset.Abs() > 500*time.Millisecond, wire.Trouble{
 		Text: fmt.Sprintf("its clock is %v off the others'", f.clockOffset.Round(time.Millisecond)),
 		Fix:  `Repair NTP on the node. See "Clocks" in troubleshooting.md.`,
 	})
 }
 
-// clockSteps warns before the nodes' allowance for steps, two minutes, is used up.
-func clockSteps(f *facts) []wire.Trouble {
-	return f.warnOfNode(f.clockSteps.Abs() > 90*time.Second, wire.Trouble{
+// checkClockSteps warns before the nodes' allowance for steps, two minutes, is used up.
+func checkClockSteps(f *facts) []wire.Trouble {
+	return f.warnOfNodeIf(f.clockSteps.Abs() > 90*time.Second, wire.Trouble{
 		StopsSignIns: true, Text: fmt.Sprintf("the steps of its clock add up to %v. Beyond 2m, a step of all clocks stops the nodes", f.clockSteps.Round(time.Second)),
 		Fix: "Check the time server. The sum shrinks by 10 seconds a day. After such a stop, run `strongroom clock` on one node.",
 	})
 }
 
-func guessingSeen(f *facts) []wire.Trouble {
+func checkGuessing(f *facts) []wire.Trouble {
 	return warnIf(f.guessed > 0, wire.Trouble{
 		Text: "somebody may be trying codes on many accounts",
 		Fix:  "Find the front-end with `strongroom log entries --outcome wrong`. Block the attacker there.",
 	})
 }
 
-func accountsLocked(f *facts) []wire.Trouble {
+func checkLockedAccounts(f *facts) []wire.Trouble {
 	return warnIf(f.Locked >= 10, wire.Trouble{
 		Text: fmt.Sprintf("%d people are locked out. Somebody may know their passwords", f.Locked),
 		Fix:  "Find the front-end with `strongroom log entries --outcome locked`, and tell its owners.",

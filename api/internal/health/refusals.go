@@ -1,17 +1,14 @@
-package api
+package health
 
 import (
 	"crypto/sha256"
 	"crypto/x509"
-	"errors"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"strongroom.internal/cluster/memo"
-	"strongroom.internal/cluster/node"
 )
 
 // refusedKeys are the keys that this node has refused last. Strangers can make up keys, so there are at most maxRefusedKeys.
@@ -22,7 +19,10 @@ type refusedKeys struct {
 	keys []refusedKey // the newest last
 }
 
-const maxRefusedKeys = 64
+const (
+	maxRefusedKeys = 64
+	maxClaimedName = 512 // bytes; no identity is longer
+)
 
 type refusedKey struct {
 	key    [sha256.Size]byte
@@ -37,14 +37,8 @@ type servedKey struct {
 	at       time.Time
 }
 
-// noteRefusal remembers a request if its client's key was refused. Operators' sessions and suspended clients aren't troubles.
-func (a *API) noteRefusal(r *http.Request, err error) {
-	if errors.Is(err, node.ErrUnknownClient) && !errors.Is(err, node.ErrSuspended) && r.TLS != nil && len(r.TLS.PeerCertificates) > 0 {
-		a.metrics.keys.note(r.TLS.PeerCertificates[0], a.trustDomain, a.node.Now())
-	}
-}
-
-func (k *refusedKeys) note(leaf *x509.Certificate, trustDomain string, now time.Time) {
+// record remembers a refused key. isIdentity says whether a name has the form of an identity of this cluster.
+func (k *refusedKeys) record(leaf *x509.Certificate, isIdentity func(string) bool, now time.Time) {
 	refused := refusedKey{key: sha256.Sum256(leaf.RawSubjectPublicKeyInfo), name: leaf.Subject.CommonName, at: now}
 	if len(leaf.URIs) > 0 {
 		if leaf.URIs[0].Scheme != "spiffe" {
@@ -52,15 +46,12 @@ func (k *refusedKeys) note(leaf *x509.Certificate, trustDomain string, now time.
 		}
 		refused.name = leaf.URIs[0].String()
 	}
-	refused.name = strings.ToValidUTF8(refused.name[:min(len(refused.name), maxIdentity)], "")
+	refused.name = strings.ToValidUTF8(refused.name[:min(len(refused.name), maxClaimedName)], "")
 	if last, found := k.served.Find(leaf.RawSubjectPublicKeyInfo); found && now.Sub(last.at) < oneDay {
 		refused.name, refused.proven = last.identity, true
 	}
 	// The weakest claim makes room first. Otherwise a scanner would push out the clients that a restore has lost.
-	weight := func(r refusedKey) float64 {
-		_, err := CallerFromIdentity(trustDomain, r.name)
-		return boolToFloat(r.proven) + boolToFloat(err == nil)
-	}
+	weight := func(r refusedKey) int { return boolToInt(r.proven) + boolToInt(isIdentity(r.name)) }
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if i := slices.IndexFunc(k.keys, func(old refusedKey) bool { return old.key == refused.key }); i >= 0 {
@@ -81,7 +72,7 @@ func (k *refusedKeys) note(leaf *x509.Certificate, trustDomain string, now time.
 	k.keys = append(k.keys, refused)
 }
 
-func (k *refusedKeys) all() []refusedKey {
+func (k *refusedKeys) list() []refusedKey {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return slices.Clone(k.keys)
