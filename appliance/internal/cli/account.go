@@ -9,24 +9,24 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-func newAccount(o *connection) *cobra.Command {
+func newAccountCommand(o *connection) *cobra.Command {
 	var created wire.NewAccount
 	var receipt string
-	c := o.requestFlags(noun("account", "Create, list, verify, suspend, reset, import and delete accounts", "",
-		flagsFor(&cobra.Command{
+	c := o.addRequestFlags(newCommandGroup("account", "Create, list, verify, suspend, reset, import and delete accounts", "",
+		addFieldFlags(&cobra.Command{
 			Use:     "create ACCOUNT",
 			Short:   "Create an account, or change its class",
 			Long:    "Creates an account. An account that exists stays as it is, but for its class.",
 			Example: "  strongroom account create alice\n  strongroom account create tim --class child",
-			RunE:    o.asking(func(q question) (any, error) { return q.PutAccount(q.ctx, q.args[0], created) }),
+			RunE:    o.runRequest(func(q request) (any, error) { return q.PutAccount(q.ctx, q.args[0], created) }),
 		}, &created),
 		&cobra.Command{
 			Use:     "get ACCOUNT",
 			Short:   "Show an account, its credentials and its open sign-ins",
 			Example: "  strongroom account get alice",
-			RunE:    o.asking(func(q question) (any, error) { return q.GetAccount(q.ctx, q.args[0]) }),
+			RunE:    o.runRequest(func(q request) (any, error) { return q.GetAccount(q.ctx, q.args[0]) }),
 		},
-		deletingMany(o, &cobra.Command{
+		addBatchDelete(o, &cobra.Command{
 			Use:   "delete [ACCOUNT]",
 			Short: "Delete an account with all its credentials",
 			Long: `Deletes an account without credentials and phones at once. Any other account needs a second factor of its owner:
@@ -38,26 +38,26 @@ A managed account is suspended at once instead, and the cluster erases it at tha
 			PreRunE: func(_ *cobra.Command, args []string) error {
 				return o.Confirm(args[0], "This deletes account "+args[0]+" with all its credentials for good.")
 			},
-			RunE: o.asking(o.deleteAccount),
+			RunE: o.runRequest(o.deleteAccount),
 		}),
-		newAccountVerify(o),
-		outFlag(&cobra.Command{
+		newAccountVerifyCommand(o),
+		addOutFlag(&cobra.Command{
 			Use:   "receipt ACCOUNT ENTRY",
 			Short: "Prove that an answer about an account is in the log",
 			Long: `Writes a C2SP tlog-proof: the log entry that the answer names, its inclusion proof and a signed
 checkpoint. Anybody can check it offline with` + "`strongroom audit receipt`" + `.`,
 			Example: "  strongroom account receipt alice 4711 --out receipt",
-			RunE: o.asking(func(q question) (any, error) {
+			RunE: o.runRequest(func(q request) (any, error) {
 				text, err := q.GetReceipt(q.ctx, q.args[0], q.args[1])
-				return newFile{receipt, text}, err
+				return fileAnswer{receipt, text}, err
 			}),
 		}, &receipt),
-		newAccountImport(o), newAccountInvite(o), newAccountList(o)))
-	c.AddCommand(append(newAccountSuspensions(o), newAccountResets(o)...)...)
+		newAccountImportCommand(o), newAccountInviteCommand(o), newAccountListCommand(o)))
+	c.AddCommand(append(newAccountSuspensionCommands(o), newAccountResetCommands(o)...)...)
 	return c
 }
 
-func newAccountVerify(o *connection) *cobra.Command {
+func newAccountVerifyCommand(o *connection) *cobra.Command {
 	var r wire.Verification
 	var receipt string
 	proofs := map[string]*wire.Secret{
@@ -65,7 +65,7 @@ func newAccountVerify(o *connection) *cobra.Command {
 		"backup_code": &r.BackupCode, "recovery_key": &r.RecoveryKey,
 	}
 	proof := "code"
-	c := flagsFor(&cobra.Command{
+	c := addFieldFlags(&cobra.Command{
 		Use:   "verify ACCOUNT",
 		Short: "Ask whether a code is right: is this person the owner of the account?",
 		Long: `Reads a code from stdin, or from the terminal without echo, and prints the outcome. This is one
@@ -77,12 +77,12 @@ same --idempotency-key.`,
 		PreRunE: func(c *cobra.Command, _ []string) (err error) {
 			secret := proofs[proof]
 			if secret == nil {
-				return usage(c, errors.New("--proof must be code, password_and_code, app_password, backup_code or recovery_key"))
+				return usageError(c, errors.New("--proof must be code, password_and_code, app_password, backup_code or recovery_key"))
 			}
 			*secret, err = o.WireSecret(strings.ReplaceAll(proof, "_", " "))
 			return err
 		},
-		RunE: o.asking(func(q question) (any, error) {
+		RunE: o.runRequest(func(q request) (any, error) {
 			r.Receipt = receipt != ""
 			answer, err := q.Verify(q.ctx, q.args[0], r)
 			if err != nil || receipt == "" {
@@ -91,7 +91,7 @@ same --idempotency-key.`,
 			// The code is spent: the outcome is printed whatever becomes of the file.
 			if answer.Receipt == "" {
 				o.Say("there is no receipt yet, or this tenant gets none for such an outcome")
-			} else if err := writeNewFile(o.Terminal, newFile{receipt, []byte(answer.Receipt)}); err != nil {
+			} else if err := writeFileAnswer(o.Terminal, fileAnswer{receipt, []byte(answer.Receipt)}); err != nil {
 				o.Say("%v", err)
 			}
 			answer.Receipt = ""

@@ -21,9 +21,9 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-func newAccountInvite(o *connection) *cobra.Command {
+func newAccountInviteCommand(o *connection) *cobra.Command {
 	var r wire.NewInvitation
-	return flagsFor(o.newDelivering(&cobra.Command{
+	return addFieldFlags(o.newInvitationCommand(&cobra.Command{
 		Use:   "invite [ACCOUNT...]",
 		Short: "Invite people to add their first credential",
 		Long: `Creates the accounts that don't exist, and prints a token for each: alone for one account, and otherwise as CSV. Give each
@@ -39,17 +39,17 @@ Only for accounts that have never had a factor. For the others, see strongroom a
 		}
 		list := make([]letter, len(b.rows))
 		var seen sync.Map
-		err := b.each(ctx, "invited", func(ctx context.Context, i int) (err error) {
-			list[i], err = b.invite(ctx, b.rows[i], r, &seen)
+		err := b.forEachRow(ctx, "invited", func(ctx context.Context, i int) (err error) {
+			list[i], err = b.inviteAccount(ctx, b.rows[i], r, &seen)
 			return err
 		})
-		return errors.Join(b.deliver(ctx, list), err) // those that were made work, whatever became of the others
+		return errors.Join(b.deliverLetters(ctx, list), err) // those that were made work, whatever became of the others
 	}), &r)
 }
 
-// invite notes each account in seen: a second invitation would end the first one. It keeps a link from an earlier run
+// inviteAccount notes each account in seen: a second invitation would end the first one. It keeps a link from an earlier run
 // that still works, unless that was mailed to another address.
-func (b *delivery) invite(ctx context.Context, row bulk.Name, r wire.NewInvitation, seen *sync.Map) (letter, error) {
+func (b *delivery) inviteAccount(ctx context.Context, row bulk.Name, r wire.NewInvitation, seen *sync.Map) (letter, error) {
 	name := row.Account
 	a, err := b.cluster.GetAccount(ctx, name)
 	p, is := errors.AsType[*client.Problem](err)
@@ -58,7 +58,7 @@ func (b *delivery) invite(ctx context.Context, row bulk.Name, r wire.NewInvitati
 		if why := bulk.Doubt(name); why != "" {
 			return letter{}, rowError("no account is created: " + why + "; if the name is right, use `strongroom account create`")
 		}
-		if b.hasLeft(ctx, name) {
+		if b.wasDeletedAfterInvitation(ctx, name) {
 			return letter{}, rowError("the account was deleted after " + b.out + " got its link; to invite them again, remove their row there")
 		}
 		a, err = &wire.Account{Account: name}, nil
@@ -66,10 +66,10 @@ func (b *delivery) invite(ctx context.Context, row bulk.Name, r wire.NewInvitati
 	if err != nil {
 		return letter{}, err
 	}
-	if l, _ := b.kept(a.Account, ""); a.HadFactor && !l.ExpiresAt.IsZero() && a.Invitation == nil { // the link has done its work
+	if l, _ := b.savedLetter(a.Account, ""); a.HadFactor && !l.ExpiresAt.IsZero() && a.Invitation == nil { // the link has done its work
 		return letter{}, nil
 	}
-	address, err := b.addressOf(ctx, row, a.Account)
+	address, err := b.findAddress(ctx, row, a.Account)
 	if err == nil && missing && !b.dryRun {
 		a, err = b.cluster.PutAccount(client.WithIdempotencyKey(ctx, ""), name, wire.NewAccount{})
 	}
@@ -79,8 +79,9 @@ func (b *delivery) invite(ctx context.Context, row bulk.Name, r wire.NewInvitati
 	if _, twice := seen.LoadOrStore(a.Account, true); twice {
 		return letter{}, rowError(fmt.Sprintf("another row is the account %+q too", a.Account))
 	}
-	if l, moved := b.kept(a.Account, address); !moved && a.Invitation != nil && stamp(a.Invitation.ExpiresAt) == stamp(l.ExpiresAt) {
-		return l, b.keep(l)
+	saved, moved := b.savedLetter(a.Account, address)
+	if !moved && a.Invitation != nil && formatTime(a.Invitation.ExpiresAt) == formatTime(saved.ExpiresAt) {
+		return saved, b.saveLetter(saved)
 	}
 	if b.dryRun && a.HadFactor {
 		err = rowError("the account has or had a factor: officers can reset it")
@@ -101,15 +102,15 @@ func (b *delivery) invite(ctx context.Context, row bulk.Name, r wire.NewInvitati
 	if b.file != nil { // the next run finds it under any spelling
 		name = a.Account
 	}
-	l := letter{invited: invited{name, answer.Issued.Invitation, answer.Issued.ExpiresAt}, address: address}
-	return l, b.keep(l)
+	l := letter{printedToken: printedToken{name, answer.Issued.Invitation, answer.Issued.ExpiresAt}, address: address}
+	return l, b.saveLetter(l)
 }
 
-// hasLeft tells whether a name without an account was invited by an earlier run. Otherwise, an old list would bring leavers back, and
-// mail them. The file has names as they were stored, which may be folded.
-func (b *delivery) hasLeft(ctx context.Context, name string) bool {
+// wasDeletedAfterInvitation reports whether an earlier run invited a name that has no account now. Otherwise, an old list would
+// bring leavers back, and mail them. The file has names as they were stored, which may be folded.
+func (b *delivery) wasDeletedAfterInvitation(ctx context.Context, name string) bool {
 	for _, name := range []string{name, strings.ToLower(name)} {
-		if l, _ := b.kept(name, ""); !l.Invitation.IsZero() {
+		if l, _ := b.savedLetter(name, ""); !l.Invitation.IsZero() {
 			_, err := b.cluster.GetAccount(ctx, name)
 			return err != nil
 		}
@@ -120,9 +121,9 @@ func (b *delivery) hasLeft(ctx context.Context, name string) bool {
 // maxResets is how many accounts one command resets. A node keeps 16 proposals of an officer.
 const maxResets = 10 * machine.MaxResets
 
-func newAccountResets(o *connection) []*cobra.Command {
+func newAccountResetCommands(o *connection) []*cobra.Command {
 	var credentials []string
-	reset := o.newDelivering(&cobra.Command{
+	reset := o.newInvitationCommand(&cobra.Command{
 		Use:   "reset [ACCOUNT...]",
 		Short: "Propose to end the credentials of managed accounts, and to invite their owners again",
 		Long: `For a lost phone. It needs the SSH key of an officer, and --tenant. It prints a token for each account, as strongroom account
@@ -131,17 +132,17 @@ invite does. The token works for 7 days from when enough officers have signed (s
 Each proposal has up to 50 accounts, and each command up to 500. An account that has a reset in the file of --out
 isn't reset again. --send mails a link only once its reset is signed.`,
 		Example: "  strongroom account reset alice --tenant acme --credential x9d3hf6kq2wv7ran",
-	}, func(ctx context.Context, b *delivery) error { return b.reset(ctx, false, credentials) })
+	}, func(ctx context.Context, b *delivery) error { return b.proposeResets(ctx, false, credentials) })
 	reset.Flags().StringSliceVar(&credentials, "credential", nil, "Id of a credential that ends; once for each (default: all end)")
-	return []*cobra.Command{reset, o.newBatch(&cobra.Command{
+	return []*cobra.Command{reset, o.newBatchCommand(&cobra.Command{
 		Use:     "unlock [ACCOUNT...]",
 		Short:   "Propose to end the lock of managed accounts",
 		Long:    "It needs the SSH key of an officer, and --tenant. Officers sign it, because it gives a guesser new attempts.",
 		Example: "  strongroom account unlock alice --tenant acme",
-	}, accountsOf, func(ctx context.Context, b *batch) error { return (&delivery{batch: b}).reset(ctx, true, nil) })}
+	}, rowsFromAccountArgs, func(ctx context.Context, b *batch) error { return (&delivery{batch: b}).proposeResets(ctx, true, nil) })}
 }
 
-func (b *delivery) reset(ctx context.Context, unlock bool, credentials []string) error {
+func (b *delivery) proposeResets(ctx context.Context, unlock bool, credentials []string) error {
 	switch {
 	case b.operator == nil:
 		return term.WithExit(term.ExitUsage, errors.New("officers sign this: give --credentials a folder with the SSH key of one"))
@@ -158,20 +159,20 @@ func (b *delivery) reset(ctx context.Context, unlock bool, credentials []string)
 		if l.Invitation.IsZero() {
 			return false
 		}
-		list, err = append(list, l), errors.Join(err, b.keep(l))
+		list, err = append(list, l), errors.Join(err, b.saveLetter(l))
 		return true
 	})
 	if err != nil {
 		return err
 	}
 	for part := range slices.Chunk(resets, machine.MaxResets) {
-		act := machine.ResetAccounts{Tenant: b.ofTenant, Unlock: unlock}
+		act := machine.ResetAccounts{Tenant: b.tenantHeader, Unlock: unlock}
 		var tokens []letter
 		for i := range part {
 			x := machine.AccountReset{Name: part[i].Account, Credentials: part[i].Credentials}
 			if token := strings.ToLower(rand.Text()); !unlock { // no node sees it before the owner uses it
 				x.Invitation = sha256.Sum256([]byte(token))
-				l := letter{invited: invited{Account: x.Name, Invitation: wire.NewSecret(token)}, address: letters[x.Name].address}
+				l := letter{printedToken: printedToken{Account: x.Name, Invitation: wire.NewSecret(token)}, address: letters[x.Name].address}
 				part[i].InvitationSHA256, tokens = x.Invitation[:], append(tokens, l)
 			}
 			act.Accounts = append(act.Accounts, x)
@@ -186,14 +187,14 @@ func (b *delivery) reset(ctx context.Context, unlock bool, credentials []string)
 			break
 		}
 		for _, l := range tokens { // before anybody signs
-			err = errors.Join(err, b.keep(l))
+			err = errors.Join(err, b.saveLetter(l))
 		}
 		if err != nil {
 			break
 		}
-		if p, err = b.sign(question{Client: b.cluster, ctx: ctx}, p); err == nil {
+		if p, err = b.confirmAndSignProposal(request{Client: b.cluster, ctx: ctx}, p); err == nil {
 			b.Say("proposal %s is %s", p.ID, p.State)
-			err = refusal(p)
+			err = errorIfRefused(p)
 		}
 		for _, l := range tokens { // also if it isn't signed now
 			l.unsigned = err != nil || p.State != "done"
@@ -203,7 +204,7 @@ func (b *delivery) reset(ctx context.Context, unlock bool, credentials []string)
 			break
 		}
 	}
-	return errors.Join(b.deliver(ctx, list), err)
+	return errors.Join(b.deliverLetters(ctx, list), err)
 }
 
 // checkResets looks at each account first, so that nobody signs for a part of a file. Rows of one account become one reset.
@@ -211,14 +212,14 @@ func (b *delivery) reset(ctx context.Context, unlock bool, credentials []string)
 func (b *delivery) checkResets(ctx context.Context, unlock bool, credentials []string) (resets []wire.Reset, _ map[string]letter, _ error) {
 	letters, byAccount := make([]letter, len(b.rows)), map[string]letter{}
 	rows, suspended := make([]wire.Reset, len(b.rows)), make([]bool, len(b.rows))
-	if err := b.each(ctx, "checked", func(ctx context.Context, i int) error {
+	if err := b.forEachRow(ctx, "checked", func(ctx context.Context, i int) error {
 		a, err := b.cluster.GetAccount(ctx, b.rows[i].Account)
 		if err != nil {
 			return err
 		}
 		rows[i].Account = a.Account // as it is stored
 		suspended[i] = !a.SuspendedAt.IsZero() && a.ErasedAt.IsZero()
-		if letters[i], err = b.letterOfReset(ctx, b.rows[i], a); err != nil || !letters[i].Invitation.IsZero() {
+		if letters[i], err = b.letterForReset(ctx, b.rows[i], a); err != nil || !letters[i].Invitation.IsZero() {
 			return err
 		}
 		if id := b.rows[i].Credential; !unlock {
@@ -235,7 +236,7 @@ func (b *delivery) checkResets(ctx context.Context, unlock bool, credentials []s
 		case a.ManagedFrom.IsZero():
 			return rowError("the account isn't managed yet: its owner is told first")
 		case !a.Managed:
-			return rowError("the account becomes managed at " + stamp(a.ManagedFrom))
+			return rowError("the account becomes managed at " + formatTime(a.ManagedFrom))
 		}
 		return nil
 	}); err != nil {
@@ -264,11 +265,11 @@ func (b *delivery) checkResets(ctx context.Context, unlock bool, credentials []s
 	return resets, byAccount, nil
 }
 
-// letterOfReset keeps the reset of an earlier run, whatever has become of it. Otherwise, a run that only sends the missing mails would
+// letterForReset keeps the reset of an earlier run, whatever has become of it. Otherwise, a run that only sends the missing mails would
 // end the credentials of those who have enrolled again.
-func (b *delivery) letterOfReset(ctx context.Context, row bulk.Name, a *wire.Account) (letter, error) {
-	address, err := b.addressOf(ctx, row, a.Account)
-	l, moved := b.kept(a.Account, address)
+func (b *delivery) letterForReset(ctx context.Context, row bulk.Name, a *wire.Account) (letter, error) {
+	address, err := b.findAddress(ctx, row, a.Account)
+	l, moved := b.savedLetter(a.Account, address)
 	switch {
 	case err != nil || l.Invitation.IsZero() || !l.ExpiresAt.IsZero():
 		return letter{address: address}, err
@@ -279,8 +280,8 @@ func (b *delivery) letterOfReset(ctx context.Context, row bulk.Name, a *wire.Acc
 	return l, nil
 }
 
-// withInvitation lets a command that adds a credential redeem an invitation, and draw the seed that it shows.
-func withInvitation(o *connection, c *cobra.Command, r *wire.NewCredential) {
+// addInvitationFlags lets a command that adds a credential redeem an invitation, and draw the seed that it shows.
+func addInvitationFlags(o *connection, c *cobra.Command, r *wire.NewCredential) {
 	invitation := c.Flags().Bool("invitation", false, "Read the token of an invitation from stdin")
 	draw := c.Flags().Bool("qr", false, "Draw the seed of an authenticator as a QR code (default: if stdout is a terminal)")
 	prepare := c.PreRunE
@@ -290,7 +291,7 @@ func withInvitation(o *connection, c *cobra.Command, r *wire.NewCredential) {
 		}
 		return err
 	}
-	c.RunE = o.asking(func(q question) (any, error) {
+	c.RunE = o.runRequest(func(q request) (any, error) {
 		answer, err := q.AddCredential(q.ctx, q.args[0], *r)
 		drawn := *draw || !c.Flags().Changed("qr") && term.IsTerminal(o.Out) && o.Format != "json"
 		if err == nil && drawn && answer.Issued != nil && !answer.Issued.URI.IsZero() {

@@ -31,7 +31,7 @@ type linkFile struct {
 	former *os.File
 
 	mu   sync.Mutex // guards rows and writes to log
-	rows map[string]linked
+	rows map[string]printedLink
 }
 
 // maxLinkFile is enough for a million accounts.
@@ -39,15 +39,15 @@ const maxLinkFile = 512 << 20
 
 var linkColumns = []string{"account", "address", "link", "expires_at", "mailed_at"}
 
-func linkRows(list []linked) [][]string {
+func linkTableRows(list []printedLink) [][]string {
 	rows := [][]string{linkColumns}
 	for _, l := range list {
-		rows = append(rows, []string{l.Account, l.Address, l.Link.Reveal(), stamp(l.ExpiresAt), stamp(l.MailedAt)})
+		rows = append(rows, []string{l.Account, l.Address, l.Link.Reveal(), formatTime(l.ExpiresAt), formatTime(l.MailedAt)})
 	}
 	return rows
 }
 
-func asCSV(rows ...[]string) []byte {
+func encodeCSV(rows ...[]string) []byte {
 	var b bytes.Buffer
 	_ = (&term.Terminal{Out: &b}).WriteCSV(rows...) // a buffer takes all
 	return b.Bytes()
@@ -55,7 +55,7 @@ func asCSV(rows ...[]string) []byte {
 
 // openLinkFile changes no file that it can't read in full.
 func openLinkFile(path string, dryRun bool) (_ *linkFile, err error) {
-	f := &linkFile{path: path, rows: map[string]linked{}}
+	f := &linkFile{path: path, rows: map[string]printedLink{}}
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("--out: %s is no regular file; without --out, the links are printed", path)
 	} else if errors.Is(err, fs.ErrNotExist) && dryRun {
@@ -68,7 +68,7 @@ func openLinkFile(path string, dryRun bool) (_ *linkFile, err error) {
 		return nil, err
 	}
 	if err = f.read(); err == nil {
-		err = f.write() // rows can be appended only to our own form
+		err = f.rewrite() // rows can be appended only to our own form
 	}
 	if err == nil {
 		f.log, err = lockLinkFile(path)
@@ -90,7 +90,7 @@ func lockLinkFile(path string) (*os.File, error) {
 	return f, nil
 }
 
-// read takes the file also as a spreadsheet has saved it. It refuses what write would lose, such as another column.
+// read also accepts the file as a spreadsheet has saved it. It refuses what rewrite would lose, such as another column.
 func (f *linkFile) read() error {
 	content, err := textfile.Read(f.path, maxLinkFile)
 	if err != nil || len(content) == 0 {
@@ -106,7 +106,7 @@ func (f *linkFile) read() error {
 		if err != nil {
 			return fmt.Errorf("--out: %s: %w", f.path, err)
 		}
-		l, err := linkedIn(row)
+		l, err := parseLinkRow(row)
 		if row.Err != nil && row.Line == unended && len(row.Cells) < len(linkColumns) { // a full disk can cut the last row short
 			if err != nil || l.ExpiresAt.IsZero() {
 				continue
@@ -123,12 +123,12 @@ func (f *linkFile) read() error {
 	return nil
 }
 
-func linkedIn(row text.Row) (linked, error) {
+func parseLinkRow(row text.Row) (printedLink, error) {
 	link, ok := portal.ParseLink(row.Get("link")) // the column account can have an apostrophe too many
 	if !ok {
-		return linked{}, errors.New("its link is damaged")
+		return printedLink{}, errors.New("its link is damaged")
 	}
-	l := linked{Account: link.Account, Address: row.Get("address"), Link: wire.NewSecret(row.Get("link"))}
+	l := printedLink{Account: link.Account, Address: row.Get("address"), Link: wire.NewSecret(row.Get("link"))}
 	for column, at := range map[string]*time.Time{"expires_at": &l.ExpiresAt, "mailed_at": &l.MailedAt} {
 		if cell := row.Get(column); cell != "" && at.UnmarshalText([]byte(cell)) != nil {
 			return l, errors.New("a time isn't like 2026-07-01T08:00:00Z")
@@ -137,19 +137,19 @@ func linkedIn(row text.Row) (linked, error) {
 	return l, nil
 }
 
-// get is zero for an account without a row.
-func (f *linkFile) get(account string) letter {
+// letterFor returns the zero value for an account without a row.
+func (f *linkFile) letterFor(account string) letter {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	row := f.rows[account]
 	link, _ := portal.ParseLink(row.Link.Reveal())
-	return letter{invited: invited{row.Account, link.Token, row.ExpiresAt}, address: row.Address, mailedAt: row.MailedAt}
+	return letter{printedToken: printedToken{row.Account, link.Token, row.ExpiresAt}, address: row.Address, mailedAt: row.MailedAt}
 }
 
-func (f *linkFile) put(l linked) error {
+func (f *linkFile) appendRow(l printedLink) error {
 	f.mu.Lock()
 	f.rows[l.Account] = l
-	_, err := f.log.Write(asCSV(linkRows([]linked{l})[1]))
+	_, err := f.log.Write(encodeCSV(linkTableRows([]printedLink{l})[1]))
 	f.mu.Unlock()
 	if err == nil && !l.MailedAt.IsZero() { // a link that is lost before its mail is made again, and nobody notices
 		err = f.log.Sync()
@@ -161,10 +161,10 @@ func (f *linkFile) close() error {
 	if f.log == nil {
 		return nil
 	}
-	return errors.Join(f.write(), f.log.Close(), f.former.Close())
+	return errors.Join(f.rewrite(), f.log.Close(), f.former.Close())
 }
 
-func (f *linkFile) write() error {
-	list := slices.SortedFunc(maps.Values(f.rows), func(a, b linked) int { return strings.Compare(a.Account, b.Account) })
-	return durable.WriteFile(f.path, asCSV(linkRows(list)...), 0o600)
+func (f *linkFile) rewrite() error {
+	list := slices.SortedFunc(maps.Values(f.rows), func(a, b printedLink) int { return strings.Compare(a.Account, b.Account) })
+	return durable.WriteFile(f.path, encodeCSV(linkTableRows(list)...), 0o600)
 }

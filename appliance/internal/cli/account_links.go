@@ -18,15 +18,15 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
-// invited is a row of what the commands that make invitations print.
-type invited struct {
+// printedToken is an invitation as commands print it without a portal.
+type printedToken struct {
 	Account    string      `json:"account"`
 	Invitation wire.Secret `json:"invitation"`
 	ExpiresAt  time.Time   `json:"expires_at,omitzero"` // zero for a reset
 }
 
-// linked is invited, with a portal.
-type linked struct {
+// printedLink is an invitation as commands print it with a portal, and a row of the file of --out.
+type printedLink struct {
 	Account   string      `json:"account"`
 	Address   string      `json:"address,omitzero"`
 	Link      wire.Secret `json:"link"`
@@ -34,9 +34,9 @@ type linked struct {
 	MailedAt  time.Time   `json:"mailed_at,omitzero"`
 }
 
-// letter is an invitation on its way to a person.
+// letter is an invitation with its recipient and the state of its delivery.
 type letter struct {
-	invited
+	printedToken
 	address  string
 	mailedAt time.Time
 	unsigned bool // its reset waits for officers, so the link doesn't work yet
@@ -58,8 +58,8 @@ With --portal or --portal-config, you get links to the portal in place of tokens
 person's address, from the column email of --file, or else from the portal's [ldap]. --send mails them through its [smtp].
 Run the same command again to go on: links in that file stay, and only the mails that are missing are sent.`
 
-// newDelivering is newBatch for a command that makes invitations.
-func (o *connection) newDelivering(c *cobra.Command, work func(context.Context, *delivery) error) *cobra.Command {
+// newInvitationCommand is newBatchCommand for a command that makes invitations.
+func (o *connection) newInvitationCommand(c *cobra.Command, work func(context.Context, *delivery) error) *cobra.Command {
 	d := &delivery{}
 	c.Long += deliveryHelp
 	c.Flags().StringVar(&d.url, "portal", "", "URL of the portal, such as https://2fa.acme.example")
@@ -67,7 +67,7 @@ func (o *connection) newDelivering(c *cobra.Command, work func(context.Context, 
 	c.Flags().StringVar(&d.out, "out", "", "CSV file that keeps addresses and links, for a mail merge or for --send; only you can read it")
 	c.Flags().BoolVar(&d.send, "send", false, "Mail each person their link; needs --portal-config and --out")
 	_ = errors.Join(c.MarkFlagFilename("portal-config", "toml"), c.MarkFlagFilename("out", "csv"))
-	return o.newBatch(c, accountsOf, func(ctx context.Context, b *batch) (err error) {
+	return o.newBatchCommand(c, rowsFromAccountArgs, func(ctx context.Context, b *batch) (err error) {
 		d.batch = b
 		if err := d.open(); err != nil {
 			return term.WithExit(term.ExitUsage, err)
@@ -77,15 +77,15 @@ func (o *connection) newDelivering(c *cobra.Command, work func(context.Context, 
 		}
 		if d.send { // before any invitation is made
 			if err := d.portal.Mail.Ready(ctx); err != nil {
-				return notOfNode(err)
+				return dropCauses(err)
 			}
 		}
 		return work(ctx, d)
 	})
 }
 
-// notOfNode drops an error's causes. Otherwise, one of TLS or of the network would be explained as that of a node.
-func notOfNode(err error) error { return errors.New(err.Error()) }
+// dropCauses keeps only an error's text. Otherwise, a TLS or network error would get the advice that is meant for nodes.
+func dropCauses(err error) error { return errors.New(err.Error()) }
 
 func (d *delivery) open() (err error) {
 	switch {
@@ -111,12 +111,13 @@ func (d *delivery) open() (err error) {
 	return err
 }
 
-// addressOf refuses a row that --send couldn't mail, so that it gets no invitation. account is spelt as it is stored.
-func (d *delivery) addressOf(ctx context.Context, row bulk.Name, account string) (address string, err error) {
+// findAddress returns a row's mail address. It refuses a row that --send couldn't mail, so that it gets no invitation. account
+// is spelt as it is stored.
+func (d *delivery) findAddress(ctx context.Context, row bulk.Name, account string) (address string, err error) {
 	if address = row.Address; address == "" && d.portal.Directory != nil {
 		address, err = d.portal.Directory.Address(ctx, account)
 		if _, refused := errors.AsType[directory.Refusal](err); err != nil && !refused {
-			return "", notOfNode(fmt.Errorf("looking an address up in [ldap]: %w", err))
+			return "", dropCauses(fmt.Errorf("looking an address up in [ldap]: %w", err))
 		}
 	}
 	switch {
@@ -134,12 +135,13 @@ func (d *delivery) addressOf(ctx context.Context, row bulk.Name, account string)
 	return address, nil
 }
 
-// kept is the account's letter from an earlier run. An address that is known now replaces the former one, unless the link went there.
-func (d *delivery) kept(account, address string) (l letter, moved bool) {
+// savedLetter returns the account's letter from an earlier run. A new address replaces the former one, unless the link was
+// mailed there; moved reports that case.
+func (d *delivery) savedLetter(account, address string) (l letter, moved bool) {
 	if d.file == nil {
 		return l, false
 	}
-	l = d.file.get(account)
+	l = d.file.letterFor(account)
 	if address == "" || strings.EqualFold(strings.TrimPrefix(l.address, "'"), strings.TrimPrefix(address, "'")) && !l.mailedAt.IsZero() {
 		return l, false
 	}
@@ -149,28 +151,28 @@ func (d *delivery) kept(account, address string) (l letter, moved bool) {
 	return l, moved
 }
 
-func (d *delivery) linked(l letter) linked {
+func (d *delivery) linkOf(l letter) printedLink {
 	link := portal.Link{Account: l.Account, Token: l.Invitation}.Invitation(d.portal.URL)
-	return linked{l.Account, l.address, wire.NewSecret(link), l.ExpiresAt, l.mailedAt}
+	return printedLink{l.Account, l.address, wire.NewSecret(link), l.ExpiresAt, l.mailedAt}
 }
 
-// keep writes a letter to the file at once. Otherwise, a crash would lose an invitation that works.
-func (d *delivery) keep(l letter) error {
+// saveLetter writes a letter to the file at once. Otherwise, a crash would lose an invitation that works.
+func (d *delivery) saveLetter(l letter) error {
 	if d.file == nil || d.dryRun {
 		return nil
 	}
-	return d.file.put(d.linked(l))
+	return d.file.appendRow(d.linkOf(l))
 }
 
-// deliver hands out the letters that have an invitation.
-func (d *delivery) deliver(ctx context.Context, all []letter) error {
+// deliverLetters hands out the letters that have an invitation.
+func (d *delivery) deliverLetters(ctx context.Context, all []letter) error {
 	var list []letter
-	var tokens []invited
-	var links []linked
+	var tokens []printedToken
+	var links []printedLink
 	var nowhere, mailed int
 	for _, l := range all {
 		if !l.Invitation.IsZero() {
-			list, tokens, links = append(list, l), append(tokens, l.invited), append(links, d.linked(l))
+			list, tokens, links = append(list, l), append(tokens, l.printedToken), append(links, d.linkOf(l))
 			if l.address == "" {
 				nowhere++
 			} else if !l.mailedAt.IsZero() {
@@ -185,7 +187,7 @@ func (d *delivery) deliver(ctx context.Context, all []letter) error {
 		d.Say("%d would keep their link in %s, and %d of those have got their mail", len(list), d.out, mailed)
 		return nil
 	case d.send:
-		return d.mail(ctx, list)
+		return d.mailLetters(ctx, list)
 	case d.file != nil:
 		d.Say("%s has the links of %d, of whom %d have no address. Destroy it when everybody has theirs", d.out, len(list), nowhere)
 		return nil
@@ -198,17 +200,17 @@ func (d *delivery) deliver(ctx context.Context, all []letter) error {
 	case one:
 		return d.Print(links[0])
 	case d.portal.URL != "":
-		return d.WriteCSV(linkRows(links)...)
+		return d.WriteCSV(linkTableRows(links)...)
 	}
 	rows := [][]string{{"account", "invitation", "expires_at"}}
 	for _, x := range tokens {
-		rows = append(rows, []string{x.Account, x.Invitation.Reveal(), stamp(x.ExpiresAt)})
+		rows = append(rows, []string{x.Account, x.Invitation.Reveal(), formatTime(x.ExpiresAt)})
 	}
 	return d.WriteCSV(rows...)
 }
 
-// mail sends one at a time, because servers limit the connections of a sender. A mail that is refused stops no other.
-func (d *delivery) mail(ctx context.Context, list []letter) (err error) {
+// mailLetters sends one mail at a time, because servers limit the connections of a sender. A refused mail stops no other.
+func (d *delivery) mailLetters(ctx context.Context, list []letter) (err error) {
 	var sent, earlier, unsigned, failed int
 	progress := time.NewTicker(2 * time.Second)
 	defer progress.Stop()
@@ -230,7 +232,7 @@ func (d *delivery) mail(ctx context.Context, list []letter) (err error) {
 			m.To = l.address
 			if err = d.portal.Mail.Send(context.WithoutCancel(ctx), m); err == nil { // Ctrl-C waits for this mail's answer
 				sent, l.mailedAt = sent+1, time.Now()
-				err = d.keep(l)
+				err = d.saveLetter(l)
 				continue
 			}
 			failed++

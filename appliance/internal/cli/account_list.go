@@ -13,10 +13,10 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-func newAccountList(o *connection) *cobra.Command {
+func newAccountListCommand(o *connection) *cobra.Command {
 	r := wire.AccountQuery{Limit: 2000}
 	var asCSV, count bool
-	c := flagsFor(&cobra.Command{
+	c := addFieldFlags(&cobra.Command{
 		Use:   "list",
 		Short: "List or count the accounts of a tenant",
 		Long:  "For enrollers, the help desk and officers. In CSV, a name that a spreadsheet would run as a formula begins with an apostrophe.",
@@ -25,12 +25,12 @@ func newAccountList(o *connection) *cobra.Command {
   strongroom account list --only locked --count`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if asCSV && (count || o.Format == "json") {
-				return usage(c, errors.New("--csv goes neither with --count nor with --output json"))
+				return usageError(c, errors.New("--csv goes neither with --count nor with --output json"))
 			}
 			rows, found := []wire.AccountRow{}, 0
-			err := o.eachPage(c.Context(), r, func(page []wire.AccountRow, first bool) error {
+			err := o.forEachAccountPage(c.Context(), r, func(page []wire.AccountRow, first bool) error {
 				if found += len(page); asCSV {
-					return o.WriteCSV(accountCells(page, first)...)
+					return o.WriteCSV(accountTableRows(page, first)...)
 				}
 				if !count {
 					rows = append(rows, page...)
@@ -55,7 +55,7 @@ func newAccountList(o *connection) *cobra.Command {
 	return c
 }
 
-func (o *connection) eachPage(ctx context.Context, r wire.AccountQuery, fn func(page []wire.AccountRow, first bool) error) error {
+func (o *connection) forEachAccountPage(ctx context.Context, r wire.AccountQuery, fn func(page []wire.AccountRow, first bool) error) error {
 	cluster, _, err := o.connect()
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func (o *connection) eachPage(ctx context.Context, r wire.AccountQuery, fn func(
 	progress := time.NewTicker(2 * time.Second)
 	defer progress.Stop()
 	for {
-		page, err := cluster.ListAccounts(client.WithTenant(ctx, o.ofTenant), r)
+		page, err := cluster.ListAccounts(client.WithTenant(ctx, o.tenantHeader), r)
 		if err != nil {
 			return err
 		}
@@ -80,21 +80,21 @@ func (o *connection) eachPage(ctx context.Context, r wire.AccountQuery, fn func(
 	}
 }
 
-func accountCells(page []wire.AccountRow, header bool) (rows [][]string) {
+func accountTableRows(page []wire.AccountRow, header bool) (rows [][]string) {
 	if header {
 		rows = append(rows, []string{"account", "class", "created_at", "factor", "used_at", "locked", "suspended", "invited_until", "erased_at"})
 	}
 	for _, a := range page {
 		rows = append(rows, []string{
-			a.Account, a.Class, stamp(a.CreatedAt), strconv.FormatBool(a.Factor), stamp(a.UsedAt), strconv.FormatBool(a.Locked),
-			strconv.FormatBool(a.Suspended), stamp(a.InvitedUntil), stamp(a.ErasedAt),
+			a.Account, a.Class, formatTime(a.CreatedAt), strconv.FormatBool(a.Factor), formatTime(a.UsedAt), strconv.FormatBool(a.Locked),
+			strconv.FormatBool(a.Suspended), formatTime(a.InvitedUntil), formatTime(a.ErasedAt),
 		})
 	}
 	return rows
 }
 
-// stamp is empty for the zero time.
-func stamp(at time.Time) string {
+// formatTime returns RFC 3339 in UTC, or "" for the zero time.
+func formatTime(at time.Time) string {
 	if at.IsZero() {
 		return ""
 	}

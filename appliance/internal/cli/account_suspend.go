@@ -11,49 +11,49 @@ import (
 	"strongroom.internal/appliance/internal/bulk"
 )
 
-func newAccountSuspensions(o *connection) []*cobra.Command {
+func newAccountSuspensionCommands(o *connection) []*cobra.Command {
 	return []*cobra.Command{
-		o.newBatch(&cobra.Command{
+		o.newBatchCommand(&cobra.Command{
 			Use:   "suspend [ACCOUNT...]",
 			Short: "Refuse every proof of an account, at once",
 			Long:  "An enroller, the help desk or one operator can do it. The account's devices and phones are told.",
 			Example: `  strongroom account suspend alice
   strongroom account suspend --file leavers.csv --dry-run`,
-		}, accountsOf, suspending(true, false)),
-		o.newBatch(&cobra.Command{
+		}, rowsFromAccountArgs, suspendOrResumeRows(true, false)),
+		o.newBatchCommand(&cobra.Command{
 			Use:     "resume [ACCOUNT...]",
 			Short:   "Lift the suspension of an account",
 			Long:    "Only an enroller can do it. It also takes the deletion of a managed account back.",
 			Example: "  strongroom account resume alice",
-		}, accountsOf, suspending(false, false)),
+		}, rowsFromAccountArgs, suspendOrResumeRows(false, false)),
 	}
 }
 
-func newCredentialSuspensions(o *connection) []*cobra.Command {
+func newCredentialSuspensionCommands(o *connection) []*cobra.Command {
 	rowOf := func(args []string) []bulk.Name {
 		args = append(args, "", "")
 		return []bulk.Name{{Account: args[0], Credential: args[1]}}
 	}
 	return []*cobra.Command{
-		o.newBatch(&cobra.Command{
+		o.newBatchCommand(&cobra.Command{
 			Use:     "suspend [ACCOUNT] [CREDENTIAL]",
 			Short:   "Refuse the proofs of one credential, at once",
 			Long:    "For a stolen phone. An enroller, the help desk or one operator can do it. The account's other credentials go on working.",
 			Example: "  strongroom credential suspend alice x9d3hf6kq2wv7ran",
-		}, rowOf, suspending(true, true)),
-		o.newBatch(&cobra.Command{
+		}, rowOf, suspendOrResumeRows(true, true)),
+		o.newBatchCommand(&cobra.Command{
 			Use:     "resume [ACCOUNT] [CREDENTIAL]",
 			Short:   "Lift the suspension of a credential",
 			Long:    "Only an enroller can do it.",
 			Example: "  strongroom credential resume alice x9d3hf6kq2wv7ran",
-		}, rowOf, suspending(false, true)),
+		}, rowOf, suspendOrResumeRows(false, true)),
 	}
 }
 
-func suspending(suspended, credentials bool) func(context.Context, *batch) error {
+func suspendOrResumeRows(suspended, credentials bool) func(context.Context, *batch) error {
 	done := map[bool]string{true: "suspended", false: "resumed"}[suspended]
 	return func(ctx context.Context, b *batch) error {
-		return b.each(ctx, done, func(ctx context.Context, i int) error {
+		return b.forEachRow(ctx, done, func(ctx context.Context, i int) error {
 			row, r := b.rows[i], wire.AccountSuspension{Suspended: suspended}
 			if credentials {
 				if r.Credential = row.Credential; r.Credential == "" {
@@ -63,7 +63,7 @@ func suspending(suspended, credentials bool) func(context.Context, *batch) error
 			if !b.dryRun {
 				_, err := b.cluster.PutSuspension(ctx, row.Account, r)
 				if err == nil && suspended && credentials && len(b.rows) == 1 {
-					b.sayWhatStillWorks(ctx, row.Account)
+					b.warnOfActiveCredentials(ctx, row.Account)
 				}
 				return err
 			}
@@ -76,8 +76,8 @@ func suspending(suspended, credentials bool) func(context.Context, *batch) error
 	}
 }
 
-// sayWhatStillWorks names the other credentials that a stolen phone may have. An operator can't always read them.
-func (b *batch) sayWhatStillWorks(ctx context.Context, account string) {
+// warnOfActiveCredentials names the other credentials that a stolen phone may have. An operator can't always read them.
+func (b *batch) warnOfActiveCredentials(ctx context.Context, account string) {
 	a, err := b.cluster.GetAccount(ctx, account)
 	if err != nil || !a.SuspendedAt.IsZero() {
 		return
@@ -94,16 +94,16 @@ func (b *batch) sayWhatStillWorks(ctx context.Context, account string) {
 	}
 }
 
-// deletingMany lets the command that deletes one account take a file instead.
-func deletingMany(o *connection, c *cobra.Command) *cobra.Command {
+// addBatchDelete lets the command that deletes one account take a file instead.
+func addBatchDelete(o *connection, c *cobra.Command) *cobra.Command {
 	confirmOne, deleteOne := c.PreRunE, c.RunE
-	o.newBatch(c, accountsOf, func(ctx context.Context, b *batch) error {
+	o.newBatchCommand(c, rowsFromAccountArgs, func(ctx context.Context, b *batch) error {
 		if n := strconv.Itoa(len(b.rows)); !b.dryRun {
 			if err := b.Confirm(n, "This deletes "+n+" accounts with all their credentials for good."); err != nil {
 				return err
 			}
 		}
-		return b.each(ctx, "deleted", func(ctx context.Context, i int) error { return b.delete(ctx, b.rows[i].Account) })
+		return b.forEachRow(ctx, "deleted", func(ctx context.Context, i int) error { return b.deleteOrScheduleErasure(ctx, b.rows[i].Account) })
 	})
 	deleteMany := c.RunE
 	c.PreRunE = nil
@@ -119,8 +119,8 @@ func deletingMany(o *connection, c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// deleteAccount takes the deletion of a leaver for a success: nobody has to come back for it.
-func (o *connection) deleteAccount(q question) (any, error) {
+// deleteAccount counts the scheduled erasure of a managed account as a success: nobody has to run the command again.
+func (o *connection) deleteAccount(q request) (any, error) {
 	answer, err := q.DeleteAccount(q.ctx, q.args[0])
 	if err != nil || answer.Outcome != wire.TooSoon {
 		return answer, err
@@ -128,15 +128,15 @@ func (o *connection) deleteAccount(q question) (any, error) {
 	if a, err := q.GetAccount(q.ctx, q.args[0]); err != nil || a.ErasedAt.IsZero() {
 		return answer, nil
 	}
-	o.Say("the account is suspended, and the cluster erases it at %s", stamp(answer.RetryAt))
+	o.Say("the account is suspended, and the cluster erases it at %s", formatTime(answer.RetryAt))
 	if o.Format == "json" {
-		return printed{}, o.Print(answer)
+		return alreadyPrinted{}, o.Print(answer)
 	}
-	return printed{}, nil
+	return alreadyPrinted{}, nil
 }
 
-// delete counts a leaver as deleted: the cluster erases the account by itself.
-func (b *batch) delete(ctx context.Context, name string) error {
+// deleteOrScheduleErasure counts a managed account as deleted once the cluster has scheduled its erasure.
+func (b *batch) deleteOrScheduleErasure(ctx context.Context, name string) error {
 	if !b.dryRun {
 		answer, err := b.cluster.DeleteAccount(ctx, name)
 		if err != nil || answer.Outcome == wire.Done {
@@ -147,5 +147,5 @@ func (b *batch) delete(ctx context.Context, name string) error {
 	if err != nil || b.dryRun || !a.ErasedAt.IsZero() {
 		return err
 	}
-	return rowError("the account isn't managed, so its owner was told: delete it again from " + stamp(a.RemovableAt))
+	return rowError("the account isn't managed, so its owner was told: delete it again from " + formatTime(a.RemovableAt))
 }

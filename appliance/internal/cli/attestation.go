@@ -20,8 +20,8 @@ const (
 	makersFile   = "tpm-makers.pem" // certificates of makers of TPMs
 )
 
-// readCertificate reads the file with the certificate of a TPM: DER, which begins with a SEQUENCE, or text.
-func readCertificate(path string) ([]byte, error) {
+// readTPMCertificate reads the file with the certificate of a TPM: DER, which begins with a SEQUENCE, or text.
+func readTPMCertificate(path string) ([]byte, error) {
 	content, err := textfile.ReadBytes(path, textfile.Small)
 	switch {
 	case err != nil:
@@ -34,8 +34,8 @@ func readCertificate(path string) ([]byte, error) {
 	return textfile.Read(path, textfile.Small)
 }
 
-// sayBoot tells an operator what a new node has booted. It relies on the files above, and not on the node that answers.
-func (o *connection) sayBoot(p *wire.Proposal) {
+// printBootAttestation tells an operator what a new node has booted. It relies on the files above, and not on the node that answers.
+func (o *connection) printBootAttestation(p *wire.Proposal) {
 	_, keys, joins := strings.Cut(p.Text, "\nkeys: SHA-256 ")
 	if !joins {
 		return
@@ -44,14 +44,14 @@ func (o *connection) sayBoot(p *wire.Proposal) {
 		o.Say("boots: the node has shown no proof of what it boots")
 		return
 	}
-	boots, err := o.verifyBoot(keys, p.BootProof)
+	boots, err := o.verifyBootProof(keys, p.BootProof)
 	if err != nil {
 		boots = "NOT APPROVED: " + err.Error()
 	}
 	o.Say("boots: %s", boots)
 }
 
-func (o *connection) verifyBoot(text string, proof []byte) (string, error) {
+func (o *connection) verifyBootProof(text string, proof []byte) (string, error) {
 	file, err := textfile.Read(filepath.Join(o.credentials, imageKeyFile), textfile.Small)
 	if errors.Is(err, fs.ErrNotExist) {
 		return fmt.Sprintf(`not checked: %v; see "Remote attestation" in nodes.md`, err), nil

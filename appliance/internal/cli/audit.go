@@ -10,34 +10,35 @@ import (
 	"strongroom.internal/cluster/audit/export"
 )
 
-func newAudit(o *connection) *cobra.Command {
-	c := noun("audit", "Export, verify and archive the key-usage log", `
+func newAuditCommand(o *connection) *cobra.Command {
+	c := newCommandGroup("audit", "Export, verify and archive the key-usage log", `
 export, policy, archive and compare ask the cluster, with the certificate of an auditor. verify and receipt need no network;
 the small program strongroom-verify has them too.`,
-		newAuditPolicy(o), newAuditExport(o), newAuditVerify(o), newAuditReceipt(o), newAuditArchive(o), newAuditCompare(o))
+		newAuditPolicyCommand(o), newAuditExportCommand(o), newAuditVerifyCommand(o),
+		newAuditReceiptCommand(o), newAuditArchiveCommand(o), newAuditCompareCommand(o))
 	c.Example = `  strongroom audit policy >strongroom.policy
   strongroom audit export --from 2026-01-01 --to 2026-03-31 --out q1.tar
   strongroom audit verify q1.tar --policy strongroom.policy`
 	return c
 }
 
-// policyFlag adds the flag for the keys that an auditor trusts.
-func policyFlag(c *cobra.Command, path *string) {
+// addPolicyFlag adds the flag for the keys that an auditor trusts.
+func addPolicyFlag(c *cobra.Command, path *string) {
 	c.Flags().StringVar(path, "policy", "",
 		"File with the keys that you trust, and how many of them have to sign (C2SP tlog-policy)")
 	_ = c.MarkFlagRequired("policy")
 	_ = c.MarkFlagFilename("policy")
 }
 
-func newAuditPolicy(o *connection) *cobra.Command {
-	return o.flags(&cobra.Command{
+func newAuditPolicyCommand(o *connection) *cobra.Command {
+	return o.addConnectionFlags(&cobra.Command{
 		Use:   "policy",
 		Short: "Print the keys that sign the log",
 		Long: `Prints the policy that the cluster proposes (C2SP tlog-policy): a majority of its nodes has to sign.
 Compare each key with what the owner of the node tells you in another way. Then keep the file where nobody else can
 write.`,
 		Example: "  strongroom audit policy >strongroom.policy",
-		RunE: o.asking(func(q question) (any, error) {
+		RunE: o.runRequest(func(q request) (any, error) {
 			b, err := clusterLog{q.Client}.Policy(q.ctx)
 			if err != nil {
 				return nil, err
@@ -45,12 +46,12 @@ write.`,
 			if _, err := audit.ParsePolicy(b); err != nil {
 				return nil, fmt.Errorf("reading the policy that the cluster proposes: %w", err)
 			}
-			return newFile{text: b}, nil
+			return fileAnswer{text: b}, nil
 		}),
 	})
 }
 
-func newAuditVerify(o *connection) *cobra.Command {
+func newAuditVerifyCommand(o *connection) *cobra.Command {
 	v := export.VerifyCommand{}
 	c := &cobra.Command{
 		Use:   "verify FOLDER|FILE.tar --policy FILE",
@@ -61,16 +62,16 @@ code 1: it can't be read.`,
 		Example: "  strongroom audit verify q1.tar --policy strongroom.policy",
 		RunE: func(c *cobra.Command, args []string) error {
 			v.Path, v.JSON = args[0], o.Format == "json"
-			return refused(v.Run(c.Context(), o.Out, export.Progress(o.Say)))
+			return withRefusedExit(v.Run(c.Context(), o.Out, export.Progress(o.Say)))
 		},
 	}
-	policyFlag(c, &v.Policy)
+	addPolicyFlag(c, &v.Policy)
 	c.Flags().StringVar(&v.Since, "since", "", "Earlier export or checkpoint, to verify that nothing in it was changed")
 	c.Flags().StringVar(&v.SignIns, "sign-ins", "", "Tenant whose sign-ins to count: those with passkeys, and a list of the others")
 	return c
 }
 
-func newAuditReceipt(o *connection) *cobra.Command {
+func newAuditReceiptCommand(o *connection) *cobra.Command {
 	v := export.ReceiptCommand{}
 	c := &cobra.Command{
 		Use:     "receipt FILE --policy FILE",
@@ -79,15 +80,15 @@ func newAuditReceipt(o *connection) *cobra.Command {
 		Example: "  strongroom audit receipt receipt --policy strongroom.policy",
 		RunE: func(_ *cobra.Command, args []string) error {
 			v.Path, v.JSON = args[0], o.Format == "json"
-			return refused(v.Run(o.Out))
+			return withRefusedExit(v.Run(o.Out))
 		},
 	}
-	policyFlag(c, &v.Policy)
+	addPolicyFlag(c, &v.Policy)
 	return c
 }
 
-// refused gives wrong evidence an exit code of its own.
-func refused(err error) error {
+// withRefusedExit gives the error of an invalid export or receipt the exit code for refusals.
+func withRefusedExit(err error) error {
 	if err != nil && export.Refused(err) {
 		return term.WithExit(term.ExitRefused, err)
 	}

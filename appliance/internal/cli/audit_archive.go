@@ -18,11 +18,10 @@ import (
 	"strongroom.internal/cluster/audit/archive"
 )
 
-// archiveFlags are of both commands.
+// archiveFlags are the flags of `audit archive` and `audit archive check`.
 type archiveFlags struct{ database, policy string }
 
-// open reads the policy and connects to the database.
-func (f *archiveFlags) open(c *cobra.Command) (*audit.Policy, *pgx.Conn, func(), error) {
+func (f *archiveFlags) openPolicyAndDatabase(c *cobra.Command) (*audit.Policy, *pgx.Conn, func(), error) {
 	b, err := textfile.Read(f.policy, textfile.Small)
 	if err != nil {
 		return nil, nil, nil, fmt.Errorf("reading the policy: %w", err)
@@ -33,7 +32,7 @@ func (f *archiveFlags) open(c *cobra.Command) (*audit.Policy, *pgx.Conn, func(),
 	}
 	db, err := archive.Connect(c.Context(), f.database)
 	if errors.Is(err, archive.ErrPassword) || errors.Is(err, archive.ErrPlain) {
-		return nil, nil, nil, usage(c, fmt.Errorf("--db: %w", err))
+		return nil, nil, nil, usageError(c, fmt.Errorf("--db: %w", err))
 	}
 	if err != nil {
 		return nil, nil, nil, err
@@ -42,7 +41,7 @@ func (f *archiveFlags) open(c *cobra.Command) (*audit.Policy, *pgx.Conn, func(),
 	return policy, db, func() { _ = db.Close(context.WithoutCancel(c.Context())) }, nil
 }
 
-func newAuditArchive(o *connection) *cobra.Command {
+func newAuditArchiveCommand(o *connection) *cobra.Command {
 	var f archiveFlags
 	var record string
 	var warnAfter time.Duration
@@ -62,38 +61,38 @@ belongs into ~/.pgpass or PGPASSFILE. archive.md says more, and links to example
 			"--policy strongroom.policy",
 		RunE: func(c *cobra.Command, _ []string) error {
 			if warnAfter < 0 || warnAfter > 366*24*time.Hour || warnAfter%time.Hour != 0 {
-				return usage(c, fmt.Errorf("--warn-after: %v is not whole hours from 0 to 8784h", warnAfter))
+				return usageError(c, fmt.Errorf("--warn-after: %v is not whole hours from 0 to 8784h", warnAfter))
 			}
 			cluster, _, err := o.connect()
 			if err != nil {
 				return err
 			}
 			defer cluster.Close()
-			policy, db, done, err := f.open(c)
+			policy, db, done, err := f.openPolicyAndDatabase(c)
 			if err != nil {
 				return err
 			}
 			defer done()
 			result, err := archive.Archive(c.Context(), db, clusterLog{cluster}, policy,
-				archive.Options{Progress: archiveProgress(o.Terminal)})
+				archive.Options{Progress: newArchiveProgressPrinter(o.Terminal)})
 			if err != nil {
-				return refusedEvidence(err)
+				return withArchiveExit(err)
 			}
 			for _, origin := range result.Unlisted {
 				o.Say("the log no longer has %q: the cluster was restored from a backup without it", origin)
 			}
 			o.Say("%d new entries are stored", result.Inserted)
-			if err := reportRun(c.Context(), cluster, result, int(warnAfter.Hours())); err != nil { // the archive is complete all the same
+			if err := reportArchiveRun(c.Context(), cluster, result, int(warnAfter.Hours())); err != nil { // the archive is complete all the same
 				o.Say("the cluster has not recorded this run (below feature level 4 it can't): %v", err)
 			}
 			if record != "" {
-				if err := recordArchive(c.Context(), cluster, db, result, record); err != nil {
+				if err := recordArchivedExtents(c.Context(), cluster, db, result, record); err != nil {
 					return err
 				}
 			}
-			answer := archived{Inserted: &result.Inserted, Unlisted: result.Unlisted}
+			answer := archiveReport{Inserted: &result.Inserted, Unlisted: result.Unlisted}
 			for _, x := range result.Trees {
-				answer.add(x, nil)
+				answer.addTree(x, nil)
 			}
 			return o.Print(answer)
 		},
@@ -104,17 +103,17 @@ belongs into ~/.pgpass or PGPASSFILE. archive.md says more, and links to example
 	flags.StringVar(&f.policy, "policy", "", "File with the keys that have to sign the log (C2SP tlog-policy)")
 	c.Flags().StringVar(&record, "record", "",
 		"Record in the log where the archive is, so that entries can be pruned; needs the certificate of an operator")
-	c.Flags().Var(withDays(&warnAfter, 72*time.Hour), "warn-after",
+	c.Flags().Var(newDurationFlag(&warnAfter, 72*time.Hour), "warn-after",
 		"Have the cluster warn if this client doesn't archive again within this time: whole hours, up to 8784h; 0 for never")
 	_ = c.MarkPersistentFlagRequired("db")
 	_ = c.MarkPersistentFlagRequired("policy")
 	_ = c.MarkPersistentFlagFilename("policy")
-	c.AddCommand(newAuditArchiveCheck(o, &f))
-	return o.flags(c)
+	c.AddCommand(newAuditArchiveCheckCommand(o, &f))
+	return o.addConnectionFlags(c)
 }
 
-// reportRun tells the cluster that the archive has all that is signed, and when to expect the next run.
-func reportRun(ctx context.Context, cluster *client.Client, result *archive.Result, hours int) error {
+// reportArchiveRun tells the cluster that the archive has all that is signed, and when to expect the next run.
+func reportArchiveRun(ctx context.Context, cluster *client.Client, result *archive.Result, hours int) error {
 	for _, x := range slices.Backward(result.Trees) {
 		if x.Size > 0 {
 			return cluster.RecordLogArchive(ctx, wire.LogArchive{Tree: x.Tree, Size: x.Size, Root: x.Root[:], WarnAfterHours: &hours})
@@ -123,14 +122,13 @@ func reportRun(ctx context.Context, cluster *client.Client, result *archive.Resu
 	return nil
 }
 
-// recordArchive tells the cluster which entries the archive has, so that they can be pruned. It computes that from the
-// rows.
-func recordArchive(
+// recordArchivedExtents tells the cluster which entries the archive has, so that they can be pruned. It computes that from the rows.
+func recordArchivedExtents(
 	ctx context.Context, cluster *client.Client, db *pgx.Conn, result *archive.Result, where string,
 ) error {
 	extents, err := archive.Archived(ctx, db)
 	if err != nil {
-		return refusedEvidence(err)
+		return withArchiveExit(err)
 	}
 	for _, x := range extents {
 		if x.Size == 0 || slices.Contains(result.Unlisted, x.Origin) {
@@ -144,7 +142,7 @@ func recordArchive(
 	return nil
 }
 
-func newAuditArchiveCheck(o *connection, f *archiveFlags) *cobra.Command {
+func newAuditArchiveCheckCommand(o *connection, f *archiveFlags) *cobra.Command {
 	return &cobra.Command{
 		Use:   "check",
 		Short: "Check the rows of an archive against the signed log",
@@ -154,30 +152,30 @@ cluster, and only the right to read.`,
 		Example: "  strongroom audit archive check --db 'postgres://auditor@db.example/audit' --policy " +
 			"strongroom.policy",
 		RunE: func(c *cobra.Command, _ []string) error {
-			policy, db, done, err := f.open(c)
+			policy, db, done, err := f.openPolicyAndDatabase(c)
 			if err != nil {
 				return err
 			}
 			defer done()
 			report, err := archive.Check(c.Context(), db, policy)
 			if err != nil {
-				return refusedEvidence(err)
+				return withArchiveExit(err)
 			}
-			var answer archived
+			var answer archiveReport
 			for _, r := range report {
 				if r.Unsigned > 0 {
 					o.Say("tree %s: %d of %d checkpoints don't satisfy the policy; a later one covers their rows",
 						r.Tree, r.Unsigned, r.Checkpoints)
 				}
-				answer.add(r.Extent, &r.Signed)
+				answer.addTree(r.Extent, &r.Signed)
 			}
 			return o.Print(answer)
 		},
 	}
 }
 
-// refusedEvidence gives wrong evidence an exit code of its own; missing evidence has the usual one.
-func refusedEvidence(err error) error {
+// withArchiveExit gives the error of an invalid archive or log the exit code for refusals. Missing evidence keeps the usual one.
+func withArchiveExit(err error) error {
 	if errors.Is(err, archive.ErrOlder) {
 		return term.WithExit(term.ExitRefused, fmt.Errorf("%w\n  The log went back: the nodes have signed entries that this node no longer "+
 			"shows. Ask each other node, with --nodes. If only this one says so, it is behind. If all do, somebody has put back old "+
@@ -192,8 +190,8 @@ func refusedEvidence(err error) error {
 	return err
 }
 
-// archived is what both commands print.
-type archived struct {
+// archiveReport is what both commands print.
+type archiveReport struct {
 	Trees    []archivedTree `json:"trees"`
 	Inserted *int64         `json:"inserted,omitzero"`
 	Unlisted []string       `json:"unlisted,omitempty"`
@@ -208,12 +206,12 @@ type archivedTree struct {
 	Signed *int64 `json:"signed,omitzero"`
 }
 
-func (a *archived) add(x archive.Extent, signed *int64) {
+func (a *archiveReport) addTree(x archive.Extent, signed *int64) {
 	a.Trees = append(a.Trees, archivedTree{x.Tree, x.Origin, x.First, x.Size, x.Root[:], signed})
 }
 
-// archiveProgress says now and then how far it is.
-func archiveProgress(t *term.Terminal) func(archive.Progress) {
+// newArchiveProgressPrinter returns a callback that prints the progress every five seconds.
+func newArchiveProgressPrinter(t *term.Terminal) func(archive.Progress) {
 	const pause = 5 * time.Second
 	last := time.Now()
 	return func(p archive.Progress) {

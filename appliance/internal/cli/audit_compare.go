@@ -19,7 +19,7 @@ import (
 	"strongroom.internal/cluster/audit/export"
 )
 
-func newAuditCompare(o *connection) *cobra.Command {
+func newAuditCompareCommand(o *connection) *cobra.Command {
 	var config export.Config
 	var policy string
 	c := &cobra.Command{
@@ -50,22 +50,22 @@ and --to. It downloads this part of the log to a temporary folder.`,
 			if received.Skipped > 0 {
 				o.Say("lines without an event: %d", received.Skipped)
 			}
-			return refused(o.compare(c.Context(), received, config))
+			return withRefusedExit(o.compareEventsWithLog(c.Context(), received, config))
 		},
 	}
-	policyFlag(c, &policy)
+	addPolicyFlag(c, &policy)
 	c.Flags().StringVar(&config.Asked.From, "from", "", "First index, day or time (default: the first event in the file)")
 	c.Flags().StringVar(&config.Asked.To, "to", "", "Last index, day or time (default: the last event in the file)")
-	return o.flags(c)
+	return o.addConnectionFlags(c)
 }
 
-func (o *connection) compare(ctx context.Context, received *siem.Received, config export.Config) error {
+func (o *connection) compareEventsWithLog(ctx context.Context, received *siem.Received, config export.Config) error {
 	whole := config.Asked.To == ""
 	config.Asked.From = cmp.Or(config.Asked.From, strconv.FormatInt(received.First, 10))
 	config.Asked.To = cmp.Or(config.Asked.To, strconv.FormatInt(received.Last, 10))
 	var missing, changed []int64
 	var first, last int64 // times of the entries
-	m, err := o.eachSigned(ctx, config, func(origin string, entry *audit.Entry) error {
+	m, err := o.forEachVerifiedEntry(ctx, config, func(origin string, entry *audit.Entry) error {
 		first, last = cmp.Or(first, entry.Time), entry.Time
 		e := siem.NewEvent(origin, entry)
 		switch found, same := received.Take(e); {
@@ -101,7 +101,8 @@ func (o *connection) compare(ctx context.Context, received *siem.Received, confi
 	if lines := received.Malformed; len(lines) > 0 {
 		err = fmt.Errorf("malformed events: %d (the first is in line %d)", len(lines), lines[0])
 	}
-	err = errors.Join(err, finding("missing", missing), finding("changed", changed), finding("not in the signed log", received.Rest()))
+	err = errors.Join(err, indexListError("missing", missing), indexListError("changed", changed),
+		indexListError("not in the signed log", received.Rest()))
 	if err != nil {
 		return term.WithExit(term.ExitRefused, err)
 	}
@@ -109,8 +110,10 @@ func (o *connection) compare(ctx context.Context, received *siem.Received, confi
 	return nil
 }
 
-// eachSigned downloads a part of the log, verifies it, and calls fn for each entry.
-func (o *connection) eachSigned(ctx context.Context, config export.Config, fn func(string, *audit.Entry) error) (*export.Manifest, error) {
+// forEachVerifiedEntry downloads a part of the log, verifies it, and calls fn for each entry.
+func (o *connection) forEachVerifiedEntry(
+	ctx context.Context, config export.Config, fn func(string, *audit.Entry) error,
+) (*export.Manifest, error) {
 	cluster, _, err := o.connect()
 	if err != nil {
 		return nil, err
@@ -134,8 +137,8 @@ func (o *connection) eachSigned(ctx context.Context, config export.Config, fn fu
 	return done.Manifest, nil
 }
 
-// finding names sorted indexes, such as "missing: 4 (index 7, 20 to 22)". It is nil if there are none.
-func finding(what string, indexes []int64) error {
+// indexListError names sorted indexes, such as "missing: 4 (index 7, 20 to 22)". It is nil if there are none.
+func indexListError(what string, indexes []int64) error {
 	const most = 20
 	var parts []string
 	for rest := indexes; len(rest) > 0; {

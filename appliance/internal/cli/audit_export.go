@@ -15,8 +15,8 @@ import (
 	"strongroom.internal/cluster/audit/export"
 )
 
-// exported describes an export.
-type exported struct {
+// exportReport describes an export.
+type exportReport struct {
 	Out        string `json:"out"`
 	From       int64  `json:"from"`
 	To         int64  `json:"to"` // index after the last entry
@@ -27,7 +27,7 @@ type exported struct {
 	Downloaded int64  `json:"downloaded"` // files; the others were there from an earlier run
 }
 
-func newAuditExport(o *connection) *cobra.Command {
+func newAuditExportCommand(o *connection) *cobra.Command {
 	var config export.Config
 	var since, policy string
 	c := &cobra.Command{
@@ -41,7 +41,7 @@ If it is interrupted, run the same command again: it continues. --timeout is for
   strongroom audit export --from 2026-01-01 --to 2026-03-31 --since 2025-q4.tar --out 2026-q1.tar`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if config.Workers < 1 {
-				return usage(c, errors.New("--workers must be at least 1"))
+				return usageError(c, errors.New("--workers must be at least 1"))
 			}
 			cluster, _, err := o.connect()
 			if err != nil {
@@ -56,8 +56,8 @@ If it is interrupted, run the same command again: it continues. --timeout is for
 				}
 			}
 			if since != "" {
-				if config.Since, err = earlier(ctx, source, since, config.Policy); err != nil {
-					return refused(err)
+				if config.Since, err = readEarlierCheckpoint(ctx, source, since, config.Policy); err != nil {
+					return withRefusedExit(err)
 				}
 			}
 			config.Progress = export.Progress(o.Say)
@@ -66,11 +66,11 @@ If it is interrupted, run the same command again: it continues. --timeout is for
 			case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.Canceled):
 				return term.WithExit(term.ExitFailure, fmt.Errorf("%w\n  Run the same command again to continue", err))
 			case err != nil:
-				return refused(err)
+				return withRefusedExit(err)
 			}
 			m := done.Manifest
 			newest := m.Trees[len(m.Trees)-1]
-			return o.Print(exported{
+			return o.Print(exportReport{
 				config.Out, m.From, m.To, m.To - m.From, newest.Name, newest.Size, done.Files, done.Fetched,
 			})
 		},
@@ -85,11 +85,11 @@ If it is interrupted, run the same command again: it continues. --timeout is for
 		"File with the keys that have to sign (default: those that the cluster proposes)")
 	f.IntVar(&config.Workers, "workers", 8, "Files to download at a time")
 	_ = c.MarkFlagRequired("out")
-	return o.flags(c)
+	return o.addConnectionFlags(c)
 }
 
-// earlier reads the checkpoint of an earlier export.
-func earlier(ctx context.Context, source export.Source, path string, p *audit.Policy) (*audit.SignedHead, error) {
+// readEarlierCheckpoint reads the checkpoint of an earlier export.
+func readEarlierCheckpoint(ctx context.Context, source export.Source, path string, p *audit.Policy) (*audit.SignedHead, error) {
 	if p == nil {
 		b, err := source.Policy(ctx)
 		if err != nil {

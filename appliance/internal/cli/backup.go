@@ -19,7 +19,7 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-func newBackup(o *connection) *cobra.Command {
+func newBackupCommand(o *connection) *cobra.Command {
 	var after string
 	c := &cobra.Command{
 		Use:   "make FILE",
@@ -49,16 +49,16 @@ restore. After a restore or a rotation of the wrapping key, begin again without 
 			if err != nil {
 				return fmt.Errorf("making a backup: %w", err)
 			}
-			return o.Print(lineOfBackup(args[0], made))
+			return o.Print(summarizeBackup(args[0], made))
 		},
 	}
 	c.Flags().StringVar(&after, "after", "", "Earlier backup that has the older log entries")
 	_ = c.MarkFlagFilename("after")
-	return noun("backup", "Make backups, and check them", "", o.flags(c), newVerifyBackup(o.Terminal))
+	return newCommandGroup("backup", "Make backups, and check them", "", o.addConnectionFlags(c), newVerifyBackupCommand(o.Terminal))
 }
 
-// backupLine is a backup as commands show it.
-type backupLine struct {
+// backupSummary is a backup as commands show it.
+type backupSummary struct {
 	File       string    `json:"file"`
 	Cluster    string    `json:"cluster"`
 	Made       time.Time `json:"made"`
@@ -69,8 +69,8 @@ type backupLine struct {
 	SignedBy   []string  `json:"signed_by,omitzero"`
 }
 
-func lineOfBackup(path string, a backup.About) backupLine {
-	line := backupLine{
+func summarizeBackup(path string, a backup.About) backupSummary {
+	line := backupSummary{
 		File: path, Cluster: a.Cluster, Made: a.Made, LogEntries: a.Entries(), From: a.From,
 		State: fmt.Sprintf("%x", a.State), SignedBy: a.Signers,
 	}
@@ -80,9 +80,9 @@ func lineOfBackup(path string, a backup.About) backupLine {
 	return line
 }
 
-func newVerifyBackup(t *term.Terminal) *cobra.Command {
+func newVerifyBackupCommand(t *term.Terminal) *cobra.Command {
 	var files []string
-	c := onNode(t, &cobra.Command{
+	c := withNodeConfig(t, &cobra.Command{
 		Use:   "verify FILE...",
 		Short: "Check that backups can be restored",
 		Long: `Reads the whole backup, and writes nothing to the disk. Run it on a node of the cluster: strongroom serve can go on meanwhile.
@@ -105,7 +105,7 @@ root there can make a false one. Write down the SHA-256 of the state. Before a r
 		}
 		defer pool.Close()
 		about := chain.Newest()
-		line := lineOfBackup(chain.Paths[len(chain.Paths)-1], about)
+		line := summarizeBackup(chain.Paths[len(chain.Paths)-1], about)
 		err = chain.Read(ctx, pool, cluster.Config{}, t.Say, func(engine cluster.Config, files []cluster.BackupFile) error {
 			return cluster.Verify(engine, files, machine.Bulk, func(r cluster.Reader, signers []string) error {
 				s := machine.State{Reader: r}

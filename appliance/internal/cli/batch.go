@@ -26,18 +26,20 @@ type batch struct {
 	rows    []bulk.Name
 }
 
-// batchAtOnce is how many requests of a batch are under way.
-const batchAtOnce = 16
+// batchConcurrency is how many requests of a batch are under way.
+const batchConcurrency = 16
 
-// newBatch adds the flags to a command, and has it run work with the rows and a client. rowsOf reads the arguments.
-func (o *connection) newBatch(c *cobra.Command, rowsOf func([]string) []bulk.Name, work func(context.Context, *batch) error) *cobra.Command {
+// newBatchCommand adds the flags to a command, and has it run work with the rows and a client. rowsOf reads the arguments.
+func (o *connection) newBatchCommand(
+	c *cobra.Command, rowsOf func([]string) []bulk.Name, work func(context.Context, *batch) error,
+) *cobra.Command {
 	b := &batch{connection: o}
 	c.Flags().StringVar(&b.file, "file", "", "File with one account a line, or a table with the columns account and credential")
 	c.Flags().BoolVar(&b.dryRun, "dry-run", false, "Look at each account, say what would be done, and change nothing")
 	_ = c.MarkFlagFilename("file")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		if (b.file == "") == (len(args) == 0) {
-			return usage(c, errors.New("name accounts, or give --file"))
+			return usageError(c, errors.New("name accounts, or give --file"))
 		}
 		var notes []string
 		if b.rows = rowsOf(args); b.file != "" {
@@ -45,44 +47,44 @@ func (o *connection) newBatch(c *cobra.Command, rowsOf func([]string) []bulk.Nam
 				return term.WithExit(term.ExitUsage, err)
 			}
 		}
-		if i := slices.IndexFunc(b.rows, func(r bulk.Name) bool { return r.Credential != "" }); i >= 0 && !takesCredentials(c) {
-			return usage(c, fmt.Errorf("%s names a credential, and this command is for whole accounts: remove that column", nameOf(b.rows[i])))
+		if i := slices.IndexFunc(b.rows, func(r bulk.Name) bool { return r.Credential != "" }); i >= 0 && !acceptsCredentialColumn(c) {
+			return usageError(c, fmt.Errorf("%s names a credential, and this command is for whole accounts: remove that column", describeRow(b.rows[i])))
 		}
 		for _, note := range notes {
 			o.Say("%s", note)
 		}
-		if o.key != "" && len(b.rows) > 1 {
-			return usage(c, errors.New("--idempotency-key is for one account; you can safely run this command again without it"))
+		if o.idempotencyKey != "" && len(b.rows) > 1 {
+			return usageError(c, errors.New("--idempotency-key is for one account; you can safely run this command again without it"))
 		}
 		if b.cluster, _, err = o.connect(); err != nil {
 			return err
 		}
 		defer b.cluster.Close()
-		ctx := client.WithTenant(client.WithStepUp(c.Context(), o.stepUp), o.ofTenant)
-		if o.key != "" {
-			ctx = client.WithIdempotencyKey(ctx, o.key)
+		ctx := client.WithTenant(client.WithStepUp(c.Context(), o.stepUp), o.tenantHeader)
+		if o.idempotencyKey != "" {
+			ctx = client.WithIdempotencyKey(ctx, o.idempotencyKey)
 		}
 		return work(ctx, b)
 	}
 	return c
 }
 
-func takesCredentials(c *cobra.Command) bool {
+func acceptsCredentialColumn(c *cobra.Command) bool {
 	return c.Name() == "reset" || c.Parent().Name() == "credential"
 }
 
-// accountsOf reads arguments that are accounts.
-func accountsOf(args []string) (rows []bulk.Name) {
+func rowsFromAccountArgs(args []string) (rows []bulk.Name) {
 	for _, name := range args {
 		rows = append(rows, bulk.Name{Account: name})
 	}
 	return rows
 }
 
-// each calls fn for each row, and says how many were done. A row that is refused stops no other. Any other failure stops the rest.
-func (b *batch) each(ctx context.Context, done string, fn func(ctx context.Context, i int) error) error {
+// forEachRow calls fn for each row, and says how many were done. A row that is refused stops no other. Any other failure stops the
+// rest.
+func (b *batch) forEachRow(ctx context.Context, done string, fn func(ctx context.Context, i int) error) error {
 	group, working := errgroup.WithContext(ctx)
-	group.SetLimit(batchAtOnce)
+	group.SetLimit(batchConcurrency)
 	failures := make([]error, len(b.rows))
 	var succeeded atomic.Int64
 	progress := time.NewTicker(2 * time.Second)
@@ -105,7 +107,7 @@ func (b *batch) each(ctx context.Context, done string, fn func(ctx context.Conte
 			}
 			if err == nil {
 				succeeded.Add(1)
-			} else if aboutRow(err) && len(b.rows) > 1 {
+			} else if isRowError(err) && len(b.rows) > 1 {
 				failures[i], err = err, nil
 			}
 			return err
@@ -115,7 +117,7 @@ func (b *batch) each(ctx context.Context, done string, fn func(ctx context.Conte
 	for i, failure := range failures {
 		if failure != nil {
 			refused++
-			b.Say("%s: %v", nameOf(b.rows[i]), failure)
+			b.Say("%s: %v", describeRow(b.rows[i]), failure)
 		}
 	}
 	if b.dryRun {
@@ -130,20 +132,20 @@ func (b *batch) each(ctx context.Context, done string, fn func(ctx context.Conte
 	return err
 }
 
-func nameOf(row bulk.Name) string {
+func describeRow(row bulk.Name) string {
 	if row.Line == 0 {
 		return fmt.Sprintf("%+q", row.Account)
 	}
 	return fmt.Sprintf("line %d, %+q", row.Line, row.Account)
 }
 
-// rowError is a refusal of one row that the command sees coming.
+// rowError is the command's own reason to refuse one row.
 type rowError string
 
 func (e rowError) Error() string { return string(e) }
 
-// aboutRow says whether an error is about one account, and not about the cluster or the caller.
-func aboutRow(err error) bool {
+// isRowError reports whether an error is about one account, and not about the cluster or the caller.
+func isRowError(err error) bool {
 	if _, is := errors.AsType[rowError](err); is {
 		return true
 	}

@@ -16,9 +16,9 @@ import (
 	"strongroom.internal/appliance/internal/textfile"
 )
 
-func newInit(t *term.Terminal, version string) *cobra.Command {
+func newInitCommand(t *term.Terminal, version string) *cobra.Command {
 	o := bootstrap.InitOptions{Safe: &safe.Safe{Terminal: t}, Version: version}
-	c := onNode(t, &cobra.Command{
+	c := withNodeConfig(t, &cobra.Command{
 		Use:   "init --safe FILE --trust-domain DOMAIN --operator NAME=FILE...",
 		Short: "Found a new cluster on this node",
 		Long: `Makes the wrapping key of the cluster in the safe, and the other keys in the module of this node. Starts the key-usage
@@ -38,7 +38,7 @@ it continues. Then start the node with strongroom serve.`,
 		m, err := bootstrap.Init(ctx, cfg, cfg.CommandLogger(t.Err), o, t.Say)
 		return m, errors.Join(err, o.Safe.Close())
 	})
-	safeFlag(c, &o.Safe.Path)
+	addSafeFlag(c, &o.Safe.Path)
 	c.Flags().StringVar(&o.TrustDomain, "trust-domain", "",
 		"Name of the cluster in every certificate, such as strongroom.example; it can't be changed")
 	c.Flags().StringArrayVar(&o.Operators, "operator", nil, operatorsHelp)
@@ -48,11 +48,11 @@ it continues. Then start the node with strongroom serve.`,
 	return c
 }
 
-func newJoin(t *term.Terminal) *cobra.Command {
+func newJoinCommand(t *term.Terminal) *cobra.Command {
 	var authority, safeKey, certificate string
 	var peers []string
 	var timeout time.Duration
-	c := onNode(t, &cobra.Command{
+	c := withNodeConfig(t, &cobra.Command{
 		Use:   "join --peer https://HOST:PORT --authority FILE",
 		Short: "Join a cluster when its operators have approved it",
 		Long: `Makes the keys of this node in its module, and writes a request to join.json in the data directory. Give this file to
@@ -65,7 +65,7 @@ When this node has joined, start it with strongroom serve. It gets a vote when i
 		Example: "  strongroom join --config n2.toml --peer https://n1.strongroom.example:7300 --authority authority.pem",
 		PreRunE: func(c *cobra.Command, _ []string) (err error) {
 			if peers, err = connect.NodeAddresses(peers); err != nil {
-				return usage(c, err)
+				return usageError(c, err)
 			}
 			return nil
 		},
@@ -78,7 +78,7 @@ When this node has joined, start it with strongroom serve. It gets a vote when i
 		defer cancel()
 		o := bootstrap.JoinOptions{Peers: peers, Authority: trusted, SafeKey: safeKey}
 		if certificate != "" {
-			if o.Certificate, err = readCertificate(certificate); err != nil {
+			if o.Certificate, err = readTPMCertificate(certificate); err != nil {
 				return nil, fmt.Errorf("--tpm-certificate: %w", err)
 			}
 		}
@@ -90,15 +90,15 @@ When this node has joined, start it with strongroom serve. It gets a vote when i
 		"SHA-256 of the safe's key, in hex; only if the cluster has another safe than at its founding")
 	c.Flags().StringVar(&certificate, "tpm-certificate", "",
 		"File with the certificate of the TPM's endorsement key, PEM or DER; only if the TPM doesn't hold it")
-	c.Flags().Var(withDays(&timeout, 24*time.Hour), "timeout", "Time to wait for the approval")
+	c.Flags().Var(newDurationFlag(&timeout, 24*time.Hour), "timeout", "Time to wait for the approval")
 	_ = c.MarkFlagRequired("peer")
 	_ = c.MarkFlagRequired("authority")
 	return c
 }
 
-func newRestore(t *term.Terminal) *cobra.Command {
+func newRestoreCommand(t *term.Terminal) *cobra.Command {
 	o := &bootstrap.Restore{Terminal: t, Safe: &safe.Safe{Terminal: t}}
-	c := onNode(t, &cobra.Command{
+	c := withNodeConfig(t, &cobra.Command{
 		Use:   "restore [FILE...]",
 		Short: "Go on after a disaster, from a backup or with the last node",
 		Long: `Do this only when most nodes are lost for good. Switch all others off first, and never start them again.

@@ -17,19 +17,19 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-// extension is a command that proposes to reopen or extend clients.
-type extension struct {
+// extendCommand is a command that proposes to reopen or extend clients.
+type extendCommand struct {
 	*connection
 	reopen                bool
-	due                   func(wire.Client) bool // which clients the flag all selects
+	isDue                 func(wire.Client) bool // which clients the flag all selects
 	all                   bool
 	file                  string
 	lifetime, keyLifetime time.Duration
 }
 
-func newClientReopen(o *connection) *cobra.Command {
-	e := &extension{connection: o, reopen: true, due: func(c wire.Client) bool { return machine.ClientState(c.State).Expired() }}
-	return e.flags(&cobra.Command{
+func newClientReopenCommand(o *connection) *cobra.Command {
+	e := &extendCommand{connection: o, reopen: true, isDue: func(c wire.Client) bool { return machine.ClientState(c.State).Expired() }}
+	return e.addExtendFlags(&cobra.Command{
 		Use: "reopen [CLIENT...]", Short: "Propose to let suspended or expired clients in again",
 		Long: `Their present keys work again. An admission that has ended is extended by a year. One proposal takes up to 100 clients.
 
@@ -39,9 +39,9 @@ If a key may have been stolen, admit the client with a new key instead.`,
 	}, "expired", "All expired clients that are in use and not suspended")
 }
 
-func newClientExtend(o *connection) *cobra.Command {
-	e := &extension{connection: o, due: func(c wire.Client) bool { return time.Until(c.RenewUntil) < 30*24*time.Hour }}
-	return e.flags(&cobra.Command{
+func newClientExtendCommand(o *connection) *cobra.Command {
+	e := &extendCommand{connection: o, isDue: func(c wire.Client) bool { return time.Until(c.RenewUntil) < 30*24*time.Hour }}
+	return e.addExtendFlags(&cobra.Command{
 		Use: "extend [CLIENT...]", Short: "Propose to extend the admissions of clients",
 		Long: `The clients keep their keys, and expired ones work again. Suspended clients stay suspended. One proposal takes up to 100
 clients.`,
@@ -50,39 +50,39 @@ clients.`,
 	}, "ending", "All clients in use and not suspended whose admission has ended, or ends within 30 days")
 }
 
-func (e *extension) flags(c *cobra.Command, all, which string) *cobra.Command {
+func (e *extendCommand) addExtendFlags(c *cobra.Command, all, which string) *cobra.Command {
 	f := c.Flags()
 	f.BoolVar(&e.all, all, false, which)
 	f.StringVar(&e.file, "file", "", "File with the SPIFFE ID of a client on each line; # begins a comment")
-	f.Var(withDays(&e.lifetime, 0), "lifetime", "How long from now the clients may renew their keys (default 8760h)")
-	f.Var(withDays(&e.keyLifetime, 0), "key-lifetime", "How long each key lasts, 2d to 366d (default: as before)")
+	f.Var(newDurationFlag(&e.lifetime, 0), "lifetime", "How long from now the clients may renew their keys (default 8760h)")
+	f.Var(newDurationFlag(&e.keyLifetime, 0), "key-lifetime", "How long each key lasts, 2d to 366d (default: as before)")
 	c.PreRunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 && e.file == "" && !e.all {
-			return usage(c, fmt.Errorf("name the clients, or give --file or --%s", all))
+			return usageError(c, fmt.Errorf("name the clients, or give --file or --%s", all))
 		}
 		return nil
 	}
-	c.RunE = e.asking(e.propose)
+	c.RunE = e.runRequest(e.proposeExtension)
 	return c
 }
 
-func (e *extension) propose(q question) (any, error) {
+func (e *extendCommand) proposeExtension(q request) (any, error) {
 	known, err := q.GetClients(q.ctx)
 	if err != nil {
 		return nil, err
 	}
-	clients, err := e.choose(q.args, known.Clients)
+	clients, err := e.selectClients(q.args, known.Clients)
 	if err != nil {
 		return nil, err
 	}
 	if len(clients) == 0 {
 		e.Say("no client needs it")
-		return printed{}, nil
+		return alreadyPrinted{}, nil
 	}
 	r := &wire.Extension{LifetimeSeconds: int64(e.lifetime / time.Second), KeyLifetimeSeconds: int64(e.keyLifetime / time.Second)}
-	e.wanted = []string{machine.KeyLifeLine(account.Time(r.KeyLifetimeSeconds * 1000))}
+	e.expectedLines = []string{machine.KeyLifeLine(account.Time(r.KeyLifetimeSeconds * 1000))}
 	for _, c := range clients {
-		r.Clients, e.wanted = append(r.Clients, c.Identity), append(e.wanted, "client: "+strconv.QuoteToASCII(c.Identity))
+		r.Clients, e.expectedLines = append(r.Clients, c.Identity), append(e.expectedLines, "client: "+strconv.QuoteToASCII(c.Identity))
 	}
 	if e.reopen && len(clients) == 1 && e.lifetime == 0 && e.keyLifetime == 0 && time.Now().Before(clients[0].RenewUntil) {
 		return q.Suspend(q.ctx, wire.Suspension{Client: r.Clients[0], Reopen: true}) // this works at every feature level
@@ -90,8 +90,8 @@ func (e *extension) propose(q question) (any, error) {
 	return q.Suspend(q.ctx, wire.Suspension{Extend: r, Reopen: e.reopen})
 }
 
-// choose returns the clients that the arguments, the file and the flag name, each once.
-func (e *extension) choose(names []string, known []wire.Client) (chosen []wire.Client, err error) {
+// selectClients returns the clients that the arguments, the file and the flag name, each once.
+func (e *extendCommand) selectClients(names []string, known []wire.Client) (chosen []wire.Client, err error) {
 	if e.file != "" {
 		text, err := textfile.Read(e.file, textfile.Small)
 		if err != nil {
@@ -118,7 +118,7 @@ func (e *extension) choose(names []string, known []wire.Client) (chosen []wire.C
 	for _, c := range known {
 		if slices.Contains(names, c.Identity) {
 			chosen = append(chosen, c)
-		} else if e.all && c.InUse && c.State != string(machine.ClientSuspended) && e.due(c) {
+		} else if e.all && c.InUse && c.State != string(machine.ClientSuspended) && e.isDue(c) {
 			due = append(due, c)
 		}
 	}

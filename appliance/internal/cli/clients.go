@@ -21,18 +21,18 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-func newClient(o *connection) *cobra.Command {
-	return o.flags(noun("client", "Say who may use the API", `
+func newClientCommand(o *connection) *cobra.Command {
+	return o.addConnectionFlags(newCommandGroup("client", "Say who may use the API", `
 A client is a key that operators have let in. Front-ends ask whether somebody is the owner of an account, help desks read
 accounts, and auditors read the log.`,
-		newClientAdmit(o),
-		newClientKey(o),
+		newClientAdmitCommand(o),
+		newClientKeyCommand(o),
 		&cobra.Command{
 			Use: "list", Short: "Show all clients, their states, and when their keys expire", Example: "  strongroom client list",
-			RunE: o.asking(func(q question) (any, error) { return q.GetClients(q.ctx) }),
+			RunE: o.runRequest(func(q request) (any, error) { return q.GetClients(q.ctx) }),
 		},
-		o.suspension("client", "suspend CLIENT", "Refuse a client on all nodes, also on open connections"),
-		newClientReopen(o), newClientExtend(o),
+		o.newSuspendCommand("client", "suspend CLIENT", "Refuse a client on all nodes, also on open connections"),
+		newClientReopenCommand(o), newClientExtendCommand(o),
 		&cobra.Command{
 			Use: "public-key FOLDER", Short: "Print the public half of a client's present key",
 			Example: "  strongroom client public-key web-1 >web-1.pub",
@@ -41,22 +41,22 @@ accounts, and auditors read the log.`,
 				if err != nil {
 					return err
 				}
-				return o.showPublicKey(public)
+				return o.printPublicKey(public)
 			},
 		},
-		newClientRenew(o),
+		newClientRenewCommand(o),
 	))
 }
 
-// suspension is a command that suspends a client or a tenant, or reopens it.
-func (o *connection) suspension(of, use, short string) *cobra.Command {
+// newSuspendCommand returns a command that suspends a client or a tenant, or reopens it.
+func (o *connection) newSuspendCommand(of, use, short string) *cobra.Command {
 	example := "acme"
 	if of == "client" {
 		example = "spiffe://strongroom.example/tenant/acme/frontend/web-1"
 	}
 	c := &cobra.Command{Use: use, Short: short}
 	c.Example = fmt.Sprintf("  strongroom %s %s %s", of, c.Name(), example)
-	c.RunE = o.asking(func(q question) (any, error) {
+	c.RunE = o.runRequest(func(q request) (any, error) {
 		r := wire.Suspension{Client: q.args[0], Reopen: c.Name() == "reopen"}
 		if of == "tenant" {
 			r.Client, r.Tenant = "", r.Client
@@ -66,7 +66,7 @@ func (o *connection) suspension(of, use, short string) *cobra.Command {
 	return c
 }
 
-func newClientAdmit(o *connection) *cobra.Command {
+func newClientAdmitCommand(o *connection) *cobra.Command {
 	var r wire.ClientRequest
 	var lifetime, keyLifetime time.Duration
 	var out, public string
@@ -83,23 +83,23 @@ A key expires after seven days, or after --key-lifetime: have the client run str
 		PreRunE: func(c *cobra.Command, _ []string) error {
 			switch roles := []string{"frontend", "verifier", "enroller", "helpdesk", "auditor"}; {
 			case !slices.Contains(roles, r.Role):
-				return usage(c, fmt.Errorf("--role: %q is none of %s", r.Role, strings.Join(roles, ", ")))
+				return usageError(c, fmt.Errorf("--role: %q is none of %s", r.Role, strings.Join(roles, ", ")))
 			case r.Role == "auditor" && r.Tenant != "":
-				return usage(c, errors.New("an auditor reads the log of all tenants: leave out --tenant"))
+				return usageError(c, errors.New("an auditor reads the log of all tenants: leave out --tenant"))
 			case r.Role != "auditor" && r.Tenant == "":
-				return usage(c, fmt.Errorf("the role %s needs --tenant", r.Role))
+				return usageError(c, fmt.Errorf("the role %s needs --tenant", r.Role))
 			}
 			if err := machine.CheckKeyLife(account.Time(keyLifetime.Milliseconds())); err != nil {
-				return usage(c, fmt.Errorf("--key-lifetime: %w", err))
+				return usageError(c, fmt.Errorf("--key-lifetime: %w", err))
 			}
 			if (out == "") == (public == "") {
-				return usage(c, errors.New("give either --public-key or --out"))
+				return usageError(c, errors.New("give either --public-key or --out"))
 			}
 			return nil
 		},
-		RunE: o.asking(func(q question) (_ any, err error) {
+		RunE: o.runRequest(func(q request) (_ any, err error) {
 			if r.Tenant != "" {
-				if _, err := o.tenant(q, r.Tenant); err != nil {
+				if _, err := o.getExistingTenant(q, r.Tenant); err != nil {
 					return nil, err
 				}
 			}
@@ -120,7 +120,7 @@ A key expires after seven days, or after --key-lifetime: have the client run str
 			if r.Tenant != "" {
 				identity = "spiffe://" + cluster.TrustDomain + "/tenant/" + r.Tenant + "/" + r.Role + "/" + r.Name
 			}
-			o.wanted = []string{
+			o.expectedLines = []string{
 				"client: " + strconv.QuoteToASCII(identity), fmt.Sprintf("key: SHA-256 %x", sha256.Sum256(r.PublicKey)),
 				machine.KeyLifeLine(account.Time(r.KeyLifetimeSeconds * 1000)),
 			}
@@ -135,12 +135,12 @@ A key expires after seven days, or after --key-lifetime: have the client run str
 			return p, client.Folder(out).Finish(identity, authority)
 		}),
 	}
-	flagsFor(c, &r, "lifetime_seconds", "key_lifetime_seconds")
-	o.newTenantFlag(c)
+	addFieldFlags(c, &r, "lifetime_seconds", "key_lifetime_seconds")
+	o.addNewTenantFlag(c)
 	c.Flags().StringVar(&out, "out", "", "Folder for a new key and the certificates")
 	c.Flags().StringVar(&public, "public-key", "", "File with the client's public key (PKIX, PEM or DER)")
-	c.Flags().Var(withDays(&lifetime, 365*24*time.Hour), "lifetime", "How long the client may renew its key")
-	c.Flags().Var(withDays(&keyLifetime, 0), "key-lifetime", "How long each key lasts, 2d to 366d (default 7d)")
+	c.Flags().Var(newDurationFlag(&lifetime, 365*24*time.Hour), "lifetime", "How long the client may renew its key")
+	c.Flags().Var(newDurationFlag(&keyLifetime, 0), "key-lifetime", "How long each key lasts, 2d to 366d (default 7d)")
 	for _, name := range []string{"role", "name"} {
 		_ = c.MarkFlagRequired(name)
 	}
@@ -149,7 +149,7 @@ A key expires after seven days, or after --key-lifetime: have the client run str
 	return c
 }
 
-func newClientKey(t *connection) *cobra.Command {
+func newClientKeyCommand(t *connection) *cobra.Command {
 	var authority string
 	c := &cobra.Command{
 		Use:   "key FOLDER --authority FILE",
@@ -170,7 +170,7 @@ its SHA-256: compare it with the one that this command shows.`,
 			if err := errors.Join(folder.Finish(filepath.Base(args[0]), known), datadir.HandOverKey(folder)); err != nil {
 				return err
 			}
-			return t.showPublicKey(public)
+			return t.printPublicKey(public)
 		},
 	}
 	c.Flags().StringVar(&authority, "authority", "", "File authority.pem of the cluster")
@@ -179,13 +179,13 @@ its SHA-256: compare it with the one that this command shows.`,
 	return c
 }
 
-func (o *connection) showPublicKey(public []byte) error {
+func (o *connection) printPublicKey(public []byte) error {
 	o.Say("key: SHA-256 %x", sha256.Sum256(public))
-	return writeNewFile(o.Terminal, newFile{text: pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public})})
+	return writeFileAnswer(o.Terminal, fileAnswer{text: pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public})})
 }
 
-// renewWhenRefused lets a command go on whose key has expired, or is newer than a backup that was restored.
-func (o *connection) renewWhenRefused(cluster *client.Client) {
+// renewKeyWhenRefused lets a command continue if its key has expired, or is newer than a backup that was restored.
+func (o *connection) renewKeyWhenRefused(cluster *client.Client) {
 	if o.operator != nil {
 		return
 	}
@@ -200,7 +200,7 @@ func (o *connection) renewWhenRefused(cluster *client.Client) {
 	})
 }
 
-func newClientRenew(o *connection) *cobra.Command {
+func newClientRenewCommand(o *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "renew",
 		Short: "Put a new key in the place of yours",
@@ -208,7 +208,7 @@ func newClientRenew(o *connection) *cobra.Command {
 interrupted, run it again. It also works for 30 days after the key has expired, and after the cluster was restored from a
 backup with an earlier key. The timer strongroom-renew@USER.timer runs it.`,
 		Example: "  strongroom client renew --credentials web-1",
-		RunE: o.asking(func(q question) (any, error) {
+		RunE: o.runRequest(func(q request) (any, error) {
 			folder := client.Folder(o.credentials)
 			renewed, err := folder.Renew(q.ctx, q.Client)
 			return renewed, errors.Join(err, datadir.HandOverKey(folder))

@@ -15,11 +15,11 @@ import (
 	"strongroom.internal/cluster"
 )
 
-// clockPatience is how long the command waits for a running node. The nodes hear each other every second.
-const clockPatience = 15 * time.Second
+// clockTimeout is how long the command waits for a running node. The nodes hear each other every second.
+const clockTimeout = 15 * time.Second
 
-func newClock(t *term.Terminal) *cobra.Command {
-	return onNode(t, &cobra.Command{
+func newClockCommand(t *term.Terminal) *cobra.Command {
+	return withNodeConfig(t, &cobra.Command{
 		Use:   "clock",
 		Short: "Say that the clock of this node is right",
 		Long: `The nodes stop answering when they can't tell whether their clocks are right: after all clocks were stepped by more than two
@@ -47,7 +47,7 @@ on, without a restart. The command fails if this node still doesn't believe its 
 			return nil, nil
 		}
 		t.Say("waiting for the node")
-		ctx, cancel := context.WithTimeout(ctx, clockPatience)
+		ctx, cancel := context.WithTimeout(ctx, clockTimeout)
 		defer cancel()
 		changed, err := cluster.AwaitClock(ctx, dir, now)
 		switch {

@@ -17,8 +17,8 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
-func newCluster(o *connection) *cobra.Command {
-	return o.flags(noun("cluster", "Show the state of the cluster", "", &cobra.Command{
+func newClusterCommand(o *connection) *cobra.Command {
+	return o.addConnectionFlags(newCommandGroup("cluster", "Show the state of the cluster", "", &cobra.Command{
 		Use:   "status",
 		Short: "Show the nodes, and what needs an operator",
 		Long: `Asks each node about itself, so it also shows what the nodes don't agree on. Then lists what needs an operator, the worst
@@ -27,14 +27,14 @@ first, with what to do. With --output json, the field troubles has that list.
 Exit code 1: no node answers. Exit code 3: the cluster has no quorum, and nothing can be verified.`,
 		Example: "  strongroom cluster status",
 		RunE: func(c *cobra.Command, _ []string) error {
-			in, err := o.inspect()
+			in, err := o.newInspector()
 			if err != nil {
 				return err
 			}
 			defer in.close()
 			ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
 			defer cancel()
-			s, err := in.status(ctx)
+			s, err := in.fetchClusterStatus(ctx)
 			if err != nil {
 				return err
 			}
@@ -45,7 +45,7 @@ Exit code 1: no node answers. Exit code 3: the cluster has no quorum, and nothin
 			if err := o.Print(s); err != nil {
 				return err
 			}
-			for _, t := range abridged(troubles) {
+			for _, t := range abridgeTroubles(troubles) {
 				o.Say("%s: %s", t.Severity, strings.TrimSuffix(t.Text+". "+t.Fix, ". "))
 			}
 			if !s.Quorum {
@@ -95,34 +95,34 @@ type nodeStatus struct {
 	KnownLevel    uint32  `json:"known_level,omitzero"`
 	BackupAge     string  `json:"backup_age,omitzero"` // of the newest one: "5h10m0s", none or unknown
 
-	quorum  bool
-	root    []byte
-	silence string            // why it didn't answer
-	lacks   []wire.FieldError // to be ready
-	own     wire.Cluster      // its answer
+	hasQuorum         bool
+	logRoot           []byte
+	unreachableReason string            // why it didn't answer
+	failedChecks      []wire.FieldError // to be ready
+	ownView           wire.Cluster      // its answer
 }
 
-// status learns the nodes from the first one that answers, then asks each of them. If the first one has no quorum, it may be cut
-// off, or removed. Then one that has a quorum describes the cluster.
-func (in *inspector) status(ctx context.Context) (*clusterStatus, error) {
-	short, cancel := context.WithTimeout(ctx, time.Duration(len(in.nodes))*askTimeout)
+// fetchClusterStatus learns the nodes from the first one that answers, then asks each of them. If the first one has no quorum, it may
+// be cut off, or removed. Then one that has a quorum describes the cluster.
+func (in *inspector) fetchClusterStatus(ctx context.Context) (*clusterStatus, error) {
+	short, cancel := context.WithTimeout(ctx, time.Duration(len(in.nodes))*nodeQueryTimeout)
 	defer cancel()
 	seen, err := in.cluster.GetCluster(short)
 	if err != nil {
-		return nil, noNodeAnswers(err)
+		return nil, explainNoNodeAnswers(err)
 	}
-	s := in.askAll(ctx, seen)
-	current := func(n nodeStatus) bool { return n.quorum && n.own.ID != "" }
+	s := in.queryAllNodes(ctx, seen)
+	current := func(n nodeStatus) bool { return n.hasQuorum && n.ownView.ID != "" }
 	first := slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.ID == seen.Node && current(n) })
 	if i := slices.IndexFunc(s.Nodes, current); i >= 0 && !first {
-		s = in.askAll(ctx, &s.Nodes[i].own)
+		s = in.queryAllNodes(ctx, &s.Nodes[i].ownView)
 	}
-	s.Troubles = s.troubles(time.Now())
+	s.Troubles = s.listTroubles(time.Now())
 	return s, nil
 }
 
-// noNodeAnswers replaces the usual advice for a cluster that is unavailable, which is to ask for its status.
-func noNodeAnswers(err error) error {
+// explainNoNodeAnswers replaces the usual advice for a cluster that is unavailable, which is to ask for its status.
+func explainNoNodeAnswers(err error) error {
 	if _, expired := errors.AsType[x509.CertificateInvalidError](err); expired || !errors.Is(err, client.ErrUnavailable) {
 		return err
 	}
@@ -131,8 +131,8 @@ func noNodeAnswers(err error) error {
 	return term.WithExit(term.ExitFailure, fmt.Errorf("%w\n  %s", err, advice))
 }
 
-// askAll asks each node of a description of the cluster.
-func (in *inspector) askAll(ctx context.Context, seen *wire.Cluster) *clusterStatus {
+// queryAllNodes asks each node of a description of the cluster.
+func (in *inspector) queryAllNodes(ctx context.Context, seen *wire.Cluster) *clusterStatus {
 	s := &clusterStatus{ID: seen.ID, Leader: seen.Leader, Term: seen.Term, Nodes: make([]nodeStatus, len(seen.Nodes))}
 	s.Approvals, s.FeatureLevel, s.WrappingKey = seen.Approvals, seen.FeatureLevel, seen.WrappingKey
 	s.loneOfficers = seen.LoneOfficers
@@ -148,26 +148,26 @@ func (in *inspector) askAll(ctx context.Context, seen *wire.Cluster) *clusterSta
 		case n.Voter:
 			s.Nodes[i].Role = "voter"
 		}
-		asking.Go(func() { s.Nodes[i].ask(ctx, in) })
+		asking.Go(func() { s.Nodes[i].queryNode(ctx, in) })
 	}
 	asking.Wait()
-	s.Quorum = slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.quorum })
+	s.Quorum = slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.hasQuorum })
 	return s
 }
 
-// ask fills in the answers of a node.
-func (n *nodeStatus) ask(ctx context.Context, in *inspector) {
-	lacks, err := in.lacks(ctx, n.APIAddress)
+// queryNode fills in the answers of a node.
+func (n *nodeStatus) queryNode(ctx context.Context, in *inspector) {
+	lacks, err := in.fetchFailedChecks(ctx, n.APIAddress)
 	if err != nil {
-		n.silence = err.Error()
+		n.unreachableReason = err.Error()
 		return
 	}
-	n.Ready, n.lacks = len(lacks) == 0, lacks
-	n.quorum = !slices.ContainsFunc(lacks, func(l wire.FieldError) bool { return l.Field == "quorum" })
-	if own := new(wire.Cluster); in.read(ctx, n.APIAddress, "/v1/cluster", own) == nil {
+	n.Ready, n.failedChecks = len(lacks) == 0, lacks
+	n.hasQuorum = !slices.ContainsFunc(lacks, func(l wire.FieldError) bool { return l.Field == "quorum" })
+	if own := new(wire.Cluster); in.getJSON(ctx, n.APIAddress, "/v1/cluster", own) == nil {
 		n.Applied, n.LogMissing, n.ClockOffsetMS, n.Version, n.KnownLevel = own.Applied, own.LogMissing, own.ClockOffsetMS,
 			own.Version, own.KnownLevel
-		n.own = *own
+		n.ownView = *own
 		if b := own.Backup; b != nil {
 			n.BackupAge = map[bool]string{false: "none", true: "unknown"}[b.Unknown]
 			if !b.MadeAt.IsZero() {
@@ -180,13 +180,13 @@ func (n *nodeStatus) ask(ctx context.Context, in *inspector) {
 			}
 		}
 	}
-	if log := new(wire.Log); in.read(ctx, n.APIAddress, "/v1/log", log) == nil && len(log.Trees) > 0 {
+	if log := new(wire.Log); in.getJSON(ctx, n.APIAddress, "/v1/log", log) == nil && len(log.Trees) > 0 {
 		newest := log.Trees[len(log.Trees)-1]
-		n.LogTree, n.LogSize, n.LogSigned, n.root = newest.Name, newest.Size, newest.Signed, newest.Root
+		n.LogTree, n.LogSize, n.LogSigned, n.logRoot = newest.Name, newest.Size, newest.Signed, newest.Root
 	}
 }
 
-func problemsOf(lacks []wire.FieldError) string {
+func formatFailedChecks(lacks []wire.FieldError) string {
 	var list []string
 	for _, l := range lacks {
 		list = append(list, l.Field+": "+l.Reason)

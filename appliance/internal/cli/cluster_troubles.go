@@ -9,10 +9,11 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// troubles is the one list that the status and the console show, the worst first. It has what the nodes report, and what only their
-// answers together show. Each cause but "setup" and "logs-differ" has an alert of the same name in alerts.yml, which tests/docs checks.
-func (s *clusterStatus) troubles(now time.Time) []wire.Trouble {
-	all := slices.Concat(s.outages(), s.differentLogs(), s.reported(), s.backupTroubles(now), s.setupTroubles())
+// listTroubles returns the one list that the status and the console show, the worst first. It has what the nodes report, and
+// what only their answers together show. Each cause but "setup" and "logs-differ" has an alert of the same name in alerts.yml,
+// which tests/docs checks.
+func (s *clusterStatus) listTroubles(now time.Time) []wire.Trouble {
+	all := slices.Concat(s.outageTroubles(), s.logMismatchTroubles(), s.troublesReportedByNodes(), s.backupTroubles(now), s.setupTroubles())
 	for i := range all {
 		all[i].Severity = cmp.Or(all[i].Severity, wire.SeverityWarning)
 	}
@@ -21,19 +22,19 @@ func (s *clusterStatus) troubles(now time.Time) []wire.Trouble {
 	return all
 }
 
-func (s *clusterStatus) some(fits func(nodeStatus) bool) bool {
+func (s *clusterStatus) hasNode(fits func(nodeStatus) bool) bool {
 	return slices.ContainsFunc(s.Nodes, fits)
 }
 
 func isReady(n nodeStatus) bool { return n.Ready }
 
-// trouble is a trouble of this node.
-func (n *nodeStatus) trouble(t wire.Trouble) wire.Trouble {
+// attributeTrouble marks a trouble as one of this node.
+func (n *nodeStatus) attributeTrouble(t wire.Trouble) wire.Trouble {
 	t.Node, t.Text = n.ID, "node "+n.ID+": "+t.Text
 	return t
 }
 
-func (s *clusterStatus) outages() (all []wire.Trouble) {
+func (s *clusterStatus) outageTroubles() (all []wire.Trouble) {
 	const lookUp = `See "A node is not ready" in troubleshooting.md.`
 	switch {
 	case !s.Quorum:
@@ -41,7 +42,7 @@ func (s *clusterStatus) outages() (all []wire.Trouble) {
 			Cause: "no-quorum", Severity: wire.SeverityCritical, StopsSignIns: true, Text: "the cluster has no quorum, so nobody can sign in",
 			Fix: `Start the nodes that are down. If their disks are lost, see "Most nodes are lost" in disaster-recovery.md.`,
 		})
-	case !s.some(isReady):
+	case !s.hasNode(isReady):
 		all = append(all, wire.Trouble{
 			Cause: "no-node-ready", Severity: wire.SeverityCritical, StopsSignIns: true, Text: "no node is ready, so nobody can sign in",
 			Fix: "The next lines say what each node lacks.",
@@ -50,24 +51,27 @@ func (s *clusterStatus) outages() (all []wire.Trouble) {
 	severity := map[bool]string{true: wire.SeverityCritical}[len(all) > 0]
 	for _, n := range s.Nodes {
 		switch {
-		case n.silence != "":
-			all = append(all, n.trouble(wire.Trouble{
-				Cause: "node-down", Severity: severity, Text: n.silence, Fix: "Read `journalctl -u strongroom -u strongroom-module` on the node.",
+		case n.unreachableReason != "":
+			all = append(all, n.attributeTrouble(wire.Trouble{
+				Cause: "node-down", Severity: severity, Text: n.unreachableReason,
+				Fix: "Read `journalctl -u strongroom -u strongroom-module` on the node.",
 			}))
-		case len(n.lacks) > 0:
-			all = append(all, n.trouble(wire.Trouble{Cause: "node-not-ready", Severity: severity, Text: problemsOf(n.lacks), Fix: lookUp}))
+		case len(n.failedChecks) > 0:
+			all = append(all, n.attributeTrouble(wire.Trouble{
+				Cause: "node-not-ready", Severity: severity, Text: formatFailedChecks(n.failedChecks), Fix: lookUp,
+			}))
 		}
 	}
 	return all
 }
 
-// reported has each trouble of the nodes' own lists once. A node that isn't ready may have old data or a wrong clock. So while
-// others are ready, it is believed only about itself.
-func (s *clusterStatus) reported() (all []wire.Trouble) {
-	seen, anyReady := map[[3]string]bool{}, s.some(isReady)
+// troublesReportedByNodes merges the nodes' own lists, without duplicates. A node that isn't ready may have old data or a wrong
+// clock. So while others are ready, it is believed only about itself.
+func (s *clusterStatus) troublesReportedByNodes() (all []wire.Trouble) {
+	seen, anyReady := map[[3]string]bool{}, s.hasNode(isReady)
 	for _, n := range s.Nodes {
-		for _, t := range n.own.Troubles {
-			if t.Cause == "clock-off" && slices.ContainsFunc(n.lacks, func(l wire.FieldError) bool { return l.Field == "clock" }) {
+		for _, t := range n.ownView.Troubles {
+			if t.Cause == "clock-off" && slices.ContainsFunc(n.failedChecks, func(l wire.FieldError) bool { return l.Field == "clock" }) {
 				continue // the check says more. After a step of all clocks, none is off the others'
 			}
 			if id := [3]string{t.Cause, t.Node, t.Subject + t.Due.String()}; !seen[id] && (n.Ready || !anyReady || t.Node == n.ID) {
@@ -81,30 +85,30 @@ func (s *clusterStatus) reported() (all []wire.Trouble) {
 func (s *clusterStatus) backupTroubles(now time.Time) (all []wire.Trouble) {
 	var newest time.Time
 	for _, n := range s.Nodes {
-		b := n.own.Backup
+		b := n.ownView.Backup
 		if b != nil && b.MadeAt.After(newest) {
 			newest = b.MadeAt
 		}
 		if b != nil && b.Problem != "" {
-			all = append(all, n.trouble(wire.Trouble{Cause: "backup-failed", Text: "backups: " + b.Problem}))
+			all = append(all, n.attributeTrouble(wire.Trouble{Cause: "backup-failed", Text: "backups: " + b.Problem}))
 		}
 	}
 	const fix = `See "Make backups" in backup.md.`
 	switch {
-	case s.some(func(n nodeStatus) bool { return n.own.Backup != nil }):
-		if now.Sub(newest) > 48*time.Hour && s.some(func(n nodeStatus) bool { return n.own.Backup != nil && !n.own.Backup.Unknown }) {
+	case s.hasNode(func(n nodeStatus) bool { return n.ownView.Backup != nil }):
+		if now.Sub(newest) > 48*time.Hour && s.hasNode(func(n nodeStatus) bool { return n.ownView.Backup != nil && !n.ownView.Backup.Unknown }) {
 			all = append(all, wire.Trouble{Cause: "backup-old", Text: "no node knows a backup of the last two days", Fix: fix})
 		}
-	case !s.some(func(n nodeStatus) bool { return !n.Ready || n.Version == "" }): // in 1.5.0, only a node that was ready tells of its schedule
+	case !s.hasNode(func(n nodeStatus) bool { return !n.Ready || n.Version == "" }): // in 1.5.0, only a node that was ready tells of its schedule
 		all = append(all, wire.Trouble{Cause: "no-backups", Text: "no node makes backups by itself", Fix: fix})
 	}
 	return all
 }
 
-func (s *clusterStatus) differentLogs() (all []wire.Trouble) {
+func (s *clusterStatus) logMismatchTroubles() (all []wire.Trouble) {
 	for i, n := range s.Nodes {
 		if j := slices.IndexFunc(s.Nodes[:i], func(m nodeStatus) bool {
-			return n.root != nil && m.root != nil && m.LogTree == n.LogTree && m.LogSize == n.LogSize && !slices.Equal(m.root, n.root)
+			return n.logRoot != nil && m.logRoot != nil && m.LogTree == n.LogTree && m.LogSize == n.LogSize && !slices.Equal(m.logRoot, n.logRoot)
 		}); j >= 0 {
 			all = append(all, wire.Trouble{
 				Cause: "logs-differ", Severity: wire.SeverityCritical, Fix: `Change nothing. See "Two histories" in incidents.md.`,
@@ -142,12 +146,12 @@ func (s *clusterStatus) setupTroubles() (all []wire.Trouble) {
 			Fix: "Raise it with `strongroom policy set`.",
 		})
 	}
-	add(s.some(func(n nodeStatus) bool { return n.Version != "" }) && newest < 4, wire.Trouble{
+	add(s.hasNode(func(n nodeStatus) bool { return n.Version != "" }) && newest < levelNodesReportExpiry, wire.Trouble{
 		Text: "the nodes run an earlier release, which doesn't report what expires",
 		Fix:  "Upgrade them. Until then, check the dates in `strongroom client list`.",
 	})
 	for _, n := range s.Nodes {
-		add(n.ModuleStatus != "" && !n.ModuleApart, n.trouble(wire.Trouble{
+		add(n.ModuleStatus != "" && !n.ModuleApart, n.attributeTrouble(wire.Trouble{
 			Text: "its module has no user of its own, so an attacker who takes over the node can read the PIN",
 			Fix:  `See "A user for the module" in hardening.md.`,
 		}))
@@ -155,30 +159,31 @@ func (s *clusterStatus) setupTroubles() (all []wire.Trouble) {
 			Node: n.ID, Text: fmt.Sprintf("the feature level can't rise to %d before node %s runs a program that knows it", newest, n.ID),
 			Fix: "See upgrade.md.",
 		})
-		add(n.own.ModuleWarning != "", n.trouble(wire.Trouble{Text: n.own.ModuleWarning}))
-		add(n.own.DayKeyProblem != "", n.trouble(wire.Trouble{
-			Text: "it lacks a key for earlier settings, and most nodes need one to protect an account with earlier_settings: " + n.own.DayKeyProblem,
+		add(n.ownView.ModuleWarning != "", n.attributeTrouble(wire.Trouble{Text: n.ownView.ModuleWarning}))
+		add(n.ownView.DayKeyProblem != "", n.attributeTrouble(wire.Trouble{
+			Text: "it lacks a key for earlier settings, and most nodes need one to protect an account with earlier_settings: " + n.ownView.DayKeyProblem,
 		}))
 	}
 	return all
 }
 
-// maxShown is how many troubles of one cause and severity people are shown. Otherwise, many clients would hide everything else.
-const maxShown = 7
+// maxTroublesPerKind is how many troubles of one cause and severity people are shown. Otherwise, many clients would hide everything
+// else.
+const maxTroublesPerKind = 7
 
-func abridged(all []wire.Trouble) (shown []wire.Trouble) {
+func abridgeTroubles(all []wire.Trouble) (shown []wire.Trouble) {
 	counts, last := map[[2]string]int{}, map[[2]string]int{}
 	for _, t := range all {
 		kind := [2]string{t.Cause, t.Severity}
 		switch counts[kind]++; {
-		case counts[kind] <= maxShown || t.Cause == "setup":
+		case counts[kind] <= maxTroublesPerKind || t.Cause == "setup":
 			shown = append(shown, t)
 			continue
-		case counts[kind] == maxShown+1:
+		case counts[kind] == maxTroublesPerKind+1:
 			last[kind], shown = len(shown), append(shown, t)
 		}
 		shown[last[kind]] = wire.Trouble{
-			Cause: t.Cause, Severity: t.Severity, Text: fmt.Sprintf("%d more of the kind %s", counts[kind]-maxShown, t.Cause),
+			Cause: t.Cause, Severity: t.Severity, Text: fmt.Sprintf("%d more of the kind %s", counts[kind]-maxTroublesPerKind, t.Cause),
 			Fix: "`strongroom cluster status --output json` lists them.",
 		}
 	}

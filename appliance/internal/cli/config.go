@@ -15,19 +15,19 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
-// configFlag adds --config to a command of a node.
-func configFlag(c *cobra.Command, path *string) {
+// addConfigFlag adds --config to a command of a node.
+func addConfigFlag(c *cobra.Command, path *string) {
 	c.Flags().StringVar(path, "config", datadir.DefaultConfig, "Configuration of the node (TOML)")
 	_ = c.MarkFlagFilename("config", "toml")
 }
 
-// onNode makes a command that works with the configuration of a node, and so with its PINs. It prints the answer if
+// withNodeConfig makes a command that works with the configuration of a node, and so with its PINs. It prints the answer if
 // there is one.
-func onNode(
+func withNodeConfig(
 	t *term.Terminal, c *cobra.Command, work func(context.Context, *config.Config) (answer any, err error),
 ) *cobra.Command {
 	var path string
-	configFlag(c, &path)
+	addConfigFlag(c, &path)
 	c.RunE = func(c *cobra.Command, _ []string) error {
 		cfg, err := config.Load(path)
 		if err != nil {
@@ -48,16 +48,16 @@ func onNode(
 	return c
 }
 
-func newConfig(t *term.Terminal) *cobra.Command {
-	return noun("config", "Check the configuration of a node, or print one to start from", "",
-		newConfigCheck(t),
-		newExample(t, "Print a commented configuration with every key", "  strongroom config example >n1.toml",
+func newConfigCommand(t *term.Terminal) *cobra.Command {
+	return newCommandGroup("config", "Check the configuration of a node, or print one to start from", "",
+		newConfigCheckCommand(t),
+		newExampleCommand(t, "Print a commented configuration with every key", "  strongroom config example >n1.toml",
 			config.Example))
 }
 
-func newConfigCheck(t *term.Terminal) *cobra.Command {
+func newConfigCheckCommand(t *term.Terminal) *cobra.Command {
 	var withoutModule bool
-	c := onNode(t, &cobra.Command{
+	c := withNodeConfig(t, &cobra.Command{
 		Use:   "check",
 		Short: "Check the configuration, the files that it names, and the module",
 		Long: `Run it as the user of the service, or as root if the module has a user of its own. It logs in to the module, so a
@@ -110,12 +110,12 @@ func checkListeners(cfg *config.Config) (problems error) {
 	return problems
 }
 
-// newExample is a command that prints a text to start from.
-func newExample(t *term.Terminal, short, example, text string) *cobra.Command {
+// newExampleCommand returns a command that prints an example configuration.
+func newExampleCommand(t *term.Terminal, short, example, text string) *cobra.Command {
 	return &cobra.Command{
 		Use:     "example",
 		Short:   short,
 		Example: example,
-		RunE:    func(*cobra.Command, []string) error { return writeNewFile(t, newFile{text: []byte(text)}) },
+		RunE:    func(*cobra.Command, []string) error { return writeFileAnswer(t, fileAnswer{text: []byte(text)}) },
 	}
 }

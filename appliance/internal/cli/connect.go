@@ -13,17 +13,20 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
-func newConnect(o *connection) *cobra.Command {
-	return noun("connect", "Connect other software: VPNs, SSH and sudo, single sign-on, a SIEM", `
+func newConnectCommand(o *connection) *cobra.Command {
+	return newCommandGroup("connect", "Connect other software: VPNs, SSH and sudo, single sign-on, a SIEM", `
 Each connector but sms is a client of the cluster with a key of its own. It runs on any machine that reaches the nodes.`,
-		newConnector(o.Terminal, connect.RADIUS), newPAM(o), newConnector(o.Terminal, connect.LemonLDAP), newConnector(o.Terminal, connect.SIEM),
-		newSMS(o.Terminal),
-		newPortal(o.Terminal),
-		newConnector(o.Terminal, connect.PrivacyIDEA),
+		newConnectorCommand(o.Terminal, connect.RADIUS),
+		newPAMCommand(o),
+		newConnectorCommand(o.Terminal, connect.LemonLDAP),
+		newConnectorCommand(o.Terminal, connect.SIEM),
+		newSMSCommand(o.Terminal),
+		newPortalCommand(o.Terminal),
+		newConnectorCommand(o.Terminal, connect.PrivacyIDEA),
 	)
 }
 
-func newConnector(t *term.Terminal, k connect.Connector) *cobra.Command {
+func newConnectorCommand(t *term.Terminal, k connect.Connector) *cobra.Command {
 	var path string
 	start := fmt.Sprintf("  strongroom connect %s example >%[1]s.toml", k.Name)
 	renews := ", and renews its key every day"
@@ -37,7 +40,7 @@ func newConnector(t *term.Terminal, k connect.Connector) *cobra.Command {
 		Example: fmt.Sprintf("%s\n  strongroom connect %s --config %[2]s.toml", start, k.Name),
 		RunE: func(c *cobra.Command, _ []string) error {
 			connect.SetMemoryLimit()
-			return k.Run(c.Context(), path, hardened(t, k))
+			return k.Run(c.Context(), path, hardenAndCreateLogger(t, k))
 		},
 	}
 	check := &cobra.Command{
@@ -45,7 +48,7 @@ func newConnector(t *term.Terminal, k connect.Connector) *cobra.Command {
 		Long:    "It listens nowhere and asks nobody, so it can run beside the connector. Exit code 78: the configuration is wrong.",
 		Example: fmt.Sprintf("  strongroom connect %s check --config %[1]s.toml", k.Name),
 		RunE: func(*cobra.Command, []string) error {
-			if err := k.Check(path, hardened(t, k)); err != nil {
+			if err := k.Check(path, hardenAndCreateLogger(t, k)); err != nil {
 				return err
 			}
 			return t.Print(struct {
@@ -58,11 +61,11 @@ func newConnector(t *term.Terminal, k connect.Connector) *cobra.Command {
 		c.Flags().StringVar(&path, "config", "/etc/strongroom/"+k.Name+".toml", "Configuration of the connector (TOML)")
 		_ = c.MarkFlagFilename("config", "toml")
 	}
-	c.AddCommand(check, newExample(t, "Print a commented configuration to start from", start, k.Example))
+	c.AddCommand(check, newExampleCommand(t, "Print a commented configuration to start from", start, k.Example))
 	return c
 }
 
-func newSMS(t *term.Terminal) *cobra.Command {
+func newSMSCommand(t *term.Terminal) *cobra.Command {
 	var path, to string
 	var voice bool
 	test := &cobra.Command{
@@ -70,7 +73,7 @@ func newSMS(t *term.Terminal) *cobra.Command {
 		Long:    "It needs no cluster, and can run beside the connector. It prints the answer of each provider that refuses.",
 		Example: "  strongroom connect sms test --to +12025550123",
 		RunE: func(c *cobra.Command, _ []string) error {
-			hardened(t, connect.SMS)
+			hardenAndCreateLogger(t, connect.SMS)
 			m := wire.MessageData{Channel: wire.ChannelText, To: wire.NewSecret(to)}
 			if voice {
 				m.Channel = wire.ChannelVoice
@@ -83,13 +86,13 @@ func newSMS(t *term.Terminal) *cobra.Command {
 	test.Flags().BoolVar(&voice, "voice", false, "Call instead of sending a text")
 	_ = test.MarkFlagFilename("config", "toml")
 	_ = test.MarkFlagRequired("to")
-	c := newConnector(t, connect.SMS)
+	c := newConnectorCommand(t, connect.SMS)
 	c.AddCommand(test)
 	return c
 }
 
-// hardened prepares the process for a connector's secrets, and returns its log.
-func hardened(t *term.Terminal, k connect.Connector) hclog.Logger {
+// hardenAndCreateLogger prepares the process for a connector's secrets, and returns its log.
+func hardenAndCreateLogger(t *term.Terminal, k connect.Connector) hclog.Logger {
 	defaults := config.Defaults()
 	log := defaults.Logger(t.Err).Named(k.Name)
 	if err := module.Harden(); err != nil {

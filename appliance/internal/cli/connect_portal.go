@@ -10,8 +10,8 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
-func newPortal(t *term.Terminal) *cobra.Command {
-	c := newConnector(t, connect.Portal)
+func newPortalCommand(t *term.Terminal) *cobra.Command {
+	c := newConnectorCommand(t, connect.Portal)
 	c.AddCommand(&cobra.Command{
 		Use: "key FILE", Short: "Make the key that signs ID tokens, or plan the next one",
 		Long: `A new file gets a key that signs at once. An existing file gets a key that is published now, and signs in three days.

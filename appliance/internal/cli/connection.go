@@ -32,15 +32,15 @@ type connection struct {
 	timeout     time.Duration
 	newTenant   bool
 
-	key, stepUp string      // the headers Idempotency-Key and Step-Up
-	ofTenant    string      // the header Tenant
-	operator    ssh.Signer  // nil for other clients
-	session     *tls.Config // of an operator; made once, because a security key needs a touch for it
-	wanted      []string    // lines of the proposal that a command asks for: see asked
+	idempotencyKey, stepUp string      // the headers Idempotency-Key and Step-Up
+	tenantHeader           string      // the header Tenant
+	operator               ssh.Signer  // nil for other clients
+	session                *tls.Config // of an operator; made once, because a security key needs a touch for it
+	expectedLines          []string    // lines of the proposal that a command asks for: see checkProposalMatchesRequest
 }
 
-// flags adds the flags to a command and all under it.
-func (o *connection) flags(c *cobra.Command) *cobra.Command {
+// addConnectionFlags adds the flags to a command and all under it.
+func (o *connection) addConnectionFlags(c *cobra.Command) *cobra.Command {
 	f := c.PersistentFlags()
 	f.StringVar(&o.configPath, "client-config", "",
 		"TOML file with nodes and credentials (default ~/.config/strongroom/client.toml)")
@@ -52,21 +52,21 @@ func (o *connection) flags(c *cobra.Command) *cobra.Command {
 	return c
 }
 
-// requestFlags adds the headers of requests about accounts.
-func (o *connection) requestFlags(c *cobra.Command) *cobra.Command {
+// addRequestFlags adds the headers of requests about accounts.
+func (o *connection) addRequestFlags(c *cobra.Command) *cobra.Command {
 	f := c.PersistentFlags()
-	f.StringVar(&o.key, "idempotency-key", "",
+	f.StringVar(&o.idempotencyKey, "idempotency-key", "",
 		"Repeat a request safely: for ten minutes, the same key gets the same answer (default: a new key)")
 	f.StringVar(&o.stepUp, "step-up", "", "Id of a sign-in with the purpose change that a code has just finished")
-	f.StringVar(&o.ofTenant, "tenant", "", "Tenant of the accounts; only operators and officers need it")
-	return o.flags(c)
+	f.StringVar(&o.tenantHeader, "tenant", "", "Tenant of the accounts; only operators and officers need it")
+	return o.addConnectionFlags(c)
 }
 
-// resolve fills in from the client's configuration what the flags leave open.
-func (o *connection) resolve() (client.Config, error) {
+// resolveClientConfig fills in from the client's configuration what the flags leave open.
+func (o *connection) resolveClientConfig() (client.Config, error) {
 	nodes, credentials := o.nodes, o.credentials
 	if len(nodes) == 0 || credentials == "" {
-		c, err := o.read()
+		c, err := o.readClientConfigFile()
 		if err != nil {
 			return client.Config{}, err
 		}
@@ -84,17 +84,17 @@ func (o *connection) resolve() (client.Config, error) {
 		return client.Config{}, term.WithExit(term.ExitUsage, fmt.Errorf("--nodes: %w", err))
 	}
 	o.credentials = credentials
-	config, err := o.clientTLS()
+	config, err := o.loadClientTLS()
 	return client.Config{Nodes: nodes, TLS: config, Timeout: o.timeout}, err
 }
 
-// clientTLS reads credentials: the SSH key of an operator, or the folder of another client.
-func (o *connection) clientTLS() (_ *tls.Config, err error) {
+// loadClientTLS reads credentials: the SSH key of an operator, or the folder of another client.
+func (o *connection) loadClientTLS() (_ *tls.Config, err error) {
 	if o.session != nil {
 		return o.session, nil
 	}
 	folder := client.Folder(o.credentials)
-	if o.operator, err = operatorKey(o.Terminal, o.credentials); err != nil {
+	if o.operator, err = loadOperatorKey(o.Terminal, o.credentials); err != nil {
 		return nil, err
 	}
 	if o.operator != nil {
@@ -104,8 +104,8 @@ func (o *connection) clientTLS() (_ *tls.Config, err error) {
 	return folder.TLS()
 }
 
-// read gives an empty configuration when there is no file and none was named.
-func (o *connection) read() (c connect.ClientConfig, err error) {
+// readClientConfigFile gives an empty configuration when there is no file and none was named.
+func (o *connection) readClientConfigFile() (c connect.ClientConfig, err error) {
 	path := o.configPath
 	if path == "" {
 		dir, err := os.UserConfigDir()
@@ -123,7 +123,7 @@ func (o *connection) read() (c connect.ClientConfig, err error) {
 
 // connect makes the client. It also returns its configuration, which has the nodes and the credentials.
 func (o *connection) connect() (*client.Client, client.Config, error) {
-	config, err := o.resolve()
+	config, err := o.resolveClientConfig()
 	if err != nil {
 		return nil, config, err
 	}
@@ -131,57 +131,57 @@ func (o *connection) connect() (*client.Client, client.Config, error) {
 	if err != nil {
 		return nil, config, term.WithExit(term.ExitUsage, err)
 	}
-	o.renewWhenRefused(cluster)
+	o.renewKeyWhenRefused(cluster)
 	return cluster, config, nil
 }
 
-// open makes the client, and a context that bounds one request.
-func (o *connection) open(ctx context.Context) (*client.Client, context.Context, func(), error) {
+// connectWithTimeout makes the client, and a context that bounds one request.
+func (o *connection) connectWithTimeout(ctx context.Context) (*client.Client, context.Context, func(), error) {
 	cluster, _, err := o.connect()
 	if err != nil {
 		return nil, nil, nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
-	if o.key != "" {
-		ctx = client.WithIdempotencyKey(ctx, o.key)
+	if o.idempotencyKey != "" {
+		ctx = client.WithIdempotencyKey(ctx, o.idempotencyKey)
 	}
-	return cluster, client.WithTenant(client.WithStepUp(ctx, o.stepUp), o.ofTenant), func() { cancel(); cluster.Close() }, nil
+	return cluster, client.WithTenant(client.WithStepUp(ctx, o.stepUp), o.tenantHeader), func() { cancel(); cluster.Close() }, nil
 }
 
-// question is one request of a command to the cluster, with the arguments of the command.
-type question struct {
+// request is one request of a command to the cluster, with the arguments of the command.
+type request struct {
 	*client.Client
 	ctx  context.Context
 	args []string
 }
 
-// newFile is an answer that goes to a new file as it is, or to stdout if there is no path.
-type newFile struct {
+// fileAnswer is an answer that goes to a new file as it is, or to stdout if there is no path.
+type fileAnswer struct {
 	path string
 	text []byte
 }
 
-// asking is the work of a command that asks the cluster something and prints the answer. If there is none, it says that
-// it is done.
-func (o *connection) asking(ask func(question) (answer any, err error)) func(*cobra.Command, []string) error {
+// runRequest returns the RunE of a command that sends a request to the cluster and prints the answer. Without an answer, it
+// prints "done".
+func (o *connection) runRequest(ask func(request) (answer any, err error)) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
-		cluster, ctx, end, err := o.open(c.Context())
+		cluster, ctx, end, err := o.connectWithTimeout(c.Context())
 		if err != nil {
 			return err
 		}
 		defer end()
-		answer, err := ask(question{cluster, ctx, args})
+		answer, err := ask(request{cluster, ctx, args})
 		if err != nil {
 			return err
 		}
-		if p, is := answer.(*wire.Proposal); is && p.State == "open" && o.operator != nil && !slices.Contains(voting, c.Name()) {
-			if err := asked(c, args, p, o.wanted); err != nil {
+		if p, is := answer.(*wire.Proposal); is && p.State == "open" && o.operator != nil && !slices.Contains(nonSigningCommands, c.Name()) {
+			if err := checkProposalMatchesRequest(c, args, p, o.expectedLines); err != nil {
 				return err
 			}
 			if strings.Contains(p.Text, "\nact: rotate-key\n") {
-				o.warnOfSilentNodes(question{cluster, c.Context(), args})
+				o.warnOfSilentNodes(request{cluster, c.Context(), args})
 			}
-			if answer, err = o.sign(question{cluster, c.Context(), args}, p); err != nil {
+			if answer, err = o.confirmAndSignProposal(request{cluster, c.Context(), args}, p); err != nil {
 				return err
 			}
 		}
@@ -192,10 +192,10 @@ func (o *connection) asking(ask func(question) (answer any, err error)) func(*co
 		case nil:
 			o.Say("done")
 			return nil
-		case printed:
+		case alreadyPrinted:
 			return nil
-		case newFile:
-			return writeNewFile(o.Terminal, answer)
+		case fileAnswer:
+			return writeFileAnswer(o.Terminal, answer)
 		}
 		if err := o.Print(answer); err != nil {
 			return err
@@ -203,15 +203,15 @@ func (o *connection) asking(ask func(question) (answer any, err error)) func(*co
 		if p, is := answer.(*wire.Proposal); is && c.Name() == "approve" && slices.Contains([]string{"expired", "rejected", "withdrawn"}, p.State) {
 			return term.WithExit(term.ExitRefused, fmt.Errorf("the proposal is %s, so nothing happens. If it is still wanted, propose it again", p.State))
 		}
-		return refusal(answer)
+		return errorIfRefused(answer)
 	}
 }
 
-// voting are the commands that show or reject a proposal, and don't have it signed.
-var voting = []string{"show", "reject"}
+// nonSigningCommands are the commands that show or reject a proposal, and don't have it signed.
+var nonSigningCommands = []string{"show", "reject"}
 
-// missingIn names what a failed proposal hasn't found, and the command that lists such things.
-func missingIn(p *wire.Proposal) string {
+// describeMissingTarget names what a failed proposal hasn't found, and the command that lists such things.
+func describeMissingTarget(p *wire.Proposal) string {
 	for _, thing := range []struct{ line, kind, list string }{
 		{"client", "client", "client list"},
 		{"node", "node", "cluster status"},
@@ -228,10 +228,10 @@ func missingIn(p *wire.Proposal) string {
 	return ""
 }
 
-// refusal gives an answer that isn't what was asked for an exit code of its own.
-func refusal(answer any) error {
+// errorIfRefused returns an error with the exit code for refusals if a proposal has failed, or an outcome is negative.
+func errorIfRefused(answer any) error {
 	if p, is := answer.(*wire.Proposal); is && p.State == "failed" {
-		return term.WithExit(term.ExitRefused, fmt.Errorf("it was approved and could not be done: %s%s", p.Outcome, missingIn(p)))
+		return term.WithExit(term.ExitRefused, fmt.Errorf("it was approved and could not be done: %s%s", p.Outcome, describeMissingTarget(p)))
 	}
 	a, ok := answer.(*wire.Answer)
 	if !ok || a.Outcome == wire.Accepted || a.Outcome == wire.Done || a.Outcome == wire.Sent {

@@ -12,14 +12,14 @@ func TestClientConfigRefusesUnknownKeys(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := &connection{configPath: path}
-	c, err := o.read()
+	c, err := o.readClientConfigFile()
 	if err != nil || c.Nodes[0] != "a:1" || !strings.HasSuffix(c.Credentials, "/c") || c.Credentials[0] != '/' {
 		t.Errorf("got %+v, %v", c, err)
 	}
 	if err := os.WriteFile(path, []byte("node = \"a:1\"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := o.read(); err == nil || !strings.Contains(err.Error(), "node: no such key") {
+	if _, err := o.readClientConfigFile(); err == nil || !strings.Contains(err.Error(), "node: no such key") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -26,7 +26,7 @@ import (
 	"strongroom.internal/cluster/audit/export"
 )
 
-func newConsole(o *connection) *cobra.Command {
+func newConsoleCommand(o *connection) *cobra.Command {
 	var address, policy string
 	c := &cobra.Command{
 		Use:   "console",
@@ -40,13 +40,13 @@ ssh -L.
 The browser verifies the proofs of entries itself. Give --policy, or it has to believe the keys that the cluster names.`,
 		Example: "  strongroom console --policy strongroom.policy",
 		RunE: func(c *cobra.Command, _ []string) error {
-			v, err := o.newViewer(policy)
+			v, err := o.newConsoleBackend(policy)
 			if err != nil {
 				return err
 			}
 			defer v.close()
 			if _, err := v.cluster.GetCluster(c.Context()); err != nil { // a wrong key is easier to correct here
-				return noNodeAnswers(err)
+				return explainNoNodeAnswers(err)
 			}
 			listener, err := connect.ListenLoopback(address)
 			if err != nil {
@@ -55,7 +55,7 @@ The browser verifies the proofs of entries itself. Give --policy, or it has to b
 			open := term.IsTerminal(o.Out) && os.Getenv("DISPLAY")+os.Getenv("WAYLAND_DISPLAY") != ""
 			o.Say("open this link; Ctrl-C ends the console")
 			return connect.ServeHTTP(c.Context(), listener, console.New(console.Config{
-				Sources: v.sources(), Explain: explainSince(time.Now()),
+				Sources: v.dataSources(), Explain: newConsoleErrorExplainer(time.Now()),
 				Ticket: func(fragment string) {
 					link := "http://" + listener.Addr().String() + "/" + fragment
 					if fmt.Fprintln(o.Out, link); open {
@@ -68,11 +68,11 @@ The browser verifies the proofs of entries itself. Give --policy, or it has to b
 	}
 	c.Flags().StringVar(&address, "listen", "127.0.0.1:0", "Loopback address for the browser; the port 0 is any free one")
 	c.Flags().StringVar(&policy, "policy", "", "File with the keys that have to sign the log (default: those that the cluster names)")
-	return o.flags(c)
+	return o.addConnectionFlags(c)
 }
 
-// explainSince explains the errors of a console that has been running since a time.
-func explainSince(start time.Time) func(error) string {
+// newConsoleErrorExplainer returns the function that explains errors. After 11 hours, it blames a refusal on the end of the session.
+func newConsoleErrorExplainer(start time.Time) func(error) string {
 	return func(err error) string {
 		if p, is := errors.AsType[*wire.Problem](err); is && p.Named("unknown-client") && time.Since(start) > 11*time.Hour {
 			return "The cluster refuses this console. An operator's session ends after 12 hours: start the console again, or run it " +
@@ -82,14 +82,14 @@ func explainSince(start time.Time) func(error) string {
 	}
 }
 
-// viewer gets what the console shows.
-type viewer struct {
+// consoleBackend gets what the console shows.
+type consoleBackend struct {
 	*inspector
 	policyText []byte // nil: the cluster's own
 	policy     *audit.Policy
 }
 
-func (o *connection) newViewer(policy string) (v viewer, err error) {
+func (o *connection) newConsoleBackend(policy string) (v consoleBackend, err error) {
 	if policy != "" {
 		if v.policyText, err = textfile.Read(policy, textfile.Small); err != nil {
 			return v, fmt.Errorf("reading the policy: %w", err)
@@ -98,29 +98,29 @@ func (o *connection) newViewer(policy string) (v viewer, err error) {
 			return v, fmt.Errorf("%s: %w", policy, err)
 		}
 	}
-	v.inspector, err = o.inspect()
+	v.inspector, err = o.newInspector()
 	return v, err
 }
 
-func (v viewer) sources() map[string]console.Source {
+func (v consoleBackend) dataSources() map[string]console.Source {
 	return map[string]console.Source{
-		"overview": v.overview, "tenants": v.tenants, "entries": v.entries, "proof": v.proof, "export": v.export,
+		"overview": v.fetchOverview, "tenants": v.fetchTenants, "entries": v.searchLogEntries, "proof": v.fetchLogProof, "export": v.exportLog,
 		"proposals": func(r *http.Request) (any, error) { return v.cluster.GetProposals(r.Context()) },
 		"clients":   func(r *http.Request) (any, error) { return v.cluster.GetClients(r.Context()) },
 		"cluster":   func(r *http.Request) (any, error) { return v.cluster.GetCluster(r.Context()) },
 	}
 }
 
-// verifications are counted by one node since its start.
-type verifications struct {
+// verificationCounts are counted by one node since its start.
+type verificationCounts struct {
 	Outcomes map[string]float64 `json:"outcomes"`
 	Buckets  map[string]float64 `json:"buckets"` // how many took at most so many seconds
 }
 
 var verificationMetric = regexp.MustCompile(`^strongroom_api_request(?:s_total|_seconds_bucket)\{.*\b(outcome|le)="([^"]+)".*\} ([0-9.e+]+)\n`)
 
-func countVerifications(metrics []byte) *verifications {
-	v := &verifications{map[string]float64{}, map[string]float64{}}
+func parseVerificationMetrics(metrics []byte) *verificationCounts {
+	v := &verificationCounts{map[string]float64{}, map[string]float64{}}
 	for line := range bytes.Lines(metrics) {
 		if !bytes.Contains(line, []byte(`/verifications"`)) {
 			continue
@@ -135,12 +135,12 @@ func countVerifications(metrics []byte) *verifications {
 	return v
 }
 
-func (v viewer) overview(r *http.Request) (any, error) {
-	s, err := v.status(r.Context())
+func (v consoleBackend) fetchOverview(r *http.Request) (any, error) {
+	s, err := v.fetchClusterStatus(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	counts := make([]*verifications, len(s.Nodes)) // nil: the node doesn't answer
+	counts := make([]*verificationCounts, len(s.Nodes)) // nil: the node doesn't answer
 	var asking sync.WaitGroup
 	for i, n := range s.Nodes {
 		if n.Version == "" {
@@ -148,16 +148,16 @@ func (v viewer) overview(r *http.Request) (any, error) {
 		}
 		asking.Go(func() {
 			if metrics, err := v.get(r.Context(), n.APIAddress, "/metrics"); err == nil {
-				counts[i] = countVerifications(metrics)
+				counts[i] = parseVerificationMetrics(metrics)
 			}
 		})
 	}
 	asking.Wait()
-	return map[string]any{"status": s, "troubles": abridged(s.Troubles), "counts": counts}, nil
+	return map[string]any{"status": s, "troubles": abridgeTroubles(s.Troubles), "counts": counts}, nil
 }
 
-// tenants asks the leader if it can: only the leader knows why a delivery fails.
-func (v viewer) tenants(r *http.Request) (any, error) {
+// fetchTenants asks the leader if it can: only the leader knows why a delivery fails.
+func (v consoleBackend) fetchTenants(r *http.Request) (any, error) {
 	ctx := r.Context()
 	known, err := v.cluster.GetTenants(ctx)
 	if err != nil {
@@ -171,7 +171,7 @@ func (v viewer) tenants(r *http.Request) (any, error) {
 	var all []*wire.Tenant
 	for _, name := range known.Names {
 		t := &wire.Tenant{}
-		if leader < 0 || v.read(ctx, seen.Nodes[leader].APIAddress, "/v1/tenants/"+name, t) != nil {
+		if leader < 0 || v.getJSON(ctx, seen.Nodes[leader].APIAddress, "/v1/tenants/"+name, t) != nil {
 			leader = -1
 			if t, err = v.cluster.GetTenant(ctx, name); err != nil {
 				return nil, err
@@ -182,21 +182,21 @@ func (v viewer) tenants(r *http.Request) (any, error) {
 	return all, nil
 }
 
-func (v viewer) entries(r *http.Request) (any, error) {
+func (v consoleBackend) searchLogEntries(r *http.Request) (any, error) {
 	q := wire.LogQuery{Limit: 25}
-	for _, f := range fieldsOf(&q) {
+	for _, f := range listAPIFields(&q) {
 		if text := strings.TrimSpace(r.FormValue(f.name)); text != "" {
 			if err := f.Set(text); err != nil {
 				return nil, fmt.Errorf("%s: %w", f.name, err)
 			}
 		}
 	}
-	q.From, q.To = wholeDay(q.From), wholeDay(q.To)
+	q.From, q.To = dateToTimestamp(q.From), dateToTimestamp(q.To)
 	return v.cluster.GetLogEntries(r.Context(), q)
 }
 
-// proof isn't verified here: the browser does that.
-func (v viewer) proof(r *http.Request) (any, error) {
+// fetchLogProof doesn't verify the proof: the browser does that.
+func (v consoleBackend) fetchLogProof(r *http.Request) (any, error) {
 	index, err := strconv.ParseInt(r.FormValue("entry"), 10, 64)
 	if err != nil {
 		return nil, fmt.Errorf("entry: %q must be a whole number", r.FormValue("entry"))
@@ -209,7 +209,7 @@ func (v viewer) proof(r *http.Request) (any, error) {
 	return map[string]any{"proof": string(proof), "policy": string(policy), "own_policy": v.policy != nil}, err
 }
 
-func (v viewer) export(r *http.Request) (any, error) {
+func (v consoleBackend) exportLog(r *http.Request) (any, error) {
 	dir, err := os.MkdirTemp("", "strongroom-export-")
 	if err != nil {
 		return nil, err

@@ -14,17 +14,17 @@ import (
 	"strongroom.internal/hsm/otp/text"
 )
 
-func newCredential(o *connection) *cobra.Command {
+func newCredentialCommand(o *connection) *cobra.Command {
 	var change wire.CredentialChange
-	c := o.requestFlags(noun("credential", "Add, list, change, confirm and remove credentials of an account", `
+	c := o.addRequestFlags(newCommandGroup("credential", "Add, list, change, confirm and remove credentials of an account", `
 A credential is anything that can prove something for an account: a device, an authenticator app, a passkey, a phone, a
 trusted browser, an app password, backup codes or a recovery key. People add passkeys in a browser.`,
-		newCredentialAdd(o),
+		newCredentialAddCommand(o),
 		&cobra.Command{
 			Use:     "list ACCOUNT",
 			Short:   "List the credentials of an account",
 			Example: "  strongroom credential list alice",
-			RunE: o.asking(func(q question) (any, error) {
+			RunE: o.runRequest(func(q request) (any, error) {
 				a, err := q.GetAccount(q.ctx, q.args[0])
 				if err != nil {
 					return nil, err
@@ -32,42 +32,42 @@ trusted browser, an app password, backup codes or a recovery key. People add pas
 				return a.Credentials, nil
 			}),
 		},
-		flagsFor(&cobra.Command{
+		addFieldFlags(&cobra.Command{
 			Use:     "change ACCOUNT CREDENTIAL",
 			Short:   "Rename a credential, or report a device or a passkey lost",
 			Example: "  strongroom credential change alice x9d3hf6kq2wv7ran --state lost",
-			RunE: o.asking(func(q question) (any, error) {
+			RunE: o.runRequest(func(q request) (any, error) {
 				return q.ChangeCredential(q.ctx, q.args[0], q.args[1], change)
 			}),
 		}, &change),
-		newCredentialConfirm(o), newCredentialRemove(o)))
-	c.AddCommand(newCredentialSuspensions(o)...)
+		newCredentialConfirmCommand(o), newCredentialRemoveCommand(o)))
+	c.AddCommand(newCredentialSuspensionCommands(o)...)
 	return c
 }
 
-// newKind is a command that adds a credential of one kind.
-type newKind struct {
+// addCredentialCommand is a command that adds a credential of one kind.
+type addCredentialCommand struct {
 	command cobra.Command
 	details any                             // the type with what is special about the kind; nil: nothing
 	prepare func(*wire.NewCredential) error // says what the kind is, and reads what isn't a flag
 }
 
-// allowedBy names the setting that a kind of credential needs.
-var allowedBy = map[string]string{"authenticator": "allow_reveal", "app-password": "allow_app_passwords"}
+// requiredPolicySetting names the setting that a kind of credential needs.
+var requiredPolicySetting = map[string]string{"authenticator": "allow_reveal", "app-password": "allow_app_passwords"}
 
-func (k newKind) make(o *connection) *cobra.Command {
+func (k addCredentialCommand) build(o *connection) *cobra.Command {
 	var r wire.NewCredential
 	c := &k.command
 	c.PreRunE = func(*cobra.Command, []string) error { return k.prepare(&r) }
-	c.RunE = o.asking(func(q question) (any, error) { return q.AddCredential(q.ctx, q.args[0], r) })
-	flagsFor(c, &r, "recovery_key", "backup_codes")
+	c.RunE = o.runRequest(func(q request) (any, error) { return q.AddCredential(q.ctx, q.args[0], r) })
+	addFieldFlags(c, &r, "recovery_key", "backup_codes")
 	if k.details != nil {
-		flagsFor(c, k.details, "id", "name")
+		addFieldFlags(c, k.details, "id", "name")
 	}
 	if c.Name() == "authenticator" || c.Name() == "device" {
-		withInvitation(o, c, &r)
+		addInvitationFlags(o, c, &r)
 	}
-	if setting := allowedBy[c.Name()]; setting != "" {
+	if setting := requiredPolicySetting[c.Name()]; setting != "" {
 		add := c.RunE
 		c.RunE = func(c *cobra.Command, args []string) error {
 			err := add(c, args)
@@ -81,14 +81,14 @@ func (k newKind) make(o *connection) *cobra.Command {
 	return c
 }
 
-func newCredentialAdd(o *connection) *cobra.Command {
+func newCredentialAddCommand(o *connection) *cobra.Command {
 	var authenticator wire.Authenticator
 	var phone wire.Phone
 	var password wire.AppPassword
-	return noun("add", "Add a credential", `
+	return newCommandGroup("add", "Add a credential", `
 An account that has a device, or protection, needs a fresh second factor for this: finish a sign-in with the purpose
 change (strongroom sign-in begin ACCOUNT --purpose change), and name it in --step-up. Secrets are shown once, alone on
-stdout.`, newCredentialAddDevice(o), newKind{
+stdout.`, newCredentialAddDeviceCommand(o), addCredentialCommand{
 		command: cobra.Command{
 			Use:   "authenticator ACCOUNT",
 			Short: "Show a new seed for an authenticator app, once",
@@ -99,7 +99,7 @@ account import. The seed is no factor until its first right code: strongroom acc
 		},
 		details: &authenticator,
 		prepare: func(r *wire.NewCredential) error { r.Authenticator = &authenticator; return nil },
-	}.make(o), newKind{
+	}.build(o), addCredentialCommand{
 		command: cobra.Command{
 			Use:   "phone ACCOUNT",
 			Short: "Add a phone, to which codes can be sent",
@@ -113,7 +113,7 @@ account import. The seed is no factor until its first right code: strongroom acc
 			phone.Number, err = o.WireSecret("Number")
 			return err
 		},
-	}.make(o), newKind{
+	}.build(o), addCredentialCommand{
 		command: cobra.Command{
 			Use:   "app-password ACCOUNT",
 			Short: "Show a password for a program that can't ask for a code, once",
@@ -123,7 +123,7 @@ allow_app_passwords. --expires-at also takes a duration from now.`,
 		},
 		details: &password,
 		prepare: func(r *wire.NewCredential) error { r.AppPassword = &password; return nil },
-	}.make(o), newKind{
+	}.build(o), addCredentialCommand{
 		command: cobra.Command{
 			Use:   "backup-codes ACCOUNT",
 			Short: "Show ten codes for the day when the phone is lost, once",
@@ -132,7 +132,7 @@ ends the old one. It always needs a fresh second factor in --step-up.`,
 			Example: "  strongroom credential add backup-codes alice --step-up mfzgk5dfon2gs3th",
 		},
 		prepare: func(r *wire.NewCredential) error { r.BackupCodes = true; return nil },
-	}.make(o), newKind{
+	}.build(o), addCredentialCommand{
 		command: cobra.Command{
 			Use:     "recovery-key ACCOUNT",
 			Short:   "Show a recovery key for two-step verification, once",
@@ -140,13 +140,13 @@ ends the old one. It always needs a fresh second factor in --step-up.`,
 			Example: "  strongroom credential add recovery-key alice",
 		},
 		prepare: func(r *wire.NewCredential) error { r.RecoveryKey = true; return nil },
-	}.make(o))
+	}.build(o))
 }
 
-func newCredentialAddDevice(o *connection) *cobra.Command {
+func newCredentialAddDeviceCommand(o *connection) *cobra.Command {
 	var device wire.Device
 	var keyFile string
-	c := newKind{
+	c := addCredentialCommand{
 		command: cobra.Command{
 			Use:   "device ACCOUNT --public-key FILE",
 			Short: "Trust a device by its public key",
@@ -161,7 +161,7 @@ key: only the device can open it. It is JSON, for the device.`,
 			device.PublicKey, err = readPublicKey(keyFile)
 			return err
 		},
-	}.make(o)
+	}.build(o)
 	c.Flags().StringVar(&keyFile, "public-key", "", "File with the P-256 key of the device (PKIX, PEM or DER)")
 	_ = c.MarkFlagRequired("public-key")
 	return c
@@ -185,7 +185,7 @@ func readPublicKey(path string) ([]byte, error) {
 	return block.Bytes, nil
 }
 
-func newCredentialConfirm(o *connection) *cobra.Command {
+func newCredentialConfirmCommand(o *connection) *cobra.Command {
 	var r wire.Confirmation
 	var resynchronise bool
 	c := &cobra.Command{
@@ -209,14 +209,14 @@ authenticator showed one after the other, each on a line. Wrong codes are charge
 			}
 			return nil
 		},
-		RunE: o.asking(func(q question) (any, error) { return q.ConfirmCredential(q.ctx, q.args[0], q.args[1], r) }),
+		RunE: o.runRequest(func(q request) (any, error) { return q.ConfirmCredential(q.ctx, q.args[0], q.args[1], r) }),
 	}
 	c.Flags().BoolVar(&resynchronise, "resynchronise", false,
 		"Find the clock or counter of an authenticator by two codes")
 	return c
 }
 
-func newCredentialRemove(o *connection) *cobra.Command {
+func newCredentialRemoveCommand(o *connection) *cobra.Command {
 	var r wire.Removal
 	var all wire.Removals
 	c := &cobra.Command{
@@ -227,19 +227,19 @@ func newCredentialRemove(o *connection) *cobra.Command {
   strongroom credential remove alice --kind app_password`,
 		PreRunE: func(c *cobra.Command, args []string) error {
 			if (all.Kind != "") == (len(args) == 2) {
-				return usage(c, errors.New("name a credential, or give --kind"))
+				return usageError(c, errors.New("name a credential, or give --kind"))
 			}
 			if all.Kind != "" {
 				return o.Confirm(args[0], fmt.Sprintf("This removes every %s of account %s.", all.Kind, args[0]))
 			}
 			return o.Confirm(args[1], fmt.Sprintf("This removes credential %s of account %s.", args[1], args[0]))
 		},
-		RunE: o.asking(func(q question) (any, error) {
+		RunE: o.runRequest(func(q request) (any, error) {
 			if all.Kind != "" {
 				return nil, q.RemoveCredentials(q.ctx, q.args[0], all)
 			}
 			return q.RemoveCredential(q.ctx, q.args[0], q.args[1], r)
 		}),
 	}
-	return flagsFor(flagsFor(c, &r), &all)
+	return addFieldFlags(addFieldFlags(c, &r), &all)
 }

@@ -19,8 +19,8 @@ import (
 	"strongroom.internal/cluster/durable"
 )
 
-func newDevice(o *connection) *cobra.Command {
-	return o.requestFlags(noun("device", "Be a trusted device: show codes, and answer Allow or Don't Allow", `
+func newDeviceCommand(o *connection) *cobra.Command {
+	return o.addRequestFlags(newCommandGroup("device", "Be a trusted device: show codes, and answer Allow or Don't Allow", `
 FOR TRIALS AND TESTS: the key of this device is in a file, in clear. A real device keeps its key in hardware.
 
 Try a whole sign-in in two terminals. In the first one, be Alice's phone:
@@ -37,7 +37,7 @@ In the second one, sign in on a new Mac, and send the code that the phone shows:
 The Mac is trusted now, and needs no code any more:
 
   strongroom sign-in begin alice --device mac.json`,
-		newDeviceEnrol(o), newDeviceCode(o), newDeviceAnswer(o)))
+		newDeviceEnrolCommand(o), newDeviceCodeCommand(o), newDeviceAnswerCommand(o)))
 }
 
 // deviceFile is a device. Its seed isn't in it: it is opened for each code.
@@ -51,7 +51,7 @@ type deviceFile struct {
 
 const deviceWarning = "A device for trials and tests: its key is in this file, in clear."
 
-func readDevice(path string) (*deviceFile, error) {
+func readDeviceFile(path string) (*deviceFile, error) {
 	raw, err := textfile.Read(path, textfile.Small)
 	if err != nil {
 		return nil, fmt.Errorf("reading the device: %w", err)
@@ -73,7 +73,7 @@ func (d *deviceFile) binding() device.Binding {
 	}
 }
 
-func newDeviceEnrol(o *connection) *cobra.Command {
+func newDeviceEnrolCommand(o *connection) *cobra.Command {
 	var out, signIn string
 	var code wire.Secret
 	r := wire.NewCredential{Device: &wire.Device{Name: "A terminal"}}
@@ -93,7 +93,7 @@ the code is right, the sign-in is accepted and the device is trusted, in one ste
 			}
 			return err
 		},
-		RunE: o.asking(func(q question) (any, error) {
+		RunE: o.runRequest(func(q request) (any, error) {
 			key, err := device.NewKey()
 			if err != nil {
 				return nil, err
@@ -121,21 +121,21 @@ the code is right, the sign-in is accepted and the device is trusted, in one ste
 			return answer, durable.WriteFile(out, append(raw, '\n'), 0o600)
 		}),
 	}
-	flagsFor(c, r.Device, "id")
+	addFieldFlags(c, r.Device, "id")
 	c.Flags().StringVar(&out, "out", "", "New file for the device")
 	c.Flags().StringVar(&signIn, "sign-in", "", "Id of a sign-in, to finish it with its code")
 	_ = c.MarkFlagRequired("out")
 	return c
 }
 
-func newDeviceCode(o *connection) *cobra.Command {
+func newDeviceCodeCommand(o *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:     "code FILE",
 		Short:   "Show the code that the device shows now",
 		Long:    "It needs no network. A code is shown for 30 s.",
 		Example: "  strongroom device code phone.json | strongroom account verify alice",
 		RunE: func(_ *cobra.Command, args []string) error {
-			d, err := readDevice(args[0])
+			d, err := readDeviceFile(args[0])
 			if err != nil {
 				return err
 			}
@@ -156,7 +156,7 @@ func newDeviceCode(o *connection) *cobra.Command {
 	}
 }
 
-func newDeviceAnswer(o *connection) *cobra.Command {
+func newDeviceAnswerCommand(o *connection) *cobra.Command {
 	var count int
 	c := &cobra.Command{
 		Use:   "answer FILE",
@@ -167,7 +167,7 @@ else knows the password. After allow, it prints the code for the sign-in. Ctrl-C
 The front-end's certificate carries the notices and the signed decisions, as a real front-end does.`,
 		Example: "  strongroom device answer phone.json\n  echo allow | strongroom device answer phone.json --count 1",
 		RunE: func(c *cobra.Command, args []string) error {
-			d, err := readDevice(args[0])
+			d, err := readDeviceFile(args[0])
 			if err != nil {
 				return err
 			}
@@ -176,7 +176,7 @@ The front-end's certificate carries the notices and the signed decisions, as a r
 				return err
 			}
 			defer cluster.Close()
-			a := answering{o, d, cluster, nil}
+			a := signInResponder{o, d, cluster, nil}
 			err = a.run(c.Context(), count)
 			if c.Context().Err() != nil {
 				return nil
@@ -188,17 +188,17 @@ The front-end's certificate carries the notices and the signed decisions, as a r
 	return c
 }
 
-// answering is a device that waits for sign-ins.
-type answering struct {
+// signInResponder is a device that waits for sign-ins.
+type signInResponder struct {
 	*connection
-	device  *deviceFile
-	cluster *client.Client
-	asked   []string // ids of sign-ins
+	device       *deviceFile
+	cluster      *client.Client
+	askedSignIns []string // ids of sign-ins
 }
 
 // run asks about the sign-ins of the account that are open, and then again after each notice of a new one. It looks now
 // and then without a notice too, because a sign-in can begin just before the stream does.
-func (a *answering) run(ctx context.Context, count int) error {
+func (a *signInResponder) run(ctx context.Context, count int) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	begun := make(chan struct{}, 1)
@@ -223,17 +223,17 @@ func (a *answering) run(ctx context.Context, count int) error {
 			return err
 		}
 		for _, x := range account.SignIns {
-			if x.State != wire.SignInOpen || !x.Devices || slices.Contains(a.asked, x.ID) {
+			if x.State != wire.SignInOpen || !x.Devices || slices.Contains(a.askedSignIns, x.ID) {
 				continue
 			}
-			a.asked = append(a.asked, x.ID)
+			a.askedSignIns = append(a.askedSignIns, x.ID)
 			var problem *client.Problem // such as a sign-in that ended meanwhile
-			if err := a.ask(ctx, &x); errors.As(err, &problem) {
+			if err := a.promptAndDecide(ctx, &x); errors.As(err, &problem) {
 				a.Say("%v", err)
 			} else if err != nil {
 				return err
 			}
-			if len(a.asked) == count {
+			if len(a.askedSignIns) == count {
 				return nil
 			}
 		}
@@ -246,8 +246,8 @@ func (a *answering) run(ctx context.Context, count int) error {
 	}
 }
 
-// ask has the owner decide about a sign-in, signs the decision, and prints the code.
-func (a *answering) ask(ctx context.Context, x *wire.SignIn) error {
+// promptAndDecide has the owner decide about a sign-in, signs the decision, and prints the code.
+func (a *signInResponder) promptAndDecide(ctx context.Context, x *wire.SignIn) error {
 	a.Tell(struct {
 		SignIn string       `json:"sign_in"`
 		Device *wire.Device `json:"device,omitzero"`

@@ -10,7 +10,7 @@ import (
 // longDuration is the value of a flag that also takes days.
 type longDuration time.Duration
 
-func withDays(d *time.Duration, initial time.Duration) *longDuration {
+func newDurationFlag(d *time.Duration, initial time.Duration) *longDuration {
 	*d = initial
 	return (*longDuration)(d)
 }

@@ -19,27 +19,27 @@ import (
 
 // Flags and settings have the names and the documentation of the API's fields: nothing is described twice.
 
-// field is a field of a type of package wire.
-type field struct {
-	name  string // in JSON
-	about string // key of its documentation, such as "Policy.browser_days"
-	tag   reflect.StructTag
-	value reflect.Value
+// apiField is a field of a type of package wire.
+type apiField struct {
+	name   string // in JSON
+	docKey string // key of its documentation, such as "Policy.browser_days"
+	tag    reflect.StructTag
+	value  reflect.Value
 }
 
-// fieldsOf are the fields of the struct that v points to.
-func fieldsOf(v any) (list []field) {
+// listAPIFields returns the fields of the struct that v points to.
+func listAPIFields(v any) (list []apiField) {
 	s := reflect.ValueOf(v).Elem()
 	for i := range s.NumField() {
 		f := s.Type().Field(i)
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		list = append(list, field{name, s.Type().Name() + "." + name, f.Tag, s.Field(i)})
+		list = append(list, apiField{name, s.Type().Name() + "." + name, f.Tag, s.Field(i)})
 	}
 	return list
 }
 
-// typed reports whether people can type the field's value. Secrets and keys come from files and from the terminal.
-func (f field) typed() bool {
+// canBeTyped reports whether people can type the field's value. Secrets and keys come from files and from the terminal.
+func (f apiField) canBeTyped() bool {
 	t := f.value.Type()
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -48,7 +48,7 @@ func (f field) typed() bool {
 	return f.tag.Get("readOnly") == "" && t != reflect.TypeFor[[]byte]() && (t.Kind() != reflect.Struct || isTime)
 }
 
-func setValue(v reflect.Value, text string) error {
+func setFromText(v reflect.Value, text string) error {
 	if v.Type() == reflect.TypeFor[time.Time]() {
 		at, err := parseTime(text)
 		v.Set(reflect.ValueOf(at))
@@ -71,18 +71,18 @@ func setValue(v reflect.Value, text string) error {
 		v.SetInt(n)
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		return setValue(v.Elem(), text)
+		return setFromText(v.Elem(), text)
 	case reflect.Slice:
 		v.SetZero()
-		for part := range byComma(text) {
+		for part := range splitCommas(text) {
 			v.Set(reflect.Append(v, reflect.ValueOf(part)))
 		}
 	case reflect.Map:
 		v.Set(reflect.MakeMap(v.Type()))
-		for part := range byComma(text) {
+		for part := range splitCommas(text) {
 			key, value, _ := strings.Cut(part, ":")
 			element := reflect.New(v.Type().Elem()).Elem()
-			if err := setValue(element, value); err != nil {
+			if err := setFromText(element, value); err != nil {
 				return fmt.Errorf("%s: %w", key, err)
 			}
 			v.SetMapIndex(reflect.ValueOf(key), element)
@@ -93,8 +93,8 @@ func setValue(v reflect.Value, text string) error {
 	return nil
 }
 
-// byComma are the parts between commas; none of an empty text.
-func byComma(text string) func(func(string) bool) {
+// splitCommas yields the parts between commas, and nothing for an empty text.
+func splitCommas(text string) func(func(string) bool) {
 	if text == "" {
 		return func(func(string) bool) {}
 	}
@@ -115,16 +115,16 @@ func parseTime(s string) (time.Time, error) {
 }
 
 // Set reads a value as people type it. With String and Type it makes a field a flag.
-func (f field) Set(text string) error { return setValue(f.value, text) }
+func (f apiField) Set(text string) error { return setFromText(f.value, text) }
 
-func (f field) String() string {
+func (f apiField) String() string {
 	if !f.value.IsValid() || f.value.IsZero() {
 		return ""
 	}
 	return fmt.Sprint(reflect.Indirect(f.value))
 }
 
-func (f field) Type() string {
+func (f apiField) Type() string {
 	t := f.value.Type()
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -140,11 +140,11 @@ func (f field) Type() string {
 	return t.Kind().String()
 }
 
-// flagsFor makes a flag of each field of a request that people can type, but for those that are left out.
-func flagsFor(c *cobra.Command, request any, without ...string) *cobra.Command {
-	for _, f := range fieldsOf(request) {
+// addFieldFlags adds a flag for each field of a request that people can type, except those named in without.
+func addFieldFlags(c *cobra.Command, request any, without ...string) *cobra.Command {
+	for _, f := range listAPIFields(request) {
 		name := strings.ReplaceAll(f.name, "_", "-")
-		if !f.typed() || slices.Contains(without, f.name) {
+		if !f.canBeTyped() || slices.Contains(without, f.name) {
 			continue
 		}
 		flag := c.Flags().VarPF(f, name, "", "")
@@ -167,9 +167,9 @@ var fieldDocs = sync.OnceValue(func() (docs map[string]string) {
 	return docs
 })
 
-// doc is the documentation of a field, with its values or an example.
-func (f field) doc() string {
-	text := strings.TrimPrefix(fieldDocs()[f.about], "Only in requests: ")
+// helpText returns the documentation of a field, with its values or an example.
+func (f apiField) helpText() string {
+	text := strings.TrimPrefix(fieldDocs()[f.docKey], "Only in requests: ")
 	values, example := f.tag.Get("enum"), f.tag.Get("example")
 	if values != "" && !strings.Contains(text, values[:strings.IndexByte(values, ',')]) {
 		text += " One of " + strings.ReplaceAll(values, ",", ", ") + "."
@@ -180,11 +180,11 @@ func (f field) doc() string {
 	return strings.TrimSpace(text)
 }
 
-// describeFlags fills in the documentation of a command's flags, just before its help is shown.
-func describeFlags(c *cobra.Command) {
+// fillFlagHelp fills in the documentation of a command's flags, just before its help is shown.
+func fillFlagHelp(c *cobra.Command) {
 	c.Flags().VisitAll(func(flag *pflag.Flag) {
-		if f, ok := flag.Value.(field); ok {
-			flag.Usage = f.doc()
+		if f, ok := flag.Value.(apiField); ok {
+			flag.Usage = f.helpText()
 		}
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
-func newHealth(o *connection) *cobra.Command {
+func newHealthCommand(o *connection) *cobra.Command {
 	var path string
 	c := &cobra.Command{
 		Use:   "health",
@@ -30,7 +30,7 @@ ready.`,
 		if path != "" {
 			all, err = daemon.LocalHealth(ctx, path)
 		} else {
-			all, err = o.health(ctx)
+			all, err = o.checkNodesHealth(ctx)
 		}
 		if err != nil {
 			return err
@@ -43,11 +43,11 @@ ready.`,
 		}
 		return nil
 	}
-	return o.flags(c)
+	return o.addConnectionFlags(c)
 }
 
-func (o *connection) health(ctx context.Context) ([]daemon.Health, error) {
-	in, err := o.inspect()
+func (o *connection) checkNodesHealth(ctx context.Context) ([]daemon.Health, error) {
+	in, err := o.newInspector()
 	if err != nil {
 		return nil, err
 	}
@@ -55,12 +55,12 @@ func (o *connection) health(ctx context.Context) ([]daemon.Health, error) {
 	all := make([]daemon.Health, len(in.nodes))
 	for i, address := range in.nodes {
 		all[i].Node = address
-		lacks, err := in.lacks(ctx, address)
+		lacks, err := in.fetchFailedChecks(ctx, address)
 		if err != nil {
 			all[i].Problem = err.Error()
 			continue
 		}
-		all[i].Ready, all[i].Problem = len(lacks) == 0, problemsOf(lacks)
+		all[i].Ready, all[i].Problem = len(lacks) == 0, formatFailedChecks(lacks)
 	}
 	return all, nil
 }

@@ -58,7 +58,7 @@ The report has one line of JSON for each row: row, line, account, serial, outcom
 bad, refused, unknown, left), credential, reason, and notes on what was guessed or left out. Without --report, the
 rows go to stdout. Neither has secrets. The file has: destroy it when everything is imported.`
 
-func newAccountImport(o *connection) *cobra.Command {
+func newAccountImportCommand(o *connection) *cobra.Command {
 	i := &importOptions{connection: o}
 	c := &cobra.Command{
 		Use:   "import FILE",
@@ -68,7 +68,7 @@ func newAccountImport(o *connection) *cobra.Command {
   strongroom account import phones.csv --create-accounts --report report.jsonl`,
 		RunE: func(c *cobra.Command, args []string) error {
 			i.file = args[0]
-			if err := i.check(c); err != nil {
+			if err := i.validateFlags(c); err != nil {
 				return err
 			}
 			return i.run(c.Context())
@@ -102,9 +102,8 @@ func newAccountImport(o *connection) *cobra.Command {
 	return c
 }
 
-// check finds mistakes on the command line.
-func (i *importOptions) check(c *cobra.Command) error {
-	wrong := func(format string, args ...any) error { return usage(c, fmt.Errorf(format, args...)) }
+func (i *importOptions) validateFlags(c *cobra.Command) error {
+	wrong := func(format string, args ...any) error { return usageError(c, fmt.Errorf(format, args...)) }
 	given := 0
 	for _, s := range []string{i.accounts, i.all, i.from} {
 		if s != "" {
@@ -121,7 +120,7 @@ func (i *importOptions) check(c *cobra.Command) error {
 		return wrong("--account-from must be label, serial or column")
 	case i.concurrency < 1 || i.concurrency > bulk.MaxConcurrency:
 		return wrong("--concurrency must be 1 to %d", bulk.MaxConcurrency)
-	case i.key != "":
+	case i.idempotencyKey != "":
 		return wrong("an import makes its own idempotency keys")
 	}
 	return nil
@@ -138,7 +137,7 @@ func (i *importOptions) run(ctx context.Context) error {
 			return fmt.Errorf("the report has no place: %w", err)
 		}
 	}
-	content, err := i.content()
+	content, err := i.readInput()
 	if err != nil {
 		return err
 	}
@@ -152,7 +151,7 @@ func (i *importOptions) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	who, err := i.importingAs(ctx, cluster, config.TLS, authority)
+	who, err := i.identifyImporter(ctx, cluster, config.TLS, authority)
 	if err != nil {
 		return err
 	}
@@ -160,7 +159,7 @@ func (i *importOptions) run(ctx context.Context) error {
 		Cluster: cluster, Timeout: i.timeout, File: bulk.FileID(content), Target: who.target, Create: i.create,
 		Beside: i.beside, Concurrency: i.concurrency,
 	}
-	if err := i.detect(content); err != nil {
+	if err := i.detectFormat(content); err != nil {
 		return err
 	}
 	var rows []*bulk.Row
@@ -172,26 +171,26 @@ func (i *importOptions) run(ctx context.Context) error {
 			return wrong
 		}
 		defer closeJournal()
-		rows, err = i.tokens(im, content)
+		rows, err = i.planTokenRows(im, content)
 	}
 	if err != nil {
 		return fmt.Errorf("%w; nothing was imported", err)
 	}
-	outcome := i.carryOut(ctx, im, rows, who.tenant)
-	i.sayNotes(rows)
+	outcome := i.checkAndImport(ctx, im, rows, who.tenant)
+	i.printNotes(rows)
 	return errors.Join(outcome, i.writeReport(rows))
 }
 
-// tokens reads the tokens of the file, and finds their accounts and what earlier runs did.
-func (i *importOptions) tokens(im *bulk.Import, content []byte) ([]*bulk.Row, error) {
+// planTokenRows reads the tokens of the file, and finds their accounts and what earlier runs did.
+func (i *importOptions) planTokenRows(im *bulk.Import, content []byte) ([]*bulk.Row, error) {
 	format := tokenfile.Format(i.format)
 	records, err := i.readTokens(format, content)
 	if err != nil {
 		return nil, err
 	}
-	mapping, err := i.mapping(format)
+	mapping, err := i.loadMapping(format)
 	if err != nil {
-		destroy(records)
+		wipeRecords(records)
 		return nil, err
 	}
 	rows, err := bulk.Plan(records, mapping, im.Journal, time.Now())
@@ -201,20 +200,20 @@ func (i *importOptions) tokens(im *bulk.Import, content []byte) ([]*bulk.Row, er
 	return rows, err
 }
 
-func destroy(records []otp.Record) {
+func wipeRecords(records []otp.Record) {
 	for n := range records {
 		records[n].Destroy()
 	}
 }
 
-// carryOut checks and imports. Its error says what became of the whole.
-func (i *importOptions) carryOut(ctx context.Context, im *bulk.Import, rows []*bulk.Row, tenant string) error {
+// checkAndImport asks the cluster about the rows, and then imports them. Its error describes the import as a whole.
+func (i *importOptions) checkAndImport(ctx context.Context, im *bulk.Import, rows []*bulk.Row, tenant string) error {
 	goOn := func() bool {
 		return i.skipBad || bulk.Counts(rows)[bulk.Bad] == 0 && bulk.Counts(rows)[bulk.Refused] == 0
 	}
 	nothing := func() error {
 		bulk.Settle(rows, bulk.Left, "another row can't be imported, so none was")
-		return fmt.Errorf("nothing was imported: %s; --skip-bad imports the others", complaints(rows))
+		return fmt.Errorf("nothing was imported: %s; --skip-bad imports the others", describeFailedRows(rows))
 	}
 	if !goOn() && !i.dryRun {
 		return nothing()
@@ -222,22 +221,22 @@ func (i *importOptions) carryOut(ctx context.Context, im *bulk.Import, rows []*b
 	var policy *wire.Policy
 	if i.policy != "" {
 		var err error
-		if policy, err = i.readPolicy(ctx, tenant); err != nil {
+		if policy, err = i.fetchPolicyIfImportAllowed(ctx, tenant); err != nil {
 			bulk.Settle(rows, bulk.Left, "nothing was checked")
 			return err
 		}
 	}
-	if err := watchImport(i.Terminal, im, "checked", rows, func() error { return im.Check(ctx, rows, policy) }); err != nil {
+	if err := runWithProgress(i.Terminal, im, "checked", rows, func() error { return im.Check(ctx, rows, policy) }); err != nil {
 		bulk.Settle(rows, bulk.Left, "it was not checked")
 		return fmt.Errorf("nothing was imported: asking about the accounts: %w", err)
 	}
 	if i.dryRun {
-		return i.endDryRun(rows)
+		return i.reportDryRun(rows)
 	}
 	if !goOn() {
 		return nothing()
 	}
-	err := watchImport(i.Terminal, im, "done", rows, func() error { return im.Run(ctx, rows) })
+	err := runWithProgress(i.Terminal, im, "done", rows, func() error { return im.Run(ctx, rows) })
 	bulk.Settle(rows, bulk.Left, "the import ended before it")
 	n := bulk.Counts(rows)
 	i.Say("%d imported, %d imported before, of %d", n[bulk.Imported], n[bulk.Before], len(rows))
@@ -245,9 +244,9 @@ func (i *importOptions) carryOut(ctx context.Context, im *bulk.Import, rows []*b
 	case errors.Is(err, context.Canceled):
 		return errors.New("it was interrupted; run the same command again to continue")
 	case err != nil:
-		return endedEarly(err)
+		return earlyEndError(err)
 	case n[bulk.Imported]+n[bulk.Before] < len(rows):
-		return fmt.Errorf("not all was imported: %s", complaints(rows))
+		return fmt.Errorf("not all was imported: %s", describeFailedRows(rows))
 	}
 	switch {
 	case i.file == "-":
@@ -259,16 +258,16 @@ func (i *importOptions) carryOut(ctx context.Context, im *bulk.Import, rows []*b
 	return nil
 }
 
-// endedEarly keeps what a node decided apart from the rest, whose advice is for single requests.
-func endedEarly(err error) error {
+// earlyEndError wraps only a node's decision. Other causes are dropped, because their advice is for single requests.
+func earlyEndError(err error) error {
 	if _, decided := errors.AsType[*client.Problem](err); decided && !errors.Is(err, client.ErrUnavailable) && !errors.Is(err, client.ErrUnknownOutcome) {
 		return fmt.Errorf("the import ended early: %w", err)
 	}
 	return fmt.Errorf("the import ended early: %v; run the same command again to continue", err)
 }
 
-// endDryRun says what a run would do.
-func (i *importOptions) endDryRun(rows []*bulk.Row) error {
+// reportDryRun says what a run would do.
+func (i *importOptions) reportDryRun(rows []*bulk.Row) error {
 	bulk.Settle(rows, bulk.Ready, "")
 	n := bulk.Counts(rows)
 	i.Say("%d ready, %d imported before, of %d; nothing was changed", n[bulk.Ready], n[bulk.Before], len(rows))
@@ -276,13 +275,13 @@ func (i *importOptions) endDryRun(rows []*bulk.Row) error {
 		i.Say("the policy was not checked: that needs --policy-credentials")
 	}
 	if n[bulk.Ready]+n[bulk.Before] < len(rows) {
-		return fmt.Errorf("not all would be imported: %s", complaints(rows))
+		return fmt.Errorf("not all would be imported: %s", describeFailedRows(rows))
 	}
 	return nil
 }
 
-// complaints names the first rows that are in the way, and counts the others.
-func complaints(rows []*bulk.Row) string {
+// describeFailedRows names the first rows that can't be imported, and counts the others.
+func describeFailedRows(rows []*bulk.Row) string {
 	const most = 5
 	var parts []string
 	n := 0
@@ -300,8 +299,7 @@ func complaints(rows []*bulk.Row) string {
 	return strings.Join(parts, "; ")
 }
 
-// readPolicy returns the tenant's policy, if it allows the import.
-func (i *importOptions) readPolicy(ctx context.Context, tenant string) (*wire.Policy, error) {
+func (i *importOptions) fetchPolicyIfImportAllowed(ctx context.Context, tenant string) (*wire.Policy, error) {
 	o := *i.connection
 	o.credentials = i.policy
 	cluster, _, err := o.connect()

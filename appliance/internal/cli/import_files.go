@@ -27,8 +27,8 @@ import (
 	"strongroom.internal/hsm/otp/tokenfile"
 )
 
-// content reads the file that is imported. The caller clears it.
-func (i *importOptions) content() ([]byte, error) {
+// readInput reads the file that is imported. The caller clears it.
+func (i *importOptions) readInput() ([]byte, error) {
 	path := i.file
 	if path == "-" && term.IsTerminal(i.In) {
 		uri, err := i.Secret("otpauth URI")
@@ -56,9 +56,9 @@ func (i *importOptions) content() ([]byte, error) {
 	return content, nil
 }
 
-// tokenKey is the pre-shared key of a PSKC file: from --key-file, or a person.
-func (i *importOptions) tokenKey(name string) (*otp.Secret, error) {
-	line, err := i.fileSecret(i.keyFile, "--key-file", "Key of the token file, in hexadecimal", name)
+// readPSKCKey reads the pre-shared key of a PSKC file from --key-file, or asks for it.
+func (i *importOptions) readPSKCKey(name string) (*otp.Secret, error) {
+	line, err := i.readOrPromptSecret(i.keyFile, "--key-file", "Key of the token file, in hexadecimal", name)
 	if err != nil {
 		return nil, err
 	}
@@ -73,17 +73,17 @@ func (i *importOptions) tokenKey(name string) (*otp.Secret, error) {
 	return otp.NewSecret(key[:n]), nil
 }
 
-// tokenPassword is the password of a PSKC file.
-func (i *importOptions) tokenPassword(name string) (*otp.Secret, error) {
-	line, err := i.fileSecret(i.password, "--password-file", "Password of the token file", name)
+// readPSKCPassword reads the password of a PSKC file from --password-file, or asks for it.
+func (i *importOptions) readPSKCPassword(name string) (*otp.Secret, error) {
+	line, err := i.readOrPromptSecret(i.password, "--password-file", "Password of the token file", name)
 	if err != nil {
 		return nil, err
 	}
 	return otp.NewSecret(line), nil
 }
 
-// fileSecret is the first line of a file that only its owner can read, or what a person types.
-func (i *importOptions) fileSecret(path, flag, prompt, name string) ([]byte, error) {
+// readOrPromptSecret returns the first line of a file that only its owner can read, or what a person types.
+func (i *importOptions) readOrPromptSecret(path, flag, prompt, name string) ([]byte, error) {
 	if path != "" {
 		f, err := os.Open(path)
 		if err != nil {
@@ -126,14 +126,14 @@ func (i *importOptions) fileSecret(path, flag, prompt, name string) ([]byte, err
 	return s.Reveal(), nil
 }
 
-// importer is whom a certificate makes of the person who imports.
+// importer is the client that runs an import.
 type importer struct {
 	identity, tenant string
 	target           string // see bulk.Target
 }
 
-// identity is the SPIFFE ID of the credentials. That of `client key` is not in its certificate until the first renewal.
-func (i *importOptions) identity(ctx context.Context, cluster *client.Client, leaf *x509.Certificate) (*url.URL, error) {
+// findSPIFFEID returns the identity of the credentials. That of `client key` is not in its certificate until the first renewal.
+func (i *importOptions) findSPIFFEID(ctx context.Context, cluster *client.Client, leaf *x509.Certificate) (*url.URL, error) {
 	switch {
 	case leaf == nil || len(leaf.URIs) > 1 || len(leaf.URIs) == 1 && leaf.URIs[0].Scheme != "spiffe":
 		return nil, term.WithExit(term.ExitUsage, errors.New("an import takes a front-end's credentials; these are others"))
@@ -151,9 +151,9 @@ func (i *importOptions) identity(ctx context.Context, cluster *client.Client, le
 	return url.Parse(page.Caller)
 }
 
-// importingAs refuses any credentials but those of a front-end or an enroller.
-func (i *importOptions) importingAs(ctx context.Context, cluster *client.Client, config *tls.Config, authority []byte) (importer, error) {
-	id, err := i.identity(ctx, cluster, config.Certificates[0].Leaf)
+// identifyImporter refuses any credentials but those of a front-end or an enroller.
+func (i *importOptions) identifyImporter(ctx context.Context, cluster *client.Client, config *tls.Config, authority []byte) (importer, error) {
+	id, err := i.findSPIFFEID(ctx, cluster, config.Certificates[0].Leaf)
 	if err != nil {
 		return importer{}, err
 	}
@@ -219,8 +219,8 @@ func (i *importOptions) writeReport(rows []*bulk.Row) error {
 	return nil
 }
 
-// sayNotes repeats the first notes of the report, each once, so that nobody has to search it for them.
-func (i *importOptions) sayNotes(rows []*bulk.Row) {
+// printNotes repeats the first notes of the report, each once, so that nobody has to search it for them.
+func (i *importOptions) printNotes(rows []*bulk.Row) {
 	const most = 12
 	var first []string
 	count, line := map[string]int{}, map[string]int{}
@@ -246,8 +246,8 @@ func (i *importOptions) sayNotes(rows []*bulk.Row) {
 	}
 }
 
-// watchImport says how far the work is, now and then: often and in one line to a person, seldom to a file.
-func watchImport(t *term.Terminal, im *bulk.Import, verb string, rows []*bulk.Row, work func() error) error {
+// runWithProgress runs work, and prints its progress: often and in one line to a terminal, seldom to a file.
+func runWithProgress(t *term.Terminal, im *bulk.Import, verb string, rows []*bulk.Row, work func() error) error {
 	total := 0
 	for _, r := range rows {
 		if r.Outcome == "" {

@@ -12,8 +12,8 @@ import (
 	"strongroom.internal/hsm/otp/tokenfile"
 )
 
-// detect replaces the format auto with that of the file.
-func (i *importOptions) detect(content []byte) error {
+// detectFormat replaces the format auto with that of the file.
+func (i *importOptions) detectFormat(content []byte) error {
 	if i.format != "auto" {
 		return nil
 	}
@@ -29,8 +29,8 @@ func (i *importOptions) detect(content []byte) error {
 	return nil
 }
 
-// mapping finds out whose the tokens are.
-func (i *importOptions) mapping(format tokenfile.Format) (*bulk.Mapping, error) {
+// loadMapping returns the rule that gives each token its account.
+func (i *importOptions) loadMapping(format tokenfile.Format) (*bulk.Mapping, error) {
 	switch {
 	case i.all != "":
 		return &bulk.Mapping{All: i.all}, nil
@@ -66,13 +66,13 @@ func (i *importOptions) readTokens(format tokenfile.Format, content []byte) (rec
 	o := tokenfile.Options{
 		Incomplete: i.incomplete,
 		PSKC: pskc.Options{
-			Key: i.tokenKey, Password: i.tokenPassword,
+			Key: i.readPSKCKey, Password: i.readPSKCPassword,
 			Info: func(info pskc.Info) { signed = info.Signed },
 		},
 	}
 	for r, err := range tokenfile.Read(format, bytes.NewReader(content), o) {
 		if err != nil {
-			destroy(records)
+			wipeRecords(records)
 			return nil, err
 		}
 		records = append(records, r)

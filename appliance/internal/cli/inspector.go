@@ -21,17 +21,17 @@ type inspector struct {
 	transport *http.Transport
 }
 
-// askTimeout bounds the question to one node, so that a dead one doesn't hold up the table.
-const askTimeout = 3 * time.Second
+// nodeQueryTimeout bounds the question to one node, so that a dead one doesn't hold up the table.
+const nodeQueryTimeout = 3 * time.Second
 
-func (o *connection) inspect() (*inspector, error) {
+func (o *connection) newInspector() (*inspector, error) {
 	cluster, config, err := o.connect()
 	if err != nil {
 		return nil, err
 	}
 	return &inspector{cluster, config.Nodes, &http.Transport{
-		TLSClientConfig: config.TLS.Clone(), ForceAttemptHTTP2: true, TLSHandshakeTimeout: askTimeout,
-		HTTP2: &http.HTTP2Config{SendPingTimeout: askTimeout, PingTimeout: askTimeout},
+		TLSClientConfig: config.TLS.Clone(), ForceAttemptHTTP2: true, TLSHandshakeTimeout: nodeQueryTimeout,
+		HTTP2: &http.HTTP2Config{SendPingTimeout: nodeQueryTimeout, PingTimeout: nodeQueryTimeout},
 	}}, nil
 }
 
@@ -42,7 +42,7 @@ func (in *inspector) close() {
 
 // get returns the answer of a node, or its *wire.Problem.
 func (in *inspector) get(ctx context.Context, address, path string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	ctx, cancel := context.WithTimeout(ctx, nodeQueryTimeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+path, nil)
 	if err != nil {
@@ -68,8 +68,8 @@ func (in *inspector) get(ctx context.Context, address, path string) ([]byte, err
 	return body, nil
 }
 
-// read is get for an answer in JSON.
-func (in *inspector) read(ctx context.Context, address, path string, answer any) error {
+// getJSON is get for an answer in JSON.
+func (in *inspector) getJSON(ctx context.Context, address, path string, answer any) error {
 	body, err := in.get(ctx, address, path)
 	if err != nil {
 		return err
@@ -77,8 +77,8 @@ func (in *inspector) read(ctx context.Context, address, path string, answer any)
 	return wire.Unmarshal(body, answer)
 }
 
-// lacks asks a node what it lacks to verify codes.
-func (in *inspector) lacks(ctx context.Context, address string) ([]wire.FieldError, error) {
+// fetchFailedChecks returns the readiness checks that a node fails.
+func (in *inspector) fetchFailedChecks(ctx context.Context, address string) ([]wire.FieldError, error) {
 	_, err := in.get(ctx, address, "/readyz")
 	if p, is := errors.AsType[*wire.Problem](err); is && len(p.Errors) > 0 {
 		return p.Errors, nil

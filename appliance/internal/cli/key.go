@@ -15,8 +15,8 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-// newKey has the commands about the wrapping key.
-func newKey(o *connection) *cobra.Command {
+// newKeyCommand has the commands about the wrapping key.
+func newKeyCommand(o *connection) *cobra.Command {
 	s := &safe.Safe{Terminal: o.Terminal}
 	rotate := &cobra.Command{
 		Use:   "rotate --safe FILE",
@@ -27,7 +27,7 @@ operators have approved it, strongroom ceremony makes it, and seals all seeds ag
 The command shows the key of the safe. Give it to the other operators. They compare it with the text before they sign: whoever has
 another safe approved can read all seeds.`,
 		Example: "  strongroom key rotate --safe safe.toml",
-		RunE: o.asking(func(q question) (_ any, err error) {
+		RunE: o.runRequest(func(q request) (_ any, err error) {
 			defer func() { err = errors.Join(err, s.Close()) }()
 			if err := s.Open(q.ctx); err != nil {
 				return nil, err
@@ -37,11 +37,11 @@ another safe approved can read all seeds.`,
 				return nil, err
 			}
 			name := fmt.Sprintf("key SHA-256 %x", sha256.Sum256(key))
-			o.wanted = []string{"safe: " + name, "safe: unchanged, " + name}
+			o.expectedLines = []string{"safe: " + name, "safe: unchanged, " + name}
 			return q.RotateKey(q.ctx, wire.NewVersion{SafeKey: key})
 		}),
 	}
-	safeFlag(rotate, &s.Path)
+	addSafeFlag(rotate, &s.Path)
 	var lose uint32
 	retire := &cobra.Command{
 		Use:   "retire VERSION",
@@ -51,17 +51,18 @@ strongroom ceremony once more: then the safe destroys it too.
 
 If the ceremony has found damaged seeds, remove their credentials first. If you can't, give the seeds up with --lose.`,
 		Example: "  strongroom key retire 1",
-		RunE: o.asking(func(q question) (any, error) {
-			o.wanted = retirement(q.args[0], lose)
+		RunE: o.runRequest(func(q request) (any, error) {
+			o.expectedLines = expectedRetirementLines(q.args[0], lose)
 			return q.RetireKey(q.ctx, q.args[0], wire.Retirement{Lose: lose})
 		}),
 	}
 	retire.Flags().Uint32Var(&lose, "lose", 0, "give up at most this `number` of damaged seeds; their codes never work again")
-	return o.flags(noun("key", "Change the wrapping key, which seals all seeds", "", rotate, newKeyCopy(o.Terminal), retire))
+	return o.addConnectionFlags(newCommandGroup("key", "Change the wrapping key, which seals all seeds", "",
+		rotate, newKeyCopyCommand(o.Terminal), retire))
 }
 
 // warnOfSilentNodes names the members that don't answer, before an operator signs a new version for them.
-func (o *connection) warnOfSilentNodes(q question) {
+func (o *connection) warnOfSilentNodes(q request) {
 	seen, err := q.GetCluster(q.ctx)
 	if err != nil {
 		o.Say("warning: can't check that all nodes are up: %v", err)
@@ -72,7 +73,7 @@ func (o *connection) warnOfSilentNodes(q question) {
 	for i, n := range seen.Nodes {
 		asked.Go(func() {
 			var c *client.Client
-			if c, errs[i] = client.New(client.Config{Nodes: []string{n.APIAddress}, TLS: o.session, Timeout: askTimeout}); errs[i] == nil {
+			if c, errs[i] = client.New(client.Config{Nodes: []string{n.APIAddress}, TLS: o.session, Timeout: nodeQueryTimeout}); errs[i] == nil {
 				defer c.Close()
 				errs[i] = c.Livez(q.ctx)
 			}
@@ -87,12 +88,12 @@ func (o *connection) warnOfSilentNodes(q question) {
 	}
 }
 
-// retirement is what the text of a proposal to retire a version may say.
-func retirement(version string, lose uint32) []string {
+// expectedRetirementLines returns what the text of a proposal to retire a version may say.
+func expectedRetirementLines(version string, lose uint32) []string {
 	return []string{"wrapping key: version " + version, (&machine.RetireKey{Lose: lose}).LoseLine()}
 }
 
-func newKeyCopy(t *term.Terminal) *cobra.Command {
+func newKeyCopyCommand(t *term.Terminal) *cobra.Command {
 	s, second := &safe.Safe{Terminal: t}, &safe.Safe{Terminal: t}
 	c := &cobra.Command{
 		Use:   "copy --safe FILE --to FILE",
@@ -123,7 +124,7 @@ In a cluster of an earlier release, the token of each node is a safe. Copy the k
 			return err
 		},
 	}
-	safeFlag(c, &s.Path)
+	addSafeFlag(c, &s.Path)
 	c.Flags().StringVar(&second.Path, "to", "", "Configuration of the second safe")
 	_ = c.MarkFlagFilename("to", "toml")
 	_ = c.MarkFlagRequired("to")

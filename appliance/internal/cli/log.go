@@ -18,8 +18,8 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-func newLog(o *connection) *cobra.Command {
-	return o.flags(noun("log", "Read, search, follow, prove and prune the key-usage log", `
+func newLogCommand(o *connection) *cobra.Command {
+	return o.addConnectionFlags(newCommandGroup("log", "Read, search, follow, prove and prune the key-usage log", `
 Each use of a key has an entry in the key-usage log. Auditors and operators read it. Operators set how long it is
 kept, and who else signs it.`,
 		&cobra.Command{
@@ -27,24 +27,24 @@ kept, and who else signs it.`,
 			Short:   "Show the trees of the log, its witnesses, and how long entries are kept",
 			Long:    "There is one tree for each year. The last one grows.",
 			Example: "  strongroom log get",
-			RunE:    o.asking(func(q question) (any, error) { return q.GetLog(q.ctx) }),
+			RunE:    o.runRequest(func(q request) (any, error) { return q.GetLog(q.ctx) }),
 		},
-		newLogEntries(o), newLogFollow(o), newLogProof(o), newLogRequestID(o),
+		newLogEntriesCommand(o), newLogFollowCommand(o), newLogProofCommand(o), newLogRequestIDCommand(o),
 		&cobra.Command{
 			Use:     "set-retention DAYS",
 			Short:   "Set how many days entries are kept at least; 0: for ever",
 			Long:    "This alone removes nothing: `strongroom log prune` does, if entries are older and archived.",
 			Example: "  strongroom log set-retention 730",
-			RunE: o.asking(func(q question) (any, error) {
+			RunE: o.runRequest(func(q request) (any, error) {
 				days, err := strconv.Atoi(q.args[0])
 				if err != nil {
 					return nil, term.WithExit(term.ExitUsage, errors.New("DAYS must be a whole number"))
 				}
-				o.wanted = []string{fmt.Sprintf("keep_days: %d", days)}
+				o.expectedLines = []string{fmt.Sprintf("keep_days: %d", days)}
 				return q.PutLogRetention(q.ctx, wire.LogRetention{KeepDays: days})
 			}),
 		},
-		newLogSetWitnesses(o),
+		newLogSetWitnessesCommand(o),
 		&cobra.Command{
 			Use:   "prune TREE POSITION",
 			Short: "Remove the entries of a tree before a position from all nodes",
@@ -55,21 +55,21 @@ of the other entries still work. Only the archive has the removed ones then.`,
 				return o.Confirm(args[0], fmt.Sprintf(
 					"This removes the entries of tree %s before position %s from every node.", args[0], args[1]))
 			},
-			RunE: o.asking(func(q question) (any, error) {
+			RunE: o.runRequest(func(q request) (any, error) {
 				position, err := strconv.ParseInt(q.args[1], 10, 64)
 				if err != nil {
 					return nil, term.WithExit(term.ExitUsage, errors.New("POSITION must be a whole number"))
 				}
-				o.wanted = []string{fmt.Sprintf("below: %d", position)}
+				o.expectedLines = []string{fmt.Sprintf("below: %d", position)}
 				return q.PruneLog(q.ctx, wire.LogPruning{Tree: q.args[0], Position: position})
 			}),
 		}))
 }
 
-// logPage is how many entries are asked for at once: the most that a node gives.
-const logPage = 1000
+// logPageSize is how many entries are asked for at once: the most that a node gives.
+const logPageSize = 1000
 
-func newLogEntries(o *connection) *cobra.Command {
+func newLogEntriesCommand(o *connection) *cobra.Command {
 	var q wire.LogQuery
 	limit := 100
 	c := &cobra.Command{
@@ -83,18 +83,18 @@ A search proves nothing: strongroom log proof does. Entries of a deleted account
   strongroom log entries --from 100 --order oldest --limit 20 --output json | jq .outcome`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if limit < 0 || q.Account != "" && q.Tenant == "" {
-				return usage(c, errors.New("--account needs --tenant, and --limit can't be negative"))
+				return usageError(c, errors.New("--account needs --tenant, and --limit can't be negative"))
 			}
-			q.From, q.To = wholeDay(q.From), wholeDay(q.To)
-			cluster, ctx, end, err := o.open(c.Context())
+			q.From, q.To = dateToTimestamp(q.From), dateToTimestamp(q.To)
+			cluster, ctx, end, err := o.connectWithTimeout(c.Context())
 			if err != nil {
 				return err
 			}
 			defer end()
 			for found := 0; ; {
-				q.Limit = logPage
+				q.Limit = logPageSize
 				if limit > 0 {
-					q.Limit = min(logPage, limit-found)
+					q.Limit = min(logPageSize, limit-found)
 				}
 				page, err := cluster.GetLogEntries(ctx, q)
 				if err != nil {
@@ -114,13 +114,13 @@ A search proves nothing: strongroom log proof does. Entries of a deleted account
 			}
 		},
 	}
-	flagsFor(c, &q, "limit", "cursor")
+	addFieldFlags(c, &q, "limit", "cursor")
 	c.Flags().IntVar(&limit, "limit", limit, "Number of entries at most; 0: all")
 	return c
 }
 
-// wholeDay makes a time of a day: its beginning in UTC.
-func wholeDay(s string) string {
+// dateToTimestamp turns a date into its beginning in UTC. Other text is returned as it is.
+func dateToTimestamp(s string) string {
 	if at, err := time.Parse(time.DateOnly, s); err == nil {
 		return at.Format(time.RFC3339)
 	}
@@ -167,7 +167,7 @@ func printEntries(t *term.Terminal, entries []string) error {
 	return t.Print(rows)
 }
 
-func newLogFollow(o *connection) *cobra.Command {
+func newLogFollowCommand(o *connection) *cobra.Command {
 	var q wire.LogStreamQuery
 	var count int
 	var checkpoints bool
@@ -202,28 +202,28 @@ continues with another one, and no entry is missed or printed twice.`,
 					return err
 				}
 				if left--; left == 0 {
-					return errFollowed
+					return errCountReached
 				}
 				return nil
 			})
-			if errors.Is(err, errFollowed) || c.Context().Err() != nil {
+			if errors.Is(err, errCountReached) || c.Context().Err() != nil {
 				return nil
 			}
 			return err
 		},
 	}
-	flagsFor(c, &q)
+	addFieldFlags(c, &q)
 	c.Flags().IntVar(&count, "count", 0, "End after so many entries; 0: never")
 	c.Flags().BoolVar(&checkpoints, "checkpoints", false, "Say on stderr how far the log is signed")
 	return c
 }
 
-var errFollowed = errors.New("followed as far as was asked")
+var errCountReached = errors.New("followed as far as was asked")
 
-func newLogProof(o *connection) *cobra.Command {
+func newLogProofCommand(o *connection) *cobra.Command {
 	var r wire.LogProofQuery
 	var out string
-	return outFlag(flagsFor(&cobra.Command{
+	return addOutFlag(addFieldFlags(&cobra.Command{
 		Use:   "proof --entry N | --request ID",
 		Short: "Prove that an entry is in the log",
 		Long: `Writes a C2SP tlog-proof: the entry, its inclusion proof and a signed checkpoint. Anybody can check it
@@ -232,18 +232,18 @@ of the first.`,
 		Example: "  strongroom log proof --entry 4711 --out proof",
 		PreRunE: func(c *cobra.Command, _ []string) error {
 			if (r.Entry == nil) == (r.Request == "") {
-				return usage(c, errors.New("give --entry or --request"))
+				return usageError(c, errors.New("give --entry or --request"))
 			}
 			return nil
 		},
-		RunE: o.asking(func(q question) (any, error) {
+		RunE: o.runRequest(func(q request) (any, error) {
 			proof, err := q.GetLogProof(q.ctx, r)
-			return newFile{out, proof}, err
+			return fileAnswer{out, proof}, err
 		}),
 	}, &r), &out)
 }
 
-func newLogRequestID(o *connection) *cobra.Command {
+func newLogRequestIDCommand(o *connection) *cobra.Command {
 	var actor, key string
 	c := &cobra.Command{
 		Use:   "request-id --actor SPIFFE-ID --key KEY",
@@ -253,7 +253,7 @@ with --request-of, and other entries with --request.`,
 		Example: `  strongroom log request-id --actor spiffe://strongroom.example/auditor/jo --key 8e03978e`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if actor == "" || key == "" {
-				return usage(c, errors.New("--actor and --key can't be empty"))
+				return usageError(c, errors.New("--actor and --key can't be empty"))
 			}
 			id := audit.RequestID(actor, key)
 			_, err := fmt.Fprintln(o.Out, hex.EncodeToString(id[:]))
@@ -267,7 +267,7 @@ with --request-of, and other entries with --request.`,
 	return c
 }
 
-func newLogSetWitnesses(o *connection) *cobra.Command {
+func newLogSetWitnessesCommand(o *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set-witnesses [KEY=URL...]",
 		Short: "Replace the list of witnesses, which cosign the log",
@@ -279,7 +279,7 @@ ML-DSA keys aren't supported. Nodes with a TPM, or with a module without EdDSA, 
 Ed25519 refuse that. See "Witnesses" in audit.md.`,
 		Example: "  strongroom log set-witnesses " +
 			"witness.example/w+a9087eff+BDtqJ7zOtqQtYqOo0CpvDXNlMhV3HeJDpjrASKGLWdop=https://witness.example/w",
-		RunE: o.asking(func(q question) (any, error) {
+		RunE: o.runRequest(func(q request) (any, error) {
 			list, witnesses := []wire.LogWitness{}, []audit.Witness{}
 			for _, arg := range q.args {
 				at := strings.Index(arg, "=http") // a key can end with = itself
@@ -292,20 +292,20 @@ Ed25519 refuse that. See "Witnesses" in audit.md.`,
 				list = append(list, wire.LogWitness{Key: arg[:at], URL: arg[at+1:]})
 				witnesses = append(witnesses, audit.Witness{VKey: arg[:at], URL: arg[at+1:]})
 			}
-			o.wanted = machine.Changes(map[string]any{}, map[string]any{"witnesses": witnesses})
+			o.expectedLines = machine.Changes(map[string]any{}, map[string]any{"witnesses": witnesses})
 			return q.PutLogWitnesses(q.ctx, wire.LogWitnesses{Witnesses: list})
 		}),
 	}
 }
 
-func outFlag(c *cobra.Command, out *string) *cobra.Command {
+func addOutFlag(c *cobra.Command, out *string) *cobra.Command {
 	c.Flags().StringVar(out, "out", "", "New file for it (default: stdout)")
 	_ = c.MarkFlagFilename("out")
 	return c
 }
 
-// writeNewFile writes a new file.
-func writeNewFile(t *term.Terminal, n newFile) error {
+// writeFileAnswer creates the file, or writes to stdout if there is no path. It never replaces a file.
+func writeFileAnswer(t *term.Terminal, n fileAnswer) error {
 	if n.path == "" {
 		_, err := t.Out.Write(n.text)
 		return err

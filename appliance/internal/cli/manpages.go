@@ -13,15 +13,15 @@ import (
 
 // WriteManPages writes a page for each command to a folder.
 func WriteManPages(dir string) error {
-	root := newRoot(&term.Terminal{}, "")
-	forManPages(root)
+	root := newRootCommand(&term.Terminal{}, "")
+	prepareForManPages(root)
 	return doc.GenManTree(root, &doc.GenManHeader{Section: "1", Source: "Strongroom", Manual: "Strongroom"}, dir)
 }
 
-func forManPages(c *cobra.Command) {
-	describeFlags(c)
+func prepareForManPages(c *cobra.Command) {
+	fillFlagHelp(c)
 	c.Long = strings.NewReplacer("<", `\<`, "_", `\_`, "*", `\*`).Replace(c.Long) // it is read as Markdown
 	for _, sub := range c.Commands() {
-		forManPages(sub)
+		prepareForManPages(sub)
 	}
 }

@@ -17,12 +17,12 @@ import (
 	"strongroom.internal/hsm/pkcs11"
 )
 
-func newModule(t *term.Terminal) *cobra.Command {
-	return noun("module", "Test the hardware module, or run it in a process of its own", "", newCheckModule(t), newSealPIN(t),
-		newRunModule(t))
+func newModuleCommand(t *term.Terminal) *cobra.Command {
+	return newCommandGroup("module", "Test the hardware module, or run it in a process of its own", "",
+		newCheckModuleCommand(t), newSealPINCommand(t), newRunModuleCommand(t))
 }
 
-func newCheckModule(t *term.Terminal) *cobra.Command {
+func newCheckModuleCommand(t *term.Terminal) *cobra.Command {
 	var path string
 	s := &safe.Safe{Terminal: t}
 	c := &cobra.Command{
@@ -62,13 +62,13 @@ tested, and not measured. The report has no secrets, but it has the module's ser
 			return errors.Join(t.Print(verdict), err)
 		},
 	}
-	configFlag(c, &path)
+	addConfigFlag(c, &path)
 	c.Flags().StringVar(&s.Path, "safe", "", "Configuration of the safe, to try it too: a TOML file with the table [module]")
 	_ = c.MarkFlagFilename("safe", "toml")
 	return c
 }
 
-func newRunModule(t *term.Terminal) *cobra.Command {
+func newRunModuleCommand(t *term.Terminal) *cobra.Command {
 	var path string
 	var inherited bool
 	c := &cobra.Command{
@@ -97,13 +97,13 @@ it as the service strongroom-module.`,
 			return err
 		},
 	}
-	configFlag(c, &path)
+	addConfigFlag(c, &path)
 	c.Flags().BoolVar(&inherited, "inherited", false, "Answer on file descriptor 3")
 	_ = c.Flags().MarkHidden("inherited")
 	return c
 }
 
-func newSealPIN(t *term.Terminal) *cobra.Command {
+func newSealPINCommand(t *term.Terminal) *cobra.Command {
 	var path string
 	c := &cobra.Command{
 		Use:   "seal-pin",
@@ -134,7 +134,7 @@ Secure Boot must be on, unless the approvals have register 4 (the boot loader). 
 			return nil
 		},
 	}
-	configFlag(c, &path)
+	addConfigFlag(c, &path)
 	return c
 }
 

@@ -15,8 +15,8 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-func newNode(o *connection) *cobra.Command {
-	return o.flags(noun("node", "Let nodes join, and remove them", "", &cobra.Command{
+func newNodeCommand(o *connection) *cobra.Command {
+	return o.addConnectionFlags(newCommandGroup("node", "Let nodes join, and remove them", "", &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a node from the cluster for good",
 		Long: `The node has no vote any more, and its id is never given again. Its module keeps the keys until its
@@ -25,8 +25,8 @@ token is initialised.`,
 		PreRunE: func(_ *cobra.Command, args []string) error {
 			return o.Confirm(args[0], "This removes node "+args[0]+" for good. Its id can't come back.")
 		},
-		RunE: o.asking(func(q question) (any, error) {
-			if err := o.keepsMajority(q.ctx, q.args[0]); err != nil {
+		RunE: o.runRequest(func(q request) (any, error) {
+			if err := o.checkMajorityAfterRemoval(q.ctx, q.args[0]); err != nil {
 				return nil, err
 			}
 			return q.RemoveNode(q.ctx, q.args[0])
@@ -37,7 +37,7 @@ token is initialised.`,
 		Long: `The command strongroom join writes the request on the new node. Compare the keys in the text with those that it
 shows there. Only a node with exactly these keys can join then.`,
 		Example: "  strongroom node admit n2.json",
-		RunE: o.asking(func(q question) (any, error) {
+		RunE: o.runRequest(func(q request) (any, error) {
 			var r wire.JoinRequest
 			raw, err := textfile.Read(q.args[0], textfile.Small)
 			if err == nil {
@@ -46,11 +46,11 @@ shows there. Only a node with exactly these keys can join then.`,
 			if err != nil {
 				return nil, fmt.Errorf("reading the request of a new node: %w", err)
 			}
-			if host, _, _ := net.SplitHostPort(r.ClusterAddress); !resolves(q.ctx, host) {
+			if host, _, _ := net.SplitHostPort(r.ClusterAddress); !canResolveHost(q.ctx, host) {
 				o.Say("this machine can't resolve the name %q. If the nodes can't either, the new one never gets a vote: add "+
 					"the name to DNS, or to /etc/hosts on each node", host)
 			}
-			o.wanted = []string{
+			o.expectedLines = []string{
 				"node: " + strconv.QuoteToASCII(r.Node),
 				fmt.Sprintf("keys: SHA-256 %x", machine.JoinHash(api.JoinMember(&r), r.TransportKey)),
 			}
@@ -59,21 +59,21 @@ shows there. Only a node with exactly these keys can join then.`,
 	}))
 }
 
-func resolves(ctx context.Context, host string) bool {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+func canResolveHost(ctx context.Context, host string) bool {
+	ctx, cancel := context.WithTimeout(ctx, nodeQueryTimeout)
 	defer cancel()
 	_, err := net.DefaultResolver.LookupHost(ctx, host)
 	return err == nil
 }
 
-// keepsMajority refuses a removal after which most of the other nodes don't answer: nothing could undo it.
-func (o *connection) keepsMajority(ctx context.Context, removed string) error {
-	in, err := o.inspect()
+// checkMajorityAfterRemoval refuses a removal after which most of the other nodes don't answer: nothing could undo it.
+func (o *connection) checkMajorityAfterRemoval(ctx context.Context, removed string) error {
+	in, err := o.newInspector()
 	if err != nil {
 		return err
 	}
 	defer in.close()
-	s, err := in.status(ctx)
+	s, err := in.fetchClusterStatus(ctx)
 	if err != nil {
 		return err
 	}

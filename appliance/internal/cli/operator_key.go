@@ -23,17 +23,17 @@ import (
 // operatorFile is an operator's SSH key in the folder of their credentials; with .pub, only its public half.
 const operatorFile = "operator"
 
-// operatorKey finds an operator's key: nil if the folder has the certificate of another client. A key that needs a passphrase or
+// loadOperatorKey finds an operator's key: nil if the folder has the certificate of another client. A key that needs a passphrase or
 // a security key is looked for in ssh-agent first.
-func operatorKey(t *term.Terminal, dir string) (ssh.Signer, error) {
+func loadOperatorKey(t *term.Terminal, dir string) (ssh.Signer, error) {
 	path := filepath.Join(dir, operatorFile)
 	raw, err := textfile.Read(path, textfile.Small)
 	if errors.Is(err, fs.ErrNotExist) {
-		public, err := publicHalf(path)
+		public, err := readSSHPublicKey(path)
 		if public == nil {
 			return nil, err
 		}
-		return agentKey(t, public, path+".pub")
+		return findKeyInAgent(t, public, path+".pub")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the operator's key: %w", err)
@@ -46,13 +46,13 @@ func operatorKey(t *term.Terminal, dir string) (ssh.Signer, error) {
 	if err == nil {
 		return key, nil
 	}
-	public, _ := publicHalf(path) // the private key may do without it
+	public, _ := readSSHPublicKey(path) // the private key may do without it
 	locked, isLocked := errors.AsType[*ssh.PassphraseMissingError](err)
 	if isLocked && locked.PublicKey != nil {
 		public = locked.PublicKey
 	}
 	if public != nil {
-		if key, err := agentKey(t, public, path); err == nil || onSecurityKey(public) {
+		if key, err := findKeyInAgent(t, public, path); err == nil || isOnSecurityKey(public) {
 			return key, err
 		}
 	}
@@ -70,8 +70,8 @@ func operatorKey(t *term.Terminal, dir string) (ssh.Signer, error) {
 	return key, nil
 }
 
-// publicHalf reads the file that ssh-keygen writes beside a private key; nil if there is none.
-func publicHalf(path string) (ssh.PublicKey, error) {
+// readSSHPublicKey reads the file that ssh-keygen writes beside a private key; nil if there is none.
+func readSSHPublicKey(path string) (ssh.PublicKey, error) {
 	raw, err := textfile.ReadSSHKey(path + ".pub")
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -86,10 +86,10 @@ func publicHalf(path string) (ssh.PublicKey, error) {
 	return public, nil
 }
 
-func onSecurityKey(public ssh.PublicKey) bool { return strings.HasPrefix(public.Type(), "sk-") }
+func isOnSecurityKey(public ssh.PublicKey) bool { return strings.HasPrefix(public.Type(), "sk-") }
 
-// agentKey finds a key in ssh-agent. path names it in messages.
-func agentKey(t *term.Terminal, public ssh.PublicKey, path string) (ssh.Signer, error) {
+// findKeyInAgent finds a key in ssh-agent. path names it in messages.
+func findKeyInAgent(t *term.Terminal, public ssh.PublicKey, path string) (ssh.Signer, error) {
 	c, err := (&net.Dialer{}).DialContext(context.Background(), "unix", os.Getenv("SSH_AUTH_SOCK"))
 	if err != nil {
 		return nil, fmt.Errorf("asking ssh-agent for the key in %s: %w; start it with `eval $(ssh-agent)`, and add the key with ssh-add", path, err)
@@ -99,7 +99,7 @@ func agentKey(t *term.Terminal, public ssh.PublicKey, path string) (ssh.Signer, 
 		if !bytes.Equal(s.PublicKey().Marshal(), public.Marshal()) {
 			continue
 		}
-		if onSecurityKey(public) {
+		if isOnSecurityKey(public) {
 			return securityKey{s, t}, nil
 		}
 		return s, nil

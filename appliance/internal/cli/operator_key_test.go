@@ -34,7 +34,7 @@ func TestAKeyInSSHAgentNeedsNoPassphrase(t *testing.T) {
 		}
 	}
 	signs := func(typed string) error {
-		key, err := operatorKey(&term.Terminal{In: strings.NewReader(typed), Err: &strings.Builder{}}, dir)
+		key, err := loadOperatorKey(&term.Terminal{In: strings.NewReader(typed), Err: &strings.Builder{}}, dir)
 		if err != nil {
 			return err
 		}

@@ -36,7 +36,7 @@ type pamLogin struct {
 	split   int
 }
 
-func newPAM(o *connection) *cobra.Command {
+func newPAMCommand(o *connection) *cobra.Command {
 	l := pamLogin{connection: o}
 	c := &cobra.Command{
 		Use:   "pam --account NAME",
@@ -47,14 +47,14 @@ It prints "code?", reads a line from stdin, and prints "accepted" or "refused". 
 "unavailable". After an error that waiting doesn't cure, it prints none of these. Exit code 4: the person was refused.`,
 		Example: "  strongroom connect pam --client-config /etc/strongroom/pam.toml --account alice",
 		RunE: func(c *cobra.Command, _ []string) error {
-			if err := l.check(); err != nil {
+			if err := l.validate(); err != nil {
 				return term.WithExit(term.ExitUsage, err)
 			}
 			if l.split != 0 {
-				return l.splitPassword()
+				return l.printPasswordLength()
 			}
-			err := l.run(c.Context())
-			fmt.Fprint(o.Out, pamVerdict(err))
+			err := l.authenticate(c.Context())
+			fmt.Fprint(o.Out, verdictLine(err))
 			return err
 		},
 	}
@@ -66,12 +66,12 @@ It prints "code?", reads a line from stdin, and prints "accepted" or "refused". 
 		"What people type: challenge (a code, after their devices or phone were told), or one or both of code and app_password")
 	f.IntVar(&l.split, "split", 0, "Only print the length of the password in a text that ends with a code of this many digits, 6 to 8")
 	_ = c.MarkFlagRequired("account")
-	return o.flags(c)
+	return o.addConnectionFlags(c)
 }
 
-func (l *pamLogin) takes(f radius.Form) bool { return slices.Contains(l.accepts, string(f)) }
+func (l *pamLogin) acceptsForm(f radius.Form) bool { return slices.Contains(l.accepts, string(f)) }
 
-func (l *pamLogin) check() error {
+func (l *pamLogin) validate() error {
 	if l.split != 0 && (l.split < otp.MinDigits || l.split > otp.MaxDigits) {
 		return fmt.Errorf("--split: must be 6, 7 or 8, not %d", l.split)
 	}
@@ -83,8 +83,8 @@ func (l *pamLogin) check() error {
 	return nil
 }
 
-// pamVerdict is the line for the result of an attempt.
-func pamVerdict(err error) string {
+// verdictLine returns the line for the result of an attempt, or "" after an error that waiting doesn't cure.
+func verdictLine(err error) string {
 	_, untrusted := errors.AsType[*tls.CertificateVerificationError](err)
 	problem, decided := errors.AsType[*client.Problem](err)
 	switch {
@@ -98,15 +98,15 @@ func pamVerdict(err error) string {
 	return ""
 }
 
-// run is nil only if the cluster accepts the person.
-func (l *pamLogin) run(ctx context.Context) error {
+// authenticate returns nil only if the cluster accepts the person.
+func (l *pamLogin) authenticate(ctx context.Context) error {
 	cluster, _, err := l.connect()
 	if err != nil {
 		return err
 	}
 	defer cluster.Close()
 	signIn := ""
-	if l.takes(radius.Challenge) {
+	if l.acceptsForm(radius.Challenge) {
 		host, _ := os.Hostname()
 		prompt := l.Prompt
 		prompt.Service = fmt.Sprintf("%.16s on %.40s", l.Service, host)
@@ -121,7 +121,7 @@ func (l *pamLogin) run(ctx context.Context) error {
 	}
 	why := "the text has a form that isn't accepted here"
 	// People also type their password here by mistake. It doesn't leave the machine.
-	if proof, ok := l.proof(l.ask()); ok {
+	if proof, ok := l.parseProof(l.promptForCode()); ok {
 		proof.SignIn = signIn
 		answer, err := cluster.Verify(ctx, l.Account, proof)
 		if err != nil || answer.Outcome == wire.Accepted {
@@ -135,15 +135,15 @@ func (l *pamLogin) run(ctx context.Context) error {
 	return term.WithExit(term.ExitRefused, fmt.Errorf("account %q: %s", l.Account, why))
 }
 
-// ask is empty if the person doesn't answer.
-func (l *pamLogin) ask() wire.Secret {
+// promptForCode returns an empty secret if the person doesn't answer.
+func (l *pamLogin) promptForCode() wire.Secret {
 	fmt.Fprintln(l.Out, pamAsk)
 	text, _ := l.WireSecret("Code")
 	return text
 }
 
-func (l *pamLogin) proof(text wire.Secret) (wire.Verification, bool) {
-	if password, err := typed.ParseAppPassword(text.Reveal()); err == nil && l.takes(radius.AppPassword) {
+func (l *pamLogin) parseProof(text wire.Secret) (wire.Verification, bool) {
+	if password, err := typed.ParseAppPassword(text.Reveal()); err == nil && l.acceptsForm(radius.AppPassword) {
 		password.Destroy()
 		proof := wire.Verification{AppPassword: text, Service: l.Service}
 		if address, err := netip.ParseAddr(l.Address); err == nil {
@@ -152,12 +152,12 @@ func (l *pamLogin) proof(text wire.Secret) (wire.Verification, bool) {
 		return proof, true
 	}
 	proof, ok := typed.ParseProof(text.Reveal())
-	return proof, ok && (l.takes(radius.Code) || l.takes(radius.Challenge))
+	return proof, ok && (l.acceptsForm(radius.Code) || l.acceptsForm(radius.Challenge))
 }
 
-// splitPassword lets another module check the password before the cluster sees the code.
-func (l *pamLogin) splitPassword() error {
-	password, _, ok := typed.SplitCode(l.ask().Reveal(), l.split)
+// printPasswordLength lets another module check the password before the cluster sees the code.
+func (l *pamLogin) printPasswordLength() error {
+	password, _, ok := typed.SplitCode(l.promptForCode().Reveal(), l.split)
 	if !ok {
 		fmt.Fprintln(l.Out, pamRefused)
 		return term.WithExit(term.ExitRefused, fmt.Errorf("account %q: the text is not a password with a code at its end", l.Account))

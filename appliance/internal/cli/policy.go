@@ -26,26 +26,26 @@ import (
 //go:embed policy.example.toml
 var policyExample string
 
-func newPolicy(o *connection) *cobra.Command {
-	return o.flags(noun("policy", "Read and change the policy of a tenant", "",
+func newPolicyCommand(o *connection) *cobra.Command {
+	return o.addConnectionFlags(newCommandGroup("policy", "Read and change the policy of a tenant", "",
 		&cobra.Command{
 			Use:     "get TENANT",
 			Short:   "Show the policy of a tenant",
 			Long:    "What isn't shown has its default. `strongroom policy set --help` explains the names.",
 			Example: "  strongroom policy get acme\n  strongroom policy get acme --output json >acme.json",
-			RunE: o.asking(func(q question) (any, error) {
-				t, err := o.tenant(q, q.args[0])
+			RunE: o.runRequest(func(q request) (any, error) {
+				t, err := o.getExistingTenant(q, q.args[0])
 				if err != nil {
 					return nil, err
 				}
 				return t.Policy, nil
 			}),
 		},
-		newPolicySet(o),
-		newExample(o.Terminal, "Print a policy to start from", "  strongroom policy example >acme.toml", policyExample)))
+		newPolicySetCommand(o),
+		newExampleCommand(o.Terminal, "Print a policy to start from", "  strongroom policy example >acme.toml", policyExample)))
 }
 
-func newPolicySet(o *connection) *cobra.Command {
+func newPolicySetCommand(o *connection) *cobra.Command {
 	var file string
 	var replace, dryRun bool
 	c := &cobra.Command{
@@ -61,15 +61,15 @@ difference first, add --dry-run.`,
   strongroom policy set acme --file acme.toml --dry-run`,
 		PreRunE: func(c *cobra.Command, args []string) error {
 			if len(args) == 1 && file == "" {
-				return usage(c, errors.New("name a setting, such as browser_days=14, or give --file"))
+				return usageError(c, errors.New("name a setting, such as browser_days=14, or give --file"))
 			}
-			if err := changePolicy(&wire.Policy{}, args[1:]); err != nil {
-				return usage(c, err)
+			if err := applyPolicySettings(&wire.Policy{}, args[1:]); err != nil {
+				return usageError(c, err)
 			}
 			return nil
 		},
-		RunE: o.asking(func(q question) (any, error) {
-			t, err := o.tenant(q, q.args[0])
+		RunE: o.runRequest(func(q request) (any, error) {
+			t, err := o.getExistingTenant(q, q.args[0])
 			if err != nil {
 				return nil, err
 			}
@@ -78,14 +78,14 @@ difference first, add --dry-run.`,
 				next = wire.Policy{}
 			}
 			if file != "" {
-				if next, err = readPolicy(file, next); err != nil {
+				if next, err = readPolicyFile(file, next); err != nil {
 					return nil, err
 				}
 			}
-			if err := changePolicy(&next, q.args[1:]); err != nil {
+			if err := applyPolicySettings(&next, q.args[1:]); err != nil {
 				return nil, err
 			}
-			changes := policyChanges(&t.Policy, &next)
+			changes := describePolicyChanges(&t.Policy, &next)
 			for _, change := range changes {
 				o.Say("%s", change)
 			}
@@ -103,30 +103,30 @@ difference first, add --dry-run.`,
 			}
 			if dryRun {
 				o.Say("nothing was proposed")
-				return printed{}, nil
+				return alreadyPrinted{}, nil
 			}
-			o.wanted = append(machine.Changes(now, then), "tenant: "+strconv.QuoteToASCII(q.args[0]))
+			o.expectedLines = append(machine.Changes(now, then), "tenant: "+strconv.QuoteToASCII(q.args[0]))
 			return q.PutPolicy(q.ctx, q.args[0], next)
 		}),
 	}
 	c.Flags().StringVar(&file, "file", "", "File with settings: TOML, or JSON as strongroom policy get prints it")
 	c.Flags().BoolVar(&replace, "replace", false, "Give all settings that you don't name their defaults")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "Show what would change, and propose nothing")
-	o.newTenantFlag(c)
+	o.addNewTenantFlag(c)
 	_ = c.MarkFlagFilename("file", "toml", "json")
 	c.SetHelpFunc(func(c *cobra.Command, args []string) {
-		c.Long += "\n\nSettings:\n" + strings.TrimRight(explainSettings(), "\n")
+		c.Long += "\n\nSettings:\n" + strings.TrimRight(policySettingsHelp(), "\n")
 		c.Parent().HelpFunc()(c, args)
 	})
 	return c
 }
 
-// explainSettings has a policy's settings with their documentation.
-func explainSettings() string {
+// policySettingsHelp lists a policy's settings with their documentation.
+func policySettingsHelp() string {
 	settings := pflag.NewFlagSet("", pflag.ContinueOnError)
 	settings.SortFlags = false
-	for _, f := range fieldsOf(&wire.Policy{}) {
-		settings.Var(f, f.name, f.doc())
+	for _, f := range listAPIFields(&wire.Policy{}) {
+		settings.Var(f, f.name, f.helpText())
 	}
 	var b strings.Builder
 	for line := range strings.Lines(settings.FlagUsagesWrapped(124)) {
@@ -136,10 +136,10 @@ func explainSettings() string {
 	return b.String()
 }
 
-// changePolicy changes settings, each of which is written NAME=VALUE.
-func changePolicy(p *wire.Policy, settings []string) error {
-	fields := make(map[string]field)
-	for _, f := range fieldsOf(p) {
+// applyPolicySettings changes settings, each of which is written NAME=VALUE.
+func applyPolicySettings(p *wire.Policy, settings []string) error {
+	fields := make(map[string]apiField)
+	for _, f := range listAPIFields(p) {
 		fields[f.name] = f
 	}
 	for _, setting := range settings {
@@ -161,16 +161,15 @@ func changePolicy(p *wire.Policy, settings []string) error {
 	return nil
 }
 
-// policyChanges says what is different.
-func policyChanges(old, next *wire.Policy) (changes []string) {
-	value := func(f field) string {
+func describePolicyChanges(old, next *wire.Policy) (changes []string) {
+	value := func(f apiField) string {
 		if f.value.IsZero() && f.Type() != "bool" {
 			return "the default"
 		}
 		return term.Text(f.value)
 	}
-	now := fieldsOf(next)
-	for i, f := range fieldsOf(old) {
+	now := listAPIFields(next)
+	for i, f := range listAPIFields(old) {
 		if was, is := value(f), value(now[i]); was != is {
 			changes = append(changes, fmt.Sprintf("%s: %s, was %s", f.name, is, was))
 		}
@@ -178,7 +177,7 @@ func policyChanges(old, next *wire.Policy) (changes []string) {
 	return changes
 }
 
-func readPolicy(path string, p wire.Policy) (wire.Policy, error) {
+func readPolicyFile(path string, p wire.Policy) (wire.Policy, error) {
 	b, err := textfile.Read(path, textfile.Small)
 	if err == nil {
 		p, err = parsePolicy(b, p)
@@ -213,7 +212,7 @@ func parsePolicy(b []byte, p wire.Policy) (wire.Policy, error) {
 		return p, nil
 	}
 	for name := range named { // so that a table replaces the old one, and doesn't add to it
-		if err := changePolicy(&p, []string{name + "="}); err != nil {
+		if err := applyPolicySettings(&p, []string{name + "="}); err != nil {
 			return p, err
 		}
 	}

@@ -77,7 +77,7 @@ func TestPolicyFileErrorNamesTheSetting(t *testing.T) {
 
 func TestChangePolicy(t *testing.T) {
 	p := wire.Policy{AllowImport: true, BrowserDays: 30, NoCodes: []string{"tvOS"}, SignInMinutes: 5}
-	err := changePolicy(&p, []string{
+	err := applyPolicySettings(&p, []string{
 		"browser_days=14", "allow_recovery=true", "allow_import=false", "minimum_versions=iOS:9,OS X:10.11,tvOS",
 		"no_codes=",
 		"recovery_hours=email:48,device:120", "excluded_classes=child,managed",
@@ -96,13 +96,13 @@ func TestChangePolicy(t *testing.T) {
 		"allow_import=perhaps":      "must be true or false",
 		"recovery_hours=email:soon": "recovery_hours: email: must be a whole number",
 	} {
-		if err := changePolicy(&wire.Policy{}, []string{setting}); err == nil ||
+		if err := applyPolicySettings(&wire.Policy{}, []string{setting}); err == nil ||
 			!strings.Contains(err.Error(), message) {
 			t.Errorf("%s: %v, want %q", setting, err, message)
 		}
 	}
 	old := wire.Policy{BrowserDays: 30}
-	if got := policyChanges(&old, &want); !slices.Contains(got, "browser_days: 14, was 30") || len(got) != 6 {
+	if got := describePolicyChanges(&old, &want); !slices.Contains(got, "browser_days: 14, was 30") || len(got) != 6 {
 		t.Errorf("the changes are %q", got)
 	}
 }

@@ -18,15 +18,15 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-func newProposal(o *connection) *cobra.Command {
-	command := func(use, short, example string, ask func(question) (any, error)) *cobra.Command {
-		return &cobra.Command{Use: use, Short: short, Example: "  strongroom proposal " + example, RunE: o.asking(ask)}
+func newProposalCommand(o *connection) *cobra.Command {
+	command := func(use, short, example string, ask func(request) (any, error)) *cobra.Command {
+		return &cobra.Command{Use: use, Short: short, Example: "  strongroom proposal " + example, RunE: o.runRequest(ask)}
 	}
 	var signature string
 	approve := command("approve ID", "Read the text of a proposal, and sign it", "approve k3x7vq2m9d4tb8ws",
-		func(q question) (any, error) {
+		func(q request) (any, error) {
 			if signature == "" {
-				return q.GetProposal(q.ctx, q.args[0]) // asking has it signed
+				return q.GetProposal(q.ctx, q.args[0]) // runRequest has it signed
 			}
 			made, err := textfile.Read(signature, textfile.Small)
 			if err != nil {
@@ -35,28 +35,28 @@ func newProposal(o *connection) *cobra.Command {
 			return q.DecideProposal(q.ctx, q.args[0], wire.Ballot{Approve: true, Signature: string(made)})
 		})
 	approve.Flags().StringVar(&signature, "signature", "", "File with a signature that ssh-keygen -Y sign has made")
-	return o.flags(noun("proposal", "Decide with other operators what happens", `
+	return o.addConnectionFlags(newCommandGroup("proposal", "Decide with other operators what happens", `
 Acts that give power need several people. A command that changes something opens a proposal, shows its text, and asks for
 your signature. Then other operators approve it. One operator is enough to suspend a client or a tenant.
 
 You sign with an SSH key: the file operator in the folder of your credentials. If the key is in ssh-agent, operator.pub is
 enough, and no passphrase is asked for. A security key has to be in ssh-agent.`,
 		command("list", "Show the proposals that are open, and those of the last 30 days", "list",
-			func(q question) (any, error) { return q.GetProposals(q.ctx) }),
+			func(q request) (any, error) { return q.GetProposals(q.ctx) }),
 		command("show ID", "Print the text that operators sign", "show k3x7vq2m9d4tb8ws >act.txt",
-			func(q question) (any, error) {
+			func(q request) (any, error) {
 				p, err := q.GetProposal(q.ctx, q.args[0])
 				if err != nil || o.Format == "json" {
 					return p, err
 				}
 				_, err = fmt.Fprint(o.Out, term.Escape(p.Text))
-				o.sayBoot(p)
-				o.Say("%s; %d of %d %s have approved it: %s", p.State, len(p.ApprovedBy), p.Needed, signers(p),
+				o.printBootAttestation(p)
+				o.Say("%s; %d of %d %s have approved it: %s", p.State, len(p.ApprovedBy), p.Needed, signerRole(p),
 					strings.Join(p.ApprovedBy, ", "))
-				return printed{}, err
+				return alreadyPrinted{}, err
 			}),
 		approve,
-		command("reject ID", "Vote against a proposal, or withdraw your own", "reject k3x7vq2m9d4tb8ws", func(q question) (any, error) {
+		command("reject ID", "Vote against a proposal, or withdraw your own", "reject k3x7vq2m9d4tb8ws", func(q request) (any, error) {
 			p, err := q.GetProposal(q.ctx, q.args[0])
 			if err != nil {
 				return nil, err
@@ -66,19 +66,19 @@ enough, and no passphrase is asked for. A security key has to be in ssh-agent.`,
 	))
 }
 
-// signers says who decides a proposal.
-func signers(p *wire.Proposal) string {
+// signerRole returns who decides a proposal: "officers" or "operators".
+func signerRole(p *wire.Proposal) string {
 	if strings.Contains(p.Text, "-accounts\ntenant: ") {
 		return "officers"
 	}
 	return "operators"
 }
 
-// printed is an answer that was printed already.
-type printed struct{}
+// alreadyPrinted is an answer that was printed already.
+type alreadyPrinted struct{}
 
-// acts are what commands propose, as the text of the proposal names it.
-var acts = map[string]string{
+// actByCommand has the act that each command proposes, as the text of the proposal names it.
+var actByCommand = map[string]string{
 	"policy set": "set-policy", "webhook set": "set-webhook", "webhook remove": "set-webhook", "node remove": "remove-node",
 	"node admit": "admit-node", "client admit": "admit-client", "client suspend": "suspend-client",
 	"client reopen": "reopen-client", "tenant suspend": "suspend-tenant", "tenant reopen": "reopen-tenant",
@@ -86,14 +86,14 @@ var acts = map[string]string{
 	"log prune": "prune-log", "key rotate": "rotate-key", "key retire": "retire-key", "client extend": "extend-client",
 }
 
-// asked refuses a text that isn't what the command asked for: with --yes, nobody reads it, and a node could lie. No line may
-// say something else than the wanted ones. The old values and the other lines are right, or the other nodes don't take the
-// signature.
-func asked(c *cobra.Command, args []string, p *wire.Proposal, wanted []string) error {
+// checkProposalMatchesRequest refuses a text that isn't what the command asked for: with --yes, nobody reads it, and a node
+// could lie. No line may contradict the wanted ones. The old values and the other lines are right, or the other nodes don't
+// take the signature.
+func checkProposalMatchesRequest(c *cobra.Command, args []string, p *wire.Proposal, wanted []string) error {
 	if c.Name() == "approve" && !strings.Contains(p.Text, "\nid: "+args[0]+"\n") {
 		return fmt.Errorf("the node answered with another proposal than %s. Don't sign it, and look at this node:\n%s", args[0], p.Text)
 	}
-	act, proposes := acts[c.Parent().Name()+" "+c.Name()]
+	act, proposes := actByCommand[c.Parent().Name()+" "+c.Name()]
 	_, text, _ := strings.Cut(p.Text, "\nact: ")
 	named := len(args) == 0 || act == "admit-node" || act == "set-retention" || act == "set-witnesses" ||
 		act == "retire-key" || strings.Contains(text, strconv.QuoteToASCII(args[0])+"\n")
@@ -103,10 +103,10 @@ func asked(c *cobra.Command, args []string, p *wire.Proposal, wanted []string) e
 	}
 	_, lines, _ := strings.Cut(strings.TrimSuffix(text, "\n"), "\n")
 	for line := range strings.SplitSeq(lines, "\n") {
-		name, value := lineOfAct(line)
+		name, value := parseProposalLine(line)
 		said, same := act == "set-policy" || act == "set-operators", false // all their lines are changes
 		for _, w := range wanted {
-			n, v := lineOfAct(w)
+			n, v := parseProposalLine(w)
 			said, same = said || n == name, same || n == name && v == value
 		}
 		if proposes && wanted != nil && said && !same {
@@ -117,8 +117,8 @@ func asked(c *cobra.Command, args []string, p *wire.Proposal, wanted []string) e
 	return nil
 }
 
-// lineOfAct splits a line of a proposal into its name and the new value.
-func lineOfAct(line string) (name, value string) {
+// parseProposalLine splits a line of a proposal into its name and the new value.
+func parseProposalLine(line string) (name, value string) {
 	name, value, _ = strings.Cut(line, ": ")
 	if i := strings.LastIndex(value, " -> "); i >= 0 {
 		value = value[i:]
@@ -126,10 +126,10 @@ func lineOfAct(line string) (name, value string) {
 	return name, strings.TrimPrefix(value, " -> ")
 }
 
-// sign has the operator read and sign a proposal that is open.
-func (o *connection) sign(q question, p *wire.Proposal) (*wire.Proposal, error) {
+// confirmAndSignProposal has the operator read and sign a proposal that is open.
+func (o *connection) confirmAndSignProposal(q request, p *wire.Proposal) (*wire.Proposal, error) {
 	fmt.Fprint(o.Err, term.Escape(p.Text))
-	o.sayBoot(p)
+	o.printBootAttestation(p)
 	if strings.Contains(p.Text, "\nkeep_days: 0 -> ") { // which reads as if more were kept
 		o.Say("0 days mean for ever. This act lets nodes delete old entries of the log")
 	}
@@ -151,14 +151,14 @@ func (o *connection) sign(q question, p *wire.Proposal) (*wire.Proposal, error) 
 	signed.Secret = p.Secret
 	if signed.State == "open" {
 		o.Say("%d of %d %s have approved it. Others run `strongroom proposal approve %s`", len(signed.ApprovedBy),
-			signed.Needed, signers(p), p.ID)
+			signed.Needed, signerRole(p), p.ID)
 	}
 	return signed, nil
 }
 
 const operatorsHelp = "Operator and the file with their SSH public key, NAME=FILE.pub; once for each"
 
-func newOperators(o *connection) *cobra.Command {
+func newOperatorsCommand(o *connection) *cobra.Command {
 	var operators, removed []string
 	var approvals int
 	change := &cobra.Command{
@@ -168,7 +168,7 @@ func newOperators(o *connection) *cobra.Command {
 other open proposals end.`,
 		Example: `  strongroom operators change --operator carol=new-carol.pub
   strongroom operators change --remove bob --operator dora=dora.pub --approvals 3`,
-		RunE: o.asking(func(q question) (any, error) {
+		RunE: o.runRequest(func(q request) (any, error) {
 			named, err := bootstrap.ParseOperators(operators, approvals)
 			if err != nil {
 				return nil, err
@@ -205,16 +205,16 @@ other open proposals end.`,
 			if err != nil {
 				return nil, err
 			}
-			o.wanted = (&machine.SetRoster{Roster: *then}).Lines(now)
+			o.expectedLines = (&machine.SetRoster{Roster: *then}).Lines(now)
 			return q.PutOperators(q.ctx, next)
 		}),
 	}
 	change.Flags().StringArrayVar(&operators, "operator", nil, operatorsHelp)
 	change.Flags().StringArrayVar(&removed, "remove", nil, "Operator who leaves; once for each")
 	change.Flags().IntVar(&approvals, "approvals", 0, "How many must approve what gives power (default: as now)")
-	return o.flags(noun("operators", "Show and change who the operators are", "", change, &cobra.Command{
+	return o.addConnectionFlags(newCommandGroup("operators", "Show and change who the operators are", "", change, &cobra.Command{
 		Use: "list", Short: "Show the operators, and how many must approve", Example: "  strongroom operators list",
-		RunE: o.asking(func(q question) (any, error) {
+		RunE: o.runRequest(func(q request) (any, error) {
 			cluster, err := q.GetCluster(q.ctx)
 			if err != nil {
 				return nil, err

@@ -45,13 +45,13 @@ func TestANodeGetsNoOtherActSigned(t *testing.T) {
 		{
 			"key", "retire",
 			[]string{"1"},
-			retirement("1", 0),
+			expectedRetirementLines("1", 0),
 			"retire-key\nwrapping key: version 1\n", "retire-key\nwrapping key: version 1\ndamaged seeds that are lost for good: at most 1\n",
 		},
 		{
 			"key", "retire",
 			[]string{"1"},
-			retirement("1", 3),
+			expectedRetirementLines("1", 3),
 			"retire-key\nwrapping key: version 1\ndamaged seeds that are lost for good: at most 3\n", "retire-key\nwrapping key: version 11\n",
 		},
 		{
@@ -64,10 +64,10 @@ func TestANodeGetsNoOtherActSigned(t *testing.T) {
 		parent, c := &cobra.Command{Use: x.noun}, &cobra.Command{Use: x.verb}
 		parent.AddCommand(c)
 		text := "strongroom act v1\ncluster: one\nact: "
-		if err := asked(c, x.args, &wire.Proposal{Text: text + x.right}, x.wanted); err != nil {
+		if err := checkProposalMatchesRequest(c, x.args, &wire.Proposal{Text: text + x.right}, x.wanted); err != nil {
 			t.Errorf("%s %s: %v", x.noun, x.verb, err)
 		}
-		if asked(c, x.args, &wire.Proposal{Text: text + x.wrong}, x.wanted) == nil {
+		if checkProposalMatchesRequest(c, x.args, &wire.Proposal{Text: text + x.wrong}, x.wanted) == nil {
 			t.Errorf("%s %s: this is signed:\n%s", x.noun, x.verb, x.wrong)
 		}
 	}
@@ -79,7 +79,7 @@ func TestANodeGetsNoOtherProposalApproved(t *testing.T) {
 	parent.AddCommand(c)
 	for id, signed := range map[string]bool{"read": true, "another": false} {
 		p := &wire.Proposal{ID: "read", Text: "strongroom act v1\ncluster: one\nid: " + id + "\nact: set-operators\n"}
-		if err := asked(c, []string{"read"}, p, nil); (err == nil) != signed {
+		if err := checkProposalMatchesRequest(c, []string{"read"}, p, nil); (err == nil) != signed {
 			t.Errorf("the text of the proposal %q: %v", id, err)
 		}
 	}

@@ -1,5 +1,3 @@
-// Package cli is the command line: commands, flags, help, and what they print. The work on a node is done by the other packages
-// of appliance/internal; the work on a cluster, through its API.
 package cli
 
 import (
@@ -24,7 +22,7 @@ type Program struct {
 // Run runs the command that args name, and returns the exit code.
 func (p Program) Run(ctx context.Context, args []string) int {
 	t := &term.Terminal{In: p.Stdin, Out: p.Stdout, Err: p.Stderr, Interrupted: ctx.Done()}
-	root := newRoot(t, p.Version)
+	root := newRootCommand(t, p.Version)
 	root.SetArgs(args)
 	root.SetIn(p.Stdin)
 	root.SetOut(p.Stdout)
@@ -43,7 +41,7 @@ const (
 	groupTenant  = "tenant"
 )
 
-func newRoot(t *term.Terminal, version string) *cobra.Command {
+func newRootCommand(t *term.Terminal, version string) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "strongroom",
 		Short: "Verify sign-in codes in hardware, on every node of a cluster",
@@ -60,19 +58,19 @@ flags: commands read them from stdin, or from the terminal without echo.`,
 		SilenceUsage:      true,
 		SilenceErrors:     true,
 		DisableAutoGenTag: true,
-		RunE:              needsCommand,
+		RunE:              requireSubcommand,
 	}
 	root.PersistentFlags().Var(&t.Format, "output", "Format of the data: text or json")
 	root.PersistentFlags().BoolVar(&t.Yes, "yes", false, "Don't ask before something that can't be undone")
 	_ = root.RegisterFlagCompletionFunc("output",
 		cobra.FixedCompletions([]string{"text", "json"}, cobra.ShellCompDirectiveNoFileComp))
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return usage(c, err) })
+	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return usageError(c, err) })
 	root.SetGlobalNormalizationFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		return pflag.NormalizedName(strings.ReplaceAll(name, "_", "-")) // as the API writes it
 	})
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "FlagUsages", "FlagUsagesWrapped 120"))
 	help := root.HelpFunc()
-	root.SetHelpFunc(func(c *cobra.Command, args []string) { describeFlags(c); help(c, args) })
+	root.SetHelpFunc(func(c *cobra.Command, args []string) { fillFlagHelp(c); help(c, args) })
 	root.AddGroup(
 		&cobra.Group{ID: groupNode, Title: "On a node:"},
 		&cobra.Group{ID: groupCluster, Title: "For operators and auditors:"},
@@ -85,39 +83,44 @@ flags: commands read them from stdin, or from the terminal without echo.`,
 		}
 	}
 	o := &connection{Terminal: t}
-	add(groupNode, newSetup(t), newConfig(t), newModule(t), newInit(t, version), newJoin(t), newRestore(t), newServe(t, version),
-		newHealth(o), newClock(t), newVersion(t, version))
-	add(groupCluster, newCluster(o), newConsole(o), newCeremony(o), newKey(o), newProposal(o), newOperators(o), newNode(o), newClient(o),
-		newTenant(o), newPolicy(o), newWebhook(o), newLog(o), newAudit(o), newBackup(o))
-	add(groupTenant, newAccount(o), newCredential(o), newSignIn(o), newRecovery(o), newDevice(o), newConnect(o))
-	root.AddCommand(newFormerRadius(t), newOfficer(t), newTakeKeys(t), newCheckSafe(t))
-	wrapArgs(root)
+	add(groupNode,
+		newSetupCommand(t), newConfigCommand(t), newModuleCommand(t), newInitCommand(t, version), newJoinCommand(t),
+		newRestoreCommand(t), newServeCommand(t, version), newHealthCommand(o), newClockCommand(t), newVersionCommand(t, version))
+	add(groupCluster,
+		newClusterCommand(o), newConsoleCommand(o), newCeremonyCommand(o), newKeyCommand(o), newProposalCommand(o),
+		newOperatorsCommand(o), newNodeCommand(o), newClientCommand(o), newTenantCommand(o), newPolicyCommand(o),
+		newWebhookCommand(o), newLogCommand(o), newAuditCommand(o), newBackupCommand(o))
+	add(groupTenant,
+		newAccountCommand(o), newCredentialCommand(o), newSignInCommand(o), newRecoveryCommand(o), newDeviceCommand(o),
+		newConnectCommand(o))
+	root.AddCommand(newDeprecatedRadiusCommand(t), newOfficerCommand(t), newTakeKeysCommand(t), newCheckSafeCommand(t))
+	installArgsValidators(root)
 	return root
 }
 
-// noun is a command that only has commands under it.
-func noun(use, short, long string, commands ...*cobra.Command) *cobra.Command {
-	c := &cobra.Command{Use: use, Short: short, Long: strings.TrimSpace(long), RunE: needsCommand}
+// newCommandGroup returns a command that only has subcommands.
+func newCommandGroup(use, short, long string, commands ...*cobra.Command) *cobra.Command {
+	c := &cobra.Command{Use: use, Short: short, Long: strings.TrimSpace(long), RunE: requireSubcommand}
 	c.AddCommand(commands...)
 	return c
 }
 
-// needsCommand answers a command that is only a heading.
-func needsCommand(c *cobra.Command, args []string) error {
+// requireSubcommand is the RunE of a command group: it shows the help, or refuses an unknown subcommand.
+func requireSubcommand(c *cobra.Command, args []string) error {
 	if len(args) > 0 {
-		return usage(c, fmt.Errorf("unknown command %q", args[0]))
+		return usageError(c, fmt.Errorf("unknown command %q", args[0]))
 	}
 	return c.Help()
 }
 
-// usage is a mistake on the command line.
-func usage(c *cobra.Command, err error) error {
+// usageError reports a mistake on the command line, and points to the command's help.
+func usageError(c *cobra.Command, err error) error {
 	return term.WithExit(term.ExitUsage, fmt.Errorf("%w; see `%s --help`", err, c.CommandPath()))
 }
 
-// argsOf reads in the usage of a command how many arguments it takes: each word before the flags is one, [WORD] can
-// be left out, and WORD... can be repeated.
-func argsOf(use string) cobra.PositionalArgs {
+// argsValidatorFromUsage derives the number of arguments from a command's usage line. Each word before the flags is one, [WORD]
+// can be left out, and WORD... can be repeated.
+func argsValidatorFromUsage(use string) cobra.PositionalArgs {
 	least, most := 0, 0
 	for _, word := range strings.Fields(use)[1:] {
 		if strings.HasPrefix(word, "--") {
@@ -142,9 +145,9 @@ func argsOf(use string) cobra.PositionalArgs {
 	return cobra.RangeArgs(least, most)
 }
 
-// wrapArgs makes mistakes in arguments and missing flags usage errors, with cobra's suggestions where it has some.
-func wrapArgs(c *cobra.Command) {
-	check := argsOf(c.Use)
+// installArgsValidators turns wrong arguments and missing flags into usage errors, with cobra's suggestions where it has some.
+func installArgsValidators(c *cobra.Command) {
+	check := argsValidatorFromUsage(c.Use)
 	c.Args = func(c *cobra.Command, args []string) error {
 		if c.HasSubCommands() && len(args) > 0 {
 			err := fmt.Errorf("unknown command %q", args[0])
@@ -152,17 +155,17 @@ func wrapArgs(c *cobra.Command) {
 			if like := c.SuggestionsFor(args[0]); len(like) > 0 {
 				err = fmt.Errorf("%w; did you mean %s?", err, strings.Join(like, ", "))
 			}
-			return usage(c, err)
+			return usageError(c, err)
 		}
 		if err := check(c, args); err != nil {
-			return usage(c, fmt.Errorf("%w: %s", err, c.UseLine()))
+			return usageError(c, fmt.Errorf("%w: %s", err, c.UseLine()))
 		}
 		if err := c.ValidateRequiredFlags(); err != nil {
-			return usage(c, err)
+			return usageError(c, err)
 		}
 		return nil
 	}
 	for _, sub := range c.Commands() {
-		wrapArgs(sub)
+		installArgsValidators(sub)
 	}
 }

@@ -34,8 +34,8 @@ func TestHelp(t *testing.T) {
 			t.Errorf("%s has no example", c.CommandPath())
 		}
 	}
-	check(newRoot(&term.Terminal{}, ""))
-	for _, line := range strings.Split(allExamples(newRoot(&term.Terminal{}, "")), "\n") {
+	check(newRootCommand(&term.Terminal{}, ""))
+	for _, line := range strings.Split(allExamples(newRootCommand(&term.Terminal{}, "")), "\n") {
 		checkCommands(t, line)
 	}
 }
@@ -61,7 +61,7 @@ func TestDocumentedCommands(t *testing.T) {
 			}
 		}
 		for _, inline := range regexp.MustCompile("`strongroom ([^`]*)`").FindAllStringSubmatch(string(text), -1) {
-			c, args, err := newRoot(&term.Terminal{}, "").Find(words(inline[1]))
+			c, args, err := newRootCommand(&term.Terminal{}, "").Find(words(inline[1]))
 			if err == nil {
 				err = c.ParseFlags(args)
 			}
@@ -79,7 +79,7 @@ func TestDocumentedCommands(t *testing.T) {
 func checkCommands(t *testing.T, line string) {
 	t.Helper()
 	for _, text := range regexp.MustCompile(`(?:^|[ (])strongroom [^|>)]*`).FindAllString(line, -1) {
-		root := newRoot(&term.Terminal{}, "")
+		root := newRootCommand(&term.Terminal{}, "")
 		c, args, err := root.Find(words(strings.Trim(text, "( "))[1:])
 		if err == nil {
 			err = c.ParseFlags(args)

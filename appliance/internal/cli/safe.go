@@ -10,13 +10,13 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
-func safeFlag(c *cobra.Command, path *string) {
+func addSafeFlag(c *cobra.Command, path *string) {
 	c.Flags().StringVar(path, "safe", "", "Configuration of the safe: a TOML file with the table [module]")
 	_ = c.MarkFlagFilename("safe", "toml")
 	_ = c.MarkFlagRequired("safe")
 }
 
-func newCeremony(o *connection) *cobra.Command {
+func newCeremonyCommand(o *connection) *cobra.Command {
 	s := &safe.Safe{Terminal: o.Terminal}
 	var wait time.Duration
 	c := &cobra.Command{
@@ -49,12 +49,12 @@ safe says who they are.`,
 			return o.Print(done)
 		},
 	}
-	safeFlag(c, &s.Path)
+	addSafeFlag(c, &s.Path)
 	c.Flags().DurationVar(&wait, "wait", 0, "Time to wait for something to do")
-	return o.flags(c)
+	return o.addConnectionFlags(c)
 }
 
-func newOfficer(t *term.Terminal) *cobra.Command {
+func newOfficerCommand(t *term.Terminal) *cobra.Command {
 	s := &safe.Safe{Terminal: t}
 	var give string
 	c := &cobra.Command{
@@ -65,12 +65,12 @@ this one; people don't need it.`,
 		Hidden: true,
 		RunE:   func(c *cobra.Command, _ []string) error { return s.RunOfficer(c.Context(), give) },
 	}
-	safeFlag(c, &s.Path)
+	addSafeFlag(c, &s.Path)
 	c.Flags().StringVar(&give, "give", "", "Write keys to stdout, wrapped: those of a new cluster (new), or those that there are (all)")
 	return c
 }
 
-func newTakeKeys(t *term.Terminal) *cobra.Command {
+func newTakeKeysCommand(t *term.Terminal) *cobra.Command {
 	s := &safe.Safe{Terminal: t}
 	c := &cobra.Command{
 		Use:    safe.TakeCommand,
@@ -85,11 +85,11 @@ func newTakeKeys(t *term.Terminal) *cobra.Command {
 			return s.TakeKeys(c.Context())
 		},
 	}
-	safeFlag(c, &s.Path)
+	addSafeFlag(c, &s.Path)
 	return c
 }
 
-func newCheckSafe(t *term.Terminal) *cobra.Command {
+func newCheckSafeCommand(t *term.Terminal) *cobra.Command {
 	s := &safe.Safe{Terminal: t}
 	c := &cobra.Command{
 		Use:    safe.CheckCommand,
@@ -104,6 +104,6 @@ func newCheckSafe(t *term.Terminal) *cobra.Command {
 			return t.Print(report)
 		},
 	}
-	safeFlag(c, &s.Path)
+	addSafeFlag(c, &s.Path)
 	return c
 }

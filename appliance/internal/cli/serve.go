@@ -16,7 +16,7 @@ import (
 	"strongroom.internal/hsm"
 )
 
-func newServe(t *term.Terminal, version string) *cobra.Command {
+func newServeCommand(t *term.Terminal, version string) *cobra.Command {
 	var path string
 	c := &cobra.Command{
 		Use:   "serve",
@@ -57,6 +57,6 @@ back. The log says which.`,
 			return err
 		},
 	}
-	configFlag(c, &path)
+	addConfigFlag(c, &path)
 	return c
 }

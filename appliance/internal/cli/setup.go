@@ -9,7 +9,7 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
-func newSetup(t *term.Terminal) *cobra.Command {
+func newSetupCommand(t *term.Terminal) *cobra.Command {
 	var lab bool
 	backup := config.Defaults().Backup
 	c := &cobra.Command{

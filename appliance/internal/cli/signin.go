@@ -9,19 +9,19 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-func newSignIn(o *connection) *cobra.Command {
+func newSignInCommand(o *connection) *cobra.Command {
 	var waited wire.SignInQuery
-	return o.requestFlags(noun("sign-in", "Begin, follow and cancel sign-ins", `
+	return o.addRequestFlags(newCommandGroup("sign-in", "Begin, follow and cancel sign-ins", `
 A front-end begins a sign-in when it has checked the password. The trusted devices then ask their owner. The code that
 they show, or that a phone gets, finishes the sign-in: strongroom account verify ACCOUNT --sign-in ID. To try all of
 it in a terminal, see strongroom device.`,
-		newSignInBegin(o),
-		flagsFor(&cobra.Command{
+		newSignInBeginCommand(o),
+		addFieldFlags(&cobra.Command{
 			Use:     "get ACCOUNT SIGN-IN",
 			Short:   "Show a sign-in, or wait until its owner has decided",
 			Example: "  strongroom sign-in get alice mfzgk5dfon2gs3th --wait 30",
 			PreRun:  func(*cobra.Command, []string) { o.timeout += time.Duration(waited.Wait) * time.Second },
-			RunE: o.asking(func(q question) (any, error) {
+			RunE: o.runRequest(func(q request) (any, error) {
 				return q.GetSignIn(q.ctx, q.args[0], q.args[1], waited)
 			}),
 		}, &waited),
@@ -29,13 +29,13 @@ it in a terminal, see strongroom device.`,
 			Use:     "cancel ACCOUNT SIGN-IN",
 			Short:   "Cancel a sign-in and its codes",
 			Example: "  strongroom sign-in cancel alice mfzgk5dfon2gs3th",
-			RunE: o.asking(func(q question) (any, error) {
+			RunE: o.runRequest(func(q request) (any, error) {
 				return nil, q.CancelSignIn(q.ctx, q.args[0], q.args[1])
 			}),
 		}))
 }
 
-func newSignInBegin(o *connection) *cobra.Command {
+func newSignInBeginCommand(o *connection) *cobra.Command {
 	var r wire.NewSignIn
 	var newDevice wire.Device
 	var trusted string
@@ -51,7 +51,7 @@ func newSignInBegin(o *connection) *cobra.Command {
 			if trusted == "" {
 				return nil
 			}
-			d, err := readDevice(trusted)
+			d, err := readDeviceFile(trusted)
 			if err != nil {
 				return err
 			}
@@ -60,18 +60,18 @@ func newSignInBegin(o *connection) *cobra.Command {
 			r.Signed = &wire.Signed{By: d.Binding.Credential, Signature: signature, TimeMS: at, Challenge: challenge}
 			return err
 		},
-		RunE: o.asking(func(q question) (any, error) { return q.BeginSignIn(q.ctx, q.args[0], r) }),
+		RunE: o.runRequest(func(q request) (any, error) { return q.BeginSignIn(q.ctx, q.args[0], r) }),
 	}
-	flagsFor(c, &r)
-	flagsFor(c, &newDevice, "id", "serial")
+	addFieldFlags(c, &r)
+	addFieldFlags(c, &newDevice, "id", "serial")
 	c.Flags().StringVar(&trusted, "device", "",
 		"File of the trusted device on which the person signs in: no code is needed")
 	_ = c.MarkFlagFilename("device", "json")
 	return c
 }
 
-func newRecovery(o *connection) *cobra.Command {
-	return o.requestFlags(noun("recovery", "Start, read and withdraw recoveries of accounts", `
+func newRecoveryCommand(o *connection) *cobra.Command {
+	return o.addRequestFlags(newCommandGroup("recovery", "Start, read and withdraw recoveries of accounts", `
 A recovery is for a person who has no device and no phone. It waits for days, and every device and phone is told. No
 command makes it faster: its date follows from its start, from the policy of that day, and from the evidence that the
 person gives to the front-end.`,
@@ -79,14 +79,14 @@ person gives to the front-end.`,
 			Use:     "start ACCOUNT",
 			Short:   "Start a recovery",
 			Example: "  strongroom recovery start alice",
-			RunE:    o.asking(func(q question) (any, error) { return q.StartRecovery(q.ctx, q.args[0]) }),
+			RunE:    o.runRequest(func(q request) (any, error) { return q.StartRecovery(q.ctx, q.args[0]) }),
 		},
 		&cobra.Command{
 			Use:     "get ACCOUNT [RECOVERY]",
 			Short:   "Show a recovery, with an explanation that the help desk can read out",
 			Long:    "Without the id of a recovery, it shows the newest one. The certificate of a help desk is enough.",
 			Example: "  strongroom recovery get alice",
-			RunE: o.asking(func(q question) (any, error) {
+			RunE: o.runRequest(func(q request) (any, error) {
 				return q.GetRecovery(q.ctx, q.args[0], append(q.args, "latest")[1])
 			}),
 		},
@@ -94,7 +94,7 @@ person gives to the front-end.`,
 			Use:     "withdraw ACCOUNT RECOVERY",
 			Short:   "Withdraw a recovery, for the person who started it",
 			Example: "  strongroom recovery withdraw alice mfzgk5dfon2gs3th",
-			RunE: o.asking(func(q question) (any, error) {
+			RunE: o.runRequest(func(q request) (any, error) {
 				return nil, q.WithdrawRecovery(q.ctx, q.args[0], q.args[1])
 			}),
 		}))

@@ -12,24 +12,24 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
-func newTenant(o *connection) *cobra.Command {
-	return o.flags(noun("tenant", "Read what is set for a tenant, and suspend it", "", &cobra.Command{
+func newTenantCommand(o *connection) *cobra.Command {
+	return o.addConnectionFlags(newCommandGroup("tenant", "Read what is set for a tenant, and suspend it", "", &cobra.Command{
 		Use:     "get TENANT",
 		Short:   "Show the policy and the webhooks of a tenant, and how many notices wait",
 		Example: "  strongroom tenant get acme",
-		RunE:    o.asking(func(q question) (any, error) { return o.tenant(q, q.args[0]) }),
+		RunE:    o.runRequest(func(q request) (any, error) { return o.getExistingTenant(q, q.args[0]) }),
 	}, &cobra.Command{
 		Use: "list", Short: "Show the names of all tenants", Example: "  strongroom tenant list",
-		RunE: o.asking(func(q question) (any, error) { return q.GetTenants(q.ctx) }),
+		RunE: o.runRequest(func(q request) (any, error) { return q.GetTenants(q.ctx) }),
 	},
-		o.suspension("tenant", "suspend TENANT", "Refuse all clients of a tenant, also on open connections"),
-		o.suspension("tenant", "reopen TENANT", "Propose to let the clients of a suspended tenant in again")))
+		o.newSuspendCommand("tenant", "suspend TENANT", "Refuse all clients of a tenant, also on open connections"),
+		o.newSuspendCommand("tenant", "reopen TENANT", "Propose to let the clients of a suspended tenant in again")))
 }
 
-// tenant reads a tenant. A tenant exists as soon as something names it, so a typing mistake would make a new one. Only the
+// getExistingTenant reads a tenant. A tenant exists as soon as something names it, so a typing mistake would make a new one. Only the
 // first tenant of a cluster is made without --new-tenant.
-func (o *connection) tenant(q question, name string) (*wire.Tenant, error) {
-	known, err := knownTenants(q)
+func (o *connection) getExistingTenant(q request, name string) (*wire.Tenant, error) {
+	known, err := listTenants(q)
 	if err != nil {
 		return nil, err
 	}
@@ -44,11 +44,11 @@ func (o *connection) tenant(q question, name string) (*wire.Tenant, error) {
 		"`policy set` or `webhook set`", name, advice))
 }
 
-func (o *connection) newTenantFlag(c *cobra.Command) {
+func (o *connection) addNewTenantFlag(c *cobra.Command) {
 	c.Flags().BoolVar(&o.newTenant, "new-tenant", false, "Make the tenant if it doesn't exist")
 }
 
-func newWebhook(o *connection) *cobra.Command {
+func newWebhookCommand(o *connection) *cobra.Command {
 	var r wire.Webhook
 	var withSecret bool
 	set := &cobra.Command{
@@ -64,19 +64,19 @@ that signs the notices. It is printed once, alone on stdout.`,
 			}
 			return err
 		},
-		RunE: o.asking(func(q question) (any, error) {
-			if _, err := o.tenant(q, q.args[0]); err != nil {
+		RunE: o.runRequest(func(q request) (any, error) {
+			if _, err := o.getExistingTenant(q, q.args[0]); err != nil {
 				return nil, err
 			}
 			r.URL = q.args[2]
-			o.wanted = []string{"destination: " + q.args[1], "url: " + strconv.QuoteToASCII(r.URL)}
+			o.expectedLines = []string{"destination: " + q.args[1], "url: " + strconv.QuoteToASCII(r.URL)}
 			return q.PutWebhook(q.ctx, q.args[0], q.args[1], r)
 		}),
 	}
-	o.newTenantFlag(set)
+	o.addNewTenantFlag(set)
 	set.Flags().BoolVar(&withSecret, "secret-stdin", false,
 		"Read the secret from stdin: whsec_ and 24 to 64 bytes in base64")
-	return o.flags(noun("webhook", "Set and remove the URLs to which a tenant's notices are posted", `
+	return o.addConnectionFlags(newCommandGroup("webhook", "Set and remove the URLs to which a tenant's notices are posted", `
 The destination frontend gets the notices of sign-ins, credentials and recoveries, and tells people's devices. The
 destination gateway gets the codes for text messages and calls. Both are posted as Standard Webhooks specifies it; the
 hardware signs them. To see what waits, run strongroom tenant get.`,
@@ -89,8 +89,8 @@ hardware signs them. To see what waits, run strongroom tenant get.`,
 				return o.Confirm(args[0], fmt.Sprintf("This drops the notices of %s that wait for the %s.", args[0],
 					args[1]))
 			},
-			RunE: o.asking(func(q question) (any, error) {
-				o.wanted = []string{"destination: " + q.args[1], `url: ""`}
+			RunE: o.runRequest(func(q request) (any, error) {
+				o.expectedLines = []string{"destination: " + q.args[1], `url: ""`}
 				return q.DeleteWebhook(q.ctx, q.args[0], q.args[1])
 			}),
 		}))

@@ -9,8 +9,8 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
-// build says what this binary is.
-type build struct {
+// buildInfo says what this binary is.
+type buildInfo struct {
 	Version  string `json:"version"`
 	Revision string `json:"revision,omitzero"`
 	Modified bool   `json:"modified,omitzero"`
@@ -18,8 +18,8 @@ type build struct {
 	Platform string `json:"platform"`
 }
 
-func thisBuild(version string) build {
-	b := build{Version: version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+func readBuildInfo(version string) buildInfo {
+	b := buildInfo{Version: version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
@@ -35,11 +35,11 @@ func thisBuild(version string) build {
 	return b
 }
 
-func newVersion(t *term.Terminal, version string) *cobra.Command {
+func newVersionCommand(t *term.Terminal, version string) *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
 		Short:   "Show the version of this program",
 		Example: "  strongroom version",
-		RunE:    func(*cobra.Command, []string) error { return t.Print(thisBuild(version)) },
+		RunE:    func(*cobra.Command, []string) error { return t.Print(readBuildInfo(version)) },
 	}
 }
