@@ -14,8 +14,8 @@ const noBackups = "none"
 
 func isBucket(to string) bool { return strings.HasPrefix(to, "s3://") }
 
-// checkPlace refuses folders that the sandbox of the node hides.
-func checkPlace(to string) error {
+// checkBackupDestination refuses folders that the sandbox of the node hides.
+func checkBackupDestination(to string) error {
 	if to == noBackups || strings.TrimSuffix(to, "/") == backupFolder || isBucket(to) && to != "s3://" {
 		return nil
 	}
@@ -35,15 +35,15 @@ func checkBucketKey(path string) error {
 	return err
 }
 
-// checkBackup checks what flags have given. It doesn't ask the bucket.
-func checkBackup(b config.Backup) error {
+// checkBackupFlags checks what flags have given. It doesn't ask the bucket.
+func checkBackupFlags(b config.Backup) error {
 	switch {
 	case isBucket(b.To) != (b.KeyFile != ""):
 		return errors.New("--backup s3://BUCKET/PREFIX and --backup-key-file need each other")
 	case b.To == "":
 		return nil
 	case !isBucket(b.To):
-		return checkPlace(b.To)
+		return checkBackupDestination(b.To)
 	}
 	if err := checkBucketKey(b.KeyFile); err != nil {
 		return fmt.Errorf("--backup-key-file: %w", err)
@@ -52,30 +52,30 @@ func checkBackup(b config.Backup) error {
 	return b.Check()
 }
 
-func (s *installer) askBackup() (b config.Backup, err error) {
+func (s *installer) askBackupSettings() (b config.Backup, err error) {
 	s.Say("the node can make a backup each day. A bucket survives the loss of this machine. The folder does only if you mount a network " +
 		"folder on it, or copy it elsewhere")
 	b = s.backup
-	if b.To, err = s.ask("Place for backups: this folder, s3://BUCKET/PREFIX, or "+noBackups, backupFolder, checkPlace); err != nil || !isBucket(b.To) {
+	if b.To, err = s.askUntilValid("Place for backups: this folder, s3://BUCKET/PREFIX, or "+noBackups, backupFolder, checkBackupDestination); err != nil || !isBucket(b.To) {
 		return b, err
 	}
 	b.KeyFile = bucketKey
-	_, err = s.ask("Address of the S3 service", b.Endpoint, func(answer string) error {
+	_, err = s.askUntilValid("Address of the S3 service", b.Endpoint, func(answer string) error {
 		b.Endpoint = answer
 		return b.Check()
 	})
 	if err != nil {
 		return b, err
 	}
-	if b.Region, err = s.ask("Region of the bucket, or nothing to ask the service", b.Region, func(string) error { return nil }); err != nil {
+	if b.Region, err = s.askUntilValid("Region of the bucket, or nothing to ask the service", b.Region, func(string) error { return nil }); err != nil {
 		return b, err
 	}
-	b.KeyFile, err = s.ask("File of mode 600 with one line, ACCESS-KEY-ID:SECRET-ACCESS-KEY", "", checkBucketKey)
+	b.KeyFile, err = s.askUntilValid("File of mode 600 with one line, ACCESS-KEY-ID:SECRET-ACCESS-KEY", "", checkBucketKey)
 	return b, err
 }
 
-// installBackup returns the table for the configuration. It copies the key of a bucket to a path, and gives it to the node's user.
-func installBackup(b config.Backup, path string, owner int) (config.Backup, error) {
+// installBackupKey returns the table for the configuration. It copies the key of a bucket to a path, and gives it to the node's user.
+func installBackupKey(b config.Backup, path string, owner int) (config.Backup, error) {
 	if b.To == noBackups {
 		b.To = ""
 	}
@@ -88,5 +88,5 @@ func installBackup(b config.Backup, path string, owner int) (config.Backup, erro
 	}
 	defer key.Destroy()
 	b.KeyFile = path
-	return b, writeAs(owner, 0o600, path, key.Reveal())
+	return b, writeFileOwnedBy(owner, 0o600, path, key.Reveal())
 }

@@ -28,12 +28,12 @@ func TestAnswersAboutBackupsReachTheConfiguration(t *testing.T) {
 		"": folder, "none": usual, "s3://b/main\nhttps://s3.example\nnorth\n" + bucketKeyFile(t): bucket,
 	} {
 		s := installer{Terminal: &term.Terminal{In: strings.NewReader(answers + "\n"), Err: io.Discard}, ctx: t.Context(), backup: usual}
-		answered, err := s.askBackup()
+		answered, err := s.askBackupSettings()
 		if err != nil {
 			t.Fatalf("%q: %v", answers, err)
 		}
-		cfg, path := packaged("n1", "n1.example", config.Module{Kind: config.PKCS11}), filepath.Join(dir, "n1.toml")
-		if cfg.Backup, err = installBackup(answered, bucket.KeyFile, os.Geteuid()); err != nil {
+		cfg, path := newPackagedConfig("n1", "n1.example", config.Module{Kind: config.PKCS11}), filepath.Join(dir, "n1.toml")
+		if cfg.Backup, err = installBackupKey(answered, bucket.KeyFile, os.Geteuid()); err != nil {
 			t.Fatal(err)
 		}
 		if err := os.WriteFile(path, cfg.Text(), 0o600); err != nil {
@@ -63,7 +63,7 @@ func TestFlagsAboutBackupsAreCheckedFirst(t *testing.T) {
 	} {
 		b := config.Defaults().Backup
 		b.To, b.KeyFile, b.Endpoint = x.to, x.key, x.endpoint
-		if err := checkBackup(b); (err == nil) != (x.refused == "") || err != nil && !strings.Contains(err.Error(), x.refused) {
+		if err := checkBackupFlags(b); (err == nil) != (x.refused == "") || err != nil && !strings.Contains(err.Error(), x.refused) {
 			t.Errorf("%+v: %v", x, err)
 		}
 	}

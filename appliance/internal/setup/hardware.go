@@ -21,13 +21,13 @@ import (
 
 const softHSM = "/usr/lib/softhsm/libsofthsm2.so"
 
-// usualModules are where vendors install their libraries, and where Linux has the TPM.
-var usualModules = []string{
+// usualModulePaths are where vendors install their libraries, and where Linux has the TPM.
+var usualModulePaths = []string{
 	"/opt/nfast/toolkits/pkcs11/libcknfast.so", "/usr/safenet/lunaclient/lib/libCryptoki2_64.so", "/dev/tpmrm0", softHSM,
 }
 
-// modulesAt lists the tokens of a library, or the TPM at a path.
-func modulesAt(path string) (found []config.Module, err error) {
+// listModulesAt lists the tokens of a library, or the TPM at a path.
+func listModulesAt(path string) (found []config.Module, err error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func modulesAt(path string) (found []config.Module, err error) {
 func (s *installer) chooseModule(of string, taken config.Module) (config.Module, error) {
 	var offered []config.Module
 	offer := func(path string) error {
-		found, err := modulesAt(path)
+		found, err := listModulesAt(path)
 		for _, m := range found {
 			if slices.Contains(offered, m) || taken.Kind != "" && (m.Kind != taken.Kind || m.Path == taken.Path && m.Serial == taken.Serial) {
 				continue
@@ -67,7 +67,7 @@ func (s *installer) chooseModule(of string, taken config.Module) (config.Module,
 		}
 		return err
 	}
-	for _, path := range append([]string{taken.Path}, usualModules...) {
+	for _, path := range append([]string{taken.Path}, usualModulePaths...) {
 		if err := offer(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			s.Say("%s: %v", path, err)
 		}
@@ -78,7 +78,7 @@ func (s *installer) chooseModule(of string, taken config.Module) (config.Module,
 				"hardware, run `strongroom setup --lab`", of)
 		}
 		number := 0
-		_, err := s.ask("Module of "+of+": its number, or the path of another PKCS#11 library or TPM", "", func(answer string) error {
+		_, err := s.askUntilValid("Module of "+of+": its number, or the path of another PKCS#11 library or TPM", "", func(answer string) error {
 			if number, _ = strconv.Atoi(answer); filepath.IsAbs(answer) {
 				return offer(answer)
 			}
@@ -96,8 +96,8 @@ func (s *installer) chooseModule(of string, taken config.Module) (config.Module,
 	}
 }
 
-// askModule also gets the PIN. A TPM gets a random one.
-func (s *installer) askModule(of string, taken config.Module) (config.Module, *hsm.Secret, error) {
+// askModuleAndPIN has the person choose a module, and asks for its PIN. A TPM gets a random one.
+func (s *installer) askModuleAndPIN(of string, taken config.Module) (config.Module, *hsm.Secret, error) {
 	m, err := s.chooseModule(of, taken)
 	if err != nil {
 		return m, nil, err
@@ -106,7 +106,7 @@ func (s *installer) askModule(of string, taken config.Module) (config.Module, *h
 		pin, err := s.Secret("User PIN of " + of)
 		return m, pin, err
 	}
-	_, err = s.ask("File with the cluster's approval key (see tpm.md)", "approval.pub", func(path string) (err error) {
+	_, err = s.askUntilValid("File with the cluster's approval key (see tpm.md)", "approval.pub", func(path string) (err error) {
 		if m.ApprovalKey, err = filepath.Abs(path); err == nil {
 			_, err = (&config.Config{Module: m}).ApprovalKey()
 		}
@@ -115,8 +115,8 @@ func (s *installer) askModule(of string, taken config.Module) (config.Module, *h
 	return m, hsm.NewSecret([]byte(rand.Text())), err
 }
 
-// reach opens the sandbox of the module's service as far as this module needs it.
-func (s *installer) reach(m config.Module) error {
+// writeModuleSandboxDropIn opens the sandbox of the module's service as far as this module needs it.
+func (s *installer) writeModuleSandboxDropIn(m config.Module) error {
 	unit := "# Written by strongroom setup.\n[Service]\n"
 	if m.Network {
 		unit += "PrivateNetwork=no\nIPAddressDeny=\nRestrictAddressFamilies=AF_INET AF_INET6\n"
@@ -124,21 +124,21 @@ func (s *installer) reach(m config.Module) error {
 	if strings.HasPrefix(m.Path, "/dev/") {
 		unit += "DeviceAllow=" + m.Path + " rw\n"
 	}
-	if path := tokenFolder(m); path != "" {
+	if path := findSoftHSMTokenDir(m); path != "" {
 		unit += "SupplementaryGroups=softhsm\nReadWritePaths=" + path + "\n"
 		if err := os.Lchown(path, s.moduleUID, -1); err != nil {
 			return err
 		}
 	}
 	dir := filepath.Dir(moduleDropIn)
-	return errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755), writeAs(0, 0o644, moduleDropIn, []byte(unit)))
+	return errors.Join(os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755), writeFileOwnedBy(0, 0o644, moduleDropIn, []byte(unit)))
 }
 
 var uuid = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 
-// tokenFolder finds the files of a SoftHSM token; empty for other modules. The name of the folder is a UUID that ends with the
+// findSoftHSMTokenDir finds the files of a SoftHSM token; empty for other modules. The name of the folder is a UUID that ends with the
 // serial number. All users of SoftHSM can make folders there, and another name could add lines to the unit of a service.
-func tokenFolder(m config.Module) string {
+func findSoftHSMTokenDir(m config.Module) string {
 	dir := datadir.TokenDir(m.SoftHSM2Conf)
 	if dir == "" || m.Serial == "" {
 		return ""

@@ -21,7 +21,7 @@ func TestAUserOfSoftHSMAddsNoLineToAUnit(t *testing.T) {
 	); err != nil {
 		t.Fatal(err)
 	}
-	if got := tokenFolder(config.Module{SoftHSM2Conf: conf, Serial: "4444555555555555"}); got != want {
+	if got := findSoftHSMTokenDir(config.Module{SoftHSM2Conf: conf, Serial: "4444555555555555"}); got != want {
 		t.Errorf("the folder is %q, want %q", got, want)
 	}
 }

@@ -28,7 +28,7 @@ const labDir = "/var/lib/strongroom-lab"
 // labOperator has the key of the lab's operator.
 const labOperator client.Folder = labDir + "/admin"
 
-const labLines = `The lab runs. Ask it whether this is really alice. A code works once:
+const labInstructions = `The lab runs. Ask it whether this is really alice. A code works once:
 
   oathtool --totp -b @LAB/alice.seed | strongroom account verify alice --client-config LAB/web.toml
 
@@ -38,9 +38,9 @@ Look at it as its operator:
   strongroom console --client-config LAB/admin.toml
 `
 
-// lab founds a cluster of one node, with one account and the portal. Each step is left out if an earlier run has done it.
-func (s *installer) lab() error {
-	if cfg, err := config.Read(datadir.DefaultConfig); exists(datadir.DefaultConfig) && (err != nil || cfg.Node.ID != "lab") {
+// setUpLab creates a cluster of one node, with one account and the portal. It skips each step that an earlier run has done.
+func (s *installer) setUpLab() error {
+	if cfg, err := config.Read(datadir.DefaultConfig); pathExists(datadir.DefaultConfig) && (err != nil || cfg.Node.ID != "lab") {
 		return fmt.Errorf("this machine has a configuration, %s; nothing was done", datadir.DefaultConfig)
 	}
 	if err := errors.Join(os.MkdirAll(labDir, 0o700), os.Chdir(labDir)); err != nil {
@@ -50,10 +50,10 @@ func (s *installer) lab() error {
 		done bool
 		do   func() error
 	}{
-		{exists(datadir.DefaultConfig), s.labFiles},
-		{exists(nodeData+"/"+datadir.IdentityFile) && !exists(nodeData+"/"+datadir.FoundingFile), s.labCluster},
-		{false, s.start},
-		{exists("alice.seed"), s.labAccount},
+		{pathExists(datadir.DefaultConfig), s.writeLabFiles},
+		{pathExists(nodeData+"/"+datadir.IdentityFile) && !pathExists(nodeData+"/"+datadir.FoundingFile), s.createLabCluster},
+		{false, s.startServices},
+		{pathExists("alice.seed"), s.createLabAccount},
 	} {
 		if step.done {
 			continue
@@ -63,27 +63,27 @@ func (s *installer) lab() error {
 		}
 	}
 	var invitation bytes.Buffer
-	if err := s.labPortal(&invitation); err != nil { // the lab is of use without it
+	if err := s.setUpLabPortal(&invitation); err != nil { // the lab is of use without it
 		s.Say("the lab has no portal: %v. Correct that, and run this command again", err)
 	}
-	_, err := fmt.Fprintf(s.Out, "%s%s\nTo remove it with all its data: apt-get purge strongroom\n", strings.ReplaceAll(labLines, "LAB", labDir), &invitation)
+	_, err := fmt.Fprintf(s.Out, "%s%s\nTo remove it with all its data: apt-get purge strongroom\n", strings.ReplaceAll(labInstructions, "LAB", labDir), &invitation)
 	return err
 }
 
-func (s *installer) labFiles() error {
+func (s *installer) writeLabFiles() error {
 	if err := errors.Join(datadir.CheckUnused(nodeData), os.MkdirAll("admin", 0o700)); err != nil {
 		return err
 	}
 	pin := rand.Text() // of both tokens, and of their security officers
-	safe, errSafe := s.softToken(labDir+"/lab.conf", labDir, pin)
-	own, err := s.softToken(filepath.Dir(datadir.DefaultConfig)+"/softhsm2.conf", moduleData, pin)
+	safe, errSafe := s.createSoftHSMToken(labDir+"/lab.conf", labDir, pin)
+	own, err := s.createSoftHSMToken(filepath.Dir(datadir.DefaultConfig)+"/softhsm2.conf", moduleData, pin)
 	if err = errors.Join(errSafe, err); err != nil {
 		return err
 	}
 	public, key, _ := ed25519.GenerateKey(nil) // these three can't fail with such a key
 	private, _ := ssh.MarshalPrivateKey(key, "")
 	authorized, _ := ssh.NewPublicKey(public)
-	cfg := packaged("lab", "127.0.0.1", own)
+	cfg := newPackagedConfig("lab", "127.0.0.1", own)
 	cfg.API.Listen, cfg.Cluster.Listen = cfg.API.Advertise, cfg.Cluster.Advertise
 	clientConfig := func(name string) []byte {
 		return fmt.Appendf(nil, "nodes = [%q]\ncredentials = %q\n", cfg.APIAddress(), name)
@@ -92,20 +92,20 @@ func (s *installer) labFiles() error {
 		"admin/operator": pem.EncodeToMemory(private), "admin.pub": ssh.MarshalAuthorizedKey(authorized),
 		"admin.toml": clientConfig("admin"), "web.toml": clientConfig("web"),
 	} {
-		err = errors.Join(err, writeAs(0, 0o600, name, content))
+		err = errors.Join(err, writeFileOwnedBy(0, 0o600, name, content))
 	}
-	if err = errors.Join(err, writeSafe(labDir+"/safe.toml", safe, []byte(pin)), datadir.Inherit(moduleData)); err != nil {
+	if err = errors.Join(err, writeSafeConfig(labDir+"/safe.toml", safe, []byte(pin)), datadir.Inherit(moduleData)); err != nil {
 		return err
 	}
-	return s.install(cfg, hsm.NewSecret([]byte(pin)))
+	return s.installConfigAndPIN(cfg, hsm.NewSecret([]byte(pin)))
 }
 
-// softToken makes a SoftHSM token in a folder. Root believes its configuration, so no service may be able to change confPath.
-func (s *installer) softToken(confPath, dir, pin string) (config.Module, error) {
+// createSoftHSMToken makes a SoftHSM token in a folder. Root believes its configuration, so no service may be able to change confPath.
+func (s *installer) createSoftHSMToken(confPath, dir, pin string) (config.Module, error) {
 	m := config.Module{Kind: config.PKCS11, Path: softHSM, TokenLabel: "lab", SoftHSM2Conf: confPath}
 	tokens := filepath.Join(dir, "lab-tokens")
 	conf := []byte("directories.tokendir = " + tokens + "\nlog.level = ERROR\n")
-	if err := errors.Join(os.RemoveAll(tokens), os.Mkdir(tokens, 0o700), writeAs(0, 0o644, m.SoftHSM2Conf, conf)); err != nil {
+	if err := errors.Join(os.RemoveAll(tokens), os.Mkdir(tokens, 0o700), writeFileOwnedBy(0, 0o644, m.SoftHSM2Conf, conf)); err != nil {
 		return m, err
 	}
 	// Others can see this PIN in the list of processes, and can't read the files that it opens.
@@ -117,20 +117,20 @@ func (s *installer) softToken(confPath, dir, pin string) (config.Module, error) 
 	return m, nil
 }
 
-func (s *installer) labCluster() error {
+func (s *installer) createLabCluster() error {
 	pin, err := os.ReadFile("safe.pin")
 	if err == nil {
-		_, err = s.quietly(pin, "init --safe safe.toml --trust-domain lab.internal --operator admin=admin.pub")
+		_, err = s.runSubcommandQuietly(pin, "init --safe safe.toml --trust-domain lab.internal --operator admin=admin.pub")
 	}
 	return err
 }
 
-func (s *installer) labAccount() error {
+func (s *installer) createLabAccount() error {
 	authority, err := os.ReadFile(filepath.Join(nodeData, datadir.AuthorityFile))
-	if err = errors.Join(err, writeAs(0, 0o644, "admin/"+datadir.AuthorityFile, authority), os.RemoveAll("web")); err != nil {
+	if err = errors.Join(err, writeFileOwnedBy(0, 0o644, "admin/"+datadir.AuthorityFile, authority), os.RemoveAll("web")); err != nil {
 		return err
 	}
-	if err := s.awaitLevel(labOperator, labNode); err != nil {
+	if err := s.awaitFeatureLevel(labOperator, labNode); err != nil {
 		return err
 	}
 	var out string
@@ -140,7 +140,7 @@ func (s *installer) labAccount() error {
 		"account create alice --client-config web.toml",
 		"credential add authenticator alice --issuer Lab --client-config web.toml",
 	} {
-		if out, err = s.quietly(nil, command); err != nil {
+		if out, err = s.runSubcommandQuietly(nil, command); err != nil {
 			return err
 		}
 	}
@@ -148,15 +148,15 @@ func (s *installer) labAccount() error {
 	if err != nil {
 		return errors.New("the new authenticator has no URI") // the cause would quote the seed
 	}
-	return writeAs(0, 0o600, "alice.seed", []byte(uri.Query().Get("secret")+"\n"))
+	return writeFileOwnedBy(0, 0o600, "alice.seed", []byte(uri.Query().Get("secret")+"\n"))
 }
 
-// quietly shows a command, runs it, and returns its data. It shows its messages only if it fails.
-func (s *installer) quietly(in []byte, command string) (string, error) {
+// runSubcommandQuietly shows a command, runs it, and returns its data. It shows its messages only if it fails.
+func (s *installer) runSubcommandQuietly(in []byte, command string) (string, error) {
 	s.Say("running strongroom %s", command)
 	var out, said bytes.Buffer
 	quiet := installer{Terminal: &term.Terminal{Err: &said}, ctx: s.ctx}
-	err := quiet.self(bytes.NewReader(in), &out, strings.Fields(command)...)
+	err := quiet.runSubcommand(bytes.NewReader(in), &out, strings.Fields(command)...)
 	if err != nil {
 		_, _ = said.WriteTo(s.Err)
 	}

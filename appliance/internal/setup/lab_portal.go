@@ -22,14 +22,14 @@ import (
 // The lab's portal has its files where the packaged unit expects them. Its URL has a name, because passkeys can't be bound to an
 // IP address.
 const (
-	portalConfig  = "/etc/strongroom/portal.toml"
-	portalSecret  = "/etc/strongroom/portal.secret"
-	portalKey     = "/var/lib/strongroom-connect/portal"
-	portalUnit    = "strongroom-connect@portal"
-	labPortalURL  = "http://localhost:7310"
-	labPortalAt   = "127.0.0.1:7310"
-	labNode       = "127.0.0.1:7300"
-	labPortalMark = "# The portal of `strongroom setup --lab`. `strongroom connect portal example` explains all keys.\n"
+	portalConfig     = "/etc/strongroom/portal.toml"
+	portalSecret     = "/etc/strongroom/portal.secret"
+	portalKey        = "/var/lib/strongroom-connect/portal"
+	portalUnit       = "strongroom-connect@portal"
+	labPortalURL     = "http://localhost:7310"
+	labPortalAddress = "127.0.0.1:7310"
+	labNode          = "127.0.0.1:7300"
+	labPortalHeader  = "# The portal of `strongroom setup --lab`. `strongroom connect portal example` explains all keys.\n"
 )
 
 const labInvitation = `
@@ -42,32 +42,32 @@ If you chose an app and not a passkey, ask about its next code:
   strongroom account verify %[1]s --client-config %[4]s/web.toml
 `
 
-// labPortal starts the portal, and prints an invitation.
-func (s *installer) labPortal(out io.Writer) error {
-	if err := s.awaitLevel(labOperator, labNode); err != nil {
+// setUpLabPortal starts the portal, and prints an invitation.
+func (s *installer) setUpLabPortal(out io.Writer) error {
+	if err := s.awaitFeatureLevel(labOperator, labNode); err != nil {
 		return err
 	}
 	former, _ := os.ReadFile(portalConfig)
-	if !bytes.HasPrefix(former, []byte(labPortalMark)) {
-		if exists(portalConfig) || exists(portalSecret) || exists(portalKey+"/key.pem") {
+	if !bytes.HasPrefix(former, []byte(labPortalHeader)) {
+		if pathExists(portalConfig) || pathExists(portalSecret) || pathExists(portalKey+"/key.pem") {
 			return fmt.Errorf("this machine has files of another portal: %s, %s or %s", portalConfig, portalSecret, portalKey)
 		}
-		if err := writeAs(0, 0o644, portalConfig, fmt.Appendf([]byte(labPortalMark),
+		if err := writeFileOwnedBy(0, 0o644, portalConfig, fmt.Appendf([]byte(labPortalHeader),
 			"url = %q\nlisten = %q\ncompany = \"Strongroom lab\"\nhelp = \"the person who set up this lab\"\nsecret_file = %q\nnodes = [%q]\ncredentials = %q\n",
-			labPortalURL, labPortalAt, portalSecret, labNode, portalKey)); err != nil {
+			labPortalURL, labPortalAddress, portalSecret, labNode, portalKey)); err != nil {
 			return err
 		}
 	}
-	if !exists(portalSecret) { // it is written last. systemd gives the key's folder to the portal's user.
+	if !pathExists(portalSecret) { // it is written last. systemd gives the key's folder to the portal's user.
 		owner, err := user.Lookup("strongroom-portal")
 		if err = errors.Join(err, os.RemoveAll(portalKey)); err != nil {
 			return err
 		}
-		if _, err := s.quietly(nil, "client admit --role frontend --tenant lab --name portal --out "+portalKey+" --yes --client-config admin.toml"); err != nil {
+		if _, err := s.runSubcommandQuietly(nil, "client admit --role frontend --tenant lab --name portal --out "+portalKey+" --yes --client-config admin.toml"); err != nil {
 			return err
 		}
 		uid, _ := strconv.Atoi(owner.Uid) // it is a number on Linux
-		if err := writeAs(uid, 0o600, portalSecret, []byte(rand.Text()+rand.Text()+"\n")); err != nil {
+		if err := writeFileOwnedBy(uid, 0o600, portalSecret, []byte(rand.Text()+rand.Text()+"\n")); err != nil {
 			return err
 		}
 	}
@@ -78,14 +78,14 @@ func (s *installer) labPortal(out io.Writer) error {
 	}
 	link, err := inviteGuest(ctx)
 	if err == nil {
-		_, err = fmt.Fprintf(out, labInvitation, link.Account, labPortalAt, link.Invitation(labPortalURL), labDir)
+		_, err = fmt.Fprintf(out, labInvitation, link.Account, labPortalAddress, link.Invitation(labPortalURL), labDir)
 	}
 	return err
 }
 
 func (s *installer) startPortal(ctx context.Context) error {
 	if exec.CommandContext(ctx, "systemctl", "is-active", "--quiet", portalUnit).Run() != nil {
-		free, err := net.Listen("tcp", labPortalAt) // otherwise, the link would lead to another program
+		free, err := net.Listen("tcp", labPortalAddress) // otherwise, the link would lead to another program
 		if err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (s *installer) startPortal(ctx context.Context) error {
 	}
 	s.Say("waiting for the service %s", portalUnit)
 	for tick := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-tick {
-		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", labPortalAt); err == nil {
+		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", labPortalAddress); err == nil {
 			return conn.Close()
 		}
 	}

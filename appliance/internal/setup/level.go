@@ -16,9 +16,9 @@ import (
 // levelTimeout bounds the wait for the feature level. It includes the node's restart after an upgrade of the package.
 const levelTimeout = time.Minute
 
-// awaitLevel returns when the cluster has the feature level of this program. After an upgrade, a node is ready before the level
+// awaitFeatureLevel returns when the cluster has the feature level of this program. After an upgrade, a node is ready before the level
 // rises, and until then it refuses the requests that need the new level.
-func (s *installer) awaitLevel(operator client.Folder, node string) error {
+func (s *installer) awaitFeatureLevel(operator client.Folder, node string) error {
 	cluster, err := connectAsOperator(operator, node)
 	if err != nil {
 		return fmt.Errorf("reading the operator's key in %s: %w", operator, err)
@@ -26,7 +26,7 @@ func (s *installer) awaitLevel(operator client.Folder, node string) error {
 	defer cluster.Close()
 	ctx, cancel := context.WithTimeout(s.ctx, levelTimeout)
 	defer cancel()
-	problem := checkLevel(ctx, cluster)
+	problem := checkFeatureLevel(ctx, cluster)
 	if problem != nil {
 		s.Say("waiting for feature level %d", machine.Known)
 	}
@@ -36,15 +36,15 @@ func (s *installer) awaitLevel(operator client.Folder, node string) error {
 			return fmt.Errorf("the cluster hasn't reached feature level %d: %w", machine.Known, problem)
 		case <-tick:
 		}
-		if err := checkLevel(ctx, cluster); err == nil || ctx.Err() == nil { // a request that our timeout ends explains nothing
+		if err := checkFeatureLevel(ctx, cluster); err == nil || ctx.Err() == nil { // a request that our timeout ends explains nothing
 			problem = err
 		}
 	}
 	return nil
 }
 
-// checkLevel says why the cluster lacks the feature level of this program, and what to do.
-func checkLevel(ctx context.Context, cluster *client.Client) error {
+// checkFeatureLevel says why the cluster lacks the feature level of this program, and what to do.
+func checkFeatureLevel(ctx context.Context, cluster *client.Client) error {
 	switch seen, err := cluster.GetCluster(ctx); {
 	case err != nil:
 		return err

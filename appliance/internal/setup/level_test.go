@@ -45,7 +45,7 @@ func TestSetupWaitsForTheFeatureLevel(t *testing.T) {
 			}
 			whenWaiting()
 		})}}
-		return s.awaitLevel(client.Folder(r.Rack.Operator().Dir), node.APIAddr())
+		return s.awaitFeatureLevel(client.Folder(r.Rack.Operator().Dir), node.APIAddr())
 	}
 
 	ctx := rig.Deadline(t, rig.Patience)

@@ -17,8 +17,8 @@ import (
 	"strongroom.internal/appliance/internal/textfile"
 )
 
-// ask repeats a question until the answer passes the check. An empty answer means usual, the default. A script has one try.
-func (s *installer) ask(question, usual string, check func(answer string) error) (string, error) {
+// askUntilValid repeats a question until the answer passes the check. An empty answer means usual, the default. A script has one try.
+func (s *installer) askUntilValid(question, usual string, check func(answer string) error) (string, error) {
 	if usual != "" {
 		question += " [" + usual + "]"
 	}
@@ -39,26 +39,26 @@ func (s *installer) ask(question, usual string, check func(answer string) error)
 	}
 }
 
-func isFile(path string) error {
+func checkReadable(path string) error {
 	_, err := textfile.ReadBytes(path, textfile.Small)
 	return err
 }
 
-// askFounding returns the arguments of `strongroom init`.
-func (s *installer) askFounding(own config.Module) ([]string, error) {
-	domain, err := s.ask("Permanent name of the cluster, such as strongroom.example.com", "", config.CheckHost)
+// askInitArgs returns the arguments of `strongroom init`.
+func (s *installer) askInitArgs(own config.Module) ([]string, error) {
+	domain, err := s.askUntilValid("Permanent name of the cluster, such as strongroom.example.com", "", config.CheckHost)
 	if err != nil {
 		return nil, err
 	}
 	s.Say("name at least three operators, each with an SSH public key. Two of them must then approve each important change")
-	operators, err := s.ask("Operators, such as alice=alice.pub bob=bob.pub carol=carol.pub", "", func(answer string) error {
+	operators, err := s.askUntilValid("Operators, such as alice=alice.pub bob=bob.pub carol=carol.pub", "", func(answer string) error {
 		_, err := (&bootstrap.InitOptions{Operators: strings.Fields(answer)}).Roster()
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	safe, err := s.askSafe(own)
+	safe, err := s.askSafeConfig(own)
 	command := []string{"init", "--safe", safe, "--trust-domain", strings.ToLower(domain)}
 	for operator := range strings.FieldsSeq(operators) {
 		command = append(command, "--operator", operator)
@@ -66,39 +66,39 @@ func (s *installer) askFounding(own config.Module) ([]string, error) {
 	return command, err
 }
 
-// askSafe returns the path of the safe's configuration. It writes one if there is none.
-func (s *installer) askSafe(own config.Module) (string, error) {
+// askSafeConfig returns the path of the safe's configuration. It writes one if there is none.
+func (s *installer) askSafeConfig(own config.Module) (string, error) {
 	s.Say("the safe is a second token or TPM. It gives the cluster's keys to new nodes. Its folder has its user PIN: store both together")
-	dir, err := s.ask("Folder of the safe, best on a USB stick with ext4", "", func(dir string) error {
+	dir, err := s.askUntilValid("Folder of the safe, best on a USB stick with ext4", "", func(dir string) error {
 		if !filepath.IsAbs(dir) {
 			return errors.New("give an absolute path, such as /media/stick/safe")
 		}
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			return err
 		}
-		return checkOwn(filepath.Join(dir, "safe.toml"))
+		return checkOwnedByRootOrCaller(filepath.Join(dir, "safe.toml"))
 	})
 	path := filepath.Join(dir, "safe.toml")
-	if err != nil || exists(path) {
+	if err != nil || pathExists(path) {
 		return path, err
 	}
-	m, pin, err := s.askModule("the safe", own)
+	m, pin, err := s.askModuleAndPIN("the safe", own)
 	if err != nil {
 		return "", err
 	}
 	defer pin.Destroy()
-	if err := writeSafe(path, m, pin.Reveal()); err != nil {
+	if err := writeSafeConfig(path, m, pin.Reveal()); err != nil {
 		return "", err
 	}
-	if err := s.self(nil, nil, "module", "check", "--config", path); err != nil {
+	if err := s.runSubcommand(nil, nil, "module", "check", "--config", path); err != nil {
 		return "", errors.Join(err, os.Remove(path)) // so that the next run asks again, and doesn't try a wrong PIN twice
 	}
 	return path, nil
 }
 
-// checkOwn refuses a path of which a part belongs to another user than root or the caller of sudo. The safe's configuration
-// names a library, which runs as root and gets both PINs.
-func checkOwn(path string) error {
+// checkOwnedByRootOrCaller refuses a path of which a part belongs to another user than root or the caller of sudo. The safe's
+// configuration names a library, which runs as root and gets both PINs.
+func checkOwnedByRootOrCaller(path string) error {
 	for ; path != "/"; path = filepath.Dir(path) {
 		if info, err := os.Lstat(path); err == nil {
 			if uid := fmt.Sprint(datadir.OwnerOf(info).Uid); uid != "0" && uid != os.Getenv("SUDO_UID") {
@@ -109,20 +109,20 @@ func checkOwn(path string) error {
 	return nil
 }
 
-func writeSafe(path string, m config.Module, pin []byte) error {
+func writeSafeConfig(path string, m config.Module, pin []byte) error {
 	c := config.Defaults()
 	if c.Module = m; m.Kind == config.PKCS11 {
 		c.Module.PINFile = filepath.Join(filepath.Dir(path), "safe.pin")
-		if err := writeAs(0, 0o600, c.Module.PINFile, pin); err != nil {
+		if err := writeFileOwnedBy(0, 0o600, c.Module.PINFile, pin); err != nil {
 			return err
 		}
 	}
-	return writeAs(0, 0o600, path, c.Text("module"))
+	return writeFileOwnedBy(0, 0o600, path, c.Text("module"))
 }
 
-// askJoining returns the arguments of `strongroom join`.
-func (s *installer) askJoining() ([]string, error) {
-	peer, err := s.ask("Address of a node of the cluster, such as n1.example.com:7300", "", func(answer string) error {
+// askJoinArgs returns the arguments of `strongroom join`.
+func (s *installer) askJoinArgs() ([]string, error) {
+	peer, err := s.askUntilValid("Address of a node of the cluster, such as n1.example.com:7300", "", func(answer string) error {
 		if strings.HasSuffix(answer, ":7301") {
 			return errors.New("7301 is the port for members; a new node asks on port 7300")
 		}
@@ -135,7 +135,7 @@ func (s *installer) askJoining() ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	authority, err := s.ask("Copy of the file "+filepath.Join(nodeData, datadir.AuthorityFile)+" of that node", datadir.AuthorityFile, isFile)
+	authority, err := s.askUntilValid("Copy of the file "+filepath.Join(nodeData, datadir.AuthorityFile)+" of that node", datadir.AuthorityFile, checkReadable)
 	return []string{"join", "--peer", peer, "--authority", authority}, err
 }
 

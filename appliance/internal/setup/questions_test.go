@@ -19,11 +19,11 @@ func TestTheSafeIsInNoFolderOfAnotherUser(t *testing.T) {
 	uid := fmt.Sprint(owner)
 	file := filepath.Join(stick, "safe", "safe.toml")
 	t.Setenv("SUDO_UID", "")
-	if err := checkOwn(file); err == nil || !strings.Contains(err.Error(), stick+" belongs to user "+uid) {
+	if err := checkOwnedByRootOrCaller(file); err == nil || !strings.Contains(err.Error(), stick+" belongs to user "+uid) {
 		t.Errorf("the folder of another user: %v", err)
 	}
 	t.Setenv("SUDO_UID", uid)
-	if err := checkOwn(file); err != nil {
+	if err := checkOwnedByRootOrCaller(file); err != nil {
 		t.Errorf("the folder of the user who called sudo: %v", err)
 	}
 }

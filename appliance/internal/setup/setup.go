@@ -48,7 +48,7 @@ type installer struct {
 // Run sets up this machine as a node. For a lab it asks nothing, and creates a cluster with tokens in software.
 // It asks about backups only if backup.To is empty.
 func Run(ctx context.Context, t *term.Terminal, lab bool, backup config.Backup) error {
-	if err := checkBackup(backup); err != nil {
+	if err := checkBackupFlags(backup); err != nil {
 		return term.WithExit(term.ExitUsage, err)
 	}
 	service, err := user.Lookup(config.ModuleUser)
@@ -61,26 +61,26 @@ func Run(ctx context.Context, t *term.Terminal, lab bool, backup config.Backup) 
 		return err
 	}
 	if lab {
-		return s.lab()
+		return s.setUpLab()
 	}
-	return s.node()
+	return s.setUpNode()
 }
 
-func (s *installer) node() error {
-	if exists(datadir.DefaultConfig) {
+func (s *installer) setUpNode() error {
+	if pathExists(datadir.DefaultConfig) {
 		s.Say("keeping %s; to answer its questions again, remove it", datadir.DefaultConfig)
 		if s.backup.To != "" {
 			s.Say("--backup doesn't change that file: its table [backup] counts")
 		}
-	} else if err := s.configure(); err != nil {
+	} else if err := s.askAndWriteConfig(); err != nil {
 		return err
 	}
 	cfg, err := config.Load(datadir.DefaultConfig)
 	if err != nil {
 		return err
 	}
-	if _, err = datadir.ServingIdentity(cfg); errors.Is(err, datadir.ErrNoIdentity) || exists(filepath.Join(cfg.Node.DataDir, datadir.FoundingFile)) {
-		err = s.enter(cfg)
+	if _, err = datadir.ServingIdentity(cfg); errors.Is(err, datadir.ErrNoIdentity) || pathExists(filepath.Join(cfg.Node.DataDir, datadir.FoundingFile)) {
+		err = s.createOrJoinCluster(cfg)
 	}
 	if errors.Is(err, errRestoreNext) {
 		s.Say("%v", err)
@@ -89,7 +89,7 @@ func (s *installer) node() error {
 	if err != nil {
 		return err
 	}
-	if err := s.start(); err != nil {
+	if err := s.startServices(); err != nil {
 		return err
 	}
 	if cfg.Backup.To == "" {
@@ -100,13 +100,13 @@ func (s *installer) node() error {
 	return nil
 }
 
-func exists(path string) bool {
+func pathExists(path string) bool {
 	_, err := os.Stat(path)
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// packaged is the configuration of a node for the services of the package.
-func packaged(id, host string, m config.Module) *config.Config {
+// newPackagedConfig returns the configuration of a node for the services of the Debian package.
+func newPackagedConfig(id, host string, m config.Module) *config.Config {
 	c := config.Defaults()
 	c.Node.ID, c.Node.DataDir, c.Module = id, nodeData, m
 	c.API.Listen, c.API.Advertise, c.API.MetricsListen = ":7300", net.JoinHostPort(host, "7300"), "127.0.0.1:7302"
@@ -115,23 +115,23 @@ func packaged(id, host string, m config.Module) *config.Config {
 	return &c
 }
 
-func (s *installer) configure() error {
+func (s *installer) askAndWriteConfig() error {
 	name, _ := os.Hostname()
 	short, _, _ := strings.Cut(strings.ToLower(name), ".")
-	id, err := s.ask("Id of this node", short, config.CheckID)
+	id, err := s.askUntilValid("Id of this node", short, config.CheckID)
 	if err != nil {
 		return err
 	}
-	host, err := s.ask("Host name or IP address at which nodes and clients reach it", name, config.CheckHost)
+	host, err := s.askUntilValid("Host name or IP address at which nodes and clients reach it", name, config.CheckHost)
 	if err != nil {
 		return err
 	}
 	if s.backup.To == "" && term.IsTerminal(s.In) { // the answers of a script have no line for it
-		if s.backup, err = s.askBackup(); err != nil {
+		if s.backup, err = s.askBackupSettings(); err != nil {
 			return err
 		}
 	}
-	m, pin, err := s.askModule("this node", config.Module{})
+	m, pin, err := s.askModuleAndPIN("this node", config.Module{})
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func (s *installer) configure() error {
 	if m.Kind == config.TPM { // the services can't read a home folder
 		key, err := textfile.Read(m.ApprovalKey, textfile.Small)
 		m.ApprovalKey = filepath.Join(filepath.Dir(datadir.DefaultConfig), "approval.pub")
-		if err = errors.Join(err, writeAs(0, 0o644, m.ApprovalKey, key)); err != nil {
+		if err = errors.Join(err, writeFileOwnedBy(0, 0o644, m.ApprovalKey, key)); err != nil {
 			return err
 		}
 	}
@@ -153,35 +153,35 @@ func (s *installer) configure() error {
 	if err != nil {
 		return err
 	}
-	cfg := packaged(id, host, m)
-	if cfg.Backup, err = installBackup(s.backup, bucketKey, int(datadir.OwnerOf(data).Uid)); err != nil {
+	cfg := newPackagedConfig(id, host, m)
+	if cfg.Backup, err = installBackupKey(s.backup, bucketKey, int(datadir.OwnerOf(data).Uid)); err != nil {
 		return err
 	}
-	return s.install(cfg, pin)
+	return s.installConfigAndPIN(cfg, pin)
 }
 
-// install writes the files of the services. The configuration gets its name last, when the module has passed its test.
-func (s *installer) install(cfg *config.Config, pin *hsm.Secret) error {
+// installConfigAndPIN writes the files of the services. The configuration gets its name last, when the module has passed its test.
+func (s *installer) installConfigAndPIN(cfg *config.Config, pin *hsm.Secret) error {
 	if err := datadir.CheckUnused(nodeData); err != nil { // its PIN must not be replaced
 		return fmt.Errorf("%w. Bring back its %s", err, datadir.DefaultConfig)
 	}
 	draft := datadir.DefaultConfig + ".new"
 	defer os.Remove(draft)
-	if err := errors.Join(writeAs(s.moduleUID, 0o600, modulePIN, pin.Reveal()), writeAs(0, 0o644, draft, cfg.Text())); err != nil {
+	if err := errors.Join(writeFileOwnedBy(s.moduleUID, 0o600, modulePIN, pin.Reveal()), writeFileOwnedBy(0, 0o644, draft, cfg.Text())); err != nil {
 		return err
 	}
 	s.Say("testing the module")
-	if err := s.self(nil, io.Discard, "config", "check", "--config", draft); err != nil {
+	if err := s.runSubcommand(nil, io.Discard, "config", "check", "--config", draft); err != nil {
 		return errors.Join(err, os.Remove(modulePIN))
 	}
-	if err := errors.Join(s.reach(cfg.Module), datadir.HandOver(cfg)); err != nil {
+	if err := errors.Join(s.writeModuleSandboxDropIn(cfg.Module), datadir.HandOver(cfg)); err != nil {
 		return err
 	}
 	s.Say("writing %s", datadir.DefaultConfig)
 	return durable.Rename(draft, datadir.DefaultConfig)
 }
 
-func writeAs(owner int, mode os.FileMode, path string, content []byte) error {
+func writeFileOwnedBy(owner int, mode os.FileMode, path string, content []byte) error {
 	if err := durable.WriteFile(path, content, 0o600); err != nil {
 		return err
 	}
@@ -192,8 +192,8 @@ func writeAs(owner int, mode os.FileMode, path string, content []byte) error {
 var errRestoreNext = errors.New("this machine is prepared. Run `strongroom restore` as in \"All nodes are lost\" in disaster-recovery.md, " +
 	"and then `strongroom setup` again")
 
-// enter founds a cluster, or joins one.
-func (s *installer) enter(cfg *config.Config) error {
+// createOrJoinCluster asks how this node gets its cluster, and runs init or join.
+func (s *installer) createOrJoinCluster(cfg *config.Config) error {
 	way, err := s.Choose("Found a new cluster, join one, or restore a backup", "found", "join", "restore")
 	if err != nil {
 		return err
@@ -203,22 +203,22 @@ func (s *installer) enter(cfg *config.Config) error {
 	}
 	var command []string
 	if way == "found" {
-		command, err = s.askFounding(cfg.Module)
+		command, err = s.askInitArgs(cfg.Module)
 	} else {
-		command, err = s.askJoining()
+		command, err = s.askJoinArgs()
 	}
 	if err != nil {
 		return err
 	}
 	s.Say("running strongroom %s", strings.Join(command, " "))
-	if err = s.self(s.In, s.Out, command...); err == nil && way == "found" {
+	if err = s.runSubcommand(s.In, s.Out, command...); err == nil && way == "found" {
 		s.Say("now take the safe and its folder away from this machine. You need both for each node that joins")
 	}
 	return err
 }
 
-// start starts the services, also at each boot, and waits until the node verifies codes.
-func (s *installer) start() error {
+// startServices starts the services, also at each boot, and waits until the node verifies codes.
+func (s *installer) startServices() error {
 	for _, command := range []string{"enable --quiet strongroom", "start --no-block strongroom-module strongroom"} {
 		if out, err := exec.CommandContext(s.ctx, "systemctl", strings.Fields(command)...).CombinedOutput(); err != nil {
 			return fmt.Errorf("systemctl %s: %w: %s", command, err, out)
@@ -244,8 +244,8 @@ func (s *installer) start() error {
 	}
 }
 
-// self runs another command of this program. It needs a process of its own: a PKCS#11 library reads its settings only once.
-func (s *installer) self(in io.Reader, out io.Writer, args ...string) error {
+// runSubcommand runs another command of this program. It needs a process of its own: a PKCS#11 library reads its settings only once.
+func (s *installer) runSubcommand(in io.Reader, out io.Writer, args ...string) error {
 	program, err := os.Executable()
 	if err != nil {
 		return err
