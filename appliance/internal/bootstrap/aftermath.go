@@ -7,8 +7,8 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
-// aftermath says what people notice in a new epoch, and until when. account.State.Enter has the rules.
-func aftermath(e account.Epoch, now time.Time) []string {
+// describeRestoreEffects says what people notice in a new epoch, and until when. account.State.Enter has the rules.
+func describeRestoreEffects(e account.Epoch, now time.Time) []string {
 	works := func(period uint16) string {
 		at := time.UnixMilli(int64(e.CodesFrom(period))).UTC()
 		if !at.After(now) {

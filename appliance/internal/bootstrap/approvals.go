@@ -10,8 +10,8 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-// source is what a cluster goes on from.
-type source struct {
+// restoreSource is the state from which a restored cluster continues.
+type restoreSource struct {
 	cluster string // id
 	roster  machine.Roster
 	act     machine.BeginEpoch
@@ -22,7 +22,7 @@ var errTooFewApprovals = errors.New("too few operators have approved the restore
 
 // checkApprovals reads files with the signatures of operators, and adds them to the order, together with the text that they sign.
 // It returns nil only if enough different operators have signed this order for this cluster.
-func (from *source) checkApprovals(p *machine.Proposal, paths []string, read func(path string) ([]byte, error)) error {
+func (from *restoreSource) checkApprovals(p *machine.Proposal, paths []string, read func(path string) ([]byte, error)) error {
 	text, err := from.roster.OrderText(from.cluster, p)
 	if err != nil {
 		return err

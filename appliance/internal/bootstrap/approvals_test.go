@@ -26,9 +26,9 @@ func operatorKey(t *testing.T, name string) ssh.Signer {
 }
 
 // restoreOrder is a restore that two of three operators must approve.
-func restoreOrder(t *testing.T) (*source, *machine.Proposal) {
+func restoreOrder(t *testing.T) (*restoreSource, *machine.Proposal) {
 	t.Helper()
-	from := &source{
+	from := &restoreSource{
 		cluster: "c", roster: machine.Roster{Number: 1, Approvals: 2},
 		act: machine.BeginEpoch{Number: 2, State: [32]byte{1}, Member: machine.Member{ID: "n4"}, Transport: []byte("own")},
 	}
@@ -41,7 +41,7 @@ func restoreOrder(t *testing.T) (*source, *machine.Proposal) {
 // approvalFiles are good and bad signatures for restoreOrder, as ssh-keygen -Y sign writes them.
 func approvalFiles(t *testing.T) fstest.MapFS {
 	t.Helper()
-	sign := func(name, namespace string, change func(*source, *machine.Proposal)) *fstest.MapFile {
+	sign := func(name, namespace string, change func(*restoreSource, *machine.Proposal)) *fstest.MapFile {
 		from, p := restoreOrder(t)
 		if change != nil {
 			change(from, p)
@@ -61,17 +61,17 @@ func approvalFiles(t *testing.T) fstest.MapFS {
 		files[name] = sign(name, machine.ActNamespace, nil)
 	}
 	files["alice-again"] = files["alice"]
-	for name, change := range map[string]func(*source, *machine.Proposal){
-		"other-cluster":   func(s *source, _ *machine.Proposal) { s.cluster = "other" },
-		"other-backup":    func(s *source, _ *machine.Proposal) { s.act.State[0]++ },
-		"other-epoch":     func(s *source, _ *machine.Proposal) { s.act.Number++ },
-		"other-node":      func(s *source, _ *machine.Proposal) { s.act.Member.ID = "n5" },
-		"other-transport": func(s *source, _ *machine.Proposal) { s.act.Transport = []byte("other") },
-		"other-act": func(_ *source, p *machine.Proposal) {
+	for name, change := range map[string]func(*restoreSource, *machine.Proposal){
+		"other-cluster":   func(s *restoreSource, _ *machine.Proposal) { s.cluster = "other" },
+		"other-backup":    func(s *restoreSource, _ *machine.Proposal) { s.act.State[0]++ },
+		"other-epoch":     func(s *restoreSource, _ *machine.Proposal) { s.act.Number++ },
+		"other-node":      func(s *restoreSource, _ *machine.Proposal) { s.act.Member.ID = "n5" },
+		"other-transport": func(s *restoreSource, _ *machine.Proposal) { s.act.Transport = []byte("other") },
+		"other-act": func(_ *restoreSource, p *machine.Proposal) {
 			p.Act = machine.Command{RetireKey: &machine.RetireKey{Version: 1}}
 		},
-		"other-order":  func(_ *source, p *machine.Proposal) { p.ID = "two" },
-		"older-roster": func(_ *source, p *machine.Proposal) { p.Roster = 0 },
+		"other-order":  func(_ *restoreSource, p *machine.Proposal) { p.ID = "two" },
+		"older-roster": func(_ *restoreSource, p *machine.Proposal) { p.Roster = 0 },
 	} {
 		files[name] = sign("bob", machine.ActNamespace, change)
 	}
@@ -122,11 +122,11 @@ func TestApprovalsDontBelieveTheOrder(t *testing.T) {
 	files := approvalFiles(t)
 	for _, x := range []struct {
 		name, files string
-		change      func(*source, *machine.Proposal)
+		change      func(*restoreSource, *machine.Proposal)
 	}{
-		{"it says that one is enough", "alice", func(_ *source, p *machine.Proposal) { p.Needed = 1 }},
-		{"it says that another has signed", "alice", func(_ *source, p *machine.Proposal) { p.Yes = []string{"bob"} }},
-		{"the operators have changed since", "alice bob", func(s *source, _ *machine.Proposal) { s.roster.Number++ }},
+		{"it says that one is enough", "alice", func(_ *restoreSource, p *machine.Proposal) { p.Needed = 1 }},
+		{"it says that another has signed", "alice", func(_ *restoreSource, p *machine.Proposal) { p.Yes = []string{"bob"} }},
+		{"the operators have changed since", "alice bob", func(s *restoreSource, _ *machine.Proposal) { s.roster.Number++ }},
 	} {
 		from, p := restoreOrder(t)
 		x.change(from, p)

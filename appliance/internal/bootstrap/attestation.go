@@ -14,10 +14,10 @@ import (
 	"strongroom.internal/hsm/tpm"
 )
 
-const slowKey = "the TPM needs its endorsement key for that, which may take 2 minutes"
+const slowKeyNotice = "the TPM needs its endorsement key for that, which may take 2 minutes"
 
-// certify gives the boot proof of a request the certificate from the file. Without a file, it says what the proof lacks.
-func (j joiner) certify(r *wire.JoinRequest) error {
+// attachTPMCertificate gives the boot proof of a request the certificate from the file. Without a file, it says what the proof lacks.
+func (j joiner) attachTPMCertificate(r *wire.JoinRequest) error {
 	if r.BootProof == nil {
 		if j.certificate != nil {
 			return errors.New(`--tpm-certificate needs a proof of what this machine has booted: see "Remote attestation" in nodes.md`)
@@ -35,7 +35,7 @@ func (j joiner) certify(r *wire.JoinRequest) error {
 			}
 			return nil
 		}
-		j.progress("checking the certificate of the TPM; " + slowKey)
+		j.progress("checking the certificate of the TPM; " + slowKeyNotice)
 		if err := p.UseCertificate(t, j.certificate); err != nil {
 			return fmt.Errorf("--tpm-certificate: %w", err)
 		}
@@ -52,16 +52,16 @@ func (j joiner) withTPM(fn func(transport.TPM) error) error {
 	return errors.Join(j.pool.Unwatched(func() error { return fn(t) }), t.Close())
 }
 
-// attested is the module of a node with a boot proof. Its TPM answers no ping while it unlocks the keys.
-type attested struct{ module.Attested }
+// attestedModule is the module of a node with a boot proof. Its TPM answers no ping while it unlocks the keys.
+type attestedModule struct{ module.Attested }
 
-func (j joiner) attested(proof []byte) attested {
+func (j joiner) newAttestedModule(proof []byte) attestedModule {
 	if p, err := boot.ParseProof(proof); err == nil && p.Certificate != nil {
-		j.progress("unlocking the keys of the cluster; " + slowKey)
+		j.progress("unlocking the keys of the cluster; " + slowKeyNotice)
 	}
-	return attested{module.Attested{Pool: j.pool, Config: j.cfg}}
+	return attestedModule{module.Attested{Pool: j.pool, Config: j.cfg}}
 }
 
-func (a attested) ImportFrom(ctx context.Context, pack hsm.KeyPackage) error {
+func (a attestedModule) ImportFrom(ctx context.Context, pack hsm.KeyPackage) error {
 	return a.Unwatched(func() error { return a.Attested.ImportFrom(ctx, pack) })
 }

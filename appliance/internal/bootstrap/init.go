@@ -71,14 +71,14 @@ func Init(
 	n := daemon.NewNode(cfg, log, pool)
 	defer func() { err = errors.Join(err, n.Close(ctx)) }()
 	if birth == nil {
-		if sameModule(safeConfig.Module, cfg.Module, pool.Info()) {
+		if isSameModule(safeConfig.Module, cfg.Module, pool.Info()) {
 			return nil, fmt.Errorf("%s names the module of this node, and a node must not be able to pass the wrapping key on; "+
 				"nothing was done: use another token or TPM as the safe", o.Safe.Path)
 		}
 		if err := module.CheckUnused(ctx, pool); err != nil {
 			return nil, err
 		}
-		if birth, err = found(ctx, cfg, pool, o, roster, progress); err != nil {
+		if birth, err = createClusterKeys(ctx, cfg, pool, o, roster, progress); err != nil {
 			return nil, err
 		}
 	} else {
@@ -121,15 +121,15 @@ func (o *InitOptions) Roster() (*machine.Roster, error) {
 	return api.Roster(r)
 }
 
-// sameModule reports whether the configuration of a safe leads to the module that the node has open. It finds a copied
+// isSameModule reports whether the configuration of a safe leads to the module that the node has open. It finds a copied
 // configuration. It doesn't find a module that is reached by two paths.
-func sameModule(safe, own config.Module, open hsm.Info) bool {
+func isSameModule(safe, own config.Module, open hsm.Info) bool {
 	return safe.Path == own.Path && safe.InitArgs == own.InitArgs && safe.SoftHSM2Conf == own.SoftHSM2Conf &&
 		(safe.TokenLabel == "" || safe.TokenLabel == open.Label) && (safe.Serial == "" || safe.Serial == open.Serial)
 }
 
-// found makes the keys and keeps at once what came of it.
-func found(
+// createClusterKeys creates the keys in the safe and the module, and writes the founding file at once.
+func createClusterKeys(
 	ctx context.Context, cfg *config.Config, pool *hsm.Pool, o InitOptions, roster *machine.Roster,
 	progress func(string, ...any),
 ) (*datadir.Founding, error) {

@@ -63,7 +63,7 @@ func Join(
 	progress("making this node's keys in the module")
 	path := filepath.Join(dir, datadir.JoinFile)
 	j := joiner{cfg, pool, o.Certificate, progress}
-	r, err := j.request(ctx, path)
+	r, err := j.loadOrCreateRequest(ctx, path)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +92,7 @@ func Join(
 	joined.Authority = o.Authority // the node that answers may lie
 	var own node.Module = pool
 	if r.BootProof != nil {
-		own = j.attested(r.BootProof)
+		own = j.newAttestedModule(r.BootProof)
 	}
 	id, err := node.FinishJoin(ctx, own, joined, o.SafeKey)
 	if err != nil {
@@ -114,7 +114,7 @@ func Join(
 	}, nil
 }
 
-// joiner is what a request is made with.
+// joiner creates a node's request to join.
 type joiner struct {
 	cfg         *config.Config
 	pool        *hsm.Pool
@@ -122,8 +122,8 @@ type joiner struct {
 	progress    func(string, ...any)
 }
 
-// request makes the keys of this node and its request, or reads the one of an interrupted join: its keys are in the module.
-func (j joiner) request(ctx context.Context, path string) (r wire.JoinRequest, err error) {
+// loadOrCreateRequest makes the keys of this node and its request, or reads the one of an interrupted join: its keys are in the module.
+func (j joiner) loadOrCreateRequest(ctx context.Context, path string) (r wire.JoinRequest, err error) {
 	cfg, pool := j.cfg, j.pool
 	raw, err := os.ReadFile(path)
 	if err == nil {
@@ -139,7 +139,7 @@ func (j joiner) request(ctx context.Context, path string) (r wire.JoinRequest, e
 			if j.certificate == nil {
 				return r, nil
 			}
-			return j.write(r, path)
+			return j.writeRequest(r, path)
 		}
 	}
 	made, err := node.PrepareJoin(ctx, node.JoinConfig{
@@ -153,12 +153,12 @@ func (j joiner) request(ctx context.Context, path string) (r wire.JoinRequest, e
 	if r.BootProof, err = cfg.Boot.Prove(hash[:]); err != nil {
 		j.progress("operators will see no proof of what this machine has booted: %v", err)
 	}
-	return j.write(r, path)
+	return j.writeRequest(r, path)
 }
 
-// write completes a request with the certificate of the TPM, and writes it.
-func (j joiner) write(r wire.JoinRequest, path string) (wire.JoinRequest, error) {
-	if err := j.certify(&r); err != nil {
+// writeRequest completes a request with the certificate of the TPM, and writes it.
+func (j joiner) writeRequest(r wire.JoinRequest, path string) (wire.JoinRequest, error) {
+	if err := j.attachTPMCertificate(&r); err != nil {
 		return r, err
 	}
 	raw, err := wire.Marshal(r)

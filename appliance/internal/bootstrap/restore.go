@@ -73,7 +73,7 @@ func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, e
 		},
 	}
 	if e.Identity == nil {
-		if err := o.prepare(ctx, &e, engine); err != nil {
+		if err := o.approveAndPrepareDisk(ctx, &e, engine); err != nil {
 			return nil, err
 		}
 	}
@@ -99,7 +99,7 @@ func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, e
 	}
 	o.Say("done; %s. Then let new nodes join", datadir.HowToStart(o.cfg))
 	o.Say("what people will notice:")
-	for _, line := range aftermath(epoch, time.Now()) {
+	for _, line := range describeRestoreEffects(epoch, time.Now()) {
 		o.Say("- %s", line)
 	}
 	return &Membership{
@@ -107,12 +107,12 @@ func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, e
 	}, nil
 }
 
-// prepare has operators approve, and makes the disk ready.
-func (o *Restore) prepare(ctx context.Context, e *datadir.EpochRecord, engine cluster.Config) error {
+// approveAndPrepareDisk has operators approve, and makes the disk ready.
+func (o *Restore) approveAndPrepareDisk(ctx context.Context, e *datadir.EpochRecord, engine cluster.Config) error {
 	dir := o.cfg.Node.DataDir
-	find := o.lastNode
+	find := o.sourceFromOwnDisk
 	if len(o.Files) > 0 {
-		find = o.newNode
+		find = o.sourceFromBackup
 		if e.Order == nil { // else an interrupted restore has left something
 			if err := datadir.CheckUnused(dir); err != nil {
 				return err
@@ -123,16 +123,16 @@ func (o *Restore) prepare(ctx context.Context, e *datadir.EpochRecord, engine cl
 	if err != nil {
 		return err
 	}
-	order, err := o.order(e, from)
+	order, err := o.loadOrCreateOrder(e, from)
 	if err != nil {
 		return err
 	}
-	if err := o.approve(from, order); err != nil {
+	if err := o.collectApprovals(from, order); err != nil {
 		return err
 	}
 	e.Order = machine.Encode(order)
 	if len(o.Files) > 0 {
-		if e.Identity, err = o.rebuild(ctx, from, engine); err != nil {
+		if e.Identity, err = o.rebuildFromBackup(ctx, from, engine); err != nil {
 			return err
 		}
 	} else {
@@ -145,9 +145,9 @@ func (o *Restore) prepare(ctx context.Context, e *datadir.EpochRecord, engine cl
 	return e.Write(dir)
 }
 
-// newNode goes on from a backup, on a node with an empty disk. The safe says who the operators are: one who was removed after the
-// backup was made must not come back with it.
-func (o *Restore) newNode(ctx context.Context) (*source, error) {
+// sourceFromBackup describes the backup from which a node with an empty disk continues. The safe says who the operators are:
+// one who was removed after the backup was made must not come back with it.
+func (o *Restore) sourceFromBackup(ctx context.Context) (*restoreSource, error) {
 	if o.Safe.Path == "" {
 		return nil, term.WithExit(term.ExitUsage, errors.New("--safe is missing: a new node gets the keys of the cluster from the safe"))
 	}
@@ -173,18 +173,18 @@ func (o *Restore) newNode(ctx context.Context) (*source, error) {
 		"operators again after the restore", roster)
 	o.Say("the backup says that its state has the SHA-256 %x, and was signed by %s. Compare that with what `strongroom backup verify` has "+
 		"said on another node than the one that made the backup", a.State, cmp.Or(strings.Join(a.Signers, ", "), "nodes that it doesn't name"))
-	r, err := joiner{cfg: o.cfg, pool: o.pool, progress: o.Say}.request(ctx, filepath.Join(o.cfg.Node.DataDir, datadir.JoinFile))
+	r, err := joiner{cfg: o.cfg, pool: o.pool, progress: o.Say}.loadOrCreateRequest(ctx, filepath.Join(o.cfg.Node.DataDir, datadir.JoinFile))
 	if err != nil {
 		return nil, err
 	}
-	return &source{a.Cluster, *roster, machine.BeginEpoch{
+	return &restoreSource{a.Cluster, *roster, machine.BeginEpoch{
 		Number: machine.NextEpoch(account.Epoch{Number: a.Epoch}), Entry: a.Entry, Tree: a.Tree, Size: a.Size, Root: [32]byte(a.Root),
 		State: [32]byte(a.State), Member: api.JoinMember(&r), Transport: r.TransportKey,
 	}}, nil
 }
 
-// lastNode goes on with the disk of the only node that is left.
-func (o *Restore) lastNode(context.Context) (from *source, err error) {
+// sourceFromOwnDisk describes the disk of the only node that is left.
+func (o *Restore) sourceFromOwnDisk(context.Context) (from *restoreSource, err error) {
 	id, err := datadir.ReadIdentity(o.cfg.Node.DataDir)
 	if err != nil {
 		return nil, fmt.Errorf("%w. On a new node, name a backup", err)
@@ -198,7 +198,7 @@ func (o *Restore) lastNode(context.Context) (from *source, err error) {
 	}
 	defer func() { err = errors.Join(err, disk.Close()) }()
 	entry, head := disk.End()
-	from = &source{cluster: id.ClusterID, act: machine.BeginEpoch{Entry: entry, Tree: head.Tree, Size: head.Size, Root: head.Root}}
+	from = &restoreSource{cluster: id.ClusterID, act: machine.BeginEpoch{Entry: entry, Tree: head.Tree, Size: head.Size, Root: head.Root}}
 	err = disk.View(func(r cluster.Reader) error {
 		s := machine.State{Reader: r}
 		epoch, err := s.Epoch()
@@ -222,11 +222,11 @@ func (o *Restore) lastNode(context.Context) (from *source, err error) {
 	return from, err
 }
 
-// epochLife is for how long operators can approve.
-const epochLife = 7 * 24 * time.Hour
+// approvalPeriod is for how long operators can approve.
+const approvalPeriod = 7 * 24 * time.Hour
 
-// order returns the order that operators are reading. If the source or the operators have changed, it makes a new one.
-func (o *Restore) order(e *datadir.EpochRecord, from *source) (*machine.Proposal, error) {
+// loadOrCreateOrder returns the order that operators are reading. If the source or the operators have changed, it makes a new one.
+func (o *Restore) loadOrCreateOrder(e *datadir.EpochRecord, from *restoreSource) (*machine.Proposal, error) {
 	now := account.Time(time.Now().UnixMilli())
 	if o.Checkpoint != "" {
 		raw, err := textfile.Read(o.Checkpoint, textfile.Small)
@@ -264,15 +264,15 @@ func (o *Restore) order(e *datadir.EpochRecord, from *source) (*machine.Proposal
 	}
 	from.act.Off = now
 	p = machine.Proposal{
-		ID: strings.ToLower(rand.Text()[:16]), Opened: now, Until: now + account.Time(epochLife.Milliseconds()),
+		ID: strings.ToLower(rand.Text()[:16]), Opened: now, Until: now + account.Time(approvalPeriod.Milliseconds()),
 		Act: machine.Command{BeginEpoch: &from.act}, Roster: from.roster.Number, Needed: from.roster.Approvals,
 	}
 	*e = datadir.EpochRecord{Format: 1, Cluster: from.cluster, Order: machine.Encode(p)}
 	return &p, e.Write(o.cfg.Node.DataDir)
 }
 
-// approve adds the signatures, and asks for those that are missing.
-func (o *Restore) approve(from *source, p *machine.Proposal) error {
+// collectApprovals adds the signatures, and asks for those that are missing.
+func (o *Restore) collectApprovals(from *restoreSource, p *machine.Proposal) error {
 	read := func(path string) ([]byte, error) { return textfile.Read(path, textfile.Small) }
 	if err := from.checkApprovals(p, o.Approvals, read); !errors.Is(err, errTooFewApprovals) {
 		return err
@@ -286,8 +286,8 @@ func (o *Restore) approve(from *source, p *machine.Proposal) error {
 		"-f KEY %s`. Then run this command again, with each signature as --approval", len(p.Yes), p.Needed, path, machine.ActNamespace, datadir.EpochText))
 }
 
-// rebuild takes in the keys, and makes the disk of the backup.
-func (o *Restore) rebuild(ctx context.Context, from *source, engine cluster.Config) (*node.Identity, error) {
+// rebuildFromBackup imports the cluster's keys, and writes the backup's state to the disk.
+func (o *Restore) rebuildFromBackup(ctx context.Context, from *restoreSource, engine cluster.Config) (*node.Identity, error) {
 	if err := o.Safe.RememberNode(from.act.Member.Holder()); err != nil {
 		return nil, err
 	}
@@ -320,7 +320,7 @@ func (o *Restore) rebuild(ctx context.Context, from *source, engine cluster.Conf
 	err = files.Read(ctx, o.pool, engine, o.Say, func(cfg cluster.Config, files []cluster.BackupFile) (err error) {
 		disk, err = cluster.Restore(cfg, files, func(r cluster.Reader) (map[string][]byte, error) {
 			s := machine.State{Reader: r}
-			if err := o.learnOperators(s); err != nil {
+			if err := o.updateSafeRoster(s); err != nil {
 				return nil, err
 			}
 			return s.Revised(&from.roster, versions)
@@ -342,9 +342,9 @@ func (o *Restore) rebuild(ctx context.Context, from *source, engine cluster.Conf
 	return &id, errors.Join(err, disk.Close())
 }
 
-// learnOperators tells the safe of changes of the operators that the backup has, if there was no ceremony since. Then the present
+// updateSafeRoster tells the safe of changes of the operators that the backup has, if there was no ceremony since. Then the present
 // operators must sign: otherwise, one who was removed would come back.
-func (o *Restore) learnOperators(s machine.State) error {
+func (o *Restore) updateSafeRoster(s machine.State) error {
 	known, err := o.Safe.ReadRoster()
 	if err != nil {
 		return err
