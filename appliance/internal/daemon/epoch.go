@@ -77,7 +77,7 @@ func (n *Node) BeginEpoch(ctx context.Context, order []byte) error {
 		return err
 	}
 	if result.Outcome == account.Ended {
-		return errors.New(tooLate(r.Order.Act.BeginEpoch))
+		return errors.New(expiredApprovalMessage(r.Order.Act.BeginEpoch))
 	}
 	if result.Outcome != account.Done {
 		return fmt.Errorf("beginning the epoch: the state refuses what operators have signed: %v", result.Outcome)
@@ -85,8 +85,8 @@ func (n *Node) BeginEpoch(ctx context.Context, order []byte) error {
 	return nil
 }
 
-// tooLate says how to begin again when a restore was interrupted for longer than the approval lasts.
-func tooLate(q *machine.BeginEpoch) string {
+// expiredApprovalMessage says how to begin again when a restore was interrupted for longer than the approval lasts.
+func expiredApprovalMessage(q *machine.BeginEpoch) string {
 	if q.Transport == nil {
 		return "beginning the epoch: the approval is over. Delete " + datadir.EpochFile + " in the data directory, run this command again without " +
 			"--approval, and have operators sign the new text"

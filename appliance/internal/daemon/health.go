@@ -28,13 +28,13 @@ type healthServer struct {
 // readyTimeout bounds the question whether there is a quorum.
 const readyTimeout = 2 * time.Second
 
-// maxMonitors is how many connections may be open. Anybody who reaches the port can connect.
-const maxMonitors = 64
+// maxMonitorConnections is how many connections may be open. Anybody who reaches the port can connect.
+const maxMonitorConnections = 64
 
-// listenHealth starts the server if one is configured.
-func listenHealth(cfg *config.Config, log hclog.Logger) (*healthServer, error) {
+// startHealthServer starts the server if one is configured.
+func startHealthServer(cfg *config.Config, log hclog.Logger) (*healthServer, error) {
 	h := &healthServer{}
-	h.serve(http.NotFoundHandler(), func(context.Context) []node.Check {
+	h.setHandlers(http.NotFoundHandler(), func(context.Context) []node.Check {
 		return []node.Check{{Name: "module", Err: errors.New("the node is not up yet")}}
 	})
 	if cfg.API.MetricsListen == "" {
@@ -57,15 +57,15 @@ func (h *healthServer) listen(address string, log hclog.Logger) error {
 		MaxHeaderBytes: 8 << 10,
 	}
 	go func() {
-		if err := h.server.Serve(api.LimitListener(listener, maxMonitors)); !errors.Is(err, http.ErrServerClosed) {
+		if err := h.server.Serve(api.LimitListener(listener, maxMonitorConnections)); !errors.Is(err, http.ErrServerClosed) {
 			log.Error("monitoring is not answered any more", "error", err)
 		}
 	}()
 	return nil
 }
 
-// serve takes answers: those of the node once it is up.
-func (h *healthServer) serve(metrics http.Handler, ready func(context.Context) []node.Check) {
+// setHandlers replaces the metrics and the readiness checks. They are those of the node once it is up.
+func (h *healthServer) setHandlers(metrics http.Handler, ready func(context.Context) []node.Check) {
 	h.mux.Store(NewHealthHandler(metrics, ready))
 }
 

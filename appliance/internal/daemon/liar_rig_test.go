@@ -62,8 +62,8 @@ func takeOver(t *testing.T, r *rig.Rack) *liar {
 	t.Cleanup(func() { rig.Check(t, l.Close(t.Context())) })
 	l.Identity = must(datadir.ServingIdentity(cfg))
 	rig.Check(t, l.openEngine(t.Context()))
-	rig.Check(t, l.newNode("liar"))
-	server := must(l.newServer())
+	rig.Check(t, l.initNode("liar"))
+	server := must(l.newAPIServer())
 	front := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
 		lie, found := l.lies.Load(q.URL.Path[strings.LastIndexByte(q.URL.Path, '/')+1:])
 		if !found {
@@ -80,7 +80,7 @@ func takeOver(t *testing.T, r *rig.Rack) *liar {
 	listener, ended := tls.NewListener(server.Listener, server.TLS), make(chan error, 1)
 	server.Listener = must(net.Listen("tcp", "127.0.0.1:0")) // nobody asks there
 	go func() { _ = front.Serve(listener) }()
-	go func() { ended <- l.run(t.Context(), server, newSystemd()) }()
+	go func() { ended <- l.run(t.Context(), server, newSystemdNotifier()) }()
 	t.Cleanup(func() { rig.Check(t, errors.Join(front.Close(), <-ended)) })
 	l.await(t)
 	return l

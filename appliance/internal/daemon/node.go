@@ -42,8 +42,8 @@ func NewNode(cfg *config.Config, log hclog.Logger, pool node.Module) *Node {
 	return &Node{config: cfg, log: log, pool: pool, Machine: &machine.Machine{}}
 }
 
-// credentials are the node's certificate, with its key in the module, and the cluster's root.
-func (n *Node) credentials() (func() (*tls.Certificate, error), *x509.Certificate, error) {
+// loadTLSCredentials returns the node's certificate, with its key in the module, and the cluster's root.
+func (n *Node) loadTLSCredentials() (func() (*tls.Certificate, error), *x509.Certificate, error) {
 	chain, authority, err := n.Identity.Certificates()
 	if err != nil {
 		return nil, nil, err
@@ -60,8 +60,8 @@ func (n *Node) credentials() (func() (*tls.Certificate, error), *x509.Certificat
 	}, authority, nil
 }
 
-// keepChain replaces the node's certificate, for all connections from now on.
-func (n *Node) keepChain(chain []byte) error {
+// saveCertificateChain replaces the node's certificate, for all connections from now on.
+func (n *Node) saveCertificateChain(chain []byte) error {
 	id, err := datadir.ReadIdentity(n.config.Node.DataDir) // KeepLevel has changed it since the start
 	if err != nil {
 		return err
@@ -78,9 +78,8 @@ func (n *Node) keepChain(chain []byte) error {
 	return err
 }
 
-// engineConfig is the engine's.
 func (n *Node) engineConfig() (cluster.Config, error) {
-	certificate, authority, err := n.credentials()
+	certificate, authority, err := n.loadTLSCredentials()
 	if err != nil {
 		return cluster.Config{}, err
 	}
@@ -146,8 +145,8 @@ func (n *Node) openEngine(ctx context.Context) error {
 	return err
 }
 
-// newNode makes the node over the open engine.
-func (n *Node) newNode(version string) (err error) {
+// initNode sets n.node. The engine must be open.
+func (n *Node) initNode(version string) (err error) {
 	c := node.Config{
 		NodeID: n.config.Node.ID, Pool: n.pool, Engine: n.Engine, Members: n.Engine, Machine: n.Machine,
 		Memory: &datadir.Memory{Dir: n.config.Node.DataDir}, Log: n.log.Named("node"), Version: version,
@@ -155,7 +154,7 @@ func (n *Node) newNode(version string) (err error) {
 		Addresses: node.Addresses{
 			Cluster: n.config.ClusterAddress(), API: n.config.APIAddress(), Names: n.config.API.Names,
 		},
-		Chain: func() []byte { return n.Identity.Chain }, KeepChain: n.keepChain, // of one goroutine
+		Chain: func() []byte { return n.Identity.Chain }, KeepChain: n.saveCertificateChain, // of one goroutine
 	}
 	places, err := place.Open(n.config.Place.MMDB)
 	if err != nil {

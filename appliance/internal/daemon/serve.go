@@ -28,17 +28,17 @@ import (
 // closeTimeout bounds an orderly end: hand over the lead, finish requests, flush the state.
 const closeTimeout = 30 * time.Second
 
-// leastThreads is how many threads a node may use at least, unless GOMAXPROCS says otherwise. With fewer, calls that wait for the
+// minThreads is how many threads a node may use at least, unless GOMAXPROCS says otherwise. With fewer, calls that wait for the
 // disk can hold all of them, until Go's monitor thread notices. The timer slack makes it notice later: see slack.go.
-const leastThreads = 4
+const minThreads = 4
 
 // Serve runs a node until ctx ends.
 func Serve(ctx context.Context, cfg *config.Config, log hclog.Logger, version string) (err error) {
 	if os.Getenv("GOGC") == "" {
 		debug.SetGCPercent(module.GCPercent)
 	}
-	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < leastThreads {
-		runtime.GOMAXPROCS(leastThreads)
+	if os.Getenv("GOMAXPROCS") == "" && runtime.GOMAXPROCS(0) < minThreads {
+		runtime.GOMAXPROCS(minThreads)
 	}
 	restart, stop := signal.NotifyContext(ctx, syscall.SIGUSR1)
 	defer stop()
@@ -51,16 +51,16 @@ func Serve(ctx context.Context, cfg *config.Config, log hclog.Logger, version st
 	if err != nil {
 		return err
 	}
-	health, err := listenHealth(cfg, log)
+	health, err := startHealthServer(cfg, log)
 	if err != nil {
 		return err
 	}
 	defer health.close()
-	system := newSystemd()
+	system := newSystemdNotifier()
 	log.Info("starting", "node", id.NodeID, "cluster", id.ClusterID, "version", version)
 
 	pool, err := module.Await(ctx, cfg, log,
-		func(err error) { system.status("waiting for the module: " + err.Error()) })
+		func(err error) { system.notifyStatus("waiting for the module: " + err.Error()) })
 	if err != nil {
 		if ctx.Err() != nil {
 			return nil // told to end while it waited
@@ -82,22 +82,22 @@ func Serve(ctx context.Context, cfg *config.Config, log hclog.Logger, version st
 		}
 		return err
 	}
-	if err := n.newNode(version); err != nil {
+	if err := n.initNode(version); err != nil {
 		return err
 	}
-	server, err := n.newServer()
+	server, err := n.newAPIServer()
 	if err != nil {
 		return err
 	}
-	health.serve(server.API.Metrics(), n.node.Ready)
+	health.setHandlers(server.API.Metrics(), n.node.Ready)
 	serving, end := context.WithCancel(ctx)
 	defer end()
-	defer context.AfterFunc(restart, func() { n.awaitTurn(serving); end() })()
+	defer context.AfterFunc(restart, func() { n.awaitRestartTurn(serving); end() })()
 	return n.run(serving, server, system)
 }
 
-// awaitTurn returns when the other nodes can do without this one, or when ctx ends.
-func (n *Node) awaitTurn(ctx context.Context) {
+// awaitRestartTurn returns when the other nodes can do without this one, or when ctx ends.
+func (n *Node) awaitRestartTurn(ctx context.Context) {
 	said := ""
 	_ = n.Engine.AwaitTurn(ctx, func(why error) {
 		if why.Error() != said {
@@ -107,8 +107,8 @@ func (n *Node) awaitTurn(ctx context.Context) {
 	})
 }
 
-func (n *Node) newServer() (*api.Server, error) {
-	certificate, authority, err := n.credentials()
+func (n *Node) newAPIServer() (*api.Server, error) {
+	certificate, authority, err := n.loadTLSCredentials()
 	if err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func (n *Node) newServer() (*api.Server, error) {
 
 // run serves until ctx ends or a part fails, and ends the parts in order: the lead goes to another node while this one
 // still answers, then the API finishes what it has, then upkeep stops. The engine and the module are closed by Serve.
-func (n *Node) run(ctx context.Context, server *api.Server, system *systemd) error {
+func (n *Node) run(ctx context.Context, server *api.Server, system *systemdNotifier) error {
 	group, failed := errgroup.WithContext(context.WithoutCancel(ctx))
 	serving, stopServing := context.WithCancel(failed)
 	working, stopWorking := context.WithCancel(failed)
@@ -151,9 +151,9 @@ func (n *Node) run(ctx context.Context, server *api.Server, system *systemd) err
 		return server.Run(serving)
 	})
 	group.Go(func() error { return n.node.Run(working) })
-	group.Go(func() error { n.yieldWhenUnfit(working); return nil })
-	group.Go(func() error { system.run(working, n.statusLine, n.responsive); return nil })
-	system.ready()
+	group.Go(func() error { n.transferLeadershipWhenUnfit(working); return nil })
+	group.Go(func() error { system.runWatchdog(working, n.statusLine, n.probeEngine); return nil })
+	system.notifyReady()
 	n.log.Info("serving", "api", n.config.API.Listen, "cluster", n.config.Cluster.Listen)
 	if n.config.Audit.PublicListen != "" {
 		n.log.Info("the key-usage log is public", "address", n.config.Audit.PublicListen)
@@ -164,7 +164,7 @@ func (n *Node) run(ctx context.Context, server *api.Server, system *systemd) err
 	case <-failed.Done():
 		n.log.Error("ending: a part failed")
 	}
-	system.stopping()
+	system.notifyStopping()
 	handOver, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout/3)
 	if err := n.Engine.TransferLeadership(handOver); err != nil {
 		n.log.Debug("leadership was not handed over", "error", err) // a cluster of one has nobody to take it
@@ -183,18 +183,18 @@ func (n *Node) statusLine() string {
 		n.pool.State().Status, s.LogSize)
 }
 
-// responsive is for the watchdog: it returns when the engine answers, and hangs when the engine does.
-func (n *Node) responsive() { _ = n.Engine.Status() }
+// probeEngine is the watchdog's probe: it returns when the engine answers, and hangs when the engine does.
+func (n *Node) probeEngine() { _ = n.Engine.Status() }
 
-// unfitFor is how long a leader may be without its module, or without a disk that takes the key-usage log, before it
+// unfitGracePeriod is how long a leader may be without its module, or without a disk that takes the key-usage log, before it
 // hands over: it can't sign a new connection's handshake, or keep what it decides for others to read, so it must not be
 // the node that all others need. A hiccup shorter than this is not worth an election.
-const unfitFor = 2 * time.Second
+const unfitGracePeriod = 2 * time.Second
 
-// yieldWhenUnfit hands leadership over while this node's module is gone or its log's files can't be written, until ctx
+// transferLeadershipWhenUnfit hands leadership over while this node's module is gone or its log's files can't be written, until ctx
 // ends. It also keeps n.ready up to date.
-func (n *Node) yieldWhenUnfit(ctx context.Context) {
-	tick := time.NewTicker(unfitFor / 4)
+func (n *Node) transferLeadershipWhenUnfit(ctx context.Context) {
+	tick := time.NewTicker(unfitGracePeriod / 4)
 	defer tick.Stop()
 	var since time.Time // of trouble with the log
 	for {
@@ -205,7 +205,7 @@ func (n *Node) yieldWhenUnfit(ctx context.Context) {
 		}
 		n.ready.Store(n.pool.State().Status == hsm.Ready && n.node.Usable() == nil)
 		why := ""
-		if state := n.pool.State(); state.Status != hsm.Ready && time.Since(state.Since) >= unfitFor {
+		if state := n.pool.State(); state.Status != hsm.Ready && time.Since(state.Since) >= unfitGracePeriod {
 			why = "the module is gone: " + state.Reason
 		}
 		err := n.Engine.Log().Health()
@@ -214,7 +214,7 @@ func (n *Node) yieldWhenUnfit(ctx context.Context) {
 			since = time.Time{}
 		case since.IsZero():
 			since = time.Now()
-		case time.Since(since) >= unfitFor:
+		case time.Since(since) >= unfitGracePeriod:
 			why = "the key-usage log: " + err.Error()
 		}
 		if why == "" || n.Engine.Status().State != "leader" {

@@ -8,15 +8,15 @@ import (
 	"time"
 )
 
-// systemd tells the service manager how things are: sd_notify(3), a datagram of lines to the socket in $NOTIFY_SOCKET.
+// systemdNotifier tells the service manager how things are: sd_notify(3), a datagram of lines to the socket in $NOTIFY_SOCKET.
 // Without one every method does nothing.
-type systemd struct {
+type systemdNotifier struct {
 	socket   string
 	watchdog time.Duration // 0: none is wanted
 }
 
-func newSystemd() *systemd {
-	s := &systemd{socket: os.Getenv("NOTIFY_SOCKET")}
+func newSystemdNotifier() *systemdNotifier {
+	s := &systemdNotifier{socket: os.Getenv("NOTIFY_SOCKET")}
 	pid, usec := os.Getenv("WATCHDOG_PID"), os.Getenv("WATCHDOG_USEC")
 	if n, err := strconv.ParseInt(usec, 10, 64); err == nil && n > 0 &&
 		(pid == "" || pid == strconv.Itoa(os.Getpid())) {
@@ -25,14 +25,14 @@ func newSystemd() *systemd {
 	return s
 }
 
-func (s *systemd) ready() { s.notify("READY=1") }
+func (s *systemdNotifier) notifyReady() { s.notify("READY=1") }
 
-func (s *systemd) stopping() { s.notify("STOPPING=1") }
+func (s *systemdNotifier) notifyStopping() { s.notify("STOPPING=1") }
 
-func (s *systemd) status(line string) { s.notify("STATUS=" + line) }
+func (s *systemdNotifier) notifyStatus(line string) { s.notify("STATUS=" + line) }
 
 // notify drops what can't be sent: the service manager's trouble is not the node's.
-func (s *systemd) notify(state string) {
+func (s *systemdNotifier) notify(state string) {
 	if s.socket == "" {
 		return
 	}
@@ -48,9 +48,9 @@ func (s *systemd) notify(state string) {
 	_, _ = c.Write([]byte(state))
 }
 
-// run keeps the status line fresh and feeds the watchdog until ctx ends. A probe that hangs starves the watchdog, and
+// runWatchdog keeps the status line fresh and feeds the watchdog until ctx ends. A probe that hangs starves the watchdog, and
 // the service manager restarts the node: that is what it is for.
-func (s *systemd) run(ctx context.Context, line func() string, probe func()) {
+func (s *systemdNotifier) runWatchdog(ctx context.Context, line func() string, probe func()) {
 	if s.socket == "" {
 		return
 	}
@@ -65,7 +65,7 @@ func (s *systemd) run(ctx context.Context, line func() string, probe func()) {
 		if s.watchdog > 0 {
 			s.notify("WATCHDOG=1")
 		}
-		s.status(line())
+		s.notifyStatus(line())
 		select {
 		case <-ctx.Done():
 			return

@@ -37,8 +37,8 @@ func TestSystemdIsToldAndFed(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", path)
 	t.Setenv("WATCHDOG_USEC", "30000")
 	t.Setenv("WATCHDOG_PID", strconv.Itoa(os.Getpid()))
-	s := newSystemd()
-	s.ready()
+	s := newSystemdNotifier()
+	s.notifyReady()
 	if got := next(); got != "READY=1" {
 		t.Errorf("got %q", got)
 	}
@@ -48,7 +48,7 @@ func TestSystemdIsToldAndFed(t *testing.T) {
 	fed := 0
 	go func() {
 		defer close(ended)
-		s.run(ctx, func() string { return "line" }, func() {
+		s.runWatchdog(ctx, func() string { return "line" }, func() {
 			if fed++; fed > 2 {
 				<-hang // a probe that hangs starves the watchdog
 			}
@@ -61,7 +61,7 @@ func TestSystemdIsToldAndFed(t *testing.T) {
 	if all := strings.Join(got, " "); all != "WATCHDOG=1 STATUS=line WATCHDOG=1 STATUS=line" {
 		t.Errorf("got %s", all)
 	}
-	s.stopping() // the next thing that is heard: nothing came from the probe that hangs
+	s.notifyStopping() // the next thing that is heard: nothing came from the probe that hangs
 	if got := next(); got != "STOPPING=1" {
 		t.Errorf("got %q while the probe hangs", got)
 	}
@@ -72,15 +72,15 @@ func TestSystemdIsToldAndFed(t *testing.T) {
 
 func TestWithoutSystemdNothingIsSaid(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
-	s := newSystemd()
-	s.ready()
-	s.run(context.Background(), func() string { panic("asked") }, func() { panic("asked") })
+	s := newSystemdNotifier()
+	s.notifyReady()
+	s.runWatchdog(context.Background(), func() string { panic("asked") }, func() { panic("asked") })
 }
 
 func TestTheWatchdogOfAnotherProcessIsNotFed(t *testing.T) {
 	t.Setenv("WATCHDOG_USEC", "30000")
 	t.Setenv("WATCHDOG_PID", "1")
-	if s := newSystemd(); s.watchdog != 0 {
+	if s := newSystemdNotifier(); s.watchdog != 0 {
 		t.Errorf("got %v", s.watchdog)
 	}
 }
