@@ -33,13 +33,13 @@ type Summary struct {
 	Retired  []uint32 `json:"retired,omitzero"`
 }
 
-func (d *Summary) anything() bool {
+func (d *Summary) hasChanges() bool {
 	return len(d.Nodes)+len(d.Made)+len(d.Retired)+d.Resealed > 0
 }
 
 // Ceremony does one task after the other. The cluster's state has the progress, so it can be killed at any point.
 func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.Time) (*Summary, error) {
-	known, err := s.meet(ctx, cluster)
+	known, err := s.loadOrConfirmRoster(ctx, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -50,16 +50,16 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 	report := wire.SafeReport{}
 	said, busy, waited := time.Now(), time.Now(), false
 	for {
-		if report.Versions, err = s.versions(ctx); err != nil {
+		if report.Versions, err = s.wrappingKeyVersions(ctx); err != nil {
 			return nil, err
 		}
 		report.Roster = known.Number
-		if err := s.sign(ctx, known, &report); err != nil {
+		if err := s.signReport(ctx, known, &report); err != nil {
 			return nil, err
 		}
 		task, err := cluster.Ceremony(ctx, report)
 		if lost := errors.Is(err, client.ErrUnknownOutcome) || errors.Is(err, client.ErrUnavailable); lost && ctx.Err() == nil &&
-			time.Since(busy) < patience {
+			time.Since(busy) < nodeWaitTimeout {
 			continue // a node has died: saying the same twice is harmless
 		}
 		if err != nil {
@@ -73,7 +73,7 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 		report.Wrapped, report.Resealed = nil, nil
 		switch {
 		case task.Order != nil:
-			if err := s.carryOut(ctx, known, task, &report, done); err != nil {
+			if err := s.executeOrder(ctx, known, task, &report, done); err != nil {
 				return nil, err
 			}
 		case task.Offer != nil:
@@ -86,7 +86,7 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 				s.Say("sealed %d seeds again; about %d are left", done.Resealed, task.SeedsLeft)
 				said = time.Now()
 			}
-			if err := s.reseal(ctx, task.Reseal, &report); err != nil {
+			if err := s.resealBlobs(ctx, task.Reseal, &report); err != nil {
 				return nil, err
 			}
 		default:
@@ -97,22 +97,22 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 			key := seen.WrappingKey
 			spreading := key.Next != 0 || len(key.Retirable) < len(key.Old) && key.SeedsDamaged == 0 || len(task.Held) > 0
 			switch {
-			case !spreading && (done.anything() || time.Now().After(until)):
+			case !spreading && (done.hasChanges() || time.Now().After(until)):
 				if key.SeedsDamaged > 0 {
 					s.Say("%d seeds are damaged and can't be sealed again. The log of a node names them. Remove their "+
 						"credentials, or give them up with `strongroom key retire VERSION --lose %[1]d`", key.SeedsDamaged)
 				}
 				s.Say("nothing waits for the safe")
 				return done, nil
-			case spreading && time.Since(busy) > patience && time.Now().After(until):
+			case spreading && time.Since(busy) > nodeWaitTimeout && time.Now().After(until):
 				s.Say("stopped waiting for %s. If a node is only down, start it. If it is stolen or lost, remove it with `strongroom "+
 					"node remove ID`. Then run this command again. If a stolen node may have got the new version, rotate the key once more",
-					awaited(task, key))
+					describeAwaitedNodes(task, key))
 				return done, nil
 			case time.Since(busy) > 2*time.Second && (!waited || time.Since(said) > 10*time.Second):
 				what := "an approved act"
 				if spreading {
-					what = awaited(task, key)
+					what = describeAwaitedNodes(task, key)
 				}
 				s.Say("waiting for %s", what)
 				said, waited = time.Now(), true
@@ -128,8 +128,8 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 	}
 }
 
-// awaited says which nodes have to do what. A node of an earlier release names none.
-func awaited(task *wire.SafeTask, key wire.WrappingKey) string {
+// describeAwaitedNodes says which nodes have to do what. A node of an earlier release names none.
+func describeAwaitedNodes(task *wire.SafeTask, key wire.WrappingKey) string {
 	who := "all nodes"
 	if len(task.Behind) > 0 {
 		who = "node " + strings.Join(task.Behind, " and node ")
@@ -140,11 +140,11 @@ func awaited(task *wire.SafeTask, key wire.WrappingKey) string {
 	return fmt.Sprintf("%s to confirm version %d of the wrapping key", who, max(key.Active, key.Next))
 }
 
-// patience is how long a ceremony waits for nodes that take in a new version. They do it within seconds, or are down.
-const patience = time.Minute
+// nodeWaitTimeout is how long a ceremony waits for nodes that take in a new version. They do it within seconds, or are down.
+const nodeWaitTimeout = time.Minute
 
-// meet reads who the operators are. The first time, somebody who knows them has to say that they are right.
-func (s *Safe) meet(ctx context.Context, cluster *client.Client) (*TrustedRoster, error) {
+// loadOrConfirmRoster reads who the operators are. The first time, somebody who knows them has to say that they are right.
+func (s *Safe) loadOrConfirmRoster(ctx context.Context, cluster *client.Client) (*TrustedRoster, error) {
 	known, err := s.ReadRoster()
 	if known != nil || err != nil {
 		return known, err
@@ -173,17 +173,17 @@ func (s *Safe) meet(ctx context.Context, cluster *client.Client) (*TrustedRoster
 	return known, s.KeepRoster(known)
 }
 
-// carryOut does what operators have approved, and adds it to the next report.
-func (s *Safe) carryOut(
+// executeOrder does what operators have approved, and adds it to the next report.
+func (s *Safe) executeOrder(
 	ctx context.Context, known *TrustedRoster, task *wire.SafeTask, report *wire.SafeReport, done *Summary,
 ) error {
-	p, err := known.verify(task.Order)
+	p, err := known.verifyOrder(task.Order)
 	if err != nil {
 		return err
 	}
 	switch {
 	case p.Act.SetRoster != nil:
-		known.replace(p.Act.SetRoster)
+		known.replaceOperators(p.Act.SetRoster)
 		s.Say("the operators have changed")
 		return s.KeepRoster(known)
 	case p.Act.ApproveNode != nil:
@@ -191,7 +191,7 @@ func (s *Safe) carryOut(
 		if time.Now().UnixMilli() > int64(p.Until) { // nobody has signed admit.Until
 			return fmt.Errorf("the approval of node %s is over; is the clock of this machine right?", admit.Member.ID)
 		}
-		if !known.admits(admit) {
+		if !known.canAdmitNode(admit) {
 			err := fmt.Errorf("the approval of node %s is from before version %d of the wrapping key, which is not for this node. If it "+
 				"was removed, look at the node that answers. If it still waits to join, give it a new node.id", admit.Member.ID, known.Version)
 			if slices.Contains(report.Refused, admit.Member.ID) {
@@ -201,12 +201,12 @@ func (s *Safe) carryOut(
 			report.Refused = append(report.Refused, admit.Member.ID)
 			return nil
 		}
-		known.joins(admit.Member.Holder())
+		known.recordJoinedNode(admit.Member.Holder())
 		if err := s.KeepRoster(known); err != nil {
 			return err
 		}
 		to := recipient{admit.Member.ID, admit.Transport, hsm.AllKeys, admit.Boot}
-		if report.Wrapped, err = s.wrapFor(ctx, known, to); err != nil {
+		if report.Wrapped, err = s.wrapKeysFor(ctx, known, to); err != nil {
 			return err
 		}
 		done.Nodes = append(done.Nodes, admit.Member.ID)
@@ -215,10 +215,10 @@ func (s *Safe) carryOut(
 			return errors.Join(err, fmt.Errorf("version %d of the wrapping key is for another safe, with the key SHA-256 %x: use that one",
 				p.Act.RotateKey.Version, sha256.Sum256(p.Act.RotateKey.Safe)))
 		}
-		if err := known.newer(p.Act.RotateKey, report.Versions); err != nil {
+		if err := known.checkRotationIsCurrent(p.Act.RotateKey, report.Versions); err != nil {
 			return err
 		}
-		known.makes(p.Act.RotateKey)
+		known.recordKeyRotation(p.Act.RotateKey)
 		if err := s.KeepRoster(known); err != nil { // first: without it, no node could get the key
 			return err
 		}
@@ -228,7 +228,7 @@ func (s *Safe) carryOut(
 		failpoint.Hit("safe-made")
 	case p.Act.RetireKey != nil:
 		version := p.Act.RetireKey.Version
-		if !known.destroyed(version, slices.Max(report.Versions), task.Held) {
+		if !known.isDestroyedByMajority(version, slices.Max(report.Versions), task.Held) {
 			return fmt.Errorf("the safe keeps version %d of the wrapping key: most of the nodes that it knows have not signed that they "+
 				"have destroyed theirs. Look at the node that answers. If it is right, run strongroom key rotate, and then this again", version)
 		}
@@ -248,11 +248,11 @@ func (s *Safe) wrapForMember(ctx context.Context, known *TrustedRoster, raw []by
 	if err := machine.Decode(raw, &offer); err != nil {
 		return nil, fmt.Errorf("reading a transport key: %w", err)
 	}
-	if !known.allows(&offer) {
+	if !known.canWrapForOffer(&offer) {
 		return nil, fmt.Errorf("operators have not approved version %d of the wrapping key for node %s with this transport key. Look at "+
 			"this node, and at the one that answers", offer.Version, offer.Node)
 	}
-	return s.wrapFor(ctx, known, recipient{offer.Node, offer.Transport, offer.Version, nil})
+	return s.wrapKeysFor(ctx, known, recipient{offer.Node, offer.Transport, offer.Version, nil})
 }
 
 // recipient is a node for which the safe wraps keys.
@@ -263,8 +263,8 @@ type recipient struct {
 	boot      []byte // proof of a new node, or nil
 }
 
-// wrapFor wraps keys to a transport key, and signs them.
-func (s *Safe) wrapFor(ctx context.Context, known *TrustedRoster, to recipient) (*wire.WrappedKeys, error) {
+// wrapKeysFor wraps keys to a transport key, and signs them.
+func (s *Safe) wrapKeysFor(ctx context.Context, known *TrustedRoster, to recipient) (*wire.WrappedKeys, error) {
 	s.Say("node %s: wrapping the keys for the transport key with the SHA-256 %x", to.id, sha256.Sum256(to.transport))
 	if _, err := s.AsOfficer(ctx, to.transport, giveNothing); err != nil {
 		return nil, err
@@ -273,7 +273,7 @@ func (s *Safe) wrapFor(ctx context.Context, known *TrustedRoster, to recipient) 
 	if err != nil {
 		return nil, err
 	}
-	if err := lockKeys(&pack, to, s.pool.Info()); err != nil {
+	if err := lockKeysToTPM(&pack, to, s.pool.Info()); err != nil {
 		return nil, err
 	}
 	keys := machine.Encode(pack)
@@ -282,10 +282,10 @@ func (s *Safe) wrapFor(ctx context.Context, known *TrustedRoster, to recipient) 
 	return &wire.WrappedKeys{Node: to.id, Keys: keys, Signature: signature}, err
 }
 
-// lockKeys encrypts the keys of the cluster for the TPM that has signed a boot proof. So a node that has made its proof in
+// lockKeysToTPM encrypts the keys of the cluster for the TPM that has signed a boot proof. So a node that has made its proof in
 // software can't open them. Nor can one whose module is a TPM, but whose transport key was made in software. Without a
 // certificate of the TPM's maker, the keys stay as they are.
-func lockKeys(pack *hsm.KeyPackage, to recipient, own hsm.Info) error {
+func lockKeysToTPM(pack *hsm.KeyPackage, to recipient, own hsm.Info) error {
 	if to.boot == nil {
 		return nil
 	}

@@ -27,7 +27,7 @@ func (s *Safe) CheckFor(ctx context.Context, node *config.Config) (*pkcs11.Repor
 	if err != nil {
 		return nil, err
 	}
-	if err := samePlan(cfg, node); err != nil {
+	if err := checkCompatibleWithNode(cfg, node); err != nil {
 		return nil, err
 	}
 	self, err := os.Executable()
@@ -45,8 +45,8 @@ func (s *Safe) CheckFor(ctx context.Context, node *config.Config) (*pkcs11.Repor
 	return &report, wire.UnmarshalStrict(out.Bytes(), &report)
 }
 
-// samePlan refuses a safe that can't be that of the node, whatever its hardware can do.
-func samePlan(safe, node *config.Config) error {
+// checkCompatibleWithNode refuses a safe that can't be that of the node, whatever its hardware can do.
+func checkCompatibleWithNode(safe, node *config.Config) error {
 	if safe.Module.Kind != node.Module.Kind {
 		return fmt.Errorf("module.kind is %q for the node and %q for the safe; a cluster has one kind", node.Module.Kind, safe.Module.Kind)
 	}
@@ -66,11 +66,11 @@ func samePlan(safe, node *config.Config) error {
 
 // Check is the process that CheckFor starts. A wrong PIN says nothing about the hardware, so it is an error.
 func (s *Safe) Check(ctx context.Context) (*pkcs11.Report, error) {
-	cfg, err := s.prepare()
+	cfg, err := s.loadConfigAndHarden()
 	if err != nil {
 		return nil, err
 	}
-	if err := s.askPIN(); err != nil {
+	if err := s.askOfficerPIN(); err != nil {
 		return nil, err
 	}
 	if cfg.Module.Kind == config.TPM {

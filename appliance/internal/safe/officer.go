@@ -24,7 +24,7 @@ const OfficerCommand = "as-officer"
 // as officer and as user. To found a cluster, or to restore it, that process also wraps the keys (FirstKeys, CBOR): SoftHSM
 // reads its configuration once, so a process can't work with the tokens of the safe and of a node.
 func (s *Safe) AsOfficer(ctx context.Context, transport []byte, give string) ([]byte, error) {
-	if err := s.askPIN(); err != nil {
+	if err := s.askOfficerPIN(); err != nil {
 		return nil, err
 	}
 	self, err := os.Executable()
@@ -43,24 +43,24 @@ func (s *Safe) AsOfficer(ctx context.Context, transport []byte, give string) ([]
 			return nil, errors.Join(err, stdin.Close())
 		}
 	}
-	if err := errors.Join(stdin.Close(), s.unwatched(c.Run)); err != nil {
+	if err := errors.Join(stdin.Close(), s.runWithoutPings(c.Run)); err != nil {
 		why := strings.TrimPrefix(strings.TrimSpace(said.String()), "strongroom: ")
 		return nil, term.WithExit(term.ExitFailure, fmt.Errorf("asking the safe as its security officer: %s", why))
 	}
 	return wrapped.Bytes(), nil
 }
 
-// unwatched keeps pings away while another process writes to the safe's token. SoftHSM can take a file that is being written for a
-// damaged one, and then doesn't find the officer's key.
-func (s *Safe) unwatched(run func() error) error {
+// runWithoutPings keeps pings away while another process writes to the safe's token. SoftHSM can take a file that is being written for
+// a damaged one, and then doesn't find the officer's key.
+func (s *Safe) runWithoutPings(run func() error) error {
 	if s.pool == nil {
 		return run()
 	}
 	return s.pool.Unwatched(run)
 }
 
-// askPIN asks once.
-func (s *Safe) askPIN() (err error) {
+// askOfficerPIN asks only the first time.
+func (s *Safe) askOfficerPIN() (err error) {
 	if s.pin == nil {
 		s.pin, err = s.Secret("PIN of the safe's security officer")
 	}

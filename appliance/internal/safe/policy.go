@@ -27,8 +27,8 @@ type TrustedRoster struct {
 // RosterFile has the TrustedRoster, next to the configuration of the safe.
 const RosterFile = "operators.json"
 
-// verify reads an order, and checks that these operators have signed it.
-func (r *TrustedRoster) verify(order []byte) (*machine.Proposal, error) {
+// verifyOrder reads an order, and checks that these operators have signed it.
+func (r *TrustedRoster) verifyOrder(order []byte) (*machine.Proposal, error) {
 	var p machine.Proposal
 	if err := machine.Decode(order, &p); err != nil {
 		return nil, fmt.Errorf("reading an approved proposal: %w", err)
@@ -50,8 +50,8 @@ func (r *TrustedRoster) verify(order []byte) (*machine.Proposal, error) {
 	return &p, nil
 }
 
-// replace takes the operators that the former ones have approved.
-func (r *TrustedRoster) replace(q *machine.SetRoster) {
+// replaceOperators takes the operators that the former ones have approved.
+func (r *TrustedRoster) replaceOperators(q *machine.SetRoster) {
 	if r.Former == nil {
 		r.Former = map[uint32]wire.Roster{}
 	}
@@ -75,20 +75,20 @@ func (r *TrustedRoster) CatchUp(s machine.State) (changed bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		p, err := r.verify(machine.Encode(next))
+		p, err := r.verifyOrder(machine.Encode(next))
 		if err != nil {
 			return false, err
 		}
 		if p.Act.SetRoster == nil {
 			return false, fmt.Errorf("the backup has the proposal %s in the place of a change of the operators: use another backup", p.ID)
 		}
-		r.replace(p.Act.SetRoster)
+		r.replaceOperators(p.Act.SetRoster)
 	}
 	return true, nil
 }
 
-// member finds a node by its id; nil if the safe doesn't know it.
-func (r *TrustedRoster) member(id string) *machine.KeyHolder {
+// findNode finds a node by its id; nil if the safe doesn't know it.
+func (r *TrustedRoster) findNode(id string) *machine.KeyHolder {
 	all := slices.Concat(r.Joined, r.Nodes)
 	if i := slices.IndexFunc(all, func(n machine.KeyHolder) bool { return n.ID == id }); i >= 0 {
 		return &all[i]
@@ -96,13 +96,13 @@ func (r *TrustedRoster) member(id string) *machine.KeyHolder {
 	return nil
 }
 
-// joins remembers a node that operators have let in.
-func (r *TrustedRoster) joins(n machine.KeyHolder) {
+// recordJoinedNode remembers a node that operators have let in.
+func (r *TrustedRoster) recordJoinedNode(n machine.KeyHolder) {
 	r.Joined = append(slices.DeleteFunc(r.Joined, func(old machine.KeyHolder) bool { return old.ID == n.ID }), n)
 }
 
-// makes takes the nodes that operators have approved a version for. The others that have keys are gone for good.
-func (r *TrustedRoster) makes(q *machine.RotateKey) {
+// recordKeyRotation records the nodes that operators have approved a version for. The others that have keys are gone for good.
+func (r *TrustedRoster) recordKeyRotation(q *machine.RotateKey) {
 	for _, n := range slices.Concat(r.Nodes, r.Joined) {
 		if !slices.ContainsFunc(q.Nodes, func(m machine.KeyHolder) bool { return m.ID == n.ID }) && !slices.Contains(r.Gone, n.ID) {
 			r.Gone = append(r.Gone, n.ID)
@@ -111,25 +111,25 @@ func (r *TrustedRoster) makes(q *machine.RotateKey) {
 	r.Version, r.Nodes, r.Joined = q.Version, q.Nodes, nil
 }
 
-// admits says whether an approval still lets a node in. Its signatures stay good after the node was removed. Somebody who has stolen the
-// node could show it, to get the version that was made to lock them out.
-func (r *TrustedRoster) admits(a *machine.ApproveNode) bool {
+// canAdmitNode says whether an approval still lets a node in. Its signatures stay good after the node was removed. Somebody who has
+// stolen the node could show it, to get the version that was made to lock them out.
+func (r *TrustedRoster) canAdmitNode(a *machine.ApproveNode) bool {
 	i := slices.IndexFunc(r.Nodes, func(n machine.KeyHolder) bool { return n.ID == a.Member.ID })
 	return !slices.Contains(r.Gone, a.Member.ID) && (i < 0 || r.Nodes[i].Equal(a.Member.Holder()))
 }
 
-// allows says whether the newest version may be wrapped to a transport key: operators have named the node when they
+// canWrapForOffer says whether the newest version may be wrapped to a transport key: operators have named the node when they
 // approved this version. The key is the one with which the node has joined, if its module keeps that. Otherwise the
 // node's identity key has signed it. So no other node can put one of its own there, and only root on this node can.
-func (r *TrustedRoster) allows(q *machine.OfferKey) bool {
+func (r *TrustedRoster) canWrapForOffer(q *machine.OfferKey) bool {
 	i := slices.IndexFunc(r.Nodes, func(n machine.KeyHolder) bool { return n.ID == q.Node })
 	return i >= 0 && q.Version == r.Version && r.Nodes[i].Takes(q.Transport) &&
 		machine.Signed(r.Nodes[i].Key, q.Text(r.ClusterID), q.Signature)
 }
 
-// destroyed says whether most nodes have signed that they have destroyed a version. Operators may have signed to retire it too
-// early. The cluster refuses that then, but one node alone could still show their signatures.
-func (r *TrustedRoster) destroyed(version, newest uint32, held [][]byte) bool {
+// isDestroyedByMajority says whether most nodes have signed that they have destroyed a version. Operators may have signed to retire it
+// too early. The cluster refuses that then, but one node alone could still show their signatures.
+func (r *TrustedRoster) isDestroyedByMajority(version, newest uint32, held [][]byte) bool {
 	nodes, agree := map[string]bool{}, 0
 	for _, n := range slices.Concat(r.Joined, r.Nodes) {
 		if nodes[n.ID] {
@@ -147,12 +147,12 @@ func (r *TrustedRoster) destroyed(version, newest uint32, held [][]byte) bool {
 	return agree >= audit.Majority(len(nodes))
 }
 
-// newer refuses an approval that was carried out before, or that a newer one has replaced. A node that was removed
+// checkRotationIsCurrent refuses an approval that was carried out before, or that a newer one has replaced. A node that was removed
 // since could show it, to get the version that was made to lock it out. It also refuses one that gives a node other
 // keys than it has joined with: operators have signed what a node showed them, and may not have compared its hashes.
-func (r *TrustedRoster) newer(q *machine.RotateKey, have []uint32) error {
+func (r *TrustedRoster) checkRotationIsCurrent(q *machine.RotateKey, have []uint32) error {
 	for _, n := range q.Nodes {
-		if known := r.member(n.ID); known != nil && !known.Equal(n) {
+		if known := r.findNode(n.ID); known != nil && !known.Equal(n) {
 			return fmt.Errorf("the approval of version %d of the wrapping key names other keys of node %s than it has "+
 				"joined with. Look at this node, and at the one that has shown the proposal", q.Version, n.ID)
 		}

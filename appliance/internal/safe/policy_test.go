@@ -112,12 +112,12 @@ func TestPolicyNeedsTheSignaturesOfItsOperators(t *testing.T) {
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			known := TrustedRoster{ClusterID: "c", Roster: api.WireRoster(&former)}
-			known.replace(&machine.SetRoster{Roster: present})
+			known.replaceOperators(&machine.SetRoster{Roster: present})
 			p := x.order.signed(t, machine.ActNamespace)
 			if x.forge != nil {
 				x.forge(&p)
 			}
-			_, err := known.verify(machine.Encode(p))
+			_, err := known.verifyOrder(machine.Encode(p))
 			checkRefusal(t, err, x.refused)
 		})
 	}
@@ -181,9 +181,9 @@ func TestPolicyWrapsAVersionOnlyForApprovedNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		keys[id] = key
-		known.joins(machine.KeyHolder{ID: id, Key: public, Transport: transport[:]})
+		known.recordJoinedNode(machine.KeyHolder{ID: id, Key: public, Transport: transport[:]})
 	}
-	known.makes(&machine.RotateKey{Version: 3, Nodes: known.Joined[:2]})
+	known.recordKeyRotation(&machine.RotateKey{Version: 3, Nodes: known.Joined[:2]})
 	for _, x := range []struct {
 		name, node, signer, cluster, transport string
 		version                                uint32
@@ -202,7 +202,7 @@ func TestPolicyWrapsAVersionOnlyForApprovedNodes(t *testing.T) {
 		if q.Signature, err = ecdsa.SignASN1(rand.Reader, keys[x.signer], digest[:]); err != nil {
 			t.Fatal(err)
 		}
-		if got := known.allows(q); got != x.want {
+		if got := known.canWrapForOffer(q); got != x.want {
 			t.Errorf("%s: %v, want %v", x.name, got, x.want)
 		}
 	}

@@ -14,16 +14,16 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// reseal seals blobs again, under the newest version, and adds them to the report. It needs the security officer once.
-func (s *Safe) reseal(ctx context.Context, blobs []wire.SealedBlob, report *wire.SafeReport) error {
+// resealBlobs seals blobs again, under the newest version, and adds them to the report. It needs the security officer once.
+func (s *Safe) resealBlobs(ctx context.Context, blobs []wire.SealedBlob, report *wire.SafeReport) error {
 	s.pool.SealUnder(slices.Max(report.Versions))
 	for _, b := range blobs {
-		was, blob, err := s.resealOne(ctx, b)
+		was, blob, err := s.resealBlob(ctx, b)
 		if errors.Is(err, hsm.ErrNoKey) {
 			if err := s.startResealing(ctx); err != nil {
 				return err
 			}
-			was, blob, err = s.resealOne(ctx, b)
+			was, blob, err = s.resealBlob(ctx, b)
 		}
 		if err != nil { // the node looks whether the seed is damaged
 			if err = node.ModuleError("sealing a seed again", err); errors.Is(err, node.ErrUnavailable) {
@@ -38,8 +38,8 @@ func (s *Safe) reseal(ctx context.Context, blobs []wire.SealedBlob, report *wire
 	return nil
 }
 
-// resealOne returns the arguments of machine.NewResealed. It reads only the fields that PlacedSeed.Hash covers.
-func (s *Safe) resealOne(ctx context.Context, b wire.SealedBlob) (was [sha256.Size]byte, next []byte, err error) {
+// resealBlob returns the arguments of machine.NewResealed. It reads only the fields that PlacedSeed.Hash covers.
+func (s *Safe) resealBlob(ctx context.Context, b wire.SealedBlob) (was [sha256.Size]byte, next []byte, err error) {
 	if b.Placed == nil {
 		next, err = s.pool.Reseal(ctx, b.Version, b.Blob)
 		return sha256.Sum256(b.Blob), next, err
@@ -58,8 +58,8 @@ func (s *Safe) resealOne(ctx context.Context, b wire.SealedBlob) (was [sha256.Si
 	return placed.Hash(), machine.Encode(seed), err
 }
 
-// sign signs what the safe has sealed again. It also signs an empty list: nodes name accounts only to the safe.
-func (s *Safe) sign(ctx context.Context, known *TrustedRoster, report *wire.SafeReport) (err error) {
+// signReport signs what the safe has sealed again. It also signs an empty list: nodes name accounts only to the safe.
+func (s *Safe) signReport(ctx context.Context, known *TrustedRoster, report *wire.SafeReport) (err error) {
 	if len(report.Versions) == 0 { // the node says what is wrong with this safe
 		return nil
 	}

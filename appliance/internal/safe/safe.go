@@ -32,7 +32,7 @@ type Safe struct {
 
 // Open logs in to the safe as its user.
 func (s *Safe) Open(ctx context.Context) error {
-	cfg, err := s.prepare()
+	cfg, err := s.loadConfigAndHarden()
 	if err != nil {
 		return err
 	}
@@ -43,11 +43,11 @@ func (s *Safe) Open(ctx context.Context) error {
 	return err
 }
 
-// singleProcess is 1 by default. Then nShield's library doesn't see the key that the officer's process has made.
-const singleProcess = "CKNFAST_ASSUME_SINGLE_PROCESS"
+// nShieldSingleProcessEnv is 1 by default. Then nShield's library doesn't see the key that the officer's process has made.
+const nShieldSingleProcessEnv = "CKNFAST_ASSUME_SINGLE_PROCESS"
 
-// prepare reads the configuration. It comes before the safe's library is loaded.
-func (s *Safe) prepare() (*config.Config, error) {
+// loadConfigAndHarden must be called before the safe's library is loaded.
+func (s *Safe) loadConfigAndHarden() (*config.Config, error) {
 	cfg, err := config.LoadSafe(s.Path)
 	if err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func (s *Safe) prepare() (*config.Config, error) {
 	if err := module.Harden(); err != nil {
 		s.Say("this process could not be hardened: %v", err)
 	}
-	return cfg, os.Setenv(singleProcess, "0")
+	return cfg, os.Setenv(nShieldSingleProcessEnv, "0")
 }
 
 // Close forgets the PIN.
@@ -79,7 +79,7 @@ func (s *Safe) ShowKey(ctx context.Context) ([]byte, error) {
 	return key, err
 }
 
-func (s *Safe) versions(ctx context.Context) ([]uint32, error) {
+func (s *Safe) wrappingKeyVersions(ctx context.Context) ([]uint32, error) {
 	return module.WrappingVersions(ctx, s.pool)
 }
 
@@ -105,8 +105,8 @@ func (s *Safe) KeepRoster(r *TrustedRoster) error {
 	return nil
 }
 
-// ReserveEpoch gives an epoch a number that no other restore has got. Otherwise two nodes that were restored from the same backup could sign
-// under the same one. The last node needs no safe.
+// ReserveEpoch gives an epoch a number that no other restore has got. Otherwise two nodes that were restored from the same backup could
+// sign under the same one. The last node needs no safe.
 func (s *Safe) ReserveEpoch(q *machine.BeginEpoch) error {
 	if s.Path == "" {
 		return nil
@@ -128,6 +128,6 @@ func (s *Safe) RememberNode(n machine.KeyHolder) error {
 	if err != nil {
 		return err
 	}
-	known.joins(n)
+	known.recordJoinedNode(n)
 	return s.KeepRoster(known)
 }

@@ -55,9 +55,9 @@ func TestTheSafeCarriesNoOldApprovalOut(t *testing.T) {
 		{"one that the token has", 4, []machine.KeyHolder{two}, []uint32{4}, false},
 	} {
 		known := TrustedRoster{Version: 3, Nodes: []machine.KeyHolder{two}}
-		known.joins(swapped) // of a request that operators have approved first
-		known.joins(three)
-		err := known.newer(&machine.RotateKey{Version: x.version, Nodes: x.nodes}, x.have)
+		known.recordJoinedNode(swapped) // of a request that operators have approved first
+		known.recordJoinedNode(three)
+		err := known.checkRotationIsCurrent(&machine.RotateKey{Version: x.version, Nodes: x.nodes}, x.have)
 		if (err == nil) != x.fresh {
 			t.Errorf("%s: %v", x.name, err)
 		}
@@ -136,27 +136,27 @@ func TestTheSafeKeepsAVersionUntilMostNodesHaveDestroyedIt(t *testing.T) {
 		{"the safe knows no nodes", nobody, [][]byte{mine}, false},
 		{"two of three", known, [][]byte{mine, held("n3", "n3", 2)}, true},
 	} {
-		if got := x.known.destroyed(1, 2, x.held); got != x.want {
+		if got := x.known.isDestroyedByMajority(1, 2, x.held); got != x.want {
 			t.Errorf("%s: %v, want %v", x.name, got, x.want)
 		}
 		if x.want {
-			known.replace(&machine.SetRoster{}) // the nodes took so long that the operators have changed
-			if _, err := known.verify(order); err != nil {
+			known.replaceOperators(&machine.SetRoster{}) // the nodes took so long that the operators have changed
+			if _, err := known.verifyOrder(order); err != nil {
 				t.Error(err)
 			}
 			continue // testdata/script/key.txtar has a safe that destroys it
 		}
 		s := &Safe{Terminal: &term.Terminal{Out: io.Discard, Err: io.Discard}}
 		report := &wire.SafeReport{Versions: []uint32{1, 2}}
-		err := s.carryOut(t.Context(), &x.known, &wire.SafeTask{Order: order, Held: x.held}, report, &Summary{})
+		err := s.executeOrder(t.Context(), &x.known, &wire.SafeTask{Order: order, Held: x.held}, report, &Summary{})
 		if !strings.Contains(fmt.Sprint(err), "the safe keeps version 1") {
 			t.Errorf("%s: %v", x.name, err)
 		}
 	}
 }
 
-// TestTheSafeLetsNoRemovedNodeIn: a thief with a node shows the approval with which it has joined. It has good signatures, and nobody has
-// signed its admit.Until.
+// TestTheSafeLetsNoRemovedNodeIn: a thief with a node shows the approval with which it has joined. It has good signatures, and nobody
+// has signed its admit.Until.
 func TestTheSafeLetsNoRemovedNodeIn(t *testing.T) {
 	roster, sign := operators(t)
 	order := func(id, key string, life time.Duration) []byte {
@@ -167,10 +167,10 @@ func TestTheSafeLetsNoRemovedNodeIn(t *testing.T) {
 	}
 	known := &TrustedRoster{ClusterID: "c", Roster: api.WireRoster(&roster)}
 	for _, id := range []string{"n1", "n2", "n3"} {
-		known.joins(machine.KeyHolder{ID: id, Key: []byte(id)})
+		known.recordJoinedNode(machine.KeyHolder{ID: id, Key: []byte(id)})
 	}
 	for version, left := range [][]machine.KeyHolder{known.Joined[:2], known.Joined[:1]} {
-		known.makes(&machine.RotateKey{Version: uint32(version) + 2, Nodes: left})
+		known.recordKeyRotation(&machine.RotateKey{Version: uint32(version) + 2, Nodes: left})
 	}
 	missing := errors.New("the safe would wrap the keys")
 	for _, x := range []struct {
@@ -188,7 +188,7 @@ func TestTheSafeLetsNoRemovedNodeIn(t *testing.T) {
 		said := &strings.Builder{}
 		s := &Safe{Terminal: &term.Terminal{In: iotest.ErrReader(missing), Out: io.Discard, Err: said}, Path: filepath.Join(t.TempDir(), "safe.toml")}
 		report, now := &wire.SafeReport{}, *known
-		err := s.carryOut(t.Context(), &now, &wire.SafeTask{Order: order(x.id, x.key, x.life)}, report, &Summary{})
+		err := s.executeOrder(t.Context(), &now, &wire.SafeTask{Order: order(x.id, x.key, x.life)}, report, &Summary{})
 		wraps := errors.Is(err, missing)
 		if wraps != (x.refused == "") || !wraps && !strings.Contains(fmt.Sprint(report.Refused, err), x.refused) {
 			t.Errorf("%s: %v, refused %v", x.name, err, report.Refused)
@@ -226,16 +226,16 @@ func TestTheSafeRefusesATransportKeyMadeInSoftware(t *testing.T) {
 		q.Signature = signature
 		return q
 	}
-	if !known.allows(offer(pool.CreateTransportKey(t.Context()))) {
+	if !known.canWrapForOffer(offer(pool.CreateTransportKey(t.Context()))) {
 		t.Error("the key with which the node has joined is refused")
 	}
 	software := offer(x509.MarshalPKIXPublicKey(&approval.PublicKey))
-	if known.allows(software) {
+	if known.canWrapForOffer(software) {
 		t.Error("a key that was made in software is taken")
 	}
 	// On a module that keeps no transport key, the signature is all there is: see the README.
 	known.Nodes[0].Transport = []byte{} // as it comes from operators.json
-	if !known.allows(software) {
+	if !known.canWrapForOffer(software) {
 		t.Error("the limit that the README states is gone: say so there")
 	}
 }
