@@ -29,13 +29,13 @@ type bucket struct {
 const (
 	// partSize is kept in memory. There are at most 10,000 parts, so a backup can have 640 GB.
 	partSize = 64 << 20
-	// maxCopy is the size of the largest object that AWS copies in one request.
-	maxCopy = 5 << 30
-	// patience is how long a connection may move no byte. A request is sent up to tries times.
-	patience = time.Minute
-	tries    = 4
-	// abortTime bounds the removal of a failed upload, for which a node that stops has to wait.
-	abortTime = 5 * time.Second
+	// maxSingleCopySize is the size of the largest object that AWS copies in one request.
+	maxSingleCopySize = 5 << 30
+	// stallTimeout is how long a connection may move no byte. A request is sent up to maxTries times.
+	stallTimeout = time.Minute
+	maxTries     = 4
+	// abortTimeout bounds the removal of a failed upload, for which a node that stops has to wait.
+	abortTimeout = 5 * time.Second
 )
 
 // openBucket takes BUCKET/PREFIX. The key comes only from its file: no metadata service is asked for one.
@@ -57,7 +57,7 @@ func openBucket(c *config.Backup, path string, tune func(*http.Transport)) (*buc
 	}
 	tune(transport)
 	client, err := minio.New(endpoint.Host, &minio.Options{
-		Creds: credentials.NewStaticV4(id, secret, ""), Secure: secure, Region: c.Region, Transport: transport, MaxRetries: tries,
+		Creds: credentials.NewStaticV4(id, secret, ""), Secure: secure, Region: c.Region, Transport: transport, MaxRetries: maxTries,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("backup.endpoint: %w", err)
@@ -85,20 +85,20 @@ func (b *bucket) open(ctx context.Context, name string) (io.ReadCloser, error) {
 
 func (b *bucket) put(ctx context.Context, name string, content io.Reader) error {
 	// A process that was killed has left its parts. Without the right to remove them, a backup is still better than none.
-	_ = b.abort(ctx, name)
+	_ = b.abortUploads(ctx, name)
 	_, err := b.client.PutObject(ctx, b.name, b.prefix+name, content, -1, minio.PutObjectOptions{
 		// AWS needs the checksum for Object Lock. To Google, minio-go sends one stream, and refuses the option.
 		PartSize: partSize, SendContentMd5: !s3utils.IsGoogleEndpoint(*b.client.EndpointURL()),
 	})
 	if err != nil && ctx.Err() != nil { // otherwise minio-go has done it
-		_ = b.abort(ctx, name)
+		_ = b.abortUploads(ctx, name)
 	}
 	return err
 }
 
-// abort removes the parts of unfinished uploads, also when ctx has ended. Nobody sees them, and they cost money.
-func (b *bucket) abort(ctx context.Context, name string) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTime)
+// abortUploads removes the parts of unfinished uploads, also when ctx has ended. Nobody sees them, and they cost money.
+func (b *bucket) abortUploads(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTimeout)
 	defer cancel()
 	if err := b.client.RemoveIncompleteUpload(ctx, b.name, b.prefix+name); err != nil {
 		return fmt.Errorf("removing the parts of %s (see \"Buckets\" in backup.md): %w", name, err)
@@ -122,11 +122,11 @@ func (b *bucket) copy(ctx context.Context, from, to string) error {
 		return err
 	}
 	var inParts error
-	if info.Size > maxCopy {
+	if info.Size > maxSingleCopySize {
 		if _, inParts = b.client.ComposeObject(ctx, target, source); inParts == nil {
 			return nil
 		}
-		inParts = errors.Join(inParts, b.abort(ctx, to))
+		inParts = errors.Join(inParts, b.abortUploads(ctx, to))
 	}
 	if _, err := b.client.CopyObject(ctx, target, source); err != nil {
 		return errors.Join(inParts, err)
@@ -138,40 +138,42 @@ func (b *bucket) remove(ctx context.Context, name string) error {
 	return b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
 }
 
-// endStalls makes the connections of a transport fail when no byte moves in either direction. A deadline for a whole request would
-// end the transfer of a large backup too.
-func endStalls(t *http.Transport, patience time.Duration) {
+// setStallTimeout makes the connections of a transport fail when no byte moves in either direction. A deadline for a whole request
+// would end the transfer of a large backup too.
+func setStallTimeout(t *http.Transport, patience time.Duration) {
 	dial := t.DialContext
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		return &watchedConn{Conn: c, patience: patience}, nil
+		return &stallTimeoutConn{Conn: c, timeout: patience}, nil
 	}
 }
 
 var errStalled = errors.New("the transfer has stalled; check the network and the service")
 
-type watchedConn struct {
+type stallTimeoutConn struct {
 	net.Conn
-	patience time.Duration
+	timeout time.Duration
 	// stalled explains later errors too: if a read runs out of time first, net/http closes the connection under the write.
 	stalled atomic.Bool
 }
 
-func (c *watchedConn) Read(b []byte) (int, error) { return c.move(c.Conn.Read, b) }
+func (c *stallTimeoutConn) Read(b []byte) (int, error) { return c.transferWithDeadline(c.Conn.Read, b) }
 
-func (c *watchedConn) Write(b []byte) (int, error) { return c.move(c.Conn.Write, b) }
+func (c *stallTimeoutConn) Write(b []byte) (int, error) {
+	return c.transferWithDeadline(c.Conn.Write, b)
+}
 
-func (c *watchedConn) move(transfer func([]byte) (int, error), b []byte) (int, error) {
-	_ = c.SetDeadline(time.Now().Add(c.patience)) // fails only if the transfer does
+func (c *stallTimeoutConn) transferWithDeadline(transfer func([]byte) (int, error), b []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(c.timeout)) // fails only if the transfer does
 	n, err := transfer(b)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		c.stalled.Store(true)
 	}
 	if err != nil && c.stalled.Load() {
-		err = fmt.Errorf("no data for %v: %w", c.patience, errStalled)
+		err = fmt.Errorf("no data for %v: %w", c.timeout, errStalled)
 	}
 	return n, err
 }

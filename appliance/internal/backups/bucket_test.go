@@ -51,7 +51,7 @@ func bucketWith(t *testing.T, endpoint string, patience time.Duration, q quirk) 
 	c.Endpoint = cmp.Or(endpoint, c.Endpoint)
 	b, err := openBucket(c, "backups", func(tr *http.Transport) {
 		tr.DialContext = func(context.Context, string, string) (net.Conn, error) { return net.Dial("tcp", server) }
-		endStalls(tr, patience)
+		setStallTimeout(tr, patience)
 		tr.Proxy, tr.DialTLSContext = nil, tr.DialContext
 	})
 	if err != nil {
@@ -124,7 +124,7 @@ func TestBucketWithoutUploadPartCopy(t *testing.T) {
 	for _, x := range []struct {
 		size  int64 // that the server states
 		parts int32
-	}{{7, 0}, {maxCopy + 1, 1}} {
+	}{{7, 0}, {maxSingleCopySize + 1, 1}} {
 		var parts atomic.Int32
 		var left uploads
 		b := bucketWith(t, "", time.Minute, func(w http.ResponseWriter, r *http.Request) bool {
@@ -205,7 +205,7 @@ func TestBucketThatStalls(t *testing.T) {
 func TestAWriteNamesTheStallThatAReadHasFound(t *testing.T) {
 	ours, theirs := net.Pipe()
 	defer theirs.Close()
-	c := &watchedConn{Conn: ours, patience: time.Millisecond}
+	c := &stallTimeoutConn{Conn: ours, timeout: time.Millisecond}
 	_, errRead := c.Read(make([]byte, 1))
 	_ = c.Close() // as net/http does
 	if _, err := c.Write([]byte("x")); !errors.Is(errRead, errStalled) || !errors.Is(err, errStalled) {

@@ -44,7 +44,7 @@ func Find(ctx context.Context, c *config.Backup, named []string) (*chain, error)
 	if err != nil {
 		return nil, err
 	}
-	all, err := storedBackups(ctx, in)
+	all, err := listBackupsForRestore(ctx, in)
 	if err == nil && len(all) == 0 {
 		err = errors.New("no schedule has made a backup there")
 	}
@@ -52,7 +52,7 @@ func Find(ctx context.Context, c *config.Backup, named []string) (*chain, error)
 		return nil, fmt.Errorf("looking for backups in %s: %w", named[0], err)
 	}
 	var names []string
-	for _, i := range series(all) {
+	for _, i := range newestSeriesIndexes(all) {
 		names = append(names, all[i].name)
 	}
 	return readChain(ctx, in, names)
@@ -62,7 +62,7 @@ func Find(ctx context.Context, c *config.Backup, named []string) (*chain, error)
 func readChain(ctx context.Context, in store, paths []string) (*chain, error) {
 	c := &chain{in: in}
 	for _, path := range paths {
-		a, err := describe(ctx, in, path)
+		a, err := readDescription(ctx, in, path)
 		if err != nil {
 			return nil, err
 		}
@@ -74,7 +74,7 @@ func readChain(ctx context.Context, in store, paths []string) (*chain, error) {
 	var end int64
 	for i, a := range c.about {
 		if i > 0 {
-			if err := follows(&a, &c.about[i-1]); err != nil {
+			if err := checkFollows(&a, &c.about[i-1]); err != nil {
 				return nil, fmt.Errorf("%s doesn't follow %s: %w", c.Paths[i], c.Paths[i-1], err)
 			}
 		}
@@ -104,14 +104,14 @@ func (c *chain) Read(
 		defer f.Close()
 		content, err := backup.Open(f, key)
 		if errors.Is(err, hsm.ErrNoKey) {
-			err = missingKey(ctx, pool, c.about[i].Seed.KeyVersion, err)
+			err = explainMissingKey(ctx, pool, c.about[i].Seed.KeyVersion, err)
 		} else if errors.Is(err, hsm.ErrTag) {
 			err = backup.ErrKey
 		}
 		if err != nil {
 			return fmt.Errorf("opening %s: %w", path, err)
 		}
-		files[i] = cluster.BackupFile{About: c.about[i], Reader: io.TeeReader(content, &meter{say: say, doing: "of " + path + " read"})}
+		files[i] = cluster.BackupFile{About: c.about[i], Reader: io.TeeReader(content, &progressWriter{say: say, label: "of " + path + " read"})}
 	}
 	cfg.Machine, cfg.TrustDomain = &machine.Machine{}, c.Newest().TrustDomain
 	cfg.SnapshotMAC = func(message []byte) ([]byte, error) { return pool.SnapshotMAC(ctx, message) }
@@ -121,8 +121,8 @@ func (c *chain) Read(
 	return nil
 }
 
-// missingKey says why a module lacks the key of a backup, whose seed is sealed under a version of the wrapping key.
-func missingKey(ctx context.Context, pool *hsm.Pool, version uint32, cause error) error {
+// explainMissingKey says why a module lacks the key of a backup, whose seed is sealed under a version of the wrapping key.
+func explainMissingKey(ctx context.Context, pool *hsm.Pool, version uint32, cause error) error {
 	checks, err := pool.KeyChecks(ctx)
 	switch {
 	case err != nil || version == 0:
@@ -134,8 +134,8 @@ func missingKey(ctx context.Context, pool *hsm.Pool, version uint32, cause error
 		"initialise the token again, and use a safe that has this version", version)
 }
 
-// follows checks that the log of a backup goes on where an earlier one ends. In a new epoch, some of that log can be lost.
-func follows(b, earlier *backup.About) error {
+// checkFollows checks that the log of a backup goes on where an earlier one ends. In a new epoch, some of that log can be lost.
+func checkFollows(b, earlier *backup.About) error {
 	switch {
 	case b.Cluster != earlier.Cluster:
 		return fmt.Errorf("the earlier backup is of the cluster %s, and this one of %s", earlier.Cluster, b.Cluster)
@@ -145,8 +145,8 @@ func follows(b, earlier *backup.About) error {
 	return nil
 }
 
-// CheckSignedHere refuses a state that this node hasn't signed. The state has the keys of the others, and root on the node that made the
-// backup could have put false ones there. tree is that of the checkpoint that this node signed last.
+// CheckSignedHere refuses a state that this node hasn't signed. The state has the keys of the others, and root on the node that made
+// the backup could have put false ones there. tree is that of the checkpoint that this node signed last.
 func CheckSignedHere(ctx context.Context, pool *hsm.Pool, s machine.State, a backup.About, tree string) error {
 	key, err := pool.Signer(ctx, hsm.KeyLog)
 	if err != nil {

@@ -39,7 +39,7 @@ func Save(
 		from = earlier.To
 	}
 	sum := sha256.New()
-	if err := cluster.Backup(ctx, from, io.MultiWriter(f, sum, &meter{say: say, doing: "written"})); err != nil {
+	if err := cluster.Backup(ctx, from, io.MultiWriter(f, sum, &progressWriter{say: say, label: "written"})); err != nil {
 		return made, err
 	}
 	if err := f.Sync(); err != nil {
@@ -59,7 +59,7 @@ func Save(
 		return made, err
 	}
 	if earlier != nil {
-		if err := follows(&made, earlier); err != nil {
+		if err := checkFollows(&made, earlier); err != nil {
 			return made, fmt.Errorf("%w. Leave out --after", err)
 		}
 		// Otherwise the new backup would be lost with the old version, and so would all that follow it.
@@ -75,11 +75,10 @@ func Save(
 
 // DescribeFile reads the description of the backup at a path.
 func DescribeFile(ctx context.Context, path string) (backup.About, error) {
-	return describe(ctx, folder(""), path)
+	return readDescription(ctx, folder(""), path)
 }
 
-// describe reads the description of a backup.
-func describe(ctx context.Context, in store, name string) (a backup.About, err error) {
+func readDescription(ctx context.Context, in store, name string) (a backup.About, err error) {
 	f, err := in.open(ctx, name)
 	if err != nil {
 		return a, err
@@ -91,22 +90,22 @@ func describe(ctx context.Context, in store, name string) (a backup.About, err e
 	return a, err
 }
 
-// meter tells of progress every few seconds.
-type meter struct {
-	say   func(string, ...any)
-	doing string
-	bytes int64
-	said  time.Time
+// progressWriter counts bytes, and prints the count every few seconds.
+type progressWriter struct {
+	say       func(string, ...any)
+	label     string
+	bytes     int64
+	printedAt time.Time
 }
 
-func (m *meter) Write(b []byte) (int, error) {
+func (m *progressWriter) Write(b []byte) (int, error) {
 	m.bytes += int64(len(b))
-	if m.said.IsZero() {
-		m.said = time.Now()
+	if m.printedAt.IsZero() {
+		m.printedAt = time.Now()
 	}
-	if time.Since(m.said) > 2*time.Second {
-		m.said = time.Now()
-		m.say("%d MiB %s", m.bytes>>20, m.doing)
+	if time.Since(m.printedAt) > 2*time.Second {
+		m.printedAt = time.Now()
+		m.say("%d MiB %s", m.bytes>>20, m.label)
 	}
 	return len(b), nil
 }

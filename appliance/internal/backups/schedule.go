@@ -33,7 +33,7 @@ func NewSchedule(c config.Backup, n *node.Node, log hclog.Logger) *Schedule {
 	return &Schedule{Backup: c, Node: n, Log: log}
 }
 
-// firstRetry is the pause after a look has failed. It doubles with each failure, up to the usual pause.
+// firstRetry is the pause after a failed try. It doubles with each failure, up to the usual pause.
 const firstRetry = time.Minute
 
 // Run makes the backups that are due until ctx ends. It looks at once when the epoch or the wrapping key has changed.
@@ -42,21 +42,21 @@ func (s *Schedule) Run(ctx context.Context) {
 	var served backup.About // the present at the last look, if the node could make backups then
 	usual, retry := s.Every/24, firstRetry
 	for tick := time.Tick(min(usual, time.Second)); ctx.Err() == nil; {
-		present, err := s.present()
+		present, err := s.describeCurrentState()
 		usable := s.Node.Usable() == nil
-		if err == nil && (time.Now().After(next) || usable && !sameEra(served, present)) {
+		if err == nil && (time.Now().After(next) || usable && !hasSameEpochAndKeys(served, present)) {
 			if served = present; !usable {
 				served = backup.About{}
 			}
 			pause := usual
-			if err = s.look(ctx, present, usable); err == nil || ctx.Err() != nil {
+			if err = s.backUpIfDue(ctx, present, usable); err == nil || ctx.Err() != nil {
 				retry = firstRetry
 			} else {
 				err = fmt.Errorf("making a backup in %s: %w", s.To, err)
 				s.Log.Warn("will try again", "error", err)
 				pause, retry = min(retry, usual), min(2*retry, usual)
 			}
-			s.report(present, err)
+			s.publishStatus(present, err)
 			next = time.Now().Add(pause + rand.N(pause))
 		}
 		select {
@@ -66,8 +66,8 @@ func (s *Schedule) Run(ctx context.Context) {
 	}
 }
 
-// present has the cluster, the epoch and the keys that a backup would name if it were made now.
-func (s *Schedule) present() (backup.About, error) {
+// describeCurrentState returns the cluster, the epoch and the keys that a backup would name if it were made now.
+func (s *Schedule) describeCurrentState() (backup.About, error) {
 	info, err := s.Node.Cluster()
 	if err != nil {
 		return backup.About{}, err
@@ -79,18 +79,18 @@ func (s *Schedule) present() (backup.About, error) {
 	})
 }
 
-func (s *Schedule) report(present backup.About, err error) {
-	newest, _ := newestUsable(s.known, present, time.Time{})
+func (s *Schedule) publishStatus(present backup.About, err error) {
+	newest, _ := findNewestRestorable(s.known, present, time.Time{})
 	s.Node.LastBackup.Store(&node.LastBackup{Made: newest, Err: err})
 }
 
-// look reads which backups there are. If one is due and the node is usable, it makes one, and deletes old ones.
-func (s *Schedule) look(ctx context.Context, present backup.About, usable bool) error {
+// backUpIfDue lists the backups. If one is due and the node is usable, it makes one, and deletes old ones.
+func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable bool) error {
 	in, err := openStore(&s.Backup, s.To)
 	if err != nil {
 		return err
 	}
-	all, unread, err := survey(ctx, in)
+	all, unread, err := scanStore(ctx, in)
 	if err != nil {
 		return err
 	}
@@ -109,18 +109,18 @@ func (s *Schedule) look(ctx context.Context, present backup.About, usable bool) 
 			"and delete it", s.known[i].name, s.known[i].Made.Format(time.RFC3339)))
 		s.known = s.known[:i]
 	}
-	if _, due := newestUsable(s.known, present, time.Now().Truncate(s.Every)); !due {
+	if _, due := findNewestRestorable(s.known, present, time.Now().Truncate(s.Every)); !due {
 		return trouble
 	}
-	s.report(present, s.Node.LastBackup.Load().Err) // a large backup takes minutes
-	made, err := s.make(ctx, in, logFrom(s.known, present, s.Keep))
+	s.publishStatus(present, s.Node.LastBackup.Load().Err) // a large backup takes minutes
+	made, err := s.createBackup(ctx, in, nextLogStart(s.known, present, s.Keep))
 	if err != nil {
 		return errors.Join(err, trouble)
 	}
 	s.Log.Info("made a backup", "name", made.name, "log_entries", made.Entries())
 	// It has replaced one of the same second.
 	s.known = append(slices.DeleteFunc(s.known, func(b storedBackup) bool { return b.name == made.name }), made)
-	for _, name := range surplus(s.known, s.Keep) {
+	for _, name := range namesToDelete(s.known, s.Keep) {
 		if err := in.remove(ctx, name); err != nil {
 			return errors.Join(fmt.Errorf("deleting an old one: %w", err), trouble)
 		}
@@ -128,8 +128,8 @@ func (s *Schedule) look(ctx context.Context, present backup.About, usable bool) 
 	return trouble
 }
 
-// make makes a backup with the log from an index on, and reads it back. Before that, it doesn't have the name of one.
-func (s *Schedule) make(ctx context.Context, in store, from int64) (made storedBackup, err error) {
+// createBackup writes a backup with the log from an index on, and reads it back. Only then does the file get a backup's name.
+func (s *Schedule) createBackup(ctx context.Context, in store, from int64) (made storedBackup, err error) {
 	part := "." + s.Node.NodeID + ".part"
 	r, w := io.Pipe()
 	put := make(chan error, 1)
@@ -145,18 +145,18 @@ func (s *Schedule) make(ctx context.Context, in store, from int64) (made storedB
 	if err := <-put; err != nil {
 		return made, err
 	}
-	if err := s.readBack(ctx, in, part); err != nil {
+	if err := s.verifyReadable(ctx, in, part); err != nil {
 		return made, fmt.Errorf("reading it back: %w", err)
 	}
-	if made.About, err = describe(ctx, in, part); err != nil {
+	if made.About, err = readDescription(ctx, in, part); err != nil {
 		return made, err
 	}
 	made.name = fmt.Sprintf("%s%s-%s%s", backupPrefix, made.Made.Format("20060102T150405Z"), s.Node.NodeID, backupSuffix)
 	return made, in.rename(ctx, part, made.name)
 }
 
-// readBack has the module open a backup, and finds out whether something is missing or was changed.
-func (s *Schedule) readBack(ctx context.Context, in store, name string) error {
+// verifyReadable has the module open a backup, and finds out whether something is missing or was changed.
+func (s *Schedule) verifyReadable(ctx context.Context, in store, name string) error {
 	f, err := in.open(ctx, name)
 	if err != nil {
 		return err

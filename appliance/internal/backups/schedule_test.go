@@ -32,7 +32,7 @@ func TestTheNewestBackupsCanAlwaysBeRestored(t *testing.T) {
 				epoch++
 			}
 			log += int64(r.IntN(3)) * 256
-			from := logFrom(all, backup.About{Epoch: epoch}, keep)
+			from := nextLogStart(all, backup.About{Epoch: epoch}, keep)
 			if from == 0 {
 				whole++
 			}
@@ -40,12 +40,12 @@ func TestTheNewestBackupsCanAlwaysBeRestored(t *testing.T) {
 				all = append(all, storedBackup{fmt.Sprint(day, len(all)), backup.About{Epoch: epoch, From: from, To: log}})
 				log += int64(r.IntN(2)) * 256
 			}
-			old := surplus(all, keep)
+			old := namesToDelete(all, keep)
 			all = slices.DeleteFunc(all, func(b storedBackup) bool { return slices.Contains(old, b.name) })
 			most = max(most, len(all))
 			for end := len(all); end > max(len(all)-keep, 0); end-- {
 				var at int64
-				for _, i := range series(all[:end]) {
+				for _, i := range newestSeriesIndexes(all[:end]) {
 					if b := all[i]; b.From != at || b.Epoch != all[end-1].Epoch {
 						t.Fatalf("seed %d, day %d: %+v follows a backup that ends at %d", seed, day, b, at)
 					}
@@ -132,8 +132,8 @@ func TestABackupIsDueUnlessOneOfTodayCanBeRestored(t *testing.T) {
 		for _, a := range x.stored {
 			all = append(all, storedBackup{About: a})
 		}
-		newest, due := newestUsable(all, x.present, today)
-		if from := logFrom(all, x.present, 14); !newest.Equal(x.newest) || due != x.due || from != x.from {
+		newest, due := findNewestRestorable(all, x.present, today)
+		if from := nextLogStart(all, x.present, 14); !newest.Equal(x.newest) || due != x.due || from != x.from {
 			t.Errorf("%s: the newest is of %v, due is %v, and the next begins at %d", name, newest, due, from)
 		}
 	}
@@ -143,10 +143,10 @@ func TestBackupsBeforeAnUnreadableOneStay(t *testing.T) {
 	all := []storedBackup{ // the one from 256 to 512 can't be read
 		{"first", backup.About{To: 256}}, {"third", backup.About{From: 512, To: 768}}, {"whole", backup.About{To: 1024}},
 	}
-	if old := surplus(all, 2); old != nil {
+	if old := namesToDelete(all, 2); old != nil {
 		t.Errorf("%q are deleted, though the third is kept", old)
 	}
-	if old := surplus(all, 1); !slices.Equal(old, []string{"first", "third"}) {
+	if old := namesToDelete(all, 1); !slices.Equal(old, []string{"first", "third"}) {
 		t.Errorf("%q are deleted when only the whole one is kept", old)
 	}
 }

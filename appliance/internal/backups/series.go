@@ -23,14 +23,14 @@ type storedBackup struct {
 	backup.About
 }
 
-// unreadFile has the name of a backup, and can't be read: it is damaged, forbidden, or in cold storage.
-type unreadFile struct {
+// unreadableFile has the name of a backup, and can't be read: it is damaged, forbidden, or in cold storage.
+type unreadableFile struct {
 	name string
 	err  error
 }
 
-// survey reads the descriptions of the backups that schedules have made. Both lists have the newest one last.
-func survey(ctx context.Context, in store) (all []storedBackup, unread []unreadFile, err error) {
+// scanStore reads the descriptions of the backups that schedules have made. Both lists have the newest one last.
+func scanStore(ctx context.Context, in store) (all []storedBackup, unread []unreadableFile, err error) {
 	names, err := in.list(ctx)
 	if err != nil {
 		return nil, nil, err
@@ -39,13 +39,13 @@ func survey(ctx context.Context, in store) (all []storedBackup, unread []unreadF
 		if !strings.HasPrefix(name, backupPrefix) || !strings.HasSuffix(name, backupSuffix) {
 			continue
 		}
-		switch a, err := describe(ctx, in, name); {
+		switch a, err := readDescription(ctx, in, name); {
 		case err == nil:
 			all = append(all, storedBackup{name, a})
 		case ctx.Err() != nil:
 			return nil, nil, ctx.Err()
-		case !isGone(err): // otherwise another node has just deleted it
-			unread = append(unread, unreadFile{name, err})
+		case !isNotExist(err): // otherwise another node has just deleted it
+			unread = append(unread, unreadableFile{name, err})
 		}
 	}
 	slices.SortFunc(all, func(a, b storedBackup) int {
@@ -54,31 +54,31 @@ func survey(ctx context.Context, in store) (all []storedBackup, unread []unreadF
 	return all, unread, nil
 }
 
-// storedBackups are those of survey, for a restore. It fails if a file can't be read that may be the newest backup, or a part of
-// its series. Otherwise a passing fault would bring back an older state. A file that is damaged is no backup.
-func storedBackups(ctx context.Context, in store) ([]storedBackup, error) {
-	all, unread, err := survey(ctx, in)
-	unread = slices.DeleteFunc(unread, func(f unreadFile) bool { return errors.Is(f.err, backup.ErrFormat) })
+// listBackupsForRestore is scanStore for a restore. It fails if a file can't be read that may be the newest backup, or a part
+// of its series. Otherwise a passing fault would bring back an older state. A file that is damaged is no backup.
+func listBackupsForRestore(ctx context.Context, in store) ([]storedBackup, error) {
+	all, unread, err := scanStore(ctx, in)
+	unread = slices.DeleteFunc(unread, func(f unreadableFile) bool { return errors.Is(f.err, backup.ErrFormat) })
 	if err != nil || len(unread) == 0 {
 		return all, err
 	}
 	last := unread[len(unread)-1]
-	if len(all) == 0 || last.name > all[len(all)-1].name || all[series(all)[0]].From > 0 {
+	if len(all) == 0 || last.name > all[len(all)-1].name || all[newestSeriesIndexes(all)[0]].From > 0 {
 		return nil, fmt.Errorf("%w. The newest backup may need this file: make it readable, and run the command again. To use an "+
 			"earlier backup, copy the files up to that one into a folder, and name the folder", last.err)
 	}
 	return all, nil
 }
 
-// series are the indexes of the newest backup and of the earlier ones that have the older part of its log.
-func series(all []storedBackup) (indexes []int) {
+// newestSeriesIndexes returns the indexes of the newest backup and of the earlier ones that have the older part of its log.
+func newestSeriesIndexes(all []storedBackup) (indexes []int) {
 	var from int64 // where the log of those that were found begins
 	for i, b := range slices.Backward(all) {
 		switch {
 		case indexes == nil:
 		case from == 0:
 			return indexes
-		case b.To != from || b.From == b.To || follows(&all[len(all)-1].About, &b.About) != nil:
+		case b.To != from || b.From == b.To || checkFollows(&all[len(all)-1].About, &b.About) != nil:
 			continue
 		}
 		indexes, from = slices.Insert(indexes, 0, i), b.From
@@ -86,8 +86,8 @@ func series(all []storedBackup) (indexes []int) {
 	return indexes
 }
 
-// sameEra says whether two backups are of one epoch, and need the same versions of the wrapping key.
-func sameEra(a, b backup.About) bool {
+// hasSameEpochAndKeys says whether two backups are of one epoch, and need the same versions of the wrapping key.
+func hasSameEpochAndKeys(a, b backup.About) bool {
 	keys := func(a backup.About) []uint32 {
 		if a.Keys == nil { // earlier releases didn't name them
 			return []uint32{1}
@@ -97,36 +97,37 @@ func sameEra(a, b backup.About) bool {
 	return a.Cluster == b.Cluster && a.Epoch == b.Epoch && slices.Equal(keys(a), keys(b))
 }
 
-// newestUsable returns when the newest backup was made that can be restored: it is of the present epoch, its series is complete,
-// and it needs no retired version of the wrapping key. A new one is due if it is older than the period, or than the present keys.
-func newestUsable(all []storedBackup, present backup.About, period time.Time) (made time.Time, due bool) {
+// findNewestRestorable returns when the newest backup was made that can be restored: it is of the present epoch, its series is
+// complete, and it needs no retired version of the wrapping key. A new one is due if it is older than the period, or than the present
+// keys.
+func findNewestRestorable(all []storedBackup, present backup.About, period time.Time) (made time.Time, due bool) {
 	for i, b := range slices.Backward(all) {
 		if b.Epoch != present.Epoch || !b.Lasts(present.Keys) {
 			continue
 		}
-		if first := all[series(all[:i+1])[0]]; first.From == 0 && first.Lasts(present.Keys) {
-			return b.Made, b.Made.Before(period) || !sameEra(first.About, present)
+		if first := all[newestSeriesIndexes(all[:i+1])[0]]; first.From == 0 && first.Lasts(present.Keys) {
+			return b.Made, b.Made.Before(period) || !hasSameEpochAndKeys(first.About, present)
 		}
 	}
 	return made, true
 }
 
-// logFrom is the index of the first log entry of the next backup. It is 0, for a whole log, when as many others as are kept need the last
-// whole one. So old ones can be deleted at some time. A new epoch and new keys begin with a whole log too.
-func logFrom(all []storedBackup, present backup.About, keep int) int64 {
-	needed := series(all)
-	if needed == nil || all[needed[0]].From > 0 || len(all)-needed[0] >= keep || !sameEra(all[needed[0]].About, present) {
+// nextLogStart is the index of the first log entry of the next backup. It is 0, for a whole log, when as many others as are kept need
+// the last whole one. So old ones can be deleted at some time. A new epoch and new keys begin with a whole log too.
+func nextLogStart(all []storedBackup, present backup.About, keep int) int64 {
+	needed := newestSeriesIndexes(all)
+	if needed == nil || all[needed[0]].From > 0 || len(all)-needed[0] >= keep || !hasSameEpochAndKeys(all[needed[0]].About, present) {
 		return 0
 	}
 	return all[len(all)-1].To
 }
 
-// surplus are the backups that the newest ones don't need. If a series has a gap, a file may be unreadable only for now. Then
-// all before the gap stay.
-func surplus(all []storedBackup, keep int) (names []string) {
+// namesToDelete returns the backups that the newest ones don't need. If a series has a gap, a file may be unreadable only for
+// now. Then all before the gap stay.
+func namesToDelete(all []storedBackup, keep int) (names []string) {
 	needed, gap := map[int]bool{}, 0
 	for end := len(all); end > max(len(all)-keep, 0); end-- {
-		indexes := series(all[:end])
+		indexes := newestSeriesIndexes(all[:end])
 		for _, i := range indexes {
 			needed[i] = true
 		}

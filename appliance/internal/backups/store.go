@@ -37,7 +37,7 @@ func openStore(c *config.Backup, address string) (store, error) {
 	if !remote {
 		return folder(address), nil
 	}
-	return openBucket(c, path, func(t *http.Transport) { endStalls(t, patience) })
+	return openBucket(c, path, func(t *http.Transport) { setStallTimeout(t, stallTimeout) })
 }
 
 // CheckStore finds a folder that this user can't write to, and a key for a bucket that can't be read. It doesn't ask the bucket.
@@ -55,8 +55,8 @@ func CheckStore(c *config.Backup) error {
 	return nil
 }
 
-// isGone says whether an error of a store means that the file doesn't exist.
-func isGone(err error) bool {
+// isNotExist says whether an error of a store means that the file doesn't exist.
+func isNotExist(err error) bool {
 	answer, _ := errors.AsType[minio.ErrorResponse](err)
 	return errors.Is(err, fs.ErrNotExist) || answer.Code == minio.NoSuchKey
 }
