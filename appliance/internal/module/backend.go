@@ -19,7 +19,7 @@ func openBackend(ctx context.Context, c *config.Config) (hsm.Backend, error) {
 		}
 		return tpm.Open(ctx, t)
 	}
-	if err := setSoftHSM(c); err != nil {
+	if err := setSoftHSMEnv(c); err != nil {
 		return nil, err
 	}
 	return pkcs11.Open(ctx, PKCS11Config(c))
@@ -59,7 +59,7 @@ func TrustTransportKey(ctx context.Context, c *config.Config, secret *hsm.Secret
 		}
 		return tpm.TrustTransportKey(ctx, t, approver, pkix)
 	}
-	if err := setSoftHSM(c); err != nil {
+	if err := setSoftHSMEnv(c); err != nil {
 		return err
 	}
 	officer := PKCS11Config(c)

@@ -15,7 +15,7 @@ import (
 // Check tries what the promises rest on, and changes nothing on the module. It confines this process for good, as that
 // of a node's module is.
 func Check(ctx context.Context, c *config.Config) (*pkcs11.Report, error) {
-	if err := confine(c); err != nil {
+	if err := confineProcess(c); err != nil {
 		return nil, err
 	}
 	if c.Module.Kind == config.TPM {
@@ -23,16 +23,16 @@ func Check(ctx context.Context, c *config.Config) (*pkcs11.Report, error) {
 		if err != nil {
 			return nil, err
 		}
-		return reportOf(b.Info()), b.Close()
+		return reportFromInfo(b.Info()), b.Close()
 	}
-	if err := setSoftHSM(c); err != nil {
+	if err := setSoftHSMEnv(c); err != nil {
 		return nil, err
 	}
 	report, err := pkcs11.Check(ctx, PKCS11Config(c))
-	return report, blameConfinement(c, err)
+	return report, addNetworkHint(c, err)
 }
 
-func reportOf(i hsm.Info) *pkcs11.Report {
+func reportFromInfo(i hsm.Info) *pkcs11.Report {
 	return &pkcs11.Report{Module: i.Manufacturer + " " + i.Model, Firmware: i.Firmware, Serial: i.Serial}
 }
 
@@ -48,7 +48,7 @@ type Verdict struct {
 // Judge rehearses a node on its module, and measures a token. safe is the report of the safe's rehearsal, or nil. It
 // confines this process for good. If a trial has failed, it returns both the verdict and hsm.ErrUnfit.
 func Judge(ctx context.Context, c *config.Config, safe *pkcs11.Report) (*Verdict, error) {
-	if err := confine(c); err != nil {
+	if err := confineProcess(c); err != nil {
 		return nil, err
 	}
 	v := &Verdict{Safe: safe, RunsACluster: "unknown"}
@@ -58,18 +58,18 @@ func Judge(ctx context.Context, c *config.Config, safe *pkcs11.Report) (*Verdict
 	}
 	node, err := Rehearse(ctx, c, part)
 	if err != nil {
-		return nil, blameConfinement(c, err)
+		return nil, addNetworkHint(c, err)
 	}
 	v.Report = *node
-	failed := failures("", node)
+	failed := formatFailedTrials("", node)
 	if failed == "" && c.Module.Kind == config.PKCS11 {
 		if v.Speeds, err = pkcs11.Measure(ctx, PKCS11Config(c)); err != nil {
 			v.Trials = append(v.Trials, pkcs11.Trial{What: "work in many sessions", For: "serving", How: err.Error()})
-			failed = failures("", &v.Report)
+			failed = formatFailedTrials("", &v.Report)
 		}
 	}
 	if safe != nil {
-		failed += failures("the safe: ", safe)
+		failed += formatFailedTrials("the safe: ", safe)
 	}
 	if failed != "" {
 		v.RunsACluster = "no"
@@ -78,8 +78,8 @@ func Judge(ctx context.Context, c *config.Config, safe *pkcs11.Report) (*Verdict
 	return v, nil
 }
 
-// failures lists the trials that have failed, and their cures.
-func failures(whose string, r *pkcs11.Report) string {
+// formatFailedTrials lists the trials that have failed, and their cures.
+func formatFailedTrials(whose string, r *pkcs11.Report) string {
 	var lines strings.Builder
 	for _, t := range r.Trials {
 		if !t.OK {
@@ -97,7 +97,7 @@ func Rehearse(ctx context.Context, c *config.Config, part pkcs11.Rehearsal) (*pk
 	if c.Module.Kind == config.TPM {
 		return rehearseTPM(ctx, c)
 	}
-	if err := setSoftHSM(c); err != nil {
+	if err := setSoftHSMEnv(c); err != nil {
 		return nil, err
 	}
 	report, err := pkcs11.Rehearse(ctx, PKCS11Config(c), part)
@@ -113,11 +113,11 @@ func rehearseTPM(ctx context.Context, c *config.Config) (*pkcs11.Report, error) 
 		return nil, err
 	}
 	info, trials, err := tpm.Check(ctx, t)
-	report := reportOf(info)
+	report := reportFromInfo(info)
 	for _, t := range trials {
 		report.Trials = append(report.Trials, pkcs11.Trial{What: t.What, For: t.For, OK: t.OK, How: t.How, Cure: t.Cure})
 	}
-	if err != nil && failures("", report) == "" {
+	if err != nil && formatFailedTrials("", report) == "" {
 		return nil, err
 	}
 	return report, nil

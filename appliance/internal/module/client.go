@@ -22,7 +22,7 @@ import (
 // Waiting for a module that is not there.
 const (
 	firstRetry = time.Second
-	lastRetry  = 10 * time.Second
+	maxRetry   = 10 * time.Second
 )
 
 // Await opens the module in its process, and waits while it is not there: a node whose module comes back late
@@ -30,7 +30,7 @@ const (
 func Await(
 	ctx context.Context, c *config.Config, log hclog.Logger, waiting func(error),
 ) (*process.Client, error) {
-	start := startModule(c)
+	start := newProcessStarter(c)
 	if c.Module.Socket != "" {
 		start = func(ctx context.Context) (io.ReadWriteCloser, error) {
 			conn, err := new(net.Dialer).DialContext(ctx, "unix", c.Module.Socket)
@@ -40,8 +40,8 @@ func Await(
 			return conn, err
 		}
 	}
-	for wait := firstRetry; ; wait = min(2*wait, lastRetry) {
-		client, err := process.Open(ctx, process.Config{Start: start, OnChange: logChange(log)})
+	for wait := firstRetry; ; wait = min(2*wait, maxRetry) {
+		client, err := process.Open(ctx, process.Config{Start: start, OnChange: newStateLogger(log)})
 		if err == nil || !errors.Is(err, hsm.ErrGone) || ctx.Err() != nil {
 			return client, err
 		}
@@ -55,8 +55,8 @@ func Await(
 	}
 }
 
-// child is the process of the module, and the connection to it.
-type child struct {
+// childProcess is the process of the module, and the connection to it.
+type childProcess struct {
 	net.Conn
 	command *exec.Cmd
 }
@@ -67,8 +67,8 @@ type child struct {
 const mallocTuning = "GLIBC_TUNABLES=glibc.malloc.tcache_count=200:" +
 	"glibc.malloc.arena_max=1:glibc.malloc.top_pad=4194304:glibc.malloc.hugetlb=1"
 
-// startModule starts this program as the process of the module.
-func startModule(cfg *config.Config) func(context.Context) (io.ReadWriteCloser, error) {
+// newProcessStarter returns a function that starts this program as the process of the module.
+func newProcessStarter(cfg *config.Config) func(context.Context) (io.ReadWriteCloser, error) {
 	return func(context.Context) (io.ReadWriteCloser, error) {
 		self, err := os.Executable()
 		if err != nil {
@@ -92,7 +92,7 @@ func startModule(cfg *config.Config) func(context.Context) (io.ReadWriteCloser, 
 		if err := c.Start(); err != nil {
 			return nil, errors.Join(err, conn.Close())
 		}
-		return &child{conn, c}, nil
+		return &childProcess{conn, c}, nil
 	}
 }
 
@@ -100,7 +100,7 @@ func startModule(cfg *config.Config) func(context.Context) (io.ReadWriteCloser, 
 const endTimeout = 5 * time.Second
 
 // Close hangs up, and waits for the end of the process.
-func (c *child) Close() error {
+func (c *childProcess) Close() error {
 	err := c.Conn.Close()
 	kill := time.AfterFunc(endTimeout, func() { _ = c.command.Process.Kill() })
 	defer kill.Stop()

@@ -27,12 +27,12 @@ func Harden() error {
 	return errors.Join(errs...)
 }
 
-// confine hardens this process, and forbids it to start programs and, unless it needs them, to open connections.
-func confine(cfg *config.Config) error {
-	return errors.Join(Harden(), process.Confine(mayConnect(cfg)))
+// confineProcess hardens this process, and forbids it to start programs and, unless it needs them, to open connections.
+func confineProcess(cfg *config.Config) error {
+	return errors.Join(Harden(), process.Confine(needsNetwork(cfg)))
 }
 
-func mayConnect(cfg *config.Config) bool {
+func needsNetwork(cfg *config.Config) bool {
 	network := cfg.Module.Network
 	for _, path := range []string{cfg.Module.Path, cfg.Boot.TPM} {
 		info, err := os.Stat(path)
@@ -41,9 +41,9 @@ func mayConnect(cfg *config.Config) bool {
 	return network
 }
 
-// blameConfinement names module.network in the error of opening a token. A library that can't connect doesn't say so.
-func blameConfinement(cfg *config.Config, err error) error {
-	if err == nil || cfg.Module.Kind != config.PKCS11 || mayConnect(cfg) {
+// addNetworkHint names module.network in the error of opening a token. A library that can't connect doesn't say so.
+func addNetworkHint(cfg *config.Config, err error) error {
+	if err == nil || cfg.Module.Kind != config.PKCS11 || needsNetwork(cfg) {
 		return err
 	}
 	if _, file := errors.AsType[*fs.PathError](err); file || errors.Is(err, hsm.ErrPIN) || errors.Is(err, hsm.ErrUnfit) {

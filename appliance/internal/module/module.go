@@ -26,7 +26,7 @@ func Open(ctx context.Context, c *config.Config, log hclog.Logger) (*hsm.Pool, e
 		return nil, fmt.Errorf("opening the module: %w", err)
 	}
 	pool := hsm.NewPool(backend, hsm.PoolConfig{
-		Sessions: c.Module.Sessions, Resident: c.Module.Resident, OnChange: logChange(log),
+		Sessions: c.Module.Sessions, Resident: c.Module.Resident, OnChange: newStateLogger(log),
 		OnHang: func() {
 			log.Error("the library of the module hangs, and only the end of this process helps")
 			os.Exit(term.ExitFailure)
@@ -38,7 +38,7 @@ func Open(ctx context.Context, c *config.Config, log hclog.Logger) (*hsm.Pool, e
 	return pool, nil
 }
 
-func logChange(log hclog.Logger) func(hsm.State) {
+func newStateLogger(log hclog.Logger) func(hsm.State) {
 	return func(s hsm.State) {
 		if s.Status == hsm.Ready {
 			log.Info("the module is ready")
@@ -68,8 +68,8 @@ func CheckUnused(ctx context.Context, pool *hsm.Pool) error {
 	return ErrUsed
 }
 
-// setSoftHSM sets SOFTHSM2_CONF, for C as well: the library reads it when it is loaded, which is once.
-func setSoftHSM(c *config.Config) error {
+// setSoftHSMEnv sets SOFTHSM2_CONF, for C as well: the library reads it when it is loaded, which is once.
+func setSoftHSMEnv(c *config.Config) error {
 	if c.Module.SoftHSM2Conf == "" {
 		return nil
 	}
