@@ -16,16 +16,15 @@ import (
 	"strongroom.internal/appliance/internal/config"
 )
 
-// Files on a node's own disk. Nothing in them is secret: the key is in the module, and the keys in FoundingFile are
-// sealed.
+// Files on a node's own disk. Nothing in them is secret: the key is in the module, and the keys in FoundingFile are sealed.
 const (
-	lockFile      = "lock" // keeps two processes from working on one data directory
-	IdentityFile  = "identity.json"
-	chainFile     = "chain.pem"
-	AuthorityFile = "authority.pem"
-	FoundingFile  = "founding.json"          // while init has not finished
-	signedFile    = "signed-checkpoint.json" // which checkpoint this node signed last
-	ClusterDir    = "cluster"                // the engine's own
+	lockFile             = "lock" // keeps two processes from working on one data directory
+	IdentityFile         = "identity.json"
+	chainFile            = "chain.pem"
+	AuthorityFile        = "authority.pem"
+	FoundingFile         = "founding.json"          // while init has not finished
+	signedCheckpointFile = "signed-checkpoint.json" // which checkpoint this node signed last
+	ClusterDir           = "cluster"                // the engine's own
 )
 
 // ReadRecord reads a JSON file of the data directory. found is false if there is none.
@@ -45,8 +44,7 @@ func ReadRecord(dir, name string, record any) (found bool, err error) {
 	return true, nil
 }
 
-// Lock makes the directory when it isn't there and locks it until unlock, or until the process ends however it
-// ends.
+// Lock makes the directory when it isn't there and locks it until unlock, or until the process ends however it ends.
 func Lock(dir string) (unlock func(), err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("making node.data_dir: %w", err)

@@ -21,7 +21,7 @@ type Memory struct {
 	last *node.SignedHead // nil until it was read
 }
 
-type signedRecord struct {
+type signedCheckpointRecord struct {
 	Tree string `json:"tree"`
 	Size int64  `json:"size"`
 	Root string `json:"root"` // hex
@@ -33,8 +33,8 @@ func (m *Memory) Last() (node.SignedHead, error) {
 	if m.last != nil {
 		return *m.last, nil
 	}
-	var r signedRecord
-	found, err := ReadRecord(m.Dir, signedFile, &r)
+	var r signedCheckpointRecord
+	found, err := ReadRecord(m.Dir, signedCheckpointFile, &r)
 	if err != nil {
 		return node.SignedHead{}, err
 	}
@@ -44,20 +44,20 @@ func (m *Memory) Last() (node.SignedHead, error) {
 	}
 	root, err := hex.DecodeString(r.Root)
 	if err != nil || len(root) != 32 {
-		return node.SignedHead{}, fmt.Errorf("reading the node's %s: it is damaged", signedFile)
+		return node.SignedHead{}, fmt.Errorf("reading the node's %s: it is damaged", signedCheckpointFile)
 	}
 	m.last = &node.SignedHead{Tree: r.Tree, Size: r.Size, Root: [32]byte(root)}
 	return *m.last, nil
 }
 
 func (m *Memory) Keep(h node.SignedHead) error {
-	raw, err := json.Marshal(signedRecord{Tree: h.Tree, Size: h.Size, Root: hex.EncodeToString(h.Root[:])})
+	raw, err := json.Marshal(signedCheckpointRecord{Tree: h.Tree, Size: h.Size, Root: hex.EncodeToString(h.Root[:])})
 	if err != nil {
 		return err
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if err := durable.WriteFile(filepath.Join(m.Dir, signedFile), append(raw, '\n'), 0o600); err != nil {
+	if err := durable.WriteFile(filepath.Join(m.Dir, signedCheckpointFile), append(raw, '\n'), 0o600); err != nil {
 		return err
 	}
 	m.last = &h

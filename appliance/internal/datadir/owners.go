@@ -32,7 +32,7 @@ func HandOverKey(folder client.Folder) error {
 	}
 	defer root.Close()
 	for _, name := range []string{client.KeyFile, client.NextKeyFile, client.CertFile, client.AuthorityFile, client.RenewalsFile} {
-		if err := inheritOne(root, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if err := chownToParentOwner(root, name); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("giving %s to the owner of %s: %w", name, folder, err)
 		}
 	}
@@ -82,7 +82,7 @@ func Inherit(dir string) error {
 	defer root.Close()
 	return fs.WalkDir(root.FS(), ".", func(name string, d fs.DirEntry, err error) error {
 		if err == nil && (d.IsDir() || d.Type().IsRegular()) {
-			err = inheritOne(root, name)
+			err = chownToParentOwner(root, name)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // a running node removes files
 			return fmt.Errorf("giving the files in %s to their service: %w", dir, err)
@@ -91,8 +91,8 @@ func Inherit(dir string) error {
 	})
 }
 
-// inheritOne opens the folder once. Otherwise its owner could swap it for a link between the two looks.
-func inheritOne(root *os.Root, name string) error {
+// chownToParentOwner opens the folder once. Otherwise its owner could swap it for a link between the two looks.
+func chownToParentOwner(root *os.Root, name string) error {
 	parent, err := root.OpenRoot(path.Dir(name))
 	if err != nil {
 		return err

@@ -46,7 +46,7 @@ func TestAServiceGetsNoFileOfRootBySwappingAFolder(t *testing.T) {
 		}
 	})
 	for range 5000 {
-		_ = inheritOne(root, "folder/secret") // the service's folder has no such file
+		_ = chownToParentOwner(root, "folder/secret") // the service's folder has no such file
 	}
 	if info, err := os.Stat(secret); err != nil || OwnerOf(info).Uid != 0 {
 		t.Errorf("root has lost its file (%v)", err)
