@@ -46,13 +46,13 @@ type console struct {
 // New makes the handler.
 func New(config Config) http.Handler {
 	c := &console{Config: config, token: rand.Text()}
-	c.nextTicket()
+	c.issueTicket()
 	files, _ := fs.Sub(static, "static") // the name is valid
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
-	mux.HandleFunc("POST /api/token", c.redeem)
+	mux.HandleFunc("POST /api/token", c.redeemTicket)
 	for name, source := range c.Sources {
-		mux.HandleFunc("GET /api/"+name, func(w http.ResponseWriter, r *http.Request) { c.answer(w, r, source) })
+		mux.HandleFunc("GET /api/"+name, func(w http.ResponseWriter, r *http.Request) { c.serveSource(w, r, source) })
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -64,13 +64,13 @@ func New(config Config) http.Handler {
 	})
 }
 
-func (c *console) nextTicket() {
+func (c *console) issueTicket() {
 	c.ticket = rand.Text()
 	c.Ticket("#ticket=" + c.ticket)
 }
 
-// shows reports whether a request has the secret. If not, it refuses the request.
-func shows(w http.ResponseWriter, r *http.Request, secret string) bool {
+// requireBearerSecret reports whether a request has the secret. If not, it refuses the request.
+func requireBearerSecret(w http.ResponseWriter, r *http.Request, secret string) bool {
 	shown := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ")
 	if subtle.ConstantTimeCompare([]byte(shown), []byte(secret)) == 1 {
 		return true
@@ -80,17 +80,17 @@ func shows(w http.ResponseWriter, r *http.Request, secret string) bool {
 	return false
 }
 
-func (c *console) redeem(w http.ResponseWriter, r *http.Request) {
+func (c *console) redeemTicket(w http.ResponseWriter, r *http.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if shows(w, r, c.ticket) {
-		c.nextTicket()
+	if requireBearerSecret(w, r, c.ticket) {
+		c.issueTicket()
 		_, _ = io.WriteString(w, c.token)
 	}
 }
 
-func (c *console) answer(w http.ResponseWriter, r *http.Request, source Source) {
-	if !shows(w, r, c.token) {
+func (c *console) serveSource(w http.ResponseWriter, r *http.Request, source Source) {
+	if !requireBearerSecret(w, r, c.token) {
 		return
 	}
 	answer, err := source(r)
