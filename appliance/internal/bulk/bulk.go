@@ -62,9 +62,10 @@ type Row struct {
 	phones []wire.NewCredential // of a row that isn't a token
 }
 
-// settled says that nothing is left to be done about the row.
-func (r *Row) settled() bool { return r.Outcome != "" }
+// isSettled reports whether the row has its outcome.
+func (r *Row) isSettled() bool { return r.Outcome != "" }
 
+// settle gives the row its outcome, and wipes its seed.
 func (r *Row) settle(o Outcome, reason string) {
 	r.Outcome, r.Reason = o, reason
 	r.record.Destroy()
@@ -82,7 +83,7 @@ func Counts(rows []*Row) map[Outcome]int {
 // Settle gives all rows without an outcome the same one, and wipes their seeds.
 func Settle(rows []*Row, o Outcome, reason string) {
 	for _, r := range rows {
-		if !r.settled() {
+		if !r.isSettled() {
 			r.settle(o, reason)
 		}
 	}
@@ -91,7 +92,7 @@ func Settle(rows []*Row, o Outcome, reason string) {
 // FileID names a file by what is in it.
 func FileID(content []byte) string {
 	sum := sha256.Sum256(content)
-	return digest("file", string(sum[:]))
+	return hashParts("file", string(sum[:]))
 }
 
 // Target names what a file is imported into: a cluster, by its authority's first certificate, and the path of its tenant.
@@ -100,16 +101,16 @@ func Target(authority []byte, tenant string) string {
 	if strings.Count(first, "-----BEGIN") > 1 { // a renewal is appended, maybe while an import is interrupted
 		first = first[:strings.LastIndex(first, "-----BEGIN")]
 	}
-	return digest("target", first, tenant)
+	return hashParts("target", first, tenant)
 }
 
-// key is the Idempotency-Key of a try to add a row's token; the first try is 1.
-func key(file, target string, row int, account string, try int) string {
-	return "import-" + digest("add", file, target, strconv.Itoa(row), account, strconv.Itoa(try))
+// idempotencyKey returns the Idempotency-Key of a try to add a row's token; the first try is 1.
+func idempotencyKey(file, target string, row int, account string, try int) string {
+	return "import-" + hashParts("add", file, target, strconv.Itoa(row), account, strconv.Itoa(try))
 }
 
-// digest is a domain-separated name of 128 bits: each part goes after its length.
-func digest(parts ...string) string {
+// hashParts returns a domain-separated name of 128 bits: each part goes after its length.
+func hashParts(parts ...string) string {
 	h := sha256.New()
 	for _, p := range append([]string{"strongroom account import v1"}, parts...) {
 		var n [8]byte

@@ -17,19 +17,19 @@ import (
 // that depends on it gets a note. Nothing is changed. An error is one of reaching the cluster.
 func (im *Import) Check(ctx context.Context, rows []*Row, policy *wire.Policy) error {
 	im.handled.Store(0)
-	return im.each(ctx, rows, func(ctx context.Context, name string, rows []*Row) error {
-		request, cancel := im.request(ctx, "")
+	return im.forEachAccount(ctx, rows, func(ctx context.Context, name string, rows []*Row) error {
+		request, cancel := im.newRequestContext(ctx, "")
 		a, err := im.Cluster.GetAccount(request, name)
 		cancel()
 		why := ""
 		switch {
-		case named(err, "not-found") && Doubt(name) != "":
+		case isProblem(err, "not-found") && Doubt(name) != "":
 			why = "its account does not exist and is not created: " + Doubt(name)
-		case named(err, "not-found") && im.Create:
+		case isProblem(err, "not-found") && im.Create:
 			a = &wire.Account{}
-		case named(err, "not-found"):
+		case isProblem(err, "not-found"):
 			why = "its account does not exist"
-		case named(err, "invalid"):
+		case isProblem(err, "invalid"):
 			why = "the tenant doesn't allow its account's name"
 		case err != nil:
 			return err
@@ -55,7 +55,7 @@ func (r *Row) checkPhones(a *wire.Account, policy *wire.Policy) {
 	case wire.ProtectionTwoFactor, wire.ProtectionPending:
 		r.settle(Refused, "its account has two-factor protection, which two-step verification can't replace")
 	default:
-		r.checkEnrolment(guarded(a), policy)
+		r.checkEnrolment(hasOrJustLostFactor(a), policy)
 	}
 }
 
@@ -67,17 +67,17 @@ func (im *Import) checkTokens(a *wire.Account, rows []*Row, policy *wire.Policy)
 	// An earlier run may have sent some without learning the outcome. Run looks at those.
 	pending := make(map[otp.Params]int)
 	for _, r := range rows {
-		if _, sent := im.Journal.pending(r.Row); sent {
+		if _, sent := im.Journal.findPending(r.Row); sent {
 			pending[r.record.URI.Params]++
 		}
 	}
-	count, chance := seeds(a)
-	hasFactor := guarded(a)
+	count, chance := countSeeds(a)
+	hasFactor := hasOrJustLostFactor(a)
 	for _, r := range rows {
-		if _, sent := im.Journal.pending(r.Row); sent {
+		if _, sent := im.Journal.findPending(r.Row); sent {
 			continue
 		}
-		found, own := im.alike(a, r, time.Time{}), guessChance(params(r.record.URI.Params))
+		found, own := im.findSimilarAuthenticators(a, r, time.Time{}), guessChance(toWireAuthenticator(r.record.URI.Params))
 		switch {
 		case count >= limit:
 			r.settle(Refused, fmt.Sprintf("its account would have more than %d devices and authenticators", limit))
@@ -88,7 +88,7 @@ func (im *Import) checkTokens(a *wire.Account, rows []*Row, policy *wire.Policy)
 		default:
 			r.checkEnrolment(hasFactor, policy)
 		}
-		if r.settled() {
+		if r.isSettled() {
 			continue
 		}
 		count, chance, hasFactor = count+1, chance+own, true
@@ -109,9 +109,8 @@ func (r *Row) checkEnrolment(hasFactor bool, policy *wire.Policy) {
 	}
 }
 
-// guarded reports whether an account has a factor, or has just lost its last one.
-func guarded(a *wire.Account) bool {
-	count, _ := seeds(a)
+func hasOrJustLostFactor(a *wire.Account) bool {
+	count, _ := countSeeds(a)
 	return count > 0 || a.Protection.Mode == wire.ProtectionTwoFactor || a.Protection.Mode == wire.ProtectionTwoStep ||
 		a.RemovableAt.After(time.Now()) ||
 		slices.ContainsFunc(a.Credentials, func(c wire.Credential) bool {
@@ -119,14 +118,14 @@ func guarded(a *wire.Account) bool {
 		})
 }
 
-// seeds counts an account's devices and authenticators, and adds up their guessChance.
-func seeds(a *wire.Account) (count, chance int) {
+// countSeeds counts an account's devices and authenticators, and adds up their guessChance.
+func countSeeds(a *wire.Account) (count, chance int) {
 	for _, c := range a.Credentials {
 		switch {
 		case c.Kind == wire.KindAuthenticator && c.Authenticator != nil:
 			count, chance = count+1, chance+guessChance(*c.Authenticator)
 		case c.Kind == wire.KindDevice && c.State == "active":
-			count, chance = count+1, chance+guessChance(params(account.DecoyParams))
+			count, chance = count+1, chance+guessChance(toWireAuthenticator(account.DecoyParams))
 		}
 	}
 	return count, chance

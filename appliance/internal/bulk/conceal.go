@@ -17,19 +17,19 @@ import (
 // A report shows a token's account, label and serial number. If the columns of a file are mixed up, one of them is the seed.
 // This file keeps it out of the report, and out of the names that a node stores in clear.
 
-// shortestSeed is the length of the shortest seed in base32.
-const shortestSeed = otp.MinSecret * 8 / 5
+// minSeedTextLength is the length of the shortest seed in base32.
+const minSeedTextLength = otp.MinSecret * 8 / 5
 
-// short returns a text only if it is too short to be a seed.
-func short(s string) string {
-	if len(s) >= shortestSeed {
+// dropIfSeedLength returns a text only if it is too short to be a seed.
+func dropIfSeedLength(s string) string {
+	if len(s) >= minSeedTextLength {
 		return ""
 	}
 	return s
 }
 
-// shown returns a text, unless it may have a seed in it.
-func shown(s string) string {
+// hideIfSecret returns a text, unless it may have a seed in it.
+func hideIfSecret(s string) string {
 	if text.LooksSecret(s) {
 		return "(hidden)"
 	}
@@ -42,8 +42,8 @@ var (
 	hexSeed    = regexp.MustCompile(`^([0-9a-fA-F]{40}|[0-9a-fA-F]{64,})$`)
 )
 
-// isSeed reports whether a whole text is written as seeds are, and as hardly any name is.
-func isSeed(s string) bool {
+// looksLikeSeed reports whether a whole text is written as seeds are, and as hardly any name is.
+func looksLikeSeed(s string) bool {
 	return hexSeed.MatchString(s) || base32Seed.MatchString(s) && strings.ContainsAny(s, "234567")
 }
 
@@ -59,10 +59,10 @@ func checkColumns(r *otp.Record) error {
 		if len(name) < otp.MinSecret {
 			continue
 		}
-		if holdsSeed(name, r.URI.Secret) {
+		if containsSeed(name, r.URI.Secret) {
 			return errSeedInName
 		}
-		if compact := strings.ReplaceAll(name, " ", ""); text.LooksSecret(name) && (longSeed.MatchString(compact) || isSeed(compact)) {
+		if compact := strings.ReplaceAll(name, " ", ""); text.LooksSecret(name) && (longSeed.MatchString(compact) || looksLikeSeed(compact)) {
 			drawn := slices.Contains([]int{10, 16, 20, 32, 64}, len(seed)) && strings.ContainsAny(base32.StdEncoding.EncodeToString(seed), "234567")
 			if !drawn {
 				return errSwapped
@@ -72,8 +72,8 @@ func checkColumns(r *otp.Record) error {
 	return nil
 }
 
-// holdsSeed reports whether a text has the start of a seed in it: raw, or in hexadecimal, base32 or base64.
-func holdsSeed(s string, secret *otp.Secret) bool {
+// containsSeed reports whether a text has the start of a seed in it: raw, or in hexadecimal, base32 or base64.
+func containsSeed(s string, secret *otp.Secret) bool {
 	seed := secret.Reveal()
 	if len(s) < otp.MinSecret || len(seed) < otp.MinSecret {
 		return false

@@ -186,7 +186,7 @@ func (f *fakeCluster) add(w http.ResponseWriter, r *http.Request, name string) {
 }
 
 func newAuthenticator(id string, p otp.Params, added time.Time) wire.Credential {
-	a := params(p)
+	a := toWireAuthenticator(p)
 	return wire.Credential{ID: id, Kind: wire.KindAuthenticator, Authenticator: &a, AddedAt: added}
 }
 

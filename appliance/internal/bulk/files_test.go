@@ -155,7 +155,7 @@ func FuzzTablesOfAccounts(f *testing.F) {
 			}
 		}
 		for _, name := range names {
-			if name.Account != "" && checkAccount(name.Account) != nil {
+			if name.Account != "" && checkAccountName(name.Account) != nil {
 				t.Errorf("%q gives %q", file, name.Account)
 			}
 		}

@@ -63,8 +63,8 @@ func (im *Import) now() time.Time {
 	return im.Now()
 }
 
-// request is the context of one request. It outlives an interruption, so that the outcome of what was sent is learnt.
-func (im *Import) request(ctx context.Context, key string) (context.Context, context.CancelFunc) {
+// newRequestContext returns the context of one request. It outlives an interruption, so that the outcome of what was sent is learnt.
+func (im *Import) newRequestContext(ctx context.Context, key string) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), im.Timeout)
 	if key != "" {
 		ctx = client.WithIdempotencyKey(ctx, key)
@@ -77,9 +77,9 @@ func (im *Import) request(ctx context.Context, key string) (context.Context, con
 // rows that were sent by then. The others aren't settled.
 func (im *Import) Run(ctx context.Context, rows []*Row) error {
 	im.handled.Store(0)
-	return im.each(ctx, rows, func(ctx context.Context, name string, rows []*Row) error {
+	return im.forEachAccount(ctx, rows, func(ctx context.Context, name string, rows []*Row) error {
 		if im.Create && slices.ContainsFunc(rows, func(r *Row) bool { return r.phones != nil }) { // a token creates it itself
-			if err := im.create(ctx, name); err != nil {
+			if err := im.createAccount(ctx, name); err != nil {
 				return err
 			}
 		}
@@ -87,7 +87,7 @@ func (im *Import) Run(ctx context.Context, rows []*Row) error {
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
-			if err := im.add(ctx, r); err != nil {
+			if err := im.importRow(ctx, r); err != nil {
 				return err
 			}
 		}
@@ -95,8 +95,8 @@ func (im *Import) Run(ctx context.Context, rows []*Row) error {
 	})
 }
 
-func (im *Import) create(ctx context.Context, name string) error {
-	request, cancel := im.request(ctx, "")
+func (im *Import) createAccount(ctx context.Context, name string) error {
+	request, cancel := im.newRequestContext(ctx, "")
 	defer cancel()
 	if _, err := im.Cluster.PutAccount(request, name, wire.NewAccount{}); err != nil {
 		return fmt.Errorf("making account %s: %w", name, err)
@@ -104,14 +104,14 @@ func (im *Import) create(ctx context.Context, name string) error {
 	return nil
 }
 
-// each calls act for each account that has rows which aren't settled, several at once, until the first error or the end
+// forEachAccount calls act for each account that has rows which aren't settled, several at once, until the first error or the end
 // of the context.
-func (im *Import) each(
+func (im *Import) forEachAccount(
 	ctx context.Context, rows []*Row, act func(ctx context.Context, account string, rows []*Row) error,
 ) error {
 	workers, ctx := errgroup.WithContext(ctx)
 	workers.SetLimit(cmp.Or(im.Concurrency, DefaultConcurrency))
-	for _, rows := range byAccount(rows) {
+	for _, rows := range groupUnsettledByAccount(rows) {
 		workers.Go(func() error {
 			if ctx.Err() != nil {
 				return ctx.Err()
@@ -123,11 +123,11 @@ func (im *Import) each(
 	return workers.Wait()
 }
 
-// byAccount groups what isn't settled, in the file's order.
-func byAccount(rows []*Row) (groups [][]*Row) {
+// groupUnsettledByAccount keeps the file's order.
+func groupUnsettledByAccount(rows []*Row) (groups [][]*Row) {
 	at := make(map[string]int)
 	for _, r := range rows {
-		if r.settled() {
+		if r.isSettled() {
 			continue
 		}
 		i, ok := at[r.Account]
@@ -140,30 +140,29 @@ func byAccount(rows []*Row) (groups [][]*Row) {
 	return groups
 }
 
-// add imports one token, or the phones of one account. An error ends the import; what concerns this row alone settles
-// it.
-func (im *Import) add(ctx context.Context, r *Row) error {
+// importRow imports one token, or the phones of one account. An error ends the import; what concerns this row alone settles it.
+func (im *Import) importRow(ctx context.Context, r *Row) error {
 	if r.phones != nil {
 		return im.addPhones(ctx, r)
 	}
-	again, err := im.resend(ctx, r)
-	if err != nil || r.settled() {
+	again, err := im.resolveUnknownOutcome(ctx, r)
+	if err != nil || r.isSettled() {
 		return err
 	}
 	if !again {
 		now := im.now()
-		if err := im.Journal.append(journalLine{Sent: r.Row, Account: r.Account, At: &now}); err != nil {
+		if err := im.Journal.appendLine(journalLine{Sent: r.Row, Account: r.Account, At: &now}); err != nil {
 			return err
 		}
 	}
 	// From here on, a crash leaves a row that was sent.
-	sent, _ := im.Journal.pending(r.Row)
-	request, cancel := im.request(ctx, key(im.File, im.Target, r.Row, r.Account, sent.try))
+	sent, _ := im.Journal.findPending(r.Row)
+	request, cancel := im.newRequestContext(ctx, idempotencyKey(im.File, im.Target, r.Row, r.Account, sent.try))
 	defer cancel()
 	token := wire.NewCredential{Authenticator: &wire.Authenticator{URI: wire.NewSecret(r.record.URI.Format())}, CreateAccount: im.Create}
 	a, err := im.Cluster.AddCredential(request, r.Account, token)
-	if im.Create && (named(err, "feature-level") || named(err, "invalid")) { // a cluster below feature level 4 needs two requests
-		if token.CreateAccount, err = false, im.create(ctx, r.Account); err == nil {
+	if im.Create && (isProblem(err, "feature-level") || isProblem(err, "invalid")) { // a cluster below feature level 4 needs two requests
+		if token.CreateAccount, err = false, im.createAccount(ctx, r.Account); err == nil {
 			a, err = im.Cluster.AddCredential(request, r.Account, token)
 		}
 	}
@@ -171,20 +170,20 @@ func (im *Import) add(ctx context.Context, r *Row) error {
 	case err == nil:
 		r.Credential, r.Entry = a.Issued.Credential, a.Entry
 		r.settle(Imported, "")
-		return im.Journal.append(journalLine{Done: r.Row, Account: r.Account, Credential: r.Credential})
+		return im.Journal.appendLine(journalLine{Done: r.Row, Account: r.Account, Credential: r.Credential})
 	case errors.Is(err, client.ErrUnknownOutcome):
 		r.settle(Unknown, "it may have been imported; run the import again within minutes to learn it")
 		return err
 	}
 	// Nothing was done.
-	if err := im.Journal.append(journalLine{Free: r.Row}); err != nil {
+	if err := im.Journal.appendLine(journalLine{Free: r.Row}); err != nil {
 		return err
 	}
-	return r.refuse(err)
+	return r.settleIfRefused(err)
 }
 
-// refuse settles a row that a node refuses. The error stays if every other row would be refused too.
-func (r *Row) refuse(err error) error {
+// settleIfRefused settles a row that a node refuses. The error stays if every other row would be refused too.
+func (r *Row) settleIfRefused(err error) error {
 	var problem *client.Problem
 	if !errors.As(err, &problem) || errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrUnknownOutcome) {
 		return err
@@ -194,14 +193,14 @@ func (r *Row) refuse(err error) error {
 			return err
 		}
 	}
-	r.settle(Refused, refusal(problem))
+	r.settle(Refused, describeRefusal(problem))
 	return nil
 }
 
-// resend decides what becomes of a token that an earlier run sent without learning the outcome: again means to send it
+// resolveUnknownOutcome decides what becomes of a token that an earlier run sent without learning the outcome: again means to send it
 // with the key that it had.
-func (im *Import) resend(ctx context.Context, r *Row) (again bool, err error) {
-	sent, pending := im.Journal.pending(r.Row)
+func (im *Import) resolveUnknownOutcome(ctx context.Context, r *Row) (again bool, err error) {
+	sent, pending := im.Journal.findPending(r.Row)
 	if !pending {
 		return false, nil
 	}
@@ -209,16 +208,16 @@ func (im *Import) resend(ctx context.Context, r *Row) (again bool, err error) {
 	if sent.identity == im.Journal.identity && since >= 0 && since < resendWithin {
 		return true, nil
 	}
-	request, cancel := im.request(ctx, "")
+	request, cancel := im.newRequestContext(ctx, "")
 	defer cancel()
 	a, err := im.Cluster.GetAccount(request, r.Account)
-	if err != nil && !named(err, "not-found") {
+	if err != nil && !isProblem(err, "not-found") {
 		return false, err
 	}
 	if a == nil {
 		return false, nil
 	}
-	if found := im.alike(a, r, sent.at.Add(-clockSlack)); len(found) > 0 {
+	if found := im.findSimilarAuthenticators(a, r, sent.at.Add(-clockSlack)); len(found) > 0 {
 		r.settle(Unknown, fmt.Sprintf("an earlier run may have imported it as authenticator %s; remove that one and "+
 			"run the import again",
 			found[0]))
@@ -226,36 +225,36 @@ func (im *Import) resend(ctx context.Context, r *Row) (again bool, err error) {
 	return false, nil
 }
 
-// alike finds the authenticators of the token's parameters, added at a time or after it, which aren't known to be other
-// tokens of this import.
-func (im *Import) alike(a *wire.Account, r *Row, after time.Time) (ids []string) {
+// findSimilarAuthenticators finds the authenticators of the token's parameters, added at a time or after it, which aren't known to be
+// other tokens of this import.
+func (im *Import) findSimilarAuthenticators(a *wire.Account, r *Row, after time.Time) (ids []string) {
 	for _, c := range a.Credentials {
-		if c.Authenticator == nil || c.AddedAt.Before(after) || im.Journal.accounts(r.Account, c.ID) {
+		if c.Authenticator == nil || c.AddedAt.Before(after) || im.Journal.hasImported(r.Account, c.ID) {
 			continue
 		}
 		known := *c.Authenticator
 		known.Issuer = "" // two files can write it differently
-		if known == params(r.record.URI.Params) {
+		if known == toWireAuthenticator(r.record.URI.Params) {
 			ids = append(ids, c.ID)
 		}
 	}
 	return ids
 }
 
-func params(p otp.Params) wire.Authenticator {
+func toWireAuthenticator(p otp.Params) wire.Authenticator {
 	return wire.Authenticator{
 		Type: p.Mode.String(), Algorithm: p.Hash.String(), Digits: int(p.Digits), Period: int(p.Period),
 	}
 }
 
-// named says whether a node decided so.
-func named(err error, problem string) bool {
+// isProblem reports whether err is a node's problem of that name.
+func isProblem(err error, problem string) bool {
 	var p *client.Problem
 	return errors.As(err, &p) && p.Named(problem)
 }
 
-// refusal is a decision in words, without the request's id.
-func refusal(p *client.Problem) string {
+// describeRefusal puts a node's decision into words, without the request's id.
+func describeRefusal(p *client.Problem) string {
 	switch {
 	case p.Named("not-found"):
 		return "its account does not exist"

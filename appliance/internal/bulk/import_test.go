@@ -141,7 +141,7 @@ func TestRunStops(t *testing.T) {
 		"a closed door": {
 			func(*rig) { f.closed = true },
 			map[Outcome]int{Left: 6},
-			func(err error) bool { return named(err, "policy") },
+			func(err error) bool { return isProblem(err, "policy") },
 		},
 		"nobody there": {
 			func(g *rig) { g.client, g.timeout = nowhere(t), 100*time.Millisecond },
@@ -330,9 +330,9 @@ func check(t *rapid.T, f *fakeCluster, rows []*Row) {
 func TestKeys(t *testing.T) {
 	seen := make(map[string]bool)
 	for _, k := range []string{
-		key("f", "t", 1, "ann", 1), key("f", "t", 2, "ann", 1), key("f", "t", 1, "ben", 1), key("g", "t", 1, "ann", 1),
-		key("f", "u", 1, "ann", 1), key("ft", "", 1, "ann", 1), key("f", "t", 1, "ann", 2), key("f", "t", 11, "ann", 1),
-		key("f", "t1", 1, "ann", 1),
+		idempotencyKey("f", "t", 1, "ann", 1), idempotencyKey("f", "t", 2, "ann", 1), idempotencyKey("f", "t", 1, "ben", 1), idempotencyKey("g", "t", 1, "ann", 1),
+		idempotencyKey("f", "u", 1, "ann", 1), idempotencyKey("ft", "", 1, "ann", 1), idempotencyKey("f", "t", 1, "ann", 2), idempotencyKey("f", "t", 11, "ann", 1),
+		idempotencyKey("f", "t1", 1, "ann", 1),
 	} {
 		if seen[k] || len(k) > 128 {
 			t.Errorf("%s is there twice or too long", k)
@@ -340,7 +340,7 @@ func TestKeys(t *testing.T) {
 		seen[k] = true
 	}
 	// This key never changes between releases. Otherwise, an import that an upgrade interrupted would be sent twice.
-	if got := key("f", "t", 1, "ann", 1); got != "import-2cnbvrqc2jkedfb2ysnqe5hgue" {
+	if got := idempotencyKey("f", "t", 1, "ann", 1); got != "import-2cnbvrqc2jkedfb2ysnqe5hgue" {
 		t.Errorf("the key of a row is %s", got)
 	}
 }

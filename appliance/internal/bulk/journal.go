@@ -25,27 +25,26 @@ import (
 //	{"done":7,"account":"ann","credential":"…"}          it was added
 //	{"free":7}                                           it was not: nothing was done
 //
-// A last line that is cut off was never acted on, and is dropped. There is no secret in a journal, but names of
-// accounts.
+// A last line that is cut off was never acted on, and is dropped. There is no secret in a journal, but names of accounts.
 type Journal struct {
 	f        *os.File
 	identity string
 
-	mu     sync.Mutex // guards what follows
-	runs   string     // the identity of the run that is being read
-	done   map[int]entry
-	sent   map[int]entry
-	tries  map[int]int                // how often a row was sent
-	ids    map[string]map[string]bool // of an account: the authenticators that are of this import
-	lines  int64
-	broken error
+	mu          sync.Mutex // guards what follows
+	runIdentity string     // the identity of the run that is being read
+	done        map[int]journalEntry
+	sent        map[int]journalEntry
+	tries       map[int]int                // how often a row was sent
+	ids         map[string]map[string]bool // of an account: the authenticators that are of this import
+	lines       int64
+	writeErr    error
 
 	syncing sync.Mutex // held by the one caller that syncs for all
 	synced  int64      // lines that are durable
 }
 
-// entry is what is known of a row.
-type entry struct {
+// journalEntry is what is known of a row.
+type journalEntry struct {
 	account, credential string
 	identity            string // who sent it
 	at                  time.Time
@@ -88,13 +87,13 @@ func OpenJournal(path, file, target, identity string, now time.Time) (*Journal, 
 		return nil, fmt.Errorf("opening the journal: %w", err)
 	}
 	j := &Journal{f: f, identity: identity}
-	if err := j.begin(path, file, target, now); err != nil {
+	if err := j.lockAndStartRun(path, file, target, now); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the journal %s: %w", path, err), f.Close())
 	}
 	return j, nil
 }
 
-func (j *Journal) begin(path, file, target string, now time.Time) error {
+func (j *Journal) lockAndStartRun(path, file, target string, now time.Time) error {
 	if err := unix.Flock(int(j.f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		if errors.Is(err, unix.EWOULDBLOCK) {
 			return ErrBusy
@@ -121,11 +120,11 @@ func (j *Journal) begin(path, file, target string, now time.Time) error {
 		return err
 	}
 	if end == 0 {
-		if err := j.append(journalLine{Version: journalVersion, File: file, Target: target}); err != nil {
+		if err := j.appendLine(journalLine{Version: journalVersion, File: file, Target: target}); err != nil {
 			return err
 		}
 	}
-	if err := j.append(journalLine{Run: j.identity, At: &now}); err != nil {
+	if err := j.appendLine(journalLine{Run: j.identity, At: &now}); err != nil {
 		return err
 	}
 	return durable.SyncDir(filepath.Dir(path))
@@ -136,7 +135,7 @@ func ReadJournal(path, file, target string) (*Journal, error) {
 	j := &Journal{}
 	f, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return j, nil // recall finds nothing in it
+		return j, nil // settleFromEarlierRun finds nothing in it
 	}
 	if err != nil {
 		return nil, fmt.Errorf("reading the journal: %w", err)
@@ -150,7 +149,7 @@ func ReadJournal(path, file, target string) (*Journal, error) {
 
 // read reads what there is, and says where the last whole line ends.
 func (j *Journal) read(f io.Reader, file, target string) (end int64, err error) {
-	j.done, j.sent, j.tries = make(map[int]entry), make(map[int]entry), make(map[int]int)
+	j.done, j.sent, j.tries = make(map[int]journalEntry), make(map[int]journalEntry), make(map[int]int)
 	j.ids = make(map[string]map[string]bool)
 	r := bufio.NewReaderSize(f, maxJournalLine)
 	for {
@@ -172,7 +171,7 @@ func (j *Journal) read(f io.Reader, file, target string) (end int64, err error) 
 			return 0, ErrJournal
 		}
 		end += int64(len(line))
-		j.apply(l)
+		j.applyLine(l)
 	}
 }
 
@@ -188,20 +187,20 @@ func parseJournalLine(line []byte) (l journalLine, err error) {
 	return l, nil
 }
 
-func (j *Journal) apply(l journalLine) {
+func (j *Journal) applyLine(l journalLine) {
 	switch {
 	case l.Run != "":
-		j.runs = l.Run
+		j.runIdentity = l.Run
 	case l.Sent != 0:
 		j.tries[l.Sent]++
-		e := entry{account: l.Account, identity: j.runs, try: j.tries[l.Sent]}
+		e := journalEntry{account: l.Account, identity: j.runIdentity, try: j.tries[l.Sent]}
 		if l.At != nil {
 			e.at = *l.At
 		}
 		j.sent[l.Sent] = e
 	case l.Done != 0:
 		delete(j.sent, l.Done)
-		j.done[l.Done] = entry{account: l.Account, credential: l.Credential}
+		j.done[l.Done] = journalEntry{account: l.Account, credential: l.Credential}
 		if j.ids[l.Account] == nil {
 			j.ids[l.Account] = make(map[string]bool)
 		}
@@ -211,8 +210,8 @@ func (j *Journal) apply(l journalLine) {
 	}
 }
 
-// recall settles a row that an earlier run has imported. j may be nil.
-func (j *Journal) recall(r *Row) {
+// settleFromEarlierRun settles a row that an earlier run has imported. j may be nil.
+func (j *Journal) settleFromEarlierRun(r *Row) {
 	if j == nil {
 		return
 	}
@@ -233,16 +232,16 @@ func (j *Journal) recall(r *Row) {
 	}
 }
 
-// pending says whether an earlier run sent a row and never learnt what came of it.
-func (j *Journal) pending(row int) (e entry, pending bool) {
+// findPending returns the entry of a row that was sent, and whose outcome is unknown.
+func (j *Journal) findPending(row int) (e journalEntry, pending bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	e, pending = j.sent[row]
 	return e, pending
 }
 
-// accounts says whether an authenticator of an account is known to be of this import.
-func (j *Journal) accounts(account, credential string) bool {
+// hasImported says whether an authenticator of an account is known to be of this import.
+func (j *Journal) hasImported(account, credential string) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.ids[account][credential]
@@ -255,23 +254,23 @@ func (j *Journal) Empty() bool {
 	return len(j.done)+len(j.tries) == 0
 }
 
-// append writes a line and returns when it is durable. After a failure nothing can be written any more.
-func (j *Journal) append(l journalLine) error {
+// appendLine writes a line and returns when it is durable. After a failure nothing can be written any more.
+func (j *Journal) appendLine(l journalLine) error {
 	b, err := json.Marshal(l)
 	if err != nil {
 		return err
 	}
 	j.mu.Lock()
-	if j.broken == nil {
-		if _, j.broken = j.f.Write(append(b, '\n')); j.broken == nil {
+	if j.writeErr == nil {
+		if _, j.writeErr = j.f.Write(append(b, '\n')); j.writeErr == nil {
 			j.lines++
-			j.apply(l)
+			j.applyLine(l)
 		}
 	}
-	mine, err := j.lines, j.broken
+	mine, err := j.lines, j.writeErr
 	j.mu.Unlock()
 	if err == nil {
-		err = j.sync(mine)
+		err = j.syncUpTo(mine)
 	}
 	if err != nil {
 		return fmt.Errorf("writing the journal: %w", err)
@@ -279,23 +278,23 @@ func (j *Journal) append(l journalLine) error {
 	return nil
 }
 
-// sync makes the first so many lines durable. Those who come while a sync is under way wait for it, and one of them
+// syncUpTo makes the first so many lines durable. Those who come while a sync is under way wait for it, and one of them
 // then syncs for all.
-func (j *Journal) sync(lines int64) error {
+func (j *Journal) syncUpTo(lines int64) error {
 	j.syncing.Lock()
 	defer j.syncing.Unlock()
 	if j.synced >= lines {
 		return nil
 	}
 	j.mu.Lock()
-	upTo, err := j.lines, j.broken
+	upTo, err := j.lines, j.writeErr
 	j.mu.Unlock()
 	if err != nil {
 		return err
 	}
 	if err := j.f.Sync(); err != nil {
 		j.mu.Lock()
-		j.broken = err
+		j.writeErr = err
 		j.mu.Unlock()
 		return err
 	}

@@ -27,7 +27,7 @@ func open(t testing.TB, path string) *Journal {
 func write(t testing.TB, j *Journal, lines ...journalLine) {
 	t.Helper()
 	for _, l := range lines {
-		if err := j.append(l); err != nil {
+		if err := j.appendLine(l); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -65,17 +65,16 @@ func TestJournalGolden(t *testing.T) {
 	if e := again.done[7]; e.account != "ann" || e.credential != "c1" || len(again.done) != 1 {
 		t.Errorf("done: %+v", again.done)
 	}
-	if e, ok := again.pending(8); !ok || e.identity != "spiffe://x/a" || e.try != 2 || !e.at.Equal(noon) ||
+	if e, ok := again.findPending(8); !ok || e.identity != "spiffe://x/a" || e.try != 2 || !e.at.Equal(noon) ||
 		len(again.sent) != 1 {
 		t.Errorf("sent: %+v", again.sent)
 	}
-	if !again.accounts("ann", "c1") || again.accounts("ann", "c2") || again.accounts("ben", "c1") || again.Empty() {
+	if !again.hasImported("ann", "c1") || again.hasImported("ann", "c2") || again.hasImported("ben", "c1") || again.Empty() {
 		t.Error("it doesn't account for what it did")
 	}
 }
 
-// TestJournalCutOff cuts a journal at every byte, as a crash would: what was durable is known, and it can be gone on
-// with.
+// TestJournalCutOff cuts a journal at every byte, as a crash would: what was durable is known, and it can be gone on with.
 func TestJournalCutOff(t *testing.T) {
 	dir := t.TempDir()
 	j := open(t, filepath.Join(dir, "whole"))
@@ -106,7 +105,7 @@ func TestJournalCutOff(t *testing.T) {
 		if err != nil {
 			t.Fatalf("cut at %d, written to: %v", n, err)
 		}
-		if e, ok := again.pending(3); !ok || e.identity != "spiffe://x/b" || len(again.done) != len(cut.done) {
+		if e, ok := again.findPending(3); !ok || e.identity != "spiffe://x/b" || len(again.done) != len(cut.done) {
 			t.Errorf("cut at %d, written to: %+v", n, again.sent)
 		}
 	}
@@ -180,7 +179,7 @@ func TestJournalRemoved(t *testing.T) {
 	}
 	for range 2 {
 		j := &Journal{f: f}
-		if err := j.begin(path, "file", "target", noon); !errors.Is(err, ErrBusy) {
+		if err := j.lockAndStartRun(path, "file", "target", noon); !errors.Is(err, ErrBusy) {
 			t.Errorf("it is written to: %v", err)
 		}
 		if err := os.WriteFile(path, nil, 0o600); err != nil { // a new one under the name
@@ -196,7 +195,7 @@ func TestJournalTogether(t *testing.T) {
 	var wg sync.WaitGroup
 	for i := range 50 {
 		wg.Go(func() {
-			if err := j.append(journalLine{Done: i + 1, Account: "ann", Credential: "c"}); err != nil {
+			if err := j.appendLine(journalLine{Done: i + 1, Account: "ann", Credential: "c"}); err != nil {
 				t.Error(err)
 			}
 			j.syncing.Lock()
@@ -221,7 +220,7 @@ func TestJournalBroken(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if err := j.append(journalLine{Done: 1}); err == nil {
+		if err := j.appendLine(journalLine{Done: 1}); err == nil {
 			t.Error("a line was written into nowhere")
 		}
 	}

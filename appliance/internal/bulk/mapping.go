@@ -22,7 +22,7 @@ const (
 	BySerial Field = "serial"
 )
 
-func (f Field) of(r *otp.Record) string {
+func (f Field) valueIn(r *otp.Record) string {
 	switch f {
 	case ByLabel:
 		if r.URI.Account == "token" && r.Serial == "" && r.Owner == "" { // the label of a token without any
@@ -46,8 +46,8 @@ type Mapping struct {
 	notes    []string
 }
 
-// maxMapping bounds a file of a mapping in lines.
-const maxMapping = 1_000_000
+// maxMappingLines bounds a file of a mapping in lines.
+const maxMappingLines = 1_000_000
 
 var mappingHeader = text.Header{
 	Columns: [][]string{accountColumn, {"serial", "serial number", "serial no", "token serial"}, {"label"}, {"column"}},
@@ -79,7 +79,7 @@ func ReadMapping(r io.Reader) (*Mapping, error) {
 		if err = row.Err; err == nil && from == "" {
 			without++
 		} else if err == nil {
-			err = m.add(from, row.Get("account"))
+			err = m.addEntry(from, row.Get("account"))
 		}
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", row.Line, err)
@@ -94,27 +94,27 @@ func ReadMapping(r io.Reader) (*Mapping, error) {
 	return m, nil
 }
 
-func (m *Mapping) add(from, to string) error {
+func (m *Mapping) addEntry(from, to string) error {
 	if err := text.Damage(from); err != nil {
 		return fmt.Errorf("its %s is lost: %w", m.By, err)
 	}
-	if err := checkName(to); to != "" && err != nil {
+	if err := checkNameFromFile(to); to != "" && err != nil {
 		return err
 	}
 	if before, twice := m.To[from]; twice && before != to {
 		return fmt.Errorf("an earlier line gives the same %s to another account", m.By)
 	}
-	if m.To[from] = to; len(m.To) > maxMapping {
-		return fmt.Errorf("the limit is %d lines", maxMapping)
+	if m.To[from] = to; len(m.To) > maxMappingLines {
+		return fmt.Errorf("the limit is %d lines", maxMappingLines)
 	}
-	if digits := unpad(from); digits != "" {
+	if digits := stripNumberPadding(from); digits != "" {
 		m.unpadded[digits] = true
 	}
 	return nil
 }
 
-// unpad returns the digits of a number that a spreadsheet keeps. It is empty for other text.
-func unpad(s string) string {
+// stripNumberPadding returns the digits of a number that a spreadsheet keeps. It is empty for other text.
+func stripNumberPadding(s string) string {
 	if s = strings.TrimLeft(strings.TrimSuffix(s, ".0"), "0"); strings.Trim(s, "0123456789") != "" {
 		return ""
 	}
@@ -131,32 +131,31 @@ func (m *Mapping) Unused() (n int) {
 	return n
 }
 
-// account finds a token's account.
-func (m *Mapping) account(r *Row) (string, error) {
+func (m *Mapping) findAccount(r *Row) (string, error) {
 	if m.All != "" {
-		return m.All, checkAccount(m.All)
+		return m.All, checkAccountName(m.All)
 	}
 	by := cmp.Or(m.By, ByColumn)
-	found := by.of(&r.record)
+	found := by.valueIn(&r.record)
 	switch {
 	case found == "":
 		return "", fmt.Errorf("it has no %s to find its account by", by)
 	case m.To != nil:
-		return m.lookUp(by, found)
-	case by != ByColumn && (isSeed(found) || text.LooksSecret(found) && longSeed.MatchString(found)):
+		return m.lookUpAccount(by, found)
+	case by != ByColumn && (looksLikeSeed(found) || text.LooksSecret(found) && longSeed.MatchString(found)):
 		return "", fmt.Errorf("its %s looks like a secret, and so names no account; check the columns, or give --accounts", by)
 	}
 	if name := commonName.FindStringSubmatch(found); name != nil {
 		found = strings.TrimSpace(name[1])
 		r.Notes = append(r.Notes, "its account is the owner's name without the attribute before it")
 	}
-	return found, checkName(found)
+	return found, checkNameFromFile(found)
 }
 
-func (m *Mapping) lookUp(by Field, found string) (string, error) {
+func (m *Mapping) lookUpAccount(by Field, found string) (string, error) {
 	to, ok := m.To[found]
 	switch {
-	case !ok && m.unpadded[unpad(found)]:
+	case !ok && m.unpadded[stripNumberPadding(found)]:
 		return "", fmt.Errorf("the table of accounts has its %s only with other zeros: a spreadsheet drops leading zeros unless the column is text", by)
 	case !ok:
 		return "", fmt.Errorf("no account is given for its %s", by)

@@ -31,8 +31,8 @@ var (
 	mailColumn       = []string{"email", "mail", "email address", "mail address", "address"}
 )
 
-// onlyHeaders are those of the account's names that nobody would give to an account.
-var onlyHeaders = []string{"account", "account name", "username", "upn", "user principal name", "sAMAccountName", "user id"}
+// unambiguousAccountHeaders are those of the account's names that nobody would give to an account.
+var unambiguousAccountHeaders = []string{"account", "account name", "username", "upn", "user principal name", "sAMAccountName", "user id"}
 
 // readTable returns a table, and the notes on its encoding. Without a header, the error wraps text.ErrNoHeader.
 func readTable(r io.Reader, h text.Header) (*text.Table, []string, error) {
@@ -71,8 +71,8 @@ func parseNames(raw []byte) (names []Name, notes []string, err error) {
 		return nil, nil, err
 	}
 	// In a list of single words, a first word such as "mail" or "user" is an account.
-	t, err := text.NewTable(content, text.Header{Columns: [][]string{onlyHeaders, credentialColumn, mailColumn}, Needs: [][]string{{"account"}}})
-	if errors.Is(err, text.ErrNoHeader) && !isList(content) {
+	t, err := text.NewTable(content, text.Header{Columns: [][]string{unambiguousAccountHeaders, credentialColumn, mailColumn}, Needs: [][]string{{"account"}}})
+	if errors.Is(err, text.ErrNoHeader) && !isSingleColumn(content) {
 		t, err = text.NewTable(content, text.Header{Columns: [][]string{accountColumn, credentialColumn, mailColumn}, Needs: [][]string{{"account"}}})
 	} else if errors.Is(err, text.ErrNoHeader) {
 		t, err = text.NewPlainTable(content), nil
@@ -90,7 +90,7 @@ func parseNames(raw []byte) (names []Name, notes []string, err error) {
 			name.Account = row.At(0)
 		}
 		if err = row.Err; err == nil {
-			err = checkName(name.Account)
+			err = checkNameFromFile(name.Account)
 		}
 		switch {
 		case err != nil:
@@ -121,8 +121,8 @@ func parseNames(raw []byte) (names []Name, notes []string, err error) {
 	return names, slices.Concat(notes, t.Notes), nil
 }
 
-// isList reports whether each row has one value.
-func isList(content []byte) bool {
+// isSingleColumn reports whether each row has one value.
+func isSingleColumn(content []byte) bool {
 	for row := range text.NewPlainTable(content).Rows() {
 		if len(row.Cells) > 1 {
 			return false
@@ -131,8 +131,8 @@ func isList(content []byte) bool {
 	return true
 }
 
-// checkAccount is the API's rule for names.
-func checkAccount(s string) error {
+// checkAccountName applies the API's rule for names.
+func checkAccountName(s string) error {
 	if len(s) == 0 || len(s) > account.MaxAccount || s == "." || s == ".." || !utf8.ValidString(s) ||
 		strings.ContainsFunc(s, unicode.IsControl) {
 		return errors.New("its account's name must be 1 to 128 bytes of UTF-8 without control characters")
@@ -140,27 +140,27 @@ func checkAccount(s string) error {
 	return nil
 }
 
-// checkName checks the name of an account that comes from a file.
-func checkName(s string) error {
+// checkNameFromFile also refuses a name that a spreadsheet has damaged.
+func checkNameFromFile(s string) error {
 	if err := text.Damage(s); err != nil {
 		return fmt.Errorf("its account's name is lost: %w", err)
 	}
-	return checkAccount(s)
+	return checkAccountName(s)
 }
 
 var (
-	distinguished = regexp.MustCompile(`(?i)^(cn|uid|ou|dc|sn|mail)\s*=`)
-	commonName    = regexp.MustCompile(`(?i)^(?:cn|uid)=([^,=\\]+)$`)
-	number        = regexp.MustCompile(`^\d+[.,]00?$|^\d{1,3}(,\d{3})+$`)
-	mojibake      = regexp.MustCompile("[ÃÂ][\u00a0-\u00bfŸ–œ„]")
+	distinguishedName = regexp.MustCompile(`(?i)^(cn|uid|ou|dc|sn|mail)\s*=`)
+	commonName        = regexp.MustCompile(`(?i)^(?:cn|uid)=([^,=\\]+)$`)
+	spreadsheetNumber = regexp.MustCompile(`^\d+[.,]00?$|^\d{1,3}(,\d{3})+$`)
+	mojibake          = regexp.MustCompile("[ÃÂ][\u00a0-\u00bfŸ–œ„]")
 )
 
 // Doubt says why no account is created with a name, though the API allows it. An account that exists is used as it is.
 func Doubt(name string) string {
 	switch {
-	case distinguished.MatchString(name):
+	case distinguishedName.MatchString(name):
 		return "its name is a distinguished name; --accounts maps such names to accounts"
-	case number.MatchString(name):
+	case spreadsheetNumber.MatchString(name):
 		return "a spreadsheet has formatted its name as a number"
 	case slices.Contains([]string{"NULL", `\N`, "N/A", "n/a", "NaN", "None", "-"}, name):
 		return "its name stands for a missing value"
@@ -175,8 +175,8 @@ func Doubt(name string) string {
 // spellings has the first row of each name, whatever its letter case.
 type spellings map[string]*Row
 
-// note notes a name that may have been meant as another.
-func (s spellings) note(r *Row) {
+// noteAmbiguousName adds a note to a row whose name may have been meant as another.
+func (s spellings) noteAmbiguousName(r *Row) {
 	composed := norm.NFC.String(r.Account)
 	if composed != r.Account {
 		r.Notes = append(r.Notes, "its account's name has accents as separate characters (NFD), unlike a name that people type")

@@ -50,14 +50,14 @@ func ReadPhones(in io.Reader) ([]*Row, error) {
 		}
 		name, wrong := line.Get("account"), line.Err
 		if wrong == nil {
-			wrong = checkName(name)
+			wrong = checkNameFromFile(name)
 		}
 		row := byAccount[name]
 		if row == nil {
 			row = &Row{Row: len(rows) + 1, Line: line.Line}
-			if rows = append(rows, row); checkName(name) == nil {
+			if rows = append(rows, row); checkNameFromFile(name) == nil {
 				row.Account, byAccount[name] = name, row
-				names.note(row)
+				names.noteAmbiguousName(row)
 			}
 		}
 		if lines++; len(rows) > maxRows || lines > maxRows*account.MaxStepPhones {
@@ -74,7 +74,7 @@ func ReadPhones(in io.Reader) ([]*Row, error) {
 		return nil, errors.New("there is no account in the file")
 	}
 	for _, row := range rows {
-		if _, err := parseNumber(row.Account, &Row{}); row.Outcome == Bad && (err == nil || text.LooksSecret(row.Account)) {
+		if _, err := parsePhoneNumber(row.Account, &Row{}); row.Outcome == Bad && (err == nil || text.LooksSecret(row.Account)) {
 			row.Account = "" // the columns may be mixed up
 		}
 	}
@@ -83,7 +83,7 @@ func ReadPhones(in io.Reader) ([]*Row, error) {
 }
 
 func (r *Row) addPhone(line text.Row) error {
-	number, err := parseNumber(line.Get("number"), r)
+	number, err := parsePhoneNumber(line.Get("number"), r)
 	label := line.Get("label")
 	switch {
 	case err != nil:
@@ -100,8 +100,8 @@ func (r *Row) addPhone(line text.Row) error {
 	return nil
 }
 
-// parseNumber makes E.164 of a number as people write it, and checks it as a node does. It never guesses a country.
-func parseNumber(written string, r *Row) (string, error) {
+// parsePhoneNumber makes E.164 of a number as people write it, and checks it as a node does. It never guesses a country.
+func parsePhoneNumber(written string, r *Row) (string, error) {
 	if err := text.Damage(written); err != nil {
 		return "", fmt.Errorf("the number is lost: %w", err)
 	}
@@ -144,13 +144,13 @@ var numberPunctuation = strings.NewReplacer("(", "", ")", "", ".", "", "/", "")
 
 // addPhones turns two-step verification on for an account, with phones that another system has verified.
 func (im *Import) addPhones(ctx context.Context, r *Row) error {
-	request, cancel := im.request(ctx, "")
+	request, cancel := im.newRequestContext(ctx, "")
 	defer cancel()
 	a, err := im.Cluster.PutProtection(request, r.Account, wire.ProtectionChange{
 		Mode: wire.ProtectionTwoStep, Imported: true, Phones: r.phones,
 	})
 	if err != nil {
-		return r.refuse(err)
+		return r.settleIfRefused(err)
 	}
 	r.Entry = a.Entry
 	r.settle(Imported, "")

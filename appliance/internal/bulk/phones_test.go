@@ -59,7 +59,7 @@ func TestPhoneNumbersAsPeopleWriteThem(t *testing.T) {
 		"\u202a+49\u00a0151\u201112345678\u202c", "tel:+49-151-12345678",
 	} {
 		rows, err := ReadPhones(strings.NewReader("Mobile;User\n" + written + "; ann\n"))
-		if err != nil || rows[0].settled() || rows[0].Account != "ann" || rows[0].phones[0].Phone.Number.Reveal() != "+4915112345678" {
+		if err != nil || rows[0].isSettled() || rows[0].Account != "ann" || rows[0].phones[0].Phone.Number.Reveal() != "+4915112345678" {
 			t.Errorf("%q: %+v, %v", written, rows[0], err)
 		}
 	}

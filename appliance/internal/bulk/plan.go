@@ -26,21 +26,21 @@ func Plan(records []otp.Record, m *Mapping, j *Journal, now time.Time) ([]*Row, 
 	for i := range records {
 		r := &Row{Row: records[i].Row, Line: records[i].Line, Notes: records[i].Notes, record: records[i]}
 		rows[i] = r
-		if err := r.identify(m); err != nil {
+		if err := r.assignAccount(m); err != nil {
 			r.settle(Bad, err.Error())
 			continue
 		}
-		if why := invalidAt(&r.record, now); why != "" {
+		if why := whyInvalidAt(&r.record, now); why != "" {
 			r.settle(Bad, why)
 			continue
 		}
-		names.note(r)
+		names.noteAmbiguousName(r)
 		if first := serials[r.record.Serial]; first == 0 {
 			serials[r.record.Serial] = r.Row
 		} else if r.record.Serial != "" {
 			r.Notes = append(r.Notes, fmt.Sprintf("it has the same serial number as row %d", first))
 		}
-		r.note()
+		r.noteUnsupportedFields()
 		h := hmac.New(sha256.New, secret)
 		h.Write(r.record.URI.Secret.Reveal())
 		sum := [sha256.Size]byte(h.Sum(nil))
@@ -53,7 +53,7 @@ func Plan(records []otp.Record, m *Mapping, j *Journal, now time.Time) ([]*Row, 
 		default:
 			r.Notes = append(r.Notes, fmt.Sprintf("it has the same secret as row %d, for another account", same.Row))
 		}
-		j.recall(r)
+		j.settleFromEarlierRun(r)
 	}
 	if len(rows) > 0 {
 		rows[0].Notes = slices.Concat(m.notes, rows[0].Notes)
@@ -61,21 +61,21 @@ func Plan(records []otp.Record, m *Mapping, j *Journal, now time.Time) ([]*Row, 
 	return rows, nil
 }
 
-// identify finds a token's account, and takes the texts that the report may show.
-func (r *Row) identify(m *Mapping) (err error) {
+// assignAccount finds a token's account, and takes the texts that the report may show.
+func (r *Row) assignAccount(m *Mapping) (err error) {
 	if r.record.Err != nil { // then any column may have the secret
-		r.Serial = short(r.record.Serial)
+		r.Serial = dropIfSeedLength(r.record.Serial)
 		return r.record.Err
 	}
 	if err := checkColumns(&r.record); err != nil {
 		return err
 	}
-	r.Serial, r.Label = shown(r.record.Serial), shown(r.record.URI.Account)
-	name, err := m.account(r)
+	r.Serial, r.Label = hideIfSecret(r.record.Serial), hideIfSecret(r.record.URI.Account)
+	name, err := m.findAccount(r)
 	if err != nil {
 		return err
 	}
-	if holdsSeed(name, r.record.URI.Secret) {
+	if containsSeed(name, r.record.URI.Secret) {
 		return errSeedInName
 	}
 	r.Account = name
@@ -85,8 +85,8 @@ func (r *Row) identify(m *Mapping) (err error) {
 	return nil
 }
 
-// note says what of the token can't be kept.
-func (r *Row) note() {
+// noteUnsupportedFields adds notes on what of the token can't be imported.
+func (r *Row) noteUnsupportedFields() {
 	// One step each way is heard anyway.
 	if d := r.record.Drift; d < -1 || d > 1 {
 		r.Notes = append(r.Notes, fmt.Sprintf("its clock was %d steps ahead, which can't be imported: resynchronise it",
@@ -98,8 +98,8 @@ func (r *Row) note() {
 	}
 }
 
-// invalidAt is RFC 6030, Section 5: a key must not be used outside of its period.
-func invalidAt(r *otp.Record, now time.Time) string {
+// whyInvalidAt returns "" if a key is valid at a time. A key must not be used outside of its period (RFC 6030, Section 5).
+func whyInvalidAt(r *otp.Record, now time.Time) string {
 	switch {
 	case !r.NotBefore.IsZero() && now.Before(r.NotBefore):
 		return "it is not valid before " + r.NotBefore.Format(time.DateOnly)

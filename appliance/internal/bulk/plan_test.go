@@ -91,7 +91,7 @@ func TestPlan(t *testing.T) {
 		var got []row
 		for i, r := range rows {
 			got = append(got, row{r.Account, r.Reason, r.Outcome, r.Notes})
-			if r.Row != i+1 || r.settled() != (r.record.URI.Secret.Reveal() == nil) {
+			if r.Row != i+1 || r.isSettled() != (r.record.URI.Secret.Reveal() == nil) {
 				t.Errorf("%s: row %d: %+v", name, i+1, r)
 			}
 		}
