@@ -13,7 +13,7 @@ func (t *Terminal) WriteCSV(rows ...[]string) error {
 	for _, row := range rows {
 		cells := make([]string, len(row))
 		for i, cell := range row {
-			cells[i] = asText(cell)
+			cells[i] = escapeSpreadsheetCell(cell)
 			if IsTerminal(t.Out) {
 				cells[i] = Escape(cells[i])
 			}
@@ -26,8 +26,8 @@ func (t *Terminal) WriteCSV(rows ...[]string) error {
 	return w.Error()
 }
 
-// asText also disarms what follows a semicolon: spreadsheets in many countries split rows there.
-func asText(cell string) string {
+// escapeSpreadsheetCell also escapes what follows a semicolon: spreadsheets in many countries split rows there.
+func escapeSpreadsheetCell(cell string) string {
 	parts := strings.Split(cell, ";")
 	for i, part := range parts {
 		start := strings.TrimLeftFunc(part, func(r rune) bool { return unicode.IsSpace(r) || r == '"' })

@@ -52,7 +52,7 @@ func Advice(err error) string {
 	case errors.Is(err, client.ErrUnavailable):
 		return "Nothing was done. `strongroom cluster status` shows which nodes are up; --nodes names others."
 	case errors.As(err, &problem):
-		return adviseProblem(problem)
+		return adviceForProblem(problem)
 	case errors.Is(err, fs.ErrPermission):
 		return "Check who owns the file and its folder. On a node, run commands that have --config as root."
 	case errors.Is(err, context.Canceled):
@@ -61,7 +61,7 @@ func Advice(err error) string {
 	return ""
 }
 
-func adviseProblem(p *client.Problem) string {
+func adviceForProblem(p *client.Problem) string {
 	switch {
 	case p.Named("policy"):
 		return "An operator can change the policy: see `strongroom policy set --help`, and for the log `strongroom " +
@@ -72,7 +72,7 @@ func adviseProblem(p *client.Problem) string {
 	case p.Named("not-approved"), p.Named("no-keys"), p.Named("invitation"), p.Named("no-officer"):
 		return "" // says itself what to do
 	case p.Named("unknown-client"):
-		return refusedKeys[p.Title]
+		return refusedKeyAdvice[p.Title]
 	case p.Status == http.StatusForbidden:
 		return "Front-ends have accounts, auditors read the log, and operators run the cluster: use the credentials " +
 			"of another role."
@@ -80,8 +80,8 @@ func adviseProblem(p *client.Problem) string {
 	return ""
 }
 
-// refusedKeys has advice by the title of the problem unknown-client. The other titles say themselves what to do.
-var refusedKeys = map[string]string{
+// refusedKeyAdvice has advice by the title of the problem unknown-client. The other titles say themselves what to do.
+var refusedKeyAdvice = map[string]string{
 	"The cluster doesn't know this client's key": "Operators have to admit it: see `strongroom client admit --help`. If it has worked " +
 		`before, see "A client key was stolen" in incidents.md.`,
 	"The cluster was restored from a backup, and doesn't know this client's key": "If the key is newer than the backup, run `strongroom " +

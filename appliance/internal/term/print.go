@@ -43,15 +43,15 @@ func (t *Terminal) Print(answer any) error {
 	}
 	switch a := answer.(type) {
 	case *wire.Proposal:
-		answer = lineOf(a)
+		answer = summarizeProposal(a)
 	case *wire.Proposals:
-		lines := make([]proposalLine, len(a.Proposals))
+		lines := make([]proposalSummary, len(a.Proposals))
 		for i := range lines {
-			lines[i] = lineOf(&a.Proposals[i])
+			lines[i] = summarizeProposal(&a.Proposals[i])
 		}
 		answer = lines
 	}
-	p := pageOf(answer)
+	p := layOutPage(answer)
 	out := t.Out
 	if len(p.secrets) > 0 {
 		out = t.Err
@@ -66,7 +66,7 @@ func (t *Terminal) Print(answer any) error {
 }
 
 // Tell writes something like an answer to stderr, as text and without its secrets.
-func (t *Terminal) Tell(answer any) { _ = pageOf(answer).write(t.Err) }
+func (t *Terminal) Tell(answer any) { _ = layOutPage(answer).write(t.Err) }
 
 // page is an answer as text: lines of names and values, then tables.
 type page struct {
@@ -81,17 +81,17 @@ type table struct {
 	rows    []page
 }
 
-func pageOf(answer any) *page {
+func layOutPage(answer any) *page {
 	var p page
-	p.add("", reflect.ValueOf(answer))
+	p.addValue("", reflect.ValueOf(answer))
 	return &p
 }
 
-// longText is the length from which text is left out, in bytes: it is for machines.
-const longText = 512
+// maxTextLength is the length from which text is left out, in bytes: it is for machines.
+const maxTextLength = 512
 
-// add adds a value with its name, and everything that is in it.
-func (p *page) add(name string, v reflect.Value) {
+// addValue adds a value with its name, and everything that is in it.
+func (p *page) addValue(name string, v reflect.Value) {
 	for v.Kind() == reflect.Pointer || v.Kind() == reflect.Interface {
 		if v.IsNil() {
 			return
@@ -100,12 +100,12 @@ func (p *page) add(name string, v reflect.Value) {
 	}
 	switch value := v.Interface().(type) {
 	case wire.Secret:
-		if !value.IsZero() && len(value.Reveal()) < longText {
+		if !value.IsZero() && len(value.Reveal()) < maxTextLength {
 			p.secrets = append(p.secrets, value)
 		}
 		return
 	case time.Time, []byte, []string, []uint32:
-		p.line(name, Text(v))
+		p.addLine(name, Text(v))
 		return
 	}
 	switch v.Kind() {
@@ -116,25 +116,25 @@ func (p *page) add(name string, v reflect.Value) {
 			if !field.IsExported() || strings.Contains(options, "omit") && v.Field(i).IsZero() {
 				continue
 			}
-			p.add(strings.Trim(name+"."+inner, "."), v.Field(i))
+			p.addValue(strings.Trim(name+"."+inner, "."), v.Field(i))
 		}
 	case reflect.Slice:
-		t := table{name: name, columns: columnsOf(v.Type().Elem())}
+		t := table{name: name, columns: columnNames(v.Type().Elem())}
 		for i := range v.Len() {
 			var row page
-			row.add("", v.Index(i))
+			row.addValue("", v.Index(i))
 			t.rows = append(t.rows, row)
 		}
 		if len(t.rows) > 0 {
 			p.tables = append(p.tables, t)
 		}
 	default:
-		p.line(name, Text(v))
+		p.addLine(name, Text(v))
 	}
 }
 
-// columnsOf are the names of the fields that aren't structs.
-func columnsOf(t reflect.Type) (names []string) {
+// columnNames returns the JSON names of a struct's fields.
+func columnNames(t reflect.Type) (names []string) {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
@@ -145,8 +145,8 @@ func columnsOf(t reflect.Type) (names []string) {
 	return names
 }
 
-func (p *page) line(name, value string) {
-	if value != "" && len(value) < longText {
+func (p *page) addLine(name, value string) {
+	if value != "" && len(value) < maxTextLength {
 		p.lines = append(p.lines, [2]string{name, value})
 	}
 }
@@ -169,7 +169,7 @@ func Text(v reflect.Value) string {
 	case []uint32:
 		return strings.Trim(strings.ReplaceAll(fmt.Sprint(value), " ", ", "), "[]")
 	case bool:
-		return yesNo(value)
+		return formatYesNo(value)
 	}
 	if v.Kind() != reflect.Map {
 		return Quote(fmt.Sprint(v))
@@ -205,7 +205,7 @@ func Escape(text string) string {
 	return b.String()
 }
 
-func yesNo(b bool) string {
+func formatYesNo(b bool) string {
 	if b {
 		return "yes"
 	}
@@ -226,8 +226,7 @@ func (p *page) write(out io.Writer) error {
 	return w.Flush()
 }
 
-// write writes a table with a column for each name that a row has. The fields of a struct in a row share the last
-// column.
+// write writes a table with a column for each name that a row has. The fields of a struct in a row share the last column.
 func (t table) write(w io.Writer) {
 	used := make(map[string]bool)
 	cells := make([]map[string]string, len(t.rows))
@@ -260,8 +259,8 @@ func (t table) write(w io.Writer) {
 	}
 }
 
-// proposalLine is a proposal without its texts, which were shown before.
-type proposalLine struct {
+// proposalSummary is a proposal without its texts, which were shown before.
+type proposalSummary struct {
 	ID         string      `json:"id"`
 	Act        string      `json:"act"`
 	State      string      `json:"state"`
@@ -273,7 +272,7 @@ type proposalLine struct {
 	Secret     wire.Secret `json:"secret,omitzero"`
 }
 
-func lineOf(p *wire.Proposal) proposalLine {
+func summarizeProposal(p *wire.Proposal) proposalSummary {
 	_, text, _ := strings.Cut(p.Text, "\nact: ")
 	act, what, _ := strings.Cut(text, "\n")
 	what, accounts, _ := strings.Cut(what, "\n")
@@ -286,7 +285,7 @@ func lineOf(p *wire.Proposal) proposalLine {
 	if more := strings.Count("\n"+accounts, "\nclient: "); more > 0 {
 		what += fmt.Sprintf(" and %d more", more)
 	}
-	return proposalLine{
+	return proposalSummary{
 		p.ID, act + ", " + what, p.State, p.Outcome, p.Needed, p.ApprovedBy, p.RejectedBy, p.ExpiresAt, p.Secret,
 	}
 }

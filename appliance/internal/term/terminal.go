@@ -167,7 +167,7 @@ func (canceledReader) Read([]byte) (int, error) { return 0, context.Canceled }
 func ReadLine(r io.Reader) ([]byte, error) {
 	line := make([]byte, 0, maxSecret+1)
 	one := make([]byte, 1)
-	for !endsLine(line) {
+	for !endsWithLineFeed(line) {
 		if len(line) > maxSecret {
 			clear(line)
 			return nil, fmt.Errorf("it is longer than %d bytes", maxSecret)
@@ -186,8 +186,8 @@ func ReadLine(r io.Reader) ([]byte, error) {
 	return bytes.TrimRight(line, "\n"), err
 }
 
-// endsLine reports whether the last character is a line feed, which has two bytes in UTF-16.
-func endsLine(b []byte) bool {
+// endsWithLineFeed reports whether the last character is a line feed, which has two bytes in UTF-16.
+func endsWithLineFeed(b []byte) bool {
 	if order := text.UTF16Order(b); order != nil {
 		return len(b)%2 == 0 && order.Uint16(b[len(b)-2:]) == '\n'
 	}
