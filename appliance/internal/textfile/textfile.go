@@ -45,7 +45,7 @@ func ReadAll(r io.Reader, name string, limit int64) ([]byte, error) {
 	if f, ok := r.(*os.File); ok {
 		if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 			if info.Size() > limit {
-				return nil, tooLarge(name, limit)
+				return nil, tooLargeError(name, limit)
 			}
 			room = max(room, info.Size()+1)
 		}
@@ -56,7 +56,7 @@ func ReadAll(r io.Reader, name string, limit int64) ([]byte, error) {
 		switch b = b[:len(b)+n]; {
 		case int64(len(b)) > limit:
 			clear(b)
-			return nil, tooLarge(name, limit)
+			return nil, tooLargeError(name, limit)
 		case errors.Is(err, io.EOF):
 			return b, nil
 		case err != nil:
@@ -72,7 +72,7 @@ func ReadAll(r io.Reader, name string, limit int64) ([]byte, error) {
 
 var errTooLarge = errors.New("is larger than the limit")
 
-func tooLarge(name string, limit int64) error {
+func tooLargeError(name string, limit int64) error {
 	size := fmt.Sprintf("%d bytes", limit)
 	if limit%(1<<20) == 0 {
 		size = fmt.Sprintf("%d MiB", limit>>20)
