@@ -20,8 +20,8 @@ import (
 	"strings"
 )
 
-// embedded has the origin of the data that packages of others embed. A module's licence file doesn't always cover it.
-var embedded = map[string]string{
+// embeddedDataOrigins has the origin of the data that packages of others embed. A module's licence file doesn't always cover it.
+var embeddedDataOrigins = map[string]string{
 	"github.com/nyaruka/phonenumbers": "The metadata of libphonenumber. Copyright The Libphonenumber Authors.\n" +
 		"Apache License 2.0: /usr/share/common-licenses/Apache-2.0. Source: https://github.com/google/libphonenumber",
 	"golang.org/x/net/publicsuffix": "The Public Suffix List.\n" +
@@ -37,8 +37,8 @@ var (
 	notice      = regexp.MustCompile(`(?i)copyright|permission (is hereby|to use)|redistribution and use|licensed under|SPDX-License`)
 )
 
-// listed is a package, as `go list -json` describes it.
-type listed struct {
+// listedPackage is a package, as `go list -json` describes it.
+type listedPackage struct {
 	ImportPath, Dir string
 	Module          *struct { // nil in the standard library
 		Path, Version, Dir string
@@ -55,17 +55,17 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: go list -deps -json PROGRAM... | notices GOROOT")
 		os.Exit(2)
 	}
-	if err := write(os.Stdout, os.Stdin, os.Args[1]); err != nil {
+	if err := writeNotices(os.Stdout, os.Stdin, os.Args[1]); err != nil {
 		fmt.Fprintln(os.Stderr, "notices:", err)
 		os.Exit(1)
 	}
 }
 
-// write prints the notices of the listed packages. Its output has no path of the machine, so that builds are reproducible.
-func write(out io.Writer, list io.Reader, goroot string) error {
+// writeNotices prints the notices of the listed packages. Its output has no path of the machine, so that builds are reproducible.
+func writeNotices(out io.Writer, list io.Reader, goroot string) error {
 	modules := map[string]notices{}
 	for packages := json.NewDecoder(list); packages.More(); {
-		var p listed
+		var p listedPackage
 		if err := packages.Decode(&p); err != nil {
 			return fmt.Errorf("reading the list of packages: %w", err)
 		}
@@ -76,7 +76,7 @@ func write(out io.Writer, list io.Reader, goroot string) error {
 		if modules[name] == nil {
 			modules[name] = notices{}
 		}
-		if err := modules[name].add(p, root); err != nil {
+		if err := modules[name].addPackage(p, root); err != nil {
 			return fmt.Errorf("%s in %s: %w", p.ImportPath, name, err)
 		}
 	}
@@ -97,8 +97,8 @@ func write(out io.Writer, list io.Reader, goroot string) error {
 	return err
 }
 
-// add adds the notices of a package. root is the folder of its module.
-func (n notices) add(p listed, root string) error {
+// addPackage adds the notices of a package. root is the folder of its module.
+func (n notices) addPackage(p listedPackage, root string) error {
 	dir, err := filepath.Rel(root, p.Dir)
 	if err != nil {
 		return err
@@ -107,13 +107,13 @@ func (n notices) add(p listed, root string) error {
 	for _, file := range slices.Concat(p.GoFiles, p.CgoFiles, p.CFiles, p.HFiles, p.SFiles, p.EmbedFiles) {
 		file = filepath.Join(dir, file)
 		folders[filepath.Dir(file)] = true
-		if err := n.addComments(root, file); err != nil {
+		if err := n.addNoticeComments(root, file); err != nil {
 			return err
 		}
 	}
 	ours := p.Module != nil && p.Module.Main
 	for folder := range folders {
-		licensed, err := n.addFiles(root, folder)
+		licensed, err := n.addLicenceFiles(root, folder)
 		if err != nil {
 			return err
 		}
@@ -122,7 +122,7 @@ func (n notices) add(p listed, root string) error {
 		}
 	}
 	if len(p.EmbedFiles) > 0 && p.Module != nil && !ours {
-		origin, known := embedded[p.ImportPath]
+		origin, known := embeddedDataOrigins[p.ImportPath]
 		if !known {
 			return fmt.Errorf("it embeds %s; add the origin and the licence of its data to appliance/package/internal/notices", p.EmbedFiles[0])
 		}
@@ -131,8 +131,8 @@ func (n notices) add(p listed, root string) error {
 	return nil
 }
 
-// addFiles adds the licence files and notice files of a folder and of those above it, and reports whether one is a licence.
-func (n notices) addFiles(root, folder string) (licensed bool, err error) {
+// addLicenceFiles adds the licence files and notice files of a folder and of those above it, and reports whether one is a licence.
+func (n notices) addLicenceFiles(root, folder string) (licensed bool, err error) {
 	for ; ; folder = filepath.Dir(folder) {
 		entries, err := os.ReadDir(filepath.Join(root, folder))
 		if err != nil {
@@ -156,8 +156,8 @@ func (n notices) addFiles(root, folder string) (licensed bool, err error) {
 	}
 }
 
-// addComments adds the comments of a source file that have a notice.
-func (n notices) addComments(root, file string) error {
+// addNoticeComments adds the comments of a source file that have a notice.
+func (n notices) addNoticeComments(root, file string) error {
 	if !sourceFile.MatchString(file) {
 		return nil
 	}

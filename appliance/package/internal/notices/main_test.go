@@ -21,7 +21,7 @@ func collect(t *testing.T, files map[string]string, fields string) (string, erro
 	list := fmt.Sprintf(`{"ImportPath": "example.com/m/a/b", "Dir": %q, "GoFiles": ["b.go"], %s
 		"Module": {"Path": "example.com/m", "Version": "v1.0.0", "Dir": %q}}`, root+"/a/b", fields, root)
 	var out strings.Builder
-	err := write(&out, strings.NewReader(list), "")
+	err := writeNotices(&out, strings.NewReader(list), "")
 	if strings.Contains(out.String(), root) {
 		t.Errorf("the notices have a path of this machine:\n%s", &out)
 	}
