@@ -41,9 +41,9 @@ func main() {
 // run is the program, without the process around it.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	say := func(format string, args ...any) {
-		fmt.Fprintln(stderr, "strongroom-verify:", oneLine(fmt.Sprintf(format, args...)))
+		fmt.Fprintln(stderr, "strongroom-verify:", escapeUnprintable(fmt.Sprintf(format, args...)))
 	}
-	root, began := newRoot(stdout, say), false
+	root, began := newRootCommand(stdout, say), false
 	for _, c := range root.Commands() {
 		work := c.RunE
 		c.RunE = func(c *cobra.Command, args []string) error {
@@ -69,9 +69,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return exitFailure
 }
 
-// oneLine escapes line ends and all that is unprintable. A message can quote an export, whose maker could otherwise have a
+// escapeUnprintable escapes line ends and all that is unprintable. A message can quote an export, whose maker could otherwise have a
 // terminal erase the error and show "verified".
-func oneLine(message string) string {
+func escapeUnprintable(message string) string {
 	var b strings.Builder
 	for _, r := range message {
 		if strconv.IsPrint(r) {
@@ -83,7 +83,7 @@ func oneLine(message string) string {
 	return b.String()
 }
 
-func newRoot(stdout io.Writer, say func(string, ...any)) *cobra.Command {
+func newRootCommand(stdout io.Writer, say func(string, ...any)) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "strongroom-verify",
 		Short: "Verify exports of the key-usage log, and receipts",
