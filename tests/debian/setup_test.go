@@ -41,7 +41,7 @@ func TestThreeMachinesAreSetUpAndUpgradedAtOnce(t *testing.T) {
 	first.run(newToken + "node; " + newToken + "safe; " + newOperator)
 	first.fails(setup("", "192.0.2.1", "1", "mistyped"), "refused the PIN")
 	first.fails(setup("", "192.0.2.1", "1", "user-pin", "found", "bank.example", "ann=absent.pub"), "absent.pub")
-	t.Log(first.run(setup("found", "bank.example", "ann=ann/operator.pub", "/root/safe", "1", "user-pin", "officer-pin")))
+	t.Log(first.run(setup("create", "bank.example", "ann=ann/operator.pub", "/root/safe", "1", "user-pin", "officer-pin")))
 	for i, m := range all[1:] {
 		m.install("")
 		rig.Write(t, m.dir+"/root/authority.pem", first.run("cat ann/authority.pem"))

@@ -31,7 +31,7 @@ type InitOptions struct {
 	Version     string // of this program
 }
 
-// Init founds a cluster. Crash points: before the founding file is on disk, the safe and the module hold keys that
+// Init creates a cluster. Crash points: before the founding file is on disk, the safe and the module hold keys that
 // nobody knows, and both tokens have to be initialised again; from then on every step can be repeated, and the file goes when all
 // of them are done.
 func Init(
@@ -155,11 +155,11 @@ func createClusterKeys(
 		APIAddr: cfg.APIAddress(), Roster: roster, Safe: made.Safe, Transport: transport, Version: o.Version,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("founding the cluster: %w; initialise both tokens again before the next init", err)
+		return nil, fmt.Errorf("creating the cluster: %w; initialise both tokens again before the next init", err)
 	}
 	birth := &datadir.Founding{Format: 1, Identity: id, Command: command}
 	if err := birth.Write(cfg.Node.DataDir); err != nil {
-		return nil, fmt.Errorf("keeping what was founded: %w; initialise both tokens again before the next init", err)
+		return nil, fmt.Errorf("saving the new cluster: %w; initialise both tokens again before the next init", err)
 	}
 	return birth, nil
 }

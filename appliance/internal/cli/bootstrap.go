@@ -20,7 +20,7 @@ func newInitCommand(t *term.Terminal, version string) *cobra.Command {
 	o := bootstrap.InitOptions{Safe: &safe.Safe{Terminal: t}, Version: version}
 	c := withNodeConfig(t, &cobra.Command{
 		Use:   "init --safe FILE --trust-domain DOMAIN --operator NAME=FILE...",
-		Short: "Found a new cluster on this node",
+		Short: "Create a new cluster on this node",
 		Long: `Makes the wrapping key of the cluster in the safe, and the other keys in the module of this node. Starts the key-usage
 log. The safe is a token apart from all nodes. Only it can pass the wrapping key on, so you need it again for each node that
 joins. The command reads the PIN of its security officer from the terminal without echo, or from stdin.
@@ -87,7 +87,7 @@ When this node has joined, start it with strongroom serve. It gets a vote when i
 	c.Flags().StringSliceVar(&peers, "peer", nil, "API address of a node of the cluster; can be repeated")
 	c.Flags().StringVar(&authority, "authority", "", "File authority.pem of the cluster")
 	c.Flags().StringVar(&safeKey, "safe-key", "",
-		"SHA-256 of the safe's key, in hex; only if the cluster has another safe than at its founding")
+		"SHA-256 of the safe's key, in hex; only if the cluster has another safe than when it was created")
 	c.Flags().StringVar(&certificate, "tpm-certificate", "",
 		"File with the certificate of the TPM's endorsement key, PEM or DER; only if the TPM doesn't hold it")
 	c.Flags().Var(newDurationFlag(&timeout, 24*time.Hour), "timeout", "Time to wait for the approval")

@@ -15,7 +15,7 @@ import (
 // initTimeout bounds each step of init that waits for the engine.
 const initTimeout = 60 * time.Second
 
-// CreateCluster opens the engine, new or from an interrupted init, and has it decide the founding if it hasn't.
+// CreateCluster opens the engine, new or from an interrupted init, and proposes the first command if the log is empty.
 func (n *Node) CreateCluster(ctx context.Context, command []byte) error {
 	c, err := n.engineConfig()
 	if err != nil {

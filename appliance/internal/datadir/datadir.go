@@ -95,7 +95,7 @@ func ServingIdentity(cfg *config.Config) (*Identity, error) {
 	}
 	id, err := ReadIdentity(dir)
 	if errors.Is(err, ErrNoIdentity) {
-		return nil, fmt.Errorf("%w: found a cluster with `strongroom init`, or join one with `strongroom join`. If it was in "+
+		return nil, fmt.Errorf("%w: create a cluster with `strongroom init`, or join one with `strongroom join`. If it was in "+
 			"one, check that %s is mounted, or see \"Replace a node\" in nodes.md", err, dir)
 	}
 	if err != nil {

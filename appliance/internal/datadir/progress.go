@@ -9,7 +9,7 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-// Founding is what a cluster's birth has made and not yet used up: with it on disk, an interrupted init goes on where
+// Founding is the progress of the creation of a cluster: with it on disk, an interrupted init goes on where
 // it was. It holds no secret; the keys in the command are sealed.
 type Founding struct {
 	Format   int           `json:"format"`
@@ -34,7 +34,7 @@ func ReadFounding(dir string) (*Founding, error) {
 func (f *Founding) Write(dir string) error {
 	raw, err := json.Marshal(f)
 	if err != nil {
-		return fmt.Errorf("encoding what was founded: %w", err)
+		return fmt.Errorf("encoding the new cluster: %w", err)
 	}
 	return durable.WriteFile(filepath.Join(dir, FoundingFile), raw, 0o600)
 }

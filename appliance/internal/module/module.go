@@ -52,7 +52,7 @@ func newStateLogger(log hclog.Logger) func(hsm.State) {
 	}
 }
 
-// ErrUsed says that the token belongs to a cluster, or to a founding or joining that was interrupted.
+// ErrUsed says that the token belongs to a cluster, or to an init or a join that was interrupted.
 var ErrUsed = errors.New("the module holds a cluster's wrapping key already; if an interrupted init or join left " +
 	"it there, and no node uses it, initialise the token again, or clear the TPM")
 

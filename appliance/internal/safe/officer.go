@@ -21,7 +21,7 @@ import (
 const OfficerCommand = "as-officer"
 
 // AsOfficer has the security officer mark a transport key (PKIX DER) trusted, in a process of its own: a process can't be logged in
-// as officer and as user. To found a cluster, or to restore it, that process also wraps the keys (FirstKeys, CBOR): SoftHSM
+// as officer and as user. To create a cluster, or to restore it, that process also wraps the keys (FirstKeys, CBOR): SoftHSM
 // reads its configuration once, so a process can't work with the tokens of the safe and of a node.
 func (s *Safe) AsOfficer(ctx context.Context, transport []byte, give string) ([]byte, error) {
 	if err := s.askOfficerPIN(); err != nil {
@@ -109,7 +109,7 @@ func (s *Safe) RunOfficer(ctx context.Context, give string) error {
 	return err
 }
 
-// FirstKeys are what the safe gives when a cluster is founded or restored.
+// FirstKeys are what the safe gives when a cluster is created or restored.
 type FirstKeys struct {
 	Wrapped []byte `cbor:"1,keyasint"` // hsm.KeyPackage, CBOR
 	Safe    []byte `cbor:"2,keyasint"` // the key with which it signs, PKIX DER

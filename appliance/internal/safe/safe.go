@@ -27,7 +27,7 @@ type Safe struct {
 	*term.Terminal
 	Path string      // of its configuration
 	pin  *hsm.Secret // of its security officer; nil until somebody has typed it
-	pool *hsm.Pool   // nil while a cluster is founded: then this process works with the token of the node
+	pool *hsm.Pool   // nil while a cluster is created: then this process works with the token of the node
 }
 
 // Open logs in to the safe as its user.

@@ -44,6 +44,12 @@ func checkReadable(path string) error {
 	return err
 }
 
+// askHowToGetCluster returns "create", "join" or "restore". Scripts may answer "found", which means "create".
+func (s *installer) askHowToGetCluster() (string, error) {
+	aliases := map[string]string{"found": "create"}
+	return s.ChooseWithAliases("Create a new cluster, join one, or restore a backup", aliases, "create", "join", "restore")
+}
+
 // askInitArgs returns the arguments of `strongroom init`.
 func (s *installer) askInitArgs(own config.Module) ([]string, error) {
 	domain, err := s.askUntilValid("Permanent name of the cluster, such as strongroom.example.com", "", config.CheckHost)

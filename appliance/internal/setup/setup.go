@@ -194,7 +194,7 @@ var errRestoreNext = errors.New("this machine is prepared. Run `strongroom resto
 
 // createOrJoinCluster asks how this node gets its cluster, and runs init or join.
 func (s *installer) createOrJoinCluster(cfg *config.Config) error {
-	way, err := s.Choose("Found a new cluster, join one, or restore a backup", "found", "join", "restore")
+	way, err := s.askHowToGetCluster()
 	if err != nil {
 		return err
 	}
@@ -202,7 +202,7 @@ func (s *installer) createOrJoinCluster(cfg *config.Config) error {
 		return errRestoreNext
 	}
 	var command []string
-	if way == "found" {
+	if way == "create" {
 		command, err = s.askInitArgs(cfg.Module)
 	} else {
 		command, err = s.askJoinArgs()
@@ -211,7 +211,7 @@ func (s *installer) createOrJoinCluster(cfg *config.Config) error {
 		return err
 	}
 	s.Say("running strongroom %s", strings.Join(command, " "))
-	if err = s.runSubcommand(s.In, s.Out, command...); err == nil && way == "found" {
+	if err = s.runSubcommand(s.In, s.Out, command...); err == nil && way == "create" {
 		s.Say("now take the safe and its folder away from this machine. You need both for each node that joins")
 	}
 	return err

@@ -89,10 +89,19 @@ func (t *Terminal) Confirm(name, consequence string) error {
 
 // Choose has a person type one of several words. A script has one try.
 func (t *Terminal) Choose(question string, words ...string) (string, error) {
+	return t.ChooseWithAliases(question, nil, words...)
+}
+
+// ChooseWithAliases is Choose with more answers, which it doesn't show. aliases maps each to the word that it stands for.
+func (t *Terminal) ChooseWithAliases(question string, aliases map[string]string, words ...string) (string, error) {
 	for {
 		fmt.Fprintf(t.Err, "%s. %s? ", question, strings.Join(words, ", "))
 		line, err := t.Answer()
-		if word := strings.TrimSpace(string(line)); err != nil || slices.Contains(words, word) {
+		word := strings.TrimSpace(string(line))
+		if meant, isAlias := aliases[word]; isAlias {
+			word = meant
+		}
+		if err != nil || slices.Contains(words, word) {
 			return word, err
 		}
 		if !IsTerminal(t.In) {
