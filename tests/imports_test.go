@@ -154,7 +154,7 @@ func TestImportsPointInward(t *testing.T) {
 var jobs = []string{
 	"release", "textfile", "httpserver", "config", "bulk", "console", "term", "datadir", "module",
 	"backups", "safe", "daemon", "bootstrap",
-	"connect/directory", "connect/mail", "connect/oidc", "connect/portal", "connect/sms", "connect/privacyidea", "connect",
+	"connect/directory", "connect/mail", "connect/oidc", "connect/portal", "connect/sms", "connect/privacyidea", "connect/pam", "connect",
 	"setup", "cli", "frontdoor",
 }
 

@@ -135,6 +135,12 @@ func (o *connection) connect() (*client.Client, client.Config, error) {
 	return cluster, config, nil
 }
 
+// connectClient is connect for callers that need only the client.
+func (o *connection) connectClient() (*client.Client, error) {
+	cluster, _, err := o.connect()
+	return cluster, err
+}
+
 // connectWithTimeout makes the client, and a context that bounds one request.
 func (o *connection) connectWithTimeout(ctx context.Context) (*client.Client, context.Context, func(), error) {
 	cluster, _, err := o.connect()
