@@ -152,7 +152,7 @@ func TestImportsPointInward(t *testing.T) {
 
 // jobs are the packages of appliance/internal. Each imports only those before it.
 var jobs = []string{
-	"release", "textfile", "httpserver", "config", "bulk", "console", "term", "datadir", "module",
+	"release", "textfile", "httpserver", "config", "console", "term", "bulk", "datadir", "module",
 	"backups", "safe", "daemon", "bootstrap",
 	"connect/directory", "connect/mail", "connect/oidc", "connect/portal", "connect/sms", "connect/privacyidea", "connect/pam", "connect",
 	"setup", "cli", "frontdoor",

@@ -2,7 +2,7 @@
 //
 // [Plan] gives each token its account, and marks tokens that can't be used. [Import.Check] asks the cluster whether the
 // accounts exist. [Import.Run] adds the tokens: several accounts at a time, and the tokens of one account one after the
-// other.
+// other. [FileImport] does all three for a file, and writes the report.
 //
 // # Never twice
 //
