@@ -155,7 +155,7 @@ var jobs = []string{
 	"release", "textfile", "httpserver", "config", "console", "term", "bulk", "datadir", "module",
 	"backups", "safe", "daemon", "bootstrap",
 	"connect/directory", "connect/mail", "connect/oidc", "connect/portal", "connect/sms", "connect/privacyidea", "connect/pam", "connect",
-	"setup", "cli", "frontdoor",
+	"invitation", "setup", "cli", "frontdoor",
 }
 
 const (

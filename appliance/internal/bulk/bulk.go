@@ -4,6 +4,8 @@
 // accounts exist. [Import.Run] adds the tokens: several accounts at a time, and the tokens of one account one after the
 // other. [FileImport] does all three for a file, and writes the report.
 //
+// [Batch] runs other commands for many accounts, which [ReadNames] reads from a list.
+//
 // # Never twice
 //
 // Two credentials with the same seed would accept the same code twice. So no token may be added twice, however often an

@@ -11,6 +11,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/term"
 )
 
 func newAccountListCommand(o *connection) *cobra.Command {
@@ -86,17 +87,9 @@ func accountTableRows(page []wire.AccountRow, header bool) (rows [][]string) {
 	}
 	for _, a := range page {
 		rows = append(rows, []string{
-			a.Account, a.Class, formatTime(a.CreatedAt), strconv.FormatBool(a.Factor), formatTime(a.UsedAt), strconv.FormatBool(a.Locked),
-			strconv.FormatBool(a.Suspended), formatTime(a.InvitedUntil), formatTime(a.ErasedAt),
+			a.Account, a.Class, term.FormatTime(a.CreatedAt), strconv.FormatBool(a.Factor), term.FormatTime(a.UsedAt), strconv.FormatBool(a.Locked),
+			strconv.FormatBool(a.Suspended), term.FormatTime(a.InvitedUntil), term.FormatTime(a.ErasedAt),
 		})
 	}
 	return rows
-}
-
-// formatTime returns RFC 3339 in UTC, or "" for the zero time.
-func formatTime(at time.Time) string {
-	if at.IsZero() {
-		return ""
-	}
-	return at.UTC().Format(time.RFC3339)
 }

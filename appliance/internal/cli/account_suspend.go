@@ -9,6 +9,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/bulk"
+	"strongroom.internal/appliance/internal/term"
 )
 
 func newAccountSuspensionCommands(o *connection) []*cobra.Command {
@@ -50,26 +51,26 @@ func newCredentialSuspensionCommands(o *connection) []*cobra.Command {
 	}
 }
 
-func suspendOrResumeRows(suspended, credentials bool) func(context.Context, *batch) error {
+func suspendOrResumeRows(suspended, credentials bool) func(context.Context, *bulk.Batch) error {
 	done := map[bool]string{true: "suspended", false: "resumed"}[suspended]
-	return func(ctx context.Context, b *batch) error {
-		return b.forEachRow(ctx, done, func(ctx context.Context, i int) error {
-			row, r := b.rows[i], wire.AccountSuspension{Suspended: suspended}
+	return func(ctx context.Context, b *bulk.Batch) error {
+		return b.ForEachRow(ctx, done, func(ctx context.Context, i int) error {
+			row, r := b.Rows[i], wire.AccountSuspension{Suspended: suspended}
 			if credentials {
 				if r.Credential = row.Credential; r.Credential == "" {
-					return rowError("name a credential too: `strongroom credential list` shows their ids")
+					return bulk.RowError("name a credential too: `strongroom credential list` shows their ids")
 				}
 			}
-			if !b.dryRun {
-				_, err := b.cluster.PutSuspension(ctx, row.Account, r)
-				if err == nil && suspended && credentials && len(b.rows) == 1 {
-					b.warnOfActiveCredentials(ctx, row.Account)
+			if !b.DryRun {
+				_, err := b.Cluster.PutSuspension(ctx, row.Account, r)
+				if err == nil && suspended && credentials && len(b.Rows) == 1 {
+					warnOfActiveCredentials(ctx, b, row.Account)
 				}
 				return err
 			}
-			a, err := b.cluster.GetAccount(ctx, row.Account)
+			a, err := b.Cluster.GetAccount(ctx, row.Account)
 			if err == nil && credentials && !slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool { return k.ID == r.Credential }) {
-				return rowError("the account has no such credential")
+				return bulk.RowError("the account has no such credential")
 			}
 			return err
 		})
@@ -77,8 +78,8 @@ func suspendOrResumeRows(suspended, credentials bool) func(context.Context, *bat
 }
 
 // warnOfActiveCredentials names the other credentials that a stolen phone may have. An operator can't always read them.
-func (b *batch) warnOfActiveCredentials(ctx context.Context, account string) {
-	a, err := b.cluster.GetAccount(ctx, account)
+func warnOfActiveCredentials(ctx context.Context, b *bulk.Batch, account string) {
+	a, err := b.Cluster.GetAccount(ctx, account)
 	if err != nil || !a.SuspendedAt.IsZero() {
 		return
 	}
@@ -97,13 +98,13 @@ func (b *batch) warnOfActiveCredentials(ctx context.Context, account string) {
 // addBatchDelete lets the command that deletes one account take a file instead.
 func addBatchDelete(o *connection, c *cobra.Command) *cobra.Command {
 	confirmOne, deleteOne := c.PreRunE, c.RunE
-	o.newBatchCommand(c, rowsFromAccountArgs, func(ctx context.Context, b *batch) error {
-		if n := strconv.Itoa(len(b.rows)); !b.dryRun {
+	o.newBatchCommand(c, rowsFromAccountArgs, func(ctx context.Context, b *bulk.Batch) error {
+		if n := strconv.Itoa(len(b.Rows)); !b.DryRun {
 			if err := b.Confirm(n, "This deletes "+n+" accounts with all their credentials for good."); err != nil {
 				return err
 			}
 		}
-		return b.forEachRow(ctx, "deleted", func(ctx context.Context, i int) error { return b.deleteOrScheduleErasure(ctx, b.rows[i].Account) })
+		return b.ForEachRow(ctx, "deleted", func(ctx context.Context, i int) error { return deleteOrScheduleErasure(ctx, b, b.Rows[i].Account) })
 	})
 	deleteMany := c.RunE
 	c.PreRunE = nil
@@ -128,7 +129,7 @@ func (o *connection) deleteAccount(q request) (any, error) {
 	if a, err := q.GetAccount(q.ctx, q.args[0]); err != nil || a.ErasedAt.IsZero() {
 		return answer, nil
 	}
-	o.Say("the account is suspended, and the cluster erases it at %s", formatTime(answer.RetryAt))
+	o.Say("the account is suspended, and the cluster erases it at %s", term.FormatTime(answer.RetryAt))
 	if o.Format == "json" {
 		return alreadyPrinted{}, o.Print(answer)
 	}
@@ -136,16 +137,16 @@ func (o *connection) deleteAccount(q request) (any, error) {
 }
 
 // deleteOrScheduleErasure counts a managed account as deleted once the cluster has scheduled its erasure.
-func (b *batch) deleteOrScheduleErasure(ctx context.Context, name string) error {
-	if !b.dryRun {
-		answer, err := b.cluster.DeleteAccount(ctx, name)
+func deleteOrScheduleErasure(ctx context.Context, b *bulk.Batch, name string) error {
+	if !b.DryRun {
+		answer, err := b.Cluster.DeleteAccount(ctx, name)
 		if err != nil || answer.Outcome == wire.Done {
 			return err
 		}
 	}
-	a, err := b.cluster.GetAccount(ctx, name)
-	if err != nil || b.dryRun || !a.ErasedAt.IsZero() {
+	a, err := b.Cluster.GetAccount(ctx, name)
+	if err != nil || b.DryRun || !a.ErasedAt.IsZero() {
 		return err
 	}
-	return rowError("the account isn't managed, so its owner was told: delete it again from " + formatTime(a.RemovableAt))
+	return bulk.RowError("the account isn't managed, so its owner was told: delete it again from " + term.FormatTime(a.RemovableAt))
 }

@@ -155,10 +155,7 @@ func (p *page) addLine(name, value string) {
 func Text(v reflect.Value) string {
 	switch value := v.Interface().(type) {
 	case time.Time:
-		if value.IsZero() {
-			return ""
-		}
-		return value.UTC().Format(time.RFC3339)
+		return FormatTime(value)
 	case []byte:
 		if len(value) != sha256.Size {
 			return "" // a key, a certificate or a nonce, and no hash
@@ -180,6 +177,14 @@ func Text(v reflect.Value) string {
 	}
 	slices.Sort(list)
 	return Quote(strings.Join(list, ","))
+}
+
+// FormatTime returns RFC 3339 in UTC, or "" for the zero time.
+func FormatTime(at time.Time) string {
+	if at.IsZero() {
+		return ""
+	}
+	return at.UTC().Format(time.RFC3339)
 }
 
 // Quote quotes text that others wrote if it has unprintable characters: it must not steer the terminal.

@@ -1,4 +1,7 @@
-package cli
+// Package invitation invites people to add a credential, also after a reset of their account, and delivers the invitations.
+//
+// A command can be run again after an interruption: the file of links remembers who was invited, and who has got their mail.
+package invitation
 
 import (
 	"context"
@@ -6,8 +9,6 @@ import (
 	"fmt"
 	"strings"
 	"time"
-
-	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/bulk"
@@ -17,6 +18,35 @@ import (
 	"strongroom.internal/appliance/internal/connect/portal"
 	"strongroom.internal/appliance/internal/term"
 )
+
+// Delivery hands out the invitations of a batch: on stdout, in a file, or by mail. Its options are the flags of
+// `strongroom account invite`, which its messages name.
+type Delivery struct {
+	*bulk.Batch
+	PortalURL    string
+	PortalConfig string // file with the portal's URL, directory and mail server
+	OutFile      string // see linkFile
+	Send         bool   // mail each person their link
+
+	portal portal.Config
+	file   *linkFile // nil without OutFile
+}
+
+// Run checks the options, opens the file of links, and calls work. It closes the file afterwards.
+func (d *Delivery) Run(ctx context.Context, work func(context.Context, *Delivery) error) (err error) {
+	if err := d.open(); err != nil {
+		return term.WithExit(term.ExitUsage, err)
+	}
+	if d.file != nil {
+		defer func() { err = errors.Join(err, d.file.close()) }()
+	}
+	if d.Send { // before any invitation is made
+		if err := d.portal.Mail.Ready(ctx); err != nil {
+			return dropCauses(err)
+		}
+	}
+	return work(ctx, d)
+}
 
 // printedToken is an invitation as commands print it without a portal.
 type printedToken struct {
@@ -42,78 +72,36 @@ type letter struct {
 	unsigned bool // its reset waits for officers, so the link doesn't work yet
 }
 
-// delivery hands invitations out: on stdout, in a file, or by mail.
-type delivery struct {
-	url, config, out string
-	send             bool
-
-	*batch
-	portal portal.Config
-	file   *linkFile // nil without --out
-}
-
-const deliveryHelp = `
-
-With --portal or --portal-config, you get links to the portal in place of tokens. --out keeps them in a CSV file with each
-person's address, from the column email of --file, or else from the portal's [ldap]. --send mails them through its [smtp].
-Run the same command again to go on: links in that file stay, and only the mails that are missing are sent.`
-
-// newInvitationCommand is newBatchCommand for a command that makes invitations.
-func (o *connection) newInvitationCommand(c *cobra.Command, work func(context.Context, *delivery) error) *cobra.Command {
-	d := &delivery{}
-	c.Long += deliveryHelp
-	c.Flags().StringVar(&d.url, "portal", "", "URL of the portal, such as https://2fa.acme.example")
-	c.Flags().StringVar(&d.config, "portal-config", "", "File with the portal's url, company and help, and perhaps its [ldap] and [smtp]")
-	c.Flags().StringVar(&d.out, "out", "", "CSV file that keeps addresses and links, for a mail merge or for --send; only you can read it")
-	c.Flags().BoolVar(&d.send, "send", false, "Mail each person their link; needs --portal-config and --out")
-	_ = errors.Join(c.MarkFlagFilename("portal-config", "toml"), c.MarkFlagFilename("out", "csv"))
-	return o.newBatchCommand(c, rowsFromAccountArgs, func(ctx context.Context, b *batch) (err error) {
-		d.batch = b
-		if err := d.open(); err != nil {
-			return term.WithExit(term.ExitUsage, err)
-		}
-		if d.file != nil {
-			defer func() { err = errors.Join(err, d.file.close()) }()
-		}
-		if d.send { // before any invitation is made
-			if err := d.portal.Mail.Ready(ctx); err != nil {
-				return dropCauses(err)
-			}
-		}
-		return work(ctx, d)
-	})
-}
-
 // dropCauses keeps only an error's text. Otherwise, a TLS or network error would get the advice that is meant for nodes.
 func dropCauses(err error) error { return errors.New(err.Error()) }
 
-func (d *delivery) open() (err error) {
+func (d *Delivery) open() (err error) {
 	switch {
-	case d.url != "" && d.config != "":
+	case d.PortalURL != "" && d.PortalConfig != "":
 		return errors.New("give --portal or --portal-config, which has the URL too")
-	case d.send && (d.config == "" || d.out == ""):
+	case d.Send && (d.PortalConfig == "" || d.OutFile == ""):
 		return errors.New("--send needs --portal-config with the table [smtp], and --out, which remembers who has got their mail")
-	case d.config != "":
-		d.portal, err = connect.ReadInviter(d.config)
-	case d.url != "":
-		if d.portal.URL, err = d.url, portal.CheckURL(d.url); err != nil {
+	case d.PortalConfig != "":
+		d.portal, err = connect.ReadInviter(d.PortalConfig)
+	case d.PortalURL != "":
+		if d.portal.URL, err = d.PortalURL, portal.CheckURL(d.PortalURL); err != nil {
 			err = fmt.Errorf("--portal %w", err)
 		}
-	case d.out != "":
+	case d.OutFile != "":
 		return errors.New("--out keeps links, so it needs --portal or --portal-config")
 	}
-	if err == nil && d.send && d.portal.Mail == nil {
-		err = fmt.Errorf("%s has no table [smtp]; `strongroom connect portal example` shows one", d.config)
+	if err == nil && d.Send && d.portal.Mail == nil {
+		err = fmt.Errorf("%s has no table [smtp]; `strongroom connect portal example` shows one", d.PortalConfig)
 	}
-	if err == nil && d.out != "" {
-		d.file, err = openLinkFile(d.out, d.dryRun)
+	if err == nil && d.OutFile != "" {
+		d.file, err = openLinkFile(d.OutFile, d.DryRun)
 	}
 	return err
 }
 
 // findAddress returns a row's mail address. It refuses a row that --send couldn't mail, so that it gets no invitation. account
 // is spelt as it is stored.
-func (d *delivery) findAddress(ctx context.Context, row bulk.Name, account string) (address string, err error) {
+func (d *Delivery) findAddress(ctx context.Context, row bulk.Name, account string) (address string, err error) {
 	if address = row.Address; address == "" && d.portal.Directory != nil {
 		address, err = d.portal.Directory.Address(ctx, account)
 		if _, refused := errors.AsType[directory.Refusal](err); err != nil && !refused {
@@ -121,7 +109,7 @@ func (d *delivery) findAddress(ctx context.Context, row bulk.Name, account strin
 		}
 	}
 	switch {
-	case !d.send:
+	case !d.Send:
 		return address, nil
 	case err != nil:
 	case address == "":
@@ -130,14 +118,14 @@ func (d *delivery) findAddress(ctx context.Context, row bulk.Name, account strin
 		err = mail.CheckAddress(address)
 	}
 	if err != nil {
-		return "", rowError(err.Error())
+		return "", bulk.RowError(err.Error())
 	}
 	return address, nil
 }
 
 // savedLetter returns the account's letter from an earlier run. A new address replaces the former one, unless the link was
 // mailed there; moved reports that case.
-func (d *delivery) savedLetter(account, address string) (l letter, moved bool) {
+func (d *Delivery) savedLetter(account, address string) (l letter, moved bool) {
 	if d.file == nil {
 		return l, false
 	}
@@ -151,21 +139,21 @@ func (d *delivery) savedLetter(account, address string) (l letter, moved bool) {
 	return l, moved
 }
 
-func (d *delivery) linkOf(l letter) printedLink {
+func (d *Delivery) linkOf(l letter) printedLink {
 	link := portal.Link{Account: l.Account, Token: l.Invitation}.Invitation(d.portal.URL)
 	return printedLink{l.Account, l.address, wire.NewSecret(link), l.ExpiresAt, l.mailedAt}
 }
 
 // saveLetter writes a letter to the file at once. Otherwise, a crash would lose an invitation that works.
-func (d *delivery) saveLetter(l letter) error {
-	if d.file == nil || d.dryRun {
+func (d *Delivery) saveLetter(l letter) error {
+	if d.file == nil || d.DryRun {
 		return nil
 	}
 	return d.file.appendRow(d.linkOf(l))
 }
 
 // deliverLetters hands out the letters that have an invitation.
-func (d *delivery) deliverLetters(ctx context.Context, all []letter) error {
+func (d *Delivery) deliverLetters(ctx context.Context, all []letter) error {
 	var list []letter
 	var tokens []printedToken
 	var links []printedLink
@@ -180,16 +168,16 @@ func (d *delivery) deliverLetters(ctx context.Context, all []letter) error {
 			}
 		}
 	}
-	switch one := d.batch.file == "" && len(d.rows) == 1; {
+	switch one := !d.FromFile && len(d.Rows) == 1; {
 	case len(list) == 0:
 		return nil
-	case d.dryRun:
-		d.Say("%d would keep their link in %s, and %d of those have got their mail", len(list), d.out, mailed)
+	case d.DryRun:
+		d.Say("%d would keep their link in %s, and %d of those have got their mail", len(list), d.OutFile, mailed)
 		return nil
-	case d.send:
+	case d.Send:
 		return d.mailLetters(ctx, list)
 	case d.file != nil:
-		d.Say("%s has the links of %d, of whom %d have no address. Destroy it when everybody has theirs", d.out, len(list), nowhere)
+		d.Say("%s has the links of %d, of whom %d have no address. Destroy it when everybody has theirs", d.OutFile, len(list), nowhere)
 		return nil
 	case d.Format == "json" && d.portal.URL == "":
 		return d.Print(tokens)
@@ -204,13 +192,13 @@ func (d *delivery) deliverLetters(ctx context.Context, all []letter) error {
 	}
 	rows := [][]string{{"account", "invitation", "expires_at"}}
 	for _, x := range tokens {
-		rows = append(rows, []string{x.Account, x.Invitation.Reveal(), formatTime(x.ExpiresAt)})
+		rows = append(rows, []string{x.Account, x.Invitation.Reveal(), term.FormatTime(x.ExpiresAt)})
 	}
 	return d.WriteCSV(rows...)
 }
 
 // mailLetters sends one mail at a time, because servers limit the connections of a sender. A refused mail stops no other.
-func (d *delivery) mailLetters(ctx context.Context, list []letter) (err error) {
+func (d *Delivery) mailLetters(ctx context.Context, list []letter) (err error) {
 	var sent, earlier, unsigned, failed int
 	progress := time.NewTicker(2 * time.Second)
 	defer progress.Stop()
@@ -251,7 +239,7 @@ func (d *delivery) mailLetters(ctx context.Context, list []letter) (err error) {
 	if failed == 0 {
 		return err
 	}
-	missing := fmt.Errorf("%d were not mailed. Their links are in %s, without mailed_at; the same command tries only those again", failed, d.out)
+	missing := fmt.Errorf("%d were not mailed. Their links are in %s, without mailed_at; the same command tries only those again", failed, d.OutFile)
 	if err = errors.Join(err, ctx.Err()); err != nil {
 		return errors.Join(err, missing)
 	}

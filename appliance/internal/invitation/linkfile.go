@@ -1,4 +1,4 @@
-package cli
+package invitation
 
 import (
 	"bytes"
@@ -42,7 +42,7 @@ var linkColumns = []string{"account", "address", "link", "expires_at", "mailed_a
 func linkTableRows(list []printedLink) [][]string {
 	rows := [][]string{linkColumns}
 	for _, l := range list {
-		rows = append(rows, []string{l.Account, l.Address, l.Link.Reveal(), formatTime(l.ExpiresAt), formatTime(l.MailedAt)})
+		rows = append(rows, []string{l.Account, l.Address, l.Link.Reveal(), term.FormatTime(l.ExpiresAt), term.FormatTime(l.MailedAt)})
 	}
 	return rows
 }
