@@ -207,7 +207,7 @@ func (r *JoinResponse) checkSignedBySafe(id, said string) error {
 	case said != "" && !strings.EqualFold(said, sum):
 		return fmt.Errorf("the cluster's safe has the key SHA-256 %s, and not %s", sum, said)
 	case said == "" && len(authority.URIs) > 0 && authority.URIs[0].String() != safeKeyURI(r.Safe).String():
-		return fmt.Errorf("the cluster has another safe than at its founding. If operators have approved the one with the key SHA-256 %s, "+
+		return fmt.Errorf("the cluster has another safe than when it was created. If operators have approved the one with the key SHA-256 %s, "+
 			"run the command again with --safe-key %s", sum, sum)
 	case said == "" && len(authority.URIs) == 0 && r.Safe == nil:
 		return nil

@@ -58,7 +58,7 @@ func slowTrials(safesHash string, onToken bool) []trial {
 			_, err := t.p.GenerateRandom(t.handle, sha256.Size)
 			return "", translateError("drawing a seed", err)
 		}},
-		{"key check values", "founding and joining", (*probe).tryCheckValues},
+		{"key check values", "creating and joining a cluster", (*probe).tryCheckValues},
 		{"receiving a wrapping key", "joining", func(t *probe) (string, error) {
 			place := func() []*pkcs11.Attribute { return sessionPlacement }
 			if onToken {

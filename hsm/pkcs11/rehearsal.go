@@ -21,14 +21,14 @@ type Rehearsal struct {
 // that it makes, and those of a rehearsal that was killed.
 func Rehearse(_ context.Context, c Config, r Rehearsal) (*Report, error) {
 	all := slices.Concat(trials, []trial{
-		{"keys on the token", "founding and joining", (*probe).tryStoringKeys},
+		{"keys on the token", "creating and joining a cluster", (*probe).tryStoringKeys},
 	}, slowTrials(r.OAEPHash, true))
 	if r.Trust != nil {
 		safe := &safeProbe{trust: r.Trust}
 		all = append(all,
 			trial{"the security officer marks a key trusted", "ceremonies", safe.tryMarkingKeyTrusted},
 			trial{"finding the officer's key", "ceremonies", safe.tryFindingTrustedKey},
-			trial{"passing the wrapping key on", "founding and joining", safe.tryExportingKeys},
+			trial{"passing the wrapping key on", "creating and joining a cluster", safe.tryExportingKeys},
 			trial{"re-wrapping seeds and keys", "key changes", safe.tryResealing})
 	}
 	return runTrialsAndReport(c, append(all, trial{"destroying keys on the token", "key changes", func(t *probe) (string, error) {
