@@ -19,7 +19,7 @@ func TestClientConfigRefusesUnknownKeys(t *testing.T) {
 	if err := os.WriteFile(path, []byte("node = \"a:1\"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := o.readClientConfigFile(); err == nil || !strings.Contains(err.Error(), "node: no such key") {
+	if _, err := o.readClientConfigFile(); err == nil || !strings.Contains(err.Error(), `"node": no such key; did you mean nodes?`) {
 		t.Errorf("got %v", err)
 	}
 }

@@ -19,8 +19,11 @@ import (
 
 // Boot names the TPM, and the files about the image that was booted. The defaults are those of systemd.
 type Boot struct {
-	TPM       string `toml:"tpm"`
-	ImageKey  string `toml:"image_key"`
+	// The TPM that measures the boot. Limits: an absolute path.
+	TPM string `toml:"tpm"`
+	// The public key that signs the approved images. Limits: an absolute path.
+	ImageKey string `toml:"image_key"`
+	// The signatures of the booted image, as systemd-measure or ukify writes them. Limits: an absolute path.
 	Approvals string `toml:"approvals"`
 }
 

@@ -10,7 +10,6 @@ import (
 	"reflect"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/knadh/koanf/parsers/toml/v2"
 	"github.com/knadh/koanf/v2"
@@ -44,7 +43,7 @@ func readNodeFile(path string, validate func(*Config) error) (*Config, error) {
 	if err != nil {
 		return nil, fmt.Errorf("finding the configuration: %w", err)
 	}
-	k, err := Parse(path)
+	k, err := parseFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%w; `strongroom setup` writes one, and `strongroom config example` prints one to start from", err)
 	}
@@ -70,7 +69,7 @@ func readNodeFile(path string, validate func(*Config) error) (*Config, error) {
 			continue
 		}
 		if err := setField(field, k.Get(key)); err != nil {
-			problems = append(problems, fmt.Errorf("%s: %w", key, err))
+			problems = append(problems, fmt.Errorf("%s: %w, not %v", key, err, k.Get(key)))
 		}
 	}
 	if len(problems) > 0 {
@@ -81,8 +80,7 @@ func readNodeFile(path string, validate func(*Config) error) (*Config, error) {
 	return &c, nil
 }
 
-// Parse reads any TOML file.
-func Parse(path string) (*koanf.Koanf, error) {
+func parseFile(path string) (*koanf.Koanf, error) {
 	k := koanf.New(".")
 	content, err := textfile.Read(path, textfile.Small)
 	if err == nil {
@@ -110,42 +108,8 @@ func WithLine(err error) error {
 	return fmt.Errorf("line %d, column %d: %w", line, column, err)
 }
 
-// ReadInto reads a file without tables into a struct, by the tags of its fields. Keys that the struct doesn't have are
-// refused. A field with the tag path:"" is a path that is relative to the file.
-func ReadInto(path string, into any) error {
-	k, err := Parse(path)
-	if err != nil {
-		return err
-	}
-	root := reflect.ValueOf(into).Elem()
-	fields := map[string]reflect.StructField{}
-	for _, f := range reflect.VisibleFields(root.Type()) {
-		if key := f.Tag.Get("toml"); key != "" {
-			fields[key] = f
-		}
-	}
-	var p problems
-	for _, key := range k.Keys() {
-		f, known := fields[key]
-		if !known {
-			p = append(p, Unknown(key, maps.Keys(fields)))
-			continue
-		}
-		value := root.FieldByIndex(f.Index)
-		if err := setField(value, k.Get(key)); err != nil {
-			p.add("%s: %w", key, err)
-		} else if _, isPath := f.Tag.Lookup("path"); isPath {
-			value.SetString(Beside(path, value.String()))
-		}
-	}
-	if len(p) > 0 {
-		return &Error{Path: path, Problems: p}
-	}
-	return nil
-}
-
-// Beside resolves a path that a file names, and that is relative to this file.
-func Beside(file, path string) string {
+// resolvePath resolves a path that a file names, and that is relative to this file.
+func resolvePath(file, path string) string {
 	if path == "" || filepath.IsAbs(path) {
 		return path
 	}
@@ -196,49 +160,6 @@ func (c *Config) fieldsByKey() map[string]reflect.Value {
 		}
 	}
 	return found
-}
-
-func setField(field reflect.Value, value any) error {
-	switch field.Interface().(type) {
-	case string:
-		s, ok := value.(string)
-		if !ok {
-			return fmt.Errorf("must be a string in quotes, not %v", value)
-		}
-		field.SetString(s)
-	case int:
-		n, ok := value.(int64)
-		if !ok {
-			return fmt.Errorf("must be a whole number, not %v", value)
-		}
-		field.SetInt(n)
-	case bool:
-		b, ok := value.(bool)
-		if !ok {
-			return fmt.Errorf("must be true or false, not %v", value)
-		}
-		field.SetBool(b)
-	case []string:
-		list, ok := value.([]any)
-		for _, v := range list {
-			s, is := v.(string)
-			ok = ok && is
-			field.Set(reflect.Append(field, reflect.ValueOf(s)))
-		}
-		if !ok {
-			return fmt.Errorf("must be a list of strings, such as [\"one\", \"two\"], not %v", value)
-		}
-	case time.Duration:
-		s, _ := value.(string)
-		d, err := time.ParseDuration(s)
-		if err != nil {
-			return fmt.Errorf("must be a duration in quotes such as \"500ms\", not %v", value)
-		}
-		field.SetInt(int64(d))
-	default:
-		panic("config: a field of a type that no key can have: " + field.Type().String())
-	}
-	return nil
 }
 
 func flattenErrors(err error) []error {

@@ -20,8 +20,10 @@ type Connector struct {
 
 // ClientConfig is the client's TOML file.
 type ClientConfig struct {
-	Nodes       []string `toml:"nodes"`               // API addresses, host:port, best first
-	Credentials string   `toml:"credentials" path:""` // folder with cert.pem, key.pem and authority.pem
+	// The API addresses of the cluster's nodes, best first. Limits: each is HOST:PORT. Required.
+	Nodes []string `toml:"nodes" example:"[\"n1.strongroom.example:7300\"]"`
+	// The folder with the client's key: `cert.pem`, `key.pem` and `authority.pem`. Required.
+	Credentials string `toml:"credentials" path:""`
 }
 
 // NodeAddresses turns https://HOST:PORT and HOST:PORT into HOST:PORT.

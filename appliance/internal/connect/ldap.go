@@ -17,34 +17,57 @@ import (
 // maxBindPassword is the length of the longest password of the one who searches, in bytes.
 const maxBindPassword = 1024
 
-// readDirectory reads the table [ldap] of a connector's configuration. It is nil after a problem.
-func readDirectory(top table) *directory.Directory {
-	t := top.table("ldap", "urls", "ca_file", "bind_dn", "bind_password_file", "base_dn", "filter", "account_attribute", "mail_attribute")
-	c := directory.Config{
-		URLs: t.rawList("urls"), BindDN: t.text("bind_dn"), BaseDN: t.rawText("base_dn"), Filter: t.rawText("filter"),
-		AccountAttribute: t.text("account_attribute"), MailAttribute: t.text("mail_attribute"),
+// ldapSettings is the table [ldap].
+type ldapSettings struct {
+	// The servers, best first. `ldap://` uses StartTLS. Limits: 1 to 8, each `ldaps://HOST[:PORT]` or `ldap://HOST[:PORT]`. Required.
+	URLs []string `toml:"urls" example:"[\"ldaps://ldap.acme.example\"]"`
+	// The authority of the servers' certificates, in PEM or DER. Default: those of the system.
+	CAFile string `toml:"ca_file" path:""`
+	// The entry that searches for people. Default: an anonymous search. Limits: needs `bind_password_file`.
+	BindDN string `toml:"bind_dn"`
+	// The file with the password of `bind_dn`. Limits: one line of up to 1,024 bytes, mode 600.
+	BindPasswordFile *string `toml:"bind_password_file" path:""`
+	// The distinguished name under which people are searched for. Required.
+	BaseDN string `toml:"base_dn" example:"\"ou=people,dc=acme,dc=example\""`
+	// The LDAP filter that exactly one entry must match. Limits: it has `{name}`, for what the person typed. Required.
+	Filter string `toml:"filter" example:"\"(uid={name})\""`
+	// The attribute that names the account. Default: the one that the filter compares with the name.
+	AccountAttribute string `toml:"account_attribute"`
+	// The attribute with a person's mail address. Default: `mail`.
+	MailAttribute string `toml:"mail_attribute"`
+}
+
+// newDirectory returns nil without the table, and after a problem.
+func (s *ldapSettings) newDirectory(file config.Report) *directory.Directory {
+	if s == nil {
+		return nil
 	}
-	if c.BindDN != "" || t.keys.Exists("bind_password_file") {
-		c.BindPassword = wireSecret(t.secret("bind_password_file", "the password of bind_dn", 1, maxBindPassword))
+	report := file.Table("ldap")
+	c := directory.Config{
+		URLs: s.URLs, BindDN: s.BindDN, BaseDN: s.BaseDN, Filter: s.Filter, AccountAttribute: s.AccountAttribute, MailAttribute: s.MailAttribute,
+	}
+	if s.BindDN != "" || s.BindPasswordFile != nil {
+		c.BindPassword = moveToWireSecret(secretFile{
+			key: "bind_password_file", path: stringOrEmpty(s.BindPasswordFile), what: "the password of bind_dn", least: 1, most: maxBindPassword,
+		}.read(report))
 		if c.BindPassword.IsZero() {
 			c.BindDN = "" // the problem is reported
 		}
 	}
-	c.Authorities = t.authorities("ca_file")
-	t.report(c.Problems()...)
+	c.Authorities = readCAFile(report, s.CAFile)
+	report.Add(c.Problems()...)
 	d, _ := directory.New(c) // its error has the same problems
 	return d
 }
 
-// authorities reads the file that a key names. It is nil without the key, and after a problem.
-func (t table) authorities(key string) *x509.CertPool {
-	path := config.Beside(t.file, t.text(key))
+// readCAFile reads the file of the setting ca_file. It returns nil without one, and after a problem.
+func readCAFile(report config.Report, path string) *x509.CertPool {
 	if path == "" {
 		return nil
 	}
 	pool, err := readAuthorities(path)
 	if err != nil {
-		t.problem("%s: %w", key, err)
+		report.Addf("ca_file: %w", err)
 	}
 	return pool
 }

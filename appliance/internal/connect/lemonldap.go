@@ -22,18 +22,24 @@ var LemonLDAP = Connector{
 	Long:  "Answers the REST second factor of a LemonLDAP::NG portal on the same machine. The name of the user is the account.",
 }
 
+// lemonLDAPSettings is the TOML file of `strongroom connect lemonldap`.
+type lemonLDAPSettings struct {
+	serviceConfig
+	// The address on which the connector answers the portal. Keep the port below 1024. Otherwise, any user of the machine can listen
+	// there while the connector is down. Limits: IP:PORT on loopback. Required.
+	Listen string `toml:"listen"`
+	// The file with the password in the portal's URLs. Limits: one line of 16 to 253 bytes, mode 600. Required.
+	SecretFile string `toml:"secret_file" path:""`
+	serviceSettings
+}
+
 func openLemonLDAP(s *service, path string) (func(context.Context) error, error) {
-	var cfg struct {
-		serviceConfig
-		Listen     string `toml:"listen"`
-		SecretFile string `toml:"secret_file" path:""`
-		Service    string `toml:"service"`
-	}
+	var cfg lemonLDAPSettings
 	if err := config.ReadInto(path, &cfg); err != nil {
 		return nil, err
 	}
-	if !serviceIDPattern.MatchString(cfg.Service) {
-		return nil, fmt.Errorf("service: must match %v", serviceIDPattern)
+	if err := cfg.checkService(); err != nil {
+		return nil, err
 	}
 	secret, err := config.ReadSecret(cfg.SecretFile, "the secret shared with the portal", radius.MinSecret, maxSharedSecret)
 	if err != nil {

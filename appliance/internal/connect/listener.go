@@ -17,8 +17,23 @@ import (
 	"strongroom.internal/appliance/internal/textfile"
 )
 
-// webKeys are the keys that readWeb reads.
-var webKeys = []string{"nodes", "credentials", "metrics_listen", "listen", "tls_cert_file", "tls_key_file", "proxies"}
+// listenerSettings are the settings of all connectors that can answer HTTPS.
+type listenerSettings struct {
+	// The address on which the connector answers HTTP. Limits: IP:PORT; without TLS, only loopback. Required.
+	Listen string `toml:"listen" example:"\"127.0.0.1:7310\""`
+	// The certificate with its chain, in PEM. It is read again every 10 seconds. Default: no TLS. Limits: needs `tls_key_file`.
+	TLSCertFile string `toml:"tls_cert_file" path:""`
+	// The certificate's private key, in PEM. Limits: needs `tls_cert_file`.
+	TLSKeyFile string `toml:"tls_key_file" path:""`
+}
+
+// webSettings are the settings of the connectors that have a key, and answer HTTPS.
+type webSettings struct {
+	serviceConfig
+	listenerSettings
+	// The proxies whose `X-Forwarded-For` is believed. Limits: IP addresses, or networks other than /0.
+	Proxies []string `toml:"proxies" example:"[\"127.0.0.1\"]"`
+}
 
 // listener is where a connector answers HTTP: with TLS of its own, or in clear on loopback.
 type listener struct {
@@ -27,39 +42,29 @@ type listener struct {
 	proxies     []netip.Prefix    // their X-Forwarded-For is believed
 }
 
-// readWeb reads the keys that all connectors with a listener have.
-func readWeb(t table) (c serviceConfig, l *listener) {
-	var err error
-	if c.Nodes, err = NodeAddresses(t.rawList("nodes")); err != nil || len(c.Nodes) == 0 {
-		t.problem("nodes: must be a list of HOST:PORT in quotes")
-	}
-	c.Credentials, c.MetricsListen = config.Beside(t.file, t.text("credentials")), t.text("metrics_listen")
-	return c, readListener(t)
-}
-
-func readListener(t table) *listener {
-	l := &listener{address: t.rawText("listen")}
-	cert, key := config.Beside(t.file, t.text("tls_cert_file")), config.Beside(t.file, t.text("tls_key_file"))
+// newListener doesn't listen yet.
+func (s listenerSettings) newListener(report config.Report, proxies []string) *listener {
+	l, cert, key := &listener{address: s.Listen}, s.TLSCertFile, s.TLSKeyFile
 	switch at, err := netip.ParseAddrPort(l.address); {
 	case err != nil:
-		t.problem(`listen: must be an IP address and a port in quotes, such as "127.0.0.1:7310"`)
+		report.Addf(`listen: must be an IP address and a port in quotes, such as "127.0.0.1:7310"`)
 	case (cert == "") != (key == ""):
-		t.problem("tls_cert_file, tls_key_file: give both, or neither behind a proxy on this machine")
+		report.Addf("tls_cert_file, tls_key_file: give both, or neither behind a proxy on this machine")
 	case cert != "":
 		l.certificate = &certificateFiles{cert: cert, key: key}
 		if _, err := l.certificate.loadCertificate(time.Now()); err != nil {
-			t.problem("tls_cert_file, tls_key_file: %w", err)
+			report.Addf("tls_cert_file, tls_key_file: %w", err)
 		}
 	case !at.Addr().IsLoopback():
-		t.problem("listen: %q needs tls_cert_file and tls_key_file; without TLS it must be 127.0.0.1:PORT or [::1]:PORT", l.address)
+		report.Addf("listen: %q needs tls_cert_file and tls_key_file; without TLS it must be 127.0.0.1:PORT or [::1]:PORT", l.address)
 	}
-	for _, text := range t.list("proxies") {
+	for _, text := range proxies {
 		network, err := netip.ParsePrefix(text)
 		if one, notOne := netip.ParseAddr(text); notOne == nil {
 			network, err = one.Prefix(one.BitLen())
 		}
 		if err != nil || network.Bits() == 0 {
-			t.problem(`proxies: %q must be the address or the network of your proxies, such as "127.0.0.1" or "192.0.2.0/28"`, text)
+			report.Addf(`proxies: %q must be the address or the network of your proxies, such as "127.0.0.1" or "192.0.2.0/28"`, text)
 		}
 		l.proxies = append(l.proxies, network)
 	}

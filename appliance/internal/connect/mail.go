@@ -1,58 +1,56 @@
 package connect
 
 import (
-	"slices"
-
-	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/appliance/internal/connect/mail"
 	"strongroom.internal/appliance/internal/connect/portal"
 )
 
-// readMail reads the table [smtp]. It is nil after a problem.
-func readMail(top table) *mail.Server {
-	t := top.table("smtp", "url", "ca_file", "from", "user", "password_file")
-	c := mail.Config{URL: t.rawText("url"), From: t.rawText("from"), User: t.text("user"), Authorities: t.authorities("ca_file")}
-	if c.User != "" || t.keys.Exists("password_file") {
-		c.Password = wireSecret(t.secret("password_file", "the password for the mail server", 1, maxBindPassword))
+// smtpSettings is the table [smtp].
+type smtpSettings struct {
+	// The mail server. `smtps://` has TLS from the start (port 465), and `smtp://` demands STARTTLS (port 587). Only a relay on
+	// loopback without `ca_file` is spoken to in clear. Limits: no path and no user. Required.
+	URL string `toml:"url" example:"\"smtp://mail.acme.example\""`
+	// The authority of the server's certificate, in PEM or DER. Default: those of the system.
+	CAFile string `toml:"ca_file" path:""`
+	// The sender's address, perhaps with a name. Limits: up to 254 bytes. Required.
+	From string `toml:"from" example:"\"ACME IT <2fa@acme.example>\""`
+	// The name with which the portal signs in to the server. Limits: needs `password_file`.
+	User string `toml:"user"`
+	// The file with the password of `user`. Limits: one line of up to 1,024 bytes, mode 600.
+	PasswordFile *string `toml:"password_file" path:""`
+}
+
+// newServer returns nil without the table, and after a problem. The mail server is no part of the health check: its failure must
+// not take all portals out of a load balancer.
+func (s *smtpSettings) newServer(file config.Report) *mail.Server {
+	if s == nil {
+		return nil
+	}
+	report := file.Table("smtp")
+	c := mail.Config{URL: s.URL, From: s.From, User: s.User, Authorities: readCAFile(report, s.CAFile)}
+	if s.User != "" || s.PasswordFile != nil {
+		c.Password = moveToWireSecret(secretFile{
+			key: "password_file", path: stringOrEmpty(s.PasswordFile), what: "the password for the mail server", least: 1, most: maxBindPassword,
+		}.read(report))
 		if c.Password.IsZero() {
 			c.User = "" // the problem is reported
 		}
 	}
 	server, problems := mail.New(c)
-	t.report(problems...)
+	report.Add(problems...)
 	return server
-}
-
-// readNoticeSecret is zero for a portal that receives no notices. The mail server is no part of the health check: its failure
-// must not take all portals out of a load balancer.
-func readNoticeSecret(t table) wire.Secret {
-	if !t.keys.Exists("webhook_secret_file") {
-		return wire.Secret{}
-	}
-	if !t.keys.Exists("ldap") || !t.keys.Exists("smtp") {
-		t.problem("webhook_secret_file: needs the tables [ldap], for the owners' addresses, and [smtp]")
-	}
-	return wireSecret(t.word("webhook_secret_file", "the secret of the webhook", 1, maxSharedSecret))
 }
 
 // ReadInviter reads what invitations need of a portal's configuration: url, company, help, [ldap] and [smtp]. So the file of
 // somebody who invites needs no other key, and none of the portal's own secrets.
 func ReadInviter(path string) (portal.Config, error) {
-	k, err := config.Parse(path)
+	var s portalSettings
+	report, err := config.Decode(path, &s, "url", "company", "help", "ldap", "smtp")
 	if err != nil {
 		return portal.Config{}, err
 	}
-	t := newTable(path, k, slices.Concat(webKeys, portalKeys)...)
-	c := portal.Config{URL: t.text("url"), Company: t.text("company"), Help: t.text("help")}
-	if t.keys.Exists("ldap") {
-		c.Directory = readDirectory(t)
-	}
-	if t.keys.Exists("smtp") {
-		c.Mail = readMail(t)
-	}
-	if problems := append(*t.problems, c.Problems()...); len(problems) > 0 {
-		return c, &config.Error{Path: path, Problems: problems}
-	}
-	return c, nil
+	c := portal.Config{URL: s.URL, Company: s.Company, Help: s.Help, Directory: s.LDAP.newDirectory(report), Mail: s.SMTP.newServer(report)}
+	report.Add(c.Problems()...)
+	return c, report.Err()
 }

@@ -5,7 +5,6 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
-	"slices"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
@@ -26,24 +25,55 @@ var Portal = Connector{
 		"Several portals with the same secret_file can stand behind one load balancer.",
 }
 
-var portalKeys = []string{
-	"url", "company", "logo_file", "help", "secret_file", "enrol_with_password", "ldap",
-	"smtp", "webhook_secret_file", "oidc", "strip_domains", "receipts_for_tenant", "log_policy_file",
+// portalSettings is the TOML file of `strongroom connect portal`.
+type portalSettings struct {
+	webSettings
+	// The address at which people reach the portal. Limits: no path; only localhost may have http. Required.
+	URL string `toml:"url"`
+	// The name that pages and authenticator apps show. Limits: up to 64 bytes, without a colon. Required.
+	Company string `toml:"company"`
+	// The logo, which is shown on white. Limits: SVG, PNG, JPEG or WebP of up to 256 KiB.
+	LogoFile string `toml:"logo_file" path:""`
+	// Whom people ask. It follows "Need help? Ask". Limits: up to 200 bytes. Required.
+	Help string `toml:"help"`
+	// The file with the secret that seals cookies and forms, the same for all portals. Limits: one line of 32 to 253 random bytes,
+	// mode 600. Required.
+	SecretFile string `toml:"secret_file" path:""`
+	// People who have never had a second factor can enrol with their password alone. Whoever knows the password first gets the
+	// account. Limits: needs `ldap`.
+	EnrolWithPassword bool `toml:"enrol_with_password"`
+	// Domains that are removed from names, on the page for the password and in OpenID requests.
+	StripDomains []string `toml:"strip_domains" example:"[\"ACME\", \"acme.example\"]"`
+	// The file with the secret of the tenant's front-end webhook. With it, the portal mails owners about changes to their accounts.
+	// Limits: mode 600; needs `ldap` and `smtp`.
+	WebhookSecretFile *string `toml:"webhook_secret_file" path:""`
+	// Your tenant's name, to check the receipts of codes as well as those of passkeys. Then no browser is trusted. Limits: the
+	// tenant's policy needs `passkey_rp_id`.
+	ReceiptsForTenant string `toml:"receipts_for_tenant"`
+	// The file with the keys that sign receipts, from `strongroom audit policy`. Default: those that most nodes report.
+	LogPolicyFile string `toml:"log_policy_file" path:""`
+	// The directory that checks passwords. Without it, there is no page "My account".
+	LDAP *ldapSettings `toml:"ldap"`
+	// The mail server, for notices and invitations.
+	SMTP *smtpSettings `toml:"smtp"`
+	// OpenID Connect: sign-in services send people to the portal for their second factor.
+	OIDC *oidcSettings `toml:"oidc"`
 }
 
 func openPortal(s *service, path string) (func(context.Context) error, error) {
-	k, err := config.Parse(path)
+	var settings portalSettings
+	report, err := decodeSettings("portal", path, &settings)
 	if err != nil {
-		return nil, fmt.Errorf("%w; `strongroom connect portal example` prints one to start from", err)
+		return nil, err
 	}
-	t := newTable(path, k, slices.Concat(webKeys, portalKeys)...)
-	service, listener := readWeb(t)
-	c := readPortal(t)
-	c.OIDC = readOIDC(t, c, s.log)
-	if len(*t.problems) > 0 {
-		return nil, &config.Error{Path: path, Problems: *t.problems}
+	settings.normaliseNodes(report)
+	listener := settings.newListener(report, settings.Proxies)
+	c := settings.newPortalConfig(report)
+	c.OIDC = settings.OIDC.newProvider(report, c, s.log)
+	if err := report.Err(); err != nil {
+		return nil, err
 	}
-	if err := s.createClusterClient(service, checkFrontEndRole); err != nil {
+	if err := s.createClusterClient(settings.serviceConfig, checkFrontEndRole); err != nil {
 		return nil, err
 	}
 	if c.Directory != nil {
@@ -60,10 +90,10 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 	return func(ctx context.Context) error { return listener.serve(ctx, s, pages) }, nil
 }
 
-func readPortal(t table) portal.Config {
+func (s portalSettings) newPortalConfig(report config.Report) portal.Config {
 	c := portal.Config{
-		URL: t.text("url"), Company: t.text("company"), Help: t.text("help"), EnrolWithPassword: t.boolean("enrol_with_password", false),
-		StripDomains: t.list("strip_domains"), ReceiptsFor: t.text("receipts_for_tenant"), LogPolicy: config.Beside(t.file, t.text("log_policy_file")),
+		URL: s.URL, Company: s.Company, Help: s.Help, EnrolWithPassword: s.EnrolWithPassword,
+		StripDomains: s.StripDomains, ReceiptsFor: s.ReceiptsForTenant, LogPolicy: s.LogPolicyFile,
 	}
 	if c.LogPolicy != "" {
 		text, err := textfile.ReadBytes(c.LogPolicy, textfile.Small)
@@ -71,26 +101,31 @@ func readPortal(t table) portal.Config {
 			_, err = audit.ParsePolicy(text)
 		}
 		if err != nil {
-			t.problem("log_policy_file: %w; `strongroom audit policy` prints one", err)
+			report.Addf("log_policy_file: %w; `strongroom audit policy` prints one", err)
 		}
 	}
-	c.Secret = wireSecret(t.secret("secret_file", "the secret of the portals", 32, maxSharedSecret))
-	if path := config.Beside(t.file, t.text("logo_file")); path != "" {
+	c.Secret = moveToWireSecret(secretFile{
+		key: "secret_file", path: s.SecretFile, what: "the secret of the portals", least: 32, most: maxSharedSecret,
+	}.read(report))
+	if s.LogoFile != "" {
 		var err error
-		if c.Logo, err = textfile.ReadBytes(path, textfile.Small); err != nil {
-			t.problem("logo_file: %w", err)
+		if c.Logo, err = textfile.ReadBytes(s.LogoFile, textfile.Small); err != nil {
+			report.Addf("logo_file: %w", err)
 		}
 	}
-	if t.keys.Exists("ldap") {
-		c.Directory = readDirectory(t)
-	} else if c.EnrolWithPassword {
-		t.problem("enrol_with_password: needs the table [ldap]")
+	c.Directory, c.Mail = s.LDAP.newDirectory(report), s.SMTP.newServer(report)
+	if s.EnrolWithPassword && s.LDAP == nil {
+		report.Addf("enrol_with_password: needs the table [ldap]")
 	}
-	if t.keys.Exists("smtp") {
-		c.Mail = readMail(t)
+	if s.WebhookSecretFile != nil {
+		if s.LDAP == nil || s.SMTP == nil {
+			report.Addf("webhook_secret_file: needs the tables [ldap], for the owners' addresses, and [smtp]")
+		}
+		c.WebhookSecret = moveToWireSecret(secretFile{
+			key: "webhook_secret_file", path: *s.WebhookSecretFile, what: "the secret of the webhook", least: 1, most: maxSharedSecret,
+		}.readTrimmed(report))
 	}
-	c.WebhookSecret = readNoticeSecret(t)
-	t.report(c.Problems()...)
+	report.Add(c.Problems()...)
 	return c
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/sha256"
 	_ "embed"
-	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -26,24 +25,44 @@ var PrivacyIDEA = Connector{
 		"its secret and its network. Connectors keep no state, so several can stand behind one load balancer.",
 }
 
+// privacyIDEASettings is the TOML file of `strongroom connect privacyidea`.
+type privacyIDEASettings struct {
+	webSettings
+	// One table for each plugin. Its URL is `https://HOST:PORT/SECRET`. Required.
+	Clients []pluginSettings `toml:"clients"`
+}
+
+type pluginSettings struct {
+	// The secret works only from these networks. Limits: CIDR. Required.
+	Networks []string `toml:"networks" example:"[\"192.0.2.0/24\"]"`
+	// The file with the secret in the plugin's URL. Limits: one line of 32 to 253 letters, digits, hyphens and underscores, mode 600;
+	// each plugin has its own. Required.
+	SecretFile string `toml:"secret_file" path:""`
+	serviceSettings
+	// The plugin URL-encodes each value twice, as those for Keycloak and Shibboleth do.
+	DoubleEncoded bool `toml:"double_encoded"`
+	nameSettings
+}
+
 func openPrivacyIDEA(s *service, path string) (func(context.Context) error, error) {
-	k, err := config.Parse(path)
+	var settings privacyIDEASettings
+	report, err := decodeSettings("privacyidea", path, &settings)
 	if err != nil {
-		return nil, fmt.Errorf("%w; `strongroom connect privacyidea example` prints one to start from", err)
+		return nil, err
 	}
-	t := newTable(path, k, slices.Concat(webKeys, []string{"clients"})...)
-	service, listener := readWeb(t)
+	settings.normaliseNodes(report)
+	listener := settings.newListener(report, settings.Proxies)
 	h := &privacyidea.Handler{Log: s.log}
-	for _, plugin := range t.tables("clients", "networks", "secret_file", "service", "double_encoded", "strip_domains", "lower_case") {
-		h.Clients = append(h.Clients, readPlugin(plugin, h.Clients))
+	for i, plugin := range settings.Clients {
+		h.Clients = append(h.Clients, plugin.newClient(report.Item("clients", i), h.Clients))
 	}
 	if len(h.Clients) == 0 {
-		t.problem("clients: at least one table [[clients]] is needed")
+		report.Addf("clients: at least one table [[clients]] is needed")
 	}
-	if len(*t.problems) > 0 {
-		return nil, &config.Error{Path: path, Problems: *t.problems}
+	if err := report.Err(); err != nil {
+		return nil, err
 	}
-	if err := s.createClusterClient(service, (*client.Client).CanVerify); err != nil {
+	if err := s.createClusterClient(settings.serviceConfig, (*client.Client).CanVerify); err != nil {
 		return nil, err
 	}
 	h.Cluster = s.cluster
@@ -53,35 +72,31 @@ func openPrivacyIDEA(s *service, path string) (func(context.Context) error, erro
 // pathSecretPattern passes through each plugin's URL unchanged.
 var pathSecretPattern = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
-func readPlugin(t table, others []privacyidea.Client) privacyidea.Client {
-	c := privacyidea.Client{
-		Service: t.rawText("service"), DoubleEncoded: t.boolean("double_encoded", false),
-		StripDomains: t.list("strip_domains"), LowerCase: t.boolean("lower_case", false),
-	}
-	if !serviceIDPattern.MatchString(c.Service) {
-		t.problem("service: must be in quotes and match %v", serviceIDPattern)
-	}
+func (s pluginSettings) newClient(report config.Report, others []privacyidea.Client) privacyidea.Client {
+	c := privacyidea.Client{Service: s.Service, DoubleEncoded: s.DoubleEncoded, StripDomains: s.StripDomains, LowerCase: s.LowerCase}
+	report.Add(s.checkService())
 	if err := typed.CheckDomains(c.StripDomains); err != nil {
-		t.problem("strip_domains: %w", err)
+		report.Addf("strip_domains: %w", err)
 	}
-	for _, text := range t.rawList("networks") {
+	for _, text := range s.Networks {
 		network, err := netip.ParsePrefix(text)
 		if err != nil || network != network.Masked() || network.Addr().Is4In6() {
-			t.problem(`networks: %q must be CIDR without bits behind its mask, such as "192.0.2.0/24" or "192.0.2.20/32"`, text)
+			report.Addf(`networks: %q must be CIDR without bits behind its mask, such as "192.0.2.0/24" or "192.0.2.20/32"`, text)
 		}
 		c.Networks = append(c.Networks, network)
 	}
 	if len(c.Networks) == 0 {
-		t.problem(`networks: must be a list in quotes, such as ["192.0.2.0/24"]`)
+		report.Addf(`networks: must be a list in quotes, such as ["192.0.2.0/24"]`)
 	}
-	if secret := t.word("secret_file", "the secret in the plugin's URL", privacyidea.MinSecret, maxSharedSecret); secret != nil {
+	file := secretFile{key: "secret_file", path: s.SecretFile, what: "the secret in the plugin's URL", least: privacyidea.MinSecret, most: maxSharedSecret}
+	if secret := file.readTrimmed(report); secret != nil {
 		defer secret.Destroy()
 		c.Secret = sha256.Sum256(secret.Reveal())
 		if !pathSecretPattern.Match(secret.Reveal()) {
-			t.problem("secret_file: must have only letters, digits, - and _, because it is part of a URL; use openssl rand -hex 24")
+			report.Addf("secret_file: must have only letters, digits, - and _, because it is part of a URL; use openssl rand -hex 24")
 		}
 		if slices.ContainsFunc(others, func(other privacyidea.Client) bool { return other.Secret == c.Secret }) {
-			t.problem("secret_file: an earlier client has the same secret; give each its own")
+			report.Addf("secret_file: an earlier client has the same secret; give each its own")
 		}
 	}
 	return c

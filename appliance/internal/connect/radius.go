@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"regexp"
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
@@ -70,7 +69,58 @@ func serveRadius(ctx context.Context, server *radius.Server, addresses []netip.A
 	return group.Wait()
 }
 
-// radiusConfig is the TOML file of `strongroom connect radius`; see radius.example.toml.
+// radiusSettings is the TOML file of `strongroom connect radius`.
+type radiusSettings struct {
+	serviceConfig
+	// The UDP address of the server. Give one address, not all of the machine: gateways accept an answer only from the address that
+	// they asked. Limits: IP:PORT. Required.
+	Listen string `toml:"listen" example:"\"192.0.2.10:1812\""`
+	// A second address, for gateways that send accounting to a port of its own. Limits: IP:PORT.
+	ListenAccounting *string `toml:"listen_accounting" example:"\"192.0.2.10:1813\""`
+	// The directory that checks passwords. Without it, the gateways have to check them.
+	LDAP *ldapSettings `toml:"ldap"`
+	// The gateways that may ask. Required.
+	Clients []radiusClientSettings `toml:"clients"`
+}
+
+type radiusClientSettings struct {
+	// The addresses of the gateway. If an address is in several networks, the narrowest one counts. Limits: CIDR. Required.
+	Network string `toml:"network" example:"\"192.0.2.0/24\""`
+	// The file with the shared secret. Limits: one line of 16 to 253 bytes, mode 600. Required.
+	SecretFile string `toml:"secret_file" path:""`
+	serviceSettings
+	// What people may type as their password. Limits: `challenge`, `password_and_code`, `code` or `app_password`; the last can be
+	// combined with `code` or with `password_and_code`. Required.
+	Accepts []string `toml:"accepts" example:"[\"code\", \"app_password\"]"`
+	// The gateway refuses a wrong password by itself. The directory then only looks people up.
+	GatewayChecksPassword bool `toml:"gateway_checks_password"`
+	// With `password_and_code` and a directory: the length of a code that follows the password without a comma. Default: 6.
+	// Limits: 6, 7 or 8.
+	CodeDigits int `toml:"code_digits"`
+	// A request without a Message-Authenticator gets no answer. Older gateways send none.
+	RequireMessageAuthenticator bool `toml:"require_message_authenticator" default:"true"`
+	nameSettings
+	radiusAttributeSettings
+	// The first of these groups that has the person replaces the gateway's `class` and `filter_id`. Limits: needs `ldap`.
+	Groups []radiusGroupSettings `toml:"groups"`
+	// Accounting requests are answered, and not recorded. Some gateways disconnect people otherwise.
+	AcknowledgeAccounting bool `toml:"acknowledge_accounting"`
+}
+
+type radiusGroupSettings struct {
+	// The distinguished name of the group. Required.
+	DN string `toml:"dn" example:"\"cn=admins,ou=groups,dc=acme,dc=example\""`
+	radiusAttributeSettings
+}
+
+type radiusAttributeSettings struct {
+	// The attribute Class of an Access-Accept. Limits: up to 253 bytes.
+	Class string `toml:"class"`
+	// The attribute Filter-Id of an Access-Accept. Limits: up to 253 bytes.
+	FilterID string `toml:"filter_id"`
+}
+
+// radiusConfig is what the settings and their files say, after all checks.
 type radiusConfig struct {
 	serviceConfig
 	listen    []netip.AddrPort
@@ -81,9 +131,6 @@ type radiusConfig struct {
 // maxSharedSecret bounds a RADIUS secret in bytes: no client takes a longer one.
 const maxSharedSecret = 253
 
-// serviceIDPattern is what the API takes as the id of a service.
-var serviceIDPattern = regexp.MustCompile(`^[A-Za-z0-9._-]{1,64}$`)
-
 func (c *radiusConfig) destroySecrets() {
 	for _, k := range c.clients {
 		k.Secret.Destroy()
@@ -92,88 +139,79 @@ func (c *radiusConfig) destroySecrets() {
 
 // readRadiusConfig reads the file and the secrets that it names, and reports everything that is wrong.
 func readRadiusConfig(path string) (*radiusConfig, error) {
-	k, err := config.Parse(path)
+	var s radiusSettings
+	report, err := decodeSettings("radius", path, &s)
 	if err != nil {
-		return nil, fmt.Errorf("%w; `strongroom connect radius example` prints one to start from", err)
+		return nil, err
 	}
-	c := &radiusConfig{}
-	t := newTable(path, k, "listen", "listen_accounting", "metrics_listen", "nodes", "credentials", "ldap", "clients")
-	c.MetricsListen = t.text("metrics_listen")
-	for _, key := range []string{"listen", "listen_accounting"} {
-		if address, err := netip.ParseAddrPort(t.rawText(key)); err == nil {
-			c.listen = append(c.listen, address)
-		} else if key == "listen" || k.Exists(key) {
-			t.problem(`%s: must be an IP address and a port in quotes, such as "192.0.2.10:1812"`, key)
-		}
+	s.normaliseNodes(report)
+	if s.Credentials == "" {
+		report.Addf("credentials: is needed, a directory")
 	}
-	if c.Nodes, err = NodeAddresses(t.rawList("nodes")); err != nil || len(c.Nodes) == 0 {
-		t.problem("nodes: must be a list of HOST:PORT in quotes")
+	c := &radiusConfig{serviceConfig: s.serviceConfig, directory: s.LDAP.newDirectory(report)}
+	c.addListenAddress(report, "listen", s.Listen)
+	if s.ListenAccounting != nil {
+		c.addListenAddress(report, "listen_accounting", *s.ListenAccounting)
 	}
-	if c.Credentials = config.Beside(path, t.rawText("credentials")); c.Credentials == "" {
-		t.problem("credentials: is needed, a directory")
+	for i, gateway := range s.Clients {
+		c.clients = append(c.clients, gateway.newClient(report.Item("clients", i), s.LDAP != nil))
 	}
-	if k.Exists("ldap") {
-		c.directory = readDirectory(t)
+	if len(s.Clients) == 0 {
+		report.Addf("clients: at least one table [[clients]] is needed")
 	}
-	for _, gateway := range t.tables("clients", radiusClientKeys...) {
-		c.clients = append(c.clients, readRadiusClient(gateway, k.Exists("ldap")))
-	}
-	if !k.Exists("clients") {
-		t.problem("clients: at least one table [[clients]] is needed")
-	}
-	if len(*t.problems) > 0 {
+	if err := report.Err(); err != nil {
 		c.destroySecrets()
-		return nil, &config.Error{Path: path, Problems: *t.problems}
+		return nil, err
 	}
 	return c, nil
 }
 
-var radiusClientKeys = []string{
-	"network", "secret_file", "service", "accepts", "gateway_checks_password", "code_digits", "require_message_authenticator",
-	"strip_domains", "lower_case", "class", "filter_id", "groups", "acknowledge_accounting",
+func (c *radiusConfig) addListenAddress(report config.Report, key, text string) {
+	address, err := netip.ParseAddrPort(text)
+	if err != nil {
+		report.Addf(`%s: must be an IP address and a port in quotes, such as "192.0.2.10:1812"`, key)
+	}
+	c.listen = append(c.listen, address)
 }
 
-func readRadiusClient(t table, hasDirectory bool) radius.Client {
-	before := len(*t.problems)
+func (s radiusClientSettings) newClient(report config.Report, hasDirectory bool) radius.Client {
+	before := report.Count()
 	c := radius.Client{
-		ChecksPassword: t.boolean("gateway_checks_password", false),
-		CodeDigits:     t.number("code_digits"),
-		AllowUnsigned:  !t.boolean("require_message_authenticator", true),
-		StripDomains:   t.list("strip_domains"),
-		LowerCase:      t.boolean("lower_case", false),
-		Attributes:     readAttributes(t),
-		Accounting:     t.boolean("acknowledge_accounting", false),
+		Service:        s.Service,
+		ChecksPassword: s.GatewayChecksPassword,
+		CodeDigits:     s.CodeDigits,
+		AllowUnsigned:  !s.RequireMessageAuthenticator,
+		StripDomains:   s.StripDomains,
+		LowerCase:      s.LowerCase,
+		Attributes:     radius.Attributes{Class: s.Class, FilterID: s.FilterID},
+		Accounting:     s.AcknowledgeAccounting,
 	}
-	for _, f := range t.rawList("accepts") {
-		c.Accepts = append(c.Accepts, radius.Form(f))
+	for _, form := range s.Accepts {
+		c.Accepts = append(c.Accepts, radius.Form(form))
 	}
 	if len(c.Accepts) == 0 {
-		t.problem(`accepts: must be a list in quotes, such as ["code", "app_password"]`)
+		report.Addf(`accepts: must be a list in quotes, such as ["code", "app_password"]`)
 	}
 	var err error
-	if c.Network, err = netip.ParsePrefix(t.rawText("network")); err != nil {
-		t.problem(`network: must be CIDR in quotes, such as "192.0.2.0/24"`)
+	if c.Network, err = netip.ParsePrefix(s.Network); err != nil {
+		report.Addf(`network: must be CIDR in quotes, such as "192.0.2.0/24"`)
 	}
-	if c.Service = t.rawText("service"); !serviceIDPattern.MatchString(c.Service) {
-		t.problem("service: must be in quotes and match %v", serviceIDPattern)
-	}
-	for _, group := range t.tables("groups", "dn", "class", "filter_id") {
-		name, err := directory.NormalDN(group.rawText("dn"))
+	report.Add(s.checkService())
+	for i, group := range s.Groups {
+		name, err := directory.NormalDN(group.DN)
 		if err != nil {
-			group.problem("dn: %w", err)
+			report.Item("groups", i).Addf("dn: %w", err)
 		}
-		c.Groups = append(c.Groups, radius.Group{Name: name, Attributes: readAttributes(group)})
+		c.Groups = append(c.Groups, radius.Group{Name: name, Attributes: radius.Attributes{Class: group.Class, FilterID: group.FilterID}})
 	}
 	if len(c.Groups) > 0 && !hasDirectory {
-		t.problem("groups: need the table [ldap]")
+		report.Addf("groups: need the table [ldap]")
 	}
-	c.Secret = t.secret("secret_file", "the secret shared with the client", radius.MinSecret, maxSharedSecret)
-	if len(*t.problems) == before {
-		t.report(c.Validate())
+	c.Secret = secretFile{
+		key: "secret_file", path: s.SecretFile, what: "the secret shared with the client", least: radius.MinSecret, most: maxSharedSecret,
+	}.read(report)
+	if report.Count() == before { // otherwise, Validate would repeat those problems
+		report.Add(c.Validate())
 	}
 	return c
-}
-
-func readAttributes(t table) radius.Attributes {
-	return radius.Attributes{Class: t.text("class"), FilterID: t.text("filter_id")}
 }

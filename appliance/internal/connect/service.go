@@ -14,10 +14,15 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
-// serviceConfig has the keys that the files of all connectors have.
+// serviceConfig has the settings of all connectors that have a key.
 type serviceConfig struct {
 	ClientConfig
-	MetricsListen string `toml:"metrics_listen"` // host:port; empty: no monitoring
+	monitoringSettings
+}
+
+type monitoringSettings struct {
+	// The address of `/metrics`, `/livez` and `/readyz`, over plain HTTP. Keep it on an inner network. Default: off. Limits: HOST:PORT.
+	MetricsListen string `toml:"metrics_listen"`
 }
 
 // service has what all connectors share: the client, the renewal of its key, metrics and the health check.
@@ -85,7 +90,7 @@ func (s *service) createClusterClient(c serviceConfig, probe func(*client.Client
 	return nil
 }
 
-func (c serviceConfig) checkMetricsListen() error {
+func (c monitoringSettings) checkMetricsListen() error {
 	if c.MetricsListen != "" {
 		_, port, _ := net.SplitHostPort(c.MetricsListen)
 		if n, err := strconv.ParseUint(port, 10, 16); err != nil || n == 0 {

@@ -29,18 +29,23 @@ var SIEM = Connector{
 the SIEM is away, the events wait in the log. strongroom audit compare finds the events that a SIEM has lost.`,
 }
 
-// siemConfig is the TOML file of the connector; see siem.example.toml.
-type siemConfig struct {
+// siemSettings is the TOML file of `strongroom connect siem`.
+type siemSettings struct {
 	serviceConfig
-	File        string `toml:"file" path:""`
-	Syslog      string `toml:"syslog"`
-	Authority   string `toml:"syslog_authority" path:""`
+	// The file to which events are appended. Limits: give either this or `syslog`.
+	File string `toml:"file" path:""`
+	// The receiver of syslog over TLS. Limits: HOST:PORT; give either this or `file`.
+	Syslog string `toml:"syslog"`
+	// The authority of the receiver's certificate, in PEM. Default: those of the system.
+	Authority string `toml:"syslog_authority" path:""`
+	// The client certificate for a receiver that asks for one, in PEM. Limits: needs `syslog_key`.
 	Certificate string `toml:"syslog_certificate" path:""`
-	Key         string `toml:"syslog_key" path:""`
+	// That certificate's private key, in PEM. Limits: needs `syslog_certificate`.
+	Key string `toml:"syslog_key" path:""`
 }
 
 func openSIEM(s *service, path string) (func(context.Context) error, error) {
-	var cfg siemConfig
+	var cfg siemSettings
 	if err := config.ReadInto(path, &cfg); err != nil {
 		return nil, err
 	}
@@ -69,7 +74,7 @@ func checkLogAccess(c *client.Client, ctx context.Context) error {
 	return err
 }
 
-func (c *siemConfig) newSink() (siem.Sink, error) {
+func (c *siemSettings) newSink() (siem.Sink, error) {
 	if (c.File == "") == (c.Syslog == "") {
 		return nil, errors.New("give either syslog or file")
 	}

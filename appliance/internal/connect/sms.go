@@ -29,10 +29,52 @@ var SMS = Connector{
 		"it tries the next. It needs the webhook's secret, and no key.",
 }
 
-// defaultTotalPerHour lets 20,000 people get a code in a morning's busiest hour: half of them at once, and half while the limit refills.
-const defaultTotalPerHour = 10_000
+// smsSettings is the TOML file of `strongroom connect sms`.
+type smsSettings struct {
+	listenerSettings
+	monitoringSettings
+	// The file with the secret of the tenant's gateway webhook, as `strongroom webhook set` prints it. Limits: mode 600. Required.
+	SecretFile string `toml:"secret_file" path:""`
+	// The countries whose numbers get codes. Limits: ISO 3166 codes in capitals, or `*` for all. Required.
+	Countries []string `toml:"countries" example:"[\"CH\", \"DE\"]"`
+	// Codes an hour for one number of one account. Notices are counted apart. Limits: 1 to 1000.
+	PerHour int `toml:"per_hour" default:"10"`
+	// Codes an hour for all numbers together. It bounds the cost of fraud. The default lets 20,000 people get a code in one hour: half
+	// of them at once, and half while the limit refills. Limits: 1 to 1000000.
+	TotalPerHour int `toml:"total_per_hour" default:"10000"`
+	// The providers, best first. Limits: 1 to 3, each with `text`, `voice` or both. Required.
+	Providers []providerSettings `toml:"providers"`
+}
 
-// smsConfig is the TOML file of the connector; see sms.example.toml.
+type providerSettings struct {
+	// The provider's name in logs and metrics. Limits: 1 to 32 letters, digits, hyphens and underscores, unique. Required.
+	Name string `toml:"name"`
+	// The user for basic authentication. Limits: needs `password_file`.
+	User string `toml:"user"`
+	// The file with the provider's password or token. Templates can use it as `{password}`. Limits: one line of up to 4,096 bytes, mode 600.
+	PasswordFile *string `toml:"password_file" path:""`
+	// The template of the request that sends a text message.
+	Text *requestSettings `toml:"text"`
+	// The template of the request that makes a call.
+	Voice *requestSettings `toml:"voice"`
+}
+
+type requestSettings struct {
+	// The HTTP method. Default: `POST`. Limits: `GET`, `POST` or `PUT`.
+	Method string `toml:"method"`
+	// The provider's URL. Redirects aren't followed. Limits: https, or http on loopback. Required.
+	URL string `toml:"url"`
+	// More headers. Limits: they can't have `{text}`.
+	Headers map[string]string `toml:"headers"`
+	// The fields of a form; with `GET`, of the query.
+	Form map[string]string `toml:"form"`
+	// A body in JSON or XML. Limits: neither with `form` nor with `GET`.
+	Body string `toml:"body"`
+	// A regular expression that the body of a 2xx answer must match. Default: any body.
+	Success string `toml:"success"`
+}
+
+// smsConfig is what the settings and their files say, after all checks.
 type smsConfig struct {
 	metricsListen string
 	listener      *listener
@@ -60,85 +102,78 @@ func TrySMS(ctx context.Context, path string, m wire.MessageData, report func(li
 }
 
 func readSMS(path string, log hclog.Logger) (*smsConfig, error) {
-	k, err := config.Parse(path)
+	var s smsSettings
+	report, err := decodeSettings("sms", path, &s)
 	if err != nil {
-		return nil, fmt.Errorf("%w; `strongroom connect sms example` prints one to start from", err)
+		return nil, err
 	}
-	t := newTable(path, k, "listen", "tls_cert_file", "tls_key_file", "metrics_listen", "secret_file", "countries", "per_hour", "total_per_hour", "providers")
-	c := &smsConfig{metricsListen: t.text("metrics_listen"), listener: readListener(t)}
-	g := sms.Config{Countries: t.rawList("countries"), PerHour: int(value(t, "per_hour", int64(10), "a whole number")), Log: log}
+	c := &smsConfig{metricsListen: s.MetricsListen, listener: s.newListener(report, nil)}
+	g := sms.Config{Countries: s.Countries, PerHour: s.PerHour, TotalPerHour: s.TotalPerHour, Log: log}
 	if err := g.Countries.Check(); err != nil {
-		t.problem("countries: %w", err)
+		report.Addf("countries: %w", err)
 	}
 	if g.PerHour < 1 || g.PerHour > 1000 {
-		t.problem("per_hour: must be 1 to 1000")
+		report.Addf("per_hour: must be 1 to 1000")
 	}
-	g.TotalPerHour = int(value(t, "total_per_hour", int64(defaultTotalPerHour), "a whole number"))
 	if g.TotalPerHour < 1 || g.TotalPerHour > 1_000_000 {
-		t.problem("total_per_hour: must be 1 to 1000000")
+		report.Addf("total_per_hour: must be 1 to 1000000")
 	}
-	for _, t := range t.tables("providers", "name", "user", "password_file", wire.ChannelText, wire.ChannelVoice) {
-		p := readProvider(t)
+	for i, settings := range s.Providers {
+		report := report.Item("providers", i)
+		p := settings.newProvider(report)
 		if !providerNamePattern.MatchString(p.Name) || slices.ContainsFunc(g.Providers, func(q *sms.Provider) bool { return q.Name == p.Name }) {
-			t.problem("name: must be 1 to 32 letters, digits, - and _, and differ from the other providers' names")
+			report.Addf("name: must be 1 to 32 letters, digits, - and _, and differ from the other providers' names")
 			continue
 		}
 		g.Providers = append(g.Providers, p)
 	}
-	if n := len(k.Slices("providers")); n < 1 || n > sms.MaxProviders {
-		t.problem("providers: give 1 to %d tables [[providers]]", sms.MaxProviders)
+	if n := len(s.Providers); n < 1 || n > sms.MaxProviders {
+		report.Addf("providers: give 1 to %d tables [[providers]]", sms.MaxProviders)
 	}
 	c.gateway = sms.New(g)
-	if secret := t.word("secret_file", "the secret that `strongroom webhook set` printed", 1, 128); secret != nil {
-		if c.webhook, err = client.NewWebhookHandler(wireSecret(secret), c.gateway.Take); err != nil {
-			t.problem("secret_file: %w, as `strongroom webhook set` prints it", err)
+	file := secretFile{key: "secret_file", path: s.SecretFile, what: "the secret that `strongroom webhook set` printed", least: 1, most: 128}
+	if secret := file.readTrimmed(report); secret != nil {
+		if c.webhook, err = client.NewWebhookHandler(moveToWireSecret(secret), c.gateway.Take); err != nil {
+			report.Addf("secret_file: %w, as `strongroom webhook set` prints it", err)
 		}
 	}
-	if len(*t.problems) > 0 {
-		return nil, &config.Error{Path: path, Problems: *t.problems}
+	if err := report.Err(); err != nil {
+		return nil, err
 	}
 	return c, nil
 }
 
 var providerNamePattern = regexp.MustCompile(`^[\w-]{1,32}$`)
 
-func readProvider(t table) *sms.Provider {
-	p := &sms.Provider{Name: t.text("name"), User: t.text("user"), Requests: map[string]sms.Request{}}
-	if p.User != "" || t.keys.Exists("password_file") {
+func (s providerSettings) newProvider(report config.Report) *sms.Provider {
+	p := &sms.Provider{Name: s.Name, User: s.User, Requests: map[string]sms.Request{}}
+	if s.User != "" || s.PasswordFile != nil {
 		p.Password = wire.NewSecret("unread") // so that {password} is no second problem
-		if secret := t.secret("password_file", "the provider's password or token", 1, 4096); secret != nil {
-			p.Password = wireSecret(secret)
+		file := secretFile{key: "password_file", path: stringOrEmpty(s.PasswordFile), what: "the provider's password or token", least: 1, most: 4096}
+		if secret := file.read(report); secret != nil {
+			p.Password = moveToWireSecret(secret)
 		}
 	}
-	for _, channel := range []string{wire.ChannelText, wire.ChannelVoice} {
-		if !t.keys.Exists(channel) {
-			continue
-		}
-		t := t.table(channel, "method", "url", "headers", "form", "body", "success")
-		r := sms.Request{Method: t.text("method"), URL: t.text("url"), Headers: texts(t, "headers"), Form: texts(t, "form"), Body: t.text("body")}
-		var err error
-		if pattern := t.text("success"); pattern != "" {
-			if r.Success, err = regexp.Compile(pattern); err != nil {
-				err = fmt.Errorf("success: %w", err)
-			}
-		}
-		p.Requests[channel] = r
-		t.report(cmp.Or(err, p.Check(channel)))
-	}
+	s.Text.addToProvider(report, p, wire.ChannelText)
+	s.Voice.addToProvider(report, p, wire.ChannelVoice)
 	if len(p.Requests) == 0 {
-		t.problem("needs a table [providers.text], [providers.voice], or both")
+		report.Addf("needs a table [providers.text], [providers.voice], or both")
 	}
 	return p
 }
 
-// texts reads a table of strings with any names.
-func texts(t table, key string) map[string]string {
-	all := map[string]string{}
-	for name, v := range value(t, key, map[string]any{}, `a table, such as { name = "value" }`) {
-		var ok bool
-		if all[name], ok = v.(string); !ok {
-			t.problem("%s: %q must be a string in quotes; a name with a dot needs quotes too", key, name)
+// addToProvider does nothing without the table.
+func (s *requestSettings) addToProvider(report config.Report, p *sms.Provider, channel string) {
+	if s == nil {
+		return
+	}
+	r := sms.Request{Method: s.Method, URL: s.URL, Headers: s.Headers, Form: s.Form, Body: s.Body}
+	var err error
+	if s.Success != "" {
+		if r.Success, err = regexp.Compile(s.Success); err != nil {
+			err = fmt.Errorf("success: %w", err)
 		}
 	}
-	return all
+	p.Requests[channel] = r
+	report.Table(channel).Add(cmp.Or(err, p.Check(channel)))
 }
