@@ -153,12 +153,13 @@ func TestCitedFilesExist(t *testing.T) {
 
 func TestPagesAreShort(t *testing.T) {
 	const readmeLines, pageLines, columns = 100, 260, 160
+	const reference = manual + "/reference.md" // generated, with a line for each setting
 	for _, page := range files(t, ".md") {
 		limit := pageLines
 		if page == "README.md" {
 			limit = readmeLines
 		}
-		if lines := strings.Count(read(t, page), "\n"); lines > limit {
+		if lines := strings.Count(read(t, page), "\n"); lines > limit && page != reference {
 			t.Errorf("%s has %d lines, and may have %d", page, lines, limit)
 		}
 		if page != "README.md" && path.Dir(page) != manual {

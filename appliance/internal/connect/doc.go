@@ -19,8 +19,14 @@
 // All connectors share the rest:
 //
 //	connector.go  what a connector is, and the settings of a client
+//	settings.go   reads settings and the secrets that they name
 //	service.go    checks and runs a connector, and renews its key
 //	listener*.go  HTTP with TLS or on loopback, behind proxies
 //	loopback.go   HTTP on loopback, also for the console
 //	monitor*.go   metrics and health checks
+//
+// A connector's settings are a struct that config.Decode fills. The comments of its fields are the text of reference.md in the
+// manual: run `go generate` here after a change.
 package connect
+
+//go:generate go test -run TestReferenceIsCurrent -update
