@@ -14,7 +14,7 @@ import (
 	"strongroom.internal/appliance/internal/textfile"
 )
 
-// maxBindPassword is the length of the longest password of the one who searches, in bytes.
+// maxBindPassword bounds the password of bind_dn or of a mail server, in bytes.
 const maxBindPassword = 1024
 
 // ldapSettings is the table [ldap].

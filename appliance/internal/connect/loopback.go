@@ -12,7 +12,7 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
-// ListenLoopback is for HTTP in clear, which must not leave the machine.
+// ListenLoopback listens on a loopback address and refuses all others, because HTTP in clear must not leave the machine.
 func ListenLoopback(address string) (net.Listener, error) {
 	if err := checkLoopback(address); err != nil {
 		return nil, term.WithExit(term.ExitConfig, err)

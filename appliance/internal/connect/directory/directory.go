@@ -100,7 +100,7 @@ func (d *Directory) Authenticate(ctx context.Context, name string, password wire
 	return p, err
 }
 
-// Ready says whether a server answers, and accepts the one who searches.
+// Ready returns an error unless a server answers, and accepts bind_dn and its password.
 func (d *Directory) Ready(ctx context.Context) error {
 	return d.queryWithFailover(ctx, func(*ldap.Conn) error { return nil })
 }

@@ -67,7 +67,7 @@ func New(c Config) (_ *Server, problems []error) {
 	return s, nil
 }
 
-// Ready says whether the server answers, and accepts the password and the sender. It sends nothing.
+// Ready returns an error unless the server answers, and accepts the password and the sender. It sends nothing.
 func (s *Server) Ready(ctx context.Context) error {
 	return s.withSession(ctx, (*smtp.Client).Reset)
 }

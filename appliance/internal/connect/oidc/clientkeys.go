@@ -36,7 +36,7 @@ const (
 	fetchPause = 10 * time.Second
 )
 
-// KeysAt are the keys at a URL. It doesn't fetch them yet.
+// KeysAt returns the JWK set at a URL. It doesn't fetch them yet.
 func KeysAt(address string, log hclog.Logger) (*ClientKeys, error) {
 	web := &http.Client{Timeout: fetchTimeout, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return &ClientKeys{source: address, log: log, read: func(ctx context.Context) ([]byte, error) {
@@ -56,7 +56,7 @@ func KeysAt(address string, log hclog.Logger) (*ClientKeys, error) {
 	}}, checkURL(address)
 }
 
-// KeysIn are the keys in a file.
+// KeysIn reads the JWK set in a file.
 func KeysIn(path string, log hclog.Logger) (*ClientKeys, error) {
 	k := &ClientKeys{source: path, log: log, read: func(context.Context) ([]byte, error) { return textfile.Read(path, maxKeySet) }}
 	return k, k.load(context.Background(), time.Now())

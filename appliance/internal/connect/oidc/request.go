@@ -209,7 +209,7 @@ func (q *Request) Allows(method string) bool {
 	return amrOfMethod[method] != "" && (len(q.AMR) == 0 || slices.Contains(q.AMR, amrOfMethod[method]))
 }
 
-// Origin is that of the redirect URI.
+// Origin returns the scheme and the host of the redirect URI.
 func (q *Request) Origin() string {
 	u, _ := url.Parse(q.RedirectURI) // Client.Problems has checked it
 	return u.Scheme + "://" + u.Host

@@ -25,7 +25,7 @@ const (
 	TokenLife = 5 * time.Minute
 )
 
-// Redeems checks the parameters that come to the token endpoint with the grant's code.
+// Redeems checks redirect_uri and the PKCE verifier of a token request against the grant.
 func (g *Grant) Redeems(form url.Values) *Error {
 	sum := sha256.Sum256([]byte(form.Get("code_verifier")))
 	switch {

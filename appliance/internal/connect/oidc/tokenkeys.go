@@ -146,7 +146,7 @@ func (k *TokenKeys) signingKey(now time.Time) jose.JSONWebKey {
 	return keys[0].JSONWebKey
 }
 
-// Set has the public keys: the one that signs, the next one, and the last one.
+// Set returns the public keys: the one that signs, the next one, and the last one.
 func (k *TokenKeys) Set(now time.Time) (set jose.JSONWebKeySet) {
 	for _, key := range k.publishedKeys(now) {
 		set.Keys = append(set.Keys, key.Public())
