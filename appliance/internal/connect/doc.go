@@ -10,6 +10,8 @@
 //	privacyidea.go  the plugins of privacyIDEA              ./privacyidea
 //	sms.go          text messages and calls                 ./sms
 //
+// The package ./pam checks a code for the PAM module. It is no service, and reads the configuration of a client.
+//
 // Three tables of a configuration have a file of their own:
 //
 //	ldap.go  [ldap], for RADIUS and the portal  ./directory
