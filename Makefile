@@ -69,7 +69,7 @@ RACE := -race $(foreach p,edwards25519 nistec mlkem bigmod sha3,-gcflags=crypto/
 	$(foreach p,cockroachdb hashicorp/go-msgpack,'-gcflags=github.com/$(p)/...=-race=false -d=ssa/intrinsics/off') \
 	$(foreach p,api appliance cluster firmware-sim tests,-gcflags=./$(p)/...=-d=checkptr=0)
 # These packages take too long for "make quick": most of their tests start a node in the process, or make RSA keys.
-SLOW := ./hsm/pkcs11 ./hsm/tpm ./cluster/node
+SLOW := ./hsm/pkcs11 ./hsm/tpm ./cluster/node ./appliance/internal/frontdoor
 # "make test" omits these unless TESTFLAGS has -run. Each takes real nodes through a restore or a key rotation, as other tests do.
 LONG := TestScripts/(keytpm|oldbackup)$$|TestTheWrappingKeyChangesThoughProcessesDie|TestADamagedSeedDoesNotKeepAVersionAlive
 LONG := $(LONG)|TestTheManualBringsAClusterBack

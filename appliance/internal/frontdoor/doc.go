@@ -15,7 +15,7 @@
 // A failure prints its history. To run one history alone, or many longer ones:
 //
 //	STRONGROOM_SEED=5 go test ./appliance/internal/frontdoor -v -run RandomHistories
-//	STRONGROOM_LONG=1 go test ./appliance/internal/frontdoor -timeout 30m -run RandomHistories
+//	STRONGROOM_LONG=1 go test ./appliance/internal/frontdoor -timeout 1h -run RandomHistories
 //
 // # Add a feature
 //

@@ -93,10 +93,12 @@ func TestSuspendedPasskeyLetsNoCodeIn(t *testing.T) {
 	app, _ := s.enrolApp(s.invite("ann"))
 	s.changePolicy(func(p *wire.Policy) { p.PasskeyRequired = true })
 	earlierPrompt := s.newBrowser().enterPassword("ann")
+	earlierSession := s.signInWithCode("ann", app.nextCode())
 	s.signInWithCode("ann", app.nextCode()).addPasskey()
 	s.suspendCredential("ann", s.findNewestCredential("ann", wire.KindPasskey))
 	s.newBrowser().enterPassword("ann").requireText("Your passkey is suspended")
-	earlierPrompt.enterCode(app.nextCode()).submit("/change", fields{"do": "add-passkey"}).requireText("Your passkey is suspended")
+	earlierPrompt.enterCode(app.nextCode()).requireText("Only a passkey signs you in now")
+	earlierSession.changeAccount(fields{"do": "add-passkey"}).requireText("Your passkey is suspended")
 
 	key, _ := s.enrolPasskey(s.resetAccount("ann"))
 	s.signInWithPasskey("ann", key)

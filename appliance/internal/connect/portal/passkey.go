@@ -41,6 +41,16 @@ func (p *Portal) fetchPasskeyPolicy(r *http.Request) (passkeyPolicy, error) {
 // isAllowedPasskey is true for a suspended passkey too. Otherwise, whoever can suspend it would let codes in again.
 func isAllowedPasskey(k wire.Credential) bool { return k.Passkey != nil && k.Passkey.Usable }
 
+// needsPasskey reports whether the policy requires a passkey, and the account has one.
+func (p *Portal) needsPasskey(r *http.Request, account string) (bool, error) {
+	policy, err := p.fetchPasskeyPolicy(r)
+	if err != nil || !policy.Required {
+		return false, err
+	}
+	a, err := p.Cluster.GetAccount(r.Context(), account)
+	return err == nil && slices.ContainsFunc(a.Credentials, isAllowedPasskey), err
+}
+
 func hasActivePasskeys(a *wire.Account, least int) bool {
 	for _, k := range a.Credentials {
 		if k.State == wire.StateActive && isAllowedPasskey(k) {
@@ -55,6 +65,7 @@ var (
 	passkeyNeededPage  = messagePage{
 		"You need a passkey", "Only a passkey signs you in here, and you have none that works. Add one in your account, or ask for a reset.",
 	}
+	passkeyNowNeededPage = messagePage{"Use your passkey", "Only a passkey signs you in now. Begin again where you came from."}
 	passkeySuspendedPage = messagePage{"Your passkey is suspended", "Only a passkey signs you in here. Ask for help to have it back, or for a reset."}
 	originNotListedPage  = messagePage{"Passkeys don't work at this address", "Only a passkey signs you in, but they are not set up for this site. Please ask for help."}
 	codeNeededPage       = messagePage{"This site takes no passkeys", "Your account takes only passkeys, and the site that you came from asks for a code. Please ask for help."}

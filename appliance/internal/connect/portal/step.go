@@ -197,6 +197,15 @@ func (p *Portal) handleCodeForm(w http.ResponseWriter, r *http.Request, s step) 
 		p.showStep(w, r, s, errorFlash(notACodeText), http.StatusBadRequest)
 		return
 	}
+	if s.Change { // the cluster takes codes for a change under every policy, and the account may have changed since the step began
+		if needed, err := p.needsPasskey(r, s.Account); err != nil {
+			p.showStepFailure(w, r, s, nil, err)
+			return
+		} else if needed {
+			p.refuseStep(w, r, s, http.StatusForbidden, passkeyNowNeededPage)
+			return
+		}
+	}
 	answer, err := p.signIns.Verify(r.Context(), s.Attempt, q)
 	if err != nil || answer.Outcome != wire.Accepted {
 		p.showStepFailure(w, r, s, answer, err)
