@@ -215,7 +215,7 @@ func (a *API) getEligibility(ctx context.Context, c *call, r *wire.EligibilityQu
 		return nil, invalidField("platform", "or account is required")
 	case r.Version != "" && r.Platform == "":
 		return nil, invalidField("version", "needs platform")
-	case r.Account != "" && !isValidAccountName(r.Account):
+	case r.Account != "" && !wire.IsAccountName(r.Account):
 		return nil, invalidField("account", accountRule)
 	}
 	if err := a.node.Sync(ctx); err != nil {

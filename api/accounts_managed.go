@@ -121,7 +121,7 @@ func (a *API) resetAccounts(ctx context.Context, c *call, r *wire.Resets) (*wire
 func (a *API) prepareAccountReset(ctx context.Context, c *call, p account.Policy, r *wire.Resets, i int) (reset machine.AccountReset, err error) {
 	x, field := r.Accounts[i], fmt.Sprintf("accounts[%d]", i)
 	switch {
-	case !isValidAccountName(x.Account):
+	case !wire.IsAccountName(x.Account):
 		return reset, invalidField(field, accountRule)
 	case r.Unlock && len(x.Credentials)+len(x.InvitationSHA256) > 0:
 		return reset, invalidField(field, "must have only the account with unlock")

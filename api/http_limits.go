@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 	"unicode"
-	"unicode/utf8"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
@@ -23,7 +22,6 @@ const (
 	maxPath           = 1024 // bytes, percent-encoded: 128 bytes of account become at most 384
 	maxQuery          = 256
 	maxSearchQuery    = 8 << 10 // every member of an entry may be asked for, percent-encoded
-	maxAccount        = 128
 	maxID             = 64
 	maxIdempotencyKey = 128
 	maxRequestID      = 64
@@ -86,22 +84,17 @@ const accountRule = "must be 1 to 128 bytes of UTF-8 without control characters,
 // validatePathValues checks the variables of a path. A credential or node that can't exist is not found, like one that
 // does not; only what a client chooses itself has a rule to be told.
 func validatePathValues(r *http.Request) error {
-	if v := r.PathValue("account"); v != "" && !isValidAccountName(v) {
+	if v := r.PathValue("account"); v != "" && !wire.IsAccountName(v) {
 		return invalidField("account", accountRule)
 	}
 	if v := r.PathValue("tenant"); v != "" && !node.ValidName(v) {
 		return invalidField("tenant", "must be 1 to 64 characters from a-z, 0-9, dot, hyphen and underscore")
 	}
 	// An id can be the front-end's own id of a browser.
-	if v := r.PathValue("id"); v != "" && !isValidAccountName(v) {
+	if v := r.PathValue("id"); v != "" && !wire.IsAccountName(v) {
 		return invalidField("id", accountRule)
 	}
 	return nil
-}
-
-func isValidAccountName(s string) bool {
-	return len(s) > 0 && len(s) <= maxAccount && s != "." && s != ".." && utf8.ValidString(s) &&
-		!strings.ContainsFunc(s, unicode.IsControl)
 }
 
 // validateTexts checks what people named and what devices say of themselves: field, value, field, value. The schema counts

@@ -157,7 +157,7 @@ func parseLogQuery(r *wire.LogQuery) (q node.LogQuery, err error) {
 		return q, invalidField("request_of", "must be 32 hexadecimal digits")
 	}
 	copy(q.RequestOf[:], id)
-	if r.Account != "" && !isValidAccountName(r.Account) {
+	if r.Account != "" && !wire.IsAccountName(r.Account) {
 		return q, invalidField("account", accountRule)
 	}
 	if q.Begin, q.From, err = parseIndexOrTime("from", r.From); err != nil {

@@ -30,9 +30,6 @@ type attempt struct {
 	signIn  string // the sign-in that the person was challenged for; empty without a challenge
 }
 
-// maxAccount is the length of the longest account name in bytes, as in the API.
-const maxAccount = 128
-
 // Why a request is no attempt. They quote nothing of it.
 var (
 	errName       = errors.New("the request must have one User-Name of 1 to 128 bytes in UTF-8")
@@ -49,7 +46,7 @@ func parseAttempt(p *layeh.Packet, from Client) (a attempt, err error) {
 		return a, unsupportedMethodError(p)
 	}
 	name, names := findAttribute(p, rfc2865.UserName_Type)
-	if a.name = from.stripDomain(string(name)); names != 1 || a.name == "" || len(a.name) > maxAccount || !utf8.ValidString(a.name) {
+	if a.name = from.stripDomain(string(name)); names != 1 || a.name == "" || len(a.name) > wire.MaxAccountName || !utf8.ValidString(a.name) {
 		return a, errName
 	}
 	password, err := layeh.UserPassword(hidden, p.Secret, p.Authenticator[:])

@@ -16,7 +16,7 @@ func TestReadAttempt(t *testing.T) {
 		return func(p *layeh.Packet) { p.Add(kind, layeh.Attribute(value)) }
 	}
 	from := func(station string) func(*layeh.Packet) { return with(rfc2865.CallingStationID_Type, station) }
-	long := strings.Repeat("x", maxAccount)
+	long := strings.Repeat("x", wire.MaxAccountName)
 	for _, c := range []struct {
 		name, account, password string
 		change                  func(*layeh.Packet)

@@ -10,6 +10,7 @@ import (
 	"layeh.com/radius/rfc2865"
 	"layeh.com/radius/rfc2869"
 
+	"strongroom.internal/api/wire"
 	"strongroom.internal/hsm"
 )
 
@@ -170,7 +171,7 @@ func FuzzRead(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if a, err := parseAttempt(p, strict); err == nil && (a.name == "" || len(a.name) > maxAccount || a.typed.IsZero()) {
+		if a, err := parseAttempt(p, strict); err == nil && (a.name == "" || len(a.name) > wire.MaxAccountName || a.typed.IsZero()) {
 			t.Errorf("an attempt with %q", a.name)
 		}
 		answer, err := reply{code: layeh.CodeAccessAccept}.encode(p)

@@ -1,6 +1,20 @@
 package wire
 
-import "time"
+import (
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+)
+
+// MaxAccountName is the length of the longest account name, in bytes.
+const MaxAccountName = 128
+
+// IsAccountName reports whether the API takes a text as the name of an account. "." and ".." can't be part of a URL's path.
+func IsAccountName(s string) bool {
+	return s != "" && len(s) <= MaxAccountName && s != "." && s != ".." && utf8.ValidString(s) &&
+		!strings.ContainsFunc(s, unicode.IsControl)
+}
 
 // NewAccount creates an account, or changes its class.
 type NewAccount struct {

@@ -143,3 +143,14 @@ func TestSecretsDontPrint(t *testing.T) {
 		}
 	}
 }
+
+func TestIsAccountName(t *testing.T) {
+	for name, want := range map[string]bool{
+		"alice": true, "Zoë Müller": true, "a/b": true, "...": true, strings.Repeat("é", 64): true,
+		"": false, ".": false, "..": false, "a\n": false, "\xff": false, strings.Repeat("a", 129): false,
+	} {
+		if got := wire.IsAccountName(name); got != want {
+			t.Errorf("IsAccountName(%q) = %v, want %v", name, got, want)
+		}
+	}
+}

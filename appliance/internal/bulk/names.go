@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/textfile"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/hsm/otp/text"
@@ -133,8 +134,7 @@ func isSingleColumn(content []byte) bool {
 
 // checkAccountName applies the API's rule for names.
 func checkAccountName(s string) error {
-	if len(s) == 0 || len(s) > account.MaxAccount || s == "." || s == ".." || !utf8.ValidString(s) ||
-		strings.ContainsFunc(s, unicode.IsControl) {
+	if !wire.IsAccountName(s) {
 		return errors.New("its account's name must be 1 to 128 bytes of UTF-8 without control characters")
 	}
 	return nil

@@ -90,7 +90,7 @@ func skipOtherNames(cursor, folded string) string {
 		if strings.HasPrefix(folded, FoldName(start)) {
 			continue
 		}
-		if last := start + string(unicode.MaxRune); len(last) <= maxAccount {
+		if last := start + string(unicode.MaxRune); len(last) <= wire.MaxAccountName {
 			return max(cursor, last)
 		}
 		break

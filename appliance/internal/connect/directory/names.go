@@ -10,6 +10,8 @@ import (
 	"github.com/go-ldap/ldap/v3"
 	"golang.org/x/text/cases"
 	"golang.org/x/text/unicode/norm"
+
+	"strongroom.internal/api/wire"
 )
 
 // A directory takes many spellings for one name: ANN, and with OpenLDAP also ªnn. The cluster takes each for another account. So the
@@ -53,7 +55,7 @@ func (c nameComparison) extractName(value string) (name string, ok bool) {
 	if start >= end || !strings.EqualFold(value[:start], c.prefix) || !strings.EqualFold(value[end:], c.suffix) {
 		return "", false
 	}
-	return value[start:end], isAccountName(value[start:end])
+	return value[start:end], wire.IsAccountName(value[start:end])
 }
 
 // FoldName is the same for all spellings that a directory may take for one name. It works letter by letter, so the result for the
@@ -97,7 +99,7 @@ func (d *Directory) identifyPerson(conn *ldap.Conn, entry *ldap.Entry, typed str
 		}
 	}
 	switch {
-	case d.config.AccountAttribute != "" || typed == p.Account || !isAccountName(typed):
+	case d.config.AccountAttribute != "" || typed == p.Account || !wire.IsAccountName(typed):
 	case slices.Contains(p.OtherSpellings, typed): // a new account is in lower case then, as connectors with lower_case need it
 		p.Account, p.OtherSpellings = typed, []string{p.Account}
 	default:

@@ -4,10 +4,10 @@ import (
 	"encoding/binary"
 	"fmt"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"github.com/go-ldap/ldap/v3"
+
+	"strongroom.internal/api/wire"
 )
 
 // Person is what the directory says about somebody.
@@ -22,15 +22,7 @@ type Person struct {
 	Groups []string // as NormalDN spells them
 }
 
-const (
-	groupAttribute = "memberOf"
-	// maxAccount is the length of the longest account name in bytes, as in the API.
-	maxAccount = 128
-)
-
-func isAccountName(name string) bool {
-	return name != "" && len(name) <= maxAccount && utf8.ValidString(name) && !strings.ContainsFunc(name, unicode.IsControl)
-}
+const groupAttribute = "memberOf"
 
 func personFromEntry(entry *ldap.Entry, name, accountAttribute string) (Person, error) {
 	p := Person{Account: name}
@@ -44,7 +36,7 @@ func personFromEntry(entry *ldap.Entry, name, accountAttribute string) (Person, 
 			order := binary.LittleEndian // of the first three fields: so it is the text that Windows shows
 			p.Account = fmt.Sprintf("%08x-%04x-%04x-%x-%x", order.Uint32(id), order.Uint16(id[4:]), order.Uint16(id[6:]), id[8:10], id[10:])
 		}
-		if !isAccountName(p.Account) {
+		if !wire.IsAccountName(p.Account) {
 			return Person{}, errBadAccountAttribute
 		}
 	}

@@ -22,10 +22,9 @@ type request struct {
 	address     string // of the person; the client leaves out what is no IP address
 }
 
-// Limits in bytes. That of names is the API's.
+// Limits in bytes.
 const (
 	maxBody        = 16 << 10
-	maxAccount     = 128
 	maxTransaction = 64
 )
 
@@ -59,8 +58,8 @@ func readRequest(r *http.Request, from Client) (request, error) {
 		q.account = strings.ToLower(q.account)
 	}
 	switch realm := form["realm"]; {
-	case !isText || q.account == "" || len(q.account) > maxAccount:
-		return request{}, fmt.Errorf("its form must have the field user, with 1 to %d bytes in UTF-8", maxAccount)
+	case !isText || q.account == "" || len(q.account) > wire.MaxAccountName:
+		return request{}, fmt.Errorf("its form must have the field user, with 1 to %d bytes in UTF-8", wire.MaxAccountName)
 	case len(q.transaction) > maxTransaction || strings.ContainsFunc(q.transaction, func(c rune) bool { return (c < '0' || c > '9') && (c < 'a' || c > 'z') }):
 		return request{}, fmt.Errorf("transaction_id must have at most %d small letters and digits, so start the sign-in again", maxTransaction)
 	case realm != "" && !slices.ContainsFunc(from.StripDomains, func(d string) bool { return strings.EqualFold(d, realm) }):

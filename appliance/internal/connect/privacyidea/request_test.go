@@ -11,6 +11,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/hashicorp/go-hclog"
+
+	"strongroom.internal/api/wire"
 )
 
 const urlEncoded = "application/x-www-form-urlencoded"
@@ -38,8 +40,8 @@ func TestARequestNamesOneAccount(t *testing.T) {
 		{windows, "user=ann&realm=other", "", "strip_domains"},
 		{windows, "user=%FF", "", "UTF-8"},
 		{plain, "pass=123456", "", "field user"},
-		{plain, "user=" + strings.Repeat("a", maxAccount), strings.Repeat("a", maxAccount), ""},
-		{plain, "user=" + strings.Repeat("a", maxAccount+1), "", "128"},
+		{plain, "user=" + strings.Repeat("a", wire.MaxAccountName), strings.Repeat("a", wire.MaxAccountName), ""},
+		{plain, "user=" + strings.Repeat("a", wire.MaxAccountName+1), "", "128"},
 		{plain, "user=ann&user=bob", "", "twice"},
 		{plain, "user=ann&transaction_id=..", "", "transaction_id"},
 		{plain, "user=ann&state=" + strings.Repeat("a", maxTransaction+1), "", "64"},
@@ -95,7 +97,7 @@ func FuzzReadRequest(f *testing.F) {
 	f.Add("multipart/form-data; boundary=b", "--b\r\nContent-Disposition: form-data; name=\"user\"\r\n\r\nann\r\n--b--\r\n", false)
 	f.Fuzz(func(t *testing.T, contentType, body string, twice bool) {
 		q, err := readRequest(post("/", contentType, body[:min(len(body), maxBody)]), Client{DoubleEncoded: twice, LowerCase: true})
-		if err == nil && (q.account == "" || len(q.account) > maxAccount || !utf8.ValidString(q.account) || len(q.transaction) > maxTransaction) {
+		if err == nil && (q.account == "" || len(q.account) > wire.MaxAccountName || !utf8.ValidString(q.account) || len(q.transaction) > maxTransaction) {
 			t.Errorf("read %+v", q)
 		}
 	})
