@@ -110,8 +110,11 @@ func (v *vault) startNode(ctx context.Context, home string) error {
 				Keys  [1]string `json:"keys"`
 				Token string    `json:"root_token"`
 			}
-			if err != nil || json.Unmarshal(answer, &secrets) != nil {
+			if err != nil {
 				return fmt.Errorf("initialising: %w", err)
+			}
+			if err := json.Unmarshal(answer, &secrets); err != nil {
+				return fmt.Errorf("decoding the answer to the initialisation: %w", err)
 			}
 			v.key, v.header = secrets.Keys[0], "X-Vault-Token: "+secrets.Token+"\r\n"
 		}
