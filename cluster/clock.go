@@ -57,7 +57,7 @@ func (r *Raft) wallClockLead() time.Duration { return r.cfg.Clock().Round(0).Sub
 
 var processStart = time.Now()
 
-func (r *Raft) watchClock() {
+func (r *Raft) keepAdjustingSteadyClock() {
 	for tick := time.Tick(watchClockEvery); ; {
 		r.adjustSteadyClock()
 		select {

@@ -59,7 +59,7 @@ func (q *Enrol) decide(p Policy, s *State, c *Command) Decision {
 	n := nextState(s, c)
 	refused := verdict{key: &q.Credential, macs: q.MACs}
 	switch original := s.findDuplicateCredential(&q.Credential); {
-	case !p.allowsDoor(q.Door):
+	case !p.allowsEnrolmentThrough(q.Door):
 		refused.outcome = RefusedByPolicy
 		return saveAndRemember(n, c, refused)
 	case q.Guarded && s.lacksProofToAdd(p, c, q.SignIn):
@@ -130,8 +130,8 @@ const (
 	RevealedDoor      // the seed is shown once, as a QR code
 )
 
-// allowsDoor reports whether policy lets seeds come in through the door.
-func (p Policy) allowsDoor(d Door) bool {
+// allowsEnrolmentThrough reports whether policy lets seeds come in through the door.
+func (p Policy) allowsEnrolmentThrough(d Door) bool {
 	switch d {
 	case SealedDoor:
 		return true

@@ -119,7 +119,7 @@ var accountKinds = map[string]func(*hand) *Command{
 			if k.Params = evenly([]otp.Params{totp6, totp8, hotp6}).Draw(h.rt, "params"); k.Params == hotp6 {
 				k.Counter = 40
 			}
-			if !h.policies[h.name.tenant].allowsDoor(door) {
+			if !h.policies[h.name.tenant].allowsEnrolmentThrough(door) {
 				k.Seed = nil
 			}
 		}

@@ -55,7 +55,7 @@ func (n *Node) Ceremony(ctx context.Context, actor string, r SafeReport) (task S
 		return task, err
 	}
 	if len(r.Resealed) > 0 {
-		if err := n.verifyAndReplaceSeals(ctx, actor, &r); err != nil {
+		if err := n.applySafeReport(ctx, actor, &r); err != nil {
 			return task, err
 		}
 	}
@@ -78,7 +78,7 @@ func (n *Node) Ceremony(ctx context.Context, actor string, r SafeReport) (task S
 			task.Left = max(n.sealsLeft.Load(), int64(len(task.Reseal)))
 			return task, err
 		}
-		if err := n.verifyAndReplaceSeals(ctx, actor, &SafeReport{}); err != nil { // nothing here: goes on to the next accounts
+		if err := n.applySafeReport(ctx, actor, &SafeReport{}); err != nil { // nothing here: goes on to the next accounts
 			return task, err
 		}
 	}

@@ -141,9 +141,9 @@ func nextBlobsToReseal(s machine.State, w *machine.Wrapping, r *SafeReport) (blo
 	return blobs, err
 }
 
-// verifyAndReplaceSeals has the module compare what the safe has sealed with the old records, and commits what is the same. It
+// applySafeReport has the module compare what the safe has sealed with the old records, and commits what is the same. It
 // lists a seed as damaged if the module can't compare it. An attacker can plant such a seed, and it must not hold up the others.
-func (n *Node) verifyAndReplaceSeals(ctx context.Context, actor string, r *SafeReport) error {
+func (n *Node) applySafeReport(ctx context.Context, actor string, r *SafeReport) error {
 	blobs := make(map[[sha256.Size]byte][]byte, len(r.Resealed))
 	q := machine.ReplaceSeals{Resealed: r.resealedRecords(), Signature: r.Signature}
 	for _, b := range r.Resealed {

@@ -104,7 +104,7 @@ func (s *session) CreateDayKey(day uint32) (hsm.DayKey, error) {
 	}
 	err := s.withDayKey(day, public)
 	if errors.Is(err, hsm.ErrNoKey) {
-		if err = s.writeDayRecord(day); err == nil {
+		if err = s.createDayKeyRecord(day); err == nil {
 			err = s.withDayKey(day, public)
 		}
 	}
@@ -114,8 +114,8 @@ func (s *session) CreateDayKey(day uint32) (hsm.DayKey, error) {
 	return made, nil
 }
 
-// writeDayRecord writes the record of a day that has no key. It replaces what a crash has left.
-func (b *Backend) writeDayRecord(day uint32) error {
+// createDayKeyRecord writes the record of a day that has no key. It replaces what a crash has left.
+func (b *Backend) createDayKeyRecord(day uint32) error {
 	c, err := b.readCalendar()
 	if err != nil {
 		return err

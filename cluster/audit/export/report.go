@@ -160,7 +160,7 @@ func (r *Report) ByOperation() iter.Seq2[Total, error] { return r.operations.mer
 // Close frees what the totals take.
 func (r *Report) Close() {
 	for _, t := range []*tally{r.keys, r.operations, r.days} {
-		t.close()
+		t.removeRunFiles()
 	}
 }
 

@@ -59,7 +59,7 @@ func (t *tally) spillToFile() error {
 		return err
 	}
 	if full {
-		t.close()
+		t.removeRunFiles()
 	}
 	t.runs = append(t.runs, run)
 	clear(t.counts)
@@ -182,7 +182,7 @@ func readRun(f *os.File) iter.Seq2[Total, error] {
 	}
 }
 
-func (t *tally) close() {
+func (t *tally) removeRunFiles() {
 	for _, f := range t.runs {
 		closeAndRemove(f)
 	}

@@ -19,7 +19,7 @@ func TestTallyCountsLikeAMap(t *testing.T) {
 			return rapid.SampledFrom([]string{"", "key ", "\x00"}).Draw(t, "prefix") + strconv.Itoa(rapid.IntRange(0, 200).Draw(t, "n"))
 		}), 0, 400).Draw(t, "names")
 		y := newTally(rapid.IntRange(1, 8).Draw(t, "most"))
-		defer y.close()
+		defer y.removeRunFiles()
 		want := map[string]Total{}
 		for i, name := range names {
 			if err := y.add(name, int64(i)); err != nil {
@@ -71,7 +71,7 @@ func TestTallySaysWhatItCantRead(t *testing.T) {
 	if failed == nil {
 		t.Error("what is cut short was read to the end")
 	}
-	y.close()
+	y.removeRunFiles()
 }
 
 func FuzzSplitBundle(f *testing.F) {
