@@ -17,7 +17,7 @@ const (
 )
 
 func (a *API) newAttempt(c *call) attempt.Attempt {
-	return attempt.Attempt{Node: a.node, Caller: c.Caller, Account: c.Account, Key: c.Key}
+	return attempt.Attempt{Node: a.node, Caller: c.Caller, Account: c.Account, IdempotencyKey: c.IdempotencyKey}
 }
 
 // runAttempt judges a proof for the account of a call. It returns late if somebody guesses at many accounts of the tenant.
@@ -53,7 +53,7 @@ func (a *API) delayAnswer(ctx context.Context, tenant string) {
 		return
 	}
 	defer leave()
-	exchangeFromContext(ctx).releasePlace() // its place is for somebody else
+	exchangeFromContext(ctx).releaseSlot() // its slot is for somebody else
 	select {
 	case <-time.After(guessPause):
 	case <-ctx.Done():

@@ -29,7 +29,7 @@ func TestANodeMakesFewBackupsAtOnce(t *testing.T) {
 	for _, leave := range all {
 		leave()
 	}
-	for range 2 { // the first has given its place back
+	for range 2 { // the first has given its slot back
 		if got := send(t, r.raw(t, "operator/olga"), url, ""); got.status != http.StatusOK {
 			t.Errorf("after that: %d %.200s", got.status, got.body)
 		}

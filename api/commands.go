@@ -20,8 +20,9 @@ func (a *API) commitCommand(ctx context.Context, c *call, cmd account.Command) (
 	return a.fillAndSubmitCommand(ctx, c, cmd, a.node.Propose)
 }
 
-// commitOrRefuse is commitCommand for a command whose refusal is an error: see Node.Require.
-func (a *API) commitOrRefuse(ctx context.Context, c *call, cmd account.Command) (account.Result, error) {
+// commitCoalescingNotFound is commitCommand, but a client's repeated not-found refusals share one log entry: see Node.Require.
+// A refusal is still a result and no error. The caller has to turn it into one, for example with node.Refusal.
+func (a *API) commitCoalescingNotFound(ctx context.Context, c *call, cmd account.Command) (account.Result, error) {
 	return a.fillAndSubmitCommand(ctx, c, cmd, a.node.Require)
 }
 
@@ -29,7 +30,7 @@ func (a *API) fillAndSubmitCommand(
 	ctx context.Context, c *call, cmd account.Command,
 	propose func(context.Context, *account.Command) (account.Result, uint64, error),
 ) (account.Result, error) {
-	x, err := a.node.Command(c.Caller, c.Key, c.Account)
+	x, err := a.node.Command(c.Caller, c.IdempotencyKey, c.Account)
 	if err != nil {
 		return account.Result{}, err
 	}
@@ -41,16 +42,16 @@ func (a *API) fillAndSubmitCommand(
 	return result, err
 }
 
-// commitAndAnswer is commitOrRefuse for a command that may be refused for now: see answerOrRefusal.
+// commitAndAnswer is commitCoalescingNotFound for a command that may be refused for now: see answerOrRefusal.
 func (a *API) commitAndAnswer(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, account.Result, error) {
-	result, err := a.commitOrRefuse(ctx, c, cmd)
+	result, err := a.commitCoalescingNotFound(ctx, c, cmd)
 	answer, err := answerOrRefusal(result, err)
 	return answer, result, err
 }
 
-// commitAndReadAccount is commitOrRefuse, and then reads the account. That is nil if it was deleted.
+// commitAndReadAccount is commitCoalescingNotFound, and then reads the account. That is nil if it was deleted.
 func (a *API) commitAndReadAccount(ctx context.Context, c *call, cmd account.Command) (*account.State, account.Result, error) {
-	result, err := a.commitOrRefuse(ctx, c, cmd)
+	result, err := a.commitCoalescingNotFound(ctx, c, cmd)
 	if err == nil {
 		err = node.Refusal(result.Outcome)
 	}

@@ -88,7 +88,7 @@ func (a *API) addCredential(ctx context.Context, c *call, r *wire.NewCredential)
 // commitNewCredential commits a command that adds a credential. The answer has its id: that of the first one, if the request is
 // repeated.
 func (a *API) commitNewCredential(ctx context.Context, c *call, cmd account.Command) (*wire.Answer, error) {
-	result, err := a.commitOrRefuse(ctx, c, cmd)
+	result, err := a.commitCoalescingNotFound(ctx, c, cmd)
 	if err = cmp.Or(err, node.Refusal(result.Outcome)); err != nil {
 		return nil, err
 	}
@@ -107,7 +107,7 @@ func (c *call) enrolCommand(k *account.Credential, door account.Door) *account.E
 // none is made for an account that may not get the credential, and the command goes on without it: then the log has the
 // refusal.
 func (a *API) isOnlySeedMissing(ctx context.Context, c *call, k *account.Credential, door account.Door) (bool, error) {
-	cmd, err := a.node.Command(c.Caller, c.Key, c.Account)
+	cmd, err := a.node.Command(c.Caller, c.IdempotencyKey, c.Account)
 	if err != nil {
 		return false, err
 	}
@@ -133,7 +133,7 @@ func (a *API) changeCredential(ctx context.Context, c *call, r *wire.CredentialC
 	if err != nil {
 		return nil, err
 	}
-	cmd, err := a.node.Command(c.Caller, c.Key, c.Account)
+	cmd, err := a.node.Command(c.Caller, c.IdempotencyKey, c.Account)
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +176,7 @@ func (a *API) removeCredential(ctx context.Context, c *call, r *wire.Removal) (*
 	if err != nil {
 		return nil, err
 	}
-	cmd, err := a.node.Command(c.Caller, c.Key, c.Account)
+	cmd, err := a.node.Command(c.Caller, c.IdempotencyKey, c.Account)
 	if err != nil {
 		return nil, err
 	}

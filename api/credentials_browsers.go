@@ -63,7 +63,7 @@ func (a *API) verifyBrowser(ctx context.Context, c *call, browser, token wire.Se
 		return nil, err
 	}
 	if !check.Genuine { // only an account could remember the request, and then a repeated one would tell that there is one
-		c.Key = ""
+		c.IdempotencyKey = ""
 	}
 	result, err := a.commitCommand(ctx, c, account.Command{CheckBrowser: check, CodeMAC: mac})
 	switch result.Outcome {

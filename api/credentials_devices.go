@@ -123,7 +123,7 @@ func (a *API) issueDeviceBinding(ctx context.Context, c *call, id string) (*wire
 // and is an entry of its own: the Idempotency-Key doesn't count. Only an account could remember it, and then a repeated
 // request would tell that there is one.
 func (a *API) verifyDevice(ctx context.Context, c *call, s *wire.Signed) (*wire.Answer, error) {
-	c.Key = ""
+	c.IdempotencyKey = ""
 	result, err := a.commitCommand(ctx, c, account.Command{CheckDevice: &account.CheckDevice{
 		Device: s.By, Challenge: s.Challenge, Time: account.Time(s.TimeMS), Signature: s.Signature,
 	}})

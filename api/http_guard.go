@@ -27,11 +27,11 @@ type exchange struct {
 	err            error  // its cause
 	status         int
 	hadEffect      bool   // a command has done something
-	releaseQuota   func() // gives the request's place back; nil: it has none
+	releaseQuota   func() // gives the request's slot back; nil: it has none
 }
 
-// releasePlace gives the request's place back, if it has one.
-func (e *exchange) releasePlace() {
+// releaseSlot gives the request's slot in its quota back, if it has one.
+func (e *exchange) releaseSlot() {
 	if e.releaseQuota != nil {
 		e.releaseQuota()
 		e.releaseQuota = nil
@@ -144,7 +144,7 @@ func (a *API) guardAndServe(o *operation, w http.ResponseWriter, r *http.Request
 	if e.idempotencyKey, err = parseIdempotencyKey(r.Header, o.changesAccount()); err != nil {
 		return err
 	}
-	if hasBody(r.Method) { // before it takes a place to work: a client can be slow to send it, for up to readTimeout
+	if hasBody(r.Method) { // before it takes a slot to work: a client can be slow to send it, for up to readTimeout
 		if e.body, err = a.readBodyWithinQuota(e, w, r); err != nil {
 			return err
 		}
@@ -155,7 +155,7 @@ func (a *API) guardAndServe(o *operation, w http.ResponseWriter, r *http.Request
 			return errOverloaded
 		}
 		e.releaseQuota = leave
-		defer e.releasePlace()
+		defer e.releaseSlot()
 	}
 	if o.maxWait != 0 && e.caller.Tenant != "" {
 		leave, ok := a.subscriberQuota.Enter(e.caller.Tenant + "\x00" + r.PathValue("account"))
@@ -182,7 +182,7 @@ func (a *API) guardAndServe(o *operation, w http.ResponseWriter, r *http.Request
 	return o.serve(a, w, r)
 }
 
-// readBodyWithinQuota reads the body. Bodies that are on their way have places of their own, which bound the memory that they take.
+// readBodyWithinQuota reads the body. Bodies that are on their way have slots of their own, which bound the memory that they take.
 func (a *API) readBodyWithinQuota(e *exchange, w http.ResponseWriter, r *http.Request) ([]byte, error) {
 	leave, ok := a.bodyQuota.Enter(e.quotaParty())
 	if !ok {

@@ -117,15 +117,15 @@ func TestALoadedNodeShedsRequestsAndIsStillAlive(t *testing.T) {
 	}
 }
 
-// Each party leaves as many places as it has, so that two together don't take them all.
-func TestATenantDoesNotTakeThePlacesOfOthers(t *testing.T) {
+// Each party leaves as many slots as it has, so that two together don't take them all.
+func TestATenantDoesNotTakeTheSlotsOfOthers(t *testing.T) {
 	p := limit.Quota{Max: 8}
 	var all []func()
 	enter := func(party string, want bool) {
 		t.Helper()
 		leave, ok := p.Enter(party)
 		if ok != want {
-			t.Errorf("%s gets a place: %v, with %d taken", party, ok, p.Taken())
+			t.Errorf("%s gets a slot: %v, with %d taken", party, ok, p.Taken())
 		}
 		if ok {
 			all = append(all, leave)
@@ -148,7 +148,7 @@ func TestATenantDoesNotTakeThePlacesOfOthers(t *testing.T) {
 		leave()
 	}
 	if p.Taken() != 0 {
-		t.Errorf("%d places are still taken", p.Taken())
+		t.Errorf("%d slots are still taken", p.Taken())
 	}
 }
 
@@ -176,7 +176,7 @@ func TestFewRequestsWaitForTheSameNotices(t *testing.T) {
 }
 
 // A client without a certificate can begin to send as many bodies as it likes, and not finish them. Others don't notice.
-func TestStrangersDoNotTakeThePlacesOfClients(t *testing.T) {
+func TestStrangersDoNotTakeTheSlotsOfClients(t *testing.T) {
 	r := newRig(t).over(t, func(c *Config) { c.MaxInFlight = 4 })
 	ctx, cancel := context.WithCancel(t.Context())
 	var strangers sync.WaitGroup

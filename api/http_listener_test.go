@@ -43,7 +43,7 @@ func (r *rig) behind(t *testing.T, patience time.Duration) (*rig, *limit.Listene
 		}
 		nodetest.Eventually(t, func() error {
 			if strangers, clients := d.Count(); strangers+clients != 0 {
-				return fmt.Errorf("after the end, %d strangers and %d clients have a place", strangers, clients)
+				return fmt.Errorf("after the end, %d strangers and %d clients have a slot", strangers, clients)
 			}
 			return nil
 		})

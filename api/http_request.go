@@ -19,10 +19,10 @@ import (
 // call is what a use case knows of its request, besides the request itself.
 type call struct {
 	node.Caller
-	Account string // in the path
-	ID      string // of what else the path names
-	Key     string // Idempotency-Key
-	StepUp  string // id of the sign-in that proved a fresh second factor
+	Account        string // in the path
+	ID             string // the id in the path, such as that of a credential
+	IdempotencyKey string // empty: none
+	StepUp         string // id of the sign-in that proved a fresh second factor
 
 	officer    string // the caller's name among the tenant's officers, if they ask as one
 	invitation string // the token with which a credential is added
@@ -36,8 +36,8 @@ type call struct {
 
 // extendIdempotencyKey gives the next command of the request a key of its own, if the request has one.
 func (c *call) extendIdempotencyKey(what string) {
-	if c.Key != "" {
-		c.Key += " " + what // no client can send a key with a space
+	if c.IdempotencyKey != "" {
+		c.IdempotencyKey += " " + what // no client can send a key with a space
 	}
 }
 
@@ -63,7 +63,7 @@ func newRequestDecoder(t reflect.Type) requestDecoder {
 // decode fills request, and refuses what its schema doesn't allow. Its errors never have a value that was sent.
 func (q requestDecoder) decode(r *http.Request, request any) (*call, error) {
 	e := exchangeFromContext(r.Context())
-	c := &call{Caller: e.caller, Account: r.PathValue("account"), ID: r.PathValue("id"), Key: e.idempotencyKey, r: r}
+	c := &call{Caller: e.caller, Account: r.PathValue("account"), ID: r.PathValue("id"), IdempotencyKey: e.idempotencyKey, r: r}
 	if v := r.Header["Step-Up"]; len(v) > 0 {
 		if c.StepUp = v[0]; len(v) > 1 || !isValidID(c.StepUp) {
 			return nil, invalidField("Step-Up", "must be the id of one sign-in")

@@ -120,13 +120,13 @@ func ServerTLS(certificate func() (*tls.Certificate, error), authority *x509.Cer
 // strangers.
 type queuedSigner struct {
 	crypto.Signer
-	places chan struct{}
+	slots chan struct{}
 }
 
 func (s *queuedSigner) Sign(random io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
 	select {
-	case s.places <- struct{}{}:
-		defer func() { <-s.places }()
+	case s.slots <- struct{}{}:
+		defer func() { <-s.slots }()
 		return s.Signer.Sign(random, digest, opts)
 	case <-time.After(readHeaderTimeout): // as long as a handshake may take
 		return nil, errOverloaded

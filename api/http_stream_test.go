@@ -95,7 +95,7 @@ func TestAStreamOfTheLogBeginsWhereItIsAskedTo(t *testing.T) {
 			_, ok = r.api.logStreamQuota.Enter(caller)
 		}
 		if r.api.logStreamQuota.Taken() == maxLogStreams {
-			t.Errorf("%s has the last place", name)
+			t.Errorf("%s has the last slot", name)
 		}
 	}
 	if got := send(t, r.raw(t, "auditor/ada"), "GET https://"+r.addr+"/v1/log/stream", ""); got.problem() != "overloaded" {

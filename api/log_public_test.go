@@ -108,7 +108,7 @@ func TestLimitListener(t *testing.T) {
 	case <-time.After(50 * time.Millisecond):
 	}
 	_ = theirs[0].Close()
-	_ = theirs[0].Close() // the place is free once, not twice
+	_ = theirs[0].Close() // the slot is free once, not twice
 	third := <-accepted
 	_, _ = ours[2].Write([]byte("x"))
 	if b, err := io.ReadAll(io.LimitReader(third, 1)); err != nil || string(b) != "x" {

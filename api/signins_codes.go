@@ -56,7 +56,7 @@ func (a *API) resendSealedCode(ctx context.Context, c *call, r *wire.CodeRequest
 	if err := a.node.Usable(); err != nil {
 		return nil, err
 	}
-	c.Key = ""
+	c.IdempotencyKey = ""
 	_, result, err := a.commitAndReadAccount(ctx, c, account.Command{Fetch: &account.Fetch{
 		SignIn: r.SignIn, Device: r.Signed.By, Time: account.Time(r.Signed.TimeMS), Signature: r.Signed.Signature,
 	}})

@@ -34,7 +34,7 @@ func TestGuessesAtManyAccountsAreSlow(t *testing.T) {
 	}
 	var all sync.WaitGroup
 	for i := range 2 {
-		for j := range 2 { // together more than there are places for requests of one tenant
+		for j := range 2 { // together more than there are slots for requests of one tenant
 			all.Go(func() {
 				if d := took(fmt.Sprint("other", i, j), guess, wire.Wrong); d < guessPause {
 					t.Errorf("a wrong code too many is answered after %v", d)

@@ -22,7 +22,7 @@ func (a *API) spendTicket(ctx context.Context, c *call, r *wire.Ticket) (*wire.A
 		return nil, err
 	}
 	spend := account.Spend{Ticket: account.Ticket{ID: ticketDigest(r.ID), Issued: issued, Holder: ticketDigest(r.Holder)}, Keep: r.Keep}
-	result, err := a.commitOrRefuse(ctx, c, account.Command{Spend: &spend})
+	result, err := a.commitCoalescingNotFound(ctx, c, account.Command{Spend: &spend})
 	if err == nil && (result.Outcome == account.Spent || result.Outcome == account.Expired) {
 		return &wire.Answer{Outcome: result.Outcome.String(), Entry: result.Entry}, nil
 	}

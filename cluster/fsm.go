@@ -204,6 +204,7 @@ func (f *fsm) applyAndCommit(logs []*raft.Log, answers []any) error {
 				f.fatal(fmt.Errorf("keeping the state: %w", err))
 			}
 		})
+		// NoSync is safe: Raft's log is the durable copy. After a crash, these entries are applied again.
 		err = b.Commit(pebble.NoSync)
 		done <- err
 		hung.Stop()

@@ -22,8 +22,9 @@ type Command struct {
 	// CodeMAC is a MAC of what was typed (a code, password, key or token), made in the module. The same Request with
 	// another CodeMAC is a Conflict. It is empty if nothing was typed, and in commands of releases that didn't have it.
 	CodeMAC []byte `cbor:"9,keyasint,omitempty"` // 8 to 32 bytes
-	// Strict says that every factor guards the account, and that its removal may have to wait: see account_removal.go. It is false
-	// in commands of releases in which only devices and protection guarded it, and only against additions.
+	// Strict switches on two rules: every factor guards the account, and the removal of a factor may have to wait (see
+	// account_removal.go). It has nothing to do with decoding. It is false in commands of releases in which only devices and
+	// protection guarded the account, and only against additions.
 	Strict bool `cbor:"57,keyasint,omitempty"`
 	// Throttled says that the node's module has compared too many wrong codes for the account, and compares none until
 	// then. Only from feature level 4 on.

@@ -17,8 +17,9 @@ type State struct {
 	Salt    []byte `cbor:"3,keyasint"`
 	Created Time   `cbor:"4,keyasint,omitempty"` // 0 for phantoms
 	Time    Time   `cbor:"5,keyasint"`           // of the latest command that changed the account
-	// Keys changes whenever evaluations depend on something else: on credentials, drift or counters. It starts at a
-	// random number, so that an account that was deleted and created again isn't taken for the old one. 0 for phantoms.
+	// Keys is the version number of the credentials, and holds no key. It changes whenever something changes that evaluations
+	// depend on: credentials, drift or counters. It starts at a random number, so that an account that was deleted and created
+	// again isn't taken for the old one. 0 for phantoms.
 	Keys         uint64       `cbor:"6,keyasint,omitempty"`
 	Credentials  []Credential `cbor:"7,keyasint,omitempty"` // in the order they were added
 	Attempts     `cbor:"8,keyasint"`

@@ -9,9 +9,10 @@ import (
 // Verify is one attempt with a code. A module has already compared the code with all codes of the candidates' windows.
 // The code itself is not in the command.
 type Verify struct {
-	// Keys is the State.Keys that was evaluated. If the account's has changed since, the outcome is Stale.
+	// Keys is the version number of the credentials (State.Keys) that was evaluated. If the account's has changed since, the
+	// outcome is Stale.
 	Keys uint64 `cbor:"1,keyasint"`
-	// Device is the only credential to compare with; empty: all.
+	// Device is the id of the only credential to compare with, of any kind and not only a trusted device; empty: all.
 	Device string `cbor:"2,keyasint,omitempty"`
 	// Evaluated is false if the node saw that the account was locked, and asked no module. If the account isn't locked
 	// after all, the outcome is Stale.

@@ -82,7 +82,8 @@ func (n *Node) Propose(ctx context.Context, cmd *account.Command) (account.Resul
 	return proposeAndDecode[account.Result](ctx, n, machine.EncodeAccount(cmd))
 }
 
-// Require is Propose for a command whose refusal is an error, so that no answer names its entry. A client that asks for
+// Require is Propose, but repeated not-found refusals share one log entry. Like Propose, it returns a refusal as a result and
+// not as an error. Use it only if the caller answers a refusal with an error, which names no entry. A client that asks for
 // what doesn't exist, again and again, could fill the log. So from its second time on, within ten minutes, its requests
 // are counted and have one entry together. Commands that use a key or change anything have their own as always.
 func (n *Node) Require(ctx context.Context, cmd *account.Command) (account.Result, uint64, error) {

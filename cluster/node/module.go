@@ -121,7 +121,8 @@ func (n *Node) MatchSent(
 	return len(m.Sent) > 0, err
 }
 
-// Pepper is the MAC under the pepper of a message that may hold a password. It wipes the message.
+// Pepper returns a MAC of the message, which the module computes with its secret key, the pepper. It wipes the message, which
+// may hold a password.
 func (n *Node) Pepper(ctx context.Context, message []byte) ([]byte, error) {
 	macs, err := n.Peppers(ctx, message)
 	if err != nil {

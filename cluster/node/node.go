@@ -161,7 +161,7 @@ func New(c Config) (*Node, error) {
 // IDEncoding writes ids and tokens: lower-case base32 without padding.
 var IDEncoding = base32.NewEncoding("abcdefghijklmnopqrstuvwxyz234567").WithPadding(base32.NoPadding)
 
-// Draw draws random bytes.
+// Draw returns size random bytes from n.Rand.
 func (n *Node) Draw(size int) ([]byte, error) {
 	b := make([]byte, size)
 	if _, err := io.ReadFull(n.Rand, b); err != nil {
@@ -224,7 +224,7 @@ func (n *Node) recordLogHealth(context.Context) error {
 // Time is now, as commands have it.
 func (n *Node) Time() account.Time { return account.Time(n.Now().UnixMilli()) }
 
-// Moment converts the time of a record or a result; 0 becomes the zero time.
+// Moment converts the time of a record or a result to a time.Time in UTC; 0 becomes the zero time.
 func Moment(t account.Time) time.Time {
 	if t == 0 {
 		return time.Time{}

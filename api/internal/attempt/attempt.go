@@ -22,16 +22,16 @@ import (
 
 // Attempt says who asks which node about which account.
 type Attempt struct {
-	Node    *node.Node
-	Caller  node.Caller
-	Account string
-	Key     string // the Idempotency-Key; empty: none
+	Node           *node.Node
+	Caller         node.Caller
+	Account        string
+	IdempotencyKey string // empty: none
 }
 
 // Proof is what somebody shows in an attempt. A Proof is for one call of Run.
 type Proof interface {
-	// typedText returns the text to which Run ties the Idempotency-Key: the same key with another text is another request.
-	typedText() (text string, ok bool)
+	// textForRunToMAC returns the text to which Run ties the Idempotency-Key: the same key with another text is another request.
+	textForRunToMAC() (text string, ok bool)
 	// evaluate fills in the command for one state of the account. If the state changes before the command is applied, it is
 	// called again with the same command. An error ends the attempt, and nothing is committed.
 	evaluate(ctx context.Context, e evaluation) error
@@ -62,10 +62,10 @@ func (a Attempt) Run(ctx context.Context, proof Proof) (v Verdict, err error) {
 		v.noteGuessing(state, cmd)
 		return err
 	}
-	v.Result, v.Position, err = a.Node.Attempt(ctx, a.Caller, a.Key, a.Account, evaluate)
+	v.Result, v.Position, err = a.Node.Attempt(ctx, a.Caller, a.IdempotencyKey, a.Account, evaluate)
 	if _, early := errors.AsType[TooSoonError](err); early { // this node may be behind, and not know yet of a code that was sent
 		if err = a.Node.Sync(ctx); err == nil {
-			v.Result, v.Position, err = a.Node.Attempt(ctx, a.Caller, a.Key, a.Account, evaluate)
+			v.Result, v.Position, err = a.Node.Attempt(ctx, a.Caller, a.IdempotencyKey, a.Account, evaluate)
 		}
 	}
 	return v, err
@@ -74,7 +74,7 @@ func (a Attempt) Run(ctx context.Context, proof Proof) (v Verdict, err error) {
 // fillCommand evaluates a proof, and sees to it that the command has the CodeMAC of a typed text. A proof that asks the module can
 // have that MAC made in the same call.
 func (e evaluation) fillCommand(ctx context.Context, proof Proof) error {
-	text, typed := proof.typedText()
+	text, typed := proof.textForRunToMAC()
 	if typed && e.state.Answered(e.cmd.Request, e.cmd.Time) { // then the proof may ask whether it was this very request
 		if err := e.setCodeMAC(ctx, text); err != nil {
 			return err
@@ -96,11 +96,11 @@ func (e evaluation) setCodeMAC(ctx context.Context, text string) (err error) {
 
 // TypedMAC returns the MAC that stands for a typed text in a command; nil without an Idempotency-Key.
 func (a Attempt) TypedMAC(ctx context.Context, text string) ([]byte, error) {
-	about := a.TypedMessage(text)
-	if about == nil {
+	typedMessage := a.TypedMessage(text)
+	if typedMessage == nil {
 		return nil, nil
 	}
-	mac, err := a.Node.Pepper(ctx, about)
+	mac, err := a.Node.Pepper(ctx, typedMessage)
 	if err != nil {
 		return nil, err
 	}
@@ -109,16 +109,16 @@ func (a Attempt) TypedMAC(ctx context.Context, text string) ([]byte, error) {
 
 // TypedMessage returns the message of which TypedMAC is the MAC; nil without an Idempotency-Key.
 func (a Attempt) TypedMessage(text string) []byte {
-	if a.Key == "" {
+	if a.IdempotencyKey == "" {
 		return nil
 	}
-	return message.New("strongroom/typed/v1", a.Caller.Tenant, a.Account, a.Key, text)
+	return message.New("strongroom/typed/v1", a.Caller.Tenant, a.Account, a.IdempotencyKey, text)
 }
 
 // Func is a proof that its caller evaluates: see Node.Attempt. The Idempotency-Key isn't tied to a text.
 type Func func(*account.State, *account.Command) error
 
-func (Func) typedText() (string, bool) { return "", false }
+func (Func) textForRunToMAC() (string, bool) { return "", false }
 
 func (f Func) evaluate(_ context.Context, e evaluation) error { return f(e.state, e.cmd) }
 
@@ -128,6 +128,6 @@ type Typed struct {
 	Evaluate Func
 }
 
-func (p Typed) typedText() (string, bool) { return p.Text, true }
+func (p Typed) textForRunToMAC() (string, bool) { return p.Text, true }
 
 func (p Typed) evaluate(_ context.Context, e evaluation) error { return p.Evaluate(e.state, e.cmd) }

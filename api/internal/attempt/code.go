@@ -17,8 +17,8 @@ type Code struct {
 	Credential string // whose codes alone count; empty: all
 }
 
-// typedText is false, because evaluate sets the CodeMAC itself.
-func (*Code) typedText() (string, bool) { return "", false }
+// textForRunToMAC returns no text, because evaluate sets the CodeMAC itself.
+func (*Code) textForRunToMAC() (string, bool) { return "", false }
 
 func (p *Code) evaluate(ctx context.Context, e evaluation) error {
 	q := &account.Verify{Device: p.Credential, MACs: node.AttemptMACs(e.cmd)}
@@ -47,8 +47,8 @@ func (p *Code) evaluate(ctx context.Context, e evaluation) error {
 func (p *Code) compare(ctx context.Context, e evaluation) (right bool, err error) {
 	q := e.cmd.Verify
 	q.Evaluated = true
-	about := hsm.Attempt{Codes: []otp.Code{p.Code}, Typed: e.TypedMessage(p.Code.Reveal())}
-	m, matches, err := e.matchOrDecoy(ctx, e.state.Candidates(p.Credential, e.cmd.Time), about)
+	request := hsm.Attempt{Codes: []otp.Code{p.Code}, Typed: e.TypedMessage(p.Code.Reveal())}
+	m, matches, err := e.matchOrDecoy(ctx, e.state.Candidates(p.Credential, e.cmd.Time), request)
 	q.Matches = matches
 	q.MACs += m.MACs
 	return slices.ContainsFunc(matches, func(m account.Match) bool { return e.state.Acceptable(m, "") }), err
@@ -63,7 +63,7 @@ type PasswordAndCode struct {
 	repeat []byte // the MAC of Text, which is the same on every state
 }
 
-func (p *PasswordAndCode) typedText() (string, bool) { return p.Text, true }
+func (p *PasswordAndCode) textForRunToMAC() (string, bool) { return p.Text, true }
 
 func (p *PasswordAndCode) evaluate(ctx context.Context, e evaluation) error {
 	if p.repeat == nil {
@@ -96,7 +96,7 @@ type Resync struct {
 	Credential string
 }
 
-func (p *Resync) typedText() (string, bool) { return p.bothCodes(), true }
+func (p *Resync) textForRunToMAC() (string, bool) { return p.bothCodes(), true }
 
 func (p *Resync) bothCodes() string { return p.Codes[0].Reveal() + " " + p.Codes[1].Reveal() }
 

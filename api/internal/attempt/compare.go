@@ -16,18 +16,18 @@ type comparer interface {
 	compare(ctx context.Context, e evaluation) (right bool, err error)
 }
 
-// compareUnlessRepeated has a wrong code count once: see account.WrongText. It sets repeat, and compares unless the account remembers
-// the text. about is the code, and all that decides with which codes it is compared.
+// compareUnlessRepeated has a wrong code count once: see account.WrongText. It sets repeat to a MAC of text, and compares
+// unless the account remembers that MAC. text is the code, and all that decides with which codes it is compared.
 //
 // Most codes are right, at an account that remembers nothing. They need no MAC.
-func (e evaluation) compareUnlessRepeated(ctx context.Context, proof comparer, about string, repeat *[]byte) error {
+func (e evaluation) compareUnlessRepeated(ctx context.Context, proof comparer, text string, repeat *[]byte) error {
 	compareFirst := e.state == nil || len(e.state.WrongTexts) == 0
 	if compareFirst {
 		if right, err := proof.compare(ctx, e); err != nil || right || !e.Node.AtLevel(levelWrongCodeCountsOnce) {
 			return err
 		}
 	}
-	mac, err := e.Node.Pepper(ctx, message.New("strongroom/wrong-code/v1", e.cmd.Tenant, e.cmd.Account, about))
+	mac, err := e.Node.Pepper(ctx, message.New("strongroom/wrong-code/v1", e.cmd.Tenant, e.cmd.Account, text))
 	if err != nil {
 		return err
 	}
@@ -44,7 +44,7 @@ func (e evaluation) bindEnterToState() {
 }
 
 // compareEnteredCodes notes in the command Enter each live code, and each code of a credential, that equals one of codes. If a
-// credential is named, only its codes count. typed is the proof's typedText.
+// credential is named, only its codes count. typed is the proof's textForRunToMAC.
 func (e evaluation) compareEnteredCodes(ctx context.Context, credential string, codes []otp.Code, typed string) error {
 	live, sent := e.liveCodes(channelFilter(credential))
 	candidates := e.state.Candidates(credential, e.cmd.Time)
@@ -60,11 +60,11 @@ func (e evaluation) compareEnteredCodes(ctx context.Context, credential string, 
 }
 
 // matchOrDecoy is Node.Match. Without any candidate, it takes as long as with one.
-func (e evaluation) matchOrDecoy(ctx context.Context, candidates []account.Candidate, about hsm.Attempt) (hsm.Matched, []account.Match, error) {
+func (e evaluation) matchOrDecoy(ctx context.Context, candidates []account.Candidate, request hsm.Attempt) (hsm.Matched, []account.Match, error) {
 	if len(candidates) == 0 {
-		about.Records = node.Decoy(e.state, e.cmd.Time)
+		request.Records = node.Decoy(e.state, e.cmd.Time)
 	}
-	return e.Node.Match(ctx, e.cmd, about, candidates)
+	return e.Node.Match(ctx, e.cmd, request, candidates)
 }
 
 // channelFilter chooses the channels of a credential; all, if none is named.

@@ -33,7 +33,7 @@ type TextProof struct {
 // Purpose returns that of the sign-in, after Run. It is InvalidPurpose if the account didn't have the sign-in.
 func (p *SignIn) Purpose() account.Purpose { return p.purpose }
 
-func (p *SignIn) typedText() (string, bool) {
+func (p *SignIn) textForRunToMAC() (string, bool) {
 	if p.TextProof != nil {
 		return string(p.TextProof.Signature), true
 	}
@@ -102,14 +102,14 @@ func (p *SignIn) compareTextProof(ctx context.Context, e evaluation) error {
 
 // describeComparedCodes says what a sign-in changes about a comparison. Most change nothing: then a program that begins one for each
 // attempt repeats itself. But a sent code that was typed into another sign-in first still finishes its own.
-func (e evaluation) describeComparedCodes() (about string) {
+func (e evaluation) describeComparedCodes() (description string) {
 	if own := e.state.SignIn(e.cmd.Enter.SignIn).Own; own != "" {
-		about = " not " + own
+		description = " not " + own
 	}
 	for _, l := range e.state.Live(e.cmd.Enter.SignIn, e.cmd.Time) {
-		about += " " + strconv.FormatUint(uint64(l.N), 10)
+		description += " " + strconv.FormatUint(uint64(l.N), 10)
 	}
-	return about
+	return description
 }
 
 // hasAcceptableMatch reports whether the comparison found a proof that is right and not spent.

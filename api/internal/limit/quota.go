@@ -1,10 +1,10 @@
-// Package limit bounds how many requests and connections are under way, so that no tenant and no stranger can take the places of all
+// Package limit bounds how many requests and connections are under way, so that no tenant and no stranger can take the slots of all
 // others.
 package limit
 
 import "sync"
 
-// Quota bounds how many requests of a kind are under way. A party gets a place only while more are free than it has. So
+// Quota bounds how many requests of a kind are under way. A party gets a slot only while more are free than it has. So
 // one party gets half of them, the next one half of the rest, and a few together still leave some to the others.
 type Quota struct {
 	Max         int
@@ -15,7 +15,7 @@ type Quota struct {
 	byParty map[string]int
 }
 
-// Enter takes a place until leave is called. It is false when there is none for the party.
+// Enter takes a slot until leave is called. It is false when there is none for the party.
 func (q *Quota) Enter(party string) (leave func(), ok bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -37,7 +37,7 @@ func (q *Quota) Enter(party string) (leave func(), ok bool) {
 	}, true
 }
 
-// Taken returns how many places are in use.
+// Taken returns how many slots are in use.
 func (q *Quota) Taken() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
