@@ -25,37 +25,37 @@ const (
 	maxID             = 64
 	maxIdempotencyKey = 128
 	maxRequestID      = 64
-	maxFieldErrors    = 20 // in a problem; otherwise a small request could get a large answer
+	maxFieldErrors    = 20 // field errors in one problem; otherwise a small request could get a large answer
 
-	maxStreams           = 256 // of one HTTP/2 connection
+	maxStreams           = 256 // streams on one HTTP/2 connection
 	maxInFlight          = 1024
 	maxWrong             = 100  // see attempt.GuessCounter
 	maxAnonymousRequests = 16   // requests of routes that need no certificate
-	maxReceiving         = 2048 // requests whose body is on its way
+	maxReceiving         = 2048 // requests whose body is still being received
 	maxLongPolls         = 6144 // requests of routes that wait, streams among them
-	maxSubscribers       = 128  // of them, those that one notice wakes
+	maxSubscribers       = 128  // long polls for one account, or for one tenant if the path names no account
 	readHeaderTimeout    = 5 * time.Second
-	readTimeout          = 10 * time.Second // of a whole request
-	writeTimeout         = 30 * time.Second // of a whole answer, its computation included
+	readTimeout          = 10 * time.Second // for reading a whole request
+	writeTimeout         = 30 * time.Second // for computing and writing a whole answer
 	idleTimeout          = 2 * time.Minute
-	requestTimeout       = 10 * time.Second // of the use case
-	strangerTimeout      = 20 * time.Second // of a connection on which nobody has shown a key that the cluster knows
+	requestTimeout       = 10 * time.Second // for an operation's function
+	strangerTimeout      = 20 * time.Second // for a connection on which nobody has shown a key that the cluster knows
 	shutdownTimeout      = 15 * time.Second
 
-	maxBackups = 2        // that a node makes at once, one for each operator: each keeps a copy of the state
+	maxBackups = 2        // backups that a node makes at once, one for each operator: each keeps a copy of the state
 	backupRate = 64 << 10 // bytes that a client has to read in a second
 
-	maxLogStreams      = 64  // of the log, on one node
+	maxLogStreams      = 64  // streams of the log on one node
 	streamBatch        = 256 // entries
 	streamPause        = 50 * time.Millisecond
 	streamHeartbeat    = 15 * time.Second
-	streamWriteTimeout = 10 * time.Second // of a batch
+	streamWriteTimeout = 10 * time.Second // for writing one batch
 
-	maxConnections = 8192 // of clients that the cluster knows
-	maxHandshakes  = 8    // that the module signs at once; it has 16 sessions
+	maxConnections = 8192 // connections of clients that the cluster knows
+	maxHandshakes  = 8    // handshakes that the module signs at once; it has 16 sessions
 	maxStrangers   = 1024 // connections on which nobody has shown a key that the cluster knows
 
-	maxPublicConnections = 256 // of the public listener
+	maxPublicConnections = 256 // connections to the public listener
 	maxPublicInFlight    = 64
 	publicTimeout        = 10 * time.Second
 )
@@ -81,8 +81,8 @@ func validatePath(r *http.Request) error {
 
 const accountRule = "must be 1 to 128 bytes of UTF-8 without control characters, percent-encoded in the path, and not . or .."
 
-// validatePathValues checks the variables of a path. A credential or node that can't exist is not found, like one that
-// does not; only what a client chooses itself has a rule to be told.
+// validatePathValues checks the variables of a path. Only names that the client chooses get an error that states the rule. A
+// malformed id of a credential or node is simply not found.
 func validatePathValues(r *http.Request) error {
 	if v := r.PathValue("account"); v != "" && !wire.IsAccountName(v) {
 		return invalidField("account", accountRule)
@@ -97,8 +97,8 @@ func validatePathValues(r *http.Request) error {
 	return nil
 }
 
-// validateTexts checks what people named and what devices say of themselves: field, value, field, value. The schema counts
-// characters, the core bytes.
+// validateTexts checks names and device descriptions, given as pairs of field and value. The schema limits characters, but
+// package account limits bytes.
 func validateTexts(fieldsAndValues ...string) error {
 	var wrong fieldErrors
 	for i := 0; i < len(fieldsAndValues); i += 2 {

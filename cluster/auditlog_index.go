@@ -11,7 +11,7 @@ import (
 	"strongroom.internal/cluster/audit/tiles"
 )
 
-// indexEvery is how often the index is brought up to the files.
+// indexEvery is how often the index is updated from the log's files.
 const indexEvery = time.Second
 
 // logIndex keeps the search index of the log up to date, in the background and from the files. Nobody waits for it. If
@@ -20,9 +20,9 @@ type logIndex struct {
 	r *Raft
 	x *index.Index
 
-	// Of run's goroutine alone.
-	forgottenBelow map[string]int64 // by tree: bundles below this one
-	lastError      string           // error that was logged
+	// Only run's goroutine uses these.
+	forgottenBelow map[string]int64 // by tree: the bundles below this one were removed from the index
+	lastError      string           // the last error that was logged
 }
 
 func newLogIndex(r *Raft) (*logIndex, error) {
@@ -86,7 +86,7 @@ func (i *logIndex) indexTree(ctx context.Context, h audit.Head, s *tiles.Store) 
 	for b := i.x.Added(h.Tree); (b+1)*tiles.BundleSize <= min(s.Complete(), h.Size) && ctx.Err() == nil; b++ {
 		entries, err := t.Entries(b*tiles.BundleSize, tiles.BundleSize)
 		if errors.Is(err, tiles.ErrPruned) {
-			return nil // meanwhile: to be forgotten the next time
+			return nil // pruned meanwhile; the next round removes it from the index
 		}
 		if err != nil {
 			return err

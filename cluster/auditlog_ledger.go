@@ -18,17 +18,17 @@ import (
 // firstTree is the name of the tree of a log that was never given one.
 const firstTree = "0"
 
-// ledger is what the state keeps of the log: the edge of the tree that grows, and the heads of those that are over. The
-// entries themselves go to files (see logWriter). It belongs to the goroutine that applies.
+// ledger is what the state keeps of the log: the right edge of the current Merkle tree, and the heads of the closed trees. The
+// entries themselves go to files (see logWriter). Only the goroutine that applies commands uses it.
 type ledger struct {
 	name    string
 	first   int64 // index of the tree's first entry
-	time    int64 // of the last entry: times never run backwards
+	time    int64 // the last entry's time; no later entry gets an earlier one
 	effects [32]byte
 	closed  []audit.Head // oldest first
 	tree    audit.Tree
 
-	commandHash hash.Hash // of the command that is being applied
+	commandHash hash.Hash // hashes the writes of the command that is being applied
 	wrote       bool
 	entry       []byte // JSON of the last entry, kept for reuse
 }
@@ -66,12 +66,12 @@ func (l *ledger) encode() (edge, record []byte) {
 	}
 	record, err := cbor.Marshal(r)
 	if err != nil {
-		panic(err) // of numbers and bytes
+		panic(err) // can't happen: the record has only strings, numbers and bytes
 	}
 	return edge, record
 }
 
-// decode reads what encode made; both empty is the ledger of a new state.
+// decode reads what encode made. If edge and record are empty, the result is the ledger of a new state.
 func (l *ledger) decode(edge, record []byte) error {
 	*l = ledger{name: firstTree}
 	if len(edge) > 0 {
@@ -106,8 +106,8 @@ func isValidTreeName(name string) bool { return treeNamePattern.MatchString(name
 
 var treeNamePattern = regexp.MustCompile(`^[a-zA-Z0-9-][a-zA-Z0-9.-]{0,63}$`)
 
-// appendEntries puts a command's entries into the log, keeping each through keep, which copies it, and returns the index of the
-// first, or -1.
+// appendEntries puts a command's entries into the log. It passes each entry to keep, which must copy it. It returns the first
+// index, or -1 if there are no entries.
 func (l *ledger) appendEntries(a *Applied, keep func(index int64, entry []byte) error) (first int64, err error) {
 	if a.NewTree != nil && (a.NewTree.At < 0 || a.NewTree.At >= len(a.Entries)) {
 		return 0, errors.New("a new tree needs an entry to begin with")
@@ -190,11 +190,11 @@ func (l *ledger) endCommand() {
 	l.effects = sha256.Sum256(b[:])
 }
 
-// Log entries that the log's files may not have yet are kept in the state in groups: all that one batch of Raft entries
-// left, under the index of the first, in the form of a tlog-tiles entry bundle (each after its length in two bytes). A
-// record for each would cost as much again as all else that a command writes.
+// The state keeps log entries until the log's files have them. Those of one Raft batch form one record, a group, keyed by the
+// first index. A group has the form of a tlog-tiles entry bundle: each entry follows its length in two bytes. One record per
+// entry would double the cost of a command's writes.
 
-// maxGroupBytes is where a group ends and another begins, in bytes.
+// maxGroupBytes is the size at which a group ends and the next one begins.
 const maxGroupBytes = 1 << 20
 
 func entryKey(dst []byte, index int64) []byte {
@@ -238,7 +238,7 @@ func (g *entryGroup) flush(b *pebble.Batch) error {
 	return err
 }
 
-// forEachEntry calls fn with each entry of a group, and its index, until fn is false.
+// forEachEntry calls fn with each entry of a group, and its index, until fn returns false.
 func forEachEntry(first int64, group []byte, fn func(index int64, entry []byte) bool) error {
 	for index := first; len(group) > 0; index++ {
 		entry, rest, err := torchwood.ReadTileEntry(group)
@@ -287,8 +287,9 @@ func readEntriesFromState(st *stateDB, from int64, n int) (all [][]byte, err err
 	return all, nil
 }
 
-// deleteEntriesBelow removes the groups all of whose entries are below an index. Groups may be added meanwhile, also below it, when
-// Raft applies again what the state lost in a crash: they reach beyond what files have, perhaps, and stay.
+// deleteEntriesBelow removes the groups all of whose entries are below an index. After a crash, Raft applies again what the
+// state lost, and may add groups that begin below the index while this runs. They may have entries that the files lack, so
+// they are kept.
 func deleteEntriesBelow(st *stateDB, below int64) error {
 	it, err := st.db.NewIter(&pebble.IterOptions{LowerBound: []byte(entryPrefix), UpperBound: prefixUpperBound([]byte(entryPrefix))})
 	if err != nil {

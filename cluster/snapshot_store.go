@@ -16,7 +16,7 @@ import (
 // snapshotStore is Raft's snapshot store. There is no second copy of the state: the database is the newest snapshot.
 //
 //   - Taking one (Persist) flushes the database beyond the snapshot's index, so that Raft may truncate its log.
-//   - Listing and opening one, to send it to a follower, gives the newest state that most members have signed: see markedStates.
+//   - Listing and opening one, to send it to a follower, gives the newest state that a majority has signed: see markedStates.
 //     Position, configuration and records come from one Pebble snapshot, so they agree whatever is applied meanwhile.
 //   - A snapshot that arrives is written to a new database, verified, and then made the current one.
 type snapshotStore struct {
@@ -46,9 +46,9 @@ func (flushSnapshot) Persist(s raft.SnapshotSink) error {
 	return k.store.flushWithFloor(k.at)
 }
 
-// flushWithFloor makes the state durable. The floor is kept with it because Raft counts entries without effects: if it truncated
-// the log at one of those, and a restart then found only the last position that had effects, this node's log would end
-// before an entry that it once acknowledged.
+// flushWithFloor makes the state durable. It also stores the snapshot's position (the floor). Raft may truncate its log at an
+// entry that changed nothing. Without the floor, a restarted node would find only the position of the last change, which is
+// earlier than what it has acknowledged.
 func (s snapshotStore) flushWithFloor(at position) error {
 	st, err := s.acquireState()
 	if err != nil {
@@ -143,7 +143,7 @@ func (s snapshotStore) streamState(st *stateDB, snap *pebble.Snapshot, proof []b
 	return rm, &outgoingSnapshot{r, ended}, nil
 }
 
-// outgoingSnapshot is a stream to a follower. Close waits until the database is let go.
+// outgoingSnapshot is a stream to a follower. Close waits until the database is released.
 type outgoingSnapshot struct {
 	*io.PipeReader
 	done chan struct{}

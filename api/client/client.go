@@ -44,12 +44,14 @@ var (
 type Config struct {
 	// Nodes are the nodes' API addresses, host:port, best first.
 	Nodes []string
-	// TLS has the client's certificate (an operator's is that of NewSession) and the cluster's authority as RootCAs. TLS 1.3 is asked for whatever it says.
+	// TLS has the client's certificate, and the cluster's authority as RootCAs. Operators get their certificate from NewSession.
+	// The client always sets MinVersion to TLS 1.3.
 	TLS *tls.Config
 	// Timeout bounds a call whose context has no deadline; 0: 10 s.
 	Timeout time.Duration
-	// AttemptTimeout bounds one attempt on one node, so that a node that hangs leaves time for another; 0: 3 s. An
-	// attempt that waits for a receipt has 3 s more. A node that doesn't even answer pings is left after half of it.
+	// AttemptTimeout bounds one attempt on one node, so that a node that hangs leaves time for another; 0: 3 s. An attempt that
+	// waits for a receipt has 3 s more. If a node doesn't answer pings, the client tries the next one after half of
+	// AttemptTimeout.
 	AttemptTimeout time.Duration
 	// HTTP1 uses a pool of HTTP/1.1 connections instead of one HTTP/2 connection a node: about a quarter less
 	// processor time for a busy front-end, at a connection for each concurrent request. It has no pings.

@@ -15,7 +15,7 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// pane is a part of the page that is told when it has to look again.
+// pane is a part of the page that is told when it has to reload.
 type pane string
 
 const (
@@ -27,11 +27,11 @@ const (
 	paneStage    pane = "stage"
 )
 
-// home is one visitor's person and what is around them.
+// home is one visitor's simulated user, devices and messages.
 type home struct {
-	id     string // of the visitor's cookie, hashed
+	id     string // hash of the visitor's cookie
 	person person // its password is guarded by mu
-	number string // of the SIM in the phone, E.164
+	number string // the phone's number, E.164
 
 	flashes sync.Map // by pane
 
@@ -40,7 +40,7 @@ type home struct {
 	watchers map[chan pane]bool
 }
 
-// state is what comes and goes in a home. Nobody changes an element of a list: snapshot shares the lists.
+// state is the part of a home that changes. Nobody changes an element of a list: snapshot shares the lists.
 type state struct {
 	phone, mac      *app.Device
 	macAt           string // IP address that the Mac has
@@ -83,7 +83,7 @@ type message struct {
 	wire.MessageData
 	id       int
 	at       time.Time
-	answered bool // a call
+	answered bool // the message is a voice call, and was answered
 }
 
 // apiCall is a request to Strongroom's API, for the stage to show.
@@ -135,7 +135,7 @@ func (h *home) currentFlash(p pane) flash {
 	return flash{}
 }
 
-// watchPanes sends the panes that change from now on, until end is called. It is false when there are too many watchers.
+// watchPanes sends the panes that change from now on, until end is called. ok is false when there are too many watchers.
 func (h *home) watchPanes() (changes <-chan pane, end func(), ok bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -154,7 +154,7 @@ func (h *home) watchPanes() (changes <-chan pane, end func(), ok bool) {
 	}, true
 }
 
-// notifyChanged tells the watchers. One that doesn't keep up has other changes before it, so it looks again anyway.
+// notifyChanged tells the watchers which panes have changed. If a watcher's queue is full, it misses the change.
 func (h *home) notifyChanged(panes ...pane) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

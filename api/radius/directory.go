@@ -20,7 +20,8 @@ type Directory interface {
 // Person is the answer of a Directory. Without an account, it is a refusal.
 type Person struct {
 	Account string
-	// Exact says that Account was looked up under its spellings, so Client.LowerCase must not change it.
+	// Exact says that the person's name has several spellings and Account is the chosen one, so Client.LowerCase must not change
+	// it.
 	Exact   bool
 	Groups  []string
 	Refused string // the reason of a refusal, for the log

@@ -11,7 +11,7 @@ import (
 	"layeh.com/radius/rfc2869"
 )
 
-// Why a packet is dropped. The log counts them. They quote nothing of the packet.
+// The reasons for dropping a packet. The log counts them. They quote nothing of the packet.
 var (
 	errMalformed  = errors.New("malformed")
 	errCode       = errors.New("neither Access-Request, Accounting-Request nor Status-Server")
@@ -22,8 +22,8 @@ var (
 	errSecret     = errors.New("accounting with a wrong secret")
 )
 
-// parseAndAuthenticate parses a request and checks that its sender has the secret. Nothing shows that in an unsigned
-// Access-Request, but without the secret nobody can put a password into one.
+// parseAndAuthenticate parses a request and checks that its sender has the secret. An unsigned Access-Request doesn't prove
+// that. But its password can only be encrypted with the secret.
 func parseAndAuthenticate(b []byte, from Client) (*layeh.Packet, error) {
 	if len(b) > layeh.MaxPacketLength {
 		return nil, errMalformed
@@ -90,13 +90,13 @@ func computeMessageAuthenticator(p *layeh.Packet, field layeh.Attribute) ([]byte
 	return mac.Sum(nil), nil
 }
 
-// reply is the answer to a request. Without a code there is none.
+// reply is the answer to a request. If code is zero, no packet is sent.
 type reply struct {
 	code   layeh.Code
-	prompt string // of an Access-Challenge: what the gateway shows to the person
-	state  string // of an Access-Challenge: the gateway sends it back with what the person types
+	prompt string // in an Access-Challenge: what the gateway shows to the person
+	state  string // in an Access-Challenge: the gateway sends it back with what the person types
 
-	attributes Attributes // of an Access-Accept
+	attributes Attributes // in an Access-Accept
 }
 
 func (r reply) encode(request *layeh.Packet) ([]byte, error) {

@@ -39,8 +39,8 @@ func (*VerifyPasskey) decidesAnyName() {}
 // decoyPasskey stands in for an unknown one, so that a signature is checked in any case. It is never accepted.
 var decoyPasskey = Passkey{Algorithm: int(webauthn.ES256), PublicKey: decoyDevice.PublicKey[len(decoyDevice.PublicKey)-65:]}
 
-// decide charges nothing and ignores the lock, because nobody can guess a signature. A right one ends the lock. Front-ends are
-// told wrong for BadSignature, Suspended and Reused; the entry says why.
+// decide charges nothing and ignores the lock, because nobody can guess a signature. A right one ends the lock. For
+// BadSignature, Suspended and Reused, front-ends get the outcome "wrong"; the log entry has the reason.
 func (q *VerifyPasskey) decide(p Policy, s *State, c *Command) Decision {
 	a := verdict{outcome: Ended, subject: q.SignIn}
 	at := s.signInIndex(q.SignIn)
@@ -61,7 +61,7 @@ func (q *VerifyPasskey) decide(p Policy, s *State, c *Command) Decision {
 	}
 	a.key = &Credential{ID: k.ID}
 	flags.BackupEligible = flags.BackupEligible || k.Synced
-	// Synced passkeys count on each device apart, or not at all. Some that are bound to a device don't count either.
+	// A synced passkey has a separate signature counter on each device, or none. Some device-bound ones have none either.
 	fell := flags.Counter < k.Counter || flags.Counter == k.Counter && k.Counter != 0 && !flags.BackupEligible
 	switch refused := p.checkAuthenticatorFlags(flags); {
 	case err != nil:

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestTwoStepGuesses: one guess is free, each code is compared once, and after five there are no more, but for whoever has
-// the recovery key.
+// Each wrong guess doubles the delay, and each code is compared once. After five wrong guesses, no code is sent until the
+// recovery key is used.
 func TestTwoStepGuesses(t *testing.T) {
 	w := stepper(t)
 	w.proves()
@@ -34,7 +34,7 @@ func TestTwoStepGuesses(t *testing.T) {
 	}
 	w.proves()
 
-	// A code that is live when there were too many is dead.
+	// A code that was valid when the limit of guesses was reached is no longer accepted.
 	w.want(Done, w.enrol("phone", totp6))
 	w.now += hour
 	w.want(Done, w.sendStep(""))
@@ -72,8 +72,8 @@ func TestTwoStepGuesses(t *testing.T) {
 	}
 }
 
-// TestTwoStepBesideMailPrograms: two programs that go on with dead passwords, while a code is sent and never typed, keep
-// nobody out: they delay while the code is live, and not after.
+// Two mail programs that retry invalid app passwords don't lock the owner out. They cause delays only while a sent code is
+// valid.
 func TestTwoStepBesideMailPrograms(t *testing.T) {
 	w := stepper(t)
 	w.policy.AllowAppPasswords = true
@@ -95,7 +95,7 @@ func TestTwoStepBesideMailPrograms(t *testing.T) {
 	w.want(Accepted, w.verifyStep(true))
 }
 
-// TestTwoStepCodes: one at a time, for ten minutes, and few an hour.
+// Only one code is valid at a time, for ten minutes. At most five are sent in an hour.
 func TestTwoStepCodes(t *testing.T) {
 	w := stepper(t)
 	w.want(Done, w.sendStep("t1"))
@@ -137,7 +137,7 @@ func TestTwoStepCodes(t *testing.T) {
 	}
 }
 
-// TestRecoveryKey: replaced at will, gone with two-step verification, and a wrong one is charged the smallest unit.
+// A recovery key can be replaced at any time, and ends with two-step verification. A wrong one is charged the smallest unit.
 func TestRecoveryKey(t *testing.T) {
 	w := stepper(t)
 	w.want(Wrong, w.recoveryKey("none yet"))
@@ -227,7 +227,7 @@ func TestTwoStepTellsNothing(t *testing.T) {
 	}
 }
 
-// TestStepMessage: what codes are made of, byte by byte. It must never change: codes that are on their way would die.
+// This pins the bytes from which codes are computed. If they changed, codes that were already sent would stop working.
 func TestStepMessage(t *testing.T) {
 	const want = "7374726f6e67726f6f6d2f74776f2d737465702f7631dbde0b28667807b4cd0aba764367d7fc9512549f8602a1bd9971d712cff71249"
 	if got := hex.EncodeToString(StepMessage("acme", "ann", "t1", 9)); got != want {

@@ -93,7 +93,7 @@ func (c *accountCommand) check() error {
 
 func (c *accountCommand) apply(m *Machine, tx Tx) (Applied, error) {
 	cmd := (*account.Command)(c)
-	if !cmd.Strict { // an attacker on a node says so, to delete accounts at once
+	if !cmd.Strict { // a compromised node could clear Strict to delete accounts at once, so the level overrides it
 		var err error
 		if cmd.Strict, err = (State{tx}).AtLeast(levelStrictCommands); err != nil {
 			return Applied{}, err

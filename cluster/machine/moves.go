@@ -16,8 +16,8 @@ type Move struct {
 	ClusterAddr string   `cbor:"2,keyasint"`
 	APIAddr     string   `cbor:"3,keyasint"`
 	Names       []string `cbor:"4,keyasint,omitempty"` // see Member
-	Number      uint32   `cbor:"5,keyasint"`           // of the moves of this node, from 1: none counts twice
-	Signature   []byte   `cbor:"6,keyasint"`           // of the node's identity key, over Text
+	Number      uint32   `cbor:"5,keyasint"`           // counts this node's moves from 1, so that none can be replayed
+	Signature   []byte   `cbor:"6,keyasint"`           // made with the node's identity key, over Text
 }
 
 const (

@@ -14,8 +14,7 @@ import (
 // faultVariable names the file that the shim takes its fault from.
 const faultVariable = "STRONGROOM_FAULT"
 
-// TestLiesAreNoticed has a module that says that all is well, and doesn't do what it says. No code is right or wrong
-// there, and nothing is sealed.
+// TestLiesAreNoticed uses a module that reports success without doing the work. Comparing and sealing must then return errors.
 func TestLiesAreNoticed(t *testing.T) {
 	control := os.Getenv(faultVariable)
 	if control == "" {

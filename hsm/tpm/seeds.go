@@ -18,11 +18,11 @@ import (
 // session is an hsm.Session, which says what its methods do.
 type session struct{ *Backend }
 
-// loadedSeed is a record whose place was checked. The TPM opens it at each use.
+// loadedSeed is a sealed seed whose tag matches its binding. The TPM opens it at each use.
 type loadedSeed struct {
 	stored     sealedObject
-	place      [sha256.Size]byte
-	keyVersion uint32 // version of the wrapping key
+	place      [sha256.Size]byte // hash of the binding, and the authorization value
+	keyVersion uint32            // version of the wrapping key
 	owner      *session
 }
 
@@ -77,8 +77,8 @@ func (s *session) GenerateSeed(
 	}, nil
 }
 
-// seal makes a seed, or takes data in as one. The TPM uses it only with the hash of its binding as authorization value. So
-// it is the TPM that refuses a record in another place. The tag only finds damage, early.
+// seal generates a seed, or imports data as one. The TPM uses it only with the hash of its binding as authorization value. So
+// the TPM itself refuses a record that was moved to another account or credential. The tag only detects damage early.
 func (s *session) seal(b hsm.Binding, h hsm.Hash, data []byte, device *object) (hsm.SealedSeed, sealedObject, error) {
 	hash, err := hashAlgorithm(h)
 	if err != nil {
@@ -113,7 +113,7 @@ func computeSeedTag(b hsm.Binding, s hsm.SealedSeed) []byte {
 	return sum[:]
 }
 
-// RevealSeed takes the seed from the host's random numbers: the host sees it anyway, and the bus to the chip doesn't.
+// RevealSeed generates the seed on the host, which sees it anyway. So it needn't be read back over the TPM's bus.
 func (s *session) RevealSeed(b hsm.Binding, h hsm.Hash) (hsm.SealedSeed, *hsm.Secret, error) {
 	if _, err := hashAlgorithm(h); err != nil {
 		return hsm.SealedSeed{}, nil, err

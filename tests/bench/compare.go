@@ -37,7 +37,7 @@ func inTurns(o options, title string, products []*product, work func(p *product,
 	return nil
 }
 
-// measureBesideVault compares four kinds of work with Vault's, and with those of an earlier version.
+// measureBesideVault runs four workloads on Strongroom and, if they are given, on Vault and an earlier Strongroom.
 func measureBesideVault(ctx context.Context, o options, dir string) (err error) {
 	var products []*product
 	for _, version := range [][2]string{{"Strongroom", o.binary}, {"before", o.before}} {

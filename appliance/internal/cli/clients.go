@@ -203,7 +203,7 @@ func (o *connection) renewKeyWhenRefused(cluster *client.Client) {
 func newClientRenewCommand(o *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "renew",
-		Short: "Put a new key in the place of yours",
+		Short: "Replace this client's key",
 		Long: `For front-ends, help desks and auditors: run it every day. The old key works for ten more minutes. If it is
 interrupted, run it again. It also works for 30 days after the key has expired, and after the cluster was restored from a
 backup with an earlier key. The timer strongroom-renew@USER.timer runs it.`,

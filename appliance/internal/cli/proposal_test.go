@@ -8,7 +8,7 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// TestANodeGetsNoOtherActSigned: with --yes, nobody reads the text, and the node that answers may be taken over.
+// With --yes, nobody reads the text. A compromised node must still not get a signature for an action that wasn't asked for.
 func TestANodeGetsNoOtherActSigned(t *testing.T) {
 	const bob = "remove: \"bob\", key SHA256:b\n"
 	for _, x := range []struct {
@@ -73,7 +73,7 @@ func TestANodeGetsNoOtherActSigned(t *testing.T) {
 	}
 }
 
-// TestANodeGetsNoOtherProposalApproved: the operator has read one proposal, and the node answers with the text of its own.
+// The operator has read one proposal. A compromised node that answers with the text of another must not get it approved.
 func TestANodeGetsNoOtherProposalApproved(t *testing.T) {
 	parent, c := &cobra.Command{Use: "proposal"}, &cobra.Command{Use: "approve"}
 	parent.AddCommand(c)

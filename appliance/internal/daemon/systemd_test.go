@@ -107,7 +107,8 @@ func TestTheWatchdogOutlastsAnOrderlyEnd(t *testing.T) {
 	}
 }
 
-// The unit's script runs on a machine of shell functions, on which each pause takes ten seconds.
+// The unit's script runs with shell functions in place of cut, sleep, systemctl and timeout. Each sleep adds ten seconds to
+// the simulated uptime.
 func TestTheUnitWaitsForTheTimeWithinABound(t *testing.T) {
 	script := strings.TrimSuffix(strings.TrimPrefix(unitLine(t, "ExecStartPre"), "-+/bin/sh -c '"), "'")
 	const machine = `cut() { echo "$up"; }; sleep() { up=$((up + 10)); }; systemctl() { "$ntp"; }; timeout() { [ "$up" -ge "$set" ]; }; `
