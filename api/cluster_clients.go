@@ -25,7 +25,7 @@ var clientOperations = []operation{
 	newOperation("POST /v1/clients", operator, "admit-client", "Propose to let a client in", `
 Only its key counts. The client makes its own certificate, and renews its key every few days until the end that you
 give.`, (*API).admitClient).withStatusCreated(),
-	newOperation("POST /v1/clients/renewals", verifier|enroller|helpdesk|auditor, renewClientOperation, "Put a new key in the place of yours",
+	newOperation("POST /v1/clients/renewals", verifier|enroller|helpdesk|auditor, renewClientOperation, "Replace this client's key",
 		`
 Ask over a connection with the old key, which works for ten more minutes. The function KeepRenewed of the Go client does
 this every day. For 30 days after its expiry, a key that is neither suspended nor replaced can still do this, and nothing else.

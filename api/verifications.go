@@ -34,8 +34,8 @@ If you began a sign-in, always send its id in `+"`sign_in`"+`. Without it, the c
 owner doesn't count.
 
 Two proofs have the outcome done instead of accepted, because nobody has checked a password. For password_and_code, check the password
-yourself: it has password_length bytes. A sign-in with the purpose password_reset gives a grant. After a
-passkey, entry is then that of the signature and not of the grant, so that its receipt has the challenge.
+yourself: it has password_length bytes. A sign-in with the purpose password_reset gives a grant. If a passkey
+finished that sign-in, entry names the log entry of the signature and not that of the grant, so that its receipt has the challenge.
 
 A ticket says nothing about the person, and is never accepted: it lets several front-ends use a value of their own only once.`, (*API).verify),
 	newOperation("GET /v1/accounts/{account}/receipts/{entry}", verifier|enroller, "get-receipt", "Prove that an entry is in the log", `

@@ -52,9 +52,9 @@ func (c *Client) DecideSignIn(ctx context.Context, account, id string, r wire.De
 // right or wrong. That isn't charged. If you began a sign-in, always send its id in `sign_in`. Without it, the code is
 // checked on its own, and a denial by the owner doesn't count. Two proofs have the outcome done instead of accepted,
 // because nobody has checked a password. For password_and_code, check the password yourself: it has password_length
-// bytes. A sign-in with the purpose password_reset gives a grant. After a passkey, entry is then that of the signature
-// and not of the grant, so that its receipt has the challenge. A ticket says nothing about the person, and is never
-// accepted: it lets several front-ends use a value of their own only once.
+// bytes. A sign-in with the purpose password_reset gives a grant. If a passkey finished that sign-in, entry names the
+// log entry of the signature and not that of the grant, so that its receipt has the challenge. A ticket says nothing
+// about the person, and is never accepted: it lets several front-ends use a value of their own only once.
 func (c *Client) Verify(ctx context.Context, account string, r wire.Verification) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/verifications", r, account)
 }
@@ -349,10 +349,10 @@ func (c *Client) AdmitClient(ctx context.Context, r wire.ClientRequest) (*wire.P
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/clients", r)
 }
 
-// RenewClient puts a new key in the place of yours. Ask over a connection with the old key, which works for ten more
-// minutes. The function KeepRenewed of the Go client does this every day. For 30 days after its expiry, a key that is
-// neither suspended nor replaced can still do this, and nothing else. If no answer came and the old key is refused,
-// send the same request with the new key: a success says that the renewal was done.
+// RenewClient replaces this client's key. Ask over a connection with the old key, which works for ten more minutes. The
+// function KeepRenewed of the Go client does this every day. For 30 days after its expiry, a key that is neither
+// suspended nor replaced can still do this, and nothing else. If no answer came and the old key is refused, send the
+// same request with the new key: a success says that the renewal was done.
 func (c *Client) RenewClient(ctx context.Context, r wire.ClientRenewal) (*wire.Client, error) {
 	return ask[wire.Client](ctx, c, "POST", "/v1/clients/renewals", r)
 }

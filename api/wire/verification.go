@@ -40,14 +40,17 @@ type Answer struct {
 	// over. running: a recovery is under way and was not changed. evidence_needed: a
 	// recovery has no evidence yet. New values can be added: treat an unknown one as a refusal.
 	Outcome string `json:"outcome" enum:"accepted,done,sent,wrong,spent,expired,locked,too_soon,limit,ended,running,evidence_needed"`
-	// The index of the entry in the key-usage log. Absent if nothing changed. Attempts on a locked account can share an entry.
+	// The index of the entry in the key-usage log. Absent if nothing changed. Attempts on a locked account, and repetitions of a
+	// refused code, can share an entry.
 	Entry int64 `json:"entry,omitzero" example:"4711"`
 	// When to try again. Absent if waiting doesn't help.
 	RetryAt time.Time `json:"retry_at,omitzero"`
 	// An earlier request with the same Idempotency-Key got this answer. Nothing was charged.
 	Replayed bool `json:"replayed,omitzero"`
-	// How strong the accepted proof is. The weakest is named first. Absent for an app password, so compare it with the
-	// values that you accept.
+	// The scheme that protects the account, weakest first. password: protection is off or pending, but the proof was checked
+	// all the same. two_step: two-step verification is on, and the proof is a code that was sent to a phone, or the recovery
+	// key. two_factor: two-factor protection is on, or the account is keys only. Absent for an app password, so compare it
+	// with the values that you accept.
 	Assurance string `json:"assurance,omitzero" enum:"password,two_step,two_factor"`
 	// How the person proved it. otp: a code that an app, a token or a device computed. push: the code that a device got when it
 	// allowed the sign-in. phone: a code that was sent by text or voice. Only passkey resists phishing. New values can be added.

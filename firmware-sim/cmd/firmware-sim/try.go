@@ -44,6 +44,7 @@ another terminal, in this directory:
   verify() { curl -K %[4]s/demo/curl -H "Idempotency-Key: $RANDOM-$RANDOM" --json "{\"code\":\"$code\"}" "https://$1/v1/accounts/%[2]s/verifications"; }
 
 # A code is accepted once in the whole cluster. The second and the third answer are "spent".
+# The first has the assurance "password", because the account's two-factor protection is off.
   verify %[5]s
   verify %[5]s
   verify %[6]s
@@ -56,7 +57,8 @@ another terminal, in this directory:
   code=$(new)
   for node in %[8]s; do verify $node; done
 
-# Every answer has an entry in the signed key-usage log. You can verify an entry, or the whole log, without a network.
+# Every answer names an entry in the signed key-usage log. Repeated refusals share one.
+# You can verify an entry, or the whole log, without a network.
   jo() { %[9]s/strongroom "$@" --client-config %[4]s/demo/auditor.toml; }
   jo log entries --limit 4 --output json
   jo audit policy >%[4]s/demo/policy
