@@ -107,7 +107,7 @@ type leaving struct {
 
 func (m leaving) StateSigners(r cluster.Reader) (map[string]func(text, signature []byte) bool, error) {
 	signers, err := m.signing.StateSigners(r)
-	if strings.Contains(string(debug.Stack()), "leadAdd") {
+	if strings.Contains(string(debug.Stack()), "(*Raft).addMember") {
 		if look := m.look.Swap(nil); look != nil {
 			(*look)()
 		}

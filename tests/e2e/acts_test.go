@@ -104,7 +104,11 @@ func TestEveryActHasAnEntry(t *testing.T) {
 		t.Errorf("deleting an account without its owner: %+v, %v", a, err)
 	}
 	proved := alice.Proved(phone)
-	proved.Remove(0, alice.Read(0).Credentials[0].ID) // the imported seed: removing the phone would end its proof
+	for _, k := range alice.Read(0).Credentials {
+		if k.Kind == wire.KindAuthenticator { // removing the phone would end its proof
+			proved.Remove(0, k.ID)
+		}
+	}
 	proved.Delete(1)
 	act("change-password done - "+id, "change-password-for-security done - "+id, "remove-credential done * -",
 		"delete-account not-yet - -", "cancel-removal done - -", "delete-account done - -")

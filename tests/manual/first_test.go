@@ -91,7 +91,7 @@ func blocks(t *testing.T, section, language string) (all []string) {
 	page, heading, _ := strings.Cut(section, "#")
 	text, err := os.ReadFile("../../appliance/docs/" + page)
 	rig.Check(t, err)
-	_, body, _ := strings.Cut(string(text), "\n## "+heading+"\n")
+	_, body, _ := strings.Cut(string(text), "## "+heading+"\n") // of the second level or below
 	body, _, _ = strings.Cut(body, "\n## ")
 	for _, block := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatch(body, -1) {
 		all = append(all, block[1])
