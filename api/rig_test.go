@@ -75,12 +75,17 @@ func startRig(options ...func(*node.Config)) (*rig, error) {
 	if err != nil {
 		return nil, err
 	}
-	n, _, err := nodetest.Start(context.Background(), dir, append(options, withBodies)...) // until the process ends
+	n, stopNode, err := nodetest.Start(context.Background(), dir, append(options, withBodies)...)
 	if err != nil {
 		return nil, err
 	}
-	r, _, err := serve(n)
-	return r, err
+	softhsm.StopAfterTests(stopNode)
+	r, stopAPI, err := serve(n)
+	if err != nil {
+		return nil, err
+	}
+	softhsm.StopAfterTests(stopAPI)
+	return r, nil
 }
 
 func newRig(t testing.TB) *rig {

@@ -38,12 +38,17 @@ var theRig = sync.OnceValues(func() (*rig, error) {
 		return nil, err
 	}
 	r := &rig{}
-	r.Node, _, err = nodetest.Start(context.Background(), dir, func(c *node.Config) { // until the process ends
+	var stop func() error
+	r.Node, stop, err = nodetest.Start(context.Background(), dir, func(c *node.Config) {
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(r.ahead.Load())) }
 		r.lossy = &lossy{Engine: c.Engine}
 		c.Engine = r.lossy
 	})
-	return r, err
+	if err != nil {
+		return nil, err
+	}
+	softhsm.StopAfterTests(stop)
+	return r, nil
 })
 
 func newRig(t testing.TB) *rig {

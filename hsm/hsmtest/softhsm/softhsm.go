@@ -16,7 +16,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"strongroom.internal/hsm"
@@ -55,7 +57,29 @@ func Run(m *testing.M) int {
 	if err := Use(dir); err != nil {
 		panic(err)
 	}
-	return m.Run()
+	code := m.Run()
+	afterTests.Lock()
+	defer afterTests.Unlock()
+	for _, stop := range slices.Backward(afterTests.stops) {
+		if err := stop(); err != nil {
+			fmt.Fprintln(os.Stderr, "stopping what the tests have shared:", err)
+			code = 1
+		}
+	}
+	return code
+}
+
+var afterTests struct {
+	sync.Mutex
+	stops []func() error
+}
+
+// StopAfterTests has Run stop something that tests share, such as a node, before the folders are removed. A node that loses its
+// files ends the process with an error.
+func StopAfterTests(stop func() error) {
+	afterTests.Lock()
+	defer afterTests.Unlock()
+	afterTests.stops = append(afterTests.stops, stop)
 }
 
 // BuildShim builds a module that has SoftHSM's tokens, behaves like those of vendors, and breaks when it is told to:
