@@ -24,8 +24,14 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// bin is where Debian has the server's programs.
-const bin = "/usr/lib/postgresql/15/bin"
+// bin is the folder with the programs of the newest server that is installed, or empty. Debian has one for each major version.
+var bin = func() string {
+	servers, _ := filepath.Glob("/usr/lib/postgresql/[1-9][0-9]/bin/postgres") // sorted
+	if len(servers) == 0 {
+		return ""
+	}
+	return filepath.Dir(servers[len(servers)-1])
+}()
 
 // Server is a server that is started when its first database is asked for. Its zero value is ready; TestMain calls Stop
 // after the tests.
@@ -178,8 +184,8 @@ func (s *Server) url(database string) string {
 // Database makes an empty database and gives its connection string. It skips the test where there is no PostgreSQL.
 func (s *Server) Database(t testing.TB) string {
 	t.Helper()
-	if _, err := os.Stat(filepath.Join(bin, "postgres")); err != nil {
-		t.Skip("no PostgreSQL 15: apt-get install postgresql makes this run")
+	if bin == "" {
+		t.Skip("no PostgreSQL: apt-get install postgresql makes this run")
 	}
 	if s.once.Do(func() { s.failed = s.start() }); s.failed != nil {
 		t.Fatal(s.failed)
