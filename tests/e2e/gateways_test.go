@@ -2,8 +2,14 @@ package e2e
 
 import (
 	"fmt"
+	"net"
 	"strings"
 	"testing"
+	"time"
+
+	"layeh.com/radius"
+	"layeh.com/radius/rfc2865"
+	"layeh.com/radius/rfc2869"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/tests/rig"
@@ -35,21 +41,45 @@ func fullWidth(code string) string {
 	return strings.Map(func(r rune) rune { return r - '0' + '０' }, code)
 }
 
+// unsignedRequest has no Message-Authenticator. Newer versions of radclient add one to each request.
+func unsignedRequest(t *testing.T, name, typed string) *radius.Packet {
+	t.Helper()
+	request := radius.New(radius.CodeAccessRequest, []byte(rig.Secret))
+	rig.Check(t, rfc2865.UserName_SetString(request, name))
+	rig.Check(t, rfc2865.UserPassword_SetString(request, typed))
+	return request
+}
+
 func TestAnOlderGatewayIsAnsweredOnceItIsExempt(t *testing.T) {
 	x := tenant(t)
 	ann := x.Person()
 	code := rig.Oathtool(t, ann.Import(), "--totp")
 	strict := x.Radius(anyPort, loopback+`accepts = ["code"]`)
-	rig.Shell(t, "", fmt.Sprintf("! echo '%s' | radclient -r 1 -t 0.1 %s auth %s", login(ann.Account, code), strict.Server, rig.Secret))
+	gateway, err := net.Dial("udp", strict.Server)
+	rig.Check(t, err)
+	defer gateway.Close()
+	packet, err := unsignedRequest(t, ann.Account, code).Encode()
+	rig.Check(t, err)
+	_, err = gateway.Write(packet)
+	rig.Check(t, err)
 	strict.Await(`from 127.0.0.1, without Message-Authenticator \(see require_message_authenticator\)`)
+	rig.Check(t, gateway.SetReadDeadline(time.Now().Add(100*time.Millisecond)))
+	if n, err := gateway.Read(packet); err == nil {
+		t.Errorf("a request without Message-Authenticator got the answer %x", packet[:n])
+	}
 	contains(t, "the log", strict.Said(), warning)
 
 	exempt := x.Radius(anyPort, `listen_accounting = "127.0.0.1:0"`+"\n"+loopback+`accepts = ["code"]
 require_message_authenticator = false
 acknowledge_accounting = true
 gateway_checks_password = true`)
-	contains(t, "the code", exempt.Send("auth", login(ann.Account, code[:3]+"-"+code[3:]+" ")), accept, "Message-Authenticator")
-	contains(t, "the code again", exempt.Send("auth", login(ann.Account, code)), reject, "Message-Authenticator")
+	for _, c := range []struct{ typed, want string }{{code[:3] + "-" + code[3:] + " ", accept}, {code, reject}} {
+		answer, err := radius.Exchange(rig.Deadline(t, rig.Patience), unsignedRequest(t, ann.Account, c.typed), exempt.Server)
+		rig.Check(t, err)
+		if answer.Code.String() != c.want || rfc2869.MessageAuthenticator_Get(answer) == nil {
+			t.Errorf("%q: %v with %v, want %s with a Message-Authenticator", c.typed, answer.Code, answer.Attributes, c.want)
+		}
+	}
 	contains(t, "accounting", exempt.Send("acct", "Acct-Status-Type = Start"), "Accounting-Response")
 	exempt.Server = exempt.Await(`(?s)listening.*listening: address="?([0-9.:]+)"?\n`)
 	contains(t, "accounting on its own port", exempt.Send("acct", "Acct-Status-Type = Stop"), "Accounting-Response")
