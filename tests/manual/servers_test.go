@@ -61,11 +61,20 @@ func newServers(t *testing.T, isReal bool) servers {
 	}
 	rig.Shell(t, s.dir, `for key in host user; do ssh-keygen -q -N '' -t ed25519 -f $key; done; echo "* $(cat host.pub)" >known_hosts`)
 	rig.Write(t, s.dir+"/sshd_config", fmt.Sprintf("HostKey %s/host\nAuthorizedKeysFile %[1]s/user.pub\nStrictModes no\nLogLevel ERROR\n"+
-		"SetEnv PATH=/run/bin:/usr/sbin:/usr/bin\n", s.dir))
-	// .ci/install-debian unpacks sshd.
+		"SetEnv PATH=/run/bin:/usr/sbin:/usr/bin\n", s.dir)+sshdPartSettings(checkout+"/bin"))
 	rig.Write(t, s.dir+"/ssh_config", fmt.Sprintf("ProxyCommand %s/enter %%h %s/bin/sshd -i -e -f %[1]s/sshd_config\nIdentityFile %[1]s/user\n"+
 		"IdentitiesOnly yes\nIdentityAgent none\nUserKnownHostsFile %[1]s/known_hosts\nBatchMode yes\n", s.dir, checkout))
 	return s
+}
+
+// sshdPartSettings name the programs into which newer versions of sshd are split. .ci/install-debian unpacks all into one folder.
+func sshdPartSettings(bin string) (settings string) {
+	for key, program := range map[string]string{"SshdSessionPath": bin + "/sshd-session", "SshdAuthPath": bin + "/sshd-auth"} {
+		if _, err := os.Stat(program); err == nil {
+			settings += key + " " + program + "\n"
+		}
+	}
+	return settings
 }
 
 // file is the path here of a file in a server's /etc/strongroom.
