@@ -3,7 +3,9 @@
 //
 // pam_exec can't do this: after pam_unix it passes the password on, and doesn't ask again. A module in Go can't either: its
 // threads don't survive the fork of sshd.
-#define _GNU_SOURCE
+//
+// _GNU_SOURCE would make sscanf need glibc 2.38, and a module that was built on Debian 13 wouldn't load on Debian 12.
+#define _DEFAULT_SOURCE
 #include <errno.h>
 #include <fcntl.h>
 #include <security/pam_ext.h>
