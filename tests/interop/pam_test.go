@@ -83,6 +83,42 @@ func TestPAMOptionsAndMessages(t *testing.T) {
 	check("", "", nil, "Try again later")
 }
 
+// The settings for users and their mailboxes, whose syntax has changed with Dovecot 2.4.
+const (
+	dovecot23Mailboxes = `mail_location = maildir:%s/mail/%%u
+passdb {
+  driver = pam
+}
+userdb {
+  driver = static
+  args = uid=mail gid=mail allow_all_users=yes
+}
+`
+	dovecot24Mailboxes = `dovecot_config_version = 2.4.0
+dovecot_storage_version = 2.4.0
+mail_driver = maildir
+mail_path = %s/mail/%%{user}
+passdb pam {
+}
+userdb static {
+  allow_all_users = yes
+  fields {
+    uid = mail
+    gid = mail
+  }
+}
+`
+)
+
+// dovecotMailboxes are those settings for the installed version.
+func (s *site) dovecotMailboxes() string {
+	s.t.Helper()
+	if strings.HasPrefix(rig.Shell(s.t, "", "dovecot --version"), "2.3.") {
+		return fmt.Sprintf(dovecot23Mailboxes, s.dir)
+	}
+	return fmt.Sprintf(dovecot24Mailboxes, s.dir)
+}
+
 // dovecot starts an IMAP server with Debian's defaults for PAM, and returns how to log in there as ann.
 func (s *site) dovecot(pam, more string) (login func(password string) (said string, in bool)) {
 	s.t.Helper()
@@ -90,14 +126,13 @@ func (s *site) dovecot(pam, more string) (login func(password string) (said stri
 	address := rig.FreeAddress(s.t)
 	rig.Check(s.t, os.MkdirAll(s.dir+"/mail", 0o700))
 	rig.Shell(s.t, s.dir, "chown mail: mail")
-	config := rig.Write(s.t, s.dir+"/dovecot.conf", fmt.Sprintf(`base_dir = %s/run
+	config := rig.Write(s.t, s.dir+"/dovecot.conf", s.dovecotMailboxes()+fmt.Sprintf(`base_dir = %s/run
 state_dir = %[1]s/state
 log_path = /dev/stderr
 listen = 127.0.0.1
 protocols = imap
 ssl = no
 auth_failure_delay = 0
-mail_location = maildir:%[1]s/mail/%%u
 first_valid_uid = 1
 service anvil {
   unix_listener anvil-auth-penalty {
@@ -108,13 +143,6 @@ service imap-login {
   inet_listener imap {
     port = %s
   }
-}
-passdb {
-  driver = pam
-}
-userdb {
-  driver = static
-  args = uid=mail gid=mail allow_all_users=yes
 }
 `, s.dir, strings.TrimPrefix(address, "127.0.0.1:"))+more)
 	rig.Start(s.t, "unshare", s.withPAM("dovecot", "-F", "-c", config)...)
