@@ -152,8 +152,8 @@ year: install-interop go-version ## Run nodes and clients for a year under a shi
 	$(IN_MEMORY) go test -count=1 -v -timeout 20m $(TESTFLAGS) ./tests/interop/year
 
 .PHONY: debian
-debian: install-debian go-version ## Install, use, upgrade and purge the package on new Debian machines; needs root
-	go test -count=1 -v -timeout 30m $(TESTFLAGS) ./tests/debian
+debian: install-debian go-version ## Install, use, upgrade and purge the package on new machines with Debian 12 and 13; needs root
+	go test -count=1 -v -timeout 60m $(TESTFLAGS) ./tests/debian
 
 .PHONY: verify-hard
 verify-hard: install-run go-version ## Break nodes in thousands of ways, plant faults in the code, and write tests/REPORT.md; takes an hour

@@ -9,29 +9,43 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// lab is a machine with a cluster, where root is its operator.
-func lab(t *testing.T, more string) *machine {
-	m := boot(t, "lab")
+// bootLab starts a machine with a cluster, where root is its operator.
+func (r release) bootLab(t *testing.T, more string) *machine {
+	m := r.boot(t, "lab")
 	m.install(more)
 	m.run(`strongroom setup --lab; cp /var/lib/strongroom/authority.pem .
 		mkdir .config; ln -s /var/lib/strongroom-lab .config/strongroom; ln -s admin.toml .config/strongroom/client.toml`)
 	return m
 }
 
-// follow runs the first blocks of commands on a page. In the place of an editor, it runs sed.
-func (m *machine) follow(page string, blocks int, edit string) {
+// pageCommands are the blocks of commands on a page, for the lab. In the place of an editor, they run sed.
+func (m *machine) pageCommands(page, edit string) (blocks []string) {
 	m.t.Helper()
 	text, err := os.ReadFile("../../appliance/docs/" + page)
 	rig.Check(m.t, err)
-	here := strings.NewReplacer("acme", "lab", "admit", "admit --yes", "radius check", "radius check --offline",
-		"editor", `sed -i '/^nodes/s/\[.*/["127.0.0.1:7300"]/; `+edit+"'")
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(text), blocks) {
-		m.run(here.Replace(block[1]))
+	here := strings.NewReplacer("acme", "lab", "admit", "admit --yes", "policy set", "policy set --yes", "radius check", "radius check --offline",
+		"editor", editor(edit))
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+		blocks = append(blocks, here.Replace(block[1]))
+	}
+	return blocks
+}
+
+// editor is a command that gives a connector's configuration the lab's node, and makes more edits with sed.
+func editor(edit string) string { return `sed -i '/^nodes/s/\[.*/["127.0.0.1:7300"]/; ` + edit + "'" }
+
+// follow runs the first blocks of commands on a page.
+func (m *machine) follow(page string, blocks int, edit string) {
+	m.t.Helper()
+	for _, block := range m.pageCommands(page, edit)[:blocks] {
+		m.run(block)
 	}
 }
 
-func TestConnectorsRunAsTheirPagesSay(t *testing.T) {
-	m := lab(t, "")
+func TestConnectorsRunAsTheirPagesSay(t *testing.T) { onEachRelease(t, runConnectors) }
+
+func runConnectors(t *testing.T, r release) {
+	m := r.bootLab(t, "")
 	m.follow("radius.md", 2, "s/192.0.2.10/127.0.0.1/; s/wifi.secret/vpn.secret/; s/ldap[12].acme.example/127.0.0.1/g")
 	m.follow("lemonldap.md", 2, "")
 	m.follow("siem.md", 1, "/^syslog/d; s/^# file/file/")
@@ -44,8 +58,10 @@ func TestConnectorsRunAsTheirPagesSay(t *testing.T) {
 		runuser -u strongroom-radius cat radius/key.pem >/dev/null`)
 }
 
-func TestPAMTakesACodeOnce(t *testing.T) {
-	m := lab(t, "pamtester openssh-server sudo")
+func TestPAMTakesACodeOnce(t *testing.T) { onEachRelease(t, signInThroughPAM) }
+
+func signInThroughPAM(t *testing.T, r release) {
+	m := r.bootLab(t, "pamtester openssh-server sudo")
 	m.follow("pam.md", 1, "")
 	rig.Write(t, m.dir+"/etc/strongroom/pam.toml", strings.ReplaceAll(rig.Block(t, "pam.md", "toml"), "n1.strongroom.example", "127.0.0.1"))
 	rig.Write(t, m.dir+"/etc/pam.d/test", rig.Block(t, "pam.md", "pam"))

@@ -1,6 +1,7 @@
-// Package debian installs the package on new Debian 12 machines: containers that boot systemd, without a network. It needs root.
+// Package debian installs the package on new machines with Debian 12 and 13: containers that boot systemd, without a network.
+// It needs root. Wherever the package was built, it has to run on both.
 //
-// To save time, STRONGROOM_DEB can name a package, and STRONGROOM_ROOT a folder that keeps the result of debootstrap.
+// To save time, STRONGROOM_DEB can name a package, and STRONGROOM_ROOT a folder that keeps the results of debootstrap.
 package debian
 
 import (
@@ -45,12 +46,26 @@ func packages(t *testing.T) string {
 		sed -i '/^Version/s/$/.1/' $work/next/DEBIAN/control; dpkg-deb -Znone -b $work/next $path/next.deb`)
 }
 
-// root is Debian with the dependencies of the package. The programs that tests add are downloaded, and not installed.
-func root(t *testing.T) string {
-	return once(t, cmp.Or(os.Getenv("STRONGROOM_ROOT"), work+"/root"), `
+// release is the code name of a release of Debian.
+type release string
+
+var releases = []release{"bookworm", "trixie"}
+
+// onEachRelease runs a test once for each release.
+func onEachRelease(t *testing.T, test func(*testing.T, release)) {
+	for _, r := range releases {
+		t.Run(string(r), func(t *testing.T) { test(t, r) })
+	}
+}
+
+// root is the release with the dependencies of the package. The programs that tests add are downloaded, and not installed.
+func (r release) root(t *testing.T) string {
+	return once(t, filepath.Join(cmp.Or(os.Getenv("STRONGROOM_ROOT"), work), string(r)), `
 		needed=$(sed -n '/^Depends/{s/^Depends//; s/([^)]*)//g; s/[: ]//gp}' appliance/package/debian/control)
-		debootstrap --variant=minbase --include=systemd-sysv,dbus,$needed bookworm $path
-		chroot $path apt-get install -y -d --no-install-recommends pamtester openssh-server sudo swtpm`)
+		rm -rf $path.partial; mkdir -p $path.partial
+		debootstrap --variant=minbase --include=systemd-sysv,dbus,login,$needed `+string(r)+` $path.partial
+		chroot $path.partial apt-get install -y -d --no-install-recommends pamtester openssh-server sudo swtpm slapd
+		mv $path.partial $path`)
 }
 
 // machine is a running container.
@@ -61,9 +76,9 @@ type machine struct {
 }
 
 // boot starts a new machine. It has the packages in /mnt.
-func boot(t *testing.T, name string) *machine {
+func (r release) boot(t *testing.T, name string) *machine {
 	m := &machine{t: t, dir: filepath.Join(t.TempDir(), name)}
-	rig.Shell(t, "", fmt.Sprintf("cp -a %s %s; echo %s >%[2]s/etc/hostname", root(t), m.dir, name))
+	rig.Shell(t, "", fmt.Sprintf("cp -a %s %s; echo %s >%[2]s/etc/hostname", r.root(t), m.dir, name))
 	nspawn := []string{"systemd-nspawn", "--boot", "--directory", m.dir, "--private-network", "--register=no", "--bind-ro", packages(t) + ":/mnt"}
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
 		nspawn = append([]string{"sh", "-ec", ownGroups(t, name) + `exec "$@" --keep-unit`, "sh"}, nspawn...)

@@ -39,8 +39,10 @@ func TestTwoBuildsHaveTheSameBytes(t *testing.T) {
 const traces = `cat /etc/passwd /etc/group; cat /proc/[0-9]*/comm 2>/dev/null | grep strongroom || true
 	find / /run -xdev \( -path /var/lib/dpkg -o -path '/var/*/apt' -o -path /var/log/journal -o -path /run/systemd -o -path /var/cache \) -prune -o -print | sort`
 
-func TestFromTheInstallationToThePurge(t *testing.T) {
-	m := boot(t, "lab")
+func TestFromTheInstallationToThePurge(t *testing.T) { onEachRelease(t, installUpgradeAndPurge) }
+
+func installUpgradeAndPurge(t *testing.T, r release) {
+	m := r.boot(t, "lab")
 	before, began := m.run(traces), time.Now()
 	m.install("")
 	said := m.run("strongroom setup --lab")
@@ -92,8 +94,10 @@ func (m *machine) enrol(said, account string) {
 }
 
 // The tarball has the folder usr of the package.
-func TestTheFilesWorkWithoutDpkg(t *testing.T) {
-	m := boot(t, "tarball")
+func TestTheFilesWorkWithoutDpkg(t *testing.T) { onEachRelease(t, installTarball) }
+
+func installTarball(t *testing.T, r release) {
+	m := r.boot(t, "tarball")
 	commands := rig.Block(t, "install.md", "sh")
 	tarball := regexp.MustCompile(`strongroom_\S+\.tar\.gz`).FindString(commands)
 	m.run("dpkg-deb --fsys-tarfile /mnt/strongroom.deb | gzip -1 >" + tarball + "\n" + commands + "strongroom setup --lab")

@@ -34,7 +34,11 @@ func connect(t *testing.T, machines []*machine) {
 }
 
 func TestThreeMachinesAreSetUpAndUpgradedAtOnce(t *testing.T) {
-	all := []*machine{boot(t, "n1"), boot(t, "n2"), boot(t, "n3")}
+	onEachRelease(t, setUpAndUpgradeThreeMachines)
+}
+
+func setUpAndUpgradeThreeMachines(t *testing.T, r release) {
+	all := []*machine{r.boot(t, "n1"), r.boot(t, "n2"), r.boot(t, "n3")}
 	connect(t, all)
 	first := all[0]
 	first.install("openssh-client")
@@ -83,8 +87,10 @@ func TestThreeMachinesAreSetUpAndUpgradedAtOnce(t *testing.T) {
 }
 
 // A container has no /dev/tpmrm0, so the test types the paths of two TPMs in software.
-func TestAMachineWithATPMIsSetUp(t *testing.T) {
-	m := boot(t, "n1")
+func TestAMachineWithATPMIsSetUp(t *testing.T) { onEachRelease(t, setUpWithTPM) }
+
+func setUpWithTPM(t *testing.T, r release) {
+	m := r.boot(t, "n1")
 	m.install("openssh-client swtpm")
 	m.run(newOperator + `; ssh-keygen -q -N passphrase -t ecdsa -b 256 -f approval
 		for name in node safe; do
