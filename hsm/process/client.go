@@ -72,7 +72,12 @@ type connection struct {
 	// waiting are the callers, by the ID of their request. It is nil once the process is gone.
 	waiting map[uint64]chan response
 	ended   chan struct{}
+	// hasFingerprints is that of the process's first status report. It is set before the connection becomes the current one.
+	hasFingerprints bool
 }
+
+// earlierReleaseReason says why a process without fingerprint keys is of no use.
+const earlierReleaseReason = "its process runs an earlier release: run `systemctl restart strongroom-module`"
 
 // Open starts the process and waits until its module is open. Errors are those of opening a module: hsm.ErrGone, ErrPIN
 // and ErrUnfit.
@@ -196,6 +201,7 @@ func (c *Client) connect(ctx context.Context) (*connection, error) {
 		<-l.ended
 		return nil, err
 	}
+	l.hasFingerprints = said.HasFingerprints
 	c.mu.Lock()
 	c.current = l
 	c.mu.Unlock()
@@ -236,7 +242,7 @@ func (c *Client) applyStatusReport(n *statusReport) {
 	}
 	if !n.HasFingerprints && n.State.Status == hsm.Ready {
 		n.State.Status = hsm.Gone
-		n.State.Reason = "its process runs an earlier release: run `systemctl restart strongroom-module`"
+		n.State.Reason = earlierReleaseReason
 	}
 	c.setState(n.State)
 }
@@ -294,6 +300,10 @@ func (c *Client) call(ctx context.Context, name string, q, a any) error {
 }
 
 func (c *Client) callOn(ctx context.Context, l *connection, name string, q, result any) error {
+	// Such a process would ignore the key, and answer with a MAC under the pepper. Its other calls work, so the node can say what is wrong.
+	if m, isMatch := q.(matchRequest); isMatch && m.Attempt.TypedKey != 0 && !l.hasFingerprints {
+		return fmt.Errorf("%w: %s", hsm.ErrGone, earlierReleaseReason)
+	}
 	raw, err := encode(q)
 	if err != nil {
 		return err
