@@ -163,3 +163,28 @@ func TestOnlyPlainCodesHaveFingerprintsOutsideTheHardware(t *testing.T) {
 		}
 	}
 }
+
+// A gateway may send one code to several nodes at once. Each takes it for right, and all but the first find it spent.
+func TestCodeThatAnotherNodeHasJustSpentCountsOnce(t *testing.T) {
+	r := newKeyChangeRig(t)
+	r.changeKey(t, 1)
+	for _, inSignIn := range []bool{false, true} {
+		o := r.owner(t, wire.Policy{TellSpent: true})
+		proofs := slices.Repeat([]wire.Verification{{Code: o.code(0)}}, 3)
+		for i := 0; inSignIn && i < len(proofs); i++ {
+			signIn, err := o.BeginSignIn(t.Context(), o.name, wire.NewSignIn{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			proofs[i].SignIn = signIn.ID
+		}
+		o.account(t) // the node that is cut off knows this state
+		r.engine.cutOff(func() { expect(t, wire.Accepted)(o.Verify(t.Context(), o.name, proofs[0])) })
+		for _, proof := range proofs[1:] {
+			expect(t, wire.Spent)(o.Verify(t.Context(), o.name, proof))
+		}
+		if failures := o.account(t).Failures; failures != 1 {
+			t.Errorf("in a sign-in: %t. One spent code has counted %d times", inSignIn, failures)
+		}
+	}
+}

@@ -37,6 +37,7 @@ const (
 	levelRemembersCalls        = 5 // SignIn.Called
 	levelNoticeDetails         = 5 // notice_details.go
 	levelPeople                = 5 // person.go
+	levelSpentCodeCountsOnce   = 5 // also if several nodes took it for right at the same moment
 
 	// LevelWebApps is the level of credential_web.go. From it on, a node may set Credential.Push, Credential.Locked,
 	// UpdateDevice.Push, UpdateDevice.ClearPush and WebPolicy.

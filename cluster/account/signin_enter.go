@@ -133,6 +133,9 @@ func (q *Enter) decide(p Policy, s *State, c *Command) Decision {
 		a.credential, a.clusterKey, a.subject = m.Channel, CodeKey, s.SignIns[i].ID
 		return q.completeSignIn(p, s, n, c, a, i, m.Channel)
 	}
+	if outcome == Spent && s.needsRepeatMAC(p, q.Repeat, q.Matches) {
+		return staleDecision
+	}
 	n.chargeFailure(s.attemptCost("")+s.countLiveCodes(q.SignIn, n.Time)*costPerCode[CodeDigits], n.Time)
 	repeat := p.Level < levelWrongCodeCountsOnce && q.Combined && len(q.Repeat) > 0
 	if repeat {

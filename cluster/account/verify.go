@@ -83,6 +83,9 @@ func (q *Verify) decide(p Policy, s *State, c *Command) Decision {
 	n.chargeFailure(s.attemptCost(q.Device), n.Time)
 	for _, m := range q.Matches {
 		if i := s.credentialIndexOfMatch(q.Device, m, c.Time); i >= 0 {
+			if s.needsRepeatMAC(p, q.Repeat, q.Matches) {
+				return staleDecision
+			}
 			return recordWrongCode(p, n, c, verdict{outcome: Spent, key: &s.Credentials[i], macs: q.MACs}, q.Repeat)
 		}
 	}

@@ -38,6 +38,13 @@ func (s *State) Repeated(repeat []byte, now Time) bool {
 // lacksRepeatMAC reports that a text may repeat a wrong one, and that the node hasn't computed the MAC that would tell.
 func (s *State) lacksRepeatMAC(repeat []byte) bool { return len(repeat) == 0 && len(s.WrongTexts) > 0 }
 
+// needsRepeatMAC reports that a code was spent after the node had compared it. The node took it for right, and so computed no MAC.
+// It has to evaluate again: otherwise, the code isn't remembered, and its next repetition is charged too.
+func (s *State) needsRepeatMAC(p Policy, repeat []byte, matches []Match) bool {
+	isAcceptable := func(m Match) bool { return s.Acceptable(m, "") }
+	return p.Level >= levelSpentCodeCountsOnce && len(repeat) == 0 && !slices.ContainsFunc(matches, isAcceptable)
+}
+
 // refuseRepeatedText refuses a text that is Repeated. The attempt is counted, and has the entry of the first one. The text becomes the
 // newest, so that typos don't push it out.
 func refuseRepeatedText(s *State, repeat []byte, macs uint32) Decision {
