@@ -12,7 +12,6 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/machine"
 	firmwaresim "strongroom.internal/firmware-sim"
-	"strongroom.internal/tests/long"
 	"strongroom.internal/tests/rig"
 )
 
@@ -20,21 +19,7 @@ import (
 // that again when it is too late.
 func TestARollingUpgrade(t *testing.T) {
 	t.Parallel() // it has a rack of its own
-	next, err := firmwaresim.TestBinary(rig.Deadline(t, 2*rig.Patience))
-	rig.Check(t, err)
-	m := manual{programs: t.TempDir()}
-	m.program = filepath.Join(m.programs, "strongroom")
-	older := filepath.Join(m.programs, "strongroom-old")
-	releaseBefore(t, next, older)
-	rig.Check(t, os.WriteFile(filepath.Join(m.programs, "strongroom-new"), fmt.Appendf(nil, "#!/bin/sh\nexec '%s' \"$@\"\n", next), 0o700))
-	rig.Check(t, os.Symlink(older, m.program))
-	m.r = rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Binary: m.program})
-	level := func(ctx context.Context) uint32 {
-		c, err := m.r.Operator.GetCluster(ctx)
-		rig.Check(t, err)
-		return c.FeatureLevel
-	}
-
+	m := openEarlierRack(t, imitateReleaseBefore)
 	x := m.r.Tenant(t)
 	load := busy(t, x, careful(x), careful(x), owner(x))
 	leader := m.r.Leader(t)
@@ -47,39 +32,21 @@ func TestARollingUpgrade(t *testing.T) {
 			rig.Check(t, c.AwaitReady(rig.Deadline(t, rig.Patience)))
 			m.follow(t, "Each node", c)
 		}
-		if now := level(t.Context()); node != leader && now >= machine.Known {
+		if now := m.readLevel(t); node != leader && now >= machine.Known {
 			t.Errorf("the feature level is %d, and a node doesn't know it", now)
 		}
 	}
-	rig.Eventually(t, func(ctx context.Context) error {
-		if now := level(ctx); now != machine.Known {
-			return fmt.Errorf("the feature level is %d", now)
-		}
-		return nil
-	})
+	m.awaitNewLevel(t)
 	load.await(20)
 	t.Logf("%d codes were answered meanwhile", len(load.end()))
 
-	c := m.r.Chassis[0]
-	err = m.try(t, "Go back", c)
-	if err == nil || !strings.Contains(err.Error(), "exit status 78") && !long.Run() {
-		t.Errorf("a node with the level %d was started with the release before: %v", machine.Known, err)
-	}
-	t.Log(err)
-	m.follow(t, "Each node", c)
+	m.goBackTooLate(t, m.r.Chassis[0])
 }
 
-// releaseBefore makes the program of the release before. In a long run, that is release 1.5.0.
-// Otherwise it is this program, with a lower level.
-func releaseBefore(t *testing.T, next, path string) {
+// imitateReleaseBefore writes a script that runs this program with a lower level. TestInteropUpgradeFromTheLastRelease has the real one.
+func imitateReleaseBefore(t *testing.T, path string) {
 	t.Helper()
-	const commit = "4425d11"
-	if long.Run() && exec.Command("git", "cat-file", "-e", commit).Run() == nil {
-		rig.Shell(t, "..", fmt.Sprintf(`dir=%q; ./checkout %s "$dir"; go build -C "$dir" -tags failpoints -o %q ./appliance/cmd/strongroom`,
-			t.TempDir(), commit, path))
-		return
-	}
-	script := fmt.Sprintf("#!/bin/sh\nSTRONGROOM_KNOWN=%d exec '%s' \"$@\"\n", machine.Known-1, next)
+	script := fmt.Sprintf("#!/bin/sh\nSTRONGROOM_KNOWN=%d exec '%s' \"$@\"\n", machine.Known-1, rig.Binary(t))
 	rig.Check(t, os.WriteFile(path, []byte(script), 0o700))
 }
 
@@ -103,6 +70,51 @@ type manual struct {
 	r        *rig.Rack
 	programs string // the folder with both releases
 	program  string // that the nodes start
+}
+
+// The files of both releases in manual.programs, as the page names them.
+const oldProgram, newProgram = "strongroom-old", "strongroom-new"
+
+// openEarlierRack powers up a rack of the release before, whose program writeProgram makes.
+func openEarlierRack(t *testing.T, writeProgram func(t *testing.T, path string)) *manual {
+	t.Helper()
+	m := &manual{programs: t.TempDir()}
+	m.program = filepath.Join(m.programs, "strongroom")
+	writeProgram(t, filepath.Join(m.programs, oldProgram))
+	rig.Check(t, os.WriteFile(filepath.Join(m.programs, newProgram), fmt.Appendf(nil, "#!/bin/sh\nexec '%s' \"$@\"\n", rig.Binary(t)), 0o700))
+	rig.Check(t, os.Symlink(oldProgram, m.program))
+	m.r = rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Binary: m.program})
+	return m
+}
+
+func (m *manual) readLevel(t *testing.T) uint32 {
+	t.Helper()
+	c, err := m.r.Operator.GetCluster(t.Context())
+	rig.Check(t, err)
+	return c.FeatureLevel
+}
+
+func (m *manual) awaitNewLevel(t *testing.T) {
+	t.Helper()
+	rig.Eventually(t, func(context.Context) error {
+		if level := m.readLevel(t); level != machine.Known {
+			return fmt.Errorf("the feature level is %d", level)
+		}
+		return nil
+	})
+}
+
+// goBackTooLate starts the release before on a node that has the new level, and then the new release again.
+func (m *manual) goBackTooLate(t *testing.T, c *firmwaresim.Chassis) {
+	t.Helper()
+	err := m.try(t, "Go back", c)
+	if err == nil { // it answers /livez before it reads its state
+		err = c.AwaitEnd(rig.Deadline(t, rig.Patience))
+	}
+	if err == nil || !strings.Contains(err.Error(), "exit status 78") {
+		t.Errorf("a node with the level %d was started with the release before: %v", machine.Known, err)
+	}
+	m.follow(t, "Each node", c)
 }
 
 func (m *manual) follow(t *testing.T, section string, c *firmwaresim.Chassis) {

@@ -1,0 +1,137 @@
+//go:build interop
+
+package faults
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/machine"
+	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/rig"
+)
+
+// lastRelease is the commit of 1.6.0.
+const lastRelease = "8915b9c8"
+
+// TestInteropUpgradeFromTheLastRelease follows the manual with the real programs. People sign in all the time: through the API, and
+// through the portals and RADIUS connectors of both releases. No right code is refused, and no code is charged twice.
+func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
+	m := openEarlierRack(t, buildLastRelease)
+	x, earlier := m.r.Tenant(t), filepath.Join(m.programs, oldProgram)
+	users := startUsers(t, x, earlier)
+	defer users.stop()
+	followOn := func(section string, nodes ...*firmwaresim.Chassis) {
+		t.Helper()
+		for _, c := range nodes {
+			m.follow(t, section, c)
+			rig.Check(t, c.AwaitReady(rig.Deadline(t, rig.Patience)))
+			users.awaitTurns(3)
+		}
+	}
+
+	leader := m.r.Leader(t)
+	last, others := m.r.Chassis[leader], []*firmwaresim.Chassis{m.r.Chassis[(leader+1)%3], m.r.Chassis[(leader+2)%3]}
+	m.follow(t, "Upgrade a cluster", nil)
+	users.awaitTurns(3)
+	followOn("Each node", others...)
+
+	// The last node restarts with the earlier release, so it follows a leader of the new one.
+	rig.Check(t, last.PowerOff())
+	giveModuleASocket(t, last)
+	module := startModuleService(t, last, earlier)
+	followOn("Go back", last)
+	followOn("Go back", others...)
+	followOn("Each node", others...)
+	if level := m.readLevel(t); level != machine.Known-1 {
+		t.Fatalf("the feature level is %d, and a node doesn't know it", level)
+	}
+	repeatFirstTries := sendFirstTries(t, x)
+
+	// The operator forgets the module's service. The level rises all the same.
+	rig.Check(t, last.PowerOff())
+	rig.Check(t, last.PowerOn(rig.Deadline(t, rig.Patience)))
+	m.awaitNewLevel(t)
+	expectEarlierModuleRefused(t, x, leader)
+	users.awaitTurns(3)
+	module.Stop()
+	startModuleService(t, last, rig.Binary(t))
+	rig.Check(t, last.AwaitReady(rig.Deadline(t, rig.Patience)))
+
+	repeatFirstTries()
+	users.awaitTurns(20)
+	m.goBackTooLate(t, others[0])
+	users.awaitTurns(3)
+}
+
+// buildLastRelease needs a clone with its history.
+func buildLastRelease(t *testing.T, path string) {
+	t.Helper()
+	rig.Shell(t, "..", fmt.Sprintf(`dir=%q; ./checkout %s "$dir"; go build -C "$dir" -trimpath -o %q ./appliance/cmd/strongroom`,
+		t.TempDir(), lastRelease, path))
+}
+
+// giveModuleASocket has a node that is off expect its module as a service of its own, as the package does.
+func giveModuleASocket(t *testing.T, c *firmwaresim.Chassis) {
+	t.Helper()
+	config, err := os.ReadFile(c.ConfigFile())
+	rig.Check(t, err)
+	rig.Write(t, c.ConfigFile(), strings.Replace(string(config), "[module]\n", fmt.Sprintf("[module]\nsocket = %q\n", c.Dir()+"/socket"), 1))
+}
+
+func startModuleService(t *testing.T, c *firmwaresim.Chassis, program string) *rig.Program {
+	t.Helper()
+	service := rig.Start(t, program, "module", "run", "--config", c.ConfigFile())
+	service.Await("serving")
+	return service
+}
+
+// expectEarlierModuleRefused checks that a node says what to do, and leaves codes to the others. Its module would make their
+// fingerprints under another key, so another node would take a retry for a different request.
+func expectEarlierModuleRefused(t *testing.T, x *rig.Tenant, node int) {
+	t.Helper()
+	rig.Eventually(t, func(ctx context.Context) error {
+		status, err := x.Rack.RunAs(ctx, x.Rack.Rack.Operator(), "", "cluster", "status", "--output", "json")
+		if err == nil && !strings.Contains(status, "systemctl restart strongroom-module") {
+			err = fmt.Errorf("the status doesn't say what to do: %s", status)
+		}
+		return err
+	})
+	if err := x.Rack.Chassis[node].Ready(t.Context()); err == nil || err.Error() != "not ready: module" {
+		t.Errorf("the health of a node with the module of an earlier release: %v", err)
+	}
+	answer, err := x.At(node).Verify(rig.Deadline(t, rig.Patience/20), x.Nobody().Account, wire.Verification{Code: secret("000000")})
+	if err == nil {
+		t.Errorf("a node with the module of an earlier release has judged a code: %s", answer.Outcome)
+	}
+}
+
+// sendFirstTries sends a right code and a wrong one. The function that it returns repeats both at each node.
+func sendFirstTries(t *testing.T, x *rig.Tenant) (repeat func()) {
+	t.Helper()
+	p, code := hotp(x)
+	codes := map[string]string{wire.Accepted: code(0), wire.Wrong: rig.Other(code(1))}
+	entries := map[string]int64{}
+	for _, outcome := range []string{wire.Accepted, wire.Wrong} {
+		entries[outcome] = p.Keyed(outcome).Enter(0, codes[outcome]).Entry
+	}
+	return func() {
+		t.Helper()
+		for node := range x.Rack.Chassis {
+			for outcome, entry := range entries {
+				if again := p.Keyed(outcome).Enter(node, codes[outcome]); again.Outcome != outcome || again.Entry != entry || !again.Replayed {
+					t.Errorf("the retry of a code that was %s in entry %d: %+v", outcome, entry, again)
+				}
+			}
+			p.Enter(node, codes[wire.Wrong]) // as a new request
+		}
+		if failures := p.Read(0).Failures; failures != 1 {
+			t.Errorf("one wrong code has counted %d times", failures)
+		}
+	}
+}
