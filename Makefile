@@ -61,8 +61,14 @@ RACKS := ./tests/faults ./tests/browser ./appliance/cmd/strongroom ./tests/manua
 # The portal and the connectors serve many strangers at once. The packages below these folders count too.
 CONNECTORS := ./appliance/internal/connect ./appliance/internal/httpserver ./api/lemonldap ./api/web
 # They and these packages have most of the concurrency. "make long" gives all others the race detector too, and the nodes.
-RACED = ./cluster ./cluster/internal/peer ./cluster/node ./api ./api/client ./api/radius ./api/siem ./api/demo ./hsm ./hsm/process ./cluster/memo \
+RACED = ./cluster ./cluster/internal/peer ./cluster/node ./api/client ./api/radius ./api/siem ./api/demo ./hsm ./hsm/process ./cluster/memo \
 	./hsm/pkcs11 ./hsm/tpm ./appliance/internal/backups ./appliance/internal/bulk $(filter $(CONNECTORS) $(CONNECTORS:=/%),$(TESTED))
+# Most tests of these packages send one request after the other. The race detector sees those as ordered, and makes them four times as
+# expensive. So only the tests in CONCURRENT get it: they have parallel requests, streams, or work in the background. Each test runs once.
+PARTLY_RACED := ./appliance/internal/frontdoor ./api
+CONCURRENT := $(patsubst %,appliance/internal/frontdoor/%_test.go,site check push sync) \
+	$(patsubst %,api/%_test.go,client_renewal cluster_clients http_guard http_listener http_stream log_public notices signins verifications_guessing)
+CONCURRENT_TESTS = ^($(shell grep -ohP '^func \KTest\w+' $(CONCURRENT) | paste -sd '|'))$$
 # "make test" spares the race detector the arithmetic of TLS, Pebble and Raft's encoding; "make long" doesn't. Without intrinsics, the
 # detector still sees their atomic operations. Pebble's generic code is compiled into our packages too, and then fails checkptr.
 RACE := -race $(foreach p,edwards25519 nistec mlkem bigmod sha3,-gcflags=crypto/internal/fips140/$(p)/...=-race=false) \
@@ -75,11 +81,8 @@ LONG := TestScripts/(keytpm|oldbackup)$$|TestTheWrappingKeyChangesThoughProcesse
 LONG := $(LONG)|TestTheManualBringsAClusterBack
 # Tests keep their files in memory if 4 GB are free there and programs may run from it: they sync thousands of times.
 IN_MEMORY = $(shell findmnt -nb -o AVAIL,OPTIONS /dev/shm 2>/dev/null | awk '$$1 > 4e9 && !/noexec/ { print "TMPDIR=/dev/shm"; exit }')
-GOTEST = $(IN_MEMORY) GOGC=400 go test -vet=off -p $$(($$(nproc) + 1)) -timeout 30m $(if $(findstring -run,$(TESTFLAGS)),,-skip '$(LONG)')
-
-# Most handlers of the portal and the connectors run only in the tests of frontdoor. So these run a second time under the race
-# detector, except for the random histories, which take minutes there.
-RACE_FRONTDOOR = -skip '$(if $(findstring -run,$(TESTFLAGS)),,$(LONG)|)TestRandomHistories' ./appliance/internal/frontdoor
+CHOSEN = $(findstring -run,$(TESTFLAGS))
+GOTEST = $(IN_MEMORY) GOGC=400 go test -vet=off -p $$(($$(nproc) + 1)) -timeout 30m $(if $(CHOSEN),,-skip '$(LONG)')
 
 .PHONY: quick
 quick: install-test go-version ## Run the tests that need no running nodes, without the race detector
@@ -100,10 +103,13 @@ test: install-test go-version ## Also run the tests with real nodes, and those o
 	@dir=$$(mktemp -d); trap 'rm -r "$$dir"' EXIT; chmod 755 "$$dir"; \
 		gcc -O2 -Wall -shared -fPIC -Wl,-z,lazy -o "$$dir/primes.so" tests/primes/primes.c; \
 		export LD_PRELOAD=$$dir/primes.so STRONGROOM_BINARY=$(CURDIR)/bin/test/strongroom; failed=0; \
-		$(GOTEST) -p 2 $(RACE) $(TESTFLAGS) $(RACE_FRONTDOOR) $(RACED) >bin/test/raced.log 2>&1 & \
-		$(GOTEST) $(TESTFLAGS) $(RACKS) $(filter-out $(RACKS) $(RACED),$(TESTED)) | tee bin/test/plain.log || failed=1; \
-		wait $$! || failed=1; cat bin/test/raced.log; echo "The slowest packages:"; \
-		awk -F '\t' '/^(ok|FAIL) *\t/ && $$3 ~ /^[0-9.]+s/ { printf "%6.0f s  %s\n", $$3, $$2 }' bin/test/{plain,raced}.log | sort -rn | sed -n 1,8p; \
+		$(GOTEST) -p 2 $(RACE) $(TESTFLAGS) $(RACED) >bin/test/raced.log 2>&1 & raced=$$!; \
+		{ $(GOTEST) -p 1 $(if $(CHOSEN),,-skip '$(CONCURRENT_TESTS)') $(TESTFLAGS) $(PARTLY_RACED) || failed=1; \
+			$(GOTEST) -p 1 $(RACE) -run '$(CONCURRENT_TESTS)' $(TESTFLAGS) $(PARTLY_RACED) && exit $$failed; \
+		} >bin/test/partly-raced.log 2>&1 & partly=$$!; \
+		$(GOTEST) $(TESTFLAGS) $(RACKS) $(filter-out $(RACKS) $(RACED) $(PARTLY_RACED),$(TESTED)) | tee bin/test/plain.log || failed=1; \
+		wait $$raced || failed=1; wait $$partly || failed=1; cat bin/test/{raced,partly-raced}.log; echo "The slowest packages:"; \
+		awk -F '\t' '/^(ok|FAIL) *\t/ && $$3 ~ /^[0-9.]+s/ { printf "%6.0f s  %s\n", $$3, $$2 }' bin/test/{plain,raced,partly-raced}.log | sort -rn | sed -n 1,8p; \
 		exit $$failed
 
 .PHONY: long
@@ -145,7 +151,7 @@ interop: install-interop go-version ## Have programs of other vendors use and ju
 	STRONGROOM_INTEROP=$(INTEROP) go test -count=1 -v -timeout 40m $(TESTFLAGS) ./tests/interop
 	domain=$$(mktemp -d) && trap 'rm -rf "$$domain"' EXIT && STRONGROOM_SAMBA=$$domain \
 		go test -count=1 -timeout 30m -run Directory $(TESTFLAGS) $$(git grep -l rig.StartCompany -- '*_test.go' | xargs dirname | sort -u | sed 's|^|./|')
-	go test -tags interop -count=1 -v -run Interop $(TESTFLAGS) ./tests/browser ./appliance/internal/workbook ./appliance/internal/frontdoor
+	go test -tags interop -count=1 -v -timeout 30m -run Interop $(TESTFLAGS) ./tests/faults ./tests/browser ./appliance/internal/workbook ./appliance/internal/frontdoor
 
 .PHONY: year
 year: install-interop go-version ## Run nodes and clients for a year under a shifted clock; takes about 3 minutes
