@@ -196,3 +196,16 @@ tests:
           - {labels: '{alertname="StrongroomSyncFails"}', value: 1}
           - {labels: '{alertname="StrongroomPersonHasTwoAccounts"}', value: 1}
           - {labels: '{alertname="StrongroomInvitationsWait"}', value: 1}
+
+  - name: accounts without a person's id page after a day
+    interval: 1m
+    input_series:
+      - {series: 'strongroom_directory_troubles{instance="a", kind="unlinked"}', values: '3x1500'}
+    promql_expr_test:
+      - expr: ALERTS{alertname="StrongroomAccountsUnlinked", alertstate="firing"}
+        eval_time: 23h
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertname="StrongroomAccountsUnlinked", alertstate="firing"})
+        eval_time: 25h
+        exp_samples:
+          - {labels: '{alertname="StrongroomAccountsUnlinked"}', value: 1}

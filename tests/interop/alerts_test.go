@@ -125,6 +125,10 @@ var testedElsewhere = []string{
 	"DiskFills", "AuthorityEnds", "ArchiveBehind", "WitnessFails", "ClockSteps", // they take hours or years: alerts_test.yml, TestTroubleRules
 	"SMSLimitReached", // alerts_test.yml, TestTotalLimitPostponesAndRefills
 	"PushesFail",      // alerts_test.yml, TestEndedSubscriptionIsDeletedAndFailuresAreCounted
+	// alerts_test.yml, TestFaultsOfTheDirectoryShowInLogMetricsAndReadiness
+	"DirectoryServerDown",
+	// alerts_test.yml; TestDirectoryThatIsBrokenSuspendsNobody sees their metric
+	"SyncFails", "MassDeparture", "PersonHasTwoAccounts", "AccountsUnlinked", "InvitationsWait",
 }
 
 // prometheus watches a rack.
