@@ -46,20 +46,19 @@ func (c *call) extendIdempotencyKey(what string) {
 // pathValue is a variable of the path that has no field of its own.
 func (c *call) pathValue(name string) string { return c.r.PathValue(name) }
 
-// schemas has the JSON schemas of all requests and answers. It is only written while rows are made.
-var schemas = huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer)
-
 func init() { huma.ValidateStrictCasing = true }
 
 type requestDecoder struct {
-	schema *huma.Schema // nil: there is nothing to read
+	schema  *huma.Schema  // nil: there is nothing to read
+	schemas huma.Registry // those that schema refers to
 }
 
 func newRequestDecoder(t reflect.Type) requestDecoder {
 	if t == reflect.TypeFor[none]() {
 		return requestDecoder{}
 	}
-	return requestDecoder{schemas.Schema(t, true, t.Name())}
+	schemas := huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer)
+	return requestDecoder{schemas.Schema(t, true, t.Name()), schemas}
 }
 
 // decode fills request, and refuses what its schema doesn't allow. Its errors never have a value that was sent.
@@ -112,7 +111,7 @@ func (q requestDecoder) parseQuery(raw string) (map[string]any, error) {
 		}
 		return nil, nil
 	}
-	properties := schemas.SchemaFromRef(q.schema.Ref).Properties
+	properties := q.schemas.SchemaFromRef(q.schema.Ref).Properties
 	object := make(map[string]any, len(values))
 	for name, v := range values {
 		p := properties[name]
@@ -157,7 +156,7 @@ func (q requestDecoder) validateAgainstSchema(body []byte) error {
 		}
 		// A field that must not be empty must not be null either. If a front-end has lost the id of a sign-in, null would count as
 		// absent, and the code would be checked on its own.
-		if p := schemas.SchemaFromRef(q.schema.Ref).Properties[name]; p != nil && p.MinLength != nil && *p.MinLength == 1 {
+		if p := q.schemas.SchemaFromRef(q.schema.Ref).Properties[name]; p != nil && p.MinLength != nil && *p.MinLength == 1 {
 			return invalidField(name, "must not be null")
 		}
 	}
@@ -165,7 +164,7 @@ func (q requestDecoder) validateAgainstSchema(body []byte) error {
 	defer schemaValidators.Put(c)
 	c.path.Reset()
 	c.result.Reset()
-	huma.Validate(schemas, q.schema, c.path, huma.ModeWriteToServer, object, &c.result)
+	huma.Validate(q.schemas, q.schema, c.path, huma.ModeWriteToServer, object, &c.result)
 	if len(c.result.Errors) == 0 {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"reflect"
 	"strings"
+	"sync"
 	"time"
 
 	"strongroom.internal/cluster/node"
@@ -61,10 +62,11 @@ func newRawOperation[Q any](
 		pattern: pattern, allowed: allowed, name: name, summary: summary, doc: strings.TrimSpace(doc),
 		request: reflect.TypeFor[Q](), answer: reflect.TypeFor[text](), media: media,
 	}
-	q := newRequestDecoder(o.request)
+	// Rows are made at each start of the program, also for a command that serves nothing. So the decoder waits for its first request.
+	decoder := sync.OnceValue(func() requestDecoder { return newRequestDecoder(reflect.TypeFor[Q]()) })
 	o.serve = func(a *API, w http.ResponseWriter, r *http.Request) error {
 		var request Q
-		c, err := q.decode(r, &request)
+		c, err := decoder().decode(r, &request)
 		if err != nil {
 			return err
 		}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"strongroom.internal/api/web"
@@ -30,7 +31,7 @@ var (
 )
 
 // pages has the template "content" of each file page-NAME.html, with the layout. Only their clones are executed.
-var pages = func() map[string]*template.Template {
+var pages = sync.OnceValue(func() map[string]*template.Template {
 	base := template.Must(web.Parts().Funcs(languageFuncs(texts.Language{})).Funcs(template.FuncMap{
 		"day":   func(t time.Time) texts.Day { return texts.Day(t) },
 		"app":   func(uri wire.Secret) template.URL { return template.URL(uri.Reveal()) }, // the API's otpauth URI
@@ -48,7 +49,7 @@ var pages = func() map[string]*template.Template {
 		all[name] = template.Must(template.Must(base.Clone()).ParseFS(templates, file))
 	}
 	return all
-}()
+})
 
 // languageFuncs give a template its texts. They return strings, which it escapes like any other.
 func languageFuncs(l texts.Language) template.FuncMap {
@@ -68,7 +69,7 @@ func (p *Portal) translatePage(name string, l texts.Language) *template.Template
 	key := [2]string{name, l.Tag}
 	page, isKnown := p.translatedPages.Load(key)
 	if !isKnown {
-		page, _ = p.translatedPages.LoadOrStore(key, template.Must(pages[name].Clone()).Funcs(languageFuncs(l)))
+		page, _ = p.translatedPages.LoadOrStore(key, template.Must(pages()[name].Clone()).Funcs(languageFuncs(l)))
 	}
 	return page.(*template.Template)
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"strongroom.internal/api/client"
@@ -27,7 +28,7 @@ var (
 )
 
 // pages has the template "content" of each file page-NAME.html, with the layout.
-var pages = func() map[string]*template.Template {
+var pages = sync.OnceValue(func() map[string]*template.Template {
 	base := template.Must(web.Parts().Funcs(template.FuncMap{"moment": formatTime}).ParseFS(templates, "templates/layout.html"))
 	files, _ := fs.Glob(templates, "templates/page-*.html") // the pattern is right
 	all := map[string]*template.Template{}
@@ -36,7 +37,7 @@ var pages = func() map[string]*template.Template {
 		all[name] = template.Must(template.Must(base.Clone()).ParseFS(templates, file))
 	}
 	return all
-}()
+})
 
 func formatTime(at time.Time) string { return at.Local().Format("2 Jan 2006, 15:04 MST") }
 
@@ -55,7 +56,7 @@ type view struct {
 func (d *Desk) renderPage(v visit, shown view) error {
 	shown.Company, shown.Style, shown.Staff = d.Portal.Company, stylePath, v.staff
 	shown.CSRF, shown.Nonce = d.guard.FormToken(v.w, v.r), rand.Text()
-	page := web.Page{Template: pages[shown.Page], Data: shown, Nonce: shown.Nonce, Policy: "frame-ancestors 'none'; form-action 'self'"}
+	page := web.Page{Template: pages()[shown.Page], Data: shown, Nonce: shown.Nonce, Policy: "frame-ancestors 'none'; form-action 'self'"}
 	if err := page.Write(v.w, cmp.Or(shown.Problem.Status, http.StatusOK)); err != nil {
 		d.Log.Error("drawing a page", "page", shown.Page, "error", err)
 	}
