@@ -37,7 +37,7 @@ func (r *rig) from(t *testing.T, folder client.Folder) *client.Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := client.New(client.Config{Nodes: []string{r.addr}, TLS: config})
+	c, err := r.newClient(config)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -47,7 +47,7 @@ func (r *rig) with(t *testing.T, key *ecdsa.PrivateKey) *client.Client {
 	}
 	config := r.tls(t, "")
 	config.Certificates = []tls.Certificate{*certificate}
-	c, err := client.New(client.Config{Nodes: []string{r.addr}, TLS: config})
+	c, err := r.newClient(config)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -276,7 +276,7 @@ func TestOperatorsDecideTogether(t *testing.T) {
 		}
 		config := r.tls(t, "")
 		config.Certificates = []tls.Certificate{*certificate}
-		c, err := client.New(client.Config{Nodes: []string{r.addr}, TLS: config})
+		c, err := r.newClient(config)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -195,7 +195,7 @@ func TestStrangersDoNotTakeTheSlotsOfClients(t *testing.T) {
 			}
 		})
 	}
-	for end := time.Now().Add(20 * time.Second); r.api.bodyQuota.Taken() < bodies; time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(time.Minute); r.api.bodyQuota.Taken() < bodies; time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			t.Fatalf("%d of %d bodies are on their way", r.api.bodyQuota.Taken(), bodies)
 		}

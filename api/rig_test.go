@@ -165,12 +165,17 @@ func serve(n *nodetest.Node, options ...func(*Config)) (*rig, func() error, erro
 // client makes a client with a certificate for a path such as "tenant/acme/frontend/web" or "operator/olga".
 func (r *rig) client(t testing.TB, identity string) *client.Client {
 	t.Helper()
-	c, err := client.New(client.Config{Nodes: []string{r.addr}, TLS: r.tls(t, identity)})
+	c, err := r.newClient(r.tls(t, identity))
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(c.Close)
 	return c
+}
+
+// newClient makes a client that is more patient than others, because machines that run tests are busy.
+func (r *rig) newClient(config *tls.Config) (*client.Client, error) {
+	return client.New(client.Config{Nodes: []string{r.addr}, TLS: config, Timeout: time.Minute, AttemptTimeout: time.Minute})
 }
 
 // tls is the configuration of a client with a certificate of the authority, which a cluster without operators' keys believes.

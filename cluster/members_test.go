@@ -287,7 +287,7 @@ func TestSilentStrangersDontStopAnElection(t *testing.T) {
 			first := sync.OnceFunc(connected.Done)
 			holding.Go(func() {
 				defer first()
-				pause := time.NewTicker(100 * time.Millisecond) // or the strangers would need all of this machine's CPU
+				pause := time.NewTicker(500 * time.Millisecond) // or the strangers would need all of this machine's CPU
 				defer pause.Stop()
 				for ; ctx.Err() == nil; <-pause.C {
 					conn, err := strangers.DialContext(ctx, "tcp", n.address)

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/mod/sumdb/note"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/long"
 	"strongroom.internal/tests/rig"
 )
 
@@ -56,9 +57,13 @@ func walkPasskeys(t *testing.T, visit func(b tab, page string), algorithms ...st
 		e.watch()
 		return keyHolder{e, algorithm}
 	}
-	for _, name := range algorithms {
+	for i, name := range algorithms {
 		t.Run(name, func(t *testing.T) {
-			p.lifeOfKeys(holder(t, strings.ToLower(name), map[string]int{"ES256": -7, "Ed25519": -8, "RS256": -257}[name]), name)
+			h := holder(t, strings.ToLower(name), map[string]int{"ES256": -7, "Ed25519": -8, "RS256": -257}[name])
+			k := enrolAndSignIn(h, name)
+			if i == 0 || long.Run() { // the rest doesn't depend on the algorithm
+				p.lifeOfKeys(h, k)
+			}
 		})
 	}
 	t.Run("synced", func(t *testing.T) { p.syncedKey(holder(t, "ann", -7)) })
@@ -96,7 +101,8 @@ func (h keyHolder) enrol() (link string, codes []string) {
 	return link, h.backupCodes()
 }
 
-func (p *keyPortal) lifeOfKeys(h keyHolder, algorithm string) {
+// enrolAndSignIn plugs a key in, and leaves the browser on "My account".
+func enrolAndSignIn(h keyHolder, algorithm string) key {
 	t, k := h.tab.t, h.plugIn(false)
 	link, _ := h.enrol()
 	if keys := passkeysOf(h.Read(0).Credentials); len(keys) != 1 || keys[0].Algorithm != algorithm {
@@ -106,10 +112,15 @@ func (p *keyPortal) lifeOfKeys(h keyHolder, algorithm string) {
 	h.see("h1", "This invitation no longer works")
 	t.Log("enrolled by an invitation, which then works no more")
 
-	recorded := h.signIn()
+	h.signIn()
 	h.see("#passkeys strong", "Key <b>one</b>")
 	t.Log("signed in")
-	p.refusals(h, k, recorded)
+	return k
+}
+
+func (p *keyPortal) lifeOfKeys(h keyHolder, k key) {
+	t := h.tab.t
+	p.refusals(h, k, h.signIn())
 
 	h.signIn()
 	h.submit("#add-app")

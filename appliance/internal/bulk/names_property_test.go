@@ -16,6 +16,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/tests/long"
 )
 
 // listMaker draws lists as people keep them.
@@ -107,7 +108,7 @@ func saveWorkbook(t testing.TB, table [][]string) []byte {
 
 // A line with a doubt names no account that exists, so no command acts on it.
 func TestListGivesExactlyItsPeopleOrAnErrorHoweverItIsKept(t *testing.T) {
-	const rounds = 1000
+	rounds := long.Times(250, 1000)
 	path, read := filepath.Join(t.TempDir(), "list"), 0
 	for seed := range uint64(rounds) {
 		m := listMaker{rand.New(rand.NewPCG(seed, 40))}

@@ -118,7 +118,6 @@ type page struct {
 
 var (
 	pageNamePattern = regexp.MustCompile(`<body class="p-([\w-]+)`)
-	mainPattern     = regexp.MustCompile(`(?s)<main.*</main>`)
 	markupPattern   = regexp.MustCompile(`(?s)<script.*?</script>|<[^>]*>`)
 	controlPattern  = regexp.MustCompile(`<(input|button)\b([^>]*)>`)
 )
@@ -126,8 +125,17 @@ var (
 // name is that of the page's template, such as password, step, account, enrol or note.
 func (p *page) name() string { return findGroup(pageNamePattern, p.html) }
 
+// content is the markup of the element main; empty if there is none.
+func (p *page) content() string {
+	start, end := strings.Index(p.html, "<main"), strings.LastIndex(p.html, "</main>")
+	if start < 0 || end < start {
+		return ""
+	}
+	return p.html[start:end]
+}
+
 // text is what the person reads, in one line.
-func (p *page) text() string { return stripMarkup(mainPattern.FindString(p.html)) }
+func (p *page) text() string { return stripMarkup(p.content()) }
 
 func (p *page) String() string {
 	return fmt.Sprintf("the page %q with status %d: %.300s", p.name(), p.status, p.text())
@@ -135,7 +143,8 @@ func (p *page) String() string {
 
 // shows takes English words, whatever the page's language is.
 func (p *page) shows(words string) bool {
-	return slices.ContainsFunc(translate(words, p.browser.language), func(text string) bool { return strings.Contains(p.text(), text) })
+	shown := p.text()
+	return slices.ContainsFunc(translate(words, p.browser.language), func(text string) bool { return strings.Contains(shown, text) })
 }
 
 // requireText ends the test unless the page shows a text.

@@ -55,10 +55,21 @@ func translate(words, language string) (translations []string) {
 }
 
 var (
-	scriptPattern   = regexp.MustCompile(`(?s)(<script[^>]*>).*?</script>`)
 	leftoverPattern = regexp.MustCompile(`\{[a-z_]+\}`)
 	scriptValues    = strings.NewReplacer("{origin}", "", "{error}", "") // the script of passkeys fills these
 )
+
+// removeScripts leaves only the opening tag of each script.
+func removeScripts(markup string) string {
+	var kept strings.Builder
+	for piece := range strings.SplitSeq(markup, "</script>") {
+		if start := strings.Index(piece, "<script"); start >= 0 {
+			piece = piece[:start+strings.Index(piece[start:], ">")+1]
+		}
+		kept.WriteString(piece)
+	}
+	return kept.String()
+}
 
 // checkLanguage fails the test unless a page is wholly in the language that its browser expects, also in its title and attributes.
 func (p *page) checkLanguage() {
@@ -70,16 +81,40 @@ func (p *page) checkLanguage() {
 	if !strings.Contains(p.html, `<html lang="`+language+`"`) {
 		t.Errorf("%v is not marked as %s", p, language)
 	}
-	shown := normaliseSpaces(html.UnescapeString(scriptPattern.ReplaceAllString(p.html, "$1")))
+	shown := normaliseSpaces(html.UnescapeString(removeScripts(p.html)))
 	if placeholder := leftoverPattern.FindString(scriptValues.Replace(shown)); placeholder != "" {
 		t.Errorf("%v has the placeholder %s", p, placeholder)
 	}
-	for _, phrase := range phrasebooks()[language] {
-		if language != "en" && strings.Contains(phrase.english, " ") && strings.Contains(shown, phrase.english) {
-			t.Errorf("%v has the English %q", p, phrase.english)
-		}
-		if strings.Contains(phrase.id, ".") && strings.Contains(shown, ">"+phrase.id) {
-			t.Errorf("%v has the id %s in the place of its text", p, phrase.id)
+	index := untranslatedTexts()
+	for i := range len(shown) - prefixLength + 1 {
+		for _, text := range index[shown[i:i+prefixLength]] {
+			if !strings.HasPrefix(shown[i:], text) {
+				continue
+			}
+			if id, isID := strings.CutPrefix(text, ">"); isID {
+				t.Errorf("%v has the id %s in the place of its text", p, id)
+			} else if language != "en" {
+				t.Errorf("%v has the English %q", p, text)
+			}
 		}
 	}
 }
+
+// prefixLength is that of the shortest text with two words.
+const prefixLength = 3
+
+// untranslatedTexts has each English phrase of several words, and each id with ">" before it, by their first bytes. With this index,
+// checkLanguage reads a page once, and not once for each text.
+var untranslatedTexts = sync.OnceValue(func() map[string][]string {
+	index := map[string][]string{}
+	add := func(text string) { index[text[:prefixLength]] = append(index[text[:prefixLength]], text) }
+	for _, p := range phrasebooks()["en"] {
+		if strings.Contains(p.english, " ") {
+			add(p.english)
+		}
+		if strings.Contains(p.id, ".") {
+			add(">" + p.id)
+		}
+	}
+	return index
+})

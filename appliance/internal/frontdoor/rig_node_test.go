@@ -16,7 +16,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -40,13 +39,8 @@ type servedNode struct {
 	connectorAddress string // for connectors; see clock.convertRequestTimes
 }
 
-// startingNode lets one node start at a time. SoftHSM has one free slot, which two new tokens would both take.
-var startingNode sync.Mutex
-
 func startNode(t testing.TB, c *clock) *servedNode {
 	t.Helper()
-	startingNode.Lock()
-	defer startingNode.Unlock()
 	n := &servedNode{t: t}
 	n.Node = nodetest.New(t, func(config *node.Config) {
 		config.Now = c.now
@@ -114,7 +108,7 @@ func (n *servedNode) newClient(identity string) *client.Client {
 	n.t.Helper()
 	config, err := n.issueCredentials(identity).TLS()
 	rig.Check(n.t, err)
-	c, err := client.New(client.Config{Nodes: []string{n.address}, TLS: config})
+	c, err := client.New(client.Config{Nodes: []string{n.address}, TLS: config, Timeout: rig.Patience, AttemptTimeout: rig.Patience})
 	rig.Check(n.t, err)
 	n.t.Cleanup(c.Close)
 	return c

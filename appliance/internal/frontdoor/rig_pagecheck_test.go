@@ -21,7 +21,7 @@ func (p *page) checkWayOn() {
 	if p.name() == "" {
 		return
 	}
-	content := mainPattern.FindString(p.html)
+	content := p.content()
 	switch mainActions := len(mainActionPattern.FindAllString(content, -1)); {
 	case !wayOnPattern.MatchString(content):
 		t.Errorf("no link and no button leads on from %v", p)

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"testing"
 	"time"
 
@@ -60,16 +61,8 @@ func Start(ctx context.Context, dir string, options ...func(*node.Config)) (*Nod
 }
 
 func startAtLevel(ctx context.Context, dir string, level uint32, options []func(*node.Config)) (*Node, func() error, error) {
-	token, err := softhsm.Make(ctx)
+	pool, err := startPool(ctx)
 	if err != nil {
-		return nil, nil, fmt.Errorf("making a token (apt-get install softhsm2): %w", err)
-	}
-	backend, err := pkcs11.Open(ctx, token.Config(softhsm.User))
-	if err != nil {
-		return nil, nil, err
-	}
-	pool := hsm.NewPool(backend, hsm.PoolConfig{})
-	if err := pool.Start(ctx); err != nil {
 		return nil, nil, err
 	}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -109,7 +102,8 @@ func startAtLevel(ctx context.Context, dir string, level uint32, options []func(
 	timed := &clockedMachine{Machine: m, now: time.Now}
 	raft, err := cluster.Create(cluster.Config{
 		NodeID: "n1", DataDir: dir, Listener: listener, TrustDomain: TrustDomain, Roots: roots, Machine: timed,
-		Heartbeat:   50 * time.Millisecond,
+		// The node elects itself after one or two heartbeats. Its timers fire 30 times in each, so a shorter one costs CPU time.
+		Heartbeat:   250 * time.Millisecond,
 		Certificate: func() (*tls.Certificate, error) { return certificate, nil },
 		// Other tests share the disk, and a node that misses this deadline ends the process.
 		StoreDeadline: time.Minute,
@@ -153,6 +147,24 @@ func startAtLevel(ctx context.Context, dir string, level uint32, options []func(
 		return nil, nil, errors.Join(err, stop())
 	}
 	return &Node{n, certificate, identity, raft}, stop, nil
+}
+
+// makingToken lets one node make its token at a time. SoftHSM has one free slot, which two new tokens would both take.
+var makingToken sync.Mutex
+
+func startPool(ctx context.Context) (*hsm.Pool, error) {
+	makingToken.Lock()
+	defer makingToken.Unlock()
+	token, err := softhsm.Make(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("making a token (apt-get install softhsm2): %w", err)
+	}
+	backend, err := pkcs11.Open(ctx, token.Config(softhsm.User))
+	if err != nil {
+		return nil, err
+	}
+	pool := hsm.NewPool(backend, hsm.PoolConfig{})
+	return pool, pool.Start(ctx)
 }
 
 // volatileMemory keeps what a node signed last, for as long as a test.
