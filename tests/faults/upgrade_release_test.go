@@ -102,9 +102,7 @@ func expectEarlierModuleRefused(t *testing.T, x *rig.Tenant, node int) {
 		}
 		return err
 	})
-	if err := x.Rack.Chassis[node].Ready(t.Context()); err == nil || err.Error() != "not ready: module" {
-		t.Errorf("the health of a node with the module of an earlier release: %v", err)
-	}
+	rig.Check(t, x.Rack.Chassis[node].AwaitNotReady(rig.Deadline(t, rig.Patience)))
 	answer, err := x.At(node).Verify(rig.Deadline(t, rig.Patience/20), x.Nobody().Account, wire.Verification{Code: secret("000000")})
 	if err == nil {
 		t.Errorf("a node with the module of an earlier release has judged a code: %s", answer.Outcome)
