@@ -69,7 +69,8 @@ func newKeyChangeRig(t *testing.T) *keyChangeRig {
 	return r
 }
 
-// changeKey makes a key the present one: 1 by the feature level, and later ones by a rotation of the wrapping key.
+// changeKey makes a key the present one: 1 by the feature level, and later ones by a rotation of the wrapping key. Versions in
+// between are approved and never become active.
 func (r *keyChangeRig) changeKey(t *testing.T, key uint32) {
 	t.Helper()
 	if key == 1 {
@@ -80,13 +81,21 @@ func (r *keyChangeRig) changeKey(t *testing.T, key uint32) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	safe := nodes[0].Key // the node's own token
-	rotation := &machine.RotateKey{Version: key, Nodes: nodes, Safe: safe, Was: safe}
-	if _, err := r.CommitCluster(t.Context(), machine.Command{Actor: "spiffe://test/operator/olga", RotateKey: rotation}); err != nil {
+	wrapping, err := node.View(r.Node.Node, machine.State.Wrapping)
+	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.module.Module.(*hsm.Pool).CreateWrappingKey(t.Context(), key); err != nil {
-		t.Fatal(err)
+	safe := nodes[0].Key // the node's own token
+	for version := wrapping.Active + 1; version <= key; version++ {
+		rotation := &machine.RotateKey{Version: version, Nodes: nodes, Safe: safe, Was: safe}
+		if _, err := r.CommitCluster(t.Context(), machine.Command{Actor: "spiffe://test/operator/olga", RotateKey: rotation}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for version := wrapping.Active + 1; version <= key; version++ {
+		if err := r.module.Module.(*hsm.Pool).CreateWrappingKey(t.Context(), version); err != nil {
+			t.Fatal(err)
+		}
 	}
 	nodetest.Eventually(t, func() error {
 		present, err := node.View(r.Node.Node, machine.State.FingerprintKey)
@@ -103,7 +112,7 @@ func (o *owner) verifyWithKey(t *testing.T, idempotencyKey string, code wire.Sec
 
 func TestRetryIsNotChargedAgainAfterTheFingerprintKeyChanges(t *testing.T) {
 	r := newKeyChangeRig(t)
-	for _, key := range []uint32{1, 2} {
+	for _, key := range []uint32{1, 2, 4} {
 		earlier, later := r.owner(t, wire.Policy{}), r.owner(t, wire.Policy{})
 		rightCodes := map[*owner]wire.Secret{earlier: earlier.code(0), later: later.code(0)}
 		sendBoth := func(o *owner) {

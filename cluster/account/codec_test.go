@@ -116,6 +116,9 @@ func init() {
 		"command-verify-throttled": func(c *Command) {
 			c.Verify, c.Throttled = &Verify{Keys: 1, Evaluated: true, Repeat: []byte("0123456789abcdef")}, start
 		},
+		"command-verify-fingerprint-key": func(c *Command) {
+			c.Verify, c.CodeMAC, c.FingerprintKey = &Verify{Keys: 0x303132333436, Evaluated: true, MACs: 4}, []byte("code MAC"), 2
+		},
 		"command-veto": func(c *Command) {
 			c.Veto = &Veto{Link: []byte("fedcba9876543210"), Matched: true, MACs: 1, Token: 0x0102030405060708}
 		},
@@ -161,6 +164,13 @@ func init() {
 func init() {
 	goldenStates["state-removal"] = &State{
 		Version: 1, Salt: []byte("0123456789abcdef"), Created: start, Time: start, Keys: 0x303132333436, Removable: start + 7*day,
+	}
+	goldenStates["state-wrong-texts"] = &State{
+		Version: 1, Salt: []byte("0123456789abcdef"), Created: start, Time: start, Keys: 1,
+		WrongTexts: []WrongText{
+			{MAC: []byte("fedcba9876543210"), Outcome: Wrong, Entry: 1000},
+			{MAC: []byte("0123456789abcdef"), Outcome: Spent, Entry: 1001, Key: 2},
+		},
 	}
 	goldenStates["state-repeat"] = &State{
 		Version: 1, Salt: []byte("0123456789abcdef"), Created: start, Time: start, Keys: 1, Refused: Refused{Count: 3, MACs: 4},

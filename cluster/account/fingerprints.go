@@ -29,14 +29,16 @@ func (c *Command) hasOutdatedKey(p Policy) bool {
 	return hasMAC && c.isPlainCode() && c.FingerprintKey != p.FingerprintKey
 }
 
-// KeysOfRetry lists the keys under which the first try of this request may be remembered, the likeliest first. A request is
-// remembered for minutes, in which the wrapping key changes once at most.
-func (c *Command) KeysOfRetry() []uint32 {
-	key := c.TypedKey()
-	if key == 0 {
-		return []uint32{0}
+// maxDerivedKeysOfRetry is how many versions of the wrapping key KeysOfRetry names. The last active version needn't be the one before
+// the present one: operators can replace a version that some node still lacks.
+const maxDerivedKeysOfRetry = 4
+
+// KeysOfRetry lists the keys under which the first try of this request may be remembered, the likeliest first.
+func (c *Command) KeysOfRetry() (keys []uint32) {
+	for key := c.TypedKey(); key > 0 && len(keys) < maxDerivedKeysOfRetry; key-- {
+		keys = append(keys, key)
 	}
-	return slices.Compact([]uint32{key, key - 1, 0})
+	return append(keys, 0)
 }
 
 // OtherKeysOfWrongTexts lists the keys of the wrong texts that the account remembers, except for one.

@@ -45,7 +45,7 @@ func (x *deed) unheard() string {
 
 // deaf compares the outcome of a code with what it must be.
 func (x *deed) deaf() string {
-	if x.silent() && x.r.Outcome != Stale || x.r.Outcome == Locked || x.r.Outcome == Conflict {
+	if x.silent() && x.r.Outcome != Stale || x.r.Outcome == Locked || x.r.Outcome == Conflict || x.hasOutdatedMAC() {
 		return ""
 	}
 	s := x.before

@@ -255,8 +255,10 @@ func (x *deed) charge() (units, failures uint32, reset bool) {
 		had = x.before.Credentials
 	}
 	added, removed := x.trust()
-	_, factor := x.factorsThen()
-	bare := len(had) > 0 && len(had) == len(removed) && (x.policy.Level < 2 || len(added) > 0 && x.c.VerifyPhone == nil || !factor)
+	hadFactor, factor := x.factorsThen()
+	// A seed that expires while another one is added gives no new guesses at the factor that was there before.
+	replaces := len(added) > 0 && x.c.VerifyPhone == nil && (!hadFactor || x.bindsAnew())
+	bare := len(had) > 0 && len(had) == len(removed) && (x.policy.Level < 2 || replaces || !factor)
 	reset = x.accepted() && (x.c.Verify != nil || x.c.Enter != nil || x.c.Resync != nil || x.c.VerifyBackupCode != nil || x.c.VerifyTwoStep != nil && x.book.steps.on) ||
 		len(had) == 0 && len(added) > 0 || bare
 	switch {

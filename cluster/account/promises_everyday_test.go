@@ -202,7 +202,7 @@ func (x *deed) backedUp() string {
 // upgrade raises the feature level. It widens the windows as Apply would with each account's next command, so that no promise
 // takes that for an effect of the command.
 func (h *house) upgrade() {
-	h.level = 4
+	h.level = max(h.level, 4)
 	for n, s := range h.states {
 		if wide := s.withWidenedWindows(); wide != s {
 			if h.states[n], h.encoded[n] = wide, EncodeState(wide); wide.RetryAt != s.RetryAt {

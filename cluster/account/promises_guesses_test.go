@@ -69,7 +69,7 @@ func (x *deed) listening() string {
 	if s == nil || !x.attempt() || x.saysNo() || s.Failures < 100 && x.at >= s.RetryAt {
 		return ""
 	}
-	if x.r.Replayed || x.r.Outcome == Conflict || (s.Phantom || x.c.RecoveryAct != nil) && x.r.Outcome == NotFound {
+	if x.r.Replayed || x.r.Outcome == Conflict || x.hasOutdatedMAC() || (s.Phantom || x.c.RecoveryAct != nil) && x.r.Outcome == NotFound {
 		return "" // nothing was heard either
 	}
 	if x.r.Outcome != Locked || x.r.RetryAt != s.RetryAt && s.Failures < 100 {

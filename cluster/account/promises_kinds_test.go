@@ -34,7 +34,7 @@ func (h *house) hand(rt *rapid.T, n name) *hand {
 	}
 	x := &hand{house: h, rt: rt, name: n, s: s, c: &Command{
 		Time: h.now - lag, Tenant: n.tenant, Account: n.account, Actor: evenly(roles).Draw(rt, "actor"),
-		Salt: h.secret(SaltSize), Node: "n1", Module: "SC-0001",
+		Salt: h.secret(SaltSize), Node: "n1", Module: "SC-0001", FingerprintKey: h.fingerprintKey,
 	}}
 	x.c.Strict = x.in(2) // otherwise it is of an earlier release
 	return x

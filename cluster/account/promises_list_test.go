@@ -51,6 +51,7 @@ var promises = []promise{
 	{"what is suspended proves nothing until that is lifted, and its owner is told", "Suspension", (*deed).unsuspended},
 	{"a seed that was shown is no factor before its first code, and one that anybody could add ends with the first factor", "Unused seeds", (*deed).planted},
 	{"the same wrong code counts once, and stays refused", "The same wrong code", (*deed).recharged},
+	{"a code's MAC counts only under the present key, and other MACs under the pepper", "Requests", (*deed).confusesFingerprintKeys},
 	{"a guess costs its chance, with drift too, and a right clock counts", "Time, drift and Keys", (*deed).misjudged},
 	{"backup codes take a fresh second factor, and each opens once, also on a locked account", "Backup codes", (*deed).backedUp},
 	{"a proof that was ended stays so, and no other ends", "Which proofs still count", (*deed).revivesProof},

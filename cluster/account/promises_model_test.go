@@ -43,6 +43,8 @@ type house struct {
 	past     []*Command // delivered
 	tally    map[string]int
 	level    uint32 // of the cluster; 0: that of each policy
+
+	fingerprintKey uint32 // of the cluster
 }
 
 func newHouse(t *rapid.T, tally map[string]int) *house {
@@ -92,13 +94,17 @@ func (h *house) deliver(c *Command) Result {
 	}
 	x.kind = kindOf(c)
 	x.policy.Level = max(x.policy.Level, h.level)
+	x.policy.FingerprintKey = h.fingerprintKey
 	x.at = committedTime(x.before, c)
 	x.d = Apply(x.policy, x.before, x.c)
 	another := *x.c
 	another.Actor = roles[(slices.Index(roles, c.Actor)+1)%len(roles)]
 	again := Apply(x.policy, x.before, &another)
 	x.touched = !bytes.Equal(encoded, EncodeCommand(x.c)) || x.before != nil && !bytes.Equal(h.encoded[x.name], EncodeState(x.before)) ||
-		!slices.ContainsFunc(policies, func(p Policy) bool { p.Level = x.policy.Level; return reflect.DeepEqual(p, x.policy) })
+		!slices.ContainsFunc(policies, func(p Policy) bool {
+			p.Level, p.FingerprintKey = x.policy.Level, h.fingerprintKey
+			return reflect.DeepEqual(p, x.policy)
+		})
 	x.d.SetEntry(x.index)
 	again.SetEntry(x.index)
 	made := h.encoded[x.name]
@@ -114,6 +120,9 @@ func (h *house) deliver(c *Command) Result {
 		again.Next == nil != (x.d.Next == nil) || again.Next != nil && !bytes.Equal(made, EncodeState(again.Next))
 	if x.codec == nil {
 		h.tally[x.kind+" "+x.r.Outcome.String()]++
+	}
+	if x.hasOutdatedMAC() {
+		h.tally[x.kind+" with an outdated key"]++
 	}
 	for _, p := range promises {
 		if wrong := p.broken(x); wrong != "" {
@@ -228,6 +237,7 @@ func TestPromises(t *testing.T) {
 				rt.Fatalf("the generator of %s makes %q", kind, kindOf(c))
 			}
 			h.repeat(rt, c)
+			h.missKeyChange(rt, c)
 			return c
 		}
 		act := func(rt *rapid.T) {
@@ -238,6 +248,7 @@ func TestPromises(t *testing.T) {
 		}
 		whose := func(rt *rapid.T) name { return evenly(names).Draw(rt, "account") }
 		h.level = evenly([]uint32{0, 4, 5, 5}).Draw(rt, "level")
+		h.changeFingerprintKey(rt)
 		for _, n := range names {
 			h.policies[n.tenant] = policies[0]
 			h.furnish(rt, n)
@@ -253,6 +264,7 @@ func TestPromises(t *testing.T) {
 				if evenly(times[:4]).Draw(rt, "upgrade") == 4 {
 					h.upgrade()
 				}
+				h.changeFingerprintKey(rt)
 			},
 			"act":      act,
 			"and then": act,
@@ -270,7 +282,7 @@ func TestPromises(t *testing.T) {
 				}
 				c := *h.past[len(h.past)-1-rapid.IntRange(0, min(len(h.past)-1, 20)).Draw(rt, "past")]
 				if rapid.Bool().Draw(rt, "later") {
-					c.Time = h.now
+					c.Time, c.FingerprintKey = h.now, h.fingerprintKey
 				}
 				if evenly(times[:4]).Draw(rt, "elsewhere") == 4 {
 					n := whose(rt)
@@ -293,7 +305,9 @@ func TestPromises(t *testing.T) {
 				n := whose(rt)
 				guesses := h.guesses(n)
 				for range evenly([]int{1, 2, 5, 10, 40}).Draw(rt, "guesses") {
-					h.deliver(evenly(guesses).Draw(rt, "guess")())
+					c := evenly(guesses).Draw(rt, "guess")()
+					h.missKeyChange(rt, c)
+					h.deliver(c)
 				}
 			},
 			"wait and guess": func(rt *rapid.T) { // each delay lets one attempt through
@@ -343,6 +357,7 @@ func reached(tally map[string]int) (deeds int, missing []string) {
 		"VerifyTwoStep locked", "VerifyTwoStep ended", "RecoveryAct not-yet", "RecoveryAct wrong", "RecoveryAct accepted",
 		"RecoveryAct bad-signature", "RedeemGrant wrong", "RedeemGrant stale", "Delete not-yet", "Remove not-yet", "StartRecovery too-soon", "StartRecovery exists",
 		"Verify suspended", "Enter suspended", "Decide suspended", "VerifyBackupCode wrong", "MakeBackupCodes step-up-needed",
+		"Verify with an outdated key", "Enter with an outdated key",
 	} {
 		if tally[answer] == 0 {
 			missing = append(missing, answer)

@@ -30,7 +30,7 @@ func (x *deed) repeated() string {
 		return "another code is told what the first one was"
 	case x.r.Replayed && !remembered:
 		return "it was answered too long ago"
-	case remembered && x.r.Outcome == Conflict && x.inVain():
+	case remembered && x.r.Outcome == Conflict && x.inVain(), x.hasOutdatedMAC():
 		return ""
 	case remembered && !x.r.Replayed && (x.r.Outcome != Conflict || x.d.Next != nil):
 		return "it had an effect again"
