@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -15,10 +16,12 @@ import (
 // memoryNet connects nodes without the operating system. Under virtual time, nothing may wait for something outside.
 type memoryNet struct {
 	delay func() time.Duration // of what is written now
+	seed  uint64               // decides which packets are lost
 
 	mu      sync.Mutex // guards what follows
 	ports   map[string]*port
 	frozen  map[string]time.Time // until when an address sends and gets nothing, by address
+	lossy   lossyRoutes
 	callers int
 }
 
@@ -71,6 +74,13 @@ func (p *port) Close() error {
 }
 
 func (m *memoryNet) dial(ctx context.Context, from, to string) (net.Conn, error) {
+	if late := m.connectDelay(from, to); late > 0 {
+		select {
+		case <-time.After(late):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
 	m.mu.Lock()
 	p := m.ports[to]
 	m.callers++
@@ -119,6 +129,7 @@ type half struct {
 	mu       sync.Mutex // guards what follows
 	waiting  []packet
 	closed   bool
+	closedAt time.Time // when the other end learns of it
 	deadline time.Time // of the reader
 }
 
@@ -139,6 +150,15 @@ func (h *half) change(do func()) {
 	}
 }
 
+// closeAt closes the half, unless it is known to be closed earlier. The caller holds mu, as for isKnownClosed.
+func (h *half) closeAt(at time.Time) {
+	if !h.closed || at.Before(h.closedAt) {
+		h.closed, h.closedAt = true, at
+	}
+}
+
+func (h *half) isKnownClosed() bool { return h.closed && !time.Now().Before(h.closedAt) }
+
 // take reads what has arrived, or says how long there is nothing.
 func (h *half) take(b []byte) (n int, wait time.Duration, err error) {
 	h.mu.Lock()
@@ -150,8 +170,11 @@ func (h *half) take(b []byte) (n int, wait time.Duration, err error) {
 		}
 	}
 	if len(h.waiting) == 0 {
-		if h.closed {
+		if h.isKnownClosed() {
 			return 0, 0, io.EOF
+		}
+		if h.closed {
+			wait = min(wait, time.Until(h.closedAt))
 		}
 		return 0, wait, nil
 	}
@@ -171,10 +194,14 @@ type memoryConn struct {
 	in, out       *half
 	local, remote string // the nodes' addresses
 	peer          net.Addr
+	closed        atomic.Bool // by this end
 }
 
 func (c *memoryConn) Read(b []byte) (int, error) {
 	for {
+		if c.closed.Load() {
+			return 0, io.EOF
+		}
 		n, wait, err := c.in.take(b)
 		if n > 0 || err != nil || len(b) == 0 {
 			return n, err
@@ -189,9 +216,13 @@ func (c *memoryConn) Read(b []byte) (int, error) {
 }
 
 func (c *memoryConn) Write(b []byte) (n int, err error) {
-	at := c.net.arrival(c.local, c.remote)
+	late, breaks := c.net.transmit(route{c.local, c.remote}, 1+len(b)/packetBytes, firstResend)
+	if breaks {
+		_ = c.Close()
+	}
+	at := c.net.arrival(c.local, c.remote).Add(late)
 	c.out.change(func() {
-		if c.out.closed {
+		if c.closed.Load() || c.out.isKnownClosed() {
 			err = syscall.EPIPE
 			return
 		}
@@ -204,9 +235,13 @@ func (c *memoryConn) Write(b []byte) (n int, err error) {
 	return n, err
 }
 
+// Close tells the other end with a packet, which can be lost too.
 func (c *memoryConn) Close() error {
-	c.in.change(func() { c.in.closed, c.in.waiting = true, nil })
-	c.out.change(func() { c.out.closed = true })
+	c.closed.Store(true)
+	late, _ := c.net.transmit(route{c.local, c.remote}, 1, firstResend)
+	at := time.Now().Add(late)
+	c.in.change(func() { c.in.closeAt(at); c.in.waiting = nil })
+	c.out.change(func() { c.out.closeAt(at) })
 	return nil
 }
 

@@ -42,12 +42,16 @@ func fromEnvironment(t *testing.T, name string, otherwise int) int {
 	return n
 }
 
+func keepFilesInMemory(t *testing.T) {
+	if info, err := os.Stat("/dev/shm"); err == nil && info.IsDir() {
+		t.Setenv("TMPDIR", "/dev/shm")
+	}
+}
+
 // Three nodes are broken in all ways at once while people sign in, a minute of virtual time for each seed. No code opens
 // twice, no answer is lost, no counter goes back, and in the end all nodes have the same state and the same log.
 func TestSchedules(t *testing.T) {
-	if info, err := os.Stat("/dev/shm"); err == nil && info.IsDir() {
-		t.Setenv("TMPDIR", "/dev/shm") // files in memory
-	}
+	keepFilesInMemory(t)
 	first := fromEnvironment(t, seedVariable, 188) // in which a leader with a wrong clock once stopped another node
 	var total tally
 	for seed := first; seed < first+fromEnvironment(t, schedulesVariable, 1); seed++ {
@@ -76,9 +80,10 @@ func (a *tally) add(b *tally) {
 // schedule is one cluster with its faults and its users.
 type schedule struct {
 	*testCluster
-	t      *testing.T
-	random *rand.Rand // of the goroutine that breaks things
-	hosts  [nodes]host
+	t             *testing.T
+	random        *rand.Rand // of the goroutine that breaks things
+	networkRandom *rand.Rand // likewise, for networkFaults
+	hosts         [nodes]host
 	tally
 
 	given   sync.Mutex       // guards what follows
@@ -105,10 +110,13 @@ func (m *signedHead) KeepLevel(machine.Level) error  { return nil }
 func (h *host) now() time.Time { return time.Now().Add(time.Duration(h.ahead.Load())) }
 
 func startSchedule(t *testing.T, seed uint64) *schedule {
-	s := &schedule{t: t, random: rand.New(rand.NewPCG(seed, 0)), answers: map[int64]string{}}
+	s := &schedule{
+		t: t, random: rand.New(rand.NewPCG(seed, 0)), networkRandom: rand.New(rand.NewPCG(seed, 3)), answers: map[int64]string{},
+	}
 	delays := rand.New(rand.NewPCG(seed, 1))
 	var mu sync.Mutex
 	s.testCluster = startReal(t, func(c *testCluster) {
+		c.net.memory.seed = seed
 		c.net.memory.delay = func() time.Duration {
 			mu.Lock()
 			defer mu.Unlock()
@@ -203,13 +211,10 @@ func (s *schedule) run() {
 	})
 	cancel()
 	users.Wait()
-	for i := range s.hosts {
-		s.hosts[i].stop()
-	}
-	s.compare()
+	s.stopAndCompare()
 }
 
-// breakThings breaks one to three things at once, and mends them.
+// breakThings breaks one to three things at once, half of the time also a node's network, and mends them.
 func (s *schedule) breakThings() {
 	lasts := time.Duration(s.random.Int64N(int64(8 * time.Second)))
 	var mend []func()
@@ -240,6 +245,10 @@ func (s *schedule) breakThings() {
 			mend = append(mend, func() { h.ahead.Store(0) })
 		}
 	}
+	if r := s.networkRandom; r.IntN(2) == 0 {
+		s.faults.Add(1)
+		s.breakNetwork(networkFaults[r.IntN(len(networkFaults))], r.IntN(nodes), lasts)
+	}
 	time.Sleep(lasts)
 	s.net.heal()
 	for _, f := range mend {
@@ -248,8 +257,11 @@ func (s *schedule) breakThings() {
 	time.Sleep(time.Duration(s.random.Int64N(int64(4 * time.Second))))
 }
 
-// compare finds all nodes with the same state and the same log, in which all answers are.
-func (s *schedule) compare() {
+// stopAndCompare finds all nodes with the same state and the same log, in which all answers are.
+func (s *schedule) stopAndCompare() {
+	for i := range s.hosts {
+		s.hosts[i].stop()
+	}
 	var first []byte
 	for i := range nodes {
 		catchUp(s.t, s.engine(i))

@@ -47,10 +47,12 @@ func (u *user) enrol() {
 	}
 }
 
+func (u *user) codeAt(step otp.Step) otp.Code { return otp.Truncate(hotpMAC([]byte(u.name), step), 6) }
+
 // signIn uses one code after the other.
 func (u *user) signIn(ctx context.Context) {
 	for step := otp.Step(0); ctx.Err() == nil; step++ {
-		code := otp.Truncate(hotpMAC([]byte(u.name), step), 6)
+		code := u.codeAt(step)
 		accepted, unknown, answered := 0, 0, false
 		for !answered && ctx.Err() == nil {
 			outcomes := make([]account.Outcome, 1+u.random.IntN(nodes))
@@ -58,7 +60,11 @@ func (u *user) signIn(ctx context.Context) {
 			var asked sync.WaitGroup
 			at := u.random.IntN(nodes)
 			for i := range outcomes {
-				asked.Go(func() { outcomes[i], errs[i] = u.verify((at+i)%nodes, code) })
+				asked.Go(func() {
+					ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+					defer cancel()
+					outcomes[i], errs[i] = u.verify(ctx, (at+i)%nodes, "", code)
+				})
 			}
 			asked.Wait()
 			for i, o := range outcomes {
@@ -92,14 +98,12 @@ func (u *user) signIn(ctx context.Context) {
 }
 
 // verify does what the API does with a code.
-func (u *user) verify(at int, code otp.Code) (account.Outcome, error) {
+func (u *user) verify(ctx context.Context, at int, idempotencyKey string, code otp.Code) (account.Outcome, error) {
 	n := u.hosts[at].running.Load()
 	if n == nil {
 		return 0, node.ErrUnavailable
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-	defer cancel()
-	result, _, err := n.Attempt(ctx, frontEnd, "", u.name, func(state *account.State, cmd *account.Command) error {
+	result, _, err := n.Attempt(ctx, frontEnd, idempotencyKey, u.name, func(state *account.State, cmd *account.Command) error {
 		cmd.Verify = &account.Verify{MACs: node.AttemptMACs(cmd)}
 		if state != nil { // this node may be behind
 			if cmd.Verify.Keys = state.Keys; node.Settled(state, cmd) {

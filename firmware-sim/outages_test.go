@@ -56,10 +56,15 @@ func TestOutages(t *testing.T) {
 	})
 }
 
-// The nodes are connected by cables that can be cut. They make new connections slower.
+// The nodes are connected by cables that can be cut, also in one direction. They make new connections slower.
 func TestOutagesOfTheNetwork(t *testing.T) {
 	x := &cables{}
-	measure(t, x.connect, []outage{{"the leader is cut off", theLeader, x.cut, x.mend, 5 * time.Second}})
+	measure(t, x.connect, []outage{
+		{"the leader is cut off", theLeader, x.cut, x.mend, 5 * time.Second},
+		{"the leader receives nothing", theLeader, x.cutInbound, x.mend, 5 * time.Second},
+		{"the leader sends nothing", theLeader, x.cutOutbound, x.mend, 5 * time.Second},
+		{"a follower receives nothing", aFollower, x.cutInbound, x.mend, 5 * time.Second},
+	})
 }
 
 // measure has each fault happen again and again, in a rack of its own. prepare, if any, gets the rack before it is on.
@@ -215,13 +220,13 @@ func (o *outages) use(ctx context.Context, i int, account string, password wire.
 
 // cables are between the nodes of a rack. What is sent over one that is cut is lost without an error.
 type cables struct {
-	rack *Rack
-	off  []atomic.Bool // by chassis
+	rack                    *Rack
+	inboundOff, outboundOff []atomic.Bool // by chassis
 }
 
 // connect has the nodes of a new rack reach each other through cables.
 func (x *cables) connect(r *Rack) error {
-	x.rack, x.off = r, make([]atomic.Bool, len(r.Chassis))
+	x.rack, x.inboundOff, x.outboundOff = r, make([]atomic.Bool, len(r.Chassis)), make([]atomic.Bool, len(r.Chassis))
 	for i, c := range r.Chassis {
 		l, err := net.Listen("tcp", loopbackAddr(0))
 		if err != nil {
@@ -249,22 +254,37 @@ func (x *cables) connect(r *Rack) error {
 	return nil
 }
 
-func (x *cables) cut(c *Chassis) error {
-	x.off[slices.Index(x.rack.Chassis, c)].Store(true)
+func (x *cables) cut(c *Chassis) error { return errors.Join(x.cutInbound(c), x.cutOutbound(c)) }
+
+func (x *cables) cutInbound(c *Chassis) error {
+	x.inboundOff[slices.Index(x.rack.Chassis, c)].Store(true)
+	return nil
+}
+
+func (x *cables) cutOutbound(c *Chassis) error {
+	x.outboundOff[slices.Index(x.rack.Chassis, c)].Store(true)
 	return nil
 }
 
 func (x *cables) mend(c *Chassis) error {
-	x.off[slices.Index(x.rack.Chassis, c)].Store(false)
+	i := slices.Index(x.rack.Chassis, c)
+	x.inboundOff[i].Store(false)
+	x.outboundOff[i].Store(false)
 	return nil
+}
+
+// canSend reports whether bytes get from one chassis to another. -1 is a process that is no node.
+func (x *cables) canSend(from, to int) bool {
+	return (from < 0 || !x.outboundOff[from].Load()) && (to < 0 || !x.inboundOff[to].Load())
 }
 
 // lay joins a connection to the chassis that it is for.
 func (x *cables) lay(from net.Conn, to int) {
 	defer from.Close()
 	source := x.owner(from.RemoteAddr().(*net.TCPAddr).Port)
-	through := func() bool { return !x.off[to].Load() && (source < 0 || !x.off[source].Load()) }
-	for !through() {
+	there := func() bool { return x.canSend(source, to) }
+	back := func() bool { return x.canSend(to, source) }
+	for !there() || !back() { // TCP needs both to connect
 		time.Sleep(pollEvery)
 	}
 	conn, err := net.Dial("tcp", x.rack.Chassis[to].ClusterAddr())
@@ -273,7 +293,7 @@ func (x *cables) lay(from net.Conn, to int) {
 		return
 	}
 	defer conn.Close()
-	pipe := func(to, from net.Conn) {
+	pipe := func(to, from net.Conn, through func() bool) {
 		defer to.Close()
 		defer from.Close()
 		buf := make([]byte, 64<<10)
@@ -293,8 +313,8 @@ func (x *cables) lay(from net.Conn, to int) {
 			}
 		}
 	}
-	go pipe(from, conn)
-	pipe(conn, from)
+	go pipe(from, conn, back)
+	pipe(conn, from, there)
 }
 
 // owner is the chassis whose process has a port of an outgoing connection; -1 if none has.

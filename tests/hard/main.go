@@ -31,6 +31,7 @@ type part struct {
 
 var parts = []part{
 	{"schedules", "Three nodes under virtual time", runSchedules},
+	{"network", "One node with a bad network", runNetwork},
 	{"processes", "Real processes", runProcesses},
 	{"faults", "Faults that were planted", plantFaults},
 }
@@ -50,8 +51,8 @@ func mainCode() int {
 	var o options
 	flag.IntVar(&o.schedules, "schedules", 2000, "schedules of faults under virtual time")
 	flag.DurationVar(&o.soak, "soak", 10*time.Minute, "how long real nodes are broken while codes are sent to them")
-	flag.StringVar(&o.match, "match", "", "plant only the faults with this text in their description, file or test; writes no report")
-	only := flag.String("only", "", "run only this part: schedules, processes or faults")
+	flag.StringVar(&o.match, "match", "", "plant only the faults whose description, file or test matches this regular expression; writes no report")
+	only := flag.String("only", "", "run only this part: schedules, network, processes or faults")
 	flag.Parse()
 	if o.match != "" {
 		*only = "faults"

@@ -71,7 +71,7 @@ func runSchedules(ctx context.Context, o options) (string, error) {
 - **What runs:** the engine, Raft, the state machine, TLS, the files, and what a node does besides. In memory are the network
   and the disks. Codes are computed by the test, because hardware knows no virtual time.
 - **Faults,** one to three at once: a node is cut off, a link is cut, a node hangs, a node is killed and starts again, a module
-  takes seconds, a clock is wrong by up to an hour.
+  takes seconds, a clock is wrong by up to an hour. Half of the time, one node also has a bad network, as in the next section.
 - **People** send each code to up to three nodes at once, until one answers.
 - **Must hold:** no code opens twice. A right code opens, unless an earlier answer was unknown. A node that reads an account
   never knows of fewer codes than were answered. In the end, all nodes have the same state and the same log, and the log has
@@ -80,6 +80,39 @@ func runSchedules(ctx context.Context, o options) (string, error) {
 `+"`STRONGROOM_SEED=7 STRONGROOM_SCHEDULES=1 go test ./cluster -run TestSchedules`"+` runs one schedule again. The faults come at the same
 times. What happens at one moment can come in another order.
 `, o.schedules, total[0], total[1], total[2]), errors.Join(wrong...)
+}
+
+// networkResult is what the test of bad networks says about each fault.
+var networkResult = regexp.MustCompile(`BadNetwork/(\S+): longest wait (\S+ s), elections (\d+)`)
+
+// networkFaultSeconds outlasts the minute for which a replaced leader can't be elected again.
+const networkFaultSeconds = 200
+
+// runNetwork has the network of one node fail in each way, and lists what clients have seen.
+func runNetwork(ctx context.Context, _ options) (string, error) {
+	const test = "TestPeopleSignInThoughANodeHasABadNetwork"
+	said, passed, err := goTest{
+		pkg: "./cluster", name: test, patience: 30 * time.Minute, env: []string{fmt.Sprint("STRONGROOM_FAULT_SECONDS=", networkFaultSeconds)},
+	}.run(ctx)
+	results := networkResult.FindAllStringSubmatch(said, -1)
+	if err == nil && (!passed || len(results) == 0) {
+		err = fmt.Errorf("a bad network breaks a promise, or the test doesn't say what it has done:\n%s", said)
+	}
+	table := &strings.Builder{}
+	for _, r := range results {
+		fmt.Fprintf(table, "| %s | %s | %s |\n", strings.ReplaceAll(r[1], "_", " "), r[2], r[3])
+	}
+	return fmt.Sprintf(`
+Each fault lasted %d s of virtual time, between one of three nodes and the two others. Each right code was accepted, and none twice.
+Six seconds after the fault, every node answered again (%s).
+
+- **Clients** try one node after the other with one Idempotency-Key, for 3 s each. One of them always begins at the faulty node.
+- **Lost packets are modelled as TCP shows them.** Data comes late: after 0.2 s, and the pause doubles with each further loss. For a
+  new connection it begins at 1 s. Under 10 %% loss, a connection breaks when one packet is lost three times in a row.
+
+| fault | longest wait of a client | elections |
+|---|---|---|
+%s`, networkFaultSeconds, "`"+test+"`", table), err
 }
 
 // processes are tests with real nodes or real disks, by package.
