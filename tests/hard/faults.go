@@ -7,8 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 )
@@ -93,8 +96,8 @@ func (f *fault) caught(ctx context.Context) (said string, err error) {
 	if err := errors.Join(err, os.WriteFile(changed, source, 0o600), os.WriteFile(overlay, replace, 0o600)); err != nil {
 		return "", err
 	}
-	said, passed, err := goTest{pkg: f.pkg, name: f.test, patience: patience, env: []string{
-		"GOFLAGS=-overlay=" + overlay, "STRONGROOM_SCHEDULES=50",
+	said, passed, err := goTest{pkg: f.pkg, name: f.test, patience: patience, mustFail: true, env: []string{
+		"GOFLAGS=" + os.Getenv("GOFLAGS") + " -overlay=" + overlay, "STRONGROOM_SCHEDULES=50",
 	}}.run(ctx)
 	if err == nil && passed {
 		err = fmt.Errorf("%s of %s passes, and the code has this fault: %s", f.test, f.pkg, f.what)
@@ -108,20 +111,22 @@ func plantFaults(ctx context.Context, o options) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	match, err := regexp.Compile(o.match)
+	if err != nil {
+		return "", fmt.Errorf("reading -match: %w", err)
+	}
+	all = slices.DeleteFunc(all, func(f fault) bool { return !match.MatchString(f.what + " " + f.file + " " + f.test) })
+	if len(all) == 0 {
+		return "", fmt.Errorf("no fault in tests/hard/faults.txt matches %q", o.match)
+	}
+	if err := runWithoutFaults(ctx, all); err != nil {
+		return "", err
+	}
 	var wrong []error
 	table := &strings.Builder{}
 	for i, f := range all {
-		if !strings.Contains(f.what+f.file+f.test, o.match) {
-			continue
-		}
 		began := time.Now()
-		said, passed, err := goTest{pkg: f.pkg, name: f.test, patience: patience}.run(ctx)
-		if err == nil && !passed {
-			err = fmt.Errorf("%s of %s fails without a fault:\n%s", f.test, f.pkg, said)
-		}
-		if err == nil {
-			said, err = f.caught(ctx)
-		}
+		said, err := f.caught(ctx)
 		wrong = append(wrong, err)
 		fmt.Fprintf(os.Stderr, "%d of %d, %v: %s: %s\n", i+1, len(all), time.Since(began).Round(time.Second), f.what, verdict(said, err))
 		fmt.Fprintf(table, "| %s | `%s` | `%s` |\n", f.what, f.file, f.test)
@@ -130,13 +135,33 @@ func plantFaults(ctx context.Context, o options) (string, error) {
 		"fault it passes.\n\n| fault | in | found by |\n|---|---|---|\n%s", len(all), table), errors.Join(wrong...)
 }
 
+// runWithoutFaults makes sure that the faults' tests pass on the code as it is. Each package is linked once for that.
+func runWithoutFaults(ctx context.Context, all []fault) error {
+	testsByPackage := map[string][]string{}
+	for _, f := range all {
+		testsByPackage[f.pkg] = append(testsByPackage[f.pkg], f.test)
+	}
+	for _, pkg := range slices.Sorted(maps.Keys(testsByPackage)) {
+		began := time.Now()
+		said, passed, err := goTest{pkg: pkg, name: strings.Join(testsByPackage[pkg], "|"), patience: patience}.run(ctx)
+		if err != nil {
+			return err
+		}
+		if !passed {
+			return fmt.Errorf("a test of %s fails without a fault:\n%s", pkg, said)
+		}
+		fmt.Fprintf(os.Stderr, "%s passes without a fault, %v\n", pkg, time.Since(began).Round(time.Second))
+	}
+	return nil
+}
+
 // verdict is the first complaint of a test that failed.
 func verdict(said string, err error) string {
 	if err != nil {
 		return "NOT FOUND"
 	}
 	for line := range strings.Lines(said) {
-		if strings.Contains(line, "_test.go:") || strings.Contains(line, "panic:") {
+		if strings.Contains(line, "_test.go:") && !strings.Contains(line, "[rapid] draw") || strings.Contains(line, "panic:") {
 			return "found: " + strings.TrimSpace(line)
 		}
 	}

@@ -17,16 +17,23 @@ type goTest struct {
 	flags     []string
 	env       []string
 	patience  time.Duration
+	mustFail  bool // so it ends at the first failure, and doesn't look for a smaller case
 }
 
 // run returns what the test said, and whether it passed. An error says that it didn't run.
 func (g goTest) run(ctx context.Context) (said string, passed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, g.patience+10*time.Minute) // the program is compiled first
 	defer cancel()
-	args := append([]string{"test", "-vet=off", "-v", "-timeout", g.patience.String(), "-run", "^(" + g.name + ")$"}, g.flags...)
+	args := append([]string{"test", "-vet=off", "-ldflags=-s -w", "-v", "-timeout", g.patience.String(), "-run", "^(" + g.name + ")$"}, g.flags...)
+	if g.mustFail {
+		args = append(args, "-failfast")
+	}
 	args = append(args, g.pkg)
 	if g.random() {
 		args = append(args, "-rapid.nofailfile")
+		if g.mustFail {
+			args = append(args, "-rapid.shrinktime=1ms")
+		}
 	}
 	c := exec.CommandContext(ctx, "go", args...)
 	c.Env = append(os.Environ(), g.env...)

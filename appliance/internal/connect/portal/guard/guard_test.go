@@ -1,9 +1,12 @@
 package guard
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -27,6 +30,40 @@ func TestSealHoldsForOnePurposeSecretAndTime(t *testing.T) {
 	} {
 		if g.Unseal("step", text, &got) {
 			t.Errorf("%s: it opens", what)
+		}
+	}
+}
+
+func TestFormCountsOnlyWithTheTokenOfItsBrowser(t *testing.T) {
+	g := newGuard("ours")
+	openPage := func(site *Guard, cookies []*http.Cookie) (token string, set []*http.Cookie) {
+		w, r := httptest.NewRecorder(), httptest.NewRequest(http.MethodGet, "/", nil)
+		for _, c := range cookies {
+			r.AddCookie(c)
+		}
+		return site.FormToken(w, r), w.Result().Cookies()
+	}
+	ownToken, ownCookies := openPage(g, nil)
+	strangersToken, _ := openPage(g, nil)
+	otherSitesToken, _ := openPage(New(Config{Site: "other", Secret: wire.NewSecret("ours")}), ownCookies)
+	for what, c := range map[string]struct {
+		token   string
+		cookies []*http.Cookie
+		want    error
+	}{
+		"its own token":               {ownToken, ownCookies, nil},
+		"no token":                    {"", ownCookies, ErrForeignForm},
+		"another browser's token":     {strangersToken, ownCookies, ErrForeignForm},
+		"another site's token":        {otherSitesToken, ownCookies, ErrForeignForm},
+		"a token without its cookies": {ownToken, nil, ErrForeignForm},
+	} {
+		r := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(url.Values{"csrf": {c.token}}.Encode()))
+		r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		for _, cookie := range c.cookies {
+			r.AddCookie(cookie)
+		}
+		if err := g.ReadForm(httptest.NewRecorder(), r); !errors.Is(err, c.want) {
+			t.Errorf("a form with %s: %v, want %v", what, err, c.want)
 		}
 	}
 }
