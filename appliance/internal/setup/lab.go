@@ -94,7 +94,8 @@ func (s *installer) writeLabFiles() error {
 	} {
 		err = errors.Join(err, writeFileOwnedBy(0, 0o600, name, content))
 	}
-	if err = errors.Join(err, writeSafeConfig(labDir+"/safe.toml", safe, []byte(pin)), datadir.Inherit(moduleData)); err != nil {
+	noTrial := func(*config.Config) error { return nil } // the lab has just made this token
+	if err = errors.Join(err, writeSafeConfig(labDir+"/safe.toml", safe, []byte(pin), noTrial), datadir.Inherit(moduleData)); err != nil {
 		return err
 	}
 	return s.installConfigAndPIN(cfg, hsm.NewSecret([]byte(pin)))

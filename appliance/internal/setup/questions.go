@@ -93,13 +93,9 @@ func (s *installer) askSafeConfig(own config.Module) (string, error) {
 		return "", err
 	}
 	defer pin.Destroy()
-	if err := writeSafeConfig(path, m, pin.Reveal()); err != nil {
-		return "", err
-	}
-	if err := s.runSubcommand(nil, nil, "module", "check", "--config", path); err != nil {
-		return "", errors.Join(err, os.Remove(path)) // so that the next run asks again, and doesn't try a wrong PIN twice
-	}
-	return path, nil
+	return path, writeSafeConfig(path, m, pin.Reveal(), func(draft *config.Config) error {
+		return s.runDraftCheck(draftCheck{command: "module", path: path, text: draft.Text("module")})
+	})
 }
 
 // checkOwnedByRootOrCaller refuses a path of which a part belongs to another user than root or the caller of sudo. The safe's
@@ -115,13 +111,14 @@ func checkOwnedByRootOrCaller(path string) error {
 	return nil
 }
 
-func writeSafeConfig(path string, m config.Module, pin []byte) error {
+// writeSafeConfig writes nothing unless the trial passes. So the next run asks again, and doesn't try a wrong PIN twice.
+func writeSafeConfig(path string, m config.Module, pin []byte, trial func(draft *config.Config) error) error {
 	c := config.Defaults()
 	if c.Module = m; m.Kind == config.PKCS11 {
 		c.Module.PINFile = filepath.Join(filepath.Dir(path), "safe.pin")
-		if err := writeFileOwnedBy(0, 0o600, c.Module.PINFile, pin); err != nil {
-			return err
-		}
+	}
+	if err := writePINAfterTrial(c, 0, pin, trial); err != nil {
+		return err
 	}
 	return writeFileOwnedBy(0, 0o600, path, c.Text("module"))
 }

@@ -160,25 +160,23 @@ func (s *installer) askAndWriteConfig() error {
 	return s.installConfigAndPIN(cfg, pin)
 }
 
-// installConfigAndPIN writes the files of the services. The configuration gets its name last, when the module has passed its test.
+// installConfigAndPIN writes the files of the services. The configuration comes last, when the module has passed its test.
 func (s *installer) installConfigAndPIN(cfg *config.Config, pin *hsm.Secret) error {
 	if err := datadir.CheckUnused(nodeData); err != nil { // its PIN must not be replaced
 		return fmt.Errorf("%w. Bring back its %s", err, datadir.DefaultConfig)
 	}
-	draft := datadir.DefaultConfig + ".new"
-	defer os.Remove(draft)
-	if err := errors.Join(writeFileOwnedBy(s.moduleUID, 0o600, modulePIN, pin.Reveal()), writeFileOwnedBy(0, 0o644, draft, cfg.Text())); err != nil {
-		return err
-	}
 	s.Say("testing the module")
-	if err := s.runSubcommand(nil, io.Discard, "config", "check", "--config", draft); err != nil {
-		return errors.Join(err, os.Remove(modulePIN))
+	err := writePINAfterTrial(*cfg, s.moduleUID, pin.Reveal(), func(draft *config.Config) error {
+		return s.runDraftCheck(draftCheck{command: "config", path: datadir.DefaultConfig, text: draft.Text()})
+	})
+	if err != nil {
+		return err
 	}
 	if err := errors.Join(s.writeModuleSandboxDropIn(cfg.Module), datadir.HandOver(cfg)); err != nil {
 		return err
 	}
 	s.Say("writing %s", datadir.DefaultConfig)
-	return durable.Rename(draft, datadir.DefaultConfig)
+	return writeFileOwnedBy(0, 0o644, datadir.DefaultConfig, cfg.Text())
 }
 
 func writeFileOwnedBy(owner int, mode os.FileMode, path string, content []byte) error {
