@@ -52,6 +52,7 @@ func newConnectorCommand(t *term.Terminal, k connect.Connector) *cobra.Command {
 	check := &cobra.Command{
 		Use: "check", Short: "Check the configuration, the files that it names, and its directory",
 		Long: `It listens nowhere and changes nothing, so it can run beside the connector. With a table [ldap], it tries each server.
+For the configuration of the package's service, it also names the files that the service's user can't read.
 
 Exit code 78: the configuration is wrong. 1: a server has failed. 4: the person of --name may not sign in.`,
 		Example: fmt.Sprintf("  strongroom connect %s check --config %[1]s.toml", k.Name),
@@ -68,7 +69,7 @@ Exit code 78: the configuration is wrong. 1: a server has failed. 4: the person 
 	check.Flags().BoolVar(&trial.Offline, "offline", false, "Only read the files, and ask nobody")
 	check.MarkFlagsMutuallyExclusive("name", "offline")
 	for _, c := range []*cobra.Command{c, check} {
-		c.Flags().StringVar(&path, "config", "/etc/strongroom/"+k.Name+".toml", "Configuration of the connector (TOML)")
+		c.Flags().StringVar(&path, "config", k.PackagedConfig(), "Configuration of the connector (TOML)")
 		_ = c.MarkFlagFilename("config", "toml")
 	}
 	c.AddCommand(check, newExampleCommand(t, "Print a commented configuration to start from", start, k.Example))

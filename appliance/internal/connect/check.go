@@ -63,6 +63,9 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 	if _, err := k.warnAndOpen(s, trial.Config); err != nil {
 		return nil, term.WithExit(term.ExitConfig, err)
 	}
+	if err := k.checkServiceAccess(trial.Config); err != nil {
+		return nil, term.WithExit(term.ExitConfig, err)
+	}
 	if trial.Offline {
 		return &TrialResult{Config: trial.Config, OK: true}, nil
 	}

@@ -55,7 +55,7 @@ func (k Connector) Run(ctx context.Context, path string, log hclog.Logger) error
 	defer s.close()
 	serve, err := k.warnAndOpen(s, path)
 	if err != nil {
-		return term.WithExit(term.ExitConfig, err)
+		return term.WithExit(term.ExitConfig, errors.Join(err, k.checkServiceAccess(path)))
 	}
 	if s.directory != nil {
 		s.watchServers(s.directory)
