@@ -89,6 +89,6 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 	chapter("disaster-recovery.md", "The last node goes on", "epoch: 1 -> 2")
 	works(0)
 	lose(n1)
-	chapter("disaster-recovery.md", "All nodes are lost", "epoch: 1 -> 2", replace(n2, "n4"))
+	chapter("disaster-recovery.md", "All nodes are lost", "epoch: 2 -> 3", replace(n2, "n4")) // the backup is of epoch 1
 	works(1)
 }

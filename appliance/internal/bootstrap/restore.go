@@ -98,6 +98,10 @@ func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, e
 		return nil, err
 	}
 	o.Say("done; %s. Then let new nodes join", datadir.HowToStart(o.cfg))
+	if !o.Safe.HasCountedEpoch(epoch.Number) {
+		o.Say("set \"epoch\": %d in the safe's %s, unless it has that or a higher number. Otherwise, a later restore of an older "+
+			"backup gets this epoch again, and codes that were sent in it could work twice", epoch.Number, safe.RosterFile)
+	}
 	o.Say("what people will notice:")
 	for _, line := range describeRestoreEffects(epoch, time.Now()) {
 		o.Say("- %s", line)

@@ -105,13 +105,14 @@ func newRestoreCommand(t *term.Terminal) *cobra.Command {
 
 With backups: run it on a new node with an initialised token. If the backup was made with --after, name the earlier ones too.
 Without backups: run it on the last node that is left. The cluster then goes on with the disk of this node, and you need no safe.
+Give --safe all the same if you have its folder: operators.json there counts the restores.
 
 The first time, it writes a text that says what is lost. As many operators as must approve read and sign it:
 
   ssh-keygen -Y sign -n strongroom-act-v1 -f ~/.config/strongroom/alice/operator <begin-epoch.txt >alice.sig
 
 Then run it again, with each signature as --approval. It ends by saying what people will notice, and until when.
-Afterwards, start the node with strongroom serve, and let new ones join.`,
+Afterwards, start the node with strongroom serve, or with strongroom setup if you have the package, and let new ones join.`,
 		Example: `  strongroom restore monday.backup --config n4.toml --safe safe.toml
   strongroom restore monday.backup --config n4.toml --safe safe.toml --approval alice.sig --approval bob.sig
   strongroom restore --config n2.toml`,
@@ -121,7 +122,7 @@ Afterwards, start the node with strongroom serve, and let new ones join.`,
 		return m, errors.Join(err, o.Safe.Close())
 	})
 	f := c.Flags()
-	f.StringVar(&o.Safe.Path, "safe", "", "Configuration of the safe: a TOML file with the table [module]; only with backups")
+	f.StringVar(&o.Safe.Path, "safe", "", "Configuration of the safe: a TOML file with the table [module]. The last node uses only the operators.json beside it")
 	f.StringArrayVar(&o.Approvals, "approval", nil, "File with the signature of an operator; once for each")
 	f.StringVar(&o.Checkpoint, "checkpoint", "",
 		"File with the newest checkpoint of the key-usage log that an auditor or a witness has: it shows how much is lost")

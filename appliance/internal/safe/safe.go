@@ -126,6 +126,15 @@ func (s *Safe) ReserveEpoch(q *machine.BeginEpoch) error {
 	return s.KeepRoster(known)
 }
 
+// HasCountedEpoch reports whether ReserveEpoch can't give this number again. It is false without a safe.
+func (s *Safe) HasCountedEpoch(number uint32) bool {
+	if s.Path == "" {
+		return false
+	}
+	known, err := s.ReadRoster()
+	return err == nil && known != nil && known.Epoch >= number
+}
+
 // RememberNode remembers the keys of the node with which the cluster goes on, as a ceremony does for a new node.
 func (s *Safe) RememberNode(n machine.KeyHolder) error {
 	known, err := s.ReadRoster()
