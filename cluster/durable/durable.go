@@ -7,8 +7,10 @@
 package durable
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 )
@@ -18,7 +20,7 @@ import (
 func WriteFile(path string, content []byte, mode os.FileMode) (err error) {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path)+"-*")
 	if err != nil {
-		return err
+		return renameInError(err, path)
 	}
 	defer func() {
 		if err != nil {
@@ -27,12 +29,21 @@ func WriteFile(path string, content []byte, mode os.FileMode) (err error) {
 	}()
 	_, err = f.Write(content)
 	if err == nil {
-		err = errors.Join(f.Chmod(mode), f.Sync())
+		err = cmp.Or(f.Chmod(mode), f.Sync())
 	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return fmt.Errorf("writing %s: %w", path, err)
+	if err = cmp.Or(err, f.Close()); err != nil {
+		return fmt.Errorf("writing %s: %w", path, renameInError(err, path))
 	}
 	return Rename(f.Name(), path)
+}
+
+// renameInError replaces the random name of a temporary file. Otherwise each try on a full disk has a new error, and a caller that logs
+// each error once floods the log.
+func renameInError(err error, path string) error {
+	if failure, isAboutPath := errors.AsType[*fs.PathError](err); isAboutPath {
+		failure.Path = path
+	}
+	return err
 }
 
 // Rename gives a file, whose content is synced, another name in its directory. It replaces a file of that name.

@@ -45,6 +45,14 @@ func TestWriteFileReplacesContentAndMode(t *testing.T) {
 	}
 }
 
+func TestWriteFileFailsWithTheSameTextEachTime(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "missing", "state")
+	first, second := durable.WriteFile(path, nil, 0o600), durable.WriteFile(path, nil, 0o600)
+	if !errors.Is(first, fs.ErrNotExist) || first.Error() != fmt.Sprint(second) {
+		t.Errorf("the errors are %v and %v, want the same missing folder", first, second)
+	}
+}
+
 func TestWriteFileLeavesNothingWhenItFails(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "state")
