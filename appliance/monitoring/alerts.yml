@@ -46,6 +46,21 @@ groups:
         annotations:
           summary: More than 1 in 20 verifications get no decision.
           runbook: Run `strongroom cluster status`. The log of the nodes has a warning for each failure.
+      - alert: StrongroomVerificationsSlow
+        expr: sum by (job) (rate(strongroom_api_request_seconds_bucket{route=~"POST .*/verifications", le="2.5"}[5m]))
+          < 0.9 * sum by (job) (rate(strongroom_api_request_seconds_count{route=~"POST .*/verifications"}[5m]))
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: More than 1 in 10 verifications take over 2.5 seconds. Gateways may give up before the answer.
+          runbook: Look at `strongroom_module_waiting`, at the disks, and at the network between the nodes.
+      # A node that is back within 5 minutes each time never counts as down.
+      - alert: StrongroomNodeRestarts
+        expr: changes(process_start_time_seconds{job=~"strongroom.*"}[30m]) >= 5
+        labels: {severity: warning}
+        annotations:
+          summary: The node has started five times or more within half an hour.
+          runbook: Read `journalctl -u strongroom` on the node. See "A node is down" in troubleshooting.md.
       - alert: StrongroomNodeDown
         expr: up{job=~"strongroom.*"} == 0
         for: 5m
@@ -102,6 +117,13 @@ groups:
         annotations:
           summary: The disk has less than 10 % free, or the log fills it within 30 days. A node with a full disk stops.
           runbook: Make the disk larger, or see "Delete old entries" in audit.md.
+      - alert: StrongroomDiskFull
+        expr: max by (job, instance) (strongroom_troubles{cause="disk-low", severity="critical"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The node is about to stop, and may not start again. If the log has filled the disk, the other nodes follow soon.
+          runbook: See "A disk is full" in troubleshooting.md.
       - alert: StrongroomDiskFills
         expr: predict_linear(strongroom_disk_free_bytes[3d], 21 * 86400) < 0 and strongroom_disk_free_bytes offset 1d
         for: 6h

@@ -165,6 +165,25 @@ tests:
           - {labels: '{alertname="StrongroomNodeNotReady", severity="warning"}', value: 1}
           - {labels: '{alertname="StrongroomNoNodeReady", severity="critical"}', value: 1}
 
+  - name: slow answers, a node that keeps restarting, and a full disk; two restarts and a few slow answers page nobody
+    interval: 1m
+    input_series:
+      - {series: 'strongroom_api_request_seconds_count{job="strongroom", route="POST /v1/accounts/{account}/verifications"}', values: '0+100x120'}
+      - {series: 'strongroom_api_request_seconds_bucket{job="strongroom", route="POST /v1/accounts/{account}/verifications", le="2.5"}', values: '0+95x59 5700+80x60'}
+      - {series: 'process_start_time_seconds{job="strongroom", instance="n1"}', values: '1x39 2x9 3x9 4+1x60'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="disk-low", severity="critical"}', values: '0x60 1x60'}
+    promql_expr_test:
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 59m
+        exp_samples: []
+      - expr: count by (alertname, severity) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="StrongroomVerificationsSlow", severity="critical"}', value: 1}
+          - {labels: '{alertname="StrongroomNodeRestarts", severity="warning"}', value: 1}
+          - {labels: '{alertname="StrongroomDiskFull", severity="critical"}', value: 1}
+          - {labels: '{alertname="StrongroomDiskLow", severity="warning"}', value: 1}
+
   - name: other files fill the disk within 20 days
     interval: 5m
     input_series:
