@@ -39,16 +39,13 @@ func inTurns(o options, title string, products []*product, work func(p *product,
 // measureBesideVault runs three workloads on Strongroom and, if they are given, on Vault and an earlier Strongroom.
 func measureBesideVault(ctx context.Context, o options, dir string) (err error) {
 	var products []*product
-	for _, version := range [][2]string{{"Strongroom", o.binary}, {"before", o.before}} {
-		if version[1] == "" {
-			continue
-		}
-		rack, err := newRack(ctx, firmwaresim.Config{Dir: filepath.Join(dir, version[0]), Binary: version[1]}, 0)
+	for _, v := range o.versions() {
+		rack, err := newRack(ctx, firmwaresim.Config{Dir: filepath.Join(dir, v.name), Binary: v.binary}, 0)
 		if err != nil {
 			return err
 		}
 		defer rack.Close()
-		p, err := startRack(ctx, version[0], rack)
+		p, err := startRack(ctx, v.name, rack)
 		if err != nil {
 			return err
 		}

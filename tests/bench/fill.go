@@ -32,6 +32,14 @@ func fill(ctx context.Context, c *firmwaresim.Chassis, n int) error {
 	if err := awaitLeader(ctx, node); err != nil {
 		return err
 	}
+	var level machine.Level
+	err = node.View(func(r cluster.Reader) (err error) {
+		level, err = machine.State{Reader: r}.Level()
+		return err
+	})
+	if err != nil {
+		return err
+	}
 	var next atomic.Int64
 	start := time.Now()
 	group, groupCtx := errgroup.WithContext(ctx)
@@ -45,7 +53,7 @@ func fill(ctx context.Context, c *firmwaresim.Chassis, n int) error {
 				if i > 0 && i%200_000 == 0 {
 					fmt.Printf("  %d accounts after %s\n", i, time.Since(start).Round(time.Second))
 				}
-				if err := fillOne(groupCtx, node, i); err != nil {
+				if err := fillOne(groupCtx, node, i, level.Number >= levelEnrolCreatesAccount); err != nil {
 					return err
 				}
 			}
@@ -59,22 +67,37 @@ func fill(ctx context.Context, c *firmwaresim.Chassis, n int) error {
 	return node.Close(ctx)
 }
 
-func fillOne(ctx context.Context, node *cluster.Raft, i int64) error {
+// levelEnrolCreatesAccount is the feature level from which one command makes an account with its credential.
+const levelEnrolCreatesAccount = 4
+
+func fillOne(ctx context.Context, node *cluster.Raft, i int64, isOneCommand bool) error {
 	command := account.Command{
 		Time: account.Time(time.Now().UnixMilli()), Tenant: benchTenant, Account: fmt.Sprintf("f%07d", i),
 		Actor: "spiffe://" + benchDomain + "/operator/bench", Salt: random(account.SaltSize), Node: "n1", Module: "none",
 	}
-	command.Enrol = &account.Enrol{Door: account.SealedDoor, CreateAccount: true, Credential: account.Credential{
+	if !isOneCommand {
+		create := command
+		create.Create = &account.Create{}
+		if err := commitOrFail(ctx, node, &create); err != nil {
+			return err
+		}
+	}
+	command.Enrol = &account.Enrol{Door: account.SealedDoor, CreateAccount: isOneCommand, Credential: account.Credential{
 		ID: "filler", Kind: account.Device, SeedVersion: 1, KeyVersion: 1, Seed: random(110), PublicKey: random(91),
 		Params: otp.Params{Mode: otp.TOTP, Hash: otp.SHA1, Digits: 6, Period: 30},
 	}}
-	committed, err := node.Propose(ctx, machine.EncodeAccount(&command))
+	return commitOrFail(ctx, node, &command)
+}
+
+// commitOrFail commits a command. Any other outcome than Done is an error.
+func commitOrFail(ctx context.Context, node *cluster.Raft, command *account.Command) error {
+	committed, err := node.Propose(ctx, machine.EncodeAccount(command))
 	var result account.Result
 	if err == nil {
 		err = machine.Decode(committed.Data, &result)
 	}
 	if err == nil && result.Outcome != account.Done {
-		err = fmt.Errorf("account %d: the outcome is %v", i, result.Outcome)
+		err = fmt.Errorf("account %s: the outcome is %v", command.Account, result.Outcome)
 	}
 	return err
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -23,6 +24,22 @@ func measureRepairs(ctx context.Context, o options, dir string) error {
 		return err
 	}
 	return measureBackup(ctx, rack)
+}
+
+// compareJoins measures the joins of this version, and then those of an earlier one if it is given. The clusters don't run at once,
+// because the first node of one would still be indexing its log while the other's nodes join.
+func compareJoins(ctx context.Context, o options, dir string) error {
+	for _, v := range o.versions() {
+		rack, err := newRack(ctx, firmwaresim.Config{Dir: filepath.Join(dir, v.name), Binary: v.binary}, o.large)
+		if err != nil {
+			return err
+		}
+		fmt.Printf("\n%s: nodes join one that has %d accounts\n", v.name, o.large)
+		if err := errors.Join(measureJoin(ctx, rack), rack.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // measureJoin has two nodes join the first, one after the other. It says how long each takes until it votes, and the most

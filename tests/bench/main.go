@@ -27,6 +27,16 @@ type options struct {
 	binary                            string // of this version
 }
 
+// version is a strongroom program, with its name in the results.
+type version struct{ name, binary string }
+
+func (o options) versions() []version {
+	if o.before == "" {
+		return []version{{"Strongroom", o.binary}}
+	}
+	return []version{{"Strongroom", o.binary}, {"before", o.before}}
+}
+
 // part is one comparison. It keeps its files in dir.
 type part struct {
 	name    string
@@ -34,7 +44,8 @@ type part struct {
 }
 
 var parts = []part{
-	{"vault", measureBesideVault}, {"large", measureLarge}, {"slow", measureSlowModule}, {"floor", floor}, {"repairs", measureRepairs},
+	{"vault", measureBesideVault}, {"large", measureLarge}, {"slow", measureSlowModule}, {"floor", floor},
+	{"joins", compareJoins}, {"repairs", measureRepairs},
 }
 
 func main() { os.Exit(mainCode()) }
@@ -46,8 +57,8 @@ func mainCode() int {
 	flag.IntVar(&o.large, "large", 1_000_000, "accounts of the large state")
 	flag.IntVar(&o.sessions, "sessions", hsm.DefaultSessions, "sessions of each slow module")
 	flag.StringVar(&o.vault, "vault", "vault", "the program vault; empty leaves it out")
-	flag.StringVar(&o.before, "before", "", "the strongroom program of an earlier version, which is measured beside Vault too")
-	only := flag.String("only", "vault", "the parts to measure, with commas between them: vault, large, slow, floor and repairs")
+	flag.StringVar(&o.before, "before", "", "the strongroom program of an earlier version, which the parts vault and joins measure too")
+	only := flag.String("only", "vault", "the parts to measure, with commas between them: vault, large, slow, floor, joins and repairs")
 	flag.Parse()
 	names := strings.Split(*only, ",")
 	chosen := slices.DeleteFunc(parts, func(p part) bool { return !slices.Contains(names, p.name) })
@@ -56,7 +67,7 @@ func mainCode() int {
 		fmt.Fprintln(os.Stderr, "bench: -accounts must be at least 600, -rounds and -large at least 1, and nothing may follow the flags")
 		return 2
 	case len(chosen) != len(names):
-		fmt.Fprintln(os.Stderr, "bench: -only takes vault, large, slow, floor and repairs, each at most once")
+		fmt.Fprintln(os.Stderr, "bench: -only takes vault, large, slow, floor, joins and repairs, each at most once")
 		return 2
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
