@@ -152,7 +152,8 @@ func probeDisk(cfg *Config) error {
 func (c *Config) checkFreeSpace() error {
 	free, _, err := diskSpace(c.DataDir)
 	if err == nil && free < c.MinFreeBytes {
-		err = fmt.Errorf("the disk of %s has %d MiB free, %d MiB are needed", c.DataDir, free>>20, c.MinFreeBytes>>20)
+		err = fmt.Errorf("the disk of %s has %d MiB free, and limits.min_free_mib asks for %d: see \"A disk is full\" in troubleshooting.md",
+			c.DataDir, free>>20, c.MinFreeBytes>>20)
 	}
 	return err
 }

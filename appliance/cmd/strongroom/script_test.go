@@ -60,6 +60,7 @@ func TestScripts(t *testing.T) {
 			e.Setenv("HOME", e.WorkDir)
 			e.Setenv("SOFTHSM", softHSM)
 			e.Setenv("LD_PRELOAD", os.Getenv("LD_PRELOAD")) // as make sets it: see tests/primes
+			e.Setenv("GOGC", os.Getenv("GOGC"))
 			// As make sets it, and otherwise without the race detector's second at each program's end.
 			e.Setenv("GORACE", cmp.Or(os.Getenv("GORACE"), "atexit_sleep_ms=0"))
 			return nil
@@ -257,7 +258,7 @@ func await(ts *testscript.TestScript, neg bool, args []string) {
 
 func awaitStatus(address, path, status string) error {
 	var last string
-	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
 		answer, err := http.Get("http://" + address + path)
 		if err != nil {
 			last = err.Error()

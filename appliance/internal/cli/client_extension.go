@@ -114,7 +114,7 @@ func (e *extendCommand) selectClients(names []string, known []wire.Client) (chos
 	known = slices.DeleteFunc(known, func(c wire.Client) bool { return c.Replaced })
 	for _, name := range names {
 		if !slices.ContainsFunc(known, func(c wire.Client) bool { return c.Identity == name }) {
-			return nil, term.WithExit(term.ExitRefused, fmt.Errorf("there is no client %.200q; `strongroom client list` shows their SPIFFE IDs", name))
+			return nil, errorNoSuchClient(name, known)
 		}
 	}
 	slices.SortFunc(known, func(a, b wire.Client) int { return strings.Compare(a.Identity, b.Identity) })

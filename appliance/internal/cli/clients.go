@@ -17,6 +17,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/certfile"
 	"strongroom.internal/appliance/internal/datadir"
+	"strongroom.internal/appliance/internal/term"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
 )
@@ -60,10 +61,31 @@ func (o *connection) newSuspendCommand(of, use, short string) *cobra.Command {
 		r := wire.Suspension{Client: q.args[0], Reopen: c.Name() == "reopen"}
 		if of == "tenant" {
 			r.Client, r.Tenant = "", r.Client
+		} else if !strings.HasPrefix(r.Client, "spiffe://") {
+			known, err := q.GetClients(q.ctx)
+			if err != nil {
+				return nil, err
+			}
+			return nil, errorNoSuchClient(r.Client, known.Clients)
 		}
 		return q.Suspend(q.ctx, r)
 	})
 	return c
+}
+
+// errorNoSuchClient names the SPIFFE IDs of the clients that were admitted under a name.
+func errorNoSuchClient(name string, known []wire.Client) error {
+	var meant []string
+	for _, c := range known {
+		if strings.HasSuffix(c.Identity, "/"+name) && !c.Replaced {
+			meant = append(meant, strconv.QuoteToASCII(c.Identity))
+		}
+	}
+	advice := "`strongroom client list` shows their SPIFFE IDs"
+	if len(meant) > 0 {
+		advice = "nothing was done. Give the whole SPIFFE ID: " + strings.Join(meant, " or ")
+	}
+	return term.WithExit(term.ExitRefused, fmt.Errorf("there is no client %.200q; %s", name, advice))
 }
 
 func newClientAdmitCommand(o *connection) *cobra.Command {

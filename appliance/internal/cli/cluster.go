@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"slices"
@@ -123,7 +122,7 @@ func (in *inspector) fetchClusterStatus(ctx context.Context) (*clusterStatus, er
 
 // explainNoNodeAnswers replaces the usual advice for a cluster that is unavailable, which is to ask for its status.
 func explainNoNodeAnswers(err error) error {
-	if _, expired := errors.AsType[x509.CertificateInvalidError](err); expired || !errors.Is(err, client.ErrUnavailable) {
+	if term.IsFailedHandshake(err) || !errors.Is(err, client.ErrUnavailable) {
 		return err
 	}
 	const advice = "No node answers. Unless this machine's network is at fault, nobody can sign in. On each node, run " +

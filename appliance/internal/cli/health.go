@@ -11,6 +11,9 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
+const notReadyAdvice = "not every node is ready\n  See \"A node is not ready\" in troubleshooting.md. " +
+	"On the node, `journalctl -u strongroom -u strongroom-module` has the reason."
+
 func newHealthCommand(o *connection) *cobra.Command {
 	var path string
 	c := &cobra.Command{
@@ -39,7 +42,7 @@ ready.`,
 			return err
 		}
 		if slices.ContainsFunc(all, func(n daemon.Health) bool { return !n.Ready }) {
-			return term.WithExit(term.ExitNoQuorum, errors.New("not every node is ready"))
+			return term.WithExit(term.ExitNoQuorum, errors.New(notReadyAdvice))
 		}
 		return nil
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -76,6 +77,9 @@ func (o *connection) checkMajorityAfterRemoval(ctx context.Context, removed stri
 	s, err := in.fetchClusterStatus(ctx)
 	if err != nil {
 		return err
+	}
+	if !slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.ID == removed }) {
+		o.Say("warning: `strongroom cluster status` shows no node %.200q. Check the id before you sign", removed)
 	}
 	left := 0
 	var down []string

@@ -124,6 +124,9 @@ func (c *Config) moduleUserID() string {
 
 func ownerUID(info fs.FileInfo) string { return fmt.Sprint(info.Sys().(*syscall.Stat_t).Uid) }
 
+// ErrPINFile is in each error of Config.PIN. The module hasn't seen a PIN then.
+var ErrPINFile = errors.New("module.pin_file")
+
 // PIN reads the user PIN. The caller destroys it.
 func (c *Config) PIN() (*hsm.Secret, error) {
 	pin, err := c.unsealPIN()
@@ -131,7 +134,7 @@ func (c *Config) PIN() (*hsm.Secret, error) {
 		pin, err = ReadSecret(c.pinFilePath(), "the PIN", 1, maxPIN)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("module.pin_file: %w", err)
+		return nil, fmt.Errorf("%w: %w", ErrPINFile, err)
 	}
 	return pin, nil
 }

@@ -56,7 +56,8 @@ func Lock(dir string) (unlock func(), err error) {
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		_ = f.Close()
 		if errors.Is(err, unix.EWOULDBLOCK) {
-			return nil, fmt.Errorf("%s is in use: another strongroom serves this node or sets it up", dir)
+			return nil, fmt.Errorf("%s is in use: another strongroom serves this node or sets it up. If this is the right machine, "+
+				"stop that one first: `systemctl stop strongroom`", dir)
 		}
 		return nil, fmt.Errorf("locking node.data_dir: %w", err)
 	}

@@ -121,7 +121,7 @@ func OwnerOf(info fs.FileInfo) *syscall.Stat_t { return info.Sys().(*syscall.Sta
 func CheckNotRoot(dir string) error {
 	if info, err := os.Stat(dir); err == nil && os.Geteuid() == 0 && OwnerOf(info).Uid != 0 {
 		return fmt.Errorf("%s belongs to user %d, who can't use files that root makes. Run the node as that user: `systemctl "+
-			"start strongroom`", dir, OwnerOf(info).Uid)
+			"start strongroom-module strongroom`", dir, OwnerOf(info).Uid)
 	}
 	return nil
 }

@@ -46,7 +46,8 @@ func addNetworkHint(cfg *config.Config, err error) error {
 	if err == nil || cfg.Module.Kind != config.PKCS11 || needsNetwork(cfg) {
 		return err
 	}
-	if _, file := errors.AsType[*fs.PathError](err); file || errors.Is(err, hsm.ErrPIN) || errors.Is(err, hsm.ErrUnfit) {
+	_, isAboutFile := errors.AsType[*fs.PathError](err)
+	if isAboutFile || errors.Is(err, config.ErrPINFile) || errors.Is(err, hsm.ErrPIN) || errors.Is(err, hsm.ErrUnfit) {
 		return err
 	}
 	return fmt.Errorf("%w; if the library reaches the token over a network or through a daemon, set module.network = true", err)

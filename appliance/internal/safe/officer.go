@@ -45,6 +45,9 @@ func (s *Safe) AsOfficer(ctx context.Context, transport []byte, give string) ([]
 	}
 	if err := errors.Join(stdin.Close(), s.runWithoutPings(c.Run)); err != nil {
 		why := strings.TrimPrefix(strings.TrimSpace(said.String()), "strongroom: ")
+		if strings.Contains(why, hsm.ErrPIN.Error()) { // the other process gives only a text
+			why += "\n  Check the PIN before you try again: a few refusals lock the token."
+		}
 		return nil, term.WithExit(term.ExitFailure, fmt.Errorf("asking the safe as its security officer: %s", why))
 	}
 	return wrapped.Bytes(), nil

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"strings"
+	"syscall"
 	"time"
 
 	"strongroom.internal/api/client"
@@ -47,6 +49,10 @@ func Advice(err error) string {
 		return "The node belongs to another cluster than the credentials."
 	case errors.As(err, &x509.HostnameError{}):
 		return "Call the node by a name in its certificate, or add this name to api.names in its configuration."
+	case isWrongPort(err):
+		return "That port speaks another protocol. Use the port of the node's api.listen, 7300 by default: 7301 is only for nodes."
+	case errors.Is(err, syscall.EADDRINUSE):
+		return "Another program has that port, and `ss -lntup` names it. Stop that program, or change the address in the configuration."
 	case errors.Is(err, client.ErrUnknownOutcome):
 		return "It may have been done. Repeat it with the same --idempotency-key, or look first."
 	case errors.Is(err, client.ErrUnavailable):
@@ -61,6 +67,17 @@ func Advice(err error) string {
 	return ""
 }
 
+// IsFailedHandshake reports whether a node has answered, and the cause of an error lies in the client's settings or clock.
+func IsFailedHandshake(err error) bool {
+	return errors.As(err, &x509.CertificateInvalidError{}) || errors.As(err, &x509.HostnameError{}) ||
+		errors.As(err, &x509.UnknownAuthorityError{}) || isWrongPort(err)
+}
+
+// isWrongPort goes by the text, because crypto/tls has no type for an alert of the other side.
+func isWrongPort(err error) bool {
+	return errors.Is(err, client.ErrUnavailable) && strings.Contains(err.Error(), "tls: no application protocol")
+}
+
 func adviceForProblem(p *client.Problem) string {
 	switch {
 	case p.Named("policy"):
@@ -69,7 +86,7 @@ func adviceForProblem(p *client.Problem) string {
 	case p.Named("step-up"):
 		return "Run `strongroom sign-in begin ACCOUNT --purpose change`, finish that sign-in with a code, and give " +
 			"its id with --step-up. On a keys-only account, only the owner can do it, with a passkey."
-	case p.Named("not-approved"), p.Named("no-keys"), p.Named("invitation"), p.Named("no-officer"):
+	case p.Named("not-approved"), p.Named("no-keys"), p.Named("invitation"), p.Named("no-officer"), strings.Contains(p.Title, "--tenant"):
 		return "" // says itself what to do
 	case p.Named("unknown-client"):
 		return refusedKeyAdvice[p.Title]
