@@ -20,6 +20,9 @@ type comparisons struct {
 }
 
 func (m *comparisons) Match(ctx context.Context, a *hsm.Attempt) (hsm.Matched, error) {
+	if len(a.Codes) == 0 { // only a fingerprint
+		return m.Module.Match(ctx, a)
+	}
 	m.made.Add(1)
 	select {
 	case other := <-m.meanwhile:

@@ -44,8 +44,12 @@ type part struct {
 }
 
 var parts = []part{
-	{"vault", measureBesideVault}, {"large", measureLarge}, {"slow", measureSlowModule}, {"floor", floor},
-	{"joins", compareJoins}, {"repairs", measureRepairs},
+	{"vault", measureBesideVault},
+	{"large", measureLarge},
+	{"slow", measureSlowModule},
+	{"floor", floor},
+	{"joins", compareJoins},
+	{"repairs", measureRepairs},
 }
 
 func main() { os.Exit(mainCode()) }
