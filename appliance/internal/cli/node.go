@@ -91,9 +91,13 @@ func (o *connection) checkMajorityAfterRemoval(ctx context.Context, removed stri
 			down = append(down, n.ID)
 		}
 	}
-	if len(down) > 0 && 2*(left-len(down)) <= left {
-		return fmt.Errorf("without %s, the cluster would stop for good: %s doesn't answer. Start that node again, or "+
-			"remove it first", removed, strings.Join(down, ", "))
+	if len(down) == 0 || 2*(left-len(down)) > left {
+		return nil
 	}
-	return nil
+	if !s.Quorum { // the nodes that are down can't be removed first
+		return fmt.Errorf("the cluster has no quorum, so it can't remove %s. Start the nodes that are down. If their disks are lost, "+
+			"see \"Most nodes are lost\" in disaster-recovery.md", removed)
+	}
+	return fmt.Errorf("without %s, the cluster would stop for good: %s doesn't answer. Start that node again, or "+
+		"remove it first", removed, strings.Join(down, ", "))
 }
