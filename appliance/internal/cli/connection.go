@@ -104,6 +104,10 @@ func (o *connection) loadClientTLS() (_ *tls.Config, err error) {
 		o.session, err = folder.Session(o.operator)
 		return o.session, err
 	}
+	if _, err := os.Stat(filepath.Join(o.credentials, client.KeyFile)); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("reading the credentials: %s has neither an operator's SSH key in the file %q, nor a client's %s. "+
+			"If an operator's key is lost, see \"Change the operators\" in operators.md", o.credentials, operatorFile, client.KeyFile)
+	}
 	return folder.TLS()
 }
 
@@ -252,6 +256,10 @@ func describeMissingTarget(p *wire.Proposal) string {
 // errorIfRefused returns an error with the exit code for refusals if a proposal has failed, or an outcome is negative.
 func errorIfRefused(answer any) error {
 	if p, is := answer.(*wire.Proposal); is && p.State == "failed" {
+		if p.Outcome == "conflict" && len(p.ApprovedBy) < p.Needed {
+			return term.WithExit(term.ExitRefused, errors.New("the proposal has ended, because another one about the same thing was carried "+
+				"out. `strongroom proposal list` shows both. If this one is still wanted, propose it again"))
+		}
 		return term.WithExit(term.ExitRefused, fmt.Errorf("it was approved and could not be done: %s%s", p.Outcome, describeMissingTarget(p)))
 	}
 	a, ok := answer.(*wire.Answer)

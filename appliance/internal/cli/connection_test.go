@@ -23,3 +23,10 @@ func TestClientConfigRefusesUnknownKeys(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestAFolderWithoutAKeyNamesBothKindsOfKey(t *testing.T) {
+	said, _ := runProgram(t, "cluster", "status", "--nodes", "127.0.0.1:1", "--credentials", t.TempDir())
+	if !strings.Contains(said, `SSH key in the file "operator"`) || !strings.Contains(said, "key.pem") {
+		t.Errorf("got %s", said)
+	}
+}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
@@ -81,6 +82,15 @@ func TestANodeGetsNoOtherProposalApproved(t *testing.T) {
 		p := &wire.Proposal{ID: "read", Text: "strongroom act v1\ncluster: one\nid: " + id + "\nact: set-operators\n"}
 		if err := checkProposalMatchesRequest(c, []string{"read"}, p, nil); (err == nil) != signed {
 			t.Errorf("the text of the proposal %q: %v", id, err)
+		}
+	}
+}
+
+func TestASupersededProposalIsNotCalledApproved(t *testing.T) {
+	for want, approvers := range map[string][]string{"another one about the same thing": {"alice"}, "it was approved": {"alice", "bob"}} {
+		err := errorIfRefused(&wire.Proposal{State: "failed", Outcome: "conflict", Needed: 2, ApprovedBy: approvers})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("approved by %v: got %v, want %q", approvers, err, want)
 		}
 	}
 }
