@@ -60,7 +60,8 @@ tested, and not measured. The report has no secrets, but it has the module's ser
 				return err
 			}
 			if err == nil && safes == nil {
-				defer t.Say("the security officer's acts were not tried, and no cluster works without them: add --safe FILE")
+				defer t.Say("the security officer's acts were not tried, and no cluster works without them. `strongroom module check --safe FILE` " +
+					"tries them before you create one")
 			}
 			verdict.Release = release.Version
 			return errors.Join(t.Print(verdict), err)

@@ -93,6 +93,7 @@ func (s *installer) askSafeConfig(own config.Module) (string, error) {
 		return "", err
 	}
 	defer pin.Destroy()
+	s.Say("testing the safe like a node's module. Its security officer's turn comes afterwards, when the cluster is created")
 	return path, writeSafeConfig(path, m, pin.Reveal(), func(draft *config.Config) error {
 		return s.runDraftCheck(draftCheck{command: "module", path: path, text: draft.Text("module")})
 	})
@@ -125,21 +126,29 @@ func writeSafeConfig(path string, m config.Module, pin []byte, trial func(draft 
 
 // askJoinArgs returns the arguments of `strongroom join`.
 func (s *installer) askJoinArgs() ([]string, error) {
-	peer, err := s.askUntilValid("Address of a node of the cluster, such as n1.example.com:7300", "", func(answer string) error {
-		if strings.HasSuffix(answer, ":7301") {
-			return errors.New("7301 is the port for members; a new node asks on port 7300")
-		}
-		c, err := net.DialTimeout("tcp", strings.TrimPrefix(answer, "https://"), dialTimeout)
-		if err != nil {
-			return err
-		}
-		return c.Close()
-	})
+	peer, err := s.askUntilValid("Address of a node of the cluster, such as n1.example.com:7300", "", checkPeerAddress)
 	if err != nil {
 		return nil, err
 	}
 	authority, err := s.askUntilValid("Copy of the file "+filepath.Join(nodeData, datadir.AuthorityFile)+" of that node", datadir.AuthorityFile, checkReadable)
 	return []string{"join", "--peer", peer, "--authority", authority}, err
+}
+
+// checkPeerAddress tries whether a node's API can be reached at an address.
+func checkPeerAddress(answer string) error {
+	address := strings.TrimPrefix(answer, "https://")
+	_, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return fmt.Errorf("%q isn't HOST:PORT. Give the port of the node's API too, 7300 by default", answer)
+	}
+	if port == "7301" {
+		return errors.New("7301 is the port for members; a new node asks on port 7300")
+	}
+	c, err := net.DialTimeout("tcp", address, dialTimeout)
+	if err != nil {
+		return fmt.Errorf("%w. Check the address, that the node runs, and that its firewall lets this machine in", err)
+	}
+	return c.Close()
 }
 
 // dialTimeout bounds the test whether a node of the cluster can be reached.

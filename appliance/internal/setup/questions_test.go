@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -39,6 +40,22 @@ func TestSetupTakesFoundForCreate(t *testing.T) {
 		}
 		if strings.Contains(strings.ToLower(asked.String()), "found") {
 			t.Errorf("the question offers found: %s", &asked)
+		}
+	}
+}
+
+func TestAWrongPeerAddressGetsAdvice(t *testing.T) {
+	node, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := node.Addr().String()
+	if err := errors.Join(checkPeerAddress(address), checkPeerAddress("https://"+address), node.Close()); err != nil {
+		t.Errorf("a node that listens: %v", err)
+	}
+	for answer, want := range map[string]string{"": "HOST:PORT", "127.0.0.1": "7300", "127.0.0.1:7301": "port for members", address: "firewall"} {
+		if err := checkPeerAddress(answer); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", answer, err, want)
 		}
 	}
 }
