@@ -198,6 +198,10 @@ func (p *Policy) Open(checkpoint []byte) (SignedHead, error) {
 		return refuse("%v", err)
 	}
 	n, err := note.Open(checkpoint, verifiers)
+	if _, unknown := errors.AsType[*note.UnverifiedNoteError](err); unknown {
+		return SignedHead{}, fmt.Errorf("%w: %w: no key of the policy has signed it. It is forged, or the cluster has other nodes now. "+
+			"If operators confirm a restore, see \"After a disaster\" in audit.md", ErrCheckpoint, err)
+	}
 	if err != nil {
 		return SignedHead{}, fmt.Errorf("%w: %w", ErrCheckpoint, err)
 	}
