@@ -40,10 +40,20 @@ func (a *API) finishSignIn(ctx context.Context, c *call, r *wire.Verification) (
 	if err != nil || answer.Outcome != wire.Accepted {
 		return answer, err
 	}
+	purpose := proof.Purpose()
+	if purpose == account.InvalidPurpose { // a node that is behind can get the remembered answer for a sign-in that it doesn't know yet
+		state, err := a.readAccount(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		if x := state.SignIn(r.SignIn); x != nil {
+			purpose = x.Purpose
+		}
+	}
 	switch {
-	case proof.Purpose() == account.ForPasswordReset:
+	case purpose == account.ForPasswordReset:
 		return a.grantPasswordReset(ctx, c, r) // nobody has checked a password: this is never accepted
-	case proof.Purpose() == account.InvalidPurpose:
+	case purpose == account.InvalidPurpose:
 		return &wire.Answer{Outcome: wire.Ended, Entry: result.Entry}, nil // repeated, and the sign-in is forgotten
 	case device != nil: // the result names the new device, and not what was right
 		state, err := a.readAccount(ctx, c)

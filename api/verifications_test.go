@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/device"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster"
@@ -153,6 +154,24 @@ func (b *behind) cutOff(do func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.old = old
+}
+
+func TestARetryIsAcceptedAtANodeThatDoesNotKnowTheSignInYet(t *testing.T) {
+	var b *behind
+	o := newRigWith(t, func(c *node.Config) {
+		b = &behind{Engine: c.Engine, seen: map[string][]byte{}}
+		c.Engine = b
+	}).owner(t, wire.Policy{OpenEnrolment: true})
+	ctx, proof := client.WithIdempotencyKey(t.Context(), "the-same-for-both"), wire.Verification{Code: o.code(0)}
+	b.cutOff(func() {
+		x, err := o.BeginSignIn(t.Context(), o.name, wire.NewSignIn{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		proof.SignIn = x.ID
+		expect(t, wire.Accepted)(o.Verify(ctx, o.name, proof))
+	})
+	expect(t, wire.Accepted)(o.Verify(ctx, o.name, proof))
 }
 
 // A node compares a code with what it knows of the account. If that is old, a right code is right all the same.
