@@ -38,6 +38,7 @@ const (
 	levelNoticeDetails         = 5 // notice_details.go
 	levelPeople                = 5 // person.go
 	levelSpentCodeCountsOnce   = 5 // also if several nodes took it for right at the same moment
+	levelFinishingCodeIsFree   = 5 // the code that has just finished a sign-in isn't charged at a second node
 
 	// LevelWebApps is the level of credential_web.go. From it on, a node may set Credential.Push, Credential.Locked,
 	// UpdateDevice.Push, UpdateDevice.ClearPush and WebPolicy.

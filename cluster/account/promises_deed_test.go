@@ -244,8 +244,25 @@ func live(s *State, signIn string, at Time) (sum uint32) {
 // inVain says that a code was compared, and that another request has ended its sign-in or taken its id meanwhile.
 func (x *deed) inVain() bool {
 	_, locked := x.before.LockedAt(x.at)
-	return x.policy.Level >= 2 && x.before != nil && !locked && !x.silent() && x.c.hasComparedCode() &&
+	return x.policy.Level >= 2 && x.before != nil && !locked && !x.silent() && x.c.hasComparedCode() && !x.isDoubleClick() &&
 		(x.r.Outcome == Ended || x.r.Outcome == Conflict && x.before.Answered(x.c.Request, x.at))
+}
+
+// isDoubleClick says that the deed has the code with which another request has finished its sign-in meanwhile.
+func (x *deed) isDoubleClick() bool {
+	if x.policy.Level < 5 || x.c.Enter == nil || x.r.Outcome != Ended {
+		return false
+	}
+	finished := x.before.SignIn(x.c.Enter.SignIn)
+	if finished == nil || finished.End != Verified {
+		return false
+	}
+	for _, m := range x.c.Enter.Matches {
+		if k := x.before.Find(m.Credential); k != nil && k.ID == finished.By && k.Watermark == m.Step {
+			return true
+		}
+	}
+	return slices.ContainsFunc(x.c.Enter.Codes, func(l LiveCode) bool { return l.Channel == finished.By })
 }
 
 // charge is what the deed must have cost, and whether it ended a series of failures.

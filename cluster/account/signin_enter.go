@@ -2,6 +2,7 @@ package account
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"strongroom.internal/hsm/message"
@@ -87,7 +88,7 @@ func (q *Enter) decide(p Policy, s *State, c *Command) Decision {
 	switch {
 	case !q.Combined && (at < 0 || !s.SignIns[at].Open(n.Time)):
 		a.outcome = Ended
-		if p.Level >= levelComparedCodesAreCharged && c.hasComparedCode() { // it has ended meanwhile
+		if p.Level >= levelComparedCodesAreCharged && c.hasComparedCode() && !q.repeatsFinishingCode(p, s) { // it has ended meanwhile
 			n.chargeFailure(s.attemptCost(""), n.Time)
 		}
 		return saveAndRemember(n, c, a)
@@ -145,6 +146,19 @@ func (q *Enter) decide(p Policy, s *State, c *Command) Decision {
 	d := recordWrongCode(p, n, c, a, q.Repeat)
 	d.addedRepeat = repeat
 	return d
+}
+
+// repeatsFinishingCode reports whether the attempt has the code with which another request has just finished its sign-in, as after a
+// double click. That code is spent, so nothing is won by learning that it was right.
+func (q *Enter) repeatsFinishingCode(p Policy, s *State) bool {
+	x := s.SignIn(q.SignIn)
+	if p.Level < levelFinishingCodeIsFree || x == nil || x.End != Verified {
+		return false
+	}
+	if k := s.Find(x.By); k != nil {
+		return slices.ContainsFunc(q.Matches, func(m Match) bool { return m.Credential == k.ID && m.Step == k.Watermark })
+	}
+	return slices.ContainsFunc(q.Codes, func(l LiveCode) bool { return l.Channel == x.By })
 }
 
 // completeSignIn ends the sign-in at i of the new state, if there is one, and registers the new device in the same step.

@@ -33,6 +33,39 @@ func TestOneCodeSpendsTheSignInForAll(t *testing.T) {
 	}
 }
 
+func TestOnlyTheFinishingCodeIsFreeWhileItsSignInEnds(t *testing.T) {
+	for _, pushed := range []bool{false, true} {
+		w := holder(t, "phone", "tablet")
+		w.policy.Level = 5
+		w.want(Done, w.begin("s1"))
+		w.want(Done, w.decide("s1", "phone", true))
+		compared := func(matches []Match, codes ...LiveCode) *Command {
+			c := w.enter("s1", codes...)
+			c.Enter.Matches, c.Enter.MACs = matches, 3
+			return c
+		}
+		click := func() *Command {
+			if pushed {
+				return compared(nil, w.live("s1", "device/phone"))
+			}
+			return compared([]Match{w.current("phone")})
+		}
+		first, second, third := click(), click(), click()
+		wrong, unspent := compared(nil), compared([]Match{w.current("tablet")})
+		w.want(Accepted, first)
+		w.want(Ended, second)
+		w.want(Ended, third)
+		if w.state.Failures != 0 {
+			t.Errorf("pushed is %t: three clicks cost %d guesses, want 0", pushed, w.state.Failures)
+		}
+		w.want(Ended, wrong)
+		w.want(Ended, unspent)
+		if w.state.Failures != 2 {
+			t.Errorf("pushed is %t: two other codes cost %d guesses, want 2", pushed, w.state.Failures)
+		}
+	}
+}
+
 func TestOnlyTheNewestCodeOfAChannel(t *testing.T) {
 	w := holder(t, "phone")
 	w.phone("p1", "+14155550101")
