@@ -262,21 +262,23 @@ func (s *schedule) stopAndCompare() {
 	for i := range s.hosts {
 		s.hosts[i].stop()
 	}
-	var first []byte
-	for i := range nodes {
-		catchUp(s.t, s.engine(i))
-	}
-	var position uint64
-	for i := range nodes {
-		at, sum, err := s.engine(i).StateHash()
-		if err != nil {
-			s.t.Fatal(err)
+	var sums [nodes][]byte
+	// A command whose sender has given up can still be on its way to the leader.
+	eventually(s.t, "all nodes are at the same entry", func() bool {
+		positions := map[uint64]bool{}
+		for i := range nodes {
+			catchUp(s.t, s.engine(i))
+			at, sum, err := s.engine(i).StateHash()
+			if err != nil {
+				s.t.Fatal(err)
+			}
+			positions[at], sums[i] = true, sum
 		}
-		if first == nil {
-			first, position = sum, at
-		}
-		if !bytes.Equal(sum, first) || at != position {
-			s.t.Errorf("node %d has the state %x at entry %d, and node 0 has %x at entry %d", i, sum, at, first, position)
+		return len(positions) == 1
+	})
+	for i, sum := range sums {
+		if !bytes.Equal(sum, sums[0]) {
+			s.t.Errorf("node %d has the state %x, and node 0 has %x at the same entry", i, sum, sums[0])
 		}
 	}
 	entries := s.sameLog(s.t)
