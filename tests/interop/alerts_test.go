@@ -79,7 +79,10 @@ func TestEachAlertFires(t *testing.T) {
 	p.fires(func() {
 		rig.Shell(t, disk, `fallocate -l $(($(df -m --output=avail . | tail -n 1) - 380))M filler`)
 	}, "DiskLow")
-	rig.Check(t, os.Remove(disk+"/filler"))
+	p.fires(func() {
+		rig.Shell(t, disk, `fallocate -l $(($(df -m --output=avail . | tail -n 1) - 240))M second-filler`)
+	}, "DiskFull")
+	rig.Shell(t, disk, "rm filler second-filler")
 	p.fires(func() {
 		rewrite(t, last.ConfigFile(), `\z`, "[backup]\nto = \"/absent\"\nevery = \"2s\"\n")
 		restart()
@@ -123,6 +126,7 @@ func TestEachAlertFires(t *testing.T) {
 var testedElsewhere = []string{
 	"NoNodeReady", "ClientExpired", "ClientsRefused", "CodesUndelivered", "ConnectorNotReady", "ConnectorDown", // TestEachStopIsSeen
 	"DiskFills", "AuthorityEnds", "ArchiveBehind", "WitnessFails", "ClockSteps", // they take hours or years: alerts_test.yml, TestTroubleRules
+	"VerificationsSlow", "NodeRestarts", // alerts_test.yml
 	"SMSLimitReached", // alerts_test.yml, TestTotalLimitPostponesAndRefills
 	"PushesFail",      // alerts_test.yml, TestEndedSubscriptionIsDeletedAndFailuresAreCounted
 	// alerts_test.yml, TestFaultsOfTheDirectoryShowInLogMetricsAndReadiness
