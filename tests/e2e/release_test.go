@@ -77,6 +77,7 @@ type kept struct {
 	TwoStep, RecoveryKey  string // another account, because only two-step verification has recovery keys
 
 	Level4 *keptLevel4 // nil in fixtures of earlier levels
+	Level5 *keptLevel5 // likewise
 }
 
 // The files that a fixture has beside its rack.
@@ -114,6 +115,7 @@ func TestDataOfEachReleaseStarts(t *testing.T) {
 			o.checkCodes()
 			o.checkOtherProofs()
 			o.checkLevel4()
+			o.checkLevel5()
 			o.checkExport()
 			o.checkBackup()
 		})
@@ -208,9 +210,7 @@ func (o *oldCluster) checkCodes() {
 	o.verify("a used code", o.Account, o.hotp(0), wire.Wrong)
 	o.verify("the next code", o.Account, o.hotp(1), wire.Accepted)
 	o.verify("an app password", o.Account, wire.Verification{AppPassword: secret(o.Password)}, wire.Accepted)
-	seed, err := device.NewSeed(o.Device)
-	rig.Check(o.t, err)
-	shown, _ := seed.Code(time.Now())
+	shown := deviceCode(o.t, o.Device)
 	o.verify("a code of the device", o.Account, wire.Verification{Code: secret(shown)}, wire.Accepted)
 	o.verify("the same code", o.Account, wire.Verification{Code: secret(shown)}, wire.Spent)
 
@@ -233,6 +233,14 @@ func (o *oldCluster) checkCodes() {
 	case <-rig.Deadline(o.t, rig.Patience).Done():
 		o.t.Error("the phone gets no code")
 	}
+}
+
+func deviceCode(t *testing.T, rawSeed []byte) string {
+	t.Helper()
+	seed, err := device.NewSeed(rawSeed)
+	rig.Check(t, err)
+	shown, _ := seed.Code(time.Now())
+	return shown
 }
 
 func (o *oldCluster) hotp(counter int) wire.Verification {
@@ -294,6 +302,7 @@ func (o *oldCluster) checkBackup() {
 	o.verify("an app password after the restore", o.Account, wire.Verification{AppPassword: secret(o.Password)}, wire.Accepted)
 	o.verify("the recovery key after the restore", o.TwoStep, wire.Verification{RecoveryKey: secret(o.RecoveryKey)}, wire.Accepted)
 	o.checkPasskeys(200)
+	o.checkPeople()
 	next, used := o.hotp(51), o.hotp(1)
 	o.verify("a code that may be of the account's app", o.Account, next, wire.TooSoon)
 	gateway, err := o.rack.IssueClient(o.ctx, "verifier", o.Tenant, "pam")
@@ -331,8 +340,10 @@ func TestRecordingKeepsExistingFixtures(t *testing.T) {
 	r := rig.Open(t, firmwaresim.Config{Dir: dir, Nodes: 1})
 	ctx := rig.Deadline(t, rig.Patience)
 	k := enrolEverything(t, r)
-	for _, destination := range []string{"frontend", "gateway"} { // other programs will have their ports
-		rig.Check(t, r.Approved(ctx)(r.Operator.DeleteWebhook(ctx, k.Tenant, destination)))
+	for _, tenant := range []string{k.Tenant, k.Level5.Managed} {
+		for _, destination := range []string{"frontend", "gateway"} { // other programs will have their ports
+			rig.Check(t, r.Approved(ctx)(r.Operator.DeleteWebhook(ctx, tenant, destination)))
+		}
 	}
 	log, err := r.Auditor(t).GetLog(ctx)
 	rig.Check(t, err)
@@ -380,7 +391,7 @@ func enrolEverything(t *testing.T, r *rig.Rack) kept {
 	code, _ := older.Send(0, wire.CodeRequest{})
 	older.Enter(0, code)
 	k.RecoveryKey = older.Add(0, wire.NewCredential{RecoveryKey: true}).Issued.RecoveryKey.Reveal()
-	k.Level4 = enrolLevel4(t, backup, keysOnly)
+	k.Level4, k.Level5 = enrolLevel4(t, backup, keysOnly), enrolLevel5(t, x)
 	k.Credentials = map[string][]wire.Credential{}
 	for _, person := range []rig.Person{p, older, keysOnly} {
 		for _, c := range person.Read(0).Credentials {
