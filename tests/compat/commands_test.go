@@ -14,7 +14,10 @@ import (
 )
 
 // hidden lists the commands and flags that no help shows. Add a new one here, so that the next baseline has it.
-var hidden = []string{"strongroom radius", "strongroom as-officer", "strongroom take-keys", "strongroom check-safe", "strongroom module run --inherited"}
+var hidden = []string{
+	"strongroom radius", "strongroom as-officer", "strongroom take-keys", "strongroom check-safe", "strongroom module run --inherited",
+	"strongroom connect setup-install",
+}
 
 var (
 	helpUsage    = regexp.MustCompile(`(?m)^Usage:\n  (.*)`)
@@ -148,6 +151,11 @@ var exits = []string{
 	"strongroom connect radius --config missing.toml",
 	"strongroom connect lemonldap --config missing.toml",
 	"strongroom connect siem --config missing.toml",
+	"strongroom connect directory --config missing.toml",
+	"strongroom connect helpdesk --config missing.toml",
+	"strongroom connect portal --config missing.toml",
+	"strongroom connect privacyidea --config missing.toml",
+	"strongroom connect sms --config missing.toml",
 	"strongroom cluster status --client-config auditor.toml",
 	"strongroom cluster status --client-config down.toml --timeout 100ms",
 	"strongroom health --client-config auditor.toml",

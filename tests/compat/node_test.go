@@ -88,5 +88,6 @@ func observeMetrics(t *testing.T, p *product, _ facts) facts {
 			}
 		}
 	}
+	addConnectorMetrics(t, p, f)
 	return f
 }
