@@ -80,6 +80,13 @@ func (x *deed) deaf() string {
 	}) {
 		want = Spent // by a credential that may have the same seed
 	}
+	looksRight := slices.ContainsFunc(x.c.Verify.Matches, func(m Match) bool {
+		k := s.Find(m.Credential)
+		return k != nil && m.Step > k.Watermark && !x.barred(k.ID)
+	})
+	if want == Spent && x.policy.Level >= 5 && x.text() == "" && !looksRight {
+		want = Stale // the node must bring the code's MAC, so that a repetition is free
+	}
 	if !evaluated(x.c.Verify.Evaluated, x.c.Verify.Keys) || x.text() == "" && len(x.book.texts) > 0 {
 		want = Stale
 	}
