@@ -112,10 +112,12 @@ test: install-test go-version ## Also run the tests with real nodes, and those o
 		awk -F '\t' '/^(ok|FAIL) *\t/ && $$3 ~ /^[0-9.]+s/ { printf "%6.0f s  %s\n", $$3, $$2 }' bin/test/{plain,raced,partly-raced}.log | sort -rn | sed -n 1,8p; \
 		exit $$failed
 
+# The rules of accounts are pure functions. The race detector could find nothing there, and would add an hour.
 .PHONY: long
 long: install-test go-version ## Run all tests and their nodes under the race detector, with all that random tests can try; takes an hour
 	go build -race -tags failpoints -o bin/race/ ./appliance/cmd/strongroom
-	STRONGROOM_LONG=1 STRONGROOM_BINARY=$(CURDIR)/bin/race/strongroom go test -race -timeout 3h $(TESTFLAGS) $(TESTED)
+	STRONGROOM_LONG=1 go test -timeout 1h $(TESTFLAGS) ./cluster/account
+	STRONGROOM_LONG=1 STRONGROOM_BINARY=$(CURDIR)/bin/race/strongroom go test -race -timeout 3h $(TESTFLAGS) $(filter-out ./cluster/account,$(TESTED))
 	STRONGROOM_HARDWARE=tpm STRONGROOM_BINARY=$(CURDIR)/bin/race/strongroom \
 		go test -race -timeout 1h $(TESTFLAGS) ./tests/e2e ./tests/faults ./firmware-sim/cmd/...
 

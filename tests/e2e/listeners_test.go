@@ -181,7 +181,7 @@ func TestListenersRefuseTooMuchAndGoOnServing(t *testing.T) {
 			if files, err := os.ReadDir(k.tempDir); err != nil || len(files) > 0 {
 				t.Errorf("the temporary folder has %v, %v", files, err)
 			}
-			if peak := k.peakMemoryMB(); peak > 256 {
+			if peak := k.peakMemoryMB(); peak > 256 && !rig.HasRaceDetector(t) {
 				t.Errorf("the connector has used %d MB", peak)
 			}
 		})

@@ -103,6 +103,9 @@ func TestCodesAreVerifiedWhileSeedsAreSealedAgain(t *testing.T) {
 	r := rig.Power(t)
 	x := r.Tenant(t)
 	seeds := long.Times(100, 100_000)
+	if rig.HasRaceDetector(t) {
+		seeds = min(seeds, 3000) // more would take an hour
+	}
 	web := x.Client(t)
 	var making errgroup.Group
 	making.SetLimit(32)

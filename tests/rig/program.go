@@ -2,11 +2,14 @@ package rig
 
 import (
 	"context"
+	"debug/buildinfo"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -59,6 +62,14 @@ func Binary(t testing.TB) string {
 	path, err := firmwaresim.TestBinary(t.Context())
 	Check(t, err)
 	return path
+}
+
+// HasRaceDetector reports whether Binary was built with it. Then the program is ten times as slow, and needs several times the memory.
+func HasRaceDetector(t testing.TB) bool {
+	t.Helper()
+	build, err := buildinfo.ReadFile(Binary(t))
+	Check(t, err)
+	return slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"})
 }
 
 // PID is the id of its process.
