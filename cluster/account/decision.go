@@ -139,7 +139,8 @@ type Decision struct {
 	addedRequest   bool // the last of Next.Requests is this command's
 	startedRefused bool // Next.Refused is about this entry
 	addedRepeat    bool // Next.Channels.Repeat is about this entry
-	addedWrongText bool // the last of Next.WrongTexts is about this entry
+
+	wrongText []byte // the MAC of the one of Next.WrongTexts that is about this entry
 }
 
 // Entries are all log entries, in order.
@@ -170,8 +171,11 @@ func (d *Decision) SetEntry(index int64) {
 	if d.startedRefused {
 		d.Next.Refused.Entry = index
 	}
-	if d.addedWrongText {
-		d.Next.WrongTexts[len(d.Next.WrongTexts)-1].Entry = index
+	if d.wrongText != nil {
+		// It is forgotten already if the command has also removed an expired seed.
+		if i := d.Next.wrongTextIndex(d.wrongText); i >= 0 {
+			d.Next.WrongTexts[i].Entry = index
+		}
 	}
 	if d.addedRepeat {
 		d.Next.Channels.RepeatEntry = index

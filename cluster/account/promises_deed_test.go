@@ -279,6 +279,8 @@ func (x *deed) charge() (units, failures uint32, reset bool) {
 	reset = x.accepted() && (x.c.Verify != nil || x.c.Enter != nil || x.c.Resync != nil || x.c.VerifyBackupCode != nil || x.c.VerifyTwoStep != nil && x.book.steps.on) ||
 		len(had) == 0 && len(added) > 0 || bare
 	switch {
+	case bare: // the last seed can expire in any command, also in one that was charged
+		return 0, 0, true
 	case x.inVain() && x.r.Outcome == Conflict:
 		return price(had, "") + live(x.before, "", x.at), 1, false
 	case x.inVain():
@@ -304,5 +306,5 @@ func (x *deed) charge() (units, failures uint32, reset bool) {
 	case c.VerifyAppPassword != nil && x.policy.Level < 4 && !bytes.Equal(c.VerifyAppPassword.MAC, x.book.wrong):
 		return 1, 0, false
 	}
-	return 0, 0, reset // the last seed can expire in any command
+	return 0, 0, reset
 }

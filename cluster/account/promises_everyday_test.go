@@ -290,6 +290,9 @@ func (h *house) scan(rt *rapid.T, n name) {
 		x.c.EditPhone = &EditPhone{Phone: phone, Remove: true} // if it is the last one, it stays
 		h.deliver(x.c)
 	}
+	if evenly(times[:5]).Draw(rt, "is used too late") == 5 {
+		h.now += UnusedSeedLife
+	}
 	id, off := evenly(shown).Draw(rt, "scanned"), otp.Step(0)
 	for range evenly([]int{0, 1, 3, 4}).Draw(rt, "clocks") {
 		off = evenly([]otp.Step{off - 1, off - 1, off - 1, off + 1, 0}).Draw(rt, "off")

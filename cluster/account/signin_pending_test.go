@@ -128,6 +128,20 @@ func TestUnusedSeedFromBeforeLevel5(t *testing.T) {
 	}
 }
 
+// The wrong code is remembered, and the end of the last seed forgets all wrong codes, in one command.
+func TestWrongCodeThatFindsTheLastSeedExpired(t *testing.T) {
+	w := ann(t)
+	w.policy.Level, w.policy.AllowReveal = 5, true
+	w.showSeed("app", "")
+	w.now += UnusedSeedLife
+	c := w.verify()
+	c.Verify.Repeat = make([]byte, RepeatSize)
+	w.want(Wrong, c)
+	if len(w.state.Credentials) > 0 || len(w.state.WrongTexts) > 0 {
+		t.Errorf("the account still has %+v and %+v", w.state.Credentials, w.state.WrongTexts)
+	}
+}
+
 func TestExpiredSeedCannotBeResynchronised(t *testing.T) {
 	w := newManagedWorld(t)
 	w.showSeed("app", "")

@@ -65,7 +65,8 @@ func recordWrongCode(p Policy, n *State, c *Command, a verdict, repeat []byte) D
 	d := saveAndRemember(n, c, a)
 	if p.Level >= levelWrongCodeCountsOnce && len(repeat) > 0 {
 		kept := n.WrongTexts[max(0, len(n.WrongTexts)+1-MaxWrongTexts):]
-		n.WrongTexts, d.addedWrongText = append(slices.Clone(kept), WrongText{MAC: repeat, Outcome: a.outcome, Key: c.TypedKey()}), true
+		n.WrongTexts = append(slices.Clone(kept), WrongText{MAC: repeat, Outcome: a.outcome, Key: c.TypedKey()})
+		d.wrongText = repeat
 	}
 	return d
 }
