@@ -151,7 +151,7 @@ func (x *deed) misjudged() string {
 	}
 	for i := range s.Credentials {
 		k, codes := &s.Credentials[i], uint32(0)
-		if k.Params.Mode == otp.HOTP {
+		if k.Params.Mode == otp.HOTP || x.isExpiredSeed(k.ID) { // an expired seed stays until a command has a new state
 			continue
 		}
 		right := stepAt(k, x.at)

@@ -52,7 +52,9 @@ func (x *deed) overdrawn() string {
 	case s.RetryAt != 0 && (x.before == nil || x.before.RetryAt == 0) && s.RetryAt != s.Last+minute:
 		return "the first delay isn't a minute"
 	}
-	if q := x.c.Enrol; q != nil && x.r.Outcome == TooMany && !x.r.Replayed {
+	// Expired seeds hold their places until the end of a command. So a refusal can make the room for the next try.
+	_, expired := x.trust()
+	if q := x.c.Enrol; q != nil && x.r.Outcome == TooMany && !x.r.Replayed && len(expired) == 0 {
 		most := 25
 		if x.policy.MaxCredentials != 0 {
 			most = int(x.policy.MaxCredentials)
