@@ -8,7 +8,7 @@ import (
 
 // proofLedger is what an onlooker knows of proofs. All three models keep one, and call check after each command.
 type proofLedger struct {
-	endedGenerations map[string]bool
+	endedGenerations map[string]string // the credential of each
 }
 
 // transition is one command with the states around it. after is nil if the account was erased.
@@ -24,7 +24,7 @@ func (l *proofLedger) check(p Policy, x transition) string {
 		return ""
 	}
 	if l.endedGenerations == nil {
-		l.endedGenerations = map[string]bool{}
+		l.endedGenerations = map[string]string{}
 	}
 	for _, id := range listProvers(x.before) {
 		was, is := x.before.ProofGeneration(id), ""
@@ -32,12 +32,15 @@ func (l *proofLedger) check(p Policy, x transition) string {
 			is = x.after.ProofGeneration(id)
 		}
 		switch ends := x.endsProofsOf(id); {
-		case l.endedGenerations[is]:
+		case l.endedGenerations[is] != "":
 			return "an ended generation of " + id + " has come back"
 		case was != "" && ends == (is == was):
 			return fmt.Sprintf("the proofs of %s must end: %v, and its generation goes from %q to %q", id, ends, was, is)
-		case was != "" && ends && (id == BackupCodesID || id == PassID || x.after != nil && x.after.hasCredential(id)): // nodes draw other ids, but the model repeats them
-			l.endedGenerations[was] = true
+		case id != BackupCodesID && id != PassID && (x.after == nil || !x.after.hasCredential(id)):
+			// It was removed. Nodes never draw its id again, but the model does.
+			maps.DeleteFunc(l.endedGenerations, func(_, credential string) bool { return credential == id })
+		case was != "" && ends:
+			l.endedGenerations[was] = id
 		}
 	}
 	for i := range x.before.SignIns {

@@ -49,6 +49,9 @@ func faultFile(c *firmwaresim.Chassis) string { return filepath.Join(c.Dir(), "f
 // attempt is charged that wasn't answered.
 func TestEachFaultOfAModule(t *testing.T) {
 	r := rig.Power(t)
+	if r.Hardware() == firmwaresim.TPM {
+		t.Skip("the faults are those of a PKCS#11 library; tests/tpm has those of a TPM")
+	}
 	library, err := softhsm.BuildShim(t.Context(), r.Dir())
 	rig.Check(t, err)
 	for _, c := range r.Chassis {
@@ -185,6 +188,7 @@ func watch(t *testing.T, x *rig.Tenant, c *firmwaresim.Chassis) *watched {
 	for _, a := range []*asker{w.node, w.cluster, w.guesser} {
 		w.group.Go(func() { a.ask(t, ctx) })
 	}
+	t.Cleanup(w.group.Wait) // also if the test fails before end
 	return w
 }
 
