@@ -78,7 +78,7 @@ RACE := -race $(foreach p,edwards25519 nistec mlkem bigmod sha3,-gcflags=crypto/
 SLOW := ./hsm/pkcs11 ./hsm/tpm ./cluster/node ./appliance/internal/frontdoor
 # "make test" omits these unless TESTFLAGS has -run. Each takes real nodes through a restore or a key rotation, as other tests do.
 LONG := TestScripts/(keytpm|oldbackup)$$|TestTheWrappingKeyChangesThoughProcessesDie|TestADamagedSeedDoesNotKeepAVersionAlive
-LONG := $(LONG)|TestTheManualBringsAClusterBack
+LONG := $(LONG)|TestTheManualBringsAClusterBack|TestSeedsAreSealedAgainAtASlowModule
 # Tests keep their files in memory if 4 GB are free there and programs may run from it: they sync thousands of times.
 IN_MEMORY = $(shell findmnt -nb -o AVAIL,OPTIONS /dev/shm 2>/dev/null | awk '$$1 > 4e9 && !/noexec/ { print "TMPDIR=/dev/shm"; exit }')
 CHOSEN = $(findstring -run,$(TESTFLAGS))

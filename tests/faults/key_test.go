@@ -152,6 +152,24 @@ func TestCodesAreVerifiedWhileSeedsAreSealedAgain(t *testing.T) {
 	rig.Check(t, r.Ceremony(rig.Deadline(t, rig.Patience)))
 }
 
+// TestSeedsAreSealedAgainAtASlowModule has more seeds than the module compares within the time of one request.
+func TestSeedsAreSealedAgainAtASlowModule(t *testing.T) {
+	t.Parallel() // it has a rack of its own, and mostly waits
+	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1, Hardware: firmwaresim.SoftHSM})
+	loadFaultyLibrary(t, r)
+	x := r.Tenant(t)
+	for range 30 {
+		x.Person().Import()
+	}
+	ctx := rig.Deadline(t, 4*rig.Patience)
+	rig.Check(t, r.RotateKey(ctx))
+	rig.Write(t, faultFile(r.Chassis[0]), "slow")
+	rig.Check(t, r.Ceremony(ctx))
+	if got := wrappingKey(t, r); len(got.Retirable) != 1 {
+		t.Errorf("after the ceremony, the old version is still needed: %+v", got)
+	}
+}
+
 // TestADamagedSeedDoesNotKeepAVersionAlive: the other seeds are sealed again, and operators can give the damaged one up.
 func TestADamagedSeedDoesNotKeepAVersionAlive(t *testing.T) {
 	t.Parallel() // it has a rack of its own

@@ -44,14 +44,9 @@ const tooSlow = "it has not answered|its process doesn't answer"
 // faultFile is where the module of a chassis looks for its fault.
 func faultFile(c *firmwaresim.Chassis) string { return filepath.Join(c.Dir(), "fault") }
 
-// TestEachFaultOfAModule breaks the leader's module in each way, while codes are verified. The other nodes go on. The
-// node says what is wrong, and heals when the fault is over. No right code is refused, no wrong one is accepted, and no
-// attempt is charged that wasn't answered.
-func TestEachFaultOfAModule(t *testing.T) {
-	r := rig.Power(t)
-	if r.Hardware() == firmwaresim.TPM {
-		t.Skip("the faults are those of a PKCS#11 library; tests/tpm has those of a TPM")
-	}
+// loadFaultyLibrary restarts the nodes with a library that has the fault in their faultFile.
+func loadFaultyLibrary(t *testing.T, r *rig.Rack) {
+	t.Helper()
 	library, err := softhsm.BuildShim(t.Context(), r.Dir())
 	rig.Check(t, err)
 	for _, c := range r.Chassis {
@@ -63,6 +58,17 @@ func TestEachFaultOfAModule(t *testing.T) {
 		t.Cleanup(func() { _ = os.Remove(faultFile(c)) })
 	}
 	r.Heal(t)
+}
+
+// TestEachFaultOfAModule breaks the leader's module in each way, while codes are verified. The other nodes go on. The
+// node says what is wrong, and heals when the fault is over. No right code is refused, no wrong one is accepted, and no
+// attempt is charged that wasn't answered.
+func TestEachFaultOfAModule(t *testing.T) {
+	r := rig.Power(t)
+	if r.Hardware() == firmwaresim.TPM {
+		t.Skip("the faults are those of a PKCS#11 library; tests/tpm has those of a TPM")
+	}
+	loadFaultyLibrary(t, r)
 	x := r.Tenant(t)
 	for _, fault := range moduleFaults[:long.Times(5, len(moduleFaults))] {
 		t.Run(fault.name, func(t *testing.T) {

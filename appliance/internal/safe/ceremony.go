@@ -49,6 +49,7 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 	done := &Summary{}
 	report := wire.SafeReport{}
 	said, busy, waited := time.Now(), time.Now(), false
+	batchSize := firstBatchSize
 	for {
 		if report.Versions, err = s.wrappingKeyVersions(ctx); err != nil {
 			return nil, err
@@ -57,10 +58,15 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 		if err := s.signReport(ctx, known, &report); err != nil {
 			return nil, err
 		}
+		asked := time.Now()
 		task, err := cluster.Ceremony(ctx, report)
+		if len(report.Resealed) > 0 {
+			batchSize = nextBatchSize(len(report.Resealed), time.Since(asked))
+		}
 		if lost := errors.Is(err, client.ErrUnknownOutcome) || errors.Is(err, client.ErrUnavailable); lost && ctx.Err() == nil &&
 			time.Since(busy) < nodeWaitTimeout {
-			continue // a node has died: saying the same twice is harmless
+			report.Resealed = report.Resealed[:min(batchSize, len(report.Resealed))]
+			continue // a node has died, or is slow: saying the same twice is harmless
 		}
 		if err != nil {
 			return nil, err
@@ -86,7 +92,7 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 				s.Say("sealed %d seeds again; about %d are left", done.Resealed, task.SeedsLeft)
 				said = time.Now()
 			}
-			if err := s.resealBlobs(ctx, task.Reseal, &report); err != nil {
+			if err := s.resealBlobs(ctx, task.Reseal[:min(batchSize, len(task.Reseal))], &report); err != nil {
 				return nil, err
 			}
 		default:
