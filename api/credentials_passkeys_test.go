@@ -246,6 +246,15 @@ func TestPasskeyThatIsLostVouchesNoLonger(t *testing.T) {
 }
 
 // The longest ids, in as many passkeys as an account can have.
+func TestSuspendedPasskeySignsNobodyIn(t *testing.T) {
+	o := newRig(t).owner(t, withPasskeys(wire.Policy{}))
+	k := o.withPasskey(t, newPasskey(passkeytest.ES256))
+	expect(t, wire.Done)(o.PutSuspension(t.Context(), o.name, wire.AccountSuspension{Suspended: true, Credential: k.id}))
+	expect(t, wire.Wrong)(o.tap(t, k))
+	expect(t, wire.Done)(o.PutSuspension(t.Context(), o.name, wire.AccountSuspension{Credential: k.id}))
+	expect(t, wire.Accepted)(o.tap(t, k))
+}
+
 func TestPasskeysOfTheLargestSizeWork(t *testing.T) {
 	o := newRig(t).owner(t, withPasskeys(wire.Policy{}))
 	first := newPasskey(passkeytest.RS256)

@@ -150,6 +150,22 @@ func TestActIsDoneWithTwoStandingApprovalsOfOthers(t *testing.T) {
 	}
 }
 
+func TestOnlyAListedPasskeyOfAnOfficerApproves(t *testing.T) {
+	m, _ := foundedWithDesk(t, levelHelpDesk)
+	policy := deskPolicy()
+	_, anotherKey := passkeyOf("olga's other key")
+	policy.Officers[0] = "olga account=olga " + anotherKey.String()
+	m[policyPrefix+"acme"] = Encode(policy)
+	m.proposeAs(t, HelpdeskPrefix+"desk", "act", Command{ResetAccounts: newActsFor("ann")[0]})
+	p := m.readProposal(t, "act")
+	for name, want := range map[string]account.Outcome{"olga": account.BadSignature, "otto": account.Done} {
+		approval := &Decide{ID: p.ID, Operator: name, Approve: true, Signature: signWithPasskey(t, name, p.Text)}
+		if got := m.apply(t, Command{Decide: approval}); got != want {
+			t.Errorf("the approval of %s is %v, want %v", name, got, want)
+		}
+	}
+}
+
 func TestPasskeySignsNoActOfOperators(t *testing.T) {
 	m, _ := foundedWithDesk(t, levelHelpDesk)
 	roster, _, _ := State{m}.Roster()
