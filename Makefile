@@ -114,7 +114,7 @@ test: install-test go-version ## Also run the tests with real nodes, and those o
 
 # The rules of accounts are pure functions. The race detector could find nothing there, and would add an hour.
 .PHONY: long
-long: install-test go-version ## Run all tests and their nodes under the race detector, with all that random tests can try; takes an hour
+long: install-test go-version ## Run all tests and their nodes under the race detector, with all that random tests can try; takes over an hour
 	go build -race -tags failpoints -o bin/race/ ./appliance/cmd/strongroom
 	STRONGROOM_LONG=1 go test -timeout 1h $(TESTFLAGS) ./cluster/account
 	STRONGROOM_LONG=1 STRONGROOM_BINARY=$(CURDIR)/bin/race/strongroom go test -race -timeout 3h $(TESTFLAGS) $(filter-out ./cluster/account,$(TESTED))
