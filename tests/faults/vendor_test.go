@@ -66,7 +66,7 @@ func loadFaultyLibrary(t *testing.T, r *rig.Rack) {
 func TestEachFaultOfAModule(t *testing.T) {
 	r := rig.Power(t)
 	if r.Hardware() == firmwaresim.TPM {
-		t.Skip("the faults are those of a PKCS#11 library; tests/tpm has those of a TPM")
+		t.Skip("needs a PKCS#11 library: make test runs it without HARDWARE=tpm")
 	}
 	loadFaultyLibrary(t, r)
 	x := r.Tenant(t)
