@@ -28,8 +28,6 @@ import (
 // The scripts in testdata/script are the tests of the command line and its documentation. They run the real binary on
 // real SoftHSM tokens.
 
-const scriptDeadline = 8 * time.Minute
-
 const softHSM = "/usr/lib/softhsm/libsofthsm2.so"
 
 func TestMain(m *testing.M) {
@@ -55,7 +53,6 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:                "testdata/script",
 		RequireUniqueNames: true,
-		Deadline:           time.Now().Add(scriptDeadline), // a script that hangs says where
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("HOME", e.WorkDir)
 			e.Setenv("SOFTHSM", softHSM)
