@@ -24,6 +24,7 @@ import (
 var releases = map[string]string{
 	"1.5.0": "17fb162445196aa938bdce64e26d67b968e6118074f4c2695e259f2a65e41e81",
 	"1.6.0": "5214f36252c003695bf503c5be2e27c1db5f610da4cc3ea5b8f64fdb299a7ebe",
+	"1.7.0": "0a447aad1ecc26bf5b559662a15909f31d5d883b82dd72d2d91a978814f373eb",
 }
 
 var (

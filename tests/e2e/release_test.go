@@ -42,6 +42,7 @@ var fixtures = map[string]struct {
 	"release-2026-12-25.tar.gz": {2, "e76254a78b1d17488fd6241e4decc49aa25c72007ee8a7922546aa4bde7e297f"},
 	"release-1.5.0.tar.gz":      {3, "a609e0079a182bd8a477bd8f5da047c0daa30ad2540fe57a68d4c099ee788bbe"},
 	"release-1.6.0.tar.gz":      {4, "38be740c8b03b825cf5de366806d7b83e369b31cbfa67f4b503ef7fcb15a23a6"},
+	"release-1.7.0.tar.gz":      {5, "fa59d33b3b55559ab3b7d60766ef92ce21112b541587037fa111c24db5bac467"},
 }
 
 func TestFixturesAreUnchanged(t *testing.T) {
