@@ -179,7 +179,7 @@ static int fail(pam_handle_t *pam, int flags, const struct options *o, enum verd
 	pam_syslog(pam, LOG_ERR, "%s got no decision from the cluster", o->program);
 	if (verdict == BROKEN && getrlimit(RLIMIT_AS, &limit) == 0 && limit.rlim_max < (rlim_t)2 << 30) {
 		pam_syslog(pam, LOG_ERR, "this service has %lu MB of address space. Without CAP_SYS_RESOURCE, that is too little for %s. "
-		                         "For Dovecot, set vsz_limit = 0 in service auth-worker", (unsigned long)(limit.rlim_max >> 20), o->program);
+		                         "For Dovecot, set vsz_limit = 16G in service auth-worker", (unsigned long)(limit.rlim_max >> 20), o->program);
 	}
 	if (!(flags & PAM_SILENT)) {
 		pam_error(pam, "%s", verdict == UNAVAILABLE ? "Codes can't be checked now. Try again later."
