@@ -62,8 +62,8 @@ func newServers(t *testing.T, isReal bool) servers {
 	rig.Shell(t, s.dir, `for key in host user; do ssh-keygen -q -N '' -t ed25519 -f $key; done; echo "* $(cat host.pub)" >known_hosts`)
 	rig.Write(t, s.dir+"/sshd_config", fmt.Sprintf("HostKey %s/host\nAuthorizedKeysFile %[1]s/user.pub\nStrictModes no\nLogLevel ERROR\n"+
 		"SetEnv PATH=/run/bin:/usr/sbin:/usr/bin\n", s.dir)+sshdPartSettings(checkout+"/bin"))
-	rig.Write(t, s.dir+"/ssh_config", fmt.Sprintf("ProxyCommand %s/enter %%h %s/bin/sshd -i -e -f %[1]s/sshd_config\nIdentityFile %[1]s/user\n"+
-		"IdentitiesOnly yes\nIdentityAgent none\nUserKnownHostsFile %[1]s/known_hosts\nBatchMode yes\n", s.dir, checkout))
+	rig.Write(t, s.dir+"/ssh_config", fmt.Sprintf("ProxyCommand %s/enter %%h %s/bin/sshd -i -E %[1]s/sshd.log -f %[1]s/sshd_config\n"+
+		"IdentityFile %[1]s/user\nIdentitiesOnly yes\nIdentityAgent none\nUserKnownHostsFile %[1]s/known_hosts\nBatchMode yes\n", s.dir, checkout))
 	return s
 }
 
