@@ -37,16 +37,14 @@ member: uid=hal,dc=lab,dc=example
 const useSlapd = `s/acme/lab/g; /^kind/s/=.*/= "openldap"/; /^urls/s|=.*|= ["ldaps://127.0.0.1"]|; s/^# ca_file.*/ca_file = "ldap.pem"/
 	/^bind_dn/s/=.*/= "cn=strongroom,dc=lab,dc=example"/; /^\(staff_\)\?group/s/=.*/= "cn=Staff,dc=lab,dc=example"/; /^\[smtp/,$d`
 
-// startSlapd runs a directory with the person hal, and gives the synchronisation and the help desk their copies of its password.
+// startSlapd runs a directory with the person hal, and writes its password into the file that the manual's commands copy.
 func (m *machine) startSlapd() {
 	m.t.Helper()
 	rig.Certificate(m.t, m.dir+"/root")
 	rig.Write(m.t, m.dir+"/root/slapd.conf", slapdSettings)
 	rig.Write(m.t, m.dir+"/root/entries.ldif", slapdEntries)
 	m.run(`slapadd -f slapd.conf -l entries.ldif; slapd -f slapd.conf -h ldaps://127.0.0.1; install -m 644 tls.pem /etc/strongroom/ldap.pem
-		for name in directory helpdesk; do
-			echo searcher-password | install -m 600 -o strongroom-$name /dev/stdin /etc/strongroom/$name-ldap.password
-		done`)
+		echo searcher-password >ldap.secret`)
 }
 
 func TestTheSynchronisationAndTheHelpDeskRunAsTheirPagesSay(t *testing.T) {
