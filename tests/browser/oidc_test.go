@@ -68,7 +68,8 @@ func TestInteropApacheSignsInByOpenIDConnect(t *testing.T) {
 	p.goTo(p.site + "/menu")
 	p.see("h1", "Enter your code")
 	p.submit("#cancel")
-	p.see("body", "the person has cancelled")
+	// Newer versions of the module don't show the reason.
+	p.until("Apache's refusal", `location.search.includes("error=access_denied") && /the person has cancelled|Bad Request/.test(document.body.innerText)`)
 	t.Log(p.text("body"))
 	p.goTo(p.site + "/menu")
 	p.see("h1", "Enter your code")

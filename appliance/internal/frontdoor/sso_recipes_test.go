@@ -30,7 +30,7 @@ type application struct {
 	begin func(window)
 	// requireAdmin waits until the application has signed somebody in, and knows that they are in the group Admins.
 	requireAdmin func(w window, login string)
-	refusal      string // what it shows for access_denied
+	refusal      string // a regular expression for what it shows for access_denied
 }
 
 // recipes are those of sso.md, with the test's own addresses and secrets.
@@ -80,7 +80,7 @@ func TestInteropRecipesSignInToRealApplications(t *testing.T) {
 		begin(a, "eve")
 		w.see("not-admitted", "You have no access")
 		w.click("#back")
-		w.awaitText(a.refusal)
+		w.useElement("body", fmt.Sprintf(`new RegExp(%q).test(e.innerText) ? "seen" : ""`, a.refusal))
 
 		begin(a, "ann")
 		w.click("#use-passkey")
@@ -267,7 +267,7 @@ Header set X-Access-Token "%{OIDC_access_token}e"
 	rig.Start(r.t, "setsid", "/usr/sbin/apache2", "-d", dir, "-f", "conf", "-DFOREGROUND") // it ends its whole process group
 	rig.AwaitPort(r.t, r.addresses[apacheOrigin])
 	return application{
-		name: "Apache", refusal: "allowed_groups",
+		name: "Apache", refusal: "allowed_groups|Bad Request", // newer versions of the module don't show the reason
 		begin: func(w window) { w.goTo(r.urlOf(apacheOrigin) + "/menu") },
 		requireAdmin: func(w window, login string) {
 			w.awaitText("The menu of the week")
