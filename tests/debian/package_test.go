@@ -71,7 +71,7 @@ func installUpgradeAndPurge(t *testing.T, r release) {
 	}
 }
 
-// enrol follows the invitation that setup has printed, up to the first code of an app. A new machine has no curl.
+// enrol follows the invitation that setup has printed, up to the backup codes. A new machine has no curl.
 func (m *machine) enrol(said, account string) {
 	m.t.Helper()
 	link := regexp.MustCompile(`http://localhost:7310/invitation#account=` + account + `&token=\w+`).FindString(said)
@@ -90,7 +90,8 @@ func (m *machine) enrol(said, account string) {
 		page=$(ask 'POST /invitation' "$cookie" "csrf=$(field csrf)&link=$link")
 		code=$(grep -oP -m 1 'secret=\K[A-Z2-7]+' <<<"$page" | oathtool --totp -b -)
 		page=$(ask 'POST /enrol' "$cookie" "csrf=$(field csrf)&flow=$(field flow)&code=$code")
-		grep 'Your app is set up' <<<"$page"`)
+		page=$(ask 'GET /backup-codes' "$cookie; $(grep -oP -m 1 '^Set-Cookie: \K[^;]*' <<<"$page")" '')
+		echo "$page"; grep -q 'Save your backup codes' <<<"$page"`)
 }
 
 // The tarball has the folder usr of the package.
