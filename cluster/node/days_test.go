@@ -127,7 +127,8 @@ func rigOnChip(t *testing.T, chip swtpm.Chip) *rig {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pool, r := hsmtest.Start(t, hsmtest.Rig{}, backend, hsm.PoolConfig{}).Pool, &rig{}
+	// A ping would wait for all commands of a day's key, and on a busy machine that is longer than it may take.
+	pool, r := hsmtest.Start(t, hsmtest.Rig{}, backend, hsm.PoolConfig{PingEvery: time.Hour}).Pool, &rig{}
 	r.Node = nodetest.New(t, func(c *node.Config) {
 		c.Now = func() time.Time { return time.Now().Add(time.Duration(r.ahead.Load())) }
 		c.Pool = daysInTPM{c.Pool, pool}
