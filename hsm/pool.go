@@ -19,7 +19,8 @@ type PoolConfig struct {
 	PingEvery time.Duration
 	// RecoverEvery is how often a module that is gone is looked for; 0: 1 s.
 	RecoverEvery time.Duration
-	// OnChange, when set, is told of every change of state, one at a time, from the Pool's own goroutine.
+	// OnChange, when set, is told of every change of status, one at a time and in order. State may show a change first.
+	// The next change waits for it, so it must not use the module.
 	OnChange func(State)
 	// OnHang, when set, is called when a call hasn't come back from the module for 10 s. Only the end of the process
 	// helps.
@@ -58,6 +59,8 @@ type Pool struct {
 	slots    chan *sessionSlot // free ones, in the order in which they came free
 	resident *seedCache
 	counters poolCounters
+
+	changeMu sync.Mutex // held from a change of status until OnChange has returned; taken before mu
 
 	mu        sync.Mutex
 	state     State

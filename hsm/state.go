@@ -77,6 +77,8 @@ func (p *Pool) State() State {
 
 // setState changes the status and calls OnChange. The status PINRefused is final.
 func (p *Pool) setState(status Status, reason error) {
+	p.changeMu.Lock()
+	defer p.changeMu.Unlock()
 	p.mu.Lock()
 	old := p.state.Status
 	if old == status || old == PINRefused {

@@ -50,6 +50,15 @@ func (c *statusLog) all() []hsm.Status {
 	return slices.Clone(c.seen)
 }
 
+// expect waits for as many changes as are wanted, and compares them. A pool shows a state before it reports the change.
+func (c *statusLog) expect(t *testing.T, want ...hsm.Status) {
+	t.Helper()
+	waitUntil(t, backWithin, fmt.Sprint("the changes ", want), func() bool { return len(c.all()) >= len(want) })
+	if got := c.all(); !slices.Equal(got, want) {
+		t.Errorf("changes %v, want %v", got, want)
+	}
+}
+
 func (s Suite) newPopulatedModule(t *testing.T, r Rig, backend hsm.Backend) *populatedModule {
 	t.Helper()
 	w := &populatedModule{changes: &statusLog{}}
@@ -125,10 +134,7 @@ func (s Suite) testRemoval(t *testing.T) {
 			t.Errorf("%d recoveries in round %d", state.Recoveries, round)
 		}
 	}
-	want := []hsm.Status{hsm.Ready, hsm.Gone, hsm.Ready, hsm.Gone, hsm.Ready}
-	if got := w.changes.all(); !slices.Equal(got, want) {
-		t.Errorf("changes %v, want %v", got, want)
-	}
+	w.changes.expect(t, hsm.Ready, hsm.Gone, hsm.Ready, hsm.Gone, hsm.Ready)
 }
 
 // testLostSessions: nobody notices but the counters. Every call is tried once more, in a new session with new handles.
@@ -217,8 +223,5 @@ func (s Suite) testChangedPIN(t *testing.T) {
 	if n := asked.Load(); n != 2 {
 		t.Errorf("the PIN was asked for %d times, want 2", n)
 	}
-	want := []hsm.Status{hsm.Ready, hsm.Gone, hsm.PINRefused}
-	if got := w.changes.all(); !slices.Equal(got, want) {
-		t.Errorf("changes %v, want %v", got, want)
-	}
+	w.changes.expect(t, hsm.Ready, hsm.Gone, hsm.PINRefused)
 }

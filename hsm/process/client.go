@@ -26,7 +26,8 @@ import (
 type Config struct {
 	// Start starts the process, or connects to one that runs. Closing the connection ends what it has started.
 	Start func(ctx context.Context) (io.ReadWriteCloser, error)
-	// OnChange, when set, is told of every change of state, one at a time.
+	// OnChange, when set, is told of every change of status, one at a time and in order. State may show a change first.
+	// The next change waits for it, so it must not use the module.
 	OnChange func(hsm.State)
 	// StartEvery is how long a process is given before the next one is started; 0: 1 s.
 	StartEvery time.Duration
@@ -55,6 +56,8 @@ type Client struct {
 	done   chan struct{}
 
 	secondsSilent atomic.Int32 // seconds since the last status report
+
+	changeMu sync.Mutex // held from a change of status until OnChange has returned; taken before mu
 
 	mu        sync.Mutex
 	current   *connection // nil: there is no process
@@ -249,6 +252,8 @@ func (c *Client) applyStatusReport(n *statusReport) {
 
 // setState records the state. If the module becomes unusable, it fails the calls that wait.
 func (c *Client) setState(s hsm.State) {
+	c.changeMu.Lock()
+	defer c.changeMu.Unlock()
 	c.mu.Lock()
 	changed := c.state.Status != s.Status
 	if s.Since.IsZero() || changed {

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"io"
 	"net"
+	"runtime"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"strongroom.internal/hsm"
@@ -55,5 +58,31 @@ func TestProcessOfAnEarlierReleaseIsAskedForNoFingerprint(t *testing.T) {
 	}
 	if _, err = client.Match(t.Context(), &hsm.Attempt{}); errors.Is(err, hsm.ErrGone) {
 		t.Errorf("a call without a fingerprint key: %v", err)
+	}
+}
+
+// Status reports and the supervisor set the state at the same time. The log must still end with the state that holds.
+func TestChangesOfStateAreReportedOneAtATimeAndInOrder(t *testing.T) {
+	var reporting atomic.Int32
+	var lastReported atomic.Uint32
+	client := &Client{config: Config{OnChange: func(s hsm.State) {
+		if reporting.Add(1) > 1 {
+			t.Error("two changes are reported at once")
+		}
+		defer reporting.Add(-1)
+		runtime.Gosched()
+		lastReported.Store(uint32(s.Status))
+	}}}
+	var reporters sync.WaitGroup
+	for _, status := range []hsm.Status{hsm.Ready, hsm.Gone} {
+		reporters.Go(func() {
+			for i := 0; i < 100 && !t.Failed(); i++ {
+				client.setState(hsm.State{Status: status})
+			}
+		})
+	}
+	reporters.Wait()
+	if got, want := hsm.Status(lastReported.Load()), client.State().Status; got != want {
+		t.Errorf("the last report says %v, and the module is %v", got, want)
 	}
 }
