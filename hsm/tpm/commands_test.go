@@ -90,3 +90,46 @@ func TestCommandsOfEachOperation(t *testing.T) {
 			rate("right code", true), rate("wrong code", true), rate("right code", false), s.Takes(sent["signature"], true))
 	}
 }
+
+// A health check waits for the call that has the TPM, and may take 1.5 s. With -v, this prints the longest wait on each chip.
+func TestKeysOfDaysLeaveTimeForAHealthCheck(t *testing.T) {
+	const days, longestCall = 16, time.Second
+	ctx, k := t.Context(), swtpm.New(t).As(t, quick("Infineon"))
+	m, _, err := startNode(t, k)
+	check(t, err)
+	sent := map[string][]tpm2.TPMCC{}
+	record := func(call string, err error) {
+		t.Helper()
+		check(t, err)
+		sent[call] = k.Commands()
+	}
+	k.Commands()
+	var key hsm.DayKey
+	for day := range uint32(days) {
+		key, err = m.CreateDayKey(ctx, firstDay+day)
+		record(fmt.Sprint("making key ", day), err)
+	}
+	sealed, err := key.Seal([]byte("settings"))
+	check(t, err)
+	_, err = m.OpenDay(ctx, key.Day, sealed)
+	record("opening settings", err)
+
+	check(t, m.Backend.Recover(ctx)) // forgets which days there are, as a restart does
+	k.Commands()
+	_, err = m.DayKeys(ctx)
+	record("the first listing", err)
+	for day := range uint32(days) {
+		record(fmt.Sprint("destroying key ", day), m.DestroyDayKey(ctx, firstDay+day))
+	}
+	for _, s := range swtpm.Speeds {
+		var longest time.Duration
+		for call, commands := range sent {
+			took := s.Takes(commands, true)
+			if took > longestCall {
+				t.Errorf("%s: %s takes %v for %d commands, want at most %v", s.Chip, call, took, len(commands), longestCall)
+			}
+			longest = max(longest, took)
+		}
+		t.Logf("%s: at most %v", s.Chip, longest)
+	}
+}
