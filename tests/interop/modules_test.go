@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/user"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -80,7 +81,7 @@ func TestOpenCryptokiIsRefused(t *testing.T) {
 		t.Fatal("openCryptoki's token in software has a user: this test would destroy it")
 	}
 	forget()
-	daemon := exec.Command("pkcsslotd", "-f")
+	daemon := slotDaemonCommand(t)
 	rig.Check(t, daemon.Start())
 	defer func() {
 		rig.Check(t, daemon.Process.Signal(os.Interrupt))
@@ -104,6 +105,18 @@ func TestOpenCryptokiIsRefused(t *testing.T) {
 		"RFC 5649 (AES key wrap with padding)", "using a sealed seed", "CKA_SENSITIVE is enforced",
 		"CKA_UNWRAP_TEMPLATE is enforced", "CKA_WRAP_WITH_TRUSTED is enforced", "P-256 keys sealed by RFC 5649",
 		"sealing a seed to a P-256 key")
+}
+
+// slotDaemonCommand runs openCryptoki's daemon in the foreground, as its own user if it has one. If root starts such a release, it
+// changes the user itself, and goes into the background despite -f.
+func slotDaemonCommand(t *testing.T) *exec.Cmd {
+	t.Helper()
+	service, err := user.Lookup("pkcsslotd")
+	if errors.As(err, new(user.UnknownUserError)) {
+		return exec.Command("pkcsslotd", "-f")
+	}
+	rig.Check(t, err)
+	return exec.Command("setpriv", "--reuid", service.Uid, "--regid", service.Gid, "--clear-groups", "pkcsslotd", "-f")
 }
 
 // initCryptoki makes the token. The first PINs have to be changed.
