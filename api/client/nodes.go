@@ -91,6 +91,10 @@ const (
 	maxPause = time.Second
 )
 
+// timeForARound is what must be left before the deadline for another round to begin, or a quarter of a short call's time.
+// Otherwise the deadline may cut a request off, and a call that no node has done ends with an unknown outcome.
+const timeForARound = 250 * time.Millisecond
+
 // failover tries one node after the other. When all have failed, it pauses and begins another round.
 type failover struct {
 	nodes         *nodePool
@@ -98,10 +102,11 @@ type failover struct {
 	untried       int    // nodes that aren't tried yet
 	worthRetrying bool   // one of those that failed may answer later
 	pause         time.Duration
+	began         time.Time
 }
 
 func (n *nodePool) newFailover() *failover {
-	return &failover{nodes: n, tried: make([]bool, len(n.list)), untried: len(n.list), pause: minPause}
+	return &failover{nodes: n, tried: make([]bool, len(n.list)), untried: len(n.list), pause: minPause, began: time.Now()}
 }
 
 func (r *failover) nextNode() (at int, addr string) {
@@ -127,8 +132,12 @@ func (r *failover) waitForRetry(ctx context.Context, hopeless bool) bool {
 	r.pause = min(2*r.pause, maxPause)
 	select {
 	case <-pause.C:
-		return true
 	case <-ctx.Done():
 		return false
 	}
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < min(timeForARound, deadline.Sub(r.began)/4) {
+		<-ctx.Done() // callers tell by the context's error why the call has ended
+		return false
+	}
+	return true
 }

@@ -1,7 +1,9 @@
 package client
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -40,5 +42,35 @@ func TestNodes(t *testing.T) {
 	}
 	if rest := n.list[2].backoffUntil.Sub(now); rest != maxBackoff {
 		t.Errorf("a rest of %v", rest)
+	}
+}
+
+// A request that the deadline cuts off has an unknown outcome, though all nodes have said until then that they did nothing.
+func TestNoRoundBeginsJustBeforeTheDeadline(t *testing.T) {
+	for timeout, wantLeft := range map[time.Duration]time.Duration{
+		100 * time.Millisecond: 25 * time.Millisecond,
+		time.Second:            250 * time.Millisecond,
+		10 * time.Second:       250 * time.Millisecond,
+	} {
+		for range 50 { // the pauses are random
+			synctest.Test(t, func(t *testing.T) {
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
+				defer cancel()
+				deadline, _ := ctx.Deadline()
+				var nodes nodePool
+				nodes.init([]string{"a"})
+				retries := 0
+				r := nodes.newFailover()
+				for r.nextNode(); r.waitForRetry(ctx, false); r.nextNode() {
+					retries++
+					if left := time.Until(deadline); left < wantLeft {
+						t.Fatalf("of %v, a round has %v left, want at least %v", timeout, left, wantLeft)
+					}
+				}
+				if retries < 2 || ctx.Err() == nil {
+					t.Errorf("with %v, it gives up after %d retries, and the context says %v", timeout, retries, ctx.Err())
+				}
+			})
+		}
 	}
 }
