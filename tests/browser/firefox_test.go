@@ -81,7 +81,7 @@ func (f *firefox) readPacket() []byte {
 	return packet
 }
 
-// call runs a command, and decodes the field "value" of its result. If the page is replaced under a script, the script runs again.
+// call runs a command, and decodes the field "value" of its result. If the page is replaced under a script, there is no result.
 func (f *firefox) call(command string, parameters map[string]any, value any) {
 	f.t.Helper()
 	f.lastID++
@@ -92,7 +92,6 @@ func (f *firefox) call(command string, parameters map[string]any, value any) {
 	var answer [4]json.RawMessage // the kind, the id, an error and a result
 	rig.Check(f.t, json.Unmarshal(f.readPacket(), &answer))
 	if strings.Contains(string(answer[2]), "Document was unloaded") {
-		f.call(command, parameters, value)
 		return
 	}
 	if string(answer[2]) != "null" {
@@ -108,17 +107,30 @@ func (f *firefox) open(url string) {
 	f.call("WebDriver:Navigate", map[string]any{"url": url}, nil)
 }
 
-// await evaluates an expression in the page until it is truthy, and decodes it.
+// await evaluates an expression in the page until it is truthy, and decodes it. If the page is replaced, it goes on in the new one.
 func (f *firefox) await(expression string, value any) {
 	f.t.Helper()
-	f.call("WebDriver:ExecuteScript", map[string]any{"args": []any{rig.Patience.Milliseconds() / 2}, "script": `return (async () => {
+	script := map[string]any{"args": []any{rig.Patience.Milliseconds() / 2}, "script": `return (async () => {
 		for (const deadline = Date.now() + arguments[0]; Date.now() < deadline; ) {
 			const value = await (` + expression + `);
 			if (value) return value;
 			await new Promise((resolve) => window.requestAnimationFrame(resolve));
 		}
 		throw new Error("the page stays at: " + document.body.innerText);
-	})()`}, value)
+	})()`}
+	const maxPages = 5
+	for range maxPages {
+		var result json.RawMessage
+		f.call("WebDriver:ExecuteScript", script, &result)
+		if len(result) == 0 || string(result) == "null" { // Firefox reports a replaced page with an error, or with null
+			continue
+		}
+		if value != nil {
+			rig.Check(f.t, json.Unmarshal(result, value))
+		}
+		return
+	}
+	f.t.Fatalf("the page was replaced %d times while waiting for %s", maxPages, expression)
 }
 
 // click waits for an element, and clicks it.
