@@ -50,8 +50,8 @@ func (c *statusLog) all() []hsm.Status {
 	return slices.Clone(c.seen)
 }
 
-// expect waits for as many changes as are wanted, and compares them. A pool shows a state before it reports the change.
-func (c *statusLog) expect(t *testing.T, want ...hsm.Status) {
+// awaitStatuses waits for as many changes as are wanted, and compares them. A pool shows a state before it reports the change.
+func (c *statusLog) awaitStatuses(t *testing.T, want ...hsm.Status) {
 	t.Helper()
 	waitUntil(t, backWithin, fmt.Sprint("the changes ", want), func() bool { return len(c.all()) >= len(want) })
 	if got := c.all(); !slices.Equal(got, want) {
@@ -134,7 +134,7 @@ func (s Suite) testRemoval(t *testing.T) {
 			t.Errorf("%d recoveries in round %d", state.Recoveries, round)
 		}
 	}
-	w.changes.expect(t, hsm.Ready, hsm.Gone, hsm.Ready, hsm.Gone, hsm.Ready)
+	w.changes.awaitStatuses(t, hsm.Ready, hsm.Gone, hsm.Ready, hsm.Gone, hsm.Ready)
 }
 
 // testLostSessions: nobody notices but the counters. Every call is tried once more, in a new session with new handles.
@@ -223,5 +223,5 @@ func (s Suite) testChangedPIN(t *testing.T) {
 	if n := asked.Load(); n != 2 {
 		t.Errorf("the PIN was asked for %d times, want 2", n)
 	}
-	w.changes.expect(t, hsm.Ready, hsm.Gone, hsm.PINRefused)
+	w.changes.awaitStatuses(t, hsm.Ready, hsm.Gone, hsm.PINRefused)
 }
