@@ -91,7 +91,7 @@ const (
 	maxPause = time.Second
 )
 
-// timeForARound is what must be left before the deadline for another round to begin, or a quarter of a short call's time.
+// timeForARound must be left before the deadline, or no other round begins. A call of under a second needs only a quarter of its time.
 // Otherwise the deadline may cut a request off, and a call that no node has done ends with an unknown outcome.
 const timeForARound = 250 * time.Millisecond
 
