@@ -133,6 +133,8 @@ func (d *demo) writeConfigs() error {
 	// curl repeats requests that got 503 or 504, because an election takes a moment. The Idempotency-Key makes that
 	// safe.
 	b.WriteString("silent\nshow-error\nretry = 8\nretry-delay = 1\nmax-time = 20\n")
+	// A node closes the connection of a client that it refuses. With HTTP/2, curl 7.88 then sometimes loses the answer's body.
+	b.WriteString("http1.1\n")
 	if err := os.WriteFile(d.path(curlFile), []byte(b.String()), 0o600); err != nil {
 		return err
 	}
