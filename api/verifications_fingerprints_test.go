@@ -61,7 +61,7 @@ func newKeyChangeRig(t *testing.T) *keyChangeRig {
 	t.Helper()
 	r := &keyChangeRig{}
 	var n *nodetest.Node
-	n, r.raiseLevel = nodetest.NewAtEarlierLevel(t, withBodies, func(c *node.Config) {
+	n, r.raiseLevel = nodetest.NewHeldAtLevel(t, 4, withBodies, func(c *node.Config) {
 		r.engine, r.module = &behind{Engine: c.Engine, seen: map[string][]byte{}}, &keyRecorder{Module: c.Pool}
 		c.Engine, c.Pool = r.engine, r.module
 	})

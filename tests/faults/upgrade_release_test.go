@@ -16,8 +16,8 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// lastRelease is the commit of 1.6.0.
-const lastRelease = "8915b9c8"
+// lastRelease is the commit of 1.7.0.
+const lastRelease = "c002db64"
 
 // TestInteropUpgradeFromTheLastRelease follows the manual with the real programs. People sign in all the time: through the API, and
 // through the portals and RADIUS connectors of both releases. No right code is refused, and no code is charged twice.

@@ -14,8 +14,14 @@ import (
 // NewAtEarlierLevel is New for a cluster that stays at the feature level before the newest one, until raiseLevel is called.
 func NewAtEarlierLevel(t testing.TB, options ...func(*node.Config)) (n *Node, raiseLevel func()) {
 	t.Helper()
-	members := &olderMembers{}
-	n = newAtLevel(t, machine.Known-1, append(options, func(c *node.Config) {
+	return NewHeldAtLevel(t, machine.Known-1, options...)
+}
+
+// NewHeldAtLevel is New for a cluster that stays at a feature level, until raiseLevel is called. Then it rises to the newest one.
+func NewHeldAtLevel(t testing.TB, level uint32, options ...func(*node.Config)) (n *Node, raiseLevel func()) {
+	t.Helper()
+	members := &olderMembers{level: level}
+	n = newAtLevel(t, level, append(options, func(c *node.Config) {
 		members.Members, c.Members = c.Members, members
 	}))
 	return n, func() {
@@ -30,14 +36,15 @@ func NewAtEarlierLevel(t testing.TB, options ...func(*node.Config)) (n *Node, ra
 	}
 }
 
-// olderMembers reports that the members run the release before this one, until they are upgraded.
+// olderMembers reports that the members run an earlier release, until they are upgraded.
 type olderMembers struct {
 	node.Members
+	level      uint32
 	isUpgraded atomic.Bool
 }
 
 func (m *olderMembers) Status() cluster.Status {
-	level := machine.Known - 1
+	level := m.level
 	if m.isUpgraded.Load() {
 		level = machine.Known
 	}
