@@ -68,6 +68,9 @@ const (
 	levelHelpDesk = account.LevelHelpDesk // officers sign with passkeys, and help desks open proposals
 )
 
+// LevelModuleLabels is the feature level from which nodes and safes have labels, and two members can't have the same TPM.
+const LevelModuleLabels = 6
+
 // Level is the feature level of a state. It rises when all members know the next one, and never falls.
 type Level struct {
 	Number uint32 `cbor:"1,keyasint" json:"number"`

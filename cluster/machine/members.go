@@ -29,6 +29,8 @@ type Member struct {
 
 	Names []string `cbor:"11,keyasint,omitempty"` // more host names and IP addresses by which clients reach it
 	Moves uint32   `cbor:"12,keyasint,omitempty"` // how often it has moved
+
+	Labels *ModuleLabels `cbor:"13,keyasint,omitempty"` // nil if it was admitted without any: see ShownLabels
 }
 
 // Votes says whether the member's signature counts towards a checkpoint's majority. The log's policy names these
@@ -77,6 +79,8 @@ type ApproveNode struct {
 	Transport []byte       `cbor:"2,keyasint"`
 	Until     account.Time `cbor:"3,keyasint"`
 	Boot      []byte       `cbor:"4,keyasint,omitempty"` // boot.Proof for the JoinHash; operators judge it
+	// Labels are not part of the JoinHash, so that a node's request is the same for clusters of all levels.
+	Labels *ModuleLabels `cbor:"5,keyasint,omitempty"`
 }
 
 // JoinHash stands for a request to join: a member and its transport key.
@@ -85,28 +89,38 @@ func JoinHash(m Member, transport []byte) [sha256.Size]byte {
 }
 
 func (a *ApproveNode) textLines(State) ([]string, error) {
+	return append([]string{"act: admit-node"}, a.nodeLines()...), nil
+}
+
+// nodeLines describes the node, for a text that operators sign.
+func (a *ApproveNode) nodeLines() []string {
 	m := a.Member
 	lines := []string{
-		"act: admit-node", "node: " + quoteASCII(m.ID), "cluster address: " + quoteASCII(m.ClusterAddr),
+		"node: " + quoteASCII(m.ID), "cluster address: " + quoteASCII(m.ClusterAddr),
 		"api address: " + quoteASCII(m.APIAddr), "module: " + quoteASCII(m.Module), "module serial: " + quoteASCII(m.Serial),
-		fmt.Sprintf("keys: SHA-256 %x", JoinHash(m, a.Transport)), "module proof: none: the keys may have been made in software",
+		fmt.Sprintf("keys: SHA-256 %x", JoinHash(m, a.Transport)),
 	}
+	lines = append(lines, a.Labels.textLines()...)
 	if len(m.Transport) > 0 {
 		lines = append(lines, fmt.Sprintf("transport key for good: SHA-256 %x", m.Transport))
 	}
 	if a.Boot != nil {
 		lines = append(lines, fmt.Sprintf("boot proof: SHA-256 %x", sha256.Sum256(a.Boot)))
 	}
-	return lines, nil
+	return lines
 }
 
 func (a *ApproveNode) decide(tx Tx, _ account.Time) (decision, error) {
 	hash := JoinHash(a.Member, a.Transport)
-	return decision{
-		entryDraft: entryDraft{operation: "approve-node", subject: a.Member.ID, detail: fmt.Sprintf("keys sha256 %x", hash)},
-		outcome:    account.Done,
-		write:      func() { tx.Set([]byte(tokenKey(hash)), Encode(token{Expires: a.Until})) },
-	}, nil
+	d := decision{entryDraft: entryDraft{
+		operation: "approve-node", subject: a.Member.ID, detail: fmt.Sprintf("keys sha256 %x", hash) + a.Labels.logSuffix(),
+	}, outcome: account.RefusedByPolicy}
+	if early, err := a.hasLabelsTooEarly(State{tx}); err != nil || early {
+		return d, err
+	}
+	d.outcome = account.Done
+	d.write = func() { tx.Set([]byte(tokenKey(hash)), Encode(token{Expires: a.Until})) }
+	return d, nil
 }
 
 // Admit makes a node with an approval a member. The leader adds members to Raft.
@@ -118,17 +132,20 @@ type Admit struct {
 
 func (a *Admit) decide(tx Tx, now account.Time) (d decision, err error) {
 	m := a.Member
+	if m.Labels, err = (State{tx}).approvedLabels(a.Member, a.Transport); err != nil {
+		return d, err
+	}
 	// The wrapping key is what leaves a module here, whether or not the token turns out good.
 	d.entryDraft = entryDraft{
 		operation: "admit-node", key: hsm.KeyWrapping, subject: m.ID,
-		detail: fmt.Sprintf("module %s %s, cluster %s, api %s", m.Serial, m.Module, m.ClusterAddr, m.APIAddr),
+		detail: fmt.Sprintf("module %s %s, cluster %s, api %s", m.Serial, m.Module, m.ClusterAddr, m.APIAddr) + m.Labels.logSuffix(),
 	}
 	info, _, err := State{tx}.Cluster()
 	if err != nil {
 		return d, err
 	}
 	d.moreEntries = m.joinEntries(info.TrustDomain)
-	if _, approved, err := (State{tx}).Roster(); err != nil || approved && a.Token != JoinHash(m, a.Transport) {
+	if _, approved, err := (State{tx}).Roster(); err != nil || approved && a.Token != JoinHash(a.Member, a.Transport) {
 		d.outcome = account.NotFound
 		return d, err
 	}
@@ -164,7 +181,7 @@ func (m Member) joinEntries(trustDomain string) []entryDraft {
 			vkey = v
 		}
 	}
-	identity := fmt.Sprintf("sha256 %x", sha256.Sum256(m.IdentityKey))
+	identity := fmt.Sprintf("sha256 %x", sha256.Sum256(m.IdentityKey)) + m.Labels.logSuffix()
 	return []entryDraft{
 		{operation: opCreateNodeKey, key: hsm.KeyIdentity, subject: m.ID, detail: identity},
 		{operation: opCreateNodeKey, key: hsm.KeyLog, subject: m.ID, detail: vkey},
@@ -218,7 +235,7 @@ func (r *Retire) decide(tx Tx, _ account.Time) (decision, error) {
 	}
 	p, approved, err := State{tx}.readOrder("node/" + r.ID)
 	if approved && known == nil { // it hasn't joined yet
-		m := p.Act.ApproveNode.Member
+		m := p.Act.ApproveNode.LabelledMember()
 		m.Retired = true
 		d.outcome, d.write = account.Done, func() { tx.Set([]byte(memberPrefix+r.ID), Encode(m)) }
 	}

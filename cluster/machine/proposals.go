@@ -176,6 +176,9 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 	if sure, err := s.AtLeast(levelOneActPerProposal); err != nil || sure && len(q.Act.kinds()) > 1 {
 		return d, err
 	}
+	if early, err := q.Act.ApproveNode.hasLabelsTooEarly(s); err != nil || early {
+		return d, err
+	}
 	all, err := s.Proposals()
 	if err != nil {
 		return d, err

@@ -140,6 +140,4 @@ func createNodeKeys(ctx context.Context, pool *hsm.Pool) (k nodePublicKeys, err 
 	return k, nil
 }
 
-func describeModule(i hsm.Info) string {
-	return fmt.Sprintf("%s %s %s, firmware %s", i.Kind, i.Manufacturer, i.Model, i.Firmware)
-}
+func describeModule(i hsm.Info) string { return machine.DescribeModule(i) }

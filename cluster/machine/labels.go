@@ -1,0 +1,111 @@
+package machine
+
+import (
+	"errors"
+	"fmt"
+)
+
+// ModuleLabels say what a node's module is, and how that is known. Operators read them when they admit the node.
+type ModuleLabels struct {
+	Kind  ModuleKind  `cbor:"1,keyasint"`
+	Proof ModuleProof `cbor:"2,keyasint"`
+}
+
+// ModuleKind says whether a module is a device of its own. The zero value means that it isn't known.
+type ModuleKind string
+
+// The kinds of modules. They are stored and signed: never change one.
+const (
+	KindHardware ModuleKind = "hardware"
+	KindSoftware ModuleKind = "software" // also a virtual machine's TPM
+)
+
+// ModuleProof says what a module's kind rests on.
+type ModuleProof string
+
+// The proofs of modules. They are stored and signed: never change one.
+const (
+	// ProofCertificate: the node has shown a certificate of its TPM. The cluster doesn't verify the maker: each operator's
+	// command line does.
+	ProofCertificate ModuleProof = "certificate"
+	ProofReported    ModuleProof = "reported" // only the node says what its module is
+)
+
+// IsValid reports whether it is one of the kinds above.
+func (k ModuleKind) IsValid() bool { return k == KindHardware || k == KindSoftware }
+
+// check accepts nil: there are no labels.
+func (l *ModuleLabels) check() error {
+	if l != nil && (!l.Kind.IsValid() || l.Proof != ProofCertificate && l.Proof != ProofReported) {
+		return fmt.Errorf("a module can't have the kind %q and the proof %q", l.Kind, l.Proof)
+	}
+	return nil
+}
+
+// textLines are the labels in a text that operators sign. Without labels, it is the line of the levels before.
+func (l *ModuleLabels) textLines() []string {
+	if l == nil {
+		return []string{"module proof: none: the keys may have been made in software"}
+	}
+	kind, proof := "hardware", "reported by the node: the keys may have been made in software"
+	if l.Kind != KindHardware {
+		kind = "software or virtual: whoever controls its host can copy all seeds"
+	}
+	if l.Proof == ProofCertificate {
+		proof = "maker's certificate in the boot proof: the cluster has not verified it"
+	}
+	return []string{"module kind: " + kind, "module proof: " + proof}
+}
+
+// logSuffix is the end of the detail of a log entry about the module. It is empty without labels.
+func (l *ModuleLabels) logSuffix() string {
+	if l == nil {
+		return ""
+	}
+	return fmt.Sprintf(", module kind %s, module proof %s", l.Kind, l.Proof)
+}
+
+// ShownLabels returns the member's labels for people and metrics, also if it was admitted without any. A module that this release
+// knows as software is software, whatever was stored. So no command may decide by it: see RecogniseModuleKind.
+func (m Member) ShownLabels() ModuleLabels {
+	labels := ModuleLabels{Kind: KindHardware, Proof: ProofReported}
+	if m.Labels != nil {
+		labels = *m.Labels
+	}
+	if RecogniseModuleKind(m.Module) == KindSoftware {
+		labels.Kind = KindSoftware
+	}
+	return labels
+}
+
+// LabelledMember returns the member as the state stores it: with the labels that operators have signed.
+func (a *ApproveNode) LabelledMember() Member {
+	m := a.Member
+	m.Labels = a.Labels
+	return m
+}
+
+func (a *ApproveNode) check(string) error {
+	if a.Member.Labels != nil { // the text wouldn't show them
+		return errors.New("a node's request to join has labels of its own")
+	}
+	return a.Labels.check()
+}
+
+// hasLabelsTooEarly reports whether a member may run a release that can't decode the labels.
+func (a *ApproveNode) hasLabelsTooEarly(s State) (bool, error) {
+	if a == nil || a.Labels == nil {
+		return false, nil
+	}
+	known, err := s.AtLeast(LevelModuleLabels)
+	return !known, err
+}
+
+// approvedLabels returns the labels that operators have signed for a request to join; nil if there are none.
+func (s State) approvedLabels(m Member, transport []byte) (*ModuleLabels, error) {
+	p, found, err := s.readOrder("node/" + m.ID)
+	if a := p.Act.ApproveNode; found && JoinHash(a.Member, a.Transport) == JoinHash(m, transport) {
+		return a.Labels, err
+	}
+	return nil, err
+}

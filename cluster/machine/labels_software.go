@@ -1,0 +1,48 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"strongroom.internal/hsm"
+)
+
+// softwareModules are the beginnings of the descriptions of software and virtual modules, in lower case. The makers of TPMs are
+// the ids of the TCG's Vendor ID Registry.
+var softwareModules = []string{
+	"tpm ibm sw",  // swtpm and libtpms, which QEMU, Proxmox and VirtualBox use; IBM's simulator
+	"tpm msft",    // Hyper-V, Azure and Microsoft's simulator
+	"tpm vmw",     // VMware
+	"tpm goog",    // Google Cloud. The chip of a Chromebook says CROS
+	"tpm amzn",    // AWS NitroTPM
+	"tpm xyz xcg", // the TCG's reference code, unchanged
+	"pkcs11 softhsm",
+	"pkcs11 mozilla foundation nss",
+	"pkcs11 ibm soft", "pkcs11 ibm corp. ibm softtok", // openCryptoki's soft token
+	"pkcs11 ibm sw tpm", // tpm2-pkcs11 on swtpm
+}
+
+// plutonModule is the beginning of the description of Pluton, a chip that has the same maker as Hyper-V's TPM.
+const plutonModule = "tpm msft pluton"
+
+// DescribeModule returns the value of Member.Module.
+func DescribeModule(i hsm.Info) string {
+	return fmt.Sprintf("%s %s %s, firmware %s", i.Kind, i.Manufacturer, i.Model, i.Firmware)
+}
+
+// RecogniseModuleKind tells software from hardware by the maker and the model in a description, such as Member.Module. A module
+// that it doesn't know counts as hardware. The list grows with releases, so no command may decide by it: commands carry labels.
+func RecogniseModuleKind(description string) ModuleKind {
+	// A TPM pads each four letters of its model with spaces or zeros.
+	words := strings.Fields(strings.ReplaceAll(strings.ToLower(description), "\x00", " "))
+	text := strings.Join(words, " ")
+	isListed := slices.ContainsFunc(softwareModules, func(start string) bool { return strings.HasPrefix(text, start) })
+	if isListed && !strings.HasPrefix(text, plutonModule) {
+		return KindSoftware
+	}
+	return KindHardware
+}
+
+// KindOfModule is RecogniseModuleKind for a module that is open.
+func KindOfModule(i hsm.Info) ModuleKind { return RecogniseModuleKind(DescribeModule(i)) }
