@@ -114,15 +114,27 @@ func splitCertificateFile(file []byte) (all [][]byte) {
 	return all
 }
 
-// UseCertificate gives a proof the certificate in a file (PEM or DER), for a TPM whose maker serves it on the web.
-// Intermediate certificates may follow it. It checks that the TPM has the key, which can take two minutes.
+// UseCertificate is SetCertificate, and checks that the TPM has the key, which can take two minutes.
 func (p *Proof) UseCertificate(t transport.TPM, file []byte) error {
+	next := *p
+	if err := next.SetCertificate(file); err != nil {
+		return err
+	}
+	if err := next.withCertifiedKey(t, func(*primaryKey) error { return nil }); err != nil {
+		return err
+	}
+	*p = next
+	return nil
+}
+
+// SetCertificate gives a proof the certificate in a file (PEM or DER), for a TPM whose maker serves it on the web.
+// Intermediate certificates may follow it.
+func (p *Proof) SetCertificate(file []byte) error {
 	all := splitCertificateFile(file)
 	if len(all) == 0 {
 		return errors.New("reading the certificate of a TPM: the file has none, in PEM or DER")
 	}
-	_, public, err := parseEndorsementCertificate(all[0])
-	if err != nil {
+	if _, _, err := parseEndorsementCertificate(all[0]); err != nil {
 		return err
 	}
 	next := *p
@@ -131,16 +143,22 @@ func (p *Proof) UseCertificate(t transport.TPM, file []byte) error {
 		return fmt.Errorf("a proof with these certificates has %d bytes, and may have %d: put the intermediate ones into the "+
 			"operators' tpm-makers.pem instead", size, maxProof)
 	}
-	err = withEndorsementKey(t, public.Type, func(key *primaryKey) error {
+	*p = next
+	return nil
+}
+
+// withCertifiedKey calls fn with the TPM's endorsement key, if that is the key in the proof's certificate.
+func (p *Proof) withCertifiedKey(t transport.TPM, fn func(*primaryKey) error) error {
+	_, public, err := parseEndorsementCertificate(p.Certificate)
+	if err != nil {
+		return err
+	}
+	return withEndorsementKey(t, public.Type, func(key *primaryKey) error {
 		if !bytes.Equal(tpm2.Marshal(key.public), tpm2.Marshal(public)) {
 			return errors.New("the certificate is that of another TPM")
 		}
-		return nil
+		return fn(key)
 	})
-	if err == nil {
-		*p = next
-	}
-	return err
 }
 
 // parseCertificate also takes a serial number that breaks the rules of DER, as those of some Nuvoton chips do.

@@ -90,6 +90,24 @@ func Unlock(t transport.TPM, other *tpm2.AuthHandle, contents ...*[]byte) error 
 	if len(first.Secret) == rsaSecretSize {
 		kind = tpm2.TPMAlgRSA
 	}
+	return withEndorsementKey(t, kind, func(endorsement *primaryKey) error { return unlockWith(t, endorsement, other, contents...) })
+}
+
+// TryUnlock locks something to the proof as a safe will, and unlocks it. So a machine learns before operators sign whether it
+// can open the cluster's keys. It can take two minutes, as Unlock can.
+func (p *Proof) TryUnlock(t transport.TPM, other *tpm2.AuthHandle) error {
+	var names []tpm2.TPM2BName
+	if other != nil {
+		names = append(names, other.Name)
+	}
+	locked, err := p.Lock([]byte("trial"), names...)
+	if err != nil {
+		return err
+	}
+	return p.withCertifiedKey(t, func(endorsement *primaryKey) error { return unlockWith(t, endorsement, other, &locked) })
+}
+
+func unlockWith(t transport.TPM, endorsement *primaryKey, other *tpm2.AuthHandle, contents ...*[]byte) error {
 	signer, end, err := makePrimary(t, tpm2.TPMRHOwner, quotingKeyTemplate)
 	if err != nil {
 		return err
@@ -99,25 +117,23 @@ func Unlock(t transport.TPM, other *tpm2.AuthHandle, contents ...*[]byte) error 
 	if other != nil {
 		keys = append(keys, *other)
 	}
-	return withEndorsementKey(t, kind, func(endorsement *primaryKey) error {
-		for _, c := range contents {
-			content := *c
-			for _, key := range keys {
-				if !bytes.HasPrefix(content, lockedPrefix) {
-					break
-				}
-				l, err := parseLocked(content)
-				if err != nil {
-					return err
-				}
-				if content, err = l.open(t, key, endorsement); err != nil {
-					return fmt.Errorf("opening what is locked to a machine: %w", err)
-				}
+	for _, c := range contents {
+		content := *c
+		for _, key := range keys {
+			if !bytes.HasPrefix(content, lockedPrefix) {
+				break
 			}
-			*c = content
+			l, err := parseLocked(content)
+			if err != nil {
+				return err
+			}
+			if content, err = l.open(t, key, endorsement); err != nil {
+				return fmt.Errorf("opening what is locked to a machine: %w", err)
+			}
 		}
-		return nil
-	})
+		*c = content
+	}
+	return nil
 }
 
 func parseLocked(content []byte) (l lockedContent, err error) {

@@ -14,13 +14,13 @@ import (
 	"github.com/google/go-tpm/tpm2/transport"
 )
 
-// Proof says what a machine has booted, signed by its TPM for one request. It doesn't prove that the
+// Proof says which TPM a machine has and what it has booted, signed by that TPM for one request. It doesn't prove that the
 // signing key is in a TPM, nor that keys which the request names are in one: see Proof.Lock.
 type Proof struct {
-	Key         []byte    `cbor:"1,keyasint"` // of the TPM, TPMT_PUBLIC
-	Quoted      []byte    `cbor:"2,keyasint"` // TPMS_ATTEST
-	Signature   []byte    `cbor:"3,keyasint"` // TPMT_SIGNATURE
-	Registers   Registers `cbor:"4,keyasint"`
+	Key         []byte    `cbor:"1,keyasint"`           // of the TPM, TPMT_PUBLIC
+	Quoted      []byte    `cbor:"2,keyasint"`           // TPMS_ATTEST
+	Signature   []byte    `cbor:"3,keyasint"`           // TPMT_SIGNATURE
+	Registers   Registers `cbor:"4,keyasint"`           // none in a proof of ProveTPM
 	Approval    *Approval `cbor:"5,keyasint,omitempty"` // the one that is fulfilled, or nearly
 	Certificate []byte    `cbor:"6,keyasint,omitempty"` // of the TPM's endorsement key, by its maker
 	Chain       [][]byte  `cbor:"7,keyasint,omitempty"` // intermediate certificates of the maker
@@ -54,19 +54,13 @@ func Prove(t transport.TPM, request []byte, key *rsa.PublicKey, approvals Approv
 	}
 	defer end()
 	p := &Proof{Key: tpm2.Marshal(signer.public)}
-	var r *tpm2.QuoteResponse
 	for range maxQuoteAttempts { // a phase of the boot can end between the two commands
 		if p.Registers, err = Read(t); err != nil {
 			return nil, err
 		}
-		r, err = tpm2.Quote{
-			SignHandle: signer.authHandle(), QualifyingData: tpm2.TPM2BData{Buffer: request},
-			InScheme: tpm2.TPMTSigScheme{Scheme: tpm2.TPMAlgNull}, PCRSelect: pcrSelection(allRegisters),
-		}.Execute(t)
-		if err != nil {
+		if err := p.addQuote(t, signer, request, pcrSelection(allRegisters)); err != nil {
 			return nil, fmt.Errorf("proving a boot: %w", err)
 		}
-		p.Quoted, p.Signature = r.Quoted.Bytes(), tpm2.Marshal(r.Signature)
 		if err = p.checkQuote(request); err == nil {
 			break
 		}
@@ -77,6 +71,36 @@ func Prove(t transport.TPM, request []byte, key *rsa.PublicKey, approvals Approv
 	p.Approval, _ = approvals.findClosest(key, p.Registers) // the reader of the proof decides whether it is enough
 	_ = p.addCertificates(t)                                // see Omitted
 	return p, nil
+}
+
+// ProveTPM is Prove for a machine without a signed image: the proof has the TPM's certificates, and no registers. So it also
+// works where the firmware has enabled none for SHA-256.
+func ProveTPM(t transport.TPM, request []byte) (*Proof, error) {
+	signer, end, err := makePrimary(t, tpm2.TPMRHOwner, quotingKeyTemplate)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	p := &Proof{Key: tpm2.Marshal(signer.public)}
+	if err := p.addQuote(t, signer, request, tpm2.TPMLPCRSelection{}); err != nil {
+		return nil, fmt.Errorf("signing a request in the TPM: %w", err)
+	}
+	_ = p.addCertificates(t) // see Omitted
+	return p, nil
+}
+
+// HasRegisters says whether the proof is about a boot too.
+func (p *Proof) HasRegisters() bool { return len(p.Registers) > 0 }
+
+func (p *Proof) addQuote(t transport.TPM, signer *primaryKey, request []byte, registers tpm2.TPMLPCRSelection) error {
+	r, err := tpm2.Quote{
+		SignHandle: signer.authHandle(), QualifyingData: tpm2.TPM2BData{Buffer: request},
+		InScheme: tpm2.TPMTSigScheme{Scheme: tpm2.TPMAlgNull}, PCRSelect: registers,
+	}.Execute(t)
+	if err == nil {
+		p.Quoted, p.Signature = r.Quoted.Bytes(), tpm2.Marshal(r.Signature)
+	}
+	return err
 }
 
 // parseSigningKey returns the key that has signed the proof. By its template, it signs only what comes from its TPM.
@@ -106,6 +130,9 @@ func (p *Proof) checkQuote(request []byte) error {
 	if !bytes.Equal(attest.ExtraData.Buffer, request) {
 		return errors.New("the proof is for another request")
 	}
+	if !p.HasRegisters() && len(quote.PCRSelect.PCRSelections) == 0 {
+		return nil
+	}
 	if !slices.Equal(p.Registers.numbers(), allRegisters) || !bytes.Equal(quote.PCRDigest.Buffer, p.Registers.digest()) ||
 		!bytes.Equal(tpm2.Marshal(quote.PCRSelect), tpm2.Marshal(pcrSelection(allRegisters))) {
 		return errors.New("the proof has other boot registers than the TPM has signed")
@@ -113,28 +140,39 @@ func (p *Proof) checkQuote(request []byte) error {
 	return nil
 }
 
-// Verify says which image the machine runs, by the approval of this key. An image that isn't approved is ErrOther.
-func (p *Proof) Verify(request []byte, key *rsa.PublicKey) (image string, err error) {
+// VerifyRequest checks that the proof's key has signed this request, and the proof's registers.
+func (p *Proof) VerifyRequest(request []byte) error {
 	if err := p.checkQuote(request); err != nil {
-		return "", err
+		return err
 	}
 	signer, err := p.parseSigningKey()
 	if err != nil {
-		return "", err
+		return err
 	}
 	parsed, err := tpm2.Pub(*signer)
 	if err != nil {
-		return "", fmt.Errorf("reading a proof: %w", err)
+		return fmt.Errorf("reading a proof: %w", err)
 	}
 	signature, err := tpm2.Unmarshal[tpm2.TPMTSignature](p.Signature)
 	if err != nil {
-		return "", fmt.Errorf("reading a proof: %w", err)
+		return fmt.Errorf("reading a proof: %w", err)
 	}
 	pair, err := signature.Signature.ECDSA()
 	public, ok := parsed.(*ecdsa.PublicKey)
 	if err != nil || !ok || !ecdsa.Verify(public, sha256Of(p.Quoted), new(big.Int).SetBytes(pair.SignatureR.Buffer),
 		new(big.Int).SetBytes(pair.SignatureS.Buffer)) {
-		return "", errors.New("the proof has another signature than that of its key")
+		return errors.New("the proof has another signature than that of its key")
+	}
+	return nil
+}
+
+// Verify says which image the machine runs, by the approval of this key. An image that isn't approved is ErrOther.
+func (p *Proof) Verify(request []byte, key *rsa.PublicKey) (image string, err error) {
+	if err := p.VerifyRequest(request); err != nil {
+		return "", err
+	}
+	if !p.HasRegisters() {
+		return "", fmt.Errorf("%w: the proof has no boot registers", ErrOther)
 	}
 	var approvals Approvals
 	if p.Approval != nil {

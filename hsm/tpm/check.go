@@ -56,10 +56,7 @@ var trials = []trial{
 		"room for an NV counter", "earlier settings",
 		"`tpm2_nvreadpublic` lists the indexes, and `tpm2_nvundefine INDEX` destroys a counter that nothing needs", (*session).tryCounter,
 	},
-	{
-		"the endorsement key", "joining with a boot proof",
-		"if the endorsement hierarchy has a password, remove it: `tpm2_changeauth -c endorsement -p PASSWORD`", (*session).tryEndorsement,
-	},
+	{"the endorsement key", "showing the TPM's maker", anotherTPM, (*session).tryEndorsement},
 }
 
 // Check tries a TPM more thoroughly than Open does, and leaves nothing in it. It can take two minutes, because some chips
@@ -257,7 +254,7 @@ const (
 	eccCertificateHandle tpm2.TPMHandle = 0x01C0000A
 )
 
-// tryEndorsement measures the slowest step of a join. A TPM without a certificate needs no endorsement key.
+// tryEndorsement measures the slowest step of a join. A node that can't make the key joins without a certificate.
 func (s *session) tryEndorsement() (string, error) {
 	if versions, err := s.wrappingVersions(); err != nil || len(versions) > 0 {
 		return "not tried: the TPM is in a cluster, and its node would have to wait", err
@@ -280,8 +277,13 @@ func (s *session) tryEndorsement() (string, error) {
 		PrimaryHandle: tpm2.AuthHandle{Handle: tpm2.TPMRHEndorsement, Auth: tpm2.PasswordAuth(nil)}, InPublic: tpm2.New2B(template),
 	}.Execute(s.tpm)
 	switch {
-	case err != nil && (certified || errors.Is(err, hsm.ErrGone)):
+	case errors.Is(err, hsm.ErrGone):
 		return "", fmt.Errorf("making the endorsement key: %w", err)
+	case certified && errors.Is(err, tpm2.TPMRCBadAuth):
+		return "the node will join without its maker's certificate, unless you remove the password of the endorsement hierarchy: " +
+			"`tpm2_changeauth -c endorsement -p PASSWORD`", nil
+	case certified && err != nil:
+		return fmt.Sprintf("the node will join without its maker's certificate: %v", err), nil
 	case err != nil:
 		return "not needed: " + how, nil
 	}

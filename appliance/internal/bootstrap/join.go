@@ -148,17 +148,12 @@ func (j joiner) loadOrCreateRequest(ctx context.Context, path string) (r wire.Jo
 	if err != nil {
 		return r, err
 	}
-	r = api.WireJoinRequest(made)
-	hash := machine.JoinHash(made.Member(), made.TransportKey)
-	if r.BootProof, err = cfg.Boot.Prove(hash[:]); err != nil {
-		j.progress("operators will see no proof of what this machine has booted: %v", err)
-	}
-	return j.writeRequest(r, path)
+	return j.writeRequest(api.WireJoinRequest(made), path)
 }
 
-// writeRequest completes a request with the certificate of the TPM, and writes it.
+// writeRequest completes a request with the proof of the TPM, and writes it.
 func (j joiner) writeRequest(r wire.JoinRequest, path string) (wire.JoinRequest, error) {
-	if err := j.attachTPMCertificate(&r); err != nil {
+	if err := j.attachProof(&r); err != nil {
 		return r, err
 	}
 	raw, err := wire.Marshal(r)

@@ -34,28 +34,88 @@ func readTPMCertificate(path string) ([]byte, error) {
 	return textfile.ReadPublic(path, textfile.Small)
 }
 
-// printBootAttestation tells an operator what a new node has booted. It relies on the files above, and not on the node that answers.
+// printBootAttestation prints the verdicts on the node that a proposal admits. It does nothing for other proposals.
 func (o *connection) printBootAttestation(p *wire.Proposal) {
 	_, keys, joins := strings.Cut(p.Text, "\nkeys: SHA-256 ")
 	if !joins {
 		return
 	}
-	if p.BootProof == nil {
-		o.Say("boots: the node has shown no proof of what it boots")
+	digits, _, _ := strings.Cut(keys, "\n")
+	hash, err := hex.DecodeString(digits)
+	if p.BootProof != nil && !strings.Contains(keys, fmt.Sprintf("\nboot proof: SHA-256 %x\n", sha256.Sum256(p.BootProof))) {
+		err = errors.New("the node that answers shows another proof than the one in the text")
+	}
+	if err != nil {
+		o.printInvalidProof(err)
 		return
 	}
-	boots, err := o.verifyBootProof(keys, p.BootProof)
-	if err != nil {
-		boots = "NOT APPROVED: " + err.Error()
-	}
-	o.Say("boots: %s", boots)
+	o.printAttestation(hash, p.BootProof)
 }
 
-func (o *connection) verifyBootProof(text string, proof []byte) (string, error) {
-	file, err := textfile.Read(filepath.Join(o.credentials, imageKeyFile), textfile.Small)
-	if errors.Is(err, fs.ErrNotExist) {
-		return fmt.Sprintf(`not checked: %v; see "Remote attestation" in nodes.md`, err), nil
+// printAttestation tells an operator who has made a new node's TPM, and what the node has booted. It relies on the files above, and
+// not on any node. The proof may be nil.
+func (o *connection) printAttestation(joinHash, proof []byte) {
+	if proof == nil {
+		o.Say("tpm: %s", noCertificateVerdict)
+		o.Say("boots: %s", noImageVerdict)
+		return
 	}
+	p, err := boot.ParseProof(proof)
+	if err == nil {
+		err = p.VerifyRequest(joinHash)
+	}
+	if err != nil {
+		o.printInvalidProof(err)
+		return
+	}
+	maker, doubt := o.verifyTPMMaker(p)
+	switch {
+	case p.Certificate == nil:
+		o.Say("tpm: %s", noCertificateVerdict)
+	case errors.Is(doubt, fs.ErrNotExist):
+		o.Say("tpm: "+notCheckedVerdict, doubt)
+	case doubt != nil:
+		o.Say("tpm: NOT APPROVED: %v", doubt)
+	default:
+		o.Say("tpm: made by %s; the safe encrypts the keys for this TPM", maker)
+	}
+	if !p.HasRegisters() {
+		o.Say("boots: %s", noImageVerdict)
+		return
+	}
+	switch image, err := o.verifyImage(p, joinHash); {
+	case errors.Is(err, fs.ErrNotExist):
+		o.Say("boots: "+notCheckedVerdict, err)
+	case err != nil:
+		o.Say("boots: NOT APPROVED: %v", err)
+	case doubt != nil:
+		o.Say("boots: %s, if the proof isn't forged: %v", image, doubt)
+	default:
+		o.Say("boots: %s, says a TPM by %s", image, maker)
+	}
+}
+
+const (
+	noCertificateVerdict = "the node has shown no certificate of a TPM's maker"
+	noImageVerdict       = "the node has shown no proof of what it boots"
+	notCheckedVerdict    = `not checked: %v; see "Remote attestation" in nodes.md`
+)
+
+func (o *connection) printInvalidProof(why error) {
+	o.Say("tpm: NOT APPROVED: %v", why)
+	o.Say("boots: NOT APPROVED: %v", why)
+}
+
+func (o *connection) verifyTPMMaker(p *boot.Proof) (maker string, err error) {
+	makers, err := textfile.Read(filepath.Join(o.credentials, makersFile), 16*textfile.Small)
+	if err != nil {
+		return "", err
+	}
+	return p.Maker(makers)
+}
+
+func (o *connection) verifyImage(p *boot.Proof, joinHash []byte) (image string, err error) {
+	file, err := textfile.Read(filepath.Join(o.credentials, imageKeyFile), textfile.Small)
 	if err != nil {
 		return "", err
 	}
@@ -63,29 +123,5 @@ func (o *connection) verifyBootProof(text string, proof []byte) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	keys, _, _ := strings.Cut(text, "\n")
-	request, err := hex.DecodeString(keys)
-	if err != nil {
-		return "", err
-	}
-	if !strings.Contains(text, fmt.Sprintf("\nboot proof: SHA-256 %x\n", sha256.Sum256(proof))) {
-		return "", errors.New("the node that answers shows another proof than the one in the text")
-	}
-	p, err := boot.ParseProof(proof)
-	if err != nil {
-		return "", err
-	}
-	image, err := p.Verify(request, key)
-	if err != nil {
-		return "", err
-	}
-	makers, err := textfile.Read(filepath.Join(o.credentials, makersFile), 16*textfile.Small)
-	if err != nil {
-		return image + ", if the proof isn't forged: " + err.Error(), nil
-	}
-	maker, err := p.Maker(makers)
-	if err != nil {
-		return image + ", if the proof isn't forged: " + err.Error(), nil
-	}
-	return image + ", says a TPM by " + maker, nil
+	return p.Verify(joinHash, key)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/google/go-tpm/tpm2"
 	"github.com/google/go-tpm/tpm2/transport"
 
 	"strongroom.internal/appliance/internal/textfile"
@@ -45,24 +44,37 @@ func (b *Boot) readImageKey() (*rsa.PublicKey, error) {
 }
 
 // Prove has the TPM say what the machine has booted, for a request with this hash.
-func (b *Boot) Prove(request []byte) (proof []byte, err error) {
+func (b *Boot) Prove(request []byte) (proof *boot.Proof, err error) {
 	key, err := b.readImageKey()
 	if err != nil {
 		return nil, err
 	}
-	err = b.withTPM(func(t transport.TPM, approvals boot.Approvals) error {
-		p, err := boot.Prove(t, request, key, approvals)
-		if err == nil {
-			proof = p.Bytes()
-		}
+	err = b.withTPM(func(t transport.TPM, approvals boot.Approvals) (err error) {
+		proof, err = boot.Prove(t, request, key, approvals)
 		return err
 	})
 	return proof, err
 }
 
-// Unlock is boot.Unlock.
-func (b *Boot) Unlock(other *tpm2.AuthHandle, contents ...*[]byte) error {
-	return b.withTPM(func(t transport.TPM, _ boot.Approvals) error { return boot.Unlock(t, other, contents...) })
+// WithModuleTPM opens the TPM that is the module, and calls a function with it.
+func (c *Config) WithModuleTPM(fn func(transport.TPM) error) error {
+	t, err := tpm.Dial(c.Module.Path)
+	if err != nil {
+		return fmt.Errorf("module.path: %w", err)
+	}
+	return errors.Join(fn(t), t.Close())
+}
+
+// WithTPMOfProof opens the TPM that has made a proof, and calls a function with it.
+func (c *Config) WithTPMOfProof(p *boot.Proof, fn func(transport.TPM) error) error {
+	if !p.HasRegisters() {
+		return c.WithModuleTPM(fn)
+	}
+	t, err := tpm.Dial(c.Boot.TPM)
+	if err != nil {
+		return fmt.Errorf("boot.tpm: %w", err)
+	}
+	return errors.Join(fn(t), t.Close())
 }
 
 // withTPM reads the approvals, opens the TPM, and calls a function with both.
