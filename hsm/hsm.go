@@ -172,6 +172,7 @@ type Info struct {
 	// Software says that the module computes on the thread that calls it, so that a call has nothing to wait for.
 	Software bool
 	// Warning names a known weakness of a module that is in use all the same, and what to do. Empty: there is none.
+	// It is the only field that changes while a module is open.
 	Warning string
 }
 

@@ -72,7 +72,7 @@ func readNVIndex(t transport.TPM, at tpm2.TPMHandle) []byte {
 		return nil
 	}
 	named := tpm2.NamedHandle{Handle: at, Name: index.NVName}
-	reader := ownerAuth
+	reader := hierarchyAuth(t, tpm2.TPMRHOwner)
 	if !public.Attributes.OwnerRead && public.Attributes.NoDA {
 		reader = tpm2.AuthHandle{Handle: at, Name: index.NVName, Auth: tpm2.PasswordAuth(nil)}
 	}

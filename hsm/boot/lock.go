@@ -172,7 +172,7 @@ func withEndorsementKey(t transport.TPM, kind tpm2.TPMAlgID, fn func(*primaryKey
 // open works only if the TPM has the private half of the key, too.
 func (l *lockedContent) open(t transport.TPM, key tpm2.AuthHandle, endorsement *primaryKey) ([]byte, error) {
 	policy := func(t transport.TPM, session tpm2.TPMISHPolicy, _ tpm2.TPM2BNonce) error {
-		_, err := tpm2.PolicySecret{AuthHandle: hierarchyAuth(tpm2.TPMRHEndorsement), PolicySession: session}.Execute(t)
+		_, err := tpm2.PolicySecret{AuthHandle: hierarchyAuth(t, tpm2.TPMRHEndorsement), PolicySession: session}.Execute(t)
 		return err
 	}
 	r, err := tpm2.ActivateCredential{

@@ -19,14 +19,18 @@ type primaryKey struct {
 	public tpm2.TPMTPublic
 }
 
-func hierarchyAuth(h tpm2.TPMHandle) tpm2.AuthHandle {
+// ownerConnection is a connection that has the password of the TPM's owner hierarchy, as that of tpm.DialAsOwner does.
+type ownerConnection interface{ OwnerAuth() tpm2.AuthHandle }
+
+func hierarchyAuth(t transport.TPM, h tpm2.TPMHandle) tpm2.AuthHandle {
+	if owner, ok := t.(ownerConnection); ok && h == tpm2.TPMRHOwner {
+		return owner.OwnerAuth()
+	}
 	return tpm2.AuthHandle{Handle: h, Auth: tpm2.PasswordAuth(nil)}
 }
 
-var ownerAuth = hierarchyAuth(tpm2.TPMRHOwner)
-
 func makePrimary(t transport.TPM, under tpm2.TPMHandle, template tpm2.TPMTPublic) (*primaryKey, func(), error) {
-	r, err := tpm2.CreatePrimary{PrimaryHandle: hierarchyAuth(under), InPublic: tpm2.New2B(template)}.Execute(t)
+	r, err := tpm2.CreatePrimary{PrimaryHandle: hierarchyAuth(t, under), InPublic: tpm2.New2B(template)}.Execute(t)
 	if err != nil {
 		return nil, nil, fmt.Errorf("making a primary key in the TPM: %w", err)
 	}

@@ -135,6 +135,9 @@ func TrustTransportKey(_ context.Context, c Config, officer crypto.Signer, pkix 
 		return err
 	}
 	defer func() { err = errors.Join(err, l.Close()) }()
+	if err := l.loadOwnerPassword(c.OwnerPassword); err != nil {
+		return err
+	}
 	parent, err := l.resolveNewParent(pkix)
 	if err != nil {
 		return err

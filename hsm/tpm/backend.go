@@ -19,6 +19,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/google/go-tpm/tpm2"
 
@@ -45,6 +46,8 @@ type Config struct {
 	// PIN is needed to use what is under the wrapping keys that come in; nil: the TPM is enough. The caller seals it to the
 	// boot.
 	PIN func() (*hsm.Secret, error)
+	// OwnerPassword reads the password of the owner hierarchy; nil: there is none. Health checks call it again.
+	OwnerPassword func() (*hsm.Secret, error)
 }
 
 // Validate reports everything that is wrong.
@@ -67,7 +70,8 @@ type Backend struct {
 	pin            []byte // its hash is the authorization value of wrapping keys; nil: there is none
 	legacyPIN      []byte // the same with its zero bytes, for keys of earlier releases
 	officer        tpm2.TPMTPublic
-	sealingVersion atomic.Uint32 // version of the wrapping key that seals; 0: not chosen
+	sealingVersion atomic.Uint32          // version of the wrapping key that seals; 0: not chosen
+	ownerWarning   atomic.Pointer[string] // nil: there is none
 
 	mu         sync.Mutex // one conversation with the TPM
 	tpm        link
@@ -78,6 +82,8 @@ type Backend struct {
 	lastHandle hsm.Handle
 	installed  map[hsm.KeyName]clusterKey
 	resealing  *resealingState
+
+	ownerCheckedAt time.Time // under mu
 }
 
 // Open opens the TPM. One that can't keep the promises is hsm.ErrUnfit, one that does not answer hsm.ErrGone.
@@ -120,6 +126,11 @@ func (b *Backend) connect() (hsm.Info, error) {
 	if err := b.tpm.flushLeftovers(); err != nil {
 		return hsm.Info{}, err
 	}
+	if err := b.tpm.loadOwnerPassword(b.config.OwnerPassword); err != nil {
+		return hsm.Info{}, err
+	}
+	b.ownerCheckedAt = time.Now()
+	b.ownerWarning.Store(nil)
 	if _, err := b.wrappingVersions(); err != nil { // finds out whether they have another PIN
 		return hsm.Info{}, err
 	}
@@ -204,8 +215,14 @@ func (l link) checkRequiredCommands() error {
 	return nil
 }
 
-// Info describes the TPM.
-func (b *Backend) Info() hsm.Info { return b.info }
+// Info describes the TPM. Its warning can change while the TPM is open.
+func (b *Backend) Info() hsm.Info {
+	info := b.info
+	if warning := b.ownerWarning.Load(); warning != nil {
+		info.Warning = strings.TrimSuffix(*warning+"; "+info.Warning, "; ")
+	}
+	return info
+}
 
 // Limits has one session for calls and one for pings: calls that take turns would unload each other's seeds. A loaded seed
 // is a record on the host.

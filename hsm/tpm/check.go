@@ -68,7 +68,7 @@ func Check(_ context.Context, c Config) (_ hsm.Info, results []Trial, err error)
 	}
 	defer func() { err = errors.Join(err, b.Close()) }()
 	if b.info, err = b.connect(); errors.Is(err, errOwnerPassword) {
-		return b.info, []Trial{{What: "an owner hierarchy without a password", For: "everything", How: "it has one", Cure: ownerCure}}, err
+		return b.info, []Trial{{What: "access to the owner hierarchy", For: "everything", How: "it needs a password", Cure: ownerCure}}, err
 	} else if err != nil {
 		return b.info, nil, err
 	}

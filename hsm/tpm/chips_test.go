@@ -176,7 +176,7 @@ func TestCheckPassesExactlyTheChipsThatRunANode(t *testing.T) {
 		},
 		"two keys of others": {quick("AMD"), func(f thief) { f.plantKey(0x81000001); f.plantKey(0x81000002) }, "room for 6 persistent keys"},
 		"a key in our place": {quick("Intel"), func(f thief) { f.plantKey(tpm.BindingAt) }, "room for 6 persistent keys"},
-		"an owner password":  {quick("AMD"), password(tpm2.TPMRHOwner), "an owner hierarchy without a password"},
+		"an owner password":  {quick("AMD"), password(tpm2.TPMRHOwner), "access to the owner hierarchy"},
 		"an endorsement password": {
 			quick("Infineon", func(c *swtpm.Chip) { c.Certificate = swtpm.OnlyECC }), password(tpm2.TPMRHEndorsement), "",
 		},

@@ -31,7 +31,7 @@ func (b *Backend) loadDayKey(c calendar, e dayIndex) (k dayKey, err error) {
 		return k, err
 	}
 	k.backend, k.policy = b, tpm2.PolicyNV{
-		AuthHandle: ownerAuth, NVIndex: own.NamedHandle, OperandB: tpm2.TPM2BOperand{Buffer: content}, Operation: tpm2.TPMEOEq,
+		AuthHandle: b.tpm.OwnerAuth(), NVIndex: own.NamedHandle, OperandB: tpm2.TPM2BOperand{Buffer: content}, Operation: tpm2.TPMEOEq,
 	}
 	var unique tpm2.TPMSECCPoint
 	if e.kind == recordEntry {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"testing"
+	"time"
 
 	"github.com/google/go-tpm/tpm2"
 	"github.com/google/go-tpm/tpm2/transport"
@@ -34,6 +35,13 @@ var Leaks = checkFirmwareLeak
 
 // UseFormerPIN locks new keys as earlier releases did.
 func (b *Backend) UseFormerPIN() { b.pin = b.legacyPIN }
+
+// SetOwnerCheckInterval changes ownerCheckEvery for one test, which must not be parallel.
+func SetOwnerCheckInterval(t *testing.T, every time.Duration) {
+	before := ownerCheckEvery
+	ownerCheckEvery = every
+	t.Cleanup(func() { ownerCheckEvery = before })
+}
 
 // ReplaceDevices has a function open what isn't a socket.
 func ReplaceDevices(t *testing.T, open func(string) (transport.TPMCloser, error)) {

@@ -19,7 +19,10 @@ import (
 )
 
 // link is the connection to a TPM. A failure of the connection is hsm.ErrGone; all other errors are the TPM's answers.
-type link struct{ transport transport.TPMCloser } // nil: closed
+type link struct {
+	transport     transport.TPMCloser // nil: closed
+	ownerPassword []byte              // see loadOwnerPassword
+}
 
 var openDevice = linuxtpm.Open
 
@@ -36,7 +39,7 @@ func dial(path string) (link, error) {
 	if err != nil {
 		return link{}, fmt.Errorf("opening the TPM: %w: %w", hsm.ErrGone, err)
 	}
-	return link{t}, nil
+	return link{transport: t}, nil
 }
 
 // dialShared opens a TPM that a Backend may have open. Linux opens /dev/tpm0 only once, but /dev/tpmrm0 leads to the same chip.
@@ -90,7 +93,7 @@ func (l *link) Close() error {
 	if l.transport == nil {
 		return nil
 	}
-	defer func() { l.transport = nil }()
+	defer func() { clear(l.ownerPassword); *l = link{} }()
 	return l.transport.Close()
 }
 

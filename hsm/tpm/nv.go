@@ -49,7 +49,7 @@ func (l link) findOwnIndex(template tpm2.TPMSNVPublic) (nvIndex, error) {
 }
 
 func (l link) defineIndex(template tpm2.TPMSNVPublic) (nvIndex, error) {
-	_, err := tpm2.NVDefineSpace{AuthHandle: ownerAuth, PublicInfo: tpm2.New2B(template)}.Execute(l)
+	_, err := tpm2.NVDefineSpace{AuthHandle: l.OwnerAuth(), PublicInfo: tpm2.New2B(template)}.Execute(l)
 	if errors.Is(err, tpm2.TPMRCNVSpace) {
 		what := "index"
 		if template.Attributes.NT == tpm2.TPMNTCounter {
@@ -72,7 +72,7 @@ func (l link) deleteIndex(template tpm2.TPMSNVPublic) error {
 	if err != nil {
 		return err
 	}
-	if _, err := (tpm2.NVUndefineSpace{AuthHandle: ownerAuth, NVIndex: x.NamedHandle}).Execute(l); err != nil {
+	if _, err := (tpm2.NVUndefineSpace{AuthHandle: l.OwnerAuth(), NVIndex: x.NamedHandle}).Execute(l); err != nil {
 		return fmt.Errorf("ending NV index %#x: %w", uint32(x.Handle), err)
 	}
 	return nil
@@ -83,7 +83,7 @@ func (l link) defineAndWriteIndex(template tpm2.TPMSNVPublic, content []byte) er
 	if err != nil {
 		return err
 	}
-	_, err = tpm2.NVWrite{AuthHandle: ownerAuth, NVIndex: x.NamedHandle, Data: tpm2.TPM2BMaxNVBuffer{Buffer: content}}.Execute(l)
+	_, err = tpm2.NVWrite{AuthHandle: l.OwnerAuth(), NVIndex: x.NamedHandle, Data: tpm2.TPM2BMaxNVBuffer{Buffer: content}}.Execute(l)
 	if err != nil {
 		return fmt.Errorf("writing NV index %#x: %w", uint32(x.Handle), err)
 	}
@@ -99,7 +99,7 @@ func (l link) readIndex(template tpm2.TPMSNVPublic) (nvIndex, []byte, error) {
 	if !x.written {
 		return x, nil, fmt.Errorf("reading NV index %#x: it is empty: %w", uint32(x.Handle), hsm.ErrNoKey)
 	}
-	r, err := tpm2.NVRead{AuthHandle: ownerAuth, NVIndex: x.NamedHandle, Size: template.DataSize}.Execute(l)
+	r, err := tpm2.NVRead{AuthHandle: l.OwnerAuth(), NVIndex: x.NamedHandle, Size: template.DataSize}.Execute(l)
 	if err == nil && len(r.Data.Buffer) != int(template.DataSize) {
 		err = fmt.Errorf("the TPM answers %d bytes", len(r.Data.Buffer))
 	}
@@ -115,7 +115,7 @@ func (l link) incrementCounter(counter tpm2.TPMSNVPublic) error {
 	if err != nil {
 		return err
 	}
-	if _, err := (tpm2.NVIncrement{AuthHandle: ownerAuth, NVIndex: x.NamedHandle}).Execute(l); err != nil {
+	if _, err := (tpm2.NVIncrement{AuthHandle: l.OwnerAuth(), NVIndex: x.NamedHandle}).Execute(l); err != nil {
 		return fmt.Errorf("incrementing NV index %#x: %w", uint32(x.Handle), err)
 	}
 	return nil

@@ -152,7 +152,7 @@ func (l link) loadObject(parent object, s sealedObject) (object, error) {
 // createPrimary makes an object from the owner's seed: the same template gives the same object, until the TPM is cleared. The
 // caller flushes it.
 func (l link) createPrimary(template tpm2.TPMTPublic) (object, error) {
-	r, err := tpm2.CreatePrimary{PrimaryHandle: ownerAuth, InPublic: tpm2.New2B(template)}.Execute(l)
+	r, err := tpm2.CreatePrimary{PrimaryHandle: l.OwnerAuth(), InPublic: tpm2.New2B(template)}.Execute(l)
 	if errors.Is(err, tpm2.TPMRCBadAuth) {
 		return object{}, fmt.Errorf("making a primary object: %w", errOwnerPassword)
 	}
@@ -165,13 +165,6 @@ func (l link) createPrimary(template tpm2.TPMTPublic) (object, error) {
 	}
 	return object{handle: r.ObjectHandle, name: r.Name, public: *public}, nil
 }
-
-const ownerCure = "remove it with `tpm2_changeauth -c owner -p PASSWORD`"
-
-var errOwnerPassword = fmt.Errorf("the TPM's owner hierarchy has a password: %s: %w", ownerCure, hsm.ErrUnfit)
-
-// ownerAuth authorizes what changes the TPM's memory.
-var ownerAuth = tpm2.AuthHandle{Handle: tpm2.TPMRHOwner, Auth: tpm2.PasswordAuth(nil)}
 
 // findPersistentKey finds the object at a persistent handle: hsm.ErrNoKey when there is none.
 func (l link) findPersistentKey(handle tpm2.TPMHandle) (object, error) {
@@ -196,7 +189,7 @@ func (l link) persist(parent object, s sealedObject, at tpm2.TPMHandle) (object,
 		return object{}, err
 	}
 	defer l.flush(o.handle)
-	_, err = tpm2.EvictControl{Auth: ownerAuth, ObjectHandle: o.namedHandle(), PersistentHandle: at}.Execute(l)
+	_, err = tpm2.EvictControl{Auth: l.OwnerAuth(), ObjectHandle: o.namedHandle(), PersistentHandle: at}.Execute(l)
 	if errors.Is(err, tpm2.TPMRCNVSpace) {
 		return object{}, errors.New("keeping a key: the TPM's memory is full: `tpm2_getcap handles-persistent` lists what " +
 			"is in it")
@@ -220,7 +213,7 @@ func (l link) destroyOwnKey(at tpm2.TPMHandle) error {
 	if err != nil {
 		return err
 	}
-	if _, err := (tpm2.EvictControl{Auth: ownerAuth, ObjectHandle: o.namedHandle(), PersistentHandle: at}).Execute(l); err != nil {
+	if _, err := (tpm2.EvictControl{Auth: l.OwnerAuth(), ObjectHandle: o.namedHandle(), PersistentHandle: at}).Execute(l); err != nil {
 		return fmt.Errorf("destroying the key at %#x: %w", uint32(at), err)
 	}
 	return nil

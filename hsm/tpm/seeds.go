@@ -30,6 +30,7 @@ type loadedSeed struct {
 func (s *session) Ping() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.checkOwnerPasswordIfDue()
 	versions, err := s.wrappingVersions()
 	if err == nil && len(versions) == 0 && s.sealingVersion.Load() != 0 {
 		return fmt.Errorf("looking for the wrapping key: it is no longer there: %w", hsm.ErrGone)

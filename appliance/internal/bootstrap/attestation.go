@@ -38,7 +38,7 @@ func (j joiner) attachProof(r *wire.JoinRequest) error {
 // createProof returns the proof for a request with this hash, or nil. It prefers one with a certificate, because the safe locks the
 // keys to that. Nothing but a wrong --tpm-certificate is an error.
 func (j joiner) createProof(hash []byte) (*boot.Proof, error) {
-	image, err := j.cfg.Boot.Prove(hash)
+	image, err := j.cfg.ProveBoot(hash)
 	if err != nil {
 		j.progress("operators will see no proof of what this machine has booted: %v", err)
 	}

@@ -43,13 +43,13 @@ func (b *Boot) readImageKey() (*rsa.PublicKey, error) {
 	return boot.ParseKey(file)
 }
 
-// Prove has the TPM say what the machine has booted, for a request with this hash.
-func (b *Boot) Prove(request []byte) (proof *boot.Proof, err error) {
-	key, err := b.readImageKey()
+// ProveBoot has the TPM say what the machine has booted, for a request with this hash.
+func (c *Config) ProveBoot(request []byte) (proof *boot.Proof, err error) {
+	key, err := c.Boot.readImageKey()
 	if err != nil {
 		return nil, err
 	}
-	err = b.withTPM(func(t transport.TPM, approvals boot.Approvals) (err error) {
+	err = c.withBootApprovals(func(t transport.TPM, approvals boot.Approvals) (err error) {
 		proof, err = boot.Prove(t, request, key, approvals)
 		return err
 	})
@@ -58,36 +58,43 @@ func (b *Boot) Prove(request []byte) (proof *boot.Proof, err error) {
 
 // WithModuleTPM opens the TPM that is the module, and calls a function with it.
 func (c *Config) WithModuleTPM(fn func(transport.TPM) error) error {
-	t, err := tpm.Dial(c.Module.Path)
+	t, err := tpm.DialAsOwner(c.Module.Path, c.OwnerPassword)
 	if err != nil {
 		return fmt.Errorf("module.path: %w", err)
 	}
 	return errors.Join(fn(t), t.Close())
 }
 
-// WithTPMOfProof opens the TPM that has made a proof, and calls a function with it.
-func (c *Config) WithTPMOfProof(p *boot.Proof, fn func(transport.TPM) error) error {
-	if !p.HasRegisters() {
-		return c.WithModuleTPM(fn)
+// withBootTPM opens the TPM that measures the boot, and calls a function with it. If the module is a TPM, this is usually the same
+// one, perhaps under another path. So it gets the module's owner password if it asks for one.
+func (c *Config) withBootTPM(fn func(transport.TPM) error) (err error) {
+	var t transport.TPMCloser
+	if c.Module.Kind == TPM {
+		t, err = tpm.DialAsOwner(c.Boot.TPM, c.OwnerPassword)
+	} else {
+		t, err = tpm.Dial(c.Boot.TPM)
 	}
-	t, err := tpm.Dial(c.Boot.TPM)
 	if err != nil {
 		return fmt.Errorf("boot.tpm: %w", err)
 	}
 	return errors.Join(fn(t), t.Close())
 }
 
-// withTPM reads the approvals, opens the TPM, and calls a function with both.
-func (b *Boot) withTPM(question func(transport.TPM, boot.Approvals) error) error {
-	approvals, err := b.readApprovals()
+// WithTPMOfProof opens the TPM that has made a proof, and calls a function with it.
+func (c *Config) WithTPMOfProof(p *boot.Proof, fn func(transport.TPM) error) error {
+	if p.HasRegisters() {
+		return c.withBootTPM(fn)
+	}
+	return c.WithModuleTPM(fn)
+}
+
+// withBootApprovals is withBootTPM, with the approvals of the image.
+func (c *Config) withBootApprovals(fn func(transport.TPM, boot.Approvals) error) error {
+	approvals, err := c.Boot.readApprovals()
 	if err != nil {
 		return err
 	}
-	t, err := tpm.Dial(b.TPM)
-	if err != nil {
-		return fmt.Errorf("boot.tpm: %w", err)
-	}
-	return errors.Join(question(t, approvals), t.Close())
+	return c.withBootTPM(func(t transport.TPM) error { return fn(t, approvals) })
 }
 
 // unsealPIN opens a PIN that SealPIN has written. It returns nil if the PIN in the file isn't sealed.
@@ -101,7 +108,7 @@ func (c *Config) unsealPIN() (pin *hsm.Secret, err error) {
 	if err != nil || sealed == nil {
 		return nil, err
 	}
-	err = c.Boot.withTPM(func(t transport.TPM, approvals boot.Approvals) error {
+	err = c.withBootApprovals(func(t transport.TPM, approvals boot.Approvals) error {
 		raw, err := sealed.Open(t, approvals)
 		pin = hsm.NewSecret(raw)
 		return err
@@ -122,7 +129,7 @@ func (c *Config) SealPIN(pin *hsm.Secret) error {
 	if err != nil {
 		return err
 	}
-	return c.Boot.withTPM(func(t transport.TPM, approvals boot.Approvals) error {
+	return c.withBootApprovals(func(t transport.TPM, approvals boot.Approvals) error {
 		sealed, err := boot.Seal(t, key, approvals, isSecureBootOn(), pin.Reveal())
 		if err != nil {
 			return fmt.Errorf("sealing the PIN: %w", err)

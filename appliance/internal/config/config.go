@@ -110,6 +110,9 @@ type Module struct {
 	// The public SSH key (ECDSA P-256) that approves the nodes to which a TPM gives the cluster's keys. It is the same on all nodes.
 	// Limits: an absolute path; a TPM needs it, and a token can't have it.
 	ApprovalKey string `toml:"approval_key"`
+	// The file with the password of the TPM's owner hierarchy: one line, as `tpm2_changeauth` takes it, with `hex:`, `str:` or no prefix.
+	// Default: the TPM has none. Limits: an absolute path, mode 600; only for a TPM.
+	OwnerPasswordFile string `toml:"owner_password_file"`
 	// Sessions with the module. Default: 16, or what the module allows. Limits: 0 to 4096.
 	Sessions int `toml:"sessions"`
 	// Seeds that stay loaded in the module. Default: 64, or what the module allows. Limits: 0 to 16777216.

@@ -256,7 +256,7 @@ func TestExample(t *testing.T) {
 		} else if isKey && !strings.Contains(name, " ") {
 			shown = append(shown, section+"."+name)
 		}
-		if !strings.HasPrefix(line, "approval_key") {
+		if !strings.HasPrefix(line, "approval_key") && !strings.HasPrefix(line, "owner_password_file") {
 			all.WriteString(line)
 		}
 	}

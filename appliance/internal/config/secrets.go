@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/user"
 	"path/filepath"
+	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -51,13 +52,16 @@ func (c *Config) CheckFiles() error {
 			p.add("%s: %s is not %s", f.key, f.path, f.what)
 		}
 	}
-	if path := c.pinFilePath(); path != "" && c.Module.Socket == "" {
-		info, err := os.Stat(path)
+	for _, f := range c.moduleSecretFiles() {
+		if c.Module.Socket != "" { // only the module's user reads them
+			break
+		}
+		info, err := os.Stat(f.path)
 		if err == nil {
-			err = checkOwnerOnly(path, info)
+			err = checkOwnerOnly(f.path, info)
 		}
 		if err != nil {
-			p.add("module.pin_file: %w", textfile.HideSecretAsPath(err))
+			p.add("%s: %w", f.key, textfile.HideSecretAsPath(err))
 		}
 	}
 	if _, err := os.Stat(filepath.Join(c.credentials, "so-pin")); c.credentials != "" && err == nil {
@@ -97,18 +101,29 @@ func (c *Config) CheckService() error {
 	if c.Module.Socket != "" {
 		service = c.moduleUserID()
 	}
-	if c.pinFilePath() == "" || service == "" {
+	if service == "" {
 		return nil
 	}
-	pin, err := os.Stat(c.pinFilePath())
-	if err != nil {
-		return fmt.Errorf("module.pin_file: %w", textfile.HideSecretAsPath(err))
-	}
-	if service != "0" && service != ownerUID(pin) {
-		return fmt.Errorf("module.pin_file: the service (user %s) can't read it, because it belongs to user %s; run `chown %[1]s %[3]s`",
-			service, ownerUID(pin), c.pinFilePath())
+	for _, f := range c.moduleSecretFiles() {
+		info, err := os.Stat(f.path)
+		if err != nil {
+			return fmt.Errorf("%s: %w", f.key, textfile.HideSecretAsPath(err))
+		}
+		if service != "0" && service != ownerUID(info) {
+			return fmt.Errorf("%s: the service (user %s) can't read it, because it belongs to user %s; run `chown %[2]s %[4]s`",
+				f.key, service, ownerUID(info), f.path)
+		}
 	}
 	return nil
+}
+
+// secretFile is a file with a secret, and the setting that names it.
+type secretFile struct{ key, path string }
+
+// moduleSecretFiles lists the configured secrets that the module's process reads.
+func (c *Config) moduleSecretFiles() []secretFile {
+	all := []secretFile{{"module.pin_file", c.pinFilePath()}, {"module.owner_password_file", c.Module.OwnerPasswordFile}}
+	return slices.DeleteFunc(all, func(f secretFile) bool { return f.path == "" })
 }
 
 // moduleUserID is the id of the user of a module that has a service of its own; empty if it isn't known.

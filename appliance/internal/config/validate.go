@@ -145,6 +145,7 @@ func (m *Module) validate(p *problems, credentials bool) {
 		}
 		p.checkPresent("module.approval_key", m.ApprovalKey)
 		p.checkAbsolutePath("module.approval_key", m.ApprovalKey)
+		p.checkAbsolutePath("module.owner_password_file", m.OwnerPasswordFile)
 	} else {
 		m.validateToken(p, credentials)
 	}
@@ -170,6 +171,9 @@ func (m *Module) validateToken(p *problems, credentials bool) {
 	}
 	if m.ApprovalKey != "" {
 		p.add("module.approval_key: is for a TPM; leave it out for a PKCS#11 token")
+	}
+	if m.OwnerPasswordFile != "" {
+		p.add("module.owner_password_file: is for a TPM; leave it out for a PKCS#11 token")
 	}
 	p.checkAbsolutePath("module.softhsm2_conf", m.SoftHSM2Conf)
 }

@@ -67,9 +67,6 @@ func Serve(ctx context.Context, cfg *config.Config, log hclog.Logger, version st
 		}
 		return err
 	}
-	if warning := pool.Info().Warning; warning != "" {
-		log.Warn("the module has a known weakness", "reason", warning)
-	}
 	n := NewNode(cfg, log, pool)
 	n.Identity = id
 	defer func() {
@@ -152,6 +149,7 @@ func (n *Node) run(ctx context.Context, server *api.Server, system *systemdNotif
 	})
 	group.Go(func() error { return n.node.Run(working) })
 	group.Go(func() error { n.transferLeadershipWhenUnfit(working); return nil })
+	group.Go(func() error { n.logModuleWarnings(working); return nil })
 	group.Go(func() error { system.runWatchdog(working, n.statusLine, n.probeEngine); return nil })
 	system.notifyReady()
 	n.log.Info("serving", "api", n.config.API.Listen, "cluster", n.config.Cluster.Listen)

@@ -38,7 +38,7 @@ func tpmConfig(c *config.Config) (tpm.Config, error) {
 	if err != nil {
 		return tpm.Config{}, fmt.Errorf("module.approval_key: %w", err)
 	}
-	t := tpm.Config{Path: c.Module.Path, Approval: approval}
+	t := tpm.Config{Path: c.Module.Path, Approval: approval, OwnerPassword: c.OwnerPassword}
 	if c.Module.PINFile != "" {
 		t.PIN = c.PIN
 	}
