@@ -80,15 +80,18 @@ func (p *Pool) setState(status Status, reason error) {
 	p.changeMu.Lock()
 	defer p.changeMu.Unlock()
 	p.mu.Lock()
-	old := p.state.Status
-	if old == status || old == PINRefused {
+	old, next := p.state.Status, State{Status: status, Since: time.Now()}
+	if reason != nil {
+		next.Reason = Reason(reason)
+	}
+	if old == PINRefused || old == status && !next.IsNewlyReplaced(p.state) {
 		p.mu.Unlock()
 		return
 	}
-	p.state = State{Status: status, Since: time.Now()}
-	if reason != nil {
-		p.state.Reason = Reason(reason)
+	if old == status {
+		next.Since = p.state.Since
 	}
+	p.state = next
 	switch {
 	case status == Ready:
 		p.down = make(chan struct{})

@@ -154,7 +154,7 @@ func (w *watcher) recoverModule(ctx context.Context) error {
 		w.pool.mu.Unlock()
 		for _, k := range keys {
 			if err := session.InstallClusterKey(k); err != nil {
-				return fmt.Errorf("installing the %s key again: %w", k.Name, err)
+				return explainMissingKey(session, fmt.Errorf("installing the %s key again: %w", k.Name, err))
 			}
 		}
 		w.pool.resident.clear()

@@ -31,6 +31,8 @@ import (
 var (
 	// ErrOther says that the machine runs something that isn't approved.
 	ErrOther = errors.New("this is not an approved boot")
+	// ErrOtherTPM says that the TPM lacks the key under which a secret was sealed.
+	ErrOtherTPM = errors.New("another TPM has sealed it, or this one was cleared since")
 	// ErrAny says that other systems could open what would be sealed.
 	ErrAny = errors.New("another system on this machine could open it")
 )

@@ -132,7 +132,7 @@ func (s *Sealed) open(t transport.TPM, key *rsa.PublicKey, approvals Approvals, 
 	}
 	defer end()
 	if !bytes.Equal(tpm2.Marshal(parent.public), s.Parent) {
-		return nil, errors.New("opening a sealed secret: another TPM has sealed it, or this one was cleared since")
+		return nil, fmt.Errorf("opening a sealed secret: %w", ErrOtherTPM)
 	}
 	item, err := tpm2.Load{
 		ParentHandle: parent.authHandle(), InPrivate: tpm2.TPM2BPrivate{Buffer: s.Private},

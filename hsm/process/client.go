@@ -255,7 +255,7 @@ func (c *Client) setState(s hsm.State) {
 	c.changeMu.Lock()
 	defer c.changeMu.Unlock()
 	c.mu.Lock()
-	changed := c.state.Status != s.Status
+	changed, isNewlyReplaced := c.state.Status != s.Status, s.IsNewlyReplaced(c.state)
 	if s.Since.IsZero() || changed {
 		s.Since = time.Now()
 	}
@@ -272,7 +272,7 @@ func (c *Client) setState(s hsm.State) {
 		}
 	}
 	c.mu.Unlock()
-	if changed && c.config.OnChange != nil {
+	if (changed || isNewlyReplaced) && c.config.OnChange != nil {
 		c.config.OnChange(s)
 	}
 }

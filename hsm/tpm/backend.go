@@ -237,7 +237,7 @@ func (b *Backend) Recover(context.Context) error {
 	defer b.mu.Unlock()
 	info, err := b.connect()
 	if err == nil && info.Serial != b.info.Serial {
-		err = fmt.Errorf("opening the TPM: another one is in its place, or it was cleared: %w", hsm.ErrGone)
+		err = fmt.Errorf("%w: the TPM has another storage key: %w", hsm.ErrGone, hsm.ErrReplaced)
 	}
 	return err
 }

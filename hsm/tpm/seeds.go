@@ -33,7 +33,7 @@ func (s *session) Ping() error {
 	s.checkOwnerPasswordIfDue()
 	versions, err := s.wrappingVersions()
 	if err == nil && len(versions) == 0 && s.sealingVersion.Load() != 0 {
-		return fmt.Errorf("looking for the wrapping key: it is no longer there: %w", hsm.ErrGone)
+		return fmt.Errorf("%w: the wrapping key is no longer there: %w", hsm.ErrGone, hsm.ErrReplaced)
 	}
 	return err
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -52,10 +53,11 @@ func (s *clusterStatus) outageTroubles() (all []wire.Trouble) {
 	for _, n := range s.Nodes {
 		switch {
 		case n.unreachableReason != "":
-			all = append(all, n.attributeTrouble(wire.Trouble{
-				Cause: "node-down", Severity: severity, Text: n.unreachableReason,
-				Fix: "Read `journalctl -u strongroom -u strongroom-module` on the node.",
-			}))
+			fix := "Read `journalctl -u strongroom -u strongroom-module` on the node."
+			if strings.Contains(n.unreachableReason, "can't use its module") { // a node can't say more without its identity key
+				fix += ` If it says "cleared or replaced", see "Replace a node" in nodes.md.`
+			}
+			all = append(all, n.attributeTrouble(wire.Trouble{Cause: "node-down", Severity: severity, Text: n.unreachableReason, Fix: fix}))
 		case len(n.failedChecks) > 0:
 			all = append(all, n.attributeTrouble(wire.Trouble{
 				Cause: "node-not-ready", Severity: severity, Text: formatFailedChecks(n.failedChecks), Fix: lookUp,

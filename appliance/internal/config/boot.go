@@ -117,6 +117,10 @@ func (c *Config) unsealPIN() (pin *hsm.Secret, err error) {
 		err = fmt.Errorf("the PIN is sealed to another boot: %w. Start an approved image, or run `strongroom module "+
 			"seal-pin` again", err)
 	}
+	if errors.Is(err, boot.ErrOtherTPM) && c.Module.Kind == TPM {
+		err = fmt.Errorf(`%w. If a node's TPM was cleared or replaced, its keys are gone too: see "Replace a node" in nodes.md. Otherwise, `+
+			"run `strongroom module seal-pin` again", err)
+	}
 	return pin, err
 }
 

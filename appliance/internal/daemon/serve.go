@@ -73,7 +73,10 @@ func Serve(ctx context.Context, cfg *config.Config, log hclog.Logger, version st
 		err = errors.Join(err, n.Close(ctx))
 		log.Info("ended", "node", id.NodeID)
 	}()
-	if err := n.openEngine(ctx); err != nil {
+	if err = n.awaitIdentityKey(ctx, system); err == nil {
+		err = n.openEngine(ctx)
+	}
+	if err != nil {
 		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
 			return nil // told to end while it opened
 		}
@@ -176,9 +179,12 @@ func (n *Node) run(ctx context.Context, server *api.Server, system *systemdNotif
 
 // statusLine is for systemctl status.
 func (n *Node) statusLine() string {
-	s := n.Engine.Status()
-	return fmt.Sprintf("%s; leader %s; module %v; %d log entries", s.State, cmp.Or(s.Leader, "unknown"),
-		n.pool.State().Status, s.LogSize)
+	s, state := n.Engine.Status(), n.pool.State()
+	line := fmt.Sprintf("%s; leader %s; module %v; %d log entries", s.State, cmp.Or(s.Leader, "unknown"), state.Status, s.LogSize)
+	if hsm.IsReplacedReason(state.Reason) {
+		line += "; " + hsm.ErrReplaced.Error()
+	}
+	return line
 }
 
 // probeEngine is the watchdog's probe: it returns when the engine answers, and hangs when the engine does.

@@ -1,0 +1,29 @@
+package hsm
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// ErrReplaced says that the module answers, but lacks the keys that it had.
+var ErrReplaced = errors.New(`the module was cleared or replaced. Unless its keys come back, see "Replace a node" in nodes.md`)
+
+// IsReplacedReason says whether a State.Reason, or the text of an error, has ErrReplaced. Only text crosses the module's process.
+func IsReplacedReason(reason string) bool { return strings.Contains(reason, ErrReplaced.Error()) }
+
+// IsNewlyReplaced says whether a module that was gone for some other reason has turned out to be cleared or replaced. That is
+// reported like a change of status.
+func (s State) IsNewlyReplaced(before State) bool {
+	return s.Status == Gone && IsReplacedReason(s.Reason) && !IsReplacedReason(before.Reason)
+}
+
+// explainMissingKey turns ErrNoKey into ErrReplaced if the module lacks its identity key too.
+func explainMissingKey(s Session, err error) error {
+	if errors.Is(err, ErrNoKey) {
+		if _, missing := s.PublicKey(KeyIdentity); errors.Is(missing, ErrNoKey) {
+			return fmt.Errorf("%w: %w", ErrGone, ErrReplaced)
+		}
+	}
+	return err
+}
