@@ -36,10 +36,16 @@ type trial struct {
 	try                 func(*session) (how string, err error)
 }
 
-const anotherTPM = "look for a setting in the machine's firmware that disables it, or use another TPM"
+const (
+	anotherTPM   = "look for a setting in the machine's firmware that disables it, or use another TPM"
+	firmwareCure = "update the firmware of the TPM"
+)
 
 var trials = []trial{
-	{"firmware without a known leak", "all signatures", "update the firmware of the TPM", func(s *session) (string, error) {
+	{"firmware without a known leak", "all signatures", firmwareCure, func(s *session) (string, error) {
+		if warning := describePhysicalLeak(s.info); warning != "" {
+			return "warning: " + warning, nil
+		}
 		return "", checkFirmwareLeak(s.info)
 	}},
 	{"the needed commands", "everything", anotherTPM, func(s *session) (string, error) { return "", s.tpm.checkRequiredCommands() }},
@@ -71,6 +77,9 @@ func Check(_ context.Context, c Config) (_ hsm.Info, results []Trial, err error)
 		return b.info, []Trial{{What: "access to the owner hierarchy", For: "everything", How: "it needs a password", Cure: ownerCure}}, err
 	} else if err != nil {
 		return b.info, nil, err
+	}
+	if err := checkFirmwareSupport(b.info); err != nil {
+		return b.info, []Trial{{What: "supported firmware", For: "everything", How: unfitReason(err), Cure: firmwareCure}}, err
 	}
 	var failed []string
 	for _, t := range trials {

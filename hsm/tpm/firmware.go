@@ -1,6 +1,7 @@
 package tpm
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,22 +21,53 @@ var lastLeakyIntel = []int{403, 1}
 // worstIntel lists the firmware of which nine signatures are enough to compute the key, by the same survey.
 var worstIntel = []string{"11.5.0.1058", "11.6.10.1196", "303.12.0.0"}
 
-// refuseOrWarnOfLeakyFirmware refuses leaky firmware, but only warns if the TPM has a wrapping key. Otherwise, an upgrade would
-// lock out the nodes and safes of release 1.5, which refuses only worstIntel.
-func (b *Backend) refuseOrWarnOfLeakyFirmware() error {
-	leak := checkFirmwareLeak(b.info)
-	if leak == nil || b.info.Manufacturer == "INTC" && slices.Contains(worstIntel, b.info.Firmware) {
-		return leak
+// firstSoundNuvoton is the first firmware of Nuvoton's NPCT7xx without CVE-2020-25082 (ECDSA, Nuvoton's SA-002) and CVE-2026-6923
+// (ECDH). Both need physical access, so earlier firmware only gets a warning.
+var firstSoundNuvoton = []int{7, 2, 4, 0}
+
+// refuseOrWarnOfFirmware refuses leaky and unsupported firmware, but only warns if the TPM has a wrapping key. Otherwise, an upgrade
+// would lock out the nodes and safes of earlier releases. All releases refuse worstIntel.
+func (b *Backend) refuseOrWarnOfFirmware() error {
+	const readFirst = `. An update can destroy the keys, so read "Leaky firmware" in tpm.md first`
+	refusal := cmp.Or(checkFirmwareLeak(b.info), checkFirmwareSupport(b.info))
+	if refusal == nil {
+		if warning := describePhysicalLeak(b.info); warning != "" {
+			b.info.Warning = warning + readFirst
+		}
+		return nil
+	}
+	if b.info.Manufacturer == "INTC" && slices.Contains(worstIntel, b.info.Firmware) {
+		return refusal
 	}
 	versions, err := b.wrappingVersions()
 	if err != nil {
 		return err
 	}
 	if len(versions) == 0 {
-		return leak
+		return refusal
 	}
-	b.info.Warning = unfitReason(leak) + `. An update can destroy the keys, so read "Leaky firmware" in tpm.md first`
+	b.info.Warning = unfitReason(refusal) + readFirst
 	return nil
+}
+
+// checkFirmwareSupport refuses firmware that may not carry out all commands of a node. The version decides, because a trial could
+// leave the chip unusable until the machine restarts.
+func checkFirmwareSupport(i hsm.Info) error {
+	if i.Manufacturer != "IFX" || !strings.HasPrefix(i.Firmware, "7.40.") {
+		return nil
+	}
+	return fmt.Errorf("the TPM has Infineon's firmware %s, which Strongroom doesn't support: update the firmware, or use another TPM: %w",
+		i.Firmware, hsm.ErrUnfit)
+}
+
+// describePhysicalLeak returns a warning about firmware that leaks keys only to an attacker who has the machine, or nothing.
+func describePhysicalLeak(i hsm.Info) string {
+	v := make([]int, 4)
+	_, err := fmt.Sscanf(i.Firmware, "%d.%d.%d.%d", &v[0], &v[1], &v[2], &v[3])
+	if err != nil || i.Manufacturer != "NTC" || v[0] != firstSoundNuvoton[0] || slices.Compare(v, firstSoundNuvoton) >= 0 {
+		return ""
+	}
+	return fmt.Sprintf("Nuvoton's TPM firmware %s can leak keys to an attacker with physical access: update it to 7.2.4.0 or later", i.Firmware)
 }
 
 // unfitReason is the text of an error without that of hsm.ErrUnfit.

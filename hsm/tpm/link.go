@@ -81,7 +81,10 @@ func (l link) Send(command []byte) ([]byte, error) {
 			if time.Since(began) < testingTime {
 				continue
 			}
-		case tpm2.TPMRCInitialize, tpm2.TPMRCFailure:
+		case tpm2.TPMRCFailure:
+			return nil, fmt.Errorf("asking the TPM: %w: it is in failure mode, and refuses commands until it is reset: restart the "+
+				"machine, and update the TPM's firmware if it happens again (%w)", hsm.ErrGone, code)
+		case tpm2.TPMRCInitialize:
 			return nil, fmt.Errorf("asking the TPM: %w: %w", hsm.ErrGone, code)
 		}
 		return response, nil

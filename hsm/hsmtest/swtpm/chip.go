@@ -29,14 +29,17 @@ type Chip struct {
 	// NoNullSigner refuses TPM2_Certify without a signing key, whatever the authorization is. Real chips give this answer
 	// to TPM2_CertifyCreation: https://github.com/google/go-tpm-tools/pull/72.
 	NoNullSigner bool
+	// IsInFailureMode answers each command with TPM_RC_FAILURE.
+	IsInFailureMode bool
 }
 
 // Chips are one firmware of each maker, by the names in Speeds. The limits are what these report in
-// https://github.com/crocs-muni/tpmscan-dataset, and the times are the medians of each maker there.
+// https://github.com/crocs-muni/tpmscan-dataset, and the times are the medians of each maker there. Nuvoton has the limits of
+// 7.2.1.0, and the first version that gets no warning.
 var Chips = map[string]Chip{
 	"AMD":      {Manufacturer: "AMD", Firmware: [4]uint16{3, 87, 0, 5}, Counters: 26, Handles: 7, RSA: 1600 * time.Millisecond, Certificate: OnTheWeb},
 	"Intel":    {Manufacturer: "INTC", Firmware: [4]uint16{600, 18, 25, 2027}, Counters: 4, Handles: 21, RSA: 3300 * time.Millisecond, Certificate: WithChain},
-	"Nuvoton":  {Manufacturer: "NTC", Firmware: [4]uint16{7, 2, 1, 0}, Counters: 12, Handles: 11, RSA: 11 * time.Second, Certificate: PaddedSerial},
+	"Nuvoton":  {Manufacturer: "NTC", Firmware: [4]uint16{7, 2, 4, 0}, Counters: 12, Handles: 11, RSA: 11 * time.Second, Certificate: PaddedSerial},
 	"STMicro":  {Manufacturer: "STM ", Firmware: [4]uint16{73, 64, 17568, 6659}, Counters: 8, Handles: 8, RSA: 8500 * time.Millisecond, Certificate: InChip},
 	"Infineon": {Manufacturer: "IFX", Firmware: [4]uint16{7, 85, 17, 51968}, Counters: 8, Handles: 15, RSA: 9 * time.Second, Certificate: InChip},
 }
@@ -56,6 +59,9 @@ func (c Chip) Serve(l net.Listener, path string) {
 const inHandle1, inParameter2 = 0x100, 0x240
 
 func (c Chip) handleCommand(s socket, command []byte) ([]byte, error) {
+	if c.IsInFailureMode {
+		return errorResponse(tpm2.TPMRCFailure), nil
+	}
 	switch commandCode(command) {
 	case tpm2.TPMCCNVDefineSpace:
 		const typeAt = 9 // in TPMS_NV_PUBLIC
