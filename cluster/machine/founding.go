@@ -34,9 +34,14 @@ type Found struct {
 	Member  Member          `cbor:"3,keyasint"`
 	Roster  *Roster         `cbor:"4,keyasint,omitempty"` // nil in releases that had none
 	Level   *Level          `cbor:"5,keyasint,omitempty"` // nil in releases that had none
+
+	SafeLabel *SafeLabel `cbor:"7,keyasint,omitempty"` // nil below LevelModuleLabels
 }
 
 func (f *Found) check(string) error {
+	if err := f.checkLabels(); err != nil {
+		return err
+	}
 	if f.Level == nil {
 		return nil
 	}
@@ -71,7 +76,8 @@ func (f *Found) decide(tx Tx, now account.Time) (decision, error) {
 			tx.Set([]byte(levelRecord), Encode(*f.Level))
 		}
 	}
-	return d, nil
+	err = d.addSafeLabel(tx, f.Cluster.Safe, f.SafeLabel)
+	return d, err
 }
 
 // Install records that a node has unsealed the cluster's keys into its module, as it does when it starts.

@@ -57,6 +57,12 @@ func (l *ModuleLabels) textLines() []string {
 	return []string{"module kind: " + kind, "module proof: " + proof}
 }
 
+// Lines returns the line with the kind and the line with the proof, as operators sign them.
+func (l ModuleLabels) Lines() (kind, proof string) {
+	lines := l.textLines()
+	return lines[0], lines[1]
+}
+
 // logSuffix is the end of the detail of a log entry about the module. It is empty without labels.
 func (l *ModuleLabels) logSuffix() string {
 	if l == nil {
@@ -90,6 +96,13 @@ func (a *ApproveNode) check(string) error {
 		return errors.New("a node's request to join has labels of its own")
 	}
 	return a.Labels.check()
+}
+
+func (f *Found) checkLabels() error {
+	if (f.Member.Labels != nil || f.SafeLabel != nil) && (f.Level == nil || f.Level.Number < LevelModuleLabels) {
+		return fmt.Errorf("modules have no labels below feature level %d", LevelModuleLabels)
+	}
+	return errors.Join(f.Member.Labels.check(), f.SafeLabel.check())
 }
 
 // hasLabelsTooEarly reports whether a member may run a release that can't decode the labels.

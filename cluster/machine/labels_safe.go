@@ -1,18 +1,33 @@
 package machine
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
+
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/hsm"
 )
 
 // SafeLabel says what a safe is. The state has one for each safe's key that it was told about.
 type SafeLabel struct {
 	Kind ModuleKind `cbor:"1,keyasint"` // zero: not known
 	// EverInSoftware says that the cluster's keys are or were in a safe in software: this one, or another.
-	EverInSoftware bool `cbor:"2,keyasint,omitempty"`
+	EverInSoftware bool   `cbor:"2,keyasint,omitempty"`
+	TPMSerial      string `cbor:"3,keyasint,omitempty"` // empty for a token
 }
 
-func safeLabelKey(safe []byte) string { return fmt.Sprintf("%s%x", safeLabelPrefix, sha256.Sum256(safe)) }
+const maxSerial = 64 // bytes
+
+// NewSafeLabel returns the label of a safe that is open.
+func NewSafeLabel(i hsm.Info) SafeLabel {
+	m := Member{Module: DescribeModule(i), Serial: i.Serial}
+	return SafeLabel{}.Merge(SafeLabel{Kind: KindOfModule(i), TPMSerial: m.tpmSerial()})
+}
+
+func safeLabelKey(safe []byte) string {
+	return fmt.Sprintf("%s%x", safeLabelPrefix, sha256.Sum256(safe))
+}
 
 // SafeLabel reads the kind of the present safe, and whether the keys were ever in a safe in software.
 func (s State) SafeLabel() (SafeLabel, error) {
@@ -35,14 +50,15 @@ func (l SafeLabel) Merge(reported SafeLabel) SafeLabel {
 	if l.Kind != KindSoftware {
 		l.Kind = reported.Kind
 	}
+	l.TPMSerial = cmp.Or(l.TPMSerial, reported.TPMSerial)
 	l.EverInSoftware = l.EverInSoftware || reported.EverInSoftware || l.Kind == KindSoftware
 	return l
 }
 
 // check accepts nil: there is no label.
 func (l *SafeLabel) check() error {
-	if l != nil && !l.Kind.IsValid() {
-		return fmt.Errorf("a safe can't have the kind %q", l.Kind)
+	if l != nil && (!l.Kind.IsValid() || len(l.TPMSerial) > maxSerial) {
+		return fmt.Errorf("a safe can't have the kind %q and the serial %q", l.Kind, l.TPMSerial)
 	}
 	return nil
 }
@@ -52,9 +68,70 @@ func (l *SafeLabel) check() error {
 func labelSafe(tx Tx, safe []byte, reported SafeLabel) (entry entryDraft, write func(), err error) {
 	old, err := readOrZero[SafeLabel](tx, safeLabelKey(safe))
 	label := old.Merge(reported)
-	entry = entryDraft{operation: "label-safe", detail: fmt.Sprintf("key sha256 %x, module kind %s", sha256.Sum256(safe), label.Kind)}
+	entry = entryDraft{operation: opLabelSafe, detail: fmt.Sprintf("key sha256 %x, module kind %s", sha256.Sum256(safe), label.Kind)}
 	if label.EverInSoftware && label.Kind != KindSoftware {
 		entry.detail += ", the keys were in a safe in software"
 	}
 	return entry, func() { tx.Set([]byte(safeLabelKey(safe)), Encode(label)) }, err
 }
+
+// Text is what the safe signs.
+func (l SafeLabel) Text(cluster string) string {
+	return fmt.Sprintf("strongroom safe label v1\ncluster: %s\nkind: %s\never in software: %t\ntpm serial: %s\n",
+		cluster, quoteASCII(string(l.Kind)), l.EverInSoftware, quoteASCII(l.TPMSerial))
+}
+
+// LabelSafe records what the present safe says about itself in a ceremony. It needs the safe's signature. Otherwise a node could call
+// software hardware, and the wrong safe in one ceremony would mark a cluster as software for good.
+type LabelSafe struct {
+	Label     SafeLabel `cbor:"1,keyasint"`
+	Signature []byte    `cbor:"2,keyasint"` // over SafeLabel.Text
+}
+
+func (q *LabelSafe) check(string) error { return q.Label.check() }
+
+// Outcome says how the command would be decided: Exists if the state knows all that it says.
+func (q *LabelSafe) Outcome(s State) (account.Outcome, error) {
+	if known, err := s.AtLeast(LevelModuleLabels); err != nil || !known {
+		return account.RefusedByPolicy, err
+	}
+	info, _, err := s.Cluster()
+	if err != nil {
+		return account.BadSignature, err
+	}
+	safe, err := s.Safe()
+	if err != nil || !Signed(safe, q.Label.Text(info.ID), q.Signature) {
+		return account.BadSignature, err
+	}
+	old, err := readOrZero[SafeLabel](s, safeLabelKey(safe))
+	if old.Merge(q.Label) == old {
+		return account.Exists, err
+	}
+	return account.Done, err
+}
+
+func (q *LabelSafe) decide(tx Tx, _ account.Time) (d decision, err error) {
+	d.operation = opLabelSafe
+	if d.outcome, err = q.Outcome(State{tx}); err != nil || d.outcome != account.Done {
+		return d, err
+	}
+	safe, err := State{tx}.Safe()
+	if err != nil {
+		return d, err
+	}
+	d.entryDraft, d.write, err = labelSafe(tx, safe, q.Label)
+	return d, err
+}
+
+// addSafeLabel has a decision that is Done log and store the label of a safe too. Without a label, it does nothing.
+func (d *decision) addSafeLabel(tx Tx, safe []byte, label *SafeLabel) error {
+	if label == nil {
+		return nil
+	}
+	entry, writeLabel, err := labelSafe(tx, safe, *label)
+	writeRest := d.write
+	d.moreEntries, d.write = append(d.moreEntries, entry), func() { writeRest(); writeLabel() }
+	return err
+}
+
+const opLabelSafe = "label-safe"

@@ -79,11 +79,13 @@ func TestLabelsReadTheSameForEver(t *testing.T) {
 		encoded, text string
 	}{
 		{
-			ModuleLabels{KindHardware, ProofCertificate}, "\xa2\x01\x68hardware\x02\x6bcertificate",
+			ModuleLabels{KindHardware, ProofCertificate},
+			"\xa2\x01\x68hardware\x02\x6bcertificate",
 			"module kind: hardware\nmodule proof: maker's certificate in the boot proof: the cluster has not verified it",
 		},
 		{
-			ModuleLabels{KindSoftware, ProofReported}, "\xa2\x01\x68software\x02\x68reported",
+			ModuleLabels{KindSoftware, ProofReported},
+			"\xa2\x01\x68software\x02\x68reported",
 			"module kind: software or virtual: whoever controls its host can copy all seeds\n" +
 				"module proof: reported by the node: the keys may have been made in software",
 		},
@@ -98,13 +100,24 @@ func TestLabelsReadTheSameForEver(t *testing.T) {
 func TestSoftwareIsRecognisedByMakerAndModel(t *testing.T) {
 	for want, modules := range map[ModuleKind][][3]string{
 		KindSoftware: {
-			{"tpm", "IBM", "SW   TPM"}, {"tpm", "IBM", "SW\x00\x00 TPM"}, {"tpm", "MSFT", "xCG fTPM"}, {"tpm", "MSFT", "IoT Software TPM"},
-			{"tpm", "VMW", "VMware TPM2"}, {"tpm", "GOOG", "vTPM"}, {"tpm", "AMZN", "NitroTPMv1.0"},
-			{"pkcs11", "SoftHSM project", "SoftHSM v2"}, {"pkcs11", "Mozilla Foundation", "NSS 3"}, {"pkcs11", "IBM", "Soft"},
+			{"tpm", "IBM", "SW   TPM"},
+			{"tpm", "IBM", "SW\x00\x00 TPM"},
+			{"tpm", "MSFT", "xCG fTPM"},
+			{"tpm", "MSFT", "IoT Software TPM"},
+			{"tpm", "VMW", "VMware TPM2"},
+			{"tpm", "GOOG", "vTPM"},
+			{"tpm", "AMZN", "NitroTPMv1.0"},
+			{"pkcs11", "SoftHSM project", "SoftHSM v2"},
+			{"pkcs11", "Mozilla Foundation", "NSS 3"},
+			{"pkcs11", "IBM", "Soft"},
 		},
 		KindHardware: {
-			{"tpm", "IFX", "SLB9670"}, {"tpm", "MSFT", "Pluton.TPM.A"}, {"tpm", "CROS", "xCG fTPM"}, {"tpm", "QCOM", "xCG fTPM"},
-			{"pkcs11", "IBM", "EP11"}, {"pkcs11", "Safenet, Inc.", "LunaSA 7.4.0"},
+			{"tpm", "IFX", "SLB9670"},
+			{"tpm", "MSFT", "Pluton.TPM.A"},
+			{"tpm", "CROS", "xCG fTPM"},
+			{"tpm", "QCOM", "xCG fTPM"},
+			{"pkcs11", "IBM", "EP11"},
+			{"pkcs11", "Safenet, Inc.", "LunaSA 7.4.0"},
 		},
 	} {
 		for _, m := range modules {
@@ -128,10 +141,10 @@ func TestASafeInSoftwareIsNeverForgotten(t *testing.T) {
 		kind ModuleKind
 		want SafeLabel
 	}{
-		{present, KindHardware, SafeLabel{KindHardware, false}},
-		{[]byte("another"), KindSoftware, SafeLabel{KindHardware, true}},
-		{present, KindSoftware, SafeLabel{KindSoftware, true}},
-		{present, KindHardware, SafeLabel{KindSoftware, true}},
+		{present, KindHardware, SafeLabel{Kind: KindHardware}},
+		{[]byte("another"), KindSoftware, SafeLabel{Kind: KindHardware, EverInSoftware: true}},
+		{present, KindSoftware, SafeLabel{Kind: KindSoftware, EverInSoftware: true}},
+		{present, KindHardware, SafeLabel{Kind: KindSoftware, EverInSoftware: true}},
 	}
 	for i, x := range steps {
 		_, write, err := labelSafe(m, x.safe, SafeLabel{Kind: x.kind})

@@ -110,12 +110,15 @@ func (a *ApproveNode) nodeLines() []string {
 	return lines
 }
 
-func (a *ApproveNode) decide(tx Tx, _ account.Time) (decision, error) {
+func (a *ApproveNode) decide(tx Tx, now account.Time) (decision, error) {
 	hash := JoinHash(a.Member, a.Transport)
 	d := decision{entryDraft: entryDraft{
 		operation: "approve-node", subject: a.Member.ID, detail: fmt.Sprintf("keys sha256 %x", hash) + a.Labels.logSuffix(),
 	}, outcome: account.RefusedByPolicy}
 	if early, err := a.hasLabelsTooEarly(State{tx}); err != nil || early {
+		return d, err
+	}
+	if refused, err := (State{tx}).refusesModule(a.Member, now); err != nil || refused {
 		return d, err
 	}
 	d.outcome = account.Done
@@ -150,6 +153,10 @@ func (a *Admit) decide(tx Tx, now account.Time) (d decision, err error) {
 		return d, err
 	}
 	if d.outcome, err = (State{tx}).Admittable(a.Token, m.ID, now); err != nil || d.outcome != account.Done {
+		return d, err
+	}
+	if refused, err := (State{tx}).refusesModule(m, now); err != nil || refused { // it was approved at an earlier level
+		d.outcome = account.RefusedByPolicy
 		return d, err
 	}
 	_, ordered, err := State{tx}.readOrder("node/" + m.ID)

@@ -19,7 +19,8 @@ const (
 	levelRecord   = "c/strict" // see State.Level
 	epochRecord   = "c/epoch"
 
-	safeLabelPrefix = "c/safe/" // c/safe/<SHA-256 of the safe's key, PKIX DER>
+	safeLabelPrefix    = "c/safe/"         // c/safe/<SHA-256 of the safe's key, PKIX DER>
+	acknowledgedPrefix = "c/acknowledged/" // c/acknowledged/<SoftwareModule.Name>
 
 	leaverPrefix = "l/" // l/<time><tenant>\x00<account>, of an account that is erased then
 	sweepPrefix  = "m/" // m/<tenant>\x00<kind>

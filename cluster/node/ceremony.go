@@ -21,6 +21,8 @@ type SafeReport struct {
 	// Signature is the safe's, over the machine.ResealedText of Resealed. The safe signs an empty list too.
 	Signature []byte
 	Refused   []string // nodes that it doesn't let in
+
+	Label *machine.LabelSafe // nil: it says nothing about itself
 }
 
 // WrappedKeys are the keys that the safe has wrapped for a node.
@@ -52,6 +54,9 @@ func (n *Node) Ceremony(ctx context.Context, actor string, r SafeReport) (task S
 		}
 	}
 	if err := n.Sync(ctx); err != nil {
+		return task, err
+	}
+	if err := n.commitSafeLabel(ctx, actor, r.Label); err != nil {
 		return task, err
 	}
 	if len(r.Resealed) > 0 {

@@ -39,6 +39,8 @@ type FoundConfig struct {
 	Version     string           // of this program
 	Now         func() time.Time // nil: time.Now
 	Rand        io.Reader        // nil: crypto/rand.Reader
+
+	SafeLabel *machine.SafeLabel // nil: the cluster learns it in a ceremony
 }
 
 // clusterKeys are made at a cluster's birth, sealed and replicated.
@@ -111,6 +113,7 @@ func Found(ctx context.Context, c FoundConfig) (Identity, []byte, error) {
 			Level:  &machine.Level{Number: machine.Known, Release: c.Version},
 		},
 	}
+	addFoundingLabels(command.Found, c.SafeLabel)
 	return Identity{
 		ClusterID: clusterID, NodeID: c.NodeID, TrustDomain: c.TrustDomain,
 		Chain: PEM(leaf), Authority: PEM(rootDER),

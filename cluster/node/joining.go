@@ -29,6 +29,9 @@ func (n *Node) Join(ctx context.Context, r JoinRequest) (JoinResponse, error) {
 	if err := n.checkJoinApproval(ctx, machine.JoinHash(r.Member(), r.TransportKey), r.NodeID); err != nil {
 		return JoinResponse{}, err
 	}
+	if err := n.checkOwnModule(r.Member()); err != nil {
+		return JoinResponse{}, err
+	}
 	var signature, safe []byte
 	keys, err := View(n, func(s machine.State) (keys []byte, err error) {
 		if safe, err = s.Safe(); err == nil {

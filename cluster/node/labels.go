@@ -1,6 +1,9 @@
 package node
 
 import (
+	"context"
+
+	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/hsm/boot"
 )
@@ -13,4 +16,45 @@ func LabelModule(description string, bootProof []byte) *machine.ModuleLabels {
 		labels.Proof = machine.ProofCertificate
 	}
 	return labels
+}
+
+// ModuleClashError is the refusal of a request to join whose module isn't the node's own.
+func ModuleClashError(clash *machine.ModuleClash) error {
+	return &InvalidError{Field: "module_serial", Reason: "must be that of a module of the node's own: " + clash.Error()}
+}
+
+// checkOwnModule is for a node that was approved by a release that didn't compare modules.
+func (n *Node) checkOwnModule(m machine.Member) error {
+	clash, err := View(n, func(s machine.State) (*machine.ModuleClash, error) { return s.FindModuleClash(m, n.Time()) })
+	if clash != nil {
+		return ModuleClashError(clash)
+	}
+	return err
+}
+
+// addFoundingLabels labels the first node and the safe, unless this program stands for a release that knows no labels.
+func addFoundingLabels(f *machine.Found, safe *machine.SafeLabel) {
+	if f.Level.Number >= machine.LevelModuleLabels {
+		f.Member.Labels, f.SafeLabel = LabelModule(f.Member.Module, nil), safe
+	}
+}
+
+// commitSafeLabel records a label if it is news, and if it is that of the present safe. Another safe may hold a ceremony too.
+func (n *Node) commitSafeLabel(ctx context.Context, actor string, q *machine.LabelSafe) error {
+	if q == nil {
+		return nil
+	}
+	if outcome, err := View(n, q.Outcome); err != nil || outcome != account.Done {
+		return err
+	}
+	_, _, err := n.ProposeCluster(ctx, machine.Command{Actor: actor, LabelSafe: q})
+	return err
+}
+
+// readModules fills in what the state knows of the safe, and of modules in software.
+func (c *ClusterStatus) readModules(s machine.State) (_ struct{}, err error) {
+	if c.Safe, err = s.SafeLabel(); err == nil {
+		c.Software, err = s.SoftwareModules()
+	}
+	return struct{}{}, err
 }

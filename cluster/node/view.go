@@ -131,6 +131,9 @@ func (n *Node) Status(ctx context.Context) (ClusterStatus, error) {
 	}); err != nil {
 		return ClusterStatus{}, err
 	}
+	if _, err := View(n, status.readModules); err != nil {
+		return ClusterStatus{}, err
+	}
 	level, err := View(n, machine.State.Level)
 	if err != nil {
 		return ClusterStatus{}, err
@@ -208,6 +211,9 @@ type ClusterStatus struct {
 	Version        string
 	Level          uint32 // of the state
 	DayKeyProblem  string // why this node's module has made no key of a day; empty if it has all
+
+	Safe     machine.SafeLabel
+	Software []machine.SoftwareModule
 }
 
 // Check is one line of readiness.

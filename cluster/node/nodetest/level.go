@@ -63,5 +63,8 @@ func withFoundingLevel(founding []byte, level uint32) ([]byte, error) {
 		return nil, err
 	}
 	command.Found.Level.Number = level
+	if level < machine.LevelModuleLabels {
+		command.Found.Member.Labels, command.Found.SafeLabel = nil, nil
+	}
 	return command.Encode(), nil
 }

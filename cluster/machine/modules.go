@@ -1,0 +1,167 @@
+package machine
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strings"
+
+	"strongroom.internal/cluster/account"
+)
+
+// Each node and each safe needs a module of its own. A TPM's serial is the hash of a key, so only the same TPM or a copy has it.
+// Tokens can share a serial, as the partitions of one HSM do. So only their identity keys tell them apart.
+
+// ModuleClash says that a node's module is the safe, or that of another node.
+type ModuleClash struct {
+	Node   string
+	Other  string // the other node; empty: the safe
+	Serial string
+}
+
+func (c *ModuleClash) Error() string {
+	if c.Other == "" {
+		return fmt.Sprintf("node %s has the key or the TPM of the safe, and a node must not be able to pass the wrapping key on. "+
+			"Give it a module of its own", c.Node)
+	}
+	return fmt.Sprintf("nodes %s and %s have TPMs with the same serial %s. That is one TPM or a copy of it, as in a cloned virtual "+
+		"machine. Give %[1]s a new TPM. If it replaces %[2]s, remove that node or reject its proposal first", c.Node, c.Other, c.Serial)
+}
+
+// tpmSerial is empty for a token.
+func (m Member) tpmSerial() string {
+	if strings.HasPrefix(m.Module, "tpm ") {
+		return m.Serial
+	}
+	return ""
+}
+
+// IsOnSafe reports whether the member's module is the safe with this key (PKIX DER) and this SafeLabel.TPMSerial.
+func (m Member) IsOnSafe(key []byte, tpmSerial string) bool {
+	return len(key) > 0 && bytes.Equal(m.IdentityKey, key) || tpmSerial != "" && m.tpmSerial() == tpmSerial
+}
+
+// CheckDistinctTPMs returns a *ModuleClash if two members have the same TPM. Removed members don't count.
+func CheckDistinctTPMs(members []Member) error {
+	for i, m := range members {
+		if clash := m.findTPMClash(members[:i]); clash != nil && !m.Retired {
+			return clash
+		}
+	}
+	return nil
+}
+
+func (m Member) findTPMClash(others []Member) *ModuleClash {
+	for _, o := range others {
+		if serial := m.tpmSerial(); serial != "" && serial == o.tpmSerial() && o.ID != m.ID && !o.Retired {
+			return &ModuleClash{Node: m.ID, Other: o.ID, Serial: serial}
+		}
+	}
+	return nil
+}
+
+// knownSafe is a safe that operators have approved.
+type knownSafe struct {
+	key       []byte
+	tpmSerial string
+	isInUse   bool // it is the present one, or has made a version of the wrapping key that isn't retired
+}
+
+// knownSafes reads the first safe, and that of each later version of the wrapping key.
+func (s State) knownSafes() ([]knownSafe, error) {
+	info, _, err := s.Cluster()
+	if err != nil {
+		return nil, err
+	}
+	w, err := s.Wrapping()
+	if err != nil {
+		return nil, err
+	}
+	present, err := s.Safe()
+	if err != nil {
+		return nil, err
+	}
+	safes := []knownSafe{{key: present, isInUse: true}, {key: info.Safe, isInUse: slices.Contains(w.Versions(), 1)}}
+	if err := scanRecords(s, orderPrefix+"version/", func(_ string, p Proposal) {
+		q := p.Act.RotateKey
+		safes = append(safes, knownSafe{key: q.Safe, isInUse: slices.Contains(w.Versions(), q.Version)})
+	}); err != nil {
+		return nil, err
+	}
+	for i := range safes {
+		label, err := readOrZero[SafeLabel](s, safeLabelKey(safes[i].key))
+		if err != nil {
+			return nil, err
+		}
+		safes[i].tpmSerial = label.TPMSerial
+	}
+	return safes, nil
+}
+
+// MembersOnSafe returns the members whose module is or was a safe. One that was removed counts until that safe is replaced, and its
+// versions of the wrapping key are retired.
+func (s State) MembersOnSafe() ([]Member, error) {
+	safes, err := s.knownSafes()
+	if err != nil {
+		return nil, err
+	}
+	members, err := s.membersThatGotKeys()
+	return slices.DeleteFunc(members, func(m Member) bool {
+		return !slices.ContainsFunc(safes, func(k knownSafe) bool { return m.IsOnSafe(k.key, k.tpmSerial) && (k.isInUse || !m.Retired) })
+	}), err
+}
+
+// FindModuleClash compares a new node's module with those of the safes, of the members, and of the nodes that may still join. It
+// returns nil if the module is the node's own.
+func (s State) FindModuleClash(m Member, now account.Time) (*ModuleClash, error) {
+	safes, err := s.knownSafes()
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(safes, func(k knownSafe) bool { return m.IsOnSafe(k.key, k.tpmSerial) }) {
+		return &ModuleClash{Node: m.ID, Serial: m.Serial}, nil
+	}
+	others, err := s.Members()
+	if err != nil {
+		return nil, err
+	}
+	var approved []*ApproveNode
+	if err := scanRecords(s, orderPrefix+"node/", func(_ string, p Proposal) { approved = append(approved, p.Act.ApproveNode) }); err != nil {
+		return nil, err
+	}
+	for _, a := range approved {
+		outcome, err := s.Admittable(JoinHash(a.Member, a.Transport), a.Member.ID, now)
+		if err != nil {
+			return nil, err
+		}
+		if outcome == account.Done {
+			others = append(others, a.Member)
+		}
+	}
+	return m.findTPMClash(others), nil
+}
+
+// FindProposedModuleClash is FindModuleClash that also counts the nodes in open proposals. Those have no signatures yet, so no
+// command decides by it.
+func (s State) FindProposedModuleClash(m Member, now account.Time) (*ModuleClash, error) {
+	if clash, err := s.FindModuleClash(m, now); err != nil || clash != nil {
+		return clash, err
+	}
+	proposals, err := s.Proposals()
+	var proposed []Member
+	for _, p := range proposals {
+		if p.Act.ApproveNode != nil && p.Open(now) {
+			proposed = append(proposed, p.Act.ApproveNode.Member)
+		}
+	}
+	return m.findTPMClash(proposed), err
+}
+
+// refusesModule reports whether the rules of the feature level keep a node with this module out.
+func (s State) refusesModule(m Member, now account.Time) (bool, error) {
+	if holds, err := s.AtLeast(LevelModuleLabels); err != nil || !holds {
+		return false, err
+	}
+	clash, err := s.FindModuleClash(m, now)
+	return clash != nil, err
+}
