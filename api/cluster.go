@@ -54,6 +54,7 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 		},
 		Nodes: make([]wire.Node, len(s.Members)), DayKeyProblem: s.DayKeyProblem, ModuleWarning: s.Info.Warning,
 	}
+	w.Modules = describeModules(&s)
 	if b := s.LastBackup; b != nil {
 		w.Backup = &wire.LastBackup{MadeAt: b.Made, Unknown: b.Unknown}
 		if b.Err != nil {
@@ -84,6 +85,8 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 			ID: m.ID, APIAddress: m.APIAddr, ClusterAddress: m.ClusterAddr, Voter: m.Voter, Leader: m.Leader, LogKey: m.LogKey,
 			Module: m.Module, ModuleSerial: m.Serial,
 		}
+		labels := m.ShownLabels()
+		w.Nodes[i].ModuleKind, w.Nodes[i].ModuleProof = string(labels.Kind), string(labels.Proof)
 		if m.ID == s.Node {
 			w.Nodes[i].ModuleStatus = strings.ReplaceAll(strings.ToLower(s.Module.Status.String()), " ", "_")
 			w.Nodes[i].ModuleReason, w.Nodes[i].ModuleApart = s.Module.Reason, s.Info.Apart
@@ -109,9 +112,13 @@ func (a *API) admitNode(ctx context.Context, c *call, r *wire.JoinRequest) (*wir
 	if slices.ContainsFunc(members, func(m machine.Member) bool { return m.ID == r.Node && m.Retired }) {
 		return nil, invalidField("node", "is the id of a node that was removed; give the new node another node.id, and let it ask again")
 	}
+	labels, err := a.checkAndLabelModule(ctx, r)
+	if err != nil {
+		return nil, err
+	}
 	until := account.Time(a.node.Now().Add(proposalLife).UnixMilli())
 	return a.proposeToOperators(ctx, c, machine.Command{ApproveNode: &machine.ApproveNode{
-		Member: request.Member(), Transport: r.TransportKey, Until: until, Boot: r.BootProof,
+		Member: request.Member(), Transport: r.TransportKey, Until: until, Boot: r.BootProof, Labels: labels,
 	}})
 }
 

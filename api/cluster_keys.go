@@ -15,7 +15,7 @@ import (
 )
 
 func (a *API) nextCeremonyStep(ctx context.Context, c *call, r *wire.SafeReport) (*wire.SafeTask, error) {
-	report := node.SafeReport{Roster: r.Roster, Versions: r.Versions, Signature: r.Signature, Refused: r.Refused}
+	report := node.SafeReport{Roster: r.Roster, Versions: r.Versions, Signature: r.Signature, Refused: r.Refused, Label: nodeSafeLabel(r.Label)}
 	if r.Wrapped != nil {
 		report.Wrapped = (*node.WrappedKeys)(r.Wrapped)
 	}

@@ -178,6 +178,9 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	}
 	ch <- nodeMetric{"build_info", "Always 1. The labels name the node and its program.", gauge, 1}.
 		withLabels(prometheus.Labels{"node": s.Node, "version": s.Version, "goversion": runtime.Version()})
+	for _, m := range moduleMetrics(&s) {
+		ch <- m
+	}
 	counts := map[[2]string]float64{}
 	for _, t := range troubles {
 		counts[[2]string{t.Cause, t.Severity}]++

@@ -235,6 +235,13 @@ func (a *API) writeLogRemark(ctx context.Context, c *call, r *wire.LogRemark) (*
 	if err := validateTexts("text", r.Text); err != nil {
 		return nil, err
 	}
-	entry, err := a.commitClusterCommand(ctx, c, machine.Command{Remark: &machine.Remark{Text: r.Text}})
+	remark := &machine.Remark{Text: r.Text}
+	if r.AcknowledgeSoftware {
+		var err error
+		if remark.Acknowledges, err = a.findModulesToAcknowledge(ctx); err != nil {
+			return nil, err
+		}
+	}
+	entry, err := a.commitClusterCommand(ctx, c, machine.Command{Remark: remark})
 	return &wire.Answer{Outcome: wire.Done, Entry: entry}, err
 }

@@ -39,6 +39,8 @@ type Cluster struct {
 	DayKeyProblem string `json:"day_key_problem,omitzero"`
 	// A known weakness of this node's module, and what to do. Absent if there is none.
 	ModuleWarning string `json:"module_warning,omitzero"`
+	// Absent in the answer of a node of an earlier release.
+	Modules Modules `json:"modules,omitzero"`
 	// What needs an operator, by the state and the clock of the node that answers. At most 200 of each cause.
 	Troubles []Trouble `json:"troubles,omitzero"`
 }
@@ -97,6 +99,10 @@ type Node struct {
 	ModuleReason string `json:"module_reason,omitzero"`
 	// Whether the process of the module has a user of its own, so that the node can't read the PIN.
 	ModuleApart bool `json:"module_apart,omitzero"`
+	// Software also stands for a virtual machine's TPM. It goes by the maker and the model that the node has reported.
+	ModuleKind string `json:"module_kind,omitzero" enum:"hardware,software"`
+	// With certificate, the node has shown one of its TPM's maker when it was admitted. Operators verify the maker, not the cluster.
+	ModuleProof string `json:"module_proof,omitzero" enum:"certificate,reported"`
 }
 
 // JoinRequest is what a node shows that wants to join.
@@ -120,6 +126,8 @@ type JoinRequest struct {
 	ModuleDetails string `json:"module_details" maxLength:"256"`
 	// The TPM of the node has signed which image the node has booted. Operators read it in the proposal.
 	BootProof []byte `json:"boot_proof,omitzero" maxLength:"8192"`
+	// For admit-node: put the module's kind and proof into the proposal. Needs feature level 6, and the ceremony then needs release 1.8.
+	WithLabels bool `json:"with_labels,omitzero"`
 }
 
 // Admission has what a node needs to be a member.
@@ -185,6 +193,8 @@ type SafeReport struct {
 	Signature []byte `json:"signature,omitzero" maxLength:"256"`
 	// Nodes that the safe doesn't let in, though they were approved.
 	Refused []string `json:"refused,omitzero" maxItems:"1024"`
+	// Send it only from feature level 6 on.
+	Label *SafeLabel `json:"label,omitzero"`
 }
 
 // ResealedBlob is a sealed seed or key under the newest version.

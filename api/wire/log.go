@@ -139,4 +139,7 @@ type LogStreamQuery struct {
 // LogRemark is a text for auditors.
 type LogRemark struct {
 	Text string `json:"text" minLength:"1" maxLength:"128" example:"Maintenance of n2 begins"`
+	// Also ends the warning about the modules in software that hold the keys now, or have held them. The text is the reason. A later
+	// module warns again. Needs feature level 6.
+	AcknowledgeSoftware bool `json:"acknowledge_software,omitzero"`
 }

@@ -89,6 +89,12 @@ groups:
         annotations:
           summary: From 1.5 seconds on, the node stops using its module.
           runbook: Look at the load of the module, and at the network to it.
+      - alert: StrongroomNodeIsSafe
+        expr: max by (job) (strongroom_troubles{cause="node-is-safe"}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: A node has the key or the TPM of a safe. Whoever takes over that node may get the wrapping key.
+          runbook: Run `strongroom cluster status`, which names the node. See "If a node is the safe" in keys.md.
       - alert: StrongroomClockOff
         expr: abs(strongroom_clock_offset_seconds) > 0.5
         for: 2m

@@ -153,7 +153,7 @@ func TestEveryActHasAnEntry(t *testing.T) {
 	}
 
 	// The birth of the cluster, and of its nodes.
-	want = []string{"found-cluster done - *"}
+	want = []string{"found-cluster done - *", "label-safe done - -"}
 	for _, key := range []string{"wrapping", "binding", "device-trust", "authority", "code", "pepper"} {
 		act("create-key done " + key + " -")
 	}

@@ -25,6 +25,8 @@ type facts struct {
 	witnesses []node.WitnessTrouble
 	archivers []machine.Archiver
 	guessed   int // tenants
+	software  []machine.SoftwareModule
+	onSafe    []machine.Member
 
 	moduleCheck, clockOffset, clockSteps time.Duration
 	freeBytes, diskBytes                 uint64
@@ -54,7 +56,7 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 	f := &facts{
 		now: m.node.Now(), node: status.Node, moduleCheck: status.Module.Check, clockOffset: status.Clock, clockSteps: engine.ClockSteps,
 		freeBytes: engine.FreeBytes, diskBytes: engine.DiskBytes, refused: m.refused.list(),
-		witnesses: m.node.WitnessTroubles(), guessed: guessedTenants,
+		witnesses: m.node.WitnessTroubles(), guessed: guessedTenants, software: status.Software,
 	}
 	if f.Outlook, err = m.node.Outlook(); err != nil {
 		return nil, err
@@ -88,6 +90,9 @@ func (f *facts) readState(s machine.State) error {
 		f.clients = append(f.clients, clientFacts{c, state, asked || c.InUse()})
 	}
 	if f.archivers, err = s.Archivers(); err != nil {
+		return err
+	}
+	if f.onSafe, err = s.MembersOnSafe(); err != nil {
 		return err
 	}
 	if f.epoch, err = s.Epoch(); err != nil {

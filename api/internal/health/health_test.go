@@ -67,6 +67,9 @@ func TestTroubleRules(t *testing.T) {
 		"witness and New Year":   {facts{witnesses: []node.WitnessTrouble{{Since: now, Next: true}}}, "witness-fails"},
 		"slow, and late":         {facts{moduleCheck: time.Second, clockOffset: -time.Second}, "module-slow clock-off"},
 		"many steps":             {facts{clockSteps: -100 * time.Second}, "clock-steps"},
+		"a node is the safe":     {facts{onSafe: []machine.Member{{ID: "n1"}}}, "node-is-safe!"},
+		"software":               {facts{software: []machine.SoftwareModule{{Node: "n1"}, {Node: "n2"}}}, "software-module"},
+		"acknowledged software":  {facts{software: []machine.SoftwareModule{{Node: "n1", Acknowledged: true}}}, ""},
 		"an attack":              {facts{guessed: 1, Outlook: node.Outlook{Locked: 10}}, "guessing accounts-locked"},
 	} {
 		c.facts.now = now

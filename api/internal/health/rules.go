@@ -33,6 +33,8 @@ var troubleRules = []struct {
 	{cause: "clock-steps", find: checkClockSteps},
 	{cause: "guessing", find: checkGuessing},
 	{cause: "accounts-locked", find: checkLockedAccounts},
+	{cause: "node-is-safe", find: findNodesOnSafe},
+	{cause: "software-module", find: checkSoftwareModules},
 }
 
 const (
