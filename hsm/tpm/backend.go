@@ -94,7 +94,7 @@ func Open(_ context.Context, c Config) (*Backend, error) {
 	}
 	b.info, err = b.connect()
 	if err == nil {
-		err = errors.Join(b.refuseOrWarnOfFirmware(), b.tpm.checkRequiredCommands())
+		err = errors.Join(b.refuseOrWarnOfFirmware(), b.warnOfKeyWithoutPIN(), b.tpm.checkRequiredCommands())
 	}
 	if err != nil {
 		return nil, errors.Join(err, b.Close())

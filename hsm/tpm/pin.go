@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/google/go-tpm/tpm2"
 
@@ -46,6 +47,22 @@ func (b *Backend) selectKeyPIN(key *object) error {
 	}
 	return fmt.Errorf("using the key at %#x: it was made with another PIN: %w", uint32(key.handle), hsm.ErrPIN)
 }
+
+// warnOfKeyWithoutPIN adds to the module's warning if a PIN is configured, and a wrapping key works without it. Such a key was made
+// in this TPM as a safe, or came in before there was a PIN.
+func (b *Backend) warnOfKeyWithoutPIN() error {
+	versions, err := b.wrappingVersions()
+	for _, version := range versions {
+		if key, err := b.findWrappingKey(version); err == nil && b.pin != nil && key.pin == nil {
+			b.info.Warning = strings.TrimPrefix(b.info.Warning+". "+keyWithoutPINWarning, ". ")
+			break
+		}
+	}
+	return err
+}
+
+const keyWithoutPINWarning = `module.pin_file is set, but the wrapping key in the TPM works without the PIN. For a node, see ` +
+	`"If a node is the safe" in keys.md`
 
 // tryAuthValue tries the authorization value of a key. The command has no effect, and is valid for all our keys: a TPM may
 // check the parameters before the authorization.

@@ -3,6 +3,7 @@ package tpm_test
 import (
 	"crypto"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/google/go-tpm/tpm2"
@@ -130,4 +131,28 @@ func TestAKeyOfAnEarlierReleaseTakesItsPIN(t *testing.T) {
 		_, err = signer.Sign(nil, make([]byte, 32), crypto.SHA256)
 		check(t, errors.Join(err, node.Close()))
 	}
+}
+
+// A safe makes its wrapping key without a PIN. A node that is started on the same TPM must not look protected.
+func TestAWrappingKeyWithoutTheConfiguredPINIsAWarning(t *testing.T) {
+	k := swtpm.New(t)
+	withPIN := configOf(k)
+	withPIN.PIN = func() (*hsm.Secret, error) { return hsm.NewSecret([]byte("0123456789abcdef")), nil }
+	expectWarning := func(c tpm.Config, want bool) {
+		t.Helper()
+		b, err := tpm.Open(t.Context(), c)
+		check(t, err)
+		if warning := b.Info().Warning; strings.Contains(warning, "works without the PIN") != want {
+			t.Errorf("the warning is %q", warning)
+		}
+		check(t, b.Close())
+	}
+	expectWarning(withPIN, false)
+	safe, err := tpm.Open(t.Context(), configOf(k))
+	check(t, err)
+	session, err := safe.OpenSession(t.Context())
+	check(t, err)
+	check(t, errors.Join(session.CreateWrappingKey(1), session.Close(), safe.Close()))
+	expectWarning(configOf(k), false)
+	expectWarning(withPIN, true)
 }
