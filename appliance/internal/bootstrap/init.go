@@ -59,8 +59,7 @@ func Init(
 	if err != nil {
 		return nil, term.WithExit(term.ExitUsage, err)
 	}
-	safeConfig, err := config.LoadSafe(o.Safe.Path)
-	if err != nil {
+	if _, err := config.LoadSafe(o.Safe.Path); err != nil {
 		return nil, err
 	}
 	progress("opening the module")
@@ -71,13 +70,6 @@ func Init(
 	n := daemon.NewNode(cfg, log, pool)
 	defer func() { err = errors.Join(err, n.Close(ctx)) }()
 	if birth == nil {
-		if isSameModule(safeConfig.Module, cfg.Module, pool.Info()) {
-			return nil, fmt.Errorf("%s names the module of this node, and a node must not be able to pass the wrapping key on; "+
-				"nothing was done: use another token or TPM as the safe", o.Safe.Path)
-		}
-		if err := module.CheckUnused(ctx, pool); err != nil {
-			return nil, err
-		}
 		if birth, err = createClusterKeys(ctx, cfg, pool, o, roster, progress); err != nil {
 			return nil, err
 		}
@@ -121,18 +113,18 @@ func (o *InitOptions) Roster() (*machine.Roster, error) {
 	return api.Roster(r)
 }
 
-// isSameModule reports whether the configuration of a safe leads to the module that the node has open. It finds a copied
-// configuration. It doesn't find a module that is reached by two paths.
-func isSameModule(safe, own config.Module, open hsm.Info) bool {
-	return safe.Path == own.Path && safe.InitArgs == own.InitArgs && safe.SoftHSM2Conf == own.SoftHSM2Conf &&
-		(safe.TokenLabel == "" || safe.TokenLabel == open.Label) && (safe.Serial == "" || safe.Serial == open.Serial)
-}
-
 // createClusterKeys creates the keys in the safe and the module, and writes the founding file at once.
 func createClusterKeys(
 	ctx context.Context, cfg *config.Config, pool *hsm.Pool, o InitOptions, roster *machine.Roster,
 	progress func(string, ...any),
 ) (*datadir.Founding, error) {
+	safeLabel, err := o.Safe.CheckApartFromNode(ctx, pool)
+	if err != nil {
+		return nil, err
+	}
+	if err := module.CheckUnused(ctx, pool); err != nil {
+		return nil, err
+	}
 	transport, err := pool.CreateTransportKey(ctx)
 	if err != nil {
 		return nil, err
@@ -152,7 +144,7 @@ func createClusterKeys(
 	progress("making the cluster's keys in the module")
 	id, command, err := node.Found(ctx, node.FoundConfig{
 		Pool: pool, NodeID: cfg.Node.ID, TrustDomain: o.TrustDomain, ClusterAddr: cfg.ClusterAddress(),
-		APIAddr: cfg.APIAddress(), Roster: roster, Safe: made.Safe, Transport: transport, Version: o.Version,
+		APIAddr: cfg.APIAddress(), Roster: roster, Safe: made.Safe, Transport: transport, Version: o.Version, SafeLabel: safeLabel,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("creating the cluster: %w; initialise both tokens again before the next init", err)

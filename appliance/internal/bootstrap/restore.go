@@ -168,6 +168,9 @@ func (o *Restore) sourceFromBackup(ctx context.Context) (*restoreSource, error) 
 		return nil, fmt.Errorf("the safe doesn't know the operators of the cluster %s: put the right %s next to %s",
 			a.Cluster, safe.RosterFile, o.Safe.Path)
 	}
+	if _, err := o.Safe.CheckApartFromNode(ctx, o.pool); err != nil {
+		return nil, err
+	}
 	roster, err := api.Roster(&known.Roster)
 	if err != nil {
 		return nil, fmt.Errorf("reading %s: %w", safe.RosterFile, err)

@@ -53,7 +53,7 @@ Exit code 1: no node answers. Exit code 3: the cluster has no quorum, and nothin
 			}
 			return nil
 		},
-	}))
+	}, newAcknowledgeSoftwareCommand(o)))
 }
 
 // clusterStatus is the cluster, with the answers of all nodes.
@@ -69,13 +69,14 @@ type clusterStatus struct {
 	// FeatureLevel says which rules hold.
 	FeatureLevel uint32           `json:"feature_level"`
 	WrappingKey  wire.WrappingKey `json:"wrapping_key"`
+	Modules      wire.Modules     `json:"modules,omitzero"`
 	Nodes        []nodeStatus     `json:"nodes"`
 	Troubles     []wire.Trouble   `json:"troubles,omitzero"`
 
 	loneOfficers []string // see wire.Cluster
 }
 
-// nodeStatus is a node. All after Ready is its own answer.
+// nodeStatus is a node. All after Ready is its own answer, but for the labels of its module.
 type nodeStatus struct {
 	ID            string  `json:"id"`
 	Role          string  `json:"role"` // leader, voter or learner
@@ -84,6 +85,8 @@ type nodeStatus struct {
 	Ready         bool    `json:"ready"`
 	ModuleStatus  string  `json:"module_status,omitzero"`
 	ModuleApart   bool    `json:"module_apart,omitzero"`
+	ModuleKind    string  `json:"module_kind"`
+	ModuleProof   string  `json:"module_proof"`
 	Applied       uint64  `json:"applied,omitzero"`
 	LogTree       string  `json:"log_tree,omitzero"`
 	LogSize       int64   `json:"log_size,omitzero"`
@@ -134,13 +137,14 @@ func explainNoNodeAnswers(err error) error {
 func (in *inspector) queryAllNodes(ctx context.Context, seen *wire.Cluster) *clusterStatus {
 	s := &clusterStatus{ID: seen.ID, Leader: seen.Leader, Term: seen.Term, Nodes: make([]nodeStatus, len(seen.Nodes))}
 	s.Approvals, s.FeatureLevel, s.WrappingKey = seen.Approvals, seen.FeatureLevel, seen.WrappingKey
-	s.loneOfficers = seen.LoneOfficers
+	s.Modules, s.loneOfficers = seen.Modules, seen.LoneOfficers
 	for _, operator := range seen.Operators {
 		s.Operators = append(s.Operators, operator.Name)
 	}
 	var asking sync.WaitGroup
 	for i, n := range seen.Nodes {
 		s.Nodes[i] = nodeStatus{ID: n.ID, Role: "learner", APIAddress: n.APIAddress, ModuleSerial: n.ModuleSerial}
+		s.Nodes[i].ModuleKind, s.Nodes[i].ModuleProof = labelsOfNode(n)
 		switch {
 		case n.Leader:
 			s.Nodes[i].Role = "leader"

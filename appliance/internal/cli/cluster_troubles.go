@@ -11,16 +11,26 @@ import (
 )
 
 // listTroubles returns the one list that the status and the console show, the worst first. It has what the nodes report, and
-// what only their answers together show. Each cause but "setup" and "logs-differ" has an alert of the same name in alerts.yml,
-// which tests/docs checks.
+// what only their answers together show. Each cause but "setup", "software-module" and "logs-differ" has an alert of the same name in
+// alerts.yml, which tests/docs checks.
 func (s *clusterStatus) listTroubles(now time.Time) []wire.Trouble {
 	all := slices.Concat(s.outageTroubles(), s.logMismatchTroubles(), s.troublesReportedByNodes(), s.backupTroubles(now), s.setupTroubles())
 	for i := range all {
 		all[i].Severity = cmp.Or(all[i].Severity, wire.SeverityWarning)
 	}
-	rank := func(t wire.Trouble) int { return map[bool]int{false: 1}[t.Severity == wire.SeverityCritical] }
-	slices.SortStableFunc(all, func(a, b wire.Trouble) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(all, func(a, b wire.Trouble) int { return rankTrouble(a) - rankTrouble(b) })
 	return all
+}
+
+// rankTrouble is 0 for the worst. A module in software is how the cluster is set up, so it comes after all that has happened.
+func rankTrouble(t wire.Trouble) int {
+	switch {
+	case t.Severity == wire.SeverityCritical:
+		return 0
+	case t.Cause == "software-module":
+		return 2
+	}
+	return 1
 }
 
 func (s *clusterStatus) hasNode(fits func(nodeStatus) bool) bool {

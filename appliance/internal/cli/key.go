@@ -110,18 +110,11 @@ In a cluster of an earlier release, the token of each node is a safe. Copy the k
 			if err := s.Open(c.Context()); err != nil {
 				return err
 			}
-			known, err := s.ReadRoster()
-			if err != nil {
+			if err := s.CopyKeysAndRoster(c.Context(), second); err != nil {
 				return err
 			}
-			if err := s.CopyTo(c.Context(), second.Path); err != nil {
-				return fmt.Errorf("copying the wrapping keys: %w", err)
-			}
-			if known != nil {
-				err = second.KeepRoster(known)
-			}
 			t.Say("done")
-			return err
+			return nil
 		},
 	}
 	addSafeFlag(c, &s.Path)

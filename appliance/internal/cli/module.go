@@ -33,7 +33,8 @@ strongroom serve confines the module. It makes keys of its own, also on the toke
 wrong PIN costs one of the tries. Only the table [module] of the configuration counts.
 
 With --safe it first tries what ceremonies and key changes need, and reads the PIN of the safe's security officer from
-the terminal without echo, or from stdin. If you have only one token, give the same file twice. Don't do it during a ceremony.
+the terminal without echo, or from stdin. It refuses two files that lead to one module. If you have only one token, give the same
+file twice. Don't do it during a ceremony.
 
 Speeds are per second, with one session and with as many as a node uses. They load the module for a second. A TPM is
 tested, and not measured. The report has no secrets, but it has the module's serial number and the token's label.`,
@@ -49,6 +50,9 @@ tested, and not measured. The report has no secrets, but it has the module's ser
 			}
 			var safes *pkcs11.Report
 			if s.Path != "" {
+				if err := s.CheckApartBeforeTrials(c.Context(), path); err != nil {
+					return err
+				}
 				t.Say("trying the safe; this can take two minutes")
 				if safes, err = s.CheckFor(c.Context(), cfg); err != nil {
 					return err
@@ -63,6 +67,7 @@ tested, and not measured. The report has no secrets, but it has the module's ser
 				defer t.Say("the security officer's acts were not tried, and no cluster works without them. `strongroom module check --safe FILE` " +
 					"tries them before you create one")
 			}
+			t.Warn(verdict.Warnings()...)
 			verdict.Release = release.Version
 			return errors.Join(t.Print(verdict), err)
 		},

@@ -55,6 +55,9 @@ shows there. Only a node with exactly these keys can join then.`,
 				"node: " + strconv.QuoteToASCII(r.Node),
 				fmt.Sprintf("keys: SHA-256 %x", machine.JoinHash(api.JoinMember(&r), r.TransportKey)),
 			}
+			if err := o.askForLabels(q, &r); err != nil {
+				return nil, err
+			}
 			return q.AdmitNode(q.ctx, r)
 		}),
 	}))

@@ -99,6 +99,7 @@ flags: commands read them from stdin, or from the terminal without echo.`,
 		newAccountCommand(o), newCredentialCommand(o), newSignInCommand(o), newRecoveryCommand(o), newDeviceCommand(o),
 		newConnectCommand(o))
 	root.AddCommand(newDeprecatedRadiusCommand(t), newOfficerCommand(t), newTakeKeysCommand(t), newCheckSafeCommand(t))
+	root.AddCommand(newIdentifyModuleCommand(t))
 	installArgsValidators(root)
 	return root
 }

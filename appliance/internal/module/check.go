@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/cluster/machine"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/pkcs11"
 	"strongroom.internal/hsm/tpm"
@@ -43,6 +44,26 @@ type Verdict struct {
 	Safe    *pkcs11.Report `json:"safe,omitzero"`
 	// RunsACluster is "yes" or "no". It is "unknown" if the node's module has passed, and no safe was tried.
 	RunsACluster string `json:"runs_a_cluster"`
+
+	Kind     machine.ModuleKind `json:"module_kind"`
+	SafeKind machine.ModuleKind `json:"safe_kind,omitzero"`
+}
+
+// Warnings name the modules that are software, whatever their trials say.
+func (v *Verdict) Warnings() (all []string) {
+	const software = ` is software or virtual, so whoever controls its host can copy all seeds. See "Software and virtual modules" in hardware.md`
+	if v.Kind == machine.KindSoftware {
+		all = append(all, "the node's module"+software)
+	}
+	if v.SafeKind == machine.KindSoftware {
+		all = append(all, "the safe"+software)
+	}
+	return all
+}
+
+// kindOfReported recognises the module of a report. A node and its safe have the same module.kind.
+func kindOfReported(c *config.Config, r *pkcs11.Report) machine.ModuleKind {
+	return machine.RecogniseModuleKind(c.Module.Kind + " " + r.Module)
 }
 
 // Judge rehearses a node on its module, and measures a token. safe is the report of the safe's rehearsal, or nil. It
@@ -54,13 +75,13 @@ func Judge(ctx context.Context, c *config.Config, safe *pkcs11.Report) (*Verdict
 	v := &Verdict{Safe: safe, RunsACluster: "unknown"}
 	var part pkcs11.Rehearsal
 	if safe != nil {
-		v.RunsACluster, part.OAEPHash = "yes", safe.OAEPHash
+		v.RunsACluster, v.SafeKind, part.OAEPHash = "yes", kindOfReported(c, safe), safe.OAEPHash
 	}
 	node, err := Rehearse(ctx, c, part)
 	if err != nil {
 		return nil, addNetworkHint(c, err)
 	}
-	v.Report = *node
+	v.Report, v.Kind = *node, kindOfReported(c, node)
 	failed := formatFailedTrials("", node)
 	if failed == "" && c.Module.Kind == config.PKCS11 {
 		if v.Speeds, err = pkcs11.Measure(ctx, PKCS11Config(c)); err != nil {

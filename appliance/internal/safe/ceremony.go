@@ -43,11 +43,15 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 	if err != nil {
 		return nil, err
 	}
-	if _, err := s.ShowKey(ctx); err != nil {
+	if s.own.key, err = s.ShowKey(ctx); err != nil {
 		return nil, err
 	}
+	s.own.tpmSerial = machine.NewSafeLabel(s.pool.Info()).TPMSerial
 	done := &Summary{}
 	report := wire.SafeReport{}
+	if report.Label, err = s.signLabel(ctx, cluster, known); err != nil {
+		return nil, err
+	}
 	said, busy, waited := time.Now(), time.Now(), false
 	batchSize := firstBatchSize
 	for {
@@ -198,14 +202,12 @@ func (s *Safe) executeOrder(
 			return fmt.Errorf("the approval of node %s is over; is the clock of this machine right?", admit.Member.ID)
 		}
 		if !known.canAdmitNode(admit) {
-			err := fmt.Errorf("the approval of node %s is from before version %d of the wrapping key, which is not for this node. If it "+
-				"was removed, look at the node that answers. If it still waits to join, give it a new node.id", admit.Member.ID, known.Version)
-			if slices.Contains(report.Refused, admit.Member.ID) {
-				return err
-			}
-			s.Say("%v", err)
-			report.Refused = append(report.Refused, admit.Member.ID)
-			return nil
+			return s.refuseNode(report, admit.Member.ID, fmt.Errorf("the approval of node %s is from before version %d of the wrapping key, "+
+				"which is not for this node. If it was removed, look at the node that answers. If it still waits to join, give it a new node.id",
+				admit.Member.ID, known.Version))
+		}
+		if admit.Member.IsOnSafe(s.own.key, s.own.tpmSerial) {
+			return s.refuseNode(report, admit.Member.ID, &machine.ModuleClash{Node: admit.Member.ID})
 		}
 		known.recordJoinedNode(admit.Member.Holder())
 		if err := s.KeepRoster(known); err != nil {
@@ -246,6 +248,16 @@ func (s *Safe) executeOrder(
 		err = errors.New("the cluster wants something that this release can't do")
 	}
 	return err
+}
+
+// refuseNode says why a node gets no keys, and lets the ceremony go on. It is an error if the cluster asks for this node again.
+func (s *Safe) refuseNode(report *wire.SafeReport, id string, why error) error {
+	if slices.Contains(report.Refused, id) {
+		return why
+	}
+	s.Say("%v", why)
+	report.Refused = append(report.Refused, id)
+	return nil
 }
 
 // wrapForMember wraps the newest version for a node that lacks it.

@@ -15,12 +15,12 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// TakeCommand is what this program calls itself with; see CopyTo.
+// TakeCommand is what this program calls itself with; see copyKeysTo.
 const TakeCommand = "take-keys"
 
-// CopyTo talks to the second safe in a process of its own, as AsOfficer does. That process writes its transport key in a line, and
-// reads the wrapped keys from one.
-func (s *Safe) CopyTo(ctx context.Context, second string) error {
+// copyKeysTo talks to the second safe in a process of its own, as AsOfficer does. That process writes its transport key in a line, and
+// reads the wrapped keys from one. The keys leave only after beforeGiving has succeeded.
+func (s *Safe) copyKeysTo(ctx context.Context, second string, beforeGiving func() error) error {
 	self, err := os.Executable()
 	if err != nil {
 		return fmt.Errorf("finding this program: %w", err)
@@ -50,12 +50,18 @@ func (s *Safe) CopyTo(ctx context.Context, second string) error {
 		if err != nil {
 			return err
 		}
+		if err := beforeGiving(); err != nil {
+			return err
+		}
 		return writeBase64(stdin, machine.Encode(keys))
 	}
-	return errors.Join(give(), stdin.Close(), c.Wait())
+	if err := errors.Join(give(), stdin.Close(), c.Wait()); err != nil {
+		return fmt.Errorf("copying the wrapping keys: %w", err)
+	}
+	return nil
 }
 
-// TakeKeys is the process that CopyTo starts for the second safe.
+// TakeKeys is the process that copyKeysTo starts for the second safe.
 func (s *Safe) TakeKeys(ctx context.Context) error {
 	transport, err := s.pool.CreateSpareKey(ctx)
 	if err != nil {

@@ -22,6 +22,9 @@ type TrustedRoster struct {
 	Nodes   []machine.KeyHolder `json:"nodes,omitzero"`
 	Joined  []machine.KeyHolder `json:"joined,omitzero"` // since Version
 	Gone    []string            `json:"gone,omitzero"`   // nodes that a version was not for, though they had keys
+
+	// EverInSoftware says that the keys were copied to or from a safe in software. Release 1.7 refuses a file that has it.
+	EverInSoftware bool `json:"ever_in_software,omitzero"`
 }
 
 // RosterFile has the TrustedRoster, next to the configuration of the safe.

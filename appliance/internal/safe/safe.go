@@ -28,6 +28,8 @@ type Safe struct {
 	Path string      // of its configuration
 	pin  *hsm.Secret // of its security officer; nil until somebody has typed it
 	pool *hsm.Pool   // nil while a cluster is created: then this process works with the token of the node
+
+	own ownModule // known in a ceremony
 }
 
 // Open logs in to the safe as its user.

@@ -162,7 +162,8 @@ func TestTheSafeLetsNoRemovedNodeIn(t *testing.T) {
 	order := func(id, key string, life time.Duration) []byte {
 		t.Helper()
 		return sign(machine.Command{ApproveNode: &machine.ApproveNode{
-			Member: machine.Member{ID: id, IdentityKey: []byte(key)}, Until: account.Time(time.Now().Add(time.Hour).UnixMilli()),
+			Member: machine.Member{ID: id, IdentityKey: []byte(key), Module: "tpm IFX", Serial: "serial of " + id},
+			Until:  account.Time(time.Now().Add(time.Hour).UnixMilli()),
 		}}, life)
 	}
 	known := &TrustedRoster{ClusterID: "c", Roster: api.WireRoster(&roster)}
@@ -183,10 +184,13 @@ func TestTheSafeLetsNoRemovedNodeIn(t *testing.T) {
 		{"a member with other keys", "n1", "mine", time.Hour, "n1"},
 		{"a removed node", "n2", "n2", time.Hour, "n2"},
 		{"one that was removed earlier", "n3", "n3", time.Hour, "n3"},
+		{"a node with the safe's key", "n4", "safe", time.Hour, "n4"},
+		{"a node with the safe's serial", "n5", "n5", time.Hour, "n5"},
 		{"an approval that is over", "n4", "n4", -time.Hour, "n4 is over"},
 	} {
 		said := &strings.Builder{}
 		s := &Safe{Terminal: &term.Terminal{In: iotest.ErrReader(missing), Out: io.Discard, Err: said}, Path: filepath.Join(t.TempDir(), "safe.toml")}
+		s.own = ownModule{key: []byte("safe"), tpmSerial: "serial of n5"}
 		report, now := &wire.SafeReport{}, *known
 		err := s.executeOrder(t.Context(), &now, &wire.SafeTask{Order: order(x.id, x.key, x.life)}, report, &Summary{})
 		wraps := errors.Is(err, missing)

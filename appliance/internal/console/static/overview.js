@@ -95,7 +95,7 @@ async function load() {
       State: (n) => (n.ready ? tag("good", "ready") : tag("bad", n.version ? "not ready" : "no answer")),
       Module: (n) => [
         n.module_status && tag(n.module_status === "ready" ? "good" : "bad", n.module_status),
-        quiet(cluster.nodes.find(({ id }) => id === n.id)?.module, ", ", n.module_serial),
+        quiet(cluster.nodes.find(({ id }) => id === n.id)?.module, ", ", n.module_serial, ", ", n.module_kind),
       ],
       "Signed entries": own((n) => `${number(n.log_signed)} of ${number(n.log_size)}`),
       "Clock offset": own((n) => `${number(Math.round(n.clock_offset_ms) || 0)} ms`),

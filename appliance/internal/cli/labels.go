@@ -1,0 +1,73 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/safe"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+)
+
+func newAcknowledgeSoftwareCommand(o *connection) *cobra.Command {
+	return &cobra.Command{
+		Use:   "acknowledge-software REASON",
+		Short: "End the warning about modules in software",
+		Long: `Covers the software and virtual modules that hold the cluster's keys now, or have held them. A later one warns again. The
+log records you, the reason (at most 128 bytes) and each module. The status still shows what each module is.`,
+		Example: `  strongroom cluster acknowledge-software "A lab without real accounts"`,
+		RunE: o.runRequest(func(q request) (any, error) {
+			return q.WriteLogRemark(q.ctx, wire.LogRemark{Text: q.args[0], AcknowledgeSoftware: true})
+		}),
+	}
+}
+
+// askForLabels has the admission of a node say what its module is, if the cluster's feature level allows that. The text must not
+// call a module better than the request shows.
+func (o *connection) askForLabels(q request, r *wire.JoinRequest) error {
+	seen, err := q.GetCluster(q.ctx)
+	if err != nil {
+		return err
+	}
+	if r.WithLabels = seen.FeatureLevel >= machine.LevelModuleLabels; !r.WithLabels {
+		return nil
+	}
+	labels := node.LabelModule(r.ModuleDetails, r.BootProof)
+	kind, proof := labels.Lines()
+	o.expectedLines = append(o.expectedLines, proof)
+	if labels.Kind == machine.KindSoftware { // a later release may know more software than this one
+		o.expectedLines = append(o.expectedLines, kind)
+	}
+	return nil
+}
+
+// labelsOfNode also works with the answer of a node of an earlier release, which has none.
+func labelsOfNode(n wire.Node) (kind, proof string) {
+	own := machine.Member{Module: n.Module}.ShownLabels()
+	return cmp.Or(n.ModuleKind, string(own.Kind)), cmp.Or(n.ModuleProof, string(own.Proof))
+}
+
+func newIdentifyModuleCommand(t *term.Terminal) *cobra.Command {
+	s := &safe.Safe{Terminal: t}
+	var makeKey bool
+	c := &cobra.Command{
+		Use:    safe.IdentifyCommand,
+		Short:  "Write what a module reports about itself",
+		Long:   "Commands that work with two modules call this; people don't need it.",
+		Hidden: true,
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			defer func() { err = errors.Join(err, s.Close()) }()
+			if err := s.Open(c.Context()); err != nil {
+				return err
+			}
+			return s.WriteIdentity(c.Context(), makeKey)
+		},
+	}
+	addSafeFlag(c, &s.Path)
+	c.Flags().BoolVar(&makeKey, "make-key", false, "Make a token's identity key if it has none")
+	return c
+}

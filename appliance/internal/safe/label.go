@@ -1,0 +1,69 @@
+package safe
+
+import (
+	"context"
+	"fmt"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+)
+
+// ownModule is how a ceremony recognises a node whose module is the safe, whatever operators have signed.
+type ownModule struct {
+	key       []byte // PKIX DER
+	tpmSerial string
+}
+
+// signLabel returns what the safe says about itself in a ceremony. It is nil below the feature level of labels: nodes of
+// release 1.7 refuse a report with a field that they don't know.
+func (s *Safe) signLabel(ctx context.Context, cluster *client.Client, known *TrustedRoster) (*wire.SafeLabel, error) {
+	seen, err := cluster.GetCluster(ctx)
+	if err != nil || seen.FeatureLevel < machine.LevelModuleLabels {
+		return nil, err
+	}
+	label := machine.NewSafeLabel(s.pool.Info())
+	label.EverInSoftware = label.EverInSoftware || known.EverInSoftware
+	signature, err := node.SignText(ctx, s.pool, label.Text(known.ClusterID))
+	return &wire.SafeLabel{Kind: string(label.Kind), EverInSoftware: label.EverInSoftware, TPMSerial: label.TPMSerial, Signature: signature}, err
+}
+
+// CopyKeysAndRoster gives a second safe the wrapping keys and the RosterFile of this one, which must be open.
+func (s *Safe) CopyKeysAndRoster(ctx context.Context, second *Safe) error {
+	known, err := s.ReadRoster()
+	if err != nil {
+		return err
+	}
+	isSame, other, err := compareWithPool(ctx, s.pool, second.Path)
+	if err != nil {
+		return err
+	}
+	if isSame {
+		return fmt.Errorf("%s and %s name one module, or copies of one; nothing was done: use another token or TPM", s.Path, second.Path)
+	}
+	inSoftware := machine.KindOfModule(s.pool.Info()) == machine.KindSoftware || machine.KindOfModule(other.Info) == machine.KindSoftware
+	if inSoftware {
+		s.Warn("one of these safes is software or virtual, so it can be copied without going missing. The cluster's status will say so for good")
+	}
+	if known == nil {
+		if inSoftware {
+			s.Warn("without " + RosterFile + ", only a ceremony with the safe in software tells the cluster of it")
+		}
+		return s.copyKeysTo(ctx, second.Path, func() error { return nil })
+	}
+	// A file that can't be read is replaced, as all the rest of it is.
+	if old, _ := second.ReadRoster(); old != nil && old.ClusterID == known.ClusterID {
+		inSoftware = inSoftware || old.EverInSoftware
+	}
+	if err := s.copyKeysTo(ctx, second.Path, func() error {
+		if !inSoftware || known.EverInSoftware {
+			return nil
+		}
+		known.EverInSoftware = true
+		return s.KeepRoster(known)
+	}); err != nil {
+		return err
+	}
+	return second.KeepRoster(known)
+}
