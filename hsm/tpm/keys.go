@@ -174,7 +174,7 @@ func (s *session) CreateNodeKey(name hsm.KeyName) (crypto.PublicKey, error) {
 	}
 	s.lockAndFlush()
 	defer s.mu.Unlock()
-	key, err := s.findKeyCached(handle)
+	key, err := s.findUnlessAbandoned(handle)
 	if errors.Is(err, hsm.ErrNoKey) {
 		key, err = s.createPersistentKey(handle, signingKeyTemplate(nil))
 	}

@@ -2,6 +2,7 @@ package tpm
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -63,6 +64,20 @@ func (b *Backend) warnOfKeyWithoutPIN() error {
 
 const keyWithoutPINWarning = `module.pin_file is set, but the wrapping key in the TPM works without the PIN. For a node, see ` +
 	`"If a node is the safe" in keys.md`
+
+// findUnlessAbandoned finds one of a node's own keys. It destroys a key with another PIN if the TPM is in no cluster: an installation
+// that was removed before it had joined has left it. Otherwise, the TPM would have to be cleared. Without a PIN, it destroys
+// nothing, because somebody may have named a waiting node's TPM as the safe.
+func (b *Backend) findUnlessAbandoned(handle tpm2.TPMHandle) (object, error) {
+	key, err := b.findKeyCached(handle)
+	if !errors.Is(err, hsm.ErrPIN) || b.pin == nil {
+		return key, err
+	}
+	if versions, unknown := b.wrappingVersions(); unknown != nil || len(versions) > 0 {
+		return key, err
+	}
+	return object{}, cmp.Or(b.destroyKey(handle), hsm.ErrNoKey)
+}
 
 // tryAuthValue tries the authorization value of a key. The command has no effect, and is valid for all our keys: a TPM may
 // check the parameters before the authorization.

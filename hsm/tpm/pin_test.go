@@ -156,3 +156,33 @@ func TestAWrappingKeyWithoutTheConfiguredPINIsAWarning(t *testing.T) {
 	expectWarning(configOf(k), false)
 	expectWarning(withPIN, true)
 }
+
+func TestKeysOfAnAbandonedInstallationAreReplaced(t *testing.T) {
+	k := swtpm.New(t)
+	makeKeys := func(pin string) ([]byte, error) {
+		c := configOf(k)
+		if pin != "" {
+			c.PIN = func() (*hsm.Secret, error) { return hsm.NewSecret([]byte(pin)), nil }
+		}
+		b, err := tpm.Open(t.Context(), c)
+		check(t, err)
+		defer b.Close()
+		s, err := b.OpenSession(t.Context())
+		check(t, err)
+		if _, err := s.CreateNodeKey(hsm.KeyIdentity); err != nil {
+			return nil, err
+		}
+		return s.CreateTransportKey()
+	}
+	first, err := makeKeys("0123456789abcdef")
+	check(t, err)
+	if _, err := makeKeys(""); !errors.Is(err, hsm.ErrPIN) {
+		t.Errorf("without a PIN: %v, want ErrPIN", err)
+	}
+	if again, err := makeKeys("0123456789abcdef"); err != nil || string(again) != string(first) {
+		t.Errorf("the same PIN doesn't find its keys again: %v", err)
+	}
+	if next, err := makeKeys("fedcba9876543210"); err != nil || string(next) == string(first) {
+		t.Errorf("a new installation gets no keys of its own: %v", err)
+	}
+}

@@ -150,7 +150,7 @@ func (b *Backend) keyChecks() ([]hsm.KeyCheck, error) {
 func (s *session) CreateTransportKey() ([]byte, error) {
 	s.lockAndFlush()
 	defer s.mu.Unlock()
-	key, err := s.findKeyCached(transportHandle)
+	key, err := s.findUnlessAbandoned(transportHandle)
 	if err == nil && !bytes.Equal(key.public.AuthPolicy.Buffer, transportKeyPolicy) {
 		err = errors.Join(s.destroyKey(transportHandle), hsm.ErrNoKey)
 	}
