@@ -78,12 +78,16 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 	}); err != nil {
 		return nil, err
 	}
+	if w.SafeKey, err = node.View(a.node, machine.State.Safe); err != nil {
+		return nil, err
+	}
+	w.ApprovalKey = a.approvalKey
 	known := WireRoster(&roster)
 	w.Operators, w.Approvals, w.Roster = known.Operators, known.Approvals, roster.Number
 	for i, m := range s.Members {
 		w.Nodes[i] = wire.Node{
 			ID: m.ID, APIAddress: m.APIAddr, ClusterAddress: m.ClusterAddr, Voter: m.Voter, Leader: m.Leader, LogKey: m.LogKey,
-			Module: m.Module, ModuleSerial: m.Serial,
+			IdentityKey: m.IdentityKey, Module: m.Module, ModuleSerial: m.Serial,
 		}
 		labels := m.ShownLabels()
 		w.Nodes[i].ModuleKind, w.Nodes[i].ModuleProof = string(labels.Kind), string(labels.Proof)
@@ -138,6 +142,9 @@ func (a *API) joinCluster(ctx context.Context, _ *call, r *wire.JoinRequest) (*w
 		Members: joined.Members, FeatureLevel: joined.Level.Number, Release: joined.Level.Release,
 	}, err
 }
+
+// ValidateJoinRequest reports what is wrong with a request.
+func ValidateJoinRequest(r *wire.JoinRequest) error { return nodeJoinRequest(r).Validate() }
 
 // JoinMember is the node that asks, as the cluster will know it.
 func JoinMember(r *wire.JoinRequest) machine.Member { return nodeJoinRequest(r).Member() }

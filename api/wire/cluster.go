@@ -33,6 +33,10 @@ type Cluster struct {
 	Roster      uint32      `json:"roster,omitzero"`
 	WrappingKey WrappingKey `json:"wrapping_key"`
 	Nodes       []Node      `json:"nodes"`
+	// The key with which the safe signs, PKIX DER. Absent if the cluster knows none.
+	SafeKey []byte `json:"safe_key,omitzero"`
+	// The public approval key in the configuration of the node that answers, as a line of an SSH public key file. Only TPMs have one.
+	ApprovalKey string `json:"approval_key,omitzero"`
 	// Absent if this node makes no backups by itself.
 	Backup *LastBackup `json:"backup,omitzero"`
 	// Why this node's module can't make a key for the earlier settings of a day. Absent if it has all keys.
@@ -90,6 +94,8 @@ type Node struct {
 	Leader         bool   `json:"leader"`
 	// The public key with which the node signs checkpoints, PKIX DER.
 	LogKey []byte `json:"log_key"`
+	// The public key of the node's certificate, PKIX DER.
+	IdentityKey []byte `json:"identity_key,omitzero"`
 	// The kind of its hardware module.
 	Module       string `json:"module"`
 	ModuleSerial string `json:"module_serial"`

@@ -73,7 +73,8 @@ type Command struct {
 	LinkAccounts  *LinkAccounts  `cbor:"71,keyasint,omitempty"`
 	ContinueLinks *ContinueLinks `cbor:"72,keyasint,omitempty"`
 
-	LabelSafe *LabelSafe `cbor:"74,keyasint,omitempty"`
+	CreateCluster *CreateCluster `cbor:"73,keyasint,omitempty"`
+	LabelSafe     *LabelSafe     `cbor:"74,keyasint,omitempty"`
 
 	// The next number is 75. Don't use the numbers that are missing: earlier releases had most of them.
 	Refuse *Refuse `cbor:"42,keyasint,omitempty"`
@@ -114,7 +115,7 @@ func (c *Command) kinds() []kind {
 		kindOrNil(c.RotateKey), kindOrNil(c.OfferKey), kindOrNil(c.HoldKeys), kindOrNil(c.Activate), kindOrNil(c.ReplaceSeals), kindOrNil(c.RetireKey),
 		kindOrNil(c.ExtendClients), kindOrNil(c.LinkAccounts), kindOrNil(c.ContinueLinks), kindOrNil(c.SetUpTenant),
 		kindOrNil(c.BeginEpoch), kindOrNil(c.Restore), kindOrNil(c.Raise), kindOrNil(c.Move), kindOrNil(c.ResetAccounts), kindOrNil(c.SweepStep),
-		kindOrNil(c.LabelSafe),
+		kindOrNil(c.CreateCluster), kindOrNil(c.LabelSafe),
 	}, func(k kind) bool { return k == nil })
 }
 

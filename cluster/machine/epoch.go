@@ -30,6 +30,8 @@ type BeginEpoch struct {
 	Known     string `cbor:"8,keyasint,omitempty"`
 	Member    Member `cbor:"9,keyasint"`
 	Transport []byte `cbor:"10,keyasint,omitempty"` // to which the safe wraps the keys, PKIX DER; nil: the node has them
+	// Nodes are all new nodes, if they were paired. The first one is Member.
+	Nodes []ApproveNode `cbor:"11,keyasint,omitempty"`
 }
 
 // NextEpoch is the lowest number that a BeginEpoch can have. It is higher if the same backup was restored before.
@@ -55,16 +57,24 @@ func (q *BeginEpoch) textLines(State) ([]string, error) {
 		}
 		lost = fmt.Sprintf("%d or more", size)
 	}
-	m := q.Member
-	return []string{
+	lines := []string{
 		"act: begin-epoch", fmt.Sprintf("epoch: %d -> %d", q.Number-1, q.Number), "from: " + source,
 		fmt.Sprintf("up to: entry %d of Raft's log", q.Entry),
 		fmt.Sprintf("key-usage log: tree %s, %d entries, root %s", quoteASCII(q.Tree), q.Size, base64.StdEncoding.EncodeToString(q.Root[:])),
 		"newest known checkpoint: " + known, "lost entries: " + lost,
+	}
+	return append(append(lines, q.nodeLines()...), "all other nodes: off since "+rfc3339(q.Off)+", and for ever"), nil
+}
+
+func (q *BeginEpoch) nodeLines() []string {
+	if len(q.Nodes) > 0 {
+		return describeFirstNodes(q.Nodes)
+	}
+	m := q.Member
+	return []string{
 		"node: " + quoteASCII(m.ID), "cluster address: " + quoteASCII(m.ClusterAddr), "api address: " + quoteASCII(m.APIAddr),
 		"module: " + quoteASCII(m.Module), "module serial: " + quoteASCII(m.Serial), fmt.Sprintf("keys: SHA-256 %x", JoinHash(m, q.Transport)),
-		"all other nodes: off since " + rfc3339(q.Off) + ", and for ever",
-	}, nil
+	}
 }
 
 // check refuses what has no text: a member can propose it too, and an act without a text would stop all nodes.
@@ -72,7 +82,13 @@ func (q *BeginEpoch) check(string) error {
 	if _, _, _, err := audit.ParseCheckpointText(q.Known); err != nil && q.Known != "" || len(q.Known) > audit.MaxDetail/2 {
 		return errors.New("the newest known checkpoint is not a checkpoint")
 	}
-	return nil
+	if len(q.Nodes) == 0 {
+		return nil
+	}
+	if first := q.Nodes[0]; q.Transport == nil || JoinHash(first.Member, first.Transport) != JoinHash(q.Member, q.Transport) {
+		return errors.New("the epoch begins with another node than the first of its text")
+	}
+	return checkFirstNodes(q.Nodes)
 }
 
 func (q *BeginEpoch) orderName(uint32) string { return fmt.Sprintf("epoch/%08x", q.Number) }
@@ -150,7 +166,12 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 		detail: audit.CheckpointText(audit.Origin(info.TrustDomain, head.Tree), head.Size, head.Root) + a.Known,
 	}
 	d.moreEntries = []entryDraft{{operation: "approve-act", subject: q.Order.ID, detail: fmt.Sprintf("approved by %q", q.Order.Yes)}}
-	d.moreEntries = append(d.moreEntries, a.Member.joinEntries(info.TrustDomain)...)
+	nodes := a.Nodes
+	if len(nodes) == 0 {
+		nodes = []ApproveNode{{Member: a.Member, Labels: a.Member.Labels}}
+	}
+	first := nodes[0].FirstMember()
+	d.moreEntries = slices.Concat(d.moreEntries, first.joinEntries(info.TrustDomain), laterNodeEntries(nodes, info.TrustDomain))
 	d.write = func() {
 		tx.Set([]byte(epochRecord), Encode(account.Epoch{Number: a.Number, Gap: a.Off, EndsRemovals: ends}))
 		tx.Set([]byte(orderPrefix+a.orderName(0)), Encode(q.Order))
@@ -158,12 +179,11 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 			m.Retired = true
 			tx.Set([]byte(memberPrefix+m.ID), Encode(m))
 		}
-		m := a.Member
-		m.Joined = true
-		tx.Set([]byte(memberPrefix+m.ID), Encode(m))
+		tx.Set([]byte(memberPrefix+first.ID), Encode(first))
 		if a.Transport != nil {
-			tx.Set([]byte(heldPrefix+m.ID), Encode(HoldKeys{Node: m.ID, Versions: w.Versions()}))
+			tx.Set([]byte(heldPrefix+first.ID), Encode(HoldKeys{Node: first.ID, Versions: w.Versions()}))
 		}
+		writeLaterNodes(tx, nodes, w.Versions())
 		// The nodes sign the end of the old tree before they sign the new one, as at the end of a year.
 		tx.Set([]byte(intentRecord), Encode(Intent{
 			Tree: head.Tree, Size: head.Size, Root: head.Root, Effects: head.Effects, Time: max(now, old.Time),
@@ -200,8 +220,11 @@ func (s State) Revised(r *Roster, versions []uint32) (map[string][]byte, error) 
 }
 
 // canContinueWith reports whether the cluster can go on with the node. It is a member with the same keys, or both its keys and
-// its id are new.
+// its id are new. So are the ids of the other nodes.
 func (q *BeginEpoch) canContinueWith(members []Member) bool {
+	if q.FindUsedID(members) != "" {
+		return false
+	}
 	for _, m := range members {
 		if m.ID == q.Member.ID {
 			return q.Transport == nil && !m.Retired && bytes.Equal(m.IdentityKey, q.Member.IdentityKey) &&
@@ -209,4 +232,14 @@ func (q *BeginEpoch) canContinueWith(members []Member) bool {
 		}
 	}
 	return q.Transport != nil
+}
+
+// FindUsedID returns the id of a paired node that a member has or had; empty if all are new.
+func (q *BeginEpoch) FindUsedID(members []Member) string {
+	for _, n := range q.Nodes {
+		if slices.ContainsFunc(members, func(m Member) bool { return m.ID == n.Member.ID }) {
+			return n.Member.ID
+		}
+	}
+	return ""
 }

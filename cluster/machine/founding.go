@@ -34,11 +34,23 @@ type Found struct {
 	Member  Member          `cbor:"3,keyasint"`
 	Roster  *Roster         `cbor:"4,keyasint,omitempty"` // nil in releases that had none
 	Level   *Level          `cbor:"5,keyasint,omitempty"` // nil in releases that had none
+	// Order is a CreateCluster with its signatures; nil if one person has created the cluster with one node.
+	Order *Proposal `cbor:"6,keyasint,omitempty"`
 
 	SafeLabel *SafeLabel `cbor:"7,keyasint,omitempty"` // nil below LevelModuleLabels
 }
 
+const opFoundCluster = "found-cluster"
+
 func (f *Found) check(string) error {
+	if f.Order != nil {
+		if f.Order.Act.CreateCluster == nil || len(f.Order.Act.kinds()) > 1 || !proposalIDPattern.MatchString(f.Order.ID) {
+			return errKind
+		}
+		if err := f.Order.Act.CreateCluster.check(""); err != nil {
+			return err
+		}
+	}
 	if err := f.checkLabels(); err != nil {
 		return err
 	}
@@ -50,11 +62,15 @@ func (f *Found) check(string) error {
 
 func (f *Found) decide(tx Tx, now account.Time) (decision, error) {
 	d := decision{entryDraft: entryDraft{
-		operation: "found-cluster", subject: f.Cluster.ID, detail: "trust domain " + f.Cluster.TrustDomain,
+		operation: opFoundCluster, subject: f.Cluster.ID, detail: "trust domain " + f.Cluster.TrustDomain,
 	}, outcome: account.Exists}
 	existing, err := tx.Get([]byte(clusterRecord))
 	if err != nil || existing != nil {
 		return d, err
+	}
+	if f.Order != nil && !f.isAsOrdered() {
+		d.outcome = account.BadSignature
+		return d, nil
 	}
 	d.outcome = account.Done
 	d.newTree = TreeAt(now)
@@ -75,6 +91,9 @@ func (f *Found) decide(tx Tx, now account.Time) (decision, error) {
 		if f.Level != nil {
 			tx.Set([]byte(levelRecord), Encode(*f.Level))
 		}
+	}
+	if f.Order != nil {
+		f.addOrder(tx, &d, now)
 	}
 	err = d.addSafeLabel(tx, f.Cluster.Safe, f.SafeLabel)
 	return d, err

@@ -139,10 +139,7 @@ func (a *Admit) decide(tx Tx, now account.Time) (d decision, err error) {
 		return d, err
 	}
 	// The wrapping key is what leaves a module here, whether or not the token turns out good.
-	d.entryDraft = entryDraft{
-		operation: "admit-node", key: hsm.KeyWrapping, subject: m.ID,
-		detail: fmt.Sprintf("module %s %s, cluster %s, api %s", m.Serial, m.Module, m.ClusterAddr, m.APIAddr) + m.Labels.logSuffix(),
-	}
+	d.entryDraft = entryDraft{operation: "admit-node", key: hsm.KeyWrapping, subject: m.ID, detail: m.admissionDetail()}
 	info, _, err := State{tx}.Cluster()
 	if err != nil {
 		return d, err
@@ -178,6 +175,10 @@ func (a *Admit) decide(tx Tx, now account.Time) (d decision, err error) {
 		tx.Set([]byte(memberPrefix+m.ID), Encode(m))
 	}
 	return d, err
+}
+
+func (m Member) admissionDetail() string {
+	return fmt.Sprintf("module %s %s, cluster %s, api %s", m.Serial, m.Module, m.ClusterAddr, m.APIAddr) + m.Labels.logSuffix()
 }
 
 // joinEntries are the log entries for the keys that a node made before it became a member, and for its certificate.

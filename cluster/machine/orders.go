@@ -49,6 +49,9 @@ func (r *Roster) OrderText(cluster string, p *Proposal) (string, error) {
 	if !is || len(p.Act.kinds()) > 1 {
 		return "", errors.New("it is nothing that the safe does")
 	}
+	if err := p.Act.check(); err != nil { // it may have what the text doesn't show
+		return "", err
+	}
 	text, err := p.textToSign(State{mapReader{clusterRecord: Encode(Cluster{ID: cluster}), rosterRecord: Encode(r)}}, a)
 	if err != nil {
 		return "", fmt.Errorf("writing its text: %w", err)

@@ -102,6 +102,11 @@ func safeKeyURI(key []byte) *url.URL {
 	return &url.URL{Scheme: "ni", Path: "/sha-256;" + base64.RawURLEncoding.EncodeToString(sum[:])}
 }
 
+// NamesSafe reports whether a cluster's root names the safe with this key (PKIX DER).
+func NamesSafe(authority *x509.Certificate, key []byte) bool {
+	return len(authority.URIs) > 0 && authority.URIs[0].String() == safeKeyURI(key).String()
+}
+
 // authorityTemplate is the cluster's root. It names the safe, because it is the only thing that a node has from a person when it
 // joins.
 func authorityTemplate(clusterID string, safe []byte, now time.Time) *x509.Certificate {

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hiddeco/sshsig"
+
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
 )
@@ -158,6 +160,26 @@ const MaxSession = 12 * time.Hour
 // nothing: acts have signatures of their own.
 func SessionText(key [sha256.Size]byte, until time.Time) string {
 	return fmt.Sprintf("strongroom session v1\nkey: SHA-256 %x\nuntil: %s\n", key, until.UTC().Format(time.RFC3339))
+}
+
+// SessionSigner returns the SSH key that has signed a session, whoever has it. It is for a node that has no operators yet.
+func SessionSigner(session *x509.Certificate, now time.Time) ([]byte, error) {
+	if len(session.URIs) != 1 || session.URIs[0].Scheme != sessionScheme {
+		return nil, ErrNoSigner
+	}
+	raw, err := base64.RawURLEncoding.DecodeString(session.URIs[0].Opaque)
+	if err != nil {
+		return nil, ErrNoSigner
+	}
+	signature, err := sshsig.ParseSignature(raw)
+	if err != nil {
+		return nil, ErrNoSigner
+	}
+	signer := machine.Roster{Operators: []machine.Operator{{Key: signature.PublicKey.Marshal()}}}
+	if _, err := verifySessionSigner(&signer, session, sha256.Sum256(session.RawSubjectPublicKeyInfo), account.Time(now.UnixMilli())); err != nil {
+		return nil, err
+	}
+	return signer.Operators[0].Key, nil
 }
 
 // verifySessionSigner returns the name of the operator who has signed a session.

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/rand"
@@ -41,6 +42,10 @@ type FoundConfig struct {
 	Rand        io.Reader        // nil: crypto/rand.Reader
 
 	SafeLabel *machine.SafeLabel // nil: the cluster learns it in a ceremony
+
+	// Order is a signed machine.CreateCluster, or nil. With it, the cluster has this id.
+	Order     *machine.Proposal
+	ClusterID string
 }
 
 // clusterKeys are made at a cluster's birth, sealed and replicated.
@@ -66,7 +71,7 @@ func Found(ctx context.Context, c FoundConfig) (Identity, []byte, error) {
 	if _, err := io.ReadFull(random, id[:]); err != nil {
 		return Identity{}, nil, fmt.Errorf("drawing the cluster's id: %w", err)
 	}
-	clusterID := hex.EncodeToString(id[:])
+	clusterID := cmp.Or(c.ClusterID, hex.EncodeToString(id[:]))
 	keys := make([]hsm.SealedKey, len(clusterKeys))
 	for i, name := range clusterKeys {
 		var err error
@@ -111,9 +116,14 @@ func Found(ctx context.Context, c FoundConfig) (Identity, []byte, error) {
 			},
 			Roster: c.Roster,
 			Level:  &machine.Level{Number: machine.Known, Release: c.Version},
+			Order:  c.Order,
 		},
 	}
 	addFoundingLabels(command.Found, c.SafeLabel)
+	if c.Order != nil { // the module's firmware may have changed since operators signed
+		create := c.Order.Act.CreateCluster
+		command.Found.Member, command.Found.SafeLabel = create.Nodes[0].FirstMember(), create.SafeLabel()
+	}
 	return Identity{
 		ClusterID: clusterID, NodeID: c.NodeID, TrustDomain: c.TrustDomain,
 		Chain: PEM(leaf), Authority: PEM(rootDER),

@@ -209,7 +209,7 @@ func (r *JoinResponse) checkSignedBySafe(id, said string) error {
 	switch {
 	case said != "" && !strings.EqualFold(said, sum):
 		return fmt.Errorf("the cluster's safe has the key SHA-256 %s, and not %s", sum, said)
-	case said == "" && len(authority.URIs) > 0 && authority.URIs[0].String() != safeKeyURI(r.Safe).String():
+	case said == "" && len(authority.URIs) > 0 && !NamesSafe(authority, r.Safe):
 		return fmt.Errorf("the cluster has another safe than when it was created. If operators have approved the one with the key SHA-256 %s, "+
 			"run the command again with --safe-key %s", sum, sum)
 	case said == "" && len(authority.URIs) == 0 && r.Safe == nil:

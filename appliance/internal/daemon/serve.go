@@ -22,6 +22,7 @@ import (
 	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/appliance/internal/datadir"
 	"strongroom.internal/appliance/internal/module"
+	"strongroom.internal/appliance/internal/textfile"
 	"strongroom.internal/hsm"
 )
 
@@ -112,8 +113,14 @@ func (n *Node) newAPIServer() (*api.Server, error) {
 	if err != nil {
 		return nil, err
 	}
+	var approvalKey []byte
+	if path := n.config.Module.ApprovalKey; path != "" {
+		if approvalKey, err = textfile.ReadSSHKey(path); err != nil {
+			return nil, fmt.Errorf("module.approval_key: %w", err)
+		}
+	}
 	handler, err := api.New(api.Config{
-		Node: n.node, TrustDomain: n.Identity.TrustDomain, Log: n.log.Named("api"),
+		Node: n.node, TrustDomain: n.Identity.TrustDomain, ApprovalKey: string(approvalKey), Log: n.log.Named("api"),
 		MaxInFlight: n.config.Limits.RequestsInFlight, MaxWrong: n.config.Limits.WrongCodes,
 	})
 	if err != nil {

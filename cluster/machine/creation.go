@@ -1,0 +1,174 @@
+package machine
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/hsm"
+)
+
+// CreateCluster is what operators sign before a safe makes the keys of a new cluster. Found carries it out.
+type CreateCluster struct {
+	TrustDomain string        `cbor:"1,keyasint"`
+	Roster      Roster        `cbor:"2,keyasint"`
+	Safe        []byte        `cbor:"3,keyasint"` // its key, PKIX DER
+	SafeModule  string        `cbor:"4,keyasint"` // manufacturer, model and firmware
+	SafeKind    ModuleKind    `cbor:"5,keyasint"`
+	Nodes       []ApproveNode `cbor:"6,keyasint"`           // the first one makes the state
+	SafeSerial  string        `cbor:"7,keyasint,omitempty"` // of a TPM
+}
+
+// MaxFirstNodes bounds the nodes with which a cluster or an epoch begins. An engine takes no more members.
+const MaxFirstNodes = 7
+
+// FirstNodes returns the nodes with which the act begins a cluster or an epoch, if they were paired. The first one makes the state.
+func (p *Proposal) FirstNodes() []ApproveNode {
+	switch {
+	case p.Act.CreateCluster != nil:
+		return p.Act.CreateCluster.Nodes
+	case p.Act.BeginEpoch != nil:
+		return p.Act.BeginEpoch.Nodes
+	}
+	return nil
+}
+
+func (q *CreateCluster) textLines(State) ([]string, error) {
+	kind := "hardware"
+	if q.SafeKind != KindHardware {
+		kind = "software: it can be copied without going missing, and a ceremony's machine sees its keys"
+	}
+	lines := []string{"act: create-cluster", "trust domain: " + quoteASCII(q.TrustDomain)}
+	for _, o := range q.Roster.Operators {
+		lines = append(lines, fmt.Sprintf("operator: %s, key %s", quoteASCII(o.Name), o.Fingerprint()))
+	}
+	lines = append(lines, fmt.Sprintf("approvals: %d", q.Roster.Approvals),
+		fmt.Sprintf("safe: key SHA-256 %x", sha256.Sum256(q.Safe)), "safe module: "+quoteASCII(q.SafeModule), "safe kind: "+kind)
+	if q.SafeSerial != "" {
+		lines = append(lines, "safe serial: "+quoteASCII(q.SafeSerial))
+	}
+	return append(lines, describeFirstNodes(q.Nodes)...), nil
+}
+
+func (q *CreateCluster) check(string) error {
+	if !q.SafeKind.IsValid() {
+		return fmt.Errorf("a safe can't have the kind %q", q.SafeKind)
+	}
+	if slices.ContainsFunc(q.Nodes, func(n ApproveNode) bool { return n.Member.IsOnSafe(q.Safe, q.SafeSerial) }) {
+		return errors.New("a node has the module of the safe")
+	}
+	return checkFirstNodes(q.Nodes)
+}
+
+// SafeLabel is what the order says of the safe.
+func (q *CreateCluster) SafeLabel() *SafeLabel {
+	return &SafeLabel{Kind: q.SafeKind, EverInSoftware: q.SafeKind == KindSoftware, TPMSerial: q.SafeSerial}
+}
+
+func (q *CreateCluster) orderName(uint32) string { return "creation" }
+
+func (q *CreateCluster) changedRecord() string { return clusterRecord }
+
+// decide refuses it in a cluster that works.
+func (q *CreateCluster) decide(Tx, account.Time) (decision, error) {
+	return decision{entryDraft: entryDraft{operation: opFoundCluster}, outcome: account.Exists}, nil
+}
+
+// isAsOrdered reports whether enough operators have signed exactly the cluster that the command creates. So the first node can't
+// change the operators, the safe or a node's keys.
+func (f *Found) isAsOrdered() bool {
+	q := f.Order.Act.CreateCluster
+	return f.Roster != nil && bytes.Equal(Encode(f.Roster), Encode(q.Roster)) && q.Roster.Verify(f.Cluster.ID, f.Order) == nil &&
+		f.Cluster.TrustDomain == q.TrustDomain && bytes.Equal(f.Cluster.Safe, q.Safe) &&
+		bytes.Equal(Encode(f.SafeLabel), Encode(q.SafeLabel())) && bytes.Equal(Encode(f.Member), Encode(q.Nodes[0].FirstMember()))
+}
+
+// addOrder adds to the decision of a Found what its order says: the approval, and the other nodes.
+func (f *Found) addOrder(tx Tx, d *decision, now account.Time) {
+	q := f.Order.Act.CreateCluster
+	order := q.Roster.finishOrder(f.Cluster.ID, *f.Order, now)
+	d.moreEntries = append(d.moreEntries, entryDraft{operation: "set-operators", detail: q.Roster.String()}, entryDraft{
+		operation: "approve-act", subject: order.ID,
+		detail: fmt.Sprintf("act: create-cluster, text sha256 %x; approved by %q", sha256.Sum256([]byte(order.Text)), order.Yes),
+	})
+	d.moreEntries = append(d.moreEntries, laterNodeEntries(q.Nodes, q.TrustDomain)...)
+	writeCluster := d.write
+	d.write = func() {
+		writeCluster()
+		writeLaterNodes(tx, q.Nodes, []uint32{1})
+		tx.Set([]byte(orderPrefix+q.orderName(0)), Encode(order))
+		tx.Set([]byte(proposalPrefix+order.ID), Encode(order))
+	}
+}
+
+// finishOrder returns an order as a proposal that is done. It believes nothing that the signatures don't cover.
+func (r *Roster) finishOrder(cluster string, p Proposal, now account.Time) Proposal {
+	p.Text, _ = r.OrderText(cluster, &p) // Verify has written it before
+	p.Needed, p.Outcome, p.Ended, p.Yes, p.No = r.Approvals, account.Done.String(), now, nil, nil
+	for _, o := range r.Operators {
+		if o.Signed(ActNamespace, p.Text, p.Signatures[o.Name]) == nil {
+			p.Yes = append(p.Yes, o.Name)
+		}
+	}
+	return p
+}
+
+// FirstMember is the node as the state stores it if it has made that state.
+func (a *ApproveNode) FirstMember() Member {
+	m := a.LabelledMember()
+	m.Joined = true
+	return m
+}
+
+// describeFirstNodes returns the lines of a text about the nodes with which a cluster or an epoch begins.
+func describeFirstNodes(nodes []ApproveNode) (lines []string) {
+	for _, n := range nodes {
+		lines = append(lines, n.nodeLines()...)
+	}
+	return lines
+}
+
+// checkFirstNodes refuses a list in which a node is twice, or is more than a request to join.
+func checkFirstNodes(nodes []ApproveNode) error {
+	if len(nodes) == 0 || len(nodes) > MaxFirstNodes {
+		return fmt.Errorf("a cluster begins with 1 to %d nodes, not %d", MaxFirstNodes, len(nodes))
+	}
+	var members []Member
+	for i, n := range nodes {
+		m := n.Member
+		if err := n.check(""); err != nil {
+			return err
+		}
+		if m.Joined || m.Retired || m.Moves > 0 || len(m.Names) > 0 {
+			return fmt.Errorf("node %q is not new", m.ID)
+		}
+		if slices.ContainsFunc(nodes[:i], func(other ApproveNode) bool {
+			return other.Member.ID == m.ID || bytes.Equal(other.Member.IdentityKey, m.IdentityKey)
+		}) {
+			return fmt.Errorf("the id or the key of node %q is there twice", m.ID)
+		}
+		members = append(members, m)
+	}
+	return CheckDistinctTPMs(members)
+}
+
+// laterNodeEntries are the log entries of all nodes but the first. They are those of an Admit.
+func laterNodeEntries(nodes []ApproveNode, trustDomain string) (entries []entryDraft) {
+	for _, n := range nodes[1:] {
+		m := n.LabelledMember()
+		entries = append(entries, entryDraft{operation: "admit-node", key: hsm.KeyWrapping, subject: m.ID, detail: m.admissionDetail()})
+		entries = append(entries, m.joinEntries(trustDomain)...)
+	}
+	return entries
+}
+
+// writeLaterNodes makes all nodes but the first members, as an Admit does. The leader adds them to Raft when they run.
+func writeLaterNodes(tx Tx, nodes []ApproveNode, versions []uint32) {
+	for _, n := range nodes[1:] {
+		tx.Set([]byte(memberPrefix+n.Member.ID), Encode(n.LabelledMember()))
+		tx.Set([]byte(heldPrefix+n.Member.ID), Encode(HoldKeys{Node: n.Member.ID, Versions: versions}))
+	}
+}
