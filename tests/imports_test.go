@@ -161,12 +161,12 @@ func TestImportsPointInward(t *testing.T) {
 // jobs are the packages of appliance/internal. Each imports only those before it.
 var jobs = []string{
 	"release", "textfile", "certfile", "httpserver", "config", "console", "term", "workbook", "bulk", "datadir", "module",
-	"backups", "safe", "daemon", "bootstrap",
+	"backups", "safe", "daemon", "pairing", "bootstrap",
 	"connect/report", "connect/approval", "connect/directory", "connect/mail", "connect/oidc", "connect/portal/texts",
 	"connect/portal/push", "connect/portal/deviceapp/generate", "connect/portal/deviceapp", "connect/portal/guard", "connect/portal",
 	"connect/portal/helpdesk", "connect/sms", "connect/privacyidea", "connect/pam",
 	"connect/dirsync", "connect",
-	"invitation", "linking", "setup", "connectsetup", "cli", "frontdoor",
+	"invitation", "linking", "setup", "provision", "connectsetup", "cli", "frontdoor",
 }
 
 const (

@@ -23,19 +23,24 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// chain is a backup after the earlier ones that it follows.
-type chain struct {
+// Chain is a backup after the earlier ones that it follows.
+type Chain struct {
 	in    store
 	Paths []string
 	about []backup.About
 }
 
 // Newest describes the last backup of the chain.
-func (c *chain) Newest() backup.About { return c.about[len(c.about)-1] }
+func (c *Chain) Newest() backup.About { return c.about[len(c.about)-1] }
+
+// Open opens the file with this index in Paths. It stays encrypted.
+func (c *Chain) Open(ctx context.Context, index int) (io.ReadCloser, error) {
+	return c.in.open(ctx, c.Paths[index])
+}
 
 // Find reads files. A folder or a bucket stands for the newest backup that a schedule has made there, with the earlier ones
 // that it follows.
-func Find(ctx context.Context, c *config.Backup, named []string) (*chain, error) {
+func Find(ctx context.Context, c *config.Backup, named []string) (*Chain, error) {
 	info, err := os.Stat(named[0])
 	if !strings.HasPrefix(named[0], s3Scheme) && (err != nil || !info.IsDir()) {
 		return readChain(ctx, folder(""), named)
@@ -59,8 +64,8 @@ func Find(ctx context.Context, c *config.Backup, named []string) (*chain, error)
 }
 
 // readChain puts backups in the order in which they were made, and checks that none is missing.
-func readChain(ctx context.Context, in store, paths []string) (*chain, error) {
-	c := &chain{in: in}
+func readChain(ctx context.Context, in store, paths []string) (*Chain, error) {
+	c := &Chain{in: in}
 	for _, path := range paths {
 		a, err := readDescription(ctx, in, path)
 		if err != nil {
@@ -97,13 +102,13 @@ func isMadeBefore(a, b *backup.About) bool {
 }
 
 // Read decrypts them for fn, which also gets the rest of the configuration. The module must have the keys of the cluster.
-func (c *chain) Read(
+func (c *Chain) Read(
 	ctx context.Context, pool *hsm.Pool, cfg cluster.Config, say func(string, ...any), fn func(cluster.Config, []cluster.BackupFile) error,
 ) error {
 	key := func(message []byte) ([]byte, error) { return pool.BackupKey(ctx, message) }
 	files := make([]cluster.BackupFile, len(c.Paths))
 	for i, path := range c.Paths {
-		f, err := c.in.open(ctx, path)
+		f, err := c.Open(ctx, i)
 		if err != nil {
 			return err
 		}

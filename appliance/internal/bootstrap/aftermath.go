@@ -7,6 +7,14 @@ import (
 	"strongroom.internal/cluster/account"
 )
 
+// SayRestoreEffects ends a restore.
+func SayRestoreEffects(say func(string, ...any), e account.Epoch) {
+	say("what people will notice:")
+	for _, line := range describeRestoreEffects(e, time.Now()) {
+		say("- %s", line)
+	}
+}
+
 // describeRestoreEffects says what people notice in a new epoch, and until when. account.State.Enter has the rules.
 func describeRestoreEffects(e account.Epoch, now time.Time) []string {
 	works := func(period uint16) string {

@@ -1,16 +1,24 @@
-// Package bootstrap has the three ways in which a node enters a cluster: Init creates one, Join joins one, and Restore goes on
-// after a disaster. Each can be run again after an interruption.
+// Package bootstrap has the ways in which a node enters a cluster. With Pair, an operator does it from their own machine. Init, Join
+// and Restore do it on the node: they create a cluster, join one, and go on after a disaster. Each can be run again after an
+// interruption.
 package bootstrap
 
 import (
+	"errors"
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/datadir"
+	"strongroom.internal/appliance/internal/pairing"
 	"strongroom.internal/appliance/internal/textfile"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
 )
 
-// Membership is what Init, Join and Restore say at the end.
+// Membership is what each of them says at the end.
 type Membership struct {
 	ClusterID   string `json:"cluster_id"`
 	Node        string `json:"node"`
@@ -19,11 +27,30 @@ type Membership struct {
 	Authority   string `json:"authority"`          // the file that clients need to know the cluster
 }
 
-// ParseOperators reads the public keys that flags NAME=FILE name. With 0 approvals, two are needed, or one if there is one
+func newMembership(cfg *config.Config, id *node.Identity) *Membership {
+	return &Membership{
+		ClusterID: id.ClusterID, Node: id.NodeID, TrustDomain: id.TrustDomain, Authority: filepath.Join(cfg.Node.DataDir, datadir.AuthorityFile),
+	}
+}
+
+// ParseOperators reads the public keys that flags name: NAME=FILE, or an operator's code. With 0 approvals, two are needed, or one if there is one
 // operator.
 func ParseOperators(flags []string, approvals int) (*wire.Roster, error) {
 	r := &wire.Roster{Approvals: approvals}
 	for _, f := range flags {
+		if pairing.HasCode(f) {
+			codes, err := pairing.ParseCodes(f)
+			if err == nil && len(codes.Nodes)+len(codes.Clusters) > 0 {
+				err = errors.New("this code isn't that of an operator")
+			}
+			if err != nil {
+				return nil, fmt.Errorf("--operator: %w", err)
+			}
+			for _, code := range codes.Operators {
+				r.Operators = append(r.Operators, wire.Operator{Name: code.Name, Key: machine.Operator{Key: code.Key}.PublicKey()})
+			}
+			continue
+		}
 		name, path, ok := strings.Cut(f, "=")
 		if !ok {
 			return nil, fmt.Errorf("--operator %s: must be NAME=FILE, with an SSH public key", f)

@@ -19,6 +19,7 @@ import (
 	"strongroom.internal/appliance/internal/module"
 	"strongroom.internal/appliance/internal/term"
 	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/failpoint"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
@@ -70,8 +71,28 @@ func Join(
 	hash := machine.JoinHash(api.JoinMember(&r), r.TransportKey)
 	progress("waiting until operators let this node in. One of them runs `strongroom node admit %s`", path)
 	progress("the text that they sign must say\n  keys: SHA-256 %x", hash)
+	answer, err := j.askToJoin(ctx, r, o)
+	if errors.Is(err, client.ErrUnavailable) {
+		return nil, term.WithExit(term.ExitFailure, fmt.Errorf("%w; --peer must be the API address of a node that is ready", err))
+	}
+	if err != nil {
+		return nil, err
+	}
+	id, err := j.finishJoin(ctx, j.receivingModule(&r), answer, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := durable.Remove(path); err != nil {
+		return nil, fmt.Errorf("ending join: %w", err)
+	}
+	progress("done; %s", datadir.HowToStart(cfg))
+	return newMembership(cfg, id), nil
+}
+
+// askToJoin returns when operators have approved the request, and the safe has wrapped the keys for it.
+func (j joiner) askToJoin(ctx context.Context, r wire.JoinRequest, o JoinOptions) (*wire.Admission, error) {
 	sayCeremony := sync.OnceFunc(func() {
-		progress("operators have approved this node. Now run `strongroom ceremony` where the safe is")
+		j.progress("operators have approved this node. Now run `strongroom ceremony` where the safe is")
 	})
 	answer, err := client.Join(ctx, o.Peers, o.Authority, r, func(p *client.Problem) {
 		if p.Named("no-keys") {
@@ -79,39 +100,36 @@ func Join(
 		}
 	})
 	if problem := (*client.Problem)(nil); errors.As(err, &problem) && problem.Named("exists") {
-		return nil, fmt.Errorf("joining: there was a node %s, and an id is never used twice. Choose another node.id", cfg.Node.ID)
-	}
-	if errors.Is(err, client.ErrUnavailable) {
-		return nil, term.WithExit(term.ExitFailure, fmt.Errorf("joining: %w; --peer must be the API address of a node that is ready", err))
+		return nil, fmt.Errorf("joining: there was a node %s, and an id is never used twice. Choose another node.id", j.cfg.Node.ID)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("joining: %w", err)
 	}
-	progress("taking in the wrapping key")
+	return answer, nil
+}
+
+// receivingModule returns the module as it takes in what the safe has wrapped for a request.
+func (j joiner) receivingModule(r *wire.JoinRequest) node.Module {
+	if r.BootProof != nil {
+		return j.newAttestedModule(r.BootProof)
+	}
+	return j.pool
+}
+
+// finishJoin takes the keys in, and writes the node's identity.
+func (j joiner) finishJoin(ctx context.Context, own node.Module, answer *wire.Admission, o JoinOptions) (*node.Identity, error) {
+	j.progress("taking in the wrapping key")
 	joined := api.JoinResponse(answer)
 	joined.Authority = o.Authority // the node that answers may lie
-	var own node.Module = pool
-	if r.BootProof != nil {
-		own = j.newAttestedModule(r.BootProof)
-	}
 	id, err := node.FinishJoin(ctx, own, joined, o.SafeKey)
 	if err != nil {
 		return nil, err
 	}
-	if id.NodeID != cfg.Node.ID {
-		return nil, fmt.Errorf("joining: the cluster's certificate is for node %s, not %s", id.NodeID,
-			cfg.Node.ID)
+	failpoint.Hit("join-took-keys")
+	if id.NodeID != j.cfg.Node.ID {
+		return nil, fmt.Errorf("joining: the cluster's certificate is for node %s, not %s", id.NodeID, j.cfg.Node.ID)
 	}
-	if err := (&datadir.Identity{Identity: id}).Write(dir); err != nil {
-		return nil, err
-	}
-	if err := durable.Remove(path); err != nil {
-		return nil, fmt.Errorf("ending join: %w", err)
-	}
-	progress("done; %s", datadir.HowToStart(cfg))
-	return &Membership{
-		ClusterID: id.ClusterID, Node: id.NodeID, TrustDomain: id.TrustDomain, Authority: filepath.Join(dir, datadir.AuthorityFile),
-	}, nil
+	return &id, (&datadir.Identity{Identity: id}).Write(j.cfg.Node.DataDir)
 }
 
 // joiner creates a node's request to join.

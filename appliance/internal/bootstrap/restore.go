@@ -1,15 +1,12 @@
 package bootstrap
 
 import (
-	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,8 +22,6 @@ import (
 	"strongroom.internal/appliance/internal/textfile"
 	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/account"
-	"strongroom.internal/cluster/audit"
-	"strongroom.internal/cluster/backup"
 	"strongroom.internal/cluster/durable"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
@@ -65,27 +60,14 @@ func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, e
 	if _, err := datadir.ReadRecord(dir, datadir.EpochFile, &e); err != nil {
 		return nil, err
 	}
-	engine := cluster.Config{
-		NodeID: o.cfg.Node.ID, DataDir: filepath.Join(dir, datadir.ClusterDir), Advertise: o.cfg.ClusterAddress(), Machine: n.Machine,
-		OnFatal: func(err error) {
-			o.Say("%v. If the disk is full, make room in %s, and run this command again", err, dir)
-			os.Exit(term.ExitFailure)
-		},
-	}
+	engine := newRestoreEngine(o.cfg, n, o.Say)
 	if e.Identity == nil {
 		if err := o.approveAndPrepareDisk(ctx, &e, engine); err != nil {
 			return nil, err
 		}
 	}
-	if err := cluster.GoOnAlone(engine); err != nil {
-		return nil, err
-	}
-	n.Identity = &datadir.Identity{Identity: *e.Identity, Started: true}
-	if err := n.Identity.Write(dir); err != nil {
-		return nil, err
-	}
 	o.Say("beginning the epoch")
-	if err := n.BeginEpoch(ctx, e.Order); err != nil {
+	if err := beginEpoch(ctx, n, engine, &e); err != nil {
 		return nil, err
 	}
 	for _, name := range []string{datadir.EpochText, datadir.JoinFile, datadir.EpochFile} {
@@ -102,13 +84,8 @@ func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, e
 		o.Say("set \"epoch\": %d in the safe's %s, unless it has that or a higher number. Otherwise, a later restore of an older "+
 			"backup gets this epoch again, and codes that were sent in it could work twice", epoch.Number, safe.RosterFile)
 	}
-	o.Say("what people will notice:")
-	for _, line := range describeRestoreEffects(epoch, time.Now()) {
-		o.Say("- %s", line)
-	}
-	return &Membership{
-		ClusterID: n.Identity.ClusterID, Node: n.Identity.NodeID, TrustDomain: n.Identity.TrustDomain, Authority: filepath.Join(dir, datadir.AuthorityFile),
-	}, nil
+	SayRestoreEffects(o.Say, epoch)
+	return newMembership(o.cfg, &n.Identity.Identity), nil
 }
 
 // approveAndPrepareDisk has operators approve, and makes the disk ready.
@@ -149,8 +126,7 @@ func (o *Restore) approveAndPrepareDisk(ctx context.Context, e *datadir.EpochRec
 	return e.Write(dir)
 }
 
-// sourceFromBackup describes the backup from which a node with an empty disk continues. The safe says who the operators are:
-// one who was removed after the backup was made must not come back with it.
+// sourceFromBackup describes the backup from which a node with an empty disk continues.
 func (o *Restore) sourceFromBackup(ctx context.Context) (*restoreSource, error) {
 	if o.Safe.Path == "" {
 		return nil, term.WithExit(term.ExitUsage, errors.New("--safe is missing: a new node gets the keys of the cluster from the safe"))
@@ -159,35 +135,21 @@ func (o *Restore) sourceFromBackup(ctx context.Context) (*restoreSource, error) 
 	if err != nil {
 		return nil, err
 	}
-	known, err := o.Safe.ReadRoster()
+	a := files.Newest()
+	roster, err := ReadRestoreRoster(o.Safe, a)
 	if err != nil {
 		return nil, err
-	}
-	a := files.Newest()
-	if known == nil || known.ClusterID != a.Cluster {
-		return nil, fmt.Errorf("the safe doesn't know the operators of the cluster %s: put the right %s next to %s",
-			a.Cluster, safe.RosterFile, o.Safe.Path)
 	}
 	if _, err := o.Safe.CheckApartFromNode(ctx, o.pool); err != nil {
 		return nil, err
 	}
-	roster, err := api.Roster(&known.Roster)
-	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", safe.RosterFile, err)
-	}
-	roster.Number = known.Number
-	o.Say("the newest operators that the safe knows are: %s. If others have taken their place since the backup, change the "+
-		"operators again after the restore", roster)
-	o.Say("the backup says that its state has the SHA-256 %x, and was signed by %s. Compare that with what `strongroom backup verify` has "+
-		"said on another node than the one that made the backup", a.State, cmp.Or(strings.Join(a.Signers, ", "), "nodes that it doesn't name"))
 	r, err := joiner{cfg: o.cfg, pool: o.pool, progress: o.Say}.loadOrCreateRequest(ctx, filepath.Join(o.cfg.Node.DataDir, datadir.JoinFile))
 	if err != nil {
 		return nil, err
 	}
-	return &restoreSource{a.Cluster, *roster, machine.BeginEpoch{
-		Number: machine.NextEpoch(account.Epoch{Number: a.Epoch}), Entry: a.Entry, Tree: a.Tree, Size: a.Size, Root: [32]byte(a.Root),
-		State: [32]byte(a.State), Member: api.JoinMember(&r), Transport: r.TransportKey,
-	}}, nil
+	act := NewEpochFromBackup(a)
+	act.Member, act.Transport = api.JoinMember(&r), r.TransportKey
+	return &restoreSource{a.Cluster, *roster, act}, nil
 }
 
 // sourceFromOwnDisk describes the disk of the only node that is left.
@@ -229,22 +191,14 @@ func (o *Restore) sourceFromOwnDisk(context.Context) (from *restoreSource, err e
 	return from, err
 }
 
-// approvalPeriod is for how long operators can approve.
-const approvalPeriod = 7 * 24 * time.Hour
-
 // loadOrCreateOrder returns the order that operators are reading. If the source or the operators have changed, it makes a new one.
 func (o *Restore) loadOrCreateOrder(e *datadir.EpochRecord, from *restoreSource) (*machine.Proposal, error) {
 	now := account.Time(time.Now().UnixMilli())
 	if o.Checkpoint != "" {
-		raw, err := textfile.ReadPublic(o.Checkpoint, textfile.Small)
-		if err != nil {
-			return nil, fmt.Errorf("reading the newest checkpoint: %w", err)
+		var err error
+		if from.act.Known, err = ReadCheckpoint(o.Checkpoint); err != nil {
+			return nil, err
 		}
-		text, _, _ := strings.Cut(string(raw), "\n\n")
-		if _, _, _, err := audit.ParseCheckpointText(text + "\n"); err != nil {
-			return nil, fmt.Errorf("reading the newest checkpoint: %s has %w", o.Checkpoint, err)
-		}
-		from.act.Known = text + "\n"
 	}
 	var p machine.Proposal
 	reserved := false
@@ -270,10 +224,7 @@ func (o *Restore) loadOrCreateOrder(e *datadir.EpochRecord, from *restoreSource)
 		}
 	}
 	from.act.Off = now
-	p = machine.Proposal{
-		ID: strings.ToLower(rand.Text()[:16]), Opened: now, Until: now + account.Time(approvalPeriod.Milliseconds()),
-		Act: machine.Command{BeginEpoch: &from.act}, Roster: from.roster.Number, Needed: from.roster.Approvals,
-	}
+	p = NewProposal(machine.Command{BeginEpoch: &from.act}, &from.roster, now)
 	*e = datadir.EpochRecord{Format: 1, Cluster: from.cluster, Order: machine.Encode(p)}
 	return &p, e.Write(o.cfg.Node.DataDir)
 }
@@ -318,35 +269,8 @@ func (o *Restore) rebuildFromBackup(ctx context.Context, from *restoreSource, en
 	if err != nil {
 		return nil, err
 	}
-	o.Say("reading the backup")
-	versions, err := module.WrappingVersions(ctx, o.pool)
-	if err != nil {
-		return nil, err
-	}
-	var disk *cluster.Disk
-	err = files.Read(ctx, o.pool, engine, o.Say, func(cfg cluster.Config, files []cluster.BackupFile) (err error) {
-		disk, err = cluster.Restore(cfg, files, func(r cluster.Reader) (map[string][]byte, error) {
-			s := machine.State{Reader: r}
-			if err := o.updateSafeRoster(s); err != nil {
-				return nil, err
-			}
-			return s.Revised(&from.roster, versions)
-		})
-		return err
-	})
-	if errors.Is(err, backup.ErrKey) {
-		err = fmt.Errorf("%w. If the backup is right, the keys on this token came from the safe of another cluster: initialise the token "+
-			"again, and run this command with the right safe", err)
-	}
-	if err != nil {
-		return nil, err
-	}
-	var id node.Identity
-	err = disk.View(func(r cluster.Reader) (err error) {
-		id, err = node.Restored(ctx, o.pool, machine.State{Reader: r}, from.act.Member)
-		return err
-	})
-	return &id, errors.Join(err, disk.Close())
+	r := rebuild{pool: o.pool, files: files, roster: &from.roster, member: from.act.Member, checkState: o.updateSafeRoster, progress: o.Say}
+	return r.writeDisk(ctx, engine)
 }
 
 // updateSafeRoster tells the safe of changes of the operators that the backup has, if there was no ceremony since. Then the present
@@ -356,7 +280,11 @@ func (o *Restore) updateSafeRoster(s machine.State) error {
 	if err != nil {
 		return err
 	}
-	if changed, err := known.CatchUp(s); err != nil || !changed {
+	changes, err := safe.ListRosterChanges(s, known.Number)
+	if err != nil || changes == nil {
+		return err
+	}
+	if err := known.CatchUp(changes); err != nil {
 		return err
 	}
 	if err := o.Safe.KeepRoster(known); err != nil {

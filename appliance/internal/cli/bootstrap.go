@@ -21,7 +21,9 @@ func newInitCommand(t *term.Terminal, version string) *cobra.Command {
 	c := withNodeConfig(t, &cobra.Command{
 		Use:   "init --safe FILE --trust-domain DOMAIN --operator NAME=FILE...",
 		Short: "Create a new cluster on this node",
-		Long: `Makes the wrapping key of the cluster in the safe, and the other keys in the module of this node. Starts the key-usage
+		Long: `This needs the safe and the node's module in one machine. With one TPM in each machine, use strongroom cluster create.
+
+Makes the wrapping key of the cluster in the safe, and the other keys in the module of this node. Starts the key-usage
 log. The safe is a token apart from all nodes. Only it can pass the wrapping key on, so you need it again for each node that
 joins. The command reads the PIN of its security officer from the terminal without echo, or from stdin.
 
@@ -39,14 +41,15 @@ it continues. Then start the node with strongroom serve.`,
 		return m, errors.Join(err, o.Safe.Close())
 	})
 	addSafeFlag(c, &o.Safe.Path)
-	c.Flags().StringVar(&o.TrustDomain, "trust-domain", "",
-		"Name of the cluster in every certificate, such as strongroom.example; it can't be changed")
+	c.Flags().StringVar(&o.TrustDomain, "trust-domain", "", trustDomainHelp)
 	c.Flags().StringArrayVar(&o.Operators, "operator", nil, operatorsHelp)
 	c.Flags().IntVar(&o.Approvals, "approvals", 0, "How many must approve what gives power (default 2, or 1 if there is one)")
 	_ = c.MarkFlagRequired("trust-domain")
 	_ = c.MarkFlagRequired("operator")
 	return c
 }
+
+const safeKeyHelp = "SHA-256 of the safe's key, in hex; only if the cluster has another safe than when it was created"
 
 func newJoinCommand(t *term.Terminal) *cobra.Command {
 	var authority, safeKey, certificate string
@@ -86,10 +89,8 @@ When this node has joined, start it with strongroom serve. It gets a vote when i
 	})
 	c.Flags().StringSliceVar(&peers, "peer", nil, "API address of a node of the cluster; can be repeated")
 	c.Flags().StringVar(&authority, "authority", "", "File authority.pem of the cluster")
-	c.Flags().StringVar(&safeKey, "safe-key", "",
-		"SHA-256 of the safe's key, in hex; only if the cluster has another safe than when it was created")
-	c.Flags().StringVar(&certificate, "tpm-certificate", "",
-		"File with the certificate of the TPM's endorsement key, PEM or DER; only if the TPM doesn't hold it")
+	c.Flags().StringVar(&safeKey, "safe-key", "", safeKeyHelp)
+	c.Flags().StringVar(&certificate, "tpm-certificate", "", tpmCertificateHelp)
 	c.Flags().Var(newDurationFlag(&timeout, 24*time.Hour), "timeout", "Time to wait for the approval")
 	_ = c.MarkFlagRequired("peer")
 	_ = c.MarkFlagRequired("authority")
@@ -103,7 +104,8 @@ func newRestoreCommand(t *term.Terminal) *cobra.Command {
 		Short: "Go on after a disaster, from a backup or with the last node",
 		Long: `Do this only when most nodes are lost for good. Switch all others off first, and never start them again.
 
-With backups: run it on a new node with an initialised token. If the backup was made with --after, name the earlier ones too.
+With backups: prefer strongroom cluster restore, which needs no safe at the node. Otherwise, run this command on a new node
+with an initialised token. If the backup was made with --after, name the earlier ones too.
 Without backups: run it on the last node that is left. The cluster then goes on with the disk of this node, and you need no safe.
 Give --safe all the same if you have its folder: operators.json there counts the restores.
 
@@ -122,9 +124,8 @@ Afterwards, start the node with strongroom serve, or with strongroom setup if yo
 		return m, errors.Join(err, o.Safe.Close())
 	})
 	f := c.Flags()
-	f.StringVar(&o.Safe.Path, "safe", "", "Configuration of the safe: a TOML file with the table [module]. The last node uses only the operators.json beside it")
+	f.Var(safeFlag{&o.Safe.Path}, "safe", safeHelp+". The last node uses only its operators.json")
 	f.StringArrayVar(&o.Approvals, "approval", nil, "File with the signature of an operator; once for each")
-	f.StringVar(&o.Checkpoint, "checkpoint", "",
-		"File with the newest checkpoint of the key-usage log that an auditor or a witness has: it shows how much is lost")
+	f.StringVar(&o.Checkpoint, "checkpoint", "", checkpointHelp)
 	return c
 }

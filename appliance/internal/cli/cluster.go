@@ -17,43 +17,44 @@ import (
 )
 
 func newClusterCommand(o *connection) *cobra.Command {
-	return o.addConnectionFlags(newCommandGroup("cluster", "Show the state of the cluster", "", &cobra.Command{
-		Use:   "status",
-		Short: "Show the nodes, and what needs an operator",
-		Long: `Asks each node about itself, so it also shows what the nodes don't agree on. Then lists what needs an operator, the worst
+	return o.addConnectionFlags(newCommandGroup("cluster", "Create a cluster, connect to it, and show its state", "",
+		newClusterCreateCommand(o), newClusterConnectCommand(o), newClusterCodeCommand(o), newClusterRestoreCommand(o), &cobra.Command{
+			Use:   "status",
+			Short: "Show the nodes, and what needs an operator",
+			Long: `Asks each node about itself, so it also shows what the nodes don't agree on. Then lists what needs an operator, the worst
 first, with what to do. With --output json, the field troubles has that list.
 
 Exit code 1: no node answers. Exit code 3: the cluster has no quorum, and nothing can be verified.`,
-		Example: "  strongroom cluster status",
-		RunE: func(c *cobra.Command, _ []string) error {
-			in, err := o.newInspector()
-			if err != nil {
-				return err
-			}
-			defer in.close()
-			ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
-			defer cancel()
-			s, err := in.fetchClusterStatus(ctx)
-			if err != nil {
-				return err
-			}
-			troubles := s.Troubles
-			if o.Format != "json" {
-				s.Troubles = nil // they are too wide for a table
-			}
-			if err := o.Print(s); err != nil {
-				return err
-			}
-			for _, t := range abridgeTroubles(troubles) {
-				o.Say("%s: %s", t.Severity, strings.TrimSuffix(t.Text+". "+t.Fix, ". "))
-			}
-			if !s.Quorum {
-				err := errors.New("no quorum: too few nodes are up, and nothing can be verified")
-				return term.WithExit(term.ExitNoQuorum, err)
-			}
-			return nil
-		},
-	}, newAcknowledgeSoftwareCommand(o)))
+			Example: "  strongroom cluster status",
+			RunE: func(c *cobra.Command, _ []string) error {
+				in, err := o.newInspector()
+				if err != nil {
+					return err
+				}
+				defer in.close()
+				ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
+				defer cancel()
+				s, err := in.fetchClusterStatus(ctx)
+				if err != nil {
+					return err
+				}
+				troubles := s.Troubles
+				if o.Format != "json" {
+					s.Troubles = nil // they are too wide for a table
+				}
+				if err := o.Print(s); err != nil {
+					return err
+				}
+				for _, t := range abridgeTroubles(troubles) {
+					o.Say("%s: %s", t.Severity, strings.TrimSuffix(t.Text+". "+t.Fix, ". "))
+				}
+				if !s.Quorum {
+					err := errors.New("no quorum: too few nodes are up, and nothing can be verified")
+					return term.WithExit(term.ExitNoQuorum, err)
+				}
+				return nil
+			},
+		}, newAcknowledgeSoftwareCommand(o)))
 }
 
 // clusterStatus is the cluster, with the answers of all nodes.

@@ -123,15 +123,11 @@ func (o *connection) readClientConfigFile() (connect.ClientConfig, error) {
 
 // findClientConfigFile returns "" when there is no file and none was named.
 func (o *connection) findClientConfigFile() string {
-	if o.configPath != "" {
-		return o.configPath
-	}
-	dir, err := os.UserConfigDir()
+	path, err := o.chooseClientConfigPath()
 	if err != nil {
 		return ""
 	}
-	path := filepath.Join(dir, "strongroom", "client.toml")
-	if _, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(path); o.configPath == "" && errors.Is(err, fs.ErrNotExist) {
 		return ""
 	}
 	return path
@@ -212,6 +208,9 @@ func (o *connection) runRequest(ask func(request) (answer any, err error)) func(
 		}
 		if p, is := answer.(*wire.Proposal); is && p.State == "done" && strings.Contains(p.Text, "\nact: set-operators\n") {
 			o.Say("now run `strongroom ceremony`: until then, the safe believes the former operators")
+		}
+		if p, is := answer.(*wire.Proposal); is && p.State == "done" && strings.Contains(p.Text, "\nact: admit-node\n") {
+			o.Say("now run `strongroom ceremony` where the safe is")
 		}
 		switch answer := answer.(type) {
 		case nil:

@@ -11,6 +11,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/safe"
+	"strongroom.internal/appliance/internal/setup"
 	"strongroom.internal/appliance/internal/term"
 	"strongroom.internal/cluster/machine"
 )
@@ -95,19 +96,25 @@ func expectedRetirementLines(version string, lose uint32) []string {
 
 func newKeyCopyCommand(t *term.Terminal) *cobra.Command {
 	s, second := &safe.Safe{Terminal: t}, &safe.Safe{Terminal: t}
+	var newSafe setup.NewSafe
 	c := &cobra.Command{
 		Use:   "copy --safe FILE --to FILE",
 		Short: "Copy the wrapping keys to a second safe",
 		Long: `Attach both safes. Copy again after each new version of the wrapping key: only the versions that the second safe lacks are
-added. Both safes must be guarded alike.
+added. Both safes must be guarded alike. If --to names a new folder, the command makes the second safe there, of either kind.
 
 The nodes take keys only from the safe that operators have approved. To go on with the second one, run strongroom key rotate with it.
 
 In a cluster of an earlier release, the token of each node is a safe. Copy the keys to a real one.`,
 		Example: "  strongroom key copy --safe safe.toml --to second.toml",
 		RunE: func(c *cobra.Command, _ []string) (err error) {
-			defer func() { err = errors.Join(err, s.Close()) }()
+			defer func() { err = errors.Join(err, s.Close(), second.Close()) }()
 			if err := s.Open(c.Context()); err != nil {
+				return err
+			}
+			newSafe.ModuleKind, newSafe.ApprovalKey = s.Info().Kind, s.PrivateApprovalKeyPath()
+			err = setup.WithSafe(c.Context(), second, newSafe, func() error { return s.CheckApartFromSafe(c.Context(), second) })
+			if err != nil {
 				return err
 			}
 			if err := s.CopyKeysAndRoster(c.Context(), second); err != nil {
@@ -118,7 +125,8 @@ In a cluster of an earlier release, the token of each node is a safe. Copy the k
 		},
 	}
 	addSafeFlag(c, &s.Path)
-	c.Flags().StringVar(&second.Path, "to", "", "Configuration of the second safe")
+	c.Flags().Var(safeFlag{&second.Path}, "to", "Folder or configuration of the second safe")
+	addNewSafeFlags(c, "to", &newSafe)
 	_ = c.MarkFlagFilename("to", "toml")
 	_ = c.MarkFlagRequired("to")
 	return c

@@ -42,6 +42,9 @@ tested, and not measured. The report has no secrets, but it has the module's ser
 		RunE: func(c *cobra.Command, _ []string) error {
 			t.Warn(config.Warnings(path)...)
 			cfg, err := config.LoadSafe(path)
+			if err == nil && cfg.SoftwareState != "" {
+				err = usageError(c, errors.New("--config names a safe in software, which can't be a node: give it as --safe"))
+			}
 			if err == nil {
 				err = t.ConfirmPIN(cfg.PINWarning())
 			}
@@ -50,6 +53,7 @@ tested, and not measured. The report has no secrets, but it has the module's ser
 			}
 			var safes *pkcs11.Report
 			if s.Path != "" {
+				defer s.Close()
 				if err := s.CheckApartBeforeTrials(c.Context(), path); err != nil {
 					return err
 				}
@@ -73,7 +77,7 @@ tested, and not measured. The report has no secrets, but it has the module's ser
 		},
 	}
 	addConfigFlag(c, &path)
-	c.Flags().StringVar(&s.Path, "safe", "", "Configuration of the safe, to try it too: a TOML file with the table [module]")
+	c.Flags().Var(safeFlag{&s.Path}, "safe", safeHelp+"; to try it too")
 	_ = c.MarkFlagFilename("safe", "toml")
 	return c
 }

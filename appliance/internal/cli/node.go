@@ -2,16 +2,23 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/pairing"
+	"strongroom.internal/appliance/internal/provision"
 	"strongroom.internal/appliance/internal/textfile"
 	"strongroom.internal/cluster/machine"
 )
@@ -32,35 +39,88 @@ token is initialised.`,
 			}
 			return q.RemoveNode(q.ctx, q.args[0])
 		}),
-	}, &cobra.Command{
-		Use:   "admit FILE",
-		Short: "Propose to let a node join, with the request that it has written",
-		Long: `The command strongroom join writes the request on the new node. Compare the keys in the text with those that it
-shows there. Only a node with exactly these keys can join then.`,
-		Example: "  strongroom node admit n2.json",
-		RunE: o.runRequest(func(q request) (any, error) {
-			var r wire.JoinRequest
-			raw, err := textfile.ReadPublic(q.args[0], textfile.Small)
-			if err == nil {
-				err = wire.UnmarshalStrict(raw, &r)
+	}, newNodeAdmitCommand(o)))
+}
+
+func newNodeAdmitCommand(o *connection) *cobra.Command {
+	var safeKey string
+	c := &cobra.Command{
+		Use:   "admit CODE-OR-FILE...",
+		Short: "Propose to let a node join, with its pairing code or its request",
+		Long: `Give the pairing code that strongroom setup --pair shows on the new node, or the file that strongroom join writes there. Compare
+the keys in the text with those that the node shows. Only a node with exactly these keys can join then. When operators have
+approved it, run strongroom ceremony where the safe is.`,
+		Example: "  strongroom node admit CODE\n  strongroom node admit join.json",
+		RunE: func(c *cobra.Command, args []string) error {
+			readRequest := readJoinFile
+			if _, missing := os.Stat(args[0]); missing != nil && pairing.HasCode(args[0]) || len(args) > 1 {
+				codes, err := readCodes(o.Terminal, c, args)
+				if err != nil {
+					return err
+				}
+				if len(codes.Nodes) != 1 || len(codes.Operators)+len(codes.Clusters) > 0 {
+					return usageError(c, errors.New("give the pairing code of one node"))
+				}
+				readRequest = func(q request) (*wire.JoinRequest, error) {
+					return o.pairWithCluster(q, provision.Admission{Node: codes.Nodes[0], SafeKey: safeKey})
+				}
 			}
-			if err != nil {
-				return nil, fmt.Errorf("reading the request of a new node: %w", err)
-			}
-			if host, _, _ := net.SplitHostPort(r.ClusterAddress); !canResolveHost(q.ctx, host) {
-				o.Say("this machine can't resolve the name %q. If the nodes can't either, the new one never gets a vote: add "+
-					"the name to DNS, or to /etc/hosts on each node", host)
-			}
-			o.expectedLines = []string{
-				"node: " + strconv.QuoteToASCII(r.Node),
-				fmt.Sprintf("keys: SHA-256 %x", machine.JoinHash(api.JoinMember(&r), r.TransportKey)),
-			}
-			if err := o.askForLabels(q, &r); err != nil {
-				return nil, err
-			}
-			return q.AdmitNode(q.ctx, r)
-		}),
-	}))
+			return o.runRequest(func(q request) (any, error) {
+				q.ctx = c.Context() // pairing takes several requests, and each has its own time
+				r, err := readRequest(q)
+				if err != nil {
+					return nil, err
+				}
+				return o.proposeNode(q, r)
+			})(c, args)
+		},
+	}
+	c.Flags().StringVar(&safeKey, "safe-key", "", safeKeyHelp)
+	return c
+}
+
+func readJoinFile(q request) (*wire.JoinRequest, error) {
+	var r wire.JoinRequest
+	raw, err := textfile.ReadPublic(q.args[0], textfile.Small)
+	if err == nil {
+		err = wire.UnmarshalStrict(raw, &r)
+	}
+	if errors.Is(err, fs.ErrNotExist) && len(q.args[0]) > 60 && filepath.Base(q.args[0]) == q.args[0] { // the message would quote a secret
+		return nil, fmt.Errorf("the argument is no file, and as a pairing code it %w: copy the whole line again", pairing.ErrMistyped)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading the request of a new node: %w", err)
+	}
+	return &r, nil
+}
+
+// pairWithCluster has a waiting node ask the cluster to let it in, and returns its request.
+func (o *connection) pairWithCluster(q request, a provision.Admission) (*wire.JoinRequest, error) {
+	operator, err := o.newOperator(0)
+	if err != nil {
+		return nil, err
+	}
+	if a.Cluster, err = q.GetCluster(q.ctx); err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(q.ctx, max(o.timeout, time.Minute))
+	defer cancel()
+	return operator.PointAtCluster(ctx, a)
+}
+
+func (o *connection) proposeNode(q request, r *wire.JoinRequest) (*wire.Proposal, error) {
+	if host, _, _ := net.SplitHostPort(r.ClusterAddress); !canResolveHost(q.ctx, host) {
+		o.Say("this machine can't resolve the name %q. If the nodes can't either, the new one never gets a vote: add "+
+			"the name to DNS, or to /etc/hosts on each node", host)
+	}
+	o.expectedLines = []string{
+		"node: " + strconv.QuoteToASCII(r.Node),
+		fmt.Sprintf("keys: SHA-256 %x", machine.JoinHash(api.JoinMember(r), r.TransportKey)),
+	}
+	if err := o.askForLabels(q, r); err != nil {
+		return nil, err
+	}
+	return q.AdmitNode(q.ctx, *r)
 }
 
 func canResolveHost(ctx context.Context, host string) bool {

@@ -16,12 +16,12 @@ import (
 	"golang.org/x/crypto/ssh/agent"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/appliance/internal/provision"
 	"strongroom.internal/appliance/internal/term"
 	"strongroom.internal/appliance/internal/textfile"
 )
 
-// operatorFile is an operator's SSH key in the folder of their credentials; with .pub, only its public half.
-const operatorFile = "operator"
+const operatorFile = provision.KeyFile
 
 // loadOperatorKey finds an operator's key: nil if the folder has the certificate of another client. A key that needs a passphrase or
 // a security key is looked for in ssh-agent first.

@@ -139,16 +139,8 @@ func (o *connection) confirmAndSignProposal(q request, p *wire.Proposal) (*wire.
 	if strings.Contains(p.Text, "\nact: link-accounts\n") && !strings.HasSuffix(p.Text, "\nmore accounts: 0\n") {
 		o.Say("the digest stands for the rest of a list. Sign only through `strongroom account link --file`, which compares it with your copy")
 	}
-	if !o.Yes {
-		unsigned := term.WithExit(term.ExitRefused, fmt.Errorf("nothing is signed, and nothing happens. To sign it, run `strongroom "+
-			"proposal approve %s`; with --yes, it doesn't ask", p.ID))
-		if !term.IsTerminal(o.In) {
-			return nil, unsigned
-		}
-		if answer, err := o.Choose("Do you sign this text? Type your answer", "yes", "no", "y", "n"); err != nil ||
-			answer[:1] != "y" {
-			return nil, errors.Join(err, unsigned)
-		}
+	if err := o.ConfirmSigning("run `strongroom proposal approve " + p.ID + "`"); err != nil {
+		return nil, err
 	}
 	signed, err := q.Approve(q.ctx, p, o.operator) // no deadline yet: a touch takes time. The client bounds the request.
 	if err != nil {
@@ -162,7 +154,7 @@ func (o *connection) confirmAndSignProposal(q request, p *wire.Proposal) (*wire.
 	return signed, nil
 }
 
-const operatorsHelp = "Operator and the file with their SSH public key, NAME=FILE.pub; once for each"
+const operatorsHelp = "Operator's code, or NAME=FILE.pub with their SSH public key; once for each"
 
 func newOperatorsCommand(o *connection) *cobra.Command {
 	var operators, removed []string
@@ -218,7 +210,7 @@ other open proposals end.`,
 	change.Flags().StringArrayVar(&operators, "operator", nil, operatorsHelp)
 	change.Flags().StringArrayVar(&removed, "remove", nil, "Operator who leaves; once for each")
 	change.Flags().IntVar(&approvals, "approvals", 0, "How many must approve what gives power (default: as now)")
-	return o.addConnectionFlags(newCommandGroup("operators", "Show and change who the operators are", "", change, &cobra.Command{
+	return o.addConnectionFlags(newCommandGroup("operators", "Show and change who the operators are", "", newOperatorKeyCommand(o), change, &cobra.Command{
 		Use: "list", Short: "Show the operators, and how many must approve", Example: "  strongroom operators list",
 		RunE: o.runRequest(func(q request) (any, error) {
 			cluster, err := q.GetCluster(q.ctx)

@@ -89,7 +89,7 @@ flags: commands read them from stdin, or from the terminal without echo.`,
 	}
 	o := &connection{Terminal: t}
 	add(groupNode,
-		newSetupCommand(t), newConfigCommand(t), newModuleCommand(t), newInitCommand(t, version), newJoinCommand(t),
+		newSetupCommand(t), newConfigCommand(t), newModuleCommand(t), newPairCommand(t, version), newInitCommand(t, version), newJoinCommand(t),
 		newRestoreCommand(t), newServeCommand(t, version), newHealthCommand(o), newClockCommand(t), newVersionCommand(t, version))
 	add(groupCluster,
 		newClusterCommand(o), newConsoleCommand(o), newCeremonyCommand(o), newKeyCommand(o), newProposalCommand(o),

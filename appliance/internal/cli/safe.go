@@ -10,8 +10,22 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
+const safeHelp = "Folder of the safe, or its configuration: a TOML file with the table [module]"
+
+// safeFlag is the path of a safe's configuration. It also takes the safe's folder.
+type safeFlag struct{ path *string }
+
+func (f safeFlag) Set(named string) error {
+	*f.path = safe.FindConfig(named)
+	return nil
+}
+
+func (f safeFlag) String() string { return *f.path }
+
+func (safeFlag) Type() string { return "string" }
+
 func addSafeFlag(c *cobra.Command, path *string) {
-	c.Flags().StringVar(path, "safe", "", "Configuration of the safe: a TOML file with the table [module]")
+	c.Flags().Var(safeFlag{path}, "safe", safeHelp)
 	_ = c.MarkFlagFilename("safe", "toml")
 	_ = c.MarkFlagRequired("safe")
 }

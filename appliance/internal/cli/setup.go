@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"fmt"
+
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/appliance/internal/config"
@@ -10,29 +12,51 @@ import (
 )
 
 func newSetupCommand(t *term.Terminal) *cobra.Command {
-	var lab bool
-	backup := config.Defaults().Backup
+	o := setup.Options{Backup: config.Defaults().Backup}
+	var pair pairFlags
 	c := &cobra.Command{
 		Use:   "setup",
-		Short: "Set up this machine as a node, step by step",
-		Long: `Finds the token or the TPM, tests it, and writes ` + datadir.DefaultConfig + `. Then it creates a cluster, or asks to
-join one, and starts the services. Run it as root. A script can give the answers on stdin, one in each line.
+		Short: "Set up this machine as a node",
+		Long: `Finds the token or the TPM, tests it, and writes ` + datadir.DefaultConfig + `. When the machine is in a cluster, it
+starts the services. Run it as root. If it stops, run it again: it keeps the configuration, and continues.
 
-On a terminal, it also asks where backups go. A script says that with --backup; without it, the node makes none.
+With --pair, it prints a pairing code, and waits. An operator uses the code on their own machine: see strongroom pair --help.
+It asks only what it can't find out. Backups go to /var/backups/strongroom, unless --backup says otherwise.
 
-If it stops, run it again: it keeps the configuration, and continues.
+Without --pair, it asks for each setting, and runs strongroom init or join. A script can give the answers on stdin, one in each
+line. A script isn't asked where backups go: it says that with --backup, or the node makes none.
 
 With --lab, it asks nothing. It creates a cluster of one node with tokens in software, and makes an operator, a front-end and an
 account. Only this machine reaches it. Don't use it for real accounts.`,
-		Example: "  strongroom setup\n  strongroom setup --lab\n" +
-			"  strongroom setup --backup s3://backups/main --backup-key-file s3-key",
-		RunE: func(c *cobra.Command, _ []string) error { return setup.Run(c.Context(), t, lab, backup) },
+		Example: "  strongroom setup --pair\n  strongroom setup --lab\n" +
+			"  strongroom setup --pair --backup s3://backups/main --backup-key-file s3-key",
+		RunE: func(c *cobra.Command, _ []string) error {
+			for _, name := range []string{"id", "address", "new-code", "valid-for", "tpm-certificate"} {
+				if c.Flags().Changed(name) && !o.Pair {
+					return usageError(c, fmt.Errorf("--%s needs --pair", name))
+				}
+			}
+			o.PairFlags = pair.args()
+			return setup.Run(c.Context(), t, o)
+		},
 	}
-	c.Flags().BoolVar(&lab, "lab", false, "Make a cluster to try things out, without hardware and without questions")
-	c.Flags().StringVar(&backup.To, "backup", "", "Place for daily backups: /var/backups/strongroom, s3://BUCKET/PREFIX, or none")
-	c.Flags().StringVar(&backup.Endpoint, "backup-endpoint", backup.Endpoint, "Address of the S3 service")
-	c.Flags().StringVar(&backup.Region, "backup-region", "", "Region of the bucket (default: ask the service)")
-	c.Flags().StringVar(&backup.KeyFile, "backup-key-file", "", "File of mode 600 with ACCESS-KEY-ID:SECRET-ACCESS-KEY; the node gets a copy")
+	f := c.Flags()
+	f.BoolVar(&o.Lab, "lab", false, "Make a cluster to try things out, without hardware and without questions")
+	f.BoolVar(&o.Pair, "pair", false, "Print a pairing code, and wait for an operator")
+	f.StringVar(&o.ID, "id", "", "Id of this node, which the cluster has never had (default: the host's name and four random letters)")
+	f.StringVar(&o.Address, "address", "", "Host name or IP address at which nodes and clients reach this machine (default: its name in DNS, or its only address)")
+	pair.addTo(c)
+	f.StringVar(&o.OwnerPasswordFile, "owner-password-file", "", "File of mode 600 with the TPM's owner password, if it has one; the node gets a copy")
+	f.StringVar(&o.Backup.To, "backup", "", "Place for daily backups: /var/backups/strongroom, s3://BUCKET/PREFIX, or none")
+	addBucketFlags(c, &o.Backup)
 	c.MarkFlagsMutuallyExclusive("lab", "backup")
+	c.MarkFlagsMutuallyExclusive("lab", "pair")
 	return c
+}
+
+// addBucketFlags adds what --backup needs if it names a bucket.
+func addBucketFlags(c *cobra.Command, b *config.Backup) {
+	c.Flags().StringVar(&b.Endpoint, "backup-endpoint", b.Endpoint, "Address of the S3 service")
+	c.Flags().StringVar(&b.Region, "backup-region", "", "Region of the bucket (default: ask the service)")
+	c.Flags().StringVar(&b.KeyFile, "backup-key-file", "", "File of mode 600 with the bucket's ACCESS-KEY-ID:SECRET-ACCESS-KEY")
 }

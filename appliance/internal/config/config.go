@@ -80,6 +80,9 @@ type Config struct {
 	} `toml:"place"`
 	Backup Backup `toml:"backup"`
 
+	// SoftwareState is the folder of a safe in software: see LoadSafe.
+	SoftwareState string
+
 	path        string
 	credentials string // $CREDENTIALS_DIRECTORY
 }

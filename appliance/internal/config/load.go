@@ -20,9 +20,6 @@ import (
 // is wrong, one problem a line.
 func Load(path string) (*Config, error) { return loadAndCheck(path, (*Config).Validate) }
 
-// LoadSafe reads the configuration of a safe, of which only the table module counts. That of a node is one too.
-func LoadSafe(path string) (*Config, error) { return loadAndCheck(path, (*Config).validateModule) }
-
 func loadAndCheck(path string, validate func(*Config) error) (*Config, error) {
 	c, err := readNodeFile(path, validate)
 	if err != nil {

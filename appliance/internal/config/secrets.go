@@ -42,6 +42,12 @@ func (c *Config) CheckFiles() error {
 			p.add("module.approval_key: %w", err)
 		}
 	}
+	if c.SoftwareState != "" {
+		files = nil
+		if err := c.checkSoftwareState(); err != nil {
+			p.add("module.path: %w", err)
+		}
+	}
 	for _, f := range files {
 		if f.path == "" || c.Module.Socket != "" && os.Geteuid() != 0 { // the node's sandbox hides the module
 			continue

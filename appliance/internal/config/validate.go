@@ -122,12 +122,6 @@ func (b *Backup) validate(p *problems) {
 	p.checkAbsolutePath("backup.key_file", b.KeyFile)
 }
 
-func (c *Config) validateModule() error {
-	var p problems
-	c.Module.validate(&p, c.credentials != "")
-	return errors.Join(p...)
-}
-
 func (m *Module) validate(p *problems, credentials bool) {
 	p.checkOneOf("module.kind", m.Kind, PKCS11, TPM)
 	p.checkPresent("module.path", m.Path)

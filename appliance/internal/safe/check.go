@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 
 	"strongroom.internal/api/wire"
@@ -30,11 +29,10 @@ func (s *Safe) CheckFor(ctx context.Context, node *config.Config) (*pkcs11.Repor
 	if err := checkCompatibleWithNode(cfg, node); err != nil {
 		return nil, err
 	}
-	self, err := os.Executable()
+	c, err := s.newSubprocess(ctx, CheckCommand, "--output", "json")
 	if err != nil {
-		return nil, fmt.Errorf("finding this program: %w", err)
+		return nil, err
 	}
-	c := exec.CommandContext(ctx, self, CheckCommand, "--safe", s.Path, "--output", "json")
 	c.Cancel = func() error { return c.Process.Signal(os.Interrupt) } // so that it destroys its keys
 	var out bytes.Buffer
 	c.Stdin, c.Stdout, c.Stderr = s.In, &out, s.Err
@@ -66,7 +64,7 @@ func checkCompatibleWithNode(safe, node *config.Config) error {
 
 // Check is the process that CheckFor starts. A wrong PIN says nothing about the hardware, so it is an error.
 func (s *Safe) Check(ctx context.Context) (*pkcs11.Report, error) {
-	cfg, err := s.loadConfigAndHarden()
+	cfg, err := s.loadConfigAndHarden(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/exec"
 
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
@@ -20,12 +18,11 @@ const TakeCommand = "take-keys"
 
 // copyKeysTo talks to the second safe in a process of its own, as AsOfficer does. That process writes its transport key in a line, and
 // reads the wrapped keys from one. The keys leave only after beforeGiving has succeeded.
-func (s *Safe) copyKeysTo(ctx context.Context, second string, beforeGiving func() error) error {
-	self, err := os.Executable()
+func (s *Safe) copyKeysTo(ctx context.Context, second *Safe, beforeGiving func() error) error {
+	c, err := second.newSubprocess(ctx, TakeCommand)
 	if err != nil {
-		return fmt.Errorf("finding this program: %w", err)
+		return err
 	}
-	c := exec.CommandContext(ctx, self, TakeCommand, "--safe", second)
 	c.Stderr = s.Err
 	stdin, err := c.StdinPipe()
 	if err != nil {

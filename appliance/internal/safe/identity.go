@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 
 	"strongroom.internal/appliance/internal/config"
@@ -51,14 +50,13 @@ func identifyPool(pool *hsm.Pool) identifier {
 // IdentifyCommand is what this program calls itself with; see identifyInProcess.
 const IdentifyCommand = "identify-module"
 
-// identifyInProcess is the identifier of the module that a configuration names. It opens it in a process of its own, as AsOfficer does.
-func identifyInProcess(path string) identifier {
+// identifyInProcess is the identifier of a module that this process hasn't opened. It opens it in a process of its own, as AsOfficer does.
+func (s *Safe) identifyInProcess() identifier {
 	return func(ctx context.Context, makeKey bool) (id ModuleIdentity, err error) {
-		self, err := os.Executable()
+		c, err := s.newSubprocess(ctx, IdentifyCommand, fmt.Sprint("--make-key=", makeKey))
 		if err != nil {
-			return id, fmt.Errorf("finding this program: %w", err)
+			return id, err
 		}
-		c := exec.CommandContext(ctx, self, IdentifyCommand, "--safe", path, fmt.Sprint("--make-key=", makeKey))
 		var out, said bytes.Buffer
 		c.Stdout, c.Stderr = &out, &said
 		if err := c.Run(); err != nil {
@@ -66,7 +64,7 @@ func identifyInProcess(path string) identifier {
 			if i := strings.LastIndex("\n"+why, "\nstrongroom: "); i >= 0 { // without the warnings before it
 				why = strings.TrimPrefix(why[i:], "strongroom: ")
 			}
-			return id, term.WithExit(term.ExitFailure, fmt.Errorf("identifying the module of %s: %s", path, cmp.Or(why, err.Error())))
+			return id, term.WithExit(term.ExitFailure, fmt.Errorf("identifying the module of %s: %s", s.Path, cmp.Or(why, err.Error())))
 		}
 		return id, machine.Decode(out.Bytes(), &id)
 	}
@@ -106,10 +104,10 @@ func compareModules(ctx context.Context, first, second identifier) (isSame bool,
 
 // compareWithPool is compareModules for a module that is open and one that a configuration names. The pool sends no pings meanwhile:
 // the other process may be working with the same module.
-func compareWithPool(ctx context.Context, pool *hsm.Pool, path string) (isSame bool, other ModuleIdentity, err error) {
+func compareWithPool(ctx context.Context, pool *hsm.Pool, s *Safe) (isSame bool, other ModuleIdentity, err error) {
 	return compareModules(ctx, identifyPool(pool), func(ctx context.Context, makeKey bool) (id ModuleIdentity, err error) {
 		err = pool.Unwatched(func() error {
-			id, err = identifyInProcess(path)(ctx, makeKey)
+			id, err = s.identifyInProcess()(ctx, makeKey)
 			return err
 		})
 		return id, err
@@ -123,7 +121,7 @@ func (s *Safe) errorForNodesModule() error {
 
 // CheckApartFromNode refuses a safe that is the node's module, which is open. It returns the safe's label.
 func (s *Safe) CheckApartFromNode(ctx context.Context, node *hsm.Pool) (*machine.SafeLabel, error) {
-	isSame, own, err := compareWithPool(ctx, node, s.Path)
+	isSame, own, err := compareWithPool(ctx, node, s)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +146,7 @@ func (s *Safe) CheckApartBeforeTrials(ctx context.Context, nodePath string) erro
 	if err := s.ConfirmPIN(cfg.PINWarning()); err != nil {
 		return err
 	}
-	isSame, _, err := compareModules(ctx, identifyInProcess(nodePath), identifyInProcess(s.Path))
+	isSame, _, err := compareModules(ctx, (&Safe{Terminal: s.Terminal, Path: nodePath}).identifyInProcess(), s.identifyInProcess())
 	switch {
 	case isSame:
 		return fmt.Errorf("%w. To try one module in both roles, give the same file twice", s.errorForNodesModule())

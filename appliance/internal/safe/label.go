@@ -29,18 +29,29 @@ func (s *Safe) signLabel(ctx context.Context, cluster *client.Client, known *Tru
 	return &wire.SafeLabel{Kind: string(label.Kind), EverInSoftware: label.EverInSoftware, TPMSerial: label.TPMSerial, Signature: signature}, err
 }
 
+// CheckApartFromSafe refuses a second safe that doesn't open, or is this one. This one must be open.
+func (s *Safe) CheckApartFromSafe(ctx context.Context, second *Safe) error {
+	_, err := s.identifyOtherSafe(ctx, second)
+	return err
+}
+
+func (s *Safe) identifyOtherSafe(ctx context.Context, second *Safe) (ModuleIdentity, error) {
+	isSame, other, err := compareWithPool(ctx, s.pool, second)
+	if err == nil && isSame {
+		err = fmt.Errorf("%s and %s name one module, or copies of one; nothing was done: use another token or TPM", s.Path, second.Path)
+	}
+	return other, err
+}
+
 // CopyKeysAndRoster gives a second safe the wrapping keys and the RosterFile of this one, which must be open.
 func (s *Safe) CopyKeysAndRoster(ctx context.Context, second *Safe) error {
 	known, err := s.ReadRoster()
 	if err != nil {
 		return err
 	}
-	isSame, other, err := compareWithPool(ctx, s.pool, second.Path)
+	other, err := s.identifyOtherSafe(ctx, second)
 	if err != nil {
 		return err
-	}
-	if isSame {
-		return fmt.Errorf("%s and %s name one module, or copies of one; nothing was done: use another token or TPM", s.Path, second.Path)
 	}
 	inSoftware := machine.KindOfModule(s.pool.Info()) == machine.KindSoftware || machine.KindOfModule(other.Info) == machine.KindSoftware
 	if inSoftware {
@@ -50,13 +61,13 @@ func (s *Safe) CopyKeysAndRoster(ctx context.Context, second *Safe) error {
 		if inSoftware {
 			s.Warn("without " + RosterFile + ", only a ceremony with the safe in software tells the cluster of it")
 		}
-		return s.copyKeysTo(ctx, second.Path, func() error { return nil })
+		return s.copyKeysTo(ctx, second, func() error { return nil })
 	}
 	// A file that can't be read is replaced, as all the rest of it is.
 	if old, _ := second.ReadRoster(); old != nil && old.ClusterID == known.ClusterID {
 		inSoftware = inSoftware || old.EverInSoftware
 	}
-	if err := s.copyKeysTo(ctx, second.Path, func() error {
+	if err := s.copyKeysTo(ctx, second, func() error {
 		if !inSoftware || known.EverInSoftware {
 			return nil
 		}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"strings"
 
 	"strongroom.internal/appliance/internal/config"
@@ -24,14 +23,13 @@ const OfficerCommand = "as-officer"
 // as officer and as user. To create a cluster, or to restore it, that process also wraps the keys (FirstKeys, CBOR): SoftHSM
 // reads its configuration once, so a process can't work with the tokens of the safe and of a node.
 func (s *Safe) AsOfficer(ctx context.Context, transport []byte, give string) ([]byte, error) {
+	c, err := s.newSubprocess(ctx, OfficerCommand, "--give", give)
+	if err != nil {
+		return nil, err
+	}
 	if err := s.askOfficerPIN(); err != nil {
 		return nil, err
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return nil, fmt.Errorf("finding this program: %w", err)
-	}
-	c := exec.CommandContext(ctx, self, OfficerCommand, "--safe", s.Path, "--give", give)
 	var wrapped, said bytes.Buffer
 	c.Stdout, c.Stderr = &wrapped, &said
 	stdin, err := c.StdinPipe() // takes all before it is read; a Reader would leave copies of the PIN in memory
@@ -50,7 +48,7 @@ func (s *Safe) AsOfficer(ctx context.Context, transport []byte, give string) ([]
 		}
 		return nil, term.WithExit(term.ExitFailure, fmt.Errorf("asking the safe as its security officer: %s", why))
 	}
-	return wrapped.Bytes(), nil
+	return wrapped.Bytes(), s.software.sync() // keys leave the safe only after this call
 }
 
 // runWithoutPings keeps pings away while another process writes to the safe's token. SoftHSM can take a file that is being written for
@@ -64,9 +62,13 @@ func (s *Safe) runWithoutPings(run func() error) error {
 
 // askOfficerPIN asks only the first time.
 func (s *Safe) askOfficerPIN() (err error) {
-	if s.pin == nil {
-		s.pin, err = s.PIN("PIN of the safe's security officer")
+	if s.pin != nil {
+		return nil
 	}
+	if s.config.Module.Kind == config.TPM && term.IsTerminal(s.In) {
+		s.Say("for a TPM, the security officer's PIN is the passphrase of the safe")
+	}
+	s.pin, err = s.PIN("PIN of the safe's security officer")
 	return err
 }
 
@@ -82,7 +84,7 @@ const maxPKIX = 4096
 
 // RunOfficer is the process that AsOfficer starts. It reads the PIN and the transport key from stdin, and writes keys to stdout.
 func (s *Safe) RunOfficer(ctx context.Context, give string) error {
-	cfg, err := config.LoadSafe(s.Path)
+	cfg, err := s.loadConfig(ctx)
 	if err != nil {
 		return err
 	}

@@ -63,31 +63,36 @@ func (r *TrustedRoster) replaceOperators(q *machine.SetRoster) {
 	r.Roster = api.WireRoster(&q.Roster)
 }
 
-// CatchUp follows the changes of the operators that a state has and the safe lacks. The operators before each change must have
-// signed it. After an error, don't keep the roster.
-func (r *TrustedRoster) CatchUp(s machine.State) (changed bool, err error) {
+// ListRosterChanges returns the changes of the operators that a state has after those with this number. Each is an encoded proposal.
+func ListRosterChanges(s machine.State, number uint32) (changes [][]byte, err error) {
 	roster, _, err := s.Roster()
-	if err != nil || roster.Number <= r.Number {
-		return false, err
-	}
-	for r.Number < roster.Number {
-		next, found, err := s.NextRoster(r.Number)
+	for ; err == nil && number < roster.Number; number++ {
+		next, found, err := s.NextRoster(number)
 		if err == nil && !found {
 			err = fmt.Errorf("the %s of this safe is older than the backup: use the newest copy", RosterFile)
 		}
 		if err != nil {
-			return false, err
+			return nil, err
 		}
-		p, err := r.verifyOrder(machine.Encode(next))
+		changes = append(changes, machine.Encode(next))
+	}
+	return changes, err
+}
+
+// CatchUp follows changes of the operators. The operators before each change must have signed it. After an error, don't keep
+// the roster.
+func (r *TrustedRoster) CatchUp(changes [][]byte) error {
+	for _, change := range changes {
+		p, err := r.verifyOrder(change)
 		if err != nil {
-			return false, err
+			return err
 		}
 		if p.Act.SetRoster == nil {
-			return false, fmt.Errorf("the backup has the proposal %s in the place of a change of the operators: use another backup", p.ID)
+			return fmt.Errorf("the backup has the proposal %s in the place of a change of the operators: use another backup", p.ID)
 		}
 		r.replaceOperators(p.Act.SetRoster)
 	}
-	return true, nil
+	return nil
 }
 
 // findNode finds a node by its id; nil if the safe doesn't know it.

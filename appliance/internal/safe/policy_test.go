@@ -156,7 +156,11 @@ func TestPolicyFollowsOnlySignedChangesOfOperators(t *testing.T) {
 				state[fmt.Sprintf("r/order/roster/%08x", i)] = machine.Encode(o.signed(t, machine.ActNamespace))
 			}
 			known := TrustedRoster{ClusterID: "c", Roster: api.WireRoster(&rosters[0])}
-			changed, err := known.CatchUp(machine.State{Reader: state})
+			changes, err := ListRosterChanges(machine.State{Reader: state}, known.Number)
+			if err == nil {
+				err = known.CatchUp(changes)
+			}
+			changed := err == nil && len(changes) > 0
 			checkRefusal(t, err, x.refused)
 			if changed != (x.refused == "" && x.newest > 0) {
 				t.Errorf("changed is %v", changed)

@@ -7,8 +7,10 @@ package safe
 import (
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 
 	"strongroom.internal/api/wire"
@@ -29,12 +31,15 @@ type Safe struct {
 	pin  *hsm.Secret // of its security officer; nil until somebody has typed it
 	pool *hsm.Pool   // nil while a cluster is created: then this process works with the token of the node
 
+	config   *config.Config // nil until it is loaded
+	software *softwareTPM   // nil unless this process runs a safe in software
+
 	own ownModule // known in a ceremony
 }
 
 // Open logs in to the safe as its user.
 func (s *Safe) Open(ctx context.Context) error {
-	cfg, err := s.loadConfigAndHarden()
+	cfg, err := s.loadConfigAndHarden(ctx)
 	if err != nil {
 		return err
 	}
@@ -49,13 +54,13 @@ func (s *Safe) Open(ctx context.Context) error {
 const nShieldSingleProcessEnv = "CKNFAST_ASSUME_SINGLE_PROCESS"
 
 // loadConfigAndHarden must be called before the safe's library is loaded.
-func (s *Safe) loadConfigAndHarden() (*config.Config, error) {
-	cfg, err := config.LoadSafe(s.Path)
-	if err != nil {
-		return nil, err
-	}
+func (s *Safe) loadConfigAndHarden(ctx context.Context) (*config.Config, error) {
 	if err := module.Harden(); err != nil {
 		s.Say("this process could not be hardened: %v", err)
+	}
+	cfg, err := s.loadConfig(ctx)
+	if err != nil {
+		return nil, err
 	}
 	s.Warn(config.Warnings(s.Path)...)
 	if err := s.ConfirmPIN(cfg.PINWarning()); err != nil {
@@ -64,15 +69,56 @@ func (s *Safe) loadConfigAndHarden() (*config.Config, error) {
 	return cfg, os.Setenv(nShieldSingleProcessEnv, "0")
 }
 
-// Close forgets the PIN.
+// loadConfig also starts a safe in software, unless it runs already. Then it asks for the state key.
+func (s *Safe) loadConfig(ctx context.Context) (_ *config.Config, err error) {
+	if s.config, err = config.LoadSafe(s.Path); err != nil || s.config.SoftwareState == "" {
+		return s.config, err
+	}
+	if socket := os.Getenv(socketEnv); socket != "" {
+		s.config.Module.Path = socket
+		return s.config, nil
+	}
+	if s.software == nil {
+		key, err := s.Secret("State key of the safe")
+		if err != nil {
+			return nil, err
+		}
+		defer key.Destroy()
+		if s.software, err = startSoftwareTPM(ctx, s.config.SoftwareState, key.Reveal()); err != nil {
+			return nil, err
+		}
+	}
+	s.config.Module.Path = s.software.socket()
+	return s.config, nil
+}
+
+// newSubprocess returns a hidden command of this program that works with the safe.
+func (s *Safe) newSubprocess(ctx context.Context, command string, args ...string) (*exec.Cmd, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, fmt.Errorf("finding this program: %w", err)
+	}
+	cfg, err := s.loadConfig(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := exec.CommandContext(ctx, self, append([]string{command, "--safe", s.Path}, args...)...)
+	if cfg.SoftwareState != "" {
+		c.Env = append(os.Environ(), socketEnv+"="+cfg.Module.Path)
+	}
+	return c, nil
+}
+
+// Close forgets the PIN, and stops a safe in software.
 func (s *Safe) Close() error {
 	if s.pin != nil {
 		s.pin.Destroy()
 	}
-	if s.pool == nil {
-		return nil
+	var err error
+	if s.pool != nil {
+		err = s.pool.Close()
 	}
-	return s.pool.Close()
+	return errors.Join(err, s.software.stop())
 }
 
 // ShowKey returns the key with which the safe signs (PKIX DER). It also says its hash, for the people who compare it with what
@@ -105,7 +151,7 @@ func (s *Safe) KeepRoster(r *TrustedRoster) error {
 	if err != nil {
 		return err
 	}
-	if err := durable.WriteFile(filepath.Join(filepath.Dir(s.Path), RosterFile), append(raw, '\n'), 0o600); err != nil {
+	if err := durable.WriteFile(s.besideConfig(RosterFile), append(raw, '\n'), 0o600); err != nil {
 		return fmt.Errorf("keeping who the operators are: %w", err)
 	}
 	return nil

@@ -55,7 +55,7 @@ func checkBackupFlags(b config.Backup) error {
 func (s *installer) askBackupSettings() (b config.Backup, err error) {
 	s.Say("the node can make a backup each day. A bucket survives the loss of this machine. The folder does only if you mount a network " +
 		"folder on it, or copy it elsewhere")
-	b = s.backup
+	b = s.Backup
 	if b.To, err = s.askUntilValid("Place for backups: this folder, s3://BUCKET/PREFIX, or "+noBackups, backupFolder, checkBackupDestination); err != nil || !isBucket(b.To) {
 		return b, err
 	}

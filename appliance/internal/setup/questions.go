@@ -88,13 +88,18 @@ func (s *installer) askSafeConfig(own config.Module) (string, error) {
 	if err != nil || pathExists(path) {
 		return path, err
 	}
-	m, pin, err := s.askModuleAndPIN("the safe", own)
+	return path, s.askAndWriteSafeConfig(path, own)
+}
+
+// askAndWriteSafeConfig offers the modules of the nodes' kind.
+func (s *installer) askAndWriteSafeConfig(path string, node config.Module) error {
+	m, pin, err := s.askModuleAndPIN("the safe", node)
 	if err != nil {
-		return "", err
+		return err
 	}
 	defer pin.Destroy()
 	s.Say("testing the safe like a node's module. Its security officer's turn comes afterwards, when the cluster is created")
-	return path, writeSafeConfig(path, m, pin.Reveal(), func(draft *config.Config) error {
+	return writeSafeConfig(path, m, pin.Reveal(), func(draft *config.Config) error {
 		return s.runDraftCheck(draftCheck{command: "module", path: path, text: draft.Text("module")})
 	})
 }
@@ -118,10 +123,10 @@ func writeSafeConfig(path string, m config.Module, pin []byte, trial func(draft 
 	if c.Module = m; m.Kind == config.PKCS11 {
 		c.Module.PINFile = filepath.Join(filepath.Dir(path), "safe.pin")
 	}
-	if err := writePINAfterTrial(c, 0, pin, trial); err != nil {
+	if err := writePINAfterTrial(c, os.Geteuid(), pin, trial); err != nil {
 		return err
 	}
-	return writeFileOwnedBy(0, 0o600, path, c.Text("module"))
+	return writeFileOwnedBy(os.Geteuid(), 0o600, path, c.Text("module"))
 }
 
 // askJoinArgs returns the arguments of `strongroom join`.

@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"strongroom.internal/appliance/internal/bootstrap"
 	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/appliance/internal/daemon"
 	"strongroom.internal/appliance/internal/datadir"
@@ -29,38 +30,53 @@ import (
 
 // Where the services of the package have their files.
 const (
-	nodeData     = "/var/lib/strongroom"
-	moduleData   = "/var/lib/strongroom-module"
-	modulePIN    = "/etc/strongroom/pin"
-	bucketKey    = "/etc/strongroom/s3-key"
-	backupFolder = "/var/backups/strongroom"
-	moduleDropIn = "/etc/systemd/system/strongroom-module.service.d/setup.conf"
+	nodeData      = "/var/lib/strongroom"
+	moduleData    = "/var/lib/strongroom-module"
+	modulePIN     = "/etc/strongroom/pin"
+	approvalKey   = "/etc/strongroom/approval.pub"
+	ownerPassword = "/etc/strongroom/owner-password"
+	bucketKey     = "/etc/strongroom/s3-key"
+	backupFolder  = "/var/backups/strongroom"
+	moduleDropIn  = "/etc/systemd/system/strongroom-module.service.d/setup.conf"
 )
+
+// Options are what flags have given.
+type Options struct {
+	Lab    bool          // ask nothing, and create a cluster with tokens in software
+	Backup config.Backup // To is empty if no flag has said it
+	// OwnerPasswordFile has the password of the TPM's owner hierarchy. The node gets a copy.
+	OwnerPasswordFile string
+
+	// Pair has the node wait for an operator, and ask as little as possible. The fields after it are only for that.
+	Pair      bool
+	ID        string
+	Address   string
+	PairFlags []string // of `strongroom pair`
+}
 
 // installer makes a node of a machine that has the package. It writes files, and runs the commands that the manual has.
 type installer struct {
 	*term.Terminal
+	Options
 	ctx       context.Context
 	moduleUID int
-	backup    config.Backup // as flags have given it
 }
 
-// Run sets up this machine as a node. For a lab it asks nothing, and creates a cluster with tokens in software.
-// It asks about backups only if backup.To is empty.
-func Run(ctx context.Context, t *term.Terminal, lab bool, backup config.Backup) error {
-	if err := checkBackupFlags(backup); err != nil {
+// Run sets up this machine as a node.
+func Run(ctx context.Context, t *term.Terminal, o Options) error {
+	if err := checkBackupFlags(o.Backup); err != nil {
 		return term.WithExit(term.ExitUsage, err)
 	}
 	service, err := user.Lookup(config.ModuleUser)
 	if _, booted := os.Stat("/run/systemd/system"); errors.Join(err, booted) != nil || os.Geteuid() != 0 {
 		return errors.New("this command needs root, systemd, and the users of the package; see \"Create a cluster by hand\" in install.md")
 	}
-	s := &installer{Terminal: t, ctx: ctx, backup: backup}
+	s := &installer{Terminal: t, Options: o, ctx: ctx}
 	s.moduleUID, err = strconv.Atoi(service.Uid)
 	if err = errors.Join(err, module.Harden()); err != nil {
 		return err
 	}
-	if lab {
+	if o.Lab {
 		return s.setUpLab()
 	}
 	return s.setUpNode()
@@ -69,8 +85,8 @@ func Run(ctx context.Context, t *term.Terminal, lab bool, backup config.Backup) 
 func (s *installer) setUpNode() error {
 	if pathExists(datadir.DefaultConfig) {
 		s.Say("keeping %s; to answer its questions again, remove it", datadir.DefaultConfig)
-		if s.backup.To != "" {
-			s.Say("--backup doesn't change that file: its table [backup] counts")
+		if s.Backup.To != "" || s.ID != "" || s.Address != "" {
+			s.Say("--backup, --id and --address don't change that file: edit it instead")
 		}
 	} else if err := s.askAndWriteConfig(); err != nil {
 		return err
@@ -79,7 +95,11 @@ func (s *installer) setUpNode() error {
 	if err != nil {
 		return err
 	}
-	if _, err = datadir.ServingIdentity(cfg); errors.Is(err, datadir.ErrNoIdentity) || pathExists(filepath.Join(cfg.Node.DataDir, datadir.FoundingFile)) {
+	_, err = datadir.ServingIdentity(cfg)
+	switch isNew := errors.Is(err, datadir.ErrNoIdentity); {
+	case isNew && s.Pair || bootstrap.IsPairing(cfg.Node.DataDir):
+		err = s.pair()
+	case isNew || pathExists(filepath.Join(cfg.Node.DataDir, datadir.FoundingFile)):
 		err = s.createOrJoinCluster(cfg)
 	}
 	if errors.Is(err, errRestoreNext) {
@@ -94,6 +114,10 @@ func (s *installer) setUpNode() error {
 	}
 	if cfg.Backup.To == "" {
 		s.Say("this node makes no backups. See \"Make backups\" in backup.md")
+	}
+	if s.Pair {
+		s.Say("this machine is done. The operators go on with \"Next steps\" in /usr/share/doc/strongroom/install.md")
+		return nil
 	}
 	s.Say("operators and clients need the address %s, and the file %s.\nGo on with \"Next steps\" in /usr/share/doc/strongroom/install.md",
 		cfg.APIAddress(), filepath.Join(cfg.Node.DataDir, datadir.AuthorityFile))
@@ -116,48 +140,86 @@ func newPackagedConfig(id, host string, m config.Module) *config.Config {
 }
 
 func (s *installer) askAndWriteConfig() error {
-	name, _ := os.Hostname()
-	short, _, _ := strings.Cut(strings.ToLower(name), ".")
-	id, err := s.askUntilValid("Id of this node", short, config.CheckID)
-	if err != nil {
-		return err
+	choose := s.askSettings
+	if s.Pair {
+		choose = s.chooseForPairing
 	}
-	host, err := s.askUntilValid("Host name or IP address at which nodes and clients reach it", name, config.CheckHost)
-	if err != nil {
-		return err
-	}
-	if s.backup.To == "" && term.IsTerminal(s.In) { // the answers of a script have no line for it
-		if s.backup, err = s.askBackupSettings(); err != nil {
-			return err
-		}
-	}
-	m, pin, err := s.askModuleAndPIN("this node", config.Module{})
+	cfg, pin, err := choose()
 	if err != nil {
 		return err
 	}
 	defer pin.Destroy()
-	if m.Kind == config.PKCS11 && m.SoftHSM2Conf == "" {
-		answer, err := s.Choose("Does the library reach the token over a network, or through a daemon", "yes", "no")
-		if m.Network = answer == "yes"; err != nil {
-			return err
-		}
-	}
-	if m.Kind == config.TPM { // the services can't read a home folder
-		key, err := textfile.Read(m.ApprovalKey, textfile.Small)
-		m.ApprovalKey = filepath.Join(filepath.Dir(datadir.DefaultConfig), "approval.pub")
-		if err = errors.Join(err, writeFileOwnedBy(0, 0o644, m.ApprovalKey, key)); err != nil {
-			return err
-		}
-	}
 	data, err := os.Stat(nodeData) // belongs to the node's user
 	if err != nil {
 		return err
 	}
-	cfg := newPackagedConfig(id, host, m)
-	if cfg.Backup, err = installBackupKey(s.backup, bucketKey, int(datadir.OwnerOf(data).Uid)); err != nil {
+	if cfg.Backup, err = installBackupKey(s.Backup, bucketKey, int(datadir.OwnerOf(data).Uid)); err != nil {
 		return err
 	}
+	if s.OwnerPasswordFile != "" {
+		if cfg.Module.OwnerPasswordFile, err = s.installOwnerPassword(); err != nil {
+			return err
+		}
+	}
 	return s.installConfigAndPIN(cfg, pin)
+}
+
+// installOwnerPassword copies the password to a file of the module's user, and returns its path.
+func (s *installer) installOwnerPassword() (string, error) {
+	password, err := config.ReadSecretText(s.OwnerPasswordFile)
+	if err != nil {
+		return "", fmt.Errorf("--owner-password-file: %w", err)
+	}
+	defer password.Destroy()
+	return ownerPassword, writeFileOwnedBy(s.moduleUID, 0o600, ownerPassword, password.Reveal())
+}
+
+const hostQuestion = "Host name or IP address at which nodes and clients reach it"
+
+// askSettings asks for the configuration of a node that runs init, join or restore.
+func (s *installer) askSettings() (*config.Config, *hsm.Secret, error) {
+	if term.IsTerminal(s.In) {
+		s.Say("this dialogue needs copied files, and the safe at the first node. `strongroom setup --pair` needs neither")
+	}
+	name, _ := os.Hostname()
+	short, _, _ := strings.Cut(strings.ToLower(name), ".")
+	id, err := s.askUntilValid("Id of this node", short, config.CheckID)
+	if err != nil {
+		return nil, nil, err
+	}
+	host, err := s.askUntilValid(hostQuestion, name, config.CheckHost)
+	if err != nil {
+		return nil, nil, err
+	}
+	if s.Backup.To == "" && term.IsTerminal(s.In) { // the answers of a script have no line for it
+		if s.Backup, err = s.askBackupSettings(); err != nil {
+			return nil, nil, err
+		}
+	}
+	m, pin, err := s.askModuleAndPIN("this node", config.Module{})
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := s.askWhetherNetworked(&m); err != nil {
+		return nil, nil, err
+	}
+	if m.Kind == config.TPM { // the services can't read a home folder
+		key, err := textfile.Read(m.ApprovalKey, textfile.Small)
+		m.ApprovalKey = approvalKey
+		if err = errors.Join(err, writeFileOwnedBy(0, 0o644, m.ApprovalKey, key)); err != nil {
+			return nil, nil, err
+		}
+	}
+	return newPackagedConfig(id, host, m), pin, nil
+}
+
+func (s *installer) askWhetherNetworked(m *config.Module) error {
+	if m.Kind != config.PKCS11 || m.SoftHSM2Conf != "" {
+		return nil
+	}
+	answer, err := s.Choose("Does the library reach the token over a network, or through a daemon", "yes", "no")
+	m.Network = answer == "yes"
+	return err
 }
 
 // installConfigAndPIN writes the files of the services. The configuration comes last, when the module has passed its test.
@@ -187,7 +249,7 @@ func writeFileOwnedBy(owner int, mode os.FileMode, path string, content []byte) 
 }
 
 // errRestoreNext ends setup early: a restore needs the signatures of operators.
-var errRestoreNext = errors.New("this machine is prepared. Run `strongroom restore` as in \"All nodes are lost\" in disaster-recovery.md, " +
+var errRestoreNext = errors.New("this machine is prepared. Run `strongroom restore` as in \"Restore with the safe at the node\" in disaster-recovery.md, " +
 	"and then `strongroom setup` again")
 
 // createOrJoinCluster asks how this node gets its cluster, and runs init or join.

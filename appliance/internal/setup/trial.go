@@ -38,7 +38,7 @@ type draftCheck struct {
 func (s *installer) runDraftCheck(c draftCheck) error {
 	draft := c.path + draftSuffix
 	defer os.Remove(draft)
-	if err := writeFileOwnedBy(0, 0o600, draft, c.text); err != nil {
+	if err := writeFileOwnedBy(os.Geteuid(), 0o600, draft, c.text); err != nil {
 		return err
 	}
 	return s.runSubcommand(nil, nil, c.command, "check", "--config", draft)

@@ -1,7 +1,10 @@
 package term
 
 import (
+	"bytes"
+	"context"
 	"errors"
+	"fmt"
 
 	"strongroom.internal/appliance/internal/textfile"
 	"strongroom.internal/hsm"
@@ -44,4 +47,44 @@ func (t *Terminal) PIN(prompt string) (*hsm.Secret, error) {
 		}
 	}
 	return pin, nil
+}
+
+// minPassphrase is the least length of a new passphrase, in bytes.
+const minPassphrase = 8
+
+// NewPassphrase has a person choose a passphrase, and type it twice. A script gives it once, and has one try.
+func (t *Terminal) NewPassphrase(prompt string) (*hsm.Secret, error) {
+	for {
+		passphrase, err := t.PIN(prompt)
+		if err != nil {
+			return nil, err
+		}
+		err = t.confirmPassphrase(passphrase)
+		if err == nil {
+			return passphrase, nil
+		}
+		passphrase.Destroy()
+		if !IsTerminal(t.In) || errors.Is(err, context.Canceled) {
+			return nil, err
+		}
+		t.Say("%v", err)
+	}
+}
+
+func (t *Terminal) confirmPassphrase(passphrase *hsm.Secret) error {
+	if len(passphrase.Reveal()) < minPassphrase {
+		return fmt.Errorf("a passphrase needs at least %d characters", minPassphrase)
+	}
+	if !IsTerminal(t.In) {
+		return nil
+	}
+	again, err := t.Secret("The same again")
+	if err != nil {
+		return err
+	}
+	defer again.Destroy()
+	if !bytes.Equal(passphrase.Reveal(), again.Reveal()) {
+		return errors.New("the two differ")
+	}
+	return nil
 }

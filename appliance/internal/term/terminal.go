@@ -87,6 +87,21 @@ func (t *Terminal) Confirm(name, consequence string) error {
 	return nil
 }
 
+// ConfirmSigning asks whether a person signs the text that was just shown. howToSignLater is for the message if they don't.
+func (t *Terminal) ConfirmSigning(howToSignLater string) error {
+	if t.Yes {
+		return nil
+	}
+	unsigned := WithExit(ExitRefused, fmt.Errorf("nothing is signed, and nothing happens. To sign it, %s; with --yes, it doesn't ask", howToSignLater))
+	if !IsTerminal(t.In) {
+		return unsigned
+	}
+	if answer, err := t.Choose("Do you sign this text? Type your answer", "yes", "no", "y", "n"); err != nil || answer[:1] != "y" {
+		return errors.Join(err, unsigned)
+	}
+	return nil
+}
+
 // Choose has a person type one of several words. A script has one try.
 func (t *Terminal) Choose(question string, words ...string) (string, error) {
 	return t.ChooseWithAliases(question, nil, words...)

@@ -1,0 +1,141 @@
+package cli
+
+import (
+	"cmp"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/crypto/ssh"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/appliance/internal/module"
+	"strongroom.internal/appliance/internal/pairing"
+	"strongroom.internal/appliance/internal/provision"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm"
+)
+
+func newOperatorKeyCommand(o *connection) *cobra.Command {
+	var withoutPassphrase bool
+	c := &cobra.Command{
+		Use:   "key NAME",
+		Short: "Make your key as an operator, and print its code",
+		Long: `Makes an SSH key in ~/.config/strongroom/NAME, unless there is one. The code has your name and the public key, and no
+secret. Give it to the operator who runs strongroom cluster create or operators change.`,
+		Example: "  strongroom operators key alice",
+		RunE: func(c *cobra.Command, args []string) error {
+			name := args[0]
+			if !node.ValidName(name) {
+				return usageError(c, fmt.Errorf("the name %q %s", name, node.NameRule))
+			}
+			path, err := o.chooseClientConfigPath()
+			if err != nil {
+				return err
+			}
+			profile := provision.Profile{Config: path, Credentials: cmp.Or(o.credentials, filepath.Join(filepath.Dir(path), name))}
+			key, err := loadOrMakePublicKey(o.Terminal, profile, withoutPassphrase)
+			if err != nil {
+				return err
+			}
+			if err := profile.CreateConfig(); err != nil {
+				return err
+			}
+			if file, err := o.readClientConfigFile(); err == nil && !isSameFolder(file.Credentials, profile.Credentials) {
+				o.Warn(fmt.Sprintf("%s names other credentials. To use this key, add --credentials %s to your next command", path, profile.Credentials))
+			}
+			o.Say("%s has the key %s, and this code:", name, ssh.FingerprintSHA256(key))
+			return printCode(o.Terminal, pairing.OperatorCode{Name: name, Key: key.Marshal()}.Text())
+		},
+	}
+	c.Flags().BoolVar(&withoutPassphrase, "no-passphrase", false, "Leave a new key in clear on the disk")
+	return c
+}
+
+func isSameFolder(a, b string) bool {
+	first, errFirst := os.Stat(a)
+	second, errSecond := os.Stat(b)
+	return errFirst == nil && errSecond == nil && os.SameFile(first, second)
+}
+
+// loadOrMakePublicKey never replaces a key.
+func loadOrMakePublicKey(t *term.Terminal, profile provision.Profile, withoutPassphrase bool) (ssh.PublicKey, error) {
+	path := filepath.Join(profile.Credentials, operatorFile)
+	if public, err := readSSHPublicKey(path); public != nil || err != nil {
+		return public, err
+	}
+	if key, err := loadOperatorKey(t, profile.Credentials); err != nil {
+		return nil, err
+	} else if key != nil {
+		return key.PublicKey(), nil
+	}
+	var passphrase *hsm.Secret
+	if !withoutPassphrase {
+		var err error
+		if passphrase, err = t.NewPassphrase("New passphrase of your key"); err != nil {
+			return nil, err
+		}
+		defer passphrase.Destroy()
+	}
+	if err := profile.MakeKey(passphrase); err != nil {
+		return nil, fmt.Errorf("writing the operator's key: %w", err)
+	}
+	return readSSHPublicKey(path)
+}
+
+// chooseClientConfigPath returns the client's configuration, also if it doesn't exist yet.
+func (o *connection) chooseClientConfigPath() (string, error) {
+	if o.configPath != "" {
+		return o.configPath, nil
+	}
+	dir, err := os.UserConfigDir()
+	return filepath.Join(dir, "strongroom", "client.toml"), err
+}
+
+// newOperator opens the key of the person who runs the command. It needs no cluster.
+func (o *connection) newOperator(wait time.Duration) (*provision.Operator, error) {
+	if err := module.Harden(); err != nil {
+		o.Say("this process could not be hardened: %v", err)
+	}
+	path, err := o.chooseClientConfigPath()
+	if err != nil {
+		return nil, err
+	}
+	if _, missing := os.Stat(path); o.credentials == "" && !errors.Is(missing, fs.ErrNotExist) {
+		file, err := o.readClientConfigFile()
+		if err != nil {
+			return nil, err
+		}
+		o.credentials = file.Credentials
+	}
+	if o.operator == nil && o.credentials != "" {
+		if o.operator, err = loadOperatorKey(o.Terminal, o.credentials); err != nil {
+			return nil, err
+		}
+	}
+	if o.operator == nil {
+		return nil, term.WithExit(term.ExitUsage, errors.New("this command needs your key as an operator. `strongroom operators key NAME` "+
+			"makes it, and --credentials names the folder of one that you have. Don't run the command with sudo"))
+	}
+	var session *tls.Certificate
+	if o.session != nil { // a security key needs a touch for each
+		session = &o.session.Certificates[0]
+	} else if session, err = client.NewSession(o.operator); err != nil {
+		return nil, err
+	}
+	return &provision.Operator{
+		Terminal: o.Terminal, Key: o.operator, Session: session, Profile: provision.Profile{Config: path, Credentials: o.credentials}, Wait: wait,
+		ShowCode: func(code pairing.ClusterCode) error { return printCode(o.Terminal, code.Text()) },
+		ShowAttestation: func(n machine.ApproveNode) {
+			hash := machine.JoinHash(n.Member, n.Transport)
+			o.printAttestation(hash[:], n.Boot)
+		},
+	}, nil
+}

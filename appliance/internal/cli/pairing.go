@@ -1,0 +1,120 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/appliance/internal/bootstrap"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/pairing"
+	"strongroom.internal/appliance/internal/term"
+)
+
+// Limits of the time for which a pairing code can be used.
+const (
+	defaultCodeLife = 24 * time.Hour
+	maxCodeLife     = 7 * 24 * time.Hour
+)
+
+// pairFlags are those that `pair` and `setup --pair` share.
+type pairFlags struct {
+	newCode     bool
+	validFor    time.Duration
+	certificate string
+}
+
+func (p *pairFlags) addTo(c *cobra.Command) {
+	f := c.Flags()
+	f.BoolVar(&p.newCode, "new-code", false, "Show a new pairing code; the old one stops working, also for the operator who has used it")
+	f.Var(newDurationFlag(&p.validFor, defaultCodeLife), "valid-for", "Time in which an operator must use a new pairing code; at most 7d")
+	f.StringVar(&p.certificate, "tpm-certificate", "", tpmCertificateHelp)
+}
+
+const tpmCertificateHelp = "File with the certificate of the TPM's endorsement key, PEM or DER; only if the TPM doesn't hold it"
+
+// args returns the flags for a run of `pair`.
+func (p *pairFlags) args() []string {
+	return []string{fmt.Sprint("--new-code=", p.newCode), "--valid-for=" + p.validFor.String(), "--tpm-certificate=" + p.certificate}
+}
+
+func newPairCommand(t *term.Terminal, version string) *cobra.Command {
+	var flags pairFlags
+	c := withNodeConfig(t, &cobra.Command{
+		Use:   "pair",
+		Short: "Show a pairing code, and wait until an operator makes this machine a node",
+		Long: `Makes the keys of this node in its module, and prints a pairing code. Give it to one operator. On their own machine, they use
+it in strongroom cluster create, cluster restore or node admit. The command ends when this node is a member. Then start the
+node with strongroom serve. With the package, strongroom setup --pair does all of that.
+
+The first operator who uses the code keeps the node. They alone can't give it the keys of a cluster: operators have to sign for it.
+
+A TPM gets the cluster's approval key from the operator, in the file that module.approval_key names.
+If the command stops, run it again: it goes on with the same code.`,
+		Example: "  strongroom pair --config n1.toml",
+		PreRunE: func(c *cobra.Command, _ []string) error {
+			if flags.validFor <= 0 || flags.validFor > maxCodeLife {
+				return usageError(c, errors.New("--valid-for: must be more than 0, and at most 7d"))
+			}
+			path, _ := c.Flags().GetString("config")
+			cfg, err := config.Read(path)
+			if err != nil {
+				return err
+			}
+			return bootstrap.ProvideApprovalKey(cfg.Module)
+		},
+	}, func(ctx context.Context, cfg *config.Config) (_ any, err error) {
+		o := bootstrap.PairOptions{
+			NewCode: flags.newCode, ValidFor: flags.validFor, Version: version, Progress: t.Say,
+			ShowCode: func(code pairing.NodeCode) error { return printCode(t, code.Text()) },
+		}
+		if flags.certificate != "" {
+			if o.Certificate, err = readTPMCertificate(flags.certificate); err != nil {
+				return nil, fmt.Errorf("--tpm-certificate: %w", err)
+			}
+		}
+		return bootstrap.Pair(ctx, cfg, cfg.CommandLogger(t.Err), o)
+	})
+	flags.addTo(c)
+	return c
+}
+
+// printCode writes a code alone on a line, so that it is easy to copy.
+func printCode(t *term.Terminal, code string) error {
+	if t.Format == "json" {
+		return t.Print(struct {
+			Code string `json:"code"`
+		}{code})
+	}
+	_, err := fmt.Fprintln(t.Out, code)
+	return err
+}
+
+// readCodes parses the codes in a command's arguments. Without arguments, it reads them from stdin up to an empty line. There, a line
+// break inside a code doesn't end the command.
+func readCodes(t *term.Terminal, c *cobra.Command, args []string) (pairing.Codes, error) {
+	text := strings.Join(args, " ")
+	if len(args) == 0 && term.IsTerminal(t.In) {
+		t.Say("paste the codes, and end with an empty line")
+	}
+	for len(args) == 0 && len(text) <= pairing.MaxText {
+		line, err := t.Answer()
+		if err != nil {
+			return pairing.Codes{}, err
+		}
+		if len(bytes.TrimSpace(line)) == 0 {
+			break
+		}
+		text += string(line)
+	}
+	codes, err := pairing.ParseCodes(text)
+	if err != nil {
+		return codes, usageError(c, err)
+	}
+	return codes, nil
+}

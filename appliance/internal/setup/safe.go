@@ -1,0 +1,84 @@
+package setup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/safe"
+	"strongroom.internal/appliance/internal/term"
+)
+
+// The kinds of safe for nodes with TPMs.
+const (
+	SafeInTPM      = "tpm"
+	SafeInSoftware = "software"
+)
+
+// NewSafe is what flags have said about a safe that has no folder yet.
+type NewSafe struct {
+	ModuleKind string // of the nodes: config.TPM or config.PKCS11
+	Kind       string // empty: the person is asked
+	safe.NewTPM
+}
+
+// WithSafe makes a safe that has no configuration yet, and then runs a check. If a new safe fails it, its configuration is removed,
+// so that the next run asks again.
+func WithSafe(ctx context.Context, s *safe.Safe, n NewSafe, check func() error) error {
+	if pathExists(s.Path) {
+		return check()
+	}
+	if err := makeSafe(ctx, s, n); err != nil {
+		return err
+	}
+	if err := check(); err != nil {
+		return errors.Join(err, os.Remove(s.Path))
+	}
+	return nil
+}
+
+// makeSafe asks what the safe is, and writes its folder. It needs no root.
+func makeSafe(ctx context.Context, s *safe.Safe, n NewSafe) (err error) {
+	if n.ModuleKind == config.PKCS11 {
+		if n.Kind != "" {
+			return term.WithExit(term.ExitUsage, errors.New("the nodes have tokens, so the safe is a token too: leave the kind of safe out"))
+		}
+		if s.Path, err = filepath.Abs(s.Path); err != nil {
+			return err
+		}
+		if err := os.MkdirAll(filepath.Dir(s.Path), 0o700); err != nil {
+			return err
+		}
+		s.Say("the safe is a token that no node has. Its folder gets its user PIN: store both together")
+		return (&installer{Terminal: s.Terminal, ctx: ctx}).askAndWriteSafeConfig(s.Path, config.Module{Kind: config.PKCS11})
+	}
+	if n.Kind == "" {
+		fmt.Fprintf(s.Err, `The safe alone can give the cluster's keys to a node. Each new node and each restore needs it.
+  %-8s  This machine's TPM. The keys can't be copied, but this machine must be kept locked away, and must not break.
+  %-8s  Encrypted files in the safe's folder. They can be copied unnoticed, and each ceremony has the keys in its memory.
+`, SafeInTPM, SafeInSoftware)
+		if n.Kind, err = s.Choose("Kind of safe", SafeInTPM, SafeInSoftware); err != nil {
+			return err
+		}
+	}
+	switch n.Kind {
+	case SafeInSoftware:
+		n.Device, n.OwnerPasswordFile = "", ""
+	case SafeInTPM:
+		if n.Device, err = filepath.Abs(n.Device); err != nil {
+			return err
+		}
+		if err := unix.Access(n.Device, unix.R_OK|unix.W_OK); err != nil {
+			return fmt.Errorf("this user can't use a TPM at %s: %v. If the machine has one, turn it on in the firmware's menu, run "+
+				"`sudo adduser $USER tss`, and log in again. If it has none, choose a safe in software", n.Device, err)
+		}
+	default:
+		return term.WithExit(term.ExitUsage, fmt.Errorf("the kind of safe must be %s or %s, not %q", SafeInTPM, SafeInSoftware, n.Kind))
+	}
+	return s.MakeTPMFolder(ctx, n.NewTPM)
+}
