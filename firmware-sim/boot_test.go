@@ -54,7 +54,7 @@ func testSealedPIN(t *testing.T, hardware Hardware) {
 	err = poll(ctx, neverFatal, func(ctx context.Context) error {
 		log, err := c.Logs()
 		ready := fmt.Sprint(c.Ready(ctx))
-		if ready == "not ready: keys" || strings.Contains(log, "this one was cleared") { // the PIN is gone too
+		if strings.Contains(log, "cleared or replaced") || strings.Contains(log, "this one was cleared") { // the PIN is gone too
 			return err
 		}
 		return errors.New(ready)
