@@ -57,7 +57,7 @@ install: package ## Build the Debian package and install it on this machine; nee
 TESTED = $(shell PATH="$(PATH)" go list ./... | sed 's/^strongroom.internal/./' | grep -Ev '/tests/(interop|debian)')
 # These packages start nodes or other programs. They mostly wait, for elections and for pages, so the longest begin first.
 RACKS := ./tests/faults ./tests/browser ./appliance/cmd/strongroom ./tests/manual ./tests/e2e ./tests/compat ./tests/tpm \
-	./firmware-sim ./firmware-sim/cmd/firmware-sim ./cluster/audit/archive ./tests/postgres
+	./appliance/internal/provision ./firmware-sim ./firmware-sim/cmd/firmware-sim ./cluster/audit/archive ./tests/postgres
 # The portal and the connectors serve many strangers at once. The packages below these folders count too.
 CONNECTORS := ./appliance/internal/connect ./appliance/internal/httpserver ./api/lemonldap ./api/web
 # They and these packages have most of the concurrency. "make long" gives all others the race detector too, and the nodes.
@@ -153,7 +153,8 @@ interop: install-interop go-version ## Have programs of other vendors use and ju
 	STRONGROOM_INTEROP=$(INTEROP) go test -count=1 -v -timeout 40m $(TESTFLAGS) ./tests/interop
 	domain=$$(mktemp -d) && trap 'rm -rf "$$domain"' EXIT && STRONGROOM_SAMBA=$$domain \
 		go test -count=1 -timeout 30m -run Directory $(TESTFLAGS) $$(git grep -l rig.StartCompany -- '*_test.go' | xargs dirname | sort -u | sed 's|^|./|')
-	go test -tags interop -count=1 -v -timeout 30m -run Interop $(TESTFLAGS) ./tests/faults ./tests/browser ./appliance/internal/workbook ./appliance/internal/frontdoor
+	go test -tags interop -count=1 -v -timeout 30m -run Interop $(TESTFLAGS) ./tests/faults ./tests/browser ./appliance/internal/workbook ./appliance/internal/frontdoor \
+		./appliance/internal/provision
 
 .PHONY: year
 year: install-interop go-version ## Run nodes and clients for a year under a shifted clock; takes about 3 minutes

@@ -90,7 +90,8 @@ func (m memory) equal(other memory) bool { return maps.EqualFunc(m, other, bytes
 func TestNoActIsDoneWithoutTwoOperators(t *testing.T) {
 	examples := actsOfSeveral(t)
 	for member := range reflect.TypeFor[Command]().Fields() {
-		if member.Name == "BeginEpoch" { // a cluster that works never does it: see TestAnEpochBeginsOnlyAtTheEndOfTheState
+		// A cluster that works never does these: see TestAnEpochBeginsOnlyAtTheEndOfTheState and TestRunningClusterIsNotCreatedAgain.
+		if member.Name == "BeginEpoch" || member.Name == "CreateCluster" {
 			continue
 		}
 		if _, is := reflect.Zero(member.Type).Interface().(operatorAct); is && examples[member.Name] == nil {

@@ -77,7 +77,9 @@ func newOfficerCommand(t *term.Terminal) *cobra.Command {
 		Long: `Reads the PIN of the security officer, a line end and the transport key (PKIX DER) from stdin. Other commands call
 this one; people don't need it.`,
 		Hidden: true,
-		RunE:   func(c *cobra.Command, _ []string) error { return s.RunOfficer(c.Context(), give) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			return errors.Join(s.RunOfficer(c.Context(), give), s.Close())
+		},
 	}
 	addSafeFlag(c, &s.Path)
 	c.Flags().StringVar(&give, "give", "", "Write keys to stdout, wrapped: those of a new cluster (new), or those that there are (all)")
