@@ -3,7 +3,6 @@
 package faults
 
 import (
-	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -53,11 +52,13 @@ func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 	}
 	repeatFirstTries := sendFirstTries(t, x)
 
-	// The operator forgets the module's service. The level rises all the same.
+	// The operator forgets the module's service. The level rises all the same, and the node works with the earlier module.
 	rig.Check(t, last.PowerOff())
 	rig.Check(t, last.PowerOn(rig.Deadline(t, rig.Patience)))
 	m.awaitNewLevel(t)
-	expectEarlierModuleRefused(t, x, leader)
+	rig.Check(t, last.AwaitReady(rig.Deadline(t, rig.Patience)))
+	repeatFirstTries()
+	expectLabelsAfterUpgrade(t, m.r, earlier)
 	users.awaitTurns(3)
 	module.Stop()
 	startModuleService(t, last, rig.Binary(t))
@@ -91,21 +92,18 @@ func startModuleService(t *testing.T, c *firmwaresim.Chassis, program string) *r
 	return service
 }
 
-// expectEarlierModuleRefused checks that a node says what to do, and leaves codes to the others. Its module would make their
-// fingerprints under another key, so another node would take a retry for a different request.
-func expectEarlierModuleRefused(t *testing.T, x *rig.Tenant, node int) {
+// expectLabelsAfterUpgrade checks that the nodes have their kind at once, and the safe after a ceremony of this release. The earlier
+// program still holds ceremonies.
+func expectLabelsAfterUpgrade(t *testing.T, r *rig.Rack, earlier string) {
 	t.Helper()
-	rig.Eventually(t, func(ctx context.Context) error {
-		status, err := x.Rack.RunAs(ctx, x.Rack.Rack.Operator(), "", "cluster", "status", "--output", "json")
-		if err == nil && !strings.Contains(status, "systemctl restart strongroom-module") {
-			err = fmt.Errorf("the status doesn't say what to do: %s", status)
+	for _, x := range []struct{ program, safeKind string }{{earlier, wire.ModuleUnknown}, {rig.Binary(t), wire.ModuleSoftware}} {
+		rig.Shell(t, ".", fmt.Sprintf("%q ceremony --safe %q --credentials %q --nodes %s",
+			x.program, r.Safe.ConfigFile(), r.Rack.Operator().Dir, r.Chassis[0].APIAddr()))
+		seen, err := r.Cluster(rig.Deadline(t, rig.Patience), r.Chassis[0])
+		rig.Check(t, err)
+		if seen.Modules.SafeKind != x.safeKind || seen.Nodes[0].ModuleKind != wire.ModuleSoftware {
+			t.Errorf("after a ceremony with %s: %+v, and the node %+v", x.program, seen.Modules, seen.Nodes[0])
 		}
-		return err
-	})
-	rig.Check(t, x.Rack.Chassis[node].AwaitNotReady(rig.Deadline(t, rig.Patience)))
-	answer, err := x.At(node).Verify(rig.Deadline(t, rig.Patience/20), x.Nobody().Account, wire.Verification{Code: secret("000000")})
-	if err == nil {
-		t.Errorf("a node with the module of an earlier release has judged a code: %s", answer.Outcome)
 	}
 }
 
