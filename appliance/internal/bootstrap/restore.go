@@ -140,8 +140,11 @@ func (o *Restore) sourceFromBackup(ctx context.Context) (*restoreSource, error) 
 	if err != nil {
 		return nil, err
 	}
-	if _, err := o.Safe.CheckApartFromNode(ctx, o.pool); err != nil {
+	// The first run only writes the text. The safe may stay locked away until operators have signed it.
+	if _, err := o.Safe.CheckApartFromNode(ctx, o.pool); err != nil && (len(o.Approvals) > 0 || errors.Is(err, safe.ErrIsNode)) {
 		return nil, err
+	} else if err != nil {
+		o.Say("the safe doesn't open, and the next run needs it: %v", err)
 	}
 	r, err := joiner{cfg: o.cfg, pool: o.pool, progress: o.Say}.loadOrCreateRequest(ctx, filepath.Join(o.cfg.Node.DataDir, datadir.JoinFile))
 	if err != nil {

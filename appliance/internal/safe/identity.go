@@ -114,10 +114,11 @@ func compareWithPool(ctx context.Context, pool *hsm.Pool, s *Safe) (isSame bool,
 	})
 }
 
-func (s *Safe) errorForNodesModule() error {
-	return fmt.Errorf("%s names the module of this node, or a copy of it, and a node must not be able to pass the wrapping key on; "+
-		"nothing was done: use another token or TPM as the safe", s.Path)
-}
+// ErrIsNode refuses a safe. It follows the path of the safe's configuration in a message.
+var ErrIsNode = errors.New("names the module of this node, or a copy of it, and a node must not be able to pass the wrapping key on; " +
+	"nothing was done: use another token or TPM as the safe")
+
+func (s *Safe) errorForNodesModule() error { return fmt.Errorf("%s %w", s.Path, ErrIsNode) }
 
 // CheckApartFromNode refuses a safe that is the node's module, which is open. It returns the safe's label.
 func (s *Safe) CheckApartFromNode(ctx context.Context, node *hsm.Pool) (*machine.SafeLabel, error) {
