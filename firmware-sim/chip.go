@@ -62,7 +62,9 @@ func (t *softwareTPM) powerOn(ctx context.Context) error {
 		}
 		return err
 	})
-	if err != nil {
+	if err != nil { // otherwise it would count as on, and answer nobody
+		err = errors.Join(err, t.running.signalGroup(syscall.SIGKILL))
+		<-t.running.done
 		return fmt.Errorf("starting a TPM: %w", err)
 	}
 	return nil
