@@ -58,11 +58,8 @@ func (c *Chassis) provision(ctx context.Context) error {
 	if err == nil {
 		err = c.createEmpty(ctx)
 	}
-	if err == nil && c.chip != nil {
-		var public []byte
-		if public, err = os.ReadFile(c.rack.Safe.approvalKeyFile() + ".pub"); err == nil {
-			err = os.WriteFile(c.approvalKeyFile()+".pub", public, 0o644)
-		}
+	if err == nil && !c.rack.usesPairing {
+		err = c.copyApprovalKey()
 	}
 	if err == nil {
 		err = c.writeConfig()

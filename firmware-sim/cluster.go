@@ -39,7 +39,7 @@ func (r *Rack) Up(ctx context.Context) error {
 	}
 	members := r.initialisedChassis()
 	if len(members) == 0 || !r.hasCluster() {
-		if err := r.Init(ctx, r.Chassis[0]); err != nil {
+		if err := r.createCluster(ctx); err != nil {
 			return err
 		}
 		members = r.initialisedChassis()
@@ -49,6 +49,9 @@ func (r *Rack) Up(ctx context.Context) error {
 		return err
 	}
 	if err := r.powerOnAndAwaitReady(ctx, members); err != nil {
+		return err
+	}
+	if err := r.connectOperators(ctx); err != nil { // the creation may have been interrupted
 		return err
 	}
 	for _, c := range r.Chassis {
@@ -123,9 +126,20 @@ func (r *Rack) hasCluster() bool {
 	return err == nil
 }
 
-// Init creates the cluster on a chassis that is off, with the rack's operators.
+// createCluster creates the cluster on as many chassis as it can begin with.
+func (r *Rack) createCluster(ctx context.Context) error {
+	if r.usesPairing {
+		return r.createByPairing(ctx, r.Chassis[:min(len(r.Chassis), maxFirstNodes)])
+	}
+	return r.Init(ctx, r.Chassis[0])
+}
+
+// Init creates the cluster on a chassis that is off, with the rack's operators. Power it on afterwards.
 func (r *Rack) Init(ctx context.Context, c *Chassis) error {
 	r.printProgress("creating the cluster on %s", c.ID())
+	if r.usesPairing {
+		return errors.Join(r.createByPairing(ctx, []*Chassis{c}), c.PowerOff())
+	}
 	operators, err := r.generateOperatorKeys()
 	if err != nil {
 		return err
@@ -145,6 +159,12 @@ func (r *Rack) Init(ctx context.Context, c *Chassis) error {
 
 // Join lets a chassis that is off into the cluster: the operators approve its request. Power it on afterwards.
 func (r *Rack) Join(ctx context.Context, c *Chassis) error {
+	if r.usesPairing {
+		if err := r.joinByPairing(ctx, c); err != nil {
+			return fmt.Errorf("joining %s: %w", c.ID(), err)
+		}
+		return nil
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	joined, err := r.AskToJoin(ctx, c)
@@ -197,7 +217,8 @@ func (r *Rack) RotateKey(ctx context.Context) error {
 func (c *Chassis) joinFile() string { return filepath.Join(c.DataDir(), "join.json") }
 
 // AskToJoin has a chassis that is off write its request, and wait for the operators and a Ceremony. joined receives nil when
-// the node is in the cluster, or else the error.
+// the node is in the cluster, or else the error. This is the way of a node that operators can't reach, so it gets copied files. See Pair
+// for the other way.
 func (r *Rack) AskToJoin(ctx context.Context, c *Chassis) (joined <-chan error, err error) {
 	r.printProgress("%s asks to join", c.ID())
 	peer, err := r.awaitReadyPeer(ctx, c)
@@ -207,7 +228,7 @@ func (r *Rack) AskToJoin(ctx context.Context, c *Chassis) (joined <-chan error, 
 	if err := os.Remove(c.joinFile()); err != nil && !errors.Is(err, fs.ErrNotExist) { // of a node with another id
 		return nil, fmt.Errorf("joining %s: %w", c.ID(), err)
 	}
-	if err := c.SetUp(ctx); err != nil {
+	if err := errors.Join(c.copyApprovalKey(), c.SetUp(ctx)); err != nil {
 		return nil, fmt.Errorf("joining %s: %w", c.ID(), err)
 	}
 	ended := make(chan error, 1)
@@ -277,11 +298,30 @@ func (r *Rack) Renew(ctx context.Context, c *Chassis) error {
 
 // Restore has the cluster go on with one chassis: from backups, if it is a new one. Two operators sign what that means.
 func (r *Rack) Restore(ctx context.Context, c *Chassis, args ...string) error {
-	pin, err := readLine(r.Safe.SOPINFile())
-	if err = errors.Join(err, r.Safe.chip.powerOn(ctx), c.SetUp(ctx)); err != nil {
+	switch {
+	case !r.usesPairing:
+		pin, err := readLine(r.Safe.SOPINFile())
+		if err = errors.Join(err, r.Safe.chip.powerOn(ctx)); err != nil {
+			return err
+		}
+		return r.restoreAtNode(ctx, c, pin, append([]string{"--safe", r.Safe.ConfigFile()}, args...))
+	case !c.Initialised():
+		return r.restoreByPairing(ctx, c, args)
+	}
+	copies := c.path("safe-records")
+	if err := errors.Join(os.MkdirAll(copies, 0o700), r.copySafeRecords(r.Safe.dir, copies)); err != nil {
 		return err
 	}
-	args = append([]string{"restore", "--config", c.ConfigFile(), "--safe", r.Safe.ConfigFile()}, args...)
+	err := r.restoreAtNode(ctx, c, "", append([]string{"--safe", filepath.Join(copies, filepath.Base(r.Safe.ConfigFile()))}, args...))
+	return errors.Join(err, r.copySafeRecords(copies, r.Safe.dir), os.RemoveAll(copies))
+}
+
+// restoreAtNode runs `strongroom restore` twice: for the text to sign, and with the signatures.
+func (r *Rack) restoreAtNode(ctx context.Context, c *Chassis, pin string, args []string) error {
+	if err := c.SetUp(ctx); err != nil {
+		return err
+	}
+	args = append([]string{"restore", "--config", c.ConfigFile()}, args...)
 	if _, err := r.Run(ctx, pin, args...); err == nil || !strings.Contains(err.Error(), "0 of 2 operators have approved it") {
 		return fmt.Errorf("restoring without approvals: %w", err)
 	}
@@ -297,7 +337,7 @@ func (r *Rack) Restore(ctx context.Context, c *Chassis, args ...string) error {
 		}
 		args = append(args, "--approval", key+".sig")
 	}
-	_, err = r.Run(ctx, pin, args...)
+	_, err := r.Run(ctx, pin, args...)
 	return err
 }
 

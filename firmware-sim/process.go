@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
@@ -92,14 +93,21 @@ func childEnv() []string {
 
 // Run runs the strongroom program and returns what it wrote to stdout. An error has what it wrote to stderr.
 func (r *Rack) Run(ctx context.Context, stdin string, args ...string) (string, error) {
+	var stdout bytes.Buffer
+	err := r.runTo(ctx, stdin, &stdout, args...)
+	return stdout.String(), err
+}
+
+// runTo is Run for a caller who reads stdout while the program runs.
+func (r *Rack) runTo(ctx context.Context, stdin string, stdout io.Writer, args ...string) error {
 	command := exec.CommandContext(ctx, r.binary, args...)
 	command.Env = childEnv()
 	command.Stdin = strings.NewReader(stdin)
 	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	command.Cancel = func() error { return syscall.Kill(-command.Process.Pid, syscall.SIGKILL) }
 	command.WaitDelay = time.Second
-	var stdout, stderr bytes.Buffer
-	command.Stdout, command.Stderr = &stdout, &stderr
+	var stderr bytes.Buffer
+	command.Stdout, command.Stderr = stdout, &stderr
 	started := make(chan error)
 	launcher() <- func() { started <- command.Start() }
 	err := <-started
@@ -107,10 +115,9 @@ func (r *Rack) Run(ctx context.Context, stdin string, args ...string) (string, e
 		err = command.Wait()
 	}
 	if err != nil {
-		return stdout.String(), fmt.Errorf("strongroom %s: %w: %s", args[0], errors.Join(err, ctx.Err()),
-			strings.TrimSpace(stderr.String()))
+		return fmt.Errorf("strongroom %s: %w: %s", args[0], errors.Join(err, ctx.Err()), strings.TrimSpace(stderr.String()))
 	}
-	return stdout.String(), nil
+	return nil
 }
 
 // Serve starts the strongroom program with its output in a file, and waits until it listens at an address.

@@ -105,6 +105,7 @@ type Rack struct {
 	trustDomain string
 	hardware    Hardware
 	measured    bool
+	usesPairing bool // its nodes get their cluster by pairing codes, and not by init and join
 
 	ids      sync.Mutex // guards the id of each chassis and the record
 	mu       sync.Mutex // guards progress
@@ -119,6 +120,7 @@ type rackRecord struct {
 	TrustDomain string          `json:"trust_domain"`
 	Hardware    Hardware        `json:"hardware,omitempty"` // of former racks: SoftHSM
 	Measured    bool            `json:"measured,omitempty"`
+	UsesPairing bool            `json:"uses_pairing,omitempty"`
 	Chassis     []chassisRecord `json:"chassis"`
 }
 
@@ -134,6 +136,7 @@ func Create(ctx context.Context, c Config) (*Rack, error) {
 	}
 	r.trustDomain = cmp.Or(c.TrustDomain, defaultDomain)
 	r.setHardware(c.Hardware, c.Measured)
+	r.usesPairing = r.hardware == TPM && r.canPair(ctx)
 	boxes := c.Nodes
 	if c.Spare {
 		boxes++
@@ -191,6 +194,7 @@ func Open(c Config) (*Rack, error) {
 	}
 	r.trustDomain = record.TrustDomain
 	r.setHardware(record.Hardware, record.Measured)
+	r.usesPairing = record.UsesPairing
 	if c.Hardware != "" && c.Hardware != r.hardware {
 		return nil, fmt.Errorf("opening a rack: the one in %s has %s; delete the folder, or choose another one",
 			r.dir, r.hardware)
@@ -275,7 +279,7 @@ func newRack(c Config) (*Rack, error) {
 func (r *Rack) saveRecord() error {
 	r.ids.Lock()
 	defer r.ids.Unlock()
-	record := rackRecord{Format: 1, TrustDomain: r.trustDomain, Hardware: r.hardware, Measured: r.measured}
+	record := rackRecord{Format: 1, TrustDomain: r.trustDomain, Hardware: r.hardware, Measured: r.measured, UsesPairing: r.usesPairing}
 	for _, c := range r.Chassis {
 		record.Chassis = append(record.Chassis, chassisRecord{Slot: c.slot, ID: c.id, Ports: c.ports})
 	}

@@ -17,8 +17,8 @@ func TestMain(m *testing.M) {
 	os.Exit(rig.Main(m))
 }
 
-// TestThreeTPMs: two nodes have joined the first one, and the safe has wrapped the keys for them. A person signs in,
-// the leader dies, and the wrapping key changes. In the end, the log has it all.
+// TestThreeTPMs: operators have created the cluster with the pairing codes of three nodes. A person signs in,
+// the leader dies and is replaced, and the wrapping key changes. In the end, the log has it all.
 func TestThreeTPMs(t *testing.T) {
 	r := rig.Power(t)
 	alice := r.Tenant(t).Person()
@@ -42,9 +42,10 @@ func TestThreeTPMs(t *testing.T) {
 			t.Errorf("without node %d: %+v, want %s", dead, v, want)
 		}
 	}
+	ctx := rig.Deadline(t, 2*rig.Patience)
+	rig.Check(t, r.Replace(ctx, r.Chassis[dead]))
 	r.Heal(t)
 
-	ctx := rig.Deadline(t, rig.Patience)
 	rig.Check(t, r.RotateKey(ctx))
 	rig.Check(t, r.Ceremony(ctx))
 	seen, err := r.Operator.GetCluster(ctx)
@@ -64,7 +65,7 @@ func TestThreeTPMs(t *testing.T) {
 		entries[e.Operation+" "+e.Outcome]++
 	}
 	for entry, want := range map[string]int{
-		"join-node done": 2, "enrol-device done": 1, "allow-sign-in done": 2, "verify-sign-in accepted": 2,
+		"join-node done": 1, "enrol-device done": 1, "allow-sign-in done": 2, "verify-sign-in accepted": 2,
 		"verify accepted": 1, "rotate-key done": 1,
 	} {
 		if entries[entry] != want {
