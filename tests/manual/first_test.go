@@ -15,9 +15,9 @@ import (
 
 // people answers for the people at the terminal: the security officer types the PIN, alice signs, and bob approves.
 const people = `
-ssh-keygen() { command ssh-keygen -q -N '' "$@"; }
 strongroom() {
   case "$1 $2" in
+  "operators key") command strongroom "$@" --no-passphrase ;;
   init*) echo 12345678 | command strongroom "$@" ;;
   "policy set" | "client admit" | "client extend")
     said=$(command strongroom "$@" --yes 2>&1) || { echo "$said"; return 1; }
@@ -46,6 +46,7 @@ func TestFirstStepsLeadToAnAcceptedCode(t *testing.T) {
 	run(blocks(t, "hardware.md#SoftHSM", "sh")...)
 	for _, name := range []string{"alice", "bob", "carol"} {
 		run(strings.ReplaceAll(blocks(t, "operators.md#Make your key", "sh")[0], "alice", name))
+		run("cp ~/.config/strongroom/" + name + "/operator.pub " + name + ".pub")
 	}
 
 	const byHand = "install.md#Create a cluster by hand"
@@ -61,7 +62,8 @@ func TestFirstStepsLeadToAnAcceptedCode(t *testing.T) {
 
 	run("for to in . ~/.config/strongroom/{alice,bob}; do cp data/authority.pem $to; done")
 	write(".config/strongroom/client.toml", blocks(t, "operators.md#Connect to the cluster", "toml")[0])
-	run(blocks(t, "operators.md#Connect to the cluster", "sh")...)
+	code := strings.TrimSpace(run("strongroom cluster code; cd ~/.config/strongroom; rm alice/authority.pem; sed -i /^nodes/d client.toml"))
+	run(strings.ReplaceAll(blocks(t, "operators.md#Connect to the cluster", "sh")[0], "CLUSTER", code))
 	run(blocks(t, "clients.md#Admit a client", "sh")...)
 	write("web-1.toml", blocks(t, "clients.md#Admit a client", "toml")[0])
 	run(blocks(t, "clients.md#Renew a key", "sh")...)

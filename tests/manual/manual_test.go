@@ -52,10 +52,20 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 			d.Nodes[name] = c
 		}
 	}
+	// unpack puts new machines in the place of lost ones, by the words that stand for their pairing codes.
+	unpack := func(servers map[string]*firmwaresim.Chassis) func() {
+		return func() {
+			for word, c := range servers {
+				rig.Check(t, r.Renew(t.Context(), c))
+				d.NewServers[word] = c
+			}
+		}
+	}
 
 	chapter("audit.md", "New Year", fmt.Sprintf(`/log/%d", "keys": [ "`, time.Now().UTC().Year()+1))
 	lose(n3)
-	chapter("nodes.md", "Replace a node", "nodes n3-2", nil, replace(n3, "n4"))
+	chapter("nodes.md", "Replace a node", "nodes n3-2", nil, unpack(map[string]*firmwaresim.Chassis{"NODE4": n3}))
+	d.Nodes["n4"] = n3
 	works(2)
 	rig.Check(t, n3.Pause())
 	d.Follow("incidents.md", "A node was stolen")
@@ -89,6 +99,14 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 	chapter("disaster-recovery.md", "The last node goes on", "epoch: 1 -> 2")
 	works(0)
 	lose(n1)
-	chapter("disaster-recovery.md", "All nodes are lost", "epoch: 2 -> 3", replace(n2, "n4")) // the backup is of epoch 1
+	chapter("disaster-recovery.md", "All nodes are lost", "epoch: 2 -> 3", // the backup is of epoch 1
+		unpack(map[string]*firmwaresim.Chassis{"NODE1": n1, "NODE2": n2, "NODE3": n3}))
+	works(2)
+	lose(n1, n2, n3)
+	chapter("disaster-recovery.md", "Restore with the safe at the node", "epoch: 3 -> 4", replace(n2, "n4"))
 	works(1)
+	for _, c := range []*firmwaresim.Chassis{n1, n3} {
+		chapter("nodes.md", "Add a node", c.APIAddr(), unpack(map[string]*firmwaresim.Chassis{"NODE4": c}))
+	}
+	works(0)
 }

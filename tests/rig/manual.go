@@ -1,16 +1,14 @@
 package rig
 
 import (
-	"context"
+	"cmp"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 
 	"golang.org/x/sys/unix"
@@ -22,19 +20,28 @@ import (
 type Desk struct {
 	// Nodes are the machines behind the names in the manual, such as n1.
 	Nodes map[string]*firmwaresim.Chassis
+	// NewServers are those on which the next `strongroom setup --pair` runs, by the word for their pairing code, such as NODE4.
+	NewServers map[string]*firmwaresim.Chassis
+	// Codes are pasted in the place of the words that stand for them, such as CLUSTER.
+	Codes map[string]string
 
-	t       testing.TB
-	rack    *Rack
-	dir     string // home and working directory
-	said    strings.Builder
-	joining <-chan error // of a node that waits for operators; nil: none does
+	t    testing.TB
+	rack *Rack
+	dir  string // home and working directory
+	said strings.Builder
+
+	starting  []<-chan error // of nodes that wait for operators
+	restoring *Terminal      // of a restore that waits for a signature; nil: none does
 }
 
 // Desk gives alice a desk. She has the safe and the keys of the other operators, so she can do what they would do. The
 // files of the nodes are there too.
 func (r *Rack) Desk(t testing.TB) *Desk {
 	t.Helper()
-	d := &Desk{Nodes: map[string]*firmwaresim.Chassis{}, t: t, rack: r, dir: r.Safe.Dir()}
+	d := &Desk{
+		Nodes: map[string]*firmwaresim.Chassis{}, NewServers: map[string]*firmwaresim.Chassis{}, Codes: map[string]string{},
+		t: t, rack: r, dir: r.Safe.Dir(),
+	}
 	config := d.config()
 	Check(t, os.RemoveAll(config))
 	Check(t, os.MkdirAll(config, 0o700))
@@ -49,6 +56,7 @@ func (r *Rack) Desk(t testing.TB) *Desk {
 	client := fmt.Sprintf("nodes = [%s]\ncredentials = \"alice\"\n", strings.Join(nodes, ", "))
 	Check(t, os.WriteFile(filepath.Join(config, "client.toml"), []byte(client), 0o600))
 	d.link("safe.toml", r.Safe.ConfigFile())
+	d.link("safe", d.dir)
 	d.link("authority.pem", r.Rack.Operator().AuthorityFile())
 	return d
 }
@@ -69,10 +77,8 @@ func (d *Desk) link(name, to string) {
 // block. Nil: nothing is to be done there.
 func (d *Desk) Follow(file, heading string, between ...func()) string {
 	d.t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "appliance", "docs", file))
-	Check(d.t, err)
-	blocks := commands(string(text), heading)
-	if len(blocks) == 0 || len(between) > len(blocks)+1 {
+	blocks := Commands(d.t, file, heading)
+	if len(between) > len(blocks)+1 {
 		d.t.Fatalf("%s has %d blocks of commands below %q, and the test does %d things between them", file, len(blocks),
 			heading, len(between))
 	}
@@ -87,8 +93,20 @@ func (d *Desk) Follow(file, heading string, between ...func()) string {
 			}
 		}
 	}
-	d.joined()
+	d.awaitWaitingCommands()
 	return d.said.String()
+}
+
+// Commands returns the lines of each block of commands below a heading of a page in appliance/docs.
+func Commands(t testing.TB, page, heading string) [][]string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join("..", "..", "appliance", "docs", page))
+	Check(t, err)
+	blocks := commands(string(text), heading)
+	if len(blocks) == 0 {
+		t.Fatalf("%s has no commands below %q", page, heading)
+	}
+	return blocks
 }
 
 // commands are the lines of the code blocks in a chapter, up to the next heading that isn't below its own.
@@ -116,9 +134,10 @@ func commands(text, heading string) (blocks [][]string) {
 }
 
 var (
-	names   = regexp.MustCompile(`\b(n[0-9]+)(\.strongroom\.example:730[01]|\.toml)?\b`)
-	others  = regexp.MustCompile("Others run `(strongroom proposal approve [a-z0-9]+)`")
-	prompts = regexp.MustCompile(`(Type (\S+) to continue: |PIN of the safe's security officer: |yes, no(, y, n)?\? )$`)
+	names     = regexp.MustCompile(`\b(n[0-9]+)(\.strongroom\.example:730[01]|\.toml)?\b`)
+	codeWords = regexp.MustCompile(`\b(NODE[0-9]|CLUSTER)\b`)
+	others    = regexp.MustCompile("Others run `(strongroom proposal approve [a-z0-9]+)`")
+	prompts   = regexp.MustCompile(`(Type (\S+) to continue: |PIN of the safe's security officer: |yes, no(, y, n)?\? )$`)
 )
 
 // do runs a line, and has another operator approve what it proposes.
@@ -142,113 +161,99 @@ func (d *Desk) do(line string) {
 		}
 		return c.ID()
 	})
+	line = codeWords.ReplaceAllStringFunc(line, func(word string) string { return cmp.Or(d.Codes[word], word) })
 	switch {
 	case strings.HasPrefix(line, "strongroom serve "): // which doesn't end
-		d.joined()
 		ctx := Deadline(d.t, Patience)
 		Check(d.t, node.PowerOn(ctx))
 		Check(d.t, ready(ctx, node))
 		return
-	case strings.HasPrefix(line, "strongroom join "): // which waits for the next commands
-		Check(d.t, node.SetUp(Deadline(d.t, Patience)))
-		d.join(line, filepath.Join(node.DataDir(), "join.json"))
+	case line == "strongroom setup --pair": // which waits for the next commands
+		d.pairNewServers()
 		return
+	case strings.HasPrefix(line, "strongroom cluster restore "): // which does too
+		d.restoring = d.start(line)
+		d.Codes["CLUSTER"] = d.restoring.AwaitCode("srcluster1")
+		return
+	case strings.HasPrefix(line, "strongroom cluster connect ") && d.restoring != nil: // by another operator
+		other := filepath.Join(d.config(), firmwaresim.Operators[1])
+		line += " --credentials " + other + " --client-config " + other + ".toml"
 	case strings.HasPrefix(line, "strongroom restore "):
 		Check(d.t, node.SetUp(Deadline(d.t, Patience)))
 		d.link("begin-epoch.txt", filepath.Join(node.DataDir(), "begin-epoch.txt"))
 	}
-	said, err := d.shell(line)
+	terminal := d.start(line)
+	err := terminal.Wait()
+	said := terminal.Shown()
 	fmt.Fprintf(&d.said, "$ %s\n%s", line, said)
 	if err != nil && !strings.Contains(said, "Then run this command again") {
-		d.t.Fatalf("%s: %v\n%s", line, err, d.said.String())
+		d.t.Fatalf("%v\nthe whole section:\n%s", err, d.said.String())
 	}
 	if next := others.FindStringSubmatch(said); next != nil {
 		d.do(next[1] + " --credentials " + filepath.Join(d.config(), firmwaresim.Operators[1]))
 	}
 }
 
-// join lets a node ask, and goes on when it has written its request.
-func (d *Desk) join(line, request string) {
+// pairNewServers does what `strongroom setup --pair` does on each new server: it pairs the node, and then starts it.
+func (d *Desk) pairNewServers() {
 	d.t.Helper()
-	ended := make(chan error, 1)
-	d.joining = ended
-	go func() {
-		said, err := d.shell(line)
-		if err != nil {
-			err = fmt.Errorf("%s: %w\n%s", line, err, said)
-		}
-		ended <- err
-	}()
-	Eventually(d.t, func(context.Context) error {
-		select {
-		case err := <-ended:
-			d.t.Fatalf("%s ended before operators were asked: %v", line, err)
-		default:
-		}
-		_, err := os.Stat(request)
-		return err
-	})
-	d.link("join.json", request)
-}
-
-// joined waits until the node that asked has joined.
-func (d *Desk) joined() {
-	d.t.Helper()
-	if d.joining != nil {
-		Check(d.t, <-d.joining)
-		d.joining = nil
+	if len(d.NewServers) == 0 {
+		d.t.Fatal("the test has no new server to pair")
 	}
-}
-
-// shell runs a line in a terminal, and answers its questions as a person does who agrees.
-func (d *Desk) shell(line string) (string, error) {
 	ctx := Deadline(d.t, 2*Patience)
-	binary, err := firmwaresim.TestBinary(ctx)
-	if err != nil {
-		return "", err
+	for word, c := range d.NewServers {
+		code, paired, err := d.rack.Pair(ctx, c)
+		Check(d.t, err)
+		d.Codes[word] = code
+		started := make(chan error, 1)
+		go func() {
+			err := <-paired
+			if err == nil {
+				err = c.PowerOn(ctx)
+			}
+			if err == nil {
+				err = ready(ctx, c)
+			}
+			started <- err
+		}()
+		d.starting = append(d.starting, started)
 	}
+	clear(d.NewServers)
+}
+
+// awaitWaitingCommands waits for the commands that earlier lines have left running.
+func (d *Desk) awaitWaitingCommands() {
+	d.t.Helper()
+	if d.restoring != nil {
+		Check(d.t, d.restoring.Wait())
+		d.said.WriteString(d.restoring.Shown())
+	}
+	for _, started := range d.starting {
+		Check(d.t, <-started)
+	}
+	d.restoring, d.starting = nil, nil
+}
+
+// start runs a line in a terminal, and answers its questions as a person does who agrees.
+func (d *Desk) start(line string) *Terminal {
+	d.t.Helper()
 	pin, err := os.ReadFile(d.rack.Safe.SOPINFile())
-	if err != nil {
-		return "", err
-	}
-	screen, terminal, err := openTerminal()
-	if err != nil {
-		return "", fmt.Errorf("opening a terminal: %w", err)
-	}
-	defer screen.Close()
-	c := exec.CommandContext(ctx, "bash", "-c", line)
+	Check(d.t, err)
+	c := exec.Command("bash", "-c", line)
 	c.Dir = d.dir
 	c.Env = append(slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "SOFTHSM2_CONF=") }),
-		"HOME="+d.dir, "XDG_CONFIG_HOME=", "PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"))
-	c.Stdin, c.Stdout, c.Stderr = terminal, terminal, terminal
-	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
-	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGKILL) }
-	err = c.Start()
-	terminal.Close()
-	if err != nil {
-		return "", err
-	}
-	var said []byte
-	answered, part := 0, make([]byte, 4096)
-	for {
-		n, err := screen.Read(part)
-		said = append(said, part[:n]...)
-		if question := prompts.FindSubmatch(said[answered:]); question != nil {
-			answer := "yes"
-			switch {
-			case question[2] != nil:
-				answer = string(question[2])
-			case strings.HasPrefix(string(question[1]), "PIN"):
-				answer = strings.TrimSpace(string(pin))
-			}
-			answered = len(said)
-			_, _ = io.WriteString(screen, answer+"\n")
+		"HOME="+d.dir, "XDG_CONFIG_HOME=", "PATH="+filepath.Dir(Binary(d.t))+":"+os.Getenv("PATH"))
+	return StartInTerminal(d.t, c, func(prompt string) (string, bool) {
+		switch question := prompts.FindStringSubmatch(prompt); {
+		case question == nil:
+			return "", false
+		case question[2] != "":
+			return question[2], true
+		case strings.HasPrefix(question[1], "PIN"):
+			return strings.TrimSpace(string(pin)), true
 		}
-		if err != nil { // EIO: nobody has the terminal any more
-			break
-		}
-	}
-	return strings.ReplaceAll(string(said), "\r\n", "\n"), c.Wait()
+		return "yes", true
+	})
 }
 
 // openTerminal makes a pseudo-terminal (pts(4)).
