@@ -65,14 +65,17 @@ func (r release) root(t *testing.T) string {
 		rm -rf $path.partial; mkdir -p $path.partial
 		debootstrap --variant=minbase --include=systemd-sysv,dbus,login,$needed `+string(r)+` $path.partial
 		chroot $path.partial apt-get install -y -d --no-install-recommends pamtester openssh-server sudo swtpm slapd
+		chroot $path.partial apt-get install -y -d swtpm # which the package recommends, with what that recommends
 		mv $path.partial $path`)
 }
 
 // machine is a running container.
 type machine struct {
-	t   *testing.T
-	dir string // its root
-	pid string // of its systemd
+	t         *testing.T
+	dir       string // its root
+	pid       string // of its systemd; empty: the machine is destroyed
+	container *rig.Program
+	tpm       *rig.Program // nil: it has none
 }
 
 // boot starts a new machine. It has the packages in /mnt.
@@ -81,17 +84,35 @@ func (r release) boot(t *testing.T, name string) *machine {
 	rig.Shell(t, "", fmt.Sprintf("cp -a %s %s; echo %s >%[2]s/etc/hostname", r.root(t), m.dir, name))
 	nspawn := []string{"systemd-nspawn", "--boot", "--directory", m.dir, "--private-network", "--register=no", "--bind-ro", packages(t) + ":/mnt"}
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
-		nspawn = append([]string{"sh", "-ec", ownGroups(t, name) + `exec "$@" --keep-unit`, "sh"}, nspawn...)
+		nspawn = append([]string{"sh", "-ec", ownGroups(t, name+"-"+filepath.Base(filepath.Dir(m.dir))) + `exec "$@" --keep-unit`, "sh"}, nspawn...)
 	}
-	p := rig.Start(t, nspawn[0], nspawn[1:]...)
-	p.Await("login: ")
-	m.pid = strings.TrimSpace(rig.Shell(t, "", fmt.Sprintf("pgrep -x -P %d systemd", p.PID())))
+	m.container = rig.Start(t, nspawn[0], nspawn[1:]...)
+	m.container.Await("login: ")
+	m.pid = strings.TrimSpace(rig.Shell(t, "", fmt.Sprintf("pgrep -x -P %d systemd", m.container.PID())))
 	t.Cleanup(func() {
-		if t.Failed() {
+		if t.Failed() && m.pid != "" {
 			t.Log(m.run("journalctl --no-pager -n 25 -u 'strongroom*'"))
 		}
 	})
 	return m
+}
+
+// addTPM gives the machine a TPM, with the name and the rights that udev gives a real one. Its state isn't on the machine's disk.
+func (m *machine) addTPM() {
+	m.tpm = rig.Start(m.t, "swtpm", "socket", "--tpm2", "--tpmstate", "dir="+m.t.TempDir(), "--flags", "not-need-init,startup-clear",
+		"--server", "type=unixio,path=/proc/"+m.pid+"/root/dev/tpmrm0")
+	m.await("chgrp tss /dev/tpmrm0; chmod 660 /dev/tpmrm0")
+}
+
+// destroy cuts the power, and destroys the disk and the TPM.
+func (m *machine) destroy() {
+	rig.Shell(m.t, "", "kill -KILL "+m.pid)
+	m.pid = ""
+	m.container.Stop()
+	if m.tpm != nil {
+		m.tpm.Kill()
+	}
+	rig.Check(m.t, os.RemoveAll(m.dir))
 }
 
 // ownGroups gives commands that put a container into control groups of its own. Only a host with systemd does that by itself.
@@ -144,3 +165,9 @@ func (m *machine) install(more string) {
 // upgraded succeeds when both services run the program that is installed, and the node is ready.
 const upgraded = `for unit in strongroom strongroom-module; do test /proc/$(systemctl show -P MainPID $unit)/exe -ef /usr/bin/strongroom; done
 	strongroom health --config /etc/strongroom/strongroom.toml`
+
+// plugIn connects one more machine to the network of a hub, with the address 192.0.2.NUMBER.
+func plugIn(hub, m *machine, number int) {
+	rig.Shell(m.t, "", fmt.Sprintf(`nsenter --net --target %s ip link add to%d up master lan type veth peer name lan netns %s
+		nsenter --net --target %[3]s sh -c 'ip address add 192.0.2.%[2]d/24 dev lan; ip link set lan up'`, hub.pid, number, m.pid))
+}
