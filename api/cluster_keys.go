@@ -67,6 +67,9 @@ func (a *API) rotateKey(ctx context.Context, c *call, r *wire.NewVersion) (*wire
 	if err != nil {
 		return nil, err
 	}
+	if err := act.CheckNewSafe(); err != nil {
+		return nil, invalidField("safe_key", "must be that of a module that is no node: "+err.Error())
+	}
 	return a.proposeToOperators(ctx, c, machine.Command{RotateKey: act})
 }
 

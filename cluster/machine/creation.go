@@ -57,7 +57,7 @@ func (q *CreateCluster) check(string) error {
 	if !q.SafeKind.IsValid() {
 		return fmt.Errorf("a safe can't have the kind %q", q.SafeKind)
 	}
-	if slices.ContainsFunc(q.Nodes, func(n ApproveNode) bool { return n.Member.IsOnSafe(q.Safe, q.SafeSerial) }) {
+	if slices.ContainsFunc(q.Nodes, func(n ApproveNode) bool { return n.Member.HasModule(q.Safe, q.SafeSerial) }) {
 		return errors.New("a node has the module of the safe")
 	}
 	return checkFirstNodes(q.Nodes)
@@ -137,7 +137,7 @@ func checkFirstNodes(nodes []ApproveNode) error {
 		return fmt.Errorf("a cluster begins with 1 to %d nodes, not %d", MaxFirstNodes, len(nodes))
 	}
 	var members []Member
-	for i, n := range nodes {
+	for _, n := range nodes {
 		m := n.Member
 		if err := n.check(""); err != nil {
 			return err
@@ -145,14 +145,12 @@ func checkFirstNodes(nodes []ApproveNode) error {
 		if m.Joined || m.Retired || m.Moves > 0 || len(m.Names) > 0 {
 			return fmt.Errorf("node %q is not new", m.ID)
 		}
-		if slices.ContainsFunc(nodes[:i], func(other ApproveNode) bool {
-			return other.Member.ID == m.ID || bytes.Equal(other.Member.IdentityKey, m.IdentityKey)
-		}) {
-			return fmt.Errorf("the id or the key of node %q is there twice", m.ID)
+		if slices.ContainsFunc(members, func(other Member) bool { return other.ID == m.ID }) {
+			return fmt.Errorf("node %q is there twice", m.ID)
 		}
 		members = append(members, m)
 	}
-	return CheckDistinctTPMs(members)
+	return CheckDistinctModules(members)
 }
 
 // laterNodeEntries are the log entries of all nodes but the first. They are those of an Admit.

@@ -24,8 +24,9 @@ func (c *ModuleClash) Error() string {
 		return fmt.Sprintf("node %s has the key or the TPM of the safe, and a node must not be able to pass the wrapping key on. "+
 			"Give it a module of its own", c.Node)
 	}
-	return fmt.Sprintf("nodes %s and %s have TPMs with the same serial %s. That is one TPM or a copy of it, as in a cloned virtual "+
-		"machine. Give %[1]s a new TPM. If it replaces %[2]s, remove that node or reject its proposal first", c.Node, c.Other, c.Serial)
+	return fmt.Sprintf("nodes %s and %s have modules with the same serial %s. That is one module or a copy of it, as in a cloned virtual "+
+		"machine. Give %[1]s a module of its own. If it replaces %[2]s in a cluster that runs, remove that node or reject its proposal first",
+		c.Node, c.Other, c.Serial)
 }
 
 // tpmSerial is empty for a token.
@@ -36,25 +37,36 @@ func (m Member) tpmSerial() string {
 	return ""
 }
 
-// IsOnSafe reports whether the member's module is the safe with this key (PKIX DER) and this SafeLabel.TPMSerial.
-func (m Member) IsOnSafe(key []byte, tpmSerial string) bool {
+// HasModule reports whether the member's module is the one with this identity key (PKIX DER), or the TPM with this serial.
+func (m Member) HasModule(key []byte, tpmSerial string) bool {
 	return len(key) > 0 && bytes.Equal(m.IdentityKey, key) || tpmSerial != "" && m.tpmSerial() == tpmSerial
 }
 
-// CheckDistinctTPMs returns a *ModuleClash if two members have the same TPM. Removed members don't count.
-func CheckDistinctTPMs(members []Member) error {
+// CheckNewSafe returns a *ModuleClash if the rotation makes a node the safe. A safe that stays is not judged: the cure for a cluster
+// that was made the wrong way may need it. Neither is the first one that a cluster names, in which each node was a safe.
+func (q *RotateKey) CheckNewSafe() error {
+	for _, n := range q.Nodes {
+		if q.Was != nil && !bytes.Equal(q.Was, q.Safe) && bytes.Equal(n.Key, q.Safe) {
+			return &ModuleClash{Node: n.ID}
+		}
+	}
+	return nil
+}
+
+// CheckDistinctModules returns a *ModuleClash if two members have the same module. Removed members don't count.
+func CheckDistinctModules(members []Member) error {
 	for i, m := range members {
-		if clash := m.findTPMClash(members[:i]); clash != nil && !m.Retired {
+		if clash := m.findClash(members[:i]); clash != nil && !m.Retired {
 			return clash
 		}
 	}
 	return nil
 }
 
-func (m Member) findTPMClash(others []Member) *ModuleClash {
+func (m Member) findClash(others []Member) *ModuleClash {
 	for _, o := range others {
-		if serial := m.tpmSerial(); serial != "" && serial == o.tpmSerial() && o.ID != m.ID && !o.Retired {
-			return &ModuleClash{Node: m.ID, Other: o.ID, Serial: serial}
+		if m.HasModule(o.IdentityKey, o.tpmSerial()) && o.ID != m.ID && !o.Retired {
+			return &ModuleClash{Node: m.ID, Other: o.ID, Serial: m.Serial}
 		}
 	}
 	return nil
@@ -107,7 +119,7 @@ func (s State) MembersOnSafe() ([]Member, error) {
 	}
 	members, err := s.membersThatGotKeys()
 	return slices.DeleteFunc(members, func(m Member) bool {
-		return !slices.ContainsFunc(safes, func(k knownSafe) bool { return m.IsOnSafe(k.key, k.tpmSerial) && (k.isInUse || !m.Retired) })
+		return !slices.ContainsFunc(safes, func(k knownSafe) bool { return m.HasModule(k.key, k.tpmSerial) && (k.isInUse || !m.Retired) })
 	}), err
 }
 
@@ -118,7 +130,7 @@ func (s State) FindModuleClash(m Member, now account.Time) (*ModuleClash, error)
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(safes, func(k knownSafe) bool { return m.IsOnSafe(k.key, k.tpmSerial) }) {
+	if slices.ContainsFunc(safes, func(k knownSafe) bool { return m.HasModule(k.key, k.tpmSerial) }) {
 		return &ModuleClash{Node: m.ID, Serial: m.Serial}, nil
 	}
 	others, err := s.Members()
@@ -138,7 +150,7 @@ func (s State) FindModuleClash(m Member, now account.Time) (*ModuleClash, error)
 			others = append(others, a.Member)
 		}
 	}
-	return m.findTPMClash(others), nil
+	return m.findClash(others), nil
 }
 
 // FindProposedModuleClash is FindModuleClash that also counts the nodes in open proposals. Those have no signatures yet, so no
@@ -154,7 +166,7 @@ func (s State) FindProposedModuleClash(m Member, now account.Time) (*ModuleClash
 			proposed = append(proposed, p.Act.ApproveNode.Member)
 		}
 	}
-	return m.findTPMClash(proposed), err
+	return m.findClash(proposed), err
 }
 
 // refusesModule reports whether the rules of the feature level keep a node with this module out.

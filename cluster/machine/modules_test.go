@@ -33,7 +33,7 @@ func (m memory) approveMember(t *testing.T, c council, member Member) account.Ou
 	return m.approve(t, c, "bob", p)
 }
 
-func TestCheckDistinctTPMsRefusesOnlyPresentTPMs(t *testing.T) {
+func TestCheckDistinctModulesRefusesOnlyPresentOnes(t *testing.T) {
 	first := Member{ID: "n1", Module: chipModule, Serial: "7"}
 	for name, x := range map[string]struct {
 		members []Member
@@ -41,10 +41,11 @@ func TestCheckDistinctTPMsRefusesOnlyPresentTPMs(t *testing.T) {
 	}{
 		"a clone":        {[]Member{first, {ID: "n2", Module: chipModule, Serial: "8"}, {ID: "n3", Module: chipModule, Serial: "7"}}, true},
 		"a removed node": {[]Member{first, {ID: "n2", Module: chipModule, Serial: "7", Retired: true}}, false},
+		"a cloned token": {[]Member{{ID: "n1", IdentityKey: []byte("key")}, {ID: "n2", IdentityKey: []byte("key")}}, true},
 		"the same node":  {[]Member{first, first}, false},
 		"two partitions": {[]Member{{ID: "n1", Module: networkModule, Serial: "7"}, {ID: "n2", Module: networkModule, Serial: "7"}}, false},
 	} {
-		err := CheckDistinctTPMs(x.members)
+		err := CheckDistinctModules(x.members)
 		if errors.As(err, new(*ModuleClash)) != x.clash || x.clash && !strings.Contains(err.Error(), "cloned virtual machine") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -180,6 +181,23 @@ func TestCheckRefusesLabelsThatNoNodeSends(t *testing.T) {
 	} {
 		if (&Machine{}).Check(c.Encode(), "", 0) == nil {
 			t.Errorf("%s passes", name)
+		}
+	}
+}
+
+func TestRotationMakesNoNodeTheSafeFromLevel6(t *testing.T) {
+	for level, want := range map[uint32]account.Outcome{LevelModuleLabels - 1: account.Done, LevelModuleLabels: account.RefusedByPolicy} {
+		m, c := foundedAtLevel(t, level)
+		_, safe := m.storeFirstSafe(t)
+		m.storeMember(Member{ID: "n1", IdentityKey: []byte("key"), Joined: true})
+		holders, err := State{m}.KeyHolders()
+		if err != nil {
+			t.Fatal(err)
+		}
+		p := m.propose(t, "rotate", Command{RotateKey: &RotateKey{Version: 2, Safe: []byte("key"), Was: safe, Nodes: holders}})
+		m.approve(t, c, "alice", p)
+		if got := m.approve(t, c, "bob", p); got != want {
+			t.Errorf("level %d: %v, want %v", level, got, want)
 		}
 	}
 }

@@ -153,6 +153,10 @@ func (q *RotateKey) decide(tx Tx, _ account.Time) (decision, error) {
 	if was, err := (State{tx}).Safe(); err != nil || !bytes.Equal(was, q.Was) {
 		return d, err
 	}
+	if holds, err := (State{tx}).AtLeast(LevelModuleLabels); err != nil || holds && q.CheckNewSafe() != nil {
+		d.outcome = account.RefusedByPolicy
+		return d, err
+	}
 	d.outcome = account.Done
 	if w.Next > 0 { // a node was stolen before all had it, for example
 		w.Old = append(w.Old, w.Next)

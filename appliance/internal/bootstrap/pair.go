@@ -133,7 +133,7 @@ func (n *waitingNode) prepare() (code pairing.NodeCode, err error) {
 func (n *waitingNode) checkUnusedOrResumed() error {
 	if n.record.TakesKeysOf == "" {
 		if err := datadir.CheckUnused(n.cfg.Node.DataDir); err != nil {
-			return err
+			return fmt.Errorf(`%w. To make this machine a new node, see "Replace a node" in nodes.md`, err)
 		}
 		return module.CheckUnused(n.ctx, n.pool)
 	}
@@ -167,6 +167,12 @@ func (n *waitingNode) serve(code pairing.NodeCode) error {
 	if err := n.showCode(code); err != nil {
 		return err
 	}
+	expiry := time.AfterFunc(time.Unix(code.Expires, 0).Sub(failpoint.Now()), func() {
+		if n.server.HasExpired() {
+			n.Progress("the pairing code has expired. Stop this command, and run it again for a new one")
+		}
+	})
+	defer expiry.Stop()
 	serving, stop := context.WithCancel(n.ctx)
 	defer stop()
 	stopped := make(chan error, 1)

@@ -68,11 +68,11 @@ func (n *waitingNode) prepareForKeys(clusterID, approvalKey string) (node.Module
 
 // checkSameCluster refuses another cluster than the one whose keys the module has. An import that failed has left none.
 func (n *waitingNode) checkSameCluster(clusterID string) error {
-	if n.record.TakesKeysOf == "" || n.record.TakesKeysOf == clusterID {
+	if n.record.TakesKeysOf == clusterID {
 		return nil
 	}
 	err := module.CheckUnused(n.ctx, n.pool)
-	if errors.Is(err, module.ErrUsed) {
+	if errors.Is(err, module.ErrUsed) && n.record.TakesKeysOf != "" {
 		return fmt.Errorf("it has the keys of the cluster %s already. Go on with the safe of that cluster. To give that cluster up, "+
 			`see "Start again" in install.md`, n.record.TakesKeysOf)
 	}

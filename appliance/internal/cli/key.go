@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"os"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -111,6 +112,11 @@ In a cluster of an earlier release, the token of each node is a safe. Copy the k
 			defer func() { err = errors.Join(err, s.Close(), second.Close()) }()
 			if err := s.Open(c.Context()); err != nil {
 				return err
+			}
+			if _, missing := os.Stat(second.Path); missing != nil { // a wrong passphrase must not leave half a safe
+				if err := s.AskOfficer(); err != nil {
+					return err
+				}
 			}
 			newSafe.ModuleKind, newSafe.ApprovalKey = s.Info().Kind, s.PrivateApprovalKeyPath()
 			err = setup.WithSafe(c.Context(), second, newSafe, func() error { return s.CheckApartFromSafe(c.Context(), second) })

@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"errors"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,6 +22,9 @@ func newAcknowledgeSoftwareCommand(o *connection) *cobra.Command {
 log records you, the reason (at most 128 bytes) and each module. The status still shows what each module is.`,
 		Example: `  strongroom cluster acknowledge-software "A lab without real accounts"`,
 		RunE: o.runRequest(func(q request) (any, error) {
+			if strings.TrimSpace(q.args[0]) == "" {
+				return nil, term.WithExit(term.ExitUsage, errors.New("give a reason: auditors read it in the log"))
+			}
 			return q.WriteLogRemark(q.ctx, wire.LogRemark{Text: q.args[0], AcknowledgeSoftware: true})
 		}),
 	}

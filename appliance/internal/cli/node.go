@@ -120,7 +120,25 @@ func (o *connection) proposeNode(q request, r *wire.JoinRequest) (*wire.Proposal
 	if err := o.askForLabels(q, r); err != nil {
 		return nil, err
 	}
+	if open, err := findOpenProposal(q, o.expectedLines); open != nil || err != nil {
+		return open, err
+	}
 	return q.AdmitNode(q.ctx, *r)
+}
+
+// findOpenProposal finds a proposal that has all these lines; nil if there is none. With a second one, approvals could split.
+func findOpenProposal(q request, lines []string) (*wire.Proposal, error) {
+	all, err := q.GetProposals(q.ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range all.Proposals {
+		lacksLine := func(line string) bool { return !strings.Contains(p.Text, "\n"+line+"\n") }
+		if p.State == "open" && len(p.RejectedBy) == 0 && !slices.ContainsFunc(lines, lacksLine) {
+			return q.GetProposal(q.ctx, p.ID)
+		}
+	}
+	return nil, nil
 }
 
 func canResolveHost(ctx context.Context, host string) bool {

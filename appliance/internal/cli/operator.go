@@ -14,6 +14,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/appliance/internal/module"
 	"strongroom.internal/appliance/internal/pairing"
 	"strongroom.internal/appliance/internal/provision"
@@ -138,4 +139,15 @@ func (o *connection) newOperator(wait time.Duration) (*provision.Operator, error
 			o.printAttestation(hash[:], n.Boot)
 		},
 	}, nil
+}
+
+// listKnownNodes returns the nodes of the flags or the client's configuration; none if neither has usable ones.
+func (o *connection) listKnownNodes() []string {
+	nodes := o.nodes
+	if len(nodes) == 0 {
+		file, _ := o.readClientConfigFile()
+		nodes = file.Nodes
+	}
+	nodes, _ = connect.NodeAddresses(nodes)
+	return nodes
 }

@@ -131,7 +131,7 @@ If it stops, run it again with the same codes: it goes on.`,
 				return err
 			}
 			defer func() { err = errors.Join(err, r.Safe.Close()) }()
-			r.Nodes = codes.Nodes
+			r.Nodes, r.FormerNodes = codes.Nodes, o.listKnownNodes()
 			connected, err := operator.Restore(c.Context(), r)
 			if err != nil {
 				return err

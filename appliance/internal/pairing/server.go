@@ -39,6 +39,13 @@ func (s *Server) SetSigners(operators []machine.Operator) {
 	s.signers = operators
 }
 
+// HasExpired reports whether nobody can pair the node any more.
+func (s *Server) HasExpired() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.Claim.HasExpired(s.Now())
+}
+
 // Exclusively runs work while no handler runs.
 func (s *Server) Exclusively(work func() error) error {
 	s.working.Lock()

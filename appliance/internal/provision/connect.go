@@ -8,11 +8,14 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/crypto/ssh"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
@@ -83,16 +86,19 @@ func (o *Operator) Connect(ctx context.Context, code pairing.ClusterCode) (*Conn
 	return connection, o.Profile.saveConnection(o.Terminal, connection.Nodes, connection.authority)
 }
 
-// readOrder returns the order that the waiting nodes hold, with all their signatures; nil if no node waits.
+// readOrder returns the order that the waiting nodes hold, with all their signatures; nil if no node waits. A node that has
+// lost its order counts only if no other has it.
 func readOrder(ctx context.Context, nodes []*pairing.Client, code pairing.ClusterCode) (*pairing.Order, error) {
 	var found *pairing.Order
+	var refusal error
 	for _, c := range nodes {
 		order, err := getOrderUnlessBusy(ctx, c)
 		if errors.Is(err, pairing.ErrRunning) || errors.Is(err, pairing.ErrUnreachable) {
 			continue
 		}
 		if err != nil {
-			return nil, err
+			refusal = err
+			continue
 		}
 		if order.Validate() != nil || order.Code().Order != code.Order || order.Code().Summary != code.Summary {
 			return nil, term.WithExit(term.ExitRefused, fmt.Errorf("the node at %s shows another text, other nodes or other operators than "+
@@ -102,6 +108,9 @@ func readOrder(ctx context.Context, nodes []*pairing.Client, code pairing.Cluste
 			found = &order
 		}
 		found.AddSignatures(order.Proposal.Signatures)
+	}
+	if found == nil {
+		return nil, refusal
 	}
 	return found, nil
 }
@@ -153,12 +162,7 @@ const lieAdvice = "Admit no client, and find out why"
 // askNodes asks all nodes of a code. It returns a notYetError until enough of them vote. Any node that contradicts the code, or
 // another node, is an error.
 func (o *Operator) askNodes(ctx context.Context, code pairing.ClusterCode, needed int) (*Connection, error) {
-	answers := make([]nodeAnswer, len(code.Addresses))
-	var asking sync.WaitGroup
-	for i, address := range code.Addresses {
-		asking.Go(func() { answers[i] = o.askNode(ctx, address) })
-	}
-	asking.Wait()
+	answers := o.askEach(ctx, code.Addresses)
 	connection := &Connection{Nodes: code.Addresses}
 	var problems []string
 	for _, a := range answers {
@@ -170,11 +174,32 @@ func (o *Operator) askNodes(ctx context.Context, code pairing.ClusterCode, neede
 			return nil, term.WithExit(term.ExitRefused, err)
 		}
 	}
+	// The first node has the state from the start. So if all refuse the key, waiting doesn't help.
+	if !slices.ContainsFunc(answers, func(a nodeAnswer) bool { return !a.isUnknownOperator() }) {
+		return nil, term.WithExit(term.ExitRefused, fmt.Errorf("all nodes refuse your key %s: %w. Operators have to add it first: see "+
+			"`strongroom operators change --help`", ssh.FingerprintSHA256(o.Key.PublicKey()), answers[0].err))
+	}
 	if len(connection.answers) < needed {
 		return nil, notYetError{errors.New(strings.Join(problems, "; "))}
 	}
 	o.Warn(problems...)
 	return connection, nil
+}
+
+func (o *Operator) askEach(ctx context.Context, addresses []string) []nodeAnswer {
+	answers := make([]nodeAnswer, len(addresses))
+	var asking sync.WaitGroup
+	for i, address := range addresses {
+		asking.Go(func() { answers[i] = o.askNode(ctx, address) })
+	}
+	asking.Wait()
+	return answers
+}
+
+// isUnknownOperator reports whether a node has refused the operator's key.
+func (a nodeAnswer) isUnknownOperator() bool {
+	problem, is := errors.AsType[*client.Problem](a.err)
+	return is && problem.Named("unknown-client")
 }
 
 // askNode takes any certificate. Its caller compares it with the keys that the cluster's code pins.
@@ -195,7 +220,11 @@ func (o *Operator) askNode(ctx context.Context, address string) nodeAnswer {
 		return a
 	}
 	defer c.Close()
-	if a.cluster, a.err = c.GetCluster(ctx); a.err != nil {
+	a.cluster, a.err = c.GetCluster(ctx)
+	if problem, is := errors.AsType[*client.Problem](a.err); is && problem.Status == http.StatusServiceUnavailable {
+		a.err = errors.New("it is starting, or can't reach a leader yet")
+	}
+	if a.err != nil {
 		return a
 	}
 	a.chain = *chain.Load()

@@ -113,7 +113,7 @@ func (l *launch) openNewSafe(ctx context.Context, n setup.NewSafe, isApproved bo
 		if key, err = l.openSafe(ctx); err != nil || isApproved {
 			return err
 		}
-		return l.checkSafeIsUnused(ctx)
+		return cmp.Or(l.safe.CheckIsNoNode(ctx), l.checkSafeIsUnused(ctx))
 	})
 	return key, err
 }

@@ -236,12 +236,23 @@ func TestCreationChecksTheMachinesBeforeAnybodySigns(t *testing.T) {
 	clone := newServer(t, tpmSafe, "n4")
 	clone.tpm = swtpm.NewWith(t, n1.readTPM())
 	clone.writeConfig("")
-	x.startCreation(clone.pair()).fails("TPMs with the same serial")
+	x.startCreation(clone.pair()).fails("modules with the same serial")
 
 	link := x.alice.home + "/tpm"
 	rig.Check(t, os.Symlink(n1.tpm.Path, link))
 	x.startCreation("--safe-tpm", link).fails("the safe is the module of node n1")
+	x.startCreation("--safe-tpm", clone.tpm.Path).fails("has the keys of a node|the safe is the module of node")
 	x.finish(x.startCreation(), x.bob) // it asks for the kind of safe again
+
+	waiting := newServer(t, tpmSafe, "n5")
+	waiting.pair()
+	for _, node := range []*server{n2, waiting} {
+		x.alice.run(x.safeAnswers(), "key", "copy", "--safe", "safe", "--to", "second", "--to-kind", "tpm", "--to-tpm", node.tpm.Path).fails("has the keys of a node")
+		if left, _ := os.ReadDir(x.alice.home + "/second"); len(left) > 0 {
+			t.Errorf("the refused safe has left %v", left)
+		}
+	}
+	newPerson(t, "dora").run("", "cluster", "connect", strings.TrimSpace(x.alice.run("", "cluster", "code").succeeds())).fails("all nodes refuse your key")
 
 	n1.halt()
 	rig.Check(t, os.RemoveAll(n1.home+"/data"))

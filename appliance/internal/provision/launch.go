@@ -100,7 +100,7 @@ func (l *launch) openSafe(ctx context.Context) ([]byte, error) {
 
 func (l *launch) checkSafeIsNoNode(key []byte) error {
 	for _, n := range l.nodes.approvals() {
-		if n.Member.IsOnSafe(key, machine.NewSafeLabel(l.safe.Info()).TPMSerial) {
+		if n.Member.HasModule(key, machine.NewSafeLabel(l.safe.Info()).TPMSerial) {
 			return fmt.Errorf("the safe is the module of node %s, or a copy of it, and a node must not be able to pass the wrapping key on. "+
 				"Run this command on a machine that is no node, or choose another safe", n.Member.ID)
 		}

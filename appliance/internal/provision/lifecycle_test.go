@@ -53,6 +53,7 @@ func TestClusterIsCreatedAndRestoredOverTheNetwork(t *testing.T) {
 		ann.enter(0).succeeds()
 		x.alice.run("", "backup", "make", "monday.backup").succeeds()
 		ann.enter(1).succeeds()
+		x.startRestore().fails("of this cluster still answers")
 
 		x.buyServers("m1", "m2", "m3")
 		x.pairServers()
@@ -149,6 +150,9 @@ func TestEachStepIsRepeatedAfterACrash(t *testing.T) {
 			x.t.Error("a repetition has changed the pairing code")
 		}
 		x.approve(x.bob, "node", "admit", code)
+		if list := x.alice.run("", "proposal", "list").succeeds(); strings.Count(list, "admit-node") != 1 {
+			x.t.Errorf("a repetition has opened another proposal:\n%s", list)
+		}
 		x.holdCeremony()
 		x.awaitVoters(3)
 		checkCrashes()

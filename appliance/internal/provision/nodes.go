@@ -127,7 +127,7 @@ func (nodes pairedNodes) checkAlike() error {
 		}
 		members = append(members, api.JoinMember(&n.Request))
 	}
-	return machine.CheckDistinctTPMs(members)
+	return machine.CheckDistinctModules(members)
 }
 
 // The largest differences between clocks. A node that is further from the others isn't ready. This machine's clock dates the order.

@@ -28,6 +28,8 @@ type Restoration struct {
 	Bucket     config.Backup
 	Checkpoint string // a file; may be empty
 	Safe       *safe.Safe
+	// FormerNodes are the API addresses that the operator has used so far. No node of the cluster may answer there.
+	FormerNodes []string
 }
 
 // Restore brings a cluster back on waiting nodes, and connects the operator to it.
@@ -62,6 +64,10 @@ func (l *launch) restoreState(ctx context.Context, r Restoration) error {
 	}
 	order.Roster = *roster
 	if _, err := l.findSelf(&order); err != nil {
+		return fmt.Errorf("%w\n  If you have become an operator since the last ceremony, let one of these run this command, or see "+
+			`"If operators.json is lost" in keys.md`, err)
+	}
+	if err := l.checkFormerNodesAreOff(ctx, r.FormerNodes, about.Cluster); err != nil {
 		return err
 	}
 	act := bootstrap.NewEpochFromBackup(about)
@@ -99,6 +105,18 @@ func (l *launch) restoreState(ctx context.Context, r Restoration) error {
 		return l.followRosterChanges(changes)
 	}
 	return err
+}
+
+// checkFormerNodesAreOff catches the mistake that would make two clusters. It can't prove that no node runs.
+func (l *launch) checkFormerNodesAreOff(ctx context.Context, addresses []string, clusterID string) error {
+	for _, a := range l.askEach(ctx, addresses) {
+		if a.cluster != nil && a.cluster.ID == clusterID {
+			return term.WithExit(term.ExitRefused, fmt.Errorf("node %.64q of this cluster still answers at %s, so nothing was done. With two "+
+				`clusters, a code would work in both. If a node is left, see "The last node goes on" in disaster-recovery.md. Otherwise, `+
+				"switch it off for good", a.cluster.Node, a.address))
+		}
+	}
+	return nil
 }
 
 // checkSafeOpensBackup finds before anybody signs what would otherwise stop the restore afterwards.
@@ -195,5 +213,6 @@ func (l *launch) followRosterChanges(changes [][]byte) error {
 		return err
 	}
 	return term.WithExit(term.ExitRefused, fmt.Errorf("the operators have changed since the last ceremony, so those who have signed may "+
-		"not be the right ones. %s has the present ones now. Run this command again, and have them sign the new text", safe.RosterFile))
+		"not be the right ones. %s has the present ones now. Run this command again, and have them sign the new text. If "+
+		"you are no operator any more, the nodes need --new-code. The nodes have the cluster's keys already: clear each module that you don't use", safe.RosterFile))
 }

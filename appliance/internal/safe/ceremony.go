@@ -206,7 +206,7 @@ func (s *Safe) executeOrder(
 				"which is not for this node. If it was removed, look at the node that answers. If it still waits to join, give it a new node.id",
 				admit.Member.ID, known.Version))
 		}
-		if admit.Member.IsOnSafe(s.own.key, s.own.tpmSerial) {
+		if admit.Member.HasModule(s.own.key, s.own.tpmSerial) {
 			return s.refuseNode(report, admit.Member.ID, &machine.ModuleClash{Node: admit.Member.ID})
 		}
 		known.recordJoinedNode(admit.Member.Holder())
@@ -223,7 +223,7 @@ func (s *Safe) executeOrder(
 			return errors.Join(err, fmt.Errorf("version %d of the wrapping key is for another safe, with the key SHA-256 %x: use that one",
 				p.Act.RotateKey.Version, sha256.Sum256(p.Act.RotateKey.Safe)))
 		}
-		if err := known.checkRotationIsCurrent(p.Act.RotateKey, report.Versions); err != nil {
+		if err := errors.Join(p.Act.RotateKey.CheckNewSafe(), known.checkRotationIsCurrent(p.Act.RotateKey, report.Versions)); err != nil {
 			return err
 		}
 		known.recordKeyRotation(p.Act.RotateKey)

@@ -26,6 +26,9 @@ const (
 	softwareState   = "state"
 )
 
+// NewFiles names what MakeTPMFolder can write beside the configuration.
+func NewFiles() []string { return []string{approvalKeyFile, approvalKeyFile + ".pub", softwareState} }
+
 // FindConfig returns the path of a safe's configuration. People may name that file, or its folder, which needn't exist yet.
 func FindConfig(named string) string {
 	info, err := os.Stat(named)
@@ -52,6 +55,9 @@ func (s *Safe) MakeTPMFolder(ctx context.Context, n NewTPM) error {
 	if err := os.MkdirAll(filepath.Dir(s.Path), 0o700); err != nil {
 		return fmt.Errorf("making the safe's folder: %w", err)
 	}
+	if err := s.checkFolderIsOwn(); err != nil {
+		return err
+	}
 	if err := s.provideApprovalKey(n.ApprovalKey); err != nil {
 		return fmt.Errorf("writing the approval key: %w", err)
 	}
@@ -71,6 +77,19 @@ func (s *Safe) MakeTPMFolder(ctx context.Context, n NewTPM) error {
 		text += fmt.Sprintf("owner_password_file = %q\n", file)
 	}
 	return durable.WriteFile(s.Path, []byte(text), 0o600)
+}
+
+// checkFolderIsOwn refuses a folder in which something else has the name of one of the safe's files.
+func (s *Safe) checkFolderIsOwn() error {
+	if _, err := textfile.ReadSSHKey(s.besideConfig(approvalKeyFile + ".pub")); err == nil {
+		return nil
+	}
+	for _, name := range NewFiles() {
+		if _, err := os.Lstat(s.besideConfig(name)); err == nil {
+			return fmt.Errorf("%s is no part of a safe: give the safe a new folder", s.besideConfig(name))
+		}
+	}
+	return nil
 }
 
 // provideApprovalKey keeps a key that is in the folder already: a person or an interrupted command has put it there.

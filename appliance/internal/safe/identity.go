@@ -21,6 +21,35 @@ import (
 type ModuleIdentity struct {
 	Info hsm.Info `cbor:"1,keyasint"`
 	Key  []byte   `cbor:"2,keyasint,omitempty"` // a token's identity key, PKIX DER; nil if it has none yet, and for a TPM
+	// IsNode says that it has a log key. Only a node makes one, also while it waits for pairing.
+	IsNode bool `cbor:"3,keyasint,omitempty"`
+}
+
+// hasLogKey also knows a key that needs a node's PIN.
+func hasLogKey(ctx context.Context, pool *hsm.Pool) (bool, error) {
+	switch _, err := pool.Signer(ctx, hsm.KeyLog); {
+	case err == nil || errors.Is(err, hsm.ErrPIN):
+		return true, nil
+	case errors.Is(err, hsm.ErrNoKey):
+		return false, nil
+	default:
+		return false, err
+	}
+}
+
+// errorForFormerNode refuses a new safe.
+func (s *Safe) errorForFormerNode() error {
+	return term.WithExit(term.ExitFailure, fmt.Errorf("the module of %s has the keys of a node, and a node must not be able to pass the "+
+		"wrapping key on; nothing was done. Use a module that no node has. If that node is gone, clear the TPM, or initialise the token again", s.Path))
+}
+
+// CheckIsNoNode refuses a new safe, which is open, if it is or was any node's module.
+func (s *Safe) CheckIsNoNode(ctx context.Context) error {
+	isNode, err := hasLogKey(ctx, s.pool)
+	if isNode {
+		return s.errorForFormerNode()
+	}
+	return err
 }
 
 // identifier reads a module's identity. With makeKey, a token that has no identity key gets one.
@@ -73,6 +102,9 @@ func (s *Safe) identifyInProcess() identifier {
 // WriteIdentity is the process that identifyInProcess starts. The module must be open.
 func (s *Safe) WriteIdentity(ctx context.Context, makeKey bool) error {
 	id, err := identifyPool(s.pool)(ctx, makeKey)
+	if err == nil {
+		id.IsNode, err = hasLogKey(ctx, s.pool)
+	}
 	if err == nil {
 		_, err = s.Out.Write(machine.Encode(id))
 	}

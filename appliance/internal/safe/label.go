@@ -40,6 +40,9 @@ func (s *Safe) identifyOtherSafe(ctx context.Context, second *Safe) (ModuleIdent
 	if err == nil && isSame {
 		err = fmt.Errorf("%s and %s name one module, or copies of one; nothing was done: use another token or TPM", s.Path, second.Path)
 	}
+	if err == nil && other.IsNode {
+		err = second.errorForFormerNode()
+	}
 	return other, err
 }
 

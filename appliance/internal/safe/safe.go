@@ -44,6 +44,9 @@ func (s *Safe) Open(ctx context.Context) error {
 		return err
 	}
 	s.pool, err = module.Open(ctx, cfg, cfg.CommandLogger(s.Err))
+	if errors.Is(err, hsm.ErrPIN) && cfg.Module.Kind == config.TPM && cfg.Module.PINFile == "" { // only a node's TPM has a PIN
+		return s.errorForFormerNode()
+	}
 	if err == nil && s.pool.Info().Warning != "" {
 		s.Say("Warning about the safe: %s.", s.pool.Info().Warning)
 	}
@@ -79,7 +82,7 @@ func (s *Safe) loadConfig(ctx context.Context) (_ *config.Config, err error) {
 		return s.config, nil
 	}
 	if s.software == nil {
-		key, err := s.Secret("State key of the safe")
+		key, err := s.Secret("State key of the safe " + filepath.Base(filepath.Dir(s.config.Path())))
 		if err != nil {
 			return nil, err
 		}

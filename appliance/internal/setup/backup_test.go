@@ -27,7 +27,7 @@ func TestAnswersAboutBackupsReachTheConfiguration(t *testing.T) {
 	for answers, want := range map[string]config.Backup{
 		"": folder, "none": usual, "s3://b/main\nhttps://s3.example\nnorth\n" + bucketKeyFile(t): bucket,
 	} {
-		s := installer{Terminal: &term.Terminal{In: strings.NewReader(answers + "\n"), Err: io.Discard}, ctx: t.Context(), backup: usual}
+		s := installer{Terminal: &term.Terminal{In: strings.NewReader(answers + "\n"), Err: io.Discard}, ctx: t.Context(), Options: Options{Backup: usual}}
 		answered, err := s.askBackupSettings()
 		if err != nil {
 			t.Fatalf("%q: %v", answers, err)

@@ -117,11 +117,14 @@ func checkOwnedByRootOrCaller(path string) error {
 	return nil
 }
 
+// safePINFile has the user PIN of a token, in the safe's folder.
+const safePINFile = "safe.pin"
+
 // writeSafeConfig writes nothing unless the trial passes. So the next run asks again, and doesn't try a wrong PIN twice.
 func writeSafeConfig(path string, m config.Module, pin []byte, trial func(draft *config.Config) error) error {
 	c := config.Defaults()
 	if c.Module = m; m.Kind == config.PKCS11 {
-		c.Module.PINFile = filepath.Join(filepath.Dir(path), "safe.pin")
+		c.Module.PINFile = filepath.Join(filepath.Dir(path), safePINFile)
 	}
 	if err := writePINAfterTrial(c, os.Geteuid(), pin, trial); err != nil {
 		return err

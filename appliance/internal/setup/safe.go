@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -27,19 +29,30 @@ type NewSafe struct {
 	safe.NewTPM
 }
 
-// WithSafe makes a safe that has no configuration yet, and then runs a check. If a new safe fails it, its configuration is removed,
-// so that the next run asks again.
+// WithSafe makes a safe that has no configuration yet, and then runs a check. If a new safe fails it, the new files are removed. So
+// the next run asks again, and a node that was named by mistake keeps no approval key.
 func WithSafe(ctx context.Context, s *safe.Safe, n NewSafe, check func() error) error {
 	if pathExists(s.Path) {
+		if n.Kind != "" {
+			s.Say("keeping the safe of %s, whatever its kind; a new safe needs a new folder", s.Path)
+		}
 		return check()
 	}
-	if err := makeSafe(ctx, s, n); err != nil {
-		return err
+	dir := filepath.Dir(s.Path)
+	before, _ := os.ReadDir(dir) // it needn't exist
+	err := makeSafe(ctx, s, n)
+	if err == nil {
+		err = check()
 	}
-	if err := check(); err != nil {
-		return errors.Join(err, os.Remove(s.Path))
+	if err == nil {
+		return nil
 	}
-	return nil
+	for _, name := range append(safe.NewFiles(), filepath.Base(s.Path), safePINFile) {
+		if !slices.ContainsFunc(before, func(e fs.DirEntry) bool { return e.Name() == name }) {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))
+		}
+	}
+	return err
 }
 
 // makeSafe asks what the safe is, and writes its folder. It needs no root.

@@ -40,6 +40,8 @@ func Advice(err error) string {
 	case errors.Is(err, hsm.ErrPIN):
 		return "Correct the PIN, or its file, before you start it again: each start tries the PIN once, and a few refusals lock the token. The " +
 			"security officer can unlock it."
+	case errors.Is(err, hsm.ErrUnfit) && strings.Contains(err.Error(), "owner_password_file"):
+		return "`strongroom setup` takes it as --owner-password-file, and a new safe as --safe-owner-password-file."
 	case errors.Is(err, hsm.ErrUnfit):
 		return "This hardware can't keep the promises that are named. Use another module, or change its settings."
 	case errors.Is(err, hsm.ErrGone):
