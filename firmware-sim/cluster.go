@@ -165,6 +165,11 @@ func (r *Rack) Join(ctx context.Context, c *Chassis) error {
 		}
 		return nil
 	}
+	return r.joinByRequest(ctx, c)
+}
+
+// joinByRequest has a chassis ask by itself, and operators approve its file.
+func (r *Rack) joinByRequest(ctx context.Context, c *Chassis) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	joined, err := r.AskToJoin(ctx, c)

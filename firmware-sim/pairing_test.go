@@ -75,6 +75,9 @@ func TestRackOfTPMsIsCreatedExtendedAndRestoredByPairing(t *testing.T) {
 	if len(seen.Nodes) != 1 || seen.Nodes[0].ID != next.ID() {
 		t.Errorf("the restored cluster has the nodes %+v", seen.Nodes)
 	}
+
+	check(r.Renew(ctx, last))
+	check(r.joinByRequest(ctx, last)) // as a node does that operators can't reach
 }
 
 // A rack from before pairing has the approval key in each folder, and its nodes need it to join.

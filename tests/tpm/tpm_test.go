@@ -44,6 +44,7 @@ func TestThreeTPMs(t *testing.T) {
 	}
 	ctx := rig.Deadline(t, 2*rig.Patience)
 	rig.Check(t, r.Replace(ctx, r.Chassis[dead]))
+	rig.Check(t, r.Join(ctx, r.Chassis[dead]))
 	r.Heal(t)
 
 	rig.Check(t, r.RotateKey(ctx))
@@ -65,7 +66,7 @@ func TestThreeTPMs(t *testing.T) {
 		entries[e.Operation+" "+e.Outcome]++
 	}
 	for entry, want := range map[string]int{
-		"join-node done": 1, "enrol-device done": 1, "allow-sign-in done": 2, "verify-sign-in accepted": 2,
+		"join-node done": 3, "enrol-device done": 1, "allow-sign-in done": 2, "verify-sign-in accepted": 2,
 		"verify accepted": 1, "rotate-key done": 1,
 	} {
 		if entries[entry] != want {
