@@ -84,7 +84,8 @@ func (r release) boot(t *testing.T, name string) *machine {
 	rig.Shell(t, "", fmt.Sprintf("cp -a %s %s; echo %s >%[2]s/etc/hostname", r.root(t), m.dir, name))
 	nspawn := []string{"systemd-nspawn", "--boot", "--directory", m.dir, "--private-network", "--register=no", "--bind-ro", packages(t) + ":/mnt"}
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
-		nspawn = append([]string{"sh", "-ec", ownGroups(t, name+"-"+filepath.Base(filepath.Dir(m.dir))) + `exec "$@" --keep-unit`, "sh"}, nspawn...)
+		group := name + "-" + filepath.Base(filepath.Dir(m.dir)) // a new machine may have the name of a destroyed one
+		nspawn = append([]string{"sh", "-ec", ownGroups(t, group) + `exec "$@" --keep-unit`, "sh"}, nspawn...)
 	}
 	m.container = rig.Start(t, nspawn[0], nspawn[1:]...)
 	m.container.Await("login: ")

@@ -226,7 +226,8 @@ func (c *company) checkEffort() {
 			}
 		}
 	}
-	c.t.Logf("%d commands; Strongroom asked %d questions, of which %d unlock an operator's key; apt asked %d", commands, questions+unlocks, unlocks, ofApt)
+	c.t.Logf("%d commands; Strongroom asked %d questions, of which %d unlock an operator's key; apt asked %d",
+		commands, questions+unlocks, unlocks, ofApt)
 	if c.safe != tokenSafe && (commands > maxCommands || questions+max(unlocks, ofApt) > maxQuestions) {
 		c.t.Errorf("creating a cluster may take %d commands and %d questions", maxCommands, maxQuestions)
 	}
