@@ -187,6 +187,7 @@ func (c *company) createCluster() {
 		c.codes[strings.ToUpper(operator.user)] = terminal.AwaitCode("sroperator1")
 		rig.Check(c.t, terminal.Wait())
 	}
+	c.expectRefusalOnNode(makeKey, paste(create, c.codes))
 	creating := c.alice.start(paste(create, c.codes))
 	c.codes["CLUSTER"] = creating.AwaitCode("srcluster1")
 	if c.safe == softwareSafe {
@@ -194,6 +195,16 @@ func (c *company) createCluster() {
 	}
 	c.awaitAll(append(waiting, creating, c.bob.start(paste(connect, c.codes)))...)
 	c.carol.do(paste(connect, c.codes))
+}
+
+// expectRefusalOnNode has somebody try to create the cluster on a server. The codes must still work afterwards.
+func (c *company) expectRefusalOnNode(makeKey, create string) {
+	onNode := &person{machine: c.servers[0].machine, user: "root", answers: c.alice.answers}
+	onNode.do(makeKey)
+	if err := onNode.start(create).Wait(); err == nil || !strings.Contains(err.Error(), "this machine is the node at") {
+		c.t.Fatalf("cluster create on a node: %v", err)
+	}
+	onNode.run("test ! -e /root/safe")
 }
 
 // find returns the group of a pattern.

@@ -163,7 +163,7 @@ func newOperatorsCommand(o *connection) *cobra.Command {
 		Use:   "change",
 		Short: "Propose another operator, another key, or another number of approvals",
 		Long: `Whoever you don't name stays as they are. A lost key is replaced by the others: name its owner with a new one. All
-other open proposals end.`,
+other open proposals end. Afterwards, hold a ceremony and make a backup: until then, the former operators can sign a restore.`,
 		Example: `  strongroom operators change --operator carol=new-carol.pub
   strongroom operators change --remove bob --operator dora=dora.pub --approvals 3`,
 		RunE: o.runRequest(func(q request) (any, error) {

@@ -202,6 +202,9 @@ func (a nodeAnswer) isUnknownOperator() bool {
 	return is && problem.Named("unknown-client")
 }
 
+// errCertificateChanged is usual once: a node that starts takes over the port on which it has waited.
+var errCertificateChanged = errors.New("it has changed its certificate")
+
 // askNode takes any certificate. Its caller compares it with the keys that the cluster's code pins.
 func (o *Operator) askNode(ctx context.Context, address string) nodeAnswer {
 	a := nodeAnswer{address: address}
@@ -210,7 +213,7 @@ func (o *Operator) askNode(ctx context.Context, address string) nodeAnswer {
 		MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*o.Session}, InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if !chain.CompareAndSwap(nil, &s.PeerCertificates) && !slices.EqualFunc(*chain.Load(), s.PeerCertificates, (*x509.Certificate).Equal) {
-				return errors.New("it has changed its certificate")
+				return errCertificateChanged
 			}
 			return nil
 		},
@@ -221,7 +224,8 @@ func (o *Operator) askNode(ctx context.Context, address string) nodeAnswer {
 	}
 	defer c.Close()
 	a.cluster, a.err = c.GetCluster(ctx)
-	if problem, is := errors.AsType[*client.Problem](a.err); is && problem.Status == http.StatusServiceUnavailable {
+	problem, isProblem := errors.AsType[*client.Problem](a.err)
+	if isProblem && problem.Status == http.StatusServiceUnavailable || errors.Is(a.err, errCertificateChanged) {
 		a.err = errors.New("it is starting, or can't reach a leader yet")
 	}
 	if a.err != nil {

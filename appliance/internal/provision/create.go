@@ -39,7 +39,7 @@ func (o *Operator) Create(ctx context.Context, c Creation) (*Connection, error) 
 	if err != nil {
 		return nil, term.WithExit(term.ExitUsage, err)
 	}
-	l, err := newLaunch(o, c.Safe, c.Nodes)
+	l, err := newLaunch(ctx, o, c.Safe, c.Nodes)
 	if err != nil {
 		return nil, err
 	}

@@ -41,9 +41,15 @@ type progressRecord struct {
 }
 
 // newLaunch reads what an interrupted run has left.
-func newLaunch(o *Operator, s *safe.Safe, codes []pairing.NodeCode) (*launch, error) {
+func newLaunch(ctx context.Context, o *Operator, s *safe.Safe, codes []pairing.NodeCode) (*launch, error) {
 	if err := checkCodes(codes); err != nil {
 		return nil, err
+	}
+	for _, code := range codes {
+		if safe.IsOnNode(ctx, code.Address) {
+			return nil, fmt.Errorf("this machine is the node at %s, and no node may see the safe or its secrets. Nothing was done: "+
+				"run this command on an operator's own machine", code.Address)
+		}
 	}
 	l := &launch{Operator: o, safe: s, codes: codes}
 	var record progressRecord
@@ -102,7 +108,7 @@ func (l *launch) checkSafeIsNoNode(key []byte) error {
 	for _, n := range l.nodes.approvals() {
 		if n.Member.HasModule(key, machine.NewSafeLabel(l.safe.Info()).TPMSerial) {
 			return fmt.Errorf("the safe is the module of node %s, or a copy of it, and a node must not be able to pass the wrapping key on. "+
-				"Run this command on a machine that is no node, or choose another safe", n.Member.ID)
+				"Run this command on a machine that is no node, with a safe of its own", n.Member.ID)
 		}
 	}
 	return nil

@@ -58,6 +58,10 @@ func (o *Operator) showOrder(order *pairing.Order) {
 		o.Say("node %s:", n.Member.ID)
 		o.ShowAttestation(n)
 	}
+	if order.Proposal.Act.BeginEpoch != nil { // its text has only their number; the cluster's code pins them
+		o.Say("the restored cluster will have these operators: %s", order.Roster)
+		o.Say("don't sign if one of them has been removed: then the safe's folder is too old")
+	}
 }
 
 // signOrder shows an order, and adds the operator's signature if they agree. It asks nothing if they have signed it before.

@@ -34,7 +34,7 @@ type Restoration struct {
 
 // Restore brings a cluster back on waiting nodes, and connects the operator to it.
 func (o *Operator) Restore(ctx context.Context, r Restoration) (*Connection, error) {
-	l, err := newLaunch(o, r.Safe, r.Nodes)
+	l, err := newLaunch(ctx, o, r.Safe, r.Nodes)
 	if err != nil {
 		return nil, err
 	}
@@ -47,6 +47,7 @@ func (o *Operator) Restore(ctx context.Context, r Restoration) (*Connection, err
 	if err == nil {
 		act := l.order.Proposal.Act.BeginEpoch
 		bootstrap.SayRestoreEffects(o.Say, account.Epoch{Number: act.Number, Gap: act.Off})
+		o.Say("if you keep a second safe, copy %s into its folder now: that file counts the restores", safe.RosterFile)
 	}
 	return connection, err
 }

@@ -47,9 +47,14 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 		return nil, err
 	}
 	s.own.tpmSerial = machine.NewSafeLabel(s.pool.Info()).TPMSerial
+	seen, err := cluster.GetCluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.warnIfOnNode(ctx, seen.Nodes)
 	done := &Summary{}
 	report := wire.SafeReport{}
-	if report.Label, err = s.signLabel(ctx, cluster, known); err != nil {
+	if report.Label, err = s.signLabel(ctx, seen, known); err != nil {
 		return nil, err
 	}
 	said, busy, waited := time.Now(), time.Now(), false

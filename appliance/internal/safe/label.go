@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 
-	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
@@ -18,10 +17,9 @@ type ownModule struct {
 
 // signLabel returns what the safe says about itself in a ceremony. It is nil below the feature level of labels: nodes of
 // release 1.7 refuse a report with a field that they don't know.
-func (s *Safe) signLabel(ctx context.Context, cluster *client.Client, known *TrustedRoster) (*wire.SafeLabel, error) {
-	seen, err := cluster.GetCluster(ctx)
-	if err != nil || seen.FeatureLevel < machine.LevelModuleLabels {
-		return nil, err
+func (s *Safe) signLabel(ctx context.Context, seen *wire.Cluster, known *TrustedRoster) (*wire.SafeLabel, error) {
+	if seen.FeatureLevel < machine.LevelModuleLabels {
+		return nil, nil
 	}
 	label := machine.NewSafeLabel(s.pool.Info())
 	label.EverInSoftware = label.EverInSoftware || known.EverInSoftware

@@ -2,6 +2,7 @@ package safe
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,7 +43,10 @@ func (s *Safe) AsOfficer(ctx context.Context, transport []byte, give string) ([]
 		}
 	}
 	if err := errors.Join(stdin.Close(), s.runWithoutPings(c.Run)); err != nil {
-		why := strings.TrimPrefix(strings.TrimSpace(said.String()), "strongroom: ")
+		if ctx.Err() != nil {
+			return nil, fmt.Errorf("%w; run this command again to go on", ctx.Err())
+		}
+		why := cmp.Or(strings.TrimPrefix(strings.TrimSpace(said.String()), "strongroom: "), err.Error())
 		if strings.Contains(why, hsm.ErrPIN.Error()) { // the other process gives only a text
 			why += "\n  Check the PIN before you try again: a few refusals lock the token."
 		}

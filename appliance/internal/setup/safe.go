@@ -72,7 +72,7 @@ func makeSafe(ctx context.Context, s *safe.Safe, n NewSafe) (err error) {
 	}
 	if n.Kind == "" {
 		fmt.Fprintf(s.Err, `The safe alone can give the cluster's keys to a node. Each new node and each restore needs it.
-  %-8s  This machine's TPM. The keys can't be copied, but this machine must be kept locked away, and must not break.
+  %-8s  This machine's TPM. The keys are in no file, but this machine must be kept locked away, and must not break.
   %-8s  Encrypted files in the safe's folder. They can be copied unnoticed, and each ceremony has the keys in its memory.
 `, SafeInTPM, SafeInSoftware)
 		if n.Kind, err = s.Choose("Kind of safe", SafeInTPM, SafeInSoftware); err != nil {

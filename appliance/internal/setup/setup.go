@@ -314,7 +314,9 @@ func (s *installer) runSubcommand(in io.Reader, out io.Writer, args ...string) e
 	c.Stdin, c.Stdout, c.Stderr = in, out, s.Err
 	c.Cancel = func() error { return nil } // Ctrl-C reaches it too, and it ends in order
 	c.WaitDelay, c.SysProcAttr = 10*time.Second, &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
-	if err := c.Run(); err != nil {
+	if err := c.Run(); err != nil && s.ctx.Err() != nil {
+		return term.WithExit(term.ExitFailure, errors.New("setup was interrupted. Run it again to go on"))
+	} else if err != nil {
 		return term.WithExit(term.ExitFailure, fmt.Errorf("setup has stopped (%w). Correct the mistake, and run it again", err))
 	}
 	return nil

@@ -37,6 +37,9 @@ func Advice(err error) string {
 	switch {
 	case errors.As(err, &coded):
 		return "" // says itself what it means
+	case errors.Is(err, hsm.ErrPIN) && strings.Contains(err.Error(), "made with another PIN"):
+		return "Correct the PIN's file. If that PIN is gone, as after a purge, and no cluster needs this TPM any more, clear the TPM: " +
+			`see "A cleared TPM" in tpm.md.`
 	case errors.Is(err, hsm.ErrPIN):
 		return "Correct the PIN, or its file, before you start it again: each start tries the PIN once, and a few refusals lock the token. The " +
 			"security officer can unlock it."

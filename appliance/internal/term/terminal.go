@@ -145,6 +145,9 @@ func (t *Terminal) Secret(prompt string) (*hsm.Secret, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the %s: %w", strings.ToLower(prompt), err)
 	}
+	if len(line) == 0 && IsTerminal(t.In) {
+		return nil, fmt.Errorf("reading the %s: it can't be empty", strings.ToLower(prompt))
+	}
 	if len(line) == 0 {
 		return nil, fmt.Errorf("reading the %s: there is none on stdin", strings.ToLower(prompt))
 	}
