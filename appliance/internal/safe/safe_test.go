@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/iotest"
 	"time"
 
 	"github.com/hiddeco/sshsig"
@@ -173,7 +172,6 @@ func TestTheSafeLetsNoRemovedNodeIn(t *testing.T) {
 	for version, left := range [][]machine.KeyHolder{known.Joined[:2], known.Joined[:1]} {
 		known.recordKeyRotation(&machine.RotateKey{Version: uint32(version) + 2, Nodes: left})
 	}
-	missing := errors.New("the safe would wrap the keys")
 	for _, x := range []struct {
 		name, id, key string
 		life          time.Duration
@@ -189,11 +187,11 @@ func TestTheSafeLetsNoRemovedNodeIn(t *testing.T) {
 		{"an approval that is over", "n4", "n4", -time.Hour, "n4 is over"},
 	} {
 		said := &strings.Builder{}
-		s := &Safe{Terminal: &term.Terminal{In: iotest.ErrReader(missing), Out: io.Discard, Err: said}, Path: filepath.Join(t.TempDir(), "safe.toml")}
+		s := &Safe{Terminal: &term.Terminal{In: strings.NewReader(""), Out: io.Discard, Err: said}, Path: filepath.Join(t.TempDir(), "safe.toml")}
 		s.own = ownModule{key: []byte("safe"), tpmSerial: "serial of n5"}
 		report, now := &wire.SafeReport{}, *known
 		err := s.executeOrder(t.Context(), &now, &wire.SafeTask{Order: order(x.id, x.key, x.life)}, report, &Summary{})
-		wraps := errors.Is(err, missing)
+		wraps := strings.Contains(said.String(), "wrapping the keys") // and then it fails, because it has no module
 		if wraps != (x.refused == "") || !wraps && !strings.Contains(fmt.Sprint(report.Refused, err), x.refused) {
 			t.Errorf("%s: %v, refused %v", x.name, err, report.Refused)
 		}
