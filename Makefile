@@ -59,14 +59,14 @@ TESTED = $(shell PATH="$(PATH)" go list ./... | sed 's/^strongroom.internal/./' 
 RACKS := ./tests/faults ./tests/browser ./appliance/cmd/strongroom ./tests/manual ./tests/e2e ./tests/compat ./tests/tpm \
 	./appliance/internal/provision ./firmware-sim ./firmware-sim/cmd/firmware-sim ./cluster/audit/archive ./tests/postgres
 # The portal and the connectors serve many strangers at once. The packages below these folders count too.
-CONNECTORS := ./appliance/internal/connect ./appliance/internal/httpserver ./api/lemonldap ./api/web
+CONNECTORS := $(addprefix ./appliance/internal/,connect portal helpdesk directory guard mail report texts) ./appliance/internal/httpserver ./api/lemonldap ./api/web
 # They and these packages have most of the concurrency. "make long" gives all others the race detector too, and the nodes.
 RACED = ./cluster ./cluster/internal/peer ./cluster/node ./api/client ./api/radius ./api/siem ./api/demo ./hsm ./hsm/process ./cluster/memo \
 	./hsm/pkcs11 ./hsm/tpm ./appliance/internal/backups ./appliance/internal/bulk $(filter $(CONNECTORS) $(CONNECTORS:=/%),$(TESTED))
 # Most tests of these packages send one request after the other. The race detector sees those as ordered, and makes them four times as
 # expensive. So only the tests in CONCURRENT get it: they have parallel requests, streams, or work in the background. Each test runs once.
-PARTLY_RACED := ./appliance/internal/frontdoor ./api
-CONCURRENT := $(patsubst %,appliance/internal/frontdoor/%_test.go,site check push sync) \
+PARTLY_RACED := ./appliance/tests ./api
+CONCURRENT := $(patsubst %,appliance/tests/%_test.go,site check push sync) \
 	$(patsubst %,api/%_test.go,client_renewal cluster_clients http_guard http_listener http_stream log_public notices signins verifications_guessing)
 CONCURRENT_TESTS = ^($(shell grep -ohP '^func \KTest\w+' $(CONCURRENT) | paste -sd '|'))$$
 # "make test" spares the race detector the arithmetic of TLS, Pebble and Raft's encoding; "make long" doesn't. Without intrinsics, the
@@ -75,7 +75,7 @@ RACE := -race $(foreach p,edwards25519 nistec mlkem bigmod sha3,-gcflags=crypto/
 	$(foreach p,cockroachdb hashicorp/go-msgpack,'-gcflags=github.com/$(p)/...=-race=false -d=ssa/intrinsics/off') \
 	$(foreach p,api appliance cluster firmware-sim tests,-gcflags=./$(p)/...=-d=checkptr=0)
 # These packages take too long for "make quick": most of their tests start a node in the process, or make RSA keys.
-SLOW := ./hsm/pkcs11 ./hsm/tpm ./cluster/node ./appliance/internal/frontdoor
+SLOW := ./hsm/pkcs11 ./hsm/tpm ./cluster/node ./appliance/tests
 # "make test" omits these unless TESTFLAGS has -run. Each takes real nodes through a restore or a key rotation, as other tests do.
 LONG := TestScripts/(keytpm|oldbackup)$$|TestTheWrappingKeyChangesThoughProcessesDie|TestADamagedSeedDoesNotKeepAVersionAlive
 LONG := $(LONG)|TestTheManualBringsAClusterBack|TestSeedsAreSealedAgainAtASlowModule
@@ -153,7 +153,7 @@ interop: install-interop go-version ## Have programs of other vendors use and ju
 	STRONGROOM_INTEROP=$(INTEROP) go test -count=1 -v -timeout 40m $(TESTFLAGS) ./tests/interop
 	domain=$$(mktemp -d) && trap 'rm -rf "$$domain"' EXIT && STRONGROOM_SAMBA=$$domain \
 		go test -count=1 -timeout 30m -run Directory $(TESTFLAGS) $$(git grep -l rig.StartCompany -- '*_test.go' | xargs dirname | sort -u | sed 's|^|./|')
-	go test -tags interop -count=1 -v -timeout 30m -run Interop $(TESTFLAGS) ./tests/faults ./tests/browser ./appliance/internal/workbook ./appliance/internal/frontdoor \
+	go test -tags interop -count=1 -v -timeout 30m -run Interop $(TESTFLAGS) ./tests/faults ./tests/browser ./appliance/internal/workbook ./appliance/tests \
 		./appliance/internal/provision
 
 .PHONY: year

@@ -162,11 +162,10 @@ func TestImportsPointInward(t *testing.T) {
 var jobs = []string{
 	"release", "textfile", "certfile", "httpserver", "config", "console", "term", "workbook", "bulk", "datadir", "module",
 	"backups", "safe", "daemon", "pairing", "bootstrap",
-	"connect/report", "connect/approval", "connect/directory", "connect/mail", "connect/oidc", "connect/portal/texts",
-	"connect/portal/push", "connect/portal/deviceapp/generate", "connect/portal/deviceapp", "connect/portal/guard", "connect/portal",
-	"connect/portal/helpdesk", "connect/sms", "connect/privacyidea", "connect/pam",
-	"connect/dirsync", "connect",
-	"invitation", "linking", "setup", "provision", "connectsetup", "cli", "frontdoor",
+	"report", "directory", "mail", "texts", "guard", "helpdesk/approval",
+	"portal/oidc", "portal/push", "portal/deviceapp/generate", "portal/deviceapp", "portal", "helpdesk",
+	"connect/sms", "connect/privacyidea", "connect/pam", "connect/dirsync", "connect",
+	"invitation", "linking", "setup", "provision", "connectsetup", "cli",
 }
 
 const (
@@ -202,14 +201,15 @@ func TestApplianceImportsRunOneWay(t *testing.T) {
 	}
 }
 
-// The packages below connect are clients like any other. Only connect itself, which runs them, shares code with a node's daemon.
+// Connectors are clients like any other. Only connect itself, which runs them, shares code with a node's daemon. In the list of jobs,
+// all that they consist of is between the node's packages and connect.
 func TestConnectorsImportNothingOfTheServer(t *testing.T) {
 	server := []string{"api", "cluster", "cluster/account", "cluster/machine", "cluster/node", jobsFolder + "daemon", jobsFolder + "module"}
 	_, packages := packagesOfOurs(t)
-	for p, imports := range packages {
-		for _, i := range imports {
-			if strings.HasPrefix(p, jobsFolder+"connect/") && slices.Contains(server, strings.TrimPrefix(i, module)) {
-				t.Errorf("%s imports %s: a connector has no other way in than the API", p, i)
+	for _, name := range jobs[slices.Index(jobs, "bootstrap")+1 : slices.Index(jobs, "connect")] {
+		for _, i := range packages[jobsFolder+name] {
+			if slices.Contains(server, strings.TrimPrefix(i, module)) {
+				t.Errorf("%s imports %s: a connector has no other way in than the API", name, i)
 			}
 		}
 	}

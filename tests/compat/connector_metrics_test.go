@@ -15,12 +15,16 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
+var connectorFolders = []string{"connect", "portal", "helpdesk", "directory", "guard", "mail", "report"}
+
 // addConnectorMetrics reads the connectors' metrics from the source. To serve them, each connector would need its directory or provider.
 func addConnectorMetrics(t *testing.T, p *product, f facts) {
 	t.Helper()
 	for _, path := range p.sources {
-		if strings.HasPrefix(path, filepath.Join(p.root, "appliance/internal/connect")+"/") {
-			addDeclaredMetrics(t, f, read(t, path))
+		for _, folder := range connectorFolders {
+			if strings.HasPrefix(path, filepath.Join(p.root, "appliance/internal", folder)+"/") {
+				addDeclaredMetrics(t, f, read(t, path))
+			}
 		}
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/client"
-	"strongroom.internal/appliance/internal/connect/report"
+	"strongroom.internal/appliance/internal/report"
 	"strongroom.internal/appliance/internal/term"
 )
 

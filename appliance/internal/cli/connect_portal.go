@@ -6,10 +6,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/appliance/internal/connect"
-	"strongroom.internal/appliance/internal/connect/oidc"
-	"strongroom.internal/appliance/internal/connect/portal/push"
-	"strongroom.internal/appliance/internal/connect/portal/texts"
+	"strongroom.internal/appliance/internal/portal/oidc"
+	"strongroom.internal/appliance/internal/portal/push"
 	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/appliance/internal/texts"
 )
 
 func newPortalCommand(t *term.Terminal) *cobra.Command {

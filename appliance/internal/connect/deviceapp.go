@@ -1,6 +1,6 @@
 package connect
 
-import "strongroom.internal/appliance/internal/connect/portal/deviceapp"
+import "strongroom.internal/appliance/internal/portal/deviceapp"
 
 // deviceAppSettings is the portal's table [device_app].
 type deviceAppSettings struct {

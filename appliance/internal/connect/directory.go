@@ -13,9 +13,9 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/connect/directory"
 	"strongroom.internal/appliance/internal/connect/dirsync"
-	"strongroom.internal/appliance/internal/connect/portal"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/term"
 )
 

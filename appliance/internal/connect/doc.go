@@ -6,8 +6,8 @@
 //	radius*.go      RADIUS, for VPN gateways                api/radius
 //	lemonldap.go    the second factor of LemonLDAP::NG      api/lemonldap
 //	siem.go         the key-usage log, sent to a SIEM       api/siem
-//	portal.go       enrolment and self-service pages        ./portal
-//	helpdesk.go     the help desk's pages                   ./portal/helpdesk
+//	portal.go       enrolment and self-service pages        ../portal
+//	helpdesk.go     the help desk's pages                   ../helpdesk
 //	privacyidea.go  the plugins of privacyIDEA              ./privacyidea
 //	directory.go    newcomers and leavers of a directory    ./dirsync
 //	sms.go          text messages and calls                 ./sms
@@ -16,10 +16,10 @@
 //
 // These tables of a configuration have a file of their own:
 //
-//	ldap.go  [ldap], for all that know people   ./directory
-//	mail.go  [smtp], for the portal             ./mail
-//	oidc.go  [oidc], for the portal             ./oidc
-//	push.go  [push], for the portal             ./portal/push
+//	ldap.go  [ldap], for all that know people   ../directory
+//	mail.go  [smtp], for the portal             ../mail
+//	oidc.go  [oidc], for the portal             ../portal/oidc
+//	push.go  [push], for the portal             ../portal/push
 //
 // All connectors share the rest:
 //

@@ -12,10 +12,10 @@ import (
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/connect/directory"
-	"strongroom.internal/appliance/internal/connect/mail"
-	"strongroom.internal/appliance/internal/connect/portal"
-	"strongroom.internal/appliance/internal/connect/portal/helpdesk"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/helpdesk"
+	"strongroom.internal/appliance/internal/mail"
+	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/term"
 )
 

@@ -2,7 +2,7 @@ package connect
 
 import (
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/connect/portal/texts"
+	"strongroom.internal/appliance/internal/texts"
 )
 
 // languageSettings are those of each connector that writes to people.

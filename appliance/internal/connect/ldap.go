@@ -5,7 +5,7 @@ import (
 
 	"strongroom.internal/appliance/internal/certfile"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/directory"
 )
 
 // maxBindPassword bounds the password of bind_dn or of a mail server, in bytes.

@@ -10,7 +10,7 @@ import (
 	"strongroom.internal/api/radius"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/directory"
 )
 
 //go:embed lemonldap.example.toml

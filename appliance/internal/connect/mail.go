@@ -2,8 +2,8 @@ package connect
 
 import (
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/connect/mail"
-	"strongroom.internal/appliance/internal/connect/portal"
+	"strongroom.internal/appliance/internal/mail"
+	"strongroom.internal/appliance/internal/portal"
 )
 
 // smtpSettings is the table [smtp].

@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/connect/directory"
-	"strongroom.internal/appliance/internal/connect/portal"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/portal"
 )
 
 // passwordResetSettings is the portal's table [password_reset].

@@ -9,9 +9,9 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/connect/portal"
-	"strongroom.internal/appliance/internal/connect/portal/push"
 	"strongroom.internal/appliance/internal/connect/sms"
+	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/portal/push"
 	"strongroom.internal/appliance/internal/textfile"
 )
 

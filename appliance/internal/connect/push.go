@@ -11,8 +11,8 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/connect/portal"
-	"strongroom.internal/appliance/internal/connect/portal/push"
+	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/portal/push"
 )
 
 // pushSettings is the portal's table [push].

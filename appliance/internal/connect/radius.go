@@ -13,7 +13,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/radius"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/directory"
 )
 
 //go:embed radius.example.toml

@@ -6,7 +6,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/radius"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/directory"
 )
 
 // ldapForRadius is a radius.DomainDirectory.

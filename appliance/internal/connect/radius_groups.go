@@ -5,7 +5,7 @@ import (
 
 	"strongroom.internal/api/radius"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/directory"
 )
 
 // radiusGroupListSettings is a gateway's table send_groups.

@@ -10,7 +10,7 @@ import (
 	"syscall"
 
 	"strongroom.internal/appliance/internal/connect"
-	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/directory"
 )
 
 // withAdvice puts plain words before the error of a trial: what is wrong, and which answer changes it.

@@ -9,8 +9,8 @@ import (
 	"strconv"
 	"strings"
 
-	"strongroom.internal/appliance/internal/connect/directory"
-	"strongroom.internal/appliance/internal/connect/mail"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/mail"
 	"strongroom.internal/appliance/internal/textfile"
 	"strongroom.internal/cluster/node"
 )

@@ -16,7 +16,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/appliance/internal/connect"
-	"strongroom.internal/appliance/internal/connect/portal/push"
+	"strongroom.internal/appliance/internal/portal/push"
 	"strongroom.internal/appliance/internal/textfile"
 )
 

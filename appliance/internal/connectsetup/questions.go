@@ -5,8 +5,8 @@ import (
 	"net/url"
 	"strings"
 
-	"strongroom.internal/appliance/internal/connect/directory"
-	"strongroom.internal/appliance/internal/connect/portal"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/portal"
 )
 
 // Answers has the answer to each question, by its flag. It has no secret. An answer that is missing is empty.

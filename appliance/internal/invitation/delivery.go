@@ -14,9 +14,9 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/bulk"
 	"strongroom.internal/appliance/internal/connect"
-	"strongroom.internal/appliance/internal/connect/directory"
-	"strongroom.internal/appliance/internal/connect/mail"
-	"strongroom.internal/appliance/internal/connect/portal"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/mail"
+	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/term"
 )
 

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/connect/portal"
+	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/term"
 	"strongroom.internal/appliance/internal/textfile"
 	"strongroom.internal/cluster/durable"

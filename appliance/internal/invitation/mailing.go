@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"strongroom.internal/appliance/internal/connect/mail"
-	"strongroom.internal/appliance/internal/connect/portal"
+	"strongroom.internal/appliance/internal/mail"
+	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/term"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/bulk"
-	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/directory"
 )
 
 // findPerson turns a row's login or id into a person and their account, as the portal would. A name that the directory doesn't know

@@ -12,7 +12,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/bulk"
-	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/term"
 	"strongroom.internal/cluster/machine"
 )

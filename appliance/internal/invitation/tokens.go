@@ -7,7 +7,7 @@ import (
 	"regexp"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/connect/portal"
+	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/textfile"
 	"strongroom.internal/hsm/otp/text"
 )

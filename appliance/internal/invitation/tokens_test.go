@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/connect/portal"
+	"strongroom.internal/appliance/internal/portal"
 )
 
 func TestTokensAreReadInEachFormThatIsGivenOut(t *testing.T) {

@@ -16,7 +16,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/connect/portal"
+	"strongroom.internal/appliance/internal/portal"
 )
 
 // The lab's portal has its files where the packaged unit expects them. Its URL has a name, because passkeys can't be bound to an

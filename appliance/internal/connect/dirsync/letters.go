@@ -9,9 +9,9 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/connect/directory"
-	"strongroom.internal/appliance/internal/connect/mail"
-	"strongroom.internal/appliance/internal/connect/portal"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/mail"
+	"strongroom.internal/appliance/internal/portal"
 )
 
 // Letter is an invitation or a reminder that is due. Each has a new link, because the cluster keeps no token.

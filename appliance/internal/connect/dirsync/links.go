@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/directory"
 )
 
 // Link is a row of the list for the officers: an id that only they can give to an account.

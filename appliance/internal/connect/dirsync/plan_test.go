@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/directory"
 )
 
 const day = 24 * time.Hour

@@ -12,8 +12,8 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/connect/directory"
-	"strongroom.internal/appliance/internal/connect/portal"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/portal"
 )
 
 // Synchroniser keeps one tenant in step with one group.

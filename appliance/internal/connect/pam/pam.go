@@ -15,7 +15,7 @@ import (
 	"strongroom.internal/api/radius"
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/term"
 	"strongroom.internal/hsm/otp"
 )

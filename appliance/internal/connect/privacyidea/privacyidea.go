@@ -24,7 +24,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/connect/directory"
+	"strongroom.internal/appliance/internal/directory"
 )
 
 // Handler answers plugins. All exported fields but Directory are required.

@@ -1,0 +1,233 @@
+package helpdesk
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+)
+
+// finding is one thing that staff should know about a person who can't get in.
+type finding struct {
+	Text, Advice string
+	KeepsOut     bool      // while it holds, the person can't sign in
+	Cures        []actName // the best one first
+}
+
+// situation is all that diagnose looks at.
+type situation struct {
+	subject
+	PasskeyRequired bool // by the tenant's policy
+	Now             time.Time
+}
+
+// diagnose lists what keeps a person out, in the order in which a sign-in meets it, and then what else may explain their call.
+func diagnose(s situation) []finding {
+	findings := diagnoseDirectory(s.subject)
+	switch {
+	case s.Account != nil:
+		findings = slices.Concat(findings, diagnoseSuspension(s.Account), diagnoseFactors(s), diagnoseCodes(s), diagnoseLock(s), diagnosePending(s))
+	case len(findings) == 0:
+		findings = append(findings, finding{
+			Text: "They have no account yet.", KeepsOut: true,
+			Advice: "The synchronisation with the directory makes one within minutes, if they are in its group. If they are, tell the operators: " +
+				"it stops when many people seem to have left.",
+		})
+	}
+	obstacles := slices.DeleteFunc(slices.Clone(findings), func(f finding) bool { return !f.KeepsOut })
+	others := slices.DeleteFunc(findings, func(f finding) bool { return f.KeepsOut })
+	if len(obstacles) == 0 && s.Account != nil {
+		others = append(others, diagnoseLastAttempt(s))
+	}
+	return append(obstacles, others...)
+}
+
+// directoryFindings has the reasons that an entry of the directory shows.
+var directoryFindings = map[directory.Refusal]finding{
+	directory.ErrDisabled: {Text: "They are disabled in the directory.", Advice: "If they still work here, enable them there."},
+	directory.ErrEnded:    {Text: "Their end date in the directory has passed.", Advice: "If they still work here, change the date there."},
+	directory.ErrLocked: {
+		Text:   "The directory has locked them after wrong passwords.",
+		Advice: "Unlock them there, or wait. Look for a phone or a program that has saved an old password.",
+	},
+	directory.ErrPasswordExpired:    {Text: "Their password has expired.", Advice: "Have them change it, or set a new one in the directory."},
+	directory.ErrPasswordMustChange: {Text: "They must change their password first.", Advice: "Have them change it. The VPN refuses it until then."},
+	directory.ErrUnknownPerson: {
+		Text:   "The directory has nobody for this account.",
+		Advice: "They were deleted, renamed or never there. Only services that don't ask the directory let them in.",
+	},
+}
+
+func diagnoseDirectory(s subject) (findings []finding) {
+	if s.HasOtherAccount {
+		return []finding{{
+			Text: "The person with this login has another account.", KeepsOut: true,
+			Advice: "This one may be a leaver's. Search for their full name or their address to see theirs.",
+		}}
+	}
+	for _, why := range []directory.Refusal{cmp.Or(s.Person, &directory.Person{}).Barred, s.Refusal} {
+		if why != "" {
+			f, isKnown := directoryFindings[why]
+			if !isKnown {
+				f = finding{Text: "It isn't clear which account is theirs.", Advice: "Tell the operators that " + string(why) + "."}
+			}
+			f.KeepsOut = true
+			findings = append(findings, f)
+		}
+	}
+	return findings
+}
+
+func diagnoseSuspension(a *wire.Account) (findings []finding) {
+	if !a.ErasedAt.IsZero() {
+		return []finding{{
+			Text: "The account was deleted, and is erased on " + formatTime(a.ErasedAt) + ".", KeepsOut: true,
+			Advice: "Until then, whoever has deleted it can take that back.",
+		}}
+	}
+	byDirectory := a.Directory != nil && !a.Directory.SuspendedAt.IsZero()
+	if byDirectory {
+		findings = append(findings, finding{
+			Text: "The account was suspended on " + formatTime(a.Directory.SuspendedAt) + ", because they have left the directory's group.", KeepsOut: true,
+			Advice: "It opens by itself some minutes after they are enabled and back in that group.",
+		})
+	}
+	if !a.SuspendedAt.IsZero() && (!byDirectory || a.Directory.AlsoByHand) {
+		findings = append(findings, finding{
+			Text: "Somebody has suspended the account.", KeepsOut: true, Cures: []actName{actResumeAccount},
+			Advice: "It has been closed since " + formatTime(a.SuspendedAt) + ". Find out why before you ask to lift that.",
+		})
+	}
+	return findings
+}
+
+func (s situation) takesOnlyPasskeys() bool {
+	return s.PasskeyRequired || s.Account.Protection.KeysOnly
+}
+
+// hasFactor reports whether the account has a factor that counts for it, and is in some state.
+func (s situation) hasFactor(isInState func(wire.Credential) bool) bool {
+	return slices.ContainsFunc(s.Account.Credentials, func(k wire.Credential) bool {
+		return isFactor(k) && isInState(k) && (k.Kind == wire.KindPasskey || !s.takesOnlyPasskeys())
+	})
+}
+
+func (s situation) hasWorkingPass() bool {
+	return !s.takesOnlyPasskeys() && slices.ContainsFunc(s.Account.Credentials, func(k wire.Credential) bool {
+		return k.Kind == wire.KindTemporaryPass && isActive(k) && !isUsedUp(k) && !k.ReadyAt.After(s.Now)
+	})
+}
+
+func diagnoseFactors(s situation) []finding {
+	a := s.Account
+	f := finding{KeepsOut: !s.hasFactor(isActive) && !s.hasWorkingPass()}
+	switch {
+	case s.hasFactor(isActive) && !slices.ContainsFunc(a.Credentials, isSuspended):
+		return nil
+	case s.hasFactor(isActive) && !s.hasFactor(isForEveryDay):
+		f.Text = "All but their backup codes is suspended."
+		f.Advice = "With one of those, they can sign in and add a new phone. If they have none at hand, ask for a reset."
+		f.Cures = []actName{actReset, actResume}
+	case s.hasFactor(isActive):
+		f.Text, f.Advice = "Some of their credentials are suspended.", "They can sign in with the others, and add a new phone in their account."
+		f.Cures = []actName{actResume}
+	case a.Invitation != nil:
+		f.Text, f.Advice = "They haven't used their invitation yet.", "Have them open its link. If they have lost it, ask for a new one."
+		f.Cures = []actName{actInvite}
+	case s.hasFactor(isSuspended):
+		f.Text, f.Advice = "All that they sign in with is suspended.", "If it is gone for good, ask for a reset. If it is found again, ask to lift the suspension."
+		f.Cures = []actName{actReset, actResume}
+	case s.takesOnlyPasskeys() && a.HadFactor:
+		f.Text, f.Advice = "Only a passkey signs them in, and they have none that works.", "With an invitation, they can add one."
+		f.Cures = []actName{actInvite}
+	case a.HadFactor:
+		f.Text, f.Advice, f.Cures = "They have no second factor left.", "With an invitation, they can set up a new one.", []actName{actInvite}
+	default:
+		f.Text, f.Advice = "They have never set up a second factor, and have no invitation that works.", "With a new invitation, they can."
+		f.Cures = []actName{actInvite}
+	}
+	return []finding{f}
+}
+
+func isForEveryDay(k wire.Credential) bool { return isActive(k) && k.Kind != wire.KindBackupCodes }
+
+// lacksCodes is true for somebody who signs in on the web with a passkey, and has nothing to type at a VPN.
+func (s situation) lacksCodes() bool {
+	hasCodes := func(k wire.Credential) bool { return isActive(k) && credentialKinds[k.Kind].hasCodes }
+	return !s.takesOnlyPasskeys() && s.hasFactor(isWorkingPasskey) && !s.hasFactor(hasCodes) && !s.hasWorkingPass()
+}
+
+func diagnoseCodes(s situation) []finding {
+	if !s.lacksCodes() {
+		return nil
+	}
+	return []finding{{
+		Text:   "They have nothing that shows codes, and a VPN takes no passkey.",
+		Advice: "Have them sign in to “My account” with their passkey, and add an app.",
+	}}
+}
+
+func diagnoseLock(s situation) []finding {
+	a := s.Account
+	if !a.Locked {
+		return nil
+	}
+	f := finding{
+		Text: "Their codes are locked after too many wrong ones.", Cures: []actName{actUnlock},
+		Advice:   "Waiting doesn't end this lock. ",
+		KeepsOut: !slices.ContainsFunc(a.Credentials, isWorkingPasskey) && !s.hasWorkingPass(),
+	}
+	if !a.RetryAt.IsZero() {
+		f.Advice = "The lock ends by itself on " + formatTime(a.RetryAt) + ". "
+	}
+	f.Advice += "A passkey or a backup code works meanwhile. If the attempts below aren't theirs, somebody else knows their password."
+	return []finding{f}
+}
+
+// diagnosePending lists what is under way.
+func diagnosePending(s situation) (findings []finding) {
+	const vetoAdvice = "Until then, the owner can stop it."
+	if i := s.Account.Invitation; i != nil && i.ReadyAt.After(s.Now) {
+		findings = append(findings, finding{Text: "Their invitation works only from " + formatTime(i.ReadyAt) + ".", Advice: vetoAdvice})
+	}
+	for _, k := range s.Account.Credentials {
+		switch {
+		case k.Kind != wire.KindTemporaryPass || !isActive(k):
+		case isUsedUp(k):
+			findings = append(findings, finding{Text: "Their temporary pass is used up.", Advice: "Each code works once.", Cures: []actName{actPass}})
+		case k.ReadyAt.After(s.Now):
+			findings = append(findings, finding{Text: "Their temporary pass works only from " + formatTime(k.ReadyAt) + ".", Advice: vetoAdvice})
+		}
+	}
+	if r := s.Account.Recovery; r != nil {
+		findings = append(findings, finding{
+			Text:   "Somebody is recovering the account, and can finish from " + formatTime(r.ReadyAt) + ".",
+			Advice: "If that isn't the caller, suspend the account.", Cures: []actName{actSuspendAccount},
+		})
+	}
+	return findings
+}
+
+// diagnoseLastAttempt is for somebody whom nothing keeps out. A wrong password never reaches the cluster.
+func diagnoseLastAttempt(s situation) finding {
+	passwordAdvice := "If they can't get in, their password may be wrong, or they type another name. Neither shows up here."
+	if s.hasWorkingPass() || !s.hasFactor(isForEveryDay) {
+		passwordAdvice += " Nor does a pass or a backup code that follows the password without a comma."
+	}
+	attempts := describeAttempts(s.Account.Attempts)
+	if len(attempts) == 0 {
+		return finding{Text: "No attempt of theirs has arrived lately.", Advice: passwordAdvice}
+	}
+	last := attempts[0]
+	text := fmt.Sprintf("Their last attempt, at %s on %s, was ", last.Where, formatTime(last.At))
+	if last.IsAccepted {
+		return finding{Text: text + "accepted.", Advice: passwordAdvice}
+	}
+	if last.Outcome == wire.Wrong && s.lacksCodes() {
+		last.Advice = "" // it is about an app's clock
+	}
+	return finding{Text: text + "refused: “" + last.Result + "”.", Advice: last.Advice}
+}

@@ -1,0 +1,94 @@
+package helpdesk
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+)
+
+// searchResults is the page of a search.
+type searchResults struct {
+	Text    string
+	Rows    []searchRow
+	HasMore bool
+}
+
+type searchRow struct {
+	Path, Name, Login, Address string
+	HasLeft                    bool
+}
+
+// showSearch goes straight to the person if it finds only one.
+func (d *Desk) showSearch(v visit) error {
+	text := strings.TrimSpace(v.r.URL.Query().Get("q"))
+	if text == "" || len(text) > directory.MaxSearchText || !wire.IsAccountName(strings.ReplaceAll(text, ".", "-")) {
+		problem := badRequest("Type the start of a login, a name or an address: one line of up to 128 bytes.")
+		return d.renderPage(v, view{Page: "search", Title: "Find a person", Problem: problem, Data: searchResults{}})
+	}
+	found := searchResults{Text: text}
+	if err := d.searchDirectory(v.context(), &found); err != nil {
+		return err
+	}
+	if err := d.searchAccounts(v.context(), &found); err != nil {
+		return err
+	}
+	if len(found.Rows) == 1 {
+		v.redirect(found.Rows[0].Path)
+		return nil
+	}
+	return d.renderPage(v, view{Page: "search", Title: "Find a person", Data: found})
+}
+
+func (d *Desk) searchDirectory(ctx context.Context, found *searchResults) error {
+	if d.Directory == nil {
+		return nil
+	}
+	matches, err := d.Directory.SearchPeople(ctx, found.Text, d.StripDomains...)
+	for _, p := range matches.People {
+		found.Rows = append(found.Rows, searchRow{Path: pathOfLogin(p.Login), Name: p.DisplayName, Login: p.Login, Address: p.Address, HasLeft: p.HasLeft()})
+	}
+	found.HasMore = matches.HasMore
+	return err
+}
+
+// searchAccounts adds the account with exactly this name, which may be that of somebody whom the directory has lost. If the directory
+// has found nobody, it also adds those whose names start with the text.
+func (d *Desk) searchAccounts(ctx context.Context, found *searchResults) error {
+	wantsStarts := len(found.Rows) == 0
+	add := func(account string, person *wire.Person) {
+		login := directory.LoginOf(&wire.Account{Account: account, Person: person})
+		isListed := slices.ContainsFunc(found.Rows, func(row searchRow) bool {
+			return row.Path == pathOfAccount(account) || strings.EqualFold(row.Path, pathOfLogin(login))
+		})
+		if !isListed {
+			found.Rows = append(found.Rows, searchRow{Path: pathOfAccount(account), Name: login, Login: login})
+		}
+	}
+	for _, start := range slices.Compact([]string{found.Text, strings.ToLower(found.Text)}) {
+		if !wire.IsAccountName(start) {
+			continue
+		}
+		if a, err := d.Keys.Verifier.GetAccount(ctx, start); err == nil {
+			add(a.Account, a.Person)
+		} else if !hasProblem(err, "not-found", "invalid") {
+			return err
+		}
+		if !wantsStarts {
+			continue
+		}
+		page, err := d.Keys.Helpdesk.ListAccounts(ctx, wire.AccountQuery{After: start, Limit: directory.MaxSearchResults})
+		if err != nil {
+			return err
+		}
+		for _, row := range page.Accounts {
+			if strings.HasPrefix(row.Account, start) {
+				add(row.Account, row.Person)
+			}
+		}
+		found.HasMore = found.HasMore || strings.HasPrefix(page.Next, start)
+	}
+	return nil
+}

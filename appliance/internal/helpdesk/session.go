@@ -1,0 +1,165 @@
+package helpdesk
+
+import (
+	"context"
+	"crypto/rand"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+)
+
+// staffMember is somebody who may use the desk.
+type staffMember struct {
+	Login    string
+	PersonID string // empty if the directory has none
+	Account  string
+	// PasswordSet is the directory's mark of the password that was checked.
+	PasswordSet string
+}
+
+// session is a member of staff who has signed in. It is sealed into a cookie, and compared with the account and the directory on
+// each request.
+type session struct {
+	staffMember
+	Passkey, Generation string // of the proof; see wire.Proof
+	ID                  string
+	Began               time.Time
+}
+
+const (
+	sessionCookie   = "session"
+	sessionLifetime = 9 * time.Hour // a shift
+)
+
+func (c Config) isStaff(person directory.Person) bool {
+	return !person.HasLeft() && slices.Contains(person.Groups, c.StaffGroup)
+}
+
+// findStaffAccount returns a name as StaffAccounts spells it. The exact spelling comes first: Ann and ann can be two accounts.
+func (c Config) findStaffAccount(name string) (account string, isListed bool) {
+	i := slices.Index(c.StaffAccounts, name)
+	if i < 0 {
+		i = slices.IndexFunc(c.StaffAccounts, func(listed string) bool { return strings.EqualFold(listed, name) })
+	}
+	if i < 0 {
+		return "", false
+	}
+	return c.StaffAccounts[i], true
+}
+
+// isStillStaff asks the directory again, or looks at the list. It is false after a new password.
+func (d *Desk) isStillStaff(ctx context.Context, member staffMember) (bool, error) {
+	if d.Directory == nil {
+		return slices.Contains(d.StaffAccounts, member.Login), nil
+	}
+	var person directory.Person
+	var err error
+	if member.PersonID != "" {
+		person, err = d.Directory.FindByID(ctx, member.PersonID)
+	} else {
+		person, err = d.Directory.Find(ctx, member.Login)
+	}
+	if directory.RefusalOf(err) != "" {
+		return false, nil
+	}
+	return err == nil && d.isStaff(person) && person.PasswordSet == member.PasswordSet, err
+}
+
+// isValidFor reports whether the passkey's proof still counts. Below feature level 5, no credential has a generation.
+func (s session) isValidFor(a *wire.Account) bool {
+	k := findCredential(a, s.Passkey)
+	return k != nil && k.State == wire.StateActive && k.Generation == s.Generation && a.SuspendedAt.IsZero()
+}
+
+// newTicket returns the ticket that the session holds, and that a sign-out spends. It is nil below feature level 5, where proofs have no
+// generation, and no ticket lasts long enough.
+func (s session) newTicket() *wire.Ticket {
+	if s.Generation == "" {
+		return nil
+	}
+	return &wire.Ticket{ID: wire.NewSecret("desk session " + s.ID), IssuedAt: s.Began, Holder: wire.NewSecret("desk"), LongLived: true}
+}
+
+// isSignedOut asks the cluster, so that no copy of the cookie outlives a sign-out.
+func (d *Desk) isSignedOut(ctx context.Context, s session) (bool, error) {
+	ticket := s.newTicket()
+	if ticket == nil {
+		return false, nil
+	}
+	ticket.Keep = true
+	answer, err := d.Keys.Verifier.Verify(ctx, s.Account, wire.Verification{Ticket: ticket})
+	return err == nil && answer.Outcome != wire.Done, err
+}
+
+func (d *Desk) unsealSession(v visit) (s session, ok bool) {
+	ok = d.guard.Unseal(d.guard.BindToBrowser(v.w, v.r, sessionCookie), d.guard.ReadCookie(v.r, sessionCookie), &s)
+	return s, ok
+}
+
+// readValidSession returns nil if the request has none.
+func (d *Desk) readValidSession(v visit) (*session, error) {
+	s, ok := d.unsealSession(v)
+	if !ok {
+		return nil, nil
+	}
+	a, err := d.Keys.Verifier.GetAccount(v.context(), s.Account)
+	if hasProblem(err, "not-found") || err == nil && !s.isValidFor(a) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	if isStaff, err := d.isStillStaff(v.context(), s.staffMember); !isStaff {
+		return nil, err
+	}
+	if isSignedOut, err := d.isSignedOut(v.context(), s); isSignedOut || err != nil {
+		return nil, err
+	}
+	return &s, nil
+}
+
+// requireStaff shows the page for signing in unless the request has a valid session. All calls of next name the person to the cluster.
+func (d *Desk) requireStaff(next handler) handler {
+	return func(v visit) (err error) {
+		if v.staff, err = d.readValidSession(v); err != nil {
+			return err
+		}
+		if v.staff != nil {
+			v.r = v.r.WithContext(client.WithOnBehalfOf(v.context(), v.staff.Account))
+			d.serveVisit(v, next)
+			return nil
+		}
+		var problem refusal
+		if d.guard.ReadCookie(v.r, sessionCookie) != "" || v.r.Method == http.MethodPost {
+			d.guard.SetCookie(v.w, sessionCookie, "", 0)
+			problem = refusal{http.StatusForbidden, "Your session has ended, and nothing was changed. Please sign in again."}
+		}
+		form := nameForm{}
+		if v.r.Method != http.MethodPost {
+			form.Next = v.r.URL.RequestURI()
+		}
+		return d.showNameForm(v, form, problem)
+	}
+}
+
+func (d *Desk) startSession(v visit, s session) {
+	s.ID, s.Began = rand.Text(), time.Now()
+	sealed := d.guard.Seal(d.guard.BindToBrowser(v.w, v.r, sessionCookie), s.Began.Add(sessionLifetime), s)
+	d.guard.SetCookie(v.w, sessionCookie, sealed, 0)
+}
+
+// signOut deletes the cookie also if the cluster doesn't answer: the person may be about to leave the computer.
+func (d *Desk) signOut(v visit) error {
+	d.guard.SetCookie(v.w, sessionCookie, "", 0)
+	if s, ok := d.unsealSession(v); ok && s.newTicket() != nil {
+		if _, err := d.Keys.Verifier.Verify(v.context(), s.Account, wire.Verification{Ticket: s.newTicket()}); err != nil {
+			d.Log.Warn("the cluster hasn't noted a sign-out, so a copy of the cookie still works", "login", s.Login, "error", err)
+		}
+	}
+	v.redirect("/")
+	return nil
+}

@@ -1,0 +1,169 @@
+package portal
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"rsc.io/qr"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/portal/deviceapp"
+)
+
+const (
+	// addDevicePath is where the app sends a person who sets it up with their password.
+	addDevicePath = "/add-device"
+	// addDeviceCookie says that the sign-in in this browser is for that, and leads back to the app.
+	addDeviceCookie = "add-device"
+	// passLife leaves time to install the app. The pass ends sooner if the cluster no longer takes its sign-in as a step-up.
+	passLife = 10 * time.Minute
+)
+
+// devicePass lets one device into an account, whose owner has just proved a second factor. It is sealed into a QR code, so it is short.
+type devicePass struct {
+	SignIn   string
+	IssuedMS int64
+	proofRecord
+}
+
+func (p *Portal) addDeviceAppRoutes() {
+	p.app = deviceapp.New(deviceapp.Config{
+		Settings: p.DeviceApp, Company: p.Company, Help: p.Help, Texts: p.Texts, IsHTTPS: p.isHTTPS, CanSignIn: p.Directory != nil,
+		Cluster: p.Cluster, Watcher: p.Watcher, Push: p.Push, Log: p.Log,
+		Seal: p.seal, Unseal: p.unseal, RedeemPass: p.redeemDevicePass, FindLogin: p.findLoginForDevice,
+		MarkBrowser: p.markDeviceBrowser, CanResetPassword: p.PasswordReset != nil,
+		ChargeAttempt: func(r *http.Request) (func(), bool) {
+			return p.guard.ChargeAddress(r)
+		},
+	})
+	p.mux.Handle(deviceapp.Path, p.app)
+	p.mux.HandleFunc("GET "+addDevicePath, func(w http.ResponseWriter, r *http.Request) {
+		p.setCookie(w, addDeviceCookie, "yes", passLife)
+		p.redirectHome(w, r, flash{})
+	})
+}
+
+// isDeviceAppOffered is false if the cluster doesn't answer.
+func (p *Portal) isDeviceAppOffered(r *http.Request) bool {
+	offer, _ := p.app.FetchOffer(r.Context())
+	return offer.IsAllowed
+}
+
+// isComingFromApp reports whether the app has sent the person here, to sign in and come back.
+func (p *Portal) isComingFromApp(r *http.Request) bool { return p.readCookie(r, addDeviceCookie) != "" }
+
+// isPhone is a guess. A phone that opens an invitation needs no QR code.
+func isPhone(r *http.Request) bool { return strings.Contains(r.UserAgent(), "Mobile") }
+
+// showAccountOrAddDevice is the first page of a session.
+func (p *Portal) showAccountOrAddDevice(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
+	if !p.isComingFromApp(r) {
+		p.showAccountPage(w, r, s, a)
+		return
+	}
+	p.setCookie(w, addDeviceCookie, "", 0)
+	p.handleAccountChange(w, r, accountChange{session: s, account: a, form: url.Values{"do": {"add-this-device"}}})
+}
+
+// addsDevice reports whether the change leads to the app: in this browser, or by a QR code.
+func (c accountChange) addsDevice() bool {
+	return c.form.Get("do") == "add-device" || c.form.Get("do") == "add-this-device"
+}
+
+// leavesOnlyWebApps reports that after a removal, an erased storage of a browser could lock the owner out.
+func (c accountChange) leavesOnlyWebApps() bool {
+	removed := findCredential(c.account, c.form.Get("id"))
+	others := slices.DeleteFunc(slices.Clone(c.account.Credentials), func(k wire.Credential) bool { return k.ID == removed.ID })
+	return deviceapp.IsLastingFactor(*removed) && !slices.ContainsFunc(others, deviceapp.IsLastingFactor)
+}
+
+// handOverToDevice answers a change that addsDevice. The session's proof must be fresh.
+func (p *Portal) handOverToDevice(w http.ResponseWriter, r *http.Request, c accountChange) {
+	if c.account.Protection.KeysOnly {
+		p.redirectHome(w, r, errorFlash("problem.keys-only"))
+		return
+	}
+	now := time.Now()
+	pass := p.seal(devicePassPurpose(c.Account), now.Add(passLife).Truncate(time.Second), devicePass{c.SignIn, now.UnixMilli(), c.proofRecord})
+	link := deviceapp.SetupLink{Account: c.Account, Login: c.Name, Pass: wire.NewSecret(pass)}
+	p.showDeviceSetup(w, r, link, c.form.Get("do") == "add-this-device")
+}
+
+func devicePassPurpose(account string) string { return "device pass\x00" + account }
+
+// redeemDevicePass reserves the pass for the key, so that an app can repeat its call.
+func (p *Portal) redeemDevicePass(ctx context.Context, account, sealed string, publicKey []byte) (none deviceapp.Redemption, _ error) {
+	var pass devicePass
+	if !p.unseal(devicePassPurpose(account), sealed, &pass) {
+		return none, deviceapp.ErrPass
+	}
+	a, err := p.Cluster.GetAccount(ctx, account)
+	if problemName(err) == "not-found" || err == nil && !pass.isValidFor(a) {
+		return none, deviceapp.ErrPass
+	} else if err != nil {
+		return none, err
+	}
+	isReserved, err := p.spendTicket(ctx, account, pass.ticket(publicKey, true))
+	spend := func(ctx context.Context) error {
+		_, err := p.spendTicket(ctx, account, pass.ticket(publicKey, false))
+		return err
+	}
+	return deviceapp.Redemption{SignIn: pass.SignIn, Account: a, IsSpent: !isReserved, Spend: spend}, err
+}
+
+func (pass devicePass) ticket(publicKey []byte, keep bool) wire.Ticket {
+	return wire.Ticket{
+		ID: wire.NewSecret(fmt.Sprint("device pass ", pass.SignIn, " ", pass.IssuedMS)), IssuedAt: time.UnixMilli(pass.IssuedMS),
+		Holder: wire.NewSecret(fmt.Sprintf("%x", sha256.Sum256(publicKey))), Keep: keep,
+	}
+}
+
+// showDeviceSetup leads to the app: at once if it is to be set up in this browser, or else by a QR code.
+func (p *Portal) showDeviceSetup(w http.ResponseWriter, r *http.Request, link deviceapp.SetupLink, isHere bool) {
+	if isHere {
+		p.setCookie(w, addDeviceCookie, "", 0)
+		http.Redirect(w, r, link.URL(""), http.StatusSeeOther)
+		return
+	}
+	code, err := qr.Encode(link.URL(p.URL), qr.L)
+	if err != nil {
+		p.showCallError(w, r, "drawing a QR code", err)
+		return
+	}
+	p.renderPage(w, r, view{Page: "device-setup", Title: "device-setup.title", Data: map[string]any{
+		"Login": cmp.Or(link.Login, link.Account), "Link": link.URL(""), "IsInvitation": link.Pass.IsZero(), "Size": code.Size + 2*quietZone, "Squares": drawSquares(code),
+	}})
+}
+
+// quietZone is the white margin of a QR code, in squares.
+const quietZone = 4
+
+// drawSquares returns the black squares of a QR code as the data of an SVG path.
+func drawSquares(code *qr.Code) string {
+	var path strings.Builder
+	for y := range code.Size {
+		for x := range code.Size {
+			if code.Black(x, y) {
+				fmt.Fprintf(&path, "M%d %dh1v1h-1z", x+quietZone, y+quietZone)
+			}
+		}
+	}
+	return path.String()
+}
+
+// findLoginForDevice refuses the account of somebody who has left.
+func (p *Portal) findLoginForDevice(ctx context.Context, account string) (login string, err error) {
+	login, err = p.checkOwnerByName(ctx, account, personRef{})
+	if directory.RefusalOf(err) != "" {
+		return "", deviceapp.ErrNoOwner
+	}
+	return login, err
+}

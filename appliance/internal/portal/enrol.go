@@ -1,0 +1,210 @@
+package portal
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/typed"
+	"strongroom.internal/api/web"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/portal/deviceapp"
+)
+
+// enrolment is an authenticator app whose seed was shown, and that waits for its first code. It is sealed into the form.
+// The seed is not in it: it is shown once.
+type enrolment struct {
+	Account, Credential string
+	Login               string
+	Person              personRef
+	Link                string // of the invitation, which can show another seed; empty on "my account"
+}
+
+// enrolmentLifetime leaves time to install an app.
+const enrolmentLifetime = time.Hour
+
+var usedInvitationPage = notePage("note.invitation-used")
+
+// untriedPasskeyStep has only a way back: to the try of a first passkey, without which there are no backup codes.
+const untriedPasskeyStep = "untried-key"
+
+func (p *Portal) addEnrolRoutes() {
+	p.handleForm("/enrol", p.handleFirstCode)
+	p.handleForm("/passkey", p.savePasskey)
+	p.stepCallbacks["first-key"] = stepCallbacks{
+		onProved: func(w http.ResponseWriter, r *http.Request, s step, by proof) {
+			if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err != nil {
+				p.showCallError(w, r, "reading an account", err)
+			} else {
+				p.finishEnrolment(w, r, a, issuedCodes{Login: s.Login, Enrolled: withPasskey, Proof: by})
+			}
+		},
+		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) {
+			v := view{Page: "untried-passkey", Title: "enrolled.passkey.title"}
+			p.showRefusal(w, r, step{For: untriedPasskeyStep, Account: s.Account, Back: p.URL}, v)
+		},
+	}
+	p.stepCallbacks[untriedPasskeyStep] = stepCallbacks{
+		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) { p.tryFirstPasskey(w, r, s.Account) },
+	}
+	p.stepCallbacks[nextPasskeyStep] = stepCallbacks{
+		onProved:    p.saveWaitingPasskey,
+		onCancelled: func(w http.ResponseWriter, r *http.Request, _ step) { p.leaveEnrolment(w, r, enrolledPage) },
+	}
+}
+
+func (p *Portal) newAuthenticatorRequest() wire.NewCredential {
+	return wire.NewCredential{Authenticator: &wire.Authenticator{Issuer: p.Company}}
+}
+
+func (p *Portal) redeemInvitation(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
+	login, err := p.checkOwnerByName(r.Context(), l.Account, personRef{})
+	if directory.RefusalOf(err) != "" { // the token isn't checked yet, so the page must not say why
+		p.showMessage(w, r, http.StatusForbidden, usedInvitationPage)
+		return true
+	} else if err != nil {
+		p.showCallError(w, r, "asking the directory", err)
+		return false
+	}
+	with := p.fetchInvitationOffer(r).choose(r.PostForm.Get("with"))
+	// A newcomer who comes from the app gets here with their password, and goes back there.
+	if isFromApp := r.URL.Path == "/" && p.isComingFromApp(r); isFromApp || with == withDevice {
+		p.showDeviceSetup(w, r, deviceapp.SetupLink{Account: l.Account, Invitation: l.Token}, isFromApp || isPhone(r))
+		return false
+	}
+	if with == withPasskey {
+		return p.showInvitationError(w, r, l, p.beginPasskeyCreation(w, r, passkeyCreation{Account: l.Account, Login: login, Link: l.Invitation(p.URL)}))
+	}
+	q := p.newAuthenticatorRequest()
+	q.Invitation = l.Token
+	answer, err := p.Cluster.AddCredential(web.Once(r), l.Account, q)
+	if err == nil {
+		e := enrolment{Account: l.Account, Login: login, Credential: answer.Issued.Credential, Link: l.Invitation(p.URL)}
+		p.showSeed(w, r, e, answer.Issued, flash{})
+	}
+	return p.showInvitationError(w, r, l, err)
+}
+
+// showInvitationError shows why an invitation didn't work, if there is an error. Only the problems that it names need a right token. All
+// other refusals get one page, so that they tell nothing about the name.
+func (p *Portal) showInvitationError(w http.ResponseWriter, r *http.Request, l Link, err error) (wrong bool) {
+	switch problemName(err) {
+	case "invitation-waits":
+		page := notePage("note.invitation-later")
+		if a, err := p.Cluster.GetAccount(r.Context(), l.Account); err == nil && a.Invitation != nil {
+			page = notePage("note.invitation-waits", "time", a.Invitation.ReadyAt.Add(time.Minute))
+		}
+		p.showMessage(w, r, http.StatusConflict, page)
+	case "not-eligible":
+		p.showMessage(w, r, http.StatusForbidden, accountSuspendedPage)
+	case "policy", "limit":
+		p.showCallError(w, r, "redeeming an invitation", err)
+	default:
+		if client.IsRejection(err) {
+			p.showMessage(w, r, http.StatusForbidden, usedInvitationPage)
+			return true
+		} else if err != nil {
+			p.showCallError(w, r, "redeeming an invitation", err)
+		}
+	}
+	return false
+}
+
+// showSeed asks for the first code. issued has no seed after a wrong code, or if the page is loaded again.
+func (p *Portal) showSeed(w http.ResponseWriter, r *http.Request, e enrolment, issued *wire.Issued, said flash) {
+	offersDevice := e.Link != "" && p.fetchInvitationOffer(r).Device // a newcomer who came with their password has had no choice yet
+	p.renderPage(w, r, view{
+		Page: "enrol", Title: "enrol.title", Said: said,
+		Flow: p.seal(p.bindToBrowser(w, r, "enrolment"), time.Now().Add(enrolmentLifetime), e),
+		Data: map[string]any{"Account": e.Login, "Link": e.Link, "Issued": issued, "OffersDevice": offersDevice},
+	})
+}
+
+func (p *Portal) handleFirstCode(w http.ResponseWriter, r *http.Request) {
+	var e enrolment
+	over := notePage("note.qr-code-over")
+	if !p.unseal(p.bindToBrowser(w, r, "enrolment"), r.PostForm.Get("flow"), &e) {
+		p.showMessage(w, r, http.StatusBadRequest, over)
+		return
+	}
+	if _, ok := p.requireOwner(w, r, e.Account, e.Person); !ok {
+		return
+	}
+	a, err := p.Cluster.GetAccount(r.Context(), e.Account)
+	if err != nil {
+		p.showCallError(w, r, "reading an account", err)
+		return
+	}
+	switch k := findCredential(a, e.Credential); {
+	case k == nil:
+		p.showMessage(w, r, http.StatusBadRequest, over)
+	case !k.Unused: // otherwise, this form would sign in without a password
+		p.showMessage(w, r, http.StatusBadRequest, notePage("note.app-set-up"))
+	default:
+		if by, said := p.checkFirstCode(r, e); said.Bad {
+			p.showSeed(w, r, e, &wire.Issued{}, said)
+		} else {
+			offersPasskey := e.Link != "" && !slices.ContainsFunc(a.Credentials, isAllowedPasskey) && p.fetchInvitationOffer(r).PasskeyLater
+			p.finishEnrolment(w, r, a, issuedCodes{Login: e.Login, Enrolled: withApp, Proof: by, OffersPasskey: offersPasskey})
+		}
+	}
+}
+
+// checkFirstCode verifies the code in a sign-in, because making backup codes needs one.
+func (p *Portal) checkFirstCode(r *http.Request, e enrolment) (proof, flash) {
+	q, ok := typed.ParseProof(r.PostForm.Get("code"))
+	if !ok || q.Code.IsZero() {
+		return proof{}, errorFlash("enrol.six-digits")
+	}
+	var answer *wire.Answer
+	in, _, err := p.beginSignIn(r, e.Account, wire.NewSignIn{Purpose: wire.PurposeChange})
+	if err == nil {
+		q.SignIn, q.Credential = in.ID, e.Credential
+		if answer, err = p.Cluster.Verify(r.Context(), e.Account, q); err == nil && answer.Outcome == wire.Accepted {
+			p.Log.Info("enrolled", "account", e.Login, "credential", e.Credential, "entry", answer.Entry, "address", clientAddress(r))
+			return proofOfAnswer(answer, in.ID, ""), flash{}
+		}
+		_ = p.Cluster.CancelSignIn(r.Context(), e.Account, in.ID) // otherwise it expires
+	}
+	if err != nil {
+		said, _ := p.logAndExplainError("checking a first code", err)
+		return proof{}, said
+	}
+	if answer.Outcome == wire.Wrong {
+		return proof{}, errorFlash("enrol.wrong-code")
+	}
+	return proof{}, explainRefusal(answer)
+}
+
+// finishEnrolment makes backup codes for an account that has none. issued says what was enrolled, and has its first proof.
+func (p *Portal) finishEnrolment(w http.ResponseWriter, r *http.Request, a *wire.Account, issued issuedCodes) {
+	by := issued.Proof
+	issued.Account, issued.Record = a.Account, newProofRecord(a, by)
+	if s, ok := p.readSession(w, r); ok && s.isValidFor(a) { // so it goes on when the former app is removed
+		s.proofRecord, s.SignIn, s.Proved = issued.Record, by.SignIn, time.Now()
+		p.setSessionCookie(w, r, s)
+	}
+	p.addProofToDetour(w, r, a, by)
+	if !slices.ContainsFunc(a.Credentials, hasBackupCodes) {
+		answer, err := p.Cluster.AddCredential(client.WithStepUp(r.Context(), by.SignIn), a.Account, wire.NewCredential{BackupCodes: true})
+		if issued.Failed = err != nil; issued.Failed {
+			p.Log.Error("making backup codes", "error", err)
+		} else {
+			issued.Codes = answer.Issued.BackupCodes.Reveal()
+		}
+	}
+	p.redirectToIssuedCodes(w, r, issued)
+}
+
+func hasBackupCodes(k wire.Credential) bool {
+	return k.Kind == wire.KindBackupCodes && k.State == wire.StateActive && isFactor(k)
+}
+
+func findCredential(a *wire.Account, id string) *wire.Credential {
+	if i := slices.IndexFunc(a.Credentials, func(k wire.Credential) bool { return k.ID == id }); i >= 0 {
+		return &a.Credentials[i]
+	}
+	return nil
+}

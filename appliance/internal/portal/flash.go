@@ -1,0 +1,111 @@
+package portal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/texts"
+)
+
+// flash is the message at the top of a page.
+type flash struct {
+	Sentences []texts.Message
+	Bad       bool
+}
+
+// infoFlash takes the id of a text, and the name and value of each placeholder. An empty id says nothing.
+func infoFlash(id string, namesAndValues ...any) flash {
+	if id == "" {
+		return flash{}
+	}
+	return flash{}.followedBy(id, namesAndValues...)
+}
+
+// errorFlash is infoFlash for something that has failed.
+func errorFlash(id string, namesAndValues ...any) flash {
+	return flash{Bad: true}.followedBy(id, namesAndValues...)
+}
+
+// followedBy adds a whole sentence.
+func (f flash) followedBy(id string, namesAndValues ...any) flash {
+	f.Sentences = append(slices.Clip(f.Sentences), texts.NewMessage(id, namesAndValues...))
+	return f
+}
+
+// logAndExplainError logs why a call has failed, and returns plain words and a status for the person.
+func (p *Portal) logAndExplainError(doing string, err error) (_ flash, status int) {
+	id := findTextOfError(err)
+	if id != "" && client.IsRejection(err) {
+		p.Log.Info(doing, "refused", err)
+		return errorFlash(id), http.StatusBadRequest
+	}
+	p.Log.Error(doing, "error", err)
+	return errorFlash(cmp.Or(id, "error.ours")), http.StatusServiceUnavailable
+}
+
+// findTextOfError returns the id of the text for a failed call; empty for an error that isn't for people.
+func findTextOfError(err error) string {
+	switch id := "problem." + problemName(err); {
+	case errors.Is(err, client.ErrUnknownOutcome):
+		return "error.unknown-outcome"
+	case errors.Is(err, client.ErrUnproven):
+		return "error.unproven"
+	case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.DeadlineExceeded):
+		return "error.unavailable"
+	case texts.Exists(id):
+		return id
+	}
+	return ""
+}
+
+// problemName is the end of a problem's type; empty for any other error.
+func problemName(err error) string {
+	if p, ok := errors.AsType[*client.Problem](err); ok {
+		return p.Type[strings.LastIndex(p.Type, ":")+1:]
+	}
+	return ""
+}
+
+// explainRefusal says why a code wasn't accepted, or wasn't sent.
+func explainRefusal(a *wire.Answer) flash {
+	switch {
+	case a.Outcome == wire.TooSoon && a.Entry == 0: // the cluster was restored a moment ago
+		return errorFlash("code.not-yet").withRetryHint(a.RetryAt)
+	case a.Outcome == wire.TooSoon:
+		return errorFlash("code.too-soon").withRetryHint(a.RetryAt)
+	case a.Outcome == wire.Limit:
+		return errorFlash("code.limit")
+	case a.Outcome == wire.Locked:
+		return errorFlash("code.locked").withRetryHint(a.RetryAt)
+	case a.Outcome == wire.Ended:
+		return errorFlash("problem.ended")
+	}
+	return errorFlash("code.wrong")
+}
+
+// withRetryHint says how long to wait. It avoids times of day, because the reader may be in another time zone.
+func (f flash) withRetryHint(at time.Time) flash {
+	switch wait := max(time.Until(at), 0); {
+	case at.IsZero():
+		return f
+	case wait < 2*time.Minute:
+		return f.followedBy("retry.seconds", "count", int(wait/time.Second)+1)
+	case wait < 2*time.Hour:
+		return f.followedBy("retry.minutes", "count", int(wait/time.Minute)+1)
+	default:
+		return f.followedBy("retry.hours", "count", int(wait/time.Hour)+1)
+	}
+}
+
+// explainPasswordRejection says why the directory doesn't take a new password.
+func explainPasswordRejection(rejection directory.PasswordRejection) flash {
+	return errorFlash("password.rejected." + string(rejection))
+}

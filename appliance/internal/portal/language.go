@@ -1,0 +1,71 @@
+package portal
+
+import (
+	"net/http"
+	"strings"
+	"time"
+
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/texts"
+)
+
+const (
+	// languageCookie has the tag of a language that an application or the directory has chosen for the pages that follow.
+	languageCookie = "language"
+	languageLife   = time.Hour
+)
+
+// chooseLanguage returns the best language for the first list that names one which is offered, or else the default.
+func (c Config) chooseLanguage(preferenceLists ...string) texts.Language {
+	return c.Texts.Choose(preferenceLists...).ForCompany(c.Company, c.Help)
+}
+
+// languageOf returns the language in which a request is answered.
+func (p *Portal) languageOf(r *http.Request) texts.Language {
+	return p.chooseLanguage(p.readLanguageCookie(r), r.Header.Get("Accept-Language"))
+}
+
+// readLanguageCookie reads the last one, which setLanguageCookie may have added to this request.
+func (p *Portal) readLanguageCookie(r *http.Request) (tag string) {
+	for _, cookie := range r.CookiesNamed(p.guard.CookieName(languageCookie)) {
+		tag = cookie.Value
+	}
+	return tag
+}
+
+func (p *Portal) setLanguageCookie(w http.ResponseWriter, r *http.Request, tag string) {
+	if tag != p.readLanguageCookie(r) {
+		r.AddCookie(p.setCookie(w, languageCookie, tag, languageLife))
+	}
+}
+
+// followUILocales puts an application's languages before the browser's. An application without any ends the choice of an earlier one.
+func (p *Portal) followUILocales(w http.ResponseWriter, r *http.Request, uiLocales string) {
+	l, _ := p.Texts.Match(uiLocales)
+	p.setLanguageCookie(w, r, l.Tag)
+}
+
+// followDirectoryLanguage takes a person's preferred language if neither an application nor the browser asks for one that is offered.
+// Call it only after their password was checked: otherwise the language would tell that the name exists.
+func (p *Portal) followDirectoryLanguage(w http.ResponseWriter, r *http.Request, person directory.Person) {
+	_, suitsBrowser := p.Texts.Match(r.Header.Get("Accept-Language"))
+	if l, found := p.Texts.Match(person.Language); found && !suitsBrowser && p.readLanguageCookie(r) == "" {
+		p.setLanguageCookie(w, r, l.Tag)
+	}
+}
+
+// languageOfCode returns the tag for a code that is sent to a phone. It is empty below feature level 5, where a node may refuse the field.
+func (p *Portal) languageOfCode(r *http.Request) string {
+	if policy, _ := p.fetchTenantPolicy(r); !policy.StatesOffers { // if the cluster fails, sending the code says so
+		return ""
+	}
+	return p.languageOf(r).Tag
+}
+
+// maxShownName is what the API takes as the name of a browser or a service, in bytes.
+const maxShownName = 64
+
+// cutShownName keeps a company's long text from making a sign-in fail.
+func cutShownName(name string) string {
+	return strings.ToValidUTF8(name[:min(len(name), maxShownName)], "")
+}

@@ -1,0 +1,108 @@
+package portal
+
+import (
+	"net/http"
+	"time"
+
+	"strongroom.internal/appliance/internal/portal/oidc"
+)
+
+const (
+	logoutConfirmPath = "/oidc/logout/confirm"
+	logoutResumePath  = "/oidc/logout/resume" // a request that came as another site's form comes back here, with the cookies
+	logoutPurpose     = "logout"
+	logoutPageLife    = 24 * time.Hour
+)
+
+var logoutFailedPage = notePage("note.logout-failed")
+
+func (p *Portal) addLogoutRoutes() {
+	p.mux.HandleFunc("GET "+oidc.LogoutPath, p.handleLogout)
+	p.mux.HandleFunc("POST "+oidc.LogoutPath, p.handleLogout)
+	p.handleForm(logoutResumePath, func(w http.ResponseWriter, r *http.Request) { p.logOutOrAsk(w, r, p.readLogoutForm(r)) })
+	p.handleForm(logoutConfirmPath, func(w http.ResponseWriter, r *http.Request) { p.logOut(w, r, p.readLogoutForm(r)) })
+}
+
+// readLogoutForm returns zero for a page that is too old. The person still signs out, and stays at the portal.
+func (p *Portal) readLogoutForm(r *http.Request) (logout oidc.Logout) {
+	if !p.unseal(logoutPurpose, r.PostForm.Get("flow"), &logout) {
+		return oidc.Logout{}
+	}
+	return logout
+}
+
+func (p *Portal) sealLogout(logout oidc.Logout) string {
+	return p.seal(logoutPurpose, time.Now().Add(logoutPageLife), logout)
+}
+
+func (p *Portal) handleLogout(w http.ResponseWriter, r *http.Request) {
+	var logout oidc.Logout
+	err := parseOIDCForm(w, r)
+	if err == nil {
+		logout, err = p.OIDC.ParseLogout(r.Form, time.Now())
+	}
+	p.followUILocales(w, r, logout.UILocales)
+	switch {
+	case r.Method == http.MethodHead: // a link checker signs nobody out
+	case err != nil:
+		p.Log.Warn("an OpenID request is refused", "endpoint", oidc.LogoutPath, "reason", err, "address", clientAddress(r))
+		p.renderPage(w, r, view{Page: "logout", Title: "logout.title", Status: http.StatusBadRequest, Flow: p.sealLogout(logout), Data: err.Description})
+	case r.Method == http.MethodPost:
+		p.renderPage(w, r, view{Page: "onward", Title: "onward.title.wait", Flow: p.sealLogout(logout), Data: onwardPage{To: logoutResumePath}})
+	default:
+		p.logOutOrAsk(w, r, logout)
+	}
+}
+
+// logOutOrAsk asks first, unless the request has a token of the browser's session. Otherwise, any site could sign people out.
+func (p *Portal) logOutOrAsk(w http.ResponseWriter, r *http.Request, logout oidc.Logout) {
+	s, hasSession := p.readSSOSession(w, r)
+	hasMoreToLose := p.readCookie(r, sessionCookie) != "" || p.readCookie(r, issuedCodesCookie) != ""
+	if hasSession && s.ID != logout.Session || !hasSession && hasMoreToLose {
+		p.renderPage(w, r, view{Page: "logout", Title: "logout.title", Flow: p.sealLogout(logout)})
+		return
+	}
+	p.logOut(w, r, logout)
+}
+
+func (p *Portal) logOut(w http.ResponseWriter, r *http.Request, logout oidc.Logout) {
+	switch {
+	case !p.endSessions(w, r):
+	case logout.ReturnTo == "":
+		p.renderPage(w, r, view{Page: "logged-out", Title: "logged-out.title"})
+	case r.Method == http.MethodGet:
+		redirectToClient(w, r, logout.ReturnTo)
+	default:
+		p.showWayToClient(w, r, logout.ReturnTo)
+	}
+}
+
+// endSessions signs the browser out of "My account" and of all ordinary clients. Unless ok, it has answered, and the browser keeps the
+// cookie with which it can try again.
+func (p *Portal) endSessions(w http.ResponseWriter, r *http.Request) (ok bool) {
+	p.setCookie(w, sessionCookie, "", 0)
+	p.forgetIssuedCodes(w)
+	p.revokeDetour(w, r)
+	s, hasSession := p.readSSOSession(w, r)
+	if !hasSession {
+		return true
+	}
+	if err := p.revokeSSOSession(r.Context(), s); err != nil {
+		p.Log.Error("ending a session", "error", err)
+		p.showMessage(w, r, http.StatusServiceUnavailable, logoutFailedPage)
+		return false
+	}
+	p.setCookie(w, ssoCookie, "", 0)
+	p.Log.Info("signed out", "account", s.Person.Login, "address", clientAddress(r))
+	return true
+}
+
+// revokeDetour ends a detour in the cluster too. Its second factor could begin a new session, also from a copy of its cookies.
+func (p *Portal) revokeDetour(w http.ResponseWriter, r *http.Request) {
+	if d, ok := p.readDetour(w, r); ok {
+		if _, err := p.spendTicket(r.Context(), d.Request.Account, d.newTicket()); err != nil {
+			p.Log.Warn("ending a detour", "error", err)
+		}
+	}
+	p.endDetour(w, r)
+}

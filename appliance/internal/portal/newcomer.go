@@ -1,0 +1,80 @@
+package portal
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+)
+
+// newcomer is somebody whose password was checked, and who may never have had a second factor.
+type newcomer struct {
+	person           directory.Person // zero if the directory wasn't asked
+	account          string
+	mayCreateAccount bool
+	from             step // the prompt to which they go back afterwards; zero on "my account"
+}
+
+// isNewcomer reports whether an account has never had a factor, and nobody has closed it.
+func isNewcomer(a *wire.Account) bool {
+	return !a.HadFactor && a.SuspendedAt.IsZero() && pendingResetTime(a).IsZero() && !slices.ContainsFunc(a.Credentials, isFactor)
+}
+
+var invitationNeededPage = notePage("note.invitation-needed")
+
+// inviteNewcomer lets somebody enrol who has never had a factor. For anybody else it is false, and answers nothing.
+func (p *Portal) inviteNewcomer(w http.ResponseWriter, r *http.Request, n newcomer) (answered bool) {
+	a, err := p.Cluster.GetAccount(r.Context(), n.account)
+	switch {
+	case err == nil && isNewcomer(a):
+		n.account = a.Account     // as the tenant has folded it
+		if n.person.Login == "" { // only the client has named the account, and that may be a renamed person's by now
+			if _, ok := p.requireOwnerOfStep(w, r, n.from, a); !ok {
+				return true
+			}
+		}
+	case problemName(err) != "not-found" || !n.mayCreateAccount:
+		return false
+	}
+	doubt, err := p.findDoubt(r.Context(), n)
+	if err != nil {
+		p.showCallError(w, r, "inviting a newcomer", err)
+		return true
+	}
+	if doubt != "" {
+		p.Log.Warn("enrol_with_password offers nothing, so this person needs an invitation", "login", n.person.Login, "reason", doubt)
+		p.refuseStep(w, r, n.from, http.StatusForbidden, invitationNeededPage)
+		return true
+	}
+	if a, err = n.person.CreateAccount(r.Context(), p.Cluster, n.account); err != nil || !isNewcomer(a) {
+		return false
+	}
+	answer, err := p.Cluster.Invite(r.Context(), n.account, wire.NewInvitation{ExpiresAt: time.Now().Add(enrolmentLifetime)})
+	if err != nil {
+		p.showCallError(w, r, "inviting a newcomer", err)
+		return true
+	}
+	if n.from.For != "" {
+		p.beginDetour(w, r, requestOfStep(n.from), n.from.Person)
+	}
+	r.PostForm.Del("key") // the invitation is a new one, also if the form comes again
+	r.PostForm.Set("with", withPasskey)
+	p.redeemInvitation(w, r, Link{n.account, answer.Issued.Invitation})
+	return true
+}
+
+// findDoubt says why a person may have an account under another name. Then their password must not get them a second one.
+func (p *Portal) findDoubt(ctx context.Context, n newcomer) (doubt string, _ error) {
+	if n.person.Login == "" {
+		return "", nil
+	}
+	other, err := n.person.FindOtherAccount(ctx, p.Cluster, n.account)
+	if other != "" {
+		doubt = "the account " + other + " has one of this person's names"
+	}
+	return cmp.Or(doubt, n.person.Doubt), err
+}

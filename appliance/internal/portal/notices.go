@@ -1,0 +1,152 @@
+package portal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/mail"
+	"strongroom.internal/appliance/internal/texts"
+)
+
+// addNoticeRoutes adds the receiver of the tenant's front-end webhook, which mails the owners of accounts.
+func (p *Portal) addNoticeRoutes() error {
+	if p.WebhookSecret.IsZero() {
+		return nil
+	}
+	receiver, err := client.NewWebhookHandler(p.WebhookSecret, p.mailNotice)
+	if err != nil {
+		return fmt.Errorf("webhook_secret_file: %w, as `strongroom webhook set` prints it", err)
+	}
+	p.mux.Handle("POST /notices", receiver)
+	return nil
+}
+
+// mailNotice mails the owner about a notice. It returns an error if the cluster should send the notice again.
+func (p *Portal) mailNotice(ctx context.Context, body []byte) error {
+	var n wire.Notice
+	if err := wire.Unmarshal(body, &n); err != nil {
+		p.Log.Error("a notice can't be read; is this the webhook of the front-end?")
+		return nil
+	}
+	if findMailOfNotice(n) == "" {
+		return nil
+	}
+	ctx = context.WithoutCancel(ctx) // a slow server gets its time: the node's next try waits for this one, and sends no second mail
+	owner, err := p.findAddressee(ctx, n.Data.Account)
+	login := cmp.Or(owner.Login, n.Data.Account)
+	if err == nil {
+		m, _ := p.composeNoticeMail(n, Addressee{Login: login, Language: owner.Language})
+		m.To, m.Key = owner.Address, string(body)
+		err = p.Mail.Send(ctx, m)
+	}
+	log := p.Log.With("account", login, "notice", n.Type)
+	_, noAddress := errors.AsType[directory.Refusal](err)
+	rejection, rejected := errors.AsType[mail.Rejection](err)
+	switch {
+	case err == nil:
+		log.Info("mailed")
+	case noAddress, rejected && !rejection.Temporary && n.Data.LinkToken.IsZero(): // a veto is worth more tries, while its link works
+		log.Warn("the owner can't be mailed", "error", err)
+		return nil
+	default:
+		log.Error("the owner isn't mailed yet; the cluster will try again", "error", err)
+		if rejected { // only this mailbox is at fault
+			return client.ErrPostponed
+		}
+	}
+	return err
+}
+
+// findAddressee finds the owner of an account by their id. Somebody else may have the account's name by now.
+func (p *Portal) findAddressee(ctx context.Context, account string) (directory.Person, error) {
+	reading, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	a, err := p.Cluster.GetAccount(reading, account)
+	if problemName(err) == "not-found" {
+		a, err = &wire.Account{Account: account}, nil
+	}
+	if err != nil {
+		return directory.Person{}, err
+	}
+	return p.Directory.FindAddressee(ctx, a)
+}
+
+// mailsByNotice has the ids of the texts ID.subject and ID.body. It leaves out sign-ins.
+var mailsByNotice = map[string]string{
+	wire.NoticeResetStarted:      "mail.reset",
+	wire.NoticePassIssued:        "mail.pass",
+	wire.NoticePassUsed:          "mail.pass-used",
+	wire.NoticeInvitationIssued:  "mail.invited",
+	wire.NoticeRemovalStarted:    "mail.removal",
+	wire.NoticeRecoveryStarted:   "mail.recovery",
+	wire.NoticeRecoveryShortened: "mail.recovery",
+	wire.NoticeRecoveryGranted:   "mail.recovery",
+	wire.NoticeRecoveryCompleted: "mail.recovered",
+	wire.NoticeKeysOnlyOn:        "mail.keys-only-on",
+	wire.NoticeKeysOnlyOff:       "mail.keys-only-off",
+	wire.NoticeProtectionOn:      "mail.protection-on",
+	wire.NoticeProtectionOff:     "mail.protection-off",
+	wire.NoticePasswordReset:     "mail.password-reset",
+	wire.NoticePasswordChanged:   "mail.password-changed",
+}
+
+// mailsByKind has the beginning of such ids. The kind of the credential follows, or "other".
+var mailsByKind = map[string]string{
+	wire.NoticeCredentialAdded:     "mail.added.",
+	wire.NoticeCredentialConfirmed: "mail.added.",
+	wire.NoticeCredentialRemoved:   "mail.removed.",
+	wire.NoticeCredentialLost:      "mail.lost.",
+	wire.NoticeCredentialCopied:    "mail.copied.",
+	wire.NoticeCredentialUsed:      "mail.used.",
+}
+
+const enrolmentMail = "mail.enrolled"
+
+// findMailOfNotice returns the id of a notice's texts; empty if it isn't mailed, as for the browsers that sign-ins trust.
+func findMailOfNotice(n wire.Notice) string {
+	switch prefix := mailsByKind[n.Type]; {
+	case n.Data.Kind == wire.KindBrowser:
+		return ""
+	case n.Data.Unused, n.Data.WithFirst, n.Data.Synced: // a seed is mailed with its first code, and an enrolment once
+		return ""
+	case n.Data.First:
+		return enrolmentMail
+	case n.Data.Last:
+		return "mail.used.last-backup-code"
+	case prefix == "":
+		return mailsByNotice[n.Type]
+	case texts.Exists(prefix + n.Data.Kind + ".subject"):
+		return prefix + n.Data.Kind
+	default:
+		return prefix + "other"
+	}
+}
+
+// composeNoticeMail never has a credential's name: an intruder chooses that, and mail programs would make a link of it.
+func (c Config) composeNoticeMail(n wire.Notice, to Addressee) (_ mail.Message, wanted bool) {
+	id := findMailOfNotice(n)
+	if id == "" {
+		return mail.Message{}, false
+	}
+	l, link := c.chooseLanguage(to.Language), Link{n.Data.Account, n.Data.LinkToken}
+	paragraphs := []string{l.Text(id+".body", "time", n.Data.ReadyAt) + "\n" + l.Text("mail.time", "time", n.Timestamp)}
+	switch {
+	case id == enrolmentMail:
+		paragraphs = append(paragraphs, l.Text("mail.advice.enrolled"))
+	case n.Type == wire.NoticePasswordReset || n.Type == wire.NoticePasswordChanged: // the owner no longer knows the password
+		paragraphs = append(paragraphs, l.Text("mail.advice.ask"))
+	case n.Data.LinkToken.IsZero():
+		paragraphs = append(paragraphs, l.Text("mail.advice.change-password"))
+	case n.Type == wire.NoticeProtectionOn:
+		paragraphs = append(paragraphs, l.Text("mail.advice.ask"), l.Text("mail.advice.undo", "time", n.Data.ExpiresAt), link.ProtectionOff(c.URL))
+	default:
+		paragraphs = append(paragraphs, l.Text("mail.advice.stop"), link.Veto(c.URL))
+	}
+	paragraphs = append(paragraphs, l.Text("mail.my-account")+"\n"+c.URL+"/")
+	return c.composeMail(to, id+".subject", paragraphs...), true
+}

@@ -1,0 +1,73 @@
+package oidc
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/go-ldap/ldap/v3"
+
+	"strongroom.internal/appliance/internal/directory"
+)
+
+// profileClaims are the claims about a person, each with the scope that asks for it.
+var profileClaims = []struct{ name, scope string }{
+	{"name", "profile"}, {"preferred_username", "profile"}, {"email", "email"}, {"email_verified", "email"}, {"groups", "groups"},
+}
+
+var ordinaryScopes = []string{"openid", "profile", "email", "groups"}
+
+// chooseScopes drops the scopes that the provider doesn't know.
+func chooseScopes(scope string) string {
+	requested := strings.Fields(scope)
+	isUnwanted := func(known string) bool { return !slices.Contains(requested, known) }
+	return strings.Join(slices.DeleteFunc(slices.Clone(ordinaryScopes), isUnwanted), " ")
+}
+
+// chooseClaims returns the claims that a scope or the parameter claims asks for. It ignores those that it doesn't know.
+func chooseClaims(scope string, requested map[string]claimRequest) (names []string) {
+	scopes := strings.Fields(scope)
+	for _, claim := range profileClaims {
+		if _, isRequested := requested[claim.name]; isRequested || slices.Contains(scopes, claim.scope) {
+			names = append(names, claim.name)
+		}
+	}
+	return names
+}
+
+// DescribePerson returns those of the named claims that the person has a value for.
+func (p *Provider) DescribePerson(c *Client, person directory.Person, names []string) map[string]any {
+	known := map[string]any{"name": person.DisplayName, "preferred_username": person.Login, "groups": c.nameGroups(person)}
+	if person.Address != "" {
+		known["email"], known["email_verified"] = person.Address, !p.UnverifiedEmail
+	}
+	claims := map[string]any{}
+	for _, name := range names {
+		if value, isKnown := known[name]; isKnown {
+			claims[name] = value
+		}
+	}
+	return claims
+}
+
+// nameGroups returns the short names of the person's groups below GroupsUnder, sorted. It is never nil: clients take an absent claim
+// for "unchanged".
+func (c *Client) nameGroups(person directory.Person) []string {
+	names := []string{}
+	under, err := ldap.ParseDN(c.GroupsUnder)
+	if err != nil { // the settings have checked it
+		return names
+	}
+	for _, text := range person.GroupDNs {
+		if dn, err := ldap.ParseDN(text); err == nil && under.AncestorOfFold(dn) && len(dn.RDNs[0].Attributes) > 0 {
+			names = append(names, dn.RDNs[0].Attributes[0].Value)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// Admits reports whether the person is in one of AllowedGroups, if the client has any.
+func (c *Client) Admits(person directory.Person) bool {
+	isMember := func(group string) bool { return slices.Contains(person.Groups, group) }
+	return len(c.AllowedGroups) == 0 || slices.ContainsFunc(c.AllowedGroups, isMember)
+}

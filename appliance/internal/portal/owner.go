@@ -1,0 +1,127 @@
+package portal
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+)
+
+// personRef is the person whom the directory has found for a sign-in. It is sealed into whatever that sign-in leads to, so that a
+// newcomer with the same name isn't taken for them. It is zero if the directory wasn't asked.
+type personRef struct {
+	ID    string `json:",omitzero"`
+	Login string `json:",omitzero"`
+}
+
+func newPersonRef(person directory.Person) personRef {
+	return personRef{ID: person.ID, Login: person.Login}
+}
+
+const errRenamed directory.Refusal = "the account's name is no longer its person's: set ldap = true for this client"
+
+var (
+	leaverPage      = notePage("note.leaver")
+	twoAccountsPage = notePage("note.two-accounts")
+)
+
+// checkOwner returns a directory.Refusal if the person of an account has left. Otherwise, it returns the name to show them. An account
+// that has no person's id, and wasn't found through the directory, may be that of somebody who isn't in it.
+func (p *Portal) checkOwner(ctx context.Context, a *wire.Account, found personRef) (login string, err error) {
+	if p.Directory == nil {
+		return directory.LoginOf(a), nil
+	}
+	var person directory.Person
+	switch {
+	case found.ID != "":
+		person, err = p.Directory.Recheck(ctx, found.ID, directory.WithoutGroups)
+	case found.Login != "":
+		person, err = p.Directory.Find(ctx, found.Login)
+	default:
+		if person, err = p.Directory.FindOwner(ctx, a); a.Person == nil && !person.HasLeft() && directory.RefusalOf(err) != "" {
+			err = nil
+		}
+	}
+	login = cmp.Or(person.Login, found.Login, directory.LoginOf(a))
+	if refusal := directory.RefusalOf(err); refusal != "" {
+		p.Log.Info("refused", "login", login, "reason", string(refusal))
+	}
+	return login, err
+}
+
+// checkOwnerByName is checkOwner for an account that may not exist. It asks the directory in any case, so that a stranger can't tell.
+func (p *Portal) checkOwnerByName(ctx context.Context, account string, found personRef) (login string, err error) {
+	a, err := p.Cluster.GetAccount(ctx, account)
+	if name := problemName(err); name == "not-found" || name == "invalid" {
+		a, err = &wire.Account{Account: account}, nil
+	}
+	if err != nil {
+		return "", err
+	}
+	return p.checkOwner(ctx, a, found)
+}
+
+// requireOwner is checkOwner for a page. Unless ok, it has answered.
+func (p *Portal) requireOwner(w http.ResponseWriter, r *http.Request, account string, found personRef) (login string, ok bool) {
+	login, err := p.checkOwnerByName(r.Context(), account, found)
+	if directory.RefusalOf(err) != "" {
+		p.showMessage(w, r, http.StatusForbidden, leaverPage)
+	} else if err != nil {
+		p.showCallError(w, r, "asking the directory", err)
+	}
+	return login, err == nil
+}
+
+// checkNamedOwner is checkOwner for an OpenID request. A client without `ldap` names the account itself, and answers for its people.
+// The directory then counts only for an account that has a person's id.
+func (p *Portal) checkNamedOwner(ctx context.Context, a *wire.Account, found personRef) (login string, err error) {
+	switch {
+	case found != personRef{}:
+	case a.Person == nil:
+		return a.Account, nil
+	case a.Person.Renamed:
+		p.Log.Warn("refused", "login", directory.LoginOf(a), "reason", string(errRenamed))
+		return "", errRenamed
+	}
+	return p.checkOwner(ctx, a, found)
+}
+
+// requireOwnerOfStep refuses a step whose person has left. Unless ok, it has answered.
+func (p *Portal) requireOwnerOfStep(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (login string, ok bool) {
+	check := p.checkOwner
+	if s.For == "prompt" {
+		check = p.checkNamedOwner
+	}
+	login, err := check(r.Context(), a, s.Person)
+	switch refusal := directory.RefusalOf(err); {
+	case refusal == errRenamed:
+		p.refuseStep(w, r, s, http.StatusForbidden, twoAccountsPage)
+	case refusal != "":
+		p.refuseStep(w, r, s, http.StatusForbidden, leaverPage)
+	case err != nil:
+		p.failStep(w, r, s, "asking the directory", err)
+	}
+	return login, err == nil
+}
+
+// findAccountOf returns the name of a person's account. Unless ok, it has answered.
+func (p *Portal) findAccountOf(w http.ResponseWriter, r *http.Request, person directory.Person) (account string, ok bool) {
+	account, err := person.FindConfirmedAccount(r.Context(), p.Cluster)
+	if refusal := directory.RefusalOf(err); refusal != "" {
+		p.Log.Warn("refused", "login", person.Login, "reason", string(refusal))
+		p.showMessage(w, r, http.StatusForbidden, twoAccountsPage)
+	} else if err != nil {
+		p.showCallError(w, r, "reading an account", err)
+	}
+	return account, err == nil
+}
+
+// findLogin returns the login that an account has stored, or else its name. It is for the log.
+func (p *Portal) findLogin(ctx context.Context, account string) string {
+	if a, err := p.Cluster.GetAccount(ctx, account); err == nil {
+		return directory.LoginOf(a)
+	}
+	return account
+}

@@ -1,0 +1,144 @@
+package portal
+
+import (
+	"cmp"
+	"crypto/rand"
+	"embed"
+	"html/template"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync"
+	"time"
+
+	"strongroom.internal/api/web"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/texts"
+)
+
+var (
+	//go:embed templates
+	templates embed.FS
+	//go:embed static/portal.css
+	ownStyle []byte
+	//go:embed static/portal.js
+	script string
+	//go:embed static/waiting.js
+	waitingScript string
+
+	stylePath, style = web.Style(ownStyle)
+)
+
+// pages has the template "content" of each file page-NAME.html, with the layout. Only their clones are executed.
+var pages = sync.OnceValue(func() map[string]*template.Template {
+	base := template.Must(web.Parts().Funcs(languageFuncs(texts.Language{})).Funcs(template.FuncMap{
+		"day":   func(t time.Time) texts.Day { return texts.Day(t) },
+		"app":   func(uri wire.Secret) template.URL { return template.URL(uri.Reveal()) }, // the API's otpauth URI
+		"lines": strings.Fields,
+		"file": func(text string) template.URL {
+			return template.URL("data:text/plain;charset=utf-8," + url.PathEscape(text+"\n"))
+		},
+		"waitingScript": func() template.JS { return template.JS(waitingScript) },
+		"about":         func(v view, data any) view { v.Data = data; return v },
+	}).ParseFS(templates, "templates/layout.html"))
+	files, _ := fs.Glob(templates, "templates/page-*.html") // the pattern is right
+	all := map[string]*template.Template{}
+	for _, file := range files {
+		name := strings.TrimSuffix(strings.TrimPrefix(file, "templates/page-"), ".html")
+		all[name] = template.Must(template.Must(base.Clone()).ParseFS(templates, file))
+	}
+	return all
+})
+
+// languageFuncs give a template its texts. They return strings, which it escapes like any other.
+func languageFuncs(l texts.Language) template.FuncMap {
+	return template.FuncMap{
+		"t":     l.Text,
+		"split": l.Split,
+		"group": l.Group,
+		"say":   func(sentences []texts.Message) string { return l.Say(sentences...) },
+		"date":  func(t time.Time) string { return l.FormatValue(texts.Day(t)) },
+		"lang":  func() string { return l.Tag },
+		"dir":   l.Direction,
+	}
+}
+
+// translatePage returns the template of a page in a language.
+func (p *Portal) translatePage(name string, l texts.Language) *template.Template {
+	key := [2]string{name, l.Tag}
+	page, isKnown := p.translatedPages.Load(key)
+	if !isKnown {
+		page, _ = p.translatedPages.LoadOrStore(key, template.Must(pages()[name].Clone()).Funcs(languageFuncs(l)))
+	}
+	return page.(*template.Template)
+}
+
+// view is what a template gets.
+type view struct {
+	Page          string
+	Title         string // the id of a text
+	Status        int    // default: 200
+	Said          flash
+	Flow          string // sealed; the template "form" puts it into the field "flow"
+	Back          string // the origin of another site to which forms may lead, also by a redirect
+	OffersVeto    bool   // the page links to the one that stops a change
+	OffersAccount bool   // the page has the button that leads from a prompt to "my account"
+	Data          any
+
+	// renderPage sets these.
+	Company, CSRF, Nonce, Style string
+	Logo                        bool
+	HasAccountPage              bool   // the first page signs people in
+	Waiting                     string // the service whose request waits for a detour
+	Script                      template.JS
+}
+
+// anyOrigin is the Back of a page whose form goes to a site that redirects to others, or to an app.
+const anyOrigin = "*"
+
+func (p *Portal) renderPage(w http.ResponseWriter, r *http.Request, v view) {
+	v.Company, v.Logo, v.Style, v.Script = p.Company, p.Logo != nil, stylePath, template.JS(script)
+	v.CSRF, v.Nonce = p.guard.FormToken(w, r), rand.Text()
+	v.HasAccountPage = p.Directory != nil
+	if d, ok := p.readDetour(w, r); ok {
+		v.Waiting, v.Back = p.OIDC.ServiceName(d.Request), cmp.Or(v.Back, d.Request.Origin())
+	}
+	if v.Back != "" { // a sign-in in a pop-up has to find the window that opened it
+		w.Header().Del("Cross-Origin-Opener-Policy")
+	}
+	l := p.languageOf(r)
+	w.Header().Set("Content-Language", l.Tag)
+	page := web.Page{Template: p.translatePage(v.Page, l), Data: v, Nonce: v.Nonce, Policy: "connect-src 'self'; frame-ancestors 'none'"}
+	if v.Back != anyOrigin {
+		page.Policy += strings.TrimSpace("; form-action 'self' " + v.Back)
+	}
+	if err := page.Write(w, cmp.Or(v.Status, http.StatusOK)); err != nil {
+		p.Log.Error("drawing a page", "page", v.Page, "error", err)
+	}
+}
+
+// messagePage is a page that only says what happened, and what to do. Its template adds a way on, and the layout says whom to ask.
+type messagePage struct {
+	Title string // the id of a text
+	Body  []texts.Message
+}
+
+// notePage has the texts ID.title and ID.body. It takes the name and value of each placeholder of the body.
+func notePage(id string, namesAndValues ...any) messagePage {
+	return messagePage{Title: id + ".title", Body: []texts.Message{texts.NewMessage(id+".body", namesAndValues...)}}
+}
+
+func (n messagePage) view(status int) view {
+	return view{Page: "note", Title: n.Title, Status: status, Data: n.Body}
+}
+
+func (p *Portal) showMessage(w http.ResponseWriter, r *http.Request, status int, n messagePage) {
+	p.renderPage(w, r, n.view(status))
+}
+
+// showCallError shows why a call of the cluster has failed.
+func (p *Portal) showCallError(w http.ResponseWriter, r *http.Request, doing string, err error) {
+	said, status := p.logAndExplainError(doing, err)
+	p.showMessage(w, r, status, messagePage{Title: "error.title", Body: said.Sentences})
+}

@@ -1,0 +1,71 @@
+package portal
+
+import (
+	"net/http"
+	"strings"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/guard"
+)
+
+const maxName, maxPassword = 256, 1024
+
+func (p *Portal) showPasswordPage(w http.ResponseWriter, r *http.Request, said flash, status int) {
+	data := map[string]any{"Name": r.PostForm.Get("user"), "OffersReset": p.PasswordReset != nil}
+	p.renderPage(w, r, view{Page: "password", Title: "password.title", Status: status, Said: said, OffersVeto: true, Data: data})
+}
+
+// readUserName returns the name in a form, with its domain.
+func readUserName(r *http.Request) string { return strings.TrimSpace(r.PostForm.Get("user")) }
+
+const wrongPasswordText = "password.wrong"
+
+// checkPassword asks the directory, within the limits on wrong passwords. If said is Bad, show it with the status. The person is then
+// zero, unless their password is right and has expired.
+func (p *Portal) checkPassword(w http.ResponseWriter, r *http.Request, name string, password wire.Secret) (_ directory.Person, said flash, status int) {
+	if size := len(password.Reveal()); name == "" || len(name) > maxName || size == 0 || size > maxPassword {
+		return directory.Person{}, errorFlash("password.size"), http.StatusBadRequest
+	}
+	limited := guard.NameForLimits(name, p.StripDomains)
+	refund, ok := p.guard.ChargePassword(w, r, limited)
+	if !ok {
+		return directory.Person{}, errorFlash("password.too-many"), http.StatusTooManyRequests
+	}
+	person, err := p.Directory.Authenticate(r.Context(), name, password, p.StripDomains...)
+	why := directory.RefusalOf(err)
+	if why != "" { // the log never gets what was typed as the name: people type passwords there
+		p.Log.Info("password refused", "reason", string(why), "login", person.Login, "address", clientAddress(r))
+	}
+	if why != "" && !why.NeedsNewPassword() {
+		return directory.Person{}, errorFlash(wrongPasswordText), http.StatusForbidden
+	}
+	refund()
+	if err != nil && why == "" {
+		said, status = p.logAndExplainError("asking the directory", err)
+		return directory.Person{}, said, status
+	}
+	p.followDirectoryLanguage(w, r, person)
+	p.guard.RememberName(w, r, limited)
+	if why != "" {
+		return person, errorFlash(expiredPasswordTexts[why]), http.StatusForbidden
+	}
+	return person, flash{}, http.StatusOK
+}
+
+func (p *Portal) handlePasswordForm(w http.ResponseWriter, r *http.Request) {
+	person, said, status := p.checkPassword(w, r, readUserName(r), wire.NewSecret(r.PostForm.Get("password")))
+	renews := p.ChangeExpiredPasswords && person.Barred.NeedsNewPassword()
+	if said.Bad && !renews {
+		p.showPasswordPage(w, r, said, status)
+		return
+	}
+	p.setCookie(w, sessionCookie, "", 0)
+	switch account, ok := p.findAccountOf(w, r, person); {
+	case !ok:
+	case renews:
+		p.beginStep(w, r, newRenewalStep(person, account))
+	case !p.EnrolWithPassword || !p.inviteNewcomer(w, r, newcomer{person: person, account: account, mayCreateAccount: true}):
+		p.beginStep(w, r, step{For: "account", Account: account, Name: person.Login, Person: newPersonRef(person)})
+	}
+}

@@ -1,0 +1,132 @@
+package portal
+
+import (
+	"errors"
+	"net/http"
+	"time"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+)
+
+// passwordRenewal is somebody whose password has expired, and who has given it and their second factor. It is sealed into the form.
+// The password isn't: they type it again.
+type passwordRenewal struct {
+	Account string
+	Person  personRef
+	Record  proofRecord
+	Until   time.Time
+	Carry   string // as in step: the request of an ordinary client; empty on "my account"
+}
+
+const (
+	renewalPurpose  = "password renewal" // of the step, and of the sealed form
+	renewalPath     = "/password"
+	renewalLifetime = 15 * time.Minute
+)
+
+// expiredPasswordTexts say what to do if the portal doesn't change passwords.
+var expiredPasswordTexts = map[directory.Refusal]string{
+	directory.ErrPasswordExpired:    "password.expired",
+	directory.ErrPasswordMustChange: "password.must-change",
+}
+
+var renewalOverPage = notePage("note.renewal-over")
+
+func (p *Portal) addRenewalRoutes() {
+	if !p.ChangeExpiredPasswords {
+		return
+	}
+	p.stepCallbacks[renewalPurpose] = stepCallbacks{
+		onProved:    p.openRenewal,
+		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) { p.leaveRenewal(w, r, s.Carry, ssoPasswordPage{}) },
+	}
+	p.handleForm(renewalPath, p.handleRenewalForm)
+}
+
+// newRenewalStep asks for the second factor. A trusted browser isn't enough: an old password is the likeliest to have leaked.
+func newRenewalStep(person directory.Person, account string) step {
+	return step{
+		For: renewalPurpose, Account: account, Name: person.Login, Person: newPersonRef(person), Fresh: true,
+		Notice: "new-password.notice",
+	}
+}
+
+// leaveRenewal goes back to the page that has asked for the password. carry is that of the renewal's step.
+func (p *Portal) leaveRenewal(w http.ResponseWriter, r *http.Request, carry string, page ssoPasswordPage) {
+	if carry == "" {
+		p.redirectHome(w, r, page.said)
+		return
+	}
+	page.request = requestOfStep(step{Carry: carry})
+	p.showSSOPasswordPage(w, r, page)
+}
+
+func (p *Portal) openRenewal(w http.ResponseWriter, r *http.Request, s step, by proof) {
+	a, err := p.Cluster.GetAccount(r.Context(), s.Account)
+	if err != nil {
+		p.showCallError(w, r, "reading an account", err)
+		return
+	}
+	renewal := passwordRenewal{Account: s.Account, Person: s.Person, Record: newProofRecord(a, by), Until: time.Now().Add(renewalLifetime)}
+	renewal.Carry = s.Carry
+	p.showRenewalPage(w, r, renewal, flash{}, http.StatusOK)
+}
+
+func (p *Portal) showRenewalPage(w http.ResponseWriter, r *http.Request, renewal passwordRenewal, said flash, status int) {
+	p.renderPage(w, r, view{
+		Page: "new-password", Title: "new-password.title", Status: status, Said: said, Data: renewal.Person.Login,
+		Flow: p.seal(p.bindToBrowser(w, r, renewalPurpose), renewal.Until, renewal),
+	})
+}
+
+func (p *Portal) handleRenewalForm(w http.ResponseWriter, r *http.Request) {
+	var renewal passwordRenewal
+	if !p.unseal(p.bindToBrowser(w, r, renewalPurpose), r.PostForm.Get("flow"), &renewal) {
+		p.showMessage(w, r, http.StatusBadRequest, renewalOverPage)
+		return
+	}
+	switch a, err := p.Cluster.GetAccount(r.Context(), renewal.Account); {
+	case err != nil && problemName(err) != "not-found":
+		p.showCallError(w, r, "reading an account", err)
+	case err != nil || !renewal.Record.isValidFor(a):
+		p.showMessage(w, r, http.StatusBadRequest, renewalOverPage)
+	default:
+		if said, status := p.renewPassword(w, r, renewal); said.Bad {
+			p.showRenewalPage(w, r, renewal, said, status)
+			return
+		}
+		changed := infoFlash("new-password.done")
+		p.leaveRenewal(w, r, renewal.Carry, ssoPasswordPage{said: changed, Name: renewal.Person.Login})
+	}
+}
+
+// renewPassword checks the form, and changes the password unless said is Bad.
+func (p *Portal) renewPassword(w http.ResponseWriter, r *http.Request, renewal passwordRenewal) (said flash, status int) {
+	if r.PostForm.Get("new") != r.PostForm.Get("again") {
+		return errorFlash("new-password.differ"), http.StatusBadRequest
+	}
+	change := directory.PasswordChange{Old: wire.NewSecret(r.PostForm.Get("password")), New: wire.NewSecret(r.PostForm.Get("new"))}
+	person, said, status := p.checkPassword(w, r, renewal.Person.Login, change.Old)
+	switch {
+	case said.Bad && !person.Barred.NeedsNewPassword():
+		return said, status
+	case !said.Bad:
+		return errorFlash("new-password.not-needed"), http.StatusConflict
+	case person.ID != renewal.Person.ID:
+		return errorFlash(wrongPasswordText), http.StatusForbidden
+	}
+	err := p.Directory.ChangePassword(r.Context(), person, change)
+	if err == nil {
+		p.Log.Info("an expired password was changed", "login", person.Login, "address", clientAddress(r))
+		return flash{}, http.StatusOK
+	}
+	if rejection, isRejected := errors.AsType[directory.PasswordRejection](err); isRejected {
+		return explainPasswordRejection(rejection), http.StatusBadRequest
+	}
+	p.Log.Error("changing an expired password", "login", person.Login, "error", err)
+	if errors.Is(err, directory.ErrPasswordUnconfirmed) {
+		return errorFlash("new-password.unconfirmed"), http.StatusServiceUnavailable
+	}
+	return errorFlash("new-password.failed"), http.StatusServiceUnavailable
+}

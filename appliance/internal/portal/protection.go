@@ -1,0 +1,103 @@
+package portal
+
+import (
+	"net/http"
+	"slices"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/web"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+)
+
+// protectionStage is what "my account" says about two-factor protection. Empty: nothing.
+type protectionStage string
+
+const (
+	protectionIsOn        protectionStage = "on"
+	protectionIsPending   protectionStage = "pending" // the account was created with it, and has no phone yet
+	protectionIsExcluded  protectionStage = "excluded"
+	protectionNeedsDevice protectionStage = "needs-device"
+	protectionNeedsPhone  protectionStage = "needs-phone"
+	protectionIsReady     protectionStage = "ready"
+)
+
+func (p *Portal) addProtectionRoutes() {
+	p.addLinkRoutes(protectionOffPage, p.turnProtectionOff, func(*http.Request) view {
+		return view{Page: "protection-off", Title: "protection-off.title"}
+	})
+	p.handleForm("/first-phone", p.handleFirstPhoneForm)
+}
+
+func (p *Portal) findProtectionStage(r *http.Request, a *wire.Account, offers wire.Offers) protectionStage {
+	switch mode := a.Protection.Mode; {
+	case mode == wire.ProtectionTwoFactor:
+		return protectionIsOn
+	case mode == wire.ProtectionPending && offers.Phones:
+		return protectionIsPending
+	case mode != wire.ProtectionOff || !offers.Protection:
+		return ""
+	case p.isClassExcluded(r, a):
+		return protectionIsExcluded
+	case findDeviceForProtection(a) == "":
+		return protectionNeedsDevice
+	case len(a.Protection.Missing) > 0:
+		return protectionNeedsPhone
+	}
+	return protectionIsReady
+}
+
+// isClassExcluded is false if the cluster doesn't answer. Then the form reports what is wrong.
+func (p *Portal) isClassExcluded(r *http.Request, a *wire.Account) bool {
+	if a.Class == "" {
+		return false
+	}
+	e, err := p.Cluster.GetEligibility(r.Context(), wire.EligibilityQuery{Account: a.Account})
+	return err == nil && slices.Contains(e.Reasons, "class_excluded")
+}
+
+// findDeviceForProtection returns the id of a device that shows codes; empty if there is none.
+func findDeviceForProtection(a *wire.Account) string {
+	for _, k := range a.Credentials {
+		if isWorkingDevice(k) {
+			return k.ID
+		}
+	}
+	return ""
+}
+
+func isWorkingDevice(k wire.Credential) bool {
+	return k.Device != nil && k.State == wire.StateActive && k.Device.ShowsCodes
+}
+
+// showProtectionIsOn shows the link that turns protection off only if the portal doesn't mail it.
+func (p *Portal) showProtectionIsOn(w http.ResponseWriter, r *http.Request, account string, issued *wire.Issued) {
+	data := map[string]any{"SignedIn": true}
+	if issued != nil && !issued.LinkToken.IsZero() {
+		data["UndoEndsAt"] = issued.ExpiresAt
+		if p.WebhookSecret.IsZero() {
+			data["Link"] = Link{account, issued.LinkToken}.ProtectionOff(p.URL)
+		}
+	}
+	p.renderPage(w, r, view{Page: "protection-on", Title: "protection-on.title", Data: data})
+}
+
+// turnProtectionOff gives all refusals one page, so that they tell nothing about the name.
+func (p *Portal) turnProtectionOff(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
+	var answer *wire.Answer
+	_, err := p.checkOwnerByName(r.Context(), l.Account, personRef{})
+	if err == nil {
+		answer, err = p.Cluster.PutProtection(web.Once(r), l.Account, wire.ProtectionChange{Mode: wire.ProtectionOff, LinkToken: l.Token})
+	}
+	switch {
+	case directory.RefusalOf(err) != "" || client.IsRejection(err) || err == nil && answer.Outcome != wire.Done:
+		p.showMessage(w, r, http.StatusForbidden, notePage("note.protection-link"))
+		return true
+	case err != nil:
+		p.showCallError(w, r, "turning protection off", err)
+	default:
+		p.Log.Info("protection turned off", "account", p.findLogin(r.Context(), l.Account), "entry", answer.Entry, "address", clientAddress(r))
+		p.showMessage(w, r, http.StatusOK, notePage("note.protection-off"))
+	}
+	return false
+}

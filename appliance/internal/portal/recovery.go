@@ -1,0 +1,279 @@
+package portal
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"rsc.io/qr"
+
+	"strongroom.internal/api/web"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/portal/deviceapp"
+)
+
+// recoveryPass belongs to the person who has started a recovery. The cluster lets any front-end finish one that is ready. Without the
+// pass, somebody else who knows the password could wait for the owner's recovery, and finish it first.
+type recoveryPass struct {
+	Account, Recovery string
+	Name              string // as it was typed with the password
+}
+
+const (
+	recoveryPath   = "/recovery"
+	recoveryCookie = "recovery"
+	// recoveryPassLifetime is more than the longest wait that a policy can set, and the two weeks in which a recovery can be finished.
+	recoveryPassLifetime = 120 * 24 * time.Hour
+
+	// The purposes of a sealed pass. One for withdrawing is given to anybody who knows the password.
+	forFollowing   = "recovery"
+	forWithdrawing = "withdrawing a recovery"
+)
+
+var (
+	noRecoveryPage   = notePage("note.no-recovery")
+	recoveryLinkPage = notePage("note.recovery-link")
+)
+
+// recoveryOverPages say how a recovery has ended, by its state.
+var recoveryOverPages = map[string]messagePage{
+	wire.RecoveryCompleted: notePage("note.recovery-completed"),
+	wire.RecoveryCancelled: notePage("note.recovery-cancelled"),
+	wire.RecoveryWithdrawn: notePage("note.recovery-withdrawn"),
+	wire.RecoveryExpired:   notePage("note.recovery-expired"),
+}
+
+func (p *Portal) addRecoveryRoutes() {
+	p.mux.HandleFunc("GET "+recoveryPath, p.showRecoveryPage)
+	p.handleForm(recoveryPath, p.followRecoveryLink)
+	p.handleForm("/recovery/start", p.startRecovery)
+	p.handleForm("/recovery/send", p.requireRecoveryPass(forFollowing, p.sendRecoveryCode))
+	p.handleForm("/recovery/code", p.requireRecoveryPass(forFollowing, p.confirmRecoveryByCode))
+	p.handleForm("/recovery/withdraw", p.requireRecoveryPass(forWithdrawing, p.withdrawRecovery))
+}
+
+// offersRecovery reports whether a recovery can be started and finished here. It ends with a new web app.
+func (p *Portal) offersRecovery(policy tenantPolicy) bool {
+	return p.Directory != nil && policy.Offers.Recovery && policy.Offers.WebDevices
+}
+
+// requireRecoveryOffer shows why, if there are no recoveries.
+func (p *Portal) requireRecoveryOffer(w http.ResponseWriter, r *http.Request) bool {
+	policy, err := p.fetchTenantPolicy(r)
+	if err != nil {
+		p.showCallError(w, r, "reading the policy", err)
+	} else if !p.offersRecovery(policy) {
+		p.showMessage(w, r, http.StatusForbidden, noRecoveryPage)
+	}
+	return err == nil && p.offersRecovery(policy)
+}
+
+func (p *Portal) showRecoveryPage(w http.ResponseWriter, r *http.Request) {
+	var pass recoveryPass
+	switch {
+	case !p.requireRecoveryOffer(w, r):
+	case p.unseal(forFollowing, p.readCookie(r, recoveryCookie), &pass):
+		p.showRecovery(w, r, pass, flash{})
+	default:
+		p.showRecoveryStart(w, r, flash{}, http.StatusOK)
+	}
+}
+
+func (p *Portal) showRecoveryStart(w http.ResponseWriter, r *http.Request, said flash, status int) {
+	p.renderPage(w, r, view{Page: "recovery-start", Title: "recovery-start.title", Status: status, Said: said, Data: r.PostForm.Get("user")})
+}
+
+// startRecovery needs the password. So a name alone rings no phone, and doesn't tell whether it exists.
+func (p *Portal) startRecovery(w http.ResponseWriter, r *http.Request) {
+	if !p.requireRecoveryOffer(w, r) {
+		return
+	}
+	name := readUserName(r)
+	a, refusal := p.findAccountToRecover(w, r, name, wire.NewSecret(r.PostForm.Get("password")))
+	if refusal.Bad {
+		p.showRecoveryStart(w, r, refusal, http.StatusForbidden)
+		return
+	}
+	answer, err := p.Cluster.StartRecovery(web.Once(r), a.Account)
+	switch {
+	case err != nil:
+		p.showCallError(w, r, "starting a recovery", err)
+	case answer.Outcome == wire.Running:
+		pass := recoveryPass{Account: a.Account, Recovery: answer.Recovery.ID}
+		p.renderPage(w, r, view{
+			Page: "recovery-running", Title: "recovery-running.title", Data: answer.Recovery,
+			Flow: p.seal(forWithdrawing, time.Now().Add(sessionLifetime), pass),
+		})
+	case answer.Outcome != wire.Done:
+		p.showMessage(w, r, http.StatusConflict, notePage("note.recovery-too-soon", "time", answer.RetryAt))
+	default:
+		p.Log.Info("recovery started", "account", directory.LoginOf(a), "entry", answer.Entry, "address", clientAddress(r))
+		pass := recoveryPass{Account: a.Account, Recovery: answer.Recovery.ID, Name: name}
+		p.setCookie(w, recoveryCookie, p.sealRecoveryPass(pass), recoveryPassLifetime)
+		http.Redirect(w, r, recoveryPath, http.StatusSeeOther)
+	}
+}
+
+// findAccountToRecover checks the password, and returns the person's account if a recovery can help them.
+func (p *Portal) findAccountToRecover(w http.ResponseWriter, r *http.Request, name string, password wire.Secret) (_ *wire.Account, refusal flash) {
+	person, refusal, _ := p.checkPassword(w, r, name, password)
+	if refusal.Bad {
+		return nil, refusal
+	}
+	var a *wire.Account
+	account, err := person.FindConfirmedAccount(r.Context(), p.Cluster)
+	if err == nil {
+		a, err = p.Cluster.GetAccount(r.Context(), account)
+	}
+	switch {
+	case directory.RefusalOf(err) != "":
+		p.Log.Warn("refused", "login", person.Login, "reason", err)
+		return nil, flash{Sentences: twoAccountsPage.Body, Bad: true}
+	case err != nil && problemName(err) != "not-found":
+		refusal, _ = p.logAndExplainError("reading an account", err)
+		return nil, refusal
+	case err != nil || isNewcomer(a) || a.Managed && !slices.ContainsFunc(a.Credentials, isFactor):
+		return nil, errorFlash("recovery.refused.no-factor")
+	case !a.SuspendedAt.IsZero():
+		return nil, errorFlash("recovery.refused.suspended")
+	case a.Protection.KeysOnly:
+		return nil, errorFlash("recovery.refused.keys-only")
+	}
+	return a, flash{}
+}
+
+func (p *Portal) sealRecoveryPass(pass recoveryPass) string {
+	return p.seal(forFollowing, time.Now().Add(recoveryPassLifetime), pass)
+}
+
+// unsealRecoveryLink reads a link that may have been broken into lines.
+func (p *Portal) unsealRecoveryLink(link string) (pass recoveryPass, ok bool) {
+	_, sealed, _ := strings.Cut(strings.Trim(strings.Join(strings.Fields(link), ""), `<>()[]"'.,;`), "token=")
+	ok = p.unseal(forFollowing, sealed, &pass)
+	return pass, ok
+}
+
+func (p *Portal) followRecoveryLink(w http.ResponseWriter, r *http.Request) {
+	pass, ok := p.unsealRecoveryLink(r.PostForm.Get("link"))
+	if !ok {
+		p.showMessage(w, r, http.StatusForbidden, recoveryLinkPage)
+		return
+	}
+	p.setCookie(w, recoveryCookie, p.sealRecoveryPass(pass), recoveryPassLifetime)
+	p.showRecovery(w, r, pass, flash{})
+}
+
+// requireRecoveryPass takes a pass for following in the place of any other.
+func (p *Portal) requireRecoveryPass(purpose string, next func(http.ResponseWriter, *http.Request, recoveryPass)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var pass recoveryPass
+		if sealed := r.PostForm.Get("flow"); !p.unseal(forFollowing, sealed, &pass) && !p.unseal(purpose, sealed, &pass) {
+			p.showMessage(w, r, http.StatusBadRequest, recoveryLinkPage)
+			return
+		}
+		if _, ok := p.requireOwner(w, r, pass.Account, personRef{}); ok {
+			next(w, r, pass)
+		}
+	}
+}
+
+// showRecovery shows where a recovery stands. Only call it with a pass for following: the page has one.
+func (p *Portal) showRecovery(w http.ResponseWriter, r *http.Request, pass recoveryPass, said flash) {
+	if _, ok := p.requireOwner(w, r, pass.Account, personRef{}); !ok {
+		return
+	}
+	recovery, err := p.readAndVouchForRecovery(r, pass)
+	if err != nil && problemName(err) != "not-found" {
+		p.showCallError(w, r, "reading a recovery", err)
+		return
+	}
+	if err != nil {
+		p.showRecoveryIsOver(w, r, recoveryLinkPage)
+		return
+	}
+	if page, isOver := recoveryOverPages[recovery.State]; isOver {
+		p.showRecoveryIsOver(w, r, page)
+		return
+	}
+	sealed := p.sealRecoveryPass(pass)
+	canBeSooner := recovery.State == wire.RecoveryWaiting && recovery.ReadyAt.After(recovery.FloorAt)
+	finish := deviceapp.Path + "#recover?token=" + sealed
+	code, err := qr.Encode(p.URL+finish, qr.L)
+	if err != nil {
+		p.showCallError(w, r, "drawing a QR code", err)
+		return
+	}
+	p.renderPage(w, r, view{Page: "recovery", Title: "recovery.title", Said: said, Flow: sealed, Data: map[string]any{
+		"Recovery":    recovery,
+		"Link":        p.URL + recoveryPath + "#token=" + sealed,
+		"Finish":      finish,
+		"Size":        code.Size + 2*quietZone,
+		"Squares":     drawSquares(code),
+		"PhoneHelps":  canBeSooner && recovery.Hours["phone_code"] > 0 && len(recovery.Phones) > 0,
+		"DeviceHelps": canBeSooner && recovery.Hours["device"] > 0,
+		"CodeSent":    r.URL.Path == "/recovery/send" || r.URL.Path == "/recovery/code" && said.Bad,
+	}})
+}
+
+// readAndVouchForRecovery gives the password as evidence if that is still missing. The pass says that it was checked.
+func (p *Portal) readAndVouchForRecovery(r *http.Request, pass recoveryPass) (*wire.Recovery, error) {
+	const evidence = "password"
+	recovery, err := p.Cluster.GetRecovery(r.Context(), pass.Account, pass.Recovery)
+	if err != nil {
+		return nil, err
+	}
+	if _, isOver := recoveryOverPages[recovery.State]; isOver || slices.Contains(recovery.Evidence, evidence) {
+		return recovery, nil
+	}
+	answer, err := p.Cluster.DecideRecovery(r.Context(), pass.Account, pass.Recovery, wire.Decision{Decision: wire.Confirm, Vouched: evidence})
+	if err != nil {
+		return nil, err
+	}
+	return answer.Recovery, nil
+}
+
+func (p *Portal) showRecoveryIsOver(w http.ResponseWriter, r *http.Request, page messagePage) {
+	p.setCookie(w, recoveryCookie, "", 0)
+	p.showMessage(w, r, http.StatusOK, page)
+}
+
+func (p *Portal) sendRecoveryCode(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
+	q := wire.CodeRequest{Recovery: pass.Recovery, Phone: r.PostForm.Get("phone"), Channel: r.PostForm.Get("channel")}
+	q.Language = p.languageOfCode(r)
+	answer, err := p.Cluster.SendCode(web.Once(r), pass.Account, q)
+	p.showRecovery(w, r, pass, p.explainRecoveryAnswer(answer, err, codeSentText))
+}
+
+func (p *Portal) confirmRecoveryByCode(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
+	q := wire.Decision{Decision: wire.Confirm, Code: wire.NewSecret(r.PostForm.Get("code"))}
+	answer, err := p.Cluster.DecideRecovery(web.Once(r), pass.Account, pass.Recovery, q)
+	p.showRecovery(w, r, pass, p.explainRecoveryAnswer(answer, err, "recovery.shortened"))
+}
+
+func (p *Portal) explainRecoveryAnswer(answer *wire.Answer, err error, success string) flash {
+	switch {
+	case err != nil:
+		said, _ := p.logAndExplainError("giving evidence for a recovery", err)
+		return said
+	case answer.Outcome == wire.Done || answer.Outcome == wire.Sent:
+		return infoFlash(success)
+	case answer.Outcome == wire.Ended:
+		return errorFlash("recovery.code-too-old")
+	}
+	return explainRefusal(answer)
+}
+
+func (p *Portal) withdrawRecovery(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
+	err := p.Cluster.WithdrawRecovery(web.Once(r), pass.Account, pass.Recovery)
+	switch name := problemName(err); {
+	case name == "ended" || name == "not-found":
+		p.showRecoveryIsOver(w, r, notePage("note.recovery-over"))
+	case err != nil:
+		p.showCallError(w, r, "withdrawing a recovery", err)
+	default:
+		p.Log.Info("recovery withdrawn", "account", p.findLogin(r.Context(), pass.Account), "address", clientAddress(r))
+		p.showRecoveryIsOver(w, r, recoveryOverPages[wire.RecoveryWithdrawn])
+	}
+}

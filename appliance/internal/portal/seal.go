@@ -1,0 +1,38 @@
+package portal
+
+import (
+	"net/http"
+	"net/netip"
+	"time"
+
+	"strongroom.internal/appliance/internal/guard"
+)
+
+const year = 365 * 24 * time.Hour
+
+// newGuard keeps the keys and the cookies' names of release 1.6, so that sessions and trusted browsers outlast an upgrade.
+func newGuard(c Config, isHTTPS bool) *guard.Guard {
+	return guard.New(guard.Config{Site: "portal", CookiePrefix: "strongroom-", Secret: c.Secret, IsHTTPS: isHTTPS, TakesCrossSitePosts: true})
+}
+
+// Short names for what nearly every page asks of the guard.
+
+func (p *Portal) seal(purpose string, until time.Time, value any) string {
+	return p.guard.Seal(purpose, until, value)
+}
+
+func (p *Portal) unseal(purpose, text string, value any) bool {
+	return p.guard.Unseal(purpose, text, value)
+}
+
+func (p *Portal) readCookie(r *http.Request, name string) string { return p.guard.ReadCookie(r, name) }
+
+func (p *Portal) setCookie(w http.ResponseWriter, name, value string, life time.Duration) *http.Cookie {
+	return p.guard.SetCookie(w, name, value, life)
+}
+
+func (p *Portal) bindToBrowser(w http.ResponseWriter, r *http.Request, purpose string) string {
+	return p.guard.BindToBrowser(w, r, purpose)
+}
+
+func clientAddress(r *http.Request) netip.Addr { return guard.ClientAddress(r) }

@@ -1,0 +1,7 @@
+//go:build interop && !race
+
+package tests
+
+import "testing"
+
+func TestInteropAxeOnHelpDesk(t *testing.T) { walkDesk(startChromiumWithAxe(t)) }

@@ -1,0 +1,87 @@
+package tests
+
+import (
+	"crypto/sha256"
+	"time"
+
+	"strongroom.internal/api/wire"
+)
+
+func canIssuePass(h *history) bool { return canReset(h) && h.oracle.allowsCodes() }
+
+func issuePass(h *history) {
+	began := h.site.clock.now()
+	c := &credential{kind: wire.KindTemporaryPass, life: h.oracle.startLifetime(passLife)}
+	c.backupCodes = h.site.issuePass(person)
+	h.oracle.endPass("a new pass has replaced it")
+	h.addCredential(c)
+	link := h.awaitVetoLink(wire.NoticePassIssued, began)
+	h.keepArtefact(&artefact{
+		name:      "the link of a veto against " + c.name,
+		worksOnce: true,
+		expect: func() expectation {
+			if c.endReason != "" {
+				return expectRefusal(c.endReason)
+			}
+			return expectOpening
+		},
+		try: func() outcome {
+			answer := h.site.newBrowser().openLink(link)
+			stopped := answer.shows("It is stopped")
+			if stopped {
+				h.oracle.endPass("the owner has stopped the pass")
+			}
+			return h.judgePage(answer, stopped)
+		},
+	})
+}
+
+// inviteToAdd ends no credential and no session.
+func inviteToAdd(h *history) {
+	began, token := h.site.clock.now(), newToken()
+	hash := sha256.Sum256([]byte(token.Reveal()))
+	h.site.signAsOfficers(wire.Resets{Accounts: []wire.Reset{{Account: person, InvitationSHA256: hash[:]}}, Invite: true})
+	i := h.oracle.addInvitation(h.site.makeLink("/invitation", person, token), invitationLife)
+	h.keepInvitation(i)
+	h.keepVeto(h.awaitVetoLink(wire.NoticeInvitationIssued, began), i)
+}
+
+func canOfficersResumeAccount(h *history) bool { return isAccountSuspended(h) && !isAccountDeleted(h) }
+
+func resumeAccountAsOfficers(h *history) {
+	h.site.signAsOfficers(wire.Resets{Accounts: []wire.Reset{{Account: person}}, Resume: true})
+	h.oracle.resumeAccount()
+}
+
+func canOfficersResumeCredentials(h *history) bool {
+	return hasSuspendedCredential(h) && !isAccountDeleted(h)
+}
+
+func resumeCredentialsAsOfficers(h *history) {
+	lift := wire.Reset{Account: person}
+	for _, c := range h.listSuspendedCredentials() {
+		lift.Credentials, c.isSuspended = append(lift.Credentials, c.id), false
+	}
+	h.site.signAsOfficers(wire.Resets{Accounts: []wire.Reset{lift}, Resume: true})
+}
+
+// suspendStolenPhone suspends about half of the credentials in one step.
+func suspendStolenPhone(h *history) {
+	request := wire.AccountSuspension{Suspended: true}
+	for i, c := range h.listActiveCredentials() {
+		if i == 0 || h.isOneIn(2) {
+			h.note("%s is suspended", c.name)
+			request.Credentials = append(request.Credentials, c.id)
+			h.oracle.suspendCredential(c)
+		}
+	}
+	h.site.putSuspension(person, request)
+}
+
+// awaitVetoLink returns the link of the first notice of a type since a time.
+func (h *history) awaitVetoLink(noticeType string, since time.Time) string {
+	warning := h.site.notices.await(func(n wire.Notice) bool {
+		return n.Type == noticeType && !n.Timestamp.Before(since.Truncate(time.Millisecond))
+	})
+	return h.site.makeLink("/veto", person, warning.Data.LinkToken)
+}

@@ -1,0 +1,197 @@
+package tests
+
+import (
+	"fmt"
+	"slices"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+)
+
+// session is a browser on "My account" whose second factor is fresh.
+type session struct {
+	*browser
+	proof *proof
+}
+
+// listSigners returns the credentials with which the owner can sign in for a change, which may take two codes.
+func (h *history) listSigners() []*credential {
+	return filter(h.oracle.listWorking(portalDoor), func(c *credential) bool { return c.isFactor() && len(c.backupCodes) != 1 })
+}
+
+func (h *history) openSession(c *credential) session {
+	h.note("signed in with %s", c.name)
+	got := h.tryVisit(visit{door: portalDoor, spelling: ownSpelling, credential: c})
+	s := session{browser: got.page.browser, proof: h.oracle.addProof(c, sessionLife)}
+	h.keepSession(s.browser, s.proof)
+	return s
+}
+
+func (h *history) openAnySession() session { return h.openSession(pick(h, h.listSigners())) }
+
+// signIfAsked uses the session's credential again if the page asks for a second factor. Then the session has a new proof.
+// A keys-only account asks, and so does one whose open sign-ins have left no place for the finished one.
+func (h *history) signIfAsked(s *session, p *page) *page {
+	if p.name() != "step" {
+		return p
+	}
+	signer := s.proof.credential
+	h.recordBegin(false)
+	answer := h.answerStep(p, signer)
+	h.recordUse(signer, true)
+	s.proof = h.oracle.addProof(signer, sessionLife)
+	return answer
+}
+
+// canAdd is for the kinds other than passkeys. most keeps a history short, and its wrong codes cheap.
+func canAdd(kind string, most int) func(*history) bool {
+	return func(h *history) bool {
+		return h.oracle.allowsCodes() && len(h.listSigners()) > 0 && len(h.oracle.listLiving(kind)) < most
+	}
+}
+
+func addApp(h *history) {
+	qrCode := h.openAnySession().changeAccount(fields{"do": "add-app"})
+	h.oracle.endUnconfirmedSeeds("a newer QR code has replaced it")
+	h.scanSeed(qrCode, nil)
+}
+
+func makeBackupCodes(h *history) {
+	s := h.openAnySession()
+	answer := s.changeAccount(fields{"do": "add-backup-codes"})
+	atHand := h.oracle.addProof(s.proof.credential, sessionLife) // the cookie that was kept before is an earlier proof
+	h.addBackupCodes(answer.requireText("Save your backup codes").readBackupCodes())
+	h.oracle.spareProofAtHand(atHand)
+	h.keepSession(s.browser, atHand)
+}
+
+func addPhone(h *history) {
+	number := fmt.Sprintf("+414455501%02d", len(h.oracle.credentials)%100)
+	s := h.openAnySession()
+	h.oracle.countText()
+	s.addPhone(number)
+	h.addCredential(&credential{kind: wire.KindPhone, phoneNumber: number})
+}
+
+func makeAppPassword(h *history) {
+	answer := h.openAnySession().changeAccount(fields{"do": "add-app-password", "name": "Wi-Fi"})
+	h.addCredential(&credential{kind: wire.KindAppPassword, appPassword: answer.requireName("app-password").readAppPassword()})
+}
+
+func trustBrowser(h *history) {
+	c := pick(h, h.listSigners())
+	h.note("signed in with %s", c.name)
+	h.makeRoomForWrongCode(c)
+	h.recordBegin(false)
+	b := h.site.newBrowser()
+	b.ticksTrust = true
+	h.answerStep(b.enterPassword(person), c).requireName("account")
+	b.ticksTrust = false
+	h.recordUse(c, true)
+	h.keepSession(b, h.oracle.addProof(c, sessionLife))
+	h.addCredential(&credential{kind: wire.KindBrowser, browser: b, life: h.oracle.startLifetime(trustLife)})
+}
+
+func canAddPasskey(h *history) bool {
+	return len(h.listSigners()) > 0 && len(h.oracle.listLiving(wire.KindPasskey)) < 3
+}
+
+func addPasskey(h *history) {
+	s := h.openAnySession()
+	key := newPasskey()
+	h.signIfAsked(&s, s.changeAccount(fields{"do": "add-passkey"}).createPasskey(key)).requireText("Your passkey is added")
+	h.oracle.leaveSignInOpen()
+	h.addCredential(&credential{kind: wire.KindPasskey, passkey: key})
+}
+
+// isOnAccountPage reports whether "My account" lists a credential that hasn't ended.
+func (h *history) isOnAccountPage(c *credential) bool {
+	return !h.oracle.account.isKeysOnly && c.kind != wire.KindTemporaryPass || c.kind == wire.KindPasskey
+}
+
+func canOwnerSuspend(h *history) bool { return len(h.listSigners()) > 0 }
+
+// suspendAsOwner often suspends the credential of the acting session.
+func suspendAsOwner(h *history) {
+	s := h.openAnySession()
+	c := s.proof.credential
+	if h.isOneIn(2) {
+		c = pick(h, filter(h.listActiveCredentials(), h.isOnAccountPage))
+	}
+	h.note("%s", c.name)
+	s.changeAccount(fields{"do": "suspend", "id": c.id}).requireText("It is suspended")
+	h.oracle.suspendCredential(c)
+	h.keepSession(s.browser, s.proof)
+}
+
+// listRemovable leaves out the last factor that works, the last one besides web apps, and the only phone.
+func (h *history) listRemovable() []*credential {
+	return filter(h.oracle.listLiving(), func(c *credential) bool {
+		hasAnother := slices.ContainsFunc(h.listActiveCredentials(), func(other *credential) bool {
+			replaces := other.kind != wire.KindBackupCodes || c.isSuspended && len(other.backupCodes) > 2 // the removal may use two
+			return other != c && other.isFactor() && replaces && h.isOnAccountPage(other)
+		})
+		keepsMoreThanApps := c.kind == wire.KindDevice || slices.ContainsFunc(h.listActiveCredentials(), func(other *credential) bool {
+			lasts := other.kind != wire.KindDevice && (other.kind != wire.KindBackupCodes || len(other.backupCodes) > 2)
+			return other != c && other.isFactor() && lasts
+		})
+		return h.isOnAccountPage(c) && c.kind != wire.KindPhone && hasAnother && keepsMoreThanApps
+	})
+}
+
+func canOwnerRemove(h *history) bool { return len(h.listSigners()) > 0 && len(h.listRemovable()) > 0 }
+
+// removeAsOwner often removes the credential of the acting session.
+func removeAsOwner(h *history) {
+	c := pick(h, h.listRemovable())
+	signer := pick(h, h.listSigners())
+	if slices.Contains(h.listSigners(), c) && h.isOneIn(2) {
+		signer = c
+	}
+	s := h.openSession(signer)
+	h.note("%s", c.name)
+	h.signIfAsked(&s, s.changeAccount(fields{"do": "remove", "id": c.id})).requireText("It is removed")
+	h.oracle.endCredential(c, c.name+" was removed")
+	h.keepSession(s.browser, s.proof)
+}
+
+func (h *history) listWorkingPasskeys() []*credential {
+	return filter(h.listSigners(), func(c *credential) bool { return c.kind == wire.KindPasskey })
+}
+
+func canTurnOnKeysOnly(h *history) bool {
+	return !h.oracle.account.isKeysOnly && len(h.listWorkingPasskeys()) >= 2
+}
+
+func turnOnKeysOnly(h *history) {
+	s := h.openAnySession()
+	signer := pick(h, h.listWorkingPasskeys())
+	h.note("signed with %s", signer.name)
+	s.changeAccount(fields{"do": "keys-only-on"}).usePasskey(signer.passkey).requireText("only your passkeys sign you in")
+	h.oracle.turnOnKeysOnly(signer)
+	h.keepSession(s.browser, h.oracle.addProof(signer, sessionLife))
+}
+
+func canTurnOffKeysOnly(h *history) bool {
+	return h.oracle.account.isKeysOnly && len(h.listSigners()) > 0
+}
+
+func turnOffKeysOnly(h *history) {
+	s := h.openAnySession()
+	h.signIfAsked(&s, s.changeAccount(fields{"do": "keys-only-off"})).requireText("Codes work again")
+	h.oracle.account.isKeysOnly = false
+	h.keepSession(s.browser, s.proof)
+}
+
+func canOwnerDelete(h *history) bool { return len(h.oracle.listWorking(stepUpDoor)) > 0 }
+
+// deleteAsOwner needs a front-end other than the portal. With the owner's step-up, the account is erased at once.
+func deleteAsOwner(h *history) {
+	got := h.tryVisit(visit{door: stepUpDoor, spelling: ownSpelling, credential: pick(h, h.oracle.listWorking(stepUpDoor))})
+	if !h.oracle.hasFactor() { // the step-up has used the last backup code. Such an account waits, like a leaver's
+		deleteAccount(h)
+		return
+	}
+	h.site.requireDone(h.site.frontend.DeleteAccount(client.WithStepUp(h.t.Context(), got.stepUp), person))
+	h.oracle.eraseAccount()
+}
