@@ -59,7 +59,7 @@ TESTED = $(shell PATH="$(PATH)" go list ./... | sed 's/^strongroom.internal/./' 
 RACKS := ./tests/faults ./tests/browser ./appliance/cmd/strongroom ./tests/manual ./tests/e2e ./tests/compat ./tests/tpm \
 	./appliance/internal/provision ./firmware-sim ./firmware-sim/cmd/firmware-sim ./cluster/audit/archive ./tests/postgres
 # The portal and the connectors serve many strangers at once. The packages below these folders count too.
-CONNECTORS := $(addprefix ./appliance/internal/,connect portal helpdesk directory guard mail report texts) ./appliance/internal/httpserver ./api/lemonldap ./api/web
+CONNECTORS := $(addprefix ./appliance/internal/,connect portal helpdesk directory guard letters mail report texts) ./appliance/internal/httpserver ./api/lemonldap ./api/web
 # They and these packages have most of the concurrency. "make long" gives all others the race detector too, and the nodes.
 RACED = ./cluster ./cluster/internal/peer ./cluster/node ./api/client ./api/radius ./api/siem ./api/demo ./hsm ./hsm/process ./cluster/memo \
 	./hsm/pkcs11 ./hsm/tpm ./appliance/internal/backups ./appliance/internal/bulk $(filter $(CONNECTORS) $(CONNECTORS:=/%),$(TESTED))

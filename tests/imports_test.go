@@ -162,9 +162,9 @@ func TestImportsPointInward(t *testing.T) {
 var jobs = []string{
 	"release", "textfile", "certfile", "httpserver", "config", "console", "term", "workbook", "bulk", "datadir", "module",
 	"backups", "safe", "daemon", "pairing", "bootstrap",
-	"report", "directory", "mail", "texts", "guard", "helpdesk/approval",
-	"portal/oidc", "portal/push", "portal/deviceapp/generate", "portal/deviceapp", "portal", "helpdesk",
-	"connect/sms", "connect/privacyidea", "connect/pam", "connect/dirsync", "connect",
+	"report", "directory", "mail", "texts", "letters", "guard", "helpdesk/approval", "helpdesk",
+	"connect/sms", "connect/privacyidea", "connect/pam", "connect/dirsync",
+	"portal/oidc", "portal/push", "portal/deviceapp/generate", "portal/deviceapp", "portal", "connect",
 	"invitation", "linking", "setup", "provision", "connectsetup", "cli",
 }
 

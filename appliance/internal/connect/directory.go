@@ -15,7 +15,7 @@ import (
 	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/appliance/internal/connect/dirsync"
 	"strongroom.internal/appliance/internal/directory"
-	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/term"
 )
 
@@ -92,9 +92,9 @@ func newSynchroniser(s *service, path string) (_ *dirsync.Synchroniser, every ti
 	every = time.Duration(boundedSetting{"every_minutes", 1, 24 * 60}.read(report, settings.EveryMinutes, 5)) * time.Minute
 	synchroniser := &dirsync.Synchroniser{
 		Directory: settings.LDAP.newDirectory(report), Group: settings.Group, Rules: settings.newRules(report), Log: s.log, Now: time.Now,
-		Portal: portal.Config{URL: settings.URL, Company: settings.Company, Help: settings.Help, Mail: settings.SMTP.newServer(report)},
+		Sender: letters.Sender{URL: settings.URL, Company: settings.Company, Help: settings.Help}, Mail: settings.SMTP.newServer(report),
 	}
-	synchroniser.Portal.Texts = settings.loadTexts(report)
+	synchroniser.Sender.Texts = settings.loadTexts(report)
 	if settings.LDAP == nil {
 		report.Addf("the table [ldap] is needed")
 	}
@@ -102,7 +102,7 @@ func newSynchroniser(s *service, path string) (_ *dirsync.Synchroniser, every ti
 		report.Addf("group: %w", err)
 	}
 	if settings.SMTP != nil {
-		report.Add(synchroniser.Portal.Problems()...)
+		report.Add(synchroniser.Sender.Problems()...)
 	}
 	if err := report.Err(); err != nil {
 		return nil, 0, err
@@ -112,7 +112,7 @@ func newSynchroniser(s *service, path string) (_ *dirsync.Synchroniser, every ti
 	}
 	synchroniser.Cluster = s.cluster
 	s.useDirectory(synchroniser.Directory)
-	if server := synchroniser.Portal.Mail; server != nil {
+	if server := synchroniser.Mail; server != nil {
 		s.onClose(server.Close)
 	}
 	return synchroniser, every, nil

@@ -14,8 +14,8 @@ import (
 	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/helpdesk"
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/mail"
-	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/term"
 )
 
@@ -116,13 +116,13 @@ func openHelpdesk(s *service, path string) (func(context.Context) error, error) 
 
 func (s helpdeskSettings) newDeskConfig(report config.Report) helpdesk.Config {
 	c := helpdesk.Config{
-		URL: s.URL, Portal: portal.Config{URL: s.URL, Company: s.Company, Help: s.Help}, StripDomains: s.StripDomains,
+		URL: s.URL, Portal: letters.Sender{URL: s.URL, Company: s.Company, Help: s.Help}, StripDomains: s.StripDomains,
 		StaffAccounts: s.StaffAccounts, OfficerAddresses: s.OfficerAddresses, LogPolicy: s.LogPolicyFile,
 		Directory: s.LDAP.newDirectory(report), Mail: s.SMTP.newServer(report),
 	}
 	report.Add(c.Portal.Problems()...) // with the desk's URL, because a problem of it is named url
-	if c.Portal.URL = s.PortalURL; portal.CheckURL(s.PortalURL) != nil {
-		report.Addf("portal_url: %w", portal.CheckURL(s.PortalURL))
+	if c.Portal.URL = s.PortalURL; letters.CheckURL(s.PortalURL) != nil {
+		report.Addf("portal_url: %w", letters.CheckURL(s.PortalURL))
 	} else if helpdesk.Origin(s.URL) == helpdesk.Origin(s.PortalURL) {
 		report.Addf("url: must be another origin than portal_url, or the public portal could pass a proposal off as a sign-in")
 	}

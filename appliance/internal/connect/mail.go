@@ -1,9 +1,11 @@
 package connect
 
 import (
+	"strongroom.internal/api/typed"
 	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/mail"
-	"strongroom.internal/appliance/internal/portal"
 )
 
 // smtpSettings is the table [smtp].
@@ -95,16 +97,27 @@ func (s *smtpSettings) newServer(file config.Report) *mail.Server {
 	return server
 }
 
+// Inviter is what somebody who invites knows of the portal.
+type Inviter struct {
+	letters.Sender
+	Directory    *directory.Directory // nil: there is none
+	Mail         *mail.Server         // nil: nobody is mailed
+	StripDomains []string
+}
+
 // ReadInviter reads what invitations need of a portal's configuration: url, company, help, strip_domains, the languages, [ldap] and [smtp].
 // So the file of somebody who invites needs no other key, and none of the portal's own secrets.
-func ReadInviter(path string) (portal.Config, error) {
+func ReadInviter(path string) (Inviter, error) {
 	var s portalSettings
 	report, err := config.Decode(path, &s, "url", "company", "help", "strip_domains", "default_language", "languages", "texts_dir", "ldap", "smtp")
 	if err != nil {
-		return portal.Config{}, err
+		return Inviter{}, err
 	}
-	c := portal.Config{URL: s.URL, Company: s.Company, Help: s.Help, Directory: s.LDAP.newDirectory(report), Mail: s.SMTP.newServer(report)}
-	c.StripDomains, c.Texts = s.StripDomains, s.loadTexts(report)
+	c := Inviter{Directory: s.LDAP.newDirectory(report), Mail: s.SMTP.newServer(report), StripDomains: s.StripDomains}
+	c.Sender = letters.Sender{URL: s.URL, Company: s.Company, Help: s.Help, Texts: s.loadTexts(report)}
 	report.Add(c.Problems()...)
+	if err := typed.CheckDomains(c.StripDomains); err != nil {
+		report.Addf("strip_domains: %w", err)
+	}
 	return c, report.Err()
 }

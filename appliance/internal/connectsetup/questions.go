@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"strongroom.internal/appliance/internal/directory"
-	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/letters"
 )
 
 // Answers has the answer to each question, by its flag. It has no secret. An answer that is missing is empty.
@@ -72,7 +72,7 @@ var Questions = []Question{
 	{Flag: flagCompany, Text: "Name of the company, as pages and mails show it"},
 	{Flag: flagHelpDesk, Text: "Whom people ask for help", defaultAnswer: always("the help desk")},
 
-	{Flag: flagPortalURL, Text: "Address at which people reach the portal, such as https://2fa.acme.example", check: portal.CheckURL},
+	{Flag: flagPortalURL, Text: "Address at which people reach the portal, such as https://2fa.acme.example", check: letters.CheckURL},
 	{Flag: flagPortalServer, Text: "Server of the portal, as USER@HOST for ssh", defaultAnswer: always(thisMachine), check: checkServer},
 	{
 		Flag: flagPortalCert, Text: "File on that server with the portal's TLS certificate, or none behind a proxy",

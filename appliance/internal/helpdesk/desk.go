@@ -14,16 +14,16 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/guard"
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/mail"
-	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/report"
 )
 
 // Config describes a help desk.
 type Config struct {
-	URL    string        // at which staff reach it
-	Portal portal.Config // the public portal, for links and mails: its URL, Company, Help and Texts
-	Secret wire.Secret   // the same for all desks, and unknown to the portal
+	URL    string         // at which staff reach it
+	Portal letters.Sender // the public portal, for links and mails
+	Secret wire.Secret    // the same for all desks, and unknown to the portal
 
 	Directory    *directory.Directory // nil: StaffAccounts sign in, without a password
 	StripDomains []string

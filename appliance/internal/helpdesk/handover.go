@@ -15,7 +15,7 @@ import (
 
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/letters"
 )
 
 // handover is the link or the pass that a proposal gives. The cluster has only its hash, and the desk stores nothing. So it is derived
@@ -66,9 +66,9 @@ func (d *Desk) putHashes(h handover, into *wire.Reset) {
 	}
 }
 
-func (d *Desk) deriveLink(h handover) portal.Link {
+func (d *Desk) deriveLink(h handover) letters.Link {
 	token, _ := d.deriveSecret(h, 0)
-	return portal.Link{Account: h.account, Token: token}
+	return letters.Link{Account: h.account, Token: token}
 }
 
 func (d *Desk) derivePass(h handover) []string {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/mail"
-	"strongroom.internal/appliance/internal/portal"
 )
 
 // Mails quote names, so that none can pass for more of our text.
@@ -38,7 +38,7 @@ func (d *Desk) composeHandoverMail(x *issued) (m mail.Message) {
 		if x.act == actInvite {
 			expires = x.ExpiresAt
 		}
-		m = d.Portal.InvitationMail(d.deriveLink(x.handover), portal.Addressee{Login: x.owner.Login(), Language: x.owner.Person.Language}, expires)
+		m = d.Portal.InvitationMail(d.deriveLink(x.handover), letters.Addressee{Login: x.owner.Login(), Language: x.owner.Person.Language}, expires)
 	}
 	m.To, m.Key, m.Bulk = x.address, "owner "+x.proposal, false
 	return m

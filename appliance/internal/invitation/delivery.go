@@ -15,8 +15,8 @@ import (
 	"strongroom.internal/appliance/internal/bulk"
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/mail"
-	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/term"
 )
 
@@ -31,7 +31,7 @@ type Delivery struct {
 	// RowsAreAccounts says that --by-login has replaced the logins, so that they must not be looked up again.
 	RowsAreAccounts bool
 
-	portal       portal.Config
+	portal       connect.Inviter
 	file         *linkFile // nil without OutFile
 	isAdditional bool      // officers invite, and end no credential
 }
@@ -90,7 +90,7 @@ func (d *Delivery) open() (err error) {
 		d.Warn(connect.Warnings(d.PortalConfig)...)
 		d.portal, err = connect.ReadInviter(d.PortalConfig)
 	case d.PortalURL != "":
-		if d.portal.URL, err = d.PortalURL, portal.CheckURL(d.PortalURL); err != nil {
+		if d.portal.URL, err = d.PortalURL, letters.CheckURL(d.PortalURL); err != nil {
 			err = fmt.Errorf("--portal %w", err)
 		}
 	case d.OutFile != "":
@@ -155,7 +155,7 @@ func (d *Delivery) savedLetter(account, address string) (l letter, moved bool) {
 }
 
 func (d *Delivery) linkOf(l letter) printedLink {
-	link := portal.Link{Account: l.Account, Token: l.Invitation}.Invitation(d.portal.URL)
+	link := letters.Link{Account: l.Account, Token: l.Invitation}.Invitation(d.portal.URL)
 	return printedLink{l.Account, l.address, wire.NewSecret(link), l.ExpiresAt, l.mailedAt}
 }
 

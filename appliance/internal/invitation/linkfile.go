@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/term"
 	"strongroom.internal/appliance/internal/textfile"
 	"strongroom.internal/cluster/durable"
@@ -124,7 +124,7 @@ func (f *linkFile) read() error {
 }
 
 func parseLinkRow(row text.Row) (printedLink, error) {
-	link, ok := portal.ParseLink(row.Get("link")) // the column account can have an apostrophe too many
+	link, ok := letters.ParseLink(row.Get("link")) // the column account can have an apostrophe too many
 	if !ok {
 		return printedLink{}, errors.New("its link is damaged")
 	}
@@ -142,7 +142,7 @@ func (f *linkFile) letterFor(account string) letter {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	row := f.rows[account]
-	link, _ := portal.ParseLink(row.Link.Reveal())
+	link, _ := letters.ParseLink(row.Link.Reveal())
 	return letter{printedToken: printedToken{row.Account, link.Token, row.ExpiresAt}, recipient: recipient{address: row.Address}, mailedAt: row.MailedAt}
 }
 

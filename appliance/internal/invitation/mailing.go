@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/mail"
-	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/term"
 )
 
@@ -58,8 +58,8 @@ func (d *Delivery) mailUntilServerFails(ctx context.Context, due []letter) (sent
 			d.Say("mailing: %d of %d", i, len(due))
 		default:
 		}
-		to := portal.Addressee{Login: l.login, Language: l.language}
-		m := d.portal.InvitationMail(portal.Link{Account: l.Account, Token: l.Invitation}, to, d.expiryToMail(ctx, l))
+		to := letters.Addressee{Login: l.login, Language: l.language}
+		m := d.portal.InvitationMail(letters.Link{Account: l.Account, Token: l.Invitation}, to, d.expiryToMail(ctx, l))
 		m.To = l.address
 		m.OnWait = func(cause error, wait time.Duration) {
 			d.Say("mailing: %d of %d; waiting for %v: %v", i, len(due), wait, cause)

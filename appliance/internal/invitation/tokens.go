@@ -7,7 +7,7 @@ import (
 	"regexp"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/textfile"
 	"strongroom.internal/hsm/otp/text"
 )
@@ -54,7 +54,7 @@ func parseTokens(content []byte) (map[string]wire.Secret, error) {
 
 func findLinks(content []byte) (found []printedToken) {
 	for _, match := range linkInText.FindAll(content, -1) {
-		if link, isWhole := portal.ParseLink(string(match)); isWhole {
+		if link, isWhole := letters.ParseLink(string(match)); isWhole {
 			found = append(found, printedToken{Account: link.Account, Invitation: link.Token})
 		}
 	}

@@ -4,13 +4,13 @@ import (
 	"testing"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/letters"
 )
 
 func TestTokensAreReadInEachFormThatIsGivenOut(t *testing.T) {
 	const account, token = "jürgen & co", "mfzgk5dfon2gs3thmfzgk5dfon"
-	link := portal.Link{Account: account, Token: wire.NewSecret(token)}.Invitation("https://2fa.acme.example")
-	older := portal.Link{Account: account, Token: wire.NewSecret("older")}.Invitation("https://2fa.acme.example")
+	link := letters.Link{Account: account, Token: wire.NewSecret(token)}.Invitation("https://2fa.acme.example")
+	older := letters.Link{Account: account, Token: wire.NewSecret("older")}.Invitation("https://2fa.acme.example")
 	for name, content := range map[string]string{
 		"a mail":             "Open <" + link + ">.\r\n",
 		"the file of --out":  "account;link\nx;" + older + "\nx;\"" + link + "\"",
@@ -22,7 +22,7 @@ func TestTokensAreReadInEachFormThatIsGivenOut(t *testing.T) {
 			t.Errorf("%s: got %v, %v", name, tokens, err)
 		}
 	}
-	for _, content := range []string{"", "ann", "account\nann", "[]", portal.Link{Account: account, Token: wire.NewSecret(token)}.Veto("https://x")} {
+	for _, content := range []string{"", "ann", "account\nann", "[]", letters.Link{Account: account, Token: wire.NewSecret(token)}.Veto("https://x")} {
 		if _, err := parseTokens([]byte(content)); err == nil {
 			t.Errorf("%q has an invitation", content)
 		}

@@ -10,6 +10,7 @@ import (
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 )
 
@@ -59,7 +60,7 @@ func (p *Portal) newAuthenticatorRequest() wire.NewCredential {
 	return wire.NewCredential{Authenticator: &wire.Authenticator{Issuer: p.Company}}
 }
 
-func (p *Portal) redeemInvitation(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
+func (p *Portal) redeemInvitation(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
 	login, err := p.checkOwnerByName(r.Context(), l.Account, personRef{})
 	if directory.RefusalOf(err) != "" { // the token isn't checked yet, so the page must not say why
 		p.showMessage(w, r, http.StatusForbidden, usedInvitationPage)
@@ -89,7 +90,7 @@ func (p *Portal) redeemInvitation(w http.ResponseWriter, r *http.Request, l Link
 
 // showInvitationError shows why an invitation didn't work, if there is an error. Only the problems that it names need a right token. All
 // other refusals get one page, so that they tell nothing about the name.
-func (p *Portal) showInvitationError(w http.ResponseWriter, r *http.Request, l Link, err error) (wrong bool) {
+func (p *Portal) showInvitationError(w http.ResponseWriter, r *http.Request, l letters.Link, err error) (wrong bool) {
 	switch problemName(err) {
 	case "invitation-waits":
 		page := notePage("note.invitation-later")

@@ -12,6 +12,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/letters"
 )
 
 func TestPagesReadNoUpload(t *testing.T) {
@@ -47,7 +48,7 @@ func TestEveryRefusalOfAnInvitationIsChargedUnlessItsTokenWasRight(t *testing.T)
 	p.Log = hclog.NewNullLogger()
 	for name, want := range map[string]bool{"invitation": true, "keys-only": true, "idempotency-key-reused": true, "not-eligible": false} {
 		refusal := &wire.Problem{Type: wire.ProblemPrefix + name, Status: http.StatusConflict}
-		if got := p.showInvitationError(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/invitation", nil), Link{}, refusal); got != want {
+		if got := p.showInvitationError(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/invitation", nil), letters.Link{}, refusal); got != want {
 			t.Errorf("the problem %s is charged: %v", name, got)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
@@ -23,7 +24,7 @@ func (p *Portal) findOwnAddress(r *http.Request) string {
 	switch {
 	case err != nil, r.Method != http.MethodGet, isForPrograms, strings.HasPrefix(r.URL.Path, deviceapp.Path), !strings.HasPrefix(r.URL.Path, "/"):
 		return ""
-	case strings.EqualFold(asked, own.Hostname()), isLoopbackHost(asked), strings.EqualFold(r.Header.Get("X-Forwarded-Host"), own.Host):
+	case strings.EqualFold(asked, own.Hostname()), letters.IsLoopbackHost(asked), strings.EqualFold(r.Header.Get("X-Forwarded-Host"), own.Host):
 		return ""
 	case r.URL.Query().Has(movedParameter):
 		return ""

@@ -8,6 +8,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/letters"
 )
 
 // The factors with which an invitation can begin, as the field "with" names them.
@@ -67,7 +68,7 @@ func (o invitationOffer) choose(wish string) string {
 // tellInvitationState answers the script of an invitation's page. It changes nothing, and all wrong links get one answer.
 func (p *Portal) tellInvitationState(w http.ResponseWriter, r *http.Request) {
 	isOver := false
-	l, isLink := ParseLink(r.PostForm.Get("link"))
+	l, isLink := letters.ParseLink(r.PostForm.Get("link"))
 	if refund, ok := p.guard.ChargeAddress(r); ok {
 		if isOver = isLink && p.isInvitationOver(r, l); !isOver {
 			refund()
@@ -77,7 +78,7 @@ func (p *Portal) tellInvitationState(w http.ResponseWriter, r *http.Request) {
 }
 
 // isInvitationOver is false if the cluster doesn't answer, or can't tell.
-func (p *Portal) isInvitationOver(r *http.Request, l Link) bool {
+func (p *Portal) isInvitationOver(r *http.Request, l letters.Link) bool {
 	if policy, _ := p.fetchTenantPolicy(r); !policy.StatesOffers {
 		return false
 	}

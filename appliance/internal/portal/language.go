@@ -15,9 +15,8 @@ const (
 	languageLife   = time.Hour
 )
 
-// chooseLanguage returns the best language for the first list that names one which is offered, or else the default.
 func (c Config) chooseLanguage(preferenceLists ...string) texts.Language {
-	return c.Texts.Choose(preferenceLists...).ForCompany(c.Company, c.Help)
+	return c.sender().ChooseLanguage(preferenceLists...)
 }
 
 // languageOf returns the language in which a request is answered.

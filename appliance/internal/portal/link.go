@@ -2,54 +2,19 @@ package portal
 
 import (
 	"net/http"
-	"net/url"
-	"strings"
 
-	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/letters"
 )
 
-// Link is the link of an invitation, a veto, or the end of protection. Its token is in the fragment, which browsers send to no server,
-// neither in the request nor as Referer. Opening it changes nothing, so mail scanners do no harm: the person has to press
-// a button.
-type Link struct {
-	Account string
-	Token   wire.Secret
-}
-
-// Invitation is the link on which the person enrols, at the portal with this URL.
-func (l Link) Invitation(portal string) string { return l.pageURL(portal, "invitation") }
-
-// Veto is the link that stops a reset, a removal or a recovery.
-func (l Link) Veto(portal string) string { return l.pageURL(portal, "veto") }
-
-const protectionOffPage = "protection-off"
-
-// ProtectionOff is the link that turns two-factor protection off again.
-func (l Link) ProtectionOff(portal string) string { return l.pageURL(portal, protectionOffPage) }
-
-// pageURL puts the token last, because mail programs drop punctuation at the end of a link.
-func (l Link) pageURL(portal, page string) string {
-	return strings.TrimSuffix(portal, "/") + "/" + page + "#" + url.Values{"account": {l.Account}, "token": {l.Token.Reveal()}}.Encode()
-}
-
-// ParseLink reads a link that may have been broken into lines, put into brackets, copied with the end of its sentence, or
-// rewritten by a mail filter.
-func ParseLink(text string) (Link, bool) {
-	_, fragment, _ := strings.Cut(restoreLink(strings.Trim(strings.Join(strings.Fields(text), ""), `<>()[]"'.,;`)), "#")
-	fields, err := url.ParseQuery(fragment)
-	account, token := fields.Get("account"), fields.Get("token")
-	return Link{account, wire.NewSecret(token)}, err == nil && account != "" && len(account) <= 128 && token != "" && len(token) <= 64
-}
-
 // linkHandler acts on a link. wrong says that the token wasn't right, which is charged to the sender's address.
-type linkHandler func(w http.ResponseWriter, r *http.Request, l Link) (wrong bool)
+type linkHandler func(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool)
 
 // addLinkRoutes adds the page to which a link leads, and its form. The page's script copies the link into the form; without it,
 // the person pastes the link.
 func (p *Portal) addLinkRoutes(name string, next linkHandler, page func(*http.Request) view) {
 	p.mux.HandleFunc("GET /"+name, func(w http.ResponseWriter, r *http.Request) { p.renderPage(w, r, page(r)) })
 	p.handleForm("/"+name, func(w http.ResponseWriter, r *http.Request) {
-		l, ok := ParseLink(r.PostForm.Get("link"))
+		l, ok := letters.ParseLink(r.PostForm.Get("link"))
 		if !ok {
 			again := page(r)
 			again.Status, again.Said = http.StatusBadRequest, errorFlash("link.incomplete")
@@ -60,7 +25,7 @@ func (p *Portal) addLinkRoutes(name string, next linkHandler, page func(*http.Re
 	})
 }
 
-func (p *Portal) handleLinkWithRateLimit(w http.ResponseWriter, r *http.Request, l Link, next linkHandler) {
+func (p *Portal) handleLinkWithRateLimit(w http.ResponseWriter, r *http.Request, l letters.Link, next linkHandler) {
 	refund, ok := p.guard.ChargeAddress(r)
 	if !ok {
 		p.showMessage(w, r, http.StatusTooManyRequests, notePage("note.too-many-tries"))

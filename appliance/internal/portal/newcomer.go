@@ -9,6 +9,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/letters"
 )
 
 // newcomer is somebody whose password was checked, and who may never have had a second factor.
@@ -63,7 +64,7 @@ func (p *Portal) inviteNewcomer(w http.ResponseWriter, r *http.Request, n newcom
 	}
 	r.PostForm.Del("key") // the invitation is a new one, also if the form comes again
 	r.PostForm.Set("with", withPasskey)
-	p.redeemInvitation(w, r, Link{n.account, answer.Issued.Invitation})
+	p.redeemInvitation(w, r, letters.Link{Account: n.account, Token: answer.Issued.Invitation})
 	return true
 }
 

@@ -9,6 +9,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/mail"
 	"strongroom.internal/appliance/internal/texts"
 )
@@ -40,7 +41,7 @@ func (p *Portal) mailNotice(ctx context.Context, body []byte) error {
 	owner, err := p.findAddressee(ctx, n.Data.Account)
 	login := cmp.Or(owner.Login, n.Data.Account)
 	if err == nil {
-		m, _ := p.composeNoticeMail(n, Addressee{Login: login, Language: owner.Language})
+		m, _ := p.composeNoticeMail(n, letters.Addressee{Login: login, Language: owner.Language})
 		m.To, m.Key = owner.Address, string(body)
 		err = p.Mail.Send(ctx, m)
 	}
@@ -128,12 +129,12 @@ func findMailOfNotice(n wire.Notice) string {
 }
 
 // composeNoticeMail never has a credential's name: an intruder chooses that, and mail programs would make a link of it.
-func (c Config) composeNoticeMail(n wire.Notice, to Addressee) (_ mail.Message, wanted bool) {
+func (c Config) composeNoticeMail(n wire.Notice, to letters.Addressee) (_ mail.Message, wanted bool) {
 	id := findMailOfNotice(n)
 	if id == "" {
 		return mail.Message{}, false
 	}
-	l, link := c.chooseLanguage(to.Language), Link{n.Data.Account, n.Data.LinkToken}
+	l, link := c.chooseLanguage(to.Language), letters.Link{Account: n.Data.Account, Token: n.Data.LinkToken}
 	paragraphs := []string{l.Text(id+".body", "time", n.Data.ReadyAt) + "\n" + l.Text("mail.time", "time", n.Timestamp)}
 	switch {
 	case id == enrolmentMail:
@@ -148,5 +149,5 @@ func (c Config) composeNoticeMail(n wire.Notice, to Addressee) (_ mail.Message, 
 		paragraphs = append(paragraphs, l.Text("mail.advice.stop"), link.Veto(c.URL))
 	}
 	paragraphs = append(paragraphs, l.Text("mail.my-account")+"\n"+c.URL+"/")
-	return c.composeMail(to, id+".subject", paragraphs...), true
+	return c.sender().ComposeMail(to, id+".subject", paragraphs...), true
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/letters"
 )
 
 func TestNoticesAreMailedWithTheirVeto(t *testing.T) {
@@ -36,7 +37,7 @@ func TestNoticesAreMailedWithTheirVeto(t *testing.T) {
 	} {
 		m, wanted := c.composeNoticeMail(wire.Notice{Type: x.notice, Data: wire.NoticeData{
 			Account: "ann\u202e", Kind: x.kind, Name: "see https://evil.example", LinkToken: x.token,
-		}}, Addressee{Login: "ann\u202e"})
+		}}, letters.Addressee{Login: "ann\u202e"})
 		veto := strings.Contains(m.Body, "\nhttps://2fa.example/veto#account=ann%E2%80%AE&token=t0ken\n")
 		if wanted != (x.subject != "") || wanted && (!strings.Contains(m.Subject, x.subject) || veto == x.token.IsZero() ||
 			strings.Contains(m.Body, "evil") || strings.Contains(m.Body, "\u202e")) {
@@ -47,7 +48,7 @@ func TestNoticesAreMailedWithTheirVeto(t *testing.T) {
 
 func TestProtectionIsMailedWithItsOwnLink(t *testing.T) {
 	c := Config{URL: "https://2fa.example", Company: "ACME", Help: "Hal"}
-	m, wanted := c.composeNoticeMail(wire.Notice{Type: wire.NoticeProtectionOn, Data: wire.NoticeData{Account: "ann", LinkToken: wire.NewSecret("t0ken")}}, Addressee{Login: "ann"})
+	m, wanted := c.composeNoticeMail(wire.Notice{Type: wire.NoticeProtectionOn, Data: wire.NoticeData{Account: "ann", LinkToken: wire.NewSecret("t0ken")}}, letters.Addressee{Login: "ann"})
 	if !wanted || !strings.Contains(m.Body, "\nhttps://2fa.example/protection-off#account=ann&token=t0ken\n") || strings.Contains(m.Body, "/veto") {
 		t.Errorf("%v, %+v", wanted, m)
 	}

@@ -10,6 +10,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/letters"
 )
 
 // passkeyCreation is a passkey that a browser is about to create. It is sealed into the form.
@@ -29,7 +30,7 @@ type passkeyCreation struct {
 // beginPasskeyCreation shows the page that creates a passkey, unless it fails. The cluster checks an invitation before it begins a sign-in.
 // c says whose passkey it is, and what allows it.
 func (p *Portal) beginPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation) error {
-	l, isInvited := ParseLink(c.Link)
+	l, isInvited := letters.ParseLink(c.Link)
 	in, _, err := p.beginSignIn(r, c.Account, wire.NewSignIn{Purpose: wire.PurposeChange, Passkey: &wire.PasskeyRequest{Invitation: l.Token}})
 	if err != nil {
 		return err
@@ -63,7 +64,7 @@ func (p *Portal) savePasskey(w http.ResponseWriter, r *http.Request) {
 	if c.Name = strings.TrimSpace(r.PostForm.Get("name")); len(c.Name) > 128 {
 		c.Name, said = "", errorFlash("passkey.name-too-long")
 	}
-	l, invited := ParseLink(c.Link)
+	l, invited := letters.ParseLink(c.Link)
 	switch {
 	case said.Bad:
 		p.showPasskeyCreation(w, r, c, said)
@@ -90,7 +91,7 @@ func (p *Portal) saveFirstPasskey(w http.ResponseWriter, r *http.Request, c pass
 		p.showPasskeyCreation(w, r, c, p.explainPasskeyRefusal(err))
 		return
 	} else if err != nil {
-		p.showInvitationError(w, r, Link{Account: c.Account}, err)
+		p.showInvitationError(w, r, letters.Link{Account: c.Account}, err)
 		return
 	}
 	p.Log.Info("enrolled", "account", c.Login, "credential", answer.Issued.Credential, "entry", answer.Entry, "address", clientAddress(r))

@@ -10,13 +10,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
-	"net/url"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
-	"unicode"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -26,6 +23,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/guard"
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/mail"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 	"strongroom.internal/appliance/internal/portal/oidc"
@@ -68,17 +66,13 @@ const (
 	callTimeout = 15 * time.Second
 )
 
+func (c Config) sender() letters.Sender {
+	return letters.Sender{URL: c.URL, Company: c.Company, Help: c.Help, Texts: c.Texts}
+}
+
 // Problems lists everything that is wrong with the settings.
-func (c Config) Problems() (problems []error) {
-	if err := CheckURL(c.URL); err != nil {
-		problems = append(problems, fmt.Errorf("url: %w", err))
-	}
-	if c.Company == "" || len(c.Company) > 64 || strings.Contains(c.Company, ":") || strings.ContainsFunc(c.Company, unicode.IsControl) {
-		problems = append(problems, errors.New("company: must be a name of 1 to 64 bytes without a colon, which authenticator apps can't show"))
-	}
-	if c.Help == "" || len(c.Help) > 200 {
-		problems = append(problems, errors.New(`help: must say whom to ask in 1 to 200 bytes, such as "the help desk, extension 4357"`))
-	}
+func (c Config) Problems() []error {
+	problems := c.sender().Problems()
 	if c.Logo != nil && (len(c.Logo) > maxLogo || detectImageType(c.Logo) == "") {
 		problems = append(problems, fmt.Errorf("logo_file: must be SVG, PNG, JPEG or WebP of at most %d KiB", maxLogo>>10))
 	}
@@ -86,21 +80,6 @@ func (c Config) Problems() (problems []error) {
 		problems = append(problems, fmt.Errorf("strip_domains: %w", err))
 	}
 	return problems
-}
-
-// CheckURL says what is wrong with the URL of a portal.
-func CheckURL(text string) error {
-	u, err := url.Parse(text)
-	if err != nil || u.Host == "" || strings.TrimSuffix(text, "/") != u.Scheme+"://"+u.Host ||
-		u.Scheme != "https" && (u.Scheme != "http" || !isLoopbackHost(u.Hostname())) {
-		return errors.New("must be https://HOST[:PORT] without a path, or http://localhost:PORT")
-	}
-	return nil
-}
-
-func isLoopbackHost(host string) bool {
-	at, _ := netip.ParseAddr(host)
-	return at.IsLoopback() || host == "localhost" || strings.HasSuffix(host, ".localhost")
 }
 
 func detectImageType(image []byte) string {

@@ -20,18 +20,6 @@ func newPortal(t *testing.T, secret string) *Portal {
 	return p
 }
 
-func TestLinksKeepAnyName(t *testing.T) {
-	for _, name := range []string{"ann", "Ann O'Neil+1 & <b>#?%=", "zoë@acme.example"} {
-		text := Link{name, wire.NewSecret("a-b_c")}.Veto("https://2fa.acme.example/")
-		if l, ok := ParseLink("<" + text[:40] + "\r\n " + text[40:] + ">."); !ok || l.Account != name || l.Token.Reveal() != "a-b_c" {
-			t.Errorf("%s is read as %q, %v", text, l.Account, ok)
-		}
-	}
-	if _, ok := ParseLink("https://2fa.acme.example/veto#account=ann"); ok {
-		t.Error("a link without a token is read")
-	}
-}
-
 func TestSessionEndsWithWhatOpenedIt(t *testing.T) {
 	then := time.Unix(1e9, 0)
 	s := session{Account: "ann", proofRecord: proofRecord{By: map[string]int64{"codes": then.UnixMilli()}}}

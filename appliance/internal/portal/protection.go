@@ -8,6 +8,7 @@ import (
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/letters"
 )
 
 // protectionStage is what "my account" says about two-factor protection. Empty: nothing.
@@ -23,7 +24,7 @@ const (
 )
 
 func (p *Portal) addProtectionRoutes() {
-	p.addLinkRoutes(protectionOffPage, p.turnProtectionOff, func(*http.Request) view {
+	p.addLinkRoutes(letters.ProtectionOffPage, p.turnProtectionOff, func(*http.Request) view {
 		return view{Page: "protection-off", Title: "protection-off.title"}
 	})
 	p.handleForm("/first-phone", p.handleFirstPhoneForm)
@@ -76,14 +77,14 @@ func (p *Portal) showProtectionIsOn(w http.ResponseWriter, r *http.Request, acco
 	if issued != nil && !issued.LinkToken.IsZero() {
 		data["UndoEndsAt"] = issued.ExpiresAt
 		if p.WebhookSecret.IsZero() {
-			data["Link"] = Link{account, issued.LinkToken}.ProtectionOff(p.URL)
+			data["Link"] = letters.Link{Account: account, Token: issued.LinkToken}.ProtectionOff(p.URL)
 		}
 	}
 	p.renderPage(w, r, view{Page: "protection-on", Title: "protection-on.title", Data: data})
 }
 
 // turnProtectionOff gives all refusals one page, so that they tell nothing about the name.
-func (p *Portal) turnProtectionOff(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
+func (p *Portal) turnProtectionOff(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
 	var answer *wire.Answer
 	_, err := p.checkOwnerByName(r.Context(), l.Account, personRef{})
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/letters"
 )
 
 func (p *Portal) addVetoRoutes() {
@@ -39,12 +40,12 @@ func (p *Portal) vetoByText(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	r.PostForm.Del("key") // the person may correct the name, and send the same form again
-	p.handleLinkWithRateLimit(w, r, Link{name, wire.NewSecret(token)}, p.submitVetoForName)
+	p.handleLinkWithRateLimit(w, r, letters.Link{Account: name, Token: wire.NewSecret(token)}, p.submitVetoForName)
 }
 
 // submitVetoForName is submitVeto for a link that has a person's name in the place of their account. If the directory doesn't
 // know the name, or doesn't answer, the name may still be that of the account.
-func (p *Portal) submitVetoForName(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
+func (p *Portal) submitVetoForName(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
 	var account string
 	if p.Directory != nil {
 		_, account, _ = p.Directory.FindWithAccount(r.Context(), p.Cluster, l.Account, p.StripDomains...) // if the cluster fails, the veto says so
@@ -53,7 +54,7 @@ func (p *Portal) submitVetoForName(w http.ResponseWriter, r *http.Request, l Lin
 	return p.submitVeto(w, r, l)
 }
 
-func (p *Portal) submitVeto(w http.ResponseWriter, r *http.Request, l Link) (wrong bool) {
+func (p *Portal) submitVeto(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
 	answer, err := p.Cluster.Veto(web.Once(r), l.Account, wire.Veto{LinkToken: l.Token})
 	switch isWrong := client.IsRejection(err) || err == nil && answer.Outcome != wire.Done; {
 	case isWrong && r.PostForm.Has("token"):

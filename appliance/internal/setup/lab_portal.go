@@ -16,7 +16,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/letters"
 )
 
 // The lab's portal has its files where the packaged unit expects them. Its URL has a name, because passkeys can't be bound to an
@@ -105,7 +105,7 @@ func (s *installer) startPortal(ctx context.Context) error {
 
 // inviteGuest invites the first of dora, dora2 and so on who hasn't enrolled. It uses the portal's key, which doesn't expire
 // while the portal runs.
-func inviteGuest(ctx context.Context) (l portal.Link, err error) {
+func inviteGuest(ctx context.Context) (l letters.Link, err error) {
 	key, err := client.Folder(portalKey).TLS()
 	if err != nil {
 		return l, err

@@ -10,8 +10,8 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/mail"
-	"strongroom.internal/appliance/internal/portal"
 )
 
 // Letter is an invitation or a reminder that is due. Each has a new link, because the cluster keeps no token.
@@ -65,7 +65,7 @@ func (s *Synchroniser) sendLetters(ctx context.Context, report *Report, deadline
 		ctx, cancel = context.WithDeadline(ctx, deadline.Add(time.Minute)) // a busy mail server must not hold up suspensions
 		defer cancel()
 	}
-	if err := s.Portal.Mail.Ready(ctx); err != nil { // first, because a reminder ends the link before it
+	if err := s.Mail.Ready(ctx); err != nil { // first, because a reminder ends the link before it
 		return err
 	}
 	progress := s.newProgress("mailing", len(report.Letters))
@@ -101,7 +101,7 @@ func (s *Synchroniser) sendLetter(ctx context.Context, letter Letter) error {
 	case answer.Issued == nil:
 		err = fmt.Errorf("inviting %q: the answer with the token was lost", letter.Account)
 	default:
-		err = s.Portal.Mail.Send(ctx, s.composeMail(letter, answer.Issued))
+		err = s.Mail.Send(ctx, s.composeMail(letter, answer.Issued))
 	}
 	if err == nil || errors.Is(err, mail.ErrUnknownOutcome) {
 		return err
@@ -114,12 +114,12 @@ func (s *Synchroniser) sendLetter(ctx context.Context, letter Letter) error {
 }
 
 func (s *Synchroniser) composeMail(letter Letter, issued *wire.Issued) mail.Message {
-	compose := s.Portal.InvitationMail
+	compose := s.Sender.InvitationMail
 	if letter.Number > 1 {
-		compose = s.Portal.ReminderMail
+		compose = s.Sender.ReminderMail
 	}
-	to := portal.Addressee{Login: letter.Login, Language: letter.Language}
-	m := compose(portal.Link{Account: letter.Account, Token: issued.Invitation}, to, issued.ExpiresAt)
+	to := letters.Addressee{Login: letter.Login, Language: letter.Language}
+	m := compose(letters.Link{Account: letter.Account, Token: issued.Invitation}, to, issued.ExpiresAt)
 	m.To = letter.Address
 	m.OnWait = func(cause error, wait time.Duration) {
 		s.Log.Warn("the mail server asks to wait", "for", wait, "error", cause)

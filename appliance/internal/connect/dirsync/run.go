@@ -13,15 +13,17 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
-	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/letters"
+	"strongroom.internal/appliance/internal/mail"
 )
 
 // Synchroniser keeps one tenant in step with one group.
 type Synchroniser struct {
 	Cluster   *client.Client // with the key of an enroller
 	Directory *directory.Directory
-	Group     string        // empty: everybody whom the filter finds
-	Portal    portal.Config // what invitations need: URL, Company, Help and Mail
+	Group     string         // empty: everybody whom the filter finds
+	Sender    letters.Sender // of invitations
+	Mail      *mail.Server   // nil: nobody is invited
 	Rules     Rules
 	Log       hclog.Logger
 	Now       func() time.Time
@@ -73,8 +75,8 @@ func (s *Synchroniser) Probe(ctx context.Context) (failures []error) {
 	if _, err := s.Directory.Members(ctx, s.Group); err != nil {
 		failures = append(failures, fmt.Errorf("group: no run will change anything: %w", err))
 	}
-	if s.Portal.Mail != nil {
-		if err := s.Portal.Mail.Ready(ctx); err != nil {
+	if s.Mail != nil {
+		if err := s.Mail.Ready(ctx); err != nil {
 			failures = append(failures, fmt.Errorf("smtp: nobody will be invited: %w", err))
 		}
 	}

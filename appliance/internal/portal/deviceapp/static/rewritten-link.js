@@ -1,4 +1,4 @@
-// Mail filters replace a link with one of their own, which has the original in it. The portal's link_rewritten.go describes the forms.
+// Mail filters replace a link with one of their own, which has the original in it. letters/link_rewritten.go describes the forms.
 
 const maxRewrites = 4;
 const runLengths = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";

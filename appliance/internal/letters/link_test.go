@@ -1,4 +1,4 @@
-package portal
+package letters
 
 import (
 	"net/url"
@@ -6,6 +6,18 @@ import (
 
 	"strongroom.internal/api/wire"
 )
+
+func TestLinksKeepAnyName(t *testing.T) {
+	for _, name := range []string{"ann", "Ann O'Neil+1 & <b>#?%=", "zoë@acme.example"} {
+		text := Link{name, wire.NewSecret("a-b_c")}.Veto("https://2fa.acme.example/")
+		if l, ok := ParseLink("<" + text[:40] + "\r\n " + text[40:] + ">."); !ok || l.Account != name || l.Token.Reveal() != "a-b_c" {
+			t.Errorf("%s is read as %q, %v", text, l.Account, ok)
+		}
+	}
+	if _, ok := ParseLink("https://2fa.acme.example/veto#account=ann"); ok {
+		t.Error("a link without a token is read")
+	}
+}
 
 func TestLinkSurvivesMailFilters(t *testing.T) {
 	const link = "https://2fa.acme.example/invitation#account=zo%C3%AB+b&token=a-b_c"
@@ -30,17 +42,6 @@ func TestLinkSurvivesMailFilters(t *testing.T) {
 	for _, pasted := range []string{"https://url.uk.m.mimecastprotect.com/s/AbC?domain=2fa.acme.example", "https://urldefense.com/v3/__**_*__;!"} {
 		if _, ok := ParseLink(pasted); ok {
 			t.Errorf("%s is read", pasted)
-		}
-	}
-}
-
-func TestPasskeysAreNamedByTheirMaker(t *testing.T) {
-	iCloud := &wire.Passkey{AAGUID: "fbfc3007154e4ecc8c0b6e020557d7bd"}
-	a := &wire.Account{Credentials: []wire.Credential{{Passkey: iCloud}, {Passkey: iCloud}, {Passkey: iCloud, Name: "Mine"}, {Passkey: &wire.Passkey{}}}}
-	want := [][2]string{{"iCloud Keychain", ""}, {"iCloud Keychain (2)", ""}, {"Mine", "iCloud Keychain"}, {"Passkey", ""}}
-	for i, k := range nameCredentials(a, "ann", Config{}.chooseLanguage()) {
-		if got := [2]string{k.Title, k.Maker}; got != want[i] {
-			t.Errorf("got %q, want %q", got, want[i])
 		}
 	}
 }

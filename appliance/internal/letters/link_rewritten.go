@@ -1,4 +1,4 @@
-package portal
+package letters
 
 import (
 	"encoding/base64"
@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Mail filters replace a link with one of their own, which has the original in it. deviceapp/static/rewritten-link.js reads the same forms.
+// Mail filters replace a link with one of their own, which has the original in it.
+// ../portal/deviceapp/static/rewritten-link.js reads the same forms.
 
 // maxRewrites is the number of filters that a mail may have passed.
 const maxRewrites = 4
