@@ -11,7 +11,27 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
 )
+
+// myAccount signs people in to "my account", shows it, and applies their changes.
+type myAccount struct {
+	*site
+	people       *people
+	detours      *detours
+	sessions     *sessions
+	secondFactor *secondFactor
+	deviceSetup  *deviceSetup
+	phoneNumbers *phoneNumbers
+	protection   *protection
+	enrolment    *enrolmentFlow
+	logout       *logoutFlow
+
+	Directory              *directory.Directory
+	EnrolWithPassword      bool
+	ChangeExpiredPasswords bool
+	PasskeyIsEnough        bool
+}
 
 // accountChange is what a form on "my account" asks for.
 type accountChange struct {
@@ -90,9 +110,9 @@ func (c accountChange) refusalReason() string {
 	return ""
 }
 
-func (p *Portal) handleAccountChange(w http.ResponseWriter, r *http.Request, c accountChange) {
+func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, c accountChange) {
 	if reason := cmp.Or(c.refusalReason(), p.findObstacleToPhone(r, c)); reason != "" {
-		p.keepRefusedNumber(w, c)
+		p.phoneNumbers.keepRefusedNumber(w, c)
 		p.redirectHome(w, r, errorFlash(reason))
 		return
 	}
@@ -105,11 +125,11 @@ func (p *Portal) handleAccountChange(w http.ResponseWriter, r *http.Request, c a
 		return
 	}
 	if c.addsDevice() {
-		p.handOverToDevice(w, r, c)
+		p.deviceSetup.handOverToDevice(w, r, c)
 		return
 	}
 	if c.form.Get("do") == "add-passkey" {
-		if err := p.beginPasskeyCreation(w, r, passkeyCreation{Account: c.account.Account, Login: c.Name}); err != nil {
+		if err := p.enrolment.beginPasskeyCreation(w, r, passkeyCreation{Account: c.account.Account, Login: c.Name}); err != nil {
 			p.showCallError(w, r, "beginning to add a passkey", err)
 		}
 		return
@@ -119,10 +139,10 @@ func (p *Portal) handleAccountChange(w http.ResponseWriter, r *http.Request, c a
 	case problemName(err) == "step-up" && !c.steppedUp:
 		p.beginStepUp(w, r, c)
 	case err != nil && do == "add-created-passkey":
-		p.redirectHome(w, r, p.explainPasskeyRefusal(err))
+		p.redirectHome(w, r, p.enrolment.explainPasskeyRefusal(err))
 	case err != nil && do == "add-phone":
-		p.keepRefusedNumber(w, c)
-		p.redirectHome(w, r, p.explainPhoneRefusal(err))
+		p.phoneNumbers.keepRefusedNumber(w, c)
+		p.redirectHome(w, r, p.phoneNumbers.explainPhoneRefusal(err))
 	case err != nil:
 		said, _ := p.logAndExplainError("changing an account", err)
 		p.redirectHome(w, r, said)
@@ -134,15 +154,15 @@ func (p *Portal) handleAccountChange(w http.ResponseWriter, r *http.Request, c a
 		p.redirectHome(w, r, explainRefusal(answer))
 	case do == "add-app":
 		p.removeUnfinishedApps(r, c, answer.Issued.Credential)
-		p.showSeed(w, r, enrolment{Account: c.Account, Login: c.Name, Person: c.Person, Credential: answer.Issued.Credential}, answer.Issued, flash{})
+		p.enrolment.showSeed(w, r, enrolment{Account: c.Account, Login: c.Name, Person: c.Person, Credential: answer.Issued.Credential}, answer.Issued, flash{})
 	case do == "add-backup-codes" && !answer.Issued.BackupCodes.IsZero():
 		issued := issuedCodes{Account: c.Account, Login: c.Name, Codes: answer.Issued.BackupCodes.Reveal()}
 		p.renewSession(w, r, c.session)
-		p.redirectToIssuedCodes(w, r, issued)
+		p.enrolment.redirectToIssuedCodes(w, r, issued)
 	case do == "add-app-password" && !answer.Issued.Password.IsZero():
 		p.renderPage(w, r, view{Page: "app-password", Title: "app-password.title", Data: answer.Issued.Password.Reveal()})
 	case do == "protection-on":
-		p.showProtectionIsOn(w, r, c.Account, answer.Issued)
+		p.protection.showProtectionIsOn(w, r, c.Account, answer.Issued)
 	case do == "keys-only-on":
 		p.renewSession(w, r, c.session)
 		p.redirectHome(w, r, infoFlash(done))
@@ -152,18 +172,18 @@ func (p *Portal) handleAccountChange(w http.ResponseWriter, r *http.Request, c a
 }
 
 // findObstacleToPhone returns the id of a text that says why a new number would get no code. Otherwise, it would stay unconfirmed.
-func (p *Portal) findObstacleToPhone(r *http.Request, c accountChange) string {
+func (p *myAccount) findObstacleToPhone(r *http.Request, c accountChange) string {
 	if c.form.Get("do") != "add-phone" {
 		return ""
 	}
 	if policy, _ := p.fetchTenantPolicy(r); policy.StatesOffers && !policy.Offers.Phones {
 		return "problem.policy"
 	}
-	return p.findPhoneProblem(c.form.Get("number"))
+	return p.phoneNumbers.findPhoneProblem(c.form.Get("number"))
 }
 
 // removeUnfinishedApps ends the QR codes that a new one replaces. Below feature level 5, each removal would be mailed.
-func (p *Portal) removeUnfinishedApps(r *http.Request, c accountChange, newest string) {
+func (p *myAccount) removeUnfinishedApps(r *http.Request, c accountChange, newest string) {
 	if c.Generation == "" {
 		return
 	}
@@ -178,7 +198,7 @@ func (p *Portal) removeUnfinishedApps(r *http.Request, c accountChange, newest s
 
 // lacksRequiredPasskey reports that policy demands a passkey, that the account has one by now, and that the session has used none. If
 // the policy can't be read, the step-up says so.
-func (p *Portal) lacksRequiredPasskey(r *http.Request, c accountChange) bool {
+func (p *myAccount) lacksRequiredPasskey(r *http.Request, c accountChange) bool {
 	passkeys := slices.DeleteFunc(slices.Clone(c.account.Credentials), func(k wire.Credential) bool { return !isAllowedPasskey(k) })
 	if len(passkeys) == 0 || slices.ContainsFunc(passkeys, func(k wire.Credential) bool { return c.By[k.ID] != 0 }) {
 		return false
@@ -188,25 +208,25 @@ func (p *Portal) lacksRequiredPasskey(r *http.Request, c accountChange) bool {
 }
 
 // beginStepUp asks for a second factor, and then makes the change, so that nothing has to be typed again.
-func (p *Portal) beginStepUp(w http.ResponseWriter, r *http.Request, c accountChange) {
+func (p *myAccount) beginStepUp(w http.ResponseWriter, r *http.Request, c accountChange) {
 	carry := url.Values{}
 	for _, field := range []string{"do", "id", "name", "number", "channel", "passkey", "sign_in", "sure"} {
 		carry.Set(field, c.form.Get(field))
 	}
-	p.beginStep(w, r, step{
+	p.secondFactor.beginStep(w, r, step{
 		For: "account", Account: c.Account, Name: c.Name, Person: c.Person, Change: true,
 		Carry: carry.Encode(), changeToSign: c.changeToSign(),
 	})
 }
 
 // submitChange asks the cluster for a change. done is the id of what the person reads if it went well, and there is no secret to show.
-func (p *Portal) submitChange(r *http.Request, c accountChange) (answer *wire.Answer, done string, err error) {
+func (p *myAccount) submitChange(r *http.Request, c accountChange) (answer *wire.Answer, done string, err error) {
 	ctx := client.WithStepUp(web.Once(r), c.SignIn)
 	id, name, channel := c.form.Get("id"), strings.TrimSpace(c.form.Get("name")), c.form.Get("channel")
 	done = "account.done.shown-once"
 	switch c.form.Get("do") {
 	case "add-app":
-		answer, err = p.Cluster.AddCredential(ctx, c.Account, p.newAuthenticatorRequest())
+		answer, err = p.Cluster.AddCredential(ctx, c.Account, p.enrolment.newAuthenticatorRequest())
 	case "add-created-passkey":
 		done = "account.done.passkey-added"
 		key := &wire.NewPasskey{SignIn: c.form.Get("sign_in"), Response: c.form.Get("passkey")}
@@ -255,7 +275,7 @@ func (p *Portal) submitChange(r *http.Request, c accountChange) (answer *wire.An
 }
 
 // renewSession keeps the acting session going after a change that has ended all other proofs of its credential.
-func (p *Portal) renewSession(w http.ResponseWriter, r *http.Request, s session) {
+func (p *myAccount) renewSession(w http.ResponseWriter, r *http.Request, s session) {
 	in, err := p.Cluster.GetSignIn(r.Context(), s.Account, s.SignIn, wire.SignInQuery{})
 	if err != nil {
 		return // the person signs in again
@@ -266,7 +286,7 @@ func (p *Portal) renewSession(w http.ResponseWriter, r *http.Request, s session)
 	}
 	if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil && by.Credential != "" {
 		s.proofRecord = newProofRecord(a, by)
-		p.setSessionCookie(w, r, s)
+		p.sessions.setSessionCookie(w, r, s)
 	}
 }
 

@@ -22,7 +22,7 @@ func (t tenantPolicy) offersFor(a *wire.Account) accountOffers {
 	}
 }
 
-func (p *Portal) showAccountPage(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
+func (p *myAccount) showAccountPage(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
 	kinds := map[string][]namedCredential{}
 	for _, k := range nameCredentials(a, s.Name, p.languageOf(r)) {
 		kinds[k.Kind] = append(kinds[k.Kind], k)
@@ -30,14 +30,14 @@ func (p *Portal) showAccountPage(w http.ResponseWriter, r *http.Request, s sessi
 	policy, _ := p.fetchTenantPolicy(r) // without it, the forms report what is wrong
 	offers := policy.offersFor(a)
 	p.renderPage(w, r, view{Page: "account", Title: "account.title", Said: p.takeFlash(w, r), Data: map[string]any{
-		"Name": s.Name, "Kinds": kinds, "Policy": policy.Passkeys, "KeysOnly": a.Protection.KeysOnly, "OffersApp": p.isDeviceAppOffered(r),
-		"Protection": a.Protection, "ProtectionStage": p.findProtectionStage(r, a, policy.Offers), "CanUndoProtection": policy.Offers.UndoProtection,
-		"Offers": offers, "Advice": p.adviseOn(a, offers), "RefusedNumber": p.takeRefusedNumber(w, r),
+		"Name": s.Name, "Kinds": kinds, "Policy": policy.Passkeys, "KeysOnly": a.Protection.KeysOnly, "OffersApp": p.deviceSetup.isDeviceAppOffered(r),
+		"Protection": a.Protection, "ProtectionStage": p.protection.findProtectionStage(r, a, policy.Offers), "CanUndoProtection": policy.Offers.UndoProtection,
+		"Offers": offers, "Advice": p.adviseOn(a, offers), "RefusedNumber": p.phoneNumbers.takeRefusedNumber(w, r),
 	}})
 }
 
 // adviseOn returns the id of a text that says what the account lacks most; empty if it lacks nothing.
-func (p *Portal) adviseOn(a *wire.Account, offers accountOffers) string {
+func (p *myAccount) adviseOn(a *wire.Account, offers accountOffers) string {
 	has := func(fits func(wire.Credential) bool) bool { return slices.ContainsFunc(a.Credentials, fits) }
 	switch {
 	case a.Protection.KeysOnly:
@@ -75,7 +75,7 @@ func (c accountChange) findQuestion() string {
 	return ""
 }
 
-func (p *Portal) showQuestion(w http.ResponseWriter, r *http.Request, c accountChange, question string) {
+func (p *myAccount) showQuestion(w http.ResponseWriter, r *http.Request, c accountChange, question string) {
 	id := c.form.Get("id")
 	data := map[string]any{"Question": question, "Do": c.form.Get("do"), "ID": id}
 	for _, k := range nameCredentials(c.account, c.Name, p.languageOf(r)) {

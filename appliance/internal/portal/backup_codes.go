@@ -34,20 +34,20 @@ func (c issuedCodes) isValidFor(a *wire.Account) bool {
 	return a.SuspendedAt.IsZero() && slices.ContainsFunc(a.Credentials, hasBackupCodes)
 }
 
-func (p *Portal) addBackupCodesRoutes() {
+func (p *enrolmentFlow) addBackupCodesRoutes() {
 	p.mux.HandleFunc("GET "+issuedCodesPath, p.showIssuedCodes)
 	p.handleForm(issuedCodesPath, p.leaveIssuedCodes)
 }
 
-func (p *Portal) redirectToIssuedCodes(w http.ResponseWriter, r *http.Request, issued issuedCodes) {
+func (p *enrolmentFlow) redirectToIssuedCodes(w http.ResponseWriter, r *http.Request, issued issuedCodes) {
 	p.setCookie(w, issuedCodesCookie, p.seal(p.bindToBrowser(w, r, issuedCodesCookie), time.Now().Add(issuedCodesLife), issued), 0)
 	http.Redirect(w, r, issuedCodesPath, http.StatusSeeOther)
 }
 
-func (p *Portal) forgetIssuedCodes(w http.ResponseWriter) { p.setCookie(w, issuedCodesCookie, "", 0) }
+func (p *sessions) forgetIssuedCodes(w http.ResponseWriter) { p.setCookie(w, issuedCodesCookie, "", 0) }
 
 // readIssuedCodes returns no account if the browser has none, or they have ended.
-func (p *Portal) readIssuedCodes(w http.ResponseWriter, r *http.Request) (issued issuedCodes, _ *wire.Account, _ error) {
+func (p *enrolmentFlow) readIssuedCodes(w http.ResponseWriter, r *http.Request) (issued issuedCodes, _ *wire.Account, _ error) {
 	if !p.unseal(p.bindToBrowser(w, r, issuedCodesCookie), p.readCookie(r, issuedCodesCookie), &issued) {
 		return issuedCodes{}, nil, nil
 	}
@@ -58,7 +58,7 @@ func (p *Portal) readIssuedCodes(w http.ResponseWriter, r *http.Request) (issued
 	return issued, a, err
 }
 
-func (p *Portal) showIssuedCodes(w http.ResponseWriter, r *http.Request) {
+func (p *enrolmentFlow) showIssuedCodes(w http.ResponseWriter, r *http.Request) {
 	issued, a, err := p.readIssuedCodes(w, r)
 	if err != nil { // the codes are in the cookie, and may be all that the person has
 		p.Log.Error("reading an account", "error", err)
@@ -71,7 +71,7 @@ func (p *Portal) showIssuedCodes(w http.ResponseWriter, r *http.Request) {
 		v.Title = "enrolled." + issued.Enrolled + ".title"
 	}
 	if issued.Enrolled != "" && err == nil {
-		v.Flow = p.offerFirstPhone(w, r, a, issued.Proof)
+		v.Flow = p.protection.offerFirstPhone(w, r, a, issued.Proof)
 	}
 	heading := p.languageOf(r).Text("backup-codes.file", "name", issued.Login)
 	v.Data = struct {
@@ -82,9 +82,9 @@ func (p *Portal) showIssuedCodes(w http.ResponseWriter, r *http.Request) {
 }
 
 // leaveIssuedCodes goes on after the person has saved the codes.
-func (p *Portal) leaveIssuedCodes(w http.ResponseWriter, r *http.Request) {
+func (p *enrolmentFlow) leaveIssuedCodes(w http.ResponseWriter, r *http.Request) {
 	issued, a, err := p.readIssuedCodes(w, r)
-	p.forgetIssuedCodes(w)
+	p.sessions.forgetIssuedCodes(w)
 	if err == nil && a != nil && issued.OffersPasskey {
 		next := passkeyCreation{Account: issued.Account, Login: issued.Login, StepUp: issued.Proof.SignIn, Record: issued.Record}
 		if err = p.beginPasskeyCreation(w, r, next); err == nil {
@@ -98,10 +98,10 @@ func (p *Portal) leaveIssuedCodes(w http.ResponseWriter, r *http.Request) {
 var enrolledPage = notePage("note.enrolled")
 
 // leaveEnrolment goes back to where the person came from, or says that they are done.
-func (p *Portal) leaveEnrolment(w http.ResponseWriter, r *http.Request, done messagePage) {
-	_, hasDetour := p.readDetour(w, r)
-	if _, hasSession := p.readSession(w, r); hasDetour || hasSession {
-		p.leaveToStart(w, r)
+func (p *enrolmentFlow) leaveEnrolment(w http.ResponseWriter, r *http.Request, done messagePage) {
+	_, hasDetour := p.detours.readDetour(w, r)
+	if _, hasSession := p.sessions.readSession(w, r); hasDetour || hasSession {
+		p.sessions.leaveToStart(w, r)
 		return
 	}
 	p.showMessage(w, r, http.StatusOK, done)

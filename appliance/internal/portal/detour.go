@@ -11,6 +11,13 @@ import (
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
+// detours keeps a browser's detour in its cookies.
+type detours struct {
+	*site
+
+	OIDC *oidc.Provider
+}
+
 // detour is an OpenID request that waits while its person enrols, or is on "my account". It is sealed into cookies, so that each page can
 // lead back.
 type detour struct {
@@ -39,39 +46,39 @@ func (d detour) newTicket() wire.Ticket {
 	return wire.Ticket{ID: wire.NewSecret("detour " + d.ID), IssuedAt: d.Began}
 }
 
-func (p *Portal) addDetourRoutes() {
+func (p *promptFlow) addDetourRoutes() {
 	p.handleForm(resumePath, p.resumePrompt)
 	p.handleForm("/step/account", p.leavePromptForAccount)
 }
 
-func (p *Portal) readDetour(w http.ResponseWriter, r *http.Request) (d detour, ok bool) {
+func (p *detours) readDetour(w http.ResponseWriter, r *http.Request) (d detour, ok bool) {
 	sealed := p.readCookie(r, detourCookie) + p.readCookie(r, detourRestCookie)
 	ok = sealed != "" && p.OIDC != nil && p.unseal(p.bindToBrowser(w, r, detourCookie), sealed, &d)
 	return d, ok && p.OIDC.FindClient(d.Request.Client) != nil
 }
 
-func (p *Portal) storeDetour(w http.ResponseWriter, r *http.Request, d detour) {
+func (p *detours) storeDetour(w http.ResponseWriter, r *http.Request, d detour) {
 	p.setDetourCookies(w, r, p.seal(p.bindToBrowser(w, r, detourCookie), d.Began.Add(detourLifetime), d))
 }
 
-func (p *Portal) endDetour(w http.ResponseWriter, r *http.Request) {
+func (p *detours) endDetour(w http.ResponseWriter, r *http.Request) {
 	if p.readCookie(r, detourCookie) != "" {
 		p.setDetourCookies(w, r, "")
 	}
 }
 
-func (p *Portal) setDetourCookies(w http.ResponseWriter, r *http.Request, sealed string) {
+func (p *detours) setDetourCookies(w http.ResponseWriter, r *http.Request, sealed string) {
 	cut := min(len(sealed), maxCookieValue)
 	guard.ReplaceCookie(r, p.setCookie(w, detourCookie, sealed[:cut], 0))
 	guard.ReplaceCookie(r, p.setCookie(w, detourRestCookie, sealed[cut:], 0))
 }
 
-func (p *Portal) beginDetour(w http.ResponseWriter, r *http.Request, q oidc.Request, person personRef) {
+func (p *detours) beginDetour(w http.ResponseWriter, r *http.Request, q oidc.Request, person personRef) {
 	p.storeDetour(w, r, detour{Request: q, Person: person, ID: rand.Text(), Began: time.Now()})
 }
 
 // addProofToDetour spares the person a second code on their way back.
-func (p *Portal) addProofToDetour(w http.ResponseWriter, r *http.Request, a *wire.Account, by proof) {
+func (p *detours) addProofToDetour(w http.ResponseWriter, r *http.Request, a *wire.Account, by proof) {
 	d, ok := p.readDetour(w, r)
 	if !ok || by.SignIn == "" {
 		return
@@ -83,7 +90,7 @@ func (p *Portal) addProofToDetour(w http.ResponseWriter, r *http.Request, a *wir
 }
 
 // offersAccountAtPrompt reports whether a step is that of a client with allow_my_account.
-func (p *Portal) offersAccountAtPrompt(s step) bool {
+func (p *detours) offersAccountAtPrompt(s step) bool {
 	if s.For != "prompt" {
 		return false
 	}
@@ -93,17 +100,17 @@ func (p *Portal) offersAccountAtPrompt(s step) bool {
 
 // leavePromptForAccount asks for the second factor of "my account", on the client's word that it has checked the password. A trusted
 // browser isn't enough for that.
-func (p *Portal) leavePromptForAccount(w http.ResponseWriter, r *http.Request) {
+func (p *promptFlow) leavePromptForAccount(w http.ResponseWriter, r *http.Request) {
 	var s step
 	flow := r.PostForm.Get("flow")
 	isSealed := p.unseal(p.bindToBrowser(w, r, "step"), flow, &s) || p.unseal(p.bindToBrowser(w, r, "refused step"), flow, &s)
-	if !isSealed || !p.offersAccountAtPrompt(s) {
+	if !isSealed || !p.detours.offersAccountAtPrompt(s) {
 		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
 		return
 	}
 	q := requestOfStep(s)
 	if time.Now().After(s.Until) || s.SignIn != "" && p.hasSignInEnded(r, s) {
-		p.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
+		p.secondFactor.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
 		return
 	}
 	if !q.AskPassword && !p.holdRequest(w, r, q) {
@@ -112,13 +119,13 @@ func (p *Portal) leavePromptForAccount(w http.ResponseWriter, r *http.Request) {
 	if s.SignIn != "" {
 		_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
 	}
-	p.beginDetour(w, r, q, s.Person)
-	p.beginStep(w, r, step{For: "account", Account: s.Account, Name: s.Name, Person: s.Person, Fresh: true})
+	p.detours.beginDetour(w, r, q, s.Person)
+	p.secondFactor.beginStep(w, r, step{For: "account", Account: s.Account, Name: s.Name, Person: s.Person, Fresh: true})
 }
 
 // hasSignInEnded is false for a sign-in that may only have made room for newer ones, if a reload would begin it again.
-func (p *Portal) hasSignInEnded(r *http.Request, s step) bool {
-	switch p.readSignInState(r, awaitedSignIn{s.Account, s.SignIn}) {
+func (p *promptFlow) hasSignInEnded(r *http.Request, s step) bool {
+	switch p.secondFactor.readSignInState(r, awaitedSignIn{s.Account, s.SignIn}) {
 	case wire.SignInOpen, wire.SignInAllowed:
 		return false
 	case wire.SignInExpired:
@@ -128,45 +135,45 @@ func (p *Portal) hasSignInEnded(r *http.Request, s step) bool {
 }
 
 // enrolAtPrompt lets a newcomer enrol, if their client allows it. Unless it has answered, the prompt goes on.
-func (p *Portal) enrolAtPrompt(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) (answered bool) {
+func (p *enrolmentFlow) enrolAtPrompt(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) (answered bool) {
 	if c := p.OIDC.FindClient(q.Client); c == nil || !c.AllowEnrolment && (!q.AskPassword || !p.EnrolWithPassword) {
 		return false
 	}
 	// A client may pass on what was typed. Then whoever knows the password of ann would get a new account as ANN.
 	n := newcomer{person: person, account: q.Account, mayCreateAccount: person.Login != "" || q.IsHint}
-	n.from = p.newStepOfRequest(q, newPersonRef(person))
+	n.from = p.requests.newStepOfRequest(q, newPersonRef(person))
 	return p.inviteNewcomer(w, r, n)
 }
 
 // resumePrompt ends the detour. It asks for a second factor unless the detour has one that the prompt would take.
-func (p *Portal) resumePrompt(w http.ResponseWriter, r *http.Request) {
-	d, ok := p.readDetour(w, r)
+func (p *promptFlow) resumePrompt(w http.ResponseWriter, r *http.Request) {
+	d, ok := p.detours.readDetour(w, r)
 	if !ok {
 		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
 		return
 	}
-	s := p.newStepOfRequest(d.Request, d.Person)
+	s := p.requests.newStepOfRequest(d.Request, d.Person)
 	isUnspent, err := p.spendTicket(r.Context(), s.Account, d.newTicket())
 	if err != nil {
 		p.showCallError(w, r, "ending a detour", err)
 		return
 	}
-	p.endDetour(w, r)
+	p.detours.endDetour(w, r)
 	switch {
 	case !isUnspent:
-		p.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
+		p.secondFactor.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
 	case !d.Request.AskPassword && !p.holdRequest(w, r, d.Request):
 	case p.hasFittingProof(r, d):
-		s.Login = p.findLogin(r.Context(), s.Account)
-		p.completeStep(w, r, s, d.Proof)
+		s.Login = p.people.findLogin(r.Context(), s.Account)
+		p.secondFactor.completeStep(w, r, s, d.Proof)
 	default:
-		p.beginStep(w, r, s)
+		p.secondFactor.beginStep(w, r, s)
 	}
 }
 
 // hasFittingProof is false if the cluster doesn't answer. A code for a change counts where the policy lets none sign in, and a first code
 // has no receipt.
-func (p *Portal) hasFittingProof(r *http.Request, d detour) bool {
+func (p *promptFlow) hasFittingProof(r *http.Request, d detour) bool {
 	if time.Since(d.Proved) > maxProofAge || !d.Request.Allows(d.Proof.Method) {
 		return false
 	}
@@ -180,8 +187,8 @@ func (p *Portal) hasFittingProof(r *http.Request, d detour) bool {
 }
 
 // leaveToStart goes back to the application whose request waits, or else to the first page.
-func (p *Portal) leaveToStart(w http.ResponseWriter, r *http.Request) {
-	_, hasDetour := p.readDetour(w, r)
+func (p *sessions) leaveToStart(w http.ResponseWriter, r *http.Request) {
+	_, hasDetour := p.detours.readDetour(w, r)
 	if _, hasSession := p.readSession(w, r); hasDetour && !hasSession {
 		p.resumePrompt(w, r)
 		return

@@ -18,6 +18,14 @@ import (
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 )
 
+// deviceSetup serves the device's app, and leads people to it.
+type deviceSetup struct {
+	*site
+	people *people
+
+	app *deviceapp.App
+}
+
 const (
 	// addDevicePath is where the app sends a person who sets it up with their password.
 	addDevicePath = "/add-device"
@@ -34,16 +42,19 @@ type devicePass struct {
 	proofRecord
 }
 
-func (p *Portal) addDeviceAppRoutes() {
-	p.app = deviceapp.New(deviceapp.Config{
-		Settings: p.DeviceApp, Company: p.Company, Help: p.Help, Texts: p.Texts, IsHTTPS: p.isHTTPS, CanSignIn: p.Directory != nil,
-		Cluster: p.Cluster, Watcher: p.Watcher, Push: p.Push, Log: p.Log,
-		Seal: p.seal, Unseal: p.unseal, RedeemPass: p.redeemDevicePass, FindLogin: p.findLoginForDevice,
-		MarkBrowser: p.markDeviceBrowser, CanResetPassword: p.PasswordReset != nil,
+func newDeviceApp(c Config, setup *deviceSetup, steps *secondFactor) *deviceapp.App {
+	return deviceapp.New(deviceapp.Config{
+		Settings: c.DeviceApp, Company: c.Company, Help: c.Help, Texts: c.Texts, IsHTTPS: setup.isHTTPS, CanSignIn: c.Directory != nil,
+		Cluster: c.Cluster, Watcher: c.Watcher, Push: c.Push, Log: c.Log,
+		Seal: setup.seal, Unseal: setup.unseal, RedeemPass: setup.redeemDevicePass, FindLogin: setup.findLoginForDevice,
+		MarkBrowser: steps.markDeviceBrowser, CanResetPassword: c.PasswordReset != nil,
 		ChargeAttempt: func(r *http.Request) (func(), bool) {
-			return p.guard.ChargeAddress(r)
+			return setup.guard.ChargeAddress(r)
 		},
 	})
+}
+
+func (p *deviceSetup) addDeviceAppRoutes() {
 	p.mux.Handle(deviceapp.Path, p.app)
 	p.mux.HandleFunc("GET "+addDevicePath, func(w http.ResponseWriter, r *http.Request) {
 		p.setCookie(w, addDeviceCookie, "yes", passLife)
@@ -52,20 +63,22 @@ func (p *Portal) addDeviceAppRoutes() {
 }
 
 // isDeviceAppOffered is false if the cluster doesn't answer.
-func (p *Portal) isDeviceAppOffered(r *http.Request) bool {
+func (p *deviceSetup) isDeviceAppOffered(r *http.Request) bool {
 	offer, _ := p.app.FetchOffer(r.Context())
 	return offer.IsAllowed
 }
 
 // isComingFromApp reports whether the app has sent the person here, to sign in and come back.
-func (p *Portal) isComingFromApp(r *http.Request) bool { return p.readCookie(r, addDeviceCookie) != "" }
+func (p *deviceSetup) isComingFromApp(r *http.Request) bool {
+	return p.readCookie(r, addDeviceCookie) != ""
+}
 
 // isPhone is a guess. A phone that opens an invitation needs no QR code.
 func isPhone(r *http.Request) bool { return strings.Contains(r.UserAgent(), "Mobile") }
 
 // showAccountOrAddDevice is the first page of a session.
-func (p *Portal) showAccountOrAddDevice(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
-	if !p.isComingFromApp(r) {
+func (p *myAccount) showAccountOrAddDevice(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
+	if !p.deviceSetup.isComingFromApp(r) {
 		p.showAccountPage(w, r, s, a)
 		return
 	}
@@ -86,7 +99,7 @@ func (c accountChange) leavesOnlyWebApps() bool {
 }
 
 // handOverToDevice answers a change that addsDevice. The session's proof must be fresh.
-func (p *Portal) handOverToDevice(w http.ResponseWriter, r *http.Request, c accountChange) {
+func (p *deviceSetup) handOverToDevice(w http.ResponseWriter, r *http.Request, c accountChange) {
 	if c.account.Protection.KeysOnly {
 		p.redirectHome(w, r, errorFlash("problem.keys-only"))
 		return
@@ -100,7 +113,7 @@ func (p *Portal) handOverToDevice(w http.ResponseWriter, r *http.Request, c acco
 func devicePassPurpose(account string) string { return "device pass\x00" + account }
 
 // redeemDevicePass reserves the pass for the key, so that an app can repeat its call.
-func (p *Portal) redeemDevicePass(ctx context.Context, account, sealed string, publicKey []byte) (none deviceapp.Redemption, _ error) {
+func (p *deviceSetup) redeemDevicePass(ctx context.Context, account, sealed string, publicKey []byte) (none deviceapp.Redemption, _ error) {
 	var pass devicePass
 	if !p.unseal(devicePassPurpose(account), sealed, &pass) {
 		return none, deviceapp.ErrPass
@@ -127,7 +140,7 @@ func (pass devicePass) ticket(publicKey []byte, keep bool) wire.Ticket {
 }
 
 // showDeviceSetup leads to the app: at once if it is to be set up in this browser, or else by a QR code.
-func (p *Portal) showDeviceSetup(w http.ResponseWriter, r *http.Request, link deviceapp.SetupLink, isHere bool) {
+func (p *deviceSetup) showDeviceSetup(w http.ResponseWriter, r *http.Request, link deviceapp.SetupLink, isHere bool) {
 	if isHere {
 		p.setCookie(w, addDeviceCookie, "", 0)
 		http.Redirect(w, r, link.URL(""), http.StatusSeeOther)
@@ -160,8 +173,8 @@ func drawSquares(code *qr.Code) string {
 }
 
 // findLoginForDevice refuses the account of somebody who has left.
-func (p *Portal) findLoginForDevice(ctx context.Context, account string) (login string, err error) {
-	login, err = p.checkOwnerByName(ctx, account, personRef{})
+func (p *deviceSetup) findLoginForDevice(ctx context.Context, account string) (login string, err error) {
+	login, err = p.people.checkOwnerByName(ctx, account, personRef{})
 	if directory.RefusalOf(err) != "" {
 		return "", deviceapp.ErrNoOwner
 	}

@@ -28,12 +28,12 @@ const (
 )
 
 // markDeviceBrowser sets deviceCookie, or deletes it if the id is empty.
-func (p *Portal) markDeviceBrowser(w http.ResponseWriter, id string) {
+func (p *secondFactor) markDeviceBrowser(w http.ResponseWriter, id string) {
 	p.setCookie(w, deviceCookie, id, year)
 }
 
 // findOwnDevice returns the account's device in this browser, if it may sign in without a code. Otherwise it returns nil.
-func (p *Portal) findOwnDevice(r *http.Request, a *wire.Account, offers wire.Offers) *wire.Credential {
+func (p *secondFactor) findOwnDevice(r *http.Request, a *wire.Account, offers wire.Offers) *wire.Credential {
 	k := findCredential(a, p.readCookie(r, deviceCookie))
 	if k == nil || !isWorkingDevice(*k) || k.Device.Platform != wire.PlatformWeb || !offers.WebDevices || !offers.TrustedBrowsers {
 		return nil
@@ -41,7 +41,7 @@ func (p *Portal) findOwnDevice(r *http.Request, a *wire.Account, offers wire.Off
 	return k
 }
 
-func (p *Portal) showDeviceStep(w http.ResponseWriter, r *http.Request, s step, a *wire.Account, device *wire.Credential) {
+func (p *secondFactor) showDeviceStep(w http.ResponseWriter, r *http.Request, s step, a *wire.Account, device *wire.Credential) {
 	d := deviceStep{
 		Step: s, Device: device.ID, Challenge: rand.Text(), Issued: time.Now(),
 		Record: newProofRecord(a, proof{Credential: device.ID, Generation: device.Generation}),
@@ -55,7 +55,7 @@ func (p *Portal) showDeviceStep(w http.ResponseWriter, r *http.Request, s step, 
 
 // handleDeviceForm begins the step again, so that the account and the policy are judged as they are now. Without a right signature, that
 // asks for a code.
-func (p *Portal) handleDeviceForm(w http.ResponseWriter, r *http.Request) {
+func (p *secondFactor) handleDeviceForm(w http.ResponseWriter, r *http.Request) {
 	var d deviceStep
 	if !p.unseal(p.bindToBrowser(w, r, "device step"), r.PostForm.Get("flow"), &d) {
 		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
@@ -77,7 +77,7 @@ func (p *Portal) handleDeviceForm(w http.ResponseWriter, r *http.Request) {
 }
 
 // spendDeviceStep lets the page work once. Nodes don't remember challenges, so they would accept the same signature again.
-func (p *Portal) spendDeviceStep(r *http.Request, d deviceStep) (isOpen bool, _ error) {
+func (p *secondFactor) spendDeviceStep(r *http.Request, d deviceStep) (isOpen bool, _ error) {
 	a, err := p.Cluster.GetAccount(r.Context(), d.Step.Account)
 	if problemName(err) == "not-found" {
 		return false, nil

@@ -12,7 +12,27 @@ import (
 	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
+	"strongroom.internal/appliance/internal/portal/oidc"
 )
+
+// enrolmentFlow leads a person from an invitation to their first credential and its backup codes.
+type enrolmentFlow struct {
+	*site
+	people       *people
+	detours      *detours
+	sessions     *sessions
+	secondFactor *secondFactor
+	deviceSetup  *deviceSetup
+	protection   *protection
+	requests     *oidcRequests
+
+	OIDC              *oidc.Provider
+	EnrolWithPassword bool
+	PasskeyIsEnough   bool
+
+	// A callback into a flow that is built later.
+	handleAccountChange func(http.ResponseWriter, *http.Request, accountChange)
+}
 
 // enrolment is an authenticator app whose seed was shown, and that waits for its first code. It is sealed into the form.
 // The seed is not in it: it is shown once.
@@ -31,10 +51,10 @@ var usedInvitationPage = notePage("note.invitation-used")
 // untriedPasskeyStep has only a way back: to the try of a first passkey, without which there are no backup codes.
 const untriedPasskeyStep = "untried-key"
 
-func (p *Portal) addEnrolRoutes() {
+func (p *enrolmentFlow) addEnrolRoutes() {
 	p.handleForm("/enrol", p.handleFirstCode)
 	p.handleForm("/passkey", p.savePasskey)
-	p.stepCallbacks["first-key"] = stepCallbacks{
+	p.secondFactor.stepCallbacks["first-key"] = stepCallbacks{
 		onProved: func(w http.ResponseWriter, r *http.Request, s step, by proof) {
 			if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err != nil {
 				p.showCallError(w, r, "reading an account", err)
@@ -44,24 +64,24 @@ func (p *Portal) addEnrolRoutes() {
 		},
 		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) {
 			v := view{Page: "untried-passkey", Title: "enrolled.passkey.title"}
-			p.showRefusal(w, r, step{For: untriedPasskeyStep, Account: s.Account, Back: p.URL}, v)
+			p.secondFactor.showRefusal(w, r, step{For: untriedPasskeyStep, Account: s.Account, Back: p.URL}, v)
 		},
 	}
-	p.stepCallbacks[untriedPasskeyStep] = stepCallbacks{
+	p.secondFactor.stepCallbacks[untriedPasskeyStep] = stepCallbacks{
 		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) { p.tryFirstPasskey(w, r, s.Account) },
 	}
-	p.stepCallbacks[nextPasskeyStep] = stepCallbacks{
+	p.secondFactor.stepCallbacks[nextPasskeyStep] = stepCallbacks{
 		onProved:    p.saveWaitingPasskey,
 		onCancelled: func(w http.ResponseWriter, r *http.Request, _ step) { p.leaveEnrolment(w, r, enrolledPage) },
 	}
 }
 
-func (p *Portal) newAuthenticatorRequest() wire.NewCredential {
+func (p *enrolmentFlow) newAuthenticatorRequest() wire.NewCredential {
 	return wire.NewCredential{Authenticator: &wire.Authenticator{Issuer: p.Company}}
 }
 
-func (p *Portal) redeemInvitation(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
-	login, err := p.checkOwnerByName(r.Context(), l.Account, personRef{})
+func (p *enrolmentFlow) redeemInvitation(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
+	login, err := p.people.checkOwnerByName(r.Context(), l.Account, personRef{})
 	if directory.RefusalOf(err) != "" { // the token isn't checked yet, so the page must not say why
 		p.showMessage(w, r, http.StatusForbidden, usedInvitationPage)
 		return true
@@ -71,8 +91,8 @@ func (p *Portal) redeemInvitation(w http.ResponseWriter, r *http.Request, l lett
 	}
 	with := p.fetchInvitationOffer(r).choose(r.PostForm.Get("with"))
 	// A newcomer who comes from the app gets here with their password, and goes back there.
-	if isFromApp := r.URL.Path == "/" && p.isComingFromApp(r); isFromApp || with == withDevice {
-		p.showDeviceSetup(w, r, deviceapp.SetupLink{Account: l.Account, Invitation: l.Token}, isFromApp || isPhone(r))
+	if isFromApp := r.URL.Path == "/" && p.deviceSetup.isComingFromApp(r); isFromApp || with == withDevice {
+		p.deviceSetup.showDeviceSetup(w, r, deviceapp.SetupLink{Account: l.Account, Invitation: l.Token}, isFromApp || isPhone(r))
 		return false
 	}
 	if with == withPasskey {
@@ -90,7 +110,7 @@ func (p *Portal) redeemInvitation(w http.ResponseWriter, r *http.Request, l lett
 
 // showInvitationError shows why an invitation didn't work, if there is an error. Only the problems that it names need a right token. All
 // other refusals get one page, so that they tell nothing about the name.
-func (p *Portal) showInvitationError(w http.ResponseWriter, r *http.Request, l letters.Link, err error) (wrong bool) {
+func (p *enrolmentFlow) showInvitationError(w http.ResponseWriter, r *http.Request, l letters.Link, err error) (wrong bool) {
 	switch problemName(err) {
 	case "invitation-waits":
 		page := notePage("note.invitation-later")
@@ -114,7 +134,7 @@ func (p *Portal) showInvitationError(w http.ResponseWriter, r *http.Request, l l
 }
 
 // showSeed asks for the first code. issued has no seed after a wrong code, or if the page is loaded again.
-func (p *Portal) showSeed(w http.ResponseWriter, r *http.Request, e enrolment, issued *wire.Issued, said flash) {
+func (p *enrolmentFlow) showSeed(w http.ResponseWriter, r *http.Request, e enrolment, issued *wire.Issued, said flash) {
 	offersDevice := e.Link != "" && p.fetchInvitationOffer(r).Device // a newcomer who came with their password has had no choice yet
 	p.renderPage(w, r, view{
 		Page: "enrol", Title: "enrol.title", Said: said,
@@ -123,14 +143,14 @@ func (p *Portal) showSeed(w http.ResponseWriter, r *http.Request, e enrolment, i
 	})
 }
 
-func (p *Portal) handleFirstCode(w http.ResponseWriter, r *http.Request) {
+func (p *enrolmentFlow) handleFirstCode(w http.ResponseWriter, r *http.Request) {
 	var e enrolment
 	over := notePage("note.qr-code-over")
 	if !p.unseal(p.bindToBrowser(w, r, "enrolment"), r.PostForm.Get("flow"), &e) {
 		p.showMessage(w, r, http.StatusBadRequest, over)
 		return
 	}
-	if _, ok := p.requireOwner(w, r, e.Account, e.Person); !ok {
+	if _, ok := p.people.requireOwner(w, r, e.Account, e.Person); !ok {
 		return
 	}
 	a, err := p.Cluster.GetAccount(r.Context(), e.Account)
@@ -154,13 +174,13 @@ func (p *Portal) handleFirstCode(w http.ResponseWriter, r *http.Request) {
 }
 
 // checkFirstCode verifies the code in a sign-in, because making backup codes needs one.
-func (p *Portal) checkFirstCode(r *http.Request, e enrolment) (proof, flash) {
+func (p *enrolmentFlow) checkFirstCode(r *http.Request, e enrolment) (proof, flash) {
 	q, ok := typed.ParseProof(r.PostForm.Get("code"))
 	if !ok || q.Code.IsZero() {
 		return proof{}, errorFlash("enrol.six-digits")
 	}
 	var answer *wire.Answer
-	in, _, err := p.beginSignIn(r, e.Account, wire.NewSignIn{Purpose: wire.PurposeChange})
+	in, _, err := p.secondFactor.beginSignIn(r, e.Account, wire.NewSignIn{Purpose: wire.PurposeChange})
 	if err == nil {
 		q.SignIn, q.Credential = in.ID, e.Credential
 		if answer, err = p.Cluster.Verify(r.Context(), e.Account, q); err == nil && answer.Outcome == wire.Accepted {
@@ -180,14 +200,14 @@ func (p *Portal) checkFirstCode(r *http.Request, e enrolment) (proof, flash) {
 }
 
 // finishEnrolment makes backup codes for an account that has none. issued says what was enrolled, and has its first proof.
-func (p *Portal) finishEnrolment(w http.ResponseWriter, r *http.Request, a *wire.Account, issued issuedCodes) {
+func (p *enrolmentFlow) finishEnrolment(w http.ResponseWriter, r *http.Request, a *wire.Account, issued issuedCodes) {
 	by := issued.Proof
 	issued.Account, issued.Record = a.Account, newProofRecord(a, by)
-	if s, ok := p.readSession(w, r); ok && s.isValidFor(a) { // so it goes on when the former app is removed
+	if s, ok := p.sessions.readSession(w, r); ok && s.isValidFor(a) { // so it goes on when the former app is removed
 		s.proofRecord, s.SignIn, s.Proved = issued.Record, by.SignIn, time.Now()
-		p.setSessionCookie(w, r, s)
+		p.sessions.setSessionCookie(w, r, s)
 	}
-	p.addProofToDetour(w, r, a, by)
+	p.detours.addProofToDetour(w, r, a, by)
 	if !slices.ContainsFunc(a.Credentials, hasBackupCodes) {
 		answer, err := p.Cluster.AddCredential(client.WithStepUp(r.Context(), by.SignIn), a.Account, wire.NewCredential{BackupCodes: true})
 		if issued.Failed = err != nil; issued.Failed {

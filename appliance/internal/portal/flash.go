@@ -41,7 +41,7 @@ func (f flash) followedBy(id string, namesAndValues ...any) flash {
 }
 
 // logAndExplainError logs why a call has failed, and returns plain words and a status for the person.
-func (p *Portal) logAndExplainError(doing string, err error) (_ flash, status int) {
+func (p *site) logAndExplainError(doing string, err error) (_ flash, status int) {
 	id := findTextOfError(err)
 	if id != "" && client.IsRejection(err) {
 		p.Log.Info(doing, "refused", err)

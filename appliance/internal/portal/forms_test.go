@@ -27,7 +27,7 @@ func TestPagesReadNoUpload(t *testing.T) {
 		_, _ = file.Write(make([]byte, 1<<20))
 		_ = upload.Close()
 		size := body.Len()
-		r := httptest.NewRequest(http.MethodGet, p.URL+path, &body)
+		r := httptest.NewRequest(http.MethodGet, p.site.URL+path, &body)
 		r.Header.Set("Content-Type", upload.FormDataContentType())
 		if p.ServeHTTP(httptest.NewRecorder(), r); body.Len() != size {
 			t.Errorf("GET %s reads %d bytes of an upload", path, size-body.Len())
@@ -44,8 +44,7 @@ func TestFormThatIsTooLargeIsToldTheLimit(t *testing.T) {
 }
 
 func TestEveryRefusalOfAnInvitationIsChargedUnlessItsTokenWasRight(t *testing.T) {
-	p := newPortal(t, "ours")
-	p.Log = hclog.NewNullLogger()
+	p := newFlows(Config{URL: "https://2fa.acme.example", Secret: wire.NewSecret("ours"), Log: hclog.NewNullLogger()}).enrolment
 	for name, want := range map[string]bool{"invitation": true, "keys-only": true, "idempotency-key-reused": true, "not-eligible": false} {
 		refusal := &wire.Problem{Type: wire.ProblemPrefix + name, Status: http.StatusConflict}
 		if got := p.showInvitationError(httptest.NewRecorder(), httptest.NewRequest(http.MethodPost, "/invitation", nil), letters.Link{}, refusal); got != want {

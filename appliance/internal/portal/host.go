@@ -17,7 +17,7 @@ const movedParameter = "moved"
 // findOwnAddress returns the address under the portal's url of a page that was asked for under another host name, where no passkey
 // works. It is empty if the request is to be answered. Programs may use any name, and so may a proxy on the same machine. An app has
 // its key under the name from which it was installed.
-func (p *Portal) findOwnAddress(r *http.Request) string {
+func (p *site) findOwnAddress(r *http.Request) string {
 	own, err := url.Parse(p.URL)
 	asked := strings.ToLower((&url.URL{Host: r.Host}).Hostname())
 	isForPrograms := slices.Contains([]string{oidc.DiscoveryPath, oidc.KeysPath, oidc.UserinfoPath}, r.URL.Path)

@@ -26,7 +26,7 @@ type invitationOffer struct {
 	Astray               bool // as in passkeyPolicy
 }
 
-func (p *Portal) addInvitationRoutes() {
+func (p *enrolmentFlow) addInvitationRoutes() {
 	p.addLinkRoutes("invitation", p.redeemInvitation, func(r *http.Request) view {
 		return view{Page: "invitation", Title: "invitation.title", Data: p.fetchInvitationOffer(r)}
 	})
@@ -40,10 +40,10 @@ func (p *Portal) addInvitationRoutes() {
 }
 
 // fetchInvitationOffer offers the app if the cluster doesn't answer. Then its form reports what is wrong.
-func (p *Portal) fetchInvitationOffer(r *http.Request) invitationOffer {
+func (p *enrolmentFlow) fetchInvitationOffer(r *http.Request) invitationOffer {
 	policy, _ := p.fetchTenantPolicy(r)
 	keys := policy.Passkeys
-	offer := invitationOffer{Device: !keys.Required && p.isDeviceAppOffered(r), App: policy.offersAuthenticators(), Astray: keys.Astray}
+	offer := invitationOffer{Device: !keys.Required && p.deviceSetup.isDeviceAppOffered(r), App: policy.offersAuthenticators(), Astray: keys.Astray}
 	offer.PasskeyLater = keys.Offered && !p.PasskeyIsEnough && (offer.App || offer.Device)
 	offer.Passkey = keys.Offered && !offer.PasskeyLater
 	offer.App = offer.App || !offer.Passkey && !offer.Device
@@ -66,7 +66,7 @@ func (o invitationOffer) choose(wish string) string {
 }
 
 // tellInvitationState answers the script of an invitation's page. It changes nothing, and all wrong links get one answer.
-func (p *Portal) tellInvitationState(w http.ResponseWriter, r *http.Request) {
+func (p *enrolmentFlow) tellInvitationState(w http.ResponseWriter, r *http.Request) {
 	isOver := false
 	l, isLink := letters.ParseLink(r.PostForm.Get("link"))
 	if refund, ok := p.guard.ChargeAddress(r); ok {
@@ -78,7 +78,7 @@ func (p *Portal) tellInvitationState(w http.ResponseWriter, r *http.Request) {
 }
 
 // isInvitationOver is false if the cluster doesn't answer, or can't tell.
-func (p *Portal) isInvitationOver(r *http.Request, l letters.Link) bool {
+func (p *enrolmentFlow) isInvitationOver(r *http.Request, l letters.Link) bool {
 	if policy, _ := p.fetchTenantPolicy(r); !policy.StatesOffers {
 		return false
 	}
@@ -93,7 +93,7 @@ func (p *Portal) isInvitationOver(r *http.Request, l letters.Link) bool {
 const nextPasskeyStep = "next-key"
 
 // saveNextPasskey adds the passkey that follows the app of an invitation.
-func (p *Portal) saveNextPasskey(w http.ResponseWriter, r *http.Request, c passkeyCreation, response string) {
+func (p *enrolmentFlow) saveNextPasskey(w http.ResponseWriter, r *http.Request, c passkeyCreation, response string) {
 	a, err := p.Cluster.GetAccount(r.Context(), c.Account)
 	if err != nil {
 		p.showCallError(w, r, "reading an account", err)
@@ -102,7 +102,7 @@ func (p *Portal) saveNextPasskey(w http.ResponseWriter, r *http.Request, c passk
 		p.showMessage(w, r, http.StatusBadRequest, creationOverPage)
 		return
 	}
-	if _, ok := p.requireOwner(w, r, c.Account, personRef{}); !ok {
+	if _, ok := p.people.requireOwner(w, r, c.Account, personRef{}); !ok {
 		return
 	}
 	key := &wire.NewPasskey{SignIn: c.SignIn, Response: response}
@@ -112,7 +112,7 @@ func (p *Portal) saveNextPasskey(w http.ResponseWriter, r *http.Request, c passk
 		p.leaveEnrolment(w, r, enrolledPage)
 	case problemName(err) == "step-up" && r.URL.Path == "/passkey":
 		carry, _ := json.Marshal(waitingPasskey{c, response}) // strings and times
-		p.beginStep(w, r, step{For: nextPasskeyStep, Account: c.Account, Name: c.Login, Change: true, Carry: string(carry)})
+		p.secondFactor.beginStep(w, r, step{For: nextPasskeyStep, Account: c.Account, Name: c.Login, Change: true, Carry: string(carry)})
 	default:
 		p.showPasskeyCreation(w, r, c, p.explainPasskeyRefusal(err))
 	}
@@ -124,7 +124,7 @@ type waitingPasskey struct {
 	Response string
 }
 
-func (p *Portal) saveWaitingPasskey(w http.ResponseWriter, r *http.Request, s step, by proof) {
+func (p *enrolmentFlow) saveWaitingPasskey(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	var waiting waitingPasskey
 	_ = json.Unmarshal([]byte(s.Carry), &waiting) // saveNextPasskey has written it
 	waiting.Creation.StepUp = by.SignIn

@@ -20,33 +20,33 @@ func (c Config) chooseLanguage(preferenceLists ...string) texts.Language {
 }
 
 // languageOf returns the language in which a request is answered.
-func (p *Portal) languageOf(r *http.Request) texts.Language {
+func (p *site) languageOf(r *http.Request) texts.Language {
 	return p.chooseLanguage(p.readLanguageCookie(r), r.Header.Get("Accept-Language"))
 }
 
 // readLanguageCookie reads the last one, which setLanguageCookie may have added to this request.
-func (p *Portal) readLanguageCookie(r *http.Request) (tag string) {
+func (p *site) readLanguageCookie(r *http.Request) (tag string) {
 	for _, cookie := range r.CookiesNamed(p.guard.CookieName(languageCookie)) {
 		tag = cookie.Value
 	}
 	return tag
 }
 
-func (p *Portal) setLanguageCookie(w http.ResponseWriter, r *http.Request, tag string) {
+func (p *site) setLanguageCookie(w http.ResponseWriter, r *http.Request, tag string) {
 	if tag != p.readLanguageCookie(r) {
 		r.AddCookie(p.setCookie(w, languageCookie, tag, languageLife))
 	}
 }
 
 // followUILocales puts an application's languages before the browser's. An application without any ends the choice of an earlier one.
-func (p *Portal) followUILocales(w http.ResponseWriter, r *http.Request, uiLocales string) {
+func (p *site) followUILocales(w http.ResponseWriter, r *http.Request, uiLocales string) {
 	l, _ := p.Texts.Match(uiLocales)
 	p.setLanguageCookie(w, r, l.Tag)
 }
 
 // followDirectoryLanguage takes a person's preferred language if neither an application nor the browser asks for one that is offered.
 // Call it only after their password was checked: otherwise the language would tell that the name exists.
-func (p *Portal) followDirectoryLanguage(w http.ResponseWriter, r *http.Request, person directory.Person) {
+func (p *site) followDirectoryLanguage(w http.ResponseWriter, r *http.Request, person directory.Person) {
 	_, suitsBrowser := p.Texts.Match(r.Header.Get("Accept-Language"))
 	if l, found := p.Texts.Match(person.Language); found && !suitsBrowser && p.readLanguageCookie(r) == "" {
 		p.setLanguageCookie(w, r, l.Tag)
@@ -54,7 +54,7 @@ func (p *Portal) followDirectoryLanguage(w http.ResponseWriter, r *http.Request,
 }
 
 // languageOfCode returns the tag for a code that is sent to a phone. It is empty below feature level 5, where a node may refuse the field.
-func (p *Portal) languageOfCode(r *http.Request) string {
+func (p *site) languageOfCode(r *http.Request) string {
 	if policy, _ := p.fetchTenantPolicy(r); !policy.StatesOffers { // if the cluster fails, sending the code says so
 		return ""
 	}

@@ -11,7 +11,7 @@ type linkHandler func(w http.ResponseWriter, r *http.Request, l letters.Link) (w
 
 // addLinkRoutes adds the page to which a link leads, and its form. The page's script copies the link into the form; without it,
 // the person pastes the link.
-func (p *Portal) addLinkRoutes(name string, next linkHandler, page func(*http.Request) view) {
+func (p *site) addLinkRoutes(name string, next linkHandler, page func(*http.Request) view) {
 	p.mux.HandleFunc("GET /"+name, func(w http.ResponseWriter, r *http.Request) { p.renderPage(w, r, page(r)) })
 	p.handleForm("/"+name, func(w http.ResponseWriter, r *http.Request) {
 		l, ok := letters.ParseLink(r.PostForm.Get("link"))
@@ -25,7 +25,7 @@ func (p *Portal) addLinkRoutes(name string, next linkHandler, page func(*http.Re
 	})
 }
 
-func (p *Portal) handleLinkWithRateLimit(w http.ResponseWriter, r *http.Request, l letters.Link, next linkHandler) {
+func (p *site) handleLinkWithRateLimit(w http.ResponseWriter, r *http.Request, l letters.Link, next linkHandler) {
 	refund, ok := p.guard.ChargeAddress(r)
 	if !ok {
 		p.showMessage(w, r, http.StatusTooManyRequests, notePage("note.too-many-tries"))

@@ -7,6 +7,17 @@ import (
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
+// logoutFlow ends a browser's sessions.
+type logoutFlow struct {
+	*site
+	detours     *detours
+	sessions    *sessions
+	requests    *oidcRequests
+	ssoSessions *ssoSessions
+
+	OIDC *oidc.Provider
+}
+
 const (
 	logoutConfirmPath = "/oidc/logout/confirm"
 	logoutResumePath  = "/oidc/logout/resume" // a request that came as another site's form comes back here, with the cookies
@@ -16,7 +27,7 @@ const (
 
 var logoutFailedPage = notePage("note.logout-failed")
 
-func (p *Portal) addLogoutRoutes() {
+func (p *logoutFlow) addLogoutRoutes() {
 	p.mux.HandleFunc("GET "+oidc.LogoutPath, p.handleLogout)
 	p.mux.HandleFunc("POST "+oidc.LogoutPath, p.handleLogout)
 	p.handleForm(logoutResumePath, func(w http.ResponseWriter, r *http.Request) { p.logOutOrAsk(w, r, p.readLogoutForm(r)) })
@@ -24,18 +35,18 @@ func (p *Portal) addLogoutRoutes() {
 }
 
 // readLogoutForm returns zero for a page that is too old. The person still signs out, and stays at the portal.
-func (p *Portal) readLogoutForm(r *http.Request) (logout oidc.Logout) {
+func (p *logoutFlow) readLogoutForm(r *http.Request) (logout oidc.Logout) {
 	if !p.unseal(logoutPurpose, r.PostForm.Get("flow"), &logout) {
 		return oidc.Logout{}
 	}
 	return logout
 }
 
-func (p *Portal) sealLogout(logout oidc.Logout) string {
+func (p *logoutFlow) sealLogout(logout oidc.Logout) string {
 	return p.seal(logoutPurpose, time.Now().Add(logoutPageLife), logout)
 }
 
-func (p *Portal) handleLogout(w http.ResponseWriter, r *http.Request) {
+func (p *logoutFlow) handleLogout(w http.ResponseWriter, r *http.Request) {
 	var logout oidc.Logout
 	err := parseOIDCForm(w, r)
 	if err == nil {
@@ -55,8 +66,8 @@ func (p *Portal) handleLogout(w http.ResponseWriter, r *http.Request) {
 }
 
 // logOutOrAsk asks first, unless the request has a token of the browser's session. Otherwise, any site could sign people out.
-func (p *Portal) logOutOrAsk(w http.ResponseWriter, r *http.Request, logout oidc.Logout) {
-	s, hasSession := p.readSSOSession(w, r)
+func (p *logoutFlow) logOutOrAsk(w http.ResponseWriter, r *http.Request, logout oidc.Logout) {
+	s, hasSession := p.ssoSessions.readSSOSession(w, r)
 	hasMoreToLose := p.readCookie(r, sessionCookie) != "" || p.readCookie(r, issuedCodesCookie) != ""
 	if hasSession && s.ID != logout.Session || !hasSession && hasMoreToLose {
 		p.renderPage(w, r, view{Page: "logout", Title: "logout.title", Flow: p.sealLogout(logout)})
@@ -65,7 +76,7 @@ func (p *Portal) logOutOrAsk(w http.ResponseWriter, r *http.Request, logout oidc
 	p.logOut(w, r, logout)
 }
 
-func (p *Portal) logOut(w http.ResponseWriter, r *http.Request, logout oidc.Logout) {
+func (p *logoutFlow) logOut(w http.ResponseWriter, r *http.Request, logout oidc.Logout) {
 	switch {
 	case !p.endSessions(w, r):
 	case logout.ReturnTo == "":
@@ -73,21 +84,21 @@ func (p *Portal) logOut(w http.ResponseWriter, r *http.Request, logout oidc.Logo
 	case r.Method == http.MethodGet:
 		redirectToClient(w, r, logout.ReturnTo)
 	default:
-		p.showWayToClient(w, r, logout.ReturnTo)
+		p.requests.showWayToClient(w, r, logout.ReturnTo)
 	}
 }
 
 // endSessions signs the browser out of "My account" and of all ordinary clients. Unless ok, it has answered, and the browser keeps the
 // cookie with which it can try again.
-func (p *Portal) endSessions(w http.ResponseWriter, r *http.Request) (ok bool) {
+func (p *logoutFlow) endSessions(w http.ResponseWriter, r *http.Request) (ok bool) {
 	p.setCookie(w, sessionCookie, "", 0)
-	p.forgetIssuedCodes(w)
+	p.sessions.forgetIssuedCodes(w)
 	p.revokeDetour(w, r)
-	s, hasSession := p.readSSOSession(w, r)
+	s, hasSession := p.ssoSessions.readSSOSession(w, r)
 	if !hasSession {
 		return true
 	}
-	if err := p.revokeSSOSession(r.Context(), s); err != nil {
+	if err := p.ssoSessions.revokeSSOSession(r.Context(), s); err != nil {
 		p.Log.Error("ending a session", "error", err)
 		p.showMessage(w, r, http.StatusServiceUnavailable, logoutFailedPage)
 		return false
@@ -98,11 +109,11 @@ func (p *Portal) endSessions(w http.ResponseWriter, r *http.Request) (ok bool) {
 }
 
 // revokeDetour ends a detour in the cluster too. Its second factor could begin a new session, also from a copy of its cookies.
-func (p *Portal) revokeDetour(w http.ResponseWriter, r *http.Request) {
-	if d, ok := p.readDetour(w, r); ok {
+func (p *logoutFlow) revokeDetour(w http.ResponseWriter, r *http.Request) {
+	if d, ok := p.detours.readDetour(w, r); ok {
 		if _, err := p.spendTicket(r.Context(), d.Request.Account, d.newTicket()); err != nil {
 			p.Log.Warn("ending a detour", "error", err)
 		}
 	}
-	p.endDetour(w, r)
+	p.detours.endDetour(w, r)
 }

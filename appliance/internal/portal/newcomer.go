@@ -28,13 +28,13 @@ func isNewcomer(a *wire.Account) bool {
 var invitationNeededPage = notePage("note.invitation-needed")
 
 // inviteNewcomer lets somebody enrol who has never had a factor. For anybody else it is false, and answers nothing.
-func (p *Portal) inviteNewcomer(w http.ResponseWriter, r *http.Request, n newcomer) (answered bool) {
+func (p *enrolmentFlow) inviteNewcomer(w http.ResponseWriter, r *http.Request, n newcomer) (answered bool) {
 	a, err := p.Cluster.GetAccount(r.Context(), n.account)
 	switch {
 	case err == nil && isNewcomer(a):
 		n.account = a.Account     // as the tenant has folded it
 		if n.person.Login == "" { // only the client has named the account, and that may be a renamed person's by now
-			if _, ok := p.requireOwnerOfStep(w, r, n.from, a); !ok {
+			if _, ok := p.secondFactor.requireOwnerOfStep(w, r, n.from, a); !ok {
 				return true
 			}
 		}
@@ -48,7 +48,7 @@ func (p *Portal) inviteNewcomer(w http.ResponseWriter, r *http.Request, n newcom
 	}
 	if doubt != "" {
 		p.Log.Warn("enrol_with_password offers nothing, so this person needs an invitation", "login", n.person.Login, "reason", doubt)
-		p.refuseStep(w, r, n.from, http.StatusForbidden, invitationNeededPage)
+		p.secondFactor.refuseStep(w, r, n.from, http.StatusForbidden, invitationNeededPage)
 		return true
 	}
 	if a, err = n.person.CreateAccount(r.Context(), p.Cluster, n.account); err != nil || !isNewcomer(a) {
@@ -60,7 +60,7 @@ func (p *Portal) inviteNewcomer(w http.ResponseWriter, r *http.Request, n newcom
 		return true
 	}
 	if n.from.For != "" {
-		p.beginDetour(w, r, requestOfStep(n.from), n.from.Person)
+		p.detours.beginDetour(w, r, requestOfStep(n.from), n.from.Person)
 	}
 	r.PostForm.Del("key") // the invitation is a new one, also if the form comes again
 	r.PostForm.Set("with", withPasskey)
@@ -69,7 +69,7 @@ func (p *Portal) inviteNewcomer(w http.ResponseWriter, r *http.Request, n newcom
 }
 
 // findDoubt says why a person may have an account under another name. Then their password must not get them a second one.
-func (p *Portal) findDoubt(ctx context.Context, n newcomer) (doubt string, _ error) {
+func (p *enrolmentFlow) findDoubt(ctx context.Context, n newcomer) (doubt string, _ error) {
 	if n.person.Login == "" {
 		return "", nil
 	}

@@ -14,8 +14,19 @@ import (
 	"strongroom.internal/appliance/internal/texts"
 )
 
+// notices receives the cluster's notices, and mails them to the owners of the accounts.
+type notices struct {
+	*site
+
+	Directory     *directory.Directory
+	Mail          *mail.Server
+	WebhookSecret wire.Secret
+
+	composeNoticeMail func(wire.Notice, letters.Addressee) (_ mail.Message, wanted bool)
+}
+
 // addNoticeRoutes adds the receiver of the tenant's front-end webhook, which mails the owners of accounts.
-func (p *Portal) addNoticeRoutes() error {
+func (p *notices) addNoticeRoutes() error {
 	if p.WebhookSecret.IsZero() {
 		return nil
 	}
@@ -28,7 +39,7 @@ func (p *Portal) addNoticeRoutes() error {
 }
 
 // mailNotice mails the owner about a notice. It returns an error if the cluster should send the notice again.
-func (p *Portal) mailNotice(ctx context.Context, body []byte) error {
+func (p *notices) mailNotice(ctx context.Context, body []byte) error {
 	var n wire.Notice
 	if err := wire.Unmarshal(body, &n); err != nil {
 		p.Log.Error("a notice can't be read; is this the webhook of the front-end?")
@@ -64,7 +75,7 @@ func (p *Portal) mailNotice(ctx context.Context, body []byte) error {
 }
 
 // findAddressee finds the owner of an account by their id. Somebody else may have the account's name by now.
-func (p *Portal) findAddressee(ctx context.Context, account string) (directory.Person, error) {
+func (p *notices) findAddressee(ctx context.Context, account string) (directory.Person, error) {
 	reading, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	a, err := p.Cluster.GetAccount(reading, account)

@@ -9,6 +9,14 @@ import (
 	"strongroom.internal/appliance/internal/directory"
 )
 
+// people asks the directory who somebody is, and whether they still own their account.
+type people struct {
+	*site
+
+	Directory    *directory.Directory
+	StripDomains []string
+}
+
 // personRef is the person whom the directory has found for a sign-in. It is sealed into whatever that sign-in leads to, so that a
 // newcomer with the same name isn't taken for them. It is zero if the directory wasn't asked.
 type personRef struct {
@@ -29,7 +37,7 @@ var (
 
 // checkOwner returns a directory.Refusal if the person of an account has left. Otherwise, it returns the name to show them. An account
 // that has no person's id, and wasn't found through the directory, may be that of somebody who isn't in it.
-func (p *Portal) checkOwner(ctx context.Context, a *wire.Account, found personRef) (login string, err error) {
+func (p *people) checkOwner(ctx context.Context, a *wire.Account, found personRef) (login string, err error) {
 	if p.Directory == nil {
 		return directory.LoginOf(a), nil
 	}
@@ -52,7 +60,7 @@ func (p *Portal) checkOwner(ctx context.Context, a *wire.Account, found personRe
 }
 
 // checkOwnerByName is checkOwner for an account that may not exist. It asks the directory in any case, so that a stranger can't tell.
-func (p *Portal) checkOwnerByName(ctx context.Context, account string, found personRef) (login string, err error) {
+func (p *people) checkOwnerByName(ctx context.Context, account string, found personRef) (login string, err error) {
 	a, err := p.Cluster.GetAccount(ctx, account)
 	if name := problemName(err); name == "not-found" || name == "invalid" {
 		a, err = &wire.Account{Account: account}, nil
@@ -64,7 +72,7 @@ func (p *Portal) checkOwnerByName(ctx context.Context, account string, found per
 }
 
 // requireOwner is checkOwner for a page. Unless ok, it has answered.
-func (p *Portal) requireOwner(w http.ResponseWriter, r *http.Request, account string, found personRef) (login string, ok bool) {
+func (p *people) requireOwner(w http.ResponseWriter, r *http.Request, account string, found personRef) (login string, ok bool) {
 	login, err := p.checkOwnerByName(r.Context(), account, found)
 	if directory.RefusalOf(err) != "" {
 		p.showMessage(w, r, http.StatusForbidden, leaverPage)
@@ -76,7 +84,7 @@ func (p *Portal) requireOwner(w http.ResponseWriter, r *http.Request, account st
 
 // checkNamedOwner is checkOwner for an OpenID request. A client without `ldap` names the account itself, and answers for its people.
 // The directory then counts only for an account that has a person's id.
-func (p *Portal) checkNamedOwner(ctx context.Context, a *wire.Account, found personRef) (login string, err error) {
+func (p *people) checkNamedOwner(ctx context.Context, a *wire.Account, found personRef) (login string, err error) {
 	switch {
 	case found != personRef{}:
 	case a.Person == nil:
@@ -89,10 +97,10 @@ func (p *Portal) checkNamedOwner(ctx context.Context, a *wire.Account, found per
 }
 
 // requireOwnerOfStep refuses a step whose person has left. Unless ok, it has answered.
-func (p *Portal) requireOwnerOfStep(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (login string, ok bool) {
-	check := p.checkOwner
+func (p *secondFactor) requireOwnerOfStep(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (login string, ok bool) {
+	check := p.people.checkOwner
 	if s.For == "prompt" {
-		check = p.checkNamedOwner
+		check = p.people.checkNamedOwner
 	}
 	login, err := check(r.Context(), a, s.Person)
 	switch refusal := directory.RefusalOf(err); {
@@ -107,7 +115,7 @@ func (p *Portal) requireOwnerOfStep(w http.ResponseWriter, r *http.Request, s st
 }
 
 // findAccountOf returns the name of a person's account. Unless ok, it has answered.
-func (p *Portal) findAccountOf(w http.ResponseWriter, r *http.Request, person directory.Person) (account string, ok bool) {
+func (p *people) findAccountOf(w http.ResponseWriter, r *http.Request, person directory.Person) (account string, ok bool) {
 	account, err := person.FindConfirmedAccount(r.Context(), p.Cluster)
 	if refusal := directory.RefusalOf(err); refusal != "" {
 		p.Log.Warn("refused", "login", person.Login, "reason", string(refusal))
@@ -119,7 +127,7 @@ func (p *Portal) findAccountOf(w http.ResponseWriter, r *http.Request, person di
 }
 
 // findLogin returns the login that an account has stored, or else its name. It is for the log.
-func (p *Portal) findLogin(ctx context.Context, account string) string {
+func (p *people) findLogin(ctx context.Context, account string) string {
 	if a, err := p.Cluster.GetAccount(ctx, account); err == nil {
 		return directory.LoginOf(a)
 	}

@@ -65,7 +65,7 @@ func languageFuncs(l texts.Language) template.FuncMap {
 }
 
 // translatePage returns the template of a page in a language.
-func (p *Portal) translatePage(name string, l texts.Language) *template.Template {
+func (p *site) translatePage(name string, l texts.Language) *template.Template {
 	key := [2]string{name, l.Tag}
 	page, isKnown := p.translatedPages.Load(key)
 	if !isKnown {
@@ -97,12 +97,12 @@ type view struct {
 // anyOrigin is the Back of a page whose form goes to a site that redirects to others, or to an app.
 const anyOrigin = "*"
 
-func (p *Portal) renderPage(w http.ResponseWriter, r *http.Request, v view) {
+func (p *site) renderPage(w http.ResponseWriter, r *http.Request, v view) {
 	v.Company, v.Logo, v.Style, v.Script = p.Company, p.Logo != nil, stylePath, template.JS(script)
 	v.CSRF, v.Nonce = p.guard.FormToken(w, r), rand.Text()
-	v.HasAccountPage = p.Directory != nil
-	if d, ok := p.readDetour(w, r); ok {
-		v.Waiting, v.Back = p.OIDC.ServiceName(d.Request), cmp.Or(v.Back, d.Request.Origin())
+	v.HasAccountPage = p.hasAccountPage
+	if d, ok := p.findDetour(w, r); ok {
+		v.Waiting, v.Back = p.nameService(d.Request), cmp.Or(v.Back, d.Request.Origin())
 	}
 	if v.Back != "" { // a sign-in in a pop-up has to find the window that opened it
 		w.Header().Del("Cross-Origin-Opener-Policy")
@@ -133,12 +133,12 @@ func (n messagePage) view(status int) view {
 	return view{Page: "note", Title: n.Title, Status: status, Data: n.Body}
 }
 
-func (p *Portal) showMessage(w http.ResponseWriter, r *http.Request, status int, n messagePage) {
+func (p *site) showMessage(w http.ResponseWriter, r *http.Request, status int, n messagePage) {
 	p.renderPage(w, r, n.view(status))
 }
 
 // showCallError shows why a call of the cluster has failed.
-func (p *Portal) showCallError(w http.ResponseWriter, r *http.Request, doing string, err error) {
+func (p *site) showCallError(w http.ResponseWriter, r *http.Request, doing string, err error) {
 	said, status := p.logAndExplainError(doing, err)
 	p.showMessage(w, r, status, messagePage{Title: "error.title", Body: said.Sentences})
 }

@@ -18,12 +18,12 @@ type passkeyPolicy struct {
 	Required bool
 }
 
-func (p *Portal) fetchPasskeyPolicy(r *http.Request) (passkeyPolicy, error) {
+func (p *site) fetchPasskeyPolicy(r *http.Request) (passkeyPolicy, error) {
 	policy, err := p.fetchTenantPolicy(r)
 	return policy.Passkeys, err
 }
 
-func (p *Portal) interpretPasskeyPolicy(policy *wire.PasskeyPolicy) passkeyPolicy {
+func (p *site) interpretPasskeyPolicy(policy *wire.PasskeyPolicy) passkeyPolicy {
 	if policy == nil {
 		return passkeyPolicy{}
 	}
@@ -43,7 +43,7 @@ func (p *Portal) interpretPasskeyPolicy(policy *wire.PasskeyPolicy) passkeyPolic
 func isAllowedPasskey(k wire.Credential) bool { return k.Passkey != nil && k.Passkey.Usable }
 
 // needsPasskey reports whether the policy requires a passkey, and the account has one.
-func (p *Portal) needsPasskey(r *http.Request, account string) (bool, error) {
+func (p *secondFactor) needsPasskey(r *http.Request, account string) (bool, error) {
 	policy, err := p.fetchPasskeyPolicy(r)
 	if err != nil || !policy.Required {
 		return false, err
@@ -124,7 +124,7 @@ func readPasskeyResponse(r *http.Request) (answer string, _ flash) {
 }
 
 // handlePasskeyForm verifies a passkey. It believes the receipt, not the node that answers.
-func (p *Portal) handlePasskeyForm(w http.ResponseWriter, r *http.Request, s step) {
+func (p *secondFactor) handlePasskeyForm(w http.ResponseWriter, r *http.Request, s step) {
 	response, said := readPasskeyResponse(r)
 	if s.Key == nil {
 		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)

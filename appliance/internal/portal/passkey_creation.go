@@ -29,9 +29,9 @@ type passkeyCreation struct {
 
 // beginPasskeyCreation shows the page that creates a passkey, unless it fails. The cluster checks an invitation before it begins a sign-in.
 // c says whose passkey it is, and what allows it.
-func (p *Portal) beginPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation) error {
+func (p *enrolmentFlow) beginPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation) error {
 	l, isInvited := letters.ParseLink(c.Link)
-	in, _, err := p.beginSignIn(r, c.Account, wire.NewSignIn{Purpose: wire.PurposeChange, Passkey: &wire.PasskeyRequest{Invitation: l.Token}})
+	in, _, err := p.secondFactor.beginSignIn(r, c.Account, wire.NewSignIn{Purpose: wire.PurposeChange, Passkey: &wire.PasskeyRequest{Invitation: l.Token}})
 	if err != nil {
 		return err
 	} else if in.Passkey == nil || in.Passkey.Create == nil {
@@ -50,11 +50,11 @@ func (p *Portal) beginPasskeyCreation(w http.ResponseWriter, r *http.Request, c 
 
 func isActivePasskey(k wire.Credential) bool { return k.Passkey != nil && k.State == wire.StateActive }
 
-func (p *Portal) showPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation, said flash) {
+func (p *enrolmentFlow) showPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation, said flash) {
 	p.renderPage(w, r, view{Page: "passkey", Title: "passkey.title", Said: said, Flow: p.seal(p.bindToBrowser(w, r, "creation"), c.Until, c), Data: c})
 }
 
-func (p *Portal) savePasskey(w http.ResponseWriter, r *http.Request) {
+func (p *enrolmentFlow) savePasskey(w http.ResponseWriter, r *http.Request) {
 	var c passkeyCreation
 	if !p.unseal(p.bindToBrowser(w, r, "creation"), r.PostForm.Get("flow"), &c) {
 		p.showMessage(w, r, http.StatusBadRequest, creationOverPage)
@@ -73,7 +73,7 @@ func (p *Portal) savePasskey(w http.ResponseWriter, r *http.Request) {
 	case invited:
 		p.saveFirstPasskey(w, r, c, wire.NewCredential{Name: c.Name, Invitation: l.Token, Passkey: &wire.NewPasskey{SignIn: c.SignIn, Response: response}})
 	default:
-		p.requireSession(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
+		p.sessions.requireSession(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
 			r.PostForm.Set("do", "add-created-passkey")
 			r.PostForm.Set("sign_in", c.SignIn)
 			p.handleAccountChange(w, r, accountChange{session: s, account: a, form: r.PostForm})
@@ -82,8 +82,8 @@ func (p *Portal) savePasskey(w http.ResponseWriter, r *http.Request) {
 }
 
 // saveFirstPasskey redeems an invitation. Then it asks for the new passkey, because making backup codes needs a sign-in.
-func (p *Portal) saveFirstPasskey(w http.ResponseWriter, r *http.Request, c passkeyCreation, q wire.NewCredential) {
-	if _, ok := p.requireOwner(w, r, c.Account, personRef{}); !ok {
+func (p *enrolmentFlow) saveFirstPasskey(w http.ResponseWriter, r *http.Request, c passkeyCreation, q wire.NewCredential) {
+	if _, ok := p.people.requireOwner(w, r, c.Account, personRef{}); !ok {
 		return
 	}
 	answer, err := p.Cluster.AddCredential(web.Once(r), c.Account, q)
@@ -103,12 +103,12 @@ func (p *Portal) saveFirstPasskey(w http.ResponseWriter, r *http.Request, c pass
 	p.tryFirstPasskey(w, r, c.Account)
 }
 
-func (p *Portal) tryFirstPasskey(w http.ResponseWriter, r *http.Request, account string) {
-	p.beginStep(w, r, step{For: "first-key", Account: account, Change: true, NoCodes: true})
+func (p *enrolmentFlow) tryFirstPasskey(w http.ResponseWriter, r *http.Request, account string) {
+	p.secondFactor.beginStep(w, r, step{For: "first-key", Account: account, Change: true, NoCodes: true})
 }
 
 // explainPasskeyRefusal says why a new passkey wasn't added.
-func (p *Portal) explainPasskeyRefusal(err error) flash {
+func (p *enrolmentFlow) explainPasskeyRefusal(err error) flash {
 	said, _ := p.logAndExplainError("adding a passkey", err)
 	if problem, ok := errors.AsType[*client.Problem](err); ok && problem.Named("invalid") && len(problem.Errors) > 0 {
 		return errorFlash("passkey.invalid", "reason", problem.Errors[0].Reason)

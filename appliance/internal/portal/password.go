@@ -11,8 +11,8 @@ import (
 
 const maxName, maxPassword = 256, 1024
 
-func (p *Portal) showPasswordPage(w http.ResponseWriter, r *http.Request, said flash, status int) {
-	data := map[string]any{"Name": r.PostForm.Get("user"), "OffersReset": p.PasswordReset != nil}
+func (p *sessions) showPasswordPage(w http.ResponseWriter, r *http.Request, said flash, status int) {
+	data := map[string]any{"Name": r.PostForm.Get("user"), "OffersReset": p.offersPasswordReset}
 	p.renderPage(w, r, view{Page: "password", Title: "password.title", Status: status, Said: said, OffersVeto: true, Data: data})
 }
 
@@ -23,7 +23,7 @@ const wrongPasswordText = "password.wrong"
 
 // checkPassword asks the directory, within the limits on wrong passwords. If said is Bad, show it with the status. The person is then
 // zero, unless their password is right and has expired.
-func (p *Portal) checkPassword(w http.ResponseWriter, r *http.Request, name string, password wire.Secret) (_ directory.Person, said flash, status int) {
+func (p *people) checkPassword(w http.ResponseWriter, r *http.Request, name string, password wire.Secret) (_ directory.Person, said flash, status int) {
 	if size := len(password.Reveal()); name == "" || len(name) > maxName || size == 0 || size > maxPassword {
 		return directory.Person{}, errorFlash("password.size"), http.StatusBadRequest
 	}
@@ -53,19 +53,19 @@ func (p *Portal) checkPassword(w http.ResponseWriter, r *http.Request, name stri
 	return person, flash{}, http.StatusOK
 }
 
-func (p *Portal) handlePasswordForm(w http.ResponseWriter, r *http.Request) {
-	person, said, status := p.checkPassword(w, r, readUserName(r), wire.NewSecret(r.PostForm.Get("password")))
+func (p *myAccount) handlePasswordForm(w http.ResponseWriter, r *http.Request) {
+	person, said, status := p.people.checkPassword(w, r, readUserName(r), wire.NewSecret(r.PostForm.Get("password")))
 	renews := p.ChangeExpiredPasswords && person.Barred.NeedsNewPassword()
 	if said.Bad && !renews {
-		p.showPasswordPage(w, r, said, status)
+		p.sessions.showPasswordPage(w, r, said, status)
 		return
 	}
 	p.setCookie(w, sessionCookie, "", 0)
-	switch account, ok := p.findAccountOf(w, r, person); {
+	switch account, ok := p.people.findAccountOf(w, r, person); {
 	case !ok:
 	case renews:
-		p.beginStep(w, r, newRenewalStep(person, account))
-	case !p.EnrolWithPassword || !p.inviteNewcomer(w, r, newcomer{person: person, account: account, mayCreateAccount: true}):
-		p.beginStep(w, r, step{For: "account", Account: account, Name: person.Login, Person: newPersonRef(person)})
+		p.secondFactor.beginStep(w, r, newRenewalStep(person, account))
+	case !p.EnrolWithPassword || !p.enrolment.inviteNewcomer(w, r, newcomer{person: person, account: account, mayCreateAccount: true}):
+		p.secondFactor.beginStep(w, r, step{For: "account", Account: account, Name: person.Login, Person: newPersonRef(person)})
 	}
 }

@@ -9,6 +9,17 @@ import (
 	"strongroom.internal/appliance/internal/directory"
 )
 
+// expiredPasswords lets people change a password that has expired.
+type expiredPasswords struct {
+	*site
+	people       *people
+	secondFactor *secondFactor
+	singleSignOn *singleSignOn
+
+	Directory              *directory.Directory
+	ChangeExpiredPasswords bool
+}
+
 // passwordRenewal is somebody whose password has expired, and who has given it and their second factor. It is sealed into the form.
 // The password isn't: they type it again.
 type passwordRenewal struct {
@@ -33,11 +44,11 @@ var expiredPasswordTexts = map[directory.Refusal]string{
 
 var renewalOverPage = notePage("note.renewal-over")
 
-func (p *Portal) addRenewalRoutes() {
+func (p *expiredPasswords) addRenewalRoutes() {
 	if !p.ChangeExpiredPasswords {
 		return
 	}
-	p.stepCallbacks[renewalPurpose] = stepCallbacks{
+	p.secondFactor.stepCallbacks[renewalPurpose] = stepCallbacks{
 		onProved:    p.openRenewal,
 		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) { p.leaveRenewal(w, r, s.Carry, ssoPasswordPage{}) },
 	}
@@ -53,16 +64,16 @@ func newRenewalStep(person directory.Person, account string) step {
 }
 
 // leaveRenewal goes back to the page that has asked for the password. carry is that of the renewal's step.
-func (p *Portal) leaveRenewal(w http.ResponseWriter, r *http.Request, carry string, page ssoPasswordPage) {
+func (p *expiredPasswords) leaveRenewal(w http.ResponseWriter, r *http.Request, carry string, page ssoPasswordPage) {
 	if carry == "" {
 		p.redirectHome(w, r, page.said)
 		return
 	}
 	page.request = requestOfStep(step{Carry: carry})
-	p.showSSOPasswordPage(w, r, page)
+	p.singleSignOn.showSSOPasswordPage(w, r, page)
 }
 
-func (p *Portal) openRenewal(w http.ResponseWriter, r *http.Request, s step, by proof) {
+func (p *expiredPasswords) openRenewal(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	a, err := p.Cluster.GetAccount(r.Context(), s.Account)
 	if err != nil {
 		p.showCallError(w, r, "reading an account", err)
@@ -73,14 +84,14 @@ func (p *Portal) openRenewal(w http.ResponseWriter, r *http.Request, s step, by 
 	p.showRenewalPage(w, r, renewal, flash{}, http.StatusOK)
 }
 
-func (p *Portal) showRenewalPage(w http.ResponseWriter, r *http.Request, renewal passwordRenewal, said flash, status int) {
+func (p *expiredPasswords) showRenewalPage(w http.ResponseWriter, r *http.Request, renewal passwordRenewal, said flash, status int) {
 	p.renderPage(w, r, view{
 		Page: "new-password", Title: "new-password.title", Status: status, Said: said, Data: renewal.Person.Login,
 		Flow: p.seal(p.bindToBrowser(w, r, renewalPurpose), renewal.Until, renewal),
 	})
 }
 
-func (p *Portal) handleRenewalForm(w http.ResponseWriter, r *http.Request) {
+func (p *expiredPasswords) handleRenewalForm(w http.ResponseWriter, r *http.Request) {
 	var renewal passwordRenewal
 	if !p.unseal(p.bindToBrowser(w, r, renewalPurpose), r.PostForm.Get("flow"), &renewal) {
 		p.showMessage(w, r, http.StatusBadRequest, renewalOverPage)
@@ -102,12 +113,12 @@ func (p *Portal) handleRenewalForm(w http.ResponseWriter, r *http.Request) {
 }
 
 // renewPassword checks the form, and changes the password unless said is Bad.
-func (p *Portal) renewPassword(w http.ResponseWriter, r *http.Request, renewal passwordRenewal) (said flash, status int) {
+func (p *expiredPasswords) renewPassword(w http.ResponseWriter, r *http.Request, renewal passwordRenewal) (said flash, status int) {
 	if r.PostForm.Get("new") != r.PostForm.Get("again") {
 		return errorFlash("new-password.differ"), http.StatusBadRequest
 	}
 	change := directory.PasswordChange{Old: wire.NewSecret(r.PostForm.Get("password")), New: wire.NewSecret(r.PostForm.Get("new"))}
-	person, said, status := p.checkPassword(w, r, renewal.Person.Login, change.Old)
+	person, said, status := p.people.checkPassword(w, r, renewal.Person.Login, change.Old)
 	switch {
 	case said.Bad && !person.Barred.NeedsNewPassword():
 		return said, status

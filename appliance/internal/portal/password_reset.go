@@ -13,6 +13,17 @@ import (
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 )
 
+// passwordResetFlow lets a device set a new password in the directory.
+type passwordResetFlow struct {
+	*site
+	secondFactor *secondFactor
+
+	Directory     *directory.Directory
+	PasswordReset *directory.Delegation
+
+	app *deviceapp.App
+}
+
 // resetPass lets a device that was unlocked set one password. It outlives a password that the directory refuses, so that the person can
 // try another without a new sign-in.
 type resetPass struct {
@@ -42,7 +53,7 @@ var (
 	errResetTries   = &deviceapp.Refusal{Name: "reset-tries"}
 )
 
-func (p *Portal) addPasswordResetRoutes() {
+func (p *passwordResetFlow) addPasswordResetRoutes() {
 	p.mux.HandleFunc("GET /forgot", p.showForgotPage)
 	deviceapp.HandleSigned(p.app, "begin-password-reset", p.beginPasswordReset)
 	deviceapp.HandleSigned(p.app, "grant-password-reset", p.grantPasswordReset)
@@ -50,7 +61,7 @@ func (p *Portal) addPasswordResetRoutes() {
 }
 
 // showForgotPage is the same for everybody, so it tells nothing about a name.
-func (p *Portal) showForgotPage(w http.ResponseWriter, r *http.Request) {
+func (p *passwordResetFlow) showForgotPage(w http.ResponseWriter, r *http.Request) {
 	policy, err := p.fetchTenantPolicy(r)
 	switch {
 	case err != nil:
@@ -63,7 +74,7 @@ func (p *Portal) showForgotPage(w http.ResponseWriter, r *http.Request) {
 }
 
 // findPersonToReset returns the owner of a device that may set their password. The cluster checks the device's age and its signature.
-func (p *Portal) findPersonToReset(ctx context.Context, a *wire.Account, device *wire.Credential) (directory.Person, error) {
+func (p *passwordResetFlow) findPersonToReset(ctx context.Context, a *wire.Account, device *wire.Credential) (directory.Person, error) {
 	if p.PasswordReset == nil || device == nil || device.Device.PasswordResetFrom.IsZero() {
 		return directory.Person{}, errResetRefused
 	}
@@ -82,7 +93,7 @@ func (p *Portal) findPersonToReset(ctx context.Context, a *wire.Account, device 
 }
 
 // checkAccountOfPerson refuses an account that only has a person's name. Otherwise, a leaver's phone could set a newcomer's password.
-func (p *Portal) checkAccountOfPerson(ctx context.Context, person directory.Person, a *wire.Account) error {
+func (p *passwordResetFlow) checkAccountOfPerson(ctx context.Context, person directory.Person, a *wire.Account) error {
 	if a.Person == nil && person.Created.After(a.CreatedAt) {
 		return errOlderAccount
 	}
@@ -99,11 +110,11 @@ type resetSignIn struct {
 	Nonce []byte `json:"nonce"`
 }
 
-func (p *Portal) beginPasswordReset(ctx context.Context, call deviceapp.DeviceCall, _ *struct{}) (any, error) {
+func (p *passwordResetFlow) beginPasswordReset(ctx context.Context, call deviceapp.DeviceCall, _ *struct{}) (any, error) {
 	if _, err := p.findPersonToReset(ctx, call.Account, call.Device); err != nil {
 		return nil, err
 	}
-	q := p.describeSignIn(call.Request)
+	q := p.secondFactor.describeSignIn(call.Request)
 	q.Purpose, q.Service, q.Device.ID = wire.PurposePasswordReset, deviceapp.NewPasswordService, call.Device.ID
 	in, err := p.Cluster.BeginSignIn(ctx, call.Account.Account, q)
 	if err != nil {
@@ -123,7 +134,7 @@ type resetPassAnswer struct {
 	Pass string `json:"pass"`
 }
 
-func (p *Portal) grantPasswordReset(ctx context.Context, call deviceapp.DeviceCall, q *grantResetCall) (any, error) {
+func (p *passwordResetFlow) grantPasswordReset(ctx context.Context, call deviceapp.DeviceCall, q *grantResetCall) (any, error) {
 	if p.PasswordReset == nil || q.SignIn == "" { // without a sign-in, the cluster would check another kind of signature
 		return nil, errResetRefused
 	}
@@ -155,7 +166,7 @@ type setPasswordCall struct {
 }
 
 // setPassword checks everything again, because the pass can be minutes old.
-func (p *Portal) setPassword(ctx context.Context, call deviceapp.Call, q *setPasswordCall) (any, error) {
+func (p *passwordResetFlow) setPassword(ctx context.Context, call deviceapp.Call, q *setPasswordCall) (any, error) {
 	var pass resetPass
 	if !p.unseal(resetPassPurpose, q.Pass, &pass) {
 		return nil, errResetOver
@@ -204,7 +215,7 @@ func (pass resetPass) ticket(keep bool) wire.Ticket {
 
 // reportPasswordReset has the cluster revoke the app passwords, end the open sign-ins and tell the owner. It goes on if the app has hung
 // up: otherwise a thief could keep the owner from being told.
-func (p *Portal) reportPasswordReset(ctx context.Context, pass resetPass) {
+func (p *passwordResetFlow) reportPasswordReset(ctx context.Context, pass resetPass) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 	_, err := p.Cluster.ChangePassword(ctx, pass.Account, wire.PasswordChange{Grant: wire.NewSecret(pass.Grant)})

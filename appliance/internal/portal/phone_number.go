@@ -9,6 +9,13 @@ import (
 	"strongroom.internal/api/typed"
 )
 
+// phoneNumbers checks the numbers that people type, and explains why one is refused.
+type phoneNumbers struct {
+	*site
+
+	CanReachPhone func(number string) bool
+}
+
 var phoneNumberPattern = regexp.MustCompile(`^\+[1-9][0-9]{6,14}$`)
 
 // normalisePhoneNumber takes out what people put between the digits of a phone number.
@@ -17,7 +24,7 @@ func normalisePhoneNumber(text string) string {
 }
 
 // findPhoneProblem returns the id of a text that says why a number would get no code; empty if it may get one.
-func (p *Portal) findPhoneProblem(asTyped string) string {
+func (p *phoneNumbers) findPhoneProblem(asTyped string) string {
 	switch number := normalisePhoneNumber(asTyped); {
 	case !phoneNumberPattern.MatchString(number):
 		return "phone.form"
@@ -28,7 +35,7 @@ func (p *Portal) findPhoneProblem(asTyped string) string {
 }
 
 // explainPhoneRefusal says why the cluster hasn't added a number.
-func (p *Portal) explainPhoneRefusal(err error) flash {
+func (p *phoneNumbers) explainPhoneRefusal(err error) flash {
 	said, _ := p.logAndExplainError("adding a phone", err)
 	if problemName(err) == "invalid" {
 		return errorFlash("phone.invalid")
@@ -42,14 +49,14 @@ const (
 )
 
 // keepRefusedNumber lets "my account" show the number of a refused change again, so that the person can correct it.
-func (p *Portal) keepRefusedNumber(w http.ResponseWriter, c accountChange) {
+func (p *phoneNumbers) keepRefusedNumber(w http.ResponseWriter, c accountChange) {
 	if number := c.form.Get("number"); c.form.Get("do") == "add-phone" && len(number) <= maxRefusedNumber {
 		p.setCookie(w, refusedNumberCookie, p.seal(refusedNumberCookie, time.Now().Add(time.Minute), number), 0)
 	}
 }
 
 // takeRefusedNumber returns what keepRefusedNumber has left in a cookie, and deletes the cookie.
-func (p *Portal) takeRefusedNumber(w http.ResponseWriter, r *http.Request) (number string) {
+func (p *phoneNumbers) takeRefusedNumber(w http.ResponseWriter, r *http.Request) (number string) {
 	if p.unseal(refusedNumberCookie, p.readCookie(r, refusedNumberCookie), &number) {
 		p.setCookie(w, refusedNumberCookie, "", 0)
 	}

@@ -15,7 +15,7 @@ type tenantPolicy struct {
 }
 
 // fetchTenantPolicy asks the cluster each time, so that a new policy holds at once.
-func (p *Portal) fetchTenantPolicy(r *http.Request) (tenantPolicy, error) {
+func (p *site) fetchTenantPolicy(r *http.Request) (tenantPolicy, error) {
 	e, err := p.Cluster.GetEligibility(r.Context(), wire.EligibilityQuery{Platform: "none"})
 	if err != nil {
 		return tenantPolicy{}, err

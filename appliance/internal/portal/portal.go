@@ -2,6 +2,32 @@
 //
 // It stores nothing. Sessions and half-finished flows are sealed into cookies and forms, with a secret that all portals
 // share. Whatever may be used only once is spent in the cluster.
+//
+// [Portal] only builds the flows and routes requests to them. Each flow embeds site, copies the settings that it needs from [Config]
+// under the same names, and has a field for each flow that it calls. A flow names only flows that stand above it in this list. The few
+// calls in the other direction are callbacks: see flows.setCallbacks and stepCallbacks.
+//
+//	site               pages, flash messages, languages, seals, tickets, the policy
+//	people             passwords and owners, by the directory
+//	detours            the OpenID request that waits while its person is elsewhere
+//	sessions           the session of "my account"
+//	secondFactor       the step that asks for a code, a passkey or a device
+//	deviceSetup        the device's app, and the way to it
+//	phoneNumbers       checks of phone numbers
+//	protection         turning two-factor protection on and off
+//	oidcRequests       answers to OpenID requests in a browser
+//	enrolmentFlow      invitations, first credentials, new passkeys, backup codes
+//	ssoSessions        the sessions of single sign-on
+//	logoutFlow         ending sessions
+//	myAccount          the first page and its changes
+//	singleSignOn       sign-in for ordinary OpenID clients
+//	expiredPasswords   changing an expired password
+//	recoveryFlow       recovering an account
+//	passwordResetFlow  setting a password with a device
+//	vetoFlow           stopping a change that waits
+//	tokenEndpoints     discovery, keys, pushed requests, tokens, userinfo
+//	promptFlow         the authorisation endpoint and its second factor
+//	notices            mail about the cluster's notices
 package portal
 
 import (
@@ -11,8 +37,6 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -94,17 +118,7 @@ func detectImageType(image []byte) string {
 
 // Portal serves the pages. A request's RemoteAddr must be that of the person.
 type Portal struct {
-	Config
-	mux                 *http.ServeMux
-	app                 *deviceapp.App
-	guard               *guard.Guard
-	isHTTPS             bool                            // people reach it by HTTPS
-	signIns             *client.Passkeys                // begins sign-ins, and verifies codes
-	passkeyVerifier     atomic.Pointer[client.Passkeys] // verifies passkeys, always with a receipt
-	originWarningPeriod atomic.Int64                    // the ten minutes in which the log last said that the origin is missing
-	translatedPages     sync.Map                        // by page and language
-	// stepCallbacks say what follows the second factor, by step.For.
-	stepCallbacks map[string]stepCallbacks
+	site *site
 }
 
 // New makes a portal from a Config without Problems. It asks nobody.
@@ -113,37 +127,43 @@ func New(c Config) (*Portal, error) {
 		return nil, errors.New("secret_file: is needed")
 	}
 	c.URL = strings.TrimSuffix(c.URL, "/")
-	p := &Portal{
-		Config: c, mux: http.NewServeMux(), isHTTPS: strings.HasPrefix(c.URL, "https:"), stepCallbacks: map[string]stepCallbacks{},
-		signIns: &client.Passkeys{Client: c.Cluster, Tenant: c.ReceiptsFor, LogPolicy: c.LogPolicy},
-	}
-	p.guard = newGuard(c, p.isHTTPS)
-	p.mux.Handle("GET "+stylePath, style)
-	p.mux.Handle("GET /icon.svg", web.Icon())
-	p.mux.HandleFunc("GET /logo", p.serveLogo)
-	p.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		p.showMessage(w, r, http.StatusNotFound, notePage("note.not-found"))
-	})
-	p.addDeviceAppRoutes()
-	p.addRecoveryCalls()
-	p.addPasswordResetRoutes()
-	p.addStepRoutes()
-	p.addEnrolRoutes()
-	p.addInvitationRoutes()
-	p.addBackupCodesRoutes()
-	p.addVetoRoutes()
-	p.addProtectionRoutes()
-	p.addRecoveryRoutes()
-	if err := p.addNoticeRoutes(); err != nil {
+	f := newFlows(c)
+	if err := f.addRoutes(c); err != nil {
 		return nil, err
 	}
-	p.addSessionRoutes()
-	if p.OIDC != nil {
-		p.addPromptRoutes()
-		p.addDetourRoutes()
-		p.addProviderRoutes()
+	return &Portal{site: f.site}, nil
+}
+
+func (f *flows) addRoutes(c Config) error {
+	f.site.addSiteRoutes()
+	f.deviceSetup.addDeviceAppRoutes()
+	f.recovery.addRecoveryCalls()
+	f.passwordReset.addPasswordResetRoutes()
+	f.secondFactor.addStepRoutes()
+	f.enrolment.addEnrolRoutes()
+	f.enrolment.addInvitationRoutes()
+	f.enrolment.addBackupCodesRoutes()
+	f.veto.addVetoRoutes()
+	f.protection.addProtectionRoutes()
+	f.recovery.addRecoveryRoutes()
+	if err := f.notices.addNoticeRoutes(); err != nil {
+		return err
 	}
-	return p, nil
+	f.myAccount.addSessionRoutes()
+	if c.Directory != nil {
+		f.expiredPasswords.addRenewalRoutes()
+	}
+	if c.OIDC != nil {
+		f.prompt.addPromptRoutes()
+		if c.OIDC.HasOrdinaryClients() {
+			f.singleSignOn.addSSORoutes()
+			f.tokens.addUserinfoRoutes()
+			f.logout.addLogoutRoutes()
+		}
+		f.prompt.addDetourRoutes()
+		f.tokens.addProviderRoutes()
+	}
+	return nil
 }
 
 func (p *Portal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
@@ -152,19 +172,28 @@ func (p *Portal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer cancel()
 		r = r.WithContext(ctx)
 	}
-	if p.isHTTPS {
+	if p.site.isHTTPS {
 		w.Header().Set("Strict-Transport-Security", "max-age=31536000")
 	}
-	if own := p.findOwnAddress(r); own != "" {
+	if own := p.site.findOwnAddress(r); own != "" {
 		web.Harden(http.RedirectHandler(own, http.StatusFound)).ServeHTTP(w, r)
 		return
 	}
-	web.Harden(p.mux).ServeHTTP(w, r)
+	web.Harden(p.site.mux).ServeHTTP(w, r)
+}
+
+func (p *site) addSiteRoutes() {
+	p.mux.Handle("GET "+stylePath, style)
+	p.mux.Handle("GET /icon.svg", web.Icon())
+	p.mux.HandleFunc("GET /logo", p.serveLogo)
+	p.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		p.showMessage(w, r, http.StatusNotFound, notePage("note.not-found"))
+	})
 }
 
 // handleForm adds the route of a form on one of our pages. Handlers read only r.PostForm: r.PostFormValue would take uploads of
 // any size.
-func (p *Portal) handleForm(path string, next http.HandlerFunc) {
+func (p *site) handleForm(path string, next http.HandlerFunc) {
 	p.mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		err := p.guard.ReadForm(w, r)
 		if errors.Is(err, guard.ErrFormTooLarge) {
@@ -179,7 +208,7 @@ func (p *Portal) handleForm(path string, next http.HandlerFunc) {
 	})
 }
 
-func (p *Portal) serveLogo(w http.ResponseWriter, r *http.Request) {
+func (p *site) serveLogo(w http.ResponseWriter, r *http.Request) {
 	if p.Logo == nil {
 		http.NotFound(w, r)
 		return

@@ -19,6 +19,23 @@ import (
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
+// promptFlow takes OpenID requests, and asks for the second factor of the person whom a client names.
+type promptFlow struct {
+	*site
+	people       *people
+	detours      *detours
+	secondFactor *secondFactor
+	requests     *oidcRequests
+	enrolment    *enrolmentFlow
+	singleSignOn *singleSignOn
+	tokens       *tokenEndpoints
+
+	Directory    *directory.Directory
+	OIDC         *oidc.Provider
+	StripDomains []string
+	ReceiptsFor  string
+}
+
 // promptPath is where a browser that had no cookie comes back with one.
 const promptPath = "/oidc/prompt"
 
@@ -35,38 +52,35 @@ const notAdmittedStep = "not admitted"
 // badRequestStep has only a way back too. It names nobody.
 const badRequestStep = "bad request"
 
-func (p *Portal) addPromptRoutes() {
+func (p *promptFlow) addPromptRoutes() {
 	p.mux.HandleFunc("GET "+oidc.AuthorizePath, p.handleAuthorize)
 	p.mux.HandleFunc("POST "+oidc.AuthorizePath, p.handleAuthorize)
 	p.handleForm(promptPath, func(w http.ResponseWriter, r *http.Request) {
 		p.promptFromSealedRequest(w, r, "prompt", r.PostForm.Get("flow"))
 	})
-	p.stepCallbacks["prompt"] = stepCallbacks{
+	p.secondFactor.stepCallbacks["prompt"] = stepCallbacks{
 		onProved: p.completePrompt,
 		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) {
 			q := requestOfStep(s)
 			if !q.AskPassword {
 				_, _ = p.spendTicket(r.Context(), q.Account, p.newBrowserTicket(w, r, q)) // otherwise it expires, and only this browser has it
 			}
-			p.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has cancelled, or has no second factor that works"})
+			p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has cancelled, or has no second factor that works"})
 		},
 	}
-	p.stepCallbacks[notAdmittedStep] = stepCallbacks{
+	p.secondFactor.stepCallbacks[notAdmittedStep] = stepCallbacks{
 		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) {
-			p.returnErrorToClient(w, r, requestOfStep(s), errNotAdmitted)
+			p.requests.returnErrorToClient(w, r, requestOfStep(s), errNotAdmitted)
 		},
 	}
-	p.stepCallbacks[badRequestStep] = stepCallbacks{
+	p.secondFactor.stepCallbacks[badRequestStep] = stepCallbacks{
 		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) {
-			p.returnErrorToClient(w, r, requestOfStep(s), oidc.Invalid("the request was refused, has expired, or was used before"))
+			p.requests.returnErrorToClient(w, r, requestOfStep(s), oidc.Invalid("the request was refused, has expired, or was used before"))
 		},
-	}
-	if p.OIDC.HasOrdinaryClients() {
-		p.addSSORoutes()
 	}
 }
 
-func (p *Portal) handleAuthorize(w http.ResponseWriter, r *http.Request) {
+func (p *promptFlow) handleAuthorize(w http.ResponseWriter, r *http.Request) {
 	var q *oidc.Request
 	err := parseOIDCForm(w, r)
 	opened := p.findOpeningTime(r)
@@ -84,26 +98,26 @@ func (p *Portal) handleAuthorize(w http.ResponseWriter, r *http.Request) {
 	case err == nil:
 		p.beginPrompt(w, r, *q, opened)
 	case q != nil:
-		p.returnErrorToClient(w, r, *q, err)
+		p.requests.returnErrorToClient(w, r, *q, err)
 	default:
 		p.Log.Warn("an OpenID request is refused", "reason", err, "address", clientAddress(r))
-		p.refuseRequest(w, r, p.OIDC.FindWayBack(r.Form), httpStatusOf(err), notePage("note.bad-request", "reason", err.Description))
+		p.requests.refuseRequest(w, r, p.OIDC.FindWayBack(r.Form), httpStatusOf(err), notePage("note.bad-request", "reason", err.Description))
 	}
 }
 
 // refuseRequest says why a request opens no prompt. Unless q is nil, the person can take an error back to its client.
-func (p *Portal) refuseRequest(w http.ResponseWriter, r *http.Request, q *oidc.Request, status int, n messagePage) {
+func (p *oidcRequests) refuseRequest(w http.ResponseWriter, r *http.Request, q *oidc.Request, status int, n messagePage) {
 	if q == nil {
 		p.showMessage(w, r, status, n)
 		return
 	}
 	refused := newPromptStep(*q)
 	refused.For = badRequestStep
-	p.refuseStep(w, r, refused, status, n)
+	p.secondFactor.refuseStep(w, r, refused, status, n)
 }
 
 // refuseExpiredRequest is for a sealed request that no longer opens.
-func (p *Portal) refuseExpiredRequest(w http.ResponseWriter, r *http.Request, purpose, sealed string) {
+func (p *oidcRequests) refuseExpiredRequest(w http.ResponseWriter, r *http.Request, purpose, sealed string) {
 	q := &oidc.Request{}
 	if !p.guard.UnsealAt(time.Now().Add(-wayBackLife), purpose, sealed, q) {
 		q = nil
@@ -112,7 +126,7 @@ func (p *Portal) refuseExpiredRequest(w http.ResponseWriter, r *http.Request, pu
 }
 
 // isPushedRequest leaves an ordinary client's foreign request_uri to the provider, which sends the error back.
-func (p *Portal) isPushedRequest(form url.Values) bool {
+func (p *promptFlow) isPushedRequest(form url.Values) bool {
 	if c := p.OIDC.FindClient(form.Get("client_id")); c != nil && c.AskPassword {
 		return strings.HasPrefix(form.Get("request_uri"), pushedPrefix)
 	}
@@ -120,32 +134,32 @@ func (p *Portal) isPushedRequest(form url.Values) bool {
 }
 
 // reloadPromptWithCookies has the browser send the request again, from a page of ours.
-func (p *Portal) reloadPromptWithCookies(w http.ResponseWriter, r *http.Request, q oidc.Request) {
+func (p *oidcRequests) reloadPromptWithCookies(w http.ResponseWriter, r *http.Request, q oidc.Request) {
 	p.renderPage(w, r, view{
 		Page: "onward", Title: "onward.title.wait", Back: q.Origin(), Flow: p.seal("prompt", q.OpenUntil(), q), Data: onwardPage{To: promptPath},
 	})
 }
 
-func (p *Portal) promptFromSealedRequest(w http.ResponseWriter, r *http.Request, purpose, sealed string) {
+func (p *promptFlow) promptFromSealedRequest(w http.ResponseWriter, r *http.Request, purpose, sealed string) {
 	var q oidc.Request
 	opened := p.findOpeningTime(r)
 	if !p.guard.UnsealAt(opened, purpose, sealed, &q) {
-		p.refuseExpiredRequest(w, r, purpose, sealed)
+		p.requests.refuseExpiredRequest(w, r, purpose, sealed)
 		return
 	}
 	p.beginPrompt(w, r, q, opened)
 }
 
 // beginPrompt reserves the request's proof for this browser, which can load the page again, and asks for the second factor.
-func (p *Portal) beginPrompt(w http.ResponseWriter, r *http.Request, q oidc.Request, opened time.Time) {
+func (p *promptFlow) beginPrompt(w http.ResponseWriter, r *http.Request, q oidc.Request, opened time.Time) {
 	p.followUILocales(w, r, q.UILocales)
 	if q.AskPassword {
-		p.beginSSO(w, r, q)
+		p.singleSignOn.beginSSO(w, r, q)
 		return
 	}
 	// The browser must have its cookie first. Otherwise, a double click would reserve the proof for a cookie that never arrives.
 	if p.readCookie(r, guard.BrowserCookie) == "" {
-		p.reloadPromptWithCookies(w, r, q)
+		p.requests.reloadPromptWithCookies(w, r, q)
 		return
 	}
 	var person directory.Person
@@ -157,10 +171,10 @@ func (p *Portal) beginPrompt(w http.ResponseWriter, r *http.Request, q oidc.Requ
 		}
 		if refusal := directory.RefusalOf(err); refusal != "" {
 			p.Log.Warn("an OpenID request names nobody who may sign in", "client", q.Client, "name", q.Account, "reason", err)
-			p.refuseStep(w, r, newPromptStep(q), http.StatusForbidden, explainRefusedName(refusal))
+			p.secondFactor.refuseStep(w, r, newPromptStep(q), http.StatusForbidden, explainRefusedName(refusal))
 			return
 		} else if err != nil {
-			p.failStep(w, r, newPromptStep(q), "finding a person's account", err)
+			p.secondFactor.failStep(w, r, newPromptStep(q), "finding a person's account", err)
 			return
 		}
 		person, q.Account = found, account
@@ -168,26 +182,26 @@ func (p *Portal) beginPrompt(w http.ResponseWriter, r *http.Request, q oidc.Requ
 	} else {
 		q.Account = typed.StripDomain(q.Account, p.StripDomains)
 	}
-	if !p.holdRequest(w, r, q) || p.enrolAtPrompt(w, r, q, person) {
+	if !p.holdRequest(w, r, q) || p.enrolment.enrolAtPrompt(w, r, q, person) {
 		return
 	}
-	s := p.newStepOfRequest(q, newPersonRef(person))
+	s := p.requests.newStepOfRequest(q, newPersonRef(person))
 	s.onBegun = func(s step) {
 		p.recordOpening(w, r, opened, s.Until)
-		p.showStep(w, r, s, flash{}, http.StatusOK)
+		p.secondFactor.showStep(w, r, s, flash{}, http.StatusOK)
 	}
-	p.beginStep(w, r, s)
+	p.secondFactor.beginStep(w, r, s)
 }
 
 // holdRequest reserves a request for this browser. Unless ok, it has answered.
-func (p *Portal) holdRequest(w http.ResponseWriter, r *http.Request, q oidc.Request) (ok bool) {
+func (p *promptFlow) holdRequest(w http.ResponseWriter, r *http.Request, q oidc.Request) (ok bool) {
 	hold := p.newBrowserTicket(w, r, q)
 	hold.Keep = true
 	return p.spendTicketOrRefuse(w, r, q, hold)
 }
 
 // newStepOfRequest is the step that asks a person for their second factor.
-func (p *Portal) newStepOfRequest(q oidc.Request, person personRef) step {
+func (p *oidcRequests) newStepOfRequest(q oidc.Request, person personRef) step {
 	s := newPromptStep(q)
 	s.Service, s.Person = p.OIDC.ServiceName(q), person
 	return s
@@ -218,33 +232,33 @@ func requestOfStep(s step) (q oidc.Request) {
 	return q
 }
 
-func (p *Portal) newBrowserTicket(w http.ResponseWriter, r *http.Request, q oidc.Request) wire.Ticket {
+func (p *promptFlow) newBrowserTicket(w http.ResponseWriter, r *http.Request, q oidc.Request) wire.Ticket {
 	holder := fmt.Sprintf("%x", sha256.Sum256([]byte(p.guard.EnsureBrowserID(w, r))))
 	return wire.Ticket{ID: wire.NewSecret(q.Proof), IssuedAt: q.Issued, Holder: wire.NewSecret(holder)}
 }
 
-func (p *Portal) spendTicket(ctx context.Context, account string, t wire.Ticket) (ok bool, _ error) {
+func (p *site) spendTicket(ctx context.Context, account string, t wire.Ticket) (ok bool, _ error) {
 	answer, err := p.Cluster.Verify(ctx, account, wire.Verification{Ticket: &t})
 	return err == nil && answer.Outcome == wire.Done, err
 }
 
 // spendTicketOrRefuse spends the ticket of a request, and shows an error page if that fails.
-func (p *Portal) spendTicketOrRefuse(w http.ResponseWriter, r *http.Request, q oidc.Request, t wire.Ticket) bool {
+func (p *promptFlow) spendTicketOrRefuse(w http.ResponseWriter, r *http.Request, q oidc.Request, t wire.Ticket) bool {
 	ok, err := p.spendTicket(r.Context(), q.Account, t)
 	if err != nil {
-		p.failStep(w, r, newPromptStep(q), "spending an OpenID request", err)
+		p.secondFactor.failStep(w, r, newPromptStep(q), "spending an OpenID request", err)
 	} else if !ok {
-		p.Log.Warn("an OpenID request was used before", "client", q.Client, "account", p.findLogin(r.Context(), q.Account), "address", clientAddress(r))
-		p.refuseRequest(w, r, &q, http.StatusBadRequest, requestUsedPage)
+		p.Log.Warn("an OpenID request was used before", "client", q.Client, "account", p.people.findLogin(r.Context(), q.Account), "address", clientAddress(r))
+		p.requests.refuseRequest(w, r, &q, http.StatusBadRequest, requestUsedPage)
 	}
 	return ok
 }
 
 // completePrompt spends the proof: a browser that has loaded the prompt twice has two sign-ins, and gets one token.
-func (p *Portal) completePrompt(w http.ResponseWriter, r *http.Request, s step, by proof) {
+func (p *promptFlow) completePrompt(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	q, now := requestOfStep(s), time.Now()
 	if q.AskPassword {
-		p.completeSSOStep(w, r, s, by)
+		p.singleSignOn.completeSSOStep(w, r, s, by)
 		return
 	}
 	if !p.spendTicketOrRefuse(w, r, q, p.newBrowserTicket(w, r, q)) {
@@ -253,33 +267,33 @@ func (p *Portal) completePrompt(w http.ResponseWriter, r *http.Request, s step, 
 	g := oidc.Grant{Request: q, Method: by.Method, Entry: by.Entry, At: now}
 	switch {
 	case !q.Allows(by.Method):
-		p.returnErrorToClient(w, r, q, errMethodNotAllowed)
+		p.requests.returnErrorToClient(w, r, q, errMethodNotAllowed)
 	case q.Challenge != "":
 		a, err := p.Cluster.GetAccount(r.Context(), q.Account)
 		if err != nil {
 			p.Log.Error("reading an account", "error", err)
-			p.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster doesn't answer"})
+			p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster doesn't answer"})
 			return
 		}
-		p.issueCode(w, r, authorisationCode{g, newProofRecord(a, by), s.Person})
+		p.requests.issueCode(w, r, authorisationCode{g, newProofRecord(a, by), s.Person})
 	default:
-		if token, err := p.issueIDToken(g, s.Login, nil); err != nil {
-			p.returnErrorToClient(w, r, q, err)
+		if token, err := p.tokens.issueIDToken(g, s.Login, nil); err != nil {
+			p.requests.returnErrorToClient(w, r, q, err)
 		} else {
-			p.returnToClient(w, r, q, url.Values{"id_token": {token}})
+			p.requests.returnToClient(w, r, q, url.Values{"id_token": {token}})
 		}
 	}
 }
 
 // issueCode sends the person back with an authorisation code.
-func (p *Portal) issueCode(w http.ResponseWriter, r *http.Request, g authorisationCode) {
+func (p *oidcRequests) issueCode(w http.ResponseWriter, r *http.Request, g authorisationCode) {
 	q, now := g.Request, time.Now()
 	g.State, g.Proof, g.Issued = "", rand.Text(), now // the code is a ticket of its own
 	code := p.seal("code\x00"+q.Client, now.Add(oidc.CodeLife), g)
 	p.returnToClient(w, r, q, url.Values{"code": {code}, "iss": {p.OIDC.Issuer}})
 }
 
-func (p *Portal) returnErrorToClient(w http.ResponseWriter, r *http.Request, q oidc.Request, err *oidc.Error) {
+func (p *oidcRequests) returnErrorToClient(w http.ResponseWriter, r *http.Request, q oidc.Request, err *oidc.Error) {
 	p.Log.Info("an OpenID request ends with an error", "client", q.Client, "error", err.Code, "reason", err)
 	p.returnToClient(w, r, q, url.Values{"error": {err.Code}, "error_description": {err.Description}, "iss": {p.OIDC.Issuer}})
 }
@@ -293,7 +307,7 @@ type onwardPage struct {
 
 // returnToClient sends the person to the client. A form of ours is never answered with a redirect: browsers would hold all the client's
 // own redirects to that page's form-action.
-func (p *Portal) returnToClient(w http.ResponseWriter, r *http.Request, q oidc.Request, answer url.Values) {
+func (p *oidcRequests) returnToClient(w http.ResponseWriter, r *http.Request, q oidc.Request, answer url.Values) {
 	if q.State != "" {
 		answer.Set("state", q.State)
 	}
@@ -307,7 +321,7 @@ func (p *Portal) returnToClient(w http.ResponseWriter, r *http.Request, q oidc.R
 	}
 }
 
-func (p *Portal) showWayToClient(w http.ResponseWriter, r *http.Request, address string) {
+func (p *oidcRequests) showWayToClient(w http.ResponseWriter, r *http.Request, address string) {
 	w.Header().Set("Refresh", "0; url="+address)
 	p.renderPage(w, r, view{Page: "onward", Title: "onward.title.back", Back: anyOrigin, Data: onwardPage{To: address, Link: true}})
 }

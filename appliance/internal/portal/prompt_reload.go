@@ -27,7 +27,7 @@ func digestRequest(r *http.Request) string {
 	return fmt.Sprintf("%.12x", sha256.Sum256([]byte(r.Form.Encode())))
 }
 
-func (p *Portal) readOpenings(r *http.Request) (list []opening) {
+func (p *promptFlow) readOpenings(r *http.Request) (list []opening) {
 	if !p.unseal(openingsCookie, p.readCookie(r, openingsCookie), &list) {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (p *Portal) readOpenings(r *http.Request) (list []opening) {
 }
 
 // findOpeningTime returns when this browser has opened the prompt with this request, or else the present.
-func (p *Portal) findOpeningTime(r *http.Request) time.Time {
+func (p *promptFlow) findOpeningTime(r *http.Request) time.Time {
 	for _, o := range p.readOpenings(r) {
 		if o.Request == digestRequest(r) {
 			return time.Unix(o.At, 0)
@@ -45,7 +45,7 @@ func (p *Portal) findOpeningTime(r *http.Request) time.Time {
 }
 
 // recordOpening is for a browser that holds the request's ticket. A reload doesn't prolong anything.
-func (p *Portal) recordOpening(w http.ResponseWriter, r *http.Request, at, until time.Time) {
+func (p *promptFlow) recordOpening(w http.ResponseWriter, r *http.Request, at, until time.Time) {
 	list, request := p.readOpenings(r), digestRequest(r)
 	if slices.ContainsFunc(list, func(o opening) bool { return o.Request == request }) {
 		return
@@ -71,7 +71,7 @@ func digestGenerations(a *wire.Account) string {
 
 // reopenPrompt begins a prompt's sign-in again if it has only had to make room for newer ones, as in the oldest of ten tabs. That gives no
 // more than a reload does. Unless it has answered, the step is over.
-func (p *Portal) reopenPrompt(w http.ResponseWriter, r *http.Request, former step) (answered bool) {
+func (p *promptFlow) reopenPrompt(w http.ResponseWriter, r *http.Request, former step) (answered bool) {
 	q := requestOfStep(former)
 	if former.For != "prompt" || q.AskPassword || former.isReopened || former.Generations == "" || time.Now().After(former.Until) {
 		return false
@@ -87,20 +87,20 @@ func (p *Portal) reopenPrompt(w http.ResponseWriter, r *http.Request, former ste
 	if isHeld, _ := p.spendTicket(r.Context(), q.Account, hold); !isHeld {
 		return false
 	}
-	again := p.newStepOfRequest(q, former.Person)
+	again := p.requests.newStepOfRequest(q, former.Person)
 	again.isReopened = true
 	again.onBegun = func(s step) {
 		isCodeOfFormer := former.Devices || former.Channel != ""
 		switch {
 		case !s.begunAt.Before(former.ExpiresAt):
 			_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
-			p.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
+			p.secondFactor.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
 		case r.URL.Path == "/step/code" && !isCodeOfFormer:
-			p.handleCodeForm(w, r, s)
+			p.secondFactor.handleCodeForm(w, r, s)
 		default:
-			p.showStep(w, r, s, infoFlash("step.reopened"), http.StatusOK)
+			p.secondFactor.showStep(w, r, s, infoFlash("step.reopened"), http.StatusOK)
 		}
 	}
-	p.beginStep(w, r, again)
+	p.secondFactor.beginStep(w, r, again)
 	return true
 }

@@ -11,6 +11,16 @@ import (
 	"strongroom.internal/appliance/internal/letters"
 )
 
+// protection serves the pages that turn two-factor protection on and off.
+type protection struct {
+	*site
+	people       *people
+	sessions     *sessions
+	phoneNumbers *phoneNumbers
+
+	WebhookSecret wire.Secret
+}
+
 // protectionStage is what "my account" says about two-factor protection. Empty: nothing.
 type protectionStage string
 
@@ -23,14 +33,14 @@ const (
 	protectionIsReady     protectionStage = "ready"
 )
 
-func (p *Portal) addProtectionRoutes() {
+func (p *protection) addProtectionRoutes() {
 	p.addLinkRoutes(letters.ProtectionOffPage, p.turnProtectionOff, func(*http.Request) view {
 		return view{Page: "protection-off", Title: "protection-off.title"}
 	})
 	p.handleForm("/first-phone", p.handleFirstPhoneForm)
 }
 
-func (p *Portal) findProtectionStage(r *http.Request, a *wire.Account, offers wire.Offers) protectionStage {
+func (p *protection) findProtectionStage(r *http.Request, a *wire.Account, offers wire.Offers) protectionStage {
 	switch mode := a.Protection.Mode; {
 	case mode == wire.ProtectionTwoFactor:
 		return protectionIsOn
@@ -49,7 +59,7 @@ func (p *Portal) findProtectionStage(r *http.Request, a *wire.Account, offers wi
 }
 
 // isClassExcluded is false if the cluster doesn't answer. Then the form reports what is wrong.
-func (p *Portal) isClassExcluded(r *http.Request, a *wire.Account) bool {
+func (p *protection) isClassExcluded(r *http.Request, a *wire.Account) bool {
 	if a.Class == "" {
 		return false
 	}
@@ -72,7 +82,7 @@ func isWorkingDevice(k wire.Credential) bool {
 }
 
 // showProtectionIsOn shows the link that turns protection off only if the portal doesn't mail it.
-func (p *Portal) showProtectionIsOn(w http.ResponseWriter, r *http.Request, account string, issued *wire.Issued) {
+func (p *protection) showProtectionIsOn(w http.ResponseWriter, r *http.Request, account string, issued *wire.Issued) {
 	data := map[string]any{"SignedIn": true}
 	if issued != nil && !issued.LinkToken.IsZero() {
 		data["UndoEndsAt"] = issued.ExpiresAt
@@ -84,9 +94,9 @@ func (p *Portal) showProtectionIsOn(w http.ResponseWriter, r *http.Request, acco
 }
 
 // turnProtectionOff gives all refusals one page, so that they tell nothing about the name.
-func (p *Portal) turnProtectionOff(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
+func (p *protection) turnProtectionOff(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
 	var answer *wire.Answer
-	_, err := p.checkOwnerByName(r.Context(), l.Account, personRef{})
+	_, err := p.people.checkOwnerByName(r.Context(), l.Account, personRef{})
 	if err == nil {
 		answer, err = p.Cluster.PutProtection(web.Once(r), l.Account, wire.ProtectionChange{Mode: wire.ProtectionOff, LinkToken: l.Token})
 	}
@@ -97,7 +107,7 @@ func (p *Portal) turnProtectionOff(w http.ResponseWriter, r *http.Request, l let
 	case err != nil:
 		p.showCallError(w, r, "turning protection off", err)
 	default:
-		p.Log.Info("protection turned off", "account", p.findLogin(r.Context(), l.Account), "entry", answer.Entry, "address", clientAddress(r))
+		p.Log.Info("protection turned off", "account", p.people.findLogin(r.Context(), l.Account), "entry", answer.Entry, "address", clientAddress(r))
 		p.showMessage(w, r, http.StatusOK, notePage("note.protection-off"))
 	}
 	return false

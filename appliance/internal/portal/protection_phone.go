@@ -24,7 +24,7 @@ const firstPhoneLifetime = 20 * time.Minute
 var firstPhoneLatePage = notePage("note.first-phone-late")
 
 // offerFirstPhone returns the sealed flow that asks for a phone; empty if the account needs none.
-func (p *Portal) offerFirstPhone(w http.ResponseWriter, r *http.Request, a *wire.Account, by proof) string {
+func (p *protection) offerFirstPhone(w http.ResponseWriter, r *http.Request, a *wire.Account, by proof) string {
 	if a.Protection.Mode != wire.ProtectionPending {
 		return ""
 	}
@@ -35,14 +35,14 @@ func (p *Portal) offerFirstPhone(w http.ResponseWriter, r *http.Request, a *wire
 	return p.seal(p.bindToBrowser(w, r, "first phone"), f.Until, f)
 }
 
-func (p *Portal) handleFirstPhoneForm(w http.ResponseWriter, r *http.Request) {
+func (p *protection) handleFirstPhoneForm(w http.ResponseWriter, r *http.Request) {
 	var f firstPhone
 	if !p.unseal(p.bindToBrowser(w, r, "first phone"), r.PostForm.Get("flow"), &f) {
 		p.showMessage(w, r, http.StatusBadRequest, firstPhoneLatePage)
 		return
 	}
-	p.forgetIssuedCodes(w)
-	if _, ok := p.requireOwner(w, r, f.Account, personRef{}); !ok {
+	p.sessions.forgetIssuedCodes(w)
+	if _, ok := p.people.requireOwner(w, r, f.Account, personRef{}); !ok {
 		return
 	}
 	a, err := p.Cluster.GetAccount(r.Context(), f.Account)
@@ -62,15 +62,15 @@ func (p *Portal) handleFirstPhoneForm(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (p *Portal) showFirstPhone(w http.ResponseWriter, r *http.Request, f firstPhone, said flash) {
+func (p *protection) showFirstPhone(w http.ResponseWriter, r *http.Request, f firstPhone, said flash) {
 	p.renderPage(w, r, view{
 		Page: "first-phone", Title: "first-phone.title", Said: said, Flow: p.seal(p.bindToBrowser(w, r, "first phone"), f.Until, f),
 		Data: map[string]any{"Sent": f.Phone != "", "Number": r.PostForm.Get("number")},
 	})
 }
 
-func (p *Portal) addFirstPhone(w http.ResponseWriter, r *http.Request, f firstPhone) {
-	if problem := p.findPhoneProblem(r.PostForm.Get("number")); problem != "" {
+func (p *protection) addFirstPhone(w http.ResponseWriter, r *http.Request, f firstPhone) {
+	if problem := p.phoneNumbers.findPhoneProblem(r.PostForm.Get("number")); problem != "" {
 		p.showFirstPhone(w, r, f, errorFlash(problem))
 		return
 	}
@@ -87,7 +87,7 @@ func (p *Portal) addFirstPhone(w http.ResponseWriter, r *http.Request, f firstPh
 	p.showFirstPhoneFailure(w, r, f, answer, err)
 }
 
-func (p *Portal) confirmFirstPhone(w http.ResponseWriter, r *http.Request, f firstPhone) {
+func (p *protection) confirmFirstPhone(w http.ResponseWriter, r *http.Request, f firstPhone) {
 	code := wire.Confirmation{Code: wire.NewSecret(r.PostForm.Get("code"))}
 	answer, err := p.Cluster.ConfirmCredential(client.WithStepUp(web.Once(r), f.SignIn), f.Account, f.Phone, code)
 	if err == nil && answer.Outcome == wire.Done {
@@ -97,12 +97,12 @@ func (p *Portal) confirmFirstPhone(w http.ResponseWriter, r *http.Request, f fir
 	p.showFirstPhoneFailure(w, r, f, answer, err)
 }
 
-func (p *Portal) showFirstPhoneFailure(w http.ResponseWriter, r *http.Request, f firstPhone, answer *wire.Answer, err error) {
+func (p *protection) showFirstPhoneFailure(w http.ResponseWriter, r *http.Request, f firstPhone, answer *wire.Answer, err error) {
 	switch {
 	case problemName(err) == "step-up":
 		p.showMessage(w, r, http.StatusBadRequest, firstPhoneLatePage)
 	case err != nil && r.PostForm.Has("number"):
-		p.showFirstPhone(w, r, f, p.explainPhoneRefusal(err))
+		p.showFirstPhone(w, r, f, p.phoneNumbers.explainPhoneRefusal(err))
 	case err != nil:
 		said, _ := p.logAndExplainError("adding a first phone", err)
 		p.showFirstPhone(w, r, f, said)

@@ -12,11 +12,19 @@ import (
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
+// tokenEndpoints serves the OpenID endpoints that clients call without a browser, and issues their tokens.
+type tokenEndpoints struct {
+	*site
+	ssoSessions *ssoSessions
+
+	OIDC *oidc.Provider
+}
+
 // pushedPrefix is followed by the sealed request.
 const pushedPrefix = "urn:ietf:params:oauth:request_uri:"
 
 // addProviderRoutes adds the endpoints of OpenID Connect that programs call.
-func (p *Portal) addProviderRoutes() {
+func (p *tokenEndpoints) addProviderRoutes() {
 	p.mux.HandleFunc("GET "+oidc.DiscoveryPath, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, p.OIDC.Discovery()) })
 	p.mux.HandleFunc("GET "+oidc.KeysPath, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, http.StatusOK, p.OIDC.Keys.Set(time.Now())) })
 	p.addBackChannelRoute(oidc.PushPath, http.StatusCreated, p.handlePushedRequest)
@@ -24,7 +32,7 @@ func (p *Portal) addProviderRoutes() {
 }
 
 // addBackChannelRoute adds an endpoint that needs a client's secret.
-func (p *Portal) addBackChannelRoute(path string, status int, next func(*http.Request, *oidc.Client) (map[string]any, *oidc.Error)) {
+func (p *tokenEndpoints) addBackChannelRoute(path string, status int, next func(*http.Request, *oidc.Client) (map[string]any, *oidc.Error)) {
 	p.mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		var c *oidc.Client
 		var answer map[string]any
@@ -49,7 +57,7 @@ func (p *Portal) addBackChannelRoute(path string, status int, next func(*http.Re
 	})
 }
 
-func (p *Portal) handlePushedRequest(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Error) {
+func (p *tokenEndpoints) handlePushedRequest(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Error) {
 	q, err := p.OIDC.Push(r.Context(), c, r.PostForm, time.Now())
 	if err != nil {
 		return nil, err
@@ -67,7 +75,7 @@ type authorisationCode struct {
 
 // exchangeCodeForToken spends the code only for a request that is right. It looks at the account afterwards: a deletion forgets
 // which codes were spent.
-func (p *Portal) exchangeCodeForToken(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Error) {
+func (p *tokenEndpoints) exchangeCodeForToken(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Error) {
 	if r.PostForm.Get("grant_type") != "authorization_code" {
 		return nil, &oidc.Error{Code: "unsupported_grant_type", Description: "grant_type must be authorization_code"}
 	}
@@ -98,11 +106,11 @@ func (p *Portal) exchangeCodeForToken(r *http.Request, c *oidc.Client) (map[stri
 }
 
 // checkGrant says why a code or an access token counts no more. The client is nil if it has lost its table.
-func (p *Portal) checkGrant(ctx context.Context, c *oidc.Client, g authorisationCode) (directory.Person, *oidc.Error) {
+func (p *tokenEndpoints) checkGrant(ctx context.Context, c *oidc.Client, g authorisationCode) (directory.Person, *oidc.Error) {
 	if c == nil || c.AskPassword != g.AskPassword {
 		return directory.Person{}, &oidc.Error{Code: oidc.InvalidGrant, Description: "the client's settings have changed since the sign-in"}
 	}
-	person, err := p.checkSignIn(ctx, g)
+	person, err := p.ssoSessions.checkSignIn(ctx, g)
 	switch {
 	case err == errSignInEnded:
 		return person, &oidc.Error{
@@ -117,7 +125,7 @@ func (p *Portal) checkGrant(ctx context.Context, c *oidc.Client, g authorisation
 	return person, nil
 }
 
-func (p *Portal) issueIDToken(g oidc.Grant, login string, profile map[string]any) (string, *oidc.Error) {
+func (p *tokenEndpoints) issueIDToken(g oidc.Grant, login string, profile map[string]any) (string, *oidc.Error) {
 	token, err := p.OIDC.IDToken(g, profile, time.Now())
 	if err != nil {
 		p.Log.Error("signing an ID token", "error", err)

@@ -14,6 +14,17 @@ import (
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 )
 
+// recoveryFlow serves the pages and the app's calls with which a person recovers their account.
+type recoveryFlow struct {
+	*site
+	people *people
+
+	Directory    *directory.Directory
+	StripDomains []string
+
+	app *deviceapp.App
+}
+
 // recoveryPass belongs to the person who has started a recovery. The cluster lets any front-end finish one that is ready. Without the
 // pass, somebody else who knows the password could wait for the owner's recovery, and finish it first.
 type recoveryPass struct {
@@ -45,7 +56,7 @@ var recoveryOverPages = map[string]messagePage{
 	wire.RecoveryExpired:   notePage("note.recovery-expired"),
 }
 
-func (p *Portal) addRecoveryRoutes() {
+func (p *recoveryFlow) addRecoveryRoutes() {
 	p.mux.HandleFunc("GET "+recoveryPath, p.showRecoveryPage)
 	p.handleForm(recoveryPath, p.followRecoveryLink)
 	p.handleForm("/recovery/start", p.startRecovery)
@@ -55,12 +66,12 @@ func (p *Portal) addRecoveryRoutes() {
 }
 
 // offersRecovery reports whether a recovery can be started and finished here. It ends with a new web app.
-func (p *Portal) offersRecovery(policy tenantPolicy) bool {
+func (p *recoveryFlow) offersRecovery(policy tenantPolicy) bool {
 	return p.Directory != nil && policy.Offers.Recovery && policy.Offers.WebDevices
 }
 
 // requireRecoveryOffer shows why, if there are no recoveries.
-func (p *Portal) requireRecoveryOffer(w http.ResponseWriter, r *http.Request) bool {
+func (p *recoveryFlow) requireRecoveryOffer(w http.ResponseWriter, r *http.Request) bool {
 	policy, err := p.fetchTenantPolicy(r)
 	if err != nil {
 		p.showCallError(w, r, "reading the policy", err)
@@ -70,7 +81,7 @@ func (p *Portal) requireRecoveryOffer(w http.ResponseWriter, r *http.Request) bo
 	return err == nil && p.offersRecovery(policy)
 }
 
-func (p *Portal) showRecoveryPage(w http.ResponseWriter, r *http.Request) {
+func (p *recoveryFlow) showRecoveryPage(w http.ResponseWriter, r *http.Request) {
 	var pass recoveryPass
 	switch {
 	case !p.requireRecoveryOffer(w, r):
@@ -81,12 +92,12 @@ func (p *Portal) showRecoveryPage(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (p *Portal) showRecoveryStart(w http.ResponseWriter, r *http.Request, said flash, status int) {
+func (p *recoveryFlow) showRecoveryStart(w http.ResponseWriter, r *http.Request, said flash, status int) {
 	p.renderPage(w, r, view{Page: "recovery-start", Title: "recovery-start.title", Status: status, Said: said, Data: r.PostForm.Get("user")})
 }
 
 // startRecovery needs the password. So a name alone rings no phone, and doesn't tell whether it exists.
-func (p *Portal) startRecovery(w http.ResponseWriter, r *http.Request) {
+func (p *recoveryFlow) startRecovery(w http.ResponseWriter, r *http.Request) {
 	if !p.requireRecoveryOffer(w, r) {
 		return
 	}
@@ -117,8 +128,8 @@ func (p *Portal) startRecovery(w http.ResponseWriter, r *http.Request) {
 }
 
 // findAccountToRecover checks the password, and returns the person's account if a recovery can help them.
-func (p *Portal) findAccountToRecover(w http.ResponseWriter, r *http.Request, name string, password wire.Secret) (_ *wire.Account, refusal flash) {
-	person, refusal, _ := p.checkPassword(w, r, name, password)
+func (p *recoveryFlow) findAccountToRecover(w http.ResponseWriter, r *http.Request, name string, password wire.Secret) (_ *wire.Account, refusal flash) {
+	person, refusal, _ := p.people.checkPassword(w, r, name, password)
 	if refusal.Bad {
 		return nil, refusal
 	}
@@ -144,18 +155,18 @@ func (p *Portal) findAccountToRecover(w http.ResponseWriter, r *http.Request, na
 	return a, flash{}
 }
 
-func (p *Portal) sealRecoveryPass(pass recoveryPass) string {
+func (p *recoveryFlow) sealRecoveryPass(pass recoveryPass) string {
 	return p.seal(forFollowing, time.Now().Add(recoveryPassLifetime), pass)
 }
 
 // unsealRecoveryLink reads a link that may have been broken into lines.
-func (p *Portal) unsealRecoveryLink(link string) (pass recoveryPass, ok bool) {
+func (p *recoveryFlow) unsealRecoveryLink(link string) (pass recoveryPass, ok bool) {
 	_, sealed, _ := strings.Cut(strings.Trim(strings.Join(strings.Fields(link), ""), `<>()[]"'.,;`), "token=")
 	ok = p.unseal(forFollowing, sealed, &pass)
 	return pass, ok
 }
 
-func (p *Portal) followRecoveryLink(w http.ResponseWriter, r *http.Request) {
+func (p *recoveryFlow) followRecoveryLink(w http.ResponseWriter, r *http.Request) {
 	pass, ok := p.unsealRecoveryLink(r.PostForm.Get("link"))
 	if !ok {
 		p.showMessage(w, r, http.StatusForbidden, recoveryLinkPage)
@@ -166,22 +177,22 @@ func (p *Portal) followRecoveryLink(w http.ResponseWriter, r *http.Request) {
 }
 
 // requireRecoveryPass takes a pass for following in the place of any other.
-func (p *Portal) requireRecoveryPass(purpose string, next func(http.ResponseWriter, *http.Request, recoveryPass)) http.HandlerFunc {
+func (p *recoveryFlow) requireRecoveryPass(purpose string, next func(http.ResponseWriter, *http.Request, recoveryPass)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var pass recoveryPass
 		if sealed := r.PostForm.Get("flow"); !p.unseal(forFollowing, sealed, &pass) && !p.unseal(purpose, sealed, &pass) {
 			p.showMessage(w, r, http.StatusBadRequest, recoveryLinkPage)
 			return
 		}
-		if _, ok := p.requireOwner(w, r, pass.Account, personRef{}); ok {
+		if _, ok := p.people.requireOwner(w, r, pass.Account, personRef{}); ok {
 			next(w, r, pass)
 		}
 	}
 }
 
 // showRecovery shows where a recovery stands. Only call it with a pass for following: the page has one.
-func (p *Portal) showRecovery(w http.ResponseWriter, r *http.Request, pass recoveryPass, said flash) {
-	if _, ok := p.requireOwner(w, r, pass.Account, personRef{}); !ok {
+func (p *recoveryFlow) showRecovery(w http.ResponseWriter, r *http.Request, pass recoveryPass, said flash) {
+	if _, ok := p.people.requireOwner(w, r, pass.Account, personRef{}); !ok {
 		return
 	}
 	recovery, err := p.readAndVouchForRecovery(r, pass)
@@ -218,7 +229,7 @@ func (p *Portal) showRecovery(w http.ResponseWriter, r *http.Request, pass recov
 }
 
 // readAndVouchForRecovery gives the password as evidence if that is still missing. The pass says that it was checked.
-func (p *Portal) readAndVouchForRecovery(r *http.Request, pass recoveryPass) (*wire.Recovery, error) {
+func (p *recoveryFlow) readAndVouchForRecovery(r *http.Request, pass recoveryPass) (*wire.Recovery, error) {
 	const evidence = "password"
 	recovery, err := p.Cluster.GetRecovery(r.Context(), pass.Account, pass.Recovery)
 	if err != nil {
@@ -234,25 +245,25 @@ func (p *Portal) readAndVouchForRecovery(r *http.Request, pass recoveryPass) (*w
 	return answer.Recovery, nil
 }
 
-func (p *Portal) showRecoveryIsOver(w http.ResponseWriter, r *http.Request, page messagePage) {
+func (p *recoveryFlow) showRecoveryIsOver(w http.ResponseWriter, r *http.Request, page messagePage) {
 	p.setCookie(w, recoveryCookie, "", 0)
 	p.showMessage(w, r, http.StatusOK, page)
 }
 
-func (p *Portal) sendRecoveryCode(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
+func (p *recoveryFlow) sendRecoveryCode(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
 	q := wire.CodeRequest{Recovery: pass.Recovery, Phone: r.PostForm.Get("phone"), Channel: r.PostForm.Get("channel")}
 	q.Language = p.languageOfCode(r)
 	answer, err := p.Cluster.SendCode(web.Once(r), pass.Account, q)
 	p.showRecovery(w, r, pass, p.explainRecoveryAnswer(answer, err, codeSentText))
 }
 
-func (p *Portal) confirmRecoveryByCode(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
+func (p *recoveryFlow) confirmRecoveryByCode(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
 	q := wire.Decision{Decision: wire.Confirm, Code: wire.NewSecret(r.PostForm.Get("code"))}
 	answer, err := p.Cluster.DecideRecovery(web.Once(r), pass.Account, pass.Recovery, q)
 	p.showRecovery(w, r, pass, p.explainRecoveryAnswer(answer, err, "recovery.shortened"))
 }
 
-func (p *Portal) explainRecoveryAnswer(answer *wire.Answer, err error, success string) flash {
+func (p *recoveryFlow) explainRecoveryAnswer(answer *wire.Answer, err error, success string) flash {
 	switch {
 	case err != nil:
 		said, _ := p.logAndExplainError("giving evidence for a recovery", err)
@@ -265,7 +276,7 @@ func (p *Portal) explainRecoveryAnswer(answer *wire.Answer, err error, success s
 	return explainRefusal(answer)
 }
 
-func (p *Portal) withdrawRecovery(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
+func (p *recoveryFlow) withdrawRecovery(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
 	err := p.Cluster.WithdrawRecovery(web.Once(r), pass.Account, pass.Recovery)
 	switch name := problemName(err); {
 	case name == "ended" || name == "not-found":
@@ -273,7 +284,7 @@ func (p *Portal) withdrawRecovery(w http.ResponseWriter, r *http.Request, pass r
 	case err != nil:
 		p.showCallError(w, r, "withdrawing a recovery", err)
 	default:
-		p.Log.Info("recovery withdrawn", "account", p.findLogin(r.Context(), pass.Account), "address", clientAddress(r))
+		p.Log.Info("recovery withdrawn", "account", p.people.findLogin(r.Context(), pass.Account), "address", clientAddress(r))
 		p.showRecoveryIsOver(w, r, recoveryOverPages[wire.RecoveryWithdrawn])
 	}
 }

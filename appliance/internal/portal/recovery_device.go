@@ -17,7 +17,7 @@ var (
 )
 
 // addRecoveryCalls adds what the app does about a recovery: an old device decides it, and a new one finishes it.
-func (p *Portal) addRecoveryCalls() {
+func (p *recoveryFlow) addRecoveryCalls() {
 	deviceapp.HandleSigned(p.app, "decide-recovery", p.carryRecoveryDecision)
 	deviceapp.Handle(p.app, "check-recovery", p.checkRecovery)
 	deviceapp.Handle(p.app, "finish-recovery", p.finishRecovery)
@@ -31,7 +31,7 @@ type recoveryDecisionCall struct {
 	Signature []byte `json:"signature"`
 }
 
-func (p *Portal) carryRecoveryDecision(ctx context.Context, call deviceapp.DeviceCall, q *recoveryDecisionCall) (any, error) {
+func (p *recoveryFlow) carryRecoveryDecision(ctx context.Context, call deviceapp.DeviceCall, q *recoveryDecisionCall) (any, error) {
 	if running := call.Account.Recovery; running == nil || running.ID != q.Recovery {
 		return nil, errRecoveryOver
 	}
@@ -55,12 +55,12 @@ type recoveryProof struct {
 }
 
 // checkRecovery tells the app whether it could finish a recovery, and for whom.
-func (p *Portal) checkRecovery(ctx context.Context, call deviceapp.Call, proof *recoveryProof) (any, error) {
+func (p *recoveryFlow) checkRecovery(ctx context.Context, call deviceapp.Call, proof *recoveryProof) (any, error) {
 	pass, err := p.openReadyRecovery(call.Writer, call.Request.WithContext(ctx), *proof)
 	return map[string]string{"login": pass.Name}, err
 }
 
-func (p *Portal) openReadyRecovery(w http.ResponseWriter, r *http.Request, proof recoveryProof) (recoveryPass, error) {
+func (p *recoveryFlow) openReadyRecovery(w http.ResponseWriter, r *http.Request, proof recoveryProof) (recoveryPass, error) {
 	pass, ok := p.unsealRecoveryLink(proof.Link)
 	if !ok || p.Directory == nil {
 		return pass, errRecoveryLink
@@ -87,7 +87,7 @@ func (p *Portal) openReadyRecovery(w http.ResponseWriter, r *http.Request, proof
 
 // followRename returns the name with which the password is checked again. A person can be renamed during the wait. After a failure it
 // is the name that they typed, and the check of the password says what is wrong.
-func (p *Portal) followRename(ctx context.Context, pass recoveryPass) string {
+func (p *recoveryFlow) followRename(ctx context.Context, pass recoveryPass) string {
 	a, err := p.Cluster.GetAccount(ctx, pass.Account)
 	if err != nil || a.Person == nil {
 		return pass.Name
@@ -104,7 +104,7 @@ type finishRecoveryCall struct {
 	Device deviceapp.NewDevice `json:"device"`
 }
 
-func (p *Portal) finishRecovery(ctx context.Context, call deviceapp.Call, q *finishRecoveryCall) (any, error) {
+func (p *recoveryFlow) finishRecovery(ctx context.Context, call deviceapp.Call, q *finishRecoveryCall) (any, error) {
 	pass, err := p.openReadyRecovery(call.Writer, call.Request.WithContext(ctx), q.recoveryProof)
 	if err != nil {
 		return nil, err
@@ -123,13 +123,13 @@ func (p *Portal) finishRecovery(ctx context.Context, call deviceapp.Call, q *fin
 	if err != nil {
 		return nil, err
 	}
-	p.Log.Info("recovery completed", "account", p.findLogin(ctx, pass.Account), "entry", answer.Entry, "address", clientAddress(call.Request))
+	p.Log.Info("recovery completed", "account", p.people.findLogin(ctx, pass.Account), "entry", answer.Entry, "address", clientAddress(call.Request))
 	p.setCookie(call.Writer, recoveryCookie, "", 0)
 	return p.app.CompleteEnrolment(ctx, call, answer.Issued.Binding), nil
 }
 
 // explainToApp is a refusal that the app shows as it is.
-func (p *Portal) explainToApp(r *http.Request, said flash) error {
+func (p *site) explainToApp(r *http.Request, said flash) error {
 	return &deviceapp.Refusal{Name: "explained", Values: map[string]string{"text": p.languageOf(r).Say(said.Sentences...)}}
 }
 

@@ -17,21 +17,21 @@ func newGuard(c Config, isHTTPS bool) *guard.Guard {
 
 // Short names for what nearly every page asks of the guard.
 
-func (p *Portal) seal(purpose string, until time.Time, value any) string {
+func (p *site) seal(purpose string, until time.Time, value any) string {
 	return p.guard.Seal(purpose, until, value)
 }
 
-func (p *Portal) unseal(purpose, text string, value any) bool {
+func (p *site) unseal(purpose, text string, value any) bool {
 	return p.guard.Unseal(purpose, text, value)
 }
 
-func (p *Portal) readCookie(r *http.Request, name string) string { return p.guard.ReadCookie(r, name) }
+func (p *site) readCookie(r *http.Request, name string) string { return p.guard.ReadCookie(r, name) }
 
-func (p *Portal) setCookie(w http.ResponseWriter, name, value string, life time.Duration) *http.Cookie {
+func (p *site) setCookie(w http.ResponseWriter, name, value string, life time.Duration) *http.Cookie {
 	return p.guard.SetCookie(w, name, value, life)
 }
 
-func (p *Portal) bindToBrowser(w http.ResponseWriter, r *http.Request, purpose string) string {
+func (p *site) bindToBrowser(w http.ResponseWriter, r *http.Request, purpose string) string {
 	return p.guard.BindToBrowser(w, r, purpose)
 }
 

@@ -8,8 +8,22 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/portal/oidc"
 	"strongroom.internal/appliance/internal/texts"
 )
+
+// sessions keeps a browser's session on "my account", and leads a browser without one to where it can go on.
+type sessions struct {
+	*site
+	people  *people
+	detours *detours
+
+	Directory *directory.Directory
+	OIDC      *oidc.Provider
+
+	// A callback into a flow that is built later.
+	resumePrompt http.HandlerFunc
+}
 
 // session is a person on "my account". It is sealed into a cookie, and compared with the account and the directory on each request.
 type session struct {
@@ -27,32 +41,31 @@ const (
 	flashCookie     = "said" // has the message for the page after a redirect
 )
 
-func (p *Portal) addSessionRoutes() {
-	p.stepCallbacks["account"] = stepCallbacks{
+func (p *myAccount) addSessionRoutes() {
+	p.secondFactor.stepCallbacks["account"] = stepCallbacks{
 		onProved:    p.openSession,
-		onCancelled: func(w http.ResponseWriter, r *http.Request, _ step) { p.leaveToStart(w, r) },
+		onCancelled: func(w http.ResponseWriter, r *http.Request, _ step) { p.sessions.leaveToStart(w, r) },
 	}
 	if p.Directory != nil {
-		p.addRenewalRoutes()
 		p.handleForm("/{$}", p.handlePasswordForm)
 	}
-	p.mux.HandleFunc("GET /{$}", p.requireSession(p.showAccountOrAddDevice))
-	p.handleForm("/change", p.requireSession(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
+	p.mux.HandleFunc("GET /{$}", p.sessions.requireSession(p.showAccountOrAddDevice))
+	p.handleForm("/change", p.sessions.requireSession(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
 		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: r.PostForm})
 	}))
 	p.handleForm("/sign-out", func(w http.ResponseWriter, r *http.Request) {
-		if p.endSessions(w, r) {
+		if p.logout.endSessions(w, r) {
 			p.redirectHome(w, r, infoFlash("session.signed-out"))
 		}
 	})
 }
 
-func (p *Portal) readSession(w http.ResponseWriter, r *http.Request) (s session, ok bool) {
+func (p *sessions) readSession(w http.ResponseWriter, r *http.Request) (s session, ok bool) {
 	ok = p.unseal(p.bindToBrowser(w, r, sessionCookie), p.readCookie(r, sessionCookie), &s)
 	return s, ok
 }
 
-func (p *Portal) setSessionCookie(w http.ResponseWriter, r *http.Request, s session) {
+func (p *sessions) setSessionCookie(w http.ResponseWriter, r *http.Request, s session) {
 	p.setCookie(w, sessionCookie, p.seal(p.bindToBrowser(w, r, sessionCookie), s.Until, s), 0)
 }
 
@@ -61,14 +74,14 @@ func (s session) isValidFor(a *wire.Account) bool {
 }
 
 // findAccountOfSession returns nil if the session has ended, also because its person has left. After a rename, it updates s.Name.
-func (p *Portal) findAccountOfSession(ctx context.Context, s *session) (*wire.Account, error) {
+func (p *sessions) findAccountOfSession(ctx context.Context, s *session) (*wire.Account, error) {
 	a, err := p.Cluster.GetAccount(ctx, s.Account)
 	if problemName(err) == "not-found" || err == nil && !s.isValidFor(a) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
-	if s.Name, err = p.checkOwner(ctx, a, s.Person); directory.RefusalOf(err) != "" {
+	if s.Name, err = p.people.checkOwner(ctx, a, s.Person); directory.RefusalOf(err) != "" {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
@@ -77,7 +90,7 @@ func (p *Portal) findAccountOfSession(ctx context.Context, s *session) (*wire.Ac
 }
 
 // requireSession asks for the password unless the request has a valid session.
-func (p *Portal) requireSession(next func(http.ResponseWriter, *http.Request, session, *wire.Account)) http.HandlerFunc {
+func (p *sessions) requireSession(next func(http.ResponseWriter, *http.Request, session, *wire.Account)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if s, ok := p.readSession(w, r); ok {
 			a, err := p.findAccountOfSession(r.Context(), &s)
@@ -110,7 +123,7 @@ type storedFlash struct {
 }
 
 // redirectHome redirects to the first page, which then shows the message.
-func (p *Portal) redirectHome(w http.ResponseWriter, r *http.Request, said flash) {
+func (p *site) redirectHome(w http.ResponseWriter, r *http.Request, said flash) {
 	if len(said.Sentences) > 0 {
 		stored := storedFlash{p.languageOf(r).Say(said.Sentences...), said.Bad}
 		p.setCookie(w, flashCookie, p.seal(flashCookie, time.Now().Add(time.Minute), stored), 0)
@@ -119,7 +132,7 @@ func (p *Portal) redirectHome(w http.ResponseWriter, r *http.Request, said flash
 }
 
 // takeFlash returns the message that redirectHome has left in a cookie, and deletes the cookie.
-func (p *Portal) takeFlash(w http.ResponseWriter, r *http.Request) flash {
+func (p *site) takeFlash(w http.ResponseWriter, r *http.Request) flash {
 	var stored storedFlash
 	if !p.unseal(flashCookie, p.readCookie(r, flashCookie), &stored) {
 		return flash{}
@@ -129,18 +142,18 @@ func (p *Portal) takeFlash(w http.ResponseWriter, r *http.Request) flash {
 }
 
 // openSession starts a session after a sign-in or a step-up. After a step-up, it also applies the change that was waiting.
-func (p *Portal) openSession(w http.ResponseWriter, r *http.Request, from step, by proof) {
+func (p *myAccount) openSession(w http.ResponseWriter, r *http.Request, from step, by proof) {
 	a, err := p.Cluster.GetAccount(r.Context(), from.Account)
 	if err != nil {
-		p.failStep(w, r, from, "reading an account", err)
+		p.secondFactor.failStep(w, r, from, "reading an account", err)
 		return
 	}
 	s := session{
 		Account: a.Account, Name: from.Name, Person: from.Person, Until: time.Now().Add(sessionLifetime), SignIn: by.SignIn, Proved: time.Now(),
 		proofRecord: newProofRecord(a, by),
 	}
-	p.setSessionCookie(w, r, s)
-	p.addProofToDetour(w, r, a, by)
+	p.sessions.setSessionCookie(w, r, s)
+	p.detours.addProofToDetour(w, r, a, by)
 	if form, _ := url.ParseQuery(from.Carry); len(form) > 0 && s.isValidFor(a) {
 		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: form, steppedUp: true})
 		return

@@ -10,6 +10,20 @@ import (
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
+// singleSignOn signs people in to ordinary OpenID clients, with a password or an existing session.
+type singleSignOn struct {
+	*site
+	people       *people
+	secondFactor *secondFactor
+	requests     *oidcRequests
+	enrolment    *enrolmentFlow
+	ssoSessions  *ssoSessions
+
+	OIDC                   *oidc.Provider
+	StripDomains           []string
+	ChangeExpiredPasswords bool
+}
+
 // This file has the pages of single sign-on (SSO), for the ordinary clients: those that leave the password to the portal.
 
 const (
@@ -22,20 +36,17 @@ var (
 	noLastingIDPage = notePage("note.no-lasting-id")
 )
 
-func (p *Portal) addSSORoutes() {
+func (p *singleSignOn) addSSORoutes() {
 	p.handleForm(ssoPasswordPath, p.handleSSOPasswordForm)
-	p.mux.HandleFunc("GET "+oidc.UserinfoPath, p.handleUserinfo)
-	p.mux.HandleFunc("POST "+oidc.UserinfoPath, p.handleUserinfo)
-	p.addLogoutRoutes()
 }
 
 // beginSSO answers from the browser's session if it can, and otherwise asks for what is missing.
-func (p *Portal) beginSSO(w http.ResponseWriter, r *http.Request, q oidc.Request) {
+func (p *singleSignOn) beginSSO(w http.ResponseWriter, r *http.Request, q oidc.Request) {
 	if r.Method == http.MethodPost && r.URL.Path == oidc.AuthorizePath { // another site's form comes without the session's cookie
-		p.reloadPromptWithCookies(w, r, q)
+		p.requests.reloadPromptWithCookies(w, r, q)
 		return
 	}
-	s, ok := p.readSSOSession(w, r)
+	s, ok := p.ssoSessions.readSSOSession(w, r)
 	if !ok || s.Began.Before(q.NotBefore) || !q.AcceptsSubject(s.Person.ID) {
 		p.askForSSOPassword(w, r, q)
 		return
@@ -44,8 +55,8 @@ func (p *Portal) beginSSO(w http.ResponseWriter, r *http.Request, q oidc.Request
 }
 
 // continueSSOSession compares the session with the account, the directory and the client's demands.
-func (p *Portal) continueSSOSession(w http.ResponseWriter, r *http.Request, q oidc.Request, s ssoSession) {
-	person, err := p.checkSSOSession(r.Context(), s)
+func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request, q oidc.Request, s ssoSession) {
+	person, err := p.ssoSessions.checkSSOSession(r.Context(), s)
 	if err == errSignInEnded {
 		p.setCookie(w, ssoCookie, "", 0)
 		p.askForSSOPassword(w, r, q)
@@ -61,24 +72,24 @@ func (p *Portal) continueSSOSession(w http.ResponseWriter, r *http.Request, q oi
 	switch {
 	case err != nil && q.Silent:
 		p.Log.Error("checking a session", "error", err)
-		p.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster or the directory doesn't answer"})
+		p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster or the directory doesn't answer"})
 	case err != nil:
-		p.failStep(w, r, newPromptStep(q), "checking a session", err)
+		p.secondFactor.failStep(w, r, newPromptStep(q), "checking a session", err)
 	case !p.matchesLoginHint(person, q.LoginHint):
 		q.Person, q.Session = oidc.Person{Issued: q.Issued}, oidc.Session{}
 		p.askForSSOPassword(w, r, q)
 	case !p.requireAdmission(w, r, q, person):
 	case isEnough:
-		p.issueCode(w, r, s.grant(q))
+		p.requests.issueCode(w, r, s.grant(q))
 	case q.Silent:
-		p.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.LoginRequired, Description: "the client needs another second factor than the session has"})
+		p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.LoginRequired, Description: "the client needs another second factor than the session has"})
 	default:
 		p.beginSSOStep(w, r, q, person)
 	}
 }
 
 // matchesLoginHint is true without a hint.
-func (p *Portal) matchesLoginHint(person directory.Person, hint string) bool {
+func (p *singleSignOn) matchesLoginHint(person directory.Person, hint string) bool {
 	isHinted := func(name string) bool {
 		folded := directory.FoldName(name)
 		return folded == directory.FoldName(hint) || folded == directory.FoldName(guard.NameForLimits(hint, p.StripDomains))
@@ -87,24 +98,24 @@ func (p *Portal) matchesLoginHint(person directory.Person, hint string) bool {
 }
 
 // requireAdmission refuses a person who is in none of the client's groups. Unless ok, it has answered.
-func (p *Portal) requireAdmission(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) (ok bool) {
+func (p *singleSignOn) requireAdmission(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) (ok bool) {
 	if c := p.OIDC.FindClient(q.Client); c != nil && c.Admits(person) {
 		return true
 	}
 	p.Log.Info("refused", "login", person.Login, "client", q.Client, "reason", errNotAdmitted.Description)
 	if q.Silent {
-		p.returnErrorToClient(w, r, q, errNotAdmitted)
+		p.requests.returnErrorToClient(w, r, q, errNotAdmitted)
 	} else {
 		refused := newPromptStep(q)
 		refused.For = notAdmittedStep
-		p.refuseStep(w, r, refused, http.StatusForbidden, notAdmittedPage)
+		p.secondFactor.refuseStep(w, r, refused, http.StatusForbidden, notAdmittedPage)
 	}
 	return false
 }
 
-func (p *Portal) askForSSOPassword(w http.ResponseWriter, r *http.Request, q oidc.Request) {
+func (p *singleSignOn) askForSSOPassword(w http.ResponseWriter, r *http.Request, q oidc.Request) {
 	if q.Silent {
-		p.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.LoginRequired, Description: "the browser has no session that meets the request"})
+		p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.LoginRequired, Description: "the browser has no session that meets the request"})
 		return
 	}
 	p.showSSOPasswordPage(w, r, ssoPasswordPage{request: q, Name: q.LoginHint})
@@ -121,26 +132,26 @@ type ssoPasswordPage struct {
 	OffersReset bool
 }
 
-func (p *Portal) showSSOPasswordPage(w http.ResponseWriter, r *http.Request, page ssoPasswordPage) {
+func (p *singleSignOn) showSSOPasswordPage(w http.ResponseWriter, r *http.Request, page ssoPasswordPage) {
 	q := page.request
-	page.Service, page.OffersReset = p.OIDC.ServiceName(q), p.PasswordReset != nil
+	page.Service, page.OffersReset = p.OIDC.ServiceName(q), p.offersPasswordReset
 	p.renderPage(w, r, view{
 		Page: "sso-password", Title: "password.title", Status: page.status, Said: page.said, Back: q.Origin(), OffersVeto: true, Data: page,
 		Flow: p.seal(ssoRequestPurpose, q.PasswordPageUntil(), q),
 	})
 }
 
-func (p *Portal) handleSSOPasswordForm(w http.ResponseWriter, r *http.Request) {
+func (p *singleSignOn) handleSSOPasswordForm(w http.ResponseWriter, r *http.Request) {
 	var q oidc.Request
 	if !p.unseal(ssoRequestPurpose, r.PostForm.Get("flow"), &q) {
-		p.refuseExpiredRequest(w, r, ssoRequestPurpose, r.PostForm.Get("flow"))
+		p.requests.refuseExpiredRequest(w, r, ssoRequestPurpose, r.PostForm.Get("flow"))
 		return
 	}
 	if r.PostForm.Has("cancel") {
-		p.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has cancelled"})
+		p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.AccessDenied, Description: "the person has cancelled"})
 		return
 	}
-	person, said, status := p.checkPassword(w, r, readUserName(r), wire.NewSecret(r.PostForm.Get("password")))
+	person, said, status := p.people.checkPassword(w, r, readUserName(r), wire.NewSecret(r.PostForm.Get("password")))
 	renews := p.ChangeExpiredPasswords && person.Barred.NeedsNewPassword()
 	if said.Bad && !renews {
 		p.showSSOPasswordPage(w, r, ssoPasswordPage{request: q, said: said, status: status, Name: readUserName(r)})
@@ -149,61 +160,61 @@ func (p *Portal) handleSSOPasswordForm(w http.ResponseWriter, r *http.Request) {
 	if !p.requireFittingPerson(w, r, q, person) {
 		return
 	}
-	switch account, ok := p.findAccountOf(w, r, person); {
+	switch account, ok := p.people.findAccountOf(w, r, person); {
 	case !ok:
 	case renews:
 		renewal := newRenewalStep(person, account)
 		renewal.Carry, renewal.Back = newPromptStep(q).Carry, q.Origin()
-		p.beginStep(w, r, renewal)
+		p.secondFactor.beginStep(w, r, renewal)
 	default:
 		q.Account, q.Subject, q.Name, q.Session = account, person.ID, person.Login, oidc.Session{PasswordSet: person.PasswordSet}
-		if !p.enrolAtPrompt(w, r, q, person) {
+		if !p.enrolment.enrolAtPrompt(w, r, q, person) {
 			p.beginSSOStep(w, r, q, person)
 		}
 	}
 }
 
 // requireFittingPerson refuses somebody for whom the client can get no token. Unless ok, it has answered.
-func (p *Portal) requireFittingPerson(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) (ok bool) {
+func (p *singleSignOn) requireFittingPerson(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) (ok bool) {
 	switch {
 	case person.ID == "": // a login would pass to the next person of that name
 		p.Log.Error("ask_password needs each person's objectGUID or entryUUID: let bind_dn read it", "login", person.Login)
-		p.refuseStep(w, r, newPromptStep(q), http.StatusForbidden, noLastingIDPage)
+		p.secondFactor.refuseStep(w, r, newPromptStep(q), http.StatusForbidden, noLastingIDPage)
 		return false
 	case !q.AcceptsSubject(person.ID):
-		p.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.LoginRequired, Description: "another person has signed in than the request names"})
+		p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.LoginRequired, Description: "another person has signed in than the request names"})
 		return false
 	}
 	return p.requireAdmission(w, r, q, person)
 }
 
 // beginSSOStep asks for the second factor: after the password, or because a session's method isn't enough.
-func (p *Portal) beginSSOStep(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) {
-	p.beginStep(w, r, p.newStepOfRequest(q, newPersonRef(person)))
+func (p *singleSignOn) beginSSOStep(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) {
+	p.secondFactor.beginStep(w, r, p.requests.newStepOfRequest(q, newPersonRef(person)))
 }
 
 // completeSSOStep begins a session, or gives one its new proof.
-func (p *Portal) completeSSOStep(w http.ResponseWriter, r *http.Request, from step, by proof) {
+func (p *singleSignOn) completeSSOStep(w http.ResponseWriter, r *http.Request, from step, by proof) {
 	q := requestOfStep(from)
 	a, err := p.Cluster.GetAccount(r.Context(), q.Account)
 	if err != nil {
-		p.failStep(w, r, from, "reading an account", err)
+		p.secondFactor.failStep(w, r, from, "reading an account", err)
 		return
 	}
 	if !q.Allows(by.Method) {
-		p.returnErrorToClient(w, r, q, errMethodNotAllowed)
+		p.requests.returnErrorToClient(w, r, q, errMethodNotAllowed)
 		return
 	}
 	s := ssoSession{Session: q.Session, Account: q.Account, Person: from.Person, Method: by.Method, Entry: by.Entry, Record: newProofRecord(a, by)}
 	if s.ID == "" {
-		p.beginSSOSession(w, r, &s)
-	} else if _, err := p.checkSSOSession(r.Context(), s); err == errSignInEnded { // as by a logout while the page was open
-		p.refuseStep(w, r, from, http.StatusBadRequest, signInOverPage)
+		p.ssoSessions.beginSSOSession(w, r, &s)
+	} else if _, err := p.ssoSessions.checkSSOSession(r.Context(), s); err == errSignInEnded { // as by a logout while the page was open
+		p.secondFactor.refuseStep(w, r, from, http.StatusBadRequest, signInOverPage)
 		return
 	} else if err != nil {
-		p.failStep(w, r, from, "checking a session", err)
+		p.secondFactor.failStep(w, r, from, "checking a session", err)
 		return
 	}
-	p.setSSOCookie(w, r, s)
-	p.issueCode(w, r, s.grant(q))
+	p.ssoSessions.setSSOCookie(w, r, s)
+	p.requests.issueCode(w, r, s.grant(q))
 }

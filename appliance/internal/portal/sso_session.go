@@ -12,6 +12,15 @@ import (
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
+// ssoSessions begins, checks and revokes the sessions of single sign-on.
+type ssoSessions struct {
+	*site
+	people *people
+
+	Directory *directory.Directory
+	OIDC      *oidc.Provider
+}
+
 // ssoSession is a person who has given the portal their password and second factor for an ordinary client. It is sealed into a cookie,
 // and opens only such clients.
 type ssoSession struct {
@@ -29,18 +38,18 @@ const ssoCookie = "sso"
 var errSignInEnded = errors.New("the sign-in has ended")
 
 // readSSOSession sets no cookie in a browser that has no session.
-func (p *Portal) readSSOSession(w http.ResponseWriter, r *http.Request) (s ssoSession, ok bool) {
+func (p *ssoSessions) readSSOSession(w http.ResponseWriter, r *http.Request) (s ssoSession, ok bool) {
 	sealed := p.readCookie(r, ssoCookie)
 	ok = sealed != "" && p.OIDC != nil && p.unseal(p.bindToBrowser(w, r, ssoCookie), sealed, &s)
 	return s, ok && time.Since(s.Began) < p.OIDC.SessionLife // a shorter setting holds at once
 }
 
-func (p *Portal) setSSOCookie(w http.ResponseWriter, r *http.Request, s ssoSession) {
+func (p *ssoSessions) setSSOCookie(w http.ResponseWriter, r *http.Request, s ssoSession) {
 	p.setCookie(w, ssoCookie, p.seal(p.bindToBrowser(w, r, ssoCookie), s.Began.Add(p.OIDC.SessionLife), s), 0)
 }
 
 // beginSSOSession ends the browser's former session. Otherwise, a copy of that one would outlive the next logout.
-func (p *Portal) beginSSOSession(w http.ResponseWriter, r *http.Request, s *ssoSession) {
+func (p *ssoSessions) beginSSOSession(w http.ResponseWriter, r *http.Request, s *ssoSession) {
 	if former, ok := p.readSSOSession(w, r); ok {
 		if err := p.revokeSSOSession(r.Context(), former); err != nil {
 			p.Log.Warn("ending a browser's former session", "error", err)
@@ -66,7 +75,7 @@ func (s ssoSession) newTicket() (_ wire.Ticket, ok bool) {
 var ownTicketHolder = wire.NewSecret("portal")
 
 // checkSSOSession returns the person as the directory describes them now.
-func (p *Portal) checkSSOSession(ctx context.Context, s ssoSession) (directory.Person, error) {
+func (p *ssoSessions) checkSSOSession(ctx context.Context, s ssoSession) (directory.Person, error) {
 	if ticket, ok := s.newTicket(); ok {
 		if err := p.holdTicket(ctx, s.Account, ticket); err != nil {
 			return directory.Person{}, err
@@ -76,7 +85,7 @@ func (p *Portal) checkSSOSession(ctx context.Context, s ssoSession) (directory.P
 }
 
 // holdTicket returns errSignInEnded if the ticket is spent or has expired.
-func (p *Portal) holdTicket(ctx context.Context, account string, ticket wire.Ticket) error {
+func (p *ssoSessions) holdTicket(ctx context.Context, account string, ticket wire.Ticket) error {
 	ticket.Keep = true
 	isHeld, err := p.spendTicket(ctx, account, ticket)
 	if err == nil && !isHeld || problemName(err) == "not-found" {
@@ -86,7 +95,7 @@ func (p *Portal) holdTicket(ctx context.Context, account string, ticket wire.Tic
 }
 
 // revokeSSOSession ends a session in the cluster, so that no copy of its cookie works.
-func (p *Portal) revokeSSOSession(ctx context.Context, s ssoSession) error {
+func (p *ssoSessions) revokeSSOSession(ctx context.Context, s ssoSession) error {
 	ticket, ok := s.newTicket()
 	if !ok {
 		return nil
@@ -99,7 +108,7 @@ func (p *Portal) revokeSSOSession(ctx context.Context, s ssoSession) error {
 
 // checkSignIn compares a grant with the account and the directory. For a client that has checked the password itself, the person has only
 // a Login.
-func (p *Portal) checkSignIn(ctx context.Context, g authorisationCode) (person directory.Person, _ error) {
+func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (person directory.Person, _ error) {
 	a, err := p.Cluster.GetAccount(ctx, g.Account)
 	switch {
 	case problemName(err) == "not-found" || err == nil && !g.Record.isValidFor(a):
@@ -107,7 +116,7 @@ func (p *Portal) checkSignIn(ctx context.Context, g authorisationCode) (person d
 	case err != nil:
 		return person, err
 	case !g.AskPassword:
-		person.Login, err = p.checkNamedOwner(ctx, a, g.Person)
+		person.Login, err = p.people.checkNamedOwner(ctx, a, g.Person)
 	case p.Directory == nil, a.Person != nil && a.Person.ID != g.Person.ID:
 		return person, errSignInEnded
 	default:

@@ -4,17 +4,38 @@ import (
 	"cmp"
 	"net/http"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/portal/push"
 )
+
+// secondFactor asks for the second factor of a step, and hands the result to the flow that began it.
+type secondFactor struct {
+	*site
+	people  *people
+	detours *detours
+
+	Watcher     *push.Watcher
+	ReceiptsFor string
+	LogPolicy   string
+
+	signIns         *client.Passkeys                // begins sign-ins, and verifies codes
+	passkeyVerifier atomic.Pointer[client.Passkeys] // verifies passkeys, always with a receipt
+	stepCallbacks   map[string]stepCallbacks        // what follows the second factor, by step.For
+
+	// Callbacks into flows that are built later.
+	reopenPrompt   func(http.ResponseWriter, *http.Request, step) (answered bool)
+	offersRecovery func(tenantPolicy) bool
+}
 
 // step is the second factor of somebody whose first factor was checked. It travels in the forms of its page, sealed to the browser.
 type step struct {
-	For     string // its key in Portal.stepCallbacks
+	For     string // its key in secondFactor.stepCallbacks
 	Account string
 	Name    string // shown to the person; default: their login
 	Person  personRef
@@ -67,7 +88,7 @@ var (
 	signInOverPage       = notePage("note.sign-in-over")
 )
 
-func (p *Portal) addStepRoutes() {
+func (p *secondFactor) addStepRoutes() {
 	p.handleForm("/step/back", p.leaveRefusedStep)
 	p.handleForm("/step/device", p.handleDeviceForm)
 	p.handleForm("/step/state", p.awaitDenial)
@@ -94,7 +115,7 @@ func isFactor(k wire.Credential) bool {
 
 // beginStep begins a step and shows its page. In a trusted browser it goes straight to onProved. It tells whether the account
 // exists, and can ring its phones, so call it only when the first factor was checked.
-func (p *Portal) beginStep(w http.ResponseWriter, r *http.Request, s step) {
+func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step) {
 	a, err := p.Cluster.GetAccount(r.Context(), s.Account)
 	switch {
 	case err != nil && problemName(err) != "not-found":
@@ -168,7 +189,7 @@ func (p *Portal) beginStep(w http.ResponseWriter, r *http.Request, s step) {
 }
 
 // describeSignIn has what trusted devices show about a sign-in in this browser.
-func (p *Portal) describeSignIn(r *http.Request) wire.NewSignIn {
+func (p *secondFactor) describeSignIn(r *http.Request) wire.NewSignIn {
 	q := wire.NewSignIn{Purpose: wire.PurposeBrowser, Device: &wire.Device{Kind: "browser", Name: p.nameBrowser(r)}}
 	if at := clientAddress(r); at.IsValid() {
 		q.Address = at.String()
@@ -178,7 +199,7 @@ func (p *Portal) describeSignIn(r *http.Request) wire.NewSignIn {
 
 // beginSignIn makes room if the account has too many open sign-ins, as the cluster does from feature level 5 on. Otherwise, some closed
 // windows would lock its owner out.
-func (p *Portal) beginSignIn(r *http.Request, account string, q wire.NewSignIn) (*wire.SignIn, client.Attempt, error) {
+func (p *secondFactor) beginSignIn(r *http.Request, account string, q wire.NewSignIn) (*wire.SignIn, client.Attempt, error) {
 	in, attempt, err := p.signIns.Begin(r.Context(), account, q)
 	if problemName(err) != "limit" {
 		return in, attempt, err
@@ -192,14 +213,14 @@ func (p *Portal) beginSignIn(r *http.Request, account string, q wire.NewSignIn) 
 	return p.signIns.Begin(r.Context(), account, q)
 }
 
-func (p *Portal) showStep(w http.ResponseWriter, r *http.Request, s step, said flash, status int) {
+func (p *secondFactor) showStep(w http.ResponseWriter, r *http.Request, s step, said flash, status int) {
 	title := "step.title.code"
 	if s.Key != nil {
 		title = "step.title.passkey"
 	}
 	p.renderPage(w, r, view{
 		Page: "step", Title: title, Status: status, Said: said, Back: s.Back, OffersVeto: !s.Change,
-		OffersAccount: p.offersAccountAtPrompt(s),
+		OffersAccount: p.detours.offersAccountAtPrompt(s),
 		Flow:          p.seal(p.bindToBrowser(w, r, "step"), s.Until.Add(wayBackLife), s),
 		Data: struct {
 			step
@@ -212,7 +233,7 @@ func (p *Portal) showStep(w http.ResponseWriter, r *http.Request, s step, said f
 const notACodeText = "code.not-a-code"
 
 // handleCodeForm doesn't use the form's Idempotency-Key. Otherwise, a form that is sent again would be accepted again.
-func (p *Portal) handleCodeForm(w http.ResponseWriter, r *http.Request, s step) {
+func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s step) {
 	q, ok := typed.ParseProof(cmp.Or(r.PostForm.Get("code"), r.PostForm.Get("backup")))
 	if s.NoCodes {
 		p.showStep(w, r, s, errorFlash("step.only-passkey"), http.StatusBadRequest)
@@ -239,7 +260,7 @@ func (p *Portal) handleCodeForm(w http.ResponseWriter, r *http.Request, s step) 
 }
 
 // completeStep asks the directory once more if a page was shown: the person may have left while it was open.
-func (p *Portal) completeStep(w http.ResponseWriter, r *http.Request, s step, by proof) {
+func (p *secondFactor) completeStep(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	if by.SignIn != "" {
 		a, err := p.Cluster.GetAccount(r.Context(), s.Account)
 		if err != nil {
@@ -257,7 +278,7 @@ func (p *Portal) completeStep(w http.ResponseWriter, r *http.Request, s step, by
 	p.stepCallbacks[s.For].onProved(w, r, s, by)
 }
 
-func (p *Portal) showStepFailure(w http.ResponseWriter, r *http.Request, s step, answer *wire.Answer, err error) {
+func (p *secondFactor) showStepFailure(w http.ResponseWriter, r *http.Request, s step, answer *wire.Answer, err error) {
 	switch name := problemName(err); {
 	case name == "ended" || name == "not-found" || err == nil && answer.Outcome == wire.Ended:
 		if !p.reopenPrompt(w, r, s) {
@@ -286,7 +307,7 @@ func explainCodeRefusal(a *wire.Answer) flash {
 	return explainRefusal(a)
 }
 
-func (p *Portal) sendCode(w http.ResponseWriter, r *http.Request, s step) {
+func (p *secondFactor) sendCode(w http.ResponseWriter, r *http.Request, s step) {
 	q := wire.CodeRequest{SignIn: s.SignIn, Phone: r.PostForm.Get("phone"), Channel: r.PostForm.Get("channel")}
 	if isCall := q.Channel == wire.ChannelVoice; s.NoCodes || isCall && s.NoCalls || !isCall && s.NoTexts {
 		p.showStep(w, r, s, errorFlash("code.not-offered"), http.StatusBadRequest)
@@ -304,7 +325,7 @@ func (p *Portal) sendCode(w http.ResponseWriter, r *http.Request, s step) {
 
 const codeSentText = "code.sent"
 
-func (p *Portal) cancelStep(w http.ResponseWriter, r *http.Request, s step) {
+func (p *secondFactor) cancelStep(w http.ResponseWriter, r *http.Request, s step) {
 	_ = p.Cluster.CancelSignIn(r.Context(), s.Account, s.SignIn) // otherwise it expires
 	p.stepCallbacks[s.For].onCancelled(w, r, s)
 }

@@ -9,25 +9,25 @@ import (
 const wayBackLife = time.Hour
 
 // refuseStep says why a step can't go on. The person can go back to where they came from.
-func (p *Portal) refuseStep(w http.ResponseWriter, r *http.Request, s step, status int, n messagePage) {
+func (p *secondFactor) refuseStep(w http.ResponseWriter, r *http.Request, s step, status int, n messagePage) {
 	p.showRefusal(w, r, step{For: s.For, Carry: s.Carry, Back: s.Back}, n.view(status))
 }
 
 // refuseMethods is refuseStep for somebody who may go on with another kind of factor. Their client may let them add one.
-func (p *Portal) refuseMethods(w http.ResponseWriter, r *http.Request, s step, n messagePage) {
+func (p *secondFactor) refuseMethods(w http.ResponseWriter, r *http.Request, s step, n messagePage) {
 	v := n.view(http.StatusForbidden)
-	v.OffersAccount = p.offersAccountAtPrompt(s)
+	v.OffersAccount = p.detours.offersAccountAtPrompt(s)
 	kept := step{For: s.For, Carry: s.Carry, Back: s.Back, Account: s.Account, Name: s.Name, Person: s.Person, Until: time.Now().Add(maxProofAge)}
 	p.showRefusal(w, r, kept, v)
 }
 
 // failStep is refuseStep for a call that has failed.
-func (p *Portal) failStep(w http.ResponseWriter, r *http.Request, s step, doing string, err error) {
+func (p *secondFactor) failStep(w http.ResponseWriter, r *http.Request, s step, doing string, err error) {
 	said, status := p.logAndExplainError(doing, err)
 	p.refuseStep(w, r, s, status, messagePage{Title: "error.title", Body: said.Sentences})
 }
 
-func (p *Portal) showRefusal(w http.ResponseWriter, r *http.Request, kept step, v view) {
+func (p *secondFactor) showRefusal(w http.ResponseWriter, r *http.Request, kept step, v view) {
 	v.OffersVeto = true
 	if kept.Back != "" || kept.For == "account" {
 		v.Back, v.Flow = kept.Back, p.seal(p.bindToBrowser(w, r, "refused step"), time.Now().Add(wayBackLife), kept)
@@ -36,7 +36,7 @@ func (p *Portal) showRefusal(w http.ResponseWriter, r *http.Request, kept step, 
 }
 
 // leaveRefusedStep is the way back from the page of refuseStep.
-func (p *Portal) leaveRefusedStep(w http.ResponseWriter, r *http.Request) {
+func (p *secondFactor) leaveRefusedStep(w http.ResponseWriter, r *http.Request) {
 	var s step
 	if !p.unseal(p.bindToBrowser(w, r, "refused step"), r.PostForm.Get("flow"), &s) || p.stepCallbacks[s.For].onCancelled == nil {
 		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)

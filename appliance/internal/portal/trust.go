@@ -22,7 +22,7 @@ func trustCookieName(account string) string {
 }
 
 // readTrustCookie returns the browser's id and token for an account; zero if it has none.
-func (p *Portal) readTrustCookie(r *http.Request, account string) (browser, token wire.Secret) {
+func (p *secondFactor) readTrustCookie(r *http.Request, account string) (browser, token wire.Secret) {
 	var t browserTrust
 	if p.unseal("trust\x00"+account, p.readCookie(r, trustCookieName(account)), &t) {
 		return wire.NewSecret(t.Browser), wire.NewSecret(t.Token)
@@ -30,7 +30,7 @@ func (p *Portal) readTrustCookie(r *http.Request, account string) (browser, toke
 	return browser, token
 }
 
-func (p *Portal) setTrustCookie(w http.ResponseWriter, account string, browser wire.Secret, issued *wire.Issued) {
+func (p *secondFactor) setTrustCookie(w http.ResponseWriter, account string, browser wire.Secret, issued *wire.Issued) {
 	if issued != nil && !issued.BrowserToken.IsZero() {
 		t := browserTrust{browser.Reveal(), issued.BrowserToken.Reveal()}
 		p.setCookie(w, trustCookieName(account), p.seal("trust\x00"+account, issued.ExpiresAt, t), time.Until(issued.ExpiresAt))
@@ -38,7 +38,7 @@ func (p *Portal) setTrustCookie(w http.ResponseWriter, account string, browser w
 }
 
 // trustBrowser is a call of its own, so that a policy against trusted browsers doesn't refuse the sign-in.
-func (p *Portal) trustBrowser(w http.ResponseWriter, r *http.Request, s step) {
+func (p *secondFactor) trustBrowser(w http.ResponseWriter, r *http.Request, s step) {
 	q := wire.NewCredential{Name: p.nameBrowser(r), Browser: wire.NewSecret(rand.Text())}
 	answer, err := p.Cluster.AddCredential(client.WithStepUp(r.Context(), s.SignIn), s.Account, q)
 	if err != nil {
@@ -49,7 +49,7 @@ func (p *Portal) trustBrowser(w http.ResponseWriter, r *http.Request, s step) {
 }
 
 // nameBrowser is what the owner reads in the list of browsers. None of the header's own text gets into it.
-func (p *Portal) nameBrowser(r *http.Request) string {
+func (p *secondFactor) nameBrowser(r *http.Request) string {
 	first := func(marksAndNames ...string) string {
 		for i := 0; i < len(marksAndNames); i += 2 {
 			if strings.Contains(r.UserAgent(), marksAndNames[i]) {

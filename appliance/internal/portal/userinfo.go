@@ -14,8 +14,13 @@ import (
 
 const accessTokenPurpose = "access token"
 
+func (p *tokenEndpoints) addUserinfoRoutes() {
+	p.mux.HandleFunc("GET "+oidc.UserinfoPath, p.handleUserinfo)
+	p.mux.HandleFunc("POST "+oidc.UserinfoPath, p.handleUserinfo)
+}
+
 // newAccessToken seals what userinfo needs of a grant. Without ordinary clients there is no userinfo, and nothing accepts the token.
-func (p *Portal) newAccessToken(g authorisationCode) string {
+func (p *tokenEndpoints) newAccessToken(g authorisationCode) string {
 	if !p.OIDC.HasOrdinaryClients() {
 		return rand.Text() // OAuth demands one
 	}
@@ -31,7 +36,7 @@ func (g authorisationCode) newAccessTicket() wire.Ticket {
 }
 
 // revokeAccessToken ends the access token that the code has given.
-func (p *Portal) revokeAccessToken(ctx context.Context, g authorisationCode) {
+func (p *tokenEndpoints) revokeAccessToken(ctx context.Context, g authorisationCode) {
 	if !p.OIDC.HasOrdinaryClients() {
 		return
 	}
@@ -41,7 +46,7 @@ func (p *Portal) revokeAccessToken(ctx context.Context, g authorisationCode) {
 }
 
 // handleUserinfo answers errors as RFC 6750, Section 3, says.
-func (p *Portal) handleUserinfo(w http.ResponseWriter, r *http.Request) {
+func (p *tokenEndpoints) handleUserinfo(w http.ResponseWriter, r *http.Request) {
 	const challenge = `Bearer realm="OpenID Connect"`
 	token, err := readBearerToken(w, r)
 	if err == nil && token == "" {
@@ -87,12 +92,12 @@ func readBearerToken(w http.ResponseWriter, r *http.Request) (string, *oidc.Erro
 }
 
 // describeBearer tells a client that has checked the password itself only the sub, which it knows.
-func (p *Portal) describeBearer(r *http.Request, token string) (map[string]any, *oidc.Error) {
+func (p *tokenEndpoints) describeBearer(r *http.Request, token string) (map[string]any, *oidc.Error) {
 	var g authorisationCode
 	if !p.unseal(accessTokenPurpose, token, &g) {
 		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the access token is unknown, or has expired"}
 	}
-	if err := p.holdTicket(r.Context(), g.Account, g.newAccessTicket()); err == errSignInEnded {
+	if err := p.ssoSessions.holdTicket(r.Context(), g.Account, g.newAccessTicket()); err == errSignInEnded {
 		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the access token has ended, as when its code is used twice"}
 	} else if err != nil {
 		p.Log.Error("checking an access token", "error", err)

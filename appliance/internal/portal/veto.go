@@ -10,10 +10,20 @@ import (
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/letters"
 )
 
-func (p *Portal) addVetoRoutes() {
+// vetoFlow lets an account's owner stop a change that waits.
+type vetoFlow struct {
+	*site
+	people *people
+
+	Directory    *directory.Directory
+	StripDomains []string
+}
+
+func (p *vetoFlow) addVetoRoutes() {
 	p.addLinkRoutes("veto", p.submitVeto, newVetoView)
 	p.handleForm("/veto/text", p.vetoByText)
 }
@@ -31,7 +41,7 @@ func findTextedToken(text string) string {
 }
 
 // vetoByText takes a name and the token of a text message, which has no link and doesn't name the account.
-func (p *Portal) vetoByText(w http.ResponseWriter, r *http.Request) {
+func (p *vetoFlow) vetoByText(w http.ResponseWriter, r *http.Request) {
 	name, token := readUserName(r), findTextedToken(r.PostForm.Get("token"))
 	if name == "" || len(name) > maxName || token == "" {
 		again := newVetoView(r)
@@ -45,7 +55,7 @@ func (p *Portal) vetoByText(w http.ResponseWriter, r *http.Request) {
 
 // submitVetoForName is submitVeto for a link that has a person's name in the place of their account. If the directory doesn't
 // know the name, or doesn't answer, the name may still be that of the account.
-func (p *Portal) submitVetoForName(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
+func (p *vetoFlow) submitVetoForName(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
 	var account string
 	if p.Directory != nil {
 		_, account, _ = p.Directory.FindWithAccount(r.Context(), p.Cluster, l.Account, p.StripDomains...) // if the cluster fails, the veto says so
@@ -54,7 +64,7 @@ func (p *Portal) submitVetoForName(w http.ResponseWriter, r *http.Request, l let
 	return p.submitVeto(w, r, l)
 }
 
-func (p *Portal) submitVeto(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
+func (p *vetoFlow) submitVeto(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
 	answer, err := p.Cluster.Veto(web.Once(r), l.Account, wire.Veto{LinkToken: l.Token})
 	switch isWrong := client.IsRejection(err) || err == nil && answer.Outcome != wire.Done; {
 	case isWrong && r.PostForm.Has("token"):
@@ -68,7 +78,7 @@ func (p *Portal) submitVeto(w http.ResponseWriter, r *http.Request, l letters.Li
 	case err != nil:
 		p.showCallError(w, r, "stopping a change", err)
 	default:
-		p.Log.Info("veto", "account", p.findLogin(r.Context(), l.Account), "entry", answer.Entry, "address", clientAddress(r))
+		p.Log.Info("veto", "account", p.people.findLogin(r.Context(), l.Account), "entry", answer.Entry, "address", clientAddress(r))
 		p.showMessage(w, r, http.StatusOK, notePage("note.vetoed"))
 	}
 	return false

@@ -17,7 +17,7 @@ const denialWait = 10 * time.Second
 var signInDeniedPage = notePage("note.denied")
 
 // sealAwaitedSignIn returns the field with which the page asks for a denial; empty if no device could deny.
-func (p *Portal) sealAwaitedSignIn(w http.ResponseWriter, r *http.Request, s step) string {
+func (p *secondFactor) sealAwaitedSignIn(w http.ResponseWriter, r *http.Request, s step) string {
 	if !s.DeviceCodes {
 		return ""
 	}
@@ -25,7 +25,7 @@ func (p *Portal) sealAwaitedSignIn(w http.ResponseWriter, r *http.Request, s ste
 }
 
 // awaitDenial answers the script of a step's page with the state of its sign-in: at once if it is over, and otherwise after denialWait.
-func (p *Portal) awaitDenial(w http.ResponseWriter, r *http.Request) {
+func (p *secondFactor) awaitDenial(w http.ResponseWriter, r *http.Request) {
 	var awaited awaitedSignIn
 	if !p.unseal(p.bindToBrowser(w, r, "awaited sign-in"), r.PostForm.Get("awaited"), &awaited) {
 		writeJSON(w, http.StatusOK, map[string]string{"state": wire.SignInExpired})
@@ -46,7 +46,7 @@ func (p *Portal) awaitDenial(w http.ResponseWriter, r *http.Request) {
 }
 
 // readSignInState returns the state open while the cluster doesn't answer, so that the page asks again.
-func (p *Portal) readSignInState(r *http.Request, awaited awaitedSignIn) string {
+func (p *secondFactor) readSignInState(r *http.Request, awaited awaitedSignIn) string {
 	in, err := p.Cluster.GetSignIn(r.Context(), awaited.Account, awaited.SignIn, wire.SignInQuery{})
 	switch {
 	case err == nil:
@@ -58,7 +58,7 @@ func (p *Portal) readSignInState(r *http.Request, awaited awaitedSignIn) string 
 }
 
 // showEndedStep says why a step's sign-in is over.
-func (p *Portal) showEndedStep(w http.ResponseWriter, r *http.Request, s step) {
+func (p *secondFactor) showEndedStep(w http.ResponseWriter, r *http.Request, s step) {
 	page := signInOverPage
 	if p.readSignInState(r, awaitedSignIn{s.Account, s.SignIn}) == wire.SignInDenied {
 		page = signInDeniedPage
