@@ -44,8 +44,6 @@ func (p *enrolmentFlow) redirectToIssuedCodes(w http.ResponseWriter, r *http.Req
 	http.Redirect(w, r, issuedCodesPath, http.StatusSeeOther)
 }
 
-func (p *sessions) forgetIssuedCodes(w http.ResponseWriter) { p.setCookie(w, issuedCodesCookie, "", 0) }
-
 // readIssuedCodes returns no account if the browser has none, or they have ended.
 func (p *enrolmentFlow) readIssuedCodes(w http.ResponseWriter, r *http.Request) (issued issuedCodes, _ *wire.Account, _ error) {
 	if !p.unseal(p.bindToBrowser(w, r, issuedCodesCookie), p.readCookie(r, issuedCodesCookie), &issued) {

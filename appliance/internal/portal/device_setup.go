@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -75,16 +74,6 @@ func (p *deviceSetup) isComingFromApp(r *http.Request) bool {
 
 // isPhone is a guess. A phone that opens an invitation needs no QR code.
 func isPhone(r *http.Request) bool { return strings.Contains(r.UserAgent(), "Mobile") }
-
-// showAccountOrAddDevice is the first page of a session.
-func (p *myAccount) showAccountOrAddDevice(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
-	if !p.deviceSetup.isComingFromApp(r) {
-		p.showAccountPage(w, r, s, a)
-		return
-	}
-	p.setCookie(w, addDeviceCookie, "", 0)
-	p.handleAccountChange(w, r, accountChange{session: s, account: a, form: url.Values{"do": {"add-this-device"}}})
-}
 
 // addsDevice reports whether the change leads to the app: in this browser, or by a QR code.
 func (c accountChange) addsDevice() bool {

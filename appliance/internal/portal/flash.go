@@ -12,6 +12,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/portal/deviceapp"
 	"strongroom.internal/appliance/internal/texts"
 )
 
@@ -108,4 +109,34 @@ func (f flash) withRetryHint(at time.Time) flash {
 // explainPasswordRejection says why the directory doesn't take a new password.
 func explainPasswordRejection(rejection directory.PasswordRejection) flash {
 	return errorFlash("password.rejected." + string(rejection))
+}
+
+// storedFlash is a flash in its cookie, in the reader's language.
+type storedFlash struct {
+	Text string
+	Bad  bool
+}
+
+// redirectHome redirects to the first page, which then shows the message.
+func (p *site) redirectHome(w http.ResponseWriter, r *http.Request, said flash) {
+	if len(said.Sentences) > 0 {
+		stored := storedFlash{p.languageOf(r).Say(said.Sentences...), said.Bad}
+		p.setCookie(w, flashCookie, p.seal(flashCookie, time.Now().Add(time.Minute), stored), 0)
+	}
+	http.Redirect(w, r, "/", http.StatusSeeOther)
+}
+
+// takeFlash returns the message that redirectHome has left in a cookie, and deletes the cookie.
+func (p *site) takeFlash(w http.ResponseWriter, r *http.Request) flash {
+	var stored storedFlash
+	if !p.unseal(flashCookie, p.readCookie(r, flashCookie), &stored) {
+		return flash{}
+	}
+	p.setCookie(w, flashCookie, "", 0)
+	return flash{Sentences: []texts.Message{texts.Verbatim(stored.Text)}, Bad: stored.Bad}
+}
+
+// explainToApp is a refusal that the app shows as it is.
+func (p *site) explainToApp(r *http.Request, said flash) error {
+	return &deviceapp.Refusal{Name: "explained", Values: map[string]string{"text": p.languageOf(r).Say(said.Sentences...)}}
 }

@@ -10,6 +10,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/letters"
+	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
 // newcomer is somebody whose password was checked, and who may never have had a second factor.
@@ -78,4 +79,15 @@ func (p *enrolmentFlow) findDoubt(ctx context.Context, n newcomer) (doubt string
 		doubt = "the account " + other + " has one of this person's names"
 	}
 	return cmp.Or(doubt, n.person.Doubt), err
+}
+
+// enrolAtPrompt lets a newcomer enrol, if their client allows it. Unless it has answered, the prompt goes on.
+func (p *enrolmentFlow) enrolAtPrompt(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) (answered bool) {
+	if c := p.OIDC.FindClient(q.Client); c == nil || !c.AllowEnrolment && (!q.AskPassword || !p.EnrolWithPassword) {
+		return false
+	}
+	// A client may pass on what was typed. Then whoever knows the password of ann would get a new account as ANN.
+	n := newcomer{person: person, account: q.Account, mayCreateAccount: person.Login != "" || q.IsHint}
+	n.from = p.requests.newStepOfRequest(q, newPersonRef(person))
+	return p.inviteNewcomer(w, r, n)
 }

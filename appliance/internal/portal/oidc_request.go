@@ -1,6 +1,11 @@
 package portal
 
 import (
+	"crypto/rand"
+	"net/http"
+	"net/url"
+	"time"
+
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
@@ -10,4 +15,79 @@ type oidcRequests struct {
 	secondFactor *secondFactor
 
 	OIDC *oidc.Provider
+}
+
+// refuseRequest says why a request opens no prompt. Unless q is nil, the person can take an error back to its client.
+func (p *oidcRequests) refuseRequest(w http.ResponseWriter, r *http.Request, q *oidc.Request, status int, n messagePage) {
+	if q == nil {
+		p.showMessage(w, r, status, n)
+		return
+	}
+	refused := newPromptStep(*q)
+	refused.For = badRequestStep
+	p.secondFactor.refuseStep(w, r, refused, status, n)
+}
+
+// refuseExpiredRequest is for a sealed request that no longer opens.
+func (p *oidcRequests) refuseExpiredRequest(w http.ResponseWriter, r *http.Request, purpose, sealed string) {
+	q := &oidc.Request{}
+	if !p.guard.UnsealAt(time.Now().Add(-wayBackLife), purpose, sealed, q) {
+		q = nil
+	}
+	p.refuseRequest(w, r, q, http.StatusBadRequest, requestUsedPage)
+}
+
+// reloadPromptWithCookies has the browser send the request again, from a page of ours.
+func (p *oidcRequests) reloadPromptWithCookies(w http.ResponseWriter, r *http.Request, q oidc.Request) {
+	p.renderPage(w, r, view{
+		Page: "onward", Title: "onward.title.wait", Back: q.Origin(), Flow: p.seal("prompt", q.OpenUntil(), q), Data: onwardPage{To: promptPath},
+	})
+}
+
+// newStepOfRequest is the step that asks a person for their second factor.
+func (p *oidcRequests) newStepOfRequest(q oidc.Request, person personRef) step {
+	s := newPromptStep(q)
+	s.Service, s.Person = p.OIDC.ServiceName(q), person
+	return s
+}
+
+// issueCode sends the person back with an authorisation code.
+func (p *oidcRequests) issueCode(w http.ResponseWriter, r *http.Request, g authorisationCode) {
+	q, now := g.Request, time.Now()
+	g.State, g.Proof, g.Issued = "", rand.Text(), now // the code is a ticket of its own
+	code := p.seal("code\x00"+q.Client, now.Add(oidc.CodeLife), g)
+	p.returnToClient(w, r, q, url.Values{"code": {code}, "iss": {p.OIDC.Issuer}})
+}
+
+func (p *oidcRequests) returnErrorToClient(w http.ResponseWriter, r *http.Request, q oidc.Request, err *oidc.Error) {
+	p.Log.Info("an OpenID request ends with an error", "client", q.Client, "error", err.Code, "reason", err)
+	p.returnToClient(w, r, q, url.Values{"error": {err.Code}, "error_description": {err.Description}, "iss": {p.OIDC.Issuer}})
+}
+
+// returnToClient sends the person to the client. A form of ours is never answered with a redirect: browsers would hold all the client's
+// own redirects to that page's form-action.
+func (p *oidcRequests) returnToClient(w http.ResponseWriter, r *http.Request, q oidc.Request, answer url.Values) {
+	if q.State != "" {
+		answer.Set("state", q.State)
+	}
+	switch {
+	case q.FormPost:
+		p.renderPage(w, r, view{Page: "onward", Title: "onward.title.back", Back: anyOrigin, Data: onwardPage{To: q.RedirectURI, Fields: answer}})
+	case q.AskPassword && r.Method == http.MethodGet:
+		redirectToClient(w, r, oidc.AddQuery(q.RedirectURI, answer))
+	default:
+		p.showWayToClient(w, r, oidc.AddQuery(q.RedirectURI, answer))
+	}
+}
+
+// onwardPage is a page that leads on by itself: by a link, or by a form with our own fields or with Fields.
+type onwardPage struct {
+	To     string
+	Link   bool
+	Fields url.Values
+}
+
+func (p *oidcRequests) showWayToClient(w http.ResponseWriter, r *http.Request, address string) {
+	w.Header().Set("Refresh", "0; url="+address)
+	p.renderPage(w, r, view{Page: "onward", Title: "onward.title.back", Back: anyOrigin, Data: onwardPage{To: address, Link: true}})
 }

@@ -96,24 +96,6 @@ func (p *people) checkNamedOwner(ctx context.Context, a *wire.Account, found per
 	return p.checkOwner(ctx, a, found)
 }
 
-// requireOwnerOfStep refuses a step whose person has left. Unless ok, it has answered.
-func (p *secondFactor) requireOwnerOfStep(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (login string, ok bool) {
-	check := p.people.checkOwner
-	if s.For == "prompt" {
-		check = p.people.checkNamedOwner
-	}
-	login, err := check(r.Context(), a, s.Person)
-	switch refusal := directory.RefusalOf(err); {
-	case refusal == errRenamed:
-		p.refuseStep(w, r, s, http.StatusForbidden, twoAccountsPage)
-	case refusal != "":
-		p.refuseStep(w, r, s, http.StatusForbidden, leaverPage)
-	case err != nil:
-		p.failStep(w, r, s, "asking the directory", err)
-	}
-	return login, err == nil
-}
-
 // findAccountOf returns the name of a person's account. Unless ok, it has answered.
 func (p *people) findAccountOf(w http.ResponseWriter, r *http.Request, person directory.Person) (account string, ok bool) {
 	account, err := person.FindConfirmedAccount(r.Context(), p.Cluster)

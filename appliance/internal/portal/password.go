@@ -11,11 +11,6 @@ import (
 
 const maxName, maxPassword = 256, 1024
 
-func (p *sessions) showPasswordPage(w http.ResponseWriter, r *http.Request, said flash, status int) {
-	data := map[string]any{"Name": r.PostForm.Get("user"), "OffersReset": p.offersPasswordReset}
-	p.renderPage(w, r, view{Page: "password", Title: "password.title", Status: status, Said: said, OffersVeto: true, Data: data})
-}
-
 // readUserName returns the name in a form, with its domain.
 func readUserName(r *http.Request) string { return strings.TrimSpace(r.PostForm.Get("user")) }
 
@@ -51,21 +46,4 @@ func (p *people) checkPassword(w http.ResponseWriter, r *http.Request, name stri
 		return person, errorFlash(expiredPasswordTexts[why]), http.StatusForbidden
 	}
 	return person, flash{}, http.StatusOK
-}
-
-func (p *myAccount) handlePasswordForm(w http.ResponseWriter, r *http.Request) {
-	person, said, status := p.people.checkPassword(w, r, readUserName(r), wire.NewSecret(r.PostForm.Get("password")))
-	renews := p.ChangeExpiredPasswords && person.Barred.NeedsNewPassword()
-	if said.Bad && !renews {
-		p.sessions.showPasswordPage(w, r, said, status)
-		return
-	}
-	p.setCookie(w, sessionCookie, "", 0)
-	switch account, ok := p.people.findAccountOf(w, r, person); {
-	case !ok:
-	case renews:
-		p.secondFactor.beginStep(w, r, newRenewalStep(person, account))
-	case !p.EnrolWithPassword || !p.enrolment.inviteNewcomer(w, r, newcomer{person: person, account: account, mayCreateAccount: true}):
-		p.secondFactor.beginStep(w, r, step{For: "account", Account: account, Name: person.Login, Person: newPersonRef(person)})
-	}
 }

@@ -2,6 +2,9 @@ package portal
 
 import (
 	"net/http"
+	"slices"
+	"strings"
+	"time"
 
 	"strongroom.internal/api/wire"
 )
@@ -30,4 +33,32 @@ func (p *site) fetchTenantPolicy(r *http.Request) (tenantPolicy, error) {
 // offersAuthenticators is true below feature level 5, unless codes sign nobody in.
 func (t tenantPolicy) offersAuthenticators() bool {
 	return !t.Passkeys.Required && (t.Offers.Authenticators || !t.StatesOffers)
+}
+
+// passkeyPolicy is what the tenant's policy means for this portal. The zero value is a tenant without passkeys.
+type passkeyPolicy struct {
+	Offered  bool
+	Astray   bool // the tenant has passkeys, but not at this portal's origin
+	Required bool
+}
+
+func (p *site) fetchPasskeyPolicy(r *http.Request) (passkeyPolicy, error) {
+	policy, err := p.fetchTenantPolicy(r)
+	return policy.Passkeys, err
+}
+
+func (p *site) interpretPasskeyPolicy(policy *wire.PasskeyPolicy) passkeyPolicy {
+	if policy == nil {
+		return passkeyPolicy{}
+	}
+	origin := strings.ToLower(p.URL)
+	if p.isHTTPS {
+		origin = strings.TrimSuffix(origin, ":443") // as browsers write it
+	}
+	listed := slices.Contains(policy.Origins, origin)
+	if period := time.Now().Unix() / 600; !listed && p.originWarningPeriod.Swap(period) != period {
+		p.Log.Warn("passkeys don't work on this portal: add its origin to passkey_origins with `strongroom policy set`",
+			"origin", origin, "passkey_origins", policy.Origins)
+	}
+	return passkeyPolicy{Offered: listed, Astray: !listed, Required: policy.Required}
 }

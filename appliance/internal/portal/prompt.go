@@ -1,8 +1,6 @@
 package portal
 
 import (
-	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
@@ -105,39 +103,12 @@ func (p *promptFlow) handleAuthorize(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// refuseRequest says why a request opens no prompt. Unless q is nil, the person can take an error back to its client.
-func (p *oidcRequests) refuseRequest(w http.ResponseWriter, r *http.Request, q *oidc.Request, status int, n messagePage) {
-	if q == nil {
-		p.showMessage(w, r, status, n)
-		return
-	}
-	refused := newPromptStep(*q)
-	refused.For = badRequestStep
-	p.secondFactor.refuseStep(w, r, refused, status, n)
-}
-
-// refuseExpiredRequest is for a sealed request that no longer opens.
-func (p *oidcRequests) refuseExpiredRequest(w http.ResponseWriter, r *http.Request, purpose, sealed string) {
-	q := &oidc.Request{}
-	if !p.guard.UnsealAt(time.Now().Add(-wayBackLife), purpose, sealed, q) {
-		q = nil
-	}
-	p.refuseRequest(w, r, q, http.StatusBadRequest, requestUsedPage)
-}
-
 // isPushedRequest leaves an ordinary client's foreign request_uri to the provider, which sends the error back.
 func (p *promptFlow) isPushedRequest(form url.Values) bool {
 	if c := p.OIDC.FindClient(form.Get("client_id")); c != nil && c.AskPassword {
 		return strings.HasPrefix(form.Get("request_uri"), pushedPrefix)
 	}
 	return form.Has("request_uri")
-}
-
-// reloadPromptWithCookies has the browser send the request again, from a page of ours.
-func (p *oidcRequests) reloadPromptWithCookies(w http.ResponseWriter, r *http.Request, q oidc.Request) {
-	p.renderPage(w, r, view{
-		Page: "onward", Title: "onward.title.wait", Back: q.Origin(), Flow: p.seal("prompt", q.OpenUntil(), q), Data: onwardPage{To: promptPath},
-	})
 }
 
 func (p *promptFlow) promptFromSealedRequest(w http.ResponseWriter, r *http.Request, purpose, sealed string) {
@@ -200,13 +171,6 @@ func (p *promptFlow) holdRequest(w http.ResponseWriter, r *http.Request, q oidc.
 	return p.spendTicketOrRefuse(w, r, q, hold)
 }
 
-// newStepOfRequest is the step that asks a person for their second factor.
-func (p *oidcRequests) newStepOfRequest(q oidc.Request, person personRef) step {
-	s := newPromptStep(q)
-	s.Service, s.Person = p.OIDC.ServiceName(q), person
-	return s
-}
-
 // explainRefusedName is for somebody whose password the client has checked.
 func explainRefusedName(refusal directory.Refusal) messagePage {
 	switch {
@@ -235,11 +199,6 @@ func requestOfStep(s step) (q oidc.Request) {
 func (p *promptFlow) newBrowserTicket(w http.ResponseWriter, r *http.Request, q oidc.Request) wire.Ticket {
 	holder := fmt.Sprintf("%x", sha256.Sum256([]byte(p.guard.EnsureBrowserID(w, r))))
 	return wire.Ticket{ID: wire.NewSecret(q.Proof), IssuedAt: q.Issued, Holder: wire.NewSecret(holder)}
-}
-
-func (p *site) spendTicket(ctx context.Context, account string, t wire.Ticket) (ok bool, _ error) {
-	answer, err := p.Cluster.Verify(ctx, account, wire.Verification{Ticket: &t})
-	return err == nil && answer.Outcome == wire.Done, err
 }
 
 // spendTicketOrRefuse spends the ticket of a request, and shows an error page if that fails.
@@ -283,47 +242,6 @@ func (p *promptFlow) completePrompt(w http.ResponseWriter, r *http.Request, s st
 			p.requests.returnToClient(w, r, q, url.Values{"id_token": {token}})
 		}
 	}
-}
-
-// issueCode sends the person back with an authorisation code.
-func (p *oidcRequests) issueCode(w http.ResponseWriter, r *http.Request, g authorisationCode) {
-	q, now := g.Request, time.Now()
-	g.State, g.Proof, g.Issued = "", rand.Text(), now // the code is a ticket of its own
-	code := p.seal("code\x00"+q.Client, now.Add(oidc.CodeLife), g)
-	p.returnToClient(w, r, q, url.Values{"code": {code}, "iss": {p.OIDC.Issuer}})
-}
-
-func (p *oidcRequests) returnErrorToClient(w http.ResponseWriter, r *http.Request, q oidc.Request, err *oidc.Error) {
-	p.Log.Info("an OpenID request ends with an error", "client", q.Client, "error", err.Code, "reason", err)
-	p.returnToClient(w, r, q, url.Values{"error": {err.Code}, "error_description": {err.Description}, "iss": {p.OIDC.Issuer}})
-}
-
-// onwardPage is a page that leads on by itself: by a link, or by a form with our own fields or with Fields.
-type onwardPage struct {
-	To     string
-	Link   bool
-	Fields url.Values
-}
-
-// returnToClient sends the person to the client. A form of ours is never answered with a redirect: browsers would hold all the client's
-// own redirects to that page's form-action.
-func (p *oidcRequests) returnToClient(w http.ResponseWriter, r *http.Request, q oidc.Request, answer url.Values) {
-	if q.State != "" {
-		answer.Set("state", q.State)
-	}
-	switch {
-	case q.FormPost:
-		p.renderPage(w, r, view{Page: "onward", Title: "onward.title.back", Back: anyOrigin, Data: onwardPage{To: q.RedirectURI, Fields: answer}})
-	case q.AskPassword && r.Method == http.MethodGet:
-		redirectToClient(w, r, oidc.AddQuery(q.RedirectURI, answer))
-	default:
-		p.showWayToClient(w, r, oidc.AddQuery(q.RedirectURI, answer))
-	}
-}
-
-func (p *oidcRequests) showWayToClient(w http.ResponseWriter, r *http.Request, address string) {
-	w.Header().Set("Refresh", "0; url="+address)
-	p.renderPage(w, r, view{Page: "onward", Title: "onward.title.back", Back: anyOrigin, Data: onwardPage{To: address, Link: true}})
 }
 
 // redirectToClient shows no page, as prompt=none demands.

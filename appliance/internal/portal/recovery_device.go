@@ -128,11 +128,6 @@ func (p *recoveryFlow) finishRecovery(ctx context.Context, call deviceapp.Call, 
 	return p.app.CompleteEnrolment(ctx, call, answer.Issued.Binding), nil
 }
 
-// explainToApp is a refusal that the app shows as it is.
-func (p *site) explainToApp(r *http.Request, said flash) error {
-	return &deviceapp.Refusal{Name: "explained", Values: map[string]string{"text": p.languageOf(r).Say(said.Sentences...)}}
-}
-
 func refuseUntil(problem string, at time.Time) error {
 	return &deviceapp.Refusal{Name: problem, Values: map[string]string{"time": at.Add(time.Minute).Format(time.RFC3339)}}
 }

@@ -3,13 +3,11 @@ package portal
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/portal/oidc"
-	"strongroom.internal/appliance/internal/texts"
 )
 
 // sessions keeps a browser's session on "my account", and leads a browser without one to where it can go on.
@@ -40,25 +38,6 @@ const (
 	sessionLifetime = 30 * time.Minute
 	flashCookie     = "said" // has the message for the page after a redirect
 )
-
-func (p *myAccount) addSessionRoutes() {
-	p.secondFactor.stepCallbacks["account"] = stepCallbacks{
-		onProved:    p.openSession,
-		onCancelled: func(w http.ResponseWriter, r *http.Request, _ step) { p.sessions.leaveToStart(w, r) },
-	}
-	if p.Directory != nil {
-		p.handleForm("/{$}", p.handlePasswordForm)
-	}
-	p.mux.HandleFunc("GET /{$}", p.sessions.requireSession(p.showAccountOrAddDevice))
-	p.handleForm("/change", p.sessions.requireSession(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
-		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: r.PostForm})
-	}))
-	p.handleForm("/sign-out", func(w http.ResponseWriter, r *http.Request) {
-		if p.logout.endSessions(w, r) {
-			p.redirectHome(w, r, infoFlash("session.signed-out"))
-		}
-	})
-}
 
 func (p *sessions) readSession(w http.ResponseWriter, r *http.Request) (s session, ok bool) {
 	ok = p.unseal(p.bindToBrowser(w, r, sessionCookie), p.readCookie(r, sessionCookie), &s)
@@ -116,47 +95,19 @@ func (p *sessions) requireSession(next func(http.ResponseWriter, *http.Request, 
 	}
 }
 
-// storedFlash is a flash in its cookie, in the reader's language.
-type storedFlash struct {
-	Text string
-	Bad  bool
+func (p *sessions) showPasswordPage(w http.ResponseWriter, r *http.Request, said flash, status int) {
+	data := map[string]any{"Name": r.PostForm.Get("user"), "OffersReset": p.offersPasswordReset}
+	p.renderPage(w, r, view{Page: "password", Title: "password.title", Status: status, Said: said, OffersVeto: true, Data: data})
 }
 
-// redirectHome redirects to the first page, which then shows the message.
-func (p *site) redirectHome(w http.ResponseWriter, r *http.Request, said flash) {
-	if len(said.Sentences) > 0 {
-		stored := storedFlash{p.languageOf(r).Say(said.Sentences...), said.Bad}
-		p.setCookie(w, flashCookie, p.seal(flashCookie, time.Now().Add(time.Minute), stored), 0)
-	}
-	http.Redirect(w, r, "/", http.StatusSeeOther)
-}
-
-// takeFlash returns the message that redirectHome has left in a cookie, and deletes the cookie.
-func (p *site) takeFlash(w http.ResponseWriter, r *http.Request) flash {
-	var stored storedFlash
-	if !p.unseal(flashCookie, p.readCookie(r, flashCookie), &stored) {
-		return flash{}
-	}
-	p.setCookie(w, flashCookie, "", 0)
-	return flash{Sentences: []texts.Message{texts.Verbatim(stored.Text)}, Bad: stored.Bad}
-}
-
-// openSession starts a session after a sign-in or a step-up. After a step-up, it also applies the change that was waiting.
-func (p *myAccount) openSession(w http.ResponseWriter, r *http.Request, from step, by proof) {
-	a, err := p.Cluster.GetAccount(r.Context(), from.Account)
-	if err != nil {
-		p.secondFactor.failStep(w, r, from, "reading an account", err)
-		return
-	}
-	s := session{
-		Account: a.Account, Name: from.Name, Person: from.Person, Until: time.Now().Add(sessionLifetime), SignIn: by.SignIn, Proved: time.Now(),
-		proofRecord: newProofRecord(a, by),
-	}
-	p.sessions.setSessionCookie(w, r, s)
-	p.detours.addProofToDetour(w, r, a, by)
-	if form, _ := url.ParseQuery(from.Carry); len(form) > 0 && s.isValidFor(a) {
-		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: form, steppedUp: true})
+// leaveToStart goes back to the application whose request waits, or else to the first page.
+func (p *sessions) leaveToStart(w http.ResponseWriter, r *http.Request) {
+	_, hasDetour := p.detours.readDetour(w, r)
+	if _, hasSession := p.readSession(w, r); hasDetour && !hasSession {
+		p.resumePrompt(w, r)
 		return
 	}
 	p.redirectHome(w, r, flash{})
 }
+
+func (p *sessions) forgetIssuedCodes(w http.ResponseWriter) { p.setCookie(w, issuedCodesCookie, "", 0) }

@@ -1,6 +1,8 @@
 package portal
 
 import (
+	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"sync"
@@ -9,6 +11,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/web"
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/guard"
 	"strongroom.internal/appliance/internal/portal/oidc"
 	"strongroom.internal/appliance/internal/texts"
@@ -54,4 +58,46 @@ func newSite(c Config) *site {
 		chooseLanguage:      c.chooseLanguage,
 		nameService:         c.OIDC.ServiceName,
 	}
+}
+
+func (p *site) addSiteRoutes() {
+	p.mux.Handle("GET "+stylePath, style)
+	p.mux.Handle("GET /icon.svg", web.Icon())
+	p.mux.HandleFunc("GET /logo", p.serveLogo)
+	p.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		p.showMessage(w, r, http.StatusNotFound, notePage("note.not-found"))
+	})
+}
+
+// handleForm adds the route of a form on one of our pages. Handlers read only r.PostForm: r.PostFormValue would take uploads of
+// any size.
+func (p *site) handleForm(path string, next http.HandlerFunc) {
+	p.mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
+		err := p.guard.ReadForm(w, r)
+		if errors.Is(err, guard.ErrFormTooLarge) {
+			p.showMessage(w, r, http.StatusRequestEntityTooLarge, notePage("note.form-too-large"))
+			return
+		}
+		if err != nil {
+			p.showMessage(w, r, http.StatusForbidden, notePage("note.form-refused"))
+			return
+		}
+		next(w, r)
+	})
+}
+
+func (p *site) serveLogo(w http.ResponseWriter, r *http.Request) {
+	if p.Logo == nil {
+		http.NotFound(w, r)
+		return
+	}
+	w.Header().Set("Content-Type", detectImageType(p.Logo))
+	w.Header().Set("Cache-Control", "public, max-age=3600")
+	w.Header().Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; sandbox") // SVG can have scripts
+	_, _ = w.Write(p.Logo)
+}
+
+func (p *site) spendTicket(ctx context.Context, account string, t wire.Ticket) (ok bool, _ error) {
+	answer, err := p.Cluster.Verify(ctx, account, wire.Verification{Ticket: &t})
+	return err == nil && answer.Outcome == wire.Done, err
 }

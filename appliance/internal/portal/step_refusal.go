@@ -3,6 +3,9 @@ package portal
 import (
 	"net/http"
 	"time"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
 )
 
 // wayBackLife is for how long the page of a step that is over still leads back to the site that the person came from.
@@ -43,4 +46,22 @@ func (p *secondFactor) leaveRefusedStep(w http.ResponseWriter, r *http.Request) 
 		return
 	}
 	p.stepCallbacks[s.For].onCancelled(w, r, s)
+}
+
+// requireOwnerOfStep refuses a step whose person has left. Unless ok, it has answered.
+func (p *secondFactor) requireOwnerOfStep(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (login string, ok bool) {
+	check := p.people.checkOwner
+	if s.For == "prompt" {
+		check = p.people.checkNamedOwner
+	}
+	login, err := check(r.Context(), a, s.Person)
+	switch refusal := directory.RefusalOf(err); {
+	case refusal == errRenamed:
+		p.refuseStep(w, r, s, http.StatusForbidden, twoAccountsPage)
+	case refusal != "":
+		p.refuseStep(w, r, s, http.StatusForbidden, leaverPage)
+	case err != nil:
+		p.failStep(w, r, s, "asking the directory", err)
+	}
+	return login, err == nil
 }

@@ -1,0 +1,75 @@
+package portal
+
+import (
+	"net/http"
+	"net/url"
+	"time"
+
+	"strongroom.internal/api/wire"
+)
+
+func (p *myAccount) addSessionRoutes() {
+	p.secondFactor.stepCallbacks["account"] = stepCallbacks{
+		onProved:    p.openSession,
+		onCancelled: func(w http.ResponseWriter, r *http.Request, _ step) { p.sessions.leaveToStart(w, r) },
+	}
+	if p.Directory != nil {
+		p.handleForm("/{$}", p.handlePasswordForm)
+	}
+	p.mux.HandleFunc("GET /{$}", p.sessions.requireSession(p.showAccountOrAddDevice))
+	p.handleForm("/change", p.sessions.requireSession(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
+		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: r.PostForm})
+	}))
+	p.handleForm("/sign-out", func(w http.ResponseWriter, r *http.Request) {
+		if p.logout.endSessions(w, r) {
+			p.redirectHome(w, r, infoFlash("session.signed-out"))
+		}
+	})
+}
+
+func (p *myAccount) handlePasswordForm(w http.ResponseWriter, r *http.Request) {
+	person, said, status := p.people.checkPassword(w, r, readUserName(r), wire.NewSecret(r.PostForm.Get("password")))
+	renews := p.ChangeExpiredPasswords && person.Barred.NeedsNewPassword()
+	if said.Bad && !renews {
+		p.sessions.showPasswordPage(w, r, said, status)
+		return
+	}
+	p.setCookie(w, sessionCookie, "", 0)
+	switch account, ok := p.people.findAccountOf(w, r, person); {
+	case !ok:
+	case renews:
+		p.secondFactor.beginStep(w, r, newRenewalStep(person, account))
+	case !p.EnrolWithPassword || !p.enrolment.inviteNewcomer(w, r, newcomer{person: person, account: account, mayCreateAccount: true}):
+		p.secondFactor.beginStep(w, r, step{For: "account", Account: account, Name: person.Login, Person: newPersonRef(person)})
+	}
+}
+
+// openSession starts a session after a sign-in or a step-up. After a step-up, it also applies the change that was waiting.
+func (p *myAccount) openSession(w http.ResponseWriter, r *http.Request, from step, by proof) {
+	a, err := p.Cluster.GetAccount(r.Context(), from.Account)
+	if err != nil {
+		p.secondFactor.failStep(w, r, from, "reading an account", err)
+		return
+	}
+	s := session{
+		Account: a.Account, Name: from.Name, Person: from.Person, Until: time.Now().Add(sessionLifetime), SignIn: by.SignIn, Proved: time.Now(),
+		proofRecord: newProofRecord(a, by),
+	}
+	p.sessions.setSessionCookie(w, r, s)
+	p.detours.addProofToDetour(w, r, a, by)
+	if form, _ := url.ParseQuery(from.Carry); len(form) > 0 && s.isValidFor(a) {
+		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: form, steppedUp: true})
+		return
+	}
+	p.redirectHome(w, r, flash{})
+}
+
+// showAccountOrAddDevice is the first page of a session.
+func (p *myAccount) showAccountOrAddDevice(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
+	if !p.deviceSetup.isComingFromApp(r) {
+		p.showAccountPage(w, r, s, a)
+		return
+	}
+	p.setCookie(w, addDeviceCookie, "", 0)
+	p.handleAccountChange(w, r, accountChange{session: s, account: a, form: url.Values{"do": {"add-this-device"}}})
+}
