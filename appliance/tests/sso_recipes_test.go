@@ -139,9 +139,8 @@ var codeBlockPattern = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```")
 // readBlock returns the block of code in a language below a heading of sso.md.
 func (r *recipes) readBlock(heading, language string) (block string) {
 	r.t.Helper()
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "sso.md"))
-	rig.Check(r.t, err)
-	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
+	page := rig.Page(r.t, "sso.md")
+	_, section, _ := strings.Cut(page, "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	lines := 0
 	for _, found := range codeBlockPattern.FindAllStringSubmatch(section, -1) {

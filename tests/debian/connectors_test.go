@@ -1,7 +1,6 @@
 package debian
 
 import (
-	"os"
 	"regexp"
 	"strings"
 	"testing"
@@ -21,11 +20,10 @@ func (r release) bootLab(t *testing.T, more string) *machine {
 // pageCommands are the blocks of commands on a page, for the lab. In the place of an editor, they run sed.
 func (m *machine) pageCommands(page, edit string) (blocks []string) {
 	m.t.Helper()
-	text, err := os.ReadFile("../../appliance/docs/" + page)
-	rig.Check(m.t, err)
+	text := rig.Page(m.t, page)
 	here := strings.NewReplacer("acme", "lab", "admit", "admit --yes", "policy set", "policy set --yes", "radius check", "radius check --offline",
 		"editor", editor(edit))
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(text), -1) {
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1) {
 		blocks = append(blocks, here.Replace(block[1]))
 	}
 	return blocks

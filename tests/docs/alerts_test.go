@@ -10,7 +10,7 @@ import (
 // Each cause of trouble in the status and the console has an alert of the same name, and the reverse. monitoring.md names the exceptions.
 func TestTroublesAndAlertsHaveTheSameCauses(t *testing.T) {
 	rules := read(t, "api/internal/health/rules.go") + read(t, "appliance/internal/cli/cluster_troubles.go")
-	_, gaps, _ := strings.Cut(read(t, manual+"/monitoring.md"), "## What the alerts miss")
+	_, gaps, _ := strings.Cut(read(t, findPage(t, "monitoring.md")), "## What the alerts miss")
 	file := read(t, "appliance/monitoring/alerts.yml")
 	causes := matches(regexp.MustCompile(`[cC]ause: "([a-z-]+)"`), rules)
 	alerts := matches(regexp.MustCompile(`alert: Strongroom(\w+)`), file)

@@ -1,7 +1,6 @@
 package docs
 
 import (
-	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -32,7 +31,7 @@ func releasedCitations(t *testing.T) (all []citation) {
 
 func TestReleasedCitationsNamePagesAndHeadingsThatExist(t *testing.T) {
 	for _, cited := range releasedCitations(t) {
-		switch page := path.Join(manual, cited.page); {
+		switch page := findPage(t, cited.page); {
 		case !exists(page):
 			t.Errorf("release 1.7.0 names %s, which doesn't exist", cited.page)
 		case cited.title != "" && !slices.Contains(matches(heading, prose(t, page)), cited.title):

@@ -42,6 +42,25 @@ func files(t *testing.T, suffix string) []string {
 	return all
 }
 
+func isInManual(name string) bool { return strings.HasPrefix(name, manual+"/") }
+
+// manualPages lists the pages in all folders of the manual.
+func manualPages(t *testing.T) []string {
+	t.Helper()
+	return slices.DeleteFunc(files(t, ".md"), func(page string) bool { return !isInManual(page) })
+}
+
+// findPage returns the path of the manual's page with this file name. If there is none, the path doesn't exist.
+func findPage(t *testing.T, name string) string {
+	t.Helper()
+	for _, page := range manualPages(t) {
+		if path.Base(page) == name {
+			return page
+		}
+	}
+	return path.Join(manual, name)
+}
+
 func read(t *testing.T, name string) string {
 	t.Helper()
 	text, err := fs.ReadFile(repository, name)
@@ -97,7 +116,7 @@ func TestLinksResolve(t *testing.T) {
 			switch {
 			case !exists(target):
 				t.Errorf("%s links to %s, which doesn't exist", page, to)
-			case path.Dir(page) == manual && path.Dir(target) != manual:
+			case isInManual(page) && !isInManual(target):
 				t.Errorf("%s links to %s, which the package doesn't ship", page, to)
 			case hasFragment && !slices.ContainsFunc(matches(heading, prose(t, target)), func(h string) bool { return anchor(h) == fragment }):
 				t.Errorf("%s links to %s, and %s has no such heading", page, to, target)
@@ -109,9 +128,18 @@ func TestLinksResolve(t *testing.T) {
 func TestIndexHasEveryPage(t *testing.T) {
 	index := path.Join(manual, "manual.md")
 	linked := matches(link, prose(t, index))
-	for _, page := range files(t, ".md") {
-		if path.Dir(page) == manual && page != index && !slices.Contains(linked, path.Base(page)) {
+	for _, page := range manualPages(t) {
+		if page != index && !slices.Contains(linked, strings.TrimPrefix(page, manual+"/")) {
 			t.Errorf("%s doesn't link to %s", index, page)
+		}
+	}
+}
+
+// Messages and tests name a page without its folder.
+func TestPageNamesAreUnique(t *testing.T) {
+	for _, page := range manualPages(t) {
+		if first := findPage(t, path.Base(page)); first != page {
+			t.Errorf("%s has the same name as %s", page, first)
 		}
 	}
 }
@@ -153,7 +181,7 @@ func TestCitedFilesExist(t *testing.T) {
 
 func TestPagesAreShort(t *testing.T) {
 	const readmeLines, pageLines, columns = 100, 260, 160
-	const reference = manual + "/reference.md" // generated, with a line for each setting
+	reference := findPage(t, "reference.md") // generated, with a line for each setting
 	for _, page := range files(t, ".md") {
 		limit := pageLines
 		if page == "README.md" {
@@ -162,7 +190,7 @@ func TestPagesAreShort(t *testing.T) {
 		if lines := strings.Count(read(t, page), "\n"); lines > limit && page != reference {
 			t.Errorf("%s has %d lines, and may have %d", page, lines, limit)
 		}
-		if page != "README.md" && path.Dir(page) != manual {
+		if page != "README.md" && !isInManual(page) {
 			continue
 		}
 		// Long lines must not make a page fit. A table's row can't be broken.

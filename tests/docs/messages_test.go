@@ -3,7 +3,6 @@ package docs
 import (
 	"go/scanner"
 	"go/token"
-	"path"
 	"regexp"
 	"slices"
 	"strconv"
@@ -32,7 +31,7 @@ func TestMessagesNamePagesAndHeadingsThatExist(t *testing.T) {
 			for _, found := range reference.FindAllStringSubmatch(text, -1) {
 				title, page := found[1], strings.TrimPrefix(found[2], "/usr/share/doc/strongroom/")
 				if !strings.Contains(page, "/") {
-					page = path.Join(manual, page)
+					page = findPage(t, page)
 				}
 				switch {
 				case !exists(page):

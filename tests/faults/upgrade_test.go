@@ -127,9 +127,8 @@ func (m *manual) follow(t *testing.T, section string, c *firmwaresim.Chassis) {
 // try runs the commands of a section on a node, up to the first one that fails.
 func (m *manual) try(t *testing.T, section string, c *firmwaresim.Chassis) error {
 	t.Helper()
-	page, err := os.ReadFile("../../appliance/docs/upgrade.md")
-	rig.Check(t, err)
-	_, text, _ := strings.Cut(string(page), "# "+section+"\n")
+	page := rig.Page(t, "upgrade.md")
+	_, text, _ := strings.Cut(page, "# "+section+"\n")
 	_, text, _ = strings.Cut(text, "```sh\n")
 	text, _, _ = strings.Cut(text, "```")
 	if text == "" {

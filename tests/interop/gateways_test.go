@@ -59,13 +59,12 @@ func shortPort(t *testing.T) (port string) {
 // printed is the block of a page that begins with this comment.
 func (s *site) printed(page, comment string) string {
 	s.t.Helper()
-	text, err := os.ReadFile("../../appliance/docs/" + page)
-	rig.Check(s.t, err)
-	block := regexp.MustCompile("(?ms)^# " + regexp.QuoteMeta(comment) + "\n.*?^```").Find(text)
-	if block == nil {
+	text := rig.Page(s.t, page)
+	block := regexp.MustCompile("(?ms)^# " + regexp.QuoteMeta(comment) + "\n.*?^```").FindString(text)
+	if block == "" {
 		s.t.Fatalf("%s has no block that begins with # %s", page, comment)
 	}
-	return s.here.Replace(strings.TrimSuffix(string(block), "```"))
+	return s.here.Replace(strings.TrimSuffix(block, "```"))
 }
 
 // write writes a block of gateways.md to a file of the machine, with what the page leaves to the reader.

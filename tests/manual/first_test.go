@@ -91,9 +91,8 @@ func healthy(t *testing.T, config string) func(context.Context) error {
 func blocks(t *testing.T, section, language string) (all []string) {
 	t.Helper()
 	page, heading, _ := strings.Cut(section, "#")
-	text, err := os.ReadFile("../../appliance/docs/" + page)
-	rig.Check(t, err)
-	_, body, _ := strings.Cut(string(text), "## "+heading+"\n") // of the second level or below
+	text := rig.Page(t, page)
+	_, body, _ := strings.Cut(text, "## "+heading+"\n") // of the second level or below
 	body, _, _ = strings.Cut(body, "\n## ")
 	for _, block := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatch(body, -1) {
 		all = append(all, block[1])

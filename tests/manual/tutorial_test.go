@@ -91,10 +91,9 @@ func (c *company) printedDialogue(t *testing.T) (dialogue []rig.Exchange) {
 
 func TestTutorialLeadsFromTheDirectoryToTheVPN(t *testing.T) {
 	c, began := newCompany(t), time.Now()
-	page, err := os.ReadFile("../../appliance/docs/tutorial.md")
-	rig.Check(t, err)
+	page := rig.Page(t, "tutorial.md")
 	var commands []string
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(string(page), -1) {
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(page, -1) {
 		commands = append(commands, strings.Split(block[1], "\n")...)
 	}
 

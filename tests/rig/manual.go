@@ -3,6 +3,7 @@ package rig
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -97,12 +98,37 @@ func (d *Desk) Follow(file, heading string, between ...func()) string {
 	return d.said.String()
 }
 
+// Page returns the text of a page in appliance/docs. name is the file's name without its folder, such as "install.md".
+func Page(t testing.TB, name string) string {
+	t.Helper()
+	root, err := os.Getwd()
+	Check(t, err)
+	for root != filepath.Dir(root) {
+		if _, err := os.Stat(filepath.Join(root, "go.mod")); err == nil {
+			break
+		}
+		root = filepath.Dir(root)
+	}
+	var found []string
+	Check(t, filepath.WalkDir(filepath.Join(root, "appliance", "docs"), func(path string, _ fs.DirEntry, err error) error {
+		if filepath.Base(path) == name {
+			found = append(found, path)
+		}
+		return err
+	}))
+	if len(found) != 1 {
+		t.Fatalf("appliance/docs has %d pages with the name %s, want one", len(found), name)
+	}
+	text, err := os.ReadFile(found[0])
+	Check(t, err)
+	return string(text)
+}
+
 // Commands returns the lines of each block of commands below a heading of a page in appliance/docs.
 func Commands(t testing.TB, page, heading string) [][]string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "appliance", "docs", page))
-	Check(t, err)
-	blocks := commands(string(text), heading)
+	text := Page(t, page)
+	blocks := commands(text, heading)
 	if len(blocks) == 0 {
 		t.Fatalf("%s has no commands below %q", page, heading)
 	}

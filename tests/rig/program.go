@@ -146,13 +146,12 @@ func (x *Tenant) Connect(name, settings string) string {
 // Block is the last block of code in a language on a page of appliance/docs.
 func Block(t testing.TB, page, language string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join("..", "..", "appliance", "docs", page))
-	Check(t, err)
-	all := regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllSubmatch(text, -1)
+	text := Page(t, page)
+	all := regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatch(text, -1)
 	if all == nil {
 		t.Fatalf("%s has no block of %s", page, language)
 	}
-	return string(all[len(all)-1][1])
+	return all[len(all)-1][1]
 }
 
 // FreeAddress is a loopback address on which nobody listens.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -42,7 +43,13 @@ func TestHelp(t *testing.T) {
 
 // TestDocumentedCommands checks that the commands in the documents exist, with their flags and arguments.
 func TestDocumentedCommands(t *testing.T) {
-	documents, err := filepath.Glob("../../docs/*.md")
+	var documents []string
+	err := filepath.WalkDir("../../docs", func(name string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(name, ".md") {
+			documents = append(documents, name)
+		}
+		return err
+	})
 	if err != nil || len(documents) == 0 {
 		t.Fatalf("finding the documents: %d, %v", len(documents), err)
 	}
