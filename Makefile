@@ -47,7 +47,7 @@ package: install-package go-version ## Build the Debian package, a tarball and t
 
 .PHONY: smoke
 smoke: install-run package ## Build the Debian package, and sign in through its PAM module and its program without installing them
-	STRONGROOM_PACKAGE="$(CURDIR)/bin/$$(appliance/package/build --name).deb" go test -tags packaged -count=1 ./tests/pam
+	STRONGROOM_PACKAGE="$(CURDIR)/bin/$$(appliance/package/build --name).deb" go test -tags packaged -count=1 ./tests/pam ./tests/docs
 
 .PHONY: install
 install: package ## Build the Debian package and install it on this machine; needs root or sudo

@@ -102,23 +102,32 @@ func anchor(heading string) string {
 	return strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(heading), ""), " ", "-")
 }
 
+func hasAnchor(prose, fragment string) bool {
+	return slices.ContainsFunc(matches(heading, prose), func(h string) bool { return anchor(h) == fragment })
+}
+
+// resolveLink returns the file and the fragment to which a relative link on a page leads.
+func resolveLink(page, to string) (target, fragment string, hasFragment bool) {
+	file, fragment, hasFragment := strings.Cut(to, "#")
+	if file == "" {
+		return page, fragment, hasFragment
+	}
+	return path.Join(path.Dir(page), file), fragment, hasFragment
+}
+
 func TestLinksResolve(t *testing.T) {
 	for _, page := range files(t, ".md") {
 		for _, to := range matches(link, prose(t, page)) {
 			if strings.Contains(to, "://") {
 				continue
 			}
-			file, fragment, hasFragment := strings.Cut(to, "#")
-			target := page
-			if file != "" {
-				target = path.Join(path.Dir(page), file)
-			}
+			target, fragment, hasFragment := resolveLink(page, to)
 			switch {
 			case !exists(target):
 				t.Errorf("%s links to %s, which doesn't exist", page, to)
 			case isInManual(page) && !isInManual(target):
 				t.Errorf("%s links to %s, which the package doesn't ship", page, to)
-			case hasFragment && !slices.ContainsFunc(matches(heading, prose(t, target)), func(h string) bool { return anchor(h) == fragment }):
+			case hasFragment && !hasAnchor(prose(t, target), fragment):
 				t.Errorf("%s links to %s, and %s has no such heading", page, to, target)
 			}
 		}

@@ -1,0 +1,68 @@
+// Command pointers writes a pointer at the top of the installed manual for each page in one of its folders:
+//
+//	pointers FOLDER
+//
+// Messages name a page without its folder, and often one of its headings. So a pointer has the page's file name, and
+// links to each of its headings. A symbolic link wouldn't do: the page's relative links would lead nowhere.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+var (
+	codeBlock   = regexp.MustCompile("(?ms)^```.*?^```")
+	heading     = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	punctuation = regexp.MustCompile(`[^\pL\pN _-]`)
+)
+
+func main() {
+	if len(os.Args) != 2 {
+		fmt.Fprintln(os.Stderr, "usage: pointers FOLDER")
+		os.Exit(2)
+	}
+	if err := writePointers(os.Args[1]); err != nil {
+		fmt.Fprintln(os.Stderr, "pointers:", err)
+		os.Exit(1)
+	}
+}
+
+func writePointers(folder string) error {
+	manual := os.DirFS(folder)
+	pages, _ := fs.Glob(manual, "*/*.md") // the pattern is right
+	for _, page := range pages {
+		text, err := fs.ReadFile(manual, page)
+		if err != nil {
+			return err
+		}
+		name := path.Base(page)
+		if _, err := fs.Stat(manual, name); !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("another page has the name of %s: rename one of them", page)
+		}
+		if err := os.WriteFile(filepath.Join(folder, name), formatPointer(page, text), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// formatPointer repeats the headings of a page, each with a link to the original. Anchors are those that GitHub makes.
+func formatPointer(page string, text []byte) []byte {
+	var sections []string
+	seen := map[string]int{}
+	for _, found := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(string(text), ""), -1) {
+		anchor := strings.ReplaceAll(punctuation.ReplaceAllString(strings.ToLower(found[1]), ""), " ", "-")
+		if seen[anchor]++; seen[anchor] > 1 {
+			anchor = fmt.Sprintf("%s-%d", anchor, seen[anchor]-1)
+		}
+		sections = append(sections, fmt.Sprintf("%s\nSee [%s](%[2]s#%s).\n", found[0], page, anchor))
+	}
+	return []byte(strings.Join(sections, "\n"))
+}
