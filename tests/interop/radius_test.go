@@ -14,7 +14,7 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// TestWiFiThroughFreeRADIUS does what appliance/docs/radius.md says to a copy of Debian's configuration of FreeRADIUS.
+// TestWiFiThroughFreeRADIUS does what appliance/docs/connect/radius.md says to a copy of Debian's configuration of FreeRADIUS.
 // Then eapol_test signs in as a Wi-Fi device does, with EAP-TTLS and PAP.
 func TestWiFiThroughFreeRADIUS(t *testing.T) {
 	x := rig.Power(t).Tenant(t)

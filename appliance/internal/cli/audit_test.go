@@ -154,7 +154,7 @@ func makeLog(t *testing.T, sizes ...int64) *audittest.Log {
 	return l
 }
 
-// The steps are those of appliance/docs/audit.md.
+// The steps are those of appliance/docs/audit/audit.md.
 func TestAuditor(t *testing.T) {
 	l := makeLog(t, 700, 900)
 	s := serveLog(t, l)

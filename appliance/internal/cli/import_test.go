@@ -11,11 +11,11 @@ import (
 
 // TestDocumentedImports reads every example of the manual's pages on imports: its language is the format.
 func TestDocumentedImports(t *testing.T) {
-	raw, err := os.ReadFile("../../docs/import.md")
+	raw, err := os.ReadFile("../../docs/administer/import.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	formats, err := os.ReadFile("../../docs/import-formats.md")
+	formats, err := os.ReadFile("../../docs/administer/import-formats.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
@@ -22,7 +23,7 @@ import (
 
 var update = flag.Bool("update", false, "write reference.md anew")
 
-const referencePath = "../../docs/reference.md"
+const referencePath = "../../docs/reference/reference.md"
 
 const referenceIntroduction = `# Reference of all settings
 <!-- Generated from the comments of the settings' structs by "go generate ./appliance/internal/connect". Don't edit it. -->
@@ -62,7 +63,7 @@ func TestReferenceIsCurrent(t *testing.T) {
 		fmt.Fprintf(page, "%s\n\n| setting | type | default | limits | meaning |\n|---|---|---|---|---|\n", section.text)
 		page.writeTable("", "", reflect.ValueOf(section.settings))
 	}
-	want := strings.ReplaceAll(page.String(), "´", "`")
+	want := addFoldersToLinks(t, strings.ReplaceAll(page.String(), "´", "`"))
 	examples, _ := filepath.Glob("*.example.toml") // the pattern is right
 	for _, example := range examples {
 		if name := strings.TrimSuffix(example, ".example.toml"); !strings.Contains(want, "connect "+name+" example") {
@@ -77,6 +78,19 @@ func TestReferenceIsCurrent(t *testing.T) {
 	if got, err := os.ReadFile(referencePath); err != nil || string(got) != want {
 		t.Errorf("reference.md is stale: run `go generate ./appliance/internal/connect` (error: %v)", err)
 	}
+}
+
+// addFoldersToLinks turns each link to a page's bare name into a link from the reference's folder.
+func addFoldersToLinks(t *testing.T, text string) string {
+	docs := path.Dir(path.Dir(referencePath))
+	pages, err := fs.Glob(os.DirFS(docs), "*/*.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, page := range pages {
+		text = strings.ReplaceAll(text, "]("+path.Base(page), "](../"+page)
+	}
+	return text
 }
 
 // readFieldComments returns the comment of each struct field, by a name such as "config.Config.Node.ID".

@@ -11,21 +11,21 @@ import (
 	"strongroom.internal/cluster/audit/export"
 )
 
-// The program in appliance/docs/audit-tools.md shares nothing with this module. It has to accept what we accept, and refuse the same.
+// The program in appliance/docs/audit/audit-tools.md shares nothing with this module. It has to accept what we accept, and refuse the same.
 func TestPythonOfTheDocs(t *testing.T) {
 	for _, program := range []string{"python3", "openssl"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip("no " + program + ": apt-get install python3 openssl makes this run")
 		}
 	}
-	page, err := os.ReadFile("../../../appliance/docs/audit-tools.md")
+	page, err := os.ReadFile("../../../appliance/docs/audit/audit-tools.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, script, ok := strings.Cut(string(page), "```python\n")
 	script, _, ok2 := strings.Cut(script, "```\n")
 	if !ok || !ok2 {
-		t.Fatal("appliance/docs/audit-tools.md has no program in Python")
+		t.Fatal("appliance/docs/audit/audit-tools.md has no program in Python")
 	}
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
