@@ -9,6 +9,8 @@ import (
 	"testing"
 )
 
+const rpID, origin = "example.com", "https://login.example.com"
+
 func TestChallengeIsThatOfFrontEnds(t *testing.T) {
 	var examples []struct {
 		About, Tenant, Account, Serial, Subject, Challenge string

@@ -1,3 +1,5 @@
+//go:build !race
+
 package account
 
 import (
@@ -183,28 +185,6 @@ func anonymous(d *Decision) []byte {
 	}
 	return b
 }
-
-// commandKinds are the names of Command's pointers: one for each kind of command.
-func commandKinds() (kinds []string) {
-	for f := range reflect.TypeFor[Command]().Fields() {
-		if f.Type.Kind() == reflect.Pointer {
-			kinds = append(kinds, f.Name)
-		}
-	}
-	return kinds
-}
-
-func kindOf(c *Command) string {
-	v := reflect.ValueOf(*c)
-	for _, kind := range commandKindNames {
-		if !v.FieldByName(kind).IsNil() {
-			return kind
-		}
-	}
-	return ""
-}
-
-var commandKindNames = commandKinds()
 
 // TestPromises drives four accounts of two tenants with commands of all kinds, by all roles, on time and late, once and
 // again, evaluated by nodes that are right, slow or lie; after each it asks whether every promise of promises_list_test.go

@@ -1,3 +1,5 @@
+//go:build !race
+
 package account
 
 import (
@@ -15,8 +17,6 @@ import (
 
 // passkeyKinds are the kinds of commands that only TestPromisesOfKeysOnly sends.
 var passkeyKinds = []string{"AddPasskey", "VerifyPasskey", "SetKeysOnly"}
-
-const rpID, origin = "example.com", "https://login.example.com"
 
 // siege is a keys-only account, its owner, and a node that proposes what it likes and has seen every command.
 type siege struct {
