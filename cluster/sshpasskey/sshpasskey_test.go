@@ -96,7 +96,7 @@ func TestSSHKeygenVerifiesWhatNodesAccept(t *testing.T) {
 			said, err := verify.CombinedOutput()
 			t.Logf("%s: %s", name, said)
 			if (err == nil) != (shown == text) {
-				t.Errorf("%s: for the text %q, ssh-keygen says %v", name, shown, err)
+				t.Errorf("%s: for the text %q, ssh-keygen (apt-get install openssh-client) says %v", name, shown, err)
 			}
 		}
 	}

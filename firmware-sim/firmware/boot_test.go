@@ -116,7 +116,7 @@ func TestTheLogExplainsTheRegisters(t *testing.T) {
 		check(t, os.WriteFile(path, log, 0o600))
 		out, err := exec.Command("tpm2_eventlog", path).CombinedOutput()
 		if err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("tpm2_eventlog (apt-get install tpm2-tools): %v: %s", err, out)
 		}
 		values, err := boot.Read(tpm)
 		check(t, err)

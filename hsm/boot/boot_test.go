@@ -138,7 +138,9 @@ func TestAnImageThatSystemdHasSigned(t *testing.T) {
 	c := exec.Command("openssl", "dgst", "-sha256", "-sign", "testdata/image-key.pem")
 	c.Stdin = strings.NewReader(text)
 	ready.ImageSignature, err = c.Output()
-	check(t, err)
+	if err != nil {
+		t.Fatalf("openssl (apt-get install openssl): %v", err)
+	}
 	ready.Image = "Strongroom 1.4"
 	proof, err := boot.Prove(m, []byte("request"), &key.PublicKey, approvals)
 	check(t, err)

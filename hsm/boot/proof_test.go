@@ -106,7 +106,7 @@ func checkquote(t *testing.T, p *boot.Proof, request []byte) {
 		c := exec.Command("tpm2_checkquote", "-u", "key", "-m", "quote", "-s", "signature", "-g", "sha256", "-q", r)
 		c.Dir = dir
 		if out, err := c.CombinedOutput(); (err == nil) != (r != "00") {
-			t.Errorf("tpm2_checkquote with %s: %v\n%s", r, err, out)
+			t.Errorf("tpm2_checkquote (apt-get install tpm2-tools) with %s: %v\n%s", r, err, out)
 		}
 	}
 }

@@ -104,7 +104,7 @@ func (p *Program) Await(pattern string) (group string) {
 		}
 		select {
 		case <-p.ended:
-			p.t.Fatalf("%s has ended", p.command.Path)
+			p.t.Fatalf("%s has ended%s", p.command.Path, installAdvice) // it may be an interpreter that lacks a module
 		default:
 		}
 		return fmt.Errorf("%s doesn't say %q", p.command.Path, pattern)
@@ -169,7 +169,7 @@ func Shell(t testing.TB, dir, commands string) string {
 	c.Dir = dir
 	out, err := c.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%s: %v\n%s", commands, err, out)
+		t.Fatalf("%s: %v\n%s%s", commands, err, out, adviceFor(err))
 	}
 	return string(out)
 }

@@ -261,7 +261,7 @@ func Deadline(t testing.TB, d time.Duration) context.Context {
 func Check(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
-		t.Fatal(err)
+		t.Fatalf("%v%s", err, adviceFor(err))
 	}
 }
 

@@ -33,7 +33,7 @@ func prepare(t *testing.T, script string) {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	if out, err := exec.Command("bash", "-c", makeChain+script).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("the script, which needs openssl (apt-get install openssl): %v: %s", err, out)
 	}
 }
 
@@ -171,7 +171,7 @@ openssl rand -hex 32 >hex.secret`)
 func FuzzFiles(f *testing.F) {
 	der, err := exec.Command("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=a", "-keyout", os.DevNull, "-outform", "der").Output()
 	if err != nil {
-		f.Fatal(err)
+		f.Fatalf("openssl (apt-get install openssl): %v", err)
 	}
 	f.Add(der)
 	f.Add(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))

@@ -18,7 +18,7 @@ func runShell(t *testing.T, script string) string {
 	t.Helper()
 	out, err := exec.Command("bash", "-ec", script).Output()
 	if err != nil {
-		t.Fatalf("%s: %v", script, err)
+		t.Fatalf("%s: %v (`make install-test` installs missing programs)", script, err)
 	}
 	return string(out)
 }

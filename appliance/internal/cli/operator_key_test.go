@@ -21,7 +21,7 @@ func TestAKeyInSSHAgentNeedsNoPassphrase(t *testing.T) {
 	agent := exec.Command("ssh-agent", "-D", "-a", os.Getenv("SSH_AUTH_SOCK"))
 	ready, _ := agent.StdoutPipe()
 	if err := agent.Start(); err != nil {
-		t.Fatal(err)
+		t.Fatalf("ssh-agent (apt-get install openssh-client): %v", err)
 	}
 	defer func() { _ = agent.Process.Kill(); _ = agent.Wait() }()
 	_, _ = ready.Read(make([]byte, 1)) // it prints its socket when it listens

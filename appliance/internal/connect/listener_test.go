@@ -31,7 +31,7 @@ func TestListenerFollowsARenewedCertificate(t *testing.T) {
 		out, err := exec.Command("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN="+name,
 			"-keyout", files.key, "-out", files.cert).CombinedOutput()
 		if err != nil {
-			t.Fatalf("%v: %s", err, out)
+			t.Fatalf("openssl (apt-get install openssl): %v: %s", err, out)
 		}
 		now = now.Add(10 * time.Second)
 		if pair, err := files.loadCertificate(now); err != nil || pair.Leaf.Subject.CommonName != name {

@@ -28,7 +28,7 @@ tls_cert_file = "web/cert.pem"
 tls_key_file = "web/key.pem"
 END`
 	if out, err := exec.Command("bash", "-ec", script).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
+		t.Fatalf("the script, which needs openssl (apt-get install openssl): %v: %s", err, out)
 	}
 	var log bytes.Buffer
 	if _, err := Portal.Try(t.Context(), Trial{Config: "portal.toml", Offline: true}, hclog.New(&hclog.LoggerOptions{Output: &log})); err != nil {
