@@ -90,6 +90,7 @@ func startRig(options ...func(*node.Config)) (*rig, error) {
 
 func newRig(t testing.TB) *rig {
 	t.Helper()
+	nodetest.SkipIfShort(t)
 	r, err := theRig()
 	if err != nil {
 		t.Fatal(err)
@@ -100,6 +101,7 @@ func newRig(t testing.TB) *rig {
 // newPatientRig returns a rig whose clock wait moves on.
 func newPatientRig(t testing.TB) (r *rig, wait func(time.Duration)) {
 	t.Helper()
+	nodetest.SkipIfShort(t)
 	r, err := patientRig()
 	if err != nil {
 		t.Fatal(err)

@@ -1,12 +1,10 @@
+//go:build e2e
+
 package firmwaresim
 
 import (
-	"bytes"
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -157,19 +155,4 @@ func leaderOf(ctx context.Context, t *testing.T, r *Rack) *Chassis {
 		t.Fatal(err)
 	}
 	return leader
-}
-
-// noProcessLeft looks for processes that were started with a path in dir.
-func noProcessLeft(t *testing.T, dir string) {
-	t.Helper()
-	paths, err := filepath.Glob("/proc/[0-9]*/cmdline")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, path := range paths {
-		line, err := os.ReadFile(path)
-		if err == nil && bytes.Contains(line, []byte(dir)) {
-			t.Error(fmt.Errorf("left behind: %q", line))
-		}
-	}
 }

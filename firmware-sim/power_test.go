@@ -2,6 +2,7 @@ package firmwaresim
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"os"
@@ -131,5 +132,20 @@ func TestChassisThatIsOff(t *testing.T) {
 	}
 	if err := errors.Join(c.PowerOff(), c.Kill(), c.WipeDisk()); err != nil {
 		t.Errorf("what is off stays off: %v", err)
+	}
+}
+
+// noProcessLeft looks for processes that were started with a path in dir.
+func noProcessLeft(t *testing.T, dir string) {
+	t.Helper()
+	paths, err := filepath.Glob("/proc/[0-9]*/cmdline")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range paths {
+		line, err := os.ReadFile(path)
+		if err == nil && bytes.Contains(line, []byte(dir)) {
+			t.Errorf("left behind: %q", line)
+		}
 	}
 }

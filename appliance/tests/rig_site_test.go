@@ -15,6 +15,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/cluster/node/nodetest"
 	"strongroom.internal/tests/rig"
 )
 
@@ -68,6 +69,7 @@ type site struct {
 // startSite runs a site until the test ends. Sites share nothing, so their tests can be parallel.
 func startSite(t testing.TB, config siteConfig) *site {
 	t.Helper()
+	nodetest.SkipIfShort(t)
 	if config.people == nil {
 		config.people = []string{"ann", "bob"}
 	}

@@ -1,4 +1,4 @@
-//go:build interop && !race
+//go:build e2e && interop && !race
 
 package tests
 

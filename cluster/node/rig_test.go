@@ -53,6 +53,7 @@ var theRig = sync.OnceValues(func() (*rig, error) {
 
 func newRig(t testing.TB) *rig {
 	t.Helper()
+	nodetest.SkipIfShort(t)
 	r, err := theRig()
 	if err != nil {
 		t.Fatal(err)

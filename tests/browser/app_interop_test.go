@@ -1,4 +1,4 @@
-//go:build interop
+//go:build e2e && interop
 
 package browser
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package browser uses the demo's site and the console as people do, in headless Chromium, with three real nodes.
 //
 // If STRONGROOM_SCREENSHOTS names a directory, the tests keep screenshots there.

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package compat checks that programs written for an earlier release keep working. It compares today's interfaces with
 // the baselines in testdata, one folder for each release. README.md says what a baseline holds and how to add one.
 package compat
@@ -48,9 +50,6 @@ var surfaces = map[string]func(t *testing.T, p *product, known facts) facts{
 }
 
 func TestProgramsKeepWorking(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts nodes: make test runs it")
-	}
 	p, observed := newProduct(t), map[string]facts{}
 	observe := func(t *testing.T, name string) facts {
 		if observed[name] == nil {

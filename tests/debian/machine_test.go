@@ -1,3 +1,5 @@
+//go:build debian
+
 // Package debian installs the package on new machines with Debian 12 and 13: containers that boot systemd, without a network.
 // It needs root. Wherever the package was built, it has to run on both.
 //

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e
 
 import (
@@ -21,9 +23,6 @@ import (
 
 // TestAuthorityOfAnOldClusterOutlivesItsFirstCertificate runs the data of release 1.5.0 a year after that certificate's end.
 func TestAuthorityOfAnOldClusterOutlivesItsFirstCertificate(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts nodes: make test runs it")
-	}
 	t.Parallel()
 	r := rig.Open(t, firmwaresim.Config{Dir: unpack(t, "testdata/release-1.5.0.tar.gz")})
 	ctx, n1, operator := rig.Deadline(t, 3*rig.Patience), r.Chassis[0], r.Rack.Operator()
@@ -77,7 +76,7 @@ func TestAuthorityOfAnOldClusterOutlivesItsFirstCertificate(t *testing.T) {
 			"-untrusted", operator.AuthorityFile()) // nodes send the first certificate along
 		verify.Stdin = bytes.NewReader(leaf)
 		if out, err := verify.CombinedOutput(); (err == nil) != want {
-			t.Errorf("openssl with %s: %v\n%s", file, err, out)
+			t.Errorf("openssl (apt-get install openssl) with %s: %v\n%s", file, err, out)
 		}
 	}
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e
 
 import (
@@ -24,9 +26,6 @@ func newSynchronisation(t testing.TB, r *rig.Rack, tenant, settings string) (pat
 }
 
 func TestATenantOfRelease16GetsItsDirectoryIDsByOneProposal(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts nodes: make test runs it")
-	}
 	t.Parallel()
 	o, dir := openRelease(t, unpack(t, "testdata/release-1.6.0.tar.gz")), t.TempDir()
 	people := slices.Sorted(maps.Keys(o.Credentials))
@@ -74,9 +73,6 @@ func TestATenantOfRelease16GetsItsDirectoryIDsByOneProposal(t *testing.T) {
 }
 
 func TestAccountsGoByTheirNamesAtLevel4(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts nodes: make test runs it")
-	}
 	t.Parallel()
 	dir, d := t.TempDir(), rig.StartOpenLDAP(t, "")
 	d.Add("ann")

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e
 
 import (
@@ -84,7 +86,7 @@ func TestAKeyIsRenewedWithOpenSSL(t *testing.T) {
 		c := exec.CommandContext(ctx, "bash", "-ec", script)
 		c.Dir = dir
 		if out, err := c.CombinedOutput(); err != nil {
-			return fmt.Errorf("%w: %s", err, out)
+			return fmt.Errorf("the script (apt-get install curl openssl): %w: %s", err, out)
 		}
 		return nil
 	}

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package e2e shows what people are promised, through the public API of three running nodes. Nothing breaks here: what
 // happens when nodes die is in tests/faults.
 package e2e

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e
 
 import (
@@ -27,9 +29,6 @@ import (
 // TestDataOfAnOlderVersionStarts: accounts, a device, authenticators and an app password still prove their owner, a
 // code that was used stays used, and the log goes on where it was. testdata/README.md says what the data is.
 func TestDataOfAnOlderVersionStarts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts nodes: make test runs it")
-	}
 	t.Parallel()
 	dir := unpack(t, "testdata/data-9954f95.tar.gz")
 	read := func(name string) []byte {

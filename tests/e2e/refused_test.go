@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e
 
 import (
@@ -133,9 +135,6 @@ func TestAConnectorIsReadyAgainWhenItIsLetIn(t *testing.T) {
 
 // Only the node's clock is ahead. So no timer of the clients is due, and only the refusal can make them renew their keys.
 func TestExpiredKeysHealAtTheFirstRequest(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts nodes: make test runs it")
-	}
 	t.Parallel()
 	r, ctx := rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1}), rig.Deadline(t, 3*rig.Patience)
 	x := r.Tenant(t)

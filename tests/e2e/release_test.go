@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e
 
 import (
@@ -92,9 +94,6 @@ const (
 // TestDataOfEachReleaseStarts: each credential still proves its owner, a used code stays used, the log goes on, and the
 // backup restores. Nothing here depends on today's date: the rack confirms its clock, and admits clients again.
 func TestDataOfEachReleaseStarts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts nodes: make test runs it")
-	}
 	t.Parallel()
 	for name, fixture := range fixtures {
 		if fixture.level == 0 {

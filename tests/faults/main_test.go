@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package faults breaks nodes: it kills them, pulls their tokens and changes their disks. The tests share one rack, one
 // after the other, and each finds it whole.
 package faults

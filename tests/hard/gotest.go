@@ -14,7 +14,6 @@ import (
 // goTest is a test that the program runs. The name is a regular expression.
 type goTest struct {
 	pkg, name string
-	flags     []string
 	env       []string
 	patience  time.Duration
 	mustFail  bool // so it ends at the first failure, and doesn't look for a smaller case
@@ -24,7 +23,7 @@ type goTest struct {
 func (g goTest) run(ctx context.Context) (said string, passed bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, g.patience+10*time.Minute) // the program is compiled first
 	defer cancel()
-	args := append([]string{"test", "-vet=off", "-ldflags=-s -w", "-v", "-timeout", g.patience.String(), "-run", "^(" + g.name + ")$"}, g.flags...)
+	args := []string{"test", "-tags=e2e,soak", "-vet=off", "-ldflags=-s -w", "-v", "-timeout", g.patience.String(), "-run", "^(" + g.name + ")$"}
 	if g.mustFail {
 		args = append(args, "-failfast")
 	}

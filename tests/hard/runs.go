@@ -157,7 +157,7 @@ func runProcesses(ctx context.Context, o options) (string, error) {
 		fmt.Fprintf(os.Stderr, "%s: passed %v after %v\n", p.pkg, passed, time.Since(began).Round(time.Second))
 	}
 	said, passed, err := goTest{
-		pkg: "./firmware-sim", name: "TestSoak", flags: []string{"-tags=soak"}, patience: o.soak + 10*time.Minute,
+		pkg: "./firmware-sim", name: "TestSoak", patience: o.soak + 10*time.Minute,
 		env: []string{"STRONGROOM_SOAK=" + o.soak.String()},
 	}.run(ctx)
 	var n [3]int

@@ -1,3 +1,5 @@
+//go:build interop
+
 package interop
 
 import (
@@ -21,9 +23,6 @@ import (
 // TestAGoModuleElsewhereVerifiesACode follows "Use it from Go" in api/README.md. The repository is a new one with the
 // files of the checkout, so uncommitted changes count, and no history is needed.
 func TestAGoModuleElsewhereVerifiesACode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts nodes: make interop runs it")
-	}
 	page, err := os.ReadFile("../../api/README.md")
 	rig.Check(t, err)
 	_, section, _ := strings.Cut(string(page), "\n## Use it from Go\n")

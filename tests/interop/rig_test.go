@@ -1,3 +1,5 @@
+//go:build interop
+
 // Package interop has other vendors' programs judge the key-usage log and RADIUS. Tessera's fsck checks the whole log,
 // and litewitness is a C2SP tlog-witness: both are built from source with the tools' module. FreeRADIUS comes from
 // Debian, as do the PKCS#11 modules that are tried.

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package manual does what the manual says: the commands of its chapters run as they are printed.
 package manual
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package tpm runs a cluster on three TPMs. The tests of packages e2e and faults do too, in a long run.
 package tpm
 

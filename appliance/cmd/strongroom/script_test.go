@@ -1,3 +1,5 @@
+//go:build e2e
+
 package main
 
 import (
@@ -47,8 +49,10 @@ func (m withSharedNode) Run() int {
 }
 
 func TestScripts(t *testing.T) {
-	if _, err := os.Stat(softHSM); err != nil {
-		t.Skip("no SoftHSM: apt-get install softhsm2 makes this run")
+	for _, program := range []string{"softhsm2-util", "openssl", "ssh-keygen", "swtpm", "tpm2_clear"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Fatalf("%v: `make install-test` installs it", err)
+		}
 	}
 	testscript.Run(t, testscript.Params{
 		Dir:                "testdata/script",
@@ -56,7 +60,6 @@ func TestScripts(t *testing.T) {
 		Setup: func(e *testscript.Env) error {
 			e.Setenv("HOME", e.WorkDir)
 			e.Setenv("SOFTHSM", softHSM)
-			e.Setenv("LD_PRELOAD", os.Getenv("LD_PRELOAD")) // as make sets it: see tests/primes
 			e.Setenv("GOGC", os.Getenv("GOGC"))
 			// As make sets it, and otherwise without the race detector's second at each program's end.
 			e.Setenv("GORACE", cmp.Or(os.Getenv("GORACE"), "atexit_sleep_ms=0"))

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package provision_test
 
 import (
@@ -279,9 +281,6 @@ type team struct {
 }
 
 func newTeam(t *testing.T, h hardware) *team {
-	if testing.Short() {
-		t.Skip("it starts nodes: run it without -short")
-	}
 	x := &team{t: t, hardware: h, alice: newPerson(t, "alice"), bob: newPerson(t, "bob"), carol: newPerson(t, "carol")}
 	switch h {
 	case tpmSafe:

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package setup
 
 import (
@@ -28,9 +30,6 @@ func (f progressFunc) Write(message []byte) (int, error) {
 
 // TestSetupWaitsForTheFeatureLevel has a node that still runs the earlier program, as it does just after an upgrade of the package.
 func TestSetupWaitsForTheFeatureLevel(t *testing.T) {
-	if testing.Short() {
-		t.Skip("starts nodes: make test runs it")
-	}
 	program := filepath.Join(t.TempDir(), "strongroom")
 	install := func(known uint32) {
 		rig.Check(t, os.WriteFile(program, fmt.Appendf(nil, "#!/bin/sh\nSTRONGROOM_KNOWN=%d exec '%s' \"$@\"\n", known, rig.Binary(t)), 0o700))

@@ -34,7 +34,15 @@ type Node struct {
 	Raft        *cluster.Raft
 }
 
-// New starts a node that ends with its test.
+// SkipIfShort skips a test that needs a node, under `go test -short`.
+func SkipIfShort(t testing.TB) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("starts a node: run it without -short")
+	}
+}
+
+// New starts a node that ends with its test. Under `go test -short`, it skips the test.
 func New(t testing.TB, options ...func(*node.Config)) *Node {
 	t.Helper()
 	return newAtLevel(t, machine.Known, options)
@@ -42,6 +50,7 @@ func New(t testing.TB, options ...func(*node.Config)) *Node {
 
 func newAtLevel(t testing.TB, level uint32, options []func(*node.Config)) *Node {
 	t.Helper()
+	SkipIfShort(t)
 	n, stop, err := startAtLevel(t.Context(), t.TempDir(), level, options)
 	if err != nil {
 		t.Fatal(err)

@@ -1,3 +1,5 @@
+//go:build interop
+
 // Package year runs a cluster and its clients for a year with nobody there, under a shifted clock.
 package year
 
