@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"golang.org/x/sys/unix"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/tests/rig"
@@ -40,11 +41,14 @@ func (u *ssoUser) signInAgain(first *page) *page {
 	return first.enterSSOPassword(u.login).enterCode(u.app.nextCode())
 }
 
-// awaitNextSecond is for times that have no fractions.
+// awaitNextSecond is for times that have no fractions. It reads the kernel's coarse clock, as slapd does through time(2).
+// That clock is some milliseconds behind time.Now.
 func awaitNextSecond(t testing.TB, after time.Time) {
 	t.Helper()
 	rig.Eventually(t, func(context.Context) error {
-		if time.Now().Unix() <= after.Unix() {
+		var now unix.Timespec
+		rig.Check(t, unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &now))
+		if now.Sec <= after.Unix() {
 			return errors.New("the second isn't over")
 		}
 		return nil
