@@ -1,11 +1,13 @@
 package api
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster"
@@ -29,7 +31,9 @@ func TestARefusalNamesTheClock(t *testing.T) {
 	engine := &doubting{}
 	xia := newRigWith(t, func(c *node.Config) { engine.Raft, c.Members = c.Members.(*cluster.Raft), engine }).employee(t)
 	engine.off.Store(true)
-	_, err := xia.Verify(t.Context(), xia.name, wire.Verification{Code: xia.shows(0)})
+	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Second) // the client repeats the request until its time is over
+	defer cancel()
+	_, err := xia.Verify(ctx, xia.name, wire.Verification{Code: xia.shows(0)})
 	p, is := errors.AsType[*wire.Problem](err)
 	if !is || p.Status != 503 || p.Detail != "this node doesn't trust its clock" || strings.Contains(err.Error(), "4711") {
 		t.Errorf("got %v", err)

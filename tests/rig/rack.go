@@ -269,7 +269,8 @@ func Check(t testing.TB, err error) {
 func Eventually(t testing.TB, look func(context.Context) error) {
 	t.Helper()
 	ctx := Deadline(t, Patience)
-	for {
+	// The pause grows, because some looks start a program.
+	for pause := 20 * time.Millisecond; ; pause = min(pause*5/4, 200*time.Millisecond) {
 		err := look(ctx)
 		if err == nil {
 			return
@@ -277,7 +278,7 @@ func Eventually(t testing.TB, look func(context.Context) error) {
 		select {
 		case <-ctx.Done():
 			t.Fatalf("not within %v: %v", Patience, err)
-		case <-time.After(20 * time.Millisecond): // between two looks
+		case <-time.After(pause):
 		}
 	}
 }
