@@ -29,7 +29,7 @@ TOOL      := go tool -modfile=tests/tools/go.mod
 
 .PHONY: help
 help: ## Print this
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-8s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: run
 run: install-run build ## Power up three virtual appliances in ./run, a directory, and the portal with its app; HARDWARE=tpm gives them TPMs
@@ -46,7 +46,7 @@ package: install-package go-version ## Build the Debian package, a tarball and t
 
 .PHONY: smoke
 smoke: install-run package ## Build the Debian package, and sign in through its PAM module and its program without installing them
-	STRONGROOM_PACKAGE="$(CURDIR)/bin/$$(appliance/package/build --name).deb" go test -tags packaged -count=1 -run Packaged ./tests/...
+	STRONGROOM_PACKAGE="$(CURDIR)/bin/$$(appliance/package/build --name).deb" go test -tags packaged -count=1 -run Packaged $(TESTFLAGS) ./tests/...
 
 .PHONY: install
 install: package ## Build the Debian package and install it on this machine; needs root or sudo
@@ -63,7 +63,7 @@ quick: install-test go-version ## Run the tests that start no node
 
 # Without STRONGROOM_BINARY, each package would build the program for itself.
 .PHONY: test
-test: install-test go-version ## Run all tests, also those with racks, scripts and browsers (TESTFLAGS='-v -run X' to choose); needs root
+test: install-test go-version ## Run the tests, also those with racks, scripts and browsers (TESTFLAGS='-v -run X' to choose); needs root
 	go build -tags failpoints -ldflags '-s -w' -o bin/test/ ./appliance/cmd/strongroom
 	STRONGROOM_BINARY=$(CURDIR)/bin/test/strongroom $(GOTEST) -tags e2e $(TESTFLAGS) ./...
 
@@ -72,7 +72,7 @@ race: install-test go-version ## Run the tests that need only one process under 
 	$(GOTEST) -race $(TESTFLAGS) ./...
 
 .PHONY: long
-long: install-test go-version ## Run all tests with many more random cases, then with their nodes under the race detector, also on TPMs; takes hours
+long: install-test go-version ## Run the tests with many more random cases, then with their nodes under the race detector, also on TPMs; takes hours
 	STRONGROOM_LONG=1 go test -tags e2e -timeout 3h $(TESTFLAGS) ./...
 	go build -race -tags failpoints -o bin/race/ ./appliance/cmd/strongroom
 	STRONGROOM_LONG=1 STRONGROOM_BINARY=$(CURDIR)/bin/race/strongroom go test -race -tags e2e -timeout 3h $(TESTFLAGS) ./...
@@ -131,6 +131,7 @@ clean: ## Remove what was built (./run stays: it has a cluster's state; remove i
 .PHONY: install-run install-test install-interop install-package install-debian go-version
 install-run:
 	@.ci/install-debian run $(HARDWARE)
+install-test: ## Install the Debian packages that tests need
 install-test install-interop install-package install-debian:
 	@.ci/install-debian $(@:install-%=%)
 go-version:

@@ -209,7 +209,7 @@ func TestThePINIsTheServices(t *testing.T) {
 		t.Errorf("both belong to one user: %v", err)
 	}
 	if os.Geteuid() != 0 {
-		return // nobody else can give a folder away
+		t.Skip("only root can give a folder away: run make test as root")
 	}
 	if err := os.Chown(data, 65534, -1); err != nil {
 		t.Fatal(err)
