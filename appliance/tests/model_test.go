@@ -34,7 +34,7 @@ func chooseSeeds(t *testing.T) (seeds []uint64) {
 		rig.Check(t, err)
 		return []uint64{seed}
 	}
-	for seed := range long.Times(8, 12) {
+	for seed := range long.Times(defaultHistories, 12) {
 		seeds = append(seeds, uint64(seed))
 	}
 	return seeds
