@@ -274,7 +274,7 @@ func TestAMemberIsReplacedWhileAnotherIsAway(t *testing.T) {
 // Strangers connect to all nodes and say nothing. The nodes elect a leader all the same.
 func TestSilentStrangersDontStopAnElection(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t, 3, Machine{}, nil)
+	c := startCluster(t, 3, Machine{}, steady) // the strangers run in this process, and can delay a vote by more than a short heartbeat
 	strangers := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 0, 2)}, Timeout: patience}
 	ctx, stop := context.WithCancel(t.Context())
 	var holding, connected sync.WaitGroup
