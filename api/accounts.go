@@ -57,7 +57,8 @@ With keys_only, the account takes nothing but passkeys. It needs two usable ones
 that change: see passkey in a new sign-in.`,
 		(*API).putProtection),
 	newOperation("POST /v1/accounts/{account}/password-changes", enroller, "change-password", "Tell that the password was changed", `
-App passwords and open sign-ins end. With security, browsers and devices are removed too, and authenticators, passkeys and
+App passwords and open sign-ins end, and from feature level 6 on, all proofs but that of Step-Up.
+With security, browsers and devices are removed too, and authenticators, passkeys and
 backup codes are suspended. That spares the credential in device, the one that finished the sign-in in Step-Up, and the passkeys of
 a keys-only account. Confirmed phones stay. Have the person check the list, and lift the suspension of what is theirs.
 
@@ -246,6 +247,7 @@ func (a *API) getEligibility(ctx context.Context, c *call, r *wire.EligibilityQu
 	if policy.PasskeyRPID != "" {
 		w.Passkeys = &wire.PasskeyPolicy{RPID: policy.PasskeyRPID, Origins: policy.PasskeyOrigins, Required: policy.PasskeyRequired}
 		w.Passkeys.OfficerOrigins = policy.OfficerOrigins
+		w.Passkeys.BindsOrigin = a.node.AtLevel(account.LevelSignInOrigins)
 	}
 	if w.Officers, err = a.readOfficers(c, policy); err != nil {
 		return nil, err

@@ -58,6 +58,16 @@ func (a *API) readOfficers(c *call, policy account.Policy) (*wire.Officers, erro
 	})
 }
 
+func listOfficersWithoutAccount(tenant string, p account.ManagedPolicy) (names []string) {
+	officers, _ := machine.ParseOfficers(p.Officers) // a stored policy was checked
+	for _, o := range officers {
+		if o.Account == "" {
+			names = append(names, tenant+"/"+o.Name)
+		}
+	}
+	return names
+}
+
 // wireOfficer describes an officer. own is their account, or nil.
 func wireOfficer(policy account.Policy, o machine.Operator, own *account.State) wire.Officer {
 	w := wire.Officer{Name: o.Name, Account: o.Account}

@@ -95,10 +95,7 @@ func (a *API) authorizeProposerToOfficers(ctx context.Context, c *call, r *wire.
 
 // checkEnoughApprovers refuses an act for the accounts of so many officers that the others can't approve it.
 func (a *API) checkEnoughApprovers(act *machine.Command) error {
-	officers, err := node.View(a.node, func(s machine.State) (machine.Roster, error) {
-		r, _, err := s.Deciders(act)
-		return r, err
-	})
+	officers, err := node.View(a.node, func(s machine.State) (machine.Roster, error) { return s.Approvers(act) })
 	if left := officers.CountApprovers(act, nil); err == nil && left < officers.Approvals {
 		return invalidField("accounts", fmt.Sprintf("name the account of an officer, who can't approve for it. %d must sign, and %d are left: "+
 			"propose each officer's account alone, or have the operators add an officer to the policy", officers.Approvals, left))

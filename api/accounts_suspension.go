@@ -15,6 +15,9 @@ func (a *API) putSuspension(ctx context.Context, c *call, r *wire.AccountSuspens
 		a.node.NoteRefusal(c.Caller, exchangeFromContext(ctx).route())
 		return nil, fmt.Errorf("%v asks to lift a suspension: %w", c.Role, errLift)
 	}
+	if r.Stolen && (!r.Suspended || len(r.Credentials) == 0) {
+		return nil, invalidField("stolen", "needs suspended and credentials")
+	}
 	if r.Directory || r.Delete {
 		return a.putDirectorySuspension(ctx, c, r)
 	}
@@ -25,13 +28,16 @@ func (a *API) putSuspension(ctx context.Context, c *call, r *wire.AccountSuspens
 	if len(r.Credentials) > 0 {
 		level = levelHelpDesk
 	}
+	if r.Stolen {
+		level = account.LevelTheftReports
+	}
 	if len(r.Credentials) > 0 && r.Credential != "" || slices.ContainsFunc(r.Credentials, func(id string) bool { return !isValidID(id) }) {
 		return nil, invalidField("credentials", "must be ids of credentials, and doesn't go with credential")
 	}
 	if err := a.node.NeedLevel(ctx, level); err != nil {
 		return nil, err
 	}
-	suspend := &account.Suspend{Credential: r.Credential, Credentials: r.Credentials, Lift: !r.Suspended}
+	suspend := &account.Suspend{Credential: r.Credential, Credentials: r.Credentials, Lift: !r.Suspended, Stolen: r.Stolen}
 	answer, _, err := a.commitAndAnswer(ctx, c, account.Command{Suspend: suspend})
 	return answer, err
 }

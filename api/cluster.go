@@ -73,6 +73,7 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 			if p.Approvals() == 1 {
 				tenants = append(tenants, tenant)
 			}
+			w.OfficersWithoutAccount = append(w.OfficersWithoutAccount, listOfficersWithoutAccount(tenant, p)...)
 		})
 		return tenants, err
 	}); err != nil {

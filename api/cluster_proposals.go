@@ -239,7 +239,11 @@ func parseBallotSignature(armored string) (signature, key []byte, err error) {
 // explainRefusedVote is nil unless the nodes have refused the signature or its signer.
 func (a *API) explainRefusedVote(p *visibleProposal, d *machine.Decide, outcome account.Outcome) error {
 	signer := p.deciders.Operator(d.Operator)
-	if outcome == account.NotEligible && !signer.CanApprove(&p.Act) {
+	if outcome == account.NotEligible && d.Approve {
+		approvers, err := node.View(a.node, func(s machine.State) (machine.Roster, error) { return s.Approvers(&p.Act) })
+		if err != nil || approvers.Operator(d.Operator) != nil {
+			return err
+		}
 		return invalidField("signature", "is by the owner of the account: other officers have to approve this")
 	}
 	if outcome != account.BadSignature {

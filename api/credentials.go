@@ -259,7 +259,7 @@ func wireCredentials(p account.Policy, state *account.State, now account.Time) [
 		}
 	}
 	for i := range state.Passkeys.List {
-		list = append(list, wirePasskey(p, &state.Passkeys.List[i]))
+		list = append(list, wirePasskey(p, &state.Passkeys.List[i], now))
 	}
 	for i := range state.Enrolment.Lost {
 		list = append(list, wireLostDevice(&state.Enrolment.Lost[i]))

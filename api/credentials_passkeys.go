@@ -17,7 +17,7 @@ import (
 var (
 	errNoPasskeys      = detailedError{node.ErrPolicy, "the tenant has no passkeys: operators can set passkey_rp_id and passkey_origins"}
 	errPasskeyRequired = detailedError{node.ErrPolicy, "the tenant requires a passkey: other proofs only finish a sign-in with the purpose change"}
-	errPasskeyRefused  = detailedError{node.ErrPolicy, "the passkey checked no PIN or fingerprint, or can be synced, and the tenant doesn't allow that"}
+	errPasskeyRefused  = detailedError{node.ErrPolicy, "the passkey checked no PIN or fingerprint, can be synced, or still waits, and the tenant doesn't allow that"}
 )
 
 // parsePasskeyChallengeRequest returns the front-end's part of a sign-in's challenge; nil if it asks for none, or the tenant
@@ -26,7 +26,7 @@ func (a *API) parsePasskeyChallengeRequest(ctx context.Context, c *call, r *wire
 	if r.Passkey == nil {
 		return nil, nil
 	}
-	q := &account.ChallengeRequest{Random: r.Passkey.Random}
+	q := &account.ChallengeRequest{Random: r.Passkey.Random, Origin: r.Passkey.Origin}
 	switch n := len(q.Random); {
 	case purpose == account.ForLegacy:
 		return nil, invalidField("passkey", "doesn't go with the purpose legacy")
@@ -34,6 +34,12 @@ func (a *API) parsePasskeyChallengeRequest(ctx context.Context, c *call, r *wire
 		return nil, invalidField("passkey.random", "must have 16 to 64 bytes")
 	case r.Passkey.Change != nil && purpose != account.ForChange:
 		return nil, invalidField("passkey.change", "needs the purpose change")
+	case len(q.Origin) > account.MaxOrigin:
+		return nil, invalidField("passkey.origin", "must have at most 128 bytes")
+	case q.Origin != "":
+		if err := a.node.NeedLevel(ctx, account.LevelSignInOrigins); err != nil {
+			return nil, err
+		}
 	}
 	if change := r.Passkey.Change; change != nil {
 		var err error
@@ -222,12 +228,16 @@ func (a *API) setKeysOnly(ctx context.Context, c *call, on bool) (*wire.Answer, 
 
 var passkeyAlgorithms = map[int]string{-7: "ES256", -8: "Ed25519", -257: "RS256"}
 
-func wirePasskey(p account.Policy, k *account.Passkey) wire.Credential {
-	return wire.Credential{
+func wirePasskey(p account.Policy, k *account.Passkey, now account.Time) wire.Credential {
+	w := wire.Credential{
 		ID: k.ID, Kind: wire.KindPasskey, Name: k.Name, State: wire.StateActive, AddedAt: node.Moment(k.Added), UsedAt: node.Moment(k.LastUsed),
 		Passkey: &wire.Passkey{
 			RPID: k.RPID, Algorithm: passkeyAlgorithms[k.Algorithm], Synced: k.Synced, Usable: p.Takes(k), AAGUID: hex.EncodeToString(k.AAGUID),
 			SSHKey: sshKeyOfPasskey(k),
 		},
 	}
+	if k.IsWaiting(now) {
+		w.Passkey.WaitsUntil = node.Moment(k.WaitsUntil)
+	}
+	return w
 }

@@ -121,11 +121,11 @@ func (c *Client) PutProtection(ctx context.Context, account string, r wire.Prote
 	return ask[wire.Answer](ctx, c, "PUT", "/v1/accounts/{account}/protection", r, account)
 }
 
-// ChangePassword tells that the password was changed. App passwords and open sign-ins end. With security, browsers and
-// devices are removed too, and authenticators, passkeys and backup codes are suspended. That spares the credential in
-// device, the one that finished the sign-in in Step-Up, and the passkeys of a keys-only account. Confirmed phones stay.
-// Have the person check the list, and lift the suspension of what is theirs. To reset a forgotten password, send the
-// grant right before you set the new password.
+// ChangePassword tells that the password was changed. App passwords and open sign-ins end, and from feature level 6 on,
+// all proofs but that of Step-Up. With security, browsers and devices are removed too, and authenticators, passkeys and
+// backup codes are suspended. That spares the credential in device, the one that finished the sign-in in Step-Up, and
+// the passkeys of a keys-only account. Confirmed phones stay. Have the person check the list, and lift the suspension
+// of what is theirs. To reset a forgotten password, send the grant right before you set the new password.
 func (c *Client) ChangePassword(ctx context.Context, account string, r wire.PasswordChange) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/password-changes", r, account)
 }

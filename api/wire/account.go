@@ -55,6 +55,8 @@ type Account struct {
 	HadFactor bool `json:"had_factor,omitzero"`
 	// Absent if there is none that works.
 	Invitation *Invitation `json:"invitation,omitzero"`
+	// Officers have reset the account. No recovery starts until its owner has redeemed an invitation or proved a factor.
+	AwaitsOwner bool `json:"awaits_owner,omitzero"`
 	// Officers can reset the account.
 	Managed bool `json:"managed,omitzero"`
 	// Since when the account is managed, or from when it will be.
@@ -140,6 +142,9 @@ type AccountSuspension struct {
 	Credential string `json:"credential,omitzero" minLength:"1" maxLength:"64" example:"c4tq7m2zyh5wn8kd"`
 	// In the place of credential: several, such as all on a stolen phone. All change, or none. It needs feature level 5.
 	Credentials []string `json:"credentials,omitzero" minItems:"1" maxItems:"64"`
+	// With suspended and credentials: they may be in other hands. All sessions end, and the next reset also ends whatever is added from
+	// now on. It needs feature level 6.
+	Stolen bool `json:"stolen,omitzero"`
 	// Set or lift the suspension for a person who has left the directory. It is apart from the other one: either closes the
 	// account. Only for an enroller, and an account with a person's id.
 	Directory bool `json:"directory,omitzero"`

@@ -29,6 +29,8 @@ type Cluster struct {
 	Approvals int `json:"approvals,omitzero"`
 	// The managed tenants in which one officer alone can reset an account.
 	LoneOfficers []string `json:"lone_officers,omitzero"`
+	// The officers whose entries name no account, as TENANT/NAME. They can approve for an account of their own that has another name.
+	OfficersWithoutAccount []string `json:"officers_without_account,omitzero"`
 	// How often the operators have changed.
 	Roster      uint32      `json:"roster,omitzero"`
 	WrappingKey WrappingKey `json:"wrapping_key"`

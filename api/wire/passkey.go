@@ -9,6 +9,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"time"
 )
 
 // PasskeyRequest asks for the options with which a browser uses or creates a passkey.
@@ -19,6 +20,9 @@ type PasskeyRequest struct {
 	Change *PasskeyChange `json:"change,omitzero"`
 	// The token of an invitation. The sign-in begins only if the token works, and doesn't use it up.
 	Invitation Secret `json:"invitation,omitzero" maxLength:"64"`
+	// The origin of your page. Only an answer from there counts, and the challenge covers it. Default: any that the policy lists. It needs
+	// feature level 6.
+	Origin string `json:"origin,omitzero" maxLength:"128"`
 }
 
 // Actions of a PasskeyChange.
@@ -127,6 +131,8 @@ type Passkey struct {
 	AAGUID string `json:"aaguid,omitzero"`
 	// Only for ES256: the passkey as an SSH public key, for an officer's entry in the policy.
 	SSHKey string `json:"ssh_key,omitzero"`
+	// A code has added it. Until this time, take it for a code wherever you demand a passkey. Absent: it doesn't wait.
+	WaitsUntil time.Time `json:"waits_until,omitzero"`
 }
 
 // PasskeyPolicy is what a front-end has to know of the tenant's policy about passkeys.
@@ -138,6 +144,8 @@ type PasskeyPolicy struct {
 	OfficerOrigins []string `json:"officer_origins,omitzero"`
 	// Codes only finish sign-ins with the purpose change.
 	Required bool `json:"required,omitzero"`
+	// A sign-in can name its origin. Absent below feature level 6.
+	BindsOrigin bool `json:"binds_origin,omitzero"`
 }
 
 // PasskeyResponse has the decoded members of what a browser returns. Those that it doesn't have are empty.
@@ -213,11 +221,15 @@ func PasskeyChallenge(tenant, account, signIn string, begun *NewSignIn, serial s
 			return nil, err
 		}
 	}
-	var b []byte
-	for _, part := range []string{
+	parts := []string{
 		"strongroom/passkey-challenge/v1", tenant, account, signIn, cmp.Or(begun.Purpose, PurposeDevice), action, subject,
 		string(begun.Passkey.Random), serial,
-	} {
+	}
+	if begun.Passkey.Origin != "" {
+		parts = append(parts, begun.Passkey.Origin)
+	}
+	var b []byte
+	for _, part := range parts {
 		b = append(binary.BigEndian.AppendUint32(b, uint32(len(part))), part...)
 	}
 	sum := sha256.Sum256(b)

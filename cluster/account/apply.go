@@ -61,6 +61,7 @@ func Apply(p Policy, s *State, c *Command) Decision {
 	if d.Next != nil {
 		d.Next.liftSuspensions(func(id string) bool { return !d.Next.hasCredential(id) })
 		d.Next.updateManagement(p, s)
+		d.Next.Management.AwaitsOwner = d.Next.Management.AwaitsOwner && !d.isOwnerBack(c)
 		d.notifyOfKeysOnlyChange(p, c, s)
 		d.addNoticeDetails(p, s, c)
 	}

@@ -11,6 +11,8 @@ type Suspend struct {
 	Directory bool `cbor:"3,keyasint,omitempty"`
 	// Credentials are several in the place of Credential. They need LevelHelpDesk.
 	Credentials []string `cbor:"4,keyasint,omitempty"`
+	// Stolen says that Credentials may be in other hands. All proofs end, and the next reset ends what is added from now on.
+	Stolen bool `cbor:"5,keyasint,omitempty"`
 }
 
 func (q *Suspend) operationName() string {
@@ -28,6 +30,7 @@ func (q *Suspend) validate(v *validation) {
 	v.checkText("credential", q.Credential, 0, MaxID)
 	v.check(!q.Directory || q.Credential == "", "directory", "suspends only whole accounts")
 	v.check(len(q.Credentials) == 0 || q.Credential == "" && !q.Directory, "credentials", "go alone")
+	v.check(!q.Stolen || len(q.Credentials) > 0 && !q.Lift, "stolen", "goes with the suspension of credentials")
 	v.check(len(q.Credentials) <= MaxSuspendedAtOnce, "credentials", "too many")
 	for _, id := range q.Credentials {
 		v.checkText("credential", id, 1, MaxID)
@@ -37,6 +40,9 @@ func (q *Suspend) validate(v *validation) {
 func (q *Suspend) fingerprint() (kind uint8, about uint64) {
 	if q.Directory {
 		return requestSuspend, digest(q.operationName(), "", "directory")
+	}
+	if q.Stolen {
+		return requestSuspend, digest(append([]string{"stolen"}, q.Credentials...)...)
 	}
 	return requestSuspend, digest(append([]string{q.operationName(), q.Credential}, q.Credentials...)...)
 }
@@ -91,6 +97,9 @@ func (s *State) setSuspension(credential string, isSuspended bool) {
 		s.Suspended = 0
 	case !isSuspended:
 		s.liftSuspensions(func(id string) bool { return id == credential })
+		if len(s.Suspensions) == 0 {
+			s.Management.Theft = 0 // all has turned up
+		}
 	case credential == "":
 		s.Suspended = s.Time
 	default:
@@ -111,10 +120,17 @@ func (q *Suspend) endPendingAccess(p Policy, former *State, c *Command, d *Decis
 		n.revokeChannelCodes(PhoneChannel(q.Credential))
 		n.revokeChannelCodes(DeviceChannel(q.Credential))
 	case q.Credential == "":
-		d.endAllProofs(p, c, former, "")
-		if n.hasFactor() { // then a proof has added them
-			d.reportRemovedSeeds(c, n.removeSeeds(p, func(k Credential) bool { return k.Unused && k.ID != n.Invitation.Credential }))
-		}
+		d.endProofsAndTheirSeeds(p, c, former, nil)
+	}
+}
+
+// endProofsAndTheirSeeds ends all proofs, and the unused seeds that a proof has added. d has a new state.
+func (d *Decision) endProofsAndTheirSeeds(p Policy, c *Command, former *State, spared []string) {
+	d.endAllProofs(p, c, former, "")
+	if n := d.Next; n.hasFactor() {
+		d.reportRemovedSeeds(c, n.removeSeeds(p, func(k Credential) bool {
+			return k.Unused && k.ID != n.Invitation.Credential && !slices.Contains(spared, k.ID)
+		}))
 	}
 }
 

@@ -1,6 +1,9 @@
 package account
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+)
 
 // MaxSuspendedAtOnce is how many credentials one Suspend names.
 const MaxSuspendedAtOnce = 64
@@ -9,7 +12,7 @@ const MaxSuspendedAtOnce = 64
 // log entry and its notice. A phone gets one text message for all.
 func (q *Suspend) decideForSeveral(p Policy, s *State, c *Command) Decision {
 	n := nextState(s, c)
-	if p.Level < LevelHelpDesk {
+	if p.Level < LevelHelpDesk || q.Stolen && p.Level < LevelTheftReports {
 		return saveAndRemember(n, c, verdict{outcome: RefusedByPolicy})
 	}
 	if i := slices.IndexFunc(q.Credentials, func(id string) bool { return !s.hasCredential(id) }); i >= 0 {
@@ -23,6 +26,9 @@ func (q *Suspend) decideForSeveral(p Policy, s *State, c *Command) Decision {
 		}
 	}
 	d := saveAndRemember(n, c, verdict{outcome: Done, subject: q.Credentials[0]})
+	if q.Stolen {
+		d.Entry.Detail = "reported stolen"
+	}
 	for _, id := range q.Credentials[1:] {
 		entry := *d.Entry
 		entry.Subject, entry.Coalesced, entry.MACs = id, 0, 0
@@ -39,6 +45,10 @@ func (q *Suspend) decideForSeveral(p Policy, s *State, c *Command) Decision {
 		} else {
 			d.addNotices(c, n.suspensionNotice(kind, id))
 		}
+	}
+	if q.Stolen {
+		n.Management.Theft = cmp.Or(n.Management.Theft, n.Time)
+		d.endProofsAndTheirSeeds(p, c, s, q.Credentials) // the reset is going to name these
 	}
 	return d
 }

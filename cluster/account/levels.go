@@ -40,6 +40,17 @@ const (
 	levelSpentCodeCountsOnce   = 5 // also if several nodes took it for right at the same moment
 	levelFinishingCodeIsFree   = 5 // the code that has just finished a sign-in isn't charged at a second node
 
+	levelPasskeysWait          = 6 // passkey_wait.go
+	levelResetAwaitsOwner      = 6 // Management.AwaitsOwner
+	levelNewPasswordEndsProofs = 6
+
+	// LevelTightenings is the level from which a stricter policy ends proofs: see Tightenings.
+	LevelTightenings = 6
+	// LevelSignInOrigins is the level from which a node may set ChallengeRequest.Origin.
+	LevelSignInOrigins = 6
+	// LevelTheftReports is the level from which a node may set Suspend.Stolen.
+	LevelTheftReports = 6
+
 	// LevelWebApps is the level of credential_web.go. From it on, a node may set Credential.Push, Credential.Locked,
 	// UpdateDevice.Push, UpdateDevice.ClearPush and WebPolicy.
 	LevelWebApps = 5

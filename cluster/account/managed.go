@@ -75,6 +75,10 @@ type Management struct {
 	HadFactor bool `cbor:"2,keyasint,omitempty"`
 	// Erase is when a leaver's account is erased; 0: it wasn't deleted.
 	Erase Time `cbor:"3,keyasint,omitempty"`
+	// AwaitsOwner says that since the last reset, nobody has redeemed an invitation or proved a factor.
+	AwaitsOwner bool `cbor:"4,keyasint,omitempty"`
+	// Theft is when credentials were reported stolen; 0: none were since the last reset, or all suspensions were lifted.
+	Theft Time `cbor:"5,keyasint,omitempty"`
 }
 
 func (m *Management) validate(v *validation) {

@@ -44,7 +44,8 @@ func (q *Reset) decide(p Policy, s *State, c *Command) Decision {
 	cancelled := n.cancelSignIns(s)
 	n.removeVerifiedSignIns("") // a thief's sign-in would let them add a credential
 	n.revokeGrant(GrantReset)
-	ended := q.removeCredentials(p, n)
+	ended := q.withAdditionsSinceTheft(s).removeCredentials(p, n)
+	n.Management.AwaitsOwner, n.Management.Theft = p.Level >= levelResetAwaitsOwner, 0
 	from := n.Time + p.resetWait()
 	d := saveState(n, c, verdict{outcome: Done})
 	d.Entry.Detail = "credentials removed: " + strings.Join(ended, " ")
@@ -53,6 +54,36 @@ func (q *Reset) decide(p Policy, s *State, c *Command) Decision {
 	n.Invitation = Invitation{Hash: q.Invitation, From: from, Expires: from + InvitationLife, Reset: true}
 	d.notifyDevicesAndPhones(c, d.stateToWarn(p, s), Notice{Kind: NoticeReset, Ready: from, Link: n.resetVetoLink(n.Time)}, n.Invitation.Expires)
 	return d
+}
+
+// withAdditionsSinceTheft also names what a thief may have added while the officers decided.
+func (q *Reset) withAdditionsSinceTheft(s *State) *Reset {
+	if len(q.Credentials) == 0 || s.Management.Theft == 0 {
+		return q
+	}
+	wider := &Reset{Credentials: slices.Clone(q.Credentials)}
+	for _, k := range s.listAdditions() {
+		if k.at >= s.Management.Theft {
+			wider.Credentials = append(wider.Credentials, k.id)
+		}
+	}
+	return wider
+}
+
+// IsAwaitingOwner reports that officers have reset the account, and that its owner hasn't been back.
+func (s *State) IsAwaitingOwner(p Policy) bool { return p.Managed && s.Management.AwaitsOwner }
+
+// isOwnerBack reports that a command has proved a factor, or has added one with an invitation. d has a new state.
+func (d *Decision) isOwnerBack(c *Command) bool {
+	switch r := d.Result; {
+	case r.Outcome == Accepted:
+		return r.Assurance != InvalidAssurance && r.Credential != PassID
+	case r.Outcome != Done:
+		return false
+	case c.Enrol != nil:
+		return c.Enrol.Invitation != "" && c.Enrol.Door != RevealedDoor
+	}
+	return c.AddPasskey != nil && c.AddPasskey.Invitation != ""
 }
 
 // stateToWarn is the state whose devices and phones are told of a command that may have removed some of them. It is the former one:

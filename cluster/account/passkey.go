@@ -33,6 +33,11 @@ type Passkey struct {
 	LastUsed Time   `cbor:"11,keyasint,omitempty"`
 
 	Transports Transports `cbor:"12,keyasint,omitempty"`
+
+	// WaitsUntil is when it begins to count as more than a code: see passkey_wait.go. 0: it always has.
+	WaitsUntil Time `cbor:"13,keyasint,omitempty"`
+	// Unverified says that a proof that may still count was made without a PIN or a fingerprint.
+	Unverified bool `cbor:"14,keyasint,omitempty"`
 }
 
 // PasskeyAlgorithms are the COSE identifiers of the accepted algorithms, the preferred one first. Windows Hello needs the last.
@@ -179,7 +184,7 @@ func (q *AddPasskey) checkPermission(p Policy, s *State, c *Command) Outcome {
 // storePasskey adds a passkey that was created with the challenge of the sign-in at i. That sign-in serves for no other.
 func (q *AddPasskey) storePasskey(p Policy, s *State, c *Command, k Passkey, i int) Decision {
 	n := nextState(s, c)
-	k.Added = n.Time
+	k.Added, k.WaitsUntil = n.Time, q.findEndOfWait(p, s, n.Time)
 	n.Passkeys.List = append(slices.Clip(s.Passkeys.List), k)
 	n.cloneChallenge(i).Registered = true
 	var notices []Notice
@@ -196,8 +201,12 @@ func (q *AddPasskey) storePasskey(p Policy, s *State, c *Command, k Passkey, i i
 	if !s.hasFactor() {
 		n.resetFailures() // there was nothing that could be guessed before
 	}
+	added := s.passkeyNotice(NoticeDeviceAdded, &k)
+	if k.IsWaiting(n.Time) {
+		added.Ready, added.Link, a.detail = k.WaitsUntil, s.passkeyVetoLink(&k), a.detail+", with a wait"
+	}
 	d := saveAndRemember(n, c, a)
-	d.addNotices(c, append(notices, s.passkeyNotice(NoticeDeviceAdded, &k))...)
+	d.addNotices(c, append(notices, added)...)
 	return d
 }
 

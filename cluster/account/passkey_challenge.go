@@ -16,6 +16,8 @@ type ChallengeRequest struct {
 	// Action and Subject are the one change that the signature allows: see Command.changeToSign. Empty: none is named.
 	Action  string `cbor:"2,keyasint,omitempty"`
 	Subject string `cbor:"3,keyasint,omitempty"`
+	// Origin is that of the only page whose answer counts; empty: any that the policy lists.
+	Origin string `cbor:"4,keyasint,omitempty"`
 }
 
 // Actions that a passkey can sign for. They are hashed into challenges: never change one.
@@ -31,6 +33,7 @@ func (q *ChallengeRequest) validate(v *validation, p Purpose) {
 	v.check(len(q.Random) == 0 || len(q.Random) >= MinChallenge && len(q.Random) <= MaxChallenge, "random", "must have 16 to 64 bytes")
 	known := slices.Contains([]string{actionAddPasskey, actionRemove, actionKeysOnlyOn, actionKeysOnlyOff, actionDelete}, q.Action)
 	v.check(known && p == ForChange || q.Action == "" && q.Subject == "", "change", "not known, or of another purpose")
+	v.checkText("origin", q.Origin, 0, MaxOrigin)
 	v.checkText("change", q.Subject, 0, MaxPasskeys*(MaxID+1))
 }
 
@@ -44,6 +47,7 @@ type Challenge struct {
 	Change     []byte `cbor:"4,keyasint,omitempty"`
 	Signed     bool   `cbor:"5,keyasint,omitempty"` // a passkey has finished the sign-in
 	Registered bool   `cbor:"6,keyasint,omitempty"` // a passkey was created with it
+	Origin     string `cbor:"7,keyasint,omitempty"` // as in ChallengeRequest
 }
 
 // newChallenge makes the challenge of a new sign-in. No node can make it come again, and send a signature that it has recorded:
@@ -51,7 +55,7 @@ type Challenge struct {
 func (s *State) newChallenge(c *Command, q *Begin) *Challenge {
 	s.Passkeys.Challenges++
 	serial := saltedHash(s.Salt, message.New("strongroom/passkey-serial/v1", message.Uint32(s.Epoch), message.Uint64(s.Passkeys.Challenges)))
-	x := &Challenge{Serial: serial, Sum: q.ChallengeOf(c.Tenant, c.Account, serial), Action: q.Passkey.Action}
+	x := &Challenge{Serial: serial, Sum: q.ChallengeOf(c.Tenant, c.Account, serial), Action: q.Passkey.Action, Origin: q.Passkey.Origin}
 	if x.Action != "" {
 		x.Change = hashChange(x.Action, q.Passkey.Subject)
 	}
@@ -61,9 +65,18 @@ func (s *State) newChallenge(c *Command, q *Begin) *Challenge {
 // ChallengeOf computes the challenge. Package wire has the same function for front-ends, and the golden file of both.
 func (q *Begin) ChallengeOf(tenant, account, serial string) []byte {
 	r := q.Passkey
-	sum := sha256.Sum256(message.New("strongroom/passkey-challenge/v1", tenant, account, q.SignIn,
-		strings.ReplaceAll(q.Purpose.String(), "-", "_"), r.Action, r.Subject, string(r.Random), serial))
+	signed := message.New("strongroom/passkey-challenge/v1", tenant, account, q.SignIn,
+		strings.ReplaceAll(q.Purpose.String(), "-", "_"), r.Action, r.Subject, string(r.Random), serial)
+	if r.Origin != "" {
+		signed = append(signed, message.New(r.Origin)...)
+	}
+	sum := sha256.Sum256(signed)
 	return sum[:]
+}
+
+// narrowOrigins returns those of the policy's origins from which an answer counts.
+func (x *Challenge) narrowOrigins(listed []string) []string {
+	return copyWithout(listed, func(origin string) bool { return x.Origin != "" && origin != x.Origin })
 }
 
 // logDetail names the challenge in the entry of the proof that finishes the sign-in. No other entry names it.

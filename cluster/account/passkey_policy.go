@@ -67,7 +67,7 @@ func (p PasskeyPolicy) Takes(k *Passkey) bool {
 
 // expectedClientData is what a browser's response must contain in this sign-in.
 func (p PasskeyPolicy) expectedClientData(x *SignIn) webauthn.Expected {
-	return webauthn.Expected{RPID: p.PasskeyRPID, Origins: p.PasskeyOrigins, Challenge: x.Challenge.Sum}
+	return webauthn.Expected{RPID: p.PasskeyRPID, Origins: x.Challenge.narrowOrigins(p.PasskeyOrigins), Challenge: x.Challenge.Sum}
 }
 
 // expectedAssertion is expectedClientData for a signature. The help desk's pages sign their people in too, but register no passkey
@@ -75,7 +75,7 @@ func (p PasskeyPolicy) expectedClientData(x *SignIn) webauthn.Expected {
 func (p Policy) expectedAssertion(x *SignIn) webauthn.Expected {
 	want := p.expectedClientData(x)
 	if x.Purpose == ForBrowser {
-		want.Origins = slices.Concat(want.Origins, p.OfficerOrigins)
+		want.Origins = slices.Concat(want.Origins, x.Challenge.narrowOrigins(p.OfficerOrigins))
 	}
 	return want
 }

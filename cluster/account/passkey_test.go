@@ -19,6 +19,7 @@ func TestChallengeIsThatOfFrontEnds(t *testing.T) {
 			Purpose string
 			Passkey struct {
 				Random []byte
+				Origin string
 				Change struct{ Action string }
 			}
 		}
@@ -30,7 +31,7 @@ func TestChallengeIsThatOfFrontEnds(t *testing.T) {
 		r := x.Request
 		q := Begin{
 			SignIn: x.SignIn, Purpose: ParsePurpose(strings.ReplaceAll(r.Purpose, "_", "-")),
-			Passkey: &ChallengeRequest{r.Passkey.Random, r.Passkey.Change.Action, x.Subject},
+			Passkey: &ChallengeRequest{r.Passkey.Random, r.Passkey.Change.Action, x.Subject, r.Passkey.Origin},
 		}
 		if got := base64.RawURLEncoding.EncodeToString(q.ChallengeOf(x.Tenant, x.Account, x.Serial)); got != x.Challenge {
 			t.Errorf("%s: %s, want %s", x.About, got, x.Challenge)
@@ -87,13 +88,13 @@ func init() {
 		Version: 1, Salt: []byte("0123456789abcdef"), Created: start, Time: start, Keys: 0x303132333436,
 		SignIns: []SignIn{{
 			ID: "s1", Nonce: []byte("0123456789abcdef"), Purpose: ForChange, Begun: start, Expires: start + minute,
-			Challenge: &Challenge{"serial", []byte("sum"), actionDelete, []byte("change"), true, true},
+			Challenge: &Challenge{"serial", []byte("sum"), actionDelete, []byte("change"), true, true, ""},
 		}},
-		Passkeys: Passkeys{[]Passkey{{"k1", "blue", []byte("handle"), rpID, -7, []byte("key"), []byte("model"), true, 5, start, start, 0}}, true, 9},
+		Passkeys: Passkeys{[]Passkey{{"k1", "blue", []byte("handle"), rpID, -7, []byte("key"), []byte("model"), true, 5, start, start, 0, 0, false}}, true, 9},
 	}
 	for name, set := range map[string]func(*Command){
 		"command-begin-passkey": func(c *Command) {
-			c.Begin = &Begin{SignIn: "s1", Nonce: c.Salt, Purpose: ForChange, Passkey: &ChallengeRequest{c.Salt, actionRemove, "k1"}}
+			c.Begin = &Begin{SignIn: "s1", Nonce: c.Salt, Purpose: ForChange, Passkey: &ChallengeRequest{c.Salt, actionRemove, "k1", ""}}
 		},
 		"command-add-passkey": func(c *Command) {
 			c.AddPasskey = &AddPasskey{"k1", "blue", "s1", []byte("client data"), []byte("attestation"), "s2", "token", 0}

@@ -72,6 +72,8 @@ func (q *VerifyPasskey) decide(p Policy, s *State, c *Command) Decision {
 		a.outcome = TwoStepOn
 	case refused != nil:
 		a.outcome, a.detail = RefusedByPolicy, refused.Error()
+	case p.PasskeyRequired && s.isWaitingBesideOlderPasskey(k, n.Time, p.Takes):
+		a.outcome, a.detail = RefusedByPolicy, "the passkey still waits, and the account has an older one"
 	case fell && !flags.BackupEligible:
 		a.outcome, a.detail = Reused, "counter fell"
 	default:
@@ -81,6 +83,7 @@ func (q *VerifyPasskey) decide(p Policy, s *State, c *Command) Decision {
 	if a.outcome == Accepted {
 		used := n.clonePasskey(k.ID)
 		used.Counter, used.Synced, used.LastUsed = flags.Counter, flags.BackupEligible, n.Time
+		used.Unverified = used.Unverified || p.Level >= LevelTightenings && !flags.UserVerified
 		n.cloneChallenge(at).Signed = true
 		n.resetFailures()
 		d = new(Enter).completeSignIn(p, s, n, c, a, at, k.ID)
@@ -106,5 +109,6 @@ func (s *State) describeAssertion(x *Challenge, f webauthn.Flags, fell bool) str
 	add(s.Passkeys.Only, "keys only")
 	add(fell, "counter fell")
 	add(x.Action != "", "change "+x.Action)
+	add(x.Origin != "", "origin "+x.Origin)
 	return strings.Join(parts, ", ")
 }

@@ -8,7 +8,7 @@ import (
 	"strongroom.internal/hsm/message"
 )
 
-// ChangePassword says that the account's password was changed. That revokes the app passwords and ends open sign-ins,
+// ChangePassword says that the account's password was changed. That revokes the app passwords and ends sign-ins and proofs,
 // because they go back to the old password.
 type ChangePassword struct {
 	// Security says that somebody else may have had the password. Then all browsers and devices lose their trust,
@@ -73,7 +73,7 @@ func (q *ChangePassword) decide(p Policy, s *State, c *Command) Decision {
 	}
 	notices = append(notices, Notice{Kind: NoticePasswordChanged, Credential: q.Device, Devices: s.devicesToNotify(&SignIn{})})
 	d.addNotices(c, notices...)
-	if q.Security {
+	if q.Security || p.Level >= levelNewPasswordEndsProofs {
 		d.endAllProofs(p, c, s, q.SignIn)
 	}
 	if waitStarted {

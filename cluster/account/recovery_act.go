@@ -30,6 +30,8 @@ func (q *StartRecovery) decide(p Policy, s *State, c *Command) Decision {
 	s = s.orPhantom(c)
 	n := nextState(s, c)
 	switch old := &s.Access.Recovery; {
+	case p.Level >= levelResetAwaitsOwner && s.refusesRecovery(p, n.Time):
+		return saveAndRemember(n, c, a)
 	case old.Running(n.Time):
 		a.outcome, a.subject, a.credential = Exists, old.ID, old.ID // it doesn't start again, nor become shorter
 		return saveAndRemember(n, c, a)

@@ -194,10 +194,23 @@ func (q *RedeemGrant) decide(p Policy, s *State, c *Command) Decision {
 			d.Entry.Detail = "app passwords revoked: " + strings.Join(revoked, " ")
 		}
 		d.addNotices(c, cancelled...)
+		if p.Level >= levelNewPasswordEndsProofs {
+			d.endAllProofs(p, c, s, s.findSignInOfGrant(g))
+		}
 		d.addNotices(c, Notice{Kind: NoticePasswordReset, Credential: g.By, Devices: s.devicesToNotify(&SignIn{})})
 		return d
 	}
 	return saveAndRemember(n, c, a)
+}
+
+// findSignInOfGrant returns the id of the sign-in that has led to a password reset, and so didn't begin with the old password.
+func (s *State) findSignInOfGrant(g *Grant) string {
+	for _, x := range slices.Backward(s.SignIns) {
+		if x.Granted && x.By == g.By {
+			return x.ID
+		}
+	}
+	return ""
 }
 
 // completeRecovery completes a recovery. It adds the new device and, in the same step, removes what a stranger may have: all

@@ -8,7 +8,7 @@ import (
 	"strongroom.internal/hsm/message"
 )
 
-// Veto stops a removal, a recovery, a reset or a pass with the token of a link. The link is in the notices about it. The owner needs it
+// Veto stops a removal, a recovery, a reset, a pass or a new passkey with the token of a link. The link is in the notices about it. The owner needs it
 // if they can't sign in, because somebody keeps the account locked. Wrong tokens aren't counted, because nobody can guess
 // 160 bits.
 type Veto Unprotect
@@ -41,6 +41,9 @@ func (q *Veto) decide(p Policy, s *State, c *Command) Decision {
 	}
 	if bytes.Equal(q.Link, s.passVetoLink(n.Time)) {
 		return s.cancelPass(c, a)
+	}
+	if s.isPasskeyVetoLink(q.Link, n.Time) {
+		return s.vetoPasskeys(p, c, a)
 	}
 	if !bytes.Equal(q.Link, s.removalVetoLink()) {
 		d := saveAndRemember(n, c, a)
@@ -75,6 +78,9 @@ func (s *State) VetoLinks(at Time) (links [][]byte) {
 	}
 	if link := s.passVetoLink(at); link != nil {
 		links = append(links, link)
+	}
+	for _, k := range s.listPasskeysToVeto(at) {
+		links = append(links, s.passkeyVetoLink(&k))
 	}
 	return links
 }

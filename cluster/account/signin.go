@@ -41,6 +41,8 @@ type SignIn struct {
 	Service string `cbor:"49,keyasint,omitempty"`
 	// Enrols says that it was finished with the first proof of the account's first factor.
 	Enrols bool `cbor:"50,keyasint,omitempty"`
+	// Invited says that it was finished with the first code of an invitation's seed.
+	Invited bool `cbor:"51,keyasint,omitempty"`
 }
 
 // Purpose is what a sign-in is for.

@@ -35,6 +35,9 @@ func (q *Begin) fingerprint() (kind uint8, about uint64) {
 	about = digest(q.Purpose.String(), q.Own, d.Kind, d.Name, d.Model, d.Platform, d.SystemVersion)
 	if r := q.Passkey; r != nil {
 		about = digest(message.Uint64(about), string(r.Random), r.Action, r.Subject)
+		if r.Origin != "" {
+			about = digest(message.Uint64(about), "origin", r.Origin)
+		}
 	}
 	if q.Service != "" {
 		about = digest(message.Uint64(about), q.Service)

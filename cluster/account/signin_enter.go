@@ -167,6 +167,7 @@ func (q *Enter) completeSignIn(p Policy, s, n *State, c *Command, a verdict, i i
 	var notices []Notice
 	if i >= 0 {
 		x := n.endSignIn(i, Verified, by)
+		x.Invited = p.Level >= levelPasskeysWait && by == s.Invitation.Credential
 		if x.Challenge != nil && c.VerifyPasskey == nil { // so a receipt proves this sign-in, whatever finished it
 			a.detail = x.Challenge.logDetail(CodeMethod(by))
 		}

@@ -34,5 +34,5 @@ func (s *State) removeSeeds(p Policy, isEnded func(Credential) bool) (ended []Cr
 // refusesRecovery reports that only officers can open the account. Otherwise a recovery, for which a front-end's word is enough
 // evidence, would be a way round the invitation of a reset.
 func (s *State) refusesRecovery(p Policy, at Time) bool {
-	return !p.Recovery.Allow || p.Level >= levelPendingWaysEnd && s.needsOfficerReset(p, at)
+	return !p.Recovery.Allow || s.IsAwaitingOwner(p) || p.Level >= levelPendingWaysEnd && s.needsOfficerReset(p, at)
 }

@@ -53,6 +53,7 @@ func TestResetEndsARecoveryAndItsGrant(t *testing.T) {
 	w.want(Wrong, redeem)
 }
 
+// Only level 5 lets such a recovery start.
 func TestCompletedRecoveryEndsTheInvitationOfAReset(t *testing.T) {
 	w := newManagedWorld(t)
 	w.want(Done, w.device("tablet"))

@@ -21,7 +21,7 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 	s.SignIns = slices.Repeat([]SignIn{{
 		ID: id, Nonce: zeros(NonceSize), Begun: at, Expires: at, Own: id, Enrols: true, Device: NewDevice{text, text, text, text, text},
 		Service: text, Place: Place{Label: text}, Codes: slices.Repeat([]LiveCode{{DeviceChannel(id), 1000}}, MaxLive),
-		Challenge: &Challenge{id[:32], zeros(32), actionRemove, zeros(32), true, true}, Called: slices.Repeat([]string{id}, MaxSendsPerSignIn),
+		Challenge: &Challenge{id[:32], zeros(32), actionRemove, zeros(32), true, true, text}, Called: slices.Repeat([]string{id}, MaxSendsPerSignIn),
 	}}, MaxSignIns+MaxResets)
 	s.Phones = slices.Repeat([]Phone{{id, id[:sealedNumberSize], text, at, at, 0, 0}}, MaxPhones)
 	s.TwoStep.Phones = slices.Repeat([]StepPhone{{id, id[:sealedNumberSize], text, at, at}}, MaxStepPhones)
@@ -37,7 +37,9 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 	s.WrongTexts = slices.Repeat([]WrongText{{zeros(RepeatSize), Wrong, 1 << 40, 1 << 31}}, MaxWrongTexts)
 	s.BackupCodes = BackupCodes{slices.Repeat([][]byte{zeros(MACSize)}, BackupCodesInSet), at, at}
 	s.Tickets = Tickets{slices.Repeat([]Ticket{{zeros(TicketSize), at, zeros(TicketSize), true}}, MaxTickets), at, at}
-	s.Passkeys.List = slices.Repeat([]Passkey{{id, text, zeros(1023), text + text, -257, zeros(1024), zeros(16), true, 1 << 31, at, at, 63}}, MaxPasskeys)
+	s.Passkeys.List = slices.Repeat([]Passkey{{
+		id, text, zeros(1023), text + text, -257, zeros(1024), zeros(16), true, 1 << 31, at, at, 63, at, true,
+	}}, MaxPasskeys)
 	if n := len(EncodeState(s)); n > MaxState {
 		t.Errorf("it has %d bytes, and MaxState is %d", n, MaxState)
 	}

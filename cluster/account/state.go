@@ -53,6 +53,7 @@ type State struct {
 	EndedProofs EndedProofs `cbor:"36,keyasint,omitzero"`
 	Person      Person      `cbor:"40,keyasint,omitzero"`
 	Pass        Pass        `cbor:"41,keyasint,omitzero"`
+	Tightenings Tightenings `cbor:"42,keyasint,omitzero"` // of the last write: see ApplyTightenings
 }
 
 // validate checks what transitions rely on.

@@ -15,7 +15,7 @@ func accountKey(tenant, name string) []byte {
 	return append(key, name...)
 }
 
-// Account reads an account, as it is in the present epoch; nil when there is none.
+// Account reads an account, as it is in the present epoch and under the present policy; nil when there is none.
 func (s State) Account(tenant, name string) (*account.State, error) {
 	state, _, err := s.accountAndEpoch(tenant, name)
 	return state, err
@@ -37,7 +37,8 @@ func (s State) accountAndEpoch(tenant, name string) (*account.State, account.Epo
 	if err != nil {
 		return nil, epoch, fmt.Errorf("decoding an account: %w", err)
 	}
-	return state.Enter(epoch), epoch, nil
+	tightenings, err := s.readTightenings(tenant)
+	return state.Enter(epoch).ApplyTightenings(tightenings), epoch, err
 }
 
 // Decide says what a command would do now. It writes nothing.
@@ -81,7 +82,10 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 	if d.Next != nil {
 		d.Next.Epoch = epoch.Number
 	}
-	return d, nil
+	if d.Next != nil && state == nil {
+		d.Next.Tightenings, err = s.readTightenings(cmd.Tenant)
+	}
+	return d, err
 }
 
 // accountCommand is an account's command.

@@ -40,13 +40,36 @@ func (s State) Officers(tenant string) (r Roster, found bool, err error) {
 // an account keeps its name after a rename, or is named by an id. state is nil if there is no such account.
 func (s State) IsOfficersAccount(tenant, name string, state *account.State) (bool, error) {
 	officers, _, err := s.Officers(tenant)
-	names := []string{withoutDomain(name)}
-	if state != nil && state.Person.Login != "" {
-		names = append(names, withoutDomain(state.Person.Login))
+	return slices.ContainsFunc(officers.Operators, func(o Operator) bool { return o.mayBeOwnerOf(name, state) }), err
+}
+
+// mayBeOwnerOf is IsOfficersAccount for one officer.
+func (o Operator) mayBeOwnerOf(name string, state *account.State) bool {
+	return o.IsOwnerOf(name) || strings.EqualFold(o.Name, withoutDomain(name)) ||
+		state != nil && strings.EqualFold(o.Name, withoutDomain(state.Person.Login))
+}
+
+// levelOwnersByName is the feature level from which nobody approves for an account that IsOfficersAccount takes for theirs.
+const levelOwnersByName = 6
+
+// Approvers reads the Deciders of an act, without those whose own account it would open.
+func (s State) Approvers(act *Command) (Roster, error) {
+	r, _, err := s.Deciders(act)
+	if err != nil || act.ResetAccounts == nil {
+		return r, err
 	}
-	return slices.ContainsFunc(officers.Operators, func(o Operator) bool {
-		return o.IsOwnerOf(name) || slices.ContainsFunc(names, func(login string) bool { return strings.EqualFold(o.Name, login) })
-	}), err
+	r.Operators = slices.DeleteFunc(slices.Clone(r.Operators), func(o Operator) bool { return !o.CanApprove(act) })
+	if goesByName, err := s.AtLeast(levelOwnersByName); err != nil || !goesByName {
+		return r, err
+	}
+	for _, a := range act.ResetAccounts.Accounts {
+		state, err := s.Account(act.ResetAccounts.Tenant, a.Name)
+		if err != nil {
+			return r, err
+		}
+		r.Operators = slices.DeleteFunc(r.Operators, func(o Operator) bool { return o.mayBeOwnerOf(a.Name, state) })
+	}
+	return r, nil
 }
 
 func withoutDomain(name string) string {

@@ -145,9 +145,32 @@ func (q *ResetAccounts) textLines(s State) ([]string, error) {
 	if !q.Unlock && !q.Resume {
 		lines = append(lines, fmt.Sprintf("wait: %d minutes", p.ResetWaitMinutes))
 	}
+	thefts, err := q.describeThefts(s)
+	if err != nil {
+		return nil, err
+	}
+	lines = append(lines, thefts...)
 	if q.Explained || q.Resume || q.Invite || q.PassHours != 0 {
 		_, effect := q.describe()
 		lines = append(lines, "effect: "+effect)
+	}
+	return lines, nil
+}
+
+// describeThefts has a line for each account of which a reset ends more than it names.
+func (q *ResetAccounts) describeThefts(s State) (lines []string, _ error) {
+	for _, a := range q.Accounts {
+		if q.Resume || len(a.Credentials) == 0 {
+			continue
+		}
+		state, err := s.Account(q.Tenant, a.Name)
+		if err != nil {
+			return nil, err
+		}
+		if state != nil && state.Management.Theft != 0 {
+			lines = append(lines, fmt.Sprintf("also ends: all that was added to %s since a theft was reported at %s",
+				quoteASCII(a.Name), rfc3339(state.Management.Theft)))
+		}
 	}
 	return lines, nil
 }

@@ -105,12 +105,20 @@ func (c SignatureCheck) logDetail() string {
 }
 
 // StandingApprovals are those of an open proposal's approvals that still count. A passkey's ends with the proofs of that passkey: a thief
-// may have given it before the suspension.
+// may have given it before the suspension. One also ends when an account turns out to be its signer's.
 func (s State) StandingApprovals(p *Proposal, deciders *Roster) (names []string, err error) {
-	if len(p.Passkeys) == 0 {
-		return p.Yes, nil
+	approved := p.Yes
+	if p.Act.ResetAccounts != nil {
+		approvers, err := s.Approvers(&p.Act)
+		if err != nil {
+			return nil, err
+		}
+		approved = slices.DeleteFunc(slices.Clone(approved), func(name string) bool { return approvers.Operator(name) == nil })
 	}
-	for _, name := range p.Yes {
+	if len(p.Passkeys) == 0 {
+		return approved, nil
+	}
+	for _, name := range approved {
 		officer := deciders.Operator(name)
 		if officer == nil {
 			continue
@@ -153,7 +161,7 @@ func (p *Proposal) recordVote(q *Decide, check SignatureCheck, standing []string
 }
 
 // CanApprove reports whether a decider may approve an act: nobody opens their own account. Links are no such act, because a list
-// of all people has every officer.
+// of all people has every officer. It goes only by the entry's account: State.Approvers has the whole rule.
 func (o Operator) CanApprove(act *Command) bool {
 	q := act.ResetAccounts
 	return q == nil || !slices.ContainsFunc(q.Accounts, func(a AccountReset) bool { return o.IsOwnerOf(a.Name) })

@@ -277,6 +277,10 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil {
 		return d, err
 	}
+	approvers, err := s.Approvers(&p.Act)
+	if err != nil {
+		return d, err
+	}
 	operator := roster.Operator(q.Operator)
 	switch {
 	case !found:
@@ -289,7 +293,7 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 		d.outcome = account.NotEligible
 	case q.Approve && slices.Contains(p.No, q.Operator): // somebody could send an approval again that was taken back
 		d.outcome = account.Ended
-	case q.Approve && !operator.CanApprove(&p.Act):
+	case q.Approve && approvers.Operator(q.Operator) == nil:
 		d.outcome = account.NotEligible
 	default:
 		d.outcome = account.Done
@@ -324,7 +328,7 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 		d.moreEntries, d.accounts = append([]entryDraft{done.entryDraft}, done.moreEntries...), done.accounts
 	case q.Withdraw:
 		p.Outcome, p.Ended = Withdrawn, now
-	case roster.CountApprovers(&p.Act, p.No) < p.Needed:
+	case approvers.CountApprovers(&p.Act, p.No) < p.Needed:
 		p.Outcome, p.Ended = Rejected, now
 	}
 	d.write = func() {

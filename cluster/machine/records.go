@@ -19,6 +19,7 @@ const (
 	levelRecord   = "c/strict" // see State.Level
 	epochRecord   = "c/epoch"
 
+	tighteningsPrefix  = "c/tightenings/"  // c/tightenings/<tenant>
 	safeLabelPrefix    = "c/safe/"         // c/safe/<SHA-256 of the safe's key, PKIX DER>
 	acknowledgedPrefix = "c/acknowledged/" // c/acknowledged/<SoftwareModule.Name>
 

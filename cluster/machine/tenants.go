@@ -69,10 +69,15 @@ func (p *SetPolicy) check(string) error {
 
 func (p *SetPolicy) decide(tx Tx, now account.Time) (decision, error) {
 	old, err := State{tx}.Policy(p.Tenant)
+	if err != nil {
+		return decision{}, err
+	}
+	writeTightenings, err := p.prepareTightenings(tx, &old)
 	return decision{
 		entryDraft: entryDraft{operation: "set-policy", subject: p.Tenant, detail: jsonString(p.Policy)}, outcome: account.Done,
 		write: func() {
 			tx.Set([]byte(policyPrefix+p.Tenant), Encode(p.Policy))
+			writeTightenings()
 			p.updateSweeps(tx, &old, now)
 		},
 	}, err

@@ -50,7 +50,8 @@ const (
 var (
 	ErrMalformed  = errors.New("it is no SSH signature of a passkey")
 	ErrNamespace  = errors.New("the passkey signed in another namespace")
-	ErrClientData = errors.New("the browser or password manager doesn't write its client data in WebAuthn's order: use a current one")
+	ErrClientData = errors.New("the browser or password manager writes its client data in a form that SSH can't verify, " +
+		"with the fields in another order or with escaped slashes in the origin: use a current one")
 )
 
 // Key is a P-256 passkey.

@@ -128,6 +128,7 @@ func TestSignatureCountsOnlyForItsTextAndItsPage(t *testing.T) {
 		"no touch":             {withFlags(passkeytest.Verified), webauthn.ErrPresence},
 		"a frame":              {withClientData("false", "true"), webauthn.ErrCrossOrigin},
 		"a registration":       {withClientData("webauthn.get", "webauthn.create"), webauthn.ErrType},
+		"escaped slashes":      {withClientData("//", `\/\/`), ErrClientData},
 		"another order":        {withClientData("{", `{"first":1,`), ErrClientData},
 		"another key": {func(*passkeytest.Key) passkeytest.Response {
 			return signAtDesk(passkeytest.New(passkeytest.ES256, "eve"))

@@ -26,13 +26,14 @@ export class UnprovenError extends Error {
 
 /** Computes the challenge of a sign-in, in base64url, from the request that began it, and the id and the serial in the answer. */
 export function passkeyChallenge(of: { tenant: string; account: string; signIn: string; request: Schemas["NewSignIn"]; serial: string }): string {
-  const { change, random = "" } = of.request.passkey ?? {};
+  const { change, origin, random = "" } = of.request.passkey ?? {};
   if (change?.credentials?.some((id) => id.includes(" "))) throw new TypeError("a credential's id has a space, so it would stand for two");
   const subject = change?.action === "add_passkey"
     ? sha256(Buffer.from(JSON.parse(change.response ?? "").response.attestationObject, "base64url")).toString("hex")
     : [...(change?.credentials ?? [])].sort().join(" ");
   const texts = ["strongroom/passkey-challenge/v1", of.tenant, of.account, of.signIn, of.request.purpose ?? "device", change?.action ?? "", subject];
   const parts = [...texts.map((text) => Buffer.from(text)), Buffer.from(random, "base64"), Buffer.from(of.serial)];
+  if (origin) parts.push(Buffer.from(origin));
   return sha256(...parts.flatMap((part) => [Buffer.from(part.length.toString(16).padStart(8, "0"), "hex"), part])).toString("base64url");
 }
 

@@ -47,14 +47,17 @@ func newCredentialSuspensionCommands(o *connection) []*cobra.Command {
 		}
 		return rows
 	}
+	request := wire.AccountSuspension{Suspended: true}
+	suspend := o.newBatchCommand(&cobra.Command{
+		Use:   "suspend [ACCOUNT] [CREDENTIAL...]",
+		Short: "Refuse the proofs of some credentials, at once",
+		Long: "For a stolen phone. An enroller, the help desk or one operator can do it. The account's other credentials go on working.\n" +
+			"The credentials that you name as arguments are suspended in one step: all, or none.",
+		Example: "  strongroom credential suspend alice x9d3hf6kq2wv7ran",
+	}, rowOf, suspendOrResumeRows(&request, true))
+	suspend.Flags().BoolVar(&request.Stolen, "stolen", false, "Also end all sessions, and have the next reset end whatever is added until then")
 	return []*cobra.Command{
-		o.newBatchCommand(&cobra.Command{
-			Use:   "suspend [ACCOUNT] [CREDENTIAL...]",
-			Short: "Refuse the proofs of some credentials, at once",
-			Long: "For a stolen phone. An enroller, the help desk or one operator can do it. The account's other credentials go on working.\n" +
-				"The credentials that you name as arguments are suspended in one step: all, or none.",
-			Example: "  strongroom credential suspend alice x9d3hf6kq2wv7ran",
-		}, rowOf, suspendOrResumeRows(&wire.AccountSuspension{Suspended: true}, true)),
+		suspend,
 		o.newResumeCommand(&cobra.Command{
 			Use:     "resume [ACCOUNT] [CREDENTIAL...]",
 			Short:   "Lift the suspension of a credential",
@@ -113,6 +116,9 @@ func suspendOrResumeRows(request *wire.AccountSuspension, credentials bool) func
 				}
 			}
 			if !b.DryRun {
+				if r.Stolen {
+					r.Credential, r.Credentials = "", []string{row.Credential}
+				}
 				_, err := b.Cluster.PutSuspension(ctx, row.Account, r)
 				if err == nil && suspended && credentials && len(b.Rows) == 1 {
 					warnOfActiveCredentials(ctx, b, row.Account)

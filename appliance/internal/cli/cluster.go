@@ -74,7 +74,7 @@ type clusterStatus struct {
 	Nodes        []nodeStatus     `json:"nodes"`
 	Troubles     []wire.Trouble   `json:"troubles,omitzero"`
 
-	loneOfficers []string // see wire.Cluster
+	loneOfficers, officersWithoutAccount []string // see wire.Cluster
 }
 
 // nodeStatus is a node. All after Ready is its own answer, but for the labels of its module.
@@ -138,7 +138,7 @@ func explainNoNodeAnswers(err error) error {
 func (in *inspector) queryAllNodes(ctx context.Context, seen *wire.Cluster) *clusterStatus {
 	s := &clusterStatus{ID: seen.ID, Leader: seen.Leader, Term: seen.Term, Nodes: make([]nodeStatus, len(seen.Nodes))}
 	s.Approvals, s.FeatureLevel, s.WrappingKey = seen.Approvals, seen.FeatureLevel, seen.WrappingKey
-	s.Modules, s.loneOfficers = seen.Modules, seen.LoneOfficers
+	s.Modules, s.loneOfficers, s.officersWithoutAccount = seen.Modules, seen.LoneOfficers, seen.OfficersWithoutAccount
 	for _, operator := range seen.Operators {
 		s.Operators = append(s.Operators, operator.Name)
 	}

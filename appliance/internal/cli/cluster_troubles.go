@@ -158,6 +158,11 @@ func (s *clusterStatus) setupTroubles() (all []wire.Trouble) {
 			Fix: "Raise it with `strongroom policy set`.",
 		})
 	}
+	add(len(s.officersWithoutAccount) > 0, wire.Trouble{
+		Text: "these officers' entries name no account, so each could approve for an account of their own that has another name: " +
+			strings.Join(s.officersWithoutAccount, ", "),
+		Fix: `Add account=NAME to each entry. See "Name the officers" in managed.md.`,
+	})
 	add(s.hasNode(func(n nodeStatus) bool { return n.Version != "" }) && newest < levelNodesReportExpiry, wire.Trouble{
 		Text: "the nodes run an earlier release, which doesn't report what expires",
 		Fix:  "Upgrade them. Until then, check the dates in `strongroom client list`.",

@@ -1,0 +1,33 @@
+package account
+
+// addition says when a credential of any kind was added.
+type addition struct {
+	id string
+	at Time
+}
+
+// listAdditions lists all credentials but those of two-step verification.
+func (s *State) listAdditions() (all []addition) {
+	for i := range s.Credentials {
+		all = append(all, addition{s.Credentials[i].ID, s.Credentials[i].Added})
+	}
+	for _, k := range s.Passkeys.List {
+		all = append(all, addition{k.ID, k.Added})
+	}
+	for _, k := range s.Phones {
+		all = append(all, addition{k.ID, max(k.Added, k.Verified)})
+	}
+	for _, k := range s.Browsers.List {
+		all = append(all, addition{k.ID, k.Added})
+	}
+	for _, k := range s.AppPasswords.List {
+		all = append(all, addition{k.ID, k.Added})
+	}
+	if s.hasCredential(BackupCodesID) {
+		all = append(all, addition{BackupCodesID, s.BackupCodes.Added})
+	}
+	if s.hasCredential(PassID) {
+		all = append(all, addition{PassID, s.Pass.Added})
+	}
+	return all
+}

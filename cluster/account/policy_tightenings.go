@@ -1,0 +1,65 @@
+package account
+
+// Tightenings counts how often a tenant's policy has begun to refuse each kind of proof. The policy alone wouldn't do: a session would
+// come back when the setting is unset.
+type Tightenings struct {
+	Codes      uint32 `cbor:"1,keyasint,omitempty"` // all but passkeys
+	Passkeys   uint32 `cbor:"2,keyasint,omitempty"` // all of them, for another relying party
+	Synced     uint32 `cbor:"3,keyasint,omitempty"`
+	Unverified uint32 `cbor:"4,keyasint,omitempty"`
+	WebApps    uint32 `cbor:"5,keyasint,omitempty"`
+	Browsers   uint32 `cbor:"6,keyasint,omitempty"` // also web apps, which sign in their place
+}
+
+// CountChange returns the counts after a change of the policy.
+func (t Tightenings) CountChange(old, next *Policy) Tightenings {
+	count := func(counter *uint32, isTightened bool) {
+		if isTightened {
+			*counter++
+		}
+	}
+	count(&t.Codes, next.PasskeyRequired && !old.PasskeyRequired)
+	count(&t.Passkeys, next.PasskeyRPID != old.PasskeyRPID && old.PasskeyRPID != "")
+	count(&t.Synced, next.PasskeyDeviceBound && !old.PasskeyDeviceBound)
+	count(&t.Unverified, next.PasskeyUserVerification && !old.PasskeyUserVerification)
+	count(&t.WebApps, next.NoWebDevices && !old.NoWebDevices)
+	count(&t.Browsers, next.NoBrowserTrust && !old.NoBrowserTrust)
+	return t
+}
+
+// ApplyTightenings returns the state without the proofs that a policy has refused since the last write. As with Enter, each read does
+// this until a write stores the result, so a new policy needn't rewrite the accounts. Each new proof is such a write.
+func (s *State) ApplyTightenings(t Tightenings) *State {
+	if s == nil || s.Tightenings == t {
+		return s
+	}
+	n := *s
+	n.Tightenings = t
+	for _, k := range s.listAdditions() {
+		if !s.isRefusedByTightenings(k.id, t) {
+			continue
+		}
+		n.endProofsOf(k.id, "")
+		if s.Passkey(k.id) != nil {
+			n.clonePasskey(k.id).Unverified = false
+		}
+	}
+	return &n
+}
+
+func (s *State) isRefusedByTightenings(credential string, t Tightenings) bool {
+	was := s.Tightenings
+	switch k := s.Passkey(credential); {
+	case k != nil:
+		isSameParty := func(other *Passkey) bool { return other.RPID == k.RPID }
+		return t.Passkeys != was.Passkeys ||
+			t.Synced != was.Synced && k.Synced ||
+			t.Unverified != was.Unverified && k.Unverified ||
+			t.Codes != was.Codes && s.isWaitingBesideOlderPasskey(k, k.LastUsed, isSameParty)
+	case t.Codes != was.Codes:
+		return true
+	case s.Find(credential).IsWebApp():
+		return t.WebApps != was.WebApps || t.Browsers != was.Browsers
+	}
+	return t.Browsers != was.Browsers && s.Browser(credential) != nil
+}

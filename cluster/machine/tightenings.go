@@ -1,0 +1,30 @@
+package machine
+
+import (
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/memo"
+)
+
+var decodedTightenings memo.Memo[account.Tightenings]
+
+func (s State) readTightenings(tenant string) (account.Tightenings, error) {
+	raw, err := s.Get([]byte(tighteningsPrefix + tenant))
+	if err != nil || raw == nil {
+		return account.Tightenings{}, err
+	}
+	return decodeCached(&decodedTightenings, raw)
+}
+
+// prepareTightenings counts what the new policy begins to refuse.
+func (p *SetPolicy) prepareTightenings(tx Tx, old *account.Policy) (write func(), _ error) {
+	isCounted, err := State{tx}.AtLeast(account.LevelTightenings)
+	if err != nil {
+		return nil, err
+	}
+	before, err := State{tx}.readTightenings(p.Tenant)
+	return func() {
+		if after := before.CountChange(old, &p.Policy); isCounted && after != before {
+			tx.Set([]byte(tighteningsPrefix+p.Tenant), Encode(after))
+		}
+	}, err
+}
