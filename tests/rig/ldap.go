@@ -126,10 +126,10 @@ index uid,mail,cn,sn,givenName,displayName eq,sub
 rootdn %[2]s
 rootpw "` + administratorPassword + `"
 limits dn.exact="` + Searcher + `" size.prtotal=unlimited
+%[3]s
 ` + resetterAccess + `
 access to attrs=userPassword by self =xw by dn.exact="` + Searcher + `" =xw by anonymous auth
 access to * by users read
-%[3]s
 `
 
 func startSlapd(t testing.TB, entries, settings string) *Directory {

@@ -39,8 +39,6 @@ xattr_tdb:file = %[1]s/state/attributes.tdb
 tls keyfile = %[1]s/tls.key
 tls certfile = %[1]s/tls.pem
 tls cafile = %[1]s/tls.pem
-# By default, the earlier password works for another hour.
-old password allowed period = 0
 [sysvol]
 path = %[1]s/state/sysvol
 [netlogon]

@@ -197,6 +197,17 @@ func (d *Directory) SetPassword(name, password string) {
 	}
 }
 
+// TakesFormerPassword reports whether a password works for another hour after a change, as domain controllers have it by default.
+func (d *Directory) TakesFormerPassword() bool { return d.isSamba() }
+
+// SetLockDuration gives the locks of slapd an end.
+func (d *Directory) SetLockDuration(duration time.Duration) {
+	d.t.Helper()
+	change := ldap.NewModifyRequest("cn=policy,"+domain, nil)
+	change.Replace("pwdLockoutDuration", []string{strconv.Itoa(int(duration.Seconds()))})
+	d.administer(func(conn *ldap.Conn) { Check(d.t, conn.Modify(change)) })
+}
+
 // DemandNewPassword makes a person change their password at the next sign-in.
 func (d *Directory) DemandNewPassword(name string) {
 	d.t.Helper()

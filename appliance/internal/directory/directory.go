@@ -138,6 +138,7 @@ func (d *Directory) Authenticate(ctx context.Context, name string, password wire
 		}
 		if p, err = d.identifyPerson(conn, entry, found); err == nil {
 			p.Barred = barred
+			err = rereadPasswordSet(conn, &p)
 		}
 		return true, err
 	})

@@ -49,7 +49,7 @@ func (g Delegation) Problems() (problems []error) {
 	return problems
 }
 
-// CheckDelegation returns an error unless the directory accepts the delegation's bind, and has its base and each of its groups.
+// CheckDelegation returns an error unless the directory accepts the delegation's bind, has its base and groups, and shows locks.
 func (d *Directory) CheckDelegation(ctx context.Context, g Delegation) error {
 	return d.queryWithFailover(ctx, func(conn *ldap.Conn) error {
 		if err := requireEntry(conn, g.BaseDN); err != nil {
@@ -58,12 +58,15 @@ func (d *Directory) CheckDelegation(ctx context.Context, g Delegation) error {
 		if err := d.checkRefusedGroups(conn, g); err != nil {
 			return err
 		}
+		if err := d.checkLocksAreShown(conn, g.BaseDN); err != nil {
+			return err
+		}
 		return g.bind(conn)
 	})
 }
 
 // ResetPassword sets a person's password without the old one. It returns a PasswordRejection if the directory doesn't take the password,
-// and a Refusal if the delegation doesn't cover the person.
+// and a Refusal if the delegation doesn't cover the person, or the password would lift a lock.
 func (d *Directory) ResetPassword(ctx context.Context, g Delegation, person Person, password wire.Secret) error {
 	if err := checkNewPassword(password); err != nil {
 		return err
@@ -77,6 +80,9 @@ func (d *Directory) ResetPassword(ctx context.Context, g Delegation, person Pers
 			return err
 		}
 		isWindows, err := speaksActiveDirectory(conn)
+		if err == nil && !isWindows {
+			err = d.requireUnlocked(conn, person.DN)
+		}
 		if err != nil {
 			return err
 		}

@@ -24,7 +24,11 @@ type passwordRig struct {
 
 func startPasswordRig(t *testing.T, people ...string) passwordRig {
 	t.Helper()
-	server := rig.StartCompany(t, people...)
+	return newPasswordRig(t, rig.StartCompany(t, people...))
+}
+
+func newPasswordRig(t *testing.T, server *rig.Directory) passwordRig {
+	t.Helper()
 	server.AddResetter()
 	return passwordRig{openCompany(t, server), t, server, Delegation{
 		BindDN: rig.Resetter, BindPassword: wire.NewSecret(rig.ResetterPassword), BaseDN: rig.People, RefusedGroups: []string{server.AddGroup("Staff")},

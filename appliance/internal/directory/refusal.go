@@ -96,9 +96,9 @@ func (c Config) whyBarred(entry *ldap.Entry, now time.Time) Refusal {
 
 // endDateOf returns the time from which an entry may not sign in, or zero.
 func (c Config) endDateOf(entry *ldap.Entry) time.Time {
-	const ticksPerSecond, secondsFrom1601To1970, secondsPerDay = 10_000_000, 11_644_473_600, 24 * 60 * 60
+	const secondsPerDay = 24 * 60 * 60
 	if ticks := numberOf(entry, "accountExpires"); ticks > 0 { // "never" is 0, or the year 30828
-		return time.Unix(ticks/ticksPerSecond-secondsFrom1601To1970, 0)
+		return convertWindowsTime(ticks).Truncate(time.Second)
 	}
 	end := parseTime(entry.GetEqualFoldAttributeValue("pwdEndTime"))
 	// The server itself ignores shadowExpire, so old values may lie around. It counts only with a kind.
