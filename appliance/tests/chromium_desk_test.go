@@ -151,7 +151,7 @@ func (w *deskWalk) replaceAnnsPhone() {
 	w.hal.see("person", "Their last attempt, at vpn")
 	w.hal.click("#stolen-phone")
 	w.hal.see("stolen-phone", "untick what is somewhere else")
-	if ticked := w.hal.awaitScript(`[...document.querySelectorAll("[data-kind]:checked")].map((e) => e.dataset.kind).sort().join()`); ticked != "authenticator,passkey,phone" {
+	if ticked := w.hal.awaitScript(`[...document.querySelectorAll("[data-kind]:checked")].map((e) => e.dataset.kind).sort().join()`); ticked != "authenticator,backup_codes,passkey,phone" {
 		t.Errorf("at first, these are ticked: %s", ticked)
 	}
 	w.hal.click("[data-kind=passkey]") // she has her security key in her pocket

@@ -61,8 +61,9 @@ func TestDirectoryTakesANewPasswordAfterTheSecondFactor(t *testing.T) {
 		form = change(form, "a wrong one", newPassword, newPassword).requireText("don't go together")
 		form = change(form, rig.Password, "short", "short").requireName("new-password").requireText("short")
 		change(form, rig.Password, newPassword, newPassword).requireText("Your password is changed")
-		change(form, newPassword, "yet another one", "yet another one").requireText("nothing to change")
-		if !s.joinWiFi(login, newPassword+","+e.app.nextCode()).isAccept() || s.beginVPN(login).isChallenge() {
+		change(form, newPassword, "yet another one", "yet another one").requireText("Please begin again") // the cluster has ended its proof
+		takesOld := s.beginVPN(login).isChallenge() && !s.directory.TakesFormerPassword()
+		if !s.joinWiFi(login, newPassword+","+e.app.nextCode()).isAccept() || takesOld {
 			t.Errorf("%s: RADIUS refuses the new password, or takes the old one", login)
 		}
 	}

@@ -124,7 +124,9 @@ func keepDemandsAfterDetour(s *site, name string) {
 	onlyPasskeys := fields{"claims": `{"id_token":{"amr":{"essential":true,"values":["fido"]}}}`}
 	b.openPrompt(name, onlyPasskeys).requireText("You need a passkey").submit("/step/account", nil).enterCode(app.nextCode())
 	key := b.addPasskey()
-	if token := b.get("/").submit("/oidc/resume", nil).usePasskey(key).requireToken(name); token.Method != "passkey" {
+	b.get("/").submit("/oidc/resume", nil).requireText("Your passkey is too new")
+	s.clock.advance(passkeyWait)
+	if token := b.openPrompt(name, onlyPasskeys).usePasskey(key).requireToken(name); token.Method != "passkey" {
 		s.t.Errorf("the method is %s", token.Method)
 	}
 }

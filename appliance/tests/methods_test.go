@@ -76,7 +76,7 @@ func TestNobodyIsAskedForACodeWhereOnlyPasskeysCount(t *testing.T) {
 	s.changePolicy(func(p *wire.Policy) { p.PasskeyRequired = true })
 	expectRefusals("with passkey_required")
 	s.changePolicy(func(p *wire.Policy) { p.PasskeyRequired = false })
-	laptop.changeAccount(fields{"do": "keys-only-on"}).usePasskey(key).requireName("account")
+	s.signInWithPasskey("ann", key).changeAccount(fields{"do": "keys-only-on"}).usePasskey(key).requireName("account")
 	expectRefusals("with keys only")
 
 	// An account's messages come in order, so any code would be there before this one.

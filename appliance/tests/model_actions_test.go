@@ -73,6 +73,14 @@ var actions = []action{
 	{"officers issue a pass", 6, canIssuePass, issuePass},
 	{"officers invite the person to add a credential", 3, canReset, inviteToAdd},
 
+	// What a proof is worth, and what ends it: model_proofs_test.go.
+	{"bring a passkey's answer from the help desk", 3, hasWorkingPasskey, bringAnswerFromDesk},
+	{"report a new password", 2, hadFactor, reportNewPassword},
+	{"suspend a factor with a pass", 10, canSuspendWithPass, suspendWithPass},
+	{"make the policy stricter for a moment", 3, isPasskeyOptional, tightenPolicyBriefly},
+	{"add an app between a theft and its reset", 10, canAddAfterTheft, addAppAndReset},
+	{"the person approves their own reset", 1, canReset, approveOwnReset},
+
 	// The directory: model_directory_test.go.
 	{"disable the person for a while", 2, hasAccount, disableAndEnable},
 	{"let the person's end date pass for a while", 2, hasAccount, endAndProlong},

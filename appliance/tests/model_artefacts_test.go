@@ -74,7 +74,7 @@ func (h *history) keepAuthorisationCode(code string, c *credential) {
 		name:      "the authorisation code of " + c.name,
 		worksOnce: true,
 		expect: func() expectation {
-			if time.Since(issued) > authorisationCodeLife || h.oracle.passkeyRequired && c.kind != wire.KindPasskey {
+			if time.Since(issued) > authorisationCodeLife {
 				return stricter(h.oracle.expectProof(p), expectEither)
 			}
 			return h.oracle.expectProof(p)

@@ -9,6 +9,7 @@ var checks = []func(*history){
 	checkArtefacts,
 	checkCredentials,
 	checkDoors,
+	checkDemandForPasskey,
 	checkOwnDevice,
 	checkAccountNames,
 	leavePromptOpen,

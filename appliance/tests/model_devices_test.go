@@ -113,9 +113,12 @@ func canRefuseWebDevices(h *history) bool { return hasDevice(h) && !h.oracle.noW
 
 func areWebDevicesRefused(h *history) bool { return h.oracle.noWebDevices }
 
-// toggleWebDevices ends no proof. But a prompt offers only what the policy allowed when it began.
+// toggleWebDevices ends the proofs of devices. A prompt offers only what the policy allowed when it began.
 func toggleWebDevices(h *history) {
 	h.oracle.noWebDevices = !h.oracle.noWebDevices
 	h.site.changePolicy(func(p *wire.Policy) { p.NoWebDevices = h.oracle.noWebDevices })
 	h.oracle.doubtOpenSignIns()
+	for _, c := range h.oracle.listLiving(wire.KindDevice) {
+		h.oracle.endProofsOf(c, "the policy has refused web devices since")
+	}
 }

@@ -24,6 +24,7 @@ type door struct {
 	sendsText        bool // begin sends a code to the account's phone
 	offersEnrolment  bool // with enrol_with_password
 	addsFirstPasskey bool // with passkey_required, it takes a code from a person who has no passkey
+	demandsPasskey   bool
 	isForChanges     bool // it signs nobody in, and takes only the account's own name
 }
 

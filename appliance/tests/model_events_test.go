@@ -11,6 +11,7 @@ import (
 
 func (o *oracle) addCredential(c *credential) {
 	c.name = o.nameCredential(c.kind)
+	c.isAddedAfterTheft = o.account.isTheftReported
 	if c.kind == wire.KindBackupCodes {
 		for _, old := range o.listLiving(wire.KindBackupCodes) {
 			o.endCredential(old, "a new set of backup codes has replaced "+old.name)
@@ -110,18 +111,31 @@ func (o *oracle) doubtOpenSignIns() {
 
 func (o *oracle) countText() { o.texts = append(o.texts, o.startLifetime(time.Hour)) }
 
-// setPasskeyRequired ends no proof. But a prompt offers only what the policy allowed when it began.
+// setPasskeyRequired ends the proofs that it refuses. A prompt offers only what the policy allowed when it began.
 func (o *oracle) setPasskeyRequired(required bool) {
 	o.passkeyRequired = required
+	for _, c := range o.listLiving() {
+		switch {
+		case !required:
+		case c.kind != wire.KindPasskey || c.isWaitingBesideOlderPasskey():
+			o.endProofsOf(c, "the policy has required a passkey since")
+		case c.wait != nil && len(c.olderPasskeys) > 0: // its proofs may be from its wait
+			o.doubtProofsOf(c)
+		}
+	}
 	o.doubtOpenSignIns()
 }
 
 func (o *oracle) suspendAccount() {
 	o.account.isSuspended = true
-	o.endAllProofs("the account was suspended")
+	o.endProofsAndTheirSeeds("the account was suspended")
+}
+
+func (o *oracle) endProofsAndTheirSeeds(reason string) {
+	o.endAllProofs(reason)
 	for _, c := range o.listLiving() {
 		if c.isUnconfirmed && c.invitation == nil && o.hasFactor() {
-			o.endCredential(c, "the account was suspended before its first code")
+			o.endCredential(c, reason+" before its first code")
 		}
 	}
 }
@@ -194,7 +208,9 @@ func (o *oracle) resetAccount(named []*credential) {
 	o.doubtProtectionLink()
 	o.endAllProofs(reason)
 	o.endEnrolments(reason)
-	for _, c := range slices.Concat(named, o.listLiving(wire.KindBrowser)) {
+	added := filter(o.listLiving(), func(c *credential) bool { return c.isAddedAfterTheft })
+	o.forgetTheft()
+	for _, c := range slices.Concat(named, added, o.listLiving(wire.KindBrowser)) {
 		o.endCredential(c, reason)
 	}
 }

@@ -20,6 +20,10 @@ type credential struct {
 	life          *lifetime   // nil: it doesn't expire
 	invitation    *invitation // that has shown it
 
+	wait              *lifetime     // of a passkey that a code has added; nil: it has none
+	olderPasskeys     []*credential // those that could have added it without a wait
+	isAddedAfterTheft bool
+
 	// Each kind has one of these.
 	app         *app
 	backupCodes []string // also those of a pass. The next one first; the last one stays when it is used

@@ -63,11 +63,12 @@ func resumeCredentialsAsOfficers(h *history) {
 		lift.Credentials, c.isSuspended = append(lift.Credentials, c.id), false
 	}
 	h.site.signAsOfficers(wire.Resets{Accounts: []wire.Reset{lift}, Resume: true})
+	h.oracle.forgetTheft()
 }
 
 // suspendStolenPhone suspends about half of the credentials in one step.
 func suspendStolenPhone(h *history) {
-	request := wire.AccountSuspension{Suspended: true}
+	request := wire.AccountSuspension{Suspended: true, Stolen: true}
 	for i, c := range h.listActiveCredentials() {
 		if i == 0 || h.isOneIn(2) {
 			h.note("%s is suspended", c.name)
@@ -76,6 +77,8 @@ func suspendStolenPhone(h *history) {
 		}
 	}
 	h.site.putSuspension(person, request)
+	h.oracle.account.isTheftReported = true
+	h.oracle.endProofsAndTheirSeeds("a phone was reported stolen")
 }
 
 // awaitVetoLink returns the link of the first notice of a type since a time.

@@ -27,12 +27,13 @@ type oracle struct {
 }
 
 type accountState struct {
-	exists      bool
-	hadFactor   bool
-	hasID       bool // of the person in the directory
-	isSuspended bool
-	isKeysOnly  bool
-	erasure     *lifetime // nil unless it is a leaver's
+	exists          bool
+	hadFactor       bool
+	hasID           bool // of the person in the directory
+	isSuspended     bool
+	isKeysOnly      bool
+	isTheftReported bool
+	erasure         *lifetime // nil unless it is a leaver's
 
 	protectionLink *protectionLink // nil while protection is off
 }
@@ -61,6 +62,7 @@ const (
 	unconfirmedLife = 30 * day
 	erasureWait     = 7 * day
 	trustLife       = 30 * day
+	passkeyWait     = 3 * day
 	maxOpenSignIns  = 8
 )
 
@@ -132,6 +134,10 @@ func (o *oracle) expectSignIn(d *door, c *credential) expectation {
 		return expectRefusal("the policy refuses web devices")
 	case c.kind == wire.KindTemporaryPass && d.isForChanges:
 		return expectRefusal("a pass only signs in")
+	case c.isWaiting() && d.demandsPasskey:
+		return expectRefusal("a code has added it, and its wait isn't over")
+	case o.passkeyRequired && c.isWaitingBesideOlderPasskey():
+		return expectRefusal("the policy requires a passkey, and a code has just added this one beside another")
 	case c.kind == wire.KindPasskey:
 		return expectOpening
 	case o.account.isKeysOnly:
@@ -260,6 +266,9 @@ func (o *oracle) listDeadlines() []*lifetime {
 	}
 	for _, c := range o.listLiving() {
 		all = append(all, c.life)
+		if c.isWaiting() {
+			all = append(all, c.wait)
+		}
 	}
 	return filter(all, func(l *lifetime) bool { return l != nil })
 }

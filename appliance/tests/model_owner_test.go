@@ -101,7 +101,7 @@ func addPasskey(h *history) {
 	key := newPasskey()
 	h.signIfAsked(&s, s.changeAccount(fields{"do": "add-passkey"}).createPasskey(key)).requireText("Your passkey is added")
 	h.oracle.leaveSignInOpen()
-	h.addCredential(&credential{kind: wire.KindPasskey, passkey: key})
+	h.addCredential(h.oracle.weighNewPasskey(key, s.proof.credential))
 }
 
 // isOnAccountPage reports whether "My account" lists a credential that hasn't ended.

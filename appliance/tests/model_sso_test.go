@@ -3,8 +3,6 @@ package tests
 import (
 	"net/http"
 	"time"
-
-	"strongroom.internal/api/wire"
 )
 
 const (
@@ -39,9 +37,6 @@ func (h *history) keepSSOSession(b *browser, c *credential) {
 	}
 	a := &artefact{name: "the single sign-on of " + c.name, asksDirectory: true}
 	a.expect = func() expectation {
-		if h.oracle.passkeyRequired && c.kind != wire.KindPasskey {
-			return expectRefusal("the policy requires a passkey")
-		}
 		return stricter(h.oracle.expectPerson(), h.oracle.expectProof(p))
 	}
 	a.try = func() outcome {

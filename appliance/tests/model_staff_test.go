@@ -65,6 +65,9 @@ func (h *history) resumeAtHelpDesk(c *credential) {
 	h.note("%s is resumed", c.name)
 	h.site.resumeCredential(person, c.id)
 	c.isSuspended = false
+	if !hasSuspendedCredential(h) {
+		h.oracle.forgetTheft()
+	}
 }
 
 func canReset(h *history) bool { return hadFactor(h) && !isAccountDeleted(h) }
@@ -95,6 +98,8 @@ func (h *history) keepLinksOfReset(link string, began time.Time) {
 	i := h.oracle.addInvitation(link, invitationLife)
 	h.keepInvitation(i)
 	h.keepVeto(h.awaitVetoLink(wire.NoticeResetStarted, began), i)
+	started := h.judgeCall(h.site.frontend.StartRecovery(h.t.Context(), person))
+	h.compare("the start of a recovery", expectRefusal("the owner hasn't been back since the reset"), started)
 }
 
 func canDelete(h *history) bool { return hasAccount(h) && !isAccountDeleted(h) }

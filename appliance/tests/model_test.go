@@ -98,11 +98,13 @@ func chooseConfig(seed uint64) siteConfig {
 		people:             []string{person, colleague},
 		enrolWithPassword:  seed&1 != 0,
 		noAccountAttribute: seed&2 != 0,
-		policy:             func(p *wire.Policy) { p.FoldNames, p.AllowRecovery = seed&4 != 0, true },
-		filterByUIDOnly:    seed%3 != 1,
-		portalTables:       ordinaryClientTables,
-		lowerCase:          seed%5 < 2,
-		language:           languages[(seed+seed/4)%4],
+		policy: func(p *wire.Policy) {
+			p.FoldNames, p.AllowRecovery, p.OfficerOrigins = seed&4 != 0, true, []string{deskOrigin}
+		},
+		filterByUIDOnly: seed%3 != 1,
+		portalTables:    ordinaryClientTables,
+		lowerCase:       seed%5 < 2,
+		language:        languages[(seed+seed/4)%4],
 	}
 }
 

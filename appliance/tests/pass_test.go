@@ -51,7 +51,13 @@ func TestSessionOfAPassAddsAndTrustsNothing(t *testing.T) {
 	b := s.newBrowser()
 	b.ticksTrust = true
 	b.enterPassword("ann").requireText("temporary pass").enterCode(codes[0]).requireName("account")
-	for _, change := range []fields{{"do": "add-app"}, {"do": "add-backup-codes"}, {"do": "add-app-password", "name": "Wi-Fi"}, {"do": "add-passkey"}} {
+	for _, change := range []fields{
+		{"do": "add-app"},
+		{"do": "add-backup-codes"},
+		{"do": "add-app-password", "name": "Wi-Fi"},
+		{"do": "add-passkey"},
+		{"do": "suspend", "id": "backup-codes"},
+	} {
 		stepUp := b.changeAccount(change).requireName("step")
 		stepUp.postCode(codes[1]).requireName("step").requireText("only signs you in")
 	}

@@ -42,6 +42,7 @@ func TestDeviceSetsANewPasswordInTheDirectory(t *testing.T) {
 	s.requireProblem(phone.askForPasswordReset(), "reset-waits")
 	s.clock.advance(2 * day)
 
+	generation := s.readAccount("ann").Credentials[0].Generation
 	pass := s.requireProblem(phone.askForPasswordReset(), "").Pass
 	if refused := s.requireProblem(phone.setPassword(pass, "short"), "explained"); !strings.Contains(refused.Values["text"], "too short") {
 		t.Errorf("a short password gets %v", refused)
@@ -51,8 +52,14 @@ func TestDeviceSetsANewPasswordInTheDirectory(t *testing.T) {
 	}
 	s.requireProblem(phone.setPassword(pass, chosenPassword), "")
 	s.requireProblem(phone.setPassword(pass, "a third password"), "reset-over")
-	if !s.takesPassword("ann", chosenPassword) || s.takesPassword("ann", rig.Password) || s.joinWiFi("ann", appPassword).isAccept() {
-		t.Error("the new password isn't the only one that works")
+	if !s.takesPassword("ann", chosenPassword) || s.joinWiFi("ann", appPassword).isAccept() {
+		t.Error("the new password is refused, or the app password works")
+	}
+	if works := s.takesPassword("ann", rig.Password); works != s.directory.TakesFormerPassword() {
+		t.Errorf("the old password works: %t", works)
+	}
+	if s.readAccount("ann").Credentials[0].Generation == generation {
+		t.Error("the cluster has ended no proofs")
 	}
 	s.notices.await(func(n wire.Notice) bool { return n.Type == wire.NoticePasswordReset })
 }

@@ -116,7 +116,7 @@ func (d *desk) enterName(b *browser, name string) *page {
 // touchPasskey signs the challenge of the page's first form with this action, and sends that form.
 func (d *desk) touchPasskey(p *page, action string, key *passkeytest.Key) *page {
 	d.site.t.Helper()
-	return p.submit(action, fields{"passkey": key.Get(relyingParty, d.url, p.readChallenge(action)).JSON()})
+	return p.answerFromOrigin(action, key, d.url)
 }
 
 // signIn returns a new browser of somebody from enrolStaff, which shows the desk's first page.

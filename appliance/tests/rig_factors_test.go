@@ -79,6 +79,12 @@ func (p *page) usePasskey(key *passkeytest.Key) *page {
 	return p.submit("/step/passkey", p.signChallenge(key))
 }
 
+// answerFromOrigin sends a form with the answer that a passkey has given to its challenge on the page of any origin.
+func (p *page) answerFromOrigin(action string, key *passkeytest.Key, origin string) *page {
+	p.browser.site.t.Helper()
+	return p.submit(action, fields{"passkey": key.Get(relyingParty, origin, p.readChallenge(action)).JSON()})
+}
+
 // signChallenge returns the fields with which a passkey answers the page that asks for a second factor.
 func (p *page) signChallenge(key *passkeytest.Key) fields {
 	p.browser.site.t.Helper()

@@ -1,6 +1,7 @@
 package tests
 
 import (
+	"crypto/sha256"
 	"strings"
 
 	"strongroom.internal/api/wire"
@@ -94,6 +95,16 @@ func (b *browser) addPasskey() *passkeytest.Key {
 	b.site.t.Helper()
 	key := newPasskey()
 	b.changeAccount(fields{"do": "add-passkey"}).createPasskey(key).requireText("Your passkey is added")
+	return key
+}
+
+// addInvitedPasskey has officers invite a person to add a passkey, which then doesn't wait.
+func (s *site) addInvitedPasskey(account string) *passkeytest.Key {
+	s.t.Helper()
+	token := newToken()
+	hash := sha256.Sum256([]byte(token.Reveal()))
+	s.signAsOfficers(wire.Resets{Accounts: []wire.Reset{{Account: account, InvitationSHA256: hash[:]}}, Invite: true})
+	key, _ := s.enrolPasskey(s.makeLink("/invitation", account, token))
 	return key
 }
 

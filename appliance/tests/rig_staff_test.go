@@ -41,6 +41,28 @@ func (s *site) changePolicy(change func(*wire.Policy)) {
 	rig.Check(s.t, err)
 }
 
+// tightenPolicyBriefly changes the policy, and takes that back.
+func (s *site) tightenPolicyBriefly(change func(*wire.Policy)) {
+	s.t.Helper()
+	before := s.policy
+	s.changePolicy(change)
+	s.changePolicy(func(p *wire.Policy) { *p = before })
+}
+
+// approveAsNewOfficer names a third officer for a moment, without an account, who proposes and approves the reset of one.
+func (s *site) approveAsNewOfficer(name, account string) error {
+	s.t.Helper()
+	policy, officers := s.policy, s.officers
+	defer s.changePolicy(func(p *wire.Policy) { *p, s.officers = policy, officers })
+	s.changePolicy(func(p *wire.Policy) { p.Officers = append(p.Officers, s.addOfficer(name)) })
+	third := s.officers[len(officers)]
+	reset := wire.Reset{Account: account, InvitationSHA256: make([]byte, sha256.Size)}
+	proposal, err := third.ResetAccounts(client.WithTenant(s.t.Context(), tenant), wire.Resets{Accounts: []wire.Reset{reset}})
+	rig.Check(s.t, err)
+	_, err = third.Approve(s.t.Context(), proposal, third.key)
+	return err
+}
+
 // invite creates the account if it is missing, and returns the link of an invitation that lasts for 7 days.
 func (s *site) invite(account string) (link string) {
 	s.t.Helper()

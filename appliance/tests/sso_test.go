@@ -157,7 +157,7 @@ func checkSSOServesOnlyOrdinaryClients(s *site) {
 func checkSSOMethods(s *site) {
 	u := s.hireSSOUser("emma")
 	u.authorise(payrollClient).requireText("You need a passkey")
-	key := s.signInWithCode("emma", u.app.nextCode()).addPasskey()
+	key := s.addInvitedPasskey("emma")
 	if u.hasSSOSession(payrollClient) {
 		s.t.Error("a code counts for a client that needs a passkey")
 	}
@@ -190,7 +190,7 @@ func checkSSOGroups(s *site) {
 	}
 	s.directory.AddMember("Admins", "finn")
 	got := u.authorise(consoleClient).requireTokens(consoleClient)
-	key := s.signInWithCode("finn", u.app.nextCode()).addPasskey()
+	key := s.addInvitedPasskey("finn")
 	if groups := u.authorise(payrollClient, allScopes).usePasskey(key).requireTokens(payrollClient).claims["groups"]; !cmp.Equal(groups, []any{}) {
 		s.t.Errorf("a client with groups_under gets the groups %v", groups)
 	}

@@ -129,6 +129,7 @@ func (p *keyPortal) lifeOfKeys(h keyHolder, k key) {
 	seed := h.seed()
 	h.answer("#code", rig.TOTP(t, seed, time.Now()))
 	h.submit("#done")
+	h.signIn() // with the passkey, so that the next one doesn't wait
 	first := h.swap(k, nil)
 	h.submit("#add-passkey")
 	h.create("Key two")

@@ -169,7 +169,11 @@ func (d *Desk) suspend(v visit, form *actForm) error {
 		err = put(wire.AccountSuspension{})
 	}
 	for some := range slices.Chunk(ids, maxSuspendedAtOnce) {
-		errOfAll := put(wire.AccountSuspension{Credentials: some})
+		errOfAll := put(wire.AccountSuspension{Credentials: some, Stolen: form.Act.Name == actStolenPhone})
+		if form.Act.Name == actStolenPhone && hasProblem(errOfAll, "feature-level", "invalid") {
+			d.Log.Warn("below feature level 6, a stolen phone ends only the sessions of what is ticked", "login", form.Login())
+			errOfAll = put(wire.AccountSuspension{Credentials: some})
+		}
 		if !hasProblem(errOfAll, "feature-level", "invalid") {
 			err = errors.Join(err, errOfAll)
 			continue

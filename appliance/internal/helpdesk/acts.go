@@ -55,7 +55,7 @@ var acts = []act{
 	{
 		Name: actStolenPhone, Title: "This phone is lost or stolen", Button: "Suspend what is ticked",
 		Explanation: "All that may be on a phone is ticked. Ask the caller, and untick what is somewhere else, such as a security key or " +
-			"their laptop's browser. What is ticked stops working at once.",
+			"their laptop's browser. Backup codes may be among the phone's downloads. What is ticked stops working at once, and all sessions end.",
 		Suspends: true, proposes: &wire.Resets{}, lists: canBeStolen, ticks: mayBeOnPhone,
 		AboutInvitation: "Its link goes on working until a reset, and needs no password. If it may be in the phone's mail, suspend the account too.",
 	},

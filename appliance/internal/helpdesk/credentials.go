@@ -22,7 +22,7 @@ var credentialKinds = map[string]struct {
 	wire.KindPhone:         {name: "Phone number", isFactor: true, isOnPhone: true, hasCodes: true},
 	wire.KindBrowser:       {name: "Trusted browser", isOnPhone: true},
 	wire.KindAppPassword:   {name: "App password", isOnPhone: true},
-	wire.KindBackupCodes:   {name: "Backup codes", isFactor: true},
+	wire.KindBackupCodes:   {name: "Backup codes", isFactor: true, isOnPhone: true},
 	wire.KindRecoveryKey:   {name: "Recovery key"},
 	wire.KindTemporaryPass: {name: "Temporary pass", isOnPhone: true},
 }
@@ -84,6 +84,7 @@ func listDetails(k wire.Credential) (details []string) {
 		add(k.Passkey.Synced, "synced between devices")
 		add(!k.Passkey.Synced, "on one device or key")
 		add(!k.Passkey.Usable, "refused by the policy")
+		add(!k.Passkey.WaitsUntil.IsZero(), "counts as a code until "+formatTime(k.Passkey.WaitsUntil))
 	case k.AppPassword != nil:
 		add(true, "for "+cmp.Or(k.AppPassword.Service, "all services"))
 	case k.CodesLeft != nil:

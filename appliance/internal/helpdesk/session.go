@@ -18,8 +18,9 @@ type staffMember struct {
 	Login    string
 	PersonID string // empty if the directory has none
 	Account  string
-	// PasswordSet is the directory's mark of the password that was checked.
-	PasswordSet string
+	// PasswordSet and PasswordChecked are the directory.PasswordMark of the sign-in.
+	PasswordSet     string
+	PasswordChecked int64
 }
 
 // session is a member of staff who has signed in. It is sealed into a cookie, and compared with the account and the directory on
@@ -67,13 +68,14 @@ func (d *Desk) isStillStaff(ctx context.Context, member staffMember) (bool, erro
 	if directory.RefusalOf(err) != "" {
 		return false, nil
 	}
-	return err == nil && d.isStaff(person) && person.PasswordSet == member.PasswordSet, err
+	password := directory.PasswordMark{Set: member.PasswordSet, At: member.PasswordChecked}
+	return err == nil && d.isStaff(person) && !password.IsOutdated(person, time.Now()), err
 }
 
 // isValidFor reports whether the passkey's proof still counts. Below feature level 5, no credential has a generation.
 func (s session) isValidFor(a *wire.Account) bool {
 	k := findCredential(a, s.Passkey)
-	return k != nil && k.State == wire.StateActive && k.Generation == s.Generation && a.SuspendedAt.IsZero()
+	return k != nil && k.State == wire.StateActive && k.Generation == s.Generation && isFactor(*k) && a.SuspendedAt.IsZero()
 }
 
 // newTicket returns the ticket that the session holds, and that a sign-out spends. It is nil below feature level 5, where proofs have no

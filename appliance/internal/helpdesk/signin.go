@@ -126,7 +126,9 @@ func (d *Desk) findAccountOfStaff(v visit, person directory.Person) (staffMember
 		return staffMember{}, refusal{http.StatusForbidden, "The help desk takes only passkeys, and you have none that works. " +
 			"Add one in your account at " + d.Portal.URL + ", and then sign in again."}
 	}
-	return staffMember{Login: person.Login, PersonID: person.ID, Account: account, PasswordSet: person.PasswordSet}, err
+	return staffMember{
+		Login: person.Login, PersonID: person.ID, Account: account, PasswordSet: person.PasswordSet, PasswordChecked: time.Now().Unix(),
+	}, err
 }
 
 // resolveListedName completes a member without a directory. A name that isn't listed gets an account that nobody has: the cluster
@@ -154,6 +156,9 @@ func (d *Desk) beginPasskeyStep(v visit, member staffMember) (passkeyStep, error
 			"Ask the operators to run “strongroom connect helpdesk check”."}
 	}
 	request := wire.NewSignIn{Purpose: wire.PurposeBrowser, Service: "Help desk"}
+	if policy.Passkeys.BindsOrigin {
+		request.Passkey = &wire.PasskeyRequest{Origin: Origin(d.URL)}
+	}
 	if at := guard.ClientAddress(v.r); at.IsValid() {
 		request.Address = at.String()
 	}
@@ -184,8 +189,8 @@ func (d *Desk) handlePasskeyForm(v visit) error {
 		return d.showNameForm(v, nameForm{}, errSignInOver)
 	}
 	s, err := d.verifyPasskey(v, step)
-	if errors.Is(err, errSignInOver) {
-		return d.showNameForm(v, nameForm{Name: step.Member.Login, Next: step.Next}, errSignInOver)
+	if spent, isSpent := errors.AsType[spentSignIn](err); isSpent {
+		return d.showNameForm(v, nameForm{Name: step.Member.Login, Next: step.Next}, spent.refusal)
 	} else if err != nil {
 		return d.showPasskeyStep(v, step, d.logAndExplainError(v, err))
 	}
@@ -212,8 +217,8 @@ func (d *Desk) verifyPasskey(v visit, step passkeyStep) (session, error) {
 	answer, err := d.signIns.Verify(v.context(), attempt, wire.Verification{Passkey: response})
 	switch {
 	case hasProblem(err, "ended", "not-found"), err == nil && answer.Outcome == wire.Ended:
-		return session{}, errSignInOver
-	case client.IsRejection(err), err == nil && answer.Outcome != wire.Accepted:
+		return session{}, spentSignIn{errSignInOver}
+	case client.IsRejection(err), err == nil && (answer.Outcome != wire.Accepted || !guard.IsAnswerFrom(Origin(d.URL), response)):
 		d.Log.Info("sign-in refused", "reason", "the passkey is refused", "login", member.Login, "address", guard.ClientAddress(v.r))
 		return session{}, errPasskeyRefused
 	case err != nil:
@@ -223,8 +228,33 @@ func (d *Desk) verifyPasskey(v visit, step passkeyStep) (session, error) {
 	if err != nil {
 		return session{}, err
 	}
+	if err := d.requireEndOfWait(v, a, answer.Credential); err != nil {
+		return session{}, err
+	}
 	member.Account = a.Account // as the tenant has folded it, and as proposals and officers' entries have it
 	return session{staffMember: member, Passkey: answer.Credential, Generation: cmp.Or(answer.Proof, &wire.Proof{}).Generation}, nil
+}
+
+// spentSignIn is a refusal after which the person has to begin again.
+type spentSignIn struct{ refusal }
+
+// requireEndOfWait refuses a passkey that still counts as a code, unless operators have signed for it in an officer's entry.
+func (d *Desk) requireEndOfWait(v visit, a *wire.Account, passkey string) error {
+	k := findCredential(a, passkey)
+	if k == nil || k.Passkey == nil {
+		return errPasskeyRefused
+	}
+	if k.Passkey.WaitsUntil.IsZero() {
+		return nil
+	}
+	policy, err := d.fetchPolicy(v.context())
+	officer, _ := policy.findOfficer(a.Account)
+	if err != nil || slices.ContainsFunc(officer.Passkeys, func(listed wire.OfficerPasskey) bool { return listed.Credential == passkey }) {
+		return err
+	}
+	d.Log.Info("sign-in refused", "reason", "the passkey still waits", "login", directory.LoginOf(a), "address", guard.ClientAddress(v.r))
+	return spentSignIn{refusal{http.StatusForbidden, "That passkey was added with a code, so it opens the help desk only from " +
+		formatTime(k.Passkey.WaitsUntil) + ". Use an older one, or remove it and ask the officers for an invitation."}}
 }
 
 func readPasskeyResponse(v visit) (string, error) {

@@ -44,10 +44,10 @@ type accountChange struct {
 // maxProofAge is how long a code counts for changes. The tenant's policy can demand less.
 const maxProofAge = 5 * time.Minute
 
-// needsFreshProof says whether a change opens a way into the account, or can take the owner's away for good. Suspending never
-// needs a code: the phone may be gone.
+// needsFreshProof says whether a change opens a way into the account, or can take the owner's away for good. Suspending
+// needs no code, because the phone may be gone. But a temporary pass only signs in, and can suspend nothing but itself.
 func (c accountChange) needsFreshProof() bool {
-	if c.By[passID] != 0 && c.form.Get("do") != "suspend" { // a temporary pass only signs in
+	if c.By[passID] != 0 && (c.form.Get("do") != "suspend" || c.form.Get("id") != passID) {
 		return true
 	}
 	// A keys-only account signs the new key, after the browser has made it.

@@ -38,6 +38,7 @@ const (
 type devicePass struct {
 	SignIn   string
 	IssuedMS int64
+	Password directory.PasswordMark `json:",omitzero"`
 	proofRecord
 }
 
@@ -94,7 +95,8 @@ func (p *deviceSetup) handOverToDevice(w http.ResponseWriter, r *http.Request, c
 		return
 	}
 	now := time.Now()
-	pass := p.seal(devicePassPurpose(c.Account), now.Add(passLife).Truncate(time.Second), devicePass{c.SignIn, now.UnixMilli(), c.proofRecord})
+	contents := devicePass{c.SignIn, now.UnixMilli(), c.Person.Password, c.proofRecord}
+	pass := p.seal(devicePassPurpose(c.Account), now.Add(passLife).Truncate(time.Second), contents)
 	link := deviceapp.SetupLink{Account: c.Account, Login: c.Name, Pass: wire.NewSecret(pass)}
 	p.showDeviceSetup(w, r, link, c.form.Get("do") == "add-this-device")
 }
@@ -111,6 +113,11 @@ func (p *deviceSetup) redeemDevicePass(ctx context.Context, account, sealed stri
 	if problemName(err) == "not-found" || err == nil && !pass.isValidFor(a) {
 		return none, deviceapp.ErrPass
 	} else if err != nil {
+		return none, err
+	}
+	if _, err := p.people.checkOwner(ctx, a, personRef{Password: pass.Password}); err == directory.ErrOldPassword {
+		return none, deviceapp.ErrPass
+	} else if err != nil && directory.RefusalOf(err) == "" { // the app itself refuses a leaver
 		return none, err
 	}
 	isReserved, err := p.spendTicket(ctx, account, pass.ticket(publicKey, true))

@@ -124,6 +124,8 @@ func findMailOfNotice(n wire.Notice) string {
 	switch prefix := mailsByKind[n.Type]; {
 	case n.Data.Kind == wire.KindBrowser:
 		return ""
+	case n.Type == wire.NoticeCredentialAdded && !n.Data.LinkToken.IsZero(): // a passkey that waits for a veto
+		return prefix + wire.KindPasskey
 	case n.Data.Unused, n.Data.WithFirst, n.Data.Synced: // a seed is mailed with its first code, and an enrolment once
 		return ""
 	case n.Data.First:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
@@ -22,10 +23,15 @@ type people struct {
 type personRef struct {
 	ID    string `json:",omitzero"`
 	Login string `json:",omitzero"`
+	// Password is the one that they had then. All ends with it.
+	Password directory.PasswordMark `json:",omitzero"`
 }
 
 func newPersonRef(person directory.Person) personRef {
-	return personRef{ID: person.ID, Login: person.Login}
+	if person.ID == "" && person.Login == "" {
+		return personRef{}
+	}
+	return personRef{ID: person.ID, Login: person.Login, Password: person.MarkPassword(time.Now())}
 }
 
 const errRenamed directory.Refusal = "the account's name is no longer its person's: set ldap = true for this client"
@@ -35,8 +41,8 @@ var (
 	twoAccountsPage = notePage("note.two-accounts")
 )
 
-// checkOwner returns a directory.Refusal if the person of an account has left. Otherwise, it returns the name to show them. An account
-// that has no person's id, and wasn't found through the directory, may be that of somebody who isn't in it.
+// checkOwner returns a directory.Refusal if the person of an account has left, or has a new password. Otherwise, it returns the name
+// to show them. An account that has no person's id, and wasn't found through the directory, may be that of somebody outside it.
 func (p *people) checkOwner(ctx context.Context, a *wire.Account, found personRef) (login string, err error) {
 	if p.Directory == nil {
 		return directory.LoginOf(a), nil
@@ -51,6 +57,9 @@ func (p *people) checkOwner(ctx context.Context, a *wire.Account, found personRe
 		if person, err = p.Directory.FindOwner(ctx, a); a.Person == nil && !person.HasLeft() && directory.RefusalOf(err) != "" {
 			err = nil
 		}
+	}
+	if err == nil && found.Password.IsOutdated(person, time.Now()) {
+		err = directory.ErrOldPassword
 	}
 	login = cmp.Or(person.Login, found.Login, directory.LoginOf(a))
 	if refusal := directory.RefusalOf(err); refusal != "" {
@@ -74,7 +83,9 @@ func (p *people) checkOwnerByName(ctx context.Context, account string, found per
 // requireOwner is checkOwner for a page. Unless ok, it has answered.
 func (p *people) requireOwner(w http.ResponseWriter, r *http.Request, account string, found personRef) (login string, ok bool) {
 	login, err := p.checkOwnerByName(r.Context(), account, found)
-	if directory.RefusalOf(err) != "" {
+	if err == directory.ErrOldPassword {
+		p.showMessage(w, r, http.StatusBadRequest, signInOverPage)
+	} else if directory.RefusalOf(err) != "" {
 		p.showMessage(w, r, http.StatusForbidden, leaverPage)
 	} else if err != nil {
 		p.showCallError(w, r, "asking the directory", err)

@@ -7,6 +7,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/guard"
 )
 
 // isAllowedPasskey is true for a suspended passkey too. Otherwise, whoever can suspend it would let codes in again.
@@ -60,9 +61,13 @@ func (s *step) chooseMethods(a *wire.Account, policy passkeyPolicy, q *wire.NewS
 	if s.changeToSign != nil {
 		s.Why = signingHints[s.changeToSign.Action]
 	}
-	switch {
+	switch wait := findEndOfAllWaits(a); {
+	case !wait.IsZero() && s.isMethodAllowed(methodPasskey) && !s.isMethodAllowed(methodNewPasskey):
+		if s.NoCodes {
+			return new(explainPasskeyWait(wait))
+		}
 	case keys && policy.Offered && s.isMethodAllowed(methodPasskey):
-		q.Passkey = &wire.PasskeyRequest{Change: s.changeToSign}
+		q.Passkey = &wire.PasskeyRequest{Change: s.changeToSign, Origin: policy.Origin}
 	case !s.NoCodes:
 	case !keys && slices.ContainsFunc(a.Credentials, isAllowedPasskey):
 		return &passkeySuspendedPage
@@ -110,12 +115,12 @@ func (p *secondFactor) handlePasskeyForm(w http.ResponseWriter, r *http.Request,
 	}
 	answer, err := checker.Verify(r.Context(), s.Attempt, wire.Verification{Passkey: response})
 	switch {
-	case err == nil && answer.Outcome == wire.Accepted:
+	case err == nil && answer.Outcome == wire.Accepted && guard.IsAnswerFrom(p.origin(), response):
 		p.completeStep(w, r, s, proofOfAnswer(answer, s.SignIn, ""))
-	case err == nil && answer.Outcome == wire.Wrong:
+	case err == nil && (answer.Outcome == wire.Wrong || answer.Outcome == wire.Accepted):
 		p.showStep(w, r, s, errorFlash("passkey.refused"), http.StatusBadRequest)
 	case problemName(err) == "policy":
-		p.showStep(w, r, s, errorFlash(passkeyPolicyText), http.StatusBadRequest)
+		p.showStep(w, r, s, p.explainRefusalByPolicy(r, s), http.StatusBadRequest)
 	default:
 		p.showStepFailure(w, r, s, answer, err)
 	}

@@ -1,8 +1,10 @@
 package portal
 
 import (
+	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -108,6 +110,9 @@ func (p *expiredPasswords) handleRenewalForm(w http.ResponseWriter, r *http.Requ
 			return
 		}
 		changed := infoFlash("new-password.done")
+		if slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool { return k.Kind == wire.KindAppPassword }) {
+			changed = changed.followedBy("new-password.app-passwords")
+		}
 		p.leaveRenewal(w, r, renewal.Carry, ssoPasswordPage{said: changed, Name: renewal.Person.Login})
 	}
 }
@@ -128,6 +133,9 @@ func (p *expiredPasswords) renewPassword(w http.ResponseWriter, r *http.Request,
 		return errorFlash(wrongPasswordText), http.StatusForbidden
 	}
 	err := p.Directory.ChangePassword(r.Context(), person, change)
+	if err == nil || errors.Is(err, directory.ErrPasswordUnconfirmed) {
+		p.reportNewPassword(r.Context(), renewal.Account)
+	}
 	if err == nil {
 		p.Log.Info("an expired password was changed", "login", person.Login, "address", clientAddress(r))
 		return flash{}, http.StatusOK
@@ -140,4 +148,13 @@ func (p *expiredPasswords) renewPassword(w http.ResponseWriter, r *http.Request,
 		return errorFlash("new-password.unconfirmed"), http.StatusServiceUnavailable
 	}
 	return errorFlash("new-password.failed"), http.StatusServiceUnavailable
+}
+
+// reportNewPassword has the cluster end all that began with the old password, also if the browser has hung up.
+func (p *expiredPasswords) reportNewPassword(ctx context.Context, account string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+	defer cancel()
+	if _, err := p.Cluster.ChangePassword(ctx, account, wire.PasswordChange{}); err != nil {
+		p.Log.Error("the cluster wasn't told of a new password: revoke the account's app passwords", "account", account, "error", err)
+	}
 }

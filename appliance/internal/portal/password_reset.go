@@ -197,6 +197,9 @@ func (p *passwordResetFlow) setPassword(ctx context.Context, call deviceapp.Call
 	if rejection, isRejected := errors.AsType[directory.PasswordRejection](err); isRejected {
 		p.Log.Info("the directory refuses a new password", "account", person.Login, "reason", err)
 		return nil, p.explainToApp(call.Request, explainPasswordRejection(rejection))
+	} else if refusal := directory.RefusalOf(err); refusal != "" {
+		p.Log.Warn("a device gets no new password", "account", person.Login, "reason", string(refusal))
+		return nil, errResetRefused
 	} else if err != nil && !errors.Is(err, directory.ErrPasswordUnconfirmed) {
 		return nil, err
 	}
@@ -213,7 +216,7 @@ func (pass resetPass) ticket(keep bool) wire.Ticket {
 	return wire.Ticket{ID: wire.NewSecret(pass.Ticket), IssuedAt: pass.Issued, Holder: wire.NewSecret(pass.Device), Keep: keep}
 }
 
-// reportPasswordReset has the cluster revoke the app passwords, end the open sign-ins and tell the owner. It goes on if the app has hung
+// reportPasswordReset has the cluster revoke the app passwords, end all sessions and tell the owner. It goes on if the app has hung
 // up: otherwise a thief could keep the owner from being told.
 func (p *passwordResetFlow) reportPasswordReset(ctx context.Context, pass resetPass) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)

@@ -40,6 +40,7 @@ type passkeyPolicy struct {
 	Offered  bool
 	Astray   bool // the tenant has passkeys, but not at this portal's origin
 	Required bool
+	Origin   string // for a sign-in to name; empty below feature level 6
 }
 
 func (p *site) fetchPasskeyPolicy(r *http.Request) (passkeyPolicy, error) {
@@ -51,14 +52,23 @@ func (p *site) interpretPasskeyPolicy(policy *wire.PasskeyPolicy) passkeyPolicy 
 	if policy == nil {
 		return passkeyPolicy{}
 	}
-	origin := strings.ToLower(p.URL)
-	if p.isHTTPS {
-		origin = strings.TrimSuffix(origin, ":443") // as browsers write it
-	}
+	origin := p.origin()
 	listed := slices.Contains(policy.Origins, origin)
 	if period := time.Now().Unix() / 600; !listed && p.originWarningPeriod.Swap(period) != period {
 		p.Log.Warn("passkeys don't work on this portal: add its origin to passkey_origins with `strongroom policy set`",
 			"origin", origin, "passkey_origins", policy.Origins)
 	}
-	return passkeyPolicy{Offered: listed, Astray: !listed, Required: policy.Required}
+	interpreted := passkeyPolicy{Offered: listed, Astray: !listed, Required: policy.Required}
+	if policy.BindsOrigin {
+		interpreted.Origin = origin
+	}
+	return interpreted
+}
+
+// origin is the portal's URL as browsers write it.
+func (p *site) origin() string {
+	if p.isHTTPS {
+		return strings.TrimSuffix(strings.ToLower(p.URL), ":443")
+	}
+	return strings.ToLower(p.URL)
 }

@@ -186,7 +186,7 @@ func newPromptStep(q oidc.Request) step {
 	carry, _ := json.Marshal(q) // strings and a time
 	return step{
 		For: "prompt", Account: q.Account, Name: q.Name, Carry: string(carry), Back: q.Origin(), Fresh: q.Fresh,
-		Refused: slices.DeleteFunc([]string{methodPasskey, methodOTP, methodText, methodCall, methodBackup, methodBrowser}, q.Allows),
+		Refused: slices.DeleteFunc([]string{methodPasskey, methodNewPasskey, methodOTP, methodText, methodCall, methodBackup, methodBrowser}, q.Allows),
 		NoCodes: !slices.ContainsFunc([]string{methodOTP, methodText, methodCall, methodBrowser}, q.Allows),
 	}
 }

@@ -80,7 +80,7 @@ func (p *promptFlow) hasFittingProof(r *http.Request, d detour) bool {
 	if time.Since(d.Proved) > maxProofAge || !d.Request.Allows(d.Proof.Method) {
 		return false
 	}
-	if d.Proof.Method != methodPasskey {
+	if !meetsPasskeyRequired(d.Proof.Method) {
 		if policy, err := p.fetchPasskeyPolicy(r); err != nil || policy.Required || p.ReceiptsFor != "" {
 			return false
 		}

@@ -16,7 +16,14 @@ const (
 	methodBrowser = "browser"
 	methodDevice  = "device" // the app in this browser has signed
 	methodPasskey = "passkey"
+	// methodNewPasskey is that of a passkey that still counts as a code.
+	methodNewPasskey = "new_passkey"
 )
+
+// meetsPasskeyRequired includes a new passkey: the cluster has decided whether that policy takes it.
+func meetsPasskeyRequired(method string) bool {
+	return method == methodPasskey || method == methodNewPasskey
+}
 
 // proof says which second factor has completed a step.
 type proof struct {

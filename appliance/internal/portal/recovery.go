@@ -149,6 +149,8 @@ func (p *recoveryFlow) findAccountToRecover(w http.ResponseWriter, r *http.Reque
 		return nil, errorFlash("recovery.refused.no-factor")
 	case !a.SuspendedAt.IsZero():
 		return nil, errorFlash("recovery.refused.suspended")
+	case a.AwaitsOwner:
+		return nil, errorFlash("recovery.refused.reset")
 	case a.Protection.KeysOnly:
 		return nil, errorFlash("recovery.refused.keys-only")
 	}

@@ -63,7 +63,7 @@ func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request
 		return
 	}
 	isEnough := q.AcceptsEarlierProof(s.Method)
-	if err == nil && isEnough && s.Method != methodPasskey {
+	if err == nil && isEnough && !meetsPasskeyRequired(s.Method) {
 		var policy tenantPolicy
 		policy, err = p.fetchTenantPolicy(r)
 		isEnough = !policy.Passkeys.Required

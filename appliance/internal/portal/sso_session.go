@@ -121,11 +121,12 @@ func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (per
 		return person, errSignInEnded
 	default:
 		person, err = p.Directory.Recheck(ctx, g.Person.ID, directory.WithGroups)
+		password := directory.PasswordMark{Set: g.Session.PasswordSet, At: g.Session.Began.Unix()}
+		if err == nil && password.IsOutdated(person, time.Now()) {
+			err = directory.ErrOldPassword
+		}
 		if refusal := directory.RefusalOf(err); refusal != "" {
 			p.Log.Info("refused", "login", g.Person.Login, "reason", string(refusal))
-		} else if err == nil && person.PasswordSet != g.Session.PasswordSet {
-			p.Log.Info("refused", "login", person.Login, "reason", "the password was changed after the sign-in")
-			err = errSignInEnded
 		}
 	}
 	if directory.RefusalOf(err) != "" {

@@ -267,7 +267,7 @@ func (p *secondFactor) completeStep(w http.ResponseWriter, r *http.Request, s st
 			p.failStep(w, r, s, "reading an account", err)
 			return
 		}
-		if _, ok := p.requireOwnerOfStep(w, r, s, a); !ok {
+		if _, ok := p.requireOwnerOfStep(w, r, s, a); !ok || !p.weighPasskey(w, r, s, a, &by) {
 			return
 		}
 	}

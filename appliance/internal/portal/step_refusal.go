@@ -56,6 +56,8 @@ func (p *secondFactor) requireOwnerOfStep(w http.ResponseWriter, r *http.Request
 	}
 	login, err := check(r.Context(), a, s.Person)
 	switch refusal := directory.RefusalOf(err); {
+	case refusal == directory.ErrOldPassword:
+		p.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
 	case refusal == errRenamed:
 		p.refuseStep(w, r, s, http.StatusForbidden, twoAccountsPage)
 	case refusal != "":

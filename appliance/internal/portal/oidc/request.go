@@ -257,6 +257,7 @@ func (q *Request) parseFactorDemands(c *Client, form url.Values, claims claimsPa
 // amrOfMethod is the value of amr (RFC 8176) for each method of the portal.
 var amrOfMethod = map[string]string{
 	"passkey": "fido", "otp": "otp", "backup_code": "otp", "sms": "sms", "tel": "tel", "browser": "swk", "device": "swk",
+	"new_passkey": "otp", // it is worth the code that has added it
 }
 
 // Allows reports whether the client takes a method.

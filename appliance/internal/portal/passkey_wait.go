@@ -1,0 +1,61 @@
+package portal
+
+import (
+	"net/http"
+	"slices"
+	"time"
+
+	"strongroom.internal/api/wire"
+)
+
+// A passkey that a code has added counts as a code until the cluster says that its wait is over.
+
+func isWaitingPasskey(k wire.Credential) bool {
+	return k.Passkey != nil && !k.Passkey.WaitsUntil.IsZero()
+}
+
+// findEndOfAllWaits returns when the account will have a passkey that counts. It is zero if it has one, or none that waits.
+func findEndOfAllWaits(a *wire.Account) time.Time {
+	var ends []time.Time
+	for _, k := range a.Credentials {
+		if isActivePasskey(k) && isAllowedPasskey(k) {
+			ends = append(ends, k.Passkey.WaitsUntil)
+		}
+	}
+	if len(ends) == 0 {
+		return time.Time{}
+	}
+	return slices.MinFunc(ends, time.Time.Compare)
+}
+
+func explainPasskeyWait(until time.Time) messagePage {
+	return notePage("note.passkey-waits", "time", until)
+}
+
+// weighPasskey gives the proof of a passkey that waits its own method. Unless ok, it has refused the step.
+func (p *secondFactor) weighPasskey(w http.ResponseWriter, r *http.Request, s step, a *wire.Account, by *proof) (ok bool) {
+	switch k := findCredential(a, by.Credential); {
+	case by.Method != methodPasskey:
+	case k == nil: // it was removed just now, and may have waited
+		p.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
+		return false
+	case !isWaitingPasskey(*k):
+	case s.isMethodAllowed(methodNewPasskey):
+		by.Method = methodNewPasskey
+	default:
+		p.refuseStep(w, r, s, http.StatusForbidden, explainPasskeyWait(k.Passkey.WaitsUntil))
+		return false
+	}
+	return true
+}
+
+// explainRefusalByPolicy also names a wait, because the cluster's answer doesn't say which rule has refused a passkey.
+func (p *secondFactor) explainRefusalByPolicy(r *http.Request, s step) flash {
+	said := errorFlash(passkeyPolicyText)
+	if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil && s.NoCodes {
+		if i := slices.IndexFunc(a.Credentials, isWaitingPasskey); i >= 0 {
+			return said.followedBy("account.passkeys.waits", "time", a.Credentials[i].Passkey.WaitsUntil)
+		}
+	}
+	return said
+}
