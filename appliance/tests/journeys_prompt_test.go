@@ -28,10 +28,10 @@ func TestPromptJourneysWithoutLDAP(t *testing.T) {
 	runJourneys(t, siteConfig{portalWithoutLDAP: true, needsCode: true, portalTables: allowSelfService}, []journey{
 		{"a newcomer gets an app and a passkey, and goes back", "ann", enrolAtPrompt},
 		{"a second credential is added", "bob", manageFromPrompt},
-		{"a code for a change signs nobody in", "cem", keepDemandsAfterDetour},
 		{"two tabs without the cookie both work", "dan", openTwoTabs},
 		{"ten prompts all work", "eve", openTenPrompts},
 		{"a reload outlasts the request", "fay", reloadLate},
+		{"a code for a change signs nobody in", "cem", keepDemandsAfterDetour}, // last, because it advances the clock by days
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 
 var (
 	// A link to a file, to an authenticator app or into the same page leads nowhere.
-	wayOnPattern      = regexp.MustCompile(`<a\b[^>]*\bhref="(?:/|https?:)|<form\b[^>]*>(?s:.*?)<button\b`)
+	wayOnPattern      = regexp.MustCompile(`<a\b[^>]*\bhref="(?:/|https?:)|<a id="onward"|<form\b[^>]*>(?s:.*?)<button\b`)
 	mainActionPattern = regexp.MustCompile(`<(?:a|button)\b[^>]*\bclass="(?:button )?main"`)
 	// The other pages have one main action. On these, people choose, wait or scan, or the page leads on by itself.
 	pagesWithoutMainAction = map[string]bool{"account": true, "device-setup": true, "first-phone": true, "onward": true, "recovery": true}

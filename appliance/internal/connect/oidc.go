@@ -22,7 +22,7 @@ type oidcSettings struct {
 	SessionHours *int `toml:"session_hours"`
 	// Sends `email_verified` as false. Set it if people can change their own address in the directory.
 	UnverifiedEmail bool `toml:"unverified_email"`
-	// The sign-in services that send people to the portal. Limits: each needs `secret_file`, `keys_url` or `keys_file`. Required.
+	// The sign-in services that send people to the portal. Limits: each needs `public`, `secret_file`, `keys_url` or `keys_file`. Required.
 	Clients []oidcClientSettings `toml:"clients"`
 }
 
@@ -40,9 +40,15 @@ type oidcClientSettings struct {
 	RedirectURIs []string `toml:"redirect_uris" example:"[\"https://intranet.acme.example/callback\"]"`
 	// The file with the client's secret, for the token endpoint, pushed requests and HS256. Limits: one line of 32 to 253 bytes, mode 600.
 	SecretFile *string `toml:"secret_file" path:""`
-	// The portal asks for the password too, as an application expects of its provider. Limits: needs `secret_file` and the table `ldap`;
-	// not with `keys_url`, `keys_file` or `hint_issuer`.
+	// The portal asks for the password too, as an application expects of its provider. Limits: needs `secret_file` or `public`, and
+	// the table `ldap`; not with `keys_url`, `keys_file` or `hint_issuer`.
 	AskPassword bool `toml:"ask_password"`
+	// It is a command line or an app, which has no secret and must use PKCE. Its addresses can have an app's own scheme, and any port on
+	// `127.0.0.1` and `[::1]`. Limits: needs `ask_password`; not with `secret_file` or `allow_enrolment`.
+	Public bool `toml:"public"`
+	// For how many minutes its ID tokens and access tokens last. An ID token outlives a suspension. Default: 5. Limits: 1 to the length
+	// of `session_hours`; needs `ask_password`.
+	TokenMinutes *int `toml:"token_minutes"`
 	// The distinguished names of the groups whose members may use the client. Default: everybody. Limits: needs `ask_password`.
 	AllowedGroups []string `toml:"allowed_groups" example:"[\"cn=staff,ou=groups,dc=acme,dc=example\"]"`
 	// The distinguished name of the entry whose groups, at any depth, are in the claim `groups`. Default: all groups. Limits: needs
@@ -109,6 +115,7 @@ func (s *oidcSettings) newProvider(file config.Report, c portal.Config, log hclo
 		if client.AskPassword && c.Directory == nil {
 			report.Addf("ask_password: needs the table [ldap]")
 		}
+		client.TokenLife = settings.readTokenLife(report, hours)
 		p.Clients = append(p.Clients, client)
 	}
 	if len(p.Clients) == 0 {
@@ -117,11 +124,25 @@ func (s *oidcSettings) newProvider(file config.Report, c portal.Config, log hclo
 	return p
 }
 
+// readTokenLife returns 0 for the default.
+func (s oidcClientSettings) readTokenLife(report config.Report, sessionHours int) time.Duration {
+	switch minutes := s.TokenMinutes; {
+	case minutes == nil:
+	case !s.AskPassword:
+		report.Addf("token_minutes: needs ask_password")
+	case *minutes < 1 || *minutes > sessionHours*60:
+		report.Addf("token_minutes: must be 1 to %d, which is session_hours, not %d", sessionHours*60, *minutes)
+	default:
+		return time.Duration(*minutes) * time.Minute
+	}
+	return 0
+}
+
 func (s oidcClientSettings) newClient(report config.Report, log hclog.Logger) *oidc.Client {
 	c := &oidc.Client{
 		ID: s.ID, Name: s.Name, RedirectURIs: s.RedirectURIs, LDAP: s.LDAP, TrustedBrowsers: s.TrustedBrowsers,
 		HintIssuer: s.HintIssuer, HintAudience: s.HintAudience, HintTenant: s.HintTenant, AccountClaim: s.AccountClaim,
-		AllowEnrolment: s.AllowEnrolment, AllowMyAccount: s.AllowMyAccount,
+		AllowEnrolment: s.AllowEnrolment, AllowMyAccount: s.AllowMyAccount, Public: s.Public,
 		AskPassword: s.AskPassword, RequirePasskey: s.RequirePasskey, GroupsUnder: s.GroupsUnder, LogoutRedirectURIs: s.PostLogoutRedirectURIs,
 	}
 	for _, text := range s.AllowedGroups {

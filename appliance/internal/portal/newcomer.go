@@ -83,7 +83,7 @@ func (p *enrolmentFlow) findDoubt(ctx context.Context, n newcomer) (doubt string
 
 // enrolAtPrompt lets a newcomer enrol, if their client allows it. Unless it has answered, the prompt goes on.
 func (p *enrolmentFlow) enrolAtPrompt(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) (answered bool) {
-	if c := p.OIDC.FindClient(q.Client); c == nil || !c.AllowEnrolment && (!q.AskPassword || !p.EnrolWithPassword) {
+	if c := p.OIDC.FindClient(q.Client); c == nil || c.Public || !c.AllowEnrolment && (!q.AskPassword || !p.EnrolWithPassword) {
 		return false
 	}
 	// A client may pass on what was typed. Then whoever knows the password of ann would get a new account as ANN.

@@ -2,6 +2,7 @@ package portal
 
 import (
 	"crypto/rand"
+	"html/template"
 	"net/http"
 	"net/url"
 	"time"
@@ -86,6 +87,9 @@ type onwardPage struct {
 	Link   bool
 	Fields url.Values
 }
+
+// Address is To for a link. A client has listed it, so it may have an app's scheme, which the template would refuse.
+func (page onwardPage) Address() template.URL { return template.URL(page.To) }
 
 func (p *oidcRequests) showWayToClient(w http.ResponseWriter, r *http.Request, address string) {
 	w.Header().Set("Refresh", "0; url="+address)

@@ -31,7 +31,7 @@ func (p *tokenEndpoints) addProviderRoutes() {
 	p.addBackChannelRoute(oidc.TokenPath, http.StatusOK, p.exchangeCodeForToken)
 }
 
-// addBackChannelRoute adds an endpoint that needs a client's secret.
+// addBackChannelRoute adds an endpoint that needs a client's secret, or the id of a public one.
 func (p *tokenEndpoints) addBackChannelRoute(path string, status int, next func(*http.Request, *oidc.Client) (map[string]any, *oidc.Error)) {
 	p.mux.HandleFunc("POST "+path, func(w http.ResponseWriter, r *http.Request) {
 		var c *oidc.Client
@@ -83,6 +83,10 @@ func (p *tokenEndpoints) exchangeCodeForToken(r *http.Request, c *oidc.Client) (
 	if !p.unseal("code\x00"+c.ID, r.PostForm.Get("code"), &g) {
 		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the code is unknown, has expired, or is for another client"}
 	}
+	if c.Public && g.Challenge == "" {
+		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the code is from before the client was public, and has no PKCE"}
+	}
+	g.TokenLife = c.TokenLife
 	if err := g.Redeems(r.PostForm); err != nil {
 		return nil, err
 	}
@@ -98,7 +102,8 @@ func (p *tokenEndpoints) exchangeCodeForToken(r *http.Request, c *oidc.Client) (
 		return nil, err
 	}
 	token, err := p.issueIDToken(g.Grant, person.Login, p.OIDC.DescribePerson(c, person, g.TokenClaims))
-	answer := map[string]any{"id_token": token, "access_token": p.newAccessToken(g), "token_type": "Bearer", "expires_in": int(oidc.TokenLife.Seconds())}
+	life := p.OIDC.LifeOfTokens(g.Grant, time.Now())
+	answer := map[string]any{"id_token": token, "access_token": p.newAccessToken(g, life), "token_type": "Bearer", "expires_in": int(life.Seconds())}
 	if g.AskPassword {
 		answer["scope"] = g.Scope
 	}

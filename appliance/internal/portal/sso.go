@@ -38,6 +38,7 @@ var (
 
 func (p *singleSignOn) addSSORoutes() {
 	p.handleForm(ssoPasswordPath, p.handleSSOPasswordForm)
+	p.handleForm(confirmationPath, p.handleConfirmationForm)
 }
 
 // beginSSO answers from the browser's session if it can, and otherwise asks for what is missing.
@@ -68,6 +69,7 @@ func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request
 		policy, err = p.fetchTenantPolicy(r)
 		isEnough = !policy.Passkeys.Required
 	}
+	isConfirmed := q.Session.ID == s.ID // only the form of askForConfirmation brings a request that names the session
 	q.Account, q.Subject, q.Name, q.Session = s.Account, person.ID, person.Login, s.Session
 	switch {
 	case err != nil && q.Silent:
@@ -79,6 +81,8 @@ func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request
 		q.Person, q.Session = oidc.Person{Issued: q.Issued}, oidc.Session{}
 		p.askForSSOPassword(w, r, q)
 	case !p.requireAdmission(w, r, q, person):
+	case p.OIDC.IsPublic(q) && !isConfirmed:
+		p.askForConfirmation(w, r, q)
 	case isEnough:
 		p.requests.issueCode(w, r, s.grant(q))
 	case q.Silent:

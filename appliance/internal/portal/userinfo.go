@@ -20,18 +20,23 @@ func (p *tokenEndpoints) addUserinfoRoutes() {
 }
 
 // newAccessToken seals what userinfo needs of a grant. Without ordinary clients there is no userinfo, and nothing accepts the token.
-func (p *tokenEndpoints) newAccessToken(g authorisationCode) string {
+func (p *tokenEndpoints) newAccessToken(g authorisationCode, life time.Duration) string {
 	if !p.OIDC.HasOrdinaryClients() {
 		return rand.Text() // OAuth demands one
 	}
 	g.Request = oidc.Request{
 		Client: g.Client, Person: g.Request.Person, AskPassword: g.AskPassword, Session: g.Session, Wishes: oidc.Wishes{UserinfoClaims: g.UserinfoClaims},
 	}
-	return p.seal(accessTokenPurpose, time.Now().Add(oidc.TokenLife), g)
+	return p.seal(accessTokenPurpose, time.Now().Add(life), g)
 }
 
 // newAccessTicket returns the ticket that the code's access token holds. A second use of the code spends it: RFC 6749, Section 4.1.2.
+//
+// A token that lasts longer holds its session's ticket. A short-lived one would expire, and a long-lived one of its own would push sessions out.
 func (g authorisationCode) newAccessTicket() wire.Ticket {
+	if ticket, ok := (ssoSession{Session: g.Session, Record: g.Record}).newTicket(); ok && g.TokenLife > oidc.DefaultTokenLife {
+		return ticket
+	}
 	return wire.Ticket{ID: wire.NewSecret("access " + g.Proof), IssuedAt: g.Issued, Holder: ownTicketHolder}
 }
 

@@ -2,7 +2,6 @@ package oidc
 
 import (
 	"net/url"
-	"slices"
 	"time"
 )
 
@@ -29,7 +28,7 @@ func (p *Provider) ParseLogout(form url.Values, now time.Time) (Logout, *Error) 
 	case address == "":
 	case c == nil:
 		return logout, Invalid("post_logout_redirect_uri needs id_token_hint, or the client_id of one of the portal's clients")
-	case !slices.Contains(c.LogoutRedirectURIs, address):
+	case !c.isListed(c.LogoutRedirectURIs, address):
 		return logout, Invalid("post_logout_redirect_uri is not exactly one of the client's post_logout_redirect_uris")
 	case len(state) > maxState || !isPrintableASCII(state):
 		return logout, Invalid("state can have 4096 characters of ASCII")

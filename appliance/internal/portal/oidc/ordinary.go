@@ -66,6 +66,9 @@ func (p *Provider) parseOrdinaryRequest(c *Client, form url.Values, now time.Tim
 	q.UserinfoClaims = chooseClaims(form.Get("scope"), claims.Userinfo)
 	q.WantedSubject = claims.Token["sub"].Value
 	err = cmp.Or(q.parseResponseType(c, form), q.parseFactorDemands(c, form, claims), q.parsePrompt(form, now), p.parseSubjectHint(q, form, now))
+	if c.Public {
+		err = cmp.Or(err, q.restrictToPublic())
+	}
 	return q, cmp.Or(err, q.checkSize())
 }
 

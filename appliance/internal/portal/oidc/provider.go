@@ -68,9 +68,11 @@ type Client struct {
 	RequirePasskey     bool
 	LogoutRedirectURIs []string
 
-	AskPassword   bool     // it is an ordinary client. Only those have the following
-	AllowedGroups []string // spelled by directory.NormalDN; empty: everybody
-	GroupsUnder   string   // the distinguished name above the groups that it learns of; empty: all
+	AskPassword   bool          // it is an ordinary client. Only those have the following
+	Public        bool          // it has no secret: see public.go
+	TokenLife     time.Duration // 0: DefaultTokenLife
+	AllowedGroups []string      // spelled by directory.NormalDN; empty: everybody
+	GroupsUnder   string        // the distinguished name above the groups that it learns of; empty: all
 }
 
 // Problems lists everything that is wrong with the client.
@@ -85,27 +87,30 @@ func (c *Client) Problems() (problems []error) {
 		problems = append(problems, errors.New("redirect_uris: needs at least one"))
 	}
 	for _, uri := range c.RedirectURIs {
-		if err := checkURL(uri); err != nil {
+		if err := c.checkReturnAddress(uri); err != nil {
 			problems = append(problems, fmt.Errorf("redirect_uris: %w", err))
 		}
 	}
 	for _, uri := range c.LogoutRedirectURIs {
-		if err := checkURL(uri); err != nil {
+		if err := c.checkReturnAddress(uri); err != nil {
 			problems = append(problems, fmt.Errorf("post_logout_redirect_uris: %w", err))
 		}
+	}
+	if c.Public {
+		problems = append(problems, c.listProblemsOfPublic()...)
 	}
 	switch {
 	case c.AskPassword && (c.Keys != nil || c.HintIssuer != ""):
 		problems = append(problems, errors.New("ask_password: doesn't go with keys_url, keys_file or hint_issuer, with which a client proves the password itself"))
-	case c.AskPassword && c.Secret.IsZero():
-		problems = append(problems, errors.New("ask_password: needs secret_file"))
+	case c.AskPassword && c.Secret.IsZero() && !c.Public:
+		problems = append(problems, errors.New("ask_password: needs secret_file, or public = true for a command line or an app"))
 	case !c.AskPassword && (len(c.AllowedGroups) > 0 || c.GroupsUnder != ""):
 		problems = append(problems, errors.New("allowed_groups and groups_under need ask_password"))
 	case c.HintIssuer != "" && c.Keys == nil:
 		problems = append(problems, errors.New("hint_issuer: needs its keys, from keys_url or keys_file"))
 	case c.HintIssuer == "" && c.HintAudience+c.HintTenant+c.AccountClaim != "":
 		problems = append(problems, errors.New("hint_audience, hint_tenant and account_claim need hint_issuer"))
-	case c.Keys == nil && c.Secret.IsZero():
+	case c.Keys == nil && c.Secret.IsZero() && !c.Public:
 		problems = append(problems, errors.New("needs secret_file, keys_url or keys_file: otherwise it can't prove that it has checked a password"))
 	}
 	return problems
@@ -172,10 +177,13 @@ func (p *Provider) ServiceName(q Request) string {
 	}
 	u, _ := url.Parse(q.RedirectURI) // Client.Problems has checked it
 	host := u.Hostname()
+	if p.IsPublic(q) { // its address tells people nothing
+		host = q.Client
+	}
 	return host[max(0, len(host)-maxServiceName):]
 }
 
-// Authenticate finds the client whose secret a request has. The request's form must be parsed.
+// Authenticate finds the client whose secret a request has, or the public one that it names without a secret. The request's form must be parsed.
 func (p *Provider) Authenticate(r *http.Request) (*Client, *Error) {
 	tries := [][2]string{{r.PostForm.Get("client_id"), r.PostForm.Get("client_secret")}}
 	if id, secret, ok := r.BasicAuth(); ok { // RFC 6749, Section 2.3.1, wants both URL-encoded. Not all clients do that.
@@ -184,7 +192,7 @@ func (p *Provider) Authenticate(r *http.Request) (*Client, *Error) {
 		tries = [][2]string{{plainID, plainSecret}, {id, secret}}
 	}
 	for _, try := range tries {
-		if c := p.FindClient(try[0]); c != nil && !c.Secret.IsZero() && equalInConstantTime(try[1], c.Secret.Reveal()) {
+		if c := p.FindClient(try[0]); c != nil && (c.Public || !c.Secret.IsZero()) && equalInConstantTime(try[1], c.Secret.Reveal()) {
 			return c, nil
 		}
 	}
@@ -199,6 +207,10 @@ func equalInConstantTime(a, b string) bool {
 // Discovery is the provider's metadata.
 func (p *Provider) Discovery() map[string]any {
 	scopes, claims := []string{"openid"}, []string{"sub", "acr", "amr", "auth_time", "preferred_username"}
+	authentications := []string{"client_secret_basic", "client_secret_post"}
+	if slices.ContainsFunc(p.Clients, func(c *Client) bool { return c.Public }) {
+		authentications = append(authentications, "none")
+	}
 	metadata := map[string]any{
 		"issuer": p.Issuer, "jwks_uri": p.Issuer + KeysPath, "authorization_endpoint": p.Issuer + AuthorizePath,
 		"token_endpoint": p.Issuer + TokenPath, "pushed_authorization_request_endpoint": p.Issuer + PushPath,
@@ -209,7 +221,7 @@ func (p *Provider) Discovery() map[string]any {
 		"subject_types_supported":                        []string{"public"},
 		"id_token_signing_alg_values_supported":          []string{"RS256"},
 		"request_object_signing_alg_values_supported":    slices.Concat(publicKeyAlgorithms, hmacAlgorithms),
-		"token_endpoint_auth_methods_supported":          []string{"client_secret_basic", "client_secret_post"},
+		"token_endpoint_auth_methods_supported":          authentications,
 		"code_challenge_methods_supported":               []string{"S256"},
 		"acr_values_supported":                           possessionACRs,
 		"claim_types_supported":                          []string{"normal"},

@@ -129,7 +129,7 @@ func newRequest(c *Client, form url.Values, who Person) (*Request, *Error) {
 		FormPost: form.Get("response_mode") == "form_post", Person: who, LDAP: c.LDAP, UILocales: parseUILocales(form), AskPassword: c.AskPassword,
 	}
 	switch {
-	case !slices.Contains(c.RedirectURIs, q.RedirectURI):
+	case !c.isListed(c.RedirectURIs, q.RedirectURI):
 		return nil, Invalid("redirect_uri is not exactly one of the client's redirect_uris")
 	case len(q.State) > maxState || len(q.Nonce) > 256 || !isPrintableASCII(q.State+q.Nonce):
 		return nil, Invalid("state can have 4096 characters of ASCII, and nonce 256")
@@ -176,9 +176,9 @@ func (q *Request) parseResponseType(c *Client, form url.Values) *Error {
 		}
 	case "code":
 		q.Challenge = form.Get("code_challenge")
-		omitsPKCE := c.AskPassword && q.Challenge == "" && form.Get("code_challenge_method") == ""
+		omitsPKCE := c.AskPassword && !c.Public && q.Challenge == "" && form.Get("code_challenge_method") == ""
 		switch {
-		case c.Secret.IsZero():
+		case c.Secret.IsZero() && !c.Public:
 			return &Error{"unauthorized_client", "response_type code needs a client with a secret_file"}
 		case !omitsPKCE && (len(q.Challenge) != 43 || form.Get("code_challenge_method") != "S256"):
 			return Invalid("response_type code needs PKCE, with code_challenge_method S256")
@@ -265,9 +265,12 @@ func (q *Request) Allows(method string) bool {
 	return amrOfMethod[method] != "" && (len(q.AMR) == 0 || slices.Contains(q.AMR, amrOfMethod[method]))
 }
 
-// Origin returns the scheme and the host of the redirect URI.
+// Origin returns the scheme and the host of the redirect URI, or only the scheme of an app.
 func (q *Request) Origin() string {
 	u, _ := url.Parse(q.RedirectURI) // Client.Problems has checked it
+	if hasAppScheme(q.RedirectURI) {
+		return u.Scheme + ":"
+	}
 	return u.Scheme + "://" + u.Host
 }
 

@@ -1,6 +1,7 @@
 package oidc
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -18,13 +19,21 @@ type Grant struct {
 	Method string // one that Request.Allows
 	Entry  int64  // of the proof, in the key-usage log
 	At     time.Time
+	// TokenLife is that of the client when it redeems the grant; 0: DefaultTokenLife.
+	TokenLife time.Duration `json:",omitzero"`
 }
 
 // The lives of an authorisation code and of an ID token or an access token.
 const (
-	CodeLife  = 2 * time.Minute
-	TokenLife = 5 * time.Minute
+	CodeLife         = 2 * time.Minute
+	DefaultTokenLife = 5 * time.Minute
 )
+
+// LifeOfTokens is how long the tokens of a grant last. Beyond the default, they don't outlast its session.
+func (p *Provider) LifeOfTokens(g Grant, now time.Time) time.Duration {
+	leftOfSession := g.Session.Began.Add(p.SessionLife).Sub(now).Truncate(time.Second)
+	return min(cmp.Or(g.TokenLife, DefaultTokenLife), max(leftOfSession, DefaultTokenLife))
+}
 
 // Redeems checks redirect_uri and the PKCE verifier of a token request against the grant.
 func (g *Grant) Redeems(form url.Values) *Error {
@@ -50,7 +59,7 @@ func (p *Provider) IDToken(g Grant, profile map[string]any, now time.Time) (stri
 	}
 	claims := map[string]any{
 		"iss": p.Issuer, "aud": g.Client, "sub": g.Subject, "preferred_username": g.Name, "jti": rand.Text(),
-		"iat": now.Unix(), "exp": now.Add(TokenLife).Unix(), "auth_time": g.At.Unix(), "acr": g.ACR, "amr": []string{amrOfMethod[g.Method]},
+		"iat": now.Unix(), "exp": now.Add(p.LifeOfTokens(g, now)).Unix(), "auth_time": g.At.Unix(), "acr": g.ACR, "amr": []string{amrOfMethod[g.Method]},
 		"strongroom_account": g.Account, "strongroom_method": g.Method, "strongroom_entry": g.Entry,
 	}
 	if g.Nonce != "" {

@@ -1,0 +1,82 @@
+package oidc
+
+import (
+	"errors"
+	"fmt"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// A public client is a command line or an app, which can keep no secret: RFC 8252. Any program on the person's device can claim its id.
+
+func (c *Client) listProblemsOfPublic() (problems []error) {
+	if !c.AskPassword {
+		problems = append(problems, errors.New("public: needs ask_password"))
+	}
+	if !c.Secret.IsZero() || c.AllowEnrolment {
+		problems = append(problems, errors.New("public: doesn't go with secret_file or allow_enrolment"))
+	}
+	return problems
+}
+
+// browserSchemes lead to no app.
+var browserSchemes = []string{"", "http", "https", "about", "blob", "data", "file", "ftp", "javascript", "vbscript", "ws", "wss"}
+
+func hasAppScheme(address string) bool {
+	u, err := url.Parse(address)
+	return err == nil && !slices.Contains(browserSchemes, u.Scheme)
+}
+
+// checkReturnAddress checks an address that the client lists.
+func (c *Client) checkReturnAddress(text string) error {
+	switch {
+	case !hasAppScheme(text):
+		return checkURL(text)
+	case !c.Public:
+		return fmt.Errorf("%w, and only a public client an app's own scheme", checkURL(text))
+	case len(text) > 512 || !isPrintableASCII(text) || strings.ContainsAny(text, "#* ") || !strings.Contains(text, ":/"):
+		return fmt.Errorf("%q must be an exact address such as com.example.app:/callback, of up to 512 characters, without # or *", text)
+	}
+	return nil
+}
+
+var loopbackPortPattern = regexp.MustCompile(`^(http://(?:127\.0\.0\.1|\[::1\])):([1-9][0-9]{0,4})([/?].*)?$`)
+
+// withoutLoopbackPort leaves localhost alone, because a name can lead elsewhere.
+func withoutLoopbackPort(address string) string {
+	if parts := loopbackPortPattern.FindStringSubmatch(address); parts != nil {
+		if _, err := strconv.ParseUint(parts[2], 10, 16); err == nil {
+			return parts[1] + parts[3]
+		}
+	}
+	return address
+}
+
+// isListed compares byte by byte, but for the port on which a public client listens.
+func (c *Client) isListed(addresses []string, address string) bool {
+	return slices.ContainsFunc(addresses, func(listed string) bool {
+		return listed == address || c.Public && withoutLoopbackPort(listed) == withoutLoopbackPort(address)
+	})
+}
+
+// IsPublic reports whether a request is that of a public client.
+func (p *Provider) IsPublic(q Request) bool {
+	c := p.FindClient(q.Client)
+	return c != nil && c.Public
+}
+
+// restrictToPublic drops the hints, with which a program could find out who is signed in, and refuses to go without a page.
+func (q *Request) restrictToPublic() *Error {
+	q.LoginHint, q.WantedSubject = "", ""
+	switch {
+	case q.FormPost && hasAppScheme(q.RedirectURI):
+		q.FormPost = false
+		return Invalid("an app's own scheme needs response_mode query")
+	case q.Silent:
+		return &Error{"interaction_required", "prompt=none isn't possible for a public client"}
+	}
+	return nil
+}
