@@ -160,8 +160,8 @@ func (w *deskWalk) replaceAnnsPhone() {
 	}
 	w.hal.click("#confirm-and-mail")
 	w.hal.read("#reload")
-	if reply := s.beginVPN("ann").enterCode(stolenApp.nextCode()); reply.isAccept() {
-		t.Error("the stolen phone opens the VPN while the officers decide")
+	if reply := s.joinWiFi("ann", rig.Password+","+stolenApp.nextCode()); reply.isAccept() {
+		t.Error("the stolen phone opens the Wi-Fi while the officers decide")
 	}
 	w.approveFromMails(`Reset, "ann"`)
 	newApp, _ := s.enrolApp(w.mail.Got(1, "ann@mail.example", "set up").Link())

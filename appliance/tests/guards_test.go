@@ -106,7 +106,7 @@ func TestNewPasswordInTheDirectoryEndsAllThatBeganBefore(t *testing.T) {
 	s := startSite(t, siteConfig{company: true})
 	app, _ := s.enrolApp(s.inviteWithID("ann"))
 	session, step := s.signInWithCode("ann", app.nextCode()), s.newBrowser().enterPassword("ann")
-	qrCode := session.changeAccount(fields{"do": "add-app"})
+	qrCode, deviceLink := session.changeAccount(fields{"do": "add-app"}), session.askForDevicePass()
 	code := s.newBrowser().openPrompt("ann").enterCode(app.nextCode()).readRedirect().Get("code")
 	awaitNextSecond(t, time.Now())
 	s.directory.SetPassword("ann", chosenPassword)
@@ -117,6 +117,7 @@ func TestNewPasswordInTheDirectoryEndsAllThatBeganBefore(t *testing.T) {
 	session.get("/").requireName("password")
 	step.enterCode(app.nextCode()).requireText("This sign-in is over")
 	qrCode.enterFirstCode(qrCode.scanSeed()).requireText("This sign-in is over")
+	expectProblem(t, "the link for a new device", s.newWebApp().Enrol(deviceLink, false), "pass")
 	if token := s.redeemCode(code); token != nil {
 		t.Errorf("the authorisation code gets the token %+v", token)
 	}
