@@ -2,7 +2,8 @@
 //
 // An event is one line of JSON:
 //
-//	{"origin":"strongroom.example/log/2026","index":7,"leaf_hash":"5f0c…","time":"2026-01-01T00:00:00.000Z","entry":{"v":2,…}}
+//	{"origin":"strongroom.example/log/2026","index":7,"leaf_hash":"5f0c…","time":"2026-01-01T00:00:00.000Z",
+//	"kind":"sign-in","description":"Passkey. Accepted.","entry":{"v":2,…}}
 //
 // Events are sent in order, and at least once. The index grows by one, so a gap shows. The origin and the index together name
 // an event: after a restore from a backup, indexes come again under another origin.
@@ -23,18 +24,25 @@ import (
 
 // Event is an entry as a SIEM gets it.
 type Event struct {
-	Origin   string         `json:"origin"`
-	Index    int64          `json:"index"`
-	LeafHash string         `json:"leaf_hash"` // of RFC 6962, in hexadecimal digits
-	Time     string         `json:"time"`      // RFC 3339
-	Entry    jsontext.Value `json:"entry"`     // see package audit
+	Origin   string `json:"origin"`
+	Index    int64  `json:"index"`
+	LeafHash string `json:"leaf_hash"` // of RFC 6962, in hexadecimal digits
+	Time     string `json:"time"`      // RFC 3339
+	// Kind and Description are the entry's operation and outcome in plain words. They aren't signed, and a release may change them.
+	Kind        audit.Kind     `json:"kind,omitzero"`
+	Description string         `json:"description,omitzero"`
+	Entry       jsontext.Value `json:"entry"` // see package audit
 }
 
 // NewEvent makes the event of an entry in the tree with this origin.
 func NewEvent(origin string, e *audit.Entry) Event {
 	raw := e.AppendJSON(nil)
 	hash := tlog.RecordHash(raw)
-	return Event{origin, e.Index, hex.EncodeToString(hash[:]), time.UnixMilli(e.Time).UTC().Format("2006-01-02T15:04:05.000Z"), raw}
+	operation := audit.DescribeOperation(e.Operation)
+	return Event{
+		Origin: origin, Index: e.Index, LeafHash: hex.EncodeToString(hash[:]), Time: time.UnixMilli(e.Time).UTC().Format("2006-01-02T15:04:05.000Z"),
+		Kind: operation.Kind, Description: operation.Words + ". " + audit.DescribeOutcome(e.Outcome) + ".", Entry: raw,
+	}
 }
 
 // JSON encodes the event without a line end. It keeps the exact bytes of the entry.

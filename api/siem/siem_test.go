@@ -13,12 +13,13 @@ import (
 )
 
 func event(index int64) Event {
-	return NewEvent("test/log/2026", &audit.Entry{Index: index, Time: 1767225600001, Outcome: "wrong", Detail: "<a>\n\u2028"})
+	return NewEvent("test/log/2026", &audit.Entry{Index: index, Time: 1767225600001, Operation: "verify", Outcome: "wrong", Detail: "<a>\n\u2028"})
 }
 
 func TestAnEventHasTheBytesThatWereHashed(t *testing.T) {
 	e := event(7)
-	want := `{"origin":"test/log/2026","index":7,"leaf_hash":"` + e.LeafHash + `","time":"2026-01-01T00:00:00.001Z","entry":` + string(e.Entry) + "}"
+	want := `{"origin":"test/log/2026","index":7,"leaf_hash":"` + e.LeafHash + `","time":"2026-01-01T00:00:00.001Z",` +
+		`"kind":"sign-in","description":"Code. Refused: wrong code or proof.","entry":` + string(e.Entry) + "}"
 	if got := string(e.JSON()); got != want || strings.Contains(got, "\n") {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -59,10 +60,11 @@ func TestEventsAreRecognisedAsASIEMWritesThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	members["host"] = "added"
+	delete(members, "description") // as release 1.7 has sent it
 	sorted, _ := json.Marshal(members)
 	line := func(index int64) string { return string(event(index).JSON()) }
 	r, err := Read(strings.NewReader(strings.Join([]string{
-		line(9), "<110>1 - - - " + line(1), line(1), string(sorted), line(3)[:40], strings.Replace(line(4), "wrong", "accepted", 1), line(4),
+		line(9), "<110>1 - - - " + line(1), line(1), string(sorted), line(3)[:40], strings.Replace(line(4), `"wrong"`, `"accepted"`, 1), line(4),
 	}, "\n")))
 	if err != nil || r.First != 1 || r.Last != 9 || r.Events != 4 || r.Skipped != 1 {
 		t.Fatalf("%+v, %v", r, err)

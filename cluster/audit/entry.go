@@ -17,6 +17,8 @@
 // more than [MaxField] bytes ([MaxDetail] for detail). So making an entry never fails, and an entry never has more than
 // [MaxEntry] bytes: a log that refused an entry would stop the cluster.
 //
+// From feature level 6 on, no detail is cut: a long one goes on in the next entries. See [Entry.SplitLongDetail].
+//
 // Each entry has exactly one encoding. [ParseEntry] refuses all bytes that [Entry.AppendJSON] doesn't write. A new
 // member means a new version. Version 1 had no coalesced and no detail, and can still be read.
 //
@@ -41,6 +43,9 @@
 // The same goes for requests about an account, a sign-in or a credential that doesn't exist, if they use no key. A client's
 // first one has an entry of its own. Those of the next ten minutes have one "refuse-request" entry together; its subject is
 // the operation of the first of them.
+//
+// From feature level 6 on, a client's reads of the log have [OpReadLog] entries. They are gathered like refusals, for each kind of read
+// and each pseudonym that is searched for, and the detail has their number.
 //
 // # Trees
 //

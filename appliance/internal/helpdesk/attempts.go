@@ -4,9 +4,10 @@ import (
 	"cmp"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/audit"
 )
 
-// outcomes says what staff read for the outcomes of the log. Others are shown as the log has them.
+// outcomes says what staff read for the outcomes of the log. Others have the words of package audit, and no advice.
 var outcomes = map[string]struct{ name, advice string }{
 	"accepted": {name: "Accepted"},
 	"wrong": {"Wrong", "It may be a typo, another entry of the app, or a wrong clock. Have them set the phone's clock to automatic. " +
@@ -28,14 +29,6 @@ var outcomes = map[string]struct{ name, advice string }{
 	"invitation-waits":  {"Link doesn't work yet", "They opened the invitation during its wait."},
 }
 
-// operationNames says what was tried, by the operation of the log entry.
-var operationNames = map[string]string{
-	"verify": "Code", "verify-passkey": "Passkey", "verify-backup-code": "Backup code", "verify-app-password": "App password",
-	"verify-browser": "Trusted browser", "verify-device": "Trusted device", "send-code": "Text message or call", "begin-sign-in": "Sign-in",
-	"verify-sign-in": "Code", "verify-combined": "Password with code", "verify-phone": "Code for a new number", "verify-two-step": "Code",
-	"verify-recovery-key": "Recovery key", "verify-text-proof": "Text message", "reveal-seed": "New authenticator", "add-passkey": "New passkey",
-}
-
 // attemptRow is an attempt as the person's page shows it.
 type attemptRow struct {
 	wire.Attempt
@@ -47,8 +40,8 @@ func describeAttempts(attempts []wire.Attempt) (rows []attemptRow) {
 	for _, a := range attempts {
 		outcome := outcomes[a.Outcome]
 		row := attemptRow{
-			Attempt: a, What: cmp.Or(operationNames[a.Operation], a.Operation), Where: cmp.Or(a.Service, a.Client),
-			Result: cmp.Or(outcome.name, a.Outcome), Advice: outcome.advice, IsAccepted: a.Outcome == wire.Accepted,
+			Attempt: a, What: audit.DescribeOperation(a.Operation).Words, Where: cmp.Or(a.Service, a.Client),
+			Result: cmp.Or(outcome.name, audit.DescribeOutcome(a.Outcome)), Advice: outcome.advice, IsAccepted: a.Outcome == wire.Accepted,
 		}
 		if a.Pass {
 			row.What = "Temporary pass"
