@@ -155,14 +155,9 @@ func (a *API) readLastAttempts(ctx context.Context, c *call) (attempts []wire.At
 // findServiceOfAttempt reads the service from the beginning of the attempt's sign-in, or else from the attempt's own entry.
 func findServiceOfAttempt(attempt *audit.Entry, entries []*audit.Entry) string {
 	for _, e := range entries {
-		if service, has := strings.CutPrefix(e.Detail, account.ServiceDetail); has && e.Operation == "begin-sign-in" && e.Subject == attempt.Subject {
+		if service := e.Service(); service != "" && e.Operation == "begin-sign-in" && e.Subject == attempt.Subject {
 			return service
 		}
 	}
-	for part := range strings.SplitSeq(attempt.Detail, ", ") {
-		if service, has := strings.CutPrefix(part, account.ServiceDetail); has {
-			return service
-		}
-	}
-	return ""
+	return attempt.Service()
 }

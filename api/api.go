@@ -59,6 +59,7 @@ type API struct {
 	delayQuota         limit.Quota // answers to guesses
 	guesses            attempt.GuessCounter
 	auditorLimit       auditorRateLimit
+	exportLimit        auditorRateLimit // apart from the other, so that exports never keep a key from being renewed
 	readiness          readinessCache
 	identityCache      memo.Memo[identityLookup] // by certificate
 	lastRefusalWarning memo.Memo[time.Time]      // when the log last told of a client that is refused, by identity

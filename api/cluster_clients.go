@@ -47,6 +47,9 @@ const (
 )
 
 func (a *API) admitClient(ctx context.Context, c *call, r *wire.ClientRequest) (*wire.Proposal, error) {
+	if r.Setup != nil && len(r.NamesOf) > 0 {
+		return nil, invalidField("names_of", "must not be given with setup")
+	}
 	if r.Setup != nil {
 		return a.setUpTenant(ctx, c, r)
 	}
@@ -83,7 +86,10 @@ func (a *API) parseClientRequest(ctx context.Context, r *wire.ClientRequest) (*m
 	if err != nil {
 		return nil, err
 	}
-	return &machine.AdmitClient{Identity: identity, Key: key, RenewUntil: until, Life: life}, nil
+	if err := a.checkNamesGrant(ctx, caller.Role, r.NamesOf); err != nil {
+		return nil, err
+	}
+	return &machine.AdmitClient{Identity: identity, Key: key, RenewUntil: until, Life: life, NamesOf: r.NamesOf}, nil
 }
 
 // parseClientLifetimes returns the end of an admission that begins now, and the lifetime of its keys.
@@ -132,7 +138,7 @@ func wireClient(s machine.State, c *machine.Client, now account.Time) (wire.Clie
 	return wire.Client{
 		Identity: c.Identity, Key: fmt.Sprintf("%x", c.Key), EndsAt: node.Moment(c.Ends), RenewUntil: node.Moment(c.RenewUntil),
 		Suspended: c.Suspended, Replaced: c.Replaced, State: string(state), InUse: c.InUse(),
-		KeyLifetimeSeconds: int64(c.KeyLifetime() / 1000),
+		KeyLifetimeSeconds: int64(c.KeyLifetime() / 1000), NamesOf: c.NamesOf,
 	}, err
 }
 

@@ -136,6 +136,7 @@ func (a *API) streamLog(w http.ResponseWriter, c *call, r *wire.LogStreamQuery) 
 	defer leave()
 	f, err := a.newLogFeed(c, r)
 	if err == nil {
+		a.node.NoteLogRead(node.LogRead{Actor: c.Identity, Kind: "stream", First: f.next, End: f.next + 1})
 		a.serveEventStream(w, c.r, f)
 	}
 	return err

@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"strconv"
-	"strings"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -23,7 +22,7 @@ var logOperations = []operation{
 Its trees, who signs them, and how long entries are kept.`, (*API).getLog),
 	newOperation("GET "+logEntriesPath, operator|auditor, "get-log-entries", "Read entries, or search them", `
 An entry is found if it has each value that you give. A page can be empty and still have a cursor. A search proves nothing:
-ask for the proofs of what it finds.
+ask for the proofs of what it finds. An unknown operation or outcome is invalid.
 
 To export the log, send from as an index, the order oldest, and nothing that selects entries. If an entry of that range
 is pruned, the answer is the problem pruned. A search leaves such entries out.`, (*API).getLogEntries),
@@ -41,6 +40,9 @@ A C2SP tlog-checkpoint. A majority of the nodes has signed it.`, (*API).serveChe
 	newRawOperation[none]("GET /v1/log/{tree}/tile/{path...}", operator|auditor, "get-log-tile", "application/octet-stream",
 		"Read a tile or a bundle of entries", `
 The path is that of C2SP tlog-tiles. A tile never changes: you can cache it.`, (*API).serveTile),
+	newOperation("POST /v1/log/exports", operator|auditor, "record-log-export", "Record an export, or get the names that go with it", `
+Call it before you read the checkpoint: its entry proves that the export reaches up to now. A client can begin 60 exports or lists of names
+in an hour. It needs feature level 6.`, (*API).recordLogExport),
 	newOperation("PUT /v1/log/retention", operator, "put-log-retention", "Set how long the log is kept", `
 This alone removes nothing.`, (*API).putLogRetention),
 	newOperation("PUT /v1/log/witnesses", operator, "put-log-witnesses", "Replace the list of witnesses", `
@@ -87,20 +89,53 @@ func (a *API) getLog(ctx context.Context, _ *call, _ *none) (*wire.Log, error) {
 	})
 }
 
-func (a *API) getLogEntries(ctx context.Context, _ *call, r *wire.LogQuery) (*wire.LogEntries, error) {
+func (a *API) getLogEntries(ctx context.Context, c *call, r *wire.LogQuery) (*wire.LogEntries, error) {
 	q, err := parseLogQuery(r)
 	if err != nil {
 		return nil, err
 	}
 	if *r == (wire.LogQuery{From: r.From, To: r.To, Order: "oldest", Limit: r.Limit, Cursor: r.Cursor}) &&
 		r.From != "" && q.From.IsZero() && q.To.IsZero() {
-		return a.readLogRange(ctx, q)
+		page, err := a.readLogRange(ctx, q)
+		if err == nil {
+			a.noteRangeRead(c, page.Entries)
+		}
+		return page, err
 	}
+	page, err := a.searchLog(ctx, q)
+	if err == nil {
+		a.noteEntriesRead(node.LogRead{Actor: c.Identity, Kind: "search", Pseudonym: cmp.Or(page.Account, r.Pseudonym)}, page.Entries)
+	}
+	return page, err
+}
+
+var errNoSuchName = detailedError{node.ErrNotFound, "the tenant has no account of this name. If it was erased, and keep_names_days " +
+	"doesn't keep its name, only its pseudonym finds its entries"}
+
+// searchLog also finds an erased account by its kept name.
+func (a *API) searchLog(ctx context.Context, q node.LogQuery) (*wire.LogEntries, error) {
 	found, err := a.node.SearchLog(ctx, q)
-	if err != nil {
+	isNameUnused := q.Name != "" && found.Account == "" && errors.Is(err, node.ErrNotFound)
+	if err != nil && !isNameUnused {
 		return nil, err
 	}
-	w := &wire.LogEntries{Entries: make([]string, len(found.Found)), Cursor: found.Cursor, Account: found.Account}
+	w := &wire.LogEntries{Account: found.Account}
+	if q.Name != "" {
+		if w.ErasedAccounts, err = a.node.ListErasedPseudonyms(ctx, q.Tenant, q.Name); err != nil {
+			return nil, err
+		}
+	}
+	if isNameUnused {
+		if len(w.ErasedAccounts) == 0 {
+			return nil, errNoSuchName
+		}
+		w.Account = w.ErasedAccounts[len(w.ErasedAccounts)-1]
+		q.Name, q.Account = "", w.Account
+		if found, err = a.node.SearchLog(ctx, q); err != nil {
+			return nil, err
+		}
+	}
+	w.Entries, w.Cursor = make([]string, len(found.Found)), found.Cursor
 	for i, f := range found.Found {
 		w.Entries[i] = string(f.Entry)
 	}
@@ -152,6 +187,15 @@ func parseLogQuery(r *wire.LogQuery) (q node.LogQuery, err error) {
 		},
 		Name: r.Account, Oldest: r.Order == "oldest", Limit: r.Limit, Cursor: r.Cursor,
 	}
+	if err := audit.CheckOperation(r.Operation); err != nil {
+		return q, invalidField("operation", err.Error())
+	}
+	if err := audit.CheckOutcome(r.Outcome); err != nil {
+		return q, invalidField("outcome", err.Error())
+	}
+	if audit.DescribeOperation(r.Operation).SubjectIsTenant && r.Account == "" && (r.Subject == "" || r.Subject == r.Tenant) {
+		q.Tenant, q.Subject = "", r.Tenant
+	}
 	id, err := hex.DecodeString(r.RequestOf)
 	if err != nil || r.RequestOf != "" && len(id) != len(q.RequestOf) {
 		return q, invalidField("request_of", "must be 32 hexadecimal digits")
@@ -193,16 +237,16 @@ func parseIndex(s string) (int64, error) {
 	return n, nil
 }
 
-func (a *API) getLogProof(ctx context.Context, _ *call, r *wire.LogProofQuery) (text, error) {
+func (a *API) getLogProof(ctx context.Context, c *call, r *wire.LogProofQuery) (text, error) {
 	if err := requireExactlyOne("entry and request", r.Entry != nil, r.Request != ""); err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
 	defer cancel()
 	if r.Entry != nil {
-		return a.node.LogReceipt(ctx, *r.Entry)
+		return a.proveAndNoteRead(ctx, c, *r.Entry)
 	}
-	if len(r.Request) != 32 || strings.Trim(r.Request, "0123456789abcdef") != "" {
+	if !isHexID(r.Request) {
 		return nil, invalidField("request", "must be 32 lower-case hexadecimal digits")
 	}
 	q := node.LogQuery{Query: index.Query{Request: r.Request}, Oldest: true, Limit: 1}
@@ -212,7 +256,7 @@ func (a *API) getLogProof(ctx context.Context, _ *call, r *wire.LogProofQuery) (
 		case err != nil:
 			return nil, err
 		case len(page.Found) > 0:
-			return a.node.LogReceipt(ctx, page.Found[0].Index)
+			return a.proveAndNoteRead(ctx, c, page.Found[0].Index)
 		case page.Cursor == "":
 			return nil, node.ErrNotFound
 		}

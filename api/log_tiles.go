@@ -43,6 +43,9 @@ func (a *API) serveTile(w http.ResponseWriter, c *call, _ *none) error {
 		return errNoRoute
 	}
 	body, err := a.readTile(c.r.Context(), c.pathValue("tree"), t)
+	if err == nil && t.L < 0 {
+		err = a.noteBundleRead(c, t)
+	}
 	if err != nil {
 		return err
 	}

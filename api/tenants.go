@@ -93,6 +93,9 @@ func (a *API) parsePolicyRequest(ctx context.Context, tenant string, r *wire.Pol
 	if err == nil && policy.WebPolicy != (account.WebPolicy{}) {
 		err = a.node.NeedLevel(ctx, account.LevelWebApps)
 	}
+	if err == nil && policy.LogPolicy != (account.LogPolicy{}) {
+		err = a.node.NeedLevel(ctx, machine.LevelAuditDetails)
+	}
 	if err == nil {
 		err = a.checkOfficerEntries(ctx, tenant, policy)
 	}
@@ -269,6 +272,8 @@ func copyPolicy(w *wire.Policy, p *account.Policy, out bool) {
 	copyField(&w.PasskeyRequired, &p.PasskeyRequired, out)
 	copyField(&w.NoWebDevices, &p.NoWebDevices, out)
 	copyField(&w.AllowWebReset, &p.AllowWebReset, out)
+	copyField(&w.LogCountries, &p.LogCountries, out)
+	copyNumber(&w.KeepNamesDays, &p.KeepNamesDays, out)
 	copyNumber(&w.WebResetDays, &p.WebResetDays, out)
 	copyNumber(&w.OfficerApprovals, &p.OfficerApprovals, out)
 	copyNumber(&w.ResetWaitMinutes, &p.ResetWaitMinutes, out)

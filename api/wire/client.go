@@ -17,6 +17,8 @@ type ClientRequest struct {
 	LifetimeSeconds int64 `json:"lifetime_seconds,omitzero" minimum:"0" maximum:"94867200"`
 	// How long each key lasts: 2 to 366 days. Default: 7 days.
 	KeyLifetimeSeconds int64 `json:"key_lifetime_seconds,omitzero" minimum:"0" maximum:"31622400"`
+	// Only for auditors: the tenants whose account names it gets with an export. It needs feature level 6.
+	NamesOf []string `json:"names_of,omitzero" maxItems:"16"`
 	// In the place of public_key, role and name. The tenant and the lifetimes count for all its clients.
 	Setup *TenantSetup `json:"setup,omitzero"`
 }
@@ -83,6 +85,8 @@ type Client struct {
 	InUse bool `json:"in_use,omitzero"`
 	// How long each of its keys lasts.
 	KeyLifetimeSeconds int64 `json:"key_lifetime_seconds,omitzero"`
+	// The tenants whose account names this auditor gets.
+	NamesOf []string `json:"names_of,omitzero"`
 	// Only in the answer to a renewal: the certificates of the cluster's authority, as PEM. Keep them as authority.pem.
 	Authority string `json:"authority,omitzero"`
 }

@@ -62,7 +62,7 @@ type LogQuery struct {
 	Subject string `json:"subject,omitzero" maxLength:"512"`
 	// The SPIFFE ID of a client.
 	Actor     string `json:"actor,omitzero" maxLength:"512"`
-	Operation string `json:"operation,omitzero" maxLength:"512" example:"verify"`
+	Operation string `json:"operation,omitzero" maxLength:"512" example:"verify-sign-in"`
 	Outcome   string `json:"outcome,omitzero" maxLength:"512" example:"accepted"`
 	// The id of a request as entries have it: 32 hexadecimal digits.
 	Request string `json:"request,omitzero" maxLength:"32"`
@@ -81,6 +81,33 @@ type LogEntries struct {
 	Cursor string `json:"cursor,omitzero"`
 	// The pseudonym of the account.
 	Account string `json:"account,omitzero"`
+	// The pseudonyms of erased accounts that had the same name, oldest first, while keep_names_days keeps them. If nobody has used the
+	// name since, the entries are those of the last one.
+	ErasedAccounts []string `json:"erased_accounts,omitzero"`
+}
+
+// LogExport announces an export, or asks for the names that go with it.
+type LogExport struct {
+	// The first index, day or time of the export, for its entry.
+	From string `json:"from,omitzero" maxLength:"64" example:"2026-01-01"`
+	// The last one.
+	To string `json:"to,omitzero" maxLength:"64" example:"2026-03-31"`
+	// Asks for a page of names instead. Operators have to grant that with names_of.
+	Names bool `json:"names,omitzero"`
+	// From the last page of names.
+	Cursor string `json:"cursor,omitzero" maxLength:"256"`
+}
+
+// LogExportRecord is the log's record of an export, or of a page of names.
+type LogExportRecord struct {
+	// The index of the entry.
+	Entry int64 `json:"entry"`
+	// The C2SP tlog-proof of the entry.
+	Proof string `json:"proof"`
+	// One line of JSON about the page, and one for each account. The entry has the SHA-256 of this text.
+	Names string `json:"names,omitzero"`
+	// More names follow. Send it with the next request.
+	Cursor string `json:"cursor,omitzero"`
 }
 
 // LogProofQuery names an entry by its index, or by the request that it records.

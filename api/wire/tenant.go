@@ -128,6 +128,11 @@ type Policy struct {
 	OfficerApprovals int `json:"officer_approvals,omitzero" minimum:"0" maximum:"8"`
 	// How long an invitation or a temporary pass of officers waits, so that the owner can stop it. Default: 0.
 	ResetWaitMinutes int `json:"reset_wait_minutes,omitzero" minimum:"0" maximum:"10080"`
+	// How many days auditors can still get the name, the login and the dates of an erased account. A lower number also ends the names
+	// that are kept already. It needs feature level 6. Default: 0.
+	KeepNamesDays int `json:"keep_names_days,omitzero" minimum:"0" maximum:"3660"`
+	// The log has the country of each sign-in that begins with an address, for ever. It needs a database of places, and feature level 6.
+	LogCountries bool `json:"log_countries,omitzero"`
 	// The relying party of passkeys: the domain of your sign-in pages, or a parent of it. Passkeys work only for the one for which
 	// they were created, so don't change it. Absent: there are no passkeys.
 	PasskeyRPID string `json:"passkey_rp_id,omitzero" maxLength:"253" example:"example.com"`

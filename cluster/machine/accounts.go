@@ -79,6 +79,9 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 	if level.Number >= levelRefusesUnreadableStates {
 		d = account.Readable(d, state, cmd)
 	}
+	if level.Number >= LevelAuditDetails && d.Entry != nil {
+		d.Entry.Detail = joinDetails(describeCircumstances(policy.LogPolicy, state, cmd, &d), d.Entry.Detail)
+	}
 	if d.Next != nil {
 		d.Next.Epoch = epoch.Number
 	}

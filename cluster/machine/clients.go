@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -26,6 +27,8 @@ type Client struct {
 	Renewed bool `cbor:"7,keyasint,omitempty"`
 	// Life is the lifetime that operators chose for its keys; 0: KeyLife.
 	Life account.Time `cbor:"8,keyasint,omitempty"`
+	// NamesOf are the tenants whose account names this auditor gets.
+	NamesOf []string `cbor:"9,keyasint,omitempty"`
 }
 
 // KeyLife is how long a client's key lasts, unless operators choose another lifetime. After a renewal the old key works for
@@ -62,9 +65,12 @@ type AdmitClient struct {
 	Key        [sha256.Size]byte `cbor:"2,keyasint"`
 	RenewUntil account.Time      `cbor:"3,keyasint"`
 	Life       account.Time      `cbor:"4,keyasint,omitempty"` // Client.Life; from level 4
+	NamesOf    []string          `cbor:"5,keyasint,omitempty"` // Client.NamesOf; from LevelAuditDetails
 }
 
-func (a *AdmitClient) check(string) error { return CheckKeyLife(a.Life) }
+func (a *AdmitClient) check(string) error {
+	return errors.Join(CheckKeyLife(a.Life), a.checkNamesGrant())
+}
 
 func (a *AdmitClient) textLines(s State) ([]string, error) {
 	former, err := s.keyLinesOf(a.Identity)
@@ -74,6 +80,9 @@ func (a *AdmitClient) textLines(s State) ([]string, error) {
 	}
 	if a.Life != 0 {
 		lines = append(lines, KeyLifeLine(a.Life))
+	}
+	if len(a.NamesOf) > 0 {
+		lines = append(lines, NamesGrantLine(a.NamesOf))
 	}
 	return append(lines, former...), err
 }
@@ -120,6 +129,9 @@ func (a *AdmitClient) decide(tx Tx, now account.Time) (decision, error) {
 	if a.Life != 0 {
 		d.detail += ", " + KeyLifeLine(a.Life)
 	}
+	if len(a.NamesOf) > 0 {
+		d.detail += ", " + NamesGrantLine(a.NamesOf)
+	}
 	all, err := State{tx}.Clients()
 	d.outcome = account.Done
 	d.write = func() {
@@ -128,7 +140,7 @@ func (a *AdmitClient) decide(tx Tx, now account.Time) (decision, error) {
 				tx.Delete(clientKey(c.Key))
 			}
 		}
-		c := Client{Identity: a.Identity, Key: a.Key, RenewUntil: a.RenewUntil, Life: a.Life}
+		c := Client{Identity: a.Identity, Key: a.Key, RenewUntil: a.RenewUntil, Life: a.Life, NamesOf: a.NamesOf}
 		c.Ends = c.keyExpiryFrom(now)
 		tx.Set(clientKey(c.Key), Encode(c))
 	}

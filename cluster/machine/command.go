@@ -76,7 +76,10 @@ type Command struct {
 	CreateCluster *CreateCluster `cbor:"73,keyasint,omitempty"`
 	LabelSafe     *LabelSafe     `cbor:"74,keyasint,omitempty"`
 
-	// The next number is 75. Don't use the numbers that are missing: earlier releases had most of them.
+	ReadLog     *ReadLog     `cbor:"75,keyasint,omitempty"`
+	ForgetNames *ForgetNames `cbor:"76,keyasint,omitempty"`
+
+	// The next number is 77. Don't use the numbers that are missing: earlier releases had most of them.
 	Refuse *Refuse `cbor:"42,keyasint,omitempty"`
 	Remark *Remark `cbor:"43,keyasint,omitempty"`
 }
@@ -115,7 +118,7 @@ func (c *Command) kinds() []kind {
 		kindOrNil(c.RotateKey), kindOrNil(c.OfferKey), kindOrNil(c.HoldKeys), kindOrNil(c.Activate), kindOrNil(c.ReplaceSeals), kindOrNil(c.RetireKey),
 		kindOrNil(c.ExtendClients), kindOrNil(c.LinkAccounts), kindOrNil(c.ContinueLinks), kindOrNil(c.SetUpTenant),
 		kindOrNil(c.BeginEpoch), kindOrNil(c.Restore), kindOrNil(c.Raise), kindOrNil(c.Move), kindOrNil(c.ResetAccounts), kindOrNil(c.SweepStep),
-		kindOrNil(c.CreateCluster), kindOrNil(c.LabelSafe),
+		kindOrNil(c.CreateCluster), kindOrNil(c.LabelSafe), kindOrNil(c.ReadLog), kindOrNil(c.ForgetNames),
 	}, func(k kind) bool { return k == nil })
 }
 
@@ -170,6 +173,7 @@ type decision struct {
 	write       func()       // nil: nothing
 	moreEntries []entryDraft // the entries that follow
 	newTree     string       // that this command begins; empty: none
+	erases      [][]byte     // Applied.Erases
 	// accounts are those that write changes. Their entries come last.
 	accounts []changedAccount
 }
@@ -216,7 +220,7 @@ func (c *Command) apply(m *Machine, tx Tx) (Applied, error) {
 			d.outcome, d.write, d.accounts = account.RefusedByPolicy, nil, nil
 		}
 	}
-	applied := Applied{Finish: func(index int64) []byte {
+	applied := Applied{Erases: d.erases, Finish: func(index int64) []byte {
 		if c.Strict && !strict {
 			tx.Set([]byte(levelRecord), Encode(true))
 		}

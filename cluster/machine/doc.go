@@ -24,6 +24,8 @@
 //	machine.go      Machine: decoding, checking and applying a command
 //	engine.go       what the machine needs of an engine, and what it returns
 //	command.go      Command, and the log entries of its decision
+//	details.go      what entries say about authority and circumstances; reads.go: reads of the log
+//	keptnames.go    the names of erased accounts; client_names.go: which auditors get names
 //	records.go      the keys and the encoding of all records
 //	levels.go       feature levels, and the level from which each rule holds
 //	compat.go       commands that only an earlier release makes

@@ -40,7 +40,7 @@ func TestLabelsAreSignedLoggedAndStored(t *testing.T) {
 	m.storeDelivery("n2", transport)
 	admitted := m.applyAndListDetails(t, Command{Admit: &Admit{Token: JoinHash(member, transport), Member: member, Transport: transport}})
 	for _, detail := range []string{approved["approve-node"], admitted["admit-node"]} {
-		if !strings.HasSuffix(detail, ", module kind software, module proof reported") {
+		if detail, _, _ = strings.Cut(detail, ", proposal "); !strings.HasSuffix(detail, ", module kind software, module proof reported") {
 			t.Errorf("the log says %q", detail)
 		}
 	}

@@ -23,7 +23,7 @@ func (s State) DueLeavers(now account.Time, fn func(tenant, name string) bool) e
 }
 
 // prepareIndexes returns a function that brings the records beside an account in line with a deletion or a suspension: the index of
-// leavers, the account's folded name, its person's id, and proposals that name it.
+// leavers, the account's folded name, its kept name, its person's id, and proposals that name it.
 func prepareIndexes(tx Tx, cmd *account.Command, d *account.Decision) (write func(), err error) {
 	old, err := State{tx}.Account(cmd.Tenant, cmd.Account)
 	if err != nil || old == nil || d.Next == nil && !d.Erase {
@@ -36,7 +36,12 @@ func prepareIndexes(tx Tx, cmd *account.Command, d *account.Decision) (write fun
 	} else if eraseAlias, err = prepareAliasErasure(tx, cmd.Tenant, cmd.Account); err == nil {
 		eraseProposals, err = prepareProposalErasure(tx, cmd.Tenant, cmd.Account)
 	}
+	keepName := func() {}
+	if d.Erase && err == nil {
+		keepName, err = prepareKeptName(tx, Listed{cmd.Tenant, cmd.Account, old}, cmd.Time)
+	}
 	return func() {
+		keepName()
 		eraseAlias()
 		eraseProposals()
 		if d.Erase && old.Person.ID != "" {

@@ -88,14 +88,19 @@ func decode(encoded []byte) (command, error) {
 
 // Apply decides one committed command.
 func (m *Machine) Apply(tx Tx, command []byte) (Applied, error) {
-	if c, found := m.decoded.Take(command); found {
-		return c.apply(m, tx)
+	c, found := m.decoded.Take(command)
+	if !found {
+		var err error
+		if c.command, err = decode(command); err != nil {
+			return Applied{}, err
+		}
 	}
-	c, err := decode(command)
+	applied, err := c.apply(m, tx)
 	if err != nil {
 		return Applied{}, err
 	}
-	return c.apply(m, tx)
+	applied.Entries, err = State{tx}.splitLongDetails(applied.Entries)
+	return applied, err
 }
 
 // maxCommandAge and maxCommandLead are how far a command's time may be from the leader's, in milliseconds. Clocks differ by a second

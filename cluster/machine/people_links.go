@@ -189,6 +189,9 @@ func (q *ContinueLinks) decide(tx Tx, now account.Time) (decision, error) {
 		return d, err
 	}
 	d.detail += ", by proposal " + p.ID
+	if err := p.addAuthority(State{tx}, &d); err != nil {
+		return d, err
+	}
 	writeLinks := d.write
 	d.write = func() {
 		writeLinks()

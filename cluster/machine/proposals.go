@@ -384,5 +384,8 @@ func (p *Proposal) executeAct(tx Tx, now account.Time) (decision, error) {
 	if text != p.Text {
 		d.outcome, d.write, d.accounts = account.Conflict, nil, nil
 	}
+	if err == nil {
+		err = p.addAuthority(State{tx}, &d)
+	}
 	return d, err
 }

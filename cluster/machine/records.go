@@ -30,6 +30,8 @@ const (
 	foldedPrefix = namePrefix + "folded/" // f/folded/<tenant>\x00<account>, the way back
 	personPrefix = namePrefix + "person/" // f/person/<tenant>\x00<person's id>, the name of their account
 
+	keptNamePrefix = namePrefix + "kept/" // f/kept/<tenant>\x00<time of the erasure><pseudonym>
+
 	wrappingRecord = "w/wrapping"
 	heldPrefix     = "w/held/"   // w/held/<node id>
 	offerPrefix    = "w/offer/"  // w/offer/<node id>

@@ -117,6 +117,7 @@ func (q *SetUpTenant) decide(tx Tx, now account.Time) (decision, error) {
 			return d, err
 		}
 		d.moreEntries = append(d.moreEntries, decided.entryDraft)
+		d.moreEntries = append(d.moreEntries, decided.moreEntries...)
 		writes = append(writes, decided.write)
 	}
 	d.outcome = account.Done

@@ -68,6 +68,10 @@ func (p *SetPolicy) check(string) error {
 }
 
 func (p *SetPolicy) decide(tx Tx, now account.Time) (decision, error) {
+	changes, err := p.draftChangeEntries(State{tx})
+	if err != nil {
+		return decision{}, err
+	}
 	old, err := State{tx}.Policy(p.Tenant)
 	if err != nil {
 		return decision{}, err
@@ -75,6 +79,7 @@ func (p *SetPolicy) decide(tx Tx, now account.Time) (decision, error) {
 	writeTightenings, err := p.prepareTightenings(tx, &old)
 	return decision{
 		entryDraft: entryDraft{operation: "set-policy", subject: p.Tenant, detail: jsonString(p.Policy)}, outcome: account.Done,
+		moreEntries: changes,
 		write: func() {
 			tx.Set([]byte(policyPrefix+p.Tenant), Encode(p.Policy))
 			writeTightenings()

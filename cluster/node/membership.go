@@ -38,6 +38,7 @@ func (n *Node) Run(ctx context.Context) error {
 		n.collectCosignatures,
 		n.maintainDayKeys,
 		n.logAllRefusals,
+		n.logDueReads,
 		n.indexNotices,
 		n.maintainWrappingKeys,
 		n.countOldSeals,
@@ -46,6 +47,7 @@ func (n *Node) Run(ctx context.Context) error {
 		n.announceAddresses,
 		n.countAccounts,
 		n.eraseLeavers,
+		n.forgetExpiredNames,
 		n.advanceSweeps,
 	} {
 		group.Go(func() error { return n.runPeriodically(working, chore) })

@@ -93,6 +93,7 @@ type Node struct {
 	logChanged       chan struct{}                 // of capacity 1
 	checkpointSignal signal                        // fired when there may be a new checkpoint
 
+	reads            readCounter
 	refusals         refusalCounter
 	notFoundRefusals refusalCounter // of commands about what doesn't exist
 	deliverySignal   signal         // fired when there may be new notices to deliver

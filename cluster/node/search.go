@@ -52,7 +52,7 @@ type LogFound struct {
 // committed before the call. It proves nothing: LogReceipt does.
 //
 // An account's name is looked up on this node: ErrNotFound for one that the cluster doesn't know, or knows no more. Its
-// entries can then be found by pseudonym only, and nothing tells which that was.
+// entries can then be found by pseudonym only: see ListErasedPseudonyms.
 func (n *Node) SearchLog(ctx context.Context, q LogQuery) (LogPage, error) {
 	if q.Limit < 0 || q.Limit > MaxFound {
 		return LogPage{}, &InvalidError{Field: "limit", Reason: fmt.Sprintf("must be at most %d", MaxFound)}

@@ -1,0 +1,138 @@
+package machine
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/audit"
+)
+
+// LevelAuditDetails is the feature level from which entries name their authority and are never cut, reads of the log are logged, and
+// auditors can get names.
+const LevelAuditDetails = 6
+
+// joinDetails joins the parts of a detail that aren't empty.
+func joinDetails(parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), ", ")
+}
+
+// splitLongDetails continues each detail that its entry can't hold in further entries.
+func (s State) splitLongDetails(entries []*audit.Entry) ([]*audit.Entry, error) {
+	if !slices.ContainsFunc(entries, func(e *audit.Entry) bool { return len(e.Detail) > audit.MaxDetail }) {
+		return entries, nil
+	}
+	if isOn, err := s.AtLeast(LevelAuditDetails); err != nil || !isOn {
+		return entries, err
+	}
+	var all []*audit.Entry
+	for _, e := range entries {
+		all = append(all, e.SplitLongDetail()...)
+	}
+	return all, nil
+}
+
+// addAuthority names the proposal and its approvers in each entry of its act. A detail that is JSON stays JSON.
+func (p *Proposal) addAuthority(s State, d *decision) error {
+	if isOn, err := s.AtLeast(LevelAuditDetails); err != nil || !isOn {
+		return err
+	}
+	authority := joinDetails(audit.DetailProposal+p.ID, audit.DetailProposer+p.By, audit.DetailApprovers+strings.Join(p.Yes, " "))
+	addTo := func(detail *string) {
+		if !json.Valid([]byte(*detail)) {
+			*detail = joinDetails(*detail, authority)
+		}
+	}
+	addTo(&d.detail)
+	for i := range d.moreEntries {
+		addTo(&d.moreEntries[i].detail)
+	}
+	for _, a := range d.accounts {
+		addTo(&a.entry.Detail)
+	}
+	return nil
+}
+
+// draftChangeEntries returns an entry for each setting that differs from the old policy.
+func (p *SetPolicy) draftChangeEntries(s State) (entries []entryDraft, err error) {
+	if isOn, err := s.AtLeast(LevelAuditDetails); err != nil || !isOn {
+		return nil, err
+	}
+	old, err := s.Policy(p.Tenant)
+	lines := Changes(old, p.Policy)
+	if len(lines) == 0 {
+		lines = []string{"no setting differs"}
+	}
+	for _, line := range lines {
+		entries = append(entries, entryDraft{operation: audit.OpChangePolicy, subject: p.Tenant, detail: line})
+	}
+	return entries, err
+}
+
+// describeCircumstances returns the parts that begin the detail of an account's entry: why a sign-in begins, whose deletion waits, and
+// which sign-in came with a change. old is the account before the command.
+func describeCircumstances(p account.LogPolicy, old *account.State, cmd *account.Command, d *account.Decision) string {
+	isDeletionWaiting := cmd.Delete != nil && d.Next != nil && d.Result.Outcome == account.NotYet
+	switch {
+	case cmd.Begin != nil:
+		return describeSignIn(p, cmd.Begin)
+	case isDeletionWaiting && d.Next.Management.Erase != 0:
+		return audit.DetailLeaver + rfc3339(d.Next.Management.Erase)
+	case isDeletionWaiting:
+		return audit.DetailVetoUntil + rfc3339(d.Result.RetryAt)
+	case old == nil || d.Result.Outcome != account.Done:
+		return ""
+	}
+	// A client can send any text as the id, so only that of a verified sign-in is logged.
+	if signIn := old.SignIn(findStepUp(cmd)); signIn != nil && signIn.End == account.Verified {
+		return audit.DetailStepUp + signIn.ID
+	}
+	return ""
+}
+
+func describeSignIn(p account.LogPolicy, q *account.Begin) string {
+	purpose := audit.DetailPurpose + q.Purpose.String()
+	if !p.LogCountries || q.Place.Label == "" {
+		return purpose
+	}
+	place := strings.Split(q.Place.Label, ", ") // the city comes first
+	return joinDetails(purpose, audit.DetailCountry+place[len(place)-1])
+}
+
+// findStepUp returns the id of the sign-in that a change names as its owner's proof.
+func findStepUp(cmd *account.Command) string {
+	switch {
+	case cmd.AddPasskey != nil:
+		return cmd.AddPasskey.SignIn
+	case cmd.AddPhone != nil:
+		return cmd.AddPhone.SignIn
+	case cmd.ChangePassword != nil:
+		return cmd.ChangePassword.SignIn
+	case cmd.CreateAppPassword != nil:
+		return cmd.CreateAppPassword.SignIn
+	case cmd.Delete != nil:
+		return cmd.Delete.SignIn
+	case cmd.EditPhone != nil:
+		return cmd.EditPhone.SignIn
+	case cmd.Enrol != nil:
+		return cmd.Enrol.SignIn
+	case cmd.EnrolTwoStep != nil:
+		return cmd.EnrolTwoStep.SignIn
+	case cmd.Lose != nil:
+		return cmd.Lose.SignIn
+	case cmd.MakeBackupCodes != nil:
+		return cmd.MakeBackupCodes.SignIn
+	case cmd.Protect != nil:
+		return cmd.Protect.SignIn
+	case cmd.Remove != nil:
+		return cmd.Remove.SignIn
+	case cmd.ResetPassword != nil:
+		return cmd.ResetPassword.SignIn
+	case cmd.SetKeysOnly != nil:
+		return cmd.SetKeysOnly.SignIn
+	case cmd.TrustBrowser != nil:
+		return cmd.TrustBrowser.SignIn
+	}
+	return ""
+}

@@ -1,0 +1,25 @@
+package machine
+
+import (
+	"errors"
+
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/audit"
+)
+
+// ReadLog records that a node has handed out entries of the log, or names. It needs LevelAuditDetails.
+type ReadLog struct {
+	Pseudonym string `cbor:"1,keyasint,omitempty"` // that was searched for
+	Detail    string `cbor:"2,keyasint"`
+}
+
+func (q *ReadLog) check(string) error {
+	if len(q.Pseudonym) > audit.MaxField || len(q.Detail) > audit.MaxDetail {
+		return errors.New("a read of the log must fit into one entry")
+	}
+	return nil
+}
+
+func (q *ReadLog) decide(Tx, account.Time) (decision, error) {
+	return decision{entryDraft: entryDraft{operation: audit.OpReadLog, subject: q.Pseudonym, detail: q.Detail}, outcome: account.Done}, nil
+}
