@@ -23,6 +23,8 @@ type VerifyCommand struct {
 	Since   string // path of an earlier export or of a checkpoint; empty: none
 	JSON    bool
 	SignIns string // as in Options
+	// Say is told how far unpacking has come; it can be nil.
+	Say func(format string, args ...any)
 }
 
 // Run writes a report to out: what the export shows, or, as JSON, where it is wrong. It answers an error for which Refused
@@ -41,7 +43,7 @@ func (v VerifyCommand) Run(ctx context.Context, out io.Writer, progress func(don
 		}
 		o.Since = &h
 	}
-	e, err := Open(v.Path)
+	e, err := OpenContext(ctx, v.Path, v.Say)
 	if err != nil {
 		return err
 	}
@@ -158,18 +160,24 @@ func writeJSON(out io.Writer, v any) error {
 
 // ReadPolicy reads a policy file.
 func ReadPolicy(path string) (*audit.Policy, error) {
+	p, _, err := ReadPolicyWithText(path)
+	return p, err
+}
+
+// ReadPolicyWithText also returns the file as UTF-8.
+func ReadPolicyWithText(path string) (*audit.Policy, string, error) {
 	b, err := readBounded(path, maxPolicy)
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if b, err = text.Decode(b); err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, "", fmt.Errorf("%s: %w", path, err)
 	}
 	p, err := audit.ParsePolicy(b)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, "", fmt.Errorf("%s: %w", path, err)
 	}
-	return p, nil
+	return p, string(b), nil
 }
 
 // progressInterval is the time between two reports of progress.

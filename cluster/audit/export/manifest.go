@@ -61,6 +61,14 @@ type Asked struct {
 	To   string `json:"to"`
 }
 
+// Matcher returns a function that reports whether an entry is in the range.
+func (a Asked) Matcher() (func(*audit.Entry) bool, error) {
+	from, to, err := parseRange(a.From, a.To)
+	return func(e *audit.Entry) bool {
+		return !from.isEntryBefore(e.Index, e.Time) && !to.isEntryAfter(e.Index, e.Time)
+	}, err
+}
+
 // Since is an earlier checkpoint with which the export can be proven consistent, whatever else it has.
 type Since struct {
 	Tree string `json:"tree"`

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +17,7 @@ import (
 type Export struct {
 	reader reader
 	close  func() error
+	notes  []string // Report.Notes
 }
 
 // reader gives an export's files. They are asked for in the one order in which an archive has them.
@@ -29,24 +29,10 @@ type reader interface {
 	checkNoExtraFiles(known func(path string) bool) error
 }
 
-// Open opens an export: a directory, or a file, which has to be a tar archive as Run writes it.
-func Open(path string) (*Export, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, fmt.Errorf("opening an export: %w", err)
-	}
-	if info.IsDir() {
-		return OpenFS(os.DirFS(path)), nil
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("opening an export: %w", err)
-	}
-	return &Export{newTarReader(f), f.Close}, nil
-}
-
 // OpenFS opens an export that is a directory.
-func OpenFS(dir fs.FS) *Export { return &Export{folderReader{dir}, func() error { return nil }} }
+func OpenFS(dir fs.FS) *Export {
+	return &Export{reader: folderReader{dir}, close: func() error { return nil }}
+}
 
 // Close closes what Open opened.
 func (e *Export) Close() error { return e.close() }

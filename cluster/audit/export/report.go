@@ -36,6 +36,10 @@ type Report struct {
 	Seconds     float64       `json:"seconds"`
 	Keys        int64         `json:"distinct_keys"`
 	SignIns     *SignInReport `json:"sign_ins,omitempty"` // if Options.SignIns names a tenant
+	// ReachesTo is the time of the log's last entry, if the log ends in the range.
+	ReachesTo string `json:"-"`
+	// Notes say where the export was found, and which hidden files were ignored.
+	Notes []string `json:"notes,omitempty"`
 
 	mostUsedKeys []Total // of the keys, the most used first
 	keys         *tally
@@ -115,6 +119,9 @@ func (r *Report) finish(c *checker, took time.Duration) error {
 	m := c.manifest
 	r.Verified, r.Seconds = c.done, took.Seconds()
 	r.LogEnds = r.To == m.endIndex() && (c.to.kind == boundTime || c.to.kind == boundIndex && c.to.index >= r.To)
+	if r.LogEnds || r.Entries == 0 && r.From == m.endIndex() {
+		r.ReachesTo = formatTime(c.lastTime)
+	}
 	if r.Entries > 0 {
 		r.FirstTime, r.LastTime = formatTime(r.first), formatTime(r.last)
 	}
@@ -174,6 +181,9 @@ const maxRowsInText = 400
 // WriteText writes the report for people.
 func (r *Report) WriteText(to io.Writer) error {
 	w := tabwriter.NewWriter(to, 0, 8, 2, ' ', 0)
+	if r.ReachesTo != "" && r.Entries == 0 {
+		fmt.Fprintf(w, "incomplete\tthe export reaches only to %s, which is before its range begins\n", r.ReachesTo)
+	}
 	fmt.Fprintf(w, "verified\tevery entry and tile of the export, up to the signed root\n")
 	fmt.Fprintf(w, "log of\t%s\n", r.TrustDomain)
 	fmt.Fprintf(w, "range\t%s\n", r.describeRange())
@@ -192,6 +202,9 @@ func (r *Report) WriteText(to io.Writer) error {
 		if t.Lost > 0 {
 			fmt.Fprintf(w, "lost\t%d entries or more after the end of tree %s: the cluster went on from a backup\n", t.Lost, t.Name)
 		}
+	}
+	for _, note := range r.Notes {
+		fmt.Fprintf(w, "note\t%s\n", quoteForTerminal(note))
 	}
 	fmt.Fprintf(w, "speed\t%d entries in %.1f s, %.0f/s\n", r.Verified, r.Seconds, r.entriesPerSecond())
 	if r.SignIns != nil {

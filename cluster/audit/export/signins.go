@@ -29,7 +29,8 @@ type Exception struct {
 // countEntry counts an unknown kind of verification as an exception. The code that confirms a phone signs nobody in. A
 // recovery, and a password reset for which a device has signed, open an account without any verification.
 func (r *SignInReport) countEntry(e *audit.Entry) {
-	verified := e.Outcome == "accepted" && strings.HasPrefix(e.Operation, "verify") && e.Operation != "verify-phone"
+	kind := audit.DescribeOperation(e.Operation).Kind
+	verified := e.Outcome == "accepted" && (kind == audit.KindSignIn || kind == audit.KindUnknown && strings.HasPrefix(e.Operation, "verify"))
 	opened := e.Outcome == "done" && (e.Operation == "redeem-recovery" || e.Operation == "grant-password-reset" && e.Key != "")
 	switch {
 	case e.Tenant != r.Tenant || !verified && !opened:

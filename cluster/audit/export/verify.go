@@ -66,6 +66,7 @@ func Verify(ctx context.Context, e *Export, o Options) (*Report, error) {
 		r.Close()
 		return nil, err
 	}
+	r.Notes = e.notes
 	return r, nil
 }
 
@@ -89,7 +90,7 @@ func (e *Export) verifyTiles(ctx context.Context, c *checker) error {
 	if err := c.finishTree(); err != nil {
 		return err
 	}
-	return e.reader.checkNoExtraFiles(c.isExpectedFile)
+	return e.reader.checkNoExtraFiles(func(path string) bool { return c.isExpectedFile(path) || e.ignoreIfHidden(path) })
 }
 
 func (c *checker) checkSinceTreeIsExported() error {
