@@ -1,6 +1,6 @@
 // Command strongroom-verify verifies exports of the key-usage log, and receipts. It is for auditors: it needs only a
 // policy file, no network and no hardware. It has nothing of the server, and builds anywhere without cgo. `strongroom
-// audit verify` and `strongroom audit receipt` do the same.
+// audit` has the same commands.
 package main
 
 import (
@@ -17,6 +17,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"strongroom.internal/appliance/internal/auditreport"
 	"strongroom.internal/appliance/internal/release"
 	"strongroom.internal/cluster/audit/export"
 )
@@ -66,6 +67,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	if export.Refused(err) {
 		return exitRefused
 	}
+	if errors.Is(err, auditreport.ErrIncomplete) {
+		return auditreport.ExitIncomplete
+	}
 	return exitFailure
 }
 
@@ -98,7 +102,7 @@ Exit code 4: the export or receipt is wrong. Exit code 1: it can't be read.`,
 		CompletionOptions: cobra.CompletionOptions{DisableDefaultCmd: true},
 		RunE:              func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	output := root.PersistentFlags().String("output", "text", "Format of the report: text or json")
+	output := root.PersistentFlags().String("output", "text", "Format of what verify and receipt print: text or json")
 	policy := root.PersistentFlags().String("policy", "", "File with the keys that you trust (C2SP tlog-policy); required")
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		switch {
@@ -109,7 +113,7 @@ Exit code 4: the export or receipt is wrong. Exit code 1: it can't be read.`,
 		}
 		return nil
 	}
-	v := &export.VerifyCommand{}
+	v := &export.VerifyCommand{Say: say}
 	verify := &cobra.Command{
 		Use:   "verify FOLDER|FILE.tar --policy FILE",
 		Short: "Verify an export: signatures, tiles, every entry, and that none is missing",
@@ -129,6 +133,14 @@ Exit code 4: the export or receipt is wrong. Exit code 1: it can't be read.`,
 			return export.ReceiptCommand{Path: args[0], Policy: *policy, JSON: *output == "json"}.Run(stdout)
 		},
 	}
-	root.AddCommand(verify, receipt)
+	r := &auditreport.Command{Say: say}
+	report := r.Describe(root.Use)
+	report.Args = cobra.ExactArgs(1)
+	report.PreRunE = func(*cobra.Command, []string) error { return r.CheckFlags() }
+	report.RunE = func(c *cobra.Command, args []string) error {
+		r.Export, r.Policy = args[0], *policy
+		return r.Run(c.Context())
+	}
+	root.AddCommand(verify, report, receipt)
 	return root
 }

@@ -1,10 +1,12 @@
 package cli
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 
+	"strongroom.internal/appliance/internal/auditreport"
 	"strongroom.internal/appliance/internal/term"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/export"
@@ -12,9 +14,9 @@ import (
 
 func newAuditCommand(o *connection) *cobra.Command {
 	c := newCommandGroup("audit", "Export, verify and archive the key-usage log", `
-export, policy, archive and compare ask the cluster, with the certificate of an auditor. verify and receipt need no network;
-the small program strongroom-verify has them too.`,
-		newAuditPolicyCommand(o), newAuditExportCommand(o), newAuditVerifyCommand(o),
+export, policy, archive and compare ask the cluster, with the certificate of an auditor. verify, report and receipt need no
+network; the small program strongroom-verify has them too.`,
+		newAuditPolicyCommand(o), newAuditExportCommand(o), newAuditVerifyCommand(o), newAuditReportCommand(o),
 		newAuditReceiptCommand(o), newAuditArchiveCommand(o), newAuditCompareCommand(o))
 	c.Example = `  strongroom audit policy >strongroom.policy
   strongroom audit export --from 2026-01-01 --to 2026-03-31 --out q1.tar
@@ -61,13 +63,31 @@ for each operation, day and key. Exit code 4: the export is wrong, and the messa
 code 1: it can't be read.`,
 		Example: "  strongroom audit verify q1.tar --policy strongroom.policy",
 		RunE: func(c *cobra.Command, args []string) error {
-			v.Path, v.JSON = args[0], o.Format == "json"
+			v.Path, v.JSON, v.Say = args[0], o.Format == "json", o.Say
 			return withRefusedExit(v.Run(c.Context(), o.Out, export.Progress(o.Say)))
 		},
 	}
 	addPolicyFlag(c, &v.Policy)
 	c.Flags().StringVar(&v.Since, "since", "", "Earlier export or checkpoint, to verify that nothing in it was changed")
 	c.Flags().StringVar(&v.SignIns, "sign-ins", "", "Tenant whose sign-ins to count: those with passkeys, and a list of the others")
+	return c
+}
+
+func newAuditReportCommand(o *connection) *cobra.Command {
+	r := &auditreport.Command{}
+	c := r.Describe("strongroom audit")
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := r.CheckFlags(); err != nil {
+			return usageError(c, err)
+		}
+		r.Export, r.Say = args[0], o.Say
+		err := r.Run(c.Context())
+		if errors.Is(err, auditreport.ErrIncomplete) {
+			return term.WithExit(auditreport.ExitIncomplete, err)
+		}
+		return withRefusedExit(err)
+	}
+	addPolicyFlag(c, &r.Policy)
 	return c
 }
 

@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io/fs"
 	"net/http"
+	"os"
 
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/term"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/export"
@@ -29,12 +31,14 @@ type exportReport struct {
 
 func newAuditExportCommand(o *connection) *cobra.Command {
 	var config export.Config
-	var since, policy string
+	var since, policy, names string
 	c := &cobra.Command{
 		Use:   "export --out FOLDER|FILE.tar",
 		Short: "Export the log, or a part of it, to verify it offline",
 		Long: `Exports all of the log, or the part between --from and --to. Each is an index, a day (UTC), or a time
 such as 2026-03-31T12:00:00Z, and belongs to the part; a day with all its hours. It verifies what it downloads.
+
+The log has no names. With --names, an auditor whom operators have admitted with --names-of gets them in a second file.
 
 If it is interrupted, run the same command again: it continues. --timeout is for each request.`,
 		Example: `  strongroom audit export --out whole
@@ -61,7 +65,7 @@ If it is interrupted, run the same command again: it continues. --timeout is for
 				}
 			}
 			config.Progress = export.Progress(o.Say)
-			done, err := export.Run(ctx, source, config)
+			done, err := o.exportWithNames(ctx, source, exportJob{config, names})
 			switch {
 			case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.Canceled):
 				return term.WithExit(term.ExitFailure, fmt.Errorf("%w\n  Run the same command again to continue", err))
@@ -83,9 +87,43 @@ If it is interrupted, run the same command again: it continues. --timeout is for
 		"Earlier export or checkpoint: the new export can prove that nothing in it was changed")
 	f.StringVar(&policy, "policy", "",
 		"File with the keys that have to sign (default: those that the cluster proposes)")
+	f.StringVar(&names, "names", "", "New file for the names of the accounts, which are personal data")
 	f.IntVar(&config.Workers, "workers", 8, "Files to download at a time")
 	_ = c.MarkFlagRequired("out")
 	return o.addConnectionFlags(c)
+}
+
+// exportJob is an export, with the path of its names file; empty: it has none.
+type exportJob struct {
+	export.Config
+	names string
+}
+
+// exportWithNames gets the names first, so that a missing grant shows at once. Their file gets its name last, so that the same command
+// continues an interrupted export.
+func (o *connection) exportWithNames(ctx context.Context, source clusterLog, job exportJob) (_ *export.Done, err error) {
+	if _, err := job.Asked.Matcher(); err != nil {
+		return nil, err
+	}
+	var downloaded string
+	if job.names != "" {
+		if err := checkNamesPath(job.names, job.Out); err != nil {
+			return nil, err
+		}
+		if downloaded, err = o.downloadNames(ctx, source.cluster, job.names); err != nil {
+			return nil, err
+		}
+		defer os.Remove(downloaded)
+	}
+	errRecord := source.recordExport(ctx, job.Asked)
+	done, err := export.Run(ctx, source, job.Config)
+	if err == nil && errRecord != nil {
+		o.Say("the export reaches only to the log's last entry, because it has no entry of its own: %v", errRecord)
+	}
+	if err == nil && job.names != "" {
+		err = os.Rename(downloaded, job.names)
+	}
+	return done, err
 }
 
 // readEarlierCheckpoint reads the checkpoint of an earlier export.
@@ -105,6 +143,13 @@ func readEarlierCheckpoint(ctx context.Context, source export.Source, path strin
 
 // clusterLog is the log of a cluster, as exports and archives read it.
 type clusterLog struct{ cluster *client.Client }
+
+// recordExport has the cluster log and sign an entry. Otherwise an old export of an idle log would look like one of a quiet period.
+// An export goes on without it: an older cluster can't do it, nor can one without a majority.
+func (l clusterLog) recordExport(ctx context.Context, asked export.Asked) error {
+	_, err := l.cluster.RecordLogExport(ctx, wire.LogExport{From: asked.From, To: asked.To})
+	return err
+}
 
 func (l clusterLog) Trees(ctx context.Context) ([]audit.TreeState, error) {
 	log, err := l.cluster.GetLog(ctx)

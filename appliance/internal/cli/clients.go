@@ -125,6 +125,11 @@ A key expires after seven days, or after --key-lifetime: have the client run str
 					return nil, err
 				}
 			}
+			for _, tenant := range r.NamesOf {
+				if _, err := o.getExistingTenant(q, tenant); err != nil {
+					return nil, err
+				}
+			}
 			if public != "" {
 				r.PublicKey, err = readPublicKey(public)
 			} else {
@@ -144,7 +149,7 @@ A key expires after seven days, or after --key-lifetime: have the client run str
 			}
 			o.expectedLines = []string{
 				"client: " + strconv.QuoteToASCII(identity), fmt.Sprintf("key: SHA-256 %x", sha256.Sum256(r.PublicKey)),
-				machine.KeyLifeLine(account.Time(r.KeyLifetimeSeconds * 1000)),
+				machine.KeyLifeLine(account.Time(r.KeyLifetimeSeconds * 1000)), machine.NamesGrantLine(r.NamesOf),
 			}
 			p, err := q.AdmitClient(q.ctx, r)
 			if err != nil || public != "" {

@@ -191,8 +191,19 @@ func (v consoleBackend) searchLogEntries(r *http.Request) (any, error) {
 			}
 		}
 	}
-	q.From, q.To = dateToTimestamp(q.From), dateToTimestamp(q.To)
-	return v.cluster.GetLogEntries(r.Context(), q)
+	convertDaysToTimes(&q)
+	page, err := v.cluster.GetLogEntries(r.Context(), q)
+	if err != nil {
+		return nil, err
+	}
+	words := map[string]string{} // by operation
+	for _, text := range page.Entries {
+		if e, err := audit.ParseEntry([]byte(text)); err == nil {
+			operation := audit.DescribeOperation(e.Operation)
+			words[e.Operation] = fmt.Sprintf("%s (%s)", operation.Words, operation.Kind)
+		}
+	}
+	return map[string]any{"entries": page.Entries, "cursor": page.Cursor, "words": words, "hints": listSearchHints(q, page)}, nil
 }
 
 // fetchLogProof doesn't verify the proof: the browser does that.
@@ -218,6 +229,7 @@ func (v consoleBackend) exportLog(r *http.Request) (any, error) {
 	config := export.Config{
 		Out: filepath.Join(dir, "log.tar"), Policy: v.policy, Asked: export.Asked{From: r.FormValue("from"), To: r.FormValue("to")},
 	}
+	_ = clusterLog{v.cluster}.recordExport(r.Context(), config.Asked) // without its entry, the verifier says how far the export reaches
 	if _, err := export.Run(r.Context(), clusterLog{v.cluster}, config); err != nil {
 		return nil, err
 	}

@@ -66,67 +66,6 @@ of the other entries still work. Only the archive has the removed ones then.`,
 		}))
 }
 
-// logPageSize is how many entries are asked for at once: the most that a node gives.
-const logPageSize = 1000
-
-func newLogEntriesCommand(o *connection) *cobra.Command {
-	var q wire.LogQuery
-	limit := 100
-	c := &cobra.Command{
-		Use:   "entries",
-		Short: "List or search entries",
-		Long: `Lists the entries that have each value that you give. With --output json, it prints them as they are in
-the log: the exact text that was hashed, one JSON object a line.
-
-A search proves nothing: strongroom log proof does. Entries of a deleted account can't be found by its name any more.`,
-		Example: `  strongroom log entries --tenant acme --account alice --from 2026-07-01 --to 2026-10-01
-  strongroom log entries --from 100 --order oldest --limit 20 --output json | jq .outcome`,
-		RunE: func(c *cobra.Command, _ []string) error {
-			if limit < 0 || q.Account != "" && q.Tenant == "" {
-				return usageError(c, errors.New("--account needs --tenant, and --limit can't be negative"))
-			}
-			q.From, q.To = dateToTimestamp(q.From), dateToTimestamp(q.To)
-			cluster, ctx, end, err := o.connectWithTimeout(c.Context())
-			if err != nil {
-				return err
-			}
-			defer end()
-			for found := 0; ; {
-				q.Limit = logPageSize
-				if limit > 0 {
-					q.Limit = min(logPageSize, limit-found)
-				}
-				page, err := cluster.GetLogEntries(ctx, q)
-				if err != nil {
-					return err
-				}
-				if q.Cursor == "" && page.Account != "" {
-					o.Say("account %s is %s in the log", q.Account, page.Account)
-				}
-				if err := printEntries(o.Terminal, page.Entries); err != nil {
-					return err
-				}
-				found += len(page.Entries)
-				if q.Cursor = page.Cursor; q.Cursor == "" || found == limit {
-					o.Say("%d found", found)
-					return nil
-				}
-			}
-		},
-	}
-	addFieldFlags(c, &q, "limit", "cursor")
-	c.Flags().IntVar(&limit, "limit", limit, "Number of entries at most; 0: all")
-	return c
-}
-
-// dateToTimestamp turns a date into its beginning in UTC. Other text is returned as it is.
-func dateToTimestamp(s string) string {
-	if at, err := time.Parse(time.DateOnly, s); err == nil {
-		return at.Format(time.RFC3339)
-	}
-	return s
-}
-
 // logRow is an entry in a table.
 type logRow struct {
 	Entry     int64     `json:"entry"`
@@ -139,6 +78,8 @@ type logRow struct {
 	Subject   string    `json:"subject"`
 	Actor     string    `json:"actor"`
 	Node      string    `json:"node"`
+	Kind      string    `json:"kind"`
+	What      string    `json:"what"`
 }
 
 // printEntries prints entries: as they are, or as a table.
@@ -156,9 +97,10 @@ func printEntries(t *term.Terminal, entries []string) error {
 			fmt.Fprintln(t.Out, text)
 			continue
 		}
+		operation := audit.DescribeOperation(e.Operation)
 		rows[i] = logRow{
 			e.Index, time.UnixMilli(e.Time), e.Operation, e.Outcome, e.Tenant, e.Account, e.Key, e.Subject, e.Actor,
-			e.Node,
+			e.Node, string(operation.Kind), operation.Words,
 		}
 	}
 	if t.Format == "json" || len(rows) == 0 {

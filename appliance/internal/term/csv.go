@@ -2,8 +2,8 @@ package term
 
 import (
 	"encoding/csv"
-	"strings"
-	"unicode"
+
+	"strongroom.internal/appliance/internal/spreadsheet"
 )
 
 // WriteCSV writes rows to stdout, so that a spreadsheet runs none of them: a cell that it would take for a formula gets an
@@ -13,7 +13,7 @@ func (t *Terminal) WriteCSV(rows ...[]string) error {
 	for _, row := range rows {
 		cells := make([]string, len(row))
 		for i, cell := range row {
-			cells[i] = escapeSpreadsheetCell(cell)
+			cells[i] = spreadsheet.EscapeCell(cell)
 			if IsTerminal(t.Out) {
 				cells[i] = Escape(cells[i])
 			}
@@ -24,19 +24,4 @@ func (t *Terminal) WriteCSV(rows ...[]string) error {
 	}
 	w.Flush()
 	return w.Error()
-}
-
-// escapeSpreadsheetCell also escapes what follows a semicolon: spreadsheets in many countries split rows there.
-func escapeSpreadsheetCell(cell string) string {
-	parts := strings.Split(cell, ";")
-	for i, part := range parts {
-		start := strings.TrimLeftFunc(part, func(r rune) bool { return unicode.IsSpace(r) || r == '"' })
-		if strings.IndexAny(start, "=+-@＝＋－＠") == 0 {
-			parts[i] = "'" + part
-		}
-	}
-	if cell = strings.Join(parts, ";"); cell != strings.TrimSpace(cell) || strings.HasPrefix(cell, "#") {
-		return "'" + strings.TrimPrefix(cell, "'")
-	}
-	return cell
 }

@@ -4,8 +4,9 @@ import { verify } from "./proof.js";
 import { code, field, form, h, moment, number, outcome, quiet, save, section, table, withoutDomain } from "./view.js";
 
 const filters = [
-  ["Tenant", "tenant", ""], ["Account", "account", "needs a tenant"], ["Operation", "operation", "such as verify"],
-  ["Outcome", "outcome", "such as wrong"], ["Client", "actor", "spiffe://…"], ["From", "from", "day or index"], ["Before", "to", "day or index"],
+  ["Tenant", "tenant", ""], ["Account", "account", "needs a tenant"], ["Operation", "operation", "such as set-policy"],
+  ["Outcome", "outcome", "such as wrong"], ["Client", "actor", "spiffe://…"], ["From", "from", "day or index"], ["To", "to", "last day, or before index"],
+  ["Subject", "subject", "a tenant, node or client"], ["Pseudonym", "pseudonym", ""],
 ];
 
 function exporting() {
@@ -30,12 +31,14 @@ export const log = (query) => ({
     filters.map(([label, name, example]) => field(label, name, example, query.get(name))))),
   below: exporting(),
   async load() {
-    const { entries, cursor } = await ask(`entries?${query}`);
+    const { entries, cursor, words, hints } = await ask(`entries?${query}`);
     return section("Entries", quiet("Newest first. A search proves nothing: open an entry to verify it."),
+      ...(hints ?? []).map((hint) => quiet(`Note: ${hint}.`)),
       table("Entries", entries.map((text) => JSON.parse(text)), {
         Entry: (e) => h("a", { href: `#entry?index=${Number(e.index)}` }, e.index),
         "Time (UTC)": (e) => moment(e.time),
         Operation: (e) => e.operation,
+        What: (e) => words[e.operation],
         Outcome: (e) => outcome(e.outcome),
         Tenant: (e) => e.tenant,
         About: (e) => (e.account ? `account ${e.account.slice(0, 8)}…` : withoutDomain(e.subject)),

@@ -1,0 +1,194 @@
+package auditreport
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/audit/export"
+)
+
+// Command makes one report.
+type Command struct {
+	Export, Policy, Out string // paths
+	Names, Since        string // paths; empty: none
+	Filter              Filter
+	Say                 func(format string, args ...any) // gets the progress and the verdict
+}
+
+// ErrIncomplete says that the report was written, and that entries of its period may be missing. Programs exit with ExitIncomplete.
+var ErrIncomplete = errors.New("the report is written, but incomplete")
+
+// ExitIncomplete is the exit code for ErrIncomplete.
+const ExitIncomplete = 3
+
+// Describe returns the command for a program, with all flags but --policy. The program sets RunE.
+func (c *Command) Describe(program string) *cobra.Command {
+	command := &cobra.Command{
+		Use:   "report EXPORT --policy FILE --out FILE",
+		Short: "Verify an export, and make a report that people can read",
+		Long: `Verifies an export offline, and writes one file. FILE.html answers an auditor's usual questions. FILE.csv has each event
+for a spreadsheet. FILE.jsonl has the exact entries. On the page, filters narrow only the sign-ins and the lists of events.
+
+Exit code 4: the export or the names are wrong, and there is no report. Exit code 3: the report is written, but
+entries of its period may be missing. Exit code 1: a file can't be read or written.`,
+		Example: fmt.Sprintf(`  %[1]s report q1.tar --policy strongroom.policy --names q1.names --out q1.html
+  %[1]s report q1.tar --policy strongroom.policy --kind sign-in --from 2026-03-01 --out march.csv`, program),
+	}
+	f := command.Flags()
+	f.StringVar(&c.Out, "out", "", "New file for the report: .html, .csv or .jsonl")
+	f.StringVar(&c.Names, "names", "", "File with the names that came with the export")
+	f.StringVar(&c.Since, "since", "", "Earlier export or checkpoint, to verify that nothing in it was changed")
+	f.StringVar(&c.Filter.Person, "person", "", "Only this account name, login or pseudonym")
+	f.StringVar(&c.Filter.Range.From, "from", "", "Only from this index, day (UTC) or time on")
+	f.StringVar(&c.Filter.Range.To, "to", "", "Only up to and including this index, day (UTC) or time")
+	f.StringVar(&c.Filter.Kind, "kind", "", "Only this kind of event, such as sign-in, reset, seed, policy or read")
+	f.StringVar(&c.Filter.Outcome, "outcome", "", "Only this outcome, such as accepted or wrong; refused: all refusals")
+	f.StringVar(&c.Filter.Client, "client", "", "Only the client with this name or SPIFFE ID")
+	return command
+}
+
+// CheckFlags reports the mistakes of a command line.
+func (c *Command) CheckFlags() error {
+	if !slices.Contains([]string{".html", ".csv", ".jsonl"}, c.format()) {
+		return errors.New("--out must name a file that ends in .html, .csv or .jsonl")
+	}
+	return c.Filter.check()
+}
+
+func (c *Command) format() string { return strings.ToLower(filepath.Ext(c.Out)) }
+
+// softMemoryLimit has the garbage collector work harder before a long list of names doubles the memory.
+const softMemoryLimit = 220 << 20
+
+// Run writes the report. If export.Refused is true of its error, the export or the names must not be believed.
+func (c *Command) Run(ctx context.Context) error {
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(softMemoryLimit))
+	if _, err := os.Lstat(c.Out); err == nil {
+		return fmt.Errorf("%s exists already: remove it, or give --out another name", c.Out)
+	}
+	if _, err := os.Stat(filepath.Join(filepath.Dir(c.Out), "export.json")); err == nil {
+		return fmt.Errorf("%s would be inside an export, which then wouldn't verify: give --out another folder", c.Out)
+	}
+	file, err := os.CreateTemp(filepath.Dir(c.Out), ".unverified-report-*")
+	if err != nil {
+		return fmt.Errorf("writing %s: %w", c.Out, err)
+	}
+	defer os.Remove(file.Name())
+	buffered := bufio.NewWriterSize(file, 1<<20)
+	v, err := c.verifyAndWrite(ctx, buffered)
+	if err == nil {
+		err = buffered.Flush()
+	}
+	if err := errors.Join(err, file.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(file.Name(), c.Out); err != nil {
+		return err
+	}
+	return c.sayVerdict(v)
+}
+
+func (c *Command) sayVerdict(v *verdict) error {
+	for _, note := range v.Notes {
+		c.Say("%q", note)
+	}
+	c.Say("verified %d entries, and wrote %s", v.Entries, c.Out)
+	if c.Filter != (Filter{}) {
+		c.Say("%d of them pass the filters", v.Selected)
+	}
+	if v.HasCutLists {
+		c.Say("long lists on the page are cut, and say so; a report as .csv has all events")
+	}
+	if gaps := v.ListGaps(); len(gaps) > 0 {
+		return fmt.Errorf("%w. %s", ErrIncomplete, strings.Join(gaps, " "))
+	}
+	return nil
+}
+
+// writer is a format of reports.
+type writer interface {
+	// add gets each event of the range in order. It must not keep the event.
+	add(e *event, isSelected bool) error
+	// finish is called only if the export is verified.
+	finish(v *verdict) error
+}
+
+func (c *Command) newWriter(out io.Writer, names *people) (writer, error) {
+	switch c.format() {
+	case ".csv":
+		return newCSVWriter(out)
+	case ".jsonl":
+		return &entryWriter{out: out}, nil
+	}
+	return newPage(out, names), nil
+}
+
+// readInputs reads all files but the export, and notes the policy's text in the verdict.
+func (c *Command) readInputs(ctx context.Context, v *verdict) (o export.Options, names *people, err error) {
+	if o.Policy, v.policyText, err = export.ReadPolicyWithText(c.Policy); err != nil {
+		return o, nil, err
+	}
+	if c.Since != "" {
+		head, err := export.ReadHead(c.Since, o.Policy)
+		if err != nil {
+			return o, nil, err
+		}
+		o.Since = &head
+	}
+	if c.Names == "" {
+		return o, &people{}, nil
+	}
+	names, err = c.readNames(ctx, o.Policy)
+	return o, names, err
+}
+
+func (c *Command) verifyAndWrite(ctx context.Context, out io.Writer) (*verdict, error) {
+	v := &verdict{Command: c}
+	options, names, err := c.readInputs(ctx, v)
+	if err != nil {
+		return nil, err
+	}
+	isSelected, err := c.Filter.newMatcher(names)
+	if err != nil {
+		return nil, err
+	}
+	w, err := c.newWriter(out, names)
+	if err != nil {
+		return nil, err
+	}
+	opened, err := export.OpenContext(ctx, c.Export, c.Say)
+	if err != nil {
+		return nil, err
+	}
+	defer opened.Close()
+
+	events := newInterpreter(names, func(e *event) error {
+		selected := isSelected(e)
+		v.count(e, selected)
+		return w.add(e, selected)
+	})
+	options.Progress = export.Progress(c.Say)
+	options.Each = func(_ string, e *audit.Entry) error { return events.add(e) }
+	if v.Report, err = export.Verify(ctx, opened, options); err != nil {
+		return nil, err
+	}
+	defer v.Close()
+	if c.Names != "" && !strings.HasPrefix(names.origin, audit.Origin(v.TrustDomain, "")) {
+		return nil, c.refuseNames("they are of another cluster than the export")
+	}
+	if err := events.flush(); err != nil {
+		return nil, err
+	}
+	return v, w.finish(v)
+}

@@ -1,0 +1,231 @@
+package auditreport
+
+import (
+	"cmp"
+	"regexp"
+	"strings"
+
+	"strongroom.internal/cluster/audit"
+)
+
+const notRecorded = "not recorded"
+
+// event is an entry in plain words.
+type event struct {
+	audit.Entry              // with the whole detail, also if further entries continue it
+	signed      *audit.Entry // as it is in the log
+	kind        audit.Kind
+	what        string
+	result      string
+	client      string
+	names       *people
+	signIn
+	authority
+}
+
+// signIn is what the beginning of a sign-in says about it.
+type signIn struct{ signInID, service, country, purpose string }
+
+// authority is the proposal that has caused an entry.
+type authority struct{ proposal, proposer, approvers string }
+
+func (e *event) person() string { return e.names.label(e.Account, e.Time) }
+
+func (e *event) hasSucceeded() bool { return e.Outcome == "accepted" || e.Outcome == "done" }
+
+func (e *event) isRefused() bool { return strings.HasPrefix(e.result, "Refused") }
+
+// describeAuthority says on whose authority an account was changed.
+func (e *event) describeAuthority() string {
+	switch stepUp := e.FindDetail(audit.DetailStepUp); {
+	case e.proposal != "":
+		return "approved by " + e.approvers + " in proposal " + e.proposal
+	case stepUp != "":
+		return "the owner's, proved in sign-in " + stepUp
+	case strings.Contains(e.Detail, "by an invitation"):
+		return "whoever had the invitation's link"
+	}
+	return "the client's own; no approval or sign-in is recorded"
+}
+
+// interpreter turns entries into events.
+type interpreter struct {
+	names     *people
+	emit      func(*event) error
+	current   event
+	pieces    []*audit.Entry // an entry whose detail continues, and its continuations so far
+	signIns   recent[signIn] // by id
+	proposals recent[opener] // by id
+	clients   recent[string] // words by SPIFFE ID
+	approval  *audit.Entry   // that completed a proposal, while the entries of its act follow
+}
+
+// opener is who has opened a proposal.
+type opener struct{ client, staff string }
+
+func newInterpreter(names *people, emit func(*event) error) *interpreter {
+	return &interpreter{names: names, emit: emit}
+}
+
+// maxPieces bounds the entries of one detail that are joined. Further ones are listed by themselves.
+const maxPieces = 64
+
+func (in *interpreter) add(e *audit.Entry) error {
+	if e.Operation != audit.OpContinueDetail || len(in.pieces) == maxPieces {
+		if err := in.flush(); err != nil {
+			return err
+		}
+	}
+	in.pieces = append(in.pieces, e)
+	return nil
+}
+
+// flush emits the entries that have waited for a continuation.
+func (in *interpreter) flush() error {
+	for i, e := range in.pieces {
+		detail := e.Detail
+		if i == 0 {
+			for _, piece := range in.pieces[1:] {
+				detail = strings.TrimSuffix(detail, audit.DetailContinues) + piece.Detail
+			}
+		} else {
+			detail = "" // the first event has it
+		}
+		if err := in.emit(in.interpret(e, detail)); err != nil {
+			return err
+		}
+	}
+	in.pieces = in.pieces[:0]
+	return nil
+}
+
+func (in *interpreter) interpret(signed *audit.Entry, detail string) *event {
+	operation := audit.DescribeOperation(signed.Operation)
+	e := &in.current
+	*e = event{
+		Entry: *signed, signed: signed, kind: operation.Kind, what: operation.Words, result: audit.DescribeOutcome(signed.Outcome),
+		names: in.names,
+	}
+	e.Detail = detail
+	if operation.SubjectIsTenant {
+		e.Tenant = e.Subject
+	}
+	if e.client = in.clients.get(e.Actor); e.client == "" {
+		e.client = describeClient(e.Actor)
+		in.clients.put(e.Actor, e.client)
+	}
+	if e.kind == audit.KindSignIn || e.kind == audit.KindSignInStep {
+		in.approval = nil
+		in.addSignIn(e)
+	} else {
+		in.addAuthority(e)
+	}
+	return e
+}
+
+var purposes = map[string]string{
+	"device": "sign in on a device", "browser": "sign in with a browser", "legacy": "sign in with older software",
+	"password-reset": "reset the password", "change": "confirm a change of the account",
+}
+
+func (in *interpreter) addSignIn(e *event) {
+	if e.Operation == "begin-sign-in" {
+		purpose := e.FindDetail(audit.DetailPurpose)
+		e.signIn = signIn{e.Subject, e.Service(), e.FindDetail(audit.DetailCountry), cmp.Or(purposes[purpose], purpose)}
+		if e.hasSucceeded() {
+			in.signIns.put(e.Subject, e.signIn)
+		}
+		return
+	}
+	e.signIn = in.signIns.get(e.Subject)
+	if e.service == "" {
+		e.service = e.Service()
+	}
+	if e.Operation == "verify-sign-in" || e.Operation == "verify-passkey" { // also if it began before the period
+		e.signInID = e.Subject
+	}
+	if e.Operation == "verify-backup-code" && strings.Contains(e.Detail, "temporary pass") {
+		e.what = "Temporary pass"
+	}
+	if e.kind == audit.KindSignIn && e.hasSucceeded() {
+		in.signIns.retire(e.Subject)
+	}
+}
+
+var (
+	finalApprovalPattern = regexp.MustCompile(`(?:^|; )approved by \["(.*)"\]`)
+	authorityPattern     = regexp.MustCompile(`(?:^|, )` + audit.DetailProposal + `([a-z2-7]{16}), ` + audit.DetailProposer + `([^, ]*), ` +
+		audit.DetailApprovers + `([^,"]*)(?:, ` + staffDetail + `\w+)?$`)
+)
+
+// staffDetail comes before the pseudonym of the person at a help desk.
+const staffDetail = "claimed to be for "
+
+// addAuthority reads the proposal from the entry. An entry from before feature level 6, or with JSON as its detail, doesn't name one: it
+// belongs to the approval just before it.
+func (in *interpreter) addAuthority(e *event) {
+	hasFreeText := e.Operation == "write-remark" || e.Operation == "record-archive"
+	if !in.followsApproval(e) || hasFreeText {
+		in.approval = nil
+	}
+	staff := ""
+	if !hasFreeText {
+		staff = in.names.label(e.FindDetail(staffDetail), e.Time)
+	}
+	switch {
+	case e.Operation == "propose-act" && e.hasSucceeded():
+		in.proposals.put(e.Subject, opener{e.client, staff})
+	case e.Operation == "approve-act" && finalApprovalPattern.MatchString(e.Detail):
+		in.approval = e.signed
+	case !hasFreeText && strings.Contains(e.Detail, audit.DetailApprovers):
+		if found := authorityPattern.FindStringSubmatch(e.Detail); found != nil {
+			e.authority = authority{found[1], found[2], strings.ReplaceAll(found[3], " ", ", ")}
+			e.Detail = strings.TrimSuffix(e.Detail, found[0])
+		}
+	}
+	if e.proposal == "" && in.approval != nil {
+		if found := finalApprovalPattern.FindStringSubmatch(in.approval.Detail); found != nil {
+			e.authority = authority{proposal: in.approval.Subject, approvers: strings.ReplaceAll(found[1], `" "`, ", ")}
+		}
+	}
+	if e.proposal != "" {
+		opened := in.proposals.get(e.proposal)
+		e.proposer = withStaff(cmp.Or(e.proposer, strings.TrimPrefix(opened.client, "operator "), notRecorded), opened.staff)
+	}
+	e.client = withStaff(e.client, staff)
+	if strings.HasSuffix(e.Operation, "-act") {
+		e.proposal = e.Subject
+	}
+	if e.Operation == "approve-act" && e.hasSucceeded() && e.approvers == "" {
+		e.approvers = e.FindDetail("by ")
+	}
+}
+
+// followsApproval reports whether an entry is of the same command as the last approval. Only a request of its own gives an entry an id.
+func (in *interpreter) followsApproval(e *event) bool {
+	a := in.approval
+	isOwnCommand := strings.HasSuffix(e.Operation, "-act") || e.kind == audit.KindRead || e.Request != ""
+	return a != nil && !isOwnCommand && e.Actor == a.Actor && e.Time == a.Time
+}
+
+func withStaff(client, staff string) string {
+	if staff == "" {
+		return client
+	}
+	return client + ", which names " + staff + " as its user"
+}
+
+// describeClient turns spiffe://DOMAIN/tenant/acme/frontend/web into "frontend web of acme".
+func describeClient(identity string) string {
+	switch path := strings.Split(strings.TrimPrefix(identity, "spiffe://"), "/")[1:]; {
+	case identity == "":
+		return "Strongroom itself"
+	case len(path) == 4 && path[0] == "tenant":
+		return path[2] + " " + path[3] + " of " + path[1]
+	case len(path) == 2 && path[0] == "officer":
+		return "officer with key " + path[1][:min(len(path[1]), shownDigits)]
+	case len(path) > 0:
+		return strings.Join(path, " ")
+	}
+	return identity
+}

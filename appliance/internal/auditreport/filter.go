@@ -1,0 +1,78 @@
+package auditreport
+
+import (
+	"cmp"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"path"
+	"strings"
+
+	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/audit/export"
+)
+
+// Filter selects the events that have each value that is given.
+type Filter struct {
+	Person, Kind, Outcome, Client string
+	Range                         export.Asked
+}
+
+const anyRefusal = "refused"
+
+func (f Filter) check() error {
+	if err := audit.CheckKind(f.Kind); err != nil {
+		return fmt.Errorf("--kind %w", err)
+	}
+	if err := audit.CheckOutcome(f.Outcome); err != nil && f.Outcome != anyRefusal {
+		return fmt.Errorf("--outcome %q %w", f.Outcome, err)
+	}
+	_, err := f.Range.Matcher()
+	return err
+}
+
+// String is empty if everything is selected.
+func (f Filter) String() string {
+	var given []string
+	for _, flag := range [][2]string{
+		{"person", f.Person}, {"from", f.Range.From}, {"to", f.Range.To}, {"kind", f.Kind}, {"outcome", f.Outcome}, {"client", f.Client},
+	} {
+		if flag[1] != "" {
+			given = append(given, fmt.Sprintf("%s %q", flag[0], flag[1]))
+		}
+	}
+	return strings.Join(given, ", ")
+}
+
+func (f Filter) newMatcher(names *people) (func(*event) bool, error) {
+	isInRange, errRange := f.Range.Matcher()
+	isPerson, errPerson := f.newPersonMatcher(names)
+	return func(e *event) bool {
+		return isInRange(e.signed) && isPerson(cmp.Or(e.Account, e.Subject)) && // a search of the log has the person as its subject
+			(f.Kind == "" || f.Kind == string(e.kind)) &&
+			(f.Outcome == "" || f.Outcome == e.Outcome || f.Outcome == anyRefusal && e.isRefused()) &&
+			(f.Client == "" || f.Client == e.Actor || f.Client == e.client || f.Client == path.Base(e.Actor))
+	}, errors.Join(errRange, errPerson)
+}
+
+// newPersonMatcher refuses a name that nobody has: an empty list would look like an answer.
+func (f Filter) newPersonMatcher(names *people) (func(pseudonym string) bool, error) {
+	if f.Person == "" {
+		return func(string) bool { return true }, nil
+	}
+	wanted := map[string]bool{}
+	for id, p := range names.byPseudonym {
+		if strings.EqualFold(p.name, f.Person) || strings.EqualFold(p.account, f.Person) {
+			wanted[hex.EncodeToString(id[:])] = true
+		}
+	}
+	switch digits := strings.TrimPrefix(f.Person, "unnamed "); {
+	case len(wanted) > 0:
+		return func(pseudonym string) bool { return wanted[pseudonym] }, nil
+	case len(digits) >= shownDigits && strings.Trim(digits, "0123456789abcdef") == "":
+		return func(pseudonym string) bool { return strings.HasPrefix(pseudonym, digits) }, nil
+	case names.Record == nil:
+		return nil, fmt.Errorf("--person %q needs --names, because the log has only pseudonyms", f.Person)
+	}
+	return nil, fmt.Errorf("--person: the names file has no account or login %q; an erased account may have only its pseudonym", f.Person)
+}

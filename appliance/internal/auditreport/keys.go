@@ -1,0 +1,87 @@
+package auditreport
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	"strongroom.internal/cluster/audit"
+)
+
+// keys answers which keys were used how often.
+type keys struct {
+	Table     *table
+	Uncounted int64 // entries of keys that came after maxKeys others
+	uses      map[keyName]*keyUses
+}
+
+// keyName has the owner's pseudonym, because the id of a factor is unique only in its account.
+type keyName struct{ id, owner string }
+
+type keyUses struct {
+	id, person, meaning string
+	all, signIns        tally
+}
+
+const maxKeys = 50_000
+
+// systemKeys says what each key is for that belongs to no person.
+var systemKeys = map[string]string{
+	"wrapping":     "Encrypts the stored seeds and keys",
+	"binding":      "Ties each stored seed to its account",
+	"device-trust": "Signs for trusted devices and browsers",
+	"authority":    "Signs the certificates of servers and clients",
+	"code":         "Computes the codes and links that are sent to people",
+	"pepper":       "Checks app passwords, backup codes and similar secrets",
+	"identity":     "Identifies a server",
+	"log":          "Signs the log",
+	"prior":        "Encrypts what is needed to undo turning two-factor protection on; servers replace it regularly",
+}
+
+// factorsByOperation says what a person's key is, by an operation that only such a key has.
+var factorsByOperation = map[string]string{
+	"reveal-seed": "Seed of an authenticator app", "import-seed": "Imported seed", "enrol-device": "Trusted device",
+	"verify-device": "Trusted device", "add-passkey": "Passkey", "verify-passkey": "Passkey",
+}
+
+func newKeys() *keys {
+	return &keys{uses: map[keyName]*keyUses{}, Table: &table{
+		ID: "keys", Title: "Keys, the most used first", room: roomForKeys,
+		Columns: []string{"Key", "What it is", "Person", "All uses", "Accepted sign-ins", "Refused sign-ins", "Other uses", "First entry", "Last entry"},
+	}}
+}
+
+func (k *keys) add(e *event) {
+	name := keyName{e.Key, e.Account}
+	meaning, isOfSystem := systemKeys[e.Key]
+	if isOfSystem {
+		name.owner = ""
+	}
+	uses := k.uses[name]
+	if uses == nil {
+		if len(k.uses) >= maxKeys && !isOfSystem {
+			k.Uncounted++
+			return
+		}
+		name = keyName{strings.Clone(name.id), strings.Clone(name.owner)}
+		uses = &keyUses{
+			id: name.id, person: cmp.Or(e.names.label(name.owner, e.Time), "(the system)"),
+			meaning: cmp.Or(meaning, factorsByOperation[e.Operation], "A person's factor"),
+		}
+		k.uses[name] = uses
+	}
+	if uses.all.count(e); e.kind == audit.KindSignIn {
+		uses.signIns.count(e)
+	}
+}
+
+func (k *keys) finish() {
+	mostUsedFirst := func(a, b *keyUses) int {
+		return cmp.Or(cmp.Compare(b.all.total(), a.all.total()), cmp.Compare(a.all.first, b.all.first))
+	}
+	for _, u := range slices.SortedFunc(maps.Values(k.uses), mostUsedFirst) {
+		k.Table.addRow(u.id, u.meaning, u.person, formatNumber(u.all.total()), formatNumber(u.signIns.Succeeded), formatNumber(u.signIns.Failed),
+			formatNumber(u.all.total()-u.signIns.total()), formatNumber(u.all.first), formatNumber(u.all.last))
+	}
+}

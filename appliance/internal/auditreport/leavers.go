@@ -1,0 +1,155 @@
+package auditreport
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"slices"
+	"strings"
+
+	"strongroom.internal/cluster/audit"
+)
+
+// leavers answers whether somebody has signed in after leaving.
+type leavers struct {
+	// Accepted is apart from Refused, so that a flood of refusals can't push a sign-in off the page.
+	Table, Accepted, Refused *table
+	Untracked                int64 // departures after maxLeavers others
+	AfterReturn, Successors  int64 // accepted sign-ins after being let back in; new accounts under a leaver's name
+	all                      []*leaver
+	byPseudonym              map[string]*leaver
+	byPerson                 map[*person]*leaver
+}
+
+// leaver is one departure.
+type leaver struct {
+	tally                      // of the attempts after it
+	entry, person, how, client string
+	left                       int64
+	erased, returned           string // when; empty: not in the period
+	successor                  string // describes a new account under the same name
+	successorSignIns           int64
+}
+
+const maxLeavers = 50_000
+
+func newLeavers() *leavers {
+	attempts := []string{"Person", "Result", "Left (UTC)", "Let back in", "Service", "Country", "Client"}
+	return &leavers{
+		byPseudonym: map[string]*leaver{}, byPerson: map[*person]*leaver{},
+		Accepted: newEventTable(table{ID: "leavers-accepted", Title: "Accepted sign-ins after leaving", room: roomForLeavers, Columns: attempts}),
+		Refused:  newEventTable(table{ID: "leavers-refused", Title: "Refused attempts after leaving", room: roomForLeavers, Columns: attempts}),
+		Table: newEventTable(table{
+			ID: "leavers", Title: "Leavers", room: roomForLeavers,
+			Columns: []string{"Person", "How", "Client", "Erased", "Let back in", "Accepted after", "Refused after", "New account under this name"},
+		}),
+	}
+}
+
+// addEarlier adds those who, by the names file, had left when the period began.
+func (l *leavers) addEarlier(names *people, begin int64) {
+	for id, p := range names.byPseudonym {
+		if left := cmp.Or(p.left, p.erased); left != 0 && left < begin {
+			pseudonym := hex.EncodeToString(id[:])
+			x := &leaver{entry: "earlier", person: names.label(pseudonym, left), how: "Left before the period, by the names file", left: left}
+			if p.erased != 0 {
+				x.erased = formatTime(p.erased)
+			}
+			l.track(pseudonym, p, x)
+		}
+	}
+	slices.SortFunc(l.all, func(a, b *leaver) int {
+		return cmp.Or(cmp.Compare(a.left, b.left), strings.Compare(a.person, b.person))
+	})
+}
+
+func (l *leavers) track(pseudonym string, p *person, x *leaver) {
+	if len(l.all) == maxLeavers {
+		l.Untracked++
+		return
+	}
+	l.all, l.byPseudonym[strings.Clone(pseudonym)] = append(l.all, x), x
+	x.successor = "not known without the name"
+	if p != nil {
+		l.byPerson[p], x.successor = x, "no"
+	}
+}
+
+// describeDeparture is empty for an event that is none.
+func describeDeparture(e *event) string {
+	switch {
+	case e.Operation == "suspend-account" && e.hasSucceeded() && strings.Contains(e.Detail, "by the directory"):
+		return "Suspended, because the staff directory has disabled or removed the person"
+	case e.Operation != "delete-account":
+		return ""
+	case e.hasSucceeded():
+		return "Erased"
+	case e.Outcome != "not-yet" || e.FindDetail(audit.DetailVetoUntil) != "":
+		return ""
+	case e.FindDetail(audit.DetailLeaver) != "":
+		return "Deleted as a leaver: suspended at once, and erased after a wait"
+	}
+	return "Deletion requested; whether that suspended the account is " + notRecorded
+}
+
+func (l *leavers) addChange(e *event) {
+	x := l.byPseudonym[e.Account]
+	if how := describeDeparture(e); how != "" && (x == nil || x.returned != "") {
+		x = &leaver{entry: formatNumber(e.Index), person: e.person(), how: how, client: e.client, left: e.Time}
+		l.track(e.Account, e.names.find(e.Account), x)
+	}
+	if x == nil || !e.hasSucceeded() {
+		return
+	}
+	switch when := fmt.Sprintf("%s, entry %d", formatTime(e.Time), e.Index); e.Operation {
+	case "delete-account":
+		x.erased = when
+	case "resume-account", "cancel-removal":
+		x.returned = cmp.Or(x.returned, when+", by "+cmp.Or(e.approvers, e.client))
+	}
+}
+
+func (l *leavers) addSignIn(e *event) {
+	x := l.byPseudonym[e.Account]
+	if x == nil && len(l.byPerson) > 0 {
+		p := e.names.find(e.Account)
+		if p == nil {
+			return
+		}
+		// Until the new account exists, an attempt at the name counts as the leaver's.
+		if x = l.byPerson[p.previous]; x != nil && e.Time >= p.existsFrom() {
+			if e.hasSucceeded() {
+				x.successorSignIns++
+			}
+			return
+		}
+	}
+	if x == nil {
+		return
+	}
+	if x.returned != "" && e.hasSucceeded() {
+		l.AfterReturn++
+	}
+	x.count(e)
+	list := l.Refused
+	if e.hasSucceeded() {
+		list = l.Accepted
+	}
+	list.addEvent(e, func() []string {
+		in := e.describeSignIn()
+		return []string{e.person(), e.result, formatTime(x.left), cmp.Or(x.returned, "no"), in.service, in.country, e.client}
+	})
+}
+
+func (l *leavers) finish(names *people, end int64) {
+	for _, p := range names.byPseudonym {
+		if x := l.byPerson[p.previous]; x != nil && p.existsFrom() <= end {
+			x.successor = fmt.Sprintf("since %s; accepted sign-ins: %d", formatDay(p.created), x.successorSignIns)
+			l.Successors++
+		}
+	}
+	for _, x := range l.all {
+		l.Table.addRow(x.entry, formatTime(x.left), x.person, x.how, x.client, cmp.Or(x.erased, "not in the period"), cmp.Or(x.returned, "no"),
+			formatNumber(x.Succeeded), formatNumber(x.Failed), x.successor)
+	}
+}

@@ -1,0 +1,127 @@
+package auditreport
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash"
+	"os"
+	"slices"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"strongroom.internal/cluster/audit"
+	"strongroom.internal/cluster/audit/export"
+)
+
+// Bounds of a names file.
+const (
+	maxNames     = 5_000_000
+	maxNamesLine = 1 << 20
+)
+
+// namesReader checks a names file line by line. audit.NamesPage has the format.
+type namesReader struct {
+	policy *audit.Policy
+	people *people
+	page   audit.NamesPage
+	hash   hash.Hash // of the page so far; nil between pages
+	isDone bool      // the last page is proved
+}
+
+// readNames accepts what an editor or a mail program does to text: another encoding of Unicode, other line ends, and empty lines.
+func (c *Command) readNames(ctx context.Context, policy *audit.Policy) (*people, error) {
+	file, err := os.Open(c.Names)
+	if err != nil {
+		return nil, fmt.Errorf("reading the names: %w", err)
+	}
+	defer file.Close()
+	r := &namesReader{policy: policy, people: &people{byPseudonym: map[pseudonym]*person{}}}
+	lines := bufio.NewScanner(transform.NewReader(file, unicode.BOMOverride(transform.Nop)))
+	lines.Buffer(nil, maxNamesLine)
+	for number := 1; lines.Scan() && ctx.Err() == nil; number++ {
+		line := bytes.TrimSpace(lines.Bytes())
+		switch {
+		case len(line) == 0:
+			continue
+		case number == 1 && line[0] != '{':
+			return nil, fmt.Errorf("%s is no names file: unpack it if it is packed; `strongroom audit export --names` makes one", c.Names)
+		case len(r.people.byPseudonym) > maxNames:
+			return nil, fmt.Errorf("%s has more than %d names: ask for those of fewer tenants", c.Names, maxNames)
+		case number%250_000 == 0:
+			c.Say("%d names", len(r.people.byPseudonym))
+		}
+		if err := r.readLine(line); err != nil {
+			return nil, c.refuseNames(fmt.Sprintf("line %d: %v", number, err))
+		}
+	}
+	if err := errors.Join(lines.Err(), ctx.Err()); err != nil {
+		return nil, fmt.Errorf("reading the names in %s: %w", c.Names, err)
+	}
+	if !r.isDone {
+		return nil, c.refuseNames("the file is cut short")
+	}
+	r.people.linkNamesakes()
+	return r.people, nil
+}
+
+func (c *Command) refuseNames(why string) error {
+	return &export.Fault{Path: c.Names, Entry: -1, Position: -1, Why: "the names are refused: " + why}
+}
+
+func (r *namesReader) readLine(line []byte) (err error) {
+	switch {
+	case r.isDone:
+		return errors.New("it follows the last page")
+	case r.hash == nil:
+		r.hash, err = sha256.New(), r.beginPage(line)
+	case bytes.HasPrefix(line, []byte(`{"proof":`)):
+		return r.provePage(line)
+	default:
+		var name audit.Name
+		if json.Unmarshal(line, &name) != nil || !r.people.add(name) {
+			return errors.New("it is no name with a pseudonym")
+		}
+	}
+	r.hash.Write(line)
+	r.hash.Write([]byte{'\n'})
+	return err
+}
+
+func (r *namesReader) beginPage(line []byte) error {
+	var page audit.NamesPage
+	if json.Unmarshal(line, &page) != nil {
+		return errors.New("it doesn't begin a page of names")
+	}
+	if page.After != r.page.Next || page.After != "" && !slices.Equal(page.Tenants, r.page.Tenants) {
+		return errors.New("a page is missing before it")
+	}
+	r.page, r.people.Tenants = page, page.Tenants
+	return nil
+}
+
+func (r *namesReader) provePage(line []byte) error {
+	var end audit.NamesProof
+	if json.Unmarshal(line, &end) != nil {
+		return errors.New("it is no proof")
+	}
+	receipt, err := audit.VerifyReceipt(r.policy, []byte(end.Proof))
+	if err != nil {
+		return err
+	}
+	e := receipt.Entry
+	if e.Operation != audit.OpReadLog || e.FindDetail(audit.DetailNamesHash) != hex.EncodeToString(r.hash.Sum(nil)) {
+		return fmt.Errorf("the lines before it were changed: they are not those that entry %d of the log records", e.Index)
+	}
+	if r.page.After == "" {
+		r.people.Record, r.people.origin = e, receipt.Head.Origin
+	}
+	r.hash, r.isDone = nil, r.page.Next == ""
+	return nil
+}

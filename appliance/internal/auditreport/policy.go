@@ -1,0 +1,185 @@
+package auditreport
+
+import (
+	"cmp"
+	_ "embed"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"strongroom.internal/cluster/audit"
+)
+
+// policyChanges answers who has changed which setting, and who has approved it.
+type policyChanges struct {
+	Table    *table
+	Meanings map[string]string // of the settings in Table
+	Warnings []string          // about the first changes that weaken the protection
+	// Recording says what the last policy of each of the first tenants lets the report know.
+	Recording map[string]recording
+	// stored is a set-policy whose changes may follow. Before feature level 6 none do, and it is compared with the one before.
+	stored   *event
+	policies recent[string] // the detail of each tenant's last set-policy
+}
+
+// settingMeanings has a line for each setting: its name, a tab, and the API's documentation.
+//
+//go:embed settings.tsv
+var settingMeanings string
+
+const unsetValue = "none" // as entries have it
+
+// change is one setting with its values as JSON.
+type change struct{ setting, before, after string }
+
+// recording is the part of a policy that decides what is recorded.
+type recording struct {
+	Entry         int64 `json:"-"`
+	LogCountries  bool  `json:"log_countries"`
+	KeepNamesDays int   `json:"keep_names_days"`
+}
+
+// maxRemarks bounds the warnings, and the tenants whose recording is shown.
+const maxRemarks = 10
+
+// weakenings says what follows from the new values that an auditor should ask about.
+var weakenings = map[change]string{
+	{setting: "officer_approvals", after: "1"}:       "any one officer can take over any account",
+	{setting: "open_enrolment", after: "true"}:       "factors can be added without the owner's sign-in",
+	{setting: "reset_by_code", after: "true"}:        "a stolen phone is enough to reset a password",
+	{setting: "allow_import", after: "true"}:         "seeds can be imported, and somebody else may know those",
+	{setting: "passkey_required", after: unsetValue}: "codes sign people in again, and codes can be phished",
+}
+
+func newPolicyChanges() *policyChanges {
+	return &policyChanges{Meanings: map[string]string{}, Recording: map[string]recording{}, Table: newEventTable(table{
+		ID: "policy", Title: "Changes of a tenant's policy", room: roomForPolicy,
+		Columns: []string{"Tenant", "Setting", "Before", "After", "Proposed by", "Approved by", "Proposal"},
+	})}
+}
+
+func (p *policyChanges) add(e *event) {
+	if !e.hasSucceeded() {
+		return
+	}
+	if e.Operation == audit.OpChangePolicy {
+		p.stored = nil
+		p.addRow(e, parseChange(e.Detail))
+		return
+	}
+	p.finish()
+	p.stored = new(*e)
+	_, isShown := p.Recording[e.Tenant]
+	if r := (recording{Entry: e.Index}); (isShown || len(p.Recording) < maxRemarks) && json.Unmarshal([]byte(e.Detail), &r) == nil {
+		p.Recording[e.Tenant] = r
+	}
+}
+
+// parseChange reads "NAME: OLD -> NEW". A value can have an arrow of its own, so the old one is read as JSON.
+func parseChange(line string) change {
+	setting, values, _ := strings.Cut(line, ": ")
+	before, after, _ := strings.Cut(values, " -> ")
+	var old json.RawMessage
+	if json.NewDecoder(strings.NewReader(values)).Decode(&old) == nil {
+		before, after = string(old), strings.TrimPrefix(values, string(old)+" -> ")
+	}
+	return change{setting, before, after}
+}
+
+// finish lists the changes of a set-policy that no change-policy has followed.
+func (p *policyChanges) finish() {
+	if e := p.stored; e != nil {
+		for _, c := range comparePolicies(p.policies.get(e.Tenant), e.Detail) {
+			p.addRow(e, c)
+		}
+		p.policies.put(e.Tenant, e.Detail)
+		p.stored = nil
+	}
+}
+
+func comparePolicies(oldJSON, newJSON string) (changes []change) {
+	var old, next map[string]json.RawMessage
+	if json.Unmarshal([]byte(newJSON), &next) != nil {
+		return []change{{notRecorded + ": an older release has cut this policy short", notRecorded, notRecorded}}
+	}
+	if json.Unmarshal([]byte(oldJSON), &old) != nil {
+		return []change{{"the whole policy", notRecorded, newJSON}}
+	}
+	settings := slices.AppendSeq(slices.Collect(maps.Keys(old)), maps.Keys(next))
+	slices.Sort(settings)
+	for _, setting := range slices.Compact(settings) {
+		if before, after := string(old[setting]), string(next[setting]); before != after {
+			changes = append(changes, change{setting, cmp.Or(before, unsetValue), cmp.Or(after, unsetValue)})
+		}
+	}
+	if changes == nil {
+		return []change{{setting: "no setting differs"}}
+	}
+	return changes
+}
+
+func (p *policyChanges) addRow(e *event, c change) {
+	switch effect := weakenings[change{setting: c.setting, after: c.after}]; {
+	case effect == "" || len(p.Warnings) > maxRemarks:
+	case len(p.Warnings) == maxRemarks:
+		p.Warnings = append(p.Warnings, "There are more such changes.")
+	default:
+		p.Warnings = append(p.Warnings, fmt.Sprintf("Entry %d of %s changed %s in %s. While it stays so, %s.",
+			e.Index, formatDay(e.Time), c.setting, e.Tenant, effect))
+	}
+	p.Table.addEvent(e, func() []string {
+		if _, rest, found := strings.Cut(settingMeanings, "\n"+c.setting+"\t"); found {
+			p.Meanings[c.setting], _, _ = strings.Cut(rest, "\n")
+		}
+		before, after := c.describeValues()
+		return []string{e.Tenant, c.setting, before, after, cmp.Or(e.proposer, e.client), cmp.Or(e.approvers, notRecorded), e.proposal}
+	})
+}
+
+func (c change) describeValues() (before, after string) {
+	switch {
+	case c.setting == "officers":
+		return c.describeOfficers()
+	case c.after == "true":
+		return "off", "on"
+	case c.before == "true":
+		return "on", "off"
+	case c.before == unsetValue:
+		return "the default", c.after
+	case c.after == unsetValue:
+		return c.before, "the default"
+	}
+	return c.before, c.after
+}
+
+// describeOfficers names the officers without their keys, and says who differs.
+func (c change) describeOfficers() (before, after string) {
+	var old, next []string
+	errOld, errNext := json.Unmarshal([]byte(c.before), &old), json.Unmarshal([]byte(c.after), &next)
+	if errOld != nil && c.before != unsetValue || errNext != nil && c.after != unsetValue {
+		return c.before, c.after
+	}
+	describe := func(officers, others []string, differing string) string {
+		if len(officers) == 0 {
+			return "the default"
+		}
+		text := fmt.Sprintf("%d in all: %s", len(officers), listOfficers(officers, nil))
+		if names := listOfficers(officers, others); names != "" && len(others) > 0 {
+			text += ". " + differing + ": " + names
+		}
+		return text
+	}
+	return describe(old, next, "Removed, or changed in keys or account"), describe(next, old, "Added, or changed in keys or account")
+}
+
+func listOfficers(lines, without []string) string {
+	var names []string
+	for _, line := range lines {
+		if name, _, _ := strings.Cut(line, " "); !slices.Contains(without, line) {
+			names = append(names, name)
+		}
+	}
+	return strings.Join(names, ", ")
+}
