@@ -161,6 +161,7 @@ func (q *quarter) replaceByImportedToken(old *quarterFactor) *quarterFactor {
 
 // dismiss is told how many attempts will follow.
 func (q *quarter) dismiss(f *quarterFactor, accepted, refused string) {
+	q.clock.advance(6 * time.Hour) // so the erasure is due after the work of the seventh day, and happens on the eighth
 	_, err := q.web.DeleteAccount(q.t.Context(), f.account)
 	rig.Check(q.t, err)
 	q.note("leavers", f.label, "Deleted as a leaver: suspended at once, and erased after a wait", accepted, refused)
