@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -27,6 +28,8 @@ type call struct {
 	hasIdempotencyKey bool          // it has an Idempotency-Key, so that a repetition has no second effect
 	unsafeToRepeat    bool          // a repetition would have a second effect
 	extraWait         time.Duration // how long a node may wait before it answers
+	header            http.Header   // replaces what the call would send by itself
+	lastAnswer        *RawAnswer    // gets each whole answer of a node; may be nil
 }
 
 // receiptWait is how long a node waits for the checkpoint of a receipt.
@@ -158,6 +161,9 @@ func (c *Client) sendWithFailover(ctx context.Context, k call) ([]byte, error) {
 				r = c.nodes.newFailover()
 				continue
 			}
+			if unknown != nil && (isKeyRefused(err) || errors.Is(err, ErrUnavailable)) { // that says nothing about the earlier attempt
+				return nil, exhaustedError(unknown, err, nil)
+			}
 			var p *Problem
 			if unknown != nil && k.method == http.MethodDelete && errors.As(err, &p) && p.Named("not-found") {
 				return wire.Marshal(wire.Answer{Outcome: wire.Done}) // an earlier attempt deleted it
@@ -231,7 +237,8 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 	if service, _ := ctx.Value(serviceContext{}).(string); service != "" {
 		r.Header["Service"] = []string{url.PathEscape(service)}
 	}
-	answer, err := c.http.Do(r)
+	maps.Copy(r.Header, k.header)
+	answer, err := c.http.Load().Do(r)
 	if err != nil {
 		failure := transportError(addr, err)
 		if connected.Load() && !failure.permanent {
@@ -247,6 +254,9 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 	if err != nil {
 		err = fmt.Errorf("reading the answer of %s: %w", addr, err)
 		return nil, &attemptError{err: err, effect: wire.EffectUnknown}
+	}
+	if k.lastAnswer != nil {
+		*k.lastAnswer = RawAnswer{Status: answer.StatusCode, Header: answer.Header, Body: read}
 	}
 	if answer.StatusCode >= 200 && answer.StatusCode < 300 {
 		return read, nil

@@ -81,12 +81,12 @@ func (c Config) Validate() error {
 
 // Client calls one cluster. It is safe for concurrent use.
 type Client struct {
-	http           *http.Client
+	http           atomic.Pointer[http.Client]
 	nodes          nodePool
 	timeout        time.Duration
 	attemptTimeout time.Duration
 	config         Config
-	renewer        atomic.Pointer[renewer] // nil: a refused key isn't renewed
+	replaceKey     atomic.Pointer[keyReplacer] // nil: a refused key stays
 }
 
 // New makes a client. It does not connect.
@@ -100,23 +100,30 @@ func New(c Config) (*Client, error) {
 		timeout: cmp.Or(c.Timeout, 10*time.Second), attemptTimeout: cmp.Or(c.AttemptTimeout, 3*time.Second), config: c,
 	}
 	client.config.TLS, client.config.Nodes = config.Clone(), slices.Clone(c.Nodes)
-	hangs := client.attemptTimeout / 2
+	client.connectWith(config)
+	client.nodes.init(c.Nodes)
+	return client, nil
+}
+
+// connectWith makes all later requests use new connections with this configuration.
+func (c *Client) connectWith(config *tls.Config) {
+	hangs := c.attemptTimeout / 2
 	transport := &http.Transport{
-		TLSClientConfig: config, ForceAttemptHTTP2: !c.HTTP1, MaxIdleConnsPerHost: 256,
+		TLSClientConfig: config, ForceAttemptHTTP2: !c.config.HTTP1, MaxIdleConnsPerHost: 256,
 		TLSHandshakeTimeout: hangs, IdleConnTimeout: 90 * time.Second,
 		MaxResponseHeaderBytes: 16 << 10,
 		HTTP2:                  &http.HTTP2Config{SendPingTimeout: hangs / 2, PingTimeout: hangs / 2},
 	}
-	client.http = &http.Client{Transport: transport, CheckRedirect: refuseRedirect}
-	client.nodes.init(c.Nodes)
-	return client, nil
+	if former := c.http.Swap(&http.Client{Transport: transport, CheckRedirect: refuseRedirect}); former != nil {
+		former.CloseIdleConnections()
+	}
 }
 
 // refuseRedirect keeps a request, which may carry a code, from going elsewhere. Nodes never redirect.
 func refuseRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 // Close closes the connections that are idle.
-func (c *Client) Close() { c.http.CloseIdleConnections() }
+func (c *Client) Close() { c.http.Load().CloseIdleConnections() }
 
 type keyContext struct{}
 

@@ -1,19 +1,13 @@
 package client
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
-	"time"
 
 	"golang.org/x/crypto/ssh"
 	"strongroom.internal/cluster/durable"
@@ -25,11 +19,12 @@ type Folder string
 
 // Files of a Folder. The next key is there until the cluster has taken it.
 const (
-	KeyFile       = "key.pem" // PKCS #8, readable by its owner only
+	KeyFile       = "key.pem" // P-256 or Ed25519; mode 0600, or 0440 for replicas
 	CertFile      = "cert.pem"
 	AuthorityFile = "authority.pem"
 	NextKeyFile   = "key.next.pem"
 	RenewalsFile  = "renewals.json" // the signatures of the last renewals, for a cluster that was restored; not secret
+	SharedFile    = "shared.json"   // says that replicas share the folder, and since when it has the next key; not secret
 )
 
 func (f Folder) filePath(name string) string { return filepath.Join(string(f), name) }
@@ -42,6 +37,11 @@ func (f Folder) NewKey() (public []byte, err error) {
 	}
 	if _, err := os.Stat(f.filePath(CertFile)); err == nil {
 		return nil, fmt.Errorf("%s has credentials already; give another folder", f)
+	}
+	if _, err := os.Stat(f.filePath(KeyFile)); errors.Is(err, os.ErrNotExist) { // a thief of the former key may have its successor too
+		if err := durable.Remove(f.filePath(NextKeyFile)); err != nil && !errors.Is(err, os.ErrNotExist) {
+			return nil, fmt.Errorf("removing the next key of the former credentials: %w", err)
+		}
 	}
 	_, public, err = f.loadKey(KeyFile, true)
 	return public, err
@@ -60,7 +60,7 @@ func (f Folder) Finish(name string, authority []byte) error {
 	if err != nil {
 		return err
 	}
-	own, err := SelfSigned(key, name)
+	own, err := newClientCertificate(key, name)
 	if err != nil {
 		return err
 	}
@@ -72,44 +72,9 @@ func (f Folder) Finish(name string, authority []byte) error {
 	return nil
 }
 
-// loadKey reads a key. With make, it generates a missing one. Errors never quote what was read.
-func (f Folder) loadKey(name string, make bool) (key *ecdsa.PrivateKey, public []byte, err error) {
-	path := f.filePath(name)
-	raw, err := readText(path)
-	defer clear(raw)
-	switch {
-	case make && errors.Is(err, fs.ErrNotExist):
-		if key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
-			return nil, nil, fmt.Errorf("making the client's key: %w", err)
-		}
-		der, err := x509.MarshalPKCS8PrivateKey(key)
-		if err != nil {
-			return nil, nil, fmt.Errorf("encoding the client's key: %w", err)
-		}
-		defer clear(der)
-		if err := durable.WriteFile(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600); err != nil {
-			return nil, nil, fmt.Errorf("keeping the client's key: %w", err)
-		}
-	case err != nil:
-		return nil, nil, fmt.Errorf("reading the client's key: %w", err)
-	default:
-		block, _ := pem.Decode(raw)
-		if block == nil {
-			return nil, nil, fmt.Errorf("reading the client's key: %s is not PEM", path)
-		}
-		parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
-		is := false
-		if key, is = parsed.(*ecdsa.PrivateKey); err != nil || !is {
-			return nil, nil, fmt.Errorf("reading the client's key: %s is not a PKCS #8 ECDSA key", path)
-		}
-	}
-	public, err = x509.MarshalPKIXPublicKey(key.Public())
-	return key, public, err
-}
-
 // TLS is the configuration of a Client. New connections use the newest key in the folder.
 func (f Folder) TLS() (*tls.Config, error) {
-	if err := OwnersOnly(f.filePath(KeyFile)); err != nil {
+	if err := checkKeyMode(f.filePath(KeyFile)); err != nil {
 		return nil, err
 	}
 	newest := f.newCertificateLoader()
@@ -157,13 +122,13 @@ func (f Folder) Authority() ([]byte, error) {
 // newCertificateLoader returns a function that reads the key and its certificate again whenever the key's file has changed.
 func (f Folder) newCertificateLoader() func() (*tls.Certificate, error) {
 	var mu sync.Mutex
-	var changed time.Time
+	var loaded os.FileInfo
 	var pair *tls.Certificate
 	return func() (*tls.Certificate, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		info, err := os.Stat(f.filePath(KeyFile))
-		if err == nil && pair != nil && info.ModTime().Equal(changed) {
+		if err == nil && os.SameFile(info, loaded) && info.ModTime().Equal(loaded.ModTime()) {
 			return pair, nil
 		}
 		next, errPair := f.loadPair()
@@ -172,10 +137,10 @@ func (f Folder) newCertificateLoader() func() (*tls.Certificate, error) {
 			if err != nil {
 				return nil, err
 			}
-			return SelfSigned(key, "client")
+			return newClientCertificate(key, "client")
 		}
 		if err == nil {
-			changed = info.ModTime()
+			loaded = info
 		}
 		pair = &next
 		return pair, nil

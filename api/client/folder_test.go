@@ -29,3 +29,17 @@ func TestCredentialsAreNeverOverwritten(t *testing.T) {
 		t.Error("a directory with credentials was taken")
 	}
 }
+
+func TestNewKeyEndsTheSuccessorOfAFormerKey(t *testing.T) {
+	dir := t.TempDir()
+	next := filepath.Join(dir, client.NextKeyFile)
+	if err := os.WriteFile(next, []byte("stolen"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := client.Folder(dir).NewKey(); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(next); err == nil {
+		t.Error("the next renewal would use the former next key")
+	}
+}

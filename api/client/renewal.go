@@ -3,8 +3,8 @@ package client
 import (
 	"bytes"
 	"context"
+	"crypto"
 	"crypto/ecdsa"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
@@ -20,7 +20,9 @@ import (
 )
 
 // Renewal returns the request that replaces the old key by the next one. Both keys sign it.
-func Renewal(old, next *ecdsa.PrivateKey) (*wire.ClientRenewal, error) {
+func Renewal(old, next *ecdsa.PrivateKey) (*wire.ClientRenewal, error) { return signRenewal(old, next) }
+
+func signRenewal(old, next crypto.Signer) (*wire.ClientRenewal, error) {
 	before, err := x509.MarshalPKIXPublicKey(old.Public())
 	if err != nil {
 		return nil, fmt.Errorf("encoding the old key: %w", err)
@@ -30,10 +32,9 @@ func Renewal(old, next *ecdsa.PrivateKey) (*wire.ClientRenewal, error) {
 		return nil, fmt.Errorf("encoding the new key: %w", err)
 	}
 	text := fmt.Sprintf("strongroom renewal v1\nold: SHA-256 %x\nnew: SHA-256 %x\n", sha256.Sum256(before), sha256.Sum256(after))
-	sum := sha256.Sum256([]byte(text))
 	r := &wire.ClientRenewal{PublicKey: after}
-	if r.Signature, err = ecdsa.SignASN1(rand.Reader, old, sum[:]); err == nil {
-		r.Proof, err = ecdsa.SignASN1(rand.Reader, next, sum[:])
+	if r.Signature, err = signText(old, text); err == nil {
+		r.Proof, err = signText(next, text)
 	}
 	return r, err
 }
@@ -53,49 +54,74 @@ func (f Folder) Renew(ctx context.Context, c *Client) (*wire.Client, error) {
 const maxKeptRenewals = 40
 
 func (f Folder) renewLocked(ctx context.Context, c *Client) (*wire.Client, error) {
+	if f.IsShared() {
+		return nil, fmt.Errorf("replicas share the key in %s, so only `strongroom client renew --shared` renews it. If they no longer do, "+
+			"remove %s", f, SharedFile)
+	}
+	renewed, wasTaken, err := f.moveToNextKey(ctx, c)
+	if err == nil && wasTaken { // it may have expired since
+		return f.renewLocked(ctx, c)
+	}
+	return renewed, err
+}
+
+// moveToNextKey renews to the next key, which it makes if there is none. wasTaken says that the cluster had that key already.
+func (f Folder) moveToNextKey(ctx context.Context, c *Client) (renewed *wire.Client, wasTaken bool, err error) {
 	old, public, err := f.loadKey(KeyFile, false)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	_, none := os.Stat(f.filePath(NextKeyFile))
 	next, _, err := f.loadKey(NextKeyFile, true)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	renewal, err := Renewal(old, next)
+	renewal, err := signRenewal(old, next)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	earlier, err := f.saveRenewal(wire.EarlierRenewal{OldKey: public, Signature: renewal.Signature, Proof: renewal.Proof})
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	renewed, err := f.sendRenewalWithKey(ctx, c, old, renewal)
+	renewed, err = f.sendRenewalWithKey(ctx, c, old, renewal)
 	if isKeyRefused(err) && len(earlier) > 0 { // not at first: a node of an earlier release doesn't know the field
 		renewal.Earlier = earlier
 		renewed, err = f.sendRenewalWithKey(ctx, c, old, renewal)
 	}
-	taken := false
 	if isKeyRefused(err) && none == nil { // the cluster may have taken the next key in an interrupted run
-		renewal.Earlier = nil
-		_, repeated := f.sendRenewalWithKey(ctx, c, next, renewal)
-		taken = repeated == nil
+		if taken, refusal := f.describeKey(ctx, c, next); refusal == nil {
+			renewed, wasTaken, err = taken, true, nil
+		}
 	}
-	if err != nil && !taken {
-		return nil, err
+	if err != nil {
+		return nil, false, err
 	}
+	if err := durable.Rename(f.filePath(NextKeyFile), f.filePath(KeyFile)); err != nil {
+		return nil, false, fmt.Errorf("keeping the new key: %w", err)
+	}
+	return renewed, wasTaken, f.saveCertificates(renewed)
+}
+
+// saveCertificates writes the certificate of the present key, and moves the authority's from a node's answer into the folder.
+func (f Folder) saveCertificates(answer *wire.Client) error {
 	authority, err := f.Authority()
+	if err != nil {
+		return err
+	}
+	authority, answer.Authority = appendRenewedAuthority(authority, []byte(answer.Authority)), "" // `client renew` would print it
+	return f.Finish(answer.Identity, authority)
+}
+
+// describeKey asks for the state of a key, and changes nothing. A node takes an unsigned renewal to the presented key for the
+// repetition of one that was done.
+func (f Folder) describeKey(ctx context.Context, c *Client, key crypto.Signer) (*wire.Client, error) {
+	public, err := x509.MarshalPKIXPublicKey(key.Public())
 	if err != nil {
 		return nil, err
 	}
-	if err := durable.Rename(f.filePath(NextKeyFile), f.filePath(KeyFile)); err != nil {
-		return nil, fmt.Errorf("keeping the new key: %w", err)
-	}
-	if taken { // it may have expired since
-		return f.renewLocked(ctx, c)
-	}
-	authority, renewed.Authority = appendRenewedAuthority(authority, []byte(renewed.Authority)), "" // `client renew` would print it
-	return renewed, f.Finish(renewed.Identity, authority)
+	noSignature := make([]byte, 64)
+	return f.sendRenewalWithKey(ctx, c, key, &wire.ClientRenewal{PublicKey: public, Signature: noSignature, Proof: noSignature})
 }
 
 // saveRenewal stores a renewal before it is sent, and returns those before it. A damaged file is begun anew: only a restore needs it.
@@ -116,8 +142,8 @@ func (f Folder) saveRenewal(r wire.EarlierRenewal) (earlier []wire.EarlierRenewa
 }
 
 // sendRenewalWithKey uses a connection of its own, because those of c may still present an earlier key.
-func (f Folder) sendRenewalWithKey(ctx context.Context, c *Client, key *ecdsa.PrivateKey, r *wire.ClientRenewal) (*wire.Client, error) {
-	own, err := SelfSigned(key, f.clientName())
+func (f Folder) sendRenewalWithKey(ctx context.Context, c *Client, key crypto.Signer, r *wire.ClientRenewal) (*wire.Client, error) {
+	own, err := newClientCertificate(key, f.clientName())
 	if err != nil {
 		return nil, err
 	}
@@ -158,7 +184,7 @@ func isKeyRefused(err error) bool {
 func (f Folder) KeepRenewed(ctx context.Context, c *Client, failed func(error)) {
 	const daily, again = 24 * time.Hour, 10 * time.Minute
 	f.RenewWhenRefused(c, func(error) {}) // the call that was refused reports it
-	defer c.renewer.Store(nil)
+	defer c.replaceKey.Store(nil)
 	wait := time.Duration(0)
 	if info, err := os.Stat(f.filePath(KeyFile)); err == nil {
 		wait = min(daily, daily-time.Since(info.ModTime()))
@@ -184,8 +210,13 @@ func (f Folder) KeepRenewed(ctx context.Context, c *Client, failed func(error)) 
 // and after a restore. c must have the configuration of f.TLS. tried gets the result of each such renewal.
 func (f Folder) RenewWhenRefused(c *Client, tried func(error)) {
 	public, _ := f.PublicKey() // a renewal reports the error
-	c.renewer.Store(&renewer{folder: f, onResult: tried, lastPublicKey: public})
+	r := &renewer{folder: f, onResult: tried, lastPublicKey: public}
+	c.replaceKey.Store(new(keyReplacer(r.renewUnlessNewer)))
 }
+
+// keyReplacer is called after a node has refused the key of a request that left at the time sent. It returns nil if the request is worth
+// repeating.
+type keyReplacer func(ctx context.Context, c *Client, sent time.Time) error
 
 // renewer renews a refused key once for all calls that were refused with it.
 type renewer struct {
@@ -242,13 +273,13 @@ func (c *Client) newKeyRefusalRetry() keyRefusalRetry {
 // renewIfRefused renews the key if err is its refusal, and reports whether to repeat the call. If not, it returns the call's
 // error.
 func (h *keyRefusalRetry) renewIfRefused(ctx context.Context, err error) (again bool, _ error) {
-	r := h.client.renewer.Load()
-	if err == nil || r == nil || h.tries == 2 || !isKeyRefused(err) { // the first try may only find a newer key, which has expired too
+	replaceKey := h.client.replaceKey.Load()
+	if err == nil || replaceKey == nil || h.tries == 2 || !isKeyRefused(err) { // the first try may only find a newer key, which has expired too
 		return false, err
 	}
 	h.tries++
-	switch failure := r.renewUnlessNewer(ctx, h.client, h.sent); {
-	case isKeyRefused(failure):
+	switch failure := (*replaceKey)(ctx, h.client, h.sent); {
+	case isKeyRefused(failure), errors.Is(failure, errKeyNotChosen):
 		return false, failure
 	case failure != nil: // not wrapped: its outcome isn't that of the call
 		return false, fmt.Errorf("%w; renewing the key: %s", err, failure.Error())

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -22,6 +23,10 @@ import (
 
 // SelfSigned makes a certificate around a key. The cluster looks only at the key; the name is for people.
 func SelfSigned(key *ecdsa.PrivateKey, name string) (*tls.Certificate, error) {
+	return newClientCertificate(key, name)
+}
+
+func newClientCertificate(key crypto.Signer, name string) (*tls.Certificate, error) {
 	var names []*url.URL
 	if u, err := url.Parse(name); err == nil && u.Scheme == "spiffe" {
 		names, name = append(names, u), path.Base(u.Path)
@@ -29,7 +34,7 @@ func SelfSigned(key *ecdsa.PrivateKey, name string) (*tls.Certificate, error) {
 	return newSelfSignedCertificate(key, name, time.Now().AddDate(10, 0, 0), names...)
 }
 
-func newSelfSignedCertificate(key *ecdsa.PrivateKey, name string, ends time.Time, names ...*url.URL) (*tls.Certificate, error) {
+func newSelfSignedCertificate(key crypto.Signer, name string, ends time.Time, names ...*url.URL) (*tls.Certificate, error) {
 	now := time.Now()
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(now.UnixNano()), Subject: pkix.Name{CommonName: name}, URIs: names,

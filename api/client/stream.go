@@ -90,11 +90,13 @@ const streamIdleTimeout = 45 * time.Second
 
 // stream is a stream of events. If a node fails, it continues on another one.
 type stream struct {
-	client      *Client
-	path        func() string // with its query
-	resume      bool          // continue with Last-Event-ID; otherwise the path says where
-	lastEventID string        // id of the last event
-	callbackErr error         // of the caller's function
+	client        *Client
+	path          func() string // with its query
+	resume        bool          // continue with Last-Event-ID; otherwise the path says where
+	lastEventID   string        // id of the last event
+	callbackErr   error         // of the caller's function
+	onLine        func()        // is told of each line, also of comments; may be nil
+	withPositions bool          // the caller also gets the events that have only an id
 }
 
 // recordCallbackError keeps an error of the caller's function, which ends the stream.
@@ -148,7 +150,7 @@ func (s *stream) readFromNode(ctx context.Context, addr string, fn func(serverEv
 	if s.lastEventID != "" {
 		r.Header.Set("Last-Event-ID", s.lastEventID)
 	}
-	answer, err := s.client.http.Do(r)
+	answer, err := s.client.http.Load().Do(r)
 	if err != nil {
 		return false, transportError(addr, err)
 	}
@@ -157,12 +159,18 @@ func (s *stream) readFromNode(ctx context.Context, addr string, fn func(serverEv
 		body, _ := io.ReadAll(io.LimitReader(answer.Body, maxEventData))
 		return false, parseProblem(addr, answer, body)
 	}
-	err = readEvents(answer.Body, func() { silence.Reset(streamIdleTimeout) }, func(e serverEvent) error {
-		if e.data != nil {
+	alive := func() {
+		silence.Reset(streamIdleTimeout)
+		if s.onLine != nil {
+			s.onLine()
+		}
+	}
+	err = readEvents(answer.Body, alive, func(e serverEvent) error {
+		if e.data != nil || s.withPositions {
 			if err := fn(e); err != nil {
 				return err
 			}
-			heard = true
+			heard = heard || e.data != nil
 		}
 		if s.resume && e.id != "" {
 			s.lastEventID = e.id

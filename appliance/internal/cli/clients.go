@@ -228,17 +228,26 @@ func (o *connection) renewKeyWhenRefused(cluster *client.Client) {
 }
 
 func newClientRenewCommand(o *connection) *cobra.Command {
-	return &cobra.Command{
+	var shared bool
+	c := &cobra.Command{
 		Use:   "renew",
 		Short: "Replace this client's key",
 		Long: `For front-ends, help desks and auditors: run it every day. The old key works for ten more minutes. If it is
 interrupted, run it again. It also works for 30 days after the key has expired, and after the cluster was restored from a
-backup with an earlier key. The timer strongroom-renew@USER.timer runs it.`,
+backup with an earlier key. The timer strongroom-renew@USER.timer runs it.
+
+With --shared, replicas read the folder or copies of it. A run adds the next key, and a run 23 hours later renews to that key.
+Run it every hour, in one place. See "Replicas" in agent.md.`,
 		Example: "  strongroom client renew --credentials web-1",
 		RunE: o.runRequest(func(q request) (any, error) {
 			folder := client.Folder(o.credentials)
+			if shared {
+				return folder.RenewShared(q.ctx, q.Client, func(step string) { o.Say("%s", step) })
+			}
 			renewed, err := folder.Renew(q.ctx, q.Client)
 			return renewed, errors.Join(err, datadir.HandOverKey(folder))
 		}),
 	}
+	c.Flags().BoolVar(&shared, "shared", false, "Renew a key that replicas share: publish each key a day before its use")
+	return c
 }
