@@ -16,8 +16,10 @@ import (
 
 var (
 	errNoPasskeys      = detailedError{node.ErrPolicy, "the tenant has no passkeys: operators can set passkey_rp_id and passkey_origins"}
-	errPasskeyRequired = detailedError{node.ErrPolicy, "the tenant requires a passkey: other proofs only finish a sign-in with the purpose change"}
-	errPasskeyRefused  = detailedError{node.ErrPolicy, "the passkey checked no PIN or fingerprint, can be synced, or still waits, and the tenant doesn't allow that"}
+	errPasskeyRequired = detailedError{node.ErrPolicy, "the tenant requires a passkey (passkey_required): " +
+		"other proofs only finish a sign-in with the purpose change"}
+	errPasskeyRefused = detailedError{node.ErrPolicy, "the passkey checked no PIN or fingerprint, can be synced, or still waits, " +
+		"and the tenant doesn't allow that (passkey_user_verification, passkey_device_bound, passkey_required)"}
 )
 
 // parsePasskeyChallengeRequest returns the front-end's part of a sign-in's challenge; nil if it asks for none, or the tenant

@@ -36,5 +36,6 @@
 //	http_quota.go    which quota of internal/limit a request uses
 //	http_stream.go   server-sent events
 //	http_metrics.go  Prometheus metrics
+//	http_policy.go   names the setting behind a refusal
 //	http_pages.go    /docs, /openapi.json and /metrics
 package api

@@ -2,7 +2,9 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"reflect"
 	"slices"
@@ -61,8 +63,8 @@ var tileAnswers = map[string]*huma.Response{
 	"416": {Description: "Range is malformed, or outside the tile.", Content: content("text/plain")},
 }
 
-// newDocument makes the OpenAPI document.
-func newDocument(c comments) *document {
+// newEmptyDocument makes an OpenAPI document without operations.
+func newEmptyDocument(c comments) *document {
 	d := &document{
 		comments: c, answers: map[string]bool{}, schemas: huma.NewMapRegistry("#/components/schemas/", huma.DefaultSchemaNamer),
 	}
@@ -87,10 +89,16 @@ func newDocument(c comments) *document {
 				Description: "The headers are larger than 16 KiB. Nothing was done.", Content: content("text/plain", "text/html"),
 			}},
 		},
-		Webhooks: map[string]*huma.PathItem{
-			"frontend": d.webhook("notice", "Tell the front-end what happened to an account", reflect.TypeFor[wire.Notice]()),
-			"gateway":  d.webhook("message", "Send a text message or make a call", reflect.TypeFor[wire.Message]()),
-		},
+	}
+	return d
+}
+
+// newDocument makes the OpenAPI document with all operations.
+func newDocument(c comments) *document {
+	d := newEmptyDocument(c)
+	d.Webhooks = map[string]*huma.PathItem{
+		"frontend": d.webhook("notice", "Tell the front-end what happened to an account", reflect.TypeFor[wire.Notice]()),
+		"gateway":  d.webhook("message", "Send a text message or make a call", reflect.TypeFor[wire.Message]()),
 	}
 	for _, g := range operationGroups() {
 		d.Tags = append(d.Tags, &huma.Tag{Name: g.name, Description: g.doc})
@@ -130,12 +138,15 @@ func (d *document) reach(s *huma.Schema) {
 		return
 	}
 	d.reach(s.Items)
+	if values, isMap := s.AdditionalProperties.(*huma.Schema); isMap {
+		d.reach(values)
+	}
 	for _, p := range s.Properties {
 		d.reach(p)
 	}
 }
 
-func (d *document) add(tag string, o operation) {
+func (d *document) add(tag string, o operation) *huma.Operation {
 	op := &huma.Operation{
 		OperationID: o.name, Summary: o.summary, Tags: []string{tag},
 		Security:  []map[string][]string{{}}, // none
@@ -210,6 +221,7 @@ func (d *document) add(tag string, o operation) {
 	*map[string]**huma.Operation{
 		"GET": &item.Get, "PUT": &item.Put, "POST": &item.Post, "PATCH": &item.Patch, "DELETE": &item.Delete,
 	}[o.method()] = op
+	return op
 }
 
 func (d *document) query(t reflect.Type) (list []*huma.Param) {
@@ -253,7 +265,7 @@ func addExample(m *huma.MediaType, i int, v any) {
 	m.Examples["example"+strconv.Itoa(i+1)] = &huma.Example{Value: json.RawMessage(b)}
 }
 
-// finish gives the schemas their descriptions. Only requests refuse fields that they don't have.
+// finish gives the schemas their descriptions. Only requests refuse fields and values that they don't have.
 func (d *document) finish() {
 	d.Components.Schemas = d.schemas
 	for name, s := range d.schemas.Map() {
@@ -265,8 +277,26 @@ func (d *document) finish() {
 			// JSON Schema 2020-12 allows a description beside a reference.
 			p.Description = d.comments[name+"."+field]
 			p.Nullable = false
+			if d.answers[name] {
+				openEnum(p)
+			}
 		}
 	}
+}
+
+// openEnum moves the values of a field, or of its items, into an extension and the description. Otherwise a generated client would
+// reject the answers of a later release.
+func openEnum(field *huma.Schema) {
+	s := cmp.Or(field.Items, field)
+	if len(s.Enum) == 0 {
+		return
+	}
+	var values []string
+	for _, v := range s.Enum {
+		values = append(values, fmt.Sprint(v))
+	}
+	field.Description = strings.TrimSpace(field.Description + " Known values: " + strings.Join(values, ", ") + ". Answers can have others.")
+	s.Extensions, s.Enum = map[string]any{"x-known-values": s.Enum}, nil
 }
 
 func (d *document) json() ([]byte, error) {

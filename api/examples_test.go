@@ -32,6 +32,11 @@ var examples = map[string][]example{
 		By: "c4tq7m2zyh5wn8kd", TimeMS: exampleTime.UnixMilli(), Signature: []byte("the signature, ASN.1 DER"),
 	}}, nil}},
 	"add-credential": {{
+		wire.NewCredential{Name: "alice", Authenticator: &wire.Authenticator{Issuer: "ACME"}},
+		&wire.Answer{Outcome: wire.Done, Entry: 4701, Issued: &wire.Issued{
+			Credential: "c4tq7m2zyh5wn8kd", URI: wire.NewSecret("otpauth://totp/ACME:alice?issuer=ACME&secret=SEED"),
+		}},
+	}, {
 		wire.NewCredential{Phone: &wire.Phone{Number: wire.NewSecret("+41445550167"), Channel: wire.ChannelText}},
 		&wire.Answer{Outcome: wire.Sent, Entry: 4702, Issued: &wire.Issued{Credential: "k2v5qhxn7ayd3wcr"}},
 	}},
@@ -41,6 +46,7 @@ var examples = map[string][]example{
 		&wire.Answer{Outcome: wire.Sent, Entry: 4710},
 	}},
 	"verify": {{wire.Verification{Code: wire.NewSecret("392886"), SignIn: "mfzgk5dfon2gs3th"}, &wire.Answer{
-		Outcome: wire.Accepted, Entry: 4711, Assurance: wire.AssuranceTwoFactor, Credential: "c4tq7m2zyh5wn8kd",
+		Outcome: wire.Accepted, Entry: 4711, Method: "otp", Credential: "c4tq7m2zyh5wn8kd",
+		Proof: &wire.Proof{Credential: "c4tq7m2zyh5wn8kd", Generation: "5f1b7c0de2a94c3880d6b1a7e49f2c35", Purpose: wire.PurposeDevice},
 	}}},
 }

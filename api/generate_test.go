@@ -21,16 +21,17 @@ import (
 
 var update = flag.Bool("update", false, "write the generated files and the golden files")
 
-// TestGenerated makes openapi.json, fields.json, the page docs.html and the methods of the Go client from the rows of operations and
+// TestGenerated makes the OpenAPI files, fields.json, the page docs.html and the methods of the Go client from the rows of operations and
 // from the comments of package wire. It fails if the files in the repository are not the same.
 func TestGenerated(t *testing.T) {
 	comments := readComments(t, "wire")
 	document := newDocument(comments)
 	for name, make := range map[string]func() ([]byte, error){
-		"openapi.json":         document.json,
-		"docs.html":            func() ([]byte, error) { return docsPage(comments) },
-		"client/operations.go": clientMethods,
-		"fields.json":          comments.fields,
+		"openapi.json":           document.json,
+		"openapi-front-end.json": newFrontEndDocument(comments).json,
+		"docs.html":              func() ([]byte, error) { return docsPage(comments) },
+		"client/operations.go":   clientMethods,
+		"fields.json":            comments.fields,
 	} {
 		got, err := make()
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 const noAccountDetail = "the tenant has no account of this name. Check the name and the tenant: `strongroom account list` lists the " +
-	"accounts, and `strongroom account create` makes one"
+	"accounts, and `strongroom account create` makes one, as does PUT /v1/accounts/NAME"
 
 // notFoundDetails says what the problem not-found means. The first row whose part is in the route counts. No text has a value that
 // was sent.

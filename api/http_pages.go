@@ -8,10 +8,12 @@ import (
 	"net/http"
 )
 
-// Both are generated from the rows: see doc.go.
+// These are generated from the rows: see doc.go.
 var (
 	//go:embed openapi.json
 	openAPIFile []byte
+	//go:embed openapi-front-end.json
+	frontEndFile []byte
 	//go:embed docs.html
 	docsFile []byte
 )
@@ -25,6 +27,7 @@ var Fields []byte
 // pageOperations are for people and machines that look around. They have no name, so the documentation leaves them out.
 var pageOperations = []operation{
 	staticPageOperation("GET /openapi.json", "application/json", openAPIFile),
+	staticPageOperation("GET /openapi-front-end.json", "application/json", frontEndFile),
 	staticPageOperation("GET /docs", "text/html; charset=utf-8", docsFile),
 	newRawOperation("GET /metrics", operator|auditor, "", "", "", "", func(a *API, w http.ResponseWriter, c *call, _ *none) error {
 		a.Metrics().ServeHTTP(w, c.r)

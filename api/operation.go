@@ -76,7 +76,7 @@ func newRawOperation[Q any](
 		if err := a.readClaims(r.Context(), c); err != nil {
 			return err
 		}
-		return a.explainNotFound(r.Context(), c, fn(a, w, c, &request))
+		return a.explainPolicy(c, &request, a.explainNotFound(r.Context(), c, fn(a, w, c, &request)))
 	}
 	return o
 }

@@ -17,7 +17,7 @@ import (
 // docsPage makes the documentation for people: one page, with its search, and with nothing from elsewhere.
 func docsPage(c comments) ([]byte, error) {
 	var sections []section
-	for _, g := range operationGroups() {
+	for _, g := range slices.Concat(frontEndGroups(), otherGroups()) {
 		s := section{Name: g.name, Doc: g.doc}
 		for _, o := range g.operations {
 			v := operationDoc{
@@ -32,7 +32,9 @@ func docsPage(c comments) ([]byte, error) {
 			}
 			s.Operations = append(s.Operations, v)
 		}
-		sections = append(sections, s)
+		if len(s.Operations) > 0 {
+			sections = append(sections, s)
+		}
 	}
 	t, err := template.ParseFiles("testdata/docs.tmpl.html")
 	if err != nil {
@@ -44,7 +46,8 @@ func docsPage(c comments) ([]byte, error) {
 	}
 	var b bytes.Buffer
 	err = t.Execute(&b, map[string]any{
-		"Description": paragraphs(apiDescription), "Sections": sections, "Types": typesOf(c), "Problems": problemDocs(),
+		"Description": paragraphs(frontEndDescription), "Sections": sections, "Types": typesOf(c), "Problems": problemDocs(),
+		"FrontEnd": sections[:len(frontEndTasks)], "Others": sections[len(frontEndTasks):],
 		"Script": template.JS(script),
 	})
 	return b.Bytes(), err

@@ -15,7 +15,7 @@ import (
 
 var verificationOperations = []operation{
 	newOperation("POST /v1/accounts/{account}/verifications", verifier, "verify", "Ask whether a person is the owner of the account", `
-Send exactly one proof. Let the person in only if the outcome is accepted. A wrong code is charged to the account: after 33
+Send exactly one proof. Let the person in only if the outcome is accepted, without renamed. A wrong code is charged to the account: after 33
 wrong codes of six digits, attempts are locked, first for a minute. A name without an account is answered like one with an
 account, and no proof is right for it.
 

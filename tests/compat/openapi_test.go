@@ -136,11 +136,11 @@ func (d document) schema(subject string, s object, dir direction) {
 					d.add(subject, fmt.Sprint("requires ", name))
 				}
 			}
-		case "enum":
+		case "enum", "x-known-values":
 			for _, v := range s.list(keyword) {
 				d.add(subject, fmt.Sprintf("value %#v", v))
 			}
-			if dir == request {
+			if dir == request && keyword == "enum" {
 				d.add(subject, "requires a listed value")
 			}
 		default:
@@ -176,6 +176,8 @@ func TestOpenAPIBreaksDependOnTheDirection(t *testing.T) {
 		{`"maxLength": 9`, `"maxLength": 1`, ""},
 		{`["id"]`, `["id", "more"]`, ""},
 		{`["x", "y"]`, `["x", "y", "z"]`, ""},
+		{`"enum": ["x", "y"]`, `"x-known-values": ["x", "y"]`, ""},
+		{`"enum": ["x", "y"]`, `"x-known-values": ["x"]`, `response Out.id: no longer has "value \"y\""`},
 		{`"/a"`, `"/b"`, "POST /a: removed"},
 		{`"200"`, `"201"`, `POST /a: no longer has "status 200"`},
 		{`"required": false`, `"required": true`, "POST /a: now requires query q"},

@@ -8,7 +8,6 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/certfile"
-	"strongroom.internal/appliance/internal/term"
 )
 
 func newCredentialCommand(o *connection) *cobra.Command {
@@ -49,9 +48,6 @@ type addCredentialCommand struct {
 	prepare func(*wire.NewCredential) error // says what the kind is, and reads what isn't a flag
 }
 
-// requiredPolicySetting names the setting that a kind of credential needs.
-var requiredPolicySetting = map[string]string{"authenticator": "allow_reveal", "app-password": "allow_app_passwords"}
-
 func (k addCredentialCommand) build(o *connection) *cobra.Command {
 	var r wire.NewCredential
 	c := &k.command
@@ -63,17 +59,6 @@ func (k addCredentialCommand) build(o *connection) *cobra.Command {
 	}
 	if c.Name() == "authenticator" || c.Name() == "device" {
 		addInvitationFlags(o, c, &r)
-	}
-	if setting := requiredPolicySetting[c.Name()]; setting != "" {
-		add := c.RunE
-		c.RunE = func(c *cobra.Command, args []string) error {
-			err := add(c, args)
-			if p, is := errors.AsType[*wire.Problem](err); is && p.Named("policy") {
-				return term.WithExit(term.ExitCode(err), fmt.Errorf("%w\n  The tenant's policy needs %s: operators can run `strongroom policy "+
-					"set TENANT %[2]s=true`", err, setting))
-			}
-			return err
-		}
 	}
 	return c
 }
