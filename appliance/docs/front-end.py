@@ -8,6 +8,7 @@ screen, and it is also the connection to the person's phone: the phone gets what
 decision.
 """
 import http.client, json, ssl, sys, time, uuid
+from typing import Any
 from urllib.parse import quote
 
 node, credentials, account = sys.argv[1:]
@@ -15,7 +16,7 @@ tls = ssl.create_default_context(cafile=credentials + "/authority.pem")
 tls.load_cert_chain(credentials + "/cert.pem", credentials + "/key.pem")
 
 
-def post(path, body):
+def post(path: str, body: object) -> Any:
     headers = {"Content-Type": "application/json", "Idempotency-Key": str(uuid.uuid4())}
     for attempt in range(5):  # the same key has one effect, however often the request is repeated
         try:
@@ -34,11 +35,12 @@ def post(path, body):
 if input("Password: ") != "correct horse":  # Strongroom doesn't know passwords: check them yourself
     sys.exit("The password is wrong.")
 sign_in = post("sign-ins", {"device": {"kind": "computer", "name": "Alice's new Mac"}, "address": "203.0.113.7"})
-print("push", json.dumps(sign_in))
-decision = post(f"sign-ins/{sign_in['id']}/decisions", json.loads(input("The phone's decision: ")))
-if decision["sign_in"]["state"] != "allowed":
-    sys.exit("The sign-in was denied.")
-print("push", json.dumps(decision))  # the code is in it, sealed for the phone
+if sign_in["devices"]:  # an authenticator gets no push
+    print("push", json.dumps(sign_in))
+    decision = post(f"sign-ins/{sign_in['id']}/decisions", json.loads(input("The phone's decision: ")))
+    if decision["sign_in"]["state"] != "allowed":
+        sys.exit("The sign-in was denied.")
+    print("push", json.dumps(decision))  # the code is in it, sealed for the phone
 answer = post("verifications", {"sign_in": sign_in["id"], "code": input("The code on the phone: ")})
 texts = {"accepted": f"Welcome, {account}.", "wrong": "The code is wrong.", "ended": "The sign-in is over."}
 print(texts.get(answer["outcome"], f"Try again after {answer.get('retry_at', 'a while')}."))

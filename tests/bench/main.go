@@ -45,6 +45,7 @@ type part struct {
 
 var parts = []part{
 	{"vault", measureBesideVault},
+	{"agent", measureAgent},
 	{"large", measureLarge},
 	{"slow", measureSlowModule},
 	{"floor", floor},
@@ -62,7 +63,7 @@ func mainCode() int {
 	flag.IntVar(&o.sessions, "sessions", hsm.DefaultSessions, "sessions of each slow module")
 	flag.StringVar(&o.vault, "vault", "vault", "the program vault; empty leaves it out")
 	flag.StringVar(&o.before, "before", "", "the strongroom program of an earlier version, which the parts vault and joins measure too")
-	only := flag.String("only", "vault", "the parts to measure, with commas between them: vault, large, slow, floor, joins and repairs")
+	only := flag.String("only", "vault", "the parts to measure, with commas between them: vault, agent, large, slow, floor, joins and repairs")
 	flag.Parse()
 	names := strings.Split(*only, ",")
 	chosen := slices.DeleteFunc(parts, func(p part) bool { return !slices.Contains(names, p.name) })
@@ -71,7 +72,7 @@ func mainCode() int {
 		fmt.Fprintln(os.Stderr, "bench: -accounts must be at least 600, -rounds and -large at least 1, and nothing may follow the flags")
 		return 2
 	case len(chosen) != len(names):
-		fmt.Fprintln(os.Stderr, "bench: -only takes vault, large, slow, floor, joins and repairs, each at most once")
+		fmt.Fprintln(os.Stderr, "bench: -only takes vault, agent, large, slow, floor, joins and repairs, each at most once")
 		return 2
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

@@ -73,11 +73,11 @@ func TestTheFrontendOfTheDocumentation(t *testing.T) {
 	}
 }
 
-// TestAKeyIsRenewedWithOpenSSL runs the commands of the API's README that make a key and renew it.
+// TestAKeyIsRenewedWithOpenSSL runs the commands of the API's reference that make a key and renew it.
 func TestAKeyIsRenewedWithOpenSSL(t *testing.T) {
 	x, dir := tenant(t), t.TempDir()
 	ctx := rig.Deadline(t, rig.Patience)
-	page, err := os.ReadFile("../../api/README.md")
+	page, err := os.ReadFile("../../api/REFERENCE.md")
 	rig.Check(t, err)
 	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1)
 	functions := strings.Join(regexp.MustCompile(`(?ms)^\w+\(\) \{\n.*?^\}\n`).FindAllString(string(page), -1), "")

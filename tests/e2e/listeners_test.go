@@ -60,6 +60,11 @@ var httpConnectors = map[string]func(*testing.T, *rig.Tenant) (_ httpConnector, 
 		header := "Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte("portal:"+rig.Secret)) + "\r\n"
 		return k, func() { k.post("/begin", header, `{"user":"cy"}`, `200 {"result":true}`) }
 	},
+	"agent": func(t *testing.T, x *rig.Tenant) (httpConnector, func()) {
+		k := startHTTPConnector(t, "agent", x.Rack.ClientConfig(t, x.Frontend, "token_file = 'secret'"))
+		request := "PUT /v1/accounts/di HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer " + rig.Secret + "\r\n\r\n"
+		return k, func() { k.exchange(k.address, strings.NewReader(request), `20. {"account":"di"`) }
+	},
 	"sms": func(t *testing.T, _ *rig.Tenant) (httpConnector, func()) {
 		provider, dir := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})), t.TempDir()
 		t.Cleanup(provider.Close)

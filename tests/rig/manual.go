@@ -110,6 +110,9 @@ func Page(t testing.TB, name string) string {
 		root = filepath.Dir(root)
 	}
 	var found []string
+	if strings.HasPrefix(name, "../") { // a page outside the manual
+		found = append(found, filepath.Join(root, "appliance", "docs", name))
+	}
 	Check(t, filepath.WalkDir(filepath.Join(root, "appliance", "docs"), func(path string, _ fs.DirEntry, err error) error {
 		if filepath.Base(path) == name {
 			found = append(found, path)

@@ -20,6 +20,7 @@ Each connector but sms is a client of the cluster with a key of its own. It runs
 		newConnectSetupCommand(o),
 		newConnectInstallCommand(o.Terminal),
 		newConnectorCommand(o.Terminal, connect.RADIUS),
+		newConnectorCommand(o.Terminal, connect.Agent),
 		newPAMCommand(o),
 		newConnectorCommand(o.Terminal, connect.LemonLDAP),
 		newConnectorCommand(o.Terminal, connect.SIEM),

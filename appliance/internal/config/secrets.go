@@ -200,6 +200,9 @@ func ReadSecretText(path string) (*hsm.Secret, error) {
 	return hsm.NewSecret(content), nil
 }
 
+// mountedSecretMode is the one exception to "only its owner": a container that isn't root reads a mounted secret through its group.
+const mountedSecretMode = 0o440
+
 // openOwnerOnly checks the file that it has open, so that nobody can change it in between.
 func openOwnerOnly(path string) (*os.File, error) {
 	f, err := os.Open(path)
@@ -207,7 +210,7 @@ func openOwnerOnly(path string) (*os.File, error) {
 		return nil, textfile.HideSecretAsPath(err)
 	}
 	info, err := f.Stat()
-	if err == nil {
+	if err == nil && info.Mode() != mountedSecretMode {
 		err = checkOwnerOnly(path, info)
 	}
 	if err != nil {

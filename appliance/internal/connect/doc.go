@@ -3,6 +3,7 @@
 //
 // Each connector has a file with its [Connector] and its settings, and an example of its configuration:
 //
+//	agent*.go       the API without TLS, for front-ends     ./agent
 //	radius*.go      RADIUS, for VPN gateways                api/radius
 //	lemonldap.go    the second factor of LemonLDAP::NG      api/lemonldap
 //	siem.go         the key-usage log, sent to a SIEM       api/siem

@@ -98,9 +98,7 @@ func openHelpdesk(s *service, path string) (func(context.Context) error, error) 
 		defer background.Wait()
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
-		background.Go(func() {
-			verifierKey.KeepRenewed(ctx, verifier, func(err error) { s.log.Error("the verifier's key is not renewed; will try again", "error", err) })
-		})
+		background.Go(func() { s.keepKeyCurrent(ctx, verifierKey, verifier) })
 		tenant, err := awaitDeskKeys(ctx, c)
 		if err != nil || ctx.Err() != nil {
 			return err

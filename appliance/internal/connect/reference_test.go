@@ -42,6 +42,7 @@ var referenceSections = []struct {
 	{"Node", "", "´strongroom config example´ prints a file to start from. See [install.md](install.md).", config.Defaults()},
 	{"Client", "", "Commands read this file from ´--client-config´, and their flags can replace it. See [clients.md](clients.md).", ClientFile{}},
 	{"Policy", "", "´strongroom policy set´ changes these for a tenant. An absent setting, or 0, has the default. See [tenants.md](tenants.md).", wire.Policy{}},
+	{"Agent", "agent", "It needs the key of a verifier, an enroller or a front-end.", agentSettings{}},
 	{"RADIUS", "radius", "It needs the key of a verifier.", radiusSettings{}},
 	{"Portal", "portal", "It needs the key of a front-end.", portalSettings{}},
 	{"Help desk", "helpdesk", "It needs [two keys](helpdesk-setup.md): a help desk's and a verifier's.", helpdeskSettings{}},

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sys/unix"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/appliance/internal/directory"
@@ -18,6 +19,8 @@ import (
 // serviceConfig has the settings of all connectors that have a key.
 type serviceConfig struct {
 	ClientConfig
+	// The connector renews its key. Turn it off for [replicas](agent.md#replicas), which only read their folder.
+	Renew bool `toml:"renew" default:"true"`
 	monitoringSettings
 }
 
@@ -72,11 +75,24 @@ func (k Connector) Run(ctx context.Context, path string, log hclog.Logger) error
 	if k.Keyless {
 		return serve(ctx)
 	}
-	go folder.KeepRenewed(ctx, s.cluster, func(err error) {
-		log.Error("the key of this connector is not renewed; will try again", "error", err)
-	})
+	go s.keepKeyCurrent(ctx, folder, s.cluster)
 	return serve(ctx)
 }
+
+// keepKeyCurrent renews a key until ctx ends, or follows the renewals of somebody else.
+func (s *service) keepKeyCurrent(ctx context.Context, key client.Folder, cluster *client.Client) {
+	if !s.renewsKey(key) {
+		key.FollowRenewals(ctx, cluster, func(err error) {
+			s.log.Error("no key of this connector is confirmed; will try again", "folder", key, "error", err)
+		})
+		return
+	}
+	key.KeepRenewed(ctx, cluster, func(err error) {
+		s.log.Error("the key of this connector is not renewed; will try again", "folder", key, "error", err)
+	})
+}
+
+func (s *service) renewsKey(key client.Folder) bool { return s.config.Renew && !key.IsShared() }
 
 // warnAndOpen logs the warnings first, because they may explain an error.
 func (k Connector) warnAndOpen(s *service, path string) (serve func(context.Context) error, err error) {
@@ -109,6 +125,9 @@ func (s *service) createClientWithKey(key client.Folder) (*client.Client, error)
 	credentials, err := key.TLS()
 	if err != nil {
 		return nil, err
+	}
+	if s.renewsKey(key) && unix.Access(string(key), unix.W_OK) != nil {
+		s.log.Warn(`the key will expire, because this connector can't write its folder. See "Replicas" in agent.md`, "folder", key)
 	}
 	cluster, err := client.New(client.Config{Nodes: s.config.Nodes, TLS: credentials})
 	if err == nil {

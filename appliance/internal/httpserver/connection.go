@@ -16,7 +16,7 @@ import (
 // says which limit a header has exceeded.
 type connection struct {
 	net.Conn // socket, or TLS on it
-	socket   *net.TCPConn
+	socket   streamSocket
 	listener *listener
 
 	// Only the goroutine that reads headers uses these.
@@ -27,6 +27,13 @@ type connection struct {
 	admitted     time.Time
 	waitingSince time.Time
 	evicted      bool
+}
+
+// streamSocket is a connection over TCP or a Unix socket.
+type streamSocket interface {
+	net.Conn
+	CloseRead() error
+	CloseWrite() error
 }
 
 // stage is what a connection waits for. In all stages but working, it waits for the client, and can be evicted.
@@ -50,7 +57,7 @@ const (
 	evictionTime = 250 * time.Millisecond
 )
 
-func newConnection(l *listener, socket *net.TCPConn) *connection {
+func newConnection(l *listener, socket streamSocket) *connection {
 	c := &connection{Conn: socket, socket: socket, listener: l}
 	if l.server.TLS != nil {
 		c.Conn = tls.Server(socket, l.server.TLS)

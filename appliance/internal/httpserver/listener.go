@@ -8,7 +8,7 @@ import (
 
 // listener keeps at most Limits.Connections open, and makes room for each new one.
 type listener struct {
-	*net.TCPListener
+	net.Listener
 	server    *Server
 	freed     chan struct{} // a connection has ended
 	closed    chan struct{}
@@ -24,20 +24,20 @@ type listener struct {
 // could hold memory at once.
 const handoverTime = 2 * time.Millisecond
 
-func newListener(s *Server, socket *net.TCPListener) *listener {
+func newListener(s *Server, socket net.Listener) *listener {
 	return &listener{
-		TCPListener: socket, server: s, freed: make(chan struct{}, 1), closed: make(chan struct{}),
+		Listener: socket, server: s, freed: make(chan struct{}, 1), closed: make(chan struct{}),
 		open: map[*connection]struct{}{}, parked: map[*connection]struct{}{},
 	}
 }
 
 // Accept waits for room. Later connections wait in the kernel's queue, in the order of their arrival.
 func (l *listener) Accept() (net.Conn, error) {
-	socket, err := l.AcceptTCP()
+	socket, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	c := newConnection(l, socket)
+	c := newConnection(l, socket.(streamSocket))
 	for wait := l.tryAdmit(c); wait > 0; wait = l.tryAdmit(c) {
 		select {
 		case <-l.freed:
@@ -101,5 +101,5 @@ func (l *listener) signalRoom() {
 func (l *listener) Close() error {
 	l.closeOnce.Do(func() { close(l.closed) })
 	l.interruptParked()
-	return l.TCPListener.Close()
+	return l.Listener.Close()
 }

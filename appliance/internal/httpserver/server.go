@@ -9,6 +9,7 @@ package httpserver
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -19,22 +20,23 @@ import (
 	"time"
 )
 
-// Server answers HTTP within limits. Only TLS is optional.
+// Server answers HTTP within limits. Only TLS and StopTime are optional.
 type Server struct {
 	Handler http.Handler
 	Limits  Limits
 	TLS     *tls.Config
+	// StopTime is for the requests that are under way when the server stops.
+	StopTime time.Duration
 	// OnRefusal is called for each refusal, by several goroutines at once. It must not block.
 	OnRefusal func(refusal Refusal, peer net.Addr)
 }
 
-// shutdownTimeout is for the requests that are under way when the server stops.
-const shutdownTimeout = 3 * time.Second
+const defaultStopTime = 3 * time.Second
 
 type connectionKey struct{}
 
-// Serve answers until ctx ends, and closes the socket.
-func (s *Server) Serve(ctx context.Context, socket *net.TCPListener) error {
+// Serve answers until ctx ends, and closes the socket. That is one of TCP, or a Unix socket.
+func (s *Server) Serve(ctx context.Context, socket net.Listener) error {
 	server := &http.Server{
 		Handler:                      http.HandlerFunc(s.handleRequest),
 		DisableGeneralOptionsHandler: true, // otherwise "OPTIONS *" would skip the limits
@@ -55,7 +57,7 @@ func (s *Server) Serve(ctx context.Context, socket *net.TCPListener) error {
 		return err
 	case <-ctx.Done():
 	}
-	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(s.StopTime, defaultStopTime))
 	defer cancel()
 	if err := server.Shutdown(grace); !errors.Is(err, context.DeadlineExceeded) {
 		return err

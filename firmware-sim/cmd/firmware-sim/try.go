@@ -43,9 +43,9 @@ another terminal, in this directory:
   code=$(new)
   verify() { curl -K %[4]s/demo/curl -H "Idempotency-Key: $RANDOM-$RANDOM" --json "{\"code\":\"$code\"}" "https://$1/v1/accounts/%[2]s/verifications"; }
 
-# A code is accepted once in the whole cluster. The second and the third answer are "spent".
-# The first has the assurance "password", because the account's two-factor protection is off.
-  verify %[5]s
+# A code is accepted once in the whole cluster. The agent needs no certificate. Then two nodes say "spent".
+# The first answer has the assurance "password", because the account's two-factor protection is off.
+  curl -sS --unix-socket %[4]s/agent.sock --json "{\"code\":\"$code\"}" http://agent/v1/accounts/%[2]s/verifications
   verify %[5]s
   verify %[6]s
 

@@ -122,6 +122,15 @@ func startDemo(ctx context.Context, c *cobra.Command, rack *firmwaresim.Rack) (s
 	if err := d.printInstructions(out); err != nil {
 		return nil, err
 	}
+	stopAgent, err := d.startAgent(ctx, out)
+	if err != nil {
+		return nil, fmt.Errorf("starting the agent: %w", err)
+	}
+	defer func() {
+		if err != nil {
+			stopAgent()
+		}
+	}()
 	oldSite, err := site.Start(ctx, rack, site.Config{Tenant: demoTenant, Log: log})
 	if err != nil {
 		return nil, fmt.Errorf("starting the demo's site: %w", err)
@@ -132,6 +141,7 @@ func startDemo(ctx context.Context, c *cobra.Command, rack *firmwaresim.Rack) (s
 		return nil, errors.Join(err, oldSite.Close())
 	}
 	stop = func() {
+		stopAgent()
 		acme.Close()
 		if err := oldSite.Close(); err != nil {
 			log.Error("stopping the demo's site", "error", err)

@@ -1,0 +1,121 @@
+package connect
+
+import (
+	"context"
+	_ "embed"
+	"fmt"
+	"net"
+	"net/http"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/connect/agent"
+	"strongroom.internal/appliance/internal/daemon"
+	"strongroom.internal/appliance/internal/httpserver"
+)
+
+//go:embed agent.example.toml
+var agentExample string
+
+// Agent gives a front-end on the same machine the API without TLS.
+var Agent = Connector{
+	Name: "agent", Example: agentExample, open: openAgent,
+	Short: "Give your own sign-in service the API as plain HTTP",
+	Long:  "Answers on a Unix socket, or on loopback with a token. It does the TLS, the failover and the retries for a front-end.",
+}
+
+// agentSettings is the TOML file of `strongroom connect agent`.
+type agentSettings struct {
+	serviceConfig
+	// The Unix socket on which the agent answers. It gets the mode 0660. Give this, `listen`, or both. Limits: up to 107 bytes.
+	Socket string `toml:"socket" path:""`
+	// The address on which the agent answers callers that have the token. Outside a pod, keep the port below 1024.
+	// Limits: IP:PORT on loopback; needs `token_file`.
+	Listen string `toml:"listen"`
+	// The file with the bearer token for `listen`. Limits: one line of 32 to 253 bytes, mode 600 or 440.
+	TokenFile string `toml:"token_file" path:""`
+}
+
+// agentStopTime lets a verification finish that has to try all nodes.
+const agentStopTime = 15 * time.Second
+
+func openAgent(s *service, path string) (func(context.Context) error, error) {
+	var settings agentSettings
+	report, err := decodeSettings("agent", path, &settings)
+	if err != nil {
+		return nil, err
+	}
+	settings.normaliseNodes(report)
+	token := settings.checkListeners(report)
+	if err := report.Err(); err != nil {
+		return nil, err
+	}
+	if err := s.createClusterClient(settings.serviceConfig, probeAsFrontEnd); err != nil {
+		return nil, err
+	}
+	s.requiredProbe = func(ctx context.Context) error { return probeAsFrontEnd(s.cluster, ctx) }
+	s.collectors = append(s.collectors, s.newExpiryCollector())
+	return func(ctx context.Context) error { return settings.serve(ctx, s, token) }, nil
+}
+
+// checkListeners returns the token, if the agent needs one.
+func (a agentSettings) checkListeners(report config.Report) (token wire.Secret) {
+	if len(a.Socket) > maxSocketPath {
+		report.Addf("socket: %s is longer than %d bytes, the limit of Linux; choose a folder such as /run", a.Socket, maxSocketPath)
+	}
+	switch {
+	case a.Listen != "":
+		if err := checkLoopback(a.Listen); err != nil {
+			report.Addf("%w", err)
+		}
+		file := secretFile{key: "token_file", path: a.TokenFile, what: "the agent's token", least: 32, most: maxSharedSecret}
+		return moveToWireSecret(file.readTrimmed(report))
+	case a.Socket == "":
+		report.Addf("socket: is needed, or listen and token_file")
+	case a.TokenFile != "":
+		report.Addf("token_file: goes only with listen; the socket's group decides who can use the socket")
+	}
+	return token
+}
+
+// probeAsFrontEnd passes for a verifier and for an enroller.
+func probeAsFrontEnd(cluster *client.Client, ctx context.Context) error {
+	if _, err := cluster.GetEligibility(ctx, wire.EligibilityQuery{Platform: "none"}); err != nil {
+		return err
+	}
+	return cluster.Readyz(ctx)
+}
+
+func (a agentSettings) serve(ctx context.Context, s *service, token wire.Secret) error {
+	handler := &agent.Handler{Cluster: s.cluster, Health: daemon.NewHealthHandler(http.NotFoundHandler(), s.runHealthChecks)}
+	handlers := map[net.Listener]http.Handler{}
+	if a.Socket != "" {
+		socket, err := listenUnix(a.Socket)
+		if err != nil {
+			return fmt.Errorf("socket: %w", err)
+		}
+		defer socket.Close()
+		handlers[socket] = handler
+	}
+	if a.Listen != "" {
+		socket, err := ListenLoopback(a.Listen)
+		if err != nil {
+			return err
+		}
+		handlers[socket] = agent.RequireToken([]byte(token.Reveal()), handler)
+	}
+	servers, ctx := errgroup.WithContext(ctx)
+	for socket, h := range handlers {
+		server := httpserver.Server{
+			Handler: s.withRequestCounting(h), Limits: httpserver.ConnectorLimits(), StopTime: agentStopTime,
+			OnRefusal: s.refusals.newRecorder(mainListener),
+		}
+		s.log.Info("listening", "address", socket.Addr().String())
+		servers.Go(func() error { return server.Serve(ctx, socket) })
+	}
+	return servers.Wait()
+}

@@ -1,0 +1,98 @@
+// Package agent passes a front-end's plain HTTP on to the cluster. It decides nothing and remembers nothing: each answer is a node's,
+// byte for byte, or a problem. It logs no name and no body.
+package agent
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"maps"
+	"net/http"
+	"path"
+	"slices"
+	"strings"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/appliance/internal/httpserver"
+)
+
+// Handler makes whoever reaches it the front-end. On a TCP port, put RequireToken before it.
+type Handler struct {
+	Cluster *client.Client
+	Health  http.Handler // answers /livez and /readyz
+}
+
+const idempotencyKey = "Idempotency-Key"
+
+// maxForwardedHeader bounds the address and the forwarded headers, in bytes. A node hangs up on much larger ones, which would look
+// like its failure.
+const maxForwardedHeader = 4 << 10
+
+var (
+	forwardedHeaders = []string{"Content-Type", idempotencyKey, "Step-Up", "Service", "Last-Event-Id"}
+	accountMethods   = []string{http.MethodGet, http.MethodPut, http.MethodPost, http.MethodPatch, http.MethodDelete}
+	readablePaths    = []string{"/v1/accounts", "/v1/eligibility", "/v1/notices", "/docs", "/openapi.json", "/openapi-front-end.json"}
+)
+
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	header, size := selectHeaders(r.Header)
+	route := r.URL.EscapedPath()
+	isStream := route == "/v1/notices"
+	switch {
+	case route == "/livez" || route == "/readyz":
+		h.Health.ServeHTTP(w, r)
+	case !isForFrontEnds(r.Method, route):
+		writeProblem(w, noRoute)
+	case size+len(r.RequestURI) > maxForwardedHeader:
+		writeProblem(w, headerTooLarge)
+	case (isStream || r.Method == http.MethodGet && r.URL.Query().Has("wait")) && !httpserver.Park(w, r):
+		writeProblem(w, tooManyWaiting)
+	case isStream:
+		h.forwardNotices(w, r)
+	default:
+		h.forwardRequest(w, r, header)
+	}
+}
+
+// isForFrontEnds keeps callers away from everything else that the key may do, such as its renewal.
+func isForFrontEnds(method, route string) bool {
+	if strings.HasPrefix(route, "/v1/accounts/") {
+		return path.Clean(route) == route && slices.Contains(accountMethods, method)
+	}
+	return method == http.MethodGet && slices.Contains(readablePaths, route)
+}
+
+func selectHeaders(all http.Header) (selected http.Header, size int) {
+	selected = http.Header{}
+	for _, name := range forwardedHeaders {
+		for _, value := range all[name] {
+			selected[name] = append(selected[name], value)
+			size += len(name) + len(value)
+		}
+	}
+	return selected, size
+}
+
+func (h *Handler) forwardRequest(w http.ResponseWriter, r *http.Request, header http.Header) {
+	ctx := r.Context()
+	if r.Method != http.MethodGet {
+		if header[idempotencyKey] == nil {
+			header.Set(idempotencyKey, rand.Text())
+		}
+		w.Header()[idempotencyKey] = header[idempotencyKey]
+		ctx = context.WithoutCancel(ctx) // a caller that only closes its sending side still waits for the answer
+	}
+	body, _ := io.ReadAll(r.Body) // httpserver has it in memory
+	answer, err := h.Cluster.Forward(ctx, client.RawRequest{Method: r.Method, URL: r.URL, Header: header, Body: body})
+	switch {
+	case errors.Is(err, client.ErrUnavailable):
+		writeProblem(w, unavailable(err))
+	case err != nil:
+		writeProblem(w, unknownOutcome(err))
+	default:
+		maps.Copy(w.Header(), answer.Header)
+		w.WriteHeader(answer.Status)
+		_, _ = w.Write(answer.Body) // if the caller has gone, nobody is left to tell
+	}
+}

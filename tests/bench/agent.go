@@ -1,0 +1,101 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	firmwaresim "strongroom.internal/firmware-sim"
+)
+
+// measureAgent sends cold codes to one cluster, in turns through an agent's socket and through the Go client.
+func measureAgent(ctx context.Context, o options, dir string) error {
+	rack, err := newRack(ctx, firmwaresim.Config{Dir: filepath.Join(dir, "rack"), Binary: o.binary}, 0)
+	if err != nil {
+		return err
+	}
+	defer rack.Close()
+	cluster, err := startRack(ctx, "Strongroom", rack)
+	if err != nil {
+		return err
+	}
+	goClient, err := client.New(client.Config{Nodes: cluster.nodes, TLS: cluster.tls})
+	if err != nil {
+		return err
+	}
+	defer goClient.Close()
+	key, err := rack.IssueClient(ctx, firmwaresim.Frontend, benchTenant, "agent")
+	if err != nil {
+		return err
+	}
+	config, socket := filepath.Join(dir, "agent.toml"), filepath.Join(dir, "agent.sock")
+	settings := fmt.Appendf(nil, "nodes = ['%s']\ncredentials = %q\nsocket = %q\n", strings.Join(cluster.nodes, "', '"), key.Dir, socket)
+	if err := os.WriteFile(config, settings, 0o600); err != nil {
+		return err
+	}
+	agent := exec.CommandContext(ctx, o.binary, "connect", "agent", "--config", config)
+	agent.Stderr = os.Stderr
+	if err := agent.Start(); err != nil {
+		return err
+	}
+	defer func() { _ = errors.Join(agent.Process.Kill(), agent.Wait()) }()
+	cluster.processes[agent.Process.Pid], cluster.processes[os.Getpid()] = "agent", "callers"
+
+	ways := []*product{
+		{name: "agent", verify: strongroomVerify},
+		{name: "Go client", verify: func(_ *conn, account, code string) (bool, error) {
+			answer, err := goClient.Verify(ctx, account, wire.Verification{Code: wire.NewSecret(code)})
+			return err == nil && answer.Outcome == wire.Accepted, err
+		}},
+	}
+	for _, load := range []struct{ callers, codes int }{{64, o.accounts / 3}, {1, o.accounts / 15}} {
+		if _, err := cluster.create(ctx, 64, len(ways)*o.rounds*load.codes, timed); err != nil {
+			return err
+		}
+		fresh := cluster.accounts[len(cluster.accounts)-len(ways)*o.rounds*load.codes:]
+		err := inTurns(o, "Right codes, cold seeds", ways, func(way *product, _ int) (*measurement, error) {
+			way.processes, way.accounts, fresh = cluster.processes, fresh[:load.codes], fresh[load.codes:]
+			return way.rightCodesAtSocket(ctx, socket, load.callers)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", agent.Process.Pid))
+	fmt.Println("\nThe agent's memory: its peak with the program's file, its own now, and the file's pages, which all agents share")
+	for _, line := range regexp.MustCompile(`(VmHWM|RssAnon|RssFile):.*`).FindAll(status, -1) {
+		fmt.Printf("  %s\n", line)
+	}
+	return err
+}
+
+// rightCodesAtSocket verifies a code of each account. Each caller has a connection to the socket, which the Go client leaves unused.
+func (p *product) rightCodesAtSocket(ctx context.Context, socket string, callers int) (*measurement, error) {
+	var conns []*conn
+	for range callers {
+		raw, err := net.Dial("unix", socket)
+		if err != nil {
+			return nil, err
+		}
+		defer raw.Close()
+		conns = append(conns, &conn{Conn: raw, header: "Host: agent\r\n", in: bufio.NewReader(raw)})
+	}
+	return run(ctx, callers, len(p.accounts), time.Hour, p.processes, func(_ context.Context, caller, request int) (string, error) {
+		a := p.accounts[request]
+		isAccepted, err := p.verify(conns[caller], a.name, code(a.seed, time.Now().Unix()/30))
+		if err == nil && !isAccepted {
+			err = errors.New("a right code was refused")
+		}
+		return accepted, err
+	})
+}
