@@ -20,7 +20,7 @@ const maxPresses = 100_000
 type Proofs struct {
 	// StepUp is the id of a sign-in in which the owner has just proved a second factor.
 	StepUp string
-	// Invitations are the tokens of invitations, by the stored name of their account. That of the empty name is for any account.
+	// Invitations are the tokens of invitations, by the stored name of their account. The one under the empty name applies to any account.
 	Invitations map[string]wire.Secret
 }
 

@@ -18,16 +18,16 @@
 // These tables of a configuration have a file of their own:
 //
 //	ldap.go  [ldap], for all that know people   ../directory
-//	mail.go  [smtp], for the portal             ../mail
+//	mail.go  [smtp], for all that send mail     ../mail
 //	oidc.go  [oidc], for the portal             ../portal/oidc
 //	push.go  [push], for the portal             ../portal/push
 //
-// All connectors share the rest:
+// deviceapp.go, password_reset.go and languages.go have more settings of the portal. All connectors share the rest:
 //
 //	connector.go  what a connector is, and the settings of a client
 //	settings.go   reads settings and the secrets that they name
-//	service.go    checks and runs a connector, and renews its key
-//	check.go      tries its directory, and a name
+//	service*.go   checks and runs a connector as its user, and renews its key
+//	check.go      tries its directory, and a name; setup_trial.go and warnings.go have more checks
 //	listener*.go  HTTP with TLS or on loopback, behind proxies
 //	loopback.go   HTTP on loopback, also for the console
 //	monitor*.go   metrics and health checks

@@ -1,33 +1,3 @@
-// Package portal serves the pages on which people enrol, answer with a second factor, and look after their credentials.
-//
-// It stores nothing. Sessions and half-finished flows are sealed into cookies and forms, with a secret that all portals
-// share. Whatever may be used only once is spent in the cluster.
-//
-// [Portal] only builds the flows and routes requests to them. Each flow embeds site, copies the settings that it needs from [Config]
-// under the same names, and has a field for each flow that it calls. A flow names only flows that stand above it in this list. The few
-// calls in the other direction are callbacks: see flows.setCallbacks and stepCallbacks.
-//
-//	site               pages, flash messages, languages, seals, tickets, the policy
-//	people             passwords and owners, by the directory
-//	detours            the OpenID request that waits while its person is elsewhere
-//	sessions           the session of "my account"
-//	secondFactor       the step that asks for a code, a passkey or a device
-//	deviceSetup        the device's app, and the way to it
-//	phoneNumbers       checks of phone numbers
-//	protection         turning two-factor protection on and off
-//	oidcRequests       answers to OpenID requests in a browser
-//	enrolmentFlow      invitations, first credentials, new passkeys, backup codes
-//	ssoSessions        the sessions of single sign-on
-//	logoutFlow         ending sessions
-//	myAccount          the first page and its changes
-//	singleSignOn       sign-in for ordinary OpenID clients
-//	expiredPasswords   changing an expired password
-//	recoveryFlow       recovering an account
-//	passwordResetFlow  setting a password with a device
-//	vetoFlow           stopping a change that waits
-//	tokenEndpoints     discovery, keys, pushed requests, tokens, userinfo
-//	promptFlow         the authorisation endpoint and its second factor
-//	notices            mail about the cluster's notices
 package portal
 
 import (

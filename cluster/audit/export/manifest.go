@@ -50,8 +50,8 @@ type Manifest struct {
 	Policy      string `json:"policy_sha256"`
 	// Trees are those that the export has files of, the oldest first, without a gap, up to the newest that is signed.
 	Trees []ManifestTree `json:"trees"`
-	// Digest is the SHA-256, in hex, of the manifest that has nothing here: it shows damage, where Asked could become
-	// something else that is true as well.
+	// Digest is the SHA-256, in hex, of the manifest with Digest empty. It detects damage that turns Asked into
+	// another valid range.
 	Digest string `json:"sha256"`
 }
 

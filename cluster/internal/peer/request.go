@@ -15,7 +15,7 @@ import (
 //
 // Numbers are big-endian. The side that connected asks, and picks the ids; the other answers each with a frame of the
 // same id and kind, in any order. The first byte of an answer is its status, and what follows a status other than
-// StatusOK is a message. Nothing is forwarded twice: who isn't the leader says so.
+// StatusOK is a message. Nothing is forwarded twice: a node that isn't the leader answers with an error.
 //
 
 // The kinds of requests. Package cluster specifies their payloads. Kind 4 was that of an earlier release.

@@ -12,7 +12,7 @@ import (
 // MinSecret is the length of the shortest secret in bytes. No call's first word is that long.
 const MinSecret = 32
 
-// Client describes the hosts of one plugin. They may ask.
+// Client describes the hosts from which one plugin may call.
 type Client struct {
 	Secret   [sha256.Size]byte // its hash
 	Networks []netip.Prefix

@@ -1,0 +1,31 @@
+// Package portal serves the pages on which people enrol, answer with a second factor, and look after their credentials.
+//
+// It stores nothing. Sessions and half-finished flows are sealed into cookies and forms, with a secret that all portals
+// share. Whatever may be used only once is spent in the cluster.
+//
+// [Portal] only builds the flows and routes requests to them. Each flow embeds site, copies the settings that it needs from [Config]
+// under the same names, and has a field for each flow that it calls. A flow names only flows that stand above it in this list. The few
+// calls in the other direction are callbacks: see flows.setCallbacks and stepCallbacks.
+//
+//	site               site.go              pages, flash messages, languages, seals, tickets, the policy
+//	people             owner.go             passwords and owners, by the directory
+//	detours            detour.go            the OpenID request that waits while its person is elsewhere
+//	sessions           session.go           the session of "my account"
+//	secondFactor       step.go              the step that asks for a code, a passkey or a device
+//	deviceSetup        device_setup.go      the device's app, and the way to it
+//	phoneNumbers       phone_number.go      checks of phone numbers
+//	protection         protection.go        turning two-factor protection on and off
+//	oidcRequests       oidc_request.go      answers to OpenID requests in a browser
+//	enrolmentFlow      enrol.go             invitations, first credentials, new passkeys, backup codes
+//	ssoSessions        sso_session.go       the sessions of single sign-on
+//	logoutFlow         logout.go            ending sessions
+//	myAccount          account.go           the first page and its changes
+//	singleSignOn       sso.go               sign-in for ordinary OpenID clients
+//	expiredPasswords   password_expired.go  changing an expired password
+//	recoveryFlow       recovery.go          recovering an account
+//	passwordResetFlow  password_reset.go    setting a password with a device
+//	vetoFlow           veto.go              stopping a change that waits
+//	tokenEndpoints     provider.go          discovery, keys, pushed requests, tokens, userinfo
+//	promptFlow         prompt.go            the authorisation endpoint and its second factor
+//	notices            notices.go           mail about the cluster's notices
+package portal
