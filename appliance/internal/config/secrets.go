@@ -170,7 +170,20 @@ func (c *Config) pinFilePath() string {
 // ReadSecret reads a secret from a file of one line of least to most bytes, which nobody but its owner may read; what
 // is its name in a message. No message quotes the content.
 func ReadSecret(path, what string, least, most int) (*hsm.Secret, error) {
-	f, err := openOwnerOnly(path)
+	return modeCheck(checkOwnerOnly).readSecret(path, what, least, most)
+}
+
+// ReadConnectorSecret is ReadSecret for connectors. It also takes the mode 0440, because a container that isn't root reads a mounted
+// secret through its group.
+func ReadConnectorSecret(path, what string, least, most int) (*hsm.Secret, error) {
+	return modeCheck(checkOwnerOnlyOrMounted).readSecret(path, what, least, most)
+}
+
+// modeCheck refuses a file that too many users can read.
+type modeCheck func(path string, info fs.FileInfo) error
+
+func (check modeCheck) readSecret(path, what string, least, most int) (*hsm.Secret, error) {
+	f, err := openSecret(path, check)
 	if err != nil {
 		return nil, err
 	}
@@ -188,7 +201,7 @@ func ReadSecret(path, what string, least, most int) (*hsm.Secret, error) {
 
 // ReadSecretText is ReadSecret for a text of several lines.
 func ReadSecretText(path string) (*hsm.Secret, error) {
-	f, err := openOwnerOnly(path)
+	f, err := openSecret(path, checkOwnerOnly)
 	if err != nil {
 		return nil, err
 	}
@@ -200,23 +213,27 @@ func ReadSecretText(path string) (*hsm.Secret, error) {
 	return hsm.NewSecret(content), nil
 }
 
-// mountedSecretMode is the one exception to "only its owner": a container that isn't root reads a mounted secret through its group.
-const mountedSecretMode = 0o440
-
-// openOwnerOnly checks the file that it has open, so that nobody can change it in between.
-func openOwnerOnly(path string) (*os.File, error) {
+// openSecret checks the file that it has open, so that nobody can change it in between.
+func openSecret(path string, check modeCheck) (*os.File, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, textfile.HideSecretAsPath(err)
 	}
 	info, err := f.Stat()
-	if err == nil && info.Mode() != mountedSecretMode {
-		err = checkOwnerOnly(path, info)
+	if err == nil {
+		err = check(path, info)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
+}
+
+func checkOwnerOnlyOrMounted(path string, info fs.FileInfo) error {
+	if info.Mode() == 0o440 {
+		return nil
+	}
+	return checkOwnerOnly(path, info)
 }
 
 // checkOwnerOnly refuses a secret that others can read.

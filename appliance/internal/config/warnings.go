@@ -97,7 +97,7 @@ func describeInvisibleSetting(value string) string {
 }
 
 func describeInvisibleSecret(path string) string {
-	secret, err := ReadSecret(path, "a secret", 1, maxSecret)
+	secret, err := ReadConnectorSecret(path, "a secret", 1, maxSecret)
 	if err != nil {
 		return "" // whoever needs the secret reports that
 	}

@@ -49,7 +49,7 @@ func openLemonLDAP(s *service, path string) (func(context.Context) error, error)
 	if err := cfg.checkService(); err != nil {
 		return nil, err
 	}
-	secret, err := config.ReadSecret(cfg.SecretFile, "the secret shared with the portal", radius.MinSecret, maxSharedSecret)
+	secret, err := config.ReadConnectorSecret(cfg.SecretFile, "the secret shared with the portal", radius.MinSecret, maxSharedSecret)
 	if err != nil {
 		return nil, fmt.Errorf("secret_file: %w", err)
 	}

@@ -68,7 +68,7 @@ func (f secretFile) read(report config.Report) *hsm.Secret {
 		report.Addf("%s: is needed", f.key)
 		return nil
 	}
-	secret, err := config.ReadSecret(f.path, f.what, f.least, f.most)
+	secret, err := config.ReadConnectorSecret(f.path, f.what, f.least, f.most)
 	if err != nil {
 		report.Addf("%s: %w", f.key, err)
 	}
