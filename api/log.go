@@ -25,7 +25,10 @@ An entry is found if it has each value that you give. A page can be empty and st
 ask for the proofs of what it finds. An unknown operation or outcome is invalid.
 
 To export the log, send from as an index, the order oldest, and nothing that selects entries. If an entry of that range
-is pruned, the answer is the problem pruned. A search leaves such entries out.`, (*API).getLogEntries),
+is pruned, the answer is the problem pruned. A search leaves such entries out.
+
+Before you read the checkpoint for an export, send export. Its entry proves that the export reaches up to now. A client can begin 60
+exports or lists of names in an hour.`, (*API).getLogEntries),
 	newOperation("GET /v1/log/proofs", operator|auditor, "get-log-proof", "Prove that an entry is in the log", `
 By the index of the entry, or by the request that it records. The answer is a C2SP tlog-proof: the entry, its inclusion
 proof and a checkpoint. If a request used several keys, it has several entries, and this is the proof of the first.`,
@@ -40,9 +43,6 @@ A C2SP tlog-checkpoint. A majority of the nodes has signed it.`, (*API).serveChe
 	newRawOperation[none]("GET /v1/log/{tree}/tile/{path...}", operator|auditor, "get-log-tile", "application/octet-stream",
 		"Read a tile or a bundle of entries", `
 The path is that of C2SP tlog-tiles. A tile never changes: you can cache it.`, (*API).serveTile),
-	newOperation("POST /v1/log/exports", operator|auditor, "record-log-export", "Record an export, or get the names that go with it", `
-Call it before you read the checkpoint: its entry proves that the export reaches up to now. A client can begin 60 exports or lists of names
-in an hour. It needs feature level 6.`, (*API).recordLogExport),
 	newOperation("PUT /v1/log/retention", operator, "put-log-retention", "Set how long the log is kept", `
 This alone removes nothing.`, (*API).putLogRetention),
 	newOperation("PUT /v1/log/witnesses", operator, "put-log-witnesses", "Replace the list of witnesses", `
@@ -90,6 +90,10 @@ func (a *API) getLog(ctx context.Context, _ *call, _ *none) (*wire.Log, error) {
 }
 
 func (a *API) getLogEntries(ctx context.Context, c *call, r *wire.LogQuery) (*wire.LogEntries, error) {
+	if r.Export != "" {
+		record, err := a.recordLogExport(ctx, c, r)
+		return &wire.LogEntries{Entries: []string{}, Export: record}, err
+	}
 	q, err := parseLogQuery(r)
 	if err != nil {
 		return nil, err

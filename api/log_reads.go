@@ -16,11 +16,14 @@ import (
 	"strongroom.internal/cluster/node"
 )
 
-func (a *API) recordLogExport(ctx context.Context, c *call, r *wire.LogExport) (*wire.LogExportRecord, error) {
+func (a *API) recordLogExport(ctx context.Context, c *call, r *wire.LogQuery) (*wire.LogExportRecord, error) {
+	if *r != (wire.LogQuery{Export: r.Export, From: r.From, To: r.To, Cursor: r.Cursor}) {
+		return nil, invalidField("export", "goes only with from, to and cursor")
+	}
 	if err := a.node.NeedLevel(ctx, machine.LevelAuditDetails); err != nil {
 		return nil, err
 	}
-	if r.Names {
+	if r.Export == wire.ExportNames {
 		return a.handOutNames(ctx, c, r.Cursor)
 	}
 	for field, bound := range map[string]string{"from": r.From, "to": r.To} {

@@ -19,15 +19,15 @@ func TestEachKindOfReadIsLogged(t *testing.T) {
 	r := newRig(t)
 	_, tenant, entry := r.logged(t, "")
 	reader, siem, ctx := r.client(t, "auditor/"+tenant), r.client(t, "auditor/siem-"+tenant), t.Context()
-	record, err := reader.RecordLogExport(ctx, wire.LogExport{From: "2026-01-01"})
+	record, err := reader.GetLogEntries(ctx, wire.LogQuery{Export: wire.ExportBegin, From: "2026-01-01"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	problem(t, errorOf(reader.RecordLogExport(ctx, wire.LogExport{From: "1 alice 1"})), "invalid")
+	problem(t, errorOf(reader.GetLogEntries(ctx, wire.LogQuery{Export: wire.ExportBegin, From: "1 alice 1"})), "invalid")
 	trees, err := r.LogTrees(ctx)
 	for _, err := range []error{
 		err,
-		errorOf(siem.GetLogEntries(ctx, wire.LogQuery{From: fmt.Sprint(record.Entry), Order: "oldest", Limit: 1})),
+		errorOf(siem.GetLogEntries(ctx, wire.LogQuery{From: fmt.Sprint(record.Export.Entry), Order: "oldest", Limit: 1})),
 		errorOf(reader.GetLogEntries(ctx, wire.LogQuery{From: "2", Order: "oldest", Limit: 3})),
 		errorOf(reader.GetLogEntries(ctx, wire.LogQuery{Pseudonym: "alice"})),
 		errorOf(reader.GetLogProof(ctx, wire.LogProofQuery{Entry: &entry})),

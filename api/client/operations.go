@@ -284,7 +284,9 @@ func (c *Client) GetLog(ctx context.Context) (*wire.Log, error) {
 // GetLogEntries reads entries, or searches them. An entry is found if it has each value that you give. A page can be
 // empty and still have a cursor. A search proves nothing: ask for the proofs of what it finds. An unknown operation or
 // outcome is invalid. To export the log, send from as an index, the order oldest, and nothing that selects entries. If
-// an entry of that range is pruned, the answer is the problem pruned. A search leaves such entries out.
+// an entry of that range is pruned, the answer is the problem pruned. A search leaves such entries out. Before you read
+// the checkpoint for an export, send export. Its entry proves that the export reaches up to now. A client can begin 60
+// exports or lists of names in an hour.
 func (c *Client) GetLogEntries(ctx context.Context, r wire.LogQuery) (*wire.LogEntries, error) {
 	return ask[wire.LogEntries](ctx, c, "GET", "/v1/log/entries", r)
 }
@@ -294,13 +296,6 @@ func (c *Client) GetLogEntries(ctx context.Context, r wire.LogQuery) (*wire.LogE
 // several entries, and this is the proof of the first.
 func (c *Client) GetLogProof(ctx context.Context, r wire.LogProofQuery) ([]byte, error) {
 	return askText(ctx, c, "GET", "/v1/log/proofs", r)
-}
-
-// RecordLogExport records an export, or gets the names that go with it. Call it before you read the checkpoint: its
-// entry proves that the export reaches up to now. A client can begin 60 exports or lists of names in an hour. It needs
-// feature level 6.
-func (c *Client) RecordLogExport(ctx context.Context, r wire.LogExport) (*wire.LogExportRecord, error) {
-	return ask[wire.LogExportRecord](ctx, c, "POST", "/v1/log/exports", r)
 }
 
 // PutLogRetention sets how long the log is kept. This alone removes nothing.

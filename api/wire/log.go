@@ -50,7 +50,7 @@ type LogQuery struct {
 	// Default: 100.
 	Limit int `json:"limit,omitzero" minimum:"1" maximum:"1000"`
 	// From the last answer. The other fields have to be the same as before.
-	Cursor string `json:"cursor,omitzero" maxLength:"128"`
+	Cursor string `json:"cursor,omitzero" maxLength:"256"`
 	Tenant string `json:"tenant,omitzero" maxLength:"64" example:"acme"`
 	// The name of an account. Needs tenant.
 	Account string `json:"account,omitzero" maxLength:"128" example:"alice"`
@@ -71,6 +71,9 @@ type LogQuery struct {
 	RequestOf string `json:"request_of,omitzero" maxLength:"32"`
 	// The node that used the key.
 	Node string `json:"node,omitzero" maxLength:"512" example:"n1"`
+	// Returns no entries. begin: logs that an export begins; from and to describe it, and can be days. names: returns a page of account
+	// names, if operators have granted that with names_of. It needs feature level 6.
+	Export string `json:"export,omitzero" enum:"begin,names"`
 }
 
 // LogEntries is a page of entries. A page can be empty and still have a cursor.
@@ -84,19 +87,15 @@ type LogEntries struct {
 	// The pseudonyms of erased accounts that had the same name, oldest first, while keep_names_days keeps them. If nobody has used the
 	// name since, the entries are those of the last one.
 	ErasedAccounts []string `json:"erased_accounts,omitzero"`
+	// Only for a query with export.
+	Export *LogExportRecord `json:"export,omitzero"`
 }
 
-// LogExport announces an export, or asks for the names that go with it.
-type LogExport struct {
-	// The first index, day or time of the export, for its entry.
-	From string `json:"from,omitzero" maxLength:"64" example:"2026-01-01"`
-	// The last one.
-	To string `json:"to,omitzero" maxLength:"64" example:"2026-03-31"`
-	// Asks for a page of names instead. Operators have to grant that with names_of.
-	Names bool `json:"names,omitzero"`
-	// From the last page of names.
-	Cursor string `json:"cursor,omitzero" maxLength:"256"`
-}
+// Values of LogQuery.Export.
+const (
+	ExportBegin = "begin"
+	ExportNames = "names"
+)
 
 // LogExportRecord is the log's record of an export, or of a page of names.
 type LogExportRecord struct {

@@ -291,12 +291,12 @@ func (q *quarter) checkSearchesMissNothingSilently() {
 
 func (q *quarter) checkNamesNeedAGrant() {
 	q.expectText(q.run("siem", 1, "audit", "export", "--out", q.path("siem.tar"), "--names", q.path("siem.names")), "--names-of")
-	if _, err := q.openSession("alice").RecordLogExport(q.t.Context(), wire.LogExport{Names: true}); err == nil {
+	if _, err := q.openSession("alice").GetLogEntries(q.t.Context(), wire.LogQuery{Export: wire.ExportNames}); err == nil {
 		q.t.Error("an operator gets names without a grant")
 	}
 	config, err := client.Folder(q.path("jo")).TLS()
 	rig.Check(q.t, err)
-	if _, err := q.connect(config).RecordLogExport(q.t.Context(), wire.LogExport{Names: true, Cursor: "other/accounts/"}); err == nil {
+	if _, err := q.connect(config).GetLogEntries(q.t.Context(), wire.LogQuery{Export: wire.ExportNames, Cursor: "other/accounts/"}); err == nil {
 		q.t.Error("a cursor leads to the names of another tenant")
 	}
 }

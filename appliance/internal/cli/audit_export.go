@@ -147,7 +147,7 @@ type clusterLog struct{ cluster *client.Client }
 // recordExport has the cluster log and sign an entry. Otherwise an old export of an idle log would look like one of a quiet period.
 // An export goes on without it: an older cluster can't do it, nor can one without a majority.
 func (l clusterLog) recordExport(ctx context.Context, asked export.Asked) error {
-	_, err := l.cluster.RecordLogExport(ctx, wire.LogExport{From: asked.From, To: asked.To})
+	_, err := l.cluster.GetLogEntries(ctx, wire.LogQuery{Export: wire.ExportBegin, From: asked.From, To: asked.To})
 	return err
 }
 

@@ -41,11 +41,15 @@ func (o *connection) downloadNames(ctx context.Context, cluster *client.Client, 
 }
 
 func (o *connection) writeNames(ctx context.Context, cluster *client.Client, file io.Writer) error {
-	request := wire.LogExport{Names: true}
+	request := wire.LogQuery{Export: wire.ExportNames}
 	for count := 0; ; {
-		page, err := cluster.RecordLogExport(ctx, request)
+		answer, err := cluster.GetLogEntries(ctx, request)
 		if err != nil {
 			return err
+		}
+		page := answer.Export
+		if page == nil {
+			return errors.New("the node's answer has no names")
 		}
 		if _, err := io.WriteString(file, page.Names); err != nil {
 			return err
