@@ -8,7 +8,6 @@ screen, and it is also the connection to the person's phone: the phone gets what
 decision.
 """
 import http.client, json, ssl, sys, time, uuid
-from typing import Any
 from urllib.parse import quote
 
 node, credentials, account = sys.argv[1:]
@@ -16,7 +15,7 @@ tls = ssl.create_default_context(cafile=credentials + "/authority.pem")
 tls.load_cert_chain(credentials + "/cert.pem", credentials + "/key.pem")
 
 
-def post(path: str, body: object) -> Any:
+def post(path, body):
     headers = {"Content-Type": "application/json", "Idempotency-Key": str(uuid.uuid4())}
     for attempt in range(5):  # the same key has one effect, however often the request is repeated
         try:
