@@ -134,7 +134,11 @@ Exit code 4: the export or receipt is wrong. Exit code 1: it can't be read.`,
 		},
 	}
 	r := &auditreport.Command{Say: say}
-	report := r.Describe(root.Use)
+	report := &cobra.Command{
+		Use: auditreport.Usage, Short: auditreport.Summary, Long: auditreport.Help,
+		Example: "  strongroom-verify report q1.tar --policy strongroom.policy --names q1.names --out q1.html",
+	}
+	r.DefineOptions(report.Flags().StringVar)
 	report.Args = cobra.ExactArgs(1)
 	report.PreRunE = func(*cobra.Command, []string) error { return r.CheckFlags() }
 	report.RunE = func(c *cobra.Command, args []string) error {

@@ -12,8 +12,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/spf13/cobra"
-
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/export"
 )
@@ -32,30 +30,28 @@ var ErrIncomplete = errors.New("the report is written, but incomplete")
 // ExitIncomplete is the exit code for ErrIncomplete.
 const ExitIncomplete = 3
 
-// Describe returns the command for a program, with all flags but --policy. The program sets RunE.
-func (c *Command) Describe(program string) *cobra.Command {
-	command := &cobra.Command{
-		Use:   "report EXPORT --policy FILE --out FILE",
-		Short: "Verify an export, and make a report that people can read",
-		Long: `Verifies an export offline, and writes one file. FILE.html answers an auditor's usual questions. FILE.csv has each event
+// The help of the command, for both programs that have it.
+const (
+	Usage   = "report EXPORT --policy FILE --out FILE"
+	Summary = "Verify an export, and make a report that people can read"
+	Help    = `Verifies an export offline, and writes one file. FILE.html answers an auditor's usual questions. FILE.csv has each event
 for a spreadsheet. FILE.jsonl has the exact entries. On the page, filters narrow only the sign-ins and the lists of events.
 
 Exit code 4: the export or the names are wrong, and there is no report. Exit code 3: the report is written, but
-entries of its period may be missing. Exit code 1: a file can't be read or written.`,
-		Example: fmt.Sprintf(`  %[1]s report q1.tar --policy strongroom.policy --names q1.names --out q1.html
-  %[1]s report q1.tar --policy strongroom.policy --kind sign-in --from 2026-03-01 --out march.csv`, program),
-	}
-	f := command.Flags()
-	f.StringVar(&c.Out, "out", "", "New file for the report: .html, .csv or .jsonl")
-	f.StringVar(&c.Names, "names", "", "File with the names that came with the export")
-	f.StringVar(&c.Since, "since", "", "Earlier export or checkpoint, to verify that nothing in it was changed")
-	f.StringVar(&c.Filter.Person, "person", "", "Only this account name, login or pseudonym")
-	f.StringVar(&c.Filter.Range.From, "from", "", "Only from this index, day (UTC) or time on")
-	f.StringVar(&c.Filter.Range.To, "to", "", "Only up to and including this index, day (UTC) or time")
-	f.StringVar(&c.Filter.Kind, "kind", "", "Only this kind of event, such as sign-in, reset, seed, policy or read")
-	f.StringVar(&c.Filter.Outcome, "outcome", "", "Only this outcome, such as accepted or wrong; refused: all refusals")
-	f.StringVar(&c.Filter.Client, "client", "", "Only the client with this name or SPIFFE ID")
-	return command
+entries of its period may be missing. Exit code 1: a file can't be read or written.`
+)
+
+// DefineOptions tells a program of each option but the policy.
+func (c *Command) DefineOptions(define func(field *string, name, defaultValue, help string)) {
+	define(&c.Out, "out", "", "New file for the report: .html, .csv or .jsonl")
+	define(&c.Names, "names", "", "File with the names that came with the export")
+	define(&c.Since, "since", "", "Earlier export or checkpoint, to verify that nothing in it was changed")
+	define(&c.Filter.Person, "person", "", "Only this account name, login or pseudonym")
+	define(&c.Filter.Range.From, "from", "", "Only from this index, day (UTC) or time on")
+	define(&c.Filter.Range.To, "to", "", "Only up to and including this index, day (UTC) or time")
+	define(&c.Filter.Kind, "kind", "", "Only this kind of event, such as sign-in, reset, seed, policy or read")
+	define(&c.Filter.Outcome, "outcome", "", "Only this outcome, such as accepted or wrong; refused: all refusals")
+	define(&c.Filter.Client, "client", "", "Only the client with this name or SPIFFE ID")
 }
 
 // CheckFlags reports the mistakes of a command line.

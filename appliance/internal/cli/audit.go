@@ -75,7 +75,11 @@ code 1: it can't be read.`,
 
 func newAuditReportCommand(o *connection) *cobra.Command {
 	r := &auditreport.Command{}
-	c := r.Describe("strongroom audit")
+	c := &cobra.Command{
+		Use: auditreport.Usage, Short: auditreport.Summary, Long: auditreport.Help,
+		Example: "  strongroom audit report q1.tar --policy strongroom.policy --names q1.names --out q1.html",
+	}
+	r.DefineOptions(c.Flags().StringVar)
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if err := r.CheckFlags(); err != nil {
 			return usageError(c, err)
