@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"strings"
 	"time"
 
 	"strongroom.internal/api/client"
@@ -29,7 +28,8 @@ func measureAgent(ctx context.Context, o options, dir string) error {
 	if err != nil {
 		return err
 	}
-	goClient, err := client.New(client.Config{Nodes: cluster.nodes, TLS: cluster.tls})
+	node := cluster.nodes[0] // with a choice, one might end up at the leader and the other at a follower
+	goClient, err := client.New(client.Config{Nodes: []string{node}, TLS: cluster.tls})
 	if err != nil {
 		return err
 	}
@@ -39,7 +39,7 @@ func measureAgent(ctx context.Context, o options, dir string) error {
 		return err
 	}
 	config, socket := filepath.Join(dir, "agent.toml"), filepath.Join(dir, "agent.sock")
-	settings := fmt.Appendf(nil, "nodes = ['%s']\ncredentials = %q\nsocket = %q\n", strings.Join(cluster.nodes, "', '"), key.Dir, socket)
+	settings := fmt.Appendf(nil, "nodes = [%q]\ncredentials = %q\nsocket = %q\n", node, key.Dir, socket)
 	if err := os.WriteFile(config, settings, 0o600); err != nil {
 		return err
 	}
@@ -58,7 +58,8 @@ func measureAgent(ctx context.Context, o options, dir string) error {
 			return err == nil && answer.Outcome == wire.Accepted, err
 		}},
 	}
-	for _, load := range []struct{ callers, codes int }{{64, o.accounts / 3}, {1, o.accounts / 15}} {
+	o.rounds *= 3 // short turns see the same load of the machine
+	for _, load := range []struct{ callers, codes int }{{64, o.accounts / 8}, {1, o.accounts / 50}} {
 		if _, err := cluster.create(ctx, 64, len(ways)*o.rounds*load.codes, timed); err != nil {
 			return err
 		}
