@@ -5,6 +5,8 @@ import (
 	"crypto"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -39,7 +41,7 @@ type login struct {
 	mu          sync.Mutex // guards the keeper session and what follows
 	handles     map[objectID]pkcs11.ObjectHandle
 	publics     map[pkcs11.ObjectHandle]crypto.PublicKey // of the node's keys
-	cacheClears int                                      // how often handles was cleared
+	cacheClears int                                      // how often handles were forgotten
 	installed   map[hsm.KeyName]installedKey
 	resealing   resealingState
 }
@@ -51,11 +53,12 @@ type objectID struct {
 	class   uint
 }
 
-// clearHandleCache drops the handles of keys on the token. Call it after a key was destroyed.
-func (l *login) clearHandleCache() {
+// forgetHandles drops the handles of the keys with these labels. Call it after one of them was destroyed. Other keys keep theirs:
+// a search for them would wait while a transport key is made, which takes seconds.
+func (l *login) forgetHandles(labels ...string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	clear(l.handles)
+	maps.DeleteFunc(l.handles, func(id objectID, _ pkcs11.ObjectHandle) bool { return slices.Contains(labels, id.label) })
 	clear(l.publics)
 	l.cacheClears++
 }

@@ -29,3 +29,9 @@ func Delivers(c Config, format uint32) error {
 		return t.tryEnvelopeFormat(format)
 	})
 }
+
+// BlockSearches does what the making of a key on a token does, until release is called.
+func BlockSearches() (release func()) {
+	tokenObjectsMu.Lock()
+	return tokenObjectsMu.Unlock
+}

@@ -115,7 +115,7 @@ func readPages(p *pkcs11.Ctx, session pkcs11.SessionHandle) ([]pkcs11.ObjectHand
 
 // destroyKeysByLabel destroys the keys with these labels whose version is chosen; nil chooses all.
 func (s *session) destroyKeysByLabel(p *pkcs11.Ctx, chosen func(version uint32) bool, labels ...string) error {
-	defer s.login.clearHandleCache()
+	defer s.login.forgetHandles(labels...)
 	for _, label := range labels {
 		keys, err := s.listOwnKeys(p, label)
 		if err != nil {

@@ -1,9 +1,15 @@
 package pkcs11_test
 
 import (
+	"context"
+	"crypto"
 	"errors"
 	"sync"
 	"testing"
+	"time"
+
+	"strongroom.internal/hsm"
+	"strongroom.internal/hsm/pkcs11"
 )
 
 // SoftHSM loses a key that is being made when another thread searches the token meanwhile. Without tokenObjectsMu this test
@@ -74,4 +80,30 @@ func TestPingsOverlookKeysOfSessions(t *testing.T) {
 	}
 	close(done)
 	wg.Wait()
+}
+
+// All nodes make a transport key at the start of a rotation. Their TLS handshakes and codes must not wait for that.
+func TestTransportKeyHoldsUpNoKeyInUse(t *testing.T) {
+	m := newToken(t).start(t)
+	check(t, m.CreateWrappingKey(t.Context(), 1))
+	_, err := m.CreateNodeKey(t.Context(), hsm.KeyIdentity)
+	check(t, err)
+	useKeys := func() {
+		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+		defer cancel()
+		signer, err := m.Signer(ctx, hsm.KeyIdentity)
+		check(t, err)
+		_, err = signer.Sign(nil, make([]byte, 32), crypto.SHA256)
+		check(t, err)
+		place := hsm.Binding{Tenant: "t", Account: "a", Credential: "c", Version: 1}
+		sealed, _, err := m.GenerateSeed(ctx, place, hsm.SHA1, nil)
+		check(t, err)
+		_, err = m.MAC(ctx, []hsm.Evaluation{{Binding: place, Seed: sealed, Messages: [][]byte{{1}}}})
+		check(t, err)
+	}
+	useKeys()
+	_, err = m.CreateTransportKey(t.Context())
+	check(t, err)
+	defer pkcs11.BlockSearches()()
+	useKeys()
 }

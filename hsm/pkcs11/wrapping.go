@@ -98,7 +98,7 @@ func (s *session) DestroyWrappingKey(version uint32) error {
 	if _, known := versions[sealing]; !known || version == sealing {
 		return fmt.Errorf("destroying version %d of the wrapping key: choose another version to seal first", version)
 	}
-	defer s.login.clearHandleCache()
+	defer s.login.forgetHandles(wrappingLabel)
 	return s.destroyObject(p, key)
 }
 
