@@ -97,7 +97,7 @@ var (
 		sendsText:    true,
 	}
 	stepUpDoor = &door{
-		name:         "a front-end's step-up",
+		name:         "a front-end's step-up, through the agent",
 		kinds:        []string{wire.KindAuthenticator, wire.KindBackupCodes, wire.KindTemporaryPass, wire.KindDevice},
 		begin:        beginStepUp,
 		beginsSignIn: true,
@@ -211,7 +211,7 @@ func beginStepUp(h *history, v visitor) prompt {
 	answer := func(c *credential) entry {
 		verification, _ := typed.ParseProof(kinds[c.kind].readSecret(h, c, time.Time{}))
 		verification.SignIn = signIn.ID
-		got := h.judgeCall(h.site.frontend.Verify(ctx, v.name, verification))
+		got := h.judgeCall(h.site.verifyThroughAgent(v.name, verification))
 		return entry{outcome: got, stepUp: signIn.ID, keep: func(c *credential) { h.keepStepUp(signIn.ID, c) }}
 	}
 	return prompt{answer: answer, cancel: func() { _ = h.site.frontend.CancelSignIn(ctx, v.name, signIn.ID) }}

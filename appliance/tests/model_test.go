@@ -83,6 +83,7 @@ func startHistory(t *testing.T, seed uint64) *history {
 
 	config := chooseConfig(seed)
 	h.site = startSite(t, config)
+	h.site.startAgent()
 	h.oracle = &oracle{clock: h.site.clock, config: config, foldNames: h.site.policy.FoldNames}
 	h.note("enrol_with_password %t, account_attribute %t, a filter with mail %t, fold_names %t, lower_case %t, in %s",
 		config.enrolWithPassword, !config.noAccountAttribute, !config.filterByUIDOnly, h.oracle.foldNames, config.lowerCase, config.language)

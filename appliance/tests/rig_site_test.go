@@ -61,7 +61,8 @@ type site struct {
 	portalURL      string
 	radiusAddress  string
 	privacyIDEAURL string
-	web            *http.Client // follows no redirect, and has no cookies
+	agent          rig.AgentSocket // empty until startAgent
+	web            *http.Client    // follows no redirect, and has no cookies
 	browserCount   int
 	connectorDirs  map[string]string // by the connector's name
 }
