@@ -28,8 +28,9 @@ import (
 // TokenKeys are the keys that sign ID tokens. Their file has, for each key, a PEM block with the private key and the time from
 // which it signs, and one with its certificate. So all portals with the same file change keys at the same moment.
 type TokenKeys struct {
-	path string
-	log  hclog.Logger
+	path  string
+	log   hclog.Logger
+	queue chan struct{} // the places in the module's queue; nil with keys in a file
 
 	mu               sync.Mutex // guards the rest
 	keys             []tokenKey // sorted by signsFrom
@@ -71,6 +72,23 @@ func OpenTokenKeys(path string, log hclog.Logger) (*TokenKeys, error) {
 	}
 	k.publishedKeys(now)
 	return k, nil
+}
+
+// IsInModule reports whether the keys are in a TPM or a PKCS#11 token, and not in a file.
+func (k *TokenKeys) IsInModule() bool { return k.queue != nil }
+
+// Reserve takes a place in the module's queue, and never waits. Call it before the cluster logs a token, and release once the token
+// is signed or given up. It always succeeds with keys in a file.
+func (k *TokenKeys) Reserve() (release func(), ok bool) {
+	if !k.IsInModule() {
+		return func() {}, true
+	}
+	select {
+	case k.queue <- struct{}{}:
+		return sync.OnceFunc(func() { <-k.queue }), true
+	default:
+		return func() {}, false
+	}
 }
 
 func readTokenKeys(path string) (keys []tokenKey, _ error) {
