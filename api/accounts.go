@@ -100,7 +100,7 @@ func (a *API) getAccount(ctx context.Context, c *call, _ *none) (*wire.Account, 
 	}
 	w, err := a.wireAccount(c, state)
 	if err == nil && c.isHelpdeskOrOfficer() {
-		w.Attempts = a.readLastAttempts(ctx, c)
+		w.Attempts = a.readLastAttempts(ctx, c, state)
 	}
 	return w, err
 }
@@ -169,6 +169,9 @@ func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) 
 	}
 	if state.Access.Recovery.Running(now) {
 		w.Recovery = wireRecovery(policy, state, now)
+	}
+	if w.Sessions, err = a.listSessions(c, policy, state); err != nil {
+		return nil, err
 	}
 	addManagementFields(w, policy, state, now)
 	w.Person, w.Directory = wirePerson(state)

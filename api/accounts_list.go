@@ -3,14 +3,10 @@ package api
 import (
 	"cmp"
 	"context"
-	"slices"
 	"strings"
-	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
-	"strongroom.internal/cluster/audit"
-	"strongroom.internal/cluster/audit/index"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
@@ -111,53 +107,4 @@ func (a *API) accountCounts(tenant string) *wire.AccountCounts {
 	return &wire.AccountCounts{
 		CountedAt: c.At, Total: c.Total, NoFactor: c.NoFactor, NeverUsed: c.NeverUsed, Locked: c.Locked, Suspended: c.Suspended,
 	}
-}
-
-// The help desk sees so many attempts, from so many of the account's log entries.
-const (
-	shownAttempts   = 10
-	searchedEntries = 100
-)
-
-// readLastAttempts reads an account's last attempts from the log, the newest first. The account is worth showing without them.
-func (a *API) readLastAttempts(ctx context.Context, c *call) (attempts []wire.Attempt) {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
-	defer cancel()
-	page, err := a.node.SearchLog(ctx, node.LogQuery{Query: index.Query{Tenant: c.Tenant}, Name: c.Account, Limit: searchedEntries})
-	if err != nil {
-		a.log.Warn("an account is shown without its last attempts", "error", err)
-	}
-	var entries []*audit.Entry
-	for _, found := range page.Found {
-		if e, err := audit.ParseEntry(found.Entry); err == nil {
-			entries = append(entries, e)
-		}
-	}
-	for _, e := range entries {
-		if strings.HasSuffix(e.Operation, "-ticket") { // which is about a front-end, and proves nothing
-			continue
-		}
-		if e.Outcome == account.Done.String() || e.Outcome == account.Exists.String() || len(attempts) == shownAttempts {
-			continue
-		}
-		_, client, _ := strings.Cut(e.Actor, "/tenant/"+c.Tenant+"/")
-		attempts = append(attempts, wire.Attempt{
-			At: node.Moment(account.Time(e.Time)), Operation: e.Operation, Outcome: e.Outcome, Client: cmp.Or(client, e.Actor), Entry: e.Index,
-			Service: findServiceOfAttempt(e, entries), Pass: slices.Contains(strings.Split(e.Detail, ", "), account.PassDetail),
-		})
-		if strings.HasSuffix(e.Operation, "-passkey") && e.Outcome != account.Accepted.String() {
-			attempts[len(attempts)-1].Reason = e.Detail
-		}
-	}
-	return attempts
-}
-
-// findServiceOfAttempt reads the service from the beginning of the attempt's sign-in, or else from the attempt's own entry.
-func findServiceOfAttempt(attempt *audit.Entry, entries []*audit.Entry) string {
-	for _, e := range entries {
-		if service := e.Service(); service != "" && e.Operation == "begin-sign-in" && e.Subject == attempt.Subject {
-			return service
-		}
-	}
-	return attempt.Service()
 }

@@ -36,7 +36,7 @@ func (a *API) fillAndSubmitCommand(
 	}
 	cmd.Time, cmd.Tenant, cmd.Account, cmd.Actor = x.Time, x.Tenant, x.Account, x.Actor
 	cmd.Request, cmd.Salt, cmd.Node, cmd.Module, cmd.Strict = x.Request, x.Salt, x.Node, x.Module, true
-	cmd.Claims = x.Claims
+	cmd.Claims, cmd.StepUpSignature = x.Claims, x.StepUpSignature
 	result, position, err := propose(ctx, &cmd)
 	c.position = position
 	recordCommandEffect(ctx, result, err)

@@ -199,6 +199,6 @@ func (a *API) checkBrowserToken(
 	t, _ := parseBrowserToken([]byte(token.Reveal()))
 	message := sha256.Sum256(account.BrowserTokenMessage(c.Tenant, c.Account, digest, t.id, t.n))
 	return &account.CheckBrowser{
-		ID: t.id, N: t.n, Digest: digest, Genuine: ecdsa.VerifyASN1(key, message[:], t.signature), MACs: 1,
+		ID: t.id, N: t.n, Digest: digest, Genuine: ecdsa.VerifyASN1(key, message[:], t.signature), MACs: 1, Session: c.session,
 	}, nil
 }

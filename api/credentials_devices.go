@@ -132,7 +132,7 @@ func (a *API) issueDeviceBinding(ctx context.Context, c *call, id string) (*wire
 func (a *API) verifyDevice(ctx context.Context, c *call, s *wire.Signed) (*wire.Answer, error) {
 	c.IdempotencyKey = ""
 	result, err := a.commitCommand(ctx, c, account.Command{CheckDevice: &account.CheckDevice{
-		Device: s.By, Challenge: s.Challenge, Time: account.Time(s.TimeMS), Signature: s.Signature,
+		Device: s.By, Challenge: s.Challenge, Time: account.Time(s.TimeMS), Signature: s.Signature, Session: c.session,
 	}})
 	if result.Outcome == account.NotFound || result.Outcome == account.BadSignature || result.Outcome == account.RefusedByPolicy {
 		result.Outcome = account.Wrong

@@ -20,6 +20,7 @@ var notFoundDetails = []struct{ part, detail string }{
 		"begin a new one"},
 	{"/recoveries", "the account has no such recovery, or not the device, phone or key that the request names. Check the id, or " +
 		"start a new recovery"},
+	{"/sessions/", "the account has no such session. `strongroom account get` shows the ids"},
 	{"/vetoes", "the account has nothing that this veto could stop. Check the name and the token"},
 	{"/receipts/", "the log has no such entry about this account, or hasn't signed it yet. Take the number from `entry` of an answer"},
 	{"/credentials", "the account has no such credential, or none of a kind that allows this. `strongroom credential list` shows the ids"},

@@ -13,6 +13,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/node"
 )
 
@@ -28,6 +29,8 @@ type call struct {
 	onBehalfOf string // the account of the person at a help desk
 	invitation string // the token with which a credential is added
 	language   string // in which a code is asked for
+
+	session *account.NewSession // that the proof of a trusted browser or device opens
 
 	createAccount bool // with its first credential
 
@@ -66,8 +69,8 @@ func (q requestDecoder) decode(r *http.Request, request any) (*call, error) {
 	e := exchangeFromContext(r.Context())
 	c := &call{Caller: e.caller, Account: r.PathValue("account"), ID: r.PathValue("id"), IdempotencyKey: e.idempotencyKey, r: r}
 	if v := r.Header["Step-Up"]; len(v) > 0 {
-		if c.StepUp = v[0]; len(v) > 1 || !isValidID(c.StepUp) {
-			return nil, invalidField("Step-Up", "must be the id of one sign-in")
+		if err := c.parseStepUp(v); err != nil {
+			return nil, err
 		}
 	}
 	body := e.body

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/node"
 )
 
@@ -76,6 +77,11 @@ func newRawOperation[Q any](
 		if err := a.readClaims(r.Context(), c); err != nil {
 			return err
 		}
+		if c.StepUpSignature != "" {
+			if err := a.node.NeedLevel(r.Context(), account.LevelSessions); err != nil {
+				return err
+			}
+		}
 		return a.explainPolicy(c, &request, a.explainNotFound(r.Context(), c, fn(a, w, c, &request)))
 	}
 	return o
@@ -140,6 +146,7 @@ func operationGroups() []operationGroup {
 	return []operationGroup{
 		{"sign-ins", "Sign a person in: begin, wait for the owner's decision, send the code.", signInOperations},
 		{"verifications", "Is this person really the owner of the account?", verificationOperations},
+		{"sessions", "What a sign-in with a key has opened.", sessionOperations},
 		{"accounts", "Accounts of your tenant, and their protection.", accountOperations},
 		{"management", "What an employer does with accounts: list, invite, reset and unlock.", managedOperations},
 		{"credentials", "Everything that can prove something for an account.", credentialOperations},

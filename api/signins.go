@@ -87,7 +87,11 @@ func (a *API) beginSignIn(ctx context.Context, c *call, r *wire.NewSignIn) (*wir
 	if begin.Passkey, err = a.parsePasskeyChallengeRequest(ctx, c, r, begin.Purpose); err != nil {
 		return nil, err
 	}
+	if begin.Session, err = a.parseNewSession(ctx, r.Session, &begin); err != nil {
+		return nil, err
+	}
 	if r.Signed != nil || !r.BrowserToken.IsZero() {
+		c.session = begin.Session
 		if x, err := a.signInIfTrusted(ctx, c, r, begin.Purpose); x != nil || err != nil {
 			return x, err
 		}

@@ -120,6 +120,8 @@ func (a *API) checkSignInPolicy(c *call, r *wire.Verification) error {
 		return node.ErrPolicy
 	case browser && x != nil && x.Purpose != account.ForBrowser:
 		return invalidField("trust.browser", "needs a sign-in with the purpose browser")
+	case r.Trust != nil && x != nil && x.Session != nil:
+		return invalidField("trust", "doesn't go with a sign-in that has a session: add the credential afterwards, with Step-Up")
 	case x == nil || x.Purpose != account.ForPasswordReset:
 		return nil
 	case r.Trust != nil:

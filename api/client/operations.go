@@ -69,6 +69,21 @@ func (c *Client) GetReceipt(ctx context.Context, account, entry string) ([]byte,
 	return askText(ctx, c, "GET", "/v1/accounts/{account}/receipts/{entry}", nil, account, entry)
 }
 
+// IssueToken redeems a session's grant for one ID token. For an OpenID provider, such as the portal. Sign the token
+// only if the outcome is done, and take its method from the session in the answer. Every node checks the grant's
+// signature, the session, the verifier and the policy. It needs feature level 6. A grant works once. A second use has
+// the outcome spent, and from then on confirm has the outcome ended.
+func (c *Client) IssueToken(ctx context.Context, account string, r wire.TokenRequest) (*wire.Answer, error) {
+	return ask[wire.Answer](ctx, c, "POST", "/v1/accounts/{account}/tokens", r, account)
+}
+
+// EndSession ends a session, or alls. It needs no proof, and counts on every node with the next request. The id all
+// also cancels open sign-ins and ends all earlier proofs. Applications keep their own sessions. It needs feature level
+// 6.
+func (c *Client) EndSession(ctx context.Context, account, id string) (*wire.Answer, error) {
+	return ask[wire.Answer](ctx, c, "DELETE", "/v1/accounts/{account}/sessions/{id}", nil, account, id)
+}
+
 // PutAccount creates an account, or changes its class or its person. Repeat it as often as you like: an account that
 // exists stays as it is.
 func (c *Client) PutAccount(ctx context.Context, account string, r wire.NewAccount) (*wire.Account, error) {

@@ -63,10 +63,13 @@ type Account struct {
 	ManagedFrom time.Time `json:"managed_from,omitzero"`
 	// The managed account was deleted. It is suspended, and is erased at this time.
 	ErasedAt time.Time `json:"erased_at,omitzero"`
-	// Only for the help desk and officers: the last ten attempts, the newest first.
+	// Only for the help desk and officers: the last ten attempts, the newest first. Between them are up to 1,000 sign-ins to applications,
+	// with the operation issue-token.
 	Attempts []Attempt `json:"attempts,omitzero"`
 	// The sign-ins that are open.
 	SignIns []SignIn `json:"sign_ins"`
+	// The sessions that count, the oldest first; at most 32. Absent below feature level 6.
+	Sessions []Session `json:"sessions,omitzero"`
 	// The recovery that is waiting or ready. Absent: none is.
 	Recovery *Recovery `json:"recovery,omitzero"`
 	// The person should do this. Otherwise, one lost device or phone can lock them out.

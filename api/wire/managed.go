@@ -200,6 +200,8 @@ type Attempt struct {
 	Reason string `json:"reason,omitzero"`
 	// What the person signed in to, as the client has named it.
 	Service string `json:"service,omitzero" example:"vpn"`
+	// About where the sign-in came from, while the cluster remembers it or its session.
+	Place string `json:"place,omitzero" example:"Zürich, Switzerland"`
 	// The code was one of a temporary pass.
 	Pass bool `json:"pass,omitzero"`
 	// The client that asked.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/hex"
 	"errors"
 	"slices"
@@ -228,10 +227,13 @@ func PasskeyChallenge(tenant, account, signIn string, begun *NewSignIn, serial s
 	if begun.Passkey.Origin != "" {
 		parts = append(parts, begun.Passkey.Origin)
 	}
-	var b []byte
-	for _, part := range parts {
-		b = append(binary.BigEndian.AppendUint32(b, uint32(len(part))), part...)
+	if session := begun.Session; session != nil {
+		var kinds []string
+		for _, use := range session.Uses {
+			kinds = append(kinds, use.Kind)
+		}
+		parts = append(parts, "session", string(session.Key), strings.Join(kinds, " "))
 	}
-	sum := sha256.Sum256(b)
+	sum := sha256.Sum256(joinWithLengths(parts...))
 	return sum[:], nil
 }

@@ -43,6 +43,8 @@ type NewSignIn struct {
 	BrowserToken Secret `json:"browser_token,omitzero" maxLength:"256"`
 	// Answer with the options for a passkey, if the tenant has passkeys. Not with the purpose legacy.
 	Passkey *PasskeyRequest `json:"passkey,omitzero"`
+	// With the purpose browser or change. It needs feature level 6.
+	Session *NewSession `json:"session,omitzero"`
 }
 
 // SignIn is a sign-in. A name without an account gets one that looks the same.

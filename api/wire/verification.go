@@ -63,6 +63,8 @@ type Answer struct {
 	Issued     *Issued `json:"issued,omitzero"`
 	// If an accepted proof has finished a sign-in.
 	Proof *Proof `json:"proof,omitzero"`
+	// The session that has given a token.
+	Session *Session `json:"session,omitzero"`
 	// A C2SP tlog-proof of the entry. Absent if no checkpoint came in time: ask for it later.
 	Receipt    string      `json:"receipt,omitzero"`
 	Protection *Protection `json:"protection,omitzero"`

@@ -20,6 +20,9 @@ func Apply(p Policy, s *State, c *Command) Decision {
 	if p.Level >= levelUnusedSeedsExpire {
 		s = s.withSeedExpiries(c.Time)
 	}
+	if s.isStepUpBorrowed(p, c) {
+		return refuseIgnoringProof(p, s, c, StepUp)
+	}
 	d := dispatch(p, s, c)
 	if d.Next != nil {
 		d.Next.trimRequests(p)
@@ -65,6 +68,7 @@ func Apply(p Policy, s *State, c *Command) Decision {
 		d.notifyOfKeysOnlyChange(p, c, s)
 		d.addNoticeDetails(p, s, c)
 	}
+	d.updateSessions(p, s, c)
 	d.setLanguageOfCodes(c.Language)
 	if c.Claims != (Claims{}) {
 		c.Claims.AddTo(d.Entries())

@@ -35,6 +35,8 @@ type Command struct {
 	Claims Claims `cbor:"90,keyasint,omitzero"`
 	// Language is the tag of the language in which a code is asked for. It goes into the notice for the gateway.
 	Language string `cbor:"100,keyasint,omitempty"`
+	// StepUpSignature is over StepUpMessage, if the sign-in of FindStepUp has named a session's key.
+	StepUpSignature []byte `cbor:"101,keyasint,omitempty"`
 
 	Create *Create `cbor:"10,keyasint,omitempty"`
 	Delete *Delete `cbor:"11,keyasint,omitempty"`
@@ -99,6 +101,9 @@ type Command struct {
 	VerifyPasskey *VerifyPasskey `cbor:"73,keyasint,omitempty"`
 	SetKeysOnly   *SetKeysOnly   `cbor:"74,keyasint,omitempty"`
 
+	IssueToken *IssueToken `cbor:"102,keyasint,omitempty"`
+	EndSession *EndSession `cbor:"103,keyasint,omitempty"`
+
 	SetPerson  *SetPerson  `cbor:"80,keyasint,omitempty"`
 	ReturnMail *ReturnMail `cbor:"81,keyasint,omitempty"`
 	LinkPerson *LinkPerson `cbor:"-"`
@@ -140,7 +145,7 @@ func (c *Command) kinds(yield func(kind) bool) {
 	_ = yieldIfSet(yield, c.Verify) && yieldIfSet(yield, c.Enter) && yieldIfSet(yield, c.VerifyAppPassword) &&
 		yieldIfSet(yield, c.CheckBrowser) && yieldIfSet(yield, c.CheckDevice) &&
 		yieldIfSet(yield, c.Begin) && yieldIfSet(yield, c.Decide) && yieldIfSet(yield, c.Fetch) && yieldIfSet(yield, c.Send) &&
-		yieldIfSet(yield, c.Cancel) && yieldIfSet(yield, c.Spend) &&
+		yieldIfSet(yield, c.Cancel) && yieldIfSet(yield, c.Spend) && yieldIfSet(yield, c.IssueToken) && yieldIfSet(yield, c.EndSession) &&
 		yieldIfSet(yield, c.VerifyPasskey) && yieldIfSet(yield, c.AddPasskey) && yieldIfSet(yield, c.SetKeysOnly) &&
 		yieldIfSet(yield, c.Create) && yieldIfSet(yield, c.Delete) && yieldIfSet(yield, c.Classify) && yieldIfSet(yield, c.ChangePassword) &&
 		yieldIfSet(yield, c.Enrol) && yieldIfSet(yield, c.Remove) && yieldIfSet(yield, c.Resync) &&
@@ -201,6 +206,7 @@ func (c *Command) Validate() error {
 	v.check(c.Throttled >= 0 && c.Throttled <= MaxTime, "throttled", "out of bounds")
 	v.check(c.Claims.IsValid(), "claims", "must be words of at most 64 bytes")
 	v.checkText("language", c.Language, 0, MaxLanguage)
+	v.check(len(c.StepUpSignature) <= MaxSignature, "step-up", "its signature is too long")
 	set := 0
 	for k := range c.kinds {
 		k.validate(v)

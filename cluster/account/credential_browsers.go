@@ -216,20 +216,22 @@ type CheckBrowser struct {
 	N      uint32 `cbor:"2,keyasint,omitempty"` // as in the token
 	Digest []byte `cbor:"3,keyasint"`           // MAC of the front-end's id of the browser that shows the token
 	// Genuine says that the device-trust key signed the token for this account and browser.
-	Genuine bool   `cbor:"4,keyasint,omitempty"`
-	MACs    uint32 `cbor:"5,keyasint,omitempty"`
+	Genuine bool        `cbor:"4,keyasint,omitempty"`
+	MACs    uint32      `cbor:"5,keyasint,omitempty"`
+	Session *NewSession `cbor:"100,keyasint,omitempty"`
 }
 
 func (*CheckBrowser) operationName() string { return "verify-browser" }
 
 func (q *CheckBrowser) validate(v *validation) {
+	q.Session.validate(v)
 	v.checkText("browser", q.ID, 0, MaxID)
 	v.check(len(q.Digest) == MACSize, "browser", "its digest must have 32 bytes")
 	v.check(q.ID != "" || !q.Genuine && q.N == 0, "browser", "is a number without an id")
 }
 
 func (q *CheckBrowser) fingerprint() (kind uint8, about uint64) {
-	return requestCheckBrowser, digest(q.ID, message.Uint64(uint64(q.N)), string(q.Digest))
+	return requestCheckBrowser, q.Session.addToFingerprint(digest(q.ID, message.Uint64(uint64(q.N)), string(q.Digest)))
 }
 
 func (q *CheckBrowser) macCount() uint32 { return q.MACs }

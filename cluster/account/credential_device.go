@@ -9,15 +9,17 @@ import (
 // CheckDevice asks whether a device is trusted now. The device signs a TrustMessage, and every node checks the
 // signature.
 type CheckDevice struct {
-	Device    string `cbor:"1,keyasint"`
-	Challenge []byte `cbor:"2,keyasint"` // random bytes, drawn for this question
-	Time      Time   `cbor:"3,keyasint"` // of the device's clock, as it was signed; nothing depends on it
-	Signature []byte `cbor:"4,keyasint"` // ECDSA P-256 with SHA-256, ASN.1 DER
+	Device    string      `cbor:"1,keyasint"`
+	Challenge []byte      `cbor:"2,keyasint"` // random bytes, drawn for this question
+	Time      Time        `cbor:"3,keyasint"` // of the device's clock, as it was signed; nothing depends on it
+	Signature []byte      `cbor:"4,keyasint"` // ECDSA P-256 with SHA-256, ASN.1 DER
+	Session   *NewSession `cbor:"100,keyasint,omitempty"`
 }
 
 func (*CheckDevice) operationName() string { return "verify-device" }
 
 func (q *CheckDevice) validate(v *validation) {
+	q.Session.validate(v)
 	v.checkText("device", q.Device, 1, MaxID)
 	v.check(len(q.Challenge) >= MinChallenge && len(q.Challenge) <= MaxChallenge,
 		"challenge", "must have 16 to 64 bytes")
@@ -27,7 +29,7 @@ func (q *CheckDevice) validate(v *validation) {
 func (q *CheckDevice) signatureDigest() uint64 { return digestSignature(q.Time, q.Signature) }
 
 func (q *CheckDevice) fingerprint() (kind uint8, about uint64) {
-	return requestCheckDevice, digest(q.Device, string(q.Challenge))
+	return requestCheckDevice, q.Session.addToFingerprint(digest(q.Device, string(q.Challenge)))
 }
 
 func (*CheckDevice) decidesAnyName() {}

@@ -131,6 +131,11 @@ type Decision struct {
 	// Notices are stored in the same step, in this order, until they are delivered.
 	Notices []Notice
 
+	// Sessions replace the account's; nil: those stay as they are. FormerSessionErasure is the ErasureTime of the replaced ones.
+	Sessions             *Sessions
+	FormerSessionErasure Time
+	openedSessions       int // so many at the end of Sessions.List rest on this entry
+
 	// Keeps says that the command's sealed earlier settings are to be kept.
 	Keeps bool
 
@@ -167,6 +172,9 @@ func (d *Decision) SetEntry(index int64) {
 	d.Result.Entry = index
 	if d.addedRequest {
 		d.Next.Requests[len(d.Next.Requests)-1].Entry = index
+	}
+	for i := range d.openedSessions {
+		d.Sessions.List[len(d.Sessions.List)-1-i].Entry = index
 	}
 	if d.startedRefused {
 		d.Next.Refused.Entry = index

@@ -48,6 +48,8 @@ const (
 	LevelTightenings = 6
 	// LevelSignInOrigins is the level from which a node may set ChallengeRequest.Origin.
 	LevelSignInOrigins = 6
+	// LevelSessions is the level of session.go. From it on, a node may set NewSession and Command.StepUpSignature.
+	LevelSessions = 6
 	// LevelTheftReports is the level from which a node may set Suspend.Stolen.
 	LevelTheftReports = 6
 

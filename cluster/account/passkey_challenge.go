@@ -70,7 +70,7 @@ func (q *Begin) ChallengeOf(tenant, account, serial string) []byte {
 	if r.Origin != "" {
 		signed = append(signed, message.New(r.Origin)...)
 	}
-	sum := sha256.Sum256(signed)
+	sum := sha256.Sum256(append(signed, q.Session.encodeForChallenge()...))
 	return sum[:]
 }
 

@@ -152,6 +152,11 @@ const (
 	requestResume
 )
 
+const (
+	requestIssueToken uint8 = 100 + iota
+	requestEndSession
+)
+
 // Answered reports whether the id was used for this account recently. Then no code has to be compared: the command gets
 // the same answer again, or is a Conflict.
 func (s *State) Answered(id RequestID, now Time) bool { return s.findRequest(id, now) != nil }

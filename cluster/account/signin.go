@@ -43,6 +43,8 @@ type SignIn struct {
 	Enrols bool `cbor:"50,keyasint,omitempty"`
 	// Invited says that it was finished with the first code of an invitation's seed.
 	Invited bool `cbor:"51,keyasint,omitempty"`
+	// Session is what its proof opens; nil: it has no key.
+	Session *NewSession `cbor:"100,keyasint,omitempty"`
 }
 
 // Purpose is what a sign-in is for.
@@ -181,6 +183,7 @@ func (x *SignIn) validate(v *validation) {
 	v.checkText("service", x.Service, 0, MaxText)
 	x.Device.validate(v)
 	x.Place.validate(v)
+	x.Session.validate(v)
 	v.check(len(x.Codes) <= MaxLive, "codes", "too many")
 	v.check(len(x.Called) <= MaxSendsPerSignIn, "called phones", "too many")
 	for _, l := range x.Codes {

@@ -18,6 +18,7 @@ type Begin struct {
 	// Passkey asks for a challenge. It is ignored if the tenant has no passkeys.
 	Passkey *ChallengeRequest `cbor:"7,keyasint,omitempty"`
 	Service string            `cbor:"8,keyasint,omitempty"` // as in SignIn
+	Session *NewSession       `cbor:"100,keyasint,omitempty"`
 }
 
 func (*Begin) operationName() string { return "begin-sign-in" }
@@ -25,6 +26,8 @@ func (*Begin) operationName() string { return "begin-sign-in" }
 func (q *Begin) validate(v *validation) {
 	x := SignIn{ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Own: q.Own, Device: q.Device, Place: q.Place, Service: q.Service}
 	x.validate(v)
+	q.Session.validate(v)
+	v.check(q.Session == nil || q.Purpose == ForBrowser || q.Purpose == ForChange, "session", "is of another purpose")
 	if q.Passkey != nil {
 		q.Passkey.validate(v, q.Purpose)
 	}
@@ -42,7 +45,7 @@ func (q *Begin) fingerprint() (kind uint8, about uint64) {
 	if q.Service != "" {
 		about = digest(message.Uint64(about), q.Service)
 	}
-	return requestBegin, about
+	return requestBegin, q.Session.addToFingerprint(about)
 }
 
 func (*Begin) decidesAnyName() {}
@@ -69,7 +72,7 @@ func (q *Begin) decide(p Policy, s *State, c *Command) Decision {
 	}
 	n.SignIns = append(slices.Clip(n.SignIns), SignIn{
 		ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Begun: n.Time, Expires: n.Time + p.signInLifetime(), Own: q.Own,
-		Device: q.Device, Place: q.Place, Service: q.Service, Quiet: s.hasTooManyDenials(n.Time),
+		Device: q.Device, Place: q.Place, Service: q.Service, Quiet: s.hasTooManyDenials(n.Time), Session: q.Session,
 	})
 	a.outcome = Done
 	if q.Service != "" { // for the help desk

@@ -54,6 +54,9 @@ type State struct {
 	Person      Person      `cbor:"40,keyasint,omitzero"`
 	Pass        Pass        `cbor:"41,keyasint,omitzero"`
 	Tightenings Tightenings `cbor:"42,keyasint,omitzero"` // of the last write: see ApplyTightenings
+
+	// Sessions aren't in the account's record. Read them before a command that NeedsSessions, and store Decision.Sessions.
+	Sessions Sessions `cbor:"-"`
 }
 
 // validate checks what transitions rely on.

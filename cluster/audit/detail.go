@@ -53,7 +53,7 @@ func (e *Entry) SplitLongDetail() []*Entry {
 func (e *Entry) FindDetail(prefix string) string {
 	for rest := e.Detail; rest != ""; {
 		part, after, _ := strings.Cut(rest, ", ")
-		if e.Operation == "begin-sign-in" && strings.HasPrefix(part, detailService) {
+		if (e.Operation == "begin-sign-in" || e.Operation == OpIssueToken) && strings.HasPrefix(part, detailService) {
 			part, after = rest, ""
 		}
 		if value, found := strings.CutPrefix(part, prefix); found {

@@ -75,6 +75,11 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 	if policy.PersonTaken, err = s.isPersonTaken(cmd); err != nil {
 		return account.Decision{}, err
 	}
+	if state != nil && cmd.NeedsSessions(state) {
+		if state.Sessions, err = s.Sessions(cmd.Tenant, cmd.Account); err != nil {
+			return account.Decision{}, err
+		}
+	}
 	d := account.Apply(policy, state, cmd)
 	if level.Number >= levelRefusesUnreadableStates {
 		d = account.Readable(d, state, cmd)
@@ -166,6 +171,7 @@ func (c *accountCommand) apply(m *Machine, tx Tx) (Applied, error) {
 			keepSeals()
 			keepIndexes()
 			indexPerson(tx, cmd, &decision)
+			writeSessions(tx, cmd, &decision)
 			if len(decision.Notices) > 0 {
 				callHook(m.Noticed, cmd.Tenant, cmd.Account)
 			}
@@ -197,13 +203,13 @@ func canRemoveSeeds(cmd *account.Command) bool {
 }
 
 // prefixesToErase lists the prefixes under which an erased account may have left something: its record, its earlier settings,
-// notices that were delivered long ago, its records in indexes, and proposals of officers.
+// notices that were delivered long ago, its sessions, its records in indexes, and proposals of officers.
 func prefixesToErase(cmd *account.Command, erase bool) [][]byte {
 	if !erase {
 		return nil
 	}
 	return [][]byte{
 		accountKey(cmd.Tenant, cmd.Account), []byte(priorPrefix), []byte(outboxPrefix), []byte(leaverPrefix), []byte(namePrefix),
-		[]byte(proposalPrefix),
+		[]byte(proposalPrefix), []byte(sessionsKey(cmd.Tenant, cmd.Account)), []byte(sessionErasurePrefix),
 	}
 }

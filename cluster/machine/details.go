@@ -85,7 +85,7 @@ func describeCircumstances(p account.LogPolicy, old *account.State, cmd *account
 		return ""
 	}
 	// A client can send any text as the id, so only that of a verified sign-in is logged.
-	if signIn := old.SignIn(findStepUp(cmd)); signIn != nil && signIn.End == account.Verified {
+	if signIn := old.SignIn(cmd.FindStepUp()); signIn != nil && signIn.End == account.Verified {
 		return audit.DetailStepUp + signIn.ID
 	}
 	return ""
@@ -98,41 +98,4 @@ func describeSignIn(p account.LogPolicy, q *account.Begin) string {
 	}
 	place := strings.Split(q.Place.Label, ", ") // the city comes first
 	return joinDetails(purpose, audit.DetailCountry+place[len(place)-1])
-}
-
-// findStepUp returns the id of the sign-in that a change names as its owner's proof.
-func findStepUp(cmd *account.Command) string {
-	switch {
-	case cmd.AddPasskey != nil:
-		return cmd.AddPasskey.SignIn
-	case cmd.AddPhone != nil:
-		return cmd.AddPhone.SignIn
-	case cmd.ChangePassword != nil:
-		return cmd.ChangePassword.SignIn
-	case cmd.CreateAppPassword != nil:
-		return cmd.CreateAppPassword.SignIn
-	case cmd.Delete != nil:
-		return cmd.Delete.SignIn
-	case cmd.EditPhone != nil:
-		return cmd.EditPhone.SignIn
-	case cmd.Enrol != nil:
-		return cmd.Enrol.SignIn
-	case cmd.EnrolTwoStep != nil:
-		return cmd.EnrolTwoStep.SignIn
-	case cmd.Lose != nil:
-		return cmd.Lose.SignIn
-	case cmd.MakeBackupCodes != nil:
-		return cmd.MakeBackupCodes.SignIn
-	case cmd.Protect != nil:
-		return cmd.Protect.SignIn
-	case cmd.Remove != nil:
-		return cmd.Remove.SignIn
-	case cmd.ResetPassword != nil:
-		return cmd.ResetPassword.SignIn
-	case cmd.SetKeysOnly != nil:
-		return cmd.SetKeysOnly.SignIn
-	case cmd.TrustBrowser != nil:
-		return cmd.TrustBrowser.SignIn
-	}
-	return ""
 }

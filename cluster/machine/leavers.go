@@ -9,17 +9,23 @@ import (
 
 const leaverTimeDigits = 16 // hex digits
 
-func leaverKey(at account.Time, tenant, name string) []byte {
-	return fmt.Appendf(nil, "%s%0*x%s\x00%s", leaverPrefix, leaverTimeDigits, at, tenant, name)
+// dueKey is that of a command's account in an index by time.
+func dueKey(prefix string, at account.Time, cmd *account.Command) []byte {
+	return fmt.Appendf(nil, "%s%0*x%s\x00%s", prefix, leaverTimeDigits, at, cmd.Tenant, cmd.Account)
+}
+
+// scanDue gives fn the accounts of an index whose time has come, until fn returns false.
+func (s State) scanDue(prefix string, now account.Time, fn func(tenant, name string) bool) error {
+	end := string(dueKey(prefix, now+1, &account.Command{}))
+	return s.Scan([]byte(prefix), nil, func(key, _ []byte) bool {
+		tenant, name, _ := strings.Cut(string(key[len(prefix)+leaverTimeDigits:]), "\x00")
+		return string(key) < end && fn(tenant, name)
+	})
 }
 
 // DueLeavers gives fn the accounts of leavers whose wait is over, until fn returns false.
 func (s State) DueLeavers(now account.Time, fn func(tenant, name string) bool) error {
-	end := string(leaverKey(now+1, "", ""))
-	return s.Scan([]byte(leaverPrefix), nil, func(key, _ []byte) bool {
-		tenant, name, _ := strings.Cut(string(key[len(leaverPrefix)+leaverTimeDigits:]), "\x00")
-		return string(key) < end && fn(tenant, name)
-	})
+	return s.scanDue(leaverPrefix, now, fn)
 }
 
 // prepareIndexes returns a function that brings the records beside an account in line with a deletion or a suspension: the index of
@@ -48,10 +54,10 @@ func prepareIndexes(tx Tx, cmd *account.Command, d *account.Decision) (write fun
 			tx.Delete([]byte(personKey(cmd.Tenant, old.Person.ID)))
 		}
 		if was != is && was != 0 {
-			tx.Delete(leaverKey(was, cmd.Tenant, cmd.Account))
+			tx.Delete(dueKey(leaverPrefix, was, cmd))
 		}
 		if was != is && is != 0 {
-			tx.Set(leaverKey(is, cmd.Tenant, cmd.Account), []byte{})
+			tx.Set(dueKey(leaverPrefix, is, cmd), []byte{})
 		}
 	}, err
 }

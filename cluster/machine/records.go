@@ -30,6 +30,9 @@ const (
 	foldedPrefix = namePrefix + "folded/" // f/folded/<tenant>\x00<account>, the way back
 	personPrefix = namePrefix + "person/" // f/person/<tenant>\x00<person's id>, the name of their account
 
+	sessionsPrefix       = "s/own/" // s/own/<tenant>\x00<account>
+	sessionErasurePrefix = "s/due/" // s/due/<time><tenant>\x00<account>
+
 	keptNamePrefix = namePrefix + "kept/" // f/kept/<tenant>\x00<time of the erasure><pseudonym>
 
 	wrappingRecord = "w/wrapping"

@@ -47,6 +47,8 @@ type Caller struct {
 	Role     Role
 	Tenant   string         // empty for operators and auditors
 	Claims   account.Claims // of one request
+
+	StepUpSignature string // of one request too: see account.Command
 }
 
 // Command starts a command about one of the caller's accounts: all but its kind is filled in. Requests with the same
@@ -66,7 +68,7 @@ func (n *Node) newCommand(c Caller, idempotencyKey, name string) (*account.Comma
 	}
 	return &account.Command{
 		Time:   n.Time(),
-		Tenant: c.Tenant, Account: name, Actor: c.Identity, Claims: c.Claims,
+		Tenant: c.Tenant, Account: name, Actor: c.Identity, Claims: c.Claims, StepUpSignature: []byte(c.StepUpSignature),
 		Request: audit.RequestID(c.Identity, idempotencyKey),
 		Salt:    salt,
 		Node:    n.NodeID, Module: n.Pool.Info().Serial,

@@ -47,6 +47,7 @@ func (n *Node) Run(ctx context.Context) error {
 		n.announceAddresses,
 		n.countAccounts,
 		n.eraseLeavers,
+		n.eraseSessions,
 		n.forgetExpiredNames,
 		n.advanceSweeps,
 	} {

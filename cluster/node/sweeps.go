@@ -20,11 +20,23 @@ const (
 
 // eraseLeavers has the leader erase the accounts of leavers whose wait is over.
 func (n *Node) eraseLeavers(ctx context.Context) error {
+	return n.proposeForDueAccounts(ctx, machine.State.DueLeavers, func(cmd *account.Command) { cmd.Delete = &account.Delete{Leaver: true} })
+}
+
+// eraseSessions has the leader erase the sessions of accounts that have none left that counts.
+func (n *Node) eraseSessions(ctx context.Context) error {
+	return n.proposeForDueAccounts(ctx, machine.State.DueSessions, func(cmd *account.Command) { cmd.EndSession = &account.EndSession{Expired: true} })
+}
+
+// dueScanner reads an index of accounts by time.
+type dueScanner func(s machine.State, now account.Time, fn func(tenant, name string) bool) error
+
+func (n *Node) proposeForDueAccounts(ctx context.Context, scan dueScanner, kind func(*account.Command)) error {
 	if !n.isLeader() {
 		return nil
 	}
 	due, err := View(n, func(s machine.State) (due []machine.Listed, err error) {
-		err = s.DueLeavers(n.Time(), func(tenant, name string) bool {
+		err = scan(s, n.Time(), func(tenant, name string) bool {
 			due = append(due, machine.Listed{Tenant: tenant, Name: name})
 			return len(due) < sweepBatchSize
 		})
@@ -33,7 +45,7 @@ func (n *Node) eraseLeavers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return n.proposeForEachAccount(ctx, due, func(cmd *account.Command) { cmd.Delete = &account.Delete{Leaver: true} })
+	return n.proposeForEachAccount(ctx, due, kind)
 }
 
 // proposeForEachAccount commits a command of the cluster's own for each account.

@@ -1,0 +1,138 @@
+package account
+
+import (
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/hex"
+	"slices"
+
+	"strongroom.internal/hsm/message"
+)
+
+// Session is an accepted proof that the holder of a key can go on using. SESSIONS.md has the design.
+type Session struct {
+	// ID is the KeyID of the first proof. Later proofs that continue the session have keys of their own, and the same ID.
+	ID         string `cbor:"1,keyasint"`
+	Key        []byte `cbor:"2,keyasint"` // Ed25519
+	Kind       string `cbor:"3,keyasint"`
+	Method     string `cbor:"4,keyasint"` // see findSessionMethod
+	Credential string `cbor:"5,keyasint"`
+	Generation string `cbor:"6,keyasint"`
+	Entry      int64  `cbor:"7,keyasint"` // of the proof
+	Begun      Time   `cbor:"8,keyasint"`
+	Expires    Time   `cbor:"9,keyasint"`
+
+	PasswordMark string `cbor:"10,keyasint,omitempty"`
+	Browser      string `cbor:"11,keyasint,omitempty"`
+	Place        string `cbor:"12,keyasint,omitempty"`
+
+	HasGivenToken bool `cbor:"13,keyasint,omitempty"`
+	// ReusedGrant is the time of the newest grant that came twice. It outlasts that grant's ticket.
+	ReusedGrant Time `cbor:"14,keyasint,omitempty"`
+}
+
+// Kinds of sessions. They are hashed and logged: never change one.
+const (
+	SessionSSO     = "sso"     // gives any number of tokens
+	SessionPrompt  = "prompt"  // gives one
+	SessionAccount = "account" // gives none
+	SessionDesk    = "desk"    // gives none
+)
+
+// Bounds of sessions.
+const (
+	// MaxSessions is how many keys an account keeps. Prompts have as many places of their own, so that they sign nobody out.
+	MaxSessions       = 32
+	MaxSessionMinutes = 24 * 60
+	MaxPasswordMark   = 64
+	maxSessionUses    = 2
+
+	minuteInMilliseconds Time = 60 * 1000
+	maxSessionLife            = MaxSessionMinutes * minuteInMilliseconds
+)
+
+// Sessions are those of one account. They have a record of their own, so that a code's verification doesn't read them.
+type Sessions struct {
+	List   []Session `cbor:"1,keyasint,omitempty"` // oldest first
+	Grants Tickets   `cbor:"2,keyasint,omitzero"`  // see IssueToken
+}
+
+// SessionKeyID names a key in one kind of session. Package wire has the same function for front-ends.
+func SessionKeyID(key ed25519.PublicKey, kind string) string {
+	sum := sha256.Sum256(message.New("strongroom/session-key/v1", string(key), kind))
+	return hex.EncodeToString(sum[:16])
+}
+
+// KeyID names the session's key.
+func (x *Session) KeyID() string { return SessionKeyID(x.Key, x.Kind) }
+
+// FindByKey returns nil if no session has the key. Don't write to the result.
+func (l Sessions) FindByKey(keyID string) *Session {
+	for i := range l.List {
+		if l.List[i].KeyID() == keyID {
+			return &l.List[i]
+		}
+	}
+	return nil
+}
+
+// findByIDOrKey returns nil if neither a session nor a key has this id.
+func (l Sessions) findByIDOrKey(id string) *Session {
+	if i := slices.IndexFunc(l.List, func(x Session) bool { return x.ID == id }); i >= 0 {
+		return &l.List[i]
+	}
+	return l.FindByKey(id)
+}
+
+// ErasureTime is when the leader erases the record; 0 for an empty one. It is a day after the last end, so that people who sign in
+// each day cost no further command.
+func (l Sessions) ErasureTime() (at Time) {
+	for i := range l.List {
+		at = max(at, l.List[i].Expires+maxSessionLife)
+	}
+	return at
+}
+
+// IsSessionValid is the one rule for whether a session counts. Whatever ends a proof changes its credential's generation: a suspension,
+// a removal, a reset, a new password, a stricter policy, a restore. Only browsers and passes run out without a command.
+func (s *State) IsSessionValid(p Policy, x *Session, now Time) bool {
+	if s == nil || x == nil {
+		return false
+	}
+	now = max(now, s.Time)
+	if browser := s.Browser(x.Credential); browser != nil && browser.TrustedUntil(p.BrowserPolicy, now) == 0 {
+		return false
+	}
+	if x.Credential == PassID && !s.Pass.IsOpen(now) {
+		return false
+	}
+	return now < x.Expires && x.Generation != "" && x.Generation == s.ProofGeneration(x.Credential)
+}
+
+// NeedsSessions reports whether Apply reads State.Sessions for this command.
+func (c *Command) NeedsSessions(s *State) bool {
+	return c.IssueToken != nil || c.EndSession != nil || c.Delete != nil || len(c.StepUpSignature) > 0 || c.findRequestedSession(s) != nil
+}
+
+// editSessions returns a copy of the sessions that the decision stores.
+func (d *Decision) editSessions(former *State) *Sessions {
+	if d.Sessions == nil {
+		d.Sessions = &Sessions{List: slices.Clone(former.Sessions.List), Grants: former.Sessions.Grants}
+		d.FormerSessionErasure = former.Sessions.ErasureTime()
+	}
+	return d.Sessions
+}
+
+// updateSessions does to the sessions what follows from any other decision.
+func (d *Decision) updateSessions(p Policy, former *State, c *Command) {
+	switch {
+	case p.Level < LevelSessions || former == nil:
+	case d.Erase:
+		d.editSessions(former).List = nil
+	case d.Next == nil:
+	case d.Result.Outcome == Accepted && c.findRequestedSession(former) != nil:
+		d.openSessions(p, former, c)
+	default:
+		d.keepActingSession(p, former, c)
+	}
+}

@@ -1,0 +1,58 @@
+package account
+
+import (
+	"slices"
+
+	"strongroom.internal/cluster/audit"
+)
+
+// EndSession ends a session with all its keys. It needs no proof.
+type EndSession struct {
+	// Session is the id of a session or of one of its keys, or audit.AllSessions. That ends all proofs, and so also the sessions that
+	// front-ends keep themselves.
+	Session string `cbor:"1,keyasint,omitempty"`
+	// Expired says that the cluster itself erases those that have run out.
+	Expired bool `cbor:"2,keyasint,omitempty"`
+}
+
+func (q *EndSession) operationName() string {
+	if q.Expired {
+		return "erase-sessions"
+	}
+	return audit.OpEndSession
+}
+
+func (q *EndSession) validate(v *validation) {
+	v.checkText("session", q.Session, 0, MaxID)
+	v.check(q.Expired == (q.Session == ""), "session", "goes without expired, and expired without it")
+}
+
+func (q *EndSession) fingerprint() (kind uint8, about uint64) {
+	return requestEndSession, digest(q.Session)
+}
+
+func (q *EndSession) decide(p Policy, s *State, c *Command) Decision {
+	n := nextState(s, c)
+	a := verdict{outcome: Done}
+	var isEnded func(Session) bool
+	switch named := s.Sessions.findByIDOrKey(q.Session); {
+	case q.Expired:
+		isEnded = func(x Session) bool { return n.Time >= x.Expires }
+	case q.Session == audit.AllSessions:
+		a.subject, isEnded = audit.AllSessions, func(Session) bool { return true }
+	case named == nil:
+		return logOnly(s, c, verdict{outcome: NotFound})
+	default:
+		a.subject, isEnded = named.ID, func(x Session) bool { return x.ID == named.ID }
+		n.SignIns = copyWithout(n.SignIns, func(signIn SignIn) bool { // its step-ups end with it
+			return slices.ContainsFunc(s.Sessions.List, func(x Session) bool { return isEnded(x) && signIn.hasOpened(&x) })
+		})
+	}
+	d := saveAndRemember(n, c, a)
+	sessions := d.editSessions(s)
+	sessions.List = slices.DeleteFunc(sessions.List, isEnded)
+	if q.Session == audit.AllSessions {
+		d.endAllProofs(p, c, s, "")
+	}
+	return d
+}

@@ -1,0 +1,173 @@
+package account
+
+import (
+	"crypto/ed25519"
+	"slices"
+	"strconv"
+	"strings"
+
+	"strongroom.internal/cluster/audit"
+	"strongroom.internal/hsm/message"
+)
+
+// NewSession names the key that a sign-in's proof is for. The command that accepts the proof opens the session. Otherwise, any client
+// of the tenant could adopt somebody's finished sign-in.
+type NewSession struct {
+	Key          []byte       `cbor:"1,keyasint"`
+	Uses         []SessionUse `cbor:"2,keyasint,omitempty"` // none: the key only signs for step-ups
+	PasswordMark string       `cbor:"3,keyasint,omitempty"`
+	Browser      string       `cbor:"4,keyasint,omitempty"`
+	Place        string       `cbor:"5,keyasint,omitempty"`
+}
+
+// SessionUse is one session that a proof opens.
+type SessionUse struct {
+	Kind    string `cbor:"1,keyasint"`
+	Minutes uint16 `cbor:"2,keyasint"`
+	// Continues is the id of a session of this kind, or of one of its keys. If that was ended, the proof opens none.
+	Continues string `cbor:"3,keyasint,omitempty"`
+}
+
+// validate takes nil.
+func (q *NewSession) validate(v *validation) {
+	if q == nil {
+		return
+	}
+	v.check(len(q.Key) == ed25519.PublicKeySize, "session", "its key must have 32 bytes")
+	v.check(len(q.Uses) <= maxSessionUses, "session", "can have two uses")
+	for i, use := range q.Uses {
+		v.check(slices.Contains([]string{SessionSSO, SessionPrompt, SessionAccount, SessionDesk}, use.Kind), "session", "its kind is not known")
+		v.check(i == 0 || use.Kind != q.Uses[0].Kind, "session", "has a kind twice")
+		v.check(use.Minutes >= 1 && use.Minutes <= MaxSessionMinutes, "session", "must last 1 to 1440 minutes")
+		v.checkText("session to continue", use.Continues, 0, MaxID)
+	}
+	v.checkText("password mark", q.PasswordMark, 0, MaxPasswordMark)
+	v.checkText("browser", q.Browser, 0, MaxText)
+	v.checkText("place", q.Place, 0, MaxText)
+}
+
+// encodeForChallenge returns what a passkey signs of the session; nothing for nil.
+func (q *NewSession) encodeForChallenge() []byte {
+	if q == nil {
+		return nil
+	}
+	var kinds []string
+	for _, use := range q.Uses {
+		kinds = append(kinds, use.Kind)
+	}
+	return message.New("session", string(q.Key), strings.Join(kinds, " "))
+}
+
+// addToFingerprint changes nothing for nil.
+func (q *NewSession) addToFingerprint(about uint64) uint64 {
+	if q == nil {
+		return about
+	}
+	return digest(message.Uint64(about), string(q.encodeForChallenge()))
+}
+
+// findSignInToFinish returns the id of the sign-in that the command has a proof for; empty if it names none.
+func (c *Command) findSignInToFinish() string {
+	switch {
+	case c.Enter != nil:
+		return c.Enter.SignIn
+	case c.VerifyPasskey != nil:
+		return c.VerifyPasskey.SignIn
+	case c.VerifyBackupCode != nil:
+		return c.VerifyBackupCode.SignIn
+	}
+	return ""
+}
+
+// findRequestedSession returns the session that the command opens if its proof is right, or nil.
+func (c *Command) findRequestedSession(s *State) *NewSession {
+	switch {
+	case c.CheckBrowser != nil:
+		return c.CheckBrowser.Session
+	case c.CheckDevice != nil:
+		return c.CheckDevice.Session
+	}
+	if x := s.SignIn(c.findSignInToFinish()); x != nil {
+		return x.Session
+	}
+	return nil
+}
+
+// sessionMethodNewPasskey is the method of a passkey that still counts as a code.
+const sessionMethodNewPasskey = "new_passkey"
+
+// findSessionMethod says how an accepted proof was made. The names are logged: never change one. s is the new state.
+func (s *State) findSessionMethod(c *Command, x *SignIn) string {
+	switch {
+	case c.CheckBrowser != nil:
+		return "browser"
+	case c.CheckDevice != nil:
+		return "device"
+	case c.VerifyBackupCode != nil:
+		return methodBackupCode
+	case c.VerifyPasskey != nil && s.Passkey(x.By).IsWaiting(s.Time):
+		return sessionMethodNewPasskey
+	case c.VerifyPasskey != nil:
+		return methodPasskey
+	case CodeMethod(x.By) != methodPhone:
+		return methodOTP
+	case slices.Contains(x.Called, x.Prover()):
+		return "tel"
+	}
+	return "sms"
+}
+
+// openSessions opens those that were asked for with a proof that d has accepted.
+func (d *Decision) openSessions(p Policy, former *State, c *Command) {
+	q := c.findRequestedSession(former)
+	n, credential := d.Next, d.Result.Credential
+	signIn := n.SignIn(c.findSignInToFinish())
+	if signIn != nil {
+		credential = signIn.Prover()
+	} else if c.findSignInToFinish() != "" { // the command has ended its own proof
+		return
+	}
+	sessions := d.editSessions(former)
+	sessions.List = slices.DeleteFunc(sessions.List, func(x Session) bool { return !n.IsSessionValid(p, &x, n.Time) })
+	for _, use := range q.Uses {
+		x := Session{
+			ID: SessionKeyID(q.Key, use.Kind), Key: q.Key, Kind: use.Kind, Method: n.findSessionMethod(c, signIn),
+			Credential: credential, Generation: n.ProofGeneration(credential), Begun: n.Time,
+			PasswordMark: q.PasswordMark, Browser: q.Browser, Place: q.Place,
+		}
+		if use.Continues != "" {
+			continued := former.Sessions.findByIDOrKey(use.Continues) // it may have run out while the person looked for their phone
+			if continued == nil || continued.Kind != use.Kind {
+				continue
+			}
+			x.ID, x.Begun = continued.ID, continued.Begun
+		}
+		x.Expires = min(n.Time+Time(use.Minutes)*minuteInMilliseconds, x.Begun+maxSessionLife)
+		if former.Sessions.FindByKey(x.KeyID()) == nil { // a key has one proof
+			sessions.add(x)
+			d.openedSessions++
+			d.logOpenedSession(&x)
+		}
+	}
+}
+
+// add drops the oldest session if there is no room.
+func (l *Sessions) add(x Session) {
+	isRival := func(other Session) bool { return (other.Kind == SessionPrompt) == (x.Kind == SessionPrompt) }
+	if rivals := len(l.List) - len(copyWithout(l.List, isRival)); rivals >= MaxSessions {
+		oldest := slices.IndexFunc(l.List, isRival)
+		l.List = slices.Delete(l.List, oldest, oldest+1)
+	}
+	l.List = append(l.List, x)
+}
+
+func (d *Decision) logOpenedSession(x *Session) {
+	e := *d.Entry
+	e.Operation, e.Outcome, e.Subject = audit.OpOpenSession, Done.String(), x.ID
+	e.Key, e.KeyVersion, e.MACs, e.Coalesced = "", 0, 0, 0
+	e.Detail = strings.Join([]string{
+		audit.DetailSessionKind + x.Kind, audit.DetailMethod + x.Method, audit.DetailCredential + x.Credential,
+		audit.DetailSeconds + strconv.FormatInt(int64(x.Expires-d.Next.Time)/1000, 10),
+	}, ", ")
+	d.Also = append(d.Also, &e)
+}

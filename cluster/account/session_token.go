@@ -1,0 +1,141 @@
+package account
+
+import (
+	"bytes"
+	"crypto/ed25519"
+	"crypto/sha256"
+	"encoding/base64"
+	"slices"
+	"strconv"
+	"strings"
+
+	"strongroom.internal/cluster/audit"
+	"strongroom.internal/hsm/message"
+)
+
+// TokenGrant is a session's signed consent to one ID token.
+type TokenGrant struct {
+	KeyID     string `cbor:"1,keyasint"`
+	ID        string `cbor:"2,keyasint"` // the token's jti
+	Client    string `cbor:"3,keyasint"`
+	Nonce     string `cbor:"4,keyasint,omitempty"`
+	Challenge string `cbor:"5,keyasint,omitempty"` // of PKCE, with S256
+	Issued    Time   `cbor:"6,keyasint"`
+	Signature []byte `cbor:"7,keyasint"`
+}
+
+const maxNonce, maxVerifier = 256, 512
+
+// Message is what the session's key signs. Package wire has the same function for front-ends, and the golden file of both.
+func (g *TokenGrant) Message() []byte {
+	return message.New("strongroom/token-grant/v1", g.KeyID, g.ID, g.Client, g.Nonce, g.Challenge, message.Uint64(uint64(g.Issued)))
+}
+
+// newTicket returns the ticket that a redeemed grant holds, and that a second use spends.
+func (g *TokenGrant) newTicket() Ticket {
+	sum := sha256.Sum256(message.New(g.KeyID, g.ID))
+	return Ticket{ID: sum[:TicketSize], Issued: g.Issued, Holder: sum[TicketSize:]}
+}
+
+// checkGrant returns Done if a session that may give tokens has signed the grant.
+func (s *State) checkGrant(p Policy, g *TokenGrant, now Time) Outcome {
+	switch x := s.Sessions.FindByKey(g.KeyID); {
+	case !s.IsSessionValid(p, x, now):
+		return Ended
+	case !ed25519.Verify(x.Key, g.Message(), g.Signature):
+		return BadSignature
+	case x.Kind != SessionSSO && x.Kind != SessionPrompt:
+		return NotEligible
+	case p.PasskeyRequired && x.Method != methodPasskey && x.Method != sessionMethodNewPasskey: // a code for a change
+		return RefusedByPolicy
+	}
+	return Done
+}
+
+// IsGrantRedeemed reports that a grant has given its token, hasn't come a second time, and that its session still counts.
+func (s *State) IsGrantRedeemed(p Policy, g *TokenGrant, now Time) bool {
+	if s == nil || s.checkGrant(p, g, now) != Done {
+		return false
+	}
+	ticket, known := g.newTicket(), s.Sessions.Grants
+	if i := slices.IndexFunc(known.List, func(t Ticket) bool { return bytes.Equal(t.ID, ticket.ID) }); i >= 0 {
+		return len(known.List[i].Holder) > 0
+	}
+	x := s.Sessions.FindByKey(g.KeyID)
+	return (known.mayHaveForgotten(ticket) || ticket.hasExpired(now)) && x.HasGivenToken && g.Issued > x.ReusedGrant
+}
+
+// IssueToken redeems a grant. Every node checks its signature.
+type IssueToken struct {
+	Grant    TokenGrant `cbor:"1,keyasint"`
+	Verifier string     `cbor:"2,keyasint,omitempty"` // of PKCE
+	Service  string     `cbor:"3,keyasint,omitempty"` // the client, as people know it
+}
+
+func (*IssueToken) operationName() string { return audit.OpIssueToken }
+
+func (q *IssueToken) validate(v *validation) {
+	g := &q.Grant
+	v.checkText("key id", g.KeyID, 1, MaxID)
+	v.checkText("id", g.ID, 1, MaxID)
+	v.checkText("client", g.Client, 1, MaxText)
+	v.checkText("nonce", g.Nonce, 0, maxNonce)
+	v.checkText("challenge", g.Challenge, 0, MaxID)
+	v.checkSignature(g.Issued, g.Signature)
+	v.checkText("verifier", q.Verifier, 0, maxVerifier)
+	v.checkText("service", q.Service, 0, MaxText)
+}
+
+func (q *IssueToken) fingerprint() (kind uint8, about uint64) {
+	return requestIssueToken, digest(string(q.Grant.Message()), string(q.Grant.Signature), q.Verifier)
+}
+
+func (q *IssueToken) hasRightVerifier() bool {
+	sum := sha256.Sum256([]byte(q.Verifier))
+	return q.Grant.Challenge == "" && q.Verifier == "" || q.Grant.Challenge == base64.RawURLEncoding.EncodeToString(sum[:])
+}
+
+func (q *IssueToken) decide(p Policy, s *State, c *Command) Decision {
+	n, g := nextState(s, c), &q.Grant
+	x := s.Sessions.FindByKey(g.KeyID)
+	a := verdict{outcome: s.checkGrant(p, g, n.Time), detail: q.describe(x)}
+	if x != nil {
+		a.subject = x.ID
+	}
+	if a.outcome == Done && !q.hasRightVerifier() {
+		a.outcome = Wrong
+	}
+	if a.outcome != Done {
+		return logOnly(s, c, a)
+	}
+	ticket := g.newTicket()
+	isReused := slices.ContainsFunc(s.Sessions.Grants.List, func(t Ticket) bool { return bytes.Equal(t.ID, ticket.ID) })
+	grants, outcome := s.Sessions.Grants.use(Spend{Ticket: ticket, Keep: !isReused}, n.Time)
+	if !isReused && x.Kind == SessionPrompt && x.HasGivenToken {
+		outcome = Spent
+	}
+	if a.outcome = outcome; outcome != Done {
+		return logOnly(s, c, a)
+	}
+	changed := *x
+	if isReused {
+		a.outcome, changed.ReusedGrant = Spent, max(x.ReusedGrant, g.Issued)
+	}
+	changed.HasGivenToken = true
+	d := saveAndRemember(n, c, a)
+	sessions := d.editSessions(s)
+	sessions.Grants, *sessions.FindByKey(g.KeyID) = grants, changed
+	return d
+}
+
+// describe is the detail of the entry. x is nil for an unknown session.
+func (q *IssueToken) describe(x *Session) string {
+	parts := []string{audit.DetailToken + audit.EscapeDetail(q.Grant.ID), audit.DetailAudience + audit.EscapeDetail(q.Grant.Client)}
+	if x != nil {
+		parts = append(parts, audit.DetailMethod+x.Method, audit.DetailProof+strconv.FormatInt(x.Entry, 10))
+	}
+	if q.Service != "" {
+		parts = append(parts, ServiceDetail+q.Service)
+	}
+	return strings.Join(parts, ", ")
+}

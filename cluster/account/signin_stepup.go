@@ -1,0 +1,78 @@
+package account
+
+import (
+	"bytes"
+	"crypto/ed25519"
+
+	"strongroom.internal/hsm/message"
+)
+
+// FindStepUp returns the id of the sign-in that a change names as its owner's proof.
+func (c *Command) FindStepUp() string {
+	switch {
+	case c.AddPasskey != nil:
+		return c.AddPasskey.SignIn
+	case c.AddPhone != nil:
+		return c.AddPhone.SignIn
+	case c.ChangePassword != nil:
+		return c.ChangePassword.SignIn
+	case c.CreateAppPassword != nil:
+		return c.CreateAppPassword.SignIn
+	case c.Delete != nil:
+		return c.Delete.SignIn
+	case c.EditPhone != nil:
+		return c.EditPhone.SignIn
+	case c.Enrol != nil:
+		return c.Enrol.SignIn
+	case c.EnrolTwoStep != nil:
+		return c.EnrolTwoStep.SignIn
+	case c.Lose != nil:
+		return c.Lose.SignIn
+	case c.MakeBackupCodes != nil:
+		return c.MakeBackupCodes.SignIn
+	case c.Protecting() != nil:
+		return c.Protecting().SignIn
+	case c.Remove != nil:
+		return c.Remove.SignIn
+	case c.ResetPassword != nil:
+		return c.ResetPassword.SignIn
+	case c.SetKeysOnly != nil:
+		return c.SetKeysOnly.SignIn
+	case c.TrustBrowser != nil:
+		return c.TrustBrowser.SignIn
+	}
+	return ""
+}
+
+// StepUpMessage is what a session's key signs to use its sign-in as a step-up.
+func StepUpMessage(signIn string) []byte { return message.New("strongroom/step-up/v1", signIn) }
+
+// isStepUpBorrowed reports that a command names a proof that was made for something else. Each client of the tenant can read the ids of
+// sign-ins, and could otherwise add a factor whenever the owner signs in at the portal, or at a VPN.
+func (s *State) isStepUpBorrowed(p Policy, c *Command) bool {
+	switch x := s.SignIn(c.FindStepUp()); {
+	case p.Level < LevelSessions || x == nil || x.End != Verified:
+		return false
+	case x.Session != nil:
+		return !ed25519.Verify(x.Session.Key, StepUpMessage(x.ID), c.StepUpSignature)
+	default:
+		return x.Purpose == ForLegacy
+	}
+}
+
+func (x *SignIn) hasOpened(session *Session) bool {
+	return x.End == Verified && x.Session != nil && bytes.Equal(x.Session.Key, session.Key)
+}
+
+// keepActingSession lets a session go on if its own change has ended all other proofs of its credential. d has a new state.
+func (d *Decision) keepActingSession(p Policy, former *State, c *Command) {
+	spared := d.Next.SignIn(c.FindStepUp())
+	if spared == nil {
+		return
+	}
+	for i := range former.Sessions.List {
+		if x := &former.Sessions.List[i]; spared.hasOpened(x) && former.IsSessionValid(p, x, c.Time) {
+			d.editSessions(former).List[i].Generation = d.Next.ProofGeneration(x.Credential)
+		}
+	}
+}
