@@ -65,7 +65,7 @@ func (a *API) issueToken(ctx context.Context, c *call, r *wire.TokenRequest) (*w
 	}
 	grant := account.TokenGrant{
 		KeyID: g.KeyID, ID: g.ID, Client: g.Client, Nonce: g.Nonce, Challenge: g.Challenge,
-		Issued: account.Time(g.IssuedAt.UnixMilli()), Signature: g.Signature,
+		Issued: account.Time(g.TimeMS), Signature: g.Signature,
 	}
 	if r.Confirm {
 		if err := a.node.Sync(ctx); err != nil {
@@ -81,8 +81,8 @@ func (a *API) issueToken(ctx context.Context, c *call, r *wire.TokenRequest) (*w
 	switch result.Outcome {
 	case account.Done:
 		return a.addSessionOfGrant(ctx, c, &grant, doneAnswer(result))
-	case account.Spent, account.Expired:
-		return &wire.Answer{Outcome: result.Outcome.String(), Entry: result.Entry}, nil
+	case account.Spent:
+		return &wire.Answer{Outcome: wire.Spent, Entry: result.Entry}, nil
 	case account.Wrong, account.BadSignature, account.NotEligible:
 		return &wire.Answer{Outcome: wire.Wrong, Entry: result.Entry}, nil
 	}

@@ -84,15 +84,15 @@ type TokenGrant struct {
 	Nonce  string `json:"nonce,omitzero" maxLength:"256"`
 	// The code_challenge of PKCE, with S256.
 	Challenge string `json:"challenge,omitzero" maxLength:"64"`
-	// It expires as a ticket does.
-	IssuedAt time.Time `json:"issued_at"`
+	// When you made it, in Unix milliseconds. It is spent once 32 newer ones of its key were redeemed. Limit its life yourself.
+	TimeMS int64 `json:"time_ms" minimum:"1" maximum:"253402300799999"`
 	// Ed25519.
 	Signature []byte `json:"signature" maxLength:"88"`
 }
 
 // Message is what the session's key signs.
 func (g *TokenGrant) Message() []byte {
-	issued := binary.BigEndian.AppendUint64(nil, uint64(g.IssuedAt.UnixMilli()))
+	issued := binary.BigEndian.AppendUint64(nil, uint64(g.TimeMS))
 	return joinWithLengths("strongroom/token-grant/v1", g.KeyID, g.ID, g.Client, g.Nonce, g.Challenge, string(issued))
 }
 

@@ -26,9 +26,7 @@ type Session struct {
 	Browser      string `cbor:"11,keyasint,omitempty"`
 	Place        string `cbor:"12,keyasint,omitempty"`
 
-	HasGivenToken bool `cbor:"13,keyasint,omitempty"`
-	// ReusedGrant is the time of the newest grant that came twice. It outlasts that grant's ticket.
-	ReusedGrant Time `cbor:"14,keyasint,omitempty"`
+	Grants RedeemedGrants `cbor:"13,keyasint,omitzero"`
 }
 
 // Kinds of sessions. They are hashed and logged: never change one.
@@ -53,8 +51,7 @@ const (
 
 // Sessions are those of one account. They have a record of their own, so that a code's verification doesn't read them.
 type Sessions struct {
-	List   []Session `cbor:"1,keyasint,omitempty"` // oldest first
-	Grants Tickets   `cbor:"2,keyasint,omitzero"`  // see IssueToken
+	List []Session `cbor:"1,keyasint,omitempty"` // oldest first
 }
 
 // SessionKeyID names a key in one kind of session. Package wire has the same function for front-ends.
@@ -117,7 +114,7 @@ func (c *Command) NeedsSessions(s *State) bool {
 // editSessions returns a copy of the sessions that the decision stores.
 func (d *Decision) editSessions(former *State) *Sessions {
 	if d.Sessions == nil {
-		d.Sessions = &Sessions{List: slices.Clone(former.Sessions.List), Grants: former.Sessions.Grants}
+		d.Sessions = &Sessions{List: slices.Clone(former.Sessions.List)}
 		d.FormerSessionErasure = former.Sessions.ErasureTime()
 	}
 	return d.Sessions

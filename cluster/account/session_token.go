@@ -1,7 +1,7 @@
 package account
 
 import (
-	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"crypto/sha256"
 	"encoding/base64"
@@ -31,10 +31,46 @@ func (g *TokenGrant) Message() []byte {
 	return message.New("strongroom/token-grant/v1", g.KeyID, g.ID, g.Client, g.Nonce, g.Challenge, message.Uint64(uint64(g.Issued)))
 }
 
-// newTicket returns the ticket that a redeemed grant holds, and that a second use spends.
-func (g *TokenGrant) newTicket() Ticket {
-	sum := sha256.Sum256(message.New(g.KeyID, g.ID))
-	return Ticket{ID: sum[:TicketSize], Issued: g.Issued, Holder: sum[TicketSize:]}
+// RedeemedGrants are those that one key of a session has had tokens for. A full list forgets the oldest, and from then on refuses all
+// unknown ones that aren't newer. The times are the front-end's, and are only compared with each other: its clock may be wrong.
+type RedeemedGrants struct {
+	List      []RedeemedGrant `cbor:"1,keyasint,omitempty"` // by Issued
+	Forgotten Time            `cbor:"2,keyasint,omitempty"`
+	Reused    Time            `cbor:"3,keyasint,omitempty"` // the newest that came twice, also if it is forgotten
+}
+
+// RedeemedGrant is what is remembered of a TokenGrant.
+type RedeemedGrant struct {
+	Digest   uint64 `cbor:"1,keyasint"` // of its id
+	Issued   Time   `cbor:"2,keyasint"`
+	IsReused bool   `cbor:"3,keyasint,omitempty"`
+}
+
+// maxRedeemedGrants is enough for a browser that opens 30 protected pages at once.
+const maxRedeemedGrants = 32
+
+func (l RedeemedGrants) indexOf(g *TokenGrant) int {
+	wanted := digest(g.ID)
+	return slices.IndexFunc(l.List, func(known RedeemedGrant) bool { return known.Digest == wanted })
+}
+
+// redeem returns the grants after a use of g, and whether that was surely its first.
+func (l RedeemedGrants) redeem(g *TokenGrant) (_ RedeemedGrants, isFirstUse bool) {
+	l.List = slices.Clone(l.List)
+	i := l.indexOf(g)
+	if i >= 0 {
+		l.List[i].IsReused = true
+	}
+	if i >= 0 || g.Issued <= l.Forgotten {
+		l.Reused = max(l.Reused, g.Issued)
+		return l, false
+	}
+	l.List = append(l.List, RedeemedGrant{Digest: digest(g.ID), Issued: g.Issued})
+	slices.SortStableFunc(l.List, func(x, y RedeemedGrant) int { return cmp.Compare(x.Issued, y.Issued) })
+	if len(l.List) > maxRedeemedGrants {
+		l.Forgotten, l.List = l.List[0].Issued, l.List[1:]
+	}
+	return l, true
 }
 
 // checkGrant returns Done if a session that may give tokens has signed the grant.
@@ -57,12 +93,11 @@ func (s *State) IsGrantRedeemed(p Policy, g *TokenGrant, now Time) bool {
 	if s == nil || s.checkGrant(p, g, now) != Done {
 		return false
 	}
-	ticket, known := g.newTicket(), s.Sessions.Grants
-	if i := slices.IndexFunc(known.List, func(t Ticket) bool { return bytes.Equal(t.ID, ticket.ID) }); i >= 0 {
-		return len(known.List[i].Holder) > 0
+	known := s.Sessions.FindByKey(g.KeyID).Grants
+	if i := known.indexOf(g); i >= 0 {
+		return !known.List[i].IsReused
 	}
-	x := s.Sessions.FindByKey(g.KeyID)
-	return (known.mayHaveForgotten(ticket) || ticket.hasExpired(now)) && x.HasGivenToken && g.Issued > x.ReusedGrant
+	return g.Issued <= known.Forgotten && g.Issued > known.Reused
 }
 
 // IssueToken redeems a grant. Every node checks its signature.
@@ -108,23 +143,15 @@ func (q *IssueToken) decide(p Policy, s *State, c *Command) Decision {
 	if a.outcome != Done {
 		return logOnly(s, c, a)
 	}
-	ticket := g.newTicket()
-	isReused := slices.ContainsFunc(s.Sessions.Grants.List, func(t Ticket) bool { return bytes.Equal(t.ID, ticket.ID) })
-	grants, outcome := s.Sessions.Grants.use(Spend{Ticket: ticket, Keep: !isReused}, n.Time)
-	if !isReused && x.Kind == SessionPrompt && x.HasGivenToken {
-		outcome = Spent
-	}
-	if a.outcome = outcome; outcome != Done {
+	grants, isFirstUse := x.Grants.redeem(g)
+	if !isFirstUse {
+		a.outcome = Spent
+	} else if x.Kind == SessionPrompt && len(x.Grants.List) > 0 {
+		a.outcome = Spent
 		return logOnly(s, c, a)
 	}
-	changed := *x
-	if isReused {
-		a.outcome, changed.ReusedGrant = Spent, max(x.ReusedGrant, g.Issued)
-	}
-	changed.HasGivenToken = true
 	d := saveAndRemember(n, c, a)
-	sessions := d.editSessions(s)
-	sessions.Grants, *sessions.FindByKey(g.KeyID) = grants, changed
+	d.editSessions(s).FindByKey(g.KeyID).Grants = grants
 	return d
 }
 

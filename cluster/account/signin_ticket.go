@@ -102,33 +102,22 @@ func (q *Spend) decide(_ Policy, s *State, c *Command) Decision {
 	if s = s.orPhantom(c); s == nil {
 		return staleDecision
 	}
-	n := nextState(s, c)
-	tickets, outcome := s.Tickets.use(*q, n.Time)
-	if outcome != Done {
-		return logOnly(s, c, verdict{outcome: outcome})
-	}
-	n.Tickets = tickets
-	return saveAndRemember(n, c, verdict{outcome: Done})
-}
-
-// use returns the tickets after one was reserved or spent, if the outcome is Done.
-func (t Tickets) use(q Spend, now Time) (Tickets, Outcome) {
-	ticket := q.Ticket
-	list := slices.DeleteFunc(slices.Clone(t.List), func(old Ticket) bool { return old.hasExpired(now) })
-	i := slices.IndexFunc(list, func(old Ticket) bool { return bytes.Equal(old.ID, ticket.ID) })
+	n, t := nextState(s, c), q.Ticket
+	list := slices.DeleteFunc(slices.Clone(s.Tickets.List), func(old Ticket) bool { return old.hasExpired(n.Time) })
+	i := slices.IndexFunc(list, func(old Ticket) bool { return bytes.Equal(old.ID, t.ID) })
 	switch {
-	case i >= 0 && (len(list[i].Holder) == 0 || !bytes.Equal(list[i].Holder, ticket.Holder)):
-		return t, Spent
-	case i < 0 && (t.mayHaveForgotten(ticket) || ticket.hasExpired(now) || ticket.Issued-now > TicketAhead):
-		return t, Expired
+	case i >= 0 && (len(list[i].Holder) == 0 || !bytes.Equal(list[i].Holder, t.Holder)):
+		return logOnly(s, c, verdict{outcome: Spent})
+	case i < 0 && (s.Tickets.mayHaveForgotten(t) || t.hasExpired(n.Time) || t.Issued-n.Time > TicketAhead):
+		return logOnly(s, c, verdict{outcome: Expired})
 	case i < 0:
-		i, list = len(list), append(list, ticket)
+		i, list = len(list), append(list, t)
 	}
 	if !q.Keep {
 		list[i].Holder = nil
 	}
 	slices.SortStableFunc(list, func(x, y Ticket) int { return cmp.Compare(x.Issued, y.Issued) })
-	t.List = list
-	t.forgetOverflow()
-	return t, Done
+	n.Tickets.List = list
+	n.Tickets.forgetOverflow()
+	return saveAndRemember(n, c, verdict{outcome: Done})
 }
