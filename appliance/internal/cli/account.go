@@ -22,7 +22,7 @@ func newAccountCommand(o *connection) *cobra.Command {
 		}, &created),
 		&cobra.Command{
 			Use:     "get ACCOUNT",
-			Short:   "Show an account, its credentials and its open sign-ins",
+			Short:   "Show an account, its credentials, its sessions and its open sign-ins",
 			Example: "  strongroom account get alice",
 			RunE:    o.runRequest(func(q request) (any, error) { return q.GetAccount(q.ctx, q.args[0]) }),
 		},
@@ -40,6 +40,14 @@ A managed account is suspended at once instead, and the cluster erases it at tha
 			},
 			RunE: o.runRequest(o.deleteAccount),
 		}),
+		&cobra.Command{
+			Use:   "end-session ACCOUNT SESSION",
+			Short: "End one of a person's sessions, or all",
+			Long: "SESSION is an id that `strongroom account get` shows, or all. A front-end, the help desk or one operator can do it.\n" +
+				"An application that is already open keeps its own session.",
+			Example: "  strongroom account end-session alice all",
+			RunE:    o.runRequest(func(q request) (any, error) { return q.EndSession(q.ctx, q.args[0], q.args[1]) }),
+		},
 		newAccountVerifyCommand(o),
 		addOutFlag(&cobra.Command{
 			Use:   "receipt ACCOUNT ENTRY",

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/go-ldap/ldap/v3"
@@ -27,6 +28,21 @@ const (
 // MarkPassword returns the mark of a sign-in whose password has just been checked.
 func (p Person) MarkPassword(now time.Time) PasswordMark {
 	return PasswordMark{Set: p.PasswordSet, At: now.Unix()}
+}
+
+// Encode returns the text that a session stores; empty for the zero mark.
+func (m PasswordMark) Encode() string {
+	if m == (PasswordMark{}) {
+		return ""
+	}
+	return strconv.FormatInt(m.At, 10) + " " + m.Set
+}
+
+// ParsePasswordMark is the reverse of Encode.
+func ParsePasswordMark(text string) PasswordMark {
+	at, set, _ := strings.Cut(text, " ")
+	seconds, _ := strconv.ParseInt(at, 10, 64) // 0 for an empty text
+	return PasswordMark{Set: set, At: seconds}
 }
 
 // IsOutdated compares the mark with the person's present entry. An earlier time there is no new password: that server lags.

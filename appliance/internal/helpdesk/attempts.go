@@ -43,6 +43,12 @@ func describeAttempts(attempts []wire.Attempt) (rows []attemptRow) {
 			Attempt: a, What: audit.DescribeOperation(a.Operation).Words, Where: cmp.Or(a.Service, a.Client),
 			Result: cmp.Or(outcome.name, audit.DescribeOutcome(a.Outcome)), Advice: outcome.advice, IsAccepted: a.Outcome == wire.Accepted,
 		}
+		if a.Operation == audit.OpIssueToken {
+			row.What, row.Advice = "Their session", "Have them open the application again."
+			if a.Outcome == wire.Done {
+				row.Result, row.Advice, row.IsAccepted = "Signed in", "", true
+			}
+		}
 		if a.Pass {
 			row.What = "Temporary pass"
 		}

@@ -73,6 +73,7 @@ func New(c Config, tenant string) *Desk {
 	d.addStaffPage("/search", d.showSearch)
 	d.addStaffPage("/person", d.showPerson)
 	d.addStaffPage("/acts/{act}", d.showActForm)
+	d.addStaffForm("/end-session", d.handleEndSessionForm)
 	d.addStaffForm("/acts/{act}", d.handleActForm)
 	d.addStaffPage("/proposals/{id}", d.showProposal)
 	d.addStaffForm("/proposals/{id}/vote", d.handleVote)

@@ -83,3 +83,21 @@ func (d *Desk) listOpenProposalsAbout(ctx context.Context, account string) ([]wi
 	all, err := d.listProposals(ctx)
 	return slices.DeleteFunc(all, func(p wire.Proposal) bool { return p.State != stateOpen || !isAbout(&p, account) }), err
 }
+
+// handleEndSessionForm ends one of a person's sessions, or all. One that is gone already is no error.
+func (d *Desk) handleEndSessionForm(v visit) error {
+	c, err := d.openCaseFile(v.context(), "", v.r.PostForm.Get("account"))
+	if err != nil {
+		return err
+	}
+	id := v.r.PostForm.Get("session")
+	if c.Account == nil || id == "" {
+		return badRequest("That names no session. Open the person's page again.")
+	}
+	if _, err := d.Keys.Helpdesk.EndSession(v.context(), c.Account.Account, id); err != nil && !hasProblem(err, "not-found") {
+		return err
+	}
+	d.Log.Info("session ended", "by", v.staff.Login, "login", c.Login(), "session", id)
+	v.redirect(c.Path())
+	return nil
+}

@@ -23,10 +23,13 @@ type staffMember struct {
 	PasswordChecked int64
 }
 
-// session is a member of staff who has signed in. It is sealed into a cookie, and compared with the account and the directory on
+// session is a member of staff who has signed in. Its cookie leads to the cluster's session, which is compared with the directory on
 // each request.
 type session struct {
 	staffMember
+	KeySalt string `json:",omitzero"` // see guard.DeriveSessionKey
+
+	// Below feature level 6, the cluster holds no sessions, and these count in their place.
 	Passkey, Generation string // of the proof; see wire.Proof
 	ID                  string
 	Began               time.Time
@@ -72,16 +75,24 @@ func (d *Desk) isStillStaff(ctx context.Context, member staffMember) (bool, erro
 	return err == nil && d.isStaff(person) && !password.IsOutdated(person, time.Now()), err
 }
 
-// isValidFor reports whether the passkey's proof still counts. Below feature level 5, no credential has a generation.
-func (s session) isValidFor(a *wire.Account) bool {
+func (d *Desk) findKeyID(v visit, s session) string {
+	return d.guard.DeriveSessionKey(v.w, v.r, s.KeySalt).ID(wire.SessionDesk)
+}
+
+// isSessionValid reports whether the passkey's proof still counts. Below feature level 5, no credential has a generation.
+func (d *Desk) isSessionValid(v visit, s session, a *wire.Account) bool {
+	if a.Sessions != nil || s.KeySalt != "" {
+		held := a.FindSession(d.findKeyID(v, s))
+		return held != nil && slices.ContainsFunc(a.Credentials, func(k wire.Credential) bool { return k.ID == held.Credential && isWorkingPasskey(k) })
+	}
 	k := findCredential(a, s.Passkey)
 	return k != nil && k.State == wire.StateActive && k.Generation == s.Generation && isFactor(*k) && a.SuspendedAt.IsZero()
 }
 
 // newTicket returns the ticket that the session holds, and that a sign-out spends. It is nil below feature level 5, where proofs have no
-// generation, and no ticket lasts long enough.
+// generation, and no ticket lasts long enough. It is also nil for a session that the cluster holds.
 func (s session) newTicket() *wire.Ticket {
-	if s.Generation == "" {
+	if s.Generation == "" || s.KeySalt != "" {
 		return nil
 	}
 	return &wire.Ticket{ID: wire.NewSecret("desk session " + s.ID), IssuedAt: s.Began, Holder: wire.NewSecret("desk"), LongLived: true}
@@ -110,7 +121,7 @@ func (d *Desk) readValidSession(v visit) (*session, error) {
 		return nil, nil
 	}
 	a, err := d.Keys.Verifier.GetAccount(v.context(), s.Account)
-	if hasProblem(err, "not-found") || err == nil && !s.isValidFor(a) {
+	if hasProblem(err, "not-found") || err == nil && !d.isSessionValid(v, s, a) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
@@ -157,10 +168,15 @@ func (d *Desk) startSession(v visit, s session) {
 // signOut deletes the cookie also if the cluster doesn't answer: the person may be about to leave the computer.
 func (d *Desk) signOut(v visit) error {
 	d.guard.SetCookie(v.w, sessionCookie, "", 0)
-	if s, ok := d.unsealSession(v); ok && s.newTicket() != nil {
-		if _, err := d.Keys.Verifier.Verify(v.context(), s.Account, wire.Verification{Ticket: s.newTicket()}); err != nil {
-			d.Log.Warn("the cluster hasn't noted a sign-out, so a copy of the cookie still works", "login", s.Login, "error", err)
-		}
+	var err error
+	s, ok := d.unsealSession(v)
+	if ok && s.KeySalt != "" {
+		_, err = d.Keys.Verifier.EndSession(v.context(), s.Account, d.findKeyID(v, s))
+	} else if ok && s.newTicket() != nil {
+		_, err = d.Keys.Verifier.Verify(v.context(), s.Account, wire.Verification{Ticket: s.newTicket()})
+	}
+	if err != nil && !hasProblem(err, "not-found") {
+		d.Log.Warn("the cluster hasn't noted a sign-out, so a copy of the cookie still works", "login", s.Login, "error", err)
 	}
 	v.redirect("/")
 	return nil

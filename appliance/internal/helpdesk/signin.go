@@ -2,6 +2,7 @@ package helpdesk
 
 import (
 	"cmp"
+	"crypto/rand"
 	"encoding/hex"
 	"errors"
 	"net/http"
@@ -49,6 +50,7 @@ type passkeyStep struct {
 	// Without a directory, only Login is set, as it was typed. Otherwise the sealed length would show whether the name is listed.
 	Member    staffMember
 	SignIn    string
+	KeySalt   string `json:",omitzero"`
 	Challenge []byte
 	Options   wire.PasskeyGet
 	Until     time.Time
@@ -156,7 +158,11 @@ func (d *Desk) beginPasskeyStep(v visit, member staffMember) (passkeyStep, error
 			"Ask the operators to run “strongroom connect helpdesk check”."}
 	}
 	request := wire.NewSignIn{Purpose: wire.PurposeBrowser, Service: "Help desk"}
-	if policy.Passkeys.BindsOrigin {
+	salt := ""
+	if policy.Passkeys.BindsOrigin { // feature level 6
+		salt = rand.Text()
+		use := wire.SessionUse{Kind: wire.SessionDesk, Minutes: int(sessionLifetime.Minutes())}
+		request.Session = &wire.NewSession{Key: d.guard.DeriveSessionKey(v.w, v.r, salt).PublicKey(), Uses: []wire.SessionUse{use}}
 		request.Passkey = &wire.PasskeyRequest{Origin: Origin(d.URL)}
 	}
 	if at := guard.ClientAddress(v.r); at.IsValid() {
@@ -167,7 +173,7 @@ func (d *Desk) beginPasskeyStep(v visit, member staffMember) (passkeyStep, error
 		return passkeyStep{}, err
 	}
 	step := passkeyStep{
-		Member: member, SignIn: attempt.SignIn, Challenge: attempt.Challenge, Options: in.Passkey.Get,
+		Member: member, SignIn: attempt.SignIn, KeySalt: salt, Challenge: attempt.Challenge, Options: in.Passkey.Get,
 		Until: time.Now().Add(in.ExpiresAt.Sub(in.BegunAt)).Truncate(time.Second),
 	}
 	if d.Directory == nil {
@@ -232,7 +238,7 @@ func (d *Desk) verifyPasskey(v visit, step passkeyStep) (session, error) {
 		return session{}, err
 	}
 	member.Account = a.Account // as the tenant has folded it, and as proposals and officers' entries have it
-	return session{staffMember: member, Passkey: answer.Credential, Generation: cmp.Or(answer.Proof, &wire.Proof{}).Generation}, nil
+	return session{staffMember: member, KeySalt: step.KeySalt, Passkey: answer.Credential, Generation: cmp.Or(answer.Proof, &wire.Proof{}).Generation}, nil
 }
 
 // spentSignIn is a refusal after which the person has to begin again.

@@ -120,7 +120,7 @@ func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, 
 		p.showQuestion(w, r, c, question)
 		return
 	}
-	if c.changeToSign() != nil && !c.steppedUp || c.needsFreshProof() && (c.SignIn == "" || c.By[passID] != 0 || time.Since(c.Proved) > maxProofAge || p.lacksRequiredPasskey(r, c)) {
+	if c.changeToSign() != nil && !c.steppedUp || c.needsFreshProof() && (c.StepUp == "" || c.By[passID] != 0 || time.Since(c.Proved) > maxProofAge || p.lacksRequiredPasskey(r, c)) {
 		p.beginStepUp(w, r, c)
 		return
 	}
@@ -189,7 +189,7 @@ func (p *myAccount) removeUnfinishedApps(r *http.Request, c accountChange, newes
 	}
 	for _, k := range c.account.Credentials {
 		if k.Unused && k.ID != newest {
-			if _, err := p.Cluster.RemoveCredential(client.WithStepUp(r.Context(), c.SignIn), c.Account, k.ID, wire.Removal{}); err != nil {
+			if _, err := p.Cluster.RemoveCredential(client.WithStepUp(r.Context(), c.StepUp), c.Account, k.ID, wire.Removal{}); err != nil {
 				p.Log.Warn("an unfinished app stays until it expires", "account", c.Name, "error", err)
 			}
 		}
@@ -214,14 +214,14 @@ func (p *myAccount) beginStepUp(w http.ResponseWriter, r *http.Request, c accoun
 		carry.Set(field, c.form.Get(field))
 	}
 	p.secondFactor.beginStep(w, r, step{
-		For: "account", Account: c.Account, Name: c.Name, Person: c.Person, Change: true,
+		For: "account", Account: c.Account, Name: c.Name, Person: c.Person, Change: true, Continues: c.ID,
 		Carry: carry.Encode(), changeToSign: c.changeToSign(),
 	})
 }
 
 // submitChange asks the cluster for a change. done is the id of what the person reads if it went well, and there is no secret to show.
 func (p *myAccount) submitChange(r *http.Request, c accountChange) (answer *wire.Answer, done string, err error) {
-	ctx := client.WithStepUp(web.Once(r), c.SignIn)
+	ctx := client.WithStepUp(web.Once(r), c.StepUp)
 	id, name, channel := c.form.Get("id"), strings.TrimSpace(c.form.Get("name")), c.form.Get("channel")
 	done = "account.done.shown-once"
 	switch c.form.Get("do") {
@@ -276,7 +276,10 @@ func (p *myAccount) submitChange(r *http.Request, c accountChange) (answer *wire
 
 // renewSession keeps the acting session going after a change that has ended all other proofs of its credential.
 func (p *myAccount) renewSession(w http.ResponseWriter, r *http.Request, s session) {
-	in, err := p.Cluster.GetSignIn(r.Context(), s.Account, s.SignIn, wire.SignInQuery{})
+	if s.keyID != "" { // the cluster has done that
+		return
+	}
+	in, err := p.Cluster.GetSignIn(r.Context(), s.Account, s.StepUp, wire.SignInQuery{})
 	if err != nil {
 		return // the person signs in again
 	}

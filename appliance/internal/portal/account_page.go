@@ -32,7 +32,8 @@ func (p *myAccount) showAccountPage(w http.ResponseWriter, r *http.Request, s se
 	p.renderPage(w, r, view{Page: "account", Title: "account.title", Said: p.takeFlash(w, r), Data: map[string]any{
 		"Name": s.Name, "Kinds": kinds, "Policy": policy.Passkeys, "KeysOnly": a.Protection.KeysOnly, "OffersApp": p.deviceSetup.isDeviceAppOffered(r),
 		"Protection": a.Protection, "ProtectionStage": p.protection.findProtectionStage(r, a, policy.Offers), "CanUndoProtection": policy.Offers.UndoProtection,
-		"Offers": offers, "Advice": p.adviseOn(a, offers), "RefusedNumber": p.phoneNumbers.takeRefusedNumber(w, r),
+		"Sessions": p.listSessions(w, r, s, a),
+		"Offers":   offers, "Advice": p.adviseOn(a, offers), "RefusedNumber": p.phoneNumbers.takeRefusedNumber(w, r),
 	}})
 }
 

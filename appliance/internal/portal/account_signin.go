@@ -20,6 +20,7 @@ func (p *myAccount) addSessionRoutes() {
 	p.handleForm("/change", p.sessions.requireSession(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
 		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: r.PostForm})
 	}))
+	p.handleForm("/end-session", p.sessions.requireSession(p.handleEndSessionForm))
 	p.handleForm("/sign-out", func(w http.ResponseWriter, r *http.Request) {
 		if p.logout.endSessions(w, r) {
 			p.redirectHome(w, r, infoFlash("session.signed-out"))
@@ -51,13 +52,11 @@ func (p *myAccount) openSession(w http.ResponseWriter, r *http.Request, from ste
 		p.secondFactor.failStep(w, r, from, "reading an account", err)
 		return
 	}
-	s := session{
-		Account: a.Account, Name: from.Name, Person: from.Person, Until: time.Now().Add(sessionLifetime), SignIn: by.SignIn, Proved: time.Now(),
-		proofRecord: newProofRecord(a, by),
-	}
+	s := session{Account: a.Account, Name: from.Name, Person: from.Person, Until: time.Now().Add(sessionLifetime)}
+	isValid := p.sessions.takeProof(w, r, &s, a, by)
 	p.sessions.setSessionCookie(w, r, s)
 	p.detours.addProofToDetour(w, r, a, by)
-	if form, _ := url.ParseQuery(from.Carry); len(form) > 0 && s.isValidFor(a) {
+	if form, _ := url.ParseQuery(from.Carry); len(form) > 0 && isValid {
 		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: form, steppedUp: true})
 		return
 	}

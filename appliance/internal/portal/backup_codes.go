@@ -84,7 +84,7 @@ func (p *enrolmentFlow) leaveIssuedCodes(w http.ResponseWriter, r *http.Request)
 	issued, a, err := p.readIssuedCodes(w, r)
 	p.sessions.forgetIssuedCodes(w)
 	if err == nil && a != nil && issued.OffersPasskey {
-		next := passkeyCreation{Account: issued.Account, Login: issued.Login, StepUp: issued.Proof.SignIn, Record: issued.Record}
+		next := passkeyCreation{Account: issued.Account, Login: issued.Login, StepUp: issued.Proof.StepUp, Record: issued.Record}
 		if err = p.beginPasskeyCreation(w, r, next); err == nil {
 			return
 		}

@@ -32,13 +32,15 @@ type detour struct {
 }
 
 const (
-	// A request can be too long for one cookie.
-	detourCookie, detourRestCookie = "detour", "detour-rest"
-	maxCookieValue                 = 3950
+	detourCookie   = "detour"
+	maxCookieValue = 3950
 
 	detourLifetime = 30 * time.Minute
 	resumePath     = "/oidc/resume"
 )
+
+// detourCookies hold the longest request with the longest hint.
+var detourCookies = []string{detourCookie, "detour-rest", "detour-3", "detour-4", "detour-5", "detour-6"}
 
 // newTicket returns the ticket that the way back spends, or a logout.
 func (d detour) newTicket() wire.Ticket {
@@ -46,7 +48,10 @@ func (d detour) newTicket() wire.Ticket {
 }
 
 func (p *detours) readDetour(w http.ResponseWriter, r *http.Request) (d detour, ok bool) {
-	sealed := p.readCookie(r, detourCookie) + p.readCookie(r, detourRestCookie)
+	sealed := ""
+	for _, name := range detourCookies {
+		sealed += p.readCookie(r, name)
+	}
 	ok = sealed != "" && p.OIDC != nil && p.unseal(p.bindToBrowser(w, r, detourCookie), sealed, &d)
 	return d, ok && p.OIDC.FindClient(d.Request.Client) != nil
 }
@@ -62,9 +67,13 @@ func (p *detours) endDetour(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *detours) setDetourCookies(w http.ResponseWriter, r *http.Request, sealed string) {
-	cut := min(len(sealed), maxCookieValue)
-	guard.ReplaceCookie(r, p.setCookie(w, detourCookie, sealed[:cut], 0))
-	guard.ReplaceCookie(r, p.setCookie(w, detourRestCookie, sealed[cut:], 0))
+	for _, name := range detourCookies {
+		cut := min(len(sealed), maxCookieValue)
+		if cut > 0 || p.readCookie(r, name) != "" {
+			guard.ReplaceCookie(r, p.setCookie(w, name, sealed[:cut], 0))
+		}
+		sealed = sealed[cut:]
+	}
 }
 
 func (p *detours) beginDetour(w http.ResponseWriter, r *http.Request, q oidc.Request, person personRef) {
@@ -74,7 +83,7 @@ func (p *detours) beginDetour(w http.ResponseWriter, r *http.Request, q oidc.Req
 // addProofToDetour spares the person a second code on their way back.
 func (p *detours) addProofToDetour(w http.ResponseWriter, r *http.Request, a *wire.Account, by proof) {
 	d, ok := p.readDetour(w, r)
-	if !ok || by.SignIn == "" {
+	if !ok || by.StepUp == "" {
 		return
 	}
 	if waiting, err := p.Cluster.GetAccount(r.Context(), d.Request.Account); err == nil && waiting.Account == a.Account { // the tenant may fold names

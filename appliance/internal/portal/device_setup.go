@@ -36,7 +36,7 @@ const (
 
 // devicePass lets one device into an account, whose owner has just proved a second factor. It is sealed into a QR code, so it is short.
 type devicePass struct {
-	SignIn   string
+	StepUp   string `json:"SignIn"`
 	IssuedMS int64
 	Password directory.PasswordMark `json:",omitzero"`
 	proofRecord
@@ -95,7 +95,7 @@ func (p *deviceSetup) handOverToDevice(w http.ResponseWriter, r *http.Request, c
 		return
 	}
 	now := time.Now()
-	contents := devicePass{c.SignIn, now.UnixMilli(), c.Person.Password, c.proofRecord}
+	contents := devicePass{c.StepUp, now.UnixMilli(), c.Person.Password, c.proofRecord}
 	pass := p.seal(devicePassPurpose(c.Account), now.Add(passLife).Truncate(time.Second), contents)
 	link := deviceapp.SetupLink{Account: c.Account, Login: c.Name, Pass: wire.NewSecret(pass)}
 	p.showDeviceSetup(w, r, link, c.form.Get("do") == "add-this-device")
@@ -125,12 +125,13 @@ func (p *deviceSetup) redeemDevicePass(ctx context.Context, account, sealed stri
 		_, err := p.spendTicket(ctx, account, pass.ticket(publicKey, false))
 		return err
 	}
-	return deviceapp.Redemption{SignIn: pass.SignIn, Account: a, IsSpent: !isReserved, Spend: spend}, err
+	return deviceapp.Redemption{StepUp: pass.StepUp, Account: a, IsSpent: !isReserved, Spend: spend}, err
 }
 
 func (pass devicePass) ticket(publicKey []byte, keep bool) wire.Ticket {
+	signIn, _, _ := strings.Cut(pass.StepUp, ":")
 	return wire.Ticket{
-		ID: wire.NewSecret(fmt.Sprint("device pass ", pass.SignIn, " ", pass.IssuedMS)), IssuedAt: time.UnixMilli(pass.IssuedMS),
+		ID: wire.NewSecret(fmt.Sprint("device pass ", signIn, " ", pass.IssuedMS)), IssuedAt: time.UnixMilli(pass.IssuedMS),
 		Holder: wire.NewSecret(fmt.Sprintf("%x", sha256.Sum256(publicKey))), Keep: keep,
 	}
 }

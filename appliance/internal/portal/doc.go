@@ -1,7 +1,7 @@
 // Package portal serves the pages on which people enrol, answer with a second factor, and look after their credentials.
 //
-// It stores nothing. Sessions and half-finished flows are sealed into cookies and forms, with a secret that all portals
-// share. Whatever may be used only once is spent in the cluster.
+// It stores nothing. Half-finished flows are sealed into cookies and forms, with a secret that all portals share. The cluster holds
+// the sessions (session_key.go), logs each token (grant.go), and spends whatever may be used only once.
 //
 // [Portal] only builds the flows and routes requests to them. Each flow embeds site, copies the settings that it needs from [Config]
 // under the same names, and has a field for each flow that it calls. A flow names only flows that stand above it in this list. The few

@@ -48,13 +48,16 @@ const enrolmentLifetime = time.Hour
 
 var usedInvitationPage = notePage("note.invitation-used")
 
+// firstProofStep asks for the first proof of a new credential.
+const firstProofStep = "first-key"
+
 // untriedPasskeyStep has only a way back: to the try of a first passkey, without which there are no backup codes.
 const untriedPasskeyStep = "untried-key"
 
 func (p *enrolmentFlow) addEnrolRoutes() {
 	p.handleForm("/enrol", p.handleFirstCode)
 	p.handleForm("/passkey", p.savePasskey)
-	p.secondFactor.stepCallbacks["first-key"] = stepCallbacks{
+	p.secondFactor.stepCallbacks[firstProofStep] = stepCallbacks{
 		onProved: func(w http.ResponseWriter, r *http.Request, s step, by proof) {
 			if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err != nil {
 				p.showCallError(w, r, "reading an account", err)
@@ -164,7 +167,7 @@ func (p *enrolmentFlow) handleFirstCode(w http.ResponseWriter, r *http.Request) 
 	case !k.Unused: // otherwise, this form would sign in without a password
 		p.showMessage(w, r, http.StatusBadRequest, notePage("note.app-set-up"))
 	default:
-		if by, said := p.checkFirstCode(r, e); said.Bad {
+		if by, said := p.checkFirstCode(w, r, e, a); said.Bad {
 			p.showSeed(w, r, e, &wire.Issued{}, said)
 		} else {
 			offersPasskey := e.Link != "" && !slices.ContainsFunc(a.Credentials, isAllowedPasskey) && p.fetchInvitationOffer(r).PasskeyLater
@@ -174,18 +177,22 @@ func (p *enrolmentFlow) handleFirstCode(w http.ResponseWriter, r *http.Request) 
 }
 
 // checkFirstCode verifies the code in a sign-in, because making backup codes needs one.
-func (p *enrolmentFlow) checkFirstCode(r *http.Request, e enrolment) (proof, flash) {
+func (p *enrolmentFlow) checkFirstCode(w http.ResponseWriter, r *http.Request, e enrolment, a *wire.Account) (proof, flash) {
 	q, ok := typed.ParseProof(r.PostForm.Get("code"))
 	if !ok || q.Code.IsZero() {
 		return proof{}, errorFlash("enrol.six-digits")
 	}
 	var answer *wire.Answer
-	in, _, err := p.secondFactor.beginSignIn(r, e.Account, wire.NewSignIn{Purpose: wire.PurposeChange})
+	var key keyRef
+	begin := p.secondFactor.describeSignIn(r)
+	begin.Purpose = wire.PurposeChange
+	begin.Session, key = p.sessions.requestSessions(w, r, a, step{For: firstProofStep, Person: e.Person})
+	in, _, err := p.secondFactor.beginSignIn(r, e.Account, begin)
 	if err == nil {
 		q.SignIn, q.Credential = in.ID, e.Credential
 		if answer, err = p.Cluster.Verify(r.Context(), e.Account, q); err == nil && answer.Outcome == wire.Accepted {
 			p.Log.Info("enrolled", "account", e.Login, "credential", e.Credential, "entry", answer.Entry, "address", clientAddress(r))
-			return proofOfAnswer(answer, in.ID, ""), flash{}
+			return p.addKeyToProof(w, r, proofOfAnswer(answer, in.ID, ""), key), flash{}
 		}
 		_ = p.Cluster.CancelSignIn(r.Context(), e.Account, in.ID) // otherwise it expires
 	}
@@ -203,13 +210,14 @@ func (p *enrolmentFlow) checkFirstCode(r *http.Request, e enrolment) (proof, fla
 func (p *enrolmentFlow) finishEnrolment(w http.ResponseWriter, r *http.Request, a *wire.Account, issued issuedCodes) {
 	by := issued.Proof
 	issued.Account, issued.Record = a.Account, newProofRecord(a, by)
-	if s, ok := p.sessions.readSession(w, r); ok && s.isValidFor(a) { // so it goes on when the former app is removed
-		s.proofRecord, s.SignIn, s.Proved = issued.Record, by.SignIn, time.Now()
-		p.sessions.setSessionCookie(w, r, s)
+	if s, ok := p.sessions.readSession(w, r); ok && p.sessions.refreshSession(&s, a) { // so it goes on when the former app is removed
+		if proved, err := p.Cluster.GetAccount(r.Context(), a.Account); err == nil && p.sessions.takeProof(w, r, &s, proved, by) {
+			p.sessions.setSessionCookie(w, r, s)
+		}
 	}
 	p.detours.addProofToDetour(w, r, a, by)
 	if !slices.ContainsFunc(a.Credentials, hasBackupCodes) {
-		answer, err := p.Cluster.AddCredential(client.WithStepUp(r.Context(), by.SignIn), a.Account, wire.NewCredential{BackupCodes: true})
+		answer, err := p.Cluster.AddCredential(client.WithStepUp(r.Context(), by.StepUp), a.Account, wire.NewCredential{BackupCodes: true})
 		if issued.Failed = err != nil; issued.Failed {
 			p.Log.Error("making backup codes", "error", err)
 		} else {

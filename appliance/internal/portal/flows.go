@@ -43,6 +43,7 @@ func newFlows(c Config) *flows {
 		site:          f.site,
 		people:        f.people,
 		detours:       f.detours,
+		sessions:      f.sessions,
 		Watcher:       c.Watcher,
 		ReceiptsFor:   c.ReceiptsFor,
 		LogPolicy:     c.LogPolicy,
@@ -142,7 +143,7 @@ func newFlows(c Config) *flows {
 		Directory:    c.Directory,
 		StripDomains: c.StripDomains,
 	}
-	f.tokens = &tokenEndpoints{site: f.site, ssoSessions: f.ssoSessions, OIDC: c.OIDC}
+	f.tokens = &tokenEndpoints{site: f.site, people: f.people, ssoSessions: f.ssoSessions, OIDC: c.OIDC}
 	f.prompt = &promptFlow{
 		site:         f.site,
 		people:       f.people,
@@ -152,9 +153,7 @@ func newFlows(c Config) *flows {
 		enrolment:    f.enrolment,
 		singleSignOn: f.singleSignOn,
 		tokens:       f.tokens,
-		Directory:    c.Directory,
 		OIDC:         c.OIDC,
-		StripDomains: c.StripDomains,
 		ReceiptsFor:  c.ReceiptsFor,
 	}
 	f.notices = &notices{

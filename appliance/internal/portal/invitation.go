@@ -127,6 +127,6 @@ type waitingPasskey struct {
 func (p *enrolmentFlow) saveWaitingPasskey(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	var waiting waitingPasskey
 	_ = json.Unmarshal([]byte(s.Carry), &waiting) // saveNextPasskey has written it
-	waiting.Creation.StepUp = by.SignIn
+	waiting.Creation.StepUp = by.StepUp
 	p.saveNextPasskey(w, r, waiting.Creation, waiting.Response)
 }

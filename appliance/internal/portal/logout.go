@@ -91,6 +91,9 @@ func (p *logoutFlow) logOut(w http.ResponseWriter, r *http.Request, logout oidc.
 // endSessions signs the browser out of "My account" and of all ordinary clients. Unless ok, it has answered, and the browser keeps the
 // cookie with which it can try again.
 func (p *logoutFlow) endSessions(w http.ResponseWriter, r *http.Request) (ok bool) {
+	if s, ok := p.sessions.readSession(w, r); ok {
+		p.tryToEndClusterSession(r.Context(), s.Account, s.ID)
+	}
 	p.setCookie(w, sessionCookie, "", 0)
 	p.sessions.forgetIssuedCodes(w)
 	p.revokeDetour(w, r)
@@ -114,6 +117,7 @@ func (p *logoutFlow) revokeDetour(w http.ResponseWriter, r *http.Request) {
 		if _, err := p.spendTicket(r.Context(), d.Request.Account, d.newTicket()); err != nil {
 			p.Log.Warn("ending a detour", "error", err)
 		}
+		p.tryToEndClusterSession(r.Context(), d.Request.Account, p.findKeyID(w, r, d.Proof.Key, d.Proof.Key.TokenKind))
 	}
 	p.detours.endDetour(w, r)
 }

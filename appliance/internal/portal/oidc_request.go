@@ -1,7 +1,6 @@
 package portal
 
 import (
-	"crypto/rand"
 	"html/template"
 	"net/http"
 	"net/url"
@@ -53,10 +52,9 @@ func (p *oidcRequests) newStepOfRequest(q oidc.Request, person personRef) step {
 }
 
 // issueCode sends the person back with an authorisation code.
-func (p *oidcRequests) issueCode(w http.ResponseWriter, r *http.Request, g authorisationCode) {
-	q, now := g.Request, time.Now()
-	g.State, g.Proof, g.Issued = "", rand.Text(), now // the code is a ticket of its own
-	code := p.seal("code\x00"+q.Client, now.Add(oidc.CodeLife), g)
+func (p *oidcRequests) issueCode(w http.ResponseWriter, r *http.Request, g authorisationCode, key keyRef) {
+	q := g.Request
+	code := p.seal("code\x00"+q.Client, time.Now().Add(oidc.CodeLife), p.signGrant(w, r, g, key))
 	p.returnToClient(w, r, q, url.Values{"code": {code}, "iss": {p.OIDC.Issuer}})
 }
 
@@ -72,6 +70,8 @@ func (p *oidcRequests) returnToClient(w http.ResponseWriter, r *http.Request, q 
 		answer.Set("state", q.State)
 	}
 	switch {
+	case !p.OIDC.ListsRedirect(q): // otherwise, the portal's secret could have a visitor's code sent anywhere
+		p.showMessage(w, r, http.StatusBadRequest, requestUsedPage)
 	case q.FormPost:
 		p.renderPage(w, r, view{Page: "onward", Title: "onward.title.back", Back: anyOrigin, Data: onwardPage{To: q.RedirectURI, Fields: answer}})
 	case q.AskPassword && r.Method == http.MethodGet:

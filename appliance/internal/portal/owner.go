@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
 )
@@ -117,6 +118,37 @@ func (p *people) findAccountOf(w http.ResponseWriter, r *http.Request, person di
 		p.showCallError(w, r, "reading an account", err)
 	}
 	return account, err == nil
+}
+
+// findNamedAccount returns the account that an OpenID client means by a name. The person is zero unless the directory is asked.
+func (p *people) findNamedAccount(ctx context.Context, name string, asksDirectory bool) (person directory.Person, account string, err error) {
+	if !asksDirectory || p.Directory == nil {
+		return person, typed.StripDomain(name, p.StripDomains), nil
+	}
+	if person, err = p.Directory.Find(ctx, name, p.StripDomains...); err == nil {
+		account, err = person.FindConfirmedAccount(ctx, p.Cluster)
+	}
+	return person, account, err
+}
+
+// confirmAccountOf returns errSignInEnded unless the person's password would lead to the account that was read under this name. The id
+// in an account isn't enough: an enroller can put that of a person who isn't linked yet into a new one.
+func (p *people) confirmAccountOf(ctx context.Context, person directory.Person, name string, a *wire.Account) error {
+	if a.Person != nil && a.Person.ID == person.ID && name == person.Account { // most people
+		return nil
+	}
+	found, err := p.Directory.FindByID(ctx, person.ID)
+	account := ""
+	if err == nil {
+		account, err = found.FindConfirmedAccount(ctx, p.Cluster)
+	}
+	if err == nil && account != name { // it may have one of the other names that they can type
+		found, account, err = p.findNamedAccount(ctx, name, true)
+	}
+	if err == nil && (account != name || found.ID != person.ID) {
+		return errSignInEnded
+	}
+	return err
 }
 
 // findLogin returns the login that an account has stored, or else its name. It is for the log.

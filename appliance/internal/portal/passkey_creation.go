@@ -104,7 +104,7 @@ func (p *enrolmentFlow) saveFirstPasskey(w http.ResponseWriter, r *http.Request,
 }
 
 func (p *enrolmentFlow) tryFirstPasskey(w http.ResponseWriter, r *http.Request, account string) {
-	p.secondFactor.beginStep(w, r, step{For: "first-key", Account: account, Change: true, NoCodes: true})
+	p.secondFactor.beginStep(w, r, step{For: firstProofStep, Account: account, Change: true, NoCodes: true})
 }
 
 // explainPasskeyRefusal says why a new passkey wasn't added.

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/guard"
@@ -28,10 +27,8 @@ type promptFlow struct {
 	singleSignOn *singleSignOn
 	tokens       *tokenEndpoints
 
-	Directory    *directory.Directory
-	OIDC         *oidc.Provider
-	StripDomains []string
-	ReceiptsFor  string
+	OIDC        *oidc.Provider
+	ReceiptsFor string
 }
 
 // promptPath is where a browser that had no cookie comes back with one.
@@ -133,25 +130,17 @@ func (p *promptFlow) beginPrompt(w http.ResponseWriter, r *http.Request, q oidc.
 		p.requests.reloadPromptWithCookies(w, r, q)
 		return
 	}
-	var person directory.Person
-	if q.LDAP && p.Directory != nil {
-		var account string
-		found, err := p.Directory.Find(r.Context(), q.Account, p.StripDomains...)
-		if err == nil {
-			account, err = found.FindConfirmedAccount(r.Context(), p.Cluster)
-		}
-		if refusal := directory.RefusalOf(err); refusal != "" {
-			p.Log.Warn("an OpenID request names nobody who may sign in", "client", q.Client, "name", q.Account, "reason", err)
-			p.secondFactor.refuseStep(w, r, newPromptStep(q), http.StatusForbidden, explainRefusedName(refusal))
-			return
-		} else if err != nil {
-			p.secondFactor.failStep(w, r, newPromptStep(q), "finding a person's account", err)
-			return
-		}
-		person, q.Account = found, account
+	person, account, err := p.people.findNamedAccount(r.Context(), q.Account, q.LDAP)
+	if refusal := directory.RefusalOf(err); refusal != "" {
+		p.Log.Warn("an OpenID request names nobody who may sign in", "client", q.Client, "name", q.Account, "reason", err)
+		p.secondFactor.refuseStep(w, r, newPromptStep(q), http.StatusForbidden, explainRefusedName(refusal))
+		return
+	} else if err != nil {
+		p.secondFactor.failStep(w, r, newPromptStep(q), "finding a person's account", err)
+		return
+	}
+	if q.Account = account; q.LDAP {
 		p.followDirectoryLanguage(w, r, person)
-	} else {
-		q.Account = typed.StripDomain(q.Account, p.StripDomains)
 	}
 	if !p.holdRequest(w, r, q) || p.enrolment.enrolAtPrompt(w, r, q, person) {
 		return
@@ -223,20 +212,27 @@ func (p *promptFlow) completePrompt(w http.ResponseWriter, r *http.Request, s st
 	if !p.spendTicketOrRefuse(w, r, q, p.newBrowserTicket(w, r, q)) {
 		return
 	}
-	g := oidc.Grant{Request: q, Method: by.Method, Entry: by.Entry, At: now}
-	switch {
-	case !q.Allows(by.Method):
-		p.requests.returnErrorToClient(w, r, q, errMethodNotAllowed)
-	case q.Challenge != "":
+	g := authorisationCode{Grant: oidc.Grant{Request: q, Method: by.Method, Entry: by.Entry, At: now}, Person: s.Person}
+	if by.Key == (keyRef{}) {
 		a, err := p.Cluster.GetAccount(r.Context(), q.Account)
 		if err != nil {
 			p.Log.Error("reading an account", "error", err)
-			p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster doesn't answer"})
+			p.requests.returnErrorToClient(w, r, q, errClusterIsAway)
 			return
 		}
-		p.requests.issueCode(w, r, authorisationCode{g, newProofRecord(a, by), s.Person})
-	default:
-		if token, err := p.tokens.issueIDToken(g, s.Login, nil); err != nil {
+		g.Record = newProofRecord(a, by)
+	}
+	switch {
+	case !q.Allows(by.Method) || !p.OIDC.ListsRedirect(q):
+		p.requests.returnErrorToClient(w, r, q, errMethodNotAllowed)
+	case q.Challenge != "":
+		p.requests.issueCode(w, r, g, by.Key)
+	default: // there is no code, so the portal redeems the grant itself
+		g = p.signGrant(w, r, g, by.Key)
+		if token, err := p.tokens.redeemGrant(r.Context(), p.OIDC.FindClient(q.Client), &g, ""); err != nil {
+			if err.Code == oidc.InvalidGrant { // which only the token endpoint has
+				err = &oidc.Error{Code: oidc.AccessDenied, Description: err.Description}
+			}
 			p.requests.returnErrorToClient(w, r, q, err)
 		} else {
 			p.requests.returnToClient(w, r, q, url.Values{"id_token": {token}})

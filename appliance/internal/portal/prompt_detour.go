@@ -86,5 +86,5 @@ func (p *promptFlow) hasFittingProof(r *http.Request, d detour) bool {
 		}
 	}
 	a, err := p.Cluster.GetAccount(r.Context(), d.Request.Account)
-	return err == nil && d.Record.isValidFor(a)
+	return err == nil && d.Record.isValidFor(a) && (d.Proof.Key.TokenKind == findTokenKind(d.Request) || p.trustsSealedProofs(a))
 }

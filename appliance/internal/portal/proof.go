@@ -30,14 +30,15 @@ type proof struct {
 	Method     string
 	Credential string // a node of release 1.6 doesn't name the phone or the device that got a code
 	Generation string // of the credential; empty below feature level 5
-	SignIn     string // empty for a trusted browser or device
+	StepUp     string `json:"SignIn"` // for the header Step-Up; empty for a trusted browser or device
+	Key        keyRef `json:",omitzero"`
 	Entry      int64  // in the key-usage log
 }
 
 // proofOfAnswer reads an accepted answer. lastChannel is that of the last code that the portal had sent. It counts only below feature
 // level 5, where the cluster doesn't say how a code came.
 func proofOfAnswer(answer *wire.Answer, signIn, lastChannel string) proof {
-	by := proof{Method: methodOTP, Credential: answer.Credential, SignIn: signIn, Entry: answer.Entry}.withDetails(answer.Proof)
+	by := proof{Method: methodOTP, Credential: answer.Credential, StepUp: signIn, Entry: answer.Entry}.withDetails(answer.Proof)
 	channel := lastChannel
 	if answer.Proof != nil {
 		channel = cmp.Or(answer.Proof.Channel, lastChannel)
@@ -72,7 +73,8 @@ func (by proof) withDetails(said *wire.Proof) proof {
 	return by
 }
 
-// proofRecord is what a session or an authorisation code keeps of its proof, to compare it with the account later.
+// proofRecord is what a form keeps of its proof, to compare it with the account later. Below feature level 6, sessions and
+// authorisation codes do that too.
 type proofRecord struct {
 	Generation string
 	// Below feature level 5, only the account's present state can tell whether a proof still counts.

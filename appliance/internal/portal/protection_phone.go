@@ -12,9 +12,10 @@ import (
 // firstPhone is the last step of enrolling an account that was created protected. It is sealed into the form, because somebody who
 // comes with an invitation has no session.
 type firstPhone struct {
-	Account, SignIn string
-	Phone           string // the id of the number that waits for its code
-	Until           time.Time
+	Account string
+	StepUp  string `json:"SignIn"`
+	Phone   string // the id of the number that waits for its code
+	Until   time.Time
 	proofRecord
 }
 
@@ -31,7 +32,7 @@ func (p *protection) offerFirstPhone(w http.ResponseWriter, r *http.Request, a *
 	if policy, _ := p.fetchTenantPolicy(r); !policy.Offers.Phones { // "my account" asks again
 		return ""
 	}
-	f := firstPhone{Account: a.Account, SignIn: by.SignIn, Until: time.Now().Add(firstPhoneLifetime), proofRecord: newProofRecord(a, by)}
+	f := firstPhone{Account: a.Account, StepUp: by.StepUp, Until: time.Now().Add(firstPhoneLifetime), proofRecord: newProofRecord(a, by)}
 	return p.seal(p.bindToBrowser(w, r, "first phone"), f.Until, f)
 }
 
@@ -76,7 +77,7 @@ func (p *protection) addFirstPhone(w http.ResponseWriter, r *http.Request, f fir
 	}
 	number := normalisePhoneNumber(r.PostForm.Get("number"))
 	phone := &wire.Phone{Number: wire.NewSecret(number), Channel: r.PostForm.Get("channel"), Language: p.languageOfCode(r)}
-	answer, err := p.Cluster.AddCredential(client.WithStepUp(web.Once(r), f.SignIn), f.Account, wire.NewCredential{Phone: phone})
+	answer, err := p.Cluster.AddCredential(client.WithStepUp(web.Once(r), f.StepUp), f.Account, wire.NewCredential{Phone: phone})
 	if err == nil && answer.Issued != nil {
 		f.Phone = answer.Issued.Credential
 	}
@@ -89,7 +90,7 @@ func (p *protection) addFirstPhone(w http.ResponseWriter, r *http.Request, f fir
 
 func (p *protection) confirmFirstPhone(w http.ResponseWriter, r *http.Request, f firstPhone) {
 	code := wire.Confirmation{Code: wire.NewSecret(r.PostForm.Get("code"))}
-	answer, err := p.Cluster.ConfirmCredential(client.WithStepUp(web.Once(r), f.SignIn), f.Account, f.Phone, code)
+	answer, err := p.Cluster.ConfirmCredential(client.WithStepUp(web.Once(r), f.StepUp), f.Account, f.Phone, code)
 	if err == nil && answer.Outcome == wire.Done {
 		p.renderPage(w, r, view{Page: "protection-on", Title: "protection-on.title", Data: map[string]any{}})
 		return

@@ -1,20 +1,18 @@
 package portal
 
 import (
-	"context"
 	"encoding/json"
 	"net/http"
 	"strconv"
 	"time"
 
-	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
 // tokenEndpoints serves the OpenID endpoints that clients call without a browser, and issues their tokens.
 type tokenEndpoints struct {
 	*site
+	people      *people
 	ssoSessions *ssoSessions
 
 	OIDC *oidc.Provider
@@ -66,21 +64,13 @@ func (p *tokenEndpoints) handlePushedRequest(r *http.Request, c *oidc.Client) (m
 	return map[string]any{"request_uri": pushedPrefix + p.seal("pushed\x00"+c.ID, until, q), "expires_in": max(1, int(time.Until(until).Seconds()))}, nil
 }
 
-// authorisationCode is sealed into the code that a client redeems.
-type authorisationCode struct {
-	oidc.Grant
-	Record proofRecord
-	Person personRef
-}
-
-// exchangeCodeForToken spends the code only for a request that is right. It looks at the account afterwards: a deletion forgets
-// which codes were spent.
+// exchangeCodeForToken spends the code only for a request that is right.
 func (p *tokenEndpoints) exchangeCodeForToken(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Error) {
 	if r.PostForm.Get("grant_type") != "authorization_code" {
 		return nil, &oidc.Error{Code: "unsupported_grant_type", Description: "grant_type must be authorization_code"}
 	}
 	var g authorisationCode
-	if !p.unseal("code\x00"+c.ID, r.PostForm.Get("code"), &g) {
+	if !p.unseal("code\x00"+c.ID, r.PostForm.Get("code"), &g) || time.Since(g.Issued) > oidc.CodeLife || !p.OIDC.ListsRedirect(g.Request) {
 		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the code is unknown, has expired, or is for another client"}
 	}
 	if c.Public && g.Challenge == "" {
@@ -90,54 +80,16 @@ func (p *tokenEndpoints) exchangeCodeForToken(r *http.Request, c *oidc.Client) (
 	if err := g.Redeems(r.PostForm); err != nil {
 		return nil, err
 	}
-	if ok, err := p.spendTicket(r.Context(), g.Account, wire.Ticket{ID: wire.NewSecret(g.Proof), IssuedAt: g.Issued}); err != nil {
-		p.Log.Error("spending an authorisation code", "error", err)
-		return nil, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster doesn't answer"}
-	} else if !ok {
-		p.revokeAccessToken(r.Context(), g)
-		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the code was used before"}
-	}
-	person, err := p.checkGrant(r.Context(), c, g)
+	token, err := p.redeemGrant(r.Context(), c, &g, r.PostForm.Get("code_verifier"))
 	if err != nil {
 		return nil, err
 	}
-	token, err := p.issueIDToken(g.Grant, person.Login, p.OIDC.DescribePerson(c, person, g.TokenClaims))
 	life := p.OIDC.LifeOfTokens(g.Grant, time.Now())
 	answer := map[string]any{"id_token": token, "access_token": p.newAccessToken(g, life), "token_type": "Bearer", "expires_in": int(life.Seconds())}
 	if g.AskPassword {
 		answer["scope"] = g.Scope
 	}
-	return answer, err
-}
-
-// checkGrant says why a code or an access token counts no more. The client is nil if it has lost its table.
-func (p *tokenEndpoints) checkGrant(ctx context.Context, c *oidc.Client, g authorisationCode) (directory.Person, *oidc.Error) {
-	if c == nil || c.AskPassword != g.AskPassword {
-		return directory.Person{}, &oidc.Error{Code: oidc.InvalidGrant, Description: "the client's settings have changed since the sign-in"}
-	}
-	person, err := p.ssoSessions.checkSignIn(ctx, g)
-	switch {
-	case err == errSignInEnded:
-		return person, &oidc.Error{
-			Code: oidc.InvalidGrant, Description: "since the sign-in, the account or its credential was closed, or the person has left or has a new password",
-		}
-	case err != nil:
-		p.Log.Error("checking a sign-in", "error", err)
-		return person, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster or the directory doesn't answer"}
-	case !c.Admits(person):
-		return person, &oidc.Error{Code: oidc.InvalidGrant, Description: errNotAdmitted.Description}
-	}
-	return person, nil
-}
-
-func (p *tokenEndpoints) issueIDToken(g oidc.Grant, login string, profile map[string]any) (string, *oidc.Error) {
-	token, err := p.OIDC.IDToken(g, profile, time.Now())
-	if err != nil {
-		p.Log.Error("signing an ID token", "error", err)
-		return "", &oidc.Error{Code: oidc.Unavailable, Description: "the token can't be signed"}
-	}
-	p.Log.Info("ID token issued", "client", g.Client, "account", login, "entry", g.Entry)
-	return token, nil
+	return answer, nil
 }
 
 func parseOIDCForm(w http.ResponseWriter, r *http.Request) *oidc.Error {

@@ -1,6 +1,7 @@
 package portal
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"time"
@@ -23,14 +24,18 @@ type sessions struct {
 	resumePrompt http.HandlerFunc
 }
 
-// session is a person on "my account". It is sealed into a cookie, and compared with the account and the directory on each request.
+// session is a person on "my account". Its cookie leads to the cluster's session, which is compared with the directory on each request.
 type session struct {
 	Account, Name string
 	Person        personRef
 	Until         time.Time
-	SignIn        string // empty for a trusted browser
+	StepUp        string `json:"SignIn"` // empty for a trusted browser
 	Proved        time.Time
 	proofRecord
+
+	Key   keyRef `json:",omitzero"`
+	ID    string `json:",omitzero"` // in the cluster
+	keyID string // is computed from the browser's cookies, and never sealed
 }
 
 const (
@@ -41,6 +46,7 @@ const (
 
 func (p *sessions) readSession(w http.ResponseWriter, r *http.Request) (s session, ok bool) {
 	ok = p.unseal(p.bindToBrowser(w, r, sessionCookie), p.readCookie(r, sessionCookie), &s)
+	s.keyID = p.findKeyID(w, r, s.Key, wire.SessionAccount)
 	return s, ok
 }
 
@@ -48,19 +54,43 @@ func (p *sessions) setSessionCookie(w http.ResponseWriter, r *http.Request, s se
 	p.setCookie(w, sessionCookie, p.seal(p.bindToBrowser(w, r, sessionCookie), s.Until, s), 0)
 }
 
-func (s session) isValidFor(a *wire.Account) bool {
-	return a.Account == s.Account && s.proofRecord.isValidFor(a)
+// refreshSession reports whether a session counts, and takes its proof from the cluster's list.
+func (p *sessions) refreshSession(s *session, a *wire.Account) (isValid bool) {
+	if a.Account != s.Account {
+		return false
+	}
+	if s.keyID == "" {
+		return p.trustsSealedProofs(a) && s.isValidFor(a)
+	}
+	held := a.FindSession(s.keyID)
+	if held == nil {
+		return false
+	}
+	k := cmp.Or(findCredential(a, held.Credential), &wire.Credential{})
+	s.ID, s.proofRecord = held.ID, newProofRecord(a, proof{Credential: held.Credential, Generation: k.Generation})
+	s.Person.Password = directory.ParsePasswordMark(held.PasswordMark)
+	return true
+}
+
+// takeProof lets a session rest on a new proof, and reports whether it counts. a must be from after that proof.
+func (p *sessions) takeProof(w http.ResponseWriter, r *http.Request, s *session, a *wire.Account, by proof) (isValid bool) {
+	s.proofRecord, s.StepUp, s.Proved = newProofRecord(a, by), by.StepUp, time.Now()
+	s.Key, s.keyID = by.Key, p.findKeyID(w, r, by.Key, wire.SessionAccount)
+	return p.refreshSession(s, a)
 }
 
 // findAccountOfSession returns nil if the session has ended, also because its person has left. After a rename, it updates s.Name.
 func (p *sessions) findAccountOfSession(ctx context.Context, s *session) (*wire.Account, error) {
 	a, err := p.Cluster.GetAccount(ctx, s.Account)
-	if problemName(err) == "not-found" || err == nil && !s.isValidFor(a) {
+	if problemName(err) == "not-found" || err == nil && !p.refreshSession(s, a) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
 	if s.Name, err = p.people.checkOwner(ctx, a, s.Person); directory.RefusalOf(err) != "" {
+		if err == directory.ErrOldPassword {
+			p.tryToEndClusterSession(ctx, s.Account, s.ID)
+		}
 		return nil, nil
 	} else if err != nil {
 		return nil, err

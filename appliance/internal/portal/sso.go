@@ -69,7 +69,7 @@ func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request
 		policy, err = p.fetchTenantPolicy(r)
 		isEnough = !policy.Passkeys.Required
 	}
-	isConfirmed := q.Session.ID == s.ID // only the form of askForConfirmation brings a request that names the session
+	isConfirmed := r.URL.Path == confirmationPath && q.Session.ID == s.ID
 	q.Account, q.Subject, q.Name, q.Session = s.Account, person.ID, person.Login, s.Session
 	switch {
 	case err != nil && q.Silent:
@@ -84,7 +84,7 @@ func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request
 	case p.OIDC.IsPublic(q) && !isConfirmed:
 		p.askForConfirmation(w, r, q)
 	case isEnough:
-		p.requests.issueCode(w, r, s.grant(q))
+		p.requests.issueCode(w, r, s.grant(q), s.Key)
 	case q.Silent:
 		p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.LoginRequired, Description: "the client needs another second factor than the session has"})
 	default:
@@ -210,8 +210,14 @@ func (p *singleSignOn) completeSSOStep(w http.ResponseWriter, r *http.Request, f
 		return
 	}
 	s := ssoSession{Session: q.Session, Account: q.Account, Person: from.Person, Method: by.Method, Entry: by.Entry, Record: newProofRecord(a, by)}
+	s.Key, s.keyID = by.Key, p.findKeyID(w, r, by.Key, wire.SessionSSO)
+	held := a.FindSession(s.keyID)
+	if held == nil && !p.trustsSealedProofs(a) {
+		p.secondFactor.refuseStep(w, r, from, http.StatusBadRequest, signInOverPage)
+		return
+	}
 	if s.ID == "" {
-		p.ssoSessions.beginSSOSession(w, r, &s)
+		p.ssoSessions.beginSSOSession(w, r, &s, held)
 	} else if _, err := p.ssoSessions.checkSSOSession(r.Context(), s); err == errSignInEnded { // as by a logout while the page was open
 		p.secondFactor.refuseStep(w, r, from, http.StatusBadRequest, signInOverPage)
 		return
@@ -220,5 +226,5 @@ func (p *singleSignOn) completeSSOStep(w http.ResponseWriter, r *http.Request, f
 		return
 	}
 	p.ssoSessions.setSSOCookie(w, r, s)
-	p.requests.issueCode(w, r, s.grant(q))
+	p.requests.issueCode(w, r, s.grant(q), s.Key)
 }

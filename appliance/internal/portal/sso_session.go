@@ -1,6 +1,7 @@
 package portal
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -21,15 +22,18 @@ type ssoSessions struct {
 	OIDC      *oidc.Provider
 }
 
-// ssoSession is a person who has given the portal their password and second factor for an ordinary client. It is sealed into a cookie,
-// and opens only such clients.
+// ssoSession is a person who has given the portal their password and second factor for an ordinary client. Its cookie leads to the
+// cluster's session, and opens only such clients.
 type ssoSession struct {
 	oidc.Session
 	Account string
 	Person  personRef
 	Method  string
-	Entry   int64 // of the proof, in the key-usage log
-	Record  proofRecord
+	Entry   int64       // of the proof, in the key-usage log
+	Record  proofRecord // counts only without a key
+
+	Key   keyRef `json:",omitzero"`
+	keyID string // is computed from the browser's cookies, and never sealed
 }
 
 const ssoCookie = "sso"
@@ -41,6 +45,7 @@ var errSignInEnded = errors.New("the sign-in has ended")
 func (p *ssoSessions) readSSOSession(w http.ResponseWriter, r *http.Request) (s ssoSession, ok bool) {
 	sealed := p.readCookie(r, ssoCookie)
 	ok = sealed != "" && p.OIDC != nil && p.unseal(p.bindToBrowser(w, r, ssoCookie), sealed, &s)
+	s.keyID = p.findKeyID(w, r, s.Key, wire.SessionSSO)
 	return s, ok && time.Since(s.Began) < p.OIDC.SessionLife // a shorter setting holds at once
 }
 
@@ -48,31 +53,24 @@ func (p *ssoSessions) setSSOCookie(w http.ResponseWriter, r *http.Request, s sso
 	p.setCookie(w, ssoCookie, p.seal(p.bindToBrowser(w, r, ssoCookie), s.Began.Add(p.OIDC.SessionLife), s), 0)
 }
 
-// beginSSOSession ends the browser's former session. Otherwise, a copy of that one would outlive the next logout.
-func (p *ssoSessions) beginSSOSession(w http.ResponseWriter, r *http.Request, s *ssoSession) {
-	if former, ok := p.readSSOSession(w, r); ok {
+// beginSSOSession ends the browser's former session. Otherwise, a copy of that one would outlive the next logout. held is nil
+// below feature level 6.
+func (p *ssoSessions) beginSSOSession(w http.ResponseWriter, r *http.Request, s *ssoSession, held *wire.Session) {
+	if s.ID, s.Began = rand.Text(), time.Now(); held != nil {
+		s.ID = held.ID
+	}
+	if former, ok := p.readSSOSession(w, r); ok && former.ID != s.ID {
 		if err := p.revokeSSOSession(r.Context(), former); err != nil {
 			p.Log.Warn("ending a browser's former session", "error", err)
 		}
 	}
-	s.ID, s.Began = rand.Text(), time.Now()
 }
 
 // grant is what the session gives to a request.
 func (s ssoSession) grant(q oidc.Request) authorisationCode {
 	q.Session = s.Session
-	return authorisationCode{oidc.Grant{Request: q, Method: s.Method, Entry: s.Entry, At: s.Began}, s.Record, s.Person}
+	return authorisationCode{Grant: oidc.Grant{Request: q, Method: s.Method, Entry: s.Entry, At: s.Began}, Person: s.Person, KeyID: s.keyID, Record: s.Record}
 }
-
-// newTicket returns the ticket that the session holds, and that a logout spends. Below feature level 5, where proofs have no generation,
-// no ticket lasts long enough.
-func (s ssoSession) newTicket() (_ wire.Ticket, ok bool) {
-	ticket := wire.Ticket{ID: wire.NewSecret("session " + s.ID), IssuedAt: s.Began, Holder: ownTicketHolder, LongLived: true}
-	return ticket, s.Record.Generation != ""
-}
-
-// ownTicketHolder holds the tickets that stay valid until a portal spends them.
-var ownTicketHolder = wire.NewSecret("portal")
 
 // checkSSOSession returns the person as the directory describes them now.
 func (p *ssoSessions) checkSSOSession(ctx context.Context, s ssoSession) (directory.Person, error) {
@@ -81,21 +79,15 @@ func (p *ssoSessions) checkSSOSession(ctx context.Context, s ssoSession) (direct
 			return directory.Person{}, err
 		}
 	}
-	return p.checkSignIn(ctx, s.grant(oidc.Request{Person: oidc.Person{Account: s.Account}, AskPassword: true}))
-}
-
-// holdTicket returns errSignInEnded if the ticket is spent or has expired.
-func (p *ssoSessions) holdTicket(ctx context.Context, account string, ticket wire.Ticket) error {
-	ticket.Keep = true
-	isHeld, err := p.spendTicket(ctx, account, ticket)
-	if err == nil && !isHeld || problemName(err) == "not-found" {
-		return errSignInEnded
-	}
-	return err
+	person, _, err := p.checkSignIn(ctx, s.grant(oidc.Request{Person: oidc.Person{Account: s.Account}, AskPassword: true}))
+	return person, err
 }
 
 // revokeSSOSession ends a session in the cluster, so that no copy of its cookie works.
 func (p *ssoSessions) revokeSSOSession(ctx context.Context, s ssoSession) error {
+	if s.keyID != "" {
+		return p.endClusterSession(ctx, s.Account, s.ID)
+	}
 	ticket, ok := s.newTicket()
 	if !ok {
 		return nil
@@ -107,30 +99,39 @@ func (p *ssoSessions) revokeSSOSession(ctx context.Context, s ssoSession) error 
 }
 
 // checkSignIn compares a grant with the account and the directory. For a client that has checked the password itself, the person has only
-// a Login.
-func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (person directory.Person, _ error) {
+// a Login, and the cluster judges the session when it gets the grant.
+func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (person directory.Person, _ *wire.Account, _ error) {
 	a, err := p.Cluster.GetAccount(ctx, g.Account)
+	if problemName(err) == "not-found" {
+		err = errSignInEnded
+	}
 	switch {
-	case problemName(err) == "not-found" || err == nil && !g.Record.isValidFor(a):
-		return person, errSignInEnded
 	case err != nil:
-		return person, err
+	case g.KeyID == "" && !(p.trustsSealedProofs(a) && g.Record.isValidFor(a)):
+		err = errSignInEnded
 	case !g.AskPassword:
 		person.Login, err = p.people.checkNamedOwner(ctx, a, g.Person)
-	case p.Directory == nil, a.Person != nil && a.Person.ID != g.Person.ID:
-		return person, errSignInEnded
+	case g.KeyID != "" && a.FindSession(g.KeyID) == nil, p.Directory == nil, a.Person != nil && a.Person.ID != g.Person.ID:
+		err = errSignInEnded
 	default:
-		person, err = p.Directory.Recheck(ctx, g.Person.ID, directory.WithGroups)
-		password := directory.PasswordMark{Set: g.Session.PasswordSet, At: g.Session.Began.Unix()}
-		if err == nil && password.IsOutdated(person, time.Now()) {
-			err = directory.ErrOldPassword
-		}
-		if refusal := directory.RefusalOf(err); refusal != "" {
-			p.Log.Info("refused", "login", g.Person.Login, "reason", string(refusal))
-		}
+		person, err = p.recheckPerson(ctx, g, cmp.Or(a.FindSession(g.KeyID), &wire.Session{}))
 	}
 	if directory.RefusalOf(err) != "" {
 		err = errSignInEnded
+	}
+	return person, a, err
+}
+
+// recheckPerson asks the directory about the person of a session, and ends that in the cluster if they have a new password.
+func (p *ssoSessions) recheckPerson(ctx context.Context, g authorisationCode, held *wire.Session) (directory.Person, error) {
+	person, err := p.Directory.Recheck(ctx, g.Person.ID, directory.WithGroups)
+	sealed, stored := directory.PasswordMark{Set: g.Session.PasswordSet, At: g.Session.Began.Unix()}, directory.ParsePasswordMark(held.PasswordMark)
+	if now := time.Now(); err == nil && (sealed.IsOutdated(person, now) || stored.IsOutdated(person, now)) {
+		err = directory.ErrOldPassword
+		p.tryToEndClusterSession(ctx, g.Account, held.ID)
+	}
+	if refusal := directory.RefusalOf(err); refusal != "" {
+		p.Log.Info("refused", "login", g.Person.Login, "reason", string(refusal))
 	}
 	return person, err
 }

@@ -17,8 +17,9 @@ import (
 // secondFactor asks for the second factor of a step, and hands the result to the flow that began it.
 type secondFactor struct {
 	*site
-	people  *people
-	detours *detours
+	people   *people
+	detours  *detours
+	sessions *sessions
 
 	Watcher     *push.Watcher
 	ReceiptsFor string
@@ -48,6 +49,8 @@ type step struct {
 	NoCodes bool     // only a passkey counts. beginStep also sets it if the account or the policy says so
 	Refused []string // the methods of a proof that don't count
 
+	Continues string `json:",omitzero"` // the id of the session on "my account" that steps up
+
 	Why          string              // the id of a text that tells the person what their passkey signs
 	changeToSign *wire.PasskeyChange // the change that a passkey has to sign, if any
 
@@ -66,6 +69,7 @@ type step struct {
 	Astray      bool             // there are passkeys, but the policy doesn't list the portal's origin
 	Recovers    bool             // the page leads to a recovery
 	SignIn      string
+	SessionKey  keyRef `json:",omitzero"`
 	Until       time.Time
 	begunAt     time.Time // by the cluster's clock, like ExpiresAt
 	ExpiresAt   time.Time
@@ -161,6 +165,7 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 			return
 		}
 	}
+	q.Session, s.SessionKey = p.sessions.requestSessions(w, r, a, s)
 	in, attempt, err := p.beginSignIn(r, a.Account, q)
 	if err != nil {
 		p.failStep(w, r, s, "beginning a sign-in", err)
@@ -261,7 +266,8 @@ func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s 
 
 // completeStep asks the directory once more if a page was shown: the person may have left while it was open.
 func (p *secondFactor) completeStep(w http.ResponseWriter, r *http.Request, s step, by proof) {
-	if by.SignIn != "" {
+	by = p.addKeyToProof(w, r, by, s.SessionKey)
+	if by.StepUp != "" {
 		a, err := p.Cluster.GetAccount(r.Context(), s.Account)
 		if err != nil {
 			p.failStep(w, r, s, "reading an account", err)
@@ -271,8 +277,8 @@ func (p *secondFactor) completeStep(w http.ResponseWriter, r *http.Request, s st
 			return
 		}
 	}
-	if r.PostForm.Get("trust") != "" && by.SignIn != "" && !s.Change && !s.Fresh && by.Credential != passID {
-		p.trustBrowser(w, r, s)
+	if r.PostForm.Get("trust") != "" && by.StepUp != "" && !s.Change && !s.Fresh && by.Credential != passID {
+		p.trustBrowser(w, r, s, by)
 	}
 	p.Log.Info("second factor accepted", "for", s.For, "account", s.Login, "method", by.Method, "entry", by.Entry, "address", clientAddress(r))
 	p.stepCallbacks[s.For].onProved(w, r, s, by)

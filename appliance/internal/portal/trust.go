@@ -38,9 +38,9 @@ func (p *secondFactor) setTrustCookie(w http.ResponseWriter, account string, bro
 }
 
 // trustBrowser is a call of its own, so that a policy against trusted browsers doesn't refuse the sign-in.
-func (p *secondFactor) trustBrowser(w http.ResponseWriter, r *http.Request, s step) {
+func (p *secondFactor) trustBrowser(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	q := wire.NewCredential{Name: p.nameBrowser(r), Browser: wire.NewSecret(rand.Text())}
-	answer, err := p.Cluster.AddCredential(client.WithStepUp(r.Context(), s.SignIn), s.Account, q)
+	answer, err := p.Cluster.AddCredential(client.WithStepUp(r.Context(), by.StepUp), s.Account, q)
 	if err != nil {
 		p.Log.Warn("a browser doesn't become trusted", "account", s.Login, "error", err)
 		return

@@ -1,7 +1,6 @@
 package portal
 
 import (
-	"context"
 	"crypto/rand"
 	"fmt"
 	"net/http"
@@ -26,28 +25,9 @@ func (p *tokenEndpoints) newAccessToken(g authorisationCode, life time.Duration)
 	}
 	g.Request = oidc.Request{
 		Client: g.Client, Person: g.Request.Person, AskPassword: g.AskPassword, Session: g.Session, Wishes: oidc.Wishes{UserinfoClaims: g.UserinfoClaims},
+		Nonce: g.Nonce, Challenge: g.Challenge, // they are signed
 	}
 	return p.seal(accessTokenPurpose, time.Now().Add(life), g)
-}
-
-// newAccessTicket returns the ticket that the code's access token holds. A second use of the code spends it: RFC 6749, Section 4.1.2.
-//
-// A token that lasts longer holds its session's ticket. A short-lived one would expire, and a long-lived one of its own would push sessions out.
-func (g authorisationCode) newAccessTicket() wire.Ticket {
-	if ticket, ok := (ssoSession{Session: g.Session, Record: g.Record}).newTicket(); ok && g.TokenLife > oidc.DefaultTokenLife {
-		return ticket
-	}
-	return wire.Ticket{ID: wire.NewSecret("access " + g.Proof), IssuedAt: g.Issued, Holder: ownTicketHolder}
-}
-
-// revokeAccessToken ends the access token that the code has given.
-func (p *tokenEndpoints) revokeAccessToken(ctx context.Context, g authorisationCode) {
-	if !p.OIDC.HasOrdinaryClients() {
-		return
-	}
-	if _, err := p.spendTicket(ctx, g.Account, g.newAccessTicket()); err != nil {
-		p.Log.Error("ending the access token of a code that was used twice", "error", err)
-	}
 }
 
 // handleUserinfo answers errors as RFC 6750, Section 3, says.
@@ -102,14 +82,17 @@ func (p *tokenEndpoints) describeBearer(r *http.Request, token string) (map[stri
 	if !p.unseal(accessTokenPurpose, token, &g) {
 		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the access token is unknown, or has expired"}
 	}
-	if err := p.ssoSessions.holdTicket(r.Context(), g.Account, g.newAccessTicket()); err == errSignInEnded {
-		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the access token has ended, as when its code is used twice"}
-	} else if err != nil {
-		p.Log.Error("checking an access token", "error", err)
-		return nil, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster doesn't answer"}
-	}
 	c := p.OIDC.FindClient(g.Client)
-	person, err := p.checkGrant(r.Context(), c, g)
+	person, err := p.checkGrant(r.Context(), c, &g)
+	switch {
+	case err != nil:
+	case time.Since(g.Issued) > oidc.CodeLife+max(c.TokenLife, oidc.DefaultTokenLife): // the seal's own end isn't signed
+		err = errAccessHasEnded
+	case g.KeyID == "":
+		err = p.checkSealedAccessToken(r.Context(), g)
+	default:
+		err = p.presentGrant(r.Context(), c, &g, wire.TokenRequest{Confirm: true})
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,9 @@
 package deviceapp
 
 import (
+	"cmp"
 	"context"
+	"crypto/ed25519"
 	"slices"
 	"time"
 
@@ -30,15 +32,33 @@ func (app *App) beginBackupCodes(ctx context.Context, call DeviceCall, _ *struct
 	if !mayMakeBackupCodes(call.Account, call.Device, time.Now()) {
 		return nil, errUseAccountPage
 	}
-	signIn, err := app.Cluster.BeginSignIn(ctx, call.Account.Account, wire.NewSignIn{Purpose: wire.PurposeChange})
+	public, private, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return nil, err
 	}
-	return newRequest(*signIn), nil
+	q := wire.NewSignIn{Purpose: wire.PurposeChange}
+	if call.Account.Sessions != nil { // feature level 6
+		q.Session = &wire.NewSession{Key: public}
+	}
+	signIn, err := app.Cluster.BeginSignIn(ctx, call.Account.Account, q)
+	if err != nil {
+		return nil, err
+	}
+	begun := backupCodesRequest{request: newRequest(*signIn)}
+	if q.Session != nil {
+		begun.StepUp = wire.SignStepUp(private, signIn.ID)
+	}
+	return begun, nil
+}
+
+type backupCodesRequest struct {
+	request
+	StepUp string `json:"step_up,omitzero"` // only the app keeps it, so no other client can use its proof
 }
 
 type backupCodesCall struct {
 	SignIn string      `json:"sign_in"`
+	StepUp string      `json:"step_up"`
 	Code   wire.Secret `json:"code"`
 }
 
@@ -56,7 +76,7 @@ func (app *App) makeBackupCodes(ctx context.Context, call DeviceCall, q *backupC
 	} else if answer.Outcome != wire.Accepted {
 		return nil, errUseAccountPage
 	}
-	answer, err = app.Cluster.AddCredential(client.WithStepUp(ctx, q.SignIn), call.Account.Account, wire.NewCredential{BackupCodes: true})
+	answer, err = app.Cluster.AddCredential(client.WithStepUp(ctx, cmp.Or(q.StepUp, q.SignIn)), call.Account.Account, wire.NewCredential{BackupCodes: true})
 	if err != nil {
 		return nil, err
 	}

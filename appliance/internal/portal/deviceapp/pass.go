@@ -13,7 +13,7 @@ import (
 
 // Redemption is a pass from "My account" whose proof still counts.
 type Redemption struct {
-	SignIn  string        // with which the owner has asked for a new device
+	StepUp  string        // with which the owner has asked for a new device
 	Account *wire.Account // as it is now
 	IsSpent bool          // or reserved for another key
 	Spend   func(context.Context) error
@@ -33,7 +33,7 @@ func (app *App) addByPass(ctx context.Context, q *enrolCall, device *wire.Device
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout) // hanging up must not keep the pass unspent
 	defer cancel()
 	same := enrolCall{Account: q.Account, Pass: q.Pass, Device: NewDevice{PublicKey: device.PublicKey}} // so another name is no new request
-	answer, err := app.Cluster.AddCredential(client.WithStepUp(same.withIdempotencyKey(ctx), pass.SignIn), q.Account, wire.NewCredential{Device: device})
+	answer, err := app.Cluster.AddCredential(client.WithStepUp(same.withIdempotencyKey(ctx), pass.StepUp), q.Account, wire.NewCredential{Device: device})
 	switch name := problemName(err); {
 	case name == "step-up" || name == "idempotency-key-reused":
 		return nil, ErrPass

@@ -36,6 +36,18 @@ type verifiedJWT struct {
 
 // verifyJWT checks the signature and the age of a JWT. name is that of its parameter.
 func (c *Client) verifyJWT(ctx context.Context, name, text string, now time.Time) (*verifiedJWT, *Error) {
+	s, err := c.verifySignature(ctx, name, text, now)
+	if err != nil {
+		return nil, err
+	}
+	if now.After(s.OpenUntil()) || s.Issued.Sub(now) > maxClockSkew || s.timeClaim("nbf").Sub(now) > maxClockSkew {
+		minutes := s.OpenUntil().Sub(s.Issued).Minutes()
+		return nil, Invalid(fmt.Sprintf("%s must have an iat of the last %.0f minutes: if it is new, compare the clocks", name, minutes))
+	}
+	return s, nil
+}
+
+func (c *Client) verifySignature(ctx context.Context, name, text string, now time.Time) (*verifiedJWT, *Error) {
 	var algorithms []jose.SignatureAlgorithm
 	if c.Keys != nil {
 		algorithms = publicKeyAlgorithms
@@ -73,10 +85,6 @@ func (c *Client) verifyJWT(ctx context.Context, name, text string, now time.Time
 	// One payload can have many signatures and spellings, so only the payload names the proof.
 	sum := sha256.Sum256(payload)
 	s.Proof, s.Issued, s.IsHint = hex.EncodeToString(sum[:]), s.timeClaim("iat"), name == hintParameter
-	if now.After(s.OpenUntil()) || s.Issued.Sub(now) > maxClockSkew || s.timeClaim("nbf").Sub(now) > maxClockSkew {
-		minutes := s.OpenUntil().Sub(s.Issued).Minutes()
-		return nil, Invalid(fmt.Sprintf("%s must have an iat of the last %.0f minutes: if it is new, compare the clocks", name, minutes))
-	}
 	return s, nil
 }
 
@@ -91,10 +99,19 @@ func (s *verifiedJWT) timeClaim(claim string) time.Time {
 
 // verifyHint checks an id_token_hint. It ignores exp: Entra ID issues hints that have expired.
 func (c *Client) verifyHint(ctx context.Context, text string, now time.Time) (Person, *Error) {
+	if len(text) > maxHint {
+		return Person{}, Invalid("id_token_hint can have 8 KiB")
+	}
 	s, err := c.verifyJWT(ctx, hintParameter, text, now)
 	if err != nil {
 		return Person{}, err
 	}
+	s.Hint = text
+	return c.readHint(s)
+}
+
+// readHint checks whom a hint is from, and for.
+func (c *Client) readHint(s *verifiedJWT) (Person, *Error) {
 	accountClaim, isGuest := cmp.Or(c.AccountClaim, "oid"), s.form.Get("iss") != c.HintIssuer
 	switch {
 	case isGuest && !c.isIssuerOfGuests(s.form.Get("iss")):

@@ -39,7 +39,8 @@ type Person struct {
 	// Proof tells the proof from all others. Issued is its time. The caller must spend it.
 	Proof  string
 	Issued time.Time
-	IsHint bool `json:",omitempty"`
+	IsHint bool   `json:",omitempty"`
+	Hint   string `json:",omitzero"` // see RecheckSubject
 }
 
 // OpenUntil is the last moment at which the proof can open the prompt.
@@ -59,7 +60,8 @@ const (
 	// MaxForm bounds the parameters of a request, in bytes.
 	MaxForm  = 32 << 10
 	maxState = 4096
-	// maxRequest bounds a Request as JSON, which has to fit into the forms of the prompt.
+	maxHint  = 8 << 10
+	// maxRequest bounds a Request as JSON without its hint, which has to fit into the forms of the prompt.
 	maxRequest = 5 << 10
 )
 
@@ -138,7 +140,7 @@ func newRequest(c *Client, form url.Values, who Person) (*Request, *Error) {
 }
 
 func (q *Request) checkSize() *Error {
-	if plain, _ := json.Marshal(q); len(plain) > maxRequest {
+	if plain, _ := json.Marshal(q); len(plain) > maxRequest+len(q.Hint) {
 		return Invalid("the request is too long: shorten state")
 	}
 	return nil

@@ -2,7 +2,6 @@ package oidc
 
 import (
 	"cmp"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"maps"
@@ -58,7 +57,7 @@ func (p *Provider) IDToken(g Grant, profile map[string]any, now time.Time) (stri
 		return "", err
 	}
 	claims := map[string]any{
-		"iss": p.Issuer, "aud": g.Client, "sub": g.Subject, "preferred_username": g.Name, "jti": rand.Text(),
+		"iss": p.Issuer, "aud": g.Client, "sub": g.Subject, "preferred_username": g.Name, "jti": g.Proof,
 		"iat": now.Unix(), "exp": now.Add(p.LifeOfTokens(g, now)).Unix(), "auth_time": g.At.Unix(), "acr": g.ACR, "amr": []string{amrOfMethod[g.Method]},
 		"strongroom_account": g.Account, "strongroom_method": g.Method, "strongroom_entry": g.Entry,
 	}

@@ -15,7 +15,7 @@ import { text } from "../texts.js";
 export async function makeBackupCodes(key) {
   const request = await postSigned(key, "begin-backup-codes");
   const code = await allowRequest(key, request);
-  const { codes } = await postSigned(key, "make-backup-codes", { sign_in: request.id, code });
+  const { codes } = await postSigned(key, "make-backup-codes", { sign_in: request.id, step_up: request.step_up, code });
   await rememberUnsavedCodes(true);
   showBackupCodes(codes);
 }

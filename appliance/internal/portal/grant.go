@@ -1,0 +1,160 @@
+package portal
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"net/http"
+	"time"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/portal/oidc"
+)
+
+// authorisationCode is sealed into the code that a client redeems, and into its access token. Whoever has the portal's secret can seal
+// one. So before a token is signed, the cluster checks the signature, and the client's settings and the directory confirm the subject.
+type authorisationCode struct {
+	oidc.Grant
+	Person personRef
+
+	KeyID     string `json:",omitzero"` // of the session; empty below feature level 6
+	Signature []byte `json:",omitzero"`
+
+	Record proofRecord `json:",omitzero"` // counts only without a KeyID
+}
+
+var (
+	errGrantEnded = &oidc.Error{
+		Code: oidc.InvalidGrant, Description: "since the sign-in, the session, the account or its credential was closed, or the person has left or has a new password",
+	}
+	errCodeUsed       = &oidc.Error{Code: oidc.InvalidGrant, Description: "the code was used before"}
+	errClientChanged  = &oidc.Error{Code: oidc.InvalidGrant, Description: "the client's settings have changed since the sign-in"}
+	errClusterIsAway  = &oidc.Error{Code: oidc.Unavailable, Description: "the cluster doesn't answer"}
+	errModuleIsBusy   = &oidc.Error{Code: oidc.Unavailable, Description: "the module that signs tokens is busy or away: try again"}
+	errAccessHasEnded = &oidc.Error{Code: oidc.InvalidGrant, Description: "the access token has ended, as when its code is used twice"}
+)
+
+// signedPart is what the session's key has signed. The code's Proof is the token's jti.
+func (g *authorisationCode) signedPart() wire.TokenGrant {
+	return wire.TokenGrant{KeyID: g.KeyID, ID: g.Proof, Client: g.Client, Nonce: g.Nonce, Challenge: g.Challenge, TimeMS: g.Issued.UnixMilli(), Signature: g.Signature}
+}
+
+// signGrant makes a grant good for one token.
+func (p *site) signGrant(w http.ResponseWriter, r *http.Request, g authorisationCode, ref keyRef) authorisationCode {
+	g.State, g.Proof, g.Issued = "", rand.Text(), time.Now()
+	if ref.Salt != "" {
+		key := p.guard.DeriveSessionKey(w, r, ref.Salt)
+		g.KeyID = key.ID(findTokenKind(g.Request))
+		g.Signature = ed25519.Sign(key.PrivateKey, new(g.signedPart()).Message())
+	}
+	return g
+}
+
+// redeemGrant is the only way to an ID token. It replaces in g what only the cluster and the client's settings can say.
+func (p *tokenEndpoints) redeemGrant(ctx context.Context, c *oidc.Client, g *authorisationCode, verifier string) (idToken string, _ *oidc.Error) {
+	if g.KeyID == "" {
+		if err := p.spendSealedCode(ctx, *g); err != nil {
+			return "", err
+		}
+	}
+	person, err := p.checkGrant(ctx, c, g)
+	if err != nil {
+		return "", err
+	}
+	release, hasRoom := p.OIDC.Keys.Reserve()
+	defer release()
+	if !hasRoom {
+		return "", errModuleIsBusy
+	}
+	if g.KeyID != "" {
+		if err := p.presentGrant(ctx, c, g, wire.TokenRequest{Verifier: wire.NewSecret(verifier), Service: p.OIDC.ServiceName(g.Request)}); err != nil {
+			return "", err
+		}
+	}
+	idToken, errSigning := p.OIDC.IDToken(g.Grant, p.OIDC.DescribePerson(c, person, g.TokenClaims), time.Now())
+	if errSigning != nil {
+		p.Log.Error("signing an ID token", "error", errSigning)
+		return "", &oidc.Error{Code: oidc.Unavailable, Description: "the token can't be signed"}
+	}
+	p.Log.Info("ID token issued", "client", g.Client, "account", person.Login, "entry", g.Entry)
+	return idToken, nil
+}
+
+// presentGrant has the cluster redeem or confirm a grant. The cluster and the seal must agree on the method: the seal has what a receipt
+// has proved, so neither one node nor the portal's secret can raise it.
+func (p *tokenEndpoints) presentGrant(ctx context.Context, c *oidc.Client, g *authorisationCode, q wire.TokenRequest) *oidc.Error {
+	q.Grant = g.signedPart()
+	answer, err := p.Cluster.IssueToken(ctx, g.Account, q)
+	switch name := problemName(err); {
+	case name == "not-found", name == "policy", name == "invalid":
+		return errGrantEnded
+	case err != nil:
+		p.Log.Error("presenting a grant", "error", err)
+		return errClusterIsAway
+	case answer.Outcome != wire.Done && q.Confirm:
+		return errAccessHasEnded
+	case answer.Outcome == wire.Spent:
+		return errCodeUsed
+	case answer.Outcome != wire.Done || answer.Session == nil:
+		return errGrantEnded
+	}
+	session := answer.Session
+	if session.Kind != findTokenKind(g.Request) || session.Method != g.Method {
+		return errGrantEnded
+	}
+	g.Entry, g.Session.ID = session.Entry, session.ID
+	if g.At.Sub(session.BegunAt) > maxProofAge { // a detour's proof may be that much older
+		g.At = session.BegunAt
+	}
+	g.Session.Began, g.TokenLife = g.At, c.TokenLife
+	return nil
+}
+
+// checkGrant says why a code or an access token counts no more. The client is nil if it has lost its table.
+func (p *tokenEndpoints) checkGrant(ctx context.Context, c *oidc.Client, g *authorisationCode) (person directory.Person, _ *oidc.Error) {
+	if c == nil || !c.Fits(g.Grant) {
+		return person, errClientChanged
+	}
+	var err error
+	if g.KeyID != "" && !c.AskPassword {
+		name, refusal := c.RecheckSubject(ctx, &g.Request, time.Now())
+		if refusal != nil {
+			return person, refusal
+		}
+		err = p.confirmNamedAccount(ctx, c, g, name)
+	}
+	var a *wire.Account
+	if err == nil {
+		person, a, err = p.ssoSessions.checkSignIn(ctx, *g)
+	}
+	if err == nil && g.KeyID != "" && c.AskPassword {
+		g.Subject = person.ID
+		err = p.people.confirmAccountOf(ctx, person, g.Account, a)
+	}
+	switch {
+	case err == errSignInEnded, directory.RefusalOf(err) != "":
+		return person, errGrantEnded
+	case err != nil:
+		p.Log.Error("checking a sign-in", "error", err)
+		return person, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster or the directory doesn't answer"}
+	case !c.Admits(person):
+		return person, &oidc.Error{Code: oidc.InvalidGrant, Description: errNotAdmitted.Description}
+	}
+	return person, nil
+}
+
+// confirmNamedAccount returns errSignInEnded unless the name by which a client knows the subject leads to the grant's account.
+func (p *tokenEndpoints) confirmNamedAccount(ctx context.Context, c *oidc.Client, g *authorisationCode, name string) error {
+	person, account, err := p.people.findNamedAccount(ctx, name, c.LDAP)
+	if directory.RefusalOf(err) == directory.ErrUnknownPerson && name == g.Account && g.Person.ID != "" {
+		return nil // they were renamed just now, and the account still has the name
+	}
+	if err == nil && (account != g.Account || person.ID != g.Person.ID) {
+		return errSignInEnded
+	}
+	if g.Person.Login = person.Login; !c.LDAP {
+		g.Person = personRef{}
+	}
+	return err
+}

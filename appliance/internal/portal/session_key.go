@@ -1,0 +1,123 @@
+package portal
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"math"
+	"net/http"
+	"strings"
+	"time"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/portal/oidc"
+)
+
+// keyRef leads to the key of a sign-in, in the browser that has begun it. It is zero below feature level 6, where the cluster holds no
+// sessions, and only what the portal has sealed says who is signed in.
+type keyRef struct {
+	Salt      string
+	TokenKind string `json:",omitzero"` // of the key's session that gives tokens; empty: it has none
+}
+
+// promptMinutes outlasts a detour's proof, the authorisation code and its access token.
+const promptMinutes = 15
+
+// trustsSealedProofs reports whether a cookie or a code without a key counts. With the token key in a module none does, whatever a node
+// says about the feature level.
+func (p *site) trustsSealedProofs(a *wire.Account) bool {
+	if a.Sessions == nil && p.hasKeyInModule {
+		p.Log.Error("a token key in a module needs feature level 6: upgrade all nodes, or use token_keys_file until then")
+	}
+	return a.Sessions == nil && !p.hasKeyInModule
+}
+
+// findKeyID is empty for the zero keyRef.
+func (p *site) findKeyID(w http.ResponseWriter, r *http.Request, key keyRef, kind string) string {
+	if key.Salt == "" {
+		return ""
+	}
+	return p.guard.DeriveSessionKey(w, r, key.Salt).ID(kind)
+}
+
+// addKeyToProof completes the proof of a sign-in that has named the key.
+func (p *site) addKeyToProof(w http.ResponseWriter, r *http.Request, by proof, key keyRef) proof {
+	if key.Salt == "" {
+		return by
+	}
+	if by.Key = key; by.StepUp != "" {
+		by.StepUp = wire.SignStepUp(p.guard.DeriveSessionKey(w, r, key.Salt).PrivateKey, by.StepUp)
+	}
+	return by
+}
+
+// endClusterSession succeeds if the session is gone already, or the id is empty.
+func (p *site) endClusterSession(ctx context.Context, account, id string) error {
+	if id == "" {
+		return nil
+	}
+	if _, err := p.Cluster.EndSession(ctx, account, id); problemName(err) != "not-found" {
+		return err
+	}
+	return nil
+}
+
+// tryToEndClusterSession is for a session that the portal refuses anyway, or whose cookie it deletes.
+func (p *site) tryToEndClusterSession(ctx context.Context, account, id string) {
+	if err := p.endClusterSession(ctx, account, id); err != nil {
+		p.Log.Warn("a session stays in the cluster until it expires", "account", account, "error", err)
+	}
+}
+
+// requestSessions draws the key of a step's sign-in, and says what its proof is to open. It returns nothing below feature level 6.
+func (p *sessions) requestSessions(w http.ResponseWriter, r *http.Request, a *wire.Account, s step) (*wire.NewSession, keyRef) {
+	if a.Sessions == nil {
+		return nil, keyRef{}
+	}
+	key, password := keyRef{Salt: rand.Text()}, s.Person.Password
+	q := &wire.NewSession{Key: p.guard.DeriveSessionKey(w, r, key.Salt).PublicKey()}
+	accountUse := wire.SessionUse{Kind: wire.SessionAccount, Minutes: int(sessionLifetime.Minutes()), Continues: s.Continues}
+	addTokenUse := func(use wire.SessionUse) { q.Uses, key.TokenKind = append(q.Uses, use), use.Kind }
+	switch s.For {
+	case "prompt":
+		addTokenUse(p.chooseTokenUse(requestOfStep(s)))
+	case "account":
+		q.Uses = append(q.Uses, accountUse)
+	case firstProofStep:
+		if former, ok := p.readSession(w, r); ok && p.refreshSession(&former, a) {
+			accountUse.Continues, password = former.ID, former.Person.Password
+			q.Uses = append(q.Uses, accountUse)
+		}
+	}
+	servesDetour := s.For == "account" || s.For == firstProofStep
+	if d, ok := p.detours.readDetour(w, r); ok && servesDetour && strings.EqualFold(d.Request.Account, a.Account) {
+		use := p.chooseTokenUse(d.Request)
+		if earlier := a.FindSession(p.findKeyID(w, r, d.Proof.Key, use.Kind)); earlier != nil {
+			use.Continues = earlier.ID
+		}
+		addTokenUse(use)
+		password = cmp.Or(password, d.Person.Password)
+	}
+	q.PasswordMark = password.Encode()
+	return q, key
+}
+
+// chooseTokenUse returns the session from which a request gets its token. A further proof doesn't prolong single sign-on.
+func (p *sessions) chooseTokenUse(q oidc.Request) wire.SessionUse {
+	if !q.AskPassword {
+		return wire.SessionUse{Kind: wire.SessionPrompt, Minutes: promptMinutes}
+	}
+	left := p.OIDC.SessionLife
+	if q.Session.ID != "" {
+		left -= max(0, time.Since(q.Session.Began))
+	}
+	return wire.SessionUse{Kind: wire.SessionSSO, Minutes: max(1, int(math.Ceil(left.Minutes()))), Continues: q.Session.ID}
+}
+
+// findTokenKind is the kind of session from which a request gets its token.
+func findTokenKind(q oidc.Request) string {
+	if q.AskPassword {
+		return wire.SessionSSO
+	}
+	return wire.SessionPrompt
+}
