@@ -154,7 +154,7 @@ func (s *shim) macs(session, key, mechanism uint, messages [][]byte, size int) (
 	return result, nil
 }
 
-// maxSignature is more than a signature takes, in bytes: those of P-256 and Ed25519 take 64.
+// maxSignature is what a signature of RSA-2048 takes, in bytes. Those of P-256 and Ed25519 take 64.
 const maxSignature = 256
 
 func (s *shim) sign(session, key, mechanism uint, data []byte) ([]byte, error) {

@@ -156,6 +156,21 @@ func (l link) flushLeftovers() error {
 // readInfo asks who made the TPM. A TPM has no serial number. Its storage key takes that place: it is the same until the
 // TPM is cleared, and then all keys are gone too.
 func (l link) readInfo() (hsm.Info, error) {
+	info, err := l.readMaker()
+	if err != nil {
+		return hsm.Info{}, err
+	}
+	storage, err := l.createPrimary(rootKeyTemplate)
+	if err != nil {
+		return hsm.Info{}, err
+	}
+	l.flush(storage.handle)
+	info.Serial = hex.EncodeToString(storage.name.Buffer[2:10])
+	return info, nil
+}
+
+// readMaker is readInfo without the serial number, which needs the owner's password.
+func (l link) readMaker() (hsm.Info, error) {
 	r, err := tpm2.GetCapability{
 		Capability: tpm2.TPMCapTPMProperties, Property: uint32(tpm2.TPMPTManufacturer), PropertyCount: 8,
 	}.Execute(l)
@@ -178,14 +193,9 @@ func (l link) readInfo() (hsm.Info, error) {
 		return strings.TrimRight(string(b), " \x00")
 	}
 	one, two := values[tpm2.TPMPTFirmwareVersion1], values[tpm2.TPMPTFirmwareVersion2]
-	storage, err := l.createPrimary(rootKeyTemplate)
-	if err != nil {
-		return hsm.Info{}, err
-	}
-	l.flush(storage.handle)
 	return hsm.Info{
 		Kind: "tpm", Manufacturer: text(tpm2.TPMPTManufacturer, 1), Model: text(tpm2.TPMPTVendorString1, 4),
-		Serial: hex.EncodeToString(storage.name.Buffer[2:10]), Firmware: fmt.Sprintf("%d.%d.%d.%d", one>>16, one&0xFFFF, two>>16, two&0xFFFF),
+		Firmware:       fmt.Sprintf("%d.%d.%d.%d", one>>16, one&0xFFFF, two>>16, two&0xFFFF),
 		KeepsTransport: true,
 	}, nil
 }

@@ -17,22 +17,30 @@ import (
 const minPIN = 16
 
 func (b *Backend) readPIN() error {
-	if b.config.PIN == nil {
-		return nil
+	current, legacy, err := b.config.readAuthValues()
+	if err == nil {
+		b.pin, b.legacyPIN = current, legacy
 	}
-	pin, err := b.config.PIN()
+	return err
+}
+
+// readAuthValues turns the PIN into the authorization value of keys, and that of earlier releases. Both are nil without a PIN.
+func (c Config) readAuthValues() (current, legacy []byte, _ error) {
+	if c.PIN == nil {
+		return nil, nil, nil
+	}
+	pin, err := c.PIN()
 	if err != nil {
-		return fmt.Errorf("reading the PIN: %w", err)
+		return nil, nil, fmt.Errorf("reading the PIN: %w", err)
 	}
 	defer pin.Destroy()
 	if len(pin.Reveal()) < minPIN {
-		return fmt.Errorf("reading the PIN: that of a TPM must have at least %d characters, because it can be tried "+
+		return nil, nil, fmt.Errorf("reading the PIN: that of a TPM must have at least %d characters, because it can be tried "+
 			"without end: `openssl rand -hex 16` makes one", minPIN)
 	}
 	sum := sha256.Sum256(pin.Reveal())
 	// In the HMAC of a session, go-tpm cuts an authorization value at its first zero byte. One hash in nine has one.
-	b.pin, b.legacyPIN = bytes.ReplaceAll(sum[:], []byte{0}, []byte{1}), sum[:]
-	return nil
+	return bytes.ReplaceAll(sum[:], []byte{0}, []byte{1}), sum[:], nil
 }
 
 // selectKeyPIN finds out whether a key needs the PIN, and sets key.pin. A key does if the node had a PIN when it made or got

@@ -1,0 +1,175 @@
+package pkcs11
+
+import (
+	"crypto"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/miekg/pkcs11"
+
+	"strongroom.internal/hsm"
+)
+
+// signerLabels are the labels of a signing module's keys. Their versions are random, because several machines may share a token.
+var signerLabels = map[x509.PublicKeyAlgorithm]string{x509.RSA: "strongroom-portal-rsa", x509.ECDSA: "strongroom-portal-p256"}
+
+// maxSigningSessions is how many signatures a token computes at once.
+const maxSigningSessions = 8
+
+// signingModule is an hsm.SigningModule, which says what its methods do.
+type signingModule struct {
+	backend  *Backend
+	sessions chan struct{} // has an element for each open one
+}
+
+// OpenSigningModule logs in to a token that only signs. Unlike Open, it runs no trials.
+func OpenSigningModule(c Config) (hsm.SigningModule, error) {
+	backend, err := connect(c)
+	if err != nil {
+		return nil, err
+	}
+	return &signingModule{backend: backend, sessions: make(chan struct{}, min(backend.limits.Sessions, maxSigningSessions))}, nil
+}
+
+func (m *signingModule) Info() hsm.Info { return m.backend.Info() }
+
+func (m *signingModule) Close() error { return m.backend.Close() }
+
+func (m *signingModule) withSession(do func(*session, *pkcs11.Ctx) error) error {
+	m.sessions <- struct{}{}
+	defer func() { <-m.sessions }()
+	return m.backend.withSession(do)
+}
+
+func (m *signingModule) CheckFitness() error {
+	return m.withSession(func(s *session, p *pkcs11.Ctx) error {
+		for _, label := range append([]string{wrappingLabel}, transportLabels...) {
+			keys, err := s.listOwnKeys(p, label)
+			if err != nil {
+				return err
+			}
+			if len(keys) > 0 {
+				return hsm.ErrSharedWithNode
+			}
+		}
+		return nil
+	})
+}
+
+func (m *signingModule) CreateKey(algorithm x509.PublicKeyAlgorithm) (crypto.Signer, error) {
+	label, isKnown := signerLabels[algorithm]
+	if !isKnown {
+		return nil, fmt.Errorf("making a signing key: %v isn't supported", algorithm)
+	}
+	signer := &tokenSigner{module: m, algorithm: algorithm, version: rand.Uint32()}
+	err := m.withSession(func(s *session, p *pkcs11.Ctx) (err error) {
+		tokenObjectsMu.Lock()
+		defer tokenObjectsMu.Unlock()
+		var public pkcs11.ObjectHandle
+		if place := tokenPlacement(label, signer.version); algorithm == x509.RSA {
+			public, signer.private, err = s.generateRSASigner(p, place)
+		} else {
+			public, signer.private, err = s.generateNodeKey(p, place, nil)
+		}
+		if err != nil {
+			return translateError("making a signing key", err)
+		}
+		signer.public, err = s.readSignerPublicKey(p, public, algorithm)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return signer, nil
+}
+
+func (s *session) generateRSASigner(p *pkcs11.Ctx, place []*pkcs11.Attribute) (public, private pkcs11.ObjectHandle, err error) {
+	publicTemplate := []*pkcs11.Attribute{
+		newAttribute(pkcs11.CKA_MODULUS_BITS, hsm.SigningRSABits), newAttribute(pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}),
+		newAttribute(pkcs11.CKA_VERIFY, true), newAttribute(pkcs11.CKA_WRAP, false), newAttribute(pkcs11.CKA_ENCRYPT, false),
+	}
+	privateTemplate := []*pkcs11.Attribute{
+		newAttribute(pkcs11.CKA_PRIVATE, true), newAttribute(pkcs11.CKA_SENSITIVE, true), newAttribute(pkcs11.CKA_EXTRACTABLE, false),
+		newAttribute(pkcs11.CKA_SIGN, true), newAttribute(pkcs11.CKA_UNWRAP, false), newAttribute(pkcs11.CKA_DECRYPT, false),
+	}
+	return p.GenerateKeyPair(s.handle, newMechanism(pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN),
+		slices.Concat(place, publicTemplate), slices.Concat(place, privateTemplate, immutableAttributes))
+}
+
+func (s *session) readSignerPublicKey(p *pkcs11.Ctx, object pkcs11.ObjectHandle, algorithm x509.PublicKeyAlgorithm) (crypto.PublicKey, error) {
+	if algorithm == x509.ECDSA {
+		return s.readPublicKey(p, object)
+	}
+	der, err := s.readTransportKeyDER(p, object) // which is an RSA key too
+	if err != nil {
+		return nil, err
+	}
+	return x509.ParsePKIXPublicKey(der)
+}
+
+func (m *signingModule) ListKeys() (signers []crypto.Signer, err error) {
+	err = m.withSession(func(s *session, p *pkcs11.Ctx) error {
+		for algorithm, label := range signerLabels {
+			halves, err := s.listOwnKeys(p, label)
+			if err != nil {
+				return err
+			}
+			for _, half := range halves {
+				private := slices.IndexFunc(halves, func(k ownKey) bool { return k.version == half.version && k.class == pkcs11.CKO_PRIVATE_KEY })
+				if half.class != pkcs11.CKO_PUBLIC_KEY || private < 0 {
+					continue
+				}
+				signer := &tokenSigner{module: m, algorithm: algorithm, version: half.version, private: halves[private].handle}
+				if signer.public, err = s.readSignerPublicKey(p, half.handle, algorithm); err != nil {
+					return err
+				}
+				signers = append(signers, signer)
+			}
+		}
+		return nil
+	})
+	return signers, err
+}
+
+func (m *signingModule) DestroyKey(signer crypto.Signer) error {
+	own, isOwn := signer.(*tokenSigner)
+	if !isOwn || own.module != m {
+		return fmt.Errorf("destroying a signing key: %w", hsm.ErrNoKey)
+	}
+	return m.withSession(func(s *session, p *pkcs11.Ctx) error {
+		return s.destroyKeysByLabel(p, func(version uint32) bool { return version == own.version }, signerLabels[own.algorithm])
+	})
+}
+
+// tokenSigner is a key of a signingModule.
+type tokenSigner struct {
+	module    *signingModule
+	algorithm x509.PublicKeyAlgorithm
+	version   uint32
+	private   pkcs11.ObjectHandle
+	public    crypto.PublicKey
+}
+
+// sha256DigestInfo comes before a digest that CKM_RSA_PKCS signs (RFC 8017, Section 9.2).
+var sha256DigestInfo = []byte{0x30, 0x31, 0x30, 0x0d, 0x06, 0x09, 0x60, 0x86, 0x48, 0x01, 0x65, 0x03, 0x04, 0x02, 0x01, 0x05, 0x00, 0x04, 0x20}
+
+func (k *tokenSigner) Public() crypto.PublicKey { return k.public }
+
+func (k *tokenSigner) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) (signature []byte, err error) {
+	if opts != crypto.SHA256 || len(digest) != crypto.SHA256.Size() {
+		return nil, errors.New("signing: this key signs SHA-256 digests, and nothing else")
+	}
+	err = k.module.withSession(func(s *session, _ *pkcs11.Ctx) (err error) {
+		if k.algorithm == x509.RSA {
+			signature, err = s.sign(pkcs11.CKM_RSA_PKCS, k.private, slices.Concat(sha256DigestInfo, digest))
+		} else {
+			signature, err = s.signECDSA(k.private, digest)
+		}
+		return err
+	})
+	return signature, err
+}
