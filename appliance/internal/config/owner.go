@@ -13,19 +13,27 @@ const maxOwnerPassword = 64
 
 // OwnerPassword reads the password of the TPM's owner hierarchy. It is empty without the setting. The caller destroys it.
 func (c *Config) OwnerPassword() (*hsm.Secret, error) {
-	path := c.Module.OwnerPasswordFile
+	password, err := ReadOwnerPassword(c.Module.OwnerPasswordFile)
+	if err != nil {
+		return nil, fmt.Errorf("module.owner_password_file can't be used: %w", err)
+	}
+	return password, nil
+}
+
+// ReadOwnerPassword is Config.OwnerPassword for any file.
+func ReadOwnerPassword(path string) (*hsm.Secret, error) {
 	if path == "" {
 		return hsm.NewSecret(nil), nil
 	}
 	line, err := ReadSecret(path, "the password", 1, len("hex:0x")+2*maxOwnerPassword)
 	if err != nil {
-		return nil, fmt.Errorf("module.owner_password_file can't be used: %w", err)
+		return nil, err
 	}
 	defer line.Destroy()
 	password, isValid := decodeOwnerPassword(line.Reveal())
 	if !isValid {
 		clear(password)
-		return nil, fmt.Errorf("module.owner_password_file can't be used: %s must hold a password of up to %d bytes: as text, or as "+
+		return nil, fmt.Errorf("%s must hold a password of up to %d bytes: as text, or as "+
 			"hex: and pairs of hexadecimal digits", path, maxOwnerPassword)
 	}
 	return hsm.NewSecret(password), nil

@@ -27,6 +27,7 @@ type TrialResult struct {
 	OK      bool          `json:"ok"`
 	Servers []serverTrial `json:"directory_servers,omitzero"`
 	Person  *personTrial  `json:"person,omitzero"`
+	portalTrial
 }
 
 type serverTrial struct {
@@ -66,16 +67,22 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 	if err := k.checkServiceAccess(trial.Config); err != nil {
 		return nil, term.WithExit(term.ExitConfig, err)
 	}
-	if trial.Offline {
-		return &TrialResult{Config: trial.Config, OK: true}, nil
-	}
 	if trial.Name != "" && s.directory == nil {
 		return nil, term.WithExit(term.ExitUsage, fmt.Errorf("--name needs the table [ldap] in %s", trial.Config))
 	}
 	result := &TrialResult{Config: trial.Config}
 	var err error
+	if s.tryPortal != nil {
+		result.portalTrial, err = s.tryPortal(trial)
+	}
+	if trial.Offline {
+		result.OK = err == nil
+		return result, err
+	}
 	if s.directory != nil {
-		result.Servers, err = s.tryServers(ctx)
+		var serversErr error
+		result.Servers, serversErr = s.tryServers(ctx)
+		err = errors.Join(err, serversErr)
 	}
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()

@@ -22,7 +22,8 @@
 //	oidc.go  [oidc], for the portal             ../portal/oidc
 //	push.go  [push], for the portal             ../portal/push
 //
-// deviceapp.go, password_reset.go and languages.go have more settings of the portal. All connectors share the rest:
+// oidc_module.go, deviceapp.go, password_reset.go and languages.go have more settings of the portal, and portal_check.go has its
+// checks. All connectors share the rest:
 //
 //	connector.go  what a connector is, and the settings of a client
 //	settings.go   reads settings and the secrets that they name

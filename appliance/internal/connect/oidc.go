@@ -15,13 +15,17 @@ import (
 
 // oidcSettings is the portal's table [oidc].
 type oidcSettings struct {
-	// The file with the keys that sign ID tokens, the same for all portals. `strongroom connect portal key FILE` makes it.
-	// Limits: mode 600. Required.
+	// The folder with the public keys of all portals' modules, a file `*.pem` for each. Limits: up to 32 files of 64 KiB; goes with `module`.
+	PublicKeysDir string `toml:"public_keys_dir" path:""`
+	// A file with private keys, for portals without `module`; the same for all. `strongroom connect portal key FILE` makes it.
+	// Limits: mode 600.
 	TokenKeysFile string `toml:"token_keys_file" path:""`
 	// For how many hours after a sign-in the clients with `ask_password` ask for nothing. Default: 10. Limits: 1 to 24.
 	SessionHours *int `toml:"session_hours"`
 	// Sends `email_verified` as false. Set it if people can change their own address in the directory.
 	UnverifiedEmail bool `toml:"unverified_email"`
+	// The TPM or token of this machine, with the key that signs ID tokens. Limits: not that of a node; needs feature level 6.
+	Module *oidcModuleSettings `toml:"module"`
 	// The sign-in services that send people to the portal. Limits: each needs `public`, `secret_file`, `keys_url` or `keys_file`. Required.
 	Clients []oidcClientSettings `toml:"clients"`
 }
@@ -49,6 +53,8 @@ type oidcClientSettings struct {
 	// For how many minutes its ID tokens and access tokens last. An ID token outlives a suspension. Default: 5. Limits: 1 to the length
 	// of `session_hours`; needs `ask_password`.
 	TokenMinutes *int `toml:"token_minutes"`
+	// How its ID tokens are signed. Default: `RS256`. Limits: `RS256`, or `ES256`, which needs `module`.
+	TokenAlgorithm string `toml:"token_algorithm"`
 	// The distinguished names of the groups whose members may use the client. Default: everybody. Limits: needs `ask_password`.
 	AllowedGroups []string `toml:"allowed_groups" example:"[\"cn=staff,ou=groups,dc=acme,dc=example\"]"`
 	// The distinguished name of the entry whose groups, at any depth, are in the claim `groups`. Default: all groups. Limits: needs
@@ -97,12 +103,7 @@ func (s *oidcSettings) newProvider(file config.Report, c portal.Config, log hclo
 		report.Addf("session_hours: must be 1 to %d, not %d", maxSessionHours, hours)
 	}
 	p.SessionLife = time.Duration(hours) * time.Hour
-	var err error
-	if s.TokenKeysFile == "" {
-		report.Addf("token_keys_file: is needed; `strongroom connect portal key FILE` makes one")
-	} else if p.Keys, err = oidc.OpenTokenKeys(s.TokenKeysFile, log); err != nil {
-		report.Addf("token_keys_file: %w", err)
-	}
+	p.Keys = s.openTokenKeys(report, log)
 	for i, settings := range s.Clients {
 		report := report.Item("clients", i)
 		client := settings.newClient(report, log)
@@ -116,12 +117,26 @@ func (s *oidcSettings) newProvider(file config.Report, c portal.Config, log hclo
 			report.Addf("ask_password: needs the table [ldap]")
 		}
 		client.TokenLife = settings.readTokenLife(report, hours)
+		client.TokenAlgorithm = settings.readTokenAlgorithm(report, s.Module != nil)
 		p.Clients = append(p.Clients, client)
 	}
 	if len(p.Clients) == 0 {
 		report.Addf("needs at least one table [[oidc.clients]]")
 	}
 	return p
+}
+
+func (s oidcClientSettings) readTokenAlgorithm(report config.Report, hasModule bool) string {
+	switch s.TokenAlgorithm {
+	case "", "RS256":
+	case "ES256":
+		if !hasModule {
+			report.Addf("token_algorithm: ES256 needs the table [oidc.module]")
+		}
+	default:
+		report.Addf(`token_algorithm: must be "RS256" or "ES256", not %q`, s.TokenAlgorithm)
+	}
+	return s.TokenAlgorithm
 }
 
 // readTokenLife returns 0 for the default.

@@ -94,6 +94,7 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 	if err := s.createClusterClient(settings.serviceConfig, checkFrontEndRole); err != nil {
 		return nil, err
 	}
+	s.addPortalChecks(c, settings.OIDC)
 	if c.Push != nil {
 		s.addAdvisoryProbe(c.Push.Probe)
 	}
@@ -111,6 +112,10 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 	}
 	followNotices := prepareNotices(s, c)
 	return func(ctx context.Context) error {
+		if c.OIDC != nil {
+			closeModule := c.OIDC.Keys.Watch()
+			defer closeModule()
+		}
 		stop := followNotices(ctx)
 		defer stop()
 		return listener.serve(ctx, s, pages)

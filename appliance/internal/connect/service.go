@@ -39,7 +39,8 @@ type service struct {
 	directory      *directory.Directory // nil without [ldap]
 	stripDomains   []string
 	advisoryProbes []func(context.Context) []error
-	requiredProbe  func(context.Context) error // Try fails unless it passes; nil: there is none
+	requiredProbe  func(context.Context) error      // Try fails unless it passes; nil: there is none
+	tryPortal      func(Trial) (portalTrial, error) // nil for other connectors
 }
 
 // Check reads the configuration and the files that it names. It listens nowhere, and asks nobody.

@@ -19,12 +19,19 @@ func check(t *testing.T, err error) {
 	}
 }
 
+func findSigningKeyID(t *testing.T, k *TokenKeys, at time.Time) string {
+	t.Helper()
+	key, err := k.findSigningKey(jose.RS256, at)
+	check(t, err)
+	return key.KeyID
+}
+
 func TestTokenKeyIsPublishedBeforeAndAfterItSigns(t *testing.T) {
 	path, now, said := t.TempDir()+"/keys.pem", time.Now(), new(bytes.Buffer)
 	log := hclog.New(&hclog.LoggerOptions{Output: said})
 	old, err := PlanKey(path, now.Add(-400*day))
 	check(t, err)
-	k, err := OpenTokenKeys(path, log)
+	k, err := (KeySource{File: path}).Open(log)
 	if check(t, err); !strings.Contains(said.String(), "more than a year old") {
 		t.Errorf("no warning: %s", said)
 	}
@@ -40,17 +47,17 @@ func TestTokenKeyIsPublishedBeforeAndAfterItSigns(t *testing.T) {
 	}{{time.Minute, old, 2}, {3*day - time.Minute, old, 2}, {3 * day, next, 2}, {10*day - time.Minute, next, 2}, {11 * day, next, 1}} {
 		at := now.Add(c.after)
 		set, err := json.Marshal(k.Set(at))
-		if check(t, err); k.signingKey(at).KeyID != c.signs.ID || bytes.Count(set, []byte(`"x5c"`)) != c.published || bytes.Contains(set, []byte(`"d"`)) {
-			t.Errorf("after %v, %s signs, and the set is %s", c.after, k.signingKey(at).KeyID, set)
+		if check(t, err); findSigningKeyID(t, k, at) != c.signs.ID || bytes.Count(set, []byte(`"x5c"`)) != c.published || bytes.Contains(set, []byte(`"d"`)) {
+			t.Errorf("after %v, %s signs, and the set is %s", c.after, findSigningKeyID(t, k, at), set)
 		}
 	}
 
 	check(t, os.Chtimes(path, now, now.Add(2*day)))
-	if _, err := OpenTokenKeys(path, log); err != nil || !strings.Contains(said.String(), "less than two days") {
+	if _, err := (KeySource{File: path}).Open(log); err != nil || !strings.Contains(said.String(), "less than two days") {
 		t.Errorf("a file that came late: %v, %s", err, said)
 	}
 	check(t, os.Truncate(path, 3000))
-	if _, err := PlanKey(path, now); err == nil || k.signingKey(now.Add(12*day)).KeyID != next.ID {
+	if _, err := PlanKey(path, now); err == nil || findSigningKeyID(t, k, now.Add(12*day)) != next.ID {
 		t.Error("a damaged file was overwritten, or has ended the keys in use")
 	}
 
@@ -60,7 +67,7 @@ func TestTokenKeyIsPublishedBeforeAndAfterItSigns(t *testing.T) {
 		text, _ := json.Marshal(jose.JSONWebKeySet{Keys: []jose.JSONWebKey{key.Public()}})
 		check(t, os.WriteFile(path, text, 0o600))
 	}
-	publish(k.keys[0])
+	publish(k.fileKeys[0])
 	client, err := KeysIn(path, log)
 	check(t, err)
 	has := func(id string, after time.Duration) bool {
@@ -68,7 +75,7 @@ func TestTokenKeyIsPublishedBeforeAndAfterItSigns(t *testing.T) {
 		return err == nil && len(keys) == 1
 	}
 	unknown := has(next.ID, 0)
-	publish(k.keys[1])
+	publish(k.fileKeys[1])
 	if unknown || has(next.ID, time.Second) || !has(next.ID, time.Minute) || has(old.ID, 2*time.Minute) {
 		t.Error("a client's new key must be read after a pause, and end the old one")
 	}

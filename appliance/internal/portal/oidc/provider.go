@@ -67,6 +67,7 @@ type Client struct {
 	AllowMyAccount     bool // its prompt leads to the person's account
 	RequirePasskey     bool
 	LogoutRedirectURIs []string
+	TokenAlgorithm     string // one of TokenAlgorithms; empty: the first
 
 	AskPassword   bool          // it is an ordinary client. Only those have the following
 	Public        bool          // it has no secret: see public.go
@@ -219,7 +220,7 @@ func (p *Provider) Discovery() map[string]any {
 		"response_modes_supported":                       []string{"query", "form_post"},
 		"grant_types_supported":                          []string{"authorization_code", "implicit"},
 		"subject_types_supported":                        []string{"public"},
-		"id_token_signing_alg_values_supported":          []string{"RS256"},
+		"id_token_signing_alg_values_supported":          p.Keys.ListAlgorithms(),
 		"request_object_signing_alg_values_supported":    slices.Concat(publicKeyAlgorithms, hmacAlgorithms),
 		"token_endpoint_auth_methods_supported":          authentications,
 		"code_challenge_methods_supported":               []string{"S256"},

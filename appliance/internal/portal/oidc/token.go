@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 )
 
@@ -52,7 +51,7 @@ func (g *Grant) Redeems(form url.Values) *Error {
 
 // IDToken signs the token of a grant. profile has more claims, from DescribePerson.
 func (p *Provider) IDToken(g Grant, profile map[string]any, now time.Time) (string, error) {
-	signer, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.RS256, Key: p.Keys.signingKey(now)}, new(jose.SignerOptions).WithType("JWT"))
+	signer, err := p.newTokenSigner(g.Client, now)
 	if err != nil {
 		return "", err
 	}
@@ -82,7 +81,7 @@ type ownToken struct {
 
 // verifyOwnToken ignores exp: a hint is as old as the client's own session.
 func (p *Provider) verifyOwnToken(text string, now time.Time) (token ownToken, ok bool) {
-	signed, err := jwt.ParseSigned(text, []jose.SignatureAlgorithm{jose.RS256})
+	signed, err := jwt.ParseSigned(text, TokenAlgorithms)
 	if err != nil || signed.Claims(p.Keys.Set(now), &token) != nil {
 		return ownToken{}, false
 	}

@@ -1,246 +1,210 @@
 package oidc
 
 import (
-	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/rand"
-	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/cryptosigner"
 	"github.com/hashicorp/go-hclog"
 
-	"strongroom.internal/appliance/internal/textfile"
+	"strongroom.internal/hsm"
 )
 
-// TokenKeys are the keys that sign ID tokens. Their file has, for each key, a PEM block with the private key and the time from
-// which it signs, and one with its certificate. So all portals with the same file change keys at the same moment.
+// TokenKeys are the keys that sign ID tokens, and the public keys of all portals.
 type TokenKeys struct {
-	path  string
-	log   hclog.Logger
-	queue chan struct{} // the places in the module's queue; nil with keys in a file
+	source KeySource
+	log    hclog.Logger
+	module *moduleConnection // nil: the keys are in a file
 
-	mu               sync.Mutex // guards the rest
-	keys             []tokenKey // sorted by signsFrom
-	readAt, warnedAt time.Time
+	mu                        sync.Mutex // guards the rest
+	fileKeys                  keySchedule
+	folder                    keyFolder
+	readAt, warnedAt, erredAt time.Time
+}
+
+// KeySource says where the keys are: in a file, in a module, or in both while a portal moves from the one to the other.
+type KeySource struct {
+	File       string                            // see keyfile.go
+	OpenModule func() (hsm.SigningModule, error) // may be nil
+	Folder     string                            // with a module; see keyfolder.go
+	HasES256   bool                              // a client takes that. Otherwise, only RSA keys are published
 }
 
 type tokenKey struct {
-	jose.JSONWebKey
-	signsFrom time.Time
-	pem       []byte
+	jose.JSONWebKey // the public half
+	signsFrom       time.Time
+	signer          crypto.Signer // nil: it is another portal's key, or the module hasn't been asked
+	pem             []byte
 }
+
+// TokenAlgorithms are those of ID tokens. The first is the default, and the only one of keys in a file.
+var TokenAlgorithms = []jose.SignatureAlgorithm{jose.RS256, jose.ES256}
 
 const (
 	day = 24 * time.Hour
-	// publishFor is for how long clients have to see a key before it signs: Entra ID asks for two days. A new key gets one more,
-	// in which to copy the file.
-	publishFor  = 2 * day
-	keepFor     = 7 * day // an old key stays published
-	rotateAfter = 365 * day
-	rereadAfter = 10 * time.Second
-	fromHeader  = "Signs-From"
+	// publishFor is for how long clients have to see a key before it signs: Entra ID asks for two days.
+	publishFor = 2 * day
+	// DefaultKeyDelay is the time until a planned key signs. It leaves a day in which to copy the file.
+	DefaultKeyDelay = publishFor + day
+	keepFor         = 7 * day // an old key stays published
+	rotateAfter     = 365 * day
+	rereadAfter     = 2 * time.Second
+	fromHeader      = "Signs-From"
 )
 
-// OpenTokenKeys reads the file, and logs what its owner should do. It is read again every 10 seconds while it is in use.
-func OpenTokenKeys(path string, log hclog.Logger) (*TokenKeys, error) {
-	keys, err := readTokenKeys(path)
-	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%w; `strongroom connect portal key %s` makes it", err, path)
+// Open reads the files, and logs what their owner should do. They are read again every few seconds. It doesn't ask the module: Watch does.
+func (s KeySource) Open(log hclog.Logger) (*TokenKeys, error) {
+	k, now := &TokenKeys{source: s, log: log}, time.Now()
+	if s.OpenModule != nil {
+		k.module = newModuleConnection(s.OpenModule)
 	}
-	if err != nil {
+	if err := k.readFiles(now); err != nil {
 		return nil, err
 	}
-	k, now := &TokenKeys{path: path, log: log, keys: keys, readAt: time.Now()}, time.Now()
-	if info, err := os.Stat(path); err == nil && len(keys) > 1 {
-		if from := keys[len(keys)-1].signsFrom; from.After(now) && from.Sub(info.ModTime()) < publishFor {
-			log.Warn("the next token key came here less than two days before it signs: clients that haven't seen it will refuse its tokens",
-				"file", path, "signs_from", from)
-		}
+	k.warnOfLateKey(s.File, k.fileKeys, now)
+	for path, keys := range k.folder {
+		k.warnOfLateKey(path, keys, now)
 	}
-	k.publishedKeys(now)
+	k.listPublishedKeys(now)
 	return k, nil
 }
 
-// IsInModule reports whether the keys are in a TPM or a PKCS#11 token, and not in a file.
-func (k *TokenKeys) IsInModule() bool { return k.queue != nil }
-
-// Reserve takes a place in the module's queue, and never waits. Call it before the cluster logs a token, and release once the token
-// is signed or given up. It always succeeds with keys in a file.
-func (k *TokenKeys) Reserve() (release func(), ok bool) {
-	if !k.IsInModule() {
-		return func() {}, true
-	}
-	select {
-	case k.queue <- struct{}{}:
-		return sync.OnceFunc(func() { <-k.queue }), true
-	default:
-		return func() {}, false
-	}
-}
-
-func readTokenKeys(path string) (keys []tokenKey, _ error) {
-	rest, err := textfile.Read(path, 64<<10)
-	if err != nil {
-		return nil, err
-	}
-	if info, err := os.Stat(path); err == nil && info.Mode().Perm()&0o077 != 0 {
-		return nil, fmt.Errorf("%s can be read by others than its owner; run `chmod 600 %[1]s`", path)
-	}
-	for len(keys) == 0 || len(bytes.TrimSpace(rest)) > 0 {
-		var private, public *pem.Block
-		private, rest = pem.Decode(rest)
-		public, rest = pem.Decode(rest)
-		key, ok := parseTokenKey(private, public)
-		if !ok {
-			return nil, fmt.Errorf("%s is damaged, or wasn't made by `strongroom connect portal key`; copy it from another portal", path)
+// readFiles keeps the keys of a file that can't be read.
+func (k *TokenKeys) readFiles(now time.Time) error {
+	k.readAt = now
+	var problems []error
+	if path := k.source.File; path != "" {
+		switch keys, err := readKeyFile(path); {
+		case errors.Is(err, fs.ErrNotExist):
+			problems = append(problems, fmt.Errorf("token_keys_file: %w; `strongroom connect portal key %s` makes it", err, path))
+		case err != nil:
+			problems = append(problems, fmt.Errorf("token_keys_file: %w", err))
+		default:
+			k.fileKeys = keys
 		}
-		keys = append(keys, key)
 	}
-	slices.SortStableFunc(keys, func(x, y tokenKey) int { return x.signsFrom.Compare(y.signsFrom) })
-	return keys, nil
+	if k.IsInModule() {
+		var err error
+		if k.folder, err = readKeyFolder(k.source.Folder, k.folder); err != nil {
+			problems = append(problems, fmt.Errorf("public_keys_dir: %w", err))
+		}
+	}
+	return errors.Join(problems...)
 }
 
-func parseTokenKey(private, public *pem.Block) (_ tokenKey, ok bool) {
-	if private == nil || public == nil {
-		return tokenKey{}, false
+func (k *TokenKeys) warnOfLateKey(path string, keys keySchedule, now time.Time) {
+	if info, err := os.Stat(path); err == nil && len(keys) > 1 {
+		if from := keys.newest().signsFrom; from.After(now) && from.Sub(info.ModTime()) < publishFor {
+			k.log.Warn("the next token key came here less than two days before it signs: clients that haven't seen it will refuse its tokens",
+				"file", path, "signs_from", from)
+		}
 	}
-	from, errFrom := time.Parse(time.RFC3339, private.Headers[fromHeader])
-	key, errKey := x509.ParsePKCS1PrivateKey(private.Bytes)
-	certificate, err := x509.ParseCertificate(public.Bytes)
-	if errors.Join(errFrom, errKey, err) != nil || !key.PublicKey.Equal(certificate.PublicKey) {
-		return tokenKey{}, false
-	}
-	jwk := jose.JSONWebKey{Key: key, Algorithm: string(jose.RS256), Use: "sig", Certificates: []*x509.Certificate{certificate}}
-	id, err := jwk.Thumbprint(crypto.SHA256)
-	jwk.KeyID = base64.RawURLEncoding.EncodeToString(id)
-	return tokenKey{jwk, from, append(pem.EncodeToMemory(private), pem.EncodeToMemory(public)...)}, err == nil
 }
 
-// dropRetiredKeys drops the keys whose successor has signed for long enough.
-func dropRetiredKeys(keys []tokenKey, now time.Time) []tokenKey {
-	for len(keys) > 1 && now.Sub(keys[1].signsFrom) > keepFor {
-		keys = keys[1:]
+func (k *TokenKeys) warnOfOldKey(path string, keys keySchedule, now time.Time) {
+	if len(keys) > 0 && now.Sub(keys.newest().signsFrom) > rotateAfter {
+		k.log.Warn("the token key is more than a year old: plan the next one with `strongroom connect portal key`", "file", path)
 	}
-	return keys
 }
 
-// publishedKeys returns the keys that clients should know. It reads the file again every few seconds, and warns of an old key.
-func (k *TokenKeys) publishedKeys(now time.Time) []tokenKey {
+// listPublishedKeys returns the keys that clients should know. It reads the files again if that is due.
+func (k *TokenKeys) listPublishedKeys(now time.Time) (ofFile, ofModules keySchedule) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if now.Sub(k.readAt).Abs() > rereadAfter {
-		k.readAt = now
-		if keys, err := readTokenKeys(k.path); err == nil {
-			k.keys = keys
-		} else {
+		if err := k.readFiles(now); err != nil && now.Sub(k.erredAt).Abs() > time.Minute {
+			k.erredAt = now
 			k.log.Error("reading the token keys again; the old ones stay", "error", err)
 		}
 	}
-	if now.Sub(k.keys[len(k.keys)-1].signsFrom) > rotateAfter && now.Sub(k.warnedAt) > day {
+	if now.Sub(k.warnedAt) > day {
 		k.warnedAt = now
-		k.log.Warn("the token key is more than a year old: plan the next one with `strongroom connect portal key`", "file", k.path)
+		k.warnOfOldKey(k.source.File, k.fileKeys, now)
+		for path, keys := range k.folder {
+			k.warnOfOldKey(path, keys, now)
+		}
 	}
-	return dropRetiredKeys(k.keys, now)
+	ofModules = k.folder.listPublishedKeys(now)
+	if !k.source.HasES256 {
+		ofModules = ofModules.filterByAlgorithm(jose.RS256)
+	}
+	return k.fileKeys.dropRetired(now), ofModules
 }
 
-func (k *TokenKeys) signingKey(now time.Time) jose.JSONWebKey {
-	keys := k.publishedKeys(now)
-	for len(keys) > 1 && !keys[1].signsFrom.After(now) {
-		keys = keys[1:]
-	}
-	return keys[0].JSONWebKey
-}
-
-// Set returns the public keys: the one that signs, the next one, and the last one.
+// Set returns the public keys of all portals: those that sign, the next ones, and the last ones.
 func (k *TokenKeys) Set(now time.Time) (set jose.JSONWebKeySet) {
-	for _, key := range k.publishedKeys(now) {
-		set.Keys = append(set.Keys, key.Public())
+	ofFile, ofModules := k.listPublishedKeys(now)
+	for _, key := range slices.Concat(ofFile, ofModules) {
+		set.Keys = append(set.Keys, key.JSONWebKey)
 	}
 	return set
 }
 
-// Planned is the newest key of a file.
-type Planned struct {
-	File      string    `json:"file"`
-	ID        string    `json:"kid"`
-	SignsFrom time.Time `json:"signs_from"`
+// ListAlgorithms returns those with which clients get their tokens.
+func (k *TokenKeys) ListAlgorithms() []jose.SignatureAlgorithm {
+	if k != nil && k.source.HasES256 {
+		return TokenAlgorithms
+	}
+	return TokenAlgorithms[:1]
 }
 
-// PlanKey makes a file with a key that signs at once, or adds one that signs in three days. If the file has a key that doesn't
-// sign yet, it changes nothing.
-func PlanKey(path string, now time.Time) (Planned, error) {
-	keys, err := readTokenKeys(path)
-	from := now.UTC().Truncate(time.Second)
-	if err == nil {
-		from = from.Add(publishFor + day)
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return Planned{}, err
+// findSigningKey prefers the module. The file signs only until the module's first key is due.
+func (k *TokenKeys) findSigningKey(algorithm jose.SignatureAlgorithm, now time.Time) (tokenKey, error) {
+	ofFile, _ := k.listPublishedKeys(now)
+	if !k.IsInModule() {
+		return ofFile.findCurrent(now), nil
 	}
-	if len(keys) == 0 || !keys[len(keys)-1].signsFrom.After(now) {
-		key, err := newTokenKey(from, now)
-		if err != nil {
-			return Planned{}, err
-		}
-		keys = append(dropRetiredKeys(keys, now), key)
-		if err := writeTokenKeys(path, keys); err != nil {
-			return Planned{}, fmt.Errorf("writing %s: %w", path, err)
-		}
+	key, err := k.findModuleKey(algorithm, now)
+	if err == nil && key.signsFrom.After(now) && algorithm == jose.RS256 && len(ofFile) > 0 {
+		return ofFile.findCurrent(now), nil
 	}
-	newest := keys[len(keys)-1]
-	return Planned{path, newest.KeyID, newest.signsFrom}, nil
+	return key, err
 }
 
-func newTokenKey(from, now time.Time) (tokenKey, error) {
-	private, err := rsa.GenerateKey(rand.Reader, 3072)
+// newTokenSigner returns what signs the ID tokens of a client.
+func (p *Provider) newTokenSigner(clientID string, now time.Time) (jose.Signer, error) {
+	algorithm := jose.RS256
+	if client := p.FindClient(clientID); client != nil {
+		algorithm = cmp.Or(jose.SignatureAlgorithm(client.TokenAlgorithm), algorithm)
+	}
+	key, err := p.Keys.findSigningKey(algorithm, now)
 	if err != nil {
-		return tokenKey{}, err
+		return nil, err
 	}
-	// The certificate only carries the key. If it expired, a forgotten change of key would lock everybody out.
+	private := jose.JSONWebKey{Key: cryptosigner.Opaque(key.signer), KeyID: key.KeyID}
+	return jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: private}, new(jose.SignerOptions).WithType("JWT"))
+}
+
+// computeKeyID returns the thumbprint of RFC 7638. It is empty for a key of an unknown type.
+func computeKeyID(public crypto.PublicKey) string {
+	id, _ := (&jose.JSONWebKey{Key: public}).Thumbprint(crypto.SHA256)
+	return base64.RawURLEncoding.EncodeToString(id)
+}
+
+func newPublicJWK(certificate *x509.Certificate, algorithm jose.SignatureAlgorithm) jose.JSONWebKey {
+	return jose.JSONWebKey{
+		Key: certificate.PublicKey, KeyID: computeKeyID(certificate.PublicKey), Algorithm: string(algorithm), Use: "sig",
+		Certificates: []*x509.Certificate{certificate},
+	}
+}
+
+// createCertificate returns one that only carries the key. If it expired, a forgotten change of key would lock everybody out.
+func createCertificate(key crypto.Signer, now time.Time) ([]byte, error) {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "Strongroom ID tokens"}, NotBefore: now.Add(-day), NotAfter: now.AddDate(20, 0, 0),
 		KeyUsage: x509.KeyUsageDigitalSignature,
 	}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, private.Public(), private)
-	key, _ := parseTokenKey(
-		&pem.Block{Type: "RSA PRIVATE KEY", Headers: map[string]string{fromHeader: from.Format(time.RFC3339)}, Bytes: x509.MarshalPKCS1PrivateKey(private)},
-		&pem.Block{Type: "CERTIFICATE", Bytes: certificate})
-	return key, err
-}
-
-// writeTokenKeys replaces the file in one step, and keeps its owner.
-func writeTokenKeys(path string, keys []tokenKey) error {
-	if target, err := filepath.EvalSymlinks(path); err == nil {
-		path = target
-	}
-	f, err := os.CreateTemp(filepath.Dir(path), ".token-keys")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	if info, absent := os.Stat(path); absent == nil {
-		if owner, ok := info.Sys().(*syscall.Stat_t); ok {
-			err = f.Chown(int(owner.Uid), -1)
-		}
-	}
-	for _, key := range keys {
-		_, written := f.Write(key.pem)
-		err = errors.Join(err, written)
-	}
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
+	return x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 }
