@@ -70,11 +70,7 @@ func (m *signingModule) CreateKey(algorithm x509.PublicKeyAlgorithm) (crypto.Sig
 		tokenObjectsMu.Lock()
 		defer tokenObjectsMu.Unlock()
 		var public pkcs11.ObjectHandle
-		if place := tokenPlacement(label, signer.version); algorithm == x509.RSA {
-			public, signer.private, err = s.generateRSASigner(p, place)
-		} else {
-			public, signer.private, err = s.generateNodeKey(p, place, nil)
-		}
+		public, signer.private, err = s.generateSignerPair(p, tokenPlacement(label, signer.version), algorithm)
 		if err != nil {
 			return translateError("making a signing key", err)
 		}
@@ -87,17 +83,25 @@ func (m *signingModule) CreateKey(algorithm x509.PublicKeyAlgorithm) (crypto.Sig
 	return signer, nil
 }
 
-func (s *session) generateRSASigner(p *pkcs11.Ctx, place []*pkcs11.Attribute) (public, private pkcs11.ObjectHandle, err error) {
-	publicTemplate := []*pkcs11.Attribute{
-		newAttribute(pkcs11.CKA_MODULUS_BITS, hsm.SigningRSABits), newAttribute(pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}),
-		newAttribute(pkcs11.CKA_VERIFY, true), newAttribute(pkcs11.CKA_WRAP, false), newAttribute(pkcs11.CKA_ENCRYPT, false),
+// generateSignerPair does without immutableAttributes, which some tokens refuse. Neither a change nor a copy makes a sensitive key readable.
+func (s *session) generateSignerPair(
+	p *pkcs11.Ctx, place []*pkcs11.Attribute, algorithm x509.PublicKeyAlgorithm,
+) (public, private pkcs11.ObjectHandle, err error) {
+	mechanism := newMechanism(pkcs11.CKM_EC_KEY_PAIR_GEN)
+	publicTemplate := []*pkcs11.Attribute{newAttribute(pkcs11.CKA_EC_PARAMS, oidP256), newAttribute(pkcs11.CKA_VERIFY, true)}
+	if algorithm == x509.RSA {
+		mechanism = newMechanism(pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN)
+		publicTemplate = []*pkcs11.Attribute{
+			newAttribute(pkcs11.CKA_MODULUS_BITS, hsm.SigningRSABits), newAttribute(pkcs11.CKA_PUBLIC_EXPONENT, []byte{1, 0, 1}),
+			newAttribute(pkcs11.CKA_VERIFY, true), newAttribute(pkcs11.CKA_WRAP, false), newAttribute(pkcs11.CKA_ENCRYPT, false),
+		}
 	}
 	privateTemplate := []*pkcs11.Attribute{
 		newAttribute(pkcs11.CKA_PRIVATE, true), newAttribute(pkcs11.CKA_SENSITIVE, true), newAttribute(pkcs11.CKA_EXTRACTABLE, false),
-		newAttribute(pkcs11.CKA_SIGN, true), newAttribute(pkcs11.CKA_UNWRAP, false), newAttribute(pkcs11.CKA_DECRYPT, false),
+		newAttribute(pkcs11.CKA_SIGN, true),
+		newAttribute(pkcs11.CKA_UNWRAP, false), newAttribute(pkcs11.CKA_DECRYPT, false), newAttribute(pkcs11.CKA_DERIVE, false),
 	}
-	return p.GenerateKeyPair(s.handle, newMechanism(pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN),
-		slices.Concat(place, publicTemplate), slices.Concat(place, privateTemplate, immutableAttributes))
+	return p.GenerateKeyPair(s.handle, mechanism, slices.Concat(place, publicTemplate), slices.Concat(place, privateTemplate))
 }
 
 func (s *session) readSignerPublicKey(p *pkcs11.Ctx, object pkcs11.ObjectHandle, algorithm x509.PublicKeyAlgorithm) (crypto.PublicKey, error) {
