@@ -60,7 +60,7 @@ func makeModuleTokenKey(t *term.Terminal, request connect.PortalKeyRequest) erro
 		return term.WithExit(term.ExitUsage, fmt.Errorf("--signs-in must be %v to %gh, not %v", minTokenKeyDelay, maxTokenKeyDelay.Hours(), request.Delay))
 	}
 	hardenAndCreateLogger(t, connect.Portal)
-	t.Say("Asking the module. A chip can take a minute for a new key, and signs nothing meanwhile.")
+	t.Say("Asking the module. A chip can take long for a new key, and signs nothing meanwhile.")
 	key, err := connect.MakePortalKey(request)
 	if err != nil {
 		return err

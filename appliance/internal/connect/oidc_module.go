@@ -146,9 +146,14 @@ func (s *oidcModuleSettings) openModule() (hsm.SigningModule, error) {
 	})
 }
 
+func (s *oidcModuleSettings) isTPMWithoutPIN() bool {
+	_, err := os.Lstat(s.PINFile)
+	return s.Kind == config.TPM && errors.Is(err, fs.ErrNotExist)
+}
+
 // ensureTPMPIN makes the PIN of a TPM if there is none. Its file gets the owner of another secret, which the service can read.
 func (s *oidcModuleSettings) ensureTPMPIN(otherSecret string) error {
-	if _, err := os.Lstat(s.PINFile); s.Kind != config.TPM || !errors.Is(err, fs.ErrNotExist) {
+	if !s.isTPMWithoutPIN() {
 		return nil
 	}
 	if err := durable.WriteFile(s.PINFile, []byte(rand.Text()+rand.Text()+"\n"), 0o600); err != nil {
@@ -184,24 +189,39 @@ type PortalKey struct {
 	oidc.ModuleSpeed
 }
 
+// readKeySettings reads only the settings that the keys in a module depend on.
+func readKeySettings(path string) (settings portalSettings, source oidc.KeySource, _ error) {
+	report, err := config.Decode(path, &settings, "secret_file", "oidc")
+	if err != nil {
+		return settings, source, err
+	}
+	if settings.OIDC == nil || settings.OIDC.Module == nil {
+		report.Addf(`oidc.module: is needed, unless you name the FILE of token_keys_file. See "The signing key" in oidc.md`)
+	} else {
+		source = settings.OIDC.newKeySource(report.Table("oidc"))
+	}
+	return settings, source, report.Err()
+}
+
+// FindPortalKeyFile returns the file in public_keys_dir whose keys this machine's module has, or nothing. It changes nothing.
+func FindPortalKeyFile(configPath string) (string, error) {
+	settings, source, err := readKeySettings(configPath)
+	if err != nil {
+		return "", term.WithExit(term.ExitConfig, err)
+	}
+	if settings.OIDC.Module.isTPMWithoutPIN() {
+		return "", nil
+	}
+	return source.FindModuleKeyFile()
+}
+
 // MakePortalKey makes the first key in a portal's module or plans the next one, and measures the module.
 func MakePortalKey(request PortalKeyRequest) (key PortalKey, _ error) {
-	var settings portalSettings
-	report, err := config.Decode(request.Config, &settings, "secret_file", "oidc")
-	if err == nil {
-		err = report.Err()
-	}
-	if err == nil && (settings.OIDC == nil || settings.OIDC.Module == nil) {
-		err = fmt.Errorf(`%s has no table [oidc.module]; add one, or name the FILE of token_keys_file. See "The signing key" in oidc.md`, request.Config)
-	}
+	settings, source, err := readKeySettings(request.Config)
 	if err != nil {
 		return key, term.WithExit(term.ExitConfig, err)
 	}
 	settings.OIDC.Module.ownerPasswordFile = request.OwnerPasswordFile
-	source := settings.OIDC.newKeySource(report.Table("oidc"))
-	if err := report.Err(); err != nil {
-		return key, term.WithExit(term.ExitConfig, err)
-	}
 	if err := settings.OIDC.Module.ensureTPMPIN(settings.SecretFile); err != nil {
 		return key, fmt.Errorf("oidc.module: pin_file: %w", err)
 	}

@@ -44,7 +44,7 @@ func readKeyFolder(dir string, before keyFolder) (keyFolder, error) {
 	case err != nil && !errors.Is(err, fs.ErrNotExist):
 		return before, err
 	case len(entries) == 0:
-		return before, fmt.Errorf("%s %w", dir, errEmptyKeyFolder)
+		return nil, fmt.Errorf("%s %w", dir, errEmptyKeyFolder)
 	case len(entries) > maxKeyFiles:
 		return before, fmt.Errorf("%s has %d files *.pem, and may have %d; remove those of portals that are gone", dir, len(entries), maxKeyFiles)
 	}

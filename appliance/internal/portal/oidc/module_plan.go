@@ -37,13 +37,9 @@ func (s KeySource) PlanModuleKey(plan KeyPlan, now time.Time) (_ Planned, isNew 
 		return Planned{}, false, fmt.Errorf("oidc.public_keys_dir: %w", err)
 	}
 	defer lock.Close()
-	folder, err := readKeyFolder(s.Folder, nil)
-	if err != nil && !errors.Is(err, errEmptyKeyFolder) {
-		return Planned{}, false, fmt.Errorf("oidc.public_keys_dir: %w", err)
-	}
-	login := logInToModule(s.OpenModule)
-	if login.err != nil {
-		return Planned{}, false, explainModuleError(login.err)
+	folder, login, err := s.readFolderAndLogIn()
+	if err != nil {
+		return Planned{}, false, err
 	}
 	defer login.close()
 
@@ -68,6 +64,26 @@ func (s KeySource) PlanModuleKey(plan KeyPlan, now time.Time) (_ Planned, isNew 
 		return Planned{}, false, err
 	}
 	return file.describeNewestKey(), true, nil
+}
+
+// FindModuleKeyFile returns the file in the folder whose keys the module has, or nothing.
+func (s KeySource) FindModuleKeyFile() (string, error) {
+	folder, login, err := s.readFolderAndLogIn()
+	if err != nil {
+		return "", err
+	}
+	defer login.close()
+	return login.findOwnFile(folder).path, nil
+}
+
+// readFolderAndLogIn also takes a folder that is empty or missing.
+func (s KeySource) readFolderAndLogIn() (keyFolder, *moduleLogin, error) {
+	folder, err := readKeyFolder(s.Folder, nil)
+	if err != nil && !errors.Is(err, errEmptyKeyFolder) {
+		return nil, nil, fmt.Errorf("oidc.public_keys_dir: %w", err)
+	}
+	login := logInToModule(s.OpenModule)
+	return folder, login, explainModuleError(login.err)
 }
 
 // lockKeyFolder makes the folder if it is missing. Closing the result unlocks it.
