@@ -6,22 +6,12 @@ package signins
 
 import (
 	"cmp"
-	"crypto/hmac"
-	"crypto/sha1"
-	"encoding/base32"
-	"encoding/binary"
-	"encoding/json"
 	"fmt"
-	"html"
-	"io"
+	"maps"
 	"net/http"
-	"net/http/cookiejar"
-	"net/url"
 	"os"
-	"path/filepath"
-	"regexp"
+	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -35,59 +25,168 @@ func TestMain(m *testing.M) { os.Exit(rig.Main(m)) }
 
 const (
 	browsers    = 32                               // that sign in at the same time
+	turns       = 8                                // of each contender
 	redirectURI = "https://wiki.acme.example/back" // nothing is sent there
 )
 
 type person struct{ login, seed string }
 
-// BenchmarkWholeSignIns signs each of STRONGROOM_BENCH_PEOPLE people in once. Run it with -benchtime 1x.
-func BenchmarkWholeSignIns(b *testing.B) {
-	count, err := strconv.Atoi(cmp.Or(os.Getenv("STRONGROOM_BENCH_PEOPLE"), "3000"))
-	rig.Check(b, err)
-	rack := rig.Open(b, firmwaresim.Config{Dir: b.TempDir(), Nodes: 1})
-	tenant, directory := rack.Tenant(b), rig.StartOpenLDAP(b, "")
-	people := hirePeople(b, tenant, directory, count)
-	portal := tenant.Portal(directory.Table() + rig.OIDC(b) + fmt.Sprintf(
-		"[[oidc.clients]]\nid = \"wiki\"\nask_password = true\nsecret_file = \"secret\"\nredirect_uris = [%q]\nallowed_groups = [%q]\n",
-		redirectURI, directory.DN("staff")))
-	transport := &http.Transport{MaxIdleConnsPerHost: browsers}
-	defer transport.CloseIdleConnections()
-
-	processes := map[string][]int{
-		"portal": {portal.PID()}, "node": {rack.Chassis[0].PID()}, "module": findChildren(b, rack.Chassis[0].PID()), "slapd": {directory.PID()},
-		"load": {os.Getpid()},
-	}
-	before, began := readCPUTimes(b, processes), time.Now()
-	b.ResetTimer()
-	forEachPerson(people, func(p *person) {
-		jar, _ := cookiejar.New(nil)
-		v := visit{portalURL: portal.URL, web: &http.Client{Transport: transport, Jar: jar}}
-		if err := v.signIn(*p); err != nil {
-			b.Errorf("%s: %v", p.login, err)
-		}
-	})
-	b.StopTimer()
-	b.ReportMetric(float64(count)/time.Since(began).Seconds(), "sign-ins/s")
-	for name, used := range readCPUTimes(b, processes) {
-		b.ReportMetric((used-before[name]).Seconds()*1000/float64(count), name+"-CPU-ms")
-	}
-	b.ReportMetric(readPeakMemory(b, portal.PID()), "portal-peak-MB")
+// program is a build of strongroom with a node of its own.
+type program struct {
+	name, path string
+	rack       *rig.Rack
 }
 
-// hirePeople gives each person an account with their id, an app, and a group within a group.
-func hirePeople(b *testing.B, tenant *rig.Tenant, directory *rig.Directory, count int) []*person {
-	var people []*person
-	var logins []string
-	for i := range count {
-		logins = append(logins, fmt.Sprintf("user%05d", i))
-		people = append(people, &person{login: logins[i]})
+// startPrograms returns the one that STRONGROOM_BENCH_BASELINE names, if any, and then that of this source.
+func startPrograms(b *testing.B) (programs []program) {
+	for _, p := range []program{{name: "baseline", path: os.Getenv("STRONGROOM_BENCH_BASELINE")}, {name: "current", path: rig.Binary(b)}} {
+		if p.path != "" {
+			p.rack = rig.Open(b, firmwaresim.Config{Dir: b.TempDir(), Nodes: 1, Binary: p.path})
+			programs = append(programs, p)
+		}
 	}
+	return programs
+}
+
+// contender is one way to serve people. Each of them is served once, because a code works once.
+type contender struct {
+	name      string
+	people    []*person
+	serve     func(person) error
+	processes map[string][]int
+
+	took time.Duration
+	cpu  map[string]time.Duration
+}
+
+func (p program) newContender(b *testing.B) *contender {
+	node := p.rack.Chassis[0].PID()
+	return &contender{
+		name: p.name, cpu: map[string]time.Duration{},
+		processes: map[string][]int{"node": {node}, "module": findChildren(b, node), "load": {os.Getpid()}},
+	}
+}
+
+// BenchmarkWholeSignIns signs STRONGROOM_BENCH_PEOPLE people in with each place for the key. Run it with -benchtime 1x.
+func BenchmarkWholeSignIns(b *testing.B) {
+	directory, logins := rig.StartOpenLDAP(b, ""), makeLogins(readPeopleCount(b))
 	directory.Add(logins...)
 	directory.AddGroup("team", logins...)
 	directory.AddGroup("staff", "team")
+	var contenders []*contender
+	add := func(p program, place, oidcTable string) *contender {
+		c, tenant := p.newContender(b), p.rack.Tenant(b)
+		c.name, c.people = c.name+", "+place, enrolPeople(tenant, directory, logins)
+		address := rig.FreeAddress(b)
+		settings := fmt.Sprintf(portalSettings, address, directory.Table()+oidcTable, redirectURI, directory.DN("staff"))
+		portal := rig.Start(b, p.path, "connect", "portal", "--config", p.rack.ClientConfig(b, tenant.Frontend, settings))
+		rig.AwaitPort(b, address)
+		transport := &http.Transport{MaxIdleConnsPerHost: browsers}
+		b.Cleanup(transport.CloseIdleConnections)
+		c.serve = func(p person) error { return newVisit("http://"+address, transport).signIn(p) }
+		c.processes["portal"], c.processes["slapd"] = []int{portal.PID()}, []int{directory.PID()}
+		contenders = append(contenders, c)
+		return c
+	}
+	programs, fileTable := startPrograms(b), rig.OIDC(b)
+	for _, p := range programs {
+		add(p, "file", fileTable)
+	}
+	current := programs[len(programs)-1]
+	add(current, "SoftHSM", rig.OIDCInModule(b, firmwaresim.SoftHSM))
+	withTPM := add(current, "swtpm", rig.OIDCInModule(b, firmwaresim.TPM))
+	withTPM.processes["swtpm"] = slices.DeleteFunc(findChildren(b, os.Getpid()), func(pid int) bool { return readName(pid) != "swtpm" })
+	compareInTurns(b, contenders)
+	b.ReportMetric(readPeakMemory(b, withTPM.processes["portal"][0]), "portal-peak-MB")
+}
+
+const portalSettings = `listen = %q
+url = "http://%[1]s"
+company = "ACME"
+help = "the help desk"
+secret_file = "secret"
+%s
+[[oidc.clients]]
+id = "wiki"
+ask_password = true
+secret_file = "secret"
+redirect_uris = [%q]
+allowed_groups = [%q]
+`
+
+// BenchmarkCodes has a node verify a right code of ten times as many people, without a portal. Run it with -benchtime 1x.
+func BenchmarkCodes(b *testing.B) {
+	var contenders []*contender
+	for _, p := range startPrograms(b) {
+		c, tenant := p.newContender(b), p.rack.Tenant(b)
+		c.people = enrolPeople(tenant, nil, makeLogins(10*readPeopleCount(b)))
+		c.serve = func(p person) error {
+			answer, err := tenant.At(0).Verify(b.Context(), p.login, wire.Verification{Code: wire.NewSecret(computeCode(p.seed))})
+			if err == nil && answer.Outcome != "accepted" {
+				return fmt.Errorf("the outcome is %s", answer.Outcome)
+			}
+			return err
+		}
+		contenders = append(contenders, c)
+	}
+	compareInTurns(b, contenders)
+}
+
+// compareInTurns alternates between the contenders, so that other work on the machine slows all of them alike.
+func compareInTurns(b *testing.B, contenders []*contender) {
+	b.ResetTimer()
+	for turn := range turns {
+		for i := range contenders {
+			contenders[(turn+i)%len(contenders)].takeTurn(b, turn)
+		}
+	}
+	b.StopTimer()
+	for _, c := range contenders {
+		count := float64(len(c.people))
+		line := fmt.Sprintf("%-17s %6.1f a second (ratio %.2f); CPU ms each:", c.name, count/c.took.Seconds(), contenders[0].took.Seconds()/c.took.Seconds())
+		for _, name := range slices.Sorted(maps.Keys(c.cpu)) {
+			line += fmt.Sprintf(" %s %.3f", name, c.cpu[name].Seconds()*1000/count)
+		}
+		b.Log(line)
+	}
+}
+
+func (c *contender) takeTurn(b *testing.B, turn int) {
+	before, began := readCPUTimes(b, c.processes), time.Now()
+	forEachPerson(c.people[turn*len(c.people)/turns:(turn+1)*len(c.people)/turns], func(p *person) {
+		if err := c.serve(*p); err != nil {
+			b.Errorf("%s, %s: %v", c.name, p.login, err)
+		}
+	})
+	c.took += time.Since(began)
+	for name, used := range readCPUTimes(b, c.processes) {
+		c.cpu[name] += used - before[name]
+	}
+}
+
+func readPeopleCount(b *testing.B) int {
+	count, err := strconv.Atoi(cmp.Or(os.Getenv("STRONGROOM_BENCH_PEOPLE"), "1000"))
+	rig.Check(b, err)
+	return count
+}
+
+func makeLogins(count int) (logins []string) {
+	for i := range count {
+		logins = append(logins, fmt.Sprintf("user%05d", i))
+	}
+	return logins
+}
+
+// enrolPeople gives each person an account with an app. With a directory, the account has their id.
+func enrolPeople(tenant *rig.Tenant, directory *rig.Directory, logins []string) (people []*person) {
+	for _, login := range logins {
+		people = append(people, &person{login: login})
+	}
 	forEachPerson(people, func(p *person) {
-		_, err := tenant.At(0).PutAccount(b.Context(), p.login, wire.NewAccount{Person: &wire.Person{ID: directory.ID(p.login), Login: p.login}})
-		rig.Check(b, err)
+		if t := tenant.T(); directory != nil {
+			_, err := tenant.At(0).PutAccount(t.Context(), p.login, wire.NewAccount{Person: &wire.Person{ID: directory.ID(p.login), Login: p.login}})
+			rig.Check(t, err)
+		}
 		p.seed = tenant.Named(p.login).Import()
 	})
 	return people
@@ -108,120 +207,4 @@ func forEachPerson(people []*person, do func(*person)) {
 		})
 	}
 	workers.Wait()
-}
-
-// visit is a new browser, and the client's server. After an error it sends nothing more.
-type visit struct {
-	portalURL string
-	web       *http.Client
-	page      string // the last answer
-	err       error
-}
-
-var (
-	hiddenFieldPattern = regexp.MustCompile(`name="(csrf|flow)" value="([^"]*)"`)
-	codePattern        = regexp.MustCompile(`[?;]code=([\w-]+)`)
-)
-
-// signIn makes five requests: the page for the password, the password, the code, the tokens and userinfo.
-func (v *visit) signIn(p person) error {
-	request := url.Values{"client_id": {"wiki"}, "response_type": {"code"}, "scope": {"openid profile email groups"}, "redirect_uri": {redirectURI}}
-	v.readAnswer(v.web.Get(v.portalURL + "/oidc/authorize?" + request.Encode()))
-	v.submitForm("/oidc/password", url.Values{"user": {p.login}, "password": {rig.Password}})
-	v.submitForm("/step/code", url.Values{"code": {computeCode(p.seed)}})
-	code := codePattern.FindStringSubmatch(v.page)
-	if code == nil {
-		return cmp.Or(v.err, fmt.Errorf("no authorisation code is on %s", v.page))
-	}
-	v.post("/oidc/token", url.Values{
-		"grant_type": {"authorization_code"}, "code": {code[1]}, "redirect_uri": {redirectURI}, "client_id": {"wiki"}, "client_secret": {rig.Secret},
-	})
-	var tokens map[string]any
-	_ = json.Unmarshal([]byte(v.page), &tokens) // without a token, userinfo fails
-	v.post("/oidc/userinfo", url.Values{"access_token": {fmt.Sprint(tokens["access_token"])}})
-	if v.err == nil && !strings.Contains(v.page, `"`+p.login+`@mail.example"`) {
-		return fmt.Errorf("userinfo answers %s", v.page)
-	}
-	return v.err
-}
-
-func (v *visit) submitForm(path string, fields url.Values) {
-	_, form, _ := strings.Cut(v.page, `action="`+path+`"`)
-	for _, field := range hiddenFieldPattern.FindAllStringSubmatch(form, 2) {
-		fields.Set(field[1], html.UnescapeString(field[2]))
-	}
-	v.post(path, fields)
-}
-
-func (v *visit) post(path string, fields url.Values) {
-	if v.err == nil {
-		v.readAnswer(v.web.PostForm(v.portalURL+path, fields))
-	}
-}
-
-func (v *visit) readAnswer(response *http.Response, err error) {
-	if v.err = err; err != nil {
-		return
-	}
-	defer response.Body.Close()
-	body, err := io.ReadAll(response.Body)
-	v.page, v.err = string(body), err
-	if response.StatusCode != http.StatusOK {
-		v.err = fmt.Errorf("%s answers %s: %.1200s", response.Request.URL.Path, response.Status, body)
-	}
-}
-
-// computeCode follows RFC 6238. rig.TOTP would start a process for each code.
-func computeCode(seed string) string {
-	key, _ := base32.StdEncoding.DecodeString(seed)
-	mac := hmac.New(sha1.New, key)
-	mac.Write(binary.BigEndian.AppendUint64(nil, uint64(time.Now().Unix()/30)))
-	sum := mac.Sum(nil)
-	offset := sum[len(sum)-1] & 0x0f
-	return fmt.Sprintf("%06d", binary.BigEndian.Uint32(sum[offset:])&0x7fffffff%1_000_000)
-}
-
-// readStatus returns the fields of a process after its name, as in proc_pid_stat(5): the state is the first. It is empty for a process
-// that has ended.
-func readStatus(pid int) []string {
-	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	return strings.Fields(string(text[strings.LastIndexByte(string(text), ')')+1:]))
-}
-
-func findChildren(b *testing.B, parent int) (children []int) {
-	folders, err := filepath.Glob("/proc/[0-9]*")
-	rig.Check(b, err)
-	for _, folder := range folders {
-		pid, _ := strconv.Atoi(filepath.Base(folder))
-		if status := readStatus(pid); len(status) > 1 && status[1] == strconv.Itoa(parent) {
-			children = append(children, pid)
-		}
-	}
-	return children
-}
-
-func readCPUTimes(b *testing.B, processes map[string][]int) map[string]time.Duration {
-	const userField, systemField, tick = 11, 12, 10 * time.Millisecond
-	times := map[string]time.Duration{}
-	for name, pids := range processes {
-		for _, pid := range pids {
-			for _, field := range readStatus(pid)[userField : systemField+1] {
-				ticks, err := strconv.Atoi(field)
-				rig.Check(b, err)
-				times[name] += time.Duration(ticks) * tick
-			}
-		}
-	}
-	return times
-}
-
-// readPeakMemory returns the largest resident size that a process has had, in MB.
-func readPeakMemory(b *testing.B, pid int) float64 {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	rig.Check(b, err)
-	_, rest, _ := strings.Cut(string(status), "VmHWM:")
-	var kibibytes float64
-	_, err = fmt.Sscan(rest, &kibibytes)
-	rig.Check(b, err)
-	return kibibytes * 1024 / 1e6
 }
