@@ -27,7 +27,7 @@ type TrialResult struct {
 	OK      bool          `json:"ok"`
 	Servers []serverTrial `json:"directory_servers,omitzero"`
 	Person  *personTrial  `json:"person,omitzero"`
-	portalTrial
+	PortalTrial
 }
 
 type serverTrial struct {
@@ -73,7 +73,7 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 	result := &TrialResult{Config: trial.Config}
 	var err error
 	if s.tryPortal != nil {
-		result.portalTrial, err = s.tryPortal(trial)
+		result.PortalTrial, err = s.tryPortal(trial)
 	}
 	if trial.Offline {
 		result.OK = err == nil

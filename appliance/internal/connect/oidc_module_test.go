@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/appliance/internal/portal/oidc"
+	"strongroom.internal/appliance/internal/term"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/tpm"
@@ -83,6 +84,13 @@ func TestPortalCheckMeasuresTheModule(t *testing.T) {
 	if rig.Check(t, err); result.TokensPerSecond <= 0 || result.People <= 0 || strings.Contains(warnings, "token_keys_file") {
 		t.Errorf("check gives %+v, and warns %s", result, warnings)
 	}
+	var printed strings.Builder
+	rig.Check(t, (&term.Terminal{Out: &printed}).Print(result))
+	for _, name := range []string{"secret_fingerprint", "token_keys_fingerprint", "tokens_per_second"} {
+		if !strings.Contains(printed.String(), "\n"+name+" ") {
+			t.Errorf("check doesn't print %s:\n%s", name, &printed)
+		}
+	}
 
 	rig.Write(t, module.PINFile, rig.Secret)
 	_, _, err = p.check(tables, Trial{})
@@ -119,7 +127,7 @@ func TestPortalCheckShowsWhatDiffersBetweenPortals(t *testing.T) {
 		t.Errorf("check doesn't warn of other keys: %s", warnings)
 	}
 	if first.SecretFingerprint == second.SecretFingerprint || first.KeysFingerprint != second.KeysFingerprint {
-		t.Errorf("with a new secret, %+v becomes %+v", first.portalTrial, second.portalTrial)
+		t.Errorf("with a new secret, %+v becomes %+v", first.PortalTrial, second.PortalTrial)
 	}
 }
 

@@ -21,8 +21,8 @@ import (
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
-// portalTrial is what `check` prints only for a portal. All portals must have the same fingerprints.
-type portalTrial struct {
+// PortalTrial is what `check` prints only for a portal. All portals must have the same fingerprints.
+type PortalTrial struct {
 	SecretFingerprint string `json:"secret_fingerprint,omitzero"`
 	KeysFingerprint   string `json:"token_keys_fingerprint,omitzero"`
 	oidc.ModuleSpeed
@@ -35,7 +35,7 @@ const (
 
 // addPortalChecks adds the checks of the portal's secret and its keys, for Try and for monitoring.
 func (s *service) addPortalChecks(c portal.Config, settings *oidcSettings) {
-	s.tryPortal = func(trial Trial) (result portalTrial, err error) {
+	s.tryPortal = func(trial Trial) (result PortalTrial, err error) {
 		result.SecretFingerprint = computeFingerprint(c.Secret.Reveal())
 		if c.OIDC == nil {
 			return result, nil

@@ -40,7 +40,7 @@ type service struct {
 	stripDomains   []string
 	advisoryProbes []func(context.Context) []error
 	requiredProbe  func(context.Context) error      // Try fails unless it passes; nil: there is none
-	tryPortal      func(Trial) (portalTrial, error) // nil for other connectors
+	tryPortal      func(Trial) (PortalTrial, error) // nil for other connectors
 }
 
 // Check reads the configuration and the files that it names. It listens nowhere, and asks nobody.
