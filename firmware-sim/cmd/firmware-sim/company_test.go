@@ -23,7 +23,8 @@ import (
 
 // printedCompany is what `make run` prints about the made-up company.
 type printedCompany struct {
-	app, portal, desk           string
+	app, portal, desk, wiki     string
+	halsLink, halsPassword      string
 	annsPassword, olgasPassword string
 	olgasLink, ottosLink        string
 	output                      *bufio.Scanner // of the lines that follow
@@ -33,6 +34,7 @@ func (c *printedCompany) readLine(line string) {
 	for prefix, value := range map[string]*string{
 		"1. The app": &c.app, "2. Sign in": &c.portal, "4. The help desk": &c.desk, "- ann": &c.annsPassword, "- olga": &c.olgasPassword,
 		"* olga": &c.olgasLink, "* otto": &c.ottosLink,
+		"The wiki": &c.wiki, "* hal": &c.halsLink, "- hal": &c.halsPassword,
 	} {
 		if strings.HasPrefix(line, prefix) {
 			*value = line[strings.LastIndexByte(line, ' ')+1:]

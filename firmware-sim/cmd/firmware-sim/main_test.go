@@ -37,6 +37,7 @@ func TestDemoLinesWorkWhenPasted(t *testing.T) {
 		acme.setUpApp(t)
 		acme.signInAsAnn(t)
 		acme.makeOfficers(t)
+		acme.signInToWiki(t)
 		if page := get(ctx, t, address); !strings.Contains(page, "Make a person with a trusted phone") {
 			t.Errorf("the site at %s shows:\n%s", address, page)
 		}

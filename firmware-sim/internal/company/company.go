@@ -31,6 +31,7 @@ type Company struct {
 	dir       string
 	portalURL string
 	deskURL   string
+	wikiURL   string
 	policy    wire.Policy // as it was last set
 	frontend  *client.Client
 	passwords map[string]string // the first ones, by login
@@ -86,7 +87,11 @@ func (c *Company) start(ctx context.Context, printer *messagePrinter) error {
 	if err := c.writeFile("webhook.secret", notices.Secret.Reveal()); err != nil {
 		return err
 	}
-	if err := c.startPortal(ctx, "127.0.0.1:"+port, directoryTable+passwordResetTable+mailTable); err != nil {
+	oidcTables, err := c.startApplication(ctx)
+	if err != nil {
+		return fmt.Errorf("starting the wiki: %w", err)
+	}
+	if err := c.startPortal(ctx, "127.0.0.1:"+port, directoryTable+passwordResetTable+mailTable+oidcTables); err != nil {
 		return fmt.Errorf("starting the portal: %w", err)
 	}
 	if err := c.startDesk(ctx, "127.0.0.1:"+deskPort, directoryTable+mailTable); err != nil {
@@ -188,6 +193,7 @@ func (c *Company) choosePort(file string) (string, error) {
 
 // PrintInstructions says what to open, and who can sign in.
 func (c *Company) PrintInstructions(ctx context.Context, w io.Writer) error {
+	fmt.Fprintf(w, "The wiki, for single sign-on: %s/\n", c.wikiURL)
 	first := people[0].login
 	invitation, err := c.inviteNewcomer(ctx, first)
 	if err != nil {
