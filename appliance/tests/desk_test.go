@@ -36,6 +36,7 @@ func TestDeskOverHTTP(t *testing.T) {
 	d.checkKeysAndPolicy()
 	d.checkStolenPhone()
 	d.checkLiftOfANewSuspensionFails()
+	d.checkStaffEndSessions()
 	d.checkCopyOfSessionEnds()
 	d.checkSessionsEnd()
 }

@@ -76,6 +76,7 @@ var actions = []action{
 	// What a proof is worth, and what ends it: model_proofs_test.go.
 	{"bring a passkey's answer from the help desk", 3, hasWorkingPasskey, bringAnswerFromDesk},
 	{"report a new password", 2, hadFactor, reportNewPassword},
+	{"end all sessions", 2, hadFactor, endAllSessions},
 	{"suspend a factor with a pass", 10, canSuspendWithPass, suspendWithPass},
 	{"make the policy stricter for a moment", 3, isPasskeyOptional, tightenPolicyBriefly},
 	{"add an app between a theft and its reset", 10, canAddAfterTheft, addAppAndReset},

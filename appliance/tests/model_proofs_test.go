@@ -77,6 +77,11 @@ func reportNewPassword(h *history) {
 	}
 }
 
+func endAllSessions(h *history) {
+	h.site.requireDone(h.site.frontend.EndSession(h.t.Context(), person, wire.AllSessions))
+	h.oracle.endAllProofs("all sessions were ended")
+}
+
 func (h *history) listWorkingPasses() []*credential {
 	return filter(h.oracle.listWorking(portalDoor), func(c *credential) bool { return c.kind == wire.KindTemporaryPass })
 }

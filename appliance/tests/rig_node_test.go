@@ -37,15 +37,27 @@ type servedNode struct {
 	authority        *x509.Certificate
 	address          string // for the test's own clients
 	connectorAddress string // for connectors; see clock.convertRequestTimes
+	raiseLevel       func() // nil at the newest level
 }
 
 func startNode(t testing.TB, c *clock) *servedNode {
 	t.Helper()
+	return startNodeAtLevel(t, c, 0)
+}
+
+// startNodeAtLevel takes 0 for the newest feature level.
+func startNodeAtLevel(t testing.TB, c *clock, level uint32) *servedNode {
+	t.Helper()
 	n := &servedNode{t: t}
-	n.Node = nodetest.New(t, func(config *node.Config) {
+	configure := func(config *node.Config) {
 		config.Now = c.now
 		config.Body = api.NoticeBody
-	})
+	}
+	if level == 0 {
+		n.Node = nodetest.New(t, configure)
+	} else {
+		n.Node, n.raiseLevel = nodetest.NewHeldAtLevel(t, level, configure)
+	}
 	block, _ := pem.Decode(n.Identity.Authority)
 	var err error
 	n.authority, err = x509.ParseCertificate(block.Bytes)

@@ -45,15 +45,15 @@ func (s *site) oidcTable() string {
 	s.t.Helper()
 	keys, err := makeTokenKeys()
 	rig.Check(s.t, err)
-	return fmt.Sprintf(`[oidc]
-token_keys_file = %q
+	inFile := fmt.Sprintf("[oidc]\ntoken_keys_file = %q", rig.Write(s.t, filepath.Join(s.t.TempDir(), "tokens.pem"), string(keys)))
+	return fmt.Sprintf(`%s
 [[oidc.clients]]
 id = %q
 redirect_uris = [%q]
 secret_file = "secret"
 ldap = true
 trusted_browsers = true
-`, rig.Write(s.t, filepath.Join(s.t.TempDir(), "tokens.pem"), string(keys)), oidcClientID, redirectURI)
+`, cmp.Or(s.config.keyTables, inFile), oidcClientID, redirectURI)
 }
 
 // openPrompt is a person who comes from the OpenID client, which has checked their password. more adds parameters, such as claims.

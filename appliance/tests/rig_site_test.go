@@ -40,6 +40,8 @@ type siteConfig struct {
 	portalKeys         string // more lines for the top level of the portal's configuration
 
 	portalTables func(*rig.Directory) string // more tables for it
+	keyTables    string                      // [oidc] with a module; empty: the key is in a file
+	level        uint32                      // at which the node stays until raiseLevel; 0: the newest
 }
 
 // site is a company's installation: a node with one managed tenant, a directory, and all connectors that face people.
@@ -85,7 +87,7 @@ func startSite(t testing.TB, config siteConfig) *site {
 	} else {
 		s.directory = rig.StartDirectory(t, config.people...)
 	}
-	s.node = startNode(t, s.clock)
+	s.node = startNodeAtLevel(t, s.clock, config.level)
 	s.operator = s.node.newClient("operator/olga")
 	s.frontend = s.node.newClient("tenant/" + tenant + "/frontend/test")
 

@@ -26,7 +26,7 @@ type TokenGrant struct {
 
 const maxNonce, maxVerifier = 256, 512
 
-// Message is what the session's key signs. Package wire has the same function for front-ends, and the golden file of both.
+// Message is what the session's key signs. Package wire has the same function for front-ends, and tests its bytes.
 func (g *TokenGrant) Message() []byte {
 	return message.New("strongroom/token-grant/v1", g.KeyID, g.ID, g.Client, g.Nonce, g.Challenge, message.Uint64(uint64(g.Issued)))
 }

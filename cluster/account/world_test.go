@@ -137,6 +137,9 @@ func (w *world) apply(c *Command) Result {
 		if err != nil {
 			w.t.Fatalf("a state that was made is refused: %v", err)
 		}
+		if w.state.Sessions = first.Next.Sessions; first.Sessions != nil {
+			w.state.Sessions = *first.Sessions
+		}
 	}
 	return first.Result
 }
