@@ -22,6 +22,7 @@ import (
 type Directory struct {
 	config          Config
 	servers         []server
+	filterGroups    []GroupSetting
 	preferredServer atomic.Int32 // the server to begin with: it stays until it fails
 	observer        func(ServerStatus)
 	idle            idleConnections
@@ -33,6 +34,7 @@ func New(c Config) (*Directory, error) {
 		return nil, err
 	}
 	d := &Directory{config: c.withDefaults()}
+	d.filterGroups = listFilterGroups(d.config.Filter)
 	d.idle.byServer = map[server][]*keptConnection{}
 	for _, text := range c.URLs {
 		s, _ := parseServer(text)
@@ -172,5 +174,8 @@ func (d *Directory) searchByName(conn *ldap.Conn, name string) (*ldap.Entry, err
 
 // searchPerson finds the only entry that matches a filter, with all that identifyPerson reads.
 func (d *Directory) searchPerson(conn *ldap.Conn, filter string) (*ldap.Entry, error) {
+	if err := d.requireFilterGroups(conn, Restricts); err != nil {
+		return nil, err
+	}
 	return d.searchOneEntry(conn, filter, slices.Concat(d.config.personAttributes(), passwordAttributes, membershipAttributes)...)
 }

@@ -19,39 +19,123 @@ const (
 
 func (c Config) groupBase() string { return cmp.Or(c.GroupBaseDN, domainOfDN(c.BaseDN)) }
 
+// groupSearchBase is the whole domain in Active Directory, which keeps primary groups in CN=Users.
+func (c Config) groupSearchBase() string {
+	if c.Kind == OpenLDAP {
+		return c.groupBase()
+	}
+	return domainOfDN(c.groupBase())
+}
+
 // FindsNestedGroups reports whether Person.Groups has more than the entry's own memberOf.
 func (d *Directory) FindsNestedGroups() bool { return d.config.Kind != "" }
 
-// groupsOfEntry returns a person's groups: for each name by NormalDN, the directory's spelling. It takes one search for each level
-// of nesting, and groups may contain each other.
-func (d *Directory) groupsOfEntry(conn *ldap.Conn, entry *ldap.Entry) (map[string]string, error) {
-	groups := map[string]string{}
-	var terms []string // that match the groups of the next level
-	addGroup := func(dn string) {
-		if name := normalDNOrEmpty(dn); name != "" && groups[name] == "" {
-			groups[name] = dn
-			terms = append(terms, d.config.termsForGroupsWith(dn)...)
+// Standing says how somebody belongs to a group.
+type Standing int
+
+// The standings.
+const (
+	NotMember Standing = iota
+	// RestrictedOnly is a membership that restricts and gives no rights. It leads through a distribution list, or through a nested group
+	// outside group_base_dn.
+	RestrictedOnly
+	Member
+	// GroupMissing says that the directory doesn't show the group, so anybody may have been in it.
+	GroupMissing
+)
+
+// Membership is a group that has a person.
+type Membership struct {
+	Group
+	Standing Standing
+}
+
+// membershipSearch climbs from a person to all their groups. It takes one search for each level of nesting, and groups may contain
+// each other.
+type membershipSearch struct {
+	config    Config
+	conn      *ldap.Conn
+	isWindows bool
+
+	found      map[string]Membership // by NormalDN
+	unexplored map[Standing][]string // terms that match the groups of the next level
+}
+
+// groupsOfEntry returns a person's groups by NormalDN.
+func (d *Directory) groupsOfEntry(conn *ldap.Conn, entry *ldap.Entry) (map[string]Membership, error) {
+	s := membershipSearch{config: d.config, conn: conn, found: map[string]Membership{}, unexplored: map[Standing][]string{}}
+	_, _, s.isWindows = splitSID(entry)
+	if err := s.addOwnGroups(entry); err != nil || !d.FindsNestedGroups() {
+		return s.found, err
+	}
+	for _, standing := range []Standing{Member, RestrictedOnly} { // in this order, so that the better path to a group counts
+		for len(s.unexplored[standing]) > 0 {
+			if err := s.addNextLevel(standing); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return s.found, nil
+}
+
+func (s *membershipSearch) addOwnGroups(entry *ldap.Entry) error {
+	isRead := map[string]bool{}
+	if s.config.Kind != "" || s.isWindows { // memberOf doesn't tell a list from a security group
+		err := s.visitGroups(s.config.termsForOwnGroups(entry), func(group Group) {
+			isRead[group.DN] = true
+			s.addGroup(group, Member)
+		})
+		if err != nil {
+			return err
 		}
 	}
 	for _, dn := range entry.GetEqualFoldAttributeValues(groupAttribute) {
-		addGroup(dn)
-	}
-	terms = append(terms, d.config.termsForOwnGroups(entry)...)
-	for d.FindsNestedGroups() && len(terms) > 0 {
-		n := min(len(terms), termsPerFilter)
-		filter := allOf(kinds[d.config.Kind].groups, anyOf(terms[:n]...))
-		terms = terms[n:]
-		search := subtreeSearch{base: d.config.groupBase(), filter: filter, attributes: []string{noAttributes}}
-		if err := search.visitEntries(conn, func(group *ldap.Entry) { addGroup(group.DN) }); err != nil {
-			return nil, fmt.Errorf("searching for groups under %s (group_base_dn): %w", d.config.groupBase(), err)
+		if !isRead[dn] { // such as a dynamic group
+			s.addGroup(Group{DN: dn}, Member)
 		}
 	}
-	return groups, nil
+	return nil
+}
+
+func (s *membershipSearch) addNextLevel(standing Standing) error {
+	terms := s.unexplored[standing]
+	s.unexplored[standing] = nil
+	return s.visitGroups(terms, func(group Group) {
+		if isAtOrBelow(group.DN, s.config.groupBase()) {
+			s.addGroup(group, standing)
+		} else {
+			s.addGroup(group, RestrictedOnly)
+		}
+	})
+}
+
+func (s *membershipSearch) addGroup(group Group, standing Standing) {
+	name := normalDNOrEmpty(group.DN)
+	if _, isKnown := s.found[name]; isKnown || name == "" {
+		return
+	}
+	if group.IsList {
+		standing = RestrictedOnly
+	}
+	s.found[name] = Membership{group, standing}
+	s.unexplored[standing] = append(s.unexplored[standing], s.config.termsForGroupsWith(group.DN)...)
+}
+
+func (s *membershipSearch) visitGroups(terms []string, visit func(Group)) error {
+	base := s.config.groupSearchBase()
+	for some := range slices.Chunk(terms, termsPerFilter) {
+		filter := allOf(cmp.Or(kinds[s.config.Kind].groups, windowsGroups), anyOf(some...))
+		search := subtreeSearch{base: base, filter: filter, attributes: groupAttributes}
+		if err := search.visitEntries(s.conn, func(entry *ldap.Entry) { visit(groupFromEntry(entry)) }); err != nil {
+			return fmt.Errorf("searching for groups under %s (group_base_dn): %w", base, err)
+		}
+	}
+	return nil
 }
 
 // termsForGroupsWith match the groups that list an entry as a member.
 func (c Config) termsForGroupsWith(dn string) []string {
-	if c.Kind == ActiveDirectory {
+	if c.Kind != OpenLDAP {
 		return []string{equalityFilter("member", dn)}
 	}
 	return []string{equalityFilter("member", dn), equalityFilter("uniqueMember", dn)}
@@ -60,8 +144,8 @@ func (c Config) termsForGroupsWith(dn string) []string {
 // termsForOwnGroups match the groups that have a person directly, also as their primary group.
 func (c Config) termsForOwnGroups(entry *ldap.Entry) []string {
 	terms := c.termsForGroupsWith(entry.DN)
-	if c.Kind == ActiveDirectory {
-		if domain, _, ok := splitSID(entry); ok {
+	if c.Kind != OpenLDAP {
+		if domain, _, ok := splitSID(entry); ok && c.Kind == ActiveDirectory {
 			primary := binary.LittleEndian.AppendUint32(slices.Clone(domain), uint32(numberOf(entry, "primaryGroupID")))
 			terms = append(terms, equalityFilter("objectSid", string(primary)))
 		}

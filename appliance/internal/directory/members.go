@@ -42,6 +42,9 @@ func (d *Directory) Members(ctx context.Context, group string) (people []Person,
 }
 
 func (d *Directory) listMembers(conn *ldap.Conn, group string) ([]Person, error) {
+	if err := d.requireFilterGroups(conn, Restricts, inFilter); err != nil {
+		return nil, err
+	}
 	members, err := d.selectMembers(conn, group)
 	if err != nil {
 		return nil, fmt.Errorf("reading the group %s: %w", group, err)
@@ -119,7 +122,14 @@ func (d *Directory) selectMembers(conn *ldap.Conn, group string) (memberSelectio
 	if group == "" {
 		return memberSelection{filters: []string{anyEntry}, includes: includeAll}, nil
 	}
-	entry, err := readGroup(conn, group, "objectSid")
+	found, err := d.requireGroup(conn, group)
+	if err != nil {
+		return memberSelection{}, err
+	}
+	if found.IsList {
+		return memberSelection{}, errors.New("it is a distribution list, and gives no rights: make it a security group")
+	}
+	entry, err := readGroup(conn, found.DN, "objectSid")
 	if err != nil {
 		return memberSelection{}, err
 	}
@@ -139,33 +149,52 @@ func readGroup(conn *ldap.Conn, dn string, attributes ...string) (*ldap.Entry, e
 
 // selectWindowsMembers goes by memberOf. A group's own list lacks its primary members, and comes in parts of 1,500.
 func (d *Directory) selectWindowsMembers(conn *ldap.Conn, group *ldap.Entry) (memberSelection, error) {
-	var unexplored, people []string // terms of filters
-	isKnown := map[string]bool{}
+	var people []string // terms of filters
 	addGroup := func(group *ldap.Entry) {
-		if isKnown[normalDNOrEmpty(group.DN)] {
+		if groupFromEntry(group).IsList {
 			return
 		}
-		isKnown[normalDNOrEmpty(group.DN)] = true
-		inGroup := equalityFilter(groupAttribute, group.DN)
-		unexplored, people = append(unexplored, inGroup), append(people, inGroup)
+		people = append(people, equalityFilter(groupAttribute, group.DN))
 		if _, id, ok := splitSID(group); ok {
 			people = append(people, fmt.Sprintf("(primaryGroupID=%d)", id))
 		}
 	}
 	addGroup(group)
-	for len(unexplored) > 0 {
-		n := min(len(unexplored), termsPerFilter)
-		search := subtreeSearch{base: d.config.groupBase(), filter: allOf(windowsGroups, anyOf(unexplored[:n]...)), attributes: []string{"objectSid"}}
-		unexplored = unexplored[n:]
-		if err := search.visitEntries(conn, addGroup); err != nil {
-			return memberSelection{}, fmt.Errorf("searching under %s (group_base_dn): %w", d.config.groupBase(), err)
-		}
+	if err := d.visitNestedGroups(conn, group.DN, addGroup); err != nil {
+		return memberSelection{}, err
 	}
 	selection := memberSelection{includes: includeAll}
 	for terms := range slices.Chunk(people, termsPerFilter) {
 		selection.filters = append(selection.filters, anyOf(terms...))
 	}
 	return selection, nil
+}
+
+// visitNestedGroups visits the groups in a group of Active Directory, at any depth. As groupsOfEntry gives no rights through them, it
+// looks neither into lists nor into groups outside group_base_dn.
+func (d *Directory) visitNestedGroups(conn *ldap.Conn, dn string, visit func(*ldap.Entry)) error {
+	unexplored, isKnown := []string{equalityFilter(groupAttribute, dn)}, map[string]bool{dn: true}
+	addGroup := func(group *ldap.Entry) {
+		if isKnown[group.DN] {
+			return
+		}
+		isKnown[group.DN] = true
+		visit(group)
+		if !groupFromEntry(group).IsList && isAtOrBelow(group.DN, d.config.groupBase()) {
+			unexplored = append(unexplored, equalityFilter(groupAttribute, group.DN))
+		}
+	}
+	for len(unexplored) > 0 {
+		n := min(len(unexplored), termsPerFilter)
+		search := subtreeSearch{
+			base: d.config.groupSearchBase(), filter: allOf(windowsGroups, anyOf(unexplored[:n]...)), attributes: []string{"objectSid", "groupType"},
+		}
+		unexplored = unexplored[n:]
+		if err := search.visitEntries(conn, addGroup); err != nil {
+			return fmt.Errorf("searching under %s (group_base_dn): %w", search.base, err)
+		}
+	}
+	return nil
 }
 
 // selectListedMembers goes by the groups' own lists, so it needs no memberof overlay. Everybody under base_dn is compared with them.

@@ -128,8 +128,11 @@ func (c Config) readPerson(entry *ldap.Entry, typed string) (Person, error) {
 func (d *Directory) addGroups(conn *ldap.Conn, entry *ldap.Entry, p *Person) error {
 	groups, err := d.groupsOfEntry(conn, entry)
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
-		p.Groups, p.GroupDNs = append(p.Groups, name), append(p.GroupDNs, groups[name])
+		if group := groups[name]; group.Standing == Member {
+			p.Groups, p.GroupDNs = append(p.Groups, name), append(p.GroupDNs, group.DN)
+		}
 	}
+	p.Memberships = groups
 	return err
 }
 

@@ -42,7 +42,7 @@ func (g Delegation) Problems() (problems []error) {
 			maxRefusedGroups))
 	}
 	for _, group := range g.RefusedGroups {
-		if _, err := NormalDN(group); err != nil {
+		if _, err := NormalGroup(group); err != nil {
 			problems = append(problems, fmt.Errorf("refused_groups: %w", err))
 		}
 	}
@@ -113,7 +113,10 @@ func (g Delegation) bind(conn *ldap.Conn) error {
 func (d *Directory) CheckReset(g Delegation, person Person) error {
 	base, baseErr := ldap.ParseDN(g.BaseDN)
 	entry, entryErr := ldap.ParseDN(person.DN)
-	isInGroup := func(group string) bool { return slices.Contains(person.Groups, normalDNOrEmpty(group)) }
+	isInGroup := func(group string) bool {
+		name, _ := NormalGroup(group) // Problems has checked it
+		return person.StandingIn(name) != NotMember
+	}
 	switch name := normalDNOrEmpty(person.DN); {
 	case baseErr != nil || entryErr != nil || !base.AncestorOfFold(entry):
 		return errOutsideDelegation
@@ -131,11 +134,13 @@ func (d *Directory) CheckReset(g Delegation, person Person) error {
 
 // checkRefusedGroups returns an error for a group that the search for a person's groups wouldn't find. It would protect nobody.
 func (d *Directory) checkRefusedGroups(conn *ldap.Conn, g Delegation) error {
-	for _, dn := range g.RefusedGroups {
-		if err := requireEntry(conn, dn); err != nil {
-			return err
+	for _, name := range g.RefusedGroups {
+		found, err := d.requireGroup(conn, name)
+		if err != nil {
+			return fmt.Errorf("looking for %q of refused_groups: %w", name, err)
 		}
-		if base := d.config.groupBase(); !isAtOrBelow(dn, base) {
+		dn := found.DN
+		if base := d.config.groupSearchBase(); !isAtOrBelow(dn, base) {
 			return fmt.Errorf("refused_groups names %q, but groups are searched for only under %q: set group_base_dn of [ldap] above it", dn, base)
 		}
 		group, err := readEntry(conn, dn, anyOf(windowsGroups, ldapGroups), noAttributes)

@@ -24,9 +24,11 @@ type Person struct {
 	Created     time.Time // zero if the directory doesn't say
 	// PasswordSet changes whenever their password does. It is empty if the directory doesn't say, as OpenLDAP without ppolicy.
 	PasswordSet string
-	// Groups are spelled by NormalDN, and sorted. With Config.Kind, nested and primary groups are among them.
+	// Groups are those that give rights, spelled by NormalDN, and sorted. With Config.Kind, nested and primary groups are among them.
 	Groups   []string
 	GroupDNs []string // the same groups in the same order, as the directory spells them
+	// Memberships has all their groups by NormalDN, also those that only restrict.
+	Memberships map[string]Membership
 	// Protected says that Active Directory protects the account, because it is or was an administrator's (adminCount).
 	Protected bool
 	// Barred says why the directory doesn't let them sign in; empty: it does. Only a bind shows some reasons: see Authenticate.

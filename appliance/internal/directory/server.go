@@ -45,6 +45,9 @@ func (d *Directory) CheckServers(ctx context.Context) []ServerStatus {
 		case found != nil && slices.ContainsFunc(found.Entries, d.config.hidesAccountState):
 			return errHiddenState
 		case found != nil && len(found.Entries) > 0:
+			if _, err := readEntry(conn, d.config.groupBase(), anyEntry, noAttributes); err != nil && d.FindsNestedGroups() {
+				return fmt.Errorf("searching for groups under %s (group_base_dn): %w", d.config.groupBase(), err)
+			}
 			_, err = d.groupsOfEntry(conn, found.Entries[0])
 			return err
 		case err != nil:

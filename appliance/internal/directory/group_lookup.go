@@ -1,0 +1,152 @@
+package directory
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/go-ldap/ldap/v3"
+)
+
+// Group is a group as the directory has it now.
+type Group struct {
+	ID     string // as Person.ID; empty if the directory doesn't show it
+	DN     string
+	IsList bool // a distribution list of Active Directory
+}
+
+// ErrNoGroup says that the directory doesn't show a group.
+var ErrNoGroup = errors.New("it was moved, renamed or deleted, is outside group_base_dn, or bind_dn may not read it")
+
+// groupAttributes lists what groupFromEntry reads.
+var groupAttributes = []string{guidAttribute, uuidAttribute, "groupType"}
+
+const flagSecurityGroup = 0x80000000 // of groupType
+
+func groupFromEntry(entry *ldap.Entry) Group {
+	groupType := numberOf(entry, "groupType")
+	return Group{ID: idOfEntry(entry), DN: entry.DN, IsList: groupType != 0 && uint32(groupType)&flagSecurityGroup == 0}
+}
+
+var groupIDPattern = regexp.MustCompile(`^(?i)\{?[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\}?$`)
+
+// IsGroupID reports whether a text is an objectGUID or an entryUUID.
+func IsGroupID(text string) bool { return groupIDPattern.MatchString(text) }
+
+// NormalGroup spells a group's id or distinguished name as the functions of this package need it.
+func NormalGroup(text string) (string, error) {
+	if IsGroupID(text) {
+		return strings.ToLower(strings.Trim(text, "{}")), nil
+	}
+	name, err := NormalDN(text)
+	if err != nil {
+		return "", fmt.Errorf("%w; or the group's objectGUID or entryUUID", err)
+	}
+	return name, nil
+}
+
+// StandingIn takes a NormalGroup. It asks nobody, so a missing group has no members. Where a group restricts, use FindStandings.
+func (p Person) StandingIn(group string) Standing {
+	if membership, isMember := p.Memberships[group]; isMember || group == "" {
+		return membership.Standing
+	}
+	for _, membership := range p.Memberships {
+		if membership.ID == group {
+			return membership.Standing
+		}
+	}
+	return NotMember
+}
+
+// HasRightsOfAny reports whether one of these groups, each a NormalGroup, gives the person its rights.
+func (p Person) HasRightsOfAny(groups ...string) bool {
+	return slices.ContainsFunc(groups, func(group string) bool { return p.StandingIn(group) == Member })
+}
+
+// FindStandings is StandingIn for each group, and asks the directory whether those without the person still exist. Nothing is cached:
+// otherwise a deleted group would stop restricting for a while.
+func (d *Directory) FindStandings(ctx context.Context, p Person, groups []string) (map[string]Standing, error) {
+	standings := map[string]Standing{}
+	var others []string
+	for _, group := range groups {
+		if standings[group] = p.StandingIn(group); standings[group] == NotMember && !slices.Contains(others, group) {
+			others = append(others, group)
+		}
+	}
+	found, err := d.findGroups(ctx, others)
+	for _, name := range others {
+		standings[name] = GroupMissing
+		if group, exists := found[name]; exists {
+			standings[name] = p.Memberships[normalDNOrEmpty(group.DN)].Standing // memberOf alone gives no id
+		}
+	}
+	return standings, err
+}
+
+// FindGroup looks a group up by its id or its distinguished name, in any spelling. It returns ErrNoGroup if there is none.
+func (d *Directory) FindGroup(ctx context.Context, text string) (Group, error) {
+	return findOneGroup(text, func(names []string) (map[string]Group, error) { return d.findGroups(ctx, names) })
+}
+
+func (d *Directory) findGroups(ctx context.Context, groups []string) (found map[string]Group, err error) {
+	if len(groups) == 0 {
+		return nil, nil
+	}
+	err = d.queryKeepingConnection(ctx, func(conn *ldap.Conn) (isBoundForSearch bool, _ error) {
+		found, err = d.readGroups(conn, groups)
+		return true, err
+	})
+	return found, err
+}
+
+// readGroups takes each as a NormalGroup, and leaves out those that are missing. A name can also be that of an entry above groups.
+func (d *Directory) readGroups(conn *ldap.Conn, groups []string) (map[string]Group, error) {
+	found := map[string]Group{}
+	termsByAttribute := map[int][]string{} // see filtersForID
+	for _, name := range groups {
+		if IsGroupID(name) {
+			for i, term := range d.config.filtersForID(name) {
+				termsByAttribute[i] = append(termsByAttribute[i], term)
+			}
+			continue
+		}
+		result, err := conn.Search(&ldap.SearchRequest{BaseDN: name, Scope: ldap.ScopeBaseObject, Filter: anyEntry, Attributes: groupAttributes})
+		if err != nil && !ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultReferral, ldap.LDAPResultInvalidDNSyntax) {
+			return nil, fmt.Errorf("reading the group %s: %w", name, stripServerText(err))
+		}
+		if err == nil && len(result.Entries) > 0 {
+			found[name] = groupFromEntry(result.Entries[0])
+		}
+	}
+	for i := 0; i < len(termsByAttribute) && len(found) < len(groups); i++ {
+		for terms := range slices.Chunk(termsByAttribute[i], termsPerFilter) {
+			filter := allOf(anyOf(terms...), "(!(objectClass=person))", "(!(objectClass=organizationalUnit))")
+			search := subtreeSearch{base: d.config.groupSearchBase(), filter: filter, attributes: groupAttributes}
+			if err := search.visitEntries(conn, func(entry *ldap.Entry) { found[idOfEntry(entry)] = groupFromEntry(entry) }); err != nil {
+				return nil, fmt.Errorf("searching for groups under %s (group_base_dn): %w", search.base, err)
+			}
+		}
+	}
+	return found, nil
+}
+
+// requireGroup is FindGroup on an open connection.
+func (d *Directory) requireGroup(conn *ldap.Conn, text string) (Group, error) {
+	return findOneGroup(text, func(names []string) (map[string]Group, error) { return d.readGroups(conn, names) })
+}
+
+func findOneGroup(text string, find func([]string) (map[string]Group, error)) (Group, error) {
+	name, err := NormalGroup(text)
+	if err != nil {
+		return Group{}, err
+	}
+	found, err := find([]string{name})
+	group, exists := found[name]
+	if err == nil && !exists {
+		err = ErrNoGroup
+	}
+	return group, err
+}
