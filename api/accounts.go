@@ -174,6 +174,7 @@ func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) 
 		return nil, err
 	}
 	addManagementFields(w, policy, state, now)
+	w.Waiver = wireWaiver(policy, state, now)
 	w.Person, w.Directory = wirePerson(state)
 	if err := a.addWebAppFields(c, w, policy, state); err != nil {
 		return nil, err
@@ -246,7 +247,7 @@ func (a *API) getEligibility(ctx context.Context, c *call, r *wire.EligibilityQu
 	if err != nil {
 		return nil, err
 	}
-	w := &wire.Eligibility{Reasons: []string{}}
+	w := &wire.Eligibility{Reasons: []string{}, Access: wireAccessRules(policy.AccessPolicy, r.Rules)}
 	if policy.PasskeyRPID != "" {
 		w.Passkeys = &wire.PasskeyPolicy{RPID: policy.PasskeyRPID, Origins: policy.PasskeyOrigins, Required: policy.PasskeyRequired}
 		w.Passkeys.OfficerOrigins = policy.OfficerOrigins

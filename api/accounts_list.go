@@ -47,6 +47,7 @@ func wireAccountRow(p account.Policy, a machine.Listed, now account.Time) wire.A
 		RemovableAt: node.Moment(a.State.Removable), HadFactor: !a.State.Invitable(p, now), Factors: listFactorKinds(a.State.FactorKinds()),
 	}
 	row.Person, row.Directory = wirePerson(a.State)
+	row.WaiverID, row.Waiver = a.State.WaiverID(p, now), wireWaiver(p, a.State, now)
 	if i := &a.State.Invitation; i.Open(now) {
 		row.InvitedUntil = node.Moment(i.Expires)
 	}
@@ -93,6 +94,8 @@ func matchesAccountQuery(q *wire.AccountQuery, row *wire.AccountRow) bool {
 		return row.Locked
 	case wire.OnlySuspended:
 		return row.Suspended
+	case wire.OnlyWaived:
+		return row.Waiver != nil
 	case wire.OnlyLeaving:
 		return !row.ErasedAt.IsZero()
 	}

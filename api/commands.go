@@ -37,6 +37,7 @@ func (a *API) fillAndSubmitCommand(
 	cmd.Time, cmd.Tenant, cmd.Account, cmd.Actor = x.Time, x.Tenant, x.Account, x.Actor
 	cmd.Request, cmd.Salt, cmd.Node, cmd.Module, cmd.Strict = x.Request, x.Salt, x.Node, x.Module, true
 	cmd.Claims, cmd.StepUpSignature = x.Claims, x.StepUpSignature
+	cmd.Rules = x.Rules
 	result, position, err := propose(ctx, &cmd)
 	c.position = position
 	recordCommandEffect(ctx, result, err)

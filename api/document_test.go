@@ -172,6 +172,9 @@ func (d *document) add(tag string, o operation) *huma.Operation {
 	if o.allowed&helpdesk != 0 && o.method() != "GET" {
 		op.Parameters = append(op.Parameters, onBehalfOfParameter)
 	}
+	if o.takesRulesHeader() {
+		op.Parameters = append(op.Parameters, rulesParameter)
+	}
 	if o.takesServiceHeader() {
 		op.Parameters = append(op.Parameters, serviceParameter)
 	}
@@ -335,6 +338,10 @@ var (
 	onBehalfOfParameter = &huma.Param{
 		Name: "On-Behalf-Of", In: "header", Schema: &huma.Schema{Type: "string"},
 		Description: "For the help desk: the account of the person who asks, percent-encoded. From feature level 5 on, the log has its pseudonym, as your claim.",
+	}
+	rulesParameter = &huma.Param{
+		Name: "Access-Rules", In: "header", Schema: &huma.Schema{Type: "string"},
+		Description: "For clients that apply access rules: the version of the list, or none, and then the names of the rules that match, with spaces between. exempt: the request opens no application.",
 	}
 	serviceParameter = &huma.Param{
 		Name: "Service", In: "header", Schema: &huma.Schema{Type: "string"},

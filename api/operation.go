@@ -82,6 +82,9 @@ func newRawOperation[Q any](
 				return err
 			}
 		}
+		if err := a.readRuleChoice(r.Context(), c, &request); err != nil {
+			return err
+		}
 		return a.explainPolicy(c, &request, a.explainNotFound(r.Context(), c, fn(a, w, c, &request)))
 	}
 	return o

@@ -105,6 +105,9 @@ func (a *API) addSessionOfGrant(ctx context.Context, c *call, g *account.TokenGr
 	if !state.IsSessionValid(policy, x, now) || !isJustRedeemed && !state.IsGrantRedeemed(policy, g, now) {
 		return &wire.Answer{Outcome: wire.Ended, Entry: answer.Entry}, nil
 	}
+	if !isJustRedeemed && state.IsSessionRefusedByRules(policy, c.Rules, x, now) {
+		return nil, node.ErrRefusedByRule
+	}
 	answer.Session = new(wireSession(x))
 	return answer, nil
 }

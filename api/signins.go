@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"net/netip"
 	"strings"
 	"time"
@@ -123,6 +124,9 @@ func (a *API) signInIfTrusted(ctx context.Context, c *call, r *wire.NewSignIn, p
 	answer, err := a.verifyProof(ctx, &proof, &wire.Verification{
 		Signed: r.Signed, Browser: r.Browser, BrowserToken: r.BrowserToken,
 	})
+	if errors.Is(err, node.ErrRefusedByRule) { // the trust stays, for other applications
+		return nil, nil
+	}
 	if err != nil || answer.Outcome != wire.Accepted {
 		return nil, err
 	}

@@ -96,6 +96,9 @@ func (a *API) parsePolicyRequest(ctx context.Context, tenant string, r *wire.Pol
 	if err == nil && policy.LogPolicy != (account.LogPolicy{}) {
 		err = a.node.NeedLevel(ctx, machine.LevelAuditDetails)
 	}
+	if err == nil && policy.HasAccessSettings() {
+		err = a.checkAccessPolicy(ctx, policy.AccessPolicy)
+	}
 	if err == nil {
 		err = a.checkOfficerEntries(ctx, tenant, policy)
 	}
@@ -192,6 +195,7 @@ func (a *API) deleteWebhook(ctx context.Context, c *call, _ *none) (*wire.Propos
 func wirePolicy(p *account.Policy) *wire.Policy {
 	w := &wire.Policy{MinimumVersions: map[string]string{}, RecoveryHours: map[string]int{}, Officers: p.Officers}
 	copyPolicy(w, p, true)
+	copyAccessPolicy(w, p.AccessPolicy)
 	for _, x := range p.Platforms {
 		if x.NoCodes {
 			w.NoCodes = append(w.NoCodes, x.Name)
@@ -232,6 +236,9 @@ func Policy(w *wire.Policy) (*account.Policy, error) {
 			return nil, invalidField("recovery_hours", "must be for phone_code, device, password or email, and at most 90 days")
 		}
 		*weights[kind] = uint16(hours)
+	}
+	if p.AccessPolicy, err = parseAccessPolicy(w); err != nil {
+		return nil, invalidField("policy", err.Error())
 	}
 	if err := p.Validate(); err != nil {
 		return nil, invalidField("policy", err.Error())

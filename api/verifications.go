@@ -85,6 +85,7 @@ func validateProofFields(r *wire.Verification) error {
 		{"recovery_key", !r.RecoveryKey.IsZero(), ""},
 		{"text_proof", r.TextProof != nil, "sign_in trust"},
 		{"ticket", r.Ticket != nil, ""},
+		{"waiver", r.Waiver != nil, ""},
 	}, extraField{"credential", r.Credential != ""}, extraField{"sign_in", r.SignIn != ""}, extraField{"trust", r.Trust != nil},
 		extraField{"browser", !r.Browser.IsZero()}, extraField{"service", r.Service != ""}, extraField{"address", r.Address != ""},
 	); err != nil {
@@ -137,6 +138,8 @@ func (a *API) verifyByKindOfProof(ctx context.Context, c *call, r *wire.Verifica
 	switch {
 	case r.Passkey != "":
 		return a.verifyPasskey(ctx, c, r)
+	case r.Waiver != nil:
+		return a.waiveSignIn(ctx, c, r.Waiver)
 	case r.Ticket != nil:
 		return a.spendTicket(ctx, c, r.Ticket)
 	case !r.BackupCode.IsZero():
@@ -169,7 +172,7 @@ func (a *API) verifyByKindOfProof(ctx context.Context, c *call, r *wire.Verifica
 func (a *API) canShowOutcome(tenant, outcome string) bool {
 	switch outcome {
 	case account.Accepted.String(), account.Done.String(), account.Exists.String(), account.Locked.String(),
-		account.Ended.String(), account.TooSoon.String(), account.TooMany.String():
+		account.Ended.String(), account.TooSoon.String(), account.TooMany.String(), account.Waived.String():
 		return true
 	case account.Wrong.String(), account.Spent.String(), account.Expired.String():
 		policy, err := a.node.Policy(tenant)

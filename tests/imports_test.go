@@ -163,7 +163,7 @@ var jobs = []string{
 	"release", "textfile", "spreadsheet", "auditreport", "auditreport/reporttest",
 	"certfile", "httpserver", "config", "console", "term", "workbook", "bulk", "datadir", "module",
 	"backups", "safe", "daemon", "pairing", "bootstrap",
-	"report", "directory", "mail", "texts", "letters", "guard", "helpdesk/approval", "helpdesk",
+	"report", "directory", "access", "mail", "texts", "letters", "guard", "helpdesk/approval", "helpdesk",
 	"connect/agent", "connect/sms", "connect/privacyidea", "connect/pam", "connect/dirsync",
 	"portal/oidc", "portal/push", "portal/deviceapp/generate", "portal/deviceapp", "portal", "connect",
 	"invitation", "linking", "setup", "provision", "connectsetup", "cli",

@@ -237,6 +237,9 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 	if service, _ := ctx.Value(serviceContext{}).(string); service != "" {
 		r.Header["Service"] = []string{url.PathEscape(service)}
 	}
+	if rules, _ := ctx.Value(rulesContext{}).(string); rules != "" {
+		r.Header["Access-Rules"] = []string{rules}
+	}
 	maps.Copy(r.Header, k.header)
 	answer, err := c.http.Load().Do(r)
 	if err != nil {

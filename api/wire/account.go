@@ -66,6 +66,8 @@ type Account struct {
 	// Only for the help desk and officers: the last ten attempts, the newest first. Between them are up to 1,000 sign-ins to applications,
 	// with the operation issue-token.
 	Attempts []Attempt `json:"attempts,omitzero"`
+	// Absent: it needs a second factor everywhere.
+	Waiver *Waiver `json:"waiver,omitzero"`
 	// The sign-ins that are open.
 	SignIns []SignIn `json:"sign_ins"`
 	// The sessions that count, the oldest first; at most 32. Absent below feature level 6.
@@ -188,6 +190,8 @@ type Eligibility struct {
 	Passkeys *PasskeyPolicy `json:"passkeys,omitzero"`
 	// Whatever was asked. Absent below feature level 5.
 	Offers *Offers `json:"offers,omitzero"`
+	// Only the version, unless you ask for rules. Absent: the tenant has neither access rules nor enrol_until.
+	Access *AccessRules `json:"access,omitzero"`
 	// Whatever was asked. Only for the help desk of a managed tenant, from feature level 5 on.
 	Officers *Officers `json:"officers,omitzero"`
 }
@@ -222,6 +226,8 @@ type EligibilityQuery struct {
 	Version string `json:"version,omitzero" maxLength:"64" example:"18.1"`
 	// The name of an account.
 	Account string `json:"account,omitzero" maxLength:"128" example:"alice"`
+	// Answer with the whole list of access rules.
+	Rules bool `json:"rules,omitzero"`
 	// In the place of account: the id of its person. It needs feature level 5.
 	Person string `json:"person,omitzero" maxLength:"64" pattern:"^[a-z0-9][a-z0-9._-]*$"`
 }

@@ -101,13 +101,14 @@ const (
 	OnlyLocked    = "locked"
 	OnlySuspended = "suspended"
 	OnlyLeaving   = "leaving"
+	OnlyWaived    = "waived"
 )
 
 // AccountQuery selects accounts.
 type AccountQuery struct {
 	// Only these accounts. no_factor: nothing can prove who owns it. never_used: none of its credentials was ever right. leaving:
-	// deleted, and waiting to be erased.
-	Only string `json:"only,omitzero" enum:"no_factor,never_used,locked,suspended,leaving"`
+	// deleted, and waiting to be erased. waived: it relies on enrol_until.
+	Only string `json:"only,omitzero" enum:"no_factor,never_used,locked,suspended,leaving,waived"`
 	// Only accounts that weren't used since this time.
 	UnusedSince time.Time `json:"unused_since,omitzero"`
 	// Only accounts with this name, or whose person has this login. Upper and lower case are the same.
@@ -177,6 +178,10 @@ type AccountRow struct {
 	Factors []string `json:"factors,omitzero" enum:"passkey,device,authenticator,phone,backup_codes"`
 	// Only if the query asks for them: the labels that its authenticators were added with, such as the serial number of a key fob.
 	Labels []string `json:"labels,omitzero"`
+	// What enrol_accounts of the policy calls it. Only if it has a person's id, has never had a factor, and was never reset.
+	WaiverID string `json:"waiver_id,omitzero" example:"q3Zr8xKd"`
+	// Absent: it needs a second factor everywhere.
+	Waiver *Waiver `json:"waiver,omitzero"`
 }
 
 // AccountCounts are the accounts of a tenant. A node counts them in the background, and less often the more there are.

@@ -49,7 +49,7 @@ type Session struct {
 	KeyID string `json:"key_id" example:"9c1f6e0b7a5d4c3e8f2a1b0c9d8e7f60"`
 	Kind  string `json:"kind" enum:"sso,prompt,account,desk"`
 	// How the person proved it. new_passkey: one that still counts as a code. New values can be added.
-	Method     string `json:"method" enum:"passkey,new_passkey,otp,sms,tel,backup_code,browser,device"`
+	Method     string `json:"method" enum:"passkey,new_passkey,otp,sms,tel,backup_code,browser,device,waived"`
 	Credential string `json:"credential" example:"c4tq7m2zyh5wn8kd"`
 	// The index of the proof's entry in the key-usage log.
 	Entry        int64     `json:"entry" example:"4711"`

@@ -148,4 +148,17 @@ type Policy struct {
 	MinimumVersions map[string]string `json:"minimum_versions,omitempty"`
 	// For each kind of evidence (phone_code, device, password, email), the hours that it saves in a recovery.
 	RecoveryHours map[string]int `json:"recovery_hours,omitempty"`
+	// The groups that rules name: for each name of your choice, the objectGUID or entryUUID. At most 200.
+	Groups map[string]string `json:"groups,omitempty"`
+	// Access rules for the portal, OpenID Connect and RADIUS. The first that matches decides. They need feature level 6.
+	Rules []Rule `json:"rules,omitzero" maxItems:"100"`
+	// The names of the clients whose sign-ins are refused if they ignore the rules, as connectors before 1.8 do.
+	RuleClients []string `json:"rule_clients,omitzero" maxItems:"32"`
+	// Until then, enrol_accounts sign in to enrol_applications with their password alone. At most 90 days ahead. It needs managed,
+	// fold_names and feature level 6.
+	EnrolUntil time.Time `json:"enrol_until,omitzero"`
+	// The services of RADIUS gateways, and the ids of OpenID clients with ask_password, for which enrol_until holds.
+	EnrolApplications []string `json:"enrol_applications,omitzero" maxItems:"32"`
+	// The waiver_id of each account for which enrol_until holds.
+	EnrolAccounts []string `json:"enrol_accounts,omitzero" maxItems:"4000"`
 }

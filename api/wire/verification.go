@@ -38,8 +38,9 @@ type Answer struct {
 	// before or is too old; only with the policy tell_spent, otherwise wrong. locked, too_soon: nothing was compared;
 	// retry_at says until when. limit: no more codes for this sign-in or phone. ended: the sign-in, recovery or code is
 	// over. running: a recovery is under way and was not changed. evidence_needed: a
-	// recovery has no evidence yet. New values can be added: treat an unknown one as a refusal.
-	Outcome string `json:"outcome" enum:"accepted,done,sent,wrong,spent,expired,locked,too_soon,limit,ended,running,evidence_needed"`
+	// recovery has no evidence yet. waived: only for a request with waiver; no second factor is needed yet.
+	// New values can be added: treat an unknown one as a refusal.
+	Outcome string `json:"outcome" enum:"accepted,done,sent,wrong,spent,expired,locked,too_soon,limit,ended,running,evidence_needed,waived"`
 	// The index of the entry in the key-usage log. Absent if nothing changed. Attempts on a locked account, and repetitions of a
 	// refused code, can share an entry.
 	Entry int64 `json:"entry,omitzero" example:"4711"`
@@ -84,7 +85,7 @@ type Answer struct {
 }
 
 // Verification asks: is this person really the owner of the account? Exactly one proof is present: code, passkey,
-// password_and_code, signed, browser_token, app_password, backup_code, recovery_key, text_proof or ticket.
+// password_and_code, signed, browser_token, app_password, backup_code, recovery_key, text_proof, ticket or waiver.
 type Verification struct {
 	// 6 to 8 digits, from any device, authenticator or phone of the account. Spaces and hyphens don't matter, and digits
 	// can be full-width.
@@ -123,6 +124,8 @@ type Verification struct {
 	Receipt bool `json:"receipt,omitzero"`
 	// Spend a value of your own instead of checking a proof. Needs feature level 4.
 	Ticket *Ticket `json:"ticket,omitzero"`
+	// Ask for the policy's enrol_until instead of checking a proof. Needs the header Access-Rules, and feature level 6.
+	Waiver *WaiverRequest `json:"waiver,omitzero"`
 }
 
 // Ticket is a value that your front-ends accept only once for an account, such as an authorisation code. The outcome is done

@@ -23,7 +23,7 @@ func Apply(p Policy, s *State, c *Command) Decision {
 	if s.isStepUpBorrowed(p, c) {
 		return refuseIgnoringProof(p, s, c, StepUp)
 	}
-	d := dispatch(p, s, c)
+	d := enforceRules(p, s, c, dispatch(p, s, c))
 	if d.Next != nil {
 		d.Next.trimRequests(p)
 	}

@@ -37,6 +37,8 @@ type Command struct {
 	Language string `cbor:"100,keyasint,omitempty"`
 	// StepUpSignature is over StepUpMessage, if the sign-in of FindStepUp has named a session's key.
 	StepUpSignature []byte `cbor:"101,keyasint,omitempty"`
+	// Rules is nil if the client knows nothing of access rules, or the command opens no application.
+	Rules *RuleChoice `cbor:"110,keyasint,omitempty"`
 
 	Create *Create `cbor:"10,keyasint,omitempty"`
 	Delete *Delete `cbor:"11,keyasint,omitempty"`
@@ -103,6 +105,7 @@ type Command struct {
 
 	IssueToken *IssueToken `cbor:"102,keyasint,omitempty"`
 	EndSession *EndSession `cbor:"103,keyasint,omitempty"`
+	Waive      *Waive      `cbor:"111,keyasint,omitempty"`
 
 	SetPerson  *SetPerson  `cbor:"80,keyasint,omitempty"`
 	ReturnMail *ReturnMail `cbor:"81,keyasint,omitempty"`
@@ -161,7 +164,7 @@ func (c *Command) kinds(yield func(kind) bool) {
 		yieldIfSet(yield, c.EnrolTwoStep) && yieldIfSet(yield, c.SendTwoStep) && yieldIfSet(yield, c.VerifyTwoStep) &&
 		yieldIfSet(yield, c.EndTwoStep) && yieldIfSet(yield, c.MakeRecoveryKey) &&
 		yieldIfSet(yield, c.StartRecovery) && yieldIfSet(yield, c.RecoveryAct) && yieldIfSet(yield, c.ResetPassword) &&
-		yieldIfSet(yield, c.RedeemGrant)
+		yieldIfSet(yield, c.RedeemGrant) && yieldIfSet(yield, c.Waive)
 }
 
 // yieldIfSet yields a kind if it is set, and reports whether to go on.
@@ -207,6 +210,7 @@ func (c *Command) Validate() error {
 	v.check(c.Claims.IsValid(), "claims", "must be words of at most 64 bytes")
 	v.checkText("language", c.Language, 0, MaxLanguage)
 	v.check(len(c.StepUpSignature) <= MaxSignature, "step-up", "its signature is too long")
+	c.Rules.validate(v)
 	set := 0
 	for k := range c.kinds {
 		k.validate(v)

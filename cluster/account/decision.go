@@ -89,6 +89,13 @@ const (
 	PersonFixed                     // only officers can give this account the id
 )
 
+// Outcomes about access rules.
+const (
+	Waived Outcome = 60 + iota // the person gets in without a second factor
+	RefusedByRule
+	RulesChanged // the client has picked from another list
+)
+
 // outcomeNames are the names in log entries. They are signed: never change one.
 var outcomeNames = [...]string{
 	InvalidOutcome: "invalid", Accepted: "accepted", Wrong: "wrong", Spent: "spent", Expired: "expired", Locked: "locked",
@@ -106,6 +113,7 @@ var outcomeNames = [...]string{
 	Suspended: "suspended",
 	KeysOnly:  "keys-only", FewPasskeys: "passkeys-needed",
 	PersonTaken: "person-taken", PersonFixed: "person-fixed",
+	Waived: "waived", RefusedByRule: "refused-by-rule", RulesChanged: "rules-changed",
 }
 
 // String is the outcome's name in log entries.

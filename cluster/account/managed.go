@@ -79,6 +79,10 @@ type Management struct {
 	AwaitsOwner bool `cbor:"4,keyasint,omitempty"`
 	// Theft is when credentials were reported stolen; 0: none were since the last reset, or all suspensions were lifted.
 	Theft Time `cbor:"5,keyasint,omitempty"`
+	// WasReset says that officers have reset the account before its first factor. It is never waived again.
+	WasReset bool `cbor:"110,keyasint,omitempty"`
+	// LastWaived is when its owner last signed in without a second factor.
+	LastWaived Time `cbor:"111,keyasint,omitempty"`
 }
 
 func (m *Management) validate(v *validation) {

@@ -46,6 +46,7 @@ func (q *Reset) decide(p Policy, s *State, c *Command) Decision {
 	n.revokeGrant(GrantReset)
 	ended := q.withAdditionsSinceTheft(s).removeCredentials(p, n)
 	n.Management.AwaitsOwner, n.Management.Theft = p.Level >= levelResetAwaitsOwner, 0
+	n.Management.WasReset = p.Level >= LevelAccessRules && !s.Management.HadFactor
 	from := n.Time + p.resetWait()
 	d := saveState(n, c, verdict{outcome: Done})
 	d.Entry.Detail = "credentials removed: " + strings.Join(ended, " ")

@@ -33,6 +33,7 @@ type Policy struct {
 	PasskeyPolicy
 	WebPolicy
 	LogPolicy
+	AccessPolicy
 	// FoldNames makes names that differ only in case or width one account. The node applies it; no transition reads it.
 	FoldNames bool           `cbor:"54,keyasint,omitempty" json:"fold_names,omitempty"`
 	Recovery  RecoveryPolicy `cbor:"34,keyasint,omitzero" json:"recovery,omitzero"`
@@ -71,7 +72,8 @@ func (p Policy) Validate() error {
 		return fmt.Errorf("removal_days: must be at most %d", MaxRecoveryDays)
 	}
 	return errors.Join(p.SignInPolicy.validate(), p.EnrolmentPolicy.validate(), p.Recovery.validate(), p.ManagedPolicy.validate(),
-		p.PasskeyPolicy.validate(), p.WebPolicy.validate(), p.LogPolicy.validate(), p.validateOfficerOrigins())
+		p.PasskeyPolicy.validate(), p.WebPolicy.validate(), p.LogPolicy.validate(), p.validateOfficerOrigins(),
+		p.validateRules(), p.validateWaiver())
 }
 
 // Judge is EnrolmentPolicy.Judge, and also applies NoWebDevices.

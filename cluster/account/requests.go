@@ -157,6 +157,8 @@ const (
 	requestEndSession
 )
 
+const requestWaive uint8 = 110
+
 // Answered reports whether the id was used for this account recently. Then no code has to be compared: the command gets
 // the same answer again, or is a Conflict.
 func (s *State) Answered(id RequestID, now Time) bool { return s.findRequest(id, now) != nil }

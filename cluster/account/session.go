@@ -27,6 +27,8 @@ type Session struct {
 	Place        string `cbor:"12,keyasint,omitempty"`
 
 	Grants RedeemedGrants `cbor:"13,keyasint,omitzero"`
+	// WaivedFor is the only client of a session without a second factor.
+	WaivedFor string `cbor:"110,keyasint,omitempty"`
 }
 
 // Kinds of sessions. They are hashed and logged: never change one.
@@ -97,6 +99,9 @@ func (s *State) IsSessionValid(p Policy, x *Session, now Time) bool {
 		return false
 	}
 	now = max(now, s.Time)
+	if x.WaivedFor != "" {
+		return now < x.Expires && x.Generation == s.waiverGeneration(p, x.WaivedFor, now)
+	}
 	if browser := s.Browser(x.Credential); browser != nil && browser.TrustedUntil(p.BrowserPolicy, now) == 0 {
 		return false
 	}
@@ -127,7 +132,7 @@ func (d *Decision) updateSessions(p Policy, former *State, c *Command) {
 	case d.Erase:
 		d.editSessions(former).List = nil
 	case d.Next == nil:
-	case d.Result.Outcome == Accepted && c.findRequestedSession(former) != nil:
+	case (d.Result.Outcome == Accepted || d.Result.Outcome == Waived) && c.findRequestedSession(former) != nil:
 		d.openSessions(p, former, c)
 	default:
 		d.keepActingSession(p, former, c)

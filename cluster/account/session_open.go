@@ -86,6 +86,8 @@ func (c *Command) findRequestedSession(s *State) *NewSession {
 		return c.CheckBrowser.Session
 	case c.CheckDevice != nil:
 		return c.CheckDevice.Session
+	case c.Waive != nil:
+		return c.Waive.Session
 	}
 	if x := s.SignIn(c.findSignInToFinish()); x != nil {
 		return x.Session
@@ -103,6 +105,8 @@ func (s *State) findSessionMethod(c *Command, x *SignIn) string {
 		return "browser"
 	case c.CheckDevice != nil:
 		return "device"
+	case c.Waive != nil:
+		return methodWaived
 	case c.VerifyBackupCode != nil:
 		return methodBackupCode
 	case c.VerifyPasskey != nil && s.Passkey(x.By).IsWaiting(s.Time):
@@ -134,6 +138,9 @@ func (d *Decision) openSessions(p Policy, former *State, c *Command) {
 			ID: SessionKeyID(q.Key, use.Kind), Key: q.Key, Kind: use.Kind, Method: n.findSessionMethod(c, signIn),
 			Credential: credential, Generation: n.ProofGeneration(credential), Begun: n.Time,
 			PasswordMark: q.PasswordMark, Browser: q.Browser, Place: q.Place,
+		}
+		if c.Waive != nil {
+			x.WaivedFor, x.Credential, x.Generation = c.Waive.Application, "none", n.waiverGeneration(p, c.Waive.Application, n.Time)
 		}
 		if use.Continues != "" {
 			continued := former.Sessions.findByIDOrKey(use.Continues) // it may have run out while the person looked for their phone

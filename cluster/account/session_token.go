@@ -80,7 +80,7 @@ func (s *State) checkGrant(p Policy, g *TokenGrant, now Time) Outcome {
 		return Ended
 	case !ed25519.Verify(x.Key, g.Message(), g.Signature):
 		return BadSignature
-	case x.Kind != SessionSSO && x.Kind != SessionPrompt:
+	case x.Kind != SessionSSO && x.Kind != SessionPrompt, x.WaivedFor != "" && x.WaivedFor != g.Client:
 		return NotEligible
 	case p.PasskeyRequired && x.Method != methodPasskey && x.Method != sessionMethodNewPasskey: // a code for a change
 		return RefusedByPolicy

@@ -43,6 +43,8 @@ type SignIn struct {
 	Enrols bool `cbor:"50,keyasint,omitempty"`
 	// Invited says that it was finished with the first code of an invitation's seed.
 	Invited bool `cbor:"51,keyasint,omitempty"`
+	// Limits are the methods that access rules refuse for it.
+	Limits MethodLimits `cbor:"110,keyasint,omitzero"`
 	// Session is what its proof opens; nil: it has no key.
 	Session *NewSession `cbor:"100,keyasint,omitempty"`
 }

@@ -80,7 +80,8 @@ func (q *Begin) decide(p Policy, s *State, c *Command) Decision {
 	}
 	d := saveAndRemember(n, c, a)
 	x := &n.SignIns[len(n.SignIns)-1]
-	if p.Level >= levelNoCodesInVain && p.refusesCodesIn(x) {
+	x.Limits = p.findMethodLimits(c.Rules)
+	if p.Level >= levelNoCodesInVain && p.refusesCodesIn(x) || x.Limits.Refused.has(methodOTP) {
 		x.Quiet = true
 	}
 	toAsk := s.devicesToAsk(p, x)
@@ -188,6 +189,17 @@ type PhoneOption struct {
 // Options lists the ways by which a code can come. A name without an account pretends to have a device and one phone, always the
 // same one, unless it PretendsApp. A suspended account lists what it would have otherwise.
 func (s *State) Options(p Policy, x *SignIn) Options {
+	o := s.listOptionsWithoutRules(p, x)
+	if x.Limits.Refused.has(methodOTP) {
+		o.Devices, o.Unreachable = false, false
+	}
+	if x.Limits.Refused.has(methodPhone) {
+		o.Phones = nil
+	}
+	return o
+}
+
+func (s *State) listOptionsWithoutRules(p Policy, x *SignIn) Options {
 	if p.refusesCodesIn(x) {
 		return Options{}
 	}

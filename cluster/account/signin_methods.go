@@ -17,6 +17,10 @@ const (
 // many such names do. An account with a device always lists backup_code, so that one pretended list fits all those. A suspended
 // account lists what it would have otherwise.
 func (s *State) Methods(p Policy, x *SignIn) []string {
+	return slices.DeleteFunc(s.listCandidateMethods(p, x), x.Limits.Refused.has)
+}
+
+func (s *State) listCandidateMethods(p Policy, x *SignIn) []string {
 	has, options := s.workingFactors(p, x), s.Options(p, x)
 	methods := []string{}
 	if has.passkey && x.Challenge != nil {

@@ -41,6 +41,9 @@ func (q *Send) decide(p Policy, s *State, c *Command) Decision {
 	case p.Level >= levelNoCodesInVain && p.refusesCodesIn(&s.SignIns[i]):
 		a.outcome = RefusedByPolicy
 		return saveAndRemember(n, c, a)
+	case s.SignIns[i].Limits.Refused.has(methodPhone):
+		a.outcome = RefusedByRule
+		return saveAndRemember(n, c, a)
 	case p.NoticesFull:
 		a.outcome = Full
 		return saveAndRemember(n, c, a)

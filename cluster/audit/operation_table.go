@@ -13,6 +13,7 @@ var operations = map[string]Operation{
 	"verify-sign-in":      {Kind: KindSignIn, Words: "Code"},
 	"verify-text-proof":   {Kind: KindSignIn, Words: "Text message"},
 	"verify-two-step":     {Kind: KindSignIn, Words: "Code"},
+	"waive-sign-in":       {Kind: KindSignIn, Words: "No second factor: not enrolled yet"},
 
 	"allow-sign-in":      {Kind: KindSignInStep, Words: "Allow a sign-in on a trusted device"},
 	"begin-sign-in":      {Kind: KindSignInStep, Words: "Begin a sign-in"},
@@ -195,6 +196,9 @@ var outcomes = map[string]string{
 	"out-of-scope":         "Refused: wrong service or network",
 	"passkeys-needed":      "Refused: more passkeys are needed",
 	"permanent":            "Refused: it can't be undone",
+	"refused-by-rule":      "Refused by an access rule",
+	"rules-changed":        "Refused: the access rules have just changed",
+	"waived":               "Let in without a second factor",
 	"person-fixed":         "Refused: only officers can link the account",
 	"person-taken":         "Refused: the person has another account",
 	"phone-needed":         "Refused: a phone number is needed",

@@ -43,7 +43,7 @@ func (s State) accountAndEpoch(tenant, name string) (*account.State, account.Epo
 
 // Decide says what a command would do now. It writes nothing.
 func (s State) Decide(cmd *account.Command) (account.Decision, error) {
-	policy, err := s.sharedPolicy(cmd.Tenant)
+	policy, err := s.SharedPolicy(cmd.Tenant)
 	if err != nil {
 		return account.Decision{}, err
 	}

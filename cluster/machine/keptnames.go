@@ -43,7 +43,7 @@ func (a Listed) AuditName() audit.Name {
 
 // prepareKeptName returns a function that keeps the name of an account that is being erased, if the policy says so.
 func prepareKeptName(tx Tx, a Listed, now account.Time) (write func(), err error) {
-	policy, err := State{tx}.sharedPolicy(a.Tenant)
+	policy, err := State{tx}.SharedPolicy(a.Tenant)
 	if err != nil || policy.KeepNamesDays == 0 {
 		return func() {}, err
 	}
@@ -54,7 +54,7 @@ func prepareKeptName(tx Tx, a Listed, now account.Time) (write func(), err error
 
 // firstKeptPosition is the position below which a tenant's kept names have expired.
 func (s State) firstKeptPosition(tenant string, now account.Time) (string, error) {
-	policy, err := s.sharedPolicy(tenant)
+	policy, err := s.SharedPolicy(tenant)
 	return keptNamePosition(max(now+1-account.Time(policy.KeepNamesDays)*dayLength, 0), ""), err
 }
 

@@ -14,7 +14,7 @@ import (
 // Officers reads who decides about a tenant's accounts; found is false if the tenant isn't managed. The roster's number is a digest
 // of it, so another list of officers ends their open proposals.
 func (s State) Officers(tenant string) (r Roster, found bool, err error) {
-	p, err := s.sharedPolicy(tenant)
+	p, err := s.SharedPolicy(tenant)
 	if err != nil || !p.Managed {
 		return r, false, err
 	}

@@ -128,7 +128,7 @@ func (q *ResetAccounts) Lines() []string {
 }
 
 func (q *ResetAccounts) textLines(s State) ([]string, error) {
-	p, err := s.sharedPolicy(q.Tenant)
+	p, err := s.SharedPolicy(q.Tenant)
 	if err != nil {
 		return nil, err
 	}

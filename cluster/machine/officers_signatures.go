@@ -45,7 +45,7 @@ func (s State) checkPasskeySignature(
 	p *Proposal, officer *Operator, signature *sshpasskey.Signature, want sshpasskey.Expected,
 ) (check SignatureCheck, err error) {
 	tenant := p.Act.OfficersTenant()
-	policy, err := s.sharedPolicy(tenant)
+	policy, err := s.SharedPolicy(tenant)
 	if err != nil {
 		return check, err
 	}

@@ -126,7 +126,17 @@ func (p *Proposal) textToSign(s State, a operatorAct) (string, error) {
 func fitsIntoProposal(s State, a operatorAct) (bool, error) {
 	const head = 256 // the lines that each proposal has
 	lines, err := a.textLines(s)
-	return len(strings.Join(lines, "\n")) <= maxActText-head, err
+	return measureActText(strings.Join(lines, "\n")) <= maxActText-head, err
+}
+
+// measureActText leaves out the lines about access rules. The size of a command bounds them, and half a list of rules would be unsafe.
+func measureActText(text string) (size int) {
+	for line := range strings.Lines(text) {
+		if !strings.HasPrefix(line, "rules.") && !strings.HasPrefix(line, "groups.") {
+			size += len(line)
+		}
+	}
+	return size
 }
 
 // Propose opens a proposal. It gives no power: only signatures do.
@@ -194,7 +204,7 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 			p.Needed = 1
 		}
 	}
-	if p.Text, err = p.textToSign(s, a); err != nil || len(p.Text) > maxActText {
+	if p.Text, err = p.textToSign(s, a); err != nil || measureActText(p.Text) > maxActText {
 		return d, err
 	}
 	// The text can have what others may not read, such as the path of a URL. The log is public.

@@ -114,7 +114,7 @@ func (q *SweepStep) decide(tx Tx, _ account.Time) (decision, error) {
 
 // FoldsNames says whether a tenant's policy has FoldNames. Each request asks that.
 func (s State) FoldsNames(tenant string) (bool, error) {
-	p, err := s.sharedPolicy(tenant)
+	p, err := s.SharedPolicy(tenant)
 	return p.FoldNames, err
 }
 

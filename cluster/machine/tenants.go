@@ -44,8 +44,8 @@ func (s State) Tenants() (names []string, err error) {
 
 var decodedPolicies memo.Memo[account.Policy]
 
-// sharedPolicy is Policy for a caller that doesn't change the policy's slices.
-func (s State) sharedPolicy(tenant string) (p account.Policy, err error) {
+// SharedPolicy is Policy for a caller that doesn't change the policy's slices.
+func (s State) SharedPolicy(tenant string) (p account.Policy, err error) {
 	raw, err := s.Get([]byte(policyPrefix + tenant))
 	if err == nil && raw != nil {
 		p, err = decodeCached(&decodedPolicies, raw)
@@ -68,6 +68,9 @@ func (p *SetPolicy) check(string) error {
 }
 
 func (p *SetPolicy) decide(tx Tx, now account.Time) (decision, error) {
+	if account.Time(p.Policy.EnrolUntil) > now+account.MaxWaiver {
+		return decision{entryDraft: entryDraft{operation: "set-policy", subject: p.Tenant}, outcome: account.RefusedByPolicy}, nil
+	}
 	changes, err := p.draftChangeEntries(State{tx})
 	if err != nil {
 		return decision{}, err
@@ -96,24 +99,31 @@ func (p *SetPolicy) onlyRestricts(s State) (bool, error) {
 		counts, err := s.AtLeast(levelSamePolicyNeedsQuorum)
 		return !counts, err
 	}
+	return err == nil && OnlyRestrictsPolicy(old, p.Policy), err
+}
+
+// OnlyRestrictsPolicy reports whether the next policy is the old one, or only turns permissions off.
+func OnlyRestrictsPolicy(old, next account.Policy) bool {
+	old.Officers, old.OfficerOrigins = slices.Clone(old.Officers), slices.Clone(old.OfficerOrigins)
 	for _, door := range []struct{ old, next *bool }{
-		{&old.AllowReveal, &p.Policy.AllowReveal},
-		{&old.AllowImport, &p.Policy.AllowImport},
-		{&old.AllowAppPasswords, &p.Policy.AllowAppPasswords},
-		{&old.AllowTwoStepImport, &p.Policy.AllowTwoStepImport},
-		{&old.OpenEnrolment, &p.Policy.OpenEnrolment},
-		{&old.Recovery.Allow, &p.Policy.Recovery.Allow},
-		{&old.Reset.ByCode, &p.Policy.Reset.ByCode},
-		{&old.AllowWebReset, &p.Policy.AllowWebReset},
-		{&old.TellSpent, &p.Policy.TellSpent},
+		{&old.AllowReveal, &next.AllowReveal},
+		{&old.AllowImport, &next.AllowImport},
+		{&old.AllowAppPasswords, &next.AllowAppPasswords},
+		{&old.AllowTwoStepImport, &next.AllowTwoStepImport},
+		{&old.OpenEnrolment, &next.OpenEnrolment},
+		{&old.Recovery.Allow, &next.Recovery.Allow},
+		{&old.Reset.ByCode, &next.Reset.ByCode},
+		{&old.AllowWebReset, &next.AllowWebReset},
+		{&old.TellSpent, &next.TellSpent},
 	} {
 		*door.old = *door.old && *door.next
 	}
-	if len(p.Policy.Officers) > 0 { // officers may leave; with none left, the operators would take their place
-		old.Officers = keptOfficers(old.Officers, p.Policy.Officers)
+	if len(next.Officers) > 0 { // officers may leave; with none left, the operators would take their place
+		old.Officers = keptOfficers(old.Officers, next.Officers)
 	}
-	old.OfficerOrigins = slices.DeleteFunc(old.OfficerOrigins, func(o string) bool { return !slices.Contains(p.Policy.OfficerOrigins, o) })
-	return err == nil && bytes.Equal(Encode(old), Encode(p.Policy)), err
+	old.NarrowWaiverTo(next.AccessPolicy)
+	old.OfficerOrigins = slices.DeleteFunc(old.OfficerOrigins, func(o string) bool { return !slices.Contains(next.OfficerOrigins, o) })
+	return bytes.Equal(Encode(old), Encode(next))
 }
 
 func (p *SetPolicy) textLines(s State) ([]string, error) {

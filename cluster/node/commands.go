@@ -45,8 +45,9 @@ func ParseRole(s string) Role {
 type Caller struct {
 	Identity string // the whole SPIFFE ID
 	Role     Role
-	Tenant   string         // empty for operators and auditors
-	Claims   account.Claims // of one request
+	Tenant   string              // empty for operators and auditors
+	Claims   account.Claims      // of one request
+	Rules    *account.RuleChoice // of one request
 
 	StepUpSignature string // of one request too: see account.Command
 }
@@ -68,7 +69,7 @@ func (n *Node) newCommand(c Caller, idempotencyKey, name string) (*account.Comma
 	}
 	return &account.Command{
 		Time:   n.Time(),
-		Tenant: c.Tenant, Account: name, Actor: c.Identity, Claims: c.Claims, StepUpSignature: []byte(c.StepUpSignature),
+		Tenant: c.Tenant, Account: name, Actor: c.Identity, Claims: c.Claims, Rules: c.Rules, StepUpSignature: []byte(c.StepUpSignature),
 		Request: audit.RequestID(c.Identity, idempotencyKey),
 		Salt:    salt,
 		Node:    n.NodeID, Module: n.Pool.Info().Serial,

@@ -48,6 +48,11 @@ var (
 	ErrPersonTaken = errors.New("another account has this person's id")
 	ErrPersonFixed = errors.New("only officers can give the account this person's id")
 
+	// ErrRefusedByRule: an access rule refuses the sign-in, or its method.
+	ErrRefusedByRule = errors.New("an access rule refuses this")
+	// ErrRulesChanged: the client doesn't know the tenant's present access rules.
+	ErrRulesChanged = errors.New("the access rules have changed")
+
 	ErrKeysOnly    = errors.New("the account is keys only")
 	ErrFewPasskeys = errors.New("keys only needs more passkeys")
 
@@ -126,6 +131,8 @@ var refusalErrors = map[account.Outcome]error{
 	account.NotManaged:      ErrNotManaged,
 	account.PersonTaken:     ErrPersonTaken,
 	account.PersonFixed:     ErrPersonFixed,
+	account.RefusedByRule:   ErrRefusedByRule,
+	account.RulesChanged:    ErrRulesChanged,
 	account.KeysOnly:        ErrKeysOnly,
 	account.FewPasskeys:     ErrFewPasskeys,
 	account.Stale:           fmt.Errorf("the account kept changing: %w", ErrUnavailable),

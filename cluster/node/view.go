@@ -66,12 +66,9 @@ func (n *Node) Current(ctx context.Context, tenant, name string) (*account.State
 }
 
 // Policy reads a tenant's policy from this node's state; a tenant without one has the zero policy.
+// Callers share its slices and maps, and must not change them.
 func (n *Node) Policy(tenant string) (account.Policy, error) {
-	p, err := n.newestState().Policy(tenant)
-	if err != nil {
-		return account.Policy{}, fmt.Errorf("reading the policy of %q: %w", tenant, err)
-	}
-	return p, nil
+	return n.newestState().SharedPolicy(tenant)
 }
 
 // Noticed returns a channel that is closed when the next notice of an account can be read, or of a whole tenant if the

@@ -31,7 +31,9 @@ type authority struct{ proposal, proposer, approvers string }
 
 func (e *event) person() string { return e.names.label(e.Account, e.Time) }
 
-func (e *event) hasSucceeded() bool { return e.Outcome == "accepted" || e.Outcome == "done" }
+func (e *event) hasSucceeded() bool {
+	return e.Outcome == "accepted" || e.Outcome == "done" || e.Outcome == "waived"
+}
 
 func (e *event) isRefused() bool { return strings.HasPrefix(e.result, "Refused") }
 

@@ -121,7 +121,11 @@ func comparePolicies(oldJSON, newJSON string) (changes []change) {
 }
 
 func (p *policyChanges) addRow(e *event, c change) {
-	switch effect := weakenings[change{setting: c.setting, after: c.after}]; {
+	effect := weakenings[change{setting: c.setting, after: c.after}]
+	if c.setting == "enrol_until" && c.after != unsetValue {
+		effect = "listed people who haven't enrolled sign in with their password alone, until " + strings.Trim(c.after, `"`)
+	}
+	switch {
 	case effect == "" || len(p.Warnings) > maxRemarks:
 	case len(p.Warnings) == maxRemarks:
 		p.Warnings = append(p.Warnings, "There are more such changes.")

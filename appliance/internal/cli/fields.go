@@ -73,6 +73,9 @@ func setFromText(v reflect.Value, text string) error {
 		v.Set(reflect.New(v.Type().Elem()))
 		return setFromText(v.Elem(), text)
 	case reflect.Slice:
+		if v.Type().Elem().Kind() == reflect.Struct {
+			return errors.New("is a list of tables: give it with --file")
+		}
 		v.SetZero()
 		for part := range splitCommas(text) {
 			v.Set(reflect.Append(v, reflect.ValueOf(part)))

@@ -1,0 +1,197 @@
+package account
+
+import (
+	"slices"
+	"strings"
+)
+
+// RuleChoice names the access rules that a connector has picked. There are several if it lacks a fact, such as the person's address.
+// All of them hold then.
+type RuleChoice struct {
+	Version string   `cbor:"1,keyasint,omitempty"` // the AccessPolicy.RulesVersion that it knows
+	Names   []string `cbor:"2,keyasint,omitempty"`
+}
+
+// validate takes nil.
+func (q *RuleChoice) validate(v *validation) {
+	if q == nil {
+		return
+	}
+	v.checkText("version of the rules", q.Version, 0, MaxID)
+	v.check(len(q.Names) <= maxRules, "rules", "too many")
+	for _, name := range q.Names {
+		v.checkText("rule", name, 1, maxRuleName)
+	}
+}
+
+// KnowsChoice reports whether a choice was made from the present list.
+func (p AccessPolicy) KnowsChoice(q *RuleChoice) bool {
+	return q.Version == p.RulesVersion && !slices.ContainsFunc(q.Names, func(name string) bool { return p.findRule(name) == nil })
+}
+
+// listChosenRules takes nil.
+func (p AccessPolicy) listChosenRules(q *RuleChoice) (rules []*Rule) {
+	for i := 0; q != nil && i < len(q.Names); i++ {
+		if rule := p.findRule(q.Names[i]); rule != nil {
+			rules = append(rules, rule)
+		}
+	}
+	return rules
+}
+
+// MethodLimits are what a sign-in keeps of the rules with which it began.
+type MethodLimits struct {
+	Refused  MethodSet `cbor:"1,keyasint,omitempty"`
+	Reported MethodSet `cbor:"2,keyasint,omitempty"` // by rules with report_only
+}
+
+// MethodSet has a bit for each of ruleMethods, the first one lowest.
+type MethodSet uint8
+
+func (m MethodSet) has(method string) bool {
+	i := slices.Index(ruleMethods, method)
+	return i >= 0 && m&(1<<i) != 0
+}
+
+func (p AccessPolicy) findMethodLimits(q *RuleChoice) (limits MethodLimits) {
+	for _, rule := range p.listChosenRules(q) {
+		for i, method := range ruleMethods {
+			switch {
+			case !rule.refuses(ruledProof{method: method}):
+			case rule.ReportOnly:
+				limits.Reported |= 1 << i
+			default:
+				limits.Refused |= 1 << i
+			}
+		}
+	}
+	return limits
+}
+
+// ruledProof is what rules ask about a proof. The zero value: nothing is proved yet.
+type ruledProof struct {
+	method     string // one of ruleMethods, or methodWaived
+	browserAge Time
+}
+
+func (r *Rule) refuses(proof ruledProof) bool {
+	switch {
+	case r.Deny:
+		return true
+	case proof.method != "" && len(r.Methods) > 0 && !slices.Contains(r.Methods, proof.method):
+		return true
+	}
+	return proof.method == methodBrowser && r.RememberDays != nil && proof.browserAge >= Time(*r.RememberDays)*dayLength
+}
+
+// ruleMethodOfSession has the methods of sessions that rules call otherwise.
+var ruleMethodOfSession = map[string]string{"device": methodBrowser, "sms": methodPhone, "tel": methodPhone, sessionMethodNewPasskey: methodOTP}
+
+func (s *State) describeProof(sessionMethod, credential string, now Time) ruledProof {
+	proof := ruledProof{method: sessionMethod}
+	if method, differs := ruleMethodOfSession[sessionMethod]; differs {
+		proof.method = method
+	}
+	if browser := s.Browser(credential); browser != nil {
+		proof.browserAge = max(now-browser.Added, 0)
+	}
+	return proof
+}
+
+// findAcceptedProof describes the proof on which a decision lets somebody in.
+func (d *Decision) findAcceptedProof(former *State, c *Command) ruledProof {
+	now := committedTime(former, c)
+	switch {
+	case c.IssueToken != nil && d.Result.Outcome == Done:
+		x := former.Sessions.FindByKey(c.IssueToken.Grant.KeyID)
+		return former.describeProof(x.Method, x.Credential, now)
+	case d.Result.Outcome == Waived:
+		return ruledProof{method: methodWaived}
+	case d.Result.Outcome != Accepted:
+		return ruledProof{}
+	case c.VerifyAppPassword != nil:
+		return ruledProof{method: methodAppPassword}
+	case c.VerifyTwoStep != nil:
+		return ruledProof{method: methodPhone}
+	}
+	x := d.Next.SignIn(c.findSignInToFinish())
+	if x == nil {
+		x = &SignIn{By: d.Result.Credential}
+	}
+	return former.describeProof(d.Next.findSessionMethod(c, x), d.Result.Credential, now)
+}
+
+// IsSessionRefusedByRules reports whether one of the chosen rules refuses the proof of a session.
+func (s *State) IsSessionRefusedByRules(p Policy, q *RuleChoice, x *Session, now Time) bool {
+	proof := s.describeProof(x.Method, x.Credential, now)
+	return slices.ContainsFunc(p.listChosenRules(q), func(rule *Rule) bool { return !rule.ReportOnly && rule.refuses(proof) })
+}
+
+// The parts of a detail that name rules begin with these. They are signed: never change one.
+const (
+	ruleDetail         = "rule "
+	reportedRuleDetail = "would be refused by rule "
+	rulesOfSignIn      = "of the sign-in"
+	maxLoggedRules     = 8
+)
+
+// enforceRules replaces a decision that the command's rules refuse, or those of its sign-in. Apply calls it for every command, so that no
+// kind of proof can forget it.
+func enforceRules(p Policy, s *State, c *Command, d Decision) Decision {
+	var limits MethodLimits
+	if x := s.SignIn(c.findSignInToFinish()); x != nil {
+		limits = x.Limits
+	}
+	switch {
+	case c.Rules == nil && limits == MethodLimits{}, d.Entry == nil, d.Result.Outcome == Locked:
+		return d
+	case c.Rules != nil && !p.KnowsChoice(c.Rules):
+		return refuseIgnoringProof(p, s, c, RulesChanged)
+	}
+	proof := d.findAcceptedProof(s, c)
+	isRefused := limits.Refused.has(proof.method)
+	var details []string
+	for _, rule := range p.listChosenRules(c.Rules) {
+		if rule.ReportOnly && rule.refuses(proof) {
+			details = append(details, reportedRuleDetail+rule.Name)
+			continue
+		}
+		details = append(details, ruleDetail+rule.Name)
+		isRefused = isRefused || rule.refuses(proof)
+	}
+	if len(details) == 0 && limits.Reported.has(proof.method) {
+		details = append(details, reportedRuleDetail+rulesOfSignIn)
+	}
+	if isRefused {
+		d = refuseByRule(p, s, c, d)
+	}
+	if d.Entry != nil {
+		d.Entry.Detail = addRuleDetails(d.Entry.Detail, details[:min(len(details), maxLoggedRules)])
+	}
+	return d
+}
+
+// refuseByRule keeps what the entry says about the application. It drops a passkey's challenge, which receipts are checked for.
+func refuseByRule(p Policy, s *State, c *Command, replaced Decision) Decision {
+	d := refuseIgnoringProof(p, s, c, RefusedByRule)
+	if d.Entry != nil {
+		d.Entry.Subject = replaced.Entry.Subject
+		if c.Begin != nil || c.IssueToken != nil || c.Waive != nil {
+			d.Entry.Detail = replaced.Entry.Detail
+		}
+	}
+	return d
+}
+
+// addRuleDetails puts them before the service, which is a client's own text and so comes last.
+func addRuleDetails(detail string, added []string) string {
+	parts := strings.Split(detail, ", ")
+	at := slices.IndexFunc(parts, func(part string) bool { return strings.HasPrefix(part, ServiceDetail) })
+	switch {
+	case detail == "":
+		return strings.Join(added, ", ")
+	case at < 0:
+		at = len(parts)
+	}
+	return strings.Join(slices.Insert(parts, at, added...), ", ")
+}

@@ -1,0 +1,51 @@
+package account
+
+import (
+	"slices"
+
+	"strongroom.internal/hsm/message"
+)
+
+// Waive lets somebody who hasn't enrolled yet into one application. It leaves no sign-in, so it can be no step-up, and trusts no browser.
+type Waive struct {
+	Application string      `cbor:"1,keyasint"`
+	Person      string      `cbor:"2,keyasint"`           // the id of the person whose password was right
+	Session     *NewSession `cbor:"3,keyasint,omitempty"` // with one prompt
+}
+
+// methodWaived is logged: never change it.
+const methodWaived = "waived"
+
+func (*Waive) operationName() string { return "waive-sign-in" }
+
+func (q *Waive) validate(v *validation) {
+	v.check(isShortText(q.Application), "application", "must be 1 to 128 bytes of text")
+	v.check(IsPersonID(q.Person), "person", "must be 1 to 64 of a-z, 0-9, dot, hyphen and underscore")
+	if x := q.Session; x != nil {
+		x.validate(v)
+		v.check(len(x.Uses) == 1 && x.Uses[0].Kind == SessionPrompt && x.Uses[0].Continues == "", "session", "must be one new prompt")
+	}
+}
+
+func (q *Waive) fingerprint() (kind uint8, about uint64) {
+	return requestWaive, q.Session.addToFingerprint(digest(q.Application, q.Person))
+}
+
+// decide ignores a lock: there is no code to guess, and people try some before they have enrolled.
+func (q *Waive) decide(p Policy, s *State, c *Command) Decision {
+	a := verdict{outcome: NotEligible, detail: ServiceDetail + q.Application}
+	if !s.IsWaived(p, c.Time) || s.Person.ID != q.Person || !slices.Contains(p.EnrolApplications, q.Application) || c.Rules == nil {
+		return logOnly(s, c, a)
+	}
+	n := nextState(s, c)
+	a.outcome, n.Management.LastWaived = Waived, n.Time
+	return saveAndRemember(n, c, a)
+}
+
+// waiverGeneration is ProofGeneration for a waived session. It is empty while the account isn't waived for the application.
+func (s *State) waiverGeneration(p Policy, application string, now Time) string {
+	if !s.IsWaived(p, now) || !slices.Contains(p.EnrolApplications, application) {
+		return ""
+	}
+	return saltedHash(s.Salt, message.New("strongroom/waiver-generation/v1", s.WaiverID(p, now), message.Uint64(s.EndedProofs.All)))
+}

@@ -1,0 +1,101 @@
+package account
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"sort"
+	"strings"
+
+	"strongroom.internal/hsm/message"
+)
+
+// WaiverIDs is the list of the accounts that need no second factor yet: each one's State.WaiverID, sorted and joined. It has no names,
+// because a policy outlasts the erasure of an account.
+type WaiverIDs string
+
+// Bounds of a waiver.
+const (
+	MaxWaiver      Time = 90 * dayLength
+	maxWaiverIDs        = 4000 // so that a policy fits into one command
+	waiverIDLength      = 8    // 48 bits are enough: no client chooses an account's salt
+)
+
+// JoinWaiverIDs takes ids in any order.
+func JoinWaiverIDs(ids []string) (WaiverIDs, error) {
+	for i, id := range ids {
+		if _, err := base64.RawStdEncoding.DecodeString(id); err != nil || len(id) != waiverIDLength {
+			return "", fmt.Errorf("enrol_accounts: number %d must be the waiver_id of an account, and not its name", i+1)
+		}
+	}
+	return WaiverIDs(strings.Join(slices.Compact(slices.Sorted(slices.Values(ids))), "")), nil
+}
+
+// Split is the reverse of JoinWaiverIDs.
+func (l WaiverIDs) Split() (ids []string) {
+	for i := range l.count() {
+		ids = append(ids, l.idAt(i))
+	}
+	return ids
+}
+
+// Has reports whether an id is in the list.
+func (l WaiverIDs) Has(id string) bool {
+	_, isFound := sort.Find(l.count(), func(i int) int { return strings.Compare(id, l.idAt(i)) })
+	return isFound
+}
+
+func (l WaiverIDs) count() int { return len(l) / waiverIDLength }
+
+func (l WaiverIDs) idAt(i int) string { return string(l[i*waiverIDLength:][:waiverIDLength]) }
+
+// MarshalText is what operators sign, and what the log has.
+func (l WaiverIDs) MarshalText() ([]byte, error) {
+	return fmt.Appendf(nil, "%d accounts, SHA-256 %x", l.count(), sha256.Sum256([]byte(l))), nil
+}
+
+// Deadline is a Time in whole seconds that operators read as a date.
+type Deadline Time
+
+// MarshalText writes RFC 3339.
+func (d Deadline) MarshalText() ([]byte, error) { return []byte(Time(d).RFC3339()), nil }
+
+func (p Policy) validateWaiver() error {
+	switch joined, err := JoinWaiverIDs(p.EnrolAccounts.Split()); {
+	case err != nil || joined != p.EnrolAccounts || joined.count() > maxWaiverIDs:
+		return fmt.Errorf("enrol_accounts: must be at most %d ids", maxWaiverIDs)
+	case p.EnrolUntil < 0 || Time(p.EnrolUntil) > MaxTime || p.EnrolUntil%1000 != 0:
+		return errors.New("enrol_until: must be a time after 1970, in whole seconds")
+	case p.EnrolUntil != 0 && (!p.Managed || !p.FoldNames || len(p.EnrolApplications) == 0):
+		return errors.New("enrol_until: needs managed, fold_names and enrol_applications")
+	}
+	return checkItems("enrol_applications", p.EnrolApplications, "a RADIUS service, or an OpenID client with ask_password", func(name string) bool {
+		return isShortText(name) && name != "my-account"
+	})
+}
+
+// NarrowWaiverTo takes away what the next policy takes away from the waiver, and adds nothing.
+func (p *AccessPolicy) NarrowWaiverTo(next AccessPolicy) {
+	p.EnrolUntil = min(p.EnrolUntil, next.EnrolUntil)
+	p.EnrolApplications = copyWithout(p.EnrolApplications, func(name string) bool { return !slices.Contains(next.EnrolApplications, name) })
+	kept := copyWithout(p.EnrolAccounts.Split(), func(id string) bool { return !next.EnrolAccounts.Has(id) })
+	p.EnrolAccounts = WaiverIDs(strings.Join(kept, ""))
+	p.RulesVersion = p.ComputeRulesVersion()
+}
+
+// WaiverID names the account in WaiverIDs; empty if it can't be waived. The id changes when the account is created again, when it
+// passes to another person, and with a restore, which may have forgotten a first factor.
+func (s *State) WaiverID(p Policy, at Time) string {
+	if s == nil || s.Person.ID == "" || s.Management.HadFactor || s.Management.WasReset || !s.ManagedAt(p, at) || !s.Invitable(p, at) {
+		return ""
+	}
+	sum := sha256.Sum256(message.New("strongroom/waiver-id/v1", string(s.Salt), s.Person.ID, message.Uint32(s.Epoch)))
+	return base64.RawStdEncoding.EncodeToString(sum[:])[:waiverIDLength]
+}
+
+// IsWaived reports whether the account signs in to Policy.EnrolApplications without a second factor.
+func (s *State) IsWaived(p Policy, at Time) bool {
+	return s != nil && max(at, s.Time) < Time(p.EnrolUntil) && s.Suspended == 0 && !p.PasskeyRequired && p.EnrolAccounts.Has(s.WaiverID(p, at))
+}
