@@ -5,7 +5,7 @@ import "reflect"
 // commandKinds are the names of Command's pointers: one for each kind of command.
 func commandKinds() (kinds []string) {
 	for f := range reflect.TypeFor[Command]().Fields() {
-		if f.Type.Kind() == reflect.Pointer {
+		if f.Type.Kind() == reflect.Pointer && f.Name != "Rules" {
 			kinds = append(kinds, f.Name)
 		}
 	}

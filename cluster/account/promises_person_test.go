@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// personKinds are the kinds of commands that only TestPromisesAboutPeople sends.
-var personKinds = []string{"SetPerson", "ReturnMail", "LinkPerson"}
+// personKinds are the kinds of commands that only TestPromisesAboutPeople and TestPromisesAboutAccess send.
+var personKinds = []string{"SetPerson", "ReturnMail", "LinkPerson", "Waive"}
 
 // deleter says whose deletion of a leaver waits.
 type deleter uint8

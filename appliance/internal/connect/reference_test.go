@@ -144,7 +144,7 @@ func (p *referencePage) writeTable(keyPrefix, owner string, table reflect.Value)
 		case field.Anonymous:
 			p.writeTable(keyPrefix, name, value)
 		case key == "":
-		case kind == reflect.Struct: // a node's table only groups its settings
+		case kind == reflect.Struct && field.Type != reflect.TypeFor[time.Time](): // a node's table only groups its settings
 			p.writeTable(keyPrefix+key+".", name, value)
 		default:
 			p.writeRow(keyPrefix+key, p.comments[name], field, value)
@@ -211,6 +211,8 @@ func describeType(field reflect.StructField) string {
 	switch kind := t.Kind(); {
 	case t == reflect.TypeFor[time.Duration]():
 		return "duration"
+	case t == reflect.TypeFor[time.Time]():
+		return "time"
 	case kind == reflect.Slice && t.Elem().Kind() == reflect.Struct:
 		return "list of tables"
 	case kind == reflect.Slice:

@@ -33,7 +33,7 @@ func (r *SignInReport) countEntry(e *audit.Entry) {
 	verified := e.Outcome == "accepted" && (kind == audit.KindSignIn || kind == audit.KindUnknown && strings.HasPrefix(e.Operation, "verify"))
 	opened := e.Outcome == "done" && (e.Operation == "redeem-recovery" || e.Operation == "grant-password-reset" && e.Key != "")
 	switch {
-	case e.Tenant != r.Tenant || !verified && !opened:
+	case e.Tenant != r.Tenant || !verified && !opened && e.Outcome != "waived":
 	case e.Operation == "verify-passkey":
 		r.Passkeys++
 	default:
