@@ -28,7 +28,9 @@ var (
 	propertyList = regexp.MustCompile(`(?im)^(sAMAccountName|UserPrincipalName|DistinguishedName|Name) +: `)
 	// lengthsOfNames matches what Export-Csv makes of plain strings.
 	lengthsOfNames = regexp.MustCompile(`^(#TYPE System.String\n)?"Length"\n`)
-	jsonOrXML      = regexp.MustCompile(`^\s*(\[\s*[{"\]]|\{\s*"|<[?!a-zA-Z][^@>]*>)`)
+	// yamlRecord matches the first field of an item in a list of YAML.
+	yamlRecord = regexp.MustCompile(`(?m)^ *- +\w+: `)
+	jsonOrXML  = regexp.MustCompile(`^\s*(\[\s*[{"\]]|\{\s*"|<[?!a-zA-Z][^@>]*>)`)
 )
 
 // findListTable finds the header of a list of accounts. A list of one column needs none.
@@ -57,7 +59,7 @@ func findListTable(content []byte, choice *text.AccountChoice) (*text.Table, err
 	lines, isSingleColumn := readSingleColumn(content)
 	if !isSingleColumn {
 		if t, err = withHeader(accountColumn); errors.Is(err, text.ErrNoHeader) {
-			err = fmt.Errorf("%w; --account-column names a column that is called otherwise", err)
+			err = fmt.Errorf("%w; --account-column names a column that is called otherwise. As a table, %s", err, text.DescribeShape(content))
 		}
 		return t, err
 	}
@@ -85,8 +87,8 @@ func checkIsTable(content []byte) error {
 	switch {
 	case lengthsOfNames.Match(head):
 		return errors.New("it has only the lengths of the names; " + advice)
-	case jsonOrXML.Match(head):
-		return errors.New("it is JSON, XML or HTML; a list is one account a line, CSV, .xlsx or LDIF")
+	case jsonOrXML.Match(head), yamlRecord.Match(head):
+		return errors.New("it is JSON, YAML, XML or HTML; a list is one account a line, CSV, .xlsx or LDIF")
 	}
 	return nil
 }

@@ -15,19 +15,46 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/hsm/otp/text"
+	"strongroom.internal/hsm/otp/tokenfile"
 )
 
 // Phones of two-step verification are imported like tokens, but without a journal: an account that has two-step
 // verification is left as it is, so nothing is imported twice.
 
+var numberColumn = []string{"number", "mobile", "mobile phone", "mobile number", "cell phone", "phone number", "phone", "telephone number", "telephone"}
+
 var phonesHeader = text.Header{
-	Columns: [][]string{
-		accountColumn,
-		{"number", "mobile", "mobile phone", "mobile number", "cell phone", "phone number", "phone", "telephone number", "telephone"},
-		{"label"},
-	},
+	Columns: [][]string{accountColumn, numberColumn, {"label"}},
 	Needs:   [][]string{{"account"}, {"number"}},
 	Subject: text.People,
+}
+
+// numberedPhones are the columns of a table with one line for each person, such as Duo's. There are more than an account can have, so
+// that too many phones are refused and not left out.
+var numberedPhones = []string{"phone1", "phone2", "phone3", "phone4", "phone5", "phone6", "phone7", "phone8", "phone9"}
+
+// readPhoneTable reads a table with the column number, or else one with numberedPhones.
+func readPhoneTable(in io.Reader, choice *text.AccountChoice) (*text.Table, []string, error) {
+	content, notes, err := text.Load(in, tokenfile.MaxFile)
+	if err != nil {
+		return nil, nil, err
+	}
+	header := phonesHeader
+	header.Account = choice
+	t, err := text.NewTable(content, header)
+	if !errors.Is(err, text.ErrNoHeader) {
+		return t, notes, err
+	}
+	header.Columns, header.Needs = [][]string{accountColumn}, [][]string{{"account"}, {"number", numberedPhones[0]}}
+	for i, column := range numberedPhones {
+		names := []string{column}
+		for _, name := range numberColumn {
+			names = append(names, fmt.Sprint(name, i+1))
+		}
+		header.Columns = append(header.Columns, names)
+	}
+	t, err = text.NewTable(content, header)
+	return t, notes, err
 }
 
 // HasPhones reports whether a file has the columns of a table of phones. A table of tokens may have them too.
@@ -37,7 +64,7 @@ func HasPhones(content []byte, accountColumn string) bool {
 	if accountColumn != "" {
 		choice = &text.AccountChoice{Column: accountColumn}
 	}
-	_, _, err := readTable(bytes.NewReader(content), phonesHeader, choice)
+	_, _, err := readPhoneTable(bytes.NewReader(content), choice)
 	return err == nil || errors.Is(err, text.ErrAboveHeader)
 }
 
@@ -55,7 +82,7 @@ func IsCountry(code string) bool { return phonenumbers.GetCountryCodeForRegion(c
 // ReadPhones reads a table with the columns account, number and label, and returns one row for each account. One bad line
 // makes its account's row Bad, because a later import couldn't add the missing phone. No reason has a number in it.
 func ReadPhones(in io.Reader, o PhoneOptions) ([]*Row, error) {
-	t, notes, err := readTable(in, phonesHeader, o.Account)
+	t, notes, err := readPhoneTable(in, o.Account)
 	if err != nil {
 		return nil, err
 	}
@@ -84,7 +111,7 @@ func ReadPhones(in io.Reader, o PhoneOptions) ([]*Row, error) {
 			return nil, fmt.Errorf("line %d: the limit is %d accounts with %d phones each; split the file", line.Line, maxRows, account.MaxStepPhones)
 		}
 		if wrong == nil {
-			wrong = row.addPhone(line, o.Country)
+			wrong = row.addPhonesOfLine(line, o.Country)
 		}
 		if wrong != nil && len(row.Reason) < 1000 {
 			row.settle(Bad, strings.TrimPrefix(fmt.Sprintf("%s; line %d: %v", row.Reason, line.Line, wrong), "; "))
@@ -102,13 +129,27 @@ func ReadPhones(in io.Reader, o PhoneOptions) ([]*Row, error) {
 	return rows, nil
 }
 
-func (r *Row) addPhone(line text.Row, country string) error {
+func (r *Row) addPhonesOfLine(line text.Row, country string) error {
 	if isGuess, err := line.CheckInUse(); err != nil {
 		return err
 	} else if isGuess {
 		r.Notes = append(r.Notes, noteUnknownStatus)
 	}
-	number, err := parsePhoneNumber(line.Get("number"), country, r)
+	r.Notes = append(r.Notes, line.Notes...)
+	filled := slices.DeleteFunc(slices.Clone(numberedPhones), func(column string) bool { return line.Get(column) == "" })
+	if len(filled) == 0 {
+		return r.addPhone("number", line, country)
+	}
+	for _, column := range filled {
+		if err := r.addPhone(column, line, country); err != nil {
+			return fmt.Errorf("%s: %w", column, err)
+		}
+	}
+	return nil
+}
+
+func (r *Row) addPhone(column string, line text.Row, country string) error {
+	number, err := parsePhoneNumber(line.Get(column), country, r)
 	label := line.Get("label")
 	switch {
 	case err != nil:
@@ -120,7 +161,6 @@ func (r *Row) addPhone(line text.Row, country string) error {
 	case slices.ContainsFunc(r.phones, func(p wire.NewCredential) bool { return p.Phone.Number.Reveal() == number }):
 		return fmt.Errorf("the account has this number already, see line %d", r.Line)
 	}
-	r.Notes = append(r.Notes, line.Notes...)
 	r.phones = append(r.phones, wire.NewCredential{Name: label, Phone: &wire.Phone{Number: wire.NewSecret(number)}})
 	return nil
 }

@@ -65,6 +65,26 @@ func TestPhoneNumbersAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
+func TestNumberedColumnsGiveAllPhonesOfAPerson(t *testing.T) {
+	const file = "username,status,phone2,Phone 1,platform1\n" +
+		"ann,active,+14155550162,+14155550161,mobile\nben,active,+14155550163,,\ncy,disabled,,+14155550164,\n" +
+		"dee,active,+14155550165 x12,+14155550166,\neve,active,,,\n"
+	wants := []string{"ann +14155550161 +14155550162", "ben +14155550163", "not in use", "line 5: phone2: the number", "the number is missing"}
+	rows, err := ReadPhones(strings.NewReader(file), PhoneOptions{})
+	if err != nil || len(rows) != len(wants) || !HasPhones([]byte(file), "") {
+		t.Fatalf("%d rows, %v", len(rows), err)
+	}
+	for i, r := range rows {
+		got := r.Account
+		for _, p := range r.phones {
+			got += " " + p.Phone.Number.Reveal()
+		}
+		if r.Outcome == Bad && !strings.Contains(r.Reason, wants[i]) || r.Outcome != Bad && got != wants[i] {
+			t.Errorf("%s, %q; want %q", got, r.Reason, wants[i])
+		}
+	}
+}
+
 func FuzzReadPhones(f *testing.F) {
 	f.Add("account,number,label\nann,+14155550161,mine\n")
 	f.Add("number,account\n+14155550161,\"a\n\"\n")

@@ -43,7 +43,7 @@ func MatchColumnNames(names []string) func(string) bool {
 // AccountChoice decides between several columns that could have the account.
 type AccountChoice struct {
 	Column string // the value of --account-column; it decides alone
-	// Ask has a person choose one of the names. If it is nil, the best name counts, and a note names the others.
+	// Ask has a person choose one of the names. If it is nil, a table whose columns leave a doubt is refused.
 	Ask func(columns []string) (string, error)
 }
 
@@ -54,28 +54,51 @@ func (t *Table) chooseAccountColumn(choice *AccountChoice) error {
 		return nil
 	}
 	rows := t.sampleRows()
-	name, isImplausible := t.header.Cells[best], t.hasNoLogins(best, rows)
-	rivals := t.findRivals(best, rows, isImplausible)
+	name := t.header.Cells[best]
+	rivals := t.findRivals(best, rows, t.hasNoLogins(best, rows) || t.isVagueAndMostly(best, rows, numberOrUUID.MatchString))
 	if len(rivals) == 0 {
 		return nil
 	}
 	t.candidates = append([]string{name}, rivals...)
-	switch {
-	case choice.Ask != nil:
-		answer, err := choice.Ask(t.candidates)
-		if err != nil {
-			return fmt.Errorf("asking for the column with the account: %w", err)
+	if choice.Ask == nil {
+		return t.takeOnlyPlausibleColumn(rows)
+	}
+	answer, err := choice.Ask(t.candidates)
+	if err != nil {
+		return fmt.Errorf("asking for the column with the account: %w", err)
+	}
+	t.columnIndex["account"] = slices.Index(t.header.Cells, answer)
+	return nil
+}
+
+// takeOnlyPlausibleColumn chooses among the candidates without a person, or refuses the table.
+func (t *Table) takeOnlyPlausibleColumn(rows []Row) error {
+	best, rivals := t.candidates[0], t.candidates[1:]
+	plausible := slices.DeleteFunc(slices.Clone(t.candidates), func(name string) bool { return t.hasNoLogins(t.header.findCell(name), rows) })
+	isLogin := MatchColumnNames(slices.Concat(loginNames, otherLoginNames))
+	if len(plausible) == 0 || plausible[0] != best && !isLogin(plausible[0]) {
+		return fmt.Errorf("the column %q seems to have no logins, and the account could be in %q; name its column with --account-column", best, rivals)
+	}
+	chosen, column := plausible[0], t.header.findCell(plausible[0])
+	for _, other := range t.findRivals(column, rows, t.isVagueAndMostly(column, rows, numberOrUUID.MatchString)) {
+		if !t.hasNoLogins(t.header.findCell(other), rows) && !isSecondNameInDirectory(chosen, other) {
+			return fmt.Errorf("the columns %q and %q could both have the account, and they differ; choose one with --account-column", chosen, other)
 		}
-		t.columnIndex["account"] = slices.Index(t.header.Cells, answer)
-	case !isImplausible:
-		t.addNote("the account is taken from the column %q, and could also be in %q; --account-column chooses", name, rivals)
-	case MatchColumnNames(slices.Concat(loginNames, otherLoginNames))(rivals[0]):
-		t.columnIndex["account"] = slices.Index(t.header.Cells, rivals[0])
-		t.addNote("the account is taken from the column %q, because %q seems to have no logins; --account-column chooses", rivals[0], name)
-	default:
-		return fmt.Errorf("the column %q seems to have no logins, and the account could be in %q; name its column with --account-column", name, rivals)
+	}
+	t.columnIndex["account"] = column
+	if chosen == best {
+		t.addNote("the account is taken from the column %q, and could also be in %q; --account-column chooses", chosen, rivals)
+	} else {
+		t.addNote("the account is taken from the column %q, because %q seems to have no logins; --account-column chooses", chosen, best)
 	}
 	return nil
+}
+
+// isSecondNameInDirectory reports whether every export of a directory has the other column beside the chosen one. The manual
+// says which of them counts, and scripts that suspend leavers rely on that.
+func isSecondNameInDirectory(chosen, other string) bool {
+	isUPN := MatchColumnNames([]string{"upn", "user principal name"})
+	return MatchColumnNames(idNames)(other) || isUPN(chosen) && normalizeName(other) == "samaccountname"
 }
 
 // findRivals returns the names of the columns that would give other accounts, the best first. Beside a column of logins, an
@@ -95,16 +118,25 @@ func (t *Table) findRivals(best int, rows []Row, withAddresses bool) (rivals []s
 	return rivals
 }
 
-var oktaUserID = regexp.MustCompile(`^00u[0-9A-Za-z]{17}$`)
+var (
+	oktaUserID = regexp.MustCompile(`^00u[0-9A-Za-z]{17}$`)
+	// numberOrUUID matches what may be a login, or only the key of a row in another product's database.
+	numberOrUUID = regexp.MustCompile(`^(\d+|[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12})$`)
+)
 
 // hasNoLogins reports whether a column with a vague name has mostly full names, or Okta's ids.
 func (t *Table) hasNoLogins(column int, rows []Row) bool {
+	return t.isVagueAndMostly(column, rows, func(value string) bool { return strings.Contains(value, " ") || oktaUserID.MatchString(value) })
+}
+
+// isVagueAndMostly reports whether a column's name doesn't promise logins, and most of its values match.
+func (t *Table) isVagueAndMostly(column int, rows []Row, matches func(string) bool) bool {
 	if !slices.Contains([]string{"user", "owner", "userid"}, normalizeName(t.header.Cells[column])) {
 		return false
 	}
 	count := 0
 	for _, row := range rows {
-		if value := row.At(column); strings.Contains(value, " ") || oktaUserID.MatchString(value) {
+		if matches(row.At(column)) {
 			count++
 		}
 	}

@@ -34,6 +34,12 @@ func NewTable(content []byte, h Header) (*Table, error) {
 		find = newLDIFTable
 	}
 	t, err := find(content, h)
+	if errors.Is(err, ErrNoHeader) && quotedRow.Match(content[:min(len(content), MaxLine)]) {
+		content = unquoteRows(content)
+		if t, err = find(content, h); err == nil {
+			t.addNote("each row is in one cell, or in quotes as a whole; it is split into its columns")
+		}
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -189,6 +195,8 @@ func (t *Table) checkWidth(row *Row) {
 	switch {
 	case len(row.Cells) > t.header.width:
 		row.Err = errors.New("it has more values than the header has columns; put a value in quotes if it has the separator")
+	case row.width == 1 && len(t.header.Cells) > 1 && strings.Count(row.At(0), string(t.body.separator)) >= len(t.header.Cells)-1:
+		row.Err = errors.New("it is in quotes as a whole, and the header isn't; remove these quotes, or give the original CSV")
 	case row.width < len(t.header.Cells) && !row.ended:
 		row.Err = errors.New("it has fewer values than the header has columns, and no line end: the file may be cut off")
 	case row.width < t.width:

@@ -3,6 +3,7 @@ package tokenfile
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
@@ -58,6 +59,9 @@ func detect(content []byte) (Format, error) {
 			return "", errors.New("it is " + other.what)
 		}
 	}
+	if isJSON && passkeyField.Match(content) {
+		return "", errPasskeyExport
+	}
 	if isJSON {
 		return "", errors.New("it is JSON, and the only such format that is read is Keycloak's; convert it to csv or otpauth")
 	}
@@ -76,8 +80,12 @@ var (
 	oathLine     = regexp.MustCompile(`^HOTP(/[ET]\S*)?[ \t]+\S+[ \t]+\S+[ \t]+\S`)
 	googleOption = regexp.MustCompile(`^" [A-Z]+_[A-Z_]+`)
 	freeIPAMark  = regexp.MustCompile(`(?i)ipatoken(UniqueID=|OTPkey:)`)
-	errUnknown   = errors.New("its format can't be told; say which it is, with --format")
 )
+
+// unknownFormatError says what was seen, and what would be read.
+func unknownFormatError(content []byte, advice string) error {
+	return fmt.Errorf("its format can't be told; say which it is, with --format. As a table, %s. %s", text.DescribeShape(content), advice)
+}
 
 // detectByLines finds the formats that have no header, by the first line that tells.
 func detectByLines(content []byte) (Format, error) {
@@ -98,7 +106,8 @@ func detectByLines(content []byte) (Format, error) {
 			return "", errPAMYubico
 		}
 	}
-	unknown := errUnknown
+	var foreign error
+	hasPasskeys := passkeyField.Match(content)
 	for row := range text.NewPlainTable(content).Rows() {
 		switch first := strings.ToLower(row.At(0)); {
 		case first == "logging start" || first == "oath-hotp" || first == "yubico otp":
@@ -108,16 +117,23 @@ func detectByLines(content []byte) (Format, error) {
 		case isMultiOTP(row):
 			return "", errMultiOTP
 		case findKeyInRow(row).Kind != "":
-			unknown = findKeyInRow(row).Kind.refusal() // tokens may follow
+			foreign = findKeyInRow(row).Kind.refusal() // tokens may follow
 		case isYubicoFormat(row):
 			return "", errYubicoFormat
+		case hasPasskeys: // whose ids look like seeds
 		case isDuo(row):
 			return "", errDuo
 		case text.LooksSecret(row.At(1)):
-			return "", errors.New(errUnknown.Error() + ". It looks like linotp or privacyidea, or with two columns like Duo's; a csv needs a header with the column secret")
+			return "", unknownFormatError(content, "It looks like linotp or privacyidea, or with two columns like Duo's; a csv needs a header with the column secret")
 		}
 	}
-	return "", unknown
+	switch {
+	case foreign != nil:
+		return "", foreign
+	case hasPasskeys:
+		return "", errPasskeyExport
+	}
+	return "", unknownFormatError(content, "Tokens need a header with the column secret, and phones one with account and number")
 }
 
 const asURIs = "; export the tokens as a text file of otpauth URIs"

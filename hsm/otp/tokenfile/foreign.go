@@ -25,6 +25,13 @@ var (
 	errPAMYubico = errors.New("it has the keys for Yubico OTP of pam_yubico, and no OATH token; their owners must enrol again")
 )
 
+var errPasskeyExport = errors.New("it has passkeys or security keys (WebAuthn), which work only for their old site and can't be imported. " +
+	"Their owners must enrol again: give a list of them to `strongroom account invite --file`. If it has tokens too, export these as csv or otpauth")
+
+// passkeyField matches a name that only the records of passkeys have, or their type, in YAML, JSON or the header of a table.
+var passkeyField = regexp.MustCompile(`(?im)\b(rp_?id|aaguid|sign_?count|credential_?public_?key|(webauthn|fido2)_?(credentials|devices))["']? *([:,;\t]|$)|` +
+	`\bpasskeys["']? *:|type["']? *: *["']?(webauthn|passkey|fido2|u2f|public-key)`)
+
 // ForeignKey is a second factor whose owner must enrol again.
 type ForeignKey struct {
 	Kind          KeyKind

@@ -1,0 +1,22 @@
+package text
+
+import (
+	"bytes"
+	"regexp"
+)
+
+// quotedRow matches a line that a spreadsheet has saved from one cell with separators in it. Empty cells may follow.
+var quotedRow = regexp.MustCompile(`(?m)^ *"((?:[^"\n]|"")*[,;\t|](?:[^"\n]|"")*)"[ ,;\t]*$`)
+
+// unquoteRows returns a copy in which each such line is what was typed into its cell. Lines keep their numbers.
+func unquoteRows(content []byte) []byte {
+	unquoted := make([]byte, 0, len(content))
+	for line := range bytes.Lines(content) {
+		if at := quotedRow.FindSubmatchIndex(line); at != nil {
+			unquoted = append(unquoted, bytes.ReplaceAll(line[at[2]:at[3]], []byte(`""`), []byte(`"`))...)
+			line = line[at[1]:]
+		}
+		unquoted = append(unquoted, line...)
+	}
+	return unquoted
+}
