@@ -103,7 +103,9 @@ func splitDER(b []byte) (all [][]byte) {
 
 // splitCertificateFile splits a file of certificates in PEM or DER.
 func splitCertificateFile(file []byte) (all [][]byte) {
-	for block, rest := pem.Decode(file); block != nil; block, rest = pem.Decode(rest) {
+	// `cat` joins a file without a last line end to the next one, and package pem would skip both.
+	separated := bytes.ReplaceAll(file, []byte("-----BEGIN "), []byte("\n-----BEGIN "))
+	for block, rest := pem.Decode(separated); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type == "CERTIFICATE" {
 			all = append(all, block.Bytes)
 		}

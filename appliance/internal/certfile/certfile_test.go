@@ -63,7 +63,8 @@ openssl pkey -in leaf.key | iconv -t UTF-16 >utf16.key`)
 				names = append(names, c.Subject.CommonName)
 			}
 			warnings := pair.ServerWarnings("2fa.acme.example", time.Now())
-			if !slices.Equal(names, []string{"leaf", "issuer", "root"}) || warnings != nil || bytes.Contains(pair.PEM(), []byte("KEY")) {
+			isWarningRight := (warnings != nil) == (certificates == "joined.pem")
+			if !slices.Equal(names, []string{"leaf", "issuer", "root"}) || !isWarningRight || bytes.Contains(pair.PEM(), []byte("KEY")) {
 				t.Errorf("%s with %s gives %v, %q", certificates, key, names, warnings)
 			}
 		}
@@ -105,6 +106,10 @@ openssl genrsa -out weak.key 1024 && issue weak.pem weak.key $san
 openssl genpkey -algorithm ed25519 -out ed.key && issue ed.pem ed.key $san
 openssl req -x509 -key leaf.key -subj /CN=leaf $san -out self.pem
 cat leaf.pem root.pem >gap.pem
+printf %s "$(cat chain.pem)" | cat - root.pem >joined.pem
+sed '$d' root.pem | cat - chain.pem >no-end.pem
+sed 1d root.pem | cat chain.pem - >no-begin.pem
+sed '3s/./*/' root.pem | cat chain.pem - >no-base64.pem
 sed 3,4d root.pem | cat chain.pem - >damaged.pem`)
 	for _, c := range []struct {
 		certificates, key string
@@ -126,6 +131,10 @@ sed 3,4d root.pem | cat chain.pem - >damaged.pem`)
 		{"ed.pem", "ed.key", 0, "browsers don't support"},
 		{"client.pem", "leaf.key", 0, "serverAuth"},
 		{"long.pem", "leaf.key", 0, "826 days"},
+		{"joined.pem", "leaf.key", 0, "a line end is missing"},
+		{"no-end.pem", "leaf.key", 0, "damaged certificates are left out: 1"},
+		{"no-begin.pem", "leaf.key", 0, "damaged certificates are left out: 1"},
+		{"no-base64.pem", "leaf.key", 0, "damaged certificates are left out: 1"},
 		{"damaged.pem", "leaf.key", 0, "damaged certificates are left out: 1"},
 	} {
 		pair, err := PairFiles{c.certificates, c.key}.Read()

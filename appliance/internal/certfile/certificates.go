@@ -12,6 +12,7 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"strongroom.internal/appliance/internal/textfile"
@@ -22,6 +23,7 @@ import (
 type Bundle struct {
 	Certificates []*x509.Certificate // at least one
 	damaged      []error             // about those that are left out
+	isJoined     bool                // a line end is missing between two blocks of PEM
 }
 
 // Read reads the certificates of a file. Other blocks of PEM, such as a key, are left out.
@@ -58,8 +60,16 @@ func (b *Bundle) PEM() (encoded []byte) {
 var errPKCS12 = errors.New("is PKCS #12 (.pfx or .p12); `openssl pkcs12 -in FILE -nokeys -out cert.pem` takes out the certificates, " +
 	"and `openssl pkcs12 -in FILE -nocerts -noenc -out key.pem` the key (add -legacy for an old file)")
 
+var joinedLabels = regexp.MustCompile(`-----END .*-----BEGIN `)
+
 func parseBundle(raw []byte) (*Bundle, error) {
-	blocks, b := splitBlocks(raw), &Bundle{}
+	content, _ := text.Decode(bytes.Clone(raw)) // DER has no labels to look at
+	defer clear(content)
+	blocks, b := splitBlocks(raw), &Bundle{isJoined: joinedLabels.Match(content)}
+	// Package pem skips a block that it can't read.
+	for range max(bytes.Count(content, []byte("--BEGIN ")), bytes.Count(content, []byte("--END "))) - len(blocks) {
+		b.damaged = append(b.damaged, errors.New("its BEGIN line, its END line or the base64 between them is damaged"))
+	}
 	for _, block := range blocks {
 		switch block.Type {
 		case unlabelled, "CERTIFICATE", "X509 CERTIFICATE", "TRUSTED CERTIFICATE", "PKCS7", "CMS":

@@ -82,6 +82,9 @@ func (p *Pair) ServerWarnings(host string, now time.Time) []string {
 }
 
 func (b *Bundle) damageWarnings() (warnings []string) {
+	if b.isJoined {
+		warnings = append(warnings, "a line end is missing between an END line and the next BEGIN; add it, because other programs stop reading there")
+	}
 	if len(b.damaged) > 0 {
 		warnings = append(warnings, fmt.Sprintf("damaged certificates are left out: %d; the first: %v", len(b.damaged), b.damaged[0]))
 	}

@@ -160,7 +160,9 @@ func applyPolicySettings(p *wire.Policy, settings []string) error {
 			continue
 		}
 		value, err := textfile.ConvertSSHKeys(value) // before a list is split: a key's comment may have a comma
-		if err == nil {
+		if err == nil && name == "officers" {
+			p.Officers, err = splitOfficers(value)
+		} else if err == nil {
 			err = f.Set(value)
 		}
 		if err != nil {
