@@ -32,7 +32,9 @@ help: ## Print this
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-12s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: run
-run: install-run build ## Power up three virtual appliances in ./run, a directory, and the portal with its app; HARDWARE=tpm gives them TPMs
+run: install-run ## Power up three virtual appliances in ./run, a directory, and the portal with its app; HARDWARE=tpm gives them TPMs
+	@echo 'building the programs; the first time, that takes some minutes' >&2
+	@$(MAKE) --silent --no-print-directory build 2>&1 | sed '/^go: downloading /d' >&2
 	@exec bin/firmware-sim up --rack $(RACK) --demo --hardware '$(HARDWARE)'
 
 .PHONY: build

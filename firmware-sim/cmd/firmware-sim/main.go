@@ -57,7 +57,7 @@ Virtual hardware protects nothing: the PINs are next to the tokens.`,
 	}
 	var dir string
 	root.PersistentFlags().StringVar(&dir, "rack", "run", "folder of the rack")
-	root.AddCommand(newUpCommand(&dir), newStatusCommand(&dir), newLeaderCommand(&dir))
+	root.AddCommand(newUpCommand(&dir), newStatusCommand(&dir), newLeaderCommand(&dir), tourGuide.newCommand(&dir), loginsGuide.newCommand(&dir))
 	for _, verb := range verbs {
 		root.AddCommand(newChassisCommand(&dir, verb))
 	}

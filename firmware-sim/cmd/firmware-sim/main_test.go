@@ -4,7 +4,6 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -20,11 +19,15 @@ import (
 	"time"
 
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/rig"
 )
+
+// maxStartLines leaves three of a terminal's 25 lines to make, which says that it installs and builds.
+const maxStartLines = 22
 
 func TestMain(m *testing.M) { os.Exit(firmwaresim.Main(m)) }
 
-// TestDemoLinesWorkWhenPasted does what `make run` does, runs exactly the lines that it prints, ends it with Ctrl-C,
+// TestDemoLinesWorkWhenPasted does what `make run` does, runs exactly the lines of its tour, ends it with Ctrl-C,
 // and finds its state the second time.
 func TestDemoLinesWorkWhenPasted(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
@@ -118,8 +121,15 @@ func powerUp(
 	up.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}
 	up.Cancel = func() error { return up.Process.Signal(syscall.SIGTERM) }
 	up.WaitDelay = time.Minute
-	var messages bytes.Buffer
-	up.Stderr = &messages
+	messages, err := os.Create(filepath.Join(dir, "stderr"))
+	rig.Check(t, err)
+	defer messages.Close()
+	up.Stderr = messages
+	readMessages := func() string {
+		text, err := os.ReadFile(messages.Name())
+		rig.Check(t, err)
+		return string(text)
+	}
 	out, err := up.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -132,22 +142,30 @@ func powerUp(
 			t.Error(err)
 		}
 		if err := up.Wait(); err != nil {
-			t.Errorf("%v: %s", err, messages.String())
+			t.Errorf("%v: %s", err, readMessages())
 		}
 	}()
-	ready, address, acme := false, "", printedCompany{output: bufio.NewScanner(out)}
-	for in := acme.output; !ready && in.Scan(); {
-		if line, ok := strings.CutPrefix(in.Text(), "  "); ok {
-			lines = append(lines, line)
+	printed, address, acme := "", "", printedCompany{output: bufio.NewScanner(out)}
+	for in := acme.output; in.Scan() && !strings.HasPrefix(in.Text(), "Strongroom is ready."); {
+		acme.readLine(in.Text())
+		printed += in.Text() + "\n"
+	}
+	if count := strings.Count(readMessages()+printed, "\n") + 1; count > maxStartLines {
+		t.Errorf("the start prints %d lines:\n%s%s", count, readMessages(), printed)
+	}
+	if logins := bash(ctx, t, dir, []string{"bin/firmware-sim logins"}); !strings.HasSuffix(printed, logins) || !strings.Contains(logins, acme.app) {
+		t.Errorf("the start doesn't end with the logins:\n%s\n%s", printed, logins)
+	}
+	for line := range strings.SplitSeq(bash(ctx, t, dir, []string{"bin/firmware-sim tour"}), "\n") {
+		if command, ok := strings.CutPrefix(line, "  "); ok {
+			lines = append(lines, command)
 		}
-		if _, at, ok := strings.Cut(in.Text(), "side by side: "); ok {
+		if _, at, ok := strings.Cut(line, "side by side: "); ok {
 			address = at
 		}
-		acme.readLine(in.Text())
-		ready = strings.HasPrefix(in.Text(), "Strongroom is ready.")
 	}
-	if !ready || len(lines) < 8 {
-		t.Errorf("not ready, %d lines: %s", len(lines), messages.String())
+	if len(lines) < 8 {
+		t.Errorf("not ready, %d lines: %s", len(lines), readMessages())
 		return lines
 	}
 	meanwhile(lines, address, acme)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -65,16 +66,25 @@ func runRack(c *cobra.Command, o upOptions) (err error) {
 		return err
 	}
 	defer unlock()
+	if err := removeGuides(o.dir); err != nil {
+		return err
+	}
+	progress := &progressWriter{to: c.ErrOrStderr()}
+	if o.demo {
+		progress.beginDots()
+	}
 	starting, cancel := context.WithTimeout(ctx, upTimeout)
 	defer cancel()
 	rack, err := firmwaresim.OpenOrCreate(starting, firmwaresim.Config{
 		Dir: o.dir, Binary: o.binary, Nodes: o.nodes, Spare: o.demo, Hardware: firmwaresim.Hardware(o.hardware),
-		Measured: o.measured || o.hardware == string(firmwaresim.TPM), Progress: prefixWriter{c.ErrOrStderr()},
+		Measured: o.measured || o.hardware == string(firmwaresim.TPM), Progress: progress,
 	})
 	if err != nil {
+		progress.endDots(err)
 		return err
 	}
 	defer func() {
+		progress.endDots(err)
 		fmt.Fprintln(c.ErrOrStderr(), "firmware-sim: powering off")
 		err = errors.Join(err, rack.Close())
 	}()
@@ -94,6 +104,7 @@ func runRack(c *cobra.Command, o upOptions) (err error) {
 		}
 		return err
 	}
+	progress.endDots(nil)
 	if o.demo {
 		stop, err := startDemo(starting, c, rack)
 		if err != nil {
@@ -109,7 +120,7 @@ func runRack(c *cobra.Command, o upOptions) (err error) {
 	return nil
 }
 
-// startDemo prints what to try. The portal comes last, so that it stays on the screen.
+// startDemo starts all that runs beside the nodes, and prints the way in. With the rest of `make run`, that fits 25 lines.
 func startDemo(ctx context.Context, c *cobra.Command, rack *firmwaresim.Rack) (stop func(), err error) {
 	if err := rack.NameOperators(ctx); err != nil {
 		return nil, err
@@ -119,10 +130,15 @@ func startDemo(ctx context.Context, c *cobra.Command, rack *firmwaresim.Rack) (s
 		return nil, err
 	}
 	out, log := c.OutOrStdout(), slog.New(slog.NewTextHandler(c.ErrOrStderr(), nil))
-	if err := d.printInstructions(out); err != nil {
+	sim, err := d.simCommand()
+	if err != nil {
 		return nil, err
 	}
-	stopAgent, err := d.startAgent(ctx, out)
+	var tour, logins bytes.Buffer
+	if err := d.printTour(&tour); err != nil {
+		return nil, err
+	}
+	stopAgent, err := d.startAgent(ctx, &tour)
 	if err != nil {
 		return nil, fmt.Errorf("starting the agent: %w", err)
 	}
@@ -135,7 +151,7 @@ func startDemo(ctx context.Context, c *cobra.Command, rack *firmwaresim.Rack) (s
 	if err != nil {
 		return nil, fmt.Errorf("starting the demo's site: %w", err)
 	}
-	fmt.Fprintf(out, "The deprecated demo site, with a simulated Mac and phone side by side: %s\n\n", oldSite.URL)
+	fmt.Fprintf(&tour, "The deprecated demo site, with a simulated Mac and phone side by side: %s\n", oldSite.URL)
 	acme, err := company.Start(ctx, rack, out)
 	if err != nil {
 		return nil, errors.Join(err, oldSite.Close())
@@ -147,10 +163,16 @@ func startDemo(ctx context.Context, c *cobra.Command, rack *firmwaresim.Rack) (s
 			log.Error("stopping the demo's site", "error", err)
 		}
 	}
-	if err := acme.PrintInstructions(ctx, out); err != nil {
+	err = acme.PrintInstructions(ctx, &logins)
+	if err == nil {
+		err = errors.Join(tourGuide.save(rack.Dir(), tour.Bytes()), loginsGuide.save(rack.Dir(), logins.Bytes()))
+	}
+	if err != nil {
 		stop()
 		return nil, err
 	}
+	fmt.Fprintf(out, "To try the API with curl, and to break nodes, run `%s tour` in another terminal.\n", sim)
+	fmt.Fprintf(out, "Text messages and mail appear here. `%s logins` prints the following again.\n\n%s", sim, &logins)
 	return stop, nil
 }
 
@@ -171,16 +193,4 @@ func lockRackDir(dir string) (unlock func(), err error) {
 		return nil, fmt.Errorf("locking the rack: %w", err)
 	}
 	return func() { _ = f.Close() }, nil
-}
-
-// prefixWriter puts the program's name in front of each message.
-type prefixWriter struct {
-	to interface{ Write([]byte) (int, error) }
-}
-
-func (p prefixWriter) Write(b []byte) (int, error) {
-	if _, err := p.to.Write(append([]byte("firmware-sim: "), b...)); err != nil {
-		return 0, err
-	}
-	return len(b), nil
 }

@@ -199,17 +199,16 @@ func (c *Company) PrintInstructions(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("inviting %s: %w", first, err)
 	}
-	fmt.Fprintf(w, "Open these side by side. Use a private window for the second, so that it is a new computer.\n\n")
-	fmt.Fprintf(w, "1. The app, as %s's phone: %s\n2. Sign in as %[1]s:         %[3]s/\n\n", first, c.portalURL+"/key/"+invitation, c.portalURL)
 	if err := c.printDeskInstructions(ctx, w); err != nil {
 		return err
 	}
+	fmt.Fprintln(w, "Begin here: open these side by side. Use a private window for the second, so that it is a new computer.")
+	fmt.Fprintf(w, "1. The app, as %s's phone: %s\n2. Sign in as %[1]s:          %[3]s/\n", first, c.portalURL+"/key/"+invitation, c.portalURL)
 	fmt.Fprintln(w, "ACME's people, with their first passwords. The others choose a second factor when they first sign in.")
 	for _, p := range people {
 		fmt.Fprintf(w, "- %-5s %s\n", p.login, c.passwords[p.login])
 	}
-	_, err = fmt.Fprint(w, "\nTheir text messages and mail appear in this terminal.\n\n")
-	return err
+	return nil
 }
 
 // inviteNewcomer returns the fragment of an invitation's link. It is empty if the person has had a factor.

@@ -37,7 +37,7 @@ func (c *Company) startDesk(ctx context.Context, address, tables string) error {
 }
 
 func (c *Company) printDeskInstructions(ctx context.Context, w io.Writer) error {
-	fmt.Fprintln(w, "3. For the help desk, give hal and the officers olga and otto a passkey each. Theirs get into the policy by themselves.")
+	fmt.Fprintf(w, "The help desk, once hal and the officers olga and otto have made a passkey with their links: %s/\n", c.deskURL)
 	for _, login := range deskStaff {
 		invitation, err := c.inviteNewcomer(ctx, login)
 		if err != nil {
@@ -49,7 +49,7 @@ func (c *Company) printDeskInstructions(ctx context.Context, w io.Writer) error 
 		}
 		fmt.Fprintf(w, "* %-5s %s\n", login, where)
 	}
-	_, err := fmt.Fprintf(w, "4. The help desk, for all three: %s/\n\n", c.deskURL)
+	_, err := fmt.Fprintln(w)
 	return err
 }
 

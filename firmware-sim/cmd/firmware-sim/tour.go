@@ -10,9 +10,9 @@ import (
 	"rsc.io/qr"
 )
 
-// printInstructions shows the authenticator and the lines to try. The lines with two spaces in front are bash, and a test runs
+// printTour shows the authenticator and the lines to try. The lines with two spaces in front are bash, and a test runs
 // exactly what is printed.
-func (d *demo) printInstructions(w io.Writer) error {
+func (d *demo) printTour(w io.Writer) error {
 	code, err := qr.Encode(d.uri.Reveal(), qr.L)
 	if err != nil {
 		return fmt.Errorf("drawing the QR code: %w", err)
@@ -29,15 +29,15 @@ func (d *demo) printInstructions(w io.Writer) error {
 	for _, c := range d.rack.Chassis[:min(3, len(d.rack.Chassis))] { // a fourth one may have joined
 		api = append(api, c.APIAddr())
 	}
-	sim := programs + "/firmware-sim"
-	if here != "run" {
-		sim += " --rack " + here
+	sim, err := d.simCommand()
+	if err != nil {
+		return err
 	}
 	fmt.Fprintf(w, `
 %s
 The account %q of the tenant %q has this authenticator. Scan it with an app, or let oathtool be the app.
 Strongroom made the seed in its hardware, and shows it because the policy of this tenant allows it. Paste these lines into
-another terminal, in this directory:
+a terminal, in the directory in which the rack was started:
 
   new() { oathtool --totp --base32 @%[4]s/demo/seed; }
   code=$(new)
@@ -91,6 +91,19 @@ another terminal, in this directory:
 
 `, renderQRCode(code), demoAccount, demoTenant, here, api[0], api[min(1, len(api)-1)], sim, strings.Join(api, " "), programs)
 	return nil
+}
+
+// simCommand returns how this program is called for the demo's rack.
+func (d *demo) simCommand() (string, error) {
+	programs, err := executableDir()
+	if err != nil {
+		return "", err
+	}
+	rack, err := relativePath(d.rack.Dir())
+	if rack == "run" {
+		return programs + "/firmware-sim", nil
+	}
+	return programs + "/firmware-sim --rack " + rack, err
 }
 
 // relativePath returns a path relative to the working directory, if it is below that.
