@@ -41,6 +41,7 @@ var fileOpeners = map[string]struct {
 	"appliance/internal/config/boot.go":                     {1, ownFile},
 	"appliance/internal/config/secrets.go":                  {1, isReader},
 	"appliance/internal/portal/deviceapp/generate/atlas.go": {1, notText},
+	"appliance/internal/portal/oidc/module_plan.go":         {1, notText},
 	"appliance/internal/datadir/datadir.go":                 {2, ownFile},
 	"appliance/internal/datadir/identity.go":                {2, ownFile},
 	"appliance/internal/datadir/memory.go":                  {1, ownFile},
