@@ -28,6 +28,10 @@ func (g *Guard) Seal(purpose string, until time.Time, value any) string {
 	if err != nil {
 		panic(err) // only our own structs are sealed
 	}
+	return g.encrypt(purpose, plain)
+}
+
+func (g *Guard) encrypt(purpose string, plain []byte) string {
 	aead, _ := chacha20poly1305.NewX(g.deriveSealingKey(purpose)) // the key has the right size
 	nonce := make([]byte, aead.NonceSize())
 	_, _ = rand.Read(nonce)
@@ -41,12 +45,17 @@ func (g *Guard) Unseal(purpose, text string, value any) bool {
 
 // UnsealAt is Unseal as of another time.
 func (g *Guard) UnsealAt(now time.Time, purpose, text string, value any) bool {
+	plain, ok := g.decrypt(purpose, text)
+	e := envelope{Value: value}
+	return ok && json.Unmarshal(plain, &e) == nil && now.Before(e.Until)
+}
+
+func (g *Guard) decrypt(purpose, text string) (plain []byte, ok bool) {
 	aead, _ := chacha20poly1305.NewX(g.deriveSealingKey(purpose))
 	sealed, err := base64.RawURLEncoding.Strict().DecodeString(text)
 	if err != nil || len(sealed) < aead.NonceSize() {
-		return false
+		return nil, false
 	}
-	plain, err := aead.Open(nil, sealed[:aead.NonceSize()], sealed[aead.NonceSize():], nil)
-	e := envelope{Value: value}
-	return err == nil && json.Unmarshal(plain, &e) == nil && now.Before(e.Until)
+	plain, err = aead.Open(nil, sealed[:aead.NonceSize()], sealed[aead.NonceSize():], nil)
+	return plain, err == nil
 }
