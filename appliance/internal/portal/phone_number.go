@@ -5,6 +5,9 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	"unicode"
+
+	"github.com/nyaruka/phonenumbers"
 
 	"strongroom.internal/api/typed"
 )
@@ -18,9 +21,26 @@ type phoneNumbers struct {
 
 var phoneNumberPattern = regexp.MustCompile(`^\+[1-9][0-9]{6,14}$`)
 
-// normalisePhoneNumber takes out what people put between the digits of a phone number.
+// normalisePhoneNumber takes out what people and address books put around the digits of a phone number. It reads a leading 00 as +, and
+// drops a trunk prefix after the country code, as in +41 079.
 func normalisePhoneNumber(text string) string {
-	return strings.Map(typed.Plain, strings.NewReplacer("(0)", "", "(", "", ")", "", ".", "", "/", "").Replace(text))
+	number := strings.Map(func(r rune) rune {
+		if unicode.Is(unicode.Cf, r) { // invisible, such as the marks of a text's direction
+			return -1
+		}
+		return typed.Plain(r)
+	}, text)
+	number = strings.NewReplacer("(0)", "", "(", "", ")", "", ".", "", "/", "", "＋", "+", "tel:", "").Replace(number)
+	if rest, ok := strings.CutPrefix(number, "00"); ok {
+		number = "+" + rest
+	}
+	if !phoneNumberPattern.MatchString(number) { // the library would read letters as digits
+		return number
+	}
+	if parsed, err := phonenumbers.Parse(number, ""); err == nil && phonenumbers.IsValidNumber(parsed) {
+		return phonenumbers.Format(parsed, phonenumbers.E164)
+	}
+	return number
 }
 
 // findPhoneProblem returns the id of a text that says why a number would get no code; empty if it may get one.
