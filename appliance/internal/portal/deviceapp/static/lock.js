@@ -31,8 +31,8 @@ export async function createLock({ company, label }) {
     }),
   );
   const lock = { passkey: new Uint8Array(passkey.rawId), salt };
-  if (!passkey.getClientExtensionResults().prf?.enabled) throw new Problem("no-lock");
-  return { lock, secret: readSecret(passkey) ?? (await openLock(lock)) }; // some passkeys give it only when they are used
+  // Some passkeys show their PRF only when they are used, and nothing may depend on a lock that has never opened.
+  return { lock, secret: await openLock(lock) };
 }
 
 /** Asks for the person's face, fingerprint or PIN, and returns the secret. @param {Lock} lock @returns {Promise<Bytes>} */

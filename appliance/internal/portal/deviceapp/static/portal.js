@@ -13,7 +13,18 @@ const timeoutMS = 35_000;
 /** The header Date has only seconds, so a smaller difference says nothing. */
 const leastClockErrorMS = 3000;
 
-let clockErrorMS = 0;
+/** The error is stored, so that a code is right after a start without a network too. */
+const clockErrorName = "strongroom-clock-error";
+
+let clockErrorMS = readClockError();
+
+function readClockError() {
+  try {
+    return Number(localStorage.getItem(clockErrorName)) || 0;
+  } catch {
+    return 0; // the browser allows no storage
+  }
+}
 
 /** The portal's time as far as it is known, so that a wrong clock on the phone does no harm. */
 export function getTimeMS() {
@@ -23,7 +34,13 @@ export function getTimeMS() {
 /** @param {Response} response */
 function learnTime(response) {
   const error = Date.now() - Date.parse(response.headers.get("Date") ?? "");
-  if (!Number.isNaN(error)) clockErrorMS = Math.abs(error) < leastClockErrorMS ? 0 : error;
+  if (Number.isNaN(error)) return;
+  clockErrorMS = Math.abs(error) < leastClockErrorMS ? 0 : error;
+  try {
+    localStorage.setItem(clockErrorName, String(clockErrorMS));
+  } catch {
+    // It holds until the app is closed.
+  }
 }
 
 /**
