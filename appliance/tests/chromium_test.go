@@ -104,18 +104,18 @@ func (w *walk) turnProtectionOnAndOff() {
 	w.phone.click("[value=confirm]")
 	w.phone.see("account-protection", "Turn on protection")
 	w.phone.click("#protection-on")
-	w.phone.see("protection-on", "Two-factor protection is on")
+	w.phone.see("protection-on", "Lockout protection is on")
 	w.laptop.open(w.phone.read("#undo-link"))
 	w.laptop.see("protection-link", "Turn it off")
 	w.laptop.click("#turn-off")
-	w.laptop.see("protection-off", "Two-factor protection is off")
+	w.laptop.see("protection-off", "Lockout protection is off")
 }
 
 func (w *walk) setNewPassword() {
-	w.site.clock.advance(8 * day)
 	w.phone.click("#done")
 	w.phone.click("#sign-out")
 	w.phone.see("sign-in", "Forgot your password?")
+	w.site.clock.advance(8 * day)
 	w.phone.click("#forgot")
 	w.phone.see("forgot", "on your trusted device")
 	w.phone.click("#open-app")
@@ -188,5 +188,5 @@ func (w *walk) enrolBornProtected() {
 	w.laptop.see("born-code", "on its way")
 	w.laptop.fill("#code", code)
 	w.laptop.click("#enter")
-	w.laptop.see("born-done", "Two-factor protection is on")
+	w.laptop.see("born-done", "Lockout protection is on")
 }

@@ -188,6 +188,9 @@ func (h *history) keepQRCode(qrCode *page, c *credential) *artefact {
 	a.expect = func() expectation { return h.oracle.expectFirstCode(c) }
 	a.try = func() outcome {
 		a.isRetired = c.endReason != "" // the seed itself is still tried
+		if !c.isUnconfirmed && qrCode.reload().name() == "enrol" {
+			h.fail("the browser's history shows the seed of %s, which is in use", c.name)
+		}
 		answer := qrCode.submit("/enrol", fields{"code": readAppCode(h, c, time.Time{})})
 		confirmed := answer.name() == "backup-codes"
 		h.recordUse(c, confirmed)

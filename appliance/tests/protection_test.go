@@ -28,13 +28,13 @@ func TestProtectionTurnsOnAndItsLinkWorksForTwoWeeks(t *testing.T) {
 
 	phone.signIfAsked(phone.browser.enterPassword("ann"))
 	link := phone.browser.changeAccount(fields{"do": "protection-on"}).requireText("Confirm that it’s you").
-		enterCode(authenticator.nextCode()).requireText("Two-factor protection is on").readElement("code", "undo-link")
+		enterCode(authenticator.nextCode()).requireText("Lockout protection is on").readElement("code", "undo-link")
 	s.requireProtection("ann", wire.ProtectionTwoFactor)
 	for _, name := range []string{"ann", "bob", "nobody"} {
 		s.newBrowser().openLink(s.makeLink("/protection-off", name, newToken())).requireText("This link no longer works")
 	}
 	s.clock.advance(13 * day)
-	s.newBrowser().openLink(link).requireText("Two-factor protection is off")
+	s.newBrowser().openLink(link).requireText("Lockout protection is off")
 	s.requireProtection("ann", wire.ProtectionOff)
 	s.newBrowser().enterPassword("ann").requireName("step")
 
@@ -56,7 +56,7 @@ func TestBornProtectedAccountEndsItsEnrolmentWithAPhone(t *testing.T) {
 	var sent *page
 	code := s.receiveCode(annsNumber, func() { sent = asked.submit("/first-phone", fields{"number": annsNumber, "channel": wire.ChannelText}) })
 	s.requireProtection("ann", wire.ProtectionPending)
-	sent.submit("/first-phone", fields{"code": code}).requireText("Two-factor protection is on")
+	sent.submit("/first-phone", fields{"code": code}).requireText("Lockout protection is on")
 	s.requireProtection("ann", wire.ProtectionTwoFactor)
 	before := len(s.readAccount("ann").Credentials)
 	asked.submit("/first-phone", fields{"number": "+41445550199", "channel": wire.ChannelText})

@@ -18,7 +18,7 @@ func TestRecoveryWaitsAndEndsOnANewDevice(t *testing.T) {
 	oldSession := s.signInWithCode("ann", old.offline.nextCode())
 	oldSession.addPhone(annsNumber)
 	laptop := s.newBrowser()
-	laptop.enterPassword("ann").requireText("Recover your account")
+	laptop.enterPassword("ann").requireText("Lost your phone?")
 
 	waiting := laptop.startRecovery("ann", rig.Password).requireText("Your recovery is waiting")
 	link := waiting.readRecoveryLink()
@@ -97,7 +97,9 @@ func TestRecoveryNeedsThePolicyAndThePasswordAndHidesNames(t *testing.T) {
 	shownBefore := s.newBrowser().get("/recovery")
 	s.changePolicy(func(p *wire.Policy) { p.AllowRecovery = false })
 	shownBefore.submit("/recovery/start", fields{"user": "ann", "password": rig.Password}).requireText("can’t recover your account here")
-	s.newBrowser().enterPassword("ann").requireText("Ask for a reset")
+	if help := s.newBrowser().get("/lost").requireText("Ask for a reset"); help.shows("Recover your account") {
+		t.Errorf("a recovery is offered on %v", help)
+	}
 	for _, name := range []string{"ann", "bob"} {
 		if running := s.readAccount(name).Recovery; running != nil {
 			t.Errorf("%s has the recovery %+v", name, running)

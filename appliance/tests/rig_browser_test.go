@@ -100,7 +100,7 @@ func (b *browser) sendRequest(request *http.Request) *page {
 	if location := response.Header.Get("Location"); strings.HasPrefix(location, "/") {
 		return b.get(location)
 	}
-	shown := &page{browser: b, status: response.StatusCode, header: response.Header, html: string(body)}
+	shown := &page{browser: b, address: request.URL.RequestURI(), status: response.StatusCode, header: response.Header, html: string(body)}
 	if strings.HasPrefix(request.URL.String(), b.site.portalURL+"/") {
 		shown.checkWayOn()
 		shown.checkLanguage()
@@ -111,6 +111,7 @@ func (b *browser) sendRequest(request *http.Request) *page {
 // page is what a browser shows. Its forms can be sent any number of times, as after the Back button.
 type page struct {
 	browser *browser
+	address string // after all redirects
 	status  int
 	header  http.Header
 	html    string
@@ -121,6 +122,12 @@ var (
 	markupPattern   = regexp.MustCompile(`(?s)<script.*?</script>|<[^>]*>`)
 	controlPattern  = regexp.MustCompile(`<(input|button)\b([^>]*)>`)
 )
+
+// reload asks for the page's address again, as Back and a second tab do too.
+func (p *page) reload() *page {
+	p.browser.site.t.Helper()
+	return p.browser.get(p.address)
+}
 
 // name is that of the page's template, such as password, step, account, enrol or note.
 func (p *page) name() string { return findGroup(pageNamePattern, p.html) }

@@ -181,7 +181,13 @@ type oidcVisitor struct{ formFiller }
 
 func (rp relyingParty) visitor() oidcVisitor {
 	jar, _ := cookiejar.New(nil)
-	return oidcVisitor{formFiller{rp.T, &http.Client{Jar: jar, CheckRedirect: func(*http.Request, []*http.Request) error { return io.EOF }}, url.Values{}}}
+	stayAtPortal := func(next *http.Request, earlier []*http.Request) error {
+		if next.URL.Host != earlier[0].URL.Host {
+			return io.EOF
+		}
+		return nil
+	}
+	return oidcVisitor{formFiller{rp.T, &http.Client{Jar: jar, CheckRedirect: stayAtPortal}, url.Values{}}}
 }
 
 func (v oidcVisitor) open(at rig.Portal, request url.Values, want string) (page string) {
@@ -310,8 +316,8 @@ func oidcHint(rp relyingParty) {
 	v.open(rp.two, request, promptPage) // a reload
 	request.Set("nonce", "the thief's")
 	thief.open(rp.two, request, overPage)
-	if a := cy.Read(0); len(a.SignIns) != 2 || a.Failures != 0 {
-		rp.Errorf("the replay has begun a sign-in, or was charged: %+v", a)
+	if a := cy.Read(0); len(a.SignIns) != 1 || a.Failures != 0 {
+		rp.Errorf("the reload or the replay has begun a sign-in, or was charged: %+v", a)
 	}
 	back := backIn(v.post(rp.one.URL+"/step/code", "code="+rig.TOTP(rp, seed, time.Now()), backPage))
 	if len(back) != 2 || back.Get("state") != `s"<1>` {

@@ -73,7 +73,7 @@ func TestPortalFormsWorkOnceAndInOneBrowser(t *testing.T) {
 	f.post(one.URL, "csrf=wrong&user=ann"+password, "That form wasn't accepted")
 	f.post(one.URL+"/change", "do=add-app", "Your session has ended")
 	for range 10 { // closed windows lock nobody out
-		f.post(two.URL, "user=ann"+password, "Enter your code")
+		newFormFiller(t, two).post(two.URL, "user=ann"+password, "Enter your code")
 	}
 	f.post(two.URL, "user=ACME%5CAnn"+password, "don't go together")
 	f.post(one.URL, "user=ACME%5CAnn"+password, "Enter your code")

@@ -40,7 +40,7 @@ var (
 	codePattern        = regexp.MustCompile(`[?;]code=([\w-]+)`)
 )
 
-// signIn makes five requests: the page for the password, the password, the code, the tokens and userinfo.
+// signIn makes six requests: the page for the password, the password, the page for the code, the code, the tokens and userinfo.
 func (v *visit) signIn(p person) error {
 	request := url.Values{"client_id": {"wiki"}, "response_type": {"code"}, "scope": {"openid profile email groups"}, "redirect_uri": {redirectURI}}
 	v.readAnswer(v.web.Get(v.portalURL + "/oidc/authorize?" + request.Encode()))

@@ -89,9 +89,11 @@ func (c accountChange) changeToSign() *wire.PasskeyChange {
 func (c accountChange) refusalReason() string {
 	do, id := c.form.Get("do"), c.form.Get("id")
 	k := findCredential(c.account, id)
+	isReport := do == "lost" || do == "erased"
+	isGone := isReport || k != nil && k.State == wire.StateSuspended
 	another := slices.ContainsFunc(c.account.Credentials, func(x wire.Credential) bool {
 		// Backup codes run out, so they don't replace a factor that works. But they let people clear away one that is gone.
-		return x.ID != id && (isWorkingFactor(x) || hasBackupCodes(x) && k != nil && k.State == wire.StateSuspended)
+		return x.ID != id && (isWorkingFactor(x) || hasBackupCodes(x) && isGone)
 	})
 	switch name := strings.TrimSpace(c.form.Get("name")); {
 	case do == "keys-only-on" && !hasActivePasskeys(c.account, 2):
@@ -104,7 +106,7 @@ func (c accountChange) refusalReason() string {
 		return "account.refused.name"
 	case c.isFactorRemoval() && !another:
 		return "account.refused.only-factor"
-	case c.isFactorRemoval() && c.leavesOnlyWebApps():
+	case c.isFactorRemoval() && !isReport && c.leavesOnlyWebApps():
 		return "account.refused.only-web-app"
 	}
 	return ""
@@ -226,7 +228,7 @@ func (p *myAccount) submitChange(r *http.Request, c accountChange) (answer *wire
 	done = "account.done.shown-once"
 	switch c.form.Get("do") {
 	case "add-app":
-		answer, err = p.Cluster.AddCredential(ctx, c.Account, p.enrolment.newAuthenticatorRequest())
+		answer, err = p.Cluster.AddCredential(ctx, c.Account, p.enrolment.newAuthenticatorRequest(c.Name))
 	case "add-created-passkey":
 		done = "account.done.passkey-added"
 		key := &wire.NewPasskey{SignIn: c.form.Get("sign_in"), Response: c.form.Get("passkey")}

@@ -1,7 +1,6 @@
 package portal
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -9,8 +8,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"rsc.io/qr"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
@@ -55,6 +52,7 @@ func newDeviceApp(c Config, setup *deviceSetup, steps *secondFactor) *deviceapp.
 }
 
 func (p *deviceSetup) addDeviceAppRoutes() {
+	addRedrawer(p.site, "device-setup", p.redrawDeviceSetup)
 	p.mux.Handle(deviceapp.Path, p.app)
 	p.mux.HandleFunc("GET "+addDevicePath, func(w http.ResponseWriter, r *http.Request) {
 		p.setCookie(w, addDeviceCookie, "yes", passLife)
@@ -98,7 +96,10 @@ func (p *deviceSetup) handOverToDevice(w http.ResponseWriter, r *http.Request, c
 	contents := devicePass{c.StepUp, now.UnixMilli(), c.Person.Password, c.proofRecord}
 	pass := p.seal(devicePassPurpose(c.Account), now.Add(passLife).Truncate(time.Second), contents)
 	link := deviceapp.SetupLink{Account: c.Account, Login: c.Name, Pass: wire.NewSecret(pass)}
-	p.showDeviceSetup(w, r, link, c.form.Get("do") == "add-this-device")
+	page := deviceSetupPage{
+		Login: c.Name, Link: link.URL(""), Account: c.Account, LastAddition: findLastAddition(c.account, wire.KindDevice), Until: now.Add(passLife),
+	}
+	p.showDeviceSetup(w, r, page, c.form.Get("do") == "add-this-device")
 }
 
 func devicePassPurpose(account string) string { return "device pass\x00" + account }
@@ -136,37 +137,43 @@ func (pass devicePass) ticket(publicKey []byte, keep bool) wire.Ticket {
 	}
 }
 
+// deviceSetupPage is the state of the page with the QR code for a phone.
+type deviceSetupPage struct {
+	Login string
+	Link  string // without the portal's URL
+
+	// These are zero for an invitation.
+	Account      string
+	LastAddition time.Time // of a device, before this one
+	Until        time.Time
+}
+
 // showDeviceSetup leads to the app: at once if it is to be set up in this browser, or else by a QR code.
-func (p *deviceSetup) showDeviceSetup(w http.ResponseWriter, r *http.Request, link deviceapp.SetupLink, isHere bool) {
+func (p *deviceSetup) showDeviceSetup(w http.ResponseWriter, r *http.Request, page deviceSetupPage, isHere bool) {
 	if isHere {
 		p.setCookie(w, addDeviceCookie, "", 0)
-		http.Redirect(w, r, link.URL(""), http.StatusSeeOther)
+		http.Redirect(w, r, page.Link, http.StatusSeeOther)
 		return
 	}
-	code, err := qr.Encode(link.URL(p.URL), qr.L)
-	if err != nil {
-		p.showCallError(w, r, "drawing a QR code", err)
-		return
-	}
-	p.renderPage(w, r, view{Page: "device-setup", Title: "device-setup.title", Data: map[string]any{
-		"Login": cmp.Or(link.Login, link.Account), "Link": link.URL(""), "IsInvitation": link.Pass.IsZero(), "Size": code.Size + 2*quietZone, "Squares": drawSquares(code),
+	p.renderPage(w, r, view{Page: "device-setup", Title: "device-setup.title", State: page, Data: map[string]any{
+		"Login": page.Login, "Link": page.Link, "QR": p.URL + page.Link, "IsInvitation": page.Account == "",
 	}})
 }
 
-// quietZone is the white margin of a QR code, in squares.
-const quietZone = 4
-
-// drawSquares returns the black squares of a QR code as the data of an SVG path.
-func drawSquares(code *qr.Code) string {
-	var path strings.Builder
-	for y := range code.Size {
-		for x := range code.Size {
-			if code.Black(x, y) {
-				fmt.Fprintf(&path, "M%d %dh1v1h-1z", x+quietZone, y+quietZone)
-			}
-		}
+// redrawDeviceSetup redirects when a pass is used or too old. The page's script asks for that with HEAD.
+func (p *deviceSetup) redrawDeviceSetup(w http.ResponseWriter, r *http.Request, page deviceSetupPage, _ view) {
+	if page.Account == "" {
+		p.showDeviceSetup(w, r, page, false)
+		return
 	}
-	return path.String()
+	switch a, err := p.Cluster.GetAccount(r.Context(), page.Account); {
+	case err == nil && findLastAddition(a, wire.KindDevice).After(page.LastAddition):
+		p.redirectHome(w, r, infoFlash("account.done.device-added"))
+	case time.Now().After(page.Until):
+		p.redirectHome(w, r, errorFlash("problem.grant"))
+	case r.Method != http.MethodHead:
+		p.showDeviceSetup(w, r, page, false)
+	}
 }
 
 // findLoginForDevice refuses the account of somebody who has left.

@@ -25,6 +25,8 @@ const (
 	// asking for before any device rings.
 	deviceCookie       = "device"
 	deviceStepLifetime = 5 * time.Minute
+	// usedChallengeCookie has the last challenge that this browser has spent, so that Back doesn't offer it again.
+	usedChallengeCookie = "used-challenge"
 )
 
 // markDeviceBrowser sets deviceCookie, or deletes it if the id is empty.
@@ -32,10 +34,10 @@ func (p *secondFactor) markDeviceBrowser(w http.ResponseWriter, id string) {
 	p.setCookie(w, deviceCookie, id, year)
 }
 
-// findOwnDevice returns the account's device in this browser, if it may sign in without a code. Otherwise it returns nil.
+// findOwnDevice returns the account's device in this browser, or nil if it has none that works.
 func (p *secondFactor) findOwnDevice(r *http.Request, a *wire.Account, offers wire.Offers) *wire.Credential {
 	k := findCredential(a, p.readCookie(r, deviceCookie))
-	if k == nil || !isWorkingDevice(*k) || k.Device.Platform != wire.PlatformWeb || !offers.WebDevices || !offers.TrustedBrowsers {
+	if k == nil || !isWorkingDevice(*k) || k.Device.Platform != wire.PlatformWeb || !offers.WebDevices {
 		return nil
 	}
 	return k
@@ -46,11 +48,31 @@ func (p *secondFactor) showDeviceStep(w http.ResponseWriter, r *http.Request, s 
 		Step: s, Device: device.ID, Challenge: rand.Text(), Issued: time.Now(),
 		Record: newProofRecord(a, proof{Credential: device.ID, Generation: device.Generation}),
 	}
-	p.renderPage(w, r, view{
-		Page: "device-step", Title: "device-step.title", Back: s.Back,
-		Flow: p.seal(p.bindToBrowser(w, r, "device step"), d.Issued.Add(wayBackLife), d),
-		Data: map[string]any{"Name": s.Name, "Device": device.ID, "Challenge": d.Challenge},
-	})
+	p.renderPage(w, r, d.view(p.seal(p.bindToBrowser(w, r, "device step"), d.Issued.Add(wayBackLife), d)))
+}
+
+func (d deviceStep) view(flow string) view {
+	return view{
+		Page: "device-step", Title: "device-step.title", Back: d.Step.Back, Flow: flow, State: d,
+		Data: map[string]any{"Name": d.Step.Name, "Device": d.Device, "Challenge": d.Challenge},
+	}
+}
+
+// redrawDeviceStep leads on if the page was used: to the account, or to the code that the person has chosen instead.
+func (p *secondFactor) redrawDeviceStep(w http.ResponseWriter, r *http.Request, d deviceStep, _ view) {
+	switch s := d.Step; {
+	case s.For == "account" && p.readCookie(r, sessionCookie) != "":
+		p.redirectHome(w, r, flash{})
+	case time.Since(d.Issued) > deviceStepLifetime:
+		p.refuseStep(w, r, s, http.StatusBadRequest, signInOverPage)
+	case p.readCookie(r, usedChallengeCookie) != d.Challenge:
+		p.renderPage(w, r, d.view(p.seal(p.bindToBrowser(w, r, "device step"), d.Issued.Add(wayBackLife), d)))
+	case p.openSignIns.resumeSignIn(w, r, &s) != nil:
+		s.hasAskedDevice = true
+		p.beginStep(w, r, s)
+	default:
+		p.keptPages.leaveFinishedStep(w, r, s)
+	}
 }
 
 // handleDeviceForm begins the step again, so that the account and the policy are judged as they are now. Without a right signature, that
@@ -69,6 +91,7 @@ func (p *secondFactor) handleDeviceForm(w http.ResponseWriter, r *http.Request) 
 		p.refuseStep(w, r, d.Step, http.StatusBadRequest, signInOverPage)
 		return
 	}
+	p.setCookie(w, usedChallengeCookie, d.Challenge, deviceStepLifetime)
 	if r.PostForm.Get("missing") != "" { // the browser has erased the key
 		p.markDeviceBrowser(w, "")
 	}

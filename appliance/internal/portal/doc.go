@@ -8,9 +8,11 @@
 // calls in the other direction are callbacks: see flows.setCallbacks and stepCallbacks.
 //
 //	site               site.go              pages, flash messages, languages, seals, tickets, the policy
+//	keptPages          kept_page.go         an address for the answer to each form; a part of site
 //	people             owner.go             passwords and owners, by the directory
 //	detours            detour.go            the OpenID request that waits while its person is elsewhere
 //	sessions           session.go           the session of "my account"
+//	openSignIns        open_signins.go      the sign-ins that a browser can go on with
 //	secondFactor       step.go              the step that asks for a code, a passkey or a device
 //	deviceSetup        device_setup.go      the device's app, and the way to it
 //	phoneNumbers       phone_number.go      checks of phone numbers

@@ -1,8 +1,10 @@
 package portal
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"strongroom.internal/api/client"
@@ -13,6 +15,7 @@ import (
 	"strongroom.internal/appliance/internal/letters"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 	"strongroom.internal/appliance/internal/portal/oidc"
+	"strongroom.internal/appliance/internal/portal/push"
 )
 
 // enrolmentFlow leads a person from an invitation to their first credential and its backup codes.
@@ -35,7 +38,7 @@ type enrolmentFlow struct {
 }
 
 // enrolment is an authenticator app whose seed was shown, and that waits for its first code. It is sealed into the form.
-// The seed is not in it: it is shown once.
+// The seed is not in it.
 type enrolment struct {
 	Account, Credential string
 	Login               string
@@ -55,6 +58,8 @@ const firstProofStep = "first-key"
 const untriedPasskeyStep = "untried-key"
 
 func (p *enrolmentFlow) addEnrolRoutes() {
+	addRedrawer(p.site, "enrol", p.redrawSeed)
+	addRedrawer(p.site, "passkey", p.redrawPasskeyCreation)
 	p.handleForm("/enrol", p.handleFirstCode)
 	p.handleForm("/passkey", p.savePasskey)
 	p.secondFactor.stepCallbacks[firstProofStep] = stepCallbacks{
@@ -66,8 +71,7 @@ func (p *enrolmentFlow) addEnrolRoutes() {
 			}
 		},
 		onCancelled: func(w http.ResponseWriter, r *http.Request, s step) {
-			v := view{Page: "untried-passkey", Title: "enrolled.passkey.title"}
-			p.secondFactor.showRefusal(w, r, step{For: untriedPasskeyStep, Account: s.Account, Back: p.URL}, v)
+			p.showUntriedPasskey(w, r, s.Account)
 		},
 	}
 	p.secondFactor.stepCallbacks[untriedPasskeyStep] = stepCallbacks{
@@ -79,8 +83,14 @@ func (p *enrolmentFlow) addEnrolRoutes() {
 	}
 }
 
-func (p *enrolmentFlow) newAuthenticatorRequest() wire.NewCredential {
-	return wire.NewCredential{Authenticator: &wire.Authenticator{Issuer: p.Company}}
+// newAuthenticatorRequest has the app show the login, because the account may be named by an id. A label can't have a colon.
+func (p *enrolmentFlow) newAuthenticatorRequest(login string) wire.NewCredential {
+	const maxLabel = 128
+	q := wire.NewCredential{Authenticator: &wire.Authenticator{Issuer: p.Company}}
+	if len(login) <= maxLabel && !strings.Contains(login, ":") {
+		q.Name = strings.TrimSpace(login)
+	}
+	return q
 }
 
 func (p *enrolmentFlow) redeemInvitation(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
@@ -92,16 +102,21 @@ func (p *enrolmentFlow) redeemInvitation(w http.ResponseWriter, r *http.Request,
 		p.showCallError(w, r, "asking the directory", err)
 		return false
 	}
+	login = p.people.replaceIDWithLogin(r.Context(), login)
 	with := p.fetchInvitationOffer(r).choose(r.PostForm.Get("with"))
 	// A newcomer who comes from the app gets here with their password, and goes back there.
 	if isFromApp := r.URL.Path == "/" && p.deviceSetup.isComingFromApp(r); isFromApp || with == withDevice {
-		p.deviceSetup.showDeviceSetup(w, r, deviceapp.SetupLink{Account: l.Account, Invitation: l.Token}, isFromApp || isPhone(r))
+		link := deviceapp.SetupLink{Account: l.Account, Invitation: l.Token}
+		if a, err := p.Cluster.GetAccount(r.Context(), l.Account); err == nil && hasInvitation(a, l.Token) { // a stranger learns no login
+			link.Login = login
+		}
+		p.deviceSetup.showDeviceSetup(w, r, deviceSetupPage{Login: cmp.Or(link.Login, l.Account), Link: link.URL("")}, isFromApp || isPhone(r))
 		return false
 	}
 	if with == withPasskey {
 		return p.showInvitationError(w, r, l, p.beginPasskeyCreation(w, r, passkeyCreation{Account: l.Account, Login: login, Link: l.Invitation(p.URL)}))
 	}
-	q := p.newAuthenticatorRequest()
+	q := p.newAuthenticatorRequest(login)
 	q.Invitation = l.Token
 	answer, err := p.Cluster.AddCredential(web.Once(r), l.Account, q)
 	if err == nil {
@@ -136,21 +151,53 @@ func (p *enrolmentFlow) showInvitationError(w http.ResponseWriter, r *http.Reque
 	return false
 }
 
-// showSeed asks for the first code. issued has no seed after a wrong code, or if the page is loaded again.
+// seedPage is the state of the page with the QR code.
+type seedPage struct {
+	enrolment
+	URI          string // empty after a wrong code, or if the form was sent twice
+	OffersDevice bool
+}
+
+var (
+	qrCodeOverPage = notePage("note.qr-code-over")
+	appIsSetUpPage = notePage("note.app-set-up")
+)
+
+// showSeed asks for the first code.
 func (p *enrolmentFlow) showSeed(w http.ResponseWriter, r *http.Request, e enrolment, issued *wire.Issued, said flash) {
 	offersDevice := e.Link != "" && p.fetchInvitationOffer(r).Device // a newcomer who came with their password has had no choice yet
+	p.drawSeed(w, r, seedPage{e, issued.URI.Reveal(), offersDevice}, said)
+}
+
+func (p *enrolmentFlow) drawSeed(w http.ResponseWriter, r *http.Request, page seedPage, said flash) {
 	p.renderPage(w, r, view{
-		Page: "enrol", Title: "enrol.title", Said: said,
-		Flow: p.seal(p.bindToBrowser(w, r, "enrolment"), time.Now().Add(enrolmentLifetime), e),
-		Data: map[string]any{"Account": e.Login, "Link": e.Link, "Issued": issued, "OffersDevice": offersDevice},
+		Page: "enrol", Title: "enrol.title", Said: said, State: page,
+		Flow: p.seal(p.bindToBrowser(w, r, "enrolment"), time.Now().Add(enrolmentLifetime), page.enrolment),
+		Data: map[string]any{"Account": page.Login, "Link": page.Link, "URI": wire.NewSecret(page.URI), "OffersDevice": page.OffersDevice},
 	})
+}
+
+// redrawSeed never shows a seed that is in use.
+func (p *enrolmentFlow) redrawSeed(w http.ResponseWriter, r *http.Request, page seedPage, v view) {
+	a, err := p.Cluster.GetAccount(r.Context(), page.Account)
+	if err != nil {
+		p.showCallError(w, r, "reading an account", err)
+		return
+	}
+	switch k := findCredential(a, page.Credential); {
+	case k == nil:
+		p.showMessage(w, r, http.StatusBadRequest, qrCodeOverPage)
+	case !k.Unused:
+		p.keptPages.leaveFinishedPage(w, r, appIsSetUpPage)
+	default:
+		p.drawSeed(w, r, page, v.Said)
+	}
 }
 
 func (p *enrolmentFlow) handleFirstCode(w http.ResponseWriter, r *http.Request) {
 	var e enrolment
-	over := notePage("note.qr-code-over")
 	if !p.unseal(p.bindToBrowser(w, r, "enrolment"), r.PostForm.Get("flow"), &e) {
-		p.showMessage(w, r, http.StatusBadRequest, over)
+		p.showMessage(w, r, http.StatusBadRequest, qrCodeOverPage)
 		return
 	}
 	if _, ok := p.people.requireOwner(w, r, e.Account, e.Person); !ok {
@@ -163,9 +210,9 @@ func (p *enrolmentFlow) handleFirstCode(w http.ResponseWriter, r *http.Request) 
 	}
 	switch k := findCredential(a, e.Credential); {
 	case k == nil:
-		p.showMessage(w, r, http.StatusBadRequest, over)
+		p.showMessage(w, r, http.StatusBadRequest, qrCodeOverPage)
 	case !k.Unused: // otherwise, this form would sign in without a password
-		p.showMessage(w, r, http.StatusBadRequest, notePage("note.app-set-up"))
+		p.showMessage(w, r, http.StatusBadRequest, appIsSetUpPage)
 	default:
 		if by, said := p.checkFirstCode(w, r, e, a); said.Bad {
 			p.showSeed(w, r, e, &wire.Issued{}, said)
@@ -185,7 +232,7 @@ func (p *enrolmentFlow) checkFirstCode(w http.ResponseWriter, r *http.Request, e
 	var answer *wire.Answer
 	var key keyRef
 	begin := p.secondFactor.describeSignIn(r)
-	begin.Purpose = wire.PurposeChange
+	begin.Purpose, begin.Device.Kind = wire.PurposeChange, push.CodelessKind
 	begin.Session, key = p.sessions.requestSessions(w, r, a, step{For: firstProofStep, Person: e.Person})
 	in, _, err := p.secondFactor.beginSignIn(r, e.Account, begin)
 	if err == nil {
@@ -236,4 +283,14 @@ func findCredential(a *wire.Account, id string) *wire.Credential {
 		return &a.Credentials[i]
 	}
 	return nil
+}
+
+// findLastAddition returns when the account's newest credential of a kind was added; zero if it has none.
+func findLastAddition(a *wire.Account, kind string) (last time.Time) {
+	for _, k := range a.Credentials {
+		if k.Kind == kind && k.AddedAt.After(last) {
+			last = k.AddedAt
+		}
+	}
+	return last
 }

@@ -119,14 +119,19 @@ type storedFlash struct {
 
 // redirectHome redirects to the first page, which then shows the message.
 func (p *site) redirectHome(w http.ResponseWriter, r *http.Request, said flash) {
+	p.redirectWithFlash(w, r, "/", said)
+}
+
+// redirectWithFlash redirects to a page that calls takeFlash.
+func (p *site) redirectWithFlash(w http.ResponseWriter, r *http.Request, address string, said flash) {
 	if len(said.Sentences) > 0 {
 		stored := storedFlash{p.languageOf(r).Say(said.Sentences...), said.Bad}
 		p.setCookie(w, flashCookie, p.seal(flashCookie, time.Now().Add(time.Minute), stored), 0)
 	}
-	http.Redirect(w, r, "/", http.StatusSeeOther)
+	http.Redirect(w, r, address, http.StatusSeeOther)
 }
 
-// takeFlash returns the message that redirectHome has left in a cookie, and deletes the cookie.
+// takeFlash returns the message that redirectWithFlash has left in a cookie, and deletes the cookie.
 func (p *site) takeFlash(w http.ResponseWriter, r *http.Request) flash {
 	var stored storedFlash
 	if !p.unseal(flashCookie, p.readCookie(r, flashCookie), &stored) {

@@ -1,6 +1,10 @@
 package portal
 
-import "strongroom.internal/api/client"
+import (
+	"net/http"
+
+	"strongroom.internal/api/client"
+)
 
 // flows holds the parts of a portal while it is built. No handler can reach it.
 type flows struct {
@@ -30,6 +34,7 @@ type flows struct {
 // newFlows builds each flow after those that it names. A call in the other direction is a callback.
 func newFlows(c Config) *flows {
 	f := &flows{site: newSite(c)}
+	f.site.keptPages = &keptPages{site: f.site, redrawers: map[string]func(http.ResponseWriter, *http.Request, keptPage){}}
 	f.people = &people{site: f.site, Directory: c.Directory, StripDomains: c.StripDomains}
 	f.detours = &detours{site: f.site, OIDC: c.OIDC}
 	f.sessions = &sessions{
@@ -47,6 +52,7 @@ func newFlows(c Config) *flows {
 		Watcher:       c.Watcher,
 		ReceiptsFor:   c.ReceiptsFor,
 		LogPolicy:     c.LogPolicy,
+		openSignIns:   &openSignIns{site: f.site},
 		signIns:       &client.Passkeys{Client: c.Cluster, Tenant: c.ReceiptsFor, LogPolicy: c.LogPolicy},
 		stepCallbacks: map[string]stepCallbacks{},
 	}
@@ -172,6 +178,5 @@ func (f *flows) setCallbacks() {
 	f.site.findDetour = f.detours.readDetour
 	f.sessions.resumePrompt = f.prompt.resumePrompt
 	f.secondFactor.reopenPrompt = f.prompt.reopenPrompt
-	f.secondFactor.offersRecovery = f.recovery.offersRecovery
 	f.enrolment.handleAccountChange = f.myAccount.handleAccountChange
 }

@@ -86,7 +86,11 @@ func (p *enrolmentFlow) isInvitationOver(r *http.Request, l letters.Link) bool {
 	if name := problemName(err); err != nil {
 		return name == "not-found" || name == "invalid"
 	}
-	return a.Invitation == nil || subtle.ConstantTimeCompare([]byte(a.Invitation.Fingerprint), []byte(wire.FingerprintInvitation(l.Token))) == 0
+	return !hasInvitation(a, l.Token)
+}
+
+func hasInvitation(a *wire.Account, token wire.Secret) bool {
+	return a.Invitation != nil && subtle.ConstantTimeCompare([]byte(a.Invitation.Fingerprint), []byte(wire.FingerprintInvitation(token))) == 1
 }
 
 // nextPasskeyStep is the step of somebody who took so long after their first code that adding a passkey needs another.

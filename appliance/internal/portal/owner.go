@@ -158,3 +158,13 @@ func (p *people) findLogin(ctx context.Context, account string) string {
 	}
 	return account
 }
+
+// replaceIDWithLogin returns the login of the person whose id a name is, or else the name. It is only for what people read.
+func (p *people) replaceIDWithLogin(ctx context.Context, name string) string {
+	const idLength = 36 // of a UUID
+	if p.Directory == nil || len(name) != idLength {
+		return name
+	}
+	person, _ := p.Directory.Recheck(ctx, name, directory.WithoutGroups)
+	return cmp.Or(person.Login, name)
+}

@@ -35,6 +35,7 @@ var pages = sync.OnceValue(func() map[string]*template.Template {
 	base := template.Must(web.Parts().Funcs(languageFuncs(texts.Language{})).Funcs(template.FuncMap{
 		"day":   func(t time.Time) texts.Day { return texts.Day(t) },
 		"app":   func(uri wire.Secret) template.URL { return template.URL(uri.Reveal()) }, // the API's otpauth URI
+		"qr":    drawQRCode,
 		"lines": strings.Fields,
 		"file": func(text string) template.URL {
 			return template.URL("data:text/plain;charset=utf-8," + url.PathEscape(text+"\n"))
@@ -74,23 +75,30 @@ func (p *site) translatePage(name string, l texts.Language) *template.Template {
 	return page.(*template.Template)
 }
 
-// view is what a template gets.
+// view is what a template gets. The answer to a form is drawn from its JSON: see keptPages. So its Data must need no method and no type
+// that JSON lacks, unless it has a State.
 type view struct {
 	Page          string
-	Title         string // the id of a text
-	Status        int    // default: 200
-	Said          flash
-	Flow          string // sealed; the template "form" puts it into the field "flow"
-	Back          string // the origin of another site to which forms may lead, also by a redirect
-	OffersVeto    bool   // the page links to the one that stops a change
-	OffersAccount bool   // the page has the button that leads from a prompt to "my account"
-	Data          any
+	Title         string `json:",omitzero"` // the id of a text
+	Status        int    `json:",omitzero"` // default: 200
+	Said          flash  `json:"-"`
+	Flow          string `json:",omitzero"` // sealed; the template "form" puts it into the field "flow"
+	Back          string `json:",omitzero"` // the origin of another site to which forms may lead, also by a redirect
+	OffersVeto    bool   `json:",omitzero"` // the page links to the one that stops a change
+	OffersAccount bool   `json:",omitzero"` // the page has the button that leads from a prompt to "my account"
+	Data          any    `json:",omitzero"`
+	State         any    `json:"-"` // for a page with a redrawer
 
-	// renderPage sets these.
+	frame `json:"-"`
+}
+
+// frame is what renderPage adds to each view.
+type frame struct {
 	Company, CSRF, Nonce, Style string
 	Logo                        bool
 	HasAccountPage              bool   // the first page signs people in
 	Waiting                     string // the service whose request waits for a detour
+	OwnAddress                  string // for the script to put into the history
 	Script                      template.JS
 }
 
@@ -108,6 +116,13 @@ func (p *site) renderPage(w http.ResponseWriter, r *http.Request, v view) {
 		w.Header().Del("Cross-Origin-Opener-Policy")
 	}
 	l := p.languageOf(r)
+	if sentences, isMessage := v.Data.([]texts.Message); isMessage {
+		v.Data = l.Say(sentences...)
+	}
+	var hasRedirected bool
+	if v.OwnAddress, hasRedirected = p.keptPages.keepPage(w, r, v); hasRedirected {
+		return
+	}
 	w.Header().Set("Content-Language", l.Tag)
 	page := web.Page{Template: p.translatePage(v.Page, l), Data: v, Nonce: v.Nonce, Policy: "connect-src 'self'; frame-ancestors 'none'"}
 	if v.Back != anyOrigin {

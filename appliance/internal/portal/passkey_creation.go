@@ -11,6 +11,7 @@ import (
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/letters"
+	"strongroom.internal/appliance/internal/portal/push"
 )
 
 // passkeyCreation is a passkey that a browser is about to create. It is sealed into the form.
@@ -23,25 +24,38 @@ type passkeyCreation struct {
 	StepUp          string      // the sign-in of an invitation's app, which this passkey follows
 	Record          proofRecord // of that sign-in
 	Required        bool
-	OffersApp       bool   // the invitation can set up an app instead
-	Name            string // as it was in the form
+	OffersApp       bool      // the invitation can set up an app instead
+	OffersDevice    bool      // or a trusted device
+	LastAddition    time.Time // of a passkey, before this one
+	Name            string    // as it was in the form
 }
 
 // beginPasskeyCreation shows the page that creates a passkey, unless it fails. The cluster checks an invitation before it begins a sign-in.
 // c says whose passkey it is, and what allows it.
 func (p *enrolmentFlow) beginPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation) error {
 	l, isInvited := letters.ParseLink(c.Link)
-	in, _, err := p.secondFactor.beginSignIn(r, c.Account, wire.NewSignIn{Purpose: wire.PurposeChange, Passkey: &wire.PasskeyRequest{Invitation: l.Token}})
+	in, _, err := p.secondFactor.beginSignIn(r, c.Account, wire.NewSignIn{
+		Purpose: wire.PurposeChange, Device: &wire.Device{Kind: push.CodelessKind}, Passkey: &wire.PasskeyRequest{Invitation: l.Token},
+	})
 	if err != nil {
 		return err
 	} else if in.Passkey == nil || in.Passkey.Create == nil {
 		return &wire.Problem{Type: "policy"}
 	}
 	c.SignIn, c.Options, c.Required = in.ID, in.Passkey.Create, in.Passkey.Required
-	c.Until, c.OffersApp = time.Now().Add(in.ExpiresAt.Sub(in.BegunAt)), isInvited && p.fetchInvitationOffer(r).App
+	c.Until = time.Now().Add(in.ExpiresAt.Sub(in.BegunAt))
+	if isInvited {
+		offer := p.fetchInvitationOffer(r)
+		c.OffersApp, c.OffersDevice = offer.App, offer.Device
+	}
 	c.Options.RP.Name, c.Options.User.Name, c.Options.User.DisplayName = p.Company, c.Login, c.Login
+	a, err := p.Cluster.GetAccount(r.Context(), c.Account)
+	if err != nil {
+		return err
+	}
+	c.LastAddition = findLastAddition(a, wire.KindPasskey)
 	// A new phone has the suspended passkey of the lost one by sync. It would refuse to make another.
-	if a, err := p.Cluster.GetAccount(r.Context(), c.Account); err == nil && !slices.ContainsFunc(a.Credentials, isActivePasskey) {
+	if !slices.ContainsFunc(a.Credentials, isActivePasskey) {
 		c.Options.ExcludeCredentials = []wire.PasskeyDescriptor{}
 	}
 	p.showPasskeyCreation(w, r, c, flash{})
@@ -51,7 +65,31 @@ func (p *enrolmentFlow) beginPasskeyCreation(w http.ResponseWriter, r *http.Requ
 func isActivePasskey(k wire.Credential) bool { return k.Passkey != nil && k.State == wire.StateActive }
 
 func (p *enrolmentFlow) showPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation, said flash) {
-	p.renderPage(w, r, view{Page: "passkey", Title: "passkey.title", Said: said, Flow: p.seal(p.bindToBrowser(w, r, "creation"), c.Until, c), Data: c})
+	flow := p.seal(p.bindToBrowser(w, r, "creation"), c.Until, c)
+	p.renderPage(w, r, view{Page: "passkey", Title: "passkey.title", Said: said, Flow: flow, Data: c, State: c})
+}
+
+// redrawPasskeyCreation has no browser create a passkey that the account would refuse.
+func (p *enrolmentFlow) redrawPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation, v view) {
+	switch a, err := p.Cluster.GetAccount(r.Context(), c.Account); {
+	case time.Now().After(c.Until):
+		p.showMessage(w, r, http.StatusBadRequest, creationOverPage)
+	case err != nil || !findLastAddition(a, wire.KindPasskey).After(c.LastAddition):
+		p.showPasskeyCreation(w, r, c, v.Said)
+	case c.Link != "" && c.leadsToBackupCodes(a):
+		p.showUntriedPasskey(w, r, c.Account)
+	default:
+		p.keptPages.leaveFinishedPage(w, r, passkeyIsSetUpPage)
+	}
+}
+
+func (c passkeyCreation) leadsToBackupCodes(a *wire.Account) bool {
+	return !c.Required && !a.Protection.KeysOnly && !slices.ContainsFunc(a.Credentials, hasBackupCodes)
+}
+
+func (p *enrolmentFlow) showUntriedPasskey(w http.ResponseWriter, r *http.Request, account string) {
+	v := view{Page: "untried-passkey", Title: "enrolled.passkey.title"}
+	p.secondFactor.showRefusal(w, r, step{For: untriedPasskeyStep, Account: account, Back: p.URL}, v)
 }
 
 func (p *enrolmentFlow) savePasskey(w http.ResponseWriter, r *http.Request) {
@@ -96,7 +134,7 @@ func (p *enrolmentFlow) saveFirstPasskey(w http.ResponseWriter, r *http.Request,
 	}
 	p.Log.Info("enrolled", "account", c.Login, "credential", answer.Issued.Credential, "entry", answer.Entry, "address", clientAddress(r))
 	a, err := p.Cluster.GetAccount(r.Context(), c.Account)
-	if err != nil || c.Required || a.Protection.KeysOnly || slices.ContainsFunc(a.Credentials, hasBackupCodes) {
+	if err != nil || !c.leadsToBackupCodes(a) {
 		p.leaveEnrolment(w, r, passkeyIsSetUpPage)
 		return
 	}

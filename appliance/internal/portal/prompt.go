@@ -126,7 +126,8 @@ func (p *promptFlow) beginPrompt(w http.ResponseWriter, r *http.Request, q oidc.
 		return
 	}
 	// The browser must have its cookie first. Otherwise, a double click would reserve the proof for a cookie that never arrives.
-	if p.readCookie(r, guard.BrowserCookie) == "" {
+	// Another site's form comes with only some of the cookies.
+	if p.readCookie(r, guard.BrowserCookie) == "" || r.Method == http.MethodPost && r.URL.Path == oidc.AuthorizePath {
 		p.requests.reloadPromptWithCookies(w, r, q)
 		return
 	}
@@ -202,7 +203,7 @@ func (p *promptFlow) spendTicketOrRefuse(w http.ResponseWriter, r *http.Request,
 	return ok
 }
 
-// completePrompt spends the proof: a browser that has loaded the prompt twice has two sign-ins, and gets one token.
+// completePrompt spends the proof: a browser that has loaded the prompt twice can have two sign-ins, and gets one token.
 func (p *promptFlow) completePrompt(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	q, now := requestOfStep(s), time.Now()
 	if q.AskPassword {

@@ -42,7 +42,7 @@ func (p *promptFlow) hasSignInEnded(r *http.Request, s step) bool {
 	switch p.secondFactor.readSignInState(r, awaitedSignIn{s.Account, s.SignIn}) {
 	case wire.SignInOpen, wire.SignInAllowed:
 		return false
-	case wire.SignInExpired:
+	case wire.SignInExpired, signInForgotten:
 		return requestOfStep(s).AskPassword
 	}
 	return true

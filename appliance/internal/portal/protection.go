@@ -9,6 +9,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/letters"
+	"strongroom.internal/appliance/internal/texts"
 )
 
 // protection serves the pages that turn two-factor protection on and off.
@@ -85,7 +86,7 @@ func isWorkingDevice(k wire.Credential) bool {
 func (p *protection) showProtectionIsOn(w http.ResponseWriter, r *http.Request, account string, issued *wire.Issued) {
 	data := map[string]any{"SignedIn": true}
 	if issued != nil && !issued.LinkToken.IsZero() {
-		data["UndoEndsAt"] = issued.ExpiresAt
+		data["UndoEndsAt"] = p.languageOf(r).FormatValue(texts.Day(issued.ExpiresAt))
 		if p.WebhookSecret.IsZero() {
 			data["Link"] = letters.Link{Account: account, Token: issued.LinkToken}.ProtectionOff(p.URL)
 		}

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"rsc.io/qr"
-
 	"strongroom.internal/api/web"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
@@ -58,6 +56,7 @@ var recoveryOverPages = map[string]messagePage{
 
 func (p *recoveryFlow) addRecoveryRoutes() {
 	p.mux.HandleFunc("GET "+recoveryPath, p.showRecoveryPage)
+	p.mux.HandleFunc("GET /lost", p.showLostPage)
 	p.handleForm(recoveryPath, p.followRecoveryLink)
 	p.handleForm("/recovery/start", p.startRecovery)
 	p.handleForm("/recovery/send", p.requireRecoveryPass(forFollowing, p.sendRecoveryCode))
@@ -68,6 +67,13 @@ func (p *recoveryFlow) addRecoveryRoutes() {
 // offersRecovery reports whether a recovery can be started and finished here. It ends with a new web app.
 func (p *recoveryFlow) offersRecovery(policy tenantPolicy) bool {
 	return p.Directory != nil && policy.Offers.Recovery && policy.Offers.WebDevices
+}
+
+// showLostPage names the ways in without a phone. It is the same for everybody, so it tells nothing about a name.
+func (p *recoveryFlow) showLostPage(w http.ResponseWriter, r *http.Request) {
+	policy, _ := p.fetchTenantPolicy(r)          // without it, the other ways are still right
+	w.Header().Del("Cross-Origin-Opener-Policy") // a sign-in in a pop-up goes on afterwards
+	p.renderPage(w, r, view{Page: "lost", Title: "lost.title", Data: p.offersRecovery(policy)})
 }
 
 // requireRecoveryOffer shows why, if there are no recoveries.
@@ -86,7 +92,7 @@ func (p *recoveryFlow) showRecoveryPage(w http.ResponseWriter, r *http.Request) 
 	switch {
 	case !p.requireRecoveryOffer(w, r):
 	case p.unseal(forFollowing, p.readCookie(r, recoveryCookie), &pass):
-		p.showRecovery(w, r, pass, flash{})
+		p.showRecovery(w, r, pass, p.takeFlash(w, r))
 	default:
 		p.showRecoveryStart(w, r, flash{}, http.StatusOK)
 	}
@@ -111,10 +117,12 @@ func (p *recoveryFlow) startRecovery(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case err != nil:
 		p.showCallError(w, r, "starting a recovery", err)
+	case answer.Outcome == wire.Running && p.isFollowing(r, answer.Recovery):
+		http.Redirect(w, r, recoveryPath, http.StatusSeeOther)
 	case answer.Outcome == wire.Running:
 		pass := recoveryPass{Account: a.Account, Recovery: answer.Recovery.ID}
 		p.renderPage(w, r, view{
-			Page: "recovery-running", Title: "recovery-running.title", Data: answer.Recovery,
+			Page: "recovery-running", Title: "recovery-running.title", Data: p.languageOf(r).FormatValue(answer.Recovery.StartedAt),
 			Flow: p.seal(forWithdrawing, time.Now().Add(sessionLifetime), pass),
 		})
 	case answer.Outcome != wire.Done:
@@ -122,9 +130,24 @@ func (p *recoveryFlow) startRecovery(w http.ResponseWriter, r *http.Request) {
 	default:
 		p.Log.Info("recovery started", "account", directory.LoginOf(a), "entry", answer.Entry, "address", clientAddress(r))
 		pass := recoveryPass{Account: a.Account, Recovery: answer.Recovery.ID, Name: name}
-		p.setCookie(w, recoveryCookie, p.sealRecoveryPass(pass), recoveryPassLifetime)
-		http.Redirect(w, r, recoveryPath, http.StatusSeeOther)
+		p.redirectToRecovery(w, r, pass, flash{})
 	}
+}
+
+// isFollowing reports whether this browser has the pass of a recovery.
+func (p *recoveryFlow) isFollowing(r *http.Request, recovery *wire.Recovery) bool {
+	var pass recoveryPass
+	return p.unseal(forFollowing, p.readCookie(r, recoveryCookie), &pass) && pass.Recovery == recovery.ID
+}
+
+// redirectToRecovery answers a form with an address that works for as long as the recovery lasts. Only call it with a pass for following.
+func (p *recoveryFlow) redirectToRecovery(w http.ResponseWriter, r *http.Request, pass recoveryPass, said flash) {
+	p.setCookie(w, recoveryCookie, p.sealRecoveryPass(pass), recoveryPassLifetime)
+	address := recoveryPath
+	if r.URL.Path == "/recovery/send" || r.URL.Path == "/recovery/code" && said.Bad {
+		address += "?sent"
+	}
+	p.redirectWithFlash(w, r, address, said)
 }
 
 // findAccountToRecover checks the password, and returns the person's account if a recovery can help them.
@@ -174,8 +197,7 @@ func (p *recoveryFlow) followRecoveryLink(w http.ResponseWriter, r *http.Request
 		p.showMessage(w, r, http.StatusForbidden, recoveryLinkPage)
 		return
 	}
-	p.setCookie(w, recoveryCookie, p.sealRecoveryPass(pass), recoveryPassLifetime)
-	p.showRecovery(w, r, pass, flash{})
+	p.redirectToRecovery(w, r, pass, flash{})
 }
 
 // requireRecoveryPass takes a pass for following in the place of any other.
@@ -213,20 +235,14 @@ func (p *recoveryFlow) showRecovery(w http.ResponseWriter, r *http.Request, pass
 	sealed := p.sealRecoveryPass(pass)
 	canBeSooner := recovery.State == wire.RecoveryWaiting && recovery.ReadyAt.After(recovery.FloorAt)
 	finish := deviceapp.Path + "#recover?token=" + sealed
-	code, err := qr.Encode(p.URL+finish, qr.L)
-	if err != nil {
-		p.showCallError(w, r, "drawing a QR code", err)
-		return
-	}
 	p.renderPage(w, r, view{Page: "recovery", Title: "recovery.title", Said: said, Flow: sealed, Data: map[string]any{
 		"Recovery":    recovery,
 		"Link":        p.URL + recoveryPath + "#token=" + sealed,
 		"Finish":      finish,
-		"Size":        code.Size + 2*quietZone,
-		"Squares":     drawSquares(code),
+		"QR":          p.URL + finish,
 		"PhoneHelps":  canBeSooner && recovery.Hours["phone_code"] > 0 && len(recovery.Phones) > 0,
 		"DeviceHelps": canBeSooner && recovery.Hours["device"] > 0,
-		"CodeSent":    r.URL.Path == "/recovery/send" || r.URL.Path == "/recovery/code" && said.Bad,
+		"CodeSent":    r.URL.Query().Has("sent") && recovery.Hours["phone_code"] > 0,
 	}})
 }
 
@@ -256,13 +272,13 @@ func (p *recoveryFlow) sendRecoveryCode(w http.ResponseWriter, r *http.Request, 
 	q := wire.CodeRequest{Recovery: pass.Recovery, Phone: r.PostForm.Get("phone"), Channel: r.PostForm.Get("channel")}
 	q.Language = p.languageOfCode(r)
 	answer, err := p.Cluster.SendCode(web.Once(r), pass.Account, q)
-	p.showRecovery(w, r, pass, p.explainRecoveryAnswer(answer, err, codeSentText))
+	p.redirectToRecovery(w, r, pass, p.explainRecoveryAnswer(answer, err, codeSentText))
 }
 
 func (p *recoveryFlow) confirmRecoveryByCode(w http.ResponseWriter, r *http.Request, pass recoveryPass) {
 	q := wire.Decision{Decision: wire.Confirm, Code: wire.NewSecret(r.PostForm.Get("code"))}
 	answer, err := p.Cluster.DecideRecovery(web.Once(r), pass.Account, pass.Recovery, q)
-	p.showRecovery(w, r, pass, p.explainRecoveryAnswer(answer, err, "recovery.shortened"))
+	p.redirectToRecovery(w, r, pass, p.explainRecoveryAnswer(answer, err, "recovery.shortened"))
 }
 
 func (p *recoveryFlow) explainRecoveryAnswer(answer *wire.Answer, err error, success string) flash {

@@ -27,6 +27,7 @@ type site struct {
 	Cluster *client.Client
 	Log     hclog.Logger
 
+	keptPages           *keptPages
 	mux                 *http.ServeMux
 	guard               *guard.Guard
 	isHTTPS             bool         // people reach it by HTTPS
@@ -65,6 +66,7 @@ func newSite(c Config) *site {
 func (p *site) addSiteRoutes() {
 	p.mux.Handle("GET "+stylePath, style)
 	p.mux.Handle("GET /icon.svg", web.Icon())
+	p.mux.HandleFunc("GET "+keptPagePath, p.keptPages.showKeptPage)
 	p.mux.HandleFunc("GET /logo", p.serveLogo)
 	p.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		p.showMessage(w, r, http.StatusNotFound, notePage("note.not-found"))
@@ -81,6 +83,7 @@ func (p *site) handleForm(path string, next http.HandlerFunc) {
 			return
 		}
 		if err != nil {
+			r.PostForm = nil // so the answer gets no address of its own, which would need cookies
 			p.showMessage(w, r, http.StatusForbidden, notePage("note.form-refused"))
 			return
 		}

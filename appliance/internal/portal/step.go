@@ -2,6 +2,7 @@ package portal
 
 import (
 	"cmp"
+	"encoding/base64"
 	"net/http"
 	"slices"
 	"sync/atomic"
@@ -25,13 +26,13 @@ type secondFactor struct {
 	ReceiptsFor string
 	LogPolicy   string
 
+	openSignIns     *openSignIns
 	signIns         *client.Passkeys                // begins sign-ins, and verifies codes
 	passkeyVerifier atomic.Pointer[client.Passkeys] // verifies passkeys, always with a receipt
 	stepCallbacks   map[string]stepCallbacks        // what follows the second factor, by step.For
 
-	// Callbacks into flows that are built later.
-	reopenPrompt   func(http.ResponseWriter, *http.Request, step) (answered bool)
-	offersRecovery func(tenantPolicy) bool
+	// A callback into a flow that is built later.
+	reopenPrompt func(http.ResponseWriter, *http.Request, step) (answered bool)
 }
 
 // step is the second factor of somebody whose first factor was checked. It travels in the forms of its page, sealed to the browser.
@@ -67,7 +68,8 @@ type step struct {
 	Key         *wire.PasskeyGet // nil: no passkey is offered
 	Tenant      string           // as the node has named it
 	Astray      bool             // there are passkeys, but the policy doesn't list the portal's origin
-	Recovers    bool             // the page leads to a recovery
+	OwnDevice   string           `json:",omitzero"` // the app in this browser, if it can allow the sign-in
+	SignInNonce string           `json:",omitzero"` // for that app, in base64
 	SignIn      string
 	SessionKey  keyRef `json:",omitzero"`
 	Until       time.Time
@@ -93,6 +95,8 @@ var (
 )
 
 func (p *secondFactor) addStepRoutes() {
+	addRedrawer(p.site, "step", p.redrawStep)
+	addRedrawer(p.site, "device-step", p.redrawDeviceStep)
 	p.handleForm("/step/back", p.leaveRefusedStep)
 	p.handleForm("/step/device", p.handleDeviceForm)
 	p.handleForm("/step/state", p.awaitDenial)
@@ -147,7 +151,6 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 		q.Service = cmp.Or(s.Service, cutShownName(p.languageOf(r).Text("account.title")))
 	}
 	s.Fresh = s.Fresh || policy.StatesOffers && !policy.Offers.TrustedBrowsers // so the page doesn't offer to trust one
-	s.Recovers = p.offersRecovery(policy) && !s.Change && !a.Protection.KeysOnly
 	if obstacle := s.chooseMethods(a, policy.Passkeys, &q); obstacle != nil {
 		p.refuseMethods(w, r, s, *obstacle)
 		return
@@ -157,7 +160,7 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 	} else if !s.Fresh && s.isMethodAllowed(methodBrowser) {
 		q.Browser, q.BrowserToken = p.readTrustCookie(r, s.Account)
 		switch device := p.findOwnDevice(r, a, policy.Offers); {
-		case device == nil || !q.BrowserToken.IsZero():
+		case device == nil || !policy.Offers.TrustedBrowsers || !q.BrowserToken.IsZero():
 		case s.hasAskedDevice:
 			q.Signed = s.deviceSignature
 		default:
@@ -165,8 +168,7 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 			return
 		}
 	}
-	q.Session, s.SessionKey = p.sessions.requestSessions(w, r, a, s)
-	in, attempt, err := p.beginSignIn(r, a.Account, q)
+	in, err := p.resumeOrBeginSignIn(w, r, &s, a, q)
 	if err != nil {
 		p.failStep(w, r, s, "beginning a sign-in", err)
 		return
@@ -176,8 +178,11 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 		p.completeStep(w, r, s, proofOfTrust(in))
 		return
 	}
-	s.SignIn, s.Until, s.offeredMethods = in.ID, time.Now().Add(in.ExpiresAt.Sub(in.BegunAt)), s.offerMethods(a, in)
-	if s.Attempt = attempt; q.Passkey != nil && in.Passkey != nil {
+	s.SignIn, s.offeredMethods = in.ID, s.offerMethods(a, in)
+	if device := p.findOwnDevice(r, a, policy.Offers); device != nil && s.DeviceCodes && !s.NoCodes {
+		s.OwnDevice, s.SignInNonce = device.ID, base64.StdEncoding.EncodeToString(in.Nonce)
+	}
+	if q.Passkey != nil && in.Passkey != nil {
 		s.Key, s.Tenant = &in.Passkey.Get, in.Passkey.Tenant
 	}
 	if s.NoCodes = s.NoCodes || s.offeredMethods.isEmpty(); s.NoCodes && s.Key == nil {
@@ -191,6 +196,23 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 		return
 	}
 	p.showStep(w, r, s, infoFlash(s.Notice), http.StatusOK)
+}
+
+// resumeOrBeginSignIn sets the step's Attempt, SessionKey and Until.
+func (p *secondFactor) resumeOrBeginSignIn(w http.ResponseWriter, r *http.Request, s *step, a *wire.Account, q wire.NewSignIn) (*wire.SignIn, error) {
+	if in := p.openSignIns.resumeSignIn(w, r, s); in != nil {
+		return in, nil
+	}
+	if s.NoCodes || !s.isMethodAllowed(methodOTP) {
+		q.Device.Kind = push.CodelessKind
+	}
+	q.Session, s.SessionKey = p.sessions.requestSessions(w, r, a, *s)
+	in, attempt, err := p.beginSignIn(r, a.Account, q)
+	if err == nil && in.State != wire.SignInTrusted {
+		s.Attempt, s.Until = attempt, time.Now().Add(in.ExpiresAt.Sub(in.BegunAt))
+		p.openSignIns.rememberSignIn(w, r, *s)
+	}
+	return in, err
 }
 
 // describeSignIn has what trusted devices show about a sign-in in this browser.
@@ -216,23 +238,6 @@ func (p *secondFactor) beginSignIn(r *http.Request, account string, q wire.NewSi
 	oldest := slices.MinFunc(a.SignIns, func(x, y wire.SignIn) int { return x.BegunAt.Compare(y.BegunAt) })
 	_ = p.Cluster.CancelSignIn(r.Context(), account, oldest.ID) // the next call tells
 	return p.signIns.Begin(r.Context(), account, q)
-}
-
-func (p *secondFactor) showStep(w http.ResponseWriter, r *http.Request, s step, said flash, status int) {
-	title := "step.title.code"
-	if s.Key != nil {
-		title = "step.title.passkey"
-	}
-	p.renderPage(w, r, view{
-		Page: "step", Title: title, Status: status, Said: said, Back: s.Back, OffersVeto: !s.Change,
-		OffersAccount: p.detours.offersAccountAtPrompt(s),
-		Flow:          p.seal(p.bindToBrowser(w, r, "step"), s.Until.Add(wayBackLife), s),
-		Data: struct {
-			step
-			Awaited               string
-			Trust, Backup, Coding bool // as they were in the form
-		}{s, p.sealAwaitedSignIn(w, r, s), r.PostForm.Get("trust") != "", r.PostForm.Get("backup") != "", r.URL.Path == "/step/code" || r.URL.Path == "/step/send"},
-	})
 }
 
 const notACodeText = "code.not-a-code"

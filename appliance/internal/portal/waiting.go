@@ -14,6 +14,9 @@ type awaitedSignIn struct{ Account, SignIn string }
 // denialWait is how long one question of the page waits. It ends before callTimeout.
 const denialWait = 10 * time.Second
 
+// signInForgotten is the state of a sign-in that the cluster no longer has. It may only have made room for newer ones.
+const signInForgotten = "forgotten"
+
 var signInDeniedPage = notePage("note.denied")
 
 // sealAwaitedSignIn returns the field with which the page asks for a denial; empty if no device could deny.
@@ -34,7 +37,7 @@ func (p *secondFactor) awaitDenial(w http.ResponseWriter, r *http.Request) {
 	changed, stop := p.Watcher.Changed(awaited.Account)
 	defer stop()
 	state := p.readSignInState(r, awaited)
-	if (state == wire.SignInOpen || state == wire.SignInAllowed) && httpserver.Park(w, r) {
+	if (isAwaitingProof(state) || state == signInForgotten) && httpserver.Park(w, r) {
 		select {
 		case <-changed:
 			state = p.readSignInState(r, awaited)
@@ -52,7 +55,7 @@ func (p *secondFactor) readSignInState(r *http.Request, awaited awaitedSignIn) s
 	case err == nil:
 		return in.State
 	case problemName(err) == "not-found":
-		return wire.SignInExpired
+		return signInForgotten
 	}
 	return wire.SignInOpen
 }

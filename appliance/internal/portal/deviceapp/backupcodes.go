@@ -9,6 +9,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/portal/push"
 )
 
 // A browser can erase the app's storage, so a new device that is its account's only factor makes backup codes. The cluster wants a
@@ -36,7 +37,7 @@ func (app *App) beginBackupCodes(ctx context.Context, call DeviceCall, _ *struct
 	if err != nil {
 		return nil, err
 	}
-	q := wire.NewSignIn{Purpose: wire.PurposeChange}
+	q := wire.NewSignIn{Purpose: wire.PurposeChange, Device: &wire.Device{Kind: push.CodelessKind}}
 	if call.Account.Sessions != nil { // feature level 6
 		q.Session = &wire.NewSession{Key: public}
 	}

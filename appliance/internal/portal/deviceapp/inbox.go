@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/portal/push"
 )
 
 // inbox is all that an open app knows of its account.
@@ -55,7 +56,7 @@ func newInbox(account *wire.Account, device *wire.Credential) inbox {
 		box.IsOnlyFactor = !slices.ContainsFunc(account.Credentials, IsLastingFactor)
 		box.NeedsPhone = account.Protection.Mode == wire.ProtectionPending
 		for _, signIn := range account.SignIns {
-			if signIn.Purpose == wire.PurposePasswordReset && signIn.Service == NewPasswordService {
+			if push.IsCodeless(signIn.Device) || signIn.Purpose == wire.PurposePasswordReset && signIn.Service == NewPasswordService {
 				continue
 			}
 			if signIn.Methods == nil || slices.Contains(signIn.Methods, wire.MethodPush) { // a node of release 1.6 doesn't say

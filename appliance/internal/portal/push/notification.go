@@ -22,7 +22,7 @@ type notification struct {
 // of a sign-in is never pushed.
 func isWorthRinging(n wire.Notice) bool {
 	needsDecision := n.Type == wire.NoticeSignInBegun || n.Type == wire.NoticeRecoveryStarted || n.Type == wire.NoticeRecoveryGranted
-	return needsDecision && len(n.Data.Devices) > 0
+	return needsDecision && len(n.Data.Devices) > 0 && !IsCodeless(n.Data.Device)
 }
 
 // composeNotification returns the text of the push for a notice that is worth ringing. It has the declarative form of the Push API,

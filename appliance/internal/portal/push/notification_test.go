@@ -31,3 +31,12 @@ func TestLargestNotificationFitsEveryPushService(t *testing.T) {
 		t.Errorf("%s: %v", text, err)
 	}
 }
+
+func TestSignInThatTakesNoCodeRingsNoDevice(t *testing.T) {
+	for kind, want := range map[string]bool{"browser": true, CodelessKind: false} {
+		n := wire.Notice{Type: wire.NoticeSignInBegun, Data: wire.NoticeData{Devices: []string{"phone"}, Device: &wire.Device{Kind: kind}}}
+		if got := isWorthRinging(n); got != want {
+			t.Errorf("a sign-in on a %s rings: %t", kind, got)
+		}
+	}
+}

@@ -1,5 +1,11 @@
 // Comforts only: each page works without this script. Passkeys have their own, in api/web.
 (() => {
+  if (document.body.dataset.address) history.replaceState(null, "", document.body.dataset.address); // see keepPage
+
+  const wayBack = document.querySelector("#way-back");
+  if (history.length > 1) wayBack?.removeAttribute("hidden");
+  wayBack?.querySelector("button")?.addEventListener("click", () => history.back());
+
   /**
    * The token is in the fragment, so only the page can ask whether an invitation still works.
    * @param {string} invitation @param {string} csrf @returns {Promise<boolean>}
@@ -34,6 +40,14 @@
     }
   };
   awaitPhone();
+
+  /** Does the same for the QR code of "My account", whose address redirects when it is used or too old. */
+  const awaitRedirect = async () => {
+    const response = await fetch(location.href, { method: "HEAD", redirect: "manual", cache: "no-store" }).catch(() => undefined);
+    if (response?.type === "opaqueredirect" || response?.status === 410) location.reload();
+    else setTimeout(awaitRedirect, 2000);
+  };
+  if (document.querySelector("#awaits-redirect")) awaitRedirect();
 
   const link = document.querySelector("#link");
   const readLink = () => {

@@ -1,4 +1,4 @@
-// Shows a denial while the page of a step waits for its code. Without this script, the next code shows it.
+// Shows a denial or the expiry while the page of a step waits for its code. Without this script, the next code shows it.
 (async () => {
   const form = document.querySelector("#ended");
   if (!(form instanceof HTMLFormElement)) return;
@@ -16,10 +16,10 @@
 
   const shortestRoundMs = 1000;
   let state = "open";
-  while (state === "open" || state === "allowed") {
+  while (["open", "allowed", "forgotten"].includes(state)) {
     const pause = new Promise((resolve) => setTimeout(resolve, shortestRoundMs));
     state = await fetchState();
-    if (state === "denied") form.submit();
+    if (state === "denied" || state === "expired") form.submit();
     await pause;
   }
 })();

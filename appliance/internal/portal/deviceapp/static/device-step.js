@@ -26,7 +26,13 @@ async function signAndSend() {
 function offerUnlock() {
   unlockButton.hidden = false;
   unlockButton.focus();
-  unlockButton.addEventListener("click", () => signAndSend().catch(() => (notUnlockedText.hidden = false)));
+  unlockButton.addEventListener("click", () => {
+    unlockButton.disabled = true; // the challenge works once
+    signAndSend().catch(() => {
+      notUnlockedText.hidden = false;
+      unlockButton.disabled = false;
+    });
+  });
 }
 
 async function start() {

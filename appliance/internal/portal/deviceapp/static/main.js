@@ -5,10 +5,10 @@ import { createHero } from "./elements.js";
 import { followInbox, getInbox, getRequests } from "./inbox.js";
 import { getScreenName, restartApp } from "./navigation.js";
 import { closeNotifications, resendSubscription, unsubscribe } from "./notifications.js";
-import { mustInstallFirst } from "./platform.js";
+import { isInstalled, mustInstallFirst } from "./platform.js";
 import { showAlreadySetUp, showLockNeeded, showNotTrusted } from "./screens/barred.js";
 import { showHome } from "./screens/home.js";
-import { showInstallSteps } from "./screens/install.js";
+import { showInstallSteps, showWayToInstalledApp } from "./screens/install.js";
 import { showNewPassword } from "./screens/new-password.js";
 import { showOfflineCode } from "./screens/offline-code.js";
 import { showRecover } from "./screens/recover.js";
@@ -19,6 +19,7 @@ import { showWelcome } from "./screens/welcome.js";
 import { loadSettings, settings } from "./settings.js";
 import { parseSetupLink } from "./setup-link.js";
 import { showScreen } from "./stage.js";
+import { askToPersist } from "./storage.js";
 import { explainError, loadTexts, text } from "./texts.js";
 
 /** The screens of a device that is trusted, by the fragment of the address. @type {Map<string, () => unknown>} */
@@ -37,7 +38,7 @@ let lastingScreen;
 
 function showScreenWithoutDevice() {
   const link = parseSetupLink(location.href);
-  if (mustInstallFirst()) return showInstallSteps();
+  if (mustInstallFirst()) return getScreenName() === "password" ? showWayToInstalledApp() : showInstallSteps();
   if (link) return showSetup(link);
   return (screensWithoutDevice.get(getScreenName()) ?? showWelcome)();
 }
@@ -108,6 +109,7 @@ async function start() {
   addEventListener("hashchange", showCurrentScreen);
   showCurrentScreen();
   if (hasDevice()) {
+    if (isInstalled()) void askToPersist();
     followInbox(handleInboxChange);
     document.addEventListener("visibilitychange", handleReturnToApp);
     await handleReturnToApp();

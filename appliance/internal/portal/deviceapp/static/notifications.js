@@ -5,6 +5,7 @@ import { getDevice, unlockKey, updateDevice } from "./device.js";
 import { post, postSigned } from "./portal.js";
 import { Problem } from "./problem.js";
 import { settings } from "./settings.js";
+import { askToPersist } from "./storage.js";
 import { getLanguage } from "./texts.js";
 
 /** @import { Key } from "./key.js" */
@@ -30,6 +31,7 @@ export function getNotificationState() {
 /** Call it first thing after a tap. */
 export async function turnNotificationsOn() {
   if ((await Notification.requestPermission()) !== "granted") throw new Problem("notifications-blocked");
+  void askToPersist();
   const subscription = await subscribe();
   await postSigned(await unlockKey(), "subscribe", { subscription, language: getLanguage() });
   await updateDevice({ wantsNotifications: true });

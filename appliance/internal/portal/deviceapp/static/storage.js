@@ -48,3 +48,12 @@ export function readValue(name) {
 export async function writeValue(name, value) {
   await runTransaction("readwrite", (store) => store.put(value, name));
 }
+
+/** Asks the browser not to erase the values when its disk is full. Chrome agrees once the app is installed, or may notify. */
+export async function askToPersist() {
+  try {
+    if (!(await navigator.storage.persisted())) await navigator.storage.persist();
+  } catch {
+    // The next start asks again.
+  }
+}

@@ -1,8 +1,9 @@
 // The screens of an app that has a key, and can't go on as usual.
 
 import { getDevice } from "../device.js";
-import { createActions, createButton, createHero, createNote } from "../elements.js";
+import { create, createActions, createButton, createHero, createNote } from "../elements.js";
 import { goHome, restartApp } from "../navigation.js";
+import { settings } from "../settings.js";
 import { showScreen } from "../stage.js";
 import { text } from "../texts.js";
 import { askToErase, eraseAndReload, lockDevice } from "./this-device.js";
@@ -22,6 +23,7 @@ export function showNotTrusted(state) {
       state === "removed"
         ? createButton({ id: "again", class: "main" }, eraseAndReload, text("state.again"))
         : createButton({ id: "erase", class: "plain" }, askToErase, text("erase.button")),
+      settings.can_sign_in && state !== "account-suspended" && create("a", { id: "my-account", class: "button", href: "/" }, text("home.my-account")),
     ),
     createNote(text("need-help")),
   );

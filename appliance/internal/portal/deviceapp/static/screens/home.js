@@ -21,8 +21,8 @@ export function showHome() {
     "home",
     create("p", { class: "brand" }, create("strong", {}, settings.company), create("bdi", {}, getDevice().login)),
     createStatus(requests.length),
-    requests.length > 0 && createRows(...requests.map(createRequestRow)),
     createRecoveryCard(),
+    requests.length > 0 && createRows(...requests.map(createRequestRow)),
     createTokenCard(),
     createOnlyFactorCard() ?? createUnsavedCodesCard(),
     createNotificationCard(),
@@ -46,8 +46,8 @@ function createStatus(requestCount) {
     case "needs-token":
       return createHero({ icon: "offline", tone: "quiet", title: text("home.offline.title") }, text("home.offline.body"));
   }
-  if (requestCount > 0) return createHero({ icon: "bell", title: text("home.requests.title") }, text("home.requests.body"));
   if (getInbox()?.recovery) return createHero({ icon: "warning", tone: "bad", title: text("recovery.attention") });
+  if (requestCount > 0) return createHero({ icon: "bell", title: text("home.requests.title") }, text("home.requests.body"));
   return createHero({ icon: "shield", tone: "good", title: text("home.idle.title") }, text("home.idle.body"));
 }
 

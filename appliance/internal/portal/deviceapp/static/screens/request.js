@@ -87,7 +87,7 @@ function showQuestion(opened) {
       {},
       createDetail("request.service", request.service),
       createDetail("request.browser", request.browser),
-      createDetail("request.place", place?.label),
+      place ? createDetail("request.place", place.label) : createDetail("request.no-place.label", text("request.no-place.value")),
       createDetail("request.time", formatTime(request.begun_at)),
     ),
     place && create("p", { class: "note" }, text("request.approximate")),

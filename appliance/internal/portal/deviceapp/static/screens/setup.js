@@ -1,11 +1,11 @@
 // Sets the device up: its name, its lock, and its key.
 
 import { encodeBase64 } from "../bytes.js";
-import { createKeyStore, storeNewDevice } from "../device.js";
+import { createKeyStore, loadDevice, storeNewDevice } from "../device.js";
 import { create, createActions, createFieldRow, createForm, createHero, createNote, createRow, createRows, createSwitchRow } from "../elements.js";
 import { mayHaveLock } from "../lock.js";
 import { restartApp } from "../navigation.js";
-import { guessBrowser, guessModel, isInstalled } from "../platform.js";
+import { guessBrowser, guessModel } from "../platform.js";
 import { post } from "../portal.js";
 import { isProblem, Problem } from "../problem.js";
 import { settings } from "../settings.js";
@@ -51,6 +51,7 @@ export async function showSetupForm(login, register) {
     if (!draft || wantsLock !== Boolean(draft.keyStore.lock)) {
       draft = await createKeyStore(wantsLock ? getLockNames(login) : undefined).catch(explainMissingLock);
     }
+    if (await loadDevice()) return restartApp(); // another tab was first
     const device = {
       public_key: encodeBase64(draft.keyStore.wrappedKey.publicKey),
       name: name.value.trim(),
@@ -60,7 +61,6 @@ export async function showSetupForm(login, register) {
     };
     await storeNewDevice(draft.keyStore, { login, name: device.name, ...(await register(device)) });
     history.replaceState(null, "", "/key/"); // the link is used up
-    if (isInstalled()) void navigator.storage?.persist?.();
     await makeBackupCodes(draft.key).catch(restartApp); // the account has another factor, or the first screen asks again
   };
 

@@ -31,6 +31,7 @@ function drawWelcome(hadDevice) {
     createActions(
       settings.can_sign_in && create("a", { id: "sign-in", class: "button main", href: "/add-device" }, text("welcome.sign-in")),
       createButton({ id: "paste", class: settings.can_sign_in ? "" : "main" }, askForLink, text("welcome.paste")),
+      create("a", { id: "lost", class: "button plain", href: "/lost" }, text("welcome.lost")),
     ),
     createNote(text(hadDevice || getEnding() ? "need-help" : "welcome.used-before")),
   );

@@ -1,0 +1,68 @@
+package portal
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"strongroom.internal/api/wire"
+)
+
+// stepPage is the state of the page that asks for a second factor.
+type stepPage struct {
+	step
+	Trust, Backup, Coding bool   // as they were in the form
+	Awaited               string `json:"-"`
+}
+
+// redrawTimeout bounds the check whether a page's work is done. Without an answer the page is drawn, and its form says what is wrong.
+const redrawTimeout = 5 * time.Second
+
+var stepFinishedPage = notePage("note.step-finished")
+
+func (p *secondFactor) showStep(w http.ResponseWriter, r *http.Request, s step, said flash, status int) {
+	page := stepPage{
+		step: s, Trust: r.PostForm.Get("trust") != "", Backup: r.PostForm.Get("backup") != "",
+		Coding: r.URL.Path == "/step/code" || r.URL.Path == "/step/send",
+	}
+	p.drawStep(w, r, page, view{Said: said, Status: status})
+}
+
+// drawStep takes a view with Status and Said.
+func (p *secondFactor) drawStep(w http.ResponseWriter, r *http.Request, page stepPage, v view) {
+	s, title := page.step, "step.title.code"
+	if s.Key != nil {
+		title = "step.title.passkey"
+	}
+	page.Awaited = p.sealAwaitedSignIn(w, r, s)
+	p.renderPage(w, r, view{
+		Page: "step", Title: title, Status: v.Status, Said: v.Said, Back: s.Back, OffersVeto: !s.Change, Data: page, State: page,
+		OffersAccount: p.detours.offersAccountAtPrompt(s),
+		Flow:          p.seal(p.bindToBrowser(w, r, "step"), s.Until.Add(wayBackLife), s),
+	})
+}
+
+func (p *secondFactor) redrawStep(w http.ResponseWriter, r *http.Request, page stepPage, v view) {
+	ctx, cancel := context.WithTimeout(r.Context(), redrawTimeout)
+	defer cancel()
+	switch state := p.readSignInState(r.WithContext(ctx), awaitedSignIn{page.Account, page.SignIn}); {
+	case isAwaitingProof(state), state == signInForgotten && time.Now().Before(page.Until): // see reopenPrompt
+		p.drawStep(w, r, page, v)
+	case state != wire.SignInFinished:
+		p.showEndedStep(w, r, page.step)
+	case v.Said.Bad && (!page.Coding || v.Status >= http.StatusInternalServerError): // the portal may have refused a proof that the cluster has accepted
+		p.drawStep(w, r, page, v)
+	default:
+		p.keptPages.leaveFinishedStep(w, r, page.step)
+	}
+}
+
+// leaveFinishedStep sends an application nothing, because it has had its answer.
+func (p *keptPages) leaveFinishedStep(w http.ResponseWriter, r *http.Request, s step) {
+	if s.For == "prompt" && strings.HasPrefix(s.Back, "https://") {
+		p.renderPage(w, r, view{Page: "step-finished", Title: stepFinishedPage.Title, Back: s.Back, Data: s.Service})
+		return
+	}
+	p.leaveFinishedPage(w, r, stepFinishedPage)
+}
