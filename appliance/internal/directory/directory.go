@@ -24,6 +24,7 @@ type Directory struct {
 	servers         []server
 	filterGroups    []GroupSetting
 	preferredServer atomic.Int32 // the server to begin with: it stays until it fails
+	hasEntryUUIDs   atomic.Bool  // the last id was one, so that attribute is tried first
 	observer        func(ServerStatus)
 	idle            idleConnections
 }
@@ -90,8 +91,13 @@ func (d *Directory) Recheck(ctx context.Context, id string, detail Detail) (p Pe
 }
 
 func (d *Directory) searchByID(conn *ldap.Conn, id string) (*ldap.Entry, error) {
-	for _, filter := range d.config.filtersForID(id) {
+	filters := d.config.filtersForID(id)
+	if d.hasEntryUUIDs.Load() {
+		slices.Reverse(filters)
+	}
+	for _, filter := range filters {
 		if entry, err := d.searchPerson(conn, allOf(filter, d.config.filterForAnyName())); !errors.Is(err, ErrUnknownPerson) {
+			d.hasEntryUUIDs.Store(filter == equalityFilter(uuidAttribute, id))
 			return entry, err
 		}
 	}

@@ -26,10 +26,10 @@ const promptMinutes = 15
 // trustsSealedProofs reports whether a cookie or a code without a key counts. With the token key in a module none does, whatever a node
 // says about the feature level.
 func (p *site) trustsSealedProofs(a *wire.Account) bool {
-	if a.Sessions == nil && p.hasKeyInModule {
+	if a.Sessions == nil && p.hasKeyInModule() {
 		p.Log.Error("a token key in a module needs feature level 6: upgrade all nodes, or use token_keys_file until then")
 	}
-	return a.Sessions == nil && !p.hasKeyInModule
+	return a.Sessions == nil && !p.hasKeyInModule()
 }
 
 // findKeyID is empty for the zero keyRef.

@@ -194,13 +194,15 @@ func (p *singleSignOn) requireFittingPerson(w http.ResponseWriter, r *http.Reque
 
 // beginSSOStep asks for the second factor: after the password, or because a session's method isn't enough.
 func (p *singleSignOn) beginSSOStep(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) {
-	p.secondFactor.beginStep(w, r, p.requests.newStepOfRequest(q, newPersonRef(person)))
+	s := p.requests.newStepOfRequest(q, newPersonRef(person))
+	s.isJustFound = true
+	p.secondFactor.beginStep(w, r, s)
 }
 
 // completeSSOStep begins a session, or gives one its new proof.
 func (p *singleSignOn) completeSSOStep(w http.ResponseWriter, r *http.Request, from step, by proof) {
 	q := requestOfStep(from)
-	a, err := p.Cluster.GetAccount(r.Context(), q.Account)
+	a, err := p.secondFactor.readProvedAccount(r, from)
 	if err != nil {
 		p.secondFactor.failStep(w, r, from, "reading an account", err)
 		return

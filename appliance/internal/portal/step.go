@@ -62,6 +62,9 @@ type step struct {
 	onBegun    func(step) // takes the place of the first page; nil: that is shown
 	isReopened bool       // by reopenPrompt, in this request
 
+	isJustFound   bool          // the directory has given Person in this request
+	provedAccount *wire.Account // as this request has read it after the proof, or nil
+
 	// beginStep sets these.
 	Login       string // for the log
 	Attempt     client.Attempt
@@ -281,12 +284,21 @@ func (p *secondFactor) completeStep(w http.ResponseWriter, r *http.Request, s st
 		if _, ok := p.requireOwnerOfStep(w, r, s, a); !ok || !p.weighPasskey(w, r, s, a, &by) {
 			return
 		}
+		s.provedAccount = a
 	}
 	if r.PostForm.Get("trust") != "" && by.StepUp != "" && !s.Change && !s.Fresh && by.Credential != passID {
 		p.trustBrowser(w, r, s, by)
 	}
 	p.Log.Info("second factor accepted", "for", s.For, "account", s.Login, "method", by.Method, "entry", by.Entry, "address", clientAddress(r))
 	p.stepCallbacks[s.For].onProved(w, r, s, by)
+}
+
+// readProvedAccount returns the account of a step as it is after its proof.
+func (p *secondFactor) readProvedAccount(r *http.Request, s step) (*wire.Account, error) {
+	if s.provedAccount != nil {
+		return s.provedAccount, nil
+	}
+	return p.Cluster.GetAccount(r.Context(), s.Account)
 }
 
 func (p *secondFactor) showStepFailure(w http.ResponseWriter, r *http.Request, s step, answer *wire.Answer, err error) {

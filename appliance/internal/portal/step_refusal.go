@@ -50,6 +50,9 @@ func (p *secondFactor) leaveRefusedStep(w http.ResponseWriter, r *http.Request) 
 
 // requireOwnerOfStep refuses a step whose person has left. Unless ok, it has answered.
 func (p *secondFactor) requireOwnerOfStep(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (login string, ok bool) {
+	if s.isJustFound {
+		return s.Person.Login, true
+	}
 	check := p.people.checkOwner
 	if s.For == "prompt" {
 		check = p.people.checkNamedOwner
