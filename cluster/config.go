@@ -38,6 +38,8 @@ type Config struct {
 	Certificate func() (*tls.Certificate, error)
 	// Roots are the authorities of nodes' certificates.
 	Roots *x509.CertPool
+	// MoreRoots reads further authorities (DER) from the state, for each handshake. Default: there are none.
+	MoreRoots func(r Reader) ([][]byte, error)
 	// TrustDomain names the cluster: no node talks with one of another trust domain, or takes a snapshot from it.
 	TrustDomain string
 

@@ -205,6 +205,7 @@ func (r *Raft) peerConfig() peer.Config {
 		Advertise:   r.cfg.Advertise,
 		Certificate: r.cfg.Certificate,
 		Roots:       r.cfg.Roots,
+		AddRoots:    r.addRootsOfState,
 		Dial:        r.cfg.Dial,
 		Logger:      r.cfg.Logger,
 		Timeout:     r.cfg.rpcTimeout(),

@@ -15,9 +15,10 @@ import (
 //
 // Any other key is a version of the wrapping key, and names a fingerprint key. The module derives that key once, and this process
 // keeps it, so the MAC needs no hardware.
-func (p *Pool) computeFingerprint(s Session, key uint32, message []byte) ([]byte, error) {
+func (p *Pool) computeFingerprint(s Session, a *Attempt) ([]byte, error) {
+	key, message := a.TypedKey, a.Typed
 	if key == 0 {
-		return computePepperMAC(s, message)
+		return computePepperMAC(s, a.Pepper, message)
 	}
 	if mac, found := p.fingerprintKeys.computeMAC(key, message); found {
 		return mac, nil
@@ -42,7 +43,7 @@ func (p *Pool) deriveFingerprintKey(s Session, version uint32) ([]byte, error) {
 	defer clear(bound)
 	derivation := message.Append(label, bound)
 	defer clear(derivation)
-	macs, err := s.KeyedMAC(KeyPepper, [][]byte{derivation})
+	macs, err := s.KeyedMAC(KeyPepper.OfVersion(p.findPepperVersion(version)), [][]byte{derivation})
 	if err != nil {
 		return nil, err
 	}
@@ -55,11 +56,11 @@ var fingerprintKeyPrefix = message.New(fingerprintKeyDomain)
 var errFingerprintKey = errors.New("computing a MAC under the pepper: this message would derive a fingerprint key")
 
 // computePepperMAC is the only way to a MAC under the pepper that leaves this package.
-func computePepperMAC(s Session, message []byte) ([]byte, error) {
+func computePepperMAC(s Session, version uint32, message []byte) ([]byte, error) {
 	if bytes.HasPrefix(message, fingerprintKeyPrefix) {
 		return nil, errFingerprintKey
 	}
-	macs, err := s.KeyedMAC(KeyPepper, [][]byte{message})
+	macs, err := s.KeyedMAC(KeyPepper.OfVersion(version), [][]byte{message})
 	if err != nil {
 		return nil, err
 	}

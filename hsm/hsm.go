@@ -237,8 +237,8 @@ type Session interface {
 	// GenerateClusterKey makes one of the replicated cluster keys, sealed. The clear key is destroyed.
 	GenerateClusterKey(name KeyName, version uint32) (SealedKey, error)
 	// InstallClusterKey checks the tag and loads a replicated key, so that KeyedMAC and Sign can use it. Installing the
-	// same key again, in another record, replaces it; another key of this name is ErrAnotherKey. The Pool installs keys
-	// again after Recover.
+	// same key again, in another record, replaces it; another key of this name and version is ErrAnotherKey. The other
+	// methods know it by KeyName.OfVersion. The Pool installs keys again after Recover.
 	InstallClusterKey(SealedKey) error
 	// KeyedMAC computes HMAC-SHA-256 with an installed cluster key (KeyCode, KeyPepper).
 	KeyedMAC(name KeyName, messages [][]byte) ([][]byte, error)

@@ -32,6 +32,8 @@ type Attempt struct {
 	// That key is in this process's memory, and its thief can find short messages by trying them all. So name it only for a
 	// one-time code, and never for a password or another secret that lasts.
 	TypedKey uint32 `cbor:"7,keyasint,omitempty"`
+	// Pepper is the version of the pepper, if TypedKey is 0; 0: the first.
+	Pepper uint32 `cbor:"8,keyasint,omitempty"`
 }
 
 // RecordWindow is a seed of the account, and the steps whose codes are accepted.
@@ -90,7 +92,7 @@ func (p *Pool) Match(ctx context.Context, a *Attempt) (Matched, error) {
 	m, err := callWithRetry(ctx, p, func(s Session) (m Matched, err error) {
 		defer func() { ruled.CompareAndSwap(false, m.Ruled) }()
 		if a.Typed != nil {
-			if m.Typed, err = p.computeFingerprint(s, a.TypedKey, a.Typed); err != nil {
+			if m.Typed, err = p.computeFingerprint(s, a); err != nil {
 				return Matched{}, err
 			}
 		}
@@ -217,7 +219,8 @@ func (p *Pool) loadOrCreateDecoy(s Session, cold bool) (Binding, SealedSeed, err
 // which makes nothing else.
 type SentCode struct {
 	Message []byte `cbor:"1,keyasint"`
-	Digits  uint8  `cbor:"2,keyasint"` // 6, or 4 for two-step verification
+	Digits  uint8  `cbor:"2,keyasint"`           // 6, or 4 for two-step verification
+	Version uint32 `cbor:"3,keyasint,omitempty"` // of KeyCode; 0: the first
 }
 
 func (c SentCode) codeFromMAC(mac []byte) otp.Code {
@@ -228,16 +231,26 @@ func (c SentCode) codeFromMAC(mac []byte) otp.Code {
 	return otp.Truncate(mac, c.Digits)
 }
 
-// matchSentCodes computes all codes of one length together, because modules MAC messages of one length together.
+// computeSentMACs asks the module once for each run of codes with the same version of the key. All messages have one length.
+func computeSentMACs(s Session, codes []SentCode) (all [][]byte, err error) {
+	var messages [][]byte
+	for i, c := range codes {
+		messages = append(messages, c.Message)
+		if i+1 < len(codes) && codes[i+1].Version == c.Version {
+			continue
+		}
+		macs, err := s.KeyedMAC(KeyCode.OfVersion(c.Version), messages)
+		if err != nil {
+			wipeMACs(all)
+			return nil, err
+		}
+		all, messages = append(all, macs...), nil
+	}
+	return all, nil
+}
+
 func (a *Attempt) matchSentCodes(s Session, m *Matched) error {
-	if len(a.Sent) == 0 {
-		return nil
-	}
-	messages := make([][]byte, len(a.Sent))
-	for i, c := range a.Sent {
-		messages[i] = c.Message
-	}
-	macs, err := s.KeyedMAC(KeyCode, messages)
+	macs, err := computeSentMACs(s, a.Sent)
 	if err != nil {
 		return err
 	}

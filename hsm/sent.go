@@ -10,7 +10,7 @@ import (
 // TextSent gives the digits of a code, for the text or the call that brings it to a person.
 func (p *Pool) TextSent(ctx context.Context, c SentCode) (*Secret, error) {
 	return callWithSelfTest(ctx, p, func(s Session) (*Secret, error) {
-		macs, err := s.KeyedMAC(KeyCode, [][]byte{c.Message})
+		macs, err := computeSentMACs(s, []SentCode{c})
 		if err != nil {
 			return nil, err
 		}
@@ -63,12 +63,17 @@ func (p *Pool) SignNotice(ctx context.Context, b Binding, secret SealedSeed, con
 	return macs[0], nil
 }
 
-// Pepper computes MACs under the pepper: of passwords, of what was typed, and keys for what is stored. No code is made
+// Pepper computes MACs under the first pepper: of passwords, of what was typed, and keys for what is stored. No code is made
 // with it. The messages may differ in length. It refuses a message that would derive a fingerprint key.
 func (p *Pool) Pepper(ctx context.Context, messages [][]byte) ([][]byte, error) {
+	return p.PepperOfVersion(ctx, 1, messages)
+}
+
+// PepperOfVersion is Pepper with any version that is installed.
+func (p *Pool) PepperOfVersion(ctx context.Context, version uint32, messages [][]byte) ([][]byte, error) {
 	return callWithSelfTest(ctx, p, func(s Session) (all [][]byte, err error) {
 		for _, message := range messages {
-			mac, err := computePepperMAC(s, message)
+			mac, err := computePepperMAC(s, version, message)
 			if err != nil {
 				return nil, err
 			}

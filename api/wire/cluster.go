@@ -47,6 +47,8 @@ type Cluster struct {
 	ModuleWarning string `json:"module_warning,omitzero"`
 	// Absent in the answer of a node of an earlier release.
 	Modules Modules `json:"modules,omitzero"`
+	// Absent in the answer of a node of an earlier release.
+	Keys Keys `json:"keys,omitzero"`
 	// What needs an operator, by the state and the clock of the node that answers. At most 200 of each cause.
 	Troubles []Trouble `json:"troubles,omitzero"`
 }
@@ -181,12 +183,18 @@ type WrappingKey struct {
 type NewVersion struct {
 	// The key with which the safe signs, PKIX DER.
 	SafeKey []byte `json:"safe_key" maxLength:"1024"`
+	// Also rotate the authority, the device-trust key, the code key and the pepper. Needs feature level 6.
+	All bool `json:"all,omitzero"`
+	// Removed nodes that were stolen. It implies all, and marks the present credentials and webhooks as exposed.
+	Stolen []string `json:"stolen,omitzero" maxItems:"16"`
 }
 
 // Retirement has the options for retiring a version of the wrapping key.
 type Retirement struct {
 	// How many damaged seeds operators give up. Their codes never work again. Default: 0. Needs feature level 3.
 	Lose uint32 `json:"lose,omitzero"`
+	// For the authority: go on although some clients haven't reported the new root.
+	CutOff bool `json:"cut_off,omitzero"`
 }
 
 // SafeReport is what the safe has, and what it has just done.
@@ -203,6 +211,10 @@ type SafeReport struct {
 	Refused []string `json:"refused,omitzero" maxItems:"1024"`
 	// Send it only from feature level 6 on.
 	Label *SafeLabel `json:"label,omitzero"`
+	// The other keys of a rotation of all keys, wrapped and signed, as CBOR.
+	KeySet []byte `json:"key_set,omitzero" maxLength:"16384"`
+	// The safe's signature of the end of the old roots.
+	EndSignature []byte `json:"end_signature,omitzero" maxLength:"256"`
 }
 
 // ResealedBlob is a sealed seed or key under the newest version.

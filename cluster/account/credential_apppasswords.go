@@ -28,6 +28,8 @@ type AppPassword struct {
 	Added    Time   `cbor:"7,keyasint,omitempty"`
 	LastUsed Time   `cbor:"8,keyasint,omitempty"` // 0: never
 	LastFrom string `cbor:"9,keyasint,omitempty"` // address of the last use, if the front-end gave it
+
+	Pepper uint32 `cbor:"120,keyasint,omitempty"` // the version of the pepper; 0: the first
 }
 
 // CreateAppPassword adds an app password. The core sets its Added, LastUsed and LastFrom. An empty MAC says that the
@@ -129,8 +131,8 @@ func (s *State) revokeAppPasswords() (ids []string) {
 	return ids
 }
 
-// VerifyAppPassword is one attempt with an app password. Its MAC doesn't depend on the account's state. So it never
-// becomes stale, and each attempt costs one MAC, however many passwords there are.
+// VerifyAppPassword is one attempt with an app password. Each attempt costs one MAC for each of State.AppPasswordPeppers,
+// however many passwords there are.
 type VerifyAppPassword struct {
 	// MAC of what was typed. It is empty if the node saw that the account was locked or the request was answered, and
 	// asked no module. If neither is true after all, the outcome is Stale.

@@ -14,6 +14,8 @@ type BackupCodes struct {
 	Left     [][]byte `cbor:"1,keyasint,omitempty"` // their MACs under the pepper
 	Added    Time     `cbor:"2,keyasint,omitempty"` // 0: the account has no set
 	LastUsed Time     `cbor:"3,keyasint,omitempty"`
+
+	Pepper uint32 `cbor:"120,keyasint,omitempty"` // the version of the pepper; 0: the first
 }
 
 func (b *BackupCodes) validate(v *validation) {
@@ -54,6 +56,8 @@ type MakeBackupCodes struct {
 	Codes  [][]byte `cbor:"1,keyasint"` // their MACs
 	SignIn string   `cbor:"2,keyasint,omitempty"`
 	MACs   uint32   `cbor:"3,keyasint,omitempty"`
+
+	Pepper uint32 `cbor:"120,keyasint,omitempty"` // the version of the pepper; 0: the first
 }
 
 func (*MakeBackupCodes) operationName() string { return "make-backup-codes" }
@@ -80,7 +84,7 @@ func (q *MakeBackupCodes) decide(p Policy, s *State, c *Command) Decision {
 		a.outcome = StepUp
 	default:
 		n.removeBackupCodes()
-		n.BackupCodes = BackupCodes{Left: q.Codes, Added: n.Time}
+		n.BackupCodes = BackupCodes{Left: q.Codes, Added: n.Time, Pepper: q.Pepper}
 		if p.Level >= levelProofsEndForGood { // the new set has the id of the old one
 			n.endProofsOf(BackupCodesID, q.SignIn)
 		}
@@ -114,6 +118,8 @@ type VerifyBackupCode struct {
 	// PassAdded is the Added of the pass that the node has looked at; 0: it saw none. PassProof is set if the code is one of that pass.
 	PassAdded Time   `cbor:"4,keyasint,omitempty"`
 	PassProof []byte `cbor:"5,keyasint,omitempty"`
+
+	Pepper uint32 `cbor:"120,keyasint,omitempty"` // the version of the pepper; 0: the first
 }
 
 func (*VerifyBackupCode) operationName() string { return "verify-backup-code" }
@@ -146,7 +152,7 @@ func (q *VerifyBackupCode) decide(p Policy, s *State, c *Command) Decision {
 		return saveAndRemember(n, c, a)
 	case s.Pass.HasCode(q.PassProof):
 		return q.decideForPass(p, s, c, a)
-	case i < 0 && q.PassAdded != s.Pass.Added:
+	case i < 0 && (q.PassAdded != s.Pass.Added || q.Pepper != s.BackupCodes.Pepper):
 		return staleDecision
 	case i < 0 || s.isBarred(BackupCodesID):
 		a.outcome = wrongOrSuspended(i >= 0)

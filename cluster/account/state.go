@@ -45,6 +45,8 @@ type State struct {
 	// Throttled is the last Command.Throttled since a success. It is for the help desk: no decision depends on it.
 	Throttled Time `cbor:"25,keyasint,omitempty"`
 
+	KeyVersions KeyVersions `cbor:"120,keyasint,omitzero"` // of the last write: see EnterRotation
+
 	Management Management `cbor:"30,keyasint,omitzero"`
 	Invitation Invitation `cbor:"31,keyasint,omitzero"`
 	Tickets    Tickets    `cbor:"34,keyasint,omitzero"`

@@ -16,6 +16,8 @@ type TwoStepState struct {
 	To    string `cbor:"5,keyasint,omitempty"`
 	Until Time   `cbor:"6,keyasint,omitempty"`
 	Sent  []Time `cbor:"7,keyasint,omitempty"` // the codes of the last hour, oldest first
+	// KeyPepper is the version of the pepper for Key; 0: the first.
+	KeyPepper uint32 `cbor:"120,keyasint,omitempty"`
 	// Key is the recovery key's MAC under the pepper; empty: there is none.
 	Key      []byte `cbor:"8,keyasint,omitempty"`
 	KeyAt    Time   `cbor:"9,keyasint,omitempty"`

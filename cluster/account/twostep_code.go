@@ -140,10 +140,12 @@ type VerifyTwoStep struct {
 	Matched   bool   `cbor:"3,keyasint,omitempty"`
 	// Recovery says that a recovery key was typed, and Key is its MAC. The MAC is empty if the node saw that the
 	// account was locked or the request was answered, and asked no module. If neither is true after all, the outcome is
-	// Stale. The MAC doesn't depend on the account, so each attempt costs one MAC.
+	// Stale. Each attempt costs one MAC.
 	Recovery bool   `cbor:"4,keyasint,omitempty"`
 	Key      []byte `cbor:"5,keyasint,omitempty"`
 	MACs     uint32 `cbor:"6,keyasint,omitempty"`
+
+	Pepper uint32 `cbor:"120,keyasint,omitempty"` // the version of the pepper; 0: the first
 }
 
 func (q *VerifyTwoStep) operationName() string {

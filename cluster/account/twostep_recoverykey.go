@@ -7,6 +7,8 @@ import "crypto/subtle"
 type MakeRecoveryKey struct {
 	MAC  []byte `cbor:"1,keyasint,omitempty"`
 	MACs uint32 `cbor:"2,keyasint,omitempty"`
+
+	Pepper uint32 `cbor:"120,keyasint,omitempty"` // the version of the pepper; 0: the first
 }
 
 func (*MakeRecoveryKey) operationName() string { return "make-recovery-key" }
@@ -28,7 +30,7 @@ func (q *MakeRecoveryKey) decide(_ Policy, s *State, c *Command) Decision {
 	case len(q.MAC) == 0:
 		return staleDecision
 	}
-	n.TwoStep.Key, n.TwoStep.KeyAt = q.MAC, n.Time
+	n.TwoStep.Key, n.TwoStep.KeyAt, n.TwoStep.KeyPepper = q.MAC, n.Time, q.Pepper
 	n.liftSuspensions(func(id string) bool { return id == RecoveryKeyID }) // that was another key
 	d := saveAndRemember(n, c, a)
 	d.addNotices(c, n.twoStepNotice(NoticeRecoveryKeyMade))
@@ -50,7 +52,7 @@ func (s *State) RecoveryKeyable(at Time) Outcome {
 // chance is 2^-130. It doesn't count as one of MaxFailures, because NIST SP 800-63B, Section 5.1.2.2, requires that
 // limit only below 64 bits.
 func (q *VerifyTwoStep) decideRecoveryKey(s *State, c *Command, a verdict) Decision {
-	if len(q.Key) == 0 {
+	if len(q.Key) == 0 || q.Pepper != s.TwoStep.KeyPepper {
 		return staleDecision
 	}
 	stored, there := decoyMAC[:], 0

@@ -24,5 +24,16 @@
 //	seeds-replaced  the new records are committed
 //	key-destroyed   it has destroyed the old version
 //
+// A rotation of all keys has these too. The first two are in the program of the safe:
+//
+//	safe-made-set     the safe has made the other keys, and has told nobody yet
+//	safe-ended-roots  it has signed the end of the old roots
+//	set-delivered     the new keys are committed, and the safe has no answer
+//	set-opened        the node has opened them, and has told nobody yet
+//	key-activated     the leader has made them active
+//	roots-ended       the end of the old roots is committed
+//	root-certified    the log has the node's next certificate, and its disk hasn't
+//	roots-kept        the node has written authority.pem
+//
 // This package serves Strongroom's own tests, and isn't meant to be imported by other programs.
 package failpoint

@@ -59,6 +59,11 @@ type Command struct {
 	ReplaceSeals *ReplaceSeals `cbor:"57,keyasint,omitempty"`
 	RetireKey    *RetireKey    `cbor:"58,keyasint,omitempty"`
 
+	DeliverKeySet   *DeliverKeySet   `cbor:"120,keyasint,omitempty"`
+	RetireAuthority *RetireAuthority `cbor:"121,keyasint,omitempty"`
+	EndRoots        *EndRoots        `cbor:"122,keyasint,omitempty"`
+	ReportRoots     *ReportRoots     `cbor:"123,keyasint,omitempty"`
+
 	BeginEpoch *BeginEpoch `cbor:"59,keyasint,omitempty"`
 	Restore    *Restore    `cbor:"60,keyasint,omitempty"`
 
@@ -116,6 +121,7 @@ func (c *Command) kinds() []kind {
 		kindOrNil(c.Remark), kindOrNil(c.Propose), kindOrNil(c.Decide), kindOrNil(c.SetRoster), kindOrNil(c.ApproveNode), kindOrNil(c.AdmitClient),
 		kindOrNil(c.RenewClient), kindOrNil(c.SuspendClient), kindOrNil(c.SuspendTenant), kindOrNil(c.Deliver),
 		kindOrNil(c.RotateKey), kindOrNil(c.OfferKey), kindOrNil(c.HoldKeys), kindOrNil(c.Activate), kindOrNil(c.ReplaceSeals), kindOrNil(c.RetireKey),
+		kindOrNil(c.DeliverKeySet), kindOrNil(c.RetireAuthority), kindOrNil(c.EndRoots), kindOrNil(c.ReportRoots),
 		kindOrNil(c.ExtendClients), kindOrNil(c.LinkAccounts), kindOrNil(c.ContinueLinks), kindOrNil(c.SetUpTenant),
 		kindOrNil(c.BeginEpoch), kindOrNil(c.Restore), kindOrNil(c.Raise), kindOrNil(c.Move), kindOrNil(c.ResetAccounts), kindOrNil(c.SweepStep),
 		kindOrNil(c.CreateCluster), kindOrNil(c.LabelSafe), kindOrNil(c.ReadLog), kindOrNil(c.ForgetNames),
@@ -239,7 +245,9 @@ func (c *Command) apply(m *Machine, tx Tx) (Applied, error) {
 			Key: string(use.key), Subject: use.subject, Node: c.Node, Module: c.Module, Detail: use.detail,
 		}
 		if use.key != "" {
-			entry.KeyVersion = max(use.version, 1)
+			if entry.KeyVersion, err = use.findLoggedVersion(State{tx}); err != nil {
+				return Applied{}, err
+			}
 		}
 		applied.Entries = append(applied.Entries, entry)
 	}

@@ -41,6 +41,11 @@ const (
 	deliveryPrefix = "w/keys/"   // w/keys/<node id>
 	resealedPrefix = "w/sealed/" // w/sealed/<key name>/<version>: what replaces k/<key name>/<version>
 
+	rotationRecord   = "w/rotation"
+	nextKeySetRecord = "w/next-set"
+	keySetPrefix     = "w/set/"   // w/set/<version>
+	rootReportPrefix = "w/roots/" // w/roots/<SPIFFE ID>
+
 	rosterRecord   = "r/roster"
 	proposalPrefix = "r/proposal/" // r/proposal/<id>
 	spentPrefix    = "r/spent/"    // r/spent/<id>, of a proposal that was signed and is no longer kept

@@ -15,6 +15,8 @@ type Webhook struct {
 	URL     string `cbor:"1,keyasint"`
 	Seed    []byte `cbor:"2,keyasint"`
 	Version uint32 `cbor:"3,keyasint"`
+	// IsExposed says that a stolen node had the secret.
+	IsExposed bool `cbor:"120,keyasint,omitempty"`
 }
 
 // Host is all that may be told of the URL: its path may hold a secret.

@@ -109,6 +109,9 @@ type RotateKey struct {
 	Nodes   []KeyHolder `cbor:"3,keyasint"`
 	// Was is Safe as it was before; nil if the cluster knew none. The safe has no state, and writes the text too.
 	Was []byte `cbor:"4,keyasint,omitempty"`
+	// All has the safe make a KeySet too. Stolen are the removed nodes that are the reason for it.
+	All    bool     `cbor:"120,keyasint,omitempty"`
+	Stolen []string `cbor:"121,keyasint,omitempty"`
 }
 
 func (q *RotateKey) textLines(State) ([]string, error) {
@@ -119,6 +122,7 @@ func (q *RotateKey) textLines(State) ([]string, error) {
 		safe = fmt.Sprintf("key SHA-256 %x -> %s", sha256.Sum256(q.Was), safe)
 	}
 	lines := []string{"act: rotate-key", fmt.Sprintf("wrapping key: version %d", q.Version), "safe: " + safe}
+	lines = append(lines, q.KeySetLines()...)
 	for _, n := range q.Nodes {
 		line := fmt.Sprintf("node: %s, key SHA-256 %x", quoteASCII(n.ID), sha256.Sum256(n.Key))
 		if len(n.Transport) > 0 {
@@ -163,7 +167,8 @@ func (q *RotateKey) decide(tx Tx, _ account.Time) (decision, error) {
 	}
 	w.Next = q.Version
 	d.write = func() { tx.Set([]byte(wrappingRecord), Encode(w)) }
-	return d, nil
+	err = q.addKeySet(tx, &d)
+	return d, err
 }
 
 // OfferKey says to which transport key (PKIX DER) the safe may wrap the newest version, which a member lacks. Signature
@@ -261,7 +266,7 @@ func (q *Activate) check(string) error {
 	return nil
 }
 
-func (q *Activate) decide(tx Tx, _ account.Time) (decision, error) {
+func (q *Activate) decide(tx Tx, now account.Time) (decision, error) {
 	d := decision{entryDraft: entryDraft{operation: "activate-key", key: hsm.KeyWrapping, version: q.Version}, outcome: account.TooSoon}
 	w, err := State{tx}.Wrapping()
 	if err != nil || w.Next != q.Version {
@@ -274,7 +279,8 @@ func (q *Activate) decide(tx Tx, _ account.Time) (decision, error) {
 	d.outcome = account.Done
 	next := Wrapping{Active: q.Version, Old: append(w.Old, w.Active), Cursor: []byte(accountPrefix)}
 	d.write = func() { tx.Set([]byte(wrappingRecord), Encode(next)) }
-	return d, nil
+	err = q.addKeySet(tx, &d, now)
+	return d, err
 }
 
 // All reports whether a condition holds for every member's HoldKeys. From level 2 on, the member must have signed it: a leader can

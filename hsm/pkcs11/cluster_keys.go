@@ -110,7 +110,7 @@ func (s *session) InstallClusterKey(k hsm.SealedKey) error {
 	if key.handle, err = unwrapKey(p, s.login.keeper, newMechanism(s.backend.features.kwp), wrapping, k.Blob, template, len(k.Blob)-8); err != nil {
 		return translateError("unsealing the "+string(k.Name)+" key", err)
 	}
-	if old, ok := s.login.installed[k.Name]; ok {
+	if old, ok := s.login.installed[k.Name.OfVersion(k.Version)]; ok {
 		if err := s.checkSameKey(old, key); err != nil {
 			_ = p.DestroyObject(s.login.keeper, key.handle)
 			return fmt.Errorf("installing the %s key in the place of the present one: %w", k.Name, err)
@@ -120,7 +120,7 @@ func (s *session) InstallClusterKey(k hsm.SealedKey) error {
 		}
 		key.former = old.handle
 	}
-	s.login.installed[k.Name] = key
+	s.login.installed[k.Name.OfVersion(k.Version)] = key
 	return nil
 }
 

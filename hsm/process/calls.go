@@ -127,6 +127,19 @@ func (c *Client) Pepper(ctx context.Context, messages [][]byte) ([][]byte, error
 	return pepper(ctx, c, messages)
 }
 
+type pepperRequest struct {
+	Version  uint32   `cbor:"1,keyasint"`
+	Messages [][]byte `cbor:"2,keyasint"`
+}
+
+var pepperOfVersion = registerCall("pepper-of-version", func(ctx context.Context, s *Server, q pepperRequest) ([][]byte, error) {
+	return s.Pool.PepperOfVersion(ctx, q.Version, q.Messages)
+})
+
+func (c *Client) PepperOfVersion(ctx context.Context, version uint32, messages [][]byte) ([][]byte, error) {
+	return pepperOfVersion(ctx, c, pepperRequest{version, messages})
+}
+
 // seedRequest is the request of all calls about one seed.
 type seedRequest struct {
 	Binding   hsm.Binding    `cbor:"1,keyasint"`

@@ -103,7 +103,7 @@ func (s *session) InstallClusterKey(k hsm.SealedKey) error {
 		return fmt.Errorf("installing the %s key: %w", k.Name, err)
 	}
 	// The public area has a hash of the secret, or the public key. A tag isn't enough: anybody with the PIN can make one.
-	if old, ok := s.installed[k.Name]; ok && !bytes.Equal(old.stored.Public, key.stored.Public) {
+	if old, ok := s.installed[k.Name.OfVersion(k.Version)]; ok && !bytes.Equal(old.stored.Public, key.stored.Public) {
 		return fmt.Errorf("installing the %s key in the place of the present one: %w", k.Name, hsm.ErrAnotherKey)
 	}
 	loaded, err := s.loadClusterKey(key)
@@ -116,7 +116,7 @@ func (s *session) InstallClusterKey(k hsm.SealedKey) error {
 			return fmt.Errorf("installing the %s key: %w", k.Name, err)
 		}
 	}
-	s.installed[k.Name] = key
+	s.installed[k.Name.OfVersion(k.Version)] = key
 	return nil
 }
 

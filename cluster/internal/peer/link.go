@@ -54,6 +54,8 @@ type Config struct {
 	Logger      hclog.Logger
 	Timeout     time.Duration // for opening a connection for requests, and for writing one frame
 
+	// AddRoots, if set, adds to a copy of Roots for each handshake.
+	AddRoots func(*x509.CertPool) error
 	// CheckKey returns an error if a key (PKIX DER) is not that of the node. It is called for both directions.
 	CheckKey func(id string, key []byte) error
 	// IsAllowed reports whether a node may talk with this one now. It may be called with the Link's lock held, so it must
@@ -160,8 +162,15 @@ func (l *Link) verifyCertificate(s tls.ConnectionState, usage x509.ExtKeyUsage) 
 	for _, c := range s.PeerCertificates[1:] {
 		intermediates.AddCert(c)
 	}
+	roots := l.cfg.Roots
+	if l.cfg.AddRoots != nil {
+		roots = roots.Clone()
+		if err := l.cfg.AddRoots(roots); err != nil {
+			return "", fmt.Errorf("reading the authorities of nodes: %w", err)
+		}
+	}
 	_, err := leaf.Verify(x509.VerifyOptions{
-		Roots: l.cfg.Roots, Intermediates: intermediates,
+		Roots: roots, Intermediates: intermediates,
 		KeyUsages: []x509.ExtKeyUsage{usage},
 	})
 	if err != nil {

@@ -1,0 +1,116 @@
+package machine
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/hsm"
+)
+
+// NewRootText is what the safe signs so that clients add a root (DER). The old authority can't vouch for it: a thief may have that key.
+func NewRootText(root []byte) string {
+	return fmt.Sprintf("strongroom new root v1\nroot: SHA-256 %x\n", sha256.Sum256(root))
+}
+
+// EndRootsText is what the safe signs so that clients delete the roots before the one with this hash.
+func EndRootsText(root [sha256.Size]byte) string {
+	return fmt.Sprintf("strongroom end of earlier roots v1\nroot: SHA-256 %x\n", root)
+}
+
+// PeerRoots reads the roots (DER) that nodes accept of each other: all that there have been, and the next one. A member that was down
+// at the end of a root still has its old certificate. That gives a thief nothing, because the state has the key of each member.
+func (s State) PeerRoots() (roots [][]byte, err error) {
+	sets, errSets := s.KeySets()
+	next, errNext := s.NextKeySet()
+	for _, set := range append(sets, next) {
+		if set.Root != nil {
+			roots = append(roots, set.Root)
+		}
+	}
+	return roots, errors.Join(errSets, errNext)
+}
+
+// RetireAuthority has the safe end all roots before that of the active KeySet.
+type RetireAuthority struct {
+	Version uint32            `cbor:"1,keyasint"` // of the root that stays
+	Root    [sha256.Size]byte `cbor:"2,keyasint"`
+	// Unconfirmed are the first identities that haven't reported that root, and More counts the others. They are only for the text.
+	Unconfirmed []string `cbor:"3,keyasint,omitempty"`
+	More        uint32   `cbor:"4,keyasint,omitempty"`
+}
+
+func (q *RetireAuthority) textLines(State) ([]string, error) {
+	lines := []string{"act: retire-authority", fmt.Sprintf("roots that end: all before version %d", q.Version), fmt.Sprintf("new root: SHA-256 %x", q.Root)}
+	for _, identity := range q.Unconfirmed {
+		lines = append(lines, "cut off unless it has the new root: "+quoteASCII(identity))
+	}
+	if q.More > 0 {
+		lines = append(lines, fmt.Sprintf("more that may be cut off: %d", q.More))
+	}
+	return lines, nil
+}
+
+func authorityOrderName(version uint32) string { return fmt.Sprintf("authority/%08x", version) }
+
+func (q *RetireAuthority) orderName(uint32) string { return authorityOrderName(q.Version) }
+
+func (q *RetireAuthority) changedRecord() string { return orderPrefix + authorityOrderName(q.Version) }
+
+func (q *RetireAuthority) decide(tx Tx, _ account.Time) (decision, error) {
+	d := decision{entryDraft: entryDraft{
+		operation: "retire-authority", detail: fmt.Sprintf("before version %d, %d unconfirmed", q.Version, len(q.Unconfirmed)+int(q.More)),
+	}, outcome: account.Conflict}
+	sets, err := State{tx}.KeySets()
+	if active := sets.Active(); len(sets.Trusted()) > 1 && active.Version == q.Version && sha256.Sum256(active.Root) == q.Root {
+		d.outcome, d.write = account.Done, func() {} // the proposal is kept as an order
+	}
+	return d, err
+}
+
+// AuthorityOrder reads the approved RetireAuthority that waits for the safe.
+func (s State) AuthorityOrder() (p Proposal, found bool, err error) {
+	sets, err := s.KeySets()
+	if err != nil || len(sets.Trusted()) == 1 {
+		return p, false, err
+	}
+	return s.readOrder(authorityOrderName(sets.Active().Version))
+}
+
+// EndRoots brings the safe's signature of the EndRootsText. From then on, the new root certifies the nodes.
+type EndRoots struct {
+	Signature []byte `cbor:"1,keyasint"`
+}
+
+func (q *EndRoots) decide(tx Tx, now account.Time) (decision, error) {
+	s := State{tx}
+	sets, errSets := s.KeySets()
+	safe, errSafe := s.Safe()
+	_, isApproved, errOrder := s.AuthorityOrder()
+	set := sets.Active()
+	d := decision{entryDraft: entryDraft{operation: "end-authority", key: hsm.KeyAuthority, version: sets.Trusted()[0].Version}}
+	switch err := errors.Join(errSets, errSafe, errOrder); {
+	case err != nil:
+		return d, err
+	case !isApproved:
+		d.outcome = account.NotFound
+	case !Signed(safe, EndRootsText(sha256.Sum256(set.Root)), q.Signature):
+		d.outcome = account.BadSignature
+	default:
+		d.outcome, d.moreEntries = account.Done, []entryDraft{{operation: "activate-key", key: hsm.KeyAuthority, version: set.Version}}
+		set.EndSignature, set.Switched = q.Signature, now
+		d.write = func() { tx.Set(keySetKey(set.Version), Encode(set)) }
+	}
+	return d, nil
+}
+
+// findLoggedVersion returns the version that the entry names. A certificate is under the root that certifies the nodes now.
+func (e entryDraft) findLoggedVersion(s State) (uint32, error) {
+	if e.key != hsm.KeyAuthority || e.version != 0 {
+		return cmp.Or(e.version, 1), nil
+	}
+	sets, err := s.KeySets()
+	return sets.Trusted()[0].Version, err
+}

@@ -1,0 +1,81 @@
+package machine
+
+import (
+	"errors"
+	"fmt"
+
+	"strongroom.internal/cluster/account"
+)
+
+// RootRange has the versions of the oldest and the newest root that a caller trusts. The zero value says that it doesn't tell.
+type RootRange struct {
+	Oldest uint32 `cbor:"1,keyasint,omitempty"`
+	Newest uint32 `cbor:"2,keyasint,omitempty"`
+}
+
+func (r RootRange) isBehind(other RootRange) bool {
+	return r.Oldest < other.Oldest || r.Newest < other.Newest
+}
+
+// RootReport is what the requests of an identity have said about its roots. It informs operators, and admits or refuses nobody.
+type RootReport struct {
+	Roots RootRange    `cbor:"1,keyasint"`
+	At    account.Time `cbor:"2,keyasint"` // 0: there is no report
+	// IsSetback says that the report before was further. So several processes have this identity, and one of them is behind.
+	IsSetback bool `cbor:"3,keyasint,omitempty"`
+}
+
+const (
+	// rootReloadTime is how long requests may name the former roots after a renewal.
+	rootReloadTime account.Time = 5_000
+	// rootSetbackTime is how long a setback counts, whatever the other processes say.
+	rootSetbackTime account.Time = 5 * 60_000
+)
+
+// RootReport reads the report of an identity.
+func (s State) RootReport(identity string) (RootReport, error) {
+	return readOrZero[RootReport](s, rootReportPrefix+identity)
+}
+
+// ReportRoots records which roots a request has named.
+type ReportRoots struct {
+	Identity string    `cbor:"1,keyasint"`
+	Roots    RootRange `cbor:"2,keyasint"`
+	// IsRenewal says that the request may be a timer's. That tells nothing of a program that reads its roots only when it starts.
+	IsRenewal bool `cbor:"3,keyasint,omitempty"`
+}
+
+// IsNews reports whether the command would replace a report.
+func (q *ReportRoots) IsNews(last RootReport, now account.Time) bool {
+	switch {
+	case last.At == 0:
+		return true
+	case q.Roots == last.Roots, q.IsRenewal && last.Roots == RootRange{}:
+		return false
+	case q.Roots.isBehind(last.Roots):
+		return q.Roots == RootRange{} || now >= last.At+rootReloadTime
+	}
+	return !last.IsSetback || now >= last.At+rootSetbackTime
+}
+
+func (q *ReportRoots) check(string) error {
+	if q.Identity == "" || len(q.Identity) > 512 {
+		return errors.New("an identity must have 1 to 512 bytes")
+	}
+	return nil
+}
+
+func (q *ReportRoots) decide(tx Tx, now account.Time) (decision, error) {
+	d := decision{entryDraft: entryDraft{operation: "report-roots", subject: q.Identity, detail: "not told"}, outcome: account.Exists}
+	if q.Roots != (RootRange{}) {
+		d.detail = fmt.Sprintf("versions %d to %d", q.Roots.Oldest, q.Roots.Newest)
+	}
+	last, err := State{tx}.RootReport(q.Identity)
+	if err != nil || !q.IsNews(last, now) {
+		return d, err
+	}
+	d.outcome = account.Done
+	next := RootReport{Roots: q.Roots, At: now, IsSetback: q.Roots.isBehind(last.Roots)}
+	d.write = func() { tx.Set([]byte(rootReportPrefix+q.Identity), Encode(next)) }
+	return d, nil
+}

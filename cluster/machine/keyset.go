@@ -1,0 +1,254 @@
+package machine
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/memo"
+	"strongroom.internal/hsm"
+)
+
+// LevelKeySets is the feature level from which all keys of the cluster can be rotated.
+const LevelKeySets = 6
+
+// KeySetNames lists the keys that are sealed under the wrapping key, and rotated together.
+func KeySetNames() []hsm.KeyName {
+	return []hsm.KeyName{hsm.KeyDeviceTrust, hsm.KeyAuthority, hsm.KeyCode, hsm.KeyPepper}
+}
+
+// KeySet is one version of the keys in KeySetNames. It comes with the version of the wrapping key that has the same number: the safe makes
+// it under that version, and both become active in one command. So no node that was removed before can open it.
+type KeySet struct {
+	Version uint32   `cbor:"1,keyasint"`
+	Stolen  []string `cbor:"2,keyasint,omitempty"` // RotateKey.Stolen
+	// Keys wait here until they are active, because a node that starts must be able to open all of State.Keys.
+	Keys []hsm.SealedKey `cbor:"3,keyasint,omitempty"`
+	Root []byte          `cbor:"4,keyasint,omitempty"` // the authority's certificate, DER; nil until the safe has made it
+	// Safe (PKIX DER) has signed the NewRootText. EndSignature is over the EndRootsText; nil while earlier roots are trusted.
+	Safe         []byte `cbor:"5,keyasint,omitempty"`
+	Signature    []byte `cbor:"6,keyasint,omitempty"`
+	EndSignature []byte `cbor:"7,keyasint,omitempty"`
+
+	Activated account.Time `cbor:"8,keyasint,omitempty"` // 0 for the first set
+	Switched  account.Time `cbor:"9,keyasint,omitempty"` // when the earlier roots ended
+}
+
+// KeySets are the sets that are or were active, oldest first. There is at least one.
+type KeySets []KeySet
+
+// Active is the set in use.
+func (all KeySets) Active() *KeySet { return &all[len(all)-1] }
+
+// Trusted returns the sets whose roots haven't ended. The first of them certifies the nodes.
+func (all KeySets) Trusted() KeySets {
+	for i, set := range slices.Backward(all) {
+		if set.EndSignature != nil {
+			return all[i:]
+		}
+	}
+	return all
+}
+
+func keySetKey(version uint32) []byte { return fmt.Appendf(nil, "%s%08x", keySetPrefix, version) }
+
+// KeySets reads the sets. The first one has only its version and its root.
+func (s State) KeySets() (KeySets, error) {
+	info, _, err := s.Cluster()
+	all := KeySets{{Version: 1, Root: info.Authority}}
+	if err == nil {
+		err = scanRecords(s, keySetPrefix, func(_ string, set KeySet) { all = append(all, set) })
+	}
+	return all, err
+}
+
+// NextKeySet reads the set that operators have approved, and that isn't active yet. Its version is 0 if there is none. If that version
+// isn't Wrapping.Next, a restore has interrupted the rotation.
+func (s State) NextKeySet() (KeySet, error) { return readOrZero[KeySet](s, nextKeySetRecord) }
+
+var decodedRotations memo.Memo[account.Rotation]
+
+// Rotation reads the little that each account's command needs of the sets.
+func (s State) Rotation() (account.Rotation, error) {
+	raw, err := s.Get([]byte(rotationRecord))
+	if err != nil || raw == nil {
+		return account.Rotation{}, err
+	}
+	return decodeCached(&decodedRotations, raw)
+}
+
+// ExposedUntil is when the keys of the last stolen node were replaced; 0: none was stolen.
+func (s State) ExposedUntil() (account.Time, error) {
+	r, err := s.Rotation()
+	if err != nil || r.AfterTheft == 0 {
+		return 0, err
+	}
+	set, err := readOrZero[KeySet](s, string(keySetKey(r.AfterTheft)))
+	return set.Activated, err
+}
+
+// ExposedWebhooks gives fn the webhooks that still have the secret that a stolen node had.
+func (s State) ExposedWebhooks(fn func(tenant, destination string)) error {
+	return scanRecords(s, webhookPrefix, func(key string, hook Webhook) {
+		if hook.IsExposed {
+			tenant, destination, _ := strings.Cut(key, "\x00")
+			fn(tenant, destination)
+		}
+	})
+}
+
+// KeySetLines are the lines that a rotation of all keys adds to its text.
+func (q *RotateKey) KeySetLines() (lines []string) {
+	if q.All {
+		lines = append(lines, "other keys: new authority, device-trust key, code key and pepper; trust in browsers ends")
+	}
+	for _, id := range q.Stolen {
+		lines = append(lines, "stolen node: "+quoteASCII(id))
+	}
+	return lines
+}
+
+// CheckKeySet says why a rotation can't have its fields All and Stolen; empty if it can.
+func (s State) CheckKeySet(q *RotateKey) (refusal string, err error) {
+	next, errNext := s.NextKeySet()
+	members, errMembers := s.Members()
+	isKnown, errLevel := s.AtLeast(LevelKeySets)
+	switch err := errors.Join(errNext, errMembers, errLevel); {
+	case err != nil:
+		return "", err
+	case q.All && !isKnown:
+		return fmt.Sprintf("only a cluster with feature level %d rotates all keys", LevelKeySets), nil
+	case !q.All && (next.Version != 0 || len(q.Stolen) > 0):
+		return "this rotation must be one of all keys", nil
+	}
+	for _, id := range q.Stolen {
+		switch i := slices.IndexFunc(members, func(m Member) bool { return m.ID == id }); {
+		case i < 0:
+			return "the cluster has never had a node " + quoteASCII(id), nil
+		case !members[i].Retired:
+			return fmt.Sprintf("node %s is still a member, and would get the new keys: run `strongroom node remove %[1]s` first", id), nil
+		case members[i].HasModule(q.Safe, ""):
+			return fmt.Sprintf("node %s had the key of this safe: use another safe", id), nil
+		}
+	}
+	return "", nil
+}
+
+// addKeySet completes the decision to rotate the wrapping key. It replaces a set that never became active.
+func (q *RotateKey) addKeySet(tx Tx, d *decision) error {
+	if refusal, err := (State{tx}).CheckKeySet(q); err != nil || refusal != "" {
+		d.outcome, d.write = account.RefusedByPolicy, nil
+		return err
+	}
+	if !q.All {
+		return nil
+	}
+	d.detail += ", all keys"
+	for _, id := range q.Stolen {
+		d.detail += ", stolen node " + id
+	}
+	writeWrapping := d.write
+	d.write = func() {
+		writeWrapping()
+		tx.Set([]byte(nextKeySetRecord), Encode(KeySet{Version: q.Version, Stolen: q.Stolen, Safe: q.Safe}))
+	}
+	return nil
+}
+
+// DeliverKeySet brings the set that the safe has made. The first delivery counts.
+type DeliverKeySet struct {
+	Version       uint32          `cbor:"1,keyasint"`
+	Keys          []hsm.SealedKey `cbor:"2,keyasint"`
+	Root          []byte          `cbor:"3,keyasint"`
+	RootSignature []byte          `cbor:"4,keyasint"` // by the safe, over NewRootText
+	Signature     []byte          `cbor:"5,keyasint"` // by the safe, over Text
+}
+
+// Text is what the safe signs, so that no node can choose the keys.
+func (q *DeliverKeySet) Text(cluster string) string {
+	return fmt.Sprintf("strongroom key set v1\ncluster: %s\nversion: %d\nkeys: SHA-256 %x\nroot: SHA-256 %x\n", cluster, q.Version,
+		sha256.Sum256(Encode(q.Keys)), sha256.Sum256(q.Root))
+}
+
+func (q *DeliverKeySet) check(string) error {
+	isComplete := slices.EqualFunc(q.Keys, KeySetNames(), func(k hsm.SealedKey, name hsm.KeyName) bool {
+		return k.Name == name && k.Version == q.Version && k.KeyVersion == q.Version
+	})
+	if !isComplete || q.Version < 2 || len(q.Root) == 0 {
+		return errors.New("a key set must have a root, and one of each key under the wrapping key of its version")
+	}
+	return nil
+}
+
+func (q *DeliverKeySet) decide(tx Tx, _ account.Time) (decision, error) {
+	d := decision{entryDraft: entryDraft{
+		operation: opCreateKey, key: hsm.KeyAuthority, version: q.Version, detail: fmt.Sprintf("root sha256 %x", sha256.Sum256(q.Root)),
+	}}
+	info, _, errInfo := State{tx}.Cluster()
+	next, errNext := State{tx}.NextKeySet()
+	switch err := errors.Join(errInfo, errNext); {
+	case err != nil:
+		return d, err
+	case next.Version != q.Version || next.Root != nil:
+		d.outcome = account.NotFound
+	case !Signed(next.Safe, q.Text(info.ID), q.Signature) || !Signed(next.Safe, NewRootText(q.Root), q.RootSignature):
+		d.outcome = account.BadSignature
+	default:
+		d.outcome, d.moreEntries = account.Done, draftAccountKeyEntries(opCreateKey, q.Version)
+		next.Keys, next.Root, next.Signature = q.Keys, q.Root, q.RootSignature
+		d.write = func() { tx.Set([]byte(nextKeySetRecord), Encode(next)) }
+	}
+	return d, nil
+}
+
+// draftAccountKeyEntries returns an entry for each key of a set but the authority, which comes into use later.
+func draftAccountKeyEntries(operation string, version uint32) (entries []entryDraft) {
+	for _, name := range KeySetNames() {
+		if name != hsm.KeyAuthority {
+			entries = append(entries, entryDraft{operation: operation, key: name, version: version})
+		}
+	}
+	return entries
+}
+
+// addKeySet completes the decision to activate a version of the wrapping key, if a set comes with it.
+func (q *Activate) addKeySet(tx Tx, d *decision, now account.Time) error {
+	set, err := State{tx}.NextKeySet()
+	if err != nil || set.Version != q.Version {
+		return err
+	}
+	if set.Root == nil {
+		d.outcome, d.write = account.TooSoon, nil
+		return nil
+	}
+	rotation, err := State{tx}.Rotation()
+	if err != nil {
+		return err
+	}
+	rotation.Previous, rotation.Version = rotation.Version, set.Version
+	writes := []func(){d.write}
+	if len(set.Stolen) > 0 {
+		rotation.AfterTheft = set.Version
+		err = scanRecords(tx, webhookPrefix, func(key string, hook Webhook) {
+			hook.IsExposed = true
+			writes = append(writes, func() { tx.Set([]byte(webhookPrefix+key), Encode(hook)) })
+		})
+	}
+	d.moreEntries = draftAccountKeyEntries(d.operation, set.Version)
+	d.write = func() {
+		for _, write := range writes {
+			write()
+		}
+		for _, k := range set.Keys {
+			tx.Set([]byte(sealedPrefix+keyNameAndVersion(k)), Encode(k))
+		}
+		set.Keys, set.Activated = nil, now
+		tx.Set(keySetKey(set.Version), Encode(set))
+		tx.Set([]byte(rotationRecord), Encode(rotation))
+		tx.Delete([]byte(nextKeySetRecord))
+	}
+	return err
+}

@@ -1,0 +1,25 @@
+package hsm
+
+import "fmt"
+
+// OfVersion returns the name by which a Session knows a version of a cluster key. The first version has the plain name, and 0 stands
+// for it too. A backend installs each SealedKey under this name, so several versions can be in use together.
+func (n KeyName) OfVersion(version uint32) KeyName {
+	if version <= 1 {
+		return n
+	}
+	return KeyName(fmt.Sprintf("%s/%d", n, version))
+}
+
+// findPepperVersion returns the version of the pepper that is in use while a version of the wrapping key is active. A new pepper has the
+// number of the wrapping key with which it came.
+func (p *Pool) findPepperVersion(wrapping uint32) (version uint32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, k := range p.installed {
+		if k.Name == KeyPepper && k.Version <= wrapping {
+			version = max(version, k.Version)
+		}
+	}
+	return version
+}
