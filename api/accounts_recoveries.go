@@ -114,6 +114,7 @@ func (a *API) decideRecovery(ctx context.Context, c *call, r *wire.Decision) (*w
 		}
 		sent := node.SentCode(account.CodeMessage(
 			c.Tenant, c.Account, c.ID, account.PhoneChannel(state.Access.Recovery.Phone), live))
+		sent.Version = state.KeyVersions.OfCode(live)
 		right, err := a.node.MatchSent(ctx, cmd, code, sent, a.newAttempt(c).TypedMessage(typed))
 		if err != nil {
 			return err

@@ -164,8 +164,9 @@ func (a *API) attemptTwoStepCode(ctx context.Context, c *call, phone string, tex
 		if q.Code = n; n == 0 || node.Settled(state, cmd) {
 			return nil
 		}
-		right, err := a.node.MatchSent(ctx, cmd, code, node.StepCode(account.StepMessage(cmd.Tenant, cmd.Account, to, n)),
-			a.newAttempt(c).TypedMessage(typed))
+		sent := node.StepCode(account.StepMessage(cmd.Tenant, cmd.Account, to, n))
+		sent.Version = state.KeyVersions.OfStepCode(n)
+		right, err := a.node.MatchSent(ctx, cmd, code, sent, a.newAttempt(c).TypedMessage(typed))
 		if err != nil {
 			return err
 		}
@@ -197,18 +198,18 @@ func (a *API) attemptRecoveryKey(ctx context.Context, c *call, text wire.Secret)
 		return account.Result{}, invalidField("recovery_key", "is not a recovery key: at least one of the 28 characters is wrong")
 	}
 	defer key.Destroy()
-	var mac []byte
 	result, err := a.runTypedAttempt(ctx, c, text.Reveal(), func(state *account.State, cmd *account.Command) (err error) {
 		q := &account.VerifyTwoStep{MACs: node.AttemptMACs(cmd), Recovery: true}
 		cmd.VerifyTwoStep = q
-		if mac == nil && !node.Settled(state, cmd) {
-			if mac, err = a.node.Pepper(ctx, key.Message(c.Tenant, c.Account)); err != nil {
-				return err
-			}
-			q.MACs++
+		if node.Settled(state, cmd) {
+			return nil
 		}
-		q.Key = mac // the same on every state
-		return nil
+		if state != nil {
+			q.Pepper = state.TwoStep.KeyPepper
+		}
+		q.MACs++
+		q.Key, err = a.node.PepperOfVersion(ctx, q.Pepper, key.Message(c.Tenant, c.Account))
+		return err
 	})
 	return result, err
 }
@@ -224,12 +225,12 @@ func (a *API) makeRecoveryKey(ctx context.Context, c *call) (*wire.Answer, error
 	q := &account.MakeRecoveryKey{}
 	result, err := a.runAttempt(ctx, c, attempt.Func(func(state *account.State, cmd *account.Command) (err error) {
 		cmd.MakeRecoveryKey = q
-		if len(q.MAC) > 0 || state == nil || state.Answered(cmd.Request, cmd.Time) ||
+		if state == nil || state.Answered(cmd.Request, cmd.Time) ||
 			state.RecoveryKeyable(cmd.Time) != account.Done {
 			return nil
 		}
-		q.MAC, err = a.node.Pepper(ctx, key.Message(c.Tenant, c.Account))
-		q.MACs = 1
+		q.MAC, q.Pepper, err = a.node.PepperWithVersion(ctx, key.Message(c.Tenant, c.Account))
+		q.MACs++
 		return err
 	}))
 	answer, err := answerOrRefusal(result, err)

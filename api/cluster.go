@@ -30,9 +30,11 @@ stored. Then it is no-keys until the safe has wrapped the cluster's keys for the
 The safe is the token that can pass the wrapping keys on. The request says what it has just done. The answer has the next
 step, or nothing if no approved act waits for the safe. The command is strongroom ceremony.`, (*API).nextCeremonyStep),
 	newOperation("POST /v1/wrapping-key", operator, "rotate-key", "Propose a new version of the wrapping key", `
-For all nodes that are members now. When operators have approved it, the safe makes it in a ceremony.`, (*API).rotateKey).withStatusCreated(),
+For all nodes that are members now. When operators have approved it, the safe makes it in a ceremony. With all or stolen, the
+cluster's other keys are rotated too.`, (*API).rotateKey).withStatusCreated(),
 	newOperation("DELETE /v1/wrapping-key/{version}", operator, "retire-key", "Propose to destroy an old version of the wrapping key", `
-It is the problem sealed while anything is sealed under it.`, (*API).retireKey),
+It is the problem sealed while anything is sealed under it. With the word authority as the version, it proposes to end the old
+roots after a rotation of all keys.`, (*API).retireKey),
 	newRawOperation[wire.BackupQuery]("GET /v1/backup", operator, "get-backup", "application/octet-stream", "Make a backup", `
 Only hardware with the keys of the cluster can open it. Most nodes sign the state first, which takes some seconds. The trailer
 Content-Digest has the SHA-256 of the whole answer (RFC 9530). Without it, the backup isn't complete. The command is strongroom
@@ -80,6 +82,9 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 		return nil, err
 	}
 	if w.SafeKey, err = node.View(a.node, machine.State.Safe); err != nil {
+		return nil, err
+	}
+	if w.Keys, err = node.View(a.node, a.describeKeys); err != nil {
 		return nil, err
 	}
 	w.ApprovalKey = a.approvalKey
@@ -169,7 +174,7 @@ func JoinResponse(w *wire.Admission) node.JoinResponse {
 }
 
 // removeNode ends a membership. The module of the node keeps the keys until they are destroyed there: after a theft,
-// rotate the wrapping key too.
+// rotate all keys too.
 func (a *API) removeNode(ctx context.Context, c *call, _ *none) (*wire.Proposal, error) {
 	return a.proposeToOperators(ctx, c, machine.Command{Retire: &machine.Retire{ID: c.ID}})
 }

@@ -180,8 +180,12 @@ func (a *API) renewClient(ctx context.Context, c *call, r *wire.ClientRenewal) (
 		if err != nil {
 			return nil, err
 		}
+		sets, err := s.KeySets()
+		if err != nil {
+			return nil, err
+		}
 		w, err := wireClient(s, &client, a.node.Time())
-		w.Authority = authority
+		w.Authority, w.Roots = authority, a.wireSignedRoots(sets)
 		return &w, err
 	})
 }

@@ -12,12 +12,19 @@ import (
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm"
 )
 
 func (a *API) nextCeremonyStep(ctx context.Context, c *call, r *wire.SafeReport) (*wire.SafeTask, error) {
 	report := node.SafeReport{Roster: r.Roster, Versions: r.Versions, Signature: r.Signature, Refused: r.Refused, Label: nodeSafeLabel(r.Label)}
 	if r.Wrapped != nil {
 		report.Wrapped = (*node.WrappedKeys)(r.Wrapped)
+	}
+	if report.EndSignature = r.EndSignature; r.KeySet != nil {
+		report.KeySet = &machine.DeliverKeySet{}
+		if machine.Decode(r.KeySet, report.KeySet) != nil || report.KeySet.Validate() != nil {
+			return nil, invalidField("key_set", "must be what the safe has made")
+		}
 	}
 	for _, b := range r.Resealed {
 		if len(b.Was) != sha256.Size {
@@ -52,6 +59,9 @@ func (a *API) rotateKey(ctx context.Context, c *call, r *wire.NewVersion) (*wire
 	} else if _, ok := key.(*ecdsa.PublicKey); !ok {
 		return nil, invalidField("safe_key", "must be a P-256 key")
 	}
+	if err := a.node.Sync(ctx); err != nil { // a node may have been removed a moment ago
+		return nil, err
+	}
 	act, err := node.View(a.node, func(s machine.State) (*machine.RotateKey, error) {
 		w, err := s.Wrapping()
 		if err != nil {
@@ -70,10 +80,19 @@ func (a *API) rotateKey(ctx context.Context, c *call, r *wire.NewVersion) (*wire
 	if err := act.CheckNewSafe(); err != nil {
 		return nil, invalidField("safe_key", "must be that of a module that is no node: "+err.Error())
 	}
+	if err := a.addKeySetToRotation(ctx, act, r); err != nil {
+		return nil, err
+	}
 	return a.proposeToOperators(ctx, c, machine.Command{RotateKey: act})
 }
 
 func (a *API) retireKey(ctx context.Context, c *call, q *wire.Retirement) (*wire.Proposal, error) {
+	if c.pathValue("version") == string(hsm.KeyAuthority) {
+		return a.retireAuthority(ctx, c, q)
+	}
+	if q.CutOff {
+		return nil, invalidField("cut_off", "is only for the authority")
+	}
 	version, err := strconv.ParseUint(c.pathValue("version"), 10, 32)
 	if err != nil {
 		return nil, detailedError{node.ErrNotFound, "a version of the wrapping key is a number. `strongroom cluster status` shows the versions"}

@@ -28,7 +28,7 @@ func (a *API) addAppPassword(ctx context.Context, c *call, r *wire.NewCredential
 			return nil, err
 		}
 		defer password.Destroy()
-		if create.Password.MAC, err = a.node.Pepper(ctx, password.Message(c.Tenant, c.Account)); err != nil {
+		if create.Password.MAC, create.Password.Pepper, err = a.node.PepperWithVersion(ctx, password.Message(c.Tenant, c.Account)); err != nil {
 			return nil, err
 		}
 		create.MACs = 1
@@ -85,13 +85,23 @@ func (a *API) verifyAppPassword(ctx context.Context, c *call, r *wire.Verificati
 	result, err := a.runTypedAttempt(ctx, c, text, func(state *account.State, cmd *account.Command) (err error) {
 		cmd.VerifyAppPassword = q
 		settled := state.Answered(cmd.Request, cmd.Time) || node.Settled(state, cmd) && !a.node.AtLevel(levelAppPasswordWhileLocked)
-		if len(q.MAC) > 0 || settled { // the MAC is the same on every state
+		if settled {
 			return nil
 		}
-		if q.MAC, err = a.node.Pepper(ctx, password.Message(c.Tenant, c.Account)); err == nil {
-			q.MACs = 1
+		rotation, err := a.node.Rotation(ctx)
+		if err != nil {
+			return err
 		}
-		return err
+		for _, version := range state.AppPasswordPeppers(rotation) {
+			mac, err := a.node.PepperOfVersion(ctx, version, password.Message(c.Tenant, c.Account))
+			if err != nil {
+				return err
+			}
+			if q.MACs++; !state.HasAppPassword(q.MAC) {
+				q.MAC = mac
+			}
+		}
+		return nil
 	})
 	switch result.Outcome {
 	case account.OutOfScope, account.Expired, account.RefusedByPolicy:

@@ -110,11 +110,14 @@ func (a *API) computeSeedMACs(ctx context.Context, c *call, uri *otp.URI, typed 
 	if typed != nil {
 		messages = append(messages, typed)
 	}
+	if seedMAC, err = a.node.FindFormerSeedMAC(ctx, c.Tenant, c.Account, messages[0]); err != nil {
+		return nil, nil, err
+	}
 	macs, err := a.node.Peppers(ctx, messages...)
 	if err != nil {
 		return nil, nil, err
 	}
-	if a.node.AtLevel(levelSeedMAC) {
+	if seedMAC == nil && a.node.AtLevel(levelSeedMAC) {
 		seedMAC = macs[0]
 	}
 	if typed != nil {

@@ -16,7 +16,11 @@ func (a *API) makeBackupCodes(ctx context.Context, c *call) (*wire.Answer, error
 	if err := a.node.NeedLevel(ctx, levelBackupCodes); err != nil {
 		return nil, err
 	}
-	q := &account.MakeBackupCodes{SignIn: c.StepUp, MACs: account.BackupCodesInSet}
+	rotation, err := a.node.Rotation(ctx)
+	if err != nil {
+		return nil, err
+	}
+	q := &account.MakeBackupCodes{SignIn: c.StepUp, MACs: account.BackupCodesInSet, Pepper: rotation.Version}
 	var shown []string
 	for range account.BackupCodesInSet {
 		code, err := typed.NewBackupCode(a.node.Rand)
@@ -24,7 +28,7 @@ func (a *API) makeBackupCodes(ctx context.Context, c *call) (*wire.Answer, error
 			return nil, err
 		}
 		defer code.Destroy()
-		mac, err := a.node.Pepper(ctx, code.Message(c.Tenant, c.Account))
+		mac, err := a.node.PepperOfVersion(ctx, q.Pepper, code.Message(c.Tenant, c.Account))
 		if err != nil {
 			return nil, err
 		}
@@ -57,7 +61,10 @@ func (a *API) verifyBackupCode(ctx context.Context, c *call, r *wire.Verificatio
 	result, err := a.runAttempt(ctx, c, attempt.Func(func(state *account.State, cmd *account.Command) (err error) {
 		cmd.VerifyBackupCode = q
 		q.PassAdded, q.PassProof = comparePass(state, code.PassProof(c.Account))
-		q.MAC, err = a.node.Pepper(ctx, code.Message(c.Tenant, c.Account))
+		if q.Pepper = 0; state != nil {
+			q.Pepper = state.BackupCodes.Pepper
+		}
+		q.MAC, err = a.node.PepperOfVersion(ctx, q.Pepper, code.Message(c.Tenant, c.Account))
 		return err
 	}))
 	switch result.Outcome { // only a right code of a pass gets these

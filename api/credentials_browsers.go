@@ -173,7 +173,7 @@ func (t browserToken) encode() (*hsm.Secret, error) {
 }
 
 func (a *API) signBrowserToken(ctx context.Context, c *call, b *account.Browser) (*hsm.Secret, error) {
-	signer, err := a.node.Pool.Signer(ctx, hsm.KeyDeviceTrust)
+	signer, err := a.node.DeviceTrustSigner(ctx)
 	if err == nil {
 		message := sha256.Sum256(account.BrowserTokenMessage(c.Tenant, c.Account, b.Digest, b.ID, b.N))
 		t := browserToken{id: b.ID, n: b.N}
@@ -188,7 +188,7 @@ func (a *API) signBrowserToken(ctx context.Context, c *call, b *account.Browser)
 func (a *API) checkBrowserToken(
 	ctx context.Context, c *call, digest []byte, token wire.Secret,
 ) (*account.CheckBrowser, error) {
-	signer, err := a.node.Pool.Signer(ctx, hsm.KeyDeviceTrust)
+	signer, err := a.node.DeviceTrustSigner(ctx)
 	if err != nil {
 		return nil, node.ModuleError("checking a browser's token", err)
 	}

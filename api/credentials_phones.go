@@ -104,6 +104,7 @@ func (a *API) attemptPhoneConfirmation(ctx context.Context, c *call, typed wire.
 		cmd.VerifyPhone = q
 		if q.Code != 0 && !node.Settled(state, cmd) {
 			sent := node.SentCode(account.CodeMessage(cmd.Tenant, cmd.Account, "", account.PhoneChannel(c.ID), q.Code))
+			sent.Version = state.KeyVersions.OfCode(q.Code)
 			right, err := a.node.MatchSent(ctx, cmd, code, sent, a.newAttempt(c).TypedMessage(typed.Reveal()))
 			if err != nil {
 				return err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/internal/limit"
+	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/node"
 )
 
@@ -104,7 +105,12 @@ func (a *API) authenticate(w http.ResponseWriter, r *http.Request) (node.Caller,
 	if p.stale && w != nil {
 		w.Header().Set("Connection", "close")
 	}
-	if e := exchangeFromContext(r.Context()); p.err != nil && e != nil && e.operation != nil && e.operation.name == renewClientOperation {
+	e := exchangeFromContext(r.Context())
+	isRenewal := e != nil && e.operation != nil && e.operation.name == renewClientOperation
+	if p.err == nil && w != nil { // not again for a long request, whose header may be out of date
+		a.node.NoteTrustedRoots(p.caller, r.Header.Get(wire.RootsHeader), isRenewal)
+	}
+	if p.err != nil && isRenewal {
 		switch {
 		case errors.Is(p.err, node.ErrKeyRenewable):
 			return p.caller, nil

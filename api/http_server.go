@@ -1,7 +1,6 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"crypto"
 	"crypto/tls"
@@ -90,7 +89,8 @@ func newHTTPServer(h http.Handler, log hclog.Logger) *http.Server {
 // The certificate's issuer doesn't matter: the state lists the keys.
 //
 // certificate gives the node's own certificate for each handshake, so that a renewed one is used without a restart.
-// authority is the cluster's root; it is sent along, because a node that joins knows it by its hash alone.
+// authority is the cluster's root; it is sent along, because a node that joins knows it by its hash alone. A certificate
+// with a chain has its own root.
 func ServerTLS(certificate func() (*tls.Certificate, error), authority *x509.Certificate) *tls.Config {
 	signing := make(chan struct{}, maxHandshakes)
 	return &tls.Config{
@@ -108,7 +108,7 @@ func ServerTLS(certificate func() (*tls.Certificate, error), authority *x509.Cer
 			if signer, ok := c.PrivateKey.(crypto.Signer); ok {
 				whole.PrivateKey = &queuedSigner{signer, signing}
 			}
-			if n := len(c.Certificate); n == 0 || !bytes.Equal(c.Certificate[n-1], authority.Raw) {
+			if n := len(c.Certificate); n < 2 {
 				whole.Certificate = append(c.Certificate[:n:n], authority.Raw)
 			}
 			return &whole, nil

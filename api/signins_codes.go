@@ -98,6 +98,10 @@ func (a *API) addSealedCodeToAnswer(ctx context.Context, c *call, answer *wire.A
 		return err
 	}
 	code := node.SentCode(account.CodeMessage(c.Tenant, c.Account, signIn, account.DeviceChannel(device), n))
+	code.Version = state.KeyVersions.OfCode(n)
+	if _, err := a.node.Rotation(ctx); err != nil { // has the module load that version
+		return err
+	}
 	answer.SealedCode, err = a.node.Pool.SealSent(ctx, code, recipient,
 		account.CodeInfo(c.Tenant, c.Account, signIn, device, n))
 	if err != nil {

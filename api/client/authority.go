@@ -13,6 +13,7 @@ var noExpiry = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 
 // parseCertificates reads PEM, and skips each block that isn't a certificate.
 func parseCertificates(text []byte) (all []*x509.Certificate) {
+	text = bytes.ReplaceAll(text, []byte("-----BEGIN "), []byte("\n-----BEGIN ")) // files may be joined without a line end
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if c, err := x509.ParseCertificate(block.Bytes); err == nil {
 			all = append(all, c)
@@ -22,7 +23,7 @@ func parseCertificates(text []byte) (all []*x509.Certificate) {
 }
 
 // parseRootPool returns a pool with the certificates of an authority.pem, or nil if it has none. Their expiry is ignored: the
-// authority's key lasts as long as its cluster, and operators never renew the file that they have copied.
+// authority's key lasts until the safe ends it, and operators never renew the file that they have copied.
 func parseRootPool(authority []byte) *x509.CertPool {
 	all := parseCertificates(authority)
 	if len(all) == 0 {

@@ -39,7 +39,7 @@ func (c *Client) downloadBackup(ctx context.Context, addr, path string, to io.Wr
 	if err != nil {
 		return err
 	}
-	answer, err := c.http.Load().Do(r)
+	answer, err := c.sendWithPresentRoots(r)
 	if err != nil {
 		return transportError(addr, err)
 	}

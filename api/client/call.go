@@ -241,7 +241,7 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 		r.Header["Access-Rules"] = []string{rules}
 	}
 	maps.Copy(r.Header, k.header)
-	answer, err := c.http.Load().Do(r)
+	answer, err := c.sendWithPresentRoots(r)
 	if err != nil {
 		failure := transportError(addr, err)
 		if connected.Load() && !failure.permanent {

@@ -21,6 +21,7 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,7 +46,7 @@ type Config struct {
 	// Nodes are the nodes' API addresses, host:port, best first.
 	Nodes []string
 	// TLS has the client's certificate, and the cluster's authority as RootCAs. Operators get their certificate from NewSession.
-	// The client always sets MinVersion to TLS 1.3.
+	// The client always sets MinVersion to TLS 1.3. If the RootCAs are those of a Folder, it reads authority.pem again when that changes.
 	TLS *tls.Config
 	// Timeout bounds a call whose context has no deadline; 0: 10 s.
 	Timeout time.Duration
@@ -87,6 +88,10 @@ type Client struct {
 	attemptTimeout time.Duration
 	config         Config
 	replaceKey     atomic.Pointer[keyReplacer] // nil: a refused key stays
+
+	tlsMu sync.Mutex  // guards what follows
+	tls   *tls.Config // of new connections
+	roots rootFile
 }
 
 // New makes a client. It does not connect.
@@ -100,16 +105,17 @@ func New(c Config) (*Client, error) {
 		timeout: cmp.Or(c.Timeout, 10*time.Second), attemptTimeout: cmp.Or(c.AttemptTimeout, 3*time.Second), config: c,
 	}
 	client.config.TLS, client.config.Nodes = config.Clone(), slices.Clone(c.Nodes)
-	client.connectWith(config)
+	client.tls, client.roots = config, findRootFile(config.RootCAs)
+	client.reconnect()
 	client.nodes.init(c.Nodes)
 	return client, nil
 }
 
-// connectWith makes all later requests use new connections with this configuration.
-func (c *Client) connectWith(config *tls.Config) {
+// reconnect makes all later requests use new connections, with c.tls. The caller holds c.tlsMu.
+func (c *Client) reconnect() {
 	hangs := c.attemptTimeout / 2
 	transport := &http.Transport{
-		TLSClientConfig: config, ForceAttemptHTTP2: !c.config.HTTP1, MaxIdleConnsPerHost: 256,
+		TLSClientConfig: c.tls.Clone(), ForceAttemptHTTP2: !c.config.HTTP1, MaxIdleConnsPerHost: 256,
 		TLSHandshakeTimeout: hangs, IdleConnTimeout: 90 * time.Second,
 		MaxResponseHeaderBytes: 16 << 10,
 		HTTP2:                  &http.HTTP2Config{SendPingTimeout: hangs / 2, PingTimeout: hangs / 2},

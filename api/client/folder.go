@@ -107,6 +107,7 @@ func (f Folder) newTLSConfig(own *tls.Certificate) (*tls.Config, error) {
 	if roots == nil {
 		return nil, fmt.Errorf("reading the credentials: no certificate is in %s", f.filePath(AuthorityFile))
 	}
+	f.rememberRootPool(roots, authority)
 	return &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: roots, Certificates: []tls.Certificate{*own}}, nil
 }
 

@@ -100,17 +100,24 @@ func (f Folder) moveToNextKey(ctx context.Context, c *Client) (renewed *wire.Cli
 	if err := durable.Rename(f.filePath(NextKeyFile), f.filePath(KeyFile)); err != nil {
 		return nil, false, fmt.Errorf("keeping the new key: %w", err)
 	}
-	return renewed, wasTaken, f.saveCertificates(renewed)
+	return renewed, wasTaken, f.saveCertificates(ctx, c, renewed)
 }
 
 // saveCertificates writes the certificate of the present key, and moves the authority's from a node's answer into the folder.
-func (f Folder) saveCertificates(answer *wire.Client) error {
+func (f Folder) saveCertificates(ctx context.Context, c *Client, answer *wire.Client) error {
 	authority, err := f.Authority()
 	if err != nil {
 		return err
 	}
-	authority, answer.Authority = appendRenewedAuthority(authority, []byte(answer.Authority)), "" // `client renew` would print it
-	return f.Finish(answer.Identity, authority)
+	authority = appendRenewedAuthority(authority, []byte(answer.Authority))
+	followed := applySignedRoots(authority, answer.Roots)
+	answer.Authority, answer.Roots = "", nil // `client renew` would print them
+	if err := f.Finish(answer.Identity, followed); err != nil || bytes.Equal(authority, followed) {
+		return err
+	}
+	rootFilesWritten.Add(1)
+	_, _ = f.Describe(ctx, c) // names the new roots to the cluster; if it fails, the next request does
+	return nil
 }
 
 // describeKey asks for the state of a key, and changes nothing. A node takes an unsigned renewal to the presented key for the

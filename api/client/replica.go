@@ -81,13 +81,14 @@ func (r *replica) chooseKey(ctx context.Context, c *Client) error {
 	if err != nil {
 		return err
 	}
-	config := c.config.TLS.Clone()
-	config.ClientSessionCache = nil
-	config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+	c.tlsMu.Lock()
+	defer c.tlsMu.Unlock()
+	c.tls.ClientSessionCache = nil
+	c.tls.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		r.recordHandshake()
 		return own, nil
 	}
-	c.connectWith(config)
+	c.reconnect()
 	r.chosen = state.Key
 	return nil
 }

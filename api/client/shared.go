@@ -58,7 +58,7 @@ func (f Folder) RenewShared(ctx context.Context, c *Client, report func(step str
 	case !isNew && (isKeyRefused(err) || err == nil && isRenewalDue(state, due, time.Now())):
 		state, err = f.moveToAnnouncedKey(ctx, c, err == nil && state.Replaced, report)
 	case err == nil:
-		err = f.saveCertificates(state) // an interrupted run may have left those of the former key
+		err = f.saveCertificates(ctx, c, state) // an interrupted run may have left those of the former key
 	}
 	switch {
 	case isKeyRefused(err):

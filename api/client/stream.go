@@ -150,7 +150,7 @@ func (s *stream) readFromNode(ctx context.Context, addr string, fn func(serverEv
 	if s.lastEventID != "" {
 		r.Header.Set("Last-Event-ID", s.lastEventID)
 	}
-	answer, err := s.client.http.Load().Do(r)
+	answer, err := s.client.sendWithPresentRoots(r)
 	if err != nil {
 		return false, transportError(addr, err)
 	}

@@ -89,6 +89,8 @@ type Client struct {
 	NamesOf []string `json:"names_of,omitzero"`
 	// Only in the answer to a renewal: the certificates of the cluster's authority, as PEM. Keep them as authority.pem.
 	Authority string `json:"authority,omitzero"`
+	// Only in the answer to a renewal, once the authority has been rotated: its new roots with the safe's signatures, oldest first.
+	Roots []SignedRoot `json:"roots,omitzero"`
 }
 
 // Clients are all keys that may use the API.

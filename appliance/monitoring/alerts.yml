@@ -95,6 +95,13 @@ groups:
         annotations:
           summary: A node has the key or the TPM of a safe. Whoever takes over that node may get the wrapping key.
           runbook: Run `strongroom cluster status`, which names the node. See "If a node is the safe" in keys.md.
+      - alert: StrongroomRotationUnfinished
+        expr: max by (job) (strongroom_troubles{cause="rotation-unfinished"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A rotation of all keys isn't finished, so old keys still count.
+          runbook: Run `strongroom cluster status`, which names the next step. See "Rotate all keys" in keys.md.
       - alert: StrongroomClockOff
         expr: abs(strongroom_clock_offset_seconds) > 0.5
         for: 2m

@@ -25,6 +25,7 @@ tests:
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="archive-behind", severity="warning"}', values: '0x240 1x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="witness-fails", severity="warning"}', values: '0x240 1x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="node-is-safe", severity="critical"}', values: '0x240 1x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="rotation-unfinished", severity="warning"}', values: '0x240 1x240'}
       - {series: 'strongroom_backup_scheduled{job="strongroom", instance="n1"}', values: '1x240 0x240'}
       - {series: 'up{job="connectors-strongroom", instance="c1"}', values: '1x240 0x240'}
       - {series: 'strongroom_connector_directory_server_up{job="connectors-strongroom", instance="c2", server="1"}', values: '1x240 0x240'}
@@ -68,6 +69,7 @@ tests:
           - {labels: '{alertname="StrongroomArchiveBehind"}', value: 1}
           - {labels: '{alertname="StrongroomWitnessFails"}', value: 1}
           - {labels: '{alertname="StrongroomNodeIsSafe"}', value: 1}
+          - {labels: '{alertname="StrongroomRotationUnfinished"}', value: 1}
           - {labels: '{alertname="StrongroomNoBackups"}', value: 1}
           - {labels: '{alertname="StrongroomDirectoryServerDown"}', value: 1}
           - {labels: '{alertname="StrongroomConnectorDown"}', value: 1}

@@ -134,6 +134,7 @@ var operations = map[string]Operation{
 	"reopen-client":        {Kind: KindAdministration, Words: "Lift a client's suspension"},
 	"reopen-tenant":        {Kind: KindAdministration, Words: "Lift a tenant's suspension", SubjectIsTenant: true},
 	"restore-cluster":      {Kind: KindAdministration, Words: "Restore the cluster from a backup"},
+	"retire-authority":     {Kind: KindAdministration, Words: "Order the end of the old certificate authority"},
 	"retire-key":           {Kind: KindAdministration, Words: "Retire a version of the wrapping key"},
 	"rotate-key":           {Kind: KindAdministration, Words: "Order a new version of the wrapping key"},
 	"set-log-retention":    {Kind: KindAdministration, Words: "Set how long the log is kept"},
@@ -147,7 +148,7 @@ var operations = map[string]Operation{
 
 	"read-log": {Kind: KindRead, Words: "Read the log"},
 
-	"activate-key":            {Kind: KindSystem, Words: "Begin to use a new version of the wrapping key"},
+	"activate-key":            {Kind: KindSystem, Words: "Begin to use a new version of a key"},
 	"begin-tree":              {Kind: KindSystem, Words: "Begin a new year of the log"},
 	"continue-detail":         {Kind: KindSystem, Words: "Continue the long detail of the entry before"},
 	"create-key":              {Kind: KindSystem, Words: "Create a key of the cluster"},
@@ -156,6 +157,7 @@ var operations = map[string]Operation{
 	"destroy-prior-key":       {Kind: KindSystem, Words: "Destroy a server's key of an earlier day"},
 	"end-tree":                {Kind: KindSystem, Words: "End a year of the log"},
 	"forget-names":            {Kind: KindSystem, Words: "Erase the kept names of deleted accounts", SubjectIsTenant: true},
+	"end-authority":           {Kind: KindSystem, Words: "End the old certificate authority"},
 	"hold-keys":               {Kind: KindSystem, Words: "Confirm which wrapping keys a server holds"},
 	"install-keys":            {Kind: KindSystem, Words: "Load the cluster's keys into a server's module"},
 	"issue-certificate":       {Kind: KindSystem, Words: "Issue a certificate"},
@@ -166,6 +168,7 @@ var operations = map[string]Operation{
 	"refuse-request":          {Kind: KindSystem, Words: "Refuse a client's request"},
 	"renew-client":            {Kind: KindSystem, Words: "Renew a client's key"},
 	"reseal-earlier-settings": {Kind: KindSystem, Words: "Re-wrap earlier security settings for a server"},
+	"report-roots":            {Kind: KindSystem, Words: "Record which certificate authorities a client trusts"},
 	"reseal-seeds":            {Kind: KindSystem, Words: "Re-wrap seeds under a new key"},
 	"sweep-accounts":          {Kind: KindSystem, Words: "Apply a new policy to existing accounts", SubjectIsTenant: true},
 	"wrap-keys":               {Kind: KindSystem, Words: "Wrap the cluster's keys for a server"},

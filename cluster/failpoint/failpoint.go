@@ -33,7 +33,6 @@
 //	key-activated     the leader has made them active
 //	roots-ended       the end of the old roots is committed
 //	root-certified    the log has the node's next certificate, and its disk hasn't
-//	roots-kept        the node has written authority.pem
 //
 // This package serves Strongroom's own tests, and isn't meant to be imported by other programs.
 package failpoint

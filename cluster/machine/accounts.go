@@ -37,8 +37,12 @@ func (s State) accountAndEpoch(tenant, name string) (*account.State, account.Epo
 	if err != nil {
 		return nil, epoch, fmt.Errorf("decoding an account: %w", err)
 	}
+	rotation, err := s.Rotation()
+	if err != nil {
+		return nil, epoch, err
+	}
 	tightenings, err := s.readTightenings(tenant)
-	return state.Enter(epoch).ApplyTightenings(tightenings), epoch, err
+	return state.Enter(epoch).EnterRotation(rotation).ApplyTightenings(tightenings), epoch, err
 }
 
 // Decide says what a command would do now. It writes nothing.
@@ -84,6 +88,11 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 	if level.Number >= levelRefusesUnreadableStates {
 		d = account.Readable(d, state, cmd)
 	}
+	rotation, err := s.Rotation()
+	if err != nil {
+		return account.Decision{}, err
+	}
+	d.ApplyRotation(rotation, state, cmd)
 	if level.Number >= LevelAuditDetails && d.Entry != nil {
 		d.Entry.Detail = joinDetails(describeCircumstances(policy.LogPolicy, state, cmd, &d), d.Entry.Detail)
 	}

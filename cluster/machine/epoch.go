@@ -213,6 +213,9 @@ func (s State) Revised(r *Roster, versions []uint32) (map[string][]byte, error) 
 				"made later", v)
 		}
 	}
+	if set, err := s.NextKeySet(); err != nil || set.Root != nil && set.Version == w.Next && slices.Equal(versions, w.Versions()) {
+		return records, err // the new nodes finish this rotation by themselves
+	}
 	if newest := versions[len(versions)-1]; newest != w.Active || w.Next > 0 {
 		records[wrappingRecord] = Encode(Wrapping{Active: newest, Old: versions[:len(versions)-1], Cursor: []byte(accountPrefix)})
 	}

@@ -173,7 +173,10 @@ func (q *DeliverKeySet) Text(cluster string) string {
 		sha256.Sum256(Encode(q.Keys)), sha256.Sum256(q.Root))
 }
 
-func (q *DeliverKeySet) check(string) error {
+func (q *DeliverKeySet) check(string) error { return q.Validate() }
+
+// Validate refuses what no safe makes.
+func (q *DeliverKeySet) Validate() error {
 	isComplete := slices.EqualFunc(q.Keys, KeySetNames(), func(k hsm.SealedKey, name hsm.KeyName) bool {
 		return k.Name == name && k.Version == q.Version && k.KeyVersion == q.Version
 	})

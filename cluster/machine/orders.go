@@ -34,6 +34,21 @@ func (s State) NextRoster(number uint32) (p Proposal, found bool, err error) {
 	return s.readOrder(rosterOrderName(number))
 }
 
+// AdmissionTime reads when operators approved a node; 0 if it is one with which the cluster was created.
+func (s State) AdmissionTime(node string) (at account.Time, err error) {
+	p, found, err := s.readOrder("node/" + node)
+	if err != nil || found {
+		return max(p.Opened, p.Ended), err
+	}
+	err = scanRecords(s, orderPrefix+"epoch/", func(_ string, p Proposal) {
+		q := p.Act.BeginEpoch
+		if q.Transport != nil && q.Member.ID == node || q.FindUsedID([]Member{{ID: node}}) != "" {
+			at = q.Off
+		}
+	})
+	return at, err
+}
+
 // mapReader is the state as somebody outside of the cluster knows it. It has what the texts of orders need.
 type mapReader map[string][]byte
 

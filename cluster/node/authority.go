@@ -40,6 +40,9 @@ func (n *Node) renewAuthority(ctx context.Context, info *machine.Cluster) error 
 	if err != nil {
 		return err
 	}
+	if r, err := n.newestState().Rotation(); err != nil || r.Version != 0 || findNewestRootVersion(kept) > 1 {
+		return err // a rotation has made a root without an end
+	}
 	first, err := x509.ParseCertificate(info.Authority)
 	if err != nil {
 		return fmt.Errorf("parsing the authority's certificate: %w", err)

@@ -78,23 +78,24 @@ func Restored(ctx context.Context, pool Module, s machine.State, m machine.Membe
 	if err := pool.InstallClusterKeys(ctx, keys); err != nil {
 		return Identity{}, ModuleError("installing the cluster's keys", err)
 	}
-	root, err := x509.ParseCertificate(info.Authority)
+	roots, err := readTrustedRoots(s)
 	if err != nil {
-		return Identity{}, fmt.Errorf("parsing the authority's certificate: %w", err)
+		return Identity{}, err
 	}
 	identity, err := x509.ParsePKIXPublicKey(m.IdentityKey)
 	if err != nil {
 		return Identity{}, fmt.Errorf("reading the identity key: %w", err)
 	}
-	authority, err := pool.Signer(ctx, hsm.KeyAuthority)
+	authority, err := pool.Signer(ctx, hsm.KeyAuthority.OfVersion(roots[0].version))
 	if err != nil {
 		return Identity{}, ModuleError("signing with the authority key", err)
 	}
-	leaf, err := signCertificate(rand.Reader, authority, root, nodeTemplate(info.TrustDomain, m.ID, time.Now(), m.ClusterAddr, m.APIAddr), identity)
+	template := nodeTemplate(info.TrustDomain, m.ID, time.Now(), m.ClusterAddr, m.APIAddr)
+	leaf, err := signCertificate(rand.Reader, authority, roots[0].Certificate, template, identity)
 	if err != nil {
 		return Identity{}, ModuleError("signing the node's certificate", err)
 	}
 	return Identity{
-		ClusterID: info.ID, NodeID: m.ID, TrustDomain: info.TrustDomain, Chain: PEM(leaf), Authority: PEM(info.Authority),
+		ClusterID: info.ID, NodeID: m.ID, TrustDomain: info.TrustDomain, Chain: roots[0].encodeChain(leaf), Authority: encodeRoots(roots, nil),
 	}, nil
 }

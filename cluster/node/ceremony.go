@@ -23,6 +23,9 @@ type SafeReport struct {
 	Refused   []string // nodes that it doesn't let in
 
 	Label *machine.LabelSafe // nil: it says nothing about itself
+
+	KeySet       *machine.DeliverKeySet
+	EndSignature []byte // over machine.EndRootsText
 }
 
 // WrappedKeys are the keys that the safe has wrapped for a node.
@@ -52,6 +55,9 @@ func (n *Node) Ceremony(ctx context.Context, actor string, r SafeReport) (task S
 		if err := n.commitWrappedKeys(ctx, actor, r.Wrapped); err != nil {
 			return task, err
 		}
+	}
+	if err := n.commitKeySetReport(ctx, actor, &r); err != nil {
+		return task, err
 	}
 	if err := n.Sync(ctx); err != nil {
 		return task, err
@@ -118,6 +124,8 @@ func (n *Node) nextSafeTask(s machine.State, r *SafeReport) (task SafeTask, err 
 		waiting = slices.DeleteFunc(waiting, func(p machine.Proposal) bool {
 			return slices.Contains(r.Refused, p.Act.ApproveNode.Member.ID)
 		})
+		orders, errOrders := listKeySetOrders(s, &w)
+		waiting, err = append(orders, waiting...), errors.Join(err, errOrders)
 	} else {
 		waiting, err = findVersionApproval(s, &w)
 	}

@@ -28,7 +28,7 @@ const (
 )
 
 // noExpiry is RFC 5280's date for "no well-defined expiration" (Section 4.1.2.5). A device is trusted until it is removed, and
-// the authority's key lasts as long as its cluster.
+// the authority's key lasts until operators end it.
 var noExpiry = time.Date(9999, 12, 31, 23, 59, 59, 0, time.UTC)
 
 // SPIFFE is the SPIFFE ID with a path.
@@ -55,18 +55,19 @@ func (n *Node) CertifyDevice(ctx context.Context, tenant, id string, key crypto.
 	issuer := &x509.Certificate{Subject: pkix.Name{CommonName: "Strongroom device trust"}}
 	identity := SPIFFE(n.cluster.Load().TrustDomain, "tenant", tenant, "device", id)
 	template := leafTemplate(identity, n.Now(), noExpiry, x509.ExtKeyUsageClientAuth)
-	return n.signCertificateInModule(ctx, hsm.KeyDeviceTrust, issuer, template, key)
+	rotation, err := n.Rotation(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return n.signCertificateInModule(ctx, hsm.KeyDeviceTrust.OfVersion(rotation.Version), issuer, template, key)
 }
 
-// issueCertificate signs a template under an authority whose certificate (DER) is given.
-func (n *Node) issueCertificate(
-	ctx context.Context, name hsm.KeyName, authority []byte, template *x509.Certificate, key crypto.PublicKey,
-) ([]byte, error) {
-	issuer, err := x509.ParseCertificate(authority)
-	if err != nil {
-		return nil, fmt.Errorf("parsing the authority's certificate: %w", err)
+// issueCertificate signs a node's certificate (DER) under a root.
+func (n *Node) issueCertificate(ctx context.Context, issuer root, template *x509.Certificate, key crypto.PublicKey) ([]byte, error) {
+	if err := n.requireKeySet(ctx, issuer.version); err != nil {
+		return nil, err
 	}
-	return n.signCertificateInModule(ctx, name, issuer, template, key)
+	return n.signCertificateInModule(ctx, hsm.KeyAuthority.OfVersion(issuer.version), issuer.Certificate, template, key)
 }
 
 func (n *Node) signCertificateInModule(

@@ -38,7 +38,7 @@ func (n *Node) sealClearPhoneNumbers(ctx context.Context, tenant, name string, s
 	if !state.HasClearNumbers() {
 		return nil
 	}
-	keys, err := n.derivePhoneNumberKeys(ctx, tenant, name)
+	keysByVersion, err := n.derivePhoneNumberKeys(ctx, tenant, name)
 	if err != nil {
 		return err
 	}
@@ -46,7 +46,7 @@ func (n *Node) sealClearPhoneNumbers(ctx context.Context, tenant, name string, s
 	if err != nil {
 		return err
 	}
-	cmd.SealPhones = &account.SealPhones{Keys: keys}
+	cmd.SealPhones = &account.SealPhones{Keys: keysByVersion[0]}
 	_, _, err = n.Propose(ctx, cmd)
 	return err
 }

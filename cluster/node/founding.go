@@ -48,9 +48,6 @@ type FoundConfig struct {
 	ClusterID string
 }
 
-// clusterKeys are made at a cluster's birth, sealed and replicated.
-var clusterKeys = []hsm.KeyName{hsm.KeyDeviceTrust, hsm.KeyAuthority, hsm.KeyCode, hsm.KeyPepper}
-
 // Found makes the keys of a new cluster in the module of its first node, which has the wrapping key already, and the command
 // that has to be the first in the new engine.
 func Found(ctx context.Context, c FoundConfig) (Identity, []byte, error) {
@@ -72,15 +69,9 @@ func Found(ctx context.Context, c FoundConfig) (Identity, []byte, error) {
 		return Identity{}, nil, fmt.Errorf("drawing the cluster's id: %w", err)
 	}
 	clusterID := cmp.Or(c.ClusterID, hex.EncodeToString(id[:]))
-	keys := make([]hsm.SealedKey, len(clusterKeys))
-	for i, name := range clusterKeys {
-		var err error
-		if keys[i], err = c.Pool.GenerateClusterKey(ctx, name, 1); err != nil {
-			return Identity{}, nil, ModuleError("making the "+string(name)+" key", err)
-		}
-	}
-	if err := c.Pool.InstallClusterKeys(ctx, keys); err != nil {
-		return Identity{}, nil, ModuleError("installing the cluster's keys", err)
+	keys, err := generateAndInstallKeys(ctx, c.Pool, 1)
+	if err != nil {
+		return Identity{}, nil, err
 	}
 	node, err := createNodeKeys(ctx, c.Pool)
 	if err != nil {

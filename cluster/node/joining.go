@@ -49,7 +49,11 @@ func (n *Node) Join(ctx context.Context, r JoinRequest) (JoinResponse, error) {
 	if err != nil {
 		return JoinResponse{}, fmt.Errorf("reading the identity key: %w", err)
 	}
-	chain, err := n.issueCertificate(ctx, hsm.KeyAuthority, info.Authority,
+	roots, err := View(n, readTrustedRoots)
+	if err != nil {
+		return JoinResponse{}, err
+	}
+	leaf, err := n.issueCertificate(ctx, roots[0],
 		nodeTemplate(info.TrustDomain, r.NodeID, n.Now(), r.ClusterAddr, r.APIAddr), identity)
 	if err != nil {
 		return JoinResponse{}, err
@@ -74,7 +78,7 @@ func (n *Node) Join(ctx context.Context, r JoinRequest) (JoinResponse, error) {
 		return JoinResponse{}, err
 	}
 	return JoinResponse{
-		ClusterID: info.ID, TrustDomain: info.TrustDomain, Certificate: PEM(chain), Authority: PEM(info.Authority), Keys: keys,
+		ClusterID: info.ID, TrustDomain: info.TrustDomain, Certificate: roots[0].encodeChain(leaf), Authority: encodeRoots(roots, nil), Keys: keys,
 		Signature: signature, Safe: safe, Members: members, Level: level,
 	}, nil
 }

@@ -12,7 +12,6 @@ import (
 
 	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/machine"
-	"strongroom.internal/hsm"
 )
 
 const (
@@ -42,6 +41,8 @@ func (n *Node) Run(ctx context.Context) error {
 		n.indexNotices,
 		n.maintainWrappingKeys,
 		n.countOldSeals,
+		n.countLeftovers,
+		n.commitRootReports,
 		n.detectLogFork,
 		n.persistAndRaiseLevel,
 		n.announceAddresses,
@@ -100,25 +101,18 @@ func (t *errorLogger) warnOnce(ctx context.Context, log hclog.Logger, doing stri
 	}
 }
 
-// installClusterKeys gives the module the cluster's keys, once: they are made when the cluster is created. The Pool installs
+// installClusterKeys gives the module the cluster's keys when the node starts. The Pool installs
 // them again after a module's return.
 func (n *Node) installClusterKeys(ctx context.Context) error {
 	if n.cluster.Load() != nil {
 		return nil
 	}
-	var known bool
-	var keys []hsm.SealedKey
-	info, err := View(n, func(r machine.State) (info machine.Cluster, err error) {
-		if info, known, err = r.Cluster(); err == nil {
-			keys, err = r.Keys()
-		}
-		return info, err
-	})
+	info, known, err := n.newestState().Cluster()
 	if err != nil || !known {
 		return err
 	}
-	if err := n.Pool.InstallClusterKeys(ctx, keys); err != nil {
-		return ModuleError("installing the cluster's keys", err)
+	if err := n.installKeys(ctx, machine.State.Keys); err != nil {
+		return err
 	}
 	w, err := View(n, machine.State.Wrapping)
 	if err != nil {
@@ -126,7 +120,7 @@ func (n *Node) installClusterKeys(ctx context.Context) error {
 	}
 	n.Pool.SealUnder(w.Active) // before this node answers anything
 	n.cluster.Store(&info)
-	n.Log.Info("the cluster's keys are installed", "cluster", info.ID, "keys", len(keys))
+	n.Log.Info("the cluster's keys are installed", "cluster", info.ID, "version", n.installed.newest.Load())
 	return nil
 }
 

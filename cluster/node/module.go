@@ -68,6 +68,16 @@ func (n *Node) Match(
 	ctx context.Context, cmd *account.Command, q hsm.Attempt, candidates []account.Candidate,
 ) (hsm.Matched, []account.Match, error) {
 	q.Tenant, q.Account, q.TypedKey = cmd.Tenant, cmd.Account, cmd.TypedKey()
+	if err := n.requireFingerprintKey(ctx, q.TypedKey); err != nil {
+		return hsm.Matched{}, nil, err
+	}
+	if q.TypedKey == 0 || len(q.Sent) > 0 {
+		rotation, err := n.Rotation(ctx)
+		if err != nil {
+			return hsm.Matched{}, nil, err
+		}
+		q.Pepper = rotation.Version
+	}
 	for _, c := range candidates {
 		sealed, err := SealedSeed(c.Credential)
 		if err != nil {
@@ -121,59 +131,19 @@ func (n *Node) MatchSent(
 	return len(m.Sent) > 0, err
 }
 
-// Pepper returns a MAC of the message, which the module computes with its secret key, the pepper. It wipes the message, which
-// may hold a password.
-func (n *Node) Pepper(ctx context.Context, message []byte) ([]byte, error) {
-	macs, err := n.Peppers(ctx, message)
-	if err != nil {
-		return nil, err
-	}
-	return macs[0], nil
-}
-
-// Peppers is Pepper for several messages, in one call to the module.
-func (n *Node) Peppers(ctx context.Context, messages ...[]byte) ([][]byte, error) {
-	macs, err := n.Pool.Pepper(ctx, messages)
-	// A call that was given up on may still be reading the messages: they are left to the garbage collector then.
-	if !errors.Is(err, hsm.ErrBusy) {
-		for _, message := range messages {
-			clear(message)
-		}
-	}
-	if err != nil {
-		return nil, ModuleError("computing a MAC under the pepper", err)
-	}
-	return macs, nil
-}
-
 // Fingerprint returns the MAC of a message about what was typed, under a key such as account.Command.TypedKey names.
 func (n *Node) Fingerprint(ctx context.Context, key uint32, message []byte) ([]byte, error) {
 	if key == 0 {
 		return n.Pepper(ctx, message)
+	}
+	if err := n.requireFingerprintKey(ctx, key); err != nil {
+		return nil, err
 	}
 	m, err := n.Pool.Match(ctx, &hsm.Attempt{Typed: message, TypedKey: key})
 	if err != nil {
 		return nil, ModuleError("computing the fingerprint of a code", err)
 	}
 	return m.Typed, nil
-}
-
-// LinkToken is the token of the link with which a person turns protection off, or stops a removal or a recovery.
-func (n *Node) LinkToken(ctx context.Context, tenant, name string, link []byte) (*hsm.Secret, error) {
-	return n.deriveToken(ctx, account.LinkMessage(tenant, name, link), account.LinkTokenSize)
-}
-
-// GrantToken is the token with which a grant is redeemed.
-func (n *Node) GrantToken(ctx context.Context, tenant, name string, g *account.Grant) (*hsm.Secret, error) {
-	return n.deriveToken(ctx, account.GrantMessage(tenant, name, g), account.GrantTokenSize)
-}
-
-func (n *Node) deriveToken(ctx context.Context, message []byte, size int) (*hsm.Secret, error) {
-	mac, err := n.Pepper(ctx, message)
-	if err != nil {
-		return nil, err
-	}
-	return hsm.NewSecret([]byte(IDEncoding.EncodeToString(mac[:size]))), nil
 }
 
 // ParseDeviceKey reads a device's public key, P-256 as PKIX DER: to check its signatures, and to seal to it.

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/failpoint"
 	"strongroom.internal/cluster/machine"
-	"strongroom.internal/hsm"
 )
 
 // Addresses are how others reach a node.
@@ -44,7 +44,7 @@ func (n *Node) announceAddresses(ctx context.Context) error {
 			ID: n.NodeID, ClusterAddr: a.Cluster, APIAddr: a.API, Names: a.Names, Number: m.Moves + 1,
 		})
 	}
-	return errors.Join(n.renewCertificate(ctx, *info, m), n.renewAuthority(ctx, info))
+	return errors.Join(n.renewCertificate(ctx, *info, m), n.keepTrustedRoots(), n.renewAuthority(ctx, info))
 }
 
 func (n *Node) proposeAddressChange(ctx context.Context, cluster string, m machine.Move) error {
@@ -65,7 +65,7 @@ func (n *Node) proposeAddressChange(ctx context.Context, cluster string, m machi
 	return err
 }
 
-// renewCertificate replaces a certificate that has other names, or is in its last year.
+// renewCertificate replaces a certificate that has other names, whose root has ended, or that is in its last year.
 func (n *Node) renewCertificate(ctx context.Context, info machine.Cluster, m machine.Member) error {
 	block, _ := pem.Decode(n.Chain())
 	if block == nil {
@@ -76,12 +76,19 @@ func (n *Node) renewCertificate(ctx context.Context, info machine.Cluster, m mac
 		return fmt.Errorf("reading the node's certificate: %w", err)
 	}
 	n.certificateEnds.Store(&leaf.NotAfter)
+	n.certificateRoot.Store(rootVersion(leaf.Issuer))
 	next := nodeTemplate(info.TrustDomain, m.ID, n.Now(), append([]string{m.ClusterAddr, m.APIAddr}, m.Names...)...)
 	named := slices.Equal(next.DNSNames, leaf.DNSNames) && slices.EqualFunc(next.IPAddresses, leaf.IPAddresses, net.IP.Equal)
-	if named && leaf.NotAfter.Sub(n.Now()) > nodeLifetime/10 || n.OnTime() != nil {
+	roots, err := View(n, readTrustedRoots)
+	if err != nil {
+		return err
+	}
+	// The state of a node that has just joined or started may be behind its certificate.
+	hasTrustedRoot := rootVersion(leaf.Issuer) >= roots[0].version
+	if named && hasTrustedRoot && leaf.NotAfter.Sub(n.Now()) > nodeLifetime/10 || n.OnTime() != nil {
 		return nil
 	}
-	der, err := n.issueCertificate(ctx, hsm.KeyAuthority, info.Authority, next, leaf.PublicKey)
+	der, err := n.issueCertificate(ctx, roots[0], next, leaf.PublicKey)
 	if err != nil {
 		return err
 	}
@@ -90,5 +97,6 @@ func (n *Node) renewCertificate(ctx context.Context, info machine.Cluster, m mac
 	}}); err != nil {
 		return err
 	}
-	return n.KeepChain(PEM(der))
+	failpoint.Hit("root-certified")
+	return n.KeepChain(roots[0].encodeChain(der))
 }

@@ -106,8 +106,13 @@ type Node struct {
 	sealsLeft     atomic.Int64  // seeds under old versions, when they were counted last
 	nextSealCount time.Time     // of countOldSeals's goroutine alone
 
+	installed   installedKeys
+	rootReports rootReportQueue
+	leftovers   leftoverCensus
+
 	census          accountCensus
 	sweptUpTo       map[machine.Sweep]string  // the last name that is done; of advanceSweeps's goroutine alone
+	certificateRoot atomic.Uint32             // its version; 0 until announceAddresses has read the certificate
 	certificateEnds atomic.Pointer[time.Time] // nil until announceAddresses has read the certificate
 }
 

@@ -44,7 +44,7 @@ func (n *Node) buildNoticeBody(ctx context.Context, tenant string, notice accoun
 	told := Notice{Notice: notice, CodeDomain: policy.CodeDomain}
 	switch {
 	case notice.Kind == account.NoticeSend:
-		told.Secret, err = n.computeNoticeCode(ctx, tenant, notice)
+		told.Secret, err = n.computeNoticeCode(ctx, tenant, notice, &state.KeyVersions)
 	case state.LinkWorks(policy, notice.Link, n.Time()):
 		told.Secret, err = n.LinkToken(ctx, tenant, notice.Account, notice.Link)
 	}
@@ -80,11 +80,16 @@ func (n *Node) indexNotices(ctx context.Context) error {
 }
 
 // computeNoticeCode computes the code that a notice asks the gateway to send.
-func (n *Node) computeNoticeCode(ctx context.Context, tenant string, notice account.Notice) (*hsm.Secret, error) {
+func (n *Node) computeNoticeCode(ctx context.Context, tenant string, notice account.Notice, versions *account.KeyVersions) (*hsm.Secret, error) {
 	code := SentCode(account.CodeMessage(
 		tenant, notice.Account, notice.SignIn+notice.Recovery, account.PhoneChannel(notice.Phone), notice.N))
+	code.Version = versions.OfCode(notice.N)
 	if notice.TwoStep {
 		code = StepCode(account.StepMessage(tenant, notice.Account, notice.Phone, notice.N))
+		code.Version = versions.OfStepCode(notice.N)
+	}
+	if err := n.requireKeySet(ctx, code.Version); err != nil {
+		return nil, err
 	}
 	digits, err := n.Pool.TextSent(ctx, code)
 	if err != nil {
@@ -93,7 +98,7 @@ func (n *Node) computeNoticeCode(ctx context.Context, tenant string, notice acco
 	return digits, nil
 }
 
-// SentCode is the code of an account.CodeMessage, for the module.
+// SentCode is the code of an account.CodeMessage, for the module. Set its Version from the account.KeyVersions.
 func SentCode(message []byte) hsm.SentCode {
 	return hsm.SentCode{Message: message, Digits: account.CodeDigits}
 }
@@ -105,12 +110,15 @@ func StepCode(message []byte) hsm.SentCode {
 
 // isCodeStillValid reports whether the code of a notice would still be right.
 func isCodeStillValid(p account.Policy, state *account.State, n account.Notice, now account.Time) bool {
+	if state == nil {
+		return false
+	}
 	if n.TwoStep {
 		live, phone := state.LiveStepCode(now)
 		return live == n.N && phone == n.Phone
 	}
 	if n.Recovery != "" {
-		return state != nil && state.Access.Recovery.ID == n.Recovery && state.LiveRecoveryCode(p, now) == n.N
+		return state.Access.Recovery.ID == n.Recovery && state.LiveRecoveryCode(p, now) == n.N
 	}
 	if n.SignIn == "" {
 		return state.LivePhoneCode(p, n.Phone, now) == n.N

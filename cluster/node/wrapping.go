@@ -60,6 +60,9 @@ func (n *Node) maintainWrappingKeys(ctx context.Context) error {
 	if hold.Opened, spoilt = n.installResealedKeys(ctx, &w); errors.Is(spoilt, ErrUnavailable) {
 		return spoilt
 	}
+	if isReady, err := n.openNextKeySet(ctx, &w); !isReady {
+		return err
+	}
 	var me machine.KeyHolder
 	signs := false
 	held, err := View(n, func(s machine.State) (held machine.HoldKeys, err error) {
@@ -97,15 +100,14 @@ func (n *Node) maintainWrappingKeys(ctx context.Context) error {
 // has not sealed all of them yet.
 func (n *Node) installResealedKeys(ctx context.Context, w *machine.Wrapping) (uint32, error) {
 	var missing []hsm.SealedKey
-	keys, err := View(n, func(s machine.State) (keys []hsm.SealedKey, err error) {
-		keys, missing, err = s.ResealedKeys(w)
+	err := n.installKeys(ctx, func(s machine.State) (keys []hsm.SealedKey, err error) {
+		if keys, missing, err = s.ResealedKeys(w); len(missing) > 0 {
+			return nil, err
+		}
 		return keys, err
 	})
 	if err != nil || len(missing) > 0 {
 		return 0, err
-	}
-	if err := n.Pool.InstallClusterKeys(ctx, keys); err != nil {
-		return 0, ModuleError("installing the cluster's keys, which were sealed again", err)
 	}
 	return w.Active, nil
 }
@@ -135,6 +137,7 @@ func (n *Node) activateNextVersionIfHeld(ctx context.Context, w *machine.Wrappin
 		return err
 	}
 	_, err = n.CommitCluster(ctx, machine.Command{Activate: &machine.Activate{Version: w.Next}})
+	failpoint.Hit("key-activated")
 	return err
 }
 
@@ -199,12 +202,8 @@ func (n *Node) importOrRequestWrappingKey(ctx context.Context, info *machine.Clu
 
 // destroyRetiredVersions destroys the versions that operators have retired. The cluster's keys are sealed under another one by now.
 func (n *Node) destroyRetiredVersions(ctx context.Context, w *machine.Wrapping, have []uint32) error {
-	keys, err := View(n, machine.State.Keys)
-	if err != nil {
+	if err := n.installKeys(ctx, machine.State.Keys); err != nil {
 		return err
-	}
-	if err := n.Pool.InstallClusterKeys(ctx, keys); err != nil {
-		return ModuleError("installing the cluster's keys", err)
 	}
 	for _, v := range have {
 		if slices.Contains(w.Versions(), v) {

@@ -36,6 +36,7 @@ func (s Suite) Run(t *testing.T) {
 	t.Run("Reveal", s.testRevealSeed)
 	t.Run("Birth", s.testFirstWrappingKey)
 	t.Run("ClusterKeys", s.testClusterKeys)
+	t.Run("ClusterKeyVersions", s.testClusterKeyVersions)
 	t.Run("NodeKeys", s.testNodeKeys)
 	t.Run("DayKeys", s.testDayKeys)
 	t.Run("Transfer", s.testKeyTransfer)

@@ -3,7 +3,7 @@ package process
 import "sync/atomic"
 
 // frequentCalls are the calls that come with each code or token. None of them takes long.
-var frequentCalls = map[string]bool{"match": true, "pepper": true, "import-seed": true}
+var frequentCalls = map[string]bool{"match": true, "pepper": true, "pepper-of-version": true, "import-seed": true}
 
 const (
 	laneQueue = 1024 // calls that wait for a lane; more begin at once

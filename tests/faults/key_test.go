@@ -5,7 +5,6 @@ package faults
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"os"
 	"strconv"
@@ -55,18 +54,7 @@ func TestTheWrappingKeyChangesThoughProcessesDie(t *testing.T) {
 	from := r.Head(t)
 	load := busy(t, x, counter(x), owner(x), guesser(x))
 	old := wrappingKey(t, r).Active
-	ceremony := func(dies string) func() error {
-		return func() error {
-			defer os.Unsetenv("STRONGROOM_FAILPOINT")
-			err := errors.Join(os.Setenv("STRONGROOM_FAILPOINT", dies), r.Ceremony(rig.Deadline(t, 2*rig.Patience)))
-			if dies != "" && (err == nil || !strings.Contains(err.Error(), "killed")) {
-				return fmt.Errorf("the ceremony at %s: %w, want it killed", dies, err)
-			} else if dies != "" {
-				return nil
-			}
-			return err
-		}
-	}
+	ceremony := func(dies string) func() error { return holdCeremony(t, r, dies) }
 	dying(t, r, map[int]string{r.Follower(t): "key-asked"}, func() error { return r.RotateKey(rig.Deadline(t, rig.Patience)) })
 	rig.Check(t, ceremony("safe-made")())
 	rig.Check(t, ceremony("safe-wrapped")())

@@ -129,6 +129,7 @@ var testedElsewhere = []string{
 	"NoNodeReady", "ClientExpired", "ClientsRefused", "CodesUndelivered", "ConnectorNotReady", "ConnectorDown", // TestEachStopIsSeen
 	"DiskFills", "AuthorityEnds", "ArchiveBehind", "WitnessFails", "ClockSteps", // they take hours or years: alerts_test.yml, TestTroubleRules
 	"NodeIsSafe",                        // only an earlier release creates such a cluster
+	"RotationUnfinished",                // alerts_test.yml, TestClusterHealsAfterANodeWasStolen
 	"VerificationsSlow", "NodeRestarts", // alerts_test.yml
 	"SMSLimitReached", // alerts_test.yml, TestTotalLimitPostponesAndRefills
 	"PushesFail",      // alerts_test.yml, TestEndedSubscriptionIsDeletedAndFailuresAreCounted

@@ -70,7 +70,7 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 	d.Nodes["n4"] = n3
 	works(2)
 	rig.Check(t, n3.Pause())
-	d.Follow("incidents.md", "A node was stolen")
+	rig.Check(t, r.RemoveNode(t.Context(), n3.ID())) // TestClusterHealsAfterANodeWasStolen follows the steps for a theft
 	chapter("keys.md", "Rotate the wrapping key", "retired 1")
 	// The stolen node still believes that it is a member. Operators who ask it first must not believe that too.
 	rig.Check(t, n3.Resume())

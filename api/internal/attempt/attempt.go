@@ -92,10 +92,18 @@ func (e evaluation) setCodeMAC(ctx context.Context, text string) (err error) {
 			return err
 		}
 		if !e.state.Answered(e.cmd.Request, e.cmd.Time) || e.state.Repeats(e.cmd) {
-			break
+			return nil
 		}
 	}
-	return nil
+	rotation, err := e.Node.Rotation(ctx)
+	if err != nil || rotation.Version == 0 {
+		return err
+	}
+	mac, err := e.Node.PepperOfVersion(ctx, rotation.Previous, e.TypedMessage(text))
+	if err == nil {
+		e.cmd.CodeMAC = mac[:account.MinCodeMAC]
+	}
+	return err
 }
 
 // TypedMAC returns the MAC under the pepper that stands for a typed text in a command; nil without an Idempotency-Key.
@@ -142,6 +150,12 @@ func (p Typed) textForRunToMAC() (string, bool) { return p.Text, true }
 func (p Typed) evaluate(ctx context.Context, e evaluation) (err error) {
 	if e.state.Answered(e.cmd.Request, e.cmd.Time) { // then the proof may ask whether it was this very request
 		if e.cmd.CodeMAC, err = e.TypedMAC(ctx, p.Text); err != nil {
+			return err
+		}
+		if err := p.Evaluate(e.state, e.cmd); err != nil || e.state.Repeats(e.cmd) || e.state.KeyVersions.Present == 0 {
+			return err
+		}
+		if err := e.setCodeMAC(ctx, p.Text); err != nil { // the first try may have been before a rotation
 			return err
 		}
 	}

@@ -93,7 +93,9 @@ func (e evaluation) liveCodes(includes func(channel string) bool) (live []accoun
 	for _, l := range e.state.Live(e.cmd.Enter.SignIn, e.cmd.Time) {
 		if includes(l.Channel) {
 			live = append(live, l.LiveCode)
-			sent = append(sent, node.SentCode(account.CodeMessage(e.cmd.Tenant, e.cmd.Account, l.SignIn, l.Channel, l.N)))
+			code := node.SentCode(account.CodeMessage(e.cmd.Tenant, e.cmd.Account, l.SignIn, l.Channel, l.N))
+			code.Version = e.state.KeyVersions.OfCode(l.N)
+			sent = append(sent, code)
 		}
 	}
 	return live, sent

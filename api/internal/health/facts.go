@@ -27,6 +27,7 @@ type facts struct {
 	guessed   int // tenants
 	software  []machine.SoftwareModule
 	onSafe    []machine.Member
+	rotation  rotationFacts
 
 	moduleCheck, clockOffset, clockSteps time.Duration
 	freeBytes, diskBytes                 uint64
@@ -64,7 +65,9 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 	if _, err := node.View(m.node, func(s machine.State) (*facts, error) { return f, f.readState(s) }); err != nil {
 		return nil, err
 	}
-	if info, err := m.node.Cluster(); err == nil {
+	f.rotation.leftovers = m.node.Leftovers()
+	hasFirstRoot := f.rotation.trusted == nil || f.rotation.trusted[0].Version == 1
+	if info, err := m.node.Cluster(); err == nil && hasFirstRoot {
 		if authority, err := x509.ParseCertificate(info.Authority); err == nil {
 			f.authorityEnds = authority.NotAfter
 		}
@@ -93,6 +96,9 @@ func (f *facts) readState(s machine.State) error {
 		return err
 	}
 	if f.onSafe, err = s.MembersOnSafe(); err != nil {
+		return err
+	}
+	if err := f.rotation.read(s, account.Time(f.now.UnixMilli())); err != nil {
 		return err
 	}
 	if f.epoch, err = s.Epoch(); err != nil {

@@ -34,6 +34,9 @@ var troubleRules = []struct {
 	{cause: "guessing", find: checkGuessing},
 	{cause: "accounts-locked", find: checkLockedAccounts},
 	{cause: "node-is-safe", find: findNodesOnSafe},
+	{cause: "rotation-unfinished", find: checkRotationFinished},
+	{cause: "roots-outdated", find: findOutdatedRoots},
+	{cause: "secrets-exposed", find: findExposedSecrets},
 	{cause: "software-module", find: checkSoftwareModules},
 }
 

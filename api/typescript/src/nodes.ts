@@ -9,6 +9,7 @@ import { buffer } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
 import { createSecureContext } from "node:tls";
 import { selfSigned } from "./certificate.js";
+import { formatRootsHeader } from "./roots.js";
 
 export interface Options {
   /** The API addresses of the nodes, as host:port, best first. */
@@ -39,6 +40,7 @@ const attemptTime = 4000;
 
 export class Nodes {
   #current = 0; // is asked as long as it answers
+  #roots = ""; // the header Trusted-Roots, for the connections of the agent
   #loaded?: { agent: Agent; files: string; at: number };
 
   // With own, that key is shown in the place of the folder's.
@@ -94,7 +96,8 @@ export class Nodes {
   // ask sends a request to one node. It calls reached as soon as the node may have read it.
   async #ask(url: string, request: Request, body: Buffer, time: number, reached: () => void): Promise<Response> {
     const { method, headers, signal } = request;
-    const sent = https(url, { method, headers: Object.fromEntries(headers), agent: this.#agent(), signal });
+    const agent = this.#agent();
+    const sent = https(url, { method, headers: { ...Object.fromEntries(headers), "trusted-roots": this.#roots }, agent, signal });
     const timer = setTimeout(() => sent.destroy(new Error(`${new URL(url).host} did not answer in time`)), time);
     sent.on("socket", (socket) => (socket.connecting ? socket.once("secureConnect", reached) : reached()));
     try {
@@ -130,6 +133,7 @@ export class Nodes {
         keepAlive: !this.own,
         secureContext: createSecureContext({ key: key.export({ type: "pkcs8", format: "pem" }), cert: fits ? cert : selfSigned(key), ca }),
       });
+      if (agent !== loaded?.agent) this.#roots = formatRootsHeader(ca);
       this.#loaded = { agent, files, at };
       return agent;
     } catch (error) {

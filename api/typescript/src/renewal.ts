@@ -1,9 +1,10 @@
 // Renews the key in a folder, with the same files and steps as `strongroom client renew`.
-import { createHash, createPrivateKey, generateKeyPairSync, type KeyObject, randomUUID, X509Certificate } from "node:crypto";
+import { createHash, createPrivateKey, generateKeyPairSync, type KeyObject, randomUUID } from "node:crypto";
 import { closeSync, existsSync, fsyncSync, openSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { publicHalf, selfSigned, signed } from "./certificate.js";
 import { Nodes, type Options } from "./nodes.js";
+import { applySignedRoots, parseRoots } from "./roots.js";
 import type { components } from "./schema.js";
 
 type Schemas = components["schemas"];
@@ -39,8 +40,9 @@ export async function renewKey(options: Options): Promise<Schemas["Client"]> {
   move(file("key.next.pem"), file("key.pem"));
   write(file("cert.pem"), selfSigned(next), 0o644);
   if (taken) return renewKey(options); // it may have expired since
-  const { authority, ...renewed } = (await answer.json()) as Schemas["Client"];
-  if (authority) keepAuthority(file("authority.pem"), authority);
+  const { authority, roots = [], ...renewed } = (await answer.json()) as Schemas["Client"];
+  const hasChanged = keepAuthority(file("authority.pem"), authority ?? "", roots);
+  if (hasChanged && roots.length > 0) await ask(next).catch(() => undefined); // names the new roots; if it fails, the next request does
   return renewed;
 }
 
@@ -90,12 +92,19 @@ function keep(path: string, renewal: Schemas["EarlierRenewal"]): Schemas["Earlie
   return earlier;
 }
 
-// keepAuthority takes the authority's renewed certificates if they have a key that is trusted already.
-function keepAuthority(path: string, offered: string): void {
-  const all = (pem: string) => (pem.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []).map((c) => new X509Certificate(c));
-  const known = all(readFileSync(path, "utf8"));
-  const added = all(offered).filter((c) => known.some((k) => c.verify(k.publicKey) && c.publicKey.equals(k.publicKey)) && !known.some((k) => k.raw.equals(c.raw)));
-  if (added.length > 0) write(path, [...added, ...known].join(""), 0o644);
+// keepAuthority takes the authority's renewed certificates if they have a key that is trusted already, and what the safe has signed. It
+// returns whether the file has changed.
+function keepAuthority(path: string, offered: string, signedRoots: Schemas["SignedRoot"][]): boolean {
+  const known = parseRoots(readFileSync(path, "utf8"));
+  const renewed = parseRoots(offered).filter((c) => known.some((k) => c.verify(k.publicKey) && c.publicKey.equals(k.publicKey)));
+  // A thief of an old key could give it the name of a later root, which would outlast the end of the old ones.
+  const isSameRoot = (c: (typeof known)[number]) => known.some((k) =>
+    k.publicKey.equals(c.publicKey) && k.subject === c.subject && k.subjectAltName === c.subjectAltName);
+  const added = renewed.filter((c) => isSameRoot(c) && !known.some((k) => k.raw.equals(c.raw)));
+  const next = applySignedRoots([...added, ...known], signedRoots).join("");
+  if (next === known.join("")) return false;
+  write(path, next, 0o644);
+  return true;
 }
 
 // write replaces a file so that it survives a power cut.

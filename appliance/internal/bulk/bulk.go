@@ -110,7 +110,7 @@ func FileID(content []byte) string {
 // Target names what a file is imported into: a cluster, by its authority's first certificate, and the path of its tenant.
 func Target(authority []byte, tenant string) string {
 	first := string(authority)
-	if strings.Count(first, "-----BEGIN") > 1 { // a renewal is appended, maybe while an import is interrupted
+	for strings.Count(first, "-----BEGIN") > 1 { // a renewal or a new root is appended, maybe while an import is interrupted
 		first = first[:strings.LastIndex(first, "-----BEGIN")]
 	}
 	return hashParts("target", first, tenant)

@@ -38,6 +38,7 @@ Exit code 1: no node answers. Exit code 3: the cluster has no quorum, and nothin
 				if err != nil {
 					return err
 				}
+				o.followRoots(ctx, in.cluster, s.roots)
 				troubles := s.Troubles
 				if o.Format != "json" {
 					s.Troubles = nil // they are too wide for a table
@@ -70,11 +71,13 @@ type clusterStatus struct {
 	// FeatureLevel says which rules hold.
 	FeatureLevel uint32           `json:"feature_level"`
 	WrappingKey  wire.WrappingKey `json:"wrapping_key"`
+	Rotation     *wire.Rotation   `json:"rotation,omitzero"`
 	Modules      wire.Modules     `json:"modules,omitzero"`
 	Nodes        []nodeStatus     `json:"nodes"`
 	Troubles     []wire.Trouble   `json:"troubles,omitzero"`
 
 	loneOfficers, officersWithoutAccount []string // see wire.Cluster
+	roots                                []wire.SignedRoot
 }
 
 // nodeStatus is a node. All after Ready is its own answer, but for the labels of its module.
@@ -139,6 +142,7 @@ func (in *inspector) queryAllNodes(ctx context.Context, seen *wire.Cluster) *clu
 	s := &clusterStatus{ID: seen.ID, Leader: seen.Leader, Term: seen.Term, Nodes: make([]nodeStatus, len(seen.Nodes))}
 	s.Approvals, s.FeatureLevel, s.WrappingKey = seen.Approvals, seen.FeatureLevel, seen.WrappingKey
 	s.Modules, s.loneOfficers, s.officersWithoutAccount = seen.Modules, seen.LoneOfficers, seen.OfficersWithoutAccount
+	s.Rotation, s.roots = seen.Keys.Rotation, seen.Keys.Roots
 	for _, operator := range seen.Operators {
 		s.Operators = append(s.Operators, operator.Name)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -17,18 +18,22 @@ import (
 	"strongroom.internal/cluster/machine"
 )
 
-// newKeyCommand has the commands about the wrapping key.
+// newKeyCommand has the commands about the cluster's keys.
 func newKeyCommand(o *connection) *cobra.Command {
 	s := &safe.Safe{Terminal: o.Terminal}
+	var next wire.NewVersion
 	rotate := &cobra.Command{
 		Use:   "rotate --safe FILE",
-		Short: "Propose a new version of the wrapping key",
-		Long: `Do this when a node was stolen, after you have removed it. The new version is for all nodes that are members now. When
-operators have approved it, strongroom ceremony makes it, and seals all seeds again.
+		Short: "Propose a new version of the wrapping key, or of all keys",
+		Long: `The new version is for all nodes that are members now. When operators have approved it, strongroom ceremony makes it, and
+seals all seeds again.
+
+With --all, the authority, the device-trust key, the code key and the pepper are rotated too, and trusted browsers need a code once
+more. If a node was stolen, remove it, and name it with --stolen.
 
 The command shows the key of the safe. Give it to the other operators. They compare it with the text before they sign: whoever has
 another safe approved can read all seeds.`,
-		Example: "  strongroom key rotate --safe safe.toml",
+		Example: "  strongroom key rotate --safe safe.toml\n  strongroom key rotate --safe safe.toml --stolen n3",
 		RunE: o.runRequest(func(q request) (_ any, err error) {
 			defer func() { err = errors.Join(err, s.Close()) }()
 			if err := s.Open(q.ctx); err != nil {
@@ -40,27 +45,48 @@ another safe approved can read all seeds.`,
 			}
 			name := fmt.Sprintf("key SHA-256 %x", sha256.Sum256(key))
 			o.expectedLines = []string{"safe: " + name, "safe: unchanged, " + name}
-			return q.RotateKey(q.ctx, wire.NewVersion{SafeKey: key})
+			next.SafeKey = key
+			p, err := q.RotateKey(q.ctx, next)
+			if err != nil {
+				return nil, err
+			}
+			return p, checkRotatesAllKeys(p, next)
 		}),
 	}
 	addSafeFlag(rotate, &s.Path)
-	var lose uint32
+	rotate.Flags().BoolVar(&next.All, "all", false, "Also rotate the authority, the device-trust key, the code key and the pepper")
+	rotate.Flags().StringSliceVar(&next.Stolen, "stolen", nil, "Removed `node` that was stolen; implies --all, and marks the present credentials as exposed")
+	var retirement wire.Retirement
 	retire := &cobra.Command{
 		Use:   "retire VERSION",
-		Short: "Propose to destroy an old version of the wrapping key",
+		Short: "Propose to destroy an old version of the wrapping key, or to end the old authority",
 		Long: `It is refused while anything is sealed under this version. When operators have approved it, all nodes destroy it. Run
 strongroom ceremony once more: then the safe destroys it too.
 
-If the ceremony has found damaged seeds, remove their credentials first. If you can't, give the seeds up with --lose.`,
-		Example: "  strongroom key retire 1",
+If the ceremony has found damaged seeds, remove their credentials first. If you can't, give the seeds up with --lose.
+
+With the word authority as the VERSION, the next ceremony ends the authority's old roots. That is refused while a client hasn't
+reported the new root. strongroom cluster status names those.`,
+		Example: "  strongroom key retire 1\n  strongroom key retire authority",
 		RunE: o.runRequest(func(q request) (any, error) {
-			o.expectedLines = expectedRetirementLines(q.args[0], lose)
-			return q.RetireKey(q.ctx, q.args[0], wire.Retirement{Lose: lose})
+			o.expectedLines = expectedRetirementLines(q.args[0], retirement.Lose)
+			return q.RetireKey(q.ctx, q.args[0], retirement)
 		}),
 	}
-	retire.Flags().Uint32Var(&lose, "lose", 0, "give up at most this `number` of damaged seeds; their codes never work again")
-	return o.addConnectionFlags(newCommandGroup("key", "Change the wrapping key, which seals all seeds", "",
-		rotate, newKeyCopyCommand(o.Terminal), retire))
+	retire.Flags().Uint32Var(&retirement.Lose, "lose", 0, "give up at most this `number` of damaged seeds; their codes never work again")
+	retire.Flags().BoolVar(&retirement.CutOff, "cut-off", false, "End the old authority although some clients haven't reported the new root")
+	return o.addConnectionFlags(newCommandGroup("key", "List and rotate the cluster's keys", "",
+		newKeyListCommand(o), rotate, newKeyCopyCommand(o.Terminal), retire))
+}
+
+// checkRotatesAllKeys refuses a proposal that leaves out what --all or --stolen has asked for.
+func checkRotatesAllKeys(p *wire.Proposal, asked wire.NewVersion) error {
+	for _, line := range (&machine.RotateKey{All: asked.All || len(asked.Stolen) > 0, Stolen: asked.Stolen}).KeySetLines() {
+		if p.State == "open" && !strings.Contains(p.Text, "\n"+line+"\n") {
+			return fmt.Errorf("the proposal %s lacks the line %q. Don't sign it, and look at the node that answers", p.ID, line)
+		}
+	}
+	return nil
 }
 
 // warnOfSilentNodes names the members that don't answer, before an operator signs a new version for them.

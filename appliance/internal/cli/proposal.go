@@ -97,6 +97,9 @@ func checkProposalMatchesRequest(c *cobra.Command, args []string, p *wire.Propos
 		return fmt.Errorf("the node answered with another proposal than %s. Don't sign it, and look at this node:\n%s", args[0], p.Text)
 	}
 	act, proposes := actByCommand[c.Parent().Name()+" "+c.Name()]
+	if act == "retire-key" && args[0] == "authority" {
+		act, args = "retire-authority", nil
+	}
 	_, text, _ := strings.Cut(p.Text, "\nact: ")
 	named := len(args) == 0 || act == "admit-node" || act == "set-retention" || act == "set-witnesses" ||
 		act == "retire-key" || strings.Contains(text, strconv.QuoteToASCII(args[0])+"\n")
@@ -138,6 +141,10 @@ func (o *connection) confirmAndSignProposal(q request, p *wire.Proposal) (*wire.
 	}
 	if strings.Contains(p.Text, "\nact: link-accounts\n") && !strings.HasSuffix(p.Text, "\nmore accounts: 0\n") {
 		o.Say("the digest stands for the rest of a list. Sign only through `strongroom account link --file`, which compares it with your copy")
+	}
+	if strings.Contains(p.Text, "\nact: retire-authority\n") {
+		o.fetchAndFollowRoots(q.ctx, q.Client)
+		o.Say("the old roots end at the next `strongroom ceremony`")
 	}
 	if err := o.ConfirmSigning("run `strongroom proposal approve " + p.ID + "`"); err != nil {
 		return nil, err

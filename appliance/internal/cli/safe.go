@@ -37,7 +37,7 @@ func newCeremonyCommand(o *connection) *cobra.Command {
 		Use:   "ceremony --safe FILE",
 		Short: "Have the safe do what operators have approved",
 		Long: `The safe is the token that can pass the wrapping keys on. Run this where it is attached. It wraps the keys for each node
-that operators have let in, makes new versions of the wrapping key, and seals old seeds again. It ends when nothing waits. You can
+that operators have let in, makes new versions of keys, seals old seeds again, and ends old roots. It ends when nothing waits. You can
 stop it at any time, and run it again.
 
 It reads the PIN of the safe's security officer from the terminal without echo, or from stdin, and keeps it nowhere. A wrong PIN
@@ -56,10 +56,12 @@ safe says who they are.`,
 			if err := s.Open(c.Context()); err != nil {
 				return err
 			}
+			o.fetchAndFollowRoots(c.Context(), cluster) // the ceremony may end the old root
 			done, err := s.Ceremony(c.Context(), cluster, time.Now().Add(wait))
 			if err != nil {
 				return err
 			}
+			o.fetchAndFollowRoots(c.Context(), cluster)
 			return o.Print(done)
 		},
 	}

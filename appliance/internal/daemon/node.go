@@ -85,6 +85,7 @@ func (n *Node) engineConfig() (cluster.Config, error) {
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(authority)
+	roots.AppendCertsFromPEM(n.Identity.Authority) // the next root, which the state on the disk may still lack
 	return cluster.Config{
 		NodeID:      n.config.Node.ID,
 		DataDir:     filepath.Join(n.config.Node.DataDir, datadir.ClusterDir),
@@ -93,6 +94,7 @@ func (n *Node) engineConfig() (cluster.Config, error) {
 		Addresses:   n.config.Peers(),
 		Certificate: certificate,
 		Roots:       roots,
+		MoreRoots:   func(r cluster.Reader) ([][]byte, error) { return machine.State{Reader: r}.PeerRoots() },
 		TrustDomain: n.Identity.TrustDomain,
 		Machine:     n.Machine,
 		Impostor: func(r cluster.Reader, node string, key []byte) (bool, error) {

@@ -31,10 +31,13 @@ type Summary struct {
 	Made     []uint32 `json:"made,omitzero"`  // versions of the wrapping key
 	Resealed int      `json:"resealed,omitzero"`
 	Retired  []uint32 `json:"retired,omitzero"`
+	// MadeOtherKeys is the version of the new authority, device-trust key, code key and pepper.
+	MadeOtherKeys uint32 `json:"made_other_keys,omitzero"`
+	EndedOldRoots bool   `json:"ended_old_roots,omitzero"`
 }
 
 func (d *Summary) hasChanges() bool {
-	return len(d.Nodes)+len(d.Made)+len(d.Retired)+d.Resealed > 0
+	return len(d.Nodes)+len(d.Made)+len(d.Retired)+d.Resealed > 0 || d.MadeOtherKeys != 0 || d.EndedOldRoots
 }
 
 // Ceremony does one task after the other. The cluster's state has the progress, so it can be killed at any point.
@@ -85,7 +88,7 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 				done.Resealed++
 			}
 		}
-		report.Wrapped, report.Resealed = nil, nil
+		report.Wrapped, report.Resealed, report.KeySet, report.EndSignature = nil, nil, nil, nil
 		switch {
 		case task.Order != nil:
 			if err := s.executeOrder(ctx, known, task, &report, done); err != nil {
@@ -110,7 +113,7 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 				return nil, err
 			}
 			key := seen.WrappingKey
-			spreading := key.Next != 0 || len(key.Retirable) < len(key.Old) && key.SeedsDamaged == 0 || len(task.Held) > 0
+			spreading := key.Next != 0 || len(key.Retirable) < len(key.Old) && key.SeedsDamaged == 0 || len(task.Held) > 0 || isSwitchingRoots(seen)
 			switch {
 			case !spreading && (done.hasChanges() || time.Now().After(until)):
 				if key.SeedsDamaged > 0 {
@@ -122,12 +125,12 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 			case spreading && time.Since(busy) > nodeWaitTimeout && time.Now().After(until):
 				s.Say("stopped waiting for %s. If a node is only down, start it. If it is stolen or lost, remove it with `strongroom "+
 					"node remove ID`. Then run this command again. If a stolen node may have got the new version, rotate the key once more",
-					describeAwaitedNodes(task, key))
+					describeAwaited(task, seen))
 				return done, nil
 			case time.Since(busy) > 2*time.Second && (!waited || time.Since(said) > 10*time.Second):
 				what := "an approved act"
 				if spreading {
-					what = describeAwaitedNodes(task, key)
+					what = describeAwaited(task, seen)
 				}
 				s.Say("waiting for %s", what)
 				said, waited = time.Now(), true
@@ -141,6 +144,19 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 		}
 		busy = time.Now()
 	}
+}
+
+// isSwitchingRoots reports whether the old roots have ended, and the node that answers doesn't tell clients yet.
+func isSwitchingRoots(seen *wire.Cluster) bool {
+	k := &seen.Keys
+	return k.Rotation != nil && k.Rotation.Authority > 1 && len(k.Roots) > 0 && k.Roots[0].EndSignature == nil
+}
+
+func describeAwaited(task *wire.SafeTask, seen *wire.Cluster) string {
+	if isSwitchingRoots(seen) {
+		return "node " + seen.Node + " to get a certificate under the new root"
+	}
+	return describeAwaitedNodes(task, seen.WrappingKey)
 }
 
 // describeAwaitedNodes says which nodes have to do what. A node of an earlier release names none.
@@ -231,6 +247,11 @@ func (s *Safe) executeOrder(
 		if err := errors.Join(p.Act.RotateKey.CheckNewSafe(), known.checkRotationIsCurrent(p.Act.RotateKey, report.Versions)); err != nil {
 			return err
 		}
+		if p.Act.RotateKey.All && slices.Contains(report.Versions, p.Act.RotateKey.Version) {
+			done.MadeOtherKeys = p.Act.RotateKey.Version
+			report.KeySet, err = s.makeKeySet(ctx, known, p.Act.RotateKey)
+			return err
+		}
 		known.recordKeyRotation(p.Act.RotateKey)
 		if err := s.KeepRoster(known); err != nil { // first: without it, no node could get the key
 			return err
@@ -239,6 +260,11 @@ func (s *Safe) executeOrder(
 		err = s.pool.CreateWrappingKey(ctx, known.Version)
 		done.Made = append(done.Made, known.Version)
 		failpoint.Hit("safe-made")
+	case p.Act.RetireAuthority != nil:
+		s.Say("ending the authority's roots before version %d", p.Act.RetireAuthority.Version)
+		report.EndSignature, err = node.SignText(ctx, s.pool, machine.EndRootsText(p.Act.RetireAuthority.Root))
+		done.EndedOldRoots = true
+		failpoint.Hit("safe-ended-roots")
 	case p.Act.RetireKey != nil:
 		version := p.Act.RetireKey.Version
 		if !known.isDestroyedByMajority(version, slices.Max(report.Versions), task.Held) {
@@ -253,6 +279,17 @@ func (s *Safe) executeOrder(
 		err = errors.New("the cluster wants something that this release can't do")
 	}
 	return err
+}
+
+// makeKeySet makes the other keys of a rotation of all keys. The safe keeps none of them, so after a crash it makes new ones.
+func (s *Safe) makeKeySet(ctx context.Context, known *TrustedRoster, act *machine.RotateKey) ([]byte, error) {
+	s.Say("making version %d of the authority, the device-trust key, the code key and the pepper", act.Version)
+	set, err := node.MakeKeySet(ctx, s.pool, known.ClusterID, act)
+	if err != nil {
+		return nil, err
+	}
+	failpoint.Hit("safe-made-set")
+	return machine.Encode(set), s.software.sync() // the wrapping key must be durable before anything depends on it
 }
 
 // refuseNode says why a node gets no keys, and lets the ceremony go on. It is an error if the cluster asks for this node again.

@@ -51,7 +51,8 @@ func Advice(err error) string {
 		return "Is the token there, and do module.token_label and module.serial name it? `pkcs11-tool --module PATH " +
 			"-L` lists tokens. The user of a node with a TPM must be in the group tss."
 	case errors.As(err, &unknownAuthority):
-		return "The node belongs to another cluster than the credentials."
+		return "The node belongs to another cluster than the credentials. Or its authority was rotated: then copy authority.pem from the " +
+			"data directory of a node."
 	case errors.As(err, &x509.HostnameError{}):
 		return "Call the node by a name in its certificate, or add this name to api.names in its configuration."
 	case isWrongPort(err):

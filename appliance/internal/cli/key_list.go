@@ -1,0 +1,99 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/keylist"
+)
+
+// keyRow is one version of a key.
+type keyRow struct {
+	Key      string    `json:"key"`
+	Node     string    `json:"node,omitzero"`
+	Version  uint32    `json:"version"`
+	State    string    `json:"state"`
+	Since    time.Time `json:"since,omitzero"`
+	Age      string    `json:"age,omitzero"`
+	Protects string    `json:"protects"`
+	Where    string    `json:"where"`
+	Rotation string    `json:"rotation"`
+}
+
+type keyTable struct {
+	Rotation *wire.Rotation `json:"rotation,omitzero"`
+	Keys     []keyRow       `json:"keys"`
+}
+
+func newKeyListCommand(o *connection) *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "Show each key: what it protects, where it is, its age, and how it is rotated",
+		Long:    "After a rotation of all keys, it also brings an operator's authority.pem up to date.",
+		Example: "  strongroom key list",
+		RunE: o.runRequest(func(q request) (any, error) {
+			seen, err := q.GetCluster(q.ctx)
+			if err != nil {
+				return nil, err
+			}
+			if len(seen.Keys.List) == 0 {
+				return nil, errors.New("the node that answers lists no keys: it is still joining, or runs a release before 1.8")
+			}
+			o.followRoots(q.ctx, q.Client, seen.Keys.Roots)
+			table := keyTable{Rotation: seen.Keys.Rotation, Keys: buildKeyRows(seen.Keys.List, time.Now())}
+			for i := 0; i < len(table.Keys) && o.Format != "json"; i++ {
+				table.Keys[i].Since = time.Time{} // the table is wide enough
+			}
+			return table, nil
+		}),
+	}
+}
+
+func buildKeyRows(keys []wire.Key, now time.Time) (rows []keyRow) {
+	for _, kind := range keylist.Kinds {
+		for _, k := range keys {
+			if k.Name != kind.Name {
+				continue
+			}
+			row := keyRow{
+				Key: k.Name, Node: k.Node, Version: k.Version, State: k.State, Since: k.Since,
+				Protects: kind.Protects, Where: kind.Where, Rotation: kind.Rotation,
+			}
+			if !k.Since.IsZero() {
+				row.Age = fmt.Sprintf("%dd", max(0, now.Sub(k.Since)/(24*time.Hour)))
+			}
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+// followRoots brings an operator's authority.pem up to date. Operators have no renewal that would.
+func (o *connection) followRoots(ctx context.Context, cluster *client.Client, roots []wire.SignedRoot) {
+	if o.operator == nil {
+		return
+	}
+	switch hasChanged, err := client.Folder(o.credentials).FollowRoots(ctx, roots); {
+	case err != nil:
+		o.Say("warning: %v. Copy %s from the data directory of a node", err, client.AuthorityFile)
+	case hasChanged:
+		o.Say("%s has the present roots of the authority now", filepath.Join(o.credentials, client.AuthorityFile))
+		_, _ = cluster.GetCluster(ctx) // names them to the cluster; if it fails, the next command does
+	}
+}
+
+// fetchAndFollowRoots is followRoots beside another command, which reports it if no node answers.
+func (o *connection) fetchAndFollowRoots(ctx context.Context, cluster *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	if seen, err := cluster.GetCluster(ctx); err == nil {
+		o.followRoots(ctx, cluster, seen.Keys.Roots)
+	}
+}
