@@ -24,6 +24,7 @@ func TestKeySetNeedsOperatorsAndTheSafeAtEachStep(t *testing.T) {
 	m, c := foundedAtLevel(t, LevelKeySets-1)
 	safe, public := newSafe(t)
 	other, _ := newSafe(t)
+	m.Delete([]byte(memberPrefix)) // so that no member has to confirm the keys
 	m.Set([]byte(memberPrefix+"n3"), Encode(Member{ID: "n3", Retired: true}))
 	m.Set([]byte(memberPrefix+"n4"), Encode(Member{ID: "n4", Retired: true, IdentityKey: public}))
 	rotate := func(q RotateKey) Command { q.Safe = public; return Command{RotateKey: &q} }

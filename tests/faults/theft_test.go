@@ -3,6 +3,7 @@
 package faults
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/x509"
@@ -23,12 +24,17 @@ import (
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/hsmtest/swtpm"
+	"strongroom.internal/tests/long"
 	"strongroom.internal/tests/rig"
 )
 
 // TestClusterHealsAfterANodeWasStolen follows the manual while codes are verified. Each attack works before, and fails afterwards.
 func TestClusterHealsAfterANodeWasStolen(t *testing.T) {
-	for _, hardware := range []firmwaresim.Hardware{firmwaresim.SoftHSM, firmwaresim.TPM} {
+	kinds := []firmwaresim.Hardware{cmp.Or(firmwaresim.Hardware(os.Getenv(firmwaresim.HardwareVariable)), firmwaresim.SoftHSM)}
+	if long.Run() {
+		kinds = []firmwaresim.Hardware{firmwaresim.SoftHSM, firmwaresim.TPM}
+	}
+	for _, hardware := range kinds {
 		t.Run(string(hardware), func(t *testing.T) {
 			r := openOwnRack(t, firmwaresim.Config{Hardware: hardware})
 			if hardware == firmwaresim.TPM {
@@ -80,7 +86,9 @@ func testTheft(t *testing.T, r *rig.Rack) {
 	})
 	list, err := r.RunAs(ctx, r.Rack.Operator(), "", "key", "list")
 	rig.Check(t, err)
-	t.Log(said, list)
+	if t.Log(list); !strings.Contains(said, `cut off unless it has the new root: "operator carol"`) {
+		t.Errorf("operators sign without reading who is cut off:\n%s", said)
+	}
 	for _, row := range []string{"authority - 2 active 0d", "pepper - 1 old", "pepper - 2 active", "log n2 1 active", "can't be rotated"} {
 		if !strings.Contains(strings.Join(strings.Fields(list), " "), row) {
 			t.Errorf("the list of keys lacks %q", row)
@@ -168,11 +176,15 @@ func limitToAMD(t *testing.T, r *rig.Rack) {
 	}
 }
 
-// typist is a guest whose codes are all right.
+// typist is a guest whose codes are all right: five a second, for tests that take long.
 func typist(x *rig.Tenant) guest {
 	p, code := hotp(x)
-	counter := -1
-	return guest{p, func(string) string { counter++; return code(counter) }}
+	counter, pace := -1, time.Tick(time.Second/5)
+	return guest{p, func(string) string {
+		<-pace
+		counter++
+		return code(counter)
+	}}
 }
 
 func expectAccepted(t *testing.T, what string, a *wire.Answer) {
