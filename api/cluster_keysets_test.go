@@ -81,7 +81,8 @@ func (r *rig) expectLoggedVersion(t *testing.T, a *wire.Answer, want uint32) {
 		if err != nil {
 			return err
 		}
-		e, err := r.LogEntry(trees[0].Tree, a.Entry)
+		newest := trees[len(trees)-1]
+		e, err := r.LogEntry(newest.Tree, a.Entry-newest.First)
 		if err == nil && (e == nil || e.KeyVersion != want) {
 			err = fmt.Errorf("the entry is %+v, want version %d", e, want)
 		}
@@ -127,8 +128,9 @@ func TestSecretsOfEachPepperWorkAfterRotations(t *testing.T) {
 		}
 		sendAll := func(isRetry bool) {
 			for i, v := range firstTries {
-				if a := expect(t, wire.Accepted)(o.Verify(client.WithIdempotencyKey(ctx, fmt.Sprint(round, "-", i)), o.name, v)); a.Replayed != isRetry {
-					t.Errorf("request %d is replayed: %t", i, a.Replayed)
+				a, err := o.Verify(client.WithIdempotencyKey(ctx, fmt.Sprint(round, "-", i)), o.name, v)
+				if err != nil || a.Credential == "" || a.Replayed != isRetry {
+					t.Errorf("request %d, as a retry: %t: %+v, %v", i, isRetry, a, err)
 				}
 			}
 		}

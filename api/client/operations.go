@@ -429,13 +429,13 @@ func (c *Client) Ceremony(ctx context.Context, r wire.SafeReport) (*wire.SafeTas
 }
 
 // RotateKey proposes a new version of the wrapping key. For all nodes that are members now. When operators have
-// approved it, the safe makes it in a ceremony.
+// approved it, the safe makes it in a ceremony. With all or stolen, the cluster's other keys are rotated too.
 func (c *Client) RotateKey(ctx context.Context, r wire.NewVersion) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/wrapping-key", r)
 }
 
 // RetireKey proposes to destroy an old version of the wrapping key. It is the problem sealed while anything is sealed
-// under it.
+// under it. With the word authority as the version, it proposes to end the old roots after a rotation of all keys.
 func (c *Client) RetireKey(ctx context.Context, version string, r wire.Retirement) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "DELETE", "/v1/wrapping-key/{version}", r, version)
 }

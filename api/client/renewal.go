@@ -109,14 +109,14 @@ func (f Folder) saveCertificates(ctx context.Context, c *Client, answer *wire.Cl
 	if err != nil {
 		return err
 	}
-	authority = appendRenewedAuthority(authority, []byte(answer.Authority))
-	followed := applySignedRoots(authority, answer.Roots)
+	authority = applySignedRoots(appendRenewedAuthority(authority, []byte(answer.Authority)), answer.Roots)
+	wasRotated := len(answer.Roots) > 0
 	answer.Authority, answer.Roots = "", nil // `client renew` would print them
-	if err := f.Finish(answer.Identity, followed); err != nil || bytes.Equal(authority, followed) {
+	if err := f.Finish(answer.Identity, authority); err != nil || !wasRotated {
 		return err
 	}
 	rootFilesWritten.Add(1)
-	_, _ = f.Describe(ctx, c) // names the new roots to the cluster; if it fails, the next request does
+	_, _ = f.Describe(ctx, c) // names the roots to the cluster, which a restore may have made forget them; if it fails, the next request does
 	return nil
 }
 

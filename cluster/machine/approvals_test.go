@@ -3,6 +3,7 @@ package machine
 import (
 	"bytes"
 	"crypto/sha256"
+	"crypto/sha256"
 	"maps"
 	"reflect"
 	"strings"
@@ -34,6 +35,8 @@ func actsOfSeveral(t *testing.T) map[string]*Command {
 		"SetUpTenant":   {SetUpTenant: exampleSetup()},
 		"LinkAccounts":  {LinkAccounts: &LinkAccounts{Tenant: "firm", First: LinkPart{Links: []Link{{Account: "ann", Person: "id-1"}}}}},
 		"RetireKey":     {RetireKey: &RetireKey{Version: 1}},
+
+		"RetireAuthority": {RetireAuthority: &RetireAuthority{Version: 2, Root: sha256.Sum256(nil)}},
 	}
 }
 
@@ -49,6 +52,7 @@ func (m memory) stock() {
 	m.Set([]byte(retentionRecord), Encode(Retention{KeepDays: 1}))
 	m.Set([]byte(archivePrefix+"2026"), Encode(Archive{Tree: "2026", Size: 10}))
 	m.Set([]byte(wrappingRecord), Encode(Wrapping{Active: 2, Old: []uint32{1}}))
+	m.Set(keySetKey(2), Encode(KeySet{Version: 2}))
 	for _, id := range []string{"", "n2"} {
 		m.Set([]byte(heldPrefix+id), Encode(HoldKeys{Node: id, Versions: []uint32{1, 2}, Opened: 2}))
 	}

@@ -102,7 +102,7 @@ func findExposedSecrets(f *facts) (all []wire.Trouble) {
 		all = append(all, wire.Trouble{
 			Subject: tenant, Severity: wire.SeverityWarning,
 			Text: fmt.Sprintf("tenant %s: %d of its credentials were on the stolen node", tenant, exposed[tenant]),
-			Fix:  "`strongroom account report` lists them. See \"A node was stolen\" in incidents.md.",
+			Fix:  "`strongroom account report --group exposed` lists them. See \"A node was stolen\" in incidents.md.",
 		})
 	}
 	return all

@@ -41,8 +41,8 @@ export async function renewKey(options: Options): Promise<Schemas["Client"]> {
   write(file("cert.pem"), selfSigned(next), 0o644);
   if (taken) return renewKey(options); // it may have expired since
   const { authority, roots = [], ...renewed } = (await answer.json()) as Schemas["Client"];
-  const hasChanged = keepAuthority(file("authority.pem"), authority ?? "", roots);
-  if (hasChanged && roots.length > 0) await ask(next).catch(() => undefined); // names the new roots; if it fails, the next request does
+  keepAuthority(file("authority.pem"), authority ?? "", roots);
+  if (roots.length > 0) await ask(next).catch(() => undefined); // names the new roots; if it fails, the next request does
   return renewed;
 }
 
@@ -92,9 +92,8 @@ function keep(path: string, renewal: Schemas["EarlierRenewal"]): Schemas["Earlie
   return earlier;
 }
 
-// keepAuthority takes the authority's renewed certificates if they have a key that is trusted already, and what the safe has signed. It
-// returns whether the file has changed.
-function keepAuthority(path: string, offered: string, signedRoots: Schemas["SignedRoot"][]): boolean {
+// keepAuthority takes the authority's renewed certificates if they have a key that is trusted already, and what the safe has signed.
+function keepAuthority(path: string, offered: string, signedRoots: Schemas["SignedRoot"][]): void {
   const known = parseRoots(readFileSync(path, "utf8"));
   const renewed = parseRoots(offered).filter((c) => known.some((k) => c.verify(k.publicKey) && c.publicKey.equals(k.publicKey)));
   // A thief of an old key could give it the name of a later root, which would outlast the end of the old ones.
@@ -102,9 +101,7 @@ function keepAuthority(path: string, offered: string, signedRoots: Schemas["Sign
     k.publicKey.equals(c.publicKey) && k.subject === c.subject && k.subjectAltName === c.subjectAltName);
   const added = renewed.filter((c) => isSameRoot(c) && !known.some((k) => k.raw.equals(c.raw)));
   const next = applySignedRoots([...added, ...known], signedRoots).join("");
-  if (next === known.join("")) return false;
-  write(path, next, 0o644);
-  return true;
+  if (next !== known.join("")) write(path, next, 0o644);
 }
 
 // write replaces a file so that it survives a power cut.
