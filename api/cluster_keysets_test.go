@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -153,7 +154,9 @@ func TestSecretsOfEachPepperWorkAfterRotations(t *testing.T) {
 }
 
 func TestCodesAndLinksThatWereSentOutlastARotation(t *testing.T) {
-	r, wait := newPatientRig(t)
+	var waited atomic.Int64 // a clock of its own, because other tests expect the first keys in the rig that they share
+	wait := func(d time.Duration) { waited.Add(int64(d)) }
+	r := newRigWith(t, func(c *node.Config) { c.Now = func() time.Time { return time.Now().Add(time.Duration(waited.Load())) } })
 	ctx := t.Context()
 	o, recovering, twoStep := r.owner(t, wire.Policy{}), r.owner(t, wire.Policy{AllowRecovery: true}), r.owner(t, wire.Policy{AllowTwoStepImport: true})
 	pending := expect(t, wire.Sent)(o.AddCredential(o.proved(ctx, t), o.name, newTextPhone("+14155550101"))).Issued.Credential

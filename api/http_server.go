@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"crypto"
 	"crypto/tls"
@@ -108,7 +109,7 @@ func ServerTLS(certificate func() (*tls.Certificate, error), authority *x509.Cer
 			if signer, ok := c.PrivateKey.(crypto.Signer); ok {
 				whole.PrivateKey = &queuedSigner{signer, signing}
 			}
-			if n := len(c.Certificate); n < 2 {
+			if n := len(c.Certificate); n == 0 || n == 1 && !bytes.Equal(c.Certificate[0], authority.Raw) {
 				whole.Certificate = append(c.Certificate[:n:n], authority.Raw)
 			}
 			return &whole, nil
