@@ -34,7 +34,12 @@ func (a *API) recordLogExport(ctx context.Context, c *call, r *wire.LogQuery) (*
 	if err := a.exportLimit.chargeEntry(c.Identity, a.node.Now()); err != nil {
 		return nil, err
 	}
-	return a.commitLogRead(ctx, c, fmt.Sprintf("export, from %s to %s", cmp.Or(r.From, "the beginning"), cmp.Or(r.To, "the end")))
+	record, err := a.commitLogRead(ctx, c, fmt.Sprintf("export, from %s to %s", cmp.Or(r.From, "the beginning"), cmp.Or(r.To, "the end")))
+	if err != nil {
+		return nil, err
+	}
+	record.SignerChanges, err = a.node.SignerChangeReceipts()
+	return record, err
 }
 
 // commitLogRead logs a read, and waits until a checkpoint covers its entry.

@@ -103,6 +103,9 @@ type LogExportRecord struct {
 	Entry int64 `json:"entry"`
 	// The C2SP tlog-proof of the entry.
 	Proof string `json:"proof"`
+	// For the beginning of an export: C2SP tlog-proofs of the last 64 changes of the nodes that sign, the oldest first. A majority of the
+	// nodes before each change has signed its checkpoint.
+	SignerChanges []string `json:"signer_changes,omitzero"`
 	// One line of JSON about the page, and one for each account. The entry has the SHA-256 of this text.
 	Names string `json:"names,omitzero"`
 	// More names follow. Send it with the next request.

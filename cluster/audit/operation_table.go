@@ -125,6 +125,7 @@ var operations = map[string]Operation{
 	"create-join-token":    {Kind: KindAdministration, Words: "Create a token with which a server can join"},
 	"extend-client":        {Kind: KindAdministration, Words: "Extend a client's admission"},
 	"found-cluster":        {Kind: KindAdministration, Words: "Create the cluster"},
+	"change-signers":       {Kind: KindAdministration, Words: "Change which servers sign the log"},
 	"move-node":            {Kind: KindAdministration, Words: "Change a server's addresses"},
 	"prune-log":            {Kind: KindAdministration, Words: "Delete old entries from the servers"},
 	"raise-level":          {Kind: KindAdministration, Words: "Turn on the rules of a newer release"},

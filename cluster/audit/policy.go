@@ -63,7 +63,7 @@ func ParsePolicy(b []byte) (*Policy, error) {
 		if strings.ContainsFunc(line, func(r rune) bool { return r < 0x20 && r != '\t' || r == 0x7f }) {
 			return fail("it has a control character")
 		}
-		f := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' })
+		f := splitPolicyLine(line)
 		if len(f) == 0 || strings.HasPrefix(f[0], "#") {
 			continue
 		}
@@ -200,7 +200,7 @@ func (p *Policy) Open(checkpoint []byte) (SignedHead, error) {
 	n, err := note.Open(checkpoint, verifiers)
 	if _, unknown := errors.AsType[*note.UnverifiedNoteError](err); unknown {
 		return SignedHead{}, fmt.Errorf("%w: %w: no key of the policy has signed it. It is forged, or the cluster has other nodes now. "+
-			"If operators confirm a restore, see \"After a disaster\" in audit.md", ErrCheckpoint, err)
+			"If they were replaced, add --follow. If operators confirm a restore, see \"After a disaster\" in audit.md", ErrCheckpoint, err)
 	}
 	if err != nil {
 		return SignedHead{}, fmt.Errorf("%w: %w", ErrCheckpoint, err)

@@ -158,6 +158,9 @@ func (s *Sign) addVote(tx Tx, node string, now account.Time, info Cluster) error
 		if err := i.publishCheckpoint(tx, agreed, now); err != nil {
 			return err
 		}
+		if err := improveHandovers(tx, i.Tree, agreed, voters); err != nil {
+			return err
+		}
 	}
 	tx.Set([]byte(intentRecord), Encode(i))
 	return nil

@@ -181,18 +181,22 @@ func (m Member) admissionDetail() string {
 	return fmt.Sprintf("module %s %s, cluster %s, api %s", m.Serial, m.Module, m.ClusterAddr, m.APIAddr) + m.Labels.logSuffix()
 }
 
-// joinEntries are the log entries for the keys that a node made before it became a member, and for its certificate.
-func (m Member) joinEntries(trustDomain string) []entryDraft {
-	vkey := "unreadable"
+// cosignerKey is the member's log key as entries and policies have it.
+func (m Member) cosignerKey(trustDomain string) string {
 	if key, err := x509.ParsePKIXPublicKey(m.LogKey); err == nil {
-		if v, err := audit.CosignerVerifierKey(audit.CosignerName(trustDomain, m.ID), key); err == nil {
-			vkey = v
+		if vkey, err := audit.CosignerVerifierKey(audit.CosignerName(trustDomain, m.ID), key); err == nil {
+			return vkey
 		}
 	}
+	return "unreadable"
+}
+
+// joinEntries are the log entries for the keys that a node made before it became a member, and for its certificate.
+func (m Member) joinEntries(trustDomain string) []entryDraft {
 	identity := fmt.Sprintf("sha256 %x", sha256.Sum256(m.IdentityKey)) + m.Labels.logSuffix()
 	return []entryDraft{
 		{operation: opCreateNodeKey, key: hsm.KeyIdentity, subject: m.ID, detail: identity},
-		{operation: opCreateNodeKey, key: hsm.KeyLog, subject: m.ID, detail: vkey},
+		{operation: opCreateNodeKey, key: hsm.KeyLog, subject: m.ID, detail: m.cosignerKey(trustDomain)},
 		{operation: opCertify, key: hsm.KeyAuthority, subject: "spiffe://" + trustDomain + "/node/" + m.ID},
 	}
 }
@@ -256,8 +260,12 @@ func decideMemberChange(tx Tx, operation, id string, change func(*Member)) (deci
 	if err != nil || !found || m.Retired {
 		return d, err
 	}
+	hasVoted := m.Votes()
 	change(&m)
 	d.outcome = account.Done
 	d.write = func() { tx.Set([]byte(memberPrefix+id), Encode(m)) }
-	return d, nil
+	if m.Votes() != hasVoted {
+		err = addSignerChange(tx, &d, m)
+	}
+	return d, err
 }

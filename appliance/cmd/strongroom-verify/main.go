@@ -123,8 +123,7 @@ Exit code 4: the export or receipt is wrong. Exit code 1: it can't be read.`,
 			return v.Run(c.Context(), stdout, export.Progress(say))
 		},
 	}
-	verify.Flags().StringVar(&v.Since, "since", "", "Earlier export or checkpoint, to verify that nothing in it was changed")
-	verify.Flags().StringVar(&v.SignIns, "sign-ins", "", "Tenant whose sign-ins to count: those with passkeys, and a list of the others")
+	v.DefineOptions(verify.Flags().StringVar)
 	receipt := &cobra.Command{
 		Use:   "receipt FILE --policy FILE",
 		Short: "Verify a receipt, and show its entry",

@@ -18,10 +18,10 @@ import (
 
 // Command makes one report.
 type Command struct {
-	Export, Policy, Out string // paths
-	Names, Since        string // paths; empty: none
-	Filter              Filter
-	Say                 func(format string, args ...any) // gets the progress and the verdict
+	Export, Policy, Out  string // paths
+	Names, Since, Follow string // paths; empty: none
+	Filter               Filter
+	Say                  func(format string, args ...any) // gets the progress and the verdict
 }
 
 // ErrIncomplete says that the report was written, and that entries of its period may be missing. Programs exit with ExitIncomplete.
@@ -46,6 +46,7 @@ func (c *Command) DefineOptions(define func(field *string, name, defaultValue, h
 	define(&c.Out, "out", "", "New file for the report: .html, .csv or .jsonl")
 	define(&c.Names, "names", "", "File with the names that came with the export")
 	define(&c.Since, "since", "", "Earlier export or checkpoint, to verify that nothing in it was changed")
+	define(&c.Follow, "follow", "", export.FollowHelp)
 	define(&c.Filter.Person, "person", "", "Only this account name, login or pseudonym")
 	define(&c.Filter.Range.From, "from", "", "Only from this index, day (UTC) or time on")
 	define(&c.Filter.Range.To, "to", "", "Only up to and including this index, day (UTC) or time")
@@ -130,31 +131,27 @@ func (c *Command) newWriter(out io.Writer, names *people) (writer, error) {
 	return newPage(out, names), nil
 }
 
-// readInputs reads all files but the export, and notes the policy's text in the verdict.
-func (c *Command) readInputs(ctx context.Context, v *verdict) (o export.Options, names *people, err error) {
-	if o.Policy, v.policyText, err = export.ReadPolicyWithText(c.Policy); err != nil {
-		return o, nil, err
+// readInputs reads all files but the export.
+func (c *Command) readInputs(ctx context.Context, opened *export.Export) (*export.Trust, *people, error) {
+	trust, err := opened.ReadTrust(export.TrustFiles{Policy: c.Policy, Since: c.Since, Follow: c.Follow})
+	if err != nil || c.Names == "" {
+		return trust, &people{}, err
 	}
-	if c.Since != "" {
-		head, err := export.ReadHead(c.Since, o.Policy)
-		if err != nil {
-			return o, nil, err
-		}
-		o.Since = &head
-	}
-	if c.Names == "" {
-		return o, &people{}, nil
-	}
-	names, err = c.readNames(ctx, o.Policy)
-	return o, names, err
+	names, err := c.readNames(ctx, trust.Policy)
+	return trust, names, err
 }
 
 func (c *Command) verifyAndWrite(ctx context.Context, out io.Writer) (*verdict, error) {
-	v := &verdict{Command: c}
-	options, names, err := c.readInputs(ctx, v)
+	opened, err := export.OpenContext(ctx, c.Export, c.Say)
 	if err != nil {
 		return nil, err
 	}
+	defer opened.Close()
+	trust, names, err := c.readInputs(ctx, opened)
+	if err != nil {
+		return nil, err
+	}
+	v, options := &verdict{Command: c, policyText: trust.PolicyText}, trust.Options
 	isSelected, err := c.Filter.newMatcher(names)
 	if err != nil {
 		return nil, err
@@ -163,11 +160,6 @@ func (c *Command) verifyAndWrite(ctx context.Context, out io.Writer) (*verdict, 
 	if err != nil {
 		return nil, err
 	}
-	opened, err := export.OpenContext(ctx, c.Export, c.Say)
-	if err != nil {
-		return nil, err
-	}
-	defer opened.Close()
 
 	events := newInterpreter(names, func(e *event) error {
 		selected := isSelected(e)
@@ -186,5 +178,5 @@ func (c *Command) verifyAndWrite(ctx context.Context, out io.Writer) (*verdict, 
 	if err := events.flush(); err != nil {
 		return nil, err
 	}
-	return v, w.finish(v)
+	return v, errors.Join(w.finish(v), trust.SaveNextPolicy())
 }

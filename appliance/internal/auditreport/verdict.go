@@ -73,6 +73,9 @@ func (v *verdict) LastIndex() int64 { return v.To - 1 }
 func (v *verdict) CommandLine() string {
 	c := v.Command
 	line := fmt.Sprintf("strongroom-verify report %q --policy %q", filepath.Base(c.Export), filepath.Base(c.Policy))
+	if c.Follow != "" {
+		line += fmt.Sprintf(" --follow %q", filepath.Base(c.Follow))
+	}
 	if c.Names != "" {
 		line += fmt.Sprintf(" --names %q", filepath.Base(c.Names))
 	}

@@ -68,8 +68,7 @@ code 1: it can't be read.`,
 		},
 	}
 	addPolicyFlag(c, &v.Policy)
-	c.Flags().StringVar(&v.Since, "since", "", "Earlier export or checkpoint, to verify that nothing in it was changed")
-	c.Flags().StringVar(&v.SignIns, "sign-ins", "", "Tenant whose sign-ins to count: those with passkeys, and a list of the others")
+	v.DefineOptions(c.Flags().StringVar)
 	return c
 }
 

@@ -59,13 +59,8 @@ If it is interrupted, run the same command again: it continues. --timeout is for
 					return err
 				}
 			}
-			if since != "" {
-				if config.Since, err = readEarlierCheckpoint(ctx, source, since, config.Policy); err != nil {
-					return withRefusedExit(err)
-				}
-			}
 			config.Progress = export.Progress(o.Say)
-			done, err := o.exportWithNames(ctx, source, exportJob{config, names})
+			done, err := o.exportWithNames(ctx, source, exportJob{Config: config, names: names, since: since})
 			switch {
 			case errors.Is(err, client.ErrUnavailable), errors.Is(err, context.Canceled):
 				return term.WithExit(term.ExitFailure, fmt.Errorf("%w\n  Run the same command again to continue", err))
@@ -93,10 +88,10 @@ If it is interrupted, run the same command again: it continues. --timeout is for
 	return o.addConnectionFlags(c)
 }
 
-// exportJob is an export, with the path of its names file; empty: it has none.
+// exportJob is an export, with the paths of its names file and of an earlier export; empty: it has none.
 type exportJob struct {
 	export.Config
-	names string
+	names, since string
 }
 
 // exportWithNames gets the names first, so that a missing grant shows at once. Their file gets its name last, so that the same command
@@ -104,6 +99,11 @@ type exportJob struct {
 func (o *connection) exportWithNames(ctx context.Context, source clusterLog, job exportJob) (_ *export.Done, err error) {
 	if _, err := job.Asked.Matcher(); err != nil {
 		return nil, err
+	}
+	if job.since != "" {
+		if _, err := os.Stat(job.since); err != nil { // before anything is logged
+			return nil, fmt.Errorf("reading the earlier checkpoint %s: %w", job.since, err)
+		}
 	}
 	var downloaded string
 	if job.names != "" {
@@ -115,10 +115,15 @@ func (o *connection) exportWithNames(ctx context.Context, source clusterLog, job
 		}
 		defer os.Remove(downloaded)
 	}
-	errRecord := source.recordExport(ctx, job.Asked)
+	errRecord := source.recordExport(ctx, &job.Config)
+	if job.since != "" {
+		if job.Since, err = job.readEarlierCheckpoint(ctx, source); err != nil {
+			return nil, err
+		}
+	}
 	done, err := export.Run(ctx, source, job.Config)
 	if err == nil && errRecord != nil {
-		o.Say("the export reaches only to the log's last entry, because it has no entry of its own: %v", errRecord)
+		o.Say("the export reaches only to the log's last entry, because it has no entry of its own, and it proves no change of nodes: %v", errRecord)
 	}
 	if err == nil && job.names != "" {
 		err = os.Rename(downloaded, job.names)
@@ -126,8 +131,9 @@ func (o *connection) exportWithNames(ctx context.Context, source clusterLog, job
 	return done, err
 }
 
-// readEarlierCheckpoint reads the checkpoint of an earlier export.
-func readEarlierCheckpoint(ctx context.Context, source export.Source, path string, p *audit.Policy) (*audit.SignedHead, error) {
+// readEarlierCheckpoint reads the checkpoint of an earlier export, whose nodes may have been replaced since.
+func (job exportJob) readEarlierCheckpoint(ctx context.Context, source export.Source) (*audit.SignedHead, error) {
+	p := job.Policy
 	if p == nil {
 		b, err := source.Policy(ctx)
 		if err != nil {
@@ -137,7 +143,10 @@ func readEarlierCheckpoint(ctx context.Context, source export.Source, path strin
 			return nil, fmt.Errorf("the policy that the cluster proposes: %w", err)
 		}
 	}
-	h, err := export.ReadHead(path, p)
+	h, err := export.ReadHead(job.since, p)
+	if export.Refused(err) && job.Policy == nil && len(job.SignerChanges) > 0 {
+		h, err = export.ReadHead(job.since, p.WithFormerSigners(job.SignerChanges))
+	}
 	return &h, err
 }
 
@@ -145,9 +154,12 @@ func readEarlierCheckpoint(ctx context.Context, source export.Source, path strin
 type clusterLog struct{ cluster *client.Client }
 
 // recordExport has the cluster log and sign an entry. Otherwise an old export of an idle log would look like one of a quiet period.
-// An export goes on without it: an older cluster can't do it, nor can one without a majority.
-func (l clusterLog) recordExport(ctx context.Context, asked export.Asked) error {
-	_, err := l.cluster.GetLogEntries(ctx, wire.LogQuery{Export: wire.ExportBegin, From: asked.From, To: asked.To})
+// An export goes on without it: an older cluster can't do it, nor can one without a majority. The answer has the changes of signers.
+func (l clusterLog) recordExport(ctx context.Context, config *export.Config) error {
+	answer, err := l.cluster.GetLogEntries(ctx, wire.LogQuery{Export: wire.ExportBegin, From: config.Asked.From, To: config.Asked.To})
+	if err == nil && answer.Export != nil {
+		config.SignerChanges = answer.Export.SignerChanges
+	}
 	return err
 }
 

@@ -229,7 +229,7 @@ func (v consoleBackend) exportLog(r *http.Request) (any, error) {
 	config := export.Config{
 		Out: filepath.Join(dir, "log.tar"), Policy: v.policy, Asked: export.Asked{From: r.FormValue("from"), To: r.FormValue("to")},
 	}
-	_ = clusterLog{v.cluster}.recordExport(r.Context(), config.Asked) // without its entry, the verifier says how far the export reaches
+	_ = clusterLog{v.cluster}.recordExport(r.Context(), &config) // without its entry, the verifier says how far the export reaches
 	if _, err := export.Run(r.Context(), clusterLog{v.cluster}, config); err != nil {
 		return nil, err
 	}

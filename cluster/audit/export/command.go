@@ -23,40 +23,66 @@ type VerifyCommand struct {
 	Since   string // path of an earlier export or of a checkpoint; empty: none
 	JSON    bool
 	SignIns string // as in Options
+	Follow  string // as in TrustFiles
+	Tokens  string // path of a text with the ID tokens that applications have kept; empty: none
 	// Say is told how far unpacking has come; it can be nil.
 	Say func(format string, args ...any)
+}
+
+// FollowHelp describes --follow.
+const FollowHelp = "New file for the next policy: follow the changes of nodes that operators have approved and the old nodes have signed"
+
+// DefineOptions tells a program of each option but the policy and the format.
+func (v *VerifyCommand) DefineOptions(define func(field *string, name, defaultValue, help string)) {
+	define(&v.Since, "since", "", "Earlier export or checkpoint, to verify that nothing in it was changed")
+	define(&v.SignIns, "sign-ins", "", "Tenant whose sign-ins to count: those with passkeys, and a list of the others")
+	define(&v.Follow, "follow", "", FollowHelp)
+	define(&v.Tokens, "tokens", "", "File of up to 256 MiB with ID tokens that applications have kept, to find those without an entry")
 }
 
 // Run writes a report to out: what the export shows, or, as JSON, where it is wrong. It answers an error for which Refused
 // is true when the export must not be believed.
 func (v VerifyCommand) Run(ctx context.Context, out io.Writer, progress func(done, total int64)) (err error) {
 	out = &escapingWriter{to: out}
-	defer func() { err = writeRefusalJSON(out, v.JSON, err) }()
-	o := Options{Progress: progress, SignIns: v.SignIns}
-	if o.Policy, err = ReadPolicy(v.Policy); err != nil {
-		return err
+	r, err := v.verify(ctx, progress)
+	if err != nil {
+		return writeRefusalJSON(out, v.JSON, err)
 	}
-	if v.Since != "" {
-		h, err := ReadHead(v.Since, o.Policy)
-		if err != nil {
-			return err
-		}
-		o.Since = &h
+	defer r.Close()
+	write := r.WriteText
+	if v.JSON {
+		write = r.WriteJSON
+	}
+	return errors.Join(write(out), r.Tokens.judgeKeptTokens())
+}
+
+func (v VerifyCommand) verify(ctx context.Context, progress func(done, total int64)) (*Report, error) {
+	if _, err := ReadPolicy(v.Policy); err != nil { // before the export is unpacked, which can take long
+		return nil, err
+	}
+	tokens, err := newTokenReport(v.Tokens)
+	if err != nil {
+		return nil, err
 	}
 	e, err := OpenContext(ctx, v.Path, v.Say)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer e.Close()
-	r, err := Verify(ctx, e, o)
+	trust, err := e.ReadTrust(TrustFiles{Policy: v.Policy, Since: v.Since, Follow: v.Follow})
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer r.Close()
-	if v.JSON {
-		return r.WriteJSON(out)
+	trust.Progress, trust.SignIns, trust.tokens = progress, v.SignIns, tokens
+	r, err := Verify(ctx, e, trust.Options)
+	if err != nil {
+		return nil, err
 	}
-	return r.WriteText(out)
+	if err := trust.SaveNextPolicy(); err != nil {
+		r.Close()
+		return nil, err
+	}
+	return r, nil
 }
 
 // ReceiptCommand verifies a receipt.

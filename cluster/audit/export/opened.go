@@ -18,6 +18,10 @@ type Export struct {
 	reader reader
 	close  func() error
 	notes  []string // Report.Notes
+
+	// readDescription sets these.
+	manifest *Manifest
+	proposed []byte
 }
 
 // reader gives an export's files. They are asked for in the one order in which an archive has them.

@@ -35,7 +35,9 @@ type Report struct {
 	Verified    int64         `json:"verified"` // entries in the export, those beside the range included
 	Seconds     float64       `json:"seconds"`
 	Keys        int64         `json:"distinct_keys"`
-	SignIns     *SignInReport `json:"sign_ins,omitempty"` // if Options.SignIns names a tenant
+	SignIns     *SignInReport `json:"sign_ins,omitempty"`  // if Options.SignIns names a tenant
+	Followed    *FollowReport `json:"followed,omitempty"`  // if TrustFiles.Follow names a file
+	Tokens      *TokenReport  `json:"id_tokens,omitempty"` // if VerifyCommand has found any
 	// ReachesTo is the time of the log's last entry, if the log ends in the range.
 	ReachesTo string `json:"-"`
 	// Notes say where the export was found, and which hidden files were ignored.
@@ -101,6 +103,14 @@ func (r *Report) countEntry(e *audit.Entry) error {
 	if r.SignIns != nil {
 		r.SignIns.countEntry(e)
 	}
+	if r.Tokens != nil {
+		r.Tokens.addEntry(e)
+	}
+	if r.Followed != nil {
+		if err := r.Followed.checkRemovalIsFollowed(e); err != nil {
+			return err
+		}
+	}
 	r.MACs += int64(e.MACs)
 	r.Coalesced += int64(e.Coalesced)
 	if err := r.days.add(r.day, int64(e.MACs)); err != nil {
@@ -125,6 +135,7 @@ func (r *Report) finish(c *checker, took time.Duration) error {
 	if r.Entries > 0 {
 		r.FirstTime, r.LastTime = formatTime(r.first), formatTime(r.last)
 	}
+	r.finishTokens(c)
 	for k, t := range m.Trees {
 		tr := TreeReport{
 			Name: t.Name, Origin: t.Origin, First: t.First, Size: t.Size, Root: fmt.Sprintf("%x", c.heads[k].root), From: t.From, To: t.To,
@@ -209,6 +220,12 @@ func (r *Report) WriteText(to io.Writer) error {
 	fmt.Fprintf(w, "speed\t%d entries in %.1f s, %.0f/s\n", r.Verified, r.Seconds, r.entriesPerSecond())
 	if r.SignIns != nil {
 		r.SignIns.writeText(w)
+	}
+	if r.Followed != nil {
+		r.Followed.writeText(w)
+	}
+	if r.Tokens != nil {
+		r.Tokens.writeText(w)
 	}
 	fmt.Fprintf(w, "\nTREE\tFROM INDEX\tSIZE\tSIGNED BY\tROOT\n")
 	for _, t := range r.Trees {
@@ -311,7 +328,7 @@ func (r *Report) WriteJSON(to io.Writer) error {
 		return err
 	}
 	w := bufio.NewWriter(to)
-	fmt.Fprintf(w, "{\n  \"ok\": true,%s", strings.TrimSuffix(strings.TrimPrefix(string(head), "{"), "\n}"))
+	fmt.Fprintf(w, "{\n  \"ok\": %t,%s", r.Tokens.judgeKeptTokens() == nil, strings.TrimSuffix(strings.TrimPrefix(string(head), "{"), "\n}"))
 	type total struct {
 		Operation *string `json:"operation,omitempty"`
 		Outcome   *string `json:"outcome,omitempty"`

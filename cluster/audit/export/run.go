@@ -6,7 +6,7 @@
 // An export is a folder, or a tar archive of the same files:
 //
 //	export.json                     a description: see Manifest
-//	policy                          the C2SP tlog-policy that the cluster proposed
+//	policy                          the C2SP tlog-policy that the cluster proposed; its comments prove changes of signers
 //	<tree>/checkpoint               C2SP tlog-checkpoint, signed
 //	<tree>/tile/<level>/<n>[.p/<w>] C2SP tlog-tiles: hashes
 //	<tree>/tile/entries/<n>[.p/<w>] C2SP tlog-tiles: entries
@@ -46,6 +46,8 @@ type Config struct {
 	// Policy is what the checkpoints have to satisfy; nil: the one that the cluster proposes. That is enough to find a
 	// broken server, and shows nothing to an auditor.
 	Policy *audit.Policy
+	// SignerChanges are the receipts with which an auditor follows changes of the signers, the oldest first.
+	SignerChanges []string
 	// Workers is how many files are fetched at a time; 0: eight. At most five times as many are in memory at once, each
 	// of them usually 100 kB, and never more than 17 MB.
 	Workers int

@@ -59,6 +59,7 @@ func planExport(ctx context.Context, s Source, c Config) (*exportState, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the proposed policy: %w", err)
 	}
+	proposed = appendSignerChanges(proposed, c.SignerChanges)
 	if len(proposed) > maxPolicy {
 		return nil, tooLongFault("", policyName, maxPolicy)
 	}

@@ -33,13 +33,20 @@ type Options struct {
 	MaxDistinct int
 	// SignIns is the tenant whose sign-ins the report counts; empty: none.
 	SignIns string
+
+	followed *FollowReport // nil: changes of signers aren't followed
+	tokens   *TokenReport  // nil: ID tokens aren't followed
 }
 
 // Verify verifies an export, and answers what it shows; the caller closes the report. The first thing that is wrong is a
 // *Fault. Any other error says that the export could not be read, or not be counted.
 func Verify(ctx context.Context, e *Export, o Options) (*Report, error) {
 	began := time.Now()
-	m, heads, err := readHeads(e.reader, o.Policy)
+	m, heads, err := e.readHeads(o.Policy)
+	gap := o.followed.DescribeGap()
+	if err != nil && gap != "" {
+		return nil, fmt.Errorf("%s. So: %w", gap, err)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -49,6 +56,7 @@ func Verify(ctx context.Context, e *Export, o Options) (*Report, error) {
 		return nil, err
 	}
 	r := newReport(m, o.MaxDistinct)
+	r.Followed, r.Tokens = o.followed, o.tokens
 	if o.SignIns != "" {
 		r.SignIns = &SignInReport{Tenant: o.SignIns, Exceptions: []Exception{}}
 	}
@@ -67,6 +75,9 @@ func Verify(ctx context.Context, e *Export, o Options) (*Report, error) {
 		return nil, err
 	}
 	r.Notes = e.notes
+	if gap != "" {
+		r.Notes = append(r.Notes, gap)
+	}
 	return r, nil
 }
 
@@ -102,33 +113,47 @@ func (c *checker) checkSinceTreeIsExported() error {
 		c.since.Origin)
 }
 
-// readHeads reads and checks what comes before the tiles: the manifest, the proposed policy, the trees' checkpoints.
-func readHeads(r reader, p *audit.Policy) (*Manifest, []treeHead, error) {
-	read := func(tree, path string, limit int) ([]byte, error) {
-		b, err := r.startRead(tree, path, limit)()
-		return b, faultIfMissing(tree, path, err)
+func (e *Export) readFile(tree, path string, limit int) ([]byte, error) {
+	b, err := e.reader.startRead(tree, path, limit)()
+	return b, faultIfMissing(tree, path, err)
+}
+
+// readDescription reads and checks the manifest and the proposed policy, once.
+func (e *Export) readDescription() error {
+	if e.manifest != nil {
+		return nil
 	}
-	b, err := read("", manifestName, maxManifest)
+	b, err := e.readFile("", manifestName, maxManifest)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	m, err := parseManifest(b)
 	if err != nil {
-		return nil, nil, fileFault("", manifestName, "%v", err)
+		return fileFault("", manifestName, "%v", err)
 	}
-	proposed, err := read("", policyName, maxPolicy)
+	proposed, err := e.readFile("", policyName, maxPolicy)
 	if err != nil {
-		return nil, nil, err
+		return err
 	}
 	if sha256Hex(proposed) != m.Policy {
-		return nil, nil, fileFault("", policyName, "it is not the one whose SHA-256 is in %s", manifestName)
+		return fileFault("", policyName, "it is not the one whose SHA-256 is in %s", manifestName)
 	}
+	e.manifest, e.proposed = m, proposed
+	return nil
+}
+
+// readHeads reads and checks what comes before the tiles: the description, and the trees' checkpoints.
+func (e *Export) readHeads(p *audit.Policy) (*Manifest, []treeHead, error) {
+	if err := e.readDescription(); err != nil {
+		return nil, nil, err
+	}
+	m := e.manifest
 	heads := make([]treeHead, len(m.Trees))
 	for k, t := range m.Trees {
 		if t.Checkpoint == "" {
 			continue
 		}
-		b, err := read(t.Name, t.Name+"/"+checkpointName, maxCheckpoint)
+		b, err := e.readFile(t.Name, t.Name+"/"+checkpointName, maxCheckpoint)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -232,7 +257,7 @@ func readHead(path string, p *audit.Policy) (audit.SignedHead, error) {
 			return openSavedCheckpoint(bytes.Clone(start), p)
 		}
 	}
-	m, heads, err := readHeads(e.reader, p)
+	m, heads, err := e.readHeads(p)
 	if err != nil {
 		return audit.SignedHead{}, err
 	}

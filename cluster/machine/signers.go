@@ -1,0 +1,142 @@
+package machine
+
+import (
+	"cmp"
+	"slices"
+
+	"strongroom.internal/cluster/audit"
+)
+
+// An auditor follows a change of the log's signers by its entry, under a checkpoint that a majority of the signers before it has
+// signed. The newest checkpoint won't do once those nodes are gone. So the state keeps one for each change.
+
+const (
+	levelSignerChanges = 6
+
+	handoversRecord     = "g/handovers"
+	openHandoversRecord = "g/handovers-open" // there while one is open, so that other signatures don't read the list
+
+	maxHandovers = 64
+)
+
+// Handover is what the state keeps of a change of signers.
+type Handover struct {
+	Tree     string   `cbor:"1,keyasint"`
+	Position int64    `cbor:"2,keyasint"` // of the first entry of its command
+	Before   []string `cbor:"3,keyasint"` // the ids of the signers before it
+	// Checkpoint covers the change, and has the most signatures of Before so far. It is nil until they are a majority.
+	Checkpoint *Checkpoint `cbor:"4,keyasint,omitempty"`
+	Signatures int         `cbor:"5,keyasint,omitempty"`
+	// IsOpen says that a later checkpoint could have more. Auditors can ask for more than a majority.
+	IsOpen bool `cbor:"6,keyasint,omitempty"`
+}
+
+// Handovers reads the last changes of signers, the oldest first.
+func (s State) Handovers() ([]Handover, error) { return readOrZero[[]Handover](s, handoversRecord) }
+
+// addSignerChange adds an entry and a handover to a decision by which a member begins or ceases to vote. m is the changed member.
+func addSignerChange(tx Tx, d *decision, m Member) error {
+	s := State{tx}
+	if isOn, err := s.AtLeast(levelSignerChanges); err != nil || !isOn {
+		return err
+	}
+	info, _, errCluster := s.Cluster()
+	members, errMembers := s.Members()
+	handovers, errHandovers := s.Handovers()
+	if err := cmp.Or(errCluster, errMembers, errHandovers); err != nil {
+		return err
+	}
+	head := tx.LogHead()
+	next := Handover{Tree: head.Tree, Position: head.Size, IsOpen: true}
+	var keys []string
+	for _, old := range members {
+		if old.Votes() {
+			next.Before, keys = append(next.Before, old.ID), append(keys, old.cosignerKey(info.TrustDomain))
+		}
+	}
+	change := audit.SignerChange{Key: m.cosignerKey(info.TrustDomain), IsRemoval: !m.Votes(), Before: audit.HashSigners(keys)}
+	logged := decision{entryDraft: entryDraft{operation: audit.OpChangeSigners, subject: m.ID, detail: change.Detail()}}
+	if !change.IsRemoval { // a removal is the act of a proposal, which adds itself
+		if err := s.addApprovalOfNode(&logged, m.ID); err != nil {
+			return err
+		}
+	}
+	d.moreEntries = append(d.moreEntries, logged.entryDraft)
+	writeMember := d.write
+	d.write = func() {
+		writeMember()
+		writeHandovers(tx, append(handovers, next))
+	}
+	return nil
+}
+
+// addApprovalOfNode names the proposal that has let a node in: its own, or that of the cluster or epoch that began with it.
+func (s State) addApprovalOfNode(d *decision, id string) error {
+	order, found, err := s.readOrder("node/" + id)
+	if err == nil && !found {
+		err = scanRecords(s, orderPrefix, func(_ string, p Proposal) {
+			if slices.ContainsFunc(p.FirstNodes(), func(n ApproveNode) bool { return n.Member.ID == id }) {
+				order, found = p, true
+			}
+		})
+	}
+	if err != nil || !found {
+		return err
+	}
+	return order.addAuthority(s, d)
+}
+
+// improveHandovers offers the newest checkpoint of a tree, which has these votes, to the open handovers.
+func improveHandovers(tx Tx, tree string, agreed []Vote, voters map[string]Member) error {
+	if open, err := tx.Get([]byte(openHandoversRecord)); err != nil || open == nil {
+		return err
+	}
+	c, errCheckpoint := State{tx}.Checkpoint(tree)
+	handovers, errHandovers := State{tx}.Handovers()
+	if err := cmp.Or(errCheckpoint, errHandovers); err != nil {
+		return err
+	}
+	var kept []Handover
+	hasChanged := false
+	for _, old := range handovers {
+		h := old.withCheckpoint(&c, agreed, voters)
+		hasChanged = hasChanged || h.Signatures != old.Signatures || h.IsOpen != old.IsOpen
+		kept = append(kept, h)
+		if !h.IsOpen && h.Checkpoint == nil { // nobody can follow past it, and earlier ones could only lead to removed nodes
+			kept = nil
+		}
+	}
+	if hasChanged {
+		writeHandovers(tx, kept)
+	}
+	return nil
+}
+
+func (h Handover) withCheckpoint(c *Checkpoint, agreed []Vote, voters map[string]Member) Handover {
+	if !h.IsOpen || c.Tree < h.Tree || c.Tree == h.Tree && c.Size <= h.Position {
+		return h
+	}
+	signed, possible := 0, 0
+	for _, id := range h.Before {
+		if _, votes := voters[id]; votes && c.Tree == h.Tree {
+			possible++
+			signed += boolToInt(slices.ContainsFunc(agreed, func(v Vote) bool { return v.Node == id }))
+		}
+	}
+	majority := audit.Majority(len(h.Before))
+	if signed >= majority && signed > h.Signatures {
+		h.Checkpoint, h.Signatures = c, signed
+	}
+	h.IsOpen = possible >= majority && possible > h.Signatures
+	return h
+}
+
+func writeHandovers(tx Tx, handovers []Handover) {
+	handovers = handovers[max(0, len(handovers)-maxHandovers):]
+	tx.Set([]byte(handoversRecord), Encode(handovers))
+	if slices.ContainsFunc(handovers, func(h Handover) bool { return h.IsOpen }) {
+		tx.Set([]byte(openHandoversRecord), Encode(true))
+	} else {
+		tx.Delete([]byte(openHandoversRecord))
+	}
+}

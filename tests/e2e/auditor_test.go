@@ -1,0 +1,126 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"strongroom.internal/api/wire"
+	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/rig"
+)
+
+// auditorsDesk is a folder with first.policy, in which commands run.
+type auditorsDesk struct {
+	t   *testing.T
+	dir string
+}
+
+func newAuditorsDesk(t *testing.T, r *rig.Rack) auditorsDesk {
+	key, err := r.IssueClient(rig.Deadline(t, rig.Patience), firmwaresim.Auditor, "", "desk")
+	rig.Check(t, err)
+	d := auditorsDesk{t, t.TempDir()}
+	rig.Write(t, filepath.Join(d.dir, "client.toml"), fmt.Sprintf("nodes = [%q, %q, %q]\ncredentials = %q\n",
+		r.Chassis[0].APIAddr(), r.Chassis[1].APIAddr(), r.Chassis[2].APIAddr(), key.Dir))
+	d.expectAudit("policy --client-config client.toml >first.policy", "exit 0")
+	return d
+}
+
+// expectAudit runs `strongroom audit`. Its output, and then its exit code, must match a pattern.
+func (d auditorsDesk) expectAudit(args, pattern string) {
+	d.t.Helper()
+	out := rig.Shell(d.t, d.dir, fmt.Sprintf("%q audit 2>&1 %s && echo exit 0 || echo exit $?", rig.Binary(d.t), args))
+	if d.t.Logf("audit %s\n%s", args, out); !regexp.MustCompile("(?s)" + pattern).MatchString(out) {
+		d.t.Fatalf("that doesn't match %s", pattern)
+	}
+}
+
+func TestAuditorFollowsTheReplacementOfAllNodes(t *testing.T) {
+	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir()})
+	desk := newAuditorsDesk(t, r)
+	policy, since, from := "first.policy", "", int64(0)
+	for i, c := range r.Chassis {
+		ctx, former, end := rig.Deadline(t, 2*rig.Patience), c.ID(), r.Head(t)
+		rig.Check(t, c.PowerOff())
+		rig.Check(t, r.Replace(ctx, c))
+		rig.Check(t, r.Join(ctx, c))
+		r.Heal(t)
+		rig.Eventually(t, func(ctx context.Context) error { // until both old nodes have signed the addition
+			answer, err := r.Auditor(t).GetLogProof(ctx, wire.LogProofQuery{Entry: new(r.Head(t) - 1)})
+			if err == nil && strings.Count(string(answer), "/node/") < 3 {
+				err = fmt.Errorf("not all nodes have signed:\n%s", answer)
+			}
+			return err
+		})
+		// As with a quarter that is exported some days later, the change is after the range.
+		name := fmt.Sprint("q", i+1)
+		desk.expectAudit(fmt.Sprintf("export --client-config client.toml --from %d --to %d --out %s.tar %s", from, end-1, name, since), "exit 0")
+		desk.expectAudit(fmt.Sprintf("verify %s.tar --policy %s --follow %[1]s.policy %[3]s", name, policy, since),
+			fmt.Sprintf(`changes of nodes +2;.* %s +removed +alice bob .* %s +added +alice bob .*exit 0`, former, c.ID()))
+		policy, since, from = name+".policy", "--since "+name+".tar", end
+	}
+	rig.Shell(t, desk.dir, `diff <(grep -E '^(log|witness)' q3.policy | sort) <(tar xOf q3.tar policy | grep -E '^(log|witness)' | sort)`)
+	desk.expectAudit("verify q3.tar --policy first.policy", "no key of the policy has signed it.*exit 4")
+	desk.expectAudit("verify q1.tar --policy q3.policy --follow back.policy", "exit 4")
+
+	desk.expectAudit("export --client-config client.toml --since q1.tar --out whole", "exit 0")
+	desk.expectAudit("report whole --policy first.policy --since q1.tar --follow q3.policy --out whole.html", "exit 0")
+	page, err := os.ReadFile(filepath.Join(desk.dir, "whole.html"))
+	if err != nil || strings.Count(string(page), "Approved by alice, bob, and signed by") != 6 {
+		t.Errorf("the report doesn't list six changes: %v", err)
+	}
+}
+
+func TestAuditorFollowsAThousandTokensAndFindsOneWithoutAnEntry(t *testing.T) {
+	const people, tokensEach = 10, 100
+	x := rig.Power(t).Tenant(t)
+	desk, from := newAuditorsDesk(t, x.Rack), x.Rack.Head(t)
+	_, providerKey, _ := ed25519.GenerateKey(nil)
+	provider, err := jose.NewSigner(jose.SigningKey{Algorithm: jose.EdDSA, Key: providerKey}, nil)
+	rig.Check(t, err)
+	var kept strings.Builder
+	keepToken := func(id string, session wire.Session) {
+		token, err := jwt.Signed(provider).Claims(map[string]any{
+			"jti": id, "aud": "wiki", "iat": time.Now().Unix(), "strongroom_method": session.Method, "strongroom_entry": session.Entry,
+		}).Serialize()
+		rig.Check(t, err)
+		fmt.Fprintln(&kept, token)
+	}
+	var session wire.Session
+	for range people {
+		p := x.Person()
+		phone := p.Device()
+		public, key, _ := ed25519.GenerateKey(nil)
+		uses := []wire.SessionUse{{Kind: wire.SessionSSO, Minutes: 60}}
+		p.Enter(0, phone.Code(), p.Begin(0, wire.NewSignIn{Session: &wire.NewSession{Key: public, Uses: uses}}))
+		session = p.Read(0).Sessions[0]
+		for range tokensEach {
+			grant := wire.TokenGrant{KeyID: session.KeyID, ID: rand.Text(), Client: "wiki", IssuedAt: time.Now()}
+			grant.Signature = ed25519.Sign(key, grant.Message())
+			_, err := x.At(0).IssueToken(t.Context(), p.Account, wire.TokenRequest{Grant: grant})
+			rig.Check(t, err)
+			keepToken(grant.ID, session)
+		}
+	}
+	rig.Write(t, filepath.Join(desk.dir, "honest.txt"), kept.String())
+	keepToken("never-logged", session)
+	rig.Write(t, filepath.Join(desk.dir, "all.txt"), kept.String())
+
+	desk.expectAudit(fmt.Sprint("export --client-config client.toml --out part.tar --from ", from), "exit 0")
+	desk.expectAudit("verify part.tar --policy first.policy --tokens honest.txt", "1000 of 1000 followed.*1000 of 1000 agree.*exit 0")
+	desk.expectAudit("export --client-config client.toml --out whole.tar", "exit 0")
+	desk.expectAudit("verify whole.tar --policy first.policy --tokens all.txt",
+		`wrong ID tokens: 1; the first is "never-logged" in line 1001: it was signed without an entry.*exit 4`)
+}
