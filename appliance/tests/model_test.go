@@ -24,6 +24,7 @@ func TestRandomHistoriesLetOnlyTheRightPersonIn(t *testing.T) {
 			for range countSteps() {
 				h.takeStep()
 			}
+			h.site.checkTokensHaveProofs()
 		})
 	}
 }

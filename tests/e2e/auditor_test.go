@@ -104,10 +104,10 @@ func TestAuditorFollowsAThousandTokensAndFindsOneWithoutAnEntry(t *testing.T) {
 		phone := p.Device()
 		public, key, _ := ed25519.GenerateKey(nil)
 		uses := []wire.SessionUse{{Kind: wire.SessionSSO, Minutes: 60}}
-		p.Enter(0, phone.Code(), p.Begin(0, wire.NewSignIn{Session: &wire.NewSession{Key: public, Uses: uses}}))
+		p.Enter(0, phone.Code(), p.Begin(0, wire.NewSignIn{Purpose: wire.PurposeBrowser, Session: &wire.NewSession{Key: public, Uses: uses}}))
 		session = p.Read(0).Sessions[0]
 		for range tokensEach {
-			grant := wire.TokenGrant{KeyID: session.KeyID, ID: rand.Text(), Client: "wiki", IssuedAt: time.Now()}
+			grant := wire.TokenGrant{KeyID: session.KeyID, ID: rand.Text(), Client: "wiki", TimeMS: time.Now().UnixMilli()}
 			grant.Signature = ed25519.Sign(key, grant.Message())
 			_, err := x.At(0).IssueToken(t.Context(), p.Account, wire.TokenRequest{Grant: grant})
 			rig.Check(t, err)

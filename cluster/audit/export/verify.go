@@ -45,7 +45,7 @@ func Verify(ctx context.Context, e *Export, o Options) (*Report, error) {
 	m, heads, err := e.readHeads(o.Policy)
 	gap := o.followed.DescribeGap()
 	if err != nil && gap != "" {
-		return nil, fmt.Errorf("%s. So: %w", gap, err)
+		return nil, fmt.Errorf("%w; %s", err, gap)
 	}
 	if err != nil {
 		return nil, err
