@@ -174,7 +174,7 @@ func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) 
 		return nil, err
 	}
 	addManagementFields(w, policy, state, now)
-	w.Waiver = wireWaiver(policy, state, now)
+	w.Waiver, w.RulesVersion = wireWaiver(policy, state, now), policy.RulesVersion
 	w.Person, w.Directory = wirePerson(state)
 	if err := a.addWebAppFields(c, w, policy, state); err != nil {
 		return nil, err

@@ -119,6 +119,7 @@ type parsedInput struct {
 	password  wire.Secret       // for the directory; zero if it checks none
 	proof     wire.Verification // for the cluster; zero for a Challenge
 	wantsText bool              // the person answers a challenge with the word for a text message
+	waiver    *Waiver           // in the place of a form and a proof
 }
 
 // parseInput finds the form of what was typed. checked says that the directory checks passwords for this gateway.

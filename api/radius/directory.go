@@ -37,4 +37,6 @@ type Person struct {
 	Advice  string // for the refused person, in Reply-Message
 	// Memberships are the same groups, for Client.GroupList.
 	Memberships []Membership
+	// Entry is whatever else the Directory has found, for Access.
+	Entry any
 }

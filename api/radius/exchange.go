@@ -23,6 +23,9 @@ type exchange struct {
 	login   string // once the directory has found the person
 	id      requestID
 	groups  layeh.Attributes // of the person, once the directory has named them
+
+	isPasswordRight bool
+	ruleAdvice      string // for a person whom a rule refuses
 }
 
 const (
@@ -47,27 +50,60 @@ func (x exchange) decideRequest(ctx context.Context, request *layeh.Packet) repl
 			return x.rejectRequest("the State doesn't show that this name's password was right")
 		}
 	}
+	return x.decideByPresentRules(ctx, a)
+}
+
+func (x exchange) decideAttempt(ctx context.Context, a attempt) reply {
 	r := a.parseInput(x.from, x.hasDirectoryPasswordCheck())
-	if r.form == "" {
-		return x.rejectRequest("the password has a form that the gateway doesn't accept")
+	waiver, err := x.findWaiver(ctx, a)
+	if err != nil {
+		return x.dropRequest(reasonNoDirectory, err)
 	}
+	if waiver != nil {
+		whole := parsedInput{waiver: waiver}
+		if x.hasDirectoryPasswordCheck() {
+			whole.password = a.typed
+		}
+		answer := x.decideInput(ctx, a, whole)
+		mayHaveFirstCode := r.form != "" && r.form != Challenge && answer.prompt == "" // with advice, all of it was the password
+		if answer.code != layeh.CodeAccessReject || !mayHaveFirstCode {
+			return answer
+		}
+	}
+	if r.form == "" {
+		rejection := x.rejectRequest("the password has a form that the gateway doesn't accept")
+		rejection.dependsOnRules = x.mayMissWaiver()
+		return rejection
+	}
+	return x.decideInput(ctx, a, r)
+}
+
+func (x exchange) decideInput(ctx context.Context, a attempt, r parsedInput) reply {
 	person, err := x.lookUpPerson(ctx, a, r.password)
 	if err != nil {
 		return x.dropRequest(reasonNoDirectory, err)
 	}
 	if x.login = person.Login; person.Account == "" {
 		rejection := x.rejectRequest(cmp.Or(person.Refused, "the directory refuses"))
-		rejection.prompt = person.Advice
+		rejection.prompt, rejection.dependsOnRules = person.Advice, x.mayMissWaiver()
 		return rejection
-	}
-	if x.groups, err = x.from.GroupList.encode(person.Memberships); err != nil { // before a code is spent
-		return x.rejectRequest(err.Error())
 	}
 	if x.from.LowerCase && !person.Exact {
 		person.Account = strings.ToLower(person.Account)
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
+	x.isPasswordRight = x.hasDirectoryPasswordCheck() && (!r.password.IsZero() || a.signIn != "")
+	ctx, refusal := x.admitPerson(ctx, a, &person)
+	if refusal != nil {
+		return *refusal
+	}
+	if x.groups, err = x.from.GroupList.encode(person.Memberships); err != nil { // before a code is spent
+		return x.rejectRequest(err.Error())
+	}
+	if r.waiver != nil {
+		return x.waiveSignIn(ctx, person, r.waiver)
+	}
 	if r.form != Challenge {
 		return x.verifyProof(ctx, a.name, person, r.proof)
 	}
@@ -84,7 +120,7 @@ func (x exchange) beginSignIn(ctx context.Context, a attempt, account string) re
 		return x.replyToClusterError(err)
 	}
 	if client.TakesNoCode(signIn) {
-		return x.rejectRequest("the account or its tenant takes only passkeys, or there is no such account", "entry", signIn.Entry)
+		return x.rejectByRule("the account or its tenant takes only passkeys, or there is no such account, or a rule refuses its codes", "entry", signIn.Entry)
 	}
 	x.logAnswer("Access-Challenge", "entry", signIn.Entry)
 	prompt := cmp.Or(client.ExplainDevices(signIn, text), "Enter your code")
@@ -200,6 +236,12 @@ func (x exchange) encodeState(name, signIn string) string {
 // replyToClusterError rejects the request if the cluster has decided, and drops it otherwise. If only this server's key is
 // refused, the gateway's other server may still work.
 func (x exchange) replyToClusterError(err error) reply {
+	switch {
+	case hasProblem(err, "rules-changed"):
+		return reply{dependsOnRules: true}
+	case hasProblem(err, "refused-by-rule"):
+		return x.rejectByRule("an access rule refuses the method")
+	}
 	if problem, _ := errors.AsType[*wire.Problem](err); client.IsRejection(err) {
 		return x.rejectRequest(problem.Title)
 	}

@@ -98,6 +98,8 @@ type reply struct {
 
 	attributes Attributes       // in an Access-Accept
 	groups     layeh.Attributes // in an Access-Accept
+
+	dependsOnRules bool // newer access rules may give another reply
 }
 
 func (r reply) encode(request *layeh.Packet) ([]byte, error) {

@@ -9,7 +9,8 @@
 // no phone, spends no code and isn't charged.
 //
 // If the cluster accepts the proof, the answer is Access-Accept, otherwise Access-Reject. The answer never says why, unless
-// the password is right and has expired. If the cluster or the directory can't be asked, or the cluster refuses this server's key, there is no answer, and the gateway
+// the password is right, and has expired or [Access] refuses the person.
+// If the cluster or the directory can't be asked, or the cluster refuses this server's key, there is no answer, and the gateway
 // tries another server. Status-Server (RFC 5997) is answered in the same way.
 //
 // RADIUS rests on MD5. Against forged answers (Blast-RADIUS, CVE-2024-3596), an Access-Request must have a

@@ -22,7 +22,7 @@ const (
 	askTimeout = 5 * time.Second
 )
 
-// Config configures a Server. Directory and Count are optional.
+// Config configures a Server. Directory, Access and Count are optional.
 type Config struct {
 	// Cluster verifies the codes. The caller closes it.
 	Cluster *client.Client
@@ -30,6 +30,8 @@ type Config struct {
 	Clients []Client
 	// Directory is asked about each name before the cluster is.
 	Directory Directory
+	// Access is asked after the directory. Without it, the server ignores access rules.
+	Access Access
 	// Log gets a line for each answer, and counts of the dropped requests. It never gets a name, a password or a code:
 	// the entry in the key-usage log, of which it gets the index, says which account it was.
 	Log hclog.Logger
@@ -42,6 +44,7 @@ type Config struct {
 type Server struct {
 	cluster   *client.Client
 	directory Directory
+	access    Access
 	clients   clients
 	log       hclog.Logger
 	count     func(outcome string)
@@ -71,7 +74,7 @@ func New(c Config) (*Server, error) {
 		c.Count = func(string) {}
 	}
 	return &Server{
-		cluster: c.Cluster, directory: c.Directory, clients: c.Clients, log: c.Log, count: c.Count, drops: dropLog{log: c.Log},
+		cluster: c.Cluster, directory: c.Directory, access: c.Access, clients: c.Clients, log: c.Log, count: c.Count, drops: dropLog{log: c.Log},
 		slots: make(chan struct{}, maxInFlight),
 	}, nil
 }

@@ -256,6 +256,13 @@ groups:
         annotations:
           summary: A directory server does not answer a connector. The label `server` is its place in `urls`.
           runbook: Run the connector's `check`. See "When a server fails" in directory.md.
+      - alert: StrongroomGroupMissing
+        expr: strongroom_connector_missing_groups > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The directory lacks a group that a connector or an access rule names, so people may be refused.
+          runbook: Run the connector's `check`. See "A missing group" in rules.md.
       - alert: StrongroomPushesFail
         expr: |
           sum by (job, instance) (increase(strongroom_portal_pushes_total{outcome!~"sent|gone"}[30m])) >= 3

@@ -17,6 +17,8 @@
 //
 // Each history is in one of the built-in languages, and no page may have another. Tests name English words, which the rig translates.
 //
+// model_rules_test.go has histories of their own, of access rules, groups and the waiver for several people.
+//
 // A failure prints its history. To run one history alone, or many longer ones:
 //
 //	STRONGROOM_SEED=5 go test ./appliance/tests -v -run RandomHistories

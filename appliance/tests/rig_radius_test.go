@@ -33,6 +33,7 @@ func (s *site) startRADIUS() {
 network = "%[3]s/32"
 secret_file = "secret"
 service = "vpn"
+sends_address = true
 accepts = ["challenge"]
 lower_case = %[5]t
 [[clients]]
@@ -53,6 +54,7 @@ type radiusRequest struct {
 	gateway string
 	name    string
 	typed   string
+	address string // for Calling-Station-Id
 	state   []byte // of the challenge that it answers
 }
 
@@ -60,6 +62,7 @@ type radiusRequest struct {
 type radiusReply struct {
 	code    radius.Code
 	message string
+	filter  string // Filter-Id
 	site    *site
 	next    radiusRequest // answers a challenge
 }
@@ -96,6 +99,9 @@ func (s *site) askRADIUS(request radiusRequest) radiusReply {
 	packet := radius.New(radius.CodeAccessRequest, []byte(rig.Secret))
 	rig.Check(s.t, rfc2865.UserName_SetString(packet, request.name))
 	rig.Check(s.t, rfc2865.UserPassword_SetString(packet, request.typed))
+	if request.address != "" {
+		rig.Check(s.t, rfc2865.CallingStationID_SetString(packet, request.address))
+	}
 	if request.state != nil {
 		rig.Check(s.t, rfc2865.State_Set(packet, request.state))
 	}
@@ -104,7 +110,7 @@ func (s *site) askRADIUS(request radiusRequest) radiusReply {
 	answer, err := s.exchangeRADIUS(ctx, request.gateway, packet)
 	rig.Check(s.t, err)
 	request.state = rfc2865.State_Get(answer)
-	return radiusReply{code: answer.Code, message: rfc2865.ReplyMessage_GetString(answer), site: s, next: request}
+	return radiusReply{code: answer.Code, message: rfc2865.ReplyMessage_GetString(answer), filter: rfc2865.FilterID_GetString(answer), site: s, next: request}
 }
 
 // exchangeRADIUS adds the Message-Authenticator (RFC 3579, Section 3.2), and sends the packet until it is answered.

@@ -25,6 +25,9 @@ func (d *Directory) isSamba() bool { return d.Kind == activeDirectory }
 
 // DN is the distinguished name of a person or a group.
 func (d *Directory) DN(name string) string {
+	if moved := d.movedGroups[name]; moved != "" {
+		return moved
+	}
 	if d.isGroup[name] {
 		return "cn=" + ldap.EscapeDN(name) + "," + groups
 	}

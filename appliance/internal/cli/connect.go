@@ -29,6 +29,7 @@ Each connector but sms is a client of the cluster with a key of its own. It runs
 		newConnectorCommand(o.Terminal, connect.Helpdesk),
 		newDirectoryCommand(o.Terminal),
 		newConnectorCommand(o.Terminal, connect.PrivacyIDEA),
+		newExplainCommand(o.Terminal),
 	)
 }
 

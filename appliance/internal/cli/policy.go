@@ -198,11 +198,18 @@ func describePolicyChanges(old, next *wire.Policy) (changes []string) {
 	}
 	now := listAPIFields(next)
 	for i, f := range listAPIFields(old) {
-		if was, is := value(f), value(now[i]); was != is {
+		if was, is := value(f), value(now[i]); was != is && !isLongSetting(f.name) {
 			changes = append(changes, fmt.Sprintf("%s: %s, was %s", f.name, is, was))
 		}
 	}
-	return changes
+	before, _ := api.Policy(old) // the caller has checked both
+	after, _ := api.Policy(next)
+	return append(changes, slices.DeleteFunc(machine.Changes(before, after), func(line string) bool { return !isLongSetting(line) })...)
+}
+
+// isLongSetting takes a setting's name, or a line that begins with it. Such settings are shown as operators sign them.
+func isLongSetting(text string) bool {
+	return strings.HasPrefix(text, "rules") || strings.HasPrefix(text, "groups") || strings.HasPrefix(text, "enrol_accounts")
 }
 
 func readPolicyFile(path string, p wire.Policy) (wire.Policy, error) {

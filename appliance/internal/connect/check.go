@@ -91,6 +91,9 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 		result.Person, nameErr = s.tryName(ctx, trial.Name)
 		err = cmp.Or(err, nameErr)
 	}
+	if err == nil {
+		err = s.tryAccess(ctx)
+	}
 	if s.requiredProbe != nil {
 		err = cmp.Or(err, s.requiredProbe(ctx))
 	}

@@ -33,7 +33,7 @@ var Directory = Connector{
 // directorySettings is the TOML file of `strongroom connect directory`.
 type directorySettings struct {
 	serviceConfig
-	// The distinguished name of the group whose members get accounts, also through nested groups. Default: everybody whom the
+	// The distinguished name or the id of the group whose members get accounts, also through nested groups. Default: everybody whom the
 	// filter finds.
 	Group string `toml:"group" example:"\"cn=Staff,ou=Groups,dc=acme,dc=example\""`
 	// The time between the starts of two runs, in minutes. Default: 5. Limits: 1 to 1,440.
@@ -98,7 +98,7 @@ func newSynchroniser(s *service, path string) (_ *dirsync.Synchroniser, every ti
 	if settings.LDAP == nil {
 		report.Addf("the table [ldap] is needed")
 	}
-	if _, err := directory.NormalDN(settings.Group); settings.Group != "" && err != nil {
+	if _, err := directory.NormalGroup(settings.Group); settings.Group != "" && err != nil {
 		report.Addf("group: %w", err)
 	}
 	if settings.SMTP != nil {
@@ -112,6 +112,7 @@ func newSynchroniser(s *service, path string) (_ *dirsync.Synchroniser, every ti
 	}
 	synchroniser.Cluster = s.cluster
 	s.useDirectory(synchroniser.Directory)
+	s.watchGroups("group", directory.GivesRights, settings.Group)
 	if server := synchroniser.Mail; server != nil {
 		s.onClose(server.Close)
 	}

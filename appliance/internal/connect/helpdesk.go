@@ -47,7 +47,7 @@ type helpdeskSettings struct {
 	// The file with the secret from which sessions, links and passes are made. It is the same for all desks, and never the portal's.
 	// Limits: one line of 32 to 253 random bytes, mode 600. Required.
 	SecretFile string `toml:"secret_file" path:""`
-	// The distinguished name of the group whose members sign in, officers too. Limits: required with `ldap`.
+	// The distinguished name or the id of the group whose members sign in, officers too. Limits: required with `ldap`.
 	StaffGroup string `toml:"staff_group" example:"\"cn=Help desk,ou=Groups,dc=acme,dc=example\""`
 	// The accounts that sign in, with a passkey that verifies its user. Limits: 1 to 1,000; only without `ldap`, and required then.
 	StaffAccounts []string `toml:"staff_accounts" example:"[\"hal\", \"olga\"]"`
@@ -89,6 +89,7 @@ func openHelpdesk(s *service, path string) (func(context.Context) error, error) 
 	c.Keys, c.Log = helpdesk.Keys{Helpdesk: s.cluster, Verifier: verifier}, s.log
 	s.addHealthCheck("verifier", verifier.CanVerify)
 	s.useDirectory(c.Directory, c.StripDomains...)
+	s.watchGroups("staff_group", directory.GivesRights, c.StaffGroup)
 	s.requiredProbe = func(ctx context.Context) error { return tryDesk(ctx, c) }
 	if c.Mail != nil {
 		s.onClose(c.Mail.Close)
@@ -150,7 +151,7 @@ func (s helpdeskSettings) newDeskConfig(report config.Report) helpdesk.Config {
 // readStaff checks who gets in, and returns the group as a directory.Person spells it.
 func (s helpdeskSettings) readStaff(report config.Report) (group string) {
 	if s.LDAP != nil {
-		group, err := directory.NormalDN(s.StaffGroup)
+		group, err := directory.NormalGroup(s.StaffGroup)
 		if err != nil {
 			report.Addf("staff_group: %w", err)
 		}

@@ -55,7 +55,7 @@ type oidcClientSettings struct {
 	TokenMinutes *int `toml:"token_minutes"`
 	// How its ID tokens are signed. Default: `RS256`. Limits: `RS256`, or `ES256`, which needs `module`.
 	TokenAlgorithm string `toml:"token_algorithm"`
-	// The distinguished names of the groups whose members may use the client. Default: everybody. Limits: needs `ask_password`.
+	// The groups whose members may use the client, by distinguished name or id. Default: everybody. Limits: needs the table `ldap`.
 	AllowedGroups []string `toml:"allowed_groups" example:"[\"cn=staff,ou=groups,dc=acme,dc=example\"]"`
 	// The distinguished name of the entry whose groups, at any depth, are in the claim `groups`. Default: all groups. Limits: needs
 	// `ask_password`.
@@ -116,6 +116,9 @@ func (s *oidcSettings) newProvider(file config.Report, c portal.Config, log hclo
 		if client.AskPassword && c.Directory == nil {
 			report.Addf("ask_password: needs the table [ldap]")
 		}
+		if len(client.AllowedGroups) > 0 && !client.AskPassword && c.Directory == nil {
+			report.Addf("allowed_groups: needs the table [ldap]")
+		}
 		client.TokenLife = settings.readTokenLife(report, hours)
 		client.TokenAlgorithm = settings.readTokenAlgorithm(report, s.Module != nil)
 		p.Clients = append(p.Clients, client)
@@ -160,16 +163,7 @@ func (s oidcClientSettings) newClient(report config.Report, log hclog.Logger) *o
 		AllowEnrolment: s.AllowEnrolment, AllowMyAccount: s.AllowMyAccount, Public: s.Public,
 		AskPassword: s.AskPassword, RequirePasskey: s.RequirePasskey, GroupsUnder: s.GroupsUnder, LogoutRedirectURIs: s.PostLogoutRedirectURIs,
 	}
-	for _, text := range s.AllowedGroups {
-		group, err := directory.NormalDN(text)
-		if err != nil {
-			report.Addf("allowed_groups: %w", err)
-		}
-		c.AllowedGroups = append(c.AllowedGroups, group)
-	}
-	if s.AllowedGroups != nil && len(s.AllowedGroups) == 0 {
-		report.Addf("allowed_groups: is empty; name a group, or leave the key out to allow everybody")
-	}
+	c.AllowedGroups = readAllowedGroups(report, s.AllowedGroups)
 	if _, err := directory.NormalDN(s.GroupsUnder); s.GroupsUnder != "" && err != nil {
 		report.Addf("groups_under: %w", err)
 	}

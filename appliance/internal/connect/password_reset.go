@@ -18,7 +18,7 @@ type passwordResetSettings struct {
 	// Only the passwords of entries below this one are set. Required.
 	BaseDN string `toml:"base_dn" example:"\"ou=staff,ou=people,dc=acme,dc=example\""`
 	// The groups of your officers, your help desk and your administrators. Their members get no password from a device, also
-	// those of nested groups. Limits: 1 to 64 distinguished names. Required.
+	// those of nested groups. Limits: 1 to 64 distinguished names or ids. Required.
 	RefusedGroups []string `toml:"refused_groups" example:"[\"cn=it,ou=groups,dc=acme,dc=example\"]"`
 }
 
@@ -44,6 +44,7 @@ func (s *passwordResetSettings) newDelegation(file config.Report, c portal.Confi
 
 // watchPasswordReset has `check` try the delegation. It is no health check: people still sign in without it.
 func watchPasswordReset(s *service, c portal.Config) {
+	s.watchGroups("password_reset: refused_groups", directory.Restricts, c.PasswordReset.RefusedGroups...)
 	if c.WebhookSecret.IsZero() {
 		s.log.Warn("[password_reset] without webhook_secret_file: owners aren't mailed when a device sets their password")
 	}

@@ -106,6 +106,7 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 		watchPasswordReset(s, c)
 	}
 	c.Cluster, c.Log, c.Watcher = s.cluster, s.log, &push.Watcher{}
+	s.watchPortalAccess(c, settings.Proxies)
 	pages, err := portal.New(c)
 	if err != nil {
 		return nil, err
@@ -118,7 +119,7 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 		}
 		stop := followNotices(ctx)
 		defer stop()
-		return listener.serve(ctx, s, pages)
+		return listener.serve(ctx, s, listener.withAddressForRules(settings.Proxies, pages))
 	}, nil
 }
 

@@ -1,17 +1,21 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	_ "embed"
 	"fmt"
 	"net"
 	"net/netip"
+	"strings"
+	"unicode"
 
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sync/errgroup"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/radius"
+	"strongroom.internal/appliance/internal/access"
 	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/appliance/internal/directory"
 )
@@ -47,13 +51,17 @@ func openRadius(s *service, path string) (func(context.Context) error, error) {
 	var stripDomains []string
 	for _, gateway := range cfg.clients {
 		stripDomains = append(stripDomains, gateway.StripDomains...)
-		if (len(gateway.Groups) > 0 || gateway.GroupList != nil) && !cfg.directory.FindsNestedGroups() {
+		application := cfg.applications[gateway.Network]
+		s.access.applications = append(s.access.applications, application)
+		if len(application.ListGroupSettings()) > 0 && !cfg.directory.FindsNestedGroups() {
 			s.log.Warn("nested and primary groups don't count for this gateway: set kind in [ldap]", "service", gateway.Service)
 		}
 	}
 	s.useDirectory(cfg.directory, stripDomains...)
+	rules := accessForRadius{gate: s.openGate(), applications: cfg.applications, help: cfg.help}
 	server, err := radius.New(radius.Config{
-		Cluster: s.cluster, Clients: cfg.clients, Directory: people, Log: s.log, Count: func(outcome string) { s.countRequests(outcome, 1) },
+		Cluster: s.cluster, Clients: cfg.clients, Directory: people, Access: rules, Log: s.log,
+		Count: func(outcome string) { s.countRequests(outcome, 1) },
 	})
 	return func(ctx context.Context) error { return serveRadius(ctx, server, cfg.listen, s.log) }, err
 }
@@ -84,6 +92,8 @@ type radiusSettings struct {
 	Listen string `toml:"listen" example:"\"192.0.2.10:1812\""`
 	// A second address, for gateways that send accounting to a port of its own. Limits: IP:PORT.
 	ListenAccounting *string `toml:"listen_accounting" example:"\"192.0.2.10:1813\""`
+	// Whom refused people ask. It follows "Ask". Default: `your help desk`. Limits: up to 100 bytes.
+	Help string `toml:"help"`
 	// The directory that checks passwords. Without it, the gateways have to check them.
 	LDAP *ldapSettings `toml:"ldap"`
 	// The gateways that may ask. Required.
@@ -108,6 +118,10 @@ type radiusClientSettings struct {
 	RequireMessageAuthenticator bool `toml:"require_message_authenticator" default:"true"`
 	nameSettings
 	radiusAttributeSettings
+	// The groups whose members may use the gateway, by distinguished name or id. Default: everybody. Limits: needs `ldap`.
+	AllowedGroups []string `toml:"allowed_groups" example:"[\"cn=vpn,ou=groups,dc=acme,dc=example\"]"`
+	// The gateway puts the person's IP address into Calling-Station-Id, and they can't choose it. Otherwise, rules take it for unknown.
+	SendsAddress bool `toml:"sends_address"`
 	// The first of these groups that has the person replaces the gateway's `class` and `filter_id`. Limits: needs `ldap`.
 	Groups []radiusGroupSettings `toml:"groups"`
 	// Sends the names of all of a person's groups. Somebody whose groups don't fit into an answer is rejected. Limits: needs `ldap`.
@@ -119,8 +133,11 @@ type radiusClientSettings struct {
 }
 
 type radiusGroupSettings struct {
-	// The distinguished name of the group. Required.
+	// The distinguished name or the id of the group. Required.
 	DN string `toml:"dn" example:"\"cn=admins,ou=groups,dc=acme,dc=example\""`
+	// True: the attributes restrict, so distribution lists count. False: they give rights, so lists and a missing group are skipped.
+	// Default: people are rejected in both cases.
+	Restricts *bool `toml:"restricts"`
 	radiusAttributeSettings
 }
 
@@ -137,6 +154,9 @@ type radiusConfig struct {
 	listen    []netip.AddrPort
 	directory *directory.Directory // nil without [ldap]
 	clients   []radius.Client
+
+	applications map[netip.Prefix]access.Application // by the network of each of clients
+	help         string
 }
 
 // maxSharedSecret bounds a RADIUS secret in bytes: no client takes a longer one.
@@ -164,8 +184,13 @@ func readRadiusConfig(path string) (*radiusConfig, error) {
 	if s.ListenAccounting != nil {
 		c.addListenAddress(report, "listen_accounting", *s.ListenAccounting)
 	}
+	if c.help = cmp.Or(s.Help, "your help desk"); len(c.help) > maxRadiusHelp || strings.ContainsFunc(c.help, unicode.IsControl) {
+		report.Addf("help: must be one line of up to %d bytes", maxRadiusHelp)
+	}
+	c.applications = map[netip.Prefix]access.Application{}
 	for i, gateway := range s.Clients {
 		c.clients = append(c.clients, gateway.newClient(report.Item("clients", i), s.LDAP != nil))
+		c.applications[c.clients[i].Network] = gateway.newApplication(report.Item("clients", i), c.clients[i], s.LDAP != nil)
 	}
 	if len(s.Clients) == 0 {
 		report.Addf("clients: at least one table [[clients]] is needed")
@@ -211,7 +236,7 @@ func (s radiusClientSettings) newClient(report config.Report, hasDirectory bool)
 	}
 	report.Add(s.checkService())
 	for i, group := range s.Groups {
-		name, err := directory.NormalDN(group.DN)
+		name, err := directory.NormalGroup(group.DN)
 		if err != nil {
 			report.Item("groups", i).Addf("dn: %w", err)
 		}

@@ -48,6 +48,6 @@ func (d ldapForRadius) findRadiusPerson(ctx context.Context, p directory.Person,
 	}
 	return radius.Person{
 		Account: account, Login: p.Login, Exact: len(p.OtherSpellings) > 0 || account != p.Account,
-		Groups: p.Groups, Memberships: membershipsOfGroups(p.GroupDNs),
+		Entry: p,
 	}, err
 }

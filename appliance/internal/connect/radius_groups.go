@@ -1,6 +1,8 @@
 package connect
 
 import (
+	"slices"
+
 	"github.com/go-ldap/ldap/v3"
 
 	"strongroom.internal/api/radius"
@@ -19,6 +21,9 @@ type radiusGroupListSettings struct {
 	Separator string `toml:"separator"`
 	// Begins each attribute. Limits: up to 32 bytes.
 	Prefix string `toml:"prefix"`
+	// The groups under `under` by which the gateway restricts people. They are sent also if they are distribution lists. While one is
+	// missing, everybody is rejected. Limits: distinguished names.
+	RestrictingGroups []string `toml:"restricting_groups" example:"[\"cn=contractors,ou=groups,dc=acme,dc=example\"]"`
 }
 
 // newGroupList returns nil without the table.
@@ -34,6 +39,21 @@ func (s *radiusGroupListSettings) newGroupList(report config.Report, hasDirector
 		report.Addf("under: %w", err)
 	}
 	return &radius.GroupList{Attribute: s.Attribute, Under: under, Separator: s.Separator, Prefix: s.Prefix}
+}
+
+// listRequiredGroups takes no ids: the gateway knows a group by its name, so a rename would lift its restriction.
+func (s *radiusGroupListSettings) listRequiredGroups(report config.Report, c radius.Client) []directory.GroupSetting {
+	key := c.Service + ": send_groups"
+	settings := []directory.GroupSetting{{Key: key, Group: c.GroupList.Under, Use: directory.HoldsGroups}}
+	isSent := func(m radius.Membership) bool { return slices.Contains(m.Containers, c.GroupList.Under) }
+	for _, text := range s.RestrictingGroups {
+		name, err := directory.NormalDN(text)
+		if err != nil || !slices.ContainsFunc(membershipsOfGroups([]string{text}), isSent) {
+			report.Addf("restricting_groups: %q must be the distinguished name of a group below under", text)
+		}
+		settings = append(settings, directory.GroupSetting{Key: key, Group: name, Use: directory.Restricts})
+	}
+	return settings
 }
 
 // membershipsOfGroups splits distinguished names. Comparing their ends as text would be wrong, because a name can have a comma.

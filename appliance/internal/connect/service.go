@@ -35,6 +35,7 @@ type service struct {
 	config   serviceConfig
 	cluster  *client.Client
 	cleanups []func()
+	access   accessSettings
 
 	directory      *directory.Directory // nil without [ldap]
 	stripDomains   []string
@@ -64,6 +65,7 @@ func (k Connector) Run(ctx context.Context, path string, log hclog.Logger) error
 	if s.directory != nil {
 		s.watchServers(s.directory)
 		go keepProbing(ctx, s.directory)
+		s.startWatchingGroups(ctx)
 	}
 	folder := client.Folder(s.config.Credentials)
 	if s.config.MetricsListen != "" {

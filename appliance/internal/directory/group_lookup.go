@@ -61,11 +61,6 @@ func (p Person) StandingIn(group string) Standing {
 	return NotMember
 }
 
-// HasRightsOfAny reports whether one of these groups, each a NormalGroup, gives the person its rights.
-func (p Person) HasRightsOfAny(groups ...string) bool {
-	return slices.ContainsFunc(groups, func(group string) bool { return p.StandingIn(group) == Member })
-}
-
 // FindStandings is StandingIn for each group, and asks the directory whether those without the person still exist. Nothing is cached:
 // otherwise a deleted group would stop restricting for a while.
 func (d *Directory) FindStandings(ctx context.Context, p Person, groups []string) (map[string]Standing, error) {

@@ -22,6 +22,7 @@ var outcomes = map[string]struct{ name, advice string }{
 	"too-many":          {"Too many", "No more codes could be sent. Have them use another second factor, or wait an hour."},
 	"bad-signature":     {"Passkey or device refused", "Often it is another key, or a site that the policy lacks. Have them try their other key."},
 	"refused-by-policy": {"Refused by the policy", "The policy may demand a passkey, or one with a PIN, or one that isn't synced."},
+	"refused-by-rule":   {"Refused by an access rule", "See what the access rules say for this application."},
 	"token-reused":      {"May be a copy", "A passkey's counter fell, or a browser's token came twice. Suspend that credential."},
 	"out-of-scope":      {"Wrong service or network", "The app password is for another service or network. Have them make one for this service."},
 	"step-up-needed":    {"Needs a second factor", "They tried a change. A temporary pass or an old sign-in isn't enough for that."},
@@ -41,7 +42,7 @@ func describeAttempts(attempts []wire.Attempt) (rows []attemptRow) {
 		outcome := outcomes[a.Outcome]
 		row := attemptRow{
 			Attempt: a, What: audit.DescribeOperation(a.Operation).Words, Where: cmp.Or(a.Service, a.Client),
-			Result: cmp.Or(outcome.name, audit.DescribeOutcome(a.Outcome)), Advice: outcome.advice, IsAccepted: a.Outcome == wire.Accepted,
+			Result: cmp.Or(outcome.name, audit.DescribeOutcome(a.Outcome)), Advice: outcome.advice, IsAccepted: a.Outcome == wire.Accepted || a.Outcome == wire.Waived,
 		}
 		if a.Operation == audit.OpIssueToken {
 			row.What, row.Advice = "Their session", "Have them open the application again."

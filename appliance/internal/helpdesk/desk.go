@@ -27,7 +27,7 @@ type Config struct {
 
 	Directory    *directory.Directory // nil: StaffAccounts sign in, without a password
 	StripDomains []string
-	// StaffGroup is the group of Directory whose members get in, spelled by directory.NormalDN.
+	// StaffGroup is the group of Directory whose members get in, spelled by directory.NormalGroup.
 	StaffGroup    string
 	StaffAccounts []string
 
@@ -72,6 +72,7 @@ func New(c Config, tenant string) *Desk {
 	d.addStaffPage("/{$}", d.showHome)
 	d.addStaffPage("/search", d.showSearch)
 	d.addStaffPage("/person", d.showPerson)
+	d.addStaffPage("/access", d.showAccess)
 	d.addStaffPage("/acts/{act}", d.showActForm)
 	d.addStaffForm("/end-session", d.handleEndSessionForm)
 	d.addStaffForm("/acts/{act}", d.handleActForm)

@@ -29,7 +29,8 @@ func diagnose(s situation) []finding {
 	findings := diagnoseDirectory(s.subject)
 	switch {
 	case s.Account != nil:
-		findings = slices.Concat(findings, diagnoseSuspension(s.Account), diagnoseFactors(s), diagnoseCodes(s), diagnoseLock(s), diagnosePending(s))
+		findings = slices.Concat(findings, diagnoseSuspension(s.Account), diagnoseFactors(s), diagnoseCodes(s), diagnoseLock(s), diagnosePending(s),
+			diagnoseWaiver(s.Account))
 	case len(findings) == 0:
 		findings = append(findings, finding{
 			Text: "They have no account yet.", KeepsOut: true,

@@ -14,6 +14,7 @@ import (
 
 // tenantPolicy is what the cluster tells a help desk of its tenant's policy.
 type tenantPolicy struct {
+	HasRules bool
 	Passkeys wire.PasskeyPolicy // zero: the tenant has none
 	Officers *wire.Officers     // nil: the tenant isn't managed, or the cluster is below feature level 5
 }
@@ -23,6 +24,7 @@ func (c Config) fetchPolicy(ctx context.Context) (policy tenantPolicy, _ error) 
 	if err != nil {
 		return policy, err
 	}
+	policy.HasRules = answer.Access != nil
 	if policy.Officers = answer.Officers; answer.Passkeys != nil {
 		policy.Passkeys = *answer.Passkeys
 	}

@@ -66,6 +66,9 @@ func (d *Desk) showReport(v visit) error {
 		for _, group := range []report.Group{report.TextsOnly, report.NoFactor, report.NotSignedIn} {
 			page.Lists = append(page.Lists, listFirstPeople(r, group))
 		}
+		if waived := listFirstPeople(r, report.Waived); waived.Count > 0 {
+			page.Lists = append(page.Lists, waived)
+		}
 		return d.renderPage(v, view{Page: "report", Title: "Report", Data: page})
 	})
 }

@@ -29,6 +29,8 @@ type flows struct {
 	tokens           *tokenEndpoints
 	prompt           *promptFlow
 	notices          *notices
+	rules            *accessRules
+	waivers          *waivers
 }
 
 // newFlows builds each flow after those that it names. A call in the other direction is a callback.
@@ -169,12 +171,16 @@ func newFlows(c Config) *flows {
 		WebhookSecret:     c.WebhookSecret,
 		composeNoticeMail: c.composeNoticeMail,
 	}
+	f.rules = newAccessRules(c, f)
+	f.waivers = newWaivers(c, f)
 	f.setCallbacks()
 	return f
 }
 
 // setCallbacks needs every flow to be built: a method value keeps the pointer that it was taken from.
 func (f *flows) setCallbacks() {
+	f.secondFactor.rules, f.sessions.rules, f.tokens.rules = f.rules, f.rules, f.rules
+	f.secondFactor.waivers = f.waivers
 	f.site.findDetour = f.detours.readDetour
 	f.sessions.resumePrompt = f.prompt.resumePrompt
 	f.secondFactor.reopenPrompt = f.prompt.reopenPrompt

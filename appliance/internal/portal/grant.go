@@ -5,9 +5,11 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/access"
 	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
@@ -22,6 +24,16 @@ type authorisationCode struct {
 	Signature []byte `json:",omitzero"`
 
 	Record proofRecord `json:",omitzero"` // counts only without a KeyID
+
+	Address netip.Addr      `json:",omitzero"` // of the browser, as access rules know it
+	rules   access.Decision // checkGrant sets it
+}
+
+func (g *authorisationCode) findSessionKind() string {
+	if g.Method == wire.Waived {
+		return wire.SessionPrompt
+	}
+	return findTokenKind(g.Request)
 }
 
 var (
@@ -43,9 +55,10 @@ func (g *authorisationCode) signedPart() wire.TokenGrant {
 // signGrant makes a grant good for one token.
 func (p *site) signGrant(w http.ResponseWriter, r *http.Request, g authorisationCode, ref keyRef) authorisationCode {
 	g.State, g.Proof, g.Issued = "", rand.Text(), time.Now()
+	g.Address = access.AddressOf(r.Context())
 	if ref.Salt != "" {
 		key := p.guard.DeriveSessionKey(w, r, ref.Salt)
-		g.KeyID = key.ID(findTokenKind(g.Request))
+		g.KeyID = key.ID(g.findSessionKind())
 		g.Signature = ed25519.Sign(key.PrivateKey, new(g.signedPart()).Message())
 	}
 	return g
@@ -85,8 +98,10 @@ func (p *tokenEndpoints) redeemGrant(ctx context.Context, c *oidc.Client, g *aut
 // has proved, so neither one node nor the portal's secret can raise it.
 func (p *tokenEndpoints) presentGrant(ctx context.Context, c *oidc.Client, g *authorisationCode, q wire.TokenRequest) *oidc.Error {
 	q.Grant = g.signedPart()
-	answer, err := p.Cluster.IssueToken(ctx, g.Account, q)
+	answer, err := p.Cluster.IssueToken(g.rules.AddTo(ctx), g.Account, q)
 	switch name := problemName(err); {
+	case name == "refused-by-rule":
+		return errGrantNotAdmitted
 	case name == "not-found", name == "policy", name == "invalid":
 		return errGrantEnded
 	case err != nil:
@@ -100,7 +115,7 @@ func (p *tokenEndpoints) presentGrant(ctx context.Context, c *oidc.Client, g *au
 		return errGrantEnded
 	}
 	session := answer.Session
-	if session.Kind != findTokenKind(g.Request) || session.Method != g.Method {
+	if session.Kind != g.findSessionKind() || session.Method != g.Method {
 		return errGrantEnded
 	}
 	g.Entry, g.Session.ID = session.Entry, session.ID
@@ -138,10 +153,8 @@ func (p *tokenEndpoints) checkGrant(ctx context.Context, c *oidc.Client, g *auth
 	case err != nil:
 		p.Log.Error("checking a sign-in", "error", err)
 		return person, &oidc.Error{Code: oidc.Unavailable, Description: "the cluster or the directory doesn't answer"}
-	case !c.Admits(person):
-		return person, &oidc.Error{Code: oidc.InvalidGrant, Description: errNotAdmitted.Description}
 	}
-	return person, nil
+	return person, p.rules.checkGrant(ctx, g, person, a)
 }
 
 // confirmNamedAccount returns errSignInEnded unless the name by which a client knows the subject leads to the grant's account.

@@ -18,6 +18,7 @@ type newcomer struct {
 	person           directory.Person // zero if the directory wasn't asked
 	account          string
 	mayCreateAccount bool
+	hasAcceptedOffer bool // somebody who is waived has chosen to enrol now
 	from             step // the prompt to which they go back afterwards; zero on "my account"
 }
 
@@ -32,6 +33,8 @@ var invitationNeededPage = notePage("note.invitation-needed")
 func (p *enrolmentFlow) inviteNewcomer(w http.ResponseWriter, r *http.Request, n newcomer) (answered bool) {
 	a, err := p.Cluster.GetAccount(r.Context(), n.account)
 	switch {
+	case err == nil && a.Waiver != nil && requestOfStep(n.from).AskPassword && !n.hasAcceptedOffer:
+		return false // beginStep leaves the choice to them
 	case err == nil && isNewcomer(a):
 		n.account = a.Account     // as the tenant has folded it
 		if n.person.Login == "" { // only the client has named the account, and that may be a renamed person's by now
@@ -41,6 +44,11 @@ func (p *enrolmentFlow) inviteNewcomer(w http.ResponseWriter, r *http.Request, n
 		}
 	case problemName(err) != "not-found" || !n.mayCreateAccount:
 		return false
+	}
+	entering := n.from
+	entering.Account, entering.Person = n.account, newPersonRef(n.person)
+	if _, ok := p.secondFactor.rules.requireAdmission(w, r, entering, a); !ok {
+		return true
 	}
 	doubt, err := p.findDoubt(r.Context(), n)
 	if err != nil {
@@ -81,9 +89,14 @@ func (p *enrolmentFlow) findDoubt(ctx context.Context, n newcomer) (doubt string
 	return cmp.Or(doubt, n.person.Doubt), err
 }
 
+func (p *enrolmentFlow) canEnrolAtPrompt(q oidc.Request) bool {
+	c := p.OIDC.FindClient(q.Client)
+	return c != nil && !c.Public && (c.AllowEnrolment || q.AskPassword && p.EnrolWithPassword)
+}
+
 // enrolAtPrompt lets a newcomer enrol, if their client allows it. Unless it has answered, the prompt goes on.
 func (p *enrolmentFlow) enrolAtPrompt(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) (answered bool) {
-	if c := p.OIDC.FindClient(q.Client); c == nil || c.Public || !c.AllowEnrolment && (!q.AskPassword || !p.EnrolWithPassword) {
+	if !p.canEnrolAtPrompt(q) {
 		return false
 	}
 	// A client may pass on what was typed. Then whoever knows the password of ann would get a new account as ANN.

@@ -26,13 +26,15 @@ type personRef struct {
 	Login string `json:",omitzero"`
 	// Password is the one that they had then. All ends with it.
 	Password directory.PasswordMark `json:",omitzero"`
+
+	entry *directory.Person // only in the request that has read it
 }
 
 func newPersonRef(person directory.Person) personRef {
 	if person.ID == "" && person.Login == "" {
 		return personRef{}
 	}
-	return personRef{ID: person.ID, Login: person.Login, Password: person.MarkPassword(time.Now())}
+	return personRef{ID: person.ID, Login: person.Login, Password: person.MarkPassword(time.Now()), entry: &person}
 }
 
 const errRenamed directory.Refusal = "the account's name is no longer its person's: set ldap = true for this client"

@@ -121,6 +121,7 @@ func (f *flows) addRoutes(c Config) error {
 	f.myAccount.addSessionRoutes()
 	if c.Directory != nil {
 		f.expiredPasswords.addRenewalRoutes()
+		f.waivers.addWaiverRoutes()
 	}
 	if c.OIDC != nil {
 		f.prompt.addPromptRoutes()
@@ -141,6 +142,7 @@ func (p *Portal) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		defer cancel()
 		r = r.WithContext(ctx)
 	}
+	r = r.WithContext(client.WithRules(r.Context(), wire.RulesExempt)) // accessRules replaces that for whatever opens an application
 	if p.site.isHTTPS {
 		w.Header().Set("Strict-Transport-Security", "max-age=31536000")
 	}

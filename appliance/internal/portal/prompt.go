@@ -38,7 +38,7 @@ var requestUsedPage = notePage("note.request-used")
 
 var (
 	errMethodNotAllowed = &oidc.Error{Code: oidc.AccessDenied, Description: "the person has used a method that claims doesn't allow"}
-	errNotAdmitted      = &oidc.Error{Code: oidc.AccessDenied, Description: "the person is in none of the client's allowed_groups"}
+	errNotAdmitted      = &oidc.Error{Code: oidc.AccessDenied, Description: "the person is in none of the client's allowed_groups, or an access rule refuses them"}
 )
 
 // notAdmittedStep has only a way back, which tells the client why.

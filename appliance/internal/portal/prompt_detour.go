@@ -86,5 +86,8 @@ func (p *promptFlow) hasFittingProof(r *http.Request, d detour) bool {
 		}
 	}
 	a, err := p.Cluster.GetAccount(r.Context(), d.Request.Account)
+	if err == nil && !p.secondFactor.rules.takesDetourProof(r, d, a) {
+		return false
+	}
 	return err == nil && d.Record.isValidFor(a) && (d.Proof.Key.TokenKind == findTokenKind(d.Request) || p.trustsSealedProofs(a))
 }

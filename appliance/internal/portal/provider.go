@@ -14,6 +14,7 @@ type tokenEndpoints struct {
 	*site
 	people      *people
 	ssoSessions *ssoSessions
+	rules       *accessRules
 
 	OIDC *oidc.Provider
 }

@@ -16,6 +16,7 @@ type sessions struct {
 	*site
 	people  *people
 	detours *detours
+	rules   *accessRules
 
 	Directory *directory.Directory
 	OIDC      *oidc.Provider
@@ -93,6 +94,9 @@ func (p *sessions) findAccountOfSession(ctx context.Context, s *session) (*wire.
 		}
 		return nil, nil
 	} else if err != nil {
+		return nil, err
+	}
+	if isTaken, err := p.rules.takesAccountSession(ctx, s, a); !isTaken {
 		return nil, err
 	}
 	return a, nil

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/access"
 	"strongroom.internal/appliance/internal/directory"
 	"strongroom.internal/appliance/internal/guard"
 	"strongroom.internal/appliance/internal/portal/oidc"
@@ -31,10 +32,7 @@ const (
 	ssoRequestPurpose = "ordinary request"
 )
 
-var (
-	notAdmittedPage = notePage("note.not-admitted")
-	noLastingIDPage = notePage("note.no-lasting-id")
-)
+var noLastingIDPage = notePage("note.no-lasting-id")
 
 func (p *singleSignOn) addSSORoutes() {
 	p.handleForm(ssoPasswordPath, p.handleSSOPasswordForm)
@@ -57,7 +55,7 @@ func (p *singleSignOn) beginSSO(w http.ResponseWriter, r *http.Request, q oidc.R
 
 // continueSSOSession compares the session with the account, the directory and the client's demands.
 func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request, q oidc.Request, s ssoSession) {
-	person, err := p.ssoSessions.checkSSOSession(r.Context(), s)
+	person, a, err := p.ssoSessions.checkSSOSession(r.Context(), s)
 	if err == errSignInEnded {
 		p.setCookie(w, ssoCookie, "", 0)
 		p.askForSSOPassword(w, r, q)
@@ -71,6 +69,12 @@ func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request
 	}
 	isConfirmed := r.URL.Path == confirmationPath && q.Session.ID == s.ID
 	q.Account, q.Subject, q.Name, q.Session = s.Account, person.ID, person.Login, s.Session
+	rules, entering := p.secondFactor.rules, p.requests.newStepOfRequest(q, newPersonRef(person))
+	var decision access.Decision
+	if err == nil {
+		decision, err = rules.decide(r.Context(), newEntrant(r, entering, a))
+		isEnough = isEnough && meetsRules(decision, a, a.FindSession(s.keyID))
+	}
 	switch {
 	case err != nil && q.Silent:
 		p.Log.Error("checking a session", "error", err)
@@ -80,7 +84,11 @@ func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request
 	case !p.matchesLoginHint(person, q.LoginHint):
 		q.Person, q.Session = oidc.Person{Issued: q.Issued}, oidc.Session{}
 		p.askForSSOPassword(w, r, q)
-	case !p.requireAdmission(w, r, q, person):
+	case decision.Cause != access.NotRefused && q.Silent:
+		rules.logRefusal(r, entering, decision)
+		p.requests.returnErrorToClient(w, r, q, errNotAdmitted)
+	case decision.Cause != access.NotRefused:
+		rules.refuseEntrant(w, r, entering, decision)
 	case p.OIDC.IsPublic(q) && !isConfirmed:
 		p.askForConfirmation(w, r, q)
 	case isEnough:
@@ -99,22 +107,6 @@ func (p *singleSignOn) matchesLoginHint(person directory.Person, hint string) bo
 		return folded == directory.FoldName(hint) || folded == directory.FoldName(guard.NameForLimits(hint, p.StripDomains))
 	}
 	return hint == "" || slices.ContainsFunc(append([]string{person.Login, person.Address}, person.Aliases...), isHinted)
-}
-
-// requireAdmission refuses a person who is in none of the client's groups. Unless ok, it has answered.
-func (p *singleSignOn) requireAdmission(w http.ResponseWriter, r *http.Request, q oidc.Request, person directory.Person) (ok bool) {
-	if c := p.OIDC.FindClient(q.Client); c != nil && c.Admits(person) {
-		return true
-	}
-	p.Log.Info("refused", "login", person.Login, "client", q.Client, "reason", errNotAdmitted.Description)
-	if q.Silent {
-		p.requests.returnErrorToClient(w, r, q, errNotAdmitted)
-	} else {
-		refused := newPromptStep(q)
-		refused.For = notAdmittedStep
-		p.secondFactor.refuseStep(w, r, refused, http.StatusForbidden, notAdmittedPage)
-	}
-	return false
 }
 
 func (p *singleSignOn) askForSSOPassword(w http.ResponseWriter, r *http.Request, q oidc.Request) {
@@ -189,7 +181,7 @@ func (p *singleSignOn) requireFittingPerson(w http.ResponseWriter, r *http.Reque
 		p.requests.returnErrorToClient(w, r, q, &oidc.Error{Code: oidc.LoginRequired, Description: "another person has signed in than the request names"})
 		return false
 	}
-	return p.requireAdmission(w, r, q, person)
+	return true
 }
 
 // beginSSOStep asks for the second factor: after the password, or because a session's method isn't enough.
@@ -220,7 +212,7 @@ func (p *singleSignOn) completeSSOStep(w http.ResponseWriter, r *http.Request, f
 	}
 	if s.ID == "" {
 		p.ssoSessions.beginSSOSession(w, r, &s, held)
-	} else if _, err := p.ssoSessions.checkSSOSession(r.Context(), s); err == errSignInEnded { // as by a logout while the page was open
+	} else if _, _, err := p.ssoSessions.checkSSOSession(r.Context(), s); err == errSignInEnded { // as by a logout while the page was open
 		p.secondFactor.refuseStep(w, r, from, http.StatusBadRequest, signInOverPage)
 		return
 	} else if err != nil {

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -73,14 +74,13 @@ func (s ssoSession) grant(q oidc.Request) authorisationCode {
 }
 
 // checkSSOSession returns the person as the directory describes them now.
-func (p *ssoSessions) checkSSOSession(ctx context.Context, s ssoSession) (directory.Person, error) {
+func (p *ssoSessions) checkSSOSession(ctx context.Context, s ssoSession) (directory.Person, *wire.Account, error) {
 	if ticket, ok := s.newTicket(); ok {
 		if err := p.holdTicket(ctx, s.Account, ticket); err != nil {
-			return directory.Person{}, err
+			return directory.Person{}, nil, err
 		}
 	}
-	person, _, err := p.checkSignIn(ctx, s.grant(oidc.Request{Person: oidc.Person{Account: s.Account}, AskPassword: true}))
-	return person, err
+	return p.checkSignIn(ctx, s.grant(oidc.Request{Person: oidc.Person{Account: s.Account}, AskPassword: true}))
 }
 
 // revokeSSOSession ends a session in the cluster, so that no copy of its cookie works.
@@ -111,7 +111,7 @@ func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (per
 		err = errSignInEnded
 	case !g.AskPassword:
 		person.Login, err = p.people.checkNamedOwner(ctx, a, g.Person)
-	case g.KeyID != "" && a.FindSession(g.KeyID) == nil, p.Directory == nil, a.Person != nil && a.Person.ID != g.Person.ID:
+	case g.KeyID != "" && g.Method != wire.Waived && a.FindSession(g.KeyID) == nil, p.Directory == nil, a.Person != nil && a.Person.ID != g.Person.ID:
 		err = errSignInEnded
 	default:
 		person, err = p.recheckPerson(ctx, g, cmp.Or(a.FindSession(g.KeyID), &wire.Session{}))
@@ -124,7 +124,11 @@ func (p *ssoSessions) checkSignIn(ctx context.Context, g authorisationCode) (per
 
 // recheckPerson asks the directory about the person of a session, and ends that in the cluster if they have a new password.
 func (p *ssoSessions) recheckPerson(ctx context.Context, g authorisationCode, held *wire.Session) (directory.Person, error) {
-	person, err := p.Directory.Recheck(ctx, g.Person.ID, directory.WithGroups)
+	detail := directory.WithoutGroups // accessRules asks for them if it needs them
+	if slices.Contains(g.TokenClaims, "groups") || slices.Contains(g.UserinfoClaims, "groups") {
+		detail = directory.WithGroups
+	}
+	person, err := p.Directory.Recheck(ctx, g.Person.ID, detail)
 	sealed, stored := directory.PasswordMark{Set: g.Session.PasswordSet, At: g.Session.Began.Unix()}, directory.ParsePasswordMark(held.PasswordMark)
 	if now := time.Now(); err == nil && (sealed.IsOutdated(person, now) || stored.IsOutdated(person, now)) {
 		err = directory.ErrOldPassword

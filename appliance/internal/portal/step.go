@@ -21,6 +21,8 @@ type secondFactor struct {
 	people   *people
 	detours  *detours
 	sessions *sessions
+	rules    *accessRules
+	waivers  *waivers
 
 	Watcher     *push.Watcher
 	ReceiptsFor string
@@ -135,8 +137,12 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 	case err == nil && !a.SuspendedAt.IsZero():
 		p.refuseStep(w, r, s, http.StatusForbidden, accountSuspendedPage)
 		return
+	case err == nil && p.waivers.offerEnrolment(w, r, s, a):
+		return
 	case err != nil || !slices.ContainsFunc(a.Credentials, isFactor) && !slices.ContainsFunc(a.Credentials, isWorkingPass):
-		p.refuseStep(w, r, s, http.StatusForbidden, noFactorPage)
+		if _, ok := p.rules.requireAdmission(w, r, s, a); ok { // otherwise they would enrol in vain
+			p.refuseStep(w, r, s, http.StatusForbidden, noFactorPage)
+		}
 		return
 	}
 	login, ok := p.requireOwnerOfStep(w, r, s, a)
@@ -144,6 +150,9 @@ func (p *secondFactor) beginStep(w http.ResponseWriter, r *http.Request, s step)
 		return
 	}
 	s.Name, s.Login = cmp.Or(s.Name, login), login
+	if r, ok = p.rules.applyToStep(w, r, &s, a); !ok {
+		return
+	}
 	policy, err := p.fetchTenantPolicy(r)
 	if err != nil {
 		p.failStep(w, r, s, "reading the policy", err)

@@ -16,6 +16,7 @@ type Group struct {
 // The groups that need attention.
 var (
 	NoFactor    = Group{"no_factor", "Not enrolled", func(p *Person) bool { return len(p.Factors) == 0 }}
+	Waived      = Group{"waived", "Password alone, for now", func(p *Person) bool { return p.IsWaived }}
 	TextsOnly   = Group{"texts_only", "Only text messages", (*Person).HasOnlyTexts}
 	NotSignedIn = Group{"not_signed_in", "Not signed in lately", func(p *Person) bool { return p.NotSignedIn }}
 )
@@ -37,6 +38,7 @@ var Groups = []Group{
 	groupWithFactor(wire.KindBackupCodes, "With backup codes"),
 	TextsOnly,
 	NoFactor,
+	Waived,
 	NotSignedIn,
 	{"never_signed_in", "Never signed in", func(p *Person) bool { return p.UsedAt.IsZero() }},
 	{"locked", "Locked now", func(p *Person) bool { return p.Locked }},
@@ -100,6 +102,9 @@ func countGroups(people []Person) (counts []Count) {
 		accounts, whole := g.countPeople(people), present
 		if g.Name == Leavers.Name {
 			whole = len(people)
+		}
+		if g.Name == Waived.Name && accounts == 0 {
+			continue
 		}
 		counts = append(counts, Count{Group: g.Name, Title: g.Title, Accounts: accounts, Percent: roundPercent(accounts, whole)})
 	}

@@ -32,7 +32,7 @@ type Report struct {
 	ReadAt     time.Time `json:"read_at"`
 	TimeZone   string    `json:"time_zone"` // of the days
 	UnusedDays int       `json:"unused_days"`
-	Counts     []Count   `json:"counts"` // one for each of Groups
+	Counts     []Count   `json:"counts"` // one for each of Groups; for Waived only if it has somebody
 	Days       []Day     `json:"days"`   // the oldest first
 	People     []Person  `json:"people,omitzero"`
 }
@@ -55,7 +55,8 @@ type Person struct {
 	NotSignedIn bool      `json:"not_signed_in"` // within Report.UnusedDays
 	Locked      bool      `json:"locked"`
 	Suspended   bool      `json:"suspended"`
-	HasLeft     bool      `json:"left"` // the synchronisation has suspended the account, or it is deleted
+	HasLeft     bool      `json:"left"`            // the synchronisation has suspended the account, or it is deleted
+	IsWaived    bool      `json:"waived,omitzero"` // they rely on enrol_until, and UsedAt is their last sign-in by it
 }
 
 // Options say how a report is read.
@@ -150,6 +151,9 @@ func newPerson(a *wire.AccountRow, unusedSince time.Time) Person {
 		Account: a.Account, Factors: a.Factors, UsedAt: a.UsedAt, NotSignedIn: a.UsedAt.Before(unusedSince),
 		Locked: a.Locked, Suspended: a.Suspended,
 		HasLeft: !a.ErasedAt.IsZero() || a.Directory != nil && !a.Directory.SuspendedAt.IsZero(),
+	}
+	if a.Waiver != nil {
+		p.IsWaived, p.UsedAt, p.NotSignedIn = true, a.Waiver.UsedAt, a.Waiver.UsedAt.Before(unusedSince)
 	}
 	if a.Person != nil {
 		p.Login = a.Person.Login

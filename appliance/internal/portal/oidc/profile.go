@@ -65,9 +65,3 @@ func (c *Client) nameGroups(person directory.Person) []string {
 	slices.Sort(names)
 	return slices.Compact(names)
 }
-
-// Admits reports whether the person is in one of AllowedGroups, if the client has any.
-func (c *Client) Admits(person directory.Person) bool {
-	isMember := func(group string) bool { return slices.Contains(person.Groups, group) }
-	return len(c.AllowedGroups) == 0 || slices.ContainsFunc(c.AllowedGroups, isMember)
-}

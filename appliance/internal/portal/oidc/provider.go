@@ -67,13 +67,13 @@ type Client struct {
 	AllowMyAccount     bool // its prompt leads to the person's account
 	RequirePasskey     bool
 	LogoutRedirectURIs []string
-	TokenAlgorithm     string // one of TokenAlgorithms; empty: the first
+	AllowedGroups      []string // each a directory.NormalGroup; empty: everybody
+	TokenAlgorithm     string   // one of TokenAlgorithms; empty: the first
 
-	AskPassword   bool          // it is an ordinary client. Only those have the following
-	Public        bool          // it has no secret: see public.go
-	TokenLife     time.Duration // 0: DefaultTokenLife
-	AllowedGroups []string      // spelled by directory.NormalDN; empty: everybody
-	GroupsUnder   string        // the distinguished name above the groups that it learns of; empty: all
+	AskPassword bool          // it is an ordinary client. Only those have the following
+	Public      bool          // it has no secret: see public.go
+	TokenLife   time.Duration // 0: DefaultTokenLife
+	GroupsUnder string        // the distinguished name above the groups that it learns of; empty: all
 }
 
 // Problems lists everything that is wrong with the client.
@@ -105,8 +105,8 @@ func (c *Client) Problems() (problems []error) {
 		problems = append(problems, errors.New("ask_password: doesn't go with keys_url, keys_file or hint_issuer, with which a client proves the password itself"))
 	case c.AskPassword && c.Secret.IsZero() && !c.Public:
 		problems = append(problems, errors.New("ask_password: needs secret_file, or public = true for a command line or an app"))
-	case !c.AskPassword && (len(c.AllowedGroups) > 0 || c.GroupsUnder != ""):
-		problems = append(problems, errors.New("allowed_groups and groups_under need ask_password"))
+	case !c.AskPassword && c.GroupsUnder != "":
+		problems = append(problems, errors.New("groups_under: needs ask_password"))
 	case c.HintIssuer != "" && c.Keys == nil:
 		problems = append(problems, errors.New("hint_issuer: needs its keys, from keys_url or keys_file"))
 	case c.HintIssuer == "" && c.HintAudience+c.HintTenant+c.AccountClaim != "":

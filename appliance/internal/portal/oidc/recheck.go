@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"strongroom.internal/api/wire"
 )
 
 // A Request comes back sealed, and whoever has the portal's secret can seal one. This file compares it with the client's settings again.
@@ -21,6 +23,9 @@ func (p *Provider) ListsRedirect(q Request) bool {
 func (c *Client) Fits(g Grant) bool {
 	amr := amrOfMethod[g.Method]
 	takesMethod := amr != "" && (amr == "fido" || !c.RequirePasskey) && (amr != "swk" || c.TrustedBrowsers)
+	if g.Method == wire.Waived {
+		takesMethod = c.AskPassword && !c.RequirePasskey
+	}
 	return g.Client == c.ID && g.AskPassword == c.AskPassword && takesMethod && (g.ACR == "" || slices.Contains(possessionACRs, g.ACR))
 }
 

@@ -20,6 +20,7 @@ type Request struct {
 	FormPost            bool
 	Challenge           string // of PKCE; without it, only an ordinary client gets a code
 	ACR                 string
+	DemandsFactor       bool     `json:",omitzero"` // it names an acr or an amr, so nobody is waived
 	AMR                 []string // empty: any
 	Fresh               bool     // a trusted browser isn't enough
 	UILocales           string   `json:",omitempty"` // language tags with spaces between them, the preferred one first
@@ -232,6 +233,7 @@ func (q *Request) parseFactorDemands(c *Client, form url.Values, claims claimsPa
 	wantedACR, wantedAMR := claims.Token["acr"], claims.Token["amr"]
 	q.ACR = possessionACRs[0]
 	asked := append(wantedACR.allValues(), strings.Fields(form.Get("acr_values"))...)
+	q.DemandsFactor = len(asked)+len(wantedAMR.allValues()) > 0
 	if wantedACR.Essential && len(wantedACR.allValues()) > 0 {
 		asked, q.ACR = wantedACR.allValues(), ""
 	}

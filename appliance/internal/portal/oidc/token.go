@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4/jwt"
+
+	"strongroom.internal/api/wire"
 )
 
 // Grant is a request whose person has shown a second factor.
@@ -66,6 +68,10 @@ func (p *Provider) IDToken(g Grant, profile map[string]any, now time.Time) (stri
 	if g.AskPassword {
 		delete(claims, "preferred_username") // it goes by scope
 		claims["sid"], claims["amr"] = g.Session.ID, []string{"pwd", amrOfMethod[g.Method], "mfa"}
+	}
+	if g.Method == wire.Waived {
+		delete(claims, "acr")
+		claims["amr"] = []string{"pwd"}
 	}
 	maps.Copy(claims, profile)
 	return jwt.Signed(signer).Claims(claims).Serialize()

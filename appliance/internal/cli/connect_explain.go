@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"github.com/hashicorp/go-hclog"
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/appliance/internal/textfile"
+)
+
+func newExplainCommand(t *term.Terminal) *cobra.Command {
+	var question connect.Question
+	var path, address, draft string
+	c := &cobra.Command{
+		Use: "explain", Short: "Say why a person gets into an application, or doesn't",
+		Long: `Prints the person's groups, why each access rule matches or not, and which of their second factors count. Run it on
+the portal or the RADIUS server that has the application. It needs no password, changes nothing, and no phone rings.
+
+Exit code 4: the person doesn't get in. 78: the configuration is wrong.`,
+		Example: `  strongroom connect explain --name ann --application vpn --address 203.0.113.7
+  strongroom connect explain --name ann --application wiki --file acme.toml`,
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			if question.Address, err = netip.ParseAddr(address); err != nil && address != "" {
+				return usageError(c, errors.New("--address must be an IP address, such as 203.0.113.7"))
+			}
+			if draft != "" {
+				if question.Draft, err = readDraftRules(draft); err != nil {
+					return fmt.Errorf("reading the rules in %s: %w", draft, err)
+				}
+			}
+			log := hardenAndCreateLogger(t, connect.Portal)
+			log.SetLevel(hclog.Error) // a connector's check has its warnings
+			explainer, err := connect.OpenExplainer(path, log)
+			if err != nil {
+				return err
+			}
+			defer explainer.Close()
+			explanation, err := explainer.Explain(c.Context(), question)
+			if err != nil {
+				return err
+			}
+			if !explanation.GetsIn {
+				err = term.WithExit(term.ExitRefused, errors.New(explanation.Why))
+			}
+			return cmp.Or(t.Print(explanation), err)
+		},
+	}
+	c.Flags().StringVar(&question.Name, "name", "", "The name that the person types")
+	c.Flags().StringVar(&question.Application, "application", wire.MyAccount, "The id of an OpenID client, or the service of a gateway")
+	c.Flags().IntVar(&question.Gateway, "gateway", 1, "Which of several gateways with this service, in the order of the file")
+	c.Flags().StringVar(&address, "address", "", "The person's IP address (default: unknown)")
+	c.Flags().StringVar(&draft, "file", "", "Try the groups and rules of a policy's or a company's file, before they are signed")
+	c.Flags().StringVar(&path, "config", "", "Configuration of a portal or a RADIUS server (default: those of the package)")
+	_ = c.MarkFlagRequired("name")
+	_ = c.MarkFlagFilename("config", "toml")
+	_ = c.MarkFlagFilename("file", "toml", "json")
+	return c
+}
+
+// readDraftRules reads only the keys groups and rules. A group can have its distinguished name, as in a company's file.
+func readDraftRules(path string) (*wire.AccessRules, error) {
+	text, err := textfile.ReadPublic(path, textfile.Small)
+	if err != nil {
+		return nil, err
+	}
+	var keys map[string]any
+	if strings.HasPrefix(strings.TrimSpace(string(text)), "{") {
+		err = wire.Unmarshal(text, &keys)
+	} else {
+		keys, err = config.ParseTOML(text)
+	}
+	if err != nil || keys["rules"] == nil {
+		return nil, cmp.Or(err, errors.New("it has no table [[rules]]"))
+	}
+	if text, err = json.Marshal(map[string]any{"groups": keys["groups"], "rules": keys["rules"]}); err != nil {
+		return nil, err
+	}
+	policy, err := parsePolicy(text, wire.Policy{})
+	if err != nil {
+		return nil, err
+	}
+	draft := &wire.AccessRules{Groups: map[string]string{}, Rules: policy.Rules}
+	for name, group := range policy.Groups {
+		if draft.Groups[name], err = directory.NormalGroup(group); err != nil {
+			return nil, fmt.Errorf("groups: %+q: %w", name, err)
+		}
+		policy.Groups[name] = "00000000-0000-0000-0000-000000000000" // a policy takes only ids
+	}
+	_, err = api.Policy(&policy)
+	return draft, err
+}

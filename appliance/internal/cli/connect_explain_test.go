@@ -1,0 +1,44 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"strongroom.internal/api/wire"
+)
+
+func TestExplainReadsTheRulesOfADraft(t *testing.T) {
+	const rule = "tenant = 'acme'\n[groups]\nAdmins = 'CN=Admins,DC=acme'\n[[rules]]\nname = 'admins'\n"
+	for text, says := range map[string]string{
+		rule + "groups = ['Admins']":         "cn=admins,dc=acme",
+		rule + "groups = ['Admin']":          "must be a name in the table groups",
+		rule + "group = ['Admins']":          `"group"`,
+		rule + "deny = 'yes'":                "true or false",
+		`{"rules": [{"name": "everybody"}]}`: "everybody",
+		"":                                   "no table [[rules]]",
+	} {
+		path := filepath.Join(t.TempDir(), "acme.toml")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := fmt.Sprint(readDraftRules(path)); !strings.Contains(got, says) {
+			t.Errorf("%q gives %s", text, got)
+		}
+	}
+}
+
+func TestPolicyChangesShowRulesAndCountWaivedAccounts(t *testing.T) {
+	old := wire.Policy{Rules: []wire.Rule{{Name: "away"}}}
+	const text = "managed = true\nfold_names = true\nenrol_until = 2027-03-01T00:00:00Z\nenrol_applications = ['vpn']\nenrol_accounts = ['q3Zr8xKd']\n" +
+		"[[rules]]\nname = 'away'\nremember_days = 0"
+	next, err := parsePolicy([]byte(text), old)
+	got := strings.Join(describePolicyChanges(&old, &next), "\n")
+	for _, want := range []string{"rules.away.remember_days: none -> 0", `"1 accounts`, "2027-03-01"} {
+		if err != nil || !strings.Contains(got, want) {
+			t.Errorf("want %s, got %v and:\n%s", want, err, got)
+		}
+	}
+}

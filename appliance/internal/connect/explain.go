@@ -1,0 +1,120 @@
+package connect
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/netip"
+	"os"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+
+	"strongroom.internal/api/typed"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/access"
+	"strongroom.internal/appliance/internal/config"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/term"
+	"strongroom.internal/appliance/internal/textfile"
+)
+
+// Question asks whether somebody gets into an application.
+type Question struct {
+	Name        string // as they would type it
+	Application string
+	Gateway     int        // of those with this service, from 1; 0: the first
+	Address     netip.Addr // invalid: unknown
+	// Draft has the groups and rules to apply in the place of the tenant's; nil: none. Each group is a directory.NormalGroup.
+	Draft *wire.AccessRules
+}
+
+// Explainer answers questions with the configurations of a portal and a RADIUS server.
+type Explainer struct{ services []*service }
+
+// OpenExplainer reads one configuration or, with an empty path, those of the package. It listens nowhere.
+func OpenExplainer(path string, log hclog.Logger) (*Explainer, error) {
+	paths := []string{path}
+	if path == "" {
+		paths = slices.DeleteFunc([]string{Portal.PackagedConfig(), RADIUS.PackagedConfig()}, func(path string) bool {
+			_, err := os.Stat(path)
+			return errors.Is(err, fs.ErrNotExist)
+		})
+	}
+	if len(paths) == 0 {
+		return nil, term.WithExit(term.ExitUsage, errors.New("this machine has neither a portal nor a RADIUS server: run this on one, or give --config"))
+	}
+	e := &Explainer{}
+	for _, path := range paths {
+		k := guessConnector(path)
+		s := &service{monitor: newMonitor(k.Name, log)}
+		e.services = append(e.services, s)
+		if _, err := k.open(s, path); err != nil {
+			e.Close()
+			return nil, term.WithExit(term.ExitConfig, err)
+		}
+	}
+	return e, nil
+}
+
+// guessConnector leaves it to the connector to say what is wrong with a file.
+func guessConnector(path string) Connector {
+	text, _ := textfile.ReadPublic(path, textfile.Small)
+	if keys, _ := config.ParseTOML(text); keys["clients"] != nil {
+		return RADIUS
+	}
+	return Portal
+}
+
+// Close ends its connections.
+func (e *Explainer) Close() {
+	for _, s := range e.services {
+		s.close()
+	}
+}
+
+// Explain asks the directory and the cluster, and changes nothing.
+func (e *Explainer) Explain(ctx context.Context, q Question) (*access.Explanation, error) {
+	var names []string
+	found := 0
+	for _, s := range e.services {
+		for _, application := range s.access.applications {
+			if names = append(names, application.Name); application.Name != q.Application {
+				continue
+			}
+			if found++; found == cmp.Or(q.Gateway, 1) {
+				return s.explain(ctx, application, q)
+			}
+		}
+	}
+	if found > 0 {
+		return nil, term.WithExit(term.ExitUsage, fmt.Errorf("--gateway must be 1 to %d", found))
+	}
+	return nil, term.WithExit(term.ExitUsage, fmt.Errorf("--application must be one of %+q; for others, ask on their server", slices.Compact(names)))
+}
+
+func (s *service) explain(ctx context.Context, application access.Application, q Question) (*access.Explanation, error) {
+	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
+	defer cancel()
+	list, err := s.access.gate.FetchRules(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if q.Draft != nil {
+		list = new(*list)
+		list.Groups, list.Rules = q.Draft.Groups, q.Draft.Rules
+	}
+	request, account := access.Request{Application: application, Address: q.Address}, typed.StripDomain(q.Name, s.stripDomains)
+	if s.directory != nil {
+		request.Person, account, err = s.directory.FindWithAccount(ctx, s.cluster, q.Name, s.stripDomains...)
+	}
+	switch {
+	case directory.RefusalOf(err) != "" || errors.Is(err, directory.ErrNoGroup):
+		return &access.Explanation{Application: application.Name, Why: err.Error()}, nil
+	case err != nil:
+		return nil, errors.New(err.Error()) // as in tryServers
+	}
+	return s.access.gate.Explain(ctx, list, request, account)
+}

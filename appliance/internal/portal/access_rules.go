@@ -1,0 +1,196 @@
+package portal
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"net/netip"
+	"slices"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/access"
+	"strongroom.internal/appliance/internal/directory"
+	"strongroom.internal/appliance/internal/portal/oidc"
+)
+
+// accessRules applies the tenant's rules and a client's allowed_groups: before a second factor is asked for, to each page of
+// "my account", and to each token.
+type accessRules struct {
+	*site
+	secondFactor *secondFactor
+
+	gate         *access.Gate
+	applications []access.Application
+}
+
+func newAccessRules(c Config, f *flows) *accessRules {
+	gate := &access.Gate{Cluster: c.Cluster, Directory: c.Directory}
+	return &accessRules{site: f.site, secondFactor: f.secondFactor, gate: gate, applications: c.ListApplications()}
+}
+
+// entrant is somebody who wants into an application.
+type entrant struct {
+	client  string        // empty: "my account"
+	account *wire.Account // nil if it wasn't read; then person isn't zero, or nobody is known
+	person  personRef
+	address netip.Addr
+}
+
+func newEntrant(r *http.Request, s step, a *wire.Account) entrant {
+	e := entrant{account: a, person: s.Person, address: access.AddressOf(r.Context())}
+	if s.For != "account" {
+		e.client = requestOfStep(s).Client
+	}
+	return e
+}
+
+// findApplication has only the name of a client that has lost its table, and gets no token.
+func (p *accessRules) findApplication(client string) access.Application {
+	if client == "" {
+		return myAccountApplication
+	}
+	clients := p.applications[1:]
+	if i := slices.IndexFunc(clients, func(a access.Application) bool { return a.Name == client }); i >= 0 {
+		return clients[i]
+	}
+	return access.Application{Name: client}
+}
+
+// decide asks the directory only if groups matter.
+func (p *accessRules) decide(ctx context.Context, e entrant) (access.Decision, error) {
+	list, err := p.gate.FindRulesOf(ctx, e.account)
+	if err != nil {
+		return access.Decision{}, err
+	}
+	request := access.Request{Application: p.findApplication(e.client), Address: e.address}
+	if len(request.Application.AllowedGroups) > 0 || len(access.ListRuleGroups(list, request.Application)) > 0 {
+		if request.Person, err = p.findPersonWithGroups(ctx, e); err != nil {
+			return access.Decision{}, err
+		}
+	}
+	return p.gate.Decide(ctx, list, request)
+}
+
+// findPersonWithGroups returns the zero person for somebody whom the directory doesn't know.
+func (p *accessRules) findPersonWithGroups(ctx context.Context, e entrant) (person directory.Person, err error) {
+	switch people := p.gate.Directory; {
+	case people == nil:
+	case e.person.entry != nil && e.person.entry.Memberships != nil:
+		person = *e.person.entry
+	case e.person.ID != "":
+		person, err = people.Recheck(ctx, e.person.ID, directory.WithGroups)
+	case e.person.Login != "":
+		person, err = people.Find(ctx, e.person.Login)
+	case e.account != nil:
+		person, err = people.FindOwner(ctx, e.account)
+	}
+	if directory.RefusalOf(err) != "" {
+		return directory.Person{}, nil
+	}
+	return person, err
+}
+
+// ruleMethods has the name that rules have for each method of a proof.
+var ruleMethods = map[string]string{
+	methodPasskey: wire.MethodPasskey, methodNewPasskey: wire.MethodOTP, methodOTP: wire.MethodOTP, methodText: wire.MethodPhone,
+	methodCall: wire.MethodPhone, methodBackup: wire.MethodBackupCode, methodBrowser: wire.MethodBrowser, methodDevice: wire.MethodBrowser,
+}
+
+// meetsRules takes nil, which is the session of a cluster below feature level 6. That has no rules.
+func meetsRules(d access.Decision, a *wire.Account, held *wire.Session) bool {
+	if held == nil {
+		return true
+	}
+	k := findCredential(a, held.Credential)
+	return d.FindRuleAgainst(ruleMethods[held.Method]) == "" && (k == nil || k.Kind != wire.KindBrowser || !d.HasForgotten(k))
+}
+
+// requireAdmission refuses a step that no second factor would help. Unless ok, it has answered.
+func (p *accessRules) requireAdmission(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (_ access.Decision, ok bool) {
+	e := newEntrant(r, s, a)
+	d, err := p.decide(r.Context(), e)
+	switch {
+	case err != nil:
+		p.secondFactor.failStep(w, r, s, "applying the access rules", err)
+	case d.Cause != access.NotRefused:
+		p.refuseEntrant(w, r, s, d)
+	}
+	return d, err == nil && d.Cause == access.NotRefused
+}
+
+func (p *accessRules) refuseEntrant(w http.ResponseWriter, r *http.Request, s step, d access.Decision) {
+	p.logRefusal(r, s, d)
+	if newEntrant(r, s, nil).client != "" {
+		s.For = notAdmittedStep
+	}
+	page := notePage("note.not-admitted")
+	switch d.Cause {
+	case access.DeniedByRule:
+		page = notePage("note.denied-by-rule", "rule", d.Rule)
+	case access.BrokenGroup:
+		page = notePage("note.broken-group")
+	}
+	p.secondFactor.refuseStep(w, r, s, http.StatusForbidden, page)
+}
+
+// logRefusal also asks the cluster for a sign-in that a rule denies. It refuses that, and so the help desk sees it.
+func (p *accessRules) logRefusal(r *http.Request, s step, d access.Decision) {
+	application := cmp.Or(newEntrant(r, s, nil).client, wire.MyAccount)
+	p.Log.Info("refused", "login", cmp.Or(s.Person.Login, s.Login), "client", application, "reason", d.Reason, "address", clientAddress(r))
+	if d.Cause == access.DeniedByRule && s.Account != "" {
+		q := p.secondFactor.describeSignIn(r)
+		q.Service = application
+		_, _ = p.Cluster.BeginSignIn(d.AddTo(r.Context()), s.Account, q)
+	}
+}
+
+// applyToStep takes the methods from a step that rules refuse, and returns the request with which the cluster enforces them. Unless ok,
+// it has answered. The steps of an enrolment open nothing by themselves: their sessions meet the rules when they are used.
+func (p *accessRules) applyToStep(w http.ResponseWriter, r *http.Request, s *step, a *wire.Account) (_ *http.Request, ok bool) {
+	if s.For == firstProofStep || s.For == nextPasskeyStep {
+		return r, true
+	}
+	d, ok := p.requireAdmission(w, r, *s, a)
+	if !ok {
+		return r, false
+	}
+	for _, method := range []string{methodPasskey, methodNewPasskey, methodOTP, methodText, methodCall, methodBackup, methodBrowser} {
+		if d.FindRuleAgainst(ruleMethods[method]) != "" && s.isMethodAllowed(method) {
+			s.Refused = append(slices.Clip(s.Refused), method)
+		}
+	}
+	s.Fresh = s.Fresh || d.FindRuleAgainst(wire.MethodBrowser) != ""
+	s.NoCodes = s.NoCodes || s.Fresh && len(d.KeepAllowed(access.CodeMethods)) == 0
+	return r.WithContext(d.AddTo(r.Context())), true
+}
+
+// takesDetourProof is false if the directory doesn't answer.
+func (p *accessRules) takesDetourProof(r *http.Request, from detour, a *wire.Account) bool {
+	d, err := p.decide(r.Context(), entrant{client: from.Request.Client, account: a, person: from.Person, address: access.AddressOf(r.Context())})
+	return err == nil && d.Cause == access.NotRefused && meetsRules(d, a, &wire.Session{Method: from.Proof.Method, Credential: from.Proof.Credential})
+}
+
+// takesAccountSession is false for a session that has to sign in again, and then reads why it can't.
+func (p *accessRules) takesAccountSession(ctx context.Context, s *session, a *wire.Account) (bool, error) {
+	d, err := p.decide(ctx, entrant{account: a, person: s.Person, address: access.AddressOf(ctx)})
+	return err == nil && d.Cause == access.NotRefused && meetsRules(d, a, a.FindSession(s.keyID)), err
+}
+
+// checkGrant decides anew for each token and for userinfo, by the address of the browser that has got the code.
+func (p *accessRules) checkGrant(ctx context.Context, g *authorisationCode, person directory.Person, a *wire.Account) *oidc.Error {
+	e := entrant{client: g.Client, account: a, person: g.Person, address: g.Address}
+	e.person.entry = &person
+	var err error
+	switch g.rules, err = p.decide(ctx, e); {
+	case err != nil:
+		p.Log.Error("applying the access rules", "error", err)
+		return &oidc.Error{Code: oidc.Unavailable, Description: "the cluster or the directory doesn't answer"}
+	case g.Method == wire.Waived && (g.KeyID == "" || !p.findApplication(g.Client).CanWaive):
+		return errClientChanged
+	case g.rules.Cause != access.NotRefused || g.rules.FindRuleAgainst(cmp.Or(ruleMethods[g.Method], g.Method)) != "":
+		return errGrantNotAdmitted
+	}
+	return nil
+}
+
+var errGrantNotAdmitted = &oidc.Error{Code: oidc.InvalidGrant, Description: errNotAdmitted.Description}

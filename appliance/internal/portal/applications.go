@@ -1,0 +1,33 @@
+package portal
+
+import (
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/access"
+	"strongroom.internal/appliance/internal/portal/oidc"
+)
+
+var myAccountApplication = access.Application{Name: wire.MyAccount, Methods: access.WebMethods}
+
+// ListApplications describes all that people sign in to at this portal.
+func (c Config) ListApplications() []access.Application {
+	applications := []access.Application{myAccountApplication}
+	if c.OIDC != nil {
+		for _, client := range c.OIDC.Clients {
+			applications = append(applications, c.describeClient(client))
+		}
+	}
+	return applications
+}
+
+// describeClient waives nobody at a client without AskPassword, which takes any token for a second factor. Nor with receipts, where
+// one node's word must open nothing.
+func (c Config) describeClient(client *oidc.Client) access.Application {
+	a := access.Application{
+		Name: client.ID, Methods: access.WebMethods, AllowedGroups: client.AllowedGroups,
+		CanWaive: client.AskPassword && !client.RequirePasskey && c.ReceiptsFor == "",
+	}
+	if client.RequirePasskey {
+		a.Methods = []string{wire.MethodPasskey}
+	}
+	return a
+}

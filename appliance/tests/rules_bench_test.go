@@ -1,0 +1,69 @@
+package tests
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+	"time"
+
+	"strongroom.internal/api/wire"
+)
+
+// BenchmarkRules compares whole sign-ins in short turns: of somebody in two groups, of somebody in 200, and of the latter under 100 rules.
+// Each rule has a group of its own, and each application has four, of which the last one matches.
+func BenchmarkRules(b *testing.B) {
+	s := startRuledSite(b, siteConfig{})
+	for i := range 200 {
+		s.directory.AddGroup(fmt.Sprint("Own", i), "ann")
+	}
+	s.directory.AddMember("Own0", "bob")
+	s.directory.AddMember("Own1", "bob")
+	var rules []wire.Rule
+	var groups []string
+	for i := range 100 {
+		group, applications := fmt.Sprint("Own", i), []string{fmt.Sprint("other", i/4)}
+		if i%4 != 3 {
+			group = fmt.Sprint("Foreign", i)
+			s.directory.AddGroup(group)
+		}
+		if i >= 96 {
+			applications = []string{"vpn", chatClient}
+		}
+		groups = append(groups, group)
+		rules = append(rules, wire.Rule{Name: fmt.Sprint("rule-", i), Applications: applications, Groups: []string{group}, Methods: []string{wire.MethodOTP}})
+	}
+	s.nameGroups(groups...)
+	apps := map[string]*app{}
+	for _, name := range []string{"ann", "bob"} {
+		apps[name], _ = s.enrolApp(s.inviteWithID(name))
+	}
+	for door, signIn := range map[string]func(name string) bool{
+		"vpn": func(name string) bool { return s.beginVPN(name).enterCode(apps[name].nextCode()).isAccept() },
+		"sso": func(name string) bool {
+			return s.newBrowser().authorise(chatClient).enterSSOPassword(name).enterCode(apps[name].nextCode()).givesToken(chatClient)
+		},
+	} {
+		b.Run(door, func(b *testing.B) {
+			measure := func(name string) float64 {
+				began := time.Now()
+				if !signIn(name) {
+					b.Fatalf("%s is refused", name)
+				}
+				return time.Since(began).Seconds() * 1000
+			}
+			var few, many, ruled []float64
+			for b.Loop() {
+				s.setRules()
+				measure("bob") // which reads the new rules
+				few, many = append(few, measure("bob")), append(many, measure("ann"))
+				s.setRules(rules...)
+				measure("bob")
+				ruled = append(ruled, measure("ann"))
+			}
+			median := func(times []float64) float64 { return slices.Sorted(slices.Values(times))[len(times)/2] }
+			b.ReportMetric(median(few), "ms-plain")
+			b.ReportMetric(median(ruled)/median(many), "x-rules")
+			b.ReportMetric(median(ruled)/median(few), "x-rules-and-groups")
+		})
+	}
+}
