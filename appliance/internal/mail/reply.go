@@ -12,8 +12,9 @@ import (
 // Rejection is an error about one message or its recipient. Other messages may still go through.
 type Rejection struct {
 	error
-	Temporary   bool
+	Temporary   bool // the message is worth another try
 	mailboxFull bool // that lasts longer than a run
+	relayDenied bool // so does that: an administrator has to end it
 }
 
 // Failures of the server that end by themselves.
@@ -54,6 +55,13 @@ var senderRefusal = regexp.MustCompile(strings.Join([]string{
 	`^5.*: (Sender address rejected: not (owned by user|logged in)|Client host rejected: )`,
 }, "|"))
 
+// relayDenial matches a server that doesn't pass our mail on. The reply doesn't say whether that holds for one domain, or for all.
+var relayDenial = regexp.MustCompile(`(?i)^5\d\d 5\.7\.(54|64)\b|^5.*\s(relay(ing)? (access )?(denied|not (permitted|allowed))|` +
+	`(unable|not permitted) to relay|credentials for relay|blocked using|banned sending IP)`)
+
+// mailboxDenial is Exchange's reply to an application without rights to the sender's mailbox. Despite its code, waiting doesn't help.
+var mailboxDenial = regexp.MustCompile(`(?i)^430 4\.2\.0 .*mailbox logon failure`)
+
 // classify says whom the server's reply is about. It leaves other errors, and nil, as they are.
 func classify(at step, err error) error {
 	reply, answered := errors.AsType[*textproto.Error](err)
@@ -67,12 +75,16 @@ func classify(at step, err error) error {
 		at == stepRecipient && strings.HasPrefix(reply.Msg, "5.2.2") && !strings.Contains(reply.Msg, "STOREDRV.Submission")
 	temporary := reply.Code/100 == 4
 	switch {
+	case mailboxDenial.MatchString(line):
+		return fmt.Errorf(`%w: %s. The application lacks the rights of step 3. See "Microsoft 365" in mail.md`, errRefused, quoted)
 	case !mailboxFull && quotaReply.MatchString(line):
 		return fmt.Errorf("%w: %s", ErrQuota, quoted)
 	case !mailboxFull && busyReply.MatchString(line), at == stepSession && temporary:
 		return fmt.Errorf("%w: %s", ErrBusy, quoted)
 	case at == stepSession, senderRefusal.MatchString(line):
 		return fmt.Errorf("%w: %s", errRefused, quoted)
+	case relayDenial.MatchString(line):
+		return Rejection{error: fmt.Errorf("it doesn't relay to this address: %s", quoted), Temporary: true, relayDenied: true}
 	}
 	return Rejection{error: fmt.Errorf("it refuses %s: %s", at, quoted), Temporary: temporary, mailboxFull: mailboxFull}
 }
@@ -83,7 +95,7 @@ func maxTries(err error) int {
 	switch {
 	case errors.Is(err, ErrBusy):
 		return 10
-	case rejection.Temporary && !rejection.mailboxFull:
+	case rejection.Temporary && !rejection.mailboxFull && !rejection.relayDenied:
 		return 4
 	}
 	return 1

@@ -40,6 +40,8 @@ type Server struct {
 	tokens   *tokenSource  // nil without OAuth
 	pace     pace
 	pause    pause
+	// lastRecipient is that of the last message that the server has taken.
+	lastRecipient string
 }
 
 const (
@@ -168,6 +170,11 @@ func (s *Server) sendIfDue(ctx context.Context, m Message) (wait time.Duration, 
 		return wait, err
 	}
 	err = s.transact(ctx, func(c *session) error { return c.transfer(m.To, m.encode(s.from, now)) })
+	if err == nil {
+		s.lastRecipient = m.To
+	} else if isRelayDenial(err) { // one foreign address must not stop the mail for everybody else
+		err = cmp.Or(s.probeRelay(ctx), err)
+	}
 	s.pace.recordTry(now, m.Bulk)
 	if err == nil && m.Bulk {
 		s.pace.recordBulk(now)
@@ -186,6 +193,9 @@ func (s *Server) transact(ctx context.Context, rest func(*session) error) error 
 		s.session.idle.Reset(idleTimeout)
 	} else {
 		s.disconnect()
+	}
+	if errors.Is(err, errRefused) && s.tokens != nil {
+		s.tokens.forget() // a permission that is granted later is only in a new token
 	}
 	if err != nil {
 		return fmt.Errorf("mail server %s: %w", s.address, err)
