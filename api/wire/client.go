@@ -31,13 +31,16 @@ type TenantSetup struct {
 	Policy *Policy `json:"policy,omitzero"`
 	// Replaces the webhook for the front-end. Absent: it stays as it is.
 	Frontend *Webhook `json:"frontend,omitzero"`
+	// Replaces the webhook for text messages and calls. It needs a secret, and feature level 6. Absent: it stays as it is.
+	Gateway *Webhook `json:"gateway,omitzero"`
 }
 
 // SetupClient is a client that a TenantSetup admits.
 type SetupClient struct {
 	// A P-256 or Ed25519 key, PKIX DER.
 	PublicKey []byte `json:"public_key" maxLength:"1024"`
-	Role      string `json:"role" enum:"frontend,verifier,enroller,helpdesk"`
+	// An auditor reads the log of all tenants, and needs feature level 6.
+	Role string `json:"role" enum:"frontend,verifier,enroller,helpdesk,auditor"`
 	// The last part of the SPIFFE ID.
 	Name string `json:"name" minLength:"1" maxLength:"64" example:"portal-1"`
 }

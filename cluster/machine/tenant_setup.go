@@ -3,6 +3,7 @@ package machine
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -16,12 +17,29 @@ type SetUpTenant struct {
 	Policy   *account.Policy `cbor:"2,keyasint,omitempty"` // nil: it stays
 	Frontend *Webhook        `cbor:"3,keyasint,omitempty"` // the webhook for the front-end; nil: it stays
 	Clients  []AdmitClient   `cbor:"4,keyasint,omitempty"`
+
+	// From LevelWholeSetup on:
+	Gateway  *Webhook      `cbor:"135,keyasint,omitempty"` // the webhook for text messages; nil: it stays
+	Auditors []AdmitClient `cbor:"136,keyasint,omitempty"` // they read the log of all tenants
+}
+
+// LevelWholeSetup is the feature level from which a SetUpTenant can have auditors and the gateway's webhook.
+const LevelWholeSetup = 6
+
+// NeededLevel is the feature level from which all nodes know the act's parts.
+func (q *SetUpTenant) NeededLevel() uint32 {
+	if q.Gateway != nil || len(q.Auditors) > 0 {
+		return LevelWholeSetup
+	}
+	return levelSetUpTenant
 }
 
 // MaxSetupClients is how many clients a SetUpTenant admits: operators read all of them.
 const MaxSetupClients = 16
 
 const opSetUpTenant = "set-up-tenant"
+
+var auditorIdentity = regexp.MustCompile(`^spiffe://[^/]+/auditor/[^/]+$`)
 
 // parts are the single acts, in the order of the text and of the log.
 func (q *SetUpTenant) parts() (all []operatorAct) {
@@ -31,8 +49,11 @@ func (q *SetUpTenant) parts() (all []operatorAct) {
 	if q.Frontend != nil {
 		all = append(all, &SetWebhook{Tenant: q.Tenant, Destination: ToFrontend, Webhook: *q.Frontend})
 	}
-	for i := range q.Clients {
-		all = append(all, &q.Clients[i])
+	if q.Gateway != nil {
+		all = append(all, &SetWebhook{Tenant: q.Tenant, Destination: ToGateway, Webhook: *q.Gateway})
+	}
+	for _, admission := range slices.Concat(q.Clients, q.Auditors) {
+		all = append(all, &admission)
 	}
 	return all
 }
@@ -40,18 +61,25 @@ func (q *SetUpTenant) parts() (all []operatorAct) {
 // check also makes sure that no two parts change the same record. Each part is decided on the state before the act, so it wouldn't
 // see what another one writes.
 func (q *SetUpTenant) check(node string) error {
-	parts := q.parts()
-	if q.Tenant == "" || strings.Contains(q.Tenant, "\x00") || len(parts) == 0 || len(q.Clients) > MaxSetupClients {
+	parts, admissions := q.parts(), slices.Concat(q.Clients, q.Auditors)
+	if q.Tenant == "" || strings.Contains(q.Tenant, "\x00") || len(parts) == 0 || len(admissions) > MaxSetupClients {
 		return fmt.Errorf("a setup must have a tenant, a change, and at most %d clients", MaxSetupClients)
 	}
-	if q.Frontend != nil && q.Frontend.URL == "" {
+	if q.Frontend != nil && q.Frontend.URL == "" || q.Gateway != nil && q.Gateway.URL == "" {
 		return errors.New("a setup removes no webhook")
 	}
-	for i, a := range q.Clients {
+	for _, a := range q.Clients {
 		if tenant, _ := (&Client{Identity: a.Identity}).tenantAndRole(); tenant != q.Tenant {
 			return errors.New("a setup admits only clients of its tenant")
 		}
-		if slices.ContainsFunc(q.Clients[:i], func(b AdmitClient) bool { return a.Identity == b.Identity || a.Key == b.Key }) {
+	}
+	for _, a := range q.Auditors {
+		if !auditorIdentity.MatchString(a.Identity) {
+			return errors.New("a setup has another client among its auditors")
+		}
+	}
+	for i, a := range admissions {
+		if slices.ContainsFunc(admissions[:i], func(b AdmitClient) bool { return a.Identity == b.Identity || a.Key == b.Key }) {
 			return errors.New("a setup has a client or a key twice")
 		}
 	}
@@ -93,6 +121,9 @@ func (q *SetUpTenant) textLines(s State) ([]string, error) {
 		lines = append(lines, "part: "+strings.TrimPrefix(own[0], "act: "))
 		if a, is := part.(*AdmitClient); is {
 			_, role := (&Client{Identity: a.Identity}).tenantAndRole()
+			if auditorIdentity.MatchString(a.Identity) {
+				role = "auditor"
+			}
 			lines = append(lines, "role: "+quoteASCII(role))
 		}
 		lines = append(lines, own[1:]...)
@@ -106,7 +137,7 @@ func (q *SetUpTenant) Fits(s State) (bool, error) { return fitsIntoProposal(s, q
 // decide leaves an entry for each part. If a part is refused, it leaves only that part's entry.
 func (q *SetUpTenant) decide(tx Tx, now account.Time) (decision, error) {
 	d := decision{entryDraft: entryDraft{operation: opSetUpTenant, subject: q.Tenant}, outcome: account.RefusedByPolicy}
-	if known, err := (State{tx}).AtLeast(levelSetUpTenant); err != nil || !known || q.check("") != nil {
+	if known, err := (State{tx}).AtLeast(q.NeededLevel()); err != nil || !known || q.check("") != nil {
 		return d, err
 	}
 	var writes []func()

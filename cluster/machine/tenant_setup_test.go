@@ -154,6 +154,8 @@ func TestSetupThatNoNodeMakesIsRefused(t *testing.T) {
 		"no tenant":                func(q *SetUpTenant) { q.Tenant, q.Clients = "", []AdmitClient{{Identity: "spiffe://test/auditor/ada"}} },
 		"an auditor":               func(q *SetUpTenant) { q.Clients[1].Identity = "spiffe://test/auditor/ada" },
 		"a client of another":      func(q *SetUpTenant) { q.Clients[1].Identity = "spiffe://test/tenant/globex/frontend/web" },
+		"a verifier as an auditor": func(q *SetUpTenant) { q.Clients, q.Auditors = q.Clients[:1], q.Clients[1:] },
+		"a gateway's removal":      func(q *SetUpTenant) { q.Gateway = &Webhook{} },
 		"a client twice":           func(q *SetUpTenant) { q.Clients[1].Identity = setupPortal },
 		"a key twice":              func(q *SetUpTenant) { q.Clients[1].Key = q.Clients[0].Key },
 		"a lifetime out of bounds": func(q *SetUpTenant) { q.Clients[1].Life = 1 },
@@ -183,6 +185,22 @@ func TestSetupWaitsForLevel5(t *testing.T) {
 	got := m.approve(t, c, "bob", p)
 	if got != account.RefusedByPolicy || !m.apart().equal(before) {
 		t.Errorf("at level 4: %v", got)
+	}
+}
+
+func TestSetupWithAuditorOrGatewayWaitsForLevel6(t *testing.T) {
+	for line, q := range map[string]*SetUpTenant{
+		`role: "auditor"`:      {Tenant: "acme", Auditors: []AdmitClient{{Identity: "spiffe://test/auditor/siem", RenewUntil: dayLength}}},
+		"destination: gateway": {Tenant: "acme", Gateway: &Webhook{URL: "https://sms.acme.example", Version: 1}},
+	} {
+		for level, want := range map[uint32]account.Outcome{5: account.RefusedByPolicy, 6: account.Done} {
+			m, c := foundedAtLevel(t, level)
+			p := m.propose(t, "one", Command{SetUpTenant: q})
+			m.approve(t, c, "alice", p)
+			if got := m.approve(t, c, "bob", p); got != want || !strings.Contains(p.Text, line) {
+				t.Errorf("at level %d: %v, want %v and %s:\n%s", level, got, want, line, p.Text)
+			}
+		}
 	}
 }
 
