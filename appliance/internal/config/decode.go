@@ -52,7 +52,10 @@ func keyedFields(table reflect.Type) []reflect.StructField {
 
 // decodeTable refuses unknown keys. Otherwise, a misspelt limit would be no limit.
 func decodeTable(report Report, into reflect.Value, values map[string]any) {
-	var known []string
+	reportUnknownKeys(report, values, decodeKnownKeys(report, into, values))
+}
+
+func decodeKnownKeys(report Report, into reflect.Value, values map[string]any) (known []string) {
 	for _, field := range keyedFields(into.Type()) {
 		key, target := field.Tag.Get("toml"), into.FieldByIndex(field.Index)
 		known = append(known, key)
@@ -61,10 +64,14 @@ func decodeTable(report Report, into reflect.Value, values map[string]any) {
 				panic("config: the default of " + key + " doesn't fit its field")
 			}
 		}
-		if value, ok := values[key]; ok {
+		if value := values[key]; value != nil {
 			decodeValue(report, field.Tag, target, value)
 		}
 	}
+	return known
+}
+
+func reportUnknownKeys(report Report, values map[string]any, known []string) {
 	for _, key := range slices.Sorted(maps.Keys(values)) {
 		if slices.Contains(known, key) {
 			continue
@@ -88,13 +95,15 @@ func decodeValue(report Report, tag reflect.StructTag, target reflect.Value, val
 	switch kind := target.Kind(); {
 	case kind == reflect.Struct && isTable:
 		decodeTable(report.Table(key), target, table)
-	case kind == reflect.Struct:
+	case kind == reflect.Struct, target.Type() == reflect.TypeFor[Table]() && !isTable:
 		report.addWrongType(key, "must be a table, with a line ["+key+"]")
+	case target.Type() == reflect.TypeFor[Table]():
+		target.Set(reflect.ValueOf(table))
 	case kind == reflect.Map && isTable:
 		target.Set(reflect.ValueOf(decodeStrings(report, key, table)))
 	case kind == reflect.Map:
 		report.addWrongType(key, `must be a table, such as { name = "value" }`)
-	case kind == reflect.Slice && target.Type().Elem().Kind() == reflect.Struct:
+	case kind == reflect.Slice && target.Type().Elem().Kind() != reflect.String:
 		decodeTables(report, key, target, value)
 	default:
 		if err := setField(target, value); err != nil {
@@ -119,7 +128,11 @@ func decodeTables(report Report, key string, target reflect.Value, value any) {
 			continue
 		}
 		element := reflect.New(target.Type().Elem()).Elem()
-		decodeTable(report.Item(key, target.Len()), element, table)
+		if element.Kind() == reflect.Struct {
+			decodeTable(report.Item(key, target.Len()), element, table)
+		} else {
+			element.Set(reflect.ValueOf(table))
+		}
 		target.Set(reflect.Append(target, element))
 	}
 	if !areTables {
