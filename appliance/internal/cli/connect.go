@@ -17,6 +17,9 @@ import (
 func newConnectCommand(o *connection) *cobra.Command {
 	return newCommandGroup("connect", "Connect other software: VPNs, SSH and sudo, single sign-on, a SIEM", `
 Each connector but sms is a client of the cluster with a key of its own. It runs on any machine that reaches the nodes.`,
+		newConnectExampleCommand(o.Terminal),
+		newConnectPlanCommand(o),
+		newConnectApplyCommand(o),
 		newConnectSetupCommand(o),
 		newConnectInstallCommand(o.Terminal),
 		newConnectorCommand(o.Terminal, connect.RADIUS),

@@ -3,7 +3,9 @@ package cli
 import (
 	"errors"
 	"fmt"
+	"os/signal"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
@@ -15,8 +17,10 @@ import (
 	"strongroom.internal/appliance/internal/term"
 )
 
+const setWebhookHelp = "Point the tenant's webhook for the front-end to the portal, also if it leads elsewhere"
+
 func newConnectSetupCommand(o *connection) *cobra.Command {
-	s := &connectsetup.Setup{Terminal: o.Terminal}
+	s := &connectsetup.Setup{}
 	c := &cobra.Command{
 		Use:   "setup",
 		Short: "Set up the portal, RADIUS and the synchronisation, with one proposal",
@@ -24,10 +28,12 @@ func newConnectSetupCommand(o *connection) *cobra.Command {
 through ssh, it writes the configuration, makes the secrets and the key, and tries the directory and the mail server. Then it
 opens one proposal for the keys, the tenant's policy and its webhook, and prints the next commands. It starts no service.
 
+It also writes company.toml. Add the help desk, applications and rules there, and go on with strongroom connect apply.
+
 Each question is also a flag. Without a terminal, or with --yes, it asks only for passwords that a server lacks, on stdin.
 
 Run it again after a failure, or to change an answer. It keeps keys, secrets, and configurations that you have edited, and opens no
-second proposal for the same change. See "From a cluster to the VPN" in tutorial.md.`,
+second proposal for the same change. See "Answer questions instead" in company.md.`,
 		Example: "  strongroom connect setup\n  strongroom connect setup --ldap-url ldaps://dc2.acme.example --yes",
 		RunE:    func(c *cobra.Command, _ []string) error { return o.runConnectSetup(c, s) },
 	}
@@ -40,18 +46,32 @@ second proposal for the same change. See "From a cluster to the VPN" in tutorial
 	flags.StringVar(&s.SMTPPasswordFile, "smtp-password-file", "",
 		"File of mode 600 with the password of --smtp-user, or the application's client secret")
 	flags.StringArrayVar(&s.Officers, "officer", nil, "Officer and the file with their SSH public key, NAME=FILE.pub; once for each")
-	flags.BoolVar(&s.SetWebhook, "set-webhook", false, "Point the tenant's webhook for the front-end to the portal, also if it leads elsewhere")
+	flags.BoolVar(&s.SetWebhook, "set-webhook", false, setWebhookHelp)
+	flags.StringVar(&s.File, "file", "", "The company's file to write (default: company.toml beside --answers)")
+	flags.BoolVar(&s.WriteOnly, "write-only", false, "Write the company's file, and change neither a server nor the cluster")
 	flags.StringVar(&s.AnswersFile, "answers", "connect-setup.toml", "File that keeps the answers for the next run")
 	return o.addConnectionFlags(c)
 }
 
-func (o *connection) runConnectSetup(c *cobra.Command, s *connectsetup.Setup) (err error) {
+func (o *connection) runConnectSetup(c *cobra.Command, s *connectsetup.Setup) error {
 	s.Flags = connectsetup.Answers{}
 	for _, q := range connectsetup.Questions {
 		if flag := c.Flags().Lookup(q.Flag); flag.Changed {
 			s.Flags[q.Flag] = flag.Value.String()
 		}
 	}
+	return o.runAsOperator(c, &s.Operator, func() error {
+		result, err := s.Run(c.Context())
+		if err != nil {
+			return err
+		}
+		return o.printNextCommands(result)
+	})
+}
+
+// runAsOperator connects an operator to the cluster while work runs.
+func (o *connection) runAsOperator(c *cobra.Command, s *connectsetup.Operator, work func() error) (err error) {
+	s.Terminal = o.Terminal
 	if s.Cluster, err = o.connectClient(); err != nil {
 		return err
 	}
@@ -62,7 +82,7 @@ func (o *connection) runConnectSetup(c *cobra.Command, s *connectsetup.Setup) (e
 	if s.Authority, err = client.Folder(o.credentials).Authority(); err != nil {
 		return err
 	}
-	s.OperatorKey = strings.TrimSpace(string(ssh.MarshalAuthorizedKey(o.operator.PublicKey())))
+	s.PublicKey = strings.TrimSpace(string(ssh.MarshalAuthorizedKey(o.operator.PublicKey())))
 	s.Sign = func(p *wire.Proposal) (*wire.Proposal, error) {
 		signed, err := o.confirmAndSignProposal(request{Client: s.Cluster, ctx: c.Context()}, p)
 		if err != nil {
@@ -70,19 +90,22 @@ func (o *connection) runConnectSetup(c *cobra.Command, s *connectsetup.Setup) (e
 		}
 		return signed, errorIfRefused(signed)
 	}
-	result, err := s.Run(c.Context())
-	if err != nil {
-		return err
-	}
+	return work()
+}
+
+func (o *connection) printNextCommands(result *connectsetup.Result) error {
 	if o.Format == "json" {
 		return o.Print(result)
 	}
+	if len(result.Next) == 0 {
+		return nil
+	}
 	o.Say("next:")
-	_, err = fmt.Fprintln(o.Out, term.Escape(strings.Join(result.Next, "\n")))
+	_, err := fmt.Fprintln(o.Out, term.Escape(strings.Join(result.Next, "\n")))
 	return err
 }
 
-// newConnectInstallCommand is what `connect setup` runs on a server.
+// newConnectInstallCommand is what setup, plan and apply run on a server.
 func newConnectInstallCommand(t *term.Terminal) *cobra.Command {
 	return &cobra.Command{
 		Use: connectsetup.InstallCommand, Hidden: true,
@@ -90,6 +113,7 @@ func newConnectInstallCommand(t *term.Terminal) *cobra.Command {
 			if err := module.Harden(); err != nil {
 				t.Say("warning: this process could not be hardened: %v", err)
 			}
+			signal.Ignore(syscall.SIGHUP) // a step is finished or undone, also if ssh ends
 			return connectsetup.Serve(c.Context(), t.In, t.Out)
 		},
 	}

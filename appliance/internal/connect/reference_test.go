@@ -42,6 +42,7 @@ var referenceSections = []struct {
 	{"Node", "", "´strongroom config example´ prints a file to start from. See [install.md](install.md).", config.Defaults()},
 	{"Client", "", "Commands read this file from ´--client-config´, and their flags can replace it. See [clients.md](clients.md).", ClientFile{}},
 	{"Policy", "", "´strongroom policy set´ changes these for a tenant. An absent setting, or 0, has the default. See [tenants.md](tenants.md).", wire.Policy{}},
+	{"Company", "", "´strongroom connect example´ prints a file to start from. See [company.md](company.md).", CompanySettings{}},
 	{"Agent", "agent", "It needs the key of a verifier, an enroller or a front-end.", agentSettings{}},
 	{"RADIUS", "radius", "It needs the key of a verifier.", radiusSettings{}},
 	{"Portal", "portal", "It needs the key of a front-end.", portalSettings{}},
@@ -213,7 +214,9 @@ func describeType(field reflect.StructField) string {
 		return "duration"
 	case t == reflect.TypeFor[time.Time]():
 		return "time"
-	case kind == reflect.Slice && t.Elem().Kind() == reflect.Struct:
+	case t == reflect.TypeFor[config.Table]():
+		return "table"
+	case kind == reflect.Slice && t.Elem().Kind() != reflect.String:
 		return "list of tables"
 	case kind == reflect.Slice:
 		return "list of strings"

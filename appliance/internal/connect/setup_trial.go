@@ -16,13 +16,19 @@ var (
 	ErrMailTrial      = errors.New("trying the mail server")
 )
 
+// SetupTrial is what TryForSetup has found.
+type SetupTrial struct {
+	Members  int // of the synchronisation: how many people get an account
+	Warnings []string
+}
+
 // TryForSetup checks a configuration whose key the cluster may not know yet. Unlike Try, it also asks the mail server and no push
-// service, and its error keeps the cause. For the synchronisation, it returns how many people get an account.
-func (k Connector) TryForSetup(ctx context.Context, path string) (members int, err error) {
+// service, and its error keeps the cause.
+func (k Connector) TryForSetup(ctx context.Context, path string) (trial SetupTrial, err error) {
 	s := &service{monitor: newMonitor(k.Name, hclog.NewNullLogger())}
 	defer s.close()
 	if _, err := k.open(s, path); err != nil {
-		return 0, err
+		return trial, err
 	}
 	var settings struct {
 		Group string        `toml:"group"`
@@ -31,33 +37,36 @@ func (k Connector) TryForSetup(ctx context.Context, path string) (members int, e
 	}
 	report, err := config.Decode(path, &settings) // open has read the other keys, and reported all problems
 	if err != nil {
-		return 0, err
+		return trial, err
 	}
 	people := settings.LDAP.newDirectory(report)
 	if people != nil {
 		for _, server := range people.CheckServers(ctx) {
 			if server.Err != nil {
-				return 0, fmt.Errorf("%w at %s: %w", ErrDirectoryTrial, server.Address, server.Err)
+				return trial, fmt.Errorf("%w at %s: %w", ErrDirectoryTrial, server.Address, server.Err)
 			}
 		}
 	}
 	if server := settings.SMTP.newServer(report); server != nil {
 		defer server.Close()
 		if err := server.Ready(ctx); err != nil {
-			return 0, fmt.Errorf("%w: %w", ErrMailTrial, err)
+			return trial, fmt.Errorf("%w: %w", ErrMailTrial, err)
+		}
+		if err := server.CheckRelay(ctx); err != nil {
+			trial.Warnings = append(trial.Warnings, err.Error())
 		}
 	}
 	if k.Name != Directory.Name {
-		return 0, nil
+		return trial, nil
 	}
 	listed, err := people.Members(ctx, settings.Group)
 	if err != nil {
-		return 0, fmt.Errorf("%w: %w", ErrDirectoryTrial, err)
+		return trial, fmt.Errorf("%w: %w", ErrDirectoryTrial, err)
 	}
 	for _, p := range listed {
 		if !p.HasLeft() && p.Account != "" {
-			members++
+			trial.Members++
 		}
 	}
-	return members, nil
+	return trial, nil
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // withAdvice puts plain words before the error of a trial: what is wrong, and which answer changes it.
-func withAdvice(err error) error {
+func withAdvice(err error, writer string) error {
 	var advice string
 	switch {
 	case errors.Is(err, connect.ErrDirectoryTrial):
@@ -29,8 +29,19 @@ func withAdvice(err error) error {
 	if advice == "" {
 		return err
 	}
+	if writer == byApply {
+		advice = flagsAsKeys.Replace(advice)
+	}
 	return fmt.Errorf("%s.\n%w", advice, err)
 }
+
+// flagsAsKeys puts the keys of the company's file in the place of setup's flags.
+var flagsAsKeys = strings.NewReplacer(
+	"--ldap-url", "ldap.urls", "--ldap-ca", "ldap.ca_file", "--ldap-user", "ldap.bind_dn", "--ldap-base", "ldap.base_dn", "--ldap-kind", "ldap.kind",
+	"--ldap-group", "directory.group", "--ldap-password-file", "--secret NAME=FILE", "--smtp-password-file", "--secret NAME=FILE",
+	"--smtp-url", "smtp.url", "--smtp-ca", "smtp.ca_file", "--smtp-from", "smtp.from", "give --smtp-user none", "remove smtp.user",
+	"--smtp-user", "smtp.user", "--smtp-oauth-tenant", "smtp.oauth.tenant", "--smtp-oauth-client-id", "smtp.oauth.client_id",
+)
 
 func isErrorOfType[E error](err error) bool {
 	_, is := errors.AsType[E](err)

@@ -21,7 +21,7 @@ func leastFlags() Answers {
 
 func TestAnswersSurviveTheirFile(t *testing.T) {
 	answers, err := collectAnswers(leastFlags(), nil, nil)
-	if err != nil || answers[flagLDAPBase] != "dc=acme,dc=example" || portalOrigin(answers) != "https://2fa.acme.example" {
+	if err != nil || answers[flagLDAPBase] != "dc=acme,dc=example" || originOfURL(answers[flagPortalURL]) != "https://2fa.acme.example" {
 		t.Fatalf("%v, %v", answers, err)
 	}
 	path := filepath.Join(t.TempDir(), "answers.toml")
@@ -60,18 +60,20 @@ func TestMicrosoftMailGetsOAuth(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := openFolder(portalPart, t.TempDir())
+	company, err := answers.newCompany(DefaultFile)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &request{Answers: answers, Passwords: map[password]string{ldapPassword: "a", smtpPassword: "b"}}
-	x := &installation{part: portalPart, folder: f, request: r}
-	name, text, err := x.chooseConfig()
-	if err != nil || x.writeSupplied() != nil || f.writePublic(name, []byte(text)) != nil {
-		t.Fatal("writing the files: ", err)
-	}
-	c, err := connect.ReadInviter(f.pathOf(name)) // which asks nobody
-	if err != nil || c.Company != flags[flagCompany] || !strings.Contains(text, "[smtp.oauth]") {
-		t.Errorf("%v:\n%s", err, text)
+	settings := pickKeys(company.instances[0].settings, "url", "company", "help", "smtp")
+	x := &installation{part: portalPart, request: &request{Secrets: map[string]string{"portal-smtp.secret": "b"}}}
+	err = x.withTrialConfig(settings, func(path string) error {
+		c, err := connect.ReadInviter(path) // which asks nobody
+		if text := formatTable(settings); c.Company != flags[flagCompany] || !strings.Contains(text, "[smtp.oauth]") {
+			t.Error(text)
+		}
+		return err
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }

@@ -41,6 +41,16 @@ func checkServer(answer string) error {
 	return nil
 }
 
+// checkServers takes a list with commas.
+func checkServers(answer string) error {
+	for _, name := range splitList(answer) {
+		if err := checkServer(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func checkAbsolute(path string) error {
 	if !strings.HasPrefix(path, "/") {
 		return errors.New("must be an absolute path")

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 
+	"golang.org/x/sys/unix"
+
 	"strongroom.internal/api/client"
 	"strongroom.internal/appliance/internal/datadir"
 	"strongroom.internal/appliance/internal/textfile"
@@ -25,34 +27,72 @@ const (
 // folder has a connector's configuration, and the files beside it.
 type folder struct {
 	path        string
-	credentials string // the folder for the connector's key
+	credentials string // the package's folder for the connector's keys
 	uid, gid    int    // of the connector's user; -1: files stay their writer's
 	undoSteps   []func() error
 }
 
-// openFolder returns the package's folder, or else the one that is named.
-func openFolder(p part, named string) (*folder, error) {
-	name := p.connector.Name
+// findFolder returns the package's folder, or else the one that is named, which may not exist yet.
+func findFolder(p *part, named string) (*folder, error) {
+	name := p.Name
 	if named != "" {
 		path, err := filepath.Abs(named)
-		if err == nil {
-			err = os.MkdirAll(path, 0o700)
-		}
-		return &folder{path: path, credentials: filepath.Join(path, name), uid: -1, gid: -1}, err
+		return &folder{path: path, uid: -1, gid: -1}, err
 	}
 	service, err := user.Lookup("strongroom-" + name)
 	if err != nil {
-		return nil, fmt.Errorf("this server has no user strongroom-%s: install the package there, or give --%s", name, flagFolder)
+		return nil, fmt.Errorf("this server has no user strongroom-%s: install the package there, or name a folder", name)
 	}
 	if os.Geteuid() != 0 {
-		return nil, fmt.Errorf("only root can write to %s: run this as root, or name a server with --%s", packageConfigs, p.serverFlag)
+		return nil, fmt.Errorf("only root can write to %s: run this as root, or name another server", packageConfigs)
 	}
 	uid, errUser := strconv.Atoi(service.Uid)
 	gid, errGroup := strconv.Atoi(service.Gid)
 	return &folder{path: packageConfigs, credentials: filepath.Join(packageKeys, name), uid: uid, gid: gid}, errors.Join(errUser, errGroup)
 }
 
-func (f *folder) pathOf(name string) string { return filepath.Join(f.path, name) }
+func (f *folder) pathOf(name string) string { return resolvePath(f.path, name) }
+
+// createAndLock keeps another run from writing at the same time.
+func (f *folder) createAndLock() (unlock func(), err error) {
+	if err := os.MkdirAll(f.path, 0o700); err != nil {
+		return nil, err
+	}
+	lock, err := os.OpenFile(f.pathOf(".connect.lock"), os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if err := unix.Flock(int(lock.Fd()), unix.LOCK_EX); err != nil {
+		return nil, errors.Join(fmt.Errorf("locking %s: %w", f.path, err), lock.Close())
+	}
+	return func() { _ = lock.Close() }, nil // nothing was written to it
+}
+
+// readText returns nothing for a file that is missing.
+func (f *folder) readText(name string) (string, error) {
+	content, err := textfile.Read(f.pathOf(name), textfile.Small)
+	if errors.Is(err, fs.ErrNotExist) {
+		return "", nil
+	}
+	return string(content), err
+}
+
+// readSecret refuses the file of another service. All of them share the folder.
+func (f *folder) readSecret(name string) (string, error) {
+	if info, err := os.Stat(f.pathOf(name)); err == nil && f.uid >= 0 && !slices.Contains([]int{0, f.uid}, int(datadir.OwnerOf(info).Uid)) {
+		return "", fmt.Errorf("%s belongs to another user; name another file, or give this one to the connector's user", f.pathOf(name))
+	}
+	text, err := f.readText(name)
+	return trimLineEnds(text), err
+}
+
+// hasSecret is true for a file that can't be read, so that nothing replaces it.
+func (f *folder) hasSecret(name string) bool {
+	secret, err := f.readSecret(name)
+	return secret != "" || err != nil
+}
+
+func (f *folder) remove(name string) error { return os.RemoveAll(f.pathOf(name)) }
 
 func (f *folder) has(name string) bool {
 	_, err := os.Lstat(f.pathOf(name))
@@ -61,6 +101,11 @@ func (f *folder) has(name string) bool {
 
 // writePublic writes a file that everybody may read, and that the connector can't change.
 func (f *folder) writePublic(name string, content []byte) error {
+	if parent := filepath.Dir(f.pathOf(name)); parent != f.path {
+		if err := errors.Join(os.MkdirAll(parent, 0o755), os.Chmod(parent, 0o755)); err != nil { // whatever the umask is
+			return err
+		}
+	}
 	return f.writeWithUndo(name, content, func(content []byte) error { return durable.WriteFile(f.pathOf(name), content, 0o644) })
 }
 
@@ -75,7 +120,7 @@ func (f *folder) writeWithUndo(name string, content []byte, write func([]byte) e
 	former, err := textfile.ReadBytes(f.pathOf(name), textfile.Small)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		f.undoSteps = append(f.undoSteps, func() error { return os.RemoveAll(f.pathOf(name)) })
+		f.undoSteps = append(f.undoSteps, func() error { return f.remove(name) })
 	case err != nil:
 		return err
 	case slices.Equal(former, content):
@@ -96,21 +141,28 @@ func (f *folder) undo() (err error) {
 
 func (f *folder) giveToConnector(name string) error { return os.Lchown(f.pathOf(name), f.uid, f.gid) }
 
-// ensureKey makes a connector's key unless it has one, and returns the public half. The connector signs its own certificate, so
-// it needs nothing more once operators have admitted the key.
-func (f *folder) ensureKey(keys client.Folder, name string, authority []byte) (public []byte, err error) {
-	if err := datadir.CheckLinks(string(keys)); err != nil {
-		return nil, err
+func (f *folder) hasKey(keys client.Folder) bool {
+	return f.has(filepath.Join(string(keys), client.CertFile))
+}
+
+// ensureKey makes a connector's key unless it has one. The connector signs its own certificate, so it needs nothing more once
+// operators have admitted the key.
+func (f *folder) ensureKey(keys client.Folder, name string, authority []byte) error {
+	if err := errors.Join(datadir.CheckLinks(f.credentials), datadir.CheckLinks(string(keys))); err != nil {
+		return err
 	}
-	if _, missing := os.Stat(filepath.Join(string(keys), client.CertFile)); missing == nil {
-		public, err = keys.PublicKey()
-	} else if public, err = keys.NewKey(); err == nil {
-		err = keys.Finish(name, authority)
+	if !f.hasKey(keys) {
+		if _, err := keys.NewKey(); err != nil {
+			return err
+		}
+		if err := keys.Finish(name, authority); err != nil {
+			return err
+		}
 	}
-	if err != nil || f.uid < 0 || string(keys) != f.credentials {
-		return public, err
+	if f.uid < 0 || string(keys) != f.credentials && filepath.Dir(string(keys)) != f.credentials {
+		return nil
 	}
-	return public, errors.Join(os.Lchown(string(keys), f.uid, f.gid), datadir.HandOverKey(keys))
+	return errors.Join(f.giveToConnector(f.credentials), f.giveToConnector(string(keys)), datadir.HandOverKey(keys))
 }
 
 // mayBeUnreadable reports whether a file belongs to somebody else than the connector, and only its owner can read it.

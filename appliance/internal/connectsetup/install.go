@@ -1,267 +1,259 @@
 package connectsetup
 
 import (
+	"bytes"
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
-	"io/fs"
-	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
-	"time"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/appliance/internal/config"
-	"strongroom.internal/appliance/internal/connect"
-	"strongroom.internal/appliance/internal/portal/push"
 	"strongroom.internal/appliance/internal/textfile"
 )
 
-// password names one of the passwords that the operator supplies.
-type password string
-
-const (
-	ldapPassword password = "ldap"
-	smtpPassword password = "smtp" // or the client secret of OAuth
-)
-
-// request asks a server to install a connector. It has secrets: never print it.
-type request struct {
-	Connector     string
-	Answers       Answers
-	Nodes         []string
-	Authority     []byte // of the cluster
-	LDAPAuthority []byte
-	SMTPAuthority []byte
-	Passwords     map[password]string // replace those that the server has
-}
-
-// reply is a server's answer to a request. It has a secret: never print it.
-type reply struct {
-	Error   string     // nothing was changed, but perhaps a key was made
-	Missing []password // nothing was changed; ask again with these
-	Notes   []string   // for the operator
-
-	Hostname           string
-	Folder             string
-	PublicKey          []byte
-	WebhookSecret      string // empty unless it is a portal that takes notices
-	IsWebhookSecretNew bool
-}
-
-// installation is the work on one request.
+// installation is a server's work on one request.
 type installation struct {
-	part
-	request *request
-	folder  *folder
-	config  string // the text of the configuration that counts
-	reply   reply
-	// warnings are the notes that also hold after a failure, and may explain it.
-	warnings []string
+	*part
+	request  *request
+	settings table
+	folder   *folder
+	reply    reply
 }
 
-// install writes a connector's files, and tries them. If the trial fails, it puts back the files that were there.
-func install(ctx context.Context, r *request) reply {
-	i := slices.IndexFunc(parts, func(p part) bool { return p.connector.Name == r.Connector })
-	if i < 0 {
-		return reply{Error: fmt.Sprintf("this version of Strongroom can't set up %q", r.Connector)}
+func answerRequest(ctx context.Context, r *request) reply {
+	x := &installation{part: findPart(r.Connector), request: r}
+	err := x.run(ctx)
+	if wrong, isAboutSettings := errors.AsType[*config.Error](err); isAboutSettings {
+		for _, problem := range wrong.Problems {
+			x.reply.Problems = append(x.reply.Problems, problem.Error())
+		}
+	} else if err != nil {
+		x.reply.Error = err.Error()
 	}
-	f, err := openFolder(parts[i], r.Answers[flagFolder])
-	if err != nil {
-		return reply{Error: err.Error()}
-	}
-	x := &installation{part: parts[i], request: r, folder: f}
-	if err := x.run(ctx); err != nil {
-		return reply{Error: errors.Join(err, f.undo()).Error(), Notes: x.warnings}
-	}
-	x.reply.Notes = append(x.reply.Notes, x.warnings...)
 	return x.reply
 }
 
-func (x *installation) configFile() string { return x.connector.Name + ".toml" }
-
 func (x *installation) run(ctx context.Context) (err error) {
-	configName, text, err := x.chooseConfig()
-	if err != nil {
+	work := map[step]func(context.Context) error{
+		stepInspect: x.inspect, stepTry: x.try, stepLookUp: x.lookUp, stepReveal: x.reveal,
+		stepStage: x.stage, stepPublish: x.publish, stepActivate: x.activate,
+	}[x.request.Step]
+	if work == nil || x.part == nil {
+		return fmt.Errorf("this version of Strongroom can't %s %q", x.request.Step, x.request.Connector)
+	}
+	if x.settings, err = config.ParseTOML([]byte(x.request.Config)); err != nil {
 		return err
 	}
-	for _, p := range []password{ldapPassword, smtpPassword} {
-		if x.lacks(x.passwordFile(p)) && x.request.Passwords[p] == "" {
-			x.reply.Missing = append(x.reply.Missing, p)
-		}
-	}
-	if x.reply.Missing != nil {
-		return nil
-	}
-	if err := x.writeSupplied(); err != nil {
+	if x.folder, err = findFolder(x.part, x.request.Folder); err != nil {
 		return err
 	}
-	if err := x.makeSecrets(); err != nil {
-		return err
-	}
-	if configName != "" {
-		if err := x.folder.writePublic(configName, []byte(text)); err != nil {
-			return err
-		}
-	}
-	if err := x.collectKeys(); err != nil {
-		return err
-	}
-	return x.try(ctx)
+	return work(ctx)
 }
-
-// chooseConfig sets x.config, and returns what to write. A file that somebody has edited stays, and the name is then that of a
-// draft, or empty if the answers are those from which it began.
-func (x *installation) chooseConfig() (name, text string, err error) {
-	body := x.renderConfig(x.request, x.folder.credentials)
-	text, path := x.withHeader(body), x.folder.pathOf(x.configFile())
-	present, err := textfile.Read(path, textfile.Small)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return "", "", err
-	}
-	written, isEdited := inspectConfig(string(present))
-	if err != nil || !isEdited {
-		if x.config = text; err == nil && written != digestOf(body) {
-			x.note("%s has changed; if the connector runs, restart it", path)
-		}
-		return x.configFile(), text, nil
-	}
-	if x.config = string(present); written == digestOf(body) {
-		x.note("keeping %s with your edits", path)
-		return "", "", nil
-	}
-	x.note("keeping %s with your edits, so your answers don't count for it. They are in %[1]s.new: copy what you need, or remove the "+
-		"first file and run setup again", path)
-	return x.configFile() + ".new", text, nil
-}
-
-// uses reports whether the configuration names a file in its own folder.
-func (x *installation) uses(name string) bool {
-	for line := range strings.Lines(x.config) {
-		if !strings.HasPrefix(strings.TrimSpace(line), "#") && strings.Contains(line, quote(name)) {
-			return true
-		}
-	}
-	return false
-}
-
-func (x *installation) lacks(name string) bool { return x.uses(name) && !x.folder.has(name) }
 
 func (x *installation) note(format string, args ...any) {
 	x.reply.Notes = append(x.reply.Notes, fmt.Sprintf(format, args...))
 }
 
-// writeSupplied writes the passwords and the certificates of the request.
-func (x *installation) writeSupplied() (err error) {
-	for _, p := range []password{ldapPassword, smtpPassword} {
-		if text := x.request.Passwords[p]; text != "" && x.uses(x.passwordFile(p)) {
-			err = errors.Join(err, x.folder.writeSecret(x.passwordFile(p), text))
+func (x *installation) keyFolder(key partKey) client.Folder {
+	return client.Folder(x.folder.pathOf(stringAt(x.settings, key.setting)))
+}
+
+func (x *installation) inspect(ctx context.Context) (err error) {
+	state := serverState{Folder: x.folder.path, PublicKeys: map[string][]byte{}, SecretDigests: map[string]string{}}
+	if state.Hostname, err = os.Hostname(); err != nil {
+		return err
+	}
+	if state.Config, err = x.folder.readText(x.configFile()); err != nil {
+		return err
+	}
+	for _, key := range x.keys {
+		if keys := x.keyFolder(key); x.folder.hasKey(keys) {
+			if state.PublicKeys[key.setting], err = keys.PublicKey(); err != nil {
+				return err
+			}
 		}
 	}
-	for _, certificate := range [][]byte{x.request.LDAPAuthority, x.request.SMTPAuthority} {
-		if name := authorityFile(certificate); x.lacks(name) {
-			err = errors.Join(err, x.folder.writePublic(name, certificate))
+	for _, s := range listSecrets(x.settings) {
+		if secret, err := x.folder.readSecret(s.value); err != nil {
+			return err
+		} else if secret != "" {
+			state.SecretDigests[s.value] = digestOf(secret)
 		}
 	}
+	for _, name := range sortedKeys(x.request.Attachments) {
+		if content, err := textfile.ReadBytes(x.folder.pathOf(name), textfile.Small); err != nil || !bytes.Equal(content, x.request.Attachments[name]) {
+			state.MissingAttachments = append(state.MissingAttachments, name)
+		}
+	}
+	if state.WebhookSecret, err = x.readWebhookSecret(); err != nil {
+		return err
+	}
+	if state.TokenKeys, err = x.inspectModule(); err != nil {
+		return err
+	}
+	state.IsUnfinished = x.folder.has(x.stagedMark()) || x.folder.has(x.startingMark())
+	state.Service, err = x.findServiceState(ctx)
+	x.reply.State = state
 	return err
 }
 
-// makeSecrets makes those that are missing. It gives the others to the connector: root may have copied them from another server.
-func (x *installation) makeSecrets() (err error) {
-	x.reply.IsWebhookSecretNew = x.lacks(webhookSecretFile)
-	webhookKey := make([]byte, 32)
-	_, _ = rand.Read(webhookKey) // it never fails
-	for name, secret := range map[string]string{
-		portalSecretFile:  rand.Text() + rand.Text(),
-		vpnSecretFile:     rand.Text(),
-		webhookSecretFile: "whsec_" + base64.StdEncoding.EncodeToString(webhookKey),
-	} {
-		if x.lacks(name) {
-			err = errors.Join(err, x.folder.writeSecret(name, secret))
-		}
+// readWebhookSecret returns nothing of a file with another content. The trial reports that file.
+func (x *installation) readWebhookSecret() (string, error) {
+	path := stringAt(x.settings, x.webhookSetting)
+	if path == "" {
+		return "", nil
 	}
-	if x.lacks(pushKeyFile) {
-		_, errKey := push.EnsureKeyFile(x.folder.pathOf(pushKeyFile))
-		err = errors.Join(err, errKey)
+	secret, err := x.folder.readSecret(path)
+	if secret = strings.TrimSpace(secret); !strings.HasPrefix(secret, webhookSecretPrefix) {
+		return "", err
 	}
-	for _, name := range []string{
-		portalSecretFile, vpnSecretFile, webhookSecretFile, pushKeyFile, x.passwordFile(ldapPassword), x.passwordFile(smtpPassword),
-	} {
-		if err == nil && x.uses(name) {
-			err = x.folder.giveToConnector(name)
-		}
+	return secret, err
+}
+
+func (x *installation) reveal(context.Context) (err error) {
+	if !slices.ContainsFunc(listSecrets(x.settings), func(s setting) bool { return s.value == x.request.Reveal }) {
+		return fmt.Errorf("%q is no secret of this connector", x.request.Reveal)
 	}
+	x.reply.Secret, err = x.folder.readSecret(x.request.Reveal)
 	return err
 }
 
-// collectKeys puts into the reply what the proposal needs. It follows the configuration, which may name other places than setup's.
-func (x *installation) collectKeys() (err error) {
-	var settings struct {
-		Credentials       string `toml:"credentials" path:""`
-		WebhookSecretFile string `toml:"webhook_secret_file" path:""`
-		TLSKeyFile        string `toml:"tls_key_file" path:""`
-	}
-	path := x.folder.pathOf(x.configFile())
-	if _, err := config.Decode(path, &settings); err != nil { // the trial reports the problems of single keys
+// Two empty files tell the next run what an interrupted one has left: that the service hasn't read all its files, and that it
+// should run.
+func (x *installation) stagedMark() string   { return "." + x.Name + ".staged" }
+func (x *installation) startingMark() string { return "." + x.Name + ".starting" }
+
+func (x *installation) stage(ctx context.Context) error {
+	unlock, err := x.folder.createAndLock()
+	if err != nil {
 		return err
 	}
-	if settings.Credentials == "" {
-		return fmt.Errorf("%s: credentials: is needed, a folder", path)
+	defer unlock()
+	if x.request.Writer == byApply {
+		if err := x.folder.writePublic(x.stagedMark(), nil); err != nil {
+			return err
+		}
 	}
-	x.reply.Folder = x.folder.path
-	if x.reply.Hostname, err = os.Hostname(); err != nil {
+	if err := x.writeAttachments(x.folder); err != nil {
 		return err
 	}
-	if x.reply.PublicKey, err = x.folder.ensureKey(client.Folder(settings.Credentials), x.connector.Name, x.request.Authority); err != nil {
+	for _, s := range listSecrets(x.settings) {
+		if x.folder.hasSecret(s.value) {
+			err = x.folder.giveToConnector(s.value) // root may have copied it from another server
+		} else {
+			err = x.writeNewSecret(x.folder, s)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	for _, key := range x.keys {
+		if err := x.folder.ensureKey(x.keyFolder(key), x.Name, x.request.Authority); err != nil {
+			return err
+		}
+	}
+	if err := x.ensureModuleKey(ctx); err != nil {
 		return err
 	}
-	if x.folder.mayBeUnreadable(settings.TLSKeyFile) {
-		x.note("warning: the user strongroom-%s must be able to read %s", x.connector.Name, settings.TLSKeyFile)
+	return x.inspect(ctx)
+}
+
+func (x *installation) writeAttachments(into *folder) error {
+	for name, content := range x.request.Attachments {
+		if !filepath.IsLocal(name) {
+			return fmt.Errorf("%q is outside the connector's folder", name)
+		}
+		if err := into.writePublic(name, content); err != nil {
+			return err
+		}
 	}
-	if settings.WebhookSecretFile == "" {
+	return nil
+}
+
+// writeNewSecret writes the secret of the request, or else a random one.
+func (x *installation) writeNewSecret(into *folder, s setting) error {
+	if secret := x.request.Secrets[s.value]; secret != "" {
+		return into.writeSecret(s.value, secret)
+	}
+	if generate := x.findGenerator(s); generate != nil {
+		return generate(into, s.value)
+	}
+	return fmt.Errorf("%s: the server lacks %s", s.place, s.value)
+}
+
+// activate goes on if the operator interrupts it, because it may have to put the former files back.
+func (x *installation) activate(ctx context.Context) error {
+	ctx = context.WithoutCancel(ctx)
+	unlock, err := x.folder.createAndLock()
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	service, err := x.findServiceState(ctx)
+	if err != nil {
+		return err
+	}
+	if service.shouldRun() {
+		err = x.folder.writePublic(x.startingMark(), nil)
+	}
+	if err == nil {
+		err = x.writeConfigAndSecrets()
+	}
+	if err != nil {
+		return errors.Join(err, x.folder.undo())
+	}
+	if service.shouldRun() {
+		if err := x.startService(ctx); err != nil {
+			return errors.Join(err, x.rollBack(ctx))
+		}
+	}
+	if x.request.Writer == bySetup {
 		return nil
 	}
-	secret, err := config.ReadSecret(settings.WebhookSecretFile, "the secret of the webhook", 1, maxAnswer)
-	if err != nil {
-		return err
-	}
-	defer secret.Destroy()
-	x.reply.WebhookSecret = strings.TrimSpace(string(secret.Reveal()))
-	return nil
+	return errors.Join(x.folder.remove(x.stagedMark()), x.folder.remove(x.startingMark()))
 }
 
-func (x *installation) try(ctx context.Context) error {
-	if err := reachAnyNode(ctx, x.request.Nodes); err != nil {
-		return err
-	}
-	path := x.folder.pathOf(x.configFile())
-	members, err := x.connector.TryForSetup(ctx, path)
-	for _, warning := range connect.Warnings(path) {
-		x.warnings = append(x.warnings, "warning: "+warning)
-	}
-	if err != nil {
-		return withAdvice(err)
-	}
-	if x.connector.Name == syncPart.connector.Name {
-		x.note("people in the directory who get an account: %d", members)
-	}
-	return nil
-}
+// formerSuffix marks the copy of a replaced file that can't be made again.
+const formerSuffix = ".former"
 
-// dialTimeout bounds the test whether a node can be reached.
-const dialTimeout = 3 * time.Second
-
-// reachAnyNode only connects: the cluster doesn't know the connector's key yet.
-func reachAnyNode(ctx context.Context, nodes []string) (problems error) {
-	for _, address := range nodes {
-		conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
-		if err == nil {
-			return conn.Close()
+func (x *installation) writeConfigAndSecrets() error {
+	for _, s := range listSecrets(x.settings) {
+		if err := x.replaceSecret(s); err != nil {
+			return err
 		}
-		problems = errors.Join(problems, err)
 	}
-	return fmt.Errorf("this server reaches no node of the cluster; check its firewall and its name service:\n%w", problems)
+	name, body := x.configFile(), x.request.Config
+	present, err := x.folder.readText(name)
+	switch {
+	case err != nil, x.request.KeepsConfig && x.request.Draft == "":
+		return err
+	case x.request.KeepsConfig:
+		name, body = name+".new", x.request.Draft
+	case present != "" && readHeader(present).isEdited:
+		if err := x.folder.writeSecret(name+formerSuffix, strings.TrimSpace(present)); err != nil { // a URL in it may have a password
+			return err
+		}
+		x.note("the edited configuration is kept as %s", x.folder.pathOf(name+formerSuffix))
+	}
+	hint := "`strongroom connect " + x.Name + " example` explains all keys."
+	return x.folder.writePublic(name, []byte(header{writer: x.request.Writer}.addTo(body, hint)))
+}
+
+func (x *installation) replaceSecret(s setting) error {
+	present, err := x.folder.readSecret(s.value)
+	next := x.request.Secrets[s.value]
+	if err != nil || next == "" || next == present {
+		return err
+	}
+	if x.findGenerator(s) != nil {
+		if err := x.folder.writeSecret(s.value+formerSuffix, present); err != nil {
+			return err
+		}
+		x.note("the former secret is kept as %s; remove it when all works", x.folder.pathOf(s.value+formerSuffix))
+	}
+	return x.folder.writeSecret(s.value, next)
 }

@@ -3,8 +3,6 @@ package connectsetup
 import (
 	"crypto/sha256"
 	"fmt"
-	"net/netip"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,13 +15,9 @@ import (
 
 // goal is what the cluster should have.
 type goal struct {
-	keys           []wire.SetupClient
-	portalOrigin   string
-	webhookSecret  string // empty: the portal takes no notices
-	replaceWebhook bool   // also if it has another URL
-	renewWebhook   bool   // because its secret is new
-	newOfficers    []string
-	savedOfficers  []string // of an earlier run: they count only while the tenant has none
+	keys              []wire.SetupClient // without a public key while their servers have made none
+	policy            wire.Policy
+	frontend, gateway webhookGoal
 }
 
 // present is what the cluster has.
@@ -37,149 +31,153 @@ type present struct {
 type plan struct {
 	change   wire.TenantSetup
 	lines    []string // of the proposal's text, from "act:" on, without those that variableLine matches
+	summary  []string // one line for each setting, officer and key
+	doors    []string // that it opens
 	warnings []string
 }
 
 func (p *plan) isEmpty() bool {
-	return len(p.change.Clients) == 0 && p.change.Policy == nil && p.change.Frontend == nil
+	return len(p.change.Clients) == 0 && p.change.Policy == nil && p.change.Frontend == nil && p.change.Gateway == nil
 }
 
 func (p *plan) warn(format string, args ...any) {
 	p.warnings = append(p.warnings, fmt.Sprintf(format, args...))
 }
 
-// makePlan opens no door that operators have closed: it admits no key that the cluster knows, and changes the policy's switches only
-// together with a new key.
+// makePlan admits no key that the cluster knows, so a suspended one stays suspended.
 func makePlan(want goal, has present) (*plan, error) {
-	p := &plan{}
-	for _, key := range want.keys {
-		if err := p.addKeyUnlessKnown(key, has); err != nil {
-			return nil, err
-		}
-	}
-	hasNewKeys := len(p.change.Clients) > 0
-	tenantLine := "tenant: " + strconv.QuoteToASCII(has.tenant.Name)
-	p.lines = []string{"act: set-up-tenant", tenantLine}
-
-	policy := p.mergePolicy(want, has.tenant.Policy, hasNewKeys)
-	before, err := api.Policy(&has.tenant.Policy)
-	if err != nil {
+	p := &plan{lines: []string{"act: set-up-tenant", has.tenantLine()}}
+	if err := p.planPolicy(want.policy, has); err != nil {
 		return nil, err
 	}
-	after, err := api.Policy(&policy)
-	if err != nil {
-		return nil, err
-	}
-	if changes := machine.Changes(before, after); len(changes) > 0 {
-		p.change.Policy = &policy
-		p.lines = slices.Concat(p.lines, []string{"part: set-policy", tenantLine}, changes)
-	}
-
-	if p.planWebhook(want, has.tenant.Frontend, hasNewKeys); p.change.Frontend != nil {
-		former := ""
-		if has.tenant.Frontend != nil {
-			former = has.tenant.Frontend.URL
+	p.change.Frontend = p.planWebhook("frontend", want.frontend, has)
+	p.change.Gateway = p.planWebhook("gateway", want.gateway, has)
+	for _, areAuditors := range []bool{false, true} { // in the order of the text
+		for _, key := range want.keys {
+			if (key.Role == roleAuditor) != areAuditors {
+				continue
+			}
+			if err := p.planKey(key, has); err != nil {
+				return nil, err
+			}
 		}
-		p.lines = append(p.lines, "part: set-webhook", tenantLine, "destination: frontend",
-			fmt.Sprintf("url: %+q -> %+q", former, p.change.Frontend.URL))
 	}
-
-	for _, key := range p.change.Clients {
-		p.lines = append(p.lines, "part: admit-client", fmt.Sprintf("role: %+q", key.Role),
-			fmt.Sprintf("client: %+q", has.identityPrefix(key.Role)+key.Name), fmt.Sprintf("key: SHA-256 %x", sha256.Sum256(key.PublicKey)))
+	if n := len(p.change.Clients); n > machine.MaxSetupClients {
+		return nil, fmt.Errorf("%d keys are new, and one proposal takes %d: add the servers in two steps", n, machine.MaxSetupClients)
+	}
+	if has.tenant.Suspended {
+		p.warn("the tenant is suspended, and stays that way")
 	}
 	return p, nil
 }
 
-func (has present) identityPrefix(role string) string {
-	return "spiffe://" + has.trustDomain + "/tenant/" + has.tenant.Name + "/" + role + "/"
-}
-
-func (p *plan) addKeyUnlessKnown(key wire.SetupClient, has present) error {
-	hash := fmt.Sprintf("%x", sha256.Sum256(key.PublicKey))
-	i := slices.IndexFunc(has.clients, func(c wire.Client) bool { return c.Key == hash })
-	if i < 0 {
-		identity := has.identityPrefix(key.Role) + key.Name
-		if slices.ContainsFunc(has.clients, func(c wire.Client) bool { return c.Identity == identity }) {
-			p.warn("%s has another key, which this proposal ends. That is right if its server was installed again", identity)
-		}
-		p.change.Clients = append(p.change.Clients, key)
+func (p *plan) planPolicy(policy wire.Policy, has present) error {
+	before, err := api.Policy(&has.tenant.Policy)
+	if err != nil {
+		return err
+	}
+	after, err := api.Policy(&policy)
+	if err != nil {
+		return err
+	}
+	changes := machine.Changes(before, after)
+	if len(changes) == 0 {
 		return nil
 	}
-	known := has.clients[i]
-	if !strings.HasPrefix(known.Identity, has.identityPrefix(key.Role)) && !strings.HasPrefix(known.Identity, has.identityPrefix("frontend")) {
-		return fmt.Errorf("the key of %s is admitted as %s, and not as a %s of %s. Check --%s: a server has one connector of each kind",
-			key.Name, known.Identity, key.Role, has.tenant.Name, flagTenant)
-	}
-	if known.State != string(machine.ClientWorking) {
-		p.warn(`%s is %s, and setup doesn't change that. See "States" in clients.md`, known.Identity, known.State)
+	policy.Officers = after.Officers // without comments
+	p.change.Policy, p.summary, p.doors = &policy, describePolicyChanges(has.tenant.Policy, policy), listOpenedDoors(has, policy)
+	p.lines = slices.Concat(p.lines, []string{"part: set-policy", has.tenantLine()}, changes)
+	if len(after.Officers) == 1 && !slices.Equal(before.Officers, after.Officers) {
+		p.warn("a single officer can take over any account; name at least three")
 	}
 	return nil
 }
 
-// mergePolicy adds what the connectors need to a policy, and takes nothing away.
-func (p *plan) mergePolicy(want goal, policy wire.Policy, hasNewKeys bool) wire.Policy {
-	officers := want.newOfficers
-	if hasNewKeys {
-		policy.Managed, policy.AllowReveal, policy.FoldNames = true, true, true
-		if len(policy.Officers) == 0 {
-			officers = mergeOfficers(want.savedOfficers, officers)
+func (p *plan) planKey(key wire.SetupClient, has present) error {
+	if known := has.findClient(key.PublicKey); known != nil {
+		if !has.isInRole(*known, key.Role) && !has.isInRole(*known, roleFrontend) {
+			return fmt.Errorf("the key of %s is admitted as %s, and not as a %s of %s. Check the tenant: a server has one connector of each kind",
+				key.Name, known.Identity, key.Role, has.tenant.Name)
 		}
+		if known.State != string(machine.ClientWorking) {
+			p.warn(`%s is %s, and this command doesn't change that. See "States" in clients.md`, known.Identity, known.State)
+		}
+		return nil
 	}
-	policy.Officers = mergeOfficers(policy.Officers, officers)
-	if len(officers) > 0 && len(policy.Officers) == 1 {
-		p.warn("a single officer can take over any account; name at least three")
+	identity := has.identityPrefix(key.Role) + key.Name
+	if slices.ContainsFunc(has.clients, func(c wire.Client) bool { return c.Identity == identity }) {
+		p.warn("%s has another key, which this proposal ends. That is right if its server was installed again", identity)
 	}
-
-	if slices.Contains(policy.PasskeyOrigins, want.portalOrigin) || !hasNewKeys && policy.PasskeyRPID == "" {
-		return policy
+	if slices.ContainsFunc(has.clients, func(c wire.Client) bool { return c.Identity == identity && c.Suspended }) {
+		p.doors = append(p.doors, key.Name)
 	}
-	address, _ := url.Parse(want.portalOrigin) // the question has checked it
-	host := address.Hostname()
-	if _, err := netip.ParseAddr(host); err == nil {
-		p.warn("the portal offers no passkeys, because browsers make none for an IP address")
-		return policy
-	}
-	if policy.PasskeyRPID == "" {
-		policy.PasskeyRPID = host
-	}
-	if !strings.HasSuffix("."+host, "."+policy.PasskeyRPID) {
-		p.warn("passkeys won't work at %s, because the tenant's passkey_rp_id is %s", host, policy.PasskeyRPID)
-		return policy
-	}
-	policy.PasskeyOrigins = append(slices.Clone(policy.PasskeyOrigins), want.portalOrigin)
-	return policy
+	p.change.Clients = append(p.change.Clients, key)
+	p.summary = append(p.summary, "admit "+identity)
+	p.lines = append(p.lines, "part: admit-client", fmt.Sprintf("role: %+q", key.Role), fmt.Sprintf("client: %+q", identity),
+		"key: SHA-256 "+hashKey(key.PublicKey))
+	return nil
 }
 
-// mergeOfficers adds officers to a list. One whose name is in it gets the new key.
-func mergeOfficers(list, added []string) []string {
-	list = slices.Clone(list)
-	for _, officer := range added {
-		name, _, _ := strings.Cut(officer, " ")
-		if i := slices.IndexFunc(list, func(o string) bool { return strings.HasPrefix(o, name+" ") }); i >= 0 {
-			list[i] = officer
-		} else {
-			list = append(list, officer)
-		}
-	}
-	return list
+func hashKey(public []byte) string { return fmt.Sprintf("%x", sha256.Sum256(public)) }
+
+func (has present) tenantLine() string { return "tenant: " + strconv.QuoteToASCII(has.tenant.Name) }
+
+func (has present) tenantPrefix() string {
+	return "spiffe://" + has.trustDomain + "/tenant/" + has.tenant.Name + "/"
 }
 
-// planWebhook points the tenant's notices to the portal. A tenant has one such webhook, so that of another front-end stays.
-func (p *plan) planWebhook(want goal, has *wire.Webhook, hasNewKeys bool) {
-	hook := &wire.Webhook{URL: want.portalOrigin + "/notices", Secret: wire.NewSecret(want.webhookSecret)}
-	isPortalNew := slices.ContainsFunc(p.change.Clients, func(c wire.SetupClient) bool { return c.Role == portalPart.role })
-	switch {
-	case want.webhookSecret == "":
-	case want.replaceWebhook, has == nil && hasNewKeys, has != nil && has.URL == hook.URL && (want.renewWebhook || isPortalNew):
-		p.change.Frontend = hook
-		if has != nil && want.renewWebhook {
-			p.warn("the webhook gets a new secret. Other portals need this one's %s", webhookSecretFile)
-		}
-	case has == nil || has.URL != hook.URL:
-		p.warn("the tenant's webhook for the front-end doesn't lead to the portal, so people get no mails about changes to their " +
-			"accounts. To point it there, add --set-webhook")
+func (has present) identityPrefix(role string) string {
+	if role == roleAuditor {
+		return "spiffe://" + has.trustDomain + "/auditor/"
 	}
+	return has.tenantPrefix() + role + "/"
+}
+
+func (has present) isInRole(c wire.Client, role string) bool {
+	return strings.HasPrefix(c.Identity, has.identityPrefix(role))
+}
+
+// findClient returns nil for a key that the cluster doesn't know.
+func (has present) findClient(public []byte) *wire.Client {
+	hash := hashKey(public)
+	if i := slices.IndexFunc(has.clients, func(c wire.Client) bool { return c.Key == hash }); i >= 0 {
+		return &has.clients[i]
+	}
+	return nil
+}
+
+// identityOf is the name that a key has, or gets.
+func (has present) identityOf(key wire.SetupClient) string {
+	if known := has.findClient(key.PublicKey); known != nil {
+		return known.Identity
+	}
+	return has.identityPrefix(key.Role) + key.Name
+}
+
+// refusesKey reports whether operators have to let a key in again.
+func (has present) refusesKey(public []byte) bool {
+	known := has.findClient(public)
+	return has.tenant.Suspended || known != nil && slices.Contains([]string{"suspended", "expired", "admission_ended"}, known.State)
+}
+
+func (has present) servesKey(public []byte) bool {
+	known := has.findClient(public)
+	return known != nil && !has.refusesKey(public) && known.State != "expired_renewable"
+}
+
+func (has present) listTenantClients() []wire.Client {
+	return slices.DeleteFunc(slices.Clone(has.clients), func(c wire.Client) bool { return c.Replaced || !strings.HasPrefix(c.Identity, has.tenantPrefix()) })
+}
+
+// listOtherClients names those that work, and have none of these keys.
+func (has present) listOtherClients(keys []wire.SetupClient) (identities []string) {
+	for _, c := range has.listTenantClients() {
+		if !c.Suspended && !slices.ContainsFunc(keys, func(key wire.SetupClient) bool { return has.identityOf(key) == c.Identity }) {
+			identities = append(identities, c.Identity)
+		}
+	}
+	slices.Sort(identities)
+	return identities
 }
 
 // variableLine matches the lines whose values the cluster chooses.

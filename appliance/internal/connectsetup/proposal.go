@@ -9,55 +9,42 @@ import (
 )
 
 // propose returns nil if the cluster has everything. It opens a proposal only if no open one says the same.
-func (s *Setup) propose(ctx context.Context, cluster *wire.Cluster, want goal) (*wire.Proposal, error) {
-	tenant, err := s.Cluster.GetTenant(ctx, s.answers[flagTenant])
+func (r *run) propose(ctx context.Context) (*wire.Proposal, error) {
+	if err := r.readClients(ctx); err != nil { // a connector may have renewed its key meanwhile
+		return nil, err
+	}
+	p, err := r.planCluster()
+	if err != nil || p.isEmpty() {
+		return nil, err
+	}
+	all, err := r.Cluster.GetProposals(ctx)
 	if err != nil {
 		return nil, err
 	}
-	clients, err := s.Cluster.GetClients(ctx)
-	if err != nil {
-		return nil, err
-	}
-	p, err := makePlan(want, present{trustDomain: cluster.TrustDomain, tenant: tenant, clients: clients.Clients})
-	if err != nil {
-		return nil, err
-	}
-	for _, warning := range p.warnings {
-		s.Say("warning: %s", warning)
-	}
-	if p.isEmpty() {
-		s.Say("the cluster has the keys and the policy already, so nothing is proposed")
-		return nil, nil
-	}
-
-	all, err := s.Cluster.GetProposals(ctx)
-	if err != nil {
-		return nil, err
-	}
-	operator := operatorName(cluster, s.OperatorKey)
+	operator := operatorName(r.cluster, r.PublicKey)
 	for _, open := range all.Proposals {
-		// A text doesn't show which secret its webhook has.
-		hasFormerSecret := want.renewWebhook && p.change.Frontend != nil
-		if open.State != "open" || !p.matches(&open) || hasFormerSecret || slices.Contains(open.RejectedBy, operator) {
+		if !isOpen(&open) || !p.matches(&open) || slices.Contains(open.RejectedBy, operator) {
 			continue
 		}
-		s.Say("the proposal %s is open already", open.ID)
+		r.Say("the proposal %s is open already", open.ID)
 		if slices.Contains(open.ApprovedBy, operator) {
 			return &open, nil
 		}
-		return s.Sign(&open)
+		return r.Sign(&open)
 	}
 
-	proposal, err := s.Cluster.AdmitClient(ctx, wire.ClientRequest{Tenant: tenant.Name, Setup: &p.change})
-	if err != nil || proposal.State != "open" {
+	proposal, err := r.Cluster.AdmitClient(ctx, wire.ClientRequest{Tenant: r.settings.Tenant, Setup: &p.change})
+	if err != nil || !isOpen(proposal) {
 		return proposal, err
 	}
 	if !p.matches(proposal) { // with --yes, nobody reads it
-		return nil, fmt.Errorf("the proposal %s isn't what setup asked for. Don't sign it. If nobody has changed the tenant meanwhile, "+
+		return nil, fmt.Errorf("the proposal %s isn't what was asked for. Don't sign it. If nobody has changed the tenant meanwhile, "+
 			"look at the node that answers:\n%s", proposal.ID, proposal.Text)
 	}
-	return s.Sign(proposal)
+	return r.Sign(proposal)
 }
+
+func isOpen(p *wire.Proposal) bool { return p != nil && p.State == "open" }
 
 func operatorName(cluster *wire.Cluster, publicKey string) string {
 	for _, o := range cluster.Operators {

@@ -73,7 +73,7 @@ var Questions = []Question{
 	{Flag: flagHelpDesk, Text: "Whom people ask for help", defaultAnswer: always("the help desk")},
 
 	{Flag: flagPortalURL, Text: "Address at which people reach the portal, such as https://2fa.acme.example", check: letters.CheckURL},
-	{Flag: flagPortalServer, Text: "Server of the portal, as USER@HOST for ssh", defaultAnswer: always(thisMachine), check: checkServer},
+	{Flag: flagPortalServer, Text: "Server of the portal, as USER@HOST for ssh, or several with commas", defaultAnswer: always(thisMachine), check: checkServers},
 	{
 		Flag: flagPortalCert, Text: "File on that server with the portal's TLS certificate, or none behind a proxy",
 		isOptional: true, check: checkAbsolute,

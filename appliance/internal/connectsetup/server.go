@@ -30,7 +30,7 @@ const (
 // maxMessage bounds a request, and all that a server prints, in bytes.
 const maxMessage = 8 * textfile.Small
 
-// Serve answers one request of a setup that runs on another machine.
+// Serve answers one request of a run on another machine.
 func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	var r request
 	decoder := json.NewDecoder(io.LimitReader(in, maxMessage))
@@ -39,39 +39,35 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 		return errors.New("stdin has no request of `strongroom connect setup`; both machines need the same version of Strongroom")
 	}
 	fmt.Fprintln(out) // a login script may have left a line open
-	return json.NewEncoder(out).Encode(install(ctx, &r))
+	return json.NewEncoder(out).Encode(answerRequest(ctx, &r))
 }
 
-// send has the server install a connector.
+// stepTimeout bounds one step on a server, such as reading a large directory.
+const stepTimeout = 10 * time.Minute
+
+// send returns an error if the server hasn't answered. Its answer can have one too.
 func (s server) send(ctx context.Context, r *request) (answer reply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+	defer cancel()
 	if s == thisMachine {
-		answer = install(ctx, r)
-	} else if answer, err = s.sendBySSH(ctx, r); err != nil {
-		return answer, err
+		return answerRequest(ctx, r), nil
 	}
-	if answer.Error != "" {
-		return answer, errors.New(answer.Error)
-	}
-	return answer, nil
-}
-
-func (s server) sendBySSH(ctx context.Context, r *request) (answer reply, err error) {
 	input, err := json.Marshal(r)
 	if err != nil {
 		return answer, err
 	}
 	defer clear(input)
 	command := installAsRoot
-	if r.Answers[flagFolder] != "" {
+	if r.Folder != "" {
 		command = installAsUser
 	}
 	var output, complaints limitedBuffer
 	// -a forwards no agent, which may have the operator's key.
-	ssh := exec.CommandContext(ctx, "ssh", "-a", "-T", "--", string(s), command)
+	ssh := exec.CommandContext(ctx, "ssh", "-a", "-T", "-oConnectTimeout=20", "-oServerAliveInterval=15", "--", string(s), command)
 	ssh.Stdin, ssh.Stdout, ssh.Stderr = bytes.NewReader(input), &output, &complaints
 	ssh.WaitDelay = time.Second // a connection that ssh keeps for later may hold the pipes
 	if err := ssh.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
-		return answer, fmt.Errorf("ssh: %w. The server needs this version of the package, and a user who is root, or may use sudo "+
+		return answer, fmt.Errorf("ssh: %w. The server must be up. It needs this version of the package, and a user who is root, or may use sudo "+
 			"without a password:\n%s", err, strings.TrimSpace(string(complaints.kept)))
 	}
 	printed := bytes.TrimSpace(output.kept)
@@ -121,6 +117,9 @@ func (s server) quotePath(path string) string {
 	}
 	return quoteOnce(quoteOnce(path))
 }
+
+// host is the destination without its user.
+func (s server) host() string { return string(s[strings.LastIndexByte(string(s), '@')+1:]) }
 
 func (s server) String() string {
 	if s == thisMachine {

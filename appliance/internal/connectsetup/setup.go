@@ -2,78 +2,97 @@ package connectsetup
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
-	"regexp"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"strongroom.internal/api"
-	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/appliance/internal/term"
 	"strongroom.internal/appliance/internal/textfile"
+	"strongroom.internal/cluster/durable"
 )
 
-// levelSetUpTenant is the feature level of the proposal.
-const levelSetUpTenant = 5
-
-// Setup is one run on an operator's machine.
+// Setup makes a company's file from answers, and installs it with the steps of Apply. The answers describe only a part of a company, so
+// it only adds to the policy, and keeps the configurations that it hasn't written. It starts no service.
 type Setup struct {
-	*term.Terminal
-	Cluster   *client.Client // an operator's
-	Authority []byte         // of the cluster, as PEM
-	// OperatorKey is the operator's public key, as in wire.Operator.
-	OperatorKey string
-	// Sign has the operator read and sign a proposal.
-	Sign func(*wire.Proposal) (*wire.Proposal, error)
-
+	Operator
 	Flags                              Answers
-	AnswersFile                        string
+	AnswersFile, File                  string
 	Officers                           []string // NAME=FILE
 	LDAPPasswordFile, SMTPPasswordFile string
-	SetWebhook                         bool
+	WriteOnly                          bool
 
-	answers   Answers
-	passwords map[password]string // that this run has read
-	folders   map[string]string   // of each connector that is installed, on its server
-}
-
-// Result is what is left to do.
-type Result struct {
-	// Proposal is nil if the cluster has everything already.
-	Proposal *wire.Proposal `json:"proposal,omitzero"`
-	Next     []string       `json:"next"`
+	answers       Answers
+	newOfficers   []string
+	savedOfficers []string // of an earlier run: they count only while the tenant has none
 }
 
 // Run asks, installs the connectors, and has the proposal signed.
 func (s *Setup) Run(ctx context.Context) (*Result, error) {
-	cluster, err := s.Cluster.GetCluster(ctx)
+	r, err := s.newRun(ctx, bySetup)
 	if err != nil {
 		return nil, err
 	}
-	if cluster.FeatureLevel < levelSetUpTenant {
-		return nil, fmt.Errorf("the cluster has feature level %d, and setup needs %d: upgrade all nodes first", cluster.FeatureLevel, levelSetUpTenant)
-	}
-	want := goal{replaceWebhook: s.SetWebhook}
-	if want.newOfficers, err = readOfficers(s.Officers); err != nil {
+	if s.newOfficers, err = readOfficers(s.Officers); err != nil {
 		return nil, term.WithExit(term.ExitUsage, err)
 	}
-	if want.savedOfficers, err = s.askAndSaveAnswers(want.newOfficers); err != nil {
+	if s.savedOfficers, err = s.askAndSaveAnswers(s.newOfficers); err != nil {
 		return nil, err
 	}
-	want.portalOrigin = portalOrigin(s.answers)
-	if err := s.installAll(ctx, cluster, &want); err != nil {
+	if s.File == "" {
+		s.File = filepath.Join(filepath.Dir(s.AnswersFile), DefaultFile)
+	}
+	if r.Company, err = s.answers.newCompany(s.File); err != nil {
 		return nil, err
 	}
-	proposal, err := s.propose(ctx, cluster, want)
-	if err != nil {
+	if s.WriteOnly {
+		return s.writeOnly(ctx, r)
+	}
+	if err := s.install(ctx, r); err != nil {
+		return nil, fmt.Errorf("%w\nCorrect that, and run setup again. Your answers are in %s", err, s.AnswersFile)
+	}
+	if err := s.writeFile(r); err != nil {
+		s.Say("warning: %v", err)
+	}
+	result := &Result{}
+	if result.Proposal, err = r.propose(ctx); err != nil {
 		return nil, err
 	}
-	return &Result{Proposal: proposal, Next: s.nextCommands(proposal)}, nil
+	if result.Proposal == nil {
+		s.Say("the cluster has the keys and the policy already, so nothing is proposed")
+	} else if isOpen(result.Proposal) {
+		result.Next = []string{describeApproval(result.Proposal)}
+	}
+	result.Next = append(result.Next, r.describeStarts()...)
+	return result, nil
+}
+
+func (s *Setup) writeOnly(ctx context.Context, r *run) (*Result, error) {
+	if err := r.readTenant(ctx); err != nil {
+		return nil, err
+	}
+	s.choosePolicy(r)
+	apply := &Apply{Company: r.Company}
+	return &Result{Next: []string{withComment(apply.Command(), "when the file has all that you need")}}, s.writeFile(r)
+}
+
+// writeFile replaces only a file that is as setup wrote it.
+func (s *Setup) writeFile(r *run) error {
+	if present, err := textfile.Read(s.File, textfile.Small); !errors.Is(err, fs.ErrNotExist) && readHeader(string(present)).isEdited {
+		return fmt.Errorf("%s has your edits, so it doesn't get these answers. Change it yourself, and use `strongroom connect apply`", s.File)
+	}
+	r.exportPolicy(r.want.policy)
+	if err := durable.WriteFile(s.File, []byte(header{writer: bySetup}.addTo(formatCompany(r.document.Values), fileHint)), 0o644); err != nil {
+		return err
+	}
+	s.Say("wrote %s, for `strongroom connect plan` and `apply`", s.File)
+	return nil
 }
 
 // readOfficers returns the lines of a policy.
@@ -119,108 +138,109 @@ func (s *Setup) askAndSaveAnswers(newOfficers []string) (savedOfficers []string,
 	return saved.Officers, errors.Join(err, next.write(s.AnswersFile))
 }
 
-// installAll installs the connectors one after the other, and adds their keys to the goal.
-func (s *Setup) installAll(ctx context.Context, cluster *wire.Cluster, want *goal) error {
-	common := request{Answers: s.answers, Authority: s.Authority}
-	for _, n := range cluster.Nodes {
-		common.Nodes = append(common.Nodes, n.APIAddress)
-	}
-	slices.Sort(common.Nodes)
-	if err := s.readFiles(&common); err != nil {
+// install writes nothing unless all trials pass.
+func (s *Setup) install(ctx context.Context, r *run) error {
+	if err := s.readPasswords(r); err != nil {
 		return err
 	}
-	s.folders = map[string]string{}
-	for _, p := range parts {
-		at, name := server(s.answers[p.serverFlag]), p.connector.Name
-		if at == "" {
-			continue
+	if err := r.inspect(ctx); err != nil {
+		return err
+	}
+	for _, in := range r.instances {
+		if err := r.keepEditedConfig(ctx, in); err != nil {
+			return err
 		}
-		s.Say("setting up %s on %s", name, at)
-		answer, err := s.installWithPasswords(ctx, p, common)
-		for _, note := range answer.Notes {
-			s.Say("%s: %s", name, note)
-		}
-		if err != nil {
-			return fmt.Errorf("%s on %s: %w\nCorrect that, and run setup again. Your answers are in %s", name, at, err, s.AnswersFile)
-		}
-		s.Say("%s: ready, with the key SHA-256 %x", name, sha256.Sum256(answer.PublicKey))
-		s.folders[name] = answer.Folder
-		want.keys = append(want.keys, wire.SetupClient{PublicKey: answer.PublicKey, Role: p.role, Name: clientName(name, answer.Hostname)})
-		if name == portalPart.connector.Name {
-			want.webhookSecret, want.renewWebhook = answer.WebhookSecret, answer.IsWebhookSecretNew
+		if err := r.try(ctx, in); err != nil {
+			return err
 		}
 	}
-	return nil
+	s.choosePolicy(r)
+	p, err := r.planCluster()
+	if err != nil {
+		return err
+	}
+	r.sayWarnings(p.warnings)
+	for _, door := range p.doors {
+		s.Say("warning: the proposal opens %s, which one operator may have closed", door)
+	}
+	if s.answers[flagPortalCert] == "" {
+		s.Say(`the portal believes X-Forwarded-For from 127.0.0.1, so your proxy must set it. See "The proxy" in tutorial.md`)
+	}
+	if err := r.stage(ctx, r.instances); err != nil {
+		return err
+	}
+	return r.activate(ctx, r.instances)
 }
 
-// readFiles reads the certificates and the passwords that flags and answers name.
-func (s *Setup) readFiles(into *request) (err error) {
-	for flag, content := range map[string]*[]byte{flagLDAPCA: &into.LDAPAuthority, flagSMTPCA: &into.SMTPAuthority} {
-		if path := s.answers[flag]; path != "" {
-			if *content, err = textfile.ReadBytes(path, textfile.Small); err != nil {
-				return fmt.Errorf("--%s: %w", flag, err)
-			}
-		}
-	}
-	s.passwords = map[password]string{}
-	for p, path := range map[password]string{ldapPassword: s.LDAPPasswordFile, smtpPassword: s.SMTPPasswordFile} {
+func (s *Setup) readPasswords(r *run) error {
+	for name, path := range map[string]string{ldapPasswordFile: s.LDAPPasswordFile, smtpPasswordFile: s.SMTPPasswordFile} {
 		if path == "" {
 			continue
 		}
 		secret, err := config.ReadSecret(path, "the password", 1, maxAnswer)
 		if err != nil {
-			return fmt.Errorf("--%s-password-file: %w", p, err)
+			return fmt.Errorf("%s: %w", passwordFlag(name), err)
 		}
-		s.passwords[p] = string(secret.Reveal())
+		r.supplied[name] = string(secret.Reveal())
 		secret.Destroy()
 	}
 	return nil
 }
 
-// installWithPasswords asks for a password only if the server lacks it. A server gets none that its connector doesn't use.
-func (s *Setup) installWithPasswords(ctx context.Context, p part, r request) (reply, error) {
-	r.Connector = p.connector.Name
-	send := func() (reply, error) {
-		if r.Passwords = maps.Clone(s.passwords); !p.sendsMail {
-			delete(r.Passwords, smtpPassword)
-		}
-		return server(s.answers[p.serverFlag]).send(ctx, &r)
-	}
-	answer, err := send()
-	if err != nil || len(answer.Missing) == 0 {
-		return answer, err
-	}
-	for _, missing := range []password{ldapPassword, smtpPassword} {
-		if !slices.Contains(answer.Missing, missing) {
-			continue
-		}
-		typed, err := s.WireSecret(s.passwordPrompt(missing))
-		if err != nil {
-			return answer, fmt.Errorf("%w; give --%s-password-file", err, missing)
-		}
-		s.passwords[missing] = typed.Reveal()
-	}
-	if answer, err = send(); err == nil && len(answer.Missing) > 0 {
-		err = errors.New("the server asks for a password that its connector doesn't need")
-	}
-	return answer, err
+func passwordFlag(file string) string {
+	return "--" + strings.TrimSuffix(file, ".secret") + "-password-file"
 }
 
-func (s *Setup) passwordPrompt(p password) string {
+// keepEditedConfig has the later steps follow the server's configuration, unless that is as setup wrote it.
+func (r *run) keepEditedConfig(ctx context.Context, in *instance) (err error) {
+	present, answered := readHeader(in.state.Config), formatTable(in.settings)
 	switch {
-	case p == ldapPassword:
-		return "Password for the directory"
-	case s.answers[flagOAuthTenant] != "":
-		return "Client secret of the application"
+	case in.state.Config == "":
+		return nil
+	case !present.isEdited && present.writer == bySetup:
+		if in.keepsConfig = len(in.describeConfigChanges()) == 0; !in.keepsConfig {
+			r.Say("%s: %s changes; if the connector runs, restart it", in, in.configPath())
+		}
+		return nil
+	case present.writer == byApply:
+		r.Say("%s: keeping %s, which `strongroom connect apply` has written", in, in.configPath())
+	case present.digest == digestOf(answered):
+		r.Say("%s: keeping %s with your edits", in, in.configPath())
+	default:
+		in.draft = answered
+		r.Say("%s: keeping %s with your edits, so your answers don't count for it. They go to %[2]s.new: copy what you need, or remove the "+
+			"first file and run setup again", in, in.configPath())
 	}
-	return "Password for the mail server"
+	if in.settings, err = in.readPresentSettings(); err == nil {
+		in.keepsConfig = true
+		_, err = r.send(ctx, in, request{Step: stepInspect})
+	}
+	return err
 }
 
-var notInClientNames = regexp.MustCompile(`[^a-z0-9._-]`)
+func (s *Setup) choosePolicy(r *run) {
+	var warnings []string
+	r.want.policy, warnings = s.mergePolicy(r.has.tenant.Policy, r.hasNewKeys(r.instances))
+	r.sayWarnings(warnings)
+}
 
-// clientName has the server's name in it, so that a second server of a kind doesn't end the key of the first.
-func clientName(connector, hostname string) string {
-	const maxName = 64
-	name := connector + "-" + notInClientNames.ReplaceAllString(strings.ToLower(hostname), "-")
-	return name[:min(len(name), maxName)]
+// mergePolicy adds what the connectors need to a policy, and takes nothing away. It turns switches on only together with a new key.
+func (s *Setup) mergePolicy(policy wire.Policy, hasNewKeys bool) (_ wire.Policy, warnings []string) {
+	officers, origin := s.newOfficers, originOfURL(s.answers[flagPortalURL])
+	if hasNewKeys {
+		if policy.Managed && !policy.AllowReveal && slices.Contains(policy.PasskeyOrigins, origin) {
+			warnings = append(warnings, "allow_reveal was turned off for this portal, and stays off, so nobody can add an authenticator app")
+		} else {
+			policy.AllowReveal = true
+		}
+		policy.Managed, policy.FoldNames = true, true
+		if len(policy.Officers) == 0 {
+			officers = mergeOfficers(s.savedOfficers, officers)
+		}
+	}
+	policy.Officers = mergeOfficers(policy.Officers, officers)
+	if hasNewKeys || policy.PasskeyRPID != "" {
+		warnings = append(warnings, addOrigin(&policy, &policy.PasskeyOrigins, origin)...)
+	}
+	return policy, warnings
 }

@@ -9,6 +9,7 @@ const (
 	ExitUsage    = 2
 	ExitNoQuorum = 3  // cluster status and health: no quorum, or a node is not ready
 	ExitRefused  = 4  // the outcome is not accepted, done or sent; audit: the evidence is wrong
+	ExitDiffers  = 5  // connect plan: apply would change something
 	ExitFatal    = 70 // serve: the node must not continue (EX_SOFTWARE), as package cluster ends it
 	ExitConfig   = 78 // serve: starting it again can't help (EX_CONFIG); for RestartPreventExitStatus=
 )

@@ -76,7 +76,7 @@ func (s *Synchroniser) Probe(ctx context.Context) (failures []error) {
 		failures = append(failures, fmt.Errorf("group: no run will change anything: %w", err))
 	}
 	if s.Mail != nil {
-		if err := s.Mail.Ready(ctx); err != nil {
+		if err := s.Mail.CheckRelay(ctx); err != nil {
 			failures = append(failures, fmt.Errorf("smtp: nobody will be invited: %w", err))
 		}
 	}

@@ -12,48 +12,58 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-func (c *company) proposalsOfSetup(t *testing.T) []wire.Proposal {
-	t.Helper()
-	all, err := c.rack.Operator.GetProposals(t.Context())
-	rig.Check(t, err)
-	return slices.DeleteFunc(all.Proposals, func(p wire.Proposal) bool { return !strings.Contains(p.Text, `"acme"`) })
+func TestSetupAsksAboutTheDirectoryAndWritesTheCompanysFile(t *testing.T) {
+	c := newCompany(t, 5)
+	answers := []rig.Exchange{
+		{Prompt: "Name of the tenant", Answer: "acme"},
+		{Prompt: "Name of the company", Answer: "ACME"},
+		{Prompt: "Whom people ask"},
+		{Prompt: "Address at which", Answer: c.portalURL},
+		{Prompt: "Server of the portal", Answer: "root@" + p1},
+		{Prompt: "File on that server"},
+		{Prompt: "Server for RADIUS", Answer: "root@" + inner},
+		{Prompt: "IP address of that server", Answer: c.radiusAddress},
+		{Prompt: "IP address or network", Answer: "127.0.0.1"},
+		{Prompt: "How the VPN asks"},
+		{Prompt: "Server for the synchronisation", Answer: "root@" + p2},
+		{Prompt: "Kind of the directory", Answer: c.directory.Kind},
+		{Prompt: "Servers of the directory", Answer: c.directory.LDAPS},
+		{Prompt: "File with the authority", Answer: "acme-ca.pem"},
+		{Prompt: "User who searches", Answer: c.directory.BindDN},
+		{Prompt: "DN under which", Answer: "ou=people,dc=acme,dc=example"},
+		{Prompt: "DN of the group", Answer: "cn=Staff,ou=groups,dc=acme,dc=example"},
+		{Prompt: "Mail server", Answer: c.mail.StartTLS},
+		{Prompt: "Sender of the mails", Answer: "ACME IT <2fa@acme.example>"},
+		{Prompt: "User who signs in", Answer: "portal"},
+	}
+	line := "strongroom connect setup --smtp-ca acme-ca.pem --portal-listen " + c.backends[p1] + c.servers.setupFlags()
+	for _, name := range officers {
+		c.run(t, "ssh-keygen -q -N '' -t ed25519 -f "+name, 0)
+		line += " --officer " + name + "=" + name + ".pub"
+	}
+	c.requireNoChange(t, func() {
+		rig.Converse(t, c.command(t, line+" --write-only"), answers...)
+		c.run(t, plan, 5, "officers.olga: add the SSH key", "isn't tried without --secret ldap.secret=FILE")
+	})
+	c.approve(t, requireNoSecret(t, rig.Converse(t, c.command(t, line+" --yes"), passwords...)))
+	for connector, host := range map[string]string{"portal": p1, "radius": inner, "directory": p2} {
+		c.run(t, "ssh root@"+host+" systemctl restart strongroom-connect@"+connector, 0)
+	}
+	rig.AwaitPort(t, c.backends[p1])
+	c.checkVPN(t)
+	c.checkSecretFiles(t)
+	c.run(t, plan, 0, nothingToChange)
+	c.runSetupAgain(t)
 }
 
-// setUp runs setup without a terminal. It has to end with an exit code, and to say something.
 func (c *company) setUp(t *testing.T, flags string, wantCode int, want string) string {
 	t.Helper()
-	command := c.command(t, "strongroom connect setup "+flags)
-	printed, _ := command.CombinedOutput() // the exit code is checked
-	said := string(printed)
-	if code := command.ProcessState.ExitCode(); code != wantCode || !strings.Contains(said, want) {
-		t.Errorf("setup %s: exit code %d, want %d and %q:\n%s", flags, code, wantCode, want, said)
-	}
-	for _, secret := range []string{rig.SearcherPassword, rig.MailPassword, "whsec_", "PRIVATE KEY"} {
-		if strings.Contains(said, secret) {
-			t.Errorf("setup %s prints %q", flags, secret)
-		}
-	}
-	return said
+	return c.run(t, "strongroom connect setup "+flags, wantCode, want)
 }
 
-// listServersFiles has the mode, the owner and the hash of each file that setup has made.
-func (c *company) listServersFiles(t *testing.T) string {
-	return rig.Shell(t, c.servers.dir, `find */ -type f -path '*strongroom*' -printf '%m %U ' -exec sha256sum {} \; | sort -k 4`)
-}
-
-// runSetupAgain checks the table "Run setup again" of the tutorial, after a run that has worked.
+// runSetupAgain follows a run that has worked.
 func (c *company) runSetupAgain(t *testing.T) {
 	files := c.listServersFiles(t)
-	for line := range strings.Lines(files) {
-		isSecret := strings.HasSuffix(line, ".secret\n") || strings.HasSuffix(line, "key.pem\n") || strings.HasSuffix(line, "push.pem\n")
-		if isSecret && (!strings.HasPrefix(line, "600 ") || c.servers.isReal && strings.HasPrefix(line, "600 0 ")) {
-			t.Errorf("a secret with the wrong mode or owner: %s", line)
-		}
-		if strings.Contains(line, "radius.acme.example") && strings.Contains(line, "smtp") {
-			t.Errorf("RADIUS has the mail server's password: %s", line)
-		}
-	}
-
 	answers, err := os.ReadFile(c.desk.Path("connect-setup.toml"))
 	rig.Check(t, err)
 	wrongPassword := rig.Write(t, c.desk.Path("wrong"), "another password\n")
@@ -77,23 +87,23 @@ func (c *company) runSetupAgain(t *testing.T) {
 		t.Errorf("the files were\n%s\nand are\n%s", files, after)
 	}
 
-	radius := c.servers.file("radius.acme.example", "radius.toml")
+	radius := c.servers.file(inner, "radius.toml")
 	rig.Shell(t, "", `sed -i '/^service/a class = "staff"' `+radius)
 	c.setUp(t, "--vpn-accepts challenge --company 'ACME \"Zürich\"'", 0, "radius.toml.new")
 	rig.Shell(t, "", "grep -q staff "+radius+"; grep -q password_and_code "+radius+"; grep -q challenge "+radius+".new; grep -q Zürich "+
-		c.servers.file("2fa.acme.example", "portal.toml"))
+		c.servers.file(p1, "portal.toml"))
 
 	// The first run can't sign, the second one signs, and the third one has nothing to do.
 	secondRadius := "--ldap-password-file " + c.directory.PasswordFile + " --radius-server "
 	if c.servers.isReal {
-		secondRadius += "root@sync.acme.example"
+		secondRadius += "root@" + p2
 	} else {
 		secondRadius += "local"
 	}
 	first := approveCommand.FindString(c.setUp(t, secondRadius, 4, "nothing is signed"))
 	c.setUp(t, "--yes", 0, first)
 	c.setUp(t, "", 0, first)
-	proposals := c.proposalsOfSetup(t)
+	proposals := c.listProposals(t)
 	i := slices.IndexFunc(proposals, func(p wire.Proposal) bool { return p.State == "open" })
 	if len(proposals) != 2 || i < 0 || len(proposals[i].ApprovedBy) != 1 || strings.Count(proposals[i].Text, "part: ") != 1 {
 		t.Errorf("after three runs for a second RADIUS server: %+v", proposals)

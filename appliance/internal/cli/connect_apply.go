@@ -1,0 +1,131 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/appliance/internal/connectsetup"
+	"strongroom.internal/appliance/internal/term"
+)
+
+// companyCommand has the flags of `connect plan` and `connect apply`.
+type companyCommand struct {
+	*connection
+	file      string
+	apply     connectsetup.Apply
+	export    connectsetup.Export
+	isOffline bool
+}
+
+func newConnectPlanCommand(o *connection) *cobra.Command {
+	x := &companyCommand{connection: o, apply: connectsetup.Apply{IsDryRun: true}}
+	c := &cobra.Command{
+		Use:   "plan",
+		Short: "Show how the servers and the tenant differ from the company's file",
+		Long: `Run it as an operator. It prints one line for each change that apply would make, and makes none. Through ssh, each server
+with a change tries its new settings, the directory and the mail server.
+
+With --from, it first writes the file for a tenant that was set up by hand.
+
+Exit code 0: nothing differs. 5: something does. 78: the file is wrong. 1: a server has failed. See "A company in one file" in company.md.`,
+		Example: "  strongroom connect plan\n  strongroom connect plan --tenant acme --from root@2fa.acme.example,root@radius.acme.example",
+	}
+	c.Flags().StringSliceVar(&x.export.Servers, "from", nil, "Write a new file from the connectors on these servers, each USER@HOST or local")
+	c.Flags().StringVar(&x.export.Tenant, "tenant", "", "With --from: name of the tenant")
+	c.Flags().StringVar(&x.export.Folder, "folder", "", "With --from: folder of the configurations on each server (default: the package's)")
+	c.Flags().BoolVar(&x.isOffline, "offline", false, "Only check the file's keys and types, print what each server would get, and ask nobody")
+	c.MarkFlagsRequiredTogether("from", "tenant")
+	c.MarkFlagsMutuallyExclusive("from", "offline")
+	return x.addSharedFlags(c)
+}
+
+func newConnectApplyCommand(o *connection) *cobra.Command {
+	return (&companyCommand{connection: o}).addSharedFlags(&cobra.Command{
+		Use:   "apply",
+		Short: "Make the servers and the tenant match the company's file",
+		Long: `Run it as an operator. Through ssh, it tries the new settings, and makes the keys and the secrets that are missing. If the
+cluster has to change, it opens one proposal and stops. Run it again after the approval: it then writes the configurations, and
+restarts one service at a time. After a failure, run it again too.
+
+Exit code 4: it needs --open or --overwrite-edits. 78: the file is wrong. See "A company in one file" in company.md.`,
+		Example: "  strongroom connect apply\n  strongroom connect apply --secret ldap.secret=new.password",
+	})
+}
+
+func newConnectExampleCommand(t *term.Terminal) *cobra.Command {
+	return newExampleCommand(t, "Print a company's file to start from", "  strongroom connect example >company.toml", connectsetup.Example)
+}
+
+func (x *companyCommand) addSharedFlags(c *cobra.Command) *cobra.Command {
+	c.RunE = x.run
+	flags := c.Flags()
+	flags.StringVar(&x.file, "file", connectsetup.DefaultFile, "The company's file (TOML)")
+	flags.StringArrayVar(&x.apply.Secrets, "secret", nil, "Secret for all servers that use it, NAME=FILE with a file of mode 600; once for each")
+	flags.StringSliceVar(&x.apply.Open, "open", nil, "What may be opened although one operator may have closed it, as plan names it")
+	flags.BoolVar(&x.apply.OverwriteEdits, "overwrite-edits", false, "Replace configurations that somebody has edited on a server")
+	flags.BoolVar(&x.apply.SetWebhook, "set-webhook", false, setWebhookHelp)
+	_ = c.MarkFlagFilename("file", "toml")
+	return x.addConnectionFlags(c)
+}
+
+func (x *companyCommand) run(c *cobra.Command, _ []string) (err error) {
+	if x.export.Servers != nil {
+		err = x.runAsOperator(c, &x.apply.Operator, func() error { return x.export.Write(c.Context(), &x.apply.Operator, x.file) })
+	} else if x.export.Folder != "" {
+		err = usageError(c, errors.New("--folder needs --from; otherwise, set folder in the file"))
+	}
+	if err != nil {
+		return err
+	}
+	if x.apply.Company, err = connectsetup.ReadCompany(x.file); err != nil {
+		return err
+	}
+	if x.isOffline {
+		return x.printSettings()
+	}
+	x.apply.Show = x.printLines
+	return x.runAsOperator(c, &x.apply.Operator, func() error {
+		result, err := x.apply.Run(c.Context())
+		if err != nil {
+			return err
+		}
+		return x.printResult(result)
+	})
+}
+
+func (x *companyCommand) printSettings() error {
+	x.apply.Company.SayWarnings(x.Terminal)
+	lines := x.apply.Company.DescribeSettings()
+	if x.printLines(lines); x.Format == "json" {
+		return x.Print(map[string][]string{"settings": lines})
+	}
+	return nil
+}
+
+func (x *companyCommand) printLines(lines []string) {
+	if len(lines) > 0 && x.Format != "json" {
+		fmt.Fprintln(x.Out, term.Escape(strings.Join(lines, "\n")))
+	}
+}
+
+func (x *companyCommand) printResult(result *connectsetup.Result) error {
+	if err := x.printNextCommands(result); err != nil {
+		return err
+	}
+	switch {
+	case len(result.Changes) == 0:
+		x.Say("nothing to change")
+	case x.apply.IsDryRun:
+		command := strings.Join(append([]string{x.apply.Command()}, result.NeededFlags...), " ")
+		for _, door := range x.apply.Open {
+			command += " --open " + door
+		}
+		return term.WithExit(term.ExitDiffers, fmt.Errorf("`%s` makes these changes", command))
+	case len(result.Next) == 0:
+		x.Say("all changes are made")
+	}
+	return nil
+}
