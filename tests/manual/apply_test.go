@@ -39,6 +39,7 @@ func (c *company) checkRepeatedAndWrongRuns(t *testing.T) {
 		}{
 			{"browser_days", "browser_dys", 78, "line 7: policy: browser_dys: no such key; did you mean browser_days?"},
 			{"password_and_code", "password_and_cod", 78, "line 55: clients, number 1: accepts"},
+			{"cn=Desk", "cn=Dsek", 78, "line 70: staff_group: the directory has no"},
 			{c.directory.LDAPS, "ldaps://" + rig.FreeAddress(t), 1, "Check the host and the port in ldap.urls"},
 		} {
 			undo := c.editFile(t, mistake.old, mistake.new)

@@ -10,7 +10,7 @@ type CompanySettings struct {
 	Folder string `toml:"folder"`
 	// The `company` of each connector that has one.
 	Company string `toml:"company"`
-	// The `help` of each connector that has one.
+	// The `help` of each connector that has room for it.
 	Help string `toml:"help"`
 	languageSettings
 	// The `ldap` of each connector that has one. `bind_password_file` is `ldap.secret` unless you name another.
@@ -46,6 +46,9 @@ func (s *CompanySettings) CheckSharedTables(report config.Report) {
 	report.Table("ldap").Decode(s.LDAP, &ldapSettings{})
 	report.Table("smtp").Decode(s.SMTP, &smtpSettings{})
 }
+
+// FitsRADIUS reports whether RADIUS can inherit help. Its answers have less room than a page.
+func FitsRADIUS(help string) bool { return len(help) <= maxRadiusHelp }
 
 // placementSettings say where a connector of the company's file runs.
 type placementSettings struct {

@@ -57,7 +57,7 @@ func (k Connector) TryForSetup(ctx context.Context, path string) (trial SetupTri
 		}
 	}
 	if k.Name != Directory.Name {
-		return trial, nil
+		return trial, s.checkGroupsExist(ctx, path)
 	}
 	listed, err := people.Members(ctx, settings.Group)
 	if err != nil {
@@ -68,5 +68,20 @@ func (k Connector) TryForSetup(ctx context.Context, path string) (trial SetupTri
 			trial.Members++
 		}
 	}
-	return trial, nil
+	return trial, s.checkGroupsExist(ctx, path)
+}
+
+// checkGroupsExist reports a missing group as a problem of the configuration.
+func (s *service) checkGroupsExist(ctx context.Context, path string) error {
+	if s.directory == nil {
+		return nil
+	}
+	missing, err := s.directory.FindMissingGroups(ctx, s.access.listGroupSettings())
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrDirectoryTrial, err)
+	}
+	if len(missing) > 0 {
+		return &config.Error{Path: path, Problems: missing}
+	}
+	return nil
 }

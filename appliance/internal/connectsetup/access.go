@@ -41,13 +41,35 @@ func (c *Company) decodeAccess(report config.Report) {
 	}
 }
 
+// listApplications returns those of a connector, as rules name them.
+func (in *instance) listApplications() (names []string) {
+	if in.part == portalPart {
+		names = append(names, wire.MyAccount)
+	}
+	for _, client := range append(listAt[table](in.settings, "clients"), listAt[table](tableAt(in.settings, "oidc"), "clients")...) {
+		names = append(names, stringAt(client, "id")+stringAt(client, "service"))
+	}
+	return names
+}
+
+// checkGroupsCanBeRead finds the rules that would have a connector refuse everybody.
+func (c *Company) checkGroupsCanBeRead(report config.Report) {
+	for i, rule := range c.policy.Rules {
+		isCovered := func(name string) bool { return len(rule.Applications) == 0 || slices.Contains(rule.Applications, name) }
+		for _, in := range c.instances {
+			needsGroups := len(rule.Groups)+len(rule.ExceptGroups) > 0 && slices.ContainsFunc(in.listApplications(), isCovered)
+			if needsGroups && stringAt(tableAt(in.settings, "ldap"), "kind") == "" {
+				report.Item("rules", i).Addf("names groups, so %s needs [ldap] with the key kind", in)
+			}
+		}
+	}
+}
+
 // listUnknownApplications is for warnings: a rule for a misspelt name holds for nobody, but a connector outside the file may have that name.
 func (c *Company) listUnknownApplications() (problems []error) {
-	known := []string{wire.MyAccount}
+	var known []string
 	for _, in := range c.instances {
-		for _, client := range append(listAt[table](in.settings, "clients"), listAt[table](tableAt(in.settings, "oidc"), "clients")...) {
-			known = append(known, stringAt(client, "id")+stringAt(client, "service"))
-		}
+		known = append(known, in.listApplications()...)
 	}
 	check := func(place string, names []string) {
 		for _, name := range names {

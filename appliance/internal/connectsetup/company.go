@@ -75,6 +75,7 @@ func parseCompany(path string, content []byte) (*Company, error) {
 	}
 	if report.Err() == nil {
 		c.addInstances(report)
+		c.checkGroupsCanBeRead(report)
 	}
 	return c, document.ErrWithLines(report)
 }
@@ -177,6 +178,9 @@ func (c secretCopy) canShareFileWith(other secretCopy) bool {
 func (c *Company) newInstance(p *part, at server) *instance {
 	in := &instance{part: p, server: at, attachments: attachments{}, sharedNames: map[string]string{}, secrets: map[string]string{}}
 	shared := pickKeys(c.document.Values, p.inherits...)
+	if p == radiusPart && !connect.FitsRADIUS(stringAt(shared, "help")) {
+		delete(shared, "help")
+	}
 	addPasswordDefaults(shared)
 	for _, s := range listPaths(shared) {
 		if s.isSecret() {

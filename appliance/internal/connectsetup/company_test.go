@@ -61,6 +61,7 @@ func TestMistakeInTheFileNamesItsLine(t *testing.T) {
 		{days, "enrol_until = 2999-01-01", "line 7: policy: enrol_until: can be at most 90 days ahead"},
 		{days, rules + "denny = true", "line 11: rules, number 2: denny: no such key; did you mean deny?"},
 		{days, rules + "groups = ['Admins']", `line 11: rules, number 2: groups: "Admins" must be`},
+		{"[ldap]\nkind", "[groups]\nA = 'cn=a'\n" + rules + "groups = ['A']\n[ldap]\n# kind", "line 19: rules, number 2: names groups, so radius on"},
 		{days, "enrol_applications = ['x']\n[[portal.oidc.clients]]\nid = 'x'", `line 7: policy: enrol_applications: "x" lacks ask_password`},
 	} {
 		if _, err := parseExample(t, c[0], c[1]); err == nil || !strings.Contains(err.Error(), c[2]) || strings.Contains(err.Error(), "hunter2") {

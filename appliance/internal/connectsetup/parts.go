@@ -38,7 +38,7 @@ var (
 		Connector: connect.Helpdesk, inherits: sharedKeys, addDefaults: addDeskDefaults,
 		keys: []partKey{{"credentials", "helpdesk", "desk"}, {"verifier_credentials", "verifier", "verifier"}},
 	}
-	radiusPart = &part{Connector: connect.RADIUS, keys: oneKey("verifier"), inherits: []string{"ldap"}, addDefaults: addRadiusDefaults}
+	radiusPart = &part{Connector: connect.RADIUS, keys: oneKey("verifier"), inherits: []string{"ldap", "help"}, addDefaults: addRadiusDefaults}
 	syncPart   = &part{Connector: connect.Directory, keys: oneKey("enroller"), inherits: sharedKeys, addDefaults: addSyncDefaults}
 
 	// parts are in the order in which they start. The synchronisation is last, because its mails lead to the portal.
