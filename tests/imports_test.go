@@ -91,7 +91,7 @@ var rules = []rule{
 	{"appliance", []string{"firmware-sim", "tests"}, nil, "programs that people install link no test code"},
 	{
 		"appliance/cmd/strongroom-verify", ours,
-		[]string{"appliance/internal/auditreport", "appliance/internal/release", "appliance/internal/spreadsheet", "cluster/audit", "cluster/audit/export", "cluster/durable", "hsm/otp/text"},
+		[]string{"appliance/internal/auditreport", "appliance/internal/keylist", "appliance/internal/release", "appliance/internal/spreadsheet", "cluster/audit", "cluster/audit/export", "cluster/durable", "hsm/otp/text"},
 		"an auditor's program has nothing of the server in it",
 	},
 }
@@ -160,7 +160,7 @@ func TestImportsPointInward(t *testing.T) {
 
 // jobs are the packages of appliance/internal. Each imports only those before it.
 var jobs = []string{
-	"release", "textfile", "spreadsheet", "auditreport", "auditreport/reporttest",
+	"release", "textfile", "spreadsheet", "keylist", "auditreport", "auditreport/reporttest",
 	"certfile", "httpserver", "config", "console", "term", "workbook", "bulk", "datadir", "module",
 	"backups", "safe", "daemon", "pairing", "bootstrap",
 	"report", "directory", "access", "mail", "texts", "letters", "guard", "helpdesk/approval", "helpdesk",

@@ -23,6 +23,7 @@ type page struct {
 
 	SignIns                  *signIns
 	Keys                     *keys
+	SystemKeys               *keyInventory
 	Policy                   *policyChanges
 	Leavers                  *leavers
 	Reads                    *reads
@@ -50,6 +51,7 @@ func newPage(out io.Writer, names *people) *page {
 	events := []string{"Kind", "What", "Person", "Result", "Client", "Details"}
 	return &page{
 		out: out, Names: names, SignIns: newSignIns(), Keys: newKeys(), Policy: newPolicyChanges(), Leavers: newLeavers(), Reads: newReads(),
+		SystemKeys: newKeyInventory(),
 		Resets: newEventTable(table{
 			ID: "resets", Title: "Resets, removals and ways around a factor", room: roomForResets,
 			Columns: []string{"Person", "What", "Asked for by", "Authority", "Details"},
@@ -103,6 +105,7 @@ func (p *page) addToAnswers(e *event) {
 	if e.Key != "" {
 		p.Keys.add(e)
 	}
+	p.SystemKeys.add(e)
 	p.Reads.add(e)
 	switch e.kind {
 	case audit.KindSignIn:
@@ -166,11 +169,12 @@ func (e *event) describeDetails() string {
 func (p *page) finish(v *verdict) error {
 	p.SignIns.finish()
 	p.Keys.finish()
+	p.SystemKeys.finish(p.last)
 	p.Policy.finish()
 	p.Leavers.finish(p.Names, p.last)
 	p.Verdict, p.Chart = v, newChart(p.SignIns.days, p.first, p.last)
 	v.HasCutLists = slices.ContainsFunc([]*table{
-		p.SignIns.Months, p.SignIns.Attempts, p.Resets, p.Keys.Table, p.Policy.Table, p.Decisions, p.Seeds,
+		p.SignIns.Months, p.SignIns.Attempts, p.Resets, p.Keys.Table, p.SystemKeys.Table, p.Policy.Table, p.Decisions, p.Seeds,
 		p.Leavers.Table, p.Leavers.Accepted, p.Leavers.Refused, p.Reads.Table, p.Changes, p.Routine,
 	}, func(t *table) bool { return t.LeftOut > 0 })
 

@@ -9,17 +9,18 @@ import (
 
 // The bytes of HTML that the rows of each table may take. Together they keep the page under 20 MB.
 const (
-	roomForMonths    = 2_000_000
-	roomForSignIns   = 2_500_000
-	roomForResets    = 1_500_000
-	roomForKeys      = 1_000_000
-	roomForPolicy    = 1_000_000
-	roomForDecisions = 1_000_000
-	roomForSeeds     = 1_500_000
-	roomForLeavers   = 800_000 // for each of three tables
-	roomForReads     = 1_000_000
-	roomForChanges   = 2_500_000
-	roomForRoutine   = 1_500_000
+	roomForMonths     = 2_000_000
+	roomForSignIns    = 2_500_000
+	roomForResets     = 1_500_000
+	roomForKeys       = 1_000_000
+	roomForSystemKeys = 100_000
+	roomForPolicy     = 1_000_000
+	roomForDecisions  = 1_000_000
+	roomForSeeds      = 1_500_000
+	roomForLeavers    = 800_000 // for each of three tables
+	roomForReads      = 1_000_000
+	roomForChanges    = 2_500_000
+	roomForRoutine    = 1_500_000
 )
 
 // table is a list on the page. Once its room is used up, it only counts further rows.
