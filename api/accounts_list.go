@@ -26,8 +26,14 @@ func (a *API) listAccounts(ctx context.Context, c *call, r *wire.AccountQuery) (
 		}
 	}
 	return node.View(a.node, func(s machine.State) (_ *wire.Accounts, err error) {
+		exposedUntil, err := s.ExposedUntil()
+		if err != nil {
+			return nil, err
+		}
 		w.Next, err = s.Accounts(c.Tenant, r.After, func(x machine.Listed) bool {
-			if row := wireAccountRow(policy, x, now); !x.State.Phantom && matchesAccountQuery(r, &row) {
+			row := wireAccountRow(policy, x, now)
+			row.Exposed = x.State.ExposedCredentials(exposedUntil)
+			if !x.State.Phantom && matchesAccountQuery(r, &row) {
 				if r.Labels {
 					row.Labels = listAuthenticatorLabels(x.State)
 				}
@@ -94,6 +100,8 @@ func matchesAccountQuery(q *wire.AccountQuery, row *wire.AccountRow) bool {
 		return row.Locked
 	case wire.OnlySuspended:
 		return row.Suspended
+	case wire.OnlyExposed:
+		return len(row.Exposed) > 0
 	case wire.OnlyWaived:
 		return row.Waiver != nil
 	case wire.OnlyLeaving:

@@ -101,14 +101,15 @@ const (
 	OnlyLocked    = "locked"
 	OnlySuspended = "suspended"
 	OnlyLeaving   = "leaving"
+	OnlyExposed   = "exposed"
 	OnlyWaived    = "waived"
 )
 
 // AccountQuery selects accounts.
 type AccountQuery struct {
 	// Only these accounts. no_factor: nothing can prove who owns it. never_used: none of its credentials was ever right. leaving:
-	// deleted, and waiting to be erased. waived: it relies on enrol_until.
-	Only string `json:"only,omitzero" enum:"no_factor,never_used,locked,suspended,leaving,waived"`
+	// deleted, and waiting to be erased. waived: it relies on enrol_until. exposed: it has credentials that were on a stolen node.
+	Only string `json:"only,omitzero" enum:"no_factor,never_used,locked,suspended,leaving,waived,exposed"`
 	// Only accounts that weren't used since this time.
 	UnusedSince time.Time `json:"unused_since,omitzero"`
 	// Only accounts with this name, or whose person has this login. Upper and lower case are the same.
@@ -176,6 +177,8 @@ type AccountRow struct {
 	Directory *DirectoryState `json:"directory,omitzero"`
 	// The kinds of its factors, suspended ones too. Of a keys-only account, only passkey. Absent: it has none.
 	Factors []string `json:"factors,omitzero" enum:"passkey,device,authenticator,phone,backup_codes"`
+	// The ids of its credentials that were on a stolen node, and that its owner should replace.
+	Exposed []string `json:"exposed,omitzero"`
 	// Only if the query asks for them: the labels that its authenticators were added with, such as the serial number of a key fob.
 	Labels []string `json:"labels,omitzero"`
 	// What enrol_accounts of the policy calls it. Only if it has a person's id, has never had a factor, and was never reset.

@@ -123,6 +123,7 @@ func testTheft(t *testing.T, r *rig.Rack) {
 	rig.Check(t, thief.openSeed(thief.account, phone.ID)) // which is what the thief keeps
 	awaitTrouble(t, r, "3 of its credentials were on the stolen node", true)
 	newPhone := alice.Device()
+	checkOwnersAreAskedToReplace(t, x, alice, phone)
 	alice.Remove(0, phone.ID)
 	awaitTrouble(t, r, "2 of its credentials were on the stolen node", true)
 	expectAllAccepted(t, load)

@@ -27,13 +27,17 @@ ends no credential, and strongroom account reset one that does.`,
   strongroom account invite --file staff.csv --portal https://2fa.acme.example --out invitations.csv
   strongroom account invite --file staff.csv --portal-config /etc/strongroom/portal.toml --out invitations.csv --send`,
 	}, func(ctx context.Context, d *invitation.Delivery) error {
+		if d.Exposed {
+			return d.InviteToReplace(ctx)
+		}
 		if isAdditional {
 			return o.proposeToOfficers(ctx, d, invitation.Reset{Invite: true})
 		}
 		return d.Invite(ctx, r)
 	}), &r, "mail", "unsent")
 	c.Flags().BoolVar(&isAdditional, "additional", false, "Propose to officers that managed accounts get one more credential; needs the key of an officer or the help desk")
-	c.MarkFlagsMutuallyExclusive("additional", "expires-at")
+	c.Flags().Bool("exposed", false, "Ask people to replace the credentials that were on a stolen node: everybody, or those named. It makes no token")
+	c.MarkFlagsMutuallyExclusive("additional", "expires-at", "exposed")
 	return c
 }
 
@@ -63,6 +67,12 @@ isn't reset again. --send mails a link only once its reset is signed.`,
 	})}
 }
 
+// isForExposed reports whether a command has --exposed, with which it can find its accounts itself.
+func isForExposed(c *cobra.Command) bool {
+	isSet, _ := c.Flags().GetBool("exposed") // other commands lack the flag
+	return isSet
+}
+
 const deliveryHelp = `
 
 With --portal or --portal-config, you get links to the portal in place of tokens. --out keeps them in a CSV file with each
@@ -81,7 +91,7 @@ func (o *connection) newInvitationCommand(c *cobra.Command, work func(context.Co
 	c.Flags().BoolVar(&d.Send, "send", false, "Mail each person their link; needs --portal-config and --out")
 	_ = errors.Join(c.MarkFlagFilename("portal-config", "toml"), c.MarkFlagFilename("out", "csv"))
 	return o.newBatchCommand(c, rowsFromAccountArgs, func(ctx context.Context, b *bulk.Batch) error {
-		d.Batch, d.RowsAreAccounts = b, o.byLogin
+		d.Batch, d.RowsAreAccounts, d.Exposed = b, o.byLogin, isForExposed(c)
 		return d.Run(ctx, work)
 	})
 }

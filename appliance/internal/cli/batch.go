@@ -25,7 +25,8 @@ func (o *connection) newBatchCommand(
 	c.Flags().BoolVar(&b.DryRun, "dry-run", false, "Look at each account, say what would be done, and change nothing")
 	_ = c.MarkFlagFilename("file")
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		if (file == "") == (len(args) == 0) {
+		findsOwnRows := isForExposed(c) && file == "" && len(args) == 0
+		if (file == "") == (len(args) == 0) && !findsOwnRows {
 			return usageError(c, errors.New("name accounts, or give --file"))
 		}
 		b.FromFile, b.Timeout = file != "", o.timeout
@@ -48,7 +49,7 @@ func (o *connection) newBatchCommand(
 		for _, line := range list.WithoutAccount {
 			o.Say("line %d is left out: its column with the account is empty", line)
 		}
-		if len(b.Rows) == 0 {
+		if len(b.Rows) == 0 && !findsOwnRows {
 			return term.WithExit(term.ExitRefused, fmt.Errorf("%s marks all its people as disabled; if that is outdated, remove the column", file))
 		}
 		if b.DryRun && b.FromFile {

@@ -28,6 +28,7 @@ type Delivery struct {
 	PortalConfig string // file with the portal's URL, directory and mail server
 	OutFile      string // see linkFile
 	Send         bool   // mail each person their link
+	Exposed      bool   // the letters are those of InviteToReplace
 	// RowsAreAccounts says that --by-login has replaced the logins, so that they must not be looked up again.
 	RowsAreAccounts bool
 
@@ -75,6 +76,8 @@ type letter struct {
 	recipient
 	mailedAt time.Time
 	unsigned bool // its reset waits for officers, so the link doesn't work yet
+
+	exposed []wire.Credential // what to replace; then there is no token
 }
 
 // dropCauses keeps only an error's text. Otherwise, a TLS or network error would get the advice that is meant for nodes.
@@ -100,7 +103,7 @@ func (d *Delivery) open() (err error) {
 		err = fmt.Errorf("%s has no table [smtp]; `strongroom connect portal example` shows one", d.PortalConfig)
 	}
 	if err == nil && d.OutFile != "" {
-		d.file, err = openLinkFile(d.OutFile, d.DryRun)
+		d.file, err = openLinkFile(d.OutFile, d.chooseLinkParser(), d.DryRun)
 	}
 	return err
 }
@@ -156,6 +159,9 @@ func (d *Delivery) savedLetter(account, address string) (l letter, moved bool) {
 
 func (d *Delivery) linkOf(l letter) printedLink {
 	link := letters.Link{Account: l.Account, Token: l.Invitation}.Invitation(d.portal.URL)
+	if d.Exposed {
+		link = formatReplacementLink(d.portal.URL, l.Account)
+	}
 	return printedLink{l.Account, l.address, wire.NewSecret(link), l.ExpiresAt, l.mailedAt}
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -25,13 +26,37 @@ import (
 // linkFile is the file of --out: a table for a mail merge, and the memory of the next run. A run appends each change, and ends by
 // writing one row for each account. So after a crash, an account's last row counts.
 type linkFile struct {
-	path string
-	log  *os.File // locked; nil in a dry run
+	path      string
+	parseLink linkParser
+	log       *os.File // locked; nil in a dry run
 	// former is the file that was there before. It stays locked, because another command may have opened it just then.
 	former *os.File
 
 	mu   sync.Mutex // guards rows and writes to log
 	rows map[string]printedLink
+}
+
+// linkParser reads one kind of link. A file has only one kind, so that no row takes the place of a token.
+type linkParser func(text string) (_ letters.Link, ok bool)
+
+func (d *Delivery) chooseLinkParser() linkParser {
+	if d.Exposed {
+		return parseReplacementLink
+	}
+	return letters.ParseLink
+}
+
+// replacementMarker puts the exact account into a link to the portal's first page, which ignores it.
+const replacementMarker = "/#for="
+
+func formatReplacementLink(portalURL, account string) string {
+	return strings.TrimSuffix(portalURL, "/") + replacementMarker + url.QueryEscape(account)
+}
+
+func parseReplacementLink(text string) (letters.Link, bool) {
+	_, escaped, _ := strings.Cut(text, replacementMarker)
+	account, err := url.QueryUnescape(escaped)
+	return letters.Link{Account: account}, err == nil && account != ""
 }
 
 // maxLinkFile is enough for a million accounts.
@@ -54,8 +79,8 @@ func encodeCSV(rows ...[]string) []byte {
 }
 
 // openLinkFile changes no file that it can't read in full.
-func openLinkFile(path string, dryRun bool) (_ *linkFile, err error) {
-	f := &linkFile{path: path, rows: map[string]printedLink{}}
+func openLinkFile(path string, parseLink linkParser, dryRun bool) (_ *linkFile, err error) {
+	f := &linkFile{path: path, parseLink: parseLink, rows: map[string]printedLink{}}
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("--out: %s is no regular file; without --out, the links are printed", path)
 	} else if errors.Is(err, fs.ErrNotExist) && dryRun {
@@ -106,7 +131,7 @@ func (f *linkFile) read() error {
 		if err != nil {
 			return fmt.Errorf("--out: %s: %w", f.path, err)
 		}
-		l, err := parseLinkRow(row)
+		l, err := f.parseRow(row)
 		if row.Err != nil && row.Line == unended && len(row.Cells) < len(linkColumns) { // a full disk can cut the last row short
 			if err != nil || l.ExpiresAt.IsZero() {
 				continue
@@ -123,10 +148,10 @@ func (f *linkFile) read() error {
 	return nil
 }
 
-func parseLinkRow(row text.Row) (printedLink, error) {
-	link, ok := letters.ParseLink(row.Get("link")) // the column account can have an apostrophe too many
+func (f *linkFile) parseRow(row text.Row) (printedLink, error) {
+	link, ok := f.parseLink(row.Get("link")) // the column account can have an apostrophe too many
 	if !ok {
-		return printedLink{}, errors.New("its link is damaged")
+		return printedLink{}, errors.New("its link is damaged, or is of another kind of invitation")
 	}
 	l := printedLink{Account: link.Account, Address: row.Get("address"), Link: wire.NewSecret(row.Get("link"))}
 	for column, at := range map[string]*time.Time{"expires_at": &l.ExpiresAt, "mailed_at": &l.MailedAt} {

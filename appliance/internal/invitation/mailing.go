@@ -46,6 +46,14 @@ func (d *Delivery) mailLetters(ctx context.Context, list []letter) error {
 	return term.WithExit(term.ExitRefused, missing)
 }
 
+func (d *Delivery) composeMail(ctx context.Context, l letter) mail.Message {
+	to := letters.Addressee{Login: l.login, Language: l.language}
+	if d.Exposed {
+		return d.portal.ReplacementMail(to, l.exposed)
+	}
+	return d.portal.InvitationMail(letters.Link{Account: l.Account, Token: l.Invitation}, to, d.expiryToMail(ctx, l))
+}
+
 func (d *Delivery) mailUntilServerFails(ctx context.Context, due []letter) (sent int, err error) {
 	if total := d.portal.Mail.BulkInterval() * time.Duration(len(due)); total >= time.Minute {
 		d.Say("mailing %d takes about %v, because of per_minute in [smtp]. After Ctrl-C, the same command goes on", len(due), total.Round(time.Second))
@@ -58,8 +66,7 @@ func (d *Delivery) mailUntilServerFails(ctx context.Context, due []letter) (sent
 			d.Say("mailing: %d of %d", i, len(due))
 		default:
 		}
-		to := letters.Addressee{Login: l.login, Language: l.language}
-		m := d.portal.InvitationMail(letters.Link{Account: l.Account, Token: l.Invitation}, to, d.expiryToMail(ctx, l))
+		m := d.composeMail(ctx, l)
 		m.To = l.address
 		m.OnWait = func(cause error, wait time.Duration) {
 			d.Say("mailing: %d of %d; waiting for %v: %v", i, len(due), wait, cause)

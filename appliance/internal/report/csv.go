@@ -17,7 +17,14 @@ func (r *Report) WriteCSV(w io.Writer, table string, g Group) error {
 	var rows [][]string
 	switch table {
 	case "people":
-		rows = tabulatePeople(r.ListPeople(g))
+		people := r.ListPeople(g)
+		rows = tabulatePeople(people)
+		if g.Name == Exposed.Name {
+			rows[0] = append(rows[0], "exposed")
+			for i, p := range people {
+				rows[i+1] = append(rows[i+1], strings.Join(p.Exposed, " "))
+			}
+		}
 	case "counts":
 		rows = [][]string{{"group", "title", "accounts", "percent"}}
 		for _, c := range r.Counts {

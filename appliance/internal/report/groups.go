@@ -21,6 +21,9 @@ var (
 	NotSignedIn = Group{"not_signed_in", "Not signed in lately", func(p *Person) bool { return p.NotSignedIn }}
 )
 
+// Exposed is counted only if it has people, which takes a theft.
+var Exposed = Group{"exposed", "On a stolen server", func(p *Person) bool { return len(p.Exposed) > 0 }}
+
 // Everybody has all accounts but those of Leavers.
 var Everybody = Group{"all", "All but leavers", func(*Person) bool { return true }}
 
@@ -43,6 +46,7 @@ var Groups = []Group{
 	{"never_signed_in", "Never signed in", func(p *Person) bool { return p.UsedAt.IsZero() }},
 	{"locked", "Locked now", func(p *Person) bool { return p.Locked }},
 	{"suspended", "Suspended", func(p *Person) bool { return p.Suspended }},
+	Exposed,
 	Leavers,
 }
 
@@ -100,6 +104,9 @@ func countGroups(people []Person) (counts []Count) {
 	present := Everybody.countPeople(people)
 	for _, g := range Groups {
 		accounts, whole := g.countPeople(people), present
+		if g.Name == Exposed.Name && accounts == 0 {
+			continue
+		}
 		if g.Name == Leavers.Name {
 			whole = len(people)
 		}

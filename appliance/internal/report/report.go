@@ -32,7 +32,7 @@ type Report struct {
 	ReadAt     time.Time `json:"read_at"`
 	TimeZone   string    `json:"time_zone"` // of the days
 	UnusedDays int       `json:"unused_days"`
-	Counts     []Count   `json:"counts"` // one for each of Groups; for Waived only if it has somebody
+	Counts     []Count   `json:"counts"` // of Groups
 	Days       []Day     `json:"days"`   // the oldest first
 	People     []Person  `json:"people,omitzero"`
 }
@@ -57,6 +57,8 @@ type Person struct {
 	Suspended   bool      `json:"suspended"`
 	HasLeft     bool      `json:"left"`            // the synchronisation has suspended the account, or it is deleted
 	IsWaived    bool      `json:"waived,omitzero"` // they rely on enrol_until, and UsedAt is their last sign-in by it
+
+	Exposed []string `json:"exposed,omitzero"` // ids of the credentials that were on a stolen node
 }
 
 // Options say how a report is read.
@@ -149,7 +151,7 @@ func isFromOlderNode(page *wire.Accounts, err error) bool {
 func newPerson(a *wire.AccountRow, unusedSince time.Time) Person {
 	p := Person{
 		Account: a.Account, Factors: a.Factors, UsedAt: a.UsedAt, NotSignedIn: a.UsedAt.Before(unusedSince),
-		Locked: a.Locked, Suspended: a.Suspended,
+		Locked: a.Locked, Suspended: a.Suspended, Exposed: a.Exposed,
 		HasLeft: !a.ErasedAt.IsZero() || a.Directory != nil && !a.Directory.SuspendedAt.IsZero(),
 	}
 	if a.Waiver != nil {
