@@ -69,6 +69,7 @@ func requireErrorWith(t *testing.T, err error, text string) {
 }
 
 func TestPortalCheckMeasuresTheModule(t *testing.T) {
+	t.Parallel()
 	p, module := newCheckedPortal(t), rig.NewPortalModule(t, firmwaresim.TPM)
 	tables := module.Table + wikiTable
 	_, _, err := p.check(tables, Trial{})
@@ -171,6 +172,7 @@ func TestPortalKeyIsNotMadeInTheTPMOfANode(t *testing.T) {
 }
 
 func TestOwnerPasswordIsNeededOnlyForANewKey(t *testing.T) {
+	t.Parallel()
 	p, module := newCheckedPortal(t), rig.NewPortalModule(t, firmwaresim.TPM)
 	rig.Shell(t, p.dir, "tpm2_changeauth -T swtpm:path="+module.TPM.Path+" -c owner sesame")
 	_, err := MakePortalKey(PortalKeyRequest{Config: module.Config})

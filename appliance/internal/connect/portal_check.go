@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/portal"
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
@@ -55,7 +57,22 @@ func (s *service) addPortalChecks(c portal.Config, settings *oidcSettings) {
 	s.addAdvisoryProbe(func(ctx context.Context) []error { return comparePublishedKeys(ctx, c.OIDC) })
 	if c.OIDC.Keys.IsInModule() {
 		s.addHealthCheck("module", c.OIDC.Keys.CheckModule)
+		s.requiredProbe = s.checkLevelForModule
 	}
+}
+
+// checkLevelForModule fails only if it can tell: a front-end sees the feature level in the answer about an account.
+func (s *service) checkLevelForModule(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	list, err := s.cluster.ListAccounts(ctx, wire.AccountQuery{Limit: 1})
+	if err != nil || len(list.Accounts) == 0 {
+		return nil
+	}
+	if account, err := s.cluster.GetAccount(ctx, list.Accounts[0].Account); err == nil && account.Sessions == nil {
+		return errors.New("oidc.module: needs feature level 6; upgrade all nodes, and use only token_keys_file until then")
+	}
+	return nil
 }
 
 // computeFingerprint tells nothing about a random secret, nor about the keys that are derived from it.
