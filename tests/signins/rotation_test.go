@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"html"
 	"io"
@@ -206,8 +207,7 @@ func (s *site) keepSigningIn(applications []application) (stop func()) {
 var onwardPattern = regexp.MustCompile(`id="onward" href="([^"]*)"`)
 
 // walkThroughPortal opens an address, and answers the portal's pages until it is back at the application.
-func (v *visit) walkThroughPortal(t *testing.T, address string, p person) {
-	t.Helper()
+func (v *visit) walkThroughPortal(address string, p person) {
 	v.readAnswer(v.web.Get(address))
 	if strings.Contains(v.page, `action="/oidc/password"`) {
 		v.enterPasswordAndCode(p)
@@ -218,17 +218,19 @@ func (v *visit) walkThroughPortal(t *testing.T, address string, p person) {
 	if link := onwardPattern.FindStringSubmatch(v.page); link != nil && v.err == nil {
 		v.readAnswer(v.web.Get(html.UnescapeString(link[1])))
 	}
-	rig.Check(t, v.err)
 }
 
 func (v *visit) requireGreeting(t *testing.T, p person) {
 	t.Helper()
+	rig.Check(t, v.err)
 	if v.page != "Signed in as "+p.login+"@mail.example" {
 		t.Fatalf("the last page is %s", v.page)
 	}
 }
 
 const printedAddressPattern = `(http://\S+/oidc/authorize\S+)\n`
+
+var adminPolicyPattern = regexp.MustCompile(`identity_policies +\["admin"\]`)
 
 func (s *site) startVault() application {
 	dir, server := s.t.TempDir(), "VAULT_ADDR=http://"+s.addresses[vaultOrigin]
@@ -239,8 +241,16 @@ func (s *site) startVault() application {
 		login := rig.Start(t, "env", "HOME="+dir, server, "vault", "login", "-no-store", "-method=oidc", "skip_browser=true",
 			"listenaddress=127.0.0.1", "port="+s.portOf(vaultCLIOrigin))
 		defer login.Stop()
-		v.walkThroughPortal(t, login.Await(printedAddressPattern), p)
-		login.Await(`identity_policies +\["admin"\]`)
+		v.walkThroughPortal(login.Await(printedAddressPattern), p)
+		if !errors.Is(v.err, io.EOF) && !errors.Is(v.err, io.ErrUnexpectedEOF) { // the command can end before it has sent its last page
+			rig.Check(t, v.err)
+		}
+		rig.Eventually(t, func(context.Context) error {
+			if said := login.Said(); !adminPolicyPattern.MatchString(said) {
+				return fmt.Errorf("the browser has the error %v, and the command says %s", v.err, said)
+			}
+			return nil
+		})
 	}}
 }
 
@@ -249,7 +259,7 @@ func (s *site) startProxy() application {
 	rig.Start(s.t, "oauth2-proxy", "--config", config, "--http-address", s.addresses[proxyOrigin])
 	rig.AwaitPort(s.t, s.addresses[proxyOrigin])
 	return application{clientID: "proxy", signIn: func(t *testing.T, v *visit, p person) {
-		v.walkThroughPortal(t, "http://localhost:"+s.portOf(proxyOrigin)+"/oauth2/sign_out", p) // which leads to a new sign-in
+		v.walkThroughPortal("http://localhost:"+s.portOf(proxyOrigin)+"/oauth2/sign_out", p) // which leads to a new sign-in
 		v.requireGreeting(t, p)
 	}}
 }
@@ -258,7 +268,7 @@ func (s *site) describeCommandLine(dir string) application {
 	return application{clientID: "kubectl", signIn: func(t *testing.T, v *visit, p person) {
 		login := rig.Start(t, "node", filepath.Join(dir, "login.mjs"), s.url, "kubectl", "ES256")
 		defer login.Stop()
-		v.walkThroughPortal(t, login.Await(printedAddressPattern), p)
+		v.walkThroughPortal(login.Await(printedAddressPattern), p)
 		v.requireGreeting(t, p)
 	}}
 }

@@ -32,7 +32,14 @@ type visit struct {
 
 func newVisit(portalURL string, transport http.RoundTripper) *visit {
 	jar, _ := cookiejar.New(nil)
-	return &visit{portalURL: portalURL, web: &http.Client{Transport: transport, Jar: jar, Timeout: rig.Patience}}
+	return &visit{portalURL: portalURL, web: &http.Client{Transport: transport, Jar: jar, Timeout: rig.Patience, CheckRedirect: stayOnLoopback}}
+}
+
+func stayOnLoopback(next *http.Request, _ []*http.Request) error {
+	if host := next.URL.Hostname(); host != "127.0.0.1" && host != "localhost" {
+		return fmt.Errorf("a redirect leads to %s", host)
+	}
+	return nil
 }
 
 var (
