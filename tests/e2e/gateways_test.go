@@ -98,7 +98,7 @@ func TestAWrongPasswordGetsNobodyInAndCostsNothing(t *testing.T) {
 	const groups = `
 class = "staff"
 filter_id = "office"
-groups = [{ dn = "cn=sales,dc=acme,dc=example", class = "sales" }, { dn = "CN=admins, OU=Groups, DC=acme, DC=example", class = "admins" }]`
+groups = [{ dn = "cn=sales,dc=acme,dc=example", class = "sales", restricts = false }, { dn = "CN=admins, OU=Groups, DC=acme, DC=example", class = "admins" }]`
 	asking := x.Radius(anyPort, directory.Table()+loopback+`accepts = ["challenge"]`+groups)
 	oneField := x.Radius(anyPort, directory.Table()+loopback+`accepts = ["password_and_code", "app_password"]`+groups)
 

@@ -117,7 +117,7 @@ func TestPortalCheckShowsWhatDiffersBetweenPortals(t *testing.T) {
 	rig.Check(t, err)
 	rig.Write(t, filepath.Join(p.dir, "public", oidc.KeysPath), string(published))
 	first, warnings, err := p.check(tables, Trial{})
-	if rig.Check(t, err); !strings.Contains(warnings, "a copy of this file signs anybody") || strings.Count(warnings, "\n") != 1 {
+	if rig.Check(t, err); !strings.Contains(warnings, "a copy of this file signs anybody") || strings.Count(warnings, "[WARN]") != 1 {
 		t.Errorf("check must warn only of the file: %s", warnings)
 	}
 
