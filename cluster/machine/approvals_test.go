@@ -3,7 +3,6 @@ package machine
 import (
 	"bytes"
 	"crypto/sha256"
-	"crypto/sha256"
 	"maps"
 	"reflect"
 	"strings"
