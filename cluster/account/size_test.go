@@ -25,7 +25,7 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 	}}, MaxSignIns+MaxResets)
 	s.Phones = slices.Repeat([]Phone{{id, id[:sealedNumberSize], text, at, at, 0, 0}}, MaxPhones)
 	s.TwoStep.Phones = slices.Repeat([]StepPhone{{id, id[:sealedNumberSize], text, at, at}}, MaxStepPhones)
-	s.AppPasswords.List = slices.Repeat([]AppPassword{{id, text, zeros(MACSize), id, id[:43], at, at, at, id[:39]}}, MaxAppPasswords)
+	s.AppPasswords.List = slices.Repeat([]AppPassword{{id, text, zeros(MACSize), id, id[:43], at, at, at, id[:39], 1 << 31}}, MaxAppPasswords)
 	s.Browsers.List = slices.Repeat([]Browser{{id, zeros(MACSize), 1 << 29, text, at, at, at}}, MaxBrowsers)
 	s.Enrolment.Lost = slices.Repeat([]LostDevice{{id, text, text, text, text, text, at, at, true, at, true}}, MaxLost)
 	s.Channels.Sent = slices.Repeat([]Sent{{1 << 63, at}}, MaxSendsPerAccount)
@@ -35,7 +35,8 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 	s.Suspensions = slices.Repeat([]Suspension{{id, at}}, maxSuspensions)
 	s.EndedProofs = EndedProofs{1 << 40, slices.Repeat([]EndedCredentialProofs{{id, 1 << 40}}, maxSuspensions)}
 	s.WrongTexts = slices.Repeat([]WrongText{{zeros(RepeatSize), Wrong, 1 << 40, 1 << 31}}, MaxWrongTexts)
-	s.BackupCodes = BackupCodes{slices.Repeat([][]byte{zeros(MACSize)}, BackupCodesInSet), at, at}
+	s.BackupCodes = BackupCodes{slices.Repeat([][]byte{zeros(MACSize)}, BackupCodesInSet), at, at, 1 << 31}
+	s.KeyVersions.Tokens = slices.Repeat([]FormerToken{{zeros(32), 1 << 31}}, MaxPasskeys+7) // all veto links, the way back, two grants
 	s.Tickets = Tickets{slices.Repeat([]Ticket{{zeros(TicketSize), at, zeros(TicketSize), true}}, MaxTickets), at, at}
 	s.Passkeys.List = slices.Repeat([]Passkey{{
 		id, text, zeros(1023), text + text, -257, zeros(1024), zeros(16), true, 1 << 31, at, at, 63, at, true,
