@@ -6,6 +6,7 @@ package signins
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"net/http"
@@ -189,7 +190,19 @@ func enrolPeople(tenant *rig.Tenant, directory *rig.Directory, logins []string) 
 		}
 		p.seed = tenant.Named(p.login).Import()
 	})
+	awaitDeliveredNotices(tenant)
 	return people
+}
+
+// awaitDeliveredNotices keeps the notices of enrolments out of the measurement. They would burden only the node that has enrolled last.
+func awaitDeliveredNotices(tenant *rig.Tenant) {
+	rig.Eventually(tenant.T(), func(ctx context.Context) error {
+		found, err := tenant.Rack.Operator.GetTenant(ctx, tenant.Name)
+		if err == nil && found.Frontend.Waiting > 0 {
+			return fmt.Errorf("%d notices wait", found.Frontend.Waiting)
+		}
+		return err
+	})
 }
 
 func forEachPerson(people []*person, do func(*person)) {
