@@ -38,8 +38,8 @@ func (s *site) checkTokensHaveProofs() {
 func TestVerifierFindsTheEntriesOfThePortalsTokens(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, siteConfig{company: true, portalTables: ordinaryClientTables})
-	ann, kept := s.hireSSOUser("ann"), t.TempDir()+"/kept"
-	rig.Write(t, kept, ann.tokens.id+"\n"+ann.authorise(chatClient, allScopes).requireTokens(chatClient).id+"\n")
+	carl, kept := s.hireSSOUser("carl"), t.TempDir()+"/kept"
+	rig.Write(t, kept, carl.tokens.id+"\n"+carl.authorise(chatClient, allScopes).requireTokens(chatClient).id+"\n")
 	if said := s.verifyLog("--tokens", kept); !strings.Contains(said, "2 of 2 followed") || !strings.Contains(said, "2 of 2 agree") {
 		t.Error(said)
 	}
