@@ -77,7 +77,7 @@ func TestRandomRulesAgreeWithTheOracleAndWithExplain(t *testing.T) {
 	h.people[1].passkey = s.addInvitedPasskey(h.people[1].name)
 
 	tally := map[string]int{}
-	for i := range long.Times(200, 5) {
+	for i := range long.Times(200, 1000) {
 		if i%10 == 0 {
 			h.drawRules()
 			h.changeCompany()
