@@ -56,6 +56,25 @@ func TestSessionsAreListedAndEnded(t *testing.T) {
 	})
 }
 
+func TestEndedSessionShowsItsSecretsNoMore(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, siteConfig{company: true, portalTables: ordinaryClientTables})
+	u := s.hireSSOUser("carl")
+	home, office := s.signInWithCode("carl", u.app.nextCode()), s.signInWithCode("carl", u.app.nextCode())
+	leftOpen := []*page{
+		office.changeAccount(fields{"do": "add-app"}).reload().requireName("enrol"),
+		office.changeAccount(fields{"do": "add-app-password", "name": "Wi-Fi"}).reload().requireName("app-password"),
+		office.changeAccount(fields{"do": "add-backup-codes"}).reload().requireName("backup-codes"),
+	}
+
+	home.get("/").submit("/end-session", fields{"session": wire.AllSessions})
+	for _, shown := range leftOpen {
+		if status := shown.reload().status; status != http.StatusGone {
+			t.Errorf("a reload of the page %s has the status %d", shown.name(), status)
+		}
+	}
+}
+
 func TestAttemptsListEachSignInToAnApplication(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, siteConfig{company: true, portalTables: ordinaryClientTables})

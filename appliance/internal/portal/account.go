@@ -156,13 +156,14 @@ func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, 
 		p.redirectHome(w, r, explainRefusal(answer))
 	case do == "add-app":
 		p.removeUnfinishedApps(r, c, answer.Issued.Credential)
-		p.enrolment.showSeed(w, r, enrolment{Account: c.Account, Login: c.Name, Person: c.Person, Credential: answer.Issued.Credential}, answer.Issued, flash{})
+		added := enrolment{Account: c.Account, Login: c.Name, Person: c.Person, Credential: answer.Issued.Credential, ShownIn: c.ref()}
+		p.enrolment.showSeed(w, r, added, answer.Issued, flash{})
 	case do == "add-backup-codes" && !answer.Issued.BackupCodes.IsZero():
-		issued := issuedCodes{Account: c.Account, Login: c.Name, Codes: answer.Issued.BackupCodes.Reveal()}
+		issued := issuedCodes{Account: c.Account, Login: c.Name, Codes: answer.Issued.BackupCodes.Reveal(), ShownIn: c.ref()}
 		p.renewSession(w, r, c.session)
 		p.enrolment.redirectToIssuedCodes(w, r, issued)
 	case do == "add-app-password" && !answer.Issued.Password.IsZero():
-		p.renderPage(w, r, view{Page: "app-password", Title: "app-password.title", Data: answer.Issued.Password.Reveal()})
+		p.renderPage(w, r, view{Page: "app-password", Title: "app-password.title", Data: answer.Issued.Password.Reveal(), ShownIn: c.ref()})
 	case do == "protection-on":
 		p.protection.showProtectionIsOn(w, r, c.Account, answer.Issued)
 	case do == "keys-only-on":

@@ -19,6 +19,7 @@ type issuedCodes struct {
 	OffersPasskey  bool // the invitation has put the app first
 	Proof          proof
 	Record         proofRecord // of Proof, after an enrolment
+	ShownIn        sessionRef  `json:",omitzero"`
 }
 
 const (
@@ -31,7 +32,7 @@ func (c issuedCodes) isValidFor(a *wire.Account) bool {
 	if c.Enrolled != "" {
 		return c.Record.isValidFor(a)
 	}
-	return a.SuspendedAt.IsZero() && slices.ContainsFunc(a.Credentials, hasBackupCodes)
+	return a.SuspendedAt.IsZero() && slices.ContainsFunc(a.Credentials, hasBackupCodes) && !c.ShownIn.hasEndedIn(a)
 }
 
 func (p *enrolmentFlow) addBackupCodesRoutes() {

@@ -43,7 +43,8 @@ type enrolment struct {
 	Account, Credential string
 	Login               string
 	Person              personRef
-	Link                string // of the invitation, which can show another seed; empty on "my account"
+	Link                string     // of the invitation, which can show another seed; empty on "my account"
+	ShownIn             sessionRef `json:",omitzero"`
 }
 
 // enrolmentLifetime leaves time to install an app.
@@ -189,6 +190,8 @@ func (p *enrolmentFlow) redrawSeed(w http.ResponseWriter, r *http.Request, page 
 		p.showMessage(w, r, http.StatusBadRequest, qrCodeOverPage)
 	case !k.Unused:
 		p.keptPages.leaveFinishedPage(w, r, appIsSetUpPage)
+	case page.URI != "" && page.ShownIn.hasEndedIn(a):
+		p.showMessage(w, r, http.StatusGone, pageGonePage)
 	default:
 		p.drawSeed(w, r, page, v.Said)
 	}

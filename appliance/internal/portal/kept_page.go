@@ -2,6 +2,7 @@ package portal
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"net/http"
 	"time"
@@ -102,6 +103,10 @@ func (p *keptPages) showKeptPage(w http.ResponseWriter, r *http.Request) {
 		p.showMessage(w, r, http.StatusGone, pageGonePage)
 		return
 	}
+	if p.hasSessionEnded(r.Context(), kept.View.ShownIn) {
+		p.showMessage(w, r, http.StatusGone, pageGonePage)
+		return
+	}
 	if kept.Said.Text != "" {
 		kept.View.Said = flash{Sentences: []texts.Message{texts.Verbatim(kept.Said.Text)}, Bad: kept.Said.Bad}
 	}
@@ -110,6 +115,15 @@ func (p *keptPages) showKeptPage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	p.renderPage(w, r, kept.View)
+}
+
+// hasSessionEnded is false while the cluster doesn't answer: the page may be the only one that ever shows its secret.
+func (p *keptPages) hasSessionEnded(ctx context.Context, ref sessionRef) bool {
+	if ref.ID == "" {
+		return false
+	}
+	a, err := p.Cluster.GetAccount(ctx, ref.Account)
+	return problemName(err) == "not-found" || err == nil && ref.hasEndedIn(a)
 }
 
 // leaveFinishedPage is for somebody who comes back to a page whose work is done. It leads to where they have got since, or shows done.

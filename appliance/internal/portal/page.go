@@ -89,6 +89,8 @@ type view struct {
 	Data          any    `json:",omitzero"`
 	State         any    `json:"-"` // for a page with a redrawer
 
+	ShownIn sessionRef `json:",omitzero"` // for a page with a secret
+
 	frame `json:"-"`
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -37,6 +38,16 @@ type session struct {
 	Key   keyRef `json:",omitzero"`
 	ID    string `json:",omitzero"` // in the cluster
 	keyID string // is computed from the browser's cookies, and never sealed
+}
+
+// sessionRef names the cluster's session in which a secret was shown. Once that has ended, the secret isn't shown again. The zero value
+// never ends.
+type sessionRef struct{ Account, ID string }
+
+func (s session) ref() sessionRef { return sessionRef{Account: s.Account, ID: s.ID} }
+
+func (ref sessionRef) hasEndedIn(a *wire.Account) bool {
+	return ref.ID != "" && !slices.ContainsFunc(a.Sessions, func(s wire.Session) bool { return s.ID == ref.ID })
 }
 
 const (
