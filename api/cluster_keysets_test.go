@@ -221,7 +221,9 @@ func TestNodeThatIsBehindARotationAcceptsNewSecrets(t *testing.T) {
 		issued = expect(t, wire.Done)(o.AddCredential(proved, o.name, wire.NewCredential{AppPassword: &wire.AppPassword{}})).Issued
 	})
 	expect(t, wire.Accepted)(o.Verify(ctx, o.name, wire.Verification{AppPassword: issued.Password}))
-	engine.cutOff(func() { issued = expect(t, wire.Done)(o.AddCredential(proved, o.name, wire.NewCredential{BackupCodes: true})).Issued })
+	engine.cutOff(func() {
+		issued = expect(t, wire.Done)(o.AddCredential(proved, o.name, wire.NewCredential{BackupCodes: true})).Issued
+	})
 	code, _, _ := strings.Cut(issued.BackupCodes.Reveal(), "\n")
 	expect(t, wire.Accepted)(o.Verify(ctx, o.name, wire.Verification{BackupCode: wire.NewSecret(code)}))
 }
