@@ -155,9 +155,9 @@ applications = ["vpn"]
 deny = true
 `, time.Now().AddDate(0, 0, 30).Format(time.DateOnly)))
 	c.run(t, apply, 78, "line 11: groups: Interns: the directory has no group")
-	c.directory.AddGroup("Interns", "user00001")
+	c.directory.AddGroup("Interns", "ida")
 	c.approve(t, c.run(t, apply+" --open enrol_until", 0, fmt.Sprintf("0 accounts -> %d accounts", c.staff-1-len(officers)), "rule_clients"))
-	for _, attempt := range [][2]string{{"user00000", "Access-Accept"}, {"user00001", "Access-Reject"}, {"ann", "Access-Reject"}} {
+	for _, attempt := range [][2]string{{"ben", "Access-Accept"}, {"ida", "Access-Reject"}, {"ann", "Access-Reject"}} {
 		rig.Eventually(t, func(context.Context) error {
 			if said := c.askVPN(t, attempt[0], rig.Password); !strings.Contains(said, "Received "+attempt[1]) {
 				return fmt.Errorf("%s without a code: %s", attempt[0], said)

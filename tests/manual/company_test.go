@@ -47,10 +47,10 @@ var officers = []string{"olga", "otto", "omar"}
 // isInterop says whether the directory is Samba, and the servers are real.
 func isInterop() bool { return os.Getenv("STRONGROOM_SAMBA") != "" }
 
-// newCompany has Ann in Staff through another group. The visitor isn't in it.
+// newCompany has Ann, Ben and Ida in Staff through another group. The visitor isn't in it.
 func newCompany(t *testing.T, staff int) *company {
 	c := &company{
-		servers: newServers(t, isInterop()), directory: rig.StartCompany(t, append([]string{"ann", "visitor"}, officers...)...), mail: rig.StartMailServer(t),
+		servers: newServers(t, isInterop()), directory: rig.StartCompany(t, append([]string{"ann", "ben", "ida", "visitor"}, officers...)...), mail: rig.StartMailServer(t),
 		staff: staff, tlsDir: t.TempDir(), authorities: x509.NewCertPool(), proxies: map[string]string{}, backends: map[string]string{},
 		radiusAddress: rig.FreeAddress(t), secrets: map[string]string{}, passkeys: map[string]*passkeytest.Key{},
 	}
@@ -59,10 +59,10 @@ func newCompany(t *testing.T, staff int) *company {
 	t.Setenv("SSL_CERT_FILE", c.tlsDir+"/tls.pem") // for the node's webhook, in the place of a public authority
 	c.rack = rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1})
 	c.desk, c.units = c.rack.Desk(t), startUnits(t, c.servers)
-	c.directory.AddGroup("Engineering", "ann")
+	c.directory.AddGroup("Engineering", "ann", "ben", "ida")
 	c.directory.AddGroup("Desk", officers...)
 	c.directory.AddGroup("Staff", "Engineering", "Desk")
-	c.directory.AddMany(staff-1-len(officers), "Staff")
+	c.directory.AddMany(staff-3-len(officers), "Staff")
 	rig.Shell(t, c.desk.Path(""), fmt.Sprintf("cat %s %s/tls.pem %s/tls.pem >acme-ca.pem", c.directory.Authority, c.mail.Dir, c.tlsDir))
 	c.startProxies(t)
 	return c

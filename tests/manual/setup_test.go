@@ -13,7 +13,7 @@ import (
 )
 
 func TestSetupAsksAboutTheDirectoryAndWritesTheCompanysFile(t *testing.T) {
-	c := newCompany(t, 5)
+	c := newCompany(t, 7)
 	answers := []rig.Exchange{
 		{Prompt: "Name of the tenant", Answer: "acme"},
 		{Prompt: "Name of the company", Answer: "ACME"},

@@ -25,7 +25,7 @@ var (
 )
 
 func TestTutorialLeadsFromTheDirectoryToTheVPN(t *testing.T) {
-	staff := 6
+	staff := 7
 	if isInterop() {
 		staff = 2000
 	}
