@@ -42,6 +42,6 @@ func TestNewcomerChoosesADeviceAndIsRemindedOfUnsavedCodes(t *testing.T) {
 	phone.read("main:has(#new-password):not(:has(#unsaved-codes))")
 
 	phone.click("#new-password")
-	phone.read("#reset-waits")
-	phone.see("app-password-waits", "Unlock and Set Password")
+	phone.read("main:not(:has(form)) #reset-waits")
+	phone.see("app-password-waits", "too new to set a password")
 }

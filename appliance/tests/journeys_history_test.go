@@ -18,6 +18,8 @@ func TestJourneysBesideTheStraightWay(t *testing.T) {
 		{"only the same step in the same browser shares a sign-in", "bob", repeatSteps},
 		{"a long request gets no long redirect", "cem", sendLongRequest},
 		{"the only phone is reported lost", "dan", reportOnlyPhoneLost},
+		{"a lost phone keeps its name, and loses its sessions", "ida", loseOneOfTwoPhones},
+		{"signing out everywhere ends trusted browsers", "jon", signOutEverywhere},
 		{"each page on which somebody is stuck leads on", "eve", lookForHelp},
 		{"a newcomer's passkey asks no phone", "fay", leavePasskeyForDevice},
 		{"an app shows the login and not the id", "gus", enrolByID},
@@ -87,6 +89,40 @@ func reportOnlyPhoneLost(s *site, name string) {
 	codes := b.changeAccount(fields{"do": "add-backup-codes"}).readBackupCodes()
 	s.signInWithCode(name, codes[0]).changeAccount(fields{"do": "lost", "id": phone.id}).requireText("It is reported lost")
 	s.signInWithCode(name, codes[1]).changeAccount(fields{"do": "add-device"}).scanDeviceCode()
+}
+
+func loseOneOfTwoPhones(s *site, name string) {
+	_, codes := s.enrolApp(s.invite(name))
+	old := s.addDevice(name, s.stepUp(name, codes[0]))
+	s.addDevice(name, s.stepUp(name, codes[1]))
+	onPhone, trusted := s.newBrowser(), s.newBrowser()
+	onPhone.authorise(ticketsClient).enterSSOPassword(name).enterCode(codes[2]).requireTokens(ticketsClient)
+	trusted.ticksTrust = true
+	trusted.enterPassword(name).enterCode(codes[3]).requireName("account")
+	laptop := s.signInWithCode(name, codes[4])
+	laptop.authorise(ticketsClient).enterSSOPassword(name).enterCode(codes[5]).requireTokens(ticketsClient)
+	laptop.addPhone(annsNumber)
+	laptop.changeAccount(fields{"do": "protection-on"}) // under which the cluster demands the most
+
+	reported := laptop.changeAccount(fields{"do": "lost", "id": old.id}).requireName("account")
+	reported.requireText("All other sessions have ended").requireText("Was your number").requireText("Phone lost").requireText("Phone (2) Added")
+	if onPhone.hasSSOSession(ticketsClient) || trusted.isSignedIn() || !laptop.hasSSOSession(ticketsClient) {
+		s.t.Error("another browser keeps its session, or the laptop has lost its own")
+	}
+	trusted.enterPassword(name).requireName("step")
+}
+
+func signOutEverywhere(s *site, name string) {
+	key, _ := s.enrolPasskey(s.invite(name))
+	b := s.newBrowser()
+	b.ticksTrust = true
+	b.enterPassword(name).usePasskey(key).submit("/sign-out", nil)
+	home := b.enterPassword(name).requireText("on your work computer")
+	if home.hasForm("/change", fields{"do": "keys-only-on"}) {
+		s.t.Error("passkeys only is offered with one passkey")
+	}
+	home.submit("/end-session", fields{"session": wire.AllSessions}).requireText("no browser is trusted")
+	b.enterPassword(name).requireName("step")
 }
 
 func lookForHelp(s *site, name string) {

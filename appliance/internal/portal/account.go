@@ -164,6 +164,8 @@ func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, 
 		p.enrolment.redirectToIssuedCodes(w, r, issued)
 	case do == "add-app-password" && !answer.Issued.Password.IsZero():
 		p.renderPage(w, r, view{Page: "app-password", Title: "app-password.title", Data: answer.Issued.Password.Reveal(), ShownIn: c.ref()})
+	case do == "lost":
+		p.redirectHome(w, r, p.closeWhatWasLost(w, r, c, infoFlash(done)))
 	case do == "protection-on":
 		p.protection.showProtectionIsOn(w, r, c.Account, answer.Issued)
 	case do == "keys-only-on":

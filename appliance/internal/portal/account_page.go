@@ -31,6 +31,7 @@ func (p *myAccount) showAccountPage(w http.ResponseWriter, r *http.Request, s se
 	offers := policy.offersFor(a)
 	p.renderPage(w, r, view{Page: "account", Title: "account.title", Said: p.takeFlash(w, r), Data: map[string]any{
 		"Name": s.Name, "Kinds": kinds, "Policy": policy.Passkeys, "KeysOnly": a.Protection.KeysOnly, "OffersApp": p.deviceSetup.isDeviceAppOffered(r),
+		"HasTwoPasskeys": hasActivePasskeys(a, 2), "OffersReset": p.offersPasswordReset && policy.Offers.WebPasswordReset,
 		"Protection": a.Protection, "ProtectionStage": p.protection.findProtectionStage(r, a, policy.Offers), "CanUndoProtection": policy.Offers.UndoProtection,
 		"Sessions": p.listSessions(w, r, s, a),
 		"Offers":   offers, "Advice": p.adviseOn(a, offers), "RefusedNumber": p.phoneNumbers.takeRefusedNumber(w, r),
@@ -79,12 +80,8 @@ func (c accountChange) findQuestion() string {
 func (p *myAccount) showQuestion(w http.ResponseWriter, r *http.Request, c accountChange, question string) {
 	id := c.form.Get("id")
 	data := map[string]any{"Question": question, "Do": c.form.Get("do"), "ID": id}
-	for _, k := range nameCredentials(c.account, c.Name, p.languageOf(r)) {
-		if k.ID == id && k.Kind == wire.KindBackupCodes {
-			data["Name"] = p.languageOf(r).Text("account.backup-codes.title")
-		} else if k.ID == id {
-			data["Name"] = k.Title
-		}
+	if k, l := findCredential(c.account, id), p.languageOf(r); k != nil {
+		data["Name"], data["Added"] = findTitle(c.account, c.Name, id, l), l.FormatValue(k.AddedAt)
 	}
 	isAnother := func(k wire.Credential) bool { return k.ID != id && isFactor(k) && k.State == wire.StateActive }
 	if id != "" && !slices.ContainsFunc(c.account.Credentials, isAnother) {

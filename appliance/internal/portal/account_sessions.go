@@ -1,7 +1,10 @@
 package portal
 
 import (
+	"context"
+	"errors"
 	"net/http"
+	"slices"
 
 	"strongroom.internal/api/wire"
 )
@@ -10,6 +13,7 @@ import (
 type sessionRow struct {
 	wire.Session
 	Title  string // the id of a text
+	Factor string // the title of the credential that has opened it
 	IsHere bool   // it is this browser's
 }
 
@@ -22,21 +26,69 @@ var sessionTitles = map[string]string{
 func (p *myAccount) listSessions(w http.ResponseWriter, r *http.Request, own session, a *wire.Account) (rows []sessionRow) {
 	sso, _ := p.logout.ssoSessions.readSSOSession(w, r)
 	for _, s := range a.DistinctSessions() {
-		rows = append(rows, sessionRow{Session: s, Title: sessionTitles[s.Kind], IsHere: s.ID == own.ID || s.ID == sso.ID})
+		factor := findTitle(a, own.Name, s.Credential, p.languageOf(r))
+		rows = append(rows, sessionRow{Session: s, Factor: factor, Title: sessionTitles[s.Kind], IsHere: s.ID == own.ID || s.ID == sso.ID})
 	}
 	return rows
 }
 
 // handleEndSessionForm needs no fresh proof: it only closes.
-func (p *myAccount) handleEndSessionForm(w http.ResponseWriter, r *http.Request, own session, _ *wire.Account) {
+func (p *myAccount) handleEndSessionForm(w http.ResponseWriter, r *http.Request, own session, a *wire.Account) {
 	id := r.PostForm.Get("session")
-	switch err := p.endClusterSession(r.Context(), own.Account, id); {
+	signedOut := infoFlash("session.signed-out")
+	var err error
+	if id == wire.AllSessions && own.By[passID] == 0 { // a temporary pass ends no credential
+		err = p.removeTrustedBrowsers(r.Context(), a)
+		signedOut = signedOut.followedBy("account.sessions.others-ended")
+	}
+	switch err = errors.Join(err, p.endClusterSession(r.Context(), own.Account, id)); {
 	case err != nil:
 		said, _ := p.logAndExplainError("ending a session", err)
 		p.redirectHome(w, r, said)
 	case id != own.ID && id != wire.AllSessions:
 		p.redirectHome(w, r, infoFlash("account.sessions.ended"))
 	case p.logout.endSessions(w, r):
-		p.redirectHome(w, r, infoFlash("session.signed-out"))
+		p.redirectHome(w, r, signedOut)
 	}
+}
+
+// removeTrustedBrowsers leaves those of a keys-only account, which sign nobody in, and need a passkey's signature each.
+func (p *myAccount) removeTrustedBrowsers(ctx context.Context, a *wire.Account) (failures error) {
+	for _, k := range a.Credentials {
+		if k.Kind != wire.KindBrowser || a.Protection.KeysOnly {
+			continue
+		}
+		if _, err := p.Cluster.RemoveCredential(ctx, a.Account, k.ID, wire.Removal{}); problemName(err) != "not-found" {
+			failures = errors.Join(failures, err)
+		}
+	}
+	return failures
+}
+
+// closeWhatWasLost follows the report of a loss, and adds to its message. Nobody knows which sessions and trusted browsers were on the
+// lost device, so only this browser's sessions stay.
+func (p *myAccount) closeWhatWasLost(w http.ResponseWriter, r *http.Request, c accountChange, said flash) flash {
+	err := p.removeTrustedBrowsers(r.Context(), c.account)
+	d, _ := p.detours.readDetour(w, r)
+	waiting := c.account.FindSession(p.findKeyID(w, r, d.Proof.Key, d.Proof.Key.TokenKind))
+	for _, s := range p.listSessions(w, r, c.session, c.account) {
+		if !s.IsHere && (waiting == nil || s.ID != waiting.ID) {
+			err = errors.Join(err, p.endClusterSession(r.Context(), c.Account, s.ID))
+		}
+	}
+	if err != nil {
+		p.Log.Error("ending the sessions of a lost device", "account", c.Name, "error", err)
+		said = said.followedBy("account.lost.sessions-stay")
+		said.Bad = true
+	} else if c.account.Sessions != nil { // feature level 6
+		said = said.followedBy("account.sessions.others-ended")
+	}
+	mayHaveBeenOnIt := func(k wire.Credential) bool {
+		return k.ID != c.form.Get("id") && k.State == wire.StateActive &&
+			slices.Contains([]string{wire.KindPhone, wire.KindAuthenticator, wire.KindPasskey, wire.KindAppPassword}, k.Kind)
+	}
+	if slices.ContainsFunc(c.account.Credentials, mayHaveBeenOnIt) {
+		said = said.followedBy("account.lost.next")
+	}
+	return said
 }

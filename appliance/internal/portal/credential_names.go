@@ -2,6 +2,7 @@ package portal
 
 import (
 	"cmp"
+	"slices"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/texts"
@@ -45,10 +46,12 @@ type namedCredential struct {
 	Maker string // of a passkey; empty if it isn't known, or is the title
 }
 
-// nameCredentials gives each credential a title, and numbers those that would have the same.
+// nameCredentials gives each credential a title, and numbers those that would have the same by their age. The cluster's order
+// changes with a report, and then two phones would swap their names.
 func nameCredentials(a *wire.Account, login string, l texts.Language) (named []namedCredential) {
 	seen := map[[2]string]int{}
-	for _, k := range a.Credentials {
+	byAge := func(x, y wire.Credential) int { return cmp.Or(x.AddedAt.Compare(y.AddedAt), cmp.Compare(x.ID, y.ID)) }
+	for _, k := range slices.SortedFunc(slices.Values(a.Credentials), byAge) {
 		if k.Kind == wire.KindAuthenticator && (k.Name == a.Account || k.Name == login) { // the API's default says nothing here
 			k.Name = ""
 		}
@@ -63,6 +66,18 @@ func nameCredentials(a *wire.Account, login string, l texts.Language) (named []n
 		named = append(named, row)
 	}
 	return named
+}
+
+// findTitle names a credential outside its list. It is empty if the account lacks it.
+func findTitle(a *wire.Account, login, id string, l texts.Language) string {
+	for _, k := range nameCredentials(a, login, l) {
+		if k.ID == id && k.Kind == wire.KindBackupCodes {
+			return l.Text("account.backup-codes.title")
+		} else if k.ID == id {
+			return k.Title
+		}
+	}
+	return ""
 }
 
 func chooseTitle(k wire.Credential, l texts.Language) string {

@@ -140,6 +140,7 @@ const portalSettings = `url = %q
 credentials = %q
 webhook_secret_file = "webhook.secret"
 enrol_with_password = true
+change_expired_passwords = true
 passkey_is_enough = true
 `
 

@@ -33,7 +33,7 @@ function createPasswordInput(id) {
   return create("input", { id, type: "password", autocomplete: "new-password", maxlength: "256", required: true });
 }
 
-/** Tells the owner of a device that is too new before they type. The cluster decides, so the form stays. */
+/** Takes the place of the form on a device that is too new. */
 function createWaitNotice() {
   const from = getInbox()?.password_reset_from;
   if (!from || Date.parse(from) <= getTimeMS()) return undefined;
@@ -62,8 +62,7 @@ export function showNewPassword() {
   const life = showScreen(
     "password",
     createTitleBar(text("password.title")),
-    createWaitNotice(),
-    createForm(
+    createWaitNotice() ?? createForm(
       setPassword,
       create("input", { autocomplete: "username", value: login, hidden: true }), // for password managers
       createRows(createFieldRow(text("password.new"), password), createFieldRow(text("password.again"), again)),
