@@ -81,7 +81,7 @@ func expectVersionEverywhere(t *testing.T, p rig.Person, phone rig.Device, versi
 }
 
 // TestAllKeysChangeThoughProcessesDie kills the safe's program, nodes and modules' processes, at each step. A long run rotates three
-// times, so that each node dies at each step of its own.
+// times, with the nodes in other roles.
 func TestAllKeysChangeThoughProcessesDie(t *testing.T) {
 	r := openOwnRack(t, firmwaresim.Config{Hardware: firmwaresim.Hardware(os.Getenv(firmwaresim.HardwareVariable))})
 	for _, c := range r.Chassis {
@@ -103,11 +103,14 @@ func TestAllKeysChangeThoughProcessesDie(t *testing.T) {
 		rig.Check(t, holdCeremony(t, r, "safe-made-set")())
 		dying(t, r, map[int]string{0: "set-delivered"}, holdCeremony(t, r, "safe-wrapped")) // it asks this node first
 		killModule(t, r, first)
-		dieWhileKeysArrive(t, r, map[int]string{first: "set-opened", second: "key-imported", third: "key-held"})
+		dieWhileKeysArrive(t, r, map[int]string{first: "set-opened", second: "key-imported", third: "key-activated"})
 		killModule(t, r, second)
 		dying(t, r, map[int]string{0: "seeds-compared", 1: "seeds-replaced"}, holdCeremony(t, r, ""))
 		expectAccepted(t, "a code that was sent before", alice.Enter(second, sentBefore, open))
-		dying(t, r, map[int]string{third: "key-destroyed"}, func() error { return approveCommand(t, r, "key", "retire", fmt.Sprint(round+1)) })
+		leader := r.Leader(t) // if it died first, another node wouldn't learn that its command was committed, and would miss its point
+		dying(t, r, map[int]string{leader: "key-held", (leader + 1) % 3: "key-destroyed"}, func() error {
+			return approveCommand(t, r, "key", "retire", fmt.Sprint(round+1))
+		})
 
 		renewFrontend(t, x, 2)
 		rig.Check(t, approveCommand(t, r, "key", "retire", "authority"))
@@ -128,20 +131,18 @@ func dieWhileKeysArrive(t *testing.T, r *rig.Rack, points map[int]string) {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- holdCeremony(t, r, "safe-resealed")() }()
-	deaths := 0
-	rig.Eventually(t, func(ctx context.Context) error {
-		for _, c := range r.Chassis {
-			if c.Power() == firmwaresim.Ended {
-				deaths++
-				rig.Write(t, rig.FailpointFile(c), "key-activated")
-				_ = c.PowerOn(ctx) // it may die again at once
+	for deaths := range len(points) {
+		rig.Eventually(t, func(context.Context) error {
+			for _, c := range r.Chassis {
+				if c.Power() == firmwaresim.Ended {
+					rig.Write(t, rig.FailpointFile(c), "key-activated")
+					_ = c.PowerOn(rig.Deadline(t, rig.Patience)) // it may die again at once
+					return nil
+				}
 			}
-		}
-		if deaths <= len(points) {
 			return fmt.Errorf("only %d nodes have died", deaths)
-		}
-		return nil
-	})
+		})
+	}
 	r.Heal(t)
 	rig.Check(t, <-ended)
 }
