@@ -57,7 +57,7 @@ func (c *company) checkExport(t *testing.T) {
 		export := strings.TrimSpace(rig.Block(t, "company.md", "sh")) + c.servers.setupFlags()
 		c.run(t, export, 2, "company.toml exists")
 		c.run(t, export+" --file exported.toml", 0, nothingToChange)
-		t.Log(c.run(t, "cat exported.toml", 0, "[officers.olga]", "[[portal.oidc.clients]]"))
+		c.run(t, "cat exported.toml", 0, "[officers.olga]", "[[portal.oidc.clients]]")
 	})
 }
 
