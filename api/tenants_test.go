@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -22,6 +23,10 @@ func TestEveryFieldOfAPolicyComesBack(t *testing.T) {
 		PasskeyRPID:     rpID, PasskeyOrigins: []string{origin}, OfficerOrigins: []string{deskOrigin},
 	}
 	r := newRig(t)
+	want.Groups = map[string]string{"admins": "0b8f6c1e-2f4a-4c7d-9a35-6e1d2c3b4a59"}
+	want.Rules, want.RuleClients = []wire.Rule{{Name: "admins", Groups: []string{"admins"}, Methods: []string{"passkey"}}}, []string{"portal"}
+	want.EnrolUntil = time.Now().Add(24 * time.Hour).Truncate(time.Second)
+	want.EnrolApplications, want.EnrolAccounts = []string{"wiki"}, []string{"q83vEjRW"}
 	for _, name := range []string{"olga", "otto"} {
 		_, line := r.clerk(t, name)
 		want.Officers = append(want.Officers, strings.TrimSpace(line))
