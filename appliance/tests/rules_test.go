@@ -46,6 +46,7 @@ func TestRulesHoldForWhatWasOpenedBeforeThem(t *testing.T) {
 				t.Errorf("%s works despite the rule %s", what, rule.Name)
 			}
 		}
+		s.requireLogged("refused-by-rule", "rule "+rule.Name+", service wiki.acme.example")
 		if !rule.Deny {
 			b.authorise(chatClient).usePasskey(key).requireTokens(chatClient) // without the password
 		}
@@ -143,7 +144,10 @@ func TestCheckFindsAProxyThatPassesForgedAddresses(t *testing.T) {
 	defer appending.Close()
 	settings, err := os.ReadFile(s.findConfig(connect.Portal))
 	rig.Check(t, err)
+	rig.Certificate(t, s.connectorDirs["portal"])
 	for _, c := range []struct{ old, new, says string }{
+		{`["127.0.0.1"]`, "[]", "proxies: is needed"},
+		{`["127.0.0.1"]`, "[]\ntls_cert_file = 'tls.pem'\ntls_key_file = 'tls.key'", "reaches the portal unchanged"}, // the one that runs
 		{"", "", "reaches the portal unchanged"},
 		{"proxies =", "# proxies =", "proxies: is needed"},
 		{s.portalURL, appending.URL, "<nil>"},
@@ -153,4 +157,15 @@ func TestCheckFindsAProxyThatPassesForgedAddresses(t *testing.T) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
+}
+
+func TestRulesThatMissTheirAimAreExplained(t *testing.T) {
+	t.Parallel()
+	s := startRuledSite(t, siteConfig{portalTables: func(*rig.Directory) string { return ruledClientTable("hr", "name = 'Payroll'") }})
+	s.enrolApp(s.inviteWithID("ann"))
+	s.setRules(wire.Rule{Name: "keys", Applications: []string{"Chat", "payroll", "vpn", wire.MyAccount}, Methods: []string{wire.MethodPasskey}})
+	if warnings, _ := s.checkConnector(connect.Portal); strings.Count(warnings, "write the id exactly") != 2 {
+		t.Errorf("the check warns:\n%s", warnings)
+	}
+	s.newBrowser().enterPassword("ann").requireText("A rule of your organisation")
 }

@@ -170,3 +170,23 @@ func TestPolicyNamesWhatIsWrongWithRulesAndWaivers(t *testing.T) {
 		}
 	}
 }
+
+func TestWaivedTokenIsShortAndNeverComesBack(t *testing.T) {
+	t.Parallel()
+	s := startRuledSite(t, siteConfig{portalTables: func(*rig.Directory) string { return ruledClientTable("long", "token_minutes = 480") }})
+	s.inviteWithID("ann")
+	s.waiveAll("long")
+	for i, change := range []func(*wire.Policy){
+		func(p *wire.Policy) { p.PasskeyRequired = true },
+		func(p *wire.Policy) { p.EnrolUntil = time.Time{} },
+		func(p *wire.Policy) { p.EnrolAccounts = nil },
+	} {
+		got := s.newBrowser().authorise("long").enterSSOPassword("ann").submit("/waiver", enrolLater).requireTokens("long")
+		if life := got.claims["exp"].(float64) - got.claims["iat"].(float64); life != 300 {
+			t.Errorf("the token lasts %v seconds", life)
+		}
+		if s.tightenPolicyBriefly(change); s.askUserinfo(got.access).status != http.StatusUnauthorized {
+			t.Errorf("the token works again after change %d", i)
+		}
+	}
+}

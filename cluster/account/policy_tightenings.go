@@ -1,5 +1,7 @@
 package account
 
+import "slices"
+
 // Tightenings counts how often a tenant's policy has begun to refuse each kind of proof. The policy alone wouldn't do: a session would
 // come back when the setting is unset.
 type Tightenings struct {
@@ -9,6 +11,8 @@ type Tightenings struct {
 	Unverified uint32 `cbor:"4,keyasint,omitempty"`
 	WebApps    uint32 `cbor:"5,keyasint,omitempty"`
 	Browsers   uint32 `cbor:"6,keyasint,omitempty"` // also web apps, which sign in their place
+
+	Waivers uint32 `cbor:"110,keyasint,omitempty"` // any change of a waiver
 }
 
 // CountChange returns the counts after a change of the policy.
@@ -24,6 +28,8 @@ func (t Tightenings) CountChange(old, next *Policy) Tightenings {
 	count(&t.Unverified, next.PasskeyUserVerification && !old.PasskeyUserVerification)
 	count(&t.WebApps, next.NoWebDevices && !old.NoWebDevices)
 	count(&t.Browsers, next.NoBrowserTrust && !old.NoBrowserTrust)
+	isSameWaiver := next.EnrolUntil == old.EnrolUntil && next.EnrolAccounts == old.EnrolAccounts && slices.Equal(next.EnrolApplications, old.EnrolApplications)
+	count(&t.Waivers, old.EnrolUntil != 0 && !isSameWaiver)
 	return t
 }
 

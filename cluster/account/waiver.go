@@ -47,5 +47,6 @@ func (s *State) waiverGeneration(p Policy, application string, now Time) string 
 	if !s.IsWaived(p, now) || !slices.Contains(p.EnrolApplications, application) {
 		return ""
 	}
-	return saltedHash(s.Salt, message.New("strongroom/waiver-generation/v1", s.WaiverID(p, now), message.Uint64(s.EndedProofs.All)))
+	return saltedHash(s.Salt, message.New("strongroom/waiver-generation/v1", s.WaiverID(p, now), message.Uint64(s.EndedProofs.All),
+		message.Uint32(s.Tightenings.Codes), message.Uint32(s.Tightenings.Waivers)))
 }

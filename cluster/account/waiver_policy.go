@@ -26,7 +26,7 @@ const (
 // JoinWaiverIDs takes ids in any order.
 func JoinWaiverIDs(ids []string) (WaiverIDs, error) {
 	for i, id := range ids {
-		if _, err := base64.RawStdEncoding.DecodeString(id); err != nil || len(id) != waiverIDLength {
+		if _, err := base64.RawStdEncoding.DecodeString(id); err != nil || len(id) != waiverIDLength || strings.ContainsAny(id, "\r\n") {
 			return "", fmt.Errorf("enrol_accounts: number %d must be the waiver_id of an account, and not its name", i+1)
 		}
 	}

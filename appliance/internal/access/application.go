@@ -3,6 +3,7 @@ package access
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/directory"
@@ -11,6 +12,7 @@ import (
 // Application is what somebody signs in to, as a connector's configuration describes it. Each group is a directory.NormalGroup.
 type Application struct {
 	Name           string   // as rules name it
+	ShownName      string   // as people know it; may be empty
 	Methods        []string // that it can take, as rules name them
 	IgnoresAddress bool     // it doesn't learn the person's address
 	CanWaive       bool     // its password is checked, and nobody takes its answer for a second factor
@@ -47,6 +49,23 @@ func (a Application) ListGroupSettings() (settings []directory.GroupSetting) {
 		settings = append(settings, setting)
 	}
 	return append(settings, a.RequiredGroups...)
+}
+
+// WarnOfMisspellings names the rules that seem meant for one of these applications, and miss it. Any other name may be that of another
+// connector's application.
+func WarnOfMisspellings(list *wire.AccessRules, applications []Application) (warnings []string) {
+	for _, rule := range list.Rules {
+		for _, a := range applications {
+			isMisspelt := func(name string) bool {
+				name = strings.TrimSpace(name)
+				return strings.EqualFold(name, a.Name) || strings.EqualFold(name, a.ShownName)
+			}
+			if i := slices.IndexFunc(rule.Applications, isMisspelt); i >= 0 && !isRuleFor(&rule, a.Name) {
+				warnings = append(warnings, fmt.Sprintf("the rule %s doesn't hold for %q, because it has %q: write the id exactly", rule.Name, a.Name, rule.Applications[i]))
+			}
+		}
+	}
+	return warnings
 }
 
 // checkAllowedGroups returns the zero Refusal if the person passes.

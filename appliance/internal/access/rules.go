@@ -68,7 +68,7 @@ func isRuleFor(rule *wire.Rule, application string) bool {
 
 func tryRule(list *wire.AccessRules, rule *wire.Rule, f facts) Step {
 	if !isRuleFor(rule, f.application.Name) {
-		return Step{rule, NoMatch, "it is for other applications"}
+		return Step{rule, NoMatch, "it is only for " + strings.Join(rule.Applications, " and ")}
 	}
 	var conditions []condition
 	if len(rule.Networks) > 0 {
@@ -97,6 +97,9 @@ func tryRule(list *wire.AccessRules, rule *wire.Rule, f facts) Step {
 }
 
 func (f facts) matchNetworks(networks []string) condition {
+	if f.application.IgnoresAddress {
+		return condition{MayMatch, "the address is unknown without a portal's proxies or a gateway's sends_address"}
+	}
 	if !f.address.IsValid() {
 		return condition{MayMatch, "the address is unknown"}
 	}

@@ -175,6 +175,9 @@ func setField(field reflect.Value, value any) error {
 		field.SetBool(b)
 	case []string:
 		list, ok := value.([]any)
+		if field.IsNil() { // an empty list isn't an absent key
+			field.Set(reflect.ValueOf([]string{}))
+		}
 		for _, v := range list {
 			s, is := v.(string)
 			ok = ok && is

@@ -100,6 +100,9 @@ func (s *service) tryRules(ctx context.Context, list *wire.AccessRules) (failure
 	if len(access.ListRuleGroups(list, s.access.applications...)) > 0 && (s.directory == nil || !s.directory.FindsNestedGroups()) {
 		failures = append(failures, errors.New("access rules name groups, which needs the table [ldap] with the key kind"))
 	}
+	for _, warning := range access.WarnOfMisspellings(list, s.access.applications) {
+		s.log.Warn(warning)
+	}
 	hasNetworkRules := false
 	for _, a := range s.access.applications {
 		if !a.CanWaive && time.Now().Before(list.EnrolUntil) && slices.Contains(list.EnrolApplications, a.Name) {

@@ -106,7 +106,7 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 		watchPasswordReset(s, c)
 	}
 	c.Cluster, c.Log, c.Watcher = s.cluster, s.log, &push.Watcher{}
-	s.watchPortalAccess(c, settings.Proxies)
+	s.watchPortalAccess(c, listener.canKnowAddresses(settings.Proxies))
 	pages, err := portal.New(c)
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (s portalSettings) newPortalConfig(report config.Report) portal.Config {
 	}
 	c.Texts = s.loadTexts(report)
 	c.PasskeyIsEnough = s.PasskeyIsEnough
-	if countries := sms.Countries(s.PhoneCountries); countries != nil {
+	if countries := sms.Countries(s.PhoneCountries); len(countries) > 0 {
 		if err := countries.Check(); err != nil {
 			report.Addf("phone_countries: %w", err)
 		}

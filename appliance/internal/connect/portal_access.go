@@ -22,10 +22,15 @@ const (
 	forgedAddress = "192.0.2.255"
 )
 
-// watchPortalAccess comes after useDirectory. proxies is nil without the key.
-func (s *service) watchPortalAccess(c portal.Config, proxies []string) {
+// canKnowAddresses takes nil without the key proxies. Without TLS of its own, a portal always has a proxy.
+func (l *listener) canKnowAddresses(proxies []string) bool {
+	return len(proxies) > 0 || proxies != nil && l.certificate != nil
+}
+
+// watchPortalAccess comes after useDirectory.
+func (s *service) watchPortalAccess(c portal.Config, canKnowAddresses bool) {
 	for _, application := range c.ListApplications() {
-		application.IgnoresAddress = proxies == nil
+		application.IgnoresAddress = !canKnowAddresses
 		s.access.applications = append(s.access.applications, application)
 	}
 	if c.OIDC != nil {
@@ -34,8 +39,8 @@ func (s *service) watchPortalAccess(c portal.Config, proxies []string) {
 		}
 	}
 	s.access.tryProxy = func(ctx context.Context) error {
-		if proxies == nil {
-			return errors.New("proxies: is needed for rules with networks; write proxies = [] if people reach the portal directly")
+		if !canKnowAddresses {
+			return errors.New("proxies: is needed for rules with networks; write proxies = [] if people reach the portal's own TLS directly")
 		}
 		return s.tryForgedAddress(ctx, c.URL)
 	}
@@ -44,7 +49,7 @@ func (s *service) watchPortalAccess(c portal.Config, proxies []string) {
 
 // withAddressForRules leaves the address unknown if it may be that of a proxy. proxies is nil without the key.
 func (l *listener) withAddressForRules(proxies []string, next http.Handler) http.Handler {
-	canKnow := len(proxies) > 0 || proxies != nil && l.certificate != nil // without TLS, there is always a proxy
+	canKnow := l.canKnowAddresses(proxies)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		caller, _ := netip.ParseAddrPort(r.RemoteAddr) // serve has written it
 		address := caller.Addr()

@@ -46,7 +46,7 @@ func (s *pushSettings) newSender(file config.Report, portalURL string) *push.Sen
 		Hosts: push.DefaultHosts, PrivateHosts: s.PrivateHosts,
 		Authorities: readCAFile(report, s.CAFile),
 	}
-	if s.Hosts != nil {
+	if len(s.Hosts) > 0 {
 		c.Hosts = *s.Hosts
 	}
 	var err error

@@ -187,10 +187,14 @@ func (p *accessRules) checkGrant(ctx context.Context, g *authorisationCode, pers
 		return &oidc.Error{Code: oidc.Unavailable, Description: "the cluster or the directory doesn't answer"}
 	case g.Method == wire.Waived && (g.KeyID == "" || !p.findApplication(g.Client).CanWaive):
 		return errClientChanged
-	case g.rules.Cause != access.NotRefused || g.rules.FindRuleAgainst(cmp.Or(ruleMethods[g.Method], g.Method)) != "":
+	case g.rules.Cause != access.NotRefused || g.isRefusedByRule():
 		return errGrantNotAdmitted
 	}
 	return nil
+}
+
+func (g *authorisationCode) isRefusedByRule() bool {
+	return g.rules.Cause == access.DeniedByRule || g.rules.FindRuleAgainst(cmp.Or(ruleMethods[g.Method], g.Method)) != ""
 }
 
 var errGrantNotAdmitted = &oidc.Error{Code: oidc.InvalidGrant, Description: errNotAdmitted.Description}

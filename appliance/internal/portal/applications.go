@@ -6,7 +6,7 @@ import (
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
-var myAccountApplication = access.Application{Name: wire.MyAccount, Methods: access.WebMethods}
+var myAccountApplication = access.Application{Name: wire.MyAccount, ShownName: "My account", Methods: access.WebMethods}
 
 // ListApplications describes all that people sign in to at this portal.
 func (c Config) ListApplications() []access.Application {
@@ -23,7 +23,7 @@ func (c Config) ListApplications() []access.Application {
 // one node's word must open nothing.
 func (c Config) describeClient(client *oidc.Client) access.Application {
 	a := access.Application{
-		Name: client.ID, Methods: access.WebMethods, AllowedGroups: client.AllowedGroups,
+		Name: client.ID, ShownName: client.Name, Methods: access.WebMethods, AllowedGroups: client.AllowedGroups,
 		CanWaive: client.AskPassword && !client.RequirePasskey && c.ReceiptsFor == "",
 	}
 	if client.RequirePasskey {

@@ -72,6 +72,9 @@ func (p *tokenEndpoints) redeemGrant(ctx context.Context, c *oidc.Client, g *aut
 		}
 	}
 	person, err := p.checkGrant(ctx, c, g)
+	if err == errGrantNotAdmitted && g.KeyID != "" && g.isRefusedByRule() { // the cluster refuses it too, and logs that
+		_ = p.presentGrant(ctx, c, g, wire.TokenRequest{Verifier: wire.NewSecret(verifier), Service: p.OIDC.ServiceName(g.Request)})
+	}
 	if err != nil {
 		return "", err
 	}

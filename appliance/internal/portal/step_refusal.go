@@ -18,6 +18,10 @@ func (p *secondFactor) refuseStep(w http.ResponseWriter, r *http.Request, s step
 
 // refuseMethods is refuseStep for somebody who may go on with another kind of factor. Their client may let them add one.
 func (p *secondFactor) refuseMethods(w http.ResponseWriter, r *http.Request, s step, n messagePage) {
+	advisesAccount := n.Title == passkeyNeededPage.Title || n.Title == "note.other-kind-needed.title"
+	if advisesAccount && s.For == "account" && len(s.Refused) > 0 { // a rule has closed that very page
+		n = messagePage{Title: n.Title, Body: errorFlash("problem.refused-by-rule").Sentences}
+	}
 	v := n.view(http.StatusForbidden)
 	v.OffersAccount = p.detours.offersAccountAtPrompt(s)
 	kept := step{For: s.For, Carry: s.Carry, Back: s.Back, Account: s.Account, Name: s.Name, Person: s.Person, Until: time.Now().Add(maxProofAge)}

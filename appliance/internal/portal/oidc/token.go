@@ -31,6 +31,9 @@ const (
 
 // LifeOfTokens is how long the tokens of a grant last. Beyond the default, they don't outlast its session.
 func (p *Provider) LifeOfTokens(g Grant, now time.Time) time.Duration {
+	if g.Method == wire.Waived { // otherwise a token would outlast enrol_until by hours
+		return min(cmp.Or(g.TokenLife, DefaultTokenLife), DefaultTokenLife)
+	}
 	leftOfSession := g.Session.Began.Add(p.SessionLife).Sub(now).Truncate(time.Second)
 	return min(cmp.Or(g.TokenLife, DefaultTokenLife), max(leftOfSession, DefaultTokenLife))
 }
