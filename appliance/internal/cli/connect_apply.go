@@ -102,6 +102,7 @@ func (x *companyCommand) printSettings() error {
 	if x.printLines(lines); x.Format == "json" {
 		return x.Print(map[string][]string{"settings": lines})
 	}
+	x.Say("the keys and types of %s are right; without --offline, the servers check the values", x.file)
 	return nil
 }
 

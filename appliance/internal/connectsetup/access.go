@@ -55,7 +55,7 @@ func (in *instance) listApplications() (names []string) {
 // checkGroupsCanBeRead finds the rules that would have a connector refuse everybody.
 func (c *Company) checkGroupsCanBeRead(report config.Report) {
 	for i, rule := range c.policy.Rules {
-		isCovered := func(name string) bool { return len(rule.Applications) == 0 || slices.Contains(rule.Applications, name) }
+		isCovered := func(name string) bool { return coversApplication(rule, name) }
 		for _, in := range c.instances {
 			needsGroups := len(rule.Groups)+len(rule.ExceptGroups) > 0 && slices.ContainsFunc(in.listApplications(), isCovered)
 			if needsGroups && stringAt(tableAt(in.settings, "ldap"), "kind") == "" {
@@ -65,8 +65,8 @@ func (c *Company) checkGroupsCanBeRead(report config.Report) {
 	}
 }
 
-// listUnknownApplications is for warnings: a rule for a misspelt name holds for nobody, but a connector outside the file may have that name.
-func (c *Company) listUnknownApplications() (problems []error) {
+// listUnknownApplications tells typos, for which a rule would hold for nobody, from names that a connector outside the file may have.
+func (c *Company) listUnknownApplications() (typos, warnings []error) {
 	var known []string
 	for _, in := range c.instances {
 		known = append(known, in.listApplications()...)
@@ -78,16 +78,17 @@ func (c *Company) listUnknownApplications() (problems []error) {
 			}
 			problem := fmt.Errorf("%s: no client or gateway of this file is %q", place, name)
 			if like := config.Similar(name, slices.Values(known)); like != "" {
-				problem = fmt.Errorf("%w; did you mean %s?", problem, like)
+				typos = append(typos, fmt.Errorf("%w; did you mean %s? If not, add its connector to the file", problem, like))
+			} else {
+				warnings = append(warnings, c.document.AddLine(problem, ""))
 			}
-			problems = append(problems, c.document.AddLine(problem, ""))
 		}
 	}
 	check("policy: enrol_applications", c.policy.EnrolApplications)
 	for i, rule := range c.policy.Rules {
 		check(fmt.Sprintf("rules, number %d: applications", i+1), rule.Applications)
 	}
-	return problems
+	return typos, warnings
 }
 
 // resolveGroups returns the id of each of [groups]. One that was moved or renamed keeps the id that the policy has.
@@ -143,7 +144,9 @@ func (r *run) bindClients(policy *wire.Policy) {
 		return
 	}
 	if r.settings.Policy["rule_clients"] == nil {
-		policy.RuleClients = slices.Clone(r.has.tenant.Policy.RuleClients)
+		policy.RuleClients = slices.DeleteFunc(slices.Clone(r.has.tenant.Policy.RuleClients), func(name string) bool {
+			return !slices.ContainsFunc(r.has.listTenantClients(), func(c wire.Client) bool { return path.Base(c.Identity) == name })
+		})
 		for _, key := range r.listKeys(slices.Concat(r.instances.of(portalPart), r.instances.of(radiusPart))) {
 			if name := path.Base(r.has.identityOf(key)); !slices.Contains(policy.RuleClients, name) {
 				policy.RuleClients = append(policy.RuleClients, name)
@@ -152,7 +155,7 @@ func (r *run) bindClients(policy *wire.Policy) {
 	}
 	for _, identity := range r.has.listOtherClients(r.listKeys(r.instances.of(deskPart))) {
 		if role := path.Base(path.Dir(identity)); (role == roleFrontend || role == "verifier") && !slices.Contains(policy.RuleClients, path.Base(identity)) {
-			r.Say("warning: the rules don't bind %s, which can sign people in", identity)
+			r.Say("warning: %s isn't in rule_clients, so the cluster would let it ignore the rules. Without that key, apply lists the file's connectors", identity)
 		}
 	}
 }
@@ -190,7 +193,7 @@ func (a *Apply) chooseWaiver(ctx context.Context, policy *wire.Policy) error {
 		}
 		if hasMoreThan(answers.Waivable, present.EnrolAccounts) { // those who have enrolled are off the list without a proposal
 			policy.EnrolAccounts, a.waivedLogins = answers.Waivable, answers.WaivableLogins
-			r.Say("%d people will need no second factor, such as %+q. `strongroom connect plan --open %s --output json` lists all",
+			r.Say("%d people will need no second factor unless a rule demands one, such as %+q. `strongroom connect plan --open %s --output json` lists all",
 				len(a.waivedLogins), a.waivedLogins[:min(len(a.waivedLogins), shownLogins)], waiverDoor)
 		}
 	}

@@ -56,7 +56,7 @@ func parseCompany(path string, content []byte) (*Company, error) {
 		return nil, err
 	}
 	c, report := &Company{document: document}, document.NewReport()
-	report.Decode(document.Values, &c.settings)
+	report.Decode(withoutPolicyKeys(report, document.Values), &c.settings)
 	c.settings.CheckSharedTables(report)
 	if err := checkTenant(c.settings.Tenant); err != nil {
 		report.Addf("tenant: %w", err)
@@ -76,6 +76,8 @@ func parseCompany(path string, content []byte) (*Company, error) {
 	if report.Err() == nil {
 		c.addInstances(report)
 		c.checkGroupsCanBeRead(report)
+		typos, _ := c.listUnknownApplications()
+		report.Add(typos...)
 	}
 	return c, document.ErrWithLines(report)
 }
@@ -214,7 +216,8 @@ func (c *Company) SayWarnings(t *term.Terminal) {
 			t.Say("warning: %v", c.document.AddLine(fmt.Errorf("%s: the value %s", s.place, problem), ""))
 		}
 	}
-	for _, problem := range c.listUnknownApplications() {
+	_, unknown := c.listUnknownApplications()
+	for _, problem := range append(unknown, c.listRuleWarnings()...) {
 		t.Say("warning: %v", problem)
 	}
 	for _, in := range slices.Concat(c.instances.of(portalPart), c.instances.of(deskPart)) {

@@ -62,10 +62,27 @@ func TestMistakeInTheFileNamesItsLine(t *testing.T) {
 		{days, rules + "denny = true", "line 11: rules, number 2: denny: no such key; did you mean deny?"},
 		{days, rules + "groups = ['Admins']", `line 11: rules, number 2: groups: "Admins" must be`},
 		{"[ldap]\nkind", "[groups]\nA = 'cn=a'\n" + rules + "groups = ['A']\n[ldap]\n# kind", "line 19: rules, number 2: names groups, so radius on"},
+		{days, rules + "applications = ['wikki']", `line 11: rules, number 2: applications: no client or gateway of this file is "wikki"; did you mean wiki?`},
+		{"[policy]", "", "line 7: browser_days: belongs in the table [policy]"},
 		{days, "enrol_applications = ['x']\n[[portal.oidc.clients]]\nid = 'x'", `line 7: policy: enrol_applications: "x" lacks ask_password`},
 	} {
 		if _, err := parseExample(t, c[0], c[1]); err == nil || !strings.Contains(err.Error(), c[2]) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v\nwant %s", c[1], err, c[2])
+		}
+	}
+}
+
+func TestRulesWithSurprisingEffectsGetWarnings(t *testing.T) {
+	const away, deny = "{ name = 'away', except_networks = ['192.0.2.0/24'], remember_days = 1 }", "{ name = 'no', applications = ['git'], deny = true }"
+	for rules, want := range map[string][]string{
+		away + ", " + deny:                      {"lacks sends_address", `"no" doesn't hold where the milder rule "away"`},
+		deny + ", " + away:                      {"lacks sends_address"},
+		"{ name = 'a', methods = ['passkey'] }": {`closes "My account"`, `out of "vpn"`},
+		"{ name = 'a', methods = ['passkey'], applications = ['wiki'] }, " + deny: nil,
+	} {
+		got := mustParseExample(t, "[policy]", "rules = ["+rules+"]\n[policy]").listRuleWarnings()
+		if !slices.EqualFunc(got, want, func(warning error, text string) bool { return strings.Contains(warning.Error(), text) }) {
+			t.Errorf("%s: %q, want %q", rules, got, want)
 		}
 	}
 }

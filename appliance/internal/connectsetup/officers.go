@@ -140,7 +140,7 @@ func (c officerChoice) chooseEntries(passkeys map[string][]passkey) (entries, no
 	}
 	enough := account.ManagedPolicy{OfficerApprovals: uint8(c.approvals)}.Approvals() + 1
 	if len(c.present) == 0 && len(entries) < min(enough, len(c.listed)) {
-		return nil, append(notes, fmt.Sprintf("operators sign resets until %d officers have a key", min(enough, len(c.listed))))
+		return nil, append(notes, fmt.Sprintf("operators sign resets until %d officers have a key, because none approves their own", min(enough, len(c.listed))))
 	}
 	slices.SortStableFunc(entries, func(x, y string) int { return c.rankEntry(x) - c.rankEntry(y) })
 	return entries, notes

@@ -84,6 +84,18 @@ var misplacedKeys = map[string]string{
 	"groups": "write [groups], outside [policy]", "rules": "write [[rules]], outside [policy]", "enrol_accounts": "leave it out: apply makes this list",
 }
 
+// withoutPolicyKeys reports the keys at the top of the file that belong in [policy].
+func withoutPolicyKeys(report config.Report, file table) table {
+	file = maps.Clone(file)
+	for _, key := range sortedKeys(jsonFields(reflect.TypeFor[wire.Policy]())) {
+		if file[key] != nil && !slices.Contains([]string{"officers", "groups", "rules"}, key) {
+			report.Addf("%s: belongs in the table [policy]", key)
+			delete(file, key)
+		}
+	}
+	return file
+}
+
 func decodePolicy(report config.Report, values table) wire.Policy {
 	values = mergeTables(values)
 	for _, key := range sortedKeys(misplacedKeys) {
@@ -113,7 +125,7 @@ func checkPolicy(policy wire.Policy, prefixes ...string) error {
 	for _, prefix := range prefixes {
 		text = strings.TrimPrefix(text, prefix)
 	}
-	return errors.New(text)
+	return errors.New(strings.ReplaceAll(text, "\n", "; "))
 }
 
 // completePolicy adds to [policy] what the connectors need, unless the file says otherwise. Present origins stay, because a portal serves

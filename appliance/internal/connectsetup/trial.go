@@ -30,6 +30,11 @@ func (x *installation) try(ctx context.Context) error {
 		if key := stringAt(x.settings, "tls_key_file"); key != "" && x.folder.mayBeUnreadable(x.folder.pathOf(key)) {
 			x.note("warning: the user strongroom-%s must be able to read %s", x.Name, key)
 		}
+		if receiver := stringAt(x.settings, "syslog"); receiver != "" {
+			if err := reachAddress(ctx, receiver); err != nil {
+				x.note("warning: the SIEM can't be reached, so its events will wait in the log: %v", err)
+			}
+		}
 		if x.part == syncPart {
 			x.note("people in the directory who get an account: %d", trial.Members)
 		}
@@ -74,13 +79,21 @@ func (x *installation) withTrialConfig(settings table, use func(path string) err
 // dialTimeout bounds the test whether an address can be reached.
 const dialTimeout = 3 * time.Second
 
+func reachAddress(ctx context.Context, address string) error {
+	conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}
+
 // reachAnyNode only connects: the cluster may not know the connector's key yet.
 func reachAnyNode(ctx context.Context, nodes []string) error {
 	addresses, problems := connect.NodeAddresses(nodes)
 	for _, address := range addresses {
-		conn, err := (&net.Dialer{Timeout: dialTimeout}).DialContext(ctx, "tcp", address)
+		err := reachAddress(ctx, address)
 		if err == nil {
-			return conn.Close()
+			return nil
 		}
 		problems = errors.Join(problems, err)
 	}
