@@ -28,6 +28,7 @@ type Config struct {
 	MaxInFlight int                  // requests under way, beyond which they are shed, and half of it for one tenant; 0: 1024
 	MaxWrong    int                  // wrong codes of a tenant from which on guesses are answered slowly; 0: 100
 	ApprovalKey string               // of a node with a TPM, as a line of an SSH public key file
+	Image       string               // the version of the appliance's image that the node has booted; empty: none
 }
 
 // API is the handler of every route. It is safe for concurrent use.
@@ -35,6 +36,7 @@ type API struct {
 	node           *node.Node
 	trustDomain    string
 	approvalKey    string
+	image          string
 	log            hclog.Logger
 	logsRequests   bool // log every request
 	registry       *prometheus.Registry
@@ -71,7 +73,7 @@ func New(c Config) (*API, error) {
 		return nil, errors.New("making the API: it needs a node, a trust domain, and limits that are not negative")
 	}
 	a := &API{
-		node: c.Node, trustDomain: c.TrustDomain, approvalKey: c.ApprovalKey, log: c.Log, registry: c.Registry, mux: http.NewServeMux(),
+		node: c.Node, trustDomain: c.TrustDomain, approvalKey: c.ApprovalKey, image: c.Image, log: c.Log, registry: c.Registry, mux: http.NewServeMux(),
 		heartbeat: streamHeartbeat, writeTimeout: streamWriteTimeout,
 		bodyQuota:       limit.Quota{Max: maxReceiving},
 		anonymousQuota:  limit.Quota{Max: maxAnonymousRequests},

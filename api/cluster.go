@@ -87,6 +87,9 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 	if w.Keys, err = node.View(a.node, a.describeKeys); err != nil {
 		return nil, err
 	}
+	if w.Image, err = a.readImageStatus(); err != nil {
+		return nil, err
+	}
 	w.ApprovalKey = a.approvalKey
 	known := WireRoster(&roster)
 	w.Operators, w.Approvals, w.Roster = known.Operators, known.Approvals, roster.Number

@@ -34,7 +34,7 @@ If no answer came and the old key is refused, send the same request with the new
 		(*API).renewClient),
 	newOperation("POST /v1/suspensions", operator, "suspend", "Propose to suspend a client or a tenant, or to let it in again", `
 One operator is enough to suspend. Within a second, all nodes refuse it, also on open connections. Nothing is lost. To reopen or
-extend many clients with one proposal, give extend.`,
+extend many clients with one proposal, give extend. To approve or cancel an update of the nodes, give image.`,
 		(*API).suspendClientOrTenant).withStatusCreated(),
 }
 
@@ -191,6 +191,9 @@ func (a *API) renewClient(ctx context.Context, c *call, r *wire.ClientRenewal) (
 }
 
 func (a *API) suspendClientOrTenant(ctx context.Context, c *call, r *wire.Suspension) (*wire.Proposal, error) {
+	if r.Image != nil {
+		return a.proposeImage(ctx, c, r)
+	}
 	if r.Extend != nil && r.Client == "" && r.Tenant == "" {
 		return a.extendClients(ctx, c, r.Extend, r.Reopen)
 	}

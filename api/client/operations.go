@@ -387,7 +387,7 @@ func (c *Client) RenewClient(ctx context.Context, r wire.ClientRenewal) (*wire.C
 
 // Suspend proposes to suspend a client or a tenant, or tos let it in again. One operator is enough to suspend. Within a
 // second, all nodes refuse it, also on open connections. Nothing is lost. To reopen or extend many clients with one
-// proposal, give extend.
+// proposal, give extend. To approve or cancel an update of the nodes, give image.
 func (c *Client) Suspend(ctx context.Context, r wire.Suspension) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/suspensions", r)
 }

@@ -109,6 +109,8 @@ type Suspension struct {
 	Reopen bool `json:"reopen,omitzero"`
 	// In the place of client and tenant. It suspends nobody.
 	Extend *Extension `json:"extend,omitzero"`
+	// In the place of client and tenant. With reopen, nodes install this image. Without, its approval ends.
+	Image *Image `json:"image,omitzero"`
 }
 
 // Extension gives the present keys of clients their full lifetime again, and extends their admissions. With reopen, it also lifts

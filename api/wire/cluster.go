@@ -39,6 +39,8 @@ type Cluster struct {
 	SafeKey []byte `json:"safe_key,omitzero"`
 	// The public approval key in the configuration of the node that answers, as a line of an SSH public key file. Only TPMs have one.
 	ApprovalKey string `json:"approval_key,omitzero"`
+	// Absent if this node runs the package, and no image is approved.
+	Image ImageStatus `json:"image,omitzero"`
 	// Absent if this node makes no backups by itself.
 	Backup *LastBackup `json:"backup,omitzero"`
 	// Why this node's module can't make a key for the earlier settings of a day. Absent if it has all keys.

@@ -119,6 +119,8 @@ var operations = map[string]Operation{
 
 	"acknowledge-software": {Kind: KindAdministration, Words: "Accept that keys are held in software"},
 	"admit-client":         {Kind: KindAdministration, Words: "Admit a client"},
+	"approve-image":        {Kind: KindAdministration, Words: "Approve an update of the servers"},
+	"cancel-image":         {Kind: KindAdministration, Words: "Cancel an update of the servers"},
 	"admit-node":           {Kind: KindAdministration, Words: "Admit a server"},
 	"approve-node":         {Kind: KindAdministration, Words: "Approve a new server"},
 	"begin-epoch":          {Kind: KindAdministration, Words: "Continue the log after a restore"},

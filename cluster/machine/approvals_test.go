@@ -18,6 +18,7 @@ func actsOfSeveral(t *testing.T) map[string]*Command {
 	_, others := newCouncil(t, "alice", "bob", "erin")
 	return map[string]*Command{
 		"SetPolicy":     {SetPolicy: &SetPolicy{Tenant: "acme", Policy: account.Policy{AllowImport: true}}},
+		"SetImage":      {SetImage: &SetImage{Image: &exampleImage}},
 		"Retire":        {Retire: &Retire{ID: "n2"}},
 		"SetWitnesses":  {SetWitnesses: &SetWitnesses{[]audit.Witness{{VKey: "w+1+a", URL: "https://w.example"}}}},
 		"SetRetention":  &sevenDays,
@@ -110,6 +111,9 @@ func doesNothingAlone(t *testing.T, example *Command) {
 	const thief = "spiffe://test/operator/thief"
 	m, c := founded(t)
 	m.stock()
+	if example.SetImage != nil {
+		m.Set([]byte(levelRecord), Encode(Level{Number: LevelImages}))
+	}
 	if example.ExtendClients != nil {
 		m.Set([]byte(levelRecord), Encode(Level{Number: 4}))
 	}

@@ -16,6 +16,7 @@ const (
 	tokenPrefix   = "t/" // t/<SHA-256 of the token's secret>
 	sealedPrefix  = "k/" // k/<key name>/<version>
 	clusterRecord = "c/cluster"
+	imageRecord   = "c/image"
 	levelRecord   = "c/strict" // see State.Level
 	epochRecord   = "c/epoch"
 

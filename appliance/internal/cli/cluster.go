@@ -98,6 +98,7 @@ type nodeStatus struct {
 	LogMissing    int64   `json:"log_missing,omitzero"`
 	ClockOffsetMS float64 `json:"clock_offset_ms,omitzero"`
 	Version       string  `json:"version,omitzero"` // empty: it didn't answer
+	Image         string  `json:"image,omitzero"`   // empty: it runs the package
 	KnownLevel    uint32  `json:"known_level,omitzero"`
 	BackupAge     string  `json:"backup_age,omitzero"` // of the newest one: "5h10m0s", none or unknown
 
@@ -175,7 +176,7 @@ func (n *nodeStatus) queryNode(ctx context.Context, in *inspector) {
 	if own := new(wire.Cluster); in.getJSON(ctx, n.APIAddress, "/v1/cluster", own) == nil {
 		n.Applied, n.LogMissing, n.ClockOffsetMS, n.Version, n.KnownLevel = own.Applied, own.LogMissing, own.ClockOffsetMS,
 			own.Version, own.KnownLevel
-		n.ownView = *own
+		n.ownView, n.Image = *own, own.Image.Running
 		if b := own.Backup; b != nil {
 			n.BackupAge = map[bool]string{false: "none", true: "unknown"}[b.Unknown]
 			if !b.MadeAt.IsZero() {

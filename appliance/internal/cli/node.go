@@ -24,7 +24,7 @@ import (
 )
 
 func newNodeCommand(o *connection) *cobra.Command {
-	return o.addConnectionFlags(newCommandGroup("node", "Let nodes join, and remove them", "", &cobra.Command{
+	return o.addConnectionFlags(newCommandGroup("node", "Let nodes join, update them, and remove them", "", &cobra.Command{
 		Use:   "remove NODE",
 		Short: "Remove a node from the cluster for good",
 		Long: `The node has no vote any more, and its id is never given again. Its module keeps the keys until its
@@ -39,7 +39,7 @@ token is initialised.`,
 			}
 			return q.RemoveNode(q.ctx, q.args[0])
 		}),
-	}, newNodeAdmitCommand(o)))
+	}, newNodeAdmitCommand(o), newNodeUpdateCommand(o), newNodeCancelUpdateCommand(o)))
 }
 
 func newNodeAdmitCommand(o *connection) *cobra.Command {

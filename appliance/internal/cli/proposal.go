@@ -83,6 +83,7 @@ type alreadyPrinted struct{}
 // actByCommand has the act that each command proposes, as the text of the proposal names it.
 var actByCommand = map[string]string{
 	"policy set": "set-policy", "webhook set": "set-webhook", "webhook remove": "set-webhook", "node remove": "remove-node",
+	"node update": "approve-image", "node cancel-update": "cancel-image",
 	"node admit": "admit-node", "client admit": "admit-client", "client suspend": "suspend-client",
 	"client reopen": "reopen-client", "tenant suspend": "suspend-tenant", "tenant reopen": "reopen-tenant",
 	"operators change": "set-operators", "log set-retention": "set-retention", "log set-witnesses": "set-witnesses",

@@ -1,0 +1,98 @@
+package machine
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+
+	"strongroom.internal/cluster/account"
+)
+
+// LevelImages is the feature level from which operators can approve an image.
+const LevelImages = 6
+
+// Image is an update for nodes that boot the appliance's image.
+type Image struct {
+	// Version is the time of its build, in UTC, such as 20270131.093000. So versions can be compared as strings.
+	Version string `cbor:"1,keyasint"`
+	Folder  string `cbor:"2,keyasint"` // the URL below which its two files are
+	Kernel  string `cbor:"3,keyasint"` // SHA-256 of the unified kernel image, in hexadecimal digits
+	Root    string `cbor:"4,keyasint"` // SHA-256 of the root file system
+}
+
+var (
+	imageVersionPattern = regexp.MustCompile(`^[0-9]{8}\.[0-9]{6}$`)
+	imageFolderPattern  = regexp.MustCompile(`^https?://[\w.:\[\]-]{1,255}(/[\w.~%+/-]{0,255})?$`)
+	imageHashPattern    = regexp.MustCompile(`^[0-9a-f]{64}$`)
+)
+
+// Validate reports what is wrong with the image's description.
+func (i Image) Validate() error {
+	switch {
+	case !imageVersionPattern.MatchString(i.Version):
+		return errors.New("the version must be the time of the build, such as 20270131.093000")
+	case !imageFolderPattern.MatchString(i.Folder):
+		return errors.New("the folder must be an http or https URL without a password or a query, with a path of at most 256 characters")
+	case !imageHashPattern.MatchString(i.Kernel) || !imageHashPattern.MatchString(i.Root):
+		return errors.New("each SHA-256 must have 64 hexadecimal digits in lower case")
+	}
+	return nil
+}
+
+// Lines describes the image in the text that operators sign.
+func (i Image) Lines() []string {
+	return []string{"image: " + i.Version, "from: " + quoteASCII(i.Folder), "kernel: SHA-256 " + i.Kernel, "root: SHA-256 " + i.Root}
+}
+
+// ApprovedImage is the image that nodes install. The zero value means that there is none.
+type ApprovedImage struct {
+	Image Image `cbor:"1,keyasint"`
+	// At tells two approvals of one image apart. A node that has fallen back tries again only after another approval.
+	At account.Time `cbor:"2,keyasint"`
+}
+
+// ApprovedImage reads the newest approval.
+func (s State) ApprovedImage() (ApprovedImage, error) {
+	return readOrZero[ApprovedImage](s, imageRecord)
+}
+
+// SetImage replaces the approved image.
+type SetImage struct {
+	Image *Image `cbor:"1,keyasint,omitempty"` // nil cancels the update
+}
+
+func (q *SetImage) changedRecord() string { return imageRecord }
+
+func (q *SetImage) onlyRestricts(State) (bool, error) { return q.Image == nil, nil }
+
+func (q *SetImage) check(string) error {
+	if q.Image == nil {
+		return nil
+	}
+	return q.Image.Validate()
+}
+
+func (q *SetImage) textLines(s State) ([]string, error) {
+	if q.Image != nil {
+		return append([]string{"act: approve-image"}, q.Image.Lines()...), nil
+	}
+	old, err := s.ApprovedImage()
+	return []string{"act: cancel-image", "image: " + old.Image.Version}, err
+}
+
+func (q *SetImage) decide(tx Tx, now account.Time) (decision, error) {
+	d := decision{entryDraft: entryDraft{operation: "approve-image"}, outcome: account.RefusedByPolicy}
+	if known, err := (State{tx}).AtLeast(LevelImages); err != nil || !known || q.check("") != nil {
+		return d, err
+	}
+	d.outcome = account.Done
+	if q.Image == nil {
+		old, err := State{tx}.ApprovedImage()
+		d.entryDraft = entryDraft{operation: "cancel-image", subject: old.Image.Version}
+		d.write = func() { tx.Delete([]byte(imageRecord)) }
+		return d, err
+	}
+	d.subject, d.detail = q.Image.Version, fmt.Sprintf("kernel sha256 %s, root sha256 %s", q.Image.Kernel, q.Image.Root)
+	d.write = func() { tx.Set([]byte(imageRecord), Encode(ApprovedImage{Image: *q.Image, At: now})) }
+	return d, nil
+}
