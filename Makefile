@@ -46,6 +46,16 @@ build: go-version ## Build the programs into ./bin
 package: install-package go-version ## Build the Debian package, a tarball and their bill of materials into ./bin
 	@appliance/package/build bin
 
+.PHONY: image
+image: install-image go-version ## Build the appliance's disk image and its update into ./bin/image; IMAGE_KEYS=FOLDER signs them; needs root
+	@appliance/image/build bin/image
+
+.PHONY: image-test
+image-test: install-image-test go-version ## Boot the image in QEMU with Secure Boot and a TPM: pair, attack, update and erase it; needs root
+	@appliance/image/fetch
+	@appliance/image/programs
+	go test -tags image -exec 'unshare --net' -count=1 -v -timeout 2h $(TESTFLAGS) ./tests/image
+
 .PHONY: smoke
 smoke: install-run package ## Build the Debian package, and sign in through its PAM module and its program without installing them
 	STRONGROOM_PACKAGE="$(CURDIR)/bin/$$(appliance/package/build --name).deb" go test -tags packaged -count=1 -run Packaged $(TESTFLAGS) ./tests/...
@@ -130,11 +140,11 @@ verify-hard: install-run go-version ## Break nodes in thousands of ways, plant f
 clean: ## Remove what was built (./run stays: it has a cluster's state; remove it by hand)
 	rm -rf bin
 
-.PHONY: install-run install-test install-interop install-package install-debian go-version
+.PHONY: install-run install-test install-interop install-package install-debian install-image install-image-test go-version
 install-run:
 	@.ci/install-debian run $(HARDWARE)
 install-test: ## Install the Debian packages that tests need
-install-test install-interop install-package install-debian:
+install-test install-interop install-package install-debian install-image install-image-test:
 	@.ci/install-debian $(@:install-%=%)
 go-version:
 	@.ci/go-version

@@ -11,7 +11,7 @@ import (
 var exampleLine = regexp.MustCompile(`^(?:# )?([a-z0-9_]+) = `)
 
 // Text writes a configuration as the example with other values, so that the file has all comments. It has the tables that are
-// named, or all. Only texts and switches can differ from their defaults.
+// named, or all. Only texts, lists of texts and switches can differ from their defaults.
 func (c *Config) Text(tables ...string) []byte {
 	defaults := Defaults()
 	values, usual := c.fieldsByKey(), defaults.fieldsByKey()
@@ -24,7 +24,7 @@ func (c *Config) Text(tables ...string) []byte {
 		if found := exampleLine.FindStringSubmatch(line); found != nil {
 			key := table + "." + found[1]
 			if line = "# " + strings.TrimPrefix(line, "# "); !reflect.DeepEqual(values[key].Interface(), usual[key].Interface()) {
-				line = fmt.Sprintf("%s = %#v\n", found[1], values[key].Interface())
+				line = found[1] + " = " + formatValue(values[key].Interface()) + "\n"
 			}
 		}
 		if tables == nil || slices.Contains(tables, table) {
@@ -32,4 +32,16 @@ func (c *Config) Text(tables ...string) []byte {
 		}
 	}
 	return text
+}
+
+func formatValue(value any) string {
+	list, isList := value.([]string)
+	if !isList {
+		return fmt.Sprintf("%#v", value)
+	}
+	var items []string
+	for _, item := range list {
+		items = append(items, formatValue(item))
+	}
+	return "[" + strings.Join(items, ", ") + "]"
 }

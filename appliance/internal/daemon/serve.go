@@ -22,6 +22,7 @@ import (
 	"strongroom.internal/appliance/internal/config"
 	"strongroom.internal/appliance/internal/datadir"
 	"strongroom.internal/appliance/internal/module"
+	"strongroom.internal/appliance/internal/nodereport"
 	"strongroom.internal/appliance/internal/textfile"
 	"strongroom.internal/hsm"
 )
@@ -121,7 +122,7 @@ func (n *Node) newAPIServer() (*api.Server, error) {
 	}
 	handler, err := api.New(api.Config{
 		Node: n.node, TrustDomain: n.Identity.TrustDomain, ApprovalKey: string(approvalKey), Log: n.log.Named("api"),
-		MaxInFlight: n.config.Limits.RequestsInFlight, MaxWrong: n.config.Limits.WrongCodes,
+		MaxInFlight: n.config.Limits.RequestsInFlight, MaxWrong: n.config.Limits.WrongCodes, Image: os.Getenv(nodereport.ImageVariable),
 	})
 	if err != nil {
 		return nil, err
@@ -151,6 +152,9 @@ func (n *Node) run(ctx context.Context, server *api.Server, system *systemdNotif
 	if n.config.Backup.To != "" {
 		s := backups.NewSchedule(n.config.Backup, n.node, n.log.Named("backup"))
 		group.Go(func() error { s.Run(working); return nil })
+	}
+	if os.Getenv(nodereport.ImageVariable) != "" {
+		group.Go(func() error { n.writeReports(working, server.API); return nil })
 	}
 	apiEnded := make(chan struct{})
 	group.Go(func() error {

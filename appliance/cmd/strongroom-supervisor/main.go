@@ -1,0 +1,13 @@
+// Command strongroom-supervisor runs the appliance's image: its data partition, its console and its updates.
+package main
+
+import (
+	"log"
+
+	"strongroom.internal/appliance/internal/supervisor"
+)
+
+func main() {
+	log.SetFlags(0) // the journal adds the time
+	log.Fatal(supervisor.Run())
+}

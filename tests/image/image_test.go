@@ -1,0 +1,199 @@
+//go:build image
+
+// Package image boots the appliance's image in QEMU, with OVMF, Secure Boot and swtpm. It needs no KVM, so only one of the cluster's
+// three nodes is a machine. The other two are processes. Logs and screenshots go to bin/image-test.
+package image
+
+import (
+	"encoding/base64"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"strongroom.internal/tests/rig"
+)
+
+func credential(name, value string) string {
+	return "io.systemd.credential.binary:" + name + "=" + base64.StdEncoding.EncodeToString([]byte(value))
+}
+
+var firstSettings = []string{
+	"io.systemd.credential:strongroom.name=rack1", credential("strongroom.ntp", serverAddress), credential("strongroom.syslog", serverAddress+":514"),
+}
+
+// The steps share one cluster, because an emulated machine takes minutes to join one.
+func TestImageFromFirstBootToReplacement(t *testing.T) {
+	s := newCluster(t)
+	s.machine.powerOff()
+	stolen := s.machine.clone()
+	s.returnFromPowerCut()
+	s.fallBackTo(s.update())
+	s.changeSettingsAtConsole()
+	s.machine.powerOff()
+	s.replaceAfterChangeOfPCR7()
+	s.machine.powerOff()
+
+	stolen.clone().bootUnsignedKernel()
+	stolen.clone().bootChangedRoot()
+	stolen.clone().bootWithAnotherTPM()
+	stolen.clone().bootWithKernelOption()
+}
+
+// newCluster takes six commands from the booted machine on.
+func newCluster(t *testing.T) *site {
+	s := newSite(t)
+	s.buildImage(s.programs)
+	s.machine = newMachine(t, filepath.Join(s.dir, "image/strongroom.raw"))
+	s.machine.powerOn(firstSettings...)
+	codes := []string{s.machine.awaitCode(), s.startOtherNode("n2", 7400), s.startOtherNode("n3", 7500)}
+	s.saveScreenshot("pairing.png")
+
+	s.do("alice", "strongroom operators key alice")
+	for _, name := range []string{"bob", "carol"} {
+		codes = append(codes, s.find(`(sroperator1-\S+)`, s.do(name, "strongroom operators key "+name)))
+	}
+	creating := s.start("alice", "strongroom cluster create --safe ~/safe --trust-domain strongroom.example "+strings.Join(codes, " "))
+	connect := "strongroom cluster connect " + creating.AwaitCode("srcluster1")
+	signing := s.start("bob", connect)
+	s.machine.awaitReady()
+	t.Log(s.finish(creating))
+	s.finish(signing)
+	s.do("carol", connect)
+
+	s.stateKey = s.find(`(?m)^ +((?:[A-Z2-7]{5}-)+[A-Z2-7]+)$`, creating.Shown())
+	s.enrolKeyFob()
+	s.expectCodeAccepted(leasedAddress)
+	s.saveScreenshot("ready.png")
+	s.syslog.await(`rack1 strongroom .*(serving)`)
+	s.syslog.expectNever("srnode1-")
+	return s
+}
+
+// returnFromPowerCut also offers the machine credentials, of which none may count.
+func (s *site) returnFromPowerCut() {
+	s.syslog.skip()
+	s.machine.powerOn(
+		credential("systemd.extra-unit.intruder.service", "[Service]\nExecStart=systemctl status intruder\nStandardOutput=journal+console\n"),
+		credential("systemd.unit-dropin.strongroom-supervisor.service", "[Unit]\nWants=intruder.service\n"),
+		credential("tmpfiles.extra", "w /dev/ttyS0 - - - - intruder\n"),
+		credential("strongroom.name", "intruder"),
+	)
+	s.machine.awaitReady()
+	s.expectCodeAccepted(leasedAddress)
+	s.syslog.await(`rack1 strongroom .*(serving)`)
+	s.machine.serial.expectNever("intruder")
+	s.syslog.expectNever("intruder")
+}
+
+const proposeUpdate = "strongroom node update " + updateURL + " --checksums "
+
+// update first has operators approve other bytes than the web server has. Those there are signed with the right key.
+func (s *site) update() (version string) {
+	version = s.buildImage(s.programs)
+	s.shell("cp image/update/* web; sed -E '1s/^.{8}/00000000/' web/SHA256SUMS >other-sums")
+	s.propose(proposeUpdate + "../image/update/SHA256SUMS") // one signature isn't enough
+	s.expectCodeAccepted(leasedAddress)
+	s.machine.serial.expectNever(version)
+	s.doApproved(proposeUpdate + "../other-sums")
+	s.machine.serial.await(`isn't the file that operators have approved`)
+	s.do("carol", "strongroom node cancel-update")
+	s.machine.serial.expectNever("is installed")
+
+	s.doApproved(proposeUpdate + "../image/update/SHA256SUMS")
+	s.machine.serial.await(`Strongroom \S+ image ` + version)
+	s.machine.awaitReady()
+	s.expectCodeAccepted(leasedAddress)
+	s.t.Log(s.do("alice", "strongroom cluster status"))
+	return version
+}
+
+func (s *site) fallBackTo(working string) {
+	s.shell("cp -r " + s.programs + " broken; cp /usr/bin/false broken/strongroom")
+	broken := s.buildImage("broken")
+	s.shell("cp image/update/* web")
+	s.doApproved(proposeUpdate + "../image/update/SHA256SUMS")
+	s.machine.serial.await(`Strongroom \S+ image ` + broken)
+	s.machine.serial.await(`Strongroom \S+ image ` + working)
+	s.machine.serial.await(broken + ` didn't become ready, and this node has fallen back`)
+	s.expectCodeAccepted(leasedAddress)
+}
+
+func (s *site) changeSettingsAtConsole() {
+	m := s.machine
+	m.typeLines("code", "yes", "")
+	m.serial.await(`only a new node has a pairing code`)
+	m.typeLines("monitoring", "", "yes", "network", "", "", staticAddress, staticAddress+"/24", "10.0.2.2", "", "", "")
+	m.serial.await(`must be an IP address with the length`)
+	m.serial.await(`\) ` + staticAddress)
+	await(s.t, func() error {
+		if said, err := rig.Get(rig.Deadline(s.t, rig.Patience), "http://"+staticAddress+":7302/readyz"); said != "ready\n" {
+			return fmt.Errorf("the port for metrics says %q: %w", said, err)
+		}
+		return nil
+	})
+	s.expectCodeAccepted(staticAddress)
+}
+
+// The boot partition, for mtools, and where the first slot begins.
+const (
+	bootPartition = "-i disk@@1M"
+	slotOffset    = 321 << 20
+)
+
+func (m *machine) bootUnsignedKernel() {
+	m.shell("mcopy " + bootPartition + " '::EFI/Linux/*.efi' .; sbattach --remove *.efi; mcopy -o " + bootPartition + " *.efi ::EFI/Linux/")
+	m.expectRefusal(`(?i)(access denied|security violation)`)
+}
+
+// bootChangedRoot changes the volume's name in the superblock.
+func (m *machine) bootChangedRoot() {
+	disk, err := os.OpenFile(filepath.Join(m.dir, "disk"), os.O_WRONLY, 0)
+	rig.Check(m.t, err)
+	_, err = disk.WriteAt([]byte("x"), slotOffset+1024+64)
+	rig.Check(m.t, err)
+	rig.Check(m.t, disk.Close())
+	m.expectRefusal(`dm-verity device corrupted`)
+}
+
+func (m *machine) bootWithAnotherTPM() {
+	m.replaceTPM()
+	m.expectRefusal(`stays locked: the TPM refuses its key`)
+}
+
+func (m *machine) bootWithKernelOption() {
+	m.expectRefusal(`added to this boot \(PCR 12\)`, "io.systemd.stub.kernel-cmdline-extra=systemd.import_credentials=yes")
+}
+
+func (m *machine) expectRefusal(pattern string, oemStrings ...string) {
+	m.powerOn(oemStrings...)
+	m.serial.await(pattern)
+	m.powerOff()
+	m.serial.expectNever("rack1", "srnode1-") // the name is on the data partition
+}
+
+// replaceAfterChangeOfPCR7 gives the firmware one more certificate, and then does what the console says.
+func (s *site) replaceAfterChangeOfPCR7() {
+	m := s.machine
+	old := s.find(`(rack1-\w{4})`, s.do("alice", "strongroom cluster status"))
+	m.shell("cp " + s.dir + "/keys/* .; cp " + emptyVariables + ` variables
+		openssl req -x509 -newkey rsa:2048 -noenc -subj /CN=Vendor -keyout vendor.key -out vendor.crt
+		for name in image vendor; do cert-to-efi-sig-list $name.crt $name.esl; cat $name.esl >>db.list; done
+		sign-efi-sig-list -k image.key -c image.crt db db.list db.auth
+		mcopy -o ` + bootPartition + " db.auth ::loader/keys/auto/")
+	m.powerOn(firstSettings...)
+	m.serial.await(`(?s)have changed \(PCR 7\).*type erase here`)
+	s.doApproved("strongroom node remove " + old)
+	m.typeLines("erase", "erase this node")
+	first := m.awaitCode()
+	m.typeLines("code", "yes")
+	code := first
+	for code == first {
+		code = m.awaitCode()
+	}
+	s.doApproved("strongroom node admit " + code)
+	s.do("alice", "strongroom ceremony --safe ~/safe")
+	m.awaitReady()
+	s.expectCodeAccepted(leasedAddress)
+}
