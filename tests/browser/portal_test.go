@@ -171,7 +171,11 @@ func walkPortal(t *testing.T, visit func(b tab, page string)) {
 func inTurn(t *testing.T, portals []rig.Portal) string {
 	var forms atomic.Int64
 	balancer := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
-		if r.In.URL.RawQuery != "" || r.In.Referer() != "" {
+		query := r.In.URL.Query()
+		if r.In.URL.Path == "/page" {
+			query.Del("p") // it is sealed under a key in the browser's cookie
+		}
+		if len(query) > 0 || r.In.Referer() != "" {
 			t.Errorf("a proxy could log %s, with the Referer %q", r.In.URL, r.In.Referer())
 		}
 		if r.In.Method == http.MethodPost {

@@ -21,8 +21,8 @@ import (
 // A key is written as its path, with dots. A list of tables is in brackets: "oidc.[clients].id".
 type configFile struct{ name, example, reader string }
 
-// connectorsWithoutFile have no configuration of their own. PAM reads that of a client, and setup writes those of others.
-var connectorsWithoutFile = []string{"pam", "setup"}
+// connectorsWithoutFile have no configuration of their own. PAM reads that of a client, and the rest read or write those of others.
+var connectorsWithoutFile = []string{"pam", "setup", "plan", "apply", "example", "explain"}
 
 // configFiles lists the files of the node, of a client, and of every connector that the program offers.
 func (p *product) configFiles(t *testing.T) []configFile {
@@ -237,6 +237,9 @@ func (p *product) policyKeys(t *testing.T, f, known facts) {
 		value, ok := empty[claims[0]]
 		if !ok {
 			value = "{}"
+		}
+		if settings.at(key)["format"] == "date-time" {
+			value = `"0001-01-01T00:00:00Z"`
 		}
 		rig.Write(t, filepath.Join(dir, "policy.toml"), key+" = "+value+"\n")
 		out, code := p.run(t, dir, "strongroom policy set "+p.tenant+" --file policy.toml --dry-run --client-config client.toml")
