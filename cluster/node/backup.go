@@ -33,13 +33,14 @@ func (n *Node) Backup(ctx context.Context, from int64, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	return n.Members.Backup(ctx, from, func(a backup.About) (io.WriteCloser, error) {
+	err = n.Members.Backup(ctx, from, func(a backup.About) (io.WriteCloser, error) {
 		a.Cluster, a.Epoch = info.ID, epoch.Number
 		if err := n.addBackupKeysAndSeed(ctx, &a); err != nil {
 			return nil, err
 		}
 		return backup.Create(backup.Gently(ctx, to), a, func(message []byte) ([]byte, error) { return n.Pool.BackupKey(ctx, message) })
 	})
+	return translateEngineError(err)
 }
 
 // addBackupKeysAndSeed names the versions of the wrapping key that a backup needs, and makes its seed. Below feature level 4 it

@@ -94,7 +94,7 @@ func (n *Node) openNextKeySet(ctx context.Context, w *machine.Wrapping) (isReady
 		return append(keys, next.Keys...), err
 	})
 	if err == nil {
-		err = n.keepTrustedRoots()
+		err = n.keepTrustedRoots(ctx)
 	}
 	failpoint.Hit("set-opened")
 	return err == nil, err

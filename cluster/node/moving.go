@@ -44,7 +44,7 @@ func (n *Node) announceAddresses(ctx context.Context) error {
 			ID: n.NodeID, ClusterAddr: a.Cluster, APIAddr: a.API, Names: a.Names, Number: m.Moves + 1,
 		})
 	}
-	return errors.Join(n.renewCertificate(ctx, *info, m), n.keepTrustedRoots(), n.renewAuthority(ctx, info))
+	return errors.Join(n.renewCertificate(ctx, *info, m), n.keepTrustedRoots(ctx), n.renewAuthority(ctx, info))
 }
 
 func (n *Node) proposeAddressChange(ctx context.Context, cluster string, m machine.Move) error {

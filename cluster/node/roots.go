@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -93,19 +94,34 @@ func encodeRoots(roots []root, former []byte) (text []byte) {
 }
 
 // keepTrustedRoots brings this node's authority.pem up to date, once there has been a rotation. People give that file to clients.
-func (n *Node) keepTrustedRoots() error {
+// So it is written only from a state that is current: a node that replays its log passes roots that have ended since.
+func (n *Node) keepTrustedRoots(ctx context.Context) error {
 	file, is := n.Memory.(authorityFile)
 	if !is {
 		return nil
 	}
-	roots, err := View(n, readTrustedRoots)
-	if err != nil || roots[len(roots)-1].version == 1 {
+	if next, err := n.findChangedRoots(file); err != nil || next == nil {
 		return err
 	}
-	kept, err := file.Authority()
-	next := encodeRoots(roots, kept)
-	if err != nil || bytes.Equal(kept, next) {
+	if err := n.Sync(ctx); err != nil {
+		return err
+	}
+	next, err := n.findChangedRoots(file)
+	if err != nil || next == nil {
 		return err
 	}
 	return file.KeepAuthority(next)
+}
+
+// findChangedRoots returns the authority.pem of this node's state; nil if the file needs no change.
+func (n *Node) findChangedRoots(file authorityFile) ([]byte, error) {
+	roots, err := View(n, readTrustedRoots)
+	if err != nil || roots[len(roots)-1].version == 1 {
+		return nil, err
+	}
+	kept, err := file.Authority()
+	if next := encodeRoots(roots, kept); err == nil && !bytes.Equal(kept, next) {
+		return next, nil
+	}
+	return nil, err
 }

@@ -12,6 +12,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/keylist"
+	"strongroom.internal/appliance/internal/safe"
 )
 
 // keyRow is one version of a key.
@@ -36,10 +37,10 @@ func newKeyListCommand(o *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
 		Short:   "Show each key: what it protects, where it is, its age, and how it is rotated",
-		Long:    "After a rotation of all keys, it also brings an operator's authority.pem up to date.",
+		Long:    "After a rotation of all keys, it also brings an operator's authority.pem up to date. It needs a quorum.",
 		Example: "  strongroom key list",
 		RunE: o.runRequest(func(q request) (any, error) {
-			seen, err := q.GetCluster(q.ctx)
+			seen, err := fetchCurrentCluster(q)
 			if err != nil {
 				return nil, err
 			}
@@ -53,6 +54,26 @@ func newKeyListCommand(o *connection) *cobra.Command {
 			}
 			return table, nil
 		}),
+	}
+}
+
+// fetchCurrentCluster asks a node that has caught up, and that tells of each root that has ended. GetCluster alone waits for neither.
+func fetchCurrentCluster(q request) (*wire.Cluster, error) {
+	for asked := ""; ; {
+		if _, err := q.GetClients(q.ctx); err != nil { // returns when the node has all that is committed
+			return nil, err
+		}
+		seen, err := q.GetCluster(q.ctx)
+		if err != nil || seen.Node == asked && !safe.IsSwitchingRoots(seen) { // otherwise the client may have changed its node in between
+			return seen, err
+		}
+		if asked = seen.Node; safe.IsSwitchingRoots(seen) {
+			select {
+			case <-q.ctx.Done():
+				return nil, fmt.Errorf("node %s has no certificate under the new root yet: run this again, or read its log", seen.Node)
+			case <-time.After(time.Second / 4):
+			}
+		}
 	}
 }
 
@@ -84,7 +105,12 @@ func (o *connection) followRoots(ctx context.Context, cluster *client.Client, ro
 	case err != nil:
 		o.Say("warning: %v. Copy %s from the data directory of a node", err, client.AuthorityFile)
 	case hasChanged:
-		o.Say("%s has the present roots of the authority now", filepath.Join(o.credentials, client.AuthorityFile))
+		path := filepath.Join(o.credentials, client.AuthorityFile)
+		if roots[len(roots)-1].EndSignature == nil {
+			o.Say("%s has the new root now, and still the old one. When that has ended, run `strongroom key list`", path)
+		} else {
+			o.Say("%s no longer has the old root", path)
+		}
 		_, _ = cluster.GetCluster(ctx) // names them to the cluster; if it fails, the next command does
 	}
 }

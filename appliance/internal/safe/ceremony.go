@@ -113,7 +113,7 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 				return nil, err
 			}
 			key := seen.WrappingKey
-			spreading := key.Next != 0 || len(key.Retirable) < len(key.Old) && key.SeedsDamaged == 0 || len(task.Held) > 0 || isSwitchingRoots(seen)
+			spreading := key.Next != 0 || len(key.Retirable) < len(key.Old) && key.SeedsDamaged == 0 || len(task.Held) > 0 || IsSwitchingRoots(seen)
 			switch {
 			case !spreading && (done.hasChanges() || time.Now().After(until)):
 				if key.SeedsDamaged > 0 {
@@ -126,6 +126,9 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 				s.Say("stopped waiting for %s. If a node is only down, start it. If it is stolen or lost, remove it with `strongroom "+
 					"node remove ID`. Then run this command again. If a stolen node may have got the new version, rotate the key once more",
 					describeAwaited(task, seen))
+				if len(task.Held) > 0 {
+					s.Say("the safe still has a retired version of the wrapping key. Only another ceremony destroys it")
+				}
 				return done, nil
 			case time.Since(busy) > 2*time.Second && (!waited || time.Since(said) > 10*time.Second):
 				what := "an approved act"
@@ -146,14 +149,14 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 	}
 }
 
-// isSwitchingRoots reports whether the old roots have ended, and the node that answers doesn't tell clients yet.
-func isSwitchingRoots(seen *wire.Cluster) bool {
+// IsSwitchingRoots reports whether the old roots have ended, and the node that answers doesn't tell clients yet.
+func IsSwitchingRoots(seen *wire.Cluster) bool {
 	k := &seen.Keys
 	return k.Rotation != nil && k.Rotation.Authority > 1 && len(k.Roots) > 0 && k.Roots[0].EndSignature == nil
 }
 
 func describeAwaited(task *wire.SafeTask, seen *wire.Cluster) string {
-	if isSwitchingRoots(seen) {
+	if IsSwitchingRoots(seen) {
 		return "node " + seen.Node + " to get a certificate under the new root"
 	}
 	return describeAwaitedNodes(task, seen.WrappingKey)

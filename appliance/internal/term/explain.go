@@ -60,7 +60,8 @@ func Advice(err error) string {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return "Another program has that port, and `ss -lntup` names it. Stop that program, or change the address in the configuration."
 	case errors.Is(err, client.ErrUnknownOutcome):
-		return "It may have been done. Repeat it with the same --idempotency-key, or look first."
+		return "It may have been done. Repeat it with the same --idempotency-key, or look first. A command without that flag, " +
+			"such as ceremony or backup make, can be run again."
 	case errors.Is(err, client.ErrUnavailable):
 		return "Nothing was done. `strongroom cluster status` shows which nodes are up; --nodes names others."
 	case errors.As(err, &problem):
