@@ -81,6 +81,7 @@ func StartDirectory(t testing.TB, people ...string) *Directory {
 			"userPassword: %[3]s\n", name, People, Password)
 		if i == 0 {
 			fmt.Fprintln(&entries, "memberOf:", Admins)
+			fmt.Fprintf(&entries, "\ndn: %s\nobjectClass: groupOfNames\ncn: Admins\nmember: uid=%s,%s\n", Admins, name, People)
 		}
 	}
 	return startSlapd(t, entries.String(), "")
