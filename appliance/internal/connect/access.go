@@ -100,7 +100,7 @@ func (s *service) tryRules(ctx context.Context, list *wire.AccessRules) (failure
 	if len(access.ListRuleGroups(list, s.access.applications...)) > 0 && (s.directory == nil || !s.directory.FindsNestedGroups()) {
 		failures = append(failures, errors.New("access rules name groups, which needs the table [ldap] with the key kind"))
 	}
-	for _, warning := range access.WarnOfMisspellings(list, s.access.applications) {
+	for _, warning := range append(access.WarnOfMisspellings(list, s.access.applications), access.WarnOfHiddenRules(list.Rules)...) {
 		s.log.Warn(warning)
 	}
 	hasNetworkRules := false

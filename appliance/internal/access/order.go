@@ -1,0 +1,28 @@
+package access
+
+import (
+	"fmt"
+	"slices"
+
+	"strongroom.internal/api/wire"
+)
+
+// WarnOfHiddenRules names each rule that looks like a tightening, and may keep a later, stricter one from holding. A rule without any
+// effect is an exception on purpose.
+func WarnOfHiddenRules(rules []wire.Rule) (warnings []string) {
+	for i := range rules {
+		if at := slices.IndexFunc(rules[:i], func(earlier wire.Rule) bool { return mayHide(&earlier, &rules[i]) }); at >= 0 {
+			const text = "the rule %s doesn't hold where the milder rule %s matches too: move it up, unless you mean that"
+			warnings = append(warnings, fmt.Sprintf(text, rules[i].Name, rules[at].Name))
+		}
+	}
+	return warnings
+}
+
+func mayHide(earlier, later *wire.Rule) bool {
+	isTightening := len(earlier.Methods) > 0 || earlier.RememberDays != nil
+	isMilder := later.Deny || len(later.Methods) > 0 && len(earlier.Methods) == 0
+	sharesApplication := len(later.Applications) == 0 ||
+		slices.ContainsFunc(later.Applications, func(name string) bool { return isRuleFor(earlier, name) })
+	return !earlier.ReportOnly && isTightening && isMilder && sharesApplication
+}
