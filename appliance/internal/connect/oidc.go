@@ -163,7 +163,9 @@ func (s oidcClientSettings) newClient(report config.Report, log hclog.Logger) *o
 		AllowEnrolment: s.AllowEnrolment, AllowMyAccount: s.AllowMyAccount, Public: s.Public,
 		AskPassword: s.AskPassword, RequirePasskey: s.RequirePasskey, GroupsUnder: s.GroupsUnder, LogoutRedirectURIs: s.PostLogoutRedirectURIs,
 	}
-	c.AllowedGroups = readAllowedGroups(report, s.AllowedGroups)
+	if len(s.AllowedGroups) > 0 { // release 1.7 takes an empty list for the default
+		c.AllowedGroups = readAllowedGroups(report, s.AllowedGroups)
+	}
 	if _, err := directory.NormalDN(s.GroupsUnder); s.GroupsUnder != "" && err != nil {
 		report.Addf("groups_under: %w", err)
 	}
