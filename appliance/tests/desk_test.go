@@ -218,7 +218,8 @@ func (d *desk) checkKeysAndPolicy() {
 		{"url", s.portalURL + "/", term.ExitConfig, "another origin"},
 		{"url", "http://localhost:1", term.ExitFailure, "officer_origins"},
 		{"staff_group", "", term.ExitConfig, "staff_group"},
-		{"staff_group", s.directory.DN("Others"), term.ExitOK, "olga can't sign in at the desk"},
+		{"staff_group", s.directory.DN("Gone"), term.ExitFailure, "staff_group: the directory has no"},
+		{"staff_group", s.directory.AddGroup("Others"), term.ExitOK, "olga can't sign in at the desk"},
 	} {
 		var said strings.Builder
 		_, err := connect.Helpdesk.Try(t.Context(), connect.Trial{Config: write(c.key, c.value)}, hclog.New(&hclog.LoggerOptions{Output: &said}))
