@@ -11,7 +11,7 @@ import (
 // effect is an exception on purpose.
 func WarnOfHiddenRules(rules []wire.Rule) (warnings []string) {
 	for i := range rules {
-		if at := slices.IndexFunc(rules[:i], func(earlier wire.Rule) bool { return mayHide(&earlier, &rules[i]) }); at >= 0 {
+		if at := FindHidingRule(rules, i); at >= 0 {
 			const text = "the rule %s doesn't hold where the milder rule %s matches too: move it up, unless you mean that"
 			warnings = append(warnings, fmt.Sprintf(text, rules[i].Name, rules[at].Name))
 		}
@@ -19,9 +19,16 @@ func WarnOfHiddenRules(rules []wire.Rule) (warnings []string) {
 	return warnings
 }
 
+// FindHidingRule returns the index of an earlier, milder rule that may keep rules[i] from holding; -1 if there is none. It assumes that
+// groups and networks overlap.
+func FindHidingRule(rules []wire.Rule, i int) int {
+	return slices.IndexFunc(rules[:i], func(earlier wire.Rule) bool { return mayHide(&earlier, &rules[i]) })
+}
+
 func mayHide(earlier, later *wire.Rule) bool {
 	isTightening := len(earlier.Methods) > 0 || earlier.RememberDays != nil
-	isMilder := later.Deny || len(later.Methods) > 0 && len(earlier.Methods) == 0
+	hasOtherMethod := slices.ContainsFunc(earlier.Methods, func(method string) bool { return !slices.Contains(later.Methods, method) })
+	isMilder := later.Deny || len(later.Methods) > 0 && (len(earlier.Methods) == 0 || hasOtherMethod)
 	sharesApplication := len(later.Applications) == 0 ||
 		slices.ContainsFunc(later.Applications, func(name string) bool { return isRuleFor(earlier, name) })
 	return !earlier.ReportOnly && isTightening && isMilder && sharesApplication

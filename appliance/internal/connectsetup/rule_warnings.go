@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/access"
 )
 
 // listRuleWarnings names the effects of rules that are easy to miss.
@@ -14,7 +15,7 @@ func (c *Company) listRuleWarnings() (warnings []error) {
 			continue
 		}
 		texts := c.describeLockouts(rule)
-		if j := slices.IndexFunc(c.policy.Rules[:i], func(earlier wire.Rule) bool { return canHideRule(earlier, rule) }); j >= 0 {
+		if j := access.FindHidingRule(c.policy.Rules, i); j >= 0 {
 			texts = append(texts, fmt.Sprintf("doesn't hold where the milder rule %q matches first; unless that is meant, move it up", c.policy.Rules[j].Name))
 		}
 		for _, text := range texts {
@@ -26,13 +27,6 @@ func (c *Company) listRuleWarnings() (warnings []error) {
 
 func coversApplication(rule wire.Rule, name string) bool {
 	return len(rule.Applications) == 0 || slices.Contains(rule.Applications, name)
-}
-
-// canHideRule assumes that groups and networks overlap.
-func canHideRule(earlier, later wire.Rule) bool {
-	isMilder := later.Deny || len(later.Methods) > 0 && (len(earlier.Methods) == 0 || hasMoreThan(earlier.Methods, later.Methods))
-	overlaps := len(later.Applications) == 0 || slices.ContainsFunc(later.Applications, func(name string) bool { return coversApplication(earlier, name) })
-	return isMilder && overlaps && !earlier.Deny && !earlier.ReportOnly
 }
 
 func (c *Company) describeLockouts(rule wire.Rule) (texts []string) {
