@@ -46,7 +46,7 @@ func (s *pushSettings) newSender(file config.Report, portalURL string) *push.Sen
 		Hosts: push.DefaultHosts, PrivateHosts: s.PrivateHosts,
 		Authorities: readCAFile(report, s.CAFile),
 	}
-	if len(s.Hosts) > 0 {
+	if s.Hosts != nil {
 		c.Hosts = *s.Hosts
 	}
 	var err error
