@@ -69,7 +69,7 @@ func CheckKind(name string) error {
 	return fmt.Errorf("must be one of %v", Kinds())
 }
 
-const maxSuggestions = 5
+const maxSuggestions = 8
 
 func checkName[Row any](table map[string]Row, noun, name string) error {
 	if _, isKnown := table[name]; isKnown || name == "" {
