@@ -47,6 +47,7 @@ var fileOpeners = map[string]struct {
 	"appliance/internal/datadir/memory.go":                  {1, ownFile},
 	"appliance/internal/datadir/owners.go":                  {4, "folders, and SoftHSM's configuration, which is read as SoftHSM reads it"},
 	"appliance/internal/initrd/initrd.go":                   {1, ownFile},
+	"appliance/internal/supervisor/console.go":              {1, notText},
 	"appliance/internal/supervisor/data.go":                 {1, notText},
 	"appliance/internal/supervisor/system.go":               {1, ownFile},
 	"appliance/internal/setup/lab.go":                       {2, ownFile},

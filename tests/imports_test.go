@@ -162,11 +162,11 @@ func TestImportsPointInward(t *testing.T) {
 var jobs = []string{
 	"release", "textfile", "spreadsheet", "keylist", "auditreport", "auditreport/reporttest",
 	"certfile", "httpserver", "config", "console", "term", "workbook", "bulk", "datadir", "module",
-	"backups", "safe", "daemon", "pairing", "bootstrap",
+	"backups", "safe", "nodereport", "daemon", "pairing", "bootstrap",
 	"report", "directory", "access", "mail", "texts", "letters", "guard", "helpdesk/approval", "helpdesk",
 	"connect/agent", "connect/sms", "connect/privacyidea", "connect/pam", "connect/dirsync",
 	"portal/oidc", "portal/push", "portal/deviceapp/generate", "portal/deviceapp", "portal", "connect",
-	"invitation", "linking", "setup", "provision", "connectsetup", "cli",
+	"invitation", "linking", "setup", "provision", "connectsetup", "initrd", "supervisor", "cli",
 }
 
 const (
