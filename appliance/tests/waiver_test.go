@@ -108,6 +108,17 @@ func TestWaiverEnds(t *testing.T) {
 	}
 }
 
+func TestWaiverListsNoSuspendedAccount(t *testing.T) {
+	t.Parallel()
+	s := startRuledSite(t, siteConfig{})
+	s.inviteWithID("ann")
+	s.inviteWithID("bob")
+	s.suspendAccount("bob")
+	if s.waiveAll("vpn"); len(s.policy.EnrolAccounts) != 1 || !s.beginVPN("ann").isAccept() {
+		t.Errorf("operators sign %q, and it must be ann alone", s.policy.EnrolAccounts)
+	}
+}
+
 func TestWaiverCoversNoOtherSpellingAndNoUncheckedPassword(t *testing.T) {
 	t.Parallel()
 	s := startRuledSite(t, siteConfig{people: []string{"ann", "bob", "cara", "dora", "eve", "finn"}})

@@ -13,8 +13,8 @@ import (
 
 const accountsPerPage = 2000 // the API's maximum
 
-// ListWaivable lists the accounts that operators can put into enrol_accounts. It leaves out those whose person may have enrolled under
-// another spelling. It needs the key of an enroller, a help desk or an officer.
+// ListWaivable lists the accounts that operators can put into enrol_accounts. It leaves out suspended ones, and those whose person may
+// have enrolled under another spelling. It needs the key of an enroller, a help desk or an officer.
 func ListWaivable(ctx context.Context, cluster *client.Client) ([]wire.AccountRow, error) {
 	var rows []wire.AccountRow
 	isEnrolled := map[string]bool{} // of the accounts that no id ties to a person
@@ -35,7 +35,7 @@ func ListWaivable(ctx context.Context, cluster *client.Client) ([]wire.AccountRo
 		}
 	}
 	return slices.DeleteFunc(rows, func(row wire.AccountRow) bool {
-		return isEnrolled[foldWithoutDomain(row.Account)] || isEnrolled[foldWithoutDomain(row.Person.Login)]
+		return row.Suspended || isEnrolled[foldWithoutDomain(row.Account)] || isEnrolled[foldWithoutDomain(row.Person.Login)]
 	}), nil
 }
 
