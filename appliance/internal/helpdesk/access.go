@@ -62,7 +62,7 @@ func diagnoseWaiver(a *wire.Account) []finding {
 		return nil
 	}
 	return []finding{{
-		Text:   "Until " + formatTime(a.Waiver.Until) + ", some applications let them in with their password alone.",
+		Text:   "Until " + formatTime(a.Waiver.Until) + ", some applications let them in with their password alone, unless a rule demands more.",
 		Advice: "Have them enrol before then.",
 	}}
 }
