@@ -99,6 +99,8 @@ const pause = 20 * time.Millisecond
 func busy(t testing.TB, x *rig.Tenant, guests ...guest) *load {
 	t.Helper()
 	everywhere := x.Client(t)
+	// A second renewal ends the first key at once. As with KeepRenewed, a connection that still has that key is then made anew.
+	client.Folder(x.Frontend.Dir).RenewWhenRefused(everywhere, func(error) { t.Error("the front-end's newest key was refused") })
 	l := &load{t: t, answers: make(chan asked, 1<<17), done: make(chan struct{})}
 	var group sync.WaitGroup
 	for _, g := range guests {

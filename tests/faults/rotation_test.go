@@ -64,16 +64,19 @@ func renewFrontend(t *testing.T, x *rig.Tenant, roots int) {
 // expectVersionEverywhere has each node verify a code that another one has pushed, for a client that trusts only the newest root.
 func expectVersionEverywhere(t *testing.T, p rig.Person, phone rig.Device, version uint32) {
 	t.Helper()
-	renewFrontend(t, p.Tenant, 1)
 	for _, c := range p.Rack.Chassis {
 		rig.Eventually(t, func(ctx context.Context) error {
 			seen, err := p.Rack.Cluster(ctx, c)
 			if err == nil && (seen.Keys.Rotation.Version != version || seen.Keys.Rotation.Authority != version) {
 				err = fmt.Errorf("node %s has %+v", c.ID(), seen.Keys.Rotation)
 			}
+			if err == nil && seen.Keys.Roots[len(seen.Keys.Roots)-1].EndSignature == nil {
+				err = fmt.Errorf("node %s doesn't tell of the old root's end yet", c.ID())
+			}
 			return err
 		})
 	}
+	renewFrontend(t, p.Tenant, 1)
 	for i := range p.Rack.Chassis {
 		signIn := p.Begin(i, rig.NewMac)
 		expectAccepted(t, "a pushed code", p.Enter(i+1, phone.Allowed(i, signIn), signIn))
