@@ -58,7 +58,8 @@ func WarnOfMisspellings(list *wire.AccessRules, applications []Application) (war
 		for _, a := range applications {
 			isMisspelt := func(name string) bool {
 				name = strings.TrimSpace(name)
-				return strings.EqualFold(name, a.Name) || strings.EqualFold(name, a.ShownName)
+				isSame := func(known string) bool { return strings.EqualFold(name, known) }
+				return isSame(a.Name) || isSame(a.ShownName) || isSame(strings.ReplaceAll(a.Name, "-", " "))
 			}
 			if i := slices.IndexFunc(rule.Applications, isMisspelt); i >= 0 && !isRuleFor(&rule, a.Name) {
 				warnings = append(warnings, fmt.Sprintf("the rule %s doesn't hold for %q, because it has %q: write the id exactly", rule.Name, a.Name, rule.Applications[i]))

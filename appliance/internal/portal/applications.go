@@ -6,7 +6,7 @@ import (
 	"strongroom.internal/appliance/internal/portal/oidc"
 )
 
-var myAccountApplication = access.Application{Name: wire.MyAccount, ShownName: "My account", Methods: access.WebMethods}
+var myAccountApplication = access.Application{Name: wire.MyAccount, Methods: access.WebMethods}
 
 // ListApplications describes all that people sign in to at this portal.
 func (c Config) ListApplications() []access.Application {
