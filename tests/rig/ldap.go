@@ -123,7 +123,7 @@ suffix ` + domain + `
 directory %[1]s
 dbnosync
 maxsize 1073741824
-index objectClass,entryUUID,member eq
+index objectClass,entryUUID,member,uniqueMember,memberUid,gidNumber eq
 index uid,mail,cn,sn,givenName,displayName eq,sub
 rootdn %[2]s
 rootpw "` + administratorPassword + `"
