@@ -79,13 +79,8 @@ func TestCommandsOfEachOperation(t *testing.T) {
 			t.Errorf("%s: want %d", o.name, o.want)
 		}
 	}
-	// A busy node signs its log up to 3 times a second, and has a health check every 2 seconds.
-	ping := []tpm2.TPMCC{tpm2.TPMCCGetCapability, tpm2.TPMCCLoad, tpm2.TPMCCHMAC, tpm2.TPMCCFlushContext}
 	for _, s := range swtpm.Speeds {
-		rate := func(operation string, managed bool) float64 {
-			left := time.Second - 3*s.Takes(sent["signature"], managed) - s.Takes(ping, managed)/2
-			return float64(left) / float64(s.Takes(sent[operation], managed))
-		}
+		rate := func(operation string, managed bool) float64 { return s.CodesPerSecond(sent[operation], managed) }
 		t.Logf("%s: %.1f right and %.1f wrong codes a second; %.1f right ones with /dev/tpm0; a signature takes %v", s.Chip,
 			rate("right code", true), rate("wrong code", true), rate("right code", false), s.Takes(sent["signature"], true))
 	}

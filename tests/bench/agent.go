@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"time"
 
 	"strongroom.internal/api/client"
@@ -34,21 +35,12 @@ func measureAgent(ctx context.Context, o options, dir string) error {
 		return err
 	}
 	defer goClient.Close()
-	key, err := rack.IssueClient(ctx, firmwaresim.Frontend, benchTenant, "agent")
+	socket := filepath.Join(dir, "agent.sock")
+	agent, err := startAgent(ctx, rack, o.binary, agentSettings{nodes: []string{node}, socket: socket})
 	if err != nil {
 		return err
 	}
-	config, socket := filepath.Join(dir, "agent.toml"), filepath.Join(dir, "agent.sock")
-	settings := fmt.Appendf(nil, "nodes = [%q]\ncredentials = %q\nsocket = %q\n", node, key.Dir, socket)
-	if err := os.WriteFile(config, settings, 0o600); err != nil {
-		return err
-	}
-	agent := exec.CommandContext(ctx, o.binary, "connect", "agent", "--config", config)
-	agent.Stderr = os.Stderr
-	if err := agent.Start(); err != nil {
-		return err
-	}
-	defer func() { _ = errors.Join(agent.Process.Kill(), agent.Wait()) }()
+	defer stopAgent(agent)
 	cluster.processes[agent.Process.Pid], cluster.processes[os.Getpid()] = "agent", "callers"
 
 	ways := []*product{
@@ -79,6 +71,29 @@ func measureAgent(ctx context.Context, o options, dir string) error {
 	}
 	return err
 }
+
+type agentSettings struct {
+	nodes  []string
+	socket string
+}
+
+// startAgent starts an agent with a key of its own, which has the socket's name. It doesn't wait for the socket.
+func startAgent(ctx context.Context, rack *firmwaresim.Rack, binary string, s agentSettings) (*exec.Cmd, error) {
+	key, err := rack.IssueClient(ctx, firmwaresim.Frontend, benchTenant, filepath.Base(s.socket))
+	if err != nil {
+		return nil, err
+	}
+	config := s.socket + ".toml"
+	settings := fmt.Appendf(nil, "nodes = [\"%s\"]\ncredentials = %q\nsocket = %q\n", strings.Join(s.nodes, `", "`), key.Dir, s.socket)
+	if err := os.WriteFile(config, settings, 0o600); err != nil {
+		return nil, err
+	}
+	agent := exec.CommandContext(ctx, binary, "connect", "agent", "--config", config)
+	agent.Stderr = os.Stderr
+	return agent, agent.Start()
+}
+
+func stopAgent(agent *exec.Cmd) { _ = errors.Join(agent.Process.Kill(), agent.Wait()) }
 
 // rightCodesAtSocket verifies a code of each account. Each caller has a connection to the socket, which the Go client leaves unused.
 func (p *product) rightCodesAtSocket(ctx context.Context, socket string, callers int) (*measurement, error) {

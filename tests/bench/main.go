@@ -23,7 +23,7 @@ import (
 // options are the command line's.
 type options struct {
 	accounts, rounds, large, sessions int
-	vault, before                     string
+	vault, before, chips              string
 	binary                            string // of this version
 }
 
@@ -48,6 +48,7 @@ var parts = []part{
 	{"agent", measureAgent},
 	{"large", measureLarge},
 	{"slow", measureSlowModule},
+	{"rush", measureRush},
 	{"floor", floor},
 	{"joins", compareJoins},
 	{"repairs", measureRepairs},
@@ -62,8 +63,9 @@ func mainCode() int {
 	flag.IntVar(&o.large, "large", 1_000_000, "accounts of the large state")
 	flag.IntVar(&o.sessions, "sessions", hsm.DefaultSessions, "sessions of each slow module")
 	flag.StringVar(&o.vault, "vault", "vault", "the program vault; empty leaves it out")
-	flag.StringVar(&o.before, "before", "", "the strongroom program of an earlier version, which the parts vault and joins measure too")
-	only := flag.String("only", "vault", "the parts to measure, with commas between them: vault, agent, large, slow, floor, joins and repairs")
+	flag.StringVar(&o.before, "before", "", "the strongroom program of an earlier version, which the parts vault, rush and joins measure too")
+	flag.StringVar(&o.chips, "chips", "AMD,Intel,STMicro,Nuvoton,Infineon", "the makers of TPMs in the part rush, with commas between them")
+	only := flag.String("only", "vault", "the parts to measure, with commas between them: vault, agent, large, slow, rush, floor, joins and repairs")
 	flag.Parse()
 	names := strings.Split(*only, ",")
 	chosen := slices.DeleteFunc(parts, func(p part) bool { return !slices.Contains(names, p.name) })
@@ -72,7 +74,7 @@ func mainCode() int {
 		fmt.Fprintln(os.Stderr, "bench: -accounts must be at least 600, -rounds and -large at least 1, and nothing may follow the flags")
 		return 2
 	case len(chosen) != len(names):
-		fmt.Fprintln(os.Stderr, "bench: -only takes vault, agent, large, slow, floor, joins and repairs, each at most once")
+		fmt.Fprintln(os.Stderr, "bench: -only takes vault, agent, large, slow, rush, floor, joins and repairs, each at most once")
 		return 2
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

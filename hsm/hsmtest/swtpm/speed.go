@@ -1,6 +1,7 @@
 package swtpm
 
 import (
+	"net"
 	"testing"
 	"time"
 
@@ -69,16 +70,38 @@ func (c *clock) advance(code tpm2.TPMCC, done bool) time.Duration {
 	return time.Duration(took * float64(time.Millisecond))
 }
 
+// forward has the TPM at a socket answer a command, and takes as long as the chip.
+func (c *clock) forward(to socket, command []byte) ([]byte, error) {
+	began := time.Now()
+	answer, err := to.Send(command)
+	if err == nil {
+		time.Sleep(c.advance(commandCode(command), isSuccess(answer)) - time.Since(began))
+	}
+	return answer, err
+}
+
 // At is the same TPM, as slow as a chip: see Takes.
 func (k *TPM) At(t testing.TB, s Speed, managed bool) *TPM {
 	t.Helper()
 	c := clock{Speed: s, managed: managed}
-	return k.newProxy(t, "-slow", func(command []byte) ([]byte, error) {
-		began := time.Now()
-		answer, err := socket(k.Path).Send(command)
-		if err == nil {
-			time.Sleep(c.advance(commandCode(command), isSuccess(answer)) - time.Since(began))
-		}
-		return answer, err
+	return k.newProxy(t, "-slow", func(command []byte) ([]byte, error) { return c.forward(socket(k.Path), command) })
+}
+
+// ServeSlowly is At for the swtpm at a path, behind /dev/tpmrm0. It asks for the speed with each command, and returns when the
+// listener is closed.
+func ServeSlowly(l net.Listener, path string, speed func() Speed) {
+	c := clock{managed: true}
+	serve(l, func(command []byte) ([]byte, error) {
+		c.Speed = speed()
+		return c.forward(socket(path), command)
 	})
+}
+
+// CodesPerSecond is how often a chip can run the commands of a code. It leaves out what a busy node needs for itself: 3 signatures
+// a second for its log, and a health check every 2 seconds.
+func (s Speed) CodesPerSecond(commands []tpm2.TPMCC, managed bool) float64 {
+	signature := []tpm2.TPMCC{tpm2.TPMCCSign}
+	ping := []tpm2.TPMCC{tpm2.TPMCCGetCapability, tpm2.TPMCCLoad, tpm2.TPMCCHMAC, tpm2.TPMCCFlushContext}
+	left := time.Second - 3*s.Takes(signature, managed) - s.Takes(ping, managed)/2
+	return float64(left) / float64(s.Takes(commands, managed))
 }
