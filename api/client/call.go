@@ -27,6 +27,7 @@ type call struct {
 	body              []byte        // nil: none
 	hasIdempotencyKey bool          // it has an Idempotency-Key, so that a repetition has no second effect
 	unsafeToRepeat    bool          // a repetition would have a second effect
+	endsIfBusy        bool          // no second round begins if the nodes' TPMs are busy
 	extraWait         time.Duration // how long a node may wait before it answers
 	header            http.Header   // replaces what the call would send by itself
 	lastAnswer        *RawAnswer    // gets each whole answer of a node; may be nil
@@ -177,11 +178,17 @@ func (c *Client) sendWithFailover(ctx context.Context, k call) ([]byte, error) {
 			}
 			return answer, err
 		}
-		if ctx.Err() == nil || failure.effect == wire.EffectNone {
+		if failure.isBusy { // the node works, and says itself when it has time again
+			c.nodes.markAnswered(at)
+			r.noteBusy()
+		} else if ctx.Err() == nil || failure.effect == wire.EffectNone {
 			c.nodes.markFailed(at, failure.retryAfter, time.Now())
 		}
 		if unknown == nil && failure.effect == wire.EffectUnknown && k.method != http.MethodGet {
 			unknown = failure.err
+		}
+		if unknown == nil && k.endsIfBusy && r.isClusterBusy() {
+			return nil, exhaustedError(nil, failure.err, nil)
 		}
 		if unknown != nil && k.unsafeToRepeat || !r.waitForRetry(ctx, failure.permanent) {
 			return nil, exhaustedError(unknown, failure.err, ctx.Err())
@@ -207,6 +214,7 @@ type attemptError struct {
 	err        error
 	effect     string // wire.EffectNone or wire.EffectUnknown
 	permanent  bool   // this node will say the same again
+	isBusy     bool   // its TPM has too much to do
 	retryAfter time.Duration
 
 	hasNewLeader bool // the node is well, and its leader was replaced during the call
@@ -267,6 +275,9 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 		err = fmt.Errorf("reading the answer of %s: %w", addr, err)
 		return nil, &attemptError{err: err, effect: wire.EffectUnknown}
 	}
+	if wait, ok := parseModuleWait(answer.Header); ok {
+		c.nodes.noteModuleWait(addr, wait, time.Now())
+	}
 	if k.lastAnswer != nil {
 		*k.lastAnswer = RawAnswer{Status: answer.StatusCode, Header: answer.Header, Body: read}
 	}
@@ -274,6 +285,12 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 		return read, nil
 	}
 	return nil, parseProblem(addr, answer, read)
+}
+
+// parseModuleWait reads how long a code would wait for the node's TPM. Other nodes, and those of release 1.7, don't say.
+func parseModuleWait(h http.Header) (wait time.Duration, ok bool) {
+	milliseconds, err := strconv.ParseUint(h.Get("Module-Wait"), 10, 32)
+	return time.Duration(milliseconds) * time.Millisecond, err == nil
 }
 
 // transportError wraps a failure of net/http before an answer. If one side refused the other's certificate, that happened in
@@ -310,8 +327,9 @@ func parseProblem(addr string, answer *http.Response, body []byte) error {
 		return p
 	}
 	seconds, _ := strconv.Atoi(answer.Header.Get("Retry-After"))
+	_, hasTPM := parseModuleWait(answer.Header)
 	return &attemptError{
-		err: fmt.Errorf("asking %s: %w", addr, p), effect: p.Effect,
+		err: fmt.Errorf("asking %s: %w", addr, p), effect: p.Effect, isBusy: hasTPM && p.Named("overloaded"),
 		retryAfter: time.Duration(max(seconds, 0)) * time.Second,
 
 		hasNewLeader: p.Named("unknown") && answer.Header.Get("Retry-After") == "0",

@@ -2,7 +2,7 @@
 //
 // A [Client] knows the nodes of one cluster, and uses one that answers. Each call has one Idempotency-Key. If a node
 // doesn't answer, the client repeats the call on other nodes until the context ends, but only if a repetition can't
-// have a second effect.
+// have a second effect. While codes queue for a node's TPM, the client prefers a node that is less busy.
 //
 // A call returns an answer or an error. A *[Problem] is the decision of a node. [ErrUnavailable] means that nothing was
 // done. [ErrUnknownOutcome] means that it may have been done: call again with the same key (see [WithIdempotencyKey]),

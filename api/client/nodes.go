@@ -13,7 +13,7 @@ const (
 	maxBackoff = 15 * time.Second
 )
 
-// nodePool has the nodes of a cluster. The current one is asked as long as it answers.
+// nodePool has the nodes of a cluster. The current one is asked as long as it answers, and no other one is less busy.
 type nodePool struct {
 	mu      sync.Mutex
 	list    []nodeState
@@ -24,6 +24,7 @@ type nodeState struct {
 	addr         string
 	failures     int       // in a row
 	backoffUntil time.Time // it isn't asked before
+	busyUntil    time.Time // when its TPM will have done what waits, by its last answer
 }
 
 func (n *nodePool) init(addrs []string) {
@@ -51,7 +52,34 @@ func (n *nodePool) pickUntried(tried []bool, now time.Time) (int, string) {
 			best = at
 		}
 	}
+	best = leastBusyNode(n.list, tried, best, now)
 	return best, n.list[best].addr
+}
+
+// leastBusyNode returns the untried node whose TPM is free first. The preferred one wins a tie. A node whose last request has failed
+// takes no work from a busy one: it may hang.
+func leastBusyNode(list []nodeState, tried []bool, preferred int, now time.Time) int {
+	best := preferred
+	for i := range list {
+		at := (preferred + i) % len(list)
+		if !tried[at] && list[at].failures == 0 && list[at].expectedWait(now) < list[best].expectedWait(now) {
+			best = at
+		}
+	}
+	return best
+}
+
+func (s nodeState) expectedWait(now time.Time) time.Duration { return max(s.busyUntil.Sub(now), 0) }
+
+// noteModuleWait records how long a node has said that a code would wait for its TPM.
+func (n *nodePool) noteModuleWait(addr string, wait time.Duration, now time.Time) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for i := range n.list {
+		if n.list[i].addr == addr {
+			n.list[i].busyUntil = now.Add(min(wait, maxBackoff))
+		}
+	}
 }
 
 func (n *nodePool) markAnswered(at int) {
@@ -101,6 +129,7 @@ type failover struct {
 	tried         []bool // in this round
 	untried       int    // nodes that aren't tried yet
 	worthRetrying bool   // one of those that failed may answer later
+	sawBusy       bool   // a node has refused because its TPM is busy
 	pause         time.Duration
 	began         time.Time
 }
@@ -115,6 +144,12 @@ func (r *failover) nextNode() (at int, addr string) {
 	r.untried--
 	return at, addr
 }
+
+// noteBusy makes the next pause the longest one. Otherwise repeated requests would take the places of new ones.
+func (r *failover) noteBusy() { r.sawBusy, r.pause = true, maxPause }
+
+// isClusterBusy reports that all nodes were tried, and that those which work have no time.
+func (r *failover) isClusterBusy() bool { return r.sawBusy && r.untried == 0 }
 
 // waitForRetry reports, after a failure, whether to ask the next node. At the end of a round, it pauses first.
 func (r *failover) waitForRetry(ctx context.Context, hopeless bool) bool {

@@ -74,3 +74,24 @@ func TestNoRoundBeginsJustBeforeTheDeadline(t *testing.T) {
 		}
 	}
 }
+
+func TestLeastBusyNode(t *testing.T) {
+	now := time.Now()
+	busy := func(d time.Duration) nodeState { return nodeState{busyUntil: now.Add(d)} }
+	for name, c := range map[string]struct {
+		list  []nodeState
+		tried []bool
+		want  int
+	}{
+		"nobody is busy":         {[]nodeState{{}, {}, {}}, []bool{false, false, false}, 1},
+		"the wait is over":       {[]nodeState{{}, busy(-time.Second), {}}, []bool{false, false, false}, 1},
+		"the next one is idle":   {[]nodeState{{}, busy(time.Second), {}}, []bool{false, false, false}, 2},
+		"all are busy":           {[]nodeState{busy(time.Second), busy(3 * time.Second), busy(2 * time.Second)}, []bool{false, false, false}, 0},
+		"the idle one was tried": {[]nodeState{{}, busy(time.Second), busy(time.Second)}, []bool{true, false, false}, 1},
+		"the idle one failed":    {[]nodeState{{failures: 1}, busy(time.Second), busy(time.Second)}, []bool{false, false, false}, 1},
+	} {
+		if got := leastBusyNode(c.list, c.tried, 1, now); got != c.want {
+			t.Errorf("%s: chose node %d, want %d", name, got, c.want)
+		}
+	}
+}
