@@ -53,12 +53,13 @@ type API struct {
 	beginShutdown  context.CancelFunc
 	caughtUp       atomic.Bool // the state has been up to date once since the node started
 
-	bodyQuota          limit.Quota // requests whose body is on its way
-	anonymousQuota     limit.Quota // requests of routes that need no certificate
-	longPollQuota      limit.Quota // requests that wait for something to happen
-	subscriberQuota    limit.Quota // of them, those that the same notices wake: a tenant's streams, or the waits for an account
-	requestQuota       limit.Quota // all others
-	delayQuota         limit.Quota // answers to guesses
+	bodyQuota          limit.Quota  // requests whose body is on its way
+	anonymousQuota     limit.Quota  // requests of routes that need no certificate
+	longPollQuota      limit.Quota  // requests that wait for something to happen
+	subscriberQuota    limit.Quota  // of them, those that the same notices wake: a tenant's streams, or the waits for an account
+	requestQuota       limit.Quota  // all others
+	delayQuota         limit.Quota  // answers to guesses
+	chip               *limit.Queue // nil: the module is no TPM, and does many things at once
 	guesses            attempt.GuessCounter
 	auditorLimit       auditorRateLimit
 	exportLimit        auditorRateLimit // apart from the other, so that exports never keep a key from being renewed
@@ -85,6 +86,9 @@ func New(c Config) (*API, error) {
 		backupQuota:     limit.Quota{Max: maxBackups},
 		activityTurn:    make(chan struct{}, 1),
 		guesses:         attempt.GuessCounter{Limit: float64(cmp.Or(c.MaxWrong, maxWrong))},
+	}
+	if c.Node.Pool.Info().Kind == "tpm" {
+		a.chip = &limit.Queue{}
 	}
 	a.health = health.NewMonitor(c.Node, a.isWellFormedIdentity)
 	if a.log == nil {

@@ -22,7 +22,12 @@ func (a *API) newAttempt(c *call) attempt.Attempt {
 
 // runAttempt judges a proof for the account of a call. It returns late if somebody guesses at many accounts of the tenant.
 func (a *API) runAttempt(ctx context.Context, c *call, proof attempt.Proof) (account.Result, error) {
-	verdict, err := a.newAttempt(c).Run(ctx, proof)
+	judged := a.newAttempt(c)
+	if a.chip != nil {
+		judged.AwaitTurn = func(state *account.State) (func(), error) { return a.chip.Enter(ctx, attemptLane(c.Identity, state)) }
+		defer a.reportModuleWait(ctx, c.Identity)
+	}
+	verdict, err := judged.Run(ctx, proof)
 	c.position = verdict.Position
 	recordCommandEffect(ctx, verdict.Result, err)
 	if errors.Is(err, attempt.ErrPasskeyRequired) {

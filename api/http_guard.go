@@ -17,7 +17,8 @@ import (
 // exchange is one request and what became of it.
 type exchange struct {
 	requestID      string
-	operation      *operation // nil while none matched
+	header         http.Header // of the answer
+	operation      *operation  // nil while none matched
 	caller         node.Caller
 	identified     bool // caller is set
 	idempotencyKey string
@@ -76,7 +77,7 @@ func (a *API) ServeHTTP(w http.ResponseWriter, r *http.Request) { a.serveAndReco
 // serveAndRecord gives a request an id, routes it, and records what became of it.
 func (a *API) serveAndRecord(mux *http.ServeMux, rw http.ResponseWriter, r *http.Request) {
 	start := time.Now()
-	e := &exchange{requestID: requestIDOrRandom(r.Header)}
+	e := &exchange{requestID: requestIDOrRandom(r.Header), header: rw.Header()}
 	w := &statusRecorder{ResponseWriter: rw, e: e}
 	h := rw.Header()
 	h["X-Request-Id"] = []string{e.requestID}

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"strongroom.internal/api/internal/limit"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/node"
@@ -55,6 +56,7 @@ var problems = []problemKind{
 	{err: cluster.ErrClock, name: "unavailable", status: 503, title: "This node can't do it now", effect: wire.EffectNone, retryAfter: 1, detail: true},
 	{err: node.ErrUnavailable, name: "unavailable", status: 503, title: "This node can't do it now", effect: wire.EffectNone, retryAfter: 1},
 	{err: errOverloaded, name: "overloaded", status: 503, title: "This node has too much to do", effect: wire.EffectNone, retryAfter: 1},
+	{err: limit.ErrBusy, name: "overloaded", status: 503, title: "The TPM of this node has too much to do", effect: wire.EffectNone, retryAfter: 1},
 	{err: errBackups, name: "overloaded", status: 503, title: "This node makes a backup for you already, or two for others: ask again when one is done", effect: wire.EffectNone, retryAfter: 60},
 	{err: errTooOften, name: "overloaded", status: 503, title: "A node takes 60 renewals and reports of archives from an auditor in an hour", effect: wire.EffectNone, retryAfter: 60},
 	{err: node.ErrNotFound, name: "not-found", status: 404, title: "There is no such thing"},

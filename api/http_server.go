@@ -43,7 +43,8 @@ func (s *Server) Run(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("reading how many files the process may open: %w", err)
 	}
-	servers := map[*http.Server]net.Listener{own: tls.NewListener(limit.NewListener(s.Listener, connectionLimits(files)), s.TLS)}
+	limited := limit.NewListener(s.Listener, connectionLimits(files))
+	servers := map[*http.Server]net.Listener{own: tls.NewListener(limited, s.API.withQueuedHandshakes(s.TLS))}
 	if s.Public != nil {
 		public := newHTTPServer(s.API.Public(), s.API.log)
 		public.IdleTimeout = publicTimeout // connections are few

@@ -26,6 +26,10 @@ type Attempt struct {
 	Caller         node.Caller
 	Account        string
 	IdempotencyKey string // empty: none
+
+	// AwaitTurn waits until the module has time for the attempt, or refuses it; nil: it needn't wait. Run calls it at most once, and
+	// before anything is compared: a later refusal would be a guess for free.
+	AwaitTurn func(*account.State) (leave func(), err error)
 }
 
 // Proof is what somebody shows in an attempt. A Proof is for one call of Run.
@@ -56,7 +60,16 @@ type Verdict struct {
 
 // Run evaluates a proof and commits the command: see Node.Attempt. A refusal is a result and no error.
 func (a Attempt) Run(ctx context.Context, proof Proof) (v Verdict, err error) {
+	mustWait := a.AwaitTurn != nil
 	evaluate := func(state *account.State, cmd *account.Command) error {
+		if mustWait && !state.Answered(cmd.Request, cmd.Time) { // the code of a repeated request is spent, so it must get its answer
+			leave, err := a.AwaitTurn(state)
+			if err != nil {
+				return err
+			}
+			defer leave()
+			mustWait = false
+		}
 		cmd.Strict = true
 		err := evaluation{a, state, cmd}.fillCommand(ctx, proof)
 		v.noteGuessing(state, cmd)
