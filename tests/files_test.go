@@ -58,6 +58,7 @@ var fileOpeners = map[string]struct {
 	"cluster/audit/export/locate.go":                        {2, "exports, and a checkpoint, which goes to text.Decode"},
 	"cluster/audit/tiles/disk.go":                           {1, ownFile},
 	"cluster/clock_confirm.go":                              {2, ownFile},
+	"cluster/internal/fastcbor/generate/main.go":            {1, notText},
 	"cluster/db.go":                                         {1, ownFile},
 	"cluster/durable/files_other.go":                        {1, notText},
 	"cluster/durable/files_windows.go":                      {1, ownFile},

@@ -6,7 +6,16 @@ import (
 	"fmt"
 
 	"github.com/fxamacker/cbor/v2"
+
+	"strongroom.internal/cluster/internal/fastcbor"
 )
+
+//go:generate go run ../internal/fastcbor/generate codec_generated.go State Command
+
+var decoderLimits = fastcbor.Limits{NestedLevels: 8, ArrayElements: MaxMatches, MapPairs: 64}
+
+// encodingRoom is enough for most commands, and for an account with one authenticator, in bytes.
+const encodingRoom = 512
 
 var (
 	encoder = must(cbor.CoreDetEncOptions().EncMode())
@@ -15,9 +24,9 @@ var (
 		IndefLength:       cbor.IndefLengthForbidden,
 		TagsMd:            cbor.TagsForbidden,
 		ExtraReturnErrors: cbor.ExtraDecErrorUnknownField,
-		MaxNestedLevels:   8,
-		MaxArrayElements:  MaxMatches,
-		MaxMapPairs:       64,
+		MaxNestedLevels:   decoderLimits.NestedLevels,
+		MaxArrayElements:  decoderLimits.ArrayElements,
+		MaxMapPairs:       decoderLimits.MapPairs,
 	}.DecMode())
 )
 
@@ -28,6 +37,14 @@ func must[T any](v T, err error) T {
 	return v
 }
 
+// unmarshal decodes with a generated decoder. If that gives up, the library decodes the input, or says what is wrong with it.
+func unmarshal[T any](b []byte, v *T, read func(*fastcbor.Reader, *T)) error {
+	if fastcbor.Decode(b, v, decoderLimits, read) {
+		return nil
+	}
+	return decoder.Unmarshal(b, v)
+}
+
 // Errors of the decoders. Each means that this node must stop: the data is damaged, or of another release.
 var (
 	ErrState   = errors.New("not an account's state")
@@ -35,7 +52,7 @@ var (
 )
 
 // EncodeState makes the one encoding of a state that Apply or DecodeState made.
-func EncodeState(s *State) []byte { return must(encoder.Marshal(s)) }
+func EncodeState(s *State) []byte { return appendState(make([]byte, 0, encodingRoom), s) }
 
 // DecodeState reads a state of this version. Everything else is ErrState. It takes other ways of writing the same state,
 // because looking for them would double the cost of a read, and only this program writes states.
@@ -44,7 +61,7 @@ func DecodeState(b []byte) (*State, error) {
 	if len(b) > MaxState {
 		return nil, fmt.Errorf("%w: %d bytes are too many", ErrState, len(b))
 	}
-	if err := decoder.Unmarshal(b, s); err != nil {
+	if err := unmarshal(b, s, readState); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrState, err)
 	}
 	if s.Version != stateVersion {
@@ -62,7 +79,7 @@ func EncodeCommand(c *Command) []byte {
 	if err := c.Validate(); err != nil {
 		panic(fmt.Sprintf("encoding a command: %v", err))
 	}
-	return must(encoder.Marshal(c))
+	return appendCommand(make([]byte, 0, encodingRoom), c)
 }
 
 // DecodeCommand reads a command. It accepts only what EncodeCommand makes. Everything else is ErrCommand. An unknown
@@ -72,15 +89,15 @@ func DecodeCommand(b []byte) (*Command, error) {
 	if len(b) > MaxCommand {
 		return nil, fmt.Errorf("%w: %d bytes are too many", ErrCommand, len(b))
 	}
-	if err := decoder.Unmarshal(b, c); err != nil {
+	if err := unmarshal(b, c, readCommand); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCommand, err)
 	}
 	if err := c.Validate(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrCommand, err)
 	}
-	// The library accepts other orders of keys, longer forms of numbers and empty fields. Encoding the value again finds
+	// The decoder accepts other orders of keys, longer forms of numbers and empty fields. Encoding the value again finds
 	// all of them.
-	if !bytes.Equal(b, must(encoder.Marshal(c))) {
+	if !bytes.Equal(b, appendCommand(make([]byte, 0, len(b)), c)) {
 		return nil, fmt.Errorf("%w: it isn't written the one way", ErrCommand)
 	}
 	return c, nil

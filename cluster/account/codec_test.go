@@ -480,6 +480,7 @@ func FuzzDecodeState(f *testing.F) {
 		f.Add(golden(f, name))
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
+		compareDecoders(t, b, readState)
 		s, err := DecodeState(b)
 		if err != nil {
 			return
@@ -527,6 +528,7 @@ func FuzzDecodeCommand(f *testing.F) {
 	}
 	account := goldenStates["state-account"]
 	f.Fuzz(func(t *testing.T, b []byte) {
+		compareDecoders(t, b, readCommand)
 		c, err := DecodeCommand(b)
 		if err != nil {
 			return

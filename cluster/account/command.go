@@ -116,7 +116,7 @@ type Command struct {
 type RequestID [16]byte
 
 // kind is one kind of command. Each kind answers for itself, in the file of its noun. To add a kind, write its struct
-// with these methods, and add it to Command and to kinds.
+// with these methods, add it to Command and to kinds, and run go generate.
 type kind interface {
 	// operationName is its name in log entries. The names are signed: never change one.
 	operationName() string
