@@ -49,6 +49,7 @@
 //
 // Other nodes, and time:
 //
+//	internal/pace      how often a slow module is asked to sign
 //	internal/peer      TLS connections and requests between nodes
 //	peer_transport.go  Raft's transport: retries and heartbeats
 //	peer_idle.go       holding back appends that have no news

@@ -15,6 +15,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 	"github.com/hashicorp/raft"
 
+	"strongroom.internal/cluster/internal/pace"
 	"strongroom.internal/cluster/internal/peer"
 	"strongroom.internal/cluster/pebbles"
 )
@@ -51,11 +52,12 @@ const rollbackCheckTimeout = 2 * time.Second
 // errNotParticipating: this node sends no message of Raft, and takes none, until checkDiskRollback has passed.
 var errNotParticipating = errors.New("this node waits for most members to say how far it was")
 
-// keepSigningPosition signs how far this node is, each second. While its module is away, the others know of what it signed
-// last.
+// keepSigningPosition signs how far this node is, each second. A slow module signs less often, but a new term at once. While the
+// module is away, the others know of what it signed last.
 func (r *Raft) keepSigningPosition() {
 	tick := time.Tick(min(pingEvery, r.cfg.Heartbeat))
 	last := &signedPosition{}
+	var due time.Time
 	for {
 		select {
 		case <-tick:
@@ -63,14 +65,15 @@ func (r *Raft) keepSigningPosition() {
 			return
 		}
 		now := &signedPosition{Term: r.raft.CurrentTerm(), Applied: r.fsm.progress.load()}
-		if !now.isAfter(last) {
+		began := time.Now()
+		if !now.isAfter(last) || now.Term == last.Term && began.Before(due) {
 			continue
 		}
 		if err := r.signPosition(now); err != nil {
 			r.cfg.Logger.Debug("signing how far this node is", "error", err)
 			continue
 		}
-		last = now
+		last, due = now, began.Add(pace.Interval(0, time.Since(began)))
 		r.signedPosition.Store(now)
 	}
 }

@@ -93,6 +93,8 @@ type Node struct {
 	logChanged       chan struct{}                 // of capacity 1
 	checkpointSignal signal                        // fired when there may be a new checkpoint
 
+	checkpointSigningTook time.Duration // the module's time for the last checkpoint; of runLogSigning's goroutine alone
+
 	reads            readCounter
 	refusals         refusalCounter
 	notFoundRefusals refusalCounter // of commands about what doesn't exist

@@ -12,12 +12,14 @@ import (
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/failpoint"
+	"strongroom.internal/cluster/internal/pace"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/hsm"
 )
 
 const (
-	// checkpointEvery is how often the leader has the log signed when there is news.
+	// checkpointEvery is how often the leader has the log signed when there is news, unless its module is slow. Who waits for a
+	// checkpoint asks for one at once.
 	checkpointEvery = time.Second
 	// checkpointPollInterval is how often a caller that waits for a checkpoint looks whether there is one.
 	checkpointPollInterval = 100 * time.Millisecond
@@ -95,6 +97,7 @@ func (n *Node) signPendingCheckpoint(ctx context.Context) error {
 		return ModuleError("signing a checkpoint", err)
 	}
 	text := audit.CheckpointText(audit.Origin(info.TrustDomain, i.Tree), i.Size, i.Root)
+	began := time.Now()
 	lines, err := audit.Sign(n.Rand, text, audit.CosignerName(info.TrustDomain, n.NodeID), int64(i.Time)/1000, key)
 	if err != nil {
 		return ModuleError("signing a checkpoint", err)
@@ -109,6 +112,7 @@ func (n *Node) signPendingCheckpoint(ctx context.Context) error {
 			return ModuleError("signing a checkpoint", err)
 		}
 	}
+	n.checkpointSigningTook = time.Since(began)
 	failpoint.Hit("log-signed")
 	if err = n.proposeLogCommand(ctx, machine.LogCommand{Sign: sign}); err == nil {
 		failpoint.Hit("log-voted")
@@ -229,8 +233,8 @@ func (n *Node) proposeCheckpointAsLeader(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	now := n.Time()
-	if head.Size == 0 || !i.Due(head, now) || i.Published && now-i.Time < account.Time(checkpointEvery/time.Millisecond)*9/10 {
+	now, interval := n.Time(), pace.Interval(checkpointEvery, n.checkpointSigningTook)
+	if head.Size == 0 || !i.Due(head, now) || i.Published && now-i.Time < account.Time(interval.Milliseconds())*9/10 {
 		return nil
 	}
 	if err := n.proposeLogCommand(ctx, machine.LogCommand{Intend: &machine.Intend{}}); err != nil {

@@ -147,6 +147,28 @@ func TestALeaderThatCantSignAsksTheOthers(t *testing.T) {
 	})
 }
 
+// Three signatures of a Nuvoton TPM take 0.6 s. With a checkpoint each second, codes would get less than half of the chip.
+func TestALeaderWithASlowModuleAsksForCheckpointsLessOften(t *testing.T) {
+	now := time.Unix(1_790_000_000, 0)
+	for _, tc := range []struct {
+		signingTook, sinceLast time.Duration
+		wantProposed           int
+	}{
+		{time.Millisecond, time.Second, 1},
+		{600 * time.Millisecond, 4 * time.Second, 0},
+		{600 * time.Millisecond, 5 * time.Second, 1},
+	} {
+		last := intended{Tree: "2026", Size: 5, Published: true, Time: account.Time(now.Add(-tc.sinceLast).UnixMilli())}
+		engine := &lagging{behind: last}
+		leader := &Node{Config: Config{NodeID: "n1", Engine: engine, Members: leading{}, Now: func() time.Time { return now }}}
+		leader.cluster.Store(&machine.Cluster{TrustDomain: "d.test"})
+		leader.checkpointSigningTook = tc.signingTook
+		if err := leader.proposeCheckpointAsLeader(t.Context()); err != nil || engine.proposed != tc.wantProposed {
+			t.Errorf("%+v: %d proposed, %v", tc, engine.proposed, err)
+		}
+	}
+}
+
 // A node that has just started sees old intents again while Raft applies what its state had not kept: it signs nothing,
 // and it isn't one whose state was set back. That is one that has less than it signed when it has all that is committed.
 //

@@ -49,11 +49,15 @@ func (s Speed) Takes(commands []tpm2.TPMCC, managed bool) (took time.Duration) {
 	return took
 }
 
+// maxMadeUp bounds what a command is shortened by. Otherwise a chip would be faster after this process has stalled.
+const maxMadeUp = 2 * time.Millisecond
+
 // clock follows what a computation of codes loads and unloads.
 type clock struct {
 	Speed
 	managed bool
-	loaded  float64 // objects
+	loaded  float64       // objects
+	late    time.Duration // how much too long the last command took
 }
 
 func (c *clock) advance(code tpm2.TPMCC, done bool) time.Duration {
@@ -70,12 +74,15 @@ func (c *clock) advance(code tpm2.TPMCC, done bool) time.Duration {
 	return time.Duration(took * float64(time.Millisecond))
 }
 
-// forward has the TPM at a socket answer a command, and takes as long as the chip.
+// forward has the TPM at a socket answer a command, and takes as long as the chip. A sleep lasts about a millisecond too long, so
+// the next one is that much shorter.
 func (c *clock) forward(to socket, command []byte) ([]byte, error) {
 	began := time.Now()
 	answer, err := to.Send(command)
 	if err == nil {
-		time.Sleep(c.advance(commandCode(command), isSuccess(answer)) - time.Since(began))
+		want := c.advance(commandCode(command), isSuccess(answer)) - c.late
+		time.Sleep(want - time.Since(began))
+		c.late = min(time.Since(began)-want, maxMadeUp)
 	}
 	return answer, err
 }
@@ -97,11 +104,16 @@ func ServeSlowly(l net.Listener, path string, speed func() Speed) {
 	})
 }
 
-// CodesPerSecond is how often a chip can run the commands of a code. It leaves out what a busy node needs for itself: 3 signatures
-// a second for its log, and a health check every 2 seconds.
+// CodesPerSecond is how often a chip can run the commands of a code. It leaves out what a busy node needs for itself: three
+// signatures for each checkpoint, one for its position in Raft's log, and a health check every 2 seconds.
 func (s Speed) CodesPerSecond(commands []tpm2.TPMCC, managed bool) float64 {
-	signature := []tpm2.TPMCC{tpm2.TPMCCSign}
+	signature := s.Takes([]tpm2.TPMCC{tpm2.TPMCCSign}, managed)
 	ping := []tpm2.TPMCC{tpm2.TPMCCGetCapability, tpm2.TPMCCLoad, tpm2.TPMCCHMAC, tpm2.TPMCCFlushContext}
-	left := time.Second - 3*s.Takes(signature, managed) - s.Takes(ping, managed)/2
-	return float64(left) / float64(s.Takes(commands, managed))
+	left := 1 - signingShare(3*signature) - signingShare(signature) - s.Takes(ping, managed).Seconds()/2
+	return left / s.Takes(commands, managed).Seconds()
+}
+
+// signingShare is the part of a chip's time that a repeated round of signatures takes, as cluster/internal/pace spaces them.
+func signingShare(round time.Duration) float64 {
+	return round.Seconds() / min(max(1, 10*round.Seconds()), 5)
 }
