@@ -10,6 +10,8 @@ import (
 )
 
 // ppolicy's lock for dormant accounts leaves no attribute. The server computes it at each bind, from the policy and the last activity.
+// Only a bind counts as activity, so somebody who signs in with passkeys each day looks dormant. That is why the lock closes only their
+// password, and doesn't make them a leaver.
 
 const (
 	maxIdleAttribute = "pwdMaxIdle"

@@ -121,6 +121,19 @@ func TestResetAgreesWithTheServerOnWhoIsDormant(t *testing.T) {
 	rig.Check(t, r.resetPassword("away"))
 }
 
+func TestDormancyClosesOnlyThePassword(t *testing.T) {
+	t.Parallel()
+	r := startIdleRig(t, rig.Slapd{Entries: ldifPerson("ann") + ldifTime("pwdLastSuccess", 11)})
+	ann, err := r.Find(t.Context(), "ann")
+	rig.Check(t, err)
+	if ann, err = r.Recheck(t.Context(), ann.ID, WithoutGroups); err != nil || ann.Barred != "" {
+		t.Errorf("a sign-in without a password gets %q, %v", ann.Barred, err)
+	}
+	if _, err := r.Authenticate(t.Context(), "ann", wire.NewSecret(rig.Password)); RefusalOf(err) == "" {
+		t.Errorf("the password gets %v", err)
+	}
+}
+
 func TestResetIsRefusedWhileDormancyIsHidden(t *testing.T) {
 	t.Parallel()
 	r := startIdleRig(t, rig.Slapd{
