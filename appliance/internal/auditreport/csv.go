@@ -78,12 +78,23 @@ func appendCell(line []byte, cell string) []byte {
 	}
 	beginsHarmlessly := cell[0] >= 'A' || '0' <= cell[0] && cell[0] <= '9'
 	switch {
-	case needs&needsEscaping != 0 || !beginsHarmlessly || cell[len(cell)-1] == ' ':
-		cell = strings.ReplaceAll(spreadsheet.EscapeCell(showInvisible(cell)), `"`, `""`)
+	case needs&needsEscaping != 0 || !beginsHarmlessly || cell[len(cell)-1] == ' ' || len(cell) > maxCell:
+		cell = shortenCell(strings.ReplaceAll(spreadsheet.EscapeCell(showInvisible(cell)), `"`, `""`))
 	case needs == 0:
 		return append(line, cell...)
 	}
 	return append(append(append(line, '"'), cell...), '"')
+}
+
+// maxCell is in bytes. A cell of Excel has at most 32,767 characters, and the rest of a longer one becomes a row of its own.
+const maxCell = 32_000
+
+// shortenCell takes a cell whose quotes are doubled, and leaves no half of a pair.
+func shortenCell(cell string) string {
+	if len(cell) <= maxCell {
+		return cell
+	}
+	return strings.TrimRight(strings.ToValidUTF8(cell[:maxCell], ""), `"`) + "… (shortened here; a report as .jsonl has all of it)"
 }
 
 // showInvisible writes line breaks and other control characters as escapes, such as \n. So no text begins a row of its own, or

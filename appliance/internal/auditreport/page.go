@@ -156,7 +156,7 @@ func (e *event) describeDetails() string {
 		parts = append(parts, "key "+e.Key)
 	}
 	if letters := []rune(e.Detail); len(letters) > maxDetailOnPage {
-		parts = append(parts, string(letters[:maxDetailOnPage])+"… (shortened here; the spreadsheet has all of it)")
+		parts = append(parts, string(letters[:maxDetailOnPage])+"… (shortened here; see the spreadsheet)")
 	} else if e.Detail != "" {
 		parts = append(parts, e.Detail)
 	}

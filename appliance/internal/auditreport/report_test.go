@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"unicode/utf8"
 
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/text/encoding/unicode"
@@ -174,6 +175,27 @@ func TestHostileTextsStayText(t *testing.T) {
 		c.Out += ".csv"
 		check(t, c.Run(t.Context()))
 		expectRows(t, reporttest.ReadCSV(t, c.Out, "person", "service"), []string{want.cell, want.cell})
+	}
+}
+
+// A policy with many rules and groups is that long.
+func TestCellsFitIntoExcel(t *testing.T) {
+	const excelLimit = 32_767
+	for name, detail := range map[string]string{
+		"letters": strings.Repeat("x", 40_000), "quotes": "x" + strings.Repeat(`"`, 40_000), "umlauts": "x" + strings.Repeat("ë", 40_000),
+		"escapes": strings.Repeat("\u202e", 10_000),
+	} {
+		var entries []audit.Entry
+		for _, piece := range (&audit.Entry{Operation: "set-policy", Subject: "acme", Detail: detail}).SplitLongDetail() {
+			entries = append(entries, *piece)
+		}
+		c := specimenOf(entries...).export(t, t.TempDir())
+		c.Out += ".csv"
+		check(t, c.Run(t.Context()))
+		row := reporttest.ReadCSV(t, c.Out, "detail", "operation")[0]
+		if cell := row[0]; len(cell) > excelLimit || !utf8.ValidString(cell) || !strings.Contains(cell, "shortened here") || row[1] != "set-policy" {
+			t.Errorf("%s: the detail of %q has %d bytes, and ends with %q", name, row[1], len(cell), cell[max(0, len(cell)-80):])
+		}
 	}
 }
 
