@@ -198,13 +198,22 @@ func (k *tokenSigner) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) (
 	if opts != crypto.SHA256 || len(digest) != crypto.SHA256.Size() {
 		return nil, errors.New("signing: this key signs SHA-256 digests, and nothing else")
 	}
-	err = k.module.withSession(func(s *session, _ *pkcs11.Ctx) (err error) {
-		if k.algorithm == x509.RSA {
-			signature, err = s.sign(pkcs11.CKM_RSA_PKCS, k.private, slices.Concat(sha256DigestInfo, digest))
-		} else {
-			signature, err = s.signECDSA(k.private, digest)
+	err = k.module.withSession(func(s *session, p *pkcs11.Ctx) (err error) {
+		if signature, err = k.signWithHandle(s, k.private, digest); !errors.Is(err, hsm.ErrSession) {
+			return err
+		}
+		// A handle need only last as long as the session that has got it. AWS says that those of CloudHSM last no longer.
+		if found, _ := s.findKeys(p, signerLabels[k.algorithm], k.version, pkcs11.CKO_PRIVATE_KEY); len(found) == 1 {
+			signature, err = k.signWithHandle(s, found[0], digest)
 		}
 		return err
 	})
 	return signature, err
+}
+
+func (k *tokenSigner) signWithHandle(s *session, private pkcs11.ObjectHandle, digest []byte) ([]byte, error) {
+	if k.algorithm == x509.RSA {
+		return s.sign(pkcs11.CKM_RSA_PKCS, private, slices.Concat(sha256DigestInfo, digest))
+	}
+	return s.signECDSA(private, digest)
 }

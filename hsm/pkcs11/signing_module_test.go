@@ -18,8 +18,19 @@ import (
 )
 
 // NSS is unfit for a node, and good enough to sign.
-func TestSigningModuleWorksOnNSS(t *testing.T) {
-	module, err := pkcs11.OpenSigningModule(newNSS(t))
+func TestSigningModuleWorksOnNSS(t *testing.T) { checkSigningModuleWorks(t, newNSS(t)) }
+
+func TestSigningModuleWorksIfHandlesEndWithTheirSession(t *testing.T) {
+	const profile = "STRONGROOM_PROFILE"
+	if os.Getenv(profile) == "" {
+		onShim(t, "^"+t.Name()+"$", profile+"=session-handles")
+		return
+	}
+	checkSigningModuleWorks(t, newToken(t).Config(softhsm.User))
+}
+
+func checkSigningModuleWorks(t *testing.T, c pkcs11.Config) {
+	module, err := pkcs11.OpenSigningModule(c)
 	check(t, err)
 	defer module.Close()
 	check(t, module.CheckFitness())

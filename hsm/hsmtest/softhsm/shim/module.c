@@ -35,6 +35,7 @@ static const char *control, *calls;
 static int delay;
 static atomic_int removed;
 static atomic_ulong sessions[256]; // by slot
+static atomic_ulong searchers[256]; // the last sessions that have searched, by their handle
 
 // A stamp says which process has created an object, and when. It is in the object's CKA_SUBJECT.
 struct stamp { long long process, nanoseconds; };
@@ -188,6 +189,7 @@ static CK_RV create_object(CK_SESSION_HANDLE session, CK_ATTRIBUTE_PTR list, CK_
 // looks for other objects of another one.
 static CK_RV find_objects(CK_SESSION_HANDLE session, CK_OBJECT_HANDLE_PTR found, CK_ULONG most, CK_ULONG_PTR n) {
 	CK_RV r = use();
+	searchers[session % 256] = session;
 	if (r == CKR_OK && profile->ways & ENDLESS_SEARCH) return *found = 1, *n = 1, CKR_OK;
 	if (r == CKR_OK) r = real->C_FindObjects(session, found, profile->ways & SHORT_PAGES ? 1 : most, n);
 	if (r != CKR_OK || !single_process) return r;
@@ -322,6 +324,7 @@ static CK_RV derive_key(CK_SESSION_HANDLE session, CK_MECHANISM_PTR m, CK_OBJECT
 
 static CK_RV sign_init(CK_SESSION_HANDLE session, CK_MECHANISM_PTR m, CK_OBJECT_HANDLE key) {
 	CK_RV r = use();
+	if (r == CKR_OK && profile->ways & SESSION_HANDLES && searchers[session % 256] != session) return CKR_KEY_HANDLE_INVALID;
 	if (r == CKR_OK && m->mechanism == CKM_ECDSA) usleep(profile->signature);
 	return r == CKR_OK ? real->C_SignInit(session, m, key) : r;
 }

@@ -20,6 +20,8 @@ enum {
 	NO_TOKEN_KEYS = 32768, // it makes keys only for a session
 	ENDLESS_SEARCH = 65536, // C_FindObjects never gives an empty reply
 	NO_LABELS = 131072, // it takes CKA_LABEL for a key pair, and doesn't keep it
+	// Only a session that has searched can sign: https://docs.aws.amazon.com/cloudhsm/latest/userguide/pkcs11-migrate-to-sdk-5.html
+	SESSION_HANDLES = 262144,
 };
 
 // Mechanisms that have been RFC 5649 somewhere.
@@ -114,5 +116,6 @@ static const struct profile profiles[] = {
 	{.name = "no-token-keys", .kwp = KWP_SOFTHSM, .ways = NO_TOKEN_KEYS},
 	{.name = "endless-search", .kwp = KWP_SOFTHSM, .ways = ENDLESS_SEARCH},
 	{.name = "no-labels", .kwp = KWP_SOFTHSM, .ways = NO_LABELS},
+	{.name = "session-handles", .kwp = KWP_SOFTHSM, .ways = SESSION_HANDLES},
 	{.name = "small", .kwp = KWP_SOFTHSM, .objects = 40, .full = 0x80001234}, // a number that Strongroom doesn't know
 };
