@@ -1,6 +1,6 @@
 # A sign-in service with the agent as its sidecar, and the job that renews their key. See "Kubernetes" in agent.md.
 # It needs Kubernetes 1.29 or later, for the sidecar.
-# Build the image "strongroom" from Debian, with the program strongroom and with kubectl.
+# The image "strongroom" is the release's: see downloads.md. It has kubectl 1.32; Kubernetes promises one minor version of skew.
 apiVersion: v1
 kind: ConfigMap
 metadata:
