@@ -84,8 +84,8 @@ func (p Profile) credentialsLine() string {
 }
 
 var (
-	// connectionSetting matches `nodes` and `credentials` with their values. An address in brackets is inside quotes.
-	connectionSetting = regexp.MustCompile(`(?m)^[ \t]*(nodes[ \t]*=[ \t]*\[("[^"]*"|'[^']*'|[^\]])*\]|credentials[ \t]*=).*\n?`)
+	// connectionSetting matches `nodes` and `credentials` with their values. A bracket inside quotes or a comment doesn't end the list.
+	connectionSetting = regexp.MustCompile(`(?m)^[ \t]*(nodes[ \t]*=[ \t]*\[("[^"]*"|'[^']*'|#.*|[^\]])*\]|credentials[ \t]*=).*\n?`)
 	firstTable        = regexp.MustCompile(`(?m)^[ \t]*\[[a-z]`)
 )
 

@@ -15,7 +15,7 @@ func TestConnectingKeepsTheRestOfTheConfiguration(t *testing.T) {
 	dir := t.TempDir()
 	p := Profile{Config: filepath.Join(dir, "client.toml"), Credentials: filepath.Join(dir, "alice")}
 	const rest = "# mine\n\n[ldap]\ncredentials = \"theirs\"\n"
-	const old = "credentials = 'lab' # old\nnodes = [\n  \"[::1]:7300\",\n  'lab:7300',\n]\n" + rest
+	const old = "credentials = 'lab' # old\nnodes = [\n  \"[::1]:7300\", # [old] Bob's\n  'lab:7300',\n]\n" + rest
 	var said bytes.Buffer
 	for _, err := range []error{
 		p.MakeKey(nil), os.WriteFile(p.Config, []byte(old), 0o600), os.WriteFile(p.Credentials+"/authority.pem", []byte("lab\n"), 0o600),
