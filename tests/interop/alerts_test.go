@@ -135,6 +135,8 @@ var testedElsewhere = []string{
 	"PushesFail",      // alerts_test.yml, TestEndedSubscriptionIsDeletedAndFailuresAreCounted
 	// alerts_test.yml, TestFaultsOfTheDirectoryShowInLogMetricsAndReadiness
 	"DirectoryServerDown",
+	// alerts_test.yml, TestChangeOfAGroupInTheDirectoryGivesNobodyAccess
+	"GroupMissing",
 	// alerts_test.yml; TestDirectoryThatIsBrokenSuspendsNobody sees their metric
 	"SyncFails", "MassDeparture", "PersonHasTwoAccounts", "AccountsUnlinked", "InvitationsWait",
 }
