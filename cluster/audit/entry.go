@@ -105,8 +105,8 @@ type Entry struct {
 	Node       string // that used the key
 	Module     string // serial of its module
 
-	// Coalesced is the number of attempts on the account that were refused because it was locked, and have no entry of
-	// their own, since the account's entry before this one; likewise for the refused requests of a client.
+	// Coalesced is the number of attempts on the account since its entry before this one that have no entry of their own: it was
+	// locked, or the same text was refused a moment ago. Likewise for the refused requests of a client.
 	Coalesced uint32
 	// Detail is what the other members can't say, in a form that the operation determines: what a policy is now, which
 	// module a new node has.

@@ -26,7 +26,7 @@ type Report struct {
 	To          int64         `json:"to"`   // index after that of the last
 	Entries     int64         `json:"entries"`
 	MACs        int64         `json:"macs"`       // computed for them
-	Coalesced   int64         `json:"coalesced"`  // attempts on locked accounts that have no entries of their own
+	Coalesced   int64         `json:"coalesced"`  // refused attempts and requests that have no entries of their own
 	FirstTime   string        `json:"first_time"` // RFC 3339 with milliseconds; empty when there is no entry
 	LastTime    string        `json:"last_time"`
 	LogEnds     bool          `json:"log_ends_in_range"` // the checkpoint may be older than the end of the range
@@ -204,7 +204,7 @@ func (r *Report) WriteText(to io.Writer) error {
 	fmt.Fprintf(w, "entries\t%d\n", r.Entries)
 	fmt.Fprintf(w, "MACs\t%d\n", r.MACs)
 	if r.Coalesced > 0 {
-		fmt.Fprintf(w, "without entries\t%d attempts on accounts that were locked\n", r.Coalesced)
+		fmt.Fprintf(w, "without entries\t%d refusals: of locked accounts, of the same wrong text again, or of a client's requests\n", r.Coalesced)
 	}
 	if r.Since != nil {
 		fmt.Fprintf(w, "consistent with\t%s at size %d, root %s\n", r.Since.Origin, r.Since.Size, r.Since.Root)
