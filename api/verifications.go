@@ -16,10 +16,10 @@ import (
 var verificationOperations = []operation{
 	newOperation("POST /v1/accounts/{account}/verifications", verifier, "verify", "Ask whether a person is the owner of the account", `
 Send exactly one proof. Let the person in only if the outcome is accepted, without renamed. A wrong code is charged to the account: after 33
-wrong codes of six digits, attempts are locked, first for a minute. A name without an account is answered like one with an
-account, and no proof is right for it.
+wrong codes of six digits, attempts are locked, first for a minute. With two credentials, or a HOTP token, that is after 16. A name without
+an account is answered like one with an account, and no proof is right for it.
 
-The same wrong code is charged once, however often it is sent. Passkeys, app passwords, backup codes and trusted browsers
+The same wrong code is charged once until the next right one. Passkeys, app passwords, backup codes and trusted browsers
 can't be guessed: wrong ones are free, and right ones work on a locked account.
 
 If a tenant has many wrong codes, somebody may be guessing at many accounts. Then wrong codes are answered 2 seconds later,
