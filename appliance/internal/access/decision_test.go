@@ -26,6 +26,8 @@ func FuzzDecide(f *testing.F) {
 	f.Add(`[{"name":"try","report_only":true,"deny":true},{"name":"away","except_networks":["2001:db8::/32"],"except_groups":["b"],"remember_days":0}]`,
 		"2001:db8::7", false, true, true)
 	f.Add(`[{"name":"exception","groups":["a","b"],"applications":["vpn"]},{"name":"closed","except_groups":["a"],"deny":true}]`, "", true, true, true)
+	f.Add(`[{"name":"office","networks":["192.0.2.0/24"]},{"name":"rest","deny":true}]`, "198.51.100.7", false, false, false)
+	f.Add(`[{"name":"leavers","groups":["a"],"deny":true}]`, "", true, false, false)
 	f.Fuzz(func(t *testing.T, rules, address string, isInA, isInB, hasAllowedGroups bool) {
 		list := &wire.AccessRules{Groups: map[string]string{"a": "id-a", "b": "id-b"}}
 		if json.Unmarshal([]byte(rules), &list.Rules) != nil || slices.ContainsFunc(list.Rules, func(r wire.Rule) bool { return r.Name == "" }) {
