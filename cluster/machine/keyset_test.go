@@ -80,6 +80,18 @@ func TestKeySetNeedsOperatorsAndTheSafeAtEachStep(t *testing.T) {
 	}
 }
 
+func TestStolenNodeMustBeRemovedBeforeTheRotation(t *testing.T) {
+	m, _ := foundedAtLevel(t, LevelKeySets)
+	_, safe := newSafe(t)
+	for _, isRemoved := range []bool{false, true} {
+		m.Set([]byte(memberPrefix+"n3"), Encode(Member{ID: "n3", Joined: true, Retired: isRemoved}))
+		refusal, err := State{m}.CheckKeySet(&RotateKey{Safe: safe, All: true, Stolen: []string{"n3"}})
+		if err != nil || (refusal == "") != isRemoved {
+			t.Errorf("the node is removed: %t, and the refusal is %q, %v", isRemoved, refusal, err)
+		}
+	}
+}
+
 func TestTextsOfARotationNeverChange(t *testing.T) {
 	const empty = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
 	retire, _ := (&RetireAuthority{Version: 2, Root: sha256.Sum256(nil), Unconfirmed: []string{"operator bob"}, More: 1}).textLines(State{})

@@ -138,6 +138,13 @@ func TestAVersionLivesUntilNothingNeedsIt(t *testing.T) {
 		t.Errorf("retiring the only version: %v", got)
 	}
 	safe := m.rotate(t, c, 2)
+	nodes, err := State{m}.KeyHolders()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, n := range nodes { // so that only the seeds need the old version
+		m.apply(t, Command{HoldKeys: &HoldKeys{Node: n.ID, Versions: []uint32{1, 2}, Opened: 2}})
+	}
 	if got := retire(1); got != account.TooSoon {
 		t.Errorf("retiring what seals ten seeds: %v", got)
 	}
@@ -150,10 +157,6 @@ func TestAVersionLivesUntilNothingNeedsIt(t *testing.T) {
 		t.Errorf("retiring what seals a late seed: %v", got)
 	}
 	// A node is stolen while the third version spreads. The fourth takes its place.
-	nodes, err := State{m}.KeyHolders()
-	if err != nil {
-		t.Fatal(err)
-	}
 	was, err := State{m}.Safe()
 	if err != nil {
 		t.Fatal(err)
