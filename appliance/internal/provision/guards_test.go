@@ -308,7 +308,8 @@ func TestALyingNodeIsNoticed(t *testing.T) {
 			n1.halt()
 			editRecord(t, n1.home+"/data/pairing.json", func(r map[string]any) { r["order"] = machine.Encode(order) })
 			n1.pair()
-			x.bob.run("", "cluster", "connect", "--yes", code).fails("the node at " + n1.api + " shows another text")
+			// Without --yes, a lie that is missed ends the command too. Otherwise, it would wait for the cluster.
+			x.bob.run("", "cluster", "connect", code).fails("the node at " + n1.api + " shows another text")
 		}
 	}
 	n1.halt()
