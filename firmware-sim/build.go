@@ -56,6 +56,9 @@ func Main(m interface{ Run() int }) int {
 // TestBinary builds the strongroom program once for all tests of a test program; see Main. It has the points at which a
 // test can have a node killed: see cluster/failpoint.
 func TestBinary(ctx context.Context) (path string, err error) {
+	if path := os.Getenv(BinaryVariable); path != "" { // it isn't remembered: a test may set it for itself alone
+		return filepath.Abs(path)
+	}
 	built.Lock()
 	defer built.Unlock()
 	if built.path != "" {
