@@ -108,11 +108,13 @@ func (y *year) look() {
 	}
 }
 
-// settles waits for the work that was due in the last jump, and until only expected alerts fire.
+// settles waits for the work that was due in the last jump, and until only expected alerts fire. It counts its tries, and not
+// the time: on a busy machine, promtool takes seconds for each.
 func (y *year) settles() (err error) {
-	ctx := rig.Deadline(y.t, rig.Patience)
-	for tick, end := time.Tick(250*time.Millisecond), time.Now().Add(8*time.Second); time.Now().Before(end); <-tick {
-		nodes, connectors := y.scrape(ctx)
+	const tries = 32
+	for try, tick := 0, time.Tick(250*time.Millisecond); try < tries; try++ {
+		<-tick
+		nodes, connectors := y.scrape(rig.Deadline(y.t, rig.Patience))
 		if err = caughtUp(nodes, connectors); err != nil {
 			continue
 		}
