@@ -83,18 +83,21 @@ func (m *machine) enrol(said, account string) {
 		m.t.Fatalf("there is no invitation for %s in:\n%s", account, said)
 	}
 	m.run("link='" + url.QueryEscape(link) + `'
+		declare -A cookies
+		# ask keeps cookies and follows redirects, as a browser does.
 		ask() {
 			exec 3<>/dev/tcp/127.0.0.1/7310
 			printf '%s HTTP/1.0\r\nHost: localhost:7310\r\nCookie: %s\r\nContent-Type: application/x-www-form-urlencoded\r\nContent-Length: %s\r\n\r\n%s' \
-				"$1" "$2" ${#3} "$3" >&3
-			cat <&3
+				"$1" "$(IFS=';'; echo "${cookies[*]}")" ${#2} "$2" >&3
+			page=$(cat <&3)
+			for cookie in $(grep -oP '^Set-Cookie: \K[^;]*' <<<"$page"); do cookies[${cookie%%=*}]=$cookie; done
+			if next=$(grep -oP -m 1 '^Location: \K\S*' <<<"$page"); then ask "GET $next" ''; fi
 		}
 		field() { grep -oP -m 1 'name="'$1'" value="\K[^"]*' <<<"$page"; }
-		page=$(ask 'GET /invitation' '' ''); cookie=$(grep -oP -m 1 '^Set-Cookie: \K[^;]*' <<<"$page")
-		page=$(ask 'POST /invitation' "$cookie" "csrf=$(field csrf)&link=$link")
+		ask 'GET /invitation' ''
+		ask 'POST /invitation' "csrf=$(field csrf)&link=$link"
 		code=$(grep -oP -m 1 'secret=\K[A-Z2-7]+' <<<"$page" | oathtool --totp -b -)
-		page=$(ask 'POST /enrol' "$cookie" "csrf=$(field csrf)&flow=$(field flow)&code=$code")
-		page=$(ask 'GET /backup-codes' "$cookie; $(grep -oP -m 1 '^Set-Cookie: \K[^;]*' <<<"$page")" '')
+		ask 'POST /enrol' "csrf=$(field csrf)&flow=$(field flow)&code=$code"
 		echo "$page"; grep -q 'Save your backup codes' <<<"$page"`)
 }
 
