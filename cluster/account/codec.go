@@ -52,7 +52,12 @@ var (
 )
 
 // EncodeState makes the one encoding of a state that Apply or DecodeState made.
-func EncodeState(s *State) []byte { return appendState(make([]byte, 0, encodingRoom), s) }
+func EncodeState(s *State) []byte {
+	if s == nil {
+		return must(encoder.Marshal(s)) // null
+	}
+	return appendState(make([]byte, 0, encodingRoom), s)
+}
 
 // DecodeState reads a state of this version. Everything else is ErrState. It takes other ways of writing the same state,
 // because looking for them would double the cost of a read, and only this program writes states.
