@@ -42,7 +42,9 @@ func (g Gateway) Try(kind string, seconds float64, attributes ...string) string 
 	if found := radiusKind.FindSubmatch(out); found != nil {
 		return string(found[1])
 	}
-	if !strings.Contains(string(out), "No reply from server") {
+	// Now and then, radclient 3.2.7 ends with success and says nothing when no answer comes.
+	isSilent := err == nil && strings.HasPrefix(string(out), "Sent ")
+	if !isSilent && !strings.Contains(string(out), "No reply from server") {
 		g.t.Fatalf("radclient (apt-get install freeradius-utils): %v: %s", err, out)
 	}
 	return "none"
