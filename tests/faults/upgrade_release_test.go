@@ -19,7 +19,7 @@ import (
 const lastRelease = "c002db64"
 
 // TestInteropUpgradeFromTheLastRelease follows the manual with the real programs. People sign in all the time: through the API, and
-// through the portals and RADIUS connectors of both releases. No right code is refused, and no code is charged twice.
+// through the portals, help desks and RADIUS connectors of both releases. No right code or passkey is refused, and no code is charged twice.
 func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 	m := openEarlierRack(t, buildLastRelease)
 	x, earlier := m.r.Tenant(t), filepath.Join(m.programs, oldProgram)

@@ -20,6 +20,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
 )
 
@@ -40,11 +41,12 @@ const restBetweenTurns = 200 * time.Millisecond
 // startUsers starts the connectors of the earlier program and of this one, and their users. Call stop before the test returns.
 func startUsers(t *testing.T, x *rig.Tenant, earlier string) *users {
 	t.Helper()
-	directory := rig.StartDirectory(t)
+	directory := rig.StartCompany(t)
 	ways := map[string]signIn{"API": verifyAndRetry(x), "another front-end": verifyAndRetry(x)}
 	for release, program := range map[string]string{"earlier": earlier, "new": rig.Binary(t)} {
 		c := connectors{x, directory, program}
 		ways[release+" portal"] = c.signInAtPortal()
+		ways[release+" help desk"] = c.suspendAtDesk()
 		ways[release+" RADIUS"] = c.answerChallenge()
 		ways[release+" RADIUS with a saved code"] = c.repeatSavedCode()
 	}
@@ -119,14 +121,14 @@ type connectors struct {
 	program   string
 }
 
-func (c connectors) start(name, settings string) (address string) {
+func (c connectors) start(name string, key firmwaresim.Credentials, settings string) (address string) {
 	t := c.tenant.T()
-	config := c.tenant.Rack.ClientConfig(t, c.tenant.Frontend, settings)
+	config := c.tenant.Rack.ClientConfig(t, key, settings)
 	return rig.Start(t, c.program, "connect", name, "--config", config).Await(`listening: address="?([0-9.:]+)"?\n`)
 }
 
 func (c connectors) startRADIUS(accepts string) (address string) {
-	return c.start("radius", fmt.Sprintf(`listen = "127.0.0.1:0"
+	return c.start("radius", c.tenant.Frontend, fmt.Sprintf(`listen = "127.0.0.1:0"
 %s[[clients]]
 network = "127.0.0.1/32"
 secret_file = "secret"
@@ -174,32 +176,56 @@ func (c connectors) repeatSavedCode() signIn {
 func (c connectors) signInAtPortal() signIn {
 	p, code := c.addPerson()
 	address := rig.FreeAddress(c.tenant.T())
-	c.start("portal", fmt.Sprintf("listen = %q\nurl = \"http://%[1]s\"\ncompany = \"ACME\"\nhelp = \"us\"\nsecret_file = \"secret\"\n%s",
-		address, c.directory.Table()))
-	sessionHasEnded := false
+	c.start("portal", c.tenant.Frontend, fmt.Sprintf(`listen = %q
+url = "http://%[1]s"
+company = "ACME"
+help = "us"
+secret_file = "secret"
+%s`, address, c.directory.Table()))
+	mayEndSession := c.allowOneEndedSession()
 	return func(t *testing.T, turn int) {
-		jar, err := cookiejar.New(nil)
-		rig.Check(t, err)
-		b := browser{t: t, site: "http://" + address, client: &http.Client{Jar: jar}}
-		b.readPage(b.client.Get(b.site))
+		b := openSite(t, "http://"+address)
 		b.submitForm("/", url.Values{"user": {p.Account}, "password": {rig.Password}})
 		b.submitForm("/step/code", url.Values{"code": {code(turn)}})
-		switch {
-		case strings.Contains(b.page, `id="sign-out"`):
-		case c.program == rig.Binary(t) && !sessionHasEnded && strings.Contains(b.page, "Your session has ended"):
-			sessionHasEnded = true // the manual says so: once, when the level rises
-		default:
+		if !b.isSignedIn() && !mayEndSession(b) {
 			t.Fatalf("code %d doesn't open the account: %s", turn, b.page)
 		}
 	}
 }
 
-// browser sends the portal's forms. Any status but 200 ends the test.
+// allowOneEndedSession returns a check of a page that isn't signed in. The manual says that the new release ends sessions once, when
+// the level rises.
+func (c connectors) allowOneEndedSession() func(*browser) bool {
+	isAllowed := c.program == rig.Binary(c.tenant.T())
+	return func(b *browser) bool {
+		wasAllowed := isAllowed
+		isAllowed = false
+		return wasAllowed && b.saysSessionHasEnded()
+	}
+}
+
+// browser sends the forms of a portal or a help desk. Any status but 200 ends the test, unless the page says that the session has ended.
 type browser struct {
 	t      *testing.T
 	site   string
 	client *http.Client
 	page   string // the last one
+}
+
+// openSite shows the first page in a new browser.
+func openSite(t *testing.T, site string) *browser {
+	t.Helper()
+	jar, err := cookiejar.New(nil)
+	rig.Check(t, err)
+	b := &browser{t: t, site: site, client: &http.Client{Jar: jar}}
+	b.readPage(b.client.Get(site))
+	return b
+}
+
+func (b *browser) isSignedIn() bool { return strings.Contains(b.page, `id="sign-out"`) }
+
+func (b *browser) saysSessionHasEnded() bool {
+	return strings.Contains(b.page, "Your session has ended")
 }
 
 var hiddenFieldPattern = regexp.MustCompile(`type="hidden" name="([^"]*)" value="([^"]*)"`)
@@ -220,7 +246,7 @@ func (b *browser) readPage(response *http.Response, err error) {
 	defer response.Body.Close()
 	page, err := io.ReadAll(response.Body)
 	rig.Check(b.t, err)
-	if b.page = string(page); response.StatusCode != http.StatusOK {
+	if b.page = string(page); response.StatusCode != http.StatusOK && !b.saysSessionHasEnded() {
 		b.t.Fatalf("%s answers %s: %s", response.Request.URL.Path, response.Status, page)
 	}
 }
