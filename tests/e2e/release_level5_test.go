@@ -119,6 +119,6 @@ func (o *oldCluster) checkPass() {
 	if left := time.Until(k.PassExpires); left > time.Hour {
 		managed.verify("a code of the pass", k.PassHolder, unused, wire.Accepted)
 	} else if left < 0 {
-		managed.verify("a code of the expired pass", k.PassHolder, unused, wire.Wrong)
+		managed.verify("a code of the expired pass", k.PassHolder, unused, wire.Expired)
 	}
 }
