@@ -38,7 +38,7 @@ func TestInteropClientOfTheLastReleaseIsNamedBeforeTheOldRootEnds(t *testing.T) 
 
 	status, err := run(rig.Binary(t), r.Rack.Operator(), "cluster", "status")
 	rig.Check(t, err)
-	refusal := approveCommand(t, r, "key", "retire", "authority")
+	refusal := r.ApproveCommand(t, "key", "retire", "authority")
 	t.Log(status, refusal)
 	for _, want := range []string{helped.Name + "/frontend/web hasn't reported", forgotten.Name + "/frontend/web hasn't reported", "authority.pem"} {
 		if !strings.Contains(status, want) {
@@ -51,7 +51,7 @@ func TestInteropClientOfTheLastReleaseIsNamedBeforeTheOldRootEnds(t *testing.T) 
 
 	rig.Write(t, helped.Frontend.AuthorityFile(), readFile(t, node.DataDir()+"/authority.pem"))
 	expectToWork(helped)
-	rig.Check(t, approveCommand(t, r, "key", "retire", "authority", "--cut-off"))
+	rig.Check(t, r.ApproveCommand(t, "key", "retire", "authority", "--cut-off"))
 	rig.Check(t, r.Ceremony(t.Context()))
 	expectToWork(helped)
 	if said, _ := run(earlier, forgotten.Frontend, "account", "list"); !strings.Contains(said, "unknown authority") {
@@ -81,5 +81,5 @@ func TestInteropTypeScriptClientFollowsTheAuthority(t *testing.T) {
 		}
 	}
 	followAfter(approveRotationOfAll(t, r))
-	followAfter(approveCommand(t, r, "key", "retire", "authority"))
+	followAfter(r.ApproveCommand(t, "key", "retire", "authority"))
 }

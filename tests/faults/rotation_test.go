@@ -18,19 +18,8 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// approveCommand runs a command that proposes something, and has enough operators sign.
-func approveCommand(t *testing.T, r *rig.Rack, args ...string) error {
-	ctx := rig.Deadline(t, rig.Patience)
-	answer, err := r.RunAs(ctx, r.Rack.Operator(), "", append(args, "--yes", "--output", "json")...)
-	if err != nil {
-		return err
-	}
-	var p wire.Proposal
-	return r.Approved(ctx)(&p, wire.UnmarshalStrict([]byte(answer), &p))
-}
-
 func approveRotationOfAll(t *testing.T, r *rig.Rack) error {
-	return approveCommand(t, r, "key", "rotate", "--all", "--safe", r.Safe.ConfigFile())
+	return r.ApproveCommand(t, "key", "rotate", "--all", "--safe", r.Safe.ConfigFile())
 }
 
 // holdCeremony returns a ceremony that has to die at a failpoint, if one is named.
@@ -112,11 +101,11 @@ func TestAllKeysChangeThoughProcessesDie(t *testing.T) {
 		expectAccepted(t, "a code that was sent before", alice.Enter(second, sentBefore, open))
 		leader := r.Leader(t) // if it died first, another node wouldn't learn that its command was committed, and would miss its point
 		dying(t, r, map[int]string{leader: "key-held", (leader + 1) % 3: "key-destroyed"}, func() error {
-			return approveCommand(t, r, "key", "retire", fmt.Sprint(round+1))
+			return r.ApproveCommand(t, "key", "retire", fmt.Sprint(round+1))
 		})
 
 		renewFrontend(t, x, 2)
-		rig.Check(t, approveCommand(t, r, "key", "retire", "authority"))
+		rig.Check(t, r.ApproveCommand(t, "key", "retire", "authority"))
 		rig.Check(t, holdCeremony(t, r, "safe-ended-roots")())
 		dying(t, r, map[int]string{0: "roots-ended", 1 + round%2: "root-certified"}, holdCeremony(t, r, ""))
 		killModule(t, r, third)
@@ -192,7 +181,7 @@ func testRestoreOfStage(t *testing.T, stage string) {
 	}
 	endOldRoots := func(roots int) error {
 		renewFrontend(t, x, roots)
-		return errors.Join(approveCommand(t, r, "key", "retire", "authority"), r.Ceremony(ctx))
+		return errors.Join(r.ApproveCommand(t, "key", "retire", "authority"), r.Ceremony(ctx))
 	}
 	reach("before", nil)
 	reach("approved", approveRotationOfAll(t, r))

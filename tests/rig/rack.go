@@ -250,6 +250,17 @@ func (r *Rack) As(t testing.TB, role, tenant string, chassis ...*firmwaresim.Cha
 	return c
 }
 
+// ApproveCommand runs a command that proposes something, and has enough operators sign.
+func (r *Rack) ApproveCommand(t testing.TB, args ...string) error {
+	ctx := Deadline(t, Patience)
+	answer, err := r.RunAs(ctx, r.Rack.Operator(), "", append(args, "--yes", "--output", "json")...)
+	if err != nil {
+		return err
+	}
+	var p wire.Proposal
+	return r.Approved(ctx)(&p, wire.UnmarshalStrict([]byte(answer), &p))
+}
+
 // Deadline is a context that ends with the test, or after d.
 func Deadline(t testing.TB, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
