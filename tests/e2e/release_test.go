@@ -45,6 +45,7 @@ var fixtures = map[string]struct {
 	"release-1.5.0.tar.gz":      {3, "a609e0079a182bd8a477bd8f5da047c0daa30ad2540fe57a68d4c099ee788bbe"},
 	"release-1.6.0.tar.gz":      {4, "38be740c8b03b825cf5de366806d7b83e369b31cbfa67f4b503ef7fcb15a23a6"},
 	"release-1.7.0.tar.gz":      {5, "fa59d33b3b55559ab3b7d60766ef92ce21112b541587037fa111c24db5bac467"},
+	"release-1.8.0.tar.gz":      {6, "eb16c988d269ce0126d1789a58f46030994f86e1060d72fb8c480ce6625c41a1"},
 }
 
 func TestFixturesAreUnchanged(t *testing.T) {
@@ -81,6 +82,7 @@ type kept struct {
 
 	Level4 *keptLevel4 // nil in fixtures of earlier levels
 	Level5 *keptLevel5 // likewise
+	Level6 *keptLevel6 // likewise
 }
 
 // The files that a fixture has beside its rack.
@@ -116,6 +118,7 @@ func TestDataOfEachReleaseStarts(t *testing.T) {
 			o.checkOtherProofs()
 			o.checkLevel4()
 			o.checkLevel5()
+			o.checkLevel6()
 			o.checkExport()
 			o.checkBackup()
 		})
@@ -303,6 +306,7 @@ func (o *oldCluster) checkBackup() {
 	o.verify("the recovery key after the restore", o.TwoStep, wire.Verification{RecoveryKey: secret(o.RecoveryKey)}, wire.Accepted)
 	o.checkPasskeys(200)
 	o.checkPeople()
+	o.checkEarlierPepper()
 	next, used := o.hotp(51), o.hotp(1)
 	o.verify("a code that may be of the account's app", o.Account, next, wire.TooSoon)
 	gateway, err := o.rack.IssueClient(o.ctx, "verifier", o.Tenant, "pam")
@@ -340,7 +344,7 @@ func TestRecordingKeepsExistingFixtures(t *testing.T) {
 	r := rig.Open(t, firmwaresim.Config{Dir: dir, Nodes: 1})
 	ctx := rig.Deadline(t, rig.Patience)
 	k := enrolEverything(t, r)
-	for _, tenant := range []string{k.Tenant, k.Level5.Managed} {
+	for _, tenant := range []string{k.Tenant, k.Level5.Managed, k.Level6.Ruled} {
 		for _, destination := range []string{"frontend", "gateway"} { // other programs will have their ports
 			rig.Check(t, r.Approved(ctx)(r.Operator.DeleteWebhook(ctx, tenant, destination)))
 		}
@@ -369,6 +373,7 @@ func enrolEverything(t *testing.T, r *rig.Rack) kept {
 	x := r.Tenant(t, func(p *wire.Policy) {
 		p.BrowserDays, p.PasskeyRPID, p.PasskeyOrigins = 400, fixtureRPID, []string{fixtureOrigin}
 	})
+	level6 := enrolLevel6(t, x) // first, because its rotation would end the trust in a browser
 	p, older, backup, keysOnly := x.Person(), x.Person(), x.Person(), x.Person()
 	phone := p.Device()
 	p.Phone(phoneNumber)
@@ -391,7 +396,7 @@ func enrolEverything(t *testing.T, r *rig.Rack) kept {
 	code, _ := older.Send(0, wire.CodeRequest{})
 	older.Enter(0, code)
 	k.RecoveryKey = older.Add(0, wire.NewCredential{RecoveryKey: true}).Issued.RecoveryKey.Reveal()
-	k.Level4, k.Level5 = enrolLevel4(t, backup, keysOnly), enrolLevel5(t, x)
+	k.Level4, k.Level5, k.Level6 = enrolLevel4(t, backup, keysOnly), enrolLevel5(t, x), level6
 	k.Credentials = map[string][]wire.Credential{}
 	for _, person := range []rig.Person{p, older, keysOnly} {
 		for _, c := range person.Read(0).Credentials {
