@@ -81,7 +81,7 @@ func (m installedManual) checkLinks(t *testing.T, page string) {
 
 func TestPackagedManual(t *testing.T) {
 	installed := unpackManual(t)
-	t.Run("resolves the citations of 1.7.0", func(t *testing.T) {
+	t.Run("resolves the citations of each release", func(t *testing.T) {
 		for _, cited := range releasedCitations(t) {
 			installed.checkCitation(t, cited)
 		}
