@@ -75,8 +75,9 @@ func unpackRack(t *testing.T, archive, rack string) {
 			rig.Write(t, path, strings.NewReplacer(replacements...).Replace(string(text)))
 		}
 	}
-	// Other tests may have chosen the former ports of the two sites.
-	rig.Check(t, errors.Join(os.RemoveAll(filepath.Join(rack, "acme/portal.port")), os.RemoveAll(filepath.Join(rack, "site/address"))))
+	for _, formerPort := range []string{"acme/portal.port", "acme/desk.port", "site/address"} { // other tests may have chosen it
+		rig.Check(t, os.RemoveAll(filepath.Join(rack, formerPort)))
+	}
 }
 
 // makeRackAtLevel3 leaves three nodes that are off, with the feature level of release 1.5.0 and the keys of the demo's clients.
