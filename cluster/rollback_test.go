@@ -1,8 +1,12 @@
 package cluster_test
 
 import (
+	"crypto"
+	"crypto/tls"
 	"errors"
+	"io"
 	"os"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -100,5 +104,41 @@ func TestNobodyCanMakeUpHowFarANodeWas(t *testing.T) {
 		}
 		c.start(2)
 		write(t, c.engine(2), 1)
+	})
+}
+
+// slowKey takes as long for a signature as a slow TPM does.
+type slowKey struct {
+	crypto.Signer
+	signatures *atomic.Int64
+}
+
+func (k slowKey) Sign(random io.Reader, digest []byte, options crypto.SignerOpts) ([]byte, error) {
+	k.signatures.Add(1)
+	time.Sleep(200 * time.Millisecond)
+	return k.Signer.Sign(random, digest, options)
+}
+
+// A single node has no handshakes, so its key signs only positions.
+func TestPositionsTakeATenthOfASlowModule(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var signatures atomic.Int64
+		c := startCluster(t, 1, Machine{}, func(cfg *cluster.Config) {
+			own := cfg.Certificate
+			cfg.Certificate = func() (*tls.Certificate, error) {
+				certificate, err := own()
+				slow := *certificate
+				slow.PrivateKey = slowKey{certificate.PrivateKey.(crypto.Signer), &signatures}
+				return &slow, err
+			}
+		})
+		engine := c.engine(c.leader())
+		signatures.Store(0)
+		for began := time.Now(); time.Since(began) < 20*time.Second; time.Sleep(100 * time.Millisecond) {
+			write(t, engine, 1)
+		}
+		if n := signatures.Load(); n < 8 || n > 11 {
+			t.Errorf("a busy node has signed %d positions in 20 s, want about 10", n)
+		}
 	})
 }
