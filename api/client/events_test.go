@@ -44,6 +44,7 @@ func TestReadEvents(t *testing.T) {
 // If events are read and written, they can be read again.
 func FuzzReadEvents(f *testing.F) {
 	f.Add("event: entry\nid: 7\ndata: {}\n\n: \n\ndata: a\ndata: b\n\n")
+	f.Add("id:\r\r\n\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		var again strings.Builder
 		var first []serverEvent

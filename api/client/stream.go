@@ -211,6 +211,9 @@ func readEvents(r io.Reader, alive func(), fn func(serverEvent) error) error {
 		}
 		alive()
 		line = bytes.TrimSuffix(line[:len(line)-1], []byte("\r"))
+		if bytes.ContainsRune(line, '\r') { // no node sends one, and an id with it would be no valid header for the next call
+			return fmt.Errorf("%w: a carriage return within a line", errEvent)
+		}
 		if len(line) == 0 {
 			if e.data != nil || e.id != "" {
 				if err := fn(e); err != nil {
