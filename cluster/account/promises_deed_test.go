@@ -267,6 +267,11 @@ func (x *deed) isDoubleClick() bool {
 	return slices.ContainsFunc(x.c.Enter.Codes, func(l LiveCode) bool { return l.Channel == finished.By })
 }
 
+// hasOnlyItsDeviceRefused says that the policy has refused the device that a right code was to register. That is no failed guess.
+func (x *deed) hasOnlyItsDeviceRefused() bool {
+	return x.r.Outcome == RefusedByPolicy && x.c.Enter != nil && x.c.Enter.Device != nil && !x.before.isRefusedAsNonPasskey(x.policy, x.c)
+}
+
 // charge is what the deed must have cost, and whether it ended a series of failures.
 func (x *deed) charge() (units, failures uint32, reset bool) {
 	var had []Credential
@@ -289,7 +294,7 @@ func (x *deed) charge() (units, failures uint32, reset bool) {
 		return price(had, ""), 1, false
 	}
 	refused := !x.silent() && slices.Contains([]Outcome{Wrong, Spent, Expired, OutOfScope, RefusedByPolicy, Suspended}, x.r.Outcome)
-	if !refused || x.d.Entry == nil {
+	if !refused || x.d.Entry == nil || x.hasOnlyItsDeviceRefused() {
 		return 0, 0, reset
 	}
 	switch c := x.c; {
