@@ -134,8 +134,10 @@ func busy(t testing.TB, x *rig.Tenant, guests ...guest) *load {
 	}
 	l.stop = sync.OnceFunc(func() {
 		close(l.done)
-		group.Wait()
-		close(l.answers)
+		go func() { // in a long run, the channel is full, and the guests wait for room
+			group.Wait()
+			close(l.answers)
+		}()
 		for a := range l.answers {
 			l.all = append(l.all, a)
 		}
