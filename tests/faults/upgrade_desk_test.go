@@ -44,7 +44,7 @@ func (c connectors) suspendAtDesk() signIn {
 	c.directory.Add(staff.Account)
 	group, verifierKey := c.directory.AddGroup(x.Name, staff.Account), issueDeskKey(x, firmwaresim.Verifier)
 	settings := fmt.Sprintf(deskSettings, address, site, verifierKey.Dir, group, c.directory.Table())
-	c.start("helpdesk", issueDeskKey(x, firmwaresim.Helpdesk), settings)
+	c.startConnector("helpdesk", issueDeskKey(x, firmwaresim.Helpdesk), settings)
 
 	mayEndSession := c.allowOneEndedSession()
 	return func(t *testing.T, turn int) {

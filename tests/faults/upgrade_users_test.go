@@ -121,14 +121,14 @@ type connectors struct {
 	program   string
 }
 
-func (c connectors) start(name string, key firmwaresim.Credentials, settings string) (address string) {
+func (c connectors) startConnector(name string, key firmwaresim.Credentials, settings string) (address string) {
 	t := c.tenant.T()
 	config := c.tenant.Rack.ClientConfig(t, key, settings)
 	return rig.Start(t, c.program, "connect", name, "--config", config).Await(`listening: address="?([0-9.:]+)"?\n`)
 }
 
 func (c connectors) startRADIUS(accepts string) (address string) {
-	return c.start("radius", c.tenant.Frontend, fmt.Sprintf(`listen = "127.0.0.1:0"
+	return c.startConnector("radius", c.tenant.Frontend, fmt.Sprintf(`listen = "127.0.0.1:0"
 %s[[clients]]
 network = "127.0.0.1/32"
 secret_file = "secret"
@@ -176,7 +176,7 @@ func (c connectors) repeatSavedCode() signIn {
 func (c connectors) signInAtPortal() signIn {
 	p, code := c.addPerson()
 	address := rig.FreeAddress(c.tenant.T())
-	c.start("portal", c.tenant.Frontend, fmt.Sprintf(`listen = %q
+	c.startConnector("portal", c.tenant.Frontend, fmt.Sprintf(`listen = %q
 url = "http://%[1]s"
 company = "ACME"
 help = "us"
