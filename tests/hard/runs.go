@@ -107,6 +107,7 @@ Each fault lasted %d s of virtual time, between one of three nodes and the two o
 Six seconds after the fault, every node answered again (%s).
 
 - **Clients** try one node after the other with one Idempotency-Key, for 3 s each. One of them always begins at the faulty node.
+- **The waits are those of one seed.** With another, a wait can differ by more than a second.
 - **Lost packets are modelled as TCP shows them.** Data comes late: after 0.2 s, and the pause doubles with each further loss. For a
   new connection it begins at 1 s. Under 10 %% loss, a connection breaks when one packet is lost three times in a row.
 
