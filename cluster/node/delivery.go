@@ -89,7 +89,7 @@ func (n *Node) runNoticeDelivery(ctx context.Context) error {
 	tick := time.Tick(deliverEvery)
 	var trouble errorLogger
 	for {
-		rung, looked := n.deliverySignal.waitChannel(), time.Now()
+		rung, looked := n.Hooks.deliverySignal.waitChannel(), time.Now()
 		rest := followerRest
 		if n.cluster.Load() != nil && n.isLeader() {
 			trouble.warnOnce(ctx, n.Log, "reading the notices that wait", n.startDeliveries(ctx, &workers, again))

@@ -68,7 +68,7 @@ func (n *Node) evictChangedSeeds(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
-		case a := <-n.changed:
+		case a := <-n.Hooks.changed:
 			n.Pool.Forget(a.tenant, a.account)
 		}
 	}

@@ -6,7 +6,6 @@ import (
 	"encoding/base32"
 	"errors"
 	"fmt"
-	"hash/maphash"
 	"io"
 	"net/http"
 	"net/netip"
@@ -53,7 +52,8 @@ type Config struct {
 	// Body writes a notice as the receiver of a webhook reads it, and the reader of a stream. It must not keep the secret,
 	// and its errors must not have it.
 	Body    func(Notice) ([]byte, error)
-	Machine *machine.Machine // that Engine runs; its hooks are set by New
+	Machine *machine.Machine // that Engine runs
+	Hooks   *Hooks           // of Machine, from SetHooks; nil: New sets them, and Engine must apply nothing meanwhile
 	Memory  Memory           // of what this node signed; nil: it signs no checkpoints, and raises no feature level
 	Log     hclog.Logger     // nil: none
 	// Locate returns the approximate place of an address; the zero Place when it isn't known. Nil: it never is.
@@ -81,7 +81,6 @@ type Node struct {
 	cluster atomic.Pointer[machine.Cluster] // set once the cluster keys are installed
 
 	logFilesError atomic.Pointer[error] // why the log's files can't be kept; nil: they can
-	changed       chan changedAccount
 
 	keysLogged       bool                            // logKeysInstalled has done its part; of its goroutine alone
 	pruned           map[string]int64                // by tree; of pruneLogFiles's goroutine alone
@@ -90,7 +89,6 @@ type Node struct {
 	fork             atomic.Pointer[forkProof]
 	checkpointsAhead map[string]machine.Checkpoint // of other nodes, that this node's log hasn't reached; of detectLogFork's goroutine alone
 	http             *http.Client                  // for witnesses and webhooks
-	logChanged       chan struct{}                 // of capacity 1
 	checkpointSignal signal                        // fired when there may be a new checkpoint
 
 	checkpointSigningTook time.Duration // the module's time for the last checkpoint; of runLogSigning's goroutine alone
@@ -98,8 +96,6 @@ type Node struct {
 	reads            readCounter
 	refusals         refusalCounter
 	notFoundRefusals refusalCounter // of commands about what doesn't exist
-	deliverySignal   signal         // fired when there may be new notices to deliver
-	noticeSignals    accountSignals // fired when there may be new notices of an account, or of a tenant
 	delivery         deliveryState
 	days             dayKeyState
 
@@ -118,8 +114,6 @@ type Node struct {
 	certificateEnds atomic.Pointer[time.Time] // nil until announceAddresses has read the certificate
 }
 
-type changedAccount struct{ tenant, account string }
-
 // New makes a Node. It becomes ready while Run runs.
 func New(c Config) (*Node, error) {
 	if c.NodeID == "" || c.Pool == nil || c.Engine == nil || c.Members == nil || c.Body == nil {
@@ -137,35 +131,15 @@ func New(c Config) (*Node, error) {
 	if c.Locate == nil {
 		c.Locate = func(netip.Addr) account.Place { return account.Place{} }
 	}
-	n := &Node{
-		Config: c, changed: make(chan changedAccount, 1024), logChanged: make(chan struct{}, 1),
-		pruned: map[string]int64{}, checkpointsAhead: map[string]machine.Checkpoint{},
-		noticeSignals: accountSignals{seed: maphash.MakeSeed()},
-		http:          newExternalHTTPClient(),
+	if c.Hooks == nil {
+		c.Hooks = SetHooks(c.Machine)
 	}
-	if c.Machine != nil {
-		// A full queue only means that a seed stays resident until it is the least recently used: no state names it.
-		c.Machine.Changed = func(tenant, name string) {
-			select {
-			case n.changed <- changedAccount{tenant, name}:
-			default:
-			}
-		}
-		// Waiters are woken after the commit. Otherwise one that reads just before it would sleep on, with a notice that it hasn't seen.
-		var noticed []changedAccount
-		c.Machine.Noticed = func(tenant, name string) { noticed = append(noticed, changedAccount{tenant, name}) }
-		c.Machine.Committed = func() {
-			n.wakeNoticeWaiters(noticed)
-			noticed = noticed[:0]
-		}
-		c.Machine.LogChanged = func() {
-			select {
-			case n.logChanged <- struct{}{}:
-			default:
-			}
-		}
-	}
-	return n, nil
+	return &Node{
+		Config:           c,
+		pruned:           map[string]int64{},
+		checkpointsAhead: map[string]machine.Checkpoint{},
+		http:             newExternalHTTPClient(),
+	}, nil
 }
 
 // IDEncoding writes ids and tokens: lower-case base32 without padding.

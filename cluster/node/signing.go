@@ -69,7 +69,7 @@ func (n *Node) runLogSigning(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case <-tick:
-		case <-n.logChanged:
+		case <-n.Hooks.logChanged:
 			n.Settle(ctx)
 		}
 		n.checkpointSignal.broadcast()

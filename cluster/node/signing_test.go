@@ -133,6 +133,7 @@ func TestALeaderThatCantSignAsksTheOthers(t *testing.T) {
 		state := intended{Tree: "2026", Size: 5, Time: account.Time(time.Now().UnixMilli())}
 		engine := &lagging{behind: state}
 		s := &Node{Config: Config{
+			Hooks:  SetHooks(nil),
 			NodeID: "n1", Engine: engine, Members: leading{}, Memory: &forgetful{}, Now: time.Now, Log: hclog.NewNullLogger(),
 		}}
 		s.cluster.Store(&machine.Cluster{TrustDomain: "d.test"})

@@ -74,15 +74,7 @@ func (n *Node) Policy(tenant string) (account.Policy, error) {
 // Noticed returns a channel that is closed when the next notice of an account can be read, or of a whole tenant if the
 // account is empty. Get it before reading the state.
 func (n *Node) Noticed(tenant, name string) <-chan struct{} {
-	return n.noticeSignals.forAccount(tenant, name).waitChannel()
-}
-
-func (n *Node) wakeNoticeWaiters(accounts []changedAccount) {
-	for _, a := range accounts {
-		n.deliverySignal.broadcast()
-		n.noticeSignals.forAccount(a.tenant, a.account).broadcast()
-		n.noticeSignals.forAccount(a.tenant, "").broadcast()
-	}
+	return n.Hooks.noticeSignals.forAccount(tenant, name).waitChannel()
 }
 
 // Settle waits up to 20 ms until views contain the change that a hook of the machine has just announced.

@@ -32,6 +32,7 @@ type Node struct {
 	config *config.Config
 	log    hclog.Logger
 	pool   node.Module
+	hooks  *node.Hooks // of Machine
 	node   *node.Node
 	chain  atomic.Pointer[[][]byte] // the node's certificate, leaf first
 	ready  atomic.Bool              // it can verify codes, as far as it knows without asking the others
@@ -39,7 +40,8 @@ type Node struct {
 
 // NewNode takes over an open module: Close closes it. Set Identity before the engine is opened.
 func NewNode(cfg *config.Config, log hclog.Logger, pool node.Module) *Node {
-	return &Node{config: cfg, log: log, pool: pool, Machine: &machine.Machine{}}
+	m := &machine.Machine{}
+	return &Node{config: cfg, log: log, pool: pool, Machine: m, hooks: node.SetHooks(m)}
 }
 
 // loadTLSCredentials returns the node's certificate, with its key in the module, and the cluster's root.
@@ -150,7 +152,7 @@ func (n *Node) openEngine(ctx context.Context) error {
 // initNode sets n.node. The engine must be open.
 func (n *Node) initNode(version string) (err error) {
 	c := node.Config{
-		NodeID: n.config.Node.ID, Pool: n.pool, Engine: n.Engine, Members: n.Engine, Machine: n.Machine,
+		NodeID: n.config.Node.ID, Pool: n.pool, Engine: n.Engine, Members: n.Engine, Machine: n.Machine, Hooks: n.hooks,
 		Memory: &datadir.Memory{Dir: n.config.Node.DataDir}, Log: n.log.Named("node"), Version: version,
 		Body: api.NoticeBody, Now: failpoint.Now,
 		Addresses: node.Addresses{

@@ -108,6 +108,7 @@ func startAtLevel(ctx context.Context, dir string, level uint32, options []func(
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(identity.Authority)
 	m := &machine.Machine{}
+	hooks := node.SetHooks(m)
 	timed := &clockedMachine{Machine: m, now: time.Now}
 	raft, err := cluster.Create(cluster.Config{
 		NodeID: "n1", DataDir: dir, Listener: listener, TrustDomain: TrustDomain, Roots: roots, Machine: timed,
@@ -121,7 +122,7 @@ func startAtLevel(ctx context.Context, dir string, level uint32, options []func(
 		return nil, nil, err
 	}
 	config := node.Config{
-		NodeID: "n1", Pool: pool, Engine: raft, Members: raft, Machine: m, Memory: &volatileMemory{},
+		NodeID: "n1", Pool: pool, Engine: raft, Members: raft, Machine: m, Hooks: hooks, Memory: &volatileMemory{},
 		Body: func(n node.Notice) ([]byte, error) { return json.Marshal(n.Notice) }, // an API has its own
 	}
 	for _, option := range options {
