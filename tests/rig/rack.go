@@ -24,6 +24,9 @@ import (
 // Patience is how long a test waits for something that takes a node less than a quarter of it.
 const Patience = time.Minute
 
+// powerUpTimeout is for making a rack, which starts the program dozens of times. With the race detector, that can take minutes.
+const powerUpTimeout = 5 * Patience
+
 // Rack is a running rack, with an operator.
 type Rack struct {
 	*firmwaresim.Rack
@@ -78,7 +81,7 @@ func Power(t testing.TB) *Rack {
 }
 
 func power() (*Rack, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*Patience)
+	ctx, cancel := context.WithTimeout(context.Background(), powerUpTimeout)
 	defer cancel()
 	binary, err := firmwaresim.TestBinary(ctx)
 	if err != nil {
@@ -147,7 +150,7 @@ func (r *Rack) Client(c firmwaresim.Credentials, chassis ...*firmwaresim.Chassis
 // Open powers up a rack of the test's own until the test ends: the one that is in the folder, or a new one.
 func Open(t testing.TB, c firmwaresim.Config) *Rack {
 	t.Helper()
-	ctx := Deadline(t, 2*Patience)
+	ctx := Deadline(t, powerUpTimeout)
 	if c.Binary == "" {
 		var err error
 		c.Binary, err = firmwaresim.TestBinary(ctx)
