@@ -13,6 +13,7 @@ import (
 	"crypto/x509"
 	"encoding/base64"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -79,9 +80,7 @@ func search(x *team, secrets rig.Secrets, when string) {
 			if maps, _ := os.ReadFile(fmt.Sprintf("/proc/%d/maps", pid)); bytes.Contains(maps, []byte("libsofthsm2")) {
 				continue
 			}
-			var memory bytes.Buffer
-			rig.Check(x.t, rig.DumpMemory(x.t.Context(), pid, &memory))
-			if found := secrets.In(memory.Bytes()); found != nil {
+			if found := searchMemory(x.t, secrets, pid); found != nil {
 				x.t.Errorf("%s: a process of %s has %v", when, s.id, found)
 			}
 		}
@@ -91,6 +90,17 @@ func search(x *team, secrets rig.Secrets, when string) {
 			x.t.Errorf("%s: %v, %v", when, found, err)
 		}
 	}
+}
+
+// searchMemory goes through a file: under the race detector, a copy of a process in the test's own memory takes gigabytes.
+func searchMemory(t testing.TB, secrets rig.Secrets, pid int) []string {
+	t.Helper()
+	dump, err := os.Create(filepath.Join(t.TempDir(), "memory"))
+	rig.Check(t, err)
+	rig.Check(t, errors.Join(rig.DumpMemory(t.Context(), pid, dump), dump.Close()))
+	found, err := secrets.InFile(dump.Name())
+	rig.Check(t, errors.Join(err, os.Remove(dump.Name())))
+	return found
 }
 
 // listFamily returns a process and its children.
