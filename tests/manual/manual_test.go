@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -52,6 +53,11 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 		return func() {
 			rig.Check(t, r.Renew(t.Context(), c))
 			d.Nodes[name] = c
+			if r.Hardware() == firmwaresim.TPM {
+				key, err := os.ReadFile(d.Path("approval.pub"))
+				rig.Check(t, err)
+				rig.Check(t, os.WriteFile(filepath.Join(c.Dir(), "approval.pub"), key, 0o644))
+			}
 		}
 	}
 	// unpack puts new machines in the place of lost ones, by the words that stand for their pairing codes.
