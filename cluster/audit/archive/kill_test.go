@@ -80,7 +80,7 @@ func TestKill(t *testing.T) {
 func runChild(t *testing.T, connection string, lines int) (killed bool, err error) {
 	t.Helper()
 	c := exec.Command(os.Args[0])
-	c.Env = append(os.Environ(), childEnv+"="+connection, "GORACE=atexit_sleep_ms=0")
+	c.Env = append(os.Environ(), childEnv+"="+connection, "GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"))
 	c.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	var messages strings.Builder
 	c.Stderr = &messages
