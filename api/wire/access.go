@@ -19,7 +19,8 @@ type Rule struct {
 	Groups []string `json:"groups,omitzero" maxItems:"32"`
 	// The person is in none of these groups of the policy.
 	ExceptGroups []string `json:"except_groups,omitzero" maxItems:"32"`
-	// The ids of OpenID clients, the services of RADIUS gateways, or my-account. Default: all.
+	// The ids of OpenID clients, the services of RADIUS gateways, PAM, privacyIDEA and LemonLDAP, or my-account.
+	// Default: all.
 	Applications []string `json:"applications,omitzero" maxItems:"32"`
 	// The person's address is in one of these networks, in CIDR. Default: anywhere.
 	Networks []string `json:"networks,omitzero" maxItems:"32"`
@@ -41,10 +42,13 @@ type AccessRules struct {
 	// It changes with any other field. Send it in the header Access-Rules.
 	Version           string            `json:"version" example:"5f0c2a91d7e3b846"`
 	Groups            map[string]string `json:"groups,omitempty"`
+	GroupsMayBeEmpty  []string          `json:"groups_may_be_empty,omitzero"`
 	Rules             []Rule            `json:"rules,omitzero"`
 	RuleClients       []string          `json:"rule_clients,omitzero"`
 	EnrolUntil        time.Time         `json:"enrol_until,omitzero"`
 	EnrolApplications []string          `json:"enrol_applications,omitzero"`
+	// The client that asks is in rule_clients.
+	BindsCaller bool `json:"binds_caller,omitzero"`
 }
 
 // Values of the header Access-Rules that are no version of a list.

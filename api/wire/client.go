@@ -19,6 +19,8 @@ type ClientRequest struct {
 	KeyLifetimeSeconds int64 `json:"key_lifetime_seconds,omitzero" minimum:"0" maximum:"31622400"`
 	// Only for auditors: the tenants whose account names it gets with an export. It needs feature level 6.
 	NamesOf []string `json:"names_of,omitzero" maxItems:"16"`
+	// Only for auditors: it can't search the log by an account's name, which would tell it the pseudonym. It needs feature level 7.
+	NoNameSearch bool `json:"no_name_search,omitzero"`
 	// In the place of public_key, role and name. The tenant and the lifetimes count for all its clients.
 	Setup *TenantSetup `json:"setup,omitzero"`
 }
@@ -43,6 +45,8 @@ type SetupClient struct {
 	Role string `json:"role" enum:"frontend,verifier,enroller,helpdesk,auditor"`
 	// The last part of the SPIFFE ID.
 	Name string `json:"name" minLength:"1" maxLength:"64" example:"portal-1"`
+	// Only for auditors: it can't search the log by an account's name, which would tell it the pseudonym. It needs feature level 7.
+	NoNameSearch bool `json:"no_name_search,omitzero"`
 }
 
 // ClientRenewal has a client's new key.
@@ -90,6 +94,8 @@ type Client struct {
 	KeyLifetimeSeconds int64 `json:"key_lifetime_seconds,omitzero"`
 	// The tenants whose account names this auditor gets.
 	NamesOf []string `json:"names_of,omitzero"`
+	// This auditor can't search the log by an account's name.
+	NoNameSearch bool `json:"no_name_search,omitzero"`
 	// Only in the answer to a renewal: the certificates of the cluster's authority, as PEM. Keep them as authority.pem.
 	Authority string `json:"authority,omitzero"`
 	// Only in the answer to a renewal, once the authority has been rotated: its new roots with the safe's signatures, oldest first.
@@ -107,6 +113,9 @@ type Suspension struct {
 	Tenant string `json:"tenant,omitzero" maxLength:"64" example:"acme"`
 	// Let it in again. With image: approve the update.
 	Reopen bool `json:"reopen,omitzero"`
+	// Only with the client of an auditor, which isn't suspended: it loses names_of and the search by name. One operator is enough,
+	// and only a new admission gives them back. It needs feature level 7.
+	WithholdNames bool `json:"withhold_names,omitzero"`
 	// In the place of client and tenant. It suspends nobody.
 	Extend *Extension `json:"extend,omitzero"`
 	// In the place of client, tenant and extend. It needs feature level 6. With reopen, it proposes that nodes install this image.

@@ -118,6 +118,9 @@ type Policy struct {
 	// An employer owns the accounts: officers can reset and unlock them, and the owner can't stop a deletion. An account that
 	// is older than this setting becomes managed after removal_days, and its owner is told first.
 	Managed bool `json:"managed,omitzero"`
+	// A sign-in is the proof for a change of the account only with the signature of its session's key, as the portal sends it.
+	// So no other client can use a person's sign-in to add a factor. It needs feature level 7.
+	SignedStepUps bool `json:"signed_step_ups,omitzero"`
 	// Who signs resets and unlocks. Each is a name, a space and an SSH public key. From feature level 5 on, it can be a name,
 	// account= with their own account, and up to four SSH keys and passkeys. Default: the operators.
 	Officers []string `json:"officers,omitzero" maxItems:"32"`
@@ -150,9 +153,13 @@ type Policy struct {
 	RecoveryHours map[string]int `json:"recovery_hours,omitempty"`
 	// The groups that rules name: for each name of your choice, the objectGUID or entryUUID. At most 200.
 	Groups map[string]string `json:"groups,omitempty"`
-	// Access rules for the portal, OpenID Connect and RADIUS. The first that matches decides. They need feature level 6.
+	// The names in groups that may have no members. Directories show an empty group like one whose members are hidden, so the
+	// rules of any other group without visible members may hold for everybody. It needs feature level 7.
+	GroupsMayBeEmpty []string `json:"groups_may_be_empty,omitzero" maxItems:"200"`
+	// Access rules for the portal and the connectors. The first that matches decides. They need feature level 6.
 	Rules []Rule `json:"rules,omitzero" maxItems:"100"`
 	// The names of the clients whose sign-ins are refused if they ignore the rules, as connectors before 1.8 do.
+	// PAM, privacyIDEA and LemonLDAP obey all rules if they are listed, and otherwise those that name their service.
 	RuleClients []string `json:"rule_clients,omitzero" maxItems:"32"`
 	// Until then, enrol_accounts sign in to enrol_applications with their password alone. At most 90 days ahead. It needs managed,
 	// fold_names and feature level 6.

@@ -18,12 +18,18 @@ import (
 // LevelAccessRules is the level from which a node may set AccessPolicy, Command.Rules and Waive.
 const LevelAccessRules = 6
 
+// LevelEmptyGroups is the level from which a node may set AccessPolicy.GroupsMayBeEmpty.
+const LevelEmptyGroups = 7
+
 // AccessPolicy is the part of a tenant's policy that depends on the application. The cluster sees neither the directory nor the person,
 // so connectors pick the rules, and the cluster enforces those that they name.
 type AccessPolicy struct {
 	Groups      map[string]string `cbor:"110,keyasint,omitempty" json:"groups,omitempty"` // ids in the directory, by their names in Rules
 	Rules       Rules             `cbor:"111,keyasint,omitempty" json:"rules,omitempty"`
 	RuleClients []string          `cbor:"112,keyasint,omitempty" json:"rule_clients,omitempty"` // the node applies it
+
+	// GroupsMayBeEmpty are names in Groups. Connectors take such a group for empty if they see no member of it.
+	GroupsMayBeEmpty []string `cbor:"117,keyasint,omitempty" json:"groups_may_be_empty,omitempty"`
 
 	EnrolUntil        Deadline  `cbor:"113,keyasint,omitempty" json:"enrol_until,omitempty"`
 	EnrolApplications []string  `cbor:"114,keyasint,omitempty" json:"enrol_applications,omitempty"`
@@ -84,9 +90,9 @@ var (
 	groupIDPattern   = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
 )
 
-// ComputeRulesVersion returns a digest of all that connectors read; empty if there are neither rules nor a waiver.
+// ComputeRulesVersion returns a digest of all that connectors read; empty if there is nothing for them to apply.
 func (p AccessPolicy) ComputeRulesVersion() string {
-	if len(p.Rules) == 0 && p.EnrolUntil == 0 {
+	if len(p.Rules) == 0 && p.EnrolUntil == 0 && len(p.GroupsMayBeEmpty) == 0 {
 		return ""
 	}
 	p.RulesVersion, p.EnrolAccounts = "", ""
@@ -114,6 +120,11 @@ func (p AccessPolicy) validateRules() error {
 		}
 		if !groupIDPattern.MatchString(p.Groups[name]) {
 			return fmt.Errorf("groups: %s: must be an objectGUID or entryUUID; `strongroom connect explain` prints those of a person's groups", name)
+		}
+	}
+	for i, name := range p.GroupsMayBeEmpty {
+		if p.Groups[name] == "" || slices.Index(p.GroupsMayBeEmpty, name) != i {
+			return fmt.Errorf("groups_may_be_empty: %+.70q must be a name in the table groups, and be given once", name)
 		}
 	}
 	for i := range p.Rules {

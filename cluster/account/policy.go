@@ -34,6 +34,8 @@ type Policy struct {
 	WebPolicy
 	LogPolicy
 	AccessPolicy
+	// SignedStepUps takes a sign-in as the proof for a change only if a session's key signs for that: see isStepUpBorrowed.
+	SignedStepUps bool `cbor:"118,keyasint,omitempty" json:"signed_step_ups,omitempty"`
 	// FoldNames makes names that differ only in case or width one account. The node applies it; no transition reads it.
 	FoldNames bool           `cbor:"54,keyasint,omitempty" json:"fold_names,omitempty"`
 	Recovery  RecoveryPolicy `cbor:"34,keyasint,omitzero" json:"recovery,omitzero"`

@@ -7,6 +7,9 @@ import (
 	"strongroom.internal/hsm/message"
 )
 
+// LevelSignedStepUps is the level from which a node may set Policy.SignedStepUps.
+const LevelSignedStepUps = 7
+
 // FindStepUp returns the id of the sign-in that a change names as its owner's proof.
 func (c *Command) FindStepUp() string {
 	switch {

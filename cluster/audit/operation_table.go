@@ -146,6 +146,7 @@ var operations = map[string]Operation{
 	"set-up-tenant":        {Kind: KindAdministration, Words: "Set up a tenant", SubjectIsTenant: true},
 	"set-webhook":          {Kind: KindAdministration, Words: "Set where notices are sent", SubjectIsTenant: true},
 	"suspend-client":       {Kind: KindAdministration, Words: "Suspend a client"},
+	"withhold-names":       {Kind: KindAdministration, Words: "Withhold the names of accounts from an auditor"},
 	"suspend-tenant":       {Kind: KindAdministration, Words: "Suspend a tenant", SubjectIsTenant: true},
 	"write-remark":         {Kind: KindAdministration, Words: "Write a remark for auditors"},
 

@@ -2,7 +2,19 @@ package machine
 
 import (
 	"fmt"
+	"slices"
 	"strings"
+
+	"strongroom.internal/cluster/account"
+)
+
+// LevelWithheldNames is the feature level from which a node may set AdmitClient.NoNameSearch and SuspendClient.WithholdNames.
+const LevelWithheldNames = 7
+
+// These are signed: never change one.
+const (
+	opWithholdNames  = "withhold-names"
+	noNameSearchLine = "searches by account name: no"
 )
 
 // maxNamesGrant is for how many tenants one auditor may get the names of accounts.
@@ -18,4 +30,23 @@ func (a *AdmitClient) checkNamesGrant() error {
 		return fmt.Errorf("only an auditor can get names, of at most %d tenants", maxNamesGrant)
 	}
 	return nil
+}
+
+// withholdNames takes the grant of names and the search by name from all keys of an auditor.
+func withholdNames(tx Tx, identity string) (decision, error) {
+	d := decision{entryDraft: entryDraft{operation: opWithholdNames, subject: identity}, outcome: account.NotFound}
+	all, err := State{tx}.Clients()
+	keys := slices.DeleteFunc(all, func(c Client) bool { return c.Identity != identity })
+	if err != nil || len(keys) == 0 {
+		return d, err
+	}
+
+	d.outcome = account.Done
+	d.write = func() {
+		for _, c := range keys {
+			c.NamesOf, c.NoNameSearch = nil, true
+			tx.Set(clientKey(c.Key), Encode(c))
+		}
+	}
+	return d, nil
 }

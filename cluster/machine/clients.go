@@ -29,6 +29,8 @@ type Client struct {
 	Life account.Time `cbor:"8,keyasint,omitempty"`
 	// NamesOf are the tenants whose account names this auditor gets.
 	NamesOf []string `cbor:"9,keyasint,omitempty"`
+	// NoNameSearch says that this auditor can't search the log by an account's name.
+	NoNameSearch bool `cbor:"10,keyasint,omitempty"`
 }
 
 // KeyLife is how long a client's key lasts, unless operators choose another lifetime. After a renewal the old key works for
@@ -66,6 +68,8 @@ type AdmitClient struct {
 	RenewUntil account.Time      `cbor:"3,keyasint"`
 	Life       account.Time      `cbor:"4,keyasint,omitempty"` // Client.Life; from level 4
 	NamesOf    []string          `cbor:"5,keyasint,omitempty"` // Client.NamesOf; from LevelAuditDetails
+
+	NoNameSearch bool `cbor:"6,keyasint,omitempty"` // Client.NoNameSearch; from LevelWithheldNames
 }
 
 func (a *AdmitClient) check(string) error {
@@ -83,6 +87,9 @@ func (a *AdmitClient) textLines(s State) ([]string, error) {
 	}
 	if len(a.NamesOf) > 0 {
 		lines = append(lines, NamesGrantLine(a.NamesOf))
+	}
+	if a.NoNameSearch {
+		lines = append(lines, noNameSearchLine)
 	}
 	return append(lines, former...), err
 }
@@ -132,6 +139,9 @@ func (a *AdmitClient) decide(tx Tx, now account.Time) (decision, error) {
 	if len(a.NamesOf) > 0 {
 		d.detail += ", " + NamesGrantLine(a.NamesOf)
 	}
+	if a.NoNameSearch {
+		d.detail += ", " + noNameSearchLine
+	}
 	all, err := State{tx}.Clients()
 	d.outcome = account.Done
 	d.write = func() {
@@ -141,7 +151,7 @@ func (a *AdmitClient) decide(tx Tx, now account.Time) (decision, error) {
 			}
 		}
 		c := Client{Identity: a.Identity, Key: a.Key, RenewUntil: a.RenewUntil, Life: a.Life, NamesOf: a.NamesOf}
-		c.Ends = c.keyExpiryFrom(now)
+		c.Ends, c.NoNameSearch = c.keyExpiryFrom(now), a.NoNameSearch
 		tx.Set(clientKey(c.Key), Encode(c))
 	}
 	return d, err
@@ -234,6 +244,8 @@ func (q *RenewClient) decide(tx Tx, now account.Time) (decision, error) {
 type SuspendClient struct {
 	Identity string `cbor:"1,keyasint"`
 	Reopen   bool   `cbor:"2,keyasint,omitempty"`
+	// WithholdNames suspends only an auditor's ways to the names of accounts. It needs LevelWithheldNames.
+	WithholdNames bool `cbor:"3,keyasint,omitempty"`
 }
 
 func (q *SuspendClient) onlyRestricts(State) (bool, error) { return !q.Reopen, nil }
@@ -241,6 +253,10 @@ func (q *SuspendClient) onlyRestricts(State) (bool, error) { return !q.Reopen, n
 // textLines names the keys only if the client is let in again. A suspension is for all keys, and a thief who renews one again
 // and again would change the text before it is signed.
 func (q *SuspendClient) textLines(s State) (lines []string, err error) {
+	if q.WithholdNames {
+		return []string{"act: " + opWithholdNames, "client: " + quoteASCII(q.Identity)}, nil
+	}
+
 	lines = []string{"act: " + suspendOrReopenName("client", q.Reopen), "client: " + quoteASCII(q.Identity)}
 	if !q.Reopen {
 		return lines, nil
@@ -257,6 +273,10 @@ func suspendOrReopenName(of string, reopen bool) string {
 }
 
 func (q *SuspendClient) decide(tx Tx, now account.Time) (decision, error) {
+	if q.WithholdNames {
+		return withholdNames(tx, q.Identity)
+	}
+
 	d := decision{
 		entryDraft: entryDraft{operation: suspendOrReopenName("client", q.Reopen), subject: q.Identity}, outcome: account.NotFound,
 	}

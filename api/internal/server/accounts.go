@@ -247,7 +247,7 @@ func (a *API) getEligibility(ctx context.Context, c *call, r *wire.EligibilityQu
 	if err != nil {
 		return nil, err
 	}
-	w := &wire.Eligibility{Reasons: []string{}, Access: wireAccessRules(policy.AccessPolicy, r.Rules)}
+	w := &wire.Eligibility{Reasons: []string{}, Access: wireAccessRules(c, policy.AccessPolicy, r.Rules)}
 	if policy.PasskeyRPID != "" {
 		w.Passkeys = &wire.PasskeyPolicy{RPID: policy.PasskeyRPID, Origins: policy.PasskeyOrigins, Required: policy.PasskeyRequired}
 		w.Passkeys.OfficerOrigins = policy.OfficerOrigins

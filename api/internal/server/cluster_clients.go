@@ -53,6 +53,9 @@ func (a *API) admitClient(ctx context.Context, c *call, r *wire.ClientRequest) (
 	if r.Setup != nil && len(r.NamesOf) > 0 {
 		return nil, invalidField("names_of", "must not be given with setup")
 	}
+	if r.Setup != nil && r.NoNameSearch {
+		return nil, invalidField("no_name_search", "must be given for each auditor of a setup")
+	}
 	if r.Setup != nil {
 		return a.setUpTenant(ctx, c, r)
 	}
@@ -92,7 +95,13 @@ func (a *API) parseClientRequest(ctx context.Context, r *wire.ClientRequest) (*m
 	if err := a.checkNamesGrant(ctx, caller.Role, r.NamesOf); err != nil {
 		return nil, err
 	}
-	return &machine.AdmitClient{Identity: identity, Key: key, RenewUntil: until, Life: life, NamesOf: r.NamesOf}, nil
+	if err := a.checkNoNameSearch(ctx, caller.Role, r); err != nil {
+		return nil, err
+	}
+
+	return &machine.AdmitClient{
+		Identity: identity, Key: key, RenewUntil: until, Life: life, NamesOf: r.NamesOf, NoNameSearch: r.NoNameSearch,
+	}, nil
 }
 
 // parseClientLifetimes returns the end of an admission that begins now, and the lifetime of its keys.
@@ -141,7 +150,7 @@ func wireClient(s machine.State, c *machine.Client, now account.Time) (wire.Clie
 	return wire.Client{
 		Identity: c.Identity, Key: fmt.Sprintf("%x", c.Key), EndsAt: node.Moment(c.Ends), RenewUntil: node.Moment(c.RenewUntil),
 		Suspended: c.Suspended, Replaced: c.Replaced, State: string(state), InUse: c.InUse(),
-		KeyLifetimeSeconds: int64(c.KeyLifetime() / 1000), NamesOf: c.NamesOf,
+		KeyLifetimeSeconds: int64(c.KeyLifetime() / 1000), NamesOf: c.NamesOf, NoNameSearch: c.NoNameSearch,
 	}, err
 }
 
@@ -194,6 +203,9 @@ func (a *API) renewClient(ctx context.Context, c *call, r *wire.ClientRenewal) (
 }
 
 func (a *API) suspendClientOrTenant(ctx context.Context, c *call, r *wire.Suspension) (*wire.Proposal, error) {
+	if r.WithholdNames {
+		return a.proposeToWithholdNames(ctx, c, r)
+	}
 	if r.Image != nil {
 		return a.proposeImage(ctx, c, r)
 	}

@@ -30,7 +30,7 @@ func (a *API) readRuleChoice(ctx context.Context, c *call, request any) error {
 	switch {
 	case err != nil:
 		return err
-	case len(words) == 0 && len(policy.Rules) > 0 && slices.Contains(policy.RuleClients, path.Base(c.Identity)) && opensApplication(request):
+	case len(words) == 0 && len(policy.Rules) > 0 && c.isRuleClient(policy.AccessPolicy) && opensApplication(request):
 		return errRulesIgnored
 	case len(words) == 0 || words[0] == wire.RulesExempt:
 		return nil
@@ -56,6 +56,10 @@ func (a *API) readRuleChoice(ctx context.Context, c *call, request any) error {
 	return nil
 }
 
+func (c *call) isRuleClient(p account.AccessPolicy) bool {
+	return slices.Contains(p.RuleClients, path.Base(c.Identity))
+}
+
 // opensApplication is false for a proof whose sign-in has the rules already.
 func opensApplication(request any) bool {
 	switch r := request.(type) {
@@ -68,15 +72,16 @@ func opensApplication(request any) bool {
 }
 
 // wireAccessRules returns nil for a tenant without rules and waiver.
-func wireAccessRules(p account.AccessPolicy, isWhole bool) *wire.AccessRules {
+func wireAccessRules(c *call, p account.AccessPolicy, isWhole bool) *wire.AccessRules {
 	switch {
 	case p.RulesVersion == "":
 		return nil
 	case !isWhole:
-		return &wire.AccessRules{Version: p.RulesVersion}
+		return &wire.AccessRules{Version: p.RulesVersion, BindsCaller: c.isRuleClient(p)}
 	}
 	return &wire.AccessRules{
 		Version: p.RulesVersion, Groups: p.Groups, Rules: wireRules(p.Rules), RuleClients: p.RuleClients,
 		EnrolUntil: node.Moment(account.Time(p.EnrolUntil)), EnrolApplications: p.EnrolApplications,
+		GroupsMayBeEmpty: p.GroupsMayBeEmpty, BindsCaller: c.isRuleClient(p),
 	}
 }

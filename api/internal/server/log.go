@@ -106,6 +106,11 @@ func (a *API) getLogEntries(ctx context.Context, c *call, r *wire.LogQuery) (*wi
 		}
 		return page, err
 	}
+	if q.Name != "" {
+		if err := a.checkMaySearchByName(ctx, c); err != nil {
+			return nil, err
+		}
+	}
 	page, err := a.searchLog(ctx, q)
 	if err == nil {
 		a.noteEntriesRead(node.LogRead{Actor: c.Identity, Kind: "search", Pseudonym: cmp.Or(page.Account, r.Pseudonym)}, page.Entries)

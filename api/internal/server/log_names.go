@@ -21,6 +21,9 @@ import (
 var errNoNamesGrant = detailedError{errForbidden, "only an auditor gets names, and only by a grant: operators admit its key " +
 	"with `strongroom client admit --role auditor --names-of TENANT`"}
 
+var errNoNameSearch = detailedError{errForbidden, "this auditor's admission withholds the search by name: search by " +
+	"pseudonym, or have operators admit its key again without --no-name-search"}
+
 // namesBatchesPerPage is how many batches of up to 2,000 accounts a page has. Each page costs an entry and a wait for a checkpoint.
 const namesBatchesPerPage = 5
 
@@ -61,20 +64,66 @@ func (a *API) handOutNames(ctx context.Context, c *call, cursor string) (*wire.L
 	return record, nil
 }
 
+// readAdmission returns what the state has about the caller's key, after all that was committed before.
+func (a *API) readAdmission(ctx context.Context, c *call) (machine.Client, error) {
+	if err := a.node.Sync(ctx); err != nil {
+		return machine.Client{}, err
+	}
+	return node.View(a.node, func(s machine.State) (machine.Client, error) {
+		client, _, err := s.Client(sha256.Sum256(c.r.TLS.PeerCertificates[0].RawSubjectPublicKeyInfo))
+		return client, err
+	})
+}
+
 // readNamesGrant returns the tenants whose names the caller's key may get, or an error if there is none.
 func (a *API) readNamesGrant(ctx context.Context, c *call) ([]string, error) {
-	if err := a.node.Sync(ctx); err != nil {
-		return nil, err
-	}
-	tenants, err := node.View(a.node, func(s machine.State) ([]string, error) {
-		client, _, err := s.Client(sha256.Sum256(c.r.TLS.PeerCertificates[0].RawSubjectPublicKeyInfo))
-		return client.NamesOf, err
-	})
-	if err == nil && len(tenants) == 0 {
+	client, err := a.readAdmission(ctx, c)
+	if err == nil && len(client.NamesOf) == 0 {
 		a.node.NoteRefusal(c.Caller, exchangeFromContext(ctx).operation.pattern)
 		return nil, errNoNamesGrant
 	}
-	return tenants, err
+	return client.NamesOf, err
+}
+
+// checkMaySearchByName refuses an auditor whose admission withholds the search by name, whether or not the name exists.
+func (a *API) checkMaySearchByName(ctx context.Context, c *call) error {
+	if c.Role != node.Auditor {
+		return nil
+	}
+
+	client, err := a.readAdmission(ctx, c)
+	if err == nil && client.NoNameSearch {
+		a.node.NoteRefusal(c.Caller, exchangeFromContext(ctx).operation.pattern)
+		return errNoNameSearch
+	}
+	return err
+}
+
+// checkNoNameSearch checks an admission that withholds the search by name.
+func (a *API) checkNoNameSearch(ctx context.Context, role node.Role, r *wire.ClientRequest) error {
+	switch {
+	case !r.NoNameSearch:
+		return nil
+	case role != node.Auditor || len(r.NamesOf) > 0:
+		return invalidField("no_name_search", "is only for auditors without names_of")
+	}
+	return a.node.NeedLevel(ctx, machine.LevelWithheldNames)
+}
+
+// proposeToWithholdNames names the auditor and not its key, which it may have renewed.
+func (a *API) proposeToWithholdNames(ctx context.Context, c *call, r *wire.Suspension) (*wire.Proposal, error) {
+	if *r != (wire.Suspension{Client: r.Client, WithholdNames: true}) {
+		return nil, invalidField("withhold_names", "must be given with client alone")
+	}
+	if named, err := CallerFromIdentity(a.trustDomain, r.Client); err != nil || named.Role != node.Auditor {
+		return nil, invalidField("client", "must be the SPIFFE ID of an auditor")
+	}
+	if err := a.node.NeedLevel(ctx, machine.LevelWithheldNames); err != nil {
+		return nil, err
+	}
+
+	act := &machine.SuspendClient{Identity: r.Client, WithholdNames: true}
+	return a.proposeToOperators(ctx, c, machine.Command{SuspendClient: act})
 }
 
 // checkNamesGrant checks the tenants whose names a new client shall get.

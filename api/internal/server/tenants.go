@@ -96,6 +96,9 @@ func (a *API) parsePolicyRequest(ctx context.Context, tenant string, r *wire.Pol
 	if err == nil && policy.LogPolicy != (account.LogPolicy{}) {
 		err = a.node.NeedLevel(ctx, machine.LevelAuditDetails)
 	}
+	if err == nil && policy.SignedStepUps {
+		err = a.node.NeedLevel(ctx, account.LevelSignedStepUps)
+	}
 	if err == nil && policy.HasAccessSettings() {
 		err = a.checkAccessPolicy(ctx, policy.AccessPolicy)
 	}
@@ -270,6 +273,7 @@ func copyPolicy(w *wire.Policy, p *account.Policy, out bool) {
 	copyField(&w.CodeDomain, &p.CodeDomain, out)
 	copyField(&w.ExcludedClasses, &p.Excluded, out)
 	copyField(&w.Managed, &p.Managed, out)
+	copyField(&w.SignedStepUps, &p.SignedStepUps, out)
 	copyField(&w.OfficerOrigins, &p.OfficerOrigins, out)
 	copyField(&w.FoldNames, &p.FoldNames, out)
 	copyField(&w.PasskeyRPID, &p.PasskeyRPID, out)

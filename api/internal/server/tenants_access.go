@@ -14,6 +14,7 @@ import (
 
 func parseAccessPolicy(w *wire.Policy) (p account.AccessPolicy, err error) {
 	p.Groups, p.RuleClients, p.EnrolApplications = maps.Clone(w.Groups), w.RuleClients, w.EnrolApplications
+	p.GroupsMayBeEmpty = w.GroupsMayBeEmpty
 	for name, id := range p.Groups {
 		p.Groups[name] = strings.ToLower(strings.Trim(id, "{}")) // as Windows shows it
 	}
@@ -34,6 +35,7 @@ func parseAccessPolicy(w *wire.Policy) (p account.AccessPolicy, err error) {
 
 func copyAccessPolicy(w *wire.Policy, p account.AccessPolicy) {
 	w.Groups, w.Rules, w.RuleClients = p.Groups, wireRules(p.Rules), p.RuleClients
+	w.GroupsMayBeEmpty = p.GroupsMayBeEmpty
 	w.EnrolUntil, w.EnrolApplications, w.EnrolAccounts = node.Moment(account.Time(p.EnrolUntil)), p.EnrolApplications, p.EnrolAccounts.Split()
 }
 
@@ -47,6 +49,9 @@ func wireRules(rules account.Rules) (list []wire.Rule) {
 func (a *API) checkAccessPolicy(ctx context.Context, p account.AccessPolicy) error {
 	if account.Time(p.EnrolUntil) > a.node.Time()+account.MaxWaiver {
 		return invalidField("enrol_until", "must be at most 90 days ahead")
+	}
+	if len(p.GroupsMayBeEmpty) > 0 {
+		return a.node.NeedLevel(ctx, account.LevelEmptyGroups)
 	}
 	return a.node.NeedLevel(ctx, account.LevelAccessRules)
 }

@@ -31,6 +31,7 @@ func (a *API) setUpTenant(ctx context.Context, c *call, r *wire.ClientRequest) (
 	for i, client := range setup.Clients {
 		single := *r
 		single.PublicKey, single.Role, single.Name = client.PublicKey, client.Role, client.Name
+		single.NoNameSearch = client.NoNameSearch
 		list := &act.Clients
 		if client.Role == "auditor" {
 			single.Tenant, list = "", &act.Auditors

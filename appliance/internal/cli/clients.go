@@ -33,6 +33,7 @@ accounts, and auditors read the log.`,
 			RunE: o.runRequest(func(q request) (any, error) { return q.GetClients(q.ctx) }),
 		},
 		o.newSuspendCommand("client", "suspend CLIENT", "Suspend a client on all nodes, also on open connections"),
+		o.newSuspendCommand("client", withholdNames+" CLIENT", "End an auditor's --names-of and its search by name"),
 		newClientReopenCommand(o), newClientExtendCommand(o),
 		&cobra.Command{
 			Use: "public-key FOLDER", Short: "Print a client's current public key",
@@ -49,16 +50,21 @@ accounts, and auditors read the log.`,
 	))
 }
 
-// newSuspendCommand returns a command that suspends a client or a tenant, or reopens it.
+const withholdNames = "withhold-names"
+
+// newSuspendCommand returns a command that suspends a client or a tenant, reopens it, or withholds names from an auditor.
 func (o *connection) newSuspendCommand(of, use, short string) *cobra.Command {
 	example := "acme"
 	if of == "client" {
 		example = "spiffe://strongroom.example/tenant/acme/frontend/web-1"
 	}
 	c := &cobra.Command{Use: use, Short: short}
+	if c.Name() == withholdNames {
+		example = "spiffe://strongroom.example/auditor/jo"
+	}
 	c.Example = fmt.Sprintf("  strongroom %s %s %s", of, c.Name(), example)
 	c.RunE = o.runRequest(func(q request) (any, error) {
-		r := wire.Suspension{Client: q.args[0], Reopen: c.Name() == "reopen"}
+		r := wire.Suspension{Client: q.args[0], Reopen: c.Name() == "reopen", WithholdNames: c.Name() == withholdNames}
 		if of == "tenant" {
 			r.Client, r.Tenant = "", r.Client
 		} else if !strings.HasPrefix(r.Client, "spiffe://") {

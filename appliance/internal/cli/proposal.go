@@ -85,7 +85,8 @@ var actByCommand = map[string]string{
 	"policy set": "set-policy", "webhook set": "set-webhook", "webhook remove": "set-webhook", "node remove": "remove-node",
 	"node update": "approve-image", "node cancel-update": "cancel-image",
 	"node admit": "admit-node", "client admit": "admit-client", "client suspend": "suspend-client",
-	"client reopen": "reopen-client", "tenant suspend": "suspend-tenant", "tenant reopen": "reopen-tenant",
+	"client withhold-names": "withhold-names",
+	"client reopen":         "reopen-client", "tenant suspend": "suspend-tenant", "tenant reopen": "reopen-tenant",
 	"operators change": "set-operators", "log set-retention": "set-retention", "log set-witnesses": "set-witnesses",
 	"log prune": "prune-log", "key rotate": "rotate-key", "key retire": "retire-key", "client extend": "extend-client",
 }
