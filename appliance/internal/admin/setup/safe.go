@@ -46,6 +46,11 @@ func WithSafe(ctx context.Context, s *safe.Safe, n NewSafe, check func() error) 
 	if err == nil {
 		return nil
 	}
+
+	if s.IsRunningInSoftware() {
+		s.Say("removing the unfinished safe. Its state key opens nothing, and the next run shows a new one")
+	}
+	err = errors.Join(err, s.Close()) // first, because swtpm goes into failure mode without its folder
 	for _, name := range append(safe.NewFiles(), filepath.Base(s.Path), safePINFile) {
 		if !slices.ContainsFunc(before, func(e fs.DirEntry) bool { return e.Name() == name }) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, name)))

@@ -112,7 +112,10 @@ func (s *Safe) newSubprocess(ctx context.Context, command string, args ...string
 	return c, nil
 }
 
-// Close forgets the PIN, and stops a safe in software.
+// IsRunningInSoftware reports whether this process runs a safe in software.
+func (s *Safe) IsRunningInSoftware() bool { return s.software != nil }
+
+// Close forgets the PIN, and stops a safe in software. It may be called more than once.
 func (s *Safe) Close() error {
 	if s.pin != nil {
 		s.pin.Destroy()
@@ -121,7 +124,9 @@ func (s *Safe) Close() error {
 	if s.pool != nil {
 		err = s.pool.Close()
 	}
-	return errors.Join(err, s.software.stop())
+	err = errors.Join(err, s.software.stop())
+	s.pin, s.pool, s.software = nil, nil, nil
+	return err
 }
 
 // ShowKey returns the key with which the safe signs (PKIX DER). It also says its hash, for the people who compare it with what
