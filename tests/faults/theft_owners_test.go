@@ -3,6 +3,10 @@
 package faults
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -12,6 +16,8 @@ import (
 
 // checkOwnersAreAskedToReplace gets a tenant with three exposed accounts. The owner has the exposed device, and a new one.
 func checkOwnersAreAskedToReplace(t *testing.T, x *rig.Tenant, owner rig.Person, exposed rig.Device) {
+	checkAdviceListsExposed(t, x, exposed)
+
 	smtp, dir := rig.StartMailServer(t), t.TempDir()
 	rig.Write(t, dir+"/portal.toml", "url = \"https://2fa.acme.example\"\ncompany = \"ACME\"\nhelp = \"Hal\"\n"+smtp.Table(smtp.SMTPS))
 	newcomer := x.Person()
@@ -42,5 +48,42 @@ func checkOwnersAreAskedToReplace(t *testing.T, x *rig.Tenant, owner rig.Person,
 	mail := smtp.Got(1, "owner@acme.example", "please replace your second factor")
 	if t.Log(mail.Body); strings.Count(mail.Body, "- Trusted device") != 1 || strings.Contains(mail.Body, "token") || len(smtp.All()) != 1 {
 		t.Errorf("the mails are %+v", smtp.All())
+	}
+}
+
+// checkAdviceListsExposed runs the commands that the status advises, in a tenant that isn't managed.
+func checkAdviceListsExposed(t *testing.T, x *rig.Tenant, exposed rig.Device) {
+	r, ctx := x.Rack, t.Context()
+	for _, key := range []firmwaresim.Credentials{r.Rack.Operator(), x.Frontend} {
+		_, err := r.RunAs(ctx, key, "", "account", "report", "--group", "exposed", "--tenant", x.Name)
+		if !strings.Contains(fmt.Sprint(err), "client admit --role helpdesk") {
+			t.Errorf("the refusal doesn't name the right key: %v", err)
+		}
+	}
+
+	var advice string
+	rig.Eventually(t, func(ctx context.Context) error {
+		seen, err := r.Operator.GetCluster(ctx)
+		if err != nil {
+			return err
+		}
+		for _, trouble := range seen.Troubles {
+			if trouble.Cause == "secrets-exposed" && trouble.Subject == x.Name {
+				advice = strings.ReplaceAll(trouble.Fix, "report-"+x.Name, t.TempDir()+"/key")
+				return nil
+			}
+		}
+		return errors.New("the status names no exposed credentials")
+	})
+	commands := regexp.MustCompile("`strongroom (.*?)`.*`strongroom (.*?)`").FindStringSubmatch(advice)
+	if commands == nil {
+		t.Fatalf("the advice lacks a command: %s", advice)
+	}
+
+	rig.Check(t, r.ApproveCommand(t, strings.Fields(commands[1])...))
+	profile := r.ClientConfig(t, r.Rack.Operator(), "")
+	listed, err := r.Run(ctx, "", append(strings.Fields(commands[2]), "--client-config", profile)...)
+	if err != nil || !strings.Contains(listed, exposed.ID) {
+		t.Errorf("the report lacks %s: %v\n%s", exposed.ID, err, listed)
 	}
 }

@@ -109,7 +109,10 @@ func findExposedSecrets(f *facts) (all []wire.Trouble) {
 		all = append(all, wire.Trouble{
 			Subject: tenant, Severity: wire.SeverityWarning,
 			Text: fmt.Sprintf("tenant %s: %d of its credentials were on the stolen node", tenant, exposed[tenant]),
-			Fix:  "`strongroom account report --group exposed` lists them. See \"A node was stolen\" in incidents.md.",
+			Fix: "A help desk's key can list them. Run `strongroom client admit --role helpdesk --tenant " + tenant +
+				" --name report --out report-" + tenant + "`, and after its approval " +
+				"`strongroom account report --group exposed --credentials report-" + tenant + "`. " +
+				`See "A node was stolen" in incidents.md.`,
 		})
 	}
 	return all

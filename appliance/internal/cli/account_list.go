@@ -70,7 +70,7 @@ func (o *connection) forEachAccountPage(ctx context.Context, r wire.AccountQuery
 	for {
 		page, err := cluster.ListAccounts(client.WithTenant(ctx, o.tenantHeader), r)
 		if err != nil {
-			return err
+			return explainRefusedListing(err)
 		}
 		if err := fn(page.Accounts, r.After == ""); err != nil || page.Next == "" {
 			return err
@@ -82,6 +82,19 @@ func (o *connection) forEachAccountPage(ctx context.Context, r wire.AccountQuery
 		default:
 		}
 	}
+}
+
+// explainRefusedListing says which key can list accounts, if the cluster has refused the caller's role.
+func explainRefusedListing(err error) error {
+	problem, is := errors.AsType[*client.Problem](err)
+	if !is || !problem.Named("forbidden") && !problem.Named("not-managed") {
+		return err
+	}
+
+	const advice = "Only a tenant's help desk, enrollers and officers can list its accounts. Operators can admit a key " +
+		"in any tenant: `strongroom client admit --role helpdesk --tenant TENANT --name report --out FOLDER`. " +
+		"Then give --credentials FOLDER."
+	return term.WithExit(term.ExitFailure, fmt.Errorf("%w\n  %s", err, advice))
 }
 
 func accountTableRows(page []wire.AccountRow, header bool) (rows [][]string) {

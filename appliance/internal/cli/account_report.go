@@ -56,7 +56,7 @@ func newAccountReportCommand(o *connection) *cobra.Command {
 			options := report.Options{Now: time.Now(), UnusedDays: flags.unusedDays, OnProgress: sayProgress}
 			r, err := report.Read(client.WithTenant(c.Context(), o.tenantHeader), cluster, options)
 			if err != nil {
-				return err
+				return explainRefusedListing(err)
 			}
 			return o.printReport(r, flags)
 		},
