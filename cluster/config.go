@@ -78,7 +78,7 @@ type Config struct {
 	// EraseEvery is how often what commands have erased (Applied.Erases) is cleared from the disk, and how long it waits for
 	// that at least. Default: 2 s.
 	EraseEvery time.Duration
-	// MinFreeBytes is the free disk space below which the node does not start and Health complains. Default: 256 MiB.
+	// MinFreeBytes is the free disk space below which Health complains, and no new node is made. Default: 256 MiB.
 	MinFreeBytes uint64
 
 	// OnFatal is called once, in a goroutine of its own, when the node must not go on: its disk failed or hung, or a

@@ -43,26 +43,6 @@ func (r *Raft) RemoveNode(ctx context.Context, id string) error {
 	return nil
 }
 
-// TransferLeadership has another voter take over, if this node leads.
-func (r *Raft) TransferLeadership(ctx context.Context) error {
-	if r.raft.State() != raft.Leader {
-		return nil
-	}
-	ctx, cancel := r.withDefaultTimeout(ctx)
-	defer cancel()
-	done := make(chan error, 1)
-	go func() { done <- r.raft.LeadershipTransfer().Error() }()
-	select {
-	case err := <-done:
-		if err != nil {
-			return fmt.Errorf("transferring leadership: %w", err)
-		}
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("transferring leadership: %w", ctx.Err())
-	}
-}
-
 func (r *Raft) hasOtherVoters() bool {
 	return slices.ContainsFunc(membersOf(r.latestConfiguration()), func(m Member) bool { return m.Voter && m.ID != r.cfg.NodeID })
 }

@@ -94,6 +94,9 @@ func prepareDataDir(cfg *Config, p nodePhase) (*nodeIdentity, error) {
 	if err := os.MkdirAll(cfg.DataDir, 0o700); err != nil {
 		return nil, err
 	}
+	if err := cfg.checkFreeSpace(); err != nil {
+		return nil, err
+	}
 	id = &nodeIdentity{1, cfg.NodeID, cfg.TrustDomain, p}
 	if err := id.write(cfg.DataDir); err != nil {
 		return nil, err
@@ -135,14 +138,12 @@ func readExistingIdentity(cfg *Config) (*nodeIdentity, error) {
 }
 
 // probeDisk writes and syncs a file before the node takes part: one with a bad disk must not win elections.
+// Low free space is no obstacle here, because operators can prune the log only while most nodes run.
 func probeDisk(cfg *Config) error {
-	if err := cfg.checkFreeSpace(); err != nil {
-		return err
-	}
 	done := make(chan error, 1)
 	go func() { done <- durable.WriteFile(filepath.Join(cfg.DataDir, "probe"), make([]byte, 4096), 0o600) }()
 	if err := awaitDiskWrite(done, cfg.StoreDeadline); err != nil {
-		return fmt.Errorf("trying the disk: %w", err)
+		return errors.Join(fmt.Errorf("trying the disk: %w", err), cfg.checkFreeSpace())
 	}
 	return nil
 }

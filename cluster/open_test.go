@@ -46,7 +46,6 @@ func TestCreateAndOpen(t *testing.T) {
 		refused("another id", nil, open, func(c *cluster.Config) { c.NodeID = "other" })
 		refused("another cluster", nil, open, func(c *cluster.Config) { c.TrustDomain = "other.test" })
 		refused("nothing there", cluster.ErrNoNode, open, func(c *cluster.Config) { c.DataDir = t.TempDir() })
-		refused("a full disk", nil, open, func(c *cluster.Config) { c.MinFreeBytes = 1 << 62 })
 
 		c.start(0)
 		_, e = c.node(0)

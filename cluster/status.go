@@ -28,6 +28,8 @@ type Status struct {
 	// ClockSteps is the sum of the clock steps that this node has followed by itself. It stays within two minutes either way, and
 	// shrinks by ten seconds a day.
 	ClockSteps time.Duration `json:"clock_steps"`
+	// MinFreeBytes is the limit for FreeBytes: see Config.
+	MinFreeBytes uint64 `json:"min_free_bytes"`
 }
 
 // MemberStatus is what a node knows of a member.
@@ -44,7 +46,7 @@ func (r *Raft) Status() Status {
 	_, leader := r.raft.LeaderWithID()
 	s := Status{
 		ID: r.cfg.NodeID, State: r.stateName(), Leader: string(leader), Term: r.raft.CurrentTerm(),
-		Commit: r.raft.CommitIndex(), Applied: r.fsm.progress.load(),
+		Commit: r.raft.CommitIndex(), Applied: r.fsm.progress.load(), MinFreeBytes: r.cfg.MinFreeBytes,
 	}
 	if heads, err := r.Log().Heads(); err == nil { // of a node that stops: zero
 		h := heads[len(heads)-1]

@@ -61,6 +61,13 @@ groups:
         annotations:
           summary: The node has started five times or more within half an hour.
           runbook: Read `journalctl -u strongroom` on the node. See "A node is down" in troubleshooting.md.
+      # A restart of each of seven nodes takes up to seven elections. A node that joins or returns catches up with the term.
+      - alert: StrongroomManyElections
+        expr: min by (job) (delta(strongroom_raft_term[10m])) > 10
+        labels: {severity: warning}
+        annotations:
+          summary: The nodes have held more than ten elections in ten minutes. Sign-ins wait during each.
+          runbook: See "The leader keeps changing" in troubleshooting.md.
       - alert: StrongroomNodeDown
         expr: up{job=~"strongroom.*"} == 0
         for: 5m
@@ -135,7 +142,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The node is about to stop, and may not start again. If the log has filled the disk, the other nodes follow soon.
+          summary: The node is about to stop verifying codes, or has stopped. If the log has filled the disk, the other nodes follow soon.
           runbook: See "A disk is full" in troubleshooting.md.
       - alert: StrongroomDiskFills
         expr: predict_linear(strongroom_disk_free_bytes[3d], 21 * 86400) < 0 and strongroom_disk_free_bytes offset 1d

@@ -190,6 +190,20 @@ tests:
           - {labels: '{alertname="StrongroomDiskFull", severity="critical"}', value: 1}
           - {labels: '{alertname="StrongroomDiskLow", severity="warning"}', value: 1}
 
+  - name: a node joins, all restart, and later the leader keeps changing
+    interval: 1m
+    input_series:
+      - {series: 'strongroom_raft_term{job="strongroom", instance="n1"}', values: '50x9 51+1x6 57x19 59+2x20'}
+      - {series: 'strongroom_raft_term{job="strongroom", instance="n2"}', values: '0x9 51+1x6 57x19 59+2x20'}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 17m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{alertname="StrongroomManyElections"}', value: 1}
+
   - name: other files fill the disk within 20 days
     interval: 5m
     input_series:

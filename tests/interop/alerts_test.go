@@ -80,11 +80,9 @@ func TestEachAlertFires(t *testing.T) {
 	}, "ClientAdmissionEnds")
 	p.fires(func() {
 		rig.Shell(t, disk, `fallocate -l $(($(df -m --output=avail . | tail -n 1) - 380))M filler`)
-	}, "DiskLow")
-	p.fires(func() {
-		rig.Shell(t, disk, `fallocate -l $(($(df -m --output=avail . | tail -n 1) - 240))M second-filler`)
-	}, "DiskFull")
-	rig.Shell(t, disk, "rm filler second-filler")
+	}, "DiskLow", "DiskFull")
+	rig.Check(t, last.AwaitReady(rig.Deadline(t, rig.Patience))) // the alarm comes before sign-ins stop
+	rig.Shell(t, disk, "rm filler")
 	p.fires(func() {
 		rewrite(t, last.ConfigFile(), `\z`, "[backup]\nto = \"/absent\"\nevery = \"2s\"\n")
 		restart()
@@ -128,9 +126,9 @@ func TestEachAlertFires(t *testing.T) {
 var testedElsewhere = []string{
 	"NoNodeReady", "ClientExpired", "ClientsRefused", "CodesUndelivered", "ConnectorNotReady", "ConnectorDown", // TestEachStopIsSeen
 	"DiskFills", "AuthorityEnds", "ArchiveBehind", "WitnessFails", "ClockSteps", // they take hours or years: alerts_test.yml, TestTroubleRules
-	"NodeIsSafe",                        // only an earlier release creates such a cluster
-	"RotationUnfinished",                // alerts_test.yml, TestClusterHealsAfterANodeWasStolen
-	"VerificationsSlow", "NodeRestarts", // alerts_test.yml
+	"NodeIsSafe",                                         // only an earlier release creates such a cluster
+	"RotationUnfinished",                                 // alerts_test.yml, TestClusterHealsAfterANodeWasStolen
+	"VerificationsSlow", "NodeRestarts", "ManyElections", // alerts_test.yml
 	"SMSLimitReached", // alerts_test.yml, TestTotalLimitPostponesAndRefills
 	"PushesFail",      // alerts_test.yml, TestEndedSubscriptionIsDeletedAndFailuresAreCounted
 	// alerts_test.yml, TestFaultsOfTheDirectoryShowInLogMetricsAndReadiness

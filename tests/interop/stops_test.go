@@ -90,7 +90,7 @@ func TestEachStopIsSeen(t *testing.T) {
 	}, "no codes to phones", "CodesUndelivered")
 	accept()
 	stops("full disk", func() { rig.Shell(t, disk, `fallocate -l $(($(df -m --output=avail . | tail -n 1) - 150))M filler`) },
-		"about to stop", "DiskLow")
+		"verifies no codes", "DiskLow")
 	rig.Check(t, os.Remove(disk+"/filler"))
 	shows("")
 	stops("modules gone", func() { all((*firmwaresim.Chassis).PullToken) }, "nobody can sign in", "NodeNotReady")

@@ -30,7 +30,7 @@ type facts struct {
 	rotation  rotationFacts
 
 	moduleCheck, clockOffset, clockSteps time.Duration
-	freeBytes, diskBytes                 uint64
+	freeBytes, diskBytes, minFreeBytes   uint64
 
 	entriesPerDay float64
 	unsigned      time.Time // of the first entry of the log that has no checkpoint; zero: there is none
@@ -56,7 +56,7 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 	engine := m.node.Members.Status()
 	f := &facts{
 		now: m.node.Now(), node: status.Node, moduleCheck: status.Module.Check, clockOffset: status.Clock, clockSteps: engine.ClockSteps,
-		freeBytes: engine.FreeBytes, diskBytes: engine.DiskBytes, refused: m.refused.list(),
+		freeBytes: engine.FreeBytes, diskBytes: engine.DiskBytes, minFreeBytes: engine.MinFreeBytes, refused: m.refused.list(),
 		witnesses: m.node.WitnessTroubles(), guessed: guessedTenants, software: status.Software,
 	}
 	if f.Outlook, err = m.node.Outlook(); err != nil {

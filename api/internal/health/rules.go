@@ -45,11 +45,11 @@ const (
 	admissionWarning   = 21 * oneDay
 	certificateWarning = 90 * oneDay
 	diskWarning        = 30 * oneDay
+	diskAlarm          = 3 * oneDay // a weekend
 	refusalWarning     = 15 * time.Minute
 	noticeWarning      = 15 * time.Second
-	bytesPerEntry      = 450       // see performance.md
-	diskReserve        = 256 << 20 // with less, a node doesn't start by default
-	maxTroubles        = 200       // of one cause
+	bytesPerEntry      = 450 // see performance.md
+	maxTroubles        = 200 // of one cause
 )
 
 // Causes lists the causes of all troubles that a Monitor can report.
@@ -225,22 +225,31 @@ func checkAuthorityEnd(f *facts) []wire.Trouble {
 }
 
 // checkDiskSpace estimates when the log fills the disk. Other files count only by the space that they take now.
+// The disks of all nodes fill together, so the trouble is critical while people can still sign in.
 func checkDiskSpace(f *facts) []wire.Trouble {
 	t := wire.Trouble{
 		StopsSignIns: true, Text: fmt.Sprintf("its disk has %d of %d MiB free", f.freeBytes>>20, f.diskBytes>>20),
-		Fix: "Make the disk larger, or run `strongroom log prune`. See \"Delete old entries\" in audit.md.",
+		Fix: "Make the disk larger, or run `strongroom log prune`. See \"A disk is full\" in troubleshooting.md.",
 	}
-	room, daily := float64(f.freeBytes)-diskReserve, f.entriesPerDay*bytesPerEntry
-	soon := room < daily*float64(diskWarning/oneDay)
-	switch {
-	case room <= 0:
-		t.Severity, t.StopsSignIns = wire.SeverityCritical, false // the check "log" says when the node stops
-		t.Text += ": it is about to stop, and may not start again"
-	case soon:
+	room, daily := float64(f.freeBytes)-float64(f.minFreeBytes), f.entriesPerDay*bytesPerEntry
+	isFullWithin := func(d time.Duration) bool { return room < daily*float64(d/oneDay) }
+	isCritical := f.freeBytes < 2*f.minFreeBytes || isFullWithin(diskAlarm)
+	t.Severity = severityName(isCritical)
+
+	if room >= 0 && isFullWithin(diskWarning) {
 		t.Due = f.now.Add(time.Duration(room / daily * float64(oneDay))).Truncate(time.Hour)
 		t.Text += ", and the log will fill it by about " + t.Due.UTC().Format(time.DateOnly)
 	}
-	return f.warnOfNodeIf(f.diskBytes > 0 && (soon || f.freeBytes < f.diskBytes/10), t)
+	switch {
+	case room < 0:
+		t.StopsSignIns = false // the check "log" reports that
+		t.Text += fmt.Sprintf(": it verifies no codes until it has %d MiB", f.minFreeBytes>>20)
+	case isCritical:
+		t.Text += fmt.Sprintf(": it is about to stop, at %d MiB", f.minFreeBytes>>20)
+	}
+
+	isLow := isCritical || isFullWithin(diskWarning) || f.freeBytes < f.diskBytes/10
+	return f.warnOfNodeIf(f.diskBytes > 0 && isLow, t)
 }
 
 func checkLogSigned(f *facts) []wire.Trouble {

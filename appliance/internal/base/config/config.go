@@ -70,7 +70,7 @@ type Config struct {
 		WrongCodes int `toml:"wrong_codes"`
 		// Memory for blocks of the state, in MiB. Limits: 1 to 1048576.
 		CacheMiB int `toml:"cache_mib"`
-		// Free disk space, in MiB, below which the node doesn't start. Limits: 1 to 1048576.
+		// Free disk space, in MiB, below which the node verifies no codes. The alarm comes at twice as much. Limits: 1 to 1048576.
 		MinFreeMiB int `toml:"min_free_mib"`
 	} `toml:"limits"`
 	Place struct {

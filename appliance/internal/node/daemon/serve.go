@@ -26,7 +26,6 @@ import (
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/appliance/internal/node/nodereport"
-	"strongroom.internal/hsm"
 )
 
 // closeTimeout bounds an orderly end: hand over the lead, finish requests, flush the state.
@@ -202,45 +201,3 @@ func (n *Node) statusLine() string {
 
 // probeEngine is the watchdog's probe: it returns when the engine answers, and hangs when the engine does.
 func (n *Node) probeEngine() { _ = n.Engine.Status() }
-
-// unfitGracePeriod is how long a leader may be without its module, or without a disk that takes the key-usage log, before it
-// hands over: it can't sign a new connection's handshake, or keep what it decides for others to read, so it must not be
-// the node that all others need. A hiccup shorter than this is not worth an election.
-const unfitGracePeriod = 2 * time.Second
-
-// transferLeadershipWhenUnfit hands leadership over while this node's module is gone or its log's files can't be written, until ctx
-// ends. It also keeps n.ready up to date.
-func (n *Node) transferLeadershipWhenUnfit(ctx context.Context) {
-	tick := time.NewTicker(unfitGracePeriod / 4)
-	defer tick.Stop()
-	var since time.Time // of trouble with the log
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-		n.ready.Store(n.pool.State().Status == hsm.Ready && n.node.Usable() == nil)
-		why := ""
-		if state := n.pool.State(); state.Status != hsm.Ready && time.Since(state.Since) >= unfitGracePeriod {
-			why = "the module is gone: " + state.Reason
-		}
-		err := n.Engine.Log().Health()
-		switch {
-		case err == nil:
-			since = time.Time{}
-		case since.IsZero():
-			since = time.Now()
-		case time.Since(since) >= unfitGracePeriod:
-			why = "the key-usage log: " + err.Error()
-		}
-		if why == "" || n.Engine.Status().State != "leader" {
-			continue
-		}
-		if err := n.Engine.TransferLeadership(ctx); err != nil {
-			n.log.Warn("leadership should be handed over and could not be; will try again", "why", why, "error", err)
-			continue
-		}
-		n.log.Warn("handed leadership over", "why", why)
-	}
-}
