@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/x509"
@@ -29,6 +30,12 @@ func (n *Node) announceAddresses(ctx context.Context) error {
 	if info == nil || a.Cluster == "" {
 		return nil
 	}
+	leaf, err := n.readCertificate()
+	if err != nil {
+		return err
+	}
+	n.lacksAPIName.Store(!hasHostOf(leaf, a.API))
+
 	all, err := View(n, machine.State.Members)
 	i := slices.IndexFunc(all, func(m machine.Member) bool { return m.ID == n.NodeID && m.Votes() })
 	if err != nil || i < 0 {
@@ -44,14 +51,11 @@ func (n *Node) announceAddresses(ctx context.Context) error {
 			ID: n.NodeID, ClusterAddr: a.Cluster, APIAddr: a.API, Names: a.Names, Number: m.Moves + 1,
 		})
 	}
-	return errors.Join(n.renewCertificate(ctx, *info, m), n.keepTrustedRoots(ctx), n.renewAuthority(ctx, info))
+	return errors.Join(n.renewCertificate(ctx, leaf, m), n.keepTrustedRoots(ctx), n.renewAuthority(ctx, info))
 }
 
 func (n *Node) proposeAddressChange(ctx context.Context, cluster string, m machine.Move) error {
-	outcome, err := View(n, m.Outcome)
-	if err == nil && outcome == account.Exists { // it would only fill the log
-		err = fmt.Errorf("this node can't be at %s, with its API at %s: another node is there", m.ClusterAddr, m.APIAddr)
-	}
+	err := n.checkAddressesAreFree() // a refused command would only fill the log
 	if err != nil {
 		return err
 	}
@@ -65,16 +69,62 @@ func (n *Node) proposeAddressChange(ctx context.Context, cluster string, m machi
 	return err
 }
 
-// renewCertificate replaces a certificate that has other names, whose root has ended, or that is in its last year.
-func (n *Node) renewCertificate(ctx context.Context, info machine.Cluster, m machine.Member) error {
+// checkAddressesAreFree returns an error if the cluster has one of this node's addresses for another member.
+func (n *Node) checkAddressesAreFree() error {
+	members, err := View(n, machine.State.Members)
+	for _, m := range members {
+		if m.ID != n.NodeID && !m.Retired && (m.ClusterAddr == n.Addresses.Cluster || m.APIAddr == n.Addresses.API) {
+			return fmt.Errorf(`this node can't move: another member still has its new address, node %s. `+
+				`See "Swap addresses" in nodes.md`, m.ID)
+		}
+	}
+	return err
+}
+
+// checkAddress is the readiness check of a node that has moved. It fails if clients refuse the node's certificate at
+// the new address, or if the move may be why the node has no quorum.
+func (n *Node) checkAddress(hasQuorum bool) error {
+	if !hasQuorum && n.hasUnrecordedMove() {
+		return errors.New(`it has moved, and reaches no majority: nodes that have all moved need cluster.peers. ` +
+			`See "Move a node" in nodes.md`)
+	}
+	if !n.lacksAPIName.Load() {
+		return nil
+	}
+
+	why := cmp.Or(n.checkAddressesAreFree(), errors.New("it gets a new one when it votes in a cluster with a quorum"))
+	return fmt.Errorf("clients refuse its certificate at %s: %w", n.Addresses.API, why)
+}
+
+// hasUnrecordedMove reports whether the state has another cluster address for this node than its configuration.
+func (n *Node) hasUnrecordedMove() bool {
+	members, _ := View(n, machine.State.Members) // without a state, other checks fail
+	return n.Addresses.Cluster != "" && slices.ContainsFunc(members, func(m machine.Member) bool {
+		return m.ID == n.NodeID && m.ClusterAddr != n.Addresses.Cluster
+	})
+}
+
+func (n *Node) readCertificate() (*x509.Certificate, error) {
 	block, _ := pem.Decode(n.Chain())
 	if block == nil {
-		return errors.New("reading the node's certificate: not PEM")
+		return nil, errors.New("reading the node's certificate: not PEM")
 	}
 	leaf, err := x509.ParseCertificate(block.Bytes)
 	if err != nil {
-		return fmt.Errorf("reading the node's certificate: %w", err)
+		return nil, fmt.Errorf("reading the node's certificate: %w", err)
 	}
+	return leaf, nil
+}
+
+// hasHostOf reports whether a certificate names the host of a host:port.
+func hasHostOf(leaf *x509.Certificate, address string) bool {
+	host, _, _ := net.SplitHostPort(address)
+	return slices.Contains(leaf.DNSNames, host) || leaf.VerifyHostname(host) == nil
+}
+
+// renewCertificate replaces a certificate that has other names, whose root has ended, or that is in its last year.
+func (n *Node) renewCertificate(ctx context.Context, leaf *x509.Certificate, m machine.Member) error {
+	info := n.cluster.Load()
 	n.certificateEnds.Store(&leaf.NotAfter)
 	n.certificateRoot.Store(rootVersion(leaf.Issuer))
 	next := nodeTemplate(info.TrustDomain, m.ID, n.Now(), append([]string{m.ClusterAddr, m.APIAddr}, m.Names...)...)

@@ -112,6 +112,7 @@ type Node struct {
 	census          accountCensus
 	sweptUpTo       map[machine.Sweep]string  // the last name that is done; of advanceSweeps's goroutine alone
 	certificateRoot atomic.Uint32             // its version; 0 until announceAddresses has read the certificate
+	lacksAPIName    atomic.Bool               // the certificate isn't valid for the host in Addresses.API
 	certificateEnds atomic.Pointer[time.Time] // nil until announceAddresses has read the certificate
 }
 

@@ -153,11 +153,13 @@ func (n *Node) Status(ctx context.Context) (ClusterStatus, error) {
 
 // Ready says what this node lacks to answer a verification now. It is alive whatever this says.
 func (n *Node) Ready(ctx context.Context) []Check {
+	quorumError := n.Engine.Sync(ctx)
 	checks := []Check{
 		{"module", nil},
 		{"keys", nil},
 		{"clock", n.Members.ClockError()},
-		{"quorum", n.Engine.Sync(ctx)},
+		{"address", n.checkAddress(quorumError == nil)}, // before the quorum, because it can be the cause
+		{"quorum", quorumError},
 		{"log", cmp.Or(n.checkNoFork(), n.Engine.Log().Health())},
 	}
 	if state := n.Pool.State(); state.Status != hsm.Ready {
@@ -213,6 +215,6 @@ type ClusterStatus struct {
 
 // Check is one line of readiness.
 type Check struct {
-	Name string // "module", "keys", "clock", "quorum", "log"
+	Name string // "module", "keys", "clock", "address", "quorum", "log"
 	Err  error  // nil: well
 }

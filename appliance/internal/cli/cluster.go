@@ -105,6 +105,8 @@ type nodeStatus struct {
 	hasQuorum         bool
 	logRoot           []byte
 	unreachableReason string            // why it didn't answer
+	unreachableFix    string            // what to do, if the cause is known
+	answeredAs        string            // the id that the machine at its address gave
 	failedChecks      []wire.FieldError // to be ready
 	ownView           wire.Cluster      // its answer
 }
@@ -161,6 +163,7 @@ func (in *inspector) queryAllNodes(ctx context.Context, seen *wire.Cluster) *clu
 	}
 	asking.Wait()
 	s.Quorum = slices.ContainsFunc(s.Nodes, func(n nodeStatus) bool { return n.hasQuorum })
+	s.explainWrongAddresses(seen)
 	return s
 }
 
@@ -168,7 +171,7 @@ func (in *inspector) queryAllNodes(ctx context.Context, seen *wire.Cluster) *clu
 func (n *nodeStatus) queryNode(ctx context.Context, in *inspector) {
 	lacks, err := in.fetchFailedChecks(ctx, n.APIAddress)
 	if err != nil {
-		n.unreachableReason = err.Error()
+		n.unreachableReason, n.answeredAs = err.Error(), findClaimedNodeID(err)
 		return
 	}
 	n.Ready, n.failedChecks = len(lacks) == 0, lacks
@@ -176,7 +179,7 @@ func (n *nodeStatus) queryNode(ctx context.Context, in *inspector) {
 	if own := new(wire.Cluster); in.getJSON(ctx, n.APIAddress, "/v1/cluster", own) == nil {
 		n.Applied, n.LogMissing, n.ClockOffsetMS, n.Version, n.KnownLevel = own.Applied, own.LogMissing, own.ClockOffsetMS,
 			own.Version, own.KnownLevel
-		n.ownView, n.Image = *own, own.Image.Running
+		n.ownView, n.Image, n.answeredAs = *own, own.Image.Running, own.Node
 		if b := own.Backup; b != nil {
 			n.BackupAge = map[bool]string{false: "none", true: "unknown"}[b.Unknown]
 			if !b.MadeAt.IsZero() {

@@ -67,6 +67,7 @@ func (s *clusterStatus) outageTroubles() (all []wire.Trouble) {
 			if strings.Contains(n.unreachableReason, "can't use its module") { // a node can't say more without its identity key
 				fix += ` If it says "cleared or replaced", see "Replace a node" in nodes.md.`
 			}
+			fix = cmp.Or(n.unreachableFix, fix)
 			all = append(all, n.attributeTrouble(wire.Trouble{Cause: "node-down", Severity: severity, Text: n.unreachableReason, Fix: fix}))
 		case len(n.failedChecks) > 0:
 			all = append(all, n.attributeTrouble(wire.Trouble{

@@ -33,7 +33,9 @@ func Advice(err error) string {
 		return "The node belongs to another cluster than the credentials. Or its authority was rotated: then copy authority.pem from the " +
 			"data directory of a node."
 	case errors.As(err, &x509.HostnameError{}):
-		return "Call the node by a name in its certificate, or add this name to api.names in its configuration."
+		return "If the node has moved, `strongroom health --config FILE` there says why it has no new certificate: " +
+			"nodes that have all moved need cluster.peers. Otherwise, call the node by a name in its certificate, " +
+			"or add this name to api.names in its configuration."
 	case isWrongPort(err):
 		return "That port speaks another protocol. Use the port of the node's api.listen, 7300 by default: 7301 is only for nodes."
 	case errors.Is(err, client.ErrUnknownOutcome):
