@@ -44,3 +44,22 @@ func (p *Pool) BackupKey(ctx context.Context, about []byte) ([]byte, error) {
 		return macs[0], nil
 	})
 }
+
+// TrySeed unwraps a seed and computes one MAC with it, which it throws away. A safe does that in a recovery drill.
+func (p *Pool) TrySeed(ctx context.Context, b Binding, seed SealedSeed) error {
+	return withSession(ctx, p, func(s Session) error {
+		handle, err := s.Load(b, seed)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = s.Unload(handle) }() // otherwise it dies with the session
+
+		_, err = s.MAC(handle, seed.Hash, [][]byte{[]byte("strongroom drill")}) // too long for the counter of a code
+		return err
+	})
+}
+
+// TryClusterKey unwraps a key of the cluster, as a restored node would. The module forgets it when the pool closes.
+func (p *Pool) TryClusterKey(ctx context.Context, k SealedKey) error {
+	return withSession(ctx, p, func(s Session) error { return s.InstallClusterKey(k) })
+}

@@ -9,6 +9,12 @@ import (
 // The wrapping key over its life. A safe, which is a module apart from the nodes, makes a version and passes it on. The nodes
 // take it in and seal under it, and destroy it in the end. The methods of Session with the same names say more.
 
+// The most versions of the wrapping key that a module makes, or takes in at once.
+const (
+	MaxVersionsInTPM   = 3
+	MaxVersionsInToken = 16
+)
+
 // CreateWrappingKey makes a version of the wrapping key; version 1 is the birth of a cluster.
 func (p *Pool) CreateWrappingKey(ctx context.Context, version uint32) error {
 	return withSession(ctx, p, func(s Session) error { return s.CreateWrappingKey(version) })

@@ -14,7 +14,7 @@ import (
 )
 
 // maxVersions bounds how many versions of the wrapping key a token has. Two are enough: an old one and a new one.
-const maxVersions = 16
+const maxVersions = hsm.MaxVersionsInToken
 
 // wrappingLength is the length of a wrapping key in bytes.
 const wrappingLength = 32

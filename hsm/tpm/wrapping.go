@@ -13,7 +13,7 @@ import (
 )
 
 // maxVersions bounds how many versions of the wrapping key are in a TPM, which may have room for seven objects in all.
-const maxVersions = 3
+const maxVersions = hsm.MaxVersionsInTPM
 
 // wrappingVersions lists the wrapping keys. If there is only one, and none was chosen for sealing, it chooses that one.
 func (b *Backend) wrappingVersions() ([]uint32, error) {
