@@ -110,6 +110,22 @@ func Restore(cfg Config, files []BackupFile, revise func(Reader) (map[string][]b
 // Verify checks backups as Restore does, and writes nothing to the disk. check gets the state without the records that skip drops, and
 // the members that have signed it, by the keys that it has itself.
 func Verify(cfg Config, files []BackupFile, skip func(key []byte) bool, check func(r Reader, signers []string) error) error {
+	b := &backupReader{skip: func(key, _ []byte) bool { return skip != nil && skip(key) }}
+	return b.readIntoMemory(cfg, files, func(r Reader) error {
+		if err := errors.Join(b.checkNoEntriesMissing(r), b.checkCreationTime(files[len(files)-1].Made)); err != nil {
+			return err
+		}
+		return check(r, b.signers)
+	})
+}
+
+// RehearseRestore takes exactly the backups that Restore takes, and writes nothing to the disk. skip sees each record, and
+// must not keep its arguments. check gets the state without the records that skip drops.
+func RehearseRestore(cfg Config, files []BackupFile, skip func(key, value []byte) bool, check func(Reader) error) error {
+	return (&backupReader{skip: skip}).readIntoMemory(cfg, files, check)
+}
+
+func (b *backupReader) readIntoMemory(cfg Config, files []BackupFile, check func(Reader) error) error {
 	cfg = cfg.withDefaults()
 	db, err := pebble.Open("", &pebble.Options{
 		FS: vfs.NewMem(), DisableWAL: true, Logger: pebbles.Logger{Logger: cfg.Logger, Name: "backup", Fatal: cfg.OnFatal},
@@ -117,12 +133,10 @@ func Verify(cfg Config, files []BackupFile, skip func(key []byte) bool, check fu
 	if err != nil {
 		return err
 	}
-	b := &backupReader{cfg: &cfg, skip: skip}
+
+	b.cfg = &cfg
 	if err = b.readAll(files, db); err == nil {
-		err = errors.Join(b.checkNoEntriesMissing(&stateReader{src: db}), b.checkCreationTime(files[len(files)-1].Made))
-	}
-	if err == nil {
-		err = check(&stateReader{src: db}, b.signers)
+		err = check(&stateReader{src: db})
 	}
 	return errors.Join(err, db.Close())
 }
@@ -154,9 +168,9 @@ type backupReader struct {
 	logs   string // directory for the files of the log; empty: none
 	stores map[string]*tiles.Store
 	trees  map[string]*audit.Tree
-	pruned map[string]int64      // by tree: the position before which the files have no entries
-	skip   func(key []byte) bool // records that aren't wanted
-	into   *pebble.DB            // nil while the state of a file isn't wanted
+	pruned map[string]int64             // by tree: the position before which the files have no entries
+	skip   func(key, value []byte) bool // records that aren't wanted
+	into   *pebble.DB                   // nil while the state of a file isn't wanted
 	end    ledger
 
 	signers []string

@@ -169,7 +169,7 @@ func snapshotTrailer(sum hash.Hash, mac func([]byte) ([]byte, error)) ([]byte, e
 // an error. It returns the header, and the errors of reading r or of db, or errSnapshot. skip says which of the machine's records are
 // only checked; nil: none.
 func readSnapshotStream(
-	r io.Reader, db *pebble.DB, trustDomain string, mac func([]byte) ([]byte, error), skip func(key []byte) bool,
+	r io.Reader, db *pebble.DB, trustDomain string, mac func([]byte) ([]byte, error), skip func(key, value []byte) bool,
 ) (streamHeader, error) {
 	refuse := func(format string, args ...any) error {
 		return fmt.Errorf("%w: %s", errSnapshot, fmt.Sprintf(format, args...))
@@ -252,7 +252,7 @@ func readSnapshotStream(
 		if isNodeLocalKey(key) { // of a node of an earlier release
 			continue
 		}
-		if user, is := bytes.CutPrefix(key, []byte(userPrefix)); is && skip != nil && skip(user) {
+		if user, is := bytes.CutPrefix(key, []byte(userPrefix)); is && skip != nil && skip(user, value) {
 			continue
 		}
 		if err := b.Set(key, value, nil); err != nil {

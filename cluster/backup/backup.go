@@ -48,6 +48,10 @@ type About struct {
 	To   int64 `json:"to"`
 	// Keys are the versions of the wrapping key that a restore needs. Earlier releases didn't name them.
 	Keys []uint32 `json:"keys,omitempty"`
+	// Roster counts the changes of the operators, and Authority is the version of the root that certifies the nodes.
+	// Releases before 1.9 name neither.
+	Roster    uint32 `json:"roster,omitempty"`
+	Authority uint32 `json:"authority,omitempty"`
 	// Seed goes into the key of the file. It is zero below feature level 4: then the binding key alone opens the file.
 	Seed Seed `json:"seed,omitzero"`
 }

@@ -32,7 +32,7 @@ func TestAnAdmissionIsSignedByOperators(t *testing.T) {
 	}
 	first := join(c, "n2")
 	next, roster := newCouncil(t, "alice", "dora", "emil")
-	change := m.propose(t, "change", Command{SetRoster: &SetRoster{*roster}})
+	change := m.propose(t, "change", Command{SetRoster: &SetRoster{Roster: *roster}})
 	m.approve(t, c, "alice", change)
 	if got := m.approve(t, c, "bob", change); got != account.Done {
 		t.Fatal(got)

@@ -24,7 +24,7 @@ func actsOfSeveral(t *testing.T) map[string]*Command {
 		"SetRetention":  &sevenDays,
 		"Prune":         {Prune: &Prune{Tree: "2026", Position: 9, Last: -2 * dayLength}},
 		"SetWebhook":    {SetWebhook: &SetWebhook{Destination: ToGateway, Webhook: Webhook{URL: "https://sms.example"}}},
-		"SetRoster":     {SetRoster: &SetRoster{*others}},
+		"SetRoster":     {SetRoster: &SetRoster{Roster: *others}},
 		"ApproveNode":   {ApproveNode: &ApproveNode{Member: Member{ID: "n3"}, Until: dayLength}},
 		"AdmitClient":   {AdmitClient: &AdmitClient{Identity: "spiffe://test/auditor/ada", Key: [32]byte{1}, RenewUntil: 1}},
 		"SuspendClient": {SuspendClient: &SuspendClient{Identity: "spiffe://test/tenant/acme/frontend/web", Reopen: true}},
@@ -73,7 +73,7 @@ func (m memory) replace(t *testing.T, c council, old, name string) {
 			roster.Operators[i] = next.Operators[0]
 		}
 	}
-	p := m.propose(t, "replace "+old, Command{SetRoster: &SetRoster{roster}})
+	p := m.propose(t, "replace "+old, Command{SetRoster: &SetRoster{Roster: roster}})
 	m.approve(t, c, "alice", p)
 	if got := m.approve(t, c, "bob", p); got != account.Done {
 		t.Fatalf("replacing %s: %v", old, got)

@@ -201,9 +201,30 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 
 // Bulk says whether a record is one of many that say nothing about the cluster itself. Revised reads none of them.
 func Bulk(key []byte) bool {
-	return slices.ContainsFunc([]string{accountPrefix, outboxPrefix, priorPrefix}, func(p string) bool {
+	prefixes := []string{accountPrefix, outboxPrefix, priorPrefix, namePrefix, sessionsPrefix, sessionErasurePrefix}
+	return slices.ContainsFunc(prefixes, func(p string) bool {
 		return bytes.HasPrefix(key, []byte(p))
 	})
+}
+
+// ListSeeds returns the seeds in a record of the state. Only accounts have any.
+func ListSeeds(key, value []byte) (seeds []PlacedSeed, err error) {
+	owner, isAccount := bytes.CutPrefix(key, []byte(accountPrefix))
+	if !isAccount {
+		return nil, nil
+	}
+	tenant, name, _ := bytes.Cut(owner, []byte{0})
+
+	state, err := account.DecodeState(value)
+	if err != nil {
+		return nil, fmt.Errorf("decoding the account %q of the tenant %q: %w", name, tenant, err)
+	}
+	for _, k := range state.Credentials {
+		if len(k.Seed) > 0 {
+			seeds = append(seeds, PlacedSeed{Binding(string(tenant), string(name), &k), bytes.Clone(k.Seed)})
+		}
+	}
+	return seeds, nil
 }
 
 // Revised returns the records that have to change in a backup because the safe knows newer ones: the operators, and the versions of
@@ -214,7 +235,11 @@ func (s State) Revised(r *Roster, versions []uint32) (map[string][]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	for _, v := range append(w.Old, w.Active) {
+	inUse, err := s.VersionsInUse()
+	if err != nil {
+		return nil, err
+	}
+	for _, v := range inUse {
 		if !slices.Contains(versions, v) {
 			return nil, fmt.Errorf("version %d of the wrapping key seals something in it, and was destroyed since. Take a backup that was "+
 				"made later", v)

@@ -70,7 +70,7 @@ func TestTheSafeFollowsTheOperators(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, next := newCouncil(t, "dora", "emil", "frida")
-	change := m.propose(t, "one", Command{SetRoster: &SetRoster{*next}})
+	change := m.propose(t, "one", Command{SetRoster: &SetRoster{Roster: *next}})
 	m.approve(t, c, "alice", change)
 	m.approve(t, c, "bob", change)
 	order, found, err := State{m}.NextRoster(old.Number)

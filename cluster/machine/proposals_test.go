@@ -286,7 +286,7 @@ func TestANewRosterEndsOpenProposals(t *testing.T) {
 	_, next := newCouncil(t, "dora")
 	next.Operators = append(next.Operators, now.Operators[:2]...) // carol has lost her key
 	next.Approvals = 2
-	change := m.propose(t, "two", Command{SetRoster: &SetRoster{*next}})
+	change := m.propose(t, "two", Command{SetRoster: &SetRoster{Roster: *next}})
 	m.approve(t, c, "alice", change)
 	if got := m.approve(t, c, "bob", change); got != account.Done {
 		t.Fatalf("replacing an operator: %v\n%s", got, change.Text)

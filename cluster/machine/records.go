@@ -19,6 +19,8 @@ const (
 	imageRecord   = "c/image"
 	levelRecord   = "c/strict" // see State.Level
 	epochRecord   = "c/epoch"
+	safesRecord   = "c/safes"
+	drillsRecord  = "c/drills"
 
 	tighteningsPrefix  = "c/tightenings/"  // c/tightenings/<tenant>
 	safeLabelPrefix    = "c/safe/"         // c/safe/<SHA-256 of the safe's key, PKIX DER>

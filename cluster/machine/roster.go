@@ -34,7 +34,24 @@ type Roster struct {
 // MaxOperators bounds a roster.
 const MaxOperators = 9
 
-// Validate reports what is wrong with a roster. One person alone is for a lab. Otherwise one approval is too few, and if
+// LevelTwoOfTwo is the feature level from which one of three operators can be removed without a successor.
+const LevelTwoOfTwo = 7
+
+// NoSpareWarning says what follows from Roster.HasNoSpare.
+const NoSpareWarning = "both operators must approve, so one lost key ends all changes and restores for good"
+
+// HasNoSpare reports whether two operators are left, who must both approve.
+func (r *Roster) HasNoSpare() bool { return len(r.Operators) == 2 && r.Approvals == 2 }
+
+// ValidateInUse is Validate for a cluster that exists. It can have two operators, because a leaver must go at once.
+func (r *Roster) ValidateInUse() error {
+	if r.HasNoSpare() {
+		return r.validateOperators()
+	}
+	return r.Validate()
+}
+
+// Validate reports what is wrong with a new cluster's roster. One person alone is for a lab. Otherwise one approval is too few, and if
 // all had to approve, one lost key would end everything.
 func (r *Roster) Validate() error {
 	n := len(r.Operators)
@@ -45,6 +62,10 @@ func (r *Roster) Validate() error {
 		return fmt.Errorf("%d operators and %d approvals: there must be 3 to %d operators, and at least 2 approvals but "+
 			"fewer than operators; or one operator and one approval, for a lab", n, r.Approvals, MaxOperators)
 	}
+	return r.validateOperators()
+}
+
+func (r *Roster) validateOperators() error {
 	for i, o := range r.Operators {
 		if !isValidOperatorName(o.Name) {
 			return fmt.Errorf("operator %q: the name must be 1 to 64 characters from a-z, 0-9, dot, hyphen and underscore",
@@ -127,6 +148,13 @@ func (s State) Roster() (r Roster, found bool, err error) { return readRecord[Ro
 // SetRoster replaces the operators or the number of approvals.
 type SetRoster struct {
 	Roster Roster `cbor:"1,keyasint"`
+	// WarnsOfNoSpare puts the NoSpareWarning into the text. A roster without a spare is refused without it.
+	WarnsOfNoSpare bool `cbor:"2,keyasint,omitempty"`
+}
+
+// NewSetRoster returns the act that makes these the operators.
+func NewSetRoster(r *Roster) *SetRoster {
+	return &SetRoster{Roster: *r, WarnsOfNoSpare: r.HasNoSpare()}
 }
 
 func (q *SetRoster) textLines(s State) ([]string, error) {
@@ -145,6 +173,9 @@ func (q *SetRoster) Lines(old *Roster) (lines []string) {
 	}
 	difference("add", q.Roster.Operators, old.Operators)
 	difference("remove", old.Operators, q.Roster.Operators)
+	if q.WarnsOfNoSpare {
+		lines = append(lines, "warning: "+NoSpareWarning)
+	}
 	return append(lines,
 		fmt.Sprintf("operators: %d -> %d", len(old.Operators), len(q.Roster.Operators)),
 		fmt.Sprintf("approvals: %d -> %d", old.Approvals, q.Roster.Approvals))
@@ -156,8 +187,17 @@ func (q *SetRoster) decide(tx Tx, _ account.Time) (decision, error) {
 		outcome:    account.RefusedByPolicy,
 	}
 	old, _, err := State{tx}.Roster()
+	if err != nil {
+		return d, err
+	}
+
+	validate := q.Roster.Validate
+	allowsTwo, err := State{tx}.AtLeast(LevelTwoOfTwo)
+	if allowsTwo && q.WarnsOfNoSpare {
+		validate = q.Roster.ValidateInUse
+	}
 	// A cluster of several never becomes one person's, not even by mistake.
-	if err != nil || q.Roster.Validate() != nil || old.Approvals > 1 && q.Roster.Approvals == 1 {
+	if err != nil || validate() != nil || old.Approvals > 1 && q.Roster.Approvals == 1 {
 		return d, err
 	}
 	next := q.Roster

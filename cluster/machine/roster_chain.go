@@ -2,6 +2,7 @@ package machine
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 )
 
@@ -37,4 +38,24 @@ func (r Roster) FollowChanges(cluster string, changes [][]byte) (Roster, error) 
 func (s State) RosterChanges() (changes [][]byte, err error) {
 	err = scanRecords(s, orderPrefix+"roster/", func(_ string, p Proposal) { changes = append(changes, Encode(p)) })
 	return changes, err
+}
+
+// RecordsOfLaterChanges returns the records that a backup lacks of the changes that lead from its roster to a newer one.
+// With them, a second safe can still catch up after the restore. It returns none if the changes don't lead there.
+func (s State) RecordsOfLaterChanges(newest *Roster, changes [][]byte) (map[string][]byte, error) {
+	info, _, errInfo := s.Cluster()
+	roster, _, errRoster := s.Roster()
+	reached, refusal := roster.FollowChanges(info.ID, changes)
+	if err := errors.Join(errInfo, errRoster); err != nil || refusal != nil || !reached.Equal(newest) {
+		return nil, err
+	}
+
+	records := map[string][]byte{}
+	for _, change := range changes {
+		var p Proposal
+		if Decode(change, &p) == nil && p.Roster == roster.Number+uint32(len(records)) {
+			records[orderPrefix+rosterOrderName(p.Roster)] = change
+		}
+	}
+	return records, nil
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// VersionsInUse returns the versions of the wrapping key that a safe must have, oldest first: the active one, and the old
-// ones that all members hold. Another old version was replaced before it became active, and may never have been made.
+// VersionsInUse returns the versions of the wrapping key that a safe must have, oldest first: those that are or were
+// active, and aren't retired. Another old version was replaced before it became active, and may never have been made.
 func (s State) VersionsInUse() ([]uint32, error) {
 	w, err := s.Wrapping()
 	if err != nil {
@@ -17,15 +17,24 @@ func (s State) VersionsInUse() ([]uint32, error) {
 		return nil, err
 	}
 
-	old := w.Old
+	var held []uint32
 	for _, m := range members {
-		held, err := s.Held(m.ID)
+		own, err := s.Held(m.ID)
 		if err != nil {
 			return nil, err
 		}
-		old = slices.DeleteFunc(old, func(v uint32) bool { return !slices.Contains(held.Versions, v) })
+		held = append(held, own.Versions...)
 	}
-	return slices.Sorted(slices.Values(append(old, w.Active))), nil
+
+	var inUse []uint32
+	for i, version := range w.Old {
+		// A replaced version enters the list before the lower one that is active at that time.
+		wasNeverActive := version > min(w.Active, slices.Min(w.Old[i:]))
+		if !wasNeverActive && slices.Contains(held, version) {
+			inUse = append(inUse, version)
+		}
+	}
+	return append(inUse, w.Active), nil
 }
 
 // CheckSafeIsCurrent refuses a safe that lacks a version in use. It couldn't re-wrap what that version seals, so after a

@@ -21,6 +21,23 @@ type LastBackup struct {
 	Err  error     // why the last try has failed
 	// Unknown says that the node has a schedule, and has not read its folder or bucket yet.
 	Unknown bool
+	Receipt *machine.BackupReceipt // of the newest one; nil if there is none
+}
+
+// BasisOfBackup returns what a restore of a backup depends on, by its description.
+func BasisOfBackup(a backup.About) machine.RestoreBasis {
+	basis := machine.RestoreBasis{Epoch: a.Epoch, Keys: a.Keys, Roster: a.Roster, Authority: max(a.Authority, 1)}
+	if a.Keys == nil { // earlier releases didn't name them
+		basis.Keys = []uint32{1}
+	}
+	return basis
+}
+
+// NewBackupReceipt returns the receipt for a backup with this description.
+func NewBackupReceipt(a backup.About, isOnNode bool) *machine.BackupReceipt {
+	r := &machine.BackupReceipt{Made: account.Time(a.Made.UnixMilli()), Basis: BasisOfBackup(a), IsOnNode: isOnNode}
+	copy(r.State[:], a.State)
+	return r
 }
 
 // Backup writes a backup of the cluster as it is now. It has the entries of the key-usage log from an index on.
@@ -29,12 +46,18 @@ func (n *Node) Backup(ctx context.Context, from int64, to io.Writer) error {
 	if err != nil {
 		return err
 	}
-	epoch, err := n.Epoch()
+
+	// The basis is read before the state is taken. Otherwise, it could leave out a version that is retired meanwhile.
+	if err := n.Sync(ctx); err != nil {
+		return err
+	}
+	basis, err := View(n, machine.State.RestoreBasis)
 	if err != nil {
 		return err
 	}
+
 	err = n.Members.Backup(ctx, from, func(a backup.About) (io.WriteCloser, error) {
-		a.Cluster, a.Epoch = info.ID, epoch.Number
+		a.Cluster, a.Epoch, a.Keys, a.Roster, a.Authority = info.ID, basis.Epoch, basis.Keys, basis.Roster, basis.Authority
 		if err := n.addBackupKeysAndSeed(ctx, &a); err != nil {
 			return nil, err
 		}
@@ -43,11 +66,14 @@ func (n *Node) Backup(ctx context.Context, from int64, to io.Writer) error {
 	return translateEngineError(err)
 }
 
-// addBackupKeysAndSeed names the versions of the wrapping key that a backup needs, and makes its seed. Below feature level 4 it
+// addBackupKeysAndSeed completes the versions of the wrapping key that a backup needs, and makes its seed. Below feature level 4 it
 // gets none: nodes of the earlier release have to verify it.
 func (n *Node) addBackupKeysAndSeed(ctx context.Context, a *backup.About) error {
 	w, err := View(n, machine.State.Wrapping)
-	if a.Keys = append(w.Old, w.Active); err != nil || !n.AtLevel(levelBackupHasSeed) {
+	if !slices.Contains(a.Keys, w.Active) {
+		a.Keys = append(a.Keys, w.Active)
+	}
+	if err != nil || !n.AtLevel(levelBackupHasSeed) {
 		return err
 	}
 	n.Pool.SealUnder(w.Active) // it may have become active a moment ago

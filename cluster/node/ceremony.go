@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -154,10 +153,14 @@ func (n *Node) nextSafeTask(s machine.State, r *SafeReport) (task SafeTask, err 
 		}
 		destroyed, err := s.All(func(held machine.HoldKeys) bool {
 			task.Held = append(task.Held, held)
-			return held.Destroyed(v, w.Newest())
+			return held.Destroyed(v, min(w.Newest(), slices.Max(r.Versions)))
 		})
 		if err != nil {
 			return task, err
+		}
+		if destroyed && p.Roster <= r.Roster { // first, because the next version may need the room
+			task.Order = &p
+			return task, nil
 		}
 		if destroyed {
 			waiting = append(waiting, p)
@@ -237,12 +240,8 @@ func (n *Node) commitWrappedKeys(ctx context.Context, actor string, w *WrappedKe
 	if err != nil {
 		return ModuleError("comparing the keys of the safe with this node's", err)
 	}
-	for _, mine := range own {
-		for _, k := range pack.Checks {
-			if k.Name == mine.Name && k.Version == mine.Version && !bytes.Equal(k.Value, mine.Value) {
-				return &InvalidError{Field: "wrapped.keys", Reason: "must be the keys of this cluster; this is another cluster's safe"}
-			}
-		}
+	if findDifferentKey(own, pack.Checks) != nil {
+		return &InvalidError{Field: "wrapped.keys", Reason: "must be the keys of this cluster; this is another cluster's safe"}
 	}
 	_, err = n.CommitCluster(ctx, machine.Command{Actor: actor, Deliver: &machine.Deliver{
 		Node: w.Node, Recipient: [sha256.Size]byte(pack.Recipient), Keys: w.Keys, Signature: w.Signature,

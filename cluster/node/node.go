@@ -76,6 +76,8 @@ type Node struct {
 	Config // with its defaults filled in; must not be changed
 
 	LastBackup atomic.Pointer[LastBackup] // nil: this node has no schedule for backups, or has just started
+	// FindPINFileInClear returns the path of the module's PIN, unless that is sealed. Set it before the node serves, or never.
+	FindPINFileInClear func() string
 
 	gate    attemptGate
 	cluster atomic.Pointer[machine.Cluster] // set once the cluster keys are installed

@@ -1,0 +1,193 @@
+package machine
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+
+	"strongroom.internal/cluster/account"
+)
+
+// LevelDrills is the feature level from which the cluster keeps track of its safes, its backups and its recovery drills.
+const LevelDrills = 7
+
+// RestoreBasis is what a restore depends on. When it changes, earlier backups are outdated, and a drill's proof ends.
+type RestoreBasis struct {
+	Epoch     uint32   `cbor:"1,keyasint"`
+	Keys      []uint32 `cbor:"2,keyasint"` // the versions of the wrapping key that are in use
+	Roster    uint32   `cbor:"3,keyasint"` // Roster.Number
+	Authority uint32   `cbor:"4,keyasint"` // the version of the root that certifies the nodes
+}
+
+// RestoreBasis reads what a backup of this state would depend on.
+func (s State) RestoreBasis() (RestoreBasis, error) {
+	epoch, errEpoch := s.Epoch()
+	keys, errKeys := s.VersionsInUse()
+	roster, _, errRoster := s.Roster()
+	sets, errSets := s.KeySets()
+
+	basis := RestoreBasis{Epoch: epoch.Number, Keys: keys, Roster: roster.Number, Authority: sets.Trusted()[0].Version}
+	return basis, errors.Join(errEpoch, errKeys, errRoster, errSets)
+}
+
+// NameChange says what has changed since an earlier basis. It is empty if nothing has.
+func (b RestoreBasis) NameChange(earlier RestoreBasis) string {
+	switch {
+	case b.Epoch != earlier.Epoch:
+		return "the cluster was restored"
+	case !slices.Equal(b.Keys, earlier.Keys):
+		return "the keys have changed"
+	case b.Roster != earlier.Roster:
+		return "the operators have changed"
+	case b.Authority != earlier.Authority:
+		return "the old root has ended"
+	}
+	return ""
+}
+
+// BackupReceipt is an operator's word that a backup was stored, and read back.
+type BackupReceipt struct {
+	Made     account.Time      `cbor:"1,keyasint"`
+	State    [sha256.Size]byte `cbor:"2,keyasint"` // of what the members have signed
+	Basis    RestoreBasis      `cbor:"3,keyasint"`
+	IsOnNode bool              `cbor:"4,keyasint,omitempty"` // the file would be lost with a node
+}
+
+func (q *BackupReceipt) describe() string {
+	return fmt.Sprintf("made %s, state sha256 %x, epoch %d, versions %v, roster %d, root %d, on a node %t",
+		rfc3339(q.Made), q.State, q.Basis.Epoch, q.Basis.Keys, q.Basis.Roster, q.Basis.Authority, q.IsOnNode)
+}
+
+// maxBackupVersions bounds the versions of the wrapping key in a receipt.
+const maxBackupVersions = 1024
+
+// Validate refuses a receipt that is too long.
+func (q *BackupReceipt) Validate() error {
+	if len(q.Basis.Keys) > maxBackupVersions {
+		return fmt.Errorf("a backup needs at most %d versions of the wrapping key", maxBackupVersions)
+	}
+	return nil
+}
+
+func (q *BackupReceipt) check(string) error { return q.Validate() }
+
+func (q *BackupReceipt) decide(tx Tx, now account.Time) (decision, error) {
+	d := decision{entryDraft: entryDraft{operation: "store-backup", detail: q.describe()}, outcome: account.RefusedByPolicy}
+	isKnown, errLevel := State{tx}.AtLeast(LevelDrills)
+	record, errRecord := State{tx}.DrillRecord()
+	basis, errBasis := State{tx}.RestoreBasis()
+	if err := errors.Join(errLevel, errRecord, errBasis); err != nil || !isKnown {
+		return d, err
+	}
+
+	record.keepBetterBackup(*q, basis, now)
+	d.outcome = account.Done
+	d.write = func() { tx.Set([]byte(drillsRecord), Encode(record)) }
+	return d, nil
+}
+
+// Drill is the result of opening a backup in a safe, signed by that safe.
+type Drill struct {
+	Number   uint32        `cbor:"1,keyasint"` // one more than DrillRecord.Count, so that no result can be sent again
+	Safe     []byte        `cbor:"2,keyasint"` // the key with which it signs, PKIX DER
+	Versions []uint32      `cbor:"3,keyasint"` // of the wrapping key in the safe
+	Backup   BackupReceipt `cbor:"4,keyasint"`
+
+	Seeds      int64  `cbor:"5,keyasint"` // in the backup
+	SeedsTried int64  `cbor:"6,keyasint"`
+	Problem    string `cbor:"7,keyasint,omitempty"` // empty: it has passed
+
+	Signature []byte `cbor:"8,keyasint"` // over Text
+}
+
+// maxDrill bounds an encoded Drill, in bytes.
+const maxDrill = 4096
+
+// Text is what the safe signs. The log has it, with the safe's key and its signature.
+func (q *Drill) Text(cluster string) string {
+	result := "passed"
+	if q.Problem != "" {
+		result = "failed: " + quoteASCII(q.Problem)
+	}
+	return fmt.Sprintf("strongroom drill v1\ncluster: %s\nnumber: %d\nversions in the safe: %v\nbackup: %s\n"+
+		"seeds: %d tried of %d\nresult: %s\n", cluster, q.Number, q.Versions, q.Backup.describe(), q.SeedsTried, q.Seeds, result)
+}
+
+// Validate refuses a result that is too long.
+func (q *Drill) Validate() error {
+	if len(Encode(q)) > maxDrill {
+		return fmt.Errorf("a drill's result has at most %d bytes", maxDrill)
+	}
+	return nil
+}
+
+func (q *Drill) check(string) error { return q.Validate() }
+
+func (q *Drill) decide(tx Tx, now account.Time) (decision, error) {
+	d, s := decision{entryDraft: entryDraft{operation: "drill-recovery"}}, State{tx}
+	isKnown, errLevel := s.AtLeast(LevelDrills)
+	info, _, errInfo := s.Cluster()
+	approved, errSafe := s.Safe()
+	safes, errSafes := s.SafeStatements()
+	record, errRecord := s.DrillRecord()
+	basis, errBasis := s.RestoreBasis()
+	if err := errors.Join(errLevel, errInfo, errSafe, errSafes, errRecord, errBasis); err != nil {
+		return d, err
+	}
+
+	isApproved := bytes.Equal(q.Safe, approved)
+	switch {
+	case !isKnown:
+		d.outcome = account.RefusedByPolicy
+	case !isApproved && FindStatement(safes, q.Safe) == nil, !Signed(q.Safe, q.Text(info.ID), q.Signature):
+		d.outcome = account.BadSignature
+	case q.Number != record.Count+1:
+		d.outcome = account.Conflict
+	default:
+		d.outcome = account.Done
+	}
+	if d.outcome != account.Done {
+		return d, nil
+	}
+
+	// An outdated backup, or an outdated second safe, says nothing about a restore of the present cluster.
+	if basis.NameChange(q.Backup.Basis) == "" && (isApproved || CheckSafeIsCurrent(q.Versions, basis.Keys) == nil) {
+		record.Last, record.LastTime = q, now
+	}
+	if q.Problem == "" {
+		record.keepBetterBackup(q.Backup, basis, now)
+	}
+	record.Count = q.Number
+
+	encode := base64.StdEncoding.EncodeToString
+	d.detail = fmt.Sprintf("%s\nsafe: %s\nsignature: %s", q.Text(info.ID), encode(q.Safe), encode(q.Signature))
+	d.write = func() { tx.Set([]byte(drillsRecord), Encode(record)) }
+	return d, nil
+}
+
+// DrillRecord is what the cluster knows about drills, and about backups that operators have stored.
+type DrillRecord struct {
+	Count    uint32         `cbor:"1,keyasint"`
+	Last     *Drill         `cbor:"2,keyasint,omitempty"` // the last one whose backup was current
+	LastTime account.Time   `cbor:"3,keyasint,omitempty"`
+	Backup   *BackupReceipt `cbor:"4,keyasint,omitempty"`
+}
+
+// DrillRecord reads the record. It is zero before the first drill or receipt.
+func (s State) DrillRecord() (DrillRecord, error) { return readOrZero[DrillRecord](s, drillsRecord) }
+
+// keepBetterBackup prefers a current backup, then one that is off the nodes, and then the newer one.
+func (r *DrillRecord) keepBetterBackup(next BackupReceipt, present RestoreBasis, now account.Time) {
+	next.Made = min(next.Made, now)
+
+	switch old := r.Backup; {
+	case present.NameChange(next.Basis) != "":
+	case old == nil, present.NameChange(old.Basis) != "":
+		r.Backup = &next
+	case old.IsOnNode && !next.IsOnNode, old.IsOnNode == next.IsOnNode && next.Made >= old.Made:
+		r.Backup = &next
+	}
+}

@@ -1,0 +1,143 @@
+package machine
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/hsm"
+)
+
+// SafeStatement is what a safe has signed about itself: its keys, and the operators that it trusts. The cluster keeps
+// the newest one of each safe, so each backup has a roster that the safe has signed.
+type SafeStatement struct {
+	Safe   []byte         `cbor:"1,keyasint"` // the key with which it signs, PKIX DER
+	Name   string         `cbor:"2,keyasint"` // of its folder, for people
+	Time   account.Time   `cbor:"3,keyasint"` // by the clock of the safe's machine
+	Keys   []hsm.KeyCheck `cbor:"4,keyasint"`
+	Roster Roster         `cbor:"5,keyasint"`
+
+	Signature []byte `cbor:"6,keyasint"` // over Text
+	// Voucher is the signature over VoucherText by the safe from which this one has got its keys. Without it, anybody
+	// could call a key pair a second safe. The safe that operators have approved needs none.
+	Voucher []byte `cbor:"7,keyasint,omitempty"`
+}
+
+// Bounds of what the cluster keeps about safes.
+const (
+	MaxSafes    = 16 // more push out the one that has reported longest ago
+	MaxSafeName = 64 // bytes
+
+	maxSafeStatement = 16 << 10 // bytes
+)
+
+// Text is what the safe signs.
+func (q *SafeStatement) Text(cluster string) string {
+	return fmt.Sprintf("strongroom safe statement v1\ncluster: %s\nname: %s\ntime: %d\nkeys: SHA-256 %x\nroster: SHA-256 %x\n",
+		cluster, quoteASCII(q.Name), q.Time, sha256.Sum256(Encode(q.Keys)), sha256.Sum256(Encode(q.Roster)))
+}
+
+// VoucherText is what a safe signs when it has copied its keys to this one.
+func (q *SafeStatement) VoucherText(cluster string) string {
+	return fmt.Sprintf("strongroom safe voucher v1\ncluster: %s\nsafe: key SHA-256 %x\nwrapping key: version %d\n",
+		cluster, sha256.Sum256(q.Safe), q.newestVersion())
+}
+
+// IsSigned reports whether the safe has signed the statement for this cluster.
+func (q *SafeStatement) IsSigned(cluster string) bool {
+	return Signed(q.Safe, q.Text(cluster), q.Signature)
+}
+
+// Versions lists the safe's versions of the wrapping key.
+func (q *SafeStatement) Versions() (versions []uint32) {
+	for _, k := range q.Keys {
+		if k.Name == hsm.KeyWrapping {
+			versions = append(versions, k.Version)
+		}
+	}
+	return versions
+}
+
+func (q *SafeStatement) newestVersion() uint32 { return slices.Max(append(q.Versions(), 0)) }
+
+// IsNewerThan compares two statements of one safe. The clock comes last, because a machine for ceremonies may have none.
+func (q *SafeStatement) IsNewerThan(other *SafeStatement) bool {
+	return cmp.Or(
+		cmp.Compare(q.newestVersion(), other.newestVersion()),
+		cmp.Compare(q.Roster.Number, other.Roster.Number),
+		cmp.Compare(q.Time, other.Time),
+	) > 0
+}
+
+func (q *SafeStatement) isTrustedBy(approved []byte, cluster string) bool {
+	return bytes.Equal(q.Safe, approved) || Signed(approved, q.VoucherText(cluster), q.Voucher)
+}
+
+// FindStatement returns the statement of the safe with this key, or nil if there is none.
+func FindStatement(all []SafeStatement, safe []byte) *SafeStatement {
+	for i := range all {
+		if bytes.Equal(all[i].Safe, safe) {
+			return &all[i]
+		}
+	}
+	return nil
+}
+
+// SafeStatements reads the statements of the approved safe, and of those that it has vouched for.
+func (s State) SafeStatements() ([]SafeStatement, error) {
+	all, errAll := readOrZero[[]SafeStatement](s, safesRecord)
+	info, _, errInfo := s.Cluster()
+	approved, errSafe := s.Safe()
+
+	all = slices.DeleteFunc(all, func(q SafeStatement) bool { return !q.isTrustedBy(approved, info.ID) })
+	return all, errors.Join(errAll, errInfo, errSafe)
+}
+
+func (q *SafeStatement) check(string) error {
+	if len(q.Name) > MaxSafeName || len(Encode(q)) > maxSafeStatement {
+		return errors.New("a safe's statement is too long")
+	}
+	return nil
+}
+
+// Outcome says how the statement would be decided as a command: Exists if it is no news.
+func (q *SafeStatement) Outcome(s State) (account.Outcome, error) {
+	isKnown, errLevel := s.AtLeast(LevelDrills)
+	info, _, errInfo := s.Cluster()
+	approved, errSafe := s.Safe()
+	roster, _, errRoster := s.Roster()
+	w, errWrapping := s.Wrapping()
+	all, errAll := s.SafeStatements()
+	err := errors.Join(errLevel, errInfo, errSafe, errRoster, errWrapping, errAll)
+
+	old := FindStatement(all, q.Safe)
+	switch {
+	case err != nil || !isKnown || q.check("") != nil:
+		return account.RefusedByPolicy, err
+	case !q.IsSigned(info.ID) || !q.isTrustedBy(approved, info.ID):
+		return account.BadSignature, nil
+	case q.Roster.Number > roster.Number || q.newestVersion() > w.Newest(): // a restore has lost that history
+		return account.Conflict, nil
+	case old != nil && (!q.IsNewerThan(old) || hsm.SameChecks(q.Keys, old.Keys) && q.Roster.Equal(&old.Roster)):
+		return account.Exists, nil
+	}
+	return account.Done, nil
+}
+
+func (q *SafeStatement) decide(tx Tx, _ account.Time) (d decision, err error) {
+	d.operation = "report-safe"
+	if d.outcome, err = q.Outcome(State{tx}); err != nil || d.outcome != account.Done {
+		return d, err
+	}
+
+	all, err := State{tx}.SafeStatements()
+	all = append(slices.DeleteFunc(all, func(old SafeStatement) bool { return bytes.Equal(old.Safe, q.Safe) }), *q)
+
+	d.detail = fmt.Sprintf("key sha256 %x, versions %v, roster %d", sha256.Sum256(q.Safe), q.Versions(), q.Roster.Number)
+	d.write = func() { tx.Set([]byte(safesRecord), Encode(all[max(0, len(all)-MaxSafes):])) }
+	return d, err
+}
