@@ -443,6 +443,25 @@ func (c *Client) RetireKey(ctx context.Context, version string, r wire.Retiremen
 	return ask[wire.Proposal](ctx, c, "DELETE", "/v1/wrapping-key/{version}", r, version)
 }
 
+// ReportBackup reports that a backup is stored. The status then knows of it, and the safe may destroy retired keys that
+// it doesn't need. The command strongroom backup make sends this. Needs feature level 7.
+func (c *Client) ReportBackup(ctx context.Context, r wire.BackupReceipt) error {
+	return c.do(ctx, "POST", "/v1/backup-receipts", r, nil)
+}
+
+// ReportSafes reports the keys and the operators that each safe has. It is refused if the safe has other keys than the
+// node. From feature level 7 on, the cluster records the statements of the approved safe and of its copies. Each
+// command that opens the safe sends this.
+func (c *Client) ReportSafes(ctx context.Context, r wire.SafeStatements) error {
+	return c.do(ctx, "POST", "/v1/safes", r, nil)
+}
+
+// ReportDrill reports the result of a recovery drill. It goes into the log with the safe's signature. The command is
+// strongroom backup verify --safe. Needs feature level 7.
+func (c *Client) ReportDrill(ctx context.Context, r wire.DrillResult) error {
+	return c.do(ctx, "POST", "/v1/drills", r, nil)
+}
+
 // RemoveNode removes a node from the cluster.
 func (c *Client) RemoveNode(ctx context.Context, id string) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "DELETE", "/v1/nodes/{id}", nil, id)

@@ -51,6 +51,8 @@ type Cluster struct {
 	Modules Modules `json:"modules,omitzero"`
 	// Absent in the answer of a node of an earlier release.
 	Keys Keys `json:"keys,omitzero"`
+	// Absent in the answer of a node of an earlier release.
+	Recovery *DisasterRecovery `json:"recovery,omitzero"`
 	// What needs an operator, by the state and the clock of the node that answers. At most 200 of each cause.
 	Troubles []Trouble `json:"troubles,omitzero"`
 }
@@ -256,8 +258,6 @@ type SafeTask struct {
 	Reseal []SealedBlob `json:"reseal,omitzero"`
 	// The versions that each node has, signed by the node, as CBOR. Absent unless the safe still has a retired version.
 	Held [][]byte `json:"held,omitzero"`
-	// The versions that a safe must have for a rotation or a ceremony. Absent in the answer of a node of an earlier release.
-	InUse []uint32 `json:"in_use,omitzero"`
 	// Seeds that still have to be sealed again.
 	SeedsLeft int64 `json:"seeds_left,omitzero"`
 	// The nodes that haven't confirmed the newest version of the wrapping key, or still have a retired one.

@@ -172,6 +172,27 @@ groups:
         annotations:
           summary: No node knows a backup of the last two days.
           runbook: See "Make backups" in backup.md. Meanwhile, run `strongroom backup make FILE`. That doesn't end this alert.
+      - alert: StrongroomRecoveryFails
+        expr: min by (job) (strongroom_recovery_verdict{verdict="no"}) == 1
+        for: 1h
+        labels: {severity: critical}
+        annotations:
+          summary: The last recovery drill has failed, or no usable backup is known.
+          runbook: Run `strongroom cluster status`, which names the next step. See "Test a restore" in backup.md.
+      - alert: StrongroomRecoveryNotProved
+        expr: max by (job) (strongroom_recovery_verdict{verdict="not proved"}) == 1
+        for: 3h
+        labels: {severity: warning}
+        annotations:
+          summary: No drill has proved a restore with the present keys and operators.
+          runbook: See "Test a restore" in backup.md.
+      - alert: StrongroomRecoveryAtRisk
+        expr: max by (job, cause) (strongroom_recovery_risks) > 0
+        for: 3h
+        labels: {severity: warning}
+        annotations:
+          summary: "A recovery is at risk: {{ $labels.cause }}."
+          runbook: Run `strongroom cluster status`. Its lines about the recovery say what to do.
       - alert: StrongroomCertificateEnds
         expr: strongroom_certificate_left_seconds < 90 * 86400
         for: 1h

@@ -26,6 +26,9 @@ tests:
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="witness-fails", severity="warning"}', values: '0x240 1x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="node-is-safe", severity="critical"}', values: '0x240 1x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="rotation-unfinished", severity="warning"}', values: '0x240 1x240'}
+      - {series: 'strongroom_recovery_verdict{job="strongroom", instance="n1", verdict="no"}', values: '0x240 1x240'}
+      - {series: 'strongroom_recovery_verdict{job="strongroom", instance="n2", verdict="not proved"}', values: '0x240 1x240'}
+      - {series: 'strongroom_recovery_risks{job="strongroom", instance="n1", cause="no-second-safe"}', values: '0x240 1x240'}
       - {series: 'strongroom_backup_scheduled{job="strongroom", instance="n1"}', values: '1x240 0x240'}
       - {series: 'up{job="connectors-strongroom", instance="c1"}', values: '1x240 0x240'}
       - {series: 'strongroom_connector_directory_server_up{job="connectors-strongroom", instance="c2", server="1"}', values: '1x240 0x240'}
@@ -72,6 +75,9 @@ tests:
           - {labels: '{alertname="StrongroomNodeIsSafe"}', value: 1}
           - {labels: '{alertname="StrongroomRotationUnfinished"}', value: 1}
           - {labels: '{alertname="StrongroomNoBackups"}', value: 1}
+          - {labels: '{alertname="StrongroomRecoveryFails"}', value: 1}
+          - {labels: '{alertname="StrongroomRecoveryNotProved"}', value: 1}
+          - {labels: '{alertname="StrongroomRecoveryAtRisk"}', value: 1}
           - {labels: '{alertname="StrongroomDirectoryServerDown"}', value: 1}
           - {labels: '{alertname="StrongroomGroupMissing"}', value: 1}
           - {labels: '{alertname="StrongroomConnectorDown"}', value: 1}

@@ -129,6 +129,7 @@ var testedElsewhere = []string{
 	"NodeIsSafe",                                         // only an earlier release creates such a cluster
 	"RotationUnfinished",                                 // alerts_test.yml, TestClusterHealsAfterANodeWasStolen
 	"VerificationsSlow", "NodeRestarts", "ManyElections", // alerts_test.yml
+	"RecoveryFails", "RecoveryNotProved", "RecoveryAtRisk", // alerts_test.yml, TestScripts/drill
 	"SMSLimitReached", // alerts_test.yml, TestTotalLimitPostponesAndRefills
 	"PushesFail",      // alerts_test.yml, TestEndedSubscriptionIsDeletedAndFailuresAreCounted
 	// alerts_test.yml, TestFaultsOfTheDirectoryShowInLogMetricsAndReadiness

@@ -39,6 +39,15 @@ roots after a rotation of all keys.`, (*API).retireKey),
 Only hardware with the keys of the cluster can open it. Most nodes sign the state first, which takes some seconds. The trailer
 Content-Digest has the SHA-256 of the whole answer (RFC 9530). Without it, the backup isn't complete. The command is strongroom
 backup make.`, (*API).serveBackup).withMaxWait(forever),
+	newOperation("POST /v1/backup-receipts", operator, "report-backup", "Report that a backup is stored", `
+The status then knows of it, and the safe may destroy retired keys that it doesn't need. The command strongroom backup make
+sends this. Needs feature level 7.`, (*API).reportBackup),
+	newOperation("POST /v1/safes", operator, "report-safes", "Report the keys and the operators that each safe has", `
+It is refused if the safe has other keys than the node. From feature level 7 on, the cluster records the statements of the
+approved safe and of its copies. Each command that opens the safe sends this.`, (*API).reportSafes),
+	newOperation("POST /v1/drills", operator, "report-drill", "Report the result of a recovery drill", `
+It goes into the log with the safe's signature. The command is strongroom backup verify --safe. Needs feature level 7.`,
+		(*API).reportDrill),
 	newOperation("DELETE /v1/nodes/{id}", operator, "remove-node", "Remove a node from the cluster", "", (*API).removeNode),
 }
 
@@ -64,6 +73,9 @@ func (a *API) getCluster(ctx context.Context, _ *call, _ *none) (*wire.Cluster, 
 		}
 	}
 	if w.Troubles, err = a.findTroubles(ctx, &s); err != nil {
+		return nil, err
+	}
+	if w.Recovery, err = a.health.JudgeRecovery(&s); err != nil {
 		return nil, err
 	}
 	roster, err := a.operatorRoster()

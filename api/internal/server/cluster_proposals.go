@@ -264,7 +264,12 @@ func (a *API) putOperators(ctx context.Context, c *call, r *wire.Roster) (*wire.
 	if err != nil {
 		return nil, err
 	}
-	return a.proposeToOperators(ctx, c, machine.Command{SetRoster: &machine.SetRoster{Roster: *roster}})
+	if roster.HasNoSpare() {
+		if err := a.node.NeedLevel(ctx, machine.LevelTwoOfTwo); err != nil {
+			return nil, err
+		}
+	}
+	return a.proposeToOperators(ctx, c, machine.Command{SetRoster: machine.NewSetRoster(roster)})
 }
 
 // WireRoster is the reverse of Roster.
@@ -286,7 +291,7 @@ func Roster(r *wire.Roster) (*machine.Roster, error) {
 		}
 		roster.Operators = append(roster.Operators, parsed)
 	}
-	if err := roster.Validate(); err != nil {
+	if err := roster.ValidateInUse(); err != nil {
 		return nil, invalidField("operators", err.Error())
 	}
 	return roster, nil

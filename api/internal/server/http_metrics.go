@@ -169,7 +169,8 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	s, errStatus := c.a.node.Status(ctx)
 	o, errOutlook := c.a.node.Outlook()
 	troubles, err := c.a.findTroubles(ctx, &s)
-	if err = errors.Join(errStatus, errOutlook, err); err != nil {
+	recovery, errRecovery := c.a.health.JudgeRecovery(&s)
+	if err = errors.Join(errStatus, errOutlook, errRecovery, err); err != nil {
 		ch <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
 		return
 	}
@@ -179,6 +180,9 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	ch <- nodeMetric{"build_info", "Always 1. The labels name the node and its program.", gauge, 1}.
 		withLabels(prometheus.Labels{"node": s.Node, "version": s.Version, "goversion": runtime.Version()})
 	for _, m := range moduleMetrics(&s) {
+		ch <- m
+	}
+	for _, m := range listRecoveryMetrics(recovery) {
 		ch <- m
 	}
 	counts := map[[2]string]float64{}

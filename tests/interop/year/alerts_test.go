@@ -32,6 +32,9 @@ func (g target) value(name string) (float64, error) {
 	return 0, fmt.Errorf("%s has no metric %s", g.instance, name)
 }
 
+// awaitDrill matches the alerts that stay on at this site, whose team has one safe and holds no drill.
+const awaitDrill = "StrongroomRecovery(NotProved|AtRisk)"
+
 // firing has promtool say which alerts of alerts.yml fire if the metrics stay as they are for six hours. So it sees no rates.
 func firing(t *testing.T, targets []target) (names []string) {
 	path, err := filepath.Abs(root + "/appliance/monitoring/alerts.yml")
@@ -56,7 +59,7 @@ func firing(t *testing.T, targets []target) (names []string) {
 	// The test expects no alert, so promtool lists those that fire. JSON is YAML.
 	test, err := json.Marshal(object{"rule_files": []string{path}, "evaluation_interval": "1h", "tests": []object{{
 		"interval": "1h", "input_series": series,
-		"promql_expr_test": []object{{"expr": `count by (alertname) (ALERTS{alertstate="firing"})`, "eval_time": "6h"}},
+		"promql_expr_test": []object{{"expr": `count by (alertname) (ALERTS{alertstate="firing", alertname!~"` + awaitDrill + `"})`, "eval_time": "6h"}},
 	}}})
 	rig.Check(t, err)
 	out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", rig.Write(t, t.TempDir()+"/test.yml", string(test))).CombinedOutput()

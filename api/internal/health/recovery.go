@@ -1,0 +1,152 @@
+package health
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"slices"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+)
+
+// recoveryFacts are all that the verdict on a recovery depends on.
+type recoveryFacts struct {
+	level      uint32
+	basis      machine.RestoreBasis
+	isRotating bool // a version is approved, and isn't active yet
+	roster     machine.Roster
+	approved   []byte // the safe's key
+	safes      []machine.SafeStatement
+	drills     machine.DrillRecord
+	scheduled  *node.LastBackup // nil: this node has no schedule
+
+	node           string
+	pinFileInClear string
+}
+
+// JudgeRecovery says whether the cluster could be restored if all nodes were lost. It reads only this node's state.
+func (m *Monitor) JudgeRecovery(status *node.ClusterStatus) (*wire.DisasterRecovery, error) {
+	f := &recoveryFacts{
+		level: status.Level, isRotating: status.Wrapping.Next != 0, scheduled: status.LastBackup, node: status.Node,
+	}
+	if find := m.node.FindPINFileInClear; find != nil {
+		f.pinFileInClear = find()
+	}
+
+	return node.View(m.node, func(s machine.State) (*wire.DisasterRecovery, error) {
+		var errs [5]error
+		f.basis, errs[0] = s.RestoreBasis()
+		f.roster, _, errs[1] = s.Roster()
+		f.approved, errs[2] = s.Safe()
+		f.safes, errs[3] = s.SafeStatements()
+		f.drills, errs[4] = s.DrillRecord()
+		return f.describe(), errors.Join(errs[:]...)
+	})
+}
+
+func (f *recoveryFacts) describe() *wire.DisasterRecovery {
+	r := &wire.DisasterRecovery{Drills: f.drills.Count}
+	if r.Verdict, r.Reason, r.Next = f.judge(); r.Verdict == wire.VerdictProved {
+		r.ProvedAt = node.Moment(f.drills.LastTime)
+	}
+
+	for _, b := range f.listUsableBackups() {
+		if made := node.Moment(b.Made); r.Backup == nil || !made.Before(r.Backup.MadeAt) {
+			r.Backup = &wire.KnownBackup{MadeAt: made, OffNodes: !b.IsOnNode, Versions: b.Basis.Keys}
+		}
+	}
+	if d := f.drills.Last; d != nil {
+		r.LastDrill = &wire.LastDrill{
+			At: node.Moment(f.drills.LastTime), Problem: d.Problem, BackupMadeAt: node.Moment(d.Backup.Made),
+			Seeds: d.Seeds, SeedsTried: d.SeedsTried,
+		}
+	}
+	for _, s := range f.safes {
+		r.Safes = append(r.Safes, wire.KnownSafe{
+			Name: s.Name, Key: abbreviateKey(s.Safe), Approved: bytes.Equal(s.Safe, f.approved),
+			Current: f.hasAllKeys(&s) && s.Roster.Equal(&f.roster), Versions: s.Versions(),
+		})
+	}
+
+	for _, rule := range riskRules {
+		for _, risk := range rule.find(f) {
+			risk.Cause = rule.cause
+			r.Risks = append(r.Risks, risk)
+		}
+	}
+	return r
+}
+
+const (
+	runDrill          = "Run `strongroom backup verify --safe FOLDER BACKUP` with the newest backup."
+	backUpAndRunDrill = "Run `strongroom backup make FILE`, and then `strongroom backup verify --safe FOLDER FILE`."
+)
+
+// judge returns the verdict. Unless it is proved, it also returns the reason and the next step.
+func (f *recoveryFacts) judge() (verdict, reason, next string) {
+	backups, drill := f.listUsableBackups(), f.drills.Last
+	isStillLooking := f.scheduled != nil && f.scheduled.Unknown
+
+	next = backUpAndRunDrill
+	if slices.ContainsFunc(backups, f.isCurrentAndOffNodes) {
+		next = runDrill
+	}
+
+	switch {
+	case f.level < machine.LevelDrills:
+		return wire.VerdictNotProved, fmt.Sprintf("only a cluster with feature level %d records drills", machine.LevelDrills),
+			"Upgrade all nodes."
+	case drill != nil && drill.Problem != "" && f.isCurrent(drill.Backup):
+		return wire.VerdictNo, "the last drill has failed: " + drill.Problem,
+			"Mend that, and run `strongroom backup verify --safe FOLDER BACKUP` again."
+	case len(backups) == 0 && !isStillLooking:
+		return wire.VerdictNo, "no backup is known that fits the present keys and epoch", next
+	case f.isRotating:
+		return wire.VerdictNotProved, "a rotation is under way", "Run `strongroom ceremony --safe FOLDER`."
+	case drill == nil:
+		return wire.VerdictNotProved, "no drill has opened a current backup in a safe", next
+	case !f.isCurrent(drill.Backup):
+		return wire.VerdictNotProved, f.basis.NameChange(drill.Backup.Basis) + " since the last drill", next
+	case drill.Backup.IsOnNode:
+		return wire.VerdictNotProved, "the backup of the last drill is on a node, and would be lost with it",
+			"Run `strongroom backup verify --safe FOLDER BACKUP` on a machine that is not a node."
+	}
+	return wire.VerdictProved, "", ""
+}
+
+// listUsableBackups returns the newest scheduled backup and the one that an operator has stored, if they are of this
+// epoch and need no retired key.
+func (f *recoveryFacts) listUsableBackups() (usable []machine.BackupReceipt) {
+	known := []*machine.BackupReceipt{nil, f.drills.Backup}
+	if f.scheduled != nil {
+		known[0] = f.scheduled.Receipt
+	}
+
+	for _, b := range known {
+		if b != nil && b.Basis.Epoch == f.basis.Epoch && containsAll(f.basis.Keys, b.Basis.Keys) {
+			usable = append(usable, *b)
+		}
+	}
+	return usable
+}
+
+func (f *recoveryFacts) isCurrent(b machine.BackupReceipt) bool {
+	return f.basis.NameChange(b.Basis) == ""
+}
+
+func (f *recoveryFacts) isCurrentAndOffNodes(b machine.BackupReceipt) bool {
+	return f.isCurrent(b) && !b.IsOnNode
+}
+
+func (f *recoveryFacts) hasAllKeys(s *machine.SafeStatement) bool {
+	return containsAll(s.Versions(), f.basis.Keys)
+}
+
+func containsAll(versions, wanted []uint32) bool {
+	return !slices.ContainsFunc(wanted, func(v uint32) bool { return !slices.Contains(versions, v) })
+}
+
+func abbreviateKey(key []byte) string { return fmt.Sprintf("%.8x", sha256.Sum256(key)) }

@@ -1,0 +1,88 @@
+package wire
+
+import "time"
+
+// DisasterRecovery says whether the cluster could be restored if all nodes were lost.
+type DisasterRecovery struct {
+	// Proved: a drill has opened a backup in a safe, and neither the keys nor the operators have changed since.
+	// No: the last drill has failed, or no backup is known.
+	Verdict string `json:"verdict" enum:"proved,not proved,no"`
+	// When the drill has passed. Absent unless the verdict is proved.
+	ProvedAt time.Time `json:"proved_at,omitzero"`
+	// Why it isn't proved, for people.
+	Reason string `json:"reason,omitzero"`
+	// The next step, for people. Commands are in backticks.
+	Next string `json:"next,omitzero"`
+	// The newest known backup that needs no retired key. Absent if there is none.
+	Backup *KnownBackup `json:"backup,omitzero"`
+	// The last drill whose backup was current at that time. Absent if there was none.
+	LastDrill *LastDrill `json:"last_drill,omitzero"`
+	// How many drills the cluster has logged.
+	Drills uint32 `json:"drills,omitzero"`
+	// The approved safe, and those to which it has copied its keys, as far as they have reported.
+	Safes []KnownSafe `json:"safes,omitzero"`
+	// What puts a recovery at risk, whatever the verdict.
+	Risks []Trouble `json:"risks,omitzero"`
+}
+
+// The verdicts of [DisasterRecovery].
+const (
+	VerdictProved    = "proved"
+	VerdictNotProved = "not proved"
+	VerdictNo        = "no"
+)
+
+// KnownBackup is a backup that the node's schedule has found, or that an operator has stored.
+type KnownBackup struct {
+	MadeAt time.Time `json:"made_at"`
+	// Whether it is in a bucket, on a network file system, or on an operator's machine.
+	OffNodes bool `json:"off_nodes"`
+	// The versions of the wrapping key that it needs.
+	Versions []uint32 `json:"versions"`
+}
+
+// LastDrill is the result of a recovery drill.
+type LastDrill struct {
+	At time.Time `json:"at"`
+	// Why it has failed. Absent if it has passed.
+	Problem      string    `json:"problem,omitzero"`
+	BackupMadeAt time.Time `json:"backup_made_at"`
+	// How many seeds the backup has.
+	Seeds int64 `json:"seeds"`
+	// How many of them the safe has unwrapped and used.
+	SeedsTried int64 `json:"seeds_tried"`
+}
+
+// KnownSafe is a safe as it has last reported itself.
+type KnownSafe struct {
+	// The name of its folder.
+	Name string `json:"name"`
+	// The first 16 hexadecimal digits of the SHA-256 of its key.
+	Key string `json:"key"`
+	// Whether the nodes take keys from it.
+	Approved bool `json:"approved"`
+	// Whether it has each version in use, and knows the present operators.
+	Current bool `json:"current"`
+	// Its versions of the wrapping key.
+	Versions []uint32 `json:"versions"`
+}
+
+// SafeStatements is what a safe tells the cluster about itself and its copies.
+type SafeStatements struct {
+	// The check values of the safe's keys, as CBOR.
+	Keys []byte `json:"keys" maxLength:"32768"`
+	// The list of what each safe has signed about itself, as CBOR.
+	Statements []byte `json:"statements" maxLength:"65536"`
+}
+
+// DrillResult is what a safe has found in a recovery drill.
+type DrillResult struct {
+	// With the safe's signature, as CBOR.
+	Result []byte `json:"result" maxLength:"8192"`
+}
+
+// BackupReceipt says that a backup was stored and read back.
+type BackupReceipt struct {
+	// The backup's time, state and keys, as CBOR.
+	Receipt []byte `json:"receipt" maxLength:"8192"`
+}
