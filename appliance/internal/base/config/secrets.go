@@ -158,6 +158,16 @@ func (c *Config) PIN() (*hsm.Secret, error) {
 	return pin, nil
 }
 
+// FindPINFileInClear returns module.pin_file if that has a PIN that isn't sealed. It goes by the file's size, because a
+// node may not read the file, and a sealed PIN is longer than any PIN.
+func (c *Config) FindPINFileInClear() string {
+	const maxLineEnd = 2
+	if info, err := os.Stat(c.Module.PINFile); err != nil || info.Size() > maxPIN+maxLineEnd {
+		return ""
+	}
+	return c.Module.PINFile
+}
+
 func (c *Config) pinFilePath() string {
 	if c.Module.PINFile == "" && c.credentials != "" && c.Module.Kind != TPM {
 		return filepath.Join(c.credentials, pinCredential)

@@ -33,6 +33,12 @@ type Chain struct {
 // Newest describes the last backup of the chain.
 func (c *Chain) Newest() backup.About { return c.about[len(c.about)-1] }
 
+// IsOnThisMachine reports whether the newest file would be lost with this machine.
+func (c *Chain) IsOnThisMachine() bool {
+	dir, isFolder := c.in.(folder)
+	return isFolder && IsOnThisMachine(dir.path(c.Paths[len(c.Paths)-1]))
+}
+
 // Open opens the file with this index in Paths. It stays encrypted.
 func (c *Chain) Open(ctx context.Context, index int) (io.ReadCloser, error) {
 	return c.in.open(ctx, c.Paths[index])
@@ -41,6 +47,11 @@ func (c *Chain) Open(ctx context.Context, index int) (io.ReadCloser, error) {
 // Find reads files. A folder or a bucket stands for the newest backup that a schedule has made there, with the earlier ones
 // that it follows.
 func Find(ctx context.Context, c *config.Backup, named []string) (*Chain, error) {
+	return FindOfCluster(ctx, c, named, "")
+}
+
+// FindOfCluster is Find for a folder or a bucket that may have the backups of several clusters. It prefers this one's.
+func FindOfCluster(ctx context.Context, c *config.Backup, named []string, clusterID string) (*Chain, error) {
 	info, err := os.Stat(named[0])
 	if !strings.HasPrefix(named[0], s3Scheme) && (err != nil || !info.IsDir()) {
 		return readChain(ctx, folder(""), named)
@@ -49,7 +60,7 @@ func Find(ctx context.Context, c *config.Backup, named []string) (*Chain, error)
 	if err != nil {
 		return nil, err
 	}
-	all, err := listBackupsForRestore(ctx, in)
+	all, err := listBackupsForRestore(ctx, in, clusterID)
 	if err == nil && len(all) == 0 {
 		err = errors.New("no schedule has made a backup there")
 	}

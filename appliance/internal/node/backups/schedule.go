@@ -24,19 +24,21 @@ type Schedule struct {
 	Node *node.Node
 	Log  hclog.Logger
 
-	known []storedBackup // when the store was read last
+	known    []storedBackup       // when the store was read last
+	verified map[string]fileStamp // the files that were whole, by name
 }
 
 // NewSchedule tells the node that it has a schedule. Call it before the node answers for its status.
 func NewSchedule(c config.Backup, n *node.Node, log hclog.Logger) *Schedule {
 	n.LastBackup.Store(&node.LastBackup{Unknown: true})
-	return &Schedule{Backup: c, Node: n, Log: log}
+	return &Schedule{Backup: c, Node: n, Log: log, verified: map[string]fileStamp{}}
 }
 
 // firstRetry is the pause after a failed try. It doubles with each failure, up to the usual pause.
 const firstRetry = time.Minute
 
-// Run makes the backups that are due until ctx ends. It looks at once when the epoch or the wrapping key has changed.
+// Run makes the backups that are due until ctx ends. It looks at once when the epoch, the keys, the operators or
+// the root have changed.
 func (s *Schedule) Run(ctx context.Context) {
 	var next time.Time
 	var served backup.About // the present at the last look, if the node could make backups then
@@ -44,7 +46,7 @@ func (s *Schedule) Run(ctx context.Context) {
 	for tick := time.Tick(min(usual, time.Second)); ctx.Err() == nil; {
 		present, err := s.describeCurrentState()
 		usable := s.Node.Usable() == nil
-		if err == nil && (time.Now().After(next) || usable && !hasSameEpochAndKeys(served, present)) {
+		if err == nil && (time.Now().After(next) || usable && !hasSameBasis(served, present)) {
 			if served = present; !usable {
 				served = backup.About{}
 			}
@@ -66,22 +68,23 @@ func (s *Schedule) Run(ctx context.Context) {
 	}
 }
 
-// describeCurrentState returns the cluster, the epoch and the keys that a backup would name if it were made now.
+// describeCurrentState returns the cluster and the basis that a backup would name if it were made now.
 func (s *Schedule) describeCurrentState() (backup.About, error) {
 	info, err := s.Node.Cluster()
 	if err != nil {
 		return backup.About{}, err
 	}
-	return node.View(s.Node, func(state machine.State) (backup.About, error) {
-		epoch, errEpoch := state.Epoch()
-		w, err := state.Wrapping()
-		return backup.About{Cluster: info.ID, Epoch: epoch.Number, Keys: append(w.Old, w.Active)}, errors.Join(errEpoch, err)
-	})
+	b, err := node.View(s.Node, machine.State.RestoreBasis)
+	return backup.About{Cluster: info.ID, Epoch: b.Epoch, Keys: b.Keys, Roster: b.Roster, Authority: b.Authority}, err
 }
 
 func (s *Schedule) publishStatus(present backup.About, err error) {
 	newest, _ := findNewestRestorable(s.known, present, time.Time{})
-	s.Node.LastBackup.Store(&node.LastBackup{Made: newest, Err: err})
+	status := &node.LastBackup{Made: newest.Made, Err: err}
+	if !newest.Made.IsZero() {
+		status.Receipt = node.NewBackupReceipt(newest, IsOnThisMachine(s.To))
+	}
+	s.Node.LastBackup.Store(status)
 }
 
 // backUpIfDue lists the backups. If one is due and the node is usable, it makes one, and deletes old ones.
@@ -109,11 +112,18 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 			"and delete it", s.known[i].name, s.known[i].Made.Format(time.RFC3339)))
 		s.known = s.known[:i]
 	}
-	if _, due := findNewestRestorable(s.known, present, time.Now().Truncate(s.Every)); !due {
+
+	damage := s.dropDamaged(ctx, in, present)
+	if _, due := findNewestRestorable(s.known, present, time.Now().Truncate(s.Every)); !due && damage == nil {
 		return trouble
 	}
+	from := nextLogStart(s.known, present, s.Keep)
+	if damage != nil { // a restore must not need the damaged file
+		from, trouble = 0, errors.Join(trouble, damage)
+	}
+
 	s.publishStatus(present, s.Node.LastBackup.Load().Err) // a large backup takes minutes
-	made, err := s.createBackup(ctx, in, nextLogStart(s.known, present, s.Keep))
+	made, err := s.createBackup(ctx, in, from)
 	if err != nil {
 		return errors.Join(err, trouble)
 	}

@@ -132,7 +132,8 @@ func TestABackupIsDueUnlessOneOfTodayCanBeRestored(t *testing.T) {
 		for _, a := range x.stored {
 			all = append(all, storedBackup{About: a})
 		}
-		newest, due := findNewestRestorable(all, x.present, today)
+		found, due := findNewestRestorable(all, x.present, today)
+		newest := found.Made
 		if from := nextLogStart(all, x.present, 14); !newest.Equal(x.newest) || due != x.due || from != x.from {
 			t.Errorf("%s: the newest is of %v, due is %v, and the next begins at %d", name, newest, due, from)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/node"
 )
 
 // Names of backups that a schedule has made. It deletes no others.
@@ -56,8 +57,11 @@ func scanStore(ctx context.Context, in store) (all []storedBackup, unread []unre
 
 // listBackupsForRestore is scanStore for a restore. It fails if a file can't be read that may be the newest backup, or a part
 // of its series. Otherwise a passing fault would bring back an older state. A file that is damaged is no backup.
-func listBackupsForRestore(ctx context.Context, in store) ([]storedBackup, error) {
+func listBackupsForRestore(ctx context.Context, in store, cluster string) ([]storedBackup, error) {
 	all, unread, err := scanStore(ctx, in)
+	if slices.ContainsFunc(all, func(b storedBackup) bool { return b.Cluster == cluster }) {
+		all = slices.DeleteFunc(all, func(b storedBackup) bool { return b.Cluster != cluster })
+	}
 	unread = slices.DeleteFunc(unread, func(f unreadableFile) bool { return errors.Is(f.err, backup.ErrFormat) })
 	if err != nil || len(unread) == 0 {
 		return all, err
@@ -86,37 +90,31 @@ func newestSeriesIndexes(all []storedBackup) (indexes []int) {
 	return indexes
 }
 
-// hasSameEpochAndKeys says whether two backups are of one epoch, and need the same versions of the wrapping key.
-func hasSameEpochAndKeys(a, b backup.About) bool {
-	keys := func(a backup.About) []uint32 {
-		if a.Keys == nil { // earlier releases didn't name them
-			return []uint32{1}
-		}
-		return a.Keys
-	}
-	return a.Cluster == b.Cluster && a.Epoch == b.Epoch && slices.Equal(keys(a), keys(b))
+// hasSameBasis says whether two backups have the same epoch, keys, operators and root.
+func hasSameBasis(a, b backup.About) bool {
+	return a.Cluster == b.Cluster && node.BasisOfBackup(a).NameChange(node.BasisOfBackup(b)) == ""
 }
 
-// findNewestRestorable returns when the newest backup was made that can be restored: it is of the present epoch, its series is
+// findNewestRestorable returns the newest backup that can be restored: it is of the present epoch, its series is
 // complete, and it needs no retired version of the wrapping key. A new one is due if it is older than the period, or than the present
-// keys.
-func findNewestRestorable(all []storedBackup, present backup.About, period time.Time) (made time.Time, due bool) {
+// keys, operators or root.
+func findNewestRestorable(all []storedBackup, present backup.About, period time.Time) (newest backup.About, due bool) {
 	for i, b := range slices.Backward(all) {
 		if b.Epoch != present.Epoch || !b.Lasts(present.Keys) {
 			continue
 		}
 		if first := all[newestSeriesIndexes(all[:i+1])[0]]; first.From == 0 && first.Lasts(present.Keys) {
-			return b.Made, b.Made.Before(period) || !hasSameEpochAndKeys(first.About, present)
+			return b.About, b.Made.Before(period) || !hasSameBasis(first.About, present)
 		}
 	}
-	return made, true
+	return newest, true
 }
 
 // nextLogStart is the index of the first log entry of the next backup. It is 0, for a whole log, when as many others as are kept need
 // the last whole one. So old ones can be deleted at some time. A new epoch and new keys begin with a whole log too.
 func nextLogStart(all []storedBackup, present backup.About, keep int) int64 {
 	needed := newestSeriesIndexes(all)
-	if needed == nil || all[needed[0]].From > 0 || len(all)-needed[0] >= keep || !hasSameEpochAndKeys(all[needed[0]].About, present) {
+	if needed == nil || all[needed[0]].From > 0 || len(all)-needed[0] >= keep || !hasSameBasis(all[needed[0]].About, present) {
 		return 0
 	}
 	return all[len(all)-1].To

@@ -40,6 +40,11 @@ func openStore(c *config.Backup, address string) (store, error) {
 	return openBucket(c, path, func(t *http.Transport) { setStallTimeout(t, stallTimeout) })
 }
 
+// IsOnThisMachine is false for a bucket, and for a path on a network file system.
+func IsOnThisMachine(address string) bool {
+	return !strings.HasPrefix(address, s3Scheme) && !platform.IsOnNetwork(address)
+}
+
 // CheckStore finds a folder that this user can't write to, and a key for a bucket that can't be read. It doesn't ask the bucket.
 func CheckStore(c *config.Backup) error {
 	if c.To == "" {

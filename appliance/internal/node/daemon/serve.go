@@ -150,6 +150,9 @@ func (n *Node) run(ctx context.Context, server *api.Server, system *systemdNotif
 	working, stopWorking := context.WithCancel(failed)
 	defer stopServing()
 	defer stopWorking()
+	if os.Getenv(nodereport.ImageVariable) == "" { // the image keeps the PIN on an encrypted disk
+		n.node.FindPINFileInClear = n.config.FindPINFileInClear
+	}
 	if n.config.Backup.To != "" {
 		s := backups.NewSchedule(n.config.Backup, n.node, n.log.Named("backup"))
 		group.Go(func() error { s.Run(working); return nil })

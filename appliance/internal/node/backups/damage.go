@@ -1,0 +1,74 @@
+package backups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"time"
+
+	"strongroom.internal/cluster/backup"
+)
+
+// fileStamp changes when a file is cut short or written to.
+type fileStamp struct {
+	size     int64
+	modified time.Time // zero in a bucket
+}
+
+func readStamp(ctx context.Context, in store, name string) (stamp fileStamp, err error) {
+	opened, err := in.open(ctx, name)
+	if err != nil {
+		return stamp, err
+	}
+	defer opened.Close()
+
+	switch f := opened.(type) {
+	case *os.File:
+		info, err := f.Stat()
+		if err != nil {
+			return stamp, err
+		}
+		return fileStamp{info.Size(), info.ModTime()}, nil
+	case io.Seeker:
+		stamp.size, err = f.Seek(0, io.SeekEnd)
+	}
+	return stamp, err
+}
+
+// dropDamaged forgets backups until the newest series is whole, and names those that it has dropped.
+func (s *Schedule) dropDamaged(ctx context.Context, in store, present backup.About) error {
+	for _, i := range newestSeriesIndexes(s.known) {
+		b := s.known[i]
+		if !b.Lasts(present.Keys) { // the module can't open it any more
+			continue
+		}
+
+		if err := s.verifyUnlessUnchanged(ctx, in, b.name); err != nil {
+			s.known = slices.Delete(s.known, i, i+1)
+			return errors.Join(fmt.Errorf("reading %s: %w", b.name, err), s.dropDamaged(ctx, in, present))
+		}
+	}
+
+	maps.DeleteFunc(s.verified, func(name string, _ fileStamp) bool {
+		return !slices.ContainsFunc(s.known, func(b storedBackup) bool { return b.name == name })
+	})
+	return nil
+}
+
+// verifyUnlessUnchanged reads a file once after the node's start, and again whenever it has changed.
+func (s *Schedule) verifyUnlessUnchanged(ctx context.Context, in store, name string) error {
+	stamp, err := readStamp(ctx, in, name)
+	if was, isKnown := s.verified[name]; err != nil || isKnown && was == stamp {
+		return err
+	}
+
+	if err := s.verifyReadable(ctx, in, name); err != nil {
+		return err
+	}
+	s.verified[name] = stamp
+	return nil
+}
