@@ -17,7 +17,7 @@ import (
 // The most that creating a cluster of three nodes with TPMs may ask of people.
 const (
 	maxCommands  = 12
-	maxQuestions = 10
+	maxQuestions = 12
 )
 
 // safeKind is the answer to "Kind of safe", or tokenSafe.

@@ -96,6 +96,7 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 		return err
 	})
 	chapter("backup.md", "Make a backup by hand", "the backup is good")
+	chapter("backup.md", "Test a restore", "the drill has passed")
 	_, err := r.Run(t.Context(), "", "backup", "verify", "--config", n3.ConfigFile(), d.Path("monday.backup"))
 	if err == nil || !strings.Contains(err.Error(), "version 2 of the wrapping key, which this module never got") {
 		t.Errorf("the stolen node opens a later backup: %v", err)

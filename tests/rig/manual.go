@@ -282,6 +282,8 @@ func (d *Desk) start(line string) *Terminal {
 		"HOME="+d.dir, "XDG_CONFIG_HOME=", "PATH="+filepath.Dir(Binary(d.t))+":"+os.Getenv("PATH"))
 	return StartInTerminal(d.t, c, func(prompt string) (string, bool) {
 		switch question := prompts.FindStringSubmatch(prompt); {
+		case strings.HasSuffix(prompt, "run the drill now. yes, no? "): // the manual has its own command for that
+			return "no", true
 		case question == nil:
 			return "", false
 		case question[2] != "":

@@ -67,12 +67,31 @@ func (term *Terminal) answerUntilClosed(screen *os.File, answer Answerer) {
 		term.mu.Lock()
 		term.shown += string(part[:n])
 		line := term.shown[max(answered, strings.LastIndexAny(term.shown, "\r\n")+1):]
-		if typed, isKnown := answer(line); isKnown {
+		typed, isKnown := answer(line)
+		if !isKnown {
+			typed, isKnown = answerAboutSafe(line, term.shown)
+		}
+		if isKnown {
 			answered, term.questions = len(term.shown), append(term.questions, line)
 			_, _ = io.WriteString(screen, typed+"\n") // Wait reports a command that has ended
 		}
 		term.mu.Unlock()
 	}
+}
+
+// StateKey matches the state key of a safe in software.
+var StateKey = regexp.MustCompile(`([A-Z2-7]{5}-){5}[A-Z2-7]`)
+
+var offer = regexp.MustCompile(`^Make a (second safe|backup, and run the drill) now\. yes, no\? $`)
+
+// answerAboutSafe types the newest state key on the screen back, and declines the further steps that a command offers.
+func answerAboutSafe(prompt, shown string) (typed string, isKnown bool) {
+	if prompt != "State key, as you have written it down: " {
+		return "no", offer.MatchString(prompt)
+	}
+
+	keys := StateKey.FindAllString(shown, -1)
+	return keys[len(keys)-1], true
 }
 
 // name is the last argument, which is the command line of a shell.

@@ -45,16 +45,16 @@ restore. After a restore or a rotation of the wrapping key, begin again without 
 				}
 				earlier = &a
 			}
-			made, err := backups.Save(c.Context(), cluster, args[0], earlier, o.Say)
+			made, err := o.saveAndReportBackup(c.Context(), cluster, args[0], earlier)
 			if err != nil {
-				return fmt.Errorf("making a backup: %w", err)
+				return err
 			}
 			return o.Print(summarizeBackup(args[0], made))
 		},
 	}
 	c.Flags().StringVar(&after, "after", "", "Earlier backup that has the older log entries")
 	_ = c.MarkFlagFilename("after")
-	return newCommandGroup("backup", "Create and verify backups", "", o.addConnectionFlags(c), newVerifyBackupCommand(o.Terminal))
+	return newCommandGroup("backup", "Create and verify backups", "", o.addConnectionFlags(c), o.addDrill(newVerifyBackupCommand(o.Terminal)))
 }
 
 // backupSummary is a backup as commands show it.
@@ -84,14 +84,20 @@ func newVerifyBackupCommand(t *term.Terminal) *cobra.Command {
 	var files []string
 	c := withNodeConfig(t, &cobra.Command{
 		Use:   "verify FILE...",
-		Short: "Check that a backup is whole, and that this node can open it",
-		Long: `Reads the whole backup, and writes nothing to the disk. Run it on a node of the cluster: strongroom serve can go on meanwhile.
+		Short: "Check a backup on a node, or prove with the safe that it can be restored",
+		Long: `Reads the whole backup, and writes nothing to the disk.
 If the backup was made with --after, name the earlier ones too. For backups that nodes have made by themselves, name the folder or
 s3://BUCKET/PREFIX. Then the command checks the newest one.
 
-The command refuses a state that this node hasn't signed. Run it on another node than the one that has made the backup: an attacker with
+With --safe, this is the recovery drill. Run it on the machine of your ceremonies. It asks for the safe's secrets, opens the backup
+in the safe, unwraps seeds there, and says who would have to sign a restore. It starts no cluster. If your cluster answers, the
+result goes into its log, and strongroom cluster status shows it.
+
+Without --safe, run it on a node of the cluster: strongroom serve can go on meanwhile.
+Then the command refuses a state that this node hasn't signed. Run it on another node than the one that has made the backup: an attacker with
 root there can make a false one. Write down the SHA-256 of the state. Before a restore, operators compare it with the text that they sign.`,
-		Example: `  strongroom backup verify monday.backup tuesday.backup --config n1.toml
+		Example: `  strongroom backup verify monday.backup --safe /media/stick/safe
+  strongroom backup verify monday.backup tuesday.backup --config n1.toml
   strongroom backup verify s3://backups/main --config n1.toml`,
 		PreRun: func(_ *cobra.Command, args []string) { files = args },
 	}, func(ctx context.Context, cfg *config.Config) (any, error) {
@@ -127,6 +133,7 @@ root there can make a false one. Write down the SHA-256 of the state. Before a r
 		}
 		t.Say("the backup is good as far as this node can tell: it is whole, and its state is signed")
 		t.Say("not checked: the seeds in it, the safe's keys and secrets, and the keys of the operators. A restore needs them all")
+		t.Say("`strongroom backup verify --safe FOLDER BACKUP` tries the safe and the seeds")
 		return line, nil
 	})
 	return c

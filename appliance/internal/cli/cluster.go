@@ -24,6 +24,8 @@ func newClusterCommand(o *connection) *cobra.Command {
 			Long: `Asks each node about itself, so it also shows what the nodes don't agree on. Then lists what needs an operator, the worst
 first, with what to do. With --output json, the field troubles has that list.
 
+The section recovery says whether the cluster could be restored if all nodes were lost: proved, not proved, or no.
+
 Exit code 1: no node answers. Exit code 3: the cluster has no quorum, and nothing can be verified.`,
 			Example: "  strongroom cluster status",
 			RunE: func(c *cobra.Command, _ []string) error {
@@ -39,9 +41,9 @@ Exit code 1: no node answers. Exit code 3: the cluster has no quorum, and nothin
 					return err
 				}
 				o.followRoots(ctx, in.cluster, s.roots)
-				troubles := s.Troubles
+				troubles, recovery := s.Troubles, s.Recovery
 				if o.Format != "json" {
-					s.Troubles = nil // they are too wide for a table
+					s.Troubles, s.Recovery = nil, withoutSentences(recovery) // they are too wide for a table
 				}
 				if err := o.Print(s); err != nil {
 					return err
@@ -49,6 +51,7 @@ Exit code 1: no node answers. Exit code 3: the cluster has no quorum, and nothin
 				for _, t := range abridgeTroubles(troubles) {
 					o.Say("%s: %s", t.Severity, strings.TrimSuffix(t.Text+". "+t.Fix, ". "))
 				}
+				o.sayRecovery(recovery)
 				if !s.Quorum {
 					err := errors.New("no quorum: too few nodes are up, and nothing can be verified")
 					return term.WithExit(term.ExitNoQuorum, err)
@@ -69,12 +72,13 @@ type clusterStatus struct {
 	Approvals int      `json:"approvals,omitzero"`
 
 	// FeatureLevel says which rules hold.
-	FeatureLevel uint32           `json:"feature_level"`
-	WrappingKey  wire.WrappingKey `json:"wrapping_key"`
-	Rotation     *wire.Rotation   `json:"rotation,omitzero"`
-	Modules      wire.Modules     `json:"modules,omitzero"`
-	Nodes        []nodeStatus     `json:"nodes"`
-	Troubles     []wire.Trouble   `json:"troubles,omitzero"`
+	FeatureLevel uint32                 `json:"feature_level"`
+	WrappingKey  wire.WrappingKey       `json:"wrapping_key"`
+	Rotation     *wire.Rotation         `json:"rotation,omitzero"`
+	Modules      wire.Modules           `json:"modules,omitzero"`
+	Nodes        []nodeStatus           `json:"nodes"`
+	Recovery     *wire.DisasterRecovery `json:"recovery,omitzero"`
+	Troubles     []wire.Trouble         `json:"troubles,omitzero"`
 
 	loneOfficers, officersWithoutAccount []string // see wire.Cluster
 	roots                                []wire.SignedRoot
@@ -126,7 +130,7 @@ func (in *inspector) fetchClusterStatus(ctx context.Context) (*clusterStatus, er
 	if i := slices.IndexFunc(s.Nodes, current); i >= 0 && !first {
 		s = in.queryAllNodes(ctx, &s.Nodes[i].ownView)
 	}
-	s.Troubles = s.listTroubles(time.Now())
+	s.Troubles, s.Recovery = s.listTroubles(time.Now()), s.mergeRecovery()
 	return s, nil
 }
 

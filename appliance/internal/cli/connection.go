@@ -97,8 +97,10 @@ func (o *connection) loadClientTLS() (_ *tls.Config, err error) {
 		return o.session, nil
 	}
 	folder := client.Folder(o.credentials)
-	if o.operator, err = loadOperatorKey(o.Terminal, o.credentials); err != nil {
-		return nil, err
+	if o.operator == nil { // otherwise its passphrase was typed already
+		if o.operator, err = loadOperatorKey(o.Terminal, o.credentials); err != nil {
+			return nil, err
+		}
 	}
 	if o.operator != nil {
 		o.session, err = folder.Session(o.operator)

@@ -4,7 +4,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"sync"
 
@@ -13,7 +12,6 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/setup"
-	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/safe"
 	"strongroom.internal/cluster/machine"
 )
@@ -47,7 +45,10 @@ another safe approved can read all seeds.`,
 			if err != nil {
 				return nil, err
 			}
-			if err := s.CheckIsCurrent(q.ctx, seen); err != nil {
+			if err := s.CheckIsCurrent(q.ctx, q.Client, seen); err != nil {
+				return nil, err
+			}
+			if err := s.CheckHasRoom(q.ctx, seen.WrappingKey); err != nil {
 				return nil, err
 			}
 
@@ -68,8 +69,8 @@ another safe approved can read all seeds.`,
 	retire := &cobra.Command{
 		Use:   "retire VERSION",
 		Short: "Propose to destroy an old version of the wrapping key, or to retire the old authority",
-		Long: `It is refused while anything is sealed under this version. When operators have approved it, all nodes destroy it. Run
-strongroom ceremony once more: then the safe destroys it too.
+		Long: `It is refused while anything is sealed under this version. When operators have approved it, all nodes destroy it. Make a
+backup, and run strongroom ceremony once more: then the safe destroys it too.
 
 If the ceremony has found damaged seeds, remove their credentials first. If you can't, give the seeds up with --lose.
 
@@ -84,7 +85,7 @@ reported the new root. strongroom cluster status names those.`,
 	retire.Flags().Uint32Var(&retirement.Lose, "lose", 0, "give up at most this `number` of damaged seeds; their codes never work again")
 	retire.Flags().BoolVar(&retirement.CutOff, "cut-off", false, "End the old authority although some clients haven't reported the new root")
 	return o.addConnectionFlags(newCommandGroup("key", "List, rotate, retire and copy the cluster's keys", "",
-		newKeyListCommand(o), rotate, newKeyCopyCommand(o.Terminal), retire))
+		newKeyListCommand(o), rotate, newKeyCopyCommand(o), retire))
 }
 
 // checkRotatesAllKeys refuses a proposal that leaves out what --all or --stolen has asked for.
@@ -129,8 +130,8 @@ func expectedRetirementLines(version string, lose uint32) []string {
 	return []string{"wrapping key: version " + version, (&machine.RetireKey{Lose: lose}).LoseLine()}
 }
 
-func newKeyCopyCommand(t *term.Terminal) *cobra.Command {
-	s, second := &safe.Safe{Terminal: t}, &safe.Safe{Terminal: t}
+func newKeyCopyCommand(o *connection) *cobra.Command {
+	s, second := &safe.Safe{Terminal: o.Terminal}, &safe.Safe{Terminal: o.Terminal}
 	var newSafe setup.NewSafe
 	c := &cobra.Command{
 		Use:   "copy --safe FILE --to FILE",
@@ -144,23 +145,13 @@ In a cluster of an earlier release, the token of each node is a safe. Copy the k
 		Example: "  strongroom key copy --safe safe.toml --to second.toml",
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			defer func() { err = errors.Join(err, s.Close(), second.Close()) }()
-			if err := s.Open(c.Context()); err != nil {
+			if err := copySafe(c.Context(), s, second, newSafe); err != nil {
 				return err
 			}
-			if _, missing := os.Stat(second.Path); missing != nil { // a wrong passphrase must not leave half a safe
-				if err := s.AskOfficer(); err != nil {
-					return err
-				}
+			if len(o.listKnownNodes()) > 0 {
+				o.reportSafes(c.Context(), s)
 			}
-			newSafe.ModuleKind, newSafe.ApprovalKey = s.Info().Kind, s.PrivateApprovalKeyPath()
-			err = setup.WithSafe(c.Context(), second, newSafe, func() error { return s.CheckApartFromSafe(c.Context(), second) })
-			if err != nil {
-				return err
-			}
-			if err := s.CopyKeysAndRoster(c.Context(), second); err != nil {
-				return err
-			}
-			t.Say("done")
+			o.Say("done")
 			return nil
 		},
 	}

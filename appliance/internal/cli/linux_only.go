@@ -21,7 +21,9 @@ var linuxOnly = []struct {
 	}},
 	{why: "it opens the safe", commands: []string{
 		"ceremony", "cluster create", "cluster restore", "key rotate", "key copy", safe.OfficerCommand, safe.TakeCommand, safe.CheckCommand,
+		safe.AskCommand,
 	}},
+	{why: "it opens the safe", commands: []string{"backup verify"}, flag: "safe"},
 	{why: "connectors are services of Linux", commands: []string{"connect", "radius"}},
 	{why: "it locks a journal", commands: []string{"account import"}},
 	{why: "it locks the file of links", commands: []string{"account invite", "account reset"}, flag: "out"},

@@ -212,7 +212,7 @@ other open proposals end. Afterwards, hold a ceremony and make a backup: until t
 			if err != nil {
 				return nil, err
 			}
-			o.expectedLines = (&machine.SetRoster{Roster: *then}).Lines(now)
+			o.expectedLines = machine.NewSetRoster(then).Lines(now)
 			return q.PutOperators(q.ctx, next)
 		}),
 	}

@@ -54,6 +54,9 @@ If it stops, run it again with the same codes: it goes on.`,
 			if err != nil {
 				return err
 			}
+			o.offerSecondSafe(c.Context(), creation.Safe, creation.NewSafe.Device)
+			o.nodes = connected.Nodes
+			o.reportSafes(c.Context(), creation.Safe)
 			o.Say("the cluster runs. Now lock the safe and its folder %s away", filepath.Dir(creation.Safe.Path))
 			return o.Print(connected)
 		},

@@ -44,7 +44,9 @@ It reads the PIN of the safe's security officer from the terminal without echo, 
 is tried once: a few refusals lock the token.
 
 It believes no node. It checks the signatures of the operators itself. The file operators.json next to the configuration of the
-safe says who they are.`,
+safe says who they are.
+
+It destroys a retired version only when a backup is known that doesn't need it. At its end, it offers the recovery drill.`,
 		Example: "  strongroom ceremony --safe safe.toml",
 		RunE: func(c *cobra.Command, _ []string) (err error) {
 			cluster, _, err := o.connect()
@@ -62,11 +64,16 @@ safe says who they are.`,
 				return err
 			}
 			o.fetchAndFollowRoots(c.Context(), cluster)
-			return o.Print(done)
+			if err := o.Print(done); err != nil {
+				return err
+			}
+			return o.offerDrill(c.Context(), s, cluster)
 		},
 	}
 	addSafeFlag(c, &s.Path)
 	c.Flags().DurationVar(&wait, "wait", 0, "Time to wait for something to do")
+	c.Flags().BoolVar(&s.DestroysWithoutBackup, "lose-backups", false,
+		"Destroy a retired version of the wrapping key although all known backups need it")
 	return o.addConnectionFlags(c)
 }
 
@@ -101,6 +108,25 @@ func newTakeKeysCommand(t *term.Terminal) *cobra.Command {
 				return err
 			}
 			return s.TakeKeys(c.Context())
+		},
+	}
+	addSafeFlag(c, &s.Path)
+	return c
+}
+
+func newAskSafeCommand(t *term.Terminal) *cobra.Command {
+	s := &safe.Safe{Terminal: t}
+	c := &cobra.Command{
+		Use:    safe.AskCommand,
+		Short:  "Answer one request with the safe",
+		Long:   "strongroom restore and strongroom key copy call this; people don't need it.",
+		Hidden: true,
+		RunE: func(c *cobra.Command, _ []string) (err error) {
+			defer func() { err = errors.Join(err, s.Close()) }()
+			if err := s.Open(c.Context()); err != nil {
+				return err
+			}
+			return s.AnswerRequest(c.Context())
 		},
 	}
 	addSafeFlag(c, &s.Path)

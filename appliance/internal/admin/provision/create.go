@@ -88,8 +88,8 @@ func (o *Operator) Create(ctx context.Context, c Creation) (*Connection, error) 
 	if err := l.giveKeys(ctx); err != nil {
 		return nil, err
 	}
-	if changes, err := l.makeState(ctx); err != nil || changes != nil {
-		return nil, cmp.Or(err, errors.New("the first node has made no state"))
+	if err := l.makeState(ctx); err != nil {
+		return nil, err
 	}
 	return l.startNodes(ctx)
 }
@@ -173,5 +173,8 @@ func (l *launch) makeFirstKey(ctx context.Context, wasApproved bool) error {
 			return err
 		}
 	}
-	return l.safe.MakeFirstKey(ctx)
+	if err := l.safe.MakeFirstKey(ctx); err != nil {
+		return err
+	}
+	return l.safe.SignRoster(ctx, &l.order.Roster)
 }

@@ -203,8 +203,8 @@ func (l *launch) giveKeys(ctx context.Context) error {
 	return nil
 }
 
-// makeState has the first node make the state. If a backup has newer operators, it returns their changes instead.
-func (l *launch) makeState(ctx context.Context) (rosterChanges [][]byte, err error) {
+// makeState has the first node make the state.
+func (l *launch) makeState(ctx context.Context) (err error) {
 	first := l.nodes[0]
 	var made pairing.State
 	l.Say("node %s makes the cluster's state", first.Request.Node)
@@ -212,16 +212,16 @@ func (l *launch) makeState(ctx context.Context) (rosterChanges [][]byte, err err
 		made, err = pairing.MakeState.Call(ctx, first.Client, pairing.None{})
 		return err
 	})
-	if err != nil || len(made.RosterChanges) > 0 {
-		return made.RosterChanges, err
+	if err != nil {
+		return err
 	}
 	if err := l.order.CheckCertificates(made.Certificates); err != nil {
-		return nil, err
+		return err
 	}
 	l.certificates = &made.Certificates
 	err = l.saveProgress()
 	failpoint.Hit("provision-made-state")
-	return nil, err
+	return err
 }
 
 // progressInterval is how often long work says that it goes on.

@@ -187,12 +187,6 @@ func TestRestoreFollowsTheBackupsOperators(t *testing.T) {
 	x.servers[0].writeConfig("")
 	x.pairServers()
 	restore := x.startRestore()
-	if x.carol.run("", "cluster", "connect", "--yes", x.awaitCode(restore)).find("will have these operators: .*carol") == "" {
-		t.Error("the second signer isn't told that the safe still knows carol")
-	}
-	restore.fails("the operators have changed")
-
-	restore = x.startRestore()
 	x.carol.run("", "cluster", "connect", "--yes", x.awaitCode(restore)).fails("nothing to sign for the key")
 	x.finish(restore, dora)
 	x.awaitVoters(1)

@@ -8,9 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -86,6 +88,7 @@ func (p Profile) credentialsLine() string {
 var (
 	// connectionSetting matches `nodes` and `credentials` with their values. A bracket inside quotes or a comment doesn't end the list.
 	connectionSetting = regexp.MustCompile(`(?m)^[ \t]*(nodes[ \t]*=[ \t]*\[("[^"]*"|'[^']*'|#.*|[^\]])*\]|credentials[ \t]*=).*\n?`)
+	nodesSetting      = regexp.MustCompile(`(?m)^[ \t]*nodes[ \t]*=`)
 	firstTable        = regexp.MustCompile(`(?m)^[ \t]*\[[a-z]`)
 )
 
@@ -106,7 +109,28 @@ func (p Profile) replaceConnection(config []byte, nodes []string) []byte {
 // formerSuffix ends the names of the files that were those of another cluster.
 const formerSuffix = ".former"
 
-// saveConnection has later commands reach a cluster. It keeps a copy of what named another one.
+// keepCopies writes the former contents of files beside them. It numbers the copies, so that none replaces an earlier one.
+func keepCopies(t *term.Terminal, contents map[string][]byte) error {
+	paths, suffix := slices.Sorted(maps.Keys(contents)), formerSuffix
+	isTaken := func(path string) bool {
+		_, err := os.Lstat(path + suffix)
+		return err == nil
+	}
+	for number := 2; slices.ContainsFunc(paths, isTaken); number++ {
+		suffix = fmt.Sprint(formerSuffix, "-", number)
+	}
+
+	paths = slices.DeleteFunc(paths, func(path string) bool { return contents[path] == nil })
+	for _, path := range paths {
+		if err := durable.WriteFile(path+suffix, contents[path], 0o600); err != nil {
+			return err
+		}
+	}
+	t.Say("your commands reached other nodes until now. The copies of %s end in %s", strings.Join(paths, " and "), suffix)
+	return nil
+}
+
+// saveConnection has later commands reach a cluster. It keeps a copy of what named other nodes.
 func (p Profile) saveConnection(t *term.Terminal, nodes []string, authority []byte) error {
 	if err := p.CreateConfig(); err != nil {
 		return err
@@ -120,19 +144,21 @@ func (p Profile) saveConnection(t *term.Terminal, nodes []string, authority []by
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if !bytes.Contains(old, bytes.TrimSpace(authority)) {
-		if old != nil {
-			t.Say("%s and %s were for another cluster. Their copies end in %s", path, p.Config, formerSuffix)
-			err := errors.Join(durable.WriteFile(path+formerSuffix, old, 0o644), durable.WriteFile(p.Config+formerSuffix, config, 0o600))
-			if err != nil {
-				return err
-			}
+
+	next := p.replaceConnection(config, nodes)
+	isNewAuthority := !bytes.Contains(old, bytes.TrimSpace(authority))
+	if old != nil && isNewAuthority || nodesSetting.Match(config) && !bytes.Equal(next, config) {
+		if err := keepCopies(t, map[string][]byte{p.Config: config, path: old}); err != nil {
+			return err
 		}
+	}
+
+	if isNewAuthority {
 		if err := durable.WriteFile(path, authority, 0o644); err != nil {
 			return err
 		}
 	}
-	if err := durable.WriteFile(p.Config, p.replaceConnection(config, nodes), 0o600); err != nil {
+	if err := durable.WriteFile(p.Config, next, 0o600); err != nil {
 		return fmt.Errorf("writing the client's configuration: %w", err)
 	}
 	return nil

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 
 	"strongroom.internal/appliance/internal/base/config"
@@ -16,9 +15,7 @@ import (
 	"strongroom.internal/appliance/internal/node/pairing"
 	"strongroom.internal/appliance/internal/node/safe"
 	"strongroom.internal/cluster/account"
-	"strongroom.internal/cluster/backup"
 	"strongroom.internal/cluster/machine"
-	"strongroom.internal/hsm"
 )
 
 // Restoration is what `cluster restore` is told.
@@ -53,24 +50,33 @@ func (o *Operator) Restore(ctx context.Context, r Restoration) (*Connection, err
 }
 
 func (l *launch) restoreState(ctx context.Context, r Restoration) error {
-	files, err := backups.Find(ctx, &r.Bucket, r.Backups)
+	files, err := l.safe.FindBackups(ctx, &r.Bucket, r.Backups)
 	if err != nil {
 		return err
 	}
 	about := files.Newest()
-	order := pairing.Order{ClusterID: about.Cluster, TrustDomain: about.TrustDomain}
-	roster, err := bootstrap.ReadRestoreRoster(l.safe, about)
-	if err != nil {
-		return err
-	}
-	order.Roster = *roster
-	if _, err := l.findSelf(&order); err != nil {
-		return fmt.Errorf("%w\n  If you have become an operator since the last ceremony, let one of these run this command, or see "+
-			`"If operators.json is lost" in keys.md`, err)
-	}
 	if err := l.checkFormerNodesAreOff(ctx, r.FormerNodes, about.Cluster); err != nil {
 		return err
 	}
+
+	// All that could stop the restore is tried before anybody signs, and before a node gets a key.
+	if err := l.safe.Open(ctx); err != nil {
+		return err
+	}
+	contents, err := l.safe.OpenBackup(ctx, files)
+	if err != nil {
+		return err
+	}
+	roster, changes, err := bootstrap.ChooseRestoreRoster(l.safe, about, contents)
+	if err != nil {
+		return err
+	}
+	order := pairing.Order{ClusterID: about.Cluster, TrustDomain: about.TrustDomain, Roster: *roster, RosterChanges: changes}
+	if _, err := l.findSelf(&order); err != nil {
+		return fmt.Errorf("%w\n  If you have become an operator after this backup, use a newer one, or let one of these "+
+			"operators run this command", err)
+	}
+
 	act := bootstrap.NewEpochFromBackup(about)
 	if r.Checkpoint != "" {
 		if act.Known, err = bootstrap.ReadCheckpoint(r.Checkpoint); err != nil {
@@ -83,13 +89,17 @@ func (l *launch) restoreState(ctx context.Context, r Restoration) error {
 	defer l.nodes.close()
 	act.Nodes = l.nodes.approvals()
 	act.Member, act.Transport = act.Nodes[0].Member, act.Nodes[0].Transport
-	if err := l.checkSafeOpensBackup(ctx, about); err != nil {
+	if id := act.FindUsedID(contents.Members); id != "" {
+		return bootstrap.UsedIDError(id)
+	}
+	if _, err := l.openSafe(ctx); err != nil {
 		return err
 	}
+	if err := l.safe.TryOfficer(ctx); err != nil {
+		return err
+	}
+
 	if err := l.prepareRestoreOrder(order, act); err != nil {
-		return err
-	}
-	if err := l.safe.AskOfficer(); err != nil {
 		return err
 	}
 	if err := l.collectSignatures(ctx); err != nil {
@@ -101,11 +111,7 @@ func (l *launch) restoreState(ctx context.Context, r Restoration) error {
 	if err := l.sendBackup(ctx, files); err != nil {
 		return err
 	}
-	changes, err := l.makeState(ctx)
-	if err == nil && changes != nil {
-		return l.followRosterChanges(changes)
-	}
-	return err
+	return l.makeState(ctx)
 }
 
 // checkFormerNodesAreOff catches the mistake that would make two clusters. It can't prove that no node runs.
@@ -120,37 +126,10 @@ func (l *launch) checkFormerNodesAreOff(ctx context.Context, addresses []string,
 	return nil
 }
 
-// checkSafeOpensBackup finds before anybody signs what would otherwise stop the restore afterwards.
-func (l *launch) checkSafeOpensBackup(ctx context.Context, about backup.About) error {
-	for _, n := range l.nodes {
-		if slices.Contains(about.Signers, n.Request.Node) {
-			return bootstrap.UsedIDError(n.Request.Node)
-		}
-	}
-	if _, err := l.openSafe(ctx); err != nil {
-		return err
-	}
-	checks, err := l.safe.KeyChecks(ctx)
-	if err != nil {
-		return err
-	}
-	var versions []uint32
-	for _, c := range checks {
-		if c.Name == hsm.KeyWrapping {
-			versions = append(versions, c.Version)
-		}
-	}
-	if len(versions) == 0 || about.Keys != nil && !about.Lasts(versions) {
-		return fmt.Errorf("the backup needs the versions %v of the wrapping key, and the safe has %v. Use the safe of this cluster that "+
-			"has them, or another backup", about.Keys, versions)
-	}
-	return nil
-}
-
 // prepareRestoreOrder keeps the order of the last run if it still fits. Otherwise, it reserves an epoch that no other restore has.
 func (l *launch) prepareRestoreOrder(order pairing.Order, act machine.BeginEpoch) error {
 	now := account.Time(time.Now().UnixMilli())
-	if last := l.order; last != nil && last.Proposal.Act.BeginEpoch != nil && last.Roster.Number == order.Roster.Number {
+	if last := l.order; last != nil && last.Proposal.Act.BeginEpoch != nil && last.Roster.Equal(&order.Roster) {
 		was, again := last.Proposal.Act.BeginEpoch, act
 		again.Number, again.Off = was.Number, was.Off
 		if again.Known == "" {
@@ -198,22 +177,4 @@ func (l *launch) sendFile(ctx context.Context, index int, file io.Reader) error 
 			said = time.Now()
 		}
 	}
-}
-
-// followRosterChanges tells the safe of changes of the operators that the backup has. Then the present operators must sign:
-// otherwise, one who was removed would come back.
-func (l *launch) followRosterChanges(changes [][]byte) error {
-	known, err := l.safe.ReadRoster()
-	if err != nil {
-		return err
-	}
-	if err := known.CatchUp(changes); err != nil {
-		return err
-	}
-	if err := l.safe.KeepRoster(known); err != nil {
-		return err
-	}
-	return term.WithExit(term.ExitRefused, fmt.Errorf("the operators have changed since the last ceremony, so those who have signed may "+
-		"not be the right ones. %s has the present ones now. Run this command again, and have them sign the new text. If "+
-		"you are no operator any more, the nodes need --new-code. The nodes have the cluster's keys already: clear each module that you don't use", safe.RosterFile))
 }

@@ -342,7 +342,7 @@ func (x *team) startRestore() *process {
 // awaitCode returns the cluster's code, or nothing if the command has ended without one. Alice writes the state key down.
 func (x *team) awaitCode(command *process) string {
 	code := strings.TrimSpace(command.find(`srcluster1-\w+\n`))
-	if key := regexp.MustCompile(`([A-Z2-7]{5}-){5}[A-Z2-7]`).FindString(command.said()); key != "" {
+	if key := rig.StateKey.FindString(command.said()); key != "" {
 		x.stateKey = key
 	}
 	return code

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hiddeco/sshsig"
 
+	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -15,6 +16,9 @@ type restoreSource struct {
 	cluster string // id
 	roster  machine.Roster
 	act     machine.BeginEpoch
+
+	rosterChanges [][]byte       // that lead from a backup's roster to roster
+	files         *backups.Chain // nil for the node's own disk
 }
 
 // errTooFewApprovals: all signatures are good, and more operators have to sign.

@@ -110,7 +110,11 @@ func (o *InitOptions) Roster() (*machine.Roster, error) {
 	if err != nil {
 		return nil, err
 	}
-	return api.Roster(r)
+	roster, err := api.Roster(r)
+	if err != nil {
+		return nil, err
+	}
+	return roster, roster.Validate()
 }
 
 // createClusterKeys creates the keys in the safe and the module, and writes the founding file at once.

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"strongroom.internal/api"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/node/safe"
 	"strongroom.internal/cluster/account"
@@ -31,27 +30,39 @@ func NewEpochFromBackup(a backup.About) machine.BeginEpoch {
 	}
 }
 
-// ReadRestoreRoster returns the operators who sign the restore of a backup, and says what they have to check. The safe says who they
-// are: one who was removed after the backup was made must not come back with it.
-func ReadRestoreRoster(s *safe.Safe, a backup.About) (*machine.Roster, error) {
+// ChooseRestoreRoster returns the operators who sign the restore of a backup, with the signed changes that the backup
+// lacks. It updates the safe's file, and says what operators have to check.
+//
+// contents is nil while the safe is locked away. Then its file alone answers, which is only enough to write the text.
+func ChooseRestoreRoster(s *safe.Safe, a backup.About, contents *safe.BackupContents) (*machine.Roster, [][]byte, error) {
 	known, err := s.ReadRoster()
+	if contents != nil {
+		if known, err = s.FindRestoreRoster(contents); err == nil {
+			err = s.KeepRoster(known)
+		}
+	}
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	if known == nil || known.ClusterID != a.Cluster {
-		return nil, fmt.Errorf("the safe doesn't know the operators of the cluster %s: put the right %s next to %s",
-			a.Cluster, safe.RosterFile, s.Path)
+	if known == nil {
+		return nil, nil, fmt.Errorf("%s has no %s beside it: attach the safe, which finds the operators in the backup",
+			s.Path, safe.RosterFile)
 	}
-	roster, err := api.Roster(&known.Roster)
+
+	roster, err := known.Present()
 	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", safe.RosterFile, err)
+		return nil, nil, err
 	}
-	roster.Number = known.Number
+	var changes [][]byte
+	if contents != nil && roster.Number > contents.Roster.Number {
+		changes = known.Changes
+	}
+
 	s.Say("the newest operators that the safe knows are: %s. If others have taken their place since the backup, change the "+
 		"operators again after the restore", roster)
 	s.Say("the backup says that its state has the SHA-256 %x, and was signed by %s. Compare that with what `strongroom backup verify` has "+
 		"said on another node than the one that made the backup", a.State, cmp.Or(strings.Join(a.Signers, ", "), "nodes that it doesn't name"))
-	return roster, nil
+	return roster, changes, nil
 }
 
 // ReadCheckpoint returns the text of the checkpoint in a file, without its signatures.

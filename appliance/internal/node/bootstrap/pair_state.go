@@ -120,6 +120,7 @@ func (n *waitingNode) restoreState(first *daemon.Node) (rosterChanges [][]byte, 
 			return nil, err
 		}
 		r := rebuild{pool: n.pool, files: files, roster: &n.order.Roster, member: act.Member, progress: n.Progress}
+		r.rosterChanges = n.order.RosterChanges
 		r.checkState = func(s machine.State) error {
 			if rosterChanges, err = safe.ListRosterChanges(s, n.order.Roster.Number); err == nil && rosterChanges != nil {
 				return errRosterChanged

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 
@@ -22,12 +23,13 @@ import (
 
 // rebuild makes the disk of a new node from a backup. The module must have the cluster's keys.
 type rebuild struct {
-	pool       *hsm.Pool
-	files      *backups.Chain
-	roster     *machine.Roster // replaces that of the backup
-	member     machine.Member
-	checkState func(machine.State) error // can refuse the backup's state
-	progress   func(string, ...any)
+	pool          *hsm.Pool
+	files         *backups.Chain
+	roster        *machine.Roster // replaces that of the backup
+	rosterChanges [][]byte        // that lead to it
+	member        machine.Member
+	checkState    func(machine.State) error // can refuse the backup's state; may be nil
+	progress      func(string, ...any)
 }
 
 // writeDisk returns the node's identity, and doesn't store it.
@@ -40,11 +42,7 @@ func (b rebuild) writeDisk(ctx context.Context, engine cluster.Config) (*node.Id
 	var disk *cluster.Disk
 	err = b.files.Read(ctx, b.pool, engine, b.progress, func(cfg cluster.Config, files []cluster.BackupFile) (err error) {
 		disk, err = cluster.Restore(cfg, files, func(r cluster.Reader) (map[string][]byte, error) {
-			s := machine.State{Reader: r}
-			if err := b.checkState(s); err != nil {
-				return nil, err
-			}
-			return s.Revised(b.roster, versions)
+			return b.reviseState(machine.State{Reader: r}, versions)
 		})
 		return err
 	})
@@ -61,6 +59,23 @@ func (b rebuild) writeDisk(ctx context.Context, engine cluster.Config) (*node.Id
 		return err
 	})
 	return &id, errors.Join(err, disk.Close())
+}
+
+// reviseState returns the records that change because the safe knows newer operators or keys than the backup.
+func (b rebuild) reviseState(s machine.State, versions []uint32) (map[string][]byte, error) {
+	if b.checkState != nil {
+		if err := b.checkState(s); err != nil {
+			return nil, err
+		}
+	}
+
+	records, err := s.Revised(b.roster, versions)
+	if err != nil {
+		return nil, err
+	}
+	changes, err := s.RecordsOfLaterChanges(b.roster, b.rosterChanges)
+	maps.Copy(records, changes)
+	return records, err
 }
 
 // newRestoreEngine returns the configuration for the work on a node's disk while no engine runs.

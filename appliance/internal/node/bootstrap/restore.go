@@ -15,7 +15,6 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
-	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/appliance/internal/node/daemon"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
@@ -131,28 +130,48 @@ func (o *Restore) sourceFromBackup(ctx context.Context) (*restoreSource, error) 
 	if o.Safe.Path == "" {
 		return nil, term.WithExit(term.ExitUsage, errors.New("--safe is missing: a new node gets the keys of the cluster from the safe"))
 	}
-	files, err := backups.Find(ctx, &o.cfg.Backup, o.Files)
+	files, err := o.Safe.FindBackups(ctx, &o.cfg.Backup, o.Files)
 	if err != nil {
 		return nil, err
 	}
 	a := files.Newest()
-	roster, err := ReadRestoreRoster(o.Safe, a)
+	contents, err := o.openBackupInSafe(ctx, a.Cluster)
 	if err != nil {
 		return nil, err
 	}
-	// The first run only writes the text. The safe may stay locked away until operators have signed it.
-	if _, err := o.Safe.CheckApartFromNode(ctx, o.pool); err != nil && (len(o.Approvals) > 0 || errors.Is(err, safe.ErrIsNode)) {
+	roster, changes, err := ChooseRestoreRoster(o.Safe, a, contents)
+	if err != nil {
 		return nil, err
-	} else if err != nil {
-		o.Say("the safe doesn't open, and the next run needs it: %v", err)
 	}
+
 	r, err := joiner{cfg: o.cfg, pool: o.pool, progress: o.Say}.loadOrCreateRequest(ctx, filepath.Join(o.cfg.Node.DataDir, datadir.JoinFile))
 	if err != nil {
 		return nil, err
 	}
 	act := NewEpochFromBackup(a)
 	act.Member, act.Transport = api.JoinMember(&r), r.TransportKey
-	return &restoreSource{a.Cluster, *roster, act}, nil
+	return &restoreSource{cluster: a.Cluster, roster: *roster, act: act, rosterChanges: changes, files: files}, nil
+}
+
+// openBackupInSafe finds what would stop the restore, before the node gets any key. The first run only writes the text,
+// so the safe may stay locked away until operators have signed. Then it returns nil.
+func (o *Restore) openBackupInSafe(ctx context.Context, clusterID string) (*safe.BackupContents, error) {
+	if _, err := o.Safe.CheckApartFromNode(ctx, o.pool); err != nil {
+		if len(o.Approvals) > 0 || errors.Is(err, safe.ErrIsNode) {
+			return nil, err
+		}
+		o.Say("the safe doesn't open, and the next run needs it: %v", err)
+		return nil, nil
+	}
+
+	contents, err := o.Safe.OpenBackupApart(ctx, o.cfg.Backup, o.Files, clusterID)
+	if err != nil {
+		return nil, err
+	}
+	if slices.ContainsFunc(contents.Members, func(m machine.Member) bool { return m.ID == o.cfg.Node.ID }) {
+		return nil, UsedIDError(o.cfg.Node.ID)
+	}
+	return contents, nil
 }
 
 // sourceFromOwnDisk describes the disk of the only node that is left.
@@ -220,6 +239,10 @@ func (o *Restore) loadOrCreateOrder(e *datadir.EpochRecord, from *restoreSource)
 		if o.Checkpoint == "" {
 			from.act.Known = was.Known
 		}
+		if p.Roster != from.roster.Number && len(o.Approvals) > 0 {
+			o.Say("the operators have changed since the last ceremony, so the present ones have to sign a new text")
+			o.Approvals = nil
+		}
 		if slices.Equal(machine.Encode(was), machine.Encode(from.act)) && p.Roster == from.roster.Number && now < p.Until {
 			return &p, nil
 		}
@@ -271,31 +294,10 @@ func (o *Restore) rebuildFromBackup(ctx context.Context, from *restoreSource, en
 	} else if !errors.Is(err, module.ErrUsed) { // an interrupted restore has taken them
 		return nil, err
 	}
-	files, err := backups.Find(ctx, &o.cfg.Backup, o.Files)
-	if err != nil {
-		return nil, err
-	}
-	r := rebuild{pool: o.pool, files: files, roster: &from.roster, member: from.act.Member, checkState: o.updateSafeRoster, progress: o.Say}
-	return r.writeDisk(ctx, engine)
-}
 
-// updateSafeRoster tells the safe of changes of the operators that the backup has, if there was no ceremony since. Then the present
-// operators must sign: otherwise, one who was removed would come back.
-func (o *Restore) updateSafeRoster(s machine.State) error {
-	known, err := o.Safe.ReadRoster()
-	if err != nil {
-		return err
+	r := rebuild{
+		pool: o.pool, files: from.files, roster: &from.roster, rosterChanges: from.rosterChanges,
+		member: from.act.Member, progress: o.Say,
 	}
-	changes, err := safe.ListRosterChanges(s, known.Number)
-	if err != nil || changes == nil {
-		return err
-	}
-	if err := known.CatchUp(changes); err != nil {
-		return err
-	}
-	if err := o.Safe.KeepRoster(known); err != nil {
-		return err
-	}
-	return term.WithExit(term.ExitRefused, fmt.Errorf("the operators have changed since the last ceremony, so those who have signed may not be the "+
-		"right ones. %s has the present ones now. Run this command again without --approval, and have them sign the new text", safe.RosterFile))
+	return r.writeDisk(ctx, engine)
 }

@@ -21,11 +21,13 @@ type Order struct {
 	TrustDomain string           `cbor:"2,keyasint"`
 	Roster      machine.Roster   `cbor:"3,keyasint"` // who signs it
 	Proposal    machine.Proposal `cbor:"4,keyasint"`
+	// RosterChanges lead from a backup's roster to Roster, if that is newer.
+	RosterChanges [][]byte `cbor:"5,keyasint,omitempty"`
 }
 
 // Validate checks that the order's text says what the order does.
 func (o *Order) Validate() error {
-	if err := o.Roster.Validate(); err != nil {
+	if err := o.Roster.ValidateInUse(); err != nil {
 		return err
 	}
 	if len(o.Nodes()) == 0 {

@@ -31,21 +31,20 @@ type Summary struct {
 	Made     []uint32 `json:"made,omitzero"`  // versions of the wrapping key
 	Resealed int      `json:"resealed,omitzero"`
 	Retired  []uint32 `json:"retired,omitzero"`
+	// Kept are retired versions that the safe hasn't destroyed, because backups need them.
+	Kept []uint32 `json:"kept,omitzero"`
 	// MadeOtherKeys is the version of the new authority, device-trust key, code key and pepper.
 	MadeOtherKeys uint32 `json:"made_other_keys,omitzero"`
 	EndedOldRoots bool   `json:"ended_old_roots,omitzero"`
 }
 
 func (d *Summary) hasChanges() bool {
-	return len(d.Nodes)+len(d.Made)+len(d.Retired)+d.Resealed > 0 || d.MadeOtherKeys != 0 || d.EndedOldRoots
+	return len(d.Nodes)+len(d.Made)+len(d.Retired)+len(d.Kept)+d.Resealed > 0 || d.MadeOtherKeys != 0 || d.EndedOldRoots
 }
 
 // Ceremony does one task after the other. The cluster's state has the progress, so it can be killed at any point.
 func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.Time) (*Summary, error) {
-	known, err := s.loadOrConfirmRoster(ctx, cluster)
-	if err != nil {
-		return nil, err
-	}
+	var err error
 	if s.own.key, err = s.ShowKey(ctx); err != nil {
 		return nil, err
 	}
@@ -54,11 +53,16 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 	if err != nil {
 		return nil, err
 	}
-	s.warnIfOnNode(ctx, seen.Nodes)
-	if err := s.CheckIsCurrent(ctx, seen); err != nil {
+	s.WarnIfOnNode(ctx, seen.Nodes)
+	if err := s.CheckIsCurrent(ctx, cluster, seen); err != nil {
+		return nil, err
+	}
+	known, err := s.loadOrConfirmRoster(seen)
+	if err != nil {
 		return nil, err
 	}
 
+	var refusals error // to destroy a version; they don't hold up the other tasks
 	done := &Summary{}
 	report := wire.SafeReport{}
 	if report.Label, err = s.signLabel(ctx, seen, known); err != nil {
@@ -70,6 +74,8 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 		if report.Versions, err = s.wrappingKeyVersions(ctx); err != nil {
 			return nil, err
 		}
+		// Otherwise, the node would ask again to destroy them.
+		report.Versions = slices.DeleteFunc(report.Versions, func(v uint32) bool { return slices.Contains(done.Kept, v) })
 		report.Roster = known.Number
 		if err := s.signReport(ctx, known, &report); err != nil {
 			return nil, err
@@ -95,8 +101,11 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 		report.Wrapped, report.Resealed, report.KeySet, report.EndSignature = nil, nil, nil, nil
 		switch {
 		case task.Order != nil:
-			if err := s.executeOrder(ctx, known, task, &report, done); err != nil {
-				return nil, err
+			err := s.executeOrder(ctx, cluster, known, task, &report, done)
+			if version := findRetiredVersion(task.Order); err != nil && slices.Contains(report.Versions, version) {
+				refusals, done.Kept = errors.Join(refusals, err), append(done.Kept, version)
+			} else if err != nil {
+				return nil, errors.Join(refusals, err)
 			}
 		case task.Offer != nil:
 			if report.Wrapped, err = s.wrapForMember(ctx, known, task.Offer); err != nil {
@@ -125,7 +134,7 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 						"credentials, or give them up with `strongroom key retire VERSION --lose %[1]d`", key.SeedsDamaged)
 				}
 				s.Say("nothing waits for the safe")
-				return done, nil
+				return done, errors.Join(refusals, s.signAndReport(ctx, cluster, seen))
 			case spreading && time.Since(busy) > nodeWaitTimeout && time.Now().After(until):
 				s.Say("stopped waiting for %s. If a node is only down, start it. If it is stolen or lost, remove it with `strongroom "+
 					"node remove ID`. Then run this command again. If a stolen node may have got the new version, rotate the key once more",
@@ -133,7 +142,7 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 				if len(task.Held) > 0 {
 					s.Say("the safe still has a retired version of the wrapping key. Only another ceremony destroys it")
 				}
-				return done, nil
+				return done, errors.Join(refusals, s.signAndReport(ctx, cluster, seen))
 			case time.Since(busy) > 2*time.Second && (!waited || time.Since(said) > 10*time.Second):
 				what := "an approved act"
 				if spreading {
@@ -151,6 +160,15 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 		}
 		busy = time.Now()
 	}
+}
+
+// findRetiredVersion returns the version that an order retires, or 0 if it does something else.
+func findRetiredVersion(order []byte) uint32 {
+	var p machine.Proposal
+	if machine.Decode(order, &p) != nil || p.Act.RetireKey == nil {
+		return 0
+	}
+	return p.Act.RetireKey.Version
 }
 
 // IsSwitchingRoots reports whether the old roots have ended, and the node that answers doesn't tell clients yet.
@@ -182,15 +200,19 @@ func describeAwaitedNodes(task *wire.SafeTask, key wire.WrappingKey) string {
 const nodeWaitTimeout = time.Minute
 
 // loadOrConfirmRoster reads who the operators are. The first time, somebody who knows them has to say that they are right.
-func (s *Safe) loadOrConfirmRoster(ctx context.Context, cluster *client.Client) (*TrustedRoster, error) {
+func (s *Safe) loadOrConfirmRoster(seen *wire.Cluster) (*TrustedRoster, error) {
 	known, err := s.ReadRoster()
-	if known != nil || err != nil {
-		return known, err
-	}
-	seen, err := cluster.GetCluster(ctx)
 	if err != nil {
 		return nil, err
 	}
+	if known != nil {
+		isSigned, err := known.verifyChain(s.own.key)
+		if present, _ := known.Present(); err == nil && !isSigned {
+			s.Say("this safe hasn't signed its %s yet. Stop now unless these are or were the operators: %s", RosterFile, present)
+		}
+		return known, err
+	}
+
 	if len(seen.Operators) == 0 {
 		return nil, errors.New("this cluster has no operators with keys. Name them first: see `strongroom operators change --help`")
 	}
@@ -213,7 +235,8 @@ func (s *Safe) loadOrConfirmRoster(ctx context.Context, cluster *client.Client) 
 
 // executeOrder does what operators have approved, and adds it to the next report.
 func (s *Safe) executeOrder(
-	ctx context.Context, known *TrustedRoster, task *wire.SafeTask, report *wire.SafeReport, done *Summary,
+	ctx context.Context, cluster *client.Client, known *TrustedRoster, task *wire.SafeTask,
+	report *wire.SafeReport, done *Summary,
 ) error {
 	p, err := known.verifyOrder(task.Order)
 	if err != nil {
@@ -221,7 +244,9 @@ func (s *Safe) executeOrder(
 	}
 	switch {
 	case p.Act.SetRoster != nil:
-		known.replaceOperators(p.Act.SetRoster)
+		if err := known.followChanges([][]byte{task.Order}); err != nil {
+			return err
+		}
 		s.Say("the operators have changed")
 		return s.KeepRoster(known)
 	case p.Act.ApproveNode != nil:
@@ -259,7 +284,7 @@ func (s *Safe) executeOrder(
 			report.KeySet, err = s.makeKeySet(ctx, known, p.Act.RotateKey)
 			return err
 		}
-		if err := s.tryOfficer(ctx); err != nil {
+		if err := s.TryOfficer(ctx); err != nil {
 			return err
 		}
 		known.recordKeyRotation(p.Act.RotateKey)
@@ -280,6 +305,13 @@ func (s *Safe) executeOrder(
 		if !known.isDestroyedByMajority(version, slices.Max(report.Versions), task.Held) {
 			return fmt.Errorf("the safe keeps version %d of the wrapping key: most of the nodes that it knows have not signed that they "+
 				"have destroyed theirs. Look at the node that answers. If it is right, run strongroom key rotate, and then this again", version)
+		}
+		if slices.Contains(done.Kept, version) {
+			return fmt.Errorf("the node that answers asks again to destroy version %d. Look at this node", version)
+		}
+		if can, err := s.canDestroy(ctx, cluster, version); err != nil || !can {
+			done.Kept = append(done.Kept, version)
+			return err
 		}
 		s.Say("destroying version %d of the wrapping key", version)
 		s.pool.SealUnder(slices.Max(report.Versions))

@@ -71,6 +71,9 @@ func (s *Safe) TakeKeys(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := s.checkHasRoomFor(ctx, keys); err != nil {
+		return err
+	}
 	return node.TakeKeys(ctx, s.pool, keys)
 }
 

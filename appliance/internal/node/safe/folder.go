@@ -1,6 +1,7 @@
 package safe
 
 import (
+	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/cluster/durable"
 )
@@ -153,5 +155,28 @@ func (s *Safe) makeSoftwareState(ctx context.Context) (err error) {
 	}
 	s.Say("this is the safe's state key. It is shown only now. Write it down, and keep it apart from the safe's folder. Without it, "+
 		"no node can join, and no backup can be restored:\n\n    %s\n", key)
+	return s.confirmStateKey(key)
+}
+
+// confirmStateKey has a person type the key back. Otherwise, a slip of the pen would show only in an emergency.
+func (s *Safe) confirmStateKey(key string) error {
+	right := normaliseStateKey([]byte(key))
+	defer right.Destroy()
+
+	for term.IsTerminal(s.In) {
+		typed, err := s.Secret("State key, as you have written it down")
+		if err != nil {
+			return err
+		}
+		plain := normaliseStateKey(typed.Reveal())
+		isRight := bytes.Equal(plain.Reveal(), right.Reveal())
+		typed.Destroy()
+		plain.Destroy()
+
+		if isRight {
+			break
+		}
+		s.Say("that is not the state key. Compare your note with the key above")
+	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
@@ -64,10 +65,22 @@ func (s *Safe) CopyKeysAndRoster(ctx context.Context, second *Safe) error {
 		}
 		return s.copyKeysTo(ctx, second, func() error { return nil })
 	}
-	// A file that can't be read is replaced, as all the rest of it is.
-	if old, _ := second.ReadRoster(); old != nil && old.ClusterID == known.ClusterID {
-		inSoftware = inSoftware || old.EverInSoftware
+
+	key, err := module.IdentityKey(ctx, s.pool)
+	if err != nil {
+		return err
 	}
+	isSigned, err := known.verifyChain(key)
+	if err != nil {
+		return err
+	}
+	old, _ := second.ReadRoster() // a file that can't be read is replaced
+	if old != nil && old.ClusterID != known.ClusterID {
+		return fmt.Errorf("by its %s, %s is the safe of the cluster %s; nothing was done: use another module and a new folder",
+			RosterFile, second.Path, old.ClusterID)
+	}
+	inSoftware = inSoftware || old != nil && old.EverInSoftware
+
 	if err := s.copyKeysTo(ctx, second, func() error {
 		if !inSoftware || known.EverInSoftware {
 			return nil
@@ -75,6 +88,18 @@ func (s *Safe) CopyKeysAndRoster(ctx context.Context, second *Safe) error {
 		known.EverInSoftware = true
 		return s.KeepRoster(known)
 	}); err != nil {
+		return err
+	}
+
+	if old != nil && !known.mergeNewer(old) {
+		s.Say("the second safe keeps its %s, which has newer operators. Hold a ceremony with each safe", RosterFile)
+		old.mergeNewer(known)
+		old.EverInSoftware = known.EverInSoftware
+		return second.KeepRoster(old)
+	}
+	if !isSigned {
+		s.Say("the status lists the second safe only if you copy again after this safe's first ceremony at feature level 7")
+	} else if err := s.vouchFor(ctx, second, known); err != nil {
 		return err
 	}
 	return second.KeepRoster(known)

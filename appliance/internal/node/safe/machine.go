@@ -32,10 +32,21 @@ func IsOnNode(ctx context.Context, address string) bool {
 	return hasOwnAddress(resolved, own)
 }
 
-// warnIfOnNode doesn't refuse: the cure for a node that is the safe needs a ceremony there.
-func (s *Safe) warnIfOnNode(ctx context.Context, nodes []wire.Node) {
+// IsOnAnyNode is IsOnNode for all nodes of a cluster.
+func IsOnAnyNode(ctx context.Context, nodes []wire.Node) bool {
+	return slices.ContainsFunc(nodes, func(n wire.Node) bool { return IsOnNode(ctx, n.APIAddress) })
+}
+
+// WarnIfOnNode warns before a TPM's passphrase is typed on a node. It doesn't refuse,
+// because the cure for a node that is the safe needs a ceremony there.
+func (s *Safe) WarnIfOnNode(ctx context.Context, nodes []wire.Node) {
+	cfg, err := config.LoadSafe(s.Path)
+	if err != nil { // Open says why
+		return
+	}
+
 	for _, n := range nodes {
-		if s.config.Module.Kind == config.TPM && IsOnNode(ctx, n.APIAddress) {
+		if cfg.Module.Kind == config.TPM && IsOnNode(ctx, n.APIAddress) {
 			s.Warn("this machine is node " + n.ID + ". Whoever has root here can keep the approval key, and with it read every seed. " +
 				"Hold ceremonies on another machine")
 		}

@@ -25,6 +25,11 @@ type TrustedRoster struct {
 
 	// EverInSoftware says that the keys were copied to or from a safe in software. Release 1.7 refuses a file that has it.
 	EverInSoftware bool `json:"ever_in_software,omitzero"`
+
+	// Safes has what this safe and its copies have signed, and Changes the signed changes of the operators, oldest first.
+	// Release 1.8 refuses a file that has them.
+	Safes   []machine.SafeStatement `json:"safes,omitempty"`
+	Changes [][]byte                `json:"changes,omitempty"`
 }
 
 // RosterFile has the TrustedRoster, next to the configuration of the safe.
@@ -41,11 +46,10 @@ func (r *TrustedRoster) verifyOrder(order []byte) (*machine.Proposal, error) {
 	if former, found := r.Former[p.Roster]; found && p.Act.RetireKey != nil {
 		number, operators = p.Roster, former
 	}
-	roster, err := api.Roster(&operators)
+	roster, err := parseRoster(operators, number)
 	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", RosterFile, err)
+		return nil, err
 	}
-	roster.Number = number
 	if err := roster.Verify(r.ClusterID, &p); err != nil {
 		return nil, fmt.Errorf("the safe refuses the proposal %s: %w. Compare the operators in %s with the real ones. If a node lies, "+
 			"look at it. If the file is old, delete it, and run this command again", p.ID, err, RosterFile)
@@ -77,22 +81,6 @@ func ListRosterChanges(s machine.State, number uint32) (changes [][]byte, err er
 		changes = append(changes, machine.Encode(next))
 	}
 	return changes, err
-}
-
-// CatchUp follows changes of the operators. The operators before each change must have signed it. After an error, don't keep
-// the roster.
-func (r *TrustedRoster) CatchUp(changes [][]byte) error {
-	for _, change := range changes {
-		p, err := r.verifyOrder(change)
-		if err != nil {
-			return err
-		}
-		if p.Act.SetRoster == nil {
-			return fmt.Errorf("the backup has the proposal %s in the place of a change of the operators: use another backup", p.ID)
-		}
-		r.replaceOperators(p.Act.SetRoster)
-	}
-	return nil
 }
 
 // findNode finds a node by its id; nil if the safe doesn't know it.

@@ -146,9 +146,9 @@ func TestPolicyFollowsOnlySignedChangesOfOperators(t *testing.T) {
 		{"one change", 1, []order{change(0, "alice bob")}, ""},
 		{"two changes", 2, []order{change(0, "alice bob"), change(1, "bob carol")}, ""},
 		{"a change is missing", 2, []order{change(0, "alice bob")}, "is older than the backup"},
-		{"the new operators have signed", 1, []order{change(0, "bob carol")}, "the safe refuses"},
-		{"a removed operator has signed", 2, []order{change(0, "alice bob"), change(1, "alice bob")}, "the safe refuses"},
-		{"another act is in its place", 1, []order{retirement}, "in the place of a change of the operators"},
+		{"the new operators have signed", 1, []order{change(0, "bob carol")}, "it needs 2"},
+		{"a removed operator has signed", 2, []order{change(0, "alice bob"), change(1, "alice bob")}, "it needs 2"},
+		{"another act is in its place", 1, []order{retirement}, "is not a change of the operators"},
 	} {
 		t.Run(x.name, func(t *testing.T) {
 			state := records{"r/roster": machine.Encode(rosters[x.newest])}
@@ -158,7 +158,7 @@ func TestPolicyFollowsOnlySignedChangesOfOperators(t *testing.T) {
 			known := TrustedRoster{ClusterID: "c", Roster: api.WireRoster(&rosters[0])}
 			changes, err := ListRosterChanges(machine.State{Reader: state}, known.Number)
 			if err == nil {
-				err = known.CatchUp(changes)
+				err = known.followChanges(changes)
 			}
 			changed := err == nil && len(changes) > 0
 			checkRefusal(t, err, x.refused)

@@ -20,7 +20,8 @@ func (s *Safe) resealBlobs(ctx context.Context, blobs []wire.SealedBlob, report 
 	for _, b := range blobs {
 		was, blob, err := s.resealBlob(ctx, b)
 		if errors.Is(err, hsm.ErrNoKey) {
-			if err := s.startResealing(ctx); err != nil {
+			s.Say("sealing the seeds again")
+			if err := s.exportKeysToSelf(ctx); err != nil {
 				return err
 			}
 			was, blob, err = s.resealBlob(ctx, b)
@@ -71,8 +72,9 @@ func (s *Safe) signReport(ctx context.Context, known *TrustedRoster, report *wir
 	return err
 }
 
-func (s *Safe) startResealing(ctx context.Context) error {
-	s.Say("sealing the seeds again")
+// exportKeysToSelf has the security officer approve the safe itself as a recipient of keys, as for a node. That lets the
+// safe re-wrap seeds until this process ends.
+func (s *Safe) exportKeysToSelf(ctx context.Context) error {
 	key, err := s.pool.CreateResealingKey(ctx)
 	if err != nil {
 		return err

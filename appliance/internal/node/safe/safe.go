@@ -34,11 +34,18 @@ type Safe struct {
 	config   *config.Config // nil until it is loaded
 	software *softwareTPM   // nil unless this process runs a safe in software
 
+	// DestroysWithoutBackup is the keeper's consent to destroy a retired version that all known backups need.
+	DestroysWithoutBackup bool
+
 	own ownModule // known in a ceremony
 }
 
-// Open logs in to the safe as its user.
+// Open logs in to the safe as its user, unless it is open already.
 func (s *Safe) Open(ctx context.Context) error {
+	if s.pool != nil {
+		return nil
+	}
+
 	cfg, err := s.loadConfigAndHarden(ctx)
 	if err != nil {
 		return err
@@ -155,7 +162,12 @@ func (s *Safe) ReadRoster() (*TrustedRoster, error) {
 
 // KeepRoster writes RosterFile.
 func (s *Safe) KeepRoster(r *TrustedRoster) error {
-	raw, err := wire.Marshal(r)
+	kept := *r
+	if len(kept.Safes) == 0 { // an earlier release can read the file until the safe has signed it
+		kept.Changes = nil
+	}
+
+	raw, err := wire.Marshal(kept)
 	if err != nil {
 		return err
 	}

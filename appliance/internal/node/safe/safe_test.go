@@ -147,7 +147,7 @@ func TestTheSafeKeepsAVersionUntilMostNodesHaveDestroyedIt(t *testing.T) {
 		}
 		s := &Safe{Terminal: &term.Terminal{Out: io.Discard, Err: io.Discard}}
 		report := &wire.SafeReport{Versions: []uint32{1, 2}}
-		err := s.executeOrder(t.Context(), &x.known, &wire.SafeTask{Order: order, Held: x.held}, report, &Summary{})
+		err := s.executeOrder(t.Context(), nil, &x.known, &wire.SafeTask{Order: order, Held: x.held}, report, &Summary{})
 		if !strings.Contains(fmt.Sprint(err), "the safe keeps version 1") {
 			t.Errorf("%s: %v", x.name, err)
 		}
@@ -190,7 +190,7 @@ func TestTheSafeLetsNoRemovedNodeIn(t *testing.T) {
 		s := &Safe{Terminal: &term.Terminal{In: strings.NewReader(""), Out: io.Discard, Err: said}, Path: filepath.Join(t.TempDir(), "safe.toml")}
 		s.own = ownModule{key: []byte("safe"), tpmSerial: "serial of n5"}
 		report, now := &wire.SafeReport{}, *known
-		err := s.executeOrder(t.Context(), &now, &wire.SafeTask{Order: order(x.id, x.key, x.life)}, report, &Summary{})
+		err := s.executeOrder(t.Context(), nil, &now, &wire.SafeTask{Order: order(x.id, x.key, x.life)}, report, &Summary{})
 		wraps := strings.Contains(said.String(), "wrapping the keys") // and then it fails, because it has no module
 		if wraps != (x.refused == "") || !wraps && !strings.Contains(fmt.Sprint(report.Refused, err), x.refused) {
 			t.Errorf("%s: %v, refused %v", x.name, err, report.Refused)

@@ -1,6 +1,6 @@
 // The first page: can people sign in, how many do, and how fast.
 import { ask } from "./api.js";
-import { code, distance, h, number, outcome, quiet, section, table, tag } from "./view.js";
+import { code, distance, h, moment, number, outcome, quiet, section, table, tag } from "./view.js";
 
 const span = 120; // seconds that the charts show
 
@@ -68,6 +68,28 @@ function troubleItem(t) {
     coming && `Sign-ins can stop ${distance(t.due)}. `, prose(t.fix));
 }
 
+/**
+ * recoverySection says whether the cluster could be restored if all nodes were lost.
+ * @param {any} r the field recovery of the status
+ */
+function recoverySection(r) {
+  const kind = { proved: "good", no: "bad" }[r.verdict] ?? "warn";
+  const why = r.proved_at ? [" on ", moment(r.proved_at)] : [", because ", prose(`${r.reason}. ${r.next}`)];
+  const backup = r.backup ? [moment(r.backup.made_at), r.backup.off_nodes ? ", off the nodes" : ", on a node"] : "none";
+  const drill = r.last_drill ? [moment(r.last_drill.at), r.last_drill.problem ? ", failed" : ", passed"] : "none";
+
+  return section("Recovery",
+    h("p", { id: "recovery", class: `note ${kind}` }, h("strong", {}, r.verdict), why),
+    (r.risks ?? []).map((risk) => h("p", { class: "note warn" }, prose(`${risk.text}. ${risk.fix}`))),
+    quiet("Newest backup: ", backup, ". Last drill: ", drill, "."),
+    r.safes && table("Safes", r.safes, {
+      Safe: (s) => [h("strong", {}, s.name), quiet(s.key)],
+      Role: (s) => (s.approved ? "approved" : "second"),
+      State: (s) => (s.current ? tag("good", "current") : tag("warn", "outdated")),
+      "Key versions": (s) => s.versions.join(", "),
+    }));
+}
+
 async function load() {
   const { status, troubles = [], counts } = await ask("overview"); // first, because its error says what to do
   const cluster = await ask("cluster");
@@ -102,6 +124,7 @@ async function load() {
       "Backup age": own((n) => n.backup_age ?? "no schedule"),
       Release: own((n) => n.version),
     }), quiet(`Wrapping key: version ${status.wrapping_key.active}. Feature level: ${status.feature_level}.`)),
+    status.recovery && recoverySection(status.recovery),
   );
 }
 

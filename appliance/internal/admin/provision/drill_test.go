@@ -1,0 +1,144 @@
+//go:build e2e
+
+package provision_test
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/rig"
+)
+
+// readStatus returns the parts of the status that a recovery depends on.
+func (x *team) readStatus() (status struct {
+	Recovery    wire.DisasterRecovery
+	WrappingKey wire.WrappingKey `json:"wrapping_key"`
+},
+) {
+	x.t.Helper()
+	said := x.alice.run("", "cluster", "status", "--output", "json").succeeds()
+	rig.Check(x.t, json.NewDecoder(strings.NewReader(said[strings.Index(said, "{"):])).Decode(&status))
+	return status
+}
+
+func (x *team) wantVerdict(verdict, reason string) {
+	x.t.Helper()
+	if got := x.readStatus().Recovery; got.Verdict != verdict || !regexp.MustCompile(reason).MatchString(got.Reason) {
+		x.t.Fatalf("the recovery is %q, because %q; want %q, because %q", got.Verdict, got.Reason, verdict, reason)
+	}
+}
+
+func TestDrillNamesWhatWouldStopARestore(t *testing.T) {
+	forEachHardware(t, func(x *team) {
+		l := beginLife(x, 0)
+		first, second := l.approved, l.makeSecondSafe()
+		drill := func(s *keptSafe, file string) *process { return l.runWith(s, "backup", "verify", file) }
+		x.wantVerdict("no", "no backup is known")
+		monday := l.makeBackup().file
+		x.wantVerdict("not proved", "no drill")
+
+		const listFiles = "find . -type f ! -path '*/state/*' ! -path './tokens/*' | sort | xargs sha256sum"
+		before := rig.Shell(x.t, x.alice.home, listFiles)
+		wantMatch(x.t, drill(second, monday).succeeds(), `(?s)tried 1 of 1 seeds.*2 must approve, alice .*, bob .*, carol `)
+		if after := rig.Shell(x.t, x.alice.home, listFiles); after != before {
+			x.t.Errorf("the drill has changed files:\n%s\n%s", before, after)
+		}
+		x.wantVerdict("proved", "")
+		wantMatch(x.t, x.alice.run("", "log", "entries", "--operation", "drill-recovery", "--output", "json").succeeds(),
+			"result: passed.*signature: ")
+
+		forgetful := *first
+		forgetful.answers = strings.Replace(first.answers, passphrase, "not-the-passphrase", 1)
+		drill(&forgetful, monday).fails("isn't the passphrase|refused the PIN")
+		x.wantVerdict("no", "isn't the passphrase|refused the PIN")
+		rig.Shell(x.t, x.alice.home, "head -c -10 "+monday+" >cut.backup")
+		drill(first, "cut.backup").fails("cut off or damaged")
+		x.wantVerdict("no", "cut off or damaged")
+		drill(first, monday).succeeds()
+		x.wantVerdict("proved", "")
+
+		x.approve(x.bob, "key", "rotate", "--safe", "safe")
+		x.holdCeremony()
+		drill(first, monday).succeeds()
+		x.wantVerdict("not proved", "the keys have changed")
+		wantMatch(x.t, x.awaitVoters(1), `(?s)second safe "safe-1" .* lacks the present keys.*PIN is in clear`)
+		drill(second, l.makeBackup().file).fails("this safe is too old: the backup needs version 2")
+	})
+}
+
+func TestTwoOperatorsRestoreWithoutTheSafesFile(t *testing.T) {
+	t.Parallel()
+	x := newTeam(t, tpmSafe)
+	l := beginLife(x, 0)
+	x.approve(x.bob, "operators", "change", "--remove", "carol")
+	wantMatch(t, x.alice.run("", "proposal", "list", "--output", "json").succeeds(), "warning: .*one lost key ends all")
+	wantMatch(t, x.awaitVoters(1), "recovery: both operators must approve, so one lost key ends all")
+
+	// Version 2 is approved and replaced, and never made.
+	x.approve(x.bob, "key", "rotate", "--safe", "safe")
+	x.approve(x.bob, "key", "rotate", "--safe", "safe")
+	x.holdCeremony()
+	x.alice.run("", "backup", "make", "monday.backup").succeeds()
+	rig.Check(t, os.Remove(x.alice.home+"/safe/operators.json"))
+
+	x.buyServers("m1")
+	x.pairServers()
+	restore := x.startRestore()
+	x.carol.run("", "cluster", "connect", "--yes", x.awaitCode(restore)).fails("nothing to sign for the key")
+	x.finish(restore, x.bob)
+	if strings.Contains(restore.said(), "don't follow from any that this safe has signed") {
+		t.Error("the backup lacks the safe's signature")
+	}
+	x.awaitVoters(1)
+	l.checkFobs(1)
+
+	// The restored cluster has the same authority, and still the former addresses are kept.
+	rig.Shell(t, x.bob.home, "grep nodes .config/strongroom/client.toml.former")
+}
+
+func TestTerminalLeadsFromTheCreationToAProof(t *testing.T) {
+	t.Parallel()
+	x := newTeam(t, softwareSafe)
+	x.buyServers("n1")
+	x.pairServers()
+
+	answers := map[string]string{
+		"Kind of safe": "software", "New passphrase": passphrase, "The same again": passphrase, "Do you sign": "yes",
+		"PIN of the safe": passphrase, "Make a second safe": "yes", "New folder": "~/second",
+		"Make a backup": "yes", "New file": "monday.backup", "State key, as": "a slip of the pen",
+	}
+	startInTerminal := func(args ...string) *rig.Terminal {
+		c := exec.Command(rig.Binary(t), args...)
+		c.Dir, c.Env = x.alice.home, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + x.alice.home}
+		return rig.StartInTerminal(t, c, func(prompt string) (string, bool) {
+			for beginning, answer := range answers {
+				if strings.HasPrefix(prompt, beginning) && regexp.MustCompile(`[:?] $`).MatchString(prompt) {
+					if beginning == "State key, as" { // the next time, the rig types the right one
+						delete(answers, beginning)
+					}
+					return answer, true
+				}
+			}
+			return "", false
+		})
+	}
+
+	command := []string{"cluster", "create", "--safe", "safe", "--trust-domain", "bank.example", x.bob.code, x.carol.code}
+	creation := startInTerminal(slices.Concat(command, x.codes)...)
+	x.bob.run("", "cluster", "connect", "--yes", creation.AwaitCode("srcluster1")).succeeds()
+	rig.Check(t, creation.Wait())
+	wantMatch(t, creation.Shown(), "(?s)That is permanent.*that is not the state key")
+
+	answers["State key of the safe"] = rig.StateKey.FindString(creation.Shown())
+	rig.Check(t, startInTerminal("ceremony", "--safe", "safe").Wait())
+	x.wantVerdict("proved", "")
+	if safes := x.readStatus().Recovery.Safes; len(safes) != 2 || !safes[0].Current || !safes[1].Current {
+		t.Errorf("the status has the safes %+v", safes)
+	}
+}

@@ -1,0 +1,156 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/base/term"
+	"strongroom.internal/appliance/internal/node/backups"
+	"strongroom.internal/appliance/internal/node/safe"
+	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+)
+
+// drillSummary is the answer of a drill that has passed.
+type drillSummary struct {
+	Backup     backupSummary `json:"backup"`
+	Seeds      int64         `json:"seeds"`
+	SeedsTried int64         `json:"seeds_tried"`
+	Operators  []string      `json:"operators"`
+	Approvals  int           `json:"approvals"`
+	Logged     bool          `json:"logged"`
+}
+
+// addDrill gives `backup verify` the flag --safe, with which it needs no node.
+func (o *connection) addDrill(c *cobra.Command) *cobra.Command {
+	s, bucket := &safe.Safe{Terminal: o.Terminal}, config.Defaults().Backup
+	verifyOnNode := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) (err error) {
+		if !c.Flags().Changed("safe") {
+			return verifyOnNode(c, args)
+		}
+
+		summary, err := o.runDrill(c.Context(), s, &bucket, args)
+		if err = errors.Join(err, s.Close()); err != nil {
+			return err
+		}
+		return o.Print(summary)
+	}
+
+	c.Flags().Var(safeFlag{&s.Path}, "safe", safeHelp)
+	_ = c.MarkFlagFilename("safe", "toml")
+	addBucketFlags(c, &bucket)
+	c.MarkFlagsMutuallyExclusive("safe", "config")
+	return o.addConnectionFlags(c)
+}
+
+// runDrill opens the safe, rehearses a restore, and tells the cluster if that answers.
+func (o *connection) runDrill(ctx context.Context, s *safe.Safe, bucket *config.Backup, named []string) (*drillSummary, error) {
+	files, err := s.FindBackups(ctx, bucket, named)
+	if err != nil {
+		return nil, err
+	}
+
+	cluster, _, unreached := o.connect()
+	if unreached == nil {
+		defer cluster.Close()
+		var seen *wire.Cluster
+		if seen, unreached = cluster.GetCluster(ctx); unreached == nil {
+			s.WarnIfOnNode(ctx, seen.Nodes)
+		}
+	}
+
+	o.Say("a drill uses the safe's secrets, so it needs a ceremony's clean machine and custodians")
+	if err := s.Open(ctx); err != nil {
+		return nil, err
+	}
+	if err := s.AskOfficerPIN(); err != nil {
+		return nil, err
+	}
+	drill := &safe.Drill{Files: files}
+	failure := s.RunDrill(ctx, drill)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+
+	if unreached == nil {
+		unreached = s.ReportDrill(ctx, cluster, drill, failure)
+	}
+	if unreached != nil {
+		o.Warn(fmt.Sprintf("the result is not in the cluster's log, so the status doesn't show it: %v", unreached))
+	}
+	if failure != nil {
+		return nil, term.WithExit(term.ExitFailure, fmt.Errorf("the drill has failed: %w", failure))
+	}
+
+	o.Say("the drill has passed: this safe and its secrets restore this backup. It has tried %d of %d seeds",
+		drill.SeedsTried, drill.Seeds)
+	o.Say("a restore needs signatures: %s", drill.Signers)
+	o.Say("not checked: that these operators still have their keys, the modules of new nodes, and any other safe")
+	if unreached == nil {
+		o.sayRecovery(fetchRecovery(ctx, cluster))
+	}
+	return summarizeDrill(drill, unreached == nil), nil
+}
+
+func summarizeDrill(d *safe.Drill, isLogged bool) *drillSummary {
+	summary := &drillSummary{
+		Backup: summarizeBackup(d.Files.Paths[len(d.Files.Paths)-1], d.Files.Newest()),
+		Seeds:  d.Seeds, SeedsTried: d.SeedsTried, Approvals: d.Signers.Approvals, Logged: isLogged,
+	}
+	for _, operator := range d.Signers.Operators {
+		summary.Operators = append(summary.Operators, operator.Name)
+	}
+	return summary
+}
+
+// offerDrill ends a ceremony after which the recovery isn't proved. The safe is open, and its custodians are there.
+func (o *connection) offerDrill(ctx context.Context, s *safe.Safe, cluster *client.Client) error {
+	seen, err := cluster.GetCluster(ctx)
+	if err != nil || seen.FeatureLevel < machine.LevelDrills || seen.Recovery == nil {
+		return nil // the ceremony itself has succeeded
+	}
+	o.sayRecovery(seen.Recovery)
+
+	isRotating := seen.WrappingKey.Next != 0
+	if seen.Recovery.Verdict == wire.VerdictProved || isRotating || !o.askToGoOn("Make a backup, and run the drill now") {
+		return nil
+	}
+
+	path, err := o.askForPath("New file for the backup, apart from the safe")
+	if err != nil || path == "" {
+		return err
+	}
+	if _, err := o.saveAndReportBackup(ctx, cluster, path, nil); err != nil {
+		return err
+	}
+	_, err = o.runDrill(ctx, s, &config.Backup{}, []string{path})
+	return err
+}
+
+// saveAndReportBackup writes a backup, and tells the cluster that it is stored.
+func (o *connection) saveAndReportBackup(
+	ctx context.Context, cluster *client.Client, path string, earlier *backup.About,
+) (backup.About, error) {
+	made, err := backups.Save(ctx, cluster, path, earlier, o.Say)
+	if err != nil {
+		return made, fmt.Errorf("making a backup: %w", err)
+	}
+
+	seen, err := cluster.GetCluster(ctx)
+	if err == nil && seen.FeatureLevel >= machine.LevelDrills {
+		receipt := node.NewBackupReceipt(made, backups.IsOnThisMachine(path) && safe.IsOnAnyNode(ctx, seen.Nodes))
+		err = cluster.ReportBackup(ctx, wire.BackupReceipt{Receipt: machine.Encode(receipt)})
+	}
+	if err != nil {
+		o.Warn(fmt.Sprintf("the backup is stored, but the cluster's status doesn't know of it: %v", err))
+	}
+	return made, nil
+}

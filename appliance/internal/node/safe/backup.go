@@ -1,0 +1,158 @@
+package safe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/node/backups"
+	"strongroom.internal/appliance/internal/node/module"
+	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/backup"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/hsm"
+)
+
+// BackupContents is what a safe has found in a backup that it can restore. None of it is secret.
+type BackupContents struct {
+	Safe      []byte // the key of the safe that has opened it, PKIX DER
+	ClusterID string
+	Level     uint32
+	Basis     machine.RestoreBasis
+	Members   []machine.Member
+	Roots     [][]byte // of the authority, DER
+
+	Roster        machine.Roster
+	RosterChanges [][]byte
+	Safes         []machine.SafeStatement
+}
+
+// FindBackups is backups.Find for the safe's cluster. The safe needn't be open.
+func (s *Safe) FindBackups(ctx context.Context, bucket *config.Backup, named []string) (*backups.Chain, error) {
+	known, err := s.ReadRoster()
+	if err != nil {
+		return nil, err
+	}
+	if known == nil {
+		return backups.Find(ctx, bucket, named)
+	}
+
+	files, err := backups.FindOfCluster(ctx, bucket, named, known.ClusterID)
+	if err == nil && files.Newest().Cluster != known.ClusterID {
+		return nil, fmt.Errorf("the backup is of the cluster %.64q, and by its %s, this safe belongs to the cluster %s. "+
+			"Use a backup and a safe of one cluster", files.Newest().Cluster, RosterFile, known.ClusterID)
+	}
+	return files, err
+}
+
+// OpenBackup reads a whole backup in the open safe, and unwraps the cluster's keys. It refuses what a node would refuse in
+// a restore, and writes nothing. Both a drill and a restore begin with it.
+func (s *Safe) OpenBackup(ctx context.Context, files *backups.Chain) (*BackupContents, error) {
+	return s.readBackup(ctx, files, func(_, _ []byte) {})
+}
+
+// readBackup is OpenBackup with a function that sees each record of the state.
+func (s *Safe) readBackup(ctx context.Context, files *backups.Chain, visit func(key, value []byte)) (*BackupContents, error) {
+	versions, err := s.wrappingKeyVersions(ctx)
+	if errors.Is(err, hsm.ErrNoKey) || err == nil && len(versions) == 0 {
+		return nil, errors.New("this safe has no keys of a cluster: use the right one")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(versions) > s.maxVersions() {
+		return nil, fmt.Errorf("this safe has the versions %v of the wrapping key, and a node takes at most %d. "+
+			"Hold a ceremony with it, which destroys the retired ones, or use another safe", versions, s.maxVersions())
+	}
+
+	contents := &BackupContents{}
+	if contents.Safe, err = module.IdentityKey(ctx, s.pool); err != nil {
+		return nil, err
+	}
+
+	skip := func(key, value []byte) bool {
+		visit(key, value)
+		return machine.Bulk(key)
+	}
+	check := func(r cluster.Reader) error {
+		state := machine.State{Reader: r}
+		if err := contents.read(state); err != nil {
+			return err
+		}
+		if err := checkHasVersions(versions, contents.Basis.Keys); err != nil {
+			return err
+		}
+		return s.tryClusterKeys(ctx, state)
+	}
+
+	if version := files.Newest().Seed.KeyVersion; version != 0 && !slices.Contains(versions, version) {
+		return nil, checkHasVersions(versions, []uint32{version})
+	}
+	s.Say("opening the backup of %s in the safe", files.Newest().Made.Format(time.RFC3339))
+	err = files.Read(ctx, s.pool, cluster.Config{}, s.Say, func(engine cluster.Config, opened []cluster.BackupFile) error {
+		return cluster.RehearseRestore(engine, opened, skip, check)
+	})
+	if errors.Is(err, backup.ErrKey) {
+		err = fmt.Errorf("%w. If the backup is right, this is another cluster's safe", err)
+	}
+	return contents, err
+}
+
+// checkHasVersions tells a safe that is too old for a backup from a backup that is too old for a safe.
+func checkHasVersions(inSafe, needed []uint32) error {
+	for _, version := range needed {
+		switch {
+		case slices.Contains(inSafe, version):
+		case version < slices.Min(inSafe):
+			return fmt.Errorf("the backup needs version %d of the wrapping key, which was destroyed since: this safe has %v. "+
+				"Take a backup that was made later, or a safe that still has that version", version, inSafe)
+		default:
+			return fmt.Errorf("this safe is too old: the backup needs version %d of the wrapping key, and the safe has %v. "+
+				"Use the safe that has it, and update this one with `strongroom key copy`", version, inSafe)
+		}
+	}
+	return nil
+}
+
+func (c *BackupContents) read(s machine.State) error {
+	info, _, errInfo := s.Cluster()
+	level, errLevel := s.Level()
+	sets, errSets := s.KeySets()
+	c.ClusterID, c.Level = info.ID, level.Number
+	for _, set := range sets.Trusted() {
+		c.Roots = append(c.Roots, set.Root)
+	}
+
+	var errs [5]error
+	c.Basis, errs[0] = s.RestoreBasis()
+	c.Members, errs[1] = s.Members()
+	c.Roster, _, errs[2] = s.Roster()
+	c.RosterChanges, errs[3] = s.RosterChanges()
+	c.Safes, errs[4] = s.SafeStatements()
+	return errors.Join(errInfo, errLevel, errSets, errors.Join(errs[:]...))
+}
+
+func (s *Safe) tryClusterKeys(ctx context.Context, state machine.State) error {
+	keys, err := state.Keys()
+	for _, k := range keys {
+		if err := s.pool.TryClusterKey(ctx, k); err != nil {
+			return fmt.Errorf("unwrapping the cluster's keys in the safe: %w", err)
+		}
+	}
+	return err
+}
+
+// FindRestoreRoster returns the safe's file as it is after following a backup. It doesn't write it.
+func (s *Safe) FindRestoreRoster(contents *BackupContents) (*TrustedRoster, error) {
+	known, err := s.ReadRoster()
+	if err != nil {
+		return nil, err
+	}
+
+	known, warnings, err := chooseRestoreRoster(known, contents)
+	s.Warn(warnings...)
+	return known, err
+}

@@ -1,0 +1,124 @@
+package safe
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"strongroom.internal/api"
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/node/module"
+	"strongroom.internal/cluster/account"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm"
+)
+
+// signStatement has the open safe sign which keys it has, and that it trusts these operators.
+func (s *Safe) signStatement(ctx context.Context, cluster string, roster machine.Roster) (q machine.SafeStatement, err error) {
+	path, err := filepath.Abs(s.Path)
+	if err != nil {
+		return q, err
+	}
+	name := filepath.Base(filepath.Dir(path))
+	q.Name = strings.ToValidUTF8(name[:min(len(name), machine.MaxSafeName)], "")
+	q.Time, q.Roster = account.Time(time.Now().UnixMilli()), roster
+
+	if q.Safe, err = module.IdentityKey(ctx, s.pool); err != nil {
+		return q, err
+	}
+	if q.Keys, err = s.KeyChecks(ctx); err != nil {
+		return q, err
+	}
+	q.Signature, err = node.SignText(ctx, s.pool, q.Text(cluster))
+	return q, err
+}
+
+// SignRoster has the open safe sign the operators in its file. They must be those that the caller knows to be right.
+func (s *Safe) SignRoster(ctx context.Context, right *machine.Roster) error {
+	known, err := s.ReadRoster()
+	if err != nil || known == nil {
+		return err
+	}
+	if present, err := known.Present(); err != nil || !present.Equal(right) {
+		return fmt.Errorf("the operators in %s are not those of the cluster (%s). %s", RosterFile, right, replaceFileAdvice)
+	}
+
+	next, err := s.signStatement(ctx, known.ClusterID, *right)
+	if err != nil {
+		return err
+	}
+	if old := machine.FindStatement(known.Safes, next.Safe); old != nil {
+		next.Voucher = old.Voucher
+	}
+	known.keepStatement(next)
+	return s.KeepRoster(known)
+}
+
+// signAndReport ends a ceremony. Below feature level 7 it does nothing, because earlier releases refuse a signed file.
+func (s *Safe) signAndReport(ctx context.Context, cluster *client.Client, seen *wire.Cluster) error {
+	if seen.FeatureLevel < machine.LevelDrills {
+		return nil
+	}
+
+	roster, err := api.Roster(&wire.Roster{Operators: seen.Operators, Approvals: seen.Approvals})
+	if err != nil {
+		return err
+	}
+	roster.Number = seen.Roster
+	if err := s.SignRoster(ctx, roster); err != nil {
+		return err
+	}
+	return s.Report(ctx, cluster, seen)
+}
+
+// Report gives the cluster the statements in the safe's file. If the safe is open, a node also compares its keys.
+func (s *Safe) Report(ctx context.Context, cluster *client.Client, seen *wire.Cluster) error {
+	known, err := s.ReadRoster()
+	if err != nil || seen.FeatureLevel < machine.LevelDrills {
+		return err
+	}
+
+	var statements []machine.SafeStatement
+	if known != nil {
+		statements = known.Safes
+	}
+	var keys []hsm.KeyCheck
+	if s.pool != nil {
+		if keys, err = s.KeyChecks(ctx); err != nil {
+			return err
+		}
+	}
+	return cluster.ReportSafes(ctx, wire.SafeStatements{Keys: machine.Encode(keys), Statements: machine.Encode(statements)})
+}
+
+// vouchFor has a second safe sign the operators, and signs that it has got this safe's keys.
+func (s *Safe) vouchFor(ctx context.Context, second *Safe, known *TrustedRoster) error {
+	present, err := known.Present()
+	if err != nil {
+		return err
+	}
+
+	var theirs machine.SafeStatement
+	if err := s.runWithoutPings(func() error {
+		return second.askSubprocess(ctx, request{ClusterID: known.ClusterID, Sign: present}, &theirs)
+	}); err != nil {
+		return err
+	}
+
+	if theirs.Voucher, err = node.SignText(ctx, s.pool, theirs.VoucherText(known.ClusterID)); err != nil {
+		return err
+	}
+	known.keepStatement(theirs)
+
+	// This safe's own file takes only the statement: it has checked nothing else of the second safe's file.
+	own, err := s.ReadRoster()
+	if err != nil || own == nil {
+		return err
+	}
+	own.keepStatement(theirs)
+	return s.KeepRoster(own)
+}

@@ -1,0 +1,96 @@
+package safe
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/node/backups"
+	"strongroom.internal/cluster/machine"
+)
+
+// AskCommand is what this program calls itself with; see askSubprocess.
+const AskCommand = "ask-safe"
+
+// request is work for a safe that this process can't open, because it has another module open.
+type request struct {
+	ClusterID string
+	Sign      *machine.Roster // asks for a machine.SafeStatement
+
+	// Otherwise, it asks for the BackupContents.
+	Backups []string
+	Bucket  config.Backup
+}
+
+type response struct {
+	Answer  []byte
+	Problem string
+}
+
+const maxRequest = 1 << 20 // bytes
+
+func (s *Safe) askSubprocess(ctx context.Context, q request, answer any) error {
+	c, err := s.newSubprocess(ctx, AskCommand)
+	if err != nil {
+		return err
+	}
+	c.Stdin, c.Stderr = bytes.NewReader(machine.Encode(q)), s.Err
+
+	var r response
+	out, err := c.Output()
+	if err == nil {
+		err = machine.Decode(out, &r)
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("asking the safe %s: %w", s.Path, err)
+	case r.Problem != "":
+		return errors.New(r.Problem)
+	}
+	return machine.Decode(r.Answer, answer)
+}
+
+// AnswerRequest is the process that askSubprocess starts. The safe must be open.
+func (s *Safe) AnswerRequest(ctx context.Context) error {
+	var q request
+	raw, err := io.ReadAll(io.LimitReader(s.In, maxRequest))
+	if err == nil {
+		err = machine.Decode(raw, &q)
+	}
+	if err != nil {
+		return fmt.Errorf("reading the request: %w", err)
+	}
+
+	answer, err := s.carryOut(ctx, q)
+	r := response{Answer: machine.Encode(answer)}
+	if err != nil {
+		r.Problem = strings.ToValidUTF8(err.Error(), "?")
+	}
+	_, err = s.Out.Write(machine.Encode(r))
+	return err
+}
+
+func (s *Safe) carryOut(ctx context.Context, q request) (any, error) {
+	switch {
+	case q.Sign != nil:
+		return s.signStatement(ctx, q.ClusterID, *q.Sign)
+	case len(q.Backups) == 0:
+		return nil, errors.New("the request is empty")
+	}
+
+	files, err := backups.FindOfCluster(ctx, &q.Bucket, q.Backups, q.ClusterID)
+	if err != nil {
+		return nil, err
+	}
+	return s.OpenBackup(ctx, files)
+}
+
+// OpenBackupApart is OpenBackup for a process that has a node's module open.
+func (s *Safe) OpenBackupApart(ctx context.Context, bucket config.Backup, named []string, cluster string) (*BackupContents, error) {
+	var contents BackupContents
+	return &contents, s.askSubprocess(ctx, request{ClusterID: cluster, Backups: named, Bucket: bucket}, &contents)
+}
