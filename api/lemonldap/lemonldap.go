@@ -23,7 +23,7 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// Handler answers a portal. All fields but Directory are required.
+// Handler answers a portal. All fields but Directory and Access are required.
 type Handler struct {
 	Cluster *client.Client
 	Secret  wire.Secret  // the portal sends it as its password (RFC 7617)
@@ -31,6 +31,14 @@ type Handler struct {
 	Log     hclog.Logger // never gets a code, and no name but the login that the directory gives
 
 	Directory Directory // nil: the user's name is that of the account
+	Access    Access    // nil: no access rules are applied
+}
+
+// Access applies a tenant's access rules.
+type Access interface {
+	// Admit returns the context with which the cluster enforces them, or the reason why no code gets the person in.
+	// After an error, nothing is decided.
+	Admit(ctx context.Context, person Person, address string) (_ context.Context, refusal string, _ error)
 }
 
 // Directory finds the person of a name. An error means that it couldn't be asked.
@@ -43,6 +51,7 @@ type Person struct {
 	Account string
 	Login   string // for the log; empty if the name is unknown
 	Refused string // the reason of a refusal, for the log
+	Entry   any    // whatever else the Directory has found, for Access
 }
 
 type request struct {
@@ -79,16 +88,22 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, `{"result":%t}`, result)
 }
 
-// decideForPerson replaces the user by their account first, unless the directory refuses them.
+// decideForPerson replaces the user by their account first, unless the directory or a rule refuses them.
 func (h *Handler) decideForPerson(ctx context.Context, q request, decide func(context.Context, request) (bool, error)) (bool, error) {
-	if h.Directory == nil {
-		return decide(ctx, q)
+	var err error
+	person := Person{Account: q.User}
+	if h.Directory != nil {
+		if person, err = h.Directory.Find(ctx, q.User); err != nil {
+			return false, fmt.Errorf("finding the person in the directory: %w", err)
+		}
 	}
-	person, err := h.Directory.Find(ctx, q.User)
-	if err != nil {
-		return false, fmt.Errorf("finding the person in the directory: %w", err)
+	if h.Access != nil && person.Account != "" {
+		if ctx, person.Refused, err = h.Access.Admit(ctx, person, q.Address); err != nil {
+			return false, fmt.Errorf("applying the access rules: %w", err)
+		}
 	}
-	if q.User = person.Account; q.User == "" {
+
+	if q.User = person.Account; q.User == "" || person.Refused != "" {
 		h.Log.Info("refused", "why", person.Refused, "login", person.Login)
 		return false, nil
 	}
@@ -98,7 +113,7 @@ func (h *Handler) decideForPerson(ctx context.Context, q request, decide func(co
 func (h *Handler) beginSignIn(ctx context.Context, q request) (bool, error) {
 	signIn, err := h.Cluster.AskForCode(ctx, client.Prompt{Account: q.User, Service: h.Service, Address: q.Address})
 	if err == nil && client.TakesNoCode(signIn) {
-		h.Log.Info("refused", "why", "the account or its tenant takes only passkeys, or there is no such account")
+		h.Log.Info("refused", "why", "the account, its tenant or a rule takes no code, or there is no such account")
 		return false, nil
 	}
 	return err == nil, err

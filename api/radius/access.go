@@ -37,6 +37,8 @@ type Admission struct {
 	Rules   []string
 	// IsDenied says that one of Rules has refused the person.
 	IsDenied bool
+	// NeedsFactor says that one of Rules overrides a waiver.
+	NeedsFactor bool
 }
 
 // Waiver lets somebody in who hasn't enrolled yet.
@@ -110,17 +112,18 @@ func (x exchange) rejectByRule(why string, more ...any) reply {
 }
 
 // findWaiver looks before the password is checked, because the answer says whether the typed text ends with a code.
-func (x exchange) findWaiver(ctx context.Context, a attempt) (*Waiver, error) {
+func (x exchange) findWaiver(ctx context.Context, a attempt) (*Waiver, Person, error) {
 	if x.access == nil || a.signIn != "" || !x.access.HasWaiver(x.from) {
-		return nil, nil
+		return nil, Person{}, nil
 	}
 	person, err := x.lookUpPerson(ctx, a, wire.Secret{})
 	if err != nil || person.Account == "" {
-		return nil, err
+		return nil, person, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	return x.access.FindWaiver(ctx, x.from, person)
+	waiver, err := x.access.FindWaiver(ctx, x.from, person)
+	return waiver, person, err
 }
 
 // mayMissWaiver reports that a text which was rejected might be a password alone, under a waiver that this server doesn't know yet.

@@ -24,6 +24,7 @@ type exchange struct {
 	id      requestID
 	groups  layeh.Attributes // of the person, once the directory has named them
 
+	passwordCheck   *passwordCheck // shared by all copies
 	isPasswordRight bool
 	ruleAdvice      string // for a person whom a rule refuses
 }
@@ -50,23 +51,26 @@ func (x exchange) decideRequest(ctx context.Context, request *layeh.Packet) repl
 			return x.rejectRequest("the State doesn't show that this name's password was right")
 		}
 	}
+	x.passwordCheck = &passwordCheck{}
 	return x.decideByPresentRules(ctx, a)
 }
 
 func (x exchange) decideAttempt(ctx context.Context, a attempt) reply {
 	r := a.parseInput(x.from, x.hasDirectoryPasswordCheck())
-	waiver, err := x.findWaiver(ctx, a)
+	waiver, person, err := x.findWaiver(ctx, a)
 	if err != nil {
 		return x.dropRequest(reasonNoDirectory, err)
 	}
-	if waiver != nil {
+
+	isSplit := r.form == PasswordAndCode && x.hasDirectoryPasswordCheck()
+	if waiver != nil && !(isSplit && x.endsWithFirstCode(ctx, a, r, person)) {
 		whole := parsedInput{waiver: waiver}
 		if x.hasDirectoryPasswordCheck() {
 			whole.password = a.typed
 		}
 		answer := x.decideInput(ctx, a, whole)
 		mayHaveFirstCode := r.form != "" && r.form != Challenge && answer.prompt == "" // with advice, all of it was the password
-		if answer.code != layeh.CodeAccessReject || !mayHaveFirstCode {
+		if answer.code != layeh.CodeAccessReject || !mayHaveFirstCode || isSplit {
 			return answer
 		}
 	}
@@ -172,7 +176,7 @@ func (x exchange) lookUpPerson(ctx context.Context, a attempt, password wire.Sec
 	case password.IsZero():
 		return people.Find(ctx, name)
 	}
-	return people.Authenticate(ctx, name, password)
+	return x.passwordCheck.authenticate(ctx, people, name, password)
 }
 
 func (x exchange) verifyProof(ctx context.Context, name string, person Person, proof wire.Verification) reply {

@@ -125,7 +125,11 @@ func TestChangeOfAGroupInTheDirectoryGivesNobodyAccess(t *testing.T) {
 			_, err := s.checkConnector(connect.RADIUS)
 			rig.Check(t, err)
 			_, err = s.filtered.Find(t.Context(), "bob")
-			rig.Check(t, err)
+			if lacksMemberOf := s.directory.Kind == "openldap"; !lacksMemberOf {
+				rig.Check(t, err)
+			} else if !strings.Contains(fmt.Sprint(err), "nobody under base_dn shows that attribute") {
+				t.Errorf("the filter decides without memberOf: %v", err)
+			}
 
 			s.directory.MoveGroup("Chosen", "Renamed", rig.Groups)
 			s.expectAccess("a rename", moved)

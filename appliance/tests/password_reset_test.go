@@ -22,7 +22,8 @@ func startSiteWithResets(t *testing.T, people ...string) *site {
 		people: people, company: true, policy: func(p *wire.Policy) { p.AllowWebReset = true },
 		portalTables: func(d *rig.Directory) string {
 			d.AddResetter()
-			return d.ResetTable(d.AddGroup("Help desk"))
+			d.Add("desk-worker")
+			return d.ResetTable(d.AddGroup("Help desk", "desk-worker"))
 		},
 	})
 }

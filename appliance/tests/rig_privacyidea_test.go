@@ -3,12 +3,14 @@ package tests
 import (
 	"fmt"
 	"net/url"
+	"strings"
 
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/tests/rig"
 )
 
-func (s *site) startPrivacyIDEA() {
+// startPrivacyIDEA takes more lines for the plugin's table.
+func (s *site) startPrivacyIDEA(more ...string) {
 	s.t.Helper()
 	address := rig.FreeAddress(s.t)
 	s.privacyIDEAURL = "http://" + address + "/" + rig.Secret
@@ -19,7 +21,8 @@ networks = ["127.0.0.1/32"]
 secret_file = "secret"
 service = "plugin"
 lower_case = %t
-`, address, s.optionalLDAPTable(), s.config.lowerCase))
+%s
+`, address, s.optionalLDAPTable(), s.config.lowerCase, strings.Join(more, "\n")))
 	rig.AwaitPort(s.t, address)
 }
 

@@ -2,17 +2,20 @@ package tests
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/rig"
 )
 
-// BenchmarkRules compares whole sign-ins in short turns: of somebody in two groups, of somebody in 200, and of the latter under 100 rules.
-// Each rule has a group of its own, and each application has four, of which the last one matches.
-func BenchmarkRules(b *testing.B) {
-	s := startRuledSite(b, siteConfig{})
+// addManyGroups puts ann into 200 groups and bob into two, and returns 100 rules. Each rule has a group of its own, and
+// each application has four, of which the last one matches.
+func (s *site) addManyGroups() []wire.Rule {
 	for i := range 200 {
 		s.directory.AddGroup(fmt.Sprint("Own", i), "ann")
 	}
@@ -27,12 +30,54 @@ func BenchmarkRules(b *testing.B) {
 			s.directory.AddGroup(group)
 		}
 		if i >= 96 {
-			applications = []string{"vpn", chatClient}
+			applications = []string{"vpn", "wifi", chatClient}
 		}
 		groups = append(groups, group)
 		rules = append(rules, wire.Rule{Name: fmt.Sprint("rule-", i), Applications: applications, Groups: []string{group}, Methods: []string{wire.MethodOTP}})
 	}
 	s.nameGroups(groups...)
+	return rules
+}
+
+func TestGatewayAsksOnlyAboutGroupsThatCanChangeTheDecision(t *testing.T) {
+	t.Parallel()
+	s := startRuledSite(t, siteConfig{})
+	rules := s.addManyGroups()
+	app, _ := s.enrolApp(s.inviteWithID("ann"))
+
+	// It takes the cheapest of some sign-ins: the first reads the rules, and probes may run beside any of them.
+	countWork := func() (searches, entries int) {
+		var logs []string
+		for range 8 {
+			logs = append(logs, s.directory.RecordOperations(func() {
+				if reply := s.joinWiFi("ann", rig.Password+","+app.nextCode()); !reply.isAccept() {
+					t.Fatalf("ann gets %v", reply)
+				}
+			}))
+		}
+		countSearches := func(log string) int { return strings.Count(log, " SRCH base=") }
+		log := slices.MinFunc(logs, func(a, b string) int { return countSearches(a) - countSearches(b) })
+		for _, result := range regexp.MustCompile(`nentries=(\d+)`).FindAllStringSubmatch(log, -1) {
+			n, _ := strconv.Atoi(result[1])
+			entries += n
+		}
+		return countSearches(log), entries
+	}
+
+	plainSearches, plainEntries := countWork()
+	s.setRules(rules...)
+	searches, entries := countWork()
+	t.Logf("without rules: %d searches, %d entries; with them: %d, %d", plainSearches, plainEntries, searches, entries)
+	if plainEntries > 3 || searches != plainSearches+2 || entries > 8 {
+		t.Error("want no group without rules, and two searches for the gateway's four groups with them")
+	}
+}
+
+// BenchmarkRules compares whole sign-ins in short turns: of somebody in two groups, of somebody in 200, and of the
+// latter under 100 rules. x-rules-and-groups is the ratio of the last to the first.
+func BenchmarkRules(b *testing.B) {
+	s := startRuledSite(b, siteConfig{})
+	rules := s.addManyGroups()
 	apps := map[string]*app{}
 	for _, name := range []string{"ann", "bob"} {
 		apps[name], _ = s.enrolApp(s.inviteWithID(name))

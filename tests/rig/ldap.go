@@ -141,6 +141,7 @@ rootdn %[2]s
 rootpw "` + administratorPassword + `"
 limits dn.exact="` + Searcher + `" size.prtotal=unlimited
 %[3]s
+` + hiddenMembersAccess + `
 ` + resetterAccess + `
 access to attrs=userPassword by self =xw by dn.exact="` + Searcher + `" =xw by anonymous auth
 access to * by users read

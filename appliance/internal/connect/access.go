@@ -7,8 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/people/access"
@@ -20,14 +18,23 @@ type accessSettings struct {
 	gate         *access.Gate // nil if it applies no rules
 	applications []access.Application
 	groups       []directory.GroupSetting // besides those of the applications
-	// tryProxy is asked if a rule looks at addresses; nil for RADIUS.
+	// tryProxy is asked if a rule looks at addresses; nil except for the portal.
 	tryProxy func(context.Context) error
 }
 
 // openGate comes after createClusterClient and useDirectory.
 func (s *service) openGate() *access.Gate {
-	s.access.gate = &access.Gate{Cluster: s.cluster, Directory: s.directory}
+	s.access.gate = &access.Gate{Cluster: s.cluster, Directory: s.directory, StripDomains: s.stripDomains}
 	return s.access.gate
+}
+
+// openGateForCodes is openGate for a connector without pages. It finds people without their groups, and leaves it to
+// the gate to ask about those that matter.
+func (s *service) openGateForCodes() *access.Gate {
+	if s.directory != nil {
+		s.directory.DeferGroups()
+	}
+	return s.openGate()
 }
 
 // watchGroups adds the groups of a setting that has been checked. It skips an empty one.
@@ -71,7 +78,7 @@ func (a accessSettings) fetchRules(ctx context.Context) (*wire.AccessRules, erro
 	return a.gate.FetchRules(ctx)
 }
 
-// tryAccess fails for a missing group, and for rules that this connector can't apply as they are meant.
+// tryAccess fails for a missing group, for hidden members, and for rules that this connector can't apply as they are meant.
 func (s *service) tryAccess(ctx context.Context) error {
 	var failures []error
 	if s.access.gate != nil {
@@ -84,21 +91,41 @@ func (s *service) tryAccess(ctx context.Context) error {
 	if s.directory == nil {
 		return errors.Join(failures...)
 	}
-	settings := s.access.listGroupSettings()
-	missing, errMissing := s.directory.FindMissingGroups(ctx, settings)
-	warnings, errLists := s.directory.WarnOfLists(ctx, settings)
-	for _, warning := range warnings {
+	groups, errGroups := s.checkGroups(ctx)
+	warnings, errLists := s.directory.WarnOfLists(ctx, s.access.listGroupSettings())
+	for _, warning := range slices.Concat(warnings, groups.NearlyEmpty) {
 		s.log.Warn(warning.Error())
 	}
-	if err := errors.Join(errMissing, errLists); err != nil {
+	if err := errors.Join(errGroups, errLists); err != nil {
 		failures = append(failures, fmt.Errorf("ldap: %s", err.Error())) // as in tryServers
 	}
-	return errors.Join(append(failures, missing...)...)
+	return errors.Join(slices.Concat(failures, groups.Missing, groups.Hidden)...)
+}
+
+// checkGroups judges the groups of the connector's settings, and of the rules that it knows.
+func (s *service) checkGroups(ctx context.Context) (directory.GroupReport, error) {
+	var mayBeEmpty []string
+	if s.access.gate != nil {
+		mayBeEmpty = access.ListMayBeEmpty(s.access.gate.KnownRules())
+	}
+	return s.directory.CheckGroups(ctx, s.access.listGroupSettings(), mayBeEmpty...)
+}
+
+func (s *service) listMissingFacts(list *wire.AccessRules) (missing []access.MissingFact) {
+	knowsGroups := s.directory != nil && s.directory.FindsNestedGroups()
+	for _, application := range s.access.applications {
+		missing = append(missing, access.ListMissingFacts(list, application, knowsGroups)...)
+	}
+	return missing
 }
 
 func (s *service) tryRules(ctx context.Context, list *wire.AccessRules) (failures []error) {
-	if len(access.ListRuleGroups(list, s.access.applications...)) > 0 && (s.directory == nil || !s.directory.FindsNestedGroups()) {
-		failures = append(failures, errors.New("access rules name groups, which needs the table [ldap] with the key kind"))
+	for _, fact := range s.listMissingFacts(list) {
+		if !fact.IsAddress {
+			failures = append(failures, fact)
+		} else {
+			s.log.Warn(fact.Error())
+		}
 	}
 	for _, warning := range append(access.WarnOfMisspellings(list, s.access.applications), access.WarnOfHiddenRules(list.Rules)...) {
 		s.log.Warn(warning)
@@ -108,42 +135,10 @@ func (s *service) tryRules(ctx context.Context, list *wire.AccessRules) (failure
 		if !a.CanWaive && time.Now().Before(list.EnrolUntil) && slices.Contains(list.EnrolApplications, a.Name) {
 			failures = append(failures, fmt.Errorf(`enrol_applications has %q, where nobody is waived. See "A gradual start" in rules.md`, a.Name))
 		}
-		if !access.HasNetworkRules(list, a.Name) {
-			continue
-		}
-		if hasNetworkRules = true; a.IgnoresAddress && s.access.tryProxy == nil {
-			s.log.Warn("this gateway lacks sends_address, so all rules with networks hold for everybody there", "service", a.Name)
-		}
+		hasNetworkRules = hasNetworkRules || access.HasNetworkRules(list, a.Name)
 	}
 	if hasNetworkRules && s.access.tryProxy != nil {
 		failures = append(failures, s.access.tryProxy(ctx))
 	}
 	return failures
-}
-
-// startWatchingGroups counts the missing groups until ctx ends.
-func (s *service) startWatchingGroups(ctx context.Context) {
-	gauge := prometheus.NewGauge(prometheus.GaugeOpts{
-		Name: "strongroom_connector_missing_groups", Help: "Groups that settings or rules name, and the directory lacks.", ConstLabels: s.labels,
-	})
-	s.collectors = append(s.collectors, gauge)
-	go func() {
-		for reported := 0; ; {
-			if s.access.gate != nil {
-				_, _ = s.access.fetchRules(ctx) // the health check reports the cluster
-			}
-			if missing, err := s.directory.FindMissingGroups(ctx, s.access.listGroupSettings()); err == nil {
-				if len(missing) > reported {
-					s.log.Error("a group is missing", "error", errors.Join(missing...))
-				}
-				reported = len(missing)
-				gauge.Set(float64(reported))
-			}
-			select {
-			case <-ctx.Done():
-				return
-			case <-time.After(directoryProbeInterval):
-			}
-		}
-	}()
 }

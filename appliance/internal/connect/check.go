@@ -129,6 +129,10 @@ func (s *service) tryName(ctx context.Context, name string) (*personTrial, error
 	if p.DN == "" {
 		return nil, term.WithExit(term.ExitRefused, fmt.Errorf("%+q: %w", name, err))
 	}
+	if err := s.directory.CompleteGroups(ctx, &p); err != nil {
+		return nil, fmt.Errorf("ldap: %s", err.Error())
+	}
+
 	trial := &personTrial{
 		Login: p.Login, Name: p.DisplayName, Address: p.Address, DN: p.DN, ID: p.ID, Barred: string(p.Barred), Protected: p.Protected,
 		Groups: append([]string{}, p.GroupDNs...),

@@ -17,6 +17,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/appliance/internal/connect/pam"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 )
@@ -31,24 +32,32 @@ type Question struct {
 	Draft *wire.AccessRules
 }
 
-// Explainer answers questions with the configurations of a portal and a RADIUS server.
-type Explainer struct{ services []*service }
+// Explainer answers questions with the configurations of the connectors that apply rules.
+type Explainer struct {
+	services []*service
+	isPAM    bool // its one configuration is that of PAM, which serves any application
+}
 
 // OpenExplainer reads one configuration or, with an empty path, those of the package. It listens nowhere.
 func OpenExplainer(path string, log hclog.Logger) (*Explainer, error) {
 	paths := []string{path}
 	if path == "" {
-		paths = slices.DeleteFunc([]string{Portal.PackagedConfig(), RADIUS.PackagedConfig()}, func(path string) bool {
-			_, err := os.Stat(path)
-			return errors.Is(err, fs.ErrNotExist)
-		})
+		paths = nil
+		for _, k := range []Connector{Portal, RADIUS, PrivacyIDEA, LemonLDAP} {
+			if _, err := os.Stat(k.PackagedConfig()); !errors.Is(err, fs.ErrNotExist) {
+				paths = append(paths, k.PackagedConfig())
+			}
+		}
 	}
 	if len(paths) == 0 {
-		return nil, term.WithExit(term.ExitUsage, errors.New("this machine has neither a portal nor a RADIUS server: run this on one, or give --config"))
+		const text = "this machine has neither a portal nor a RADIUS server: run this on one, or give --config"
+		return nil, term.WithExit(term.ExitUsage, errors.New(text))
 	}
+
 	e := &Explainer{}
 	for _, path := range paths {
 		k := guessConnector(path)
+		e.isPAM = k.Name == pamName
 		s := &service{monitor: newMonitor(k.Name, log)}
 		e.services = append(e.services, s)
 		if _, err := k.open(s, path); err != nil {
@@ -62,10 +71,23 @@ func OpenExplainer(path string, log hclog.Logger) (*Explainer, error) {
 // guessConnector leaves it to the connector to say what is wrong with a file.
 func guessConnector(path string) Connector {
 	text, _ := textfile.ReadPublic(path, textfile.Small)
-	if keys, _ := config.ParseTOML(text); keys["clients"] != nil {
-		return RADIUS
+	keys, _ := config.ParseTOML(text)
+	switch {
+	case keys["url"] != nil || len(keys) == 0:
+		return Portal
+	case keys["listen"] == nil:
+		return DescribePAM()
+	case keys["service"] != nil:
+		return LemonLDAP
+	case keys["clients"] == nil:
+		return Portal
 	}
-	return Portal
+
+	var plugins privacyIDEASettings
+	if _, _ = config.Decode(path, &plugins); len(plugins.Clients) > 0 && len(plugins.Clients[0].Networks) > 0 {
+		return PrivacyIDEA
+	}
+	return RADIUS
 }
 
 // Close ends its connections.
@@ -77,6 +99,10 @@ func (e *Explainer) Close() {
 
 // Explain asks the directory and the cluster, and changes nothing.
 func (e *Explainer) Explain(ctx context.Context, q Question) (*access.Explanation, error) {
+	if e.isPAM {
+		return e.services[0].explain(ctx, pam.DescribeService(q.Application), q)
+	}
+
 	var names []string
 	found := 0
 	for _, s := range e.services {
@@ -104,7 +130,7 @@ func (s *service) explain(ctx context.Context, application access.Application, q
 	}
 	if q.Draft != nil {
 		list = new(*list)
-		list.Groups, list.Rules = q.Draft.Groups, q.Draft.Rules
+		list.Groups, list.Rules, list.GroupsMayBeEmpty = q.Draft.Groups, q.Draft.Rules, q.Draft.GroupsMayBeEmpty
 	}
 	request, account := access.Request{Application: application, Address: q.Address}, typed.StripDomain(q.Name, s.stripDomains)
 	if s.directory != nil {

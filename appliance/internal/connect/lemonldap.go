@@ -10,6 +10,7 @@ import (
 	"strongroom.internal/api/radius"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
@@ -32,6 +33,8 @@ type lemonLDAPSettings struct {
 	// The file with the password in the portal's URLs. Limits: one line of 16 to 253 bytes, mode 600. Required.
 	SecretFile string `toml:"secret_file" path:""`
 	serviceSettings
+	// The portal sends the person's IP address in both calls, and they can't choose it. Otherwise, rules take it for unknown.
+	SendsAddress bool `toml:"sends_address"`
 	// The directory in which names are looked up. With it, leavers are refused at once, and so is everybody who isn't in it.
 	LDAP *ldapSettings `toml:"ldap"`
 }
@@ -65,6 +68,10 @@ func openLemonLDAP(s *service, path string) (func(context.Context) error, error)
 		handler.Directory = ldapForLemonLDAP{people, s.cluster}
 	}
 	s.useDirectory(people)
+	application := access.DescribeService(cfg.Service, cfg.SendsAddress)
+	s.access.applications = []access.Application{application}
+	handler.Access = accessForLemonLDAP{s.openGateForCodes(), application}
+
 	loopback := &listener{address: cfg.Listen}
 	return func(ctx context.Context) error { return loopback.serve(ctx, s, handler) }, nil
 }
@@ -80,5 +87,25 @@ func (d ldapForLemonLDAP) Find(ctx context.Context, name string) (lemonldap.Pers
 	if refusal := directory.RefusalOf(err); refusal != "" {
 		return lemonldap.Person{Login: person.Login, Refused: string(refusal)}, nil
 	}
-	return lemonldap.Person{Account: account, Login: person.Login}, err
+	return lemonldap.Person{Account: account, Login: person.Login, Entry: person}, err
+}
+
+// accessForLemonLDAP is a lemonldap.Access.
+type accessForLemonLDAP struct {
+	gate        *access.Gate
+	application access.Application
+}
+
+func (a accessForLemonLDAP) Admit(
+	ctx context.Context, person lemonldap.Person, address string,
+) (context.Context, string, error) {
+	list, err := a.gate.FetchRules(ctx)
+	if err != nil {
+		return ctx, "", err
+	}
+
+	entry, _ := person.Entry.(directory.Person) // there is none without [ldap]
+	request := access.Request{Application: a.application, Person: entry, Address: access.ParseAddress(address)}
+	ctx, refusal, err := a.gate.Admit(ctx, list, request, person.Account)
+	return ctx, refusal.Reason, err
 }

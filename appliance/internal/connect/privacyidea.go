@@ -43,6 +43,8 @@ type pluginSettings struct {
 	serviceSettings
 	// The plugin URL-encodes each value twice, as those for Keycloak and Shibboleth do.
 	DoubleEncoded bool `toml:"double_encoded"`
+	// The plugin sends the person's IP address in each call, and they can't choose it. Otherwise, rules take it for unknown.
+	SendsAddress bool `toml:"sends_address"`
 	nameSettings
 }
 
@@ -54,10 +56,11 @@ func openPrivacyIDEA(s *service, path string) (func(context.Context) error, erro
 	}
 	settings.normaliseNodes(report)
 	listener := settings.newListener(report, settings.Proxies)
-	h := &privacyidea.Handler{Log: s.log, Directory: settings.LDAP.newDirectory(report)}
+	h, people := &privacyidea.Handler{Log: s.log}, settings.LDAP.newDirectory(report)
 	var stripDomains []string
 	for i, plugin := range settings.Clients {
 		h.Clients = append(h.Clients, plugin.newClient(report.Item("clients", i), h.Clients))
+		s.access.applications = append(s.access.applications, h.Clients[i].DescribeApplication())
 		stripDomains = append(stripDomains, plugin.StripDomains...)
 	}
 	if len(h.Clients) == 0 {
@@ -69,8 +72,8 @@ func openPrivacyIDEA(s *service, path string) (func(context.Context) error, erro
 	if err := s.createClusterClient(settings.serviceConfig, (*client.Client).CanVerify); err != nil {
 		return nil, err
 	}
-	h.Cluster = s.cluster
-	s.useDirectory(h.Directory, stripDomains...)
+	s.useDirectory(people, stripDomains...)
+	h.Gate = s.openGateForCodes()
 	return func(ctx context.Context) error { return listener.serve(ctx, s, h) }, nil
 }
 
@@ -79,6 +82,7 @@ var pathSecretPattern = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
 func (s pluginSettings) newClient(report config.Report, others []privacyidea.Client) privacyidea.Client {
 	c := privacyidea.Client{Service: s.Service, DoubleEncoded: s.DoubleEncoded, StripDomains: s.StripDomains, LowerCase: s.LowerCase}
+	c.SendsAddress = s.SendsAddress
 	report.Add(s.checkService())
 	if err := typed.CheckDomains(c.StripDomains); err != nil {
 		report.Addf("strip_domains: %w", err)

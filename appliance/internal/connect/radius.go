@@ -58,7 +58,7 @@ func openRadius(s *service, path string) (func(context.Context) error, error) {
 		}
 	}
 	s.useDirectory(cfg.directory, stripDomains...)
-	rules := accessForRadius{gate: s.openGate(), applications: cfg.applications, help: cfg.help}
+	rules := accessForRadius{gate: s.openGateForCodes(), applications: cfg.applications, help: cfg.help}
 	server, err := radius.New(radius.Config{
 		Cluster: s.cluster, Clients: cfg.clients, Directory: people, Access: rules, Log: s.log,
 		Count: func(outcome string) { s.countRequests(outcome, 1) },

@@ -39,6 +39,12 @@ func (a accessForRadius) newRequest(from radius.Client, person radius.Person) ac
 func (a accessForRadius) Admit(ctx context.Context, from radius.Client, person radius.Person, address netip.Addr) (radius.Admission, error) {
 	request := a.newRequest(from, person)
 	request.Address = address
+	if from.GroupList != nil {
+		if err := a.gate.Directory.CompleteGroups(ctx, &request.Person); err != nil {
+			return radius.Admission{}, err
+		}
+	}
+
 	d, err := a.gate.Decide(ctx, a.gate.KnownRules(), request)
 	if err != nil {
 		return radius.Admission{}, err
@@ -50,7 +56,10 @@ func (a accessForRadius) Admit(ctx context.Context, from radius.Client, person r
 	if from.GroupList != nil {
 		person.Memberships = membershipsOfGroups(listGroupsToSend(request))
 	}
-	return radius.Admission{Person: person, Version: d.List.Version, Rules: d.ListRuleNames(), IsDenied: d.Cause == access.DeniedByRule}, nil
+	return radius.Admission{
+		Person: person, Version: d.List.Version, Rules: d.ListRuleNames(),
+		IsDenied: d.Cause == access.DeniedByRule, NeedsFactor: d.FindRuleAgainst(wire.Waived) != "",
+	}, nil
 }
 
 // listGroupsToSend lists those that give rights, and those that are known to restrict.

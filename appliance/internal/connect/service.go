@@ -65,6 +65,8 @@ func (k Connector) Run(ctx context.Context, path string, log hclog.Logger) error
 	if s.directory != nil {
 		s.watchServers(s.directory)
 		go keepProbing(ctx, s.directory)
+	}
+	if s.directory != nil || s.access.gate != nil {
 		s.startWatchingGroups(ctx)
 	}
 	folder := client.Folder(s.config.Credentials)

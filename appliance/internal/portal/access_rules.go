@@ -24,7 +24,7 @@ type accessRules struct {
 }
 
 func newAccessRules(c Config, f *flows) *accessRules {
-	gate := &access.Gate{Cluster: c.Cluster, Directory: c.Directory}
+	gate := &access.Gate{Cluster: c.Cluster, Directory: c.Directory, StripDomains: c.StripDomains}
 	return &accessRules{site: f.site, secondFactor: f.secondFactor, gate: gate, applications: c.ListApplications()}
 }
 
@@ -34,10 +34,13 @@ type entrant struct {
 	account *wire.Account // nil if it wasn't read; then person isn't zero, or nobody is known
 	person  personRef
 	address netip.Addr
+
+	changesAccount bool // as in access.Request
 }
 
 func newEntrant(r *http.Request, s step, a *wire.Account) entrant {
 	e := entrant{account: a, person: s.Person, address: access.AddressOf(r.Context())}
+	e.changesAccount = s.For == renewalPurpose
 	if s.For != "account" {
 		e.client = requestOfStep(s).Client
 	}
@@ -63,7 +66,12 @@ func (p *accessRules) decide(ctx context.Context, e entrant) (access.Decision, e
 		return access.Decision{}, err
 	}
 	request := access.Request{Application: p.findApplication(e.client), Address: e.address}
-	if len(request.Application.AllowedGroups) > 0 || len(access.ListRuleGroups(list, request.Application)) > 0 {
+	applications := []access.Application{request.Application}
+	if e.changesAccount {
+		request.ChangesAccount, applications = true, append(applications, myAccountApplication)
+	}
+
+	if len(request.Application.AllowedGroups) > 0 || len(access.ListRuleGroups(list, applications...)) > 0 {
 		if request.Person, err = p.findPersonWithGroups(ctx, e); err != nil {
 			return access.Decision{}, err
 		}
@@ -107,7 +115,18 @@ func meetsRules(d access.Decision, a *wire.Account, held *wire.Session) bool {
 
 // requireAdmission refuses a step that no second factor would help. Unless ok, it has answered.
 func (p *accessRules) requireAdmission(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (_ access.Decision, ok bool) {
+	return p.admitEntrant(w, r, s, newEntrant(r, s, a))
+}
+
+// newEnroller is newEntrant for somebody whose password is to get them a first factor, or an invitation.
+func newEnroller(r *http.Request, s step, a *wire.Account) entrant {
 	e := newEntrant(r, s, a)
+	e.changesAccount = true
+	return e
+}
+
+// admitEntrant is requireAdmission for any entrant of a step.
+func (p *accessRules) admitEntrant(w http.ResponseWriter, r *http.Request, s step, e entrant) (_ access.Decision, ok bool) {
 	d, err := p.decide(r.Context(), e)
 	switch {
 	case err != nil:

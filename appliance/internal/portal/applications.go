@@ -26,6 +26,7 @@ func (c Config) describeClient(client *oidc.Client) access.Application {
 		Name: client.ID, ShownName: client.Name, Methods: access.WebMethods, AllowedGroups: client.AllowedGroups,
 		CanWaive: client.AskPassword && !client.RequirePasskey && c.ReceiptsFor == "",
 	}
+	a.CanChangeAccount = client.AllowEnrolment || client.AskPassword && (c.EnrolWithPassword || c.ChangeExpiredPasswords)
 	if client.RequirePasskey {
 		a.Methods = []string{wire.MethodPasskey}
 	}

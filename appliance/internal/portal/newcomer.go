@@ -47,7 +47,7 @@ func (p *enrolmentFlow) inviteNewcomer(w http.ResponseWriter, r *http.Request, n
 	}
 	entering := n.from
 	entering.Account, entering.Person = n.account, newPersonRef(n.person)
-	if _, ok := p.secondFactor.rules.requireAdmission(w, r, entering, a); !ok {
+	if _, ok := p.secondFactor.rules.admitEntrant(w, r, entering, newEnroller(r, entering, a)); !ok {
 		return true
 	}
 	doubt, err := p.findDoubt(r.Context(), n)

@@ -28,6 +28,7 @@ type passwordRenewal struct {
 	Account string
 	Person  personRef
 	Record  proofRecord
+	Method  string // of the second factor
 	Until   time.Time
 	Carry   string // as in step: the request of an ordinary client; empty on "my account"
 }
@@ -82,7 +83,7 @@ func (p *expiredPasswords) openRenewal(w http.ResponseWriter, r *http.Request, s
 		return
 	}
 	renewal := passwordRenewal{Account: s.Account, Person: s.Person, Record: newProofRecord(a, by), Until: time.Now().Add(renewalLifetime)}
-	renewal.Carry = s.Carry
+	renewal.Carry, renewal.Method = s.Carry, by.Method
 	p.showRenewalPage(w, r, renewal, flash{}, http.StatusOK)
 }
 
@@ -104,7 +105,7 @@ func (p *expiredPasswords) handleRenewalForm(w http.ResponseWriter, r *http.Requ
 		p.showCallError(w, r, "reading an account", err)
 	case err != nil || !renewal.Record.isValidFor(a):
 		p.showMessage(w, r, http.StatusBadRequest, renewalOverPage)
-	default:
+	case p.requireRenewalAllowed(w, r, renewal, a):
 		if said, status := p.renewPassword(w, r, renewal); said.Bad {
 			p.showRenewalPage(w, r, renewal, said, status)
 			return
@@ -115,6 +116,24 @@ func (p *expiredPasswords) handleRenewalForm(w http.ResponseWriter, r *http.Requ
 		}
 		p.leaveRenewal(w, r, renewal.Carry, ssoPasswordPage{said: changed, Name: renewal.Person.Login})
 	}
+}
+
+// requireRenewalAllowed applies the rules again, because they or the address may have changed while the form was open.
+// Unless ok, it has answered.
+func (p *expiredPasswords) requireRenewalAllowed(
+	w http.ResponseWriter, r *http.Request, renewal passwordRenewal, a *wire.Account,
+) (ok bool) {
+	s := step{For: renewalPurpose, Account: renewal.Account, Person: renewal.Person, Carry: renewal.Carry}
+	if q := requestOfStep(s); s.Carry != "" {
+		s.Back = q.Origin()
+	}
+
+	d, ok := p.secondFactor.rules.requireAdmission(w, r, s, a)
+	if ok && d.FindRuleAgainst(ruleMethods[renewal.Method]) != "" {
+		p.showMessage(w, r, http.StatusBadRequest, renewalOverPage)
+		return false
+	}
+	return ok
 }
 
 // renewPassword checks the form, and changes the password unless said is Bad.

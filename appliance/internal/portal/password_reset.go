@@ -9,6 +9,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/portal/deviceapp"
 )
@@ -193,7 +194,15 @@ func (p *passwordResetFlow) setPassword(ctx context.Context, call deviceapp.Call
 	} else if !isUnused {
 		return nil, errResetOver
 	}
-	err = p.Directory.ResetPassword(ctx, *p.PasswordReset, person, q.Password)
+
+	rules, err := p.secondFactor.rules.gate.FindRulesOf(ctx, a)
+	if err != nil {
+		return nil, err
+	}
+	delegation := *p.PasswordReset
+	delegation.MayBeEmpty = access.ListMayBeEmpty(rules)
+
+	err = p.Directory.ResetPassword(ctx, delegation, person, q.Password)
 	if rejection, isRejected := errors.AsType[directory.PasswordRejection](err); isRejected {
 		p.Log.Info("the directory refuses a new password", "account", person.Login, "reason", err)
 		return nil, p.explainToApp(call.Request, explainPasswordRejection(rejection))

@@ -65,6 +65,11 @@ func (p *waivers) addWaiverRoutes() {
 
 // offerEnrolment takes a step whose password was checked. It answers nothing unless the account is waived.
 func (p *waivers) offerEnrolment(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (answered bool) {
+	if a.Waiver != nil && s.For == renewalPurpose && !slices.ContainsFunc(a.Credentials, isWorkingPass) {
+		p.refuseExpiredPassword(w, r, s, a)
+		return true
+	}
+
 	q := requestOfStep(s)
 	hasOurPassword := s.For == "account" && !s.Change || s.For == "prompt" && q.AskPassword && q.Session.ID == ""
 	if a.Waiver == nil || !hasOurPassword || a.Person == nil || a.Person.ID != s.Person.ID {
@@ -91,8 +96,20 @@ func (p *waivers) offerEnrolment(w http.ResponseWriter, r *http.Request, s step,
 		return false
 	}
 	offer.CanMail = p.Mail != nil && mail.CheckAddress(person.Address) == nil
+	if change, err := p.rules.decide(r.Context(), newEnroller(r, s, a)); err != nil || change.Cause != access.NotRefused {
+		offer.EnrolsHere, offer.CanMail = false, false
+	}
 	p.showOffer(w, r, offer, flash{})
 	return true
+}
+
+// refuseExpiredPassword tells a waived person to change their password elsewhere: here, that needs a second factor.
+func (p *waivers) refuseExpiredPassword(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) {
+	if _, ok := p.rules.requireAdmission(w, r, s, a); ok {
+		advice := errorFlash(expiredPasswordTexts[directory.ErrPasswordMustChange])
+		page := messagePage{Title: "new-password.title", Body: advice.Sentences}
+		p.secondFactor.refuseStep(w, r, s, http.StatusForbidden, page)
+	}
 }
 
 // waiveSignIn returns the zero key for somebody who needs a second factor here.
@@ -162,6 +179,9 @@ func (p *waivers) followChoice(w http.ResponseWriter, r *http.Request, offer wai
 			p.secondFactor.refuseStep(w, r, s, http.StatusForbidden, invitationNeededPage)
 		}
 	default:
+		if _, ok := p.rules.admitEntrant(w, r, s, newEnroller(r, s, a)); !ok {
+			return
+		}
 		said := p.mailInvitation(r, person, a)
 		offer.CanMail = said.Bad
 		p.showOffer(w, r, offer, said)

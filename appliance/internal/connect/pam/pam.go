@@ -16,6 +16,7 @@ import (
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/term"
+	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/hsm/otp"
 )
@@ -45,8 +46,16 @@ type Login struct {
 	// ReadDirectory returns the directory in which Account is looked up as a login. It and its result may be nil.
 	ReadDirectory func() (*directory.Directory, error)
 
-	typedName          string // for messages: with a directory, Account becomes the name of the person's account
-	isFoundByDirectory bool
+	typedName string               // for messages: with a directory, Account becomes the name of the person's account
+	directory *directory.Directory // nil without one
+	person    directory.Person     // as it has found them
+}
+
+// DescribeService describes a PAM service for access rules. The person's address is the item PAM_RHOST.
+func DescribeService(name string) access.Application {
+	application := access.DescribeService(name, true)
+	application.Methods = append([]string{wire.MethodAppPassword}, application.Methods...)
+	return application
 }
 
 // Run asks the person, and prints the verdict. With Split, it only prints the length of the password.
@@ -59,6 +68,9 @@ func (l *Login) Run(ctx context.Context) error {
 		return l.printPasswordLength()
 	}
 	err := l.authenticate(ctx)
+	if problem, is := errors.AsType[*client.Problem](err); is && problem.Named("refused-by-rule") {
+		err = l.refuse("an access rule refuses the method")
+	}
 	if request, is := errors.AsType[textRequest](err); is {
 		fmt.Fprintln(l.Out, lineAgain, request.signIn)
 		return term.WithExit(term.ExitRefused, err)
@@ -114,6 +126,10 @@ func (l *Login) authenticate(ctx context.Context) error {
 	if err := l.findAccount(ctx, cluster); err != nil {
 		return err
 	}
+	if ctx, err = l.applyRules(ctx, cluster); err != nil {
+		return err
+	}
+
 	signIn, explanation, err := l.openSignIn(ctx, cluster)
 	if err != nil {
 		return err
@@ -127,7 +143,7 @@ func (l *Login) authenticate(ctx context.Context) error {
 	if proof, ok := l.parseProof(text); ok {
 		proof.SignIn = signIn
 		answer, err := cluster.Verify(client.WithService(ctx, l.Service), l.Account, proof)
-		if err == nil && answer.Renamed && !l.isFoundByDirectory {
+		if err == nil && answer.Renamed && l.directory == nil {
 			return l.refuse(client.RenamedReason)
 		}
 		if err != nil || answer.Outcome == wire.Accepted {
@@ -154,6 +170,7 @@ func (l *Login) findAccount(ctx context.Context, cluster *client.Client) error {
 	if people == nil || err != nil {
 		return err
 	}
+	people.DeferGroups()
 	person, err := people.Find(ctx, l.Account)
 	if err != nil && directory.RefusalOf(err) == "" {
 		return explainDirectoryFailure(err)
@@ -165,8 +182,31 @@ func (l *Login) findAccount(ctx context.Context, cluster *client.Client) error {
 		l.promptForCode("")
 		return l.refuse(string(refusal))
 	}
-	l.isFoundByDirectory = true
+	l.directory, l.person = people, person
 	return err
+}
+
+// applyRules returns the context with which the cluster enforces the access rules. As in findAccount, somebody whom
+// they refuse is still asked for a code.
+func (l *Login) applyRules(ctx context.Context, cluster *client.Client) (context.Context, error) {
+	gate := &access.Gate{Cluster: cluster, Directory: l.directory}
+	list, err := gate.FetchRules(ctx)
+	if err != nil {
+		return ctx, err
+	}
+
+	request := access.Request{
+		Application: DescribeService(l.Service), Person: l.person, Address: access.ParseAddress(l.Address),
+	}
+	ctx, refusal, err := gate.Admit(ctx, list, request, l.Account)
+	if err != nil {
+		return ctx, explainDirectoryFailure(err)
+	}
+	if refusal.Cause != access.NotRefused {
+		l.promptForCode("")
+		return ctx, l.refuse(refusal.Reason)
+	}
+	return ctx, nil
 }
 
 // explainDirectoryFailure marks an error as an outage only if no server answers. A wrong certificate, password or base doesn't heal by
@@ -202,7 +242,7 @@ func (l *Login) openSignIn(ctx context.Context, cluster *client.Client) (id, exp
 		return "", "", err
 	}
 	if client.TakesNoCode(x) {
-		return "", "", l.refuse("it or its tenant takes only passkeys, or there is no such account")
+		return "", "", l.refuse("it or its tenant takes only passkeys, or there is no such account, or a rule refuses its codes")
 	}
 	return x.ID, client.ExplainDevices(x, text), nil
 }

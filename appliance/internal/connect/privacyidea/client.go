@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"strongroom.internal/appliance/internal/people/access"
 )
 
 // MinSecret is the length of the shortest secret in bytes. No call's first word is that long.
@@ -25,6 +27,13 @@ type Client struct {
 	StripDomains []string
 	// LowerCase puts the names of accounts into lower case.
 	LowerCase bool
+	// SendsAddress says that access rules can rely on the address in a request.
+	SendsAddress bool
+}
+
+// DescribeApplication describes the plugin's host for access rules.
+func (c Client) DescribeApplication() access.Application {
+	return access.DescribeService(c.Service, c.SendsAddress)
 }
 
 // authenticateClient returns the client with this secret, if the caller is in one of its networks. The error is for the log.

@@ -36,15 +36,15 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/typed"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
-// Handler answers plugins. All exported fields but Directory are required.
+// Handler answers plugins. All exported fields are required.
 type Handler struct {
-	Cluster   *client.Client
-	Clients   []Client
-	Directory *directory.Directory // nil: the name is that of the account
-	Log       hclog.Logger         // never gets a path, a secret or a pass
+	Gate    *access.Gate // without a directory, the name is that of the account
+	Clients []Client
+	Log     hclog.Logger // never gets a path, a secret or a pass
 
 	lastWarningMinute atomic.Int64 // the minute in which an unknown caller was last logged
 }
@@ -67,7 +67,7 @@ func (h *Handler) handleRequest(w http.ResponseWriter, r *http.Request) reply {
 		return failureReply(http.StatusForbidden, "The second-factor service doesn't know this caller. An administrator has to check the "+
 			"secret in the plugin's URL, and the networks in the connector's configuration.")
 	}
-	x := exchange{cluster: h.Cluster, from: from, log: h.Log.With("service", from.Service, "caller", caller.Addr())}
+	x := exchange{cluster: h.Gate.Cluster, from: from, log: h.Log.With("service", from.Service, "caller", caller.Addr())}
 	switch r.Method + " " + call {
 	case "POST auth":
 		return reply{isAuthToken: true}
@@ -85,7 +85,7 @@ func (h *Handler) handleRequest(w http.ResponseWriter, r *http.Request) reply {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), askTimeout)
 	defer cancel()
-	if err := x.findAccount(ctx, h.Directory); err != nil {
+	if ctx, err = x.admitPerson(ctx, h.Gate); err != nil {
 		return x.replyToError(err)
 	}
 	if x.transaction != "" {
@@ -122,26 +122,47 @@ type exchange struct {
 	signIn  string // of the transaction id; empty before the challenge
 	log     hclog.Logger
 
-	isFoundByDirectory bool
-	refusal            directory.Refusal // then account is a name that nobody has
+	person  directory.Person // zero without a directory
+	refusal string           // by the directory or a rule; then account is a name that nobody has
 }
 
-// findAccount replaces the typed name by its person's account. For somebody whom the directory refuses, the sign-in goes on as for a
-// name without an account. Otherwise, a logon screen would tell anybody who works here.
-func (x *exchange) findAccount(ctx context.Context, people *directory.Directory) error {
-	if people == nil {
-		return nil
+// admitPerson replaces the typed name by its person's account, and returns the context with which the cluster enforces
+// the access rules. For somebody who is refused, the sign-in goes on as for a name without an account. Otherwise, a
+// logon screen would tell anybody who works here.
+func (x *exchange) admitPerson(ctx context.Context, gate *access.Gate) (context.Context, error) {
+	list, err := gate.FetchRules(ctx)
+	if err != nil {
+		return ctx, err
 	}
-	person, account, err := people.FindWithAccount(ctx, x.cluster, x.name, x.from.StripDomains...)
-	if person.Login != "" {
-		x.log = x.log.With("login", person.Login)
+
+	account := x.account
+	if gate.Directory != nil {
+		x.person, account, err = gate.Directory.FindWithAccount(ctx, x.cluster, x.name, x.from.StripDomains...)
 	}
-	if x.refusal = directory.RefusalOf(err); x.refusal != "" {
-		x.account = fmt.Sprintf("refused-%.16x", sha256.Sum256([]byte(x.account)))
-		return nil
+	if x.person.Login != "" {
+		x.log = x.log.With("login", x.person.Login)
 	}
-	x.account, x.isFoundByDirectory = account, true
-	return err
+	if refusal := directory.RefusalOf(err); refusal != "" {
+		return x.refuseSilently(ctx, string(refusal)), nil
+	} else if err != nil {
+		return ctx, err
+	}
+
+	request := access.Request{
+		Application: x.from.DescribeApplication(), Person: x.person, Address: access.ParseAddress(x.address),
+	}
+	ctx, refusal, err := gate.Admit(ctx, list, request, account)
+	if refusal.Cause != access.NotRefused {
+		return x.refuseSilently(ctx, refusal.Reason), nil
+	}
+	x.account = account
+	return ctx, err
+}
+
+// refuseSilently returns the context for a sign-in that no code finishes.
+func (x *exchange) refuseSilently(ctx context.Context, why string) context.Context {
+	x.refusal, x.account = why, fmt.Sprintf("refused-%.16x", sha256.Sum256([]byte(x.account)))
+	return client.WithRules(ctx, wire.RulesExempt)
 }
 
 // beginSignIn begins a sign-in. The person reads preface before the question.
@@ -151,7 +172,7 @@ func (x exchange) beginSignIn(ctx context.Context, preface string) reply {
 		return x.replyToError(err)
 	}
 	if client.TakesNoCode(signIn) {
-		x.log.Info(reject, "why", "the account or its tenant takes only passkeys, or there is no such account", "entry", signIn.Entry)
+		x.log.Info(reject, "why", "the account, its tenant or a rule takes no code, or there is no such account", "entry", signIn.Entry)
 		return reply{authentication: reject, message: "Only a passkey signs this name in, and passkeys don't work here. Check the name, or ask your help desk."}
 	}
 	x.log.Info(challenge, "entry", signIn.Entry)
@@ -183,7 +204,7 @@ func (x exchange) verifyCode(ctx context.Context) reply {
 		return reply{authentication: reject, message: "Enter only your code of 6 to 8 digits, or a backup code."}
 	}
 	if x.refusal != "" {
-		x.log.Info(reject, "why", string(x.refusal))
+		x.log.Info(reject, "why", x.refusal)
 		return replyToOutcome(wire.Wrong)
 	}
 	proof.SignIn = x.signIn
@@ -197,7 +218,7 @@ func (x exchange) verifyCode(ctx context.Context) reply {
 	if answer.Outcome == wire.Accepted && !client.AnswersPrompt(answer) {
 		answer.Outcome = wire.Ended
 	}
-	if answer.Renamed && !x.isFoundByDirectory {
+	if answer.Renamed && x.person.DN == "" {
 		x.log.Info(reject, "why", client.RenamedReason, "entry", answer.Entry)
 		return replyToOutcome("")
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"strongroom.internal/appliance/internal/people/access"
+
 	"strongroom.internal/api/wire"
 )
 
@@ -58,7 +60,7 @@ func TestARequestNamesOneAccount(t *testing.T) {
 func TestACallerNeedsItsSecretAndItsNetwork(t *testing.T) {
 	secret, other := strings.Repeat("s", MinSecret), strings.Repeat("o", MinSecret)
 	var log strings.Builder
-	h := &Handler{Log: hclog.New(&hclog.LoggerOptions{Output: &log}), Clients: []Client{
+	h := &Handler{Gate: &access.Gate{}, Log: hclog.New(&hclog.LoggerOptions{Output: &log}), Clients: []Client{
 		{Secret: sha256.Sum256([]byte(secret)), Networks: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}},
 		{Secret: sha256.Sum256([]byte(other)), Networks: []netip.Prefix{netip.MustParsePrefix("2001:db8::/32")}},
 	}}

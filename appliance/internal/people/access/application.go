@@ -16,6 +16,10 @@ type Application struct {
 	Methods        []string // that it can take, as rules name them
 	IgnoresAddress bool     // it doesn't learn the person's address
 	CanWaive       bool     // its password is checked, and nobody takes its answer for a second factor
+	// NeedsNaming says that only the rules that name it hold, unless its connector's key is in rule_clients.
+	NeedsNaming bool
+	// CanChangeAccount says that people can enrol, or change an expired password, while they sign in to it.
+	CanChangeAccount bool
 
 	AllowedGroups []string // empty: everybody
 	// RequiredGroups must exist: the application is told of groups, and may restrict by them.
@@ -36,6 +40,14 @@ var (
 	WebMethods  = slices.Clip(append([]string{wire.MethodPasskey}, CodeMethods...))
 )
 
+// obeysRule reports whether a rule of a list is for this application.
+func (a Application) obeysRule(list *wire.AccessRules, rule *wire.Rule) bool {
+	if len(rule.Applications) == 0 {
+		return !a.NeedsNaming || list.BindsCaller
+	}
+	return isRuleFor(rule, a.Name)
+}
+
 // ListGroupSettings lists all groups that the application's own settings name.
 func (a Application) ListGroupSettings() (settings []directory.GroupSetting) {
 	for _, group := range a.AllowedGroups {
@@ -43,7 +55,9 @@ func (a Application) ListGroupSettings() (settings []directory.GroupSetting) {
 	}
 	for _, group := range a.AttributeGroups {
 		setting := directory.GroupSetting{Key: a.Name + ": groups", Group: group.Group, Use: directory.GivesRights}
-		if group.Restricts != nil && *group.Restricts {
+		if group.Restricts == nil {
+			setting.Use = directory.MayRestrict
+		} else if *group.Restricts {
 			setting.Use = directory.Restricts
 		}
 		settings = append(settings, setting)
@@ -89,8 +103,11 @@ func (f facts) checkAllowedGroups() Refusal {
 
 func (f facts) checkRequiredGroups() Refusal {
 	for _, setting := range f.application.RequiredGroups {
-		if f.standings[setting.Group] == directory.GroupMissing {
+		switch f.standings[setting.Group] {
+		case directory.GroupMissing:
 			return refuseForMissingGroup(setting.Key, setting.Group)
+		case directory.MembersHidden:
+			return refuseForHiddenMembers(setting.Key, setting.Group)
 		}
 	}
 	return Refusal{}
@@ -105,6 +122,8 @@ func (f facts) pickAttributeGroup() (group string, _ Refusal) {
 		case standing == directory.NotMember, g.Restricts != nil && !*g.Restricts:
 		case standing == directory.GroupMissing:
 			return "", refuseForMissingGroup("groups", g.Group)
+		case standing == directory.MembersHidden: // its attributes may also give a stranger rights
+			return "", refuseForHiddenMembers("groups", g.Group)
 		case g.Restricts == nil:
 			return "", Refusal{Cause: BrokenGroup, Reason: fmt.Sprintf("groups: the person is in %q, %s: set restricts there", g.Group, withoutRights)}
 		default:
@@ -116,4 +135,8 @@ func (f facts) pickAttributeGroup() (group string, _ Refusal) {
 
 func refuseForMissingGroup(key, group string) Refusal {
 	return Refusal{Cause: BrokenGroup, Reason: fmt.Sprintf("%s: the directory lacks %q", key, group)}
+}
+
+func refuseForHiddenMembers(key, group string) Refusal {
+	return Refusal{Cause: BrokenGroup, Reason: fmt.Sprintf("%s: the directory shows no members of %q", key, group)}
 }

@@ -20,6 +20,8 @@ type Explanation struct {
 	Why         string   `json:"why"`
 	Methods     []string `json:"methods,omitzero"` // theirs that count there; wire.Waived if they need none
 	Account     string   `json:"account,omitzero"`
+	// AccountChanges says whether rules let them enrol, or change an expired password, during this sign-in.
+	AccountChanges string `json:"account_changes,omitzero"`
 	// AttributeGroup picks the attributes of a RADIUS answer.
 	AttributeGroup string           `json:"attribute_group,omitzero"`
 	RuleClients    []string         `json:"rule_clients,omitzero"`
@@ -65,6 +67,20 @@ func (g *Gate) Explain(ctx context.Context, list *wire.AccessRules, r Request, a
 	e.GetsIn = len(e.Methods) > 0
 	for _, step := range d.Steps {
 		e.Rules = append(e.Rules, ExplainedRule{step.Rule.Name, matchWords[step.Match], step.Why, describeEffect(step.Rule)})
+	}
+
+	if r.Application.CanChangeAccount {
+		r.ChangesAccount = true
+		if d, err = g.Decide(ctx, list, r); err != nil {
+			return nil, err
+		}
+		e.AccountChanges = cmp.Or(d.Reason, "no rule denies them")
+	}
+
+	if g.Directory != nil {
+		if err := g.Directory.CompleteGroups(ctx, &r.Person); err != nil {
+			return nil, err
+		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Person.Memberships)) {
 		m := r.Person.Memberships[name]

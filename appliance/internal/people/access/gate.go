@@ -16,8 +16,9 @@ import (
 
 // Gate keeps a tenant's rules, and decides by them. It is safe for concurrent use.
 type Gate struct {
-	Cluster   *client.Client
-	Directory *directory.Directory // nil: nobody's groups are known
+	Cluster      *client.Client
+	Directory    *directory.Directory // nil: nobody's groups are known
+	StripDomains []string             // that people may type with their names
 
 	list atomic.Pointer[wire.AccessRules]
 }
@@ -25,8 +26,10 @@ type Gate struct {
 // Request is somebody who wants to sign in.
 type Request struct {
 	Application Application
-	Person      directory.Person // with their groups; the zero value if no directory knows them
+	Person      directory.Person // the zero value if no directory knows them
 	Address     netip.Addr       // invalid: unknown
+	// ChangesAccount says that they enrol or change their password on the way. The rules of "My account" then hold too.
+	ChangesAccount bool
 }
 
 var noRules = &wire.AccessRules{Version: wire.NoRules}
@@ -44,7 +47,7 @@ func (g *Gate) FetchRules(ctx context.Context) (*wire.AccessRules, error) {
 	query, known := wire.EligibilityQuery{Platform: "none"}, g.KnownRules()
 	answer, err := g.Cluster.GetEligibility(ctx, query)
 	if err == nil && answer.Access != nil { // older nodes would refuse the field Rules
-		if answer.Access.Version == known.Version {
+		if answer.Access.Version == known.Version && answer.Access.BindsCaller == known.BindsCaller {
 			return known, nil
 		}
 		query.Rules = true
@@ -69,21 +72,44 @@ func (g *Gate) FindRulesOf(ctx context.Context, a *wire.Account) (*wire.AccessRu
 
 // Decide applies a list and the application's own groups. After an error, the directory couldn't be asked, and nothing is decided.
 func (g *Gate) Decide(ctx context.Context, list *wire.AccessRules, r Request) (Decision, error) {
+	d, err := g.decideForApplication(ctx, list, r)
+	if err != nil || !r.ChangesAccount || r.Application.Name == wire.MyAccount {
+		return d, err
+	}
+
+	r.Application = Application{Name: wire.MyAccount, IgnoresAddress: r.Application.IgnoresAddress}
+	ofAccount, err := g.decideForApplication(ctx, list, r)
+	if err != nil {
+		return Decision{}, err
+	}
+	d.Refusal = cmp.Or(d.Refusal, ofAccount.Refusal)
+	for _, step := range ofAccount.Steps {
+		if step.Match != NoMatch && !slices.Contains(d.ListRuleNames(), step.Rule.Name) {
+			d.Steps = append(d.Steps, step)
+		}
+	}
+	return d, nil
+}
+
+func (g *Gate) decideForApplication(ctx context.Context, list *wire.AccessRules, r Request) (Decision, error) {
+	f := r.newFacts()
+	if g.Directory != nil && r.Person.DN != "" {
+		standings, err := g.Directory.FindStandings(ctx, r.Person, listDecidingGroups(list, f), ListMayBeEmpty(list)...)
+		if err != nil {
+			return Decision{}, err
+		}
+		f.standings, f.lacksKind = standings, !g.Directory.FindsNestedGroups()
+	}
+	return decide(list, f), nil
+}
+
+// newFacts returns what is known without a directory.
+func (r Request) newFacts() facts {
 	f := facts{application: r.Application}
 	if !r.Application.IgnoresAddress && !r.Address.IsUnspecified() {
 		f.address = r.Address.Unmap().WithZone("")
 	}
-	if g.Directory != nil && r.Person.DN != "" {
-		var groups []string
-		for _, setting := range slices.Concat(r.Application.ListGroupSettings(), ListRuleGroups(list, r.Application)) {
-			groups = append(groups, setting.Group)
-		}
-		var err error
-		if f.standings, err = g.Directory.FindStandings(ctx, r.Person, groups); err != nil {
-			return Decision{}, err
-		}
-	}
-	return decide(list, f), nil
+	return f
 }
 
 func hasProblem(err error, names ...string) bool {

@@ -14,6 +14,7 @@ type facts struct {
 	application Application
 	address     netip.Addr                    // invalid: unknown
 	standings   map[string]directory.Standing // by directory.NormalGroup; nil: no directory knows the person
+	lacksKind   bool                          // [ldap] has no kind, so the person may be in more groups
 }
 
 // Match says whether a rule is for a sign-in. Of a rule's conditions, the lowest counts.
@@ -70,6 +71,10 @@ func tryRule(list *wire.AccessRules, rule *wire.Rule, f facts) Step {
 	if !isRuleFor(rule, f.application.Name) {
 		return Step{rule, NoMatch, "it is only for " + strings.Join(rule.Applications, " and ")}
 	}
+	if !f.application.obeysRule(list, rule) {
+		return Step{rule, NoMatch, "it names no application, and this connector's key isn't in rule_clients"}
+	}
+
 	var conditions []condition
 	if len(rule.Networks) > 0 {
 		conditions = append(conditions, f.matchNetworks(rule.Networks))
@@ -77,10 +82,12 @@ func tryRule(list *wire.AccessRules, rule *wire.Rule, f facts) Step {
 	if len(rule.ExceptNetworks) > 0 {
 		conditions = append(conditions, f.matchNetworks(rule.ExceptNetworks).negate())
 	}
-	if len(rule.Groups) > 0 {
+	// The directory isn't asked about the groups of a rule that is for other addresses.
+	needsGroups := !slices.ContainsFunc(conditions, func(c condition) bool { return c.match == NoMatch })
+	if needsGroups && len(rule.Groups) > 0 {
 		conditions = append(conditions, f.matchGroups(list, rule.Groups))
 	}
-	if len(rule.ExceptGroups) > 0 {
+	if needsGroups && len(rule.ExceptGroups) > 0 {
 		conditions = append(conditions, f.matchGroups(list, rule.ExceptGroups).negate())
 	}
 	if len(conditions) == 0 {
@@ -128,6 +135,12 @@ func (f facts) matchGroups(list *wire.AccessRules, names []string) condition {
 	if i := findGroup(directory.RestrictedOnly); i >= 0 {
 		return condition{MayMatch, "in " + names[i] + ", " + withoutRights}
 	}
+	if f.lacksKind {
+		return condition{MayMatch, "the person's groups are unknown without kind in [ldap]"}
+	}
+	if i := findGroup(directory.MembersHidden); i >= 0 {
+		return condition{MayMatch, "the directory shows no members of " + names[i] + ", or of a group in it"}
+	}
 	return condition{NoMatch, "not in " + strings.Join(names, " or ")}
 }
 
@@ -137,18 +150,44 @@ const withoutRights = "but only through a distribution list, a group that bind_d
 func ListRuleGroups(list *wire.AccessRules, applications ...Application) (settings []directory.GroupSetting) {
 	for i := range list.Rules {
 		rule := &list.Rules[i]
-		if len(applications) > 0 && !slices.ContainsFunc(applications, func(a Application) bool { return isRuleFor(rule, a.Name) }) {
-			continue
-		}
-		for _, name := range slices.Concat(rule.Groups, rule.ExceptGroups) {
-			setting := directory.GroupSetting{Key: "rule " + rule.Name + ": group " + name, Group: list.Groups[name], Use: directory.GivesRights}
-			if slices.Contains(rule.Groups, name) && (rule.Deny || len(rule.Methods) > 0 || rule.RememberDays != nil) {
-				setting.Use = directory.Restricts
-			}
-			settings = append(settings, setting)
+		obeys := func(a Application) bool { return a.obeysRule(list, rule) }
+		if len(applications) == 0 || slices.ContainsFunc(applications, obeys) {
+			settings = append(settings, listGroupsOfRule(list, rule)...)
 		}
 	}
 	return settings
+}
+
+func listGroupsOfRule(list *wire.AccessRules, rule *wire.Rule) (settings []directory.GroupSetting) {
+	for _, name := range slices.Concat(rule.Groups, rule.ExceptGroups) {
+		use := directory.MayRestrict
+		if slices.Contains(rule.Groups, name) && (rule.Deny || len(rule.Methods) > 0 || rule.RememberDays != nil) {
+			use = directory.Restricts
+		}
+		key := "rule " + rule.Name + ": group " + name
+		settings = append(settings, directory.GroupSetting{Key: key, Group: list.Groups[name], Use: use})
+	}
+	return settings
+}
+
+// listDecidingGroups lists the groups that can change a decision. It takes facts without standings, with which each
+// rule that depends on a group may match.
+func listDecidingGroups(list *wire.AccessRules, f facts) []directory.GroupSetting {
+	settings := f.application.ListGroupSettings()
+	for _, step := range tryRules(list, f) {
+		if step.Match != NoMatch {
+			settings = append(settings, listGroupsOfRule(list, step.Rule)...)
+		}
+	}
+	return settings
+}
+
+// ListMayBeEmpty lists the policy's groups_may_be_empty, as the directory knows them.
+func ListMayBeEmpty(list *wire.AccessRules) (groups []string) {
+	for _, name := range list.GroupsMayBeEmpty {
+		groups = append(groups, list.Groups[name])
+	}
+	return groups
 }
 
 // HasNetworkRules reports whether a rule for the application looks at addresses.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/people/directory"
 )
 
 // HasWaiver reports whether anybody may be waived for an application now.
@@ -35,19 +34,6 @@ func (g *Gate) FindWaiver(ctx context.Context, list *wire.AccessRules, r Request
 }
 
 func isWorkingPass(k wire.Credential) bool { return k.Kind == wire.KindTemporaryPass && isUsableNow(k) }
-
-// hasEnrolledUnderOtherName needn't try cases and widths, because a waiver needs fold_names.
-func (g *Gate) hasEnrolledUnderOtherName(ctx context.Context, p directory.Person) (bool, error) {
-	names := slices.Concat([]string{p.Account, p.Login, p.ID}, p.OtherSpellings, p.Aliases)
-	slices.Sort(names)
-	for _, name := range slices.Compact(names) {
-		other, err := g.readAccount(ctx, name)
-		if err != nil || other != nil && other.HadFactor && other.Person == nil {
-			return err == nil, err
-		}
-	}
-	return false, nil
-}
 
 // readAccount returns nil if there is none.
 func (g *Gate) readAccount(ctx context.Context, name string) (*wire.Account, error) {

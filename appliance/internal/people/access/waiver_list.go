@@ -4,11 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/people/directory"
 )
 
 const accountsPerPage = 2000 // the API's maximum
@@ -17,7 +15,7 @@ const accountsPerPage = 2000 // the API's maximum
 // have enrolled under another spelling. It needs the key of an enroller, a help desk or an officer.
 func ListWaivable(ctx context.Context, cluster *client.Client) ([]wire.AccountRow, error) {
 	var rows []wire.AccountRow
-	isEnrolled := map[string]bool{} // of the accounts that no id ties to a person
+	enrolled := enrolledNames{}
 	for query := (wire.AccountQuery{Limit: accountsPerPage}); ; {
 		page, err := cluster.ListAccounts(ctx, query)
 		if err != nil {
@@ -26,20 +24,14 @@ func ListWaivable(ctx context.Context, cluster *client.Client) ([]wire.AccountRo
 		for _, row := range page.Accounts {
 			if row.WaiverID != "" {
 				rows = append(rows, row)
-			} else if row.HadFactor && row.Person == nil {
-				isEnrolled[foldWithoutDomain(row.Account)] = true
 			}
+			enrolled.addAccount(row.Account, row.HadFactor, row.Person)
 		}
 		if query.After = page.Next; page.Next == "" {
 			break
 		}
 	}
 	return slices.DeleteFunc(rows, func(row wire.AccountRow) bool {
-		return row.Suspended || isEnrolled[foldWithoutDomain(row.Account)] || isEnrolled[foldWithoutDomain(row.Person.Login)]
+		return row.Suspended || enrolled.hasAny(row.Account, row.Person.Login)
 	}), nil
-}
-
-func foldWithoutDomain(name string) string {
-	name, _, _ = strings.Cut(name[strings.LastIndex(name, `\`)+1:], "@")
-	return directory.FoldName(name)
 }

@@ -39,14 +39,14 @@ const (
 )
 
 // kinds has the defaults of each kind. The filters find disabled people too, so that the log can say why they are refused.
-var kinds = map[Kind]struct{ filter, accountAttribute, groups string }{
+var kinds = map[Kind]struct{ filter, accountAttribute, groups, dnAttribute string }{
 	ActiveDirectory: {
 		filter:           "(&(objectCategory=person)(objectClass=user)(|(sAMAccountName={name})(userPrincipalName={name})))",
-		accountAttribute: "sAMAccountName", groups: windowsGroups,
+		accountAttribute: "sAMAccountName", groups: windowsGroups, dnAttribute: "distinguishedName",
 	},
 	OpenLDAP: {
 		filter:           "(&(|(objectClass=person)(objectClass=posixAccount))(|(uid={name})(mail={name})))",
-		accountAttribute: "uid", groups: ldapGroups,
+		accountAttribute: "uid", groups: ldapGroups, dnAttribute: "entryDN",
 	},
 }
 

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,8 @@ type Directory struct {
 	hasEntryUUIDs   atomic.Bool  // the last id was one, so that attribute is tried first
 	observer        func(ServerStatus)
 	idle            idleConnections
+	defersGroups    bool
+	memberLists     sync.Map // a memberList for the DN of each group that settings depend on
 }
 
 // New makes a Directory. It doesn't connect.
@@ -183,5 +186,13 @@ func (d *Directory) searchPerson(conn *ldap.Conn, filter string) (*ldap.Entry, e
 	if err := d.requireFilterGroups(conn, Restricts); err != nil {
 		return nil, err
 	}
-	return d.searchOneEntry(conn, filter, slices.Concat(d.config.personAttributes(), passwordAttributes, membershipAttributes)...)
+
+	attributes := slices.Concat(d.config.personAttributes(), passwordAttributes, membershipAttributes)
+	entry, err := d.searchOneEntry(conn, filter, attributes...)
+	if err == nil && entry.GetEqualFoldAttributeValue(groupAttribute) == "" {
+		if err := d.requireWorkingExclusion(conn); err != nil {
+			return nil, err
+		}
+	}
+	return entry, err
 }

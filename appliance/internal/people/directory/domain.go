@@ -100,3 +100,16 @@ func domainOfDN(text string) string {
 	}
 	return normalDNOrEmpty((&ldap.DN{RDNs: dn.RDNs[start:]}).String())
 }
+
+// ListDomains lists the DNS domains of a person's entry and of their long names.
+func (p Person) ListDomains() (domains []string) {
+	if parts, isDomain := strings.CutPrefix(domainOfDN(p.DN), "dc="); isDomain {
+		domains = append(domains, strings.ReplaceAll(parts, ",dc=", "."))
+	}
+	for _, alias := range p.Aliases {
+		if _, domain, isLong := strings.Cut(alias, "@"); isLong {
+			domains = append(domains, domain)
+		}
+	}
+	return domains
+}

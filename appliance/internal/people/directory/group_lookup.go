@@ -17,7 +17,8 @@ type Group struct {
 	DN     string
 	IsList bool // a distribution list of Active Directory
 
-	showsType bool // the server has given its groupType
+	showsType bool   // the server has given its groupType
+	version   string // changes with its entry; empty if it wasn't asked for, or isn't shown
 }
 
 // ErrNoGroup says that the directory doesn't show a group.
@@ -26,11 +27,19 @@ var ErrNoGroup = errors.New("it was moved, renamed or deleted, is outside group_
 // groupAttributes lists what groupFromEntry reads.
 var groupAttributes = []string{guidAttribute, uuidAttribute, "groupType"}
 
+// versionAttributes change with each change of an entry, in OpenLDAP and in Active Directory.
+var versionAttributes = []string{"entryCSN", "uSNChanged"}
+
 const flagSecurityGroup = 0x80000000 // of groupType
 
 func groupFromEntry(entry *ldap.Entry) Group {
 	groupType := numberOf(entry, "groupType")
-	return Group{ID: idOfEntry(entry), DN: entry.DN, IsList: groupType != 0 && uint32(groupType)&flagSecurityGroup == 0, showsType: groupType != 0}
+	group := Group{ID: idOfEntry(entry), DN: entry.DN, showsType: groupType != 0}
+	group.IsList = group.showsType && uint32(groupType)&flagSecurityGroup == 0
+	for _, attribute := range versionAttributes {
+		group.version += entry.GetEqualFoldAttributeValue(attribute)
+	}
+	return group
 }
 
 var groupIDPattern = regexp.MustCompile(`^(?i)\{?[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\}?$`)
@@ -63,26 +72,6 @@ func (p Person) StandingIn(group string) Standing {
 	return NotMember
 }
 
-// FindStandings is StandingIn for each group, and asks the directory whether those without the person still exist. Nothing is cached:
-// otherwise a deleted group would stop restricting for a while.
-func (d *Directory) FindStandings(ctx context.Context, p Person, groups []string) (map[string]Standing, error) {
-	standings := map[string]Standing{}
-	var others []string
-	for _, group := range groups {
-		if standings[group] = p.StandingIn(group); standings[group] == NotMember && !slices.Contains(others, group) {
-			others = append(others, group)
-		}
-	}
-	found, err := d.findGroups(ctx, others)
-	for _, name := range others {
-		standings[name] = GroupMissing
-		if group, exists := found[name]; exists {
-			standings[name] = p.Memberships[normalDNOrEmpty(group.DN)].Standing // memberOf alone gives no id
-		}
-	}
-	return standings, err
-}
-
 // FindGroup looks a group up by its id or its distinguished name, in any spelling. It returns ErrNoGroup if there is none.
 func (d *Directory) FindGroup(ctx context.Context, text string) (Group, error) {
 	return findOneGroup(text, func(names []string) (map[string]Group, error) { return d.findGroups(ctx, names) })
@@ -101,7 +90,12 @@ func (d *Directory) findGroups(ctx context.Context, groups []string) (found map[
 
 // readGroups takes each as a NormalGroup, and leaves out those that are missing. A name can also be that of an entry above groups.
 func (d *Directory) readGroups(conn *ldap.Conn, groups []string) (map[string]Group, error) {
-	found := map[string]Group{}
+	return d.readMatchingGroups(conn, groups, anyEntry)
+}
+
+// readMatchingGroups is readGroups, and also leaves out those that don't match a filter.
+func (d *Directory) readMatchingGroups(conn *ldap.Conn, groups []string, condition string) (map[string]Group, error) {
+	found, attributes := map[string]Group{}, slices.Concat(groupAttributes, versionAttributes)
 	termsByAttribute := map[int][]string{} // see filtersForID
 	for _, name := range groups {
 		if IsGroupID(name) {
@@ -110,7 +104,7 @@ func (d *Directory) readGroups(conn *ldap.Conn, groups []string) (map[string]Gro
 			}
 			continue
 		}
-		entry, err := readEntryIfShown(conn, name, groupAttributes...)
+		entry, err := readMatchingEntryIfShown(conn, name, condition, attributes...)
 		if err != nil {
 			return nil, fmt.Errorf("reading the group %s: %w", name, err)
 		}
@@ -120,8 +114,8 @@ func (d *Directory) readGroups(conn *ldap.Conn, groups []string) (map[string]Gro
 	}
 	for i := 0; i < len(termsByAttribute) && len(found) < len(groups); i++ {
 		for terms := range slices.Chunk(termsByAttribute[i], termsPerFilter) {
-			filter := allOf(anyOf(terms...), "(!(objectClass=person))", "(!(objectClass=organizationalUnit))")
-			search := subtreeSearch{base: d.config.groupSearchBase(), filter: filter, attributes: groupAttributes}
+			filter := allOf(anyOf(terms...), "(!(objectClass=person))", "(!(objectClass=organizationalUnit))", condition)
+			search := subtreeSearch{base: d.config.groupSearchBase(), filter: filter, attributes: attributes}
 			if err := search.visitEntries(conn, func(entry *ldap.Entry) { found[idOfEntry(entry)] = groupFromEntry(entry) }); err != nil {
 				return nil, fmt.Errorf("searching for groups under %s (group_base_dn): %w", search.base, err)
 			}

@@ -24,6 +24,7 @@ type GroupUse int
 const (
 	GivesRights GroupUse = iota + 1
 	Restricts
+	MayRestrict // it gives rights, and may also take some
 	HoldsGroups // it is an entry whose groups give rights
 	inFilter    // the server lets its members in, by its own idea of membership
 )
@@ -52,6 +53,12 @@ func (d *Directory) FindMissingGroups(ctx context.Context, settings []GroupSetti
 		}
 	}
 	return missing, nil
+}
+
+// keepRestricting returns the settings from which somebody could gain by not being seen in the group.
+func keepRestricting(settings []GroupSetting) []GroupSetting {
+	isHarmless := func(s GroupSetting) bool { return s.Use != Restricts && s.Use != MayRestrict }
+	return slices.DeleteFunc(slices.Clone(settings), isHarmless)
 }
 
 func listGroupsOf(settings []GroupSetting) (groups []string) {

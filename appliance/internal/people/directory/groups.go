@@ -9,7 +9,7 @@ import (
 	"github.com/go-ldap/ldap/v3"
 )
 
-// membershipAttributes lists what groupsOfEntry reads.
+// membershipAttributes lists what findGroupsOf reads.
 var membershipAttributes = []string{groupAttribute, "objectSid", "primaryGroupID", "uid", "gidNumber"}
 
 const (
@@ -42,6 +42,8 @@ const (
 	Member
 	// GroupMissing says that the directory doesn't show the group, so anybody may have been in it.
 	GroupMissing
+	// MembersHidden says that the group, or one in it, has no visible members. So anybody may be in it.
+	MembersHidden
 )
 
 // Membership is a group that has a person.
@@ -57,32 +59,47 @@ type membershipSearch struct {
 	conn      *ldap.Conn
 	isWindows bool
 	needsType bool // see hasGroupTypes
+	// followsMemberOf also climbs by each group's memberOf, which finds the groups that hide their members.
+	followsMemberOf bool
+	scope           *searchScope // nil: all groups
 
-	found      map[string]Membership // by NormalDN
-	unexplored map[Standing][]string // terms that match the groups of the next level
+	found       map[string]Membership // by NormalDN
+	unexplored  map[Standing][]string // terms that match the groups of the next level
+	outerGroups []string              // from the memberOf of the groups that were found
 }
 
-// groupsOfEntry returns a person's groups by NormalDN.
-func (d *Directory) groupsOfEntry(conn *ldap.Conn, entry *ldap.Entry) (map[string]Membership, error) {
-	s := membershipSearch{config: d.config, conn: conn, found: map[string]Membership{}, unexplored: map[Standing][]string{}}
+func (d *Directory) newMembershipSearch(conn *ldap.Conn) *membershipSearch {
+	return &membershipSearch{
+		config: d.config, conn: conn, followsMemberOf: d.config.Kind == ActiveDirectory,
+		found: map[string]Membership{}, unexplored: map[Standing][]string{},
+	}
+}
+
+// findGroupsOf returns a person's groups by NormalDN.
+func (s *membershipSearch) findGroupsOf(entry *ldap.Entry) (_ map[string]Membership, err error) {
 	_, _, s.isWindows = splitSID(entry)
-	if s.isWindows || d.config.Kind == ActiveDirectory {
-		var err error
-		if s.needsType, err = d.config.hasGroupTypes(conn); err != nil {
+	if s.isWindows || s.config.Kind == ActiveDirectory {
+		if s.needsType, err = s.config.hasGroupTypes(s.conn); err != nil {
 			return nil, err
 		}
 	}
-	if err := s.addOwnGroups(entry); err != nil || !d.FindsNestedGroups() {
-		return s.found, err
-	}
-	for _, standing := range []Standing{Member, RestrictedOnly} { // in this order, so that the better path to a group counts
-		for len(s.unexplored[standing]) > 0 {
-			if err := s.addNextLevel(standing); err != nil {
-				return nil, err
-			}
+
+	err = s.addOwnGroups(entry)
+	for err == nil && s.config.Kind != "" {
+		switch { // in this order, so that the better path to a group counts
+		case len(s.unexplored[Member]) > 0:
+			err = s.addNextLevel(Member)
+		case len(s.unexplored[RestrictedOnly]) > 0:
+			err = s.addNextLevel(RestrictedOnly)
+		case len(s.outerGroups) > 0:
+			dn := s.outerGroups[0]
+			s.outerGroups = s.outerGroups[1:]
+			err = s.addNamedGroup(dn, RestrictedOnly)
+		default:
+			return s.found, nil
 		}
 	}
-	return s.found, nil
+	return s.found, err
 }
 
 func (s *membershipSearch) addOwnGroups(entry *ldap.Entry) error {
@@ -100,16 +117,45 @@ func (s *membershipSearch) addOwnGroups(entry *ldap.Entry) error {
 		if isRead[dn] {
 			continue
 		}
-		group := Group{DN: dn} // such as a dynamic group of OpenLDAP
-		if s.needsType {
-			var err error
-			if group, err = readGroupOrName(s.conn, dn); err != nil {
-				return err
-			}
+		if err := s.addNamedGroup(dn, Member); err != nil {
+			return err
 		}
-		s.addGroup(group, Member)
 	}
 	return nil
+}
+
+// addNamedGroup adds a group of a memberOf that no search has returned, such as a dynamic group of OpenLDAP.
+func (s *membershipSearch) addNamedGroup(dn string, standing Standing) error {
+	name := normalDNOrEmpty(dn)
+	if _, isKnown := s.found[name]; isKnown || s.scope != nil && !s.scope.isWanted[name] {
+		return nil
+	}
+
+	group := Group{DN: dn}
+	if s.needsType || s.followsMemberOf {
+		entry, err := readEntryIfShown(s.conn, dn, s.listAttributes()...)
+		if err != nil {
+			return fmt.Errorf("reading the group %s: %w", dn, err)
+		}
+		if entry != nil {
+			group = s.noteEntry(entry)
+		}
+	}
+	s.addGroup(group, standing)
+	return nil
+}
+
+func (s *membershipSearch) listAttributes() []string {
+	if s.followsMemberOf {
+		return append([]string{groupAttribute}, groupAttributes...)
+	}
+	return groupAttributes
+}
+
+// noteEntry returns the group of an entry, and remembers those that its memberOf names.
+func (s *membershipSearch) noteEntry(entry *ldap.Entry) Group {
+	s.outerGroups = append(s.outerGroups, entry.GetEqualFoldAttributeValues(groupAttribute)...)
+	return groupFromEntry(entry)
 }
 
 func (s *membershipSearch) addNextLevel(standing Standing) error {
@@ -133,15 +179,20 @@ func (s *membershipSearch) addGroup(group Group, standing Standing) {
 		standing = RestrictedOnly
 	}
 	s.found[name] = Membership{group, standing}
-	s.unexplored[standing] = append(s.unexplored[standing], s.config.termsForGroupsWith(group.DN)...)
+	if s.scope == nil || s.scope.isInner[group.DN] {
+		s.unexplored[standing] = append(s.unexplored[standing], s.config.termsForGroupsWith(group.DN)...)
+	}
 }
 
 func (s *membershipSearch) visitGroups(terms []string, visit func(Group)) error {
 	base := s.config.groupSearchBase()
 	for some := range slices.Chunk(terms, termsPerFilter) {
 		filter := allOf(cmp.Or(kinds[s.config.Kind].groups, windowsGroups), anyOf(some...))
-		search := subtreeSearch{base: base, filter: filter, attributes: groupAttributes}
-		if err := search.visitEntries(s.conn, func(entry *ldap.Entry) { visit(groupFromEntry(entry)) }); err != nil {
+		if s.scope != nil {
+			filter = allOf(s.scope.filter, filter)
+		}
+		search := subtreeSearch{base: base, filter: filter, attributes: s.listAttributes()}
+		if err := search.visitEntries(s.conn, func(entry *ldap.Entry) { visit(s.noteEntry(entry)) }); err != nil {
 			return fmt.Errorf("searching for groups under %s (group_base_dn): %w", base, err)
 		}
 	}

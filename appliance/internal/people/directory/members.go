@@ -45,6 +45,9 @@ func (d *Directory) listMembers(conn *ldap.Conn, group string) ([]Person, error)
 	if err := d.requireFilterGroups(conn, Restricts, inFilter); err != nil {
 		return nil, err
 	}
+	if err := d.requireWorkingExclusion(conn); err != nil {
+		return nil, err
+	}
 	members, err := d.selectMembers(conn, group)
 	if err != nil {
 		return nil, fmt.Errorf("reading the group %s: %w", group, err)
@@ -170,7 +173,7 @@ func (d *Directory) selectWindowsMembers(conn *ldap.Conn, group *ldap.Entry) (me
 	return selection, nil
 }
 
-// visitNestedGroups visits the groups in a group of Active Directory, at any depth. As groupsOfEntry gives no rights through them, it
+// visitNestedGroups visits the groups in a group of Active Directory, at any depth. As findGroupsOf gives no rights through them, it
 // looks neither into lists nor into groups outside group_base_dn.
 func (d *Directory) visitNestedGroups(conn *ldap.Conn, dn string, visit func(*ldap.Entry)) error {
 	unexplored, isKnown := []string{equalityFilter(groupAttribute, dn)}, map[string]bool{dn: true}

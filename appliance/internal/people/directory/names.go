@@ -84,7 +84,7 @@ const (
 // identifyPerson turns an entry into a person. typed is the name by which it was found, or empty.
 func (d *Directory) identifyPerson(conn *ldap.Conn, entry *ldap.Entry, typed string) (Person, error) {
 	p, err := d.config.readPerson(entry, typed)
-	if err == nil {
+	if err == nil && !d.defersGroups {
 		err = d.addGroups(conn, entry, &p)
 	}
 	if err != nil {
@@ -121,19 +121,24 @@ func (c Config) readPerson(entry *ldap.Entry, typed string) (Person, error) {
 	if err != nil {
 		return Person{}, err
 	}
+	p.entry = entry
 	p.Aliases = append([]string{cmp.Or(typed, p.Login)}, c.aliasesOfEntry(entry)...)
 	return p, nil
 }
 
 func (d *Directory) addGroups(conn *ldap.Conn, entry *ldap.Entry, p *Person) error {
-	groups, err := d.groupsOfEntry(conn, entry)
+	groups, err := d.newMembershipSearch(conn).findGroupsOf(entry)
+	if err != nil {
+		return err
+	}
+
 	for _, name := range slices.Sorted(maps.Keys(groups)) {
 		if group := groups[name]; group.Standing == Member {
 			p.Groups, p.GroupDNs = append(p.Groups, name), append(p.GroupDNs, group.DN)
 		}
 	}
 	p.Memberships = groups
-	return err
+	return nil
 }
 
 func (c Config) aliasesOfEntry(entry *ldap.Entry) []string {

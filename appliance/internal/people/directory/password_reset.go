@@ -18,15 +18,17 @@ type Delegation struct {
 	BindPassword  wire.Secret
 	BaseDN        string   // only entries below it are reset
 	RefusedGroups []string // their members aren't reset
+	MayBeEmpty    []string // as for FindStandings
 }
 
 const maxRefusedGroups = 64
 
 const (
-	errOutsideDelegation Refusal = "the person's entry is not below base_dn of [password_reset]"
-	errRefusedGroup      Refusal = "the person is in one of refused_groups"
-	errProtectedAccount  Refusal = "the directory protects this person's account (adminCount)"
-	errServiceAccount    Refusal = "the entry is one with which the portal binds"
+	errOutsideDelegation  Refusal = "the person's entry is not below base_dn of [password_reset]"
+	errRefusedGroup       Refusal = "the person is in one of refused_groups"
+	errHiddenRefusedGroup Refusal = "one of refused_groups has no visible members: run the portal's check"
+	errProtectedAccount   Refusal = "the directory protects this person's account (adminCount)"
+	errServiceAccount     Refusal = "the entry is one with which the portal binds"
 )
 
 // Problems lists everything that is wrong.
@@ -77,6 +79,9 @@ func (d *Directory) ResetPassword(ctx context.Context, g Delegation, person Pers
 	var outcome error // as in ChangePassword
 	err := d.queryWithFailover(ctx, func(conn *ldap.Conn) error {
 		if err := d.checkRefusedGroups(conn, g); err != nil {
+			return err
+		}
+		if err := d.requireOutsideRefusedGroups(conn, g, person); err != nil {
 			return err
 		}
 		isWindows, err := speaksActiveDirectory(conn)
@@ -149,6 +154,27 @@ func (d *Directory) checkRefusedGroups(conn *ldap.Conn, g Delegation) error {
 		}
 		if group == nil {
 			return fmt.Errorf("refused_groups names %q, which is no group that lists its members", dn)
+		}
+	}
+	return nil
+}
+
+// requireOutsideRefusedGroups returns a Refusal unless the directory proves that a person is in none of them.
+func (d *Directory) requireOutsideRefusedGroups(conn *ldap.Conn, g Delegation, person Person) error {
+	search := standingSearch{directory: d, person: person, mayBeEmpty: g.MayBeEmpty, standings: map[string]Standing{}}
+	for _, text := range g.RefusedGroups {
+		name, _ := NormalGroup(text) // Problems has checked it
+		search.settings = append(search.settings, GroupSetting{Group: name, Use: Restricts})
+	}
+	if err := search.run(conn); err != nil {
+		return err
+	}
+
+	for _, standing := range search.standings {
+		if standing == MembersHidden {
+			return errHiddenRefusedGroup
+		} else if standing != NotMember {
+			return errRefusedGroup
 		}
 	}
 	return nil

@@ -32,6 +32,7 @@ func newPasswordRig(t *testing.T, server *rig.Directory) passwordRig {
 	server.AddResetter()
 	return passwordRig{openCompany(t, server), t, server, Delegation{
 		BindDN: rig.Resetter, BindPassword: wire.NewSecret(rig.ResetterPassword), BaseDN: rig.People, RefusedGroups: []string{server.AddGroup("Staff")},
+		MayBeEmpty: []string{server.ID("Staff")},
 	}}
 }
 

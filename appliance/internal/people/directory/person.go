@@ -27,7 +27,7 @@ type Person struct {
 	// Groups are those that give rights, spelled by NormalDN, and sorted. With Config.Kind, nested and primary groups are among them.
 	Groups   []string
 	GroupDNs []string // the same groups in the same order, as the directory spells them
-	// Memberships has all their groups by NormalDN, also those that only restrict.
+	// Memberships has all their groups by NormalDN, also those that only restrict. Nil: they weren't searched for.
 	Memberships map[string]Membership
 	// Protected says that Active Directory protects the account, because it is or was an administrator's (adminCount).
 	Protected bool
@@ -41,6 +41,8 @@ type Person struct {
 	Aliases []string
 	// Doubt says why they may have an account under yet another name; empty: they can't.
 	Doubt string
+
+	entry *ldap.Entry // for a later search for their groups; nil in lists of people
 }
 
 // HasLeft reports whether the person is disabled, or past their end date.

@@ -65,7 +65,12 @@ func readEntry(conn *ldap.Conn, dn, filter string, attributes ...string) (*ldap.
 
 // readEntryIfShown returns nil if the entry is missing, hidden, or on another server.
 func readEntryIfShown(conn *ldap.Conn, dn string, attributes ...string) (*ldap.Entry, error) {
-	found, err := conn.Search(&ldap.SearchRequest{BaseDN: dn, Scope: ldap.ScopeBaseObject, Filter: anyEntry, Attributes: attributes})
+	return readMatchingEntryIfShown(conn, dn, anyEntry, attributes...)
+}
+
+// readMatchingEntryIfShown also returns nil if the entry doesn't match the filter.
+func readMatchingEntryIfShown(conn *ldap.Conn, dn, filter string, attributes ...string) (*ldap.Entry, error) {
+	found, err := conn.Search(&ldap.SearchRequest{BaseDN: dn, Scope: ldap.ScopeBaseObject, Filter: filter, Attributes: attributes})
 	if ldap.IsErrorAnyOf(err, ldap.LDAPResultNoSuchObject, ldap.LDAPResultReferral, ldap.LDAPResultInvalidDNSyntax) {
 		return nil, nil
 	}

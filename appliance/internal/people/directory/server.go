@@ -48,7 +48,7 @@ func (d *Directory) CheckServers(ctx context.Context) []ServerStatus {
 			if _, err := readEntry(conn, d.config.groupBase(), anyEntry, noAttributes); err != nil && d.FindsNestedGroups() {
 				return fmt.Errorf("searching for groups under %s (group_base_dn): %w", d.config.groupBase(), err)
 			}
-			_, err = d.groupsOfEntry(conn, found.Entries[0])
+			_, err = d.newMembershipSearch(conn).findGroupsOf(found.Entries[0])
 			return err
 		case err != nil:
 			return fmt.Errorf("searching under base_dn: %w", stripServerText(err))

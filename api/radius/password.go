@@ -1,0 +1,53 @@
+package radius
+
+import (
+	"context"
+	"crypto/subtle"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"strongroom.internal/api/wire"
+)
+
+// passwordCheck is the one check of a password that a request gets. Otherwise, one typo would count twice towards the
+// directory's lockout.
+type passwordCheck struct {
+	password wire.Secret // zero before the check
+	person   Person
+	err      error
+}
+
+// authenticate asks the directory the first time, and repeats its answer afterwards.
+func (c *passwordCheck) authenticate(
+	ctx context.Context, people Directory, name string, password wire.Secret,
+) (Person, error) {
+	if c.password.IsZero() {
+		c.password = password
+		c.person, c.err = people.Authenticate(ctx, name, password)
+	}
+
+	if subtle.ConstantTimeCompare([]byte(c.password.Reveal()), []byte(password.Reveal())) != 1 {
+		return Person{Login: c.person.Login, Refused: "enrol_until has just changed, and counts from the next try"}, nil
+	}
+	return c.person, c.err
+}
+
+// endsWithFirstCode says how to read a waived person's text that could end with a code. It is all their password,
+// unless their account waits for an app's first code, and they have typed a comma or a rule overrides the waiver.
+func (x exchange) endsWithFirstCode(ctx context.Context, a attempt, split parsedInput, person Person) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	account, err := x.cluster.GetAccount(ctx, person.Account)
+	isApp := func(k wire.Credential) bool { return k.Kind == wire.KindAuthenticator }
+	if err != nil || !slices.ContainsFunc(account.Credentials, isApp) {
+		return false
+	}
+	if strings.HasPrefix(a.typed.Reveal(), split.password.Reveal()+",") {
+		return true
+	}
+
+	address, _ := netip.ParseAddr(a.address)
+	admission, err := x.access.Admit(ctx, x.from, person, address)
+	return err == nil && admission.NeedsFactor
+}

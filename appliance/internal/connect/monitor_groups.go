@@ -1,0 +1,89 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// groupGauge counts one kind of trouble with groups, and logs it when it grows.
+type groupGauge struct {
+	prometheus.Gauge
+	reported int
+}
+
+func (s *service) addGroupGauge(options prometheus.GaugeOpts) *groupGauge {
+	options.ConstLabels = s.labels
+	g := &groupGauge{Gauge: prometheus.NewGauge(options)}
+	s.collectors = append(s.collectors, g)
+	return g
+}
+
+func (g *groupGauge) report(log func(string, ...any), message string, problems []error) {
+	if len(problems) > g.reported {
+		log(message, "error", errors.Join(problems...))
+	}
+	g.reported = len(problems)
+	g.Set(float64(g.reported))
+}
+
+// groupWatch repeats the check of groups while a connector runs, because rules and groups change without a restart.
+type groupWatch struct {
+	*service
+	missing, unknown, nearlyEmpty *groupGauge
+}
+
+// startWatchingGroups runs a groupWatch until ctx ends.
+func (s *service) startWatchingGroups(ctx context.Context) {
+	w := groupWatch{
+		service: s,
+		missing: s.addGroupGauge(prometheus.GaugeOpts{
+			Name: "strongroom_connector_missing_groups",
+			Help: "Groups that settings or rules name, and the directory lacks.",
+		}),
+		unknown: s.addGroupGauge(prometheus.GaugeOpts{
+			Name: "strongroom_connector_unreadable_groups",
+			Help: "Settings and rules that restrict everybody, because the connector sees no members of their group.",
+		}),
+		nearlyEmpty: s.addGroupGauge(prometheus.GaugeOpts{
+			Name: "strongroom_connector_nearly_empty_groups",
+			Help: "Settings and rules that will restrict everybody when the last member leaves their group.",
+		}),
+	}
+
+	go func() {
+		for {
+			w.updateGauges(ctx)
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(directoryProbeInterval):
+			}
+		}
+	}()
+}
+
+func (w groupWatch) updateGauges(ctx context.Context) {
+	var unknown []error
+	if gate := w.access.gate; gate != nil {
+		_, _ = w.access.fetchRules(ctx) // the health check reports the cluster
+		for _, fact := range w.listMissingFacts(gate.KnownRules()) {
+			if !fact.IsAddress {
+				unknown = append(unknown, fact)
+			}
+		}
+	}
+
+	if w.directory != nil {
+		groups, err := w.checkGroups(ctx)
+		if err != nil {
+			return // the health check reports the directory
+		}
+		unknown = append(unknown, groups.Hidden...)
+		w.missing.report(w.log.Error, "a group is missing", groups.Missing)
+		w.nearlyEmpty.report(w.log.Warn, "a group is nearly empty", groups.NearlyEmpty)
+	}
+	w.unknown.report(w.log.Error, "a group's members are unknown", unknown)
+}

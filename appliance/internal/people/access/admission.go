@@ -1,0 +1,44 @@
+package access
+
+import (
+	"context"
+	"net/netip"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+)
+
+// DescribeService describes the application behind PAM, privacyIDEA or LemonLDAP.
+func DescribeService(name string, knowsAddress bool) Application {
+	return Application{Name: name, Methods: CodeMethods, IgnoresAddress: !knowsAddress, NeedsNaming: true}
+}
+
+// ParseAddress reads the address that another program gives for a person. A host name and loopback count as unknown.
+func ParseAddress(text string) netip.Addr {
+	address, _ := netip.ParseAddr(text)
+	if address.IsLoopback() {
+		return netip.Addr{}
+	}
+	return address
+}
+
+// Admit is Decide for PAM, privacyIDEA and LemonLDAP. It returns the context with which the cluster enforces the
+// decision, and has the cluster log a denial for the help desk.
+func (g *Gate) Admit(
+	ctx context.Context, list *wire.AccessRules, r Request, account string,
+) (context.Context, Refusal, error) {
+	d, err := g.Decide(ctx, list, r)
+	if err != nil {
+		return ctx, Refusal{}, err
+	}
+
+	// A node of 1.8 doesn't say whether the key is in rule_clients. If it is, that node refuses a call without rules.
+	if list.BindsCaller || len(d.ListRuleNames()) > 0 {
+		ctx = d.AddTo(ctx)
+	}
+	if d.Cause == DeniedByRule {
+		who := client.Prompt{Account: account, Service: r.Application.Name, Address: r.Address.String()}
+		_, _ = g.Cluster.AskForCode(ctx, who) // which it refuses
+	}
+	return ctx, d.Refusal, nil
+}

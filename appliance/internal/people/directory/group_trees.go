@@ -1,0 +1,229 @@
+package directory
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-ldap/ldap/v3"
+)
+
+// groupTrees are some groups, and the groups in them at any depth. They say which of a person's groups matter, and
+// whose members can't be seen.
+type groupTrees struct {
+	directory *Directory
+	conn      *ldap.Conn
+
+	nodes map[string]groupNode // by NormalGroup; without those that are missing
+	// isComplete says that nobody can be in one of these groups through any other group.
+	isComplete bool
+}
+
+// groupNode is one group of groupTrees.
+type groupNode struct {
+	Group
+	isSearchable bool       // the search for a person's groups sees its list of members
+	list         memberList // zero unless isSearchable
+}
+
+// memberList summarises the members that a group lists.
+type memberList struct {
+	size        int
+	innerGroups map[string]string // the DN of each, by its NormalGroup
+	isComplete  bool              // no other member can be a group
+
+	version string // of the group
+	readAt  time.Time
+}
+
+const (
+	// maxInspectedMembers bounds the members of one group that are looked up, to see whether they are groups.
+	maxInspectedMembers = 1000
+	// maxListAge is how long an unchanged group's memberList is kept. New access rights don't change a group's version.
+	maxListAge = time.Minute
+)
+
+// readGroupTrees reads some groups and those in them, with one search for each level of nesting. member is the
+// distinguished name for which their lists have to be searchable.
+func (d *Directory) readGroupTrees(conn *ldap.Conn, groups []string, member string) (*groupTrees, error) {
+	t := &groupTrees{directory: d, conn: conn, nodes: map[string]groupNode{}, isComplete: true}
+	isAsked := map[string]bool{}
+	for level := groups; len(level) > 0; {
+		if err := t.addLevel(level, member); err != nil {
+			return nil, err
+		}
+
+		next := map[string]string{}
+		for _, name := range level {
+			node := t.nodes[name]
+			isAsked[name] = true
+			t.isComplete = t.isComplete && node.list.isComplete && node.ID != ""
+			maps.Copy(next, node.list.innerGroups)
+		}
+		level = slices.DeleteFunc(slices.Sorted(maps.Keys(next)), func(name string) bool { return isAsked[name] })
+	}
+
+	for _, node := range t.nodes {
+		for name, dn := range node.list.innerGroups {
+			t.isComplete = t.isComplete && t.nodes[name].DN == dn // another group may have the name of one that moved
+		}
+	}
+	return t, nil
+}
+
+func (t *groupTrees) addLevel(names []string, member string) error {
+	d := t.directory
+	if d.FindsNestedGroups() {
+		searchable, err := d.readMatchingGroups(t.conn, names, d.config.filterForSearchableList(member))
+		if err != nil {
+			return err
+		}
+		for name, group := range searchable {
+			if !IsGroupID(name) && !isAtOrBelow(group.DN, d.config.groupSearchBase()) {
+				continue
+			}
+			list, err := d.findMemberList(t.conn, group)
+			if err != nil {
+				return fmt.Errorf("reading the members of %s: %w", group.DN, err)
+			}
+			t.nodes[name] = groupNode{Group: group, isSearchable: true, list: list}
+		}
+	}
+
+	isRead := func(name string) bool { return t.nodes[name].isSearchable }
+	others, err := d.readGroups(t.conn, slices.DeleteFunc(slices.Clone(names), isRead))
+	for name, group := range others {
+		t.nodes[name] = groupNode{Group: group}
+	}
+	return err
+}
+
+// findMemberList reads a group's list only if the group has changed. Otherwise, a large one would slow each sign-in.
+func (d *Directory) findMemberList(conn *ldap.Conn, group Group) (memberList, error) {
+	kept, _ := d.memberLists.Load(group.DN)
+	if list, _ := kept.(memberList); list.version == group.version && time.Since(list.readAt) < maxListAge {
+		return list, nil
+	}
+
+	list, err := d.readMemberList(conn, group)
+	if err == nil {
+		d.memberLists.Store(group.DN, list)
+	}
+	return list, err
+}
+
+func (d *Directory) readMemberList(conn *ldap.Conn, group Group) (memberList, error) {
+	list := memberList{innerGroups: map[string]string{}, version: group.version, readAt: time.Now()}
+	entry, err := readEntryIfShown(conn, group.DN, "member", "uniqueMember", "memberUid")
+	if entry == nil {
+		return list, err
+	}
+
+	var candidates []string
+	for _, attribute := range entry.Attributes { // Active Directory renames member if it gives only the first 1,500
+		list.size += len(attribute.Values)
+		if !strings.EqualFold(attribute.Name, "memberUid") {
+			candidates = append(candidates, attribute.Values...)
+		}
+	}
+	candidates = d.config.listPossibleGroups(candidates)
+
+	inspected := 0
+	err = d.visitNamedEntries(conn, candidates[:min(len(candidates), maxInspectedMembers)], func(member *ldap.Entry) {
+		classes := member.GetEqualFoldAttributeValues("objectClass")
+		if len(classes) > 0 {
+			inspected++
+		}
+		if slices.ContainsFunc(classes, isGroupClass) {
+			list.innerGroups[d.config.nameGroup(member)] = member.DN
+		}
+	})
+
+	isPart := func(a *ldap.EntryAttribute) bool { return strings.Contains(a.Name, ";range=") }
+	isWhole := list.size > 0 && !slices.ContainsFunc(entry.Attributes, isPart)
+	list.isComplete = isWhole && inspected == len(candidates) && group.version != ""
+	return list, err
+}
+
+// listPossibleGroups drops the members that are named as only people are. It puts those outside base_dn first.
+func (c Config) listPossibleGroups(members []string) []string {
+	var likely, unlikely []string
+	people := strings.ToLower(c.BaseDN)
+	for _, member := range members {
+		switch lower := strings.ToLower(member); {
+		case lower == "" || strings.HasPrefix(lower, "uid="):
+		case strings.HasSuffix(lower, people):
+			unlikely = append(unlikely, member)
+		default:
+			likely = append(likely, member)
+		}
+	}
+	return append(likely, unlikely...)
+}
+
+func isGroupClass(class string) bool {
+	class = strings.ToLower(class)
+	return class == "group" || class == "posixgroup" || strings.HasPrefix(class, "groupof")
+}
+
+// nameGroup returns a NormalGroup by which readGroups finds an entry.
+func (c Config) nameGroup(entry *ldap.Entry) string {
+	if id := idOfEntry(entry); id != "" && isAtOrBelow(entry.DN, c.groupSearchBase()) {
+		return id
+	}
+	return normalDNOrEmpty(entry.DN)
+}
+
+// visitNamedEntries visits those of some entries that the directory shows, with their classes and ids.
+func (d *Directory) visitNamedEntries(conn *ldap.Conn, dns []string, visit func(*ldap.Entry)) error {
+	if len(dns) == 0 {
+		return nil
+	}
+
+	search := subtreeSearch{
+		base: domainOfDN(d.config.groupSearchBase()), attributes: []string{"objectClass", guidAttribute, uuidAttribute},
+	}
+	if domain, _ := readEntryIfShown(conn, search.base, noAttributes); domain == nil {
+		search.base = d.config.groupSearchBase()
+	}
+
+	for some := range slices.Chunk(dns, termsPerFilter) {
+		var terms []string
+		for _, dn := range some {
+			terms = append(terms, equalityFilter(kinds[d.config.Kind].dnAttribute, dn))
+		}
+		search.filter = anyOf(terms...)
+		if err := search.visitEntries(conn, visit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// searchScope limits the search for a person's groups to those of complete trees.
+type searchScope struct {
+	filter   string
+	isWanted map[string]bool // by NormalDN
+	isInner  map[string]bool // by DN: another of the groups has it
+}
+
+// newSearchScope returns nil if all of a person's groups have to be searched.
+func (t *groupTrees) newSearchScope() *searchScope {
+	if !t.isComplete || len(t.nodes) == 0 || len(t.nodes) > termsPerFilter {
+		return nil
+	}
+
+	scope := &searchScope{isWanted: map[string]bool{}, isInner: map[string]bool{}}
+	var terms []string
+	for _, node := range t.nodes {
+		terms = append(terms, t.directory.config.filtersForID(node.ID)...)
+		scope.isWanted[normalDNOrEmpty(node.DN)] = true
+		for _, dn := range node.list.innerGroups {
+			scope.isInner[dn] = true
+		}
+	}
+	scope.filter = anyOf(terms...)
+	return scope
+}

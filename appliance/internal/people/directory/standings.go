@@ -1,0 +1,125 @@
+package directory
+
+import (
+	"context"
+	"slices"
+
+	"github.com/go-ldap/ldap/v3"
+)
+
+// DeferGroups leaves the groups out of each Person, for a connector that seldom needs all of them. FindStandings then
+// searches only for those that it is asked about. Call it before the first question.
+func (d *Directory) DeferGroups() { d.defersGroups = true }
+
+// CompleteGroups adds all groups to a person who was found without them.
+func (d *Directory) CompleteGroups(ctx context.Context, p *Person) error {
+	if p.Memberships != nil || p.entry == nil {
+		return nil
+	}
+	return d.queryKeepingConnection(ctx, func(conn *ldap.Conn) (isBoundForSearch bool, _ error) {
+		return true, d.addGroups(conn, p.entry, p)
+	})
+}
+
+// FindStandings says how a person belongs to the group of each setting. Where a group can restrict, NotMember needs
+// visible members, unless the group is one of mayBeEmpty. No standing is cached: otherwise a deleted group would stop
+// restricting for a while.
+func (d *Directory) FindStandings(
+	ctx context.Context, p Person, settings []GroupSetting, mayBeEmpty ...string,
+) (map[string]Standing, error) {
+	standings := map[string]Standing{}
+	var open []GroupSetting
+	for _, setting := range settings {
+		if standings[setting.Group] = p.StandingIn(setting.Group); standings[setting.Group] == NotMember {
+			open = append(open, setting)
+		}
+	}
+	if len(open) == 0 {
+		return standings, nil
+	}
+
+	search := standingSearch{directory: d, person: p, settings: open, mayBeEmpty: mayBeEmpty, standings: standings}
+	err := d.queryKeepingConnection(ctx, func(conn *ldap.Conn) (isBoundForSearch bool, _ error) {
+		return true, search.run(conn)
+	})
+	return standings, err
+}
+
+// standingSearch asks about the groups that a person isn't known to be in.
+type standingSearch struct {
+	directory  *Directory
+	person     Person
+	settings   []GroupSetting
+	mayBeEmpty []string
+
+	standings map[string]Standing // gets the result
+}
+
+func (s standingSearch) run(conn *ldap.Conn) error {
+	all, restricting := listGroupsOf(s.settings), listGroupsOf(keepRestricting(s.settings))
+	explored := restricting
+	if s.person.Memberships == nil {
+		explored = all
+	}
+	trees, err := s.directory.readGroupTrees(conn, explored, s.person.DN)
+	if err != nil {
+		return err
+	}
+
+	isExplored := func(name string) bool { return slices.Contains(explored, name) }
+	groups, err := s.directory.readGroups(conn, slices.DeleteFunc(slices.Clone(all), isExplored))
+	if err != nil {
+		return err
+	}
+	for name, node := range trees.nodes {
+		groups[name] = node.Group
+	}
+	if s.person.Memberships, err = trees.findMemberships(s.person); err != nil {
+		return err
+	}
+
+	for _, name := range all {
+		s.standings[name] = s.person.findStanding(name, groups[name])
+		if s.standings[name] != NotMember || !slices.Contains(restricting, name) {
+			continue
+		}
+		if hidden, err := trees.findHiddenGroup(name, s.mayBeEmpty); err != nil {
+			return err
+		} else if hidden != "" {
+			s.standings[name] = MembersHidden
+		}
+	}
+	return nil
+}
+
+// findStanding is StandingIn for a group that was looked up. It takes the zero Group for one that is missing.
+func (p Person) findStanding(name string, group Group) Standing {
+	switch standing := p.StandingIn(name); {
+	case standing != NotMember:
+		return standing
+	case group.DN == "":
+		return GroupMissing
+	}
+	return p.Memberships[normalDNOrEmpty(group.DN)].Standing // memberOf alone gives no id
+}
+
+// findMemberships returns at least those of a person's groups that are in the trees.
+func (t *groupTrees) findMemberships(p Person) (map[string]Membership, error) {
+	search := t.directory.newMembershipSearch(t.conn)
+	needsMemberOf := search.config.Kind == OpenLDAP && t.hasUnsearchableGroup()
+	if p.Memberships != nil && (!needsMemberOf || p.entry == nil) {
+		return p.Memberships, nil
+	}
+
+	search.followsMemberOf = search.followsMemberOf || needsMemberOf
+	search.scope = t.newSearchScope()
+	if p.entry != nil {
+		return search.findGroupsOf(p.entry)
+	}
+
+	entry, err := t.directory.searchByID(t.conn, p.ID) // of somebody from a list of people
+	if err != nil {
+		return nil, err
+	}
+	return search.findGroupsOf(entry)
+}
