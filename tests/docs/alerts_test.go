@@ -21,6 +21,9 @@ func TestTroublesAndAlertsHaveTheSameCauses(t *testing.T) {
 		}
 	}
 	for _, alert := range alerts {
+		if strings.HasPrefix(alert, "Recovery") { // the status has a section of its own for these
+			continue
+		}
 		if !slices.ContainsFunc(causes, func(cause string) bool { return same(cause, alert) }) && !strings.Contains(gaps, "`Strongroom"+alert+"`") {
 			t.Errorf("the status and the console don't show what the alert Strongroom%s reports", alert)
 		}

@@ -3,15 +3,20 @@
 package provision_test
 
 import (
+	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
+	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/long"
 	"strongroom.internal/tests/rig"
 )
 
@@ -141,4 +146,25 @@ func TestTerminalLeadsFromTheCreationToAProof(t *testing.T) {
 	if safes := x.readStatus().Recovery.Safes; len(safes) != 2 || !safes[0].Current || !safes[1].Current {
 		t.Errorf("the status has the safes %+v", safes)
 	}
+}
+
+// A long run also shows the time and the memory that a large backup takes.
+func TestDrillSaysHowManySeedsItHasTried(t *testing.T) {
+	t.Parallel()
+	l := beginLife(newTeam(t, tokens), 0)
+	files, rows := long.Times(1, 20), long.Times(30, 5000)
+	for file := range files {
+		name, list := fmt.Sprint(file, ".csv"), []byte("account,secret,encoding\n")
+		for row := range rows {
+			list = fmt.Appendf(list, "person-%d-%d,%x,hex\n", file, row, rand.Text()[:20])
+		}
+		rig.Write(t, l.alice.home+"/"+name, string(list))
+		l.alice.run("", "account", "import", name, "--create-accounts", "--credentials", "web").succeeds()
+	}
+	backup, seeds := l.makeBackup(), files*rows+1
+
+	began := time.Now()
+	drill := l.runWith(l.approved, "backup", "verify", backup.file)
+	wantMatch(t, drill.succeeds(), fmt.Sprintf(`It has tried [1-9]\d+ of %d seeds`, seeds))
+	t.Logf("%v, %d MiB:\n%s", time.Since(began), drill.cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss>>10, drill.said())
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/hiddeco/sshsig"
 
-	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -17,8 +16,7 @@ type restoreSource struct {
 	roster  machine.Roster
 	act     machine.BeginEpoch
 
-	rosterChanges [][]byte       // that lead from a backup's roster to roster
-	files         *backups.Chain // nil for the node's own disk
+	rosterChanges [][]byte // that lead from a backup's roster to roster
 }
 
 // errTooFewApprovals: all signatures are good, and more operators have to sign.

@@ -15,6 +15,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/appliance/internal/node/daemon"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
@@ -35,9 +36,10 @@ type Restore struct {
 	Checkpoint string
 	Safe       *safe.Safe
 
-	cfg  *config.Config
-	log  hclog.Logger
-	pool *hsm.Pool
+	cfg   *config.Config
+	log   hclog.Logger
+	pool  *hsm.Pool
+	chain *backups.Chain // that Files stand for
 }
 
 // Run does one step after the other. If it is interrupted, it can be repeated from the beginning.
@@ -134,6 +136,7 @@ func (o *Restore) sourceFromBackup(ctx context.Context) (*restoreSource, error) 
 	if err != nil {
 		return nil, err
 	}
+	o.chain = files
 	a := files.Newest()
 	contents, err := o.openBackupInSafe(ctx, a.Cluster)
 	if err != nil {
@@ -150,7 +153,7 @@ func (o *Restore) sourceFromBackup(ctx context.Context) (*restoreSource, error) 
 	}
 	act := NewEpochFromBackup(a)
 	act.Member, act.Transport = api.JoinMember(&r), r.TransportKey
-	return &restoreSource{cluster: a.Cluster, roster: *roster, act: act, rosterChanges: changes, files: files}, nil
+	return &restoreSource{cluster: a.Cluster, roster: *roster, act: act, rosterChanges: changes}, nil
 }
 
 // openBackupInSafe finds what would stop the restore, before the node gets any key. The first run only writes the text,
@@ -296,7 +299,7 @@ func (o *Restore) rebuildFromBackup(ctx context.Context, from *restoreSource, en
 	}
 
 	r := rebuild{
-		pool: o.pool, files: from.files, roster: &from.roster, rosterChanges: from.rosterChanges,
+		pool: o.pool, files: o.chain, roster: &from.roster, rosterChanges: from.rosterChanges,
 		member: from.act.Member, progress: o.Say,
 	}
 	return r.writeDisk(ctx, engine)

@@ -35,6 +35,18 @@ type TrustedRoster struct {
 // RosterFile has the TrustedRoster, next to the configuration of the safe.
 const RosterFile = "operators.json"
 
+// Present returns the newest operators that the file has.
+func (r *TrustedRoster) Present() (*machine.Roster, error) { return parseRoster(r.Roster, r.Number) }
+
+func parseRoster(operators wire.Roster, number uint32) (*machine.Roster, error) {
+	roster, err := api.Roster(&operators)
+	if err != nil {
+		return nil, fmt.Errorf("reading %s: %w", RosterFile, err)
+	}
+	roster.Number = number
+	return roster, nil
+}
+
 // verifyOrder reads an order, and checks that these operators have signed it.
 func (r *TrustedRoster) verifyOrder(order []byte) (*machine.Proposal, error) {
 	var p machine.Proposal

@@ -6,24 +6,11 @@ import (
 	"slices"
 
 	"strongroom.internal/api"
-	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/machine"
 )
 
 // The RosterFile is a chain. It begins at a roster that the safe has signed, and each later one is signed by the
 // operators before it. So the file can follow a change while the safe is locked away, and an edit shows.
-
-// Present returns the newest operators that the file has.
-func (r *TrustedRoster) Present() (*machine.Roster, error) { return parseRoster(r.Roster, r.Number) }
-
-func parseRoster(operators wire.Roster, number uint32) (*machine.Roster, error) {
-	roster, err := api.Roster(&operators)
-	if err != nil {
-		return nil, fmt.Errorf("reading %s: %w", RosterFile, err)
-	}
-	roster.Number = number
-	return roster, nil
-}
 
 const replaceFileAdvice = `Use another copy of the file, or see "If operators.json is lost" in keys.md`
 
