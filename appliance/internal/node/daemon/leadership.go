@@ -52,7 +52,7 @@ func (f *leaderFitness) recordHandover(now time.Time) { f.handovers = append(f.h
 // can't be written, until ctx ends. It also keeps n.ready up to date.
 func (n *Node) transferLeadershipWhenUnfit(ctx context.Context) {
 	var fitness leaderFitness
-	hasWarned := false
+	lastWarning := ""
 	for tick := time.Tick(unfitGracePeriod / 4); ; {
 		select {
 		case <-ctx.Done():
@@ -64,7 +64,7 @@ func (n *Node) transferLeadershipWhenUnfit(ctx context.Context) {
 		n.ready.Store(module.Status == hsm.Ready && logError == nil && n.node.Usable() == nil)
 		why := fitness.findReasonToHandOver(time.Now(), module, logError)
 		if why == "" || !n.isLeader() {
-			hasWarned = false
+			lastWarning = ""
 			continue
 		}
 
@@ -72,8 +72,8 @@ func (n *Node) transferLeadershipWhenUnfit(ctx context.Context) {
 		case err == nil || !n.isLeader():
 			fitness.recordHandover(time.Now())
 			n.log.Warn("handed leadership over", "why", why)
-		case !hasWarned:
-			hasWarned = true
+		case err.Error() != lastWarning:
+			lastWarning = err.Error()
 			n.log.Warn("this node leads until another one can take over", "why", why, "error", err)
 		}
 	}
