@@ -67,6 +67,9 @@ type Command struct {
 	BeginEpoch *BeginEpoch `cbor:"59,keyasint,omitempty"`
 	Restore    *Restore    `cbor:"60,keyasint,omitempty"`
 
+	StopFormer   *StopFormer   `cbor:"170,keyasint,omitempty"`
+	ResumeFormer *ResumeFormer `cbor:"171,keyasint,omitempty"`
+
 	SetImage *SetImage `cbor:"150,keyasint,omitempty"`
 
 	ReportSafe  *SafeStatement `cbor:"160,keyasint,omitempty"`
@@ -123,6 +126,7 @@ func (c *Command) kinds() []kind {
 	return slices.DeleteFunc([]kind{
 		kindOrNil(c.Found), kindOrNil(c.SetPolicy), kindOrNil(c.AddToken), kindOrNil(c.Admit), kindOrNil(c.Join), kindOrNil(c.Retire),
 		kindOrNil(c.SetImage), kindOrNil(c.ReportSafe), kindOrNil(c.StoreBackup), kindOrNil(c.Drill),
+		kindOrNil(c.StopFormer), kindOrNil(c.ResumeFormer),
 		kindOrNil(c.Certify), kindOrNil(c.Install), kindOrNil(c.SetWitnesses), kindOrNil(c.SetRetention), kindOrNil(c.Archive), kindOrNil(c.Prune),
 		kindOrNil(c.SetWebhook), kindOrNil(c.PublishDay), kindOrNil(c.DestroyDay), kindOrNil(c.Reseal), kindOrNil(c.Refuse),
 		kindOrNil(c.Remark), kindOrNil(c.Propose), kindOrNil(c.Decide), kindOrNil(c.SetRoster), kindOrNil(c.ApproveNode), kindOrNil(c.AdmitClient),

@@ -51,6 +51,7 @@
 //	admission.go    proving to a node that another one was admitted
 //	states.go       what an engine asks about members, such as who may sign a state
 //	epoch.go        going on from a backup
+//	epoch_stop.go   stopping the nodes from before a restore; epoch_standing.go says when a node stops
 //
 // Keys and the key-usage log:
 //

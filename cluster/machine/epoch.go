@@ -32,6 +32,13 @@ type BeginEpoch struct {
 	Transport []byte `cbor:"10,keyasint,omitempty"` // to which the safe wraps the keys, PKIX DER; nil: the node has them
 	// Nodes are all new nodes, if they were paired. The first one is Member.
 	Nodes []ApproveNode `cbor:"11,keyasint,omitempty"`
+
+	// Made is the date of the backup; 0: it is the disk of the node, or the act is of an earlier release.
+	Made account.Time `cbor:"12,keyasint,omitempty"`
+	// StopsFormer has the former members stop: see StopNotice. It is false in the acts of earlier releases.
+	StopsFormer bool `cbor:"13,keyasint,omitempty"`
+	// Overrides allows the restore while most former members serve.
+	Overrides bool `cbor:"14,keyasint,omitempty"`
 }
 
 // NextEpoch is the lowest number that a BeginEpoch can have. It is higher if the same backup was restored before.
@@ -41,6 +48,9 @@ func (q *BeginEpoch) textLines(State) ([]string, error) {
 	source := "the disk of the node below, without what the others had not sent it yet"
 	if q.State != [32]byte{} {
 		source = fmt.Sprintf("a backup, with the signed state SHA-256 %x", q.State)
+	}
+	if q.Made != 0 {
+		source += ", made at " + rfc3339(q.Made)
 	}
 	known, lost := "none was shown", "not known"
 	if q.Known != "" {
@@ -63,7 +73,8 @@ func (q *BeginEpoch) textLines(State) ([]string, error) {
 		fmt.Sprintf("key-usage log: tree %s, %d entries, root %s", quoteASCII(q.Tree), q.Size, base64.StdEncoding.EncodeToString(q.Root[:])),
 		"newest known checkpoint: " + known, "lost entries: " + lost,
 	}
-	return append(append(lines, q.nodeLines()...), "all other nodes: off since "+rfc3339(q.Off)+", and for ever"), nil
+	off := "all other nodes: off since " + rfc3339(q.Off) + ", and for ever"
+	return slices.Concat(lines, q.nodeLines(), []string{off}, q.stopLines()), nil
 }
 
 func (q *BeginEpoch) nodeLines() []string {
@@ -163,6 +174,10 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 		d.outcome = account.BadSignature
 		return d, nil
 	}
+	former, err := s.listFormerMembers(info.ID, &q.Order, members)
+	if err != nil {
+		return d, err
+	}
 	d.outcome = account.Done
 	d.newTree = fmt.Sprintf("%s-e%d", TreeAt(now), a.Number)
 	d.entryDraft = entryDraft{
@@ -179,6 +194,9 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 	d.write = func() {
 		tx.Set([]byte(epochRecord), Encode(account.Epoch{Number: a.Number, Gap: a.Off, EndsRemovals: ends}))
 		tx.Set([]byte(orderPrefix+a.orderName(0)), Encode(q.Order))
+		if a.StopsFormer {
+			tx.Set([]byte(formerRecord), Encode(former))
+		}
 		if approved.Image != (Image{}) { // its cancellation may be among what is lost
 			tx.Set([]byte(imageRecord), Encode(approved.cancelled()))
 		}

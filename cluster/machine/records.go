@@ -21,6 +21,8 @@ const (
 	epochRecord   = "c/epoch"
 	safesRecord   = "c/safes"
 	drillsRecord  = "c/drills"
+	formerRecord  = "c/former"
+	resumedRecord = "c/resumed"
 
 	tighteningsPrefix  = "c/tightenings/"  // c/tightenings/<tenant>
 	safeLabelPrefix    = "c/safe/"         // c/safe/<SHA-256 of the safe's key, PKIX DER>

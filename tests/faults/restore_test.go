@@ -104,16 +104,16 @@ func TestTheClusterComesBackFromABackup(t *testing.T) {
 	joined(t, r, policy.Policy, old, known)
 }
 
-// stranded starts a node of the old epoch. No other node talks with it.
+// stranded starts a node of the old epoch. It stops by itself.
 func stranded(t *testing.T, r *rig.Rack, c *firmwaresim.Chassis) {
 	t.Helper()
-	before, err := os.ReadFile(r.Chassis[0].LogFile())
+	before, err := os.ReadFile(c.LogFile())
 	rig.Check(t, err)
 	rig.Check(t, c.PowerOn(t.Context()))
 	rig.Eventually(t, func(context.Context) error {
-		said, err := os.ReadFile(r.Chassis[0].LogFile())
-		if err == nil && !strings.Contains(string(said[len(before):]), "a connection was refused") {
-			err = errors.New("it hasn't tried the others yet")
+		said, err := os.ReadFile(c.LogFile())
+		if err == nil && !strings.Contains(string(said[len(before):]), "a restore has stopped this node") {
+			err = errors.New("it hasn't stopped yet")
 		}
 		return err
 	})

@@ -13,6 +13,7 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/appliance/internal/node/bootstrap"
+	"strongroom.internal/appliance/internal/node/fence"
 	"strongroom.internal/appliance/internal/node/safe"
 )
 
@@ -108,7 +109,8 @@ func newRestoreCommand(t *term.Terminal) *cobra.Command {
 		Long: `Prefer strongroom cluster restore for a backup: it needs no safe at the node. To restore a cluster from its last
 node, use this command.
 
-Do this only when most nodes are lost for good. Switch all others off first, and never start them again.
+Do this only when most nodes are lost for good. Switch all others off first. If they come back, they stop
+as soon as a restored node reaches them.
 
 With backups: run it on a new node with an initialised token. If the backup was made with --after, name the earlier
 ones too.
@@ -132,6 +134,7 @@ Afterwards, start the node with strongroom serve, or with strongroom setup if yo
 	f := c.Flags()
 	f.Var(safeFlag{&o.Safe.Path}, "safe", safeHelp+". The last node uses only its operators.json")
 	f.StringArrayVar(&o.Approvals, "approval", nil, "File with the signature of an operator; once for each")
+	f.BoolVar(&o.Overrides, fence.OverrideFlag, false, overrideHelp)
 	f.StringVar(&o.Checkpoint, "checkpoint", "", checkpointHelp)
 	return c
 }

@@ -82,6 +82,7 @@ type clusterStatus struct {
 
 	loneOfficers, officersWithoutAccount []string // see wire.Cluster
 	roots                                []wire.SignedRoot
+	outsiders                            []nodeStatus // see queryOutsiders
 }
 
 // nodeStatus is a node. All after Ready is its own answer, but for the labels of its module.
@@ -107,6 +108,7 @@ type nodeStatus struct {
 	BackupAge     string  `json:"backup_age,omitzero"` // of the newest one: "5h10m0s", none or unknown
 
 	hasQuorum         bool
+	epoch             int // 0: it has no quorum, or didn't answer
 	logRoot           []byte
 	unreachableReason string            // why it didn't answer
 	unreachableFix    string            // what to do, if the cause is known
@@ -130,6 +132,7 @@ func (in *inspector) fetchClusterStatus(ctx context.Context) (*clusterStatus, er
 	if i := slices.IndexFunc(s.Nodes, current); i >= 0 && !first {
 		s = in.queryAllNodes(ctx, &s.Nodes[i].ownView)
 	}
+	s.outsiders = in.queryOutsiders(ctx, s.Nodes)
 	s.Troubles, s.Recovery = s.listTroubles(time.Now()), s.mergeRecovery()
 	return s, nil
 }
@@ -199,6 +202,7 @@ func (n *nodeStatus) queryNode(ctx context.Context, in *inspector) {
 	if log := new(wire.Log); in.getJSON(ctx, n.APIAddress, "/v1/log", log) == nil && len(log.Trees) > 0 {
 		newest := log.Trees[len(log.Trees)-1]
 		n.LogTree, n.LogSize, n.LogSigned, n.logRoot = newest.Name, newest.Size, newest.Signed, newest.Root
+		n.epoch = findEpoch(log)
 	}
 }
 

@@ -11,10 +11,11 @@ import (
 )
 
 // listTroubles returns the one list that the status and the console show, the worst first. It has what the nodes report, and
-// what only their answers together show. Each cause but "setup", "software-module" and "logs-differ" has an alert of the same name in
-// alerts.yml, which tests/docs checks.
+// what only their answers together show. Each cause has an alert of the same name in alerts.yml, unless monitoring.md
+// names it as an exception. tests/docs checks that.
 func (s *clusterStatus) listTroubles(now time.Time) []wire.Trouble {
 	all := slices.Concat(s.outageTroubles(), s.logMismatchTroubles(), s.troublesReportedByNodes(), s.backupTroubles(now), s.setupTroubles())
+	all = append(s.epochTroubles(), all...)
 	for i := range all {
 		all[i].Severity = cmp.Or(all[i].Severity, wire.SeverityWarning)
 	}

@@ -12,6 +12,7 @@ import (
 	"strongroom.internal/appliance/internal/admin/setup"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/node/bootstrap"
+	"strongroom.internal/appliance/internal/node/fence"
 	"strongroom.internal/appliance/internal/node/pairing"
 	"strongroom.internal/appliance/internal/node/safe"
 	"strongroom.internal/cluster/machine"
@@ -108,7 +109,8 @@ func newClusterRestoreCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore [CODE...] --safe FOLDER --backup FILE",
 		Short: "Restore a cluster from a backup, on new nodes that show pairing codes",
-		Long: `Do this only when most nodes are lost for good. Switch all others off first, and never start them again.
+		Long: `Do this only when most nodes are lost for good. Switch all others off first. If they come back, they stop
+as soon as a restored node reaches them.
 
 Run it where the safe is. Give the pairing code of each new node, from strongroom setup --pair. Without codes, it reads them from
 stdin. It shows what is lost, has you sign, and prints the cluster's code. Then it waits until enough other operators have
@@ -146,6 +148,7 @@ If it stops, run it again with the same codes: it goes on.`,
 	addWaitFlag(c, &wait)
 	addBucketFlags(c, &r.Bucket)
 	c.Flags().StringArrayVar(&r.Backups, "backup", nil, "Backup file, once for each of a chain; or one folder or s3://BUCKET/PREFIX of scheduled backups")
+	c.Flags().BoolVar(&r.Overrides, fence.OverrideFlag, false, overrideHelp)
 	c.Flags().StringVar(&r.Checkpoint, "checkpoint", "", checkpointHelp)
 	_ = c.MarkFlagRequired("backup")
 	return c

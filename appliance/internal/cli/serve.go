@@ -33,6 +33,8 @@ the same folder, or else strongroom module run.
 The node starts without its module, and waits for it. Meanwhile only api.metrics_listen answers, with /livez and
 /readyz.
 
+A node that a restore has replaced serves nobody. It keeps its data, and waits for strongroom node resume.
+
 Under systemd, use Type=notify, Restart=always and RestartPreventExitStatus=78. WatchdogSec= works too. Exit code 78:
 the configuration, the PIN, the module or the release is wrong, and a new start can't help; a wrong PIN that is tried
 again locks the token. Exit code 70: the node must not continue, because its disk failed, or because its state was damaged or set

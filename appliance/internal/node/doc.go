@@ -6,6 +6,7 @@
 //	datadir      a node's files
 //	backups      where backups are kept, and when they are made
 //	bootstrap    the node's side of creating, joining and restoring a cluster
+//	fence        stopping the nodes from before a restore
 //	pairing      the protocol between an operator's machine and a node that is in no cluster yet
 //	safe         the offline module, and its ceremonies
 //	nodereport   the file in which a node tells the image's supervisor its state

@@ -12,6 +12,7 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/appliance/internal/node/bootstrap"
+	"strongroom.internal/appliance/internal/node/fence"
 	"strongroom.internal/appliance/internal/node/pairing"
 	"strongroom.internal/appliance/internal/node/safe"
 	"strongroom.internal/cluster/account"
@@ -27,6 +28,7 @@ type Restoration struct {
 	Safe       *safe.Safe
 	// FormerNodes are the API addresses that the operator has used so far. No node of the cluster may answer there.
 	FormerNodes []string
+	Overrides   bool // see machine.BeginEpoch
 }
 
 // Restore brings a cluster back on waiting nodes, and connects the operator to it.
@@ -55,7 +57,7 @@ func (l *launch) restoreState(ctx context.Context, r Restoration) error {
 		return err
 	}
 	about := files.Newest()
-	if err := l.checkFormerNodesAreOff(ctx, r.FormerNodes, about.Cluster); err != nil {
+	if err := l.checkFormerNodesAreOff(ctx, r.FormerNodes, about.Cluster); err != nil && !r.Overrides {
 		return err
 	}
 
@@ -78,6 +80,7 @@ func (l *launch) restoreState(ctx context.Context, r Restoration) error {
 	}
 
 	act := bootstrap.NewEpochFromBackup(about)
+	act.Overrides = r.Overrides
 	if r.Checkpoint != "" {
 		if act.Known, err = bootstrap.ReadCheckpoint(r.Checkpoint); err != nil {
 			return err
@@ -92,6 +95,9 @@ func (l *launch) restoreState(ctx context.Context, r Restoration) error {
 	if id := act.FindUsedID(contents.Members); id != "" {
 		return bootstrap.UsedIDError(id)
 	}
+	if err := fence.CheckFormerMajorityIsOff(ctx, &act, contents.Members); err != nil {
+		return err
+	}
 	if _, err := l.openSafe(ctx); err != nil {
 		return err
 	}
@@ -103,6 +109,9 @@ func (l *launch) restoreState(ctx context.Context, r Restoration) error {
 		return err
 	}
 	if err := l.collectSignatures(ctx); err != nil {
+		return err
+	}
+	if err := fence.CheckFormerMajorityIsOff(ctx, &act, contents.Members); err != nil { // signing can take days
 		return err
 	}
 	if err := l.giveKeys(ctx); err != nil {
@@ -120,7 +129,7 @@ func (l *launch) checkFormerNodesAreOff(ctx context.Context, addresses []string,
 		if a.cluster != nil && a.cluster.ID == clusterID {
 			return term.WithExit(term.ExitRefused, fmt.Errorf("node %.64q of this cluster still answers at %s, so nothing was done. With two "+
 				`clusters, a code would work in both. If a node is left, see "The last node goes on" in disaster-recovery.md. Otherwise, `+
-				"switch it off for good", a.cluster.Node, a.address))
+				"switch it off, or have operators sign a text with --%s", a.cluster.Node, a.address, fence.OverrideFlag))
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 
 // SayRestoreEffects ends a restore.
 func SayRestoreEffects(say func(string, ...any), e account.Epoch) {
+	e.Gap = max(e.Gap, account.Time(time.Now().UnixMilli())) // the node's first start moves it: see machine.StopFormer
 	say("what people will notice:")
 	for _, line := range describeRestoreEffects(e, time.Now()) {
 		say("- %s", line)
@@ -26,6 +27,7 @@ func describeRestoreEffects(e account.Epoch, now time.Time) []string {
 	}
 	return []string{
 		"Codes of apps and devices " + works(account.DecoyParams.Period) + ". Those that change every 60 seconds " + works(60) + ".",
+		"This wait begins at the restored node's first start, so a later start moves these times.",
 		"Before that, a code gets the answer too_soon, which isn't charged. A token whose clock is slow needs that much longer.",
 		"Codes that are sent to a phone or a device, and app passwords, work at once.",
 		"One wrong code locks an account for a minute, until its owner has signed in once.",

@@ -16,7 +16,8 @@ type restoreSource struct {
 	roster  machine.Roster
 	act     machine.BeginEpoch
 
-	rosterChanges [][]byte // that lead from a backup's roster to roster
+	rosterChanges [][]byte         // that lead from a backup's roster to roster
+	members       []machine.Member // nil while the backup isn't opened
 }
 
 // errTooFewApprovals: all signatures are good, and more operators have to sign.

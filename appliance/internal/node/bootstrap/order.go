@@ -26,7 +26,7 @@ func NewProposal(act machine.Command, roster *machine.Roster, now account.Time) 
 func NewEpochFromBackup(a backup.About) machine.BeginEpoch {
 	return machine.BeginEpoch{
 		Number: machine.NextEpoch(account.Epoch{Number: a.Epoch}), Entry: a.Entry, Tree: a.Tree, Size: a.Size, Root: [32]byte(a.Root),
-		State: [32]byte(a.State),
+		State: [32]byte(a.State), Made: account.Time(a.Made.UnixMilli()), StopsFormer: true,
 	}
 }
 

@@ -199,7 +199,8 @@ func (n *waitingNode) findUploadedBackup() (*backups.Chain, error) {
 		return nil, err
 	}
 	about, act := files.Newest(), n.order.Proposal.Act.BeginEpoch
-	if about.Cluster != n.order.ClusterID || about.Entry != act.Entry || string(about.State) != string(act.State[:]) {
+	hasOtherDate := act.Made != 0 && int64(act.Made) != about.Made.UnixMilli()
+	if hasOtherDate || about.Cluster != n.order.ClusterID || about.Entry != act.Entry || string(about.State) != string(act.State[:]) {
 		return nil, errors.New("the backup isn't the one that operators have signed for")
 	}
 	return files, nil

@@ -35,6 +35,7 @@ type Restore struct {
 	Approvals  []string
 	Checkpoint string
 	Safe       *safe.Safe
+	Overrides  bool // see machine.BeginEpoch
 
 	cfg   *config.Config
 	log   hclog.Logger
@@ -105,6 +106,10 @@ func (o *Restore) approveAndPrepareDisk(ctx context.Context, e *datadir.EpochRec
 	if err != nil {
 		return err
 	}
+	from.act.StopsFormer, from.act.Overrides = true, o.Overrides
+	if err := o.checkFormerMembers(ctx, from); err != nil {
+		return err
+	}
 	order, err := o.loadOrCreateOrder(e, from)
 	if err != nil {
 		return err
@@ -153,7 +158,11 @@ func (o *Restore) sourceFromBackup(ctx context.Context) (*restoreSource, error) 
 	}
 	act := NewEpochFromBackup(a)
 	act.Member, act.Transport = api.JoinMember(&r), r.TransportKey
-	return &restoreSource{cluster: a.Cluster, roster: *roster, act: act, rosterChanges: changes}, nil
+	from := &restoreSource{cluster: a.Cluster, roster: *roster, act: act, rosterChanges: changes}
+	if contents != nil {
+		from.members = contents.Members
+	}
+	return from, nil
 }
 
 // openBackupInSafe finds what would stop the restore, before the node gets any key. The first run only writes the text,
@@ -208,7 +217,7 @@ func (o *Restore) sourceFromOwnDisk(context.Context) (from *restoreSource, err e
 		if i < 0 {
 			return errors.Join(err, fmt.Errorf("node %s was removed from the cluster, so it can't go on", id.NodeID))
 		}
-		from.act.Member = members[i]
+		from.act.Member, from.members = members[i], members
 		if info := o.pool.Info(); info.Leaks != "" { // operators must read them, also if none was known at the join
 			from.act.Member.Module = machine.DescribeModule(info)
 		}

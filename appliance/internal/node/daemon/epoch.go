@@ -44,6 +44,13 @@ func (n *Node) CreateCluster(ctx context.Context, command []byte) error {
 
 // BeginEpoch starts the engine, and proposes the order unless the epoch has begun already.
 func (n *Node) BeginEpoch(ctx context.Context, order []byte) error {
+	if err := n.commitEpoch(ctx, order); err != nil {
+		return err
+	}
+	return n.noteNewEpoch(ctx)
+}
+
+func (n *Node) commitEpoch(ctx context.Context, order []byte) error {
 	r := &machine.Restore{}
 	if err := machine.Decode(order, &r.Order); err != nil {
 		return fmt.Errorf("reading %s: %w", datadir.EpochFile, err)
@@ -63,6 +70,9 @@ func (n *Node) BeginEpoch(ctx context.Context, order []byte) error {
 	var epoch account.Epoch
 	err = n.Engine.View(func(s cluster.Reader) (err error) { epoch, err = machine.State{Reader: s}.Epoch(); return err })
 	if err != nil || epoch.Number >= r.Order.Act.BeginEpoch.Number {
+		return err
+	}
+	if err := n.checkFormerMajorityIsOff(ctx, r.Order.Act.BeginEpoch); err != nil {
 		return err
 	}
 	command := machine.Command{

@@ -33,9 +33,7 @@ const maxMonitorConnections = 64
 // startHealthServer starts the server if one is configured.
 func startHealthServer(cfg *config.Config, log hclog.Logger) (*healthServer, error) {
 	h := &healthServer{}
-	h.setHandlers(http.NotFoundHandler(), func(context.Context) []node.Check {
-		return []node.Check{{Name: "module", Err: errors.New("the node is not up yet")}}
-	})
+	h.setStarting()
 	if cfg.API.MetricsListen == "" {
 		return h, nil
 	}
@@ -63,6 +61,13 @@ func (h *healthServer) listen(address string, log hclog.Logger) error {
 	return nil
 }
 
+// setStarting answers for a node that isn't up yet.
+func (h *healthServer) setStarting() {
+	h.setHandlers(http.NotFoundHandler(), func(context.Context) []node.Check {
+		return []node.Check{{Name: "module", Err: errors.New("the node is not up yet")}}
+	})
+}
+
 // setHandlers replaces the metrics and the readiness checks. They are those of the node once it is up.
 func (h *healthServer) setHandlers(metrics http.Handler, ready func(context.Context) []node.Check) {
 	h.mux.Store(httpserver.NewHealthHandler(metrics, func(ctx context.Context) (checks []httpserver.HealthCheck) {
@@ -73,17 +78,22 @@ func (h *healthServer) setHandlers(metrics http.Handler, ready func(context.Cont
 	}))
 }
 
-// publicReasons finds the fixed phrases and the error codes in the reason why a module can't be used. The rest may have
-// labels and paths, and anybody may ask for /readyz.
+// publicReasons finds the fixed phrases and the error codes in the reason why a module or an address can't be used.
+// The rest may have labels and paths, and anybody may ask for /readyz.
 var publicReasons = regexp.MustCompile(strings.Join([]string{
 	`the test of [\w /-]+ fails`, `it computes wrong \w+`, `it can't open what it has just sealed`,
 	`it has closed the session`, `it has not answered`, `its process (has ended|doesn't answer)`,
 	`finding the token`, `cleared or replaced`, `(CKR_|CKR 0x|TPM_RC_)\w+`,
+	`clients refuse its certificate`, `another member still has its new address`,
+	`it has moved, and reaches no majority`, `nodes that have all moved need cluster\.peers`,
 }, "|"))
 
 // formatPublicReason returns the second line of /readyz for a check that has failed, or nothing.
 func formatPublicReason(c node.Check) string {
-	if c.Name != "module" || c.Err == nil {
+	if c.Name == restoreCheck && c.Err != nil {
+		return c.Err.Error()
+	}
+	if c.Name != "module" && c.Name != "address" || c.Err == nil {
 		return ""
 	}
 	return strings.Join(publicReasons.FindAllString(c.Err.Error(), -1), ": ")
@@ -100,7 +110,7 @@ type Health struct {
 	Node    string `json:"node"`
 	Ready   bool   `json:"ready"`
 	Problem string `json:"problem,omitzero"`
-	Reason  string `json:"reason,omitzero"` // why the module can't be used, as far as /readyz tells
+	Reason  string `json:"reason,omitzero"` // why the check fails, as far as /readyz tells
 }
 
 // LocalHealth asks in clear on the machine itself.

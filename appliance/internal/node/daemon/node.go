@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -36,6 +37,8 @@ type Node struct {
 	node   *node.Node
 	chain  atomic.Pointer[[][]byte] // the node's certificate, leaf first
 	ready  atomic.Bool              // it can verify codes, as far as it knows without asking the others
+
+	listener net.Listener // for other nodes; nil: the engine opens the port
 }
 
 // NewNode takes over an open module: Close closes it. Set Identity before the engine is opened.
@@ -92,6 +95,7 @@ func (n *Node) engineConfig() (cluster.Config, error) {
 		NodeID:      n.config.Node.ID,
 		DataDir:     filepath.Join(n.config.Node.DataDir, datadir.ClusterDir),
 		Listen:      n.config.Cluster.Listen,
+		Listener:    n.listener,
 		Advertise:   n.config.ClusterAddress(),
 		Addresses:   n.config.Peers(),
 		Certificate: certificate,

@@ -24,6 +24,7 @@ import (
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/appliance/internal/node/datadir"
+	"strongroom.internal/appliance/internal/node/fence"
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/appliance/internal/node/nodereport"
 )
@@ -59,10 +60,32 @@ func Serve(ctx context.Context, cfg *config.Config, log hclog.Logger, version st
 		return err
 	}
 	defer health.close()
-	system := newSystemdNotifier()
 	log.Info("starting", "node", id.NodeID, "cluster", id.ClusterID, "version", version, "fips140", fips140.Enabled())
 
-	pool, err := module.Await(ctx, cfg, log, version,
+	s := &service{cfg: cfg, log: log, version: version, restart: restart, health: health, system: newSystemdNotifier()}
+	return s.serveUnlessStopped(ctx)
+}
+
+// service is the part of a node's process that goes on while a restore has stopped the node.
+type service struct {
+	cfg     *config.Config
+	log     hclog.Logger
+	version string
+	restart context.Context // ends when the process is told to end, or to restart
+	health  *healthServer
+	system  *systemdNotifier
+	guard   *fence.Guard
+}
+
+// serveNode opens the module and the engine, and serves until ctx ends.
+func (s *service) serveNode(ctx context.Context) (err error) {
+	cfg, log, system := s.cfg, s.log, s.system
+	id, err := datadir.ServingIdentity(cfg) // an earlier run may have changed it
+	if err != nil {
+		return err
+	}
+
+	pool, err := module.Await(ctx, cfg, log, s.version,
 		func(err error) { system.notifyStatus("waiting for the module: " + err.Error()) })
 	if err != nil {
 		if ctx.Err() != nil {
@@ -77,7 +100,7 @@ func Serve(ctx context.Context, cfg *config.Config, log hclog.Logger, version st
 		log.Info("ended", "node", id.NodeID)
 	}()
 	if err = n.awaitIdentityKey(ctx, system); err == nil {
-		err = n.openEngine(ctx)
+		err = s.openUnlessReplaced(ctx, n)
 	}
 	if err != nil {
 		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
@@ -85,17 +108,16 @@ func Serve(ctx context.Context, cfg *config.Config, log hclog.Logger, version st
 		}
 		return err
 	}
-	if err := n.initNode(version); err != nil {
-		return err
-	}
+	defer runInBackground(ctx, func(ctx context.Context) { s.followStanding(ctx, n) })()
+
 	server, err := n.newAPIServer()
 	if err != nil {
 		return err
 	}
-	health.setHandlers(server.API.Metrics(), n.node.Ready)
+	s.health.setHandlers(server.API.Metrics(), n.node.Ready)
 	serving, end := context.WithCancel(ctx)
 	defer end()
-	defer context.AfterFunc(restart, func() { n.awaitRestartTurn(serving); end() })()
+	defer context.AfterFunc(s.restart, func() { n.awaitRestartTurn(serving); end() })()
 	return n.run(serving, server, system)
 }
 
@@ -176,6 +198,11 @@ func (n *Node) run(ctx context.Context, server *api.Server, system *systemdNotif
 	}
 	select {
 	case <-ctx.Done():
+		if isStopped(ctx) { // the process goes on, and nobody should take the lead
+			stopServing()
+			stopWorking()
+			return group.Wait()
+		}
 		n.log.Info("ending: told to")
 	case <-failed.Done():
 		n.log.Error("ending: a part failed")

@@ -1,0 +1,247 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"sync"
+	"time"
+
+	"strongroom.internal/appliance/internal/node/fence"
+	"strongroom.internal/appliance/internal/node/nodereport"
+	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
+)
+
+// standingInterval is how often a node copies its standing from the state.
+const standingInterval = time.Second
+
+// restoreCheck names the readiness check that fails on a stopped node.
+const restoreCheck = "restore"
+
+// serveUnlessStopped runs the node until ctx ends, except while a restore has stopped it.
+func (s *service) serveUnlessStopped(ctx context.Context) (err error) {
+	if s.guard, err = fence.Open(s.cfg, s.log.Named("fence")); err != nil {
+		return err
+	}
+	defer runInBackground(ctx, s.guard.KeepTelling)()
+
+	for s.restart.Err() == nil {
+		if why := s.guard.CheckNotStopped(); why != nil {
+			if err := s.awaitResume(why); err != nil {
+				return err
+			}
+			continue
+		}
+
+		allowed, cancel := s.guard.UntilStopped(ctx)
+		err := s.serveNode(allowed)
+		cancel()
+		if !isStopped(allowed) {
+			return err
+		}
+		if err != nil {
+			s.log.Warn("closing the stopped node", "error", err)
+		}
+	}
+	return nil
+}
+
+// isStopped reports whether a context has ended because a restore has stopped the node.
+func isStopped(ctx context.Context) bool { return errors.Is(context.Cause(ctx), fence.ErrStopped) }
+
+// runInBackground starts some work. The returned function ends it, and waits for it.
+func runInBackground(ctx context.Context, work func(context.Context)) (end func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() { work(ctx) })
+
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+// awaitResume says everywhere why the node is stopped, and waits for operators. The process goes on, because it tells
+// the other former members, and because a node on the image can be resumed only over the network.
+func (s *service) awaitResume(why error) error {
+	listener, err := s.listenForNodes()
+	if err != nil {
+		return errors.Join(why, err)
+	}
+
+	s.health.setHandlers(http.NotFoundHandler(), func(context.Context) []node.Check {
+		return []node.Check{{Name: restoreCheck, Err: why}}
+	})
+	if os.Getenv(nodereport.ImageVariable) != "" {
+		report := nodereport.Report{Role: "stopped", Failing: map[string]string{restoreCheck: why.Error()}}
+		if err := report.Write(); err != nil {
+			s.log.Warn("the console won't show this node's state", "error", err)
+		}
+	}
+	s.log.Error(why.Error())
+	s.system.notifyReady()
+	defer runInBackground(s.restart, func(ctx context.Context) { s.system.runWatchdog(ctx, why.Error, func() {}) })()
+
+	s.guard.AwaitResume(s.restart, listener)
+	s.health.setStarting()
+	return nil
+}
+
+func (s *service) listenForNodes() (net.Listener, error) {
+	listener, err := net.Listen("tcp", s.cfg.Cluster.Listen)
+	if err != nil {
+		return nil, fmt.Errorf("listening for nodes: %w", err)
+	}
+	return listener, nil
+}
+
+// openUnlessReplaced opens a node's engine, and returns when the node may open its API. If it hears meanwhile that a
+// restore has replaced it, the guard ends ctx.
+func (s *service) openUnlessReplaced(ctx context.Context, n *Node) error {
+	hasStanding := s.guard.Standing().Cluster != ""
+	isMajorityServing := hasStanding && s.guard.AskMembers(ctx)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+
+	listener, err := s.listenForNodes()
+	if err != nil {
+		return err
+	}
+	n.listener = s.guard.Share(listener)
+	if err := n.openEngine(ctx); err != nil {
+		_ = listener.Close() // the engine may have done so
+		return err
+	}
+	if err := n.initNode(s.version); err != nil {
+		return err
+	}
+
+	if err := n.copyStanding(s.guard); err != nil {
+		s.log.Warn("noting the cluster's epoch, operators and members", "error", err)
+	}
+
+	// A node that has never served has no level in its identity. One that an earlier release has run has no standing.
+	isNew := !hasStanding && n.Identity.Level.Number == 0
+	if !hasStanding && !isNew {
+		isMajorityServing = s.guard.AskMembers(ctx)
+	}
+	if !isMajorityServing && !isNew {
+		s.guard.AwaitNotice(ctx)
+	}
+
+	s.repeatWork(ctx, "countersigning the restore", func() (isDone bool, err error) {
+		err = s.stopFormerMembers(ctx, n)
+		return err == nil, err
+	})
+	s.guard.MarkServing()
+	return ctx.Err()
+}
+
+// repeatWork does some work at each standingInterval, until it is done or ctx ends. It logs one error a minute at most.
+func (s *service) repeatWork(ctx context.Context, what string, work func() (isDone bool, err error)) {
+	var warnedAt time.Time
+	for tick := time.Tick(standingInterval); ctx.Err() == nil; {
+		isDone, err := work()
+		if isDone {
+			return
+		}
+		if err != nil && ctx.Err() == nil && time.Since(warnedAt) > time.Minute {
+			warnedAt = time.Now()
+			s.log.Warn(what, "error", err)
+			s.system.notifyStatus(what + ": " + err.Error())
+		}
+
+		select {
+		case <-ctx.Done():
+		case <-tick:
+		}
+	}
+}
+
+// followStanding keeps the guard and the state in step, until ctx ends.
+func (s *service) followStanding(ctx context.Context, n *Node) {
+	decided := map[machine.EpochID]bool{}
+	s.repeatWork(ctx, "noting the cluster's epoch, operators and members", func() (isDone bool, err error) {
+		err = n.copyStanding(s.guard)
+		for _, resume := range s.guard.ListUncommittedResumes() {
+			if !decided[resume.Epoch] && n.Engine.HearsLeader() {
+				_, _, failure := n.node.ProposeCluster(ctx, machine.Command{ResumeFormer: &resume})
+				decided[resume.Epoch], err = failure == nil, errors.Join(err, failure)
+			}
+		}
+		return false, err
+	})
+}
+
+func (n *Node) copyStanding(to *fence.Guard) error {
+	applied := n.Engine.Status().Applied
+	return n.Engine.View(func(r cluster.Reader) error {
+		standing, err := machine.State{Reader: r}.Standing()
+		if err != nil {
+			return err
+		}
+		return to.KeepStanding(standing, applied)
+	})
+}
+
+// noteNewEpoch stores the standing after a restore. Otherwise, the last node would start with that of its former epoch,
+// and an earlier restore could stop it.
+func (n *Node) noteNewEpoch(ctx context.Context) error {
+	guard, err := fence.Open(n.config, n.log)
+	if err != nil {
+		return err
+	}
+	if err := n.Engine.Sync(ctx); err != nil {
+		return err
+	}
+	return n.copyStanding(guard)
+}
+
+// stopFormerMembers countersigns an epoch that has begun with this node, unless that is done, and tells the former
+// members at once.
+func (s *service) stopFormerMembers(ctx context.Context, n *Node) error {
+	own := s.guard.Standing()
+	if own.Notice == nil || own.Notice.Signature != nil {
+		return nil
+	}
+	order, epoch, err := own.Notice.ReadOrder(own.Cluster)
+	if err != nil || order.Act.BeginEpoch.Member.ID != s.cfg.Node.ID {
+		return err
+	}
+
+	signature, err := node.SignText(ctx, n.pool, epoch.BegunText())
+	if err != nil {
+		return err
+	}
+	_, position, err := n.node.ProposeCluster(ctx, machine.Command{StopFormer: &machine.StopFormer{Signature: signature}})
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(n.Engine.WaitApplied(ctx, position), n.copyStanding(s.guard)); err != nil {
+		return err
+	}
+
+	s.guard.TellFormerMembers(ctx)
+	return nil
+}
+
+// checkFormerMajorityIsOff is the last check before an epoch begins. The earlier ones may be days old.
+func (n *Node) checkFormerMajorityIsOff(ctx context.Context, act *machine.BeginEpoch) error {
+	return n.Engine.View(func(r cluster.Reader) error {
+		members, err := machine.State{Reader: r}.Members()
+		if err != nil {
+			return err
+		}
+
+		if err := fence.CheckFormerMajorityIsOff(ctx, act, members); err != nil {
+			return fmt.Errorf("%w. This node's disk is prepared already, so it takes no other text", err)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,227 @@
+package fence
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/cluster/durable"
+	"strongroom.internal/cluster/machine"
+)
+
+// Guard is one node's part in fencing. Its methods are safe for concurrent use.
+type Guard struct {
+	cfg *config.Config
+	log hclog.Logger
+
+	mu        sync.Mutex // guards what follows
+	record    record
+	stored    []byte // the content of recordFile
+	isServing bool
+	onStop    context.CancelCauseFunc
+	warnedAt  map[string]time.Time
+}
+
+// recordFile is in the data directory.
+const recordFile = "fence.cbor"
+
+// record is the content of recordFile.
+type record struct {
+	// Standing is a copy from the state. After a power cut, the state itself is behind until the nodes have a leader.
+	Standing machine.Standing `cbor:"1,keyasint"`
+	Applied  uint64           `cbor:"2,keyasint"` // the entry of Raft's log at which it was read
+
+	Stop    *stop                  `cbor:"3,keyasint,omitempty"`
+	Resumes []machine.ResumeFormer `cbor:"4,keyasint,omitempty"`
+}
+
+// stop is a notice that the node has accepted.
+type stop struct {
+	Epoch  machine.EpochID    `cbor:"1,keyasint"`
+	Notice machine.StopNotice `cbor:"2,keyasint"`
+}
+
+// ErrStopped says that a restore has replaced this node.
+var ErrStopped = errors.New("a restore has stopped this node")
+
+// Open reads a node's record. The caller holds the lock of the data directory.
+func Open(cfg *config.Config, log hclog.Logger) (g *Guard, err error) {
+	g = &Guard{cfg: cfg, log: log, onStop: func(error) {}, warnedAt: map[string]time.Time{}}
+	if g.stored, err = os.ReadFile(g.recordPath()); err == nil {
+		err = machine.Decode(g.stored, &g.record)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("reading %s: %w. It says whether a restore has replaced this node. If none has, "+
+			"delete the file", g.recordPath(), err)
+	}
+	return g, nil
+}
+
+func (g *Guard) recordPath() string { return filepath.Join(g.cfg.Node.DataDir, recordFile) }
+
+// storeRecord writes a record unless the file has it. The caller holds mu.
+func (g *Guard) storeRecord(r record) error {
+	encoded := machine.Encode(r)
+	if bytes.Equal(encoded, g.stored) {
+		return nil
+	}
+
+	if err := durable.WriteFile(g.recordPath(), encoded, 0o600); err != nil {
+		return fmt.Errorf("writing %s: %w", recordFile, err)
+	}
+	g.stored = encoded
+	return nil
+}
+
+func (g *Guard) readRecord() record {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.record
+}
+
+// Standing returns the newest standing that the node has seen.
+func (g *Guard) Standing() machine.Standing { return g.readRecord().Standing }
+
+// KeepStanding takes the standing of a state that has an entry of Raft's log, unless the guard has a newer one.
+func (g *Guard) KeepStanding(standing machine.Standing, applied uint64) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	isChanged := !bytes.Equal(machine.Encode(standing), machine.Encode(g.record.Standing))
+	if isChanged && applied >= g.record.Applied {
+		g.record.Standing, g.record.Applied = standing, applied
+	}
+	return g.storeRecord(g.record)
+}
+
+// ListUncommittedResumes returns what operators have undone on this node, and the state could record but hasn't.
+func (g *Guard) ListUncommittedResumes() []machine.ResumeFormer {
+	r := g.readRecord()
+	return slices.DeleteFunc(slices.Clone(r.Resumes), func(q machine.ResumeFormer) bool {
+		return !r.Standing.CanRecordResumes || slices.Contains(r.Standing.Resumed, q.Epoch)
+	})
+}
+
+// CheckNotStopped returns ErrStopped, with advice, while the node must not serve.
+func (g *Guard) CheckNotStopped() error {
+	stop := g.readRecord().Stop
+	if stop == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: the cluster goes on in epoch %d, on other nodes. Its data is kept. Switch it off, or see "+
+		`"Undo a stop" in disaster-recovery.md`, ErrStopped, stop.Epoch.Number)
+}
+
+// UntilStopped returns a context that ends with the cause ErrStopped when the node is stopped. There is one at a time.
+func (g *Guard) UntilStopped(ctx context.Context) (context.Context, context.CancelFunc) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+
+	ctx, cancel := context.WithCancelCause(ctx)
+	g.onStop = cancel
+	if g.record.Stop != nil {
+		cancel(ErrStopped)
+	}
+	return ctx, func() { cancel(nil) }
+}
+
+// findNewestEpoch returns the newest epoch that the node knows, and its notice if that is countersigned.
+func (r *record) findNewestEpoch() (uint32, *machine.StopNotice) {
+	switch own := r.Standing; {
+	case r.Stop != nil:
+		return r.Stop.Epoch.Number, &r.Stop.Notice
+	case own.Notice != nil && own.Notice.Signature != nil:
+		return own.Epoch.Number, own.Notice
+	default:
+		return own.Epoch.Number, nil
+	}
+}
+
+func (g *Guard) answerRequest(q request) (answer reply) {
+	var refusal error
+	switch {
+	case q.Notice != nil:
+		refusal = g.takeNotice(q.Notice)
+	case q.Approvals != nil:
+		refusal = g.takeApprovals(q.Approvals)
+	}
+	if refusal != nil {
+		answer.Refusal = refusal.Error()
+	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	answer.Cluster, answer.Node = g.record.Standing.Cluster, g.cfg.Node.ID
+	answer.IsServing, answer.IsStopped = g.isServing, g.record.Stop != nil
+	if answer.Epoch, answer.Notice = g.record.findNewestEpoch(); answer.Epoch <= q.Epoch {
+		answer.Notice = nil
+	}
+	return answer
+}
+
+// takeNotice stops the node, or says why the notice doesn't.
+func (g *Guard) takeNotice(notice *machine.StopNotice) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.record.Stop != nil {
+		return nil
+	}
+
+	own := g.record.Standing
+	own.Resumed = slices.Clone(own.Resumed)
+	for _, resume := range g.record.Resumes {
+		own.Resumed = append(own.Resumed, resume.Epoch)
+	}
+	if err := own.CheckStop(g.cfg.Node.ID, notice); err != nil {
+		return err
+	}
+	_, epoch, err := notice.ReadOrder(own.Cluster)
+	if err != nil {
+		return err
+	}
+
+	g.record.Stop, g.isServing = &stop{Epoch: epoch, Notice: *notice}, false
+	g.onStop(ErrStopped)
+	if err := g.storeRecord(g.record); err != nil {
+		g.log.Error("this node stops, but has to be told again after a restart", "error", err)
+	}
+	return nil
+}
+
+// takeApprovals undoes the stop, or says why the signatures don't.
+func (g *Guard) takeApprovals(signatures [][]byte) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	next := g.record
+	if next.Stop == nil {
+		return nil
+	}
+
+	resume := machine.ResumeFormer{Epoch: next.Stop.Epoch, Changes: next.Stop.Notice.Changes, Signatures: signatures}
+	signers, err := resume.Verify(next.Standing.Roster)
+	if err != nil {
+		return err
+	}
+	short := machine.ResumeFormer{Epoch: resume.Epoch, Signatures: signatures}
+	if _, err := short.Verify(next.Standing.Roster); err == nil {
+		resume = short // the changes of many years don't fit into a command
+	}
+
+	next.Stop, next.Resumes = nil, append(slices.Clip(next.Resumes), resume)
+	if err := g.storeRecord(next); err != nil {
+		return err
+	}
+	g.record = next
+	g.log.Warn("operators have undone the stop of this node", "epoch", resume.Epoch.Number, "operators", signers)
+	return nil
+}

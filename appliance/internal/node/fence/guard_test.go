@@ -1,0 +1,66 @@
+package fence
+
+import (
+	"bytes"
+	"errors"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/cluster/machine"
+)
+
+// openGuard returns the guard of n1, and shows it a roster at the entry with the same number.
+func openGuard(t testing.TB, dir string, roster uint32) *Guard {
+	cfg := &config.Config{}
+	cfg.Node.ID, cfg.Node.DataDir = "n1", dir
+	g, err := Open(cfg, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	standing := machine.Standing{Members: []machine.Peer{{ID: "n1"}}, Roster: machine.Roster{Approvals: 2, Number: roster}}
+	if err := g.KeepStanding(standing, uint64(roster)); err != nil {
+		t.Fatal(err)
+	}
+	return g
+}
+
+// Otherwise, former operators could stop a node after a power cut.
+func TestStandingNeverGoesBackWithTheState(t *testing.T) {
+	dir := t.TempDir()
+	for _, start := range []struct{ inState, want uint32 }{{5, 5}, {4, 5}, {6, 6}} {
+		if got := openGuard(t, dir, start.inState).Standing().Roster.Number; got != start.want {
+			t.Errorf("the state has roster %d, and the guard %d; want %d", start.inState, got, start.want)
+		}
+	}
+}
+
+func TestMessageHasALimit(t *testing.T) {
+	var wire bytes.Buffer
+	err := writeMessage(&wire, request{Approvals: [][]byte{make([]byte, maxMessage)}})
+
+	if err = errors.Join(err, readMessage(&wire, &request{})); !errors.Is(err, errNoMessage) {
+		t.Errorf("reading a message that is too long: %v", err)
+	}
+}
+
+func FuzzRequest(f *testing.F) {
+	for _, act := range []machine.Command{{}, {BeginEpoch: &machine.BeginEpoch{Number: 2, Off: 1, StopsFormer: true}}} {
+		var wire bytes.Buffer
+		notice := &machine.StopNotice{Order: machine.Encode(machine.Proposal{Act: act})}
+		if err := writeMessage(&wire, request{Notice: notice}); err != nil {
+			f.Fatal(err)
+		}
+		f.Add(wire.Bytes())
+	}
+
+	g := openGuard(f, f.TempDir(), 0)
+	f.Fuzz(func(t *testing.T, wire []byte) {
+		var q request
+		if readMessage(bytes.NewReader(wire), &q) == nil && g.answerRequest(q).IsStopped {
+			t.Error("a request without signatures has stopped the node")
+		}
+	})
+}

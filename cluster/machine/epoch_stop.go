@@ -1,0 +1,196 @@
+package machine
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	"strongroom.internal/cluster/account"
+)
+
+// levelResumeFormer is the feature level from which the state records that operators have undone a stop. The stop
+// itself needs no level, because a backup can have any: it depends on BeginEpoch.StopsFormer, which no earlier
+// release has set or can read.
+const levelResumeFormer = 7
+
+// maxFormerMembers bounds the nodes that a restored cluster keeps telling. Those of the newest restore come first.
+const maxFormerMembers = 32
+
+// EpochID names one restore. The number isn't enough, because two restores without the safe can get the same one.
+type EpochID struct {
+	Cluster string            `cbor:"1,keyasint"`
+	Number  uint32            `cbor:"2,keyasint"`
+	Act     [sha256.Size]byte `cbor:"3,keyasint"` // SHA-256 of the text that operators have signed
+}
+
+// NewEpochID returns the id of an order to begin an epoch. It checks no signature.
+func NewEpochID(cluster string, order *Proposal) (EpochID, error) {
+	if order.Act.BeginEpoch == nil {
+		return EpochID{}, errKind
+	}
+
+	text, err := new(Roster).OrderText(cluster, order) // this text names no operators
+	return EpochID{Cluster: cluster, Number: order.Act.BeginEpoch.Number, Act: sha256.Sum256([]byte(text))}, err
+}
+
+func (id EpochID) describe() string {
+	return fmt.Sprintf("cluster: %s\nepoch: %d\nrestore: SHA-256 %x\n", quoteASCII(id.Cluster), id.Number, id.Act)
+}
+
+// BegunText is what the restored node signs once it has committed the epoch.
+func (id EpochID) BegunText() string { return "strongroom epoch begun v1\n" + id.describe() }
+
+// ResumeText is what operators sign to undo the stop of the former members.
+func (id EpochID) ResumeText() string {
+	return "strongroom resume v1\n" + id.describe() +
+		"former members: serve again, and never stop for this restore\n" +
+		"restored nodes: off for ever; what they have done is lost, and codes that they have accepted may work again\n"
+}
+
+// stopLines end the text of a BeginEpoch.
+func (q *BeginEpoch) stopLines() (lines []string) {
+	if q.StopsFormer {
+		lines = append(lines, "former members: stop when they hear of this epoch, and keep their data")
+	}
+	if q.Overrides {
+		lines = append(lines, "override: restore even while most former members serve; what they have done is lost")
+	}
+	return lines
+}
+
+// Peer is a node with its address for other nodes.
+type Peer struct {
+	ID      string `cbor:"1,keyasint"`
+	Address string `cbor:"2,keyasint"`
+}
+
+// formerMembers is the record of the newest epoch that stops its former members.
+type formerMembers struct {
+	Epoch     EpochID `cbor:"1,keyasint"`
+	Peers     []Peer  `cbor:"2,keyasint,omitempty"`
+	Signature []byte  `cbor:"3,keyasint,omitempty"` // nil until StopFormer
+}
+
+// listFormerMembers returns the record that a Restore writes. It also has the nodes that earlier restores replaced.
+func (s State) listFormerMembers(cluster string, order *Proposal, members []Member) (formerMembers, error) {
+	earlier, err := readOrZero[formerMembers](s, formerRecord)
+	if err != nil {
+		return earlier, err
+	}
+
+	var peers []Peer
+	for _, m := range members {
+		if !m.Retired && m.ID != order.Act.BeginEpoch.Member.ID {
+			peers = append(peers, Peer{ID: m.ID, Address: m.ClusterAddr})
+		}
+	}
+	peers = slices.Concat(peers, earlier.Peers)
+
+	id, err := NewEpochID(cluster, order)
+	return formerMembers{Epoch: id, Peers: peers[:min(len(peers), maxFormerMembers)]}, err
+}
+
+// readFormerMembers reads the record, and the order of its epoch. found is false if no epoch stops former members.
+func (s State) readFormerMembers() (former formerMembers, order Proposal, found bool, err error) {
+	if former, found, err = readRecord[formerMembers](s, formerRecord); err != nil || !found {
+		return former, order, false, err
+	}
+
+	order, found, err = s.readOrder((&BeginEpoch{Number: former.Epoch.Number}).orderName(0))
+	return former, order, found, err
+}
+
+// StopFormer stores the restored node's countersignature, with which all members can stop the former ones. The node
+// proposes it before it serves for the first time. Former members may have served until then, whatever operators have
+// signed, so it also moves the end of the epoch's gap. It works once.
+type StopFormer struct {
+	Signature []byte `cbor:"1,keyasint"` // of EpochID.BegunText, by the node's identity key
+}
+
+func (q *StopFormer) decide(tx Tx, now account.Time) (decision, error) {
+	d := decision{entryDraft: entryDraft{operation: "stop-former-nodes"}, outcome: account.NotFound}
+	former, order, found, err := State{tx}.readFormerMembers()
+	if err != nil || !found {
+		return d, err
+	}
+	epoch, err := State{tx}.Epoch()
+	if err != nil {
+		return d, err
+	}
+
+	restored := order.Act.BeginEpoch.Member
+	d.subject, d.detail = restored.ID, fmt.Sprintf("epoch %d, text sha256 %x", former.Epoch.Number, former.Epoch.Act)
+	switch {
+	case former.Signature != nil:
+		d.outcome = account.Exists
+	case !Signed(restored.IdentityKey, former.Epoch.BegunText(), q.Signature):
+		d.outcome = account.BadSignature
+	default:
+		former.Signature, epoch.Gap = q.Signature, max(epoch.Gap, now)
+		d.outcome = account.Done
+		d.write = func() {
+			tx.Set([]byte(formerRecord), Encode(former))
+			tx.Set([]byte(epochRecord), Encode(epoch))
+		}
+	}
+	return d, nil
+}
+
+// ResumeFormer undoes a stop. Each stopped node checks it alone. Then the nodes commit it: otherwise, anybody who has
+// kept the StopNotice could stop the nodes that join later.
+type ResumeFormer struct {
+	Epoch      EpochID  `cbor:"1,keyasint"`
+	Changes    [][]byte `cbor:"2,keyasint,omitempty"` // lead to the operators who have signed the restore
+	Signatures [][]byte `cbor:"3,keyasint"`           // of EpochID.ResumeText
+}
+
+func (q *ResumeFormer) check(string) error {
+	if len(q.Signatures) > MaxOperators {
+		return fmt.Errorf("it has more than %d signatures", MaxOperators)
+	}
+	return nil
+}
+
+// Verify returns the operators who have signed, or an error if they are too few.
+func (q *ResumeFormer) Verify(own Roster) (signers []string, err error) {
+	if err := q.check(""); err != nil {
+		return nil, err
+	}
+	roster, err := own.FollowChanges(q.Epoch.Cluster, q.Changes)
+	if err != nil {
+		return nil, err
+	}
+
+	for _, o := range roster.Operators {
+		isTheirs := func(signature []byte) bool { return o.Signed(ActNamespace, q.Epoch.ResumeText(), signature) == nil }
+		if slices.ContainsFunc(q.Signatures, isTheirs) {
+			signers = append(signers, o.Name)
+		}
+	}
+	if len(signers) < max(roster.Approvals, 1) {
+		return nil, fmt.Errorf("%d of %d operators have signed this text", len(signers), roster.Approvals)
+	}
+	return signers, nil
+}
+
+func (q *ResumeFormer) decide(tx Tx, _ account.Time) (decision, error) {
+	d := decision{entryDraft: entryDraft{operation: "resume-former-nodes"}, outcome: account.RefusedByPolicy}
+	own, err := State{tx}.Standing()
+	if err != nil || !own.CanRecordResumes || q.Epoch.Cluster != own.Cluster {
+		return d, err
+	}
+
+	d.detail = fmt.Sprintf("epoch %d, text sha256 %x", q.Epoch.Number, q.Epoch.Act)
+	signers, refusal := q.Verify(own.Roster)
+	switch {
+	case slices.Contains(own.Resumed, q.Epoch):
+		d.outcome = account.Exists
+	case refusal != nil:
+		d.outcome = account.BadSignature
+	default:
+		d.outcome = account.Done
+		d.detail += fmt.Sprintf("; approved by %q", signers)
+		d.write = func() { tx.Set([]byte(resumedRecord), Encode(append(own.Resumed, q.Epoch))) }
+	}
+	return d, nil
+}
