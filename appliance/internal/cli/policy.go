@@ -21,6 +21,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/hsm/otp/text"
 )
@@ -91,6 +92,9 @@ difference first, add --dry-run.`,
 			if err != nil {
 				return nil, cmp.Or(findOfficerMistake(next.Officers), err)
 			}
+			if err := o.checkRulesHaveEffects(t.Policy.Rules, next.Rules); err != nil {
+				return nil, err
+			}
 			changes := describePolicyChanges(&t.Policy, &next)
 			for _, change := range changes {
 				o.Say("%s", change)
@@ -124,6 +128,18 @@ difference first, add --dry-run.`,
 		c.Parent().HelpFunc()(c, args)
 	})
 	return c
+}
+
+// checkRulesHaveEffects refuses a new or changed rule without an effect, and warns of a stored one.
+func (o *connection) checkRulesHaveEffects(stored, next []wire.Rule) (err error) {
+	for _, idle := range access.ListIdleRules(next) {
+		if idle.IsAmong(stored) {
+			o.Say("warning: %v", idle)
+		} else {
+			err = errors.Join(err, idle)
+		}
+	}
+	return err
 }
 
 // policySettingsHelp lists a policy's settings with their documentation.

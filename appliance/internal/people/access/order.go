@@ -7,9 +7,12 @@ import (
 	"strongroom.internal/api/wire"
 )
 
-// WarnOfHiddenRules names each rule that looks like a tightening, and may keep a later, stricter one from holding. A rule without any
-// effect is an exception on purpose.
+// WarnOfHiddenRules names each rule that looks like a tightening, and may keep a later, stricter one from holding. It also names
+// the rules without an effect.
 func WarnOfHiddenRules(rules []wire.Rule) (warnings []string) {
+	for _, idle := range ListIdleRules(rules) {
+		warnings = append(warnings, idle.Error())
+	}
 	for i := range rules {
 		if at := FindHidingRule(rules, i); at >= 0 {
 			const text = "the rule %s doesn't hold where the milder rule %s matches too: move it up, unless you mean that"
@@ -29,7 +32,10 @@ func mayHide(earlier, later *wire.Rule) bool {
 	isTightening := len(earlier.Methods) > 0 || earlier.RememberDays != nil
 	hasOtherMethod := slices.ContainsFunc(earlier.Methods, func(method string) bool { return !slices.Contains(later.Methods, method) })
 	isMilder := later.Deny || len(later.Methods) > 0 && (len(earlier.Methods) == 0 || hasOtherMethod)
-	sharesApplication := len(later.Applications) == 0 ||
-		slices.ContainsFunc(later.Applications, func(name string) bool { return isRuleFor(earlier, name) })
-	return !earlier.ReportOnly && isTightening && isMilder && sharesApplication
+	return !earlier.ReportOnly && isTightening && isMilder && sharesApplication(earlier, later)
+}
+
+func sharesApplication(a, b *wire.Rule) bool {
+	return len(b.Applications) == 0 ||
+		slices.ContainsFunc(b.Applications, func(name string) bool { return isRuleFor(a, name) })
 }

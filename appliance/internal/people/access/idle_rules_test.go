@@ -1,0 +1,38 @@
+package access
+
+import (
+	"strings"
+	"testing"
+
+	"strongroom.internal/api/wire"
+)
+
+func TestRuleIsIdleUnlessItRestrictsOrShields(t *testing.T) {
+	admins := wire.Rule{Name: "only-admins", Groups: []string{"Admins"}, Applications: []string{"switches"}}
+	for name, c := range map[string]struct {
+		rules  []wire.Rule
+		isIdle bool
+	}{
+		"alone":                      {[]wire.Rule{admins}, true},
+		"after a deny":               {[]wire.Rule{{Deny: true}, admins}, true},
+		"before another application": {[]wire.Rule{admins, {Deny: true, Applications: []string{"vpn"}}}, true},
+		"before other people":        {[]wire.Rule{admins, {Deny: true, ExceptGroups: admins.Groups}}, true},
+		"before a deny":              {[]wire.Rule{admins, {Deny: true}}, false},
+		"before a trial":             {[]wire.Rule{admins, {Deny: true, ReportOnly: true}}, false},
+		"before remember_days":       {[]wire.Rule{admins, {RememberDays: new(0)}}, false},
+	} {
+		warnings := strings.Join(WarnOfHiddenRules(c.rules), "\n")
+		if strings.Contains(warnings, `except_groups = ["Admins"] in the place of groups, and deny`) != c.isIdle {
+			t.Errorf("%s: %q", name, warnings)
+		}
+	}
+}
+
+func TestIdleRuleCountsAsStoredOnlyIfUnchanged(t *testing.T) {
+	idle := IdleRule{Rule: wire.Rule{Name: "a", Groups: []string{"Admins"}, Methods: []string{}}}
+	for group, want := range map[string]bool{"Admins": true, "Staff": false} {
+		if got := idle.IsAmong([]wire.Rule{{Name: "a", Groups: []string{group}}}); got != want {
+			t.Errorf("stored for %s: %t", group, got)
+		}
+	}
+}
