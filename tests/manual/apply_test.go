@@ -37,9 +37,9 @@ func (c *company) checkRepeatedAndWrongRuns(t *testing.T) {
 			code     int
 			want     string
 		}{
-			{"browser_days", "browser_dys", 78, "line 7: policy: browser_dys: no such key; did you mean browser_days?"},
-			{"password_and_code", "password_and_cod", 78, "line 55: clients, number 1: accepts"},
-			{"cn=Desk", "cn=Dsek", 78, "line 70: staff_group: the directory has no"},
+			{"browser_days", "browser_dys", 78, "line 8: policy: browser_dys: no such key; did you mean browser_days?"},
+			{"password_and_code", "password_and_cod", 78, "line 56: clients, number 1: accepts"},
+			{"cn=Desk", "cn=Dsek", 78, "line 71: staff_group: the directory has no"},
 			{c.directory.LDAPS, "ldaps://" + rig.FreeAddress(t), 1, "Check the host and the port in ldap.urls"},
 		} {
 			undo := c.editFile(t, mistake.old, mistake.new)
@@ -154,7 +154,7 @@ groups = ["Interns"]
 applications = ["vpn"]
 deny = true
 `, time.Now().AddDate(0, 0, 30).Format(time.DateOnly)))
-	c.run(t, apply, 78, "line 11: groups: Interns: the directory has no group")
+	c.run(t, apply, 78, "line 12: groups: Interns: the directory has no group")
 	c.directory.AddGroup("Interns", "ida")
 	c.approve(t, c.run(t, apply+" --open enrol_until", 0, fmt.Sprintf("0 accounts -> %d accounts", c.staff-1-len(officers)), "rule_clients"))
 	for _, attempt := range [][2]string{{"ben", "Access-Accept"}, {"ida", "Access-Reject"}, {"ann", "Access-Reject"}} {
@@ -169,6 +169,23 @@ deny = true
 	c.run(t, apply, 4, "add --open enrol_until")
 	c.editFile(t, "enrol_until", "# enrol_until", "cn=Interns", "cn=Former name")
 	c.run(t, apply, 0, nothingToChange, "Interns stays the group that is now")
+}
+
+// checkRenamedGateway renames the VPN, and its rule with it.
+func (c *company) checkRenamedGateway(t *testing.T) {
+	idle := rig.Write(t, c.desk.Path("idle.toml"), "[[rules]]\nname = 'only'\ngroups = ['Interns']\n")
+	c.run(t, "strongroom policy set acme --yes --file "+idle, 1, `write except_groups = ["Interns"]`)
+
+	c.editFile(t, `service = "vpn"`, "service = 'tunnel'\nsecret_file = 'vpn.secret'", `["vpn"]`, `["tunnel"]`)
+	said := c.run(t, apply, 0, "first remove vpn, and stop the service", "access: vpn: CLOSES for", "access: tunnel: opens for")
+	if c.approve(t, said); c.units.find(inner, "radius") != nil || c.units.find(p2, "radius") != nil {
+		t.Fatal("the gateway answers without its rule")
+	}
+
+	c.run(t, apply, 0, "start the service")
+	if said := c.askVPN(t, "ida", rig.Password+"123456"); !strings.Contains(said, "Received Access-Reject") {
+		t.Errorf("the gateway doesn't answer with its former secret: %s", said)
+	}
 }
 
 // checkKeysInTPMs moves the key for ID tokens from the file into modules, unless the servers' own TPMs have had it from the start.

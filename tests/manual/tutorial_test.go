@@ -46,6 +46,7 @@ func TestTutorialLeadsFromTheDirectoryToTheVPN(t *testing.T) {
 		{"failed restart", c.checkFailedRestart},
 		{"interruptions", c.checkInterruptions},
 		{"rules and waiver", c.checkRulesAndWaiver},
+		{"renamed gateway", c.checkRenamedGateway},
 		{"keys in TPMs", c.checkKeysInTPMs},
 		{"export", c.checkExport},
 		{"suspended portal", c.checkSuspendedPortal},

@@ -26,7 +26,7 @@ func newConnectPlanCommand(o *connection) *cobra.Command {
 		Use:   "plan",
 		Short: "Show how the servers and the tenant differ from the company's file",
 		Long: `Run it as an operator. It prints one line for each change that apply would make, and makes none. Through ssh, each server
-with a change tries its new settings, the directory and the mail server.
+with a change tries its new settings. The last lines say who gains and who loses access.
 
 With --from, it first writes the file for a tenant that was set up by hand.
 
@@ -47,10 +47,11 @@ func newConnectApplyCommand(o *connection) *cobra.Command {
 		Use:   "apply",
 		Short: "Apply the company's file to the servers and the tenant",
 		Long: `Run it as an operator. Through ssh, it tries the new settings, and makes the keys and the secrets that are missing. If the
-cluster has to change, it opens one proposal and stops. Run it again after the approval: it then writes the configurations, and
-restarts one service at a time. After a failure, run it again too.
+cluster has to change, it first closes what the new policy must not open. Then it opens one proposal and stops. Run it again
+after the approval: it then writes the configurations, and restarts one service at a time. After a failure, run it again too.
 
-Exit code 4: it needs --open or --overwrite-edits. 78: the file is wrong. See "A company in one file" in company.md.`,
+Exit code 4: it needs --open, --allow-pause or --overwrite-edits. 78: the file is wrong.
+See "A company in one file" in company.md.`,
 		Example: "  strongroom connect apply\n  strongroom connect apply --secret ldap.secret=new.password",
 	})
 }
@@ -66,6 +67,7 @@ func (x *companyCommand) addSharedFlags(c *cobra.Command) *cobra.Command {
 	flags.StringArrayVar(&x.apply.Secrets, "secret", nil, "Secret for all servers that use it, NAME=FILE with a file of mode 600; once for each")
 	flags.StringSliceVar(&x.apply.Open, "open", nil, "What may be opened although one operator may have closed it, as plan names it")
 	flags.BoolVar(&x.apply.OverwriteEdits, "overwrite-edits", false, "Replace configurations that somebody has edited on a server")
+	flags.BoolVar(&x.apply.AllowPause, "allow-pause", false, "Turn off what plan marks with PAUSE, until after the approval")
 	flags.BoolVar(&x.apply.SetWebhook, "set-webhook", false, setWebhookHelp)
 	_ = c.MarkFlagFilename("file", "toml")
 	return x.addConnectionFlags(c)
@@ -98,6 +100,7 @@ func (x *companyCommand) run(c *cobra.Command, _ []string) (err error) {
 
 func (x *companyCommand) printSettings() error {
 	x.apply.Company.SayWarnings(x.Terminal)
+	x.apply.Company.WarnOfIdleRules(x.Terminal)
 	lines := x.apply.Company.DescribeSettings()
 	if x.printLines(lines); x.Format == "json" {
 		return x.Print(map[string][]string{"settings": lines})

@@ -94,6 +94,7 @@ func (o *connection) runAsOperator(c *cobra.Command, s *company.Operator, work f
 		}
 		return signed, errorIfRefused(signed)
 	}
+	s.Withdraw = func(p *wire.Proposal) (*wire.Proposal, error) { return s.Cluster.Reject(c.Context(), p, o.operator) }
 	return work()
 }
 

@@ -22,7 +22,8 @@ type CompanySettings struct {
 	Policy config.Table `toml:"policy"`
 	// A table for each officer, with their `account`, their public `keys`, or both. Default: the present officers. Limits: 32.
 	Officers config.Table `toml:"officers"`
-	// The groups that rules name: for each name of your choice, a distinguished name or an id.
+	// For each name of your choice, the distinguished name or the id of a group. Rules and all settings for groups take
+	// these names.
 	Groups map[string]string `toml:"groups"`
 	// The `rules` of the policy. Its `rule_clients` get the portals and the RADIUS servers, unless you list them.
 	Rules []config.Table `toml:"rules"`

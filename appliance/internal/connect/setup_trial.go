@@ -22,9 +22,12 @@ type SetupTrial struct {
 	Warnings []string
 }
 
+// SetupSkips names the servers that TryForSetup leaves out, because their settings haven't changed.
+type SetupSkips struct{ Directory, Mail bool }
+
 // TryForSetup checks a configuration whose key the cluster may not know yet. Unlike Try, it also asks the mail server and no push
 // service, and its error keeps the cause.
-func (k Connector) TryForSetup(ctx context.Context, path string) (trial SetupTrial, err error) {
+func (k Connector) TryForSetup(ctx context.Context, path string, skips SetupSkips) (trial SetupTrial, err error) {
 	s := &service{monitor: newMonitor(k.Name, hclog.NewNullLogger())}
 	defer s.close()
 	if _, err := k.open(s, path); err != nil {
@@ -40,12 +43,15 @@ func (k Connector) TryForSetup(ctx context.Context, path string) (trial SetupTri
 		return trial, err
 	}
 	people := settings.LDAP.newDirectory(report)
-	if people != nil {
+	if people != nil && !skips.Directory {
 		for _, server := range people.CheckServers(ctx) {
 			if server.Err != nil {
 				return trial, fmt.Errorf("%w at %s: %w", ErrDirectoryTrial, server.Address, server.Err)
 			}
 		}
+	}
+	if skips.Mail {
+		settings.SMTP = nil
 	}
 	if server := settings.SMTP.newServer(report); server != nil {
 		defer server.Close()
@@ -55,6 +61,9 @@ func (k Connector) TryForSetup(ctx context.Context, path string) (trial SetupTri
 		if err := server.CheckRelay(ctx); err != nil {
 			trial.Warnings = append(trial.Warnings, err.Error())
 		}
+	}
+	if skips.Directory {
+		return trial, nil
 	}
 	if k.Name != Directory.Name {
 		return trial, s.checkGroupsExist(ctx, path)

@@ -26,7 +26,9 @@ func (c *Company) decodeAccess(report config.Report) {
 		groups[name] = unresolvedGroup
 	}
 	errGroups := checkPolicy(wire.Policy{Groups: groups})
-	report.Add(errGroups)
+	if report.Add(errGroups); errGroups == nil {
+		report.Table("policy").Add(checkPolicy(wire.Policy{Groups: groups, GroupsMayBeEmpty: c.policy.GroupsMayBeEmpty}))
+	}
 	for i, values := range c.settings.Rules {
 		before, ofRule := report.Count(), report.Item("rules", i)
 		rule := decodeWire[wire.Rule](ofRule, values)
@@ -46,8 +48,8 @@ func (in *instance) listApplications() (names []string) {
 	if in.part == portalPart {
 		names = append(names, wire.MyAccount)
 	}
-	for _, client := range append(listAt[table](in.settings, "clients"), listAt[table](tableAt(in.settings, "oidc"), "clients")...) {
-		names = append(names, stringAt(client, "id")+stringAt(client, "service"))
+	for _, client := range listClients(in.settings) {
+		names = append(names, applicationOf(client))
 	}
 	return names
 }
@@ -147,7 +149,7 @@ func (r *run) bindClients(policy *wire.Policy) {
 		policy.RuleClients = slices.DeleteFunc(slices.Clone(r.has.tenant.Policy.RuleClients), func(name string) bool {
 			return !slices.ContainsFunc(r.has.listTenantClients(), func(c wire.Client) bool { return path.Base(c.Identity) == name })
 		})
-		for _, key := range r.listKeys(slices.Concat(r.instances.of(portalPart), r.instances.of(radiusPart))) {
+		for _, key := range r.listKeys(r.instances.listEntrances()) {
 			if name := path.Base(r.has.identityOf(key)); !slices.Contains(policy.RuleClients, name) {
 				policy.RuleClients = append(policy.RuleClients, name)
 			}

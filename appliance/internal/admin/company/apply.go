@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/term"
+	"strongroom.internal/cluster/account"
 )
 
 // Apply makes the servers and the cluster match a company's file.
@@ -18,6 +20,7 @@ type Apply struct {
 	Secrets        []string // NAME=FILE
 	Open           []string // doors
 	OverwriteEdits bool
+	AllowPause     bool
 	// Show gets the changes before any of them is made.
 	Show func(changes []string)
 
@@ -25,24 +28,29 @@ type Apply struct {
 	changed        instances // those that need a restart
 	changesServers bool
 	waivedLogins   []string
+
+	withdrawals     []wire.Proposal
+	closings        []closing
+	leftovers       instances
+	suspendsLeavers *instance // the synchronisation that does so before anything opens; nil: none
 }
 
-// Run stops at a proposal that needs more signatures. Until then, it changes nothing that a connector uses.
+// Run stops at a proposal that needs more signatures. Until then, it only takes access away.
 func (a *Apply) Run(ctx context.Context) (_ *Result, err error) {
 	if a.run, err = a.newRun(ctx, byApply); err != nil {
 		return nil, err
 	}
-	a.run.Company, a.run.isDryRun = a.Company, a.IsDryRun
+	a.run.Company, a.run.isDryRun, a.run.open = a.Company, a.IsDryRun, a.Open
 	result, err := a.findChanges(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("%w\nNothing was changed", err)
 	}
-	if a.Show(result.Changes); a.IsDryRun || len(result.Changes) == 0 {
+	if a.Show(slices.Concat(result.Changes, result.Access)); a.IsDryRun || len(result.Changes) == 0 {
 		return result, nil
 	}
 	if len(result.NeededFlags) > 0 {
-		return nil, term.WithExit(term.ExitRefused, fmt.Errorf("nothing was changed, because the file may undo what somebody has done on purpose. "+
-			"Put their change into the file, or add %s", strings.Join(result.NeededFlags, " ")))
+		return nil, term.WithExit(term.ExitRefused, fmt.Errorf("nothing was changed, because a line with OPEN, PAUSE or "+
+			"OVERWRITE may not be what you mean. Change the file, or add %s", strings.Join(result.NeededFlags, " ")))
 	}
 	if err := a.makeChanges(ctx, result); err != nil {
 		return nil, fmt.Errorf("%w\nThe next apply does the rest", err)
@@ -59,12 +67,16 @@ func (a *Apply) findChanges(ctx context.Context) (*Result, error) {
 	if err := r.inspect(ctx); err != nil {
 		return nil, err
 	}
+	if err := r.checkRulesHaveEffects(r.Terminal, r.has.tenant.Policy.Rules); err != nil {
+		return nil, err
+	}
 	if err := r.chooseTokenKeys(ctx); err != nil {
 		return nil, err
 	}
 	for _, in := range r.instances {
 		a.addServerChanges(in, result)
 	}
+	a.findLeftovers(ctx, result)
 	result.Changes = append(result.Changes, r.describePublishing()...)
 	a.changesServers = len(result.Changes) > 0
 	for _, in := range a.changed {
@@ -76,14 +88,32 @@ func (a *Apply) findChanges(ctx context.Context) (*Result, error) {
 		return nil, err
 	}
 	result.WaivedLogins = a.waivedLogins
-	return result, a.addClusterChanges(result)
+	if err := a.addClusterChanges(ctx, result); err != nil {
+		return nil, err
+	}
+	if len(result.Changes) > 0 {
+		result.Access = append(result.Access, a.surveyAccess(ctx)...)
+	}
+	return result, nil
 }
 
 func (a *Apply) addServerChanges(in *instance, result *Result) {
 	r := a.run
+	if in.suspectedAs != "" {
+		door := r.instances.nameClient(in)
+		result.addChange("%s: OPEN %s, and send it secrets, although it may be the suspended %s", in, door, in.suspectedAs)
+		a.needDoor(door, result)
+	}
 	if in.isRefused {
 		r.Say("warning: %s is left alone, and shares no secret, while the cluster refuses its key", in)
+		if in.state.Config != "" && len(in.describeConfigChanges()) > 0 {
+			r.Say("warning: %s keeps its former settings. Stop its service before you reopen its client, and then apply", in)
+		}
 		return
+	}
+	r.warnOfNewAddress(in)
+	if in.state.Journal.IsClosed && in.state.Service == serviceUnmanaged {
+		r.Say("warning: %s must have been restarted or stopped since apply closed it, before anybody signs", in)
 	}
 	if in.state.Service == serviceStopped {
 		r.Say("warning: %s is stopped, and stays that way. To start it: %s", in, r.startCommand(in))
@@ -95,11 +125,19 @@ func (a *Apply) addServerChanges(in *instance, result *Result) {
 	if in.losesEdits() {
 		in.changes = append(in.changes, "OVERWRITE "+in.configPath()+", which somebody has edited there")
 		if !a.OverwriteEdits {
-			result.NeededFlags = []string{"--overwrite-edits"}
+			result.needFlag("--overwrite-edits")
 		}
 	}
 	for _, change := range in.changes {
 		result.Changes = append(result.Changes, fmt.Sprintf("%s: %s", in, change))
+	}
+}
+
+func (r *run) warnOfNewAddress(in *instance) {
+	present, _ := in.readPresentSettings() // a configuration that can't be read has no address
+	if was := originOfURL(stringAt(present, "url")); in.part == portalPart && was != "" && was != r.originOf(portalPart) {
+		r.Say("warning: %s: with another url, everybody must set the app for trusted devices up again, links that were "+
+			"mailed stop working, and OpenID clients need the new issuer", in)
 	}
 }
 
@@ -123,7 +161,18 @@ func (a *Apply) choosePolicy(ctx context.Context) (err error) {
 		return term.WithExit(term.ExitConfig, fmt.Errorf("%s: %w", r.document.Path, r.document.AddLine(err, "policy: ", "")))
 	}
 	r.want.policy = policy
-	return nil
+	return r.checkPolicyLevel()
+}
+
+// checkPolicyLevel refuses what the cluster would refuse only after apply has closed applications.
+func (r *run) checkPolicyLevel() (err error) {
+	if r.want.policy.SignedStepUps {
+		err = r.needLevel(account.LevelSignedStepUps, "signed_step_ups")
+	}
+	if err == nil && len(r.want.policy.GroupsMayBeEmpty) > 0 {
+		err = r.needLevel(account.LevelEmptyGroups, "groups_may_be_empty")
+	}
+	return err
 }
 
 func (a *Apply) chooseOfficers(ctx context.Context) (_ []string, err error) {
@@ -142,33 +191,71 @@ func (a *Apply) chooseOfficers(ctx context.Context) (_ []string, err error) {
 	return entries, nil
 }
 
-func (a *Apply) addClusterChanges(result *Result) error {
+func (a *Apply) addClusterChanges(ctx context.Context, result *Result) error {
 	r := a.run
 	p, err := r.planCluster()
 	if err != nil {
 		return err
 	}
 	r.sayWarnings(p.warnings)
-	for _, identity := range r.has.listOtherClients(r.want.keys) {
-		r.Say("%s isn't in the file. It stays admitted until you suspend it", identity)
+
+	a.planClosings(result)
+	if err := a.planDepartures(ctx, p, result); err != nil {
+		return err
+	}
+	if err := a.planWithdrawals(ctx, p, result); err != nil {
+		return err
+	}
+
+	for _, identity := range r.listSearchingSIEMs() {
+		result.addChange("cluster: withhold the search by account name from %s", identity)
 	}
 	for _, change := range p.summary {
-		result.Changes = append(result.Changes, "cluster: "+change)
+		result.addChange("cluster: %s", change)
 	}
 	for _, door := range slices.Compact(p.doors) {
-		result.Changes = append(result.Changes, "cluster: OPEN "+door+", which one operator may have closed")
-		if !slices.Contains(a.Open, door) {
-			result.NeededFlags = append(result.NeededFlags, "--open "+door)
-		}
+		result.addChange("cluster: OPEN %s, which one operator may have closed", door)
+		a.needDoor(door, result)
 	}
+	a.guardOutsiders(result)
 	return nil
 }
 
+func (a *Apply) needDoor(door string, result *Result) {
+	if !slices.Contains(a.Open, door) {
+		result.needFlag("--open " + door)
+	}
+}
+
+// listSearchingSIEMs names the SIEM's connectors that can still search the log by account name.
+func (r *run) listSearchingSIEMs() (identities []string) {
+	for _, key := range r.want.keys {
+		if known := r.has.findClient(key.PublicKey); key.NoNameSearch && known != nil && !known.NoNameSearch {
+			identities = append(identities, known.Identity)
+		}
+	}
+	return slices.Compact(identities)
+}
+
+// makeChanges closes before it opens: at each moment, somebody gets in only if the old or the new file allows it.
 func (a *Apply) makeChanges(ctx context.Context, result *Result) (err error) {
 	r := a.run
+	if err := a.withdrawProposals(); err != nil {
+		return err
+	}
 	if err := r.stage(ctx, a.changed); err != nil {
 		return err
 	}
+	if commands, err := a.closeFirst(ctx); err != nil || commands != nil {
+		result.Next = append(commands, "# then run this apply again")
+		return err
+	}
+	for _, identity := range r.listSearchingSIEMs() {
+		if err := r.restrictClient(ctx, "withhold-names", wire.Suspension{Client: identity, WithholdNames: true}); err != nil {
+			return err
+		}
+	}
+
 	if result.Proposal, err = r.propose(ctx); err != nil {
 		return err
 	}
@@ -179,6 +266,19 @@ func (a *Apply) makeChanges(ctx context.Context, result *Result) (err error) {
 		}
 		return nil
 	}
+	return a.changeServers(ctx, result)
+}
+
+// changeServers comes when the cluster matches the file.
+func (a *Apply) changeServers(ctx context.Context, result *Result) error {
+	r := a.run
+	if err := a.checkNoPolicyWaits(ctx); err != nil {
+		return err
+	}
+	if err := a.retireLeftovers(ctx); err != nil {
+		return err
+	}
+
 	for _, in := range a.changed {
 		if in.state.Service == serviceUnmanaged {
 			result.Next = append(result.Next, withComment(r.startCommand(in), "start or restart it: no unit of systemd does"))
@@ -205,6 +305,9 @@ func (a *Apply) Command() string {
 	}
 	if a.OverwriteEdits {
 		command += " --overwrite-edits"
+	}
+	if a.AllowPause {
+		command += " " + pauseFlag
 	}
 	if a.SetWebhook {
 		command += " --set-webhook"

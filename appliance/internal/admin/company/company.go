@@ -71,6 +71,7 @@ func parseCompany(path string, content []byte) (*Company, error) {
 	for _, p := range parts {
 		if own := c.tableOf(p); own != nil {
 			p.checkTable(report.Table(p.Name), own)
+			replaceGroups(own, report.Table(p.Name), c.expandGroupName)
 		}
 	}
 	if report.Err() == nil {

@@ -39,32 +39,33 @@ func TestMistakeInTheFileNamesItsLine(t *testing.T) {
 	const days, rules = "browser_days = 14", "[[rules]]\nname = 'a'\n[[rules]]\nname = 'b'\n"
 	for _, c := range [][3]string{
 		{"tenant =", "tennant =", `line 2: "tennant": no such key; did you mean tenant?`},
-		{"[helpdesk]", "[help_desk]", `line 60: "help_desk": no such key; did you mean helpdesk?`},
-		{"base_dn", "basedn", `line 20: ldap: "basedn": no such key; did you mean base_dn?`},
-		{`servers = ["root@p1`, `server = ["root@p1`, `line 29: portal: "server": no such key; did you mean servers?`},
-		{`id = "git"`, `idd = "git"`, `line 42: portal: oidc: clients, number 2: "idd": no such key; did you mean id?`},
-		{`otto = { account`, `otto = { acount`, `line 12: officers: otto: "acount": no such key; did you mean account?`},
-		{"[portal.push]", `smpt = ""`, `line 33: portal: "smpt": no such key; did you mean smtp?`},
-		{"[portal.push]", "[portal.on.'root@p1.acme.example']\nlisen = 'x'", `line 34: portal: on: root@p1.acme.example: "lisen": no such key; did you mean listen?`},
-		{"[portal.push]", "[portal.on.p3]", `line 33: portal: on: "p3": must be a table for one of the servers`},
-		{"[portal.push]", "[portal.push]\nproxy = 'http://user:hunter2@proxy:3128'", "line 34: portal: push: proxy: has a password"},
-		{"[portal.push]", "logo_file = 'missing.svg'", "line 33: portal: logo_file: "},
-		{"[portal.push]", "[ldap]", "line 33: "},
-		{"app-git.secret", "hunter2", "line 44: portal: oidc: clients, number 2: secret_file: must name a file"},
-		{"app-git.secret", "../hunter2.secret", "line 44: "},
+		{"[helpdesk]", "[help_desk]", `line 61: "help_desk": no such key; did you mean helpdesk?`},
+		{"base_dn", "basedn", `line 21: ldap: "basedn": no such key; did you mean base_dn?`},
+		{`servers = ["root@p1`, `server = ["root@p1`, `line 30: portal: "server": no such key; did you mean servers?`},
+		{`id = "git"`, `idd = "git"`, `line 43: portal: oidc: clients, number 2: "idd": no such key; did you mean id?`},
+		{`otto = { account`, `otto = { acount`, `line 13: officers: otto: "acount": no such key; did you mean account?`},
+		{"[portal.push]", `smpt = ""`, `line 34: portal: "smpt": no such key; did you mean smtp?`},
+		{"[portal.push]", "[portal.on.'root@p1.acme.example']\nlisen = 'x'", `line 35: portal: on: root@p1.acme.example: "lisen": no such key; did you mean listen?`},
+		{"[portal.push]", "[portal.on.p3]", `line 34: portal: on: "p3": must be a table for one of the servers`},
+		{"[portal.push]", "[portal.push]\nproxy = 'http://user:hunter2@proxy:3128'", "line 35: portal: push: proxy: has a password"},
+		{"[portal.push]", "logo_file = 'missing.svg'", "line 34: portal: logo_file: "},
+		{"[portal.push]", "[ldap]", "line 34: "},
+		{"app-git.secret", "hunter2", "line 45: portal: oidc: clients, number 2: secret_file: must name a file"},
+		{"app-git.secret", "../hunter2.secret", "line 45: "},
 		{"app-git.secret", "portal.secret", "portal.secret is also the file of portal: oidc: clients, number 2"},
-		{"root@p2", "admin@p1", "line 29: portal: servers: has p1.acme.example twice"},
-		{"root@p2", "-oProxyCommand=p2", "line 29: portal: servers: number 2 must be"},
-		{days, `browser_days = "14"`, "line 7: policy: browser_days: must be a whole number"},
-		{days, "browser_days = 65550", "line 7: policy: browser_days: must be 0 to 400"},
-		{days, "enrol_until = '01.03.2031'", "line 7: policy: enrol_until: must be a day"},
-		{days, "enrol_until = 2999-01-01", "line 7: policy: enrol_until: can be at most 90 days ahead"},
-		{days, rules + "denny = true", "line 11: rules, number 2: denny: no such key; did you mean deny?"},
-		{days, rules + "groups = ['Admins']", `line 11: rules, number 2: groups: "Admins" must be`},
-		{"[ldap]\nkind", "[groups]\nA = 'cn=a'\n" + rules + "groups = ['A']\n[ldap]\n# kind", "line 19: rules, number 2: names groups, so radius on"},
-		{days, rules + "applications = ['wikki']", `line 11: rules, number 2: applications: no client or gateway of this file is "wikki"; did you mean wiki?`},
-		{"[policy]", "", "line 7: browser_days: belongs in the table [policy]"},
-		{days, "enrol_applications = ['x']\n[[portal.oidc.clients]]\nid = 'x'", `line 7: policy: enrol_applications: "x" lacks ask_password`},
+		{"root@p2", "admin@p1", "line 30: portal: servers: has p1.acme.example twice"},
+		{"root@p2", "-oProxyCommand=p2", "line 30: portal: servers: number 2 must be"},
+		{days, `browser_days = "14"`, "line 8: policy: browser_days: must be a whole number"},
+		{days, "browser_days = 65550", "line 8: policy: browser_days: must be 0 to 400"},
+		{days, "enrol_until = '01.03.2031'", "line 8: policy: enrol_until: must be a day"},
+		{days, "enrol_until = 2999-01-01", "line 8: policy: enrol_until: can be at most 90 days ahead"},
+		{days, rules + "denny = true", "line 12: rules, number 2: denny: no such key; did you mean deny?"},
+		{days, rules + "groups = ['Admins']", `line 12: rules, number 2: groups: "Admins" must be`},
+		{"[ldap]\nkind", "[groups]\nA = 'cn=a'\n" + rules + "groups = ['A']\n[ldap]\n# kind", "line 20: rules, number 2: names groups, so radius on"},
+		{days, rules + "applications = ['wikki']", `line 12: rules, number 2: applications: no client or gateway of this file is "wikki"; did you mean wiki?`},
+		{"cn=Desk,ou=groups,dc=acme,dc=example", "Desk", `line 65: helpdesk: staff_group: "Desk" must be a name of [groups]`},
+		{"[policy]", "", "line 8: browser_days: belongs in the table [policy]"},
+		{days, "enrol_applications = ['x']\n[[portal.oidc.clients]]\nid = 'x'", `line 8: policy: enrol_applications: "x" lacks ask_password`},
 	} {
 		if _, err := parseExample(t, c[0], c[1]); err == nil || !strings.Contains(err.Error(), c[2]) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v\nwant %s", c[1], err, c[2])
@@ -84,6 +85,16 @@ func TestRulesWithSurprisingEffectsGetWarnings(t *testing.T) {
 		if !slices.EqualFunc(got, want, func(warning error, text string) bool { return strings.Contains(warning.Error(), text) }) {
 			t.Errorf("%s: %q, want %q", rules, got, want)
 		}
+	}
+}
+
+func TestEveryGroupSettingTakesANameOfTheFile(t *testing.T) {
+	c := mustParseExample(t, "[ldap]", "[groups]\nA = 'cn=named'\n[ldap]",
+		"cn=Desk,ou=groups,dc=acme,dc=example", "A", "cn=Staff,ou=groups,dc=acme,dc=example", "A",
+		"[portal.push]", "password_reset.refused_groups = ['A']", `id = "git"`, "id = 'git'\nallowed_groups = ['A']",
+		"accepts =", "allowed_groups = ['A']\ngroups = [{ dn = 'A' }]\nsend_groups.restricting_groups = ['A']\naccepts =")
+	if settings := strings.Join(c.DescribeSettings(), "\n"); strings.Contains(settings, `"A"`) {
+		t.Errorf("a server gets the name:\n%s", settings)
 	}
 }
 

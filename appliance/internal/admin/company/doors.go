@@ -18,17 +18,7 @@ func listOpenedDoors(has present, wanted wire.Policy) (doors []string) {
 	if len(encodeWire(old)) == 0 && len(has.listTenantClients()) == 0 { // a new tenant
 		return nil
 	}
-	fields := jsonFields(reflect.TypeFor[wire.Policy]())
-	for _, key := range sortedKeys(fields) {
-		undone := wanted
-		value, was := reflect.ValueOf(&undone).Elem().FieldByIndex(fields[key].Index), reflect.ValueOf(old).FieldByIndex(fields[key].Index)
-		if value.Kind() != reflect.Bool || value.Bool() == was.Bool() {
-			continue
-		}
-		if value.Set(was); canOneOperatorChange(wanted, undone) {
-			doors = append(doors, key)
-		}
-	}
+	doors = listOpenedSwitches(old, wanted)
 	hasDesk := len(old.OfficerOrigins) > 0 || slices.ContainsFunc(has.clients, func(c wire.Client) bool { return has.isInRole(c, "helpdesk") })
 	if hasDesk && hasMoreThan(wanted.OfficerOrigins, old.OfficerOrigins) {
 		doors = append(doors, "officer_origins")
@@ -41,6 +31,22 @@ func listOpenedDoors(has present, wanted wire.Policy) (doors []string) {
 		// One operator can't remove the last officer.
 		if len(old.Officers) > 0 && hasMoreThan(o.Keys, was.Keys) {
 			doors = append(doors, o.door())
+		}
+	}
+	return doors
+}
+
+// listOpenedSwitches is listOpenedDoors for the settings that are true or false.
+func listOpenedSwitches(old, wanted wire.Policy) (doors []string) {
+	fields := jsonFields(reflect.TypeFor[wire.Policy]())
+	for _, key := range sortedKeys(fields) {
+		undone := wanted
+		value, was := reflect.ValueOf(&undone).Elem().FieldByIndex(fields[key].Index), reflect.ValueOf(old).FieldByIndex(fields[key].Index)
+		if value.Kind() != reflect.Bool || value.Bool() == was.Bool() {
+			continue
+		}
+		if value.Set(was); canOneOperatorChange(wanted, undone) {
+			doors = append(doors, key)
 		}
 	}
 	return doors

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"os/exec"
 	"os/user"
 	"path/filepath"
 	"slices"
@@ -83,6 +84,23 @@ func (f *folder) readSecret(name string) (string, error) {
 	}
 	text, err := f.readText(name)
 	return trimLineEnds(text), err
+}
+
+// checkConnectorReads tries a file as the connector's user, so that groups, access lists and folders count.
+func (f *folder) checkConnectorReads(name string) error {
+	if f.uid < 0 {
+		return nil
+	}
+
+	uid, gid, path := strconv.Itoa(f.uid), strconv.Itoa(f.gid), f.pathOf(name)
+	output, err := exec.Command("setpriv", "--reuid", uid, "--regid", gid, "--init-groups", "test", "-r", path).CombinedOutput()
+	switch {
+	case err == nil:
+		return nil
+	case isErrorOfType[*exec.ExitError](err) && len(output) == 0:
+		return fmt.Errorf("the connector's user can't read %s; name another file, or give this one to that user", path)
+	}
+	return fmt.Errorf("reading %s as the connector's user: %w: %s", path, err, output)
 }
 
 // hasSecret is true for a file that can't be read, so that nothing replaces it.

@@ -21,11 +21,12 @@ type installation struct {
 	request  *request
 	settings table
 	folder   *folder
+	units    unitManager
 	reply    reply
 }
 
-func answerRequest(ctx context.Context, r *request) reply {
-	x := &installation{part: findPart(r.Connector), request: r}
+func answerRequest(ctx context.Context, r *request, units unitManager) reply {
+	x := &installation{part: findPart(r.Connector), request: r, units: units}
 	err := x.run(ctx)
 	if wrong, isAboutSettings := errors.AsType[*config.Error](err); isAboutSettings {
 		for _, problem := range wrong.Problems {
@@ -38,9 +39,13 @@ func answerRequest(ctx context.Context, r *request) reply {
 }
 
 func (x *installation) run(ctx context.Context) (err error) {
+	locked := func(work func(context.Context, serviceState) error) func(context.Context) error {
+		return func(ctx context.Context) error { return x.withService(ctx, work) }
+	}
 	work := map[step]func(context.Context) error{
 		stepInspect: x.inspect, stepTry: x.try, stepLookUp: x.lookUp, stepReveal: x.reveal,
-		stepStage: x.stage, stepPublish: x.publish, stepActivate: x.activate,
+		stepStage: x.stage, stepPublish: x.publish, stepSuspend: x.suspendLeavers,
+		stepClose: locked(x.installInterim), stepRetire: locked(x.retire), stepActivate: locked(x.activate),
 	}[x.request.Step]
 	if work == nil || x.part == nil {
 		return fmt.Errorf("this version of Strongroom can't %s %q", x.request.Step, x.request.Connector)
@@ -96,9 +101,30 @@ func (x *installation) inspect(ctx context.Context) (err error) {
 		return err
 	}
 	state.IsUnfinished = x.folder.has(x.stagedMark()) || x.folder.has(x.startingMark())
+	if state.Journal, err = x.folder.readJournal(x.part); err != nil {
+		return err
+	}
+	state.Neighbours = x.readNeighbours()
 	state.Service, err = x.findServiceState(ctx)
+	state.MayRunFormerConfig = state.Service == serviceRunning && x.folder.has(x.startingMark())
 	x.reply.State = state
 	return err
+}
+
+func (x *installation) readNeighbours() map[string]string {
+	configs := map[string]string{}
+	for _, p := range parts {
+		text, errConfig := x.folder.readText(p.configFile())
+		j, errJournal := x.folder.readJournal(p)
+		switch {
+		case p == x.part, errConfig != nil, errJournal != nil:
+		case !readHeader(text).isEdited:
+			configs[p.Name] = text
+		case text == "" && j.Staged != "":
+			configs[p.Name] = j.Staged
+		}
+	}
+	return configs
 }
 
 // readWebhookSecret returns nothing of a file with another content. The trial reports that file.
@@ -122,10 +148,10 @@ func (x *installation) reveal(context.Context) (err error) {
 	return err
 }
 
-// Two empty files tell the next run what an interrupted one has left: that the service hasn't read all its files, and that it
-// should run.
-func (x *installation) stagedMark() string   { return "." + x.Name + ".staged" }
-func (x *installation) startingMark() string { return "." + x.Name + ".starting" }
+// Two files tell the next run what an interrupted one has left: that the service hasn't read all its files, and that it
+// should run. The first one has the journal.
+func (p *part) stagedMark() string   { return "." + p.Name + ".staged" }
+func (p *part) startingMark() string { return "." + p.Name + ".starting" }
 
 func (x *installation) stage(ctx context.Context) error {
 	unlock, err := x.folder.createAndLock()
@@ -134,7 +160,8 @@ func (x *installation) stage(ctx context.Context) error {
 	}
 	defer unlock()
 	if x.request.Writer == byApply {
-		if err := x.folder.writePublic(x.stagedMark(), nil); err != nil {
+		noteStaged := func(j *journal, _ table) { j.Tenant, j.Staged = x.request.Tenant, x.request.Config }
+		if err := x.updateJournal(noteStaged); err != nil {
 			return err
 		}
 	}
@@ -185,18 +212,8 @@ func (x *installation) writeNewSecret(into *folder, s setting) error {
 	return fmt.Errorf("%s: the server lacks %s", s.place, s.value)
 }
 
-// activate goes on if the operator interrupts it, because it may have to put the former files back.
-func (x *installation) activate(ctx context.Context) error {
-	ctx = context.WithoutCancel(ctx)
-	unlock, err := x.folder.createAndLock()
-	if err != nil {
-		return err
-	}
-	defer unlock()
-	service, err := x.findServiceState(ctx)
-	if err != nil {
-		return err
-	}
+// activate has the connector run with the request's settings and secrets, or else puts the former files back.
+func (x *installation) activate(ctx context.Context, service serviceState) (err error) {
 	if service.shouldRun() {
 		err = x.folder.writePublic(x.startingMark(), nil)
 	}
@@ -213,6 +230,9 @@ func (x *installation) activate(ctx context.Context) error {
 	}
 	if x.request.Writer == bySetup {
 		return nil
+	}
+	if err := x.removeUnusedSecrets(); err != nil {
+		return err
 	}
 	return errors.Join(x.folder.remove(x.stagedMark()), x.folder.remove(x.startingMark()))
 }

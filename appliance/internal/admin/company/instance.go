@@ -21,6 +21,7 @@ type instance struct {
 	state       serverState
 	secrets     map[string]string // that it gets in this run, by their files
 	isRefused   bool              // by the cluster: it may be in the hands of an attacker
+	suspectedAs string            // a suspended client that it may be
 	changes     []string
 	keepsConfig bool
 	draft       string // see request.Draft
@@ -37,6 +38,31 @@ func (in *instance) readPresentSettings() (table, error) {
 		return nil, fmt.Errorf("%s: %s: %w", in, in.configPath(), err)
 	}
 	return withShortPaths(withoutEmpty(settings), in.state.Folder), nil
+}
+
+// withSettings returns the same connector on the same server with other settings, and without new files.
+func (in *instance) withSettings(settings table) *instance {
+	return &instance{part: in.part, server: in.server, state: in.state, settings: settings}
+}
+
+// keepsTable reports whether the server has a table of the settings already.
+func (in *instance) keepsTable(key string) bool {
+	present, err := in.readPresentSettings()
+	wanted := withShortPaths(in.settings, in.state.Folder)
+	return err == nil && len(describeDifferences(tableAt(present, key), tableAt(wanted, key))) == 0
+}
+
+// keepsServer reports whether the settings and the passwords for the directory or the mail server stay as they are.
+func (in *instance) keepsServer(key string) bool {
+	isReplaced := func(s setting) bool { return in.secrets[s.value] != "" }
+	return in.keepsTable(key) && !slices.ContainsFunc(listSecrets(tableAt(in.settings, key)), isReplaced)
+}
+
+// lacksPassword reports whether a password is neither on the server nor given, as it can be in a plan.
+func (in *instance) lacksPassword() bool {
+	return slices.ContainsFunc(instances{in}.listSecrets(), func(c secretCopy) bool {
+		return c.isPassword() && c.digest() == "" && in.secrets[c.value] == ""
+	})
 }
 
 func (in *instance) describeConfigChanges() []string {
@@ -88,17 +114,26 @@ func (all instances) of(p *part) instances {
 	return slices.DeleteFunc(slices.Clone(all), func(in *instance) bool { return in.part != p })
 }
 
+// listEntrances returns the connectors at which people sign in to applications.
+func (all instances) listEntrances() instances {
+	return slices.Concat(all.of(portalPart), all.of(radiusPart))
+}
+
 var notInClientNames = regexp.MustCompile(`[^a-z0-9._-]`)
 
 // nameClient uses the server's name, so that a second server of a kind doesn't end the key of the first. Clones of one machine
 // differ only in their addresses.
 func (all instances) nameClient(in *instance) string {
-	const maxName, digestLength = 64, 8
 	host := in.state.Hostname
 	if slices.ContainsFunc(all.of(in.part), func(other *instance) bool { return other != in && other.state.Hostname == host }) {
 		host = in.server.host()
 	}
-	name := in.Name + "-" + notInClientNames.ReplaceAllString(strings.ToLower(host), "-")
+	return in.nameClientAt(host)
+}
+
+func (p *part) nameClientAt(host string) string {
+	const maxName, digestLength = 64, 8
+	name := p.Name + "-" + notInClientNames.ReplaceAllString(strings.ToLower(host), "-")
 	if len(name) > maxName {
 		return name[:maxName-digestLength] + digestOf(name)[:digestLength]
 	}

@@ -1,6 +1,7 @@
 package company
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,6 +20,10 @@ type lookUp struct {
 	PasskeysOf    []string // accounts
 	ListsWaivable bool
 	Groups        []string // each a DN or an id; not with the other questions
+
+	ListsPasskeyOwners bool            `json:",omitzero"`
+	PlansAccounts      bool            `json:",omitzero"` // of the synchronisation; not with the other questions
+	Survey             *connect.Survey `json:",omitzero"` // not with the other questions
 }
 
 // found has the answers to a lookUp.
@@ -27,6 +32,9 @@ type found struct {
 	Waivable       []string             // for enrol_accounts
 	WaivableLogins []string
 	Groups         map[string]directory.Group // as they were asked for, without those that are missing
+	HasPasskey     map[string]bool            // by login
+	Accounts       accountChanges
+	Cohorts        []*connect.Cohort
 }
 
 // passkey is one with which an officer can sign.
@@ -35,7 +43,7 @@ type passkey struct{ SSHKey, Description string }
 // lookUpAccounts prefers a server on the inner network. It finds nothing while no connector is admitted that reads accounts.
 func (r *run) lookUpAccounts(ctx context.Context, questions lookUp) (found, error) {
 	for _, in := range slices.Concat(r.instances.of(syncPart), r.instances.of(deskPart), r.instances.of(portalPart)) {
-		if r.has.servesKey(in.state.PublicKeys[in.keys[0].setting]) {
+		if !in.isRefused && r.has.servesKey(in.state.PublicKeys[in.keys[0].setting]) {
 			answer, err := r.send(ctx, in, request{Step: stepLookUp, LookUp: questions})
 			return answer.Found, err
 		}
@@ -57,7 +65,12 @@ func (r *run) lookUpGroups(ctx context.Context, questions lookUp) (map[string]di
 }
 
 func (x *installation) lookUp(ctx context.Context) error {
-	if x.request.LookUp.Groups == nil {
+	switch questions := x.request.LookUp; {
+	case questions.Survey != nil:
+		return x.takeSurvey(ctx)
+	case questions.PlansAccounts && x.part == syncPart:
+		return x.planAccounts(ctx)
+	case questions.Groups == nil:
 		return x.readAccounts(ctx)
 	}
 	return x.withTrialConfig(pickKeys(x.settings, "ldap"), func(path string) error {
@@ -77,13 +90,18 @@ func (x *installation) lookUp(ctx context.Context) error {
 	})
 }
 
-func (x *installation) readAccounts(ctx context.Context) error {
+// connectToCluster uses the connector's own key.
+func (x *installation) connectToCluster() (*client.Client, error) {
 	credentials, errKey := x.keyFolder(x.keys[0]).TLS()
 	nodes, errNodes := connect.NodeAddresses(listAt[string](x.settings, "nodes"))
 	if err := errors.Join(errKey, errNodes); err != nil {
-		return err
+		return nil, err
 	}
-	cluster, err := client.New(client.Config{Nodes: nodes, TLS: credentials})
+	return client.New(client.Config{Nodes: nodes, TLS: credentials})
+}
+
+func (x *installation) readAccounts(ctx context.Context) error {
+	cluster, err := x.connectToCluster()
 	if err != nil {
 		return err
 	}
@@ -92,6 +110,11 @@ func (x *installation) readAccounts(ctx context.Context) error {
 	for _, name := range x.request.LookUp.PasskeysOf {
 		if x.reply.Found.Passkeys[name], err = fetchPasskeys(ctx, cluster, name); err != nil {
 			return fmt.Errorf("reading the account %q: %w", name, err)
+		}
+	}
+	if x.request.LookUp.ListsPasskeyOwners {
+		if x.reply.Found.HasPasskey, err = fetchPasskeyOwners(ctx, cluster); err != nil {
+			return err
 		}
 	}
 	if !x.request.LookUp.ListsWaivable {
@@ -103,6 +126,27 @@ func (x *installation) readAccounts(ctx context.Context) error {
 		x.reply.Found.WaivableLogins = append(x.reply.Found.WaivableLogins, row.Person.Login)
 	}
 	return err
+}
+
+// fetchPasskeyOwners returns the logins whose accounts have a passkey.
+func fetchPasskeyOwners(ctx context.Context, cluster *client.Client) (map[string]bool, error) {
+	const accountsPerPage = 2000
+	owners := map[string]bool{}
+	for query := (wire.AccountQuery{Limit: accountsPerPage}); ; {
+		page, err := cluster.ListAccounts(ctx, query)
+		if err != nil {
+			return nil, err
+		}
+
+		for _, row := range page.Accounts {
+			if slices.Contains(row.Factors, wire.KindPasskey) {
+				owners[cmp.Or(row.Person, &wire.Person{Login: row.Account}).Login] = true
+			}
+		}
+		if query.After = page.Next; query.After == "" {
+			return owners, nil
+		}
+	}
 }
 
 func fetchPasskeys(ctx context.Context, cluster *client.Client, name string) (passkeys []passkey, _ error) {

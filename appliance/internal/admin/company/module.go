@@ -94,7 +94,7 @@ func (x *installation) ensureModuleKey(ctx context.Context) error {
 	if service, err := x.findServiceState(ctx); err != nil || service == serviceUnmanaged {
 		return err
 	}
-	_, err = runSystemctl(ctx, "daemon-reload")
+	_, err = x.units.runCommand(ctx, "daemon-reload")
 	return err
 }
 

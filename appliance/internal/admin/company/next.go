@@ -46,7 +46,7 @@ func (r *run) showFileCommand(in *instance, name string) string {
 func (r *run) describeNewClientSecrets(changed instances) (lines []string) {
 	for _, c := range changed.listSecrets() {
 		if original, _ := r.instances.findOriginal(c); c.isOfClient() && original.instance == c.instance && !strings.Contains(c.state.Config, c.value) {
-			client := stringAt(c.owner, "id") + stringAt(c.owner, "service")
+			client := applicationOf(c.owner)
 			lines = append(lines, withComment(r.showFileCommand(c.instance, c.value), fmt.Sprintf("the secret for %+q", client)))
 		}
 	}

@@ -115,6 +115,9 @@ func (p *plan) planKey(key wire.SetupClient, has present) error {
 	p.summary = append(p.summary, "admit "+identity)
 	p.lines = append(p.lines, "part: admit-client", fmt.Sprintf("role: %+q", key.Role), fmt.Sprintf("client: %+q", identity),
 		"key: SHA-256 "+hashKey(key.PublicKey))
+	if key.NoNameSearch {
+		p.lines = append(p.lines, "searches by account name: no")
+	}
 	return nil
 }
 
@@ -185,7 +188,12 @@ var variableLine = regexp.MustCompile(`^(renew until|present key|version|secret)
 
 // matches reports whether a proposal does what the plan says, and nothing else.
 func (p *plan) matches(proposal *wire.Proposal) bool {
+	return slices.Equal(listFixedLines(proposal), p.lines)
+}
+
+// listFixedLines returns a proposal's text in the form of plan.lines.
+func listFixedLines(proposal *wire.Proposal) []string {
 	_, text, _ := strings.Cut(proposal.Text, "\nact: ")
 	lines := strings.Split(strings.TrimSuffix("act: "+text, "\n"), "\n")
-	return slices.Equal(slices.DeleteFunc(lines, variableLine.MatchString), p.lines)
+	return slices.DeleteFunc(lines, variableLine.MatchString)
 }

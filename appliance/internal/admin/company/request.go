@@ -1,5 +1,7 @@
 package company
 
+import "strongroom.internal/appliance/internal/connect"
+
 // step is what a server is asked to do. Each can be repeated.
 type step string
 
@@ -12,6 +14,12 @@ const (
 
 	// stepStage adds the keys, the secrets and the attachments that are missing. It replaces nothing that a connector uses.
 	stepStage step = "stage"
+	// stepClose installs an interim, before the proposal.
+	stepClose step = "close"
+	// stepSuspend suspends the accounts that the synchronisation's new settings leave out.
+	stepSuspend step = "suspend"
+	// stepRetire removes a connector that has left the file.
+	stepRetire step = "retire"
 	// stepPublish gives a portal the public keys of the others.
 	stepPublish step = "publish"
 	// stepActivate writes the configuration and the secrets, and restarts the service. If that fails, it puts the former ones back.
@@ -30,11 +38,16 @@ type request struct {
 	Attachments attachments
 	Secrets     map[string]string // by their files
 
-	KeepsConfig bool        // for stepActivate: the present configuration stays
+	KeepsConfig bool        // for stepActivate and stepClose: the present configuration stays
 	Draft       string      // with KeepsConfig: is written beside it
 	Reveal      string      // for stepReveal: the file
 	PublicKeys  attachments // for stepPublish
 	LookUp      lookUp
+
+	Tenant        string             `json:",omitzero"` // for stepStage
+	Skips         connect.SetupSkips `json:",omitzero"` // for stepTry
+	Stops         bool               `json:",omitzero"` // for stepClose
+	WantedSecrets []string           `json:",omitzero"` // for stepClose: the files that stay although the interim doesn't name them
 }
 
 // reply is a server's answer to a request. It has secrets: never print it.
@@ -59,4 +72,11 @@ type serverState struct {
 	TokenKeys          tokenKeyState
 	Service            serviceState
 	IsUnfinished       bool // an earlier run has written files, and hasn't seen the service run with them
+	MayRunFormerConfig bool // an earlier run has ended between writing the configuration and the restart
+	Journal            journal
+	// Neighbours has the configurations of the server's other connectors, as setup or apply has written or staged them.
+	Neighbours map[string]string
 }
+
+// isPaused reports whether an interim has stopped the service, and nobody has started it since.
+func (s serverState) isPaused() bool { return s.Journal.IsPaused && s.Service != serviceRunning }

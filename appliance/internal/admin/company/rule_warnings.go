@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/people/access"
 )
 
@@ -47,4 +48,27 @@ func (c *Company) describeLockouts(rule wire.Rule) (texts []string) {
 	}
 	slices.Sort(texts)
 	return slices.Compact(texts)
+}
+
+// WarnOfIdleRules names the rules without an effect, for a reader who doesn't know the tenant's policy.
+func (c *Company) WarnOfIdleRules(t *term.Terminal) {
+	_ = c.checkRulesHaveEffects(t, c.policy.Rules) // it refuses none of the stored rules
+}
+
+// checkRulesHaveEffects refuses a new or changed rule without an effect, and warns of a stored one.
+func (c *Company) checkRulesHaveEffects(t *term.Terminal, stored []wire.Rule) error {
+	report := c.document.NewReport()
+	for _, idle := range access.ListIdleRules(c.policy.Rules) {
+		problem := fmt.Errorf("rules, number %d: %w", idle.Index+1, idle)
+		if idle.IsAmong(stored) {
+			t.Say("warning: %v", c.document.AddLine(problem, ""))
+		} else {
+			report.Add(problem)
+		}
+	}
+
+	if err := c.document.ErrWithLines(report); err != nil {
+		return term.WithExit(term.ExitConfig, err)
+	}
+	return nil
 }

@@ -10,6 +10,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/term"
+	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -25,13 +26,20 @@ type Operator struct {
 	PublicKey string
 	// Sign has the operator read and sign a proposal.
 	Sign func(*wire.Proposal) (*wire.Proposal, error)
+	// Withdraw has the operator withdraw their own proposal.
+	Withdraw func(*wire.Proposal) (*wire.Proposal, error)
 	// SetWebhook points the front-end's webhook to the portal, also if it leads elsewhere.
 	SetWebhook bool
+
+	// transport takes a request to a server; nil: server.send.
+	transport func(server, context.Context, *request) (reply, error)
 }
 
 // Result is what a run has found, and what is left to do.
 type Result struct {
 	Changes []string `json:"changes,omitzero"`
+	// Access says who gains and who loses access by them.
+	Access []string `json:"access,omitzero"`
 	// NeededFlags are those without which apply refuses the changes.
 	NeededFlags []string `json:"needed_flags,omitzero"`
 	// WaivedLogins are those of a new list for enrol_until.
@@ -41,12 +49,23 @@ type Result struct {
 	Next     []string       `json:"next"`
 }
 
+func (r *Result) addChange(format string, args ...any) {
+	r.Changes = append(r.Changes, fmt.Sprintf(format, args...))
+}
+
+func (r *Result) needFlag(flag string) {
+	if !slices.Contains(r.NeededFlags, flag) {
+		r.NeededFlags = append(r.NeededFlags, flag)
+	}
+}
+
 // run has the steps that setup, plan and apply share.
 type run struct {
 	*Operator
 	*Company
 	writer   string
 	isDryRun bool
+	open     []string // doors
 
 	cluster  *wire.Cluster
 	has      present
@@ -59,6 +78,9 @@ func (o *Operator) newRun(ctx context.Context, writer string) (*run, error) {
 	cluster, err := o.Cluster.GetCluster(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if o.transport == nil {
+		o.transport = server.send
 	}
 	r := &run{Operator: o, writer: writer, cluster: cluster, supplied: map[string]string{}, typed: map[string]string{}}
 	return r, r.needLevel(levelSetUpTenant, writer)
@@ -87,9 +109,14 @@ func (r *run) sayWarnings(warnings []string) {
 
 // send completes a request with what the instance should have.
 func (r *run) send(ctx context.Context, in *instance, q request) (reply, error) {
+	if in.isRefused && len(in.secrets) > 0 {
+		return reply{}, fmt.Errorf("%s gets no secret, because it is or may be a client that the cluster refuses. "+
+			"`strongroom connect plan` says what to do", in)
+	}
+
 	q.Connector, q.Folder, q.Writer, q.Authority = in.Name, r.settings.Folder, r.writer, r.Authority
 	q.Config, q.Attachments, q.Secrets = formatTable(in.settings), in.attachments, in.secrets
-	answer, err := in.server.send(ctx, &q)
+	answer, err := r.transport(in.server, ctx, &q)
 	for _, note := range answer.Notes {
 		r.Say("%s: %s", in, note)
 	}
@@ -123,9 +150,7 @@ func (r *run) inspect(ctx context.Context) error {
 	if err := r.readTenant(ctx); err != nil { // afterwards, so that it knows a key that was just renewed
 		return err
 	}
-	for _, in := range r.instances {
-		in.isRefused = slices.ContainsFunc(r.listKeys(instances{in}), func(key wire.SetupClient) bool { return r.has.refusesKey(key.PublicKey) })
-	}
+	r.markRefused()
 	return nil
 }
 
@@ -153,15 +178,29 @@ func (r *run) try(ctx context.Context, in *instance) error {
 		r.Say("%s isn't tried without --secret %s=FILE", in, missing[0])
 	} else if err == nil {
 		r.Say("trying %s", in)
-		_, err = r.send(ctx, in, request{Step: stepTry})
+		_, err = r.send(ctx, in, request{Step: stepTry, Skips: r.chooseSkips(in)})
 	}
 	return err
+}
+
+// chooseSkips has apply try only what changes. Otherwise, an outage would keep operators from removing an application.
+func (r *run) chooseSkips(in *instance) connect.SetupSkips {
+	if r.writer == bySetup {
+		return connect.SetupSkips{}
+	}
+
+	present, _ := in.readPresentSettings() // keepsServer is false if it can't be read
+	hasNewGroups := hasMoreThan(r.listNamedGroups(in.settings), r.listNamedGroups(present))
+	return connect.SetupSkips{Directory: in.keepsServer("ldap") && !hasNewGroups, Mail: in.keepsServer("smtp")}
 }
 
 func (r *run) listKeys(of instances) (keys []wire.SetupClient) {
 	for _, in := range of {
 		for _, key := range in.keys {
-			keys = append(keys, wire.SetupClient{PublicKey: in.state.PublicKeys[key.setting], Role: key.role, Name: r.instances.nameClient(in)})
+			keys = append(keys, wire.SetupClient{
+				PublicKey: in.state.PublicKeys[key.setting], Role: key.role, Name: r.instances.nameClient(in),
+				NoNameSearch: in.part == siemPart && r.cluster.FeatureLevel >= machine.LevelWithheldNames,
+			})
 		}
 	}
 	return keys
@@ -190,7 +229,7 @@ func (r *run) stage(ctx context.Context, all instances) error {
 		if _, err := r.gatherSecrets(ctx, in, stepStage); err != nil {
 			return err
 		}
-		if _, err := r.send(ctx, in, request{Step: stepStage}); err != nil {
+		if _, err := r.send(ctx, in, request{Step: stepStage, Tenant: r.settings.Tenant}); err != nil {
 			return err
 		}
 		for _, key := range r.listKeys(instances{in}) {

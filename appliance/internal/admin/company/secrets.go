@@ -110,6 +110,27 @@ func (r *run) describeSecretChanges(in *instance) (changes []string) {
 			r.Say("warning: %s: %s differs from that of %s. Unless that is meant, remove the wrong one", in, c.value, original.server)
 		}
 	}
+	return append(changes, r.describeFormerSecrets(in)...)
+}
+
+// describeFormerSecrets lists the secrets that leave a server. It warns if a new client would get one that lies there.
+func (r *run) describeFormerSecrets(in *instance) (changes []string) {
+	present, _ := in.readPresentSettings() // a configuration that can't be read names no secret
+	known := listRemovableSecrets(present)
+	for _, c := range (instances{in}).listSecrets() {
+		isKnown := slices.Contains(known, c.value) || slices.Contains(in.state.Journal.Secrets, c.value)
+		if c.isOfClient() && !isKnown && c.digest() != "" && r.supplied[c.value] == "" {
+			r.Say("warning: %s: the new client %q gets the %s that is there already. For a new secret, remove that file",
+				in, applicationOf(c.owner), c.value)
+		}
+	}
+
+	wanted := listRemovableSecrets(withShortPaths(in.settings, in.state.Folder))
+	for _, name := range known {
+		if !slices.Contains(wanted, name) {
+			changes = append(changes, "delete "+name+", unless another configuration there names it")
+		}
+	}
 	return changes
 }
 

@@ -39,7 +39,7 @@ func Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 		return errors.New("stdin has no request of `strongroom connect setup`; both machines need the same version of Strongroom")
 	}
 	fmt.Fprintln(out) // a login script may have left a line open
-	return json.NewEncoder(out).Encode(answerRequest(ctx, &r))
+	return json.NewEncoder(out).Encode(answerRequest(ctx, &r, systemd))
 }
 
 // stepTimeout bounds one step on a server, such as reading a large directory.
@@ -50,7 +50,7 @@ func (s server) send(ctx context.Context, r *request) (answer reply, err error) 
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if s == thisMachine {
-		return answerRequest(ctx, r), nil
+		return answerRequest(ctx, r, systemd), nil
 	}
 	input, err := json.Marshal(r)
 	if err != nil {

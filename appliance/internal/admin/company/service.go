@@ -2,6 +2,7 @@ package company
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -34,6 +35,16 @@ const (
 	pollInterval = 250 * time.Millisecond
 )
 
+// unitManager runs a server's services.
+type unitManager struct {
+	// runCommand takes the arguments of systemctl, and returns its output.
+	runCommand func(ctx context.Context, arguments ...string) (string, error)
+	// awaitService returns when a connector that was just started serves.
+	awaitService func(*installation, context.Context) error
+}
+
+var systemd = unitManager{runCommand: runSystemctl, awaitService: (*installation).awaitListening}
+
 func (p *part) unit() string { return "strongroom-connect@" + p.Name }
 
 func runSystemctl(ctx context.Context, arguments ...string) (string, error) {
@@ -51,7 +62,7 @@ func (x *installation) findServiceState(ctx context.Context) (serviceState, erro
 	if x.request.Writer == bySetup {
 		return serviceUnmanaged, nil
 	}
-	shown, err := runSystemctl(ctx, "show", "--property=ActiveState,ExecStart", x.unit())
+	shown, err := x.units.runCommand(ctx, "show", "--property=ActiveState,ExecStart", x.unit())
 	_, errSystemd := os.Stat("/run/systemd/system") // sd_booted(3)
 	switch {
 	case err != nil && errSystemd == nil:
@@ -69,10 +80,22 @@ func (x *installation) findServiceState(ctx context.Context) (serviceState, erro
 // startService starts or restarts the connector, and returns when it serves.
 func (x *installation) startService(ctx context.Context) error {
 	for _, verb := range []string{"enable", "restart"} {
-		if _, err := runSystemctl(ctx, verb, x.unit()); err != nil {
+		if _, err := x.units.runCommand(ctx, verb, x.unit()); err != nil {
 			return err
 		}
 	}
+	return x.units.awaitService(x, ctx)
+}
+
+// stopService also keeps the connector from starting at the next boot.
+func (x *installation) stopService(ctx context.Context, service serviceState) (err error) {
+	if service != serviceUnmanaged {
+		_, err = x.units.runCommand(ctx, "disable", "--now", x.unit())
+	}
+	return err
+}
+
+func (x *installation) awaitListening(ctx context.Context) error {
 	for began, downAt := time.Now(), time.Now(); time.Since(began) < startTimeout; time.Sleep(pollInterval) {
 		state, err := x.findServiceState(ctx)
 		switch {
@@ -113,14 +136,15 @@ func isUDPPortOpen(port uint16) bool {
 	return false
 }
 
-// rollBack puts the former files back, and has the service run with them.
+// rollBack puts the former files back, and has the service run with them. One that was paused stays so.
 func (x *installation) rollBack(ctx context.Context) (err error) {
 	if err := x.folder.undo(); err != nil {
 		return err
 	}
-	if !x.folder.has(x.configFile()) {
-		_, err = runSystemctl(ctx, "disable", "--now", x.unit())
-	} else if _, err = runSystemctl(ctx, "restart", x.unit()); err == nil {
+	j, err := x.folder.readJournal(x.part)
+	if err != nil || j.IsPaused || !x.folder.has(x.configFile()) {
+		err = errors.Join(err, x.stopService(ctx, serviceDown))
+	} else if _, err = x.units.runCommand(ctx, "restart", x.unit()); err == nil {
 		x.note("the former configuration is back, and the service was restarted with it")
 	}
 	return err

@@ -15,6 +15,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/durable"
 )
 
@@ -221,6 +222,9 @@ func (r *run) keepEditedConfig(ctx context.Context, in *instance) (err error) {
 func (s *Setup) choosePolicy(r *run) {
 	var warnings []string
 	r.want.policy, warnings = s.mergePolicy(r.has.tenant.Policy, r.hasNewKeys(r.instances))
+	if len(r.has.listTenantClients()) == 0 && r.cluster.FeatureLevel >= account.LevelSignedStepUps {
+		r.want.policy.SignedStepUps = true // a tenant that runs may have front-ends which don't sign
+	}
 	r.sayWarnings(warnings)
 }
 

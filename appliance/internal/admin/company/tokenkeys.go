@@ -20,6 +20,9 @@ type tokenKeyState struct {
 // levelTokenModules is the feature level that a portal with a module needs.
 const levelTokenModules = 6
 
+// tokenKeySettings are those of [oidc] that say where the keys are.
+var tokenKeySettings = []string{"token_keys_file", "public_keys_dir", "module"}
+
 func moduleOf(settings table) table { return tableAt(tableAt(settings, "oidc"), "module") }
 
 func keyFileOf(settings table) string { return stringAt(tableAt(settings, "oidc"), "token_keys_file") }
@@ -41,7 +44,8 @@ func (r *run) chooseTokenKeys(ctx context.Context) error {
 	portals, present := r.instances.of(portalPart), table{}
 	for _, in := range slices.Backward(portals) {
 		settings, _ := in.readPresentSettings() // a configuration that can't be read has no key
-		present = mergeTables(present, pickKeys(tableAt(settings, "oidc"), "token_keys_file", "public_keys_dir", "module"))
+		beforeInterim, _ := config.ParseTOML([]byte(in.state.Journal.TokenKeys))
+		present = mergeTables(present, pickKeys(mergeTables(beforeInterim, tableAt(settings, "oidc")), tokenKeySettings...))
 	}
 	if len(present) == 0 && slices.ContainsFunc(portals, func(in *instance) bool { return lacksTokenKey(in.settings) }) {
 		present = r.chooseFirstTokenKeys(portals)

@@ -7,9 +7,11 @@ import (
 	"net"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/connect"
 )
 
@@ -20,7 +22,7 @@ func (x *installation) try(ctx context.Context) error {
 		return err
 	}
 	return x.withTrialConfig(settings, func(path string) error {
-		trial, err := x.TryForSetup(ctx, path)
+		trial, err := x.TryForSetup(ctx, path, x.request.Skips)
 		for _, warning := range append(connect.Warnings(path), trial.Warnings...) { // they may explain a failure
 			x.note("warning: %s", warning)
 		}
@@ -35,7 +37,7 @@ func (x *installation) try(ctx context.Context) error {
 				x.note("warning: the SIEM can't be reached, so its events will wait in the log: %v", err)
 			}
 		}
-		if x.part == syncPart {
+		if x.part == syncPart && !x.request.Skips.Directory {
 			x.note("people in the directory who get an account: %d", trial.Members)
 		}
 		if len(x.keys) == 0 {
@@ -47,6 +49,10 @@ func (x *installation) try(ctx context.Context) error {
 
 // withTrialConfig writes the configuration to a temporary folder, with throwaway keys, and with the files that the server lacks.
 func (x *installation) withTrialConfig(settings table, use func(path string) error) (err error) {
+	if err := x.checkSecretsAreOwn(); err != nil {
+		return err
+	}
+
 	scratch := &folder{uid: -1, gid: -1}
 	if scratch.path, err = os.MkdirTemp("", "strongroom-trial-"); err != nil {
 		return err
@@ -74,6 +80,19 @@ func (x *installation) withTrialConfig(settings table, use func(path string) err
 		return err
 	}
 	return use(scratch.pathOf(x.configFile()))
+}
+
+// checkSecretsAreOwn refuses a secret with an absolute path that the connector's user can't read. A trial runs as root,
+// and would send it to an address of the company's file. A module's files go only to the module.
+func (x *installation) checkSecretsAreOwn() error {
+	for _, s := range listPaths(x.settings) {
+		if secretKey.MatchString(s.key) && !s.isSecret() && !strings.HasPrefix(s.place, "oidc: module: ") {
+			if err := x.folder.checkConnectorReads(s.value); err != nil {
+				return &config.Error{Path: x.configFile(), Problems: []error{fmt.Errorf("%s: %w", s.place, err)}}
+			}
+		}
+	}
+	return nil
 }
 
 // dialTimeout bounds the test whether an address can be reached.

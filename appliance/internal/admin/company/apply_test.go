@@ -1,0 +1,239 @@
+package company
+
+import (
+	"errors"
+	"os"
+	"os/user"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/need"
+	"strongroom.internal/tests/rig"
+)
+
+var dryRun = Apply{IsDryRun: true}
+
+// newFileWithout is the guarded file without its rule, and without some applications.
+func newFileWithout(applications ...string) companyFile {
+	f := newGuardedFile()
+	f.Rules = nil
+	for _, name := range applications {
+		delete(f.Applications, name)
+	}
+	return f
+}
+
+// requireAdmitted takes the logins of all who get into an application.
+func (s *site) requireAdmitted(application, want string) {
+	s.t.Helper()
+	var admitted []string
+	for _, person := range people {
+		if s.getsIn(attempt{person: person, application: application}) {
+			admitted = append(admitted, person)
+		}
+	}
+	if got := strings.Join(admitted, " "); got != want {
+		s.t.Fatalf("%s admits %q, want %q", application, got, want)
+	}
+}
+
+// readFile returns nothing for a file that the server a lacks.
+func (s *site) readFile(name string) string {
+	content, _ := os.ReadFile(s.pathOf("a", name))
+	return string(content)
+}
+
+func TestRemovedGatewayLeavesWithItsSecretBeforeItsRule(t *testing.T) {
+	s := startSite(t, newGuardedFile(), "")
+	secret := s.readFile("switches.secret")
+	s.mustRun(newFileWithout("switches"), Apply{}, "first remove switches", "access: switches: CLOSES for 1 person (ann)")
+	s.approveAll()
+	s.requireAdmitted("switches", "")
+	s.requireAdmitted("vpn", "ann ben ida")
+
+	s.applyWhole(newGuardedFile())
+	if s.requireAdmitted("switches", "ann"); s.readFile("switches.secret") == secret {
+		t.Error("the gateway has its former secret again")
+	}
+
+	s.mustRun(newFileWithout(gatewayNames...), Apply{}, "radius on a: REMOVE it")
+	s.approveAll()
+	if s.requireAdmitted("switches", ""); s.readFile("vpn.secret")+s.readFile("radius-ldap.secret") != "" {
+		t.Error("the removed connector has left a secret")
+	}
+}
+
+func TestRuleStaysWhileAServerOutsideTheFileIsAdmitted(t *testing.T) {
+	f := newGuardedFile()
+	f.RADIUSServers = []string{"b"}
+	s := startSite(t, f, "")
+	s.mustFail(newFileWithout(gatewayNames...), Apply{}, "add --open radius-b")
+
+	s.suspendClient("verifier/radius-b")
+	s.applyWhole(newFileWithout(gatewayNames...))
+	s.requireAdmitted("switches", "")
+}
+
+func TestApplicationIsPausedOnlyIfItMustAndMay(t *testing.T) {
+	s := startSite(t, newGuardedFile(), "")
+	f := newFileWithout()
+	f.Filtered = "ben"
+	s.mustFail(f, Apply{}, "add --allow-pause")
+
+	f.Filtered, f.Applications["switches"] = "", []string{"Staff"}
+	s.mustRun(f, Apply{}, "access: switches: opens for 1 person (ben)")
+	s.requireAdmitted("switches", "ann")
+	s.approveAll()
+	s.requireAdmitted("switches", "ann ben")
+}
+
+func TestNothingIsProposedBeforeAManualRestart(t *testing.T) {
+	s := startSite(t, newGuardedFile(), "")
+	s.isManual = true
+	result := s.mustRun(newFileWithout("switches"), Apply{})
+	if s.approveAll() > 0 || !strings.Contains(result.Next[0], "restart it") {
+		t.Errorf("next: %q", result.Next)
+	}
+	if s.mustRun(newFileWithout("switches"), Apply{}, "must have been restarted"); s.approveAll() != 1 {
+		t.Error("the second run proposes nothing")
+	}
+}
+
+func TestRevertedFileEndsItsProposal(t *testing.T) {
+	s := startSite(t, newGuardedFile(), "")
+	s.mustRun(newFileWithout(), Apply{}, "access: switches: opens for 2 people (ben, ida)")
+	if s.mustRun(newGuardedFile(), Apply{}, "withdraw your proposal"); s.approveAll() > 0 {
+		t.Fatal("the mistaken proposal is still open")
+	}
+
+	result, _, err := s.runAs("carol", newFileWithout("switches"), Apply{})
+	rig.Check(t, err)
+	s.mustFail(newGuardedFile(), Apply{}, "strongroom proposal reject "+result.Proposal.ID)
+	s.approveAll()
+	s.requireAdmitted("switches", "")
+}
+
+func TestSuspendedServerGetsNoSecretWhateverItClaims(t *testing.T) {
+	f := newGuardedFile()
+	f.RADIUSServers = []string{"b", "a"}
+	s := startSite(t, f, "")
+	s.suspendClient("verifier/radius-b")
+	s.afterStep = func(at server, q *request) error {
+		if at == "b" && (len(q.Secrets) > 0 || q.Step != stepInspect) {
+			t.Errorf("it is asked to %s, with %d secrets", q.Step, len(q.Secrets))
+		}
+		return nil
+	}
+
+	withPassword := Apply{Secrets: []string{"ldap.secret=" + s.directory.PasswordFile}}
+	s.mustRun(f, withPassword, "radius on b is left alone")
+	rig.Check(t, os.RemoveAll(s.pathOf("b", "")))
+	s.mustFail(f, withPassword, "add --open radius-b")
+	s.hostnames["b"] = "another"
+	s.mustFail(f, Apply{}, "add --open radius-another")
+	rig.Shell(t, s.dir, "mkdir b; cp -a a/radius b")
+	s.mustFail(f, Apply{}, "add --open radius-another")
+}
+
+func TestPlanSaysWhoLosesAccess(t *testing.T) {
+	s := startSite(t, newGuardedFile(), "")
+	f := newGuardedFile()
+	f.Accounts = "Admins"
+	s.mustRun(f, dryRun, "accounts: SUSPENDED for 2 people (ben, ida)", "access: vpn: CLOSES for 2 people (ben, ida)")
+
+	f = newGuardedFile()
+	f.More = table{"portal": table{"url": "https://localhost:8443"}}
+	f.Rules = append(f.Rules,
+		wire.Rule{Name: "keys", Groups: []string{"Staff"}, Applications: []string{"wiki"}, Methods: []string{"passkey"}},
+		wire.Rule{Name: "away", ExceptNetworks: []string{office}, Applications: []string{"vpn"}, Deny: true})
+	s.mustRun(f, dryRun, "everybody must set the app for trusted devices up again",
+		"access: wiki: CLOSES until they have a passkey, and its wait is over, for 2 people (ann, ben)",
+		"access: vpn: CLOSES to backup_code, otp from some networks for 3 people")
+}
+
+func TestApplicationLeavesWhileTheMailServerIsDown(t *testing.T) {
+	s := startSite(t, newGuardedFile(), "")
+	f := newGuardedFile()
+	t.Run("while it is up", func(t *testing.T) {
+		mail := rig.StartMailServer(t)
+		smtp := table{
+			"url": mail.StartTLS, "from": "2fa@acme.example", "user": "portal", "ca_file": s.dir + "/tls.pem",
+			"password_file": rig.Write(t, s.dir+"/mail", rig.MailPassword),
+		}
+		rig.Shell(t, mail.Dir, "cp tls.pem "+s.dir)
+		f.More = table{"portal": table{"smtp": smtp, "webhook_secret_file": ""}}
+		s.applyWhole(f)
+	})
+
+	if f.More == nil {
+		t.Skip("the mail server was never up")
+	}
+
+	delete(f.Applications, "wiki")
+	s.applyWhole(f)
+	s.requireAdmitted("wiki", "")
+
+	tableAt(tableAt(f.More, "portal"), "smtp")["user"] = "another"
+	s.mustFail(f, Apply{}, "nothing listens at the address of the mail server")
+}
+
+func TestRuleWithoutEffectIsRefusedUnlessItIsStored(t *testing.T) {
+	s := startSite(t, newGuardedFile(), "")
+	f := newGuardedFile()
+	f.Rules = []wire.Rule{{Name: "only-admins", Groups: []string{"Admins"}, Applications: []string{"switches"}}}
+	s.mustFail(f, dryRun, `write except_groups = ["Admins"] in the place of groups, and deny = true`)
+
+	shielding := f
+	shielding.Rules = append(f.Rules, wire.Rule{Name: "others", Applications: []string{"switches"}, Deny: true})
+	s.applyWhole(shielding)
+	s.mustRun(f, dryRun, "the rule only-admins has no effect", "access: switches: opens for 2 people")
+}
+
+func TestSIEMCannotSearchByName(t *testing.T) {
+	s := startSite(t, newGuardedFile(), "")
+	f, alice := newGuardedFile(), s.operators["alice"]
+	f.More = table{"siem": table{"servers": newList("a", "b"), "nodes": newList(s.address), "file": "events"}}
+
+	earlier := client.Folder(s.pathOf("b", "siem"))
+	public, err := earlier.NewKey()
+	rig.Check(t, errors.Join(err, earlier.Finish("siem", alice.Authority)))
+	setup := &wire.TenantSetup{Clients: []wire.SetupClient{{PublicKey: public, Role: roleAuditor, Name: "earlier"}}}
+	proposal, err := alice.Cluster.AdmitClient(t.Context(), wire.ClientRequest{Tenant: "acme", Setup: setup})
+	rig.Check(t, err)
+	_, err = alice.Sign(proposal)
+	rig.Check(t, err)
+	s.approveAll()
+
+	s.mustRun(f, Apply{}, "withhold the search by account name from")
+	s.approveAll()
+	all, err := alice.Cluster.GetClients(t.Context())
+	rig.Check(t, err)
+	if withheld := slices.DeleteFunc(all.Clients, func(c wire.Client) bool { return !c.NoNameSearch }); len(withheld) != 2 {
+		t.Errorf("it is withheld from %+v", withheld)
+	}
+}
+
+func TestTrialReadsOnlySecretsOfTheConnectorsUser(t *testing.T) {
+	need.Root(t)
+	nobody, err := user.Lookup("nobody")
+	rig.Check(t, err)
+	uid, _ := strconv.Atoi(nobody.Uid)
+	dir := t.TempDir()
+	rig.Shell(t, dir, "chmod 755 . ..")
+	path := rig.Write(t, dir+"/pin", "a secret")
+
+	x := &installation{
+		part: radiusPart, request: &request{}, folder: &folder{path: dir, uid: uid, gid: uid},
+		settings: table{"ldap": table{"bind_password_file": path}},
+	}
+	for _, owner := range []int{0, 1, uid} {
+		rig.Check(t, errors.Join(os.Chown(path, owner, owner), os.Chmod(path, 0o440)))
+		if err := x.withTrialConfig(x.settings, func(string) error { return nil }); (err == nil) != (owner == uid) {
+			t.Errorf("the file of the user %d: %v", owner, err)
+		}
+	}
+}

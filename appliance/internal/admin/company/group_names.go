@@ -1,0 +1,68 @@
+package company
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/people/directory"
+)
+
+// groupKeys are the settings of connectors that name a group, or a list of groups.
+var groupKeys = []string{
+	"allowed_groups", "dn", "group", "groups_under", "refused_groups", "restricting_groups", "staff_group", "under",
+}
+
+// replaceGroups calls a function for each group that a table names at any depth, and stores its result. The report is
+// that of the group's setting.
+func replaceGroups(t table, report config.Report, replace func(report config.Report, group string) string) {
+	for _, key := range sortedKeys(t) {
+		if key == "providers" { // which choose their own keys
+			continue
+		}
+		replaceGroups(tableAt(t, key), report.Table(key), replace)
+		for i, item := range listAt[table](t, key) {
+			replaceGroups(item, report.Item(key, i), replace)
+		}
+		if !slices.Contains(groupKeys, key) {
+			continue
+		}
+
+		if group := stringAt(t, key); group != "" {
+			t[key] = replace(report.Table(key), group)
+		}
+		list, _ := t[key].([]any)
+		for i, item := range list {
+			if group, isText := item.(string); isText {
+				list[i] = replace(report.Table(key), group)
+			}
+		}
+	}
+}
+
+// expandGroupName returns the distinguished name or the id for which a name of [groups] stands.
+func (c *Company) expandGroupName(report config.Report, text string) string {
+	if strings.Contains(text, "=") || directory.IsGroupID(text) {
+		return text
+	}
+	if group, isNamed := c.settings.Groups[text]; isNamed {
+		return group
+	}
+
+	if like := config.Similar(text, maps.Keys(c.settings.Groups)); like != "" {
+		report.Addf("[groups] has no %q; did you mean %s?", text, like)
+	} else {
+		report.Addf("%q must be a name of [groups], a distinguished name or an id", text)
+	}
+	return text
+}
+
+// listNamedGroups returns the groups in a connector's settings.
+func (c *Company) listNamedGroups(settings table) (groups []string) {
+	replaceGroups(settings, c.document.NewReport(), func(_ config.Report, group string) string {
+		groups = append(groups, group)
+		return group
+	})
+	return groups
+}

@@ -1,0 +1,117 @@
+package company
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"reflect"
+	"slices"
+	"strings"
+
+	"strongroom.internal/api/wire"
+)
+
+// A leftover is a connector of the tenant that has left the file, on a server that is still in it. Apply removes it.
+// It can't reach a server that has left the file altogether, so it keeps the policy from opening for that one.
+
+// findLeftovers looks at the other connectors that setup or apply has installed on the file's servers.
+func (a *Apply) findLeftovers(ctx context.Context, result *Result) {
+	r := a.run
+	seen := slices.Clone(r.instances)
+	for _, host := range r.instances {
+		for _, name := range sortedKeys(host.state.Neighbours) {
+			in := &instance{part: findPart(name), server: host.server}
+			isHere := func(other *instance) bool { return strings.EqualFold(other.server.host(), host.server.host()) }
+			if in.part == nil || host.isRefused || slices.ContainsFunc(seen.of(in.part), isHere) {
+				continue
+			}
+
+			seen = append(seen, in)
+			in.state = serverState{Config: host.state.Neighbours[name], Folder: host.state.Folder}
+			var err error
+			if in.settings, err = in.readPresentSettings(); err == nil {
+				_, err = r.send(ctx, in, request{Step: stepInspect})
+			}
+			if err != nil || !r.isLeftover(in) {
+				r.Say("%s isn't in the file, and is left alone. Unless it serves another tenant, stop it", in)
+				continue
+			}
+
+			a.leftovers = append(a.leftovers, in)
+			result.addChange("%s: REMOVE it, which has left the file: suspend its keys, stop it, and delete its secrets", in)
+		}
+	}
+}
+
+// isLeftover reports whether a connector is the tenant's, and no other name for one that the file has.
+func (r *run) isLeftover(in *instance) bool {
+	hasSameKeys := func(other *instance) bool { return reflect.DeepEqual(other.state.PublicKeys, in.state.PublicKeys) }
+	switch {
+	case slices.ContainsFunc(r.instances.of(in.part), hasSameKeys):
+		return false
+	case in.state.Config == "":
+		return in.state.Journal.Tenant == r.settings.Tenant
+	case in.part == smsPart:
+		hook := r.has.tenant.Gateway
+		return hook != nil && strings.HasSuffix(hook.URL, digestOf(in.state.WebhookSecret))
+	}
+
+	return !slices.ContainsFunc(r.listKeys(instances{in}), func(key wire.SetupClient) bool {
+		known := r.has.findClient(key.PublicKey)
+		isOfTenant := known != nil && key.Role != roleAuditor && r.has.isInRole(*known, key.Role)
+		return !isOfTenant || r.isHeldBy(r.instances, known.Identity)
+	})
+}
+
+// isHeldBy reports whether one of some connectors has a key of a client.
+func (r *run) isHeldBy(holders instances, identity string) bool {
+	return slices.ContainsFunc(r.listKeys(holders), func(key wire.SetupClient) bool {
+		known := r.has.findClient(key.PublicKey)
+		return known != nil && known.Identity == identity
+	})
+}
+
+// retireLeftovers suspends the keys first, which also closes a connector that no unit of systemd runs.
+func (a *Apply) retireLeftovers(ctx context.Context) error {
+	r := a.run
+	for _, in := range a.leftovers {
+		for _, key := range r.listKeys(instances{in}) {
+			known := r.has.findClient(key.PublicKey)
+			if known != nil && !known.Suspended && r.has.isInRole(*known, key.Role) {
+				if err := r.restrictClient(ctx, "suspend-client", wire.Suspension{Client: known.Identity}); err != nil {
+					return err
+				}
+			}
+		}
+
+		r.Say("removing %s", in)
+		if _, err := r.send(ctx, in, request{Step: stepRetire}); err != nil {
+			return err
+		}
+		if in.state.Service == serviceUnmanaged && in.state.Config != "" {
+			r.Say("warning: stop %s yourself: no unit of systemd does", in)
+		}
+	}
+	a.leftovers = nil
+	return nil
+}
+
+// guardOutsiders names the clients outside the file. One that applies rules may still serve what has left the file, so
+// a policy that may open needs its suspension, or --open.
+func (a *Apply) guardOutsiders(result *Result) {
+	r := a.run
+	change := r.comparePolicies()
+	for _, identity := range r.has.listOtherClients(r.listKeys(slices.Concat(r.instances, a.leftovers))) {
+		name, suspend := path.Base(identity), fmt.Sprintf("`strongroom client suspend %s`", identity)
+		isEntrance := strings.HasPrefix(name, portalPart.Name+"-") || strings.HasPrefix(name, radiusPart.Name+"-")
+		isBound := slices.Contains(change.old.RuleClients, name)
+
+		if isEntrance && change.mayOpenAnything() || isBound && change.mayLoosenRules() {
+			result.addChange("cluster: OPEN %s: it isn't in the file, and may admit more people under the new policy. "+
+				"If it has left, first run %s", name, suspend)
+			a.needDoor(name, result)
+		} else {
+			r.Say("%s isn't in the file. It stays admitted until you suspend it: %s", identity, suspend)
+		}
+	}
+}

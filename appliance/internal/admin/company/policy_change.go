@@ -1,0 +1,101 @@
+package company
+
+import (
+	"slices"
+
+	"strongroom.internal/api/wire"
+)
+
+// policyChange tells where a new policy may let somebody in whom the old one refuses. In doubt, it may.
+type policyChange struct{ old, next wire.Policy }
+
+// The settings of a policy whose effect on sign-ins is known. A change of any other may open all applications.
+var (
+	// keysWithoutAccess decide no sign-in.
+	keysWithoutAccess = []string{
+		"officers", "officer_origins", "officer_approvals", "reset_wait_minutes", "keep_names_days", "log_countries",
+		"code_domain", "max_credentials", "max_app_passwords", "removal_days", "tell_spent", "tell_phones",
+		"sends_per_sign_in", "sends_per_phone", "sends_per_account", "send_cooldown_seconds",
+		"passkey_rp_id", "passkey_origins",
+	}
+	// keysOfRules are compared for each application.
+	keysOfRules = []string{
+		"rules", "groups", "groups_may_be_empty", "rule_clients", "enrol_until", "enrol_applications", "enrol_accounts",
+	}
+	// closingSwitches restrict when they are on.
+	closingSwitches = []string{
+		"managed", "born_protected", "no_way_back", "no_browser_trust", "listed_only", "no_web_devices",
+		"passkey_user_verification", "passkey_device_bound", "passkey_required", "signed_step_ups",
+	}
+)
+
+// mayOpen reports whether somebody may gain access to an application.
+func (c policyChange) mayOpen(application string) bool {
+	return c.mayOpenBySettings() || c.mayOpenByRules(application)
+}
+
+// mayOpenAnything is mayOpen for all applications, also those that the file doesn't have.
+func (c policyChange) mayOpenAnything() bool { return c.mayOpenBySettings() || c.mayLoosenRules() }
+
+// mayLoosenRules reports whether the rules or the waiver may open any application.
+func (c policyChange) mayLoosenRules() bool {
+	names := append([]string{""}, c.next.EnrolApplications...) // the first stands for those that no rule names
+	for _, rule := range slices.Concat(c.old.Rules, c.next.Rules) {
+		names = append(names, rule.Applications...)
+	}
+	return slices.ContainsFunc(names, c.mayOpenByRules)
+}
+
+func (c policyChange) mayOpenBySettings() bool {
+	old, next := encodeWire(c.old), encodeWire(c.next)
+	closedDoors := listOpenedSwitches(c.next, c.old)
+	for key := range mergeTables(old, next) {
+		switch {
+		case formatValue(old[key]) == formatValue(next[key]):
+		case slices.Contains(keysWithoutAccess, key), slices.Contains(keysOfRules, key):
+		case slices.Contains(closedDoors, key), slices.Contains(closingSwitches, key) && next[key] == true:
+		default:
+			return true
+		}
+	}
+	return false
+}
+
+// mayOpenByRules is false if all old rules stay in their order, and each new one denies or comes after them.
+func (c policyChange) mayOpenByRules(application string) bool {
+	if opensWaiver(c.old, c.next) && slices.Contains(c.next.EnrolApplications, application) {
+		return true
+	}
+
+	old := listRulesInForce(c.old, application)
+	for _, rule := range listRulesInForce(c.next, application) {
+		switch {
+		case len(old) == 0:
+		case formatValue(encodeWire(rule)) == formatValue(encodeWire(old[0])):
+			old = old[1:]
+		case !rule.Deny:
+			return true
+		}
+	}
+	return len(old) > 0
+}
+
+// listRulesInForce returns the rules of an application in a form that two policies can compare: without names, and
+// with the ids of their groups.
+func listRulesInForce(policy wire.Policy, application string) (rules []wire.Rule) {
+	resolve := func(names []string) (ids []string) {
+		for _, name := range names {
+			ids = append(ids, policy.Groups[name]+" "+formatValue(slices.Contains(policy.GroupsMayBeEmpty, name)))
+		}
+		return ids
+	}
+
+	for _, rule := range policy.Rules {
+		if !rule.ReportOnly && coversApplication(rule, application) {
+			rule.Name, rule.Applications = "", nil
+			rule.Groups, rule.ExceptGroups = resolve(rule.Groups), resolve(rule.ExceptGroups)
+			rules = append(rules, rule)
+		}
+	}
+	return rules
+}

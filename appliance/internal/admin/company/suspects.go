@@ -1,0 +1,50 @@
+package company
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"strongroom.internal/api/wire"
+)
+
+// markRefused decides which servers get no secret, and give none. It comes before any secret moves.
+func (r *run) markRefused() {
+	for _, in := range r.instances {
+		isRefused := func(key wire.SetupClient) bool { return r.has.refusesKey(key.PublicKey) }
+		if in.isRefused = slices.ContainsFunc(r.listKeys(instances{in}), isRefused); in.isRefused {
+			continue
+		}
+
+		in.suspectedAs = r.findSuspendedSelf(in)
+		in.isRefused = in.suspectedAs != "" && !slices.Contains(r.open, r.instances.nameClient(in))
+	}
+}
+
+// findSuspendedSelf returns a suspended client that a server may be, although it doesn't show that client's key; empty
+// if there is none. An intruder can delete the key, and change the host name.
+//
+// A server without an admitted key may be any suspended client of its role that no other server accounts for. One with
+// another server's key, as replicas have, is known by its name in the file.
+func (r *run) findSuspendedSelf(in *instance) (identity string) {
+	others := slices.DeleteFunc(slices.Clone(r.instances), func(other *instance) bool { return other == in })
+	label, _, _ := strings.Cut(in.server.host(), ".")
+	ownNames := []string{in.nameClientAt(in.server.host()), in.nameClientAt(label)}
+
+	for _, key := range r.listKeys(instances{in}) {
+		known := r.has.findClient(key.PublicKey)
+		isAdmitted := known != nil && (r.has.isInRole(*known, key.Role) || r.has.isInRole(*known, roleFrontend))
+		if isAdmitted && !r.isHeldBy(others, known.Identity) {
+			continue
+		}
+
+		for _, c := range r.has.clients {
+			isNamedAlike := slices.Contains(ownNames, path.Base(c.Identity))
+			isUnaccounted := !isAdmitted && key.Role != roleAuditor && !r.isHeldBy(others, c.Identity)
+			if c.Suspended && !c.Replaced && r.has.isInRole(c, key.Role) && (isNamedAlike || isUnaccounted) {
+				return c.Identity
+			}
+		}
+	}
+	return ""
+}

@@ -1,0 +1,114 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/hashicorp/go-hclog"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/access"
+	"strongroom.internal/appliance/internal/people/directory"
+)
+
+// Survey asks whom a connector lets on to their second factor. It doesn't ask the cluster.
+type Survey struct {
+	Rules     wire.AccessRules
+	Group     string       // whose members have accounts; empty: everybody whom the filter finds
+	Addresses []netip.Addr // from which people try
+}
+
+// Cohort has people whom all applications treat alike.
+type Cohort struct {
+	Logins []string
+	Ways   map[string][]Way // by application
+}
+
+// Way is a method that counts from an address.
+type Way struct {
+	Method  string
+	Address netip.Addr
+}
+
+// TakeSurvey decides for each person and application of a configuration as a sign-in does.
+func (k Connector) TakeSurvey(ctx context.Context, path string, q Survey) (cohorts []*Cohort, _ error) {
+	s := &service{monitor: newMonitor(k.Name, hclog.NewNullLogger())}
+	defer s.close()
+	if _, err := k.open(s, path); err != nil {
+		return nil, err
+	}
+	if s.directory == nil || s.access.gate == nil {
+		return nil, errors.New("without [ldap], it can't list people")
+	}
+	people, err := s.directory.Members(ctx, q.Group)
+	if err != nil {
+		return nil, err
+	}
+
+	groups := s.access.listDecidingGroups(&q.Rules)
+	byStandings := map[string]*Cohort{}
+	for _, p := range slices.DeleteFunc(people, directory.Person.HasLeft) {
+		login := p.Login
+		var standings map[string]directory.Standing
+		if len(groups) > 0 {
+			if p, err = s.directory.Recheck(ctx, p.ID, directory.WithGroups); err == nil {
+				standings, err = s.directory.FindStandings(ctx, p, groups)
+			}
+			if directory.RefusalOf(err) != "" {
+				continue
+			} else if err != nil {
+				return nil, err
+			}
+		}
+
+		key := fmt.Sprint(standings) // which sorts them
+		if byStandings[key] == nil {
+			ways, err := s.access.listWays(ctx, p, q)
+			if err != nil {
+				return nil, fmt.Errorf("applying the rules: %w", err)
+			}
+			byStandings[key] = &Cohort{Ways: ways}
+			cohorts = append(cohorts, byStandings[key])
+		}
+		byStandings[key].Logins = append(byStandings[key].Logins, login)
+	}
+	return cohorts, nil
+}
+
+// listDecidingGroups returns the groups of the applications, and of their rules in a list.
+func (a accessSettings) listDecidingGroups(list *wire.AccessRules) (groups []string) {
+	settings := access.ListRuleGroups(list, a.applications...)
+	for _, application := range a.applications {
+		settings = append(settings, application.ListGroupSettings()...)
+	}
+	for _, setting := range settings {
+		groups = append(groups, setting.Group)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(groups)))
+}
+
+func (a accessSettings) listWays(ctx context.Context, p directory.Person, q Survey) (_ map[string][]Way, err error) {
+	ways := map[string][]Way{}
+	for _, application := range a.applications {
+		var d access.Decision
+		for i, address := range q.Addresses {
+			if i == 0 || access.HasNetworkRules(&q.Rules, application.Name) {
+				request := access.Request{Application: application, Person: p, Address: address}
+				if d, err = a.gate.Decide(ctx, &q.Rules, request); err != nil {
+					return nil, err
+				}
+			}
+			if d.Cause != access.NotRefused {
+				continue
+			}
+
+			for _, method := range d.KeepAllowed(application.Methods) {
+				ways[application.Name] = append(ways[application.Name], Way{Method: method, Address: address})
+			}
+		}
+	}
+	return ways, nil
+}
