@@ -55,7 +55,7 @@ func (k Connector) TakeSurvey(ctx context.Context, path string, q Survey) (cohor
 		var standings map[string]directory.Standing
 		if len(groups) > 0 {
 			if p, err = s.directory.Recheck(ctx, p.ID, directory.WithGroups); err == nil {
-				standings, err = s.directory.FindStandings(ctx, p, groups)
+				standings, err = s.directory.FindStandings(ctx, p, groups, access.ListMayBeEmpty(&q.Rules)...)
 			}
 			if directory.RefusalOf(err) != "" {
 				continue
@@ -78,16 +78,27 @@ func (k Connector) TakeSurvey(ctx context.Context, path string, q Survey) (cohor
 	return cohorts, nil
 }
 
+// WarnOfGroups names each group that a configuration or its rules depend on, and whose members the connector can't see,
+// now or once the last one leaves. It judges as the connector's check does, and doesn't ask the cluster.
+func (k Connector) WarnOfGroups(ctx context.Context, path string, list *wire.AccessRules) ([]error, error) {
+	s := &service{monitor: newMonitor(k.Name, hclog.NewNullLogger())}
+	defer s.close()
+	if _, err := k.open(s, path); err != nil || s.directory == nil {
+		return nil, err
+	}
+
+	settings := append(s.access.listGroupSettings(), access.ListRuleGroups(list, s.access.applications...)...)
+	report, err := s.directory.CheckGroups(ctx, settings, access.ListMayBeEmpty(list)...)
+	return slices.Concat(report.Missing, report.Hidden, report.NearlyEmpty), err
+}
+
 // listDecidingGroups returns the groups of the applications, and of their rules in a list.
-func (a accessSettings) listDecidingGroups(list *wire.AccessRules) (groups []string) {
+func (a accessSettings) listDecidingGroups(list *wire.AccessRules) []directory.GroupSetting {
 	settings := access.ListRuleGroups(list, a.applications...)
 	for _, application := range a.applications {
 		settings = append(settings, application.ListGroupSettings()...)
 	}
-	for _, setting := range settings {
-		groups = append(groups, setting.Group)
-	}
-	return slices.Compact(slices.Sorted(slices.Values(groups)))
+	return settings
 }
 
 func (a accessSettings) listWays(ctx context.Context, p directory.Person, q Survey) (_ map[string][]Way, err error) {

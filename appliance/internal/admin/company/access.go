@@ -10,6 +10,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/base/term"
+	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
@@ -57,15 +58,20 @@ func (in *instance) listApplications() (names []string) {
 // checkGroupsCanBeRead finds the rules that would have a connector refuse everybody.
 func (c *Company) checkGroupsCanBeRead(report config.Report) {
 	for i, rule := range c.policy.Rules {
-		isCovered := func(name string) bool { return coversApplication(rule, name) }
 		for _, in := range c.instances {
-			needsGroups := len(rule.Groups)+len(rule.ExceptGroups) > 0 && slices.ContainsFunc(in.listApplications(), isCovered)
-			if needsGroups && stringAt(tableAt(in.settings, "ldap"), "kind") == "" {
+			if slices.ContainsFunc(in.listMissingFacts(rule), func(fact access.MissingFact) bool { return !fact.IsAddress }) {
 				report.Item("rules", i).Addf("names groups, so %s needs [ldap] with the key kind", in)
 			}
 		}
 	}
 }
+
+func accessRulesOf(policy wire.Policy) *wire.AccessRules {
+	return &wire.AccessRules{Groups: policy.Groups, GroupsMayBeEmpty: policy.GroupsMayBeEmpty, Rules: policy.Rules}
+}
+
+const adviceForOtherConnectors = ". Keep the rule while a connector outside the file has that name. Whether that one has " +
+	"the facts for it isn't checked: run its check, such as `strongroom connect pam check --service NAME`"
 
 // listUnknownApplications tells typos, for which a rule would hold for nobody, from names that a connector outside the file may have.
 func (c *Company) listUnknownApplications() (typos, warnings []error) {
@@ -73,7 +79,7 @@ func (c *Company) listUnknownApplications() (typos, warnings []error) {
 	for _, in := range c.instances {
 		known = append(known, in.listApplications()...)
 	}
-	check := func(place string, names []string) {
+	check := func(place string, names []string, advice string) {
 		for _, name := range names {
 			if slices.Contains(known, name) {
 				continue
@@ -82,13 +88,13 @@ func (c *Company) listUnknownApplications() (typos, warnings []error) {
 			if like := config.Similar(name, slices.Values(known)); like != "" {
 				typos = append(typos, fmt.Errorf("%w; did you mean %s? If not, add its connector to the file", problem, like))
 			} else {
-				warnings = append(warnings, c.document.AddLine(problem, ""))
+				warnings = append(warnings, c.document.AddLine(fmt.Errorf("%w%s", problem, advice), ""))
 			}
 		}
 	}
-	check("policy: enrol_applications", c.policy.EnrolApplications)
+	check("policy: enrol_applications", c.policy.EnrolApplications, "")
 	for i, rule := range c.policy.Rules {
-		check(fmt.Sprintf("rules, number %d: applications", i+1), rule.Applications)
+		check(fmt.Sprintf("rules, number %d: applications", i+1), rule.Applications, adviceForOtherConnectors)
 	}
 	return typos, warnings
 }
@@ -157,7 +163,9 @@ func (r *run) bindClients(policy *wire.Policy) {
 	}
 	for _, identity := range r.has.listOtherClients(r.listKeys(r.instances.of(deskPart))) {
 		if role := path.Base(path.Dir(identity)); (role == roleFrontend || role == "verifier") && !slices.Contains(policy.RuleClients, path.Base(identity)) {
-			r.Say("warning: %s isn't in rule_clients, so the cluster would let it ignore the rules. Without that key, apply lists the file's connectors", identity)
+			r.Say("warning: %s isn't in rule_clients. PAM, privacyIDEA and LemonLDAP then obey only the rules that name "+
+				"their service, and the cluster lets other programs ignore all. Before you list it, upgrade it, and "+
+				"run its check. A program that doesn't apply rules would be refused", identity)
 		}
 	}
 }

@@ -87,6 +87,7 @@ func (a *Apply) findChanges(ctx context.Context) (*Result, error) {
 	if err := a.choosePolicy(ctx); err != nil {
 		return nil, err
 	}
+	r.warnOfGroups(ctx)
 	result.WaivedLogins = a.waivedLogins
 	if err := a.addClusterChanges(ctx, result); err != nil {
 		return nil, err

@@ -193,6 +193,22 @@ func TestRuleWithoutEffectIsRefusedUnlessItIsStored(t *testing.T) {
 	s.mustRun(f, dryRun, "the rule only-admins has no effect", "access: switches: opens for 2 people")
 }
 
+func TestPlanNamesAGroupWithoutVisibleMembers(t *testing.T) {
+	f := newGuardedFile()
+	f.Rules[0].Groups, f.Rules[0].ExceptGroups = []string{"Admins"}, nil
+	s := startSite(t, f, "access to attrs=member by * none\noverlay memberof")
+	s.mustRun(f, dryRun, "rule only-admins: group Admins", "groups_may_be_empty")
+
+	s.directory.RemoveMember("Admins", "ann")
+	s.mustRun(f, dryRun, "the directory shows no members of", "groups_may_be_empty")
+	s.requireAdmitted("switches", "")
+
+	f.More = table{"policy": table{"groups_may_be_empty": newList("Admins")}}
+	s.mustRun(f, Apply{}, "access: switches: opens for 3 people")
+	s.approveAll()
+	s.requireAdmitted("switches", "ann ben ida")
+}
+
 func TestSIEMCannotSearchByName(t *testing.T) {
 	s := startSite(t, newGuardedFile(), "")
 	f, alice := newGuardedFile(), s.operators["alice"]

@@ -88,6 +88,14 @@ func TestRulesWithSurprisingEffectsGetWarnings(t *testing.T) {
 	}
 }
 
+func TestRuleWithNetworksNamesAPortalWithoutProxies(t *testing.T) {
+	const rule = "rules = [{ name = 'a', networks = ['192.0.2.0/24'], applications = ['git'], deny = true }]\n[policy]"
+	got := mustParseExample(t, "[policy]", rule, "proxies =", "# proxies =").listRuleWarnings()
+	if len(got) != 1 || !strings.Contains(got[0].Error(), `holds for every address at "git"`) {
+		t.Errorf("%q", got)
+	}
+}
+
 func TestEveryGroupSettingTakesANameOfTheFile(t *testing.T) {
 	c := mustParseExample(t, "[ldap]", "[groups]\nA = 'cn=named'\n[ldap]",
 		"cn=Desk,ou=groups,dc=acme,dc=example", "A", "cn=Staff,ou=groups,dc=acme,dc=example", "A",

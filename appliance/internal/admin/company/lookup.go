@@ -21,9 +21,10 @@ type lookUp struct {
 	ListsWaivable bool
 	Groups        []string // each a DN or an id; not with the other questions
 
-	ListsPasskeyOwners bool            `json:",omitzero"`
-	PlansAccounts      bool            `json:",omitzero"` // of the synchronisation; not with the other questions
-	Survey             *connect.Survey `json:",omitzero"` // not with the other questions
+	ListsPasskeyOwners bool              `json:",omitzero"`
+	PlansAccounts      bool              `json:",omitzero"` // of the synchronisation; not with the other questions
+	JudgesGroupsOf     *wire.AccessRules `json:",omitzero"` // the answer is in the notes; not with the other questions
+	Survey             *connect.Survey   `json:",omitzero"` // not with the other questions
 }
 
 // found has the answers to a lookUp.
@@ -66,6 +67,8 @@ func (r *run) lookUpGroups(ctx context.Context, questions lookUp) (map[string]di
 
 func (x *installation) lookUp(ctx context.Context) error {
 	switch questions := x.request.LookUp; {
+	case questions.JudgesGroupsOf != nil:
+		return x.judgeGroups(ctx)
 	case questions.Survey != nil:
 		return x.takeSurvey(ctx)
 	case questions.PlansAccounts && x.part == syncPart:

@@ -63,8 +63,10 @@ func (h *history) drawGroups() []string {
 // drawFile keeps about half of the old file.
 func (h *history) drawFile() companyFile {
 	f := companyFile{
-		Applications: maps.Clone(h.old.Applications), RADIUSServers: pickOne(h, []string{"a"}, []string{"a", "b"}, []string{"b"}),
-		Accounts: pickOne(h, h.old.Accounts, "All", "All", "All", "Staff", "Lab"), Filtered: pickOne(h, "", "", "", "", "ben"),
+		Applications:  maps.Clone(h.old.Applications),
+		RADIUSServers: pickOne(h, []string{"a"}, []string{"a", "b"}, []string{"b"}),
+		Accounts:      pickOne(h, h.old.Accounts, "All", "All", "All", "Staff", "Lab"),
+		Filtered:      pickOne(h, "", "", "", "", "ben"),
 	}
 	for _, name := range slices.Concat(gatewayNames, clientNames) {
 		switch h.random.IntN(4) {

@@ -66,6 +66,9 @@ func (c policyChange) mayOpenByRules(application string) bool {
 	if opensWaiver(c.old, c.next) && slices.Contains(c.next.EnrolApplications, application) {
 		return true
 	}
+	if hasMoreThan(c.next.GroupsMayBeEmpty, c.old.GroupsMayBeEmpty) { // a connector's own settings can name them too
+		return true
+	}
 
 	old := listRulesInForce(c.old, application)
 	for _, rule := range listRulesInForce(c.next, application) {

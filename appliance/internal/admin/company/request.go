@@ -47,7 +47,7 @@ type request struct {
 	Tenant        string             `json:",omitzero"` // for stepStage
 	Skips         connect.SetupSkips `json:",omitzero"` // for stepTry
 	Stops         bool               `json:",omitzero"` // for stepClose
-	WantedSecrets []string           `json:",omitzero"` // for stepClose: the files that stay although the interim doesn't name them
+	WantedSecrets []string           `json:",omitzero"` // for stepClose: the new settings' files, which stay
 }
 
 // reply is a server's answer to a request. It has secrets: never print it.

@@ -1,6 +1,7 @@
 package company
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -37,13 +38,14 @@ func (c *Company) describeLockouts(rule wire.Rule) (texts []string) {
 	}
 	for _, in := range c.instances.of(radiusPart) {
 		for _, gateway := range listAt[table](in.settings, "clients") {
-			switch service := stringAt(gateway, "service"); {
-			case !coversApplication(rule, service):
-			case needsPasskey:
+			if service := applicationOf(gateway); needsPasskey && coversApplication(rule, service) {
 				texts = append(texts, fmt.Sprintf("shuts its people out of %q, because RADIUS takes no passkey", service))
-			case len(rule.Networks)+len(rule.ExceptNetworks) > 0 && gateway["sends_address"] != true:
-				texts = append(texts, fmt.Sprintf("holds for every address at %q, because that gateway lacks sends_address", service))
 			}
+		}
+	}
+	for _, in := range c.instances {
+		for _, fact := range in.listMissingFacts(rule) {
+			texts = append(texts, "lacks a fact: "+fact.Error())
 		}
 	}
 	slices.Sort(texts)
@@ -71,4 +73,51 @@ func (c *Company) checkRulesHaveEffects(t *term.Terminal, stored []wire.Rule) er
 		return term.WithExit(term.ExitConfig, err)
 	}
 	return nil
+}
+
+// listMissingFacts names the connector's applications at which a rule holds for more people than it is meant to.
+func (in *instance) listMissingFacts(rule wire.Rule) (missing []access.MissingFact) {
+	list := &wire.AccessRules{Rules: []wire.Rule{rule}}
+	knowsGroups := stringAt(tableAt(in.settings, "ldap"), "kind") != ""
+	isReachedDirectly := in.settings["proxies"] != nil && in.settings["tls_cert_file"] != nil
+	portalKnowsAddress := isReachedDirectly || len(listAt[string](in.settings, "proxies")) > 0
+
+	clients := listClients(in.settings)
+	if in.part == portalPart {
+		clients = append(clients, table{"id": wire.MyAccount})
+	}
+	for _, client := range clients {
+		knowsAddress := portalKnowsAddress || client["sends_address"] == true
+		application := access.Application{Name: applicationOf(client), IgnoresAddress: !knowsAddress}
+		missing = append(missing, access.ListMissingFacts(list, application, knowsGroups)...)
+	}
+	return missing
+}
+
+// warnOfGroups has each portal and RADIUS server name the groups whose members it can't see. It asks unchanged ones too,
+// because groups change without the file.
+func (r *run) warnOfGroups(ctx context.Context) {
+	questions := lookUp{JudgesGroupsOf: accessRulesOf(r.want.policy)}
+	for _, in := range r.instances.listEntrances() {
+		if in.isRefused || len(r.want.policy.Groups)+len(r.listNamedGroups(in.settings)) == 0 {
+			continue
+		}
+		if _, err := r.send(ctx, in, request{Step: stepLookUp, LookUp: questions}); err != nil {
+			r.Say("not checked: whether the members of groups are visible: %v", err)
+		}
+	}
+}
+
+func (x *installation) judgeGroups(ctx context.Context) error {
+	settings, err := x.withoutModule()
+	if err != nil {
+		return err
+	}
+	return x.withTrialConfig(settings, func(path string) error {
+		warnings, err := x.WarnOfGroups(ctx, path, x.request.LookUp.JudgesGroupsOf)
+		for _, warning := range warnings {
+			x.note("warning: %v", warning)
+		}
+		return err
+	})
 }

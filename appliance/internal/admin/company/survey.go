@@ -44,7 +44,7 @@ type situation struct {
 }
 
 func newSituation(policy wire.Policy, all instances) (s situation) {
-	s.survey.Rules = wire.AccessRules{Groups: policy.Groups, GroupsMayBeEmpty: policy.GroupsMayBeEmpty, Rules: policy.Rules}
+	s.survey.Rules = *accessRulesOf(policy)
 	for _, in := range all.of(syncPart) {
 		s.survey.Group = stringAt(in.settings, "group")
 	}
