@@ -34,11 +34,16 @@ func (d *Directory) CheckGroups(
 			return err
 		}
 
-		trees, err := d.readGroupTrees(conn, listGroupsOf(settings), "uid=nobody,"+d.config.BaseDN)
-		for i := 0; i < len(settings) && err == nil; i++ {
-			err = report.addSetting(trees, settings[i], mayBeEmpty)
+		for _, setting := range settings {
+			trees, err := d.readGroupTrees(conn, []string{setting.Group}, "uid=nobody,"+d.config.BaseDN)
+			if err == nil {
+				err = report.addSetting(trees, setting, mayBeEmpty)
+			}
+			if err != nil {
+				return err
+			}
 		}
-		return err
+		return nil
 	})
 	return report, err
 }

@@ -19,13 +19,16 @@ type groupTrees struct {
 	nodes map[string]groupNode // by NormalGroup; without those that are missing
 	// isComplete says that nobody can be in one of these groups through any other group.
 	isComplete bool
+
+	members, lists int  // that were read
+	isCutShort     bool // no more lists are read
 }
 
 // groupNode is one group of groupTrees.
 type groupNode struct {
 	Group
 	isSearchable bool       // the search for a person's groups sees its list of members
-	list         memberList // zero unless isSearchable
+	list         memberList // zero unless isSearchable, and after the trees were cut short
 }
 
 // memberList summarises the members that a group lists.
@@ -41,6 +44,8 @@ type memberList struct {
 const (
 	// maxInspectedMembers bounds the members of one group that are looked up, to see whether they are groups.
 	maxInspectedMembers = 1000
+	// maxListsWithMemberOf bounds the lists that are read for one question where memberOf makes them optional.
+	maxListsWithMemberOf = 32
 	// maxListAge is how long an unchanged group's memberList is kept. New access rights don't change a group's version.
 	maxListAge = time.Minute
 )
@@ -61,6 +66,10 @@ func (d *Directory) readGroupTrees(conn *ldap.Conn, groups []string, member stri
 			isAsked[name] = true
 			t.isComplete = t.isComplete && node.list.isComplete && node.ID != ""
 			maps.Copy(next, node.list.innerGroups)
+		}
+		if t.isCutShort {
+			t.isComplete = false
+			break
 		}
 		level = slices.DeleteFunc(slices.Sorted(maps.Keys(next)), func(name string) bool { return isAsked[name] })
 	}
@@ -84,11 +93,9 @@ func (t *groupTrees) addLevel(names []string, member string) error {
 			if !IsGroupID(name) && !isAtOrBelow(group.DN, d.config.groupSearchBase()) {
 				continue
 			}
-			list, err := d.findMemberList(t.conn, group)
-			if err != nil {
+			if err := t.addSearchableGroup(name, group); err != nil {
 				return fmt.Errorf("reading the members of %s: %w", group.DN, err)
 			}
-			t.nodes[name] = groupNode{Group: group, isSearchable: true, list: list}
 		}
 	}
 
@@ -96,6 +103,23 @@ func (t *groupTrees) addLevel(names []string, member string) error {
 	others, err := d.readGroups(t.conn, slices.DeleteFunc(slices.Clone(names), isRead))
 	for name, group := range others {
 		t.nodes[name] = groupNode{Group: group}
+	}
+	return err
+}
+
+// addSearchableGroup adds a group with its list. It cuts large trees short in an Active Directory that shows memberOf:
+// no inner group counts as hidden there, and searching all of a person's groups is then quicker.
+func (t *groupTrees) addSearchableGroup(name string, group Group) (err error) {
+	node := groupNode{Group: group, isSearchable: true}
+	if !t.isCutShort {
+		node.list, err = t.directory.findMemberList(t.conn, group)
+	}
+	t.nodes[name] = node
+	t.members, t.lists = t.members+node.list.size, t.lists+1
+
+	isLarge := t.members > maxInspectedMembers || t.lists+len(node.list.innerGroups) > maxListsWithMemberOf
+	if err == nil && isLarge && !t.isCutShort && t.directory.config.Kind == ActiveDirectory {
+		t.isCutShort, err = t.directory.showsMemberOf(t.conn)
 	}
 	return err
 }

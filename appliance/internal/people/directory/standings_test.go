@@ -159,3 +159,18 @@ func TestDirectoryFindsTheSameStandingsWithoutListingAllGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestDirectoryFindsAMemberBelowManyInnerGroups(t *testing.T) {
+	t.Parallel()
+	server := rig.StartCompany(t, "ann", "ben")
+	server.AddGroup("All")
+	for i := range maxListsWithMemberOf {
+		server.AddGroup(fmt.Sprint("Team", i))
+		server.AddMember("All", fmt.Sprint("Team", i))
+	}
+	server.AddMember("Team7", "ann")
+
+	d := openCompany(t, server)
+	expectStanding(t, d, "ann", server.ID("All"), Member)
+	expectStanding(t, d, "ben", server.ID("All"), NotMember)
+}
