@@ -121,16 +121,17 @@ func TestWaiverListsNoSuspendedAccount(t *testing.T) {
 
 func TestWaiverCoversNoOtherSpellingAndNoUncheckedPassword(t *testing.T) {
 	t.Parallel()
-	s := startRuledSite(t, siteConfig{people: []string{"ann", "bob", "cara", "dora", "eve", "finn"}})
+	s := startRuledSite(t, siteConfig{people: []string{"ann", "bob", "cara", "dora", "eve", "finn", "gus"}})
 	s.enrolApp(s.inviteWithID("ann"))
 	s.enrolApp(s.invite(`acme\bob`))
-	for _, name := range []string{"bob", "cara", "dora"} {
+	for _, name := range []string{"bob", "cara", "dora", "gus"} {
 		s.inviteWithID(name)
 	}
 	s.waiveAll("vpn", "g1", "g2", "g3")
 	s.enrolApp(s.invite("cara@mail.example"))
+	s.enrolApp(s.invite(`ACME\gus`))
 	s.inviteWithID("eve") // after the list; and finn has no account
-	for _, name := range []string{"ANN", "ａnn", "ann@mail.example", "bob", "cara", "eve", "finn"} {
+	for _, name := range []string{"ANN", "ａnn", "ann@mail.example", "bob", "cara", "eve", "finn", "gus"} {
 		if s.beginVPN(name).isAccept() {
 			t.Errorf("%s is waived", name)
 		}
@@ -145,6 +146,7 @@ func TestWaiverCoversNoOtherSpellingAndNoUncheckedPassword(t *testing.T) {
 	s.directory.SetPassword("dora", endsLikeACode)
 	s.directory.DemandNewPassword("dora")
 	s.startGateways(s.ldapTable(), "", "accepts = ['code']", "accepts = ['code']\ngateway_checks_password = true")
+	s.askGateway(1, "dora", "wrong") // after which the new server surely knows the waiver
 	if reply := s.askGateway(1, "dora", endsLikeACode); reply.isAccept() || !strings.Contains(reply.message, "new password") {
 		t.Errorf("a password that must be changed gets %v", reply)
 	}
@@ -200,4 +202,49 @@ func TestWaivedTokenIsShortAndNeverComesBack(t *testing.T) {
 			t.Errorf("the token works again after change %d", i)
 		}
 	}
+}
+
+func TestRADIUSRequestBindsOnce(t *testing.T) {
+	t.Parallel()
+	s := startRuledSite(t, siteConfig{})
+	link := s.inviteWithID("ann")
+	ofBob, _ := s.enrolApp(s.inviteWithID("bob"))
+	expect := func(name, typed string, opens bool) {
+		t.Helper()
+		var reply radiusReply
+		log := s.directory.RecordOperations(func() { reply = s.joinWiFi(name, typed) })
+		binds := strings.Count(log, fmt.Sprintf("BIND dn=%q method", s.directory.DN(name)))
+		if binds != 1 || reply.isAccept() != opens {
+			t.Errorf("%d binds, and %v", binds, reply)
+		}
+	}
+
+	s.waiveAll("wifi")
+	expect("ann", "wrong123456", false) // before the server knows the waiver
+	expect("ann", "wrong123456", false)
+	expect("ann", "wrong,123456", false)
+	expect("ann", rig.Password, true)
+
+	s.setRules(wire.Rule{Name: "first", RememberDays: new(1)})
+	expect("bob", "wrong123456", false)
+	s.setRules(wire.Rule{Name: "second", RememberDays: new(1)})
+	expect("bob", rig.Password+ofBob.nextCode(), true)
+
+	ofAnn := s.newBrowser().openLink(link).scanSeed()
+	s.directory.SetPassword("ann", "Summer123456")
+	s.directory.Set("ann", "pwdReset")
+	expect("ann", "Summer123456", true)
+	expect("ann", "Summer123456,"+ofAnn.nextCode(), true)
+}
+
+func TestWaivedNewcomerIsToldOfTheirExpiredPassword(t *testing.T) {
+	t.Parallel()
+	s := startRuledSite(t, siteConfig{portalKeys: "change_expired_passwords = true"})
+	s.inviteWithID("ann")
+	s.waiveAll(chatClient)
+	s.directory.DemandNewPassword("ann")
+
+	const advice = "You have to choose a new password first"
+	s.newBrowser().authorise(chatClient).enterSSOPassword("ann").requireName("note").requireText(advice)
+	s.newBrowser().enterPassword("ann").requireName("note").requireText(advice)
 }

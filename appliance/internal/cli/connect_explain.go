@@ -26,7 +26,8 @@ func newExplainCommand(t *term.Terminal) *cobra.Command {
 	c := &cobra.Command{
 		Use: "explain", Short: "Explain why a person may or may not sign in to an application",
 		Long: `Prints the person's groups, why each access rule matches or not, and which of their second factors count. Run it on
-the portal or the RADIUS server that has the application. It needs no password, changes nothing, and no phone rings.
+the server whose connector has the application; for PAM, give --config. It needs no password, changes nothing, and no
+phone rings.
 
 Exit code 4: the person doesn't get in. 78: the configuration is wrong.`,
 		Example: `  strongroom connect explain --name ann --application vpn --address 203.0.113.7
@@ -58,18 +59,19 @@ Exit code 4: the person doesn't get in. 78: the configuration is wrong.`,
 		},
 	}
 	c.Flags().StringVar(&question.Name, "name", "", "The name that the person types")
-	c.Flags().StringVar(&question.Application, "application", wire.MyAccount, "The id of an OpenID client, or the service of a gateway")
+	c.Flags().StringVar(&question.Application, "application", wire.MyAccount, "The id of an OpenID client, or the service of another connector")
 	c.Flags().IntVar(&question.Gateway, "gateway", 1, "Which of several gateways with this service, in the order of the file")
 	c.Flags().StringVar(&address, "address", "", "The person's IP address (default: unknown)")
 	c.Flags().StringVar(&draft, "file", "", "Try the groups and rules of a policy's or a company's file, before they are signed")
-	c.Flags().StringVar(&path, "config", "", "Configuration of a portal or a RADIUS server (default: those of the package)")
+	c.Flags().StringVar(&path, "config", "", "Configuration of the application's connector (default: those of the package)")
 	_ = c.MarkFlagRequired("name")
 	_ = c.MarkFlagFilename("config", "toml")
 	_ = c.MarkFlagFilename("file", "toml", "json")
 	return c
 }
 
-// readDraftRules reads only the keys groups and rules. A group can have its distinguished name, as in a company's file.
+// readDraftRules reads only the keys groups, groups_may_be_empty and rules.
+// A group can have its distinguished name, as in a company's file.
 func readDraftRules(path string) (*wire.AccessRules, error) {
 	text, err := textfile.ReadPublic(path, textfile.Small)
 	if err != nil {
@@ -84,14 +86,20 @@ func readDraftRules(path string) (*wire.AccessRules, error) {
 	if err != nil || keys["rules"] == nil {
 		return nil, cmp.Or(err, errors.New("it has no table [[rules]]"))
 	}
-	if text, err = json.Marshal(map[string]any{"groups": keys["groups"], "rules": keys["rules"]}); err != nil {
+
+	const mayBeEmpty = "groups_may_be_empty"
+	picked := map[string]any{"groups": keys["groups"], "rules": keys["rules"], mayBeEmpty: keys[mayBeEmpty]}
+	if ofCompany, is := keys["policy"].(map[string]any); is {
+		picked[mayBeEmpty] = ofCompany[mayBeEmpty]
+	}
+	if text, err = json.Marshal(picked); err != nil {
 		return nil, err
 	}
 	policy, err := parsePolicy(text, wire.Policy{})
 	if err != nil {
 		return nil, err
 	}
-	draft := &wire.AccessRules{Groups: map[string]string{}, Rules: policy.Rules}
+	draft := &wire.AccessRules{Groups: map[string]string{}, Rules: policy.Rules, GroupsMayBeEmpty: policy.GroupsMayBeEmpty}
 	for name, group := range policy.Groups {
 		if draft.Groups[name], err = directory.NormalGroup(group); err != nil {
 			return nil, fmt.Errorf("groups: %+q: %w", name, err)

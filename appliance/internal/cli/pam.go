@@ -1,9 +1,12 @@
 package cli
 
 import (
+	"cmp"
+
 	"github.com/spf13/cobra"
 
 	"strongroom.internal/api/radius"
+	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/appliance/internal/connect/pam"
 )
 
@@ -17,7 +20,7 @@ func newPAMCommand(o *connection) *cobra.Command {
 It prints "code?", reads a line from stdin, and prints "accepted" or "refused". If the cluster can't be reached, it prints
 "unavailable". After an error that waiting doesn't cure, it prints none of these. Exit code 4: the person was refused.
 
-If the client's configuration has a table [ldap], the name is looked up there first.`,
+If the client's configuration has a table [ldap], the name is looked up there first. Access rules name the PAM service.`,
 		Example: "  strongroom connect pam --client-config /etc/strongroom/pam.toml --account alice",
 		RunE:    func(c *cobra.Command, _ []string) error { return l.Run(c.Context()) },
 	}
@@ -31,5 +34,29 @@ If the client's configuration has a table [ldap], the name is looked up there fi
 	f.BoolVar(&l.Explain, "explain", false, `Say after "code?" where the code is, and answer the word sms with "again" and the id of the sign-in`)
 	f.StringVar(&l.TextFor, "text-for", "", `Send a text message for the sign-in with this id, from the line "again", and begin no new one`)
 	_ = c.MarkFlagRequired("account")
+	c.AddCommand(newPAMCheckCommand(o))
 	return o.addConnectionFlags(c)
+}
+
+func newPAMCheckCommand(o *connection) *cobra.Command {
+	var services []string
+	c := &cobra.Command{
+		Use: "check", Short: "Check the module's configuration, any LDAP servers, and the access rules",
+		Long: `It names each access rule that this machine can't apply as it is meant, and changes nothing. It reads only
+/etc/strongroom/pam.toml, or the file of --client-config.
+
+Exit code 78: the configuration is wrong. 1: a server has failed, or a rule can't be applied.`,
+		Example: "  strongroom connect pam check --service sshd,sudo",
+		RunE: func(c *cobra.Command, _ []string) error {
+			k := connect.DescribePAM(services...)
+			trial := connect.Trial{Config: cmp.Or(o.configPath, k.PackagedConfig())}
+			result, err := k.Try(c.Context(), trial, hardenAndCreateLogger(o.Terminal, k))
+			if result == nil {
+				return err
+			}
+			return cmp.Or(o.Print(result), err)
+		},
+	}
+	c.Flags().StringSliceVar(&services, "service", []string{"sshd", "sudo", "sudo-i"}, "PAM services that use the module")
+	return c
 }

@@ -14,11 +14,9 @@ type groupGauge struct {
 	reported int
 }
 
-func (s *service) addGroupGauge(options prometheus.GaugeOpts) *groupGauge {
-	options.ConstLabels = s.labels
-	g := &groupGauge{Gauge: prometheus.NewGauge(options)}
-	s.collectors = append(s.collectors, g)
-	return g
+func (s *service) addGroupGauge(gauge prometheus.Gauge) *groupGauge {
+	s.collectors = append(s.collectors, gauge)
+	return &groupGauge{Gauge: gauge}
 }
 
 func (g *groupGauge) report(log func(string, ...any), message string, problems []error) {
@@ -39,18 +37,18 @@ type groupWatch struct {
 func (s *service) startWatchingGroups(ctx context.Context) {
 	w := groupWatch{
 		service: s,
-		missing: s.addGroupGauge(prometheus.GaugeOpts{
-			Name: "strongroom_connector_missing_groups",
+		missing: s.addGroupGauge(prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "strongroom_connector_missing_groups", ConstLabels: s.labels,
 			Help: "Groups that settings or rules name, and the directory lacks.",
-		}),
-		unknown: s.addGroupGauge(prometheus.GaugeOpts{
-			Name: "strongroom_connector_unreadable_groups",
+		})),
+		unknown: s.addGroupGauge(prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "strongroom_connector_unreadable_groups", ConstLabels: s.labels,
 			Help: "Settings and rules that restrict everybody, because the connector sees no members of their group.",
-		}),
-		nearlyEmpty: s.addGroupGauge(prometheus.GaugeOpts{
-			Name: "strongroom_connector_nearly_empty_groups",
+		})),
+		nearlyEmpty: s.addGroupGauge(prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "strongroom_connector_nearly_empty_groups", ConstLabels: s.labels,
 			Help: "Settings and rules that will restrict everybody when the last member leaves their group.",
-		}),
+		})),
 	}
 
 	go func() {
