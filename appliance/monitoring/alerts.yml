@@ -291,6 +291,20 @@ groups:
         annotations:
           summary: The directory lacks a group that a connector or an access rule names, so people may be refused.
           runbook: Run the connector's `check`. See "A missing group" in rules.md.
+      - alert: StrongroomGroupUnreadable
+        expr: strongroom_connector_unreadable_groups > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A connector sees no members of a group, so its rule or setting restricts everybody.
+          runbook: Run the connector's `check`. If the group is empty, add it to `groups_may_be_empty`. See "A group without visible members" in rules.md.
+      - alert: StrongroomGroupNearlyEmpty
+        expr: strongroom_connector_nearly_empty_groups > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A group has one visible member. When they leave, its rule or setting restricts everybody.
+          runbook: Add the group that the connector's `check` names to `groups_may_be_empty`. See "A group without visible members" in rules.md.
       - alert: StrongroomPushesFail
         expr: |
           sum by (job, instance) (increase(strongroom_portal_pushes_total{outcome!~"sent|gone"}[30m])) >= 3

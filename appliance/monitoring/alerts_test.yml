@@ -33,6 +33,8 @@ tests:
       - {series: 'up{job="connectors-strongroom", instance="c1"}', values: '1x240 0x240'}
       - {series: 'strongroom_connector_directory_server_up{job="connectors-strongroom", instance="c2", server="1"}', values: '1x240 0x240'}
       - {series: 'strongroom_connector_missing_groups{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
+      - {series: 'strongroom_connector_unreadable_groups{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
+      - {series: 'strongroom_connector_nearly_empty_groups{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
       - {series: 'strongroom_connector_ready{job="connectors-strongroom", instance="c2", check="key"}', values: '1x240 0x240'}
       - {series: 'strongroom_sms_messages_total{job="connectors-strongroom", instance="c3", outcome="total_limit"}', values: '0x240 0+1x240'}
       - {series: 'strongroom_guessed_tenants{job="strongroom", instance="n1"}', values: '0x240 1x240'}
@@ -80,6 +82,8 @@ tests:
           - {labels: '{alertname="StrongroomRecoveryAtRisk"}', value: 1}
           - {labels: '{alertname="StrongroomDirectoryServerDown"}', value: 1}
           - {labels: '{alertname="StrongroomGroupMissing"}', value: 1}
+          - {labels: '{alertname="StrongroomGroupUnreadable"}', value: 1}
+          - {labels: '{alertname="StrongroomGroupNearlyEmpty"}', value: 1}
           - {labels: '{alertname="StrongroomConnectorDown"}', value: 1}
           - {labels: '{alertname="StrongroomConnectorNotReady"}', value: 1}
           - {labels: '{alertname="StrongroomSMSLimitReached"}', value: 1}

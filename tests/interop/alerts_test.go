@@ -135,7 +135,7 @@ var testedElsewhere = []string{
 	// alerts_test.yml, TestFaultsOfTheDirectoryShowInLogMetricsAndReadiness
 	"DirectoryServerDown",
 	// alerts_test.yml, TestChangeOfAGroupInTheDirectoryGivesNobodyAccess
-	"GroupMissing",
+	"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty",
 	// alerts_test.yml; TestDirectoryThatIsBrokenSuspendsNobody sees their metric
 	"SyncFails", "MassDeparture", "PersonHasTwoAccounts", "AccountsUnlinked", "InvitationsWait",
 }
