@@ -24,6 +24,7 @@ import (
 const (
 	maxNames     = 5_000_000
 	maxNamesLine = 1 << 20
+	maxNameBytes = 512 // an account's name, its login and its tenant together; more than a cluster stores
 )
 
 // namesReader checks a names file line by line. audit.NamesPage has the format.
@@ -85,7 +86,11 @@ func (r *namesReader) readLine(line []byte) (err error) {
 		return r.provePage(line)
 	default:
 		var name audit.Name
-		if json.Unmarshal(line, &name) != nil || !r.people.add(name) {
+		isName := json.Unmarshal(line, &name) == nil
+		if len(name.Account)+len(name.Login)+len(name.Tenant) > maxNameBytes {
+			return fmt.Errorf("its name has more than %d bytes, so no cluster has written it", maxNameBytes)
+		}
+		if !isName || !r.people.add(name) {
 			return errors.New("it is no name with a pseudonym")
 		}
 	}

@@ -228,6 +228,20 @@ func TestNamesMayBeSavedAgainButNotChanged(t *testing.T) {
 	expectRows(t, makePage(t, c).Rows("leavers-accepted", "Person", "Left (UTC)"), []string{"zoë", "1970-01-01 00:00:01"})
 }
 
+func TestHugeNameIsRefusedBeforeItIsKept(t *testing.T) {
+	huge := strings.Repeat("n", maxNamesLine/2)
+	for _, name := range []audit.Name{{Account: huge}, {Login: huge}, {Tenant: huge}} {
+		s := specimenOf(audit.Entry{Operation: "verify"})
+		name.Pseudonym = pseudonymOf(1)
+		s.names = [][]audit.Name{{name}}
+
+		err := s.export(t, t.TempDir()).Run(t.Context())
+		if !export.Refused(err) || !strings.Contains(err.Error(), "line 2: its name has more than") {
+			t.Errorf("got %v", err)
+		}
+	}
+}
+
 // reporttest refuses a page of 20 MB.
 func TestFullListsSaySoAndKeepThePageSmall(t *testing.T) {
 	long := strings.Repeat(`"`, 500)
