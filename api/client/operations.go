@@ -79,8 +79,8 @@ func (c *Client) IssueToken(ctx context.Context, account string, r wire.TokenReq
 }
 
 // EndSession ends a session, or alls. It needs no proof, and counts on every node with the next request. The id all
-// also cancels open sign-ins and ends all earlier proofs. Applications keep their own sessions. It needs feature level
-// 6.
+// also cancels open sign-ins and ends all earlier proofs. From feature level 7 on, it ends the trust in all browsers
+// too. Applications keep their own sessions. It needs feature level 6.
 func (c *Client) EndSession(ctx context.Context, account, id string) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "DELETE", "/v1/accounts/{account}/sessions/{id}", nil, account, id)
 }

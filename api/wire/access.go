@@ -29,12 +29,20 @@ type Rule struct {
 	// Only these methods count. otp: a code of an app, a token or a trusted device. browser: a trusted browser or device, without
 	// a code. Default: all.
 	Methods []string `json:"methods,omitzero" maxItems:"6" enum:"passkey,otp,phone,backup_code,app_password,browser"`
-	// A trusted browser counts for so many days; 0: not at all. Default: browser_days.
+	// A trusted browser or device needs no code for so many days after it was added; 0: not at all. Default: browser_days.
 	RememberDays *int `json:"remember_days,omitzero" minimum:"0" maximum:"400"`
 	// Nobody gets in.
 	Deny bool `json:"deny,omitzero"`
 	// The log says what the rule would refuse, and the next rule is tried.
 	ReportOnly bool `json:"report_only,omitzero"`
+}
+
+// Inheritance says that a credential is worth no more than the proof that has added it.
+type Inheritance struct {
+	// A rule with methods takes the credential only if it lists these too, or nothing but app_password and browser.
+	Methods []string `json:"methods" enum:"otp,phone,backup_code"`
+	// When that ends. But a browser keeps its methods, and a device keeps otp.
+	WaitsUntil time.Time `json:"waits_until,omitzero"`
 }
 
 // AccessRules are what a connector needs to pick the rules for a sign-in. The fields are those of the policy.

@@ -45,6 +45,8 @@ type Credential struct {
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
 	// Changes whenever the proofs that were made with it end: see Proof. Absent while it proves nothing, and below feature level 5.
 	Generation string `json:"generation,omitzero" example:"5f1b7c0de2a94c3880d6b1a7e49f2c35"`
+	// What access rules ask beside its own method. Only in a tenant with rules, and from feature level 7 on.
+	Inherited *Inheritance `json:"inherited,omitzero"`
 	// An authenticator whose seed was shown, and of which no code was right yet. It is no factor. It expires with its invitation, or
 	// else after 30 days.
 	Unused bool `json:"unused,omitzero"`

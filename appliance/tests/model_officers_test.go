@@ -79,6 +79,11 @@ func suspendStolenPhone(h *history) {
 	h.site.putSuspension(person, request)
 	h.oracle.account.isTheftReported = true
 	h.oracle.endProofsAndTheirSeeds("a phone was reported stolen")
+	for _, c := range h.oracle.listLiving(wire.KindBrowser) {
+		if !c.isSuspended {
+			h.oracle.endCredential(c, "a phone was reported stolen")
+		}
+	}
 }
 
 // awaitVetoLink returns the link of the first notice of a type since a time.

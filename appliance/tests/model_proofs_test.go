@@ -79,6 +79,9 @@ func reportNewPassword(h *history) {
 
 func endAllSessions(h *history) {
 	h.site.requireDone(h.site.frontend.EndSession(h.t.Context(), person, wire.AllSessions))
+	for _, c := range h.oracle.listLiving(wire.KindBrowser) {
+		h.oracle.endCredential(c, "all sessions were ended")
+	}
 	h.oracle.endAllProofs("all sessions were ended")
 }
 

@@ -68,7 +68,7 @@ func TestRulesShortenTheTrustInABrowser(t *testing.T) {
 		{wire.Rule{RememberDays: new(2)}, false},
 		{wire.Rule{Methods: []string{wire.MethodOTP}}, false},
 		{wire.Rule{RememberDays: new(3)}, true},
-		{wire.Rule{Methods: []string{wire.MethodPasskey, wire.MethodBrowser}}, true},
+		{wire.Rule{Methods: []string{wire.MethodOTP, wire.MethodBrowser}}, true},
 		{wire.Rule{RememberDays: new(1), ReportOnly: true}, true},
 	} {
 		c.rule.Name = "away"

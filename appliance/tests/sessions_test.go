@@ -59,18 +59,58 @@ func TestSessionsAreListedAndEnded(t *testing.T) {
 func TestEndedSessionShowsItsSecretsNoMore(t *testing.T) {
 	t.Parallel()
 	s := startSite(t, siteConfig{company: true, portalTables: ordinaryClientTables})
-	u := s.hireSSOUser("carl")
-	home, office := s.signInWithCode("carl", u.app.nextCode()), s.signInWithCode("carl", u.app.nextCode())
-	leftOpen := []*page{
-		office.changeAccount(fields{"do": "add-app"}).reload().requireName("enrol"),
-		office.changeAccount(fields{"do": "add-app-password", "name": "Wi-Fi"}).reload().requireName("app-password"),
-		office.changeAccount(fields{"do": "add-backup-codes"}).reload().requireName("backup-codes"),
-	}
+	for name, endSession := range map[string]func(string){
+		"carl": func(name string) { s.requireDone(s.frontend.EndSession(t.Context(), name, wire.AllSessions)) },
+		"dora": s.directory.Disable,
+		"emil": func(name string) {
+			awaitNextSecond(t, time.Now())
+			s.directory.SetPassword(name, "Another password 7")
+		},
+	} {
+		u := s.hireSSOUser(name)
+		signIn := func() *browser { return s.signInWithCode(name, u.app.nextCode()) }
+		qrCode := signIn().changeAccount(fields{"do": "add-app"})
+		leftOpen := []*page{ // each in a session of its own, so that none finds the end for the others
+			qrCode.enterFirstCode(qrCode.scanSeed()).reload().requireName("backup-codes"),
+			signIn().changeAccount(fields{"do": "add-app"}).reload().requireName("enrol"),
+			signIn().changeAccount(fields{"do": "add-app-password", "name": "Wi-Fi"}).reload().requireName("app-password"),
+			signIn().changeAccount(fields{"do": "add-backup-codes"}).reload().requireName("backup-codes"),
+		}
 
-	home.get("/").submit("/end-session", fields{"session": wire.AllSessions})
-	for _, shown := range leftOpen {
-		if status := shown.reload().status; status != http.StatusGone {
-			t.Errorf("a reload of the page %s has the status %d", shown.name(), status)
+		endSession(name)
+		for _, shown := range leftOpen {
+			if status := shown.reload().status; status != http.StatusGone {
+				t.Errorf("%s: a reload of the page %s has the status %d", name, shown.name(), status)
+			}
+		}
+	}
+}
+
+func TestEndOfAllSessionsEndsTheTrustInBrowsers(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, siteConfig{})
+	app, _ := s.enrolApp(s.invite("ann"))
+	for by, endAll := range map[string]func(*browser){
+		"the owner": func(b *browser) { b.get("/").submit("/end-session", fields{"session": wire.AllSessions}) },
+		"staff":     func(*browser) { s.requireDone(s.frontend.EndSession(t.Context(), "ann", wire.AllSessions)) },
+		"a report of theft": func(*browser) {
+			s.putSuspension("ann", wire.AccountSuspension{Suspended: true, Stolen: true, Credentials: []string{"backup-codes"}})
+		},
+		"a veto": func(b *browser) {
+			b.addPasskey()
+			warning := s.notices.await(func(n wire.Notice) bool { return !n.Data.LinkToken.IsZero() })
+			s.newBrowser().openLink(s.makeLink("/veto", "ann", warning.Data.LinkToken))
+		},
+	} {
+		b := s.newBrowser()
+		b.ticksTrust = true
+		b.enterPassword("ann").enterCode(app.nextCode())
+		if !b.openPrompt("ann").givesToken(oidcClientID) {
+			t.Fatal("the browser isn't trusted")
+		}
+
+		if endAll(b.clone()); b.openPrompt("ann").givesToken(oidcClientID) {
+			t.Errorf("a browser stays trusted after %s has ended all sessions", by)
 		}
 	}
 }

@@ -53,6 +53,11 @@ func (m MethodSet) has(method string) bool {
 	return i >= 0 && m&(1<<i) != 0
 }
 
+// refuses is for a set of refused methods.
+func (m MethodSet) refuses(proof ruledProof) bool {
+	return m.has(proof.method) || slices.ContainsFunc(proof.inherited, m.has)
+}
+
 func (p AccessPolicy) findMethodLimits(q *RuleChoice) (limits MethodLimits) {
 	for _, rule := range p.listChosenRules(q) {
 		for i, method := range ruleMethods {
@@ -70,47 +75,61 @@ func (p AccessPolicy) findMethodLimits(q *RuleChoice) (limits MethodLimits) {
 
 // ruledProof is what rules ask about a proof. The zero value: nothing is proved yet.
 type ruledProof struct {
-	method     string // one of ruleMethods, or methodWaived
+	method     string   // one of ruleMethods, or methodWaived
+	inherited  []string // see ListInheritedMethods
 	browserAge Time
 }
 
 func (r *Rule) refuses(proof ruledProof) bool {
+	isUnlisted := func(method string) bool { return !slices.Contains(r.Methods, method) }
+
 	switch {
 	case r.Deny:
 		return true
-	case proof.method != "" && len(r.Methods) > 0 && !slices.Contains(r.Methods, proof.method):
+	case proof.method != "" && len(r.Methods) > 0 && isUnlisted(proof.method):
 		return true
+	case slices.ContainsFunc(proof.inherited, isUnlisted) && slices.ContainsFunc(r.Methods, isFactorMethod):
+		return true // a rule for app passwords or browsers alone prefers no factor, and one has to add them
 	}
 	return proof.method == methodBrowser && r.RememberDays != nil && proof.browserAge >= Time(*r.RememberDays)*dayLength
+}
+
+// refusesProof reports whether one of the chosen rules refuses a proof, and doesn't only report that.
+func (p AccessPolicy) refusesProof(q *RuleChoice, proof ruledProof) bool {
+	return slices.ContainsFunc(p.listChosenRules(q), func(rule *Rule) bool { return !rule.ReportOnly && rule.refuses(proof) })
 }
 
 // ruleMethodOfSession has the methods of sessions that rules call otherwise.
 var ruleMethodOfSession = map[string]string{"device": methodBrowser, "sms": methodPhone, "tel": methodPhone, sessionMethodNewPasskey: methodOTP}
 
-func (s *State) describeProof(sessionMethod, credential string, now Time) ruledProof {
+func (s *State) describeProof(p Policy, sessionMethod, credential string, now Time) ruledProof {
 	proof := ruledProof{method: sessionMethod}
 	if method, differs := ruleMethodOfSession[sessionMethod]; differs {
 		proof.method = method
 	}
+	proof.inherited, _ = s.ListInheritedMethods(p, credential, now)
+
 	if browser := s.Browser(credential); browser != nil {
 		proof.browserAge = max(now-browser.Added, 0)
+	} else if device := s.Find(credential); device != nil && p.Level >= levelInheritedMethods {
+		proof.browserAge = max(now-device.Added, 0)
 	}
 	return proof
 }
 
 // findAcceptedProof describes the proof on which a decision lets somebody in.
-func (d *Decision) findAcceptedProof(former *State, c *Command) ruledProof {
+func (d *Decision) findAcceptedProof(p Policy, former *State, c *Command) ruledProof {
 	now := committedTime(former, c)
 	switch {
 	case c.IssueToken != nil && d.Result.Outcome == Done:
 		x := former.Sessions.FindByKey(c.IssueToken.Grant.KeyID)
-		return former.describeProof(x.Method, x.Credential, now)
+		return former.describeProof(p, x.Method, x.Credential, now)
 	case d.Result.Outcome == Waived:
 		return ruledProof{method: methodWaived}
 	case d.Result.Outcome != Accepted:
 		return ruledProof{}
 	case c.VerifyAppPassword != nil:
-		return ruledProof{method: methodAppPassword}
+		return former.describeProof(p, methodAppPassword, d.Result.Credential, now)
 	case c.VerifyTwoStep != nil:
 		return ruledProof{method: methodPhone}
 	}
@@ -118,13 +137,12 @@ func (d *Decision) findAcceptedProof(former *State, c *Command) ruledProof {
 	if x == nil {
 		x = &SignIn{By: d.Result.Credential}
 	}
-	return former.describeProof(d.Next.findSessionMethod(c, x), d.Result.Credential, now)
+	return former.describeProof(p, d.Next.findSessionMethod(c, x), x.Prover(), now)
 }
 
-// IsSessionRefusedByRules reports whether one of the chosen rules refuses the proof of a session.
+// IsSessionRefusedByRules reports whether one of the chosen rules refuses the proof of a session. p needs its Level.
 func (s *State) IsSessionRefusedByRules(p Policy, q *RuleChoice, x *Session, now Time) bool {
-	proof := s.describeProof(x.Method, x.Credential, now)
-	return slices.ContainsFunc(p.listChosenRules(q), func(rule *Rule) bool { return !rule.ReportOnly && rule.refuses(proof) })
+	return p.refusesProof(q, s.describeProof(p, x.Method, x.Credential, now))
 }
 
 // The parts of a detail that name rules begin with these. They are signed: never change one.
@@ -148,8 +166,8 @@ func enforceRules(p Policy, s *State, c *Command, d Decision) Decision {
 	case c.Rules != nil && !p.KnowsChoice(c.Rules):
 		return refuseIgnoringProof(p, s, c, RulesChanged)
 	}
-	proof := d.findAcceptedProof(s, c)
-	isRefused := limits.Refused.has(proof.method)
+	proof := d.findAcceptedProof(p, s, c)
+	isRefused := limits.Refused.refuses(proof)
 	var details []string
 	for _, rule := range p.listChosenRules(c.Rules) {
 		if rule.ReportOnly && rule.refuses(proof) {
@@ -159,7 +177,7 @@ func enforceRules(p Policy, s *State, c *Command, d Decision) Decision {
 		details = append(details, ruleDetail+rule.Name)
 		isRefused = isRefused || rule.refuses(proof)
 	}
-	if len(details) == 0 && limits.Reported.has(proof.method) {
+	if len(details) == 0 && limits.Reported.refuses(proof) {
 		details = append(details, reportedRuleDetail+rulesOfSignIn)
 	}
 	if isRefused {

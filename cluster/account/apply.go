@@ -61,6 +61,9 @@ func Apply(p Policy, s *State, c *Command) Decision {
 	if d.Next != nil && s != nil && p.Level >= levelProofsEndForGood {
 		d.Next.endProofsOfClosedCredentials(s, c)
 	}
+	if d.Next != nil && s != nil && p.Level >= levelInheritedMethods {
+		d.updateInheritedMethods(p, s, c)
+	}
 	if d.Next != nil {
 		d.Next.liftSuspensions(func(id string) bool { return !d.Next.hasCredential(id) })
 		d.Next.updateManagement(p, s)
@@ -119,6 +122,9 @@ func dispatch(p Policy, s *State, c *Command) Decision {
 	}
 	if s.isProofOfOtherScheme(c) {
 		return refuseOtherScheme(s, c)
+	}
+	if s.IsEveryCodeRefusedByRules(p, c) {
+		return refuseIgnoringProof(p, s, c, RefusedByRule)
 	}
 	if _, locked := s.LockedAt(c.Time); c.Throttled != 0 && p.Level >= levelModuleThrottles && !locked {
 		return refuseThrottled(s, c)

@@ -151,6 +151,9 @@ func appendState(b []byte, v *State) []byte {
 	if v.Tightenings != (Tightenings{}) {
 		b = appendTightenings(m.Key(b, 42), &v.Tightenings)
 	}
+	if len(v.Inherited) > 0 {
+		b = fastcbor.AppendSlice(m.Key(b, 43), &v.Inherited, func(b []byte, e *InheritedMethod) []byte { return appendInheritedMethod(b, e) })
+	}
 	if v.KeyVersions.Present != 0 ||
 		v.KeyVersions.Former != 0 ||
 		v.KeyVersions.LastCode != 0 ||
@@ -230,6 +233,8 @@ func readState(r *fastcbor.Reader, v *State) {
 			readPass(r, &v.Pass)
 		case 42:
 			readTightenings(r, &v.Tightenings)
+		case 43:
+			fastcbor.ReadSlice(r, &v.Inherited, func(r *fastcbor.Reader, e *InheritedMethod) { readInheritedMethod(r, e) })
 		case 120:
 			readKeyVersions(r, &v.KeyVersions)
 		default:
@@ -1697,6 +1702,30 @@ func readTightenings(r *fastcbor.Reader, v *Tightenings) {
 			fastcbor.ReadUint(r, &v.Browsers)
 		case 110:
 			fastcbor.ReadUint(r, &v.Waivers)
+		default:
+			r.GiveUp()
+		}
+	}
+}
+
+func appendInheritedMethod(b []byte, v *InheritedMethod) []byte {
+	var m fastcbor.MapWriter
+	b = m.Begin(b)
+	b = fastcbor.AppendText(m.Key(b, 1), &v.Credential)
+	b = fastcbor.AppendText(m.Key(b, 2), &v.Method)
+	b = fastcbor.AppendInt(m.Key(b, 3), &v.Until)
+	return m.End(b)
+}
+
+func readInheritedMethod(r *fastcbor.Reader, v *InheritedMethod) {
+	for m := r.BeginMap(); r.NextKey(&m); {
+		switch m.Key {
+		case 1:
+			fastcbor.ReadText(r, &v.Credential)
+		case 2:
+			fastcbor.ReadText(r, &v.Method)
+		case 3:
+			fastcbor.ReadInt(r, &v.Until)
 		default:
 			r.GiveUp()
 		}

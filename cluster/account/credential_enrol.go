@@ -179,7 +179,7 @@ func (c *Command) enrolCommandFor(device *Credential) *Command {
 //
 // An account that has nothing to prove it with may add its first factor freely, unless the last one has just been taken away:
 // see startWaitIfNoFactor. A phone that was verified recently is a proof, as for protection. So people can set up a phone and a
-// device one after the other.
+// device one after the other. No key signs for that, so Policy.SignedStepUps turns it off.
 func (s *State) lacksProofToAdd(p Policy, c *Command, signIn string) bool {
 	if covered := s.hasPasskeyApproval(p, c, signIn); covered || s.Passkeys.Only {
 		return !covered
@@ -188,7 +188,7 @@ func (s *State) lacksProofToAdd(p Policy, c *Command, signIn string) bool {
 	owned := s.Enrolment.Mode == TwoFactor || s.Enrolment.Mode == TwoStep ||
 		slices.ContainsFunc(s.Credentials, func(k Credential) bool { return k.Kind == Device })
 	if !owned && c.Strict {
-		owned = (s.hasFactor() || at < s.Removable) && !s.hasPhoneVerifiedSince(at-within)
+		owned = (s.hasFactor() || at < s.Removable) && (p.SignedStepUps || !s.hasPhoneVerifiedSince(at-within))
 	}
 	return (owned || s.needsOfficerReset(p, at)) && !p.OpenEnrolment && !s.hasFreshProof(signIn, within, at)
 }

@@ -49,6 +49,7 @@ func (q *Suspend) decideForSeveral(p Policy, s *State, c *Command) Decision {
 	if q.Stolen {
 		n.Management.Theft = cmp.Or(n.Management.Theft, n.Time)
 		d.endProofsAndTheirSeeds(p, c, s, q.Credentials) // the reset is going to name these
+		d.endTrustInBrowsers(p, func(b *Browser) bool { return n.SuspendedAt(b.ID) == 0 })
 	}
 	return d
 }

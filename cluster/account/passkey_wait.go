@@ -66,5 +66,6 @@ func (s *State) vetoPasskeys(p Policy, c *Command, a verdict) Decision {
 	d := saveAndRemember(n, c, a)
 	d.addNotices(c, notices...)
 	d.endAllProofs(p, c, s, "")
+	d.endTrustInBrowsers(p, everyBrowser)
 	return d
 }

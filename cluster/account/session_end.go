@@ -2,6 +2,7 @@ package account
 
 import (
 	"slices"
+	"strings"
 
 	"strongroom.internal/cluster/audit"
 )
@@ -9,7 +10,7 @@ import (
 // EndSession ends a session with all its keys. It needs no proof.
 type EndSession struct {
 	// Session is the id of a session or of one of its keys, or audit.AllSessions. That ends all proofs, and so also the sessions that
-	// front-ends keep themselves.
+	// front-ends keep themselves, and the trust in all browsers.
 	Session string `cbor:"1,keyasint,omitempty"`
 	// Expired says that the cluster itself erases those that have run out.
 	Expired bool `cbor:"2,keyasint,omitempty"`
@@ -53,6 +54,24 @@ func (q *EndSession) decide(p Policy, s *State, c *Command) Decision {
 	sessions.List = slices.DeleteFunc(sessions.List, isEnded)
 	if q.Session == audit.AllSessions {
 		d.endAllProofs(p, c, s, "")
+		d.endTrustInBrowsers(p, everyBrowser)
 	}
 	return d
+}
+
+// levelBrowsersEndWithSessions is the level from which the end of all sessions is also that of the trust in browsers.
+const levelBrowsersEndWithSessions = 7
+
+// endTrustInBrowsers is a part of whatever promises to end all sessions. Otherwise, the password would open the next one in a trusted
+// browser. d has a new state.
+func (d *Decision) endTrustInBrowsers(p Policy, isEnded func(*Browser) bool) {
+	if p.Level < levelBrowsersEndWithSessions || d.Entry == nil {
+		return
+	}
+
+	if ended := d.Next.removeBrowsers(isEnded); len(ended) > 0 {
+		d.addEntry(new(EndTrust).operationName(), "", "")
+		e := d.Also[len(d.Also)-1]
+		e.KeyVersion, e.MACs, e.Detail = 0, 0, strings.Join(ended, " ")
+	}
 }

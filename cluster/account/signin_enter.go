@@ -168,6 +168,9 @@ func (q *Enter) completeSignIn(p Policy, s, n *State, c *Command, a verdict, i i
 	if i >= 0 {
 		x := n.endSignIn(i, Verified, by)
 		x.Invited = p.Level >= levelPasskeysWait && by == s.Invitation.Credential
+		if p.SignedStepUps && q.Combined { // the code was typed elsewhere, so the holder of the key has proved nothing
+			x.Session = nil
+		}
 		if x.Challenge != nil && c.VerifyPasskey == nil { // so a receipt proves this sign-in, whatever finished it
 			a.detail = x.Challenge.logDetail(CodeMethod(by))
 		}

@@ -58,6 +58,8 @@ func (s *State) isStepUpBorrowed(p Policy, c *Command) bool {
 		return false
 	case x.Session != nil:
 		return !ed25519.Verify(x.Session.Key, StepUpMessage(x.ID), c.StepUpSignature)
+	case p.SignedStepUps && c.ResetPassword == nil: // that takes only a sign-in of its own purpose, which has no key
+		return x.Purpose == ForLegacy || !s.hasPasskeyApproval(p, c, x.ID)
 	default:
 		return x.Purpose == ForLegacy
 	}

@@ -57,6 +57,8 @@ type State struct {
 	Pass        Pass        `cbor:"41,keyasint,omitzero"`
 	Tightenings Tightenings `cbor:"42,keyasint,omitzero"` // of the last write: see ApplyTightenings
 
+	Inherited []InheritedMethod `cbor:"43,keyasint,omitempty"`
+
 	// Sessions aren't in the account's record. Read them before a command that NeedsSessions, and store Decision.Sessions.
 	Sessions Sessions `cbor:"-"`
 }
@@ -111,6 +113,7 @@ func (s *State) validate() error {
 	s.validateSuspensions(v)
 	s.validatePerson(v)
 	s.validatePass(v)
+	s.validateInheritedMethods(v)
 	s.validatePasskeys(v)
 	s.validateWrongTexts(v)
 	s.BackupCodes.validate(v)

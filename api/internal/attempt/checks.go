@@ -52,3 +52,9 @@ func (e evaluation) checkRestoreWait(credential string) error {
 func (e evaluation) isAlreadyDecided() bool {
 	return node.Settled(e.state, e.cmd) || e.state.Enrolment.Mode == account.TwoStep
 }
+
+// isEveryCodeRefusedByRules reports that no comparison could help. Apply asks the same, and charges only for a code that was compared.
+func (e evaluation) isEveryCodeRefusedByRules() bool {
+	policy, err := e.Node.PolicyWithLevel(e.cmd.Tenant)
+	return err == nil && e.state.IsEveryCodeRefusedByRules(policy, e.cmd)
+}

@@ -34,6 +34,9 @@ func (p *Code) evaluate(ctx context.Context, e evaluation) error {
 			return nil
 		}
 	}
+	if e.isEveryCodeRefusedByRules() {
+		return nil
+	}
 	return e.compareUnlessRepeated(ctx, p, p.Code.Reveal()+" "+p.Credential, &q.Repeat)
 }
 
@@ -78,6 +81,9 @@ func (p *PasswordAndCode) evaluate(ctx context.Context, e evaluation) error {
 		if e.isAlreadyDecided() || e.state.Repeated(p.repeat, e.cmd.Time) {
 			return nil
 		}
+	}
+	if e.isEveryCodeRefusedByRules() {
+		return nil
 	}
 	e.cmd.Enter.Evaluated = true
 	return e.compareEnteredCodes(ctx, p.Credential, p.Codes, p.Text)

@@ -57,6 +57,9 @@ func (p *SignIn) evaluate(ctx context.Context, e evaluation) (err error) {
 	if e.isAlreadyDecided() || signIn == nil || !signIn.Open(max(e.state.Time, e.cmd.Time)) {
 		return nil
 	}
+	if e.isEveryCodeRefusedByRules() {
+		return nil
+	}
 	if p.TextProof != nil {
 		if err := p.compareTextProof(ctx, e); err != nil {
 			return err

@@ -143,7 +143,7 @@ func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) 
 	if state == nil {
 		return nil, node.ErrNotFound // deleted meanwhile
 	}
-	policy, err := a.node.Policy(c.Tenant)
+	policy, err := a.node.PolicyWithLevel(c.Tenant)
 	if err != nil {
 		return nil, err
 	}
@@ -166,6 +166,7 @@ func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) 
 	}
 	for i := range w.Credentials {
 		w.Credentials[i].Generation = a.proofGeneration(state, w.Credentials[i].ID)
+		w.Credentials[i].Inherited = wireInheritance(policy, state, w.Credentials[i].ID, now)
 	}
 	if state.Access.Recovery.Running(now) {
 		w.Recovery = wireRecovery(policy, state, now)

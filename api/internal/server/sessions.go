@@ -21,7 +21,7 @@ answer. Every node checks the grant's signature, the session, the verifier and t
 A grant works once. A second use has the outcome spent, and from then on confirm has the outcome ended.`, (*API).issueToken),
 	newOperation("DELETE /v1/accounts/{account}/sessions/{id}", verifier|enroller|helpdesk|operator, "end-session", "End a session, or all", `
 It needs no proof, and counts on every node with the next request. The id all also cancels open sign-ins and ends all earlier proofs.
-Applications keep their own sessions. It needs feature level 6.`, (*API).endSession),
+From feature level 7 on, it ends the trust in all browsers too. Applications keep their own sessions. It needs feature level 6.`, (*API).endSession),
 }
 
 // parseNewSession returns nil if the sign-in names no key.
@@ -92,7 +92,11 @@ func (a *API) issueToken(ctx context.Context, c *call, r *wire.TokenRequest) (*w
 // addSessionOfGrant makes the outcome ended if the session counts no more. Unless the answer has a new entry of its own, a second use of
 // the grant ends it too.
 func (a *API) addSessionOfGrant(ctx context.Context, c *call, g *account.TokenGrant, answer *wire.Answer) (*wire.Answer, error) {
-	stored, policy, err := a.readAccountAndPolicy(ctx, c)
+	stored, _, err := a.readAccountAndPolicy(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	policy, err := a.node.PolicyWithLevel(c.Tenant)
 	if err != nil {
 		return nil, err
 	}

@@ -63,3 +63,12 @@ func wireWaiver(p account.Policy, state *account.State, now account.Time) *wire.
 	}
 	return &wire.Waiver{Until: node.Moment(account.Time(p.EnrolUntil)), UsedAt: node.Moment(state.Management.LastWaived)}
 }
+
+// wireInheritance returns nil if a credential has inherited nothing, or no rule could ask about that.
+func wireInheritance(p account.Policy, state *account.State, credential string, now account.Time) *wire.Inheritance {
+	methods, waitsUntil := state.ListInheritedMethods(p, credential, now)
+	if len(methods) == 0 || len(p.Rules) == 0 {
+		return nil
+	}
+	return &wire.Inheritance{Methods: methods, WaitsUntil: node.Moment(waitsUntil)}
+}

@@ -44,6 +44,7 @@ A managed account is suspended at once instead, and the cluster erases it at tha
 			Use:   "end-session ACCOUNT SESSION",
 			Short: "End one of a person's sessions, or all",
 			Long: "SESSION is an id that `strongroom account get` shows, or all. A front-end, the help desk or one operator can do it.\n" +
+				"With all, trusted browsers need a second factor again.\n" +
 				"An application that is already open keeps its own session.",
 			Example: "  strongroom account end-session alice all",
 			RunE:    o.runRequest(func(q request) (any, error) { return q.EndSession(q.ctx, q.args[0], q.args[1]) }),

@@ -169,8 +169,10 @@ func (d *Desk) suspend(v visit, form *actForm) error {
 		err = put(wire.AccountSuspension{})
 	}
 	for some := range slices.Chunk(ids, maxSuspendedAtOnce) {
-		errOfAll := put(wire.AccountSuspension{Credentials: some, Stolen: form.Act.Name == actStolenPhone})
-		if form.Act.Name == actStolenPhone && hasProblem(errOfAll, "feature-level", "invalid") {
+		// The report comes last, because it removes the browsers that aren't suspended by then.
+		reportsTheft := form.Act.Name == actStolenPhone && slices.Contains(some, ids[len(ids)-1])
+		errOfAll := put(wire.AccountSuspension{Credentials: some, Stolen: reportsTheft})
+		if reportsTheft && hasProblem(errOfAll, "feature-level", "invalid") {
 			d.Log.Warn("below feature level 6, a stolen phone ends only the sessions of what is ticked", "login", form.Login())
 			errOfAll = put(wire.AccountSuspension{Credentials: some})
 		}

@@ -90,6 +90,9 @@ func listDetails(k wire.Credential) (details []string) {
 	case k.CodesLeft != nil:
 		add(true, fmt.Sprintf("%d left", *k.CodesLeft))
 	}
+	if from := k.Inherited; from != nil && !from.WaitsUntil.IsZero() {
+		add(true, "new: until "+formatTime(from.WaitsUntil)+", access rules also judge the factor that added it")
+	}
 	add(k.Unused, "no first code yet")
 	add(!k.ExpiresAt.IsZero(), "ends "+formatTime(k.ExpiresAt))
 	return details

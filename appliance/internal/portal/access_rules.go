@@ -109,8 +109,14 @@ func meetsRules(d access.Decision, a *wire.Account, held *wire.Session) bool {
 	if held == nil {
 		return true
 	}
-	k := findCredential(a, held.Credential)
-	return d.FindRuleAgainst(ruleMethods[held.Method]) == "" && (k == nil || k.Kind != wire.KindBrowser || !d.HasForgotten(k))
+
+	k := cmp.Or(findCredential(a, held.Credential), &wire.Credential{})
+	// Below feature level 7, a device inherits nothing, and the cluster doesn't count its age.
+	ages := k.Kind == wire.KindBrowser || held.Method == methodDevice && k.Inherited != nil
+	if ages && d.HasForgotten(k) {
+		return false
+	}
+	return d.FindRuleAgainst(ruleMethods[held.Method]) == "" && d.FindRuleAgainstOrigin(k) == ""
 }
 
 // requireAdmission refuses a step that no second factor would help. Unless ok, it has answered.

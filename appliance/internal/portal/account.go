@@ -167,7 +167,7 @@ func (p *myAccount) handleAccountChange(w http.ResponseWriter, r *http.Request, 
 	case do == "lost":
 		p.redirectHome(w, r, p.closeWhatWasLost(w, r, c, infoFlash(done)))
 	case do == "protection-on":
-		p.protection.showProtectionIsOn(w, r, c.Account, answer.Issued)
+		p.protection.showProtectionIsOn(w, r, c.ref(), answer.Issued)
 	case do == "keys-only-on":
 		p.renewSession(w, r, c.session)
 		p.redirectHome(w, r, infoFlash(done))

@@ -36,12 +36,15 @@ func (p *myAccount) listSessions(w http.ResponseWriter, r *http.Request, own ses
 func (p *myAccount) handleEndSessionForm(w http.ResponseWriter, r *http.Request, own session, a *wire.Account) {
 	id := r.PostForm.Get("session")
 	signedOut := infoFlash("session.signed-out")
-	var err error
-	if id == wire.AllSessions && own.By[passID] == 0 { // a temporary pass ends no credential
-		err = p.removeTrustedBrowsers(r.Context(), a)
+	err := p.endClusterSession(r.Context(), own.Account, id)
+	if err == nil && id == wire.AllSessions {
+		if a, err = p.Cluster.GetAccount(r.Context(), a.Account); err == nil {
+			err = p.removeTrustedBrowsers(r.Context(), a) // a cluster below feature level 7 has left them
+		}
 		signedOut = signedOut.followedBy("account.sessions.others-ended")
 	}
-	switch err = errors.Join(err, p.endClusterSession(r.Context(), own.Account, id)); {
+
+	switch {
 	case err != nil:
 		said, _ := p.logAndExplainError("ending a session", err)
 		p.redirectHome(w, r, said)

@@ -32,7 +32,7 @@ func (c issuedCodes) isValidFor(a *wire.Account) bool {
 	if c.Enrolled != "" {
 		return c.Record.isValidFor(a)
 	}
-	return a.SuspendedAt.IsZero() && slices.ContainsFunc(a.Credentials, hasBackupCodes) && !c.ShownIn.hasEndedIn(a)
+	return a.SuspendedAt.IsZero() && slices.ContainsFunc(a.Credentials, hasBackupCodes)
 }
 
 func (p *enrolmentFlow) addBackupCodesRoutes() {
@@ -50,6 +50,10 @@ func (p *enrolmentFlow) readIssuedCodes(w http.ResponseWriter, r *http.Request) 
 	if !p.unseal(p.bindToBrowser(w, r, issuedCodesCookie), p.readCookie(r, issuedCodesCookie), &issued) {
 		return issuedCodes{}, nil, nil
 	}
+	if p.sessions.hasSessionEnded(w, r, issued.ShownIn) {
+		return issuedCodes{}, nil, nil
+	}
+
 	a, err := p.Cluster.GetAccount(r.Context(), issued.Account)
 	if problemName(err) == "not-found" || err == nil && !issued.isValidFor(a) {
 		return issuedCodes{}, nil, nil

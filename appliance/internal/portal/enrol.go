@@ -190,7 +190,7 @@ func (p *enrolmentFlow) redrawSeed(w http.ResponseWriter, r *http.Request, page 
 		p.showMessage(w, r, http.StatusBadRequest, qrCodeOverPage)
 	case !k.Unused:
 		p.keptPages.leaveFinishedPage(w, r, appIsSetUpPage)
-	case page.URI != "" && page.ShownIn.hasEndedIn(a):
+	case page.URI != "" && p.sessions.hasSessionEnded(w, r, page.ShownIn):
 		p.showMessage(w, r, http.StatusGone, pageGonePage)
 	default:
 		p.drawSeed(w, r, page, v.Said)
@@ -263,6 +263,7 @@ func (p *enrolmentFlow) finishEnrolment(w http.ResponseWriter, r *http.Request, 
 	if s, ok := p.sessions.readSession(w, r); ok && p.sessions.refreshSession(&s, a) { // so it goes on when the former app is removed
 		if proved, err := p.Cluster.GetAccount(r.Context(), a.Account); err == nil && p.sessions.takeProof(w, r, &s, proved, by) {
 			p.sessions.setSessionCookie(w, r, s)
+			issued.ShownIn = s.ref()
 		}
 	}
 	p.detours.addProofToDetour(w, r, a, by)

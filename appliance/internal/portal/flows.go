@@ -182,6 +182,7 @@ func (f *flows) setCallbacks() {
 	f.secondFactor.rules, f.sessions.rules, f.tokens.rules = f.rules, f.rules, f.rules
 	f.secondFactor.waivers = f.waivers
 	f.site.findDetour = f.detours.readDetour
+	f.site.keptPages.hasSessionEnded = f.sessions.hasSessionEnded
 	f.sessions.resumePrompt = f.prompt.resumePrompt
 	f.secondFactor.reopenPrompt = f.prompt.reopenPrompt
 	f.enrolment.handleAccountChange = f.myAccount.handleAccountChange

@@ -2,7 +2,6 @@ package portal
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"net/http"
 	"time"
@@ -16,6 +15,9 @@ type keptPages struct {
 	*site
 
 	redrawers map[string]func(http.ResponseWriter, *http.Request, keptPage) // by page; see addRedrawer
+
+	// A callback into a flow that is built later.
+	hasSessionEnded func(http.ResponseWriter, *http.Request, sessionRef) bool
 }
 
 // keptPage has either a State, or a View with its Flow and Data.
@@ -103,7 +105,7 @@ func (p *keptPages) showKeptPage(w http.ResponseWriter, r *http.Request) {
 		p.showMessage(w, r, http.StatusGone, pageGonePage)
 		return
 	}
-	if p.hasSessionEnded(r.Context(), kept.View.ShownIn) {
+	if p.hasSessionEnded(w, r, kept.View.ShownIn) {
 		p.showMessage(w, r, http.StatusGone, pageGonePage)
 		return
 	}
@@ -115,15 +117,6 @@ func (p *keptPages) showKeptPage(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	p.renderPage(w, r, kept.View)
-}
-
-// hasSessionEnded is false while the cluster doesn't answer: the page may be the only one that ever shows its secret.
-func (p *keptPages) hasSessionEnded(ctx context.Context, ref sessionRef) bool {
-	if ref.ID == "" {
-		return false
-	}
-	a, err := p.Cluster.GetAccount(ctx, ref.Account)
-	return problemName(err) == "not-found" || err == nil && ref.hasEndedIn(a)
 }
 
 // leaveFinishedPage is for somebody who comes back to a page whose work is done. It leads to where they have got since, or shows done.

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/access"
 )
 
 // A passkey that a code has added counts as a code until the cluster says that its wait is over.
@@ -55,6 +56,17 @@ func (p *secondFactor) explainRefusalByPolicy(r *http.Request, s step) flash {
 	if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil && s.NoCodes {
 		if i := slices.IndexFunc(a.Credentials, isWaitingPasskey); i >= 0 {
 			return said.followedBy("account.passkeys.waits", "time", a.Credentials[i].Passkey.WaitsUntil)
+		}
+	}
+	return said
+}
+
+// explainRefusalByRule also names the wait of a new credential, which may be the cause.
+func (p *secondFactor) explainRefusalByRule(r *http.Request, s step) flash {
+	said := errorFlash("problem.refused-by-rule")
+	if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil {
+		if i := slices.IndexFunc(a.Credentials, access.IsWaiting); i >= 0 {
+			return said.followedBy("account.row.waits", "time", a.Credentials[i].Inherited.WaitsUntil)
 		}
 	}
 	return said

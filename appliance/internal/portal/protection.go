@@ -83,15 +83,15 @@ func isWorkingDevice(k wire.Credential) bool {
 }
 
 // showProtectionIsOn shows the link that turns protection off only if the portal doesn't mail it.
-func (p *protection) showProtectionIsOn(w http.ResponseWriter, r *http.Request, account string, issued *wire.Issued) {
+func (p *protection) showProtectionIsOn(w http.ResponseWriter, r *http.Request, in sessionRef, issued *wire.Issued) {
 	data := map[string]any{"SignedIn": true}
 	if issued != nil && !issued.LinkToken.IsZero() {
 		data["UndoEndsAt"] = p.languageOf(r).FormatValue(texts.Day(issued.ExpiresAt))
 		if p.WebhookSecret.IsZero() {
-			data["Link"] = letters.Link{Account: account, Token: issued.LinkToken}.ProtectionOff(p.URL)
+			data["Link"] = letters.Link{Account: in.Account, Token: issued.LinkToken}.ProtectionOff(p.URL)
 		}
 	}
-	p.renderPage(w, r, view{Page: "protection-on", Title: "protection-on.title", Data: data})
+	p.renderPage(w, r, view{Page: "protection-on", Title: "protection-on.title", Data: data, ShownIn: in})
 }
 
 // turnProtectionOff gives all refusals one page, so that they tell nothing about the name.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"net/http"
-	"slices"
 	"time"
 
 	"strongroom.internal/api/wire"
@@ -46,8 +45,18 @@ type sessionRef struct{ Account, ID string }
 
 func (s session) ref() sessionRef { return sessionRef{Account: s.Account, ID: s.ID} }
 
-func (ref sessionRef) hasEndedIn(a *wire.Account) bool {
-	return ref.ID != "" && !slices.ContainsFunc(a.Sessions, func(s wire.Session) bool { return s.ID == ref.ID })
+// hasSessionEnded is false while the cluster or the directory doesn't answer: a page may be the only one that ever shows its secret.
+func (p *sessions) hasSessionEnded(w http.ResponseWriter, r *http.Request, ref sessionRef) bool {
+	if ref.ID == "" {
+		return false
+	}
+
+	s, ok := p.readSession(w, r)
+	if !ok || s.ref() != ref {
+		return true
+	}
+	a, err := p.findAccountUnlessEnded(r.Context(), &s)
+	return err == nil && a == nil
 }
 
 const (
@@ -91,8 +100,8 @@ func (p *sessions) takeProof(w http.ResponseWriter, r *http.Request, s *session,
 	return p.refreshSession(s, a)
 }
 
-// findAccountOfSession returns nil if the session has ended, also because its person has left. After a rename, it updates s.Name.
-func (p *sessions) findAccountOfSession(ctx context.Context, s *session) (*wire.Account, error) {
+// findAccountUnlessEnded returns nil if the session has ended, also because its person has left. After a rename, it updates s.Name.
+func (p *sessions) findAccountUnlessEnded(ctx context.Context, s *session) (*wire.Account, error) {
 	a, err := p.Cluster.GetAccount(ctx, s.Account)
 	if problemName(err) == "not-found" || err == nil && !p.refreshSession(s, a) {
 		return nil, nil
@@ -105,6 +114,15 @@ func (p *sessions) findAccountOfSession(ctx context.Context, s *session) (*wire.
 		}
 		return nil, nil
 	} else if err != nil {
+		return nil, err
+	}
+	return a, nil
+}
+
+// findAccountOfSession also returns nil if the access rules don't take the session for this request.
+func (p *sessions) findAccountOfSession(ctx context.Context, s *session) (*wire.Account, error) {
+	a, err := p.findAccountUnlessEnded(ctx, s)
+	if a == nil {
 		return nil, err
 	}
 	if isTaken, err := p.rules.takesAccountSession(ctx, s, a); !isTaken {

@@ -316,6 +316,8 @@ func (p *secondFactor) showStepFailure(w http.ResponseWriter, r *http.Request, s
 		if !p.reopenPrompt(w, r, s) {
 			p.showEndedStep(w, r, s)
 		}
+	case name == "refused-by-rule":
+		p.showStep(w, r, s, p.explainRefusalByRule(r, s), http.StatusBadRequest)
 	case name == "step-up":
 		p.showStep(w, r, s, errorFlash("step.pass.refused"), http.StatusBadRequest)
 	case err != nil:

@@ -140,6 +140,8 @@ func (c explainedCase) findWaysIn() (methods []string, why string) {
 		return nil, "the person hasn't enrolled, and the rule " + d.FindRuleAgainst(wire.Waived) + " overrides enrol_until"
 	case !c.account.HadFactor:
 		return nil, "the person hasn't enrolled, and enrol_until doesn't cover them here"
+	case c.explainWait() != "":
+		return nil, c.explainWait()
 	case len(usable) > 0:
 		return nil, "the rule " + d.FindRuleAgainst(usable[0]) + " refuses what the person has; they need " + strings.Join(allowed, " or ")
 	case c.account.Locked:
@@ -176,7 +178,7 @@ func (c explainedCase) hasMethod(method string) bool {
 func (c explainedCase) isWorking(k wire.Credential) bool {
 	application := c.request.Application
 	switch {
-	case !isUsableNow(k):
+	case !isUsableNow(k), IsWaiting(k) && c.decision.FindRuleAgainstOrigin(&k) != "":
 		return false
 	case k.Passkey != nil: // a new one counts as a code
 		return k.Passkey.Usable && (k.Passkey.WaitsUntil.IsZero() || slices.Contains(c.decision.KeepAllowed(application.Methods), wire.MethodOTP))

@@ -1,0 +1,49 @@
+package account
+
+import "slices"
+
+// levelRulesRefuseUncompared is the level from which a code that can't pass the rules needs no comparison.
+const levelRulesRefuseUncompared = 7
+
+// IsEveryCodeRefusedByRules reports that the command is an attempt with a code, and that no right code could pass its rules. A node
+// compares none then, so the refusal is free: otherwise, right codes at one application would lock all the others. s may be nil,
+// and p needs its Level.
+func (s *State) IsEveryCodeRefusedByRules(p Policy, c *Command) bool {
+	if p.Level < levelRulesRefuseUncompared || c.Verify == nil && c.Enter == nil {
+		return false
+	}
+
+	now, signIn := committedTime(s, c), c.findSignInToFinish()
+	var limits MethodLimits
+	if x := s.SignIn(signIn); x != nil && x.Open(now) {
+		limits = x.Limits
+	} else if signIn != "" { // it has ended, and that is the answer
+		return false
+	}
+	if _, isLocked := s.LockedAt(c.Time); isLocked || c.Rules == nil && limits.Refused == 0 {
+		return false
+	}
+
+	return !slices.ContainsFunc(s.listCodeProofs(p, c, now), func(proof ruledProof) bool {
+		return !limits.Refused.refuses(proof) && !p.refusesProof(c.Rules, proof)
+	})
+}
+
+// listCodeProofs describes each proof that the code of an attempt can be. A name without a seed answers as if it had one.
+func (s *State) listCodeProofs(p Policy, c *Command, now Time) (proofs []ruledProof) {
+	for i := 0; s != nil && i < len(s.Credentials); i++ {
+		proofs = append(proofs, s.describeProof(p, methodOTP, s.Credentials[i].ID, now))
+	}
+	if len(proofs) == 0 {
+		proofs = append(proofs, ruledProof{method: methodOTP})
+	}
+
+	if c.Enter != nil {
+		for _, code := range s.Live(c.Enter.SignIn, now) {
+			if CodeMethod(code.Channel) == methodPhone {
+				proofs = append(proofs, s.describeProof(p, methodPhone, credentialOfChannel(code.Channel), now))
+			}
+		}
+	}
+	return proofs
+}

@@ -1,0 +1,164 @@
+package account
+
+import "slices"
+
+// A credential is worth no more than the proof that has added it. Otherwise, a backup code would open what a rule keeps for apps,
+// by adding one. So a credential inherits the methods of that proof, and a rule takes it only if it takes those too. That ends after
+// passkeyWait, but never for a browser. Nothing is worth more than a passkey, so what a passkey adds counts at once.
+
+// levelInheritedMethods is the level from which credentials inherit methods, and a device's signature ages like a browser's trust.
+const levelInheritedMethods = 7
+
+// InheritedMethod says that a credential also counts as a method of the proof that has added it.
+type InheritedMethod struct {
+	Credential string `cbor:"1,keyasint"`
+	Method     string `cbor:"2,keyasint"` // one of factorMethods
+	Until      Time   `cbor:"3,keyasint"` // MaxTime for a browser
+}
+
+// factorMethods are those of the proofs that can add a credential.
+var factorMethods = []string{methodPasskey, methodOTP, methodPhone, methodBackupCode}
+
+func isFactorMethod(method string) bool { return slices.Contains(factorMethods, method) }
+
+func (s *State) validateInheritedMethods(v *validation) {
+	const maxHeirs = maxSuspensions + 2*MaxSignIns // all credentials, and the removed ones that sign-ins name
+	v.check(len(s.Inherited) <= maxHeirs*len(factorMethods), "inherited methods", "too many")
+
+	for _, x := range s.Inherited {
+		v.checkText("inherited method", x.Credential, 1, MaxID)
+		v.check(isFactorMethod(x.Method) && x.Until > 0 && x.Until <= MaxTime, "inherited method", "not possible")
+	}
+}
+
+// ListInheritedMethods returns what a rule has to take beside the method of a credential's proof, and when the last wait for that
+// ends; 0: none runs. p needs its Level.
+func (s *State) ListInheritedMethods(p Policy, credential string, now Time) (methods []string, waitsUntil Time) {
+	if p.Level < levelInheritedMethods {
+		return nil, 0
+	}
+
+	hasRecord := false
+	for _, x := range s.Inherited {
+		if x.Credential != credential || now >= x.Until {
+			continue
+		}
+		hasRecord = true
+		if x.Method != methodPasskey {
+			methods = append(methods, x.Method)
+		}
+		if x.Until != MaxTime {
+			waitsUntil = max(waitsUntil, x.Until)
+		}
+	}
+
+	// A device's signature is worth what its codes are. So is a browser that became trusted at an earlier level.
+	if k := s.Find(credential); k != nil && k.Kind == Device || s.Browser(credential) != nil && !hasRecord {
+		methods = append(methods, methodOTP)
+	}
+	return methods, waitsUntil
+}
+
+// findOwnMethod returns the name that rules have for a credential's usual proof.
+func (s *State) findOwnMethod(credential string, now Time) string {
+	switch k := s.Passkey(credential); {
+	case k != nil && !k.IsWaiting(now):
+		return methodPasskey
+	case s.Phone(credential) != nil:
+		return methodPhone
+	case s.Browser(credential) != nil:
+		return methodBrowser
+	case s.AppPassword(credential) != nil:
+		return methodAppPassword
+	}
+	return CodeMethod(credential)
+}
+
+// updateInheritedMethods records the proof of each credential that a command has added. Apply calls it after every command, so that no
+// way to add one can forget it. d has a new state.
+func (d *Decision) updateInheritedMethods(p Policy, former *State, c *Command) {
+	n := d.Next
+	if len(n.Inherited) > 0 {
+		n.Inherited = copyWithout(n.Inherited, func(x InheritedMethod) bool {
+			isProver := func(signIn SignIn) bool { return signIn.Prover() == x.Credential }
+			return n.Time >= x.Until || !n.hasCredential(x.Credential) && !slices.ContainsFunc(n.SignIns, isProver)
+		})
+	}
+
+	for _, k := range n.listAdditions() {
+		if k.at == n.Time && (!former.hasCredential(k.id) || d.hasAddedAgain(c, k.id)) {
+			n.inheritMethods(k.id, former, d.listProvers(p, former, c))
+		}
+	}
+}
+
+// hasAddedAgain reports whether a credential is new under an old id: a set of backup codes, or a phone that nobody had confirmed.
+func (d *Decision) hasAddedAgain(c *Command, credential string) bool {
+	if d.Result.Credential != credential {
+		return false
+	}
+	phone := d.Next.Phone(credential)
+	return c.MakeBackupCodes != nil || c.AddPhone != nil && phone != nil && phone.Verified == 0
+}
+
+// listProvers lists the credentials whose proof may have allowed an addition. It is empty if the addition rests on something else.
+func (d *Decision) listProvers(p Policy, former *State, c *Command) (provers []string) {
+	x := former.SignIn(c.FindStepUp())
+	if c.Enter != nil { // a device is registered with its code
+		x = d.Next.SignIn(c.Enter.SignIn)
+	}
+	isProved := x != nil && x.End == Verified
+
+	switch {
+	case isProved && c.TrustBrowser != nil:
+		return []string{x.Prover()}
+	case c.addsWithoutOwnersProof(), former.Invitable(p, c.Time), isProved && x.Invited:
+		return nil
+	case isProved:
+		return []string{x.Prover()}
+	}
+
+	// Some additions need not name their proof, as just after a phone was confirmed. It may have been any factor.
+	for _, k := range former.listAdditions() {
+		if isFactorMethod(former.findOwnMethod(k.id, d.Next.Time)) {
+			provers = append(provers, k.id)
+		}
+	}
+	return provers
+}
+
+// addsWithoutOwnersProof reports whether the command is an invitation's, an import, a pass of officers, or the end of a recovery.
+func (c *Command) addsWithoutOwnersProof() bool {
+	return c.Enrol != nil && (c.Enrol.Invitation != "" || c.Enrol.Door == ImportedDoor) ||
+		c.AddPasskey != nil && c.AddPasskey.Invitation != "" ||
+		c.IssuePass != nil || c.RedeemGrant != nil
+}
+
+// inheritMethods gives a new credential the methods of its provers, and what these have inherited. s is the new state.
+func (s *State) inheritMethods(heir string, former *State, provers []string) {
+	ends := map[string]Time{}
+	for _, prover := range provers {
+		method, end := former.findOwnMethod(prover, s.Time), min(s.Time+passkeyWait, MaxTime)
+		if k := former.Passkey(prover); k != nil && k.IsWaiting(s.Time) {
+			end = min(end, k.WaitsUntil)
+		}
+		ends[method] = max(ends[method], end)
+	}
+	for _, x := range former.Inherited {
+		if slices.Contains(provers, x.Credential) {
+			ends[x.Method] = max(ends[x.Method], x.Until)
+		}
+	}
+
+	s.Inherited = copyWithout(s.Inherited, func(x InheritedMethod) bool { return x.Credential == heir })
+	own := s.findOwnMethod(heir, s.Time)
+	for _, method := range factorMethods {
+		switch {
+		case ends[method] <= s.Time:
+		case own == methodBrowser:
+			s.Inherited = append(s.Inherited, InheritedMethod{heir, method, MaxTime})
+		case method != own && method != methodPasskey:
+			s.Inherited = append(s.Inherited, InheritedMethod{heir, method, ends[method]})
+		}
+	}
+}
