@@ -5,7 +5,9 @@ package provision_test
 import (
 	"context"
 	"fmt"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -199,6 +201,56 @@ func TestOldNodesStopWhenTheLastNodeGoesOn(t *testing.T) {
 			t.Errorf("the status at %s doesn't name the two clusters:\n%s", nodes, status)
 		}
 	}
+}
+
+func TestOldNodesStopAfterARestoreOnNewMachines(t *testing.T) {
+	x := newDisaster(t, tokens)
+	x.buyServers("m1", "m2", "m3")
+	x.pairServers()
+	startRestore := func(flags ...string) *process {
+		// The operator knows none of the old addresses.
+		command := []string{"cluster", "restore", "--safe", "safe", "--backup", "monday.backup", "--yes"}
+		return x.alice.run(x.safeAnswers(), slices.Concat(command, []string{"--nodes", rig.FreeAddress(t)}, flags, x.codes)...)
+	}
+
+	// They come back while operators sign. The signed restore is abandoned.
+	restore := startRestore()
+	code := x.awaitCode(restore)
+	powerOn(x.old...)
+	x.expectServing(x.old[0])
+	signer := x.bob.run("", "cluster", "connect", "--yes", code)
+	restore.fails(saysRunning + "n1, n2")
+	signer.stop(syscall.SIGINT)
+	checkHaveNoKeys(x.team)
+
+	// They are back before the restore.
+	startRestore().fails(saysRunning)
+	x.expectServing(x.old...)
+	for _, s := range x.old {
+		s.halt()
+		rig.Shell(t, s.home, "cp -a data before")
+	}
+	powerOn(x.old...)
+	x.expectServing(x.old[0])
+
+	restore = startRestore("--stop-running-nodes")
+	if restore.find(`(?s)made at 2.*former members: stop.*override: restore even`) == "" {
+		t.Fatal("the text lacks the backup's date, the stop or the override")
+	}
+	servedUntil := time.Now()
+	x.finish(restore, x.bob)
+	x.expectStopped(x.old...)
+	x.expectCodesSpent(x.servers[1], 3, servedUntil) // the abandoned text has had epoch 2
+
+	// All come back afterwards, and none has heard of the restore. The node that has countersigned it is down.
+	cutPower(append(x.old, x.servers[0])...)
+	for _, s := range x.old {
+		rig.Check(t, os.RemoveAll(s.home+"/data"))
+		rig.Check(t, os.Rename(s.home+"/before", s.home+"/data"))
+	}
+	rig.Check(t, os.Remove(x.old[2].home+"/data/fence.cbor")) // release 1.8.0 has run it so far
+	x.expectStopAtStart(x.old...)
+	x.expectServing(x.servers[1:]...)
 }
 
 // bringBackup prepares a server with a TPM for a restore with the safe at the node, and returns the arguments.
