@@ -56,7 +56,7 @@ func (r *movingRack) checkMoveOfAllWithoutPeers() {
 	r.startNodes(0, 1, 2)
 	r.awaitStatus("node n1: it runs, but .*cluster.peers")
 	r.awaitOutput(r.statusCommand(r.places[1:]), "If the node has moved.*cluster.peers")
-	r.awaitOutput("health --config "+r.Chassis[1].ConfigFile(), "n2 +no +address")
+	r.awaitOutput("health --config "+r.Chassis[1].ConfigFile(), "no +address .*cluster.peers")
 
 	for _, c := range r.Chassis {
 		rig.Check(r.t, c.PowerOff())
@@ -72,7 +72,7 @@ func (r *movingRack) checkSwap() {
 	r.stopAndMove(1, first)
 	r.startNodes(0, 1)
 	r.awaitStatus("node n1: .*calls itself node n2.*Swap addresses")
-	r.awaitOutput("health --config "+r.Chassis[0].ConfigFile(), "n1 +no +address")
+	r.awaitOutput("health --config "+r.Chassis[0].ConfigFile(), "no +address +clients refuse.*another member")
 
 	for _, place := range []nodePlace{r.choosePlace(2), second} { // as nodes.md says
 		r.stopAndMove(0, place)
