@@ -91,6 +91,17 @@ func TestApplicationIsPausedOnlyIfItMustAndMay(t *testing.T) {
 	s.requireAdmitted("switches", "ann ben")
 }
 
+func TestInterruptedClosingIsRepeated(t *testing.T) {
+	s := startSite(t, newGuardedFile(), "")
+	s.beforeRestart = func() error { return errStopped }
+	s.mustFail(newFileWithout("switches"), Apply{}, errStopped.Error())
+
+	s.clearFaults()
+	s.mustRun(newFileWithout("switches"), Apply{})
+	s.approveAll()
+	s.requireAdmitted("switches", "")
+}
+
 func TestNothingIsProposedBeforeAManualRestart(t *testing.T) {
 	s := startSite(t, newGuardedFile(), "")
 	s.isManual = true
