@@ -18,6 +18,7 @@
 // Each history is in one of the built-in languages, and no page may have another. Tests name English words, which the rig translates.
 //
 // model_rules_test.go has histories of their own, of access rules, groups and the waiver for several people.
+// In model_reach_test.go, a person with a password and one factor tries to get further than the rules allow.
 //
 // A failure prints its history. To run one history alone, or many longer ones:
 //
