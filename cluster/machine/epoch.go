@@ -2,6 +2,7 @@ package machine
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -225,8 +226,14 @@ func Bulk(key []byte) bool {
 	})
 }
 
+// StoredSeed is a credential's seed, with the version of the wrapping key that the credential names.
+type StoredSeed struct {
+	PlacedSeed
+	KeyVersion uint32
+}
+
 // ListSeeds returns the seeds in a record of the state. Only accounts have any.
-func ListSeeds(key, value []byte) (seeds []PlacedSeed, err error) {
+func ListSeeds(key, value []byte) (seeds []StoredSeed, err error) {
 	owner, isAccount := bytes.CutPrefix(key, []byte(accountPrefix))
 	if !isAccount {
 		return nil, nil
@@ -239,7 +246,8 @@ func ListSeeds(key, value []byte) (seeds []PlacedSeed, err error) {
 	}
 	for _, k := range state.Credentials {
 		if len(k.Seed) > 0 {
-			seeds = append(seeds, PlacedSeed{Binding(string(tenant), string(name), &k), bytes.Clone(k.Seed)})
+			placed := PlacedSeed{Binding(string(tenant), string(name), &k), bytes.Clone(k.Seed)}
+			seeds = append(seeds, StoredSeed{placed, cmp.Or(k.KeyVersion, wrappingVersionOf(k.Seed))})
 		}
 	}
 	return seeds, nil

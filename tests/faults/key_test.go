@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -181,6 +182,9 @@ func TestADamagedSeedDoesNotKeepAVersionAlive(t *testing.T) {
 	if got := wrappingKey(t, r); got.SeedsDamaged != 1 {
 		t.Fatalf("after the ceremony: %+v", got)
 	}
+	if err := backUpAndDrill(t, r); !strings.Contains(fmt.Sprint(err), "1 of the 2 that it has tried") {
+		t.Errorf("the drill with a damaged seed: %v", err)
+	}
 	if got := rig.Problem(r.Operator.RetireKey(ctx, "1", wire.Retirement{})); got != "sealed" {
 		t.Errorf("retiring it without giving the seed up: %q", got)
 	}
@@ -192,6 +196,7 @@ func TestADamagedSeedDoesNotKeepAVersionAlive(t *testing.T) {
 		var p wire.Proposal
 		return r.Approved(ctx)(&p, wire.UnmarshalStrict([]byte(answer), &p))
 	})
+	rig.Check(t, backUpAndDrill(t, r))
 	rig.Check(t, r.Ceremony(ctx))
 	if got := wrappingKey(t, r); len(got.Old) > 0 || got.SeedsDamaged > 0 {
 		t.Errorf("in the end: %+v", got)
@@ -199,4 +204,16 @@ func TestADamagedSeedDoesNotKeepAVersionAlive(t *testing.T) {
 	if got := bob.Enter(0, phone.Code()); got.Outcome != wire.Accepted {
 		t.Errorf("the code of a good seed: %v", got.Outcome)
 	}
+}
+
+// backUpAndDrill returns the failure of a drill with a new backup.
+func backUpAndDrill(t *testing.T, r *rig.Rack) error {
+	ctx, file := rig.Deadline(t, rig.Patience), filepath.Join(t.TempDir(), "backup")
+	pin, err := os.ReadFile(r.Safe.SOPINFile())
+	rig.Check(t, err)
+	_, err = r.RunAs(ctx, r.Rack.Operator(), "", "backup", "make", file)
+	rig.Check(t, err)
+
+	_, err = r.RunAs(ctx, r.Rack.Operator(), string(pin), "backup", "verify", file, "--safe", r.Safe.ConfigFile())
+	return err
 }

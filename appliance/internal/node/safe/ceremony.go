@@ -85,10 +85,9 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 		if len(report.Resealed) > 0 {
 			batchSize = nextBatchSize(len(report.Resealed), time.Since(asked))
 		}
-		if lost := errors.Is(err, client.ErrUnknownOutcome) || errors.Is(err, client.ErrUnavailable); lost && ctx.Err() == nil &&
-			time.Since(busy) < nodeWaitTimeout {
+		if isAnswerLost(err) && ctx.Err() == nil && time.Since(busy) < nodeWaitTimeout {
 			report.Resealed = report.Resealed[:min(batchSize, len(report.Resealed))]
-			continue // a node has died, or is slow: saying the same twice is harmless
+			continue // saying the same twice is harmless
 		}
 		if err != nil {
 			return nil, err

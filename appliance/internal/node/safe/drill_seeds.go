@@ -43,9 +43,9 @@ func (x *seedSample) addRecord(key, value []byte) {
 
 	for _, placed := range found {
 		seed := sampledSeed{place: placed.Binding}
-		_ = machine.Decode(placed.Record, &seed.sealed) // then it has no version, and counts as lost
+		_ = machine.Decode(placed.Record, &seed.sealed) // then the safe refuses it
 
-		version := seed.sealed.KeyVersion
+		version := placed.KeyVersion
 		x.counts[version]++
 		if len(x.seeds[version]) < MaxDrillSeeds {
 			x.seeds[version] = append(x.seeds[version], seed)
@@ -64,7 +64,7 @@ func (s *Safe) trySeeds(ctx context.Context, sample *seedSample, inUse []uint32)
 	}
 	for version, count := range sample.counts {
 		if total += count; !slices.Contains(inUse, version) {
-			s.Warn(fmt.Sprintf("%d seeds were given up or unreadable before this backup, and no restore brings them back", count))
+			s.Warn(fmt.Sprintf("%d seeds were given up before this backup, and no restore brings them back", count))
 		}
 	}
 

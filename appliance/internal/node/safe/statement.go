@@ -2,6 +2,7 @@ package safe
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -92,7 +93,20 @@ func (s *Safe) Report(ctx context.Context, cluster *client.Client, seen *wire.Cl
 			return err
 		}
 	}
-	return cluster.ReportSafes(ctx, wire.SafeStatements{Keys: machine.Encode(keys), Statements: machine.Encode(statements)})
+
+	// A node's module may be busy making its transport key. Saying the same twice is harmless.
+	report := wire.SafeStatements{Keys: machine.Encode(keys), Statements: machine.Encode(statements)}
+	for began := time.Now(); ; {
+		err := cluster.ReportSafes(ctx, report)
+		if !isAnswerLost(err) || ctx.Err() != nil || time.Since(began) > nodeWaitTimeout {
+			return err
+		}
+	}
+}
+
+// isAnswerLost reports whether a request has failed because a node has died, or is slow.
+func isAnswerLost(err error) bool {
+	return errors.Is(err, client.ErrUnknownOutcome) || errors.Is(err, client.ErrUnavailable)
 }
 
 // vouchFor has a second safe sign the operators, and signs that it has got this safe's keys.
