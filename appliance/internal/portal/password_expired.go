@@ -25,12 +25,13 @@ type expiredPasswords struct {
 // passwordRenewal is somebody whose password has expired, and who has given it and their second factor. It is sealed into the form.
 // The password isn't: they type it again.
 type passwordRenewal struct {
-	Account string
-	Person  personRef
-	Record  proofRecord
-	Method  string // of the second factor
-	Until   time.Time
-	Carry   string // as in step: the request of an ordinary client; empty on "my account"
+	Account    string
+	Person     personRef
+	Record     proofRecord
+	Method     string // of the second factor
+	Credential string // that has given it
+	Until      time.Time
+	Carry      string // as in step: the request of an ordinary client; empty on "my account"
 }
 
 const (
@@ -83,7 +84,7 @@ func (p *expiredPasswords) openRenewal(w http.ResponseWriter, r *http.Request, s
 		return
 	}
 	renewal := passwordRenewal{Account: s.Account, Person: s.Person, Record: newProofRecord(a, by), Until: time.Now().Add(renewalLifetime)}
-	renewal.Carry, renewal.Method = s.Carry, by.Method
+	renewal.Carry, renewal.Method, renewal.Credential = s.Carry, by.Method, by.Credential
 	p.showRenewalPage(w, r, renewal, flash{}, http.StatusOK)
 }
 
@@ -129,7 +130,7 @@ func (p *expiredPasswords) requireRenewalAllowed(
 	}
 
 	d, ok := p.secondFactor.rules.requireAdmission(w, r, s, a)
-	if ok && d.FindRuleAgainst(ruleMethods[renewal.Method]) != "" {
+	if ok && !meetsRules(d, a, &wire.Session{Method: renewal.Method, Credential: renewal.Credential}) {
 		p.showMessage(w, r, http.StatusBadRequest, renewalOverPage)
 		return false
 	}
