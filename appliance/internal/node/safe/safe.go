@@ -188,7 +188,10 @@ func (s *Safe) ReserveEpoch(q *machine.BeginEpoch) error {
 		return err
 	}
 	if known.Epoch >= q.Number {
-		q.Number = machine.NextEpoch(account.Epoch{Number: known.Epoch})
+		next := machine.NextEpoch(account.Epoch{Number: known.Epoch})
+		s.Say("earlier restores or abandoned texts have used the epochs up to %d, so HOTP counters will advance by %d",
+			known.Epoch, (next-q.Number+1)*account.GapCounters)
+		q.Number = next
 	}
 	known.Epoch = q.Number
 	return s.KeepRoster(known)

@@ -244,7 +244,7 @@ func TestTheSafeRefusesATransportKeyMadeInSoftware(t *testing.T) {
 
 // TestNoTwoRestoresGetTheSameEpoch: two clusters could come from one backup, and sign under one epoch.
 func TestNoTwoRestoresGetTheSameEpoch(t *testing.T) {
-	s := &Safe{Path: filepath.Join(t.TempDir(), "safe.toml")}
+	s := &Safe{Terminal: &term.Terminal{Err: io.Discard}, Path: filepath.Join(t.TempDir(), "safe.toml")}
 	if err := s.KeepRoster(&TrustedRoster{ClusterID: "c"}); err != nil {
 		t.Fatal(err)
 	}
