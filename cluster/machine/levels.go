@@ -23,7 +23,8 @@ import (
 //	   also for a temporary pass. The MACs of plain codes are under a key that is derived from the pepper
 //	6  a cluster begins with several nodes that operators have signed for. Modules have labels. Operators approve images.
 //	   See also LevelAuditDetails
-//	7  release 1.9. It has the rules of level 6
+//	7  the cluster records safes, stored backups and drills, and can have two operators. Operators can undo a stop.
+//	   Credentials inherit the methods of their proof, and the end of all sessions ends the trust in browsers
 //
 // Only a test changes it, to have the program of an earlier release.
 var Known uint32 = 7

@@ -28,7 +28,7 @@ strongroom client admit --role helpdesk --tenant acme --name hal --out hal
 	enrol("grep -oP '^dora,.*token=\\K\\w+' invitations.csv")
 	run(blocks(t, "managed.md#List accounts", "sh")...)
 	run("printf 'alice\\ndora\\nerik\\n' >logins.txt; strongroom account invite ªlice --client-config web-1.toml\n")
-	if said := run(blocks(t, "CHANGELOG.md#Accounts under a second spelling", "sh")...); !strings.Contains(said, "ªlice") || strings.Contains(said, "dora") {
+	if said := run(blocks(t, "earlier-releases.md#Accounts under a second spelling", "sh")...); !strings.Contains(said, "ªlice") || strings.Contains(said, "dora") {
 		t.Errorf("the accounts under a second spelling are:\n%s", said)
 	}
 

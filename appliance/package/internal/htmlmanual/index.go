@@ -19,7 +19,8 @@ type indexEntry struct {
 func formatIndex(pages []*page) ([]byte, error) {
 	var entries []indexEntry
 	for _, p := range pages {
-		isGuide := !p.isReference() && p.Path != frontPath && p.Path != "CHANGELOG.html"
+		isHistory := p.Path == "CHANGELOG.html" || p.Path == "operate/earlier-releases.html"
+		isGuide := !p.isReference() && p.Path != frontPath && !isHistory
 		for _, s := range slices.Concat(p.Sections, p.settings) {
 			entries = append(entries, indexEntry{URL: p.Path + "#" + s.Anchor, Page: p.Title, Heading: s.Heading, Text: s.text, IsGuide: isGuide})
 		}
