@@ -17,6 +17,8 @@ type DisasterRecovery struct {
 	Backup *KnownBackup `json:"backup,omitzero"`
 	// The last drill whose backup was current at that time. Absent if there was none.
 	LastDrill *LastDrill `json:"last_drill,omitzero"`
+	// The number of the epoch that the last restore has begun. Absent if there was no restore.
+	Epoch uint32 `json:"epoch,omitzero"`
 	// How many drills the cluster has logged.
 	Drills uint32 `json:"drills,omitzero"`
 	// The approved safe, and those to which it has copied its keys, as far as they have reported.
@@ -55,13 +57,13 @@ type LastDrill struct {
 
 // KnownSafe is a safe as it has last reported itself.
 type KnownSafe struct {
-	// The name of its folder.
+	// The end of the path of its folder.
 	Name string `json:"name"`
 	// The first 16 hexadecimal digits of the SHA-256 of its key.
 	Key string `json:"key"`
 	// Whether the nodes take keys from it.
 	Approved bool `json:"approved"`
-	// Whether it has each version in use, and knows the present operators.
+	// Whether it has each version in use, knows the present operators, and hasn't failed its last drill.
 	Current bool `json:"current"`
 	// Its versions of the wrapping key.
 	Versions []uint32 `json:"versions"`

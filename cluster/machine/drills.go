@@ -89,7 +89,8 @@ func (q *BackupReceipt) decide(tx Tx, now account.Time) (decision, error) {
 	return d, nil
 }
 
-// Drill is the result of opening a backup in a safe, signed by that safe.
+// Drill is the result of opening a backup in a safe, signed by that safe. A safe that doesn't open can't sign, so
+// an operator's word is enough for a failure.
 type Drill struct {
 	Number   uint32        `cbor:"1,keyasint"` // one more than DrillRecord.Count, so that no result can be sent again
 	Safe     []byte        `cbor:"2,keyasint"` // the key with which it signs, PKIX DER
@@ -101,6 +102,8 @@ type Drill struct {
 	Problem    string `cbor:"7,keyasint,omitempty"` // empty: it has passed
 
 	Signature []byte `cbor:"8,keyasint"` // over Text
+	// IsSafesFault says that the safe, its folder or a secret has failed, so that it would fail with any backup.
+	IsSafesFault bool `cbor:"9,keyasint,omitempty"`
 }
 
 // maxDrill bounds an encoded Drill, in bytes.
@@ -111,6 +114,9 @@ func (q *Drill) Text(cluster string) string {
 	result := "passed"
 	if q.Problem != "" {
 		result = "failed: " + quoteASCII(q.Problem)
+	}
+	if q.IsSafesFault {
+		result += ", whatever the backup"
 	}
 	return fmt.Sprintf("strongroom drill v1\ncluster: %s\nnumber: %d\nversions in the safe: %v\nbackup: %s\n"+
 		"seeds: %d tried of %d\nresult: %s\n", cluster, q.Number, q.Versions, q.Backup.describe(), q.SeedsTried, q.Seeds, result)
@@ -139,10 +145,12 @@ func (q *Drill) decide(tx Tx, now account.Time) (decision, error) {
 	}
 
 	isApproved := bytes.Equal(q.Safe, approved)
+	isKnownSafe := isApproved || FindStatement(safes, q.Safe) != nil
+	isUnsignedFailure := q.Problem != "" && len(q.Signature) == 0
 	switch {
 	case !isKnown:
 		d.outcome = account.RefusedByPolicy
-	case !isApproved && FindStatement(safes, q.Safe) == nil, !Signed(q.Safe, q.Text(info.ID), q.Signature):
+	case !isUnsignedFailure && !(isKnownSafe && Signed(q.Safe, q.Text(info.ID), q.Signature)):
 		d.outcome = account.BadSignature
 	case q.Number != record.Count+1:
 		d.outcome = account.Conflict
@@ -154,8 +162,15 @@ func (q *Drill) decide(tx Tx, now account.Time) (decision, error) {
 	}
 
 	// An outdated backup, or an outdated second safe, says nothing about a restore of the present cluster.
-	if basis.NameChange(q.Backup.Basis) == "" && (isApproved || CheckSafeIsCurrent(q.Versions, basis.Keys) == nil) {
-		record.Last, record.LastTime = q, now
+	hasSafeFailed := q.Problem != "" && q.IsSafesFault
+	isSafeCurrent := isApproved || CheckSafeIsCurrent(q.Versions, basis.Keys) == nil
+	if isUnsignedFailure || isSafeCurrent && (hasSafeFailed || basis.NameChange(q.Backup.Basis) == "") {
+		last := *q
+		last.Backup.Basis = basis
+		record.Last, record.LastTime = &last, now
+	}
+	if isKnownSafe && (hasSafeFailed || q.Problem == "") {
+		record.markSafe(q.Safe, hasSafeFailed)
 	}
 	if q.Problem == "" {
 		record.keepBetterBackup(q.Backup, basis, now)
@@ -171,9 +186,23 @@ func (q *Drill) decide(tx Tx, now account.Time) (decision, error) {
 // DrillRecord is what the cluster knows about drills, and about backups that operators have stored.
 type DrillRecord struct {
 	Count    uint32         `cbor:"1,keyasint"`
-	Last     *Drill         `cbor:"2,keyasint,omitempty"` // the last one whose backup was current
+	Last     *Drill         `cbor:"2,keyasint,omitempty"` // the last one that concerned the cluster as it was then
 	LastTime account.Time   `cbor:"3,keyasint,omitempty"`
 	Backup   *BackupReceipt `cbor:"4,keyasint,omitempty"`
+	// FailedSafes has the key of each safe that has failed a drill, and hasn't passed one since.
+	FailedSafes [][]byte `cbor:"5,keyasint,omitempty"`
+}
+
+// HasFailed reports whether a safe is one of FailedSafes.
+func (r *DrillRecord) HasFailed(safe []byte) bool {
+	return slices.ContainsFunc(r.FailedSafes, func(key []byte) bool { return bytes.Equal(key, safe) })
+}
+
+func (r *DrillRecord) markSafe(safe []byte, hasFailed bool) {
+	r.FailedSafes = slices.DeleteFunc(r.FailedSafes, func(key []byte) bool { return bytes.Equal(key, safe) })
+	if hasFailed {
+		r.FailedSafes = append(r.FailedSafes[max(0, len(r.FailedSafes)+1-MaxSafes):], safe)
+	}
 }
 
 // DrillRecord reads the record. It is zero before the first drill or receipt.

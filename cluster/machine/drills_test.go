@@ -47,6 +47,8 @@ func TestDrillCountsOnlyOnceAndFromAKnownSafe(t *testing.T) {
 	whitewashed := drill(approved, 2, "cut off")
 	whitewashed.Drill.Problem = ""
 	expect(whitewashed, account.BadSignature)
+	whitewashed.Drill.Signature = nil
+	expect(whitewashed, account.BadSignature)
 	expect(drill(approved, 2, "cut off"), account.Done)
 	expect(drill(second, 1, ""), account.Conflict)
 

@@ -48,7 +48,7 @@ func (m *Monitor) JudgeRecovery(status *node.ClusterStatus) (*wire.DisasterRecov
 }
 
 func (f *recoveryFacts) describe() *wire.DisasterRecovery {
-	r := &wire.DisasterRecovery{Drills: f.drills.Count}
+	r := &wire.DisasterRecovery{Epoch: f.basis.Epoch, Drills: f.drills.Count}
 	if r.Verdict, r.Reason, r.Next = f.judge(); r.Verdict == wire.VerdictProved {
 		r.ProvedAt = node.Moment(f.drills.LastTime)
 	}
@@ -67,7 +67,8 @@ func (f *recoveryFacts) describe() *wire.DisasterRecovery {
 	for _, s := range f.safes {
 		r.Safes = append(r.Safes, wire.KnownSafe{
 			Name: s.Name, Key: abbreviateKey(s.Safe), Approved: bytes.Equal(s.Safe, f.approved),
-			Current: f.hasAllKeys(&s) && s.Roster.Equal(&f.roster), Versions: s.Versions(),
+			Current:  f.hasAllKeys(&s) && s.Roster.Equal(&f.roster) && !f.drills.HasFailed(s.Safe),
+			Versions: s.Versions(),
 		})
 	}
 

@@ -49,6 +49,8 @@ func checkApprovedSafe(f *recoveryFacts) []wire.Trouble {
 	t := wire.Trouble{Fix: "Run `strongroom ceremony --safe FOLDER`."}
 	switch s := machine.FindStatement(f.safes, f.approved); {
 	case f.level < machine.LevelDrills:
+	case f.drills.HasFailed(f.approved):
+		t.Text, t.Fix = "the safe has failed its last drill", `Repeat the drill with it, or see "If the safe is lost" in keys.md.`
 	case s == nil:
 		t.Text = "the safe hasn't yet signed who the operators are"
 	case !f.hasAllKeys(s):
@@ -68,10 +70,17 @@ func checkSecondSafe(f *recoveryFacts) []wire.Trouble {
 		Fix:  "Run `strongroom key copy --safe FOLDER --to SECOND`.",
 	}
 
+	if own := machine.FindStatement(f.safes, f.approved); own == nil || !own.Roster.Equal(&f.roster) {
+		t.Fix = "After that ceremony, run `strongroom key copy --safe FOLDER --to SECOND`."
+	}
+
 	for _, s := range f.safes {
 		name := fmt.Sprintf("the second safe %q (key %s)", s.Name, abbreviateKey(s.Safe))
 		switch {
 		case bytes.Equal(s.Safe, f.approved):
+		case f.drills.HasFailed(s.Safe):
+			t.Text = name + " has failed its last drill"
+			t.Fix = "Repeat the drill with it, or run `strongroom key copy` to a new folder."
 		case !f.hasAllKeys(&s):
 			t.Text = name + " lacks the present keys, so it opens no new backup"
 		case !s.Roster.Equal(&f.roster):

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,11 +54,6 @@ func (o *connection) addDrill(c *cobra.Command) *cobra.Command {
 
 // runDrill opens the safe, rehearses a restore, and tells the cluster if that answers.
 func (o *connection) runDrill(ctx context.Context, s *safe.Safe, bucket *config.Backup, named []string) (*drillSummary, error) {
-	files, err := s.FindBackups(ctx, bucket, named)
-	if err != nil {
-		return nil, err
-	}
-
 	cluster, _, unreached := o.connect()
 	if unreached == nil {
 		defer cluster.Close()
@@ -68,16 +64,14 @@ func (o *connection) runDrill(ctx context.Context, s *safe.Safe, bucket *config.
 	}
 
 	o.Say("a drill uses the safe's secrets, so it needs a ceremony's clean machine and custodians")
-	if err := s.Open(ctx); err != nil {
-		return nil, err
+	drill := &safe.Drill{}
+	failure := s.RunDrill(ctx, drill, bucket, named)
+	if ctx.Err() != nil || errors.Is(failure, context.Canceled) {
+		return nil, cmp.Or(ctx.Err(), failure)
 	}
-	if err := s.AskOfficerPIN(); err != nil {
-		return nil, err
-	}
-	drill := &safe.Drill{Files: files}
-	failure := s.RunDrill(ctx, drill)
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
+	if drill.IsInconclusive {
+		o.Say("nothing was tried, so the cluster's verdict stays as it is")
+		return nil, failure
 	}
 
 	if unreached == nil {

@@ -68,11 +68,21 @@ func TestDrillNamesWhatWouldStopARestore(t *testing.T) {
 		drill(first, monday).succeeds()
 		x.wantVerdict("proved", "")
 
+		// A safe that doesn't even open ends the proof, and the other one's drill doesn't hide that.
+		rig.Shell(x.t, x.alice.home, "cp safe-1/safe.toml kept.toml; sed -i 's|^path.*|path = \"/none\"|' safe-1/safe.toml")
+		drill(second, monday).fails("the drill has failed")
+		x.wantVerdict("no", "the last drill has failed")
+		wantMatch(x.t, drill(first, monday).succeeds(), "(?s)recovery: proved.*safe-1.* has failed its last drill")
+		rig.Shell(x.t, x.alice.home, "cp kept.toml safe-1/safe.toml")
+		drill(second, monday).succeeds()
+		drill(first, "mistyped.backup").fails("nothing was tried")
+		x.wantVerdict("proved", "")
+
 		x.approve(x.bob, "key", "rotate", "--safe", "safe")
 		x.holdCeremony()
 		drill(first, monday).succeeds()
 		x.wantVerdict("not proved", "the keys have changed")
-		wantMatch(x.t, x.awaitVoters(1), `(?s)second safe "safe-1" .* lacks the present keys.*PIN is in clear`)
+		wantMatch(x.t, x.awaitVoters(1), `(?s)second safe "\S*safe-1" .* lacks the present keys.*PIN is in clear`)
 		drill(second, l.makeBackup().file).fails("this safe is too old: the backup needs version 2")
 	})
 }
@@ -102,6 +112,12 @@ func TestTwoOperatorsRestoreWithoutTheSafesFile(t *testing.T) {
 	}
 	x.awaitVoters(1)
 	l.checkFobs(1)
+
+	rig.Check(t, os.Remove(x.alice.home+"/safe/operators.json"))
+	l.runWith(l.approved, "ceremony", "--yes").succeeds()
+	if epoch := l.readSafeFile(l.approved)["epoch"]; epoch != 2.0 {
+		t.Errorf("the file that a ceremony has written again has the epoch %v", epoch)
+	}
 
 	// The restored cluster has the same authority, and still the former addresses are kept.
 	rig.Shell(t, x.bob.home, "grep nodes .config/strongroom/client.toml.former")

@@ -216,6 +216,10 @@ func (s *Safe) loadOrConfirmRoster(seen *wire.Cluster) (*TrustedRoster, error) {
 		return nil, errors.New("this cluster has no operators with keys. Name them first: see `strongroom operators change --help`")
 	}
 	known = &TrustedRoster{ClusterID: seen.ID, Number: seen.Roster, Roster: wire.Roster{Operators: seen.Operators, Approvals: seen.Approvals}}
+	if seen.Recovery != nil && seen.Recovery.Epoch > 0 { // otherwise, the next restore could get this number again
+		known.Epoch = seen.Recovery.Epoch
+		s.Say("the cluster says that it was restored, and is in epoch %d", known.Epoch)
+	}
 	s.Say("the safe doesn't know the operators yet. The cluster says that %d of these must approve:", known.Approvals)
 	for _, o := range known.Operators {
 		s.Say("  %s %s", o.Name, o.Key)

@@ -68,7 +68,7 @@ func (s *Safe) Check(ctx context.Context) (*pkcs11.Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.AskOfficerPIN(); err != nil {
+	if err := s.askOfficerPIN(); err != nil {
 		return nil, err
 	}
 	if cfg.Module.Kind == config.TPM {

@@ -1,35 +1,71 @@
 package safe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"slices"
 	"strings"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/cluster/backup"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm"
 )
 
-// Drill is a rehearsal of a restore with the real safe and a real backup. It starts no cluster, and writes no file.
+// Drill is a rehearsal of a restore with the real safe and a real backup. It starts no cluster, and writes nothing in clear.
+// RunDrill fills it in, as far as it gets.
 type Drill struct {
-	Files *backups.Chain
-
-	// RunDrill fills these in, as far as it gets.
+	Files             *backups.Chain
 	Seeds, SeedsTried int64
 	Signers           *machine.Roster // who would have to sign the restore
 
-	basis *machine.RestoreBasis // of the backup's state
+	// IsInconclusive says that nothing was tried, because of a wrong path, say.
+	IsInconclusive bool
+
+	basis        *machine.RestoreBasis // of the backup's state
+	isSafesFault bool
 }
 
-// RunDrill returns nil if the open safe and its secrets can restore the backup. The security officer's secret must have
-// been typed: see AskOfficerPIN.
-func (s *Safe) RunDrill(ctx context.Context, d *Drill) error {
+// blameSafe returns an error with which the safe would restore no backup at all.
+func (d *Drill) blameSafe(err error) error {
+	d.isSafesFault = true
+	return err
+}
+
+// prepareDrill finds the backup, opens the safe, and asks for its secrets.
+func (s *Safe) prepareDrill(ctx context.Context, d *Drill, bucket *config.Backup, named []string) (err error) {
+	if _, err := os.Stat(s.Path); err != nil {
+		d.IsInconclusive = true
+		return fmt.Errorf("--safe: %w", err)
+	}
+	if _, err := s.ReadRoster(); err != nil {
+		return d.blameSafe(err)
+	}
+	if d.Files, err = s.FindBackups(ctx, bucket, named); err != nil {
+		d.IsInconclusive = !errors.Is(err, backup.ErrFormat)
+		return err
+	}
+
+	if err := s.Open(ctx); err != nil {
+		return d.blameSafe(err)
+	}
 	if err := s.AskOfficer(); err != nil {
+		return d.blameSafe(err)
+	}
+	return nil
+}
+
+// RunDrill returns nil if the safe and its secrets can restore the backup in some files, a folder or a bucket.
+func (s *Safe) RunDrill(ctx context.Context, d *Drill, bucket *config.Backup, named []string) error {
+	if err := s.prepareDrill(ctx, d, bucket, named); err != nil {
 		return err
 	}
 
@@ -40,17 +76,21 @@ func (s *Safe) RunDrill(ctx context.Context, d *Drill) error {
 	}
 	d.basis = &contents.Basis
 
-	known, err := s.FindRestoreRoster(contents)
-	if err != nil {
-		return err
+	if file, _ := s.ReadRoster(); file != nil && (file.Number < d.basis.Roster || file.Epoch < d.basis.Epoch) {
+		s.Warn("this safe's " + RosterFile + " lacks a change of the operators, or a restore, that the backup has. That is " +
+			"a danger with older backups. Hold a ceremony, and copy the newest file to each safe")
 	}
-	if d.Signers, err = known.Present(); err != nil {
-		return err
+	known, err := s.FindRestoreRoster(contents)
+	if err == nil {
+		d.Signers, err = known.Present()
+	}
+	if err != nil {
+		return d.blameSafe(err)
 	}
 
 	s.Say("trying whether the safe lets its keys out with the security officer's consent")
 	if err := s.exportKeysToSelf(ctx); err != nil {
-		return err
+		return d.blameSafe(err)
 	}
 
 	d.Seeds, d.SeedsTried, err = s.trySeeds(ctx, &sample, contents.Basis.Keys)
@@ -60,40 +100,73 @@ func (s *Safe) RunDrill(ctx context.Context, d *Drill) error {
 // maxProblem bounds the reason of a failed drill in the log, in bytes.
 const maxProblem = 300
 
-// ReportDrill signs the result of RunDrill, and has the cluster log it.
+// ReportDrill has the cluster log the result of RunDrill. The safe signs it, if it has opened.
 func (s *Safe) ReportDrill(ctx context.Context, cluster *client.Client, d *Drill, failure error) error {
+	known, unreadable := s.ReadRoster()
 	seen, err := cluster.GetCluster(ctx)
 	switch {
 	case err != nil:
 		return err
-	case seen.ID != d.Files.Newest().Cluster:
+	case d.Files != nil && d.Files.Newest().Cluster != seen.ID, known != nil && known.ClusterID != seen.ID:
 		return fmt.Errorf("the nodes belong to the cluster %q, and the backup doesn't", seen.ID)
 	case seen.FeatureLevel < machine.LevelDrills || seen.Recovery == nil:
 		return fmt.Errorf("only a cluster with feature level %d records drills", machine.LevelDrills)
-	}
-	if err := s.Report(ctx, cluster, seen); err != nil {
-		return err
+	case unreadable == nil:
+		if err := s.Report(ctx, cluster, seen); err != nil {
+			return err
+		}
 	}
 
+	result := d.newResult(ctx, seen, failure)
+	if failure == nil && (d.basis.Roster != seen.Roster || !slices.Equal(d.basis.Keys, seen.WrappingKey.InUse)) {
+		s.Warn("this backup has former keys or operators, so the cluster's verdict stays as it is. Try a new backup too")
+	}
+
+	if err := s.signResult(ctx, seen.ID, &result); err != nil && failure == nil {
+		return err
+	} else if err != nil && known != nil {
+		result.Safe, result.Signature = s.guessKey(known), nil
+	}
+	return cluster.ReportDrill(ctx, wire.DrillResult{Result: machine.Encode(result)})
+}
+
+func (d *Drill) newResult(ctx context.Context, seen *wire.Cluster, failure error) machine.Drill {
 	result := machine.Drill{Number: seen.Recovery.Drills + 1, Seeds: d.Seeds, SeedsTried: d.SeedsTried}
-	result.Backup = *node.NewBackupReceipt(d.Files.Newest(), d.Files.IsOnThisMachine() && IsOnAnyNode(ctx, seen.Nodes))
+	if d.Files != nil {
+		result.Backup = *node.NewBackupReceipt(d.Files.Newest(), d.Files.IsOnThisMachine() && IsOnAnyNode(ctx, seen.Nodes))
+	}
 	if d.basis != nil {
 		result.Backup.Basis = *d.basis
 	}
 	if failure != nil {
-		result.Problem = describeForLog(failure)
+		result.Problem, result.IsSafesFault = describeForLog(failure), d.isSafesFault
+	}
+	return result
+}
+
+func (s *Safe) signResult(ctx context.Context, cluster string, result *machine.Drill) (err error) {
+	if s.pool == nil {
+		return errors.New("the safe isn't open")
 	}
 
+	if result.Versions, err = s.wrappingKeyVersions(ctx); err != nil || len(result.Versions) == 0 {
+		result.IsSafesFault = true
+		return cmp.Or(err, hsm.ErrNoKey)
+	}
 	if result.Safe, err = module.IdentityKey(ctx, s.pool); err != nil {
 		return err
 	}
-	if result.Versions, err = s.wrappingKeyVersions(ctx); err != nil {
-		return err
+	result.Signature, err = node.SignText(ctx, s.pool, result.Text(cluster))
+	return err
+}
+
+// guessKey finds the key of a safe that can't sign by the name of its folder. It is nil unless one safe alone has that.
+func (s *Safe) guessKey(known *TrustedRoster) []byte {
+	namesakes := slices.DeleteFunc(slices.Clone(known.Safes), func(q machine.SafeStatement) bool { return q.Name != s.name() })
+	if len(namesakes) != 1 {
+		return nil
 	}
-	if result.Signature, err = node.SignText(ctx, s.pool, result.Text(seen.ID)); err != nil {
-		return err
-	}
-	return cluster.ReportDrill(ctx, wire.DrillResult{Result: machine.Encode(result)})
+	return namesakes[0].Safe
 }
 
 // describeForLog says why a drill has failed. It names no account, because the log has only pseudonyms.

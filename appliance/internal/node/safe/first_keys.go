@@ -45,7 +45,7 @@ func (s *Safe) PrivateApprovalKeyPath() string {
 // AskOfficer asks for the security officer's secret now, so that nobody has to stay while operators sign. It can only check the
 // passphrase of an approval key: a wrong PIN would cost a token one of its tries.
 func (s *Safe) AskOfficer() error {
-	if err := s.AskOfficerPIN(); err != nil || s.config.Module.Kind != config.TPM {
+	if err := s.askOfficerPIN(); err != nil || s.config.Module.Kind != config.TPM {
 		return err
 	}
 	_, err := s.config.Approver(s.pin)

@@ -28,7 +28,7 @@ func (s *Safe) AsOfficer(ctx context.Context, transport []byte, give string) ([]
 	if err != nil {
 		return nil, err
 	}
-	if err := s.AskOfficerPIN(); err != nil {
+	if err := s.askOfficerPIN(); err != nil {
 		return nil, err
 	}
 	var wrapped, said bytes.Buffer
@@ -64,8 +64,8 @@ func (s *Safe) runWithoutPings(run func() error) error {
 	return s.pool.Unwatched(run)
 }
 
-// AskOfficerPIN reads the security officer's secret, unless it was typed already. It doesn't try it.
-func (s *Safe) AskOfficerPIN() (err error) {
+// askOfficerPIN reads the security officer's secret, unless it was typed already. It doesn't try it.
+func (s *Safe) askOfficerPIN() (err error) {
 	if s.pin != nil {
 		return nil
 	}

@@ -154,8 +154,11 @@ func (s *Safe) wrappingKeyVersions(ctx context.Context) ([]uint32, error) {
 func (s *Safe) ReadRoster() (*TrustedRoster, error) {
 	var r TrustedRoster
 	found, err := datadir.ReadRecord(filepath.Dir(s.Path), RosterFile, &r)
-	if err != nil || !found {
-		return nil, err
+	if err != nil {
+		return nil, fmt.Errorf("%w. %s", err, replaceFileAdvice)
+	}
+	if !found {
+		return nil, nil
 	}
 	return &r, nil
 }

@@ -18,14 +18,20 @@ import (
 	"strongroom.internal/hsm"
 )
 
+// name is the end of the path of the safe's folder, by which people know it.
+func (s *Safe) name() string {
+	dir, err := filepath.Abs(filepath.Dir(s.Path))
+	if err != nil {
+		return ""
+	}
+
+	name := filepath.Join(filepath.Base(filepath.Dir(dir)), filepath.Base(dir)) // two sticks often have folders of one name
+	return strings.ToValidUTF8(name[max(0, len(name)-machine.MaxSafeName):], "")
+}
+
 // signStatement has the open safe sign which keys it has, and that it trusts these operators.
 func (s *Safe) signStatement(ctx context.Context, cluster string, roster machine.Roster) (q machine.SafeStatement, err error) {
-	path, err := filepath.Abs(s.Path)
-	if err != nil {
-		return q, err
-	}
-	name := filepath.Base(filepath.Dir(path))
-	q.Name = strings.ToValidUTF8(name[:min(len(name), machine.MaxSafeName)], "")
+	q.Name = s.name()
 	q.Time, q.Roster = account.Time(time.Now().UnixMilli()), roster
 
 	if q.Safe, err = module.IdentityKey(ctx, s.pool); err != nil {
