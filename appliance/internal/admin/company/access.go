@@ -149,6 +149,9 @@ func (r *run) resolveGroups(ctx context.Context) (map[string]string, error) {
 // bindClients has the rules bind the portals and the RADIUS servers. A client stays bound when it leaves the file.
 func (r *run) bindClients(policy *wire.Policy) {
 	if len(policy.Rules) == 0 {
+		if r.settings.Policy["rule_clients"] == nil { // otherwise, rules that come back wouldn't bind those outside the file
+			policy.RuleClients = r.has.tenant.Policy.RuleClients
+		}
 		return
 	}
 	if r.settings.Policy["rule_clients"] == nil {
