@@ -34,4 +34,13 @@ func TestNodeWithoutTheActiveWrappingKeyIsNotReady(t *testing.T) {
 		}
 		return nil
 	})
+
+	// It asks the safe for the key. The module can't close while it makes the RSA key for that.
+	nodetest.Eventually(t, func() error {
+		task, err := r.Ceremony(t.Context(), "", node.SafeReport{Versions: []uint32{1, 2}})
+		if err == nil && task.Offer == nil {
+			err = errors.New("the node offers no transport key")
+		}
+		return err
+	})
 }
