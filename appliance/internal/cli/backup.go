@@ -105,6 +105,9 @@ root there can make a false one. Write down the SHA-256 of the state. Before a r
 		if err != nil {
 			return nil, err
 		}
+		if chain.PassedOver != nil {
+			t.Warn(fmt.Sprintf("%v. So an earlier backup is checked", chain.PassedOver))
+		}
 		pool, err := module.Open(ctx, cfg, cfg.CommandLogger(t.Err))
 		if err != nil {
 			return nil, err

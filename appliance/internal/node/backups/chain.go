@@ -28,6 +28,9 @@ type Chain struct {
 	in    store
 	Paths []string
 	about []backup.About
+
+	// PassedOver says that the folder or bucket has a newer file, which is damaged.
+	PassedOver error
 }
 
 // Newest describes the last backup of the chain.
@@ -60,7 +63,7 @@ func FindOfCluster(ctx context.Context, c *config.Backup, named []string, cluste
 	if err != nil {
 		return nil, err
 	}
-	all, err := listBackupsForRestore(ctx, in, clusterID)
+	all, damaged, err := listBackupsForRestore(ctx, in, clusterID)
 	if err == nil && len(all) == 0 {
 		err = errors.New("no schedule has made a backup there")
 	}
@@ -71,7 +74,12 @@ func FindOfCluster(ctx context.Context, c *config.Backup, named []string, cluste
 	for _, i := range newestSeriesIndexes(all) {
 		names = append(names, all[i].name)
 	}
-	return readChain(ctx, in, names)
+
+	chain, err := readChain(ctx, in, names)
+	if err == nil && damaged != "" {
+		chain.PassedOver = fmt.Errorf("reading the newest file, %s: %w", damaged, backup.ErrFormat)
+	}
+	return chain, err
 }
 
 // readChain puts backups in the order in which they were made, and checks that none is missing.

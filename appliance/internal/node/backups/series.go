@@ -57,21 +57,26 @@ func scanStore(ctx context.Context, in store) (all []storedBackup, unread []unre
 
 // listBackupsForRestore is scanStore for a restore. It fails if a file can't be read that may be the newest backup, or a part
 // of its series. Otherwise a passing fault would bring back an older state. A file that is damaged is no backup.
-func listBackupsForRestore(ctx context.Context, in store, cluster string) ([]storedBackup, error) {
+// damaged names such a file if it is the newest one.
+func listBackupsForRestore(ctx context.Context, in store, cluster string) (_ []storedBackup, damaged string, _ error) {
 	all, unread, err := scanStore(ctx, in)
 	if slices.ContainsFunc(all, func(b storedBackup) bool { return b.Cluster == cluster }) {
 		all = slices.DeleteFunc(all, func(b storedBackup) bool { return b.Cluster != cluster })
 	}
+	if len(unread) > 0 && len(all) > 0 && unread[len(unread)-1].name > all[len(all)-1].name {
+		damaged = unread[len(unread)-1].name
+	}
+
 	unread = slices.DeleteFunc(unread, func(f unreadableFile) bool { return errors.Is(f.err, backup.ErrFormat) })
 	if err != nil || len(unread) == 0 {
-		return all, err
+		return all, damaged, err
 	}
 	last := unread[len(unread)-1]
 	if len(all) == 0 || last.name > all[len(all)-1].name || all[newestSeriesIndexes(all)[0]].From > 0 {
-		return nil, fmt.Errorf("%w. The newest backup may need this file: make it readable, and run the command again. To use an "+
+		return nil, "", fmt.Errorf("%w. The newest backup may need this file: make it readable, and run the command again. To use an "+
 			"earlier backup, copy the files up to that one into a folder, and name the folder", last.err)
 	}
-	return all, nil
+	return all, damaged, nil
 }
 
 // newestSeriesIndexes returns the indexes of the newest backup and of the earlier ones that have the older part of its log.

@@ -91,6 +91,9 @@ func (s *Safe) readBackup(ctx context.Context, files *backups.Chain, visit func(
 	if version := files.Newest().Seed.KeyVersion; version != 0 && !slices.Contains(versions, version) {
 		return nil, checkHasVersions(versions, []uint32{version})
 	}
+	if files.PassedOver != nil {
+		s.Warn(fmt.Sprintf("%v. So an earlier backup is used", files.PassedOver))
+	}
 	s.Say("opening the backup of %s in the safe", files.Newest().Made.Format(time.RFC3339))
 	err = files.Read(ctx, s.pool, cluster.Config{}, s.Say, func(engine cluster.Config, opened []cluster.BackupFile) error {
 		return cluster.RehearseRestore(engine, opened, skip, check)

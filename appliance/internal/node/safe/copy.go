@@ -74,7 +74,10 @@ func (s *Safe) TakeKeys(ctx context.Context) error {
 	if err := s.checkHasRoomFor(ctx, keys); err != nil {
 		return err
 	}
-	return node.TakeKeys(ctx, s.pool, keys)
+	if err := node.TakeKeys(ctx, s.pool, keys); err != nil {
+		return fmt.Errorf("%w. If the second safe has keys from before a restore, make a new one in a new folder", err)
+	}
+	return nil
 }
 
 func writeBase64(w io.Writer, b []byte) error {

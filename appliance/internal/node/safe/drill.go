@@ -53,6 +53,9 @@ func (s *Safe) prepareDrill(ctx context.Context, d *Drill, bucket *config.Backup
 		d.IsInconclusive = !errors.Is(err, backup.ErrFormat)
 		return err
 	}
+	if d.Files.PassedOver != nil {
+		return d.Files.PassedOver
+	}
 
 	if err := s.Open(ctx); err != nil {
 		return d.blameSafe(err)

@@ -150,10 +150,16 @@ func (s *Safe) wrappingKeyVersions(ctx context.Context) ([]uint32, error) {
 	return module.WrappingVersions(ctx, s.pool)
 }
 
+// maxEpoch keeps a wrong count of restores from overflowing the numbers that derive from it.
+const maxEpoch = 1000
+
 // ReadRoster reads RosterFile; nil if there is none.
 func (s *Safe) ReadRoster() (*TrustedRoster, error) {
 	var r TrustedRoster
 	found, err := datadir.ReadRecord(filepath.Dir(s.Path), RosterFile, &r)
+	if err == nil && r.Epoch > maxEpoch {
+		err = fmt.Errorf("%s has the epoch %d, and no cluster is restored more than %d times", RosterFile, r.Epoch, maxEpoch)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w. %s", err, replaceFileAdvice)
 	}
