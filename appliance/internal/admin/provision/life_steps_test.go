@@ -142,11 +142,11 @@ func (l *life) rotate(s *keptSafe) {
 	l.alice.env = nil
 }
 
-// holdCeremonyWith demands success only of the approved safe, and lets it keep a retired version.
+// holdCeremonyWith demands success only of the approved safe, unless a version that it keeps takes the room.
 func (l *life) holdCeremonyWith(s *keptSafe) {
 	mustWork := s == l.approved && s.hasAll(l.readStatus().WrappingKey.InUse)
 	ceremony := l.runWith(s, "ceremony")
-	if ceremony.exitCode() > 0 && mustWork && !strings.Contains(ceremony.said(), "the safe keeps version") {
+	if ceremony.exitCode() > 0 && mustWork && !regexp.MustCompile(`(?s)safe keeps.*older ones`).MatchString(ceremony.said()) {
 		l.t.Fatal("the ceremony of the approved safe fails")
 	}
 

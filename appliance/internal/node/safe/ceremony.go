@@ -102,7 +102,11 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 		case task.Order != nil:
 			err := s.executeOrder(ctx, cluster, known, task, &report, done)
 			if version := findRetiredVersion(task.Order); err != nil && slices.Contains(report.Versions, version) {
-				refusals, done.Kept = errors.Join(refusals, err), append(done.Kept, version)
+				if done.Kept = append(done.Kept, version); errors.Is(err, errTooFewHaveDestroyed) {
+					s.Warn(err.Error())
+				} else {
+					refusals = errors.Join(refusals, err)
+				}
 			} else if err != nil {
 				return nil, errors.Join(refusals, err)
 			}
@@ -160,6 +164,10 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 		busy = time.Now()
 	}
 }
+
+// errTooFewHaveDestroyed fails no ceremony, because it is ordinary after a restore: the safe still counts the lost nodes.
+var errTooFewHaveDestroyed = errors.New("most of the nodes that it knows have not signed that they have destroyed theirs. " +
+	"If nodes were replaced or restored, run `strongroom key rotate`, and then this again. Otherwise, look at the node that answers")
 
 // findRetiredVersion returns the version that an order retires, or 0 if it does something else.
 func findRetiredVersion(order []byte) uint32 {
@@ -306,8 +314,7 @@ func (s *Safe) executeOrder(
 	case p.Act.RetireKey != nil:
 		version := p.Act.RetireKey.Version
 		if !known.isDestroyedByMajority(version, slices.Max(report.Versions), task.Held) {
-			return fmt.Errorf("the safe keeps version %d of the wrapping key: most of the nodes that it knows have not signed that they "+
-				"have destroyed theirs. Look at the node that answers. If it is right, run strongroom key rotate, and then this again", version)
+			return fmt.Errorf("the safe keeps version %d of the wrapping key: %w", version, errTooFewHaveDestroyed)
 		}
 		if slices.Contains(done.Kept, version) {
 			return fmt.Errorf("the node that answers asks again to destroy version %d. Look at this node", version)
