@@ -167,7 +167,9 @@ func (o *oldCluster) checkRules() {
 	ruled.admit("ruled")
 	found, err := ruled.web.GetEligibility(o.ctx, wire.EligibilityQuery{Account: k.RuledAccount, Rules: true})
 	rig.Check(o.t, err)
-	if diff := cmp.Diff(&k.Access, found.Access); diff != "" {
+	want := k.Access
+	want.BindsCaller = true // release 1.8 didn't say so
+	if diff := cmp.Diff(&want, found.Access); diff != "" {
 		o.t.Errorf("the rules (-then +now):\n%s", diff)
 	}
 	code := wire.Verification{Code: secret(hotpCode(o.t, earlierSeed, 0))}

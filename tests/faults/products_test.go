@@ -146,6 +146,7 @@ func changesItsKey(t *testing.T, r *rig.Rack) {
 	rig.Eventually(t, func(ctx context.Context) error { // a node may still have to open its keys under the new version
 		return r.Approved(ctx)(r.Operator.RetireKey(ctx, "1", wire.Retirement{}))
 	})
+	rig.Check(t, backUpAndDrill(t, r)) // or the safe keeps the version
 	rig.Check(t, r.Ceremony(ctx))
 	if got := wrappingKey(t, r); got.Active != 2 || len(got.Old) > 0 || got.SeedsDamaged > 0 {
 		t.Errorf("after the change: %+v", got)
