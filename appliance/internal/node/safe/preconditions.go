@@ -108,7 +108,7 @@ func (s *Safe) canDestroy(ctx context.Context, cluster *client.Client, version u
 
 	why := "no backup is known that can be restored without it. Run `strongroom backup make FILE`, and then this command again"
 	switch r := seen.Recovery; {
-	case r != nil && r.Backup != nil && r.Verdict == wire.VerdictNo:
+	case r != nil && r.Backup != nil && r.LastDrill != nil && r.LastDrill.Problem != "":
 		why = "the last drill has failed. Run this command again when one has passed"
 	case r != nil && r.Backup != nil && !slices.Contains(r.Backup.Versions, version):
 		s.Say("the backup of %s doesn't need version %d", r.Backup.MadeAt.Format(time.RFC3339), version)
