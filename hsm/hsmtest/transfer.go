@@ -4,13 +4,18 @@ import (
 	"bytes"
 	"errors"
 	"testing"
+	"time"
 
 	"strongroom.internal/hsm"
 )
 
+// withoutPings is for modules that share one library in the test's process. Otherwise, one late ping on a busy machine
+// restarts the library under the others.
+var withoutPings = hsm.PoolConfig{PingEvery: time.Hour}
+
 // testKeyTransfer is a join: the wrapping key goes from one module to another, once, under the security officer's approval.
 func (s Suite) testKeyTransfer(t *testing.T) {
-	donor, joiner := s.newModuleWithKey(t, hsm.PoolConfig{}), s.newEmptyModule(t, hsm.PoolConfig{})
+	donor, joiner := s.newModuleWithKey(t, withoutPings), s.newEmptyModule(t, withoutPings)
 	b := bindingFor("a")
 	sealed := donor.importSeed(t, b, hsm.SHA1, randomBytes(20))
 	keys := donor.makeClusterKeys(t)
@@ -63,7 +68,7 @@ func (s Suite) testKeyTransfer(t *testing.T) {
 
 // testBadPackagesRefused: a package is for one joiner, and whatever comes of it, a transport key for one use is gone.
 func (s Suite) testBadPackagesRefused(t *testing.T, donor Module, pack hsm.KeyPackage) {
-	stranger := s.newEmptyModule(t, hsm.PoolConfig{})
+	stranger := s.newEmptyModule(t, withoutPings)
 	first := must[[]byte](t)(stranger.CreateTransportKey(t.Context()))
 	if err := stranger.ImportFrom(t.Context(), pack); err == nil || errors.Is(err, hsm.ErrGone) {
 		t.Fatalf("a package for another joiner: %v", err)
