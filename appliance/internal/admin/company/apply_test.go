@@ -181,7 +181,7 @@ func TestApplicationLeavesWhileTheMailServerIsDown(t *testing.T) {
 	})
 
 	if f.More == nil {
-		t.Skip("the mail server was never up")
+		t.Skip("the mail server was never up: `make test` installs it")
 	}
 
 	delete(f.Applications, "wiki")
