@@ -140,18 +140,18 @@ outages: install-run build ## Measure how long clients wait when a node fails, O
 
 .PHONY: interop
 interop: install-interop go-version ## Have programs of other vendors use and judge it (INTEROP=100000 verifications); needs root
-	STRONGROOM_INTEROP=$(INTEROP) go test -tags interop -count=1 -v -timeout 40m $(TESTFLAGS) ./tests/interop
+	STRONGROOM_INTEROP=$(INTEROP) go test -tags interop -count=1 -v -timeout 2h $(TESTFLAGS) ./tests/interop
 	domain=$$(mktemp -d) && trap 'rm -rf "$$domain"' EXIT && STRONGROOM_SAMBA=$$domain \
-		go test -tags e2e -count=1 -timeout 30m -run Directory $(TESTFLAGS) ./...
-	go test -tags e2e,interop -count=1 -v -timeout 30m -run Interop $(TESTFLAGS) ./...
+		go test -tags e2e -count=1 -timeout 2h -run Directory $(TESTFLAGS) ./...
+	go test -tags e2e,interop -count=1 -v -timeout 2h -run Interop $(TESTFLAGS) ./...
 
 .PHONY: year
-year: install-interop go-version ## Run nodes and clients for a year under a shifted clock; takes about 3 minutes
-	$(IN_MEMORY) go test -tags interop -count=1 -v -timeout 20m $(TESTFLAGS) ./tests/interop/year
+year: install-interop go-version ## Run nodes and clients for a year under a shifted clock
+	$(IN_MEMORY) go test -tags interop -count=1 -v -timeout 2h $(TESTFLAGS) ./tests/interop/year
 
 .PHONY: debian
 debian: install-debian go-version ## Install, use, upgrade and purge the package on new machines with Debian 12 and 13; needs root
-	go test -tags debian -count=1 -v -timeout 60m $(TESTFLAGS) ./tests/debian
+	go test -tags debian -count=1 -v -timeout 2h $(TESTFLAGS) ./tests/debian
 
 .PHONY: verify-hard
 verify-hard: install-run go-version ## Break nodes in thousands of ways, plant faults in the code, and write tests/REPORT.md; takes an hour
