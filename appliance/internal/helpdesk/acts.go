@@ -73,7 +73,7 @@ var acts = []act{
 		Name: actPass, Title: "Temporary pass", Button: "Ask the officers",
 		Explanation: "For a phone that was left at home: ten codes, each of which signs in once, with the password. They change nothing, and " +
 			"the phone goes on working.",
-		proposes: &wire.Resets{PassHours: defaultPassHours}, appliesTo: func(s situation) bool { return !s.takesOnlyPasskeys() },
+		proposes: &wire.Resets{PassHours: defaultPassHours}, appliesTo: canUsePass,
 	},
 	{
 		Name: actInvite, Title: "Invitation", Button: "Ask the officers",
@@ -129,6 +129,10 @@ func nameOfProposal(q *wire.Resets) actName {
 		return actPass
 	}
 	return actReset
+}
+
+func canUsePass(s situation) bool {
+	return !s.takesOnlyPasskeys() && s.Account.Protection.Mode != wire.ProtectionTwoStep
 }
 
 func isSuspendedByHand(a *wire.Account) bool {

@@ -136,6 +136,10 @@ func TestActsAreOfferedOnlyWhereTheyCanWork(t *testing.T) {
 		"only passkeys":    {func(c *caseFile) { c.PasskeyRequired = true }, []actName{actStolenPhone, actSuspend, actSuspendAccount, actInvite, actReset}},
 		"no account":       {func(c *caseFile) { c.Account = nil }, nil},
 		"suspended, empty": {func(c *caseFile) { c.Account.SuspendedAt, c.Account.Credentials = noon, nil }, []actName{actPass, actInvite, actResumeAccount}},
+		"two-step verification": {
+			func(c *caseFile) { c.Account.Protection.Mode = wire.ProtectionTwoStep },
+			[]actName{actStolenPhone, actSuspend, actSuspendAccount, actInvite, actReset},
+		},
 	} {
 		file := caseFile{situation: healthySituation(), policy: tenantPolicy{Officers: &wire.Officers{}}}
 		c.change(&file)

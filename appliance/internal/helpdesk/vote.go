@@ -32,6 +32,8 @@ func (t tenantPolicy) prepareBallots(p *wire.Proposal, account, origin string) (
 		return ballots{Obstacle: "The policy lists no passkey of yours that works. Ask the operators to add one, or sign on the command line."}
 	case isOwnerOfProposal(officer, p):
 		b.Obstacle = "This is about your own account, so other officers have to approve it."
+	case slices.Contains(p.RejectedBy, officer.Name):
+		b.Obstacle = "You have rejected this request, so other officers have to approve it."
 	case !slices.Contains(p.ApprovedBy, officer.Name):
 		b.Approve = &approve
 	}
