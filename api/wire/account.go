@@ -51,8 +51,10 @@ type Account struct {
 	// Somebody who didn't prove to be the owner wants to remove the account or its last credential. That is possible from
 	// this time on, for 14 days. If the last credential is gone already, nothing can be added before. Absent: nobody does.
 	RemovableAt time.Time `json:"removable_at,omitzero"`
-	// The account has a factor, or had one. An enroller can't invite its owner.
+	// The account has a factor, or had one. Don't take a password alone for it.
 	HadFactor bool `json:"had_factor,omitzero"`
+	// An enroller can invite its owner. With had_factor, that needs the policy open_enrolment and no factor left.
+	Invitable bool `json:"invitable,omitzero"`
 	// Absent if there is none that works.
 	Invitation *Invitation `json:"invitation,omitzero"`
 	// Officers have reset the account. No recovery starts until its owner has redeemed an invitation or proved a factor.

@@ -172,7 +172,8 @@ type AccountRow struct {
 	ErasedAt time.Time `json:"erased_at,omitzero"`
 	// From when the account can be removed without its owner, for 14 days. Absent: nobody has asked for that.
 	RemovableAt time.Time `json:"removable_at,omitzero"`
-	// The account has a factor, or had one. An enroller can neither invite its owner nor give it an id.
+	// The account has a factor, or had one. An enroller can neither invite its owner nor give it an id, unless
+	// no factor is left and the policy has open_enrolment.
 	HadFactor bool `json:"had_factor,omitzero"`
 	// Absent if the account has no person's id.
 	Person *Person `json:"person,omitzero"`

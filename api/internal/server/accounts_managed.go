@@ -133,6 +133,7 @@ func addManagementFields(w *wire.Account, p account.Policy, state *account.State
 		w.Managed, w.ManagedFrom = state.ManagedAt(p, now), node.Moment(state.Management.From)
 	}
 	w.ErasedAt, w.HadFactor = node.Moment(state.Management.Erase), hadFactor(p, state, now)
+	w.Invitable = state.Invitable(p, now)
 	w.AwaitsOwner = state.IsAwaitingOwner(p)
 	if i := &state.Invitation; i.Open(now) {
 		w.Invitation = &wire.Invitation{
