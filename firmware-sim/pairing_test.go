@@ -58,8 +58,11 @@ func TestRackOfTPMsIsCreatedExtendedAndRestoredByPairing(t *testing.T) {
 	r, err = Open(config)
 	check(err)
 	check(r.Up(ctx))
-	_, err = r.RunAs(ctx, r.OperatorNamed("carol"), "", "cluster", "status")
+	status, err := r.RunAs(ctx, r.OperatorNamed("carol"), "", "cluster", "status", "--output", "json")
 	check(err)
+	if !strings.Contains(status, `"no-pin"`) {
+		t.Errorf("the status doesn't say that these TPMs have no PIN:\n%s", status)
+	}
 
 	check(r.Join(ctx, r.Spare))
 	check(r.powerOnAndAwaitReady(ctx, []*Chassis{r.Spare}))

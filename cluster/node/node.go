@@ -81,6 +81,8 @@ type Node struct {
 	// FindPINFileInClear returns the path of the module's PIN, unless that is sealed. Set it before the node serves, or never.
 	// An error means that it can't tell.
 	FindPINFileInClear func() (string, error)
+	// LacksPIN says that the module is a TPM whose keys work without a PIN. Set it before the node serves, or never.
+	LacksPIN bool
 
 	gate    attemptGate
 	cluster atomic.Pointer[machine.Cluster] // set once the cluster keys are installed

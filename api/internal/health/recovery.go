@@ -25,6 +25,7 @@ type recoveryFacts struct {
 	scheduled  *node.LastBackup // nil: this node has no schedule
 
 	node           string
+	lacksPIN       bool
 	pinFileInClear string
 	pinFileError   error // why the node can't tell whether its PIN is sealed
 }
@@ -33,6 +34,7 @@ type recoveryFacts struct {
 func (m *Monitor) JudgeRecovery(status *node.ClusterStatus) (*wire.DisasterRecovery, error) {
 	f := &recoveryFacts{
 		level: status.Level, isRotating: status.Wrapping.Next != 0, scheduled: status.LastBackup, node: status.Node,
+		lacksPIN: m.node.LacksPIN,
 	}
 	if find := m.node.FindPINFileInClear; find != nil {
 		f.pinFileInClear, f.pinFileError = find()

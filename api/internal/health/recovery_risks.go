@@ -18,6 +18,7 @@ var riskRules = []struct {
 	{"safe-outdated", checkApprovedSafe},
 	{"no-second-safe", checkSecondSafe},
 	{"no-spare-operator", checkSpareOperator},
+	{"no-pin", checkNodeHasPIN},
 	{"pin-in-clear", checkPINIsSealed},
 	{"no-recovery-key", checkRecoveryKeys},
 }
@@ -153,6 +154,13 @@ func checkSecondSafe(f *recoveryFacts) []wire.Trouble {
 func checkSpareOperator(f *recoveryFacts) []wire.Trouble {
 	return warnIf(f.roster.HasNoSpare(), wire.Trouble{
 		Text: machine.NoSpareWarning, Fix: "Add an operator with `strongroom operators change --operator CODE`.",
+	})
+}
+
+func checkNodeHasPIN(f *recoveryFacts) []wire.Trouble {
+	return warnIf(f.lacksPIN, wire.Trouble{
+		Node: f.node, Fix: "Replace the node, and give it a PIN before it joins: see tpm.md.",
+		Text: fmt.Sprintf("node %s has no PIN, so a thief of the machine can use its keys, and open backups", f.node),
 	})
 }
 

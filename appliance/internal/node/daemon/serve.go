@@ -174,6 +174,7 @@ func (n *Node) run(ctx context.Context, server *api.Server, system *systemdNotif
 	defer stopWorking()
 	if os.Getenv(nodereport.ImageVariable) == "" { // the image keeps the PIN on an encrypted disk
 		n.node.FindPINFileInClear = n.config.FindPINFileInClear
+		n.node.LacksPIN = n.config.Module.Kind == config.TPM && n.config.Module.PINFile == ""
 	}
 	if n.config.Backup.To != "" {
 		s := backups.NewSchedule(n.config.Backup, n.node, n.log.Named("backup"))
