@@ -91,33 +91,47 @@ func TestAuditorFollowsTheReplacementOfAllNodes(t *testing.T) {
 	}
 }
 
+// tokenProvider signs ID tokens for the wiki, as a portal does.
+type tokenProvider struct {
+	t         *testing.T
+	signer    jose.Signer
+	publicKey []byte
+	tokens    strings.Builder // all that it has signed, one on each line
+}
+
+func newTokenProvider(t *testing.T) *tokenProvider {
+	providerKey, errKey := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	publicKey, errPublic := x509.MarshalPKIXPublicKey(providerKey.Public())
+	signingKey := jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: providerKey, KeyID: "k1"}}
+	signer, err := jose.NewSigner(signingKey, nil)
+	rig.Check(t, errors.Join(errKey, errPublic, err))
+
+	return &tokenProvider{t: t, signer: signer, publicKey: publicKey}
+}
+
+// signToken signs and keeps a token, and returns its statement for the log.
+func (p *tokenProvider) signToken(id, account string, session wire.Session, at time.Time) *wire.TokenStatement {
+	now, salt, began := at.Unix(), rand.Text(), session.BegunAt.Unix()
+	payload, errPayload := json.Marshal(map[string]any{
+		"jti": id, "sub": account, "aud": "wiki", "iat": now, "exp": now + 300, "auth_time": began, "sid": session.ID,
+		"strongroom_account": account, "strongroom_method": session.Method, "strongroom_entry": session.Entry,
+		audit.ClaimSalt: salt,
+	})
+	var claims audit.TokenClaims
+	signed, err := p.signer.Sign(payload)
+	rig.Check(p.t, errors.Join(errPayload, err, json.Unmarshal(payload, &claims)))
+	token, err := signed.CompactSerialize()
+	rig.Check(p.t, err)
+
+	fmt.Fprintln(&p.tokens, token)
+	return &wire.TokenStatement{Salt: salt, ClaimsHash: claims.Hash(), AuthTime: began, KeyID: "k1", PublicKey: p.publicKey}
+}
+
 func TestAuditorFollowsAThousandTokensAndFindsOneWithoutAnEntry(t *testing.T) {
 	const people, tokensEach = 10, 100
 	x := rig.Power(t).Tenant(t)
 	desk, from := newAuditorsDesk(t, x.Rack), x.Rack.Head(t)
-	providerKey, errKey := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	publicKey, errPublic := x509.MarshalPKIXPublicKey(providerKey.Public())
-	signingKey := jose.SigningKey{Algorithm: jose.ES256, Key: jose.JSONWebKey{Key: providerKey, KeyID: "k1"}}
-	provider, err := jose.NewSigner(signingKey, nil)
-	rig.Check(t, errors.Join(errKey, errPublic, err))
-
-	var kept strings.Builder
-	keepToken := func(id, account string, session wire.Session, at time.Time) *wire.TokenStatement {
-		now, salt, began := at.Unix(), rand.Text(), session.BegunAt.Unix()
-		payload, errPayload := json.Marshal(map[string]any{
-			"jti": id, "sub": account, "aud": "wiki", "iat": now, "exp": now + 300, "auth_time": began, "sid": session.ID,
-			"strongroom_account": account, "strongroom_method": session.Method, "strongroom_entry": session.Entry,
-			audit.ClaimSalt: salt,
-		})
-		var claims audit.TokenClaims
-		signed, err := provider.Sign(payload)
-		rig.Check(t, errors.Join(errPayload, err, json.Unmarshal(payload, &claims)))
-		token, err := signed.CompactSerialize()
-		rig.Check(t, err)
-
-		fmt.Fprintln(&kept, token)
-		return &wire.TokenStatement{Salt: salt, ClaimsHash: claims.Hash(), AuthTime: began, KeyID: "k1", PublicKey: publicKey}
-	}
+	provider := newTokenProvider(t)
 
 	var session wire.Session
 	for range people {
@@ -130,14 +144,14 @@ func TestAuditorFollowsAThousandTokensAndFindsOneWithoutAnEntry(t *testing.T) {
 		for range tokensEach {
 			grant := wire.TokenGrant{KeyID: session.KeyID, ID: rand.Text(), Client: "wiki", TimeMS: time.Now().UnixMilli()}
 			grant.Signature = ed25519.Sign(key, grant.Message())
-			request := wire.TokenRequest{Grant: grant, Statement: keepToken(grant.ID, p.Account, session, time.Now())}
+			request := wire.TokenRequest{Grant: grant, Statement: provider.signToken(grant.ID, p.Account, session, time.Now())}
 			_, err := x.At(0).IssueToken(t.Context(), p.Account, request)
 			rig.Check(t, err)
 		}
 	}
-	rig.Write(t, filepath.Join(desk.dir, "honest.txt"), kept.String())
-	keepToken("never-logged", "nobody", session, time.Now().Add(-time.Hour))
-	rig.Write(t, filepath.Join(desk.dir, "all.txt"), kept.String())
+	rig.Write(t, filepath.Join(desk.dir, "honest.txt"), provider.tokens.String())
+	provider.signToken("never-logged", "nobody", session, time.Now().Add(-time.Hour))
+	rig.Write(t, filepath.Join(desk.dir, "all.txt"), provider.tokens.String())
 
 	desk.expectAudit(fmt.Sprint("export --client-config client.toml --out part.tar --from ", from), "exit 0")
 	desk.expectAudit("verify part.tar --policy first.policy --tokens honest.txt", "1000 of 1000 followed.*1000 of 1000 agree.*exit 0")

@@ -85,15 +85,15 @@ func (k *keptLevel6) openSession(t *testing.T, p rig.Person) {
 	request := &wire.NewSession{Key: public, Uses: []wire.SessionUse{{Kind: wire.SessionSSO, Minutes: 1440}}, PasswordMark: "a mark"}
 	p.Enter(0, phone.Code(), p.Begin(0, wire.NewSignIn{Purpose: wire.PurposeBrowser, Session: request}))
 	k.SessionHolder, k.Session, k.SessionKey = p.Account, p.Read(0).Sessions[0], key
-	k.UsedGrant = k.signGrant()
+	k.UsedGrant = signWikiGrant(k.Session, k.SessionKey)
 	if a, err := p.At(0).IssueToken(t.Context(), p.Account, wire.TokenRequest{Grant: k.UsedGrant}); err != nil || a.Outcome != wire.Done {
 		t.Fatalf("a grant of the session: %+v, %v", a, err)
 	}
 }
 
-func (k *keptLevel6) signGrant() wire.TokenGrant {
-	grant := wire.TokenGrant{KeyID: k.Session.KeyID, ID: rand.Text(), Client: "wiki", TimeMS: time.Now().UnixMilli()}
-	grant.Signature = ed25519.Sign(k.SessionKey, grant.Message())
+func signWikiGrant(session wire.Session, key ed25519.PrivateKey) wire.TokenGrant {
+	grant := wire.TokenGrant{KeyID: session.KeyID, ID: rand.Text(), Client: "wiki", TimeMS: time.Now().UnixMilli()}
+	grant.Signature = ed25519.Sign(key, grant.Message())
 	return grant
 }
 
@@ -144,7 +144,7 @@ func (o *oldCluster) checkSession() {
 	}
 	a, err := o.web.GetAccount(o.ctx, k.SessionHolder)
 	rig.Check(o.t, err)
-	session, outcome := a.FindSession(k.Session.KeyID), redeem(k.signGrant())
+	session, outcome := a.FindSession(k.Session.KeyID), redeem(signWikiGrant(k.Session, k.SessionKey))
 	if diff := cmp.Diff(&k.Session, session); diff != "" || outcome != wire.Done {
 		o.t.Errorf("a new grant is %s. The session (-then +now):\n%s", outcome, diff)
 	}

@@ -95,6 +95,7 @@ type kept struct {
 	Level4 *keptLevel4 // nil in fixtures of earlier levels
 	Level5 *keptLevel5 // likewise
 	Level6 *keptLevel6 // likewise
+	Level7 *keptLevel7 // likewise
 }
 
 // The files that a fixture has beside its rack.
@@ -133,6 +134,7 @@ func checkRelease(t *testing.T, name string) {
 		return
 	}
 	o.checkLists()
+	o.checkLevel7()
 	o.checkCodes()
 	o.checkOtherProofs()
 	o.checkLevel4()
@@ -140,6 +142,7 @@ func checkRelease(t *testing.T, name string) {
 	o.checkLevel6()
 	o.checkExport()
 	o.checkBackup()
+	o.checkRestoredRack()
 }
 
 // oldCluster is the fixture of a release, run by today's program.
@@ -365,9 +368,11 @@ func TestRecordingKeepsExistingFixtures(t *testing.T) {
 	}
 	dir := t.TempDir()
 	r := rig.Open(t, firmwaresim.Config{Dir: dir, Nodes: 1})
-	ctx := rig.Deadline(t, rig.Patience)
+	recordRestore(t, dir)
 	k := enrolEverything(t, r)
-	for _, tenant := range []string{k.Tenant, k.Level5.Managed, k.Level6.Ruled} {
+
+	ctx := rig.Deadline(t, 3*rig.Patience)
+	for _, tenant := range []string{k.Tenant, k.Level5.Managed, k.Level6.Ruled, k.Level7.Signed, k.Level7.Rules.Tenant} {
 		for _, destination := range []string{"frontend", "gateway"} { // other programs will have their ports
 			rig.Check(t, r.Approved(ctx)(r.Operator.DeleteWebhook(ctx, tenant, destination)))
 		}
@@ -375,6 +380,8 @@ func TestRecordingKeepsExistingFixtures(t *testing.T) {
 	log, err := r.Auditor(t).GetLog(ctx)
 	rig.Check(t, err)
 	rig.Write(t, filepath.Join(dir, policyFile), log.Policy)
+	k.Level7.Cluster = recordCluster(t, r)
+
 	k.Log = r.Head(t)
 	r.Signed(t, 0, k.Log)
 	k.Root = r.Between(t, 0, 0, k.Log).Root(k.Log)
@@ -382,12 +389,12 @@ func TestRecordingKeepsExistingFixtures(t *testing.T) {
 		_, err := r.RunAs(ctx, r.Rack.Operator(), "", append(command, filepath.Join(dir, file))...)
 		rig.Check(t, err)
 	}
-	rig.Check(t, r.Close())
+	k.Level7.Cluster.Recovery = passDrill(t, r)
+
 	raw, err := json.Marshal(k)
 	rig.Check(t, err)
 	rig.Write(t, filepath.Join(dir, keptFile), string(raw))
-	inTexts(t, dir, dir, "@RACK@")
-	rig.Check(t, pack(dir, "testdata/release-"+*record+".tar.gz"))
+	packRack(t, r, "testdata/release-"+*record+".tar.gz")
 }
 
 // enrolEverything makes accounts with every kind of credential, and uses a code.
@@ -419,7 +426,11 @@ func enrolEverything(t *testing.T, r *rig.Rack) kept {
 	code, _ := older.Send(0, wire.CodeRequest{})
 	older.Enter(0, code)
 	k.RecoveryKey = older.Add(0, wire.NewCredential{RecoveryKey: true}).Issued.RecoveryKey.Reveal()
+	mustAccept(t, older.Verify(0, wire.Verification{RecoveryKey: secret(k.RecoveryKey)}))
+
 	k.Level4, k.Level5, k.Level6 = enrolLevel4(t, backup, keysOnly), enrolLevel5(t, x), level6
+	k.Level7 = enrolLevel7(t, x, older)
+
 	k.Credentials = map[string][]wire.Credential{}
 	for _, person := range []rig.Person{p, older, keysOnly} {
 		for _, c := range person.Read(0).Credentials {
@@ -428,6 +439,16 @@ func enrolEverything(t *testing.T, r *rig.Rack) kept {
 		}
 	}
 	return k
+}
+
+// packRack powers a rack off, and packs it with a placeholder for its folder. The rack can be started again.
+func packRack(t *testing.T, r *rig.Rack, archive string) {
+	t.Helper()
+	rig.Check(t, r.Close())
+
+	inTexts(t, r.Dir(), r.Dir(), "@RACK@")
+	rig.Check(t, pack(r.Dir(), archive))
+	inTexts(t, r.Dir(), "@RACK@", r.Dir())
 }
 
 // pack writes a rack to a new archive. It leaves out the node's own log, which has paths of this machine, and the keys of
