@@ -45,7 +45,7 @@ func freeRADIUS(t *testing.T, server string) (port string) {
 	_, home, err := net.SplitHostPort(server)
 	rig.Check(t, err)
 	here := strings.NewReplacer(
-		"192.0.2.10", "127.0.0.1", "1812", home, "what vpn.secret has", rig.Secret, original, dir)
+		"192.0.2.10", "127.0.0.1", "1812", home, "SHARED-SECRET", rig.Secret, original, dir)
 	rig.Write(t, dir+"/sites-enabled/strongroom", here.Replace(rig.Block(t, "radius.md", "unlang")))
 	rig.Shell(t, dir, here.Replace(rig.Block(t, "radius.md", "sh")))
 	// The copy keeps its files to itself, and listens on a port of its own. Its user couldn't read the test's folder.
