@@ -135,6 +135,8 @@ var testedElsewhere = []string{
 	"PushesFail",      // alerts_test.yml, TestEndedSubscriptionIsDeletedAndFailuresAreCounted
 	// alerts_test.yml, TestFaultsOfTheDirectoryShowInLogMetricsAndReadiness
 	"DirectoryServerDown",
+	// alerts_test.yml; appliance/tests/retention_test.go sees their causes
+	"KeeperBehind", "DeletionStalled",
 	// alerts_test.yml, TestChangeOfAGroupInTheDirectoryGivesNobodyAccess
 	"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty",
 	// alerts_test.yml; TestDirectoryThatIsBrokenSuspendsNobody sees their metric
@@ -162,7 +164,11 @@ func watchRack(t *testing.T, r *rig.Rack, jobs ...string) *prometheus {
 	config += "\n" + strings.Join(jobs, "\n")
 	rig.Start(t, "prometheus", "--config.file", rig.Write(t, dir+"/prometheus.yml", config), "--storage.tsdb.path", dir+"/data",
 		"--web.listen-address", p.address)
-	p.await(`count(ALERTS) == 1 and on () ALERTS{alertname="StrongroomNoBackups", alertstate="firing"}`) // a rack makes none
+
+	// A rack makes no backups, so its recovery isn't proved either. All other alerts are silent.
+	p.await(`ALERTS{alertname="StrongroomNoBackups", alertstate="firing"}`)
+	p.await(`ALERTS{alertname=~"StrongroomRecovery(Fails|NotProved)", alertstate="firing"}`)
+	p.await(`absent(ALERTS{alertname!~"Strongroom(NoBackups|Recovery.*)"})`)
 	delete(p.silent, "NoBackups")
 	return p
 }
