@@ -89,6 +89,9 @@ func (s *installer) setUpNode() error {
 		if s.Backup.To != "" || s.ID != "" || s.Address != "" {
 			s.Say("--backup, --id and --address don't change that file: edit it instead")
 		}
+		if s.OwnerPasswordFile != "" {
+			s.Say("--owner-password-file doesn't change that file: set module.owner_password_file in it instead")
+		}
 	} else if err := s.askAndWriteConfig(); err != nil {
 		return err
 	}
