@@ -119,7 +119,7 @@ func findKeysInTable(content []byte) (keys []ForeignKey) {
 				key = ForeignKey{Kind: kindOfMode(row.Get("mode")), Owner: row.Get("account"), Serial: row.Get("serial")}
 			}
 		case hasOwners:
-			key = ForeignKey{Kind: kindOfMode(row.At(5)), Owner: row.At(0), Serial: row.At(3)}
+			key = ForeignKey{Kind: kindOfMode(row.At(5)), Owner: readOwnerWithRealm(row), Serial: row.At(3)}
 		default:
 			key = findKeyInRow(row)
 		}

@@ -174,10 +174,7 @@ func parsePrivacyIDEA(row text.Row, owners bool, record *otp.Record) error {
 	skip := 0
 	switch {
 	case owners:
-		record.Owner = row.At(0)
-		if realm := row.At(2); record.Owner != "" && realm != "" {
-			record.Owner += "@" + realm
-		}
+		record.Owner = readOwnerWithRealm(row)
 		skip = 3
 	case exported:
 		if record.Owner = row.At(0); record.Owner == "n/a" {
@@ -276,4 +273,13 @@ func parseYubico(row text.Row, record *otp.Record) (err error) {
 	}
 	record.Note("the counter is the one that the key was made with, so codes that were used since can work again")
 	return params{mode: "hotp", digits: row.At(11), counter: row.At(12)}.parseInto(record)
+}
+
+// readOwnerWithRealm returns user@realm from a row of privacyIDEA's version 2, or only the user if it has no realm.
+func readOwnerWithRealm(row text.Row) string {
+	user, realm := row.At(0), row.At(2)
+	if user == "" || realm == "" {
+		return user
+	}
+	return user + "@" + realm
 }

@@ -99,6 +99,7 @@ func TestForeignKeysAreNamedWithTheirOwners(t *testing.T) {
 		{"7002,0123456789ab," + aesKey + "\n", "Yubico OTP", "1 7002;"},
 		{"Yubico OTP,1.2.26 10:00,1,vvcccccbdefg,0123456789ab," + aesKey + "\n", "Yubico OTP", "1 vvcccccbdefg;"},
 		{"account,secret,type\nann,,WebAuthn\nben," + twenty32 + ",totp\n", "passkey", "2 ann;"},
+		{"# version: 2\nann, ldap, acme, W1, " + twentyHex + ", webauthn\n", "passkey", "2 ann@acmeW1;"},
 		{"dn: uid=ann,dc=x\nuid: ann\nipaPasskey: passkey:a,b\n\n" + freeIPATOTP, "", "1 ann;"},
 	} {
 		keys := ""
