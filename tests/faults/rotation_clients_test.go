@@ -13,10 +13,14 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// TestInteropClientOfTheLastReleaseIsNamedBeforeTheOldRootEnds has two such clients. One is given the file, and the other is cut off.
-func TestInteropClientOfTheLastReleaseIsNamedBeforeTheOldRootEnds(t *testing.T) {
+// releaseBeforeRootRotation is the commit of 1.7.0, whose clients don't fetch a new root by themselves.
+const releaseBeforeRootRotation = "c002db64"
+
+// TestInteropOldClientIsNamedBeforeTheOldRootEnds has two clients of that release. One is given the file with the new
+// root, and the other is cut off.
+func TestInteropOldClientIsNamedBeforeTheOldRootEnds(t *testing.T) {
 	earlier := filepath.Join(t.TempDir(), oldProgram)
-	buildLastRelease(t, earlier)
+	buildCommit(t, releaseBeforeRootRotation, earlier)
 	r := openOwnRack(t, firmwaresim.Config{Nodes: 1})
 	node, helped, forgotten := r.Chassis[0], r.Tenant(t), r.Tenant(t)
 	run := func(program string, c firmwaresim.Credentials, args ...string) (string, error) {

@@ -70,11 +70,13 @@ func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 	users.awaitTurns(3)
 }
 
-// buildLastRelease needs a clone with its history.
-func buildLastRelease(t *testing.T, path string) {
+func buildLastRelease(t *testing.T, path string) { buildCommit(t, lastRelease, path) }
+
+// buildCommit builds the program of an earlier commit. It needs a clone with its history.
+func buildCommit(t *testing.T, commit, path string) {
 	t.Helper()
 	rig.Shell(t, "..", fmt.Sprintf(`dir=%q; ./checkout %s "$dir"; go build -C "$dir" -trimpath -o %q ./appliance/cmd/strongroom`,
-		t.TempDir(), lastRelease, path))
+		t.TempDir(), commit, path))
 }
 
 // giveModuleASocket has a node that is off expect its module as a service of its own, as the package does.
