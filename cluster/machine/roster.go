@@ -35,7 +35,7 @@ type Roster struct {
 // MaxOperators bounds a roster.
 const MaxOperators = 9
 
-// LevelTwoOfTwo is the feature level from which one of three operators can be removed without a successor.
+// LevelTwoOfTwo is the feature level from which a change may leave two operators who must both approve.
 const LevelTwoOfTwo = 7
 
 // NoSpareWarning is the warning for a cluster that has only two operators left, who must both approve.

@@ -56,7 +56,8 @@ func (p *myAccount) handleEndSessionForm(w http.ResponseWriter, r *http.Request,
 	}
 }
 
-// removeTrustedBrowsers leaves those of a keys-only account, which sign nobody in, and need a passkey's signature each.
+// removeTrustedBrowsers removes an account's trusted browsers. It leaves those of a keys-only account, which sign
+// nobody in.
 func (p *myAccount) removeTrustedBrowsers(ctx context.Context, a *wire.Account) (failures error) {
 	for _, k := range a.Credentials {
 		if k.Kind != wire.KindBrowser || a.Protection.KeysOnly {
