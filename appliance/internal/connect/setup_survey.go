@@ -48,6 +48,12 @@ func (k Connector) TakeSurvey(ctx context.Context, path string, q Survey) (cohor
 		return nil, err
 	}
 
+	// Finding all of a person's groups is far slower than asking about those of the rules.
+	detail := directory.WithoutGroups
+	if slices.ContainsFunc(s.access.applications, isToldOfGroups) {
+		detail = directory.WithGroups
+	}
+
 	groups := s.access.listDecidingGroups(&q.Rules)
 	byStandings := map[string]*Cohort{}
 	isShutOut := func(p directory.Person) bool { return p.HasLeft() || !wire.IsAccountName(p.Account) }
@@ -55,7 +61,7 @@ func (k Connector) TakeSurvey(ctx context.Context, path string, q Survey) (cohor
 		login := p.Login
 		var standings map[string]directory.Standing
 		if len(groups) > 0 {
-			if p, err = s.directory.Recheck(ctx, p.ID, directory.WithGroups); err == nil {
+			if p, err = s.directory.Recheck(ctx, p.ID, detail); err == nil {
 				standings, err = s.directory.FindStandings(ctx, p, groups, access.ListMayBeEmpty(&q.Rules)...)
 			}
 			if directory.RefusalOf(err) != "" {
@@ -66,7 +72,7 @@ func (k Connector) TakeSurvey(ctx context.Context, path string, q Survey) (cohor
 		}
 
 		key := fmt.Sprint(standings) // which sorts them
-		if slices.ContainsFunc(s.access.applications, isToldOfGroups) {
+		if detail == directory.WithGroups {
 			key += fmt.Sprintf("%q", p.GroupDNs)
 		}
 		if byStandings[key] == nil {
