@@ -178,7 +178,11 @@ func (l link) flushLeftovers() error {
 			return err
 		}
 		for _, h := range left {
-			l.flush(h)
+			// An object that stays takes room from later work, which would then be blamed on other programs.
+			_, err := tpm2.FlushContext{FlushHandle: h}.Execute(l)
+			if err != nil && from == transient && !errors.Is(err, tpm2.TPMRCHandle) {
+				return fmt.Errorf("unloading an object that was left in the TPM: %w", err)
+			}
 		}
 	}
 	return nil

@@ -91,3 +91,23 @@ func TestPoolDoesNotStartWithoutItsSelfTest(t *testing.T) {
 		t.Errorf("a TPM that seals no seed: %v, want ErrGone", err)
 	}
 }
+
+func TestTPMThatKeepsALeftoverObjectIsNotOpened(t *testing.T) {
+	whole := swtpm.New(t)
+	leftover := tpm2.CreatePrimary{PrimaryHandle: tpm2.TPMRHOwner, InPublic: tpm2.New2B(tpm2.ECCSRKTemplate)}
+	_, err := leftover.Execute(thiefAt(t, whole).tpm)
+	check(t, err)
+
+	var flushes atomic.Int32
+	k := whole.Refusing(t, func(command tpm2.TPMCC) tpm2.TPMRC {
+		if command == tpm2.TPMCCFlushContext && flushes.Add(1) == 1 {
+			return tpm2.TPMRCDisabled
+		}
+		return tpm2.TPMRCSuccess
+	})
+
+	if _, err := tpm.Open(t.Context(), configOf(k)); !errors.Is(err, tpm2.TPMRCDisabled) {
+		t.Errorf("opening it: %v, want the error of the flush", err)
+	}
+	check(t, open(t, k).Close())
+}
