@@ -124,7 +124,9 @@ func (p *tokenProvider) signToken(id, account string, session wire.Session, at t
 	rig.Check(p.t, err)
 
 	fmt.Fprintln(&p.tokens, token)
-	return &wire.TokenStatement{Salt: salt, ClaimsHash: claims.Hash(), AuthTime: began, KeyID: "k1", PublicKey: p.publicKey}
+	return &wire.TokenStatement{
+		Salt: salt, ClaimsHash: claims.Hash(), AuthTime: began, KeyID: "k1", PublicKey: p.publicKey,
+	}
 }
 
 func TestAuditorFollowsAThousandTokensAndFindsOneWithoutAnEntry(t *testing.T) {
@@ -144,7 +146,8 @@ func TestAuditorFollowsAThousandTokensAndFindsOneWithoutAnEntry(t *testing.T) {
 		for range tokensEach {
 			grant := wire.TokenGrant{KeyID: session.KeyID, ID: rand.Text(), Client: "wiki", TimeMS: time.Now().UnixMilli()}
 			grant.Signature = ed25519.Sign(key, grant.Message())
-			request := wire.TokenRequest{Grant: grant, Statement: provider.signToken(grant.ID, p.Account, session, time.Now())}
+			statement := provider.signToken(grant.ID, p.Account, session, time.Now())
+			request := wire.TokenRequest{Grant: grant, Statement: statement}
 			_, err := x.At(0).IssueToken(t.Context(), p.Account, request)
 			rig.Check(t, err)
 		}
