@@ -12,7 +12,7 @@ import (
 )
 
 // troubleRules find what one node can tell of. `strongroom cluster status` adds what takes the answers of all nodes. Each cause has an
-// alert of the same name in alerts.yml, which tests/docs checks.
+// alert of the same name in alerts.yml, unless monitoring.md names it as an exception. tests/docs checks that.
 var troubleRules = []struct {
 	cause string
 	find  func(*facts) []wire.Trouble
