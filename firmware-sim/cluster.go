@@ -44,7 +44,12 @@ func (r *Rack) Up(ctx context.Context) error {
 		}
 		members = r.initialisedChassis()
 	}
+
 	// The last run of this rack may be weeks ago. Its clock is that of this machine.
+	// The command needs the TPM's socket, which a copy of the rack's folder lacks.
+	if err := members[0].chip.powerOn(ctx); err != nil {
+		return err
+	}
 	if _, err := r.Run(ctx, "", "clock", "--yes", "--config", members[0].ConfigFile()); err != nil {
 		return err
 	}
