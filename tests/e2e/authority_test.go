@@ -26,7 +26,7 @@ import (
 func TestAuthorityOfAnOldClusterOutlivesItsFirstCertificate(t *testing.T) {
 	need.Installed(t, "openssl")
 	t.Parallel()
-	r := rig.Open(t, firmwaresim.Config{Dir: unpack(t, "testdata/release-1.5.0.tar.gz")})
+	r := rig.Open(t, firmwaresim.Config{Dir: rig.Unpack(t, "testdata/release-1.5.0.tar.gz")})
 	ctx, n1, operator := rig.Deadline(t, 3*rig.Patience), r.Chassis[0], r.Rack.Operator()
 	old, err := os.ReadFile(operator.AuthorityFile())
 	rig.Check(t, err)

@@ -27,7 +27,7 @@ func newSynchronisation(t testing.TB, r *rig.Rack, tenant, settings string) (pat
 
 func TestATenantOfRelease16GetsItsDirectoryIDsByOneProposal(t *testing.T) {
 	t.Parallel()
-	o, dir := openRelease(t, unpack(t, "testdata/release-1.6.0.tar.gz")), t.TempDir()
+	o, dir := openRelease(t, rig.Unpack(t, "testdata/release-1.6.0.tar.gz")), t.TempDir()
 	people := slices.Sorted(maps.Keys(o.Credentials))
 	d := rig.StartCompany(t, people...)
 	config := newSynchronisation(t, o.rack, o.Tenant, d.Table())

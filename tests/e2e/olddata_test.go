@@ -10,9 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -31,7 +29,7 @@ import (
 func TestDataOfAnOlderVersionStarts(t *testing.T) {
 	t.Parallel()
 	const name = "data-9954f95.tar.gz"
-	rig.RunAt(t, recordedAt[name], func() { checkDataWithoutLevel(t, unpack(t, "testdata/"+name)) })
+	rig.RunAt(t, recordedAt[name], func() { checkDataWithoutLevel(t, rig.Unpack(t, "testdata/"+name)) })
 }
 
 func checkDataWithoutLevel(t *testing.T, dir string) {
@@ -118,40 +116,5 @@ func checkDataWithoutLevel(t *testing.T, dir string) {
 	defer again.Close()
 	if a, err := again.GetAccount(ctx, "alice"); err != nil || len(a.Credentials) != 2 {
 		t.Errorf("alice: %+v, %v", a, err)
-	}
-}
-
-// unpack unpacks a rack, and gives it ports that are free here.
-func unpack(t *testing.T, archive string) (dir string) {
-	t.Helper()
-	dir = t.TempDir()
-	out, err := exec.Command("tar", "-xzf", archive, "-C", dir).CombinedOutput()
-	if err != nil {
-		t.Fatalf("unpacking: %v\n%s", err, out)
-	}
-	rack, err := os.ReadFile(filepath.Join(dir, "rack.json"))
-	rig.Check(t, err)
-	values := []string{"@RACK@", dir}
-	for _, port := range regexp.MustCompile(`\b\d{5}\b`).FindAllString(string(rack), -1) {
-		free, err := firmwaresim.ChoosePorts(1)
-		rig.Check(t, err)
-		values = append(values, port, strconv.Itoa(free[0]))
-	}
-	inTexts(t, dir, values...)
-	return dir
-}
-
-// inTexts replaces values in the texts of a rack.
-func inTexts(t *testing.T, dir string, values ...string) {
-	t.Helper()
-	replace := strings.NewReplacer(values...)
-	for _, pattern := range []string{"rack.json", "*/*.toml", "*/*.conf"} {
-		paths, err := filepath.Glob(filepath.Join(dir, pattern))
-		rig.Check(t, err)
-		for _, path := range paths {
-			text, err := os.ReadFile(path)
-			rig.Check(t, err)
-			rig.Check(t, os.WriteFile(path, []byte(replace.Replace(string(text))), 0o600))
-		}
 	}
 }

@@ -20,7 +20,7 @@ import (
 func TestRotationLimitsTheWrappingKeyOfAnEarlierRelease(t *testing.T) {
 	t.Parallel()
 	const name = "release-1.8.0.tar.gz"
-	rig.RunAt(t, recordedAt[name], func() { openRelease(t, unpack(t, "testdata/"+name)).checkRotationLimitsKey() })
+	rig.RunAt(t, recordedAt[name], func() { openRelease(t, rig.Unpack(t, "testdata/"+name)).checkRotationLimitsKey() })
 }
 
 func (o *oldCluster) checkRotationLimitsKey() {

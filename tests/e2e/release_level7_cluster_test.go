@@ -23,15 +23,20 @@ type keptCluster struct {
 	Recovery *wire.DisasterRecovery
 }
 
-// The files that a fixture has from level 7 on. The archives are two racks of a second cluster, because a restore of
+// The files that a fixture has from level 7 on. The archives are racks of a second cluster, because a restore of
 // the first one would hold its codes back for minutes.
 const (
 	withheldFolder  = "withheld" // the credentials of an auditor who can't search by name
 	formerArchive   = "former.tar.gz"
 	restoredArchive = "restored.tar.gz"
+	stoppedArchive  = "stopped.tar.gz" // the former node, after it has heard of the restore
+	resumedArchive  = "resumed.tar.gz" // the same, after operators have undone its stop
 )
 
-const keepDays = 90
+const (
+	keepDays    = 90
+	saysStopped = "a restore has stopped this node"
+)
 
 // keeperNames are also the folders of the keepers' copies. Each has its key beside it.
 var keeperNames = []string{"basement", "branch"}
@@ -102,7 +107,7 @@ func recordRestore(t *testing.T, folder string) {
 	t.Helper()
 	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1})
 	ctx, node := rig.Deadline(t, 5*rig.Patience), r.Chassis[0]
-	packRack(t, r, filepath.Join(folder, formerArchive))
+	r.Pack(t, filepath.Join(folder, formerArchive))
 	rig.Check(t, r.Up(ctx))
 
 	setOperators(t, r, firmwaresim.Operators[:2])
@@ -117,7 +122,57 @@ func recordRestore(t *testing.T, folder string) {
 	rig.Check(t, r.Restore(ctx, node, backup))
 	rig.Check(t, r.Up(ctx))
 	setOperators(t, r, firmwaresim.Operators[:2])
-	packRack(t, r, filepath.Join(folder, restoredArchive))
+	recordStop(t, r, folder)
+	r.Pack(t, filepath.Join(folder, restoredArchive))
+}
+
+// recordStop adds stoppedArchive and resumedArchive to the folder that has formerArchive.
+func recordStop(t *testing.T, restored *rig.Rack, folder string) {
+	t.Helper()
+	dir := rig.Unpack(t, filepath.Join(folder, formerArchive))
+	removePeer := addPeer(t, dir, restored.Chassis[0])
+	startStopped(t, dir).Stop()
+	removePeer()
+	rig.PackFolder(t, dir, filepath.Join(folder, stoppedArchive))
+
+	undoStop(t, dir)
+	rig.PackFolder(t, dir, filepath.Join(folder, resumedArchive))
+}
+
+// addPeer gives the node in a rack's folder the address of another rack's node.
+func addPeer(t *testing.T, dir string, peer *firmwaresim.Chassis) (remove func()) {
+	line := fmt.Sprintf("peers = [\"%s=%s\"]\n", peer.ID(), peer.ClusterAddr())
+	rig.ReplaceInSettings(t, dir, "[cluster]\n", "[cluster]\n"+line)
+	return func() { rig.ReplaceInSettings(t, dir, line, "") }
+}
+
+// startStopped starts the node in a rack's folder, and wants it to refuse service because of a restore.
+func startStopped(t *testing.T, dir string) *rig.Program {
+	t.Helper()
+	serve := rig.Start(t, "strongroom", "serve", "--config", filepath.Join(dir, "n1/strongroom.toml"))
+	serve.Await(saysStopped)
+	return serve
+}
+
+// undoStop has two operators resume the stopped node in a rack's folder. It ends the node once that serves.
+func undoStop(t *testing.T, dir string) {
+	t.Helper()
+	r, err := firmwaresim.Open(firmwaresim.Config{Dir: dir, Binary: rig.Binary(t)})
+	rig.Check(t, err)
+	serve := startStopped(t, dir)
+
+	desk, command := t.TempDir(), rig.Binary(t)+" node resume "+r.Chassis[0].ClusterAddr()
+	rig.AwaitPort(t, r.Chassis[0].ClusterAddr())
+	rig.Shell(t, desk, command+" || test -f resume.txt")
+	for _, name := range firmwaresim.Operators[:2] {
+		key := filepath.Join(r.OperatorNamed(name).Dir, "operator")
+		rig.Shell(t, desk, fmt.Sprintf("ssh-keygen -Y sign -n strongroom-act-v1 -f %s <resume.txt >%s", key, name))
+		command += " --approval " + name
+	}
+
+	rig.Shell(t, desk, command)
+	serve.Await("most members have signed the state")
+	serve.Stop()
 }
 
 func setOperators(t *testing.T, r *rig.Rack, names []string) {
@@ -184,7 +239,7 @@ func (o *oldCluster) checkRestoredRack() {
 	}
 
 	t := o.t
-	r := rig.Open(t, firmwaresim.Config{Dir: unpack(t, o.file(restoredArchive))})
+	r := rig.Open(t, firmwaresim.Config{Dir: rig.Unpack(t, o.file(restoredArchive))})
 	ctx, node := rig.Deadline(t, 3*rig.Patience), r.Chassis[0]
 	seen, err := r.Operator.GetCluster(ctx)
 	rig.Check(t, err)
@@ -193,11 +248,15 @@ func (o *oldCluster) checkRestoredRack() {
 	}
 
 	// The former node has to follow the signed changes of the operators before it can trust the restore.
-	former := unpack(t, o.file(formerArchive))
-	inTexts(t, former, "[cluster]\n", fmt.Sprintf("[cluster]\npeers = [\"%s=%s\"]\n", node.ID(), node.ClusterAddr()))
-	serve := rig.Start(t, "strongroom", "serve", "--config", filepath.Join(former, "n1/strongroom.toml"))
-	serve.Await("a restore has stopped this node")
-	serve.Stop()
+	former := rig.Unpack(t, o.file(formerArchive))
+	addPeer(t, former, node)
+	startStopped(t, former).Stop()
+
+	// A stop lasts without the restored node, and an undone stop stays undone beside it.
+	undoStop(t, rig.Unpack(t, o.file(stoppedArchive)))
+	resumed := rig.Unpack(t, o.file(resumedArchive))
+	addPeer(t, resumed, node)
+	rig.Open(t, firmwaresim.Config{Dir: resumed})
 
 	leaver := r.OperatorNamed(firmwaresim.Operators[2])
 	if _, err := r.RunAs(ctx, leaver, "", "operators", "list"); err == nil {

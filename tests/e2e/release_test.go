@@ -9,8 +9,6 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -46,6 +44,7 @@ var fixtures = map[string]struct {
 	"release-1.6.0.tar.gz":      {4, "38be740c8b03b825cf5de366806d7b83e369b31cbfa67f4b503ef7fcb15a23a6"},
 	"release-1.7.0.tar.gz":      {5, "fa59d33b3b55559ab3b7d60766ef92ce21112b541587037fa111c24db5bac467"},
 	"release-1.8.0.tar.gz":      {6, "eb16c988d269ce0126d1789a58f46030994f86e1060d72fb8c480ce6625c41a1"},
+	"release-1.9.0.tar.gz":      {7, "70145a14ff3dcc5cfbed6775f4f22c4aec08c39040fa90bce2da96f086eb4577"},
 }
 
 // recordedAt has the time at which each fixture runs: a minute or two after it was written.
@@ -58,6 +57,7 @@ var recordedAt = map[string]string{
 	"release-1.6.0.tar.gz":      "2026-12-26T16:47:00Z",
 	"release-1.7.0.tar.gz":      "2026-12-27T08:52:00Z",
 	"release-1.8.0.tar.gz":      "2026-12-29T06:33:00Z",
+	"release-1.9.0.tar.gz":      "2026-12-31T11:49:00Z",
 }
 
 func TestFixturesAreUnchanged(t *testing.T) {
@@ -109,6 +109,11 @@ const (
 // TestDataOfEachReleaseStarts: each credential still proves its owner, a used code stays used, the log goes on, and the
 // backup restores. Each fixture runs at its recorded time, so nothing in it has expired.
 func TestDataOfEachReleaseStarts(t *testing.T) {
+	if *record != "" {
+		recordRelease(t)
+		return
+	}
+
 	t.Parallel()
 	for name, fixture := range fixtures {
 		if fixture.level == 0 {
@@ -122,7 +127,7 @@ func TestDataOfEachReleaseStarts(t *testing.T) {
 }
 
 func checkRelease(t *testing.T, name string) {
-	dir := unpack(t, filepath.Join("testdata", name))
+	dir := rig.Unpack(t, filepath.Join("testdata", name))
 	checkLevel(t, dir, fixtures[name].level)
 	o := openRelease(t, dir)
 	if h := o.rack.Since(t, 0, 0); h.Root(o.Log) != o.Root {
@@ -351,115 +356,4 @@ func (o *oldCluster) checkBackup() {
 	}
 	o.verify("the code after the 50 that a restore skips", o.Account, next, wire.Accepted)
 	o.verify("a code that was used after the backup", o.Account, used, wire.Wrong)
-}
-
-var record = flag.String("record", "", "write the data of this new `release` to testdata/release-RELEASE.tar.gz")
-
-const phoneNumber = "+41791234567"
-
-// TestRecordingKeepsExistingFixtures also writes a new fixture, if -record names one.
-func TestRecordingKeepsExistingFixtures(t *testing.T) {
-	existing := rig.Write(t, filepath.Join(t.TempDir(), "release.tar.gz"), "old")
-	if err := pack(t.TempDir(), existing); !os.IsExist(err) {
-		t.Errorf("packing over an archive: %v, want that it exists", err)
-	}
-	if *record == "" {
-		return
-	}
-	dir := t.TempDir()
-	r := rig.Open(t, firmwaresim.Config{Dir: dir, Nodes: 1})
-	recordRestore(t, dir)
-	k := enrolEverything(t, r)
-
-	ctx := rig.Deadline(t, 3*rig.Patience)
-	for _, tenant := range []string{k.Tenant, k.Level5.Managed, k.Level6.Ruled, k.Level7.Signed, k.Level7.Rules.Tenant} {
-		for _, destination := range []string{"frontend", "gateway"} { // other programs will have their ports
-			rig.Check(t, r.Approved(ctx)(r.Operator.DeleteWebhook(ctx, tenant, destination)))
-		}
-	}
-	log, err := r.Auditor(t).GetLog(ctx)
-	rig.Check(t, err)
-	rig.Write(t, filepath.Join(dir, policyFile), log.Policy)
-	k.Level7.Cluster = recordCluster(t, r)
-
-	k.Log = r.Head(t)
-	r.Signed(t, 0, k.Log)
-	k.Root = r.Between(t, 0, 0, k.Log).Root(k.Log)
-	for file, command := range map[string][]string{backupFile: {"backup", "make"}, exportFile: {"audit", "export", "--out"}} {
-		_, err := r.RunAs(ctx, r.Rack.Operator(), "", append(command, filepath.Join(dir, file))...)
-		rig.Check(t, err)
-	}
-	k.Level7.Cluster.Recovery = passDrill(t, r)
-
-	raw, err := json.Marshal(k)
-	rig.Check(t, err)
-	rig.Write(t, filepath.Join(dir, keptFile), string(raw))
-	packRack(t, r, "testdata/release-"+*record+".tar.gz")
-}
-
-// enrolEverything makes accounts with every kind of credential, and uses a code.
-func enrolEverything(t *testing.T, r *rig.Rack) kept {
-	t.Helper()
-	x := r.Tenant(t, func(p *wire.Policy) {
-		p.BrowserDays, p.PasskeyRPID, p.PasskeyOrigins = 400, fixtureRPID, []string{fixtureOrigin}
-	})
-	level6 := enrolLevel6(t, x) // first, because its rotation would end the trust in a browser
-	p, older, backup, keysOnly := x.Person(), x.Person(), x.Person(), x.Person()
-	phone := p.Device()
-	p.Phone(phoneNumber)
-	key, err := phone.Key.MarshalPrivate()
-	rig.Check(t, err)
-	k := kept{
-		Tenant: p.Name, Account: p.Account, TwoStep: older.Account, Device: phone.Seed.Reveal(), DeviceID: phone.ID, DeviceKey: key,
-		Authenticator: "GEZDGNBVGY3TQOJQGEZDGNBVGY3TQOJQ", TOTP: p.Import(),
-		Password: p.Add(0, wire.NewCredential{Name: "Mail", AppPassword: &wire.AppPassword{}}).Issued.Password.Reveal(),
-	}
-	uri := "otpauth://hotp/test:" + p.Account + "?issuer=test&counter=0&secret=" + k.Authenticator
-	p.Add(0, wire.NewCredential{Authenticator: &wire.Authenticator{URI: secret(uri)}})
-	b := trustBrowser(t, p, phone)
-	k.Browser, k.BrowserToken, k.BrowserExpires = b.cookie.Reveal(), b.token.Reveal(), p.Credential(0, b.id.Reveal()).ExpiresAt
-	p.Begin(0, rig.NewMac)
-	if v := p.Enter(0, hotpCode(t, k.Authenticator, 0)); v.Outcome != wire.Accepted {
-		t.Fatalf("a code of the authenticator: %+v", v)
-	}
-	twoStep(t, older, "+14155550161")
-	code, _ := older.Send(0, wire.CodeRequest{})
-	older.Enter(0, code)
-	k.RecoveryKey = older.Add(0, wire.NewCredential{RecoveryKey: true}).Issued.RecoveryKey.Reveal()
-	mustAccept(t, older.Verify(0, wire.Verification{RecoveryKey: secret(k.RecoveryKey)}))
-
-	k.Level4, k.Level5, k.Level6 = enrolLevel4(t, backup, keysOnly), enrolLevel5(t, x), level6
-	k.Level7 = enrolLevel7(t, x, older)
-
-	k.Credentials = map[string][]wire.Credential{}
-	for _, person := range []rig.Person{p, older, keysOnly} {
-		for _, c := range person.Read(0).Credentials {
-			k.Credentials[person.Account] = append(k.Credentials[person.Account],
-				wire.Credential{ID: c.ID, Kind: c.Kind, Name: c.Name, State: c.State, AddedAt: c.AddedAt})
-		}
-	}
-	return k
-}
-
-// packRack powers a rack off, and packs it with a placeholder for its folder. The rack can be started again.
-func packRack(t *testing.T, r *rig.Rack, archive string) {
-	t.Helper()
-	rig.Check(t, r.Close())
-
-	inTexts(t, r.Dir(), r.Dir(), "@RACK@")
-	rig.Check(t, pack(r.Dir(), archive))
-	inTexts(t, r.Dir(), "@RACK@", r.Dir())
-}
-
-// pack writes a rack to a new archive. It leaves out the node's own log, which has paths of this machine, and the keys of
-// clients, which expire.
-func pack(dir, archive string) error {
-	f, err := os.OpenFile(archive, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if err != nil {
-		return err
-	}
-	tar := exec.Command("tar", "-cz", "--owner=0", "--group=0", "--numeric-owner", "--exclude=./n1/log",
-		"--exclude=./credentials/frontend", "--exclude=./credentials/auditor-*", "-C", dir, ".")
-	tar.Stdout, tar.Stderr = f, os.Stderr
-	return errors.Join(tar.Run(), f.Close())
 }

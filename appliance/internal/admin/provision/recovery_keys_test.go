@@ -18,15 +18,20 @@ type lockedDisk struct{ code, key string }
 func (x *team) makeRecoveryKey() lockedDisk {
 	entries := x.alice.run("", "log", "entries", "--operation", "set-recovery-recipient", "--output", "json",
 		"--order", "oldest").succeeds()
+	return makeRecoveryKeyFor(x.t, entries)
+}
+
+// makeRecoveryKeyFor is makeRecoveryKey for the text of some entries, oldest first.
+func makeRecoveryKeyFor(t testing.TB, entries string) lockedDisk {
 	found := regexp.MustCompile(`key (\w{64}), version`).FindAllStringSubmatch(entries, -1)
 	if found == nil {
-		x.t.Fatalf("the log names no recipient:\n%s", entries)
+		t.Fatalf("the log names no recipient:\n%s", entries)
 	}
 	recipient, err := hex.DecodeString(found[len(found)-1][1])
-	rig.Check(x.t, err)
+	rig.Check(t, err)
 
 	key, code, err := recoverykey.New("n1", recipient)
-	rig.Check(x.t, err)
+	rig.Check(t, err)
 	return lockedDisk{code: code.String(), key: string(key.Grouped().Reveal())}
 }
 
