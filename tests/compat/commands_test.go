@@ -18,7 +18,7 @@ import (
 // hidden lists the commands and flags that no help shows. Add a new one here, so that the next baseline has it.
 var hidden = []string{
 	"strongroom radius", "strongroom as-officer", "strongroom take-keys", "strongroom check-safe", "strongroom module run --inherited",
-	"strongroom connect setup", "strongroom connect setup-install", "strongroom identify-module",
+	"strongroom connect setup", "strongroom connect setup-install", "strongroom identify-module", "strongroom ask-safe",
 }
 
 var (
@@ -172,6 +172,8 @@ var exits = []string{
 	"strongroom audit report export --policy policy --out report.html",
 	"strongroom audit report export --policy policy --out report.pdf",
 	"strongroom-verify report export --policy policy --out report.csv",
+	"strongroom audit report export --policy policy --to 2200-01-01 --out incomplete.html",
+	"strongroom-verify report export --policy policy --to 2200-01-01 --out incomplete.csv",
 	"strongroom-verify report missing --policy policy --out report.jsonl",
 	"strongroom-verify verify export --policy policy",
 	"strongroom-verify verify missing --policy policy",
