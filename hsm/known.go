@@ -24,6 +24,7 @@ type testSeed struct {
 //
 // It runs after each computation whose result is stored, refuses a user, or counts as a user's failed attempt. A right
 // code needs no self-test: only a correct computation could have matched the code on the person's device.
+// A wrong code on a TPM is an exception: see confirmWrongCode.
 func (p *Pool) selfTest(s Session) error {
 	k, epoch := p.testSeed.Load(), p.epoch.Load()
 	if k != nil && k.epoch == epoch {
