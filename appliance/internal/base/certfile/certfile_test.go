@@ -67,7 +67,8 @@ openssl pkey -in leaf.key | iconv -t UTF-16 >utf16.key`)
 			}
 			warnings := pair.ServerWarnings("2fa.acme.example", time.Now())
 			isWarningRight := (warnings != nil) == (certificates == "joined.pem")
-			if !slices.Equal(names, []string{"leaf", "issuer", "root"}) || !isWarningRight || bytes.Contains(pair.PEM(), []byte("KEY")) {
+			hasKey := bytes.Contains(pair.PEM(), []byte("PRIVATE KEY"))
+			if !slices.Equal(names, []string{"leaf", "issuer", "root"}) || !isWarningRight || hasKey {
 				t.Errorf("%s with %s gives %v, %q", certificates, key, names, warnings)
 			}
 		}
