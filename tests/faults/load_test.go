@@ -29,16 +29,36 @@ const mistakes = 30
 // hotp is a person with a HOTP authenticator, and its codes by counter.
 func hotp(x *rig.Tenant) (rig.Person, func(counter int) string) {
 	p := x.Person()
-	raw := make([]byte, device.SeedSize)
-	_, _ = rand.Read(raw)
-	seed, err := device.NewSeed(raw)
-	rig.Check(x.T(), err)
+	raw, code := chooseSeed(x.T())
 	uri := "otpauth://hotp/test:" + p.Account + "?issuer=test&counter=0&secret=" +
 		strings.TrimRight(rig.Base32(raw), "=")
 	p.Add(0, wire.NewCredential{Authenticator: &wire.Authenticator{URI: wire.NewSecret(uri)}})
-	return p, func(counter int) string {
-		code, _ := seed.Code(time.Unix(0, 0).Add(time.Duration(counter) * device.Period)) // TOTP is HOTP of the time step
-		return code
+	return p, code
+}
+
+// distinctCodes is how many of a seed's first codes differ from each other.
+const distinctCodes = 500
+
+// chooseSeed returns a random seed, and its HOTP codes by counter. Its first codes are distinct, because a used code
+// rightly opens again if a code in the look-ahead window has the same digits.
+func chooseSeed(t testing.TB) (raw []byte, code func(counter int) string) {
+	for {
+		raw = make([]byte, device.SeedSize)
+		_, _ = rand.Read(raw)
+		seed, err := device.NewSeed(raw)
+		rig.Check(t, err)
+		code = func(counter int) string { // TOTP is HOTP of the time step
+			digits, _ := seed.Code(time.Unix(0, 0).Add(time.Duration(counter) * device.Period))
+			return digits
+		}
+
+		seen := map[string]bool{}
+		for counter := range distinctCodes {
+			seen[code(counter)] = true
+		}
+		if len(seen) == distinctCodes {
+			return raw, code
+		}
 	}
 }
 
