@@ -42,13 +42,16 @@ func (u *ssoUser) signInAgain(first *page) *page {
 }
 
 // awaitNextSecond is for times that have no fractions. It reads the kernel's coarse clock, as slapd does through time(2).
-// That clock is some milliseconds behind time.Now.
+// That clock is some milliseconds behind time.Now. Only that lag is used, because a shifted date misses system calls.
 func awaitNextSecond(t testing.TB, after time.Time) {
 	t.Helper()
 	rig.Eventually(t, func(context.Context) error {
-		var now unix.Timespec
-		rig.Check(t, unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &now))
-		if now.Sec <= after.Unix() {
+		now := time.Now()
+		var coarse, exact unix.Timespec
+		rig.Check(t, unix.ClockGettime(unix.CLOCK_REALTIME_COARSE, &coarse))
+		rig.Check(t, unix.ClockGettime(unix.CLOCK_REALTIME, &exact))
+
+		if lag := time.Duration(exact.Nano() - coarse.Nano()); now.Add(-lag).Unix() <= after.Unix() {
 			return errors.New("the second isn't over")
 		}
 		return nil

@@ -26,6 +26,10 @@ func TestSilentTimeServerIsAFault(t *testing.T) {
 	if err := os.WriteFile(mark, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
+	if err := os.Chtimes(mark, time.Time{}, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+
 	if err := checkTimeServer(mark, time.Now().Add(5*time.Minute)); err != nil {
 		t.Errorf("after a few lost answers: %v", err)
 	}
