@@ -154,7 +154,7 @@ debian: install-debian go-version ## Install, use, upgrade and purge the package
 	go test -tags debian -count=1 -v -timeout 2h $(TESTFLAGS) ./tests/debian
 
 .PHONY: verify-hard
-verify-hard: install-run go-version ## Break nodes in thousands of ways, plant faults in the code, and write tests/REPORT.md; takes an hour
+verify-hard: install-run go-version ## Break nodes in thousands of ways, plant faults in the code, and write tests/REPORT.md; takes over an hour
 	go run ./tests/hard $(HARDFLAGS)
 
 .PHONY: clean
