@@ -84,11 +84,11 @@ func recordTPMFixture(t *testing.T, archive string) {
 	f.rack = rig.Open(t, config)
 	f.pruneLog()
 	f.makeSecondSafe()
-	f.run("", "backup make cluster.backup")
+	f.runAsOperator("", "backup make cluster.backup")
 
 	raw, err := json.Marshal(f.kept)
 	rig.Check(t, err)
-	rig.Write(t, f.path("kept.json"), string(raw))
+	rig.Write(t, f.pathInRack("kept.json"), string(raw))
 	f.rack.Pack(t, archive)
 }
 
@@ -104,11 +104,11 @@ func (f *tpmFixture) enrolPerson() {
 func (f *tpmFixture) pruneLog() {
 	log, err := f.rack.Operator.GetLog(f.t.Context())
 	rig.Check(f.t, err)
-	policy := rig.Write(f.t, f.path("log.policy"), log.Policy)
+	policy := rig.Write(f.t, f.pathInRack("log.policy"), log.Policy)
 	rig.Check(f.t, f.rack.ApproveCommand(f.t, "log", "set-retention", "1"))
 
-	f.run("", "audit export --out whole.tar")
-	command := []string{"log", "prune", "2026-12-02", "--copy", f.path("whole.tar"), "--policy", policy}
+	f.runAsOperator("", "audit export --out whole.tar")
+	command := []string{"log", "prune", "2026-12-02", "--copy", f.pathInRack("whole.tar"), "--policy", policy}
 	rig.Check(f.t, f.rack.ApproveCommand(f.t, command...))
 	rig.Eventually(f.t, f.checkIsPruned)
 }
@@ -123,10 +123,11 @@ func (f *tpmFixture) checkIsPruned(ctx context.Context) error {
 // makeSecondSafe also makes a disk's recovery key, which both safes can give.
 func (f *tpmFixture) makeSecondSafe() {
 	rig.Check(f.t, f.rack.Ceremony(f.t.Context()))
-	said := f.run(f.readPassphrase(), "key copy --safe safe/strongroom.toml --to second --to-kind software")
+	said := f.runAsOperator(f.readPassphrase(), "key copy --safe safe/strongroom.toml --to second --to-kind software")
 	f.kept.StateKey = rig.StateKey.FindString(said)
 
-	entries := rig.Shell(f.t, f.rack.Dir(), "tar -xOf whole.tar") + f.run("", "log entries --order oldest --output json")
+	entries := rig.Shell(f.t, f.rack.Dir(), "tar -xOf whole.tar")
+	entries += f.runAsOperator("", "log entries --order oldest --output json")
 	disk := makeRecoveryKeyFor(f.t, entries)
 	f.kept.DiskCode, f.kept.DiskKey = disk.code, disk.key
 }
@@ -134,7 +135,7 @@ func (f *tpmFixture) makeSecondSafe() {
 func checkTPMFixture(t *testing.T, archive string) {
 	config := firmwaresim.Config{Dir: rig.Unpack(t, archive), Hardware: firmwaresim.TPM}
 	f := &tpmFixture{t: t, rack: rig.Open(t, config)}
-	raw, err := os.ReadFile(f.path("kept.json"))
+	raw, err := os.ReadFile(f.pathInRack("kept.json"))
 	rig.Check(t, err)
 	rig.Check(t, json.Unmarshal(raw, &f.kept))
 
@@ -145,8 +146,8 @@ func checkTPMFixture(t *testing.T, archive string) {
 	}
 
 	rig.Check(t, f.checkIsPruned(t.Context()))
-	f.run("", "audit export --out next.tar --since whole.tar")
-	f.run("", "audit verify next.tar --since whole.tar --policy log.policy")
+	f.runAsOperator("", "audit export --out next.tar --since whole.tar")
+	f.runAsOperator("", "audit verify next.tar --since whole.tar --policy log.policy")
 
 	f.checkSafes()
 }
@@ -164,12 +165,13 @@ func (f *tpmFixture) checkSafes() {
 		"second":               f.kept.StateKey + "\n" + f.readPassphrase(),
 	}
 	for safe, answers := range secrets {
-		f.run(answers, "backup verify cluster.backup --safe "+safe)
-		wantMatch(f.t, f.run(answers, "node recovery-key n1 "+f.kept.DiskCode+" --safe "+safe), f.kept.DiskKey)
+		f.runAsOperator(answers, "backup verify cluster.backup --safe "+safe)
+		said := f.runAsOperator(answers, "node recovery-key n1 "+f.kept.DiskCode+" --safe "+safe)
+		wantMatch(f.t, said, f.kept.DiskKey)
 	}
 }
 
-func (f *tpmFixture) path(name string) string { return filepath.Join(f.rack.Dir(), name) }
+func (f *tpmFixture) pathInRack(name string) string { return filepath.Join(f.rack.Dir(), name) }
 
 func (f *tpmFixture) readPassphrase() string {
 	line, err := os.ReadFile(f.rack.Safe.SOPINFile())
@@ -177,8 +179,8 @@ func (f *tpmFixture) readPassphrase() string {
 	return strings.TrimSpace(string(line)) + "\n"
 }
 
-// run has an operator type a command in the rack's folder, and returns all that it prints.
-func (f *tpmFixture) run(answers, command string) string {
+// runAsOperator has an operator type a command in the rack's folder, and returns all that it prints.
+func (f *tpmFixture) runAsOperator(answers, command string) string {
 	f.t.Helper()
 	home := f.t.TempDir()
 	rig.Check(f.t, os.MkdirAll(home+"/.config/strongroom", 0o700))
