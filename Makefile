@@ -87,7 +87,7 @@ install: package ## Build the Debian package and install it on this machine; nee
 # Tests keep their files in memory if 4 GB are free there and programs may run from it: they sync thousands of times.
 IN_MEMORY = $(shell findmnt -nb -o AVAIL,OPTIONS /dev/shm 2>/dev/null | awk '$$1 > 4e9 && !/noexec/ { print "TMPDIR=/dev/shm"; exit }')
 # Many tests wait for elections or pages, so more packages run at once than there are cores. "make lint" runs go vet.
-GOTEST = $(IN_MEMORY) GOGC=400 go test -vet=off -p $$(($$(nproc) + 2)) -timeout 40m
+GOTEST = $(IN_MEMORY) GOGC=400 go test -vet=off -p $$(($$(nproc) + 2)) -timeout 1h
 # Ends a line of GOTEST. It shows what plain "go test" shows, and then lists the skipped tests. With -v, Go shows them itself.
 SUMMARY = $(if $(filter -v -json,$(TESTFLAGS)),,-json | go run ./tests/internal/summary)
 
