@@ -23,9 +23,21 @@ func (s State) scanDue(prefix string, now account.Time, fn func(tenant, name str
 	})
 }
 
-// DueLeavers calls fn for each leaver's account that is due for erasure, until fn returns false.
+// DueLeavers calls fn for each leaver's account that is due for erasure, until fn returns false. None is due in the
+// first week after a restore.
 func (s State) DueLeavers(now account.Time, fn func(tenant, name string) bool) error {
+	epoch, err := s.Epoch()
+	if err != nil || areErasuresPaused(epoch, now) {
+		return err
+	}
 	return s.scanDue(leaverPrefix, now, fn)
+}
+
+// areErasuresPaused reports whether the scheduled erasures of accounts still wait after a restore. A deletion may have
+// been taken back after the backup, and administrators need time to do that again.
+func areErasuresPaused(epoch account.Epoch, now account.Time) bool {
+	hadClockAhead := now < epoch.Gap-account.MaxLag // such a restore must not keep the accounts for years
+	return epoch.Number > 0 && !hadClockAhead && now < epoch.Gap+account.DefaultRemovalDays*dayLength
 }
 
 // prepareIndexes returns a function that updates the records related to an account after its deletion or suspension:
