@@ -5,6 +5,7 @@ package browser
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -43,8 +44,13 @@ func TestMailsLeadToAnEnrolmentAndStopAReset(t *testing.T) {
 	if said += run(operator(0), reset); len(smtp.All()) != 3 {
 		t.Errorf("before the second signature, there are these mails: %+v\n%s", smtp.All(), said)
 	}
+	unsignedReset := strings.Replace(reset, "reset.csv", "unsigned.csv", 1)
+	run(operator(0), unsignedReset)
 	run(operator(1), regexp.MustCompile(`proposal approve \w+`).FindString(said))
 	veto := smtp.Got(1, ann, "was reset")
+	if said := run(operator(0), unsignedReset); len(smtp.All()) != 4 {
+		t.Fatalf("the link of an unsigned reset is mailed, because another one is signed:\n%s", said)
+	}
 	t.Logf("%s%s\n%s", said+run(operator(0), reset), veto.Header["Subject"], veto.Body)
 	invitation := smtp.Got(2, ann, "set up two-factor").Link()
 	e.goTo(invitation)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/tests/rig"
@@ -73,6 +74,26 @@ func TestInvitationsAreMailedOnce(t *testing.T) {
 		if got := x.Named("ben").TryAdd(0, q); got != want {
 			t.Errorf("the problem of %s is %q, want %q", link, got, want)
 		}
+	}
+}
+
+func TestReplacedLinkIsNotMailed(t *testing.T) {
+	x, smtp, dir := rig.Power(t).Tenant(t), rig.StartMailServer(t), t.TempDir()
+	rig.Write(t, dir+"/portal.toml", "url = \"https://2fa.acme.example\"\ncompany = \"ACME\"\nhelp = \"Hal\"\n"+
+		smtp.Table(smtp.SMTPS))
+	rig.Write(t, dir+"/staff.csv", "account,email\nann,ann@acme.example\n")
+	invite := fmt.Sprintf("%s account invite --file staff.csv --portal-config portal.toml --client-config %s",
+		rig.Binary(t), x.Rack.ClientConfig(t, x.Frontend, ""))
+	invite += " --expires-at " + time.Now().Add(time.Hour).Format(time.RFC3339)
+
+	rig.Shell(t, dir, invite+" --out first.csv")
+	rig.Shell(t, dir, invite+" --out second.csv")
+	rig.Shell(t, dir, invite+" --out first.csv --send")
+
+	_, token, _ := strings.Cut(smtp.Got(1, "ann@acme.example", "").Link(), "token=")
+	q := wire.NewCredential{Authenticator: &wire.Authenticator{Issuer: "ACME"}, Invitation: wire.NewSecret(token)}
+	if problem := x.Named("ann").TryAdd(0, q); problem != "" {
+		t.Errorf("the mailed link gets the problem %q", problem)
 	}
 }
 

@@ -70,7 +70,8 @@ func (d *Delivery) inviteAccount(ctx context.Context, row bulk.Name, r wire.NewI
 	}
 	saved, moved := d.savedLetter(a.Account, to.address)
 	saved.login, saved.language = to.login, to.language
-	if !moved && a.Invitation != nil && term.FormatTime(a.Invitation.ExpiresAt) == term.FormatTime(saved.ExpiresAt) {
+	if !moved && saved.hasTokenOf(a.Invitation) &&
+		term.FormatTime(a.Invitation.ExpiresAt) == term.FormatTime(saved.ExpiresAt) {
 		return saved, d.saveLetter(saved)
 	}
 	if d.DryRun && a.HadFactor && !a.Invitable { // nodes of 1.8.0 send only had_factor

@@ -176,7 +176,7 @@ func (d *Delivery) letterForReset(ctx context.Context, row bulk.Name, person dir
 	case moved:
 		return l, bulk.RowError(fmt.Sprintf("its link was mailed to %+q; to end that link with a new reset, give --out a new file", l.address))
 	}
-	l.unsigned = a.Invitation == nil || !a.Invitation.Reset && !a.Invitation.Additional
+	l.unsigned = !l.hasTokenOf(a.Invitation) || !a.Invitation.Reset && !a.Invitation.Additional
 	return l, nil
 }
 
