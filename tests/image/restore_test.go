@@ -18,9 +18,15 @@ func TestLastNodeGoesOnWithoutAShell(t *testing.T) {
 	m.serial.await(`this node has a quorum`)
 
 	s.do("alice", "strongroom audit export --out export && cp export/*/checkpoint ../web/")
-	for _, id := range []string{"n2", "n3"} {
-		s.do(id, "kill -KILL $(<pid)")
-	}
+
+	// The disaster comes during an update, which waits because one node is down. The restore cancels it.
+	update := s.buildImage(s.programs)
+	s.shell("cp image/update/* web")
+	s.doApproved(updateCommand(t, builtChecksums))
+	s.do("n2", "kill -KILL $(<pid)")
+	m.serial.await(`image ` + update + ` is installed`)
+
+	s.do("n3", "kill -KILL $(<pid)")
 	m.serial.await(`Attention quorum:`)
 	m.typeLines("restore", updateURL+"/checkpoint", "yes")
 	hash := m.serial.await(`0 of 2 operators have signed begin-epoch.txt, which has the SHA-256 (\w{64})`)
@@ -40,6 +46,7 @@ func TestLastNodeGoesOnWithoutAShell(t *testing.T) {
 
 	s.counter += account.GapCounters
 	s.expectCodeAccepted(m, leasedHost)
+	m.serial.expectNever("restarting for the update")
 	s.do("alice", "strongroom ceremony --safe ~/safe --yes")
 	s.find(`"epoch": ?(2)`, s.do("alice", "cat safe/operators.json"))
 }

@@ -164,6 +164,9 @@ func (s *supervisor) stopPairing() {
 func (s *supervisor) superviseNode(view *screen) (err error) {
 	view.isMember = true
 	report := nodereport.Read()
+	if s.restore != nil { // it cancels the approved image, and the stopped node must not boot that
+		view.addFault(s.updater.dropPendingImage())
+	}
 	if s.superviseRestore(view, report) {
 		return nil
 	}

@@ -7,6 +7,7 @@ import (
 
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/nodereport"
+	"strongroom.internal/cluster/durable"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -122,6 +123,19 @@ func (u *updater) followApproval(approved machine.ApprovedImage) error {
 	}
 	u.installing, u.install = approved, startJob(func(ctx context.Context) error { return installImage(ctx, approved.Image) })
 	return u.watchInstall()
+}
+
+// dropPendingImage undoes an update that hasn't booted yet. If the image is still approved when the node is ready
+// again, followApproval installs it again.
+func (u *updater) dropPendingImage() error {
+	if u.install != nil {
+		u.install.stop()
+		u.install = nil
+	}
+	if path := kernelPath(u.record.Installed.Image.Version, untried); exists(path) {
+		return durable.Remove(path)
+	}
+	return nil
 }
 
 func (u *updater) watchInstall() error {
