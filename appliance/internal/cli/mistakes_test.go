@@ -95,3 +95,10 @@ func TestCredentialsSurviveWindows(t *testing.T) {
 		t.Errorf("the folder isn't read: %v", err)
 	}
 }
+
+func TestModuleCheckSaysHowToGetANodesConfiguration(t *testing.T) {
+	said, code := runProgram(t, "module", "check", "--config", t.TempDir()+"/missing.toml")
+	if code != 1 || !strings.Contains(said, "strongroom config example") {
+		t.Errorf("exit code %d: %s", code, said)
+	}
+}

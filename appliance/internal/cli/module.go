@@ -5,6 +5,7 @@ import (
 	"crypto/subtle"
 	"errors"
 	"fmt"
+	"io/fs"
 
 	"github.com/spf13/cobra"
 
@@ -47,6 +48,9 @@ tested, and not measured. The report has no secrets, but it has the module's ser
 		Example: "  strongroom module check --config n1.toml --safe safe.toml",
 		RunE: func(c *cobra.Command, _ []string) error {
 			t.Warn(config.Warnings(path)...)
+			if _, err := config.Read(path); errors.Is(err, fs.ErrNotExist) { // LoadSafe would ask for a safe's folder
+				return err
+			}
 			cfg, err := config.LoadSafe(path)
 			if err == nil && cfg.SoftwareState != "" {
 				err = usageError(c, errors.New("--config names a safe in software, which can't be a node: give it as --safe"))
