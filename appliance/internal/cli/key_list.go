@@ -1,7 +1,10 @@
 package cli
 
 import (
+	"bytes"
 	"context"
+	"crypto/x509"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -102,11 +105,15 @@ func (o *connection) followRoots(ctx context.Context, cluster *client.Client, ro
 	if o.operator == nil {
 		return
 	}
-	switch hasChanged, err := client.Folder(o.credentials).FollowRoots(ctx, roots); {
+
+	folder, path := client.Folder(o.credentials), filepath.Join(o.credentials, client.AuthorityFile)
+	switch hasChanged, err := folder.FollowRoots(ctx, roots); {
 	case err != nil:
 		o.Say("warning: %v. Copy %s from the data directory of a node", err, client.AuthorityFile)
+	case len(roots) > 0 && !hasRoot(folder, roots[len(roots)-1]):
+		o.Say("warning: %s lacks the cluster's newest root, because no safe that it names has signed that root. "+
+			"Copy the file from the data directory of a node; on the image, type authority at the console", path)
 	case hasChanged:
-		path := filepath.Join(o.credentials, client.AuthorityFile)
 		if roots[len(roots)-1].EndSignature == nil {
 			o.Say("%s has the new root now, and still the old one. When that has ended, run `strongroom key list`", path)
 		} else {
@@ -114,6 +121,23 @@ func (o *connection) followRoots(ctx context.Context, cluster *client.Client, ro
 		}
 		_, _ = cluster.GetCluster(ctx) // names them to the cluster; if it fails, the next command does
 	}
+}
+
+// hasRoot reports whether a folder's authority.pem has the root. It compares keys, because certificates are renewed.
+func hasRoot(folder client.Folder, root wire.SignedRoot) bool {
+	text, errRead := folder.Authority()
+	wanted, errParse := x509.ParseCertificate(root.Certificate)
+	if errRead != nil || errParse != nil {
+		return false
+	}
+
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		kept, err := x509.ParseCertificate(block.Bytes)
+		if err == nil && bytes.Equal(kept.RawSubjectPublicKeyInfo, wanted.RawSubjectPublicKeyInfo) {
+			return true
+		}
+	}
+	return false
 }
 
 // fetchAndFollowRoots is followRoots beside another command, which reports it if no node answers.
