@@ -46,7 +46,7 @@ func TestLastNodeGoesOnWithoutAShell(t *testing.T) {
 
 	s.counter += account.GapCounters
 	s.expectCodeAccepted(m, leasedHost)
-	m.serial.expectNever("restarting for the update")
+	m.serial.expectNever(", image " + update) // as the screen's title names the running one
 	s.do("alice", "strongroom ceremony --safe ~/safe --yes")
 	s.find(`"epoch": ?(2)`, s.do("alice", "cat safe/operators.json"))
 }
