@@ -11,11 +11,15 @@ import (
 // CanVerify is the health check of a verifier or a front-end. It is nil if a node can verify codes and accepts this client.
 // Readyz alone needs no key, so it succeeds for a client that is suspended too. CanVerify changes nothing.
 func (c *Client) CanVerify(ctx context.Context) error {
-	// Only a client that may verify is allowed to ask both questions.
+	// Only a client that may verify is allowed to ask all three questions. An enroller reads no sign-in, and a help
+	// desk gets no receipt.
 	if _, err := c.GetEligibility(ctx, wire.EligibilityQuery{Platform: "none"}); err != nil {
 		return err
 	}
 	if _, err := c.GetSignIn(ctx, "health-check", "none", wire.SignInQuery{}); err != nil && !IsRejection(err) {
+		return err
+	}
+	if _, err := c.GetReceipt(ctx, "health-check", "none"); err != nil && !IsRejection(err) {
 		return err
 	}
 	return c.Readyz(ctx)

@@ -268,7 +268,7 @@ func TestStatusServer(t *testing.T) {
 	if b := r.ask(t, newRequest(t, "", "", status)); layeh.Code(b[0]) != layeh.CodeAccessAccept {
 		t.Errorf("code %d", b[0])
 	}
-	if asked := n.will(problem(500, "internal", "unknown")); len(asked) != 3 || asked[2].path != "/readyz" {
+	if asked := n.will(problem(500, "internal", "unknown")); len(asked) != 4 || asked[3].path != "/readyz" {
 		t.Errorf("asked %+v", asked)
 	}
 	r.send(t, newRequest(t, "", "", status))

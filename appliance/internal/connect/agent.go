@@ -86,7 +86,19 @@ func probeAsFrontEnd(cluster *client.Client, ctx context.Context) error {
 	if _, err := cluster.GetEligibility(ctx, wire.EligibilityQuery{Platform: "none"}); err != nil {
 		return err
 	}
+	if err := refuseHelpdeskKey(ctx, cluster); err != nil {
+		return err
+	}
 	return cluster.Readyz(ctx)
+}
+
+// refuseHelpdeskKey fails for the key of a help desk, which can read accounts, but can neither verify nor enrol. It asks
+// for a receipt, which only verifiers and enrollers may do.
+func refuseHelpdeskKey(ctx context.Context, cluster *client.Client) error {
+	if _, err := cluster.GetReceipt(ctx, "health-check", "none"); !client.IsRejection(err) {
+		return err
+	}
+	return nil
 }
 
 func (a agentSettings) serve(ctx context.Context, s *service, token wire.Secret) error {

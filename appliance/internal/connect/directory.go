@@ -148,6 +148,9 @@ func (b boundedSetting) read(report config.Report, value *int, fallback int) int
 // checkEnrollerRole is the health check of an enroller. A verifier may not list accounts.
 func checkEnrollerRole(c *client.Client, ctx context.Context) error {
 	_, err := c.ListAccounts(ctx, wire.AccountQuery{Limit: 1})
+	if err == nil {
+		err = refuseHelpdeskKey(ctx, c)
+	}
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Named("forbidden") {
 		return fmt.Errorf("the synchronisation needs the key of an enroller: %w", err)
 	}
