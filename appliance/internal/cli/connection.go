@@ -205,7 +205,7 @@ func (o *connection) runRequest(ask func(request) (answer any, err error)) func(
 		if err != nil {
 			return err
 		}
-		if p, is := answer.(*wire.Proposal); is && p.State == "open" && o.operator != nil && !slices.Contains(nonSigningCommands, c.Name()) {
+		if p, is := answer.(*wire.Proposal); is && p.State == "open" && o.operator != nil && signsProposal(c) {
 			if err := checkProposalMatchesRequest(c, args, p, o.expectedLines); err != nil {
 				return err
 			}
@@ -241,8 +241,12 @@ func (o *connection) runRequest(ask func(request) (answer any, err error)) func(
 	}
 }
 
-// nonSigningCommands are the commands that show or reject a proposal, and don't have it signed.
-var nonSigningCommands = []string{"show", "reject"}
+// signsProposal reports whether a command has its operator sign the proposal that it returns. One that shows or rejects
+// a proposal doesn't, nor does one that only passes on somebody's signature.
+func signsProposal(c *cobra.Command) bool {
+	signature, _ := c.Flags().GetString("signature") // most commands lack the flag
+	return signature == "" && !slices.Contains([]string{"show", "reject"}, c.Name())
+}
 
 // describeMissingTarget names what a failed proposal hasn't found, and the command that lists such things.
 func describeMissingTarget(p *wire.Proposal) string {
