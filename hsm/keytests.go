@@ -140,8 +140,11 @@ func (p *Pool) unloadAllSeeds(s Session) {
 // seen it: a safe, for example, has no log key.
 func (p *Pool) testNodeKey(s Session, name KeyName) error {
 	if _, isInUse := p.nodeKeysInUse.Load(name); !isInUse {
-		if _, err := s.PublicKey(name); errors.Is(err, ErrNoKey) || errors.Is(err, ErrPIN) {
+		switch _, err := s.PublicKey(name); {
+		case errors.Is(err, ErrNoKey), errors.Is(err, ErrPIN):
 			return nil
+		case err != nil: // such as a lost session, which doesn't show that the key exists
+			return err
 		}
 		p.nodeKeysInUse.Store(name, true)
 	}
