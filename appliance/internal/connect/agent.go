@@ -92,8 +92,8 @@ func probeAsFrontEnd(cluster *client.Client, ctx context.Context) error {
 	return cluster.Readyz(ctx)
 }
 
-// refuseHelpdeskKey fails for the key of a help desk, which can read accounts, but can neither verify nor enrol. It asks
-// for a receipt, which only verifiers and enrollers may do.
+// refuseHelpdeskKey fails for the key of a help desk, which can read accounts, but can neither verify nor enrol. It
+// asks for a receipt, which only verifiers and enrollers may do.
 func refuseHelpdeskKey(ctx context.Context, cluster *client.Client) error {
 	if _, err := cluster.GetReceipt(ctx, "health-check", "none"); !client.IsRejection(err) {
 		return err

@@ -41,7 +41,8 @@ func describeRestoreEffects(e account.Epoch, now time.Time) []string {
 		"Clients that were admitted since, or renew with a program of their own, are refused (403) until operators admit them again.",
 		"All later changes are lost. Repeat removals, reports of lost devices, and suspensions of accounts and of clients at once.",
 		"Also repeat each stricter policy or access rule, and each `strongroom client withhold-names`.",
-		fmt.Sprintf("Scheduled erasures of managed accounts wait for %d days. If you took a deletion back in the lost period, "+
-			"repeat `strongroom account resume` before then.", account.DefaultRemovalDays),
+		fmt.Sprintf("Scheduled erasures of managed accounts wait for %d days. "+
+			"If you took a deletion back in the lost period, repeat `strongroom account resume` before then.",
+			account.DefaultRemovalDays),
 	}
 }
