@@ -60,6 +60,7 @@ func Serve(ctx context.Context, cfg *config.Config, log hclog.Logger, version st
 		return err
 	}
 	defer health.close()
+	defer datadir.AnnounceNode(cfg.APIAddress())()
 	log.Info("starting", "node", id.NodeID, "cluster", id.ClusterID, "version", version, "fips140", fips140.Enabled())
 
 	s := &service{cfg: cfg, log: log, version: version, restart: restart, health: health, system: newSystemdNotifier()}

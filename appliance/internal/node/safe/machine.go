@@ -17,19 +17,31 @@ import (
 
 const lookupTimeout = 5 * time.Second
 
-// IsOnNode reports whether this machine is the packaged node with this API address. A safe for TPMs has files that no node may see,
-// and a safe in software has no module by which it would be found out.
+// IsOnNode reports whether this machine is the node with this API address. A safe for TPMs has files that no node may
+// see, and a safe in software has no module by which it would be found out. What can't be found out counts as another
+// machine.
 func IsOnNode(ctx context.Context, address string) bool {
-	if _, err := os.Stat(datadir.DefaultConfig); errors.Is(err, fs.ErrNotExist) { // a port may be forwarded to a virtual machine
-		return false
+	return isOnNode(ctx, address, datadir.DefaultConfig)
+}
+
+func isOnNode(ctx context.Context, address, packageConfig string) bool {
+	isRunningHere := datadir.IsNodeAnnounced(address)
+	if _, err := os.Stat(packageConfig); !isRunningHere && errors.Is(err, fs.ErrNotExist) {
+		return false // even with an address of this machine, whose port may be forwarded to a virtual machine
 	}
+
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
-	// What can't be found out counts as another machine.
 	host, _, _ := net.SplitHostPort(address)
 	resolved, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
-	own, _ := net.InterfaceAddrs()
-	return hasOwnAddress(resolved, own)
+	if own, _ := net.InterfaceAddrs(); hasOwnAddress(resolved, own) {
+		return true
+	}
+
+	// Behind NAT, no interface has the node's address.
+	cfg, err := config.Read(packageConfig)
+	isLab := slices.ContainsFunc(resolved, netip.Addr.IsLoopback)
+	return !isLab && (isRunningHere || err == nil && cfg.APIAddress() == address)
 }
 
 // IsOnAnyNode is IsOnNode for all nodes of a cluster.
