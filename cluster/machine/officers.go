@@ -95,6 +95,42 @@ func (s State) Deciders(act *Command) (r Roster, found bool, err error) {
 	return s.Roster()
 }
 
+const levelFormerOfficersProposalsEnd = 7
+
+// prepareEndOfFormerProposals returns a function that closes, for good, a tenant's proposals from a former list of
+// officers. Otherwise a policy that puts that list back would reopen them, with their approvals.
+func prepareEndOfFormerProposals(tx Tx, tenant string, now account.Time) (write func(), err error) {
+	s := State{tx}
+	if isOn, err := s.AtLeast(levelFormerOfficersProposalsEnd); err != nil || !isOn {
+		return func() {}, err
+	}
+	all, err := s.Proposals()
+	if err != nil {
+		return nil, err
+	}
+
+	var former []Proposal
+	for _, p := range all {
+		if !p.Open(now) || p.Act.OfficersTenant() != tenant {
+			continue
+		}
+		deciders, _, err := s.Deciders(&p.Act)
+		if err != nil {
+			return nil, err
+		}
+		if p.Roster != deciders.Number {
+			former = append(former, p)
+		}
+	}
+
+	return func() {
+		for _, p := range former {
+			p.Outcome, p.Ended = account.Conflict.String(), now
+			tx.Set([]byte(proposalPrefix+p.ID), Encode(p))
+		}
+	}, nil
+}
+
 // ManagedTenants gives fn the tenants that are managed.
 func (s State) ManagedTenants(fn func(tenant string, p account.ManagedPolicy)) error {
 	return scanRecords(s, policyPrefix, func(tenant string, p account.Policy) {

@@ -166,6 +166,30 @@ func TestOnlyAListedPasskeyOfAnOfficerApproves(t *testing.T) {
 	}
 }
 
+func TestFormerListOfOfficersReopensNoProposal(t *testing.T) {
+	for staying, want := range map[int]account.Outcome{2: account.Ended, 3: account.Done} {
+		m, operators := foundedWithDesk(t, levelFormerOfficersProposalsEnd)
+		m.proposeAs(t, HelpdeskPrefix+"desk", "act", Command{ResetAccounts: newActsFor("ann")[0]})
+
+		interim := deskPolicy()
+		interim.Officers, interim.AllowImport = interim.Officers[:staying], true
+		for i, policy := range []account.Policy{interim, deskPolicy()} {
+			change := m.propose(t, fmt.Sprint(i), Command{SetPolicy: &SetPolicy{Tenant: "acme", Policy: policy}})
+			m.approve(t, operators, "alice", change)
+			m.approve(t, operators, "bob", change)
+			if got := m.readProposal(t, fmt.Sprint(i)).Outcome; got != "done" {
+				t.Fatalf("the change of the policy is %q", got)
+			}
+		}
+
+		p := m.readProposal(t, "act")
+		approval := &Decide{ID: p.ID, Operator: "otto", Approve: true, Signature: signWithPasskey(t, "otto", p.Text)}
+		if got := m.apply(t, Command{Decide: approval}); got != want {
+			t.Errorf("with %d officers in between, the approval is %v, want %v", staying, got, want)
+		}
+	}
+}
+
 func TestPasskeySignsNoActOfOperators(t *testing.T) {
 	m, _ := foundedWithDesk(t, levelHelpDesk)
 	roster, _, _ := State{m}.Roster()

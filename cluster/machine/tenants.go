@@ -79,6 +79,10 @@ func (p *SetPolicy) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil {
 		return decision{}, err
 	}
+	endFormerProposals, err := prepareEndOfFormerProposals(tx, p.Tenant, now)
+	if err != nil {
+		return decision{}, err
+	}
 	writeTightenings, err := p.prepareTightenings(tx, &old)
 	return decision{
 		entryDraft: entryDraft{operation: "set-policy", subject: p.Tenant, detail: jsonString(p.Policy)}, outcome: account.Done,
@@ -86,6 +90,7 @@ func (p *SetPolicy) decide(tx Tx, now account.Time) (decision, error) {
 		write: func() {
 			tx.Set([]byte(policyPrefix+p.Tenant), Encode(p.Policy))
 			writeTightenings()
+			endFormerProposals()
 			p.updateSweeps(tx, &old, now)
 		},
 	}, err
