@@ -40,7 +40,11 @@ func WarnOfExemptions(rules []wire.Rule) (warnings []string) {
 			continue
 		}
 		if shielded := listShieldedRules(rules, i); len(shielded) > 0 {
-			const text = "the rule %s keeps nobody out: it only exempts those whom it matches from %s. %s"
+			text := "the rule %s keeps nobody out: it only exempts those whom it matches from %s. %s"
+			if rule.ReportOnly {
+				text = "the rule %s keeps nobody out, and exempts nobody while it has report_only. " +
+					"Without that, it would exempt those whom it matches from %s. %s"
+			}
 			advice := adviseOnBareRule(rule, "Remove it unless you mean that")
 			warnings = append(warnings, fmt.Sprintf(text, rule.Name, strings.Join(shielded, " and "), advice))
 		}

@@ -71,3 +71,10 @@ func TestRuleThatNoSignInReachesIsIdle(t *testing.T) {
 		}
 	}
 }
+
+func TestRuleThatOnlyReportsIsNotSaidToExempt(t *testing.T) {
+	rules := []wire.Rule{{Name: "admins", Groups: []string{"Admins"}, ReportOnly: true}, {Name: "others", Deny: true}}
+	if got := WarnOfExemptions(rules); len(got) != 1 || !strings.Contains(got[0], "exempts nobody while it has") {
+		t.Errorf("got %q", got)
+	}
+}

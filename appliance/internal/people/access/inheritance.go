@@ -40,6 +40,12 @@ func (c explainedCase) explainWait() string {
 				strings.Join(k.Inherited.Methods, " and ") + " until " + k.Inherited.WaitsUntil.Format(time.RFC3339) +
 				"; a factor that comes with an officers' invitation doesn't wait"
 		}
+
+		countsAsCode := k.Passkey != nil && k.Passkey.Usable && !k.Passkey.WaitsUntil.IsZero()
+		if countsAsCode && isUsableNow(k) && slices.Contains(allowed, wire.MethodPasskey) {
+			return "their new passkey counts only as otp until " + k.Passkey.WaitsUntil.Format(time.RFC3339) +
+				"; a factor that comes with an officers' invitation doesn't wait"
+		}
 	}
 	return ""
 }
