@@ -326,6 +326,15 @@ func (c *Client) GetLogProof(ctx context.Context, r wire.LogProofQuery) ([]byte,
 	return askText(ctx, c, "GET", "/v1/log/proofs", r)
 }
 
+// GetCosignedCheckpoint reads the recent checkpoint with the most signatures. A C2SP tlog-checkpoint. Signatures of
+// witnesses count first, then those of nodes. On a busy log, the newest checkpoint is replaced before a witness has
+// signed it. So send its size as min_size, and ask until the answer satisfies your policy.
+func (c *Client) GetCosignedCheckpoint(
+	ctx context.Context, tree string, r wire.CosignedCheckpointQuery,
+) ([]byte, error) {
+	return askText(ctx, c, "GET", "/v1/log/{tree}/cosigned-checkpoint", r, tree)
+}
+
 // PutLogRetention sets how long the log is kept. This removes nothing, and turns automatic deletion off.
 func (c *Client) PutLogRetention(ctx context.Context, r wire.LogRetention) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "PUT", "/v1/log/retention", r)

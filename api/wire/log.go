@@ -181,6 +181,12 @@ type LogStreamQuery struct {
 	From *int64 `json:"from,omitzero" minimum:"0"`
 }
 
+// CosignedCheckpointQuery says how new a checkpoint must be.
+type CosignedCheckpointQuery struct {
+	// The least number of the tree's entries that the checkpoint covers.
+	MinSize int64 `json:"min_size,omitzero" minimum:"0"`
+}
+
 // LogRemark is a text for auditors.
 type LogRemark struct {
 	Text string `json:"text" minLength:"1" maxLength:"128" example:"Maintenance of n2 begins"`

@@ -281,6 +281,9 @@ type Witness struct {
 	URL  string // submission prefix of C2SP tlog-witness
 }
 
+// WitnessName is the name that FormatPolicy gives to the witness at an index of its list.
+func WitnessName(index int) string { return "external-" + strconv.Itoa(index+1) }
+
 // FormatPolicy writes the policy that a cluster proposes: any node's key for the log, and a majority of its nodes as
 // cosigners. Witnesses are listed and not required: each auditor decides how many of them must sign.
 func FormatPolicy(trustDomain, tree string, nodes []Signer, witnesses []Witness) ([]byte, error) {
@@ -306,7 +309,7 @@ func FormatPolicy(trustDomain, tree string, nodes []Signer, witnesses []Witness)
 		fmt.Fprintf(&b, "witness %s %s\n", n.Node, vkey)
 	}
 	for i, w := range witnesses {
-		fmt.Fprintf(&b, "witness external-%d %s %s\n", i+1, w.VKey, w.URL)
+		fmt.Fprintf(&b, "witness %s %s %s\n", WitnessName(i), w.VKey, w.URL)
 	}
 	fmt.Fprintf(&b, "\ngroup nodes %d %s\nquorum nodes\n", Majority(len(nodes)), strings.Join(names, " "))
 	return b.Bytes(), nil

@@ -69,10 +69,26 @@ func (c *LogCommand) apply(m *Machine, tx Tx) (Applied, error) {
 		return Applied{}, errKind
 	}
 	a, err := k.apply(tx, c, info)
-	if err == nil && m.LogChanged != nil {
+	if err != nil {
+		return a, err
+	}
+	c.callHooks(m, State{tx})
+	return a, nil
+}
+
+// callHooks tells the node of a command that was applied.
+func (c *LogCommand) callHooks(m *Machine, s State) {
+	if c.Sign != nil && m.CheckpointSigned != nil {
+		if newest, err := s.Checkpoint(c.Sign.Tree); err == nil && newest.Size > 0 {
+			m.CheckpointSigned(newest)
+		}
+	}
+	if w := c.Cosign; w != nil && m.Cosigned != nil && max(len(w.Tree), len(w.VKey), len(w.Line)) <= MaxWitnessLine {
+		m.Cosigned(*w)
+	}
+	if m.LogChanged != nil {
 		m.LogChanged()
 	}
-	return a, err
 }
 
 // Begin closes the log's current Merkle tree, and starts a new one.

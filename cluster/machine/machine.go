@@ -16,6 +16,10 @@ type Machine struct {
 	Changed func(tenant, account string)
 	// LogChanged, when set, is told when there is something new to sign, or a new checkpoint.
 	LogChanged func()
+	// CheckpointSigned, when set, is given a tree's newest checkpoint after each signature of a node.
+	CheckpointSigned func(Checkpoint)
+	// Cosigned, when set, is given each cosignature of a witness, also for an older checkpoint. It isn't verified.
+	Cosigned func(Cosign)
 	// Noticed, when set, is told of every account about which there are new notices.
 	Noticed func(tenant, account string)
 	// Committed, if set, is called once readers of the state can see the changes that the other hooks have announced.

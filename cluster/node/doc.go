@@ -46,7 +46,7 @@
 //	search.go       searching it
 //	signing.go      signing checkpoints and states
 //	history.go      detecting a fork of the log (split brain)
-//	witness.go      cosignatures of external witnesses
+//	witness.go      cosignatures of external witnesses; recent_checkpoints.go: those that come late
 //
 // Notices and other work of the leader:
 //

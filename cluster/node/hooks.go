@@ -13,6 +13,8 @@ type Hooks struct {
 	deliverySignal signal         // fired when there may be new notices to deliver
 	noticeSignals  accountSignals // fired when there may be new notices of an account, or of a tenant
 
+	recentCheckpoints recentCheckpoints
+
 	noticed []changedAccount // since the last commit; of the engine's goroutine alone
 }
 
@@ -28,6 +30,7 @@ func SetHooks(m *machine.Machine) *Hooks {
 	if m != nil {
 		m.Changed, m.LogChanged = h.queueChanged, h.wakeLogSigning
 		m.Noticed, m.Committed = h.keepNoticed, h.wakeNoticeWaiters
+		m.CheckpointSigned, m.Cosigned = h.recentCheckpoints.addCheckpoint, h.recentCheckpoints.addCosignature
 	}
 	return h
 }

@@ -32,19 +32,7 @@ import (
 func TestLitewitnessCosigns(t *testing.T) {
 	r := power(t)
 	tree := r.signed(t)
-	seen, err := r.Operator.GetCluster(t.Context())
-	if err != nil {
-		t.Fatal(err)
-	}
-	var keys []string
-	for _, m := range seen.Nodes {
-		key, err := audit.LogVerifierKey(tree.Origin, mustKey(t, m.LogKey))
-		if err != nil {
-			t.Fatal(err)
-		}
-		keys = append(keys, key)
-	}
-	vkey, url := startWitness(t, map[string][]string{tree.Origin: keys})
+	vkey, url := r.startWitnessOf(t, tree)
 	witnesses := wire.LogWitnesses{Witnesses: []wire.LogWitness{{Key: vkey, URL: url}}}
 	if err := r.Approved(t.Context())(r.Operator.PutLogWitnesses(t.Context(), witnesses)); err != nil {
 		t.Fatal(err)
@@ -96,6 +84,24 @@ func TestLitewitnessCosigns(t *testing.T) {
 	if err := r.Approved(t.Context())(r.Operator.PutLogWitnesses(t.Context(), none)); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// startWitnessOf starts a witness that knows a tree of the rack's log.
+func (r *judges) startWitnessOf(t *testing.T, tree wire.LogTree) (vkey, url string) {
+	t.Helper()
+	seen, err := r.Operator.GetCluster(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var keys []string
+	for _, m := range seen.Nodes {
+		key, err := audit.LogVerifierKey(tree.Origin, mustKey(t, m.LogKey))
+		if err != nil {
+			t.Fatal(err)
+		}
+		keys = append(keys, key)
+	}
+	return startWitness(t, map[string][]string{tree.Origin: keys})
 }
 
 // startWitness starts litewitness with its key in an ssh-agent. The witness only cosigns logs that it knows: their keys, by their

@@ -40,6 +40,11 @@ all entries that it covers came before it. To continue, send the last id in the 
 	newRawOperation[none]("GET /v1/log/{tree}/checkpoint", operator|auditor, "get-log-checkpoint", "text/plain",
 		"Read the newest checkpoint of a tree", `
 A C2SP tlog-checkpoint. A majority of the nodes has signed it.`, (*API).serveCheckpoint),
+	newOperation("GET /v1/log/{tree}/cosigned-checkpoint", operator|auditor, "get-cosigned-checkpoint",
+		"Read the recent checkpoint with the most signatures", `
+A C2SP tlog-checkpoint. Signatures of witnesses count first, then those of nodes. On a busy log, the newest checkpoint is
+replaced before a witness has signed it. So send its size as min_size, and ask until the answer satisfies your policy.`,
+		(*API).getCosignedCheckpoint),
 	newRawOperation[none]("GET /v1/log/{tree}/tile/{path...}", operator|auditor, "get-log-tile", "application/octet-stream",
 		"Read a tile or a bundle of entries", `
 The path is that of C2SP tlog-tiles. A tile never changes: you can cache it.`, (*API).serveTile),
@@ -99,6 +104,10 @@ func (a *API) getLog(ctx context.Context, _ *call, _ *none) (*wire.Log, error) {
 		}
 		return w, errors.Join(err, describeDeletion(r, w))
 	})
+}
+
+func (a *API) getCosignedCheckpoint(_ context.Context, c *call, r *wire.CosignedCheckpointQuery) (text, error) {
+	return a.node.LogCosignedCheckpoint(c.pathValue("tree"), r.MinSize)
 }
 
 func (a *API) getLogEntries(ctx context.Context, c *call, r *wire.LogQuery) (*wire.LogEntries, error) {

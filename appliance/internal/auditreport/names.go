@@ -39,10 +39,10 @@ type namesReader struct {
 // receiptVerifier returns the entry that a receipt proves.
 type receiptVerifier func(receipt []byte) (*audit.Entry, error)
 
-// VerifyNames checks that a names file is whole, and that a policy's nodes have signed for each of its pages.
+// VerifyNames checks that a names file is whole, and that a majority of a policy's nodes has signed for each page.
 func VerifyNames(ctx context.Context, path string, policy *audit.Policy) error {
 	prove := func(receipt []byte) (*audit.Entry, error) {
-		proved, err := audit.VerifyReceipt(policy, receipt)
+		proved, err := audit.VerifyReceipt(policy.WithMajorityAsQuorum(), receipt)
 		if err != nil {
 			return nil, err
 		}

@@ -42,7 +42,7 @@ Compare each key with what the owner of the node tells you in another way. Then 
 write.`,
 		Example: "  strongroom audit policy >strongroom.policy",
 		RunE: o.runRequest(func(q request) (any, error) {
-			b, err := clusterLog{q.Client}.Policy(q.ctx)
+			b, err := clusterLog{cluster: q.Client}.Policy(q.ctx)
 			if err != nil {
 				return nil, err
 			}

@@ -74,7 +74,7 @@ belongs in ~/.pgpass or PGPASSFILE. archive.md says more, and links to examples 
 				return err
 			}
 			defer done()
-			result, err := archive.Archive(c.Context(), db, clusterLog{cluster}, policy,
+			result, err := archive.Archive(c.Context(), db, clusterLog{cluster, o.Say}, policy,
 				archive.Options{Progress: newArchiveProgressPrinter(o.Terminal)})
 			if err != nil {
 				return withArchiveExit(err)
@@ -137,7 +137,7 @@ func recordArchivedExtents(
 	if err != nil {
 		return withArchiveExit(err)
 	}
-	trees, err := clusterLog{cluster}.Trees(ctx)
+	trees, err := clusterLog{cluster: cluster}.Trees(ctx)
 	if err != nil {
 		return err
 	}

@@ -147,7 +147,7 @@ func (o *connection) forEachVerifiedEntry(
 	}
 	defer os.RemoveAll(dir)
 	config.Out, config.Progress = filepath.Join(dir, "log"), export.Progress(o.Say)
-	done, err := export.Run(ctx, clusterLog{cluster}, config)
+	done, err := export.Run(ctx, clusterLog{cluster, o.Say}, config)
 	if err != nil {
 		return nil, err
 	}

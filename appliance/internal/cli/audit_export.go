@@ -111,7 +111,7 @@ func (o *connection) runExport(c *cobra.Command, job exportJob) (_ *export.Done,
 		}
 	}
 
-	var source clusterLog
+	source := clusterLog{say: o.Say}
 	if job.database == "" || job.names != "" {
 		if source.cluster, _, err = o.connect(); err != nil {
 			return nil, err
@@ -224,7 +224,10 @@ func (job exportJob) readCheckpointOfUnknownNodes(ctx context.Context, source ex
 }
 
 // clusterLog is the log of a cluster, as exports and archives read it.
-type clusterLog struct{ cluster *client.Client }
+type clusterLog struct {
+	cluster *client.Client
+	say     func(format string, args ...any)
+}
 
 // recordExport has the cluster log and sign an entry. Otherwise an old export of an idle log would look like one of a quiet period.
 // An export goes on without it: an older cluster can't do it, nor can one without a majority. The answer has the changes of signers.
@@ -263,6 +266,9 @@ func (l clusterLog) Read(ctx context.Context, tree, path string) ([]byte, error)
 	b, err := l.cluster.LogResource(ctx, tree, path)
 	if p, is := errors.AsType[*client.Problem](err); is && p.Status == http.StatusNotFound {
 		return nil, fmt.Errorf("%w: %w", fs.ErrNotExist, err)
+	}
+	if err == nil && path == "checkpoint" {
+		return l.awaitCosignatures(ctx, tree, b)
 	}
 	return b, err
 }

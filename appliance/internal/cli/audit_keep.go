@@ -96,7 +96,8 @@ func (o *connection) keepCopy(c *cobra.Command, f *keepFlags) error {
 	}
 
 	k := &keeper.Keeper{
-		Dir: f.dir, Policy: f.policy, Cluster: cluster, Log: clusterLog{cluster}, Began: readClock(ctx), Say: o.Say,
+		Dir: f.dir, Policy: f.policy, Cluster: cluster, Log: clusterLog{cluster, o.Say},
+		Began: readClock(ctx), Say: o.Say,
 	}
 	if f.withNames {
 		k.WriteNames = func(ctx context.Context, file io.Writer) error { return o.writeNames(ctx, cluster, file) }

@@ -37,7 +37,8 @@ auditor, so the browser needs no certificate. The console only reads. An operato
 Each link works once, and the command then prints the next one. On another machine, give --listen a port, and forward it with
 ssh -L.
 
-The browser verifies the proofs of entries itself. Give --policy, or it has to trust the keys that the cluster names.`,
+The browser verifies the proofs of entries itself. Give --policy, or it has to trust the keys that the cluster names.
+A proof often has only a majority of the nodes' signatures, so the policy should demand no more.`,
 		Example: "  strongroom console --policy strongroom.policy",
 		RunE: func(c *cobra.Command, _ []string) error {
 			v, err := o.newConsoleBackend(policy)
@@ -215,7 +216,7 @@ func (v consoleBackend) fetchLogProof(r *http.Request) (any, error) {
 	proof, err := v.cluster.GetLogProof(r.Context(), wire.LogProofQuery{Entry: &index})
 	policy := v.policyText
 	if err == nil && policy == nil {
-		policy, err = clusterLog{v.cluster}.Policy(r.Context())
+		policy, err = clusterLog{cluster: v.cluster}.Policy(r.Context())
 	}
 	return map[string]any{"proof": string(proof), "policy": string(policy), "own_policy": v.policy != nil}, err
 }
@@ -229,8 +230,9 @@ func (v consoleBackend) exportLog(r *http.Request) (any, error) {
 	config := export.Config{
 		Out: filepath.Join(dir, "log.tar"), Policy: v.policy, Asked: export.Asked{From: r.FormValue("from"), To: r.FormValue("to")},
 	}
-	_ = clusterLog{v.cluster}.recordExport(r.Context(), &config) // without its entry, the verifier says how far the export reaches
-	if _, err := export.Run(r.Context(), clusterLog{v.cluster}, config); err != nil {
+	log := clusterLog{v.cluster, func(string, ...any) {}}
+	_ = log.recordExport(r.Context(), &config) // without its entry, the verifier says how far the export reaches
+	if _, err := export.Run(r.Context(), log, config); err != nil {
 		return nil, err
 	}
 	return os.Open(config.Out)

@@ -165,7 +165,7 @@ func countEntriesBefore(ctx context.Context, cluster *client.Client, before time
 
 // recordCopy verifies that the exports have all entries to delete, and tells the cluster where they are.
 func (p *pruning) recordCopy(ctx context.Context, cluster *client.Client) error {
-	k := keeper.Keeper{Dir: p.copyPath, Policy: p.policy, Cluster: cluster, Log: clusterLog{cluster}, Say: p.Say}
+	k := keeper.Keeper{Dir: p.copyPath, Policy: p.policy, Cluster: cluster, Log: clusterLog{cluster, p.Say}, Say: p.Say}
 	holdings, err := k.Inspect(ctx)
 	if err != nil {
 		return err

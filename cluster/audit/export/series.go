@@ -172,11 +172,12 @@ var ErrLostReceipt = errors.New("the receipt can't be verified: its signers aren
 	"and the log entry that it names was lost in a restore")
 
 // VerifyReceipt returns the entry of a receipt from this log. Its signers may have been replaced since: then one of the
-// exports must have the entry. Call ReadTrust first.
+// exports must have the entry. A majority of the nodes is enough, whatever the policy demands of exports. Call
+// ReadTrust first.
 func (s *Series) VerifyReceipt(receipt []byte) (_ *audit.Entry, err error) {
 	for _, policy := range s.policies {
 		var r *audit.Receipt
-		if r, err = audit.VerifyReceipt(policy, receipt); err != nil {
+		if r, err = audit.VerifyReceipt(policy.WithMajorityAsQuorum(), receipt); err != nil {
 			continue
 		}
 		if r.Head.Origin != audit.Origin(s.members[0].manifest.TrustDomain, r.Head.Tree()) {
