@@ -178,6 +178,27 @@ func TestSuspendedServerGetsNoSecretForAnotherClientsPublicKey(t *testing.T) {
 	s.mustRun(f, Apply{})
 }
 
+func TestNoSecretMovesThroughTheNeighbourOfASuspendedConnector(t *testing.T) {
+	f := newGuardedFile()
+	f.RADIUSServers = []string{"a", "b"}
+	s := startSite(t, f, "")
+	s.suspendClient("frontend/portal-a")
+	s.mustRun(f, Apply{}, "portal on a is left alone")
+
+	for _, lacking := range []server{"a", "b"} {
+		secret := s.pathOf(lacking, "vpn.secret")
+		rig.Check(t, os.Remove(secret))
+		s.mustFail(f, Apply{}, "add --open radius-a")
+		if _, err := os.Stat(secret); err == nil {
+			t.Errorf("%s has got the secret", lacking)
+		}
+
+		s.mustRun(f, Apply{Open: []string{"radius-a"}})
+		_, err := os.Stat(secret)
+		rig.Check(t, err)
+	}
+}
+
 func TestClientLeavesRuleClientsOnlyWithOpen(t *testing.T) {
 	f := newGuardedFile()
 	s := startSite(t, f, "")

@@ -113,6 +113,11 @@ func (r *run) send(ctx context.Context, in *instance, q request) (reply, error) 
 		return reply{}, fmt.Errorf("%s gets no secret, because it is or may be a client that the cluster refuses, "+
 			"so an attacker may control it. `strongroom connect plan` says what to do", in)
 	}
+	if len(in.secrets) > 0 || q.Step == stepReveal {
+		if err := r.checkNeighboursAreTrusted(in); err != nil {
+			return reply{}, err
+		}
+	}
 
 	q.Connector, q.Folder, q.Writer, q.Authority = in.Name, r.settings.Folder, r.writer, r.Authority
 	q.Config, q.Attachments, q.Secrets = formatTable(in.settings), in.attachments, in.secrets

@@ -2,11 +2,13 @@ package company
 
 import (
 	"context"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/base/term"
 )
 
 // markRefused decides which servers get no secret, and give none. It comes before any secret moves.
@@ -22,6 +24,31 @@ func (r *run) markRefused(ctx context.Context) {
 		}
 		in.isRefused = in.suspectedAs != "" && !slices.Contains(r.open, r.instances.nameClient(in))
 	}
+}
+
+// checkNeighboursAreTrusted keeps secrets from moving through a connector whose server also has a suspended one.
+// The connector's other settings still change, because it still serves.
+func (r *run) checkNeighboursAreTrusted(in *instance) error {
+	door := r.instances.nameClient(in)
+	if r.writer != byApply || slices.Contains(r.open, door) {
+		return nil
+	}
+
+	isSuspended := func(key wire.SetupClient) bool {
+		known := r.has.findClient(key.PublicKey)
+		return known != nil && known.Suspended
+	}
+	for _, other := range r.instances {
+		if !other.isRefused || !strings.EqualFold(other.server.host(), in.server.host()) {
+			continue
+		}
+		if other.suspectedAs != "" || slices.ContainsFunc(r.listKeys(instances{other}), isSuspended) {
+			return term.WithExit(term.ExitRefused, fmt.Errorf("%s gets and gives no secret, because %s is or may be a "+
+				"suspended client. If that server was attacked, take it out of `servers`. Otherwise, add --open %s",
+				in, other, door))
+		}
+	}
+	return nil
 }
 
 // findSuspendedSelf returns a suspended client that a server may be, although it doesn't show that client's key; empty
