@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/base64"
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,28 +76,6 @@ func (p *Policy) WithFormerSigners(receipts []string) *Policy {
 			}
 		}
 	}
-	return wider
-}
-
-// WithMajorityAsQuorum returns a policy to which a majority of its nodes is enough too. A receipt is made as soon as
-// a majority has signed, so it lacks the other nodes and the witnesses.
-func (p *Policy) WithMajorityAsQuorum() *Policy {
-	const majority, either = "a majority", "either quorum" // no name in a file has a space
-	if p.quorum == "none" || p.quorum == either {
-		return p
-	}
-
-	nodePrefix := CosignerName(strings.TrimSuffix(p.logs[0].originPrefix, Origin("", "")), "")
-	var nodes []string
-	for name, w := range p.witnesses {
-		if strings.HasPrefix(w.Name(), nodePrefix) {
-			nodes = append(nodes, name)
-		}
-	}
-
-	wider := &Policy{logs: p.logs, witnesses: p.witnesses, groups: maps.Clone(p.groups), quorum: either}
-	wider.groups[majority] = witnessGroup{need: Majority(len(nodes)), members: nodes}
-	wider.groups[either] = witnessGroup{need: 1, members: []string{p.quorum, majority}}
 	return wider
 }
 
