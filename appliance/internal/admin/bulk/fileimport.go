@@ -118,6 +118,10 @@ func (i *FileImport) Run(ctx context.Context) error {
 			return term.WithExit(term.ExitUsage, errors.New("the file has phone numbers, but --serial, "+
 				"--skip-stock and --invitations are for tokens; leave them out"))
 		}
+		if mapping != nil && Field(i.AccountFrom) != ByColumn {
+			return term.WithExit(term.ExitUsage, errors.New("the file has phone numbers, but --account, --accounts "+
+				"and --account-from are for tokens; leave them out, and name each number's account in the file"))
+		}
 		options := PhoneOptions{
 			Account: i.Table.accountChoice(i.Terminal), State: i.Table.State, Country: i.Country, logins: logins,
 		}
