@@ -40,7 +40,7 @@ func appendRecent[T any](list []T, value T) []T {
 	return append(list[max(0, len(list)+1-maxRecentCheckpoints):], value)
 }
 
-func (r *recentCheckpoints) list() ([]machine.Checkpoint, []machine.Cosign) {
+func (r *recentCheckpoints) copyAll() ([]machine.Checkpoint, []machine.Cosign) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 
@@ -57,7 +57,7 @@ func (n *Node) LogCosignedCheckpoint(tree string, minSize int64) ([]byte, error)
 		return nil, err
 	}
 
-	recent, cosignatures := n.Hooks.recentCheckpoints.list()
+	recent, cosignatures := n.Hooks.recentCheckpoints.copyAll()
 	var candidates []machine.Checkpoint
 	for _, c := range append(recent, newest) {
 		if c.Tree == tree && c.Size >= minSize && c.Size <= newest.Size {

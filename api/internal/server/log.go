@@ -42,8 +42,9 @@ all entries that it covers came before it. To continue, send the last id in the 
 A C2SP tlog-checkpoint. A majority of the nodes has signed it.`, (*API).serveCheckpoint),
 	newOperation("GET /v1/log/{tree}/cosigned-checkpoint", operator|auditor, "get-cosigned-checkpoint",
 		"Read the recent checkpoint with the most signatures", `
-A C2SP tlog-checkpoint. Signatures of witnesses count first, then those of nodes. On a busy log, the newest checkpoint is
-replaced before a witness has signed it. So send its size as min_size, and ask until the answer satisfies your policy.`,
+A C2SP tlog-checkpoint. Signatures of witnesses count first, then those of nodes. On a busy log, the newest checkpoint
+is replaced before a witness has signed it. So send its size as min_size, and ask until the answer satisfies your
+policy.`,
 		(*API).getCosignedCheckpoint),
 	newRawOperation[none]("GET /v1/log/{tree}/tile/{path...}", operator|auditor, "get-log-tile", "application/octet-stream",
 		"Read a tile or a bundle of entries", `
