@@ -48,7 +48,7 @@ func newPAMCheckCommand(o *connection) *cobra.Command {
 /etc/strongroom/pam.toml, or the file of --client-config.
 
 Exit code 78: the configuration is wrong. 1: a server has failed, or a rule can't be applied.`,
-		Example: "  strongroom connect pam check --service sshd,sudo",
+		Example: "  strongroom connect pam check --service sshd,sudo,sudo-i",
 		RunE: func(c *cobra.Command, _ []string) error {
 			names := strings.Join(services, ",")
 			if strings.ContainsFunc(names, unicode.IsControl) {
