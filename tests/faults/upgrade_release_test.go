@@ -38,6 +38,7 @@ func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 	last, others := m.r.Chassis[leader], []*firmwaresim.Chassis{m.r.Chassis[(leader+1)%3], m.r.Chassis[(leader+2)%3]}
 	m.follow(t, "Upgrade a cluster", nil)
 	users.awaitTurns(3)
+	exportWithoutNode(t, m.r, others[0])
 	followOn("Each node", others...)
 
 	// The last node restarts with the earlier release, so it follows a leader of the new one.
@@ -68,6 +69,24 @@ func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 	users.awaitTurns(20)
 	m.goBackTooLate(t, others[0])
 	users.awaitTurns(3)
+}
+
+// exportWithoutNode has today's program wait for a signature at nodes that have no route for cosigned checkpoints.
+func exportWithoutNode(t *testing.T, r *rig.Rack, absent *firmwaresim.Chassis) {
+	t.Helper()
+	auditor, err := r.IssueClient(rig.Deadline(t, rig.Patience), firmwaresim.Auditor, "", "upgrade")
+	rig.Check(t, err)
+	rig.Check(t, absent.PowerOff())
+
+	said := rig.Shell(t, t.TempDir(), fmt.Sprintf("%[1]q audit policy --client-config %[2]q >policy && "+
+		"%[1]q audit export --client-config %[2]q --policy policy --out log 2>&1",
+		rig.Binary(t), r.ClientConfig(t, auditor, "")))
+	if !strings.Contains(said, "didn't sign the checkpoint in time") {
+		t.Errorf("the export doesn't name the missing signature:\n%s", said)
+	}
+
+	rig.Check(t, absent.PowerOn(rig.Deadline(t, rig.Patience)))
+	rig.Check(t, absent.AwaitReady(rig.Deadline(t, rig.Patience)))
 }
 
 func buildLastRelease(t *testing.T, path string) { buildCommit(t, lastRelease, path) }
