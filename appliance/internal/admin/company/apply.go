@@ -34,6 +34,7 @@ type Apply struct {
 	closings        []closing
 	leftovers       instances
 	suspendsLeavers *instance // the synchronisation that does so before anything opens; nil: none
+	mayOpenAccounts bool      // the new synchronisation creates or resumes accounts, or that isn't known
 }
 
 // Run stops at a proposal that needs more signatures. Until then, it only takes access away.

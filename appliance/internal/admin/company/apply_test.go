@@ -80,6 +80,23 @@ func TestRuleStaysWhileAServerOutsideTheFileIsAdmitted(t *testing.T) {
 	s.requireAdmitted("switches", "")
 }
 
+func TestNoAccountOpensWhileAServerOutsideTheFileIsAdmitted(t *testing.T) {
+	f := newFileWithout()
+	f.RADIUSServers, f.Applications["switches"] = []string{"a", "b"}, nil
+	s := startSite(t, f, "")
+	f.Accounts = "Staff"
+	s.applyWhole(f)
+
+	f.RADIUSServers, f.Accounts = []string{"a"}, "All"
+	delete(f.Applications, "switches")
+	s.mustFail(f, Apply{}, "add --open radius-b")
+
+	s.suspendClient("verifier/radius-b")
+	s.applyWhole(f)
+	s.requireAdmitted("switches", "")
+	s.requireAdmitted("vpn", "ann ben ida")
+}
+
 func TestApplicationIsPausedOnlyIfItMustAndMay(t *testing.T) {
 	s := startSite(t, newGuardedFile(), "")
 	f := newFileWithout()

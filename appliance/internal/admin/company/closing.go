@@ -81,6 +81,7 @@ func (a *Apply) planDepartures(ctx context.Context, p *plan, result *Result) err
 	i := slices.IndexFunc(syncs, func(in *instance) bool { return r.has.servesKey(in.state.PublicKeys["credentials"]) })
 	if i < 0 || syncs[i].lacksPassword() {
 		r.Say("not checked: whom the synchronisation will suspend, because it lacks its admission or a password")
+		a.mayOpenAccounts = true
 		return nil
 	}
 
@@ -89,6 +90,7 @@ func (a *Apply) planDepartures(ctx context.Context, p *plan, result *Result) err
 		return err
 	}
 	accounts := answer.Found.Accounts
+	a.mayOpenAccounts = len(accounts.Opened) > 0
 	result.Access = append(result.Access, accounts.describeChanges()...)
 
 	opens := r.comparePolicies().mayOpenAnything() ||

@@ -98,7 +98,7 @@ func (a *Apply) retireLeftovers(ctx context.Context) error {
 }
 
 // guardOutsiders names the clients outside the file. One that applies rules may still serve what has left the file, so
-// a policy that may open needs its suspension, or --open.
+// a policy or a synchronisation that may open needs its suspension, or --open.
 func (a *Apply) guardOutsiders(result *Result) {
 	r := a.run
 	change := r.comparePolicies()
@@ -107,9 +107,10 @@ func (a *Apply) guardOutsiders(result *Result) {
 		isEntrance := strings.HasPrefix(name, portalPart.Name+"-") || strings.HasPrefix(name, radiusPart.Name+"-")
 		isBound := slices.Contains(change.old.RuleClients, name)
 
-		mayAdmitMore := isEntrance && change.mayOpenAnything() || isBound && change.mayLoosenRules()
+		mayAdmitMore := isEntrance && (change.mayOpenAnything() || a.mayOpenAccounts) ||
+			isBound && change.mayLoosenRules()
 		if mayAdmitMore || change.mayOpenByBinding(name) {
-			result.addChange("cluster: OPEN %s: it isn't in the file, and may admit more people under the new policy. "+
+			result.addChange("cluster: OPEN %s: it isn't in the file, and may admit more people after this change. "+
 				"If it has left, first run %s", name, suspend)
 			a.needDoor(name, result)
 		} else {
