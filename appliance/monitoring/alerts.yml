@@ -108,7 +108,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A key rotation isn't finished, so old keys still count.
-          runbook: Run `strongroom cluster status`, which names the next step. See "Rotate all keys" in keys.md.
+          runbook: Run `strongroom cluster status`, which names the next step. See "Rotate all keys" in rotation.md.
       - alert: StrongroomClockOff
         expr: abs(strongroom_clock_offset_seconds) > 0.5
         for: 2m

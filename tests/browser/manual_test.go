@@ -58,8 +58,8 @@ func TestHTMLManual(t *testing.T) {
 		b := open(t, "install/install.html")
 		for query, want := range map[string]string{
 			"losing phones":                    "/support/helpdesk.html#a-phone-is-lost",
-			"how do I rotate the wrapping key": "/operate/keys.html#rotate-the-wrapping-key",
-			"wrapping key rota":                "/operate/keys.html#rotate-the-wrapping-key",
+			"how do I rotate the wrapping key": "/operate/rotation.html#rotate-the-wrapping-key",
+			"wrapping key rota":                "/operate/rotation.html#rotate-the-wrapping-key",
 			"allow_import":                     "/reference/reference.html#policy.allow_import",
 			"new phone":                        "/administer/portal.html#move-to-a-new-phone",
 			"add a node":                       "/operate/nodes.html#add-a-node",

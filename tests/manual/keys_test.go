@@ -15,7 +15,7 @@ import (
 
 // TestAllKeysAreRotatedAsPrinted has a rack of its own, because each client and each operator has to follow the new root.
 func TestAllKeysAreRotatedAsPrinted(t *testing.T) {
-	const page, heading = "keys.md", "Rotate all keys"
+	const page, heading = "rotation.md", "Rotate all keys"
 	r := newReader(t, rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1, Hardware: firmwaresim.SoftHSM}))
 	seed := r.tenant.Named("ann").Import()
 

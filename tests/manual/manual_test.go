@@ -77,7 +77,7 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 	works(2)
 	rig.Check(t, n3.Pause())
 	rig.Check(t, r.RemoveNode(t.Context(), n3.ID())) // TestClusterHealsAfterANodeWasStolen follows the steps for a theft
-	chapter("keys.md", "Rotate the wrapping key", "retired 1")
+	chapter("rotation.md", "Rotate the wrapping key", "retired 1")
 	// The stolen node still believes that it is a member. Operators who ask it first must not believe that too.
 	rig.Check(t, n3.Resume())
 	rig.Eventually(t, func(ctx context.Context) error {

@@ -141,6 +141,7 @@ func explainRules(r *reader) {
 
 func startGradually(r *reader) {
 	r.run("strongroom policy set acme managed=true fold_names=true")
-	r.run(strings.Join(rig.Commands(r.t, "rules.md", "A gradual start")[0], "; ")) // they share a variable
+	commands := rig.Commands(r.t, "gradual-start.md", "Begin without a company's file")[0]
+	r.run(strings.Join(commands, "; ")) // they share a variable
 	r.run("strongroom policy get acme", "enrol_until", "q3Zr8xKd")
 }
