@@ -96,7 +96,8 @@ func (x *deed) unsuspended() string {
 	if !maps.Equal(is, then) {
 		return fmt.Sprintf("suspended are %v, must be %v", is, then)
 	}
-	if x.c.Suspend == nil || maps.Equal(then, x.book.suspended) {
+	// Any command can drop an expired seed with its suspension. That lifts nothing.
+	if q := x.c.Suspend; q == nil || !x.done() || then[q.Credential] == x.book.suspended[q.Credential] {
 		return ""
 	}
 	return x.untold(func(n *Notice) bool {
