@@ -184,6 +184,9 @@ type Info struct {
 	Leaks string `cbor:",omitempty"`
 }
 
+// WarningKeyWithoutPIN is part of Info.Warning if a TPM has a wrapping key that its PIN doesn't protect.
+const WarningKeyWithoutPIN = "module.pin_file is set, but the wrapping key in the TPM works without the PIN"
+
 // Limits are what a module can hold and do at once.
 type Limits struct {
 	Sessions int // sessions that may be open together

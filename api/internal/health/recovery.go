@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
+	"strongroom.internal/hsm"
 )
 
 // recoveryFacts are all that the verdict on a recovery depends on.
@@ -34,7 +36,7 @@ type recoveryFacts struct {
 func (m *Monitor) JudgeRecovery(status *node.ClusterStatus) (*wire.DisasterRecovery, error) {
 	f := &recoveryFacts{
 		level: status.Level, isRotating: status.Wrapping.Next != 0, scheduled: status.LastBackup, node: status.Node,
-		lacksPIN: m.node.LacksPIN,
+		lacksPIN: m.node.LacksPIN || strings.Contains(status.Info.Warning, hsm.WarningKeyWithoutPIN),
 	}
 	if find := m.node.FindPINFileInClear; find != nil {
 		f.pinFileInClear, f.pinFileError = find()

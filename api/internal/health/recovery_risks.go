@@ -160,7 +160,7 @@ func checkSpareOperator(f *recoveryFacts) []wire.Trouble {
 func checkNodeHasPIN(f *recoveryFacts) []wire.Trouble {
 	return warnIf(f.lacksPIN, wire.Trouble{
 		Node: f.node, Fix: "Replace the node, and give it a PIN before it joins: see tpm.md.",
-		Text: fmt.Sprintf("node %s has no PIN, so a thief of the machine can use its keys, and open backups", f.node),
+		Text: fmt.Sprintf("no PIN protects the keys of node %s, so a thief can use them, and open backups", f.node),
 	})
 }
 
