@@ -62,8 +62,9 @@ func readNodeFile(path string, validate func(*Config) error) (*Config, error) {
 			if !filepath.IsAbs(file) { // it may be the PIN itself
 				file = "that it names"
 			}
-			problems = append(problems, fmt.Errorf("%s: the security officer's PIN must not be on a disk. Delete the file %v, "+
-				"and this line. Type the PIN when `strongroom ceremony` asks for it", key, file))
+			problems = append(problems, fmt.Errorf("%s: the security officer's PIN must not be on a disk. "+
+				"First write it down, and keep it offline. Delete the file %v, and this line. "+
+				"Type the PIN when `strongroom ceremony` asks for it", key, file))
 			continue
 		}
 		if !known {
