@@ -87,7 +87,7 @@ func (x *exchange) admitPerson(ctx context.Context, a attempt, person *Person) (
 	address, _ := netip.ParseAddr(a.address)
 	admission, err := x.access.Admit(ctx, x.from, *person, address)
 	if err != nil {
-		return ctx, new(x.dropRequest(reasonNoDirectory, err))
+		return ctx, new(x.dropForLookUpError(err))
 	}
 	*person, ctx = admission.Person, client.WithRules(ctx, admission.Version, admission.Rules...)
 	if x.isPasswordRight { // anybody else would learn that the name exists

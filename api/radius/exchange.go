@@ -59,7 +59,7 @@ func (x exchange) decideAttempt(ctx context.Context, a attempt) reply {
 	r := a.parseInput(x.from, x.hasDirectoryPasswordCheck())
 	waiver, person, err := x.findWaiver(ctx, a)
 	if err != nil {
-		return x.dropRequest(reasonNoDirectory, err)
+		return x.dropForLookUpError(err)
 	}
 
 	isSplit := r.form == PasswordAndCode && x.hasDirectoryPasswordCheck()
@@ -85,7 +85,7 @@ func (x exchange) decideAttempt(ctx context.Context, a attempt) reply {
 func (x exchange) decideInput(ctx context.Context, a attempt, r parsedInput) reply {
 	person, err := x.lookUpPerson(ctx, a, r)
 	if err != nil {
-		return x.dropRequest(reasonNoDirectory, err)
+		return x.dropForLookUpError(err)
 	}
 	if x.login = person.Login; person.Account == "" {
 		rejection := x.rejectRequest(cmp.Or(person.Refused, "the directory refuses"))
@@ -266,6 +266,16 @@ func (x exchange) dropForClusterError(err error) reply {
 		return x.dropRequest(reasonKeyRefused, err)
 	}
 	return x.dropRequest(reasonNoCluster, err)
+}
+
+// dropForLookUpError logs who has failed. To look a person up, the cluster may be asked as well as the directory: for
+// the spelling of an account's name, or for a waiver.
+func (x exchange) dropForLookUpError(err error) reply {
+	_, isProblem := errors.AsType[*wire.Problem](err)
+	if isProblem || errors.Is(err, client.ErrUnavailable) || errors.Is(err, client.ErrUnknownOutcome) {
+		return x.dropForClusterError(err)
+	}
+	return x.dropRequest(reasonNoDirectory, err)
 }
 
 func (x exchange) dropRequest(why string, cause error) reply {
