@@ -97,6 +97,21 @@ func TestNoAccountOpensWhileAServerOutsideTheFileIsAdmitted(t *testing.T) {
 	s.requireAdmitted("vpn", "ann ben ida")
 }
 
+func TestSynchronisationWithoutADryRunCountsAsOpeningAccounts(t *testing.T) {
+	f := newFileWithout()
+	f.RADIUSServers = []string{"a", "b"}
+	s := startSite(t, f, "")
+
+	// A dry run shows that the smaller group opens no account.
+	f.RADIUSServers, f.Accounts = []string{"a"}, "Staff"
+	s.applyWhole(f)
+
+	// The synchronisation needs its key for a dry run.
+	rig.Check(t, os.RemoveAll(s.pathOf("a", syncPart.Name)))
+	f.Accounts = "Admins"
+	s.mustFail(f, Apply{}, "add --open radius-b")
+}
+
 func TestApplicationIsPausedOnlyIfItMustAndMay(t *testing.T) {
 	s := startSite(t, newGuardedFile(), "")
 	f := newFileWithout()
