@@ -137,7 +137,7 @@ func TestTerminalLeadsFromTheCreationToAProof(t *testing.T) {
 	}
 	startInTerminal := func(args ...string) *rig.Terminal {
 		c := exec.Command(rig.Binary(t), args...)
-		c.Dir, c.Env = x.alice.home, []string{"PATH=" + os.Getenv("PATH"), "HOME=" + x.alice.home}
+		c.Dir, c.Env = x.alice.home, bareEnv(x.alice.home)
 		return rig.StartInTerminal(t, c, func(prompt string) (string, bool) {
 			for beginning, answer := range answers {
 				if strings.HasPrefix(prompt, beginning) && regexp.MustCompile(`[:?] $`).MatchString(prompt) {

@@ -45,6 +45,12 @@ type process struct {
 	ended chan struct{}
 }
 
+// bareEnv returns the environment of a user who has set nothing. It keeps GORACE, which says where a program reports
+// a race: the exit code of a killed node doesn't show one.
+func bareEnv(home string) []string {
+	return []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "GORACE=" + os.Getenv("GORACE")}
+}
+
 // start runs the program with a folder as its home, its working folder and its place for temporary files.
 func start(t *testing.T, home, stdin string, env []string, program string, args ...string) *process {
 	log, err := os.CreateTemp(t.TempDir(), "log")
@@ -52,7 +58,8 @@ func start(t *testing.T, home, stdin string, env []string, program string, args 
 	defer log.Close()
 	p := &process{t: t, cmd: exec.Command(program, args...), log: log.Name(), ended: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Stdin, p.cmd.Stdout, p.cmd.Stderr = home, strings.NewReader(stdin), log, log
-	p.cmd.Env = append([]string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "TMPDIR=" + home, "SOFTHSM2_CONF=" + home + "/softhsm2.conf"}, env...)
+	p.cmd.Env = append(bareEnv(home), "TMPDIR="+home, "SOFTHSM2_CONF="+home+"/softhsm2.conf")
+	p.cmd.Env = append(p.cmd.Env, env...)
 	rig.Check(t, p.cmd.Start())
 	go func() {
 		_ = p.cmd.Wait() // exitCode has it
