@@ -36,16 +36,12 @@ type keptDay struct {
 
 // runKeptDays starts the same rack anew on each of the days.
 func runKeptDays(t *testing.T, nodes int, days []keptDay) {
-	const dirVariable = "STRONGROOM_TEST_RACK" // for the processes that RunAt starts
-	if os.Getenv(dirVariable) == "" {
-		t.Setenv(dirVariable, t.TempDir())
-	}
-	dir := os.Getenv(dirVariable)
+	config := buildRackForSeveralDays(t, nodes)
+	dir := filepath.Dir(config.Dir)
 
 	for _, step := range days {
 		hasPassed := t.Run(step.day, func(t *testing.T) {
 			rig.RunAt(t, step.day+"T12:00:00Z", func() {
-				config := firmwaresim.Config{Dir: filepath.Join(dir, "rack"), Nodes: nodes, Hardware: firmwaresim.SoftHSM}
 				step.run(keptRack{rig.Open(t, config), t, dir})
 			})
 		})
@@ -53,6 +49,24 @@ func runKeptDays(t *testing.T, nodes int, days []keptDay) {
 			return
 		}
 	}
+}
+
+// buildRackForSeveralDays builds a rack that the processes of rig.RunAt open in turn. Their parent builds it, because
+// ports are kept from other tests only while the process that chose them runs.
+func buildRackForSeveralDays(t *testing.T, nodes int) firmwaresim.Config {
+	const dirVariable = "STRONGROOM_TEST_RACK"
+	config := firmwaresim.Config{
+		Dir: os.Getenv(dirVariable), Binary: rig.Binary(t), Nodes: nodes, Hardware: firmwaresim.SoftHSM,
+	}
+	if config.Dir != "" {
+		return config
+	}
+
+	config.Dir = filepath.Join(t.TempDir(), "rack")
+	t.Setenv(dirVariable, config.Dir)
+	_, err := firmwaresim.Create(t.Context(), config)
+	rig.Check(t, err)
+	return config
 }
 
 // keptRack is a rack with the keepers a and b, whose files are in dir.

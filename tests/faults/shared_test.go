@@ -18,11 +18,7 @@ import (
 
 // All modules go, and two days later all nodes start with low disks. By then, entries are old enough to be pruned.
 func TestSharedFaultsCauseNoStormOfElections(t *testing.T) {
-	const rackVariable = "STRONGROOM_TEST_RACK" // for the processes that RunAt starts
-	if os.Getenv(rackVariable) == "" {
-		t.Setenv(rackVariable, t.TempDir())
-	}
-	config := firmwaresim.Config{Dir: os.Getenv(rackVariable), Hardware: firmwaresim.SoftHSM}
+	config := buildRackForSeveralDays(t, 3)
 
 	t.Run("modules", func(t *testing.T) {
 		rig.RunAt(t, "2027-03-01T12:00:00Z", func() { checkLeaderStaysWithoutModules(t, rig.Open(t, config)) })
