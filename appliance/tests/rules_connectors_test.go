@@ -82,6 +82,38 @@ func TestDirectoryThatHidesMembersLiftsNoRestriction(t *testing.T) {
 	s.expectCheckToSay(connect.RADIUS, `the rule barred holds for everybody at "g1"`)
 }
 
+func TestGatewayWithoutKindRestrictsNestedMembers(t *testing.T) {
+	t.Parallel()
+	s := startSite(t, siteConfig{company: true})
+	s.directory = rig.StartOpenLDAP(t, "overlay memberof")
+	s.directory.Add("ann", "bob", "cara")
+	s.directory.AddGroup("Team", "ann")
+	dn := s.directory.AddGroup("Guests", "Team", "bob")
+	s.startGateways(strings.Replace(s.ldapTable(), "kind =", "filter = '(cn={name})'\n# kind =", 1),
+		fmt.Sprintf("filter_id = 'full'\ngroups = [{dn = %q, filter_id = 'guest', restricts = true}]", dn),
+		fmt.Sprintf("filter_id = 'full'\ngroups = [{dn = %q, filter_id = 'guest'}]", dn),
+		fmt.Sprintf("send_groups = {attribute = 'Filter-Id', under = %q, restricting_groups = [%q]}", rig.Groups, dn),
+		fmt.Sprintf("groups = [{dn = %q, filter_id = 'admin', restricts = false}]", dn),
+	)
+
+	for name, answers := range map[string][]string{
+		"ann":  {"guest", "rejected", "rejected", ""},
+		"bob":  {"guest", "guest", "Guests", "admin"},
+		"cara": {"full", "full", "", ""},
+	} {
+		app, _ := s.enrolApp(s.invite(name))
+		for i, want := range answers {
+			got := "rejected"
+			if reply := s.askGateway(i+1, name, rig.Password+","+app.nextCode()); reply.isAccept() {
+				got = reply.filter
+			}
+			if got != want {
+				t.Errorf("%s at gateway %d: got %q, want %q", name, i+1, got, want)
+			}
+		}
+	}
+}
+
 func TestRulesOfMyAccountHoldForChangesInsideASignIn(t *testing.T) {
 	t.Parallel()
 	const inside, outside = "10.1.2.3", "198.51.100.7"

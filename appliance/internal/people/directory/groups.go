@@ -44,6 +44,9 @@ const (
 	GroupMissing
 	// MembersHidden says that the group, or one in it, has no visible members. So anybody may be in it.
 	MembersHidden
+	// IndirectMember is a membership that the person's memberOf lacks, such as a nested one, while Config.Kind is
+	// empty. It gives no rights, and is found only for groups that can restrict.
+	IndirectMember
 )
 
 // Membership is a group that has a person.

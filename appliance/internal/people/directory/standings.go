@@ -95,7 +95,32 @@ func (s standingSearch) run(conn *ldap.Conn) error {
 			s.standings[name] = MembersHidden
 		}
 	}
-	return nil
+
+	if s.directory.FindsNestedGroups() || len(restricting) == 0 {
+		return nil
+	}
+	indirect, err := s.directory.findGroupsByGuessedKind(conn, s.person.entry)
+	for _, name := range restricting {
+		if _, isIn := indirect[normalDNOrEmpty(groups[name].DN)]; isIn && s.standings[name] == NotMember {
+			s.standings[name] = IndirectMember
+		}
+	}
+	return err
+}
+
+// findGroupsByGuessedKind finds a person's nested and primary groups although Config.Kind is empty. It finds none if
+// bind_dn can't see the base of that search, because such a configuration doesn't need that right otherwise.
+func (d *Directory) findGroupsByGuessedKind(conn *ldap.Conn, person *ldap.Entry) (map[string]Membership, error) {
+	search := d.newMembershipSearch(conn)
+	search.config.Kind, search.followsMemberOf = OpenLDAP, true
+	if _, _, hasSID := splitSID(person); hasSID {
+		search.config.Kind = ActiveDirectory
+	}
+
+	if base, err := readEntryIfShown(conn, search.config.groupSearchBase(), noAttributes); base == nil {
+		return nil, err
+	}
+	return search.findGroupsOf(person)
 }
 
 // findStanding is StandingIn for a group that was looked up. It takes the zero Group for one that is missing.

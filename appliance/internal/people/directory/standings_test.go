@@ -129,6 +129,41 @@ func TestOpenLDAPProvesEachClassOfGroupReadable(t *testing.T) {
 	expectStanding(t, withoutKind, "ann", "cn=posix,"+rig.Groups, MembersHidden)
 }
 
+func TestDirectoryWithoutKindLiftsNoRestrictionOfANestedMember(t *testing.T) {
+	t.Parallel()
+	server := rig.StartCompany(t, "ann", "ben", "cara")
+	if Kind(server.Kind) == OpenLDAP {
+		server = rig.StartOpenLDAP(t, "overlay memberof")
+		server.Add("ann", "ben", "cara")
+	}
+	server.AddGroup("Inner", "ann")
+	outer := normalDNOrEmpty(server.AddGroup("Outer", "Inner", "ben"))
+	d := openCompany(t, server, func(c *Config) { c.Kind, c.Filter = "", "(cn={name})" })
+
+	expectOwnStanding(t, d, "ann", outer, IndirectMember)
+	expectOwnStanding(t, d, "ann", server.ID("Outer"), IndirectMember)
+	expectOwnStanding(t, d, "ben", outer, Member)
+	expectOwnStanding(t, d, "cara", outer, NotMember)
+
+	ann, err := d.Find(t.Context(), "ann")
+	rig.Check(t, err)
+	got, err := d.FindStandings(t.Context(), ann, []GroupSetting{{"allowed_groups", outer, GivesRights}})
+	if err != nil || got[outer] != NotMember {
+		t.Errorf("a nested member's standing in a group that gives rights: %v, %v", got, err)
+	}
+}
+
+func TestOpenLDAPWithoutKindNeedsNoRightToSearchTheDomain(t *testing.T) {
+	t.Parallel()
+	hideDomain := fmt.Sprintf("access to dn.base=%q by * none", domainOfDN(rig.People))
+	server := rig.StartOpenLDAP(t, "overlay memberof\n"+hideDomain)
+	server.Add("ann", "ben")
+	group := normalDNOrEmpty(server.AddGroup("Barred", "ann"))
+	d := openCompany(t, server, func(c *Config) { c.Kind, c.Filter = "", "(cn={name})" })
+
+	expectOwnStanding(t, d, "ben", group, NotMember)
+}
+
 // The groups change between the questions, so a kept list of members must never decide.
 func TestDirectoryFindsTheSameStandingsWithoutListingAllGroups(t *testing.T) {
 	t.Parallel()
