@@ -12,6 +12,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/connect/dirsync"
 	"strongroom.internal/tests/need"
 	"strongroom.internal/tests/rig"
 )
@@ -110,6 +111,34 @@ func TestSynchronisationWithoutADryRunCountsAsOpeningAccounts(t *testing.T) {
 	rig.Check(t, os.RemoveAll(s.pathOf("a", syncPart.Name)))
 	f.Accounts = "Admins"
 	s.mustFail(f, Apply{}, "add --open radius-b")
+}
+
+func TestNothingOpensUnaskedBeforeAMassDepartureIsConfirmed(t *testing.T) {
+	s := startSite(t, newGuardedFile(), "")
+	for i := range 11 {
+		name := fmt.Sprint("guest", i)
+		s.directory.Add(name)
+		s.directory.AddMember("All", name)
+	}
+	s.synchronise()
+
+	fewerPeople, withoutRule := newGuardedFile(), newFileWithout()
+	fewerPeople.Accounts, withoutRule.Accounts = "Staff", "Staff"
+	s.mustFail(withoutRule, Apply{}, "confirm the departures")
+	s.mustRun(fewerPeople, Apply{}, "--allow-departures 12")
+	s.mustFail(withoutRule, Apply{}, "add --open leavers")
+	if plan := s.mustRun(withoutRule, Apply{IsDryRun: true, Open: []string{"leavers"}}); plan.NeededFlags != nil {
+		t.Errorf("the confirmed plan needs %q", plan.NeededFlags)
+	}
+
+	// A change that only closes needn't wait.
+	delete(fewerPeople.Applications, "vpn")
+	s.mustRun(fewerPeople, Apply{})
+
+	_, err := s.units["a/directory"].synchroniser.Run(t.Context(), dirsync.Options{AllowDepartures: 12})
+	rig.Check(t, err)
+	s.applyWhole(withoutRule)
+	s.requireAdmitted("switches", "ann ben")
 }
 
 func TestApplicationIsPausedOnlyIfItMustAndMay(t *testing.T) {

@@ -75,10 +75,16 @@ func (a *Apply) addClosing(c closing, result *Result) {
 // lose their accounts must not get in there meanwhile. So the synchronisation stops, and apply suspends them first.
 func (a *Apply) planDepartures(ctx context.Context, p *plan, result *Result) error {
 	r, syncs := a.run, a.changed.of(syncPart)
+	opens := r.comparePolicies().mayOpenAnything() ||
+		slices.ContainsFunc(a.changed.listEntrances(), (*instance).mayOpen)
 	if !slices.ContainsFunc(syncs, (*instance).selectsOtherPeople) {
+		if opens {
+			a.guardUnconfirmedDepartures(ctx, result)
+		}
 		return nil
 	}
-	i := slices.IndexFunc(syncs, func(in *instance) bool { return r.has.servesKey(in.state.PublicKeys["credentials"]) })
+
+	i := slices.IndexFunc(syncs, r.hasServedKey)
 	if i < 0 || syncs[i].lacksPassword() {
 		r.Say("not checked: whom the synchronisation will suspend, because it lacks its admission or a password")
 		a.mayOpenAccounts = true
@@ -93,16 +99,14 @@ func (a *Apply) planDepartures(ctx context.Context, p *plan, result *Result) err
 	a.mayOpenAccounts = len(accounts.Opened) > 0
 	result.Access = append(result.Access, accounts.describeChanges()...)
 
-	opens := r.comparePolicies().mayOpenAnything() ||
-		slices.ContainsFunc(a.changed.listEntrances(), (*instance).mayOpen)
 	switch {
 	case accounts.IsMassDeparture && opens:
 		return term.WithExit(term.ExitRefused, fmt.Errorf("%s would be suspended, which somebody has to confirm, "+
 			"and the file may also give them new access. Apply the change of the synchronisation alone first, "+
-			"and then the rest",
+			"confirm the departures as it tells you, and then apply the rest",
 			describePeople(accounts.Suspended)))
 	case accounts.IsMassDeparture:
-		confirm := r.connectorCommand(syncs[i], fmt.Sprint("run --allow-departures ", len(accounts.Suspended)))
+		confirm := r.confirmCommand(syncs[i], accounts)
 		r.Say("warning: so many people leave that the synchronisation will change nothing until you run: %s", confirm)
 	case len(accounts.Suspended) > 0 && opens:
 		a.suspendsLeavers = syncs[i]
@@ -110,6 +114,37 @@ func (a *Apply) planDepartures(ctx context.Context, p *plan, result *Result) err
 		result.addChange("%s: first suspend %s", syncs[i], describePeople(accounts.Suspended))
 	}
 	return nil
+}
+
+// guardUnconfirmedDepartures keeps new access from the people of a mass departure that nobody has confirmed yet, whose
+// accounts still work. A failed dry run only warns, so that a broken synchronisation doesn't block other changes.
+func (a *Apply) guardUnconfirmedDepartures(ctx context.Context, result *Result) {
+	r, syncs := a.run, a.run.instances.of(syncPart)
+	i := slices.IndexFunc(syncs, r.hasServedKey)
+	if i < 0 {
+		return
+	}
+
+	answer, err := r.send(ctx, syncs[i], request{Step: stepLookUp, LookUp: lookUp{PlansAccounts: true}})
+	if err != nil {
+		r.Say("not checked: whether many leavers still have accounts: %v", err)
+		return
+	}
+
+	if accounts := answer.Found.Accounts; accounts.IsMassDeparture {
+		result.addChange("accounts: this may OPEN access for %s whose departure nobody has confirmed. "+
+			"To suspend them first, run: %s", describePeople(accounts.Suspended), r.confirmCommand(syncs[i], accounts))
+		a.needDoor("leavers", result)
+	}
+}
+
+func (r *run) hasServedKey(in *instance) bool {
+	return r.has.servesKey(in.state.PublicKeys["credentials"])
+}
+
+// confirmCommand returns the command that confirms a mass departure.
+func (r *run) confirmCommand(sync *instance, accounts accountChanges) string {
+	return r.connectorCommand(sync, fmt.Sprint("run --allow-departures ", len(accounts.Suspended)))
 }
 
 // pauseSynchronisation keeps it from resuming accounts by its present settings.
