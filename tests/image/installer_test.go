@@ -106,3 +106,23 @@ func TestBootNamesCopiesAndAMissingDisk(t *testing.T) {
 	m.serial.await(`(?s)the booted drive is missing.* vda .*controller's driver`)
 	s.saveScreenshot("missing.png")
 }
+
+func TestBootWaitsForADiskThatAppearsAfterItsClone(t *testing.T) {
+	s := newSite(t)
+	s.buildImage(s.programs)
+	m := newMachine(t, 1, filepath.Join(s.dir, "image/strongroom.raw"))
+	m.powerOn(firstSettings(m)...)
+	m.awaitCode()
+	m.powerOff()
+
+	// Linux finds a disk on USB later than others.
+	m.shell("cp --sparse=always disk clone; touch -d @0 clone")
+	m.drives = slices.Concat(attachDisk("clone", "virtio-blk-pci"),
+		[]string{"-device", "qemu-xhci"}, attachDisk("disk", "usb-storage,bootindex=0"))
+	m.powerOn()
+	if said := m.serial.await(`(copies with one UUID|srnode1-)`); said == "srnode1-" {
+		t.Error("the node has started beside a clone of its disk")
+	}
+	m.powerOff()
+	m.expectUnwritten("clone")
+}

@@ -12,7 +12,7 @@ import (
 const (
 	// diskTimeout is long, because some RAID controllers take minutes.
 	diskTimeout = 5 * time.Minute
-	// settleTime is how long no new device must have appeared before a first boot, or before the console complains.
+	// settleTime is how long no new device must have appeared before a node boots, or before the console complains.
 	settleTime = 5 * time.Second
 )
 
@@ -48,9 +48,9 @@ func (s search) awaitDisk() (Disk, error) {
 		isLate := time.Since(start) > diskTimeout
 		hasSettled := time.Since(changedAt) > settleTime
 
-		// A disk without data may be a copy that has only appeared sooner than the node's own disk.
+		// The first disk may be a copy, even one with old data, that has only appeared sooner than the node's own disk.
 		disk, err := s.chooseDisk(disks)
-		if isLate || err == nil && (hasSettled || disk.HasData || s.isInstaller) {
+		if isLate || err == nil && (hasSettled || s.isInstaller) {
 			return disk, err
 		}
 		if err != nil && hasSettled && err.Error() != announced {
