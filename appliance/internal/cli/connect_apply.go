@@ -66,8 +66,8 @@ func (x *companyCommand) addSharedFlags(c *cobra.Command) *cobra.Command {
 	flags := c.Flags()
 	flags.StringVar(&x.file, "file", company.DefaultFile, "The company's file (TOML)")
 	flags.StringArrayVar(&x.apply.Secrets, "secret", nil, "Secret for all servers that use it, NAME=FILE with a file of mode 600; once for each")
-	flags.StringSliceVar(&x.apply.Open, "open", nil, "Reopen this although an operator may have closed it on "+
-		"purpose; use the name that plan prints")
+	flags.StringSliceVar(&x.apply.Open, "open", nil, "Confirm a change that can give somebody more access; "+
+		"use the name that plan prints")
 	flags.BoolVar(&x.apply.OverwriteEdits, "overwrite-edits", false, "Replace configurations that somebody has edited on a server")
 	flags.BoolVar(&x.apply.AllowPause, "allow-pause", false, "Turn off what plan marks with PAUSE, until after the approval")
 	flags.BoolVar(&x.apply.SetWebhook, "set-webhook", false, setWebhookHelp)

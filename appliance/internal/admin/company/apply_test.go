@@ -141,6 +141,23 @@ func TestNothingOpensUnaskedBeforeAMassDepartureIsConfirmed(t *testing.T) {
 	s.requireAdmitted("switches", "ann ben")
 }
 
+func TestPlanSaysWhenItCannotLookForLeavers(t *testing.T) {
+	const unchecked = "not checked: whether many leavers still have accounts"
+	s := startSite(t, newGuardedFile(), "")
+
+	s.afterStep = func(_ server, q *request) error {
+		if q.LookUp.PlansAccounts {
+			return errStopped
+		}
+		return nil
+	}
+	s.mustRun(newFileWithout(), dryRun, unchecked)
+
+	s.clearFaults()
+	s.suspendClient("enroller/directory-a")
+	s.mustRun(newFileWithout(), dryRun, unchecked+", because the synchronisation's client is suspended")
+}
+
 func TestApplicationIsPausedOnlyIfItMustAndMay(t *testing.T) {
 	s := startSite(t, newGuardedFile(), "")
 	f := newFileWithout()

@@ -122,6 +122,10 @@ func (a *Apply) guardUnconfirmedDepartures(ctx context.Context, result *Result) 
 	r, syncs := a.run, a.run.instances.of(syncPart)
 	i := slices.IndexFunc(syncs, r.hasServedKey)
 	if i < 0 {
+		if slices.ContainsFunc(syncs, func(in *instance) bool { return in.state.Config != "" }) {
+			r.Say("not checked: whether many leavers still have accounts, " +
+				"because the synchronisation's client is suspended or not admitted")
+		}
 		return
 	}
 
