@@ -49,6 +49,7 @@ func FuzzDecide(f *testing.F) {
 			changed := known
 			changed.standings = maps.Clone(known.standings)
 			changed.standings["id-a"] = standing
+			changed.lacksKind = standing == directory.IndirectMember // it exists only without kind
 			return changed
 		}
 		for doubt, doubtful := range map[string]facts{
@@ -60,6 +61,7 @@ func FuzzDecide(f *testing.F) {
 				application: known.application, standings: map[string]directory.Standing{}, lacksKind: true,
 			},
 			"a distribution list": withStanding(directory.RestrictedOnly),
+			"an indirect member":  withStanding(directory.IndirectMember),
 		} {
 			for _, method := range listWaysIn(decide(list, doubtful)) {
 				if !slices.Contains(ways, method) {
