@@ -28,9 +28,10 @@ import (
 //	   Browsers and unfinished enrolments end with the factor that added them, and a new QR code ends unused ones.
 //	   A step-up outlives a removal that it authorised, and can remove the only phone.
 //	   A repeated suspension ends the proposals to lift it
+//	8  the level of release 1.10
 //
 // Only a test changes it, to have the program of an earlier release.
-var Known uint32 = 7
+var Known uint32 = 8
 
 // The feature levels from which rules hold. Pass them to State.AtLeast: older commands are decided by the rules of their time.
 const (

@@ -15,8 +15,8 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// lastRelease is the commit of 1.8.0.
-const lastRelease = "6b0ae170"
+// lastRelease is the commit of 1.9.0.
+const lastRelease = "d6fdcf03"
 
 // TestInteropUpgradeFromTheLastRelease follows the manual with the real programs. People sign in all the time: through the API, and
 // through the portals, help desks and RADIUS connectors of both releases. No right code or passkey is refused, and no code is charged twice.
@@ -71,7 +71,7 @@ func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 	users.awaitTurns(3)
 }
 
-// exportWithoutNode has today's program wait for a signature at nodes that have no route for cosigned checkpoints.
+// exportWithoutNode has today's program wait for a missing signature at nodes of the earlier release.
 func exportWithoutNode(t *testing.T, r *rig.Rack, absent *firmwaresim.Chassis) {
 	t.Helper()
 	auditor, err := r.IssueClient(rig.Deadline(t, rig.Patience), firmwaresim.Auditor, "", "upgrade")

@@ -77,7 +77,7 @@ func TestTenPowerCutsWithALeftoverStorageKey(t *testing.T) {
 // Release 1.8 seals the data under a leftover key. This TPM allows one failure, and forgets it after three minutes.
 func TestLockoutIsNamedAndEndsByItself(t *testing.T) {
 	s := newSite(t)
-	s.buildLastRelease()
+	s.buildRelease("1.8.0")
 	s.shell("mv image earlier")
 	m := newMachine(t, 1, filepath.Join(s.dir, "earlier/strongroom.raw"))
 	m.useTPM(leaveStorageKey)
