@@ -51,10 +51,14 @@ func (n *Node) maintainWrappingKeys(ctx context.Context) error {
 	// A newer version counts too, because a new node replays states whose active version was retired before it joined.
 	n.lacksActiveKey.Store(!slices.ContainsFunc(have, func(v uint32) bool { return v >= w.Active }))
 
+	lacksNewest := !slices.Contains(have, w.Newest())
+	hasRetired := slices.ContainsFunc(have, func(v uint32) bool { return !slices.Contains(w.Versions(), v) })
 	switch {
-	case !slices.Contains(have, w.Newest()):
+	case lacksNewest && hasRetired && slices.Contains(have, w.Active): // a small TPM needs the retired version's room
+		return errors.Join(n.destroyRetiredVersions(ctx, &w, have), n.importOrRequestWrappingKey(ctx, info))
+	case lacksNewest:
 		return n.importOrRequestWrappingKey(ctx, info)
-	case slices.ContainsFunc(have, func(v uint32) bool { return !slices.Contains(w.Versions(), v) }):
+	case hasRetired:
 		return n.destroyRetiredVersions(ctx, &w, have)
 	}
 	hold := machine.HoldKeys{Node: n.NodeID, Versions: have}
