@@ -130,6 +130,13 @@ groups:
         annotations:
           summary: A node that boots the image has lost its time server, a network card or a link.
           runbook: Run `strongroom cluster status`, which names the fault. See "Faults of the machine" in image-console.md.
+      - alert: StrongroomUpkeepFails
+        expr: max by (job, instance) (strongroom_troubles{cause="upkeep-fails"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A background task of a node keeps failing, such as storing a new wrapping key.
+          runbook: Run `strongroom cluster status`, which names the task and the error.
       - alert: StrongroomLogUnsigned
         expr: strongroom_log_signed_entries < strongroom_log_entries and changes(strongroom_log_signed_entries[1m]) == 0
         for: 2m

@@ -11,6 +11,7 @@ tests:
       - {series: 'strongroom_module_check_seconds{job="strongroom", instance="n1"}', values: '0.2x240 0.3x240'}
       - {series: 'strongroom_clock_offset_seconds{job="strongroom", instance="n1"}', values: '0.4x240 -0.6x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="machine-fault", severity="warning"}', values: '0x240 1x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="upkeep-fails", severity="warning"}', values: '0x240 1x240'}
       - {series: 'strongroom_clock_steps_seconds{job="strongroom", instance="n1"}', values: '80x240 -100x240'}
       - {series: 'strongroom_log_entries{job="strongroom", instance="n1"}', values: '7x240 8x240'}
       - {series: 'strongroom_log_signed_entries{job="strongroom", instance="n1"}', values: '7x240 7x240'}
@@ -63,6 +64,7 @@ tests:
           - {labels: '{alertname="StrongroomClockOff"}', value: 1}
           - {labels: '{alertname="StrongroomClockSteps"}', value: 1}
           - {labels: '{alertname="StrongroomMachineFault"}', value: 1}
+          - {labels: '{alertname="StrongroomUpkeepFails"}', value: 1}
           - {labels: '{alertname="StrongroomLogUnsigned"}', value: 1}
           - {labels: '{alertname="StrongroomDiskLow"}', value: 1}
           - {labels: '{alertname="StrongroomBackupFailed"}', value: 1}

@@ -28,34 +28,34 @@ const (
 func (n *Node) Run(ctx context.Context) error {
 	group, working := errgroup.WithContext(ctx)
 	group.Go(func() error { return n.evictChangedSeeds(working) })
-	for _, chore := range []func(context.Context) error{
-		n.installClusterKeys,
-		n.recordLogHealth,
-		n.logKeysInstalled,
-		n.reconcileRaftMembers,
-		n.pruneLogFiles,
-		n.expireLogEntries,
-		n.collectCosignatures,
-		n.maintainDayKeys,
-		n.logAllRefusals,
-		n.logDueReads,
-		n.logWaitingBackupUses,
-		n.indexNotices,
-		n.maintainWrappingKeys,
-		n.countOldSeals,
-		n.countLeftovers,
-		n.commitRootReports,
-		n.detectLogFork,
-		n.persistAndRaiseLevel,
-		n.announceAddresses,
-		n.countAccounts,
-		n.eraseLeavers,
-		n.eraseSessions,
-		n.logCountedRefusals,
-		n.forgetExpiredNames,
-		n.advanceSweeps,
+	for task, run := range map[string]func(context.Context) error{
+		"installing the cluster's keys":  n.installClusterKeys,
+		"checking the log's files":       n.recordLogHealth,
+		"logging the node's start":       n.logKeysInstalled,
+		"updating Raft's members":        n.reconcileRaftMembers,
+		"pruning the log's files":        n.pruneLogFiles,
+		"deleting old log entries":       n.expireLogEntries,
+		"asking the witnesses":           n.collectCosignatures,
+		"updating the daily keys":        n.maintainDayKeys,
+		"logging refusals":               n.logAllRefusals,
+		"logging reads":                  n.logDueReads,
+		"logging uses of the backup key": n.logWaitingBackupUses,
+		"indexing notices":               n.indexNotices,
+		"updating the wrapping keys":     n.maintainWrappingKeys,
+		"counting seeds to re-wrap":      n.countOldSeals,
+		"counting secrets of old keys":   n.countLeftovers,
+		"recording the clients' roots":   n.commitRootReports,
+		"comparing the nodes' logs":      n.detectLogFork,
+		"updating the feature level":     n.persistAndRaiseLevel,
+		"announcing its addresses":       n.announceAddresses,
+		"counting accounts":              n.countAccounts,
+		"erasing offboarded accounts":    n.eraseLeavers,
+		"erasing expired sessions":       n.eraseSessions,
+		"logging counted refusals":       n.logCountedRefusals,
+		"forgetting expired names":       n.forgetExpiredNames,
+		"sweeping accounts":              n.advanceSweeps,
 	} {
-		group.Go(func() error { return n.runPeriodically(working, chore) })
+		group.Go(func() error { return n.runPeriodically(working, task, run) })
 	}
 	group.Go(func() error { return n.runLogSigning(working) })
 	group.Go(func() error { return n.runNoticeDelivery(working) })
@@ -73,20 +73,6 @@ func (n *Node) evictChangedSeeds(ctx context.Context) error {
 			return nil
 		case a := <-n.Hooks.changed:
 			n.Pool.Forget(a.tenant, a.account)
-		}
-	}
-}
-
-// runPeriodically calls fn every reconcileEvery until ctx ends. What fails is tried again the next time.
-func (n *Node) runPeriodically(ctx context.Context, fn func(context.Context) error) error {
-	tick := time.Tick(reconcileEvery)
-	var trouble errorLogger
-	for {
-		trouble.warnOnce(ctx, n.Log, "upkeep", fn(ctx))
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick:
 		}
 	}
 }
@@ -183,7 +169,7 @@ func (n *Node) addRaftMember(ctx context.Context, m machine.Member) error {
 	if !m.Joined {
 		probe, err := (&net.Dialer{Timeout: reachTimeout}).DialContext(ctx, "tcp", m.ClusterAddr)
 		if err != nil {
-			return fmt.Errorf("waiting for node %s: %w", m.ID, err)
+			return reportedError{fmt.Errorf("waiting for node %s: %w", m.ID, err)}
 		}
 		_ = probe.Close()
 		if _, _, err := n.ProposeCluster(ctx, machine.Command{Join: &machine.Join{ID: m.ID}}); err != nil {

@@ -106,6 +106,7 @@ type Node struct {
 	notFoundRefusals refusalCounter // of commands about what doesn't exist
 	delivery         deliveryState
 	days             dayKeyState
+	upkeep           upkeepState
 
 	lacksActiveKey atomic.Bool   // the module has only older versions of the wrapping key than the active one
 	versionsKept   []byte        // the machine.Wrapping that maintainWrappingKeys has done its part for; of its goroutine alone

@@ -319,7 +319,7 @@ type dayKeyState struct {
 
 func (d *dayKeyState) lastError() error {
 	if err := d.problem.Load(); err != nil {
-		return *err
+		return reportedError{*err}
 	}
 	return nil
 }

@@ -134,6 +134,7 @@ func (n *Node) Status(ctx context.Context) (ClusterStatus, error) {
 	if err := n.days.lastError(); err != nil {
 		status.DayKeyProblem = err.Error()
 	}
+	status.UpkeepFailures = n.upkeep.listFailures()
 	status.Clock, _ = n.Members.ClockOffset()
 	if info := n.cluster.Load(); info != nil {
 		status.ClusterID = info.ID
@@ -208,6 +209,7 @@ type ClusterStatus struct {
 	Version        string
 	Level          uint32 // of the state
 	DayKeyProblem  string // why this node's module has made no key of a day; empty if it has all
+	UpkeepFailures []UpkeepFailure
 
 	Safe     machine.SafeLabel
 	Software []machine.SoftwareModule

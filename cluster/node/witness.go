@@ -118,7 +118,7 @@ func (n *Node) collectCosignatures(ctx context.Context) error {
 	n.witnesses = kept
 	n.witnessTroubles.Store(&troubles)
 	for _, t := range troubles {
-		err = errors.Join(err, errors.New(t.Text))
+		err = errors.Join(err, reportedError{errors.New(t.Text)})
 	}
 	return err
 }

@@ -29,6 +29,7 @@ type facts struct {
 	onSafe    []machine.Member
 	rotation  rotationFacts
 	retention retentionFacts
+	upkeep    []node.UpkeepFailure
 
 	moduleCheck, clockOffset, clockSteps time.Duration
 	freeBytes, diskBytes, minFreeBytes   uint64
@@ -60,6 +61,7 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 		now: m.node.Now(), node: status.Node, moduleCheck: status.Module.Check, clockOffset: status.Clock, clockSteps: engine.ClockSteps,
 		freeBytes: engine.FreeBytes, diskBytes: engine.DiskBytes, minFreeBytes: engine.MinFreeBytes, refused: m.refused.list(),
 		witnesses: m.node.WitnessTroubles(), guessed: guessedTenants, software: status.Software,
+		upkeep: status.UpkeepFailures,
 	}
 	if faults := m.machineFaults.Load(); faults != nil {
 		f.machineFaults = *faults

@@ -75,6 +75,7 @@ func TestTroubleRules(t *testing.T) {
 		"witness and New Year":   {facts{witnesses: []node.WitnessTrouble{{Since: now, Next: true}}}, "witness-fails"},
 		"slow, and late":         {facts{moduleCheck: time.Second, clockOffset: -time.Second}, "module-slow clock-off"},
 		"no time server":         {facts{machineFaults: []string{"no time server"}}, "machine-fault"},
+		"a task keeps failing":   {facts{upkeep: []node.UpkeepFailure{{Task: "counting"}}}, "upkeep-fails"},
 		"many steps":             {facts{clockSteps: -100 * time.Second}, "clock-steps"},
 		"a node is the safe":     {facts{onSafe: []machine.Member{{ID: "n1"}}}, "node-is-safe!"},
 		"software":               {facts{software: []machine.SoftwareModule{{Node: "n1"}, {Node: "n2"}}}, "software-module"},

@@ -35,6 +35,7 @@ var troubleRules = []struct {
 	{cause: "clock-off", find: checkClockOffset},
 	{cause: "clock-steps", find: checkClockSteps},
 	{cause: "machine-fault", find: findMachineFaults},
+	{cause: "upkeep-fails", find: findUpkeepFailures},
 	{cause: "guessing", find: checkGuessing},
 	{cause: "accounts-locked", find: checkLockedAccounts},
 	{cause: "node-is-safe", find: findNodesOnSafe},

@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/node/safe"
 )
@@ -49,17 +52,18 @@ safe says who they are.
 It destroys a retired version only when a backup is known that doesn't need it. At its end, it offers the recovery drill.`,
 		Example: "  strongroom ceremony --safe safe.toml",
 		RunE: func(c *cobra.Command, _ []string) (err error) {
-			cluster, _, err := o.connect()
+			in, err := o.newInspector()
 			if err != nil {
 				return err
 			}
-			defer cluster.Close()
+			defer in.close()
+			cluster := in.cluster
 			defer func() { err = errors.Join(err, s.Close()) }()
 			if err := s.Open(c.Context()); err != nil {
 				return err
 			}
 			o.fetchAndFollowRoots(c.Context(), cluster) // the ceremony may end the old root
-			done, err := s.Ceremony(c.Context(), cluster, time.Now().Add(wait))
+			done, err := s.Ceremony(c.Context(), cluster, time.Now().Add(wait), newWaitExplainer(o.Terminal, in))
 			if err != nil {
 				return err
 			}
@@ -75,6 +79,20 @@ It destroys a retired version only when a backup is known that doesn't need it. 
 	c.Flags().BoolVar(&s.DestroysWithoutBackup, "lose-backups", false,
 		"Destroy a retired version of the wrapping key although all known backups need it")
 	return o.addConnectionFlags(c)
+}
+
+// newWaitExplainer returns a function that asks the nodes what may hold up a ceremony, and shows each reason once.
+func newWaitExplainer(t *term.Terminal, in *inspector) func(context.Context, *wire.Cluster) {
+	shown := make(map[string]bool)
+	return func(ctx context.Context, seen *wire.Cluster) {
+		for _, trouble := range in.queryAllNodes(ctx, seen).listTroubles(time.Now()) {
+			isObstacle := slices.Contains([]string{"upkeep-fails", "node-not-ready", "node-down"}, trouble.Cause)
+			if isObstacle && !shown[trouble.Text] && ctx.Err() == nil {
+				shown[trouble.Text] = true
+				t.Warn(trouble.Text)
+			}
+		}
+	}
 }
 
 func newOfficerCommand(t *term.Terminal) *cobra.Command {

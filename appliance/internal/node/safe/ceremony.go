@@ -42,7 +42,10 @@ func (d *Summary) hasChanges() bool {
 }
 
 // Ceremony does one task after the other. The cluster's state has the progress, so it can be killed at any point.
-func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.Time) (*Summary, error) {
+// While it waits for nodes, it calls explainWait now and then.
+func (s *Safe) Ceremony(
+	ctx context.Context, cluster *client.Client, until time.Time, explainWait func(context.Context, *wire.Cluster),
+) (*Summary, error) {
 	var err error
 	if s.own.key, err = s.ShowKey(ctx); err != nil {
 		return nil, err
@@ -152,6 +155,9 @@ func (s *Safe) Ceremony(ctx context.Context, cluster *client.Client, until time.
 					what = describeAwaited(task, seen)
 				}
 				s.Say("waiting for %s", what)
+				if spreading {
+					explainWait(ctx, seen)
+				}
 				said, waited = time.Now(), true
 			}
 			select {

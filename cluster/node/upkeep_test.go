@@ -1,0 +1,49 @@
+package node
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	"strongroom.internal/cluster"
+	"strongroom.internal/hsm"
+)
+
+func TestUpkeepReportsOnlyLastingFailures(t *testing.T) {
+	broken := errors.New("broken")
+	thrice := func(err error) []error { return []error{err, err, err} }
+
+	for name, c := range map[string]struct {
+		results    []error
+		interval   time.Duration
+		isReported bool
+	}{
+		"lasting":              {thrice(broken), 5 * time.Second, true},
+		"with changing errors": {[]error{errors.New("one"), errors.New("two"), broken}, time.Minute, true},
+		"a full module":        {thrice(ModuleError("storing", hsm.ErrFull)), time.Minute, true},
+		"brief":                {thrice(broken), time.Second, false},
+		"twice, and slowly":    {[]error{broken, broken}, time.Hour, false},
+		"now and then":         {[]error{broken, broken, nil, broken, broken}, time.Minute, false},
+		"over":                 {append(thrice(broken), nil), time.Minute, false},
+		"no quorum":            {thrice(translateEngineError(cluster.ErrNoEffect)), time.Minute, false},
+		"no module":            {thrice(ModuleError("storing", hsm.ErrGone)), time.Minute, false},
+		"has its own message":  {thrice(errors.Join(reportedError{broken})), time.Minute, false},
+	} {
+		var upkeep upkeepState
+		now := time.Now()
+		for _, err := range c.results {
+			upkeep.recordResult("the task", err, now)
+			upkeep.recordResult("another task", nil, now)
+			now = now.Add(c.interval)
+		}
+
+		var want []UpkeepFailure
+		if c.isReported {
+			want = []UpkeepFailure{{Task: "the task", Reason: c.results[len(c.results)-1].Error()}}
+		}
+		if got := upkeep.listFailures(); !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", name, got, want)
+		}
+	}
+}
