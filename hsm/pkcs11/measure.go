@@ -53,14 +53,15 @@ func Measure(ctx context.Context, c Config) ([]Speed, error) {
 
 	var speeds []Speed
 	for _, w := range works {
-		speed := Speed{What: w.what}
-		if speed.One, err = b.measureRate(ctx, 1, w); err == nil {
-			speed.All, err = b.measureRate(ctx, max(1, min(hsm.DefaultSessions, b.limits.Sessions-1)), w)
+		var one, all float64
+		if one, err = b.measureRate(ctx, 1, w); err == nil {
+			all, err = b.measureRate(ctx, max(1, min(hsm.DefaultSessions, b.limits.Sessions-1)), w)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("measuring %s: %w", w.what, err)
 		}
-		speeds = append(speeds, speed)
+		latency := time.Duration(float64(time.Second) / one)
+		speeds = append(speeds, Speed{What: w.what, One: int(one), All: int(all), Latency: latency})
 	}
 	return speeds, nil
 }
@@ -110,7 +111,7 @@ func (s *session) prepareBenchmarks() ([]benchmark, error) {
 
 	return []benchmark{
 		{"codes of loaded seeds", func(s *session, _ *pkcs11.Ctx) error { return verify(s, loaded) }},
-		{"codes of sealed seeds", func(s *session, p *pkcs11.Ctx) error {
+		{SpeedOfVerification, func(s *session, p *pkcs11.Ctx) error {
 			seed, err := unseal(s, p)
 			if err != nil {
 				return err
@@ -118,7 +119,7 @@ func (s *session) prepareBenchmarks() ([]benchmark, error) {
 			defer func() { _ = p.DestroyObject(s.handle, seed) }()
 			return verify(s, seed)
 		}},
-		{"new devices", func(s *session, p *pkcs11.Ctx) error {
+		{SpeedOfEnrolment, func(s *session, p *pkcs11.Ctx) error {
 			seed, err := s.generateSecret(p, hsm.SHA1)
 			if err != nil {
 				return translateError("making a seed", err)
@@ -141,7 +142,7 @@ func (s *session) prepareBenchmarks() ([]benchmark, error) {
 const measuredFor = 100 * time.Millisecond
 
 // measureRate repeats a benchmark in some sessions at once, and returns the operations per second.
-func (b *Backend) measureRate(ctx context.Context, sessions int, w benchmark) (int, error) {
+func (b *Backend) measureRate(ctx context.Context, sessions int, w benchmark) (float64, error) {
 	ctx, cancel := context.WithTimeout(ctx, measuredFor)
 	defer cancel()
 	var done atomic.Int64
@@ -151,7 +152,7 @@ func (b *Backend) measureRate(ctx context.Context, sessions int, w benchmark) (i
 	for i := range errs {
 		all.Go(func() {
 			errs[i] = b.withSession(func(s *session, p *pkcs11.Ctx) error {
-				for ctx.Err() == nil {
+				for done.Load() == 0 || ctx.Err() == nil { // opening a session can take the whole time
 					if err := w.do(s, p); err != nil {
 						return err
 					}
@@ -162,5 +163,5 @@ func (b *Backend) measureRate(ctx context.Context, sessions int, w benchmark) (i
 		})
 	}
 	all.Wait()
-	return int(float64(done.Load()) / time.Since(start).Seconds()), errors.Join(errs...)
+	return float64(done.Load()) / time.Since(start).Seconds(), errors.Join(errs...)
 }

@@ -1,5 +1,7 @@
 package pkcs11
 
+import "time"
+
 // Report is what Check found out about a module.
 type Report struct {
 	Module   string `json:"module"`
@@ -13,6 +15,7 @@ type Report struct {
 	// NotChecked names the module's mechanisms of which it isn't known whether they let keys out, each with the reason.
 	NotChecked []string `json:"not_checked,omitzero"`
 	// Warning is what the status of a node on this module would say about leaks, also of keys that are on the token.
+	// For a TPM, it has the problems with which a node still runs.
 	Warning string `json:"warning,omitzero"`
 }
 
@@ -35,7 +38,15 @@ type Speed struct {
 	// One is the number with one session, and All with as many as a node uses.
 	One int `json:"one_session"`
 	All int `json:"all_sessions"`
+	// Latency is how long one operation takes with one session.
+	Latency time.Duration `json:"-"`
 }
+
+// The values of Speed.What for a usual verification, and for the enrolment of a device.
+const (
+	SpeedOfVerification = "codes of sealed seeds"
+	SpeedOfEnrolment    = "new devices"
+)
 
 // Rehearsal says for which role Rehearse tests a token: that of a node, or that of the safe (the offline module that
 // holds the wrapping keys). The zero value tests it as a node whose safe is the same HSM product.

@@ -126,7 +126,7 @@ func (c calendar) firstFreeHandle() (tpm2.TPMHandle, error) {
 			return h, nil
 		}
 	}
-	return 0, errors.New("all NV indexes from 0x1530001 to 0x15300ff are in use: `tpm2_nvreadpublic` lists them")
+	return 0, errors.New("all NV indexes from 0x1530001 to 0x15300ff are in use. " + seeFullTPM)
 }
 
 // daysKept is how many keys of days a node has at a time.

@@ -28,7 +28,14 @@ type Trial struct {
 	How string `json:"how,omitzero"`
 	// Cure says what to change after a failure, if that is known.
 	Cure string `json:"cure,omitzero"`
+	// IsWarning says that the trial has passed, but How describes a problem.
+	IsWarning bool `json:"is_warning,omitzero"`
 }
+
+// trialWarning is the error of a trial that has found a problem with which a node still runs.
+type trialWarning string
+
+func (w trialWarning) Error() string { return string(w) }
 
 // trial defines one test that Check runs on a TPM: its name, its purpose, advice for a failure, and its function.
 type trial struct {
@@ -41,10 +48,11 @@ const (
 	firmwareCure = "update the firmware of the TPM"
 )
 
-var trials = []trial{
+// basicTrials are for every TPM, whether it is a node's or a safe.
+var basicTrials = []trial{
 	{"firmware without a known leak", "all signatures", firmwareCure, func(s *session) (string, error) {
 		if warning := describePhysicalLeak(s.info); warning != "" {
-			return "warning: " + warning, nil
+			return "", trialWarning(warning)
 		}
 		return "", checkFirmwareLeak(s.info)
 	}},
@@ -53,21 +61,51 @@ var trials = []trial{
 	{"HMAC-SHA-256", "codes", anotherTPM, func(s *session) (string, error) { return "", s.tryCode(hsm.SHA256) }},
 	{"sealing a seed for a device", "enrolment, joining", anotherTPM, func(s *session) (string, error) { return "", s.tryDevice() }},
 	{"P-256 signatures", "TLS, the log", anotherTPM, func(s *session) (string, error) { return "", s.trySignature() }},
-	{"recognising the PIN", "a node with a PIN", anotherTPM, func(s *session) (string, error) { return "", s.tryPIN() }},
-	{
-		"room for 6 persistent keys", "joining, key changes",
-		"`tpm2_getcap handles-persistent` lists the keys, and `tpm2_evictcontrol -c HANDLE` destroys one that nothing needs", (*session).tryHandles,
-	},
-	{
-		"room for an NV counter", "earlier settings",
-		"`tpm2_nvreadpublic` lists the indexes, and `tpm2_nvundefine INDEX` destroys a counter that nothing needs", (*session).tryCounter,
-	},
-	{"the endorsement key", "showing the TPM's maker", anotherTPM, (*session).tryEndorsement},
 }
 
-// Check tries a TPM more thoroughly than Open does, and leaves nothing in it. It can take two minutes, because some chips
-// need that long for their endorsement key. If a trial fails, Check returns all trials and hsm.ErrUnfit.
-func Check(_ context.Context, c Config) (_ hsm.Info, results []Trial, err error) {
+var (
+	pinTrial = trial{"recognising the PIN", "a node with a PIN", anotherTPM, func(s *session) (string, error) {
+		return "", s.tryPIN()
+	}}
+	nodeRoomTrial    = trial{"room for 6 persistent keys", "joining, key changes", roomCure, (*session).tryRoomForNode}
+	safeRoomTrial    = trial{"room for 6 persistent keys", "ceremonies", roomCure, (*session).tryRoomForSafe}
+	endorsementTrial = trial{"the endorsement key", "showing the TPM's maker", anotherTPM, (*session).tryEndorsement}
+)
+
+// Check tries a TPM more thoroughly than Open does, and leaves nothing in it. It can take two minutes, because some
+// chips need that long for their endorsement key. If a trial fails, Check returns all trials and hsm.ErrUnfit.
+func Check(ctx context.Context, c Config) (_ hsm.Info, results []Trial, err error) {
+	return connectAndRunTrials(ctx, c, pinTrial, nodeRoomTrial, endorsementTrial)
+}
+
+// CheckSafe is Check for the safe, which needs no PIN, no endorsement key, and only one NV index.
+func CheckSafe(ctx context.Context, c Config) (hsm.Info, []Trial, error) {
+	return connectAndRunTrials(ctx, c, safeRoomTrial)
+}
+
+// CheckNewNode runs those trials of Check that a node with this configuration must pass, and calls onStart before the
+// first. It runs none on a TPM that has a cluster's keys, because such a node must keep working.
+func CheckNewNode(ctx context.Context, c Config, onStart func()) (_ []Trial, err error) {
+	b, err := newBackend(c)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, b.Close()) }()
+	if b.info, err = b.connect(); err != nil {
+		return nil, err
+	}
+	if versions, err := b.wrappingVersions(); err != nil || len(versions) > 0 {
+		return nil, err
+	}
+
+	onStart()
+	if c.PIN == nil {
+		return b.runTrials(ctx, nodeRoomTrial)
+	}
+	return b.runTrials(ctx, pinTrial, nodeRoomTrial)
+}
+
+func connectAndRunTrials(ctx context.Context, c Config, more ...trial) (_ hsm.Info, results []Trial, err error) {
 	b, err := newBackend(c)
 	if err != nil {
 		return hsm.Info{}, nil, err
@@ -78,42 +116,66 @@ func Check(_ context.Context, c Config) (_ hsm.Info, results []Trial, err error)
 	} else if err != nil {
 		return b.info, nil, err
 	}
+
+	results, err = b.runTrials(ctx, more...)
+	return b.info, results, err
+}
+
+// runTrials runs basicTrials, and then some more. Its error has all reasons and their fixes in one line, because the
+// image's console shows no more.
+func (b *Backend) runTrials(ctx context.Context, more ...trial) (results []Trial, _ error) {
 	if err := checkFirmwareSupport(b.info); err != nil {
-		return b.info, []Trial{{What: "supported firmware", For: "everything", How: unfitReason(err), Cure: firmwareCure}}, err
+		return []Trial{{What: "supported firmware", For: "everything", How: unfitReason(err), Cure: firmwareCure}}, err
 	}
 
 	var failed []string
-	for _, t := range trials {
-		how, err := t.try(&session{b})
-		if errors.Is(err, hsm.ErrGone) {
-			return b.info, nil, err
+	for _, t := range slices.Concat(basicTrials, more) {
+		if err := ctx.Err(); err != nil {
+			return nil, err
 		}
-		result := Trial{What: t.what, For: t.purpose, OK: err == nil, How: how}
-		if err != nil {
-			result.How, result.Cure = unfitReason(err), t.cure
-			failed = append(failed, t.what)
+
+		how, err := t.try(&session{b})
+		result := Trial{What: t.what, For: t.purpose, OK: true, How: how}
+		switch {
+		case errors.Is(err, hsm.ErrGone), errors.Is(err, errDisturbed), b.IsOutOfRoom(err):
+			return nil, err // this says nothing about the chip
+		case errors.As(err, new(trialWarning)):
+			result.How, result.IsWarning = err.Error(), true
+		case err != nil:
+			result.OK, result.How, result.Cure = false, unfitReason(err), t.cure
+			failed = append(failed, fmt.Sprintf("%s (%s): %s", t.what, result.How, t.cure))
 		}
 		results = append(results, result)
 	}
 
 	if failed != nil {
-		return b.info, results, fmt.Errorf("the TPM lacks %s: %w", strings.Join(failed, "; "), hsm.ErrUnfit)
+		return results, fmt.Errorf("%w: the TPM lacks %s", hsm.ErrUnfit, strings.Join(failed, ". It also lacks "))
 	}
-	return b.info, results, nil
+	return results, nil
+}
+
+// loadTrialKey makes a temporary key, which the caller flushes. It has an authorization value of the size of a node's,
+// so that it takes as much memory.
+func (s *session) loadTrialKey(template tpm2.TPMTPublic) (object, error) {
+	parent, err := s.tpm.createPrimary(rootKeyTemplate)
+	if err != nil {
+		return object{}, err
+	}
+	defer s.tpm.flush(parent.handle)
+
+	pin := bytes.Repeat([]byte{1}, sha256.Size)
+	made, err := s.tpm.createObject(parent, template, pin, nil)
+	if err != nil {
+		return object{}, err
+	}
+	key, err := s.tpm.loadObject(parent, made)
+	key.pin = pin
+	return key, err
 }
 
 // withTrialKey runs fn with a temporary wrapping key, which is never made persistent.
 func (s *session) withTrialKey(fn func() error) error {
-	parent, err := s.tpm.createPrimary(rootKeyTemplate)
-	if err != nil {
-		return err
-	}
-	var key object
-	made, err := s.tpm.createObject(parent, storageKeyTemplate(s.policy, tpm2.TPMSECCPoint{}), nil, nil)
-	if err == nil {
-		key, err = s.tpm.loadObject(parent, made)
-	}
-	s.tpm.flush(parent.handle)
+	key, err := s.loadTrialKey(storageKeyTemplate(s.policy, tpm2.TPMSECCPoint{}))
 	if err != nil {
 		return err
 	}
@@ -179,6 +241,9 @@ func (s *session) compareMACWithHost(sealed hsm.SealedSeed, seed *hsm.Secret) er
 	return nil
 }
 
+// trialDigest is what trials sign.
+var trialDigest = sha256.Sum256([]byte("strongroom/trial"))
+
 func (s *session) trySignature() error {
 	key, err := s.tpm.createPrimary(signingKeyTemplate(nil))
 	if err != nil {
@@ -189,79 +254,11 @@ func (s *session) trySignature() error {
 	if err != nil {
 		return err
 	}
-	digest := sha256.Sum256([]byte("strongroom/trial"))
-	signature, err := s.tpm.sign(key, digest[:])
-	if err == nil && !ecdsa.VerifyASN1(public, digest[:], signature) {
+	signature, err := s.tpm.sign(key, trialDigest[:])
+	if err == nil && !ecdsa.VerifyASN1(public, trialDigest[:], signature) {
 		err = errors.New("the TPM makes wrong signatures")
 	}
 	return err
-}
-
-// neededHandles is how many persistent handles a node needs: for the binding, identity, log and transport keys, and for
-// two versions of the wrapping key.
-const neededHandles = 6
-
-// likelyVersions is the number of versions of the wrapping key whose TPM handles are checked for use by other programs.
-const likelyVersions = 100
-
-func (s *session) tryHandles() (string, error) {
-	free, err := s.tpm.readProperty(tpm2.TPMPTHRPersistentAvail)
-	if err != nil {
-		return "", err
-	}
-	handles, err := s.tpm.listHandles(bindingHandle)
-	if err != nil {
-		return "", err
-	}
-	var own uint32
-	for _, h := range handles {
-		_, err := s.tpm.findOwnKey(h)
-		switch {
-		case err == nil:
-			own++
-		case !errors.Is(err, errForeign), h <= bindingHandle+likelyVersions, h >= identityHandle && h <= transportHandle:
-			return "", err
-		}
-	}
-	how := fmt.Sprintf("%d are free, and Strongroom has %d", free, own)
-	if free+own < neededHandles {
-		return "", errors.New(how)
-	}
-	return how, nil
-}
-
-func (s *session) tryCounter() (string, error) {
-	if _, err := s.tpm.findOwnIndex(approvalIndex); err != nil && !errors.Is(err, hsm.ErrNoKey) {
-		return "", err
-	}
-	c, err := s.readCalendar()
-	if err != nil {
-		return "", err
-	}
-	if _, err := c.findCounter(); err == nil {
-		return "Strongroom has its counter", nil
-	}
-
-	free, err := s.tpm.readProperty(tpm2.TPMPTNVCountersAvail)
-	if err != nil {
-		return "", err
-	}
-	// That is an estimate: Infineon's chips report 13 with a limit of 8. A limit of 0 is none.
-	limit, err := s.tpm.readProperty(tpm2.TPMPTNVCountersMax)
-	if err == nil && limit > 0 {
-		var used uint32
-		used, err = s.tpm.readProperty(tpm2.TPMPTNVCounters)
-		free = min(free, limit-min(limit, used))
-	}
-	switch {
-	case err != nil:
-		return "", err
-	case free > 0:
-		return fmt.Sprintf("%d are free", free), nil
-	case slices.ContainsFunc(c, dayIndex.isDay):
-		return "one becomes free when the oldest key of a day ends", nil
-	}
-	return "", errors.New("the TPM has no free NV counter")
 }
 
 // Where the TCG's EK Credential Profile puts the endorsement key (RSA-2048), and the certificates (RSA-2048, P-256).

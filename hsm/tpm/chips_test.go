@@ -166,7 +166,6 @@ func TestCheckPassesExactlyTheChipsThatRunANode(t *testing.T) {
 		"checks parameters first": {chip: quick("AMD", func(c *swtpm.Chip) { c.ParametersFirst = true })},
 		"just enough room":        {chip: quick("AMD", func(c *swtpm.Chip) { c.Counters, c.Handles = 1, 6 })},
 		"no SHA-1":                {chip: quick("AMD", func(c *swtpm.Chip) { c.NoSHA1 = true }), fails: "HMAC-SHA-1"},
-		"no counter":              {chip: quick("AMD", func(c *swtpm.Chip) { c.Counters = 0 }), fails: "room for an NV counter"},
 		"no null signer":          {chip: quick("AMD", func(c *swtpm.Chip) { c.NoNullSigner, c.ParametersFirst = true, true })},
 		"no way to try a PIN": {
 			chip: quick("AMD", func(c *swtpm.Chip) { c.NoNullSigner, c.ParentFirst = true, true }), fails: "recognising the PIN",

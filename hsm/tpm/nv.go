@@ -48,14 +48,19 @@ func (l link) findOwnIndex(template tpm2.TPMSNVPublic) (nvIndex, error) {
 	return x, err
 }
 
-func (l link) defineIndex(template tpm2.TPMSNVPublic) (nvIndex, error) {
+func (l link) defineSpace(template tpm2.TPMSNVPublic) error {
 	_, err := tpm2.NVDefineSpace{AuthHandle: l.OwnerAuth(), PublicInfo: tpm2.New2B(template)}.Execute(l)
+	return err
+}
+
+func (l link) defineIndex(template tpm2.TPMSNVPublic) (nvIndex, error) {
+	err := l.displacePlaceholders(func() error { return l.defineSpace(template) })
 	if errors.Is(err, tpm2.TPMRCNVSpace) {
 		what := "index"
 		if template.Attributes.NT == tpm2.TPMNTCounter {
 			what = "counter"
 		}
-		return nvIndex{}, fmt.Errorf("the TPM has no room for another NV %s: `tpm2_nvreadpublic` lists what is in it", what)
+		return nvIndex{}, fmt.Errorf("the TPM has no room for another NV %s. %s", what, seeFullTPM)
 	}
 	if err != nil {
 		return nvIndex{}, fmt.Errorf("defining NV index %#x: %w", uint32(template.NVIndex), err)

@@ -189,10 +189,9 @@ func (l link) persist(parent object, s sealedObject, at tpm2.TPMHandle) (object,
 		return object{}, err
 	}
 	defer l.flush(o.handle)
-	_, err = tpm2.EvictControl{Auth: l.OwnerAuth(), ObjectHandle: o.namedHandle(), PersistentHandle: at}.Execute(l)
+	err = l.displacePlaceholders(func() error { return l.evictControl(o, at) })
 	if errors.Is(err, tpm2.TPMRCNVSpace) {
-		return object{}, errors.New("storing a key permanently: the TPM's memory is full: " +
-			"`tpm2_getcap handles-persistent` lists what is in it")
+		return object{}, errors.New("storing a key permanently: the TPM's memory is full. " + seeFullTPM)
 	}
 	if errors.Is(err, tpm2.TPMRCNVDefined) {
 		err = foreignKeyError(at)
@@ -204,6 +203,12 @@ func (l link) persist(parent object, s sealedObject, at tpm2.TPMHandle) (object,
 	return o, nil
 }
 
+// evictControl stores a loaded key at a persistent handle, or destroys a key that is stored there.
+func (l link) evictControl(key object, at tpm2.TPMHandle) error {
+	_, err := tpm2.EvictControl{Auth: l.OwnerAuth(), ObjectHandle: key.namedHandle(), PersistentHandle: at}.Execute(l)
+	return err
+}
+
 // destroyOwnKey destroys a persistent key of ours, if it is there.
 func (l link) destroyOwnKey(at tpm2.TPMHandle) error {
 	o, err := l.findOwnKey(at)
@@ -213,7 +218,7 @@ func (l link) destroyOwnKey(at tpm2.TPMHandle) error {
 	if err != nil {
 		return err
 	}
-	if _, err := (tpm2.EvictControl{Auth: l.OwnerAuth(), ObjectHandle: o.namedHandle(), PersistentHandle: at}).Execute(l); err != nil {
+	if err := l.evictControl(o, at); err != nil {
 		return fmt.Errorf("destroying the key at %#x: %w", uint32(at), err)
 	}
 	return nil

@@ -68,7 +68,10 @@ func newConfigCheckCommand(t *term.Terminal) *cobra.Command {
 		Use:   "check",
 		Short: "Check the configuration, the files that it names, and the module",
 		Long: `Run it as the user of the service, or as root if the module has a user of its own. It logs in to the module, so a
-wrong PIN costs one of the tries. The module is left as it is.`,
+wrong PIN costs one of the tries. The module is left as it is.
+
+If a TPM has no cluster's keys yet, it also tests whether the TPM can run a node and rotate its keys. For that, it
+stores keys and NV indexes in the TPM, and removes them.`,
 		Example: "  strongroom config check --config n1.toml",
 	}, func(ctx context.Context, cfg *config.Config) (any, error) {
 		_, err := datadir.ServingIdentity(cfg)
@@ -85,7 +88,7 @@ wrong PIN costs one of the tries. The module is left as it is.`,
 		if err := errors.Join(err, cfg.CheckService()); err != nil {
 			return nil, err
 		}
-		report, err := modulecheck.Check(ctx, cfg)
+		report, err := modulecheck.Check(ctx, cfg, t.Say)
 		if err != nil {
 			return nil, fmt.Errorf("testing the module: %w", err)
 		}

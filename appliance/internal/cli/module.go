@@ -43,8 +43,9 @@ With --safe it first tries what ceremonies and key changes need, and reads the P
 the terminal without echo, or from stdin. It refuses two files that lead to one module. If you have only one token, give the same
 file twice. Don't do it during a ceremony.
 
-Speeds are per second, with one session and with as many as a node uses. They load the module for a second. A TPM is
-tested, and not measured. The report has no secrets, but it has the module's serial number and the token's label.`,
+It times a verification and an enrolment, and estimates how many users three such nodes can serve. That loads a token
+for a second, and a slow TPM for up to half a minute. A token's speeds are per second, with one session and with as many
+as a node uses. The report has no secrets and no serial numbers, but it has the token's label.`,
 		Example: "  strongroom module check --config n1.toml --safe safe.toml",
 		RunE: func(c *cobra.Command, _ []string) error {
 			t.Warn(config.Warnings(path)...)

@@ -17,6 +17,12 @@ type Chip struct {
 	Firmware     [4]uint16
 	// Counters and Handles say for how many NV counters and persistent keys it has room.
 	Counters, Handles uint32
+	// Indexes, unless it is 0, limits the number of NV indexes, including counters. Some chips have such a limit, and
+	// don't report it: https://github.com/tpm2-software/tpm2-tools/issues/3382.
+	Indexes uint32
+	// SharedSlots, unless it is 0, limits persistent keys and NV indexes together. They share one memory in the TPM's
+	// reference code.
+	SharedSlots uint32
 	// RSA is how long it takes to make an RSA-2048 primary key.
 	RSA         time.Duration
 	Certificate Certificate
@@ -69,11 +75,11 @@ func (c Chip) handleCommand(s socket, command []byte) ([]byte, error) {
 	switch commandCode(command) {
 	case tpm2.TPMCCNVDefineSpace:
 		const typeAt = 9 // in TPMS_NV_PUBLIC
-		if tpm2.TPMNT(secondParameter(command)[typeAt]>>4) == tpm2.TPMNTCounter && s.freeCapacity(c.Counters, tpm2.TPMPTNVCounters) == 0 {
+		if !c.hasRoomForIndex(s, tpm2.TPMNT(secondParameter(command)[typeAt]>>4)) {
 			return errorResponse(tpm2.TPMRCNVSpace), nil
 		}
 	case tpm2.TPMCCEvictControl:
-		if tpm2.TPMHT(command[headerSize+4]) == tpm2.TPMHTTransient && s.freeCapacity(c.Handles, tpm2.TPMPTHRPersistent) == 0 {
+		if tpm2.TPMHT(command[headerSize+4]) == tpm2.TPMHTTransient && !c.hasRoomForKey(s) {
 			return errorResponse(tpm2.TPMRCNVSpace), nil
 		}
 	case tpm2.TPMCCCreatePrimary:
@@ -110,6 +116,25 @@ func (c Chip) handleCommand(s socket, command []byte) ([]byte, error) {
 		c.overrideProperties(s, answer[propertiesAt:])
 	}
 	return answer, err
+}
+
+func (c Chip) hasRoomForIndex(s socket, kind tpm2.TPMNT) bool {
+	if kind == tpm2.TPMNTCounter && s.freeCapacity(c.Counters, tpm2.TPMPTNVCounters) == 0 {
+		return false
+	}
+	return (c.Indexes == 0 || s.freeCapacity(c.Indexes, tpm2.TPMPTHRNVIndex) > 0) && c.hasSharedSlot(s)
+}
+
+func (c Chip) hasRoomForKey(s socket) bool {
+	return s.freeCapacity(c.Handles, tpm2.TPMPTHRPersistent) > 0 && c.hasSharedSlot(s)
+}
+
+func (c Chip) hasSharedSlot(s socket) bool {
+	if c.SharedSlots == 0 {
+		return true
+	}
+	besideKeys := s.freeCapacity(c.SharedSlots, tpm2.TPMPTHRPersistent)
+	return s.freeCapacity(besideKeys, tpm2.TPMPTHRNVIndex) > 0
 }
 
 // propertiesAt is the byte offset of the list of properties in a response to TPM2_GetCapability.

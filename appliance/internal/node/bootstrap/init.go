@@ -62,6 +62,9 @@ func Init(
 	if _, err := config.LoadSafe(o.Safe.Path); err != nil {
 		return nil, err
 	}
+	if _, err := checkFitness(ctx, cfg, progress); err != nil {
+		return nil, err
+	}
 	progress("opening the module")
 	pool, err := module.Open(ctx, cfg, log)
 	if err != nil {

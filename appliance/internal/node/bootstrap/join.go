@@ -53,6 +53,9 @@ func Join(
 	if err := datadir.CheckUnused(dir); err != nil {
 		return nil, err
 	}
+	if _, err := checkFitness(ctx, cfg, progress); err != nil {
+		return nil, err
+	}
 	progress("opening the module")
 	pool, err := module.Open(ctx, cfg, log)
 	if err != nil {

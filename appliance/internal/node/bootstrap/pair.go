@@ -44,6 +44,8 @@ type waitingNode struct {
 	poolMu sync.RWMutex // TLS handshakes use the pool beside the handlers, and a handler may replace it
 	pool   *hsm.Pool
 
+	hasTPMWarning bool // from the fitness test
+
 	request wire.JoinRequest
 	record  pairingRecord
 	order   *pairing.Order // decoded from the record; nil: there is none
@@ -66,6 +68,9 @@ func Pair(ctx context.Context, cfg *config.Config, log hclog.Logger, o PairOptio
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	n := &waitingNode{PairOptions: o, ctx: ctx, cfg: cfg, log: log, ended: make(chan error, 1)}
+	if err := n.checkFitnessUnlessPassed(); err != nil {
+		return nil, err
+	}
 	n.Progress("opening the module")
 	if n.pool, err = module.Open(ctx, cfg, log); err != nil {
 		return nil, err
@@ -111,7 +116,7 @@ func (n *waitingNode) prepare() (code pairing.NodeCode, err error) {
 	if isNew && n.record.TakesKeysOf == "" { // nothing stays of what the last operator has asked for
 		n.record = pairingRecord{}
 	}
-	n.record.Format, n.record.Key = 1, key
+	n.record.Format, n.record.Key, n.record.HasTPMWarning = 1, key, n.hasTPMWarning
 	if err := n.record.write(dir); err != nil {
 		return code, err
 	}

@@ -31,6 +31,9 @@ type pairingRecord struct {
 	TakesKeysOf string `json:"takes_keys_of,omitzero"`
 	// Certificates are set when this node has made the cluster's state.
 	Certificates *pairing.Certificates `json:"certificates,omitzero"`
+
+	// HasTPMWarning is true if the fitness test has warned. A resumed pairing then repeats it.
+	HasTPMWarning bool `json:"has_tpm_warning,omitzero"`
 }
 
 func (r *pairingRecord) write(dir string) error {

@@ -52,6 +52,9 @@ func (o *Restore) Run(ctx context.Context, cfg *config.Config) (_ *Membership, e
 		return nil, err
 	}
 	defer unlock()
+	if _, err := checkFitness(ctx, cfg, o.Say); err != nil {
+		return nil, err
+	}
 	o.Say("opening the module")
 	if o.pool, err = module.Open(ctx, o.cfg, o.log); err != nil {
 		return nil, err

@@ -16,18 +16,14 @@ import (
 	"strongroom.internal/hsm/tpm"
 )
 
-// Check tries what the promises rest on, and changes nothing on the module. It confines this process for good, as that
+// Check tries what the promises rest on, and leaves nothing on the module. It confines this process for good, as that
 // of a node's module is. A leak is only the report's warning, because a node starts with one, and may join or restore.
-func Check(ctx context.Context, c *config.Config) (*pkcs11.Report, error) {
+func Check(ctx context.Context, c *config.Config, progress func(string, ...any)) (*pkcs11.Report, error) {
 	if err := module.ConfineProcess(c); err != nil {
 		return nil, err
 	}
 	if c.Module.Kind == config.TPM {
-		b, err := module.OpenBackend(ctx, c) // tries them too
-		if err != nil {
-			return nil, err
-		}
-		return reportFromInfo(b.Info()), b.Close()
+		return checkTPM(ctx, c, progress)
 	}
 	if err := module.SetSoftHSMEnv(c); err != nil {
 		return nil, err
@@ -41,11 +37,8 @@ func Check(ctx context.Context, c *config.Config) (*pkcs11.Report, error) {
 
 func keepsNodeFromStarting(t pkcs11.Trial) bool { return !t.OK && t.Leak == "" }
 
-func reportFromInfo(i hsm.Info) *pkcs11.Report {
-	return &pkcs11.Report{Module: i.Manufacturer + " " + i.Model, Firmware: i.Firmware, Serial: i.Serial}
-}
-
-// Verdict says whether a module can create and run a cluster. It has no secrets, so that people can send it in.
+// Verdict says whether a module can create and run a cluster. It has no secrets or serial numbers, so that people
+// can send it in.
 type Verdict struct {
 	pkcs11.Report
 	Release string         `json:"release"`
@@ -56,9 +49,13 @@ type Verdict struct {
 
 	Kind     machine.ModuleKind `json:"module_kind"`
 	SafeKind machine.ModuleKind `json:"safe_kind,omitzero"`
+
+	// Estimate is nil if the node's module has failed a trial.
+	Estimate *Estimate `json:"estimate,omitzero"`
 }
 
-// Warnings name what the trials don't show: modules in software, unchecked mechanisms, and stored keys that leak.
+// Warnings name what the trials don't show: modules in software, unchecked mechanisms, stored keys that leak, and the
+// lesser problems of a TPM.
 func (v *Verdict) Warnings() (all []string) {
 	const software = ` is software or virtual, so whoever controls its host can copy all seeds. See "Software and virtual modules" in hardware.md`
 	if v.Kind == machine.KindSoftware {
@@ -67,11 +64,11 @@ func (v *Verdict) Warnings() (all []string) {
 	if v.SafeKind == machine.KindSoftware {
 		all = append(all, "the safe"+software)
 	}
-	return slices.Concat(all, listLeakWarnings("the node's module", &v.Report), listLeakWarnings("the safe", v.Safe))
+	return slices.Concat(all, listWarnings("the node's module", &v.Report), listWarnings("the safe", v.Safe))
 }
 
-// listLeakWarnings returns the warnings about one module. Its report may be nil.
-func listLeakWarnings(whose string, r *pkcs11.Report) (all []string) {
+// listWarnings returns the warnings about one module. Its report may be nil.
+func listWarnings(whose string, r *pkcs11.Report) (all []string) {
 	if r == nil {
 		return nil
 	}
@@ -81,7 +78,7 @@ func listLeakWarnings(whose string, r *pkcs11.Report) (all []string) {
 			"or ask the vendor whether they can move keys", whose, strings.Join(r.NotChecked, "; ")))
 	}
 	if r.Warning != "" && formatFailedTrials("", r) == "" {
-		all = append(all, whose+" has passed, but its stored keys haven't: "+r.Warning)
+		all = append(all, whose+" has passed, but note: "+r.Warning)
 	}
 	return all
 }
@@ -91,7 +88,7 @@ func kindOfReported(c *config.Config, r *pkcs11.Report) machine.ModuleKind {
 	return machine.RecogniseModuleKind(c.Module.Kind + " " + r.Module)
 }
 
-// Judge rehearses a node on its module, and measures a token. safe is the report of the safe's rehearsal, or nil. It
+// Judge rehearses a node on its module, and measures it. safe is the report of the safe's rehearsal, or nil. It
 // confines this process for good. If a trial has failed, it returns both the verdict and hsm.ErrUnfit.
 func Judge(ctx context.Context, c *config.Config, safe *pkcs11.Report) (*Verdict, error) {
 	if err := module.ConfineProcess(c); err != nil {
@@ -107,14 +104,16 @@ func Judge(ctx context.Context, c *config.Config, safe *pkcs11.Report) (*Verdict
 		return nil, module.AddNetworkHint(c, err)
 	}
 	v.Report, v.Kind = *node, kindOfReported(c, node)
-	failed := formatFailedTrials("", node)
-	if failed == "" && c.Module.Kind == config.PKCS11 {
-		if v.Speeds, err = pkcs11.Measure(ctx, module.PKCS11Config(c)); err != nil {
-			v.Trials = append(v.Trials, pkcs11.Trial{What: "work in many sessions", For: "serving", How: err.Error()})
-			failed = formatFailedTrials("", &v.Report)
+	if formatFailedTrials("", node) == "" {
+		if err := v.measureModule(ctx, c); err != nil {
+			return nil, fmt.Errorf("measuring the module: %w", err)
 		}
 	}
+
+	withholdSerial(&v.Report)
+	failed := formatFailedTrials("", &v.Report)
 	if safe != nil {
+		withholdSerial(safe)
 		failed += formatFailedTrials("the safe: ", safe)
 	}
 	if failed != "" {
@@ -126,6 +125,30 @@ func Judge(ctx context.Context, c *config.Config, safe *pkcs11.Report) (*Verdict
 		v.RunsACluster = "unknown"
 	}
 	return v, nil
+}
+
+// measureModule adds the estimate. For a token, that is also a trial, because nothing else uses many sessions at once.
+func (v *Verdict) measureModule(ctx context.Context, c *config.Config) (err error) {
+	if c.Module.Kind == config.TPM {
+		v.Estimate, err = measureTPM(ctx, c)
+		return err
+	}
+
+	if v.Speeds, err = pkcs11.Measure(ctx, module.PKCS11Config(c)); err != nil {
+		v.Trials = append(v.Trials, pkcs11.Trial{What: "work in many sessions", For: "serving", How: err.Error()})
+		return nil
+	}
+	v.Estimate = estimateForToken(v.Speeds)
+	return nil
+}
+
+// withholdSerial removes the serial number from a report, and from a token's label that repeats it.
+func withholdSerial(r *pkcs11.Report) {
+	const withheld = "(withheld)"
+	if r.Serial != "" {
+		r.Token = strings.ReplaceAll(r.Token, r.Serial, withheld)
+	}
+	r.Serial = withheld
 }
 
 // formatFailedTrials lists the trials that have failed, and their cures.
@@ -145,7 +168,7 @@ func formatFailedTrials(whose string, r *pkcs11.Report) string {
 // Rehearse runs all trials of a module, and leaves nothing on it. A failed trial is in the report, and is no error.
 func Rehearse(ctx context.Context, c *config.Config, part pkcs11.Rehearsal) (*pkcs11.Report, error) {
 	if c.Module.Kind == config.TPM {
-		return rehearseTPM(ctx, c)
+		return rehearseTPM(ctx, c, tpm.Check)
 	}
 	if err := module.SetSoftHSMEnv(c); err != nil {
 		return nil, err
@@ -155,20 +178,4 @@ func Rehearse(ctx context.Context, c *config.Config, part pkcs11.Rehearsal) (*pk
 		return report, nil
 	}
 	return report, err
-}
-
-func rehearseTPM(ctx context.Context, c *config.Config) (*pkcs11.Report, error) {
-	t, err := module.TPMConfig(c)
-	if err != nil {
-		return nil, err
-	}
-	info, trials, err := tpm.Check(ctx, t)
-	report := reportFromInfo(info)
-	for _, t := range trials {
-		report.Trials = append(report.Trials, pkcs11.Trial{What: t.What, For: t.For, OK: t.OK, How: t.How, Cure: t.Cure})
-	}
-	if err != nil && formatFailedTrials("", report) == "" {
-		return nil, err
-	}
-	return report, nil
 }

@@ -98,5 +98,5 @@ func (s *Safe) checkTPM(ctx context.Context, cfg *config.Config) (*pkcs11.Report
 	if !public.Equal(approver.Public()) {
 		return nil, fmt.Errorf("module.approval_key: %s is not the public half of the private key beside it", cfg.Module.ApprovalKey)
 	}
-	return modulecheck.Rehearse(ctx, cfg, pkcs11.Rehearsal{})
+	return modulecheck.RehearseSafeTPM(ctx, cfg)
 }
