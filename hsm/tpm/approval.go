@@ -13,6 +13,7 @@ import (
 	"fmt"
 
 	"github.com/google/go-tpm/tpm2"
+	"github.com/google/go-tpm/tpm2/transport"
 
 	"strongroom.internal/hsm"
 )
@@ -221,34 +222,45 @@ func (l link) loadExternalKey(public tpm2.TPMTPublic, hierarchy tpm2.TPMIRHHiera
 // duplicate exports an object to a new parent, with TPM2_Duplicate. That needs an approval or, to send a seed to its
 // device, the policy for that device with which the seed was created.
 func (b *Backend) duplicate(o, parent object, a *approval, device []byte) (sealedObject, error) {
-	session, end, err := tpm2.PolicySession(b.tpm, tpm2.TPMAlgSHA256, nonceSize)
-	if err != nil {
-		return sealedObject{}, fmt.Errorf("beginning a policy session: %w", err)
-	}
-	defer func() { _ = end() }()
+	session := b.newDuplicationSession(o.name, parent.name, a, device)
+	defer b.tpm.flushSession(session)
+	return b.tpm.duplicateInSession(o, parent, session)
+}
 
-	_, err = tpm2.PolicyDuplicationSelect{
-		PolicySession: session.Handle(), ObjectName: o.name, NewParentName: parent.name,
-	}.Execute(b.tpm)
-	if err == nil && a != nil {
-		_, err = tpm2.PolicyAuthorize{
-			PolicySession: session.Handle(), ApprovedPolicy: tpm2.TPM2BDigest{Buffer: a.policy},
-			PolicyRef: tpm2.TPM2BDigest{Buffer: []byte(approvalRef)}, KeySign: a.officer, CheckTicket: a.ticket,
-		}.Execute(b.tpm)
+// newDuplicationSession returns a policy session that authorises one TPM2_Duplicate. It starts with that command, or
+// earlier with its Init. The caller flushes it.
+func (b *Backend) newDuplicationSession(name, parent tpm2.TPM2BName, a *approval, device []byte) tpm2.Session {
+	satisfyPolicy := func(t transport.TPM, session tpm2.TPMISHPolicy, _ tpm2.TPM2BNonce) error {
+		selection := tpm2.PolicyDuplicationSelect{PolicySession: session, ObjectName: name, NewParentName: parent}
+		_, err := selection.Execute(t)
+		if err == nil && a != nil {
+			_, err = tpm2.PolicyAuthorize{
+				PolicySession: session, ApprovedPolicy: tpm2.TPM2BDigest{Buffer: a.policy},
+				PolicyRef: tpm2.TPM2BDigest{Buffer: []byte(approvalRef)}, KeySign: a.officer, CheckTicket: a.ticket,
+			}.Execute(t)
+		}
+		if err == nil && len(device) > 0 {
+			or := orPolicyCommand(b.policy, device)
+			or.PolicySession = session
+			_, err = or.Execute(t)
+		}
+		return err
 	}
-	if err == nil && len(device) > 0 {
-		or := orPolicyCommand(b.policy, device)
-		or.PolicySession = session.Handle()
-		_, err = or.Execute(b.tpm)
-	}
-	if err != nil {
-		return sealedObject{}, fmt.Errorf("satisfying the TPM's authorisation policy for a key: %w", err)
-	}
+	return tpm2.Policy(tpm2.TPMAlgSHA256, nonceSize, satisfyPolicy)
+}
 
+// flushSession unloads a session for one command, unless that command has ended it.
+func (l link) flushSession(session tpm2.Session) {
+	if session.Handle() != tpm2.TPMRHNull {
+		l.flush(session.Handle())
+	}
+}
+
+func (l link) duplicateInSession(o, parent object, session tpm2.Session) (sealedObject, error) {
 	r, err := tpm2.Duplicate{
 		ObjectHandle: tpm2.AuthHandle{Handle: o.handle, Name: o.name, Auth: session}, NewParentHandle: parent.namedHandle(),
 		Symmetric: tpm2.TPMTSymDef{Algorithm: tpm2.TPMAlgNull},
-	}.Execute(b.tpm)
+	}.Execute(l)
 	if err != nil {
 		return sealedObject{}, fmt.Errorf("sealing an object to a new parent: %w", err)
 	}

@@ -68,7 +68,7 @@ func TestCommandsOfEachOperation(t *testing.T) {
 		{"right code of the step before", 4, match("338314", 3, fingerprintKey)},
 		{"wrong code", 5, match("000000", 1, fingerprintKey)},
 		{"wrong code, 3 credentials", 15, match("000000", 3, fingerprintKey)},
-		{"new device", 13, func() error { _, _, err := m.GenerateSeed(ctx, home, hsm.SHA1, device.PublicKey()); return err }},
+		{"new device", 12, func() error { _, _, err := m.GenerateSeed(ctx, home, hsm.SHA1, device.PublicKey()); return err }},
 		{"signature", 1, func() error { _, err := signer.Sign(nil, make([]byte, 32), crypto.SHA256); return err }},
 		{"listing the keys of days", 1, func() error { _, err := m.DayKeys(ctx); return err }},
 	} {

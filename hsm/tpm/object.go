@@ -21,6 +21,15 @@ type object struct {
 	pin    []byte // nil: it needs none
 }
 
+// describeObject returns an object that isn't loaded, with the name that a TPM will give it.
+func describeObject(public tpm2.TPMTPublic) (object, error) {
+	name, err := tpm2.ObjectName(&public)
+	if err != nil {
+		return object{}, fmt.Errorf("computing the name of a key: %w", err)
+	}
+	return object{name: *name, public: public}, nil
+}
+
 // authHandle authorizes the use of the object with its authorization value.
 func (o object) authHandle(auth []byte) tpm2.AuthHandle {
 	if o.pin != nil {

@@ -51,12 +51,10 @@ func (s *session) GenerateSeed(
 		sealed, _, err := s.seal(b, h, nil, nil)
 		return sealed, nil, err
 	}
-	device, err := s.tpm.loadExternalKey(storageKeyTemplate(nil, parsePoint(recipient.Bytes())), tpm2.TPMRHNull)
+	device, err := describeObject(storageKeyTemplate(nil, parsePoint(recipient.Bytes())))
 	if err != nil {
 		return hsm.SealedSeed{}, nil, err
 	}
-	defer s.tpm.flush(device.handle)
-
 	sealed, made, err := s.seal(b, h, nil, &device)
 	if err != nil {
 		return hsm.SealedSeed{}, nil, err
@@ -65,23 +63,50 @@ func (s *session) GenerateSeed(
 	if err != nil {
 		return hsm.SealedSeed{}, nil, err
 	}
-	born, err := s.tpm.loadObject(parent, made)
-	if err != nil {
-		return hsm.SealedSeed{}, nil, err
-	}
-	defer s.tpm.flush(born.handle)
 
-	sent, err := s.duplicate(born, device, nil, made.Device)
-	if err != nil {
-		return hsm.SealedSeed{}, nil, err
-	}
-	ephemeral, err := tpm2.Unmarshal[tpm2.TPMSECCPoint](sent.Secret)
+	envelope, err := s.sealToDevice(parent, made, device)
 	if err != nil {
 		return hsm.SealedSeed{}, nil, fmt.Errorf("sealing a seed to a device: %w", err)
 	}
-	return sealed, &hsm.Envelope{
-		Format: hsm.EnvelopeTPM, Ephemeral: marshalPoint(ephemeral), Wrapped: slices.Concat(born.name.Buffer, sent.Private),
-	}, nil
+	return sealed, envelope, nil
+}
+
+// sealToDevice exports a new seed to the key of its device. It loads both as late as it can, because /dev/tpmrm0 swaps
+// each loaded object out and in again for each command.
+func (b *Backend) sealToDevice(parent object, stored sealedObject, device object) (*hsm.Envelope, error) {
+	public, err := stored.publicArea()
+	if err != nil {
+		return nil, err
+	}
+	seed, err := describeObject(*public)
+	if err != nil {
+		return nil, err
+	}
+	session := b.newDuplicationSession(seed.name, device.name, nil, stored.Device)
+	defer b.tpm.flushSession(session)
+	if err := session.Init(b.tpm); err != nil {
+		return nil, err
+	}
+
+	if seed, err = b.tpm.loadObject(parent, stored); err != nil {
+		return nil, err
+	}
+	defer b.tpm.flush(seed.handle)
+	if device, err = b.tpm.loadExternalKey(device.public, tpm2.TPMRHNull); err != nil {
+		return nil, err
+	}
+	defer b.tpm.flush(device.handle)
+
+	sent, err := b.tpm.duplicateInSession(seed, device, session)
+	if err != nil {
+		return nil, err
+	}
+	ephemeral, err := tpm2.Unmarshal[tpm2.TPMSECCPoint](sent.Secret)
+	if err != nil {
+		return nil, err
+	}
+	wrapped := slices.Concat(seed.name.Buffer, sent.Private)
+	return &hsm.Envelope{Format: hsm.EnvelopeTPM, Ephemeral: marshalPoint(ephemeral), Wrapped: wrapped}, nil
 }
 
 // seal generates a seed, or imports data as one. The TPM uses it only with the hash of its binding as authorization value. So
@@ -202,8 +227,7 @@ func (b *Backend) Rest() {
 	defer b.mu.Unlock()
 }
 
-// computeMACs returns the MAC of each message under a sealed key, and lets others use the TPM between two MACs.
-// Otherwise a health check would give up during a long search for a counter.
+// computeMACs returns the MAC of each message under a sealed key.
 func (b *Backend) computeMACs(under uint32, s sealedObject, auth []byte, messages [][]byte) (macs [][]byte, err error) {
 	macs = make([][]byte, len(messages))
 	for i, m := range messages {
