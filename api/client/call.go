@@ -36,6 +36,16 @@ type call struct {
 // receiptWait is how long a node waits for the checkpoint of a receipt.
 const receiptWait = 3 * time.Second
 
+// enrolmentWait is the extra time for a request that makes a seed. A slow TPM needs three seconds for one, and others
+// may be ahead. A node whose TPM hangs says so sooner.
+const enrolmentWait = 7 * time.Second
+
+// makesSeed reports whether the call enrols a device or an authenticator, which several operations can do.
+func (k *call) makesSeed() bool {
+	hasField := func(name string) bool { return bytes.Contains(k.body, []byte(name)) }
+	return strings.HasPrefix(k.path, "/v1/accounts/") && (hasField(`"public_key"`) || hasField(`"authenticator"`))
+}
+
 // ask calls an operation, and decodes its answer into an A, a type of package wire.
 func ask[A any](ctx context.Context, c *Client, method, path string, request any, variables ...string) (*A, error) {
 	answer := new(A)
@@ -136,6 +146,9 @@ func encodeJSONAsQuery(object []byte) (string, error) {
 
 // sendWithFailover sends a call to one node after the other, until one answers or decides.
 func (c *Client) sendWithFailover(ctx context.Context, k call) ([]byte, error) {
+	if k.makesSeed() {
+		k.extraWait += enrolmentWait
+	}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, c.timeout+k.extraWait)

@@ -352,6 +352,10 @@ func TestACallMayWait(t *testing.T) {
 			_, err := c.Verify(ctx, "alice", wire.Verification{Code: code.Code, Receipt: true})
 			return err
 		},
+		"for a new seed": func(ctx context.Context, c *client.Client) error {
+			_, err := c.AddCredential(ctx, "alice", wire.NewCredential{Device: &wire.Device{PublicKey: []byte{1}}})
+			return err
+		},
 		"for a receipt": func(ctx context.Context, c *client.Client) error {
 			_, err := c.GetReceipt(ctx, "alice", "7")
 			return err

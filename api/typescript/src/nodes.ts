@@ -38,6 +38,10 @@ export class UnknownOutcomeError extends Error {
 // A node gets this long, so that one that hangs leaves time for another. It can hold an answer for 2 s, and a receipt for 3 s.
 const attemptTime = 4000;
 
+// A request that makes a seed gets this much longer. A slow TPM needs 3 s for one, and others may be ahead.
+const enrolmentTime = 6000;
+const enrolmentFields = ['"public_key"', '"authenticator"'];
+
 export class Nodes {
   #current = 0; // is asked as long as it answers
   #roots = ""; // the header Trusted-Roots, for the connections of the agent
@@ -62,7 +66,10 @@ export class Nodes {
     if (key !== undefined) request.headers.set("Idempotency-Key", key);
     const body = Buffer.from(await request.arrayBuffer());
     if (body.length > 0) request.headers.set("Content-Length", `${body.length}`); // Node.js sets none for DELETE
-    const wait = 1000 * Math.max(0, Number(searchParams.get("wait")) || 0), begun = Date.now(), end = begun + timeout + wait;
+    const wait = 1000 * Math.max(0, Number(searchParams.get("wait")) || 0);
+    const makesSeed = key !== undefined && enrolmentFields.some((field) => body.includes(field));
+    const extra = makesSeed ? enrolmentTime : 0;
+    const begun = Date.now(), end = begun + timeout + wait + extra;
     let unknown: unknown; // the first failure after which it may have been done
     for (let first = this.#current, tries = 0; ; ) {
       const at = (first + tries++) % nodes.length;
@@ -70,7 +77,7 @@ export class Nodes {
       try {
         const left = Math.max(0, begun + wait - Date.now()); // the next node doesn't wait from the start
         if (wait > 0 && tries > 1) searchParams.set("wait", `${Math.floor(left / 1000)}`);
-        const time = Math.min(attemptTime + left, end - Date.now());
+        const time = Math.min(attemptTime + extra + left, end - Date.now());
         const answer = await this.#ask(`https://${nodes[at]}${pathname}${url.search}`, request, body, time, () => (reached = true));
         if (answer.status < 500) {
           this.#current = at;
