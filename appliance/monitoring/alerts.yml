@@ -90,11 +90,11 @@ groups:
           summary: The node verifies no codes. The label `check` names what has failed.
           runbook: Look the check up under "A node is not ready" in troubleshooting.md.
       - alert: StrongroomModuleSlow
-        expr: strongroom_module_check_seconds > 0.25
+        expr: max by (job, instance) (strongroom_troubles{cause="module-slow"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: From 1.5 seconds on, the node stops using its module.
+          summary: The node's TPM or HSM is unusually slow, and so are sign-ins.
           runbook: Look at the load of the module, and at the network to it.
       - alert: StrongroomNodeIsSafe
         expr: max by (job) (strongroom_troubles{cause="node-is-safe"}) > 0

@@ -8,7 +8,7 @@ tests:
       - {series: 'up{job="strongroom", instance="n1"}', values: '1x240 0x240'}
       - {series: 'strongroom_ready{job="strongroom", instance="n1", check="quorum"}', values: '1x240 0x240'}
       - {series: 'strongroom_raft_members{job="strongroom", instance="n1"}', values: '3x240 2x240'}
-      - {series: 'strongroom_module_check_seconds{job="strongroom", instance="n1"}', values: '0.2x240 0.3x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="module-slow"}', values: '0x240 1x240'}
       - {series: 'strongroom_clock_offset_seconds{job="strongroom", instance="n1"}', values: '0.4x240 -0.6x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="machine-fault", severity="warning"}', values: '0x240 1x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="upkeep-fails", severity="warning"}', values: '0x240 1x240'}

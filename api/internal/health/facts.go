@@ -31,6 +31,7 @@ type facts struct {
 	retention retentionFacts
 	upkeep    []node.UpkeepFailure
 
+	hasTPM                               bool
 	moduleCheck, clockOffset, clockSteps time.Duration
 	freeBytes, diskBytes, minFreeBytes   uint64
 
@@ -62,6 +63,7 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 		freeBytes: engine.FreeBytes, diskBytes: engine.DiskBytes, minFreeBytes: engine.MinFreeBytes, refused: m.refused.list(),
 		witnesses: m.node.WitnessTroubles(), guessed: guessedTenants, software: status.Software,
 		upkeep: status.UpkeepFailures,
+		hasTPM: status.Info.Kind == "tpm",
 	}
 	if faults := m.machineFaults.Load(); faults != nil {
 		f.machineFaults = *faults

@@ -73,6 +73,8 @@ func TestTroubleRules(t *testing.T) {
 		"witness stumbles":       {facts{witnesses: []node.WitnessTrouble{{Since: now}}}, ""},
 		"witness is away":        {facts{witnesses: []node.WitnessTrouble{{Since: in(-1)}}}, "witness-fails"},
 		"witness and New Year":   {facts{witnesses: []node.WitnessTrouble{{Since: now, Next: true}}}, "witness-fails"},
+		"a TPM at its own pace":  {facts{moduleCheck: time.Second, hasTPM: true}, ""},
+		"a TPM that is held up":  {facts{moduleCheck: 2 * time.Second, hasTPM: true}, "module-slow"},
 		"slow, and late":         {facts{moduleCheck: time.Second, clockOffset: -time.Second}, "module-slow clock-off"},
 		"no time server":         {facts{machineFaults: []string{"no time server"}}, "machine-fault"},
 		"a task keeps failing":   {facts{upkeep: []node.UpkeepFailure{{Task: "counting"}}}, "upkeep-fails"},

@@ -296,6 +296,9 @@ func findFailingWitnesses(f *facts) (all []wire.Trouble) {
 	return all
 }
 
+// A health check that takes longer than this is reported. A healthy TPM behind /dev/tpmrm0 can need half a second.
+const slowHSMCheck, slowTPMCheck = 250 * time.Millisecond, 1500 * time.Millisecond
+
 func checkModuleLatency(f *facts) []wire.Trouble {
 	fix := "Look at the load of the module, and at the network to it."
 	if f.rotation.isSpreading {
@@ -303,8 +306,13 @@ func checkModuleLatency(f *facts) []wire.Trouble {
 			"Finish it with `strongroom ceremony`. If this stays, look at the module's load and network."
 	}
 
-	return f.warnOfNodeIf(f.moduleCheck > 250*time.Millisecond, wire.Trouble{
-		Text: fmt.Sprintf("its module took %v for a check. From 1.5s on, the node stops using it", f.moduleCheck.Round(time.Millisecond)),
+	limit := slowHSMCheck
+	if f.hasTPM {
+		limit, fix = slowTPMCheck, "Stop other programs that use the TPM, or update its firmware."
+	}
+
+	return f.warnOfNodeIf(f.moduleCheck > limit, wire.Trouble{
+		Text: fmt.Sprintf("its module took %v for a check, so sign-ins are slow", f.moduleCheck.Round(time.Millisecond)),
 		Fix:  fix,
 	})
 }
