@@ -51,16 +51,24 @@ const forgetTimeout = 5 * time.Second
 func (p *Pool) Forget(tenant, account string) {
 	ctx, cancel := context.WithTimeout(context.Background(), forgetTimeout)
 	defer cancel()
-	p.unloadSeeds(ctx, p.resident.removeMatching(func(b Binding) bool { return b.Tenant == tenant && b.Account == account }))
+	p.unloadSeeds(ctx, func() []Handle {
+		return p.resident.removeMatching(func(b Binding) bool { return b.Tenant == tenant && b.Account == account })
+	})
 }
 
-// unloadSeeds destroys seeds in the module that were removed from the cache.
-func (p *Pool) unloadSeeds(ctx context.Context, handles []Handle) {
+// unloadSeeds calls evict to remove seeds from the cache, and destroys them in the module.
+func (p *Pool) unloadSeeds(ctx context.Context, evict func() []Handle) {
+	generation := p.resident.currentGeneration()
+	handles := evict()
 	if len(handles) == 0 {
 		return
 	}
+
 	// Should this fail, the module is gone and the seeds with it.
 	_, _ = callOnce(ctx, p, func(s Session) (struct{}, error) {
+		if p.resident.currentGeneration() != generation {
+			return struct{}{}, nil // the seeds went with their sessions, and their handles may now name other keys
+		}
 		for _, h := range handles {
 			if err := s.Unload(h); err != nil {
 				return struct{}{}, err

@@ -17,8 +17,10 @@ import (
 // keyTest is a self-test that uses one key, or one kind of seed, as a node does. It takes nothing from a caller, so its
 // failure is the module's fault. What it computes never leaves the pool.
 type keyTest struct {
-	subject   string
-	run       func(Session) error
+	subject string
+	run     func(Session) error
+	// makesSeed marks a test that runs only at start-up and after a failure. Otherwise, its keys would flood an HSM's
+	// audit log, and its sessions could cause TPM_RC_CONTEXT_GAP while another program keeps an old one open.
 	makesSeed bool
 }
 
@@ -34,9 +36,7 @@ const longMessageSize = 1025
 
 // listKeyTests returns the tests of all keys in use. There are none until the cluster's keys are installed.
 func (p *Pool) listKeyTests() (tests []keyTest) {
-	p.mu.Lock()
-	installed := p.installed
-	p.mu.Unlock()
+	installed := p.installedKeys()
 	if len(installed) == 0 {
 		return nil
 	}
@@ -60,32 +60,32 @@ func (p *Pool) listKeyTests() (tests []keyTest) {
 // isOfPlainCodes reports whether this is the test of what ordinary codes depend on: unsealing a seed, and HMAC-SHA-1.
 func (t keyTest) isOfPlainCodes() bool { return t.subject == subjectOfImportedSeeds(SHA1) }
 
-// waitsForFailure reports whether a test is left out of the periodic checks, and runs only after a call has failed.
-// That applies to tests that make a seed, where repeating them would harm the module. On a TPM, each new seed takes a
-// session, and too many sessions cause TPM_RC_CONTEXT_GAP while another program keeps an old one open. A module in
-// software may keep some memory for each object that it has ever made.
-func (p *Pool) waitsForFailure(t keyTest) bool {
-	_, isSlow := p.backend.(slowBackend)
-	return t.makesSeed && (isSlow || p.backend.Info().Software && !t.isOfPlainCodes())
-}
-
 // keyTestTries is how often in a row a test has to fail. A session can die, or a key be replaced, during one try.
 const keyTestTries = 3
 
-// runKeyTest runs a test up to keyTestTries times, and returns ErrGone with the reason if it always fails. A module
-// that is full or busy counts as passing, with one exception: in the test of ordinary codes, it must have room for one
-// seed after all others were unloaded. The test runs in a new session, or in held if no session is free.
+// runKeyTest runs a test up to keyTestTries times, and returns ErrGone with the reason if it always fails. If the
+// module is full or busy, the test is postponed, with one exception: in the test of ordinary codes, it must have room
+// for one seed after all others were unloaded. The test runs in a new session, or in held if no session is free.
 func (p *Pool) runKeyTest(ctx context.Context, held Session, test keyTest) (err error) {
+	defer p.expectAnswer()()
+
 	for try := range keyTestTries {
+		if ctx.Err() != nil {
+			return fmt.Errorf("testing %s: %w: %w", test.subject, ErrBusy, ctx.Err())
+		}
 		err = p.withScratchSession(ctx, held, func(s Session) error {
 			if try > 0 {
 				p.unloadAllSeeds(s)
 			}
 			return test.run(s)
 		})
+		if err == nil {
+			return nil
+		}
 
 		stopsCodes := errors.Is(err, ErrFull) && test.isOfPlainCodes()
-		if err == nil || p.isFullOrBusy(err) && !stopsCodes || ctx.Err() != nil {
+		if p.isFullOrBusy(err) && !stopsCodes {
+			p.postponed.add(test.subject)
 			return nil
 		}
 	}
@@ -107,16 +107,22 @@ func (p *Pool) withScratchSession(ctx context.Context, held Session, fn func(Ses
 	return fn(s)
 }
 
-// testAllKeys runs every key test now, and sets the status to Gone if one fails. A test that ctx cuts short doesn't
-// count as failed.
+// testAllKeys runs every key test now, and sets the status to Gone if one fails. It also returns an error if a test
+// can't run, because the module is gone or ctx has ended.
 func (p *Pool) testAllKeys(ctx context.Context) error {
 	for _, test := range p.listKeyTests() {
-		failure, _ := callOnce(ctx, p, func(s Session) (error, error) { return p.runKeyTest(ctx, s, test), nil })
+		// The test's verdict is a result of the call, and not its error: a health check must not overrule it.
+		failure, err := callWithRetry(ctx, p, func(s Session) (error, error) { return p.runKeyTest(ctx, s, test), nil })
+		if err != nil {
+			return fmt.Errorf("testing %s: %w", test.subject, err)
+		}
 		if failure != nil {
-			p.setState(Gone, failure)
+			p.setStateFromError(failure)
 			return failure
 		}
 	}
+
+	p.hasTestedKeys.Store(true)
 	return nil
 }
 
@@ -193,9 +199,6 @@ func testSignature(s Session, name KeyName) error {
 
 func (p *Pool) testImportedSeed(s Session, h Hash) error {
 	sealed, seed, err := s.RevealSeed(decoyBinding, h)
-	if errors.Is(err, ErrFull) {
-		return err
-	}
 	if err != nil {
 		return p.dropExpectedRefusal(s, err)
 	}

@@ -17,10 +17,19 @@ import (
 type timedChip struct {
 	pinged
 	Session
-	key      ed25519.PrivateKey
-	busy     atomic.Int64 // nanoseconds
-	isBroken atomic.Bool
+	key       ed25519.PrivateKey
+	busy      atomic.Int64 // nanoseconds
+	isBroken  atomic.Bool
+	isFull    atomic.Bool
+	newSeeds  atomic.Int32
+	onInstall func()
 }
+
+func newTimedChip() *timedChip {
+	return &timedChip{key: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))}
+}
+
+var signingKeys = []SealedKey{{Name: KeyAuthority, Public: []byte("signs")}}
 
 func (c *timedChip) work() {
 	const signatureTime = 200 * time.Millisecond
@@ -35,6 +44,19 @@ func (c *timedChip) Recover(context.Context) error                { return ErrGo
 func (c *timedChip) OpenSession(context.Context) (Session, error) { return c, nil }
 func (c *timedChip) PublicKey(KeyName) (crypto.PublicKey, error)  { return c.key.Public(), nil }
 
+func (c *timedChip) KeyChecks() ([]KeyCheck, error) { return nil, nil }
+
+func (c *timedChip) ImportSeed(Binding, Hash, *Secret) (SealedSeed, error) {
+	return SealedSeed{}, ErrNoKey
+}
+
+func (c *timedChip) InstallClusterKey(SealedKey) error {
+	if c.onInstall != nil {
+		c.onInstall()
+	}
+	return nil
+}
+
 func (c *timedChip) BindingMAC([]byte) ([]byte, error) {
 	c.work()
 	return nil, nil
@@ -46,6 +68,10 @@ func (c *timedChip) RevealSeed(Binding, Hash) (SealedSeed, *Secret, error) {
 }
 
 func (c *timedChip) GenerateSeed(Binding, Hash, *ecdh.PublicKey) (SealedSeed, *Envelope, error) {
+	if c.isFull.Load() {
+		return SealedSeed{}, nil, ErrFull
+	}
+	c.newSeeds.Add(1)
 	c.work()
 	return SealedSeed{}, nil, ErrHash
 }
@@ -63,9 +89,9 @@ func (c *timedChip) Sign(name KeyName, message []byte, _ crypto.SignerOpts) ([]b
 
 func TestKeyTestsLeaveASlowChipItsTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		chip := &timedChip{key: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))}
+		chip := newTimedChip()
 		p := NewPool(chip, PoolConfig{})
-		p.installed = []SealedKey{{Name: KeyAuthority, Public: []byte("signs")}}
+		p.installed = signingKeys
 		p.setState(Ready, nil)
 		go (&watcher{pool: p}).run(t.Context())
 
@@ -90,6 +116,56 @@ func TestKeyTestsLeaveASlowChipItsTime(t *testing.T) {
 		measureShare(20, signBadInput)
 		if reason := p.State().Reason; !strings.Contains(reason, "authority key fails: it computes wrong signatures") {
 			t.Errorf("after 20 s with a broken key, the reason is %q", reason)
+		}
+	})
+}
+
+func TestKeyTestsThatCannotRunDoNotPass(t *testing.T) {
+	for name, c := range map[string]struct {
+		interrupt func(*Pool, context.CancelFunc)
+		want      error
+	}{
+		"the module goes":   {func(p *Pool, _ context.CancelFunc) { p.setStateFromError(ErrGone) }, ErrGone},
+		"the caller leaves": {func(_ *Pool, cancel context.CancelFunc) { time.AfterFunc(1, cancel) }, ErrBusy},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			chip := newTimedChip()
+			chip.isBroken.Store(true)
+			p := NewPool(chip, PoolConfig{})
+			p.setState(Ready, nil)
+
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			chip.onInstall = func() { c.interrupt(p, cancel) }
+			if err := p.InstallClusterKeys(ctx, signingKeys); !errors.Is(err, c.want) {
+				t.Errorf("%s after the installation: %v, want %v", name, err, c.want)
+			}
+
+			chip.onInstall = nil
+			p.setState(Ready, nil)
+			if err := p.InstallClusterKeys(t.Context(), signingKeys); !errors.Is(err, ErrGone) {
+				t.Errorf("%s, and the next installation gives %v for a broken key", name, err)
+			}
+		})
+	}
+}
+
+func TestKeyTestWithoutRoomRunsOnceLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		chip := newTimedChip()
+		chip.isFull.Store(true)
+		p := NewPool(chip, PoolConfig{})
+		startPool(t, p)
+		if err := p.InstallClusterKeys(t.Context(), signingKeys); err != nil {
+			t.Fatal(err)
+		}
+
+		<-time.After(time.Hour)
+		chip.isFull.Store(false)
+		<-time.After(time.Hour)
+
+		if seeds, status := chip.newSeeds.Load(), p.State().Status; seeds != 3 || status != Ready {
+			t.Errorf("%d seeds were tested, and the module is %v; want one for each hash, and ready", seeds, status)
 		}
 	})
 }

@@ -76,16 +76,16 @@ func (p *Pool) loadTestSeed(s Session, epoch uint64) (*testSeed, error) {
 		return k, nil
 	case errors.Is(err, ErrGone), errors.Is(err, ErrSession):
 		return nil, err
-	case p.dropExpectedRefusal(s, err) == nil:
+	case p.isFullOrBusy(err), p.dropExpectedRefusal(s, err) == nil:
 		return nil, nil
 	}
 	return nil, fmt.Errorf("%w: the test of HMAC-SHA-1 fails: %s", ErrGone, err.Error())
 }
 
 // dropExpectedRefusal filters an error from sealing a seed. It returns nil if a healthy module would refuse too: it
-// lacks the wrapping key, the hash or the room, or it has several versions of the key and wasn't told which one seals.
+// lacks the wrapping key or the hash, or it has several versions of the key and wasn't told which one seals.
 func (p *Pool) dropExpectedRefusal(s Session, err error) error {
-	if errors.Is(err, ErrNoKey) || errors.Is(err, ErrHash) || p.isFullOrBusy(err) {
+	if errors.Is(err, ErrNoKey) || errors.Is(err, ErrHash) {
 		return nil
 	}
 	if !p.hasSealingVersion.Load() {
@@ -134,6 +134,9 @@ func (p *Pool) confirmWrongCode(s Session) error {
 	if _, slow := p.backend.(slowBackend); slow && p.hasTestSeed() {
 		return nil
 	}
+
+	// The test seed stays loaded, so it can't show that the module has begun to unseal seeds wrongly.
+	p.postponed.add(subjectOfImportedSeeds(SHA1))
 	return p.selfTest(s)
 }
 

@@ -7,6 +7,7 @@ import (
 	"crypto/ecdh"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"time"
 )
@@ -53,8 +54,8 @@ func (p *Pool) GenerateClusterKey(ctx context.Context, name KeyName, version uin
 	return callWithSelfTest(ctx, p, func(s Session) (SealedKey, error) { return s.GenerateClusterKey(name, version) })
 }
 
-// InstallClusterKeys installs keys now and after every recovery of the module. The first call also tests all keys, so that
-// a node that starts with a broken one is never ready.
+// InstallClusterKeys installs keys now and after every recovery of the module. It also tests all keys, until they have
+// passed once. So a node that starts with a broken key is never ready.
 func (p *Pool) InstallClusterKeys(ctx context.Context, keys []SealedKey) error {
 	err := withSession(ctx, p, func(s Session) error {
 		for _, k := range keys {
@@ -62,22 +63,27 @@ func (p *Pool) InstallClusterKeys(ctx context.Context, keys []SealedKey) error {
 				return err
 			}
 		}
+
+		// This must precede the release of the session. Otherwise a restart of the library could lose the keys.
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.installed = slices.Clone(keys)
 		return nil
 	})
-	if err != nil {
+	if err != nil || len(keys) == 0 || p.hasTestedKeys.Load() {
 		return err
 	}
-
-	p.mu.Lock()
-	isFirst := len(p.installed) == 0
-	p.installed = append([]SealedKey(nil), keys...)
-	p.mu.Unlock()
-
-	if isFirst {
-		return p.testAllKeys(ctx)
-	}
-	return nil
+	return p.testAllKeys(ctx)
 }
+
+// installedKeys returns the keys of the last InstallClusterKeys. The caller must not change them.
+func (p *Pool) installedKeys() []SealedKey {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.installed
+}
+
+func (p *Pool) hasInstalledKeys() bool { return len(p.installedKeys()) > 0 }
 
 // KeyedMAC computes HMAC-SHA-256 with a cluster key.
 func (p *Pool) KeyedMAC(ctx context.Context, name KeyName, messages [][]byte) ([][]byte, error) {
@@ -109,13 +115,13 @@ func withSession(ctx context.Context, p *Pool, fn func(Session) error) error {
 const signTimeout = 5 * time.Second
 
 // Signer returns a crypto.Signer for a key of the node, or for an installed cluster key. The private half stays in the
-// module. Sign waits for a session at most 5 s.
+// module. Sign waits at most 5 s, unless the pool is patient.
 func (p *Pool) Signer(ctx context.Context, name KeyName) (crypto.Signer, error) {
 	public, err := callWithRetry(ctx, p, func(s Session) (crypto.PublicKey, error) { return s.PublicKey(name) })
 	if err != nil {
 		return nil, fmt.Errorf("reading the %s key's public half: %w", name, err)
 	}
-	return NewSigner(p, name, public), nil
+	return &signer{module: p, name: name, public: public, isPatient: p.config.Patient}, nil
 }
 
 // Sign signs with a key of the node, or an installed cluster key.
@@ -130,18 +136,23 @@ type Signing interface {
 
 // NewSigner returns a crypto.Signer that signs with a key of the module.
 func NewSigner(module Signing, name KeyName, public crypto.PublicKey) crypto.Signer {
-	return &signer{module, name, public}
+	return &signer{module: module, name: name, public: public}
 }
 
 type signer struct {
-	module Signing
-	name   KeyName
-	public crypto.PublicKey
+	module    Signing
+	name      KeyName
+	public    crypto.PublicKey
+	isPatient bool
 }
 
 func (s *signer) Public() crypto.PublicKey { return s.public }
 
 func (s *signer) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) ([]byte, error) {
+	if s.isPatient {
+		return s.module.Sign(context.Background(), s.name, digest, opts)
+	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), signTimeout)
 	defer cancel()
 	return s.module.Sign(ctx, s.name, digest, opts)

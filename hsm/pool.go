@@ -7,6 +7,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"strongroom.internal/hsm/internal/activity"
 )
 
 // PoolConfig has the limits, intervals and hooks of a Pool. The zero value selects the defaults.
@@ -22,9 +24,12 @@ type PoolConfig struct {
 	// OnChange, when set, is told of every change of status, one at a time and in order. State may show a change first.
 	// The next change waits for it, so it must not use the module.
 	OnChange func(State)
-	// OnHang, when set, is called when a call hasn't come back from the module for 10 s. Only the end of the process
-	// helps.
+	// OnHang, when set, is called when a module that has stopped answering stays silent for 10 s more. Only the end of
+	// the process helps.
 	OnHang func()
+	// Patient makes the pool wait for a silent module, instead of taking it out of service. It is for commands and
+	// ceremonies, where no other module can take over. ReportSilence lets them set a limit.
+	Patient bool
 }
 
 // DefaultSessions is how many sessions a Pool opens at most.
@@ -35,9 +40,9 @@ const (
 	defaultPingEvery     = 500 * time.Millisecond
 	slowBackendPingEvery = 2 * time.Second
 	defaultRecoverEvery  = time.Second
-	// pingDeadline is how long a module may take to say that it is there, and recoverDeadline to come back.
-	pingDeadline    = 1500 * time.Millisecond
-	recoverDeadline = 10 * time.Second
+	// closeTimeout and patientCloseTimeout are how long Close waits for the calls under way.
+	closeTimeout        = 5 * time.Second
+	patientCloseTimeout = time.Minute
 )
 
 // slowBackend is a Backend that runs one slow command at a time: a TPM. It keeps the most recently used seed loaded
@@ -61,6 +66,7 @@ type Pool struct {
 	slots    chan *sessionSlot // free ones, in the order in which they came free
 	resident *seedCache
 	counters poolCounters
+	meter    *activity.Meter
 
 	changeMu sync.Mutex // held from a change of status until OnChange has returned; taken before mu
 
@@ -73,7 +79,10 @@ type Pool struct {
 	testSeed  atomic.Pointer[testSeed]
 
 	suspects          suspectSet
+	postponed         suspectSet  // tests that can wait: see runPostponedEvery
+	hasTestedKeys     atomic.Bool // testAllKeys has passed
 	nodeKeysInUse     sync.Map    // of KeyName: those that a key test has found
+	isResealing       atomic.Bool // the module holds keys that a restart of its library would destroy
 	hasSealingVersion atomic.Bool // SealUnder has chosen one
 
 	fingerprintKeys fingerprintKeyCache
@@ -82,7 +91,8 @@ type Pool struct {
 	// epoch counts the times at which all sessions may have died together: a recovery, or one that was found dead.
 	epoch atomic.Uint64
 
-	watchLock chan struct{} // full during a ping, a recovery, or Unwatched
+	watchLock   chan struct{} // full during a ping, a recovery, or Unwatched
+	isUnwatched atomic.Bool
 
 	stop      context.CancelFunc
 	done      chan struct{}
@@ -99,6 +109,7 @@ type poolCounters struct {
 	open, inUse, waiting    atomic.Int64
 	hits, misses, evictions atomic.Uint64
 	recoveries              atomic.Uint64
+	loads                   atomic.Uint64 // of seeds; see reclaimMemoryIfDue
 	lastCheckTook           atomic.Int64
 }
 
@@ -127,6 +138,11 @@ func NewPool(b Backend, c PoolConfig) *Pool {
 		backend: b, config: c, slots: make(chan *sessionSlot, c.Sessions), down: make(chan struct{}),
 		state: State{Status: Starting, Since: time.Now()}, done: make(chan struct{}), watchLock: make(chan struct{}, 1),
 	}
+	p.meter = new(activity.Meter)
+	if metered, ok := b.(meteredBackend); ok {
+		p.meter = metered.Activity()
+	}
+
 	close(p.down)
 	p.closeOnce = sync.OnceValue(p.shutdown)
 	p.resident = newSeedCache(c.Resident, &p.counters)
@@ -139,8 +155,12 @@ func NewPool(b Backend, c PoolConfig) *Pool {
 // Start checks the module's health once, and starts the background checks. They start even if the first check fails.
 func (p *Pool) Start(ctx context.Context) error {
 	ctx, p.stop = context.WithCancel(context.WithoutCancel(ctx))
+	if !p.config.Patient {
+		go p.watchSilence(ctx)
+	}
+
 	w := watcher{pool: p}
-	err := w.ping(ctx)
+	err := w.ping(ctx, true)
 	w.setStateFromResult(ctx, err)
 	go func() {
 		defer close(p.done)
@@ -152,18 +172,29 @@ func (p *Pool) Start(ctx context.Context) error {
 // Close ends the watching, waits for calls under way, and closes the backend. It may be called more than once.
 func (p *Pool) Close() error { return p.closeOnce() }
 
+var errCloseTimeout = errors.New("closing the module: a call to it has not returned")
+
 func (p *Pool) shutdown() error {
+	deadline := time.After(closeTimeout)
+	if p.config.Patient {
+		deadline = time.After(patientCloseTimeout)
+	}
+
 	if p.stop != nil {
 		p.stop()
-		<-p.done
+		select {
+		case <-p.done:
+		case <-deadline:
+			return errCloseTimeout
+		}
 	}
-	deadline := time.After(5 * time.Second)
+
 	for range cap(p.slots) {
 		select {
 		case s := <-p.slots:
 			p.closeSession(s)
 		case <-deadline:
-			return errors.New("closing the module: a call to it has not returned")
+			return errCloseTimeout
 		}
 	}
 	return p.backend.Close()
@@ -178,7 +209,7 @@ func callWithRetry[T any](ctx context.Context, p *Pool, fn func(Session) (T, err
 	result, err := callOnce(ctx, p, fn)
 	full := errors.Is(err, ErrFull)
 	if full {
-		p.unloadSeeds(ctx, p.resident.lowerLimit())
+		p.unloadSeeds(ctx, p.resident.lowerLimit)
 	}
 	if (full || errors.Is(err, ErrSession)) && ctx.Err() == nil {
 		return callOnce(ctx, p, fn)
@@ -197,10 +228,8 @@ func callOnce[T any](ctx context.Context, p *Pool, fn func(Session) (T, error)) 
 		return zero, err
 	}
 	work := func() (T, error) {
-		value, err := runInSlot(ctx, p, s, fn)
-		p.counters.inUse.Add(-1)
-		p.slots <- s
-		return value, err
+		defer p.releaseSlot(s)
+		return runInSlot(ctx, p, s, fn)
 	}
 
 	if ctx.Done() == nil { // this caller never leaves
@@ -245,6 +274,11 @@ func (p *Pool) acquireSlot(ctx context.Context) (*sessionSlot, error) {
 	}
 }
 
+func (p *Pool) releaseSlot(s *sessionSlot) {
+	p.counters.inUse.Add(-1)
+	p.slots <- s
+}
+
 // runInSlot calls fn in the slot's session, and opens one if the slot has none.
 func runInSlot[T any](ctx context.Context, p *Pool, s *sessionSlot, fn func(Session) (T, error)) (zero T, err error) {
 	if s.epoch != p.epoch.Load() {
@@ -257,7 +291,7 @@ func runInSlot[T any](ctx context.Context, p *Pool, s *sessionSlot, fn func(Sess
 			p.setStateFromError(err)
 			return zero, err
 		}
-		s.session = observedSession{session, &p.suspects}
+		s.session = observedSession{session, &p.suspects, &p.counters.loads}
 		p.counters.open.Add(1)
 	}
 
@@ -280,14 +314,14 @@ func runInSlot[T any](ctx context.Context, p *Pool, s *sessionSlot, fn func(Sess
 }
 
 // checkHealth checks that the module answers, and that it computes right codes with a test seed. If no test seed is
-// loaded and patient is false, it skips the second check, because loading one may have to wait for a key generation.
-func (p *Pool) checkHealth(s Session, patient bool) error {
+// loaded and mayLoadSeed is false, it skips the second check.
+func (p *Pool) checkHealth(s Session, mayLoadSeed bool) error {
 	began := time.Now()
 	defer func() { p.counters.lastCheckTook.Store(int64(time.Since(began))) }()
 	if err := s.Ping(); err != nil && !p.isFullOrBusy(err) { // it is there, and has no session left
 		return err
 	}
-	if !patient && !p.hasTestSeed() {
+	if !mayLoadSeed && !p.hasTestSeed() {
 		return nil
 	}
 	defer p.releaseHeldSeed()

@@ -47,6 +47,12 @@ func (r *seedCache) len() int {
 	return len(r.entries)
 }
 
+func (r *seedCache) currentGeneration() uint64 {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.generation
+}
+
 // acquire returns the handle of a seed, and the function that must be called after its use. It loads a seed that isn't
 // resident.
 func (r *seedCache) acquire(s Session, e Evaluation) (Handle, func(), error) {

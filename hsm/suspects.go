@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // suspectSet records the keys and kinds of seed with which a call has failed, so that their self-tests run soon. The
@@ -32,10 +33,11 @@ func (s *suspectSet) takeTests(tests []keyTest) []keyTest {
 	return slices.DeleteFunc(slices.Clone(tests), func(test keyTest) bool { return !s.subjects[test.subject] })
 }
 
-// observedSession is the Session that callers use. It records which keys have failed.
+// observedSession is the Session that callers use. It records which keys have failed, and counts loaded seeds.
 type observedSession struct {
 	Session
 	suspects *suspectSet
+	loads    *atomic.Uint64
 }
 
 // suspectKey and suspectSeeds record a failure, if err is one, and return err.
@@ -96,8 +98,13 @@ func (s observedSession) ImportSeed(b Binding, h Hash, seed *Secret) (SealedSeed
 }
 
 func (s observedSession) Load(b Binding, sealed SealedSeed) (Handle, error) {
+	s.loads.Add(1)
 	handle, err := s.Session.Load(b, sealed)
 	return handle, s.suspectSeeds(sealed.Hash, err)
+}
+
+func (s observedSession) Unload(seed Handle) error {
+	return s.suspectSeeds(SHA1, s.Session.Unload(seed))
 }
 
 func (s observedSession) MAC(seed Handle, h Hash, messages [][]byte) ([][]byte, error) {

@@ -22,11 +22,11 @@ func (g *keyGeneration) isUnderWay() bool {
 	return began != nil && time.Since(*began) < maxKeyGeneration
 }
 
-// CreateTransportKeyInService is CreateTransportKey for a node that serves requests, so health checks go on.
+// CreateTransportKeyInService is CreateTransportKey for a node that serves requests.
 //
-// Some modules answer nothing else while they generate an RSA key. The node is then not ready, and the call fails with
-// ErrGone. The key is kept, and the first call after the module's recovery returns it. Otherwise each new try would
-// take the node out of service again.
+// Some modules answer nothing else while they generate an RSA key. If that takes too long, the node is not ready, and
+// the call fails with ErrGone. The key is kept, and the first call after the module's recovery returns it. Otherwise
+// each new try would take the node out of service again.
 func (p *Pool) CreateTransportKeyInService(ctx context.Context) ([]byte, error) {
 	p.mu.Lock()
 	down, state := p.down, p.state
@@ -52,15 +52,4 @@ func (p *Pool) CreateTransportKeyInService(ctx context.Context) ([]byte, error) 
 	default:
 		return pkix, nil
 	}
-}
-
-// createKeyUnwatched generates a transport key on a module that serves no requests, with health checks paused. An RSA
-// key can take minutes. A health check that timed out meanwhile would restart the module, and that would destroy a key
-// that exists only in a session.
-func createKeyUnwatched(ctx context.Context, p *Pool, create func(Session) ([]byte, error)) (pkix []byte, err error) {
-	err = p.Unwatched(func() error {
-		pkix, err = callWithRetry(ctx, p, create)
-		return err
-	})
-	return pkix, err
 }

@@ -6,17 +6,20 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"strongroom.internal/hsm/internal/activity"
 )
 
 // watcher runs the health checks of a pool's module, in a session of its own, and recovers the module after a failure.
+// It has no deadlines: watchSilence notices a module that doesn't answer.
 type watcher struct {
 	pool    *Pool
 	session Session
-	pending chan error // of a ping or recovery that has not ended yet
 
-	turns      int       // how many key tests have run in turn
-	turnAt     time.Time // when the next one may
-	suspectsAt time.Time // when suspects may be tested again
+	turns       int       // how many key tests have run in turn
+	turnAt      time.Time // when the next one may
+	suspectsAt  time.Time // when suspects may be tested again
+	postponedAt time.Time // when postponed tests may be tried again
 }
 
 // After key tests, the watcher pauses for a multiple of the time that they took. So tests in turn take 1 % of a TPM's time,
@@ -27,13 +30,12 @@ const (
 	maxSuspectPause    = 10 * time.Second
 )
 
-// keyTestDeadline is the time limit for a key's self-test. It is long, because a test makes many calls, and each may
-// wait for those of callers.
-const keyTestDeadline = 10 * time.Second
+// runPostponedEvery limits how often a key test runs after wrong codes, or while the module has no room for it.
+const runPostponedEvery = time.Minute
 
 func (w *watcher) run(ctx context.Context) {
 	defer func() {
-		if w.pending == nil && w.session != nil { // a ping that is still under way owns the session
+		if w.session != nil {
 			_ = w.session.Close()
 		}
 	}()
@@ -70,16 +72,11 @@ func (w *watcher) pingOrRecover(ctx context.Context) {
 	switch w.pool.State().Status {
 	case PINRefused: // only a restart with another PIN helps
 	case Ready:
-		// A call can find the module gone during a ping that ends well. Then only a recovery makes it ready.
-		err := w.ping(ctx)
-		if err == nil {
-			err = w.runDueKeyTests(ctx)
-		}
-		if err != nil && !errors.Is(err, ErrBusy) {
+		// A call can find the module gone during a check that ends well. Then only a recovery makes it ready.
+		if err := w.checkReadyModule(ctx); err != nil && !errors.Is(err, ErrBusy) {
 			w.setStateFromResult(ctx, err)
 		}
 	default:
-		wasGenerating := w.pool.generation.isUnderWay()
 		err := w.recoverModule(ctx)
 		if err == nil {
 			_, err = w.runKeyTests(ctx, w.pool.listKeyTests())
@@ -88,18 +85,31 @@ func (w *watcher) pingOrRecover(ctx context.Context) {
 			w.pool.counters.recoveries.Add(1)
 		}
 		w.setStateFromResult(ctx, err)
-
-		isHanging := w.pending != nil && !wasGenerating
-		if isHanging && ctx.Err() == nil && w.pool.config.OnHang != nil {
-			w.pool.config.OnHang()
-		}
 	}
 }
 
-// runDueKeyTests runs the self-tests that are due: those of the keys with which calls have failed, and the next one of
-// the tests that run in rotation.
+// checkReadyModule does one round of the periodic work.
+func (w *watcher) checkReadyModule(ctx context.Context) error {
+	if err := w.pingInTurn(ctx); err != nil {
+		return err
+	}
+	if err := w.runDueKeyTests(ctx); err != nil {
+		return err
+	}
+	return w.reclaimMemoryIfDue(ctx)
+}
+
+// runDueKeyTests runs the self-tests that are due: those that were postponed, those of the keys with which calls have
+// failed, and the next one of the tests that run in rotation.
 func (w *watcher) runDueKeyTests(ctx context.Context) error {
 	tests := w.pool.listKeyTests()
+	if !time.Now().Before(w.postponedAt) {
+		w.postponedAt = time.Now().Add(runPostponedEvery)
+		if _, err := w.runKeyTests(ctx, w.pool.postponed.takeTests(tests)); err != nil {
+			return err
+		}
+	}
+
 	if !time.Now().Before(w.suspectsAt) {
 		took, err := w.runKeyTests(ctx, w.pool.suspects.takeTests(tests))
 		if err != nil {
@@ -108,7 +118,7 @@ func (w *watcher) runDueKeyTests(ctx context.Context) error {
 		w.suspectsAt = time.Now().Add(min(suspectPauseFactor*took, maxSuspectPause))
 	}
 
-	tests = slices.DeleteFunc(tests, w.pool.waitsForFailure)
+	tests = slices.DeleteFunc(tests, func(test keyTest) bool { return test.makesSeed })
 	if len(tests) == 0 || time.Now().Before(w.turnAt) {
 		return nil
 	}
@@ -128,19 +138,21 @@ func (w *watcher) runDueKeyTests(ctx context.Context) error {
 func (w *watcher) runKeyTests(ctx context.Context, tests []keyTest) (took time.Duration, err error) {
 	began := time.Now()
 	for _, test := range tests {
-		err := w.runWithDeadline(ctx, keyTestDeadline, func() error { return w.pool.runKeyTest(ctx, w.session, test) })
-		if err != nil {
+		if err := w.pool.runKeyTest(ctx, w.session, test); err != nil {
 			return 0, err
 		}
 	}
 	return time.Since(began), nil
 }
 
-// Unwatched pauses the health checks while fn runs. It is for work that keeps the module busy for longer than a health
-// check may take: a TPM can need two minutes for an RSA key.
+// Unwatched pauses the health checks while fn runs. It is for another process that needs the module for itself. Slow
+// work doesn't need it: see PoolConfig.Patient.
 func (p *Pool) Unwatched(fn func() error) error {
 	p.watchLock <- struct{}{}
 	defer func() { <-p.watchLock }()
+
+	p.isUnwatched.Store(true)
+	defer p.isUnwatched.Store(false)
 	return fn()
 }
 
@@ -159,80 +171,77 @@ func (w *watcher) setStateFromResult(ctx context.Context, err error) {
 	}
 }
 
-// runWithDeadline runs fn and waits for it until the deadline. While an earlier call is still inside the module, no other one
-// begins. The result of that earlier call is dropped.
-func (w *watcher) runWithDeadline(ctx context.Context, deadline time.Duration, fn func() error) error {
-	timeout := time.After(deadline)
-	for late := w.pending != nil; ; late = false {
-		if !late {
-			pending := make(chan error, 1)
-			w.pending = pending
-			go func() { pending <- fn() }()
-		}
-		select {
-		case err := <-w.pending:
-			if w.pending = nil; !late {
-				return err
-			}
-		case <-timeout:
-			return fmt.Errorf("%w: it has not answered for %v", ErrGone, deadline)
-		case <-ctx.Done():
-			return ctx.Err()
-		}
+// expectAnswer counts a check as a pending command until end is called. So a check that hangs is noticed even if it
+// hangs outside of the commands that the backend counts.
+func (p *Pool) expectAnswer() (end func()) {
+	if p.config.Patient {
+		return func() {}
 	}
+	return p.meter.Begin(activity.Ordinary).End
 }
 
-func (w *watcher) ping(ctx context.Context) error {
-	return w.runWithDeadline(ctx, pingDeadline, func() (err error) {
-		for range 2 { // a session can die in a module that is well
-			if w.session == nil {
-				if w.session, err = w.pool.backend.OpenSession(context.WithoutCancel(ctx)); err != nil {
-					w.session = nil
-					return err
-				}
-			}
-			if err = w.pool.checkHealth(w.session, w.pool.State().Status != Ready); err == nil {
-				return nil
-			}
-			_ = w.session.Close()
-			if w.session = nil; !errors.Is(err, ErrSession) {
+// pingInTurn pings a module that is in service. On a TPM, it queues like a caller. Otherwise it would unload a caller's
+// seed, and its time would include the work of others.
+func (w *watcher) pingInTurn(ctx context.Context) error {
+	if _, isSlow := w.pool.backend.(slowBackend); isSlow {
+		slot, err := w.pool.acquireSlot(ctx)
+		if err != nil {
+			return err
+		}
+		defer w.pool.releaseSlot(slot)
+	}
+
+	// Loading a test seed would have to wait for a key generation.
+	return w.ping(ctx, w.pool.hasInstalledKeys() && !w.pool.generation.isUnderWay())
+}
+
+// ping runs Pool.checkHealth in the watcher's session.
+func (w *watcher) ping(ctx context.Context, mayLoadSeed bool) (err error) {
+	defer w.pool.expectAnswer()()
+
+	for range 2 { // a session can die in a module that is well
+		if w.session == nil {
+			if w.session, err = w.pool.backend.OpenSession(context.WithoutCancel(ctx)); err != nil {
+				w.session = nil
 				return err
 			}
 		}
-		return err
-	})
+		if err = w.pool.checkHealth(w.session, mayLoadSeed); err == nil {
+			return nil
+		}
+		_ = w.session.Close()
+		if w.session = nil; !errors.Is(err, ErrSession) {
+			return err
+		}
+	}
+	return err
 }
 
 // recoverModule recovers the module, and installs the cluster's keys again.
 func (w *watcher) recoverModule(ctx context.Context) error {
-	return w.runWithDeadline(ctx, recoverDeadline, func() error {
-		w.session = nil
-		if err := w.pool.backend.Recover(context.WithoutCancel(ctx)); err != nil {
-			return err
-		}
-		session, err := w.pool.backend.OpenSession(context.WithoutCancel(ctx))
-		if err != nil {
-			return err
-		}
-		w.session = session
+	defer w.pool.expectAnswer()()
 
-		w.pool.epoch.Add(1)
-		w.pool.resident.clear()
-		if err := w.pool.checkHealth(session, true); err != nil {
-			return err
-		}
-		if took := w.pool.State().Check; took > pingDeadline {
-			return fmt.Errorf("%w: a health check takes %v, which is too slow", ErrGone, took.Round(time.Millisecond))
-		}
+	w.session = nil
+	err := w.pool.backend.Recover(context.WithoutCancel(ctx))
+	w.pool.epoch.Add(1)
+	w.pool.resident.clear()
+	if err != nil {
+		return err
+	}
 
-		w.pool.mu.Lock()
-		keys := w.pool.installed
-		w.pool.mu.Unlock()
-		for _, k := range keys {
-			if err := session.InstallClusterKey(k); err != nil {
-				return explainMissingKey(session, fmt.Errorf("installing the %s key again: %w", k.Name, err))
-			}
+	session, err := w.pool.backend.OpenSession(context.WithoutCancel(ctx))
+	if err != nil {
+		return err
+	}
+	w.session = session
+	if err := w.pool.checkHealth(session, true); err != nil {
+		return err
+	}
+
+	for _, key := range w.pool.installedKeys() {
+		if err := session.InstallClusterKey(key); err != nil {
+			return explainMissingKey(session, fmt.Errorf("installing the %s key again: %w", key.Name, err))
 		}
-		return nil
-	})
+	}
+	return nil
 }

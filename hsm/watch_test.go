@@ -14,6 +14,7 @@ type pinged struct {
 	answers chan error
 }
 
+func (pinged) Info() Info     { return Info{} }
 func (pinged) Limits() Limits { return Limits{} }
 
 func (m pinged) OpenSession(context.Context) (Session, error) {
@@ -27,6 +28,23 @@ type pingedSession struct {
 
 func (s pingedSession) Ping() error { return <-s.answers }
 func (pingedSession) Close() error  { return nil }
+
+// ImportSeed fails as it does without a wrapping key, so there is no known-answer test.
+func (pingedSession) ImportSeed(Binding, Hash, *Secret) (SealedSeed, error) {
+	return SealedSeed{}, ErrNoKey
+}
+
+// startPool starts the health checks, and ends them with the test.
+func startPool(t *testing.T, p *Pool) {
+	t.Helper()
+	if err := p.Start(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		p.stop()
+		<-p.done
+	})
+}
 
 func TestALatePingDoesntMakeAModuleReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -113,9 +131,8 @@ func (s slowSafeSession) CreateSpareKey() ([]byte, error)     { return nil, s.wo
 
 func TestSafeStaysReadyWhileItMakesASlowKey(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPool(slowSafe{busy: make(chan struct{}, 1)}, PoolConfig{})
-		p.setState(Ready, nil)
-		go (&watcher{pool: p}).run(t.Context())
+		p := NewPool(slowSafe{busy: make(chan struct{}, 1)}, PoolConfig{Patient: true})
+		startPool(t, p)
 
 		calls := []func(context.Context) ([]byte, error){p.CreateResealingKey, p.CreateSpareKey, p.CreateTransportKey}
 		for _, create := range calls {
@@ -132,8 +149,7 @@ func TestModuleThatMakesAKeyHangsOnlyAfterTenMinutes(t *testing.T) {
 		var firstHang atomic.Int64
 		onHang := func() { firstHang.CompareAndSwap(0, int64(time.Since(began))) }
 		p := NewPool(slowSafe{busy: make(chan struct{}, 1)}, PoolConfig{OnHang: onHang})
-		p.setState(Ready, nil)
-		go (&watcher{pool: p}).run(t.Context())
+		startPool(t, p)
 
 		_, _ = p.CreateTransportKeyInService(t.Context())
 

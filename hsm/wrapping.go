@@ -30,10 +30,7 @@ func (p *Pool) SealUnder(version uint32) {
 // DestroyWrappingKey destroys a version that seals nothing any more. It refuses one that an installed cluster key needs:
 // that key couldn't be installed again after a loss of the module.
 func (p *Pool) DestroyWrappingKey(ctx context.Context, version uint32) error {
-	p.mu.Lock()
-	installed := p.installed
-	p.mu.Unlock()
-	for _, k := range installed {
+	for _, k := range p.installedKeys() {
 		if k.KeyVersion == version {
 			return fmt.Errorf("destroying version %d of the wrapping key: the %s key is sealed under it: "+
 				"install the resealed keys first", version, k.Name)
@@ -47,13 +44,13 @@ func (p *Pool) DestroyWrappingKey(ctx context.Context, version uint32) error {
 
 // CreateTransportKey makes the key pair with which a node imports the wrapping key, which it then can't export.
 func (p *Pool) CreateTransportKey(ctx context.Context) ([]byte, error) {
-	return createKeyUnwatched(ctx, p, Session.CreateTransportKey)
+	return callWithRetry(ctx, p, Session.CreateTransportKey)
 }
 
 // CreateSpareKey makes the one-use key pair with which a second safe (an offline module that holds the wrapping keys)
 // receives the wrapping key. It returns the public key.
 func (p *Pool) CreateSpareKey(ctx context.Context) ([]byte, error) {
-	return createKeyUnwatched(ctx, p, Session.CreateSpareKey)
+	return callWithRetry(ctx, p, Session.CreateSpareKey)
 }
 
 // ExportTo wraps one version of the wrapping key to another module's transport key (PKIX DER), which must be marked as
@@ -70,7 +67,8 @@ func (p *Pool) ImportFrom(ctx context.Context, pack KeyPackage) error {
 // CreateResealingKey is the first step of re-wrapping seeds under a new wrapping key. It returns a public key, which
 // the security officer must mark as trusted before StartResealing.
 func (p *Pool) CreateResealingKey(ctx context.Context) ([]byte, error) {
-	return createKeyUnwatched(ctx, p, Session.CreateResealingKey)
+	p.isResealing.Store(true)
+	return callWithRetry(ctx, p, Session.CreateResealingKey)
 }
 
 // StartResealing prepares a safe (the offline module that holds the wrapping keys) to re-wrap seeds with Reseal. It is

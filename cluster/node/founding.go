@@ -127,23 +127,14 @@ type nodePublicKeys struct {
 	identityDER, logDER []byte
 }
 
-// createNodeKey stops the pings meanwhile. A TPM answers none while it makes a key, and a slow one would count as gone.
-func createNodeKey(ctx context.Context, pool *hsm.Pool, name hsm.KeyName) (key crypto.PublicKey, err error) {
-	err = pool.Unwatched(func() (err error) {
-		key, err = pool.CreateNodeKey(ctx, name)
-		return err
-	})
-	return key, err
-}
-
 func createNodeKeys(ctx context.Context, pool *hsm.Pool) (k nodePublicKeys, err error) {
-	if k.identity, err = createNodeKey(ctx, pool, hsm.KeyIdentity); err != nil {
+	if k.identity, err = pool.CreateNodeKey(ctx, hsm.KeyIdentity); err != nil {
 		return k, ModuleError("making the identity key", err)
 	}
 	if k.identityDER, err = x509.MarshalPKIXPublicKey(k.identity); err != nil {
 		return k, fmt.Errorf("encoding the identity key: %w", err)
 	}
-	logKey, err := createNodeKey(ctx, pool, hsm.KeyLog)
+	logKey, err := pool.CreateNodeKey(ctx, hsm.KeyLog)
 	if err != nil {
 		return k, ModuleError("making the log key", err)
 	}

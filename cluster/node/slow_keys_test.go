@@ -54,7 +54,7 @@ func (s slowSession) CreateNodeKey(hsm.KeyName) (crypto.PublicKey, error) {
 
 func TestSlowChipMakesTheKeysOfANode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		pool := hsm.NewPool(slowChip{busy: make(chan struct{}, 1)}, hsm.PoolConfig{})
+		pool := hsm.NewPool(slowChip{busy: make(chan struct{}, 1)}, hsm.PoolConfig{Patient: true})
 		defer pool.Close()
 		if err := pool.Start(t.Context()); err != nil {
 			t.Fatal(err)

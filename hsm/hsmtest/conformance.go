@@ -110,6 +110,7 @@ func Start(t testing.TB, r Rig, b hsm.Backend, c hsm.PoolConfig) Module {
 	if c.RecoverEvery == 0 {
 		c.RecoverEvery = 100 * time.Millisecond
 	}
+	c.Patient = true // machines that run tests are busy
 	p := hsm.NewPool(b, c)
 	t.Cleanup(func() {
 		if err := p.Close(); err != nil {

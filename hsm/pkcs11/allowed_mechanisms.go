@@ -181,7 +181,7 @@ func (t *probe) isArrivalLimitForced() bool {
 
 // canLiftLimit reports whether a key can be unwrapped without the CKA_ALLOWED_MECHANISMS that the transport key should
 // force on it.
-func (s *session) canLiftLimit(p *pkcs11.Ctx, template []*pkcs11.Attribute, unwrap keyMaker) bool {
+func (s *session) canLiftLimit(p *cryptoki, template []*pkcs11.Attribute, unwrap keyMaker) bool {
 	for _, lifted := range [][]*pkcs11.Attribute{
 		withAttribute(template, allowedMechanisms(pkcs11.CKM_AES_CBC_PAD)),
 		withoutAttribute(template, pkcs11.CKA_ALLOWED_MECHANISMS),

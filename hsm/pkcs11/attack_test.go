@@ -64,7 +64,7 @@ var victimSeed = []byte("an imported seed that's 32 long.")
 func newPool(t *testing.T, k token) (*hsm.Pool, *pkcs11.Backend) {
 	t.Helper()
 	backend := k.Open(t)
-	pool := hsm.NewPool(backend, hsm.PoolConfig{})
+	pool := hsm.NewPool(backend, hsm.PoolConfig{Patient: true})
 	t.Cleanup(func() { _ = pool.Close() })
 	if err := pool.Start(t.Context()); err != nil {
 		t.Fatal(err)

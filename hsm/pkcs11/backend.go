@@ -126,7 +126,7 @@ func connect(c Config) (*Backend, error) {
 // dropUsedTransportKey destroys a transport key that a crash in ImportFrom has left behind. The key counts as used once
 // the token has the version that it was made for.
 func (b *Backend) dropUsedTransportKey() error {
-	return b.withSession(func(s *session, p *pkcs11.Ctx) error {
+	return b.withSession(func(s *session, p *cryptoki) error {
 		versions, err := s.wrappingVersions(p)
 		if err != nil {
 			return err
@@ -136,7 +136,7 @@ func (b *Backend) dropUsedTransportKey() error {
 }
 
 // withSession calls do in a session of its own.
-func (b *Backend) withSession(do func(*session, *pkcs11.Ctx) error) error {
+func (b *Backend) withSession(do func(*session, *cryptoki) error) error {
 	opened, err := b.OpenSession(context.Background())
 	if err != nil {
 		return err
@@ -248,7 +248,7 @@ func (b *Backend) OpenSession(context.Context) (hsm.Session, error) {
 
 // checkLoggedIn returns hsm.ErrGone if the login has ended. That happens when somebody closes all sessions of the process, or a
 // network module restarts. Then all private objects are gone, and only Recover brings them back.
-func checkLoggedIn(p *pkcs11.Ctx, session pkcs11.SessionHandle) error {
+func checkLoggedIn(p *cryptoki, session pkcs11.SessionHandle) error {
 	info, err := p.GetSessionInfo(session)
 	if err != nil {
 		return translateError("checking the login", err)

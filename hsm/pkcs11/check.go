@@ -76,7 +76,7 @@ func (b *Backend) reconnect() error {
 }
 
 func (b *Backend) addLeaksToReport(r *Report) error {
-	err := b.withSession(func(s *session, p *pkcs11.Ctx) error {
+	err := b.withSession(func(s *session, p *cryptoki) error {
 		s.searchModuleLeaks(p, (*leakSearch).noteUnknownMechanisms)
 		return s.searchModuleAndStoredKeys(p)
 	})

@@ -76,7 +76,7 @@ func (s *session) GenerateClusterKey(name hsm.KeyName, version uint32) (hsm.Seal
 }
 
 // generateSigner makes a P-256 pair whose private half may be wrapped.
-func (s *session) generateSigner(p *pkcs11.Ctx) (public, private pkcs11.ObjectHandle, err error) {
+func (s *session) generateSigner(p *cryptoki) (public, private pkcs11.ObjectHandle, err error) {
 	return p.GenerateKeyPair(s.handle, newMechanism(pkcs11.CKM_EC_KEY_PAIR_GEN),
 		append([]*pkcs11.Attribute{
 			newAttribute(pkcs11.CKA_KEY_TYPE, pkcs11.CKK_EC), // openCryptoki wants it in both templates
@@ -175,7 +175,7 @@ func (s *session) BindingMAC(message []byte) ([]byte, error) {
 }
 
 // readPublicKeyDER encodes a P-256 public key object as PKIX.
-func (s *session) readPublicKeyDER(p *pkcs11.Ctx, public pkcs11.ObjectHandle) ([]byte, error) {
+func (s *session) readPublicKeyDER(p *cryptoki, public pkcs11.ObjectHandle) ([]byte, error) {
 	raw, err := s.readECPoint(p, public)
 	if err != nil {
 		return nil, err

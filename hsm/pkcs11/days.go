@@ -44,7 +44,7 @@ func (s *session) CreateDayKey(day uint32) (hsm.DayKey, error) {
 }
 
 func (s *session) generateDayKey(
-	p *pkcs11.Ctx, place []*pkcs11.Attribute,
+	p *cryptoki, place []*pkcs11.Attribute,
 ) (public, private pkcs11.ObjectHandle, err error) {
 	place = slices.Clip(place)
 	return p.GenerateKeyPair(s.handle, newMechanism(pkcs11.CKM_EC_KEY_PAIR_GEN),
@@ -58,7 +58,7 @@ func (s *session) generateDayKey(
 
 // findDayKey finds the private and the public half of a day's key pair, and returns 0 for a missing one. Handles are
 // not remembered: a destroyed key must not be found.
-func (s *session) findDayKey(p *pkcs11.Ctx, day uint32) (public, private pkcs11.ObjectHandle, err error) {
+func (s *session) findDayKey(p *cryptoki, day uint32) (public, private pkcs11.ObjectHandle, err error) {
 	keys, err := s.listOwnKeys(p, dayLabel)
 	if err != nil {
 		return 0, 0, err
@@ -112,7 +112,7 @@ func (s *session) OpenDay(day uint32, sealed []byte) (*hsm.Secret, error) {
 }
 
 func (s *session) openDay(
-	p *pkcs11.Ctx, day uint32, public, private pkcs11.ObjectHandle, sealed []byte,
+	p *cryptoki, day uint32, public, private pkcs11.ObjectHandle, sealed []byte,
 ) (*hsm.Secret, error) {
 	point, err := s.readECPoint(p, public)
 	if err != nil {
@@ -134,7 +134,7 @@ func (s *session) openDay(
 // dayExchange is a key of a day as an ecdh.KeyExchanger, within one call of its session.
 type dayExchange struct {
 	s       *session
-	p       *pkcs11.Ctx
+	p       *cryptoki
 	private pkcs11.ObjectHandle
 	public  *ecdh.PublicKey
 }
@@ -179,7 +179,7 @@ func (s *session) DestroyDayKey(day uint32) error {
 	return s.destroyDayKey(p, day)
 }
 
-func (s *session) destroyDayKey(p *pkcs11.Ctx, day uint32) error {
+func (s *session) destroyDayKey(p *cryptoki, day uint32) error {
 	public, private, err := s.findDayKey(p, day)
 	if err != nil {
 		return err

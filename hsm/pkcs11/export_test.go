@@ -19,7 +19,7 @@ func Delivers(c Config, format uint32) error {
 		return err
 	}
 	defer func() { _ = b.Close() }()
-	return b.withSession(func(s *session, p *pkcs11.Ctx) error {
+	return b.withSession(func(s *session, p *cryptoki) error {
 		t := newProbe(s, p)
 		for _, earlier := range []func() (string, error){t.tryHMACSHA1, t.tryWrappingKey, t.trySealing} {
 			if _, err := earlier(); err != nil {

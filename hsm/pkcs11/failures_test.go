@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -186,4 +187,35 @@ func TestSigningModuleOpensAgainAfterItsSessionWasClosed(t *testing.T) {
 	check(t, err)
 	_, err = keys[0].Sign(nil, make([]byte, 32), crypto.SHA256)
 	check(t, err)
+}
+
+// HSMs write each of these calls into their audit logs.
+func TestIdlePoolMakesAndDestroysNoKeys(t *testing.T) {
+	if rerunWithFailures(t, "") {
+		return
+	}
+	ctx, k := t.Context(), newToken(t)
+	m := hsmtest.Start(t, k.rig(), k.Open(t), hsm.PoolConfig{PingEvery: time.Millisecond})
+	check(t, m.CreateWrappingKey(ctx, 1))
+	authority, err := m.GenerateClusterKey(ctx, hsm.KeyAuthority, 1)
+	check(t, err)
+	check(t, m.InstallClusterKeys(ctx, []hsm.SealedKey{authority}))
+	awaitWholePing(m.Pool)
+
+	before, err := os.ReadFile(os.Getenv(traceVariable))
+	check(t, err)
+	for range 50 { // enough for each key test to have its turn
+		awaitWholePing(m.Pool)
+	}
+	after, err := os.ReadFile(os.Getenv(traceVariable))
+	check(t, err)
+
+	calls := string(after[len(before):])
+	keyCalls := regexp.MustCompile(`C_(Generate|Derive|Wrap|Unwrap)Key|C_(Create|Copy|Destroy)Object`)
+	if found := keyCalls.FindAllString(calls, 10); found != nil {
+		t.Errorf("an idle pool has called %v", found)
+	}
+	if !strings.Contains(calls, fmt.Sprintf("C_Sign/%#x", raw.CKM_ECDSA)) {
+		t.Error("an idle pool hasn't tested its signing key")
+	}
 }

@@ -18,7 +18,7 @@ import (
 // eight.
 type leakSearch struct {
 	*session
-	p        *pkcs11.Ctx
+	p        *cryptoki
 	features *moduleFeatures
 	memory   arena
 	listed   []uint // the mechanisms that the module lists
@@ -43,7 +43,7 @@ const (
 
 // searchLeaks runs attempts to extract keys from the module, and returns those that succeeded. Attempts without a clear
 // result are recorded in the backend as unchecked.
-func (s *session) searchLeaks(p *pkcs11.Ctx, search func(*leakSearch)) leakList {
+func (s *session) searchLeaks(p *cryptoki, search func(*leakSearch)) leakList {
 	x := &leakSearch{session: s, p: p, features: &s.backend.features, secret: make([]byte, trialSeedLength)}
 	defer x.memory.free()
 	defer s.useScratchSession(p)()
@@ -69,7 +69,7 @@ func (s *session) searchLeaks(p *pkcs11.Ctx, search func(*leakSearch)) leakList 
 
 // searchModuleLeaks runs attempts to extract temporary keys, and records the successful ones as faults of the module
 // itself.
-func (s *session) searchModuleLeaks(p *pkcs11.Ctx, search func(*leakSearch)) {
+func (s *session) searchModuleLeaks(p *cryptoki, search func(*leakSearch)) {
 	found, known := s.searchLeaks(p, search), &s.backend.leaks
 	known.update(func() { known.module = append(known.module, found...) })
 }
@@ -77,7 +77,7 @@ func (s *session) searchModuleLeaks(p *pkcs11.Ctx, search func(*leakSearch)) {
 // searchModuleAndStoredKeys looks for ways to extract keys. It first tests temporary keys that are made from the real
 // templates, and then the keys stored on the token. A stored key may be from an earlier release, or have lost an
 // attribute in the module's storage. Nothing on the token is changed.
-func (s *session) searchModuleAndStoredKeys(p *pkcs11.Ctx) error {
+func (s *session) searchModuleAndStoredKeys(p *cryptoki) error {
 	s.searchModuleLeaks(p, (*leakSearch).tryTemporaryKeys)
 
 	versions, err := s.wrappingVersions(p)
@@ -103,7 +103,7 @@ func (s *session) searchModuleAndStoredKeys(p *pkcs11.Ctx) error {
 
 // searchStoredTransportKey looks for ways to extract keys through the transport key on the token, if there is one.
 // Making a temporary RSA key at each start would take seconds.
-func (s *session) searchStoredTransportKey(p *pkcs11.Ctx) error {
+func (s *session) searchStoredTransportKey(p *cryptoki) error {
 	var found leakList
 	key, err := s.findTransportKey(p)
 	switch {

@@ -16,7 +16,7 @@ import (
 
 // library is one vendor's library in this process, initialised once for all backends.
 type library struct {
-	ctx  *pkcs11.Ctx
+	ctx  *cryptoki
 	shim *shim
 	path string
 	args arena // the text for each initialisation, if there is one
@@ -46,11 +46,11 @@ func loadLibrary(path, initArgs string) (*library, error) {
 		return lib, nil
 	}
 
-	lib := &library{path: resolved, refs: 1}
+	lib := &library{ctx: new(cryptoki), path: resolved, refs: 1}
 	if initArgs != "" {
 		lib.args.bytes(append([]byte(initArgs), 0))
 	}
-	if lib.ctx = pkcs11.New(resolved); lib.ctx == nil {
+	if lib.ctx.binding = pkcs11.New(resolved); lib.ctx.binding == nil {
 		return nil, explainLoadFailure(resolved)
 	}
 	if lib.shim, err = openShim(resolved, lib.ctx); err != nil {
@@ -76,7 +76,7 @@ func (l *library) release() {
 	l.epoch++
 	_ = l.ctx.Finalize() // nothing of this process is left in it
 	l.shim.close()
-	l.ctx.Destroy()
+	l.ctx.binding.Destroy()
 	l.args.free()
 }
 

@@ -22,7 +22,7 @@ import (
 // benchmark is an operation that Measure repeats.
 type benchmark struct {
 	what string
-	do   func(*session, *pkcs11.Ctx) error
+	do   func(*session, *cryptoki) error
 }
 
 // Measure benchmarks the operations that a node performs most often. It leaves the token as it is.
@@ -95,7 +95,7 @@ func (s *session) prepareBenchmarks() ([]benchmark, error) {
 		return nil, translateError("sealing a seed", err)
 	}
 
-	unseal := func(s *session, p *pkcs11.Ctx) (pkcs11.ObjectHandle, error) {
+	unseal := func(s *session, p *cryptoki) (pkcs11.ObjectHandle, error) {
 		seed, err := s.unwrap(wrapping, blob, s.backend.features.unsealedSeedTemplate(hsm.SHA1))
 		return seed, translateError("unsealing a seed", err)
 	}
@@ -110,8 +110,8 @@ func (s *session) prepareBenchmarks() ([]benchmark, error) {
 	}
 
 	return []benchmark{
-		{"codes of loaded seeds", func(s *session, _ *pkcs11.Ctx) error { return verify(s, loaded) }},
-		{SpeedOfVerification, func(s *session, p *pkcs11.Ctx) error {
+		{"codes of loaded seeds", func(s *session, _ *cryptoki) error { return verify(s, loaded) }},
+		{SpeedOfVerification, func(s *session, p *cryptoki) error {
 			seed, err := unseal(s, p)
 			if err != nil {
 				return err
@@ -119,7 +119,7 @@ func (s *session) prepareBenchmarks() ([]benchmark, error) {
 			defer func() { _ = p.DestroyObject(s.handle, seed) }()
 			return verify(s, seed)
 		}},
-		{SpeedOfEnrolment, func(s *session, p *pkcs11.Ctx) error {
+		{SpeedOfEnrolment, func(s *session, p *cryptoki) error {
 			seed, err := s.generateSecret(p, hsm.SHA1)
 			if err != nil {
 				return translateError("making a seed", err)
@@ -131,7 +131,7 @@ func (s *session) prepareBenchmarks() ([]benchmark, error) {
 			_, err = s.wrapSeedForDevice(p, hsm.Binding{}, seed, device.PublicKey())
 			return err
 		}},
-		{"new connections (P-256 signatures)", func(s *session, _ *pkcs11.Ctx) error {
+		{"new connections (P-256 signatures)", func(s *session, _ *cryptoki) error {
 			_, err := s.signECDSA(signer, make([]byte, sha256.Size))
 			return err
 		}},
@@ -151,7 +151,7 @@ func (b *Backend) measureRate(ctx context.Context, sessions int, w benchmark) (f
 	var all sync.WaitGroup
 	for i := range errs {
 		all.Go(func() {
-			errs[i] = b.withSession(func(s *session, p *pkcs11.Ctx) error {
+			errs[i] = b.withSession(func(s *session, p *cryptoki) error {
 				for done.Load() == 0 || ctx.Err() == nil { // opening a session can take the whole time
 					if err := w.do(s, p); err != nil {
 						return err

@@ -65,7 +65,7 @@ func (s *session) CreateNodeKey(name hsm.KeyName) (crypto.PublicKey, error) {
 
 // generateNodeKey makes a signing key pair: Ed25519 with the curve parameters in ed25519, or P-256 if that is nil.
 func (s *session) generateNodeKey(
-	p *pkcs11.Ctx, place []*pkcs11.Attribute, ed25519 []byte,
+	p *cryptoki, place []*pkcs11.Attribute, ed25519 []byte,
 ) (public, private pkcs11.ObjectHandle, err error) {
 	kind, signature, params := uint(pkcs11.CKM_EC_KEY_PAIR_GEN), uint(pkcs11.CKM_ECDSA), oidP256
 	if ed25519 != nil {
@@ -117,7 +117,7 @@ func (s *session) PublicKey(name hsm.KeyName) (crypto.PublicKey, error) {
 }
 
 // readPublicKey reads an Ed25519 or P-256 key.
-func (s *session) readPublicKey(p *pkcs11.Ctx, object pkcs11.ObjectHandle) (crypto.PublicKey, error) {
+func (s *session) readPublicKey(p *cryptoki, object pkcs11.ObjectHandle) (crypto.PublicKey, error) {
 	raw, err := s.readECPoint(p, object)
 	if err != nil {
 		return nil, err

@@ -22,7 +22,7 @@ type ownKey struct {
 // listOwnKeys lists Strongroom's keys with a label. It skips another program's objects with the same label, which
 // either aren't keys or have a different form of CKA_ID. Strongroom uses and destroys only the objects that this
 // function and listTrustedPeerKeys return.
-func (s *session) listOwnKeys(p *pkcs11.Ctx, label string) (keys []ownKey, err error) {
+func (s *session) listOwnKeys(p *cryptoki, label string) (keys []ownKey, err error) {
 	found, err := findObjects(p, s.handle, []*pkcs11.Attribute{newAttribute(pkcs11.CKA_TOKEN, true), newAttribute(pkcs11.CKA_LABEL, label)})
 	if err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func hasClass(attributes []*pkcs11.Attribute, class uint) bool {
 }
 
 // findKeys lists the keys on the token with a given label, version and class. Normally there is at most one.
-func (s *session) findKeys(p *pkcs11.Ctx, label string, version uint32, class uint) (found []pkcs11.ObjectHandle, err error) {
+func (s *session) findKeys(p *cryptoki, label string, version uint32, class uint) (found []pkcs11.ObjectHandle, err error) {
 	keys, err := s.listOwnKeys(p, label)
 	for _, k := range keys {
 		if k.class == class && k.version == version {
@@ -63,7 +63,7 @@ func (s *session) findKeys(p *pkcs11.Ctx, label string, version uint32, class ui
 }
 
 // listTrustedPeerKeys lists the public keys that the security officer has marked trusted for Strongroom.
-func listTrustedPeerKeys(p *pkcs11.Ctx, session pkcs11.SessionHandle, more ...*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error) {
+func listTrustedPeerKeys(p *cryptoki, session pkcs11.SessionHandle, more ...*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error) {
 	found, err := findObjects(p, session, append(labelSearchTemplate(peerLabel, pkcs11.CKO_PUBLIC_KEY), more...))
 	return slices.DeleteFunc(found, func(key pkcs11.ObjectHandle) bool {
 		values, err := p.GetAttributeValue(session, key, []*pkcs11.Attribute{newAttribute(pkcs11.CKA_TRUSTED, nil)})
@@ -76,7 +76,7 @@ func listTrustedPeerKeys(p *pkcs11.Ctx, session pkcs11.SessionHandle, more ...*p
 var tokenObjectsMu sync.RWMutex
 
 // findObjects lists the objects that match a template.
-func findObjects(p *pkcs11.Ctx, session pkcs11.SessionHandle, template []*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error) {
+func findObjects(p *cryptoki, session pkcs11.SessionHandle, template []*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error) {
 	tokenObjectsMu.RLock()
 	defer tokenObjectsMu.RUnlock()
 	return findObjectsLocked(p, session, template)
@@ -89,7 +89,7 @@ const (
 	maxFound = 1 << 16
 )
 
-func findObjectsLocked(p *pkcs11.Ctx, session pkcs11.SessionHandle, template []*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error) {
+func findObjectsLocked(p *cryptoki, session pkcs11.SessionHandle, template []*pkcs11.Attribute) ([]pkcs11.ObjectHandle, error) {
 	if err := p.FindObjectsInit(session, template); err != nil {
 		return nil, translateError("searching the token", err)
 	}
@@ -101,7 +101,7 @@ func findObjectsLocked(p *pkcs11.Ctx, session pkcs11.SessionHandle, template []*
 }
 
 // readPages reads all results of a search. Only an empty page is the end: more may follow a short one.
-func readPages(p *pkcs11.Ctx, session pkcs11.SessionHandle) ([]pkcs11.ObjectHandle, error) {
+func readPages(p *cryptoki, session pkcs11.SessionHandle) ([]pkcs11.ObjectHandle, error) {
 	var found []pkcs11.ObjectHandle
 	for len(found) <= maxFound {
 		page, _, err := p.FindObjects(session, pageSize)
@@ -118,7 +118,7 @@ func readPages(p *pkcs11.Ctx, session pkcs11.SessionHandle) ([]pkcs11.ObjectHand
 
 // destroyKeysByLabel destroys Strongroom's keys with these labels, in the versions for which chosen returns true. If
 // chosen is nil, it destroys all versions.
-func (s *session) destroyKeysByLabel(p *pkcs11.Ctx, chosen func(version uint32) bool, labels ...string) error {
+func (s *session) destroyKeysByLabel(p *cryptoki, chosen func(version uint32) bool, labels ...string) error {
 	defer s.login.forgetHandles(labels...)
 	for _, label := range labels {
 		keys, err := s.listOwnKeys(p, label)
@@ -137,7 +137,7 @@ func (s *session) destroyKeysByLabel(p *pkcs11.Ctx, chosen func(version uint32) 
 	return nil
 }
 
-func (s *session) destroyObject(p *pkcs11.Ctx, object pkcs11.ObjectHandle) error {
+func (s *session) destroyObject(p *cryptoki, object pkcs11.ObjectHandle) error {
 	tokenObjectsMu.Lock()
 	defer tokenObjectsMu.Unlock()
 	return s.destroyObjectLocked(p, object)
@@ -145,7 +145,7 @@ func (s *session) destroyObject(p *pkcs11.Ctx, object pkcs11.ObjectHandle) error
 
 // destroyObjectLocked destroys an object, and checks that it is gone: a module may only say so. The caller holds
 // tokenObjectsMu.
-func (s *session) destroyObjectLocked(p *pkcs11.Ctx, object pkcs11.ObjectHandle) error {
+func (s *session) destroyObjectLocked(p *cryptoki, object pkcs11.ObjectHandle) error {
 	if err := p.DestroyObject(s.handle, object); err != nil {
 		return translateError("destroying a key", err)
 	}

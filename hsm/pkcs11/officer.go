@@ -20,7 +20,7 @@ func TrustTransportKey(_ context.Context, c Config, pkix []byte) error {
 	if err != nil {
 		return err
 	}
-	return asOfficer(c, func(p *pkcs11.Ctx, session pkcs11.SessionHandle) error {
+	return asOfficer(c, func(p *cryptoki, session pkcs11.SessionHandle) error {
 		old, err := listTrustedPeerKeys(p, session)
 		if err != nil {
 			return err
@@ -46,7 +46,7 @@ func TrustTransportKey(_ context.Context, c Config, pkix []byte) error {
 }
 
 // asOfficer runs fn in a session of the security officer's.
-func asOfficer(c Config, fn func(*pkcs11.Ctx, pkcs11.SessionHandle) error) error {
+func asOfficer(c Config, fn func(*cryptoki, pkcs11.SessionHandle) error) error {
 	if err := c.Validate(); err != nil {
 		return err
 	}
@@ -101,7 +101,7 @@ func InitToken(_ context.Context, module, label string, soPIN, userPIN *hsm.Secr
 		if err != nil || info.Flags&pkcs11.CKF_TOKEN_INITIALIZED != 0 {
 			continue
 		}
-		if err := p.InitToken(slot, string(soPIN.Reveal()), label); err != nil {
+		if err := p.binding.InitToken(slot, string(soPIN.Reveal()), label); err != nil {
 			return translateError("initialising a token", err)
 		}
 		session, err := p.OpenSession(slot, pkcs11.CKF_SERIAL_SESSION|pkcs11.CKF_RW_SESSION)
@@ -109,11 +109,11 @@ func InitToken(_ context.Context, module, label string, soPIN, userPIN *hsm.Secr
 			return translateError("opening a session", err)
 		}
 		defer func() { _ = p.CloseSession(session) }()
-		if err := p.Login(session, pkcs11.CKU_SO, string(soPIN.Reveal())); err != nil {
+		if err := p.binding.Login(session, pkcs11.CKU_SO, string(soPIN.Reveal())); err != nil {
 			return translateError("logging the security officer in", err)
 		}
 		defer func() { _ = p.Logout(session) }()
-		return translateError("setting the user's PIN", p.InitPIN(session, string(userPIN.Reveal())))
+		return translateError("setting the user's PIN", p.binding.InitPIN(session, string(userPIN.Reveal())))
 	}
 	return errors.New("initialising a token: no slot has an uninitialised token")
 }

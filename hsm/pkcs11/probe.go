@@ -19,7 +19,7 @@ import (
 // probe tests a module's functions and protections, with temporary objects. Later trials use what earlier ones made.
 type probe struct {
 	*session
-	p           *pkcs11.Ctx
+	p           *cryptoki
 	features    *moduleFeatures
 	mainSession pkcs11.SessionHandle // owns the objects that trials share
 
@@ -33,7 +33,7 @@ type probe struct {
 	keysNamed          uint32 // how many keys a rehearsal has named
 }
 
-func newProbe(s *session, p *pkcs11.Ctx) *probe {
+func newProbe(s *session, p *cryptoki) *probe {
 	t := &probe{session: s, p: p, features: &s.backend.features, knownSeed: make([]byte, hsm.SHA1.BlockSize())}
 	t.mainSession = s.handle
 	_, _ = rand.Read(t.knownSeed)
@@ -49,7 +49,7 @@ type trialFunc func(*probe) (how string, err error)
 
 // useScratchSession moves the following calls to a new session, until end is called. That destroys the objects that
 // they have made, also half-made ones. Otherwise a module with room for few objects would fail later trials.
-func (s *session) useScratchSession(p *pkcs11.Ctx) (end func()) {
+func (s *session) useScratchSession(p *cryptoki) (end func()) {
 	scratch, err := p.OpenSession(s.login.slot, pkcs11.CKF_SERIAL_SESSION|pkcs11.CKF_RW_SESSION)
 	if err != nil {
 		return func() {} // the module may have no session to spare
@@ -103,7 +103,7 @@ var trials = []trial{
 // runTrials tests how the module works, and which required functions or protections it lacks. It goes on after a
 // failure. It tries each operation, because a module's list of mechanisms is unreliable.
 func (b *Backend) runTrials(trials []trial) (results []Trial, err error) {
-	err = b.withSession(func(s *session, p *pkcs11.Ctx) error {
+	err = b.withSession(func(s *session, p *cryptoki) error {
 		t := newProbe(s, p)
 		for _, q := range trials {
 			how, err := t.runInScratchSession(q.try)

@@ -44,7 +44,7 @@ func (s *session) CreateResealingKey() ([]byte, error) {
 }
 
 // generateResealingKey makes a transport key that dies with a session.
-func (s *session) generateResealingKey(p *pkcs11.Ctx, owner pkcs11.SessionHandle) (pkcs11.ObjectHandle, []byte, error) {
+func (s *session) generateResealingKey(p *cryptoki, owner pkcs11.SessionHandle) (pkcs11.ObjectHandle, []byte, error) {
 	var memory arena
 	defer memory.free()
 	public, private, err := s.backend.features.generateTransportKey(p, owner,
@@ -58,7 +58,7 @@ func (s *session) generateResealingKey(p *pkcs11.Ctx, owner pkcs11.SessionHandle
 }
 
 // endResealing destroys the temporary keys that were made for re-wrapping seeds.
-func (l *login) endResealing(p *pkcs11.Ctx) {
+func (l *login) endResealing(p *cryptoki) {
 	if l.resealing.transport != 0 {
 		_ = p.DestroyObject(l.keeper, l.resealing.transport)
 	}
@@ -127,7 +127,7 @@ func (s *session) Reseal(from uint32, blob []byte) ([]byte, error) {
 	return s.reseal(p, wrapping, sealing, blob)
 }
 
-func (s *session) reseal(p *pkcs11.Ctx, from, to pkcs11.ObjectHandle, blob []byte) ([]byte, error) {
+func (s *session) reseal(p *cryptoki, from, to pkcs11.ObjectHandle, blob []byte) ([]byte, error) {
 	template := freshSignerTemplate()
 	if h := hashForBlobSize(blob); h != hsm.InvalidHash {
 		template = s.backend.features.freshSeedTemplate(h)
@@ -204,7 +204,7 @@ func (s *session) ReplaceClusterKey(old hsm.SealedKey, resealed []byte) (hsm.Sea
 
 // checkResealedSecret checks that a re-wrapped blob holds the same secret as old, and returns the version that it is
 // sealed under.
-func (s *session) checkResealedSecret(p *pkcs11.Ctx, old hsm.SealedSeed, resealed []byte) (uint32, error) {
+func (s *session) checkResealedSecret(p *cryptoki, old hsm.SealedSeed, resealed []byte) (uint32, error) {
 	version, key, err := s.unsealUnchecked(p, resealed, s.backend.features.unsealedSeedTemplate(old.Hash))
 	if err != nil {
 		return 0, err
@@ -235,7 +235,7 @@ func (s *session) checkSameMACs(a, b pkcs11.ObjectHandle, h hsm.Hash) error {
 
 // checkResealedSigner checks that a re-wrapped blob holds the private half of pkix, and returns the version that it is
 // sealed under.
-func (s *session) checkResealedSigner(p *pkcs11.Ctx, pkix, resealed []byte) (uint32, error) {
+func (s *session) checkResealedSigner(p *cryptoki, pkix, resealed []byte) (uint32, error) {
 	parsed, err := x509.ParsePKIXPublicKey(pkix)
 	if err != nil {
 		return 0, fmt.Errorf("reading its public half: %w", err)
@@ -265,7 +265,7 @@ func (s *session) checkKeyPair(key pkcs11.ObjectHandle, public crypto.PublicKey)
 // unsealUnchecked unwraps a re-wrapped blob, which has no tag to check yet. If the blob is invalid, the error is not
 // hsm.ErrGone, because the module itself hasn't failed.
 func (s *session) unsealUnchecked(
-	p *pkcs11.Ctx, blob []byte, template []*pkcs11.Attribute,
+	p *cryptoki, blob []byte, template []*pkcs11.Attribute,
 ) (version uint32, key pkcs11.ObjectHandle, err error) {
 	sealing, version, err := s.sealingKey(p)
 	if err != nil {

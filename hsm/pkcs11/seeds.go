@@ -41,7 +41,7 @@ func (s *session) GenerateSeed(
 }
 
 // generateSecret makes an HMAC key of a whole block that may be wrapped.
-func (s *session) generateSecret(p *pkcs11.Ctx, h hsm.Hash) (pkcs11.ObjectHandle, error) {
+func (s *session) generateSecret(p *cryptoki, h hsm.Hash) (pkcs11.ObjectHandle, error) {
 	fit := &s.backend.features
 	return p.GenerateKey(s.handle, newMechanism(fit.secrets.keys[h].generate),
 		fit.freshSeedTemplate(h, newAttribute(pkcs11.CKA_VALUE_LEN, h.BlockSize())))
@@ -91,7 +91,7 @@ func (s *session) ImportSeed(b hsm.Binding, h hsm.Hash, seed *hsm.Secret) (hsm.S
 }
 
 // importKey makes a secret key with a value that the host knows.
-func (s *session) importKey(p *pkcs11.Ctx, template []*pkcs11.Attribute, value []byte) (pkcs11.ObjectHandle, error) {
+func (s *session) importKey(p *cryptoki, template []*pkcs11.Attribute, value []byte) (pkcs11.ObjectHandle, error) {
 	if s.backend.features.importsEncrypted {
 		return s.importEncrypted(p, template, value)
 	}
@@ -101,7 +101,7 @@ func (s *session) importKey(p *pkcs11.Ctx, template []*pkcs11.Attribute, value [
 // importEncrypted imports a secret key by having the module encrypt its value with a temporary key, and unwrap the
 // result. A Luna HSM accepts secret keys only in this way. The temporary key protects nothing, so neither the zero IV
 // nor CBC's padding matters.
-func (s *session) importEncrypted(p *pkcs11.Ctx, template []*pkcs11.Attribute, value []byte) (pkcs11.ObjectHandle, error) {
+func (s *session) importEncrypted(p *cryptoki, template []*pkcs11.Attribute, value []byte) (pkcs11.ObjectHandle, error) {
 	carrier, err := p.GenerateKey(s.handle, newMechanism(pkcs11.CKM_AES_KEY_GEN), secretKeyTemplate(pkcs11.CKK_AES, sessionPlacement, false,
 		newAttribute(pkcs11.CKA_VALUE_LEN, 32), newAttribute(pkcs11.CKA_ENCRYPT, true), newAttribute(pkcs11.CKA_UNWRAP, true)))
 	if err != nil {
@@ -122,7 +122,7 @@ func (s *session) importEncrypted(p *pkcs11.Ctx, template []*pkcs11.Attribute, v
 // seal wraps a fresh seed under the active version of the wrapping key, and adds the MAC (the tag) that ties the record
 // to its credential.
 func (s *session) seal(
-	p *pkcs11.Ctx, b hsm.Binding, h hsm.Hash, seed pkcs11.ObjectHandle,
+	p *cryptoki, b hsm.Binding, h hsm.Hash, seed pkcs11.ObjectHandle,
 ) (sealed hsm.SealedSeed, err error) {
 	sealed.Hash = h
 	var wrapping pkcs11.ObjectHandle
@@ -141,7 +141,7 @@ func (s *session) seal(
 // wrapSeedForDevice wraps a fresh seed to a device's public key. The ephemeral and derived keys that this needs are
 // made, used and destroyed inside the module. See hsm.OpenEnvelope for the format.
 func (s *session) wrapSeedForDevice(
-	p *pkcs11.Ctx, b hsm.Binding, seed pkcs11.ObjectHandle, recipient *ecdh.PublicKey,
+	p *cryptoki, b hsm.Binding, seed pkcs11.ObjectHandle, recipient *ecdh.PublicKey,
 ) (*hsm.Envelope, error) {
 	public, private, err := p.GenerateKeyPair(s.handle, newMechanism(pkcs11.CKM_EC_KEY_PAIR_GEN),
 		[]*pkcs11.Attribute{
@@ -185,7 +185,7 @@ func (s *session) wrapSeedForDevice(
 
 // deriveECDHKey makes an AES-256 key of one purpose from an ECDH secret.
 func (s *session) deriveECDHKey(
-	p *pkcs11.Ctx, private pkcs11.ObjectHandle, peer *ecdh.PublicKey, kdf uint, info []byte, purpose *pkcs11.Attribute,
+	p *cryptoki, private pkcs11.ObjectHandle, peer *ecdh.PublicKey, kdf uint, info []byte, purpose *pkcs11.Attribute,
 ) (pkcs11.ObjectHandle, error) {
 	params := pkcs11.NewECDH1DeriveParams(kdf, info, peer.Bytes())
 	return p.DeriveKey(s.handle, []*pkcs11.Mechanism{pkcs11.NewMechanism(pkcs11.CKM_ECDH1_DERIVE, params)},
@@ -194,7 +194,7 @@ func (s *session) deriveECDHKey(
 
 // deriveCBCEnvelopeKey makes the key of hsm.EnvelopeCBC.
 func (s *session) deriveCBCEnvelopeKey(
-	p *pkcs11.Ctx, private pkcs11.ObjectHandle, peer *ecdh.PublicKey, context []byte,
+	p *cryptoki, private pkcs11.ObjectHandle, peer *ecdh.PublicKey, context []byte,
 ) (pkcs11.ObjectHandle, error) {
 	shared, err := s.deriveECDHKey(p, private, peer, pkcs11.CKD_NULL, nil, newAttribute(pkcs11.CKA_DERIVE, true))
 	if err != nil {
@@ -217,7 +217,7 @@ func derivedKeyTemplate(purpose *pkcs11.Attribute) []*pkcs11.Attribute {
 var oidP256 = []byte{0x06, 0x08, 0x2a, 0x86, 0x48, 0xce, 0x3d, 0x03, 0x01, 0x07}
 
 // readECPoint reads a public key's point: raw, or in the OCTET STRING that PKCS#11 v2.40 asks for.
-func (s *session) readECPoint(p *pkcs11.Ctx, public pkcs11.ObjectHandle) ([]byte, error) {
+func (s *session) readECPoint(p *cryptoki, public pkcs11.ObjectHandle) ([]byte, error) {
 	values, err := p.GetAttributeValue(s.handle, public, []*pkcs11.Attribute{newAttribute(pkcs11.CKA_EC_POINT, nil)})
 	if err != nil {
 		return nil, translateError("reading a public key", err)

@@ -30,7 +30,7 @@ type session struct {
 const searchEvery = 10
 
 // lockLibrary begins a call into the library. The caller must call unlockLibrary, unless there is an error.
-func (s *session) lockLibrary() (*pkcs11.Ctx, error) {
+func (s *session) lockLibrary() (*cryptoki, error) {
 	s.backend.lib.mu.RLock()
 	if s.login.epoch != s.backend.lib.epoch {
 		s.backend.lib.mu.RUnlock()
@@ -105,7 +105,7 @@ func (s *session) Ping() error {
 
 // pingKeeper uses the long-lived session that holds the cluster's keys, because some modules close idle sessions. If it
 // is closed all the same, the cluster's keys went with it, and only Recover brings them back.
-func (l *login) pingKeeper(p *pkcs11.Ctx) error {
+func (l *login) pingKeeper(p *cryptoki) error {
 	if !l.mu.TryLock() {
 		return nil // the next ping asks
 	}
@@ -119,7 +119,7 @@ func (l *login) pingKeeper(p *pkcs11.Ctx) error {
 }
 
 // readID reads a key's id. It comes from the token, not from the library's list of objects.
-func readID(p *pkcs11.Ctx, session pkcs11.SessionHandle, key pkcs11.ObjectHandle) ([]byte, error) {
+func readID(p *cryptoki, session pkcs11.SessionHandle, key pkcs11.ObjectHandle) ([]byte, error) {
 	values, err := p.GetAttributeValue(session, key, []*pkcs11.Attribute{newAttribute(pkcs11.CKA_ID, nil)})
 	if err != nil {
 		return nil, err
@@ -141,7 +141,7 @@ func (s *session) Load(b hsm.Binding, sealed hsm.SealedSeed) (hsm.Handle, error)
 }
 
 // unseal loads a seed, or a cluster's MAC key. The caller has checked its tag.
-func (s *session) unseal(p *pkcs11.Ctx, sealed hsm.SealedSeed) (pkcs11.ObjectHandle, error) {
+func (s *session) unseal(p *cryptoki, sealed hsm.SealedSeed) (pkcs11.ObjectHandle, error) {
 	wrapping, err := s.findSecretKey(p, wrappingLabel, sealed.KeyVersion)
 	if err != nil {
 		return 0, err
@@ -171,7 +171,7 @@ var errNoBlob = errors.New("the wrapped key is empty, so there is nothing to unw
 
 // unwrapKey unwraps with any mechanism, in any session.
 func unwrapKey(
-	p *pkcs11.Ctx, session pkcs11.SessionHandle, m []*pkcs11.Mechanism, wrapper pkcs11.ObjectHandle, blob []byte,
+	p *cryptoki, session pkcs11.SessionHandle, m []*pkcs11.Mechanism, wrapper pkcs11.ObjectHandle, blob []byte,
 	template []*pkcs11.Attribute, length int,
 ) (pkcs11.ObjectHandle, error) {
 	if len(blob) == 0 { // miekg/pkcs11 panics
@@ -248,7 +248,7 @@ func (s *session) Close() error {
 }
 
 // computeTag returns the HMAC of a record under the binding key.
-func (s *session) computeTag(p *pkcs11.Ctx, data []byte) ([]byte, error) {
+func (s *session) computeTag(p *cryptoki, data []byte) ([]byte, error) {
 	key, err := s.findSecretKey(p, bindingLabel, 1)
 	if err != nil {
 		return nil, err
@@ -271,7 +271,7 @@ func (s *session) computeHMAC(key pkcs11.ObjectHandle, h hsm.Hash, data []byte) 
 
 // checkTag returns hsm.ErrTag unless tag is right for data. It compares on the host, because C_Verify in NSS reports a
 // wrong MAC as a broken device.
-func (s *session) checkTag(p *pkcs11.Ctx, data, tag []byte) error {
+func (s *session) checkTag(p *cryptoki, data, tag []byte) error {
 	right, err := s.computeTag(p, data)
 	if err == nil && !hmac.Equal(right, tag) {
 		err = fmt.Errorf("checking a record's tag: %w", hsm.ErrTag)
@@ -280,11 +280,11 @@ func (s *session) checkTag(p *pkcs11.Ctx, data, tag []byte) error {
 }
 
 // findSecretKey finds a secret key of the token and remembers its handle until the library is restarted.
-func (s *session) findSecretKey(p *pkcs11.Ctx, label string, version uint32) (pkcs11.ObjectHandle, error) {
+func (s *session) findSecretKey(p *cryptoki, label string, version uint32) (pkcs11.ObjectHandle, error) {
 	return s.findKeyCached(p, label, version, pkcs11.CKO_SECRET_KEY)
 }
 
-func (s *session) findKeyCached(p *pkcs11.Ctx, label string, version uint32, class uint) (pkcs11.ObjectHandle, error) {
+func (s *session) findKeyCached(p *cryptoki, label string, version uint32, class uint) (pkcs11.ObjectHandle, error) {
 	id := objectID{label, version, class}
 	s.login.mu.Lock()
 	handle, known := s.login.handles[id]

@@ -94,6 +94,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"strongroom.internal/hsm"
+	"strongroom.internal/hsm/internal/activity"
 )
 
 // shim calls the vendor's library directly, for the few operations where miekg/pkcs11 is unsuitable. It is the hot path
@@ -103,18 +104,19 @@ import (
 type shim struct {
 	library unsafe.Pointer
 	list    *C.function_list
+	meter   *activity.Meter
 }
 
 // openShim takes the list of functions from ctx, which doesn't export it. Asking the library again won't do: p11-kit
 // gives a new list each time, and only that of ctx is initialised.
-func openShim(path string, ctx *pkcs11.Ctx) (*shim, error) {
+func openShim(path string, ctx *cryptoki) (*shim, error) {
 	name := C.CString(path)
 	defer C.free(unsafe.Pointer(name))
-	s := &shim{library: C.dlopen(name, C.RTLD_NOW)}
+	s := &shim{library: C.dlopen(name, C.RTLD_NOW), meter: &ctx.meter}
 	if s.library == nil {
 		return nil, explainLoadFailure(path)
 	}
-	theirs := *(**C.context)(unsafe.Pointer(ctx))
+	theirs := *(**C.context)(unsafe.Pointer(ctx.binding))
 	if s.list = theirs.list; theirs.library != s.library || s.list == nil { // the first would be a change in miekg/pkcs11
 		s.close()
 		return nil, errors.New("loading the PKCS#11 module: it gives no list of functions")
@@ -144,6 +146,7 @@ func (s *shim) login(session pkcs11.SessionHandle, user uint, pin *hsm.Secret) e
 	if len(b) == 0 {
 		return pkcs11.Error(pkcs11.CKR_PIN_INCORRECT)
 	}
+	defer s.meter.Begin(activity.Lengthy).End()
 	r := C.login(s.list, C.ulong_t(session), C.ulong_t(user), (*C.uchar)(unsafe.Pointer(&b[0])), C.ulong_t(len(b)))
 	if r != 0 {
 		return pkcs11.Error(r)
@@ -167,6 +170,7 @@ func (s *shim) macs(session, key, mechanism uint, messages [][]byte, size int) (
 	in = in[:cap(in)] // never empty, so that its address may be taken
 
 	out := make([]byte, len(messages)*size)
+	defer s.meter.Begin(activity.Ordinary).End()
 	r := C.macs(s.list, C.ulong_t(session), C.ulong_t(key), C.ulong_t(mechanism),
 		(*C.uchar)(unsafe.Pointer(&in[0])), C.ulong_t(len(messages)), C.ulong_t(length),
 		(*C.uchar)(unsafe.Pointer(&out[0])), C.ulong_t(size))
@@ -186,6 +190,7 @@ const maxSignature = 256
 func (s *shim) sign(session, key, mechanism uint, data []byte) ([]byte, error) {
 	in, out := append(slices.Clip(data), 0), make([]byte, maxSignature) // never empty, so that its address may be taken
 	n := C.ulong_t(len(out))
+	defer s.meter.Begin(activity.Ordinary).End()
 	r := C.sign(s.list, C.ulong_t(session), C.ulong_t(key), C.ulong_t(mechanism), (*C.uchar)(unsafe.Pointer(&in[0])), C.ulong_t(len(data)),
 		(*C.uchar)(unsafe.Pointer(&out[0])), &n)
 	if r != 0 {
@@ -202,6 +207,7 @@ const maxWrapped = 1024
 func (s *shim) wrap(session, mechanism, wrapper, key uint) ([]byte, error) {
 	out := make([]byte, maxWrapped)
 	n := C.ulong_t(len(out))
+	defer s.meter.Begin(activity.Ordinary).End()
 	r := C.wrap(s.list, C.ulong_t(session), C.ulong_t(mechanism), C.ulong_t(wrapper), C.ulong_t(key),
 		(*C.uchar)(unsafe.Pointer(&out[0])), &n)
 	if r != 0 {
@@ -222,6 +228,7 @@ func (s *shim) unwrap(session, mechanism, wrapper uint, blob []byte, template []
 		}
 	}
 	var key C.ulong_t
+	defer s.meter.Begin(activity.Ordinary).End()
 	r := C.unwrap(s.list, C.ulong_t(session), C.ulong_t(mechanism), C.ulong_t(wrapper),
 		(*C.uchar)(unsafe.Pointer(&blob[0])), C.ulong_t(len(blob)), &words[0], C.ulong_t(len(template)), &key)
 	if r != 0 {

@@ -41,14 +41,14 @@ func (m *signingModule) Info() hsm.Info { return m.backend.Info() }
 
 func (m *signingModule) Close() error { return m.backend.Close() }
 
-func (m *signingModule) withSession(do func(*session, *pkcs11.Ctx) error) error {
+func (m *signingModule) withSession(do func(*session, *cryptoki) error) error {
 	m.sessions <- struct{}{}
 	defer func() { <-m.sessions }()
 	return m.backend.withSession(do)
 }
 
 func (m *signingModule) CheckFitness() error {
-	return m.withSession(func(s *session, p *pkcs11.Ctx) error {
+	return m.withSession(func(s *session, p *cryptoki) error {
 		for _, label := range append([]string{wrappingLabel}, transportLabels...) {
 			keys, err := s.listOwnKeys(p, label)
 			if err != nil {
@@ -68,7 +68,7 @@ func (m *signingModule) CreateKey(algorithm x509.PublicKeyAlgorithm) (crypto.Sig
 		return nil, fmt.Errorf("making a signing key: %v isn't supported", algorithm)
 	}
 	signer := &tokenSigner{module: m, algorithm: algorithm, version: rand.Uint32()}
-	err := m.withSession(func(s *session, p *pkcs11.Ctx) error {
+	err := m.withSession(func(s *session, p *cryptoki) error {
 		tokenObjectsMu.Lock()
 		public, private, err := s.generateSignerPair(p, tokenPlacement(label, signer.version), algorithm)
 		tokenObjectsMu.Unlock()
@@ -92,7 +92,7 @@ func (m *signingModule) CreateKey(algorithm x509.PublicKeyAlgorithm) (crypto.Sig
 
 // requireListedPair returns an error unless a new key pair can be found again by its label and id. Some tokens take a
 // label or an id, and don't keep it.
-func (s *session) requireListedPair(p *pkcs11.Ctx, label string, version uint32) error {
+func (s *session) requireListedPair(p *cryptoki, label string, version uint32) error {
 	for _, class := range []uint{pkcs11.CKO_PRIVATE_KEY, pkcs11.CKO_PUBLIC_KEY} {
 		found, err := s.findKeys(p, label, version, class)
 		if err != nil {
@@ -108,7 +108,7 @@ func (s *session) requireListedPair(p *pkcs11.Ctx, label string, version uint32)
 
 // destroySignerPair destroys both halves of a key pair by their handles, so it needs no label. A token may remove the
 // public half together with the private one.
-func (s *session) destroySignerPair(p *pkcs11.Ctx, public, private pkcs11.ObjectHandle) error {
+func (s *session) destroySignerPair(p *cryptoki, public, private pkcs11.ObjectHandle) error {
 	errPrivate := s.destroyObject(p, private)
 	if _, err := readID(p, s.handle, public); hasErrorCode(err, pkcs11.CKR_OBJECT_HANDLE_INVALID) {
 		return errPrivate
@@ -119,7 +119,7 @@ func (s *session) destroySignerPair(p *pkcs11.Ctx, public, private pkcs11.Object
 // generateSignerPair makes an RSA or P-256 key pair for a signing module. It omits immutableAttributes, which some
 // tokens refuse. That is safe, because neither a change nor a copy makes a sensitive key readable.
 func (s *session) generateSignerPair(
-	p *pkcs11.Ctx, place []*pkcs11.Attribute, algorithm x509.PublicKeyAlgorithm,
+	p *cryptoki, place []*pkcs11.Attribute, algorithm x509.PublicKeyAlgorithm,
 ) (public, private pkcs11.ObjectHandle, err error) {
 	mechanism := newMechanism(pkcs11.CKM_EC_KEY_PAIR_GEN)
 	publicTemplate := []*pkcs11.Attribute{newAttribute(pkcs11.CKA_EC_PARAMS, oidP256), newAttribute(pkcs11.CKA_VERIFY, true)}
@@ -138,7 +138,7 @@ func (s *session) generateSignerPair(
 	return p.GenerateKeyPair(s.handle, mechanism, slices.Concat(place, publicTemplate), slices.Concat(place, privateTemplate))
 }
 
-func (s *session) readSignerPublicKey(p *pkcs11.Ctx, object pkcs11.ObjectHandle, algorithm x509.PublicKeyAlgorithm) (crypto.PublicKey, error) {
+func (s *session) readSignerPublicKey(p *cryptoki, object pkcs11.ObjectHandle, algorithm x509.PublicKeyAlgorithm) (crypto.PublicKey, error) {
 	if algorithm == x509.ECDSA {
 		return s.readPublicKey(p, object)
 	}
@@ -150,7 +150,7 @@ func (s *session) readSignerPublicKey(p *pkcs11.Ctx, object pkcs11.ObjectHandle,
 }
 
 func (m *signingModule) ListKeys() (signers []crypto.Signer, err error) {
-	err = m.withSession(func(s *session, p *pkcs11.Ctx) error {
+	err = m.withSession(func(s *session, p *cryptoki) error {
 		for algorithm, label := range signerLabels {
 			halves, err := s.listOwnKeys(p, label)
 			if err != nil {
@@ -178,7 +178,7 @@ func (m *signingModule) DestroyKey(signer crypto.Signer) error {
 	if !isOwn || own.module != m {
 		return fmt.Errorf("destroying a signing key: %w", hsm.ErrNoKey)
 	}
-	return m.withSession(func(s *session, p *pkcs11.Ctx) error {
+	return m.withSession(func(s *session, p *cryptoki) error {
 		return s.destroyKeysByLabel(p, func(version uint32) bool { return version == own.version }, signerLabels[own.algorithm])
 	})
 }
@@ -201,7 +201,7 @@ func (k *tokenSigner) Sign(_ io.Reader, digest []byte, opts crypto.SignerOpts) (
 	if opts != crypto.SHA256 || len(digest) != crypto.SHA256.Size() {
 		return nil, errors.New("signing: this key signs SHA-256 digests, and nothing else")
 	}
-	err = k.module.withSession(func(s *session, p *pkcs11.Ctx) (err error) {
+	err = k.module.withSession(func(s *session, p *cryptoki) (err error) {
 		if signature, err = k.signWithHandle(s, k.private, digest); !errors.Is(err, hsm.ErrSession) {
 			return err
 		}

@@ -93,7 +93,7 @@ func (s *session) createTransportKey(label string) ([]byte, error) {
 
 // generateTransportKey makes a pair that unwraps with OAEP and a template, and does nothing else.
 func (f *moduleFeatures) generateTransportKey(
-	p *pkcs11.Ctx, session pkcs11.SessionHandle, unwrapTemplate *pkcs11.Attribute, place []*pkcs11.Attribute,
+	p *cryptoki, session pkcs11.SessionHandle, unwrapTemplate *pkcs11.Attribute, place []*pkcs11.Attribute,
 ) (public, private pkcs11.ObjectHandle, err error) {
 	place = slices.Clip(place)
 	public, private, err = p.GenerateKeyPair(session, newMechanism(pkcs11.CKM_RSA_PKCS_KEY_PAIR_GEN),
@@ -109,7 +109,7 @@ func (f *moduleFeatures) generateTransportKey(
 	return public, private, translateError("making a transport key", err)
 }
 
-func (s *session) readTransportKeyDER(p *pkcs11.Ctx, public pkcs11.ObjectHandle) ([]byte, error) {
+func (s *session) readTransportKeyDER(p *cryptoki, public pkcs11.ObjectHandle) ([]byte, error) {
 	values, err := p.GetAttributeValue(s.handle, public, []*pkcs11.Attribute{
 		newAttribute(pkcs11.CKA_MODULUS, nil), newAttribute(pkcs11.CKA_PUBLIC_EXPONENT, nil),
 	})
@@ -183,7 +183,7 @@ func (s *session) ExportTo(pkix []byte, version uint32) (hsm.KeyPackage, error) 
 }
 
 // findTrustedPeerKey finds the joiner's key among the trusted ones.
-func (s *session) findTrustedPeerKey(p *pkcs11.Ctx, recipient *rsa.PublicKey) (pkcs11.ObjectHandle, error) {
+func (s *session) findTrustedPeerKey(p *cryptoki, recipient *rsa.PublicKey) (pkcs11.ObjectHandle, error) {
 	found, err := listTrustedPeerKeys(p, s.handle, newAttribute(pkcs11.CKA_MODULUS, recipient.N.Bytes()))
 	if err != nil {
 		return 0, err
@@ -211,7 +211,7 @@ func (s *session) ImportFrom(pack hsm.KeyPackage) error {
 	return err
 }
 
-func (s *session) importKeys(p *pkcs11.Ctx, pack hsm.KeyPackage) error {
+func (s *session) importKeys(p *cryptoki, pack hsm.KeyPackage) error {
 	oaep, err := oaepHashByName(pack.OAEPHash)
 	if err != nil {
 		return err
@@ -319,7 +319,7 @@ type transportKey struct {
 }
 
 // findTransportKey returns the transport key on the token, or hsm.ErrNoKey.
-func (s *session) findTransportKey(p *pkcs11.Ctx) (transportKey, error) {
+func (s *session) findTransportKey(p *cryptoki) (transportKey, error) {
 	for _, label := range transportLabels {
 		keys, err := s.listOwnKeys(p, label)
 		if err != nil {

@@ -58,7 +58,7 @@ func (s *session) CreateWrappingKey(version uint32) error {
 
 // createBindingKey makes the binding key on a token without a wrapping key. It replaces one that a crash has left,
 // which can't have tagged anything yet.
-func (s *session) createBindingKey(p *pkcs11.Ctx) error {
+func (s *session) createBindingKey(p *cryptoki) error {
 	if err := s.destroyKeysByLabel(p, nil, bindingLabel); err != nil {
 		return err
 	}
@@ -68,14 +68,14 @@ func (s *session) createBindingKey(p *pkcs11.Ctx) error {
 	return err
 }
 
-func (s *session) generateBindingKey(p *pkcs11.Ctx, place []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
+func (s *session) generateBindingKey(p *cryptoki, place []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
 	fit := &s.backend.features
 	key, err := p.GenerateKey(s.handle, newMechanism(fit.secrets.keys[hsm.SHA256].generate),
 		append(fit.bindingKeyTemplate(place, true), newAttribute(pkcs11.CKA_VALUE_LEN, sha256.BlockSize)))
 	return key, translateError("making the binding key", err)
 }
 
-func (s *session) generateWrappingKey(p *pkcs11.Ctx, place []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
+func (s *session) generateWrappingKey(p *cryptoki, place []*pkcs11.Attribute) (pkcs11.ObjectHandle, error) {
 	var memory arena
 	defer memory.free()
 	template := s.backend.features.wrappingKeyTemplate(&memory, place, true)
@@ -116,7 +116,7 @@ func (s *session) DestroyWrappingKey(version uint32) error {
 // wrappingVersions lists the token's wrapping keys by version. If there is only one, and no version is active yet, it
 // makes that one the active version, which seals new records. That is done here because this function runs whenever a
 // token is opened or its keys change.
-func (s *session) wrappingVersions(p *pkcs11.Ctx) (map[uint32]pkcs11.ObjectHandle, error) {
+func (s *session) wrappingVersions(p *cryptoki) (map[uint32]pkcs11.ObjectHandle, error) {
 	keys, err := s.listOwnKeys(p, wrappingLabel)
 	if err != nil {
 		return nil, err
@@ -141,7 +141,7 @@ func newestVersion(versions map[uint32]pkcs11.ObjectHandle) (newest uint32) {
 }
 
 // sealingKey returns the wrapping key that seals new records, and its version.
-func (s *session) sealingKey(p *pkcs11.Ctx) (pkcs11.ObjectHandle, uint32, error) {
+func (s *session) sealingKey(p *cryptoki) (pkcs11.ObjectHandle, uint32, error) {
 	if s.backend.sealingVersion.Load() == 0 {
 		versions, err := s.wrappingVersions(p)
 		switch {
@@ -183,7 +183,7 @@ func (s *session) KeyChecks() ([]hsm.KeyCheck, error) {
 // computeKeyChecks returns the key check values. For each wrapping key, that is a hash of an all-zero key wrapped under
 // it. For the binding key, it is a MAC of a constant.
 func (s *session) computeKeyChecks(
-	p *pkcs11.Ctx, versions map[uint32]pkcs11.ObjectHandle, binding pkcs11.ObjectHandle,
+	p *cryptoki, versions map[uint32]pkcs11.ObjectHandle, binding pkcs11.ObjectHandle,
 ) ([]hsm.KeyCheck, error) {
 	known, err := s.importKey(p, s.backend.features.freshSeedTemplate(hsm.SHA256), make([]byte, 32))
 	if err != nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/google/go-tpm/tpm2"
 
 	"strongroom.internal/hsm"
+	"strongroom.internal/hsm/internal/activity"
 )
 
 // The TPM handles at which Strongroom stores its keys and data, in the ranges that the TCG leaves to a TPM's owner.
@@ -72,6 +73,7 @@ type Backend struct {
 	officer        tpm2.TPMTPublic
 	sealingVersion atomic.Uint32          // version of the wrapping key that seals; 0: not chosen
 	ownerWarning   atomic.Pointer[string] // nil: there is none
+	meter          activity.Meter
 
 	mu         sync.Mutex // one conversation with the TPM
 	tpm        link
@@ -152,6 +154,7 @@ func (b *Backend) connect() (hsm.Info, error) {
 	if b.tpm, err = dial(b.config.Path); err != nil {
 		return hsm.Info{}, err
 	}
+	b.tpm.meter = &b.meter
 	b.keyCache, b.installed, b.resealing = make(map[tpm2.TPMHandle]object), make(map[hsm.KeyName]clusterKey), nil
 	b.entries, b.held = nil, nil
 	if err := b.tpm.flushLeftovers(); err != nil {

@@ -14,12 +14,14 @@ import (
 	"github.com/google/go-tpm/tpm2/transport"
 
 	"strongroom.internal/hsm"
+	"strongroom.internal/hsm/internal/activity"
 )
 
 // link is the connection to a TPM. A failure of the connection is hsm.ErrGone; all other errors are the TPM's answers.
 type link struct {
 	transport     transport.TPMCloser // nil: closed
 	ownerPassword []byte              // see loadOwnerPassword
+	meter         *activity.Meter
 }
 
 // dial opens a device, or the Unix socket of a TPM in software.
@@ -35,7 +37,7 @@ func dial(path string) (link, error) {
 	if err != nil {
 		return link{}, fmt.Errorf("opening the TPM: %w: %w", hsm.ErrGone, err)
 	}
-	return link{transport: t}, nil
+	return link{transport: t, meter: new(activity.Meter)}, nil
 }
 
 // dialShared opens a TPM that a Backend may have open. Linux opens /dev/tpm0 only once, but /dev/tpmrm0 leads to the same chip.
@@ -59,20 +61,43 @@ func Dial(path string) (transport.TPMCloser, error) {
 // testingTime is how long a TPM may test itself after it was powered up.
 const testingTime = 5 * time.Second
 
+// Each command and each response begins with a header: a tag, the size, and the code.
+const headerSize, codeOffset = 10, 6
+
+// kindOfCommand says how long a TPM may take for a command. A write to its flash memory may have to erase blocks first.
+// TPM2_Create is ordinary, because a serving node creates only HMAC keys with it.
+func kindOfCommand(command []byte) activity.Kind {
+	if len(command) < headerSize {
+		return activity.Ordinary
+	}
+
+	switch tpm2.TPMCC(binary.BigEndian.Uint32(command[codeOffset:])) {
+	case tpm2.TPMCCCreatePrimary, tpm2.TPMCCEvictControl, tpm2.TPMCCNVDefineSpace, tpm2.TPMCCNVUndefineSpace,
+		tpm2.TPMCCNVWrite, tpm2.TPMCCNVIncrement:
+		return activity.Lengthy
+	}
+	return activity.Ordinary
+}
+
+// Activity returns the count of the TPM's commands, by which an hsm.Pool tells whether it still answers.
+func (b *Backend) Activity() *activity.Meter { return &b.meter }
+
 // Send sends a command. go-tpm sends it again when the answer is TPM_RC_RETRY.
 func (l link) Send(command []byte) ([]byte, error) {
 	if l.transport == nil {
 		return nil, fmt.Errorf("asking the TPM: it is not open: %w", hsm.ErrGone)
 	}
 	for began := time.Now(); ; time.Sleep(10 * time.Millisecond) {
+		pending := l.meter.Begin(kindOfCommand(command))
 		response, err := l.transport.Send(command)
+		pending.End()
 		if err != nil {
 			return nil, fmt.Errorf("asking the TPM: %w: %w", hsm.ErrGone, err)
 		}
-		if len(response) < 10 {
+		if len(response) < headerSize {
 			return nil, fmt.Errorf("asking the TPM: %w: its response has only %d bytes", hsm.ErrGone, len(response))
 		}
-		switch code := tpm2.TPMRC(binary.BigEndian.Uint32(response[6:])); code {
+		switch code := tpm2.TPMRC(binary.BigEndian.Uint32(response[codeOffset:])); code {
 		case tpm2.TPMRCYielded, tpm2.TPMRCTesting:
 			if time.Since(began) < testingTime {
 				continue

@@ -177,7 +177,7 @@ func startPool(ctx context.Context) (*hsm.Pool, error) {
 	if err != nil {
 		return nil, err
 	}
-	pool := hsm.NewPool(backend, hsm.PoolConfig{})
+	pool := hsm.NewPool(backend, hsm.PoolConfig{Patient: true})
 	return pool, pool.Start(ctx)
 }
 

@@ -3,7 +3,6 @@ package bootstrap
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
 
@@ -14,7 +13,6 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/cluster/machine"
-	"strongroom.internal/hsm"
 	"strongroom.internal/hsm/boot"
 )
 
@@ -26,13 +24,11 @@ const (
 // attachProof gives a request a new proof, if the machine can make one.
 func (j joiner) attachProof(r *wire.JoinRequest) error {
 	hash := machine.JoinHash(api.JoinMember(r), r.TransportKey)
-	return j.pool.Unwatched(func() error {
-		p, err := j.createProof(hash[:])
-		if p != nil {
-			r.BootProof = p.Bytes()
-		}
-		return err
-	})
+	p, err := j.createProof(hash[:])
+	if p != nil {
+		r.BootProof = p.Bytes()
+	}
+	return err
 }
 
 // createProof returns the proof for a request with this hash, or nil. It prefers one with a certificate, because the safe locks the
@@ -91,19 +87,12 @@ func (j joiner) attachCertificate(p *boot.Proof) error {
 	return module.Attested{Pool: j.pool, Config: j.cfg, Proof: p}.TryUnlock()
 }
 
-// attestedModule is the module of a node with a proof. Its TPM answers no ping while it unlocks the keys.
-type attestedModule struct{ module.Attested }
-
 // newAttestedModule takes the proof of the node's request, which may be nil.
-func (j joiner) newAttestedModule(proof []byte) attestedModule {
-	m := attestedModule{module.Attested{Pool: j.pool, Config: j.cfg}}
+func (j joiner) newAttestedModule(proof []byte) module.Attested {
+	m := module.Attested{Pool: j.pool, Config: j.cfg}
 	if p, err := boot.ParseProof(proof); err == nil && p.Certificate != nil {
 		j.progress("unlocking the keys of the cluster; " + slowKeyNotice)
 		m.Proof = p
 	}
 	return m
-}
-
-func (a attestedModule) ImportFrom(ctx context.Context, pack hsm.KeyPackage) error {
-	return a.Unwatched(func() error { return a.Attested.ImportFrom(ctx, pack) })
 }

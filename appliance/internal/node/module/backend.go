@@ -49,6 +49,8 @@ func TPMConfig(c *config.Config) (tpm.Config, error) {
 // TrustTransportKey is the security officer's act. On a token, the secret is the officer's PIN. For a TPM it is the passphrase
 // of the approval key.
 func TrustTransportKey(ctx context.Context, c *config.Config, secret *hsm.Secret, pkix []byte) error {
+	LimitWaits()
+
 	if c.Module.Kind == config.TPM {
 		t, err := TPMConfig(c)
 		if err != nil {

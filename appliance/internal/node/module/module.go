@@ -9,6 +9,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -20,20 +21,35 @@ import (
 	"strongroom.internal/hsm"
 )
 
-// Open opens the configured module and the pool over it. A refused PIN is hsm.ErrPIN, a module that can't keep a
-// promise hsm.ErrUnfit, one that is not there hsm.ErrGone.
+// Open opens the configured module for a command or a ceremony, which waits for slow hardware: see LimitWaits. A
+// refused PIN is hsm.ErrPIN, a module that can't keep a promise hsm.ErrUnfit, one that is not there hsm.ErrGone.
 func Open(ctx context.Context, c *config.Config, log hclog.Logger) (*hsm.Pool, error) {
+	LimitWaits()
+
+	settings := hsm.PoolConfig{Patient: true}
+	if c.Module.Kind == config.TPM {
+		// A TPM has no sessions to keep alive, and attestation needs all of its room.
+		settings.PingEvery = math.MaxInt64
+	}
+	return openPool(ctx, c, log, settings)
+}
+
+// openForService opens the module of a serving node. It gives up on silent hardware, because other nodes can take over.
+func openForService(ctx context.Context, c *config.Config, log hclog.Logger) (*hsm.Pool, error) {
+	return openPool(ctx, c, log, hsm.PoolConfig{OnHang: func() {
+		log.Error("the module's library hangs, so this process has to exit")
+		os.Exit(exit.Failure)
+	}})
+}
+
+func openPool(ctx context.Context, c *config.Config, log hclog.Logger, settings hsm.PoolConfig) (*hsm.Pool, error) {
 	backend, err := OpenBackend(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("opening the module: %w", err)
 	}
-	pool := hsm.NewPool(backend, hsm.PoolConfig{
-		Sessions: c.Module.Sessions, Resident: c.Module.Resident, OnChange: newStateLogger(log),
-		OnHang: func() {
-			log.Error("the module's library hangs, so this process has to exit")
-			os.Exit(exit.Failure)
-		},
-	})
+
+	settings.Sessions, settings.Resident, settings.OnChange = c.Module.Sessions, c.Module.Resident, newStateLogger(log)
+	pool := hsm.NewPool(backend, settings)
 	if err := pool.Start(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("opening the module: %w", err), pool.Close())
 	}

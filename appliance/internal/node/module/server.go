@@ -106,7 +106,7 @@ func openServer(ctx context.Context, cfg *config.Config, log hclog.Logger) (*pro
 	if err != nil {
 		return nil, err
 	}
-	pool, err := Open(ctx, cfg, log)
+	pool, err := openForService(ctx, cfg, log)
 	if err != nil {
 		return nil, errors.Join(AddNetworkHint(cfg, err), guard.Close())
 	}

@@ -19,6 +19,7 @@ import (
 // Check tries what the promises rest on, and leaves nothing on the module. It confines this process for good, as that
 // of a node's module is. A leak is only the report's warning, because a node starts with one, and may join or restore.
 func Check(ctx context.Context, c *config.Config, progress func(string, ...any)) (*pkcs11.Report, error) {
+	module.LimitWaits()
 	if err := module.ConfineProcess(c); err != nil {
 		return nil, err
 	}
@@ -167,6 +168,7 @@ func formatFailedTrials(whose string, r *pkcs11.Report) string {
 
 // Rehearse runs all trials of a module, and leaves nothing on it. A failed trial is in the report, and is no error.
 func Rehearse(ctx context.Context, c *config.Config, part pkcs11.Rehearsal) (*pkcs11.Report, error) {
+	module.LimitWaits()
 	if c.Module.Kind == config.TPM {
 		return rehearseTPM(ctx, c, tpm.Check)
 	}

@@ -22,6 +22,7 @@ func CheckNewTPM(ctx context.Context, c *config.Config, progress func(string, ..
 		return "", err
 	}
 
+	module.LimitWaits()
 	trials, err := tpm.CheckNewNode(ctx, chip, func() { progress("testing the TPM, which can take a minute") })
 	return joinWarnings(trials), err
 }
@@ -46,6 +47,7 @@ func checkTPM(ctx context.Context, c *config.Config, progress func(string, ...an
 
 // RehearseSafeTPM is Rehearse for a TPM that is the safe.
 func RehearseSafeTPM(ctx context.Context, c *config.Config) (*pkcs11.Report, error) {
+	module.LimitWaits()
 	return rehearseTPM(ctx, c, tpm.CheckSafe)
 }
 

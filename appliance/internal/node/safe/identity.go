@@ -86,7 +86,8 @@ func (s *Safe) identifyInProcess() identifier {
 		if err != nil {
 			return id, err
 		}
-		var out, said bytes.Buffer
+		var out bytes.Buffer
+		said := subprocessMessages{progress: s.Err}
 		c.Stdout, c.Stderr = &out, &said
 		if err := c.Run(); err != nil {
 			why := strings.TrimSpace(said.String())

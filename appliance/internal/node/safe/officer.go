@@ -31,7 +31,8 @@ func (s *Safe) AsOfficer(ctx context.Context, transport []byte, give string) ([]
 	if err := s.askOfficerPIN(); err != nil {
 		return nil, err
 	}
-	var wrapped, said bytes.Buffer
+	var wrapped bytes.Buffer
+	said := subprocessMessages{progress: s.Err}
 	c.Stdout, c.Stderr = &wrapped, &said
 	stdin, err := c.StdinPipe() // takes all before it is read; a Reader would leave copies of the PIN in memory
 	if err != nil {
