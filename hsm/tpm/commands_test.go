@@ -5,6 +5,7 @@ import (
 	"crypto/ecdh"
 	"crypto/rand"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -79,14 +80,14 @@ func TestCommandsOfEachOperation(t *testing.T) {
 			t.Errorf("%s: want %d", o.name, o.want)
 		}
 	}
-	for _, s := range swtpm.Speeds {
+	for _, s := range slices.Concat(swtpm.Speeds, swtpm.SlowSpeeds) {
 		rate := func(operation string, managed bool) float64 { return s.CodesPerSecond(sent[operation], managed) }
 		t.Logf("%s: %.1f right and %.1f wrong codes a second; %.1f right ones with /dev/tpm0; a signature takes %v", s.Chip,
 			rate("right code", true), rate("wrong code", true), rate("right code", false), s.Takes(sent["signature"], true))
 	}
 }
 
-// A health check waits for the call that has the TPM, and may take 1.5 s. With -v, this prints the longest wait on each chip.
+// Codes and health checks wait for the call that has the TPM. With -v, this prints the longest wait on each chip.
 func TestKeysOfDaysLeaveTimeForAHealthCheck(t *testing.T) {
 	const days, longestCall = 16, time.Second
 	ctx, k := t.Context(), swtpm.New(t).As(t, quick("Infineon"))

@@ -65,7 +65,9 @@ func mainCode() int {
 	flag.StringVar(&o.vault, "vault", "vault", "the program vault; empty leaves it out")
 	flag.StringVar(&o.before, "before", "",
 		"the strongroom program of an earlier version, which the parts vault, slow, rush and joins measure too")
-	flag.StringVar(&o.chips, "chips", "AMD,Intel,STMicro,Nuvoton,Infineon", "the makers of TPMs in the part rush, with commas between them")
+	flag.StringVar(&o.chips, "chips", "AMD,Intel,STMicro,Nuvoton,Infineon",
+		"the makers of TPMs in the part rush, with commas between them. AMD-slow has the slower profile, "+
+			"and AMD/tpm0 has no resource manager")
 	flag.StringVar(&o.cgroup, "cgroup", findOwnCgroup(), "the cgroup's folder in which each server gets a CPU quota")
 	only := flag.String("only", "vault", "the parts to measure, with commas between them: vault, agent, large, slow, rush, floor, joins and repairs")
 	flag.Parse()

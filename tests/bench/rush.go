@@ -35,8 +35,8 @@ var rightCodeCommands = []tpm2.TPMCC{tpm2.TPMCCLoad, tpm2.TPMCCHMAC, tpm2.TPMCCF
 type rush struct {
 	cluster    *product
 	agent      *agentCaller
-	otherAgent *agentCaller                // of a front-end that only a stranger uses
-	speed      atomic.Pointer[swtpm.Speed] // of all chips; the zero Speed is that of swtpm
+	otherAgent *agentCaller                 // of a front-end that only a stranger uses
+	timing     atomic.Pointer[swtpm.Timing] // of all chips
 	people     idlePeople
 }
 
@@ -49,23 +49,28 @@ type rushRow struct {
 
 // measureRush sends codes through an agent to three nodes whose TPMs are as slow as each maker's chips.
 func measureRush(ctx context.Context, o options, dir string) error {
-	var speeds []swtpm.Speed
-	for chip := range strings.SplitSeq(o.chips, ",") {
-		i := slices.IndexFunc(swtpm.Speeds, func(s swtpm.Speed) bool { return s.Chip == chip })
+	speeds := slices.Concat(swtpm.Speeds, swtpm.SlowSpeeds)
+	var timings []swtpm.Timing
+	for name := range strings.SplitSeq(o.chips, ",") {
+		chip, isDirect := strings.CutSuffix(name, "/tpm0")
+		i := slices.IndexFunc(speeds, func(s swtpm.Speed) bool { return s.Chip == chip })
 		if i < 0 {
 			return fmt.Errorf("-chips: there are no timings of %q; -help lists the makers", chip)
 		}
-		speeds = append(speeds, swtpm.Speeds[i])
+		timing := swtpm.Timing{Speed: speeds[i], IsManaged: !isDirect}
+		timing.Chip = name
+		timings = append(timings, timing)
 	}
+
 	for _, v := range o.versions() {
-		if err := measureRushOfVersion(ctx, v, filepath.Join(dir, v.name), speeds); err != nil {
+		if err := measureRushOfVersion(ctx, v, filepath.Join(dir, v.name), timings); err != nil {
 			return fmt.Errorf("%s: %w", v.name, err)
 		}
 	}
 	return nil
 }
 
-func measureRushOfVersion(ctx context.Context, v version, dir string, speeds []swtpm.Speed) error {
+func measureRushOfVersion(ctx context.Context, v version, dir string, timings []swtpm.Timing) error {
 	rack, err := newRack(ctx, firmwaresim.Config{Dir: dir, Binary: v.binary, Hardware: firmwaresim.TPM}, 0)
 	if err != nil {
 		return err
@@ -83,7 +88,7 @@ func measureRushOfVersion(ctx context.Context, v version, dir string, speeds []s
 		}
 		defer stopAgent(agent)
 	}
-	r.speed.Store(&swtpm.Speed{})
+	r.timing.Store(&swtpm.Timing{})
 	for _, c := range rack.Chassis {
 		proxy, err := r.slowDownTPM(filepath.Join(c.Dir(), "tpm.sock"))
 		if err != nil {
@@ -91,9 +96,9 @@ func measureRushOfVersion(ctx context.Context, v version, dir string, speeds []s
 		}
 		defer proxy.Close()
 	}
-	for _, speed := range speeds {
-		if err := r.measureChip(ctx, speed); err != nil {
-			return fmt.Errorf("%s: %w", speed.Chip, err)
+	for _, timing := range timings {
+		if err := r.measureChip(ctx, timing); err != nil {
+			return fmt.Errorf("%s: %w", timing.Chip, err)
 		}
 	}
 	return nil
@@ -109,12 +114,12 @@ func (r *rush) slowDownTPM(socket string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
-	go swtpm.ServeSlowly(proxy, fast, func() swtpm.Speed { return *r.speed.Load() })
+	go swtpm.ServeWithTiming(proxy, fast, func(tpm2.TPMCC) swtpm.Timing { return *r.timing.Load() })
 	return proxy, os.Rename(slow, socket)
 }
 
-func (r *rush) measureChip(ctx context.Context, speed swtpm.Speed) error {
-	capacity := float64(len(r.cluster.nodes)) * speed.CodesPerSecond(rightCodeCommands, true)
+func (r *rush) measureChip(ctx context.Context, timing swtpm.Timing) error {
+	capacity := float64(len(r.cluster.nodes)) * timing.CodesPerSecond(rightCodeCommands, timing.IsManaged)
 	// Enough people for two steps of time, and so many victims that none is locked before its row ends.
 	people, victims := max(0, int(60*capacity)-r.people.total), int(capacity)
 	if _, err := r.cluster.create(ctx, 8, people+victims, timed); err != nil {
@@ -125,7 +130,7 @@ func (r *rush) measureChip(ctx context.Context, speed swtpm.Speed) error {
 	victim := func(n int) string { return created[people+n%victims].name }
 	newName := func(int) string { return rand.Text() }
 
-	fmt.Printf("\n%s: three %s chips can compute %.1f right codes a second\n", r.cluster.name, speed.Chip, capacity)
+	fmt.Printf("\n%s: three %s chips can compute %.1f right codes a second\n", r.cluster.name, timing.Chip, capacity)
 	fmt.Printf("  %-32s %8s %8s %6s %8s %8s %8s %12s %7s\n",
 		"right codes a second", "offered", "accepted", "share", "p50", "p99", "refused", "p99 refusal", "failed")
 	for _, row := range []rushRow{
@@ -137,11 +142,11 @@ func (r *rush) measureChip(ctx context.Context, speed swtpm.Speed) error {
 		{"at the limit", capacity, nil},
 		{"five times the limit", overload * capacity, nil},
 	} {
-		r.speed.Store(&speed)
+		r.timing.Store(&timing)
 		result := r.measureRow(ctx, row)
 		result.report(row, capacity)
 		// The next row begins with chips that have nothing left to do.
-		r.speed.Store(&swtpm.Speed{})
+		r.timing.Store(&swtpm.Timing{})
 		if err := r.cluster.processes.awaitIdle(ctx); err != nil {
 			return err
 		}

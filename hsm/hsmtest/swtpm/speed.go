@@ -1,6 +1,7 @@
 package swtpm
 
 import (
+	"cmp"
 	"net"
 	"testing"
 	"time"
@@ -12,17 +13,35 @@ import (
 type Speed struct {
 	Chip                    string
 	Any, HMAC, Create, Sign float64
+	// Swap is what /dev/tpmrm0 adds to a command for each loaded object or session; 0: it is estimated from the above.
+	Swap float64
 }
 
 // Speeds are medians of 137 chips, from https://github.com/crocs-muni/tpmscan-dataset: TPM2_GetRandom, TPM2_HMAC with
 // SHA-256, TPM2_Create of an HMAC key, and TPM2_Sign with P-256.
 var Speeds = []Speed{
-	{"AMD", 3.0, 3.0, 12.5, 6.0},
-	{"Intel", 1.9, 2.9, 8.3, 105.4},
-	{"Nuvoton", 4.0, 5.0, 16.9, 194.0},
-	{"STMicro", 2.5, 8.6, 22.8, 49.5},
-	{"Infineon", 4.0, 14.6, 56.1, 71.1},
+	{Chip: "AMD", Any: 3.0, HMAC: 3.0, Create: 12.5, Sign: 6.0},
+	{Chip: "Intel", Any: 1.9, HMAC: 2.9, Create: 8.3, Sign: 105.4},
+	{Chip: "Nuvoton", Any: 4.0, HMAC: 5.0, Create: 16.9, Sign: 194.0},
+	{Chip: "STMicro", Any: 2.5, HMAC: 8.6, Create: 22.8, Sign: 49.5},
+	{Chip: "Infineon", Any: 4.0, HMAC: 14.6, Create: 56.1, Sign: 71.1},
 }
+
+// SlowSpeeds are Speeds with a higher cost of swapping. In the survey's records of AMD 6.24, Nuvoton 7.2.0.2, STMicro
+// 1.769 and Infineon 5.61, the time of a command rises with the number of loaded objects. We infer that these used
+// /dev/tpmrm0; the records don't say. Intel has no such record, and keeps its estimate.
+var SlowSpeeds = withSwapCosts(map[string]float64{"AMD": 100, "Nuvoton": 18, "STMicro": 75, "Infineon": 184})
+
+func withSwapCosts(millisByChip map[string]float64) (speeds []Speed) {
+	for _, s := range Speeds {
+		s.Chip, s.Swap = s.Chip+"-slow", millisByChip[s.Chip]
+		speeds = append(speeds, s)
+	}
+	return speeds
+}
+
+// swapMillis returns the time to load, save and flush one context. The estimate gives the first two the time of an HMAC.
+func (s Speed) swapMillis() float64 { return cmp.Or(s.Swap, 2*s.HMAC+s.Any) }
 
 // commandMillis returns how long the chip takes for a command. Unmeasured ones are estimated: loading a key takes as
 // long as an HMAC, and everything with P-256 as long as a signature.
@@ -40,13 +59,27 @@ func (s Speed) commandMillis(code tpm2.TPMCC) float64 {
 }
 
 // Takes is how long a chip needs for these commands. If it is managed, it is as slow as /dev/tpmrm0: after each command,
-// Linux takes all objects out of the chip, and puts them back before the next one.
+// Linux takes all objects and sessions out of the chip, and puts them back before the next one. Takes counts only the
+// objects of TPM2_Load. The proxies count everything.
 func (s Speed) Takes(commands []tpm2.TPMCC, managed bool) (took time.Duration) {
-	c := clock{Speed: s, managed: managed}
+	c := clock{Timing: Timing{Speed: s, IsManaged: managed}}
 	for _, code := range commands {
-		took += c.advance(code, true)
+		loaded := c.loaded
+		switch code {
+		case tpm2.TPMCCLoad:
+			loaded++
+		case tpm2.TPMCCFlushContext:
+			loaded = max(0, loaded-1)
+		}
+		took += c.advance(code, loaded)
 	}
 	return took
+}
+
+// Timing is a chip behind one of Linux's two devices. The zero value is as fast as swtpm.
+type Timing struct {
+	Speed
+	IsManaged bool // /dev/tpmrm0 instead of /dev/tpm0
 }
 
 // maxMadeUp limits how much a command's delay is shortened to make up for an earlier overrun. Otherwise a chip would be
@@ -55,24 +88,34 @@ const maxMadeUp = 2 * time.Millisecond
 
 // clock simulates a chip's timing. It counts the loaded objects, because they slow down a managed TPM.
 type clock struct {
-	Speed
-	managed bool
-	loaded  float64       // objects
-	late    time.Duration // how much too long the last command took
+	Timing
+	loaded int           // objects and sessions
+	late   time.Duration // how much too long the last command took
 }
 
-func (c *clock) advance(code tpm2.TPMCC, done bool) time.Duration {
-	took, before := c.commandMillis(code), c.loaded
-	switch {
-	case done && code == tpm2.TPMCCLoad:
-		c.loaded++
-	case done && code == tpm2.TPMCCFlushContext:
-		c.loaded = max(0, c.loaded-1)
+// advance returns the time of a command that leaves so many objects and sessions loaded.
+func (c *clock) advance(code tpm2.TPMCC, loaded int) time.Duration {
+	took := c.commandMillis(code)
+	if c.IsManaged { // half of a swap comes before the command, and half after it
+		took += float64(c.loaded+loaded) * c.swapMillis() / 2
 	}
-	if c.managed {
-		took += before*c.HMAC + c.loaded*(c.HMAC+c.Any)
-	}
+	c.loaded = loaded
 	return time.Duration(took * float64(time.Millisecond))
+}
+
+// countLoaded asks the TPM how many objects and sessions it has loaded.
+func (s socket) countLoaded() (count int) {
+	const firstObject, firstSession = 0x80000000, 0x02000000
+	for _, first := range []uint32{firstObject, firstSession} {
+		r, err := tpm2.GetCapability{Capability: tpm2.TPMCapHandles, Property: first, PropertyCount: 64}.Execute(s)
+		if err != nil {
+			return 0 // it has lost its power
+		}
+		if list, err := r.CapabilityData.Data.Handles(); err == nil {
+			count += len(list.Handle)
+		}
+	}
+	return count
 }
 
 // forward has the TPM at a socket answer a command, and takes as long as the chip. A sleep lasts about a millisecond too long, so
@@ -80,27 +123,38 @@ func (c *clock) advance(code tpm2.TPMCC, done bool) time.Duration {
 func (c *clock) forward(to socket, command []byte) ([]byte, error) {
 	began := time.Now()
 	answer, err := to.Send(command)
-	if err == nil {
-		want := c.advance(commandCode(command), isSuccess(answer)) - c.late
-		time.Sleep(want - time.Since(began))
-		c.late = min(time.Since(began)-want, maxMadeUp)
+	if err != nil {
+		return nil, err
 	}
-	return answer, err
+
+	loaded := 0
+	if c.IsManaged {
+		loaded = to.countLoaded()
+	}
+	want := c.advance(commandCode(command), loaded) - c.late
+	time.Sleep(want - time.Since(began))
+	c.late = min(time.Since(began)-want, maxMadeUp)
+	return answer, nil
 }
 
 // At returns a proxy for the TPM that is as slow as a real chip: see Speed.Takes.
 func (k *TPM) At(t testing.TB, s Speed, managed bool) *TPM {
 	t.Helper()
-	c := clock{Speed: s, managed: managed}
+	c := clock{Timing: Timing{Speed: s, IsManaged: managed}}
 	return k.newProxy(t, "-slow", func(command []byte) ([]byte, error) { return c.forward(socket(k.Path), command) })
 }
 
 // ServeSlowly runs the proxy of TPM.At on a listener, for the swtpm at a path, with the timing of /dev/tpmrm0. It asks
 // for the speed with each command, and returns when the listener is closed.
 func ServeSlowly(l net.Listener, path string, speed func() Speed) {
-	c := clock{managed: true}
+	ServeWithTiming(l, path, func(tpm2.TPMCC) Timing { return Timing{Speed: speed(), IsManaged: true} })
+}
+
+// ServeWithTiming is ServeSlowly for either device. While timingOf blocks, the TPM hangs.
+func ServeWithTiming(l net.Listener, path string, timingOf func(tpm2.TPMCC) Timing) {
+	var c clock
 	serve(l, func(command []byte) ([]byte, error) {
-		c.Speed = speed()
+		c.Timing = timingOf(commandCode(command))
 		return c.forward(socket(path), command)
 	})
 }
