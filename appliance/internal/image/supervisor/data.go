@@ -303,7 +303,7 @@ func describeErasure(disks []initrd.Disk) string {
 func eraseData() error {
 	err := tpm.Erase(tpmDevice)
 	if err != nil {
-		err = fmt.Errorf("%w. Clear the TPM in the firmware's menu", err)
+		err = fmt.Errorf("%w. Clear the TPM in the firmware's menu, which also destroys other systems' disk keys", err)
 	}
 	if device := findDataPartition(); device != "" {
 		err = errors.Join(err, overwriteHeader(device))

@@ -17,6 +17,7 @@ import (
 	"strongroom.internal/appliance/internal/node/bootstrap"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/pairing"
+	"strongroom.internal/hsm"
 )
 
 // pairingRun is a run of `strongroom pair`.
@@ -35,7 +36,8 @@ const maxPairingRetries = 2
 
 // isDueForRetry lets a run heal that has met a slow TPM, without somebody at the console.
 func (p *pairingRun) isDueForRetry(now time.Time) bool {
-	canHeal := p.hasEnded() && p.err != nil && !errors.Is(p.err, errKeysOfOtherDisk)
+	canHeal := p.hasEnded() && p.err != nil && !errors.Is(p.err, errKeysOfOtherDisk) &&
+		!errors.Is(p.err, hsm.ErrUnfit)
 	return canHeal && p.retries < maxPairingRetries && now.Sub(p.endedAt) >= retryAfter
 }
 
@@ -52,6 +54,7 @@ type pairingView struct {
 	expires  time.Time
 	keys     string // the hash that operators compare before they sign
 	progress string
+	warning  string // the latest, such as one about a TPM with little room
 }
 
 func isPaired() bool {
@@ -121,6 +124,9 @@ func explainPairingFailure(exit error, lastLine string) error {
 	if strings.Contains(lastLine, "made with another PIN") { // each data partition has a PIN of its own
 		return errKeysOfOtherDisk
 	}
+	if _, why, found := strings.Cut(lastLine, hsm.ErrUnfit.Error()+": "); found { // erase wouldn't help
+		return fmt.Errorf("%w: %s. Type code to test it again", hsm.ErrUnfit, why)
+	}
 
 	return fmt.Errorf("pairing has stopped (%w): %s. Type code to try again. If this TPM has a node's keys, "+
 		"boot that node's disk. As a last resort, which destroys those keys for good, type erase",
@@ -139,6 +145,10 @@ func (p *pairingRun) takeLine(line string) {
 	log.Print(line)
 	if _, keys, found := strings.Cut(line, "has the keys SHA-256 "); found {
 		p.seen.keys = keys
+	}
+	if warning, found := strings.CutPrefix(line, "warning: "); found {
+		p.seen.warning = warning
+		return
 	}
 	if strings.HasPrefix(line, " ") { // advice below an error, for a machine with a shell
 		return

@@ -3,6 +3,7 @@ package supervisor
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 )
 
@@ -33,5 +34,20 @@ func TestConsoleShowsTheErrorOfAPairingAndNotItsAdvice(t *testing.T) {
 	p.takeLine("  Is the token there? `pkcs11-tool --module PATH -L` lists tokens.")
 	if got := p.view().progress; got != "making the log key: the module is gone" {
 		t.Errorf("the console shows %q", got)
+	}
+}
+
+func TestConsoleShowsTheResultOfTheTPMsTest(t *testing.T) {
+	var p pairingRun
+	p.takeLine("strongroom: warning: the TPM has little room")
+	p.takeLine("strongroom: opening the module")
+	view := screen{pairing: p.view()}
+	if shown := view.text(); !strings.Contains(shown, "the TPM has little room") {
+		t.Errorf("the console shows %q", shown)
+	}
+
+	refusal := explainPairingFailure(nil, "testing the module: the module is not fit for use: only 5 fit").Error()
+	if !strings.Contains(refusal, "only 5 fit") || strings.Contains(refusal, "erase") {
+		t.Errorf("the refusal is %q", refusal)
 	}
 }

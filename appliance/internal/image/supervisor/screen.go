@@ -85,7 +85,7 @@ func (s *screen) text() string {
 		lines = append(lines, "", "Give this pairing code to one operator before "+p.expires.UTC().Format("2 January, 15:04 UTC")+":", p.code)
 	}
 	var problems []string
-	for _, problem := range slices.Concat(s.problems, s.troubles) {
+	for _, problem := range slices.Concat(s.problems, []string{s.pairing.warning}, s.troubles) {
 		problems = append(problems, formatRow("Attention", problem)...)
 	}
 	if len(problems) > maxProblemLines {
