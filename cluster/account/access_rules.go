@@ -24,15 +24,15 @@ func (q *RuleChoice) validate(v *validation) {
 	}
 }
 
-// KnowsChoice reports whether q has the current version of the rules, and names only rules that exist.
-func (p AccessPolicy) KnowsChoice(q *RuleChoice) bool {
-	return q.Version == p.RulesVersion && !slices.ContainsFunc(q.Names, func(name string) bool { return p.findRule(name) == nil })
+// KnowsChoice reports whether choice has the current version of the rules, and names only rules that exist.
+func (p AccessPolicy) KnowsChoice(choice *RuleChoice) bool {
+	return choice.Version == p.RulesVersion && !slices.ContainsFunc(choice.Names, func(name string) bool { return p.findRule(name) == nil })
 }
 
-// listChosenRules returns the rules that q names, skipping unknown names. q may be nil.
-func (p AccessPolicy) listChosenRules(q *RuleChoice) (rules []*Rule) {
-	for i := 0; q != nil && i < len(q.Names); i++ {
-		if rule := p.findRule(q.Names[i]); rule != nil {
+// listChosenRules returns the rules that choice names, skipping unknown names. choice may be nil.
+func (p AccessPolicy) listChosenRules(choice *RuleChoice) (rules []*Rule) {
+	for i := 0; choice != nil && i < len(choice.Names); i++ {
+		if rule := p.findRule(choice.Names[i]); rule != nil {
 			rules = append(rules, rule)
 		}
 	}
@@ -59,8 +59,8 @@ func (m MethodSet) refuses(proof ruledProof) bool {
 	return m.has(proof.method) || slices.ContainsFunc(proof.inherited, m.has)
 }
 
-func (p AccessPolicy) findMethodLimits(q *RuleChoice) (limits MethodLimits) {
-	for _, rule := range p.listChosenRules(q) {
+func (p AccessPolicy) findMethodLimits(choice *RuleChoice) (limits MethodLimits) {
+	for _, rule := range p.listChosenRules(choice) {
 		for i, method := range ruleMethods {
 			switch {
 			case !rule.refuses(ruledProof{method: method}):
@@ -97,23 +97,23 @@ func (r *Rule) refuses(proof ruledProof) bool {
 }
 
 // refusesProof reports whether one of the chosen rules refuses a proof. Report-only rules are ignored.
-func (p AccessPolicy) refusesProof(q *RuleChoice, proof ruledProof) bool {
-	return p.findRuleAgainst(q, proof) != ""
+func (p AccessPolicy) refusesProof(choice *RuleChoice, proof ruledProof) bool {
+	return p.findRuleAgainst(choice, proof) != ""
 }
 
 // ruleMethodOfSession maps a session's method to its name in access rules, where the two differ.
 var ruleMethodOfSession = map[string]string{"device": methodBrowser, "sms": methodPhone, "tel": methodPhone, sessionMethodNewPasskey: methodOTP}
 
-func (s *State) describeProof(p Policy, sessionMethod, credential string, now Time) ruledProof {
+func (s *State) describeProof(policy Policy, sessionMethod, credential string, now Time) ruledProof {
 	proof := ruledProof{method: sessionMethod}
 	if method, differs := ruleMethodOfSession[sessionMethod]; differs {
 		proof.method = method
 	}
-	proof.inherited, _ = s.ListInheritedMethods(p, credential, now)
+	proof.inherited, _ = s.ListInheritedMethods(policy, credential, now)
 
 	if browser := s.Browser(credential); browser != nil {
 		proof.browserAge = max(now-browser.Added, 0)
-	} else if device := s.Find(credential); device != nil && p.Level >= levelInheritedMethods {
+	} else if device := s.Find(credential); device != nil && policy.Level >= levelInheritedMethods {
 		proof.browserAge = max(now-device.Added, 0)
 	}
 	return proof
@@ -121,33 +121,33 @@ func (s *State) describeProof(p Policy, sessionMethod, credential string, now Ti
 
 // findAcceptedProof describes the second factor with which a decision lets somebody in, so that access rules can check
 // it.
-func (d *Decision) findAcceptedProof(p Policy, former *State, c *Command) ruledProof {
-	now := committedTime(former, c)
+func (d *Decision) findAcceptedProof(policy Policy, prev *State, cmd *Command) ruledProof {
+	now := committedTime(prev, cmd)
 	switch {
-	case c.IssueToken != nil && d.Result.Outcome == Done:
-		x := former.Sessions.FindByKey(c.IssueToken.Grant.KeyID)
-		return former.describeProof(p, x.Method, x.Credential, now)
+	case cmd.IssueToken != nil && d.Result.Outcome == Done:
+		session := prev.Sessions.FindByKey(cmd.IssueToken.Grant.KeyID)
+		return prev.describeProof(policy, session.Method, session.Credential, now)
 	case d.Result.Outcome == Waived:
 		return ruledProof{method: methodWaived}
 	case d.Result.Outcome != Accepted:
 		return ruledProof{}
-	case c.VerifyAppPassword != nil:
-		return former.describeProof(p, methodAppPassword, d.Result.Credential, now)
-	case c.VerifyTwoStep != nil:
+	case cmd.VerifyAppPassword != nil:
+		return prev.describeProof(policy, methodAppPassword, d.Result.Credential, now)
+	case cmd.VerifyTwoStep != nil:
 		return ruledProof{method: methodPhone}
 	}
 
-	x := d.Next.SignIn(c.findSignInToFinish())
-	if x == nil {
-		x = &SignIn{By: d.Result.Credential}
+	signIn := d.Next.SignIn(cmd.findSignInToFinish())
+	if signIn == nil {
+		signIn = &SignIn{By: d.Result.Credential}
 	}
-	return former.describeProof(p, d.Next.findSessionMethod(c, x), x.Prover(), now)
+	return prev.describeProof(policy, d.Next.findSessionMethod(cmd, signIn), signIn.Prover(), now)
 }
 
-// IsSessionRefusedByRules reports whether one of the access rules in q refuses the second factor with which the session
-// x was opened. p.Level must be set.
-func (s *State) IsSessionRefusedByRules(p Policy, q *RuleChoice, x *Session, now Time) bool {
-	return p.refusesProof(q, s.describeProof(p, x.Method, x.Credential, now))
+// IsSessionRefusedByRules reports whether one of the chosen access rules refuses the second factor with which the session
+// was opened. policy.Level must be set.
+func (s *State) IsSessionRefusedByRules(policy Policy, choice *RuleChoice, session *Session, now Time) bool {
+	return policy.refusesProof(choice, s.describeProof(policy, session.Method, session.Credential, now))
 }
 
 // Texts that name access rules in the detail of a log entry. They are signed: never change one.
@@ -158,24 +158,24 @@ const (
 	maxLoggedRules     = 8
 )
 
-// enforceRules returns d, or a refusal if the access rules of the command or of its sign-in forbid it. It names the
+// enforceRules returns the decision, or a refusal if the access rules of the command or of its sign-in forbid it. It names the
 // rules in the log entry. Apply calls it for every command, so that no kind of proof can forget it.
-func enforceRules(p Policy, s *State, c *Command, d Decision) Decision {
+func enforceRules(policy Policy, prev *State, cmd *Command, decision Decision) Decision {
 	var limits MethodLimits
-	if x := s.SignIn(c.findSignInToFinish()); x != nil {
-		limits = x.Limits
+	if signIn := prev.SignIn(cmd.findSignInToFinish()); signIn != nil {
+		limits = signIn.Limits
 	}
 	switch {
-	case c.Rules == nil && limits == MethodLimits{}, d.Entry == nil, d.Result.Outcome == Locked:
-		return d
-	case c.Rules != nil && !p.KnowsChoice(c.Rules):
-		return refuseIgnoringProof(p, s, c, RulesChanged)
+	case cmd.Rules == nil && limits == MethodLimits{}, decision.Entry == nil, decision.Result.Outcome == Locked:
+		return decision
+	case cmd.Rules != nil && !policy.KnowsChoice(cmd.Rules):
+		return refuseIgnoringProof(policy, prev, cmd, RulesChanged)
 	}
 
-	proof := d.findAcceptedProof(p, s, c)
+	proof := decision.findAcceptedProof(policy, prev, cmd)
 	isRefused := limits.Refused.refuses(proof)
 	var details []string
-	for _, rule := range p.listChosenRules(c.Rules) {
+	for _, rule := range policy.listChosenRules(cmd.Rules) {
 		if rule.ReportOnly && rule.refuses(proof) {
 			details = append(details, reportedRuleDetail+rule.Name)
 			continue
@@ -188,30 +188,30 @@ func enforceRules(p Policy, s *State, c *Command, d Decision) Decision {
 		details = append(details, reportedRuleDetail+rulesOfSignIn)
 	}
 	if isRefused {
-		d = refuseByRule(p, s, c, d)
+		decision = refuseByRule(policy, prev, cmd, decision)
 	}
-	d.refusingRule = d.findRefusingRule(p, s, c, proof)
-	if d.Entry != nil {
-		d.Entry.Detail = addRuleDetails(d.Entry.Detail, details[:min(len(details), maxLoggedRules)])
+	decision.refusingRule = decision.findRefusingRule(policy, prev, cmd, proof)
+	if decision.Entry != nil {
+		decision.Entry.Detail = addRuleDetails(decision.Entry.Detail, details[:min(len(details), maxLoggedRules)])
 	}
-	return d
+	return decision
 }
 
 // refuseByRule returns the RefusedByRule decision that takes the place of the decision replaced. The new log entry
 // keeps what the replaced entry says about the application. It omits a passkey's challenge, because front-ends look for
 // the challenge in a receipt as evidence that the sign-in succeeded.
-func refuseByRule(p Policy, s *State, c *Command, replaced Decision) Decision {
-	d := refuseIgnoringProof(p, s, c, RefusedByRule)
+func refuseByRule(policy Policy, prev *State, cmd *Command, replaced Decision) Decision {
+	decision := refuseIgnoringProof(policy, prev, cmd, RefusedByRule)
 	if replaced.Result.Outcome == Accepted {
-		d.refusedProver = replaced.findProver(c)
+		decision.refusedProver = replaced.findProver(cmd)
 	}
-	if d.Entry != nil {
-		d.Entry.Subject = replaced.Entry.Subject
-		if c.Begin != nil || c.IssueToken != nil || c.Waive != nil {
-			d.Entry.Detail = replaced.Entry.Detail
+	if decision.Entry != nil {
+		decision.Entry.Subject = replaced.Entry.Subject
+		if cmd.Begin != nil || cmd.IssueToken != nil || cmd.Waive != nil {
+			decision.Entry.Detail = replaced.Entry.Detail
 		}
 	}
-	return d
+	return decision
 }
 
 // addRuleDetails inserts the texts about rules into a log entry's detail. They go before the service, which is a

@@ -33,58 +33,58 @@ func (*Create) decidesAnyName() {}
 
 // decide creates the account. If the name has a placeholder record from earlier guesses (see State.Phantom), their
 // failed attempts still count.
-func (q *Create) decide(p Policy, s *State, c *Command) Decision {
+func (q *Create) decide(policy Policy, prev *State, cmd *Command) Decision {
 	switch {
-	case s == nil && len(c.Salt) != SaltSize:
+	case prev == nil && len(cmd.Salt) != SaltSize:
 		return staleDecision
-	case p.Twin:
-		return logOnly(s, c, verdict{outcome: Conflict})
-	case s == nil:
-		s = &State{Version: stateVersion, Salt: c.Salt}
-	case !s.Phantom:
-		return saveAndRemember(nextState(s, c), c, verdict{outcome: Exists})
+	case policy.Twin:
+		return logOnly(prev, cmd, verdict{outcome: Conflict})
+	case prev == nil:
+		prev = &State{Version: stateVersion, Salt: cmd.Salt}
+	case !prev.Phantom:
+		return saveAndRemember(nextState(prev, cmd), cmd, verdict{outcome: Exists})
 	}
 
-	n := nextState(s, c)
+	next := nextState(prev, cmd)
 	if q.Person != nil {
-		if outcome := q.Person.checkID(p, nil, c); outcome != Done {
-			return logOnly(s, c, verdict{outcome: outcome})
+		if outcome := q.Person.checkID(policy, nil, cmd); outcome != Done {
+			return logOnly(prev, cmd, verdict{outcome: outcome})
 		}
-		q.Person.copyTo(&n.Person)
+		q.Person.copyTo(&next.Person)
 	}
 
-	n.Phantom = false
-	n.SignIns = nil // nobody could have completed them
-	n.TwoStep = s.TwoStep.countersOnly()
-	n.Created = n.Time
-	n.Keys = initialKeysValue(n.Salt)
-	n.Access = Access{} // the same goes for a recovery
-	n.Enrolment = Enrolment{Class: q.Class}
-	if p.BornProtected && !p.excludesClass(n.Enrolment.Class) {
-		n.Enrolment.Born, n.Enrolment.Mode = true, Pending
+	next.Phantom = false
+	next.SignIns = nil // nobody could have completed them
+	next.TwoStep = prev.TwoStep.countersOnly()
+	next.Created = next.Time
+	next.Keys = initialKeysValue(next.Salt)
+	next.Access = Access{} // the same goes for a recovery
+	next.Enrolment = Enrolment{Class: q.Class}
+	if policy.BornProtected && !policy.excludesClass(next.Enrolment.Class) {
+		next.Enrolment.Born, next.Enrolment.Mode = true, Pending
 	}
-	return saveAndRemember(n, c, verdict{outcome: Done})
+	return saveAndRemember(next, cmd, verdict{outcome: Done})
 }
 
 // createAndEnrol creates an account and enrols its first credential in one step, with the log entries of both. A
 // refusal leaves no account.
-func createAndEnrol(p Policy, s *State, c *Command) Decision {
-	create := *c
+func createAndEnrol(policy Policy, prev *State, cmd *Command) Decision {
+	create := *cmd
 	create.Enrol, create.Create, create.Request, create.CodeMAC = nil, &Create{}, RequestID{}, nil
-	first := Apply(p, s, &create)
+	first := Apply(policy, prev, &create)
 	if first.Next == nil {
 		return first
 	}
 
-	d := Apply(p, first.Next, c)
+	decision := Apply(policy, first.Next, cmd)
 	switch {
-	case d.Entry == nil: // stale, or the answer that a phantom remembers
-		return d
-	case d.Result.Outcome != Done:
-		return logOnly(s, c, verdict{outcome: d.Result.Outcome, macs: c.macCount()})
+	case decision.Entry == nil: // stale, or the answer that a phantom remembers
+		return decision
+	case decision.Result.Outcome != Done:
+		return logOnly(prev, cmd, verdict{outcome: decision.Result.Outcome, macs: cmd.macCount()})
 	}
-	d.creationEntry, first.Entry.Request = first.Entry, d.Entry.Request
-	return d
+	decision.creationEntry, first.Entry.Request = first.Entry, decision.Entry.Request
+	return decision
 }
 
 // initialKeysValue derives a new account's first State.Keys, the version number of its credentials, from its salt.
@@ -118,28 +118,28 @@ func (q *Delete) fingerprint() (kind uint8, about uint64) {
 	return requestDelete, 0
 }
 
-func (q *Delete) decide(p Policy, s *State, c *Command) Decision {
-	d := q.eraseOrWait(p, s, c)
-	if d.Next != nil {
-		d.Next.noteDeletion(q, s)
+func (q *Delete) decide(policy Policy, prev *State, cmd *Command) Decision {
+	decision := q.eraseOrWait(policy, prev, cmd)
+	if decision.Next != nil {
+		decision.Next.noteDeletion(q, prev)
 	}
-	return d
+	return decision
 }
 
-func (q *Delete) eraseOrWait(p Policy, s *State, c *Command) Decision {
-	switch leaver := s.Management.Erase != 0; {
-	case q.Leaver && !leaver, q.Directory && s.Person.Suspension.Since == 0:
-		return logOnly(s, c, verdict{outcome: Ended})
-	case s.isLeaverDeletion(p, c, q.SignIn):
-		return s.scheduleLeaverErasure(p, c)
-	case !leaver && s.mustWaitToRemove(p, c, q.SignIn):
-		return s.deferRemoval(p, c, verdict{})
+func (q *Delete) eraseOrWait(policy Policy, prev *State, cmd *Command) Decision {
+	switch leaver := prev.Management.Erase != 0; {
+	case q.Leaver && !leaver, q.Directory && prev.Person.Suspension.Since == 0:
+		return logOnly(prev, cmd, verdict{outcome: Ended})
+	case prev.isLeaverDeletion(policy, cmd, q.SignIn):
+		return prev.scheduleLeaverErasure(policy, cmd)
+	case !leaver && prev.mustWaitToRemove(policy, cmd, q.SignIn):
+		return prev.deferRemoval(policy, cmd, verdict{})
 	}
-	d := logOnly(s, c, verdict{outcome: Done})
-	d.Entry.Coalesced = s.Refused.Count
-	d.Entry.MACs += s.Refused.MACs
-	d.Erase = true
-	return d
+	decision := logOnly(prev, cmd, verdict{outcome: Done})
+	decision.Entry.Coalesced = prev.Refused.Count
+	decision.Entry.MACs += prev.Refused.MACs
+	decision.Erase = true
+	return decision
 }
 
 // Classify sets the account's class, a label by which the policy decides who is eligible for two-factor protection. An
@@ -156,12 +156,12 @@ func (q *Classify) validate(v *validation) {
 
 func (q *Classify) fingerprint() (kind uint8, about uint64) { return requestClassify, digest(q.Class) }
 
-func (q *Classify) decide(_ Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	n.Enrolment.Class = q.Class
-	d := saveAndRemember(n, c, verdict{outcome: Done})
-	if d.Entry != nil {
-		d.Entry.Detail = q.Class
+func (q *Classify) decide(_ Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	next.Enrolment.Class = q.Class
+	decision := saveAndRemember(next, cmd, verdict{outcome: Done})
+	if decision.Entry != nil {
+		decision.Entry.Detail = q.Class
 	}
-	return d
+	return decision
 }

@@ -14,10 +14,10 @@ func (s *State) hasFactor() bool {
 // mustWaitToRemove reports whether the removal of the account, or of its last factor, has to be delayed: nobody has
 // proved to be the owner, and the waiting period isn't over. An account whose last factor is gone has to wait too.
 // Otherwise, removing the factor first would bypass the wait.
-func (s *State) mustWaitToRemove(p Policy, c *Command, signIn string) bool {
-	at := committedTime(s, c)
-	return (c.Strict && !p.OpenEnrolment || s.Passkeys.Only) && (s.hasFactor() || at < s.Removable) && !s.isRemovalWaitOver(at) &&
-		!s.hasFreshProofForChange(p, signIn, at) && !s.hasPasskeyApproval(p, c, signIn)
+func (s *State) mustWaitToRemove(policy Policy, cmd *Command, signInID string) bool {
+	at := committedTime(s, cmd)
+	return (cmd.Strict && !policy.OpenEnrolment || s.Passkeys.Only) && (s.hasFactor() || at < s.Removable) && !s.isRemovalWaitOver(at) &&
+		!s.hasFreshProofForChange(policy, signInID, at) && !s.hasPasskeyApproval(policy, cmd, signInID)
 }
 
 // isRemovalWaitOver reports whether the account can be removed without a proof now. That lasts for RemovalOpen; after it, the
@@ -29,65 +29,65 @@ func (s *State) isRemovalWaitOver(now Time) bool {
 // hasFreshProofForChange reports whether the owner proved a second factor recently, in a sign-in whose purpose is to
 // change the account (ForChange). An ordinary sign-in isn't enough: the person who approved it didn't expect anything
 // to be removed.
-func (s *State) hasFreshProofForChange(p Policy, signIn string, now Time) bool {
-	if x := s.SignIn(signIn); s.Enrolment.Mode != TwoStep && (x == nil || x.Purpose != ForChange) {
+func (s *State) hasFreshProofForChange(policy Policy, signInID string, now Time) bool {
+	if signIn := s.SignIn(signInID); s.Enrolment.Mode != TwoStep && (signIn == nil || signIn.Purpose != ForChange) {
 		return false
 	}
-	return s.hasFreshProof(signIn, p.maxProofAge(), now)
+	return s.hasFreshProof(signInID, policy.maxProofAge(), now)
 }
 
 // deferRemoval answers a removal that has to wait, and begins the wait if there is none.
-func (s *State) deferRemoval(p Policy, c *Command, a verdict) Decision {
-	n := nextState(s, c)
-	begun := n.startRemovalWait(p)
-	if begun && p.NoticesFull {
-		a.outcome = Full // without the notices, the wait would protect nobody
-		return saveAndRemember(nextState(s, c), c, a)
+func (s *State) deferRemoval(policy Policy, cmd *Command, result verdict) Decision {
+	next := nextState(s, cmd)
+	begun := next.startRemovalWait(policy)
+	if begun && policy.NoticesFull {
+		result.outcome = Full // without the notices, the wait would protect nobody
+		return saveAndRemember(nextState(s, cmd), cmd, result)
 	}
-	a.outcome, a.retryAt = NotYet, n.Removable
-	d := saveAndRemember(n, c, a)
+	result.outcome, result.retryAt = NotYet, next.Removable
+	decision := saveAndRemember(next, cmd, result)
 	if begun {
-		d.notifyOfRemovalWait(c, s)
+		decision.notifyOfRemovalWait(cmd, s)
 	}
-	return d
+	return decision
 }
 
 // startRemovalWait starts the waiting period before a removal, unless there is one already, and reports whether it did.
 // s is the new state.
-func (s *State) startRemovalWait(p Policy) (begun bool) {
+func (s *State) startRemovalWait(policy Policy) (begun bool) {
 	if s.Removable != 0 && s.Time < s.Removable+RemovalOpen {
 		return false
 	}
-	s.Removable = s.Time + p.removalWait()
+	s.Removable = s.Time + policy.removalWait()
 	return true
 }
 
 // startWaitIfNoFactor starts the waiting period for a removal if the last factor was just taken away without a proof of
 // the owner. Such an immediate removal is allowed so that nobody has to go on trusting a stolen device. Until the wait
 // is over, nothing can be added without a proof, as if the factor were still there. s is the new state.
-func (s *State) startWaitIfNoFactor(p Policy, former *State, c *Command, signIn string) (begun bool) {
-	return !s.hasFactor() && former.mustWaitToRemove(p, c, signIn) && s.startRemovalWait(p)
+func (s *State) startWaitIfNoFactor(policy Policy, prev *State, cmd *Command, signInID string) (begun bool) {
+	return !s.hasFactor() && prev.mustWaitToRemove(policy, cmd, signInID) && s.startRemovalWait(policy)
 }
 
 // notifyOfRemovalWait tells the devices and phones of the former state that the waiting period for a removal has begun.
-func (d *Decision) notifyOfRemovalWait(c *Command, former *State) {
+func (d *Decision) notifyOfRemovalWait(cmd *Command, prev *State) {
 	ready, link := d.Next.Removable, d.Next.removalVetoLink()
-	d.addNotices(c, Notice{Kind: NoticeRemovalStarted, Ready: ready, Link: link, Devices: former.devicesToNotify(&SignIn{})})
-	d.notifyPhones(c, former, Notice{About: NoticeRemovalStarted, Link: link, Ready: ready, Expires: ready})
+	d.addNotices(cmd, Notice{Kind: NoticeRemovalStarted, Ready: ready, Link: link, Devices: prev.devicesToNotify(&SignIn{})})
+	d.notifyPhones(cmd, prev, Notice{About: NoticeRemovalStarted, Link: link, Ready: ready, Expires: ready})
 }
 
 // cancelRemoval cancels the pending removal of the account or its last factor, for example because the owner has signed
 // in. how is the detail of the log entry. If the account has no factor left, the waiting period isn't cancelled,
 // because anybody could then add a factor without a proof. Such an account may still sign in with a trusted browser,
 // but a browser can't authorise an addition. d.Next must be set.
-func (d *Decision) cancelRemoval(c *Command, how string) {
-	n := d.Next
-	if n.Removable == 0 || n.Time >= n.Removable+RemovalOpen || !n.hasFactor() {
+func (d *Decision) cancelRemoval(cmd *Command, how string) {
+	next := d.Next
+	if next.Removable == 0 || next.Time >= next.Removable+RemovalOpen || !next.hasFactor() {
 		return
 	}
-	n.Removable = 0
+	next.Removable = 0
 	d.addEntry(opCancelRemoval, "", "")
-	e := d.Also[len(d.Also)-1]
-	e.KeyVersion, e.MACs, e.Outcome, e.Detail = 0, 0, Done.String(), how
-	d.addNotices(c, Notice{Kind: NoticeRemovalCancelled, Devices: n.devicesToNotify(&SignIn{})})
+	entry := d.Also[len(d.Also)-1]
+	entry.KeyVersion, entry.MACs, entry.Outcome, entry.Detail = 0, 0, Done.String(), how
+	d.addNotices(cmd, Notice{Kind: NoticeRemovalCancelled, Devices: next.devicesToNotify(&SignIn{})})
 }

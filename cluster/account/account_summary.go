@@ -10,34 +10,34 @@ type Summary struct {
 
 // Summary describes the account at a time.
 func (s *State) Summary(at Time) Summary {
-	x := Summary{Factor: s.hasFactor(), Suspended: s.Suspended != 0, Used: max(s.TwoStep.Proved, s.BackupCodes.LastUsed, s.Pass.LastUsed)}
-	_, x.Locked = s.LockedAt(at)
+	summary := Summary{Factor: s.hasFactor(), Suspended: s.Suspended != 0, Used: max(s.TwoStep.Proved, s.BackupCodes.LastUsed, s.Pass.LastUsed)}
+	_, summary.Locked = s.LockedAt(at)
 	for i := range s.Credentials {
-		x.Used = max(x.Used, s.Credentials[i].LastUsed)
+		summary.Used = max(summary.Used, s.Credentials[i].LastUsed)
 	}
 
 	for i := range s.Passkeys.List {
-		x.Used = max(x.Used, s.Passkeys.List[i].LastUsed)
+		summary.Used = max(summary.Used, s.Passkeys.List[i].LastUsed)
 	}
 
 	for i := range s.Browsers.List {
-		x.Used = max(x.Used, s.Browsers.List[i].LastUsed)
+		summary.Used = max(summary.Used, s.Browsers.List[i].LastUsed)
 	}
 
 	for i := range s.AppPasswords.List {
-		x.Used = max(x.Used, s.AppPasswords.List[i].LastUsed)
+		summary.Used = max(summary.Used, s.AppPasswords.List[i].LastUsed)
 	}
 
 	for i := range s.Phones {
-		x.Used = max(x.Used, s.Phones[i].LastUsed)
+		summary.Used = max(summary.Used, s.Phones[i].LastUsed)
 	}
 
 	for i := range s.SignIns { // below feature level 7, the only trace of a code that was sent to a phone
-		if y := &s.SignIns[i]; y.End == Verified {
-			x.Used = max(x.Used, y.Ended)
+		if signIn := &s.SignIns[i]; signIn.End == Verified {
+			summary.Used = max(summary.Used, signIn.Ended)
 		}
 	}
-	return x
+	return summary
 }
 
 // FactorKinds says which kinds of factor an account has.
@@ -53,9 +53,9 @@ func (s *State) FactorKinds() FactorKinds {
 		return has
 	}
 	for i := range s.Credentials {
-		if k := &s.Credentials[i]; !k.Unused {
-			has.Device = has.Device || k.Kind == Device
-			has.Authenticator = has.Authenticator || k.Kind == Authenticator
+		if credential := &s.Credentials[i]; !credential.Unused {
+			has.Device = has.Device || credential.Kind == Device
+			has.Authenticator = has.Authenticator || credential.Kind == Authenticator
 		}
 	}
 	has.Phone = s.VerifiedPhones() > 0 || s.Enrolment.Mode == TwoStep

@@ -10,97 +10,97 @@ import (
 // Apply decides one command on an account's state; nil is the state of a name without a record. It changes neither
 // argument. The command must be valid, as every decoded command is. Apply adds to the decision what is the same for all
 // kinds: the assurance of an accepted answer, and the end of a recovery or a removal when the owner has signed in.
-func Apply(p Policy, s *State, c *Command) Decision {
-	if p.Level >= levelEnrolCreatesAccount && c.Enrol != nil && c.Enrol.CreateAccount && (s == nil || s.Phantom) {
-		return createAndEnrol(p, s, c)
+func Apply(policy Policy, prev *State, cmd *Command) Decision {
+	if policy.Level >= levelEnrolCreatesAccount && cmd.Enrol != nil && cmd.Enrol.CreateAccount && (prev == nil || prev.Phantom) {
+		return createAndEnrol(policy, prev, cmd)
 	}
 
-	if p.Level >= levelDriftFollowsTrend {
-		s = s.withWidenedWindows()
+	if policy.Level >= levelDriftFollowsTrend {
+		prev = prev.withWidenedWindows()
 	}
-	if p.Level >= levelUnusedSeedsExpire {
-		s = s.withSeedExpiries(c.Time)
+	if policy.Level >= levelUnusedSeedsExpire {
+		prev = prev.withSeedExpiries(cmd.Time)
 	}
-	if s.isStepUpBorrowed(p, c) {
-		return refuseIgnoringProof(p, s, c, StepUp)
-	}
-
-	d := enforceRules(p, s, c, dispatch(p, s, c))
-	if d.Next != nil {
-		d.Next.trimRequests(p)
-	}
-	if d.Result.Outcome == Accepted {
-		d.Result.Renamed = s != nil && s.Person.Renamed
+	if prev.isStepUpBorrowed(policy, cmd) {
+		return refuseIgnoringProof(policy, prev, cmd, StepUp)
 	}
 
-	if d.Result.Outcome == Accepted && !d.Result.Replayed {
-		d.Result.Assurance = s.assuranceOf(p, c, d.Result.Credential)
-		if d.addedRequest {
-			d.Next.Requests[len(d.Next.Requests)-1].Assurance = d.Result.Assurance
+	decision := enforceRules(policy, prev, cmd, dispatch(policy, prev, cmd))
+	if decision.Next != nil {
+		decision.Next.trimRequests(policy)
+	}
+	if decision.Result.Outcome == Accepted {
+		decision.Result.Renamed = prev != nil && prev.Person.Renamed
+	}
+
+	if decision.Result.Outcome == Accepted && !decision.Result.Replayed {
+		decision.Result.Assurance = prev.assuranceOf(policy, cmd, decision.Result.Credential)
+		if decision.addedRequest {
+			decision.Next.Requests[len(decision.Next.Requests)-1].Assurance = decision.Result.Assurance
 		}
-		if d.Entry != nil && d.Result.Assurance > PasswordLevel {
-			d.Entry.Detail = strings.TrimSuffix("assurance "+d.Result.Assurance.String()+", "+d.Entry.Detail, ", ")
+		if decision.Entry != nil && decision.Result.Assurance > PasswordLevel {
+			decision.Entry.Detail = strings.TrimSuffix("assurance "+decision.Result.Assurance.String()+", "+decision.Entry.Detail, ", ")
 		}
-		if d.Result.Assurance != InvalidAssurance && d.Result.Credential != PassID {
-			d.cancelRecoveryAndRemoval(p, c, d.Result.Credential)
-		}
-	}
-
-	if d.Result.Outcome == Done && d.Next != nil && s != nil {
-		d.spendPasskeyApproval(p, s, c)
-	}
-	if c.Decide != nil && d.Result.Outcome == Done && d.Next != nil { // signed by a trusted device
-		d.cancelRemoval(c, "by a device")
-	}
-
-	if p.Level >= levelFirstFactorEndsWaits && s != nil && !s.hasFactor() && d.Next != nil && d.Next.hasFactor() { // it got no warning
-		d.reportRemovedSeeds(c, d.Next.removeUnusedSeeds(p))
-		d.cancelRemoval(c, "by the first factor")
-		if d.Next.Access.Recovery.Running(d.Next.Time) {
-			d.cancelRecovery(p, c, d.Result.Credential, "by the first factor")
+		if decision.Result.Assurance != InvalidAssurance && decision.Result.Credential != PassID {
+			decision.cancelRecoveryAndRemoval(policy, cmd, decision.Result.Credential)
 		}
 	}
 
-	if d.Next != nil && p.Level >= levelUnusedSeedsExpire {
-		d.expireUnusedSeeds(p, c)
+	if decision.Result.Outcome == Done && decision.Next != nil && prev != nil {
+		decision.spendPasskeyApproval(policy, prev, cmd)
 	}
-	if d.Next != nil && s != nil && p.Level >= levelDependants {
-		d.updateDependants(p, s, c)
-	}
-	if d.Next != nil && s != nil && p.Level >= levelProofsEndForGood {
-		d.Next.endProofsOfClosedCredentials(p, s, c)
-	}
-	if d.Next != nil && s != nil && p.Level >= levelInheritedMethods {
-		d.updateInheritedMethods(p, s, c)
-	}
-	if d.Next != nil && s != nil && p.Level >= levelEachUseCounts {
-		d.recordUse(s, c)
+	if cmd.Decide != nil && decision.Result.Outcome == Done && decision.Next != nil { // signed by a trusted device
+		decision.cancelRemoval(cmd, "by a device")
 	}
 
-	if d.Next != nil {
-		d.Next.liftSuspensions(func(id string) bool { return !d.Next.hasCredential(id) })
-		d.Next.updateManagement(p, s)
-		d.Next.Management.AwaitsOwner = d.Next.Management.AwaitsOwner && !d.isOwnerBack(c)
-		d.notifyOfKeysOnlyChange(p, c, s)
-		d.addNoticeDetails(p, s, c)
+	if policy.Level >= levelFirstFactorEndsWaits && prev != nil && !prev.hasFactor() && decision.Next != nil && decision.Next.hasFactor() { // it got no warning
+		decision.reportRemovedSeeds(cmd, decision.Next.removeUnusedSeeds(policy))
+		decision.cancelRemoval(cmd, "by the first factor")
+		if decision.Next.Access.Recovery.Running(decision.Next.Time) {
+			decision.cancelRecovery(policy, cmd, decision.Result.Credential, "by the first factor")
+		}
 	}
 
-	d.updateSessions(p, s, c)
-	d.setLanguageOfCodes(c.Language)
-	if c.Claims != (Claims{}) {
-		c.Claims.AddTo(d.Entries())
+	if decision.Next != nil && policy.Level >= levelUnusedSeedsExpire {
+		decision.expireUnusedSeeds(policy, cmd)
 	}
-	return d
+	if decision.Next != nil && prev != nil && policy.Level >= levelDependants {
+		decision.updateDependants(policy, prev, cmd)
+	}
+	if decision.Next != nil && prev != nil && policy.Level >= levelProofsEndForGood {
+		decision.Next.endProofsOfClosedCredentials(policy, prev, cmd)
+	}
+	if decision.Next != nil && prev != nil && policy.Level >= levelInheritedMethods {
+		decision.updateInheritedMethods(policy, prev, cmd)
+	}
+	if decision.Next != nil && prev != nil && policy.Level >= levelEachUseCounts {
+		decision.recordUse(prev, cmd)
+	}
+
+	if decision.Next != nil {
+		decision.Next.liftSuspensions(func(id string) bool { return !decision.Next.hasCredential(id) })
+		decision.Next.updateManagement(policy, prev)
+		decision.Next.Management.AwaitsOwner = decision.Next.Management.AwaitsOwner && !decision.isOwnerBack(cmd)
+		decision.notifyOfKeysOnlyChange(policy, cmd, prev)
+		decision.addNoticeDetails(policy, prev, cmd)
+	}
+
+	decision.updateSessions(policy, prev, cmd)
+	decision.setLanguageOfCodes(cmd.Language)
+	if cmd.Claims != (Claims{}) {
+		cmd.Claims.AddTo(decision.Entries())
+	}
+	return decision
 }
 
-// Readable returns d, or a Conflict if d's new state is invalid. DecodeState would reject such a state, so each later
+// Readable returns the decision, or a Conflict if its new state is invalid. DecodeState would reject such a state, so each later
 // command about the account would stop all nodes. The check is separate from Apply, so that tests of the rules still
 // see the invalid state.
-func Readable(d Decision, s *State, c *Command) Decision {
-	if d.Next == nil || d.Next.validate() == nil {
-		return d
+func Readable(decision Decision, prev *State, cmd *Command) Decision {
+	if decision.Next == nil || decision.Next.validate() == nil {
+		return decision
 	}
-	return logOnly(s, c, verdict{outcome: Conflict, macs: c.macCount()})
+	return logOnly(prev, cmd, verdict{outcome: Conflict, macs: cmd.macCount()})
 }
 
 // dispatch makes the checks that are common to all commands, and then lets the command's kind decide. The order of the
@@ -108,60 +108,60 @@ func Readable(d Decision, s *State, c *Command) Decision {
 // to the account since. Next, a name without an account gets NotFound, except from an anyNameKind. An account that uses
 // the older scheme, two-step verification, refuses the factors of the newer scheme, right or wrong. Last, each kind
 // that compares a code checks whether the account is locked before it looks at the code.
-func dispatch(p Policy, s *State, c *Command) Decision {
-	if c.hasOutdatedKey(p) {
+func dispatch(policy Policy, prev *State, cmd *Command) Decision {
+	if cmd.hasOutdatedKey(policy) {
 		return staleDecision
 	}
 
-	if r := s.findRequest(c.Request, c.Time); r != nil {
-		if !c.isRetryOf(r) {
-			return refuseIgnoringProof(p, s, c, Conflict)
+	if request := prev.findRequest(cmd.Request, cmd.Time); request != nil {
+		if !cmd.isRetryOf(request) {
+			return refuseIgnoringProof(policy, prev, cmd, Conflict)
 		}
 		return Decision{Result: Result{
-			Outcome: r.Outcome, Credential: r.Credential, Replayed: true, Assurance: r.Assurance, Entry: r.Entry,
+			Outcome: request.Outcome, Credential: request.Credential, Replayed: true, Assurance: request.Assurance, Entry: request.Entry,
 		}}
 	}
 
-	k := c.kind()
-	if s == nil || s.Phantom {
-		if _, is := k.(anyNameKind); !is {
-			return logOnly(s, c, verdict{outcome: NotFound, macs: c.macCount()})
+	cmdKind := cmd.kind()
+	if prev == nil || prev.Phantom {
+		if _, ok := cmdKind.(anyNameKind); !ok {
+			return logOnly(prev, cmd, verdict{outcome: NotFound, macs: cmd.macCount()})
 		}
 	}
-	if s.isRefusedAsNonPasskey(p, c) {
-		return refuseIgnoringProof(p, s, c, RefusedByPolicy)
+	if prev.isRefusedAsNonPasskey(policy, cmd) {
+		return refuseIgnoringProof(policy, prev, cmd, RefusedByPolicy)
 	}
 
-	if s != nil && s.Passkeys.Only && c.addsNonPasskey() {
+	if prev != nil && prev.Passkeys.Only && cmd.addsNonPasskey() {
 		outcome := KeysOnly
-		if c.TrustBrowser != nil { // as for a name without an account
+		if cmd.TrustBrowser != nil { // as for a name without an account
 			outcome = StepUp
 		}
-		return saveAndRemember(nextState(s, c), c, verdict{outcome: outcome, macs: c.macCount()})
+		return saveAndRemember(nextState(prev, cmd), cmd, verdict{outcome: outcome, macs: cmd.macCount()})
 	}
 
-	if s.isProofOfOtherScheme(c) {
-		return refuseOtherScheme(s, c)
+	if prev.isProofOfOtherScheme(cmd) {
+		return refuseOtherScheme(prev, cmd)
 	}
-	if s.IsEveryCodeRefusedByRules(p, c) {
-		return refuseIgnoringProof(p, s, c, RefusedByRule)
+	if prev.IsEveryCodeRefusedByRules(policy, cmd) {
+		return refuseIgnoringProof(policy, prev, cmd, RefusedByRule)
 	}
-	if _, locked := s.LockedAt(c.Time); c.Throttled != 0 && p.Level >= levelModuleThrottles && !locked {
-		return refuseThrottled(s, c)
+	if _, locked := prev.LockedAt(cmd.Time); cmd.Throttled != 0 && policy.Level >= levelModuleThrottles && !locked {
+		return refuseThrottled(prev, cmd)
 	}
-	return k.decide(p, s, c)
+	return cmdKind.decide(policy, prev, cmd)
 }
 
 // refuseIgnoringProof refuses a command whether its proof is right or wrong, for example because another request has
 // used its id. That counts as a failed attempt only if a code was compared.
-func refuseIgnoringProof(p Policy, s *State, c *Command, o Outcome) Decision {
-	a := verdict{outcome: o, macs: c.macCount()}
-	if _, locked := s.LockedAt(c.Time); s == nil || p.Level < levelComparedCodesAreCharged || locked || !c.hasComparedCode() {
-		return logOnly(s, c, a)
+func refuseIgnoringProof(policy Policy, prev *State, cmd *Command, outcome Outcome) Decision {
+	result := verdict{outcome: outcome, macs: cmd.macCount()}
+	if _, locked := prev.LockedAt(cmd.Time); prev == nil || policy.Level < levelComparedCodesAreCharged || locked || !cmd.hasComparedCode() {
+		return logOnly(prev, cmd, result)
 	}
-	n := nextState(s, c)
-	n.chargeFailure(s.attemptCost("")+s.countLiveCodes("", n.Time)*costPerCode[CodeDigits], n.Time)
-	return saveState(n, c, a)
+	next := nextState(prev, cmd)
+	next.chargeFailure(prev.attemptCost("")+prev.countLiveCodes("", next.Time)*costPerCode[CodeDigits], next.Time)
+	return saveState(next, cmd, result)
 }
 
 // verdict is the outcome of a command, with the details for its result and its log entry.
@@ -180,82 +180,82 @@ type verdict struct {
 var staleDecision = Decision{Result: Result{Outcome: Stale}}
 
 // committedTime is the command's time, or the account's if that is later. So it never runs backwards.
-func committedTime(s *State, c *Command) Time {
-	if s == nil {
-		return c.Time
+func committedTime(state *State, cmd *Command) Time {
+	if state == nil {
+		return cmd.Time
 	}
-	return max(s.Time, c.Time)
+	return max(state.Time, cmd.Time)
 }
 
 // nextState starts the new state: a shallow copy of the old one, at the command's time. It still shares its slices with the old
 // one.
-func nextState(s *State, c *Command) *State {
-	n := *s
-	n.Time = committedTime(s, c)
-	return &n
+func nextState(prev *State, cmd *Command) *State {
+	next := *prev
+	next.Time = committedTime(prev, cmd)
+	return &next
 }
 
 // orPhantom returns s or, if s is nil, a new phantom: a record that lets an unknown name answer like an account. It
 // returns nil if the command has no salt for the phantom.
-func (s *State) orPhantom(c *Command) *State {
-	if s != nil || len(c.Salt) != SaltSize {
+func (s *State) orPhantom(cmd *Command) *State {
+	if s != nil || len(cmd.Salt) != SaltSize {
 		return s
 	}
-	return &State{Version: stateVersion, Phantom: true, Salt: c.Salt}
+	return &State{Version: stateVersion, Phantom: true, Salt: cmd.Salt}
 }
 
 // cloneCredentials copies the credentials of a new state, so that they can be changed.
 func (s *State) cloneCredentials() { s.Credentials = slices.Clone(s.Credentials) }
 
-// saveAndRemember returns the decision to store the new state n and write a log entry. n remembers the answer, so that
+// saveAndRemember returns the decision to store the new state and write a log entry. next remembers the answer, so that
 // a retry of the request gets it again. That is why most refusals store a state too.
-func saveAndRemember(n *State, c *Command, a verdict) Decision {
-	d := saveState(n, c, a)
-	if c.Request != (RequestID{}) {
-		n.rememberAnswer(c, d.Result)
-		d.addedRequest = true
+func saveAndRemember(next *State, cmd *Command, result verdict) Decision {
+	decision := saveState(next, cmd, result)
+	if cmd.Request != (RequestID{}) {
+		next.rememberAnswer(cmd, decision.Result)
+		decision.addedRequest = true
 	}
-	return d
+	return decision
 }
 
-// saveState returns the decision to store the new state n and write a log entry, without remembering the answer for
+// saveState returns the decision to store the new state and write a log entry, without remembering the answer for
 // retries. The entry also reports how many earlier refusals were only counted, and not logged.
-func saveState(n *State, c *Command, a verdict) Decision {
-	d := logOnly(n, c, a)
-	if d.Entry != nil {
-		d.Entry.Coalesced = n.Refused.Count
-		d.Entry.MACs += n.Refused.MACs
-		n.Refused = Refused{}
+func saveState(next *State, cmd *Command, result verdict) Decision {
+	decision := logOnly(next, cmd, result)
+	if decision.Entry != nil {
+		decision.Entry.Coalesced = next.Refused.Count
+		decision.Entry.MACs += next.Refused.MACs
+		next.Refused = Refused{}
 	}
-	d.Next = n
-	return d
+	decision.Next = next
+	return decision
 }
 
 // logOnly returns the decision to write a log entry and leave the state as it is. For a name without a record, the entry has a
 // pseudonym that is used only once.
-func logOnly(s *State, c *Command, a verdict) Decision {
-	salt := c.Salt
-	if s != nil {
-		salt = s.Salt
+func logOnly(state *State, cmd *Command, result verdict) Decision {
+	salt := cmd.Salt
+	if state != nil {
+		salt = state.Salt
 	}
 	if len(salt) != SaltSize {
 		return staleDecision
 	}
 
-	e := &audit.Entry{
-		Time: int64(committedTime(s, c)), Tenant: c.Tenant, Account: Pseudonym(salt, c.Tenant, c.Account), Actor: c.Actor,
-		Request: LogRequest(salt, c.Request), Operation: c.operationName(), MACs: a.macs, Outcome: a.outcome.String(),
-		Node: c.Node, Module: c.Module,
+	entry := &audit.Entry{
+		Time: int64(committedTime(state, cmd)), Tenant: cmd.Tenant, Account: Pseudonym(salt, cmd.Tenant, cmd.Account), Actor: cmd.Actor,
+		Request: LogRequest(salt, cmd.Request), Operation: cmd.operationName(), MACs: result.macs, Outcome: result.outcome.String(),
+		Node: cmd.Node, Module: cmd.Module,
 	}
-	if a.key != nil {
-		e.Key, e.KeyVersion = a.key.ID, a.key.KeyVersion
-	} else if a.clusterKey != "" {
-		e.Key, e.KeyVersion = a.clusterKey, 1
+	if result.key != nil {
+		entry.Key, entry.KeyVersion = result.key.ID, result.key.KeyVersion
+	} else if result.clusterKey != "" {
+		entry.Key, entry.KeyVersion = result.clusterKey, 1
 	}
 
-	e.Subject, e.Detail = a.subject, a.detail
+	entry.Subject, entry.Detail = result.subject, result.detail
 	return Decision{
-		Result: Result{Outcome: a.outcome, RetryAt: a.retryAt, Credential: a.credential},
-		Entry:  e,
+		Result: Result{Outcome: result.outcome, RetryAt: result.retryAt, Credential: result.credential},
+		Entry:  entry,
 	}
 }

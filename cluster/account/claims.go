@@ -36,12 +36,12 @@ func (x Claims) IsValid() bool {
 // AddTo appends what the client says about its request (the service, and on whose behalf it acts) to each log entry's
 // detail.
 func (x Claims) AddTo(entries []*audit.Entry) {
-	for _, e := range entries {
+	for _, entry := range entries {
 		if x.Service != "" {
-			e.Detail = strings.TrimPrefix(e.Detail+", "+ServiceDetail+x.Service, ", ")
+			entry.Detail = strings.TrimPrefix(entry.Detail+", "+ServiceDetail+x.Service, ", ")
 		}
 		if x.OnBehalfOf != "" {
-			e.Detail = strings.TrimPrefix(e.Detail+", "+OnBehalfOfDetail+x.OnBehalfOf, ", ")
+			entry.Detail = strings.TrimPrefix(entry.Detail+", "+OnBehalfOfDetail+x.OnBehalfOf, ", ")
 		}
 	}
 }

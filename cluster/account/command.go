@@ -132,7 +132,7 @@ type kind interface {
 	// certificates and matches. It is stored: add a new field to the digest only if the field is set.
 	fingerprint() (kind uint8, about uint64)
 	// decide is the transition: see Apply. The state is that of an account, unless the kind is an anyNameKind.
-	decide(p Policy, s *State, c *Command) Decision
+	decide(policy Policy, prev *State, cmd *Command) Decision
 }
 
 // signedKind is a kind of command that may carry a device's signature. signatureDigest hashes the signature and the
@@ -185,8 +185,8 @@ func yieldIfSet[T any, K interface {
 
 // kind returns the operation that the command carries, such as its Verify or its Enrol.
 func (c *Command) kind() kind {
-	for k := range c.kinds {
-		return k
+	for cmdKind := range c.kinds {
+		return cmdKind
 	}
 	panic("an account command is of no kind") // Validate refuses it
 }
@@ -194,7 +194,7 @@ func (c *Command) kind() kind {
 func (c *Command) operationName() string { return c.kind().operationName() }
 
 func (c *Command) macCount() uint32 {
-	if k, is := c.kind().(macKind); is {
+	if k, ok := c.kind().(macKind); ok {
 		return k.macCount()
 	}
 	return 0
@@ -221,8 +221,8 @@ func (c *Command) Validate() error {
 	c.Rules.validate(v)
 
 	set := 0
-	for k := range c.kinds {
-		k.validate(v)
+	for cmdKind := range c.kinds {
+		cmdKind.validate(v)
 		set++
 	}
 	v.check(set == 1, "kind", "exactly one must be set")

@@ -22,21 +22,21 @@ func (q *SealPhones) validate(v *validation) {
 
 func (*SealPhones) fingerprint() (kind uint8, about uint64) { return requestSealPhones, 0 }
 
-func (q *SealPhones) decide(_ Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	n.Phones, n.TwoStep.Phones = slices.Clone(s.Phones), slices.Clone(s.TwoStep.Phones)
-	n.Channels.Sent = slices.Clone(s.Channels.Sent)
-	a := verdict{outcome: NotFound}
-	for _, number := range n.unsealedNumbers() {
+func (q *SealPhones) decide(_ Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	next.Phones, next.TwoStep.Phones = slices.Clone(prev.Phones), slices.Clone(prev.TwoStep.Phones)
+	next.Channels.Sent = slices.Clone(prev.Channels.Sent)
+	result := verdict{outcome: NotFound}
+	for _, number := range next.unsealedNumbers() {
 		sealed := SealNumber(q.Keys, *number)
-		for i := range n.Channels.Sent {
-			if x := &n.Channels.Sent[i]; x.Number == digest(*number) {
-				x.Number = digest(sealed)
+		for i := range next.Channels.Sent {
+			if sent := &next.Channels.Sent[i]; sent.Number == digest(*number) {
+				sent.Number = digest(sealed)
 			}
 		}
-		*number, a.outcome = sealed, Done
+		*number, result.outcome = sealed, Done
 	}
-	return saveAndRemember(n, c, a)
+	return saveAndRemember(next, cmd, result)
 }
 
 func (s *State) unsealedNumbers() (list []*string) {

@@ -128,11 +128,11 @@ func (s *State) credentialIndex(id string) int {
 }
 
 // findDuplicateCredential returns the account's credential that is known to have the same seed and parameters as the
-// new credential k, or nil if there is none.
-func (s *State) findDuplicateCredential(k *Credential) *Credential {
+// added credential, or nil if there is none.
+func (s *State) findDuplicateCredential(added *Credential) *Credential {
 	for i := range s.Credentials {
-		if c := &s.Credentials[i]; hasSameSeed(c, k) && c.Params == k.Params {
-			return c
+		if credential := &s.Credentials[i]; hasSameSeed(credential, added) && credential.Params == added.Params {
+			return credential
 		}
 	}
 	return nil
@@ -161,9 +161,9 @@ func (c *Credential) spendThrough(step otp.Step) {
 // if device is empty, the one that was used last. It returns nil if there is none.
 func (s *State) lastUsedCredential(device string) (first *Credential) {
 	for i := range s.Credentials {
-		c := &s.Credentials[i]
-		if (device == "" || c.ID == device) && (first == nil || c.LastUsed > first.LastUsed) {
-			first = c
+		credential := &s.Credentials[i]
+		if (device == "" || credential.ID == device) && (first == nil || credential.LastUsed > first.LastUsed) {
+			first = credential
 		}
 	}
 	return first
@@ -205,47 +205,47 @@ func (q *Remove) validate(v *validation) {
 
 func (q *Remove) fingerprint() (kind uint8, about uint64) { return requestRemove, digest(q.Credential) }
 
-func (q *Remove) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	i := s.credentialIndex(q.Credential)
+func (q *Remove) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	i := prev.credentialIndex(q.Credential)
 	switch {
-	case i < 0 && q.Credential == BackupCodesID && s.hasCredential(BackupCodesID):
-		return q.decideForBackupCodes(p, s, c)
-	case i < 0 && q.Credential == PassID && s.hasCredential(PassID):
-		return s.cancelPass(c, verdict{outcome: Done, credential: PassID})
-	case i < 0 && s.Passkey(q.Credential) != nil:
-		return s.decidePasskeyRemoval(p, c, s.Passkey(q.Credential), q.SignIn, nil)
+	case i < 0 && q.Credential == BackupCodesID && prev.hasCredential(BackupCodesID):
+		return q.decideForBackupCodes(policy, prev, cmd)
+	case i < 0 && q.Credential == PassID && prev.hasCredential(PassID):
+		return prev.cancelPass(cmd, verdict{outcome: Done, credential: PassID})
+	case i < 0 && prev.Passkey(q.Credential) != nil:
+		return prev.decidePasskeyRemoval(policy, cmd, prev.Passkey(q.Credential), q.SignIn, nil)
 	case i < 0:
-		return q.decideForLostDevice(s, c)
+		return q.decideForLostDevice(prev, cmd)
 	}
 
-	k := s.Credentials[i]
-	n.removeCredential(p, i)
-	if !k.Unused && !n.hasFactor() && s.mustWaitToRemove(p, c, q.SignIn) {
-		return s.deferRemoval(p, c, verdict{key: &k})
+	credential := prev.Credentials[i]
+	next.removeCredential(policy, i)
+	if !credential.Unused && !next.hasFactor() && prev.mustWaitToRemove(policy, cmd, q.SignIn) {
+		return prev.deferRemoval(policy, cmd, verdict{key: &credential})
 	}
 
-	d := saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, key: &k})
-	d.addNotices(c, credentialRemovedNotice(s, &k))
-	return d
+	decision := saveAndRemember(next, cmd, verdict{outcome: Done, credential: credential.ID, key: &credential})
+	decision.addNotices(cmd, credentialRemovedNotice(prev, &credential))
+	return decision
 }
 
-func credentialRemovedNotice(s *State, k *Credential) Notice {
+func credentialRemovedNotice(state *State, credential *Credential) Notice {
 	return Notice{
-		Kind: NoticeDeviceRemoved, Credential: k.ID, Name: k.Name, Device: k.noticeDescription(), Devices: s.devicesToNotify(&SignIn{}),
+		Kind: NoticeDeviceRemoved, Credential: credential.ID, Name: credential.Name, Device: credential.noticeDescription(), Devices: state.devicesToNotify(&SignIn{}),
 	}
 }
 
 // removeCredential removes the credential at index i, and revokes the sign-in codes that were sent to it. s is the new
 // state.
-func (s *State) removeCredential(p Policy, i int) {
+func (s *State) removeCredential(policy Policy, i int) {
 	id := s.Credentials[i].ID
 	s.cloneCredentials()
 	s.Credentials = slices.Delete(s.Credentials, i, i+1)
 	s.Keys++
 	if len(s.Credentials) == 0 {
 		s.Credentials = nil
-		if p.Level < levelRemovalKeepsAttempts || !s.hasFactor() { // otherwise there would be new guesses at a phone's code
+		if policy.Level < levelRemovalKeepsAttempts || !s.hasFactor() { // otherwise there would be new guesses at a phone's code
 			// NIST SP 800-63B, Section 5.2.2: an account that is locked for good has to bind a new credential.
 			s.resetFailures()
 		}

@@ -7,15 +7,15 @@ type addition struct {
 }
 
 // listRemovedSince lists the credentials of all kinds that the former state has, and s hasn't.
-func (s *State) listRemovedSince(former *State) []string {
+func (s *State) listRemovedSince(prev *State) []string {
 	var ids []string
-	for _, k := range former.listAdditions() {
-		ids = append(ids, k.id)
+	for _, added := range prev.listAdditions() {
+		ids = append(ids, added.id)
 	}
-	for _, phone := range former.TwoStep.Phones {
+	for _, phone := range prev.TwoStep.Phones {
 		ids = append(ids, phone.ID)
 	}
-	if former.hasCredential(RecoveryKeyID) {
+	if prev.hasCredential(RecoveryKeyID) {
 		ids = append(ids, RecoveryKeyID)
 	}
 
@@ -28,20 +28,20 @@ func (s *State) listAdditions() (all []addition) {
 		all = append(all, addition{s.Credentials[i].ID, s.Credentials[i].Added})
 	}
 
-	for _, k := range s.Passkeys.List {
-		all = append(all, addition{k.ID, k.Added})
+	for _, passkey := range s.Passkeys.List {
+		all = append(all, addition{passkey.ID, passkey.Added})
 	}
 
-	for _, k := range s.Phones {
-		all = append(all, addition{k.ID, max(k.Added, k.Verified)})
+	for _, phone := range s.Phones {
+		all = append(all, addition{phone.ID, max(phone.Added, phone.Verified)})
 	}
 
-	for _, k := range s.Browsers.List {
-		all = append(all, addition{k.ID, k.Added})
+	for _, browser := range s.Browsers.List {
+		all = append(all, addition{browser.ID, browser.Added})
 	}
 
-	for _, k := range s.AppPasswords.List {
-		all = append(all, addition{k.ID, k.Added})
+	for _, password := range s.AppPasswords.List {
+		all = append(all, addition{password.ID, password.Added})
 	}
 	if s.hasCredential(BackupCodesID) {
 		all = append(all, addition{BackupCodesID, s.BackupCodes.Added})

@@ -44,51 +44,51 @@ type CreateAppPassword struct {
 func (*CreateAppPassword) operationName() string { return "create-app-password" }
 
 func (q *CreateAppPassword) validate(v *validation) {
-	k := &q.Password
-	k.validate(v)
-	v.check(len(k.MAC) == 0 || len(k.MAC) == MACSize, "app password", "its MAC must have 32 bytes")
+	password := &q.Password
+	password.validate(v)
+	v.check(len(password.MAC) == 0 || len(password.MAC) == MACSize, "app password", "its MAC must have 32 bytes")
 	v.checkText("sign-in", q.SignIn, 0, MaxID)
-	v.check(k.Added == 0 && k.LastUsed == 0 && k.LastFrom == "", "app password",
+	v.check(password.Added == 0 && password.LastUsed == 0 && password.LastFrom == "", "app password",
 		"is new, so its times and usage fields must be empty")
 }
 
 func (q *CreateAppPassword) fingerprint() (kind uint8, about uint64) {
-	k := &q.Password
-	return requestCreateAppPassword, digest(k.Label, k.Service, k.Network, strconv.FormatInt(int64(k.Expires), 10))
+	password := &q.Password
+	return requestCreateAppPassword, digest(password.Label, password.Service, password.Network, strconv.FormatInt(int64(password.Expires), 10))
 }
 
 func (q *CreateAppPassword) macCount() uint32 { return q.MACs }
 
-func (q *CreateAppPassword) decide(p Policy, s *State, c *Command) Decision {
-	k := q.Password
-	refuse := func(o Outcome) Decision {
-		return saveAndRemember(nextState(s, c), c, verdict{outcome: o, macs: q.MACs, clusterKey: PepperKey, subject: k.ID})
+func (q *CreateAppPassword) decide(policy Policy, prev *State, cmd *Command) Decision {
+	password := q.Password
+	refuse := func(outcome Outcome) Decision {
+		return saveAndRemember(nextState(prev, cmd), cmd, verdict{outcome: outcome, macs: q.MACs, clusterKey: PepperKey, subject: password.ID})
 	}
 	switch {
-	case !p.AllowAppPasswords:
+	case !policy.AllowAppPasswords:
 		return refuse(RefusedByPolicy)
-	case c.Strict && s.Enrolment.Mode >= TwoFactor && s.lacksProofToAdd(p, c, q.SignIn): // or TwoStep
+	case cmd.Strict && prev.Enrolment.Mode >= TwoFactor && prev.lacksProofToAdd(policy, cmd, q.SignIn): // or TwoStep
 		return refuse(StepUp)
-	case len(k.MAC) == 0:
+	case len(password.MAC) == 0:
 		return staleDecision
-	case s.AppPasswords.indexOfID(k.ID) >= 0:
+	case prev.AppPasswords.indexOfID(password.ID) >= 0:
 		return refuse(Conflict)
-	case len(s.AppPasswords.List) >= p.maxAppPasswords():
+	case len(prev.AppPasswords.List) >= policy.maxAppPasswords():
 		return refuse(TooMany)
 	}
 
-	n := nextState(s, c)
-	k.Added = n.Time
-	n.AppPasswords.List = append(slices.Clip(s.AppPasswords.List), k)
+	next := nextState(prev, cmd)
+	password.Added = next.Time
+	next.AppPasswords.List = append(slices.Clip(prev.AppPasswords.List), password)
 
-	d := saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, macs: q.MACs, clusterKey: PepperKey, subject: k.ID})
-	if c.Strict {
-		d.addNotices(c, Notice{
-			Kind: NoticeDeviceAdded, Credential: k.ID, Name: k.Label, Device: NewDevice{Kind: "app_password"},
-			Devices: s.devicesToNotify(&SignIn{}),
+	decision := saveAndRemember(next, cmd, verdict{outcome: Done, credential: password.ID, macs: q.MACs, clusterKey: PepperKey, subject: password.ID})
+	if cmd.Strict {
+		decision.addNotices(cmd, Notice{
+			Kind: NoticeDeviceAdded, Credential: password.ID, Name: password.Label, Device: NewDevice{Kind: "app_password"},
+			Devices: prev.devicesToNotify(&SignIn{}),
 		})
 	}
-	return d
+	return decision
 }
 
 // RevokeAppPassword revokes one app password, or all of them.
@@ -104,28 +104,28 @@ func (q *RevokeAppPassword) fingerprint() (kind uint8, about uint64) {
 	return requestRevokeAppPassword, digest(q.ID)
 }
 
-func (q *RevokeAppPassword) decide(_ Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
+func (q *RevokeAppPassword) decide(_ Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
 	id := q.ID
 	if id == "" {
-		revoked := n.revokeAppPasswords()
-		d := saveAndRemember(n, c, verdict{outcome: Done, clusterKey: PepperKey})
-		if d.Entry != nil {
-			d.Entry.Detail = strings.Join(revoked, " ") // 25 ids of 16 bytes are far below audit.MaxDetail
+		revoked := next.revokeAppPasswords()
+		decision := saveAndRemember(next, cmd, verdict{outcome: Done, clusterKey: PepperKey})
+		if decision.Entry != nil {
+			decision.Entry.Detail = strings.Join(revoked, " ") // 25 ids of 16 bytes are far below audit.MaxDetail
 		}
-		return d
+		return decision
 	}
 
-	i := s.AppPasswords.indexOfID(id)
+	i := prev.AppPasswords.indexOfID(id)
 	if i < 0 {
-		return saveAndRemember(n, c, verdict{outcome: NotFound, clusterKey: PepperKey, subject: id})
+		return saveAndRemember(next, cmd, verdict{outcome: NotFound, clusterKey: PepperKey, subject: id})
 	}
 
-	n.AppPasswords.List = slices.Delete(slices.Clone(s.AppPasswords.List), i, i+1)
-	if len(n.AppPasswords.List) == 0 {
-		n.AppPasswords.List = nil
+	next.AppPasswords.List = slices.Delete(slices.Clone(prev.AppPasswords.List), i, i+1)
+	if len(next.AppPasswords.List) == 0 {
+		next.AppPasswords.List = nil
 	}
-	return saveAndRemember(n, c, verdict{outcome: Done, credential: id, clusterKey: PepperKey, subject: id})
+	return saveAndRemember(next, cmd, verdict{outcome: Done, credential: id, clusterKey: PepperKey, subject: id})
 }
 
 // revokeAppPasswords revokes all app passwords and returns their ids. s is the new state.
@@ -167,53 +167,53 @@ func (*VerifyAppPassword) decidesAnyName() {}
 // decide checks an app password. A right one doesn't reset the count of wrong codes. Otherwise a mail program that asks
 // every five minutes would give somebody who guesses codes a new budget each time. From feature level 4 on, it ignores
 // the lock and charges nothing, because nobody can guess an app password: see ENROLMENT.md.
-func (q *VerifyAppPassword) decide(p Policy, s *State, c *Command) Decision {
-	if s = s.orPhantom(c); s == nil {
+func (q *VerifyAppPassword) decide(policy Policy, prev *State, cmd *Command) Decision {
+	if prev = prev.orPhantom(cmd); prev == nil {
 		return staleDecision
 	}
-	if retryAt, is := s.LockedAt(c.Time); is && p.Level < levelAppPasswordsIgnoreLock {
-		return refuseLocked(s, c, verdict{outcome: Locked, retryAt: retryAt, macs: q.MACs, clusterKey: PepperKey})
+	if retryAt, locked := prev.LockedAt(cmd.Time); locked && policy.Level < levelAppPasswordsIgnoreLock {
+		return refuseLocked(prev, cmd, verdict{outcome: Locked, retryAt: retryAt, macs: q.MACs, clusterKey: PepperKey})
 	}
 	if len(q.MAC) == 0 {
 		return staleDecision
 	}
 
-	n := nextState(s, c)
-	i := s.AppPasswords.indexOfMAC(q.MAC)
+	next := nextState(prev, cmd)
+	i := prev.AppPasswords.indexOfMAC(q.MAC)
 	if i < 0 {
-		n.chargeWrongAppPassword(p, q.MAC)
-		return saveAndRemember(n, c, verdict{outcome: Wrong, macs: q.MACs, clusterKey: PepperKey})
+		next.chargeWrongAppPassword(policy, q.MAC)
+		return saveAndRemember(next, cmd, verdict{outcome: Wrong, macs: q.MACs, clusterKey: PepperKey})
 	}
 
-	k := &s.AppPasswords.List[i]
+	password := &prev.AppPasswords.List[i]
 	outcome := Accepted
 	switch {
-	case !p.AllowAppPasswords:
+	case !policy.AllowAppPasswords:
 		outcome = RefusedByPolicy
-	case k.Expires != 0 && n.Time >= k.Expires:
+	case password.Expires != 0 && next.Time >= password.Expires:
 		outcome = Expired
-	case !k.isInScope(q.Service, q.Source):
+	case !password.isInScope(q.Service, q.Source):
 		outcome = OutOfScope
-	case s.isBarred(k.ID):
+	case prev.isBarred(password.ID):
 		outcome = Suspended
 	}
 
 	if outcome != Accepted {
 		// It costs as much as a wrong one. Otherwise the lock would tell that it was right.
-		n.chargeWrongAppPassword(p, q.MAC)
-		return saveAndRemember(n, c, verdict{outcome: outcome, macs: q.MACs, clusterKey: PepperKey, subject: k.ID})
+		next.chargeWrongAppPassword(policy, q.MAC)
+		return saveAndRemember(next, cmd, verdict{outcome: outcome, macs: q.MACs, clusterKey: PepperKey, subject: password.ID})
 	}
 
-	n.AppPasswords.List = slices.Clone(s.AppPasswords.List)
-	used := &n.AppPasswords.List[i]
-	used.LastUsed, used.LastFrom = n.Time, q.Source
-	return saveAndRemember(n, c, verdict{outcome: Accepted, credential: k.ID, macs: q.MACs, clusterKey: PepperKey, subject: k.ID})
+	next.AppPasswords.List = slices.Clone(prev.AppPasswords.List)
+	used := &next.AppPasswords.List[i]
+	used.LastUsed, used.LastFrom = next.Time, q.Source
+	return saveAndRemember(next, cmd, verdict{outcome: Accepted, credential: password.ID, macs: q.MACs, clusterKey: PepperKey, subject: password.ID})
 }
 
 // chargeWrongAppPassword counts a wrong app password towards the lockout, unless it repeats the last one. It does
 // nothing from feature level 4 on. s is the new state.
-func (s *State) chargeWrongAppPassword(p Policy, mac []byte) {
-	if p.Level >= levelAppPasswordsIgnoreLock || subtle.ConstantTimeCompare(s.AppPasswords.Wrong, mac[:WrongSize]) == 1 {
+func (s *State) chargeWrongAppPassword(policy Policy, mac []byte) {
+	if policy.Level >= levelAppPasswordsIgnoreLock || subtle.ConstantTimeCompare(s.AppPasswords.Wrong, mac[:WrongSize]) == 1 {
 		return
 	}
 	s.AppPasswords.Wrong = slices.Clone(mac[:WrongSize])
@@ -294,9 +294,9 @@ func (a *AppPasswords) validate(v *validation) {
 	v.check(len(a.List) <= MaxAppPasswords, "app passwords", "too many")
 	v.check(len(a.Wrong) == 0 || len(a.Wrong) == WrongSize, "wrong app password", "must have 16 bytes")
 	for i := range a.List {
-		k := &a.List[i]
-		k.validate(v)
-		v.check(len(k.MAC) == MACSize, "app password", "its MAC must have 32 bytes")
-		v.check(a.indexOfID(k.ID) == i, "app password", "its id is used twice")
+		password := &a.List[i]
+		password.validate(v)
+		v.check(len(password.MAC) == MACSize, "app password", "its MAC must have 32 bytes")
+		v.check(a.indexOfID(password.ID) == i, "app password", "its id is used twice")
 	}
 }

@@ -47,8 +47,8 @@ func (s *State) removeBackupCodes() (had bool) {
 	return had
 }
 
-func (s *State) backupCodesNotice(k NoticeKind) Notice {
-	return Notice{Kind: k, Credential: BackupCodesID, Device: NewDevice{Kind: "backup_codes"}, Devices: s.devicesToNotify(&SignIn{})}
+func (s *State) backupCodesNotice(kind NoticeKind) Notice {
+	return Notice{Kind: kind, Credential: BackupCodesID, Device: NewDevice{Kind: "backup_codes"}, Devices: s.devicesToNotify(&SignIn{})}
 }
 
 // MakeBackupCodes gives the account a set of backup codes, in place of the old one. It always needs a fresh second factor.
@@ -72,43 +72,43 @@ func (*MakeBackupCodes) fingerprint() (kind uint8, about uint64) { return reques
 
 func (q *MakeBackupCodes) macCount() uint32 { return q.MACs }
 
-func (q *MakeBackupCodes) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{clusterKey: PepperKey, subject: BackupCodesID, macs: q.MACs}
+func (q *MakeBackupCodes) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{clusterKey: PepperKey, subject: BackupCodesID, macs: q.MACs}
 	switch {
-	case p.Level < levelBackupCodes:
-		a.outcome = RefusedByPolicy
-	case s.Enrolment.Mode == TwoStep: // which has its recovery key
-		a.outcome = TwoStepOn
-	case !s.Fresh(q.SignIn, p.maxProofAge(), n.Time):
-		a.outcome = StepUp
+	case policy.Level < levelBackupCodes:
+		result.outcome = RefusedByPolicy
+	case prev.Enrolment.Mode == TwoStep: // which has its recovery key
+		result.outcome = TwoStepOn
+	case !prev.Fresh(q.SignIn, policy.maxProofAge(), next.Time):
+		result.outcome = StepUp
 	default:
-		n.removeBackupCodes()
-		n.BackupCodes = BackupCodes{Left: q.Codes, Added: n.Time, Pepper: q.Pepper}
-		if p.Level >= levelProofsEndForGood { // the new set has the id of the old one
-			n.endProofsOf(BackupCodesID, q.SignIn)
+		next.removeBackupCodes()
+		next.BackupCodes = BackupCodes{Left: q.Codes, Added: next.Time, Pepper: q.Pepper}
+		if policy.Level >= levelProofsEndForGood { // the new set has the id of the old one
+			next.endProofsOf(BackupCodesID, q.SignIn)
 		}
-		a.outcome, a.credential = Done, BackupCodesID
-		d := saveAndRemember(n, c, a)
-		d.addNotices(c, s.backupCodesNotice(NoticeDeviceAdded))
-		return d
+		result.outcome, result.credential = Done, BackupCodesID
+		decision := saveAndRemember(next, cmd, result)
+		decision.addNotices(cmd, prev.backupCodesNotice(NoticeDeviceAdded))
+		return decision
 	}
-	return saveAndRemember(n, c, a)
+	return saveAndRemember(next, cmd, result)
 }
 
 // decideForBackupCodes removes the backup codes. If they are the account's last factor, the removal needs a recent
 // second-factor proof or a waiting period, as for any other last factor.
-func (q *Remove) decideForBackupCodes(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{subject: BackupCodesID}
-	n.removeBackupCodes()
-	if !n.hasFactor() && s.hasFactor() && s.mustWaitToRemove(p, c, q.SignIn) {
-		return s.deferRemoval(p, c, a)
+func (q *Remove) decideForBackupCodes(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{subject: BackupCodesID}
+	next.removeBackupCodes()
+	if !next.hasFactor() && prev.hasFactor() && prev.mustWaitToRemove(policy, cmd, q.SignIn) {
+		return prev.deferRemoval(policy, cmd, result)
 	}
-	a.outcome, a.credential = Done, BackupCodesID
-	d := saveAndRemember(n, c, a)
-	d.addNotices(c, s.backupCodesNotice(NoticeDeviceRemoved))
-	return d
+	result.outcome, result.credential = Done, BackupCodesID
+	decision := saveAndRemember(next, cmd, result)
+	decision.addNotices(cmd, prev.backupCodesNotice(NoticeDeviceRemoved))
+	return decision
 }
 
 // VerifyBackupCode is one attempt with a backup code or a code of a temporary pass (see Pass). If it names a sign-in, a
@@ -143,41 +143,41 @@ func (*VerifyBackupCode) decidesAnyName() {}
 
 // decide checks a backup code, and uses it up if it is accepted. It charges nothing and ignores the lock, because
 // nobody can guess a backup code. A right one ends the lock.
-func (q *VerifyBackupCode) decide(p Policy, s *State, c *Command) Decision {
-	if s = s.orPhantom(c); s == nil {
+func (q *VerifyBackupCode) decide(policy Policy, prev *State, cmd *Command) Decision {
+	if prev = prev.orPhantom(cmd); prev == nil {
 		return staleDecision
 	}
 
-	n := nextState(s, c)
-	a := verdict{clusterKey: PepperKey, subject: q.SignIn, macs: q.MACs}
-	at, i := s.signInIndex(q.SignIn), s.BackupCodes.indexOfMAC(q.MAC)
+	next := nextState(prev, cmd)
+	result := verdict{clusterKey: PepperKey, subject: q.SignIn, macs: q.MACs}
+	at, i := prev.signInIndex(q.SignIn), prev.BackupCodes.indexOfMAC(q.MAC)
 	switch {
-	case q.SignIn != "" && (at < 0 || !s.SignIns[at].Open(n.Time)):
-		a.outcome = Ended // the code stays good
-		return saveAndRemember(n, c, a)
-	case s.Pass.HasCode(q.PassProof):
-		return q.decideForPass(p, s, c, a)
-	case i < 0 && (q.PassAdded != s.Pass.Added || q.Pepper != s.BackupCodes.Pepper):
+	case q.SignIn != "" && (at < 0 || !prev.SignIns[at].Open(next.Time)):
+		result.outcome = Ended // the code stays good
+		return saveAndRemember(next, cmd, result)
+	case prev.Pass.HasCode(q.PassProof):
+		return q.decideForPass(policy, prev, cmd, result)
+	case i < 0 && (q.PassAdded != prev.Pass.Added || q.Pepper != prev.BackupCodes.Pepper):
 		return staleDecision
-	case i < 0 || s.isBarred(BackupCodesID):
-		a.outcome = wrongOrSuspended(i >= 0)
-		return saveAndRemember(n, c, a)
+	case i < 0 || prev.isBarred(BackupCodesID):
+		result.outcome = wrongOrSuspended(i >= 0)
+		return saveAndRemember(next, cmd, result)
 	}
 
-	b := &n.BackupCodes
-	b.Left = slices.DeleteFunc(slices.Clone(b.Left), func(mac []byte) bool { return slices.Equal(mac, q.MAC) })
-	b.LastUsed, a.credential = n.Time, BackupCodesID
-	n.resetFailures()
-	last := !n.hasFactor() && !p.OpenEnrolment
+	codes := &next.BackupCodes
+	codes.Left = slices.DeleteFunc(slices.Clone(codes.Left), func(mac []byte) bool { return slices.Equal(mac, q.MAC) })
+	codes.LastUsed, result.credential = next.Time, BackupCodesID
+	next.resetFailures()
+	last := !next.hasFactor() && !policy.OpenEnrolment
 	if last { // the account stays closed, and only this sign-in can add a factor: see startWaitIfNoFactor
-		n.Removable = n.Time + p.removalWait()
+		next.Removable = next.Time + policy.removalWait()
 	}
 
-	d := new(Enter).completeSignIn(p, s, n, c, a, at, BackupCodesID)
-	d.addNotices(c, s.backupCodesNotice(NoticeBackupCodeUsed))
-	d.notifyPhones(c, s, Notice{About: NoticeBackupCodeUsed, Expires: n.Time + TellFor})
+	decision := new(Enter).completeSignIn(policy, prev, next, cmd, result, at, BackupCodesID)
+	decision.addNotices(cmd, prev.backupCodesNotice(NoticeBackupCodeUsed))
+	decision.notifyPhones(cmd, prev, Notice{About: NoticeBackupCodeUsed, Expires: next.Time + TellFor})
 	if last {
-		d.notifyOfRemovalWait(c, s)
+		decision.notifyOfRemovalWait(cmd, prev)
 	}
-	return d
+	return decision
 }

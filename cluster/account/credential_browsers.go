@@ -45,16 +45,16 @@ func (p BrowserPolicy) browserTrustLifetime() Time {
 	return Time(orDefaultCapped(p.BrowserDays, DefaultBrowserDays, MaxBrowserDays)) * 24 * 60 * 60 * 1000
 }
 
-func (b *Browser) hasExpired(p BrowserPolicy, now Time) bool {
-	return now >= min(b.Expires, b.Added+p.browserTrustLifetime())
+func (b *Browser) hasExpired(policy BrowserPolicy, now Time) bool {
+	return now >= min(b.Expires, b.Added+policy.browserTrustLifetime())
 }
 
 // TrustedUntil is when the trust ends; 0: the browser isn't trusted now.
-func (b *Browser) TrustedUntil(p BrowserPolicy, now Time) Time {
-	if p.NoBrowserTrust || b.hasExpired(p, now) {
+func (b *Browser) TrustedUntil(policy BrowserPolicy, now Time) Time {
+	if policy.NoBrowserTrust || b.hasExpired(policy, now) {
 		return 0
 	}
-	return min(b.Expires, b.Added+p.browserTrustLifetime())
+	return min(b.Expires, b.Added+policy.browserTrustLifetime())
 }
 
 // Browser returns the browser with this id, or nil. Don't write to the result.
@@ -88,10 +88,10 @@ func (b *Browsers) indexOfIDAndDigest(id string, digest []byte) int {
 func (s *State) removeBrowsers(drop func(*Browser) bool) (ids []string) {
 	var kept []Browser
 	for i := range s.Browsers.List {
-		if b := &s.Browsers.List[i]; drop(b) {
-			ids = append(ids, b.ID)
+		if browser := &s.Browsers.List[i]; drop(browser) {
+			ids = append(ids, browser.ID)
 		} else {
-			kept = append(kept, *b)
+			kept = append(kept, *browser)
 		}
 	}
 	s.Browsers.List = kept
@@ -132,8 +132,8 @@ func (*TrustBrowser) operationName() string { return "trust-browser" }
 func (q *TrustBrowser) validate(v *validation) {
 	q.Browser.validate(v)
 	v.checkText("sign-in", q.SignIn, 1, MaxID)
-	b := &q.Browser
-	v.check(b.N == 0 && b.Added == 0 && b.LastUsed == 0 && b.Expires == 0, "browser",
+	browser := &q.Browser
+	v.check(browser.N == 0 && browser.Added == 0 && browser.LastUsed == 0 && browser.Expires == 0, "browser",
 		"is new, so its times and usage fields must be empty")
 }
 
@@ -147,56 +147,56 @@ func (*TrustBrowser) decidesAnyName() {}
 
 // decide trusts the browser if its sign-in was verified recently. An unknown name gets the same answer as an account
 // whose sign-in isn't verified.
-func (q *TrustBrowser) decide(p Policy, s *State, c *Command) Decision {
-	a := verdict{outcome: StepUp, subject: q.Browser.ID, clusterKey: PepperKey, macs: q.MACs}
-	if p.NoBrowserTrust {
-		a.outcome = RefusedByPolicy
+func (q *TrustBrowser) decide(policy Policy, prev *State, cmd *Command) Decision {
+	result := verdict{outcome: StepUp, subject: q.Browser.ID, clusterKey: PepperKey, macs: q.MACs}
+	if policy.NoBrowserTrust {
+		result.outcome = RefusedByPolicy
 	}
-	if s == nil || s.Phantom {
-		return logOnly(s, c, a)
+	if prev == nil || prev.Phantom {
+		return logOnly(prev, cmd, result)
 	}
 
-	n := nextState(s, c)
-	at := s.signInIndex(q.SignIn)
+	next := nextState(prev, cmd)
+	at := prev.signInIndex(q.SignIn)
 	switch {
-	case p.NoBrowserTrust, !s.Fresh(q.SignIn, TrustWithin, n.Time), s.SignIns[at].Trusted:
-		return saveAndRemember(n, c, a)
-	case s.SignIns[at].Purpose != ForBrowser:
-		a.outcome = NotEligible
-		return saveAndRemember(n, c, a)
-	case s.Browsers.indexOfID(q.Browser.ID) >= 0:
-		a.outcome = Conflict
-		return saveAndRemember(n, c, a)
+	case policy.NoBrowserTrust, !prev.Fresh(q.SignIn, TrustWithin, next.Time), prev.SignIns[at].Trusted:
+		return saveAndRemember(next, cmd, result)
+	case prev.SignIns[at].Purpose != ForBrowser:
+		result.outcome = NotEligible
+		return saveAndRemember(next, cmd, result)
+	case prev.Browsers.indexOfID(q.Browser.ID) >= 0:
+		result.outcome = Conflict
+		return saveAndRemember(next, cmd, result)
 	}
 
-	x := n.cloneSignIn(at)
-	x.Trusted = true
-	n.removeBrowsers(func(b *Browser) bool {
-		return b.hasExpired(p.BrowserPolicy, n.Time) || subtle.ConstantTimeCompare(b.Digest, q.Browser.Digest) == 1
+	signIn := next.cloneSignIn(at)
+	signIn.Trusted = true
+	next.removeBrowsers(func(browser *Browser) bool {
+		return browser.hasExpired(policy.BrowserPolicy, next.Time) || subtle.ConstantTimeCompare(browser.Digest, q.Browser.Digest) == 1
 	})
 	var gone []string
-	if len(n.Browsers.List) >= MaxBrowsers { // the browser that was used longest ago will need a code again
-		oldest := slices.MinFunc(n.Browsers.List, func(x, y Browser) int {
+	if len(next.Browsers.List) >= MaxBrowsers { // the browser that was used longest ago will need a code again
+		oldest := slices.MinFunc(next.Browsers.List, func(x, y Browser) int {
 			return int(max(x.Added, x.LastUsed) - max(y.Added, y.LastUsed))
 		})
-		gone = n.removeBrowsers(func(b *Browser) bool { return b.ID == oldest.ID })
+		gone = next.removeBrowsers(func(b *Browser) bool { return b.ID == oldest.ID })
 	}
 
-	b := q.Browser
-	b.N, b.Added, b.Expires = firstTokenNumber(c.Salt), n.Time, n.Time+p.browserTrustLifetime()
-	n.Browsers.List = append(n.Browsers.List, b)
-	a.outcome, a.credential = Done, b.ID
+	browser := q.Browser
+	browser.N, browser.Added, browser.Expires = firstTokenNumber(cmd.Salt), next.Time, next.Time+policy.browserTrustLifetime()
+	next.Browsers.List = append(next.Browsers.List, browser)
+	result.outcome, result.credential = Done, browser.ID
 
-	d := saveAndRemember(n, c, a)
-	if len(gone) > 0 && d.Entry != nil {
-		d.Entry.Detail = "in the place of " + strings.Join(gone, " ")
+	decision := saveAndRemember(next, cmd, result)
+	if len(gone) > 0 && decision.Entry != nil {
+		decision.Entry.Detail = "in the place of " + strings.Join(gone, " ")
 	}
-	d.logTokenSigning(b.ID)
-	notice := signInNotice(NoticeBrowserTrusted, x)
-	notice.Credential, notice.Name, notice.Nonce, notice.Expires = b.ID, b.Name, nil, b.Expires
-	notice.Devices = s.devicesToNotify(x)
-	d.addNotices(c, notice)
-	return d
+	decision.logTokenSigning(browser.ID)
+	notice := signInNotice(NoticeBrowserTrusted, signIn)
+	notice.Credential, notice.Name, notice.Nonce, notice.Expires = browser.ID, browser.Name, nil, browser.Expires
+	notice.Devices = prev.devicesToNotify(signIn)
+	decision.addNotices(cmd, notice)
+	return decision
 }
 
 // firstTokenNumber is the number of a browser's first token. It is random, so that a later number doesn't tell how often the
@@ -211,8 +211,8 @@ func firstTokenNumber(salt []byte) uint32 {
 // committed.
 func (d *Decision) logTokenSigning(id string) {
 	if d.addEntry(opSignToken, deviceTrustKey, id); len(d.Also) > 0 {
-		e := d.Also[len(d.Also)-1]
-		e.MACs, e.Detail = 0, ""
+		entry := d.Also[len(d.Also)-1]
+		entry.MACs, entry.Detail = 0, ""
 	}
 }
 
@@ -248,51 +248,51 @@ func (*CheckBrowser) decidesAnyName() {}
 // decide checks a trusted browser's token, and rotates it. It charges nothing for a wrong token, because a signature
 // can't be guessed. It also works on a locked account: somebody who guesses codes must not lock out the owner's
 // browser.
-func (q *CheckBrowser) decide(p Policy, s *State, c *Command) Decision {
-	a := verdict{outcome: Wrong, clusterKey: PepperKey, macs: q.MACs}
-	if s == nil || s.Phantom {
+func (q *CheckBrowser) decide(policy Policy, prev *State, cmd *Command) Decision {
+	result := verdict{outcome: Wrong, clusterKey: PepperKey, macs: q.MACs}
+	if prev == nil || prev.Phantom {
 		(&Browsers{}).indexOfIDAndDigest(q.ID, q.Digest)
-		return logOnly(s, c, a)
+		return logOnly(prev, cmd, result)
 	}
 
-	n := nextState(s, c)
-	i := s.Browsers.indexOfIDAndDigest(q.ID, q.Digest)
+	next := nextState(prev, cmd)
+	i := prev.Browsers.indexOfIDAndDigest(q.ID, q.Digest)
 	if i < 0 || !q.Genuine {
-		return saveAndRemember(n, c, a)
+		return saveAndRemember(next, cmd, result)
 	}
 
-	b := s.Browsers.List[i]
-	a.subject = b.ID
+	browser := prev.Browsers.List[i]
+	result.subject = browser.ID
 	switch {
-	case p.NoBrowserTrust:
-		a.outcome = RefusedByPolicy
-		return saveAndRemember(n, c, a)
-	case b.hasExpired(p.BrowserPolicy, n.Time):
-		n.removeBrowsers(func(x *Browser) bool { return x.ID == b.ID })
-		a.outcome = Expired
-		return saveAndRemember(n, c, a)
-	case s.isBarred(b.ID):
-		a.outcome = Suspended
-		return saveAndRemember(n, c, a)
-	case q.N == b.N:
-		n.Browsers.List = slices.Clone(s.Browsers.List)
-		n.Browsers.List[i].N++
-		n.Browsers.List[i].LastUsed = n.Time
-	case q.N+1 == b.N && n.Time-b.LastUsed < RotateGrace:
+	case policy.NoBrowserTrust:
+		result.outcome = RefusedByPolicy
+		return saveAndRemember(next, cmd, result)
+	case browser.hasExpired(policy.BrowserPolicy, next.Time):
+		next.removeBrowsers(func(x *Browser) bool { return x.ID == browser.ID })
+		result.outcome = Expired
+		return saveAndRemember(next, cmd, result)
+	case prev.isBarred(browser.ID):
+		result.outcome = Suspended
+		return saveAndRemember(next, cmd, result)
+	case q.N == browser.N:
+		next.Browsers.List = slices.Clone(prev.Browsers.List)
+		next.Browsers.List[i].N++
+		next.Browsers.List[i].LastUsed = next.Time
+	case q.N+1 == browser.N && next.Time-browser.LastUsed < RotateGrace:
 		// Two pages loaded at once, or an answer was lost. The browser gets the token that N names.
 	default:
 		// Two browsers have had this token. Nobody can tell which one is the thief's.
-		n.removeBrowsers(func(x *Browser) bool { return x.ID == b.ID })
-		a.outcome = Reused
-		d := saveAndRemember(n, c, a)
-		d.addNotices(c, Notice{Kind: NoticeBrowserReused, Credential: b.ID, Name: b.Name, Devices: s.devicesToNotify(&SignIn{})})
-		return d
+		next.removeBrowsers(func(x *Browser) bool { return x.ID == browser.ID })
+		result.outcome = Reused
+		decision := saveAndRemember(next, cmd, result)
+		decision.addNotices(cmd, Notice{Kind: NoticeBrowserReused, Credential: browser.ID, Name: browser.Name, Devices: prev.devicesToNotify(&SignIn{})})
+		return decision
 	}
 
-	a.outcome, a.credential = Accepted, b.ID
-	d := saveAndRemember(n, c, a)
-	d.logTokenSigning(b.ID)
-	return d
+	result.outcome, result.credential = Accepted, browser.ID
+	decision := saveAndRemember(next, cmd, result)
+	decision.logTokenSigning(browser.ID)
+	return decision
 }
 
 const (
@@ -309,6 +309,6 @@ func BrowserMessage(tenant, account, browser string) []byte {
 
 // BrowserTokenMessage is what the device-trust key signs: the domain string, tenant, account, digest, id and N as eight
 // bytes, high byte first. Each part follows its length in four bytes.
-func BrowserTokenMessage(tenant, account string, digest []byte, id string, n uint32) []byte {
-	return message.New(tokenDomain, tenant, account, string(digest), id, message.Uint64(uint64(n)))
+func BrowserTokenMessage(tenant, account string, digest []byte, id string, number uint32) []byte {
+	return message.New(tokenDomain, tenant, account, string(digest), id, message.Uint64(uint64(number)))
 }

@@ -18,9 +18,9 @@ type Dependant struct {
 
 func (s *State) validateDependants(v *validation) {
 	v.check(len(s.Dependants) <= MaxBrowsers+MaxCredentials+MaxPhones, "dependants", "too many")
-	for _, x := range s.Dependants {
-		v.checkText("dependant", x.Credential, 1, MaxID)
-		v.checkText("dependant's factor", x.Factor, 1, MaxID)
+	for _, dependant := range s.Dependants {
+		v.checkText("dependant", dependant.Credential, 1, MaxID)
+		v.checkText("dependant's factor", dependant.Factor, 1, MaxID)
 	}
 }
 
@@ -33,10 +33,10 @@ func (s *State) canBeDependant(id string) bool {
 
 // findFactorOf returns the id of the factor that authorised a trusted browser or an unfinished enrolment, or "" if none
 // is recorded.
-func (s *State) findFactorOf(dependant string) string {
-	for _, x := range s.Dependants {
-		if x.Credential == dependant {
-			return x.Factor
+func (s *State) findFactorOf(dependantID string) string {
+	for _, dependant := range s.Dependants {
+		if dependant.Credential == dependantID {
+			return dependant.Factor
 		}
 	}
 	return ""
@@ -45,38 +45,38 @@ func (s *State) findFactorOf(dependant string) string {
 // updateDependants revokes the trusted browsers and unfinished enrolments whose authorising factor a command has
 // invalidated, and records the factor behind a new one. Apply calls it after every command, so that no kind of command
 // can forget it. d.Next must be set.
-func (d *Decision) updateDependants(p Policy, former *State, c *Command) {
-	n := d.Next
-	if len(n.Browsers.List) > 0 || len(n.Dependants) > 0 {
-		closed := n.listFactorsClosedSince(former)
-		d.endDependentBrowsers(p, c, closed)
-		d.endDependentEnrolments(p, former, c, closed)
+func (d *Decision) updateDependants(policy Policy, prev *State, cmd *Command) {
+	next := d.Next
+	if len(next.Browsers.List) > 0 || len(next.Dependants) > 0 {
+		closed := next.listFactorsClosedSince(prev)
+		d.endDependentBrowsers(policy, cmd, closed)
+		d.endDependentEnrolments(policy, prev, cmd, closed)
 	}
-	d.logDroppedPhones(former, c)
+	d.logDroppedPhones(prev, cmd)
 
-	n.Dependants = copyWithout(n.Dependants, func(x Dependant) bool { return !n.canBeDependant(x.Credential) })
-	d.recordDependant(former, c)
+	next.Dependants = copyWithout(next.Dependants, func(x Dependant) bool { return !next.canBeDependant(x.Credential) })
+	d.recordDependant(prev, cmd)
 }
 
 // recordDependant records which factor authorised the trusted browser or unfinished enrolment that the command has
 // added. d.Next must be set.
-func (d *Decision) recordDependant(former *State, c *Command) {
-	n, id, stepUp := d.Next, d.Result.Credential, former.SignIn(c.FindStepUp())
-	if stepUp == nil || stepUp.End != Verified || c.addsWithoutOwnersProof() || !n.canBeDependant(id) {
+func (d *Decision) recordDependant(prev *State, cmd *Command) {
+	next, id, stepUp := d.Next, d.Result.Credential, prev.SignIn(cmd.FindStepUp())
+	if stepUp == nil || stepUp.End != Verified || cmd.addsWithoutOwnersProof() || !next.canBeDependant(id) {
 		return
 	}
 
-	if !former.hasCredential(id) || d.hasAddedAgain(c, id) {
-		others := copyWithout(n.Dependants, func(x Dependant) bool { return x.Credential == id })
-		n.Dependants = append(others, Dependant{Credential: id, Factor: stepUp.Prover()})
+	if !prev.hasCredential(id) || d.hasAddedAgain(cmd, id) {
+		others := copyWithout(next.Dependants, func(x Dependant) bool { return x.Credential == id })
+		next.Dependants = append(others, Dependant{Credential: id, Factor: stepUp.Prover()})
 	}
 }
 
 // listFactorsClosedSince lists the factors that were suspended or removed since the former state.
-func (s *State) listFactorsClosedSince(former *State) []string {
-	closed := append(s.credentialsClosedSince(former), s.listRemovedSince(former)...)
+func (s *State) listFactorsClosedSince(prev *State) []string {
+	closed := append(s.credentialsClosedSince(prev), s.listRemovedSince(prev)...)
 	return slices.DeleteFunc(closed, func(id string) bool {
-		return former.canBeDependant(id) || former.AppPassword(id) != nil || id == PassID
+		return prev.canBeDependant(id) || prev.AppPassword(id) != nil || id == PassID
 	})
 }
 
@@ -84,15 +84,15 @@ func (s *State) listFactorsClosedSince(former *State) []string {
 // suspended or removed. It also revokes the browsers whose authorising factor isn't recorded. If a device was reported
 // lost, it revokes all browsers, because nobody knows which ones were on the device. In other cases it keeps a browser
 // that is suspended, so that a reset by officers can still name it. d.Next must be set.
-func (d *Decision) endDependentBrowsers(p Policy, c *Command, closed []string) {
+func (d *Decision) endDependentBrowsers(policy Policy, cmd *Command, closed []string) {
 	if len(closed) == 0 {
 		return
 	}
 
-	n, isLoss := d.Next, c.Lose != nil && !c.Lose.Erased
-	d.endTrustInBrowsers(p, func(b *Browser) bool {
-		factor := n.findFactorOf(b.ID)
-		return isLoss || n.SuspendedAt(b.ID) == 0 && (factor == "" || slices.Contains(closed, factor))
+	next, isLoss := d.Next, cmd.Lose != nil && !cmd.Lose.Erased
+	d.endTrustInBrowsers(policy, func(browser *Browser) bool {
+		factor := next.findFactorOf(browser.ID)
+		return isLoss || next.SuspendedAt(browser.ID) == 0 && (factor == "" || slices.Contains(closed, factor))
 	})
 }
 
@@ -100,36 +100,36 @@ func (d *Decision) endDependentBrowsers(p Policy, c *Command, closed []string) {
 // counts: its factor was suspended or removed, or all sign-ins were invalidated, as by a new password. It keeps the
 // seeds and phones that are suspended. It also keeps those whose authorising factor was used to approve that same
 // factor's removal, because the owner is then replacing the factor. d.Next must be set.
-func (d *Decision) endDependentEnrolments(p Policy, former *State, c *Command, closed []string) {
-	n, replaced := d.Next, ""
-	if stepUp := former.findStepUpOfRemoval(p, c); stepUp != nil {
+func (d *Decision) endDependentEnrolments(policy Policy, prev *State, cmd *Command, closed []string) {
+	next, replaced := d.Next, ""
+	if stepUp := prev.findStepUpOfRemoval(policy, cmd); stepUp != nil {
 		replaced = stepUp.Prover()
 	}
 
 	isEnded := func(id string) bool {
-		factor := n.findFactorOf(id)
-		if factor == "" || factor == replaced || n.SuspendedAt(id) != 0 {
+		factor := next.findFactorOf(id)
+		if factor == "" || factor == replaced || next.SuspendedAt(id) != 0 {
 			return false
 		}
-		return slices.Contains(closed, factor) || n.EndedProofs.All != former.EndedProofs.All
+		return slices.Contains(closed, factor) || next.EndedProofs.All != prev.EndedProofs.All
 	}
 
-	d.reportRemovedSeeds(c, n.removeSeeds(p, func(k Credential) bool { return k.Unused && isEnded(k.ID) }))
-	n.Phones = copyWithout(n.Phones, func(x Phone) bool { return x.Verified == 0 && isEnded(x.ID) })
+	d.reportRemovedSeeds(cmd, next.removeSeeds(policy, func(k Credential) bool { return k.Unused && isEnded(k.ID) }))
+	next.Phones = copyWithout(next.Phones, func(x Phone) bool { return x.Verified == 0 && isEnded(x.ID) })
 }
 
 // logDroppedPhones adds an entry for each unconfirmed phone that a command has removed without naming it in its own
 // entry. d.Next must be set.
-func (d *Decision) logDroppedPhones(former *State, c *Command) {
-	if d.Entry == nil || c.Reset != nil {
+func (d *Decision) logDroppedPhones(prev *State, cmd *Command) {
+	if d.Entry == nil || cmd.Reset != nil {
 		return
 	}
 
-	for _, x := range former.Phones {
-		if x.Verified == 0 && d.Next.Phone(x.ID) == nil && d.Entry.Subject != x.ID {
-			d.addEntry((&EditPhone{Remove: true}).operationName(), "", x.ID)
-			e := d.Also[len(d.Also)-1]
-			e.KeyVersion, e.MACs, e.Outcome, e.Detail = 0, 0, Done.String(), "never confirmed"
+	for _, phone := range prev.Phones {
+		if phone.Verified == 0 && d.Next.Phone(phone.ID) == nil && d.Entry.Subject != phone.ID {
+			d.addEntry((&EditPhone{Remove: true}).operationName(), "", phone.ID)
+			entry := d.Also[len(d.Also)-1]
+			entry.KeyVersion, entry.MACs, entry.Outcome, entry.Detail = 0, 0, Done.String(), "never confirmed"
 		}
 	}
 }

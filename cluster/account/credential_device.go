@@ -36,39 +36,39 @@ func (*CheckDevice) decidesAnyName() {}
 
 // decide verifies the device's signature over the challenge. It has one outcome for a device that isn't the account's
 // and another one for a wrong signature. Front-ends are told the same in both cases; the log entry says which it was.
-func (q *CheckDevice) decide(p Policy, s *State, c *Command) Decision {
-	message := TrustMessage(c.Tenant, c.Account, q)
-	a := verdict{outcome: NotFound}
-	if s == nil || s.Phantom {
+func (q *CheckDevice) decide(policy Policy, prev *State, cmd *Command) Decision {
+	message := TrustMessage(cmd.Tenant, cmd.Account, q)
+	result := verdict{outcome: NotFound}
+	if prev == nil || prev.Phantom {
 		decoyDevice.hasSigned(message, q.Signature)
-		return logOnly(s, c, a)
+		return logOnly(prev, cmd, result)
 	}
 
-	n := nextState(s, c)
-	i := s.credentialIndex(q.Device)
-	if i < 0 || s.Credentials[i].Kind != Device {
+	next := nextState(prev, cmd)
+	i := prev.credentialIndex(q.Device)
+	if i < 0 || prev.Credentials[i].Kind != Device {
 		decoyDevice.hasSigned(message, q.Signature)
-		return saveAndRemember(n, c, a)
+		return saveAndRemember(next, cmd, result)
 	}
 
-	a.key = &s.Credentials[i]
-	if !a.key.hasSigned(message, q.Signature) {
-		a.outcome = BadSignature
-		return saveAndRemember(n, c, a)
+	result.key = &prev.Credentials[i]
+	if !result.key.hasSigned(message, q.Signature) {
+		result.outcome = BadSignature
+		return saveAndRemember(next, cmd, result)
 	}
-	if s.isBarredUnder(p, q.Device) {
-		a.outcome = Suspended
-		return saveAndRemember(n, c, a)
+	if prev.isBarredUnder(policy, q.Device) {
+		result.outcome = Suspended
+		return saveAndRemember(next, cmd, result)
 	}
-	if p.Level >= LevelWebApps && p.NoBrowserTrust && a.key.IsWebApp() { // it would be a trusted browser by another name
-		a.outcome = RefusedByPolicy
-		return saveAndRemember(n, c, a)
+	if policy.Level >= LevelWebApps && policy.NoBrowserTrust && result.key.IsWebApp() { // it would be a trusted browser by another name
+		result.outcome = RefusedByPolicy
+		return saveAndRemember(next, cmd, result)
 	}
 
-	n.cloneCredentials()
-	n.Credentials[i].LastUsed = n.Time
-	a.outcome, a.credential = Accepted, q.Device
-	return saveAndRemember(n, c, a)
+	next.cloneCredentials()
+	next.Credentials[i].LastUsed = next.Time
+	result.outcome, result.credential = Accepted, q.Device
+	return saveAndRemember(next, cmd, result)
 }
 
 const trustDomain = "strongroom/device-trust/v1"
@@ -76,8 +76,8 @@ const trustDomain = "strongroom/device-trust/v1"
 // TrustMessage is what a device signs to prove that it is there: the domain string, tenant, account, device, challenge,
 // and the time in Unix milliseconds as eight bytes, high byte first. Each part follows its length in four bytes, high
 // byte first. The golden files of api/device have an example.
-func TrustMessage(tenant, account string, q *CheckDevice) []byte {
-	return message.New(trustDomain, tenant, account, q.Device, string(q.Challenge), message.Uint64(uint64(q.Time)))
+func TrustMessage(tenant, account string, check *CheckDevice) []byte {
+	return message.New(trustDomain, tenant, account, check.Device, string(check.Challenge), message.Uint64(uint64(check.Time)))
 }
 
 // decoyDevice stands in for a missing device, so that a signature is checked in any case. Its key is P-256's generator,
@@ -123,28 +123,28 @@ func (q *UpdateDevice) fingerprint() (kind uint8, about uint64) {
 	return requestUpdateDevice, digest(q.Device, q.Name, q.SystemVersion)
 }
 
-func (q *UpdateDevice) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	i := s.credentialIndex(q.Device)
-	renames := p.Level >= levelRenamesAnyCredential && q.Name != "" && q.SystemVersion == "" // that works for an authenticator and a passkey too
-	if i < 0 && renames && s.Passkey(q.Device) != nil {
-		n.clonePasskey(q.Device).Name = q.Name
-		return saveAndRemember(n, c, verdict{outcome: Done, credential: q.Device, subject: q.Device})
+func (q *UpdateDevice) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	i := prev.credentialIndex(q.Device)
+	renames := policy.Level >= levelRenamesAnyCredential && q.Name != "" && q.SystemVersion == "" // that works for an authenticator and a passkey too
+	if i < 0 && renames && prev.Passkey(q.Device) != nil {
+		next.clonePasskey(q.Device).Name = q.Name
+		return saveAndRemember(next, cmd, verdict{outcome: Done, credential: q.Device, subject: q.Device})
 	}
-	if i < 0 || s.Credentials[i].Kind != Device && !renames {
-		return saveAndRemember(n, c, verdict{outcome: NotFound, subject: q.Device})
+	if i < 0 || prev.Credentials[i].Kind != Device && !renames {
+		return saveAndRemember(next, cmd, verdict{outcome: NotFound, subject: q.Device})
 	}
 
-	n.cloneCredentials()
-	k := &n.Credentials[i]
+	next.cloneCredentials()
+	device := &next.Credentials[i]
 	if q.Name != "" {
-		k.Name = q.Name
+		device.Name = q.Name
 	}
 	if q.SystemVersion != "" {
-		k.SystemVersion = q.SystemVersion
+		device.SystemVersion = q.SystemVersion
 	}
 	if q.changesPush() {
-		k.Push = q.Push
+		device.Push = q.Push
 	}
-	return saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, subject: k.ID})
+	return saveAndRemember(next, cmd, verdict{outcome: Done, credential: device.ID, subject: device.ID})
 }

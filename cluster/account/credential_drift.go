@@ -3,9 +3,9 @@ package account
 import "strongroom.internal/hsm/otp"
 
 // driftAt is how many steps the credential's clock is ahead if it shows the code of this step now: RFC 6238, Section 6.
-func driftAt(c *Credential, step otp.Step, at Time) int32 {
-	d := step - otp.StepAt(int64(at), c.Params.Period)
-	return int32(max(-MaxDrift, min(d, MaxDrift)))
+func driftAt(credential *Credential, step otp.Step, at Time) int32 {
+	drift := step - otp.StepAt(int64(at), credential.Params.Period)
+	return int32(max(-MaxDrift, min(drift, MaxDrift)))
 }
 
 // Trend tracks a run of accepted codes that were all off by the same number of time steps, where that number differs
@@ -41,15 +41,15 @@ func (s *State) withWidenedWindows() *State {
 	}
 
 	for i := range s.Credentials {
-		k := &s.Credentials[i]
-		if k.Wide || !k.hasDrifted() || s.attemptCost("")+s.countLiveCodes("", s.Time)*costPerCode[CodeDigits]+costPerCode[k.Params.Digits] > Budget {
+		credential := &s.Credentials[i]
+		if credential.Wide || !credential.hasDrifted() || s.attemptCost("")+s.countLiveCodes("", s.Time)*costPerCode[CodeDigits]+costPerCode[credential.Params.Digits] > Budget {
 			continue
 		}
-		n := *s
-		n.cloneCredentials()
-		n.Credentials[i].Wide = true
-		n.startDelayIfOverBudget()
-		s = &n
+		next := *s
+		next.cloneCredentials()
+		next.Credentials[i].Wide = true
+		next.startDelayIfOverBudget()
+		s = &next
 	}
 	return s
 }

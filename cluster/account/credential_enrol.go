@@ -43,91 +43,91 @@ func (q *Enrol) validate(v *validation) {
 }
 
 func (q *Enrol) fingerprint() (kind uint8, about uint64) {
-	k := &q.Credential
-	params := []byte{byte(q.Door), byte(k.Kind), byte(k.Params.Mode), byte(k.Params.Hash), k.Params.Digits}
-	params = binary.BigEndian.AppendUint16(params, k.Params.Period)
-	params = binary.BigEndian.AppendUint64(params, uint64(k.Counter))
-	if k.Locked { // Push is left out: a front-end seals it again for a retry
+	credential := &q.Credential
+	params := []byte{byte(q.Door), byte(credential.Kind), byte(credential.Params.Mode), byte(credential.Params.Hash), credential.Params.Digits}
+	params = binary.BigEndian.AppendUint16(params, credential.Params.Period)
+	params = binary.BigEndian.AppendUint64(params, uint64(credential.Counter))
+	if credential.Locked { // Push is left out: a front-end seals it again for a retry
 		params = append(params, 1)
 	}
-	return requestEnrol, digest(string(params), string(k.PublicKey), k.Name, k.Model, k.Serial, k.Platform,
-		k.SystemVersion, k.Issuer, k.Label)
+	return requestEnrol, digest(string(params), string(credential.PublicKey), credential.Name, credential.Model, credential.Serial, credential.Platform,
+		credential.SystemVersion, credential.Issuer, credential.Label)
 }
 
 func (q *Enrol) macCount() uint32 { return q.MACs }
 
-func (q *Enrol) decide(p Policy, s *State, c *Command) Decision {
+func (q *Enrol) decide(policy Policy, prev *State, cmd *Command) Decision {
 	if q.Invitation != "" {
-		return q.enrolByInvitation(p, s, c)
+		return q.enrolByInvitation(policy, prev, cmd)
 	}
 
-	n := nextState(s, c)
+	next := nextState(prev, cmd)
 	refused := verdict{key: &q.Credential, macs: q.MACs}
-	switch original := s.findDuplicateCredential(&q.Credential); {
-	case !p.allowsEnrolmentThrough(q.Door), p.refusesWebApp(&q.Credential):
+	switch original := prev.findDuplicateCredential(&q.Credential); {
+	case !policy.allowsEnrolmentThrough(q.Door), policy.refusesWebApp(&q.Credential):
 		refused.outcome = RefusedByPolicy
-		return saveAndRemember(n, c, refused)
-	case q.Guarded && s.lacksProofToAdd(p, c, q.SignIn):
+		return saveAndRemember(next, cmd, refused)
+	case q.Guarded && prev.lacksProofToAdd(policy, cmd, q.SignIn):
 		refused.outcome = StepUp
-		return saveAndRemember(n, c, refused)
-	case s.credentialIndex(q.Credential.ID) >= 0, s.lostDeviceIndex(q.Credential.ID) >= 0, s.Passkey(q.Credential.ID) != nil:
+		return saveAndRemember(next, cmd, refused)
+	case prev.credentialIndex(q.Credential.ID) >= 0, prev.lostDeviceIndex(q.Credential.ID) >= 0, prev.Passkey(q.Credential.ID) != nil:
 		refused.outcome = Conflict // with the id of a lost device, Lose would find the old one
-		return saveAndRemember(n, c, refused)
-	case p.Level >= levelRefusesDuplicateSeeds && original != nil: // a copy would accept the codes that the original has spent
-		return saveAndRemember(n, c, verdict{outcome: Exists, credential: original.ID, key: original, macs: q.MACs})
+		return saveAndRemember(next, cmd, refused)
+	case policy.Level >= levelRefusesDuplicateSeeds && original != nil: // a copy would accept the codes that the original has spent
+		return saveAndRemember(next, cmd, verdict{outcome: Exists, credential: original.ID, key: original, macs: q.MACs})
 	}
 
 	var ended []Credential
-	if !s.hasFactor() || p.Level >= levelNewSeedEndsUnused && q.Door == RevealedDoor {
-		ended = n.removeUnusedSeeds(p)
+	if !prev.hasFactor() || policy.Level >= levelNewSeedEndsUnused && q.Door == RevealedDoor {
+		ended = next.removeUnusedSeeds(policy)
 	}
-	had := n.Credentials
-	if len(had) >= p.maxCredentials() {
+	had := next.Credentials
+	if len(had) >= policy.maxCredentials() {
 		refused.outcome = TooMany
-		return saveAndRemember(nextState(s, c), c, refused)
+		return saveAndRemember(nextState(prev, cmd), cmd, refused)
 	}
 
-	k := q.Credential
-	k.Added, k.Unused = n.Time, p.Level >= levelUnusedSeedIsNoFactor && q.Door == RevealedDoor
-	k.Watermark = -1
-	if k.Params.Mode == otp.HOTP {
-		k.Watermark = k.Counter - 1
+	credential := q.Credential
+	credential.Added, credential.Unused = next.Time, policy.Level >= levelUnusedSeedIsNoFactor && q.Door == RevealedDoor
+	credential.Watermark = -1
+	if credential.Params.Mode == otp.HOTP {
+		credential.Watermark = credential.Counter - 1
 	}
 	for i := range had {
-		if p.Level >= levelSharedSeedsSpendTogether && hasSameCodeStream(&had[i], &k) {
-			k.spendThrough(had[i].Watermark)
+		if policy.Level >= levelSharedSeedsSpendTogether && hasSameCodeStream(&had[i], &credential) {
+			credential.spendThrough(had[i].Watermark)
 		}
 	}
 
-	n.Credentials = append(slices.Clip(had), k)
-	if n.attemptCost("")+n.countLiveCodes("", n.Time)*costPerCode[CodeDigits] > Budget {
+	next.Credentials = append(slices.Clip(had), credential)
+	if next.attemptCost("")+next.countLiveCodes("", next.Time)*costPerCode[CodeDigits] > Budget {
 		// One attempt would have a better chance than the whole budget allows.
 		refused.outcome = TooMany
-		return saveAndRemember(nextState(s, c), c, refused)
+		return saveAndRemember(nextState(prev, cmd), cmd, refused)
 	}
-	if len(k.Seed) == 0 {
+	if len(credential.Seed) == 0 {
 		return staleDecision
 	}
 
-	n.Keys++
-	if len(had) == 0 && (len(ended) == 0 || !s.hasFactor()) {
-		n.resetFailures() // there was nothing that could be guessed before
+	next.Keys++
+	if len(had) == 0 && (len(ended) == 0 || !prev.hasFactor()) {
+		next.resetFailures() // there was nothing that could be guessed before
 	}
-	n.startDelayIfOverBudget()
+	next.startDelayIfOverBudget()
 
-	d := saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, key: &k, macs: q.MACs})
-	if len(k.Certificate) > 0 && d.Entry != nil {
-		signed := *d.Entry
-		signed.Operation, signed.Key, signed.Subject, signed.MACs, signed.Coalesced = opSignCertificate, deviceTrustKey, k.ID, 0, 0
+	decision := saveAndRemember(next, cmd, verdict{outcome: Done, credential: credential.ID, key: &credential, macs: q.MACs})
+	if len(credential.Certificate) > 0 && decision.Entry != nil {
+		signed := *decision.Entry
+		signed.Operation, signed.Key, signed.Subject, signed.MACs, signed.Coalesced = opSignCertificate, deviceTrustKey, credential.ID, 0, 0
 		signed.KeyVersion = 1
-		d.Also = append(d.Also, &signed)
+		decision.Also = append(decision.Also, &signed)
 	}
 
-	d.reportRemovedSeeds(c, ended)
-	d.addNotices(c, Notice{
-		Kind: NoticeDeviceAdded, Credential: k.ID, Name: k.Name, Device: k.noticeDescription(), Devices: s.devicesToNotify(&SignIn{}),
+	decision.reportRemovedSeeds(cmd, ended)
+	decision.addNotices(cmd, Notice{
+		Kind: NoticeDeviceAdded, Credential: credential.ID, Name: credential.Name, Device: credential.noticeDescription(), Devices: prev.devicesToNotify(&SignIn{}),
 	})
-	return d
+	return decision
 }
 
 // Door is an enrolment method: the way in which a credential gets its seed. The tenant's policy says which are allowed.
@@ -142,8 +142,8 @@ const (
 )
 
 // allowsEnrolmentThrough reports whether the policy allows an enrolment method.
-func (p Policy) allowsEnrolmentThrough(d Door) bool {
-	switch d {
+func (p Policy) allowsEnrolmentThrough(door Door) bool {
+	switch door {
 	case SealedDoor:
 		return true
 	case ImportedDoor:
@@ -189,26 +189,26 @@ func (c *Command) enrolCommandFor(device *Credential) *Command {
 // factor was removed: see startWaitIfNoFactor. A phone that was verified recently counts as a proof, as it does for
 // turning two-factor protection on, so that people can set up a phone and then a device. No key signs such a proof, so
 // it doesn't count if Policy.SignedStepUps is set.
-func (s *State) lacksProofToAdd(p Policy, c *Command, signIn string) bool {
-	if covered := s.hasPasskeyApproval(p, c, signIn); covered || s.Passkeys.Only {
+func (s *State) lacksProofToAdd(policy Policy, cmd *Command, signInID string) bool {
+	if covered := s.hasPasskeyApproval(policy, cmd, signInID); covered || s.Passkeys.Only {
 		return !covered
 	}
-	at, within := committedTime(s, c), p.maxProofAge()
+	at, within := committedTime(s, cmd), policy.maxProofAge()
 	owned := s.Enrolment.Mode == TwoFactor || s.Enrolment.Mode == TwoStep ||
 		slices.ContainsFunc(s.Credentials, func(k Credential) bool { return k.Kind == Device })
-	if !owned && c.Strict {
-		owned = (s.hasFactor() || at < s.Removable) && (p.SignedStepUps || !s.hasPhoneVerifiedSince(at-within))
+	if !owned && cmd.Strict {
+		owned = (s.hasFactor() || at < s.Removable) && (policy.SignedStepUps || !s.hasPhoneVerifiedSince(at-within))
 	}
-	return (owned || s.needsOfficerReset(p, at)) && !p.OpenEnrolment && !s.hasFreshProof(signIn, within, at)
+	return (owned || s.needsOfficerReset(policy, at)) && !policy.OpenEnrolment && !s.hasFreshProof(signInID, within, at)
 }
 
 // hasFreshProof reports whether the owner proved a second factor recently: in this sign-in or, if the account uses the
 // older two-step scheme, in that scheme.
-func (s *State) hasFreshProof(signIn string, within, now Time) bool {
+func (s *State) hasFreshProof(signInID string, within, now Time) bool {
 	if s.Enrolment.Mode == TwoStep {
 		return s.StepFresh(now)
 	}
-	return s.Fresh(signIn, within, now)
+	return s.Fresh(signInID, within, now)
 }
 
 // maxProofAge returns how old a second-factor proof may be for the changes that need one under every policy.
@@ -218,12 +218,12 @@ func (p SignInPolicy) maxProofAge() Time {
 
 // hasRoomForCredential reports whether one more credential fits the policy's limit and the account's guessing budget.
 // cost is how much it would raise the chance that a guessed code is right.
-func (s *State) hasRoomForCredential(p Policy, cost uint32) bool {
+func (s *State) hasRoomForCredential(policy Policy, cost uint32) bool {
 	sum := cost + s.countLiveCodes("", s.Time)*costPerCode[CodeDigits]
 	if len(s.Credentials) > 0 {
 		sum += s.attemptCost("")
 	}
-	return len(s.Credentials) < p.maxCredentials() && sum <= Budget
+	return len(s.Credentials) < policy.maxCredentials() && sum <= Budget
 }
 
 // deviceCost is how much a device with 6-digit codes raises the chance that a guess is right, in units of 1e-8.

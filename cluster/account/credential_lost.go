@@ -54,62 +54,62 @@ func (q *Lose) fingerprint() (kind uint8, about uint64) {
 }
 
 // decide removes the device as Remove does, and remembers that it was there.
-func (q *Lose) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	if i := s.lostDeviceIndex(q.Device); i >= 0 {
-		n.Enrolment.Lost = slices.Clone(s.Enrolment.Lost)
-		l := &n.Enrolment.Lost[i]
-		if q.Erased && !l.Erased { // it was erased remotely after it was reported lost
-			l.Erased, l.At = true, n.Time
+func (q *Lose) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	if i := prev.lostDeviceIndex(q.Device); i >= 0 {
+		next.Enrolment.Lost = slices.Clone(prev.Enrolment.Lost)
+		lost := &next.Enrolment.Lost[i]
+		if q.Erased && !lost.Erased { // it was erased remotely after it was reported lost
+			lost.Erased, lost.At = true, next.Time
 		}
-		return saveAndRemember(n, c, verdict{outcome: Done, credential: l.ID, subject: l.ID})
+		return saveAndRemember(next, cmd, verdict{outcome: Done, credential: lost.ID, subject: lost.ID})
 	}
 
-	if k := s.Passkey(q.Device); k != nil {
-		return s.decidePasskeyRemoval(p, c, k, q.SignIn, q)
+	if passkey := prev.Passkey(q.Device); passkey != nil {
+		return prev.decidePasskeyRemoval(policy, cmd, passkey, q.SignIn, q)
 	}
 
-	k := s.Find(q.Device)
-	if k == nil || k.Kind != Device {
-		return saveAndRemember(n, c, verdict{outcome: NotFound, subject: q.Device})
+	device := prev.Find(q.Device)
+	if device == nil || device.Kind != Device {
+		return saveAndRemember(next, cmd, verdict{outcome: NotFound, subject: q.Device})
 	}
 
-	n.recordLostDevice(LostDevice{
-		ID: k.ID, Name: k.Name, Model: k.Model, Serial: k.Serial, Platform: k.Platform, SystemVersion: k.SystemVersion,
-		Added: k.Added, LastUsed: k.LastUsed, Erased: q.Erased,
+	next.recordLostDevice(LostDevice{
+		ID: device.ID, Name: device.Name, Model: device.Model, Serial: device.Serial, Platform: device.Platform, SystemVersion: device.SystemVersion,
+		Added: device.Added, LastUsed: device.LastUsed, Erased: q.Erased,
 	})
-	told := s.devicesToNotify(&SignIn{Own: k.ID}) // not the device itself, which a stranger may have
-	n.removeCredential(p, s.credentialIndex(k.ID))
-	waitStarted := n.startWaitIfNoFactor(p, s, c, "")
+	told := prev.devicesToNotify(&SignIn{Own: device.ID}) // not the device itself, which a stranger may have
+	next.removeCredential(policy, prev.credentialIndex(device.ID))
+	waitStarted := next.startWaitIfNoFactor(policy, prev, cmd, "")
 
-	d := saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, key: k, subject: k.ID})
-	d.addNotices(c, Notice{Kind: NoticeDeviceLost, Credential: k.ID, Name: k.Name, Device: k.noticeDescription(), Devices: told})
+	decision := saveAndRemember(next, cmd, verdict{outcome: Done, credential: device.ID, key: device, subject: device.ID})
+	decision.addNotices(cmd, Notice{Kind: NoticeDeviceLost, Credential: device.ID, Name: device.Name, Device: device.noticeDescription(), Devices: told})
 	if waitStarted {
-		d.notifyOfRemovalWait(c, s)
+		decision.notifyOfRemovalWait(cmd, prev)
 	}
-	return d
+	return decision
 }
 
 // recordLostDevice adds to the list of lost devices. s is the new state.
-func (s *State) recordLostDevice(l LostDevice) {
+func (s *State) recordLostDevice(lost LostDevice) {
 	kept := s.Enrolment.Lost
 	if len(kept) == MaxLost {
 		kept = kept[1:]
 	}
-	l.At = s.Time
-	s.Enrolment.Lost = append(slices.Clone(kept), l)
+	lost.At = s.Time
+	s.Enrolment.Lost = append(slices.Clone(kept), lost)
 }
 
 // decideForLostDevice removes a lost device from the list.
-func (q *Remove) decideForLostDevice(s *State, c *Command) Decision {
-	n := nextState(s, c)
-	i := s.lostDeviceIndex(q.Credential)
+func (q *Remove) decideForLostDevice(prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	i := prev.lostDeviceIndex(q.Credential)
 	if i < 0 {
-		return saveAndRemember(n, c, verdict{outcome: NotFound})
+		return saveAndRemember(next, cmd, verdict{outcome: NotFound})
 	}
-	n.Enrolment.Lost = slices.Delete(slices.Clone(s.Enrolment.Lost), i, i+1)
-	if len(n.Enrolment.Lost) == 0 {
-		n.Enrolment.Lost = nil
+	next.Enrolment.Lost = slices.Delete(slices.Clone(prev.Enrolment.Lost), i, i+1)
+	if len(next.Enrolment.Lost) == 0 {
+		next.Enrolment.Lost = nil
 	}
-	return saveAndRemember(n, c, verdict{outcome: Done, credential: q.Credential, subject: q.Credential})
+	return saveAndRemember(next, cmd, verdict{outcome: Done, credential: q.Credential, subject: q.Credential})
 }

@@ -66,13 +66,13 @@ func (s *State) phoneIndex(id string) int {
 }
 
 // VerifiedPhones counts the verified phones.
-func (s *State) VerifiedPhones() (n int) {
+func (s *State) VerifiedPhones() (count int) {
 	for i := range s.Phones {
 		if s.Phones[i].Verified != 0 {
-			n++
+			count++
 		}
 	}
-	return n
+	return count
 }
 
 // phoneOrPhantom returns the phone with this id, or nil. For a name without an account, it looks at the decoy from
@@ -120,45 +120,45 @@ func (q *AddPhone) fingerprint() (kind uint8, about uint64) {
 	return requestAddPhone, digest(q.Phone.Number, q.Phone.Label)
 }
 
-func (q *AddPhone) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{subject: q.Phone.ID}
-	unproved := s.needsStepUp(p, q.SignIn, n.Time) || q.Guarded && s.lacksProofToAdd(p, c, q.SignIn)
-	if unproved && c.Strict { // before the numbers are compared: else the outcome tells whether a guessed number is right
-		a.outcome = StepUp
-		return saveAndRemember(n, c, a)
+func (q *AddPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{subject: q.Phone.ID}
+	unproved := prev.needsStepUp(policy, q.SignIn, next.Time) || q.Guarded && prev.lacksProofToAdd(policy, cmd, q.SignIn)
+	if unproved && cmd.Strict { // before the numbers are compared: else the outcome tells whether a guessed number is right
+		result.outcome = StepUp
+		return saveAndRemember(next, cmd, result)
 	}
 
-	for i := range s.Phones {
-		if s.Phones[i].Number == q.Phone.Number {
-			a.outcome, a.subject, a.credential = Exists, s.Phones[i].ID, s.Phones[i].ID
-			if c.Strict && s.Phones[i].Verified == 0 {
-				n.Phones = slices.Clone(s.Phones)
-				n.Phones[i].Added = n.Time
+	for i := range prev.Phones {
+		if prev.Phones[i].Number == q.Phone.Number {
+			result.outcome, result.subject, result.credential = Exists, prev.Phones[i].ID, prev.Phones[i].ID
+			if cmd.Strict && prev.Phones[i].Verified == 0 {
+				next.Phones = slices.Clone(prev.Phones)
+				next.Phones[i].Added = next.Time
 			}
-			return saveAndRemember(n, c, a)
+			return saveAndRemember(next, cmd, result)
 		}
 	}
 
 	switch {
-	case s.phoneIndex(q.Phone.ID) >= 0:
-		a.outcome = Conflict
+	case prev.phoneIndex(q.Phone.ID) >= 0:
+		result.outcome = Conflict
 	case unproved:
-		a.outcome = StepUp
-	case len(s.Phones) >= MaxPhones:
-		a.outcome = TooMany
+		result.outcome = StepUp
+	case len(prev.Phones) >= MaxPhones:
+		result.outcome = TooMany
 	default:
-		phone := Phone{ID: q.Phone.ID, Number: q.Phone.Number, Label: q.Phone.Label, Added: n.Time}
-		n.Phones = append(slices.Clip(s.Phones), phone)
-		a.outcome, a.credential = Done, phone.ID
+		phone := Phone{ID: q.Phone.ID, Number: q.Phone.Number, Label: q.Phone.Label, Added: next.Time}
+		next.Phones = append(slices.Clip(prev.Phones), phone)
+		result.outcome, result.credential = Done, phone.ID
 	}
-	return saveAndRemember(n, c, a)
+	return saveAndRemember(next, cmd, result)
 }
 
 // isTooLateToConfirm reports whether the time to confirm a pending phone is over. That time is as long as the proof for
 // adding it is valid. Without this limit, somebody could add a number today, and let themselves in with it next year.
-func (p Policy) isTooLateToConfirm(c *Command, added, now Time) bool {
-	return c.Strict && now-added >= p.maxProofAge()
+func (p Policy) isTooLateToConfirm(cmd *Command, added, now Time) bool {
+	return cmd.Strict && now-added >= p.maxProofAge()
 }
 
 // removePendingPhones removes the phones that nobody has confirmed. s is the new state.
@@ -173,12 +173,12 @@ func (s *State) removePendingPhones() {
 }
 
 // needsStepUp reports whether a change must be refused because the policy requires a recent second-factor proof, and
-// signIn doesn't provide one. It is false for an account that has no factor.
-func (s *State) needsStepUp(p Policy, signIn string, now Time) bool {
-	if p.StepUpMinutes == 0 || !s.hasSeedFactor() && s.VerifiedPhones() == 0 && len(s.BackupCodes.Left) == 0 && len(s.Passkeys.List) == 0 {
+// signInID doesn't provide one. It is false for an account that has no factor.
+func (s *State) needsStepUp(policy Policy, signInID string, now Time) bool {
+	if policy.StepUpMinutes == 0 || !s.hasSeedFactor() && s.VerifiedPhones() == 0 && len(s.BackupCodes.Left) == 0 && len(s.Passkeys.List) == 0 {
 		return false
 	}
-	return !s.hasFreshProof(signIn, Time(p.StepUpMinutes)*60*1000, now)
+	return !s.hasFreshProof(signInID, Time(policy.StepUpMinutes)*60*1000, now)
 }
 
 // EditPhone changes or removes a phone. For the last verified one, see canRemoveLastPhone.
@@ -209,46 +209,46 @@ func (q *EditPhone) fingerprint() (kind uint8, about uint64) {
 	return requestEditPhone, digest(q.Phone, q.operationName(), q.Label, message.Uint64(uint64(q.Position)))
 }
 
-func (q *EditPhone) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{outcome: NotFound, subject: q.Phone}
-	i := s.phoneIndex(q.Phone)
+func (q *EditPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{outcome: NotFound, subject: q.Phone}
+	i := prev.phoneIndex(q.Phone)
 	if i < 0 {
-		return saveAndRemember(n, c, a)
+		return saveAndRemember(next, cmd, result)
 	}
 
-	phone := s.Phones[i]
+	phone := prev.Phones[i]
 	switch {
-	case s.needsStepUp(p, q.SignIn, n.Time) && !s.hasPasskeyApproval(p, c, q.SignIn),
-		(q.Guarded || s.Passkeys.Only) && s.lacksProofToAdd(p, c, q.SignIn):
-		a.outcome = StepUp
-		return saveAndRemember(n, c, a)
-	case q.Remove && phone.Verified != 0 && s.VerifiedPhones() == 1 && !s.canRemoveLastPhone(p, c, q.SignIn):
-		a.outcome = LastPhone
-		return saveAndRemember(n, c, a)
+	case prev.needsStepUp(policy, q.SignIn, next.Time) && !prev.hasPasskeyApproval(policy, cmd, q.SignIn),
+		(q.Guarded || prev.Passkeys.Only) && prev.lacksProofToAdd(policy, cmd, q.SignIn):
+		result.outcome = StepUp
+		return saveAndRemember(next, cmd, result)
+	case q.Remove && phone.Verified != 0 && prev.VerifiedPhones() == 1 && !prev.canRemoveLastPhone(policy, cmd, q.SignIn):
+		result.outcome = LastPhone
+		return saveAndRemember(next, cmd, result)
 	}
 
-	n.Phones = slices.Delete(slices.Clone(s.Phones), i, i+1)
-	a.outcome, a.credential = Done, phone.ID
+	next.Phones = slices.Delete(slices.Clone(prev.Phones), i, i+1)
+	result.outcome, result.credential = Done, phone.ID
 	if !q.Remove {
 		phone.Label = q.Label
-		n.Phones = slices.Insert(n.Phones, min(int(q.Position), len(n.Phones)), phone)
-		return saveAndRemember(n, c, a)
+		next.Phones = slices.Insert(next.Phones, min(int(q.Position), len(next.Phones)), phone)
+		return saveAndRemember(next, cmd, result)
 	}
 
-	if len(n.Phones) == 0 {
-		n.Phones = nil
+	if len(next.Phones) == 0 {
+		next.Phones = nil
 	}
-	n.revokeChannelCodes(PhoneChannel(phone.ID))
+	next.revokeChannelCodes(PhoneChannel(phone.ID))
 
-	d := saveAndRemember(n, c, a)
+	decision := saveAndRemember(next, cmd, result)
 	if phone.Verified != 0 {
-		d.addNotices(c, Notice{
-			Kind: NoticePhoneRemoved, Phone: phone.ID, Masked: phone.Masked(), Devices: s.devicesToNotify(&SignIn{}),
+		decision.addNotices(cmd, Notice{
+			Kind: NoticePhoneRemoved, Phone: phone.ID, Masked: phone.Masked(), Devices: prev.devicesToNotify(&SignIn{}),
 		})
-		d.addNotices(c, s.phoneRemovedTexts(p, &phone, n.Time)...)
+		decision.addNotices(cmd, prev.phoneRemovedTexts(policy, &phone, next.Time)...)
 	}
-	return d
+	return decision
 }
 
 // levelLastPhoneIsRemovable is the feature level from which an account's only verified phone can be removed: see
@@ -257,31 +257,31 @@ const levelLastPhoneIsRemovable = 7
 
 // canRemoveLastPhone reports whether the only verified phone may go: protection is off, and another factor stays. That
 // needs the owner's proof under every policy, because the phone gets the warnings of a removal or a recovery.
-func (s *State) canRemoveLastPhone(p Policy, c *Command, signIn string) bool {
+func (s *State) canRemoveLastPhone(policy Policy, cmd *Command, signInID string) bool {
 	rest := *s
 	rest.Phones = nil
-	if p.Level < levelLastPhoneIsRemovable || s.Enrolment.Mode == TwoFactor || !rest.hasFactor() {
+	if policy.Level < levelLastPhoneIsRemovable || s.Enrolment.Mode == TwoFactor || !rest.hasFactor() {
 		return false
 	}
 
-	return s.hasFreshProof(signIn, p.maxProofAge(), committedTime(s, c)) || s.hasPasskeyApproval(p, c, signIn)
+	return s.hasFreshProof(signInID, policy.maxProofAge(), committedTime(s, cmd)) || s.hasPasskeyApproval(policy, cmd, signInID)
 }
 
 // phoneRemovedTexts returns the text messages that announce a phone's removal. They go to all verified phones,
 // including the removed one: removing the owner's number must not keep the news from the owner. It returns none if the
 // policy doesn't ask for them, or if so many messages are queued that these would delay sign-in codes. The phone is
 // removed in any case.
-func (s *State) phoneRemovedTexts(p Policy, removed *Phone, now Time) (list []Notice) {
-	if !p.TellPhones || !p.Gateway || p.NoticesFull {
+func (s *State) phoneRemovedTexts(policy Policy, removed *Phone, now Time) (list []Notice) {
+	if !policy.TellPhones || !policy.Gateway || policy.NoticesFull {
 		return nil
 	}
 	for i := range s.Phones {
-		if x := &s.Phones[i]; x.Verified != 0 {
-			m := Notice{Kind: NoticeTell, About: NoticePhoneRemoved, Phone: x.ID, Number: x.Number, Expires: now + TellFor}
-			if x.ID != removed.ID {
-				m.Masked = removed.Masked()
+		if phone := &s.Phones[i]; phone.Verified != 0 {
+			notice := Notice{Kind: NoticeTell, About: NoticePhoneRemoved, Phone: phone.ID, Number: phone.Number, Expires: now + TellFor}
+			if phone.ID != removed.ID {
+				notice.Masked = removed.Masked()
 			}
-			list = append(list, m)
+			list = append(list, notice)
 		}
 	}
 	return list

@@ -20,54 +20,54 @@ func (q *SendPhone) fingerprint() (kind uint8, about uint64) {
 	return requestSendPhone, digest(q.Phone)
 }
 
-func (q *SendPhone) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{outcome: NotFound, subject: q.Phone}
-	i := s.phoneIndex(q.Phone)
+func (q *SendPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{outcome: NotFound, subject: q.Phone}
+	i := prev.phoneIndex(q.Phone)
 	switch {
 	case i < 0:
-		return saveAndRemember(n, c, a)
-	case s.Phones[i].Verified != 0:
-		a.outcome = Exists
-		return saveAndRemember(n, c, a)
-	case p.isTooLateToConfirm(c, s.Phones[i].Added, n.Time):
-		a.outcome = Ended
-		return saveAndRemember(n, c, a)
-	case s.isBarred(q.Phone):
-		a.outcome = Suspended
-		return saveAndRemember(n, c, a)
-	case !p.Gateway:
-		a.outcome = RefusedByPolicy
-		return saveAndRemember(n, c, a)
-	case p.NoticesFull:
-		a.outcome = Full
-		return saveAndRemember(n, c, a)
+		return saveAndRemember(next, cmd, result)
+	case prev.Phones[i].Verified != 0:
+		result.outcome = Exists
+		return saveAndRemember(next, cmd, result)
+	case policy.isTooLateToConfirm(cmd, prev.Phones[i].Added, next.Time):
+		result.outcome = Ended
+		return saveAndRemember(next, cmd, result)
+	case prev.isBarred(q.Phone):
+		result.outcome = Suspended
+		return saveAndRemember(next, cmd, result)
+	case !policy.Gateway:
+		result.outcome = RefusedByPolicy
+		return saveAndRemember(next, cmd, result)
+	case policy.NoticesFull:
+		result.outcome = Full
+		return saveAndRemember(next, cmd, result)
 	}
 
-	if retryAt, ok := n.recordSendIfAllowed(p, s.Phones[i].Number); !ok {
-		a.outcome, a.retryAt = TooSoon, retryAt
-		return saveAndRemember(nextState(s, c), c, a)
+	if retryAt, ok := next.recordSendIfAllowed(policy, prev.Phones[i].Number); !ok {
+		result.outcome, result.retryAt = TooSoon, retryAt
+		return saveAndRemember(nextState(prev, cmd), cmd, result)
 	}
 
-	n.Phones = slices.Clone(s.Phones)
-	phone := &n.Phones[i]
-	n.Channels.Made++
-	phone.Code, phone.CodeAt = n.Channels.Made, n.Time
-	a.outcome = Done
+	next.Phones = slices.Clone(prev.Phones)
+	phone := &next.Phones[i]
+	next.Channels.Made++
+	phone.Code, phone.CodeAt = next.Channels.Made, next.Time
+	result.outcome = Done
 
-	d := saveAndRemember(n, c, a)
-	d.addEntry(opMakeCode, CodeKey, phone.ID)
-	d.addNotices(c, Notice{
+	decision := saveAndRemember(next, cmd, result)
+	decision.addEntry(opMakeCode, CodeKey, phone.ID)
+	decision.addNotices(cmd, Notice{
 		Kind: NoticeSend, Phone: phone.ID, Number: phone.Number, Voice: q.Voice, N: phone.Code,
-		Expires: n.Time + p.signInLifetime(),
+		Expires: next.Time + policy.signInLifetime(),
 	})
-	return d
+	return decision
 }
 
 // LivePhoneCode returns the sequence number of the code that would verify a pending phone now, or 0 if there is none.
-func (s *State) LivePhoneCode(p Policy, id string, now Time) uint32 {
+func (s *State) LivePhoneCode(policy Policy, id string, now Time) uint32 {
 	phone := s.Phone(id)
-	if phone == nil || s.Phantom || phone.Verified != 0 || max(now, s.Time)-phone.CodeAt >= p.signInLifetime() {
+	if phone == nil || s.Phantom || phone.Verified != 0 || max(now, s.Time)-phone.CodeAt >= policy.signInLifetime() {
 		return 0
 	}
 	return phone.Code
@@ -104,67 +104,67 @@ func (q *VerifyPhone) macCount() uint32 { return q.MACs }
 
 // decide marks the phone as verified if the code is right. That doesn't reset the failed attempts: the code only proves
 // that somebody has this phone, and that may be the person who guesses.
-func (q *VerifyPhone) decide(p Policy, s *State, c *Command) Decision {
-	a := verdict{subject: q.Phone, macs: q.MACs, clusterKey: CodeKey}
-	if retryAt, is := s.LockedAt(c.Time); is {
-		a.outcome, a.retryAt = Locked, retryAt
-		return refuseLocked(s, c, a)
+func (q *VerifyPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
+	result := verdict{subject: q.Phone, macs: q.MACs, clusterKey: CodeKey}
+	if retryAt, locked := prev.LockedAt(cmd.Time); locked {
+		result.outcome, result.retryAt = Locked, retryAt
+		return refuseLocked(prev, cmd, result)
 	}
 
-	n := nextState(s, c)
-	i := s.phoneIndex(q.Phone)
-	code := s.LivePhoneCode(p, q.Phone, n.Time)
+	next := nextState(prev, cmd)
+	i := prev.phoneIndex(q.Phone)
+	code := prev.LivePhoneCode(policy, q.Phone, next.Time)
 	switch {
 	case i < 0:
-		a.outcome = NotFound
-		return saveAndRemember(n, c, a)
-	case s.Phones[i].Verified != 0:
-		a.outcome = Exists
-		return saveAndRemember(n, c, a)
-	case code == 0, p.Level >= levelPendingPhoneCodesExpire && p.isTooLateToConfirm(c, s.Phones[i].Added, n.Time):
-		a.outcome = Ended // whatever was typed, so nothing is charged
-		return saveAndRemember(n, c, a)
+		result.outcome = NotFound
+		return saveAndRemember(next, cmd, result)
+	case prev.Phones[i].Verified != 0:
+		result.outcome = Exists
+		return saveAndRemember(next, cmd, result)
+	case code == 0, policy.Level >= levelPendingPhoneCodesExpire && policy.isTooLateToConfirm(cmd, prev.Phones[i].Added, next.Time):
+		result.outcome = Ended // whatever was typed, so nothing is charged
+		return saveAndRemember(next, cmd, result)
 	}
 
 	if q.Protect != nil { // before the code is looked at, so that the answer tells nothing about it
-		if a.outcome = n.withPhoneVerified(i).Protectable(p, q.Protect, c); a.outcome == Exists {
-			a.outcome = AlreadyOn
+		if result.outcome = next.withPhoneVerified(i).Protectable(policy, q.Protect, cmd); result.outcome == Exists {
+			result.outcome = AlreadyOn
 		}
-		if a.outcome != Done {
-			return saveAndRemember(n, c, a)
+		if result.outcome != Done {
+			return saveAndRemember(next, cmd, result)
 		}
 	}
 
 	switch {
-	case !q.Evaluated || q.Code != code || c.Time < s.Time-MaxLag:
+	case !q.Evaluated || q.Code != code || cmd.Time < prev.Time-MaxLag:
 		return staleDecision
-	case !q.Matched || s.isBarred(q.Phone):
-		n.chargeFailure(costPerCode[CodeDigits], n.Time)
-		a.outcome = wrongOrSuspended(q.Matched)
-		return saveAndRemember(n, c, a)
+	case !q.Matched || prev.isBarred(q.Phone):
+		next.chargeFailure(costPerCode[CodeDigits], next.Time)
+		result.outcome = wrongOrSuspended(q.Matched)
+		return saveAndRemember(next, cmd, result)
 	}
 
-	n = n.withPhoneVerified(i)
-	phone := &n.Phones[i]
-	added := Notice{Kind: NoticePhoneAdded, Phone: phone.ID, Masked: phone.Masked(), Devices: s.devicesToNotify(&SignIn{})}
-	a.outcome, a.credential = Accepted, phone.ID
+	next = next.withPhoneVerified(i)
+	phone := &next.Phones[i]
+	added := Notice{Kind: NoticePhoneAdded, Phone: phone.ID, Masked: phone.Masked(), Devices: prev.devicesToNotify(&SignIn{})}
+	result.outcome, result.credential = Accepted, phone.ID
 	if q.Protect != nil {
-		return q.protectWithVerifiedPhone(p, s, n, c, a, added)
+		return q.protectWithVerifiedPhone(policy, prev, next, cmd, result, added)
 	}
 
-	d := saveAndRemember(n, c, a)
-	d.completePendingProtection(c, n)
-	d.addNotices(c, added)
-	return d
+	decision := saveAndRemember(next, cmd, result)
+	decision.completePendingProtection(cmd, next)
+	decision.addNotices(cmd, added)
+	return decision
 }
 
 // withPhoneVerified returns a copy of the state in which the pending phone at i is verified.
 func (s *State) withPhoneVerified(i int) *State {
-	n := *s
-	n.Phones = slices.Clone(s.Phones)
-	p := &n.Phones[i]
-	p.Verified, p.Code, p.CodeAt = s.Time, 0, 0
-	return &n
+	next := *s
+	next.Phones = slices.Clone(s.Phones)
+	phone := &next.Phones[i]
+	phone.Verified, phone.Code, phone.CodeAt = s.Time, 0, 0
+	return &next
 }
 
 // VerifiedWith returns the state as it would be if a pending phone were verified now, so that the caller can check
@@ -174,30 +174,30 @@ func (s *State) VerifiedWith(id string, at Time) *State {
 	if i < 0 {
 		return s
 	}
-	n := *s
-	n.Time = max(s.Time, at)
-	return n.withPhoneVerified(i)
+	next := *s
+	next.Time = max(s.Time, at)
+	return next.withPhoneVerified(i)
 }
 
-// protectWithVerifiedPhone turns two-factor protection on with the phone that was just verified. n is the new state,
+// protectWithVerifiedPhone turns two-factor protection on with the phone that was just verified. next is the new state,
 // which has the phone.
-func (q *VerifyPhone) protectWithVerifiedPhone(p Policy, s, n *State, c *Command, a verdict, added Notice) Decision {
-	on := turnOnProtection(p, n, c, q.Protect)
-	switch on.outcome {
+func (q *VerifyPhone) protectWithVerifiedPhone(policy Policy, prev, next *State, cmd *Command, result verdict, added Notice) Decision {
+	change := turnOnProtection(policy, next, cmd, q.Protect)
+	switch change.outcome {
 	case Stale:
 		return staleDecision
 	case Done:
 	default:
-		a.outcome, a.credential = on.outcome, ""
-		return saveAndRemember(nextState(s, c), c, a)
+		result.outcome, result.credential = change.outcome, ""
+		return saveAndRemember(nextState(prev, cmd), cmd, result)
 	}
 
-	a.credential = on.device
-	d := saveAndRemember(on.next, c, a)
-	d.addEntry(opProtect, "", on.device)
-	e := d.Also[len(d.Also)-1]
-	e.KeyVersion, e.MACs, e.Outcome, e.Detail = 0, 0, Done.String(), on.logDetail()
-	d.addNotices(c, added)
-	on.addEntriesAndNotices(&d, c)
-	return d
+	result.credential = change.device
+	decision := saveAndRemember(change.next, cmd, result)
+	decision.addEntry(opProtect, "", change.device)
+	entry := decision.Also[len(decision.Also)-1]
+	entry.KeyVersion, entry.MACs, entry.Outcome, entry.Detail = 0, 0, Done.String(), change.logDetail()
+	decision.addNotices(cmd, added)
+	change.addEntriesAndNotices(&decision, cmd)
+	return decision
 }

@@ -41,12 +41,12 @@ func (s *State) setPresence(device string, state PresenceState) {
 		return
 	}
 	s.cloneCredentials()
-	p := &s.Credentials[i].Presence
-	if p.State != state {
-		p.State, p.Since = state, s.Time
+	presence := &s.Credentials[i].Presence
+	if presence.State != state {
+		presence.State, presence.Since = state, s.Time
 	}
 	if state == SignedIn {
-		p.Seen = s.Time
+		presence.Seen = s.Time
 	}
 }
 
@@ -78,19 +78,19 @@ func (q *ReportPresence) fingerprint() (kind uint8, about uint64) {
 	return requestPresence, digest(q.Device, q.operationName())
 }
 
-func (q *ReportPresence) decide(_ Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	k := s.Find(q.Device)
-	if k == nil || k.Kind != Device {
-		return saveAndRemember(n, c, verdict{outcome: NotFound, subject: q.Device})
+func (q *ReportPresence) decide(_ Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	device := prev.Find(q.Device)
+	if device == nil || device.Kind != Device {
+		return saveAndRemember(next, cmd, verdict{outcome: NotFound, subject: q.Device})
 	}
-	if !k.Presence.News(q.SignedIn, n.Time) {
-		return Decision{Result: Result{Outcome: Done, Credential: k.ID}}
+	if !device.Presence.News(q.SignedIn, next.Time) {
+		return Decision{Result: Result{Outcome: Done, Credential: device.ID}}
 	}
 	state := SignedOut
 	if q.SignedIn {
 		state = SignedIn
 	}
-	n.setPresence(k.ID, state)
-	return saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, subject: k.ID})
+	next.setPresence(device.ID, state)
+	return saveAndRemember(next, cmd, verdict{outcome: Done, credential: device.ID, subject: device.ID})
 }

@@ -28,46 +28,46 @@ func (q *Resync) macCount() uint32 { return q.MACs }
 
 // decide resynchronises the credential if two consecutive codes matched. It signs nobody in, but resets the failed
 // attempts, because the codes prove possession of the credential.
-func (q *Resync) decide(p Policy, s *State, c *Command) Decision {
-	k := s.Find(q.Credential)
-	if retryAt, is := s.LockedAt(c.Time); is {
-		return refuseLocked(s, c, verdict{outcome: Locked, retryAt: retryAt, key: k, macs: q.MACs})
+func (q *Resync) decide(policy Policy, prev *State, cmd *Command) Decision {
+	credential := prev.Find(q.Credential)
+	if retryAt, locked := prev.LockedAt(cmd.Time); locked {
+		return refuseLocked(prev, cmd, verdict{outcome: Locked, retryAt: retryAt, key: credential, macs: q.MACs})
 	}
-	if !q.Evaluated || q.Keys != s.Keys || c.Time < s.Time-MaxLag {
+	if !q.Evaluated || q.Keys != prev.Keys || cmd.Time < prev.Time-MaxLag {
 		return staleDecision
 	}
 
-	n := nextState(s, c)
-	if k == nil || k.hasExpired(n.Time) {
-		return saveAndRemember(n, c, verdict{outcome: NotFound, macs: q.MACs})
+	next := nextState(prev, cmd)
+	if credential == nil || credential.hasExpired(next.Time) {
+		return saveAndRemember(next, cmd, verdict{outcome: NotFound, macs: q.MACs})
 	}
 
 	outcome := Wrong
-	first, last := k.resyncRange(c.Time)
+	first, last := credential.resyncRange(cmd.Time)
 	for _, step := range q.Matches {
 		if step < first || step > last {
 			continue
 		}
-		if step <= k.Watermark {
+		if step <= credential.Watermark {
 			outcome = Spent
 			continue
 		}
-		if s.isBarredUnder(p, k.ID) {
+		if prev.isBarredUnder(policy, credential.ID) {
 			outcome = Suspended
 			continue
 		}
-		i := s.credentialIndex(k.ID)
-		n.acceptCode(p, i, step+1, c)
-		return saveAndRemember(n, c, verdict{outcome: Accepted, credential: k.ID, key: &n.Credentials[i], macs: q.MACs})
+		i := prev.credentialIndex(credential.ID)
+		next.acceptCode(policy, i, step+1, cmd)
+		return saveAndRemember(next, cmd, verdict{outcome: Accepted, credential: credential.ID, key: &next.Credentials[i], macs: q.MACs})
 	}
-	n.chargeFailure(s.attemptCost(""), n.Time)
-	return saveAndRemember(n, c, verdict{outcome: outcome, key: k, macs: q.MACs})
+	next.chargeFailure(prev.attemptCost(""), next.Time)
+	return saveAndRemember(next, cmd, verdict{outcome: outcome, key: credential, macs: q.MACs})
 }
 
 // ResyncWindow lists the steps in which to search for two consecutive codes. The last step can only be that of the
 // second code.
-func ResyncWindow(c *Credential, now Time) []otp.Step {
-	first, last := c.resyncRange(now)
+func ResyncWindow(credential *Credential, now Time) []otp.Step {
+	first, last := credential.resyncRange(now)
 	return otp.Window(first, last+1)
 }
 
@@ -76,6 +76,6 @@ func (c *Credential) resyncRange(now Time) (first, last otp.Step) {
 	if c.Params.Mode == otp.HOTP {
 		return c.Counter, c.Counter + ResyncCounters - 1
 	}
-	t := otp.StepAt(int64(now), c.Params.Period)
-	return max(t-ResyncSteps, 0), t + ResyncSteps
+	current := otp.StepAt(int64(now), c.Params.Period)
+	return max(current-ResyncSteps, 0), current + ResyncSteps
 }

@@ -28,8 +28,8 @@ func (q *EndTrust) validate(v *validation) {
 	v.checkText("device", q.Device, 0, MaxID)
 	v.check(len(q.Digest) == 0 || len(q.Digest) == MACSize, "browser", "its digest must have 32 bytes")
 	set := 0
-	for _, is := range []bool{q.Browser != "", q.Device != "", len(q.Digest) > 0} {
-		if is {
+	for _, isSet := range []bool{q.Browser != "", q.Device != "", len(q.Digest) > 0} {
+		if isSet {
 			set++
 		}
 	}
@@ -42,49 +42,49 @@ func (q *EndTrust) fingerprint() (kind uint8, about uint64) {
 
 func (q *EndTrust) macCount() uint32 { return q.MACs }
 
-func (q *EndTrust) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
+func (q *EndTrust) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
 	if q.Device != "" {
-		return q.signOutDevice(p, s, n, c)
+		return q.signOutDevice(policy, prev, next, cmd)
 	}
 
-	ended := n.removeBrowsers(func(b *Browser) bool {
+	ended := next.removeBrowsers(func(browser *Browser) bool {
 		switch {
 		case q.Browser != "":
-			return b.ID == q.Browser
+			return browser.ID == q.Browser
 		case len(q.Digest) > 0:
-			return string(b.Digest) == string(q.Digest)
+			return string(browser.Digest) == string(q.Digest)
 		}
 		return true
 	})
 
-	a := verdict{outcome: Done, subject: q.Browser, credential: q.Browser, macs: q.MACs}
+	result := verdict{outcome: Done, subject: q.Browser, credential: q.Browser, macs: q.MACs}
 	if q.MACs > 0 {
-		a.clusterKey = PepperKey
+		result.clusterKey = PepperKey
 	}
 	if q.Browser != "" && len(ended) == 0 {
-		a.outcome, a.credential = NotFound, ""
+		result.outcome, result.credential = NotFound, ""
 	}
 
-	d := saveAndRemember(n, c, a)
-	if q.Browser == "" && d.Entry != nil {
-		d.Entry.Detail = strings.Join(ended, " ")
+	decision := saveAndRemember(next, cmd, result)
+	if q.Browser == "" && decision.Entry != nil {
+		decision.Entry.Detail = strings.Join(ended, " ")
 	}
-	return d
+	return decision
 }
 
 // signOutDevice removes a device. It wasn't lost, so it isn't in the list of lost devices.
-func (q *EndTrust) signOutDevice(p Policy, s, n *State, c *Command) Decision {
-	k := s.Find(q.Device)
-	if k == nil || k.Kind != Device {
-		return saveAndRemember(n, c, verdict{outcome: NotFound, subject: q.Device})
+func (q *EndTrust) signOutDevice(policy Policy, prev, next *State, cmd *Command) Decision {
+	device := prev.Find(q.Device)
+	if device == nil || device.Kind != Device {
+		return saveAndRemember(next, cmd, verdict{outcome: NotFound, subject: q.Device})
 	}
-	n.removeCredential(p, s.credentialIndex(k.ID))
-	waitStarted := n.startWaitIfNoFactor(p, s, c, "")
-	d := saveAndRemember(n, c, verdict{outcome: Done, credential: k.ID, key: k})
-	d.addNotices(c, credentialRemovedNotice(s, k))
+	next.removeCredential(policy, prev.credentialIndex(device.ID))
+	waitStarted := next.startWaitIfNoFactor(policy, prev, cmd, "")
+	decision := saveAndRemember(next, cmd, verdict{outcome: Done, credential: device.ID, key: device})
+	decision.addNotices(cmd, credentialRemovedNotice(prev, device))
 	if waitStarted {
-		d.notifyOfRemovalWait(c, s)
+		decision.notifyOfRemovalWait(cmd, prev)
 	}
-	return d
+	return decision
 }

@@ -55,55 +55,55 @@ func (q *Suspend) fingerprint() (kind uint8, about uint64) {
 	return requestSuspend, digest(append([]string{q.operationName(), q.Credential}, q.Credentials...)...)
 }
 
-func (q *Suspend) decide(p Policy, s *State, c *Command) Decision {
+func (q *Suspend) decide(policy Policy, prev *State, cmd *Command) Decision {
 	if len(q.Credentials) > 0 {
-		return q.decideForSeveral(p, s, c)
+		return q.decideForSeveral(policy, prev, cmd)
 	}
-	if !q.sharesSuspension(s) {
-		return q.decideAlone(p, s, c)
+	if !q.sharesSuspension(prev) {
+		return q.decideAlone(policy, prev, cmd)
 	}
-	d := q.decideShared(p, s, c)
+	decision := q.decideShared(policy, prev, cmd)
 	if q.Directory {
-		d.Entry.Detail = "by the directory"
+		decision.Entry.Detail = "by the directory"
 	}
-	if p.Level >= LevelSignInFacts && q.Lift && d.Next.Suspended != 0 {
-		d.Entry.Detail = strings.TrimPrefix(d.Entry.Detail+", "+audit.DetailStillSuspended, ", ")
+	if policy.Level >= LevelSignInFacts && q.Lift && decision.Next.Suspended != 0 {
+		decision.Entry.Detail = strings.TrimPrefix(decision.Entry.Detail+", "+audit.DetailStillSuspended, ", ")
 	}
-	return d
+	return decision
 }
 
 // decideAlone suspends or resumes the account or one credential, without regard to a separate suspension by the
 // directory synchronisation. It sends no notice if nothing changes. It works even if too many notices wait: a full
 // outbox must not block a suspension.
-func (q *Suspend) decideAlone(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{outcome: Done, credential: q.Credential, subject: q.Credential}
-	since := s.Suspended
+func (q *Suspend) decideAlone(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{outcome: Done, credential: q.Credential, subject: q.Credential}
+	since := prev.Suspended
 	if q.Credential != "" {
-		since = s.SuspendedAt(q.Credential)
+		since = prev.SuspendedAt(q.Credential)
 	}
 
 	switch {
-	case p.Level < levelSuspensions:
-		return saveAndRemember(n, c, verdict{outcome: RefusedByPolicy, subject: q.Credential})
-	case q.Credential != "" && !s.hasCredential(q.Credential):
-		return saveAndRemember(n, c, verdict{outcome: NotFound, subject: q.Credential})
+	case policy.Level < levelSuspensions:
+		return saveAndRemember(next, cmd, verdict{outcome: RefusedByPolicy, subject: q.Credential})
+	case q.Credential != "" && !prev.hasCredential(q.Credential):
+		return saveAndRemember(next, cmd, verdict{outcome: NotFound, subject: q.Credential})
 	case q.Lift == (since == 0):
-		return saveAndRemember(n, c, a)
+		return saveAndRemember(next, cmd, result)
 	}
 
 	kind := NoticeSuspended
 	if q.Lift {
 		kind = NoticeResumed
 	}
-	n.setSuspension(q.Credential, !q.Lift)
+	next.setSuspension(q.Credential, !q.Lift)
 
-	d := saveAndRemember(n, c, a)
-	if p.Level >= levelProofsEndForGood {
-		q.endPendingAccess(p, s, c, &d)
+	decision := saveAndRemember(next, cmd, result)
+	if policy.Level >= levelProofsEndForGood {
+		q.endPendingAccess(policy, prev, cmd, &decision)
 	}
-	d.notifyOfSuspension(c, kind, q.Credential)
-	return d
+	decision.notifyOfSuspension(cmd, kind, q.Credential)
+	return decision
 }
 
 // setSuspension suspends a credential that isn't suspended yet, or lifts its suspension. If credential is empty, it
@@ -133,41 +133,41 @@ func (s *State) setSuspension(credential string, isSuspended bool) {
 
 // endPendingAccess revokes what a thief may have begun and could finish after the suspension. Suspending the account
 // ends its proofs and unused seeds. Resuming a credential revokes the codes that were sent to it.
-func (q *Suspend) endPendingAccess(p Policy, former *State, c *Command, d *Decision) {
-	switch n := d.Next; {
+func (q *Suspend) endPendingAccess(policy Policy, prev *State, cmd *Command, decision *Decision) {
+	switch next := decision.Next; {
 	case q.Lift: // only now, so that the log could tell a right code from a wrong one meanwhile
-		n.revokeChannelCodes(PhoneChannel(q.Credential))
-		n.revokeChannelCodes(DeviceChannel(q.Credential))
+		next.revokeChannelCodes(PhoneChannel(q.Credential))
+		next.revokeChannelCodes(DeviceChannel(q.Credential))
 	case q.Credential == "":
-		d.endProofsAndTheirSeeds(p, c, former, nil)
+		decision.endProofsAndTheirSeeds(policy, cmd, prev, nil)
 	}
 }
 
 // endProofsAndTheirSeeds invalidates all earlier second-factor checks, and removes the seeds that they authorised and
 // that nobody has used yet, except those in spared. d.Next must be set.
-func (d *Decision) endProofsAndTheirSeeds(p Policy, c *Command, former *State, spared []string) {
-	d.endAllProofs(p, c, former, "")
-	if n := d.Next; n.hasFactor() {
-		d.reportRemovedSeeds(c, n.removeSeeds(p, func(k Credential) bool {
-			return k.Unused && k.ID != n.Invitation.Credential && !slices.Contains(spared, k.ID)
+func (d *Decision) endProofsAndTheirSeeds(policy Policy, cmd *Command, prev *State, spared []string) {
+	d.endAllProofs(policy, cmd, prev, "")
+	if next := d.Next; next.hasFactor() {
+		d.reportRemovedSeeds(cmd, next.removeSeeds(policy, func(credential Credential) bool {
+			return credential.Unused && credential.ID != next.Invitation.Credential && !slices.Contains(spared, credential.ID)
 		}))
 	}
 }
 
 // notifyOfSuspension tells all devices and phones, the suspended ones too. Otherwise a thief with a front-end's key
 // could keep the news from the owner. d.Next must be set.
-func (d *Decision) notifyOfSuspension(c *Command, kind NoticeKind, credential string) {
-	n := d.Next
-	d.addNotices(c, n.suspensionNotice(kind, credential))
-	d.notifyPhones(c, n, Notice{About: kind, Credential: credential, Expires: n.Time + TellFor})
+func (d *Decision) notifyOfSuspension(cmd *Command, kind NoticeKind, credential string) {
+	next := d.Next
+	d.addNotices(cmd, next.suspensionNotice(kind, credential))
+	d.notifyPhones(cmd, next, Notice{About: kind, Credential: credential, Expires: next.Time + TellFor})
 }
 
-func (s *State) suspensionNotice(kind NoticeKind, credential string) Notice {
-	notice := Notice{Kind: kind, Credential: credential, Devices: s.devicesToNotify(&SignIn{})}
-	if k := s.Find(credential); k != nil {
-		notice.Name, notice.Device = k.Name, k.noticeDescription()
-	} else if k := s.Passkey(credential); k != nil {
-		return s.passkeyNotice(kind, k)
+func (s *State) suspensionNotice(kind NoticeKind, credentialID string) Notice {
+	notice := Notice{Kind: kind, Credential: credentialID, Devices: s.devicesToNotify(&SignIn{})}
+	if credential := s.Find(credentialID); credential != nil {
+		notice.Name, notice.Device = credential.Name, credential.noticeDescription()
+	} else if passkey := s.Passkey(credentialID); passkey != nil {
+		return s.passkeyNotice(kind, passkey)
 	}
 	return notice
 }
@@ -182,18 +182,18 @@ func (s *State) validateSuspensions(v *validation) {
 	v.check(s.Suspended >= 0 && s.Suspended <= MaxTime, "suspension", "its time is out of bounds")
 	v.check(len(s.Suspensions) <= maxSuspensions, "suspensions", "too many")
 	v.check(!s.Phantom || s.Suspended == 0 && len(s.Suspensions) == 0, "phantom", "is suspended")
-	for _, x := range s.Suspensions {
-		v.checkText("suspension", x.Credential, 1, MaxID)
-		v.check(x.Since > 0 && x.Since <= MaxTime, "suspension", "its time is out of bounds")
+	for _, suspension := range s.Suspensions {
+		v.checkText("suspension", suspension.Credential, 1, MaxID)
+		v.check(suspension.Since > 0 && suspension.Since <= MaxTime, "suspension", "its time is out of bounds")
 	}
 }
 
 // SuspendedAt returns when a credential of any kind was suspended, or 0 if it isn't suspended. It doesn't consider a
 // suspension of the whole account.
 func (s *State) SuspendedAt(credential string) Time {
-	for _, x := range s.Suspensions {
-		if x.Credential == credential {
-			return x.Since
+	for _, suspension := range s.Suspensions {
+		if suspension.Credential == credential {
+			return suspension.Since
 		}
 	}
 	return 0
@@ -210,8 +210,8 @@ func (s *State) isSuspended(by string) bool {
 		return true
 	}
 	id := credentialOfChannel(by)
-	return slices.ContainsFunc(s.Suspensions, func(x Suspension) bool {
-		return x.Credential == id || hasSameSeed(s.Find(x.Credential), s.Find(id))
+	return slices.ContainsFunc(s.Suspensions, func(suspension Suspension) bool {
+		return suspension.Credential == id || hasSameSeed(s.Find(suspension.Credential), s.Find(id))
 	})
 }
 
@@ -238,11 +238,11 @@ func (s *State) isTwoStepCredential(id string) bool {
 }
 
 // liftSuspensions ends the suspensions of some credentials. s is the new state.
-func (s *State) liftSuspensions(of func(credential string) bool) {
+func (s *State) liftSuspensions(shouldLift func(credential string) bool) {
 	var kept []Suspension
-	for _, x := range s.Suspensions {
-		if !of(x.Credential) {
-			kept = append(kept, x)
+	for _, suspension := range s.Suspensions {
+		if !shouldLift(suspension.Credential) {
+			kept = append(kept, suspension)
 		}
 	}
 	s.Suspensions = kept

@@ -17,11 +17,11 @@ const levelNewSeedEndsUnused = 7
 // removeUnusedSeeds removes and returns the seeds that were enrolled but never confirmed with a code. It removes none
 // if the policy lets anybody add a credential without a proof, because removing them would then protect nothing. s is
 // the new state.
-func (s *State) removeUnusedSeeds(p Policy) (ended []Credential) {
-	if p.OpenEnrolment {
+func (s *State) removeUnusedSeeds(policy Policy) (ended []Credential) {
+	if policy.OpenEnrolment {
 		return nil
 	}
-	return s.removeSeeds(p, func(k Credential) bool { return k.Unused })
+	return s.removeSeeds(policy, func(k Credential) bool { return k.Unused })
 }
 
 // withSeedExpiries returns a state in which each unused seed has an expiry time. An invitation's seed expires with the
@@ -33,42 +33,42 @@ func (s *State) withSeedExpiries(at Time) *State {
 		return s
 	}
 
-	n := *s
-	n.cloneCredentials()
-	for i := range n.Credentials {
-		switch k := &n.Credentials[i]; {
-		case !lacksExpiry(*k):
-		case k.ID == n.Invitation.Credential:
-			k.Expires = n.Invitation.Expires
+	next := *s
+	next.cloneCredentials()
+	for i := range next.Credentials {
+		switch credential := &next.Credentials[i]; {
+		case !lacksExpiry(*credential):
+		case credential.ID == next.Invitation.Credential:
+			credential.Expires = next.Invitation.Expires
 		default:
-			k.Expires = max(at, n.Time) + UnusedSeedLife
+			credential.Expires = max(at, next.Time) + UnusedSeedLife
 		}
 	}
-	return &n
+	return &next
 }
 
 func (c *Credential) hasExpired(at Time) bool { return c.Expires != 0 && at >= c.Expires }
 
 // expireUnusedSeeds gives a new unused seed its expiry, and removes those that have expired. d.Next must be set.
-func (d *Decision) expireUnusedSeeds(p Policy, c *Command) {
-	n := d.Next
-	n.Credentials = n.withSeedExpiries(n.Time).Credentials
+func (d *Decision) expireUnusedSeeds(policy Policy, cmd *Command) {
+	next := d.Next
+	next.Credentials = next.withSeedExpiries(next.Time).Credentials
 	if d.Entry != nil { // otherwise the removal would have no record. An expired seed matches no code meanwhile
-		d.reportRemovedSeeds(c, n.removeSeeds(p, func(k Credential) bool { return k.hasExpired(n.Time) }))
+		d.reportRemovedSeeds(cmd, next.removeSeeds(policy, func(k Credential) bool { return k.hasExpired(next.Time) }))
 	}
 }
 
 // reportRemovedSeeds adds an entry and a notice for each seed that was removed unused. d.Next must be set.
-func (d *Decision) reportRemovedSeeds(c *Command, ended []Credential) {
+func (d *Decision) reportRemovedSeeds(cmd *Command, ended []Credential) {
 	if d.Entry == nil {
 		return
 	}
 	for i := range ended {
-		k := &ended[i]
-		d.addEntry((*Remove).operationName(nil), k.ID, "")
-		e := d.Also[len(d.Also)-1]
-		e.KeyVersion, e.MACs, e.Outcome, e.Detail = k.KeyVersion, 0, Done.String(), "never used"
-		d.addNotices(c, credentialRemovedNotice(d.Next, k))
+		seed := &ended[i]
+		d.addEntry((*Remove).operationName(nil), seed.ID, "")
+		entry := d.Also[len(d.Also)-1]
+		entry.KeyVersion, entry.MACs, entry.Outcome, entry.Detail = seed.KeyVersion, 0, Done.String(), "never used"
+		d.addNotices(cmd, credentialRemovedNotice(d.Next, seed))
 	}
 }
 

@@ -37,39 +37,41 @@ func (p WebPolicy) validate() error {
 	return nil
 }
 
-// refusesWebApp reports that the credential is a web app, and that policy accepts none. k may be nil.
-func (p WebPolicy) refusesWebApp(k *Credential) bool { return p.NoWebDevices && k.IsWebApp() }
+// refusesWebApp reports that the credential is a web app, and that policy accepts none. credential may be nil.
+func (p WebPolicy) refusesWebApp(credential *Credential) bool {
+	return p.NoWebDevices && credential.IsWebApp()
+}
 
 // isBarredUnder reports whether a credential or channel is unusable now: either isBarred says so, or it is a web app
 // and the policy refuses those.
-func (s *State) isBarredUnder(p Policy, by string) bool {
-	return s.isBarred(by) || p.refusesWebApp(s.Find(credentialOfChannel(by)))
+func (s *State) isBarredUnder(policy Policy, by string) bool {
+	return s.isBarred(by) || policy.refusesWebApp(s.Find(credentialOfChannel(by)))
 }
 
 // WebResetFrom returns the time from which a web app may request a password reset, or 0 if it may not. Whoever has such
 // an app and can unlock it has both factors. The wait gives the owner time to notice an app that somebody else has
 // added.
-func (s *State) WebResetFrom(p Policy, k *Credential) Time {
-	if !k.IsWebApp() || !k.Locked || !p.AllowWebReset || p.IsOfficer || p.PasskeyRequired || !p.ShowsCodes(k) || s.isBarred(k.ID) {
+func (s *State) WebResetFrom(policy Policy, credential *Credential) Time {
+	if !credential.IsWebApp() || !credential.Locked || !policy.AllowWebReset || policy.IsOfficer || policy.PasskeyRequired || !policy.ShowsCodes(credential) || s.isBarred(credential.ID) {
 		return 0
 	}
-	return k.Added + Time(orDefaultCapped(p.WebResetDays, DefaultWebResetDays, MaxRecoveryDays))*24*60*60*1000
+	return credential.Added + Time(orDefaultCapped(policy.WebResetDays, DefaultWebResetDays, MaxRecoveryDays))*24*60*60*1000
 }
 
-// refusesWebReset reports whether the device k is a web app that may not request a password reset now. That is so if
+// refusesWebReset reports whether the device is a web app that may not request a password reset now. That is so if
 // the policy forbids it, if the app's waiting period isn't over, or if the owner didn't unlock the app for this request
 // (isPresent is false).
-func (s *State) refusesWebReset(p Policy, k *Credential, isPresent bool, now Time) bool {
-	if p.Level < LevelWebApps || !k.IsWebApp() {
+func (s *State) refusesWebReset(policy Policy, device *Credential, isPresent bool, now Time) bool {
+	if policy.Level < LevelWebApps || !device.IsWebApp() {
 		return false
 	}
-	from := s.WebResetFrom(p, k)
+	from := s.WebResetFrom(policy, device)
 	return from == 0 || now < from || !isPresent
 }
 
 // refusesWebGrant reports whether a grant for a password reset was given to a web app that the current policy no longer
 // allows to use it.
-func (s *State) refusesWebGrant(p Policy, g *Grant, now Time) bool {
-	k := s.Find(credentialOfChannel(g.By))
-	return p.refusesWebApp(k) || !p.Reset.ByCode && s.refusesWebReset(p, k, true, now)
+func (s *State) refusesWebGrant(policy Policy, grant *Grant, now Time) bool {
+	credential := s.Find(credentialOfChannel(grant.By))
+	return policy.refusesWebApp(credential) || !policy.Reset.ByCode && s.refusesWebReset(policy, credential, true, now)
 }

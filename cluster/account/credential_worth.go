@@ -27,36 +27,36 @@ func (s *State) validateInheritedMethods(v *validation) {
 	const maxHeirs = maxSuspensions + 2*MaxSignIns // all credentials, and the removed ones that sign-ins name
 	v.check(len(s.Inherited) <= maxHeirs*len(factorMethods), "inherited methods", "too many")
 
-	for _, x := range s.Inherited {
-		v.checkText("inherited method", x.Credential, 1, MaxID)
-		v.check(isFactorMethod(x.Method) && x.Until > 0 && x.Until <= MaxTime, "inherited method",
+	for _, inherited := range s.Inherited {
+		v.checkText("inherited method", inherited.Credential, 1, MaxID)
+		v.check(isFactorMethod(inherited.Method) && inherited.Until > 0 && inherited.Until <= MaxTime, "inherited method",
 			"has inconsistent or invalid fields")
 	}
 }
 
 // ListInheritedMethods returns the methods that an access rule must allow, besides the credential's own, to accept the
-// credential. waitsUntil is when the last temporary one expires, or 0 if there is none. p.Level must be set.
-func (s *State) ListInheritedMethods(p Policy, credential string, now Time) (methods []string, waitsUntil Time) {
-	if p.Level < levelInheritedMethods {
+// credential. waitsUntil is when the last temporary one expires, or 0 if there is none. policy.Level must be set.
+func (s *State) ListInheritedMethods(policy Policy, credentialID string, now Time) (methods []string, waitsUntil Time) {
+	if policy.Level < levelInheritedMethods {
 		return nil, 0
 	}
 
 	hasRecord := false
-	for _, x := range s.Inherited {
-		if x.Until = s.findEndOfWait(x, now); x.Credential != credential || now >= x.Until {
+	for _, inherited := range s.Inherited {
+		if inherited.Until = s.findEndOfWait(inherited, now); inherited.Credential != credentialID || now >= inherited.Until {
 			continue
 		}
 		hasRecord = true
-		if x.Method != methodPasskey {
-			methods = append(methods, x.Method)
+		if inherited.Method != methodPasskey {
+			methods = append(methods, inherited.Method)
 		}
-		if x.Until != MaxTime {
-			waitsUntil = max(waitsUntil, x.Until)
+		if inherited.Until != MaxTime {
+			waitsUntil = max(waitsUntil, inherited.Until)
 		}
 	}
 
 	// A device's signature is worth what its codes are. So is a browser that became trusted at an earlier level.
-	if k := s.Find(credential); k != nil && k.Kind == Device || s.Browser(credential) != nil && !hasRecord {
+	if credential := s.Find(credentialID); credential != nil && credential.Kind == Device || s.Browser(credentialID) != nil && !hasRecord {
 		methods = append(methods, methodOTP)
 	}
 	return methods, waitsUntil
@@ -64,19 +64,19 @@ func (s *State) ListInheritedMethods(p Policy, credential string, now Time) (met
 
 // findEndOfWait returns when a new credential stops counting as the sign-in method that authorised its addition. For a
 // seed, the time only starts to run with its first code, because only then is the owner told of it.
-func (s *State) findEndOfWait(x InheritedMethod, now Time) Time {
-	if k := s.Find(x.Credential); k != nil && k.Unused && now > k.Added {
-		return min(x.Until+now-k.Added, MaxTime)
+func (s *State) findEndOfWait(inherited InheritedMethod, now Time) Time {
+	if credential := s.Find(inherited.Credential); credential != nil && credential.Unused && now > credential.Added {
+		return min(inherited.Until+now-credential.Added, MaxTime)
 	}
-	return x.Until
+	return inherited.Until
 }
 
 // findOwnMethod returns the method that a credential normally counts as in access rules.
 func (s *State) findOwnMethod(credential string, now Time) string {
 	isByPhone := func(x SignIn) bool { return x.By == PhoneChannel(credential) } // a step-up can outlive its phone
 
-	switch k := s.Passkey(credential); {
-	case k != nil && !k.IsWaiting(now):
+	switch passkey := s.Passkey(credential); {
+	case passkey != nil && !passkey.IsWaiting(now):
 		return methodPasskey
 	case s.Phone(credential) != nil, slices.ContainsFunc(s.SignIns, isByPhone):
 		return methodPhone
@@ -91,62 +91,62 @@ func (s *State) findOwnMethod(credential string, now Time) string {
 // updateInheritedMethods records, for each credential that a command has added, the methods that authorised it, and
 // drops obsolete records. Apply calls it after every command, so that no way to add one can forget it. d.Next must be
 // set.
-func (d *Decision) updateInheritedMethods(p Policy, former *State, c *Command) {
-	n := d.Next
-	if len(n.Inherited) > 0 {
-		n.Inherited = slices.Clone(n.Inherited)
-		for i, x := range n.Inherited {
-			if k := n.Find(x.Credential); k != nil && !k.Unused { // this may have been its first code
-				n.Inherited[i].Until = former.findEndOfWait(x, n.Time)
+func (d *Decision) updateInheritedMethods(policy Policy, prev *State, cmd *Command) {
+	next := d.Next
+	if len(next.Inherited) > 0 {
+		next.Inherited = slices.Clone(next.Inherited)
+		for i, inherited := range next.Inherited {
+			if credential := next.Find(inherited.Credential); credential != nil && !credential.Unused { // this may have been its first code
+				next.Inherited[i].Until = prev.findEndOfWait(inherited, next.Time)
 			}
 		}
 
-		n.Inherited = copyWithout(n.Inherited, func(x InheritedMethod) bool {
-			isProver := func(signIn SignIn) bool { return signIn.Prover() == x.Credential }
-			isOver := n.Time >= n.findEndOfWait(x, n.Time)
-			return isOver || !n.hasCredential(x.Credential) && !slices.ContainsFunc(n.SignIns, isProver)
+		next.Inherited = copyWithout(next.Inherited, func(inherited InheritedMethod) bool {
+			isProver := func(signIn SignIn) bool { return signIn.Prover() == inherited.Credential }
+			isOver := next.Time >= next.findEndOfWait(inherited, next.Time)
+			return isOver || !next.hasCredential(inherited.Credential) && !slices.ContainsFunc(next.SignIns, isProver)
 		})
 	}
 
-	for _, k := range n.listAdditions() {
-		if k.at == n.Time && (!former.hasCredential(k.id) || d.hasAddedAgain(c, k.id)) {
-			n.inheritMethods(k.id, former, d.listProvers(p, former, c))
+	for _, added := range next.listAdditions() {
+		if added.at == next.Time && (!prev.hasCredential(added.id) || d.hasAddedAgain(cmd, added.id)) {
+			next.inheritMethods(added.id, prev, d.listProvers(policy, prev, cmd))
 		}
 	}
 }
 
 // hasAddedAgain reports whether the command has added a credential under an id that the account may have had already: a
 // new set of backup codes, or an unconfirmed phone whose number was added again.
-func (d *Decision) hasAddedAgain(c *Command, credential string) bool {
+func (d *Decision) hasAddedAgain(cmd *Command, credential string) bool {
 	if d.Result.Credential != credential {
 		return false
 	}
 	phone := d.Next.Phone(credential)
-	return c.MakeBackupCodes != nil || c.AddPhone != nil && phone != nil && phone.Verified == 0
+	return cmd.MakeBackupCodes != nil || cmd.AddPhone != nil && phone != nil && phone.Verified == 0
 }
 
 // listProvers lists the credentials with which the owner may have authorised adding a new one. It is empty if something
 // else authorised it, such as an invitation.
-func (d *Decision) listProvers(p Policy, former *State, c *Command) (provers []string) {
-	x := former.SignIn(c.FindStepUp())
-	if c.Enter != nil { // a device is registered with its code
-		x = d.Next.SignIn(c.Enter.SignIn)
+func (d *Decision) listProvers(policy Policy, prev *State, cmd *Command) (provers []string) {
+	stepUp := prev.SignIn(cmd.FindStepUp())
+	if cmd.Enter != nil { // a device is registered with its code
+		stepUp = d.Next.SignIn(cmd.Enter.SignIn)
 	}
-	isProved := x != nil && x.End == Verified
+	isProved := stepUp != nil && stepUp.End == Verified
 
 	switch {
-	case isProved && c.TrustBrowser != nil:
-		return []string{x.Prover()}
-	case c.addsWithoutOwnersProof(), former.Invitable(p, c.Time), isProved && x.Invited:
+	case isProved && cmd.TrustBrowser != nil:
+		return []string{stepUp.Prover()}
+	case cmd.addsWithoutOwnersProof(), prev.Invitable(policy, cmd.Time), isProved && stepUp.Invited:
 		return nil
 	case isProved:
-		return []string{x.Prover()}
+		return []string{stepUp.Prover()}
 	}
 
 	// Some additions need not name their proof, as just after a phone was confirmed. It may have been any factor.
-	for _, k := range former.listAdditions() {
-		if isFactorMethod(former.findOwnMethod(k.id, d.Next.Time)) {
-			provers = append(provers, k.id)
+	for _, added := range prev.listAdditions() {
+		if isFactorMethod(prev.findOwnMethod(added.id, d.Next.Time)) {
+			provers = append(provers, added.id)
 		}
 	}
 	return provers
@@ -162,18 +162,18 @@ func (c *Command) addsWithoutOwnersProof() bool {
 
 // inheritMethods makes the new credential heir inherit the methods of provers, the credentials that authorised it,
 // including the methods that they have inherited. s is the new state.
-func (s *State) inheritMethods(heir string, former *State, provers []string) {
+func (s *State) inheritMethods(heir string, prev *State, provers []string) {
 	ends := map[string]Time{}
 	for _, prover := range provers {
-		method, end := former.findOwnMethod(prover, s.Time), min(s.Time+passkeyWait, MaxTime)
-		if k := former.Passkey(prover); k != nil && k.IsWaiting(s.Time) {
-			end = min(end, k.WaitsUntil)
+		method, end := prev.findOwnMethod(prover, s.Time), min(s.Time+passkeyWait, MaxTime)
+		if passkey := prev.Passkey(prover); passkey != nil && passkey.IsWaiting(s.Time) {
+			end = min(end, passkey.WaitsUntil)
 		}
 		ends[method] = max(ends[method], end)
 	}
-	for _, x := range former.Inherited {
-		if slices.Contains(provers, x.Credential) {
-			ends[x.Method] = max(ends[x.Method], former.findEndOfWait(x, s.Time))
+	for _, inherited := range prev.Inherited {
+		if slices.Contains(provers, inherited.Credential) {
+			ends[inherited.Method] = max(ends[inherited.Method], prev.findEndOfWait(inherited, s.Time))
 		}
 	}
 

@@ -212,9 +212,9 @@ func (d *Decision) addEntry(operation, key, subject string) {
 	if d.Entry == nil {
 		return
 	}
-	e := *d.Entry
-	e.Operation, e.Key, e.KeyVersion, e.Subject, e.MACs, e.Coalesced = operation, key, 1, subject, 1, 0
-	d.Also = append(d.Also, &e)
+	entry := *d.Entry
+	entry.Operation, entry.Key, entry.KeyVersion, entry.Subject, entry.MACs, entry.Coalesced = operation, key, 1, subject, 1, 0
+	d.Also = append(d.Also, &entry)
 }
 
 // Names of log entries that several kinds write, or that follow another entry. They are signed: never change one.

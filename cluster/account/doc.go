@@ -46,7 +46,9 @@
 //
 // # Conventions
 //
-// In a decide method, p is the policy, s the old state, c the command and q its kind. s is never written to: nextState makes the
-// new state n, and a slice of n must be cloned before it is changed. The method returns saveAndRemember, saveState, logOnly or
-// staleDecision.
+// In a decide method, cmd is the command, the receiver q is its kind, and prev is the state before it. prev is never
+// written to: nextState makes the new state, next, and a slice of next must be cloned before it is changed. The method
+// collects its verdict in result, and returns saveAndRemember, saveState, logOnly or staleDecision.
+//
+// A parameter named state can be either state. So can the receiver s, unless the method changes it: then it is next.
 package account

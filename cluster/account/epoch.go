@@ -31,51 +31,51 @@ const (
 	gapGuesses = 2
 )
 
-// Enter returns the state as adjusted for restores from a backup. If it was last written in an earlier epoch than e,
+// Enter returns the state as adjusted for restores from a backup. If it was last written before this epoch,
 // Enter assumes the worst about the gap: codes are spent, the guesses are used up, and whatever may have been revoked
 // is revoked. Each read does this, until the next write stores the result. So a restore needn't rewrite the accounts.
-func (s *State) Enter(e Epoch) *State {
-	if s == nil || s.Epoch >= e.Number {
+func (s *State) Enter(epoch Epoch) *State {
+	if s == nil || s.Epoch >= epoch.Number {
 		return s
 	}
 
-	gaps := max(e.Number-max(s.Epoch, 1), 1) // the epoch after the first has the number 2
-	n := *s
-	n.Epoch = e.Number
-	if !n.Phantom {
-		n.Keys++
+	gaps := max(epoch.Number-max(s.Epoch, 1), 1) // the epoch after the first has the number 2
+	next := *s
+	next.Epoch = epoch.Number
+	if !next.Phantom {
+		next.Keys++
 	}
-	n.cloneCredentials()
-	for i := range n.Credentials {
-		k := &n.Credentials[i]
-		k.spendCodesInGap(e.Gap, gaps)
-		if k.Expires != 0 && k.ID == s.Invitation.Credential { // it ends with its invitation
-			k.Expires = k.Added
+	next.cloneCredentials()
+	for i := range next.Credentials {
+		credential := &next.Credentials[i]
+		credential.spendCodesInGap(epoch.Gap, gaps)
+		if credential.Expires != 0 && credential.ID == s.Invitation.Credential { // it ends with its invitation
+			credential.Expires = credential.Added
 		}
 	}
 
-	n.Attempts.Charge = max(n.Attempts.Charge, Budget) // the next wrong code begins the delays
-	n.SignIns, n.Browsers, n.Invitation, n.Pass = nil, Browsers{}, Invitation{}, Pass{}
-	n.Access = Access{Next: s.Access.Next}
-	if n.BackupCodes.Left = nil; s.hasFactor() && !n.hasFactor() { // any may have been used. The account stays closed
-		n.Removable = e.Gap + DefaultRemovalDays*24*60*60*1000
+	next.Attempts.Charge = max(next.Attempts.Charge, Budget) // the next wrong code begins the delays
+	next.SignIns, next.Browsers, next.Invitation, next.Pass = nil, Browsers{}, Invitation{}, Pass{}
+	next.Access = Access{Next: s.Access.Next}
+	if next.BackupCodes.Left = nil; s.hasFactor() && !next.hasFactor() { // any may have been used. The account stays closed
+		next.Removable = epoch.Gap + DefaultRemovalDays*24*60*60*1000
 	}
-	if e.EndsRemovals && n.hasFactor() { // the owner may have stopped it. The next request begins a wait, and tells them
-		n.Removable = 0
-	} else if n.Removable > 0 { // the wait begins again, and the account stays closed
-		n.Removable = max(n.Removable, e.Gap+DefaultRemovalDays*24*60*60*1000)
-	}
-
-	n.Phones = append([]Phone(nil), s.Phones...)
-	for i := range n.Phones {
-		n.Phones[i].Code, n.Phones[i].CodeAt = 0, 0
+	if epoch.EndsRemovals && next.hasFactor() { // the owner may have stopped it. The next request begins a wait, and tells them
+		next.Removable = 0
+	} else if next.Removable > 0 { // the wait begins again, and the account stays closed
+		next.Removable = max(next.Removable, epoch.Gap+DefaultRemovalDays*24*60*60*1000)
 	}
 
-	n.Channels.Made += gaps * gapCodes
-	n.TwoStep.Made += gaps * gapCodes
-	n.TwoStep.Code, n.TwoStep.To, n.TwoStep.Until, n.TwoStep.Proved = 0, "", 0, 0
-	n.TwoStep.Wrong = max(n.TwoStep.Wrong, MaxStepGuesses-gapGuesses)
-	return &n
+	next.Phones = append([]Phone(nil), s.Phones...)
+	for i := range next.Phones {
+		next.Phones[i].Code, next.Phones[i].CodeAt = 0, 0
+	}
+
+	next.Channels.Made += gaps * gapCodes
+	next.TwoStep.Made += gaps * gapCodes
+	next.TwoStep.Code, next.TwoStep.To, next.TwoStep.Until, next.TwoStep.Proved = 0, "", 0, 0
+	next.TwoStep.Wrong = max(next.TwoStep.Wrong, MaxStepGuesses-gapGuesses)
+	return &next
 }
 
 // spendCodesInGap marks as spent all codes that may have been accepted during the time lost in restores. gaps is the
@@ -109,19 +109,19 @@ func (e Epoch) CodesFrom(period uint16) Time {
 // A name without credentials gets the time that applies to a usual authenticator app. Until that time, every account
 // that has to wait gets the same answer. Only afterwards does an account with a slow clock or a long TOTP period get
 // its own, later time.
-func (e Epoch) Unjudged(s *State, device string, now Time) (until Time) {
+func (e Epoch) Unjudged(state *State, device string, now Time) (until Time) {
 	if e.Number == 0 || now < e.Gap-MaxLag { // a restore with a clock that was far ahead must not stop every code
 		return 0
 	}
 
 	usual := e.CodesFrom(DecoyParams.Period)
 	until = usual
-	if s != nil && slices.ContainsFunc(s.Credentials, func(c Credential) bool { return device == "" || c.ID == device }) {
+	if state != nil && slices.ContainsFunc(state.Credentials, func(c Credential) bool { return device == "" || c.ID == device }) {
 		until = 0
-		for i := range s.Credentials {
-			c := &s.Credentials[i]
-			if period := c.Params.Period; (device == "" || c.ID == device) && c.Params.Mode == otp.TOTP && c.Watermark == lastStepInGap(e.Gap, period) {
-				until = max(until, e.CodesFrom(period)+Time(max(-c.Drift-skewSteps, 0))*Time(period)*1000)
+		for i := range state.Credentials {
+			credential := &state.Credentials[i]
+			if period := credential.Params.Period; (device == "" || credential.ID == device) && credential.Params.Mode == otp.TOTP && credential.Watermark == lastStepInGap(e.Gap, period) {
+				until = max(until, e.CodesFrom(period)+Time(max(-credential.Drift-skewSteps, 0))*Time(period)*1000)
 			}
 		}
 	}

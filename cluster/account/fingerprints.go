@@ -27,9 +27,9 @@ func (c *Command) isPlainCode() bool {
 
 // hasOutdatedKey reports whether the MACs by which a repeated code is recognised were made with a key that has been
 // rotated since. The account may remember the same code under the new key, and would charge for it again.
-func (c *Command) hasOutdatedKey(p Policy) bool {
+func (c *Command) hasOutdatedKey(policy Policy) bool {
 	hasMAC := len(c.CodeMAC) > 0 || c.Verify != nil && len(c.Verify.Repeat) > 0 || c.Enter != nil && len(c.Enter.Repeat) > 0
-	return hasMAC && c.isPlainCode() && c.FingerprintKey != p.FingerprintKey
+	return hasMAC && c.isPlainCode() && c.FingerprintKey != policy.FingerprintKey
 }
 
 // maxDerivedKeysOfRetry is how many key versions are tried to recognise a retried request after a key rotation. The
@@ -51,9 +51,9 @@ func (s *State) OtherKeysOfWrongTexts(except uint32) (keys []uint32) {
 	if s == nil {
 		return nil
 	}
-	for _, w := range s.WrongTexts {
-		if w.Key != except && !slices.Contains(keys, w.Key) {
-			keys = append(keys, w.Key)
+	for _, wrong := range s.WrongTexts {
+		if wrong.Key != except && !slices.Contains(keys, wrong.Key) {
+			keys = append(keys, wrong.Key)
 		}
 	}
 	return keys

@@ -34,48 +34,48 @@ type FormerToken struct {
 	Pepper uint32 `cbor:"2,keyasint,omitempty"`
 }
 
-// EnterRotation returns the state as adjusted for the key rotation r. As with Enter, each read does this, until the
+// EnterRotation returns the state as adjusted for the key rotation. As with Enter, each read does this, until the
 // next write stores the result.
 //
 // All trusted browsers are revoked. Codes that were already sent, and the owner's veto links, go on working with the
 // old keys. Grants and the link that turns two-factor protection off go on working too, unless the old keys were
 // stolen: the thief could compute their tokens.
-func (s *State) EnterRotation(r Rotation) *State {
-	if s == nil || s.KeyVersions.Present >= r.Version {
+func (s *State) EnterRotation(rotation Rotation) *State {
+	if s == nil || s.KeyVersions.Present >= rotation.Version {
 		return s
 	}
 
-	n := *s
-	n.KeyVersions = KeyVersions{Present: r.Version, Former: s.KeyVersions.Present, LastCode: s.Channels.Made, LastStepCode: s.TwoStep.Made}
-	n.Browsers = Browsers{}
-	n.liftSuspensions(func(id string) bool { return s.Browser(id) != nil })
+	next := *s
+	next.KeyVersions = KeyVersions{Present: rotation.Version, Former: s.KeyVersions.Present, LastCode: s.Channels.Made, LastStepCode: s.TwoStep.Made}
+	next.Browsers = Browsers{}
+	next.liftSuspensions(func(id string) bool { return s.Browser(id) != nil })
 	kept := s.VetoLinks(s.Time)
-	if r.AfterTheft <= s.KeyVersions.Present {
+	if rotation.AfterTheft <= s.KeyVersions.Present {
 		kept = append(kept, s.Enrolment.Link)
-		for _, g := range s.Access.Grants {
-			kept = append(kept, g.Random)
+		for _, grant := range s.Access.Grants {
+			kept = append(kept, grant.Random)
 		}
 	}
 
 	for _, nonce := range kept {
 		if len(nonce) > 0 {
-			n.KeyVersions.Tokens = append(n.KeyVersions.Tokens, FormerToken{nonce, s.KeyVersions.OfToken(nonce)})
+			next.KeyVersions.Tokens = append(next.KeyVersions.Tokens, FormerToken{nonce, s.KeyVersions.OfToken(nonce)})
 		}
 	}
-	return &n
+	return &next
 }
 
-// OfCode returns the version of the key that computes the sent or pushed code with sequence number n.
-func (k *KeyVersions) OfCode(n uint32) uint32 {
-	if n != 0 && n <= k.LastCode {
+// OfCode returns the version of the key that computes the sent or pushed code with this sequence number.
+func (k *KeyVersions) OfCode(number uint32) uint32 {
+	if number != 0 && number <= k.LastCode {
 		return k.Former
 	}
 	return k.Present
 }
 
-// OfStepCode returns the version of the key that computes the two-step verification code with sequence number n.
-func (k *KeyVersions) OfStepCode(n uint32) uint32 {
-	if n != 0 && n <= k.LastStepCode {
+// OfStepCode returns the version of the key that computes the two-step verification code with this sequence number.
+func (k *KeyVersions) OfStepCode(number uint32) uint32 {
+	if number != 0 && number <= k.LastStepCode {
 		return k.Former
 	}
 	return k.Present
@@ -84,9 +84,9 @@ func (k *KeyVersions) OfStepCode(n uint32) uint32 {
 // OfToken returns the version of the MAC key (the pepper) that made a link's or a grant's token. nonce is the link, or
 // Grant.Random.
 func (k *KeyVersions) OfToken(nonce []byte) uint32 {
-	for _, t := range k.Tokens {
-		if bytes.Equal(t.Nonce, nonce) {
-			return t.Pepper
+	for _, token := range k.Tokens {
+		if bytes.Equal(token.Nonce, nonce) {
+			return token.Pepper
 		}
 	}
 	return k.Present
@@ -94,11 +94,11 @@ func (k *KeyVersions) OfToken(nonce []byte) uint32 {
 
 // AppPasswordPeppers lists the versions of the MAC key (the pepper) under which an app password is tried, the present
 // one last. The previous one is always among them, so that the time of an answer doesn't tell who has old passwords.
-func (s *State) AppPasswordPeppers(r Rotation) []uint32 {
-	versions := []uint32{r.Previous, r.Version}
+func (s *State) AppPasswordPeppers(rotation Rotation) []uint32 {
+	versions := []uint32{rotation.Previous, rotation.Version}
 	if s != nil {
-		for _, k := range s.AppPasswords.List {
-			versions = append(versions, k.Pepper)
+		for _, password := range s.AppPasswords.List {
+			versions = append(versions, password.Pepper)
 		}
 	}
 	slices.Sort(versions)
@@ -129,14 +129,14 @@ type pepperedSecret struct {
 }
 
 func (s *State) listPepperedSecrets() (all []pepperedSecret) {
-	if b := &s.BackupCodes; len(b.Left) > 0 {
-		all = append(all, pepperedSecret{BackupCodesID, b.Added, b.Pepper})
+	if codes := &s.BackupCodes; len(codes.Left) > 0 {
+		all = append(all, pepperedSecret{BackupCodesID, codes.Added, codes.Pepper})
 	}
-	if t := &s.TwoStep; len(t.Key) > 0 {
-		all = append(all, pepperedSecret{RecoveryKeyID, t.KeyAt, t.KeyPepper})
+	if twoStep := &s.TwoStep; len(twoStep.Key) > 0 {
+		all = append(all, pepperedSecret{RecoveryKeyID, twoStep.KeyAt, twoStep.KeyPepper})
 	}
-	for _, k := range s.AppPasswords.List {
-		all = append(all, pepperedSecret{k.ID, k.Added, k.Pepper})
+	for _, password := range s.AppPasswords.List {
+		all = append(all, pepperedSecret{password.ID, password.Added, password.Pepper})
 	}
 	return all
 }
@@ -151,73 +151,73 @@ func (s *State) CountSecretsBelow(version uint32) int {
 // the keys of that time can compute the codes of the seeds, and guess at the others offline.
 func (s *State) ExposedCredentials(until Time) (ids []string) {
 	for i := range s.Credentials {
-		if k := &s.Credentials[i]; k.Added < until {
-			ids = append(ids, k.ID)
+		if credential := &s.Credentials[i]; credential.Added < until {
+			ids = append(ids, credential.ID)
 		}
 	}
-	for _, x := range s.listPepperedSecrets() {
-		if x.added < until {
-			ids = append(ids, x.id)
+	for _, secret := range s.listPepperedSecrets() {
+		if secret.added < until {
+			ids = append(ids, secret.id)
 		}
 	}
 	return ids
 }
 
-// ApplyRotation completes a decision about the state s in a cluster whose keys have been rotated. A new record gets the present
+// ApplyRotation completes a decision about prev in a cluster whose keys have been rotated. A new record gets the present
 // version, and each log entry names the version that was used.
-func (d *Decision) ApplyRotation(r Rotation, s *State, c *Command) {
-	if r.Version == 0 {
+func (d *Decision) ApplyRotation(rotation Rotation, prev *State, cmd *Command) {
+	if rotation.Version == 0 {
 		return
 	}
-	if c.FingerprintKey != 0 && c.FingerprintKey < r.Version { // the node evaluated an attempt before it knew of the rotation
+	if cmd.FingerprintKey != 0 && cmd.FingerprintKey < rotation.Version { // the node evaluated an attempt before it knew of the rotation
 		*d = staleDecision
 		return
 	}
 
 	if d.Next != nil {
-		d.Next.KeyVersions.Present = r.Version
+		d.Next.KeyVersions.Present = rotation.Version
 	}
-	for _, e := range d.Entries() {
-		if e.Key != CodeKey && e.Key != PepperKey && e.Key != deviceTrustKey {
+	for _, entry := range d.Entries() {
+		if entry.Key != CodeKey && entry.Key != PepperKey && entry.Key != deviceTrustKey {
 			continue
 		}
-		e.KeyVersion = r.Version
-		if s != nil && (e == d.Entry || c.Fetch != nil) {
-			e.KeyVersion = max(s.findUsedKeyVersion(c), 1)
+		entry.KeyVersion = rotation.Version
+		if prev != nil && (entry == d.Entry || cmd.Fetch != nil) {
+			entry.KeyVersion = max(prev.findUsedKeyVersion(cmd), 1)
 		}
 	}
 }
 
 // findUsedKeyVersion returns the version of the key with which a command's secret was made or compared.
-func (s *State) findUsedKeyVersion(c *Command) uint32 {
-	k := &s.KeyVersions
+func (s *State) findUsedKeyVersion(cmd *Command) uint32 {
+	versions := &s.KeyVersions
 	switch {
-	case c.MakeBackupCodes != nil:
-		return c.MakeBackupCodes.Pepper
-	case c.VerifyBackupCode != nil:
-		return c.VerifyBackupCode.Pepper
-	case c.CreateAppPassword != nil && len(c.CreateAppPassword.Password.MAC) > 0:
-		return c.CreateAppPassword.Password.Pepper
-	case c.VerifyAppPassword != nil && s.HasAppPassword(c.VerifyAppPassword.MAC):
-		return s.AppPasswords.List[s.AppPasswords.indexOfMAC(c.VerifyAppPassword.MAC)].Pepper
-	case c.VerifyTwoStep != nil && c.VerifyTwoStep.Recovery:
-		return c.VerifyTwoStep.Pepper
-	case c.VerifyTwoStep != nil:
-		return k.OfStepCode(c.VerifyTwoStep.Code)
-	case c.Enter != nil && len(c.Enter.Codes) > 0:
-		return k.OfCode(c.Enter.Codes[0].N)
-	case c.Fetch != nil && s.SignIn(c.Fetch.SignIn) != nil:
-		return k.OfCode(s.SignIn(c.Fetch.SignIn).Code(DeviceChannel(c.Fetch.Device)))
-	case c.VerifyPhone != nil:
-		return k.OfCode(c.VerifyPhone.Code)
-	case c.RecoveryAct != nil && c.RecoveryAct.Attempt != nil:
-		return k.OfCode(c.RecoveryAct.Attempt.Code)
-	case c.Veto != nil:
-		return k.OfToken(c.Veto.Link)
-	case c.Unprotect != nil:
-		return k.OfToken(c.Unprotect.Link)
-	case c.RedeemGrant != nil:
-		return k.OfToken(c.RedeemGrant.Random)
+	case cmd.MakeBackupCodes != nil:
+		return cmd.MakeBackupCodes.Pepper
+	case cmd.VerifyBackupCode != nil:
+		return cmd.VerifyBackupCode.Pepper
+	case cmd.CreateAppPassword != nil && len(cmd.CreateAppPassword.Password.MAC) > 0:
+		return cmd.CreateAppPassword.Password.Pepper
+	case cmd.VerifyAppPassword != nil && s.HasAppPassword(cmd.VerifyAppPassword.MAC):
+		return s.AppPasswords.List[s.AppPasswords.indexOfMAC(cmd.VerifyAppPassword.MAC)].Pepper
+	case cmd.VerifyTwoStep != nil && cmd.VerifyTwoStep.Recovery:
+		return cmd.VerifyTwoStep.Pepper
+	case cmd.VerifyTwoStep != nil:
+		return versions.OfStepCode(cmd.VerifyTwoStep.Code)
+	case cmd.Enter != nil && len(cmd.Enter.Codes) > 0:
+		return versions.OfCode(cmd.Enter.Codes[0].N)
+	case cmd.Fetch != nil && s.SignIn(cmd.Fetch.SignIn) != nil:
+		return versions.OfCode(s.SignIn(cmd.Fetch.SignIn).Code(DeviceChannel(cmd.Fetch.Device)))
+	case cmd.VerifyPhone != nil:
+		return versions.OfCode(cmd.VerifyPhone.Code)
+	case cmd.RecoveryAct != nil && cmd.RecoveryAct.Attempt != nil:
+		return versions.OfCode(cmd.RecoveryAct.Attempt.Code)
+	case cmd.Veto != nil:
+		return versions.OfToken(cmd.Veto.Link)
+	case cmd.Unprotect != nil:
+		return versions.OfToken(cmd.Unprotect.Link)
+	case cmd.RedeemGrant != nil:
+		return versions.OfToken(cmd.RedeemGrant.Random)
 	}
-	return k.Present
+	return versions.Present
 }

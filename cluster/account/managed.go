@@ -96,33 +96,33 @@ func (m *Management) validate(v *validation) {
 
 // ManagedAt reports whether the rules of managed tenants, whose accounts an employer owns, apply to the account at this
 // time.
-func (s *State) ManagedAt(p Policy, at Time) bool {
-	return p.Managed && s.Management.From != 0 && max(at, s.Time) >= s.Management.From
+func (s *State) ManagedAt(policy Policy, at Time) bool {
+	return policy.Managed && s.Management.From != 0 && max(at, s.Time) >= s.Management.From
 }
 
 // needsOfficerReset reports whether an employer-owned account has lost all its factors, so that only a reset that
 // officers approve may give it a new one. Without this rule, anyone with a front-end's key could enrol a new first
 // factor.
-func (s *State) needsOfficerReset(p Policy, at Time) bool {
-	return s.ManagedAt(p, at) && s.Management.HadFactor && !s.hasFactor()
+func (s *State) needsOfficerReset(policy Policy, at Time) bool {
+	return s.ManagedAt(policy, at) && s.Management.HadFactor && !s.hasFactor()
 }
 
 // Invitable reports whether a client with the role enroller may invite the owner to enrol, without the approval of
 // officers. The account must have no factor, and must be allowed to add its first one without a proof.
-func (s *State) Invitable(p Policy, at Time) bool {
-	return !s.hasFactor() && !s.lacksProofToAdd(p, &Command{Time: at, Strict: true}, "")
+func (s *State) Invitable(policy Policy, at Time) bool {
+	return !s.hasFactor() && !s.lacksProofToAdd(policy, &Command{Time: at, Strict: true}, "")
 }
 
-// updateManagement brings Management and the invitation up to date after any command. s is the new state; former is nil
+// updateManagement brings Management and the invitation up to date after any command. s is the new state; prev is nil
 // for a new record.
-func (s *State) updateManagement(p Policy, former *State) {
+func (s *State) updateManagement(policy Policy, prev *State) {
 	if s.Phantom {
 		return
 	}
-	if p.Managed && (former == nil || former.Phantom) {
+	if policy.Managed && (prev == nil || prev.Phantom) {
 		s.Management.From = s.Time
 	}
-	if p.Managed && (s.hasFactor() || former != nil && former.hasFactor()) {
+	if policy.Managed && (s.hasFactor() || prev != nil && prev.hasFactor()) {
 		s.Management.HadFactor = true
 	}
 	if s.Suspended == 0 { // an enroller has taken the deletion back
@@ -142,56 +142,56 @@ func (*Manage) validate(*validation) {}
 
 func (*Manage) fingerprint() (kind uint8, about uint64) { return requestManage, 0 }
 
-func (*Manage) decide(p Policy, s *State, c *Command) Decision {
-	if !p.Managed || s.Management.From != 0 {
-		return logOnly(s, c, verdict{outcome: RefusedByPolicy})
+func (*Manage) decide(policy Policy, prev *State, cmd *Command) Decision {
+	if !policy.Managed || prev.Management.From != 0 {
+		return logOnly(prev, cmd, verdict{outcome: RefusedByPolicy})
 	}
-	n := nextState(s, c)
-	n.Management.From = n.Time
-	if s.hasFactor() || n.Time < s.Removable {
-		n.Management.From += p.removalWait()
+	next := nextState(prev, cmd)
+	next.Management.From = next.Time
+	if prev.hasFactor() || next.Time < prev.Removable {
+		next.Management.From += policy.removalWait()
 	}
-	d := saveState(n, c, verdict{outcome: Done})
-	if n.Management.From > n.Time {
-		d.notifyDevicesAndPhones(c, n, Notice{Kind: NoticeManaged, Ready: n.Management.From}, n.Management.From)
+	decision := saveState(next, cmd, verdict{outcome: Done})
+	if next.Management.From > next.Time {
+		decision.notifyDevicesAndPhones(cmd, next, Notice{Kind: NoticeManaged, Ready: next.Management.From}, next.Management.From)
 	}
-	return d
+	return decision
 }
 
-// notifyDevicesAndPhones sends the notice about to the front-end, for the devices of s, and as a text message to the
-// phones of s. A text message that can't be sent by the time until is dropped.
-func (d *Decision) notifyDevicesAndPhones(c *Command, s *State, about Notice, until Time) {
-	about.Devices = s.devicesToNotify(&SignIn{})
-	d.addNotices(c, about)
-	d.notifyPhones(c, s, Notice{About: about.Kind, Link: about.Link, Ready: about.Ready, Expires: until})
+// notifyDevicesAndPhones sends the notice about to the front-end, for the devices of state, and as a text message to the
+// phones of state. A text message that can't be sent by the time until is dropped.
+func (d *Decision) notifyDevicesAndPhones(cmd *Command, state *State, about Notice, until Time) {
+	about.Devices = state.devicesToNotify(&SignIn{})
+	d.addNotices(cmd, about)
+	d.notifyPhones(cmd, state, Notice{About: about.Kind, Link: about.Link, Ready: about.Ready, Expires: until})
 }
 
 // isLeaverDeletion reports whether a deletion is treated as that of an employee who has left: the account is managed,
 // and its owner hasn't agreed.
-func (s *State) isLeaverDeletion(p Policy, c *Command, signIn string) bool {
-	at := committedTime(s, c)
+func (s *State) isLeaverDeletion(policy Policy, cmd *Command, signInID string) bool {
+	at := committedTime(s, cmd)
 	if s.Management.Erase != 0 {
 		return at < s.Management.Erase
 	}
-	return s.ManagedAt(p, at) && (s.mustWaitToRemove(p, c, signIn) || s.needsOfficerReset(p, at) && !p.OpenEnrolment && !s.isRemovalWaitOver(at))
+	return s.ManagedAt(policy, at) && (s.mustWaitToRemove(policy, cmd, signInID) || s.needsOfficerReset(policy, at) && !policy.OpenEnrolment && !s.isRemovalWaitOver(at))
 }
 
 // scheduleLeaverErasure suspends the account of an employee who has left, and schedules its erasure. The account is
 // erased only after a waiting period, so that somebody with a stolen front-end key can't delete it and create it again
 // at once. The owner can't veto the erasure.
-func (s *State) scheduleLeaverErasure(p Policy, c *Command) Decision {
-	n := nextState(s, c)
+func (s *State) scheduleLeaverErasure(policy Policy, cmd *Command) Decision {
+	next := nextState(s, cmd)
 	if s.Management.Erase != 0 {
-		return saveAndRemember(n, c, verdict{outcome: NotYet, retryAt: s.Management.Erase})
+		return saveAndRemember(next, cmd, verdict{outcome: NotYet, retryAt: s.Management.Erase})
 	}
-	n.Management.Erase, n.Suspended = n.Time+p.removalWait(), cmp.Or(n.Suspended, n.Time)
-	n.removeInvitedSeed(p)
-	n.Invitation = Invitation{}
-	cancelled := n.cancelSignIns(s)
-	n.removeVerifiedSignIns("")
-	d := saveAndRemember(n, c, verdict{outcome: NotYet, retryAt: n.Management.Erase})
-	d.addNotices(c, cancelled...)
-	d.endPendingWaysIn(p, c, s, "", "by a deletion")
-	d.notifyDevicesAndPhones(c, n, Notice{Kind: NoticeLeft, Ready: n.Management.Erase}, n.Management.Erase)
-	return d
+	next.Management.Erase, next.Suspended = next.Time+policy.removalWait(), cmp.Or(next.Suspended, next.Time)
+	next.removeInvitedSeed(policy)
+	next.Invitation = Invitation{}
+	cancelled := next.cancelSignIns(s)
+	next.removeVerifiedSignIns("")
+	decision := saveAndRemember(next, cmd, verdict{outcome: NotYet, retryAt: next.Management.Erase})
+	decision.addNotices(cmd, cancelled...)
+	decision.endPendingWaysIn(policy, cmd, s, "", "by a deletion")
+	decision.notifyDevicesAndPhones(cmd, next, Notice{Kind: NoticeLeft, Ready: next.Management.Erase}, next.Management.Erase)
+	return decision
 }

@@ -51,37 +51,37 @@ func (q *Invite) validate(v *validation) {
 
 func (q *Invite) fingerprint() (kind uint8, about uint64) { return requestInvite, uint64(q.Mail) }
 
-func (q *Invite) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
+func (q *Invite) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
 	switch {
-	case p.Level < levelInvitations:
-		return saveAndRemember(n, c, verdict{outcome: RefusedByPolicy})
-	case !s.Invitable(p, c.Time):
-		return saveAndRemember(n, c, verdict{outcome: HadFactor})
+	case policy.Level < levelInvitations:
+		return saveAndRemember(next, cmd, verdict{outcome: RefusedByPolicy})
+	case !prev.Invitable(policy, cmd.Time):
+		return saveAndRemember(next, cmd, verdict{outcome: HadFactor})
 	}
 
-	if outcome := q.checkMail(p, s); outcome != Done {
-		return saveAndRemember(n, c, verdict{outcome: outcome})
+	if outcome := q.checkMail(policy, prev); outcome != Done {
+		return saveAndRemember(next, cmd, verdict{outcome: outcome})
 	}
 	if q.Mail != 0 {
-		n.Person.Mails = InvitationMails{Count: q.Mail}
+		next.Person.Mails = InvitationMails{Count: q.Mail}
 	}
-	n.removeInvitedSeed(p)
-	n.Invitation = Invitation{Hash: q.Hash, From: min(n.Time, q.Expires), Expires: q.Expires}
-	return saveAndRemember(n, c, verdict{outcome: Done})
+	next.removeInvitedSeed(policy)
+	next.Invitation = Invitation{Hash: q.Hash, From: min(next.Time, q.Expires), Expires: q.Expires}
+	return saveAndRemember(next, cmd, verdict{outcome: Done})
 }
 
 // Invited checks the token of an invitation. It returns Done if the token works now, and otherwise the reason.
-func (s *State) Invited(p Policy, token string, at Time) Outcome {
+func (s *State) Invited(policy Policy, token string, at Time) Outcome {
 	if s == nil {
 		return NotInvited
 	}
-	switch i, at := &s.Invitation, max(at, s.Time); {
-	case !i.Open(at) || sha256.Sum256([]byte(token)) != i.Hash, !i.Reset && !s.Invitable(p, at):
+	switch invitation, at := &s.Invitation, max(at, s.Time); {
+	case !invitation.Open(at) || sha256.Sum256([]byte(token)) != invitation.Hash, !invitation.Reset && !s.Invitable(policy, at):
 		return NotInvited
 	case s.Suspended != 0:
 		return Suspended
-	case at < i.From:
+	case at < invitation.From:
 		return InvitationWaits
 	}
 	return Done
@@ -89,37 +89,37 @@ func (s *State) Invited(p Policy, token string, at Time) Outcome {
 
 // enrolByInvitation decides an enrolment with the token of an invitation. Each node compares the token itself, so no node can
 // only claim to have seen it.
-func (q *Enrol) enrolByInvitation(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
+func (q *Enrol) enrolByInvitation(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
 	refused := verdict{key: &q.Credential, macs: q.MACs}
-	if refused.outcome = s.Invited(p, q.Invitation, c.Time); refused.outcome != Done {
+	if refused.outcome = prev.Invited(policy, q.Invitation, cmd.Time); refused.outcome != Done {
 		if refused.outcome == InvitationWaits {
-			refused.retryAt = s.Invitation.From
+			refused.retryAt = prev.Invitation.From
 		}
-		return saveAndRemember(n, c, refused)
+		return saveAndRemember(next, cmd, refused)
 	}
 
-	n.removeInvitedSeed(p)
+	next.removeInvitedSeed(policy)
 	plain := *q
 	plain.Invitation, plain.Guarded = "", false
-	d := plain.decide(p, n, c)
-	switch d.Result.Outcome {
+	decision := plain.decide(policy, next, cmd)
+	switch decision.Result.Outcome {
 	case Stale:
 	case Done:
-		d.Next.Invitation.Credential = q.Credential.ID
-		d.Entry.Detail = "by an invitation"
+		decision.Next.Invitation.Credential = q.Credential.ID
+		decision.Entry.Detail = "by an invitation"
 	default: // the seed that was shown before stays
-		refused.outcome = d.Result.Outcome
-		return saveAndRemember(nextState(s, c), c, refused)
+		refused.outcome = decision.Result.Outcome
+		return saveAndRemember(nextState(prev, cmd), cmd, refused)
 	}
-	return d
+	return decision
 }
 
 // removeInvitedSeed removes the seed that was enrolled with the invitation and not yet confirmed with a code, if there
 // is one. s is the new state.
-func (s *State) removeInvitedSeed(p Policy) {
+func (s *State) removeInvitedSeed(policy Policy) {
 	if i := s.credentialIndex(s.Invitation.Credential); i >= 0 {
-		s.removeCredential(p, i)
+		s.removeCredential(policy, i)
 	}
 	s.Invitation.Credential = ""
 }
@@ -127,18 +127,18 @@ func (s *State) removeInvitedSeed(p Policy) {
 // endUsedInvitation clears the invitation once its credential has become a factor. An invitation from an enroller is
 // also cleared once the account has any factor. s is the new state.
 func (s *State) endUsedInvitation() {
-	i := &s.Invitation
-	if i.Expires == 0 {
+	invitation := &s.Invitation
+	if invitation.Expires == 0 {
 		return
 	}
-	if k := s.Find(i.Credential); k != nil && !k.Unused || !i.Reset && s.hasFactor() {
-		*i = Invitation{}
+	if credential := s.Find(invitation.Credential); credential != nil && !credential.Unused || !invitation.Reset && s.hasFactor() {
+		*invitation = Invitation{}
 	}
 }
 
 // resetVetoLink is the link with which the owner stops a reset's invitation; nil if there is none.
 func (s *State) resetVetoLink(at Time) []byte {
-	if i := &s.Invitation; !i.Reset || !i.Open(at) {
+	if invitation := &s.Invitation; !invitation.Reset || !invitation.Open(at) {
 		return nil
 	}
 	sum := sha256.Sum256(message.New("strongroom/reset/v1", string(s.Salt), string(s.Invitation.Hash[:]),
@@ -147,16 +147,16 @@ func (s *State) resetVetoLink(at Time) []byte {
 }
 
 // cancelReset ends the invitation of a reset. The credentials that the reset has ended don't come back.
-func (s *State) cancelReset(p Policy, c *Command, a verdict) Decision {
-	n := nextState(s, c)
-	n.removeInvitedSeed(p)
-	n.Invitation = Invitation{}
-	d := saveAndRemember(n, c, a)
+func (s *State) cancelReset(policy Policy, cmd *Command, result verdict) Decision {
+	next := nextState(s, cmd)
+	next.removeInvitedSeed(policy)
+	next.Invitation = Invitation{}
+	decision := saveAndRemember(next, cmd, result)
 	kind := NoticeResetCancelled
-	d.Entry.Detail = "of a reset"
+	decision.Entry.Detail = "of a reset"
 	if s.Invitation.Additional {
-		kind, d.Entry.Detail = NoticeInvitationCancelled, "of an invitation"
+		kind, decision.Entry.Detail = NoticeInvitationCancelled, "of an invitation"
 	}
-	d.addNotices(c, Notice{Kind: kind, Devices: n.devicesToNotify(&SignIn{})})
-	return d
+	decision.addNotices(cmd, Notice{Kind: kind, Devices: next.devicesToNotify(&SignIn{})})
+	return decision
 }

@@ -34,11 +34,11 @@ type Pass struct {
 }
 
 func (s *State) validatePass(v *validation) {
-	x := &s.Pass
-	v.check(len(x.Left) <= MaxPassCodes && (x.Added != 0 || len(x.Left) == 0), "pass", "has too many codes")
-	v.check(x.Added >= 0 && x.From >= x.Added && x.Expires >= x.From && x.Expires <= MaxTime+MaxRecovery && x.LastUsed >= 0,
+	pass := &s.Pass
+	v.check(len(pass.Left) <= MaxPassCodes && (pass.Added != 0 || len(pass.Left) == 0), "pass", "has too many codes")
+	v.check(pass.Added >= 0 && pass.From >= pass.Added && pass.Expires >= pass.From && pass.Expires <= MaxTime+MaxRecovery && pass.LastUsed >= 0,
 		"pass", "its times are out of bounds")
-	v.check(!s.Phantom || x.Added == 0, "phantom", "has a pass")
+	v.check(!s.Phantom || pass.Added == 0, "phantom", "has a pass")
 }
 
 // IsOpen reports whether the pass has begun, or will after its wait, and hasn't expired.
@@ -50,12 +50,14 @@ func (x *Pass) HasCode(proof []byte) bool {
 }
 
 // hasWorkingPass reports whether a code of the pass could finish the sign-in.
-func (s *State) hasWorkingPass(x *SignIn) bool {
-	return len(s.Pass.Left) > 0 && s.Pass.IsOpen(x.Begun) && s.Pass.From < x.Expires && s.SuspendedAt(PassID) == 0 && takesPass(x)
+func (s *State) hasWorkingPass(signIn *SignIn) bool {
+	return len(s.Pass.Left) > 0 && s.Pass.IsOpen(signIn.Begun) && s.Pass.From < signIn.Expires && s.SuspendedAt(PassID) == 0 && takesPass(signIn)
 }
 
 // takesPass reports whether a temporary pass may finish the sign-in. It can't authorise a change or a password reset.
-func takesPass(x *SignIn) bool { return x.Purpose != ForChange && x.Purpose != ForPasswordReset }
+func takesPass(signIn *SignIn) bool {
+	return signIn.Purpose != ForChange && signIn.Purpose != ForPasswordReset
+}
 
 // IssuePass gives an account a temporary pass, replacing any earlier one. Like Reset, it has no encoding, so no node
 // can propose it.
@@ -73,55 +75,55 @@ func (q *IssuePass) validate(v *validation) {
 
 func (*IssuePass) fingerprint() (kind uint8, about uint64) { return requestIssuePass, 0 }
 
-func (q *IssuePass) decide(p Policy, s *State, c *Command) Decision {
-	switch refusal := s.checkNewActOfOfficers(p, c); {
+func (q *IssuePass) decide(policy Policy, prev *State, cmd *Command) Decision {
+	switch refusal := prev.checkNewActOfOfficers(policy, cmd); {
 	case refusal != Done:
-		return logOnly(s, c, verdict{outcome: refusal})
-	case s.Passkeys.Only:
-		return logOnly(s, c, verdict{outcome: KeysOnly})
-	case p.PasskeyRequired:
-		return logOnly(s, c, verdict{outcome: RefusedByPolicy})
-	case s.Enrolment.Mode == TwoStep:
-		return logOnly(s, c, verdict{outcome: TwoStepOn})
+		return logOnly(prev, cmd, verdict{outcome: refusal})
+	case prev.Passkeys.Only:
+		return logOnly(prev, cmd, verdict{outcome: KeysOnly})
+	case policy.PasskeyRequired:
+		return logOnly(prev, cmd, verdict{outcome: RefusedByPolicy})
+	case prev.Enrolment.Mode == TwoStep:
+		return logOnly(prev, cmd, verdict{outcome: TwoStepOn})
 	}
 
-	n := nextState(s, c)
-	n.liftSuspensions(func(id string) bool { return id == PassID })
-	n.endProofsOf(PassID, "") // the new pass has the id of the old one
-	from := n.Time + p.resetWait()
-	n.Pass = Pass{Left: q.Codes, Added: n.Time, From: from, Expires: from + Time(q.Hours)*60*60*1000}
-	d := saveState(n, c, verdict{outcome: Done, subject: PassID, detail: fmt.Sprintf("%d codes for %d hours", len(q.Codes), q.Hours)})
-	issued := Notice{Kind: NoticePassIssued, Ready: from, Expires: n.Pass.Expires, Link: n.passVetoLink(n.Time)}
-	d.notifyDevicesAndPhones(c, n, issued, n.Pass.Expires)
-	return d
+	next := nextState(prev, cmd)
+	next.liftSuspensions(func(id string) bool { return id == PassID })
+	next.endProofsOf(PassID, "") // the new pass has the id of the old one
+	from := next.Time + policy.resetWait()
+	next.Pass = Pass{Left: q.Codes, Added: next.Time, From: from, Expires: from + Time(q.Hours)*60*60*1000}
+	decision := saveState(next, cmd, verdict{outcome: Done, subject: PassID, detail: fmt.Sprintf("%d codes for %d hours", len(q.Codes), q.Hours)})
+	issued := Notice{Kind: NoticePassIssued, Ready: from, Expires: next.Pass.Expires, Link: next.passVetoLink(next.Time)}
+	decision.notifyDevicesAndPhones(cmd, next, issued, next.Pass.Expires)
+	return decision
 }
 
 // decideForPass decides an attempt with a code of the temporary pass. A code that is refused isn't used up. Like a
 // backup code, it works even if the account is locked.
-func (q *VerifyBackupCode) decideForPass(p Policy, s *State, c *Command, a verdict) Decision {
-	n := nextState(s, c)
-	at := s.signInIndex(q.SignIn)
+func (q *VerifyBackupCode) decideForPass(policy Policy, prev *State, cmd *Command, result verdict) Decision {
+	next := nextState(prev, cmd)
+	at := prev.signInIndex(q.SignIn)
 	switch {
-	case s.isBarred(PassID):
-		a.outcome = Suspended
-	case !s.Pass.IsOpen(n.Time):
-		a.outcome = Expired
-	case n.Time < s.Pass.From:
-		a.outcome, a.retryAt = NotYet, s.Pass.From
-	case at >= 0 && !takesPass(&s.SignIns[at]):
-		a.outcome = StepUp
+	case prev.isBarred(PassID):
+		result.outcome = Suspended
+	case !prev.Pass.IsOpen(next.Time):
+		result.outcome = Expired
+	case next.Time < prev.Pass.From:
+		result.outcome, result.retryAt = NotYet, prev.Pass.From
+	case at >= 0 && !takesPass(&prev.SignIns[at]):
+		result.outcome = StepUp
 	default:
 		used := sha256.Sum256(q.PassProof)
-		n.Pass.Left = copyWithout(s.Pass.Left, func(code [sha256.Size]byte) bool { return code == used })
-		n.Pass.LastUsed, a.credential = n.Time, PassID
-		d := new(Enter).completeSignIn(p, s, n, c, a, at, PassID)
-		d.Entry.Detail = strings.TrimPrefix(d.Entry.Detail+", "+PassDetail, ", ")
-		d.notifyDevicesAndPhones(c, n, Notice{Kind: NoticePassUsed, Credential: PassID}, n.Time+TellFor)
-		return d
+		next.Pass.Left = copyWithout(prev.Pass.Left, func(code [sha256.Size]byte) bool { return code == used })
+		next.Pass.LastUsed, result.credential = next.Time, PassID
+		decision := new(Enter).completeSignIn(policy, prev, next, cmd, result, at, PassID)
+		decision.Entry.Detail = strings.TrimPrefix(decision.Entry.Detail+", "+PassDetail, ", ")
+		decision.notifyDevicesAndPhones(cmd, next, Notice{Kind: NoticePassUsed, Credential: PassID}, next.Time+TellFor)
+		return decision
 	}
 
-	a.detail = PassDetail
-	return saveAndRemember(n, c, a)
+	result.detail = PassDetail
+	return saveAndRemember(next, cmd, result)
 }
 
 // PassDetail is in the detail of each log entry about an attempt with a right code of a pass.
@@ -137,11 +139,11 @@ func (s *State) passVetoLink(at Time) []byte {
 }
 
 // cancelPass ends the pass, for a veto or a removal.
-func (s *State) cancelPass(c *Command, a verdict) Decision {
-	n := nextState(s, c)
-	n.Pass = Pass{}
-	a.subject = PassID
-	d := saveAndRemember(n, c, a)
-	d.addNotices(c, Notice{Kind: NoticePassCancelled, Devices: n.devicesToNotify(&SignIn{})})
-	return d
+func (s *State) cancelPass(cmd *Command, result verdict) Decision {
+	next := nextState(s, cmd)
+	next.Pass = Pass{}
+	result.subject = PassID
+	decision := saveAndRemember(next, cmd, result)
+	decision.addNotices(cmd, Notice{Kind: NoticePassCancelled, Devices: next.devicesToNotify(&SignIn{})})
+	return decision
 }

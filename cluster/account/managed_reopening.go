@@ -7,11 +7,11 @@ import "crypto/sha256"
 
 // checkNewActOfOfficers returns Done if officers may give the account a temporary pass or an invitation, or lift its
 // suspension, and otherwise the reason why not.
-func (s *State) checkNewActOfOfficers(p Policy, c *Command) Outcome {
+func (s *State) checkNewActOfOfficers(policy Policy, cmd *Command) Outcome {
 	switch {
-	case p.Level < LevelHelpDesk:
+	case policy.Level < LevelHelpDesk:
 		return RefusedByPolicy
-	case !s.ManagedAt(p, c.Time):
+	case !s.ManagedAt(policy, cmd.Time):
 		return NotManaged
 	case s.Management.Erase != 0:
 		return Suspended
@@ -32,17 +32,17 @@ func (*InviteToAdd) validate(*validation) {}
 
 func (*InviteToAdd) fingerprint() (kind uint8, about uint64) { return requestInviteToAdd, 0 }
 
-func (q *InviteToAdd) decide(p Policy, s *State, c *Command) Decision {
-	if refusal := s.checkNewActOfOfficers(p, c); refusal != Done {
-		return logOnly(s, c, verdict{outcome: refusal})
+func (q *InviteToAdd) decide(policy Policy, prev *State, cmd *Command) Decision {
+	if refusal := prev.checkNewActOfOfficers(policy, cmd); refusal != Done {
+		return logOnly(prev, cmd, verdict{outcome: refusal})
 	}
-	n := nextState(s, c)
-	n.removeInvitedSeed(p)
-	from := n.Time + p.resetWait()
-	n.Invitation = Invitation{Hash: q.Invitation, From: from, Expires: from + InvitationLife, Reset: true, Additional: true}
-	d := saveState(n, c, verdict{outcome: Done})
-	d.notifyDevicesAndPhones(c, n, Notice{Kind: NoticeInvited, Ready: from, Link: n.resetVetoLink(n.Time)}, n.Invitation.Expires)
-	return d
+	next := nextState(prev, cmd)
+	next.removeInvitedSeed(policy)
+	from := next.Time + policy.resetWait()
+	next.Invitation = Invitation{Hash: q.Invitation, From: from, Expires: from + InvitationLife, Reset: true, Additional: true}
+	decision := saveState(next, cmd, verdict{outcome: Done})
+	decision.notifyDevicesAndPhones(cmd, next, Notice{Kind: NoticeInvited, Ready: from, Link: next.resetVetoLink(next.Time)}, next.Invitation.Expires)
+	return decision
 }
 
 // Resume is the officers' command to lift the suspension of an account or of some credentials. It has the same effect
@@ -60,13 +60,13 @@ func (q *Resume) validate(v *validation) { q.lift().validate(v) }
 
 func (*Resume) fingerprint() (kind uint8, about uint64) { return requestResume, 0 }
 
-func (q *Resume) decide(p Policy, s *State, c *Command) Decision {
-	refusal := s.checkNewActOfOfficers(p, c)
-	if refusal == Done && len(q.Credentials) == 0 && s.Person.Suspension.Alone {
+func (q *Resume) decide(policy Policy, prev *State, cmd *Command) Decision {
+	refusal := prev.checkNewActOfOfficers(policy, cmd)
+	if refusal == Done && len(q.Credentials) == 0 && prev.Person.Suspension.Alone {
 		refusal = Suspended // otherwise the log would say that the account was resumed
 	}
 	if refusal != Done {
-		return logOnly(s, c, verdict{outcome: refusal})
+		return logOnly(prev, cmd, verdict{outcome: refusal})
 	}
-	return q.lift().decide(p, s, c)
+	return q.lift().decide(policy, prev, cmd)
 }

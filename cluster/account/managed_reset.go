@@ -29,40 +29,40 @@ func (*Reset) validate(*validation) {}
 
 func (*Reset) fingerprint() (kind uint8, about uint64) { return requestReset, 0 }
 
-func (q *Reset) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
+func (q *Reset) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
 	switch {
-	case !s.ManagedAt(p, n.Time):
-		return logOnly(s, c, verdict{outcome: NotManaged})
-	case s.Management.Erase != 0:
-		return logOnly(s, c, verdict{outcome: Suspended})
+	case !prev.ManagedAt(policy, next.Time):
+		return logOnly(prev, cmd, verdict{outcome: NotManaged})
+	case prev.Management.Erase != 0:
+		return logOnly(prev, cmd, verdict{outcome: Suspended})
 	}
 
 	if q.Unlock {
-		n.Attempts = Attempts{} // a code that a VPN client has saved stays remembered, and free
-		return saveState(n, c, verdict{outcome: Done})
+		next.Attempts = Attempts{} // a code that a VPN client has saved stays remembered, and free
+		return saveState(next, cmd, verdict{outcome: Done})
 	}
 
-	n.resetFailures()
-	cancelled := n.cancelSignIns(s)
-	n.removeVerifiedSignIns("") // a thief's sign-in would let them add a credential
-	n.revokeGrant(GrantReset)
-	ended := q.withAdditionsSinceTheft(s).removeCredentials(p, n)
-	n.Management.AwaitsOwner, n.Management.Theft = p.Level >= levelResetAwaitsOwner, 0
-	n.Management.WasReset = p.Level >= LevelAccessRules && !s.Management.HadFactor
-	from := n.Time + p.resetWait()
+	next.resetFailures()
+	cancelled := next.cancelSignIns(prev)
+	next.removeVerifiedSignIns("") // a thief's sign-in would let them add a credential
+	next.revokeGrant(GrantReset)
+	ended := q.withAdditionsSinceTheft(prev).removeCredentials(policy, next)
+	next.Management.AwaitsOwner, next.Management.Theft = policy.Level >= levelResetAwaitsOwner, 0
+	next.Management.WasReset = policy.Level >= LevelAccessRules && !prev.Management.HadFactor
+	from := next.Time + policy.resetWait()
 
-	d := saveState(n, c, verdict{outcome: Done})
-	d.addNotices(c, cancelled...)
-	d.endPendingWaysIn(p, c, s, "", "by a reset")
-	if p.Level >= levelResetLogsAllRemovals {
-		ended = n.listRemovedSince(s)
+	decision := saveState(next, cmd, verdict{outcome: Done})
+	decision.addNotices(cmd, cancelled...)
+	decision.endPendingWaysIn(policy, cmd, prev, "", "by a reset")
+	if policy.Level >= levelResetLogsAllRemovals {
+		ended = next.listRemovedSince(prev)
 	}
-	d.Entry.Detail = "credentials removed: " + strings.Join(ended, " ")
+	decision.Entry.Detail = "credentials removed: " + strings.Join(ended, " ")
 
-	n.Invitation = Invitation{Hash: q.Invitation, From: from, Expires: from + InvitationLife, Reset: true}
-	d.notifyDevicesAndPhones(c, d.stateToWarn(p, s), Notice{Kind: NoticeReset, Ready: from, Link: n.resetVetoLink(n.Time)}, n.Invitation.Expires)
-	return d
+	next.Invitation = Invitation{Hash: q.Invitation, From: from, Expires: from + InvitationLife, Reset: true}
+	decision.notifyDevicesAndPhones(cmd, decision.stateToWarn(policy, prev), Notice{Kind: NoticeReset, Ready: from, Link: next.resetVetoLink(next.Time)}, next.Invitation.Expires)
+	return decision
 }
 
 // levelResetLogsAllRemovals is the feature level from which a reset's entry also lists what the officers didn't name,
@@ -71,14 +71,14 @@ const levelResetLogsAllRemovals = 7
 
 // withAdditionsSinceTheft returns the reset, extended to the credentials that were added since a theft was reported.
 // The thief may have added them while the officers decided.
-func (q *Reset) withAdditionsSinceTheft(s *State) *Reset {
-	if len(q.Credentials) == 0 || s.Management.Theft == 0 {
+func (q *Reset) withAdditionsSinceTheft(prev *State) *Reset {
+	if len(q.Credentials) == 0 || prev.Management.Theft == 0 {
 		return q
 	}
 	wider := &Reset{Credentials: slices.Clone(q.Credentials)}
-	for _, k := range s.listAdditions() {
-		if k.at >= s.Management.Theft {
-			wider.Credentials = append(wider.Credentials, k.id)
+	for _, added := range prev.listAdditions() {
+		if added.at >= prev.Management.Theft {
+			wider.Credentials = append(wider.Credentials, added.id)
 		}
 	}
 	return wider
@@ -86,34 +86,36 @@ func (q *Reset) withAdditionsSinceTheft(s *State) *Reset {
 
 // IsAwaitingOwner reports whether officers have reset the account, and its owner has neither redeemed an invitation nor
 // proved a factor since.
-func (s *State) IsAwaitingOwner(p Policy) bool { return p.Managed && s.Management.AwaitsOwner }
+func (s *State) IsAwaitingOwner(policy Policy) bool {
+	return policy.Managed && s.Management.AwaitsOwner
+}
 
 // isOwnerBack reports whether the command shows that the owner has access again: they have proved a second factor, or
 // added one with an invitation. d.Next must be set.
-func (d *Decision) isOwnerBack(c *Command) bool {
-	switch r := d.Result; {
-	case r.Outcome == Accepted:
-		return r.Assurance != InvalidAssurance && r.Credential != PassID
-	case r.Outcome != Done:
+func (d *Decision) isOwnerBack(cmd *Command) bool {
+	switch result := d.Result; {
+	case result.Outcome == Accepted:
+		return result.Assurance != InvalidAssurance && result.Credential != PassID
+	case result.Outcome != Done:
 		return false
-	case c.Enrol != nil:
-		return c.Enrol.Invitation != "" && c.Enrol.Door != RevealedDoor
+	case cmd.Enrol != nil:
+		return cmd.Enrol.Invitation != "" && cmd.Enrol.Door != RevealedDoor
 	}
-	return c.AddPasskey != nil && c.AddPasskey.Invitation != ""
+	return cmd.AddPasskey != nil && cmd.AddPasskey.Invitation != ""
 }
 
 // stateToWarn is the state whose devices and phones are told of a command that may have removed some of them. It is the
 // former one: otherwise a false reset would keep the news from the owner. d.Next must be set.
-func (d *Decision) stateToWarn(p Policy, former *State) *State {
-	if p.Level < levelResetWarnsFormerOwner {
+func (d *Decision) stateToWarn(policy Policy, prev *State) *State {
+	if policy.Level < levelResetWarnsFormerOwner {
 		return d.Next
 	}
-	return former
+	return prev
 }
 
-// removeCredentials removes the credentials that the reset covers from the new state n, along with unused seeds and
+// removeCredentials removes the credentials that the reset covers from the new state, along with unused seeds and
 // unconfirmed phones. It returns the ids of the covered credentials and of the removed browsers.
-func (q *Reset) removeCredentials(p Policy, n *State) (ended []string) {
+func (q *Reset) removeCredentials(policy Policy, next *State) (ended []string) {
 	named := func(id string) bool { return len(q.Credentials) == 0 || slices.Contains(q.Credentials, id) }
 	ends := func(id string) bool {
 		if named(id) {
@@ -121,31 +123,31 @@ func (q *Reset) removeCredentials(p Policy, n *State) (ended []string) {
 		}
 		return named(id)
 	}
-	for _, k := range slices.Clone(n.Credentials) {
-		if ends(k.ID) || k.Unused {
-			n.removeCredential(p, n.credentialIndex(k.ID))
+	for _, credential := range slices.Clone(next.Credentials) {
+		if ends(credential.ID) || credential.Unused {
+			next.removeCredential(policy, next.credentialIndex(credential.ID))
 		}
 	}
 
-	n.removePasskeys(ends)
-	n.removeBrowsers(func(b *Browser) bool { return ends(b.ID) })
-	if p.Level >= levelProofsEndForGood { // a thief may have trusted theirs with a credential that ends
-		ended = append(ended, n.removeBrowsers(everyBrowser)...)
+	next.removePasskeys(ends)
+	next.removeBrowsers(func(b *Browser) bool { return ends(b.ID) })
+	if policy.Level >= levelProofsEndForGood { // a thief may have trusted theirs with a credential that ends
+		ended = append(ended, next.removeBrowsers(everyBrowser)...)
 	}
-	n.AppPasswords.List = copyWithout(n.AppPasswords.List, func(x AppPassword) bool { return ends(x.ID) })
-	if n.BackupCodes.Added != 0 && ends(BackupCodesID) {
-		n.removeBackupCodes()
+	next.AppPasswords.List = copyWithout(next.AppPasswords.List, func(x AppPassword) bool { return ends(x.ID) })
+	if next.BackupCodes.Added != 0 && ends(BackupCodesID) {
+		next.removeBackupCodes()
 	}
-	n.removePendingPhones()
+	next.removePendingPhones()
 
-	n.Phones = copyWithout(n.Phones, func(x Phone) bool { return ends(x.ID) })
-	if e := &n.Enrolment; e.Mode == TwoFactor && n.VerifiedPhones() == 0 { // protection needs a phone
-		if e.Mode, e.Since, e.Link, e.Until = Unprotected, 0, nil, 0; e.Born {
-			e.Mode = Pending
+	next.Phones = copyWithout(next.Phones, func(x Phone) bool { return ends(x.ID) })
+	if enrolment := &next.Enrolment; enrolment.Mode == TwoFactor && next.VerifiedPhones() == 0 { // protection needs a phone
+		if enrolment.Mode, enrolment.Since, enrolment.Link, enrolment.Until = Unprotected, 0, nil, 0; enrolment.Born {
+			enrolment.Mode = Pending
 		}
 	}
-	if slices.ContainsFunc(n.TwoStep.Phones, func(x StepPhone) bool { return ends(x.ID) }) {
-		n.turnOffTwoStep()
+	if slices.ContainsFunc(next.TwoStep.Phones, func(x StepPhone) bool { return ends(x.ID) }) {
+		next.turnOffTwoStep()
 	}
 	return ended
 }

@@ -21,12 +21,12 @@ func digestSignature(at Time, signature []byte, more ...string) uint64 {
 
 // TextProofMessage returns the start of the message that a new device signs to prove that it received a text message
 // itself: the domain string, tenant, account, sign-in, nonce and phone. The SHA-256 of the code's digits has to follow.
-func TextProofMessage(tenant, account string, x *SignIn, phone string) []byte {
-	return message.New("strongroom/text-proof/v1", tenant, account, x.ID, string(x.Nonce), phone)
+func TextProofMessage(tenant, account string, signIn *SignIn, phone string) []byte {
+	return message.New("strongroom/text-proof/v1", tenant, account, signIn.ID, string(signIn.Nonce), phone)
 }
 
 // CodeInfo is the info string of HPKE for a code that is sealed to a device: the domain string, tenant, account, sign-in,
 // device, and the number of the code as eight bytes, high byte first.
-func CodeInfo(tenant, account, signIn, device string, n uint32) []byte {
-	return message.New("strongroom/sealed-code/v1", tenant, account, signIn, device, message.Uint64(uint64(n)))
+func CodeInfo(tenant, account, signInID, device string, number uint32) []byte {
+	return message.New("strongroom/sealed-code/v1", tenant, account, signInID, device, message.Uint64(uint64(number)))
 }

@@ -201,53 +201,53 @@ func (k NoticeKind) String() string {
 func (k NoticeKind) Gateway() bool { return k == NoticeSend || k == NoticeTell }
 
 // signInNotice returns a notice that is filled in with the details of a sign-in.
-func signInNotice(k NoticeKind, x *SignIn) Notice {
+func signInNotice(kind NoticeKind, signIn *SignIn) Notice {
 	return Notice{
-		Kind: k, SignIn: x.ID, Nonce: x.Nonce, Purpose: x.Purpose, Expires: x.Expires, Device: x.Device, Place: x.Place,
-		Reason: x.Reason, Service: x.Service,
+		Kind: kind, SignIn: signIn.ID, Nonce: signIn.Nonce, Purpose: signIn.Purpose, Expires: signIn.Expires, Device: signIn.Device, Place: signIn.Place,
+		Reason: signIn.Reason, Service: signIn.Service,
 	}
 }
 
 // addNotices adds notices to a decision. Their ids are derived from the command's random bytes. A decision without an entry
 // has no notices.
-func (d *Decision) addNotices(c *Command, notices ...Notice) {
+func (d *Decision) addNotices(cmd *Command, notices ...Notice) {
 	if d.Entry == nil {
 		return
 	}
-	for _, x := range notices {
-		x.Account, x.Time = c.Account, Time(d.Entry.Time)
-		parts := []string{"strongroom/notice/v1", string(c.Salt), c.Account, x.Kind.String(), message.Uint64(uint64(x.Time))}
-		if n := d.countNotices(x.Kind); n > 0 { // several notices of one kind
-			parts = append(parts, message.Uint64(n))
+	for _, notice := range notices {
+		notice.Account, notice.Time = cmd.Account, Time(d.Entry.Time)
+		parts := []string{"strongroom/notice/v1", string(cmd.Salt), cmd.Account, notice.Kind.String(), message.Uint64(uint64(notice.Time))}
+		if count := d.countNotices(notice.Kind); count > 0 { // several notices of one kind
+			parts = append(parts, message.Uint64(count))
 		}
 		sum := sha256.Sum256(message.Append(nil, parts...))
-		x.ID = hex.EncodeToString(sum[:12])
-		d.Notices = append(d.Notices, x)
+		notice.ID = hex.EncodeToString(sum[:12])
+		d.Notices = append(d.Notices, notice)
 	}
 }
 
 // notifyPhones sends a text message to each verified phone of a state, also to those of two-step verification.
-func (d *Decision) notifyPhones(c *Command, s *State, m Notice) {
-	m.Kind = NoticeTell
-	for i := range s.Phones {
-		if x := &s.Phones[i]; x.Verified != 0 {
-			m.Phone, m.Number = x.ID, x.Number
-			d.addNotices(c, m)
+func (d *Decision) notifyPhones(cmd *Command, state *State, notice Notice) {
+	notice.Kind = NoticeTell
+	for i := range state.Phones {
+		if phone := &state.Phones[i]; phone.Verified != 0 {
+			notice.Phone, notice.Number = phone.ID, phone.Number
+			d.addNotices(cmd, notice)
 		}
 	}
-	for i := range s.TwoStep.Phones {
-		if x := &s.TwoStep.Phones[i]; x.Verified != 0 {
-			m.Phone, m.Number = x.ID, x.Number
-			d.addNotices(c, m)
+	for i := range state.TwoStep.Phones {
+		if phone := &state.TwoStep.Phones[i]; phone.Verified != 0 {
+			notice.Phone, notice.Number = phone.ID, phone.Number
+			d.addNotices(cmd, notice)
 		}
 	}
 }
 
-func (d *Decision) countNotices(k NoticeKind) (n uint64) {
+func (d *Decision) countNotices(kind NoticeKind) (count uint64) {
 	for i := range d.Notices {
-		if d.Notices[i].Kind == k {
-			n++
+		if d.Notices[i].Kind == kind {
+			count++
 		}
 	}
-	return n
+	return count
 }

@@ -8,40 +8,40 @@ const enrolmentPeriod Time = 60 * 60 * 1000
 
 // addNoticeDetails adds a notice if a seed has had its first right code, and fills in the details of all notices.
 // d.Next must be set.
-func (d *Decision) addNoticeDetails(p Policy, former *State, c *Command) {
-	if p.Level < levelNoticeDetails || former == nil {
+func (d *Decision) addNoticeDetails(policy Policy, prev *State, cmd *Command) {
+	if policy.Level < levelNoticeDetails || prev == nil {
 		return
 	}
 
-	isFirstProof := d.Result.Outcome == Accepted && former.hasOnlyUntriedFactor(d.Next.Time)
-	for i := range former.Credentials {
-		if k := d.Next.Find(former.Credentials[i].ID); former.Credentials[i].Unused && k != nil && !k.Unused {
-			d.addNotices(c, Notice{Kind: NoticeSeedConfirmed, Credential: k.ID, Name: k.Name, Device: k.noticeDescription()})
-			isFirstProof = isFirstProof || !former.hasFactor()
+	isFirstProof := d.Result.Outcome == Accepted && prev.hasOnlyUntriedFactor(d.Next.Time)
+	for i := range prev.Credentials {
+		if credential := d.Next.Find(prev.Credentials[i].ID); prev.Credentials[i].Unused && credential != nil && !credential.Unused {
+			d.addNotices(cmd, Notice{Kind: NoticeSeedConfirmed, Credential: credential.ID, Name: credential.Name, Device: credential.noticeDescription()})
+			isFirstProof = isFirstProof || !prev.hasFactor()
 		}
 	}
 
 	for i := range d.Notices {
-		n := &d.Notices[i]
-		if at := d.Next.signInIndex(n.SignIn); n.Kind == NoticeVerified && isFirstProof && at >= 0 {
+		notice := &d.Notices[i]
+		if at := d.Next.signInIndex(notice.SignIn); notice.Kind == NoticeVerified && isFirstProof && at >= 0 {
 			d.Next.cloneSignIn(at).Enrols = true
 		}
-		n.addDetails(former, d.Next, c)
+		notice.addDetails(prev, d.Next, cmd)
 	}
 }
 
-func (n *Notice) addDetails(former, next *State, c *Command) {
+func (n *Notice) addDetails(prev, next *State, cmd *Command) {
 	switch n.Kind {
 	case NoticeDeviceAdded:
 		seed := next.Find(n.Credential)
-		isOwnFactor := c.AddPasskey != nil || seed != nil && seed.Kind == Device // the staff imports tokens
+		isOwnFactor := cmd.AddPasskey != nil || seed != nil && seed.Kind == Device // the staff imports tokens
 		n.Unused = seed != nil && seed.Unused
-		n.First = isOwnFactor && !former.hasFactor()
-		n.WithFirst = former.isEnrolmentSignIn(c)
+		n.First = isOwnFactor && !prev.hasFactor()
+		n.WithFirst = prev.isEnrolmentSignIn(cmd)
 	case NoticeSeedConfirmed:
-		n.First = !former.hasFactor()
+		n.First = !prev.hasFactor()
 	case NoticeDeviceRemoved:
-		seed := former.Find(n.Credential)
+		seed := prev.Find(n.Credential)
 		n.Unused = seed != nil && seed.Unused
 	case NoticeBackupCodeUsed:
 		n.Last = len(next.BackupCodes.Left) == 0
@@ -68,13 +68,13 @@ func (s *State) hasOnlyUntriedFactor(at Time) bool {
 
 // isEnrolmentSignIn reports whether a command adds the account's first backup codes or first passkey, within the
 // sign-in in which the person has just enrolled.
-func (s *State) isEnrolmentSignIn(c *Command) bool {
-	var x *SignIn
+func (s *State) isEnrolmentSignIn(cmd *Command) bool {
+	var signIn *SignIn
 	switch {
-	case c.MakeBackupCodes != nil && s.BackupCodes.Added == 0:
-		x = s.SignIn(c.MakeBackupCodes.SignIn)
-	case c.AddPasskey != nil && c.AddPasskey.Invitation == "" && len(s.Passkeys.List) == 0:
-		x = s.SignIn(c.AddPasskey.SignIn)
+	case cmd.MakeBackupCodes != nil && s.BackupCodes.Added == 0:
+		signIn = s.SignIn(cmd.MakeBackupCodes.SignIn)
+	case cmd.AddPasskey != nil && cmd.AddPasskey.Invitation == "" && len(s.Passkeys.List) == 0:
+		signIn = s.SignIn(cmd.AddPasskey.SignIn)
 	}
-	return x != nil && x.Enrols
+	return signIn != nil && signIn.Enrols
 }

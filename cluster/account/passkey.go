@@ -46,14 +46,14 @@ type Passkey struct {
 var PasskeyAlgorithms = [...]int{int(webauthn.ES256), int(webauthn.Ed25519), int(webauthn.RS256)}
 
 func (s *State) validatePasskeys(v *validation) {
-	x := &s.Passkeys
-	v.check(len(x.List) <= MaxPasskeys && (!s.Phantom || len(x.List) == 0), "passkeys", "too many")
-	v.check(!x.Only || len(x.List) > 0, "keys only", "requires a passkey")
-	for i := range x.List {
-		k := &x.List[i]
-		v.checkText("passkey", k.ID, 1, MaxID)
-		v.checkText("name", k.Name, 0, MaxText)
-		v.check(s.Passkey(k.ID) == k, "passkey", "its id is used twice")
+	passkeys := &s.Passkeys
+	v.check(len(passkeys.List) <= MaxPasskeys && (!s.Phantom || len(passkeys.List) == 0), "passkeys", "too many")
+	v.check(!passkeys.Only || len(passkeys.List) > 0, "keys only", "requires a passkey")
+	for i := range passkeys.List {
+		passkey := &passkeys.List[i]
+		v.checkText("passkey", passkey.ID, 1, MaxID)
+		v.checkText("name", passkey.Name, 0, MaxText)
+		v.check(s.Passkey(passkey.ID) == passkey, "passkey", "its id is used twice")
 	}
 }
 
@@ -62,9 +62,9 @@ func (s *State) Passkey(id string) *Passkey {
 	return s.findPasskey(func(k Passkey) bool { return k.ID == id })
 }
 
-func (s *State) findPasskey(is func(Passkey) bool) *Passkey {
+func (s *State) findPasskey(matches func(Passkey) bool) *Passkey {
 	if s != nil {
-		if i := slices.IndexFunc(s.Passkeys.List, is); i >= 0 {
+		if i := slices.IndexFunc(s.Passkeys.List, matches); i >= 0 {
 			return &s.Passkeys.List[i]
 		}
 	}
@@ -83,8 +83,8 @@ func (s *State) removePasskeys(gone func(id string) bool) {
 	s.Passkeys.Only = s.Passkeys.Only && len(s.Passkeys.List) > 0
 }
 
-func (s *State) passkeyNotice(kind NoticeKind, k *Passkey) Notice {
-	return Notice{Kind: kind, Credential: k.ID, Name: k.Name, Device: NewDevice{Kind: "passkey"}, Devices: s.devicesToNotify(&SignIn{})}
+func (s *State) passkeyNotice(kind NoticeKind, passkey *Passkey) Notice {
+	return Notice{Kind: kind, Credential: passkey.ID, Name: passkey.Name, Device: NewDevice{Kind: "passkey"}, Devices: s.devicesToNotify(&SignIn{})}
 }
 
 // AddPasskey adds the passkey that a browser has created. If the account has it already, the outcome is Exists, with its id.
@@ -118,52 +118,52 @@ func (q *AddPasskey) fingerprint() (kind uint8, about uint64) {
 
 // Passkey parses and verifies the browser's registration response, and returns the new passkey. The error tells a
 // person why it is refused.
-func (q *AddPasskey) Passkey(p Policy, s *State) (Passkey, error) {
-	x := s.SignIn(q.Challenge)
-	if x == nil || x.Challenge == nil {
+func (q *AddPasskey) Passkey(policy Policy, state *State) (Passkey, error) {
+	signIn := state.SignIn(q.Challenge)
+	if signIn == nil || signIn.Challenge == nil {
 		return Passkey{}, webauthn.ErrChallenge
 	}
 
-	made, err := webauthn.Register(p.expectedClientData(x), q.ClientData, q.Attestation)
+	made, err := webauthn.Register(policy.expectedClientData(signIn), q.ClientData, q.Attestation)
 	if err == nil {
-		err = p.checkAuthenticatorFlags(made.Flags)
+		err = policy.checkAuthenticatorFlags(made.Flags)
 	}
-	k := Passkey{
-		ID: q.ID, Name: q.Name, Handle: made.ID, RPID: p.PasskeyRPID, Algorithm: int(made.Key.Algorithm), PublicKey: made.Key.Public,
+	passkey := Passkey{
+		ID: q.ID, Name: q.Name, Handle: made.ID, RPID: policy.PasskeyRPID, Algorithm: int(made.Key.Algorithm), PublicKey: made.Key.Public,
 		Synced: made.BackupEligible, Counter: made.Counter, Transports: q.Transports,
 	}
 	if made.AAGUID != [16]byte{} {
-		k.AAGUID = made.AAGUID[:]
+		passkey.AAGUID = made.AAGUID[:]
 	}
-	return k, err
+	return passkey, err
 }
 
-func (q *AddPasskey) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{outcome: q.checkPermission(p, s, c), subject: q.ID}
-	if a.outcome != Done {
-		return saveAndRemember(n, c, a)
+func (q *AddPasskey) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{outcome: q.checkPermission(policy, prev, cmd), subject: q.ID}
+	if result.outcome != Done {
+		return saveAndRemember(next, cmd, result)
 	}
 
-	k, err := q.Passkey(p, s)
-	same := s.findPasskey(func(old Passkey) bool {
-		return bytes.Equal(old.Handle, k.Handle) || bytes.Equal(old.PublicKey, k.PublicKey)
+	passkey, err := q.Passkey(policy, prev)
+	same := prev.findPasskey(func(old Passkey) bool {
+		return bytes.Equal(old.Handle, passkey.Handle) || bytes.Equal(old.PublicKey, passkey.PublicKey)
 	})
-	switch at := s.signInIndex(q.Challenge); {
-	case at < 0 || !s.SignIns[at].canRegisterPasskey(n.Time):
-		a.outcome = Ended
+	switch at := prev.signInIndex(q.Challenge); {
+	case at < 0 || !prev.SignIns[at].canRegisterPasskey(next.Time):
+		result.outcome = Ended
 	case err != nil:
-		a.outcome, a.detail = BadSignature, err.Error()
+		result.outcome, result.detail = BadSignature, err.Error()
 	case same != nil:
-		a.outcome, a.credential, a.subject = Exists, same.ID, same.ID
-	case s.hasCredential(k.ID) || s.lostDeviceIndex(k.ID) >= 0 || s.isCitedAsProof(k.ID):
-		a.outcome = Conflict
-	case len(s.Passkeys.List) >= min(MaxPasskeys, p.maxCredentials()):
-		a.outcome = TooMany
+		result.outcome, result.credential, result.subject = Exists, same.ID, same.ID
+	case prev.hasCredential(passkey.ID) || prev.lostDeviceIndex(passkey.ID) >= 0 || prev.isCitedAsProof(passkey.ID):
+		result.outcome = Conflict
+	case len(prev.Passkeys.List) >= min(MaxPasskeys, policy.maxCredentials()):
+		result.outcome = TooMany
 	default:
-		return q.storePasskey(p, s, c, k, at)
+		return q.storePasskey(policy, prev, cmd, passkey, at)
 	}
-	return saveAndRemember(n, c, a)
+	return saveAndRemember(next, cmd, result)
 }
 
 // isCitedAsProof reports whether a stored sign-in or grant was verified by the credential with this id. A new passkey
@@ -174,13 +174,13 @@ func (s *State) isCitedAsProof(id string) bool {
 }
 
 // checkPermission returns Done if the sender may add a passkey, and otherwise what is missing.
-func (q *AddPasskey) checkPermission(p Policy, s *State, c *Command) Outcome {
+func (q *AddPasskey) checkPermission(policy Policy, prev *State, cmd *Command) Outcome {
 	switch {
-	case !p.HasPasskeys():
+	case !policy.HasPasskeys():
 		return RefusedByPolicy
 	case q.Invitation != "":
-		return s.Invited(p, q.Invitation, c.Time)
-	case s.lacksProofToAdd(p, c, q.SignIn):
+		return prev.Invited(policy, q.Invitation, cmd.Time)
+	case prev.lacksProofToAdd(policy, cmd, q.SignIn):
 		return StepUp
 	}
 	return Done
@@ -188,65 +188,65 @@ func (q *AddPasskey) checkPermission(p Policy, s *State, c *Command) Outcome {
 
 // storePasskey adds a passkey that was created with the challenge of the sign-in at index i. That challenge can't be
 // used to create another passkey.
-func (q *AddPasskey) storePasskey(p Policy, s *State, c *Command, k Passkey, i int) Decision {
-	n := nextState(s, c)
-	k.Added, k.WaitsUntil = n.Time, q.findEndOfWait(p, s, n.Time)
-	n.Passkeys.List = append(slices.Clip(s.Passkeys.List), k)
-	n.cloneChallenge(i).Registered = true
+func (q *AddPasskey) storePasskey(policy Policy, prev *State, cmd *Command, passkey Passkey, i int) Decision {
+	next := nextState(prev, cmd)
+	passkey.Added, passkey.WaitsUntil = next.Time, q.findEndOfWait(policy, prev, next.Time)
+	next.Passkeys.List = append(slices.Clip(prev.Passkeys.List), passkey)
+	next.cloneChallenge(i).Registered = true
 	var notices []Notice
-	if s.SignIns[i].Open(n.Time) {
-		cancelled := signInNotice(NoticeCancelled, n.endSignIn(i, Cancelled, ""))
-		cancelled.Devices = s.devicesToNotify(&s.SignIns[i])
+	if prev.SignIns[i].Open(next.Time) {
+		cancelled := signInNotice(NoticeCancelled, next.endSignIn(i, Cancelled, ""))
+		cancelled.Devices = prev.devicesToNotify(&prev.SignIns[i])
 		notices = append(notices, cancelled)
 	}
 
-	a := verdict{outcome: Done, credential: k.ID, subject: k.ID, detail: "for " + k.RPID}
+	result := verdict{outcome: Done, credential: passkey.ID, subject: passkey.ID, detail: "for " + passkey.RPID}
 	if q.Invitation != "" {
-		n.removeInvitedSeed(p)
-		n.Invitation, a.detail = Invitation{}, a.detail+", by an invitation"
+		next.removeInvitedSeed(policy)
+		next.Invitation, result.detail = Invitation{}, result.detail+", by an invitation"
 	}
-	if !s.hasFactor() {
-		n.resetFailures() // there was nothing that could be guessed before
+	if !prev.hasFactor() {
+		next.resetFailures() // there was nothing that could be guessed before
 	}
-	added := s.passkeyNotice(NoticeDeviceAdded, &k)
-	if k.IsWaiting(n.Time) {
-		added.Ready, added.Link, a.detail = k.WaitsUntil, s.passkeyVetoLink(&k), a.detail+", with a wait"
+	added := prev.passkeyNotice(NoticeDeviceAdded, &passkey)
+	if passkey.IsWaiting(next.Time) {
+		added.Ready, added.Link, result.detail = passkey.WaitsUntil, prev.passkeyVetoLink(&passkey), result.detail+", with a wait"
 	}
 
-	d := saveAndRemember(n, c, a)
-	d.addNotices(c, append(notices, added)...)
-	return d
+	decision := saveAndRemember(next, cmd, result)
+	decision.addNotices(cmd, append(notices, added)...)
+	return decision
 }
 
 // decidePasskeyRemoval removes a passkey. With lost set, it remembers the passkey as lost, and never waits: see
 // startWaitIfNoFactor.
-func (s *State) decidePasskeyRemoval(p Policy, c *Command, k *Passkey, signIn string, lost *Lose) Decision {
-	n := nextState(s, c)
-	n.removePasskeys(func(id string) bool { return id == k.ID })
-	a := verdict{subject: k.ID}
+func (s *State) decidePasskeyRemoval(policy Policy, cmd *Command, passkey *Passkey, signInID string, lost *Lose) Decision {
+	next := nextState(s, cmd)
+	next.removePasskeys(func(id string) bool { return id == passkey.ID })
+	result := verdict{subject: passkey.ID}
 	switch {
-	case s.Passkeys.Only && !s.hasPasskeyApproval(p, c, signIn):
-		a.outcome = StepUp
-		return saveAndRemember(nextState(s, c), c, a)
-	case s.Passkeys.Only && n.UsablePasskeys(p) == 0:
-		a.outcome = FewPasskeys
-		return saveAndRemember(nextState(s, c), c, a)
-	case lost == nil && !n.hasFactor() && s.mustWaitToRemove(p, c, signIn):
-		return s.deferRemoval(p, c, a)
+	case s.Passkeys.Only && !s.hasPasskeyApproval(policy, cmd, signInID):
+		result.outcome = StepUp
+		return saveAndRemember(nextState(s, cmd), cmd, result)
+	case s.Passkeys.Only && next.UsablePasskeys(policy) == 0:
+		result.outcome = FewPasskeys
+		return saveAndRemember(nextState(s, cmd), cmd, result)
+	case lost == nil && !next.hasFactor() && s.mustWaitToRemove(policy, cmd, signInID):
+		return s.deferRemoval(policy, cmd, result)
 	}
 
 	kind, waitStarted := NoticeDeviceRemoved, false
 	if lost != nil {
-		n.recordLostDevice(LostDevice{ID: k.ID, Name: k.Name, Added: k.Added, LastUsed: k.LastUsed, Erased: lost.Erased, Passkey: true})
-		n.SignIns = copyWithout(n.SignIns, func(x SignIn) bool { return x.By == k.ID }) // its finder may have signed in
-		kind, waitStarted = NoticeDeviceLost, n.startWaitIfNoFactor(p, s, c, signIn)
+		next.recordLostDevice(LostDevice{ID: passkey.ID, Name: passkey.Name, Added: passkey.Added, LastUsed: passkey.LastUsed, Erased: lost.Erased, Passkey: true})
+		next.SignIns = copyWithout(next.SignIns, func(x SignIn) bool { return x.By == passkey.ID }) // its finder may have signed in
+		kind, waitStarted = NoticeDeviceLost, next.startWaitIfNoFactor(policy, s, cmd, signInID)
 	}
 
-	a.outcome, a.credential = Done, k.ID
-	d := saveAndRemember(n, c, a)
-	d.addNotices(c, s.passkeyNotice(kind, k))
+	result.outcome, result.credential = Done, passkey.ID
+	decision := saveAndRemember(next, cmd, result)
+	decision.addNotices(cmd, s.passkeyNotice(kind, passkey))
 	if waitStarted {
-		d.notifyOfRemovalWait(c, s)
+		decision.notifyOfRemovalWait(cmd, s)
 	}
-	return d
+	return decision
 }

@@ -29,10 +29,10 @@ const (
 	actionDelete      = "delete_account"
 )
 
-func (q *ChallengeRequest) validate(v *validation, p Purpose) {
+func (q *ChallengeRequest) validate(v *validation, purpose Purpose) {
 	v.check(len(q.Random) == 0 || len(q.Random) >= MinChallenge && len(q.Random) <= MaxChallenge, "random", "must have 16 to 64 bytes")
 	known := slices.Contains([]string{actionAddPasskey, actionRemove, actionKeysOnlyOn, actionKeysOnlyOff, actionDelete}, q.Action)
-	v.check(known && p == ForChange || q.Action == "" && q.Subject == "", "change",
+	v.check(known && purpose == ForChange || q.Action == "" && q.Subject == "", "change",
 		"must be a known action, in a sign-in with the purpose change")
 	v.checkText("origin", q.Origin, 0, MaxOrigin)
 	v.checkText("change", q.Subject, 0, MaxPasskeys*(MaxID+1))
@@ -54,24 +54,24 @@ type Challenge struct {
 
 // newChallenge creates the WebAuthn challenge of a new sign-in. A node can't make a challenge repeat in order to replay
 // a recorded signature: the counter rises here, and a restore that sets it back begins a new epoch. s is the new state.
-func (s *State) newChallenge(c *Command, q *Begin) *Challenge {
+func (s *State) newChallenge(cmd *Command, begin *Begin) *Challenge {
 	s.Passkeys.Challenges++
 	serial := saltedHash(s.Salt, message.New("strongroom/passkey-serial/v1", message.Uint32(s.Epoch), message.Uint64(s.Passkeys.Challenges)))
-	x := &Challenge{Serial: serial, Sum: q.ChallengeOf(c.Tenant, c.Account, serial), Action: q.Passkey.Action, Origin: q.Passkey.Origin}
-	if x.Action != "" {
-		x.Change = hashChange(x.Action, q.Passkey.Subject)
+	challenge := &Challenge{Serial: serial, Sum: begin.ChallengeOf(cmd.Tenant, cmd.Account, serial), Action: begin.Passkey.Action, Origin: begin.Passkey.Origin}
+	if challenge.Action != "" {
+		challenge.Change = hashChange(challenge.Action, begin.Passkey.Subject)
 	}
-	return x
+	return challenge
 }
 
 // ChallengeOf computes the WebAuthn challenge that a passkey signs in this sign-in. Package wire has the same function
 // for front-ends, and a golden file that tests both functions.
 func (q *Begin) ChallengeOf(tenant, account, serial string) []byte {
-	r := q.Passkey
+	request := q.Passkey
 	signed := message.New("strongroom/passkey-challenge/v1", tenant, account, q.SignIn,
-		strings.ReplaceAll(q.Purpose.String(), "-", "_"), r.Action, r.Subject, string(r.Random), serial)
-	if r.Origin != "" {
-		signed = append(signed, message.New(r.Origin)...)
+		strings.ReplaceAll(q.Purpose.String(), "-", "_"), request.Action, request.Subject, string(request.Random), serial)
+	if request.Origin != "" {
+		signed = append(signed, message.New(request.Origin)...)
 	}
 	sum := sha256.Sum256(append(signed, q.Session.encodeForChallenge()...))
 	return sum[:]
@@ -101,9 +101,9 @@ func sha256Hex(b []byte) string {
 
 // cloneChallenge copies the challenge of the sign-in at i of a new state, so that it can be changed.
 func (s *State) cloneChallenge(i int) *Challenge {
-	x := s.cloneSignIn(i)
-	own := *x.Challenge
-	x.Challenge = &own
+	signIn := s.cloneSignIn(i)
+	own := *signIn.Challenge
+	signIn.Challenge = &own
 	return &own
 }
 
@@ -114,7 +114,7 @@ func (x *SignIn) canRegisterPasskey(now Time) bool {
 
 // changeToSign returns the action and subject that a passkey signs to allow the command, and the sign-in that the command names
 // as its proof. All are empty for a command that no passkey signs for.
-func (c *Command) changeToSign(s *State) (action, subject, signIn string) {
+func (c *Command) changeToSign(state *State) (action, subject, signInID string) {
 	switch {
 	case c.AddPasskey != nil:
 		return actionAddPasskey, sha256Hex(c.AddPasskey.Attestation), c.AddPasskey.SignIn
@@ -130,8 +130,8 @@ func (c *Command) changeToSign(s *State) (action, subject, signIn string) {
 		return actionKeysOnlyOff, "", c.SetKeysOnly.SignIn
 	case c.SetKeysOnly != nil: // the owner signs the list, so a node can't hide a key that it has added before
 		var ids []string
-		for i := range s.Passkeys.List {
-			ids = append(ids, s.Passkeys.List[i].ID)
+		for i := range state.Passkeys.List {
+			ids = append(ids, state.Passkeys.List[i].ID)
 		}
 		slices.Sort(ids)
 		return actionKeysOnlyOn, strings.Join(ids, " "), c.SetKeysOnly.SignIn
@@ -140,25 +140,25 @@ func (c *Command) changeToSign(s *State) (action, subject, signIn string) {
 }
 
 // hasFreshPasskeyProof reports whether a passkey has finished this sign-in recently, and can still be trusted.
-func (s *State) hasFreshPasskeyProof(signIn string, within, now Time) bool {
-	x := s.SignIn(signIn)
-	return x != nil && x.Challenge != nil && x.Challenge.Signed && now-x.Ended < within && s.Passkey(x.By) != nil && !s.isSuspended(x.By)
+func (s *State) hasFreshPasskeyProof(signInID string, within, now Time) bool {
+	signIn := s.SignIn(signInID)
+	return signIn != nil && signIn.Challenge != nil && signIn.Challenge.Signed && now-signIn.Ended < within && s.Passkey(signIn.By) != nil && !s.isSuspended(signIn.By)
 }
 
 // hasPasskeyApproval reports whether the owner's passkey has signed for this very command in the sign-in.
-func (s *State) hasPasskeyApproval(p Policy, c *Command, signIn string) bool {
-	if !s.hasFreshPasskeyProof(signIn, p.maxProofAge(), committedTime(s, c)) {
+func (s *State) hasPasskeyApproval(policy Policy, cmd *Command, signInID string) bool {
+	if !s.hasFreshPasskeyProof(signInID, policy.maxProofAge(), committedTime(s, cmd)) {
 		return false
 	}
-	action, subject, _ := c.changeToSign(s)
-	return slices.Equal(s.SignIn(signIn).Challenge.Change, hashChange(action, subject))
+	action, subject, _ := cmd.changeToSign(s)
+	return slices.Equal(s.SignIn(signInID).Challenge.Change, hashChange(action, subject))
 }
 
 // spendPasskeyApproval marks a passkey's approval of a change as used. Otherwise a node could repeat the change after
-// the owner has undone it. d is the decision that made the change to s.
-func (d *Decision) spendPasskeyApproval(p Policy, s *State, c *Command) {
-	_, _, signIn := c.changeToSign(s)
-	if i := d.Next.signInIndex(signIn); i >= 0 && s.hasPasskeyApproval(p, c, signIn) {
+// the owner has undone it. d is the decision that made the change to prev.
+func (d *Decision) spendPasskeyApproval(policy Policy, prev *State, cmd *Command) {
+	_, _, signInID := cmd.changeToSign(prev)
+	if i := d.Next.signInIndex(signInID); i >= 0 && prev.hasPasskeyApproval(policy, cmd, signInID) {
 		d.Next.cloneChallenge(i).Change = nil
 	}
 }
@@ -171,10 +171,10 @@ func (s *State) UserHandle() []byte {
 
 // PasskeyHandles returns the credential ids of the account's passkeys, for somebody who isn't authenticated yet. A name
 // without passkeys gets one or two decoys, always the same, of lengths that common authenticators use.
-func (s *State) PasskeyHandles(p Policy) (handles [][]byte) {
+func (s *State) PasskeyHandles(policy Policy) (handles [][]byte) {
 	for i := range s.Passkeys.List {
-		if k := &s.Passkeys.List[i]; k.RPID == p.PasskeyRPID {
-			handles = append(handles, k.Handle)
+		if passkey := &s.Passkeys.List[i]; passkey.RPID == policy.PasskeyRPID {
+			handles = append(handles, passkey.Handle)
 		}
 	}
 	if len(handles) > 0 {
@@ -182,7 +182,7 @@ func (s *State) PasskeyHandles(p Policy) (handles [][]byte) {
 	}
 
 	draw := func(part string) [sha512.Size]byte {
-		return sha512.Sum512(message.New("strongroom/phantom-passkey/v1", string(s.Salt), p.PasskeyRPID, part))
+		return sha512.Sum512(message.New("strongroom/phantom-passkey/v1", string(s.Salt), policy.PasskeyRPID, part))
 	}
 	shape, lengths := draw("shape"), [...]int{16, 16, 20, 32, 32, 48, 64, 64}
 	for i := range 1 + shape[0]%2 {

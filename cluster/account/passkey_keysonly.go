@@ -24,49 +24,49 @@ func (q *SetKeysOnly) fingerprint() (kind uint8, about uint64) {
 	return requestSetKeysOnly, digest(q.operationName())
 }
 
-func (q *SetKeysOnly) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
+func (q *SetKeysOnly) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
 	switch {
-	case q.On == s.Passkeys.Only:
-		return saveAndRemember(n, c, verdict{outcome: Exists})
-	case q.On && s.UsablePasskeys(p) < MinKeysOnly:
-		return saveAndRemember(n, c, verdict{outcome: FewPasskeys})
-	case s.Enrolment.Mode == TwoStep:
-		return saveAndRemember(n, c, verdict{outcome: TwoStepOn})
-	case !s.hasPasskeyApproval(p, c, q.SignIn):
-		return saveAndRemember(n, c, verdict{outcome: StepUp})
+	case q.On == prev.Passkeys.Only:
+		return saveAndRemember(next, cmd, verdict{outcome: Exists})
+	case q.On && prev.UsablePasskeys(policy) < MinKeysOnly:
+		return saveAndRemember(next, cmd, verdict{outcome: FewPasskeys})
+	case prev.Enrolment.Mode == TwoStep:
+		return saveAndRemember(next, cmd, verdict{outcome: TwoStepOn})
+	case !prev.hasPasskeyApproval(policy, cmd, q.SignIn):
+		return saveAndRemember(next, cmd, verdict{outcome: StepUp})
 	}
 
-	if n.Passkeys.Only = q.On; q.On { // what a node may have prepared ends
-		n.revokeGrant(GrantReset)
-		n.removeInvitedSeed(p)
-		n.removePendingPhones()
-		n.Invitation = Invitation{}
+	if next.Passkeys.Only = q.On; q.On { // what a node may have prepared ends
+		next.revokeGrant(GrantReset)
+		next.removeInvitedSeed(policy)
+		next.removePendingPhones()
+		next.Invitation = Invitation{}
 	}
 
-	d := saveAndRemember(n, c, verdict{outcome: Done})
-	d.cancelRecoveryAndRemoval(p, c, s.SignIn(q.SignIn).By)
+	decision := saveAndRemember(next, cmd, verdict{outcome: Done})
+	decision.cancelRecoveryAndRemoval(policy, cmd, prev.SignIn(q.SignIn).By)
 	if q.On {
-		d.endPendingWaysIn(p, c, s, q.SignIn, "by keys only")
+		decision.endPendingWaysIn(policy, cmd, prev, q.SignIn, "by keys only")
 	}
-	return d
+	return decision
 }
 
 // notifyOfKeysOnlyChange tells the owner if keys-only mode, which accepts nothing but passkeys, was turned on or off. A
 // reset or a recovery ends it too. d.Next must be set.
-func (d *Decision) notifyOfKeysOnlyChange(p Policy, c *Command, former *State) {
-	switch on := d.Next.Passkeys.Only; {
-	case former == nil || former.Passkeys.Only == on:
-	case on:
-		d.notifyDevicesAndPhones(c, d.Next, Notice{Kind: NoticeKeysOnlyOn}, d.Next.Time+TellFor)
+func (d *Decision) notifyOfKeysOnlyChange(policy Policy, cmd *Command, prev *State) {
+	switch isOn := d.Next.Passkeys.Only; {
+	case prev == nil || prev.Passkeys.Only == isOn:
+	case isOn:
+		d.notifyDevicesAndPhones(cmd, d.Next, Notice{Kind: NoticeKeysOnlyOn}, d.Next.Time+TellFor)
 	default:
-		d.notifyDevicesAndPhones(c, d.stateToWarn(p, former), Notice{Kind: NoticeKeysOnlyOff}, d.Next.Time+TellFor)
+		d.notifyDevicesAndPhones(cmd, d.stateToWarn(policy, prev), Notice{Kind: NoticeKeysOnlyOff}, d.Next.Time+TellFor)
 	}
 }
 
 // UsablePasskeys counts the passkeys that policy takes and that aren't suspended.
-func (s *State) UsablePasskeys(p Policy) int {
-	return len(copyWithout(s.Passkeys.List, func(k Passkey) bool { return !p.Takes(&k) || s.SuspendedAt(k.ID) != 0 }))
+func (s *State) UsablePasskeys(policy Policy) int {
+	return len(copyWithout(s.Passkeys.List, func(k Passkey) bool { return !policy.Takes(&k) || s.SuspendedAt(k.ID) != 0 }))
 }
 
 // addsNonPasskey reports whether the command adds a credential other than a passkey, or turns on a protection scheme

@@ -65,61 +65,61 @@ func isValidOrigin(s string) bool {
 func (p Policy) HasPasskeys() bool { return p.Level >= levelPasskeys && p.PasskeyRPID != "" }
 
 // Takes reports whether a passkey can sign in under this policy.
-func (p PasskeyPolicy) Takes(k *Passkey) bool {
-	return k.RPID == p.PasskeyRPID && !(k.Synced && p.PasskeyDeviceBound)
+func (p PasskeyPolicy) Takes(passkey *Passkey) bool {
+	return passkey.RPID == p.PasskeyRPID && !(passkey.Synced && p.PasskeyDeviceBound)
 }
 
 // expectedClientData is what a browser's response must contain in this sign-in.
-func (p PasskeyPolicy) expectedClientData(x *SignIn) webauthn.Expected {
-	return webauthn.Expected{RPID: p.PasskeyRPID, Origins: x.Challenge.narrowOrigins(p.PasskeyOrigins), Challenge: x.Challenge.Sum}
+func (p PasskeyPolicy) expectedClientData(signIn *SignIn) webauthn.Expected {
+	return webauthn.Expected{RPID: p.PasskeyRPID, Origins: signIn.Challenge.narrowOrigins(p.PasskeyOrigins), Challenge: signIn.Challenge.Sum}
 }
 
 // expectedAssertion returns what a WebAuthn assertion must contain in this sign-in. A browser sign-in also accepts the
 // help desk's origins: those pages sign their people in, but can't register a passkey or approve a change.
-func (p Policy) expectedAssertion(x *SignIn) webauthn.Expected {
-	want := p.expectedClientData(x)
-	if x.Purpose == ForBrowser {
-		want.Origins = slices.Concat(want.Origins, x.Challenge.narrowOrigins(p.OfficerOrigins))
+func (p Policy) expectedAssertion(signIn *SignIn) webauthn.Expected {
+	want := p.expectedClientData(signIn)
+	if signIn.Purpose == ForBrowser {
+		want.Origins = slices.Concat(want.Origins, signIn.Challenge.narrowOrigins(p.OfficerOrigins))
 	}
 	return want
 }
 
 // checkAuthenticatorFlags returns an error if the authenticator's flags don't meet the policy: the user wasn't verified
 // although that is required, or the passkey can be synced although it must be bound to one device.
-func (p PasskeyPolicy) checkAuthenticatorFlags(f webauthn.Flags) error {
+func (p PasskeyPolicy) checkAuthenticatorFlags(flags webauthn.Flags) error {
 	switch {
-	case p.PasskeyUserVerification && !f.UserVerified:
+	case p.PasskeyUserVerification && !flags.UserVerified:
 		return webauthn.ErrUserVerification
-	case p.PasskeyDeviceBound && f.BackupEligible:
+	case p.PasskeyDeviceBound && flags.BackupEligible:
 		return errors.New("passkeys that can be synced to other devices aren't allowed: use a security key")
 	}
 	return nil
 }
 
-// IsEveryCodeRefusedByPolicy reports whether c is an attempt with a code where the policy requires a passkey. The node
-// then skips the comparison, so the refusal is logged without counting towards the lockout. s may be nil, and p.Level
+// IsEveryCodeRefusedByPolicy reports whether cmd is an attempt with a code where the policy requires a passkey. The node
+// then skips the comparison, so the refusal is logged without counting towards the lockout. s may be nil, and policy.Level
 // must be set.
-func (s *State) IsEveryCodeRefusedByPolicy(p Policy, c *Command) bool {
-	return p.Level >= LevelSignInFacts && s.isRefusedAsNonPasskey(p, c)
+func (s *State) IsEveryCodeRefusedByPolicy(policy Policy, cmd *Command) bool {
+	return policy.Level >= LevelSignInFacts && s.isRefusedAsNonPasskey(policy, cmd)
 }
 
 // isRefusedAsNonPasskey reports whether the policy requires a passkey while the command offers a different kind of
 // proof. Such a proof is refused whether it is right or wrong, and whether or not the account exists.
-func (s *State) isRefusedAsNonPasskey(p Policy, c *Command) bool {
-	if !p.PasskeyRequired || !p.HasPasskeys() {
+func (s *State) isRefusedAsNonPasskey(policy Policy, cmd *Command) bool {
+	if !policy.PasskeyRequired || !policy.HasPasskeys() {
 		return false
 	}
 
-	var x *SignIn
+	var signIn *SignIn
 	switch {
-	case c.Enter != nil:
-		x = s.SignIn(c.Enter.SignIn)
-	case c.VerifyBackupCode != nil:
-		x = s.SignIn(c.VerifyBackupCode.SignIn)
-	case c.ResetPassword != nil: // without a device, the sign-in was finished before
-		return c.ResetPassword.Device != ""
-	case c.Verify == nil && c.CheckBrowser == nil && c.CheckDevice == nil && c.VerifyAppPassword == nil && c.VerifyTwoStep == nil:
+	case cmd.Enter != nil:
+		signIn = s.SignIn(cmd.Enter.SignIn)
+	case cmd.VerifyBackupCode != nil:
+		signIn = s.SignIn(cmd.VerifyBackupCode.SignIn)
+	case cmd.ResetPassword != nil: // without a device, the sign-in was finished before
+		return cmd.ResetPassword.Device != ""
+	case cmd.Verify == nil && cmd.CheckBrowser == nil && cmd.CheckDevice == nil && cmd.VerifyAppPassword == nil && cmd.VerifyTwoStep == nil:
 		return false
 	}
-	return x == nil || x.Purpose != ForChange
+	return signIn == nil || signIn.Purpose != ForChange
 }

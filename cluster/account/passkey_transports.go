@@ -35,8 +35,8 @@ func (t Transports) Names() (names []string) {
 // PasskeyTransports returns the transports for a credential id from PasskeyHandles. A decoy gets those of a common
 // authenticator, or none, like passkeys from before feature level 5.
 func (s *State) PasskeyTransports(handle []byte) Transports {
-	if k := s.findPasskey(func(k Passkey) bool { return slices.Equal(k.Handle, handle) }); k != nil {
-		return k.Transports
+	if passkey := s.findPasskey(func(k Passkey) bool { return slices.Equal(k.Handle, handle) }); passkey != nil {
+		return passkey.Transports
 	}
 	common := [...][]string{nil, {"usb"}, {"usb", "nfc"}, {"internal"}, {"hybrid", "internal"}, {"hybrid", "internal"}}
 	return ParseTransports(common[digest("strongroom/phantom-transports/v1", string(s.Salt), string(handle))%uint64(len(common))])

@@ -42,81 +42,81 @@ var decoyPasskey = Passkey{Algorithm: int(webauthn.ES256), PublicKey: decoyDevic
 // decide verifies a passkey's assertion, and finishes the sign-in if it is accepted. It charges nothing and ignores the
 // lock, because nobody can guess a signature. A right one ends the lock. For BadSignature, Suspended and Reused,
 // front-ends get the outcome "wrong"; the log entry has the reason.
-func (q *VerifyPasskey) decide(p Policy, s *State, c *Command) Decision {
-	a := verdict{outcome: Ended, subject: q.SignIn}
-	at := s.signInIndex(q.SignIn)
+func (q *VerifyPasskey) decide(policy Policy, prev *State, cmd *Command) Decision {
+	result := verdict{outcome: Ended, subject: q.SignIn}
+	at := prev.signInIndex(q.SignIn)
 	if at < 0 {
-		return logOnly(s, c, a)
+		return logOnly(prev, cmd, result)
 	}
 
-	n, x := nextState(s, c), &s.SignIns[at]
-	if !x.Open(n.Time) || x.Challenge == nil || !p.HasPasskeys() {
-		return saveAndRemember(n, c, a)
+	next, signIn := nextState(prev, cmd), &prev.SignIns[at]
+	if !signIn.Open(next.Time) || signIn.Challenge == nil || !policy.HasPasskeys() {
+		return saveAndRemember(next, cmd, result)
 	}
 
-	k := s.findPasskey(func(k Passkey) bool { return k.RPID == p.PasskeyRPID && bytes.Equal(k.Handle, q.Handle) })
-	key := cmp.Or(k, &decoyPasskey)
-	flags, err := webauthn.Assert(p.expectedAssertion(x), webauthn.Key{Algorithm: webauthn.Algorithm(key.Algorithm), Public: key.PublicKey},
+	passkey := prev.findPasskey(func(k Passkey) bool { return k.RPID == policy.PasskeyRPID && bytes.Equal(k.Handle, q.Handle) })
+	key := cmp.Or(passkey, &decoyPasskey)
+	flags, err := webauthn.Assert(policy.expectedAssertion(signIn), webauthn.Key{Algorithm: webauthn.Algorithm(key.Algorithm), Public: key.PublicKey},
 		q.ClientData, q.AuthenticatorData, q.Signature)
-	if k == nil || len(q.User) > 0 && !bytes.Equal(q.User, s.UserHandle()) {
-		a.outcome, a.detail = BadSignature, "the account doesn't have this passkey"
-		return saveAndRemember(n, c, a)
+	if passkey == nil || len(q.User) > 0 && !bytes.Equal(q.User, prev.UserHandle()) {
+		result.outcome, result.detail = BadSignature, "the account doesn't have this passkey"
+		return saveAndRemember(next, cmd, result)
 	}
-	a.key = &Credential{ID: k.ID}
-	flags.BackupEligible = flags.BackupEligible || k.Synced
+	result.key = &Credential{ID: passkey.ID}
+	flags.BackupEligible = flags.BackupEligible || passkey.Synced
 
 	// A synced passkey has a separate signature counter on each device, or none. Some device-bound ones have none either.
-	fell := flags.Counter < k.Counter || flags.Counter == k.Counter && k.Counter != 0 && !flags.BackupEligible
-	switch refused := p.checkAuthenticatorFlags(flags); {
+	fell := flags.Counter < passkey.Counter || flags.Counter == passkey.Counter && passkey.Counter != 0 && !flags.BackupEligible
+	switch refused := policy.checkAuthenticatorFlags(flags); {
 	case err != nil:
-		a.outcome, a.detail = BadSignature, err.Error()
-	case s.isSuspended(k.ID):
-		a.outcome = Suspended
-	case s.Enrolment.Mode == TwoStep: // see isProofOfOtherScheme
-		a.outcome = TwoStepOn
+		result.outcome, result.detail = BadSignature, err.Error()
+	case prev.isSuspended(passkey.ID):
+		result.outcome = Suspended
+	case prev.Enrolment.Mode == TwoStep: // see isProofOfOtherScheme
+		result.outcome = TwoStepOn
 	case refused != nil:
-		a.outcome, a.detail = RefusedByPolicy, refused.Error()
-	case p.PasskeyRequired && s.isWaitingBesideOlderPasskey(k, n.Time, p.Takes):
-		a.outcome, a.detail = RefusedByPolicy, "the passkey still waits, and the account has an older one"
+		result.outcome, result.detail = RefusedByPolicy, refused.Error()
+	case policy.PasskeyRequired && prev.isWaitingBesideOlderPasskey(passkey, next.Time, policy.Takes):
+		result.outcome, result.detail = RefusedByPolicy, "the passkey still waits, and the account has an older one"
 	case fell && !flags.BackupEligible:
-		a.outcome, a.detail = Reused, "counter fell"
+		result.outcome, result.detail = Reused, "counter fell"
 	default:
-		a.outcome, a.credential, a.detail = Accepted, k.ID, s.describeAssertion(x.Challenge, flags, fell)
+		result.outcome, result.credential, result.detail = Accepted, passkey.ID, prev.describeAssertion(signIn.Challenge, flags, fell)
 	}
 
-	var d Decision
-	if a.outcome == Accepted {
-		used := n.clonePasskey(k.ID)
-		used.Counter, used.Synced, used.LastUsed = flags.Counter, flags.BackupEligible, n.Time
-		used.Unverified = used.Unverified || p.Level >= LevelTightenings && !flags.UserVerified
-		n.cloneChallenge(at).Signed = true
-		n.resetFailures()
-		d = new(Enter).completeSignIn(p, s, n, c, a, at, k.ID)
+	var decision Decision
+	if result.outcome == Accepted {
+		used := next.clonePasskey(passkey.ID)
+		used.Counter, used.Synced, used.LastUsed = flags.Counter, flags.BackupEligible, next.Time
+		used.Unverified = used.Unverified || policy.Level >= LevelTightenings && !flags.UserVerified
+		next.cloneChallenge(at).Signed = true
+		next.resetFailures()
+		decision = new(Enter).completeSignIn(policy, prev, next, cmd, result, at, passkey.ID)
 	} else {
-		d = saveAndRemember(n, c, a)
+		decision = saveAndRemember(next, cmd, result)
 	}
 
-	if a.outcome == Reused || a.outcome == Accepted && fell {
-		d.addNotices(c, s.passkeyNotice(NoticePasskeyCopied, k))
+	if result.outcome == Reused || result.outcome == Accepted && fell {
+		decision.addNotices(cmd, prev.passkeyNotice(NoticePasskeyCopied, passkey))
 	}
-	return d
+	return decision
 }
 
 // describeAssertion returns the detail of the log entry for an accepted passkey assertion. fell says that the passkey's
 // signature counter suggests a cloned key. Front-ends look for the parts of this text in receipts: never change their
 // wording.
-func (s *State) describeAssertion(x *Challenge, f webauthn.Flags, fell bool) string {
-	parts := []string{x.logDetail(methodPasskey)}
-	add := func(is bool, part string) {
-		if is {
+func (s *State) describeAssertion(challenge *Challenge, flags webauthn.Flags, fell bool) string {
+	parts := []string{challenge.logDetail(methodPasskey)}
+	add := func(applies bool, part string) {
+		if applies {
 			parts = append(parts, part)
 		}
 	}
-	add(f.UserVerified, "user verified")
-	add(f.BackupEligible, "synced")
+	add(flags.UserVerified, "user verified")
+	add(flags.BackupEligible, "synced")
 	add(s.Passkeys.Only, "keys only")
 	add(fell, "counter fell")
-	add(x.Action != "", "change "+x.Action)
-	add(x.Origin != "", "origin "+x.Origin)
+	add(challenge.Action != "", "change "+challenge.Action)
+	add(challenge.Origin != "", "origin "+challenge.Origin)
 	return strings.Join(parts, ", ")
 }

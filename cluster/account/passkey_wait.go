@@ -20,29 +20,29 @@ func (k *Passkey) IsWaiting(at Time) bool { return at < k.WaitsUntil }
 
 // findEndOfWait returns when the new passkey's waiting period ends, or 0 if it has none. If another passkey authorised
 // it, the two periods end together.
-func (q *AddPasskey) findEndOfWait(p Policy, s *State, now Time) Time {
-	switch x := s.SignIn(q.SignIn); {
-	case p.Level < levelPasskeysWait, q.Invitation != "", s.Invitable(p, now):
+func (q *AddPasskey) findEndOfWait(policy Policy, prev *State, now Time) Time {
+	switch signIn := prev.SignIn(q.SignIn); {
+	case policy.Level < levelPasskeysWait, q.Invitation != "", prev.Invitable(policy, now):
 		return 0
-	case s.hasFreshPasskeyProof(q.SignIn, p.maxProofAge(), now):
-		return s.Passkey(x.By).WaitsUntil
-	case s.Fresh(q.SignIn, p.maxProofAge(), now) && x.Invited:
+	case prev.hasFreshPasskeyProof(q.SignIn, policy.maxProofAge(), now):
+		return prev.Passkey(signIn.By).WaitsUntil
+	case prev.Fresh(q.SignIn, policy.maxProofAge(), now) && signIn.Invited:
 		return 0
 	}
 	return now + passkeyWait
 }
 
-// isWaitingBesideOlderPasskey reports whether k is in its waiting period although the account has an older, usable
+// isWaitingBesideOlderPasskey reports whether passkey is in its waiting period although the account has an older, usable
 // passkey that could have authorised it. PasskeyRequired refuses such a passkey, but accepts a person's first ones at
 // once.
-func (s *State) isWaitingBesideOlderPasskey(k *Passkey, at Time, isUsable func(*Passkey) bool) bool {
-	return k.IsWaiting(at) && slices.ContainsFunc(s.Passkeys.List, func(older Passkey) bool {
-		return older.Added <= k.Added && !older.IsWaiting(k.Added) && isUsable(&older)
+func (s *State) isWaitingBesideOlderPasskey(passkey *Passkey, at Time, isUsable func(*Passkey) bool) bool {
+	return passkey.IsWaiting(at) && slices.ContainsFunc(s.Passkeys.List, func(older Passkey) bool {
+		return older.Added <= passkey.Added && !older.IsWaiting(passkey.Added) && isUsable(&older)
 	})
 }
 
-func (s *State) passkeyVetoLink(k *Passkey) []byte {
-	sum := sha256.Sum256(message.New("strongroom/passkey-veto/v1", string(s.Salt), message.Uint64(uint64(k.WaitsUntil))))
+func (s *State) passkeyVetoLink(passkey *Passkey) []byte {
+	sum := sha256.Sum256(message.New("strongroom/passkey-veto/v1", string(s.Salt), message.Uint64(uint64(passkey.WaitsUntil))))
 	return sum[:LinkSize]
 }
 
@@ -61,18 +61,18 @@ func (s *State) isPasskeyVetoLink(link []byte, at Time) bool {
 // vetoPasskeys carries out the owner's objection to new passkeys: it suspends all that are in their waiting period, and
 // invalidates earlier sign-ins. It removes none, because a single node can claim a veto, and keys-only mode would end
 // with the last passkey.
-func (s *State) vetoPasskeys(p Policy, c *Command, a verdict) Decision {
-	n := nextState(s, c)
+func (s *State) vetoPasskeys(policy Policy, cmd *Command, result verdict) Decision {
+	next := nextState(s, cmd)
 	var notices []Notice
-	a.detail = "passkeys suspended:"
-	for _, k := range s.listPasskeysToVeto(n.Time) {
-		n.setSuspension(k.ID, true)
-		a.detail += " " + k.ID
-		notices = append(notices, n.suspensionNotice(NoticeSuspended, k.ID))
+	result.detail = "passkeys suspended:"
+	for _, passkey := range s.listPasskeysToVeto(next.Time) {
+		next.setSuspension(passkey.ID, true)
+		result.detail += " " + passkey.ID
+		notices = append(notices, next.suspensionNotice(NoticeSuspended, passkey.ID))
 	}
-	d := saveAndRemember(n, c, a)
-	d.addNotices(c, notices...)
-	d.endAllProofs(p, c, s, "")
-	d.endTrustInBrowsers(p, everyBrowser)
-	return d
+	decision := saveAndRemember(next, cmd, result)
+	decision.addNotices(cmd, notices...)
+	decision.endAllProofs(policy, cmd, s, "")
+	decision.endTrustInBrowsers(policy, everyBrowser)
+	return decision
 }

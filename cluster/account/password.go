@@ -45,80 +45,80 @@ func (q *ChangePassword) fingerprint() (kind uint8, about uint64) {
 
 // decide revokes what depended on the old password. It can remove all devices. A protected account always has a
 // verified phone left for the next sign-in. Any other account may have no factor left: see startWaitIfNoFactor.
-func (q *ChangePassword) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	if k := s.Find(q.Device); q.Device != "" && (k == nil || k.Kind != Device) &&
-		(p.Level < levelPasswordChangeSuspends || k == nil && q.Device != BackupCodesID && s.Passkey(q.Device) == nil) {
-		return saveAndRemember(n, c, verdict{outcome: NotFound, subject: q.Device})
+func (q *ChangePassword) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	if device := prev.Find(q.Device); q.Device != "" && (device == nil || device.Kind != Device) &&
+		(policy.Level < levelPasswordChangeSuspends || device == nil && q.Device != BackupCodesID && prev.Passkey(q.Device) == nil) {
+		return saveAndRemember(next, cmd, verdict{outcome: NotFound, subject: q.Device})
 	}
 
 	detail := []string{"app-passwords"}
-	detail = append(detail, n.revokeAppPasswords()...)
-	notices := n.cancelSignIns(s)
+	detail = append(detail, next.revokeAppPasswords()...)
+	notices := next.cancelSignIns(prev)
 	if q.Security {
-		detail = append(append(detail, "browsers"), n.removeBrowsers(everyBrowser)...)
+		detail = append(append(detail, "browsers"), next.removeBrowsers(everyBrowser)...)
 		detail = append(detail, "devices")
-		for i := range s.Credentials {
-			if k := &s.Credentials[i]; k.Kind == Device && k.ID != q.Device {
-				n.removeCredential(p, n.credentialIndex(k.ID))
-				detail = append(detail, k.ID)
-				notices = append(notices, credentialRemovedNotice(s, k))
+		for i := range prev.Credentials {
+			if credential := &prev.Credentials[i]; credential.Kind == Device && credential.ID != q.Device {
+				next.removeCredential(policy, next.credentialIndex(credential.ID))
+				detail = append(detail, credential.ID)
+				notices = append(notices, credentialRemovedNotice(prev, credential))
 			}
 		}
 
-		if suspended := q.suspendOtherCredentials(p, n); len(suspended) > 0 {
+		if suspended := q.suspendOtherCredentials(policy, next); len(suspended) > 0 {
 			detail = append(append(detail, "suspended"), suspended...)
 			for _, id := range suspended {
-				notices = append(notices, n.suspensionNotice(NoticeSuspended, id))
+				notices = append(notices, next.suspensionNotice(NoticeSuspended, id))
 			}
 		}
 
-		n.removeVerifiedSignIns(q.SignIn)
-		if c.Strict {
-			n.removePendingPhones()
+		next.removeVerifiedSignIns(q.SignIn)
+		if cmd.Strict {
+			next.removePendingPhones()
 		}
 	}
 
-	waitStarted := n.startWaitIfNoFactor(p, s, c, q.SignIn)
-	d := saveAndRemember(n, c, verdict{outcome: Done, subject: q.Device})
-	if d.Entry != nil {
-		d.Entry.Detail = strings.Join(detail, " ")
+	waitStarted := next.startWaitIfNoFactor(policy, prev, cmd, q.SignIn)
+	decision := saveAndRemember(next, cmd, verdict{outcome: Done, subject: q.Device})
+	if decision.Entry != nil {
+		decision.Entry.Detail = strings.Join(detail, " ")
 	}
 
-	notices = append(notices, Notice{Kind: NoticePasswordChanged, Credential: q.Device, Devices: s.devicesToNotify(&SignIn{})})
-	d.addNotices(c, notices...)
-	if q.Security || p.Level >= levelNewPasswordEndsProofs {
-		d.endAllProofs(p, c, s, q.SignIn)
+	notices = append(notices, Notice{Kind: NoticePasswordChanged, Credential: q.Device, Devices: prev.devicesToNotify(&SignIn{})})
+	decision.addNotices(cmd, notices...)
+	if q.Security || policy.Level >= levelNewPasswordEndsProofs {
+		decision.endAllProofs(policy, cmd, prev, q.SignIn)
 	}
 	if waitStarted {
-		d.notifyOfRemovalWait(c, s)
+		decision.notifyOfRemovalWait(cmd, prev)
 	}
-	return d
+	return decision
 }
 
 // suspendOtherCredentials suspends the authenticators, passkeys, backup codes and the temporary pass, and returns their
 // ids: whoever had the old password may have added them. It spares the credential that the command names, and the one
 // that verified the command's sign-in. It suspends credentials instead of removing them because a hardware token,
-// unlike a device, can't be enrolled again. n is the new state.
-func (q *ChangePassword) suspendOtherCredentials(p Policy, n *State) (suspended []string) {
+// unlike a device, can't be enrolled again. next is the new state.
+func (q *ChangePassword) suspendOtherCredentials(policy Policy, next *State) (suspended []string) {
 	ids, prover := []string{BackupCodesID, PassID}, ""
-	for i := range n.Credentials {
-		ids = append(ids, n.Credentials[i].ID)
+	for i := range next.Credentials {
+		ids = append(ids, next.Credentials[i].ID)
 	}
 
-	for i := range n.Passkeys.List {
-		if !n.Passkeys.Only { // then no password has added one
-			ids = append(ids, n.Passkeys.List[i].ID)
+	for i := range next.Passkeys.List {
+		if !next.Passkeys.Only { // then no password has added one
+			ids = append(ids, next.Passkeys.List[i].ID)
 		}
 	}
-	if x := n.SignIn(q.SignIn); x != nil && x.End == Verified {
-		prover = x.By
+	if signIn := next.SignIn(q.SignIn); signIn != nil && signIn.End == Verified {
+		prover = signIn.By
 	}
 
 	for _, id := range ids {
-		spared := id == q.Device || id == prover || hasSameSeed(n.Find(id), n.Find(q.Device)) || hasSameSeed(n.Find(id), n.Find(prover))
-		if p.Level >= levelPasswordChangeSuspends && !spared && n.hasCredential(id) && n.SuspendedAt(id) == 0 {
-			n.Suspensions = append(slices.Clip(n.Suspensions), Suspension{id, n.Time})
+		spared := id == q.Device || id == prover || hasSameSeed(next.Find(id), next.Find(q.Device)) || hasSameSeed(next.Find(id), next.Find(prover))
+		if policy.Level >= levelPasswordChangeSuspends && !spared && next.hasCredential(id) && next.SuspendedAt(id) == 0 {
+			next.Suspensions = append(slices.Clip(next.Suspensions), Suspension{id, next.Time})
 			suspended = append(suspended, id)
 		}
 	}
@@ -127,11 +127,11 @@ func (q *ChangePassword) suspendOtherCredentials(p Policy, n *State) (suspended 
 
 // cancelSignIns cancels the open sign-ins, which began with the old password. The notices go to the devices of the
 // former state. s is the new state.
-func (s *State) cancelSignIns(former *State) (notices []Notice) {
+func (s *State) cancelSignIns(prev *State) (notices []Notice) {
 	for i := range s.SignIns {
 		if s.SignIns[i].Open(s.Time) {
 			notice := signInNotice(NoticeCancelled, s.endSignIn(i, Cancelled, ""))
-			notice.Devices = former.devicesToNotify(&s.SignIns[i])
+			notice.Devices = prev.devicesToNotify(&s.SignIns[i])
 			notices = append(notices, notice)
 		}
 	}
@@ -186,79 +186,79 @@ func (q *ResetPassword) fingerprint() (kind uint8, about uint64) {
 
 func (*ResetPassword) decidesAnyName() {}
 
-func (q *ResetPassword) decide(p Policy, s *State, c *Command) Decision {
-	a := verdict{outcome: NotFound, subject: q.SignIn}
-	i := s.signInIndex(q.SignIn)
-	if i < 0 || s.SignIns[i].Purpose != ForPasswordReset {
-		return logOnly(s, c, a)
+func (q *ResetPassword) decide(policy Policy, prev *State, cmd *Command) Decision {
+	result := verdict{outcome: NotFound, subject: q.SignIn}
+	i := prev.signInIndex(q.SignIn)
+	if i < 0 || prev.SignIns[i].Purpose != ForPasswordReset {
+		return logOnly(prev, cmd, result)
 	}
 
-	n := nextState(s, c)
-	x := &s.SignIns[i]
-	by := x.By
+	next := nextState(prev, cmd)
+	signIn := &prev.SignIns[i]
+	by := signIn.By
 	if q.Device == "" {
 		switch {
-		case !p.Reset.ByCode:
-			a.outcome = RefusedByPolicy
-		case x.End == Verified && (x.Granted || x.By == x.Own):
-			a.outcome = Ended
-		case !s.Fresh(q.SignIn, GrantLife, n.Time) && !s.hasFreshPasskeyProof(q.SignIn, GrantLife, n.Time) || s.Phantom:
-			a.outcome = StepUp // it isn't verified yet, or that was too long ago
+		case !policy.Reset.ByCode:
+			result.outcome = RefusedByPolicy
+		case signIn.End == Verified && (signIn.Granted || signIn.By == signIn.Own):
+			result.outcome = Ended
+		case !prev.Fresh(q.SignIn, GrantLife, next.Time) && !prev.hasFreshPasskeyProof(q.SignIn, GrantLife, next.Time) || prev.Phantom:
+			result.outcome = StepUp // it isn't verified yet, or that was too long ago
 		default:
-			a.outcome = Done
+			result.outcome = Done
 		}
 	} else {
-		k := s.Find(q.Device)
-		if k == nil || k.Kind != Device {
-			return saveAndRemember(n, c, a)
+		device := prev.Find(q.Device)
+		if device == nil || device.Kind != Device {
+			return saveAndRemember(next, cmd, result)
 		}
 
-		a.key, by = k, k.ID
+		result.key, by = device, device.ID
 		switch {
-		case !k.hasSigned(ResetMessage(c.Tenant, c.Account, x, q), q.Signature):
-			a.outcome = BadSignature
-		case s.isBarredUnder(p, k.ID):
-			a.outcome = Suspended
-		case x.Own != k.ID || !p.ShowsCodes(k): // only the device on which the person signs in may ask
-			a.outcome = NotEligible
-		case p.Reset.LocalPresence && !q.Present, s.refusesWebReset(p, k, q.Present, n.Time):
-			a.outcome = RefusedByPolicy
-		case !x.Open(n.Time):
-			a.outcome = Ended // each sign-in leads to one grant
+		case !device.hasSigned(ResetMessage(cmd.Tenant, cmd.Account, signIn, q), q.Signature):
+			result.outcome = BadSignature
+		case prev.isBarredUnder(policy, device.ID):
+			result.outcome = Suspended
+		case signIn.Own != device.ID || !policy.ShowsCodes(device): // only the device on which the person signs in may ask
+			result.outcome = NotEligible
+		case policy.Reset.LocalPresence && !q.Present, prev.refusesWebReset(policy, device, q.Present, next.Time):
+			result.outcome = RefusedByPolicy
+		case !signIn.Open(next.Time):
+			result.outcome = Ended // each sign-in leads to one grant
 		default:
-			a.outcome = Done
+			result.outcome = Done
 		}
 	}
 
-	if a.outcome != Done {
-		return saveAndRemember(n, c, a)
+	if result.outcome != Done {
+		return saveAndRemember(next, cmd, result)
 	}
 	if q.Device != "" {
-		n.endSignIn(i, Verified, by)
+		next.endSignIn(i, Verified, by)
 	}
-	n.cloneSignIn(i).Granted = true
-	a.credential = n.issueGrant(GrantReset, by, q.Random)
+	next.cloneSignIn(i).Granted = true
+	result.credential = next.issueGrant(GrantReset, by, q.Random)
 
-	d := saveAndRemember(n, c, a)
-	d.addEntry(opMakeGrant, PepperKey, q.SignIn)
+	decision := saveAndRemember(next, cmd, result)
+	decision.addEntry(opMakeGrant, PepperKey, q.SignIn)
 	if q.Device != "" {
-		notice := signInNotice(NoticeVerified, &n.SignIns[i])
-		notice.Credential, notice.Devices = by, s.devicesToNotify(x)
-		d.addNotices(c, notice)
-		d.cancelRecoveryAndRemoval(p, c, by)
+		notice := signInNotice(NoticeVerified, &next.SignIns[i])
+		notice.Credential, notice.Devices = by, prev.devicesToNotify(signIn)
+		decision.addNotices(cmd, notice)
+		decision.cancelRecoveryAndRemoval(policy, cmd, by)
 	}
-	return d
+	return decision
 }
 
 const resetDomain = "strongroom/password-reset/v1"
 
 // ResetMessage is what a device signs to ask for a password reset: the domain string, tenant, account, sign-in, nonce,
 // device, "present" or "absent", and the time in Unix milliseconds as eight bytes, encoded like a DecisionMessage.
-func ResetMessage(tenant, account string, x *SignIn, q *ResetPassword) []byte {
+func ResetMessage(tenant, account string, signIn *SignIn, reset *ResetPassword) []byte {
 	presence := "absent"
-	if q.Present {
+	if reset.Present {
 		presence = "present"
 	}
-	return message.New(resetDomain, tenant, account, x.ID, string(x.Nonce), q.Device, presence,
-		message.Uint64(uint64(q.Time)))
+	return message.New(resetDomain, tenant, account, signIn.ID, string(signIn.Nonce), reset.Device, presence,
+		message.Uint64(uint64(reset.Time)))
 }

@@ -61,27 +61,27 @@ func (q *SetPerson) fingerprint() (kind uint8, about uint64) {
 	return requestSetPerson, digest(q.ID, q.Login)
 }
 
-func (q *SetPerson) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	outcome := q.checkID(p, s, c)
+func (q *SetPerson) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	outcome := q.checkID(policy, prev, cmd)
 	if outcome == Done {
-		q.copyTo(&n.Person)
+		q.copyTo(&next.Person)
 	}
-	return saveAndRemember(n, c, verdict{outcome: outcome})
+	return saveAndRemember(next, cmd, verdict{outcome: outcome})
 }
 
-// checkID returns Done if the account is linked to this person's id already, or may be. s is nil if the command creates
+// checkID returns Done if the account is linked to this person's id already, or may be. prev is nil if the command creates
 // the account.
-func (q *SetPerson) checkID(p Policy, s *State, c *Command) Outcome {
-	exists := s != nil
+func (q *SetPerson) checkID(policy Policy, prev *State, cmd *Command) Outcome {
+	exists := prev != nil
 	switch {
-	case p.Level < levelPeople:
+	case policy.Level < levelPeople:
 		return RefusedByPolicy
-	case exists && s.Person.ID == q.ID:
+	case exists && prev.Person.ID == q.ID:
 		return Done
-	case exists && (s.Person.ID != "" || !s.Invitable(p, c.Time)):
+	case exists && (prev.Person.ID != "" || !prev.Invitable(policy, cmd.Time)):
 		return PersonFixed
-	case p.PersonTaken:
+	case policy.PersonTaken:
 		return PersonTaken
 	}
 	return Done
@@ -122,16 +122,16 @@ func (*LinkPerson) fingerprint() (kind uint8, about uint64) { return requestLink
 
 // decide sets the account's person id. It keeps Renamed and the directory's suspension: both only restrict access, and
 // the directory synchronisation clears them if they no longer apply.
-func (q *LinkPerson) decide(_ Policy, s *State, c *Command) Decision {
+func (q *LinkPerson) decide(_ Policy, prev *State, cmd *Command) Decision {
 	switch {
-	case s.Person.ID == q.ID:
-		return logOnly(s, c, verdict{outcome: Exists})
-	case s.Person.ID != q.Replaces:
-		return logOnly(s, c, verdict{outcome: Conflict})
+	case prev.Person.ID == q.ID:
+		return logOnly(prev, cmd, verdict{outcome: Exists})
+	case prev.Person.ID != q.Replaces:
+		return logOnly(prev, cmd, verdict{outcome: Conflict})
 	case q.Taken:
-		return logOnly(s, c, verdict{outcome: PersonTaken})
+		return logOnly(prev, cmd, verdict{outcome: PersonTaken})
 	}
-	n := nextState(s, c)
-	n.Person.ID, n.Person.Login, n.Person.Mails = q.ID, "", InvitationMails{}
-	return saveState(n, c, verdict{outcome: Done})
+	next := nextState(prev, cmd)
+	next.Person.ID, next.Person.Login, next.Person.Mails = q.ID, "", InvitationMails{}
+	return saveState(next, cmd, verdict{outcome: Done})
 }

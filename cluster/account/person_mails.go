@@ -11,15 +11,15 @@ type InvitationMails struct {
 // may, or if no mail is to be sent. Otherwise it returns Exists if that number isn't the next one, as when another
 // sender was first; Suspended if the account is suspended; or RefusedByPolicy if the account isn't linked to a person
 // or the feature level is too low.
-func (q *Invite) checkMail(p Policy, s *State) Outcome {
+func (q *Invite) checkMail(policy Policy, prev *State) Outcome {
 	switch {
 	case q.Mail == 0:
 		return Done
-	case p.Level < levelPeople || s.Person.ID == "":
+	case policy.Level < levelPeople || prev.Person.ID == "":
 		return RefusedByPolicy
-	case s.Suspended != 0:
+	case prev.Suspended != 0:
 		return Suspended
-	case q.Mail-1 != s.Person.Mails.Count:
+	case q.Mail-1 != prev.Person.Mails.Count:
 		return Exists
 	}
 	return Done
@@ -43,13 +43,13 @@ func (q *ReturnMail) fingerprint() (kind uint8, about uint64) {
 	return requestReturnMail, uint64(q.Mail)
 }
 
-func (q *ReturnMail) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	if i := &s.Invitation; s.Person.Mails.Count != q.Mail || i.Reset || i.Expires != q.Expires {
-		return saveAndRemember(n, c, verdict{outcome: NotFound})
+func (q *ReturnMail) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	if invitation := &prev.Invitation; prev.Person.Mails.Count != q.Mail || invitation.Reset || invitation.Expires != q.Expires {
+		return saveAndRemember(next, cmd, verdict{outcome: NotFound})
 	}
-	n.Person.Mails = InvitationMails{Count: q.Mail - 1, FailedAt: n.Time}
-	n.removeInvitedSeed(p)
-	n.Invitation = Invitation{}
-	return saveAndRemember(n, c, verdict{outcome: Done})
+	next.Person.Mails = InvitationMails{Count: q.Mail - 1, FailedAt: next.Time}
+	next.removeInvitedSeed(policy)
+	next.Invitation = Invitation{}
+	return saveAndRemember(next, cmd, verdict{outcome: Done})
 }

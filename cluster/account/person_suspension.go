@@ -13,8 +13,8 @@ type DirectorySuspension struct {
 }
 
 func (s *State) validateDirectorySuspension(v *validation) {
-	x := s.Person.Suspension
-	v.check(x == DirectorySuspension{} || x.Since > 0 && x.Since <= MaxTime && s.Suspended != 0, "directory's suspension",
+	suspension := s.Person.Suspension
+	v.check(suspension == DirectorySuspension{} || suspension.Since > 0 && suspension.Since <= MaxTime && s.Suspended != 0, "directory's suspension",
 		"requires a valid time and a suspended account")
 }
 
@@ -23,69 +23,69 @@ func (s *State) IsSuspendedByHand() bool { return s.Suspended != 0 && !s.Person.
 
 // sharesSuspension reports whether the command involves the directory's suspension: it comes from the directory, or is
 // about a whole account that the directory has suspended.
-func (q *Suspend) sharesSuspension(s *State) bool {
-	return q.Directory || q.Credential == "" && s.Person.Suspension.Since != 0
+func (q *Suspend) sharesSuspension(prev *State) bool {
+	return q.Directory || q.Credential == "" && prev.Person.Suspension.Since != 0
 }
 
 // decideShared sets or lifts one of an account's two suspensions: the manual one or the directory's. The account is
 // suspended while either is set.
-func (q *Suspend) decideShared(p Policy, s *State, c *Command) Decision {
-	if p.Level < levelPeople || s.Person.ID == "" {
-		return saveAndRemember(nextState(s, c), c, verdict{outcome: RefusedByPolicy})
+func (q *Suspend) decideShared(policy Policy, prev *State, cmd *Command) Decision {
+	if policy.Level < levelPeople || prev.Person.ID == "" {
+		return saveAndRemember(nextState(prev, cmd), cmd, verdict{outcome: RefusedByPolicy})
 	}
 
-	n := nextState(s, c)
-	was := s.Person.Suspension
+	next := nextState(prev, cmd)
+	was := prev.Person.Suspension
 	switch {
 	case !q.Directory:
-		n.Person.Suspension.Alone = q.Lift
+		next.Person.Suspension.Alone = q.Lift
 		if q.Lift && !was.Deleted {
-			n.Management.Erase = 0
+			next.Management.Erase = 0
 		}
 	case !q.Lift && was.Since == 0:
-		n.Person.Suspension = DirectorySuspension{Since: n.Time, Alone: s.Suspended == 0}
-		return q.decideAlone(p, n, c)
+		next.Person.Suspension = DirectorySuspension{Since: next.Time, Alone: prev.Suspended == 0}
+		return q.decideAlone(policy, next, cmd)
 	case q.Lift && was.Since != 0:
-		return q.liftForDirectory(p, s, c)
+		return q.liftForDirectory(policy, prev, cmd)
 	}
-	return saveAndRemember(n, c, verdict{outcome: Done})
+	return saveAndRemember(next, cmd, verdict{outcome: Done})
 }
 
 // liftForDirectory lifts the suspension of a person who is back in the directory, and cancels the account's deletion if
 // the directory requested it. If no invitation is open, it resets the count of invitation mails, so that a person
 // without a factor is invited again.
-func (q *Suspend) liftForDirectory(p Policy, s *State, c *Command) (d Decision) {
-	n := nextState(s, c)
-	was := s.Person.Suspension
-	n.Person.Suspension = DirectorySuspension{}
-	if !n.Invitation.Open(n.Time) {
-		n.Person.Mails = InvitationMails{}
+func (q *Suspend) liftForDirectory(policy Policy, prev *State, cmd *Command) (decision Decision) {
+	next := nextState(prev, cmd)
+	was := prev.Person.Suspension
+	next.Person.Suspension = DirectorySuspension{}
+	if !next.Invitation.Open(next.Time) {
+		next.Person.Mails = InvitationMails{}
 	}
 	if was.Deleted {
-		n.Management.Erase = 0
+		next.Management.Erase = 0
 	}
 
 	if was.Alone {
-		d = q.decideAlone(p, n, c)
+		decision = q.decideAlone(policy, next, cmd)
 	} else {
-		d = saveAndRemember(n, c, verdict{outcome: Done})
+		decision = saveAndRemember(next, cmd, verdict{outcome: Done})
 	}
 	if was.Deleted {
-		d.cancelRemoval(c, "by the directory")
+		decision.cancelRemoval(cmd, "by the directory")
 	}
-	return d
+	return decision
 }
 
 // noteDeletion records whether the pending deletion is the directory's, so that the directory can cancel only its own.
 // It runs after every Delete that doesn't erase the account. s is the new state.
-func (s *State) noteDeletion(q *Delete, former *State) {
-	x := &s.Person.Suspension
+func (s *State) noteDeletion(deletion *Delete, prev *State) {
+	suspension := &s.Person.Suspension
 	switch {
-	case x.Since == 0:
-	case !q.Directory:
-		x.Deleted = false
-		x.Alone = x.Alone && s.Management.Erase == 0
-	case s.Management.Erase != former.Management.Erase || s.Removable != former.Removable:
-		x.Deleted = true
+	case suspension.Since == 0:
+	case !deletion.Directory:
+		suspension.Deleted = false
+		suspension.Alone = suspension.Alone && s.Management.Erase == 0
+	case s.Management.Erase != prev.Management.Erase || s.Removable != prev.Removable:
+		suspension.Deleted = true
 	}
 }

@@ -99,8 +99,8 @@ func (p Policy) Eligible(platform, version string) bool {
 }
 
 // ShowsCodes reports whether a device may receive codes. Unlike EnrolmentPolicy.ShowsCodes, it applies NoWebDevices.
-func (p Policy) ShowsCodes(k *Credential) bool {
-	return !p.refusesWebApp(k) && p.EnrolmentPolicy.ShowsCodes(k)
+func (p Policy) ShowsCodes(credential *Credential) bool {
+	return !p.refusesWebApp(credential) && p.EnrolmentPolicy.ShowsCodes(credential)
 }
 
 func (p Policy) maxCredentials() int {

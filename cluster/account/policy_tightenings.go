@@ -37,41 +37,41 @@ func (t Tightenings) CountChange(old, next *Policy) Tightenings {
 // ApplyTightenings returns the state with earlier sign-ins and sessions invalidated, if the tenant's policy has since
 // forbidden their kind of second factor. It runs on each read until a write stores the result, so a policy change
 // needn't rewrite all accounts. Later sign-ins aren't affected, because each one writes the account.
-func (s *State) ApplyTightenings(t Tightenings) *State {
-	if s == nil || s.Tightenings == t {
+func (s *State) ApplyTightenings(tightenings Tightenings) *State {
+	if s == nil || s.Tightenings == tightenings {
 		return s
 	}
 
-	n := *s
-	n.Tightenings = t
+	next := *s
+	next.Tightenings = tightenings
 
 	// Nothing says any more whether the policy would refuse a factor that was removed.
-	n.SignIns = copyWithout(n.SignIns, func(x SignIn) bool { return x.HasOutlivedFactor })
-	for _, k := range s.listAdditions() {
-		if !s.isRefusedByTightenings(k.id, t) {
+	next.SignIns = copyWithout(next.SignIns, func(x SignIn) bool { return x.HasOutlivedFactor })
+	for _, added := range s.listAdditions() {
+		if !s.isRefusedByTightenings(added.id, tightenings) {
 			continue
 		}
-		n.endProofsOf(k.id, "")
-		if s.Passkey(k.id) != nil {
-			n.clonePasskey(k.id).Unverified = false
+		next.endProofsOf(added.id, "")
+		if s.Passkey(added.id) != nil {
+			next.clonePasskey(added.id).Unverified = false
 		}
 	}
-	return &n
+	return &next
 }
 
-func (s *State) isRefusedByTightenings(credential string, t Tightenings) bool {
+func (s *State) isRefusedByTightenings(credential string, tightenings Tightenings) bool {
 	was := s.Tightenings
-	switch k := s.Passkey(credential); {
-	case k != nil:
-		isSameParty := func(other *Passkey) bool { return other.RPID == k.RPID }
-		return t.Passkeys != was.Passkeys ||
-			t.Synced != was.Synced && k.Synced ||
-			t.Unverified != was.Unverified && k.Unverified ||
-			t.Codes != was.Codes && s.isWaitingBesideOlderPasskey(k, k.LastUsed, isSameParty)
-	case t.Codes != was.Codes:
+	switch passkey := s.Passkey(credential); {
+	case passkey != nil:
+		isSameParty := func(other *Passkey) bool { return other.RPID == passkey.RPID }
+		return tightenings.Passkeys != was.Passkeys ||
+			tightenings.Synced != was.Synced && passkey.Synced ||
+			tightenings.Unverified != was.Unverified && passkey.Unverified ||
+			tightenings.Codes != was.Codes && s.isWaitingBesideOlderPasskey(passkey, passkey.LastUsed, isSameParty)
+	case tightenings.Codes != was.Codes:
 		return true
 	case s.Find(credential).IsWebApp():
-		return t.WebApps != was.WebApps || t.Browsers != was.Browsers
+		return tightenings.WebApps != was.WebApps || tightenings.Browsers != was.Browsers
 	}
-	return t.Browsers != was.Browsers && s.Browser(credential) != nil
+	return tightenings.Browsers != was.Browsers && s.Browser(credential) != nil
 }

@@ -103,11 +103,11 @@ func (q *Protect) validate(v *validation) {
 	v.checkText("system version", q.SystemVersion, 0, MaxText)
 	v.check(len(q.Prior) <= MaxPrior && (len(q.Prior) > 0) == (q.PriorDay > 0),
 		"earlier settings", "too long, or without a day")
-	if d := q.Device; d != nil {
+	if device := q.Device; device != nil {
 		v.check(q.Register, "device", "is only allowed in a command that registers a device")
-		v.check(d.Platform == q.Platform && d.SystemVersion == q.SystemVersion, "device",
+		v.check(device.Platform == q.Platform && device.SystemVersion == q.SystemVersion, "device",
 			"has a different platform or version from the command")
-		d.validateNewDevice(v)
+		device.validateNewDevice(v)
 	}
 	if today := DayOf(v.commandTime); q.PriorDay != 0 {
 		v.check(q.PriorDay == today || q.PriorDay+1 == today, "earlier settings",
@@ -122,30 +122,30 @@ func (q *Protect) fingerprint() (kind uint8, about uint64) {
 	return requestProtect, q.digest()
 }
 
-func (q *Protect) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{outcome: s.Protectable(p, q, c), subject: q.Own}
-	if a.outcome != Done {
-		return saveAndRemember(n, c, a)
+func (q *Protect) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{outcome: prev.Protectable(policy, q, cmd), subject: q.Own}
+	if result.outcome != Done {
+		return saveAndRemember(next, cmd, result)
 	}
 
-	on := turnOnProtection(p, n, c, q)
-	switch on.outcome {
+	change := turnOnProtection(policy, next, cmd, q)
+	switch change.outcome {
 	case Stale:
 		return staleDecision
 	case Done:
 	default:
-		a.outcome = on.outcome
-		return saveAndRemember(nextState(s, c), c, a)
+		result.outcome = change.outcome
+		return saveAndRemember(nextState(prev, cmd), cmd, result)
 	}
 
-	a.credential, a.subject = on.device, on.device
-	d := saveAndRemember(on.next, c, a)
-	if d.Entry != nil {
-		d.Entry.Detail = on.logDetail()
+	result.credential, result.subject = change.device, change.device
+	decision := saveAndRemember(change.next, cmd, result)
+	if decision.Entry != nil {
+		decision.Entry.Detail = change.logDetail()
 	}
-	on.addEntriesAndNotices(&d, c)
-	return d
+	change.addEntriesAndNotices(&decision, cmd)
+	return decision
 }
 
 // digest hashes the request's fields for a fingerprint. VerifyPhone uses it too, if it includes a Protect.
@@ -164,10 +164,10 @@ func (c *Command) Protecting() *Protect {
 
 // Protectable checks whether two-factor protection can be turned on now. It returns Done, or the outcome that prevents
 // it.
-func (s *State) Protectable(p Policy, q *Protect, c *Command) Outcome {
-	now := committedTime(s, c)
-	own := s.Find(q.Own)
-	platform, version := q.Platform, q.SystemVersion
+func (s *State) Protectable(policy Policy, protect *Protect, cmd *Command) Outcome {
+	now := committedTime(s, cmd)
+	own := s.Find(protect.Own)
+	platform, version := protect.Platform, protect.SystemVersion
 	if own != nil {
 		platform, version = own.Platform, own.SystemVersion
 	}
@@ -175,36 +175,36 @@ func (s *State) Protectable(p Policy, q *Protect, c *Command) Outcome {
 	switch {
 	case s.Enrolment.Mode == TwoFactor:
 		return Exists
-	case s.Enrolment.Mode == TwoStep && !q.Move:
+	case s.Enrolment.Mode == TwoStep && !protect.Move:
 		return TwoStepOn
-	case s.Enrolment.Mode != TwoStep && q.Move:
+	case s.Enrolment.Mode != TwoStep && protect.Move:
 		return NotFound
-	case p.excludesClass(s.Enrolment.Class):
+	case policy.excludesClass(s.Enrolment.Class):
 		return Ineligible
-	case !q.Register && (own == nil || own.Kind != Device):
+	case !protect.Register && (own == nil || own.Kind != Device):
 		return NotFound
-	case !p.Eligible(platform, version):
+	case !policy.Eligible(platform, version):
 		return NotEligible
 	case s.VerifiedPhones() == 0:
 		return NoPhone
-	case q.Move && !s.StepFresh(now):
+	case protect.Move && !s.StepFresh(now):
 		return StepUp
-	case s.needsStepUp(p, q.SignIn, now) && !s.hasPhoneVerifiedSince(now-Time(p.StepUpMinutes)*60*1000):
+	case s.needsStepUp(policy, protect.SignIn, now) && !s.hasPhoneVerifiedSince(now-Time(policy.StepUpMinutes)*60*1000):
 		return StepUp
-	case q.Guarded && q.Register && s.lacksProofToAdd(p, c, q.SignIn):
+	case protect.Guarded && protect.Register && s.lacksProofToAdd(policy, cmd, protect.SignIn):
 		return StepUp // otherwise this would be a way to add a second device
-	case q.Register && !s.hasRoomForCredential(p, deviceCost):
+	case protect.Register && !s.hasRoomForCredential(policy, deviceCost):
 		return TooMany
-	case p.NoticesFull:
+	case policy.NoticesFull:
 		return Full // the owner would not get the link that turns it off
 	}
 	return Done
 }
 
-// hasPhoneVerifiedSince reports whether a usable phone was verified after t. Callers accept that as a recent
+// hasPhoneVerifiedSince reports whether a usable phone was verified after the given time. Callers accept that as a recent
 // second-factor proof, because adding the phone needed such a proof too, unless the account had no factor.
-func (s *State) hasPhoneVerifiedSince(t Time) bool {
-	return slices.ContainsFunc(s.Phones, func(p Phone) bool { return p.Verified > t && !s.isBarred(p.ID) })
+func (s *State) hasPhoneVerifiedSince(since Time) bool {
+	return slices.ContainsFunc(s.Phones, func(p Phone) bool { return p.Verified > since && !s.isBarred(p.ID) })
 }
 
 // protectionChange is the result of turning protection on in a new state.
@@ -217,36 +217,36 @@ type protectionChange struct {
 	keepsPrior bool
 }
 
-// turnOnProtection turns protection on in the new state n. Protectable must have been Done.
-func turnOnProtection(p Policy, n *State, c *Command, q *Protect) protectionChange {
-	on := protectionChange{outcome: Done, next: n, request: q, device: q.Own}
-	if q.Register {
-		if q.Device == nil {
+// turnOnProtection turns protection on in the new state. Protectable must have been Done.
+func turnOnProtection(policy Policy, next *State, cmd *Command, protect *Protect) protectionChange {
+	change := protectionChange{outcome: Done, next: next, request: protect, device: protect.Own}
+	if protect.Register {
+		if protect.Device == nil {
 			return protectionChange{outcome: Stale} // the node didn't know yet that nothing prevents it
 		}
-		refused := n.Refused
-		on.enrolled = dispatch(p, n, c.enrolCommandFor(q.Device))
-		if on.outcome = on.enrolled.Result.Outcome; on.outcome != Done {
-			return on
+		refused := next.Refused
+		change.enrolled = dispatch(policy, next, cmd.enrolCommandFor(protect.Device))
+		if change.outcome = change.enrolled.Result.Outcome; change.outcome != Done {
+			return change
 		}
-		on.next, on.device = on.enrolled.Next, q.Device.ID
-		on.next.Refused = refused // they go into the command's first entry
-		on.enrolled.Entry.Coalesced = 0
-		on.enrolled.Entry.MACs -= refused.MACs
-		on.next.setPresence(on.device, SignedIn)
+		change.next, change.device = change.enrolled.Next, protect.Device.ID
+		change.next.Refused = refused // they go into the command's first entry
+		change.enrolled.Entry.Coalesced = 0
+		change.enrolled.Entry.MACs -= refused.MACs
+		change.next.setPresence(change.device, SignedIn)
 	}
 
-	on.next.turnOffTwoStep() // also drops a phone that was pending
-	e := &on.next.Enrolment
-	e.Mode, e.Since = TwoFactor, n.Time
-	if !e.Born && !p.NoWayBack {
-		e.Link, e.Until = q.Link, n.Time+WayBack
+	change.next.turnOffTwoStep() // also drops a phone that was pending
+	enrolment := &change.next.Enrolment
+	enrolment.Mode, enrolment.Since = TwoFactor, next.Time
+	if !enrolment.Born && !policy.NoWayBack {
+		enrolment.Link, enrolment.Until = protect.Link, next.Time+WayBack
 	}
-	e.PriorDay = 0
-	if on.keepsPrior = len(e.Link) > 0 && len(q.Prior) > 0; on.keepsPrior {
-		e.PriorDay = q.PriorDay
+	enrolment.PriorDay = 0
+	if change.keepsPrior = len(enrolment.Link) > 0 && len(protect.Prior) > 0; change.keepsPrior {
+		enrolment.PriorDay = protect.PriorDay
 	}
-	return on
+	return change
 }
 
 func (on *protectionChange) logDetail() string {
@@ -256,34 +256,34 @@ func (on *protectionChange) logDetail() string {
 	return ""
 }
 
-func (on *protectionChange) addEntriesAndNotices(d *Decision, c *Command) {
-	d.Keeps = on.keepsPrior
-	d.Also = append(d.Also, on.enrolled.Entries()...)
+func (on *protectionChange) addEntriesAndNotices(decision *Decision, cmd *Command) {
+	decision.Keeps = on.keepsPrior
+	decision.Also = append(decision.Also, on.enrolled.Entries()...)
 	if on.request.Move {
-		d.reportTwoStepEnded(c, on.next)
+		decision.reportTwoStepEnded(cmd, on.next)
 	}
 	if len(on.next.Enrolment.Link) > 0 {
-		d.addEntry(opMakeLink, PepperKey, on.device)
-		d.Also[len(d.Also)-1].Detail = ""
+		decision.addEntry(opMakeLink, PepperKey, on.device)
+		decision.Also[len(decision.Also)-1].Detail = ""
 	}
-	d.Notices = append(d.Notices, on.enrolled.Notices...)
-	d.addNotices(c, Notice{
+	decision.Notices = append(decision.Notices, on.enrolled.Notices...)
+	decision.addNotices(cmd, Notice{
 		Kind: NoticeProtectionOn, Credential: on.device, Devices: on.next.devicesToNotify(&SignIn{}), Link: on.next.Enrolment.Link,
 		Expires: on.next.Enrolment.Until,
 	})
 }
 
 // completePendingProtection turns two-factor protection on when an account's first phone is verified, if the account
-// was created with protection pending. n is the new state.
-func (d *Decision) completePendingProtection(c *Command, n *State) {
-	if n.Enrolment.Mode != Pending || d.Entry == nil {
+// was created with protection pending. next is the new state.
+func (d *Decision) completePendingProtection(cmd *Command, next *State) {
+	if next.Enrolment.Mode != Pending || d.Entry == nil {
 		return
 	}
-	n.Enrolment.Mode, n.Enrolment.Since = TwoFactor, n.Time
+	next.Enrolment.Mode, next.Enrolment.Since = TwoFactor, next.Time
 	d.addEntry(opProtect, "", "")
-	e := d.Also[len(d.Also)-1]
-	e.KeyVersion, e.MACs, e.Outcome = 0, 0, Done.String()
-	d.addNotices(c, Notice{Kind: NoticeProtectionOn, Devices: n.devicesToNotify(&SignIn{})})
+	entry := d.Also[len(d.Also)-1]
+	entry.KeyVersion, entry.MACs, entry.Outcome = 0, 0, Done.String()
+	d.addNotices(cmd, Notice{Kind: NoticeProtectionOn, Devices: next.devicesToNotify(&SignIn{})})
 }
 
 // DayOf is the day of a moment, counted from 1970-01-01 in UTC.

@@ -26,42 +26,42 @@ func (q *Unprotect) fingerprint() (kind uint8, about uint64) { return requestUnp
 
 func (q *Unprotect) macCount() uint32 { return q.MACs }
 
-func (q *Unprotect) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{macs: q.MACs}
+func (q *Unprotect) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{macs: q.MACs}
 	if q.MACs > 0 {
-		a.clusterKey = PepperKey
+		result.clusterKey = PepperKey
 	}
 
 	switch {
-	case s.Enrolment.Mode == Unprotected, s.Enrolment.Mode == TwoStep:
-		a.outcome = Wrong // there is no link
-	case s.WayBackUntil(p, c.Time) == 0:
-		a.outcome = Permanent // the same answer for right and wrong tokens
-	case !bytes.Equal(q.Link, s.Enrolment.Link):
+	case prev.Enrolment.Mode == Unprotected, prev.Enrolment.Mode == TwoStep:
+		result.outcome = Wrong // there is no link
+	case prev.WayBackUntil(policy, cmd.Time) == 0:
+		result.outcome = Permanent // the same answer for right and wrong tokens
+	case !bytes.Equal(q.Link, prev.Enrolment.Link):
 		return staleDecision
 	case !q.Matched:
-		a.outcome = Wrong
+		result.outcome = Wrong
 	default:
-		a.outcome = Done
-		n.Enrolment.Mode, n.Enrolment.Since, n.Enrolment.Link, n.Enrolment.Until = Unprotected, 0, nil, 0
-		d := saveAndRemember(n, c, a)
-		if n.Enrolment.PriorDay != 0 {
-			d.addEntry(opOpenPrior, PriorKey, "")
+		result.outcome = Done
+		next.Enrolment.Mode, next.Enrolment.Since, next.Enrolment.Link, next.Enrolment.Until = Unprotected, 0, nil, 0
+		decision := saveAndRemember(next, cmd, result)
+		if next.Enrolment.PriorDay != 0 {
+			decision.addEntry(opOpenPrior, PriorKey, "")
 		}
-		d.addNotices(c, Notice{Kind: NoticeProtectionOff, Devices: n.devicesToNotify(&SignIn{})})
-		return d
+		decision.addNotices(cmd, Notice{Kind: NoticeProtectionOff, Devices: next.devicesToNotify(&SignIn{})})
+		return decision
 	}
-	return saveAndRemember(n, c, a)
+	return saveAndRemember(next, cmd, result)
 }
 
 // WayBackUntil returns the time until which the owner's link can turn two-factor protection off, or 0 if it can't.
-func (s *State) WayBackUntil(p Policy, at Time) Time {
-	e := &s.Enrolment
-	if e.Mode != TwoFactor || e.Born || len(e.Link) == 0 || p.NoWayBack || max(at, s.Time) >= e.Until {
+func (s *State) WayBackUntil(policy Policy, at Time) Time {
+	enrolment := &s.Enrolment
+	if enrolment.Mode != TwoFactor || enrolment.Born || len(enrolment.Link) == 0 || policy.NoWayBack || max(at, s.Time) >= enrolment.Until {
 		return 0
 	}
-	return e.Until
+	return enrolment.Until
 }
 
 // LinkMessage is what the pepper MACs to make a link's token, which is the first LinkTokenSize bytes of the MAC. The

@@ -34,15 +34,15 @@ func (p EnrolmentPolicy) validate() error {
 		errs = append(errs, fmt.Errorf("platforms: must have at most %d entries", MaxPlatforms))
 	}
 
-	for i, x := range p.Platforms {
+	for i, platform := range p.Platforms {
 		v := &validation{}
-		v.checkText(fmt.Sprintf("platforms[%d].name", i), x.Name, 1, MaxPlatform)
+		v.checkText(fmt.Sprintf("platforms[%d].name", i), platform.Name, 1, MaxPlatform)
 		errs = append(errs, v.errs...)
-		if _, ok := parseVersion(x.Minimum); x.Minimum != "" && (!ok || len(x.Minimum) > MaxVersion) {
+		if _, ok := parseVersion(platform.Minimum); platform.Minimum != "" && (!ok || len(platform.Minimum) > MaxVersion) {
 			errs = append(errs, fmt.Errorf("platforms[%d].minimum: must be numbers with dots between them, at most %d bytes",
 				i, MaxVersion))
 		}
-		if slices.ContainsFunc(p.Platforms[:i], func(y Platform) bool { return strings.EqualFold(x.Name, y.Name) }) {
+		if slices.ContainsFunc(p.Platforms[:i], func(y Platform) bool { return strings.EqualFold(platform.Name, y.Name) }) {
 			errs = append(errs, fmt.Errorf("platforms[%d].name: is listed twice", i))
 		}
 	}
@@ -78,9 +78,9 @@ const (
 
 func (p EnrolmentPolicy) findPlatform(name string) (Platform, bool) {
 	name = strings.TrimSpace(name)
-	for _, x := range p.Platforms {
-		if strings.EqualFold(x.Name, name) {
-			return x, true
+	for _, platform := range p.Platforms {
+		if strings.EqualFold(platform.Name, name) {
+			return platform, true
 		}
 	}
 	return Platform{}, false
@@ -89,22 +89,22 @@ func (p EnrolmentPolicy) findPlatform(name string) (Platform, bool) {
 // Judge checks a device's platform and version against the policy. It returns why the device isn't eligible (empty if
 // it is), whether it may show codes, and the platform's minimum version.
 func (p EnrolmentPolicy) Judge(platform, version string) (reason string, codes bool, minimum string) {
-	x, listed := p.findPlatform(platform)
+	required, listed := p.findPlatform(platform)
 	switch {
 	case !listed && p.ListedOnly:
 		return ReasonPlatform, false, ""
-	case !listed || x.Minimum == "":
-		return "", !x.NoCodes, ""
+	case !listed || required.Minimum == "":
+		return "", !required.NoCodes, ""
 	}
 
 	have, ok := parseVersion(version)
 	if !ok {
-		return ReasonUnclear, false, x.Minimum
+		return ReasonUnclear, false, required.Minimum
 	}
-	if least, _ := parseVersion(x.Minimum); compareVersions(have, least) < 0 {
-		return ReasonVersion, false, x.Minimum
+	if least, _ := parseVersion(required.Minimum); compareVersions(have, least) < 0 {
+		return ReasonVersion, false, required.Minimum
 	}
-	return "", !x.NoCodes, x.Minimum
+	return "", !required.NoCodes, required.Minimum
 }
 
 // Eligible reports whether a device with this platform and version may turn protection on.
@@ -115,11 +115,11 @@ func (p EnrolmentPolicy) Eligible(platform, version string) bool {
 
 // ShowsCodes reports whether a device receives codes. A device that doesn't is still told of everything, and may deny
 // sign-ins. Anybody with a front-end's key can change the version that a device is said to have.
-func (p EnrolmentPolicy) ShowsCodes(k *Credential) bool {
-	if k.Kind != Device || len(p.Platforms) == 0 && !p.ListedOnly {
+func (p EnrolmentPolicy) ShowsCodes(credential *Credential) bool {
+	if credential.Kind != Device || len(p.Platforms) == 0 && !p.ListedOnly {
 		return true
 	}
-	_, codes, _ := p.Judge(k.Platform, k.SystemVersion)
+	_, codes, _ := p.Judge(credential.Platform, credential.SystemVersion)
 	return codes
 }
 
@@ -128,14 +128,14 @@ func (p EnrolmentPolicy) excludesClass(class string) bool {
 }
 
 // AccountReasons lists why an account's class or current mode keeps it from turning two-factor protection on.
-func (p EnrolmentPolicy) AccountReasons(s *State) (reasons []string) {
-	if p.excludesClass(s.Enrolment.Class) {
+func (p EnrolmentPolicy) AccountReasons(state *State) (reasons []string) {
+	if p.excludesClass(state.Enrolment.Class) {
 		reasons = append(reasons, ReasonClass)
 	}
-	if s.Enrolment.Mode == TwoFactor {
+	if state.Enrolment.Mode == TwoFactor {
 		reasons = append(reasons, ReasonOn)
 	}
-	if s.Enrolment.Mode == TwoStep {
+	if state.Enrolment.Mode == TwoStep {
 		reasons = append(reasons, ReasonTwoStep)
 	}
 	return reasons

@@ -80,8 +80,8 @@ func (s RecoveryState) String() string {
 // of ownership shortens that period, but never below the minimum in Terms.Floor.
 func (r *Recovery) ReadyAt() Time {
 	wait := r.Terms.Wait
-	for _, e := range r.Evidence {
-		wait -= r.Terms.Shorten.Of(e.Kind)
+	for _, evidence := range r.Evidence {
+		wait -= r.Terms.Shorten.Of(evidence.Kind)
 	}
 	return r.Started + max(wait, r.Terms.Floor)
 }
@@ -91,8 +91,8 @@ func (r *Recovery) ReadyAt() Time {
 // time to complete it.
 func (r *Recovery) Until() Time {
 	open := r.ReadyAt()
-	for _, e := range r.Evidence {
-		open = max(open, e.At)
+	for _, evidence := range r.Evidence {
+		open = max(open, evidence.At)
 	}
 	return open + RecoveryOpen
 }
@@ -124,8 +124,8 @@ func (r *Recovery) Running(now Time) bool {
 
 // logDetail describes the recovery in log entries. Its times are in Unix milliseconds, so that an auditor can check them.
 func (r *Recovery) logDetail() string {
-	n := func(t Time) string { return strconv.FormatInt(int64(t), 10) }
-	return "started " + n(r.Started) + ", ready " + n(r.ReadyAt()) + ", floor " + n(r.Started+r.Terms.Floor)
+	format := func(t Time) string { return strconv.FormatInt(int64(t), 10) }
+	return "started " + format(r.Started) + ", ready " + format(r.ReadyAt()) + ", floor " + format(r.Started+r.Terms.Floor)
 }
 
 func (a *Access) validate(v *validation) {
@@ -135,109 +135,109 @@ func (a *Access) validate(v *validation) {
 		v.check(a.findGrant(a.Grants[i].Purpose) == &a.Grants[i], "grants", "two have the same purpose")
 	}
 
-	r := &a.Recovery
-	if r.ID == "" {
-		v.check(r.Started == 0 && len(r.Evidence) == 0 && r.End == InvalidRecoveryEnd, "recovery", "has no id")
+	recovery := &a.Recovery
+	if recovery.ID == "" {
+		v.check(recovery.Started == 0 && len(recovery.Evidence) == 0 && recovery.End == InvalidRecoveryEnd, "recovery", "has no id")
 		return
 	}
 
-	v.checkText("recovery", r.ID, 1, MaxID)
-	v.check(len(r.Nonce) == NonceSize, "recovery", "its nonce must have 16 bytes")
-	t := &r.Terms
-	v.check(r.Started > 0 && r.Started <= MaxTime, "recovery", "its start is out of bounds")
-	v.check(t.Floor >= MinRecoveryFloor && t.Floor <= t.Wait && t.Wait <= MaxRecovery &&
-		t.Pause >= 0 && t.Pause <= MaxRecovery,
+	v.checkText("recovery", recovery.ID, 1, MaxID)
+	v.check(len(recovery.Nonce) == NonceSize, "recovery", "its nonce must have 16 bytes")
+	terms := &recovery.Terms
+	v.check(recovery.Started > 0 && recovery.Started <= MaxTime, "recovery", "its start is out of bounds")
+	v.check(terms.Floor >= MinRecoveryFloor && terms.Floor <= terms.Wait && terms.Wait <= MaxRecovery &&
+		terms.Pause >= 0 && terms.Pause <= MaxRecovery,
 		"recovery", "its terms are out of bounds")
-	for i, e := range r.Evidence {
-		known := e.Kind > InvalidEvidence && int(e.Kind) < len(evidenceNames)
+	for i, evidence := range recovery.Evidence {
+		known := evidence.Kind > InvalidEvidence && int(evidence.Kind) < len(evidenceNames)
 		v.check(known, "evidence", "not known")
-		v.check(!slices.ContainsFunc(r.Evidence[:i], func(f Evidence) bool { return e.Kind == f.Kind }),
+		v.check(!slices.ContainsFunc(recovery.Evidence[:i], func(f Evidence) bool { return evidence.Kind == f.Kind }),
 			"evidence", "is listed twice")
-		v.checkText("evidence", e.By, 0, MaxID)
+		v.checkText("evidence", evidence.By, 0, MaxID)
 	}
 
-	v.check(r.End <= RecoveryEndWithdrawn, "recovery", "its end is not known")
-	v.check((r.End == InvalidRecoveryEnd) == (r.Ended == 0), "recovery",
+	v.check(recovery.End <= RecoveryEndWithdrawn, "recovery", "its end is not known")
+	v.check((recovery.End == InvalidRecoveryEnd) == (recovery.Ended == 0), "recovery",
 		"must have an end time if it has ended, and none otherwise")
-	v.checkText("by", r.By, 0, MaxChannel)
-	v.checkText("phone", r.Phone, 0, MaxID)
-	v.check(r.Granted >= 0 && r.CodeAt >= 0 && r.Tries <= RecoveryTries,
+	v.checkText("by", recovery.By, 0, MaxChannel)
+	v.checkText("phone", recovery.Phone, 0, MaxID)
+	v.check(recovery.Granted >= 0 && recovery.CodeAt >= 0 && recovery.Tries <= RecoveryTries,
 		"recovery", "its times or tries are out of bounds")
 }
 
 // endRecovery ends the recovery. If the owner cancelled it, the next one can't start for a while: otherwise somebody
 // could start recoveries until the owner gives up. s is the new state.
 func (s *State) endRecovery(how RecoveryEnd, by string) {
-	r := &s.Access.Recovery
-	r.End, r.Ended, r.By = how, s.Time, by
-	r.clearCode()
+	recovery := &s.Access.Recovery
+	recovery.End, recovery.Ended, recovery.By = how, s.Time, by
+	recovery.clearCode()
 	if how == RecoveryEndCancelled {
-		s.Access.Next = max(s.Access.Next, s.Time+r.Terms.Pause)
+		s.Access.Next = max(s.Access.Next, s.Time+recovery.Terms.Pause)
 	}
 	s.revokeGrant(GrantRecovery)
 }
 
 // cancelRecoveryAndRemoval cancels a running account recovery, and a pending removal of the account or its last factor,
 // because the owner has just signed in. by is the credential or channel that they used. d.Next must be set.
-func (d *Decision) cancelRecoveryAndRemoval(p Policy, c *Command, by string) {
-	n := d.Next
-	if n == nil || d.Entry == nil || n.Phantom {
+func (d *Decision) cancelRecoveryAndRemoval(policy Policy, cmd *Command, by string) {
+	next := d.Next
+	if next == nil || d.Entry == nil || next.Phantom {
 		return
 	}
-	d.cancelRemoval(c, "by a sign-in")
-	if n.Access.Recovery.Running(n.Time) {
-		d.cancelRecovery(p, c, by, "by a sign-in")
+	d.cancelRemoval(cmd, "by a sign-in")
+	if next.Access.Recovery.Running(next.Time) {
+		d.cancelRecovery(policy, cmd, by, "by a sign-in")
 	}
 }
 
 // cancelRecovery cancels the recovery, which must be running. by is the device, channel or credential of the owner.
 // d.Next must be set.
-func (d *Decision) cancelRecovery(p Policy, c *Command, by, how string) {
-	n := d.Next
-	n.endRecovery(RecoveryEndCancelled, by)
-	d.addEntry(opCancelRecovery, "", n.Access.Recovery.ID)
-	e := d.Also[len(d.Also)-1]
-	e.KeyVersion, e.MACs, e.Outcome, e.Detail = 0, 0, Done.String(), how
-	d.notifyOfRecovery(p, c, n, NoticeRecoveryCancelled, n.devicesToNotify(&SignIn{}))
+func (d *Decision) cancelRecovery(policy Policy, cmd *Command, by, how string) {
+	next := d.Next
+	next.endRecovery(RecoveryEndCancelled, by)
+	d.addEntry(opCancelRecovery, "", next.Access.Recovery.ID)
+	entry := d.Also[len(d.Also)-1]
+	entry.KeyVersion, entry.MACs, entry.Outcome, entry.Detail = 0, 0, Done.String(), how
+	d.notifyOfRecovery(policy, cmd, next, NoticeRecoveryCancelled, next.devicesToNotify(&SignIn{}))
 }
 
-// notifyOfRecovery tells all devices through the front-end, and all phones through the gateway. s has the phones.
-func (d *Decision) notifyOfRecovery(p Policy, c *Command, s *State, k NoticeKind, devices []string) {
-	if s.Phantom {
+// notifyOfRecovery tells all devices through the front-end, and all phones through the gateway. state has the phones.
+func (d *Decision) notifyOfRecovery(policy Policy, cmd *Command, state *State, kind NoticeKind, devices []string) {
+	if state.Phantom {
 		return
 	}
 
-	r := &s.Access.Recovery
+	recovery := &state.Access.Recovery
 	if d.Next != nil {
-		r = &d.Next.Access.Recovery
+		recovery = &d.Next.Access.Recovery
 	}
-	d.addNotices(c, recoveryNotice(k, s, r, devices))
+	d.addNotices(cmd, recoveryNotice(kind, state, recovery, devices))
 	tell := func(phone, number string) {
-		d.addNotices(c, Notice{
-			Kind: NoticeTell, About: k, Phone: phone, Number: number, Link: r.Nonce,
-			Recovery: r.ID, Ready: r.ReadyAt(), Expires: r.Until(),
+		d.addNotices(cmd, Notice{
+			Kind: NoticeTell, About: kind, Phone: phone, Number: number, Link: recovery.Nonce,
+			Recovery: recovery.ID, Ready: recovery.ReadyAt(), Expires: recovery.Until(),
 		})
 	}
-	for i := range s.Phones {
-		if x := &s.Phones[i]; x.Verified != 0 {
-			tell(x.ID, x.Number)
+	for i := range state.Phones {
+		if phone := &state.Phones[i]; phone.Verified != 0 {
+			tell(phone.ID, phone.Number)
 		}
 	}
 
-	for i := range s.TwoStep.Phones {
-		if x := &s.TwoStep.Phones[i]; x.Verified != 0 && p.Level >= levelRecoveryWarnsStepPhones {
-			tell(x.ID, x.Number)
+	for i := range state.TwoStep.Phones {
+		if phone := &state.TwoStep.Phones[i]; phone.Verified != 0 && policy.Level >= levelRecoveryWarnsStepPhones {
+			tell(phone.ID, phone.Number)
 		}
 	}
 }
 
-func recoveryNotice(k NoticeKind, s *State, r *Recovery, devices []string) Notice {
+func recoveryNotice(kind NoticeKind, state *State, recovery *Recovery, devices []string) Notice {
 	notice := Notice{
-		Kind: k, Recovery: r.ID, Nonce: r.Nonce, Link: r.Nonce, Ready: r.ReadyAt(), Credential: r.By, Devices: devices,
+		Kind: kind, Recovery: recovery.ID, Nonce: recovery.Nonce, Link: recovery.Nonce, Ready: recovery.ReadyAt(), Credential: recovery.By, Devices: devices,
 	}
-	for i := range s.Phones {
-		if s.Phones[i].Verified != 0 {
-			notice.Phones = append(notice.Phones, s.Phones[i].ID)
+	for i := range state.Phones {
+		if state.Phones[i].Verified != 0 {
+			notice.Phones = append(notice.Phones, state.Phones[i].ID)
 		}
 	}
 	return notice

@@ -19,45 +19,45 @@ func (*StartRecovery) fingerprint() (kind uint8, about uint64) { return requestS
 
 func (*StartRecovery) decidesAnyName() {}
 
-func (q *StartRecovery) decide(p Policy, s *State, c *Command) Decision {
-	a := verdict{outcome: RefusedByPolicy, subject: q.ID}
-	if !p.Recovery.Allow {
-		return logOnly(s, c, a)
+func (q *StartRecovery) decide(policy Policy, prev *State, cmd *Command) Decision {
+	result := verdict{outcome: RefusedByPolicy, subject: q.ID}
+	if !policy.Recovery.Allow {
+		return logOnly(prev, cmd, result)
 	}
-	if len(c.Salt) != SaltSize {
+	if len(cmd.Salt) != SaltSize {
 		return staleDecision
 	}
 
-	s = s.orPhantom(c)
-	n := nextState(s, c)
-	switch old := &s.Access.Recovery; {
-	case p.Level >= levelResetAwaitsOwner && s.refusesRecovery(p, n.Time):
-		return saveAndRemember(n, c, a)
-	case old.Running(n.Time):
-		a.outcome, a.subject, a.credential = Exists, old.ID, old.ID // it doesn't start again, nor become shorter
-		return saveAndRemember(n, c, a)
+	prev = prev.orPhantom(cmd)
+	next := nextState(prev, cmd)
+	switch old := &prev.Access.Recovery; {
+	case policy.Level >= levelResetAwaitsOwner && prev.refusesRecovery(policy, next.Time):
+		return saveAndRemember(next, cmd, result)
+	case old.Running(next.Time):
+		result.outcome, result.subject, result.credential = Exists, old.ID, old.ID // it doesn't start again, nor become shorter
+		return saveAndRemember(next, cmd, result)
 	case old.ID == q.ID:
-		a.outcome = Conflict
-		return saveAndRemember(n, c, a)
-	case n.Time < s.Access.Next:
-		a.outcome, a.retryAt = TooSoon, s.Access.Next
-		return saveAndRemember(n, c, a)
-	case p.NoticesFull:
-		a.outcome = Full
-		return saveAndRemember(n, c, a)
+		result.outcome = Conflict
+		return saveAndRemember(next, cmd, result)
+	case next.Time < prev.Access.Next:
+		result.outcome, result.retryAt = TooSoon, prev.Access.Next
+		return saveAndRemember(next, cmd, result)
+	case policy.NoticesFull:
+		result.outcome = Full
+		return saveAndRemember(next, cmd, result)
 	}
 
-	n.Access.Recovery = Recovery{ID: q.ID, Nonce: q.Nonce, Started: n.Time, Terms: p.Recovery.currentTerms()}
-	n.Access.Next = n.Time + RecoveryGap
-	n.revokeGrant(GrantRecovery)
-	a.outcome, a.credential = Done, q.ID
+	next.Access.Recovery = Recovery{ID: q.ID, Nonce: q.Nonce, Started: next.Time, Terms: policy.Recovery.currentTerms()}
+	next.Access.Next = next.Time + RecoveryGap
+	next.revokeGrant(GrantRecovery)
+	result.outcome, result.credential = Done, q.ID
 
-	d := saveAndRemember(n, c, a)
-	if d.Entry != nil {
-		d.Entry.Detail = n.Access.Recovery.logDetail()
+	decision := saveAndRemember(next, cmd, result)
+	if decision.Entry != nil {
+		decision.Entry.Detail = next.Access.Recovery.logDetail()
 	}
-	d.notifyOfRecovery(p, c, s, NoticeRecoveryStarted, s.devicesToNotify(&SignIn{}))
-	return d
+	decision.notifyOfRecovery(policy, cmd, prev, NoticeRecoveryStarted, prev.devicesToNotify(&SignIn{}))
+	return decision
 }
 
 // RecoveryAct is a command about a running recovery: it sends a code, gives evidence, cancels, withdraws, or claims the
@@ -132,103 +132,103 @@ func (q *RecoveryAct) macCount() uint32 {
 
 func (*RecoveryAct) decidesAnyName() {}
 
-func (q *RecoveryAct) decide(p Policy, s *State, c *Command) Decision {
-	a := verdict{outcome: NotFound, subject: q.Recovery, macs: q.macCount()} // it may have ended meanwhile
-	if a.macs > 0 {
-		a.clusterKey = CodeKey
+func (q *RecoveryAct) decide(policy Policy, prev *State, cmd *Command) Decision {
+	result := verdict{outcome: NotFound, subject: q.Recovery, macs: q.macCount()} // it may have ended meanwhile
+	if result.macs > 0 {
+		result.clusterKey = CodeKey
 	}
-	if s == nil || s.Access.Recovery.ID != q.Recovery {
-		return logOnly(s, c, a)
+	if prev == nil || prev.Access.Recovery.ID != q.Recovery {
+		return logOnly(prev, cmd, result)
 	}
 
 	if q.Attempt != nil && q.Act == RecoveryEvidence {
-		if retryAt, is := s.LockedAt(c.Time); is {
-			a.outcome, a.retryAt = Locked, retryAt
-			return refuseLocked(s, c, a)
+		if retryAt, locked := prev.LockedAt(cmd.Time); locked {
+			result.outcome, result.retryAt = Locked, retryAt
+			return refuseLocked(prev, cmd, result)
 		}
 	}
 
-	n := nextState(s, c)
-	r := &s.Access.Recovery
-	if !r.Running(n.Time) {
-		a.outcome = Ended
-		if q.Signed != nil && q.Act == RecoveryCancel && r.End == RecoveryEndCancelled && r.By == q.Signed.Device {
-			_, a.outcome = s.checkRecoverySignature(p, c, q.Signed, true)
+	next := nextState(prev, cmd)
+	recovery := &prev.Access.Recovery
+	if !recovery.Running(next.Time) {
+		result.outcome = Ended
+		if q.Signed != nil && q.Act == RecoveryCancel && recovery.End == RecoveryEndCancelled && recovery.By == q.Signed.Device {
+			_, result.outcome = prev.checkRecoverySignature(policy, cmd, q.Signed, true)
 		}
-		return saveAndRemember(n, c, a)
+		return saveAndRemember(next, cmd, result)
 	}
 
 	switch q.Act {
 	case RecoverySend:
-		return q.sendCode(p, s, c, a)
+		return q.sendCode(policy, prev, cmd, result)
 	case RecoveryWithdraw:
-		a.outcome = Done
-		n.endRecovery(RecoveryEndWithdrawn, "")
-		d := saveAndRemember(n, c, a)
-		d.notifyOfRecovery(p, c, s, NoticeRecoveryCancelled, s.devicesToNotify(&SignIn{}))
-		return d
+		result.outcome = Done
+		next.endRecovery(RecoveryEndWithdrawn, "")
+		decision := saveAndRemember(next, cmd, result)
+		decision.notifyOfRecovery(policy, cmd, prev, NoticeRecoveryCancelled, prev.devicesToNotify(&SignIn{}))
+		return decision
 	case RecoveryClaim:
-		return q.claimGrant(p, s, c, a)
+		return q.claimGrant(policy, prev, cmd, result)
 	}
 
 	by := ""
 	switch q.Kind {
 	case DeviceEvidence:
-		if a.key, a.outcome = s.checkRecoverySignature(p, c, q.Signed, q.Act == RecoveryCancel); a.outcome != Done {
-			return saveAndRemember(n, c, a)
+		if result.key, result.outcome = prev.checkRecoverySignature(policy, cmd, q.Signed, q.Act == RecoveryCancel); result.outcome != Done {
+			return saveAndRemember(next, cmd, result)
 		}
-		if q.Act == RecoveryEvidence && a.key.Added > r.Started {
-			a.outcome = NotEligible // anyone who could enrol it since needs no recovery
-			return saveAndRemember(n, c, a)
+		if q.Act == RecoveryEvidence && result.key.Added > recovery.Started {
+			result.outcome = NotEligible // anyone who could enrol it since needs no recovery
+			return saveAndRemember(next, cmd, result)
 		}
-		by = a.key.ID
+		by = result.key.ID
 	case PhoneCodeEvidence:
-		live := s.LiveRecoveryCode(p, n.Time)
+		live := prev.LiveRecoveryCode(policy, next.Time)
 		switch {
 		case live == 0:
-			a.outcome = Ended // nothing was compared, so nothing is charged
-			return saveAndRemember(n, c, a)
-		case !q.Attempt.Evaluated || q.Attempt.Code != live || c.Time < s.Time-MaxLag:
+			result.outcome = Ended // nothing was compared, so nothing is charged
+			return saveAndRemember(next, cmd, result)
+		case !q.Attempt.Evaluated || q.Attempt.Code != live || cmd.Time < prev.Time-MaxLag:
 			return staleDecision
-		case !q.Attempt.Matched || s.Phantom || s.isBarred(r.Phone):
+		case !q.Attempt.Matched || prev.Phantom || prev.isBarred(recovery.Phone):
 			if q.Act == RecoveryEvidence {
-				n.chargeFailure(costPerCode[CodeDigits], n.Time)
+				next.chargeFailure(costPerCode[CodeDigits], next.Time)
 			} else {
-				n.Access.Recovery.Tries++
+				next.Access.Recovery.Tries++
 			}
-			a.outcome = wrongOrSuspended(q.Attempt.Matched && !s.Phantom)
-			return saveAndRemember(n, c, a)
-		case q.Act == RecoveryEvidence && s.Phone(r.Phone).Verified > r.Started:
-			a.outcome = NotEligible // the same as for a device
-			return saveAndRemember(n, c, a)
+			result.outcome = wrongOrSuspended(q.Attempt.Matched && !prev.Phantom)
+			return saveAndRemember(next, cmd, result)
+		case q.Act == RecoveryEvidence && prev.Phone(recovery.Phone).Verified > recovery.Started:
+			result.outcome = NotEligible // the same as for a device
+			return saveAndRemember(next, cmd, result)
 		}
-		by = r.Phone
-		n.Access.Recovery.clearCode()
-		a.outcome = Accepted
+		by = recovery.Phone
+		next.Access.Recovery.clearCode()
+		result.outcome = Accepted
 	default:
-		a.outcome = Done // the front-end vouches for it
+		result.outcome = Done // the front-end vouches for it
 	}
 
 	if q.Act == RecoveryCancel {
-		n.endRecovery(RecoveryEndCancelled, by)
-		d := saveAndRemember(n, c, a)
-		d.notifyOfRecovery(p, c, s, NoticeRecoveryCancelled, s.devicesToNotify(&SignIn{}))
-		return d
+		next.endRecovery(RecoveryEndCancelled, by)
+		decision := saveAndRemember(next, cmd, result)
+		decision.notifyOfRecovery(policy, cmd, prev, NoticeRecoveryCancelled, prev.devicesToNotify(&SignIn{}))
+		return decision
 	}
 
-	before := r.ReadyAt()
-	if !r.hasEvidence(q.Kind) {
-		n.Access.Recovery.Evidence = append(slices.Clip(r.Evidence), Evidence{Kind: q.Kind, At: n.Time, By: by})
+	before := recovery.ReadyAt()
+	if !recovery.hasEvidence(q.Kind) {
+		next.Access.Recovery.Evidence = append(slices.Clip(recovery.Evidence), Evidence{Kind: q.Kind, At: next.Time, By: by})
 	}
 
-	d := saveAndRemember(n, c, a)
-	if d.Entry != nil {
-		d.Entry.Detail = q.Kind.String() + ", " + n.Access.Recovery.logDetail()
+	decision := saveAndRemember(next, cmd, result)
+	if decision.Entry != nil {
+		decision.Entry.Detail = q.Kind.String() + ", " + next.Access.Recovery.logDetail()
 	}
-	if ready := n.Access.Recovery.ReadyAt(); ready != before && !s.Phantom {
-		d.addNotices(c, recoveryNotice(NoticeRecoveryShortened, s, &n.Access.Recovery, s.devicesToNotify(&SignIn{})))
+	if ready := next.Access.Recovery.ReadyAt(); ready != before && !prev.Phantom {
+		decision.addNotices(cmd, recoveryNotice(NoticeRecoveryShortened, prev, &next.Access.Recovery, prev.devicesToNotify(&SignIn{})))
 	}
-	return d
+	return decision
 }
 
 // RecoveryActKind is what is done with a recovery. None of these acts can shorten the wait, except by evidence.
@@ -246,77 +246,77 @@ const (
 
 // sendCode sends a code with which the phone's owner supports or cancels the recovery. For a name without an account it
 // counts the code and sends nothing.
-func (q *RecoveryAct) sendCode(p Policy, s *State, c *Command, a verdict) Decision {
-	n := nextState(s, c)
-	phone := s.phoneOrPhantom(q.Phone)
-	if phone == nil || phone.Verified == 0 || s.SuspendedAt(phone.ID) != 0 {
-		a.outcome = NotFound
-		return saveAndRemember(n, c, a)
+func (q *RecoveryAct) sendCode(policy Policy, prev *State, cmd *Command, result verdict) Decision {
+	next := nextState(prev, cmd)
+	phone := prev.phoneOrPhantom(q.Phone)
+	if phone == nil || phone.Verified == 0 || prev.SuspendedAt(phone.ID) != 0 {
+		result.outcome = NotFound
+		return saveAndRemember(next, cmd, result)
 	}
 
 	switch {
-	case !p.Gateway:
-		a.outcome = RefusedByPolicy
-		return saveAndRemember(n, c, a)
-	case p.NoticesFull:
-		a.outcome = Full
-		return saveAndRemember(n, c, a)
+	case !policy.Gateway:
+		result.outcome = RefusedByPolicy
+		return saveAndRemember(next, cmd, result)
+	case policy.NoticesFull:
+		result.outcome = Full
+		return saveAndRemember(next, cmd, result)
 	}
 
-	if retryAt, ok := n.recordSendIfAllowed(p, phone.Number); !ok {
-		a.outcome, a.retryAt = TooSoon, retryAt
-		return saveAndRemember(nextState(s, c), c, a)
+	if retryAt, ok := next.recordSendIfAllowed(policy, phone.Number); !ok {
+		result.outcome, result.retryAt = TooSoon, retryAt
+		return saveAndRemember(nextState(prev, cmd), cmd, result)
 	}
 
-	n.Channels.Made++
-	r := &n.Access.Recovery
-	r.Phone, r.Code, r.CodeAt, r.Tries = phone.ID, n.Channels.Made, n.Time, 0
-	a.outcome = Done
+	next.Channels.Made++
+	recovery := &next.Access.Recovery
+	recovery.Phone, recovery.Code, recovery.CodeAt, recovery.Tries = phone.ID, next.Channels.Made, next.Time, 0
+	result.outcome = Done
 
-	d := saveAndRemember(n, c, a)
-	d.addEntry(opMakeCode, CodeKey, phone.ID)
-	if !s.Phantom && s.Suspended == 0 {
-		d.addNotices(c, Notice{
-			Kind: NoticeSend, Phone: phone.ID, Number: phone.Number, Voice: q.Voice, N: r.Code, Expires: n.Time + p.signInLifetime(),
-			Recovery: r.ID,
+	decision := saveAndRemember(next, cmd, result)
+	decision.addEntry(opMakeCode, CodeKey, phone.ID)
+	if !prev.Phantom && prev.Suspended == 0 {
+		decision.addNotices(cmd, Notice{
+			Kind: NoticeSend, Phone: phone.ID, Number: phone.Number, Voice: q.Voice, N: recovery.Code, Expires: next.Time + policy.signInLifetime(),
+			Recovery: recovery.ID,
 		})
 	}
-	return d
+	return decision
 }
 
 // claimGrant issues the single-use grant that completes an account recovery, once its wait is over. It can be asked for
 // again until it is redeemed: a lost answer must not cost another two weeks.
-func (q *RecoveryAct) claimGrant(p Policy, s *State, c *Command, a verdict) Decision {
-	n := nextState(s, c)
-	r := &n.Access.Recovery
+func (q *RecoveryAct) claimGrant(policy Policy, prev *State, cmd *Command, result verdict) Decision {
+	next := nextState(prev, cmd)
+	recovery := &next.Access.Recovery
 	switch {
-	case s.refusesRecovery(p, n.Time):
-		a.outcome = RefusedByPolicy
-	case n.Time < r.ReadyAt():
-		a.outcome, a.retryAt = NotYet, r.ReadyAt()
-	case len(r.Evidence) == 0:
-		a.outcome = NoEvidence
-	case s.Phantom:
-		a.outcome = NotFound // there is no account to get back
-	case s.Suspended != 0:
-		a.outcome = Suspended
-	case p.NoticesFull:
-		a.outcome = Full
+	case prev.refusesRecovery(policy, next.Time):
+		result.outcome = RefusedByPolicy
+	case next.Time < recovery.ReadyAt():
+		result.outcome, result.retryAt = NotYet, recovery.ReadyAt()
+	case len(recovery.Evidence) == 0:
+		result.outcome = NoEvidence
+	case prev.Phantom:
+		result.outcome = NotFound // there is no account to get back
+	case prev.Suspended != 0:
+		result.outcome = Suspended
+	case policy.NoticesFull:
+		result.outcome = Full
 	default:
-		a.outcome = Done
-		first := r.Granted == 0
+		result.outcome = Done
+		first := recovery.Granted == 0
 		if first {
-			r.Granted = n.Time
+			recovery.Granted = next.Time
 		}
-		a.credential = n.issueGrant(GrantRecovery, r.ID, q.Random)
-		d := saveAndRemember(n, c, a)
-		d.addEntry(opMakeGrant, PepperKey, r.ID)
+		result.credential = next.issueGrant(GrantRecovery, recovery.ID, q.Random)
+		decision := saveAndRemember(next, cmd, result)
+		decision.addEntry(opMakeGrant, PepperKey, recovery.ID)
 		if first {
-			d.notifyOfRecovery(p, c, n, NoticeRecoveryGranted, s.devicesToNotify(&SignIn{}))
+			decision.notifyOfRecovery(policy, cmd, next, NoticeRecoveryGranted, prev.devicesToNotify(&SignIn{}))
 		}
-		return d
+		return decision
 	}
-	return saveAndRemember(n, c, a)
+	return saveAndRemember(next, cmd, result)
 }
 
 // RecoveryAttempt is one attempt with the code that was sent to a phone during an account recovery. If it is offered as
@@ -330,22 +330,24 @@ type RecoveryAttempt struct {
 
 // LiveRecoveryCode returns the sequence number of the recovery code that would be accepted now, or 0 if there is none.
 // Removing its phone invalidates the code.
-func (s *State) LiveRecoveryCode(p Policy, now Time) uint32 {
+func (s *State) LiveRecoveryCode(policy Policy, now Time) uint32 {
 	if s == nil {
 		return 0
 	}
-	r := &s.Access.Recovery
+	recovery := &s.Access.Recovery
 	now = max(now, s.Time)
-	if !r.Running(now) || r.Code == 0 || r.Tries >= RecoveryTries || now-r.CodeAt >= p.signInLifetime() {
+	if !recovery.Running(now) || recovery.Code == 0 || recovery.Tries >= RecoveryTries || now-recovery.CodeAt >= policy.signInLifetime() {
 		return 0
 	}
-	if phone := s.phoneOrPhantom(r.Phone); phone == nil || phone.Verified == 0 {
+	if phone := s.phoneOrPhantom(recovery.Phone); phone == nil || phone.Verified == 0 {
 		return 0
 	}
-	return r.Code
+	return recovery.Code
 }
 
 func (r *Recovery) clearCode() { r.Phone, r.Code, r.CodeAt, r.Tries = "", 0, 0, 0 }
 
 // RecoveryPhones are the phones to which a code can be sent. A name without an account pretends to have one.
-func (s *State) RecoveryPhones(p Policy) []PhoneOption { return s.Options(p, &SignIn{}).Phones }
+func (s *State) RecoveryPhones(policy Policy) []PhoneOption {
+	return s.Options(policy, &SignIn{}).Phones
+}

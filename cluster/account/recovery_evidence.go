@@ -45,8 +45,8 @@ func ParseEvidence(s string) EvidenceKind {
 // EvidenceKinds lists all kinds of evidence of ownership that an account recovery accepts.
 var EvidenceKinds = [...]EvidenceKind{PhoneCodeEvidence, DeviceEvidence, PasswordEvidence, EmailEvidence}
 
-func (r *Recovery) hasEvidence(k EvidenceKind) bool {
-	return slices.ContainsFunc(r.Evidence, func(e Evidence) bool { return e.Kind == k })
+func (r *Recovery) hasEvidence(kind EvidenceKind) bool {
+	return slices.ContainsFunc(r.Evidence, func(e Evidence) bool { return e.Kind == kind })
 }
 
 // RecoverySigned is a trusted device's signed confirmation or cancellation of an account recovery: see RecoveryMessage.
@@ -60,26 +60,26 @@ const recoveryDomain = "strongroom/recovery/v1"
 
 // RecoveryMessage is what a device signs about a recovery: the domain string, tenant, account, recovery, nonce, device,
 // "confirm" or "cancel", and the time in Unix milliseconds as eight bytes, encoded like a DecisionMessage.
-func RecoveryMessage(tenant, account string, r *Recovery, q *RecoverySigned, cancel bool) []byte {
+func RecoveryMessage(tenant, account string, recovery *Recovery, signed *RecoverySigned, cancel bool) []byte {
 	decision := "confirm"
 	if cancel {
 		decision = "cancel"
 	}
-	return message.New(recoveryDomain, tenant, account, r.ID, string(r.Nonce), q.Device, decision,
-		message.Uint64(uint64(q.Time)))
+	return message.New(recoveryDomain, tenant, account, recovery.ID, string(recovery.Nonce), signed.Device, decision,
+		message.Uint64(uint64(signed.Time)))
 }
 
 // checkRecoverySignature checks a device's signature about the account's recovery.
-func (s *State) checkRecoverySignature(p Policy, c *Command, q *RecoverySigned, cancel bool) (*Credential, Outcome) {
-	k := s.Find(q.Device)
-	if k == nil || k.Kind != Device {
+func (s *State) checkRecoverySignature(policy Policy, cmd *Command, signed *RecoverySigned, cancel bool) (*Credential, Outcome) {
+	device := s.Find(signed.Device)
+	if device == nil || device.Kind != Device {
 		return nil, NotFound
 	}
-	if !k.hasSigned(RecoveryMessage(c.Tenant, c.Account, &s.Access.Recovery, q, cancel), q.Signature) {
-		return k, BadSignature
+	if !device.hasSigned(RecoveryMessage(cmd.Tenant, cmd.Account, &s.Access.Recovery, signed, cancel), signed.Signature) {
+		return device, BadSignature
 	}
-	if s.isBarredUnder(p, k.ID) {
-		return k, Suspended
+	if s.isBarredUnder(policy, device.ID) {
+		return device, Suspended
 	}
-	return k, Done
+	return device, Done
 }

@@ -41,8 +41,8 @@ func (p GrantPurpose) String() string {
 
 // GrantMessage is what the pepper MACs to make a grant's token, which is the first GrantTokenSize bytes of the MAC. It
 // binds the token to tenant, account, purpose and the proof for which it was given.
-func GrantMessage(tenant, account string, g *Grant) []byte {
-	return message.New("strongroom/grant/v1", tenant, account, g.Purpose.String(), g.By, string(g.Random))
+func GrantMessage(tenant, account string, grant *Grant) []byte {
+	return message.New("strongroom/grant/v1", tenant, account, grant.Purpose.String(), grant.By, string(grant.Random))
 }
 
 // Handle returns a short id of the grant, which is no secret, for a command's Result. So a request that is repeated
@@ -59,57 +59,57 @@ func (g *Grant) validate(v *validation) {
 	v.check(g.Expires > 0 && g.Expires <= MaxTime+GrantLife, "grant", "its time is out of bounds")
 }
 
-func (a *Access) findGrant(p GrantPurpose) *Grant {
-	if i := slices.IndexFunc(a.Grants, func(g Grant) bool { return g.Purpose == p }); i >= 0 {
+func (a *Access) findGrant(purpose GrantPurpose) *Grant {
+	if i := slices.IndexFunc(a.Grants, func(g Grant) bool { return g.Purpose == purpose }); i >= 0 {
 		return &a.Grants[i]
 	}
 	return nil
 }
 
 // Grant returns the grant of this purpose if it can be redeemed now, otherwise nil. Don't write to the result.
-func (s *State) Grant(p GrantPurpose, now Time) *Grant {
+func (s *State) Grant(purpose GrantPurpose, now Time) *Grant {
 	if s == nil {
 		return nil
 	}
-	g := s.Access.findGrant(p)
-	if g == nil || max(now, s.Time) >= g.Expires || !s.isGrantProofValid(g, max(now, s.Time)) {
+	grant := s.Access.findGrant(purpose)
+	if grant == nil || max(now, s.Time) >= grant.Expires || !s.isGrantProofValid(grant, max(now, s.Time)) {
 		return nil
 	}
-	return g
+	return grant
 }
 
 // isGrantProofValid reports whether the proof for which a grant was issued still counts. For example, a grant is void
 // if the device that asked for it has been removed or suspended since.
-func (s *State) isGrantProofValid(g *Grant, now Time) bool {
+func (s *State) isGrantProofValid(grant *Grant, now Time) bool {
 	switch {
-	case g.Purpose == GrantRecovery:
-		return !s.isSuspended(g.By) && s.Access.Recovery.ID == g.By && s.Access.Recovery.Running(now)
-	case s.Passkey(g.By) != nil:
-		return !s.isSuspended(g.By)
-	case s.isBarred(g.By):
+	case grant.Purpose == GrantRecovery:
+		return !s.isSuspended(grant.By) && s.Access.Recovery.ID == grant.By && s.Access.Recovery.Running(now)
+	case s.Passkey(grant.By) != nil:
+		return !s.isSuspended(grant.By)
+	case s.isBarred(grant.By):
 		return false
 	}
 
-	if g.By == BackupCodesID && s.hasCredential(g.By) {
+	if grant.By == BackupCodesID && s.hasCredential(grant.By) {
 		return true
 	}
-	if id, is := strings.CutPrefix(g.By, phonePrefix); is {
+	if id, is := strings.CutPrefix(grant.By, phonePrefix); is {
 		return s.Phone(id) != nil
 	}
-	return s.Find(strings.TrimPrefix(g.By, devicePrefix)) != nil
+	return s.Find(strings.TrimPrefix(grant.By, devicePrefix)) != nil
 }
 
 // issueGrant adds a grant, in place of an earlier one for the same purpose, and returns its handle. s is the new state.
-func (s *State) issueGrant(p GrantPurpose, by string, random []byte) string {
-	s.revokeGrant(p)
-	g := Grant{Purpose: p, By: by, Random: random, Expires: s.Time + GrantLife}
-	s.Access.Grants = append(s.Access.Grants, g)
-	return g.Handle()
+func (s *State) issueGrant(purpose GrantPurpose, by string, random []byte) string {
+	s.revokeGrant(purpose)
+	grant := Grant{Purpose: purpose, By: by, Random: random, Expires: s.Time + GrantLife}
+	s.Access.Grants = append(s.Access.Grants, grant)
+	return grant.Handle()
 }
 
 // revokeGrant removes the grant of a purpose. s is the new state.
-func (s *State) revokeGrant(p GrantPurpose) {
-	s.Access.Grants = slices.DeleteFunc(slices.Clone(s.Access.Grants), func(g Grant) bool { return g.Purpose == p })
+func (s *State) revokeGrant(purpose GrantPurpose) {
+	s.Access.Grants = slices.DeleteFunc(slices.Clone(s.Access.Grants), func(g Grant) bool { return g.Purpose == purpose })
 	if len(s.Access.Grants) == 0 {
 		s.Access.Grants = nil
 	}
@@ -161,59 +161,59 @@ func (*RedeemGrant) decidesAnyName() {}
 
 // decide redeems the grant if its token is right, which completes a password reset or a recovery. It charges nothing
 // for a wrong token, because 160 bits can't be guessed.
-func (q *RedeemGrant) decide(p Policy, s *State, c *Command) Decision {
-	if s == nil || s.Phantom { // the answer of an account that has no grant
-		return logOnly(s, c, verdict{outcome: Wrong, subject: q.Recovery, macs: q.MACs})
+func (q *RedeemGrant) decide(policy Policy, prev *State, cmd *Command) Decision {
+	if prev == nil || prev.Phantom { // the answer of an account that has no grant
+		return logOnly(prev, cmd, verdict{outcome: Wrong, subject: q.Recovery, macs: q.MACs})
 	}
 
-	n := nextState(s, c)
-	a := verdict{macs: q.MACs, subject: q.Recovery}
+	next := nextState(prev, cmd)
+	result := verdict{macs: q.MACs, subject: q.Recovery}
 	if q.MACs > 0 {
-		a.clusterKey = PepperKey
+		result.clusterKey = PepperKey
 	}
 
-	g := s.Grant(q.Purpose, c.Time)
+	grant := prev.Grant(q.Purpose, cmd.Time)
 	switch {
-	case g == nil || q.Purpose == GrantRecovery && g.By != q.Recovery:
-		a.outcome = Wrong // used, late, revoked or never given: the answer is the same
-		old := s.Access.findGrant(q.Purpose)
-		if old != nil && n.Time >= old.Expires && q.Matched && bytes.Equal(old.Random, q.Random) {
-			a.outcome = Expired
+	case grant == nil || q.Purpose == GrantRecovery && grant.By != q.Recovery:
+		result.outcome = Wrong // used, late, revoked or never given: the answer is the same
+		old := prev.Access.findGrant(q.Purpose)
+		if old != nil && next.Time >= old.Expires && q.Matched && bytes.Equal(old.Random, q.Random) {
+			result.outcome = Expired
 		}
-	case !bytes.Equal(q.Random, g.Random):
+	case !bytes.Equal(q.Random, grant.Random):
 		return staleDecision
 	case !q.Matched:
-		a.outcome = Wrong
-	case q.Purpose == GrantRecovery && s.refusesRecovery(p, n.Time):
-		a.outcome = RefusedByPolicy
+		result.outcome = Wrong
+	case q.Purpose == GrantRecovery && prev.refusesRecovery(policy, next.Time):
+		result.outcome = RefusedByPolicy
 	case q.Purpose == GrantRecovery:
-		return q.completeRecovery(p, s, c, a)
-	case s.refusesWebGrant(p, g, n.Time):
-		a.outcome = RefusedByPolicy
+		return q.completeRecovery(policy, prev, cmd, result)
+	case prev.refusesWebGrant(policy, grant, next.Time):
+		result.outcome = RefusedByPolicy
 	default:
-		a.outcome, a.credential = Done, g.By
-		n.revokeGrant(GrantReset)
-		revoked := n.revokeAppPasswords()
-		cancelled := n.cancelSignIns(s)
-		d := saveAndRemember(n, c, a)
-		if len(revoked) > 0 && d.Entry != nil {
-			d.Entry.Detail = "app passwords revoked: " + strings.Join(revoked, " ")
+		result.outcome, result.credential = Done, grant.By
+		next.revokeGrant(GrantReset)
+		revoked := next.revokeAppPasswords()
+		cancelled := next.cancelSignIns(prev)
+		decision := saveAndRemember(next, cmd, result)
+		if len(revoked) > 0 && decision.Entry != nil {
+			decision.Entry.Detail = "app passwords revoked: " + strings.Join(revoked, " ")
 		}
-		d.addNotices(c, cancelled...)
-		if p.Level >= levelNewPasswordEndsProofs {
-			d.endAllProofs(p, c, s, s.findSignInOfGrant(g))
+		decision.addNotices(cmd, cancelled...)
+		if policy.Level >= levelNewPasswordEndsProofs {
+			decision.endAllProofs(policy, cmd, prev, prev.findSignInOfGrant(grant))
 		}
-		d.addNotices(c, Notice{Kind: NoticePasswordReset, Credential: g.By, Devices: s.devicesToNotify(&SignIn{})})
-		return d
+		decision.addNotices(cmd, Notice{Kind: NoticePasswordReset, Credential: grant.By, Devices: prev.devicesToNotify(&SignIn{})})
+		return decision
 	}
-	return saveAndRemember(n, c, a)
+	return saveAndRemember(next, cmd, result)
 }
 
 // findSignInOfGrant returns the id of the sign-in that has led to a password reset, and so didn't begin with the old password.
-func (s *State) findSignInOfGrant(g *Grant) string {
-	for _, x := range slices.Backward(s.SignIns) {
-		if x.Granted && x.By == g.By {
-			return x.ID
+func (s *State) findSignInOfGrant(grant *Grant) string {
+	for _, signIn := range slices.Backward(s.SignIns) {
+		if signIn.Granted && signIn.By == grant.By {
+			return signIn.ID
 		}
 	}
 	return ""
@@ -226,72 +226,72 @@ func (s *State) findSignInOfGrant(g *Grant) string {
 // It also turns off two-step verification, the older scheme. The person has no other way to do that: if they still had
 // that scheme's phones or recovery key, they wouldn't need a recovery. The phones of two-factor protection stay,
 // because that protection needs a phone. The new device can remove them.
-func (q *RedeemGrant) completeRecovery(p Policy, s *State, c *Command, a verdict) Decision {
+func (q *RedeemGrant) completeRecovery(policy Policy, prev *State, cmd *Command, result verdict) Decision {
 	if q.Device == nil {
 		return staleDecision // the node didn't know yet that the token is right
 	}
 
-	n := nextState(s, c)
-	told := s.devicesToNotify(&SignIn{})
+	next := nextState(prev, cmd)
+	told := prev.devicesToNotify(&SignIn{})
 	var dropped []string
-	for len(n.Credentials) > 0 {
-		dropped = append(dropped, n.Credentials[0].ID)
-		n.removeCredential(p, 0)
+	for len(next.Credentials) > 0 {
+		dropped = append(dropped, next.Credentials[0].ID)
+		next.removeCredential(policy, 0)
 	}
-	n.removePasskeys(func(id string) bool {
+	next.removePasskeys(func(id string) bool {
 		dropped = append(dropped, id)
 		return true
 	})
 
-	n.resetFailures() // NIST SP 800-63B, Section 5.2.2: a new credential is bound
-	if n.removeBackupCodes() {
+	next.resetFailures() // NIST SP 800-63B, Section 5.2.2: a new credential is bound
+	if next.removeBackupCodes() {
 		dropped = append(dropped, BackupCodesID)
 	}
-	passwords := n.revokeAppPasswords()
-	browsers := n.removeBrowsers(everyBrowser) // a stranger may have their tokens
-	stepped := n.Enrolment.Mode == TwoStep
-	n.turnOffTwoStep()
+	passwords := next.revokeAppPasswords()
+	browsers := next.removeBrowsers(everyBrowser) // a stranger may have their tokens
+	stepped := next.Enrolment.Mode == TwoStep
+	next.turnOffTwoStep()
 
-	cancelled := n.cancelSignIns(s)
-	n.removeVerifiedSignIns("")
-	if c.Strict {
-		n.removePendingPhones()
+	cancelled := next.cancelSignIns(prev)
+	next.removeVerifiedSignIns("")
+	if cmd.Strict {
+		next.removePendingPhones()
 	}
-	n.revokeGrant(GrantReset)
-	n.revokeGrant(GrantRecovery)
-	n.Removable = 0
-	r := &n.Access.Recovery
-	r.End, r.Ended = RecoveryEndCompleted, n.Time
+	next.revokeGrant(GrantReset)
+	next.revokeGrant(GrantRecovery)
+	next.Removable = 0
+	recovery := &next.Access.Recovery
+	recovery.End, recovery.Ended = RecoveryEndCompleted, next.Time
 
-	before := s.Refused // they go into the first entry
-	n.Refused = Refused{}
-	enrolled := dispatch(p, n, c.enrolCommandFor(q.Device))
+	before := prev.Refused // they go into the first entry
+	next.Refused = Refused{}
+	enrolled := dispatch(policy, next, cmd.enrolCommandFor(q.Device))
 	if enrolled.Result.Outcome != Done {
-		a.outcome = enrolled.Result.Outcome
-		return saveAndRemember(nextState(s, c), c, a)
+		result.outcome = enrolled.Result.Outcome
+		return saveAndRemember(nextState(prev, cmd), cmd, result)
 	}
-	n = enrolled.Next
-	n.Refused = before
+	next = enrolled.Next
+	next.Refused = before
 
-	a.outcome, a.credential = Done, q.Device.ID
-	d := saveAndRemember(n, c, a)
-	if d.Entry != nil {
-		d.Entry.Detail = "credentials removed: " + strings.Join(dropped, " ")
+	result.outcome, result.credential = Done, q.Device.ID
+	decision := saveAndRemember(next, cmd, result)
+	if decision.Entry != nil {
+		decision.Entry.Detail = "credentials removed: " + strings.Join(dropped, " ")
 		if len(browsers) > 0 {
-			d.Entry.Detail += ", browsers: " + strings.Join(browsers, " ")
+			decision.Entry.Detail += ", browsers: " + strings.Join(browsers, " ")
 		}
 		if len(passwords) > 0 {
-			d.Entry.Detail += ", app passwords: " + strings.Join(passwords, " ")
+			decision.Entry.Detail += ", app passwords: " + strings.Join(passwords, " ")
 		}
 	}
 
-	d.Also = append(d.Also, enrolled.Entries()...)
-	d.Notices = append(d.Notices, enrolled.Notices...)
-	d.addNotices(c, cancelled...)
-	d.endPendingWaysIn(p, c, s, "", "by a recovery")
+	decision.Also = append(decision.Also, enrolled.Entries()...)
+	decision.Notices = append(decision.Notices, enrolled.Notices...)
+	decision.addNotices(cmd, cancelled...)
+	decision.endPendingWaysIn(policy, cmd, prev, "", "by a recovery")
 	if stepped {
-		d.reportTwoStepEnded(c, n)
+		decision.reportTwoStepEnded(cmd, next)
 	}
-	d.notifyOfRecovery(p, c, s, NoticeRecoveryCompleted, told)
-	return d
+	decision.notifyOfRecovery(policy, cmd, prev, NoticeRecoveryCompleted, told)
+	return decision
 }

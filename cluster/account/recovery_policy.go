@@ -28,11 +28,11 @@ type Weights struct {
 }
 
 // Of returns by how much a kind of evidence shortens the wait of an account recovery, in milliseconds.
-func (w Weights) Of(k EvidenceKind) Time {
+func (w Weights) Of(kind EvidenceKind) Time {
 	hours := [...]uint16{
 		PhoneCodeEvidence: w.PhoneCode, DeviceEvidence: w.Device, PasswordEvidence: w.Password, EmailEvidence: w.Email,
 	}
-	return Time(hours[k]) * 60 * 60 * 1000
+	return Time(hours[kind]) * 60 * 60 * 1000
 }
 
 // ResetPolicy is the part of a tenant's policy about password resets.
@@ -60,7 +60,7 @@ func (p RecoveryPolicy) validate() error {
 	} {
 		most("shorten."+name+"_hours", int(hours), MaxRecoveryDays*24)
 	}
-	if t := p.currentTerms(); t.Floor > t.Wait {
+	if terms := p.currentTerms(); terms.Floor > terms.Wait {
 		errs = append(errs,
 			errors.New("recovery.floor_days: must not be longer than the wait for a recovery (wait_days)"))
 	}

@@ -22,47 +22,47 @@ func (q *Veto) fingerprint() (kind uint8, about uint64) { return requestVeto, q.
 
 func (q *Veto) macCount() uint32 { return q.MACs }
 
-func (q *Veto) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{outcome: Wrong, macs: q.MACs}
+func (q *Veto) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{outcome: Wrong, macs: q.MACs}
 	if q.MACs > 0 {
-		a.clusterKey = PepperKey
+		result.clusterKey = PepperKey
 	}
-	links := s.VetoLinks(n.Time)
+	links := prev.VetoLinks(next.Time)
 	live := slices.ContainsFunc(links, func(link []byte) bool { return bytes.Equal(link, q.Link) })
 	switch {
 	case !live && len(links) > 0:
 		return staleDecision
 	case !live || !q.Matched:
-		return saveAndRemember(n, c, a)
+		return saveAndRemember(next, cmd, result)
 	}
 
-	a.outcome = Done
-	if bytes.Equal(q.Link, s.resetVetoLink(n.Time)) {
-		return s.cancelReset(p, c, a)
+	result.outcome = Done
+	if bytes.Equal(q.Link, prev.resetVetoLink(next.Time)) {
+		return prev.cancelReset(policy, cmd, result)
 	}
-	if bytes.Equal(q.Link, s.passVetoLink(n.Time)) {
-		return s.cancelPass(c, a)
+	if bytes.Equal(q.Link, prev.passVetoLink(next.Time)) {
+		return prev.cancelPass(cmd, result)
 	}
-	if s.isPasskeyVetoLink(q.Link, n.Time) {
-		return s.vetoPasskeys(p, c, a)
-	}
-
-	if !bytes.Equal(q.Link, s.removalVetoLink()) {
-		d := saveAndRemember(n, c, a)
-		d.cancelRecovery(p, c, "", "by a link")
-		return d
-	}
-	if n.hasFactor() {
-		d := saveAndRemember(n, c, a)
-		d.cancelRemoval(c, "by a link")
-		return d
+	if prev.isPasskeyVetoLink(q.Link, next.Time) {
+		return prev.vetoPasskeys(policy, cmd, result)
 	}
 
-	n.Removable = n.Time + p.removalWait() // an account without a factor has to stay closed: see startWaitIfNoFactor
-	d := saveAndRemember(n, c, a)
-	d.notifyOfRemovalWait(c, s)
-	return d
+	if !bytes.Equal(q.Link, prev.removalVetoLink()) {
+		decision := saveAndRemember(next, cmd, result)
+		decision.cancelRecovery(policy, cmd, "", "by a link")
+		return decision
+	}
+	if next.hasFactor() {
+		decision := saveAndRemember(next, cmd, result)
+		decision.cancelRemoval(cmd, "by a link")
+		return decision
+	}
+
+	next.Removable = next.Time + policy.removalWait() // an account without a factor has to stay closed: see startWaitIfNoFactor
+	decision := saveAndRemember(next, cmd, result)
+	decision.notifyOfRemovalWait(cmd, prev)
+	return decision
 }
 
 // VetoLinks returns the links with which the owner can veto something now: a removal, a recovery, a reset, a temporary
@@ -86,8 +86,8 @@ func (s *State) VetoLinks(at Time) (links [][]byte) {
 		links = append(links, link)
 	}
 
-	for _, k := range s.listPasskeysToVeto(at) {
-		links = append(links, s.passkeyVetoLink(&k))
+	for _, passkey := range s.listPasskeysToVeto(at) {
+		links = append(links, s.passkeyVetoLink(&passkey))
 	}
 	return links
 }
@@ -100,7 +100,7 @@ func (s *State) removalVetoLink() []byte {
 }
 
 // LinkWorks reports whether a link would do something now: turn protection off, or stop a removal or a recovery.
-func (s *State) LinkWorks(p Policy, link []byte, at Time) bool {
-	return s != nil && len(link) > 0 && (bytes.Equal(link, s.Enrolment.Link) && s.WayBackUntil(p, at) != 0 ||
+func (s *State) LinkWorks(policy Policy, link []byte, at Time) bool {
+	return s != nil && len(link) > 0 && (bytes.Equal(link, s.Enrolment.Link) && s.WayBackUntil(policy, at) != 0 ||
 		slices.ContainsFunc(s.VetoLinks(at), func(live []byte) bool { return bytes.Equal(link, live) }))
 }

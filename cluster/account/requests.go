@@ -32,49 +32,49 @@ const requestSize = 16 + 1 + 1 + 8 + 8 + 8 + 1 // without the credential
 // MarshalBinary encodes the remembered requests as one byte string, in the format that Requests describes. It can't
 // fail.
 func (r Requests) MarshalBinary() ([]byte, error) {
-	b := make([]byte, 0, len(r)*(requestSize+16))
+	raw := make([]byte, 0, len(r)*(requestSize+16))
 	for i := range r {
-		q := &r[i]
-		b = append(b, q.ID[:]...)
-		b = append(b, q.Operation, byte(q.Assurance)<<6|byte(q.Outcome))
-		b = binary.BigEndian.AppendUint64(b, q.Fingerprint)
-		b = binary.BigEndian.AppendUint64(b, uint64(q.Entry))
-		b = binary.BigEndian.AppendUint64(b, uint64(q.Time))
-		b = append(b, byte(len(q.Credential)))
-		b = append(b, q.Credential...)
+		request := &r[i]
+		raw = append(raw, request.ID[:]...)
+		raw = append(raw, request.Operation, byte(request.Assurance)<<6|byte(request.Outcome))
+		raw = binary.BigEndian.AppendUint64(raw, request.Fingerprint)
+		raw = binary.BigEndian.AppendUint64(raw, uint64(request.Entry))
+		raw = binary.BigEndian.AppendUint64(raw, uint64(request.Time))
+		raw = append(raw, byte(len(request.Credential)))
+		raw = append(raw, request.Credential...)
 	}
-	return b, nil
+	return raw, nil
 }
 
 // UnmarshalBinary accepts exactly what MarshalBinary makes of at most MaxRequests requests.
-func (r *Requests) UnmarshalBinary(b []byte) error {
+func (r *Requests) UnmarshalBinary(raw []byte) error {
 	*r = nil
-	if len(b) == 0 {
+	if len(raw) == 0 {
 		return nil
 	}
 
-	text := string(b) // all credentials are parts of it
-	requests := make(Requests, 0, min(len(b)/requestSize, MaxRequests))
-	for at := 0; at < len(b); {
-		if len(b)-at < requestSize || len(requests) == MaxRequests {
+	text := string(raw) // all credentials are parts of it
+	requests := make(Requests, 0, min(len(raw)/requestSize, MaxRequests))
+	for at := 0; at < len(raw); {
+		if len(raw)-at < requestSize || len(requests) == MaxRequests {
 			return errors.New("the account's stored list of recent requests is too long or truncated")
 		}
 
-		f := b[at : at+requestSize]
-		q := Request{
-			ID: RequestID(f[:16]), Operation: f[16], Outcome: Outcome(f[17] & 0x3f), Assurance: Assurance(f[17] >> 6),
-			Fingerprint: binary.BigEndian.Uint64(f[18:]),
-			Entry:       int64(binary.BigEndian.Uint64(f[26:])), Time: Time(binary.BigEndian.Uint64(f[34:])),
+		fixed := raw[at : at+requestSize]
+		request := Request{
+			ID: RequestID(fixed[:16]), Operation: fixed[16], Outcome: Outcome(fixed[17] & 0x3f), Assurance: Assurance(fixed[17] >> 6),
+			Fingerprint: binary.BigEndian.Uint64(fixed[18:]),
+			Entry:       int64(binary.BigEndian.Uint64(fixed[26:])), Time: Time(binary.BigEndian.Uint64(fixed[34:])),
 		}
 		at += requestSize
-		n := int(f[42])
-		if len(b)-at < n || n > MaxChannel {
+		length := int(fixed[42])
+		if len(raw)-at < length || length > MaxChannel {
 			return errors.New("a credential in the account's stored list of recent requests is too long or truncated")
 		}
 
-		q.Credential = text[at : at+n]
-		at += n
-		requests = append(requests, q)
+		request.Credential = text[at : at+length]
+		at += length
+		requests = append(requests, request)
 	}
 
 	*r = requests
@@ -175,14 +175,14 @@ func (s *State) Answered(id RequestID, now Time) bool { return s.findRequest(id,
 // Removed reports whether the request with this id is remembered as having succeeded for this credential. The caller
 // uses it to recognise the retry of a removal.
 func (s *State) Removed(id RequestID, credential string, now Time) bool {
-	r := s.findRequest(id, now)
-	return r != nil && r.Outcome == Done && r.Credential == credential
+	request := s.findRequest(id, now)
+	return request != nil && request.Outcome == Done && request.Credential == credential
 }
 
 // Repeats reports whether the command is a retry of a request that was already answered.
-func (s *State) Repeats(c *Command) bool {
-	r := s.findRequest(c.Request, c.Time)
-	return r != nil && c.isRetryOf(r)
+func (s *State) Repeats(cmd *Command) bool {
+	request := s.findRequest(cmd.Request, cmd.Time)
+	return request != nil && cmd.isRetryOf(request)
 }
 
 // findRequest finds a request that is remembered; nil: there is none, or the id is zero.
@@ -192,8 +192,8 @@ func (s *State) findRequest(id RequestID, now Time) *Request {
 	}
 	now = max(now, s.Time)
 	for i := range s.Requests {
-		if r := &s.Requests[i]; r.ID == id && r.isRecent(now) {
-			return r
+		if request := &s.Requests[i]; request.ID == id && request.isRecent(now) {
+			return request
 		}
 	}
 	return nil
@@ -202,10 +202,10 @@ func (s *State) findRequest(id RequestID, now Time) *Request {
 // fingerprint is what a request is recognised by: the number of its kind, and a digest of what it is about and of what
 // was typed or signed.
 func (c *Command) fingerprint() (kind uint8, about uint64) {
-	k := c.kind()
-	kind, about = k.fingerprint()
-	if q, is := k.(signedKind); is && q.signatureDigest() != 0 {
-		about = digest(message.Uint64(about), message.Uint64(q.signatureDigest()))
+	cmdKind := c.kind()
+	kind, about = cmdKind.fingerprint()
+	if signed, ok := cmdKind.(signedKind); ok && signed.signatureDigest() != 0 {
+		about = digest(message.Uint64(about), message.Uint64(signed.signatureDigest()))
 	}
 	if len(c.CodeMAC) > 0 {
 		about = digest(message.Uint64(about), string(c.CodeMAC))
@@ -213,26 +213,26 @@ func (c *Command) fingerprint() (kind uint8, about uint64) {
 	return kind, about
 }
 
-// isRetryOf reports whether the command is a retry of the remembered request r. Earlier releases remembered requests
+// isRetryOf reports whether the command is a retry of the remembered request. Earlier releases remembered requests
 // without what was typed or signed, so those match with any code or signature.
-func (c *Command) isRetryOf(r *Request) bool {
+func (c *Command) isRetryOf(request *Request) bool {
 	kind, about := c.fingerprint()
 	_, uncoded := c.kind().fingerprint()
-	return kind == r.Operation && (about == r.Fingerprint || uncoded == r.Fingerprint)
+	return kind == request.Operation && (about == request.Fingerprint || uncoded == request.Fingerprint)
 }
 
 func (r *Request) isRecent(now Time) bool { return now-r.Time < RequestLife }
 
 // rememberAnswer adds an answer, and drops expired ones. s is the new state; the slice that it shares with the old one isn't written to.
-func (s *State) rememberAnswer(c *Command, result Result) {
+func (s *State) rememberAnswer(cmd *Command, result Result) {
 	kept := s.Requests
 	for len(kept) > 0 && !kept[0].isRecent(s.Time) {
 		kept = kept[1:]
 	}
-	operation, fingerprint := c.fingerprint()
+	operation, fingerprint := cmd.fingerprint()
 	next := append(make(Requests, 0, len(kept)+1), kept...)
 	s.Requests = append(next, Request{
-		ID: c.Request, Operation: operation, Fingerprint: fingerprint, Outcome: result.Outcome,
+		ID: cmd.Request, Operation: operation, Fingerprint: fingerprint, Outcome: result.Outcome,
 		Credential: result.Credential, Time: s.Time,
 	})
 }
@@ -240,12 +240,12 @@ func (s *State) rememberAnswer(c *Command, result Result) {
 // trimRequests drops one remembered answer if there are more than MaxRequests. It drops the oldest whose outcome isn't
 // Accepted, or else the oldest of all. Strangers can cause refusals without a password, and those must not push out the
 // answer that the owner's retry needs. The newer half of the list always stays.
-func (s *State) trimRequests(p Policy) {
+func (s *State) trimRequests(policy Policy) {
 	if len(s.Requests) <= MaxRequests {
 		return
 	}
 	old := s.Requests[:MaxRequests/2]
-	if p.Level < levelKeepsNewerAnswers {
+	if policy.Level < levelKeepsNewerAnswers {
 		old = s.Requests[:MaxRequests]
 	}
 	i := max(0, slices.IndexFunc(old, func(r Request) bool { return r.Outcome != Accepted }))

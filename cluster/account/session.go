@@ -101,49 +101,49 @@ func (l Sessions) ErasureTime() (at Time) {
 // IsSessionValid reports whether a session is still valid. No other code decides that. Whatever ends a proof changes
 // its credential's generation: a suspension, a removal, a reset, a new password, a stricter policy, a restore. Only
 // browsers and passes run out without a command.
-func (s *State) IsSessionValid(p Policy, x *Session, now Time) bool {
-	if s == nil || x == nil {
+func (s *State) IsSessionValid(policy Policy, session *Session, now Time) bool {
+	if s == nil || session == nil {
 		return false
 	}
 	now = max(now, s.Time)
-	if x.WaivedFor != "" {
-		return now < x.Expires && x.Generation == s.waiverGeneration(p, x.WaivedFor, now)
+	if session.WaivedFor != "" {
+		return now < session.Expires && session.Generation == s.waiverGeneration(policy, session.WaivedFor, now)
 	}
-	if browser := s.Browser(x.Credential); browser != nil && browser.TrustedUntil(p.BrowserPolicy, now) == 0 {
+	if browser := s.Browser(session.Credential); browser != nil && browser.TrustedUntil(policy.BrowserPolicy, now) == 0 {
 		return false
 	}
-	if x.Credential == PassID && !s.Pass.IsOpen(now) {
+	if session.Credential == PassID && !s.Pass.IsOpen(now) {
 		return false
 	}
-	return now < x.Expires && x.Generation != "" && x.Generation == s.ProofGeneration(x.Credential)
+	return now < session.Expires && session.Generation != "" && session.Generation == s.ProofGeneration(session.Credential)
 }
 
 // NeedsSessions reports whether Apply reads State.Sessions for this command.
-func (c *Command) NeedsSessions(s *State) bool {
-	return c.IssueToken != nil || c.EndSession != nil || c.Delete != nil || len(c.StepUpSignature) > 0 || c.findRequestedSession(s) != nil
+func (c *Command) NeedsSessions(state *State) bool {
+	return c.IssueToken != nil || c.EndSession != nil || c.Delete != nil || len(c.StepUpSignature) > 0 || c.findRequestedSession(state) != nil
 }
 
 // editSessions returns the decision's editable list of sessions, which it copies from the former state on the first
 // call.
-func (d *Decision) editSessions(former *State) *Sessions {
+func (d *Decision) editSessions(prev *State) *Sessions {
 	if d.Sessions == nil {
-		d.Sessions = &Sessions{List: slices.Clone(former.Sessions.List)}
-		d.FormerSessionErasure = former.Sessions.ErasureTime()
+		d.Sessions = &Sessions{List: slices.Clone(prev.Sessions.List)}
+		d.FormerSessionErasure = prev.Sessions.ErasureTime()
 	}
 	return d.Sessions
 }
 
 // updateSessions applies a decision's side effects on sessions: it drops them with the account, opens those that were
 // requested, or keeps the acting session valid.
-func (d *Decision) updateSessions(p Policy, former *State, c *Command) {
+func (d *Decision) updateSessions(policy Policy, prev *State, cmd *Command) {
 	switch {
-	case p.Level < LevelSessions || former == nil:
+	case policy.Level < LevelSessions || prev == nil:
 	case d.Erase:
-		d.editSessions(former).List = nil
+		d.editSessions(prev).List = nil
 	case d.Next == nil:
-	case (d.Result.Outcome == Accepted || d.Result.Outcome == Waived) && c.findRequestedSession(former) != nil:
-		d.openSessions(p, former, c)
+	case (d.Result.Outcome == Accepted || d.Result.Outcome == Waived) && cmd.findRequestedSession(prev) != nil:
+		d.openSessions(policy, prev, cmd)
 	default:
-		d.keepActingSession(p, former, c)
+		d.keepActingSession(policy, prev, cmd)
 	}
 }

@@ -32,36 +32,36 @@ func (q *EndSession) fingerprint() (kind uint8, about uint64) {
 	return requestEndSession, digest(q.Session)
 }
 
-func (q *EndSession) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{outcome: Done}
+func (q *EndSession) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{outcome: Done}
 	var isEnded func(Session) bool
-	switch named := s.Sessions.findByIDOrKey(q.Session); {
+	switch named := prev.Sessions.findByIDOrKey(q.Session); {
 	case q.Expired:
-		isEnded = func(x Session) bool { return n.Time >= x.Expires }
+		isEnded = func(x Session) bool { return next.Time >= x.Expires }
 	case q.Session == audit.AllSessions:
-		a.subject, isEnded = audit.AllSessions, func(Session) bool { return true }
+		result.subject, isEnded = audit.AllSessions, func(Session) bool { return true }
 	case named == nil:
-		return logOnly(s, c, verdict{outcome: NotFound})
+		return logOnly(prev, cmd, verdict{outcome: NotFound})
 	default:
-		a.subject, isEnded = named.ID, func(x Session) bool { return x.ID == named.ID }
-		n.SignIns = copyWithout(n.SignIns, func(signIn SignIn) bool { // its step-ups end with it
-			return slices.ContainsFunc(s.Sessions.List, func(x Session) bool { return isEnded(x) && signIn.hasOpened(&x) })
+		result.subject, isEnded = named.ID, func(x Session) bool { return x.ID == named.ID }
+		next.SignIns = copyWithout(next.SignIns, func(signIn SignIn) bool { // its step-ups end with it
+			return slices.ContainsFunc(prev.Sessions.List, func(x Session) bool { return isEnded(x) && signIn.hasOpened(&x) })
 		})
 	}
 
-	d := saveAndRemember(n, c, a)
-	sessions := d.editSessions(s)
+	decision := saveAndRemember(next, cmd, result)
+	sessions := decision.editSessions(prev)
 	sessions.List = slices.DeleteFunc(sessions.List, isEnded)
 	if q.Session == audit.AllSessions {
-		if p.Level >= levelSeedsEndWithSessions {
-			d.endProofsAndTheirSeeds(p, c, s, nil)
+		if policy.Level >= levelSeedsEndWithSessions {
+			decision.endProofsAndTheirSeeds(policy, cmd, prev, nil)
 		} else {
-			d.endAllProofs(p, c, s, "")
+			decision.endAllProofs(policy, cmd, prev, "")
 		}
-		d.endTrustInBrowsers(p, everyBrowser)
+		decision.endTrustInBrowsers(policy, everyBrowser)
 	}
-	return d
+	return decision
 }
 
 // levelSeedsEndWithSessions is the feature level from which ending all sessions also removes the authenticator apps
@@ -74,14 +74,14 @@ const levelBrowsersEndWithSessions = 7
 // endTrustInBrowsers revokes the trusted browsers for which isEnded is true, and logs that. Whatever promises to end
 // all sessions must call it. Otherwise, the password alone would open a new session in a trusted browser. d.Next must
 // be set.
-func (d *Decision) endTrustInBrowsers(p Policy, isEnded func(*Browser) bool) {
-	if p.Level < levelBrowsersEndWithSessions || d.Entry == nil {
+func (d *Decision) endTrustInBrowsers(policy Policy, isEnded func(*Browser) bool) {
+	if policy.Level < levelBrowsersEndWithSessions || d.Entry == nil {
 		return
 	}
 
 	if ended := d.Next.removeBrowsers(isEnded); len(ended) > 0 {
 		d.addEntry(new(EndTrust).operationName(), "", "")
-		e := d.Also[len(d.Also)-1]
-		e.KeyVersion, e.MACs, e.Detail = 0, 0, strings.Join(ended, " ")
+		entry := d.Also[len(d.Also)-1]
+		entry.KeyVersion, entry.MACs, entry.Detail = 0, 0, strings.Join(ended, " ")
 	}
 }

@@ -81,7 +81,7 @@ func (c *Command) findSignInToFinish() string {
 }
 
 // findRequestedSession returns the session that the command opens if its proof is right, or nil.
-func (c *Command) findRequestedSession(s *State) *NewSession {
+func (c *Command) findRequestedSession(prev *State) *NewSession {
 	switch {
 	case c.CheckBrowser != nil:
 		return c.CheckBrowser.Session
@@ -90,8 +90,8 @@ func (c *Command) findRequestedSession(s *State) *NewSession {
 	case c.Waive != nil:
 		return c.Waive.Session
 	}
-	if x := s.SignIn(c.findSignInToFinish()); x != nil {
-		return x.Session
+	if signIn := prev.SignIn(c.findSignInToFinish()); signIn != nil {
+		return signIn.Session
 	}
 	return nil
 }
@@ -101,86 +101,86 @@ func (c *Command) findRequestedSession(s *State) *NewSession {
 const sessionMethodNewPasskey = "new_passkey"
 
 // findSessionMethod says how an accepted proof was made. The names are logged: never change one. s is the new state.
-func (s *State) findSessionMethod(c *Command, x *SignIn) string {
+func (s *State) findSessionMethod(cmd *Command, signIn *SignIn) string {
 	switch {
-	case c.CheckBrowser != nil:
+	case cmd.CheckBrowser != nil:
 		return "browser"
-	case c.CheckDevice != nil:
+	case cmd.CheckDevice != nil:
 		return "device"
-	case c.Waive != nil:
+	case cmd.Waive != nil:
 		return methodWaived
-	case c.VerifyBackupCode != nil:
+	case cmd.VerifyBackupCode != nil:
 		return methodBackupCode
-	case c.VerifyPasskey != nil && s.Passkey(x.By).IsWaiting(s.Time):
+	case cmd.VerifyPasskey != nil && s.Passkey(signIn.By).IsWaiting(s.Time):
 		return sessionMethodNewPasskey
-	case c.VerifyPasskey != nil:
+	case cmd.VerifyPasskey != nil:
 		return methodPasskey
-	case CodeMethod(x.By) != methodPhone:
+	case CodeMethod(signIn.By) != methodPhone:
 		return methodOTP
-	case slices.Contains(x.Called, x.Prover()):
+	case slices.Contains(signIn.Called, signIn.Prover()):
 		return "tel"
 	}
 	return "sms"
 }
 
 // openSessions opens the sessions that were requested with the proof that d has accepted.
-func (d *Decision) openSessions(p Policy, former *State, c *Command) {
-	q := c.findRequestedSession(former)
-	n, credential := d.Next, d.Result.Credential
-	signIn := n.SignIn(c.findSignInToFinish())
+func (d *Decision) openSessions(policy Policy, prev *State, cmd *Command) {
+	requested := cmd.findRequestedSession(prev)
+	next, credential := d.Next, d.Result.Credential
+	signIn := next.SignIn(cmd.findSignInToFinish())
 	if signIn != nil {
 		credential = signIn.Prover()
-	} else if c.findSignInToFinish() != "" { // the command has ended its own proof
+	} else if cmd.findSignInToFinish() != "" { // the command has ended its own proof
 		return
 	}
 
-	sessions := d.editSessions(former)
-	sessions.List = slices.DeleteFunc(sessions.List, func(x Session) bool { return !n.IsSessionValid(p, &x, n.Time) })
-	for _, use := range q.Uses {
-		x := Session{
-			ID: SessionKeyID(q.Key, use.Kind), Key: q.Key, Kind: use.Kind, Method: n.findSessionMethod(c, signIn),
-			Credential: credential, Generation: n.ProofGeneration(credential), Begun: n.Time,
-			PasswordMark: q.PasswordMark, Browser: q.Browser, Place: q.Place,
+	sessions := d.editSessions(prev)
+	sessions.List = slices.DeleteFunc(sessions.List, func(x Session) bool { return !next.IsSessionValid(policy, &x, next.Time) })
+	for _, use := range requested.Uses {
+		session := Session{
+			ID: SessionKeyID(requested.Key, use.Kind), Key: requested.Key, Kind: use.Kind, Method: next.findSessionMethod(cmd, signIn),
+			Credential: credential, Generation: next.ProofGeneration(credential), Begun: next.Time,
+			PasswordMark: requested.PasswordMark, Browser: requested.Browser, Place: requested.Place,
 		}
-		if c.Waive != nil {
-			x.WaivedFor, x.Credential, x.Generation = c.Waive.Application, "none", n.waiverGeneration(p, c.Waive.Application, n.Time)
+		if cmd.Waive != nil {
+			session.WaivedFor, session.Credential, session.Generation = cmd.Waive.Application, "none", next.waiverGeneration(policy, cmd.Waive.Application, next.Time)
 		}
 
 		if use.Continues != "" {
-			continued := former.Sessions.findByIDOrKey(use.Continues) // it may have run out while the person looked for their phone
+			continued := prev.Sessions.findByIDOrKey(use.Continues) // it may have run out while the person looked for their phone
 			if continued == nil || continued.Kind != use.Kind {
 				continue
 			}
-			x.ID, x.Begun = continued.ID, continued.Begun
+			session.ID, session.Begun = continued.ID, continued.Begun
 		}
 
-		x.Expires = min(n.Time+Time(use.Minutes)*minuteInMilliseconds, x.Begun+maxSessionLife)
-		if former.Sessions.FindByKey(x.KeyID()) == nil { // a key has one proof
-			sessions.add(x)
+		session.Expires = min(next.Time+Time(use.Minutes)*minuteInMilliseconds, session.Begun+maxSessionLife)
+		if prev.Sessions.FindByKey(session.KeyID()) == nil { // a key has one proof
+			sessions.add(session)
 			d.openedSessions++
-			d.logOpenedSession(&x)
+			d.logOpenedSession(&session)
 		}
 	}
 }
 
 // add appends a session. At the limit, it first drops the oldest one. Sessions of the kind SessionPrompt are counted
 // separately from the others.
-func (l *Sessions) add(x Session) {
-	isRival := func(other Session) bool { return (other.Kind == SessionPrompt) == (x.Kind == SessionPrompt) }
+func (l *Sessions) add(session Session) {
+	isRival := func(other Session) bool { return (other.Kind == SessionPrompt) == (session.Kind == SessionPrompt) }
 	if rivals := len(l.List) - len(copyWithout(l.List, isRival)); rivals >= MaxSessions {
 		oldest := slices.IndexFunc(l.List, isRival)
 		l.List = slices.Delete(l.List, oldest, oldest+1)
 	}
-	l.List = append(l.List, x)
+	l.List = append(l.List, session)
 }
 
-func (d *Decision) logOpenedSession(x *Session) {
-	e := *d.Entry
-	e.Operation, e.Outcome, e.Subject = audit.OpOpenSession, Done.String(), x.ID
-	e.Key, e.KeyVersion, e.MACs, e.Coalesced = "", 0, 0, 0
-	e.Detail = strings.Join([]string{
-		audit.DetailSessionKind + x.Kind, audit.DetailMethod + x.Method, audit.DetailCredential + x.Credential,
-		audit.DetailSeconds + strconv.FormatInt(int64(x.Expires-d.Next.Time)/1000, 10),
+func (d *Decision) logOpenedSession(session *Session) {
+	entry := *d.Entry
+	entry.Operation, entry.Outcome, entry.Subject = audit.OpOpenSession, Done.String(), session.ID
+	entry.Key, entry.KeyVersion, entry.MACs, entry.Coalesced = "", 0, 0, 0
+	entry.Detail = strings.Join([]string{
+		audit.DetailSessionKind + session.Kind, audit.DetailMethod + session.Method, audit.DetailCredential + session.Credential,
+		audit.DetailSeconds + strconv.FormatInt(int64(session.Expires-d.Next.Time)/1000, 10),
 	}, ", ")
-	d.Also = append(d.Also, &e)
+	d.Also = append(d.Also, &entry)
 }

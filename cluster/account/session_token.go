@@ -52,25 +52,25 @@ type RedeemedGrant struct {
 // protected pages at once.
 const maxRedeemedGrants = 32
 
-func (l RedeemedGrants) indexOf(g *TokenGrant) int {
-	wanted := digest(g.ID)
+func (l RedeemedGrants) indexOf(grant *TokenGrant) int {
+	wanted := digest(grant.ID)
 	return slices.IndexFunc(l.List, func(known RedeemedGrant) bool { return known.Digest == wanted })
 }
 
-// redeem records that the grant g was exchanged for an ID token. It returns the updated list, and whether this was
+// redeem records that the grant was exchanged for an ID token. It returns the updated list, and whether this was
 // certainly the grant's first use.
-func (l RedeemedGrants) redeem(g *TokenGrant) (_ RedeemedGrants, isFirstUse bool) {
+func (l RedeemedGrants) redeem(grant *TokenGrant) (_ RedeemedGrants, isFirstUse bool) {
 	l.List = slices.Clone(l.List)
-	i := l.indexOf(g)
+	i := l.indexOf(grant)
 	if i >= 0 {
 		l.List[i].IsReused = true
 	}
-	if i >= 0 || g.Issued <= l.Forgotten {
-		l.Reused = max(l.Reused, g.Issued)
+	if i >= 0 || grant.Issued <= l.Forgotten {
+		l.Reused = max(l.Reused, grant.Issued)
 		return l, false
 	}
 
-	l.List = append(l.List, RedeemedGrant{Digest: digest(g.ID), Issued: g.Issued})
+	l.List = append(l.List, RedeemedGrant{Digest: digest(grant.ID), Issued: grant.Issued})
 	slices.SortStableFunc(l.List, func(x, y RedeemedGrant) int { return cmp.Compare(x.Issued, y.Issued) })
 	if len(l.List) > maxRedeemedGrants {
 		l.Forgotten, l.List = l.List[0].Issued, l.List[1:]
@@ -80,30 +80,30 @@ func (l RedeemedGrants) redeem(g *TokenGrant) (_ RedeemedGrants, isFirstUse bool
 
 // checkGrant returns Done if the request for an ID token is signed by a valid session that may get one, and otherwise
 // the reason to refuse it.
-func (s *State) checkGrant(p Policy, g *TokenGrant, now Time) Outcome {
-	switch x := s.Sessions.FindByKey(g.KeyID); {
-	case !s.IsSessionValid(p, x, now):
+func (s *State) checkGrant(policy Policy, grant *TokenGrant, now Time) Outcome {
+	switch session := s.Sessions.FindByKey(grant.KeyID); {
+	case !s.IsSessionValid(policy, session, now):
 		return Ended
-	case !ed25519.Verify(x.Key, g.Message(), g.Signature):
+	case !ed25519.Verify(session.Key, grant.Message(), grant.Signature):
 		return BadSignature
-	case x.Kind != SessionSSO && x.Kind != SessionPrompt, x.WaivedFor != "" && x.WaivedFor != g.Client:
+	case session.Kind != SessionSSO && session.Kind != SessionPrompt, session.WaivedFor != "" && session.WaivedFor != grant.Client:
 		return NotEligible
-	case p.PasskeyRequired && x.Method != methodPasskey && x.Method != sessionMethodNewPasskey: // a code for a change
+	case policy.PasskeyRequired && session.Method != methodPasskey && session.Method != sessionMethodNewPasskey: // a code for a change
 		return RefusedByPolicy
 	}
 	return Done
 }
 
 // IsGrantRedeemed reports whether a grant for an ID token was redeemed exactly once, and its session is still valid.
-func (s *State) IsGrantRedeemed(p Policy, g *TokenGrant, now Time) bool {
-	if s == nil || s.checkGrant(p, g, now) != Done {
+func (s *State) IsGrantRedeemed(policy Policy, grant *TokenGrant, now Time) bool {
+	if s == nil || s.checkGrant(policy, grant, now) != Done {
 		return false
 	}
-	known := s.Sessions.FindByKey(g.KeyID).Grants
-	if i := known.indexOf(g); i >= 0 {
+	known := s.Sessions.FindByKey(grant.KeyID).Grants
+	if i := known.indexOf(grant); i >= 0 {
 		return !known.List[i].IsReused
 	}
-	return g.Issued <= known.Forgotten && g.Issued > known.Reused
+	return grant.Issued <= known.Forgotten && grant.Issued > known.Reused
 }
 
 // IssueToken authorises one ID token, by using up the grant that a session has signed for it. Every node checks its
@@ -119,13 +119,13 @@ type IssueToken struct {
 func (*IssueToken) operationName() string { return audit.OpIssueToken }
 
 func (q *IssueToken) validate(v *validation) {
-	g := &q.Grant
-	v.checkText("key id", g.KeyID, 1, MaxID)
-	v.checkText("id", g.ID, 1, MaxID)
-	v.checkText("client", g.Client, 1, MaxText)
-	v.checkText("nonce", g.Nonce, 0, maxNonce)
-	v.checkText("challenge", g.Challenge, 0, MaxID)
-	v.checkSignature(g.Issued, g.Signature)
+	grant := &q.Grant
+	v.checkText("key id", grant.KeyID, 1, MaxID)
+	v.checkText("id", grant.ID, 1, MaxID)
+	v.checkText("client", grant.Client, 1, MaxText)
+	v.checkText("nonce", grant.Nonce, 0, maxNonce)
+	v.checkText("challenge", grant.Challenge, 0, MaxID)
+	v.checkSignature(grant.Issued, grant.Signature)
 	v.checkText("verifier", q.Verifier, 0, maxVerifier)
 	v.checkText("service", q.Service, 0, MaxText)
 	q.Statement.validate(v)
@@ -140,44 +140,44 @@ func (q *IssueToken) hasRightVerifier() bool {
 	return q.Grant.Challenge == "" && q.Verifier == "" || q.Grant.Challenge == base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
-func (q *IssueToken) decide(p Policy, s *State, c *Command) Decision {
-	n, g := nextState(s, c), &q.Grant
-	x := s.Sessions.FindByKey(g.KeyID)
-	a := verdict{outcome: s.checkGrant(p, g, n.Time), detail: q.describe(x)}
-	if x != nil {
-		a.subject = x.ID
+func (q *IssueToken) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next, grant := nextState(prev, cmd), &q.Grant
+	session := prev.Sessions.FindByKey(grant.KeyID)
+	result := verdict{outcome: prev.checkGrant(policy, grant, next.Time), detail: q.describe(session)}
+	if session != nil {
+		result.subject = session.ID
 	}
-	if a.outcome == Done && !q.hasRightVerifier() {
-		a.outcome = Wrong
-	}
-
-	if a.outcome != Done {
-		return logOnly(s, c, a)
+	if result.outcome == Done && !q.hasRightVerifier() {
+		result.outcome = Wrong
 	}
 
-	grants, isFirstUse := x.Grants.redeem(g)
+	if result.outcome != Done {
+		return logOnly(prev, cmd, result)
+	}
+
+	grants, isFirstUse := session.Grants.redeem(grant)
 	if !isFirstUse {
-		a.outcome = Spent
-	} else if x.Kind == SessionPrompt && len(x.Grants.List) > 0 {
-		a.outcome = Spent
-		return logOnly(s, c, a)
+		result.outcome = Spent
+	} else if session.Kind == SessionPrompt && len(session.Grants.List) > 0 {
+		result.outcome = Spent
+		return logOnly(prev, cmd, result)
 	}
 
-	if a.outcome == Done && q.Statement != nil && p.Level >= LevelTokenStatements {
-		a.clusterKey = audit.TokenKeyPrefix + q.Statement.KeyID
-		a.detail = q.describe(x, q.Statement.listDetails(s, c, x)...)
+	if result.outcome == Done && q.Statement != nil && policy.Level >= LevelTokenStatements {
+		result.clusterKey = audit.TokenKeyPrefix + q.Statement.KeyID
+		result.detail = q.describe(session, q.Statement.listDetails(prev, cmd, session)...)
 	}
 
-	d := saveAndRemember(n, c, a)
-	d.editSessions(s).FindByKey(g.KeyID).Grants = grants
-	return d
+	decision := saveAndRemember(next, cmd, result)
+	decision.editSessions(prev).FindByKey(grant.KeyID).Grants = grants
+	return decision
 }
 
-// describe returns the detail of the command's log entry. x is nil for an unknown session.
-func (q *IssueToken) describe(x *Session, moreParts ...string) string {
+// describe returns the detail of the command's log entry. session is nil for an unknown session.
+func (q *IssueToken) describe(session *Session, moreParts ...string) string {
 	parts := []string{audit.DetailToken + audit.EscapeDetail(q.Grant.ID), audit.DetailAudience + audit.EscapeDetail(q.Grant.Client)}
-	if x != nil {
-		parts = append(parts, audit.DetailMethod+x.Method, audit.DetailProof+strconv.FormatInt(x.Entry, 10))
+	if session != nil {
+		parts = append(parts, audit.DetailMethod+session.Method, audit.DetailProof+strconv.FormatInt(session.Entry, 10))
 	}
 	parts = append(parts, moreParts...)
 	if q.Service != "" {

@@ -45,16 +45,16 @@ func (t *TokenStatement) validate(v *validation) {
 
 // listDetails returns the facts about an ID token that go into its log entry. The hashed account name and person id are
 // those of the session's account, so a front-end can't pass off one person's session as another's.
-func (t *TokenStatement) listDetails(s *State, c *Command, x *Session) []string {
+func (t *TokenStatement) listDetails(prev *State, cmd *Command, session *Session) []string {
 	encode := base64.RawURLEncoding.EncodeToString
 	parts := []string{
-		audit.DetailSessionKind + x.Kind,
-		audit.DetailAuthTime + strconv.FormatInt(audit.LimitAuthTime(t.AuthTime, int64(x.Begun)/1000), 10),
+		audit.DetailSessionKind + session.Kind,
+		audit.DetailAuthTime + strconv.FormatInt(audit.LimitAuthTime(t.AuthTime, int64(session.Begun)/1000), 10),
 		audit.DetailClaimsHash + encode(t.ClaimsHash),
-		audit.DetailAccountHash + audit.HashTokenName(t.Salt, cmp.Or(t.Spelling, c.Account)),
+		audit.DetailAccountHash + audit.HashTokenName(t.Salt, cmp.Or(t.Spelling, cmd.Account)),
 	}
-	if s.Person.ID != "" {
-		parts = append(parts, audit.DetailPersonHash+audit.HashTokenName(t.Salt, s.Person.ID))
+	if prev.Person.ID != "" {
+		parts = append(parts, audit.DetailPersonHash+audit.HashTokenName(t.Salt, prev.Person.ID))
 	}
 	return append(parts, audit.DetailPublicKey+encode(t.PublicKey))
 }

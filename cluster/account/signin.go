@@ -169,9 +169,9 @@ func (x *SignIn) State(now Time) SignInState {
 // Code returns the sequence number of the valid code that was sent to a device or phone (the channel), or 0 if there is
 // none.
 func (x *SignIn) Code(channel string) (n uint32) {
-	for _, l := range x.Codes {
-		if l.Channel == channel {
-			return l.N
+	for _, code := range x.Codes {
+		if code.Channel == channel {
+			return code.N
 		}
 	}
 	return 0
@@ -194,8 +194,8 @@ func (x *SignIn) validate(v *validation) {
 	x.Session.validate(v)
 	v.check(len(x.Codes) <= MaxLive, "codes", "too many")
 	v.check(len(x.Called) <= MaxSendsPerSignIn, "called phones", "too many")
-	for _, l := range x.Codes {
-		v.checkText("channel", l.Channel, 1, MaxChannel)
+	for _, code := range x.Codes {
+		v.checkText("channel", code.Channel, 1, MaxChannel)
 	}
 }
 
@@ -217,46 +217,46 @@ func (s *State) signInIndex(id string) int {
 // cloneSignIn copies the sign-ins of a new state, and the codes of the one at i, so that they can be changed.
 func (s *State) cloneSignIn(i int) *SignIn {
 	s.SignIns = slices.Clone(s.SignIns)
-	x := &s.SignIns[i]
-	x.Codes = slices.Clone(x.Codes)
-	return x
+	signIn := &s.SignIns[i]
+	signIn.Codes = slices.Clone(signIn.Codes)
+	return signIn
 }
 
 // endSignIn ends the sign-in at i and removes its codes. s is the new state.
 func (s *State) endSignIn(i int, how End, by string) *SignIn {
-	x := s.cloneSignIn(i)
-	x.End, x.Ended, x.By, x.Codes = how, s.Time, by, nil
+	signIn := s.cloneSignIn(i)
+	signIn.End, signIn.Ended, signIn.By, signIn.Codes = how, s.Time, by, nil
 	if how != Cancelled {
-		s.Channels.markPromptAnswered(x.ID)
+		s.Channels.markPromptAnswered(signIn.ID)
 	}
-	return x
+	return signIn
 }
 
-// countLiveCodes counts the live codes of one sign-in, or of all if signIn is empty.
-func (s *State) countLiveCodes(signIn string, now Time) (n uint32) {
+// countLiveCodes counts the live codes of one sign-in, or of all if signInID is empty.
+func (s *State) countLiveCodes(signInID string, now Time) (count uint32) {
 	for i := range s.SignIns {
-		if x := &s.SignIns[i]; x.Open(now) && (signIn == "" || x.ID == signIn) {
-			n += uint32(len(x.Codes))
+		if signIn := &s.SignIns[i]; signIn.Open(now) && (signInID == "" || signIn.ID == signInID) {
+			count += uint32(len(signIn.Codes))
 		}
 	}
-	return n
+	return count
 }
 
 // issueCode gives a channel of the sign-in at i a new code, replacing any old one, and returns its sequence number. ok
 // is false if one more live code would make guessing too easy. s is the new state.
-func (s *State) issueCode(i int, channel string) (n uint32, ok bool) {
-	x := s.cloneSignIn(i)
-	at := slices.IndexFunc(x.Codes, func(l LiveCode) bool { return l.Channel == channel })
+func (s *State) issueCode(i int, channel string) (number uint32, ok bool) {
+	signIn := s.cloneSignIn(i)
+	at := slices.IndexFunc(signIn.Codes, func(l LiveCode) bool { return l.Channel == channel })
 	if at < 0 {
 		live := s.countLiveCodes("", s.Time)
 		if live >= MaxLive || s.attemptCost("")+(live+1)*costPerCode[CodeDigits] > Budget {
 			return 0, false
 		}
-		x.Codes = append(x.Codes, LiveCode{Channel: channel})
-		at = len(x.Codes) - 1
+		signIn.Codes = append(signIn.Codes, LiveCode{Channel: channel})
+		at = len(signIn.Codes) - 1
 	}
 	s.Channels.Made++
-	x.Codes[at].N = s.Channels.Made
+	signIn.Codes[at].N = s.Channels.Made
 	s.startDelayIfOverBudget()
 	return s.Channels.Made, true
 }
@@ -265,8 +265,8 @@ func (s *State) issueCode(i int, channel string) (n uint32, ok bool) {
 func (s *State) revokeChannelCodes(channel string) {
 	for i := range s.SignIns {
 		if s.SignIns[i].Code(channel) != 0 {
-			x := s.cloneSignIn(i)
-			x.Codes = slices.DeleteFunc(x.Codes, func(l LiveCode) bool { return l.Channel == channel })
+			signIn := s.cloneSignIn(i)
+			signIn.Codes = slices.DeleteFunc(signIn.Codes, func(l LiveCode) bool { return l.Channel == channel })
 			s.Channels.Made++ // evaluations that are under way looked at a code that is dead
 		}
 	}
@@ -276,10 +276,10 @@ func (s *State) revokeChannelCodes(channel string) {
 // authorise a change. Three proofs don't count. One is a device's signature for a password reset on that same device: a
 // stolen device must not vouch for itself. The others are a passkey's signature for one specific change (see
 // hasPasskeyApproval), and a temporary pass.
-func (s *State) Fresh(signIn string, within, now Time) bool {
-	x := s.SignIn(signIn)
-	if x != nil && x.Challenge != nil && x.Challenge.Signed && x.Challenge.Action != "" {
+func (s *State) Fresh(signInID string, within, now Time) bool {
+	signIn := s.SignIn(signInID)
+	if signIn != nil && signIn.Challenge != nil && signIn.Challenge.Signed && signIn.Challenge.Action != "" {
 		return false
 	}
-	return x != nil && x.End == Verified && x.By != PassID && (x.Own == "" || x.By != x.Own) && now-x.Ended < within && !s.isBarred(x.By)
+	return signIn != nil && signIn.End == Verified && signIn.By != PassID && (signIn.Own == "" || signIn.By != signIn.Own) && now-signIn.Ended < within && !s.isBarred(signIn.By)
 }

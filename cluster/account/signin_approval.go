@@ -44,94 +44,94 @@ func (q *Decide) fingerprint() (kind uint8, about uint64) {
 
 // decide verifies the device's signature, and allows or denies the sign-in. Sending the same decision again has no
 // further effect.
-func (q *Decide) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	i, k := s.signInIndex(q.SignIn), s.Find(q.Device)
-	a := verdict{outcome: NotFound, subject: q.SignIn}
-	if i < 0 || k == nil || k.Kind != Device {
-		return saveAndRemember(n, c, a)
+func (q *Decide) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	i, device := prev.signInIndex(q.SignIn), prev.Find(q.Device)
+	result := verdict{outcome: NotFound, subject: q.SignIn}
+	if i < 0 || device == nil || device.Kind != Device {
+		return saveAndRemember(next, cmd, result)
 	}
 
-	x := &s.SignIns[i]
-	a.key = k
+	signIn := &prev.SignIns[i]
+	result.key = device
 	switch {
-	case !k.hasSigned(DecisionMessage(c.Tenant, c.Account, x, q), q.Signature):
-		a.outcome = BadSignature
-		return saveAndRemember(n, c, a)
-	case s.isBarredUnder(p, k.ID):
-		a.outcome = Suspended
-		return saveAndRemember(n, c, a)
-	case x.Own == k.ID, q.Allow && !p.ShowsCodes(k): // a device that may not show codes may still deny
-		a.outcome = NotEligible
-		return saveAndRemember(n, c, a)
-	case x.End == Denied && !q.Allow && x.By == k.ID:
-		if x.Reason != NoReason || q.Reason == NoReason {
-			a.outcome = Done
-			return saveAndRemember(n, c, a)
+	case !device.hasSigned(DecisionMessage(cmd.Tenant, cmd.Account, signIn, q), q.Signature):
+		result.outcome = BadSignature
+		return saveAndRemember(next, cmd, result)
+	case prev.isBarredUnder(policy, device.ID):
+		result.outcome = Suspended
+		return saveAndRemember(next, cmd, result)
+	case signIn.Own == device.ID, q.Allow && !policy.ShowsCodes(device): // a device that may not show codes may still deny
+		result.outcome = NotEligible
+		return saveAndRemember(next, cmd, result)
+	case signIn.End == Denied && !q.Allow && signIn.By == device.ID:
+		if signIn.Reason != NoReason || q.Reason == NoReason {
+			result.outcome = Done
+			return saveAndRemember(next, cmd, result)
 		}
-		return q.denySignIn(s, n, c, a, i) // the person gives the reason afterwards
-	case !x.Open(n.Time):
-		a.outcome = Ended
-		return saveAndRemember(n, c, a)
+		return q.denySignIn(prev, next, cmd, result, i) // the person gives the reason afterwards
+	case !signIn.Open(next.Time):
+		result.outcome = Ended
+		return saveAndRemember(next, cmd, result)
 	case !q.Allow:
-		return q.denySignIn(s, n, c, a, i)
-	case x.Code(DeviceChannel(k.ID)) != 0:
-		a.outcome = Done
-		return saveAndRemember(n, c, a)
+		return q.denySignIn(prev, next, cmd, result, i)
+	case signIn.Code(DeviceChannel(device.ID)) != 0:
+		result.outcome = Done
+		return saveAndRemember(next, cmd, result)
 	}
 
-	if _, ok := n.issueCode(i, DeviceChannel(k.ID)); !ok {
-		a.outcome = TooMany
-		return saveAndRemember(nextState(s, c), c, a)
+	if _, ok := next.issueCode(i, DeviceChannel(device.ID)); !ok {
+		result.outcome = TooMany
+		return saveAndRemember(nextState(prev, cmd), cmd, result)
 	}
 
-	a.outcome = Done
-	n.markDeviceSeen(k.ID)
-	n.Channels.markPromptAnswered(x.ID)
-	d := saveAndRemember(n, c, a)
-	d.addEntry(opMakeCode, CodeKey, k.ID)
-	notice := signInNotice(NoticeAllowed, &n.SignIns[i])
-	notice.Credential, notice.Name, notice.Devices = k.ID, k.Name, s.devicesToNotify(x)
-	d.addNotices(c, notice)
-	return d
+	result.outcome = Done
+	next.markDeviceSeen(device.ID)
+	next.Channels.markPromptAnswered(signIn.ID)
+	decision := saveAndRemember(next, cmd, result)
+	decision.addEntry(opMakeCode, CodeKey, device.ID)
+	notice := signInNotice(NoticeAllowed, &next.SignIns[i])
+	notice.Credential, notice.Name, notice.Devices = device.ID, device.Name, prev.devicesToNotify(signIn)
+	decision.addNotices(cmd, notice)
+	return decision
 }
 
 // denySignIn ends the sign-in at i of the new state, or adds the reason to an earlier denial by the same device: people say
 // Don't Allow first and are asked why afterwards.
-func (q *Decide) denySignIn(s, n *State, c *Command, a verdict, i int) Decision {
-	k, reason, first := a.key, q.Reason, n.SignIns[i].End != Denied
-	var x *SignIn
+func (q *Decide) denySignIn(prev, next *State, cmd *Command, result verdict, i int) Decision {
+	device, reason, first := result.key, q.Reason, next.SignIns[i].End != Denied
+	var signIn *SignIn
 	if first {
-		x = n.endSignIn(i, Denied, k.ID)
+		signIn = next.endSignIn(i, Denied, device.ID)
 	} else {
-		x = n.cloneSignIn(i)
+		signIn = next.cloneSignIn(i)
 	}
 
-	x.Reason = reason
+	signIn.Reason = reason
 	switch {
 	case first && reason != ByMistake:
-		n.Channels.recordDenial(n.Time)
+		next.Channels.recordDenial(next.Time)
 	case !first && reason == ByMistake:
-		n.Channels.forgetDenial(x.Ended)
+		next.Channels.forgetDenial(signIn.Ended)
 	}
 
-	a.outcome = Done
-	n.markDeviceSeen(k.ID)
-	d := saveAndRemember(n, c, a)
-	if reason != NoReason && d.Entry != nil {
-		d.Entry.Detail = "reason " + reason.String()
+	result.outcome = Done
+	next.markDeviceSeen(device.ID)
+	decision := saveAndRemember(next, cmd, result)
+	if reason != NoReason && decision.Entry != nil {
+		decision.Entry.Detail = "reason " + reason.String()
 	}
 
-	notice := signInNotice(NoticeDenied, x)
-	notice.Credential, notice.Name, notice.Devices = k.ID, k.Name, s.devicesToNotify(x)
+	notice := signInNotice(NoticeDenied, signIn)
+	notice.Credential, notice.Name, notice.Devices = device.ID, device.Name, prev.devicesToNotify(signIn)
 	if first {
-		d.addNotices(c, notice)
+		decision.addNotices(cmd, notice)
 	}
 	if reason == NotMe { // a notice of its own, so that front-ends needn't search all denials for it
 		notice.Kind = NoticeNotMe
-		d.addNotices(c, notice)
+		decision.addNotices(cmd, notice)
 	}
-	return d
+	return decision
 }
 
 // DenyReason is why a person denied a sign-in.
@@ -184,34 +184,34 @@ func (q *Fetch) fingerprint() (kind uint8, about uint64) {
 
 // decide lets a device fetch the code of a sign-in that it has allowed. Each fetch is logged, because computing the
 // code uses a key.
-func (q *Fetch) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	x, k := s.SignIn(q.SignIn), s.Find(q.Device)
-	a := verdict{outcome: NotFound, subject: q.SignIn}
-	if x == nil || k == nil || k.Kind != Device {
-		return saveAndRemember(n, c, a)
+func (q *Fetch) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	signIn, device := prev.SignIn(q.SignIn), prev.Find(q.Device)
+	result := verdict{outcome: NotFound, subject: q.SignIn}
+	if signIn == nil || device == nil || device.Kind != Device {
+		return saveAndRemember(next, cmd, result)
 	}
 
-	a.key = k
+	result.key = device
 	switch {
-	case !k.hasSigned(FetchMessage(c.Tenant, c.Account, x, q), q.Signature):
-		a.outcome = BadSignature
-	case s.isBarredUnder(p, k.ID):
-		a.outcome = Suspended
-	case !p.ShowsCodes(k):
-		a.outcome = NotEligible
-	case !x.Open(n.Time):
-		a.outcome = Ended
-	case x.Code(DeviceChannel(k.ID)) == 0:
-		a.outcome = NotFound // the device hasn't allowed it
+	case !device.hasSigned(FetchMessage(cmd.Tenant, cmd.Account, signIn, q), q.Signature):
+		result.outcome = BadSignature
+	case prev.isBarredUnder(policy, device.ID):
+		result.outcome = Suspended
+	case !policy.ShowsCodes(device):
+		result.outcome = NotEligible
+	case !signIn.Open(next.Time):
+		result.outcome = Ended
+	case signIn.Code(DeviceChannel(device.ID)) == 0:
+		result.outcome = NotFound // the device hasn't allowed it
 	default:
-		a.outcome = Done
-		n.markDeviceSeen(k.ID)
-		d := saveAndRemember(n, c, a)
-		d.addEntry(opMakeCode, CodeKey, k.ID)
-		return d
+		result.outcome = Done
+		next.markDeviceSeen(device.ID)
+		decision := saveAndRemember(next, cmd, result)
+		decision.addEntry(opMakeCode, CodeKey, device.ID)
+		return decision
 	}
-	return saveAndRemember(n, c, a)
+	return saveAndRemember(next, cmd, result)
 }
 
 // Domain strings of what devices sign. api/device has the same ones, and a test compares them.
@@ -225,20 +225,20 @@ const (
 // device, "allow" or "deny", and the time in Unix milliseconds as eight bytes, high byte first. Each part follows its
 // length in four bytes, high byte first. A denial with a reason has the second domain string, and the reason between
 // "deny" and the time. The golden files of api/device have examples.
-func DecisionMessage(tenant, account string, x *SignIn, d *Decide) []byte {
+func DecisionMessage(tenant, account string, signIn *SignIn, decide *Decide) []byte {
 	decision := "deny"
-	if d.Allow {
+	if decide.Allow {
 		decision = "allow"
 	}
-	if d.Reason != NoReason {
-		return message.New(denialDomain, tenant, account, x.ID, string(x.Nonce), d.Device, decision,
-			d.Reason.String(), message.Uint64(uint64(d.Time)))
+	if decide.Reason != NoReason {
+		return message.New(denialDomain, tenant, account, signIn.ID, string(signIn.Nonce), decide.Device, decision,
+			decide.Reason.String(), message.Uint64(uint64(decide.Time)))
 	}
-	return message.New(decisionDomain, tenant, account, x.ID, string(x.Nonce), d.Device, decision,
-		message.Uint64(uint64(d.Time)))
+	return message.New(decisionDomain, tenant, account, signIn.ID, string(signIn.Nonce), decide.Device, decision,
+		message.Uint64(uint64(decide.Time)))
 }
 
 // FetchMessage is what a device signs to fetch its code: a DecisionMessage without the decision.
-func FetchMessage(tenant, account string, x *SignIn, f *Fetch) []byte {
-	return message.New(fetchDomain, tenant, account, x.ID, string(x.Nonce), f.Device, message.Uint64(uint64(f.Time)))
+func FetchMessage(tenant, account string, signIn *SignIn, fetch *Fetch) []byte {
+	return message.New(fetchDomain, tenant, account, signIn.ID, string(signIn.Nonce), fetch.Device, message.Uint64(uint64(fetch.Time)))
 }

@@ -42,15 +42,15 @@ func (s *State) Assurance() Assurance {
 //
 // A web app's proof counts as two factors even while protection is off, because its front-end, the portal, never lets
 // anybody in with a password alone.
-func (s *State) assuranceOf(p Policy, c *Command, by string) Assurance {
+func (s *State) assuranceOf(policy Policy, cmd *Command, by string) Assurance {
 	switch {
-	case c.Verify != nil, c.Enter != nil, c.CheckBrowser != nil, c.CheckDevice != nil, c.VerifyBackupCode != nil, c.VerifyPasskey != nil:
-		isWebApp := p.Level >= LevelWebApps && s.Find(credentialOfChannel(by)).IsWebApp()
+	case cmd.Verify != nil, cmd.Enter != nil, cmd.CheckBrowser != nil, cmd.CheckDevice != nil, cmd.VerifyBackupCode != nil, cmd.VerifyPasskey != nil:
+		isWebApp := policy.Level >= LevelWebApps && s.Find(credentialOfChannel(by)).IsWebApp()
 		if s.Assurance() == TwoFactorLevel || isWebApp {
 			return TwoFactorLevel
 		}
 		return PasswordLevel
-	case c.VerifyTwoStep != nil && s.Enrolment.Mode == TwoStep:
+	case cmd.VerifyTwoStep != nil && s.Enrolment.Mode == TwoStep:
 		return TwoStepLevel
 	}
 	return InvalidAssurance
@@ -59,19 +59,19 @@ func (s *State) assuranceOf(p Policy, c *Command, by string) Assurance {
 // isProofOfOtherScheme reports whether the account uses the older scheme of 4-digit codes by phone (two-step
 // verification), and the command offers a factor of the newer one, such as a TOTP code or a trusted browser. That is
 // never accepted: it may come from a device that somebody had before, and would bypass the code that is sent.
-func (s *State) isProofOfOtherScheme(c *Command) bool {
+func (s *State) isProofOfOtherScheme(cmd *Command) bool {
 	return s != nil && s.Enrolment.Mode == TwoStep &&
-		(c.Verify != nil || c.Enter != nil || c.CheckBrowser != nil || c.CheckDevice != nil || c.VerifyBackupCode != nil)
+		(cmd.Verify != nil || cmd.Enter != nil || cmd.CheckBrowser != nil || cmd.CheckDevice != nil || cmd.VerifyBackupCode != nil)
 }
 
 // refuseOtherScheme refuses a factor such as a TOTP code or a trusted browser, because the account uses the older
 // scheme of 4-digit codes by phone (two-step verification). The attempt doesn't count towards the lockout, because the
 // answer is the same whether it was right or wrong.
-func refuseOtherScheme(s *State, c *Command) Decision {
-	a := verdict{outcome: TwoStepOn, key: s.lastUsedCredential(""), macs: c.macCount()}
-	if retryAt, is := s.LockedAt(c.Time); is {
-		a.outcome, a.retryAt = Locked, retryAt
-		return refuseLocked(s, c, a)
+func refuseOtherScheme(prev *State, cmd *Command) Decision {
+	result := verdict{outcome: TwoStepOn, key: prev.lastUsedCredential(""), macs: cmd.macCount()}
+	if retryAt, locked := prev.LockedAt(cmd.Time); locked {
+		result.outcome, result.retryAt = Locked, retryAt
+		return refuseLocked(prev, cmd, result)
 	}
-	return saveAndRemember(nextState(s, c), c, a)
+	return saveAndRemember(nextState(prev, cmd), cmd, result)
 }

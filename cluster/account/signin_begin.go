@@ -24,8 +24,8 @@ type Begin struct {
 func (*Begin) operationName() string { return "begin-sign-in" }
 
 func (q *Begin) validate(v *validation) {
-	x := SignIn{ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Own: q.Own, Device: q.Device, Place: q.Place, Service: q.Service}
-	x.validate(v)
+	signIn := SignIn{ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Own: q.Own, Device: q.Device, Place: q.Place, Service: q.Service}
+	signIn.validate(v)
 	q.Session.validate(v)
 	v.check(q.Session == nil || q.Purpose == ForBrowser || q.Purpose == ForChange, "session",
 		"needs the purpose browser or change")
@@ -35,12 +35,12 @@ func (q *Begin) validate(v *validation) {
 }
 
 func (q *Begin) fingerprint() (kind uint8, about uint64) {
-	d := &q.Device
-	about = digest(q.Purpose.String(), q.Own, d.Kind, d.Name, d.Model, d.Platform, d.SystemVersion)
-	if r := q.Passkey; r != nil {
-		about = digest(message.Uint64(about), string(r.Random), r.Action, r.Subject)
-		if r.Origin != "" {
-			about = digest(message.Uint64(about), "origin", r.Origin)
+	device := &q.Device
+	about = digest(q.Purpose.String(), q.Own, device.Kind, device.Name, device.Model, device.Platform, device.SystemVersion)
+	if request := q.Passkey; request != nil {
+		about = digest(message.Uint64(about), string(request.Random), request.Action, request.Subject)
+		if request.Origin != "" {
+			about = digest(message.Uint64(about), "origin", request.Origin)
 		}
 	}
 	if q.Service != "" {
@@ -51,72 +51,72 @@ func (q *Begin) fingerprint() (kind uint8, about uint64) {
 
 func (*Begin) decidesAnyName() {}
 
-func (q *Begin) decide(p Policy, s *State, c *Command) Decision {
-	if len(c.Salt) != SaltSize {
+func (q *Begin) decide(policy Policy, prev *State, cmd *Command) Decision {
+	if len(cmd.Salt) != SaltSize {
 		return staleDecision
 	}
 
-	s = s.orPhantom(c)
-	n := nextState(s, c)
-	a := verdict{credential: q.SignIn, subject: q.SignIn}
-	if s.signInIndex(q.SignIn) >= 0 {
-		a.outcome = Conflict
-		return saveAndRemember(n, c, a)
+	prev = prev.orPhantom(cmd)
+	next := nextState(prev, cmd)
+	result := verdict{credential: q.SignIn, subject: q.SignIn}
+	if prev.signInIndex(q.SignIn) >= 0 {
+		result.outcome = Conflict
+		return saveAndRemember(next, cmd, result)
 	}
-	if p.NoticesFull {
-		a.outcome = Full
-		return saveAndRemember(n, c, a)
+	if policy.NoticesFull {
+		result.outcome = Full
+		return saveAndRemember(next, cmd, result)
 	}
 
-	displaced, hasRoom := n.makeRoomForSignIn(p, q.Purpose)
+	displaced, hasRoom := next.makeRoomForSignIn(policy, q.Purpose)
 	if !hasRoom {
-		a.outcome = TooMany
-		return saveAndRemember(n, c, a)
+		result.outcome = TooMany
+		return saveAndRemember(next, cmd, result)
 	}
 
-	n.SignIns = append(slices.Clip(n.SignIns), SignIn{
-		ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Begun: n.Time, Expires: n.Time + p.signInLifetime(), Own: q.Own,
-		Device: q.Device, Place: q.Place, Service: q.Service, Quiet: s.hasTooManyDenials(n.Time), Session: q.Session,
+	next.SignIns = append(slices.Clip(next.SignIns), SignIn{
+		ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Begun: next.Time, Expires: next.Time + policy.signInLifetime(), Own: q.Own,
+		Device: q.Device, Place: q.Place, Service: q.Service, Quiet: prev.hasTooManyDenials(next.Time), Session: q.Session,
 	})
-	a.outcome = Done
+	result.outcome = Done
 	if q.Service != "" { // for the help desk
-		a.detail = ServiceDetail + q.Service
+		result.detail = ServiceDetail + q.Service
 	}
 
-	d := saveAndRemember(n, c, a)
-	x := &n.SignIns[len(n.SignIns)-1]
-	x.Limits = p.findMethodLimits(c.Rules)
-	if p.Level >= LevelSignInFacts {
-		x.LimitingRules = p.listLimitingRules(c.Rules)
+	decision := saveAndRemember(next, cmd, result)
+	signIn := &next.SignIns[len(next.SignIns)-1]
+	signIn.Limits = policy.findMethodLimits(cmd.Rules)
+	if policy.Level >= LevelSignInFacts {
+		signIn.LimitingRules = policy.listLimitingRules(cmd.Rules)
 	}
-	if p.Level >= levelNoCodesInVain && p.refusesCodesIn(x) || x.Limits.Refused.has(methodOTP) {
-		x.Quiet = true
-	}
-
-	toAsk := s.devicesToAsk(p, x)
-	seemsToAsk := len(toAsk) > 0 || s.Options(p, x).Devices // a suspended account and a name without an account pretend
-	if p.Level >= levelPromptsAreBounded && !x.Quiet && seemsToAsk {
-		x.Quiet = !n.recordPromptIfAllowed(x)
-	}
-	if q.Passkey != nil && p.HasPasskeys() {
-		x.Challenge = n.newChallenge(c, q)
+	if policy.Level >= levelNoCodesInVain && policy.refusesCodesIn(signIn) || signIn.Limits.Refused.has(methodOTP) {
+		signIn.Quiet = true
 	}
 
-	if s.Phantom {
-		return d // nobody to tell
+	toAsk := prev.devicesToAsk(policy, signIn)
+	seemsToAsk := len(toAsk) > 0 || prev.Options(policy, signIn).Devices // a suspended account and a name without an account pretend
+	if policy.Level >= levelPromptsAreBounded && !signIn.Quiet && seemsToAsk {
+		signIn.Quiet = !next.recordPromptIfAllowed(signIn)
 	}
-	if displaced != nil && p.Level >= levelSignInsMakeRoom {
+	if q.Passkey != nil && policy.HasPasskeys() {
+		signIn.Challenge = next.newChallenge(cmd, q)
+	}
+
+	if prev.Phantom {
+		return decision // nobody to tell
+	}
+	if displaced != nil && policy.Level >= levelSignInsMakeRoom {
 		cancelled := signInNotice(NoticeCancelled, displaced)
-		cancelled.Devices = s.devicesToNotify(displaced)
-		d.addNotices(c, cancelled)
+		cancelled.Devices = prev.devicesToNotify(displaced)
+		decision.addNotices(cmd, cancelled)
 	}
 
-	notice := signInNotice(NoticeBegun, x)
-	if !x.Quiet {
+	notice := signInNotice(NoticeBegun, signIn)
+	if !signIn.Quiet {
 		notice.Devices = toAsk
 	}
-	d.addNotices(c, notice)
-	return d
+	decision.addNotices(cmd, notice)
+	return decision
 }
 
 // endTime is when a sign-in that isn't open ended or expired.
@@ -136,10 +136,10 @@ func (s *State) hasTooManyDenials(now Time) bool {
 
 // devicesToNotify lists the devices that may decide a sign-in. For the zero SignIn it lists all devices, the suspended ones
 // too.
-func (s *State) devicesToNotify(x *SignIn) (ids []string) {
+func (s *State) devicesToNotify(signIn *SignIn) (ids []string) {
 	for i := range s.Credentials {
-		if k := &s.Credentials[i]; k.Kind == Device && k.ID != x.Own && (x.ID == "" || !s.isBarred(k.ID)) {
-			ids = append(ids, k.ID)
+		if credential := &s.Credentials[i]; credential.Kind == Device && credential.ID != signIn.Own && (signIn.ID == "" || !s.isBarred(credential.ID)) {
+			ids = append(ids, credential.ID)
 		}
 	}
 	return ids
@@ -158,31 +158,31 @@ func (q *Cancel) fingerprint() (kind uint8, about uint64) { return requestCancel
 
 func (*Cancel) decidesAnyName() {}
 
-func (q *Cancel) decide(_ Policy, s *State, c *Command) Decision {
-	a := verdict{outcome: NotFound, subject: q.SignIn}
-	i := s.signInIndex(q.SignIn)
+func (q *Cancel) decide(_ Policy, prev *State, cmd *Command) Decision {
+	result := verdict{outcome: NotFound, subject: q.SignIn}
+	i := prev.signInIndex(q.SignIn)
 	if i < 0 {
-		return logOnly(s, c, a)
+		return logOnly(prev, cmd, result)
 	}
 
-	n := nextState(s, c)
-	if !s.SignIns[i].Open(n.Time) {
-		a.outcome = Ended
-		if s.SignIns[i].End == Cancelled {
-			a.outcome = Done
+	next := nextState(prev, cmd)
+	if !prev.SignIns[i].Open(next.Time) {
+		result.outcome = Ended
+		if prev.SignIns[i].End == Cancelled {
+			result.outcome = Done
 		}
-		return saveAndRemember(n, c, a)
+		return saveAndRemember(next, cmd, result)
 	}
 
-	x := n.endSignIn(i, Cancelled, "")
-	a.outcome = Done
-	d := saveAndRemember(n, c, a)
-	if !s.Phantom {
-		notice := signInNotice(NoticeCancelled, x)
-		notice.Devices = s.devicesToNotify(x)
-		d.addNotices(c, notice)
+	signIn := next.endSignIn(i, Cancelled, "")
+	result.outcome = Done
+	decision := saveAndRemember(next, cmd, result)
+	if !prev.Phantom {
+		notice := signInNotice(NoticeCancelled, signIn)
+		notice.Devices = prev.devicesToNotify(signIn)
+		decision.addNotices(cmd, notice)
 	}
-	return d
+	return decision
 }
 
 // Options says where a person can get a code for a sign-in: from a trusted device, or on which phones.
@@ -202,51 +202,51 @@ type PhoneOption struct {
 // Options returns the devices and phones from which the person can get a code for the sign-in. To prevent user
 // enumeration, a name without an account gets decoys: a device and one phone, always the same one, unless PretendsApp
 // is true. A suspended account gets the same answer as if it weren't suspended.
-func (s *State) Options(p Policy, x *SignIn) Options {
-	o := s.listOptionsWithoutRules(p, x)
-	if x.Limits.Refused.has(methodOTP) {
-		o.Devices, o.Unreachable = false, false
+func (s *State) Options(policy Policy, signIn *SignIn) Options {
+	options := s.listOptionsWithoutRules(policy, signIn)
+	if signIn.Limits.Refused.has(methodOTP) {
+		options.Devices, options.Unreachable = false, false
 	}
-	if x.Limits.Refused.has(methodPhone) {
-		o.Phones = nil
+	if signIn.Limits.Refused.has(methodPhone) {
+		options.Phones = nil
 	}
-	return o
+	return options
 }
 
-func (s *State) listOptionsWithoutRules(p Policy, x *SignIn) Options {
-	if p.refusesCodesIn(x) {
+func (s *State) listOptionsWithoutRules(policy Policy, signIn *SignIn) Options {
+	if policy.refusesCodesIn(signIn) {
 		return Options{}
 	}
-	if s.Phantom && !s.PretendsApp(p) {
+	if s.Phantom && !s.PretendsApp(policy) {
 		id, masked := s.phantomPhone()
 		return Options{Devices: true, Phones: []PhoneOption{{id, masked}}}
 	}
 
-	var o Options
+	var options Options
 	if s.Passkeys.Only {
-		return o
+		return options
 	}
 
 	canRing := false
 	for i := range s.Credentials {
-		if k := &s.Credentials[i]; k.Kind == Device && k.ID != x.Own && p.ShowsCodes(k) && s.SuspendedAt(k.ID) == 0 {
-			o.Devices, canRing = true, canRing || k.canRing()
+		if credential := &s.Credentials[i]; credential.Kind == Device && credential.ID != signIn.Own && policy.ShowsCodes(credential) && s.SuspendedAt(credential.ID) == 0 {
+			options.Devices, canRing = true, canRing || credential.canRing()
 		}
 	}
 
-	o.Unreachable = o.Devices && !canRing
+	options.Unreachable = options.Devices && !canRing
 	for i := range s.Phones {
-		if p := &s.Phones[i]; p.Verified != 0 && s.SuspendedAt(p.ID) == 0 {
-			o.Phones = append(o.Phones, PhoneOption{p.ID, p.Masked()})
+		if phone := &s.Phones[i]; phone.Verified != 0 && s.SuspendedAt(phone.ID) == 0 {
+			options.Phones = append(options.Phones, PhoneOption{phone.ID, phone.Masked()})
 		}
 	}
-	return o
+	return options
 }
 
 // PretendsApp reports whether a name without an account imitates an account that has only an authenticator app or
 // passkeys. Half of such names do, in a tenant that can have those accounts. So neither of the two usual answers
 // reveals that an account exists.
-func (s *State) PretendsApp(p Policy) bool {
-	return s.Phantom && (p.AllowReveal || p.AllowImport || p.PasskeyRPID != "") && !p.BornProtected &&
+func (s *State) PretendsApp(policy Policy) bool {
+	return s.Phantom && (policy.AllowReveal || policy.AllowImport || policy.PasskeyRPID != "") && !policy.BornProtected &&
 		digest("strongroom/phantom-app/v1", string(s.Salt))&1 == 1
 }

@@ -62,7 +62,7 @@ func (c *Channels) forgetDenial(at Time) {
 
 // recordSendIfAllowed applies the rate limits for codes to a number. It records a code that is sent now, or returns the time
 // from which one is allowed. s is the new state.
-func (s *State) recordSendIfAllowed(p Policy, number string) (retryAt Time, ok bool) {
+func (s *State) recordSendIfAllowed(policy Policy, number string) (retryAt Time, ok bool) {
 	recent := s.Channels.Sent
 	for len(recent) > 0 && s.Time-recent[0].Time >= SendsWithin {
 		recent = recent[1:]
@@ -70,19 +70,19 @@ func (s *State) recordSendIfAllowed(p Policy, number string) (retryAt Time, ok b
 
 	who := digest(number)
 	var same []Sent
-	for _, x := range recent {
-		if x.Number == who {
-			same = append(same, x)
+	for _, sent := range recent {
+		if sent.Number == who {
+			same = append(same, sent)
 		}
 	}
-	if len(recent) >= p.sendsPerAccount() {
-		retryAt = recent[len(recent)-p.sendsPerAccount()].Time + SendsWithin
+	if len(recent) >= policy.sendsPerAccount() {
+		retryAt = recent[len(recent)-policy.sendsPerAccount()].Time + SendsWithin
 	}
-	if len(same) >= p.sendsPerPhone() {
-		retryAt = max(retryAt, same[len(same)-p.sendsPerPhone()].Time+SendsWithin)
+	if len(same) >= policy.sendsPerPhone() {
+		retryAt = max(retryAt, same[len(same)-policy.sendsPerPhone()].Time+SendsWithin)
 	}
 	if len(same) > 0 {
-		retryAt = max(retryAt, same[len(same)-1].Time+p.sendCooldown())
+		retryAt = max(retryAt, same[len(same)-1].Time+policy.sendCooldown())
 	}
 
 	if retryAt > s.Time {
@@ -118,8 +118,8 @@ const CodeDigits = 6
 // domain string and SHA-256 over tenant, account, sign-in, channel and the number as eight bytes, high byte first, each
 // after its length in four bytes. The hash gives all messages the same length, because modules require that of messages
 // that they MAC together. The sign-in is empty for the code that verifies a phone.
-func CodeMessage(tenant, account, signIn, channel string, n uint32) []byte {
-	sum := sha256.Sum256(message.New(tenant, account, signIn, channel, message.Uint64(uint64(n))))
+func CodeMessage(tenant, account, signInID, channel string, number uint32) []byte {
+	sum := sha256.Sum256(message.New(tenant, account, signInID, channel, message.Uint64(uint64(number))))
 	return append([]byte(codeDomain), sum[:]...)
 }
 

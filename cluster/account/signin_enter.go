@@ -71,152 +71,152 @@ func (*Enter) decidesAnyName() {}
 
 // decide checks a code, and finishes its sign-in if it is right. Besides the checks of Verify, it asks whether the
 // sign-in has ended, and whether the same text was refused a moment ago.
-func (q *Enter) decide(p Policy, s *State, c *Command) Decision {
-	a := verdict{subject: q.SignIn, macs: q.MACs}
-	if s == nil && !q.Combined {
-		a.outcome = Ended
-		return logOnly(nil, c, a)
+func (q *Enter) decide(policy Policy, prev *State, cmd *Command) Decision {
+	result := verdict{subject: q.SignIn, macs: q.MACs}
+	if prev == nil && !q.Combined {
+		result.outcome = Ended
+		return logOnly(nil, cmd, result)
 	}
-	if s = s.orPhantom(c); s == nil {
+	if prev = prev.orPhantom(cmd); prev == nil {
 		return staleDecision
 	}
-	if retryAt, is := s.LockedAt(c.Time); is {
-		a.outcome, a.retryAt, a.key = Locked, retryAt, s.lastUsedCredential("")
-		return refuseLocked(s, c, a)
+	if retryAt, locked := prev.LockedAt(cmd.Time); locked {
+		result.outcome, result.retryAt, result.key = Locked, retryAt, prev.lastUsedCredential("")
+		return refuseLocked(prev, cmd, result)
 	}
 
-	n := nextState(s, c)
-	at := s.signInIndex(q.SignIn)
+	next := nextState(prev, cmd)
+	at := prev.signInIndex(q.SignIn)
 	switch {
-	case !q.Combined && (at < 0 || !s.SignIns[at].Open(n.Time)):
-		a.outcome = Ended
-		if p.Level >= levelComparedCodesAreCharged && c.hasComparedCode() && !q.repeatsFinishingCode(p, s) { // it has ended meanwhile
-			n.chargeFailure(s.attemptCost(""), n.Time)
+	case !q.Combined && (at < 0 || !prev.SignIns[at].Open(next.Time)):
+		result.outcome = Ended
+		if policy.Level >= levelComparedCodesAreCharged && cmd.hasComparedCode() && !q.repeatsFinishingCode(policy, prev) { // it has ended meanwhile
+			next.chargeFailure(prev.attemptCost(""), next.Time)
 		}
-		return saveAndRemember(n, c, a)
-	case s.Repeated(q.Repeat, n.Time):
-		return refuseRepeatedText(s, q.Repeat, q.MACs)
-	case !q.Proof && s.lacksRepeatMAC(q.Repeat):
+		return saveAndRemember(next, cmd, result)
+	case prev.Repeated(q.Repeat, next.Time):
+		return refuseRepeatedText(prev, q.Repeat, q.MACs)
+	case !q.Proof && prev.lacksRepeatMAC(q.Repeat):
 		return staleDecision
-	case !q.Evaluated || q.Keys != s.Keys || q.Made != s.Channels.Made || c.Time < s.Time-MaxLag:
+	case !q.Evaluated || q.Keys != prev.Keys || q.Made != prev.Channels.Made || cmd.Time < prev.Time-MaxLag:
 		return staleDecision
-	case p.Level < levelRoomCheckedAfterCode && q.Register && !s.hasRoomForCredential(p, deviceCost): // from level 2 on, only after a right code
-		a.outcome = TooMany
-		return saveAndRemember(n, c, a)
+	case policy.Level < levelRoomCheckedAfterCode && q.Register && !prev.hasRoomForCredential(policy, deviceCost): // from level 2 on, only after a right code
+		result.outcome = TooMany
+		return saveAndRemember(next, cmd, result)
 	}
 
 	outcome := Wrong
-	spent := p.Level >= levelSpentForAllCredentials && s.isCodeSpent(q.Matches, c.Time)
-	for _, m := range q.Matches {
-		i := s.credentialIndexOfMatch("", m, c.Time)
-		if i < 0 || s.Phantom || at >= 0 && s.SignIns[at].Own == m.Credential {
+	spent := policy.Level >= levelSpentForAllCredentials && prev.isCodeSpent(q.Matches, cmd.Time)
+	for _, match := range q.Matches {
+		i := prev.credentialIndexOfMatch("", match, cmd.Time)
+		if i < 0 || prev.Phantom || at >= 0 && prev.SignIns[at].Own == match.Credential {
 			continue
 		}
-		if spent || m.Step <= s.Credentials[i].Watermark {
+		if spent || match.Step <= prev.Credentials[i].Watermark {
 			outcome = Spent
 			continue
 		}
-		if s.isBarredUnder(p, m.Credential) {
-			outcome, a.key = Suspended, &s.Credentials[i]
+		if prev.isBarredUnder(policy, match.Credential) {
+			outcome, result.key = Suspended, &prev.Credentials[i]
 			break
 		}
 
-		n.acceptCode(p, i, m.Step, c)
-		a.credential, a.key = m.Credential, &n.Credentials[i]
-		return q.completeSignIn(p, s, n, c, a, at, m.Credential)
+		next.acceptCode(policy, i, match.Step, cmd)
+		result.credential, result.key = match.Credential, &next.Credentials[i]
+		return q.completeSignIn(policy, prev, next, cmd, result, at, match.Credential)
 	}
 
-	for _, m := range q.Codes {
-		i := s.signInIndexOfCode(q.SignIn, m, n.Time)
-		if i < 0 || s.Phantom {
+	for _, match := range q.Codes {
+		i := prev.signInIndexOfCode(q.SignIn, match, next.Time)
+		if i < 0 || prev.Phantom {
 			continue
 		}
-		if s.isBarredUnder(p, m.Channel) {
+		if prev.isBarredUnder(policy, match.Channel) {
 			outcome = Suspended
 			continue
 		}
-		n.resetFailures()
-		a.credential, a.clusterKey, a.subject = m.Channel, CodeKey, s.SignIns[i].ID
-		return q.completeSignIn(p, s, n, c, a, i, m.Channel)
+		next.resetFailures()
+		result.credential, result.clusterKey, result.subject = match.Channel, CodeKey, prev.SignIns[i].ID
+		return q.completeSignIn(policy, prev, next, cmd, result, i, match.Channel)
 	}
 
-	if outcome == Spent && s.needsRepeatMAC(p, q.Repeat, q.Matches) {
+	if outcome == Spent && prev.needsRepeatMAC(policy, q.Repeat, q.Matches) {
 		return staleDecision
 	}
 
-	n.chargeFailure(s.attemptCost("")+s.countLiveCodes(q.SignIn, n.Time)*costPerCode[CodeDigits], n.Time)
-	repeat := p.Level < levelWrongCodeCountsOnce && q.Combined && len(q.Repeat) > 0
+	next.chargeFailure(prev.attemptCost("")+prev.countLiveCodes(q.SignIn, next.Time)*costPerCode[CodeDigits], next.Time)
+	repeat := policy.Level < levelWrongCodeCountsOnce && q.Combined && len(q.Repeat) > 0
 	if repeat {
-		n.Channels.Repeat, n.Channels.RepeatAt = q.Repeat, n.Time
+		next.Channels.Repeat, next.Channels.RepeatAt = q.Repeat, next.Time
 	}
-	a.outcome, a.key = outcome, cmp.Or(a.key, s.lastUsedCredential(""))
-	d := recordWrongCode(p, n, c, a, q.Repeat)
-	d.addedRepeat = repeat
-	return d
+	result.outcome, result.key = outcome, cmp.Or(result.key, prev.lastUsedCredential(""))
+	decision := recordWrongCode(policy, next, cmd, result, q.Repeat)
+	decision.addedRepeat = repeat
+	return decision
 }
 
 // repeatsFinishingCode reports whether the attempt has the code with which another request has just finished its sign-in, as after a
 // double click. That code is spent, so nothing is won by learning that it was right.
-func (q *Enter) repeatsFinishingCode(p Policy, s *State) bool {
-	x := s.SignIn(q.SignIn)
-	if p.Level < levelFinishingCodeIsFree || x == nil || x.End != Verified {
+func (q *Enter) repeatsFinishingCode(policy Policy, prev *State) bool {
+	signIn := prev.SignIn(q.SignIn)
+	if policy.Level < levelFinishingCodeIsFree || signIn == nil || signIn.End != Verified {
 		return false
 	}
-	if k := s.Find(x.By); k != nil {
-		return slices.ContainsFunc(q.Matches, func(m Match) bool { return m.Credential == k.ID && m.Step == k.Watermark })
+	if credential := prev.Find(signIn.By); credential != nil {
+		return slices.ContainsFunc(q.Matches, func(m Match) bool { return m.Credential == credential.ID && m.Step == credential.Watermark })
 	}
-	return slices.ContainsFunc(q.Codes, func(l LiveCode) bool { return l.Channel == x.By })
+	return slices.ContainsFunc(q.Codes, func(l LiveCode) bool { return l.Channel == signIn.By })
 }
 
 // completeSignIn ends the sign-in at i of the new state, if there is one, and registers the new device in the same step.
-func (q *Enter) completeSignIn(p Policy, s, n *State, c *Command, a verdict, i int, by string) Decision {
-	a.outcome = Accepted
+func (q *Enter) completeSignIn(policy Policy, prev, next *State, cmd *Command, result verdict, i int, by string) Decision {
+	result.outcome = Accepted
 	var notices []Notice
 	if i >= 0 {
-		x := n.endSignIn(i, Verified, by)
-		x.Invited = p.Level >= levelPasskeysWait && by == s.Invitation.Credential
-		if p.SignedStepUps && q.Combined { // the code was typed elsewhere, so the holder of the key has proved nothing
-			x.Session = nil
+		signIn := next.endSignIn(i, Verified, by)
+		signIn.Invited = policy.Level >= levelPasskeysWait && by == prev.Invitation.Credential
+		if policy.SignedStepUps && q.Combined { // the code was typed elsewhere, so the holder of the key has proved nothing
+			signIn.Session = nil
 		}
-		if x.Challenge != nil && c.VerifyPasskey == nil { // so a receipt proves this sign-in, whatever finished it
-			a.detail = x.Challenge.logDetail(CodeMethod(by))
+		if signIn.Challenge != nil && cmd.VerifyPasskey == nil { // so a receipt proves this sign-in, whatever finished it
+			result.detail = signIn.Challenge.logDetail(CodeMethod(by))
 		}
-		if x.Purpose == ForDevice {
-			n.setPresence(x.Own, SignedIn)
+		if signIn.Purpose == ForDevice {
+			next.setPresence(signIn.Own, SignedIn)
 		}
-		notice := signInNotice(NoticeVerified, x)
-		notice.Devices, notice.Credential = n.devicesToNotify(x), by
+		notice := signInNotice(NoticeVerified, signIn)
+		notice.Devices, notice.Credential = next.devicesToNotify(signIn), by
 		notices = append(notices, notice)
 	}
 
 	if !q.Register {
-		d := saveAndRemember(n, c, a)
-		d.addNotices(c, notices...)
-		return d
+		decision := saveAndRemember(next, cmd, result)
+		decision.addNotices(cmd, notices...)
+		return decision
 	}
 	if q.Device == nil {
 		return staleDecision // the node didn't know yet that the code is right
 	}
 
-	before := n.Refused
-	enrolled := dispatch(p, n, c.enrolCommandFor(q.Device))
+	before := next.Refused
+	enrolled := dispatch(policy, next, cmd.enrolCommandFor(q.Device))
 	if enrolled.Result.Outcome != Done {
-		a.outcome, a.key, a.credential = enrolled.Result.Outcome, nil, ""
-		return saveAndRemember(nextState(s, c), c, a)
+		result.outcome, result.key, result.credential = enrolled.Result.Outcome, nil, ""
+		return saveAndRemember(nextState(prev, cmd), cmd, result)
 	}
 
-	a.credential = q.Device.ID
+	result.credential = q.Device.ID
 	enrolled.Next.setPresence(q.Device.ID, SignedIn)
-	d := saveAndRemember(enrolled.Next, c, a)
+	decision := saveAndRemember(enrolled.Next, cmd, result)
 
 	// The first entry has the attempts that were counted before.
-	d.Entry.Coalesced, enrolled.Entry.Coalesced = before.Count, 0
-	d.Entry.MACs += before.MACs
+	decision.Entry.Coalesced, enrolled.Entry.Coalesced = before.Count, 0
+	decision.Entry.MACs += before.MACs
 	enrolled.Entry.MACs -= before.MACs
-	d.Also = enrolled.Entries()
-	d.addNotices(c, notices...)
-	d.Notices = append(d.Notices, enrolled.Notices...)
-	return d
+	decision.Also = enrolled.Entries()
+	decision.addNotices(cmd, notices...)
+	decision.Notices = append(decision.Notices, enrolled.Notices...)
+	return decision
 }
 
 // CodeMethod returns the sign-in method of an accepted code. by is the id of its credential, or the channel that
@@ -233,29 +233,29 @@ func CodeMethod(by string) string {
 	return methodOTP
 }
 
-// signInIndexOfCode finds the open sign-in that has this live code: the named one, or any if signIn is empty.
-func (s *State) signInIndexOfCode(signIn string, m LiveCode, now Time) int {
+// signInIndexOfCode finds the open sign-in that has this live code: the named one, or any if signInID is empty.
+func (s *State) signInIndexOfCode(signInID string, match LiveCode, now Time) int {
 	for i := range s.SignIns {
-		x := &s.SignIns[i]
-		if x.Open(now) && (signIn == "" || x.ID == signIn) && m.N != 0 && x.Code(m.Channel) == m.N {
+		signIn := &s.SignIns[i]
+		if signIn.Open(now) && (signInID == "" || signIn.ID == signInID) && match.N != 0 && signIn.Code(match.Channel) == match.N {
 			return i
 		}
 	}
 	return -1
 }
 
-// Live lists the live codes with which an attempt is compared: those of one sign-in, or of all open ones if signIn is
+// Live lists the live codes with which an attempt is compared: those of one sign-in, or of all open ones if signInID is
 // empty.
-func (s *State) Live(signIn string, now Time) (live []SignInCode) {
+func (s *State) Live(signInID string, now Time) (live []SignInCode) {
 	if s == nil {
 		return nil
 	}
 	now = max(now, s.Time)
 	for i := range s.SignIns {
-		x := &s.SignIns[i]
-		if x.Open(now) && (signIn == "" || x.ID == signIn) {
-			for _, l := range x.Codes {
-				live = append(live, SignInCode{x.ID, l})
+		signIn := &s.SignIns[i]
+		if signIn.Open(now) && (signInID == "" || signIn.ID == signInID) {
+			for _, code := range signIn.Codes {
+				live = append(live, SignInCode{signIn.ID, code})
 			}
 		}
 	}
@@ -270,7 +270,7 @@ type SignInCode struct {
 
 // Acceptable reports whether a matching code would finish a sign-in now. The code must be unused, and its credential
 // must be usable and differ from own, the device on which the person signs in.
-func (s *State) Acceptable(m Match, own string) bool {
-	k := s.Find(m.Credential)
-	return k != nil && m.Step > k.Watermark && m.Credential != own && !s.isBarred(k.ID)
+func (s *State) Acceptable(match Match, own string) bool {
+	credential := s.Find(match.Credential)
+	return credential != nil && match.Step > credential.Watermark && match.Credential != own && !s.isBarred(credential.ID)
 }

@@ -39,25 +39,25 @@ type AwaitedToken struct {
 }
 
 // RecordSignIn adds to a decision's log entry what auditors need to know about an accepted or refused sign-in, such as
-// the application and the factor. It changes no result. former is the state before the command, or nil.
-func (d *Decision) RecordSignIn(p Policy, former *State, c *Command) {
-	if p.Level < LevelSignInFacts {
+// the application and the factor. It changes no result. prev is the state before the command, or nil.
+func (d *Decision) RecordSignIn(policy Policy, prev *State, cmd *Command) {
+	if policy.Level < LevelSignInFacts {
 		return
 	}
 
-	occasion := c.findOccasion(former)
-	d.updateUnloggedRefusals(former, c, occasion.Application)
-	if d.Entry == nil || !c.canAdmitOrRefuse() {
+	occasion := cmd.findOccasion(prev)
+	d.updateUnloggedRefusals(prev, cmd, occasion.Application)
+	if d.Entry == nil || !cmd.canAdmitOrRefuse() {
 		return
 	}
 
 	facts, rest := audit.CutSignInFacts(d.Entry.Detail)
-	facts.Stage, facts.Rule = d.findStage(former, c), d.refusingRule
-	facts.Factor, facts.Credential = d.describeCredential(former, c)
+	facts.Stage, facts.Rule = d.findStage(prev, cmd), d.refusingRule
+	facts.Factor, facts.Credential = d.describeCredential(prev, cmd)
 	if occasion.Purpose != InvalidPurpose {
 		facts.Purpose = occasion.Purpose.String()
 	}
-	if p.LogCountries {
+	if policy.LogCountries {
 		facts.Country = occasion.Country
 	}
 	if occasion.Application != d.Entry.Service() {
@@ -66,9 +66,9 @@ func (d *Decision) RecordSignIn(p Policy, former *State, c *Command) {
 	d.Entry.Detail = facts.PrependTo(rest)
 
 	switch {
-	case c.IssueToken != nil && facts.Stage == audit.StageSequel:
-		d.editSessions(former).FindByKey(c.IssueToken.Grant.KeyID).Awaited = AwaitedToken{}
-	case d.openedSessions > 0 && c.Waive == nil:
+	case cmd.IssueToken != nil && facts.Stage == audit.StageSequel:
+		d.editSessions(prev).FindByKey(cmd.IssueToken.Grant.KeyID).Awaited = AwaitedToken{}
+	case d.openedSessions > 0 && cmd.Waive == nil:
 		opened := d.Sessions.List[len(d.Sessions.List)-d.openedSessions:]
 		for i := range opened {
 			opened[i].Awaited = AwaitedToken{occasion.Application, d.Next.Time + audit.FirstTokenWait}
@@ -83,48 +83,48 @@ func (c *Command) canAdmitOrRefuse() bool {
 		audit.DescribeOperation(c.operationName()).Kind == audit.KindSignIn
 }
 
-// findOccasion returns the application, country and purpose to log for a command, from the command and its sign-in. s
+// findOccasion returns the application, country and purpose to log for a command, from the command and its sign-in. prev
 // may be nil.
-func (c *Command) findOccasion(s *State) Occasion {
-	o, x := c.Claims.Occasion, s.SignIn(c.findSignInToFinish())
-	o.Application = cmp.Or(o.Application, c.Claims.Service)
+func (c *Command) findOccasion(prev *State) Occasion {
+	occasion, signIn := c.Claims.Occasion, prev.SignIn(c.findSignInToFinish())
+	occasion.Application = cmp.Or(occasion.Application, c.Claims.Service)
 	switch {
 	case c.Begin != nil:
-		x = &SignIn{Service: c.Begin.Service, Place: c.Begin.Place, Purpose: c.Begin.Purpose, Device: c.Begin.Device}
+		signIn = &SignIn{Service: c.Begin.Service, Place: c.Begin.Place, Purpose: c.Begin.Purpose, Device: c.Begin.Device}
 	case c.Decide != nil:
-		x = s.SignIn(c.Decide.SignIn)
+		signIn = prev.SignIn(c.Decide.SignIn)
 	case c.Waive != nil:
-		o.Application = c.Waive.Application
+		occasion.Application = c.Waive.Application
 	case c.VerifyAppPassword != nil:
-		o.Application = cmp.Or(c.VerifyAppPassword.Service, o.Application)
+		occasion.Application = cmp.Or(c.VerifyAppPassword.Service, occasion.Application)
 	}
-	if x == nil {
-		return o
+	if signIn == nil {
+		return occasion
 	}
 
-	if x.Purpose == ForLegacy { // connectors for older software give their service as the device's name
-		o.Application = cmp.Or(o.Application, x.Device.Name)
+	if signIn.Purpose == ForLegacy { // connectors for older software give their service as the device's name
+		occasion.Application = cmp.Or(occasion.Application, signIn.Device.Name)
 	}
-	return Occasion{cmp.Or(x.Service, o.Application), cmp.Or(x.Place.Country(), o.Country), x.Purpose}
+	return Occasion{cmp.Or(signIn.Service, occasion.Application), cmp.Or(signIn.Place.Country(), occasion.Country), signIn.Purpose}
 }
 
 // findStage returns which part of a sign-in the decision's log entry records (audit.SignInFacts.Stage), such as a token
 // from an existing session. It is empty for most entries.
-func (d *Decision) findStage(former *State, c *Command) string {
+func (d *Decision) findStage(prev *State, cmd *Command) string {
 	switch {
-	case d.Result.Outcome == Waived && c.Waive.Session != nil:
+	case d.Result.Outcome == Waived && cmd.Waive.Session != nil:
 		return audit.StageOffer
 	case d.Result.Outcome != Done:
 		return ""
-	case c.isDenial() && former.SignIn(c.Decide.SignIn).End == Denied:
+	case cmd.isDenial() && prev.SignIn(cmd.Decide.SignIn).End == Denied:
 		return audit.StageSequel
-	case c.IssueToken == nil:
+	case cmd.IssueToken == nil:
 		return ""
 	}
 
-	q := c.IssueToken
-	awaited := former.Sessions.FindByKey(q.Grant.KeyID).Awaited
-	if d.Next.Time < awaited.Until && (awaited.Application == q.Service || awaited.Application == q.Grant.Client) {
+	request := cmd.IssueToken
+	awaited := prev.Sessions.FindByKey(request.Grant.KeyID).Awaited
+	if d.Next.Time < awaited.Until && (awaited.Application == request.Service || awaited.Application == request.Grant.Client) {
 		return audit.StageSequel
 	}
 	return audit.StageSession
@@ -132,23 +132,23 @@ func (d *Decision) findStage(former *State, c *Command) string {
 
 // describeCredential returns, for the log, which credential gave a right second factor and, for a sent code, how it was
 // delivered. Both are empty if the log entry already names that credential as its key.
-func (d *Decision) describeCredential(former *State, c *Command) (factor, credential string) {
-	if c.IssueToken != nil && former != nil {
-		if x := former.Sessions.FindByKey(c.IssueToken.Grant.KeyID); x != nil && x.WaivedFor == "" {
-			return "", x.Credential
+func (d *Decision) describeCredential(prev *State, cmd *Command) (factor, credential string) {
+	if cmd.IssueToken != nil && prev != nil {
+		if session := prev.Sessions.FindByKey(cmd.IssueToken.Grant.KeyID); session != nil && session.WaivedFor == "" {
+			return "", session.Credential
 		}
 	}
 
-	by, signIn := d.refusedProver, d.Entry.Subject
+	by, signInID := d.refusedProver, d.Entry.Subject
 	if d.Result.Outcome == Accepted {
-		by = d.findProver(c)
+		by = d.findProver(cmd)
 	}
 
 	switch method := CodeMethod(by); {
 	case method == methodPush:
 		factor = method
-	case method == methodPhone && former.SignIn(signIn) != nil:
-		factor = former.findSessionMethod(c, &SignIn{By: by, Called: former.SignIn(signIn).Called})
+	case method == methodPhone && prev.SignIn(signInID) != nil:
+		factor = prev.findSessionMethod(cmd, &SignIn{By: by, Called: prev.SignIn(signInID).Called})
 	case by == d.Entry.Key:
 		return "", ""
 	}
@@ -156,9 +156,9 @@ func (d *Decision) describeCredential(former *State, c *Command) (factor, creden
 }
 
 // findProver returns the credential or the channel of an accepted proof. The result's credential may be a new device.
-func (d *Decision) findProver(c *Command) string {
-	if x := d.Next.SignIn(c.findSignInToFinish()); x != nil {
-		return x.By
+func (d *Decision) findProver(cmd *Command) string {
+	if signIn := d.Next.SignIn(cmd.findSignInToFinish()); signIn != nil {
+		return signIn.By
 	}
 	return d.Result.Credential
 }

@@ -17,17 +17,17 @@ const (
 // ones. An account without a working factor lists otp, as many of those names do. An account with a trusted device
 // always lists backup_code, so that one decoy list matches all such accounts. A suspended account gets the same list as
 // if it weren't suspended.
-func (s *State) Methods(p Policy, x *SignIn) []string {
-	return slices.DeleteFunc(s.listCandidateMethods(p, x), x.Limits.Refused.has)
+func (s *State) Methods(policy Policy, signIn *SignIn) []string {
+	return slices.DeleteFunc(s.listCandidateMethods(policy, signIn), signIn.Limits.Refused.has)
 }
 
-func (s *State) listCandidateMethods(p Policy, x *SignIn) []string {
-	has, options := s.workingFactors(p, x), s.Options(p, x)
+func (s *State) listCandidateMethods(policy Policy, signIn *SignIn) []string {
+	has, options := s.workingFactors(policy, signIn), s.Options(policy, signIn)
 	methods := []string{}
-	if has.passkey && x.Challenge != nil {
+	if has.passkey && signIn.Challenge != nil {
 		methods = append(methods, methodPasskey)
 	}
-	if has.keysOnly || p.refusesCodesIn(x) {
+	if has.keysOnly || policy.refusesCodesIn(signIn) {
 		return methods
 	}
 
@@ -50,16 +50,16 @@ func (s *State) listCandidateMethods(p Policy, x *SignIn) []string {
 // factorKinds says which kinds of factor an account can use. Options has its devices and phones.
 type factorKinds struct{ seed, passkey, backupCodes, keysOnly bool }
 
-func (s *State) workingFactors(p Policy, x *SignIn) factorKinds {
+func (s *State) workingFactors(policy Policy, signIn *SignIn) factorKinds {
 	if s.Phantom {
-		return s.pretendedFactors(p)
+		return s.pretendedFactors(policy)
 	}
 	return factorKinds{
-		seed: slices.ContainsFunc(s.Credentials, func(k Credential) bool {
-			return k.ID != x.Own && s.SuspendedAt(k.ID) == 0 && !k.hasExpired(x.Begun) && !p.refusesWebApp(&k)
+		seed: slices.ContainsFunc(s.Credentials, func(credential Credential) bool {
+			return credential.ID != signIn.Own && s.SuspendedAt(credential.ID) == 0 && !credential.hasExpired(signIn.Begun) && !policy.refusesWebApp(&credential)
 		}),
-		passkey:     s.UsablePasskeys(p) > 0,
-		backupCodes: len(s.BackupCodes.Left) > 0 && s.SuspendedAt(BackupCodesID) == 0 || s.hasWorkingPass(x),
+		passkey:     s.UsablePasskeys(policy) > 0,
+		backupCodes: len(s.BackupCodes.Left) > 0 && s.SuspendedAt(BackupCodesID) == 0 || s.hasWorkingPass(signIn),
 		keysOnly:    s.Passkeys.Only,
 	}
 }
@@ -67,10 +67,10 @@ func (s *State) workingFactors(p Policy, x *SignIn) factorKinds {
 // pretendedFactors returns the decoy factors of a name without an account. They are derived from its salt, so they are
 // always the same for one name but vary between names. So no common combination of factors reveals that an account
 // exists.
-func (s *State) pretendedFactors(p Policy) factorKinds {
+func (s *State) pretendedFactors(policy Policy) factorKinds {
 	bits := digest("strongroom/phantom-factors/v1", string(s.Salt))
-	has := factorKinds{seed: true, backupCodes: bits&1 != 0, passkey: p.PasskeyRPID != "" && bits&2 != 0}
-	if has.passkey && s.PretendsApp(p) {
+	has := factorKinds{seed: true, backupCodes: bits&1 != 0, passkey: policy.PasskeyRPID != "" && bits&2 != 0}
+	if has.passkey && s.PretendsApp(policy) {
 		has.seed = bits&4 != 0
 		has.keysOnly = bits&(8|16) == 0
 	}
@@ -78,8 +78,8 @@ func (s *State) pretendedFactors(p Policy) factorKinds {
 }
 
 // refusesCodesIn reports that policy lets only a passkey finish the sign-in.
-func (p PasskeyPolicy) refusesCodesIn(x *SignIn) bool {
-	return p.PasskeyRequired && x.Purpose != InvalidPurpose && x.Purpose != ForChange
+func (p PasskeyPolicy) refusesCodesIn(signIn *SignIn) bool {
+	return p.PasskeyRequired && signIn.Purpose != InvalidPurpose && signIn.Purpose != ForChange
 }
 
 // recordCallOrText remembers whether the newest code for a phone went by a call. x must belong to the new state.

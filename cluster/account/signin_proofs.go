@@ -68,26 +68,26 @@ func credentialOfChannel(channel string) string {
 
 // endAllProofs permanently invalidates all earlier proofs, except that of the sign-in spared. Open sign-ins end too,
 // because they began with a password that somebody else may have. d.Next must be set.
-func (d *Decision) endAllProofs(p Policy, c *Command, former *State, spared string) {
-	if p.Level < levelProofsEndForGood {
+func (d *Decision) endAllProofs(policy Policy, cmd *Command, prev *State, spared string) {
+	if policy.Level < levelProofsEndForGood {
 		return
 	}
-	n := d.Next
-	n.EndedProofs.All++
-	n.removeVerifiedSignIns(spared)
-	n.TwoStep.Proved = 0
-	n.revokeGrant(GrantReset)
-	n.revokeGrant(GrantRecovery) // the recovery goes on, and can be asked for another grant
-	d.addNotices(c, n.cancelSignIns(former)...)
+	next := d.Next
+	next.EndedProofs.All++
+	next.removeVerifiedSignIns(spared)
+	next.TwoStep.Proved = 0
+	next.revokeGrant(GrantReset)
+	next.revokeGrant(GrantRecovery) // the recovery goes on, and can be asked for another grant
+	d.addNotices(cmd, next.cancelSignIns(prev)...)
 }
 
 // endProofsOf permanently invalidates the proofs that were made with one credential, except that of the sign-in spared.
 // s is the new state.
 func (s *State) endProofsOf(credential, spared string) {
-	s.SignIns = copyWithout(s.SignIns, func(x SignIn) bool {
-		return x.End == Verified && x.Prover() == credential && x.ID != spared
+	s.SignIns = copyWithout(s.SignIns, func(signIn SignIn) bool {
+		return signIn.End == Verified && signIn.Prover() == credential && signIn.ID != spared
 	})
-	if g := s.Access.findGrant(GrantReset); g != nil && credentialOfChannel(g.By) == credential {
+	if grant := s.Access.findGrant(GrantReset); grant != nil && credentialOfChannel(grant.By) == credential {
 		s.revokeGrant(GrantReset)
 	}
 	count := s.EndedProofs.countOf(credential) + 1
@@ -97,53 +97,53 @@ func (s *State) endProofsOf(credential, spared string) {
 
 // endProofsOfClosedCredentials ends the proofs of each credential that a command has suspended or removed. Apply calls it after
 // every command, so that no kind of command can forget it. s is the new state.
-func (s *State) endProofsOfClosedCredentials(p Policy, former *State, c *Command) {
+func (s *State) endProofsOfClosedCredentials(policy Policy, prev *State, cmd *Command) {
 	spared := ""
-	if c.ChangePassword != nil { // the owner needs the sign-in at hand to add a device in the place of those that are removed
-		spared = c.ChangePassword.SignIn
-	} else if stepUp := former.findStepUpOfRemoval(p, c); stepUp != nil {
+	if cmd.ChangePassword != nil { // the owner needs the sign-in at hand to add a device in the place of those that are removed
+		spared = cmd.ChangePassword.SignIn
+	} else if stepUp := prev.findStepUpOfRemoval(policy, cmd); stepUp != nil {
 		spared = stepUp.ID
 		if i := s.signInIndex(spared); i >= 0 && !s.hasCredential(stepUp.Prover()) {
 			s.cloneSignIn(i).HasOutlivedFactor = true
 		}
 	}
 
-	for _, credential := range s.credentialsClosedSince(former) {
+	for _, credential := range s.credentialsClosedSince(prev) {
 		s.endProofsOf(credential, spared)
 	}
 	// Ids are random, so only the backup codes and the pass come back under theirs.
-	s.EndedProofs.Credentials = copyWithout(s.EndedProofs.Credentials, func(e EndedCredentialProofs) bool {
-		return e.Credential != BackupCodesID && e.Credential != PassID && !s.hasCredential(e.Credential)
+	s.EndedProofs.Credentials = copyWithout(s.EndedProofs.Credentials, func(ended EndedCredentialProofs) bool {
+		return ended.Credential != BackupCodesID && ended.Credential != PassID && !s.hasCredential(ended.Credential)
 	})
 }
 
 // credentialsClosedSince lists the credentials that were suspended since the former state, those that share a seed with them, and
 // the removed ones that a sign-in or a grant names as its proof.
-func (s *State) credentialsClosedSince(former *State) (closed []string) {
+func (s *State) credentialsClosedSince(prev *State) (closed []string) {
 	for _, suspension := range s.Suspensions {
-		if former.SuspendedAt(suspension.Credential) != 0 {
+		if prev.SuspendedAt(suspension.Credential) != 0 {
 			continue
 		}
 		closed = append(closed, suspension.Credential)
 		for i := range s.Credentials {
-			if k := &s.Credentials[i]; hasSameSeed(k, s.Find(suspension.Credential)) {
-				closed = append(closed, k.ID)
+			if credential := &s.Credentials[i]; hasSameSeed(credential, s.Find(suspension.Credential)) {
+				closed = append(closed, credential.ID)
 			}
 		}
 	}
 
 	noteIfRemoved := func(credential string) {
-		if !s.hasCredential(credential) && former.hasCredential(credential) {
+		if !s.hasCredential(credential) && prev.hasCredential(credential) {
 			closed = append(closed, credential)
 		}
 	}
 	for i := range s.SignIns {
-		if x := &s.SignIns[i]; x.End == Verified {
-			noteIfRemoved(x.Prover())
+		if signIn := &s.SignIns[i]; signIn.End == Verified {
+			noteIfRemoved(signIn.Prover())
 		}
 	}
-	if g := s.Access.findGrant(GrantReset); g != nil {
-		noteIfRemoved(credentialOfChannel(g.By))
+	if grant := s.Access.findGrant(GrantReset); grant != nil {
+		noteIfRemoved(credentialOfChannel(grant.By))
 	}
 	slices.Sort(closed)
 	return slices.Compact(closed)

@@ -30,10 +30,10 @@ func (q *ReportRefusal) fingerprint() (kind uint8, about uint64) {
 
 func (*ReportRefusal) decidesAnyName() {}
 
-func (q *ReportRefusal) decide(_ Policy, s *State, c *Command) Decision {
-	a := verdict{outcome: Done, detail: audit.SignInFacts{Reason: q.Reason}.PrependTo("")}
-	if s == nil {
-		return logOnly(s, c, a)
+func (q *ReportRefusal) decide(_ Policy, prev *State, cmd *Command) Decision {
+	result := verdict{outcome: Done, detail: audit.SignInFacts{Reason: q.Reason}.PrependTo("")}
+	if prev == nil {
+		return logOnly(prev, cmd, result)
 	}
-	return saveAndRemember(nextState(s, c), c, a)
+	return saveAndRemember(nextState(prev, cmd), cmd, result)
 }

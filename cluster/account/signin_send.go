@@ -20,65 +20,65 @@ func (q *Send) fingerprint() (kind uint8, about uint64) {
 
 func (*Send) decidesAnyName() {}
 
-func (q *Send) decide(p Policy, s *State, c *Command) Decision {
-	a := verdict{outcome: NotFound, subject: q.SignIn}
-	i := s.signInIndex(q.SignIn)
+func (q *Send) decide(policy Policy, prev *State, cmd *Command) Decision {
+	result := verdict{outcome: NotFound, subject: q.SignIn}
+	i := prev.signInIndex(q.SignIn)
 	if i < 0 {
-		return logOnly(s, c, a)
+		return logOnly(prev, cmd, result)
 	}
 
-	n := nextState(s, c)
-	phone := s.phoneOrPhantom(q.Phone)
-	if phone == nil || phone.Verified == 0 || s.SuspendedAt(phone.ID) != 0 || s.Passkeys.Only {
-		return saveAndRemember(n, c, a)
+	next := nextState(prev, cmd)
+	phone := prev.phoneOrPhantom(q.Phone)
+	if phone == nil || phone.Verified == 0 || prev.SuspendedAt(phone.ID) != 0 || prev.Passkeys.Only {
+		return saveAndRemember(next, cmd, result)
 	}
 
 	switch {
-	case !s.SignIns[i].Open(n.Time):
-		a.outcome = Ended
-		return saveAndRemember(n, c, a)
-	case !p.Gateway, s.SignIns[i].Purpose == ForPasswordReset && !p.Reset.ByCode: // such a code would be for nothing
-		a.outcome = RefusedByPolicy
-		return saveAndRemember(n, c, a)
-	case p.Level >= levelNoCodesInVain && p.refusesCodesIn(&s.SignIns[i]):
-		a.outcome = RefusedByPolicy
-		return saveAndRemember(n, c, a)
-	case s.SignIns[i].Limits.Refused.has(methodPhone):
-		a.outcome = RefusedByRule
-		return saveAndRemember(n, c, a)
-	case p.NoticesFull:
-		a.outcome = Full
-		return saveAndRemember(n, c, a)
-	case int(s.SignIns[i].Sends) >= p.sendsPerSignIn():
-		a.outcome = TooMany
-		return saveAndRemember(n, c, a)
+	case !prev.SignIns[i].Open(next.Time):
+		result.outcome = Ended
+		return saveAndRemember(next, cmd, result)
+	case !policy.Gateway, prev.SignIns[i].Purpose == ForPasswordReset && !policy.Reset.ByCode: // such a code would be for nothing
+		result.outcome = RefusedByPolicy
+		return saveAndRemember(next, cmd, result)
+	case policy.Level >= levelNoCodesInVain && policy.refusesCodesIn(&prev.SignIns[i]):
+		result.outcome = RefusedByPolicy
+		return saveAndRemember(next, cmd, result)
+	case prev.SignIns[i].Limits.Refused.has(methodPhone):
+		result.outcome = RefusedByRule
+		return saveAndRemember(next, cmd, result)
+	case policy.NoticesFull:
+		result.outcome = Full
+		return saveAndRemember(next, cmd, result)
+	case int(prev.SignIns[i].Sends) >= policy.sendsPerSignIn():
+		result.outcome = TooMany
+		return saveAndRemember(next, cmd, result)
 	}
 
-	if retryAt, ok := n.recordSendIfAllowed(p, phone.Number); !ok {
-		a.outcome, a.retryAt = TooSoon, retryAt
-		return saveAndRemember(nextState(s, c), c, a)
+	if retryAt, ok := next.recordSendIfAllowed(policy, phone.Number); !ok {
+		result.outcome, result.retryAt = TooSoon, retryAt
+		return saveAndRemember(nextState(prev, cmd), cmd, result)
 	}
 
-	number, ok := n.issueCode(i, PhoneChannel(phone.ID))
+	number, ok := next.issueCode(i, PhoneChannel(phone.ID))
 	if !ok {
-		a.outcome = TooMany
-		return saveAndRemember(nextState(s, c), c, a)
+		result.outcome = TooMany
+		return saveAndRemember(nextState(prev, cmd), cmd, result)
 	}
 
-	x := &n.SignIns[i]
-	x.Sends++
-	if p.Level >= levelRemembersCalls {
-		x.recordCallOrText(phone.ID, q.Voice)
+	signIn := &next.SignIns[i]
+	signIn.Sends++
+	if policy.Level >= levelRemembersCalls {
+		signIn.recordCallOrText(phone.ID, q.Voice)
 	}
-	a.outcome = Done
+	result.outcome = Done
 
-	d := saveAndRemember(n, c, a)
-	d.addEntry(opMakeCode, CodeKey, phone.ID)
-	if !s.Phantom && s.Suspended == 0 { // both pretend
-		notice := signInNotice(NoticeSend, x)
+	decision := saveAndRemember(next, cmd, result)
+	decision.addEntry(opMakeCode, CodeKey, phone.ID)
+	if !prev.Phantom && prev.Suspended == 0 { // both pretend
+		notice := signInNotice(NoticeSend, signIn)
 		notice.Device, notice.Place, notice.Service = NewDevice{}, Place{}, ""
 		notice.Phone, notice.Number, notice.Voice, notice.N = phone.ID, phone.Number, q.Voice, number
-		d.addNotices(c, notice)
+		decision.addNotices(cmd, notice)
 	}
-	return d
+	return decision
 }

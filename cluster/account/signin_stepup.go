@@ -54,36 +54,36 @@ const levelStepUpOutlivesRemoval = 7
 // findStepUpOfRemoval returns the recent sign-in with which the owner authorises a credential's removal, or nil. That
 // sign-in stays valid even if its own factor is removed, so that the owner can go on to add a new one, or remove the
 // rest. The result is nil for the report of a lost device, whose finder may have signed in.
-func (s *State) findStepUpOfRemoval(p Policy, c *Command) *SignIn {
-	isRemoval := c.Remove != nil || c.EditPhone != nil && c.EditPhone.Remove
-	if p.Level < levelStepUpOutlivesRemoval || !isRemoval {
+func (s *State) findStepUpOfRemoval(policy Policy, cmd *Command) *SignIn {
+	isRemoval := cmd.Remove != nil || cmd.EditPhone != nil && cmd.EditPhone.Remove
+	if policy.Level < levelStepUpOutlivesRemoval || !isRemoval {
 		return nil
 	}
 
-	x := s.SignIn(c.FindStepUp())
-	if x == nil || x.Purpose != ForChange || !s.Fresh(x.ID, p.maxProofAge(), committedTime(s, c)) {
+	stepUp := s.SignIn(cmd.FindStepUp())
+	if stepUp == nil || stepUp.Purpose != ForChange || !s.Fresh(stepUp.ID, policy.maxProofAge(), committedTime(s, cmd)) {
 		return nil
 	}
-	return x
+	return stepUp
 }
 
 // StepUpMessage returns what a session's key signs in order to use the session's sign-in as the recent second-factor
 // proof (step-up) that authorises a change to the account.
-func StepUpMessage(signIn string) []byte { return message.New("strongroom/step-up/v1", signIn) }
+func StepUpMessage(signInID string) []byte { return message.New("strongroom/step-up/v1", signInID) }
 
 // isStepUpBorrowed reports whether a command cites, as its step-up, a verified sign-in that the sender isn't entitled
 // to use for it. Each client of the tenant can read the ids of sign-ins, and could otherwise add a factor whenever the
 // owner signs in at the portal, or at a VPN.
-func (s *State) isStepUpBorrowed(p Policy, c *Command) bool {
-	switch x := s.SignIn(c.FindStepUp()); {
-	case p.Level < LevelSessions || x == nil || x.End != Verified:
+func (s *State) isStepUpBorrowed(policy Policy, cmd *Command) bool {
+	switch stepUp := s.SignIn(cmd.FindStepUp()); {
+	case policy.Level < LevelSessions || stepUp == nil || stepUp.End != Verified:
 		return false
-	case x.Session != nil:
-		return !ed25519.Verify(x.Session.Key, StepUpMessage(x.ID), c.StepUpSignature)
-	case p.SignedStepUps && c.ResetPassword == nil: // that takes only a sign-in of its own purpose, which has no key
-		return x.Purpose == ForLegacy || !s.hasPasskeyApproval(p, c, x.ID)
+	case stepUp.Session != nil:
+		return !ed25519.Verify(stepUp.Session.Key, StepUpMessage(stepUp.ID), cmd.StepUpSignature)
+	case policy.SignedStepUps && cmd.ResetPassword == nil: // that takes only a sign-in of its own purpose, which has no key
+		return stepUp.Purpose == ForLegacy || !s.hasPasskeyApproval(policy, cmd, stepUp.ID)
 	default:
-		return x.Purpose == ForLegacy
+		return stepUp.Purpose == ForLegacy
 	}
 }
 
@@ -93,17 +93,17 @@ func (x *SignIn) hasOpened(session *Session) bool {
 
 // keepActingSession keeps a session valid if a change that it made itself has invalidated the other proofs of its
 // credential. d.Next must be set.
-func (d *Decision) keepActingSession(p Policy, former *State, c *Command) {
-	spared := d.Next.SignIn(c.FindStepUp())
+func (d *Decision) keepActingSession(policy Policy, prev *State, cmd *Command) {
+	spared := d.Next.SignIn(cmd.FindStepUp())
 	if spared == nil {
 		return
 	}
-	for i := range former.Sessions.List {
-		if x := &former.Sessions.List[i]; spared.hasOpened(x) && former.IsSessionValid(p, x, c.Time) {
-			kept := &d.editSessions(former).List[i]
-			kept.Generation = d.Next.ProofGeneration(x.Credential)
-			if q := c.ChangePassword; q != nil && q.PasswordMark != "" && d.Result.Outcome == Done {
-				kept.PasswordMark = q.PasswordMark
+	for i := range prev.Sessions.List {
+		if session := &prev.Sessions.List[i]; spared.hasOpened(session) && prev.IsSessionValid(policy, session, cmd.Time) {
+			kept := &d.editSessions(prev).List[i]
+			kept.Generation = d.Next.ProofGeneration(session.Credential)
+			if change := cmd.ChangePassword; change != nil && change.PasswordMark != "" && d.Result.Outcome == Done {
+				kept.PasswordMark = change.PasswordMark
 			}
 		}
 	}

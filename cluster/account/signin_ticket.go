@@ -102,28 +102,28 @@ func (q *Spend) fingerprint() (kind uint8, about uint64) {
 
 func (*Spend) decidesAnyName() {}
 
-func (q *Spend) decide(_ Policy, s *State, c *Command) Decision {
-	if s = s.orPhantom(c); s == nil {
+func (q *Spend) decide(_ Policy, prev *State, cmd *Command) Decision {
+	if prev = prev.orPhantom(cmd); prev == nil {
 		return staleDecision
 	}
 
-	n, t := nextState(s, c), q.Ticket
-	list := slices.DeleteFunc(slices.Clone(s.Tickets.List), func(old Ticket) bool { return old.hasExpired(n.Time) })
-	i := slices.IndexFunc(list, func(old Ticket) bool { return bytes.Equal(old.ID, t.ID) })
+	next, ticket := nextState(prev, cmd), q.Ticket
+	list := slices.DeleteFunc(slices.Clone(prev.Tickets.List), func(old Ticket) bool { return old.hasExpired(next.Time) })
+	i := slices.IndexFunc(list, func(old Ticket) bool { return bytes.Equal(old.ID, ticket.ID) })
 	switch {
-	case i >= 0 && (len(list[i].Holder) == 0 || !bytes.Equal(list[i].Holder, t.Holder)):
-		return logOnly(s, c, verdict{outcome: Spent})
-	case i < 0 && (s.Tickets.mayHaveForgotten(t) || t.hasExpired(n.Time) || t.Issued-n.Time > TicketAhead):
-		return logOnly(s, c, verdict{outcome: Expired})
+	case i >= 0 && (len(list[i].Holder) == 0 || !bytes.Equal(list[i].Holder, ticket.Holder)):
+		return logOnly(prev, cmd, verdict{outcome: Spent})
+	case i < 0 && (prev.Tickets.mayHaveForgotten(ticket) || ticket.hasExpired(next.Time) || ticket.Issued-next.Time > TicketAhead):
+		return logOnly(prev, cmd, verdict{outcome: Expired})
 	case i < 0:
-		i, list = len(list), append(list, t)
+		i, list = len(list), append(list, ticket)
 	}
 
 	if !q.Keep {
 		list[i].Holder = nil
 	}
 	slices.SortStableFunc(list, func(x, y Ticket) int { return cmp.Compare(x.Issued, y.Issued) })
-	n.Tickets.List = list
-	n.Tickets.forgetOverflow()
-	return saveAndRemember(n, c, verdict{outcome: Done})
+	next.Tickets.List = list
+	next.Tickets.forgetOverflow()
+	return saveAndRemember(next, cmd, verdict{outcome: Done})
 }

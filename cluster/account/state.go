@@ -83,12 +83,12 @@ func (s *State) validate() error {
 	s.Browsers.validate(v)
 
 	for i := range s.Credentials {
-		c := &s.Credentials[i]
-		c.validate(v)
-		v.check(c.Watermark >= -1, "watermark", "out of bounds")
-		v.check(c.Drift >= -MaxDrift && c.Drift <= MaxDrift, "drift", "out of bounds")
-		v.check(c.Trend.Codes < DriftCodes && (!c.Wide || c.hasDrifted()), "drift", "has inconsistent or invalid fields")
-		v.check(s.credentialIndex(c.ID) == i, "credential", "its id is used twice")
+		credential := &s.Credentials[i]
+		credential.validate(v)
+		v.check(credential.Watermark >= -1, "watermark", "out of bounds")
+		v.check(credential.Drift >= -MaxDrift && credential.Drift <= MaxDrift, "drift", "out of bounds")
+		v.check(credential.Trend.Codes < DriftCodes && (!credential.Wide || credential.hasDrifted()), "drift", "has inconsistent or invalid fields")
+		v.check(s.credentialIndex(credential.ID) == i, "credential", "its id is used twice")
 	}
 
 	// An earlier release gave all MaxSignIns places to password resets. The others have theirs beside them.

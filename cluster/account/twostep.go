@@ -55,45 +55,45 @@ func (p *StepPhone) validate(v *validation) {
 func validateStepPhones(v *validation, list []StepPhone) {
 	v.check(len(list) <= MaxStepPhones, "phones", "too many")
 	for i := range list {
-		p := &list[i]
-		p.validate(v)
-		v.check(!slices.ContainsFunc(list[:i], func(q StepPhone) bool { return q.ID == p.ID || q.Number == p.Number }),
+		phone := &list[i]
+		phone.validate(v)
+		v.check(!slices.ContainsFunc(list[:i], func(q StepPhone) bool { return q.ID == phone.ID || q.Number == phone.Number }),
 			"phone", "is listed twice")
 	}
 }
 
 // validateTwoStep checks the invariants of two-step verification, on which the transitions rely.
 func (s *State) validateTwoStep(v *validation) {
-	t := &s.TwoStep
-	on := s.Enrolment.Mode == TwoStep
-	validateStepPhones(v, t.Phones)
-	for _, at := range []Time{t.Since, t.Until, t.KeyAt, t.KeyUsed, t.Proved} {
+	twoStep := &s.TwoStep
+	isOn := s.Enrolment.Mode == TwoStep
+	validateStepPhones(v, twoStep.Phones)
+	for _, at := range []Time{twoStep.Since, twoStep.Until, twoStep.KeyAt, twoStep.KeyUsed, twoStep.Proved} {
 		v.check(at >= 0 && at <= MaxTime+MaxSignInMinutes*60*1000,
 			"two-step verification", "its times are out of bounds")
 	}
 
-	v.check(on == (t.Since > 0), "two-step verification", "must have a start time if it is on, and none otherwise")
-	for i := range t.Phones {
-		v.check(on == (t.Phones[i].Verified > 0),
+	v.check(isOn == (twoStep.Since > 0), "two-step verification", "must have a start time if it is on, and none otherwise")
+	for i := range twoStep.Phones {
+		v.check(isOn == (twoStep.Phones[i].Verified > 0),
 			"two-step verification", "is on with a pending phone, or off with a verified one")
 	}
 
-	if on {
-		v.check(len(t.Phones) > 0, "two-step verification", "is on without a phone")
+	if isOn {
+		v.check(len(twoStep.Phones) > 0, "two-step verification", "is on without a phone")
 	} else {
-		v.check(len(t.Phones) <= 1 && len(t.Key) == 0 && t.Proved == 0 && !t.Imported,
+		v.check(len(twoStep.Phones) <= 1 && len(twoStep.Key) == 0 && twoStep.Proved == 0 && !twoStep.Imported,
 			"two-step verification", "is off, but has fields that require it to be on")
-		v.check(len(t.Phones) == 0 || s.Enrolment.Mode == Unprotected && !s.Phantom,
+		v.check(len(twoStep.Phones) == 0 || s.Enrolment.Mode == Unprotected && !s.Phantom,
 			"two-step verification", "can't be pending")
 	}
 
-	v.check(len(t.Key) == 0 || len(t.Key) == MACSize, "recovery key", "its MAC must have 32 bytes")
-	v.check((len(t.Key) == 0) == (t.KeyAt == 0), "recovery key", "must have a time if it exists, and none otherwise")
-	v.check((t.Code == 0) == (t.Until == 0) && (t.Code == 0) == (t.To == "") && t.Code <= t.Made,
+	v.check(len(twoStep.Key) == 0 || len(twoStep.Key) == MACSize, "recovery key", "its MAC must have 32 bytes")
+	v.check((len(twoStep.Key) == 0) == (twoStep.KeyAt == 0), "recovery key", "must have a time if it exists, and none otherwise")
+	v.check((twoStep.Code == 0) == (twoStep.Until == 0) && (twoStep.Code == 0) == (twoStep.To == "") && twoStep.Code <= twoStep.Made,
 		"two-step code", "has inconsistent or invalid fields")
-	v.checkText("two-step code", t.To, 0, MaxID)
-	v.check(t.Wrong <= MaxStepGuesses, "two-step codes", "too many were wrong")
-	v.check(len(t.Sent) <= MaxSendsPerPhone, "two-step codes", "too many")
+	v.checkText("two-step code", twoStep.To, 0, MaxID)
+	v.check(twoStep.Wrong <= MaxStepGuesses, "two-step codes", "too many were wrong")
+	v.check(len(twoStep.Sent) <= MaxSendsPerPhone, "two-step codes", "too many")
 }
 
 // countersOnly returns a copy with only the counters, which outlast turning two-step verification off. So turning it
@@ -143,68 +143,68 @@ func (q *EnrolTwoStep) fingerprint() (kind uint8, about uint64) {
 	return requestEnrolTwoStep, digest(parts...)
 }
 
-func (q *EnrolTwoStep) decide(p Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{subject: q.Phones[0].ID}
+func (q *EnrolTwoStep) decide(policy Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{subject: q.Phones[0].ID}
 	reason := ""
 	switch {
-	case s.Enrolment.Mode == TwoStep:
-		a.outcome, a.subject = Exists, ""
-		return saveAndRemember(n, c, a)
-	case s.Enrolment.Mode != Unprotected:
-		a.outcome = TwoFactorFirst
-		return saveAndRemember(n, c, a)
-	case q.Imported && !p.AllowTwoStepImport:
-		a.outcome = RefusedByPolicy
-		return saveAndRemember(n, c, a)
+	case prev.Enrolment.Mode == TwoStep:
+		result.outcome, result.subject = Exists, ""
+		return saveAndRemember(next, cmd, result)
+	case prev.Enrolment.Mode != Unprotected:
+		result.outcome = TwoFactorFirst
+		return saveAndRemember(next, cmd, result)
+	case q.Imported && !policy.AllowTwoStepImport:
+		result.outcome = RefusedByPolicy
+		return saveAndRemember(next, cmd, result)
 	case !q.Imported:
-		if reason = p.WhyNoTwoFactor(s, q.Platform, q.SystemVersion); reason == "" {
-			a.outcome = TwoFactorFirst
-			return saveAndRemember(n, c, a)
+		if reason = policy.WhyNoTwoFactor(prev, q.Platform, q.SystemVersion); reason == "" {
+			result.outcome = TwoFactorFirst
+			return saveAndRemember(next, cmd, result)
 		}
 	}
 
-	if !q.Imported && s.needsStepUp(p, q.SignIn, n.Time) || c.Strict && s.lacksProofToAdd(p, c, q.SignIn) {
-		a.outcome = StepUp // otherwise this would be a way to replace the account's factors
-		return saveAndRemember(n, c, a)
+	if !q.Imported && prev.needsStepUp(policy, q.SignIn, next.Time) || cmd.Strict && prev.lacksProofToAdd(policy, cmd, q.SignIn) {
+		result.outcome = StepUp // otherwise this would be a way to replace the account's factors
+		return saveAndRemember(next, cmd, result)
 	}
 
-	n.TwoStep = s.TwoStep.countersOnly()
-	n.TwoStep.Wrong = 0 // there was nothing that could be guessed before
-	n.TwoStep.Phones = slices.Clone(q.Phones)
-	for i := range n.TwoStep.Phones {
-		n.TwoStep.Phones[i].Added = n.Time
+	next.TwoStep = prev.TwoStep.countersOnly()
+	next.TwoStep.Wrong = 0 // there was nothing that could be guessed before
+	next.TwoStep.Phones = slices.Clone(q.Phones)
+	for i := range next.TwoStep.Phones {
+		next.TwoStep.Phones[i].Added = next.Time
 	}
 
-	a.outcome, a.credential = Done, q.Phones[0].ID
+	result.outcome, result.credential = Done, q.Phones[0].ID
 	if q.Imported {
-		n.turnOnTwoStep()
-		n.TwoStep.Imported = true
+		next.turnOnTwoStep()
+		next.TwoStep.Imported = true
 	}
 
-	d := saveAndRemember(n, c, a)
-	if d.Entry != nil && reason != "" {
-		d.Entry.Detail = "two factors are not eligible: " + reason
+	decision := saveAndRemember(next, cmd, result)
+	if decision.Entry != nil && reason != "" {
+		decision.Entry.Detail = "two factors are not eligible: " + reason
 	}
 	if q.Imported {
-		d.addNotices(c, n.twoStepNotice(NoticeTwoStepOn))
+		decision.addNotices(cmd, next.twoStepNotice(NoticeTwoStepOn))
 	}
-	return d
+	return decision
 }
 
 // WhyNoTwoFactor returns why the policy excludes the account from two-factor protection, or "" if it doesn't. platform
 // and version describe one more device to consider, which needn't be registered. If platform is empty, only the
 // account's own devices count. An account without devices isn't excluded for that, because it can still add an eligible
 // one.
-func (p EnrolmentPolicy) WhyNoTwoFactor(s *State, platform, version string) (reason string) {
-	if p.excludesClass(s.Enrolment.Class) {
+func (p EnrolmentPolicy) WhyNoTwoFactor(state *State, platform, version string) (reason string) {
+	if p.excludesClass(state.Enrolment.Class) {
 		return ReasonClass
 	}
 
 	devices := false
-	for i := range s.Credentials {
-		if k := &s.Credentials[i]; k.Kind == Device {
-			if p.Eligible(k.Platform, k.SystemVersion) {
+	for i := range state.Credentials {
+		if credential := &state.Credentials[i]; credential.Kind == Device {
+			if p.Eligible(credential.Platform, credential.SystemVersion) {
 				return ""
 			}
 			devices = true
@@ -247,21 +247,21 @@ func (*EndTwoStep) validate(*validation) {}
 
 func (*EndTwoStep) fingerprint() (kind uint8, about uint64) { return requestEndTwoStep, 0 }
 
-func (q *EndTwoStep) decide(_ Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	on := s.Enrolment.Mode == TwoStep
+func (q *EndTwoStep) decide(_ Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	isOn := prev.Enrolment.Mode == TwoStep
 	switch {
-	case !on && len(s.TwoStep.Phones) == 0:
-		return saveAndRemember(n, c, verdict{outcome: NotFound})
-	case on && !s.StepFresh(c.Time):
-		return saveAndRemember(n, c, verdict{outcome: StepUp})
+	case !isOn && len(prev.TwoStep.Phones) == 0:
+		return saveAndRemember(next, cmd, verdict{outcome: NotFound})
+	case isOn && !prev.StepFresh(cmd.Time):
+		return saveAndRemember(next, cmd, verdict{outcome: StepUp})
 	}
-	n.turnOffTwoStep()
-	d := saveAndRemember(n, c, verdict{outcome: Done})
-	if on {
-		d.addNotices(c, n.twoStepNotice(NoticeTwoStepOff))
+	next.turnOffTwoStep()
+	decision := saveAndRemember(next, cmd, verdict{outcome: Done})
+	if isOn {
+		decision.addNotices(cmd, next.twoStepNotice(NoticeTwoStepOff))
 	}
-	return d
+	return decision
 }
 
 // turnOffTwoStep turns two-step verification off, and removes its recovery key and its phones, including a pending one.
@@ -274,18 +274,18 @@ func (s *State) turnOffTwoStep() {
 }
 
 // reportTwoStepEnded adds a log entry and a notice which say that a command has turned two-step verification off as a
-// side effect. n is the new state.
-func (d *Decision) reportTwoStepEnded(c *Command, n *State) {
+// side effect. next is the new state.
+func (d *Decision) reportTwoStepEnded(cmd *Command, next *State) {
 	if d.Entry == nil {
 		return
 	}
 	d.addEntry(opEndTwoStep, "", "")
-	e := d.Also[len(d.Also)-1]
-	e.KeyVersion, e.MACs, e.Detail = 0, 0, ""
-	d.addNotices(c, n.twoStepNotice(NoticeTwoStepOff))
+	entry := d.Also[len(d.Also)-1]
+	entry.KeyVersion, entry.MACs, entry.Detail = 0, 0, ""
+	d.addNotices(cmd, next.twoStepNotice(NoticeTwoStepOff))
 }
 
 // twoStepNotice is a notice for the front-end and the account's devices. s is the new state.
-func (s *State) twoStepNotice(k NoticeKind) Notice {
-	return Notice{Kind: k, Devices: s.devicesToNotify(&SignIn{})}
+func (s *State) twoStepNotice(kind NoticeKind) Notice {
+	return Notice{Kind: kind, Devices: s.devicesToNotify(&SignIn{})}
 }

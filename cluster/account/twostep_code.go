@@ -23,66 +23,66 @@ func (q *SendTwoStep) fingerprint() (kind uint8, about uint64) {
 
 func (*SendTwoStep) decidesAnyName() {}
 
-func (q *SendTwoStep) decide(p Policy, s *State, c *Command) Decision {
-	if len(c.Salt) != SaltSize {
+func (q *SendTwoStep) decide(policy Policy, prev *State, cmd *Command) Decision {
+	if len(cmd.Salt) != SaltSize {
 		return staleDecision
 	}
 
-	s = s.orPhantom(c)
-	n := nextState(s, c)
-	a := verdict{outcome: NotFound, subject: q.Phone}
-	phone, real := s.StepPhone(q.Phone)
+	prev = prev.orPhantom(cmd)
+	next := nextState(prev, cmd)
+	result := verdict{outcome: NotFound, subject: q.Phone}
+	phone, real := prev.StepPhone(q.Phone)
 	if phone == nil {
-		return saveAndRemember(n, c, a)
+		return saveAndRemember(next, cmd, result)
 	}
 
-	a.subject = phone.ID
+	result.subject = phone.ID
 	switch {
-	case real && s.Enrolment.Mode != TwoStep && p.isTooLateToConfirm(c, phone.Added, n.Time):
-		a.outcome = Ended
-		return saveAndRemember(n, c, a)
-	case !p.Gateway:
-		a.outcome = RefusedByPolicy
-		return saveAndRemember(n, c, a)
-	case p.NoticesFull:
-		a.outcome = Full
-		return saveAndRemember(n, c, a)
-	case !s.hasTwoStepGuessesLeft():
-		a.outcome = TooMany
-		return saveAndRemember(n, c, a)
+	case real && prev.Enrolment.Mode != TwoStep && policy.isTooLateToConfirm(cmd, phone.Added, next.Time):
+		result.outcome = Ended
+		return saveAndRemember(next, cmd, result)
+	case !policy.Gateway:
+		result.outcome = RefusedByPolicy
+		return saveAndRemember(next, cmd, result)
+	case policy.NoticesFull:
+		result.outcome = Full
+		return saveAndRemember(next, cmd, result)
+	case !prev.hasTwoStepGuessesLeft():
+		result.outcome = TooMany
+		return saveAndRemember(next, cmd, result)
 	}
 
-	if retryAt, ok := n.recordTwoStepSendIfAllowed(p); !ok {
-		a.outcome, a.retryAt = TooSoon, retryAt
-		return saveAndRemember(n, c, a)
+	if retryAt, ok := next.recordTwoStepSendIfAllowed(policy); !ok {
+		result.outcome, result.retryAt = TooSoon, retryAt
+		return saveAndRemember(next, cmd, result)
 	}
 
-	n.TwoStep.Made++
-	n.TwoStep.Code, n.TwoStep.To, n.TwoStep.Until = n.TwoStep.Made, phone.ID, n.Time+p.signInLifetime()
-	n.startDelayIfOverBudget()
-	a.outcome, a.credential = Done, phone.ID
+	next.TwoStep.Made++
+	next.TwoStep.Code, next.TwoStep.To, next.TwoStep.Until = next.TwoStep.Made, phone.ID, next.Time+policy.signInLifetime()
+	next.startDelayIfOverBudget()
+	result.outcome, result.credential = Done, phone.ID
 
-	d := saveAndRemember(n, c, a)
-	d.addEntry(opMakeCode, CodeKey, phone.ID)
-	if real && !s.isBarred(phone.ID) {
-		d.addNotices(c, Notice{
-			Kind: NoticeSend, Phone: phone.ID, Number: phone.Number, Voice: q.Voice, N: n.TwoStep.Code, Expires: n.TwoStep.Until,
+	decision := saveAndRemember(next, cmd, result)
+	decision.addEntry(opMakeCode, CodeKey, phone.ID)
+	if real && !prev.isBarred(phone.ID) {
+		decision.addNotices(cmd, Notice{
+			Kind: NoticeSend, Phone: phone.ID, Number: phone.Number, Voice: q.Voice, N: next.TwoStep.Code, Expires: next.TwoStep.Until,
 			TwoStep: true,
 		})
 	}
-	return d
+	return decision
 }
 
 // recordTwoStepSendIfAllowed applies the rate limits for codes of two-step verification. It records a code that is sent now, or
 // returns the time from which one is allowed. s is the new state.
-func (s *State) recordTwoStepSendIfAllowed(p Policy) (retryAt Time, ok bool) {
+func (s *State) recordTwoStepSendIfAllowed(policy Policy) (retryAt Time, ok bool) {
 	recent := s.TwoStep.Sent
 	for len(recent) > 0 && s.Time-recent[0] >= SendsWithin {
 		recent = recent[1:]
 	}
 	if n := len(recent); n > 0 {
-		retryAt = recent[n-1] + p.sendCooldown()
-		if most := p.sendsPerPhone(); n >= most {
+		retryAt = recent[n-1] + policy.sendCooldown()
+		if most := policy.sendsPerPhone(); n >= most {
 			retryAt = max(retryAt, recent[n-most]+SendsWithin)
 		}
 	}
@@ -98,7 +98,7 @@ func (s *State) recordTwoStepSendIfAllowed(p Policy) (retryAt Time, ok bool) {
 // empty. It returns nil if there is no such phone. To prevent user enumeration, an account without two-step
 // verification and a name without an account get a decoy phone that is derived from the salt, and real is false. Don't
 // write to the result.
-func (s *State) StepPhone(id string) (p *StepPhone, real bool) {
+func (s *State) StepPhone(id string) (phone *StepPhone, real bool) {
 	list, real := s.stepPhonesOrDecoy()
 	i := slices.IndexFunc(list, func(p StepPhone) bool { return id == "" || p.ID == id })
 	if i < 0 {
@@ -132,9 +132,9 @@ func (s *State) stepPhonesOrDecoy() (list []StepPhone, real bool) {
 // recovery key is right.
 func (s *State) hasTwoStepGuessesLeft() bool { return s.TwoStep.Wrong < MaxStepGuesses }
 
-// LiveStepCode returns the sequence number and the phone of the two-step code that would be accepted now. n is 0 if
+// LiveStepCode returns the sequence number and the phone of the two-step code that would be accepted now. number is 0 if
 // there is none.
-func (s *State) LiveStepCode(at Time) (n uint32, phone string) {
+func (s *State) LiveStepCode(at Time) (number uint32, phone string) {
 	if s == nil || s.TwoStep.Code == 0 || max(at, s.Time) >= s.TwoStep.Until || !s.hasTwoStepGuessesLeft() {
 		return 0, ""
 	}
@@ -181,67 +181,67 @@ func (*VerifyTwoStep) decidesAnyName() {}
 
 // decide checks a two-step code or the recovery key. A code allows one attempt: right or wrong, it is invalid
 // afterwards.
-func (q *VerifyTwoStep) decide(p Policy, s *State, c *Command) Decision {
-	a := verdict{macs: q.MACs, clusterKey: CodeKey}
+func (q *VerifyTwoStep) decide(policy Policy, prev *State, cmd *Command) Decision {
+	result := verdict{macs: q.MACs, clusterKey: CodeKey}
 	if q.Recovery {
-		a.clusterKey = PepperKey
+		result.clusterKey = PepperKey
 	}
 
-	if s == nil && !q.Recovery {
-		a.outcome = Ended
-		return logOnly(nil, c, a)
+	if prev == nil && !q.Recovery {
+		result.outcome = Ended
+		return logOnly(nil, cmd, result)
 	}
-	if s = s.orPhantom(c); s == nil {
+	if prev = prev.orPhantom(cmd); prev == nil {
 		return staleDecision
 	}
-	if retryAt, is := s.LockedAt(c.Time); is {
-		a.outcome, a.retryAt = Locked, retryAt
-		return refuseLocked(s, c, a)
+	if retryAt, locked := prev.LockedAt(cmd.Time); locked {
+		result.outcome, result.retryAt = Locked, retryAt
+		return refuseLocked(prev, cmd, result)
 	}
 	if q.Recovery {
-		return q.decideRecoveryKey(s, c, a)
+		return q.decideRecoveryKey(prev, cmd, result)
 	}
 
-	n := nextState(s, c)
-	code, to := s.LiveStepCode(n.Time)
-	phone, real := s.StepPhone(to)
-	pending := real && phone != nil && s.Enrolment.Mode != TwoStep
+	next := nextState(prev, cmd)
+	code, to := prev.LiveStepCode(next.Time)
+	phone, real := prev.StepPhone(to)
+	pending := real && phone != nil && prev.Enrolment.Mode != TwoStep
 	switch {
-	case code == 0, p.Level >= levelPendingPhoneCodesExpire && pending && p.isTooLateToConfirm(c, phone.Added, n.Time):
-		a.outcome = Ended // whatever was typed, so nothing is charged
-		return saveAndRemember(n, c, a)
-	case !q.Evaluated || q.Code != code || c.Time < s.Time-MaxLag:
+	case code == 0, policy.Level >= levelPendingPhoneCodesExpire && pending && policy.isTooLateToConfirm(cmd, phone.Added, next.Time):
+		result.outcome = Ended // whatever was typed, so nothing is charged
+		return saveAndRemember(next, cmd, result)
+	case !q.Evaluated || q.Code != code || cmd.Time < prev.Time-MaxLag:
 		return staleDecision
 	}
 
-	a.subject = to
-	n.clearTwoStepCode()
-	if !q.Matched || !real || s.isBarred(to) {
-		n.TwoStep.Wrong++
-		n.chargeFailure(twoStepCodeCost, n.Time)
-		a.outcome = wrongOrSuspended(q.Matched && real)
-		return saveAndRemember(n, c, a)
+	result.subject = to
+	next.clearTwoStepCode()
+	if !q.Matched || !real || prev.isBarred(to) {
+		next.TwoStep.Wrong++
+		next.chargeFailure(twoStepCodeCost, next.Time)
+		result.outcome = wrongOrSuspended(q.Matched && real)
+		return saveAndRemember(next, cmd, result)
 	}
 
-	a.outcome, a.credential = Accepted, to
-	if s.Enrolment.Mode == TwoStep {
-		n.recordTwoStepProof()
-		return saveAndRemember(n, c, a)
+	result.outcome, result.credential = Accepted, to
+	if prev.Enrolment.Mode == TwoStep {
+		next.recordTwoStepProof()
+		return saveAndRemember(next, cmd, result)
 	}
 
 	// The pending phone is verified. As with other phones, that doesn't end a series of failures: the phone may belong
 	// to the person who guesses.
-	n.turnOnTwoStep()
-	n.TwoStep.Proved, n.TwoStep.Wrong = n.Time, 0
+	next.turnOnTwoStep()
+	next.TwoStep.Proved, next.TwoStep.Wrong = next.Time, 0
 
-	d := saveAndRemember(n, c, a)
-	d.addEntry(opTurnOnTwoStep, "", to)
-	if d.Entry != nil {
-		e := d.Also[len(d.Also)-1]
-		e.KeyVersion, e.MACs, e.Outcome = 0, 0, Done.String()
+	decision := saveAndRemember(next, cmd, result)
+	decision.addEntry(opTurnOnTwoStep, "", to)
+	if decision.Entry != nil {
+		entry := decision.Also[len(decision.Also)-1]
+		entry.KeyVersion, entry.MACs, entry.Outcome = 0, 0, Done.String()
 	}
-	d.addNotices(c, n.twoStepNotice(NoticeTwoStepOn))
-	return d
+	decision.addNotices(cmd, next.twoStepNotice(NoticeTwoStepOn))
+	return decision
 }
 
 // recordTwoStepProof records a right code or recovery key, which ends every series of failures. s is the new state.
@@ -255,7 +255,7 @@ func (s *State) clearTwoStepCode() { s.TwoStep.Code, s.TwoStep.To, s.TwoStep.Unt
 
 // StepMessage is the message for a code of two-step verification: the domain string and SHA-256 over tenant, account,
 // phone and the code's number as eight bytes, high byte first, each after its length in four bytes.
-func StepMessage(tenant, account, phone string, n uint32) []byte {
-	sum := sha256.Sum256(message.New(tenant, account, phone, message.Uint64(uint64(n))))
+func StepMessage(tenant, account, phone string, number uint32) []byte {
+	sum := sha256.Sum256(message.New(tenant, account, phone, message.Uint64(uint64(number))))
 	return append([]byte("strongroom/two-step/v1"), sum[:]...)
 }

@@ -21,20 +21,20 @@ func (*MakeRecoveryKey) fingerprint() (kind uint8, about uint64) { return reques
 
 func (q *MakeRecoveryKey) macCount() uint32 { return q.MACs }
 
-func (q *MakeRecoveryKey) decide(_ Policy, s *State, c *Command) Decision {
-	n := nextState(s, c)
-	a := verdict{outcome: s.RecoveryKeyable(c.Time), clusterKey: PepperKey, macs: q.MACs}
+func (q *MakeRecoveryKey) decide(_ Policy, prev *State, cmd *Command) Decision {
+	next := nextState(prev, cmd)
+	result := verdict{outcome: prev.RecoveryKeyable(cmd.Time), clusterKey: PepperKey, macs: q.MACs}
 	switch {
-	case a.outcome != Done:
-		return saveAndRemember(n, c, a)
+	case result.outcome != Done:
+		return saveAndRemember(next, cmd, result)
 	case len(q.MAC) == 0:
 		return staleDecision
 	}
-	n.TwoStep.Key, n.TwoStep.KeyAt, n.TwoStep.KeyPepper, n.TwoStep.KeyUsed = q.MAC, n.Time, q.Pepper, 0
-	n.liftSuspensions(func(id string) bool { return id == RecoveryKeyID }) // that was another key
-	d := saveAndRemember(n, c, a)
-	d.addNotices(c, n.twoStepNotice(NoticeRecoveryKeyMade))
-	return d
+	next.TwoStep.Key, next.TwoStep.KeyAt, next.TwoStep.KeyPepper, next.TwoStep.KeyUsed = q.MAC, next.Time, q.Pepper, 0
+	next.liftSuspensions(func(id string) bool { return id == RecoveryKeyID }) // that was another key
+	decision := saveAndRemember(next, cmd, result)
+	decision.addNotices(cmd, next.twoStepNotice(NoticeRecoveryKeyMade))
+	return decision
 }
 
 // RecoveryKeyable checks whether a recovery key can be made now. It returns Done, or the outcome that prevents it.
@@ -52,27 +52,27 @@ func (s *State) RecoveryKeyable(at Time) Outcome {
 // account has none. A wrong key costs the smallest unit of the guessing budget, although the chance of guessing a key
 // is only 2^-130. It doesn't count as one of MaxFailures, because NIST SP 800-63B, Section 5.1.2.2, requires that limit
 // only for secrets of less than 64 bits.
-func (q *VerifyTwoStep) decideRecoveryKey(s *State, c *Command, a verdict) Decision {
-	if len(q.Key) == 0 || q.Pepper != s.TwoStep.KeyPepper {
+func (q *VerifyTwoStep) decideRecoveryKey(prev *State, cmd *Command, result verdict) Decision {
+	if len(q.Key) == 0 || q.Pepper != prev.TwoStep.KeyPepper {
 		return staleDecision
 	}
 
 	stored, there := decoyMAC[:], 0
-	if len(s.TwoStep.Key) == MACSize {
-		stored, there = s.TwoStep.Key, 1
+	if len(prev.TwoStep.Key) == MACSize {
+		stored, there = prev.TwoStep.Key, 1
 	}
 
-	n := nextState(s, c)
-	if right := subtle.ConstantTimeCompare(stored, q.Key)&there == 1; !right || s.isBarred(RecoveryKeyID) {
-		n.chargeMinorFailure(recoveryKeyCost)
-		a.outcome = wrongOrSuspended(right)
-		return saveAndRemember(n, c, a)
+	next := nextState(prev, cmd)
+	if right := subtle.ConstantTimeCompare(stored, q.Key)&there == 1; !right || prev.isBarred(RecoveryKeyID) {
+		next.chargeMinorFailure(recoveryKeyCost)
+		result.outcome = wrongOrSuspended(right)
+		return saveAndRemember(next, cmd, result)
 	}
 
-	n.clearTwoStepCode()
-	n.recordTwoStepProof()
-	a.outcome = Accepted
-	d := saveAndRemember(n, c, a)
-	d.addNotices(c, n.twoStepNotice(NoticeRecoveryKeyUsed))
-	return d
+	next.clearTwoStepCode()
+	next.recordTwoStepProof()
+	result.outcome = Accepted
+	decision := saveAndRemember(next, cmd, result)
+	decision.addNotices(cmd, next.twoStepNotice(NoticeRecoveryKeyUsed))
+	return decision
 }

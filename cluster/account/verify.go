@@ -46,53 +46,53 @@ func (q *Verify) macCount() uint32 { return q.MACs }
 
 func (*Verify) decidesAnyName() {}
 
-func (q *Verify) decide(p Policy, s *State, c *Command) Decision {
-	if s = s.orPhantom(c); s == nil {
+func (q *Verify) decide(policy Policy, prev *State, cmd *Command) Decision {
+	if prev = prev.orPhantom(cmd); prev == nil {
 		return staleDecision
 	}
 
 	// A locked account gives its answer before anyone looks at what matched.
-	if retryAt, is := s.LockedAt(c.Time); is {
-		return refuseLocked(s, c, verdict{outcome: Locked, retryAt: retryAt, key: s.lastUsedCredential(q.Device), macs: q.MACs})
+	if retryAt, locked := prev.LockedAt(cmd.Time); locked {
+		return refuseLocked(prev, cmd, verdict{outcome: Locked, retryAt: retryAt, key: prev.lastUsedCredential(q.Device), macs: q.MACs})
 	}
-	if s.wrongTextIndex(q.Repeat) >= 0 {
-		return refuseRepeatedText(s, q.Repeat, q.MACs)
+	if prev.wrongTextIndex(q.Repeat) >= 0 {
+		return refuseRepeatedText(prev, q.Repeat, q.MACs)
 	}
-	if s.lacksRepeatMAC(q.Repeat) {
+	if prev.lacksRepeatMAC(q.Repeat) {
 		return staleDecision
 	}
-	if !q.Evaluated || q.Keys != s.Keys || c.Time < s.Time-MaxLag {
+	if !q.Evaluated || q.Keys != prev.Keys || cmd.Time < prev.Time-MaxLag {
 		return staleDecision
 	}
 
-	n := nextState(s, c)
-	spent := p.Level >= levelSpentForAllCredentials && s.isCodeSpent(q.Matches, c.Time)
-	for _, m := range q.Matches {
-		i := s.credentialIndexOfMatch(q.Device, m, c.Time)
-		if i < 0 || spent || m.Step <= s.Credentials[i].Watermark {
+	next := nextState(prev, cmd)
+	spent := policy.Level >= levelSpentForAllCredentials && prev.isCodeSpent(q.Matches, cmd.Time)
+	for _, match := range q.Matches {
+		i := prev.credentialIndexOfMatch(q.Device, match, cmd.Time)
+		if i < 0 || spent || match.Step <= prev.Credentials[i].Watermark {
 			continue
 		}
-		if s.isBarredUnder(p, m.Credential) {
-			n.chargeFailure(s.attemptCost(q.Device), n.Time)
-			return recordWrongCode(p, n, c, verdict{outcome: Suspended, key: &s.Credentials[i], macs: q.MACs}, q.Repeat)
+		if prev.isBarredUnder(policy, match.Credential) {
+			next.chargeFailure(prev.attemptCost(q.Device), next.Time)
+			return recordWrongCode(policy, next, cmd, verdict{outcome: Suspended, key: &prev.Credentials[i], macs: q.MACs}, q.Repeat)
 		}
-		n.acceptCode(p, i, m.Step, c)
-		k := &n.Credentials[i]
-		return saveAndRemember(n, c, verdict{outcome: Accepted, credential: k.ID, key: k, macs: q.MACs})
+		next.acceptCode(policy, i, match.Step, cmd)
+		credential := &next.Credentials[i]
+		return saveAndRemember(next, cmd, verdict{outcome: Accepted, credential: credential.ID, key: credential, macs: q.MACs})
 	}
 
 	// A spent code costs as much as a wrong one. Otherwise somebody who saw it over a shoulder could try similar codes
 	// for free, or learn from the lock that it was right.
-	n.chargeFailure(s.attemptCost(q.Device), n.Time)
-	for _, m := range q.Matches {
-		if i := s.credentialIndexOfMatch(q.Device, m, c.Time); i >= 0 {
-			if s.needsRepeatMAC(p, q.Repeat, q.Matches) {
+	next.chargeFailure(prev.attemptCost(q.Device), next.Time)
+	for _, match := range q.Matches {
+		if i := prev.credentialIndexOfMatch(q.Device, match, cmd.Time); i >= 0 {
+			if prev.needsRepeatMAC(policy, q.Repeat, q.Matches) {
 				return staleDecision
 			}
-			return recordWrongCode(p, n, c, verdict{outcome: Spent, key: &s.Credentials[i], macs: q.MACs}, q.Repeat)
+			return recordWrongCode(policy, next, cmd, verdict{outcome: Spent, key: &prev.Credentials[i], macs: q.MACs}, q.Repeat)
 		}
 	}
-	return recordWrongCode(p, n, c, verdict{outcome: Wrong, key: s.lastUsedCredential(q.Device), macs: q.MACs}, q.Repeat)
+	return recordWrongCode(policy, next, cmd, verdict{outcome: Wrong, key: prev.lastUsedCredential(q.Device), macs: q.MACs}, q.Repeat)
 }
 
 // Match says that a typed code equals the code that a credential has for one TOTP time step or HOTP counter value.
@@ -104,18 +104,18 @@ type Match struct {
 // credentialIndexOfMatch returns the index of the credential that a typed code has matched. It returns -1 if the
 // attempt named a different credential (device), if the credential is gone or has expired, or if the matched step is
 // outside its window. The window is computed again here, so that a node that is slow or lies can't widen it.
-func (s *State) credentialIndexOfMatch(device string, m Match, at Time) int {
-	if device != "" && m.Credential != device {
+func (s *State) credentialIndexOfMatch(device string, match Match, at Time) int {
+	if device != "" && match.Credential != device {
 		return -1
 	}
-	i := s.credentialIndex(m.Credential)
+	i := s.credentialIndex(match.Credential)
 	if i < 0 || s.Credentials[i].hasExpired(max(at, s.Time)) {
 		return -1
 	}
-	if k := &s.Credentials[i]; k.Wide && m.Step == otp.StepAt(int64(at), k.Params.Period) {
+	if credential := &s.Credentials[i]; credential.Wide && match.Step == otp.StepAt(int64(at), credential.Params.Period) {
 		return i
 	}
-	if first, last := s.Credentials[i].acceptedSteps(at); m.Step < first || m.Step > last {
+	if first, last := s.Credentials[i].acceptedSteps(at); match.Step < first || match.Step > last {
 		return -1
 	}
 	return i
@@ -126,48 +126,48 @@ func (s *State) credentialIndexOfMatch(device string, m Match, at Time) int {
 // The HSM or TPM stops comparing at the first match that is unused, so it must begin with the credential that was used
 // last: see Candidates.
 func (s *State) isCodeSpent(matches []Match, at Time) bool {
-	return slices.ContainsFunc(matches, func(m Match) bool {
-		i := s.credentialIndexOfMatch("", m, at)
-		return i >= 0 && m.Step <= s.Credentials[i].Watermark
+	return slices.ContainsFunc(matches, func(match Match) bool {
+		i := s.credentialIndexOfMatch("", match, at)
+		return i >= 0 && match.Step <= s.Credentials[i].Watermark
 	})
 }
 
 // acceptCode spends the code of a step and all codes before it, ends a series of failures, and moves the counter or the drift.
 // s is the new state.
-func (s *State) acceptCode(p Policy, i int, step otp.Step, by *Command) {
+func (s *State) acceptCode(policy Policy, i int, step otp.Step, by *Command) {
 	s.cloneCredentials()
-	c := &s.Credentials[i]
-	c.Watermark = step
-	c.LastUsed, c.Unused, c.Expires = s.Time, false, 0
+	credential := &s.Credentials[i]
+	credential.Watermark = step
+	credential.LastUsed, credential.Unused, credential.Expires = s.Time, false, 0
 	s.resetFailures()
 	for j := range s.Credentials {
-		if p.Level >= levelSharedSeedsSpendTogether && j != i && hasSameCodeStream(c, &s.Credentials[j]) {
+		if policy.Level >= levelSharedSeedsSpendTogether && j != i && hasSameCodeStream(credential, &s.Credentials[j]) {
 			s.Credentials[j].spendThrough(step)
 		}
 	}
 
-	if c.Params.Mode == otp.HOTP {
-		c.Counter = step + 1
+	if credential.Params.Mode == otp.HOTP {
+		credential.Counter = step + 1
 		s.Keys++
 		return
 	}
 
-	seen := driftAt(c, step, by.Time)
+	seen := driftAt(credential, step, by.Time)
 	drift := seen
-	if p.Level >= levelDriftFollowsTrend && by.Resync == nil { // which has two codes that agree
-		drift = c.observeDrift(seen)
+	if policy.Level >= levelDriftFollowsTrend && by.Resync == nil { // which has two codes that agree
+		drift = credential.observeDrift(seen)
 	}
 	if drift == seen {
-		c.Trend = Trend{}
+		credential.Trend = Trend{}
 	}
 
-	if drift == c.Drift {
+	if drift == credential.Drift {
 		return
 	}
 
-	c.Drift, c.Wide = drift, false
+	credential.Drift, credential.Wide = drift, false
 	s.Keys++ // the window has moved: evaluations that are under way looked at the old one
-	if p.Level >= levelDriftFollowsTrend {
+	if policy.Level >= levelDriftFollowsTrend {
 		*s = *s.withWidenedWindows()
 	}
 }

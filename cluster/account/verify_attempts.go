@@ -49,8 +49,8 @@ func (c *Credential) attemptCost() uint32 {
 // decoy credential, so that a name without an account locks like an account.
 func (s *State) attemptCost(device string) (sum uint32) {
 	for i := range s.Credentials {
-		if c := &s.Credentials[i]; device == "" || c.ID == device {
-			sum += c.attemptCost()
+		if credential := &s.Credentials[i]; device == "" || credential.ID == device {
+			sum += credential.attemptCost()
 		}
 	}
 	switch {
@@ -77,10 +77,10 @@ func (s *State) resetFailures() { s.Attempts, s.WrongTexts, s.Throttled = Attemp
 
 // chargeFailure counts a failed attempt and adds its cost. s is the new state.
 func (s *State) chargeFailure(charge uint32, now Time) {
-	a := &s.Attempts
-	a.Failures++
-	a.Charge += charge // at most MaxFailures times Budget
-	a.Last = now
+	attempts := &s.Attempts
+	attempts.Failures++
+	attempts.Charge += charge // at most MaxFailures times Budget
+	attempts.Last = now
 	s.startOrDoubleDelay(now)
 }
 
@@ -89,10 +89,10 @@ func (s *State) chargeFailure(charge uint32, now Time) {
 // prolong the lockout delays either: otherwise a mail program with a revoked password would double them for ever. s is
 // the new state.
 func (s *State) chargeMinorFailure(charge uint32) {
-	a := &s.Attempts
-	a.Charge += charge
-	a.Last = s.Time
-	if a.Charge+s.maxAttemptCost() > Budget {
+	attempts := &s.Attempts
+	attempts.Charge += charge
+	attempts.Last = s.Time
+	if attempts.Charge+s.maxAttemptCost() > Budget {
 		s.startOrDoubleDelay(s.Time) // each delay lets one attempt through
 	}
 }
@@ -100,16 +100,16 @@ func (s *State) chargeMinorFailure(charge uint32) {
 // startOrDoubleDelay starts the lockout delays, or doubles the delay up to MaxDelay. Delays start when one more attempt
 // on all credentials would exceed the guessing budget. After each delay, one attempt is allowed.
 func (s *State) startOrDoubleDelay(from Time) {
-	a := &s.Attempts
-	if a.RetryAt == 0 && a.Charge+s.maxAttemptCost() <= Budget {
+	attempts := &s.Attempts
+	if attempts.RetryAt == 0 && attempts.Charge+s.maxAttemptCost() <= Budget {
 		return
 	}
-	d := MaxDelay
-	if a.Delays < 16 {
-		d = min(FirstDelay<<a.Delays, MaxDelay)
+	delay := MaxDelay
+	if attempts.Delays < 16 {
+		delay = min(FirstDelay<<attempts.Delays, MaxDelay)
 	}
-	a.RetryAt = max(a.RetryAt, from+d)
-	a.Delays++
+	attempts.RetryAt = max(attempts.RetryAt, from+delay)
+	attempts.Delays++
 }
 
 // maxAttemptCost is the highest cost of the next attempt: that of a code which is compared with all credentials and sign-ins,

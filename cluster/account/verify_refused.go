@@ -24,30 +24,30 @@ func (r *Refused) countAttempt(macs uint32) {
 
 // refuseThrottled refuses a code that wasn't compared, because the module's own rate limit on guesses was reached. The
 // account's own lock comes first.
-func refuseThrottled(s *State, c *Command) Decision {
-	if s = s.orPhantom(c); s == nil {
+func refuseThrottled(prev *State, cmd *Command) Decision {
+	if prev = prev.orPhantom(cmd); prev == nil {
 		return staleDecision
 	}
-	d := refuseLocked(s, c, verdict{outcome: Locked, retryAt: c.Throttled, key: s.lastUsedCredential(""), macs: c.macCount()})
-	if d.Next.Throttled = c.Throttled; d.Entry != nil {
-		d.Entry.Detail = "by the module's own count"
+	decision := refuseLocked(prev, cmd, verdict{outcome: Locked, retryAt: cmd.Throttled, key: prev.lastUsedCredential(""), macs: cmd.macCount()})
+	if decision.Next.Throttled = cmd.Throttled; decision.Entry != nil {
+		decision.Entry.Detail = "by the module's own count"
 	}
-	return d
+	return decision
 }
 
 // refuseLocked refuses an attempt on a locked account. It leaves State.Time as it is, so that the comparisons that
 // nodes are making for other requests don't become stale.
-func refuseLocked(s *State, c *Command, a verdict) Decision {
-	n := *s
-	r := &n.Refused
-	if a.macs == 0 && r.Since != 0 && committedTime(s, c)-r.Since < CoalesceFor {
-		r.countAttempt(0)
-		return Decision{Result: Result{Outcome: a.outcome, RetryAt: a.retryAt, Entry: r.Entry}, Next: &n}
+func refuseLocked(prev *State, cmd *Command, result verdict) Decision {
+	next := *prev
+	refused := &next.Refused
+	if result.macs == 0 && refused.Since != 0 && committedTime(prev, cmd)-refused.Since < CoalesceFor {
+		refused.countAttempt(0)
+		return Decision{Result: Result{Outcome: result.outcome, RetryAt: result.retryAt, Entry: refused.Entry}, Next: &next}
 	}
-	d := logOnly(s, c, a)
-	d.Entry.Coalesced = r.Count
-	d.Entry.MACs += r.MACs
-	*r = Refused{Since: committedTime(s, c)}
-	d.Next, d.startedRefused = &n, true
-	return d
+	decision := logOnly(prev, cmd, result)
+	decision.Entry.Coalesced = refused.Count
+	decision.Entry.MACs += refused.MACs
+	*refused = Refused{Since: committedTime(prev, cmd)}
+	decision.Next, decision.startedRefused = &next, true
+	return decision
 }

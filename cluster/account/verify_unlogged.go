@@ -27,15 +27,15 @@ func (u *UnloggedRefusals) add(outcome Outcome, application string, now Time) {
 
 // listEntries returns the log entries that sum up the refused attempts, one for each reason. They name no client,
 // because the attempts may have had several.
-func (u UnloggedRefusals) listEntries(s *State, c *Command) (entries []*audit.Entry) {
+func (u UnloggedRefusals) listEntries(prev *State, cmd *Command) (entries []*audit.Entry) {
 	add := func(reason string, count uint32) {
 		if count == 0 {
 			return
 		}
 		facts := audit.SignInFacts{Reason: reason, Application: u.Application}
-		e := logOnly(s, c, verdict{outcome: Done, detail: facts.PrependTo("")}).Entry
-		e.Operation, e.Coalesced, e.Actor, e.Request = audit.OpCountRefusals, count, "", ""
-		entries = append(entries, e)
+		entry := logOnly(prev, cmd, verdict{outcome: Done, detail: facts.PrependTo("")}).Entry
+		entry.Operation, entry.Coalesced, entry.Actor, entry.Request = audit.OpCountRefusals, count, "", ""
+		entries = append(entries, entry)
 	}
 
 	add(audit.ReasonLocked, u.Locked)
@@ -54,18 +54,18 @@ func (s *State) RefusalsDue() Time {
 
 // updateUnloggedRefusals keeps count of refused attempts that get no log entry of their own. When a decision logs that
 // count, it moves it into separate summary entries.
-func (d *Decision) updateUnloggedRefusals(former *State, c *Command, application string) {
-	d.FormerRefusalsDue = former.RefusalsDue()
+func (d *Decision) updateUnloggedRefusals(prev *State, cmd *Command, application string) {
+	d.FormerRefusalsDue = prev.RefusalsDue()
 	switch {
-	case former == nil, d.Next == nil && !d.Erase, c.CountRefusals != nil:
-	case d.Next != nil && d.Next.Refused.Count > former.Refused.Count:
-		d.Next.Refused.Unlogged.add(d.Result.Outcome, application, committedTime(former, c))
+	case prev == nil, d.Next == nil && !d.Erase, cmd.CountRefusals != nil:
+	case d.Next != nil && d.Next.Refused.Count > prev.Refused.Count:
+		d.Next.Refused.Unlogged.add(d.Result.Outcome, application, committedTime(prev, cmd))
 	case d.FormerRefusalsDue != 0 && d.Next.RefusalsDue() == 0:
-		u := former.Refused.Unlogged
-		for _, e := range d.Entries() {
-			e.Coalesced -= min(e.Coalesced, u.Locked+u.Repeated)
+		unlogged := prev.Refused.Unlogged
+		for _, entry := range d.Entries() {
+			entry.Coalesced -= min(entry.Coalesced, unlogged.Locked+unlogged.Repeated)
 		}
-		d.Also = append(d.Also, u.listEntries(former, c)...)
+		d.Also = append(d.Also, unlogged.listEntries(prev, cmd)...)
 	}
 }
 
@@ -81,16 +81,16 @@ func (*CountRefusals) fingerprint() (kind uint8, about uint64) { return requestC
 
 func (*CountRefusals) decidesAnyName() {}
 
-func (*CountRefusals) decide(_ Policy, s *State, c *Command) Decision {
-	if s.RefusalsDue() == 0 { // another command came first
-		return logOnly(s, c, verdict{outcome: Done})
+func (*CountRefusals) decide(_ Policy, prev *State, cmd *Command) Decision {
+	if prev.RefusalsDue() == 0 { // another command came first
+		return logOnly(prev, cmd, verdict{outcome: Done})
 	}
 
-	n, u := *s, s.Refused.Unlogged
-	n.Refused.Count -= u.Locked + u.Repeated
-	n.Refused.MACs, n.Refused.Unlogged = 0, UnloggedRefusals{}
+	next, unlogged := *prev, prev.Refused.Unlogged
+	next.Refused.Count -= unlogged.Locked + unlogged.Repeated
+	next.Refused.MACs, next.Refused.Unlogged = 0, UnloggedRefusals{}
 
-	entries := u.listEntries(s, c)
-	entries[0].MACs = s.Refused.MACs
-	return Decision{Result: Result{Outcome: Done}, Next: &n, Entry: entries[0], Also: entries[1:]}
+	entries := unlogged.listEntries(prev, cmd)
+	entries[0].MACs = prev.Refused.MACs
+	return Decision{Result: Result{Outcome: Done}, Next: &next, Entry: entries[0], Also: entries[1:]}
 }

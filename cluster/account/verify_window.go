@@ -23,16 +23,16 @@ func (s *State) Candidates(device string, now Time) []Candidate {
 
 	candidates := make([]Candidate, 0, len(s.Credentials))
 	for i := range s.Credentials {
-		if c := &s.Credentials[i]; device == "" || c.ID == device {
-			spent := c.Watermark
-			if s.isBarred(c.ID) {
+		if credential := &s.Credentials[i]; device == "" || credential.ID == device {
+			spent := credential.Watermark
+			if s.isBarred(credential.ID) {
 				spent = MaxCounter // so a right code takes as long as a wrong one
 			}
-			steps := Window(c, now)
-			if c.hasDrifted() { // Apply decides whether it counts: see withWidenedWindows
-				steps = slices.Insert(steps, 0, otp.StepAt(int64(now), c.Params.Period))
+			steps := Window(credential, now)
+			if credential.hasDrifted() { // Apply decides whether it counts: see withWidenedWindows
+				steps = slices.Insert(steps, 0, otp.StepAt(int64(now), credential.Params.Period))
 			}
-			candidates = append(candidates, Candidate{Credential: c, Steps: steps, Spent: spent})
+			candidates = append(candidates, Candidate{Credential: credential, Steps: steps, Spent: spent})
 		}
 	}
 
@@ -50,8 +50,8 @@ func (s *State) Candidates(device string, now Time) []Candidate {
 
 // Window lists the steps whose codes are accepted. TOTP: the step that the credential's clock should show, and one on
 // each side. HOTP: the next counter and LookAhead more.
-func Window(c *Credential, now Time) []otp.Step {
-	first, last := c.acceptedSteps(now)
+func Window(credential *Credential, now Time) []otp.Step {
+	first, last := credential.acceptedSteps(now)
 	return otp.Window(first, last)
 }
 
@@ -60,8 +60,8 @@ func (c *Credential) acceptedSteps(now Time) (first, last otp.Step) {
 	if c.Params.Mode == otp.HOTP {
 		return c.Counter, c.Counter + LookAhead
 	}
-	t := otp.StepAt(int64(now), c.Params.Period) + otp.Step(c.Drift)
-	return max(t-skewSteps, 0), t + skewSteps
+	expected := otp.StepAt(int64(now), c.Params.Period) + otp.Step(c.Drift)
+	return max(expected-skewSteps, 0), expected + skewSteps
 }
 
 // decoyCredential stands in for a missing credential.

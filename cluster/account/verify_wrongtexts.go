@@ -18,8 +18,8 @@ type WrongText struct {
 
 func (s *State) validateWrongTexts(v *validation) {
 	v.check(len(s.WrongTexts) <= MaxWrongTexts, "wrong texts", "too many")
-	for _, w := range s.WrongTexts {
-		v.check(len(w.MAC) == RepeatSize && w.Entry >= 0, "wrong text", "must have 16 bytes and an entry")
+	for _, wrong := range s.WrongTexts {
+		v.check(len(wrong.MAC) == RepeatSize && wrong.Entry >= 0, "wrong text", "must have 16 bytes and an entry")
 	}
 }
 
@@ -33,8 +33,8 @@ func (s *State) Repeated(repeat []byte, now Time) bool {
 	if s == nil || len(repeat) == 0 {
 		return false
 	}
-	c := &s.Channels
-	return s.wrongTextIndex(repeat) >= 0 || bytes.Equal(repeat, c.Repeat) && max(now, s.Time)-c.RepeatAt < RepeatFor
+	channels := &s.Channels
+	return s.wrongTextIndex(repeat) >= 0 || bytes.Equal(repeat, channels.Repeat) && max(now, s.Time)-channels.RepeatAt < RepeatFor
 }
 
 // lacksRepeatMAC reports whether the node has omitted the MAC of the typed code although the account remembers wrong
@@ -44,34 +44,34 @@ func (s *State) lacksRepeatMAC(repeat []byte) bool { return len(repeat) == 0 && 
 // needsRepeatMAC reports whether the node has omitted the MAC of a typed code because it took the code for right,
 // although the code has been used up since. The node must then evaluate the attempt again, with the MAC. Otherwise the
 // code isn't remembered as refused, and its next repetition counts towards the lockout too.
-func (s *State) needsRepeatMAC(p Policy, repeat []byte, matches []Match) bool {
+func (s *State) needsRepeatMAC(policy Policy, repeat []byte, matches []Match) bool {
 	isAcceptable := func(m Match) bool { return s.Acceptable(m, "") }
-	return p.Level >= levelSpentCodeCountsOnce && len(repeat) == 0 && !slices.ContainsFunc(matches, isAcceptable)
+	return policy.Level >= levelSpentCodeCountsOnce && len(repeat) == 0 && !slices.ContainsFunc(matches, isAcceptable)
 }
 
 // refuseRepeatedText refuses a code or password that was refused before, without counting it towards the lockout. The
 // result refers to the first refusal's log entry. The text becomes the newest of those remembered, so that typos don't
 // push it out.
-func refuseRepeatedText(s *State, repeat []byte, macs uint32) Decision {
-	n := *s
-	n.Refused.countAttempt(macs)
-	i := s.wrongTextIndex(repeat)
+func refuseRepeatedText(prev *State, repeat []byte, macs uint32) Decision {
+	next := *prev
+	next.Refused.countAttempt(macs)
+	i := prev.wrongTextIndex(repeat)
 	if i < 0 { // before feature level 4, only the last text after a password is remembered
-		return Decision{Result: Result{Outcome: Wrong, Entry: s.Channels.RepeatEntry}, Next: &n}
+		return Decision{Result: Result{Outcome: Wrong, Entry: prev.Channels.RepeatEntry}, Next: &next}
 	}
-	w := s.WrongTexts[i]
-	n.WrongTexts = append(slices.Delete(slices.Clone(s.WrongTexts), i, i+1), w)
-	return Decision{Result: Result{Outcome: w.Outcome, Entry: w.Entry}, Next: &n}
+	wrong := prev.WrongTexts[i]
+	next.WrongTexts = append(slices.Delete(slices.Clone(prev.WrongTexts), i, i+1), wrong)
+	return Decision{Result: Result{Outcome: wrong.Outcome, Entry: wrong.Entry}, Next: &next}
 }
 
 // recordWrongCode returns the decision that stores and logs a failed attempt. It also remembers a MAC of what was
 // typed, so that a repetition doesn't count towards the lockout again.
-func recordWrongCode(p Policy, n *State, c *Command, a verdict, repeat []byte) Decision {
-	d := saveAndRemember(n, c, a)
-	if p.Level >= levelWrongCodeCountsOnce && len(repeat) > 0 {
-		kept := n.WrongTexts[max(0, len(n.WrongTexts)+1-MaxWrongTexts):]
-		n.WrongTexts = append(slices.Clone(kept), WrongText{MAC: repeat, Outcome: a.outcome, Key: c.TypedKey()})
-		d.wrongText = repeat
+func recordWrongCode(policy Policy, next *State, cmd *Command, result verdict, repeat []byte) Decision {
+	decision := saveAndRemember(next, cmd, result)
+	if policy.Level >= levelWrongCodeCountsOnce && len(repeat) > 0 {
+		kept := next.WrongTexts[max(0, len(next.WrongTexts)+1-MaxWrongTexts):]
+		next.WrongTexts = append(slices.Clone(kept), WrongText{MAC: repeat, Outcome: result.outcome, Key: cmd.TypedKey()})
+		decision.wrongText = repeat
 	}
-	return d
+	return decision
 }

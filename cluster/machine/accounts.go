@@ -18,8 +18,8 @@ func accountKey(tenant, name string) []byte {
 // Account returns an account's state, or nil if there is no such account. The state is adjusted for any restore from a
 // backup, key rotation or change of policy since it was stored.
 func (s State) Account(tenant, name string) (*account.State, error) {
-	state, _, err := s.accountAndEpoch(tenant, name)
-	return state, err
+	accountState, _, err := s.accountAndEpoch(tenant, name)
+	return accountState, err
 }
 
 func (s State) accountAndEpoch(tenant, name string) (*account.State, account.Epoch, error) {
@@ -34,7 +34,7 @@ func (s State) accountAndEpoch(tenant, name string) (*account.State, account.Epo
 	if raw == nil {
 		return nil, epoch, nil
 	}
-	state, err := account.DecodeState(raw)
+	accountState, err := account.DecodeState(raw)
 	if err != nil {
 		return nil, epoch, fmt.Errorf("decoding an account: %w", err)
 	}
@@ -43,7 +43,7 @@ func (s State) accountAndEpoch(tenant, name string) (*account.State, account.Epo
 		return nil, epoch, err
 	}
 	tightenings, err := s.readTightenings(tenant)
-	return state.Enter(epoch).EnterRotation(rotation).ApplyTightenings(tightenings), epoch, err
+	return accountState.Enter(epoch).EnterRotation(rotation).ApplyTightenings(tightenings), epoch, err
 }
 
 // Decide computes the decision that a command would get in this state. It writes nothing.
@@ -52,7 +52,7 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 	if err != nil {
 		return account.Decision{}, err
 	}
-	state, epoch, err := s.accountAndEpoch(cmd.Tenant, cmd.Account)
+	accountState, epoch, err := s.accountAndEpoch(cmd.Tenant, cmd.Account)
 	if err != nil {
 		return account.Decision{}, err
 	}
@@ -68,46 +68,46 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 	if policy.FingerprintKey, err = s.FingerprintKey(); err != nil {
 		return account.Decision{}, err
 	}
-	if level.Number >= levelFoldedNames && policy.FoldNames && (cmd.Create != nil || cmd.Enrol != nil) && (state == nil || state.Phantom) {
+	if level.Number >= levelFoldedNames && policy.FoldNames && (cmd.Create != nil || cmd.Enrol != nil) && (accountState == nil || accountState.Phantom) {
 		if policy.Twin, err = s.isOtherSpellingOfAccount(cmd.Tenant, cmd.Account); err != nil {
 			return account.Decision{}, err
 		}
 	}
 	if policy.AllowWebReset && (cmd.ResetPassword != nil || cmd.RedeemGrant != nil) {
-		if policy.IsOfficer, err = s.IsOfficersAccount(cmd.Tenant, cmd.Account, state); err != nil {
+		if policy.IsOfficer, err = s.IsOfficersAccount(cmd.Tenant, cmd.Account, accountState); err != nil {
 			return account.Decision{}, err
 		}
 	}
 	if policy.PersonTaken, err = s.isPersonTaken(cmd); err != nil {
 		return account.Decision{}, err
 	}
-	if state != nil && cmd.NeedsSessions(state) {
-		if state.Sessions, err = s.Sessions(cmd.Tenant, cmd.Account); err != nil {
+	if accountState != nil && cmd.NeedsSessions(accountState) {
+		if accountState.Sessions, err = s.Sessions(cmd.Tenant, cmd.Account); err != nil {
 			return account.Decision{}, err
 		}
 	}
 
-	d := account.Apply(policy, state, cmd)
+	decision := account.Apply(policy, accountState, cmd)
 	if level.Number >= levelRefusesUnreadableStates {
-		d = account.Readable(d, state, cmd)
+		decision = account.Readable(decision, accountState, cmd)
 	}
 
 	rotation, err := s.Rotation()
 	if err != nil {
 		return account.Decision{}, err
 	}
-	d.ApplyRotation(rotation, state, cmd)
-	if level.Number >= LevelAuditDetails && d.Entry != nil {
-		d.Entry.Detail = joinDetails(describeCircumstances(policy.LogPolicy, state, cmd, &d), d.Entry.Detail)
+	decision.ApplyRotation(rotation, accountState, cmd)
+	if level.Number >= LevelAuditDetails && decision.Entry != nil {
+		decision.Entry.Detail = joinDetails(describeCircumstances(policy.LogPolicy, accountState, cmd, &decision), decision.Entry.Detail)
 	}
-	d.RecordSignIn(policy, state, cmd)
-	if d.Next != nil {
-		d.Next.Epoch = epoch.Number
+	decision.RecordSignIn(policy, accountState, cmd)
+	if decision.Next != nil {
+		decision.Next.Epoch = epoch.Number
 	}
-	if d.Next != nil && state == nil {
-		d.Next.Tightenings, err = s.readTightenings(cmd.Tenant)
+	if decision.Next != nil && accountState == nil {
+		decision.Next.Tightenings, err = s.readTightenings(cmd.Tenant)
 	}
-	return d, err
+	return decision, err
 }
 
 // accountCommand adapts an account.Command to the interface command.
@@ -121,15 +121,15 @@ func (c *accountCommand) check() error {
 	if strings.Contains(c.Tenant, "\x00") { // it ends the tenant in the keys of the state
 		return fmt.Errorf("a tenant can't be named %q: the name contains a zero byte", c.Tenant)
 	}
-	if q := (*account.Command)(c).Protecting(); q != nil && len(q.Prior) > 0 {
-		if err := Decode(q.Prior, &Prior{}); err != nil {
+	if protect := (*account.Command)(c).Protecting(); protect != nil && len(protect.Prior) > 0 {
+		if err := Decode(protect.Prior, &Prior{}); err != nil {
 			return fmt.Errorf("decoding the account's saved settings from before two-factor protection: %w", err)
 		}
 	}
 	return nil
 }
 
-func (c *accountCommand) apply(m *Machine, tx Tx) (Applied, error) {
+func (c *accountCommand) apply(machine *Machine, tx Tx) (Applied, error) {
 	cmd := (*account.Command)(c)
 	if !cmd.Strict { // a compromised node could clear Strict to delete accounts at once, so the level overrides it
 		var err error
@@ -199,11 +199,11 @@ func (c *accountCommand) apply(m *Machine, tx Tx) (Applied, error) {
 			indexRefusals(tx, cmd, &decision)
 			writeSessions(tx, cmd, &decision)
 			if len(decision.Notices) > 0 {
-				callHook(m.Noticed, cmd.Tenant, cmd.Account)
+				callHook(machine.Noticed, cmd.Tenant, cmd.Account)
 			}
 			key := accountKey(cmd.Tenant, cmd.Account)
-			if q := cmd.Protecting(); q != nil && decision.Keeps {
-				tx.Set(priorKey(q.PriorDay, cmd.Tenant, cmd.Account), q.Prior)
+			if protect := cmd.Protecting(); protect != nil && decision.Keeps {
+				tx.Set(priorKey(protect.PriorDay, cmd.Tenant, cmd.Account), protect.Prior)
 			}
 			switch {
 			case decision.Erase:
@@ -215,7 +215,7 @@ func (c *accountCommand) apply(m *Machine, tx Tx) (Applied, error) {
 				tx.Set(key, account.EncodeState(decision.Next))
 			}
 			if canRemoveSeeds(cmd) && (decision.Erase || decision.Next != nil) {
-				callHook(m.Changed, cmd.Tenant, cmd.Account)
+				callHook(machine.Changed, cmd.Tenant, cmd.Account)
 			}
 			return Encode(decision.Result)
 		},

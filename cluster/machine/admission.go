@@ -13,19 +13,19 @@ import (
 // by the signed changes of the operators since the cluster was created.
 
 // Admission returns the encoded proof that operators have admitted a member, or nil if the state no longer has it.
-func (*Machine) Admission(r Reader, node string) ([]byte, error) {
-	s := State{r}
-	m, _, err := readRecord[Member](s, memberPrefix+node)
+func (*Machine) Admission(reader Reader, node string) ([]byte, error) {
+	state := State{reader}
+	member, _, err := readRecord[Member](state, memberPrefix+node)
 	if err != nil {
 		return nil, err
 	}
-	last, found, err := s.findAdmission(node)
-	if err != nil || !found || !bytes.Equal(last.Act.ApproveNode.Member.IdentityKey, m.IdentityKey) {
+	last, found, err := state.findAdmission(node)
+	if err != nil || !found || !bytes.Equal(last.Act.ApproveNode.Member.IdentityKey, member.IdentityKey) {
 		return nil, err
 	}
 	var orders []Proposal
 	for number := range last.Roster {
-		next, found, err := s.NextRoster(number)
+		next, found, err := state.NextRoster(number)
 		if err != nil {
 			return nil, err
 		}
@@ -37,39 +37,39 @@ func (*Machine) Admission(r Reader, node string) ([]byte, error) {
 }
 
 // findAdmission finds the newest proposal that has let a node in.
-func (s State) findAdmission(node string) (p Proposal, found bool, err error) {
+func (s State) findAdmission(node string) (order Proposal, found bool, err error) {
 	all, err := s.Proposals()
-	for _, o := range all {
-		if a := o.Act.ApproveNode; a != nil && a.Member.ID == node && o.Outcome == account.Done.String() && o.Ended >= p.Ended {
-			p, found = o, true
+	for _, other := range all {
+		if approval := other.Act.ApproveNode; approval != nil && approval.Member.ID == node && other.Outcome == account.Done.String() && other.Ended >= order.Ended {
+			order, found = other, true
 		}
 	}
-	return p, found, err
+	return order, found, err
 }
 
 // Admitted verifies that a node may be a member, and returns its identity key (PKIX DER). If the state doesn't know the
 // node, it checks admission, which is the operators' signed approval as another node has sent it. A cluster of an
 // earlier release may have no operators to check that against: for an unknown node, it then returns a nil key and no
 // error.
-func (*Machine) Admitted(r Reader, node string, admission []byte) (key []byte, err error) {
-	s := State{r}
-	m, found, err := readRecord[Member](s, memberPrefix+node)
-	if err != nil || found && !m.Retired {
-		return m.IdentityKey, err
+func (*Machine) Admitted(reader Reader, node string, admission []byte) (key []byte, err error) {
+	state := State{reader}
+	member, found, err := readRecord[Member](state, memberPrefix+node)
+	if err != nil || found && !member.Retired {
+		return member.IdentityKey, err
 	}
 	if found {
 		return nil, fmt.Errorf("node %s was removed", node)
 	}
 
-	roster, found, err := s.Roster()
+	roster, found, err := state.Roster()
 	if err != nil || !found {
 		return nil, err
 	}
-	if own, found, err := s.findAdmission(node); err != nil || found {
+	if own, found, err := state.findAdmission(node); err != nil || found {
 		return own.Act.ApproveNode.Member.IdentityKey, err
 	}
 
-	info, _, err := s.Cluster()
+	info, _, err := state.Cluster()
 	if err != nil {
 		return nil, err
 	}
@@ -78,18 +78,18 @@ func (*Machine) Admitted(r Reader, node string, admission []byte) (key []byte, e
 		return nil, fmt.Errorf("reading the admission of node %s: %w", node, err)
 	}
 
-	for _, p := range orders {
-		if p.Roster < roster.Number { // it was before this state
+	for _, order := range orders {
+		if order.Roster < roster.Number { // it was before this state
 			continue
 		}
-		if err := roster.Verify(info.ID, &p); err != nil {
+		if err := roster.Verify(info.ID, &order); err != nil {
 			return nil, fmt.Errorf("the admission of node %s: %w", node, err)
 		}
-		if next := p.Act.SetRoster; next != nil {
+		if next := order.Act.SetRoster; next != nil {
 			next.Roster.Number = roster.Number + 1
 			roster = next.Roster
-		} else if a := p.Act.ApproveNode; a != nil && a.Member.ID == node {
-			return a.Member.IdentityKey, nil
+		} else if approval := order.Act.ApproveNode; approval != nil && approval.Member.ID == node {
+			return approval.Member.IdentityKey, nil
 		}
 	}
 	return nil, errors.New("node " + node + " is not a member, and operators haven't approved adding it")
@@ -101,9 +101,9 @@ func (s State) Introduced() (map[string][]byte, error) {
 	keys := map[string][]byte{}
 	err := scanRecords(s, orderPrefix+"node/", func(id string, p Proposal) { keys[id] = p.Act.ApproveNode.Member.IdentityKey })
 	members, merr := s.Members()
-	for _, m := range members {
-		if keys[m.ID] = m.IdentityKey; m.Retired {
-			delete(keys, m.ID)
+	for _, member := range members {
+		if keys[member.ID] = member.IdentityKey; member.Retired {
+			delete(keys, member.ID)
 		}
 	}
 	return keys, errors.Join(err, merr)

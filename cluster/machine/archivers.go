@@ -23,8 +23,8 @@ func (s State) Archivers() (all []Archiver, err error) {
 		return nil, err
 	}
 	clients, err := s.Clients()
-	return slices.DeleteFunc(all, func(a Archiver) bool {
-		return !slices.ContainsFunc(clients, func(c Client) bool { return c.Identity == a.Client && !c.Suspended && !c.Replaced })
+	return slices.DeleteFunc(all, func(archiver Archiver) bool {
+		return !slices.ContainsFunc(clients, func(c Client) bool { return c.Identity == archiver.Client && !c.Suspended && !c.Replaced })
 	}), err
 }
 
@@ -36,19 +36,19 @@ type ArchiveRun struct {
 }
 
 func (a *Archive) decideArchiveRun(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{
+	result := decision{entryDraft: entryDraft{
 		operation: "record-archive-run", subject: a.Tree, detail: fmt.Sprintf("size %d, root %x, next within %d hours", a.Size, a.Root, a.Run.Hours),
 	}, outcome: account.RefusedByPolicy}
 	if known, err := (State{tx}).AtLeast(levelArchiveRuns); err != nil || !known {
-		return d, err
+		return result, err
 	}
 	key := []byte(archiverPrefix + a.Run.Client)
-	d.outcome, d.write = account.Done, func() {
+	result.outcome, result.write = account.Done, func() {
 		if a.Run.Hours == 0 {
 			tx.Delete(key)
 			return
 		}
 		tx.Set(key, Encode(Archiver{a.Run.Client, now, now + account.Time(a.Run.Hours)*dayLength/24}))
 	}
-	return d, nil
+	return result, nil
 }

@@ -64,22 +64,22 @@ func (q *RetireAuthority) orderName(uint32) string { return authorityOrderName(q
 func (q *RetireAuthority) changedRecord() string { return orderPrefix + authorityOrderName(q.Version) }
 
 func (q *RetireAuthority) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{
+	result := decision{entryDraft: entryDraft{
 		operation: "retire-authority", detail: fmt.Sprintf("before version %d, %d unconfirmed", q.Version, len(q.Unconfirmed)+int(q.More)),
 	}, outcome: account.Conflict}
 	sets, err := State{tx}.KeySets()
 	if active := sets.Active(); len(sets.Trusted()) > 1 && active.Version == q.Version && sha256.Sum256(active.Root) == q.Root {
-		d.outcome, d.write = account.Done, func() {} // the proposal is kept as an order
+		result.outcome, result.write = account.Done, func() {} // the proposal is kept as an order
 	}
-	return d, err
+	return result, err
 }
 
 // AuthorityOrder returns the approved proposal to retire the old root certificates, if the safe has yet to carry it
 // out.
-func (s State) AuthorityOrder() (p Proposal, found bool, err error) {
+func (s State) AuthorityOrder() (order Proposal, found bool, err error) {
 	sets, err := s.KeySets()
 	if err != nil || len(sets.Trusted()) == 1 {
-		return p, false, err
+		return order, false, err
 	}
 	return s.readOrder(authorityOrderName(sets.Active().Version))
 }
@@ -91,33 +91,33 @@ type EndRoots struct {
 }
 
 func (q *EndRoots) decide(tx Tx, now account.Time) (decision, error) {
-	s := State{tx}
-	sets, errSets := s.KeySets()
-	safe, errSafe := s.Safe()
-	_, isApproved, errOrder := s.AuthorityOrder()
+	state := State{tx}
+	sets, errSets := state.KeySets()
+	safe, errSafe := state.Safe()
+	_, isApproved, errOrder := state.AuthorityOrder()
 	set := sets.Active()
-	d := decision{entryDraft: entryDraft{operation: "end-authority", key: hsm.KeyAuthority, version: sets.Trusted()[0].Version}}
+	result := decision{entryDraft: entryDraft{operation: "end-authority", key: hsm.KeyAuthority, version: sets.Trusted()[0].Version}}
 	switch err := errors.Join(errSets, errSafe, errOrder); {
 	case err != nil:
-		return d, err
+		return result, err
 	case !isApproved:
-		d.outcome = account.NotFound
+		result.outcome = account.NotFound
 	case !Signed(safe, EndRootsText(sha256.Sum256(set.Root)), q.Signature):
-		d.outcome = account.BadSignature
+		result.outcome = account.BadSignature
 	default:
-		d.outcome, d.moreEntries = account.Done, []entryDraft{{operation: "activate-key", key: hsm.KeyAuthority, version: set.Version}}
+		result.outcome, result.moreEntries = account.Done, []entryDraft{{operation: "activate-key", key: hsm.KeyAuthority, version: set.Version}}
 		set.EndSignature, set.Switched = q.Signature, now
-		d.write = func() { tx.Set(keySetKey(set.Version), Encode(set)) }
+		result.write = func() { tx.Set(keySetKey(set.Version), Encode(set)) }
 	}
-	return d, nil
+	return result, nil
 }
 
 // findLoggedVersion returns the key version to put into the log entry. If the draft names none, that is 1. For the
 // certificate authority's key, it is then the version of the root that currently certifies the nodes.
-func (e entryDraft) findLoggedVersion(s State) (uint32, error) {
+func (e entryDraft) findLoggedVersion(state State) (uint32, error) {
 	if e.key != hsm.KeyAuthority || e.version != 0 {
 		return cmp.Or(e.version, 1), nil
 	}
-	sets, err := s.KeySets()
+	sets, err := state.KeySets()
 	return sets.Trusted()[0].Version, err
 }

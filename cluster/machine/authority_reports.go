@@ -70,16 +70,16 @@ func (q *ReportRoots) check(string) error {
 }
 
 func (q *ReportRoots) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: "report-roots", subject: q.Identity, detail: "not told"}, outcome: account.Exists}
+	result := decision{entryDraft: entryDraft{operation: "report-roots", subject: q.Identity, detail: "not told"}, outcome: account.Exists}
 	if q.Roots != (RootRange{}) {
-		d.detail = fmt.Sprintf("versions %d to %d", q.Roots.Oldest, q.Roots.Newest)
+		result.detail = fmt.Sprintf("versions %d to %d", q.Roots.Oldest, q.Roots.Newest)
 	}
 	last, err := State{tx}.RootReport(q.Identity)
 	if err != nil || !q.IsNews(last, now) {
-		return d, err
+		return result, err
 	}
-	d.outcome = account.Done
+	result.outcome = account.Done
 	next := RootReport{Roots: q.Roots, At: now, IsSetback: q.Roots.isBehind(last.Roots)}
-	d.write = func() { tx.Set([]byte(rootReportPrefix+q.Identity), Encode(next)) }
-	return d, nil
+	result.write = func() { tx.Set([]byte(rootReportPrefix+q.Identity), Encode(next)) }
+	return result, nil
 }

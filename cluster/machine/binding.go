@@ -9,13 +9,13 @@ import (
 )
 
 // Binding returns the tenant, account, credential and version to which the module binds a credential's seed.
-func Binding(tenant, name string, c *account.Credential) hsm.Binding {
-	return hsm.Binding{Tenant: tenant, Account: name, Credential: c.ID, Version: c.SeedVersion}
+func Binding(tenant, name string, credential *account.Credential) hsm.Binding {
+	return hsm.Binding{Tenant: tenant, Account: name, Credential: credential.ID, Version: credential.SeedVersion}
 }
 
 // WebhookBinding returns the hsm.Binding under which a webhook's secret is sealed.
-func WebhookBinding(tenant string, d Destination, version uint32) hsm.Binding {
-	return hsm.WebhookBinding(tenant, d.String(), version)
+func WebhookBinding(tenant string, destination Destination, version uint32) hsm.Binding {
+	return hsm.WebhookBinding(tenant, destination.String(), version)
 }
 
 // PlacedSeed is a sealed seed together with its binding, which says whose seed it is.

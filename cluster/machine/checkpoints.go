@@ -108,29 +108,29 @@ func (i *Intent) Due(head audit.Head, at account.Time) bool {
 	return at-i.Time >= minIntentInterval
 }
 
-func (*Intend) apply(tx Tx, c *LogCommand, _ Cluster) (Applied, error) {
+func (*Intend) apply(tx Tx, cmd *LogCommand, _ Cluster) (Applied, error) {
 	old, err := State{tx}.Intent()
 	if err != nil {
 		return Applied{}, err
 	}
 	head := tx.LogHead()
-	if head.Size == 0 || !old.Due(head.Head, c.Time) {
+	if head.Size == 0 || !old.Due(head.Head, cmd.Time) {
 		return Applied{}, nil
 	}
 	tx.Set([]byte(intentRecord), Encode(Intent{
-		Tree: head.Tree, Size: head.Size, Root: head.Root, Effects: head.Effects, Time: max(c.Time, old.Time),
+		Tree: head.Tree, Size: head.Size, Root: head.Root, Effects: head.Effects, Time: max(cmd.Time, old.Time),
 	}))
 	return Applied{}, nil
 }
 
-func (s *Sign) apply(tx Tx, c *LogCommand, info Cluster) (Applied, error) {
-	return Applied{}, s.addVote(tx, c.Node, c.Time, info)
+func (s *Sign) apply(tx Tx, cmd *LogCommand, info Cluster) (Applied, error) {
+	return Applied{}, s.addVote(tx, cmd.Node, cmd.Time, info)
 }
 
 // addVote adds a node's signature to the checkpoint in progress, and publishes the checkpoint once a majority agrees.
 func (s *Sign) addVote(tx Tx, node string, now account.Time, info Cluster) error {
-	i, err := State{tx}.Intent()
-	if err != nil || i.Tree == "" || i.Tree != s.Tree || i.Size != s.Size || i.SignedBy(node) {
+	intent, err := State{tx}.Intent()
+	if err != nil || intent.Tree == "" || intent.Tree != s.Tree || intent.Size != s.Size || intent.SignedBy(node) {
 		return err
 	}
 	members, err := State{tx}.Members()
@@ -139,9 +139,9 @@ func (s *Sign) addVote(tx Tx, node string, now account.Time, info Cluster) error
 	}
 
 	voters := map[string]Member{}
-	for _, m := range members {
-		if m.Votes() {
-			voters[m.ID] = m
+	for _, member := range members {
+		if member.Votes() {
+			voters[member.ID] = member
 		}
 	}
 
@@ -150,24 +150,24 @@ func (s *Sign) addVote(tx Tx, node string, now account.Time, info Cluster) error
 		sure && !voters[node].hasSigned(info.TrustDomain, s.EffectsText(info.TrustDomain), s.EffectsSignature) {
 		return err
 	}
-	i.Signed = append(i.Signed, Vote{Node: node, Root: s.Root, Effects: s.Effects, Log: s.Log, Cosigner: s.Cosigner})
-	slices.SortFunc(i.Signed, func(a, b Vote) int { return strings.Compare(a.Node, b.Node) })
+	intent.Signed = append(intent.Signed, Vote{Node: node, Root: s.Root, Effects: s.Effects, Log: s.Log, Cosigner: s.Cosigner})
+	slices.SortFunc(intent.Signed, func(a, b Vote) int { return strings.Compare(a.Node, b.Node) })
 
 	// A member that signed and was removed since is no part of the majority.
-	i.Signed = slices.DeleteFunc(i.Signed, func(v Vote) bool { return voters[v.Node].ID == "" })
-	if agreed := i.votesFor(s.Root, s.Effects); len(agreed) >= audit.Majority(len(voters)) {
-		if s.Root != i.Root || s.Effects != i.Effects {
-			return i.divergenceError(tx, s, agreed)
+	intent.Signed = slices.DeleteFunc(intent.Signed, func(v Vote) bool { return voters[v.Node].ID == "" })
+	if agreed := intent.votesFor(s.Root, s.Effects); len(agreed) >= audit.Majority(len(voters)) {
+		if s.Root != intent.Root || s.Effects != intent.Effects {
+			return intent.divergenceError(tx, s, agreed)
 		}
-		i.Published = true
-		if err := i.publishCheckpoint(tx, agreed, now); err != nil {
+		intent.Published = true
+		if err := intent.publishCheckpoint(tx, agreed, now); err != nil {
 			return err
 		}
-		if err := improveHandovers(tx, i.Tree, agreed, voters); err != nil {
+		if err := improveHandovers(tx, intent.Tree, agreed, voters); err != nil {
 			return err
 		}
 	}
-	tx.Set([]byte(intentRecord), Encode(i))
+	tx.Set([]byte(intentRecord), Encode(intent))
 	return nil
 }
 
@@ -178,33 +178,33 @@ func (s *Sign) EffectsText(trustDomain string) []byte {
 }
 
 // isSignedBy checks both signature lines with the member's key. A member whose key can't be read has no vote.
-func (s *Sign) isSignedBy(m Member, trustDomain string) bool {
-	key, err := x509.ParsePKIXPublicKey(m.LogKey)
+func (s *Sign) isSignedBy(member Member, trustDomain string) bool {
+	key, err := x509.ParsePKIXPublicKey(member.LogKey)
 	if err != nil {
 		return false
 	}
 	text := audit.CheckpointText(audit.Origin(trustDomain, s.Tree), s.Size, s.Root)
 	lines := audit.Signatures{Log: s.Log, Cosigner: s.Cosigner}
-	return lines.Check(text, audit.CosignerName(trustDomain, m.ID), key) == nil
+	return lines.Check(text, audit.CosignerName(trustDomain, member.ID), key) == nil
 }
 
 // publishCheckpoint writes the checkpoint with the signatures of those that agreed.
 func (i *Intent) publishCheckpoint(tx Tx, agreed []Vote, now account.Time) error {
-	c, err := State{tx}.Checkpoint(i.Tree)
+	checkpoint, err := State{tx}.Checkpoint(i.Tree)
 	if err != nil {
 		return err
 	}
-	if c.Size != i.Size { // one more signature leaves the witnesses' as they are
-		c = Checkpoint{Tree: i.Tree, Size: i.Size, Root: i.Root, Time: now}
+	if checkpoint.Size != i.Size { // one more signature leaves the witnesses' as they are
+		checkpoint = Checkpoint{Tree: i.Tree, Size: i.Size, Root: i.Root, Time: now}
 	}
-	c.Lines = nil
-	for _, v := range agreed {
-		c.Lines = append(c.Lines, v.Log)
+	checkpoint.Lines = nil
+	for _, vote := range agreed {
+		checkpoint.Lines = append(checkpoint.Lines, vote.Log)
 	}
-	for _, v := range agreed {
-		c.Lines = append(c.Lines, v.Cosigner)
+	for _, vote := range agreed {
+		checkpoint.Lines = append(checkpoint.Lines, vote.Cosigner)
 	}
-	tx.Set([]byte(checkpointPrefix+i.Tree), Encode(c))
+	tx.Set([]byte(checkpointPrefix+i.Tree), Encode(checkpoint))
 	return nil
 }
 
@@ -214,31 +214,31 @@ func (i *Intent) SignedBy(node string) bool {
 }
 
 func (i *Intent) votesFor(root, effects [32]byte) (agreed []Vote) {
-	for _, v := range i.Signed {
-		if v.Root == root && v.Effects == effects {
-			agreed = append(agreed, v)
+	for _, vote := range i.Signed {
+		if vote.Root == root && vote.Effects == effects {
+			agreed = append(agreed, vote)
 		}
 	}
 	return agreed
 }
 
 // divergenceError is the error that stops this node, because its state differs from the majority's.
-func (i *Intent) divergenceError(tx Tx, s *Sign, agreed []Vote) error {
-	c, err := State{tx}.Checkpoint(i.Tree)
+func (i *Intent) divergenceError(tx Tx, sign *Sign, agreed []Vote) error {
+	checkpoint, err := State{tx}.Checkpoint(i.Tree)
 	if err != nil {
 		return err
 	}
 	names := make([]string, len(agreed))
-	for n, v := range agreed {
-		names[n] = v.Node
+	for n, vote := range agreed {
+		names[n] = vote.Node
 	}
-	what := fmt.Sprintf("root %x, and %x here", s.Root, i.Root)
-	if s.Root == i.Root {
-		what = fmt.Sprintf("the same root and another state, %x, and %x here", s.Effects, i.Effects)
+	what := fmt.Sprintf("root %x, and %x here", sign.Root, i.Root)
+	if sign.Root == i.Root {
+		what = fmt.Sprintf("the same root and another state, %x, and %x here", sign.Effects, i.Effects)
 	}
 	return fmt.Errorf("this node's state differs from the cluster's: at size %d of the log's tree %s, %s have %s; they "+
 		"agreed at size %d. The state of this node was changed or damaged: remove the node, and let a new one join",
-		i.Size, i.Tree, strings.Join(names, ", "), what, c.Size)
+		i.Size, i.Tree, strings.Join(names, ", "), what, checkpoint.Size)
 }
 
 // Text returns the signed body of the checkpoint (C2SP tlog-checkpoint).
@@ -249,14 +249,14 @@ func (c *Checkpoint) Text(trustDomain string) string {
 // Signers returns the ids of the members that have a valid signature on the checkpoint.
 func (c *Checkpoint) Signers(trustDomain string, members []Member) (signed []string) {
 	text := c.Text(trustDomain)
-	for _, m := range members {
-		key, err := x509.ParsePKIXPublicKey(m.LogKey)
+	for _, member := range members {
+		key, err := x509.ParsePKIXPublicKey(member.LogKey)
 		if err != nil {
 			continue
 		}
-		vkey, err := audit.CosignerVerifierKey(audit.CosignerName(trustDomain, m.ID), key)
+		vkey, err := audit.CosignerVerifierKey(audit.CosignerName(trustDomain, member.ID), key)
 		if err == nil && slices.ContainsFunc(c.Lines, func(line string) bool { return audit.CheckLine(text, line, vkey) == nil }) {
-			signed = append(signed, m.ID)
+			signed = append(signed, member.ID)
 		}
 	}
 	return signed
@@ -265,8 +265,8 @@ func (c *Checkpoint) Signers(trustDomain string, members []Member) (signed []str
 // Note is the checkpoint with all its signatures (C2SP signed-note).
 func (c *Checkpoint) Note(trustDomain string) []byte {
 	lines := slices.Clone(c.Lines)
-	for _, w := range c.Witnesses {
-		lines = append(lines, w.Line)
+	for _, cosignature := range c.Witnesses {
+		lines = append(lines, cosignature.Line)
 	}
 	return audit.Checkpoint(c.Text(trustDomain), lines...)
 }

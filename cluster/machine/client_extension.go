@@ -44,18 +44,18 @@ func (q *ExtendClients) operationName() string {
 
 // textLines describes the extension for operators to sign. It lists the keys of suspended clients only: any other
 // client could renew its key meanwhile, which would change the text before it is signed.
-func (q *ExtendClients) textLines(s State) ([]string, error) {
-	all, err := s.Clients()
+func (q *ExtendClients) textLines(state State) ([]string, error) {
+	all, err := state.Clients()
 	lines := []string{"act: " + q.operationName()}
-	for _, a := range q.Clients {
-		lines = append(lines, "client: "+quoteASCII(a.Identity))
-		for _, c := range all {
-			if c.Identity != a.Identity || c.Replaced {
+	for _, term := range q.Clients {
+		lines = append(lines, "client: "+quoteASCII(term.Identity))
+		for _, client := range all {
+			if client.Identity != term.Identity || client.Replaced {
 				continue
 			}
-			lines = append(lines, "renew until: "+rfc3339(c.RenewUntil)+" -> "+rfc3339(a.Until))
-			if c.Suspended {
-				lines = append(lines, c.keyLine())
+			lines = append(lines, "renew until: "+rfc3339(client.RenewUntil)+" -> "+rfc3339(term.Until))
+			if client.Suspended {
+				lines = append(lines, client.keyLine())
 			}
 		}
 	}
@@ -66,54 +66,54 @@ func (q *ExtendClients) textLines(s State) ([]string, error) {
 }
 
 // Fits reports whether the text that operators would sign for this extension is within a proposal's size limit.
-func (q *ExtendClients) Fits(s State) (bool, error) { return fitsIntoProposal(s, q) }
+func (q *ExtendClients) Fits(state State) (bool, error) { return fitsIntoProposal(state, q) }
 
 // decide extends the admissions of all listed clients, or of none. Each has its entry in the log.
 func (q *ExtendClients) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: q.operationName()}, outcome: account.RefusedByPolicy}
+	result := decision{entryDraft: entryDraft{operation: q.operationName()}, outcome: account.RefusedByPolicy}
 	if known, err := (State{tx}).AtLeast(levelExtendClients); err != nil || !known || q.check("") != nil {
-		return d, err
+		return result, err
 	}
 	all, err := State{tx}.Clients()
 	if err != nil {
-		return d, err
+		return result, err
 	}
 
 	var changed []Client
 	var uses []entryDraft
-	for _, a := range q.Clients {
-		d.subject = a.Identity
+	for _, term := range q.Clients {
+		result.subject = term.Identity
 		switch {
-		case !slices.ContainsFunc(all, func(c Client) bool { return c.Identity == a.Identity }):
-			d.subject, d.outcome = "", account.NotFound
-			return d, nil
-		case now >= a.Until:
-			d.outcome = account.Expired
-			return d, nil
+		case !slices.ContainsFunc(all, func(c Client) bool { return c.Identity == term.Identity }):
+			result.subject, result.outcome = "", account.NotFound
+			return result, nil
+		case now >= term.Until:
+			result.outcome = account.Expired
+			return result, nil
 		}
-		for _, c := range all {
-			if c.Identity != a.Identity {
+		for _, client := range all {
+			if client.Identity != term.Identity {
 				continue
 			}
-			c.RenewUntil, c.Life, c.Suspended = a.Until, cmp.Or(q.Life, c.Life), c.Suspended && !q.Reopen
-			if !c.Replaced {
-				c.Ends = c.keyExpiryFrom(now)
+			client.RenewUntil, client.Life, client.Suspended = term.Until, cmp.Or(q.Life, client.Life), client.Suspended && !q.Reopen
+			if !client.Replaced {
+				client.Ends = client.keyExpiryFrom(now)
 				uses = append(uses, entryDraft{
-					operation: q.operationName(), subject: c.Identity,
-					detail: fmt.Sprintf("key sha256 %x, renewed until %s, %s", c.Key, rfc3339(a.Until), KeyLifeLine(c.KeyLifetime())),
+					operation: q.operationName(), subject: client.Identity,
+					detail: fmt.Sprintf("key sha256 %x, renewed until %s, %s", client.Key, rfc3339(term.Until), KeyLifeLine(client.KeyLifetime())),
 				})
 			}
-			changed = append(changed, c)
+			changed = append(changed, client)
 		}
 	}
 
-	if d.outcome = account.Done; len(uses) > 0 {
-		d.entryDraft, d.moreEntries = uses[0], uses[1:]
+	if result.outcome = account.Done; len(uses) > 0 {
+		result.entryDraft, result.moreEntries = uses[0], uses[1:]
 	}
-	d.write = func() {
-		for _, c := range changed {
-			tx.Set(clientKey(c.Key), Encode(c))
+	result.write = func() {
+		for _, client := range changed {
+			tx.Set(clientKey(client.Key), Encode(client))
 		}
 	}
-	return d, nil
+	return result, nil
 }

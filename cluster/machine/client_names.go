@@ -35,19 +35,19 @@ func (a *AdmitClient) checkNamesGrant() error {
 
 // withholdNames revokes an auditor's rights to read account names and to search by name, for all its keys.
 func withholdNames(tx Tx, identity string) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: opWithholdNames, subject: identity}, outcome: account.NotFound}
+	result := decision{entryDraft: entryDraft{operation: opWithholdNames, subject: identity}, outcome: account.NotFound}
 	all, err := State{tx}.Clients()
 	keys := slices.DeleteFunc(all, func(c Client) bool { return c.Identity != identity })
 	if err != nil || len(keys) == 0 {
-		return d, err
+		return result, err
 	}
 
-	d.outcome = account.Done
-	d.write = func() {
-		for _, c := range keys {
-			c.NamesOf, c.NoNameSearch = nil, true
-			tx.Set(clientKey(c.Key), Encode(c))
+	result.outcome = account.Done
+	result.write = func() {
+		for _, client := range keys {
+			client.NamesOf, client.NoNameSearch = nil, true
+			tx.Set(clientKey(client.Key), Encode(client))
 		}
 	}
-	return d, nil
+	return result, nil
 }

@@ -36,26 +36,26 @@ func (s ClientState) Expired() bool {
 }
 
 // ClientState returns whether a client's key works at the given time, and if not, why.
-func (s State) ClientState(c *Client, now account.Time) (ClientState, error) {
+func (s State) ClientState(client *Client, now account.Time) (ClientState, error) {
 	grace, err := s.AtLeast(levelExpiredKeysRenew)
 	closed := false
-	if tenant, _ := c.tenantAndRole(); err == nil && tenant != "" {
+	if tenant, _ := client.tenantAndRole(); err == nil && tenant != "" {
 		closed, err = s.TenantSuspended(tenant)
 	}
 	switch {
 	case err != nil:
 		return "", err
-	case c.Suspended || closed:
+	case client.Suspended || closed:
 		return ClientSuspended, nil
-	case c.Replaced:
+	case client.Replaced:
 		return ClientReplaced, nil
-	case now >= c.RenewUntil:
+	case now >= client.RenewUntil:
 		return ClientAdmissionEnded, nil
-	case now >= c.Ends && grace && now < c.Ends+keyGrace:
+	case now >= client.Ends && grace && now < client.Ends+keyGrace:
 		return ClientRenewable, nil
-	case now >= c.Ends:
+	case now >= client.Ends:
 		return ClientExpired, nil
-	case c.Ends < c.RenewUntil && c.Ends-now < min(c.KeyLifetime()*3/7, maxOverdue):
+	case client.Ends < client.RenewUntil && client.Ends-now < min(client.KeyLifetime()*3/7, maxOverdue):
 		return ClientRenewalOverdue, nil
 	}
 	return ClientWorking, nil

@@ -45,7 +45,7 @@ func clientKey(key [sha256.Size]byte) []byte {
 }
 
 // Client reads the client with a key; found is false when no operators have admitted it.
-func (s State) Client(key [sha256.Size]byte) (c Client, found bool, err error) {
+func (s State) Client(key [sha256.Size]byte) (client Client, found bool, err error) {
 	return readRecord[Client](s, string(clientKey(key)))
 }
 
@@ -76,8 +76,8 @@ func (a *AdmitClient) check(string) error {
 	return errors.Join(CheckKeyLife(a.Life), a.checkNamesGrant())
 }
 
-func (a *AdmitClient) textLines(s State) ([]string, error) {
-	former, err := s.keyLinesOf(a.Identity)
+func (a *AdmitClient) textLines(state State) ([]string, error) {
+	former, err := state.keyLinesOf(a.Identity)
 	lines := []string{
 		"act: admit-client", "client: " + quoteASCII(a.Identity), fmt.Sprintf("key: SHA-256 %x", a.Key),
 		"renew until: " + rfc3339(a.RenewUntil),
@@ -97,9 +97,9 @@ func (a *AdmitClient) textLines(s State) ([]string, error) {
 // keyLinesOf describes a client's present keys, for the text of a proposal.
 func (s State) keyLinesOf(identity string) (lines []string, err error) {
 	all, err := s.Clients()
-	for _, c := range all {
-		if c.Identity == identity && !c.Replaced {
-			lines = append(lines, c.keyLine())
+	for _, client := range all {
+		if client.Identity == identity && !client.Replaced {
+			lines = append(lines, client.keyLine())
 		}
 	}
 	return lines, err
@@ -117,46 +117,46 @@ func (c *Client) keyLine() string {
 }
 
 func (a *AdmitClient) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{
+	result := decision{entryDraft: entryDraft{
 		operation: "admit-client", subject: a.Identity,
 		detail: fmt.Sprintf("key sha256 %x, renewed until %s", a.Key, rfc3339(a.RenewUntil)),
 	}, outcome: account.Exists}
 	known, found, err := State{tx}.Client(a.Key)
 	if err != nil {
-		return d, err
+		return result, err
 	}
 	extends, err := State{tx}.AtLeast(levelAdmitExtendsClient)
 	if err != nil || found && (!extends || known.Identity != a.Identity || known.Replaced || known.Suspended) {
-		return d, err
+		return result, err
 	}
 	if chosen, err := (State{tx}).AtLeast(levelChosenKeyLife); err != nil || a.Life != 0 && !chosen {
-		d.outcome = account.RefusedByPolicy
-		return d, err
+		result.outcome = account.RefusedByPolicy
+		return result, err
 	}
 
 	if a.Life != 0 {
-		d.detail += ", " + KeyLifeLine(a.Life)
+		result.detail += ", " + KeyLifeLine(a.Life)
 	}
 	if len(a.NamesOf) > 0 {
-		d.detail += ", " + NamesGrantLine(a.NamesOf)
+		result.detail += ", " + NamesGrantLine(a.NamesOf)
 	}
 	if a.NoNameSearch {
-		d.detail += ", " + noNameSearchLine
+		result.detail += ", " + noNameSearchLine
 	}
 
 	all, err := State{tx}.Clients()
-	d.outcome = account.Done
-	d.write = func() {
-		for _, c := range all {
-			if c.Identity == a.Identity {
-				tx.Delete(clientKey(c.Key))
+	result.outcome = account.Done
+	result.write = func() {
+		for _, client := range all {
+			if client.Identity == a.Identity {
+				tx.Delete(clientKey(client.Key))
 			}
 		}
-		c := Client{Identity: a.Identity, Key: a.Key, RenewUntil: a.RenewUntil, Life: a.Life, NamesOf: a.NamesOf}
-		c.Ends, c.NoNameSearch = c.keyExpiryFrom(now), a.NoNameSearch
-		tx.Set(clientKey(c.Key), Encode(c))
+		client := Client{Identity: a.Identity, Key: a.Key, RenewUntil: a.RenewUntil, Life: a.Life, NamesOf: a.NamesOf}
+		client.Ends, client.NoNameSearch = client.keyExpiryFrom(now), a.NoNameSearch
+		tx.Set(clientKey(client.Key), Encode(client))
 	}
-	return d, err
+	return result, err
 }
 
 // RenewClient replaces a client's key with a new one. Both keys must sign RenewalText, so that a node can't impersonate
@@ -196,52 +196,52 @@ func (q *RenewClient) Signed() bool {
 
 func (q *RenewClient) decide(tx Tx, now account.Time) (decision, error) {
 	key := sha256.Sum256(q.New)
-	d := decision{entryDraft: entryDraft{operation: "renew-client", detail: fmt.Sprintf("key sha256 %x", key)}}
-	d.outcome = account.BadSignature
+	result := decision{entryDraft: entryDraft{operation: "renew-client", detail: fmt.Sprintf("key sha256 %x", key)}}
+	result.outcome = account.BadSignature
 	if !q.Signed() {
-		return d, nil
+		return result, nil
 	}
-	d.outcome = account.NotFound
+	result.outcome = account.NotFound
 	old, found, err := State{tx}.Client(sha256.Sum256(q.Old))
 	if err != nil || !found {
-		return d, err
+		return result, err
 	}
 
-	d.subject = old.Identity
+	result.subject = old.Identity
 	state, err := State{tx}.ClientState(&old, now)
 	if err != nil {
-		return d, err
+		return result, err
 	}
 	known, taken, err := State{tx}.Client(key)
 	switch {
 	case err != nil:
-		return d, err
+		return result, err
 	case taken && known.Identity == old.Identity && old.Replaced: // the same request again
-		d.outcome = account.Done
-		return d, nil
+		result.outcome = account.Done
+		return result, nil
 	case taken || old.Replaced:
-		d.outcome = account.Conflict
-		return d, nil
+		result.outcome = account.Conflict
+		return result, nil
 	case old.Suspended || now >= old.Ends && state != ClientRenewable || now >= old.RenewUntil:
-		d.outcome = account.RefusedByPolicy
-		return d, nil
+		result.outcome = account.RefusedByPolicy
+		return result, nil
 	}
 
-	d.outcome = account.Done
+	result.outcome = account.Done
 	next := old
 	next.Key, next.Ends, next.Renewed = key, old.keyExpiryFrom(now), true
 	old.Replaced, old.Ends = true, min(old.Ends, now+KeyOverlap)
 	all, err := State{tx}.Clients()
-	d.write = func() {
-		for _, c := range all {
-			if c.Identity == old.Identity { // all earlier ones
-				tx.Delete(clientKey(c.Key))
+	result.write = func() {
+		for _, client := range all {
+			if client.Identity == old.Identity { // all earlier ones
+				tx.Delete(clientKey(client.Key))
 			}
 		}
 		tx.Set(clientKey(old.Key), Encode(old))
 		tx.Set(clientKey(next.Key), Encode(next))
 	}
-	return d, err
+	return result, err
 }
 
 // SuspendClient is the act that suspends all keys of a client or, with Reopen, lifts the suspension.
@@ -257,7 +257,7 @@ func (q *SuspendClient) onlyRestricts(State) (bool, error) { return !q.Reopen, n
 
 // textLines describes the act for operators to sign. It lists the client's keys only for Reopen. A suspension covers
 // all keys, and a thief who kept renewing one would change the text before it is signed.
-func (q *SuspendClient) textLines(s State) (lines []string, err error) {
+func (q *SuspendClient) textLines(state State) (lines []string, err error) {
 	if q.WithholdNames {
 		return []string{"act: " + opWithholdNames, "client: " + quoteASCII(q.Identity)}, nil
 	}
@@ -266,7 +266,7 @@ func (q *SuspendClient) textLines(s State) (lines []string, err error) {
 	if !q.Reopen {
 		return lines, nil
 	}
-	keys, err := s.keyLinesOf(q.Identity)
+	keys, err := state.keyLinesOf(q.Identity)
 	return append(lines, keys...), err
 }
 
@@ -282,35 +282,35 @@ func (q *SuspendClient) decide(tx Tx, now account.Time) (decision, error) {
 		return withholdNames(tx, q.Identity)
 	}
 
-	d := decision{
+	result := decision{
 		entryDraft: entryDraft{operation: suspendOrReopenName("client", q.Reopen), subject: q.Identity}, outcome: account.NotFound,
 	}
 	exact, err := State{tx}.AtLeast(levelReopenNeedsAdmission)
 	if err != nil {
-		return d, err
+		return result, err
 	}
 	all, err := State{tx}.Clients()
 	var changed []Client
-	for _, c := range all {
-		if c.Identity == q.Identity {
-			if exact && q.Reopen && now >= c.RenewUntil { // it has to be admitted again
-				d.outcome = account.Expired
-				return d, err
+	for _, client := range all {
+		if client.Identity == q.Identity {
+			if exact && q.Reopen && now >= client.RenewUntil { // it has to be admitted again
+				result.outcome = account.Expired
+				return result, err
 			}
-			c.Suspended = !q.Reopen
-			if q.Reopen && !c.Replaced { // it may have been off for longer than its key lasts
-				c.Ends = c.keyExpiryFrom(now)
+			client.Suspended = !q.Reopen
+			if q.Reopen && !client.Replaced { // it may have been off for longer than its key lasts
+				client.Ends = client.keyExpiryFrom(now)
 			}
-			changed = append(changed, c)
-			d.outcome = account.Done
+			changed = append(changed, client)
+			result.outcome = account.Done
 		}
 	}
-	d.write = func() {
-		for _, c := range changed {
-			tx.Set(clientKey(c.Key), Encode(c))
+	result.write = func() {
+		for _, client := range changed {
+			tx.Set(clientKey(client.Key), Encode(client))
 		}
 	}
-	return d, err
+	return result, err
 }
 
 // SuspendTenant is the act that suspends all clients of a tenant or, with Reopen, lifts the suspension.
@@ -326,7 +326,7 @@ func (q *SuspendTenant) textLines(State) ([]string, error) {
 }
 
 func (q *SuspendTenant) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{
+	result := decision{
 		entryDraft: entryDraft{operation: suspendOrReopenName("tenant", q.Reopen), subject: q.Tenant}, outcome: account.NotFound,
 		write: func() {
 			if q.Reopen {
@@ -338,11 +338,11 @@ func (q *SuspendTenant) decide(tx Tx, _ account.Time) (decision, error) {
 	}
 	known, err := State{tx}.hasTenant(q.Tenant)
 	if err != nil || !known {
-		d.write = nil
-		return d, err
+		result.write = nil
+		return result, err
 	}
-	d.outcome = account.Done
-	return d, nil
+	result.outcome = account.Done
+	return result, nil
 }
 
 // hasTenant reports whether a tenant has a policy, a client or an account. SuspendTenant uses it to refuse a misspelt
@@ -353,8 +353,8 @@ func (s State) hasTenant(tenant string) (bool, error) {
 		return policy != nil, err
 	}
 	all, err := s.Clients()
-	for _, c := range all {
-		if strings.Contains(c.Identity, "/tenant/"+tenant+"/") {
+	for _, client := range all {
+		if strings.Contains(client.Identity, "/tenant/"+tenant+"/") {
 			return true, nil
 		}
 	}

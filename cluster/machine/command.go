@@ -164,16 +164,16 @@ var errKind = errors.New("the replicated command is of an unknown kind")
 func (c *Command) origin() (node string, at account.Time) { return c.Node, c.Time }
 
 func (c *Command) check() error {
-	k := c.kind()
-	if k == nil {
+	cmdKind := c.kind()
+	if cmdKind == nil {
 		return errKind
 	}
 	if !c.Claims.IsValid() {
 		return errors.New("the service and the person that a request names for the audit log " +
 			"must each be one word of at most 64 bytes")
 	}
-	if k, is := k.(checkedKind); is {
-		return k.check(c.Node)
+	if checked, ok := cmdKind.(checkedKind); ok {
+		return checked.check(c.Node)
 	}
 	return nil
 }
@@ -224,9 +224,9 @@ type entryDraft struct {
 	detail    string
 }
 
-func (c *Command) apply(m *Machine, tx Tx) (Applied, error) {
-	k := c.kind()
-	if k == nil {
+func (c *Command) apply(machine *Machine, tx Tx) (Applied, error) {
+	cmdKind := c.kind()
+	if cmdKind == nil {
 		return Applied{}, errKind
 	}
 	strict, err := State{tx}.AtLeast(levelStrictCommands)
@@ -238,11 +238,11 @@ func (c *Command) apply(m *Machine, tx Tx) (Applied, error) {
 		now = max(now, account.Time(tx.LogHead().Time))
 	}
 
-	d, err := k.decide(tx, now)
+	result, err := cmdKind.decide(tx, now)
 	if err != nil {
 		return Applied{}, err
 	}
-	if _, is := k.(operatorAct); is || c.AddToken != nil { // a token is an approval that nobody has signed
+	if _, ok := cmdKind.(operatorAct); ok || c.AddToken != nil { // a token is an approval that nobody has signed
 		// Only a proposal carries it out. Without a roster, in a cluster of an earlier release, an operator's certificate is
 		// enough.
 		_, found, err := State{tx}.Roster()
@@ -250,27 +250,27 @@ func (c *Command) apply(m *Machine, tx Tx) (Applied, error) {
 			return Applied{}, err
 		}
 		if found || c.ResetAccounts != nil || c.LinkAccounts != nil {
-			d.outcome, d.write, d.accounts = account.RefusedByPolicy, nil, nil
+			result.outcome, result.write, result.accounts = account.RefusedByPolicy, nil, nil
 		}
 	}
 
-	applied := Applied{Erases: d.erases, Finish: func(index int64) []byte {
+	applied := Applied{Erases: result.erases, Finish: func(index int64) []byte {
 		if c.Strict && !strict {
 			tx.Set([]byte(levelRecord), Encode(true))
 		}
-		if d.write != nil {
-			d.write()
+		if result.write != nil {
+			result.write()
 		}
-		for _, a := range d.accounts {
-			callHook(m.Noticed, a.tenant, a.name)
-			callHook(m.Changed, a.tenant, a.name)
+		for _, changed := range result.accounts {
+			callHook(machine.Noticed, changed.tenant, changed.name)
+			callHook(machine.Changed, changed.tenant, changed.name)
 		}
-		return Encode(Result{Outcome: d.outcome, Entry: index})
+		return Encode(Result{Outcome: result.outcome, Entry: index})
 	}}
 
-	for _, use := range append([]entryDraft{d.entryDraft}, d.moreEntries...) {
+	for _, use := range append([]entryDraft{result.entryDraft}, result.moreEntries...) {
 		entry := &audit.Entry{
-			Time: int64(c.Time), Actor: c.Actor, Operation: use.operation, Outcome: d.outcome.String(),
+			Time: int64(c.Time), Actor: c.Actor, Operation: use.operation, Outcome: result.outcome.String(),
 			Key: string(use.key), Subject: use.subject, Node: c.Node, Module: c.Module, Detail: use.detail,
 		}
 		if use.key != "" {
@@ -281,17 +281,17 @@ func (c *Command) apply(m *Machine, tx Tx) (Applied, error) {
 		applied.Entries = append(applied.Entries, entry)
 	}
 	c.Claims.AddTo(applied.Entries)
-	for _, a := range d.accounts {
-		a.entry.Node, a.entry.Module = c.Node, c.Module
-		if a.isOfAct() {
-			a.entry.Actor = c.Actor
-			c.Claims.AddTo([]*audit.Entry{a.entry})
+	for _, changed := range result.accounts {
+		changed.entry.Node, changed.entry.Module = c.Node, c.Module
+		if changed.isOfAct() {
+			changed.entry.Actor = c.Actor
+			c.Claims.AddTo([]*audit.Entry{changed.entry})
 		}
-		applied.Entries = append(applied.Entries, a.entry)
+		applied.Entries = append(applied.Entries, changed.entry)
 	}
-	applied.Entries[0].Coalesced = d.coalesced
-	if d.newTree != "" {
-		applied.NewTree = &NewTree{Name: d.newTree}
+	applied.Entries[0].Coalesced = result.coalesced
+	if result.newTree != "" {
+		applied.NewTree = &NewTree{Name: result.newTree}
 	}
 	return applied, nil
 }

@@ -33,8 +33,8 @@ func (s State) CountLocked(from []byte, now account.Time) (locked int64, next []
 			next = append(next, key[len(accountPrefix):]...)
 			return false
 		}
-		state, _ := account.DecodeState(raw)  // a damaged one is nil, and isn't locked
-		if _, is := state.LockedAt(now); is { // phantoms too, or the number would tell which names are accounts
+		accountState, _ := account.DecodeState(raw)  // a damaged one is nil, and isn't locked
+		if _, isLocked := accountState.LockedAt(now); isLocked { // phantoms too, or the number would tell which names are accounts
 			locked++
 		}
 		return true

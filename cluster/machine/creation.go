@@ -44,8 +44,8 @@ func (q *CreateCluster) textLines(State) ([]string, error) {
 		kind = "software: it can be copied without going missing, and a ceremony's machine sees its keys"
 	}
 	lines := []string{"act: create-cluster", "trust domain: " + quoteASCII(q.TrustDomain)}
-	for _, o := range q.Roster.Operators {
-		lines = append(lines, fmt.Sprintf("operator: %s, key %s", quoteASCII(o.Name), o.Fingerprint()))
+	for _, operator := range q.Roster.Operators {
+		lines = append(lines, fmt.Sprintf("operator: %s, key %s", quoteASCII(operator.Name), operator.Fingerprint()))
 	}
 	lines = append(lines, fmt.Sprintf("approvals: %d", q.Roster.Approvals),
 		fmt.Sprintf("safe: key SHA-256 %x", sha256.Sum256(q.Safe)), "safe module: "+quoteASCII(q.SafeModule), "safe kind: "+kind)
@@ -83,56 +83,56 @@ func (q *CreateCluster) decide(Tx, account.Time) (decision, error) {
 // isAsOrdered reports whether the command creates exactly the cluster that enough operators have signed for. This keeps
 // the first node from changing the operators, the safe (the offline HSM) or a node's keys.
 func (f *Found) isAsOrdered() bool {
-	q := f.Order.Act.CreateCluster
-	return f.Roster != nil && bytes.Equal(Encode(f.Roster), Encode(q.Roster)) && q.Roster.Verify(f.Cluster.ID, f.Order) == nil &&
-		f.Cluster.TrustDomain == q.TrustDomain && bytes.Equal(f.Cluster.Safe, q.Safe) &&
-		bytes.Equal(Encode(f.SafeLabel), Encode(q.SafeLabel())) && bytes.Equal(Encode(f.Member), Encode(q.Nodes[0].FirstMember()))
+	act := f.Order.Act.CreateCluster
+	return f.Roster != nil && bytes.Equal(Encode(f.Roster), Encode(act.Roster)) && act.Roster.Verify(f.Cluster.ID, f.Order) == nil &&
+		f.Cluster.TrustDomain == act.TrustDomain && bytes.Equal(f.Cluster.Safe, act.Safe) &&
+		bytes.Equal(Encode(f.SafeLabel), Encode(act.SafeLabel())) && bytes.Equal(Encode(f.Member), Encode(act.Nodes[0].FirstMember()))
 }
 
 // addOrder extends the decision to create the cluster: it logs and stores the operators' approval, and admits the other
 // nodes.
-func (f *Found) addOrder(tx Tx, d *decision, now account.Time) {
-	q := f.Order.Act.CreateCluster
-	order := q.Roster.finishOrder(f.Cluster.ID, *f.Order, now)
-	d.moreEntries = append(d.moreEntries, entryDraft{operation: "set-operators", detail: q.Roster.String()}, entryDraft{
+func (f *Found) addOrder(tx Tx, result *decision, now account.Time) {
+	act := f.Order.Act.CreateCluster
+	order := act.Roster.finishOrder(f.Cluster.ID, *f.Order, now)
+	result.moreEntries = append(result.moreEntries, entryDraft{operation: "set-operators", detail: act.Roster.String()}, entryDraft{
 		operation: "approve-act", subject: order.ID,
 		detail: fmt.Sprintf("act: create-cluster, text sha256 %x; approved by %q", sha256.Sum256([]byte(order.Text)), order.Yes),
 	})
-	d.moreEntries = append(d.moreEntries, laterNodeEntries(q.Nodes, q.TrustDomain)...)
-	writeCluster := d.write
-	d.write = func() {
+	result.moreEntries = append(result.moreEntries, laterNodeEntries(act.Nodes, act.TrustDomain)...)
+	writeCluster := result.write
+	result.write = func() {
 		writeCluster()
-		writeLaterNodes(tx, q.Nodes, []uint32{1})
-		tx.Set([]byte(orderPrefix+q.orderName(0)), Encode(order))
+		writeLaterNodes(tx, act.Nodes, []uint32{1})
+		tx.Set([]byte(orderPrefix+act.orderName(0)), Encode(order))
 		tx.Set([]byte(proposalPrefix+order.ID), Encode(order))
 	}
 }
 
 // finishOrder marks a proposal as completed, after its signatures have been verified. It recomputes the text and the
 // approvers, because the signatures don't cover those fields.
-func (r *Roster) finishOrder(cluster string, p Proposal, now account.Time) Proposal {
-	p.Text, _ = r.OrderText(cluster, &p) // Verify has written it before
-	p.Needed, p.Outcome, p.Ended, p.Yes, p.No = r.Approvals, account.Done.String(), now, nil, nil
-	for _, o := range r.Operators {
-		if o.Signed(ActNamespace, p.Text, p.Signatures[o.Name]) == nil {
-			p.Yes = append(p.Yes, o.Name)
+func (r *Roster) finishOrder(cluster string, order Proposal, now account.Time) Proposal {
+	order.Text, _ = r.OrderText(cluster, &order) // Verify has written it before
+	order.Needed, order.Outcome, order.Ended, order.Yes, order.No = r.Approvals, account.Done.String(), now, nil, nil
+	for _, operator := range r.Operators {
+		if operator.Signed(ActNamespace, order.Text, order.Signatures[operator.Name]) == nil {
+			order.Yes = append(order.Yes, operator.Name)
 		}
 	}
-	return p
+	return order
 }
 
 // FirstMember returns the member record of the node that creates or restores the cluster. That node counts as joined
 // from the start.
 func (a *ApproveNode) FirstMember() Member {
-	m := a.LabelledMember()
-	m.Joined = true
-	return m
+	member := a.LabelledMember()
+	member.Joined = true
+	return member
 }
 
 // describeFirstNodes describes the initial nodes of a new or restored cluster, for the text that operators sign.
 func describeFirstNodes(nodes []ApproveNode) (lines []string) {
-	for _, n := range nodes {
-		lines = append(lines, n.nodeLines()...)
+	for _, node := range nodes {
+		lines = append(lines, node.nodeLines()...)
 	}
 	return lines
 }
@@ -144,29 +144,29 @@ func checkFirstNodes(nodes []ApproveNode) error {
 		return fmt.Errorf("a cluster begins with 1 to %d nodes, not %d", MaxFirstNodes, len(nodes))
 	}
 	var members []Member
-	for _, n := range nodes {
-		m := n.Member
-		if err := n.check(""); err != nil {
+	for _, node := range nodes {
+		member := node.Member
+		if err := node.check(""); err != nil {
 			return err
 		}
-		if m.Joined || m.Retired || m.Moves > 0 || len(m.Names) > 0 {
+		if member.Joined || member.Retired || member.Moves > 0 || len(member.Names) > 0 {
 			return fmt.Errorf("node %q is not new: a cluster can't begin with a node that has joined, "+
-				"moved or been removed before", m.ID)
+				"moved or been removed before", member.ID)
 		}
-		if slices.ContainsFunc(members, func(other Member) bool { return other.ID == m.ID }) {
-			return fmt.Errorf("node %q is listed twice", m.ID)
+		if slices.ContainsFunc(members, func(other Member) bool { return other.ID == member.ID }) {
+			return fmt.Errorf("node %q is listed twice", member.ID)
 		}
-		members = append(members, m)
+		members = append(members, member)
 	}
 	return CheckDistinctModules(members)
 }
 
 // laterNodeEntries returns the log entries that admit the initial nodes of a new or restored cluster, except the first.
 func laterNodeEntries(nodes []ApproveNode, trustDomain string) (entries []entryDraft) {
-	for _, n := range nodes[1:] {
-		m := n.LabelledMember()
-		entries = append(entries, entryDraft{operation: "admit-node", key: hsm.KeyWrapping, subject: m.ID, detail: m.admissionDetail()})
-		entries = append(entries, m.joinEntries(trustDomain)...)
+	for _, node := range nodes[1:] {
+		member := node.LabelledMember()
+		entries = append(entries, entryDraft{operation: "admit-node", key: hsm.KeyWrapping, subject: member.ID, detail: member.admissionDetail()})
+		entries = append(entries, member.joinEntries(trustDomain)...)
 	}
 	return entries
 }
@@ -174,8 +174,8 @@ func laterNodeEntries(nodes []ApproveNode, trustDomain string) (entries []entryD
 // writeLaterNodes stores the initial nodes of a new or restored cluster as members, except the first. The leader adds
 // them to Raft when they run.
 func writeLaterNodes(tx Tx, nodes []ApproveNode, versions []uint32) {
-	for _, n := range nodes[1:] {
-		tx.Set([]byte(memberPrefix+n.Member.ID), Encode(n.LabelledMember()))
-		tx.Set([]byte(heldPrefix+n.Member.ID), Encode(HoldKeys{Node: n.Member.ID, Versions: versions}))
+	for _, node := range nodes[1:] {
+		tx.Set([]byte(memberPrefix+node.Member.ID), Encode(node.LabelledMember()))
+		tx.Set([]byte(heldPrefix+node.Member.ID), Encode(HoldKeys{Node: node.Member.ID, Versions: versions}))
 	}
 }

@@ -28,16 +28,16 @@ func (s State) splitLongDetails(entries []*audit.Entry) ([]*audit.Entry, error) 
 		return entries, err
 	}
 	var all []*audit.Entry
-	for _, e := range entries {
-		all = append(all, e.SplitLongDetail()...)
+	for _, entry := range entries {
+		all = append(all, entry.SplitLongDetail()...)
 	}
 	return all, nil
 }
 
 // addAuthority records who authorised an operation: it appends the proposal's id, proposer and approvers to the detail
-// of each log entry in d. It skips details that are JSON, so that they stay valid.
-func (p *Proposal) addAuthority(s State, d *decision) error {
-	if isOn, err := s.AtLeast(LevelAuditDetails); err != nil || !isOn {
+// of each log entry in result. It skips details that are JSON, so that they stay valid.
+func (p *Proposal) addAuthority(state State, result *decision) error {
+	if isOn, err := state.AtLeast(LevelAuditDetails); err != nil || !isOn {
 		return err
 	}
 	authority := joinDetails(audit.DetailProposal+p.ID, audit.DetailProposer+p.By, audit.DetailApprovers+strings.Join(p.Yes, " "))
@@ -46,24 +46,24 @@ func (p *Proposal) addAuthority(s State, d *decision) error {
 			*detail = joinDetails(*detail, authority)
 		}
 	}
-	addTo(&d.detail)
-	for i := range d.moreEntries {
-		addTo(&d.moreEntries[i].detail)
+	addTo(&result.detail)
+	for i := range result.moreEntries {
+		addTo(&result.moreEntries[i].detail)
 	}
-	for _, a := range d.accounts {
-		if a.isOfAct() {
-			addTo(&a.entry.Detail)
+	for _, changed := range result.accounts {
+		if changed.isOfAct() {
+			addTo(&changed.entry.Detail)
 		}
 	}
 	return nil
 }
 
 // draftChangeEntries returns an entry for each setting that differs from the old policy.
-func (p *SetPolicy) draftChangeEntries(s State) (entries []entryDraft, err error) {
-	if isOn, err := s.AtLeast(LevelAuditDetails); err != nil || !isOn {
+func (p *SetPolicy) draftChangeEntries(state State) (entries []entryDraft, err error) {
+	if isOn, err := state.AtLeast(LevelAuditDetails); err != nil || !isOn {
 		return nil, err
 	}
-	old, err := s.Policy(p.Tenant)
+	old, err := state.Policy(p.Tenant)
 	lines := Changes(old, p.Policy)
 	if len(lines) == 0 {
 		lines = []string{"no setting differs"}
@@ -76,16 +76,16 @@ func (p *SetPolicy) draftChangeEntries(s State) (entries []entryDraft, err error
 
 // describeCircumstances returns the context that begins the detail of an account's log entry: a sign-in's purpose, the
 // date of a delayed deletion, or the step-up sign-in that came with a change. old is the account before the command.
-func describeCircumstances(p account.LogPolicy, old *account.State, cmd *account.Command, d *account.Decision) string {
-	isDeletionWaiting := cmd.Delete != nil && d.Next != nil && d.Result.Outcome == account.NotYet
+func describeCircumstances(policy account.LogPolicy, old *account.State, cmd *account.Command, decision *account.Decision) string {
+	isDeletionWaiting := cmd.Delete != nil && decision.Next != nil && decision.Result.Outcome == account.NotYet
 	switch {
 	case cmd.Begin != nil:
-		return describeSignIn(p, cmd.Begin)
-	case isDeletionWaiting && d.Next.Management.Erase != 0:
-		return audit.DetailLeaver + rfc3339(d.Next.Management.Erase)
+		return describeSignIn(policy, cmd.Begin)
+	case isDeletionWaiting && decision.Next.Management.Erase != 0:
+		return audit.DetailLeaver + rfc3339(decision.Next.Management.Erase)
 	case isDeletionWaiting:
-		return audit.DetailVetoUntil + rfc3339(d.Result.RetryAt)
-	case old == nil || d.Result.Outcome != account.Done:
+		return audit.DetailVetoUntil + rfc3339(decision.Result.RetryAt)
+	case old == nil || decision.Result.Outcome != account.Done:
 		return ""
 	}
 	// A client can send any text as the id, so only that of a verified sign-in is logged.
@@ -95,10 +95,10 @@ func describeCircumstances(p account.LogPolicy, old *account.State, cmd *account
 	return ""
 }
 
-func describeSignIn(p account.LogPolicy, q *account.Begin) string {
-	purpose := audit.DetailPurpose + q.Purpose.String()
-	if !p.LogCountries || q.Place.Label == "" {
+func describeSignIn(policy account.LogPolicy, begin *account.Begin) string {
+	purpose := audit.DetailPurpose + begin.Purpose.String()
+	if !policy.LogCountries || begin.Place.Label == "" {
 		return purpose
 	}
-	return joinDetails(purpose, audit.DetailCountry+q.Place.Country())
+	return joinDetails(purpose, audit.DetailCountry+begin.Place.Country())
 }

@@ -76,18 +76,18 @@ func (q *BackupReceipt) Validate() error {
 func (q *BackupReceipt) check(string) error { return q.Validate() }
 
 func (q *BackupReceipt) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: "store-backup", detail: q.describe()}, outcome: account.RefusedByPolicy}
+	result := decision{entryDraft: entryDraft{operation: "store-backup", detail: q.describe()}, outcome: account.RefusedByPolicy}
 	isKnown, errLevel := State{tx}.AtLeast(LevelDrills)
 	record, errRecord := State{tx}.DrillRecord()
 	basis, errBasis := State{tx}.RestoreBasis()
 	if err := errors.Join(errLevel, errRecord, errBasis); err != nil || !isKnown {
-		return d, err
+		return result, err
 	}
 
 	record.keepBetterBackup(*q, basis, now)
-	d.outcome = account.Done
-	d.write = func() { tx.Set([]byte(drillsRecord), Encode(record)) }
-	return d, nil
+	result.outcome = account.Done
+	result.write = func() { tx.Set([]byte(drillsRecord), Encode(record)) }
+	return result, nil
 }
 
 // Drill is the result of a recovery drill: a test that a safe (an offline HSM that holds the wrapping keys) can decrypt
@@ -149,15 +149,15 @@ func (q *Drill) Validate() error {
 func (q *Drill) check(string) error { return q.Validate() }
 
 func (q *Drill) decide(tx Tx, now account.Time) (decision, error) {
-	d, s := decision{entryDraft: entryDraft{operation: "drill-recovery"}}, State{tx}
-	isKnown, errLevel := s.AtLeast(LevelDrills)
-	info, _, errInfo := s.Cluster()
-	approved, errSafe := s.Safe()
-	safes, errSafes := s.SafeStatements()
-	record, errRecord := s.DrillRecord()
-	basis, errBasis := s.RestoreBasis()
+	result, state := decision{entryDraft: entryDraft{operation: "drill-recovery"}}, State{tx}
+	isKnown, errLevel := state.AtLeast(LevelDrills)
+	info, _, errInfo := state.Cluster()
+	approved, errSafe := state.Safe()
+	safes, errSafes := state.SafeStatements()
+	record, errRecord := state.DrillRecord()
+	basis, errBasis := state.RestoreBasis()
 	if err := errors.Join(errLevel, errInfo, errSafe, errSafes, errRecord, errBasis); err != nil {
-		return d, err
+		return result, err
 	}
 
 	isApproved := bytes.Equal(q.Safe, approved)
@@ -165,16 +165,16 @@ func (q *Drill) decide(tx Tx, now account.Time) (decision, error) {
 	isUnsignedFailure := q.Problem != "" && len(q.Signature) == 0
 	switch {
 	case !isKnown:
-		d.outcome = account.RefusedByPolicy
+		result.outcome = account.RefusedByPolicy
 	case !isUnsignedFailure && !(isKnownSafe && Signed(q.Safe, q.Text(info.ID), q.Signature)):
-		d.outcome = account.BadSignature
+		result.outcome = account.BadSignature
 	case q.Number != record.Count+1:
-		d.outcome = account.Conflict
+		result.outcome = account.Conflict
 	default:
-		d.outcome = account.Done
+		result.outcome = account.Done
 	}
-	if d.outcome != account.Done {
-		return d, nil
+	if result.outcome != account.Done {
+		return result, nil
 	}
 
 	// An outdated backup, or an outdated second safe, says nothing about a restore of the present cluster.
@@ -195,9 +195,9 @@ func (q *Drill) decide(tx Tx, now account.Time) (decision, error) {
 	record.Count = q.Number
 
 	encode := base64.StdEncoding.EncodeToString
-	d.detail = fmt.Sprintf("%s\nsafe: %s\nsignature: %s", q.Text(info.ID), encode(q.Safe), encode(q.Signature))
-	d.write = func() { tx.Set([]byte(drillsRecord), Encode(record)) }
-	return d, nil
+	result.detail = fmt.Sprintf("%s\nsafe: %s\nsignature: %s", q.Text(info.ID), encode(q.Safe), encode(q.Signature))
+	result.write = func() { tx.Set([]byte(drillsRecord), Encode(record)) }
+	return result, nil
 }
 
 // DrillRecord is what the cluster knows about recovery drills (tests that a backup can be decrypted), and about backups

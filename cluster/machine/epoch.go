@@ -88,10 +88,10 @@ func (q *BeginEpoch) nodeLines() []string {
 	if len(q.Nodes) > 0 {
 		return describeFirstNodes(q.Nodes)
 	}
-	m := q.Member
+	member := q.Member
 	return []string{
-		"node: " + quoteASCII(m.ID), "cluster address: " + quoteASCII(m.ClusterAddr), "api address: " + quoteASCII(m.APIAddr),
-		"module: " + quoteASCII(m.Module), "module serial: " + quoteASCII(m.Serial), fmt.Sprintf("keys: SHA-256 %x", JoinHash(m, q.Transport)),
+		"node: " + quoteASCII(member.ID), "cluster address: " + quoteASCII(member.ClusterAddr), "api address: " + quoteASCII(member.APIAddr),
+		"module: " + quoteASCII(member.Module), "module serial: " + quoteASCII(member.Serial), fmt.Sprintf("keys: SHA-256 %x", JoinHash(member, q.Transport)),
 	}
 }
 
@@ -129,103 +129,103 @@ type Restore struct {
 }
 
 func (q *Restore) check(node string) error {
-	a := q.Order.Act.BeginEpoch
-	if a == nil || q.Order.Act.kind() != kind(a) {
+	act := q.Order.Act.BeginEpoch
+	if act == nil || q.Order.Act.kind() != kind(act) {
 		return errKind
 	}
-	return errors.Join(a.check(""), checkIsSender(a.Member.ID, node))
+	return errors.Join(act.check(""), checkIsSender(act.Member.ID, node))
 }
 
 func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
-	a, s := q.Order.Act.BeginEpoch, State{tx}
-	d := decision{entryDraft: entryDraft{operation: opRestore, subject: a.Member.ID}, outcome: account.Conflict}
-	epoch, err := s.Epoch()
+	act, state := q.Order.Act.BeginEpoch, State{tx}
+	result := decision{entryDraft: entryDraft{operation: opRestore, subject: act.Member.ID}, outcome: account.Conflict}
+	epoch, err := state.Epoch()
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	info, _, err := s.Cluster()
+	info, _, err := state.Cluster()
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	roster, _, err := s.Roster()
+	roster, _, err := state.Roster()
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	members, err := s.Members()
+	members, err := state.Members()
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	w, err := s.Wrapping()
+	wrapping, err := state.Wrapping()
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	old, err := s.Intent()
+	old, err := state.Intent()
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	ends, err := s.AtLeast(levelEpochEndsRemovals)
+	ends, err := state.AtLeast(levelEpochEndsRemovals)
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	approved, err := s.ApprovedImage()
+	approved, err := state.ApprovedImage()
 	if err != nil {
-		return d, err
+		return result, err
 	}
 
 	head := tx.LogHead()
 	switch {
-	case a.Number < NextEpoch(epoch) || a.Tree != head.Tree || a.Size != head.Size || a.Root != head.Root || !a.canContinueWith(members):
-		return d, nil
+	case act.Number < NextEpoch(epoch) || act.Tree != head.Tree || act.Size != head.Size || act.Root != head.Root || !act.canContinueWith(members):
+		return result, nil
 	case now >= q.Order.Until:
-		d.outcome = account.Ended
-		return d, nil
+		result.outcome = account.Ended
+		return result, nil
 	case roster.Verify(info.ID, &q.Order) != nil:
-		d.outcome = account.BadSignature
-		return d, nil
+		result.outcome = account.BadSignature
+		return result, nil
 	}
 
-	former, err := s.listFormerMembers(info.ID, &q.Order, members)
+	former, err := state.listFormerMembers(info.ID, &q.Order, members)
 	if err != nil {
-		return d, err
+		return result, err
 	}
 
-	d.outcome = account.Done
-	d.newTree = fmt.Sprintf("%s-e%d", TreeAt(now), a.Number)
-	d.entryDraft = entryDraft{
-		operation: audit.OpBeginEpoch, subject: d.newTree,
-		detail: audit.CheckpointText(audit.Origin(info.TrustDomain, head.Tree), head.Size, head.Root) + a.Known,
+	result.outcome = account.Done
+	result.newTree = fmt.Sprintf("%s-e%d", TreeAt(now), act.Number)
+	result.entryDraft = entryDraft{
+		operation: audit.OpBeginEpoch, subject: result.newTree,
+		detail: audit.CheckpointText(audit.Origin(info.TrustDomain, head.Tree), head.Size, head.Root) + act.Known,
 	}
-	d.moreEntries = []entryDraft{{operation: "approve-act", subject: q.Order.ID, detail: fmt.Sprintf("approved by %q", q.Order.Yes)}}
-	nodes := a.Nodes
+	result.moreEntries = []entryDraft{{operation: "approve-act", subject: q.Order.ID, detail: fmt.Sprintf("approved by %q", q.Order.Yes)}}
+	nodes := act.Nodes
 	if len(nodes) == 0 {
-		nodes = []ApproveNode{{Member: a.Member, Labels: a.Member.Labels}}
+		nodes = []ApproveNode{{Member: act.Member, Labels: act.Member.Labels}}
 	}
 	first := nodes[0].FirstMember()
-	d.moreEntries = slices.Concat(d.moreEntries, first.joinEntries(info.TrustDomain), laterNodeEntries(nodes, info.TrustDomain))
-	d.write = func() {
-		tx.Set([]byte(epochRecord), Encode(account.Epoch{Number: a.Number, Gap: a.Off, EndsRemovals: ends}))
-		tx.Set([]byte(orderPrefix+a.orderName(0)), Encode(q.Order))
-		if a.StopsFormer {
+	result.moreEntries = slices.Concat(result.moreEntries, first.joinEntries(info.TrustDomain), laterNodeEntries(nodes, info.TrustDomain))
+	result.write = func() {
+		tx.Set([]byte(epochRecord), Encode(account.Epoch{Number: act.Number, Gap: act.Off, EndsRemovals: ends}))
+		tx.Set([]byte(orderPrefix+act.orderName(0)), Encode(q.Order))
+		if act.StopsFormer {
 			tx.Set([]byte(formerRecord), Encode(former))
 		}
 		if approved.Image != (Image{}) { // its cancellation may be among what is lost
 			tx.Set([]byte(imageRecord), Encode(approved.cancelled()))
 		}
-		for _, m := range members { // none of them can come back
-			m.Retired = true
-			tx.Set([]byte(memberPrefix+m.ID), Encode(m))
+		for _, member := range members { // none of them can come back
+			member.Retired = true
+			tx.Set([]byte(memberPrefix+member.ID), Encode(member))
 		}
 		tx.Set([]byte(memberPrefix+first.ID), Encode(first))
-		if a.Transport != nil {
-			tx.Set([]byte(heldPrefix+first.ID), Encode(HoldKeys{Node: first.ID, Versions: w.Versions()}))
+		if act.Transport != nil {
+			tx.Set([]byte(heldPrefix+first.ID), Encode(HoldKeys{Node: first.ID, Versions: wrapping.Versions()}))
 		}
-		writeLaterNodes(tx, nodes, w.Versions())
+		writeLaterNodes(tx, nodes, wrapping.Versions())
 		// The nodes sign the end of the old tree before they sign the new one, as at the end of a year.
 		tx.Set([]byte(intentRecord), Encode(Intent{
 			Tree: head.Tree, Size: head.Size, Root: head.Root, Effects: head.Effects, Time: max(now, old.Time),
 		}))
 	}
-	return d, nil
+	return result, nil
 }
 
 // Bulk reports whether a database key belongs to the numerous records about accounts, rather than to the records about
@@ -253,25 +253,25 @@ func ListSeeds(key, value []byte) (seeds []StoredSeed, err error) {
 	}
 	tenant, name, _ := bytes.Cut(owner, []byte{0})
 
-	state, err := account.DecodeState(value)
+	accountState, err := account.DecodeState(value)
 	if err != nil {
 		return nil, fmt.Errorf("decoding the account %q of the tenant %q: %w", name, tenant, err)
 	}
-	for _, k := range state.Credentials {
-		if len(k.Seed) > 0 {
-			placed := PlacedSeed{Binding(string(tenant), string(name), &k), bytes.Clone(k.Seed)}
-			seeds = append(seeds, StoredSeed{placed, cmp.Or(k.KeyVersion, wrappingVersionOf(k.Seed))})
+	for _, credential := range accountState.Credentials {
+		if len(credential.Seed) > 0 {
+			placed := PlacedSeed{Binding(string(tenant), string(name), &credential), bytes.Clone(credential.Seed)}
+			seeds = append(seeds, StoredSeed{placed, cmp.Or(credential.KeyVersion, wrappingVersionOf(credential.Seed))})
 		}
 	}
 	return seeds, nil
 }
 
 // Revised returns the records to overwrite when a backup is restored, by database key. The safe (the offline HSM) may
-// know newer operators, r, and newer versions of the wrapping key than the backup does. versions lists the safe's
+// know newer operators (roster) and newer versions of the wrapping key than the backup does. versions lists the safe's
 // versions, oldest first.
-func (s State) Revised(r *Roster, versions []uint32) (map[string][]byte, error) {
-	records := map[string][]byte{rosterRecord: Encode(r)}
-	w, err := s.Wrapping()
+func (s State) Revised(roster *Roster, versions []uint32) (map[string][]byte, error) {
+	records := map[string][]byte{rosterRecord: Encode(roster)}
+	wrapping, err := s.Wrapping()
 	if err != nil {
 		return nil, err
 	}
@@ -279,16 +279,16 @@ func (s State) Revised(r *Roster, versions []uint32) (map[string][]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	for _, v := range inUse {
-		if !slices.Contains(versions, v) {
+	for _, version := range inUse {
+		if !slices.Contains(versions, version) {
 			return nil, fmt.Errorf("the backup needs version %d of the wrapping key, which was destroyed since. "+
-				"Take a backup that was made later", v)
+				"Take a backup that was made later", version)
 		}
 	}
-	if set, err := s.NextKeySet(); err != nil || set.Root != nil && set.Version == w.Next && slices.Equal(versions, w.Versions()) {
+	if set, err := s.NextKeySet(); err != nil || set.Root != nil && set.Version == wrapping.Next && slices.Equal(versions, wrapping.Versions()) {
 		return records, err // the new nodes finish this rotation by themselves
 	}
-	if newest := versions[len(versions)-1]; newest != w.Active || w.Next > 0 {
+	if newest := versions[len(versions)-1]; newest != wrapping.Active || wrapping.Next > 0 {
 		records[wrappingRecord] = Encode(Wrapping{Active: newest, Old: versions[:len(versions)-1], Cursor: []byte(accountPrefix)})
 	}
 	return records, nil
@@ -301,10 +301,10 @@ func (q *BeginEpoch) canContinueWith(members []Member) bool {
 	if q.FindUsedID(members) != "" {
 		return false
 	}
-	for _, m := range members {
-		if m.ID == q.Member.ID {
-			return q.Transport == nil && !m.Retired && bytes.Equal(m.IdentityKey, q.Member.IdentityKey) &&
-				bytes.Equal(m.LogKey, q.Member.LogKey)
+	for _, member := range members {
+		if member.ID == q.Member.ID {
+			return q.Transport == nil && !member.Retired && bytes.Equal(member.IdentityKey, q.Member.IdentityKey) &&
+				bytes.Equal(member.LogKey, q.Member.LogKey)
 		}
 	}
 	return q.Transport != nil
@@ -313,9 +313,9 @@ func (q *BeginEpoch) canContinueWith(members []Member) bool {
 // FindUsedID returns the id of the first of the restore's new nodes (q.Nodes) whose id belongs to a current or removed
 // member. It returns "" if all ids are unused.
 func (q *BeginEpoch) FindUsedID(members []Member) string {
-	for _, n := range q.Nodes {
-		if slices.ContainsFunc(members, func(m Member) bool { return m.ID == n.Member.ID }) {
-			return n.Member.ID
+	for _, node := range q.Nodes {
+		if slices.ContainsFunc(members, func(m Member) bool { return m.ID == node.Member.ID }) {
+			return node.Member.ID
 		}
 	}
 	return ""

@@ -63,9 +63,9 @@ func (s State) Standing() (own Standing, err error) {
 	if err != nil {
 		return own, err
 	}
-	for _, m := range members {
-		if !m.Retired {
-			own.Members = append(own.Members, Peer{ID: m.ID, Address: m.ClusterAddr})
+	for _, member := range members {
+		if !member.Retired {
+			own.Members = append(own.Members, Peer{ID: member.ID, Address: member.ClusterAddr})
 		}
 	}
 

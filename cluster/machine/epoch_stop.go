@@ -82,9 +82,9 @@ func (s State) listFormerMembers(cluster string, order *Proposal, members []Memb
 	}
 
 	var peers []Peer
-	for _, m := range members {
-		if !m.Retired && m.ID != order.Act.BeginEpoch.Member.ID {
-			peers = append(peers, Peer{ID: m.ID, Address: m.ClusterAddr})
+	for _, member := range members {
+		if !member.Retired && member.ID != order.Act.BeginEpoch.Member.ID {
+			peers = append(peers, Peer{ID: member.ID, Address: member.ClusterAddr})
 		}
 	}
 	peers = slices.Concat(peers, earlier.Peers)
@@ -114,32 +114,32 @@ type StopFormer struct {
 }
 
 func (q *StopFormer) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: "stop-former-nodes"}, outcome: account.NotFound}
+	result := decision{entryDraft: entryDraft{operation: "stop-former-nodes"}, outcome: account.NotFound}
 	former, order, found, err := State{tx}.readFormerMembers()
 	if err != nil || !found {
-		return d, err
+		return result, err
 	}
 	epoch, err := State{tx}.Epoch()
 	if err != nil {
-		return d, err
+		return result, err
 	}
 
 	restored := order.Act.BeginEpoch.Member
-	d.subject, d.detail = restored.ID, fmt.Sprintf("epoch %d, text sha256 %x", former.Epoch.Number, former.Epoch.Act)
+	result.subject, result.detail = restored.ID, fmt.Sprintf("epoch %d, text sha256 %x", former.Epoch.Number, former.Epoch.Act)
 	switch {
 	case former.Signature != nil:
-		d.outcome = account.Exists
+		result.outcome = account.Exists
 	case !Signed(restored.IdentityKey, former.Epoch.BegunText(), q.Signature):
-		d.outcome = account.BadSignature
+		result.outcome = account.BadSignature
 	default:
 		former.Signature, epoch.Gap = q.Signature, max(epoch.Gap, now)
-		d.outcome = account.Done
-		d.write = func() {
+		result.outcome = account.Done
+		result.write = func() {
 			tx.Set([]byte(formerRecord), Encode(former))
 			tx.Set([]byte(epochRecord), Encode(epoch))
 		}
 	}
-	return d, nil
+	return result, nil
 }
 
 // ResumeFormer is the operators' signed permission for nodes that a StopNotice has stopped to serve again. Each stopped
@@ -168,10 +168,12 @@ func (q *ResumeFormer) Verify(own Roster) (signers []string, err error) {
 		return nil, err
 	}
 
-	for _, o := range roster.Operators {
-		isTheirs := func(signature []byte) bool { return o.Signed(ActNamespace, q.Epoch.ResumeText(), signature) == nil }
+	for _, operator := range roster.Operators {
+		isTheirs := func(signature []byte) bool {
+			return operator.Signed(ActNamespace, q.Epoch.ResumeText(), signature) == nil
+		}
 		if slices.ContainsFunc(q.Signatures, isTheirs) {
-			signers = append(signers, o.Name)
+			signers = append(signers, operator.Name)
 		}
 	}
 	if len(signers) < max(roster.Approvals, 1) {
@@ -182,23 +184,23 @@ func (q *ResumeFormer) Verify(own Roster) (signers []string, err error) {
 }
 
 func (q *ResumeFormer) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: "resume-former-nodes"}, outcome: account.RefusedByPolicy}
+	result := decision{entryDraft: entryDraft{operation: "resume-former-nodes"}, outcome: account.RefusedByPolicy}
 	own, err := State{tx}.Standing()
 	if err != nil || !own.CanRecordResumes || q.Epoch.Cluster != own.Cluster {
-		return d, err
+		return result, err
 	}
 
-	d.detail = fmt.Sprintf("epoch %d, text sha256 %x", q.Epoch.Number, q.Epoch.Act)
+	result.detail = fmt.Sprintf("epoch %d, text sha256 %x", q.Epoch.Number, q.Epoch.Act)
 	signers, refusal := q.Verify(own.Roster)
 	switch {
 	case slices.Contains(own.Resumed, q.Epoch):
-		d.outcome = account.Exists
+		result.outcome = account.Exists
 	case refusal != nil:
-		d.outcome = account.BadSignature
+		result.outcome = account.BadSignature
 	default:
-		d.outcome = account.Done
-		d.detail += fmt.Sprintf("; approved by %q", signers)
-		d.write = func() { tx.Set([]byte(resumedRecord), Encode(append(own.Resumed, q.Epoch))) }
+		result.outcome = account.Done
+		result.detail += fmt.Sprintf("; approved by %q", signers)
+		result.write = func() { tx.Set([]byte(resumedRecord), Encode(append(own.Resumed, q.Epoch))) }
 	}
-	return d, nil
+	return result, nil
 }

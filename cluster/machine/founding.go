@@ -17,7 +17,7 @@ type Cluster struct {
 }
 
 // Cluster returns the cluster's identity. found is false before the cluster is created.
-func (s State) Cluster() (c Cluster, found bool, err error) {
+func (s State) Cluster() (info Cluster, found bool, err error) {
 	return readRecord[Cluster](s, clusterRecord)
 }
 
@@ -61,29 +61,29 @@ func (f *Found) check(string) error {
 }
 
 func (f *Found) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{
+	result := decision{entryDraft: entryDraft{
 		operation: opFoundCluster, subject: f.Cluster.ID, detail: "trust domain " + f.Cluster.TrustDomain,
 	}, outcome: account.Exists}
 	existing, err := tx.Get([]byte(clusterRecord))
 	if err != nil || existing != nil {
-		return d, err
+		return result, err
 	}
 	if f.Order != nil && !f.isAsOrdered() {
-		d.outcome = account.BadSignature
-		return d, nil
+		result.outcome = account.BadSignature
+		return result, nil
 	}
 
-	d.outcome = account.Done
-	d.newTree = TreeAt(now)
-	d.moreEntries = []entryDraft{{operation: opCreateKey, key: hsm.KeyWrapping}, {operation: opCreateKey, key: hsm.KeyBinding}}
-	for _, k := range f.Keys {
-		d.moreEntries = append(d.moreEntries, entryDraft{operation: opCreateKey, key: k.Name})
+	result.outcome = account.Done
+	result.newTree = TreeAt(now)
+	result.moreEntries = []entryDraft{{operation: opCreateKey, key: hsm.KeyWrapping}, {operation: opCreateKey, key: hsm.KeyBinding}}
+	for _, key := range f.Keys {
+		result.moreEntries = append(result.moreEntries, entryDraft{operation: opCreateKey, key: key.Name})
 	}
-	d.moreEntries = append(d.moreEntries, f.Member.joinEntries(f.Cluster.TrustDomain)...)
-	d.write = func() {
+	result.moreEntries = append(result.moreEntries, f.Member.joinEntries(f.Cluster.TrustDomain)...)
+	result.write = func() {
 		tx.Set([]byte(clusterRecord), Encode(f.Cluster))
-		for _, k := range f.Keys {
-			tx.Set(fmt.Appendf(nil, "%s%s/%d", sealedPrefix, k.Name, k.Version), Encode(k))
+		for _, key := range f.Keys {
+			tx.Set(fmt.Appendf(nil, "%s%s/%d", sealedPrefix, key.Name, key.Version), Encode(key))
 		}
 		tx.Set([]byte(memberPrefix+f.Member.ID), Encode(f.Member))
 		if f.Roster != nil {
@@ -94,10 +94,10 @@ func (f *Found) decide(tx Tx, now account.Time) (decision, error) {
 		}
 	}
 	if f.Order != nil {
-		f.addOrder(tx, &d, now)
+		f.addOrder(tx, &result, now)
 	}
-	err = d.addSafeLabel(tx, f.Cluster.Safe, f.SafeLabel)
-	return d, err
+	err = result.addSafeLabel(tx, f.Cluster.Safe, f.SafeLabel)
+	return result, err
 }
 
 // Install records that a node has unsealed the cluster's keys into its module, as it does when it starts.

@@ -81,34 +81,34 @@ func (q *SetImage) check(string) error {
 
 // textLines describes the act for operators to sign, and ties an approval to the epoch and the number of earlier
 // changes. Otherwise, a node could keep the operators' signatures, and use them after a cancellation or a restore.
-func (q *SetImage) textLines(s State) ([]string, error) {
-	old, err := s.ApprovedImage()
+func (q *SetImage) textLines(state State) ([]string, error) {
+	old, err := state.ApprovedImage()
 	if err != nil || q.Image == nil {
 		return []string{"act: cancel-image", "image: " + old.Image.Version}, err
 	}
-	epoch, err := s.Epoch()
+	epoch, err := state.Epoch()
 	follows := fmt.Sprintf("follows: %d approvals and cancellations, in epoch %d", old.Changes, max(epoch.Number, 1))
 	return slices.Concat([]string{"act: approve-image"}, q.Image.Lines(), []string{follows}), err
 }
 
 func (q *SetImage) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: "approve-image"}, outcome: account.RefusedByPolicy}
+	result := decision{entryDraft: entryDraft{operation: "approve-image"}, outcome: account.RefusedByPolicy}
 	if known, err := (State{tx}).AtLeast(LevelImages); err != nil || !known || q.check("") != nil {
-		return d, err
+		return result, err
 	}
 	old, err := State{tx}.ApprovedImage()
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	d.outcome = account.Done
+	result.outcome = account.Done
 	if q.Image == nil {
-		d.entryDraft = entryDraft{operation: "cancel-image", subject: old.Image.Version}
-		d.write = func() { tx.Set([]byte(imageRecord), Encode(old.cancelled())) }
-		return d, nil
+		result.entryDraft = entryDraft{operation: "cancel-image", subject: old.Image.Version}
+		result.write = func() { tx.Set([]byte(imageRecord), Encode(old.cancelled())) }
+		return result, nil
 	}
-	d.subject, d.detail = q.Image.Version, fmt.Sprintf("kernel sha256 %s, root sha256 %s", q.Image.Kernel, q.Image.Root)
-	d.write = func() {
+	result.subject, result.detail = q.Image.Version, fmt.Sprintf("kernel sha256 %s, root sha256 %s", q.Image.Kernel, q.Image.Root)
+	result.write = func() {
 		tx.Set([]byte(imageRecord), Encode(ApprovedImage{Image: *q.Image, At: now, Changes: old.Changes + 1}))
 	}
-	return d, nil
+	return result, nil
 }

@@ -42,14 +42,14 @@ func (a Listed) AuditName() audit.Name {
 }
 
 // prepareKeptName returns a function that keeps the name of an account that is being erased, if the policy says so.
-func prepareKeptName(tx Tx, a Listed, now account.Time) (write func(), err error) {
-	policy, err := State{tx}.SharedPolicy(a.Tenant)
+func prepareKeptName(tx Tx, listed Listed, now account.Time) (write func(), err error) {
+	policy, err := State{tx}.SharedPolicy(listed.Tenant)
 	if err != nil || policy.KeepNamesDays == 0 {
 		return func() {}, err
 	}
-	name := keptName(a.AuditName())
+	name := keptName(listed.AuditName())
 	name.Erased = int64(now)
-	return func() { tx.Set([]byte(keptNamesOf(a.Tenant)+keptNamePosition(now, name.Pseudonym)), Encode(name)) }, nil
+	return func() { tx.Set([]byte(keptNamesOf(listed.Tenant)+keptNamePosition(now, name.Pseudonym)), Encode(name)) }, nil
 }
 
 // firstKeptPosition returns the cut-off for the names of a tenant's erased accounts: those that sort before it have
@@ -68,23 +68,23 @@ type KeptNameQuery struct {
 }
 
 // KeptNames returns one page of the names of erased accounts, the oldest first. next is empty at the end.
-func (s State) KeptNames(q KeptNameQuery) (names []audit.Name, next string, err error) {
-	first, err := s.firstKeptPosition(q.Tenant, q.Now)
+func (s State) KeptNames(query KeptNameQuery) (names []audit.Name, next string, err error) {
+	first, err := s.firstKeptPosition(query.Tenant, query.Now)
 	if err != nil {
 		return nil, "", err
 	}
-	prefix := keptNamesOf(q.Tenant)
+	prefix := keptNamesOf(query.Tenant)
 	var failed error
-	err = s.Scan([]byte(prefix), []byte(prefix+max(first, q.From)), func(key, raw []byte) bool {
+	err = s.Scan([]byte(prefix), []byte(prefix+max(first, query.From)), func(key, raw []byte) bool {
 		if len(names) == maxAccountsAtOnce {
 			next = string(key[len(prefix):])
 			return false
 		}
-		if !bytes.Contains(raw, []byte(q.Account)) { // which saves decoding it
+		if !bytes.Contains(raw, []byte(query.Account)) { // which saves decoding it
 			return true
 		}
 		var name keptName
-		if failed = Decode(raw, &name); q.Account == "" || name.Account == q.Account {
+		if failed = Decode(raw, &name); query.Account == "" || name.Account == query.Account {
 			names = append(names, audit.Name(name))
 		}
 		return failed == nil

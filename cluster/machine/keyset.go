@@ -86,11 +86,11 @@ func (s State) Rotation() (account.Rotation, error) {
 
 // ExposedUntil returns when the cluster's keys were last replaced because a node was stolen, or 0 if they never were.
 func (s State) ExposedUntil() (account.Time, error) {
-	r, err := s.Rotation()
-	if err != nil || r.AfterTheft == 0 {
+	rotation, err := s.Rotation()
+	if err != nil || rotation.AfterTheft == 0 {
 		return 0, err
 	}
-	set, err := readOrZero[KeySet](s, string(keySetKey(r.AfterTheft)))
+	set, err := readOrZero[KeySet](s, string(keySetKey(rotation.AfterTheft)))
 	return set.Activated, err
 }
 
@@ -117,25 +117,25 @@ func (q *RotateKey) KeySetLines() (lines []string) {
 
 // CheckKeySet validates a rotation's fields All and Stolen. It returns the reason to refuse them, or "" if they are
 // valid.
-func (s State) CheckKeySet(q *RotateKey) (refusal string, err error) {
+func (s State) CheckKeySet(rotation *RotateKey) (refusal string, err error) {
 	next, errNext := s.NextKeySet()
 	members, errMembers := s.Members()
 	isKnown, errLevel := s.AtLeast(LevelKeySets)
 	switch err := errors.Join(errNext, errMembers, errLevel); {
 	case err != nil:
 		return "", err
-	case q.All && !isKnown:
+	case rotation.All && !isKnown:
 		return fmt.Sprintf("only a cluster with feature level %d rotates all keys", LevelKeySets), nil
-	case !q.All && (next.Version != 0 || len(q.Stolen) > 0):
+	case !rotation.All && (next.Version != 0 || len(rotation.Stolen) > 0):
 		return "this rotation must be one of all keys", nil
 	}
-	for _, id := range q.Stolen {
+	for _, id := range rotation.Stolen {
 		switch i := slices.IndexFunc(members, func(m Member) bool { return m.ID == id }); {
 		case i < 0:
 			return "the cluster has never had a node " + quoteASCII(id), nil
 		case !members[i].Retired:
 			return fmt.Sprintf("node %s is still a member, and would get the new keys: run `strongroom node remove %[1]s` first", id), nil
-		case members[i].HasModule(q.Safe, ""):
+		case members[i].HasModule(rotation.Safe, ""):
 			return fmt.Sprintf("node %s had the key of this safe: use another safe", id), nil
 		}
 	}
@@ -144,20 +144,20 @@ func (s State) CheckKeySet(q *RotateKey) (refusal string, err error) {
 
 // addKeySet extends the decision of a RotateKey: it checks All and Stolen and, with All, stores the next KeySet. It
 // replaces a set that never became active.
-func (q *RotateKey) addKeySet(tx Tx, d *decision) error {
+func (q *RotateKey) addKeySet(tx Tx, result *decision) error {
 	if refusal, err := (State{tx}).CheckKeySet(q); err != nil || refusal != "" {
-		d.outcome, d.write = account.RefusedByPolicy, nil
+		result.outcome, result.write = account.RefusedByPolicy, nil
 		return err
 	}
 	if !q.All {
 		return nil
 	}
-	d.detail += ", all keys"
+	result.detail += ", all keys"
 	for _, id := range q.Stolen {
-		d.detail += ", stolen node " + id
+		result.detail += ", stolen node " + id
 	}
-	writeWrapping := d.write
-	d.write = func() {
+	writeWrapping := result.write
+	result.write = func() {
 		writeWrapping()
 		tx.Set([]byte(nextKeySetRecord), Encode(KeySet{Version: q.Version, Stolen: q.Stolen, Safe: q.Safe}))
 	}
@@ -185,8 +185,8 @@ func (q *DeliverKeySet) check(string) error { return q.Validate() }
 
 // Validate returns an error unless the set has a version above 1, a root, and each key of KeySetNames in that version.
 func (q *DeliverKeySet) Validate() error {
-	isComplete := slices.EqualFunc(q.Keys, KeySetNames(), func(k hsm.SealedKey, name hsm.KeyName) bool {
-		return k.Name == name && k.Version == q.Version && k.KeyVersion == q.Version
+	isComplete := slices.EqualFunc(q.Keys, KeySetNames(), func(key hsm.SealedKey, name hsm.KeyName) bool {
+		return key.Name == name && key.Version == q.Version && key.KeyVersion == q.Version
 	})
 	if !isComplete || q.Version < 2 || len(q.Root) == 0 {
 		return errors.New("the new set of cluster keys is incomplete: it needs a root certificate, " +
@@ -196,24 +196,24 @@ func (q *DeliverKeySet) Validate() error {
 }
 
 func (q *DeliverKeySet) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{
+	result := decision{entryDraft: entryDraft{
 		operation: opCreateKey, key: hsm.KeyAuthority, version: q.Version, detail: fmt.Sprintf("root sha256 %x", sha256.Sum256(q.Root)),
 	}}
 	info, _, errInfo := State{tx}.Cluster()
 	next, errNext := State{tx}.NextKeySet()
 	switch err := errors.Join(errInfo, errNext); {
 	case err != nil:
-		return d, err
+		return result, err
 	case next.Version != q.Version || next.Root != nil:
-		d.outcome = account.NotFound
+		result.outcome = account.NotFound
 	case !Signed(next.Safe, q.Text(info.ID), q.Signature) || !Signed(next.Safe, NewRootText(q.Root), q.RootSignature):
-		d.outcome = account.BadSignature
+		result.outcome = account.BadSignature
 	default:
-		d.outcome, d.moreEntries = account.Done, draftAccountKeyEntries(opCreateKey, q.Version)
+		result.outcome, result.moreEntries = account.Done, draftAccountKeyEntries(opCreateKey, q.Version)
 		next.Keys, next.Root, next.Signature = q.Keys, q.Root, q.RootSignature
-		d.write = func() { tx.Set([]byte(nextKeySetRecord), Encode(next)) }
+		result.write = func() { tx.Set([]byte(nextKeySetRecord), Encode(next)) }
 	}
-	return d, nil
+	return result, nil
 }
 
 // draftAccountKeyEntries returns a log entry for each key of a rotated KeySet. It omits the certificate authority's
@@ -229,13 +229,13 @@ func draftAccountKeyEntries(operation string, version uint32) (entries []entryDr
 
 // addKeySet extends the decision of an Activate, so that it also activates the KeySet of that version, if there is one.
 // It refuses the activation until the safe has delivered that set.
-func (q *Activate) addKeySet(tx Tx, d *decision, now account.Time) error {
+func (q *Activate) addKeySet(tx Tx, result *decision, now account.Time) error {
 	set, err := State{tx}.NextKeySet()
 	if err != nil || set.Version != q.Version {
 		return err
 	}
 	if set.Root == nil {
-		d.outcome, d.write = account.TooSoon, nil
+		result.outcome, result.write = account.TooSoon, nil
 		return nil
 	}
 
@@ -244,7 +244,7 @@ func (q *Activate) addKeySet(tx Tx, d *decision, now account.Time) error {
 		return err
 	}
 	rotation.Previous, rotation.Version = rotation.Version, set.Version
-	writes := []func(){d.write}
+	writes := []func(){result.write}
 	if len(set.Stolen) > 0 {
 		rotation.AfterTheft = set.Version
 		err = scanRecords(tx, webhookPrefix, func(key string, hook Webhook) {
@@ -253,13 +253,13 @@ func (q *Activate) addKeySet(tx Tx, d *decision, now account.Time) error {
 		})
 	}
 
-	d.moreEntries = draftAccountKeyEntries(d.operation, set.Version)
-	d.write = func() {
+	result.moreEntries = draftAccountKeyEntries(result.operation, set.Version)
+	result.write = func() {
 		for _, write := range writes {
 			write()
 		}
-		for _, k := range set.Keys {
-			tx.Set([]byte(sealedPrefix+keyNameAndVersion(k)), Encode(k))
+		for _, key := range set.Keys {
+			tx.Set([]byte(sealedPrefix+keyNameAndVersion(key)), Encode(key))
 		}
 		set.Keys, set.Activated = nil, now
 		tx.Set(keySetKey(set.Version), Encode(set))

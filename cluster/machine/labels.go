@@ -89,9 +89,9 @@ func (m Member) ShownLabels() ModuleLabels {
 // LabelledMember returns the member as the state stores it: with the module's labels (hardware or software) that
 // operators have signed.
 func (a *ApproveNode) LabelledMember() Member {
-	m := a.Member
-	m.Labels = a.Labels
-	return m
+	member := a.Member
+	member.Labels = a.Labels
+	return member
 }
 
 func (a *ApproveNode) check(string) error {
@@ -110,20 +110,20 @@ func (f *Found) checkLabels() error {
 
 // hasLabelsTooEarly reports whether the act has labels although the cluster is below LevelModuleLabels, where a member
 // may be unable to decode them.
-func (a *ApproveNode) hasLabelsTooEarly(s State) (bool, error) {
+func (a *ApproveNode) hasLabelsTooEarly(state State) (bool, error) {
 	if a == nil || a.Labels == nil {
 		return false, nil
 	}
-	known, err := s.AtLeast(LevelModuleLabels)
+	known, err := state.AtLeast(LevelModuleLabels)
 	return !known, err
 }
 
 // approvedLabels returns the module's labels (hardware or software) that operators have signed for a request to join;
 // nil if there are none.
-func (s State) approvedLabels(m Member, transport []byte) (*ModuleLabels, error) {
-	p, found, err := s.readOrder("node/" + m.ID)
-	if a := p.Act.ApproveNode; found && JoinHash(a.Member, a.Transport) == JoinHash(m, transport) {
-		return a.Labels, err
+func (s State) approvedLabels(member Member, transport []byte) (*ModuleLabels, error) {
+	order, found, err := s.readOrder("node/" + member.ID)
+	if approval := order.Act.ApproveNode; found && JoinHash(approval.Member, approval.Transport) == JoinHash(member, transport) {
+		return approval.Labels, err
 	}
 	return nil, err
 }

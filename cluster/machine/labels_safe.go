@@ -21,9 +21,9 @@ type SafeLabel struct {
 const maxSerial = 64 // bytes
 
 // NewSafeLabel classifies a safe as hardware or software, from what its module reports about itself.
-func NewSafeLabel(i hsm.Info) SafeLabel {
-	m := Member{Module: DescribeModule(i), Serial: i.Serial}
-	return SafeLabel{}.Merge(SafeLabel{Kind: KindOfModule(i), TPMSerial: m.tpmSerial()})
+func NewSafeLabel(info hsm.Info) SafeLabel {
+	member := Member{Module: DescribeModule(info), Serial: info.Serial}
+	return SafeLabel{}.Merge(SafeLabel{Kind: KindOfModule(info), TPMSerial: member.tpmSerial()})
 }
 
 func safeLabelKey(safe []byte) string {
@@ -95,36 +95,36 @@ type LabelSafe struct {
 func (q *LabelSafe) check(string) error { return q.Label.check() }
 
 // Outcome returns the outcome that the command would have. That is Exists if it wouldn't change the stored label.
-func (q *LabelSafe) Outcome(s State) (account.Outcome, error) {
-	if known, err := s.AtLeast(LevelModuleLabels); err != nil || !known {
+func (q *LabelSafe) Outcome(state State) (account.Outcome, error) {
+	if known, err := state.AtLeast(LevelModuleLabels); err != nil || !known {
 		return account.RefusedByPolicy, err
 	}
-	info, _, err := s.Cluster()
+	info, _, err := state.Cluster()
 	if err != nil {
 		return account.BadSignature, err
 	}
-	safe, err := s.Safe()
+	safe, err := state.Safe()
 	if err != nil || !Signed(safe, q.Label.Text(info.ID), q.Signature) {
 		return account.BadSignature, err
 	}
-	old, err := readOrZero[SafeLabel](s, safeLabelKey(safe))
+	old, err := readOrZero[SafeLabel](state, safeLabelKey(safe))
 	if old.Merge(q.Label) == old {
 		return account.Exists, err
 	}
 	return account.Done, err
 }
 
-func (q *LabelSafe) decide(tx Tx, _ account.Time) (d decision, err error) {
-	d.operation = opLabelSafe
-	if d.outcome, err = q.Outcome(State{tx}); err != nil || d.outcome != account.Done {
-		return d, err
+func (q *LabelSafe) decide(tx Tx, _ account.Time) (result decision, err error) {
+	result.operation = opLabelSafe
+	if result.outcome, err = q.Outcome(State{tx}); err != nil || result.outcome != account.Done {
+		return result, err
 	}
 	safe, err := State{tx}.Safe()
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	d.entryDraft, d.write, err = labelSafe(tx, safe, q.Label)
-	return d, err
+	result.entryDraft, result.write, err = labelSafe(tx, safe, q.Label)
+	return result, err
 }
 
 // addSafeLabel extends a successful decision, so that it also logs and stores a safe's label. Without a label, it does

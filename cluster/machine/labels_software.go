@@ -40,10 +40,10 @@ func LeaksOfModule(description string) []string {
 
 // DescribeModule returns a module's description, for Member.Module. It ends with any known ways to extract keys from
 // the module. So the signed text of each join and restore names them, and so does the log, at every feature level.
-func DescribeModule(i hsm.Info) string {
-	description := fmt.Sprintf("%s %s %s, firmware %s", i.Kind, i.Manufacturer, i.Model, i.Firmware)
-	if i.Leaks != "" {
-		description += leaksMarker + i.Leaks
+func DescribeModule(info hsm.Info) string {
+	description := fmt.Sprintf("%s %s %s, firmware %s", info.Kind, info.Manufacturer, info.Model, info.Firmware)
+	if info.Leaks != "" {
+		description += leaksMarker + info.Leaks
 	}
 	return description
 }
@@ -62,4 +62,4 @@ func RecogniseModuleKind(description string) ModuleKind {
 }
 
 // KindOfModule classifies an open module as hardware or software, as RecogniseModuleKind does for a description.
-func KindOfModule(i hsm.Info) ModuleKind { return RecogniseModuleKind(DescribeModule(i)) }
+func KindOfModule(info hsm.Info) ModuleKind { return RecogniseModuleKind(DescribeModule(info)) }

@@ -25,9 +25,9 @@ func (s State) SoftwareModules() (all []SoftwareModule, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, m := range members {
-		if m.ShownLabels().Kind == KindSoftware {
-			all = append(all, SoftwareModule{Name: "node/" + m.ID, Node: m.ID, Former: m.Retired})
+	for _, member := range members {
+		if member.ShownLabels().Kind == KindSoftware {
+			all = append(all, SoftwareModule{Name: "node/" + member.ID, Node: member.ID, Former: member.Retired})
 		}
 	}
 	safes, err := s.softwareSafes()
@@ -67,10 +67,10 @@ func (s State) membersThatGotKeys() (got []Member, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, m := range members {
-		if m.Retired && !m.Joined {
-			order, errOrder := s.Get([]byte(orderPrefix + "node/" + m.ID))
-			held, errHeld := s.Get([]byte(heldPrefix + m.ID))
+	for _, member := range members {
+		if member.Retired && !member.Joined {
+			order, errOrder := s.Get([]byte(orderPrefix + "node/" + member.ID))
+			held, errHeld := s.Get([]byte(heldPrefix + member.ID))
 			if err := errors.Join(errOrder, errHeld); err != nil {
 				return nil, err
 			}
@@ -78,7 +78,7 @@ func (s State) membersThatGotKeys() (got []Member, err error) {
 				continue
 			}
 		}
-		got = append(got, m)
+		got = append(got, member)
 	}
 	return got, nil
 }

@@ -42,20 +42,20 @@ func areErasuresPaused(epoch account.Epoch, now account.Time) bool {
 
 // prepareIndexes returns a function that updates the records related to an account after its deletion or suspension:
 // the schedule of erasures, its alias, the name kept for auditors, its person's id, and proposals that name it.
-func prepareIndexes(tx Tx, cmd *account.Command, d *account.Decision) (write func(), err error) {
+func prepareIndexes(tx Tx, cmd *account.Command, decision *account.Decision) (write func(), err error) {
 	old, err := State{tx}.Account(cmd.Tenant, cmd.Account)
-	if err != nil || old == nil || d.Next == nil && !d.Erase {
+	if err != nil || old == nil || decision.Next == nil && !decision.Erase {
 		return func() {}, err
 	}
 	was, is := old.Management.Erase, account.Time(0)
 	eraseAlias, eraseProposals := func() {}, func() {}
-	if !d.Erase {
-		is = d.Next.Management.Erase
+	if !decision.Erase {
+		is = decision.Next.Management.Erase
 	} else if eraseAlias, err = prepareAliasErasure(tx, cmd.Tenant, cmd.Account); err == nil {
 		eraseProposals, err = prepareProposalErasure(tx, cmd.Tenant, cmd.Account)
 	}
 	keepName := func() {}
-	if d.Erase && err == nil {
+	if decision.Erase && err == nil {
 		keepName, err = prepareKeptName(tx, Listed{cmd.Tenant, cmd.Account, old}, cmd.Time)
 	}
 
@@ -63,7 +63,7 @@ func prepareIndexes(tx Tx, cmd *account.Command, d *account.Decision) (write fun
 		keepName()
 		eraseAlias()
 		eraseProposals()
-		if d.Erase && old.Person.ID != "" {
+		if decision.Erase && old.Person.ID != "" {
 			tx.Delete([]byte(personKey(cmd.Tenant, old.Person.ID)))
 		}
 		if was != is && was != 0 {

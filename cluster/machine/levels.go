@@ -101,34 +101,34 @@ var decodedLevels memo.Memo[Level]
 
 // Level returns the cluster's feature level. Until the level is first raised, the stored record is only a flag: the
 // level is 1 if it is set, and 0 if it is missing.
-func (s State) Level() (l Level, err error) {
+func (s State) Level() (level Level, err error) {
 	raw, err := s.Get([]byte(levelRecord))
 	if err != nil || raw == nil {
-		return l, err
+		return level, err
 	}
 	if len(raw) == 1 && raw[0] == 0xf5 { // true
 		return Level{Number: 1}, nil
 	}
-	if l, err = decodeCached(&decodedLevels, raw); err != nil {
-		return l, fmt.Errorf("decoding the feature level: %w", err)
+	if level, err = decodeCached(&decodedLevels, raw); err != nil {
+		return level, fmt.Errorf("decoding the feature level: %w", err)
 	}
-	return l, nil
+	return level, nil
 }
 
 // AtLeast reports whether the state has reached a feature level. A node that replays older commands has to decide them
 // as they were decided.
 func (s State) AtLeast(level uint32) (bool, error) {
-	l, err := s.Level()
-	return l.Number >= level, err
+	current, err := s.Level()
+	return current.Number >= level, err
 }
 
 // Fits returns an error if this program is too old for a state.
-func (*Machine) Fits(r Reader) error {
-	l, err := State{r}.Level()
+func (*Machine) Fits(reader Reader) error {
+	level, err := State{reader}.Level()
 	if err != nil {
 		return err
 	}
-	return l.Fits()
+	return level.Fits()
 }
 
 // check refuses a feature level that this node doesn't support. Otherwise, a leader could stop the other nodes by
@@ -143,7 +143,7 @@ func (l *Level) check(string) error {
 // decide raises the level. It returns an error, which stops the node, if a program that is too old finds the command in
 // the node's own Raft log.
 func (l *Level) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{
+	result := decision{
 		entryDraft: entryDraft{operation: "raise-level", detail: fmt.Sprintf("to %d, by release %s", l.Number, quoteASCII(l.Release))},
 		outcome:    account.Exists,
 	}
@@ -152,9 +152,9 @@ func (l *Level) decide(tx Tx, _ account.Time) (decision, error) {
 		err = l.Fits()
 	}
 	if err != nil || l.Number <= now.Number {
-		return d, err
+		return result, err
 	}
-	d.outcome = account.Done
-	d.write = func() { tx.Set([]byte(levelRecord), Encode(*l)) }
-	return d, nil
+	result.outcome = account.Done
+	result.write = func() { tx.Set([]byte(levelRecord), Encode(*l)) }
+	return result, nil
 }

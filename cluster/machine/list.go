@@ -29,13 +29,13 @@ func (s State) Accounts(tenant, after string, fn func(Listed) bool) (last string
 			ended = false
 			return false
 		}
-		state, err := account.DecodeState(raw)
+		accountState, err := account.DecodeState(raw)
 		if err != nil {
 			failed = fmt.Errorf("decoding an account: %w", err)
 			return false
 		}
 		last = string(key[len(prefix):])
-		more = fn(Listed{tenant, last, state.Enter(epoch)})
+		more = fn(Listed{tenant, last, accountState.Enter(epoch)})
 		return true
 	})
 	if ended {

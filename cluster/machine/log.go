@@ -24,7 +24,7 @@ func (c *LogCommand) Encode() []byte { return encode(aboutLog, c) }
 // logKind is the interface that each type of operation in a LogCommand implements. A command that comes too late, or
 // that is not right, changes nothing. An error stops the node.
 type logKind interface {
-	apply(tx Tx, c *LogCommand, info Cluster) (Applied, error)
+	apply(tx Tx, cmd *LogCommand, info Cluster) (Applied, error)
 }
 
 // kind returns the operation that the command carries, which is its one non-nil field, or nil if there is none.
@@ -56,7 +56,7 @@ func (c *LogCommand) check() error {
 	return nil
 }
 
-func (c *LogCommand) apply(m *Machine, tx Tx) (Applied, error) {
+func (c *LogCommand) apply(machine *Machine, tx Tx) (Applied, error) {
 	info, founded, err := State{tx}.Cluster()
 	if err != nil {
 		return Applied{}, err
@@ -64,30 +64,30 @@ func (c *LogCommand) apply(m *Machine, tx Tx) (Applied, error) {
 	if !founded {
 		return Applied{}, fmt.Errorf("a command about the log arrived before the cluster was created")
 	}
-	k := c.kind()
-	if k == nil {
+	cmdKind := c.kind()
+	if cmdKind == nil {
 		return Applied{}, errKind
 	}
-	a, err := k.apply(tx, c, info)
+	applied, err := cmdKind.apply(tx, c, info)
 	if err != nil {
-		return a, err
+		return applied, err
 	}
-	c.callHooks(m, State{tx})
-	return a, nil
+	c.callHooks(machine, State{tx})
+	return applied, nil
 }
 
 // callHooks tells the node of a command that was applied.
-func (c *LogCommand) callHooks(m *Machine, s State) {
-	if c.Sign != nil && m.CheckpointSigned != nil {
-		if newest, err := s.Checkpoint(c.Sign.Tree); err == nil && newest.Size > 0 {
-			m.CheckpointSigned(newest)
+func (c *LogCommand) callHooks(machine *Machine, state State) {
+	if c.Sign != nil && machine.CheckpointSigned != nil {
+		if newest, err := state.Checkpoint(c.Sign.Tree); err == nil && newest.Size > 0 {
+			machine.CheckpointSigned(newest)
 		}
 	}
-	if w := c.Cosign; w != nil && m.Cosigned != nil && max(len(w.Tree), len(w.VKey), len(w.Line)) <= MaxWitnessLine {
-		m.Cosigned(*w)
+	if cosign := c.Cosign; cosign != nil && machine.Cosigned != nil && max(len(cosign.Tree), len(cosign.VKey), len(cosign.Line)) <= MaxWitnessLine {
+		machine.Cosigned(*cosign)
 	}
-	if m.LogChanged != nil {
-		m.LogChanged()
+	if machine.LogChanged != nil {
+		machine.LogChanged()
 	}
 }
 
@@ -103,7 +103,7 @@ const (
 
 // apply closes the log's Merkle tree and starts the next, whose first entry names the old tree's head. It asks the
 // nodes to sign that head, so the old tree's last checkpoint comes before the new tree's first.
-func (b *Begin) apply(tx Tx, c *LogCommand, info Cluster) (Applied, error) {
+func (b *Begin) apply(tx Tx, cmd *LogCommand, info Cluster) (Applied, error) {
 	name, head := b.Tree, tx.LogHead()
 	old, err := State{tx}.Intent()
 	if err != nil {
@@ -114,20 +114,20 @@ func (b *Begin) apply(tx Tx, c *LogCommand, info Cluster) (Applied, error) {
 	}
 
 	first := &audit.Entry{
-		Time: int64(c.Time), Operation: audit.OpBeginTree, Subject: name, Outcome: account.Done.String(), Node: c.Node,
+		Time: int64(cmd.Time), Operation: audit.OpBeginTree, Subject: name, Outcome: account.Done.String(), Node: cmd.Node,
 	}
 	last := *first
 	last.Operation = opEndTree
 	var ended audit.Head
 	return Applied{
 		Entries: []*audit.Entry{&last, first},
-		NewTree: &NewTree{Name: name, At: 1, Closed: func(h audit.Head) {
-			ended = h
-			first.Detail = audit.CheckpointText(audit.Origin(info.TrustDomain, h.Tree), h.Size, h.Root)
+		NewTree: &NewTree{Name: name, At: 1, Closed: func(closed audit.Head) {
+			ended = closed
+			first.Detail = audit.CheckpointText(audit.Origin(info.TrustDomain, closed.Tree), closed.Size, closed.Root)
 		}},
 		Finish: func(int64) []byte {
 			tx.Set([]byte(intentRecord), Encode(Intent{
-				Tree: ended.Tree, Size: ended.Size, Root: ended.Root, Effects: head.Effects, Time: max(c.Time, old.Time),
+				Tree: ended.Tree, Size: ended.Size, Root: ended.Root, Effects: head.Effects, Time: max(cmd.Time, old.Time),
 			}))
 			return nil
 		},

@@ -57,7 +57,7 @@ type command interface {
 	origin() (node string, at account.Time)
 	// check returns an error if the command is malformed. It refuses everything that would make apply fail or panic.
 	check() error
-	apply(m *Machine, tx Tx) (Applied, error)
+	apply(machine *Machine, tx Tx) (Applied, error)
 }
 
 func decode(encoded []byte) (command, error) {
@@ -65,41 +65,41 @@ func decode(encoded []byte) (command, error) {
 		return nil, errors.New("can't decode an empty command")
 	}
 	about, rest := encoded[0], encoded[1:]
-	var c command
+	var cmd command
 	var err error
 	switch about {
 	case aboutAccount:
-		var cmd *account.Command
-		cmd, err = account.DecodeCommand(rest)
-		c = (*accountCommand)(cmd)
+		var accountCmd *account.Command
+		accountCmd, err = account.DecodeCommand(rest)
+		cmd = (*accountCommand)(accountCmd)
 	case aboutCluster:
-		c = &Command{}
-		err = Decode(rest, c)
+		cmd = &Command{}
+		err = Decode(rest, cmd)
 	case aboutNotices:
-		c = &NoticeCommand{}
-		err = Decode(rest, c)
+		cmd = &NoticeCommand{}
+		err = Decode(rest, cmd)
 	case aboutLog:
-		c = &LogCommand{}
-		err = Decode(rest, c)
+		cmd = &LogCommand{}
+		err = Decode(rest, cmd)
 	default:
 		return nil, fmt.Errorf("can't decode a command of unknown kind %#x", about)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("decoding a command of kind %q: %w", about, err)
 	}
-	return c, nil
+	return cmd, nil
 }
 
 // Apply decides one committed command.
 func (m *Machine) Apply(tx Tx, command []byte) (Applied, error) {
-	c, found := m.decoded.Take(command)
+	checked, found := m.decoded.Take(command)
 	if !found {
 		var err error
-		if c.command, err = decode(command); err != nil {
+		if checked.command, err = decode(command); err != nil {
 			return Applied{}, err
 		}
 	}
-	applied, err := c.apply(m, tx)
+	applied, err := checked.apply(m, tx)
 	if err != nil {
 		return Applied{}, err
 	}
@@ -122,43 +122,43 @@ const (
 //
 // Never refuse here what an earlier release has committed: a node that is behind couldn't catch up.
 func (m *Machine) Check(command []byte, sender string, now int64) error {
-	c, found := m.decoded.Find(command)
+	checked, found := m.decoded.Find(command)
 	if !found {
 		var err error
-		if c.command, err = decode(command); err != nil {
+		if checked.command, err = decode(command); err != nil {
 			return err
 		}
-		c.node, c.at = c.origin()
+		checked.node, checked.at = checked.origin()
 	}
 
-	if sender != "" && c.node != sender {
-		return fmt.Errorf("the command names node %q, but node %q sent it", c.node, sender)
+	if sender != "" && checked.node != sender {
+		return fmt.Errorf("the command names node %q, but node %q sent it", checked.node, sender)
 	}
-	if sender != "" && isLeaderOnly(c.command) {
+	if sender != "" && isLeaderOnly(checked.command) {
 		return fmt.Errorf("only the leader may propose this command, but node %q sent it", sender)
 	}
-	if sender != "" && c.at < account.Time(now)-maxCommandAge || c.at > account.Time(now)+maxCommandLead {
+	if sender != "" && checked.at < account.Time(now)-maxCommandAge || checked.at > account.Time(now)+maxCommandLead {
 		return fmt.Errorf("the command's time is %s, but the current time is %s",
-			rfc3339(c.at), rfc3339(account.Time(now)))
+			rfc3339(checked.at), rfc3339(account.Time(now)))
 	}
 	if found {
 		return nil
 	}
-	if err := c.check(); err != nil {
+	if err := checked.check(); err != nil {
 		return err
 	}
-	m.decoded.Keep(command, c)
+	m.decoded.Keep(command, checked)
 	return nil
 }
 
 // isLeaderOnly reports whether only the leader may propose the command. Otherwise, another node could suppress the
 // notices about its own actions, keep an approved node from joining, or stop a node that isn't upgraded yet.
-func isLeaderOnly(c command) bool {
-	if c, is := c.(*Command); is {
-		return c.Join != nil || c.Raise != nil || c.SweepStep != nil
+func isLeaderOnly(cmd command) bool {
+	if clusterCmd, ok := cmd.(*Command); ok {
+		return clusterCmd.Join != nil || clusterCmd.Raise != nil || clusterCmd.SweepStep != nil
 	}
-	_, is := c.(*NoticeCommand)
-	return is
+	_, ok := cmd.(*NoticeCommand)
+	return ok
 }
 
 // checkedCommand is a decoded command that has passed Check. It has a copy of the command's origin, so that Check

@@ -53,8 +53,8 @@ func tokenKey(hash [sha256.Size]byte) string { return tokenPrefix + hex.EncodeTo
 // Admittable checks whether the permission to join that has this hash lets a node join under an id. It returns Done if
 // so, NotFound if the permission is unknown, used or expired, and Exists if the id was used before.
 func (s State) Admittable(hash [sha256.Size]byte, id string, now account.Time) (account.Outcome, error) {
-	t, found, err := readRecord[token](s, tokenKey(hash))
-	if err != nil || !found || now > t.Expires {
+	stored, found, err := readRecord[token](s, tokenKey(hash))
+	if err != nil || !found || now > stored.Expires {
 		return account.NotFound, err
 	}
 	// An id belongs to one incarnation of one disk: a node that was ever in Raft's configuration under it has voted,
@@ -68,8 +68,8 @@ func (s State) Admittable(hash [sha256.Size]byte, id string, now account.Time) (
 
 // Impostor reports whether the member with this id has a different identity key from the given one (PKIX DER).
 func (s State) Impostor(id string, key []byte) (bool, error) {
-	m, found, err := readRecord[Member](s, memberPrefix+id)
-	return found && !bytes.Equal(m.IdentityKey, key), err
+	member, found, err := readRecord[Member](s, memberPrefix+id)
+	return found && !bytes.Equal(member.IdentityKey, key), err
 }
 
 // ApproveNode lets one node join: exactly the one with these keys, until Until. Transport is the key to which the wrapping
@@ -84,8 +84,8 @@ type ApproveNode struct {
 }
 
 // JoinHash returns the hash that identifies a request to join. It covers the member and its transport key.
-func JoinHash(m Member, transport []byte) [sha256.Size]byte {
-	return sha256.Sum256(Encode(ApproveNode{Member: m, Transport: transport}))
+func JoinHash(member Member, transport []byte) [sha256.Size]byte {
+	return sha256.Sum256(Encode(ApproveNode{Member: member, Transport: transport}))
 }
 
 func (a *ApproveNode) textLines(State) ([]string, error) {
@@ -94,15 +94,15 @@ func (a *ApproveNode) textLines(State) ([]string, error) {
 
 // nodeLines describes the node, for a text that operators sign.
 func (a *ApproveNode) nodeLines() []string {
-	m := a.Member
+	member := a.Member
 	lines := []string{
-		"node: " + quoteASCII(m.ID), "cluster address: " + quoteASCII(m.ClusterAddr),
-		"api address: " + quoteASCII(m.APIAddr), "module: " + quoteASCII(m.Module), "module serial: " + quoteASCII(m.Serial),
-		fmt.Sprintf("keys: SHA-256 %x", JoinHash(m, a.Transport)),
+		"node: " + quoteASCII(member.ID), "cluster address: " + quoteASCII(member.ClusterAddr),
+		"api address: " + quoteASCII(member.APIAddr), "module: " + quoteASCII(member.Module), "module serial: " + quoteASCII(member.Serial),
+		fmt.Sprintf("keys: SHA-256 %x", JoinHash(member, a.Transport)),
 	}
 	lines = append(lines, a.Labels.textLines()...)
-	if len(m.Transport) > 0 {
-		lines = append(lines, fmt.Sprintf("transport key for good: SHA-256 %x", m.Transport))
+	if len(member.Transport) > 0 {
+		lines = append(lines, fmt.Sprintf("transport key for good: SHA-256 %x", member.Transport))
 	}
 	if a.Boot != nil {
 		lines = append(lines, fmt.Sprintf("boot proof: SHA-256 %x", sha256.Sum256(a.Boot)))
@@ -112,18 +112,18 @@ func (a *ApproveNode) nodeLines() []string {
 
 func (a *ApproveNode) decide(tx Tx, now account.Time) (decision, error) {
 	hash := JoinHash(a.Member, a.Transport)
-	d := decision{entryDraft: entryDraft{
+	result := decision{entryDraft: entryDraft{
 		operation: "approve-node", subject: a.Member.ID, detail: fmt.Sprintf("keys sha256 %x", hash) + a.Labels.logSuffix(),
 	}, outcome: account.RefusedByPolicy}
 	if early, err := a.hasLabelsTooEarly(State{tx}); err != nil || early {
-		return d, err
+		return result, err
 	}
 	if refused, err := (State{tx}).refusesModule(a.Member, now); err != nil || refused {
-		return d, err
+		return result, err
 	}
-	d.outcome = account.Done
-	d.write = func() { tx.Set([]byte(tokenKey(hash)), Encode(token{Expires: a.Until})) }
-	return d, nil
+	result.outcome = account.Done
+	result.write = func() { tx.Set([]byte(tokenKey(hash)), Encode(token{Expires: a.Until})) }
+	return result, nil
 }
 
 // Admit makes a node with an approval a member. The leader adds members to Raft.
@@ -133,51 +133,51 @@ type Admit struct {
 	Transport []byte            `cbor:"3,keyasint,omitempty"`
 }
 
-func (a *Admit) decide(tx Tx, now account.Time) (d decision, err error) {
-	m := a.Member
-	if m.Labels, err = (State{tx}).approvedLabels(a.Member, a.Transport); err != nil {
-		return d, err
+func (a *Admit) decide(tx Tx, now account.Time) (result decision, err error) {
+	member := a.Member
+	if member.Labels, err = (State{tx}).approvedLabels(a.Member, a.Transport); err != nil {
+		return result, err
 	}
 	// The wrapping key is what leaves a module here, whether or not the token turns out good.
-	d.entryDraft = entryDraft{operation: "admit-node", key: hsm.KeyWrapping, subject: m.ID, detail: m.admissionDetail()}
+	result.entryDraft = entryDraft{operation: "admit-node", key: hsm.KeyWrapping, subject: member.ID, detail: member.admissionDetail()}
 	info, _, err := State{tx}.Cluster()
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	d.moreEntries = m.joinEntries(info.TrustDomain)
+	result.moreEntries = member.joinEntries(info.TrustDomain)
 
 	if _, approved, err := (State{tx}).Roster(); err != nil || approved && a.Token != JoinHash(a.Member, a.Transport) {
-		d.outcome = account.NotFound
-		return d, err
+		result.outcome = account.NotFound
+		return result, err
 	}
-	if d.outcome, err = (State{tx}).Admittable(a.Token, m.ID, now); err != nil || d.outcome != account.Done {
-		return d, err
+	if result.outcome, err = (State{tx}).Admittable(a.Token, member.ID, now); err != nil || result.outcome != account.Done {
+		return result, err
 	}
-	if refused, err := (State{tx}).refusesModule(m, now); err != nil || refused { // it was approved at an earlier level
-		d.outcome = account.RefusedByPolicy
-		return d, err
+	if refused, err := (State{tx}).refusesModule(member, now); err != nil || refused { // it was approved at an earlier level
+		result.outcome = account.RefusedByPolicy
+		return result, err
 	}
 
-	_, ordered, err := State{tx}.readOrder("node/" + m.ID)
+	_, ordered, err := State{tx}.readOrder("node/" + member.ID)
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	keys, _, err := State{tx}.Delivered(m.ID, a.Transport)
+	keys, _, err := State{tx}.Delivered(member.ID, a.Transport)
 	if err != nil || ordered && keys == nil { // without the newest version, it would be of no use
-		d.outcome = account.NotFound
-		return d, err
+		result.outcome = account.NotFound
+		return result, err
 	}
 
-	w, err := State{tx}.Wrapping()
-	d.write = func() {
+	wrapping, err := State{tx}.Wrapping()
+	result.write = func() {
 		if ordered { // the same node may ask again until it has the answer: see Join
-			tx.Set([]byte(heldPrefix+m.ID), Encode(HoldKeys{Node: m.ID, Versions: w.Versions()}))
+			tx.Set([]byte(heldPrefix+member.ID), Encode(HoldKeys{Node: member.ID, Versions: wrapping.Versions()}))
 		} else {
 			tx.Delete([]byte(tokenKey(a.Token)))
 		}
-		tx.Set([]byte(memberPrefix+m.ID), Encode(m))
+		tx.Set([]byte(memberPrefix+member.ID), Encode(member))
 	}
-	return d, err
+	return result, err
 }
 
 func (m Member) admissionDetail() string {
@@ -210,21 +210,21 @@ type Join struct {
 }
 
 func (j *Join) decide(tx Tx, _ account.Time) (decision, error) {
-	d, err := decideMemberChange(tx, "join-node", j.ID, func(m *Member) { m.Joined = true })
-	if err != nil || d.write == nil {
-		return d, err
+	result, err := decideMemberChange(tx, "join-node", j.ID, func(m *Member) { m.Joined = true })
+	if err != nil || result.write == nil {
+		return result, err
 	}
-	p, found, err := State{tx}.readOrder("node/" + j.ID)
-	if a := p.Act.ApproveNode; found {
-		join := d.write
-		d.write = func() { // it runs, so it has its keys
+	order, found, err := State{tx}.readOrder("node/" + j.ID)
+	if approval := order.Act.ApproveNode; found {
+		join := result.write
+		result.write = func() { // it runs, so it has its keys
 			join()
-			tx.Delete([]byte(tokenKey(JoinHash(a.Member, a.Transport))))
+			tx.Delete([]byte(tokenKey(JoinHash(approval.Member, approval.Transport))))
 			tx.Delete([]byte(orderPrefix + "node/" + j.ID))
 			tx.Delete([]byte(deliveryPrefix + j.ID))
 		}
 	}
-	return d, err
+	return result, err
 }
 
 // Retire is the act that removes a member, or cancels the approval of a node that hasn't joined yet.
@@ -237,38 +237,38 @@ func (r *Retire) textLines(State) ([]string, error) {
 }
 
 func (r *Retire) decide(tx Tx, _ account.Time) (decision, error) {
-	d, err := decideMemberChange(tx, "remove-node", r.ID, func(m *Member) { m.Retired = true })
-	if err != nil || d.outcome == account.Done {
-		return d, err
+	result, err := decideMemberChange(tx, "remove-node", r.ID, func(m *Member) { m.Retired = true })
+	if err != nil || result.outcome == account.Done {
+		return result, err
 	}
 	if early, err := (State{tx}).AtLeast(levelRetiresApprovedNodes); err != nil || !early {
-		return d, err
+		return result, err
 	}
 	known, err := tx.Get([]byte(memberPrefix + r.ID))
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	p, approved, err := State{tx}.readOrder("node/" + r.ID)
+	order, approved, err := State{tx}.readOrder("node/" + r.ID)
 	if approved && known == nil { // it hasn't joined yet
-		m := p.Act.ApproveNode.LabelledMember()
-		m.Retired = true
-		d.outcome, d.write = account.Done, func() { tx.Set([]byte(memberPrefix+r.ID), Encode(m)) }
+		member := order.Act.ApproveNode.LabelledMember()
+		member.Retired = true
+		result.outcome, result.write = account.Done, func() { tx.Set([]byte(memberPrefix+r.ID), Encode(member)) }
 	}
-	return d, err
+	return result, err
 }
 
 func decideMemberChange(tx Tx, operation, id string, change func(*Member)) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: operation, subject: id}, outcome: account.NotFound}
-	m, found, err := readRecord[Member](tx, memberPrefix+id)
-	if err != nil || !found || m.Retired {
-		return d, err
+	result := decision{entryDraft: entryDraft{operation: operation, subject: id}, outcome: account.NotFound}
+	member, found, err := readRecord[Member](tx, memberPrefix+id)
+	if err != nil || !found || member.Retired {
+		return result, err
 	}
-	hasVoted := m.Votes()
-	change(&m)
-	d.outcome = account.Done
-	d.write = func() { tx.Set([]byte(memberPrefix+id), Encode(m)) }
-	if m.Votes() != hasVoted {
-		err = addSignerChange(tx, &d, m)
+	hasVoted := member.Votes()
+	change(&member)
+	result.outcome = account.Done
+	result.write = func() { tx.Set([]byte(memberPrefix+id), Encode(member)) }
+	if member.Votes() != hasVoted {
+		err = addSignerChange(tx, &result, member)
 	}
-	return d, err
+	return result, err
 }

@@ -47,9 +47,9 @@ func (m Member) HasModule(key []byte, tpmSerial string) bool {
 // repair a cluster that was set up wrongly. The other is the first safe that a cluster names, because until then each
 // of its nodes served as a safe.
 func (q *RotateKey) CheckNewSafe() error {
-	for _, n := range q.Nodes {
-		if q.Was != nil && !bytes.Equal(q.Was, q.Safe) && bytes.Equal(n.Key, q.Safe) {
-			return &ModuleClash{Node: n.ID}
+	for _, holder := range q.Nodes {
+		if q.Was != nil && !bytes.Equal(q.Was, q.Safe) && bytes.Equal(holder.Key, q.Safe) {
+			return &ModuleClash{Node: holder.ID}
 		}
 	}
 	return nil
@@ -57,8 +57,8 @@ func (q *RotateKey) CheckNewSafe() error {
 
 // CheckDistinctModules returns a *ModuleClash if two members have the same module. Removed members don't count.
 func CheckDistinctModules(members []Member) error {
-	for i, m := range members {
-		if clash := m.findClash(members[:i]); clash != nil && !m.Retired {
+	for i, member := range members {
+		if clash := member.findClash(members[:i]); clash != nil && !member.Retired {
 			return clash
 		}
 	}
@@ -66,9 +66,9 @@ func CheckDistinctModules(members []Member) error {
 }
 
 func (m Member) findClash(others []Member) *ModuleClash {
-	for _, o := range others {
-		if m.HasModule(o.IdentityKey, o.tpmSerial()) && o.ID != m.ID && !o.Retired {
-			return &ModuleClash{Node: m.ID, Other: o.ID, Serial: m.Serial}
+	for _, other := range others {
+		if m.HasModule(other.IdentityKey, other.tpmSerial()) && other.ID != m.ID && !other.Retired {
+			return &ModuleClash{Node: m.ID, Other: other.ID, Serial: m.Serial}
 		}
 	}
 	return nil
@@ -88,7 +88,7 @@ func (s State) knownSafes() ([]knownSafe, error) {
 	if err != nil {
 		return nil, err
 	}
-	w, err := s.Wrapping()
+	wrapping, err := s.Wrapping()
 	if err != nil {
 		return nil, err
 	}
@@ -97,10 +97,10 @@ func (s State) knownSafes() ([]knownSafe, error) {
 		return nil, err
 	}
 
-	safes := []knownSafe{{key: present, isInUse: true}, {key: info.Safe, isInUse: slices.Contains(w.Versions(), 1)}}
-	if err := scanRecords(s, orderPrefix+"version/", func(_ string, p Proposal) {
-		q := p.Act.RotateKey
-		safes = append(safes, knownSafe{key: q.Safe, isInUse: slices.Contains(w.Versions(), q.Version)})
+	safes := []knownSafe{{key: present, isInUse: true}, {key: info.Safe, isInUse: slices.Contains(wrapping.Versions(), 1)}}
+	if err := scanRecords(s, orderPrefix+"version/", func(_ string, order Proposal) {
+		rotation := order.Act.RotateKey
+		safes = append(safes, knownSafe{key: rotation.Safe, isInUse: slices.Contains(wrapping.Versions(), rotation.Version)})
 	}); err != nil {
 		return nil, err
 	}
@@ -124,20 +124,20 @@ func (s State) MembersOnSafe() ([]Member, error) {
 		return nil, err
 	}
 	members, err := s.membersThatGotKeys()
-	return slices.DeleteFunc(members, func(m Member) bool {
-		return !slices.ContainsFunc(safes, func(k knownSafe) bool { return m.HasModule(k.key, k.tpmSerial) && (k.isInUse || !m.Retired) })
+	return slices.DeleteFunc(members, func(member Member) bool {
+		return !slices.ContainsFunc(safes, func(k knownSafe) bool { return member.HasModule(k.key, k.tpmSerial) && (k.isInUse || !member.Retired) })
 	}), err
 }
 
 // FindModuleClash checks whether a new node shares its module (HSM or TPM) with a safe, with a member, or with an
 // approved node that may still join. It returns nil if the module isn't shared.
-func (s State) FindModuleClash(m Member, now account.Time) (*ModuleClash, error) {
+func (s State) FindModuleClash(member Member, now account.Time) (*ModuleClash, error) {
 	safes, err := s.knownSafes()
 	if err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(safes, func(k knownSafe) bool { return m.HasModule(k.key, k.tpmSerial) }) {
-		return &ModuleClash{Node: m.ID, Serial: m.Serial}, nil
+	if slices.ContainsFunc(safes, func(k knownSafe) bool { return member.HasModule(k.key, k.tpmSerial) }) {
+		return &ModuleClash{Node: member.ID, Serial: member.Serial}, nil
 	}
 
 	others, err := s.Members()
@@ -149,39 +149,39 @@ func (s State) FindModuleClash(m Member, now account.Time) (*ModuleClash, error)
 		return nil, err
 	}
 
-	for _, a := range approved {
-		outcome, err := s.Admittable(JoinHash(a.Member, a.Transport), a.Member.ID, now)
+	for _, approval := range approved {
+		outcome, err := s.Admittable(JoinHash(approval.Member, approval.Transport), approval.Member.ID, now)
 		if err != nil {
 			return nil, err
 		}
 		if outcome == account.Done {
-			others = append(others, a.Member)
+			others = append(others, approval.Member)
 		}
 	}
-	return m.findClash(others), nil
+	return member.findClash(others), nil
 }
 
 // FindProposedModuleClash is like FindModuleClash, but also compares with the nodes in open proposals. Those proposals
 // aren't approved yet, so no replicated command may depend on the result.
-func (s State) FindProposedModuleClash(m Member, now account.Time) (*ModuleClash, error) {
-	if clash, err := s.FindModuleClash(m, now); err != nil || clash != nil {
+func (s State) FindProposedModuleClash(member Member, now account.Time) (*ModuleClash, error) {
+	if clash, err := s.FindModuleClash(member, now); err != nil || clash != nil {
 		return clash, err
 	}
 	proposals, err := s.Proposals()
 	var proposed []Member
-	for _, p := range proposals {
-		if p.Act.ApproveNode != nil && p.Open(now) {
-			proposed = append(proposed, p.Act.ApproveNode.Member)
+	for _, proposal := range proposals {
+		if proposal.Act.ApproveNode != nil && proposal.Open(now) {
+			proposed = append(proposed, proposal.Act.ApproveNode.Member)
 		}
 	}
-	return m.findClash(proposed), err
+	return member.findClash(proposed), err
 }
 
 // refusesModule reports whether a node must be refused for a ModuleClash. That rule holds from LevelModuleLabels on.
-func (s State) refusesModule(m Member, now account.Time) (bool, error) {
+func (s State) refusesModule(member Member, now account.Time) (bool, error) {
 	if holds, err := s.AtLeast(LevelModuleLabels); err != nil || !holds {
 		return false, err
 	}
-	clash, err := s.FindModuleClash(m, now)
+	clash, err := s.FindModuleClash(member, now)
 	return clash != nil, err
 }

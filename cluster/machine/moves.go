@@ -45,43 +45,43 @@ func (m *Move) check(node string) error {
 
 // Outcome returns the outcome that the change of addresses would have: Done, Exists if another member has one of the
 // addresses, or NotFound if the node isn't a member.
-func (m *Move) Outcome(s State) (account.Outcome, error) {
-	all, err := s.Members()
+func (m *Move) Outcome(state State) (account.Outcome, error) {
+	all, err := state.Members()
 	known := account.NotFound
-	for _, o := range all {
+	for _, other := range all {
 		switch {
-		case o.Retired:
-		case o.ID == m.ID:
+		case other.Retired:
+		case other.ID == m.ID:
 			known = account.Done
-		case o.ClusterAddr == m.ClusterAddr || o.APIAddr == m.APIAddr:
+		case other.ClusterAddr == m.ClusterAddr || other.APIAddr == m.APIAddr:
 			return account.Exists, err
 		}
 	}
 	return known, err
 }
 
-func (m *Move) decide(tx Tx, _ account.Time) (d decision, err error) {
-	s := State{tx}
-	d.entryDraft = entryDraft{
+func (m *Move) decide(tx Tx, _ account.Time) (result decision, err error) {
+	state := State{tx}
+	result.entryDraft = entryDraft{
 		operation: "move-node", subject: m.ID,
 		detail: fmt.Sprintf("cluster %s, api %s", m.ClusterAddr, strings.Join(append([]string{m.APIAddr}, m.Names...), " ")),
 	}
-	info, _, err := s.Cluster()
+	info, _, err := state.Cluster()
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	old, err := readOrZero[Member](s, memberPrefix+m.ID)
+	old, err := readOrZero[Member](state, memberPrefix+m.ID)
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	if d.outcome, err = m.Outcome(s); err != nil || d.outcome != account.Done {
-		return d, err
+	if result.outcome, err = m.Outcome(state); err != nil || result.outcome != account.Done {
+		return result, err
 	}
 	if m.Number != old.Moves+1 || !Signed(old.IdentityKey, m.Text(info.ID), m.Signature) {
-		d.outcome = account.RefusedByPolicy
-		return d, nil
+		result.outcome = account.RefusedByPolicy
+		return result, nil
 	}
 	old.ClusterAddr, old.APIAddr, old.Names, old.Moves = m.ClusterAddr, m.APIAddr, m.Names, m.Number
-	d.write = func() { tx.Set([]byte(memberPrefix+m.ID), Encode(old)) }
-	return d, nil
+	result.write = func() { tx.Set([]byte(memberPrefix+m.ID), Encode(old)) }
+	return result, nil
 }

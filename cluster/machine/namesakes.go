@@ -15,15 +15,15 @@ import (
 // second factor, and must not be linked to a person in the directory.
 //
 // If any given account is exempt, it reads every name of the tenant once, and decodes only the accounts that match.
-func (s State) FindEnrolledNamesakes(p account.Policy, now account.Time, accounts ...Listed) (map[string]bool, error) {
+func (s State) FindEnrolledNamesakes(policy account.Policy, now account.Time, accounts ...Listed) (map[string]bool, error) {
 	wanted := map[string][]string{} // accounts by their names without a domain
-	for _, a := range accounts {
-		if !a.State.IsWaived(p, now) {
+	for _, listed := range accounts {
+		if !listed.State.IsWaived(policy, now) {
 			continue
 		}
-		for _, name := range []string{a.Name, a.State.Person.Login} {
+		for _, name := range []string{listed.Name, listed.State.Person.Login} {
 			if bare := string(appendFolded(nil, cutDomain([]byte(name)))); bare != "" {
-				wanted[bare] = append(wanted[bare], a.Name)
+				wanted[bare] = append(wanted[bare], listed.Name)
 			}
 		}
 	}
@@ -41,7 +41,7 @@ func (s State) FindEnrolledNamesakes(p account.Policy, now account.Time, account
 			if other, failed = account.DecodeState(raw); failed != nil {
 				return false
 			}
-			if other.Person.ID == "" && !other.Phantom && !other.Invitable(p, now) {
+			if other.Person.ID == "" && !other.Phantom && !other.Invitable(policy, now) {
 				found[name] = true
 			}
 		}

@@ -20,14 +20,14 @@ type noticeRecord struct {
 }
 
 func (s State) readNoticeRecord(key []byte) (noticeRecord, error) {
-	n, _, err := readRecord[Numbered](s, string(key))
-	return noticeRecord{key, n.Notice.Account}, err
+	notice, _, err := readRecord[Numbered](s, string(key))
+	return noticeRecord{key, notice.Notice.Account}, err
 }
 
 // noticeRecordsUnder lists the key and the account of each notice that is stored under a key prefix.
 func (s State) noticeRecordsUnder(prefix string) (list []noticeRecord, err error) {
-	err = scanRecords(s, prefix, func(rest string, n Numbered) {
-		list = append(list, noticeRecord{[]byte(prefix + rest), n.Notice.Account})
+	err = scanRecords(s, prefix, func(rest string, notice Numbered) {
+		list = append(list, noticeRecord{[]byte(prefix + rest), notice.Notice.Account})
 	})
 	return list, err
 }
@@ -38,23 +38,23 @@ func noticeIndexPrefixOf(tenant, name string) string {
 	return fmt.Sprintf("%s%s\x00%02x%s", noticeIndexPrefix, tenant, len(name), name)
 }
 
-func noticeIndexKey(tenant string, r noticeRecord) []byte {
-	return append([]byte(noticeIndexPrefixOf(tenant, r.account)), r.key...)
+func noticeIndexKey(tenant string, record noticeRecord) []byte {
+	return append([]byte(noticeIndexPrefixOf(tenant, record.account)), record.key...)
 }
 
 // setNotice writes a notice's record, and its record in the index.
-func (o *Outbox) setNotice(tx Tx, tenant string, r noticeRecord, value []byte) {
-	tx.Set(r.key, value)
+func (o *Outbox) setNotice(tx Tx, tenant string, record noticeRecord, value []byte) {
+	tx.Set(record.key, value)
 	if o.Indexed {
-		tx.Set(noticeIndexKey(tenant, r), []byte{})
+		tx.Set(noticeIndexKey(tenant, record), []byte{})
 	}
 }
 
 // deleteNotice deletes a notice's record, and its record in the index.
-func (o *Outbox) deleteNotice(tx Tx, tenant string, r noticeRecord) {
-	tx.Delete(r.key)
-	if o.Indexed && r.account != "" {
-		tx.Delete(noticeIndexKey(tenant, r))
+func (o *Outbox) deleteNotice(tx Tx, tenant string, record noticeRecord) {
+	tx.Delete(record.key)
+	if o.Indexed && record.account != "" {
+		tx.Delete(noticeIndexKey(tenant, record))
 	}
 }
 
@@ -75,8 +75,8 @@ func (o *Outbox) noticeRecordsOf(tx Tx, tenant, name string) (list []noticeRecor
 			if !bytes.Contains(raw, []byte(name)) {
 				return true
 			}
-			var n Numbered
-			if bad = Decode(raw, &n); bad == nil && n.Notice.Account == name {
+			var notice Numbered
+			if bad = Decode(raw, &notice); bad == nil && notice.Notice.Account == name {
 				list = append(list, noticeRecord{bytes.Clone(k), name})
 			}
 			return bad == nil
@@ -91,8 +91,8 @@ func (o *Outbox) noticeRecordsOf(tx Tx, tenant, name string) (list []noticeRecor
 // noticePrefixesOf are the prefixes of all records of a tenant's notices.
 func noticePrefixesOf(tenant string) []string {
 	all := []string{noticePrefixOf(tenant)}
-	for _, d := range Destinations {
-		all = append(all, pendingPrefixOf(tenant, d))
+	for _, destination := range Destinations {
+		all = append(all, pendingPrefixOf(tenant, destination))
 	}
 	return all
 }
@@ -115,8 +115,8 @@ func (q *IndexNotices) apply(tx Tx) (Applied, error) {
 		}
 		all = append(all, list...)
 	}
-	for _, r := range all {
-		tx.Set(noticeIndexKey(q.Tenant, r), []byte{})
+	for _, record := range all {
+		tx.Set(noticeIndexKey(q.Tenant, record), []byte{})
 	}
 	outbox.Indexed = true
 	tx.Set([]byte(headPrefix+q.Tenant), Encode(outbox))

@@ -45,30 +45,30 @@ func (q *ResetAccounts) check(string) error {
 		return errors.New("a proposal of officers can do only one of these: unlock, resume, invite, " +
 			"or issue a temporary pass")
 	}
-	for i, a := range q.Accounts {
-		if err := q.accountCommandFor(a, 1).Validate(); err != nil {
+	for i, target := range q.Accounts {
+		if err := q.accountCommandFor(target, 1).Validate(); err != nil {
 			return err
 		}
-		if slices.ContainsFunc(q.Accounts[:i], func(b AccountReset) bool { return a.Name == b.Name }) {
+		if slices.ContainsFunc(q.Accounts[:i], func(b AccountReset) bool { return target.Name == b.Name }) {
 			return errors.New("a reset lists the same account twice")
 		}
 	}
 	return nil
 }
 
-func (q *ResetAccounts) accountCommandFor(a AccountReset, now account.Time) *account.Command {
-	c := &account.Command{Time: now, Tenant: q.Tenant, Account: a.Name, Strict: true}
+func (q *ResetAccounts) accountCommandFor(target AccountReset, now account.Time) *account.Command {
+	cmd := &account.Command{Time: now, Tenant: q.Tenant, Account: target.Name, Strict: true}
 	switch {
 	case q.Resume:
-		c.Resume = &account.Resume{Credentials: a.Credentials}
+		cmd.Resume = &account.Resume{Credentials: target.Credentials}
 	case q.Invite:
-		c.InviteToAdd = &account.InviteToAdd{Invitation: a.Invitation}
+		cmd.InviteToAdd = &account.InviteToAdd{Invitation: target.Invitation}
 	case q.PassHours != 0:
-		c.IssuePass = &account.IssuePass{Codes: a.PassCodes, Hours: q.PassHours}
+		cmd.IssuePass = &account.IssuePass{Codes: target.PassCodes, Hours: q.PassHours}
 	default:
-		c.Reset = &account.Reset{Credentials: a.Credentials, Invitation: a.Invitation, Unlock: q.Unlock}
+		cmd.Reset = &account.Reset{Credentials: target.Credentials, Invitation: target.Invitation, Unlock: q.Unlock}
 	}
-	return c
+	return cmd
 }
 
 // describe returns the operation's name, and its effect in plain words. Both are part of signed texts, so never change
@@ -97,8 +97,8 @@ func (q *ResetAccounts) operationName() string {
 
 func (q *ResetAccounts) changedRecord() string {
 	about := q.operationName() + "\x00" + q.Tenant
-	for _, a := range q.Accounts {
-		about += "\x00" + a.Name
+	for _, target := range q.Accounts {
+		about += "\x00" + target.Name
 	}
 	return about
 }
@@ -107,37 +107,37 @@ func (q *ResetAccounts) changedRecord() string {
 // before signing.
 func (q *ResetAccounts) Lines() []string {
 	lines := []string{"act: " + q.operationName(), "tenant: " + quoteASCII(q.Tenant)}
-	for _, a := range q.Accounts {
-		line := "account: " + quoteASCII(a.Name)
+	for _, target := range q.Accounts {
+		line := "account: " + quoteASCII(target.Name)
 		switch {
 		case q.Unlock:
-		case q.Resume && len(a.Credentials) == 0:
+		case q.Resume && len(target.Credentials) == 0:
 			line += ", lifts the suspension of the account"
 		case q.Resume:
-			line += fmt.Sprintf(", lifts the suspension of %+q", a.Credentials)
+			line += fmt.Sprintf(", lifts the suspension of %+q", target.Credentials)
 		case q.Invite:
-			line += fmt.Sprintf(", ends no credential, invitation SHA-256 %x", a.Invitation)
+			line += fmt.Sprintf(", ends no credential, invitation SHA-256 %x", target.Invitation)
 		case q.PassHours != 0:
 			line += fmt.Sprintf(", gets a temporary pass of %d codes for %d hours, SHA-256 %x",
-				len(a.PassCodes), q.PassHours, sha256.Sum256(Encode(a.PassCodes)))
-		case len(a.Credentials) == 0:
-			line += fmt.Sprintf(", ends all credentials, invitation SHA-256 %x", a.Invitation)
+				len(target.PassCodes), q.PassHours, sha256.Sum256(Encode(target.PassCodes)))
+		case len(target.Credentials) == 0:
+			line += fmt.Sprintf(", ends all credentials, invitation SHA-256 %x", target.Invitation)
 		default:
-			line += fmt.Sprintf(", ends %+q, invitation SHA-256 %x", a.Credentials, a.Invitation)
+			line += fmt.Sprintf(", ends %+q, invitation SHA-256 %x", target.Credentials, target.Invitation)
 		}
 		lines = append(lines, line)
 	}
 	return lines
 }
 
-func (q *ResetAccounts) textLines(s State) ([]string, error) {
-	p, err := s.SharedPolicy(q.Tenant)
+func (q *ResetAccounts) textLines(state State) ([]string, error) {
+	policy, err := state.SharedPolicy(q.Tenant)
 	if err != nil {
 		return nil, err
 	}
 	lines := q.Lines()
 	if q.Resume { // so approvals from before a new suspension don't lift that one
-		latest, err := q.findLatestSuspension(s)
+		latest, err := q.findLatestSuspension(state)
 		if err != nil {
 			return nil, err
 		}
@@ -147,9 +147,9 @@ func (q *ResetAccounts) textLines(s State) ([]string, error) {
 	}
 
 	if !q.Unlock && !q.Resume {
-		lines = append(lines, fmt.Sprintf("wait: %d minutes", p.ResetWaitMinutes))
+		lines = append(lines, fmt.Sprintf("wait: %d minutes", policy.ResetWaitMinutes))
 	}
-	thefts, err := q.describeThefts(s)
+	thefts, err := q.describeThefts(state)
 	if err != nil {
 		return nil, err
 	}
@@ -164,18 +164,18 @@ func (q *ResetAccounts) textLines(s State) ([]string, error) {
 // describeThefts returns a line of the text to sign for each account that has a reported theft. The line warns that the
 // reset also removes everything that was added to the account since that report. Accounts for which the operation lists
 // no credentials get no line.
-func (q *ResetAccounts) describeThefts(s State) (lines []string, _ error) {
-	for _, a := range q.Accounts {
-		if q.Resume || len(a.Credentials) == 0 {
+func (q *ResetAccounts) describeThefts(state State) (lines []string, _ error) {
+	for _, target := range q.Accounts {
+		if q.Resume || len(target.Credentials) == 0 {
 			continue
 		}
-		state, err := s.Account(q.Tenant, a.Name)
+		accountState, err := state.Account(q.Tenant, target.Name)
 		if err != nil {
 			return nil, err
 		}
-		if state != nil && state.Management.Theft != 0 {
+		if accountState != nil && accountState.Management.Theft != 0 {
 			lines = append(lines, fmt.Sprintf("also ends: all that was added to %s since a theft was reported at %s",
-				quoteASCII(a.Name), rfc3339(state.Management.Theft)))
+				quoteASCII(target.Name), rfc3339(accountState.Management.Theft)))
 		}
 	}
 	return lines, nil
@@ -183,57 +183,57 @@ func (q *ResetAccounts) describeThefts(s State) (lines []string, _ error) {
 
 // findLatestSuspension returns the time of the latest suspension among the act's accounts and credentials, or 0 if none
 // is suspended.
-func (q *ResetAccounts) findLatestSuspension(s State) (latest account.Time, _ error) {
-	for _, a := range q.Accounts {
-		state, err := s.Account(q.Tenant, a.Name)
+func (q *ResetAccounts) findLatestSuspension(state State) (latest account.Time, _ error) {
+	for _, target := range q.Accounts {
+		accountState, err := state.Account(q.Tenant, target.Name)
 		if err != nil {
 			return 0, err
 		}
-		if state == nil {
+		if accountState == nil {
 			continue
 		}
-		if len(a.Credentials) == 0 {
-			latest = max(latest, state.Suspended)
+		if len(target.Credentials) == 0 {
+			latest = max(latest, accountState.Suspended)
 		}
-		for _, id := range a.Credentials {
-			latest = max(latest, state.SuspendedAt(id))
+		for _, id := range target.Credentials {
+			latest = max(latest, accountState.SuspendedAt(id))
 		}
 	}
 	return latest, nil
 }
 
 func (q *ResetAccounts) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: q.operationName(), subject: q.Tenant}, outcome: account.NotFound}
+	result := decision{entryDraft: entryDraft{operation: q.operationName(), subject: q.Tenant}, outcome: account.NotFound}
 	decided := make([]account.Decision, len(q.Accounts))
 	var notices []account.Notice
-	for i, a := range q.Accounts {
-		x, err := State{tx}.Decide(q.accountCommandFor(a, now))
-		if err != nil || x.Result.Outcome != account.Done {
-			if x.Result.Outcome != account.Stale { // which is the outcome for a name without a record
-				d.outcome = x.Result.Outcome
+	for i, target := range q.Accounts {
+		decision, err := State{tx}.Decide(q.accountCommandFor(target, now))
+		if err != nil || decision.Result.Outcome != account.Done {
+			if decision.Result.Outcome != account.Stale { // which is the outcome for a name without a record
+				result.outcome = decision.Result.Outcome
 			}
-			return d, err
+			return result, err
 		}
-		decided[i], notices = x, append(notices, x.Notices...)
+		decided[i], notices = decision, append(notices, decision.Notices...)
 	}
 
 	keep, err := prepareNotices(tx, q.Tenant, notices)
 	if err != nil {
-		return d, err
+		return result, err
 	}
 	for i := range decided {
 		for _, entry := range decided[i].Entries() {
-			d.accounts = append(d.accounts, changedAccount{q.Tenant, q.Accounts[i].Name, entry})
+			result.accounts = append(result.accounts, changedAccount{q.Tenant, q.Accounts[i].Name, entry})
 		}
 	}
 
-	d.outcome = account.Done
-	d.write = func() {
+	result.outcome = account.Done
+	result.write = func() {
 		keep()
-		for i, a := range q.Accounts {
-			tx.Set(accountKey(q.Tenant, a.Name), account.EncodeState(decided[i].Next))
-			indexRefusals(tx, &account.Command{Tenant: q.Tenant, Account: a.Name}, &decided[i])
+		for i, target := range q.Accounts {
+			tx.Set(accountKey(q.Tenant, target.Name), account.EncodeState(decided[i].Next))
+			indexRefusals(tx, &account.Command{Tenant: q.Tenant, Account: target.Name}, &decided[i])
 		}
 	}
-	return d, nil
+	return result, nil
 }

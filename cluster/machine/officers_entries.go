@@ -30,27 +30,27 @@ const (
 // ParseOfficers reads the officers of a policy.
 func ParseOfficers(entries []string) (all []Operator, err error) {
 	for _, entry := range entries {
-		o, err := parseOfficer(entry)
+		officer, err := parseOfficer(entry)
 		if err != nil {
 			return nil, err
 		}
 		for _, other := range all {
-			if other.Name == o.Name || slices.ContainsFunc(o.Keys(), other.HasKey) {
+			if other.Name == officer.Name || slices.ContainsFunc(officer.Keys(), other.HasKey) {
 				return nil, fmt.Errorf("officer %s: the name or the key is there twice: each officer needs their own",
-					o.Name)
+					officer.Name)
 			}
-			if other.IsOwnerOf(o.Account) {
+			if other.IsOwnerOf(officer.Account) {
 				return nil, fmt.Errorf("officer %s: %s has the same account: put all of a person's keys into one entry",
-					o.Name, other.Name)
+					officer.Name, other.Name)
 			}
 		}
-		all = append(all, o)
+		all = append(all, officer)
 	}
 
 	size := 0
-	for _, o := range all {
-		if o.Account != "" {
-			size += len(o.OfficerEntry())
+	for _, officer := range all {
+		if officer.Account != "" {
+			size += len(officer.OfficerEntry())
 		}
 	}
 	if size > maxOfficersText {
@@ -93,14 +93,14 @@ func parseOfficer(entry string) (Operator, error) {
 }
 
 func parseOfficerKey(name, line string) (Operator, error) {
-	o, err := ParseOperator(name, line)
+	officer, err := ParseOperator(name, line)
 	if err == nil {
-		_, err = o.parseKey()
+		_, err = officer.parseKey()
 	}
 	if err != nil {
-		return o, fmt.Errorf("officer %s: the name must be followed by a line of ssh-keygen -t ed25519, such as ssh-ed25519 AAAA…", name)
+		return officer, fmt.Errorf("officer %s: the name must be followed by a line of ssh-keygen -t ed25519, such as ssh-ed25519 AAAA…", name)
 	}
-	return o, nil
+	return officer, nil
 }
 
 // OfficerEntry formats the officer as an entry of a policy, without the keys' comments.
@@ -155,9 +155,9 @@ func keptOfficers(old, next []string) (kept []string) {
 	for _, entry := range old {
 		was, _ := parseOfficer(entry) // it was checked when the policy was set
 		i := slices.IndexFunc(next, func(other string) bool {
-			is, err := parseOfficer(other)
-			hasNewKey := slices.ContainsFunc(is.Keys(), func(key []byte) bool { return !was.HasKey(key) })
-			return other == entry || err == nil && was.Account != "" && is.Account == was.Account && is.Name == was.Name && !hasNewKey
+			current, err := parseOfficer(other)
+			hasNewKey := slices.ContainsFunc(current.Keys(), func(key []byte) bool { return !was.HasKey(key) })
+			return other == entry || err == nil && was.Account != "" && current.Account == was.Account && current.Name == was.Name && !hasNewKey
 		})
 		if i >= 0 {
 			kept = append(kept, next[i])

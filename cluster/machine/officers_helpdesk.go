@@ -31,15 +31,15 @@ func (p *Proposal) isOfHelpdesk() bool { return strings.HasPrefix(p.By, Helpdesk
 
 // isAllowedForHelpdesk reports whether the proposer is a help desk that may open this proposal. A help desk may only
 // propose operations that the officers of a managed tenant decide.
-func (q *Propose) isAllowedForHelpdesk(s State) (bool, error) {
+func (q *Propose) isAllowedForHelpdesk(state State) (bool, error) {
 	name, isHelpdesk := strings.CutPrefix(q.By, HelpdeskPrefix)
 	if !isHelpdesk || !isValidOperatorName(name) || q.Node == "" || q.Act.OfficersTenant() == "" {
 		return false, nil
 	}
-	if isKnown, err := s.AtLeast(levelHelpDesk); err != nil || !isKnown {
+	if isKnown, err := state.AtLeast(levelHelpDesk); err != nil || !isKnown {
 		return false, err
 	}
-	_, isManaged, err := s.Officers(q.Act.OfficersTenant())
+	_, isManaged, err := state.Officers(q.Act.OfficersTenant())
 	return isManaged, err
 }
 

@@ -11,22 +11,22 @@ const levelSuspensionEndsResumptions = 7
 // prepareResumptionConflicts returns a function that ends the open proposals to lift a suspension which a command has
 // repeated. A repetition keeps the suspension's time, and so the text that officers sign. Without this, approvals from
 // before a theft was reported would still count.
-func prepareResumptionConflicts(tx Tx, cmd *account.Command, d *account.Decision) (write func(), err error) {
-	q, s := cmd.Suspend, State{tx}
-	if q.Lift || q.Directory || d.Next == nil || d.Result.Outcome != account.Done || d.Result.Replayed {
+func prepareResumptionConflicts(tx Tx, cmd *account.Command, decision *account.Decision) (write func(), err error) {
+	suspend, state := cmd.Suspend, State{tx}
+	if suspend.Lift || suspend.Directory || decision.Next == nil || decision.Result.Outcome != account.Done || decision.Result.Replayed {
 		return func() {}, nil
 	}
-	old, err := s.Account(cmd.Tenant, cmd.Account)
+	old, err := state.Account(cmd.Tenant, cmd.Account)
 	if err != nil || old == nil || old.Suspended == 0 && len(old.Suspensions) == 0 {
 		return func() {}, err
 	}
 
-	all, err := s.Proposals()
+	all, err := state.Proposals()
 	return func() {
-		for _, p := range all {
-			if p.Open(cmd.Time) && p.Act.ResetAccounts.liftsSuspension(cmd) {
-				p.Outcome, p.Ended = account.Conflict.String(), cmd.Time
-				tx.Set([]byte(proposalPrefix+p.ID), Encode(p))
+		for _, proposal := range all {
+			if proposal.Open(cmd.Time) && proposal.Act.ResetAccounts.liftsSuspension(cmd) {
+				proposal.Outcome, proposal.Ended = account.Conflict.String(), cmd.Time
+				tx.Set([]byte(proposalPrefix+proposal.ID), Encode(proposal))
 			}
 		}
 	}, err
@@ -43,8 +43,8 @@ func (q *ResetAccounts) liftsSuspension(cmd *account.Command) bool {
 		ids = []string{cmd.Suspend.Credential}
 	}
 	isSuspended := func(id string) bool { return slices.Contains(ids, id) }
-	return slices.ContainsFunc(q.Accounts, func(a AccountReset) bool {
-		isWholeAccount := len(a.Credentials) == 0 && len(ids) == 0
-		return a.Name == cmd.Account && (isWholeAccount || slices.ContainsFunc(a.Credentials, isSuspended))
+	return slices.ContainsFunc(q.Accounts, func(target AccountReset) bool {
+		isWholeAccount := len(target.Credentials) == 0 && len(ids) == 0
+		return target.Name == cmd.Account && (isWholeAccount || slices.ContainsFunc(target.Credentials, isSuspended))
 	})
 }

@@ -20,17 +20,17 @@ const wrongSSHSignature = "it isn't over the text of the proposal as it is, with
 
 // CheckSignature checks an operator's or officer's approval or rejection of a proposal. Operators have no Account, so no passkey
 // signs for them.
-func (s State) CheckSignature(p *Proposal, signer *Operator, q *Decide) (SignatureCheck, error) {
-	want := sshpasskey.Expected{Namespace: ActNamespace, Text: p.Text}
-	if !q.Approve {
-		want = sshpasskey.Expected{Namespace: RejectNamespace, Text: p.RejectionText()}
+func (s State) CheckSignature(proposal *Proposal, signer *Operator, vote *Decide) (SignatureCheck, error) {
+	want := sshpasskey.Expected{Namespace: ActNamespace, Text: proposal.Text}
+	if !vote.Approve {
+		want = sshpasskey.Expected{Namespace: RejectNamespace, Text: proposal.RejectionText()}
 	}
-	if signature, err := sshpasskey.Parse(q.Signature); err == nil && signer.Account != "" {
-		return s.checkPasskeySignature(p, signer, signature, want)
+	if signature, err := sshpasskey.Parse(vote.Signature); err == nil && signer.Account != "" {
+		return s.checkPasskeySignature(proposal, signer, signature, want)
 	}
 	for _, key := range signer.SSHSigners() {
 		switch {
-		case key.Signed(want.Namespace, want.Text, q.Signature) != nil:
+		case key.Signed(want.Namespace, want.Text, vote.Signature) != nil:
 		case signer.Account == "":
 			return SignatureCheck{}, nil
 		default:
@@ -43,9 +43,9 @@ func (s State) CheckSignature(p *Proposal, signer *Operator, q *Decide) (Signatu
 // checkPasskeySignature verifies a vote that was signed with a passkey, and that the passkey is still usable in the
 // officer's account. It ignores the signature counter, because a signature is valid for only one proposal.
 func (s State) checkPasskeySignature(
-	p *Proposal, officer *Operator, signature *sshpasskey.Signature, want sshpasskey.Expected,
+	proposal *Proposal, officer *Operator, signature *sshpasskey.Signature, want sshpasskey.Expected,
 ) (check SignatureCheck, err error) {
-	tenant := p.Act.OfficersTenant()
+	tenant := proposal.Act.OfficersTenant()
 	policy, err := s.SharedPolicy(tenant)
 	if err != nil {
 		return check, err
@@ -65,7 +65,7 @@ func (s State) checkPasskeySignature(
 		check.generation = own.ProofGeneration(passkey.ID)
 	}
 
-	earlier, hasApproved := p.Passkeys[check.key]
+	earlier, hasApproved := proposal.Passkeys[check.key]
 	switch wrong := signature.Verify(want); {
 	case wrong != nil:
 		check.Refusal = wrong.Error()
@@ -88,8 +88,8 @@ func FindPasskey(own *account.State, key sshpasskey.Key) *account.Passkey {
 		return nil
 	}
 	for i := range own.Passkeys.List {
-		if k := &own.Passkeys.List[i]; k.RPID == key.RPID && bytes.Equal(k.PublicKey, key.Point) {
-			return k
+		if passkey := &own.Passkeys.List[i]; passkey.RPID == key.RPID && bytes.Equal(passkey.PublicKey, key.Point) {
+			return passkey
 		}
 	}
 	return nil
@@ -111,16 +111,16 @@ func (c SignatureCheck) logDetail() string {
 // StandingApprovals returns the names of the signers whose approval of an open proposal still counts. An approval by
 // passkey lapses when that passkey's earlier uses are invalidated, for example by a suspension, because a thief may
 // have signed it. An approval also lapses if one of the accounts to reset turns out to be the signer's own.
-func (s State) StandingApprovals(p *Proposal, deciders *Roster) (names []string, err error) {
-	approved := p.Yes
-	if p.Act.ResetAccounts != nil {
-		approvers, err := s.Approvers(&p.Act)
+func (s State) StandingApprovals(proposal *Proposal, deciders *Roster) (names []string, err error) {
+	approved := proposal.Yes
+	if proposal.Act.ResetAccounts != nil {
+		approvers, err := s.Approvers(&proposal.Act)
 		if err != nil {
 			return nil, err
 		}
 		approved = slices.DeleteFunc(slices.Clone(approved), func(name string) bool { return approvers.Operator(name) == nil })
 	}
-	if len(p.Passkeys) == 0 {
+	if len(proposal.Passkeys) == 0 {
 		return approved, nil
 	}
 
@@ -129,7 +129,7 @@ func (s State) StandingApprovals(p *Proposal, deciders *Roster) (names []string,
 		if officer == nil {
 			continue
 		}
-		check, err := s.CheckSignature(p, officer, &Decide{Approve: true, Signature: p.Signatures[name]})
+		check, err := s.CheckSignature(proposal, officer, &Decide{Approve: true, Signature: proposal.Signatures[name]})
 		if err != nil {
 			return nil, err
 		}
@@ -141,23 +141,23 @@ func (s State) StandingApprovals(p *Proposal, deciders *Roster) (names []string,
 }
 
 // recordVote puts a vote in the place of the signer's earlier one, and drops the approvals that no longer count.
-func (p *Proposal) recordVote(q *Decide, check SignatureCheck, standing []string) {
-	isSigner := func(name string) bool { return name == q.Operator }
+func (p *Proposal) recordVote(vote *Decide, check SignatureCheck, standing []string) {
+	isSigner := func(name string) bool { return name == vote.Operator }
 	for _, name := range p.Yes {
 		if isSigner(name) || !slices.Contains(standing, name) {
 			delete(p.Signatures, name)
 		}
 	}
 	p.Yes, p.No = slices.DeleteFunc(slices.Clone(standing), isSigner), slices.DeleteFunc(slices.Clone(p.No), isSigner)
-	if !q.Approve {
-		p.No = append(p.No, q.Operator)
+	if !vote.Approve {
+		p.No = append(p.No, vote.Operator)
 		return
 	}
-	p.Yes = append(p.Yes, q.Operator)
+	p.Yes = append(p.Yes, vote.Operator)
 	if p.Signatures == nil {
 		p.Signatures = map[string][]byte{}
 	}
-	p.Signatures[q.Operator] = q.Signature
+	p.Signatures[vote.Operator] = vote.Signature
 	if check.generation != "" {
 		if p.Passkeys == nil {
 			p.Passkeys = map[string]string{}
@@ -170,16 +170,16 @@ func (p *Proposal) recordVote(q *Decide, check SignatureCheck, standing []string
 // LinkAccounts is exempt, because a list of all people includes every officer. It compares only the account in the
 // officer's entry; State.Approvers has the whole rule.
 func (o Operator) CanApprove(act *Command) bool {
-	q := act.ResetAccounts
-	return q == nil || !slices.ContainsFunc(q.Accounts, func(a AccountReset) bool { return o.IsOwnerOf(a.Name) })
+	reset := act.ResetAccounts
+	return reset == nil || !slices.ContainsFunc(reset.Accounts, func(a AccountReset) bool { return o.IsOwnerOf(a.Name) })
 }
 
 // CountApprovers counts who could approve an act, apart from those who have rejected it.
-func (r *Roster) CountApprovers(act *Command, rejecters []string) (n int) {
-	for _, o := range r.Operators {
-		if o.CanApprove(act) && !slices.Contains(rejecters, o.Name) {
-			n++
+func (r *Roster) CountApprovers(act *Command, rejecters []string) (count int) {
+	for _, operator := range r.Operators {
+		if operator.CanApprove(act) && !slices.Contains(rejecters, operator.Name) {
+			count++
 		}
 	}
-	return n
+	return count
 }

@@ -25,25 +25,25 @@ func (q *SetRoster) orderName(roster uint32) string { return rosterOrderName(ros
 
 func rosterOrderName(roster uint32) string { return fmt.Sprintf("roster/%08x", roster) }
 
-func (s State) readOrder(name string) (p Proposal, found bool, err error) {
+func (s State) readOrder(name string) (order Proposal, found bool, err error) {
 	return readRecord[Proposal](s, orderPrefix+name)
 }
 
 // NextRoster returns the proposal that replaced the roster with this number.
-func (s State) NextRoster(number uint32) (p Proposal, found bool, err error) {
+func (s State) NextRoster(number uint32) (proposal Proposal, found bool, err error) {
 	return s.readOrder(rosterOrderName(number))
 }
 
 // AdmissionTime reads when operators approved a node; 0 if it is one with which the cluster was created.
 func (s State) AdmissionTime(node string) (at account.Time, err error) {
-	p, found, err := s.readOrder("node/" + node)
+	order, found, err := s.readOrder("node/" + node)
 	if err != nil || found {
-		return max(p.Opened, p.Ended), err
+		return max(order.Opened, order.Ended), err
 	}
-	err = scanRecords(s, orderPrefix+"epoch/", func(_ string, p Proposal) {
-		q := p.Act.BeginEpoch
-		if q.Transport != nil && q.Member.ID == node || q.FindUsedID([]Member{{ID: node}}) != "" {
-			at = q.Off
+	err = scanRecords(s, orderPrefix+"epoch/", func(_ string, restore Proposal) {
+		act := restore.Act.BeginEpoch
+		if act.Transport != nil && act.Member.ID == node || act.FindUsedID([]Member{{ID: node}}) != "" {
+			at = act.Off
 		}
 	})
 	return at, err
@@ -60,16 +60,16 @@ func (k mapReader) Scan(_, _ []byte, _ func(key, value []byte) bool) error {
 }
 
 // OrderText returns the text that these operators sign to approve an order, which is a proposal that the safe acts on.
-func (r *Roster) OrderText(cluster string, p *Proposal) (string, error) {
-	a, is := p.Act.kind().(orderedAct)
-	if !is || len(p.Act.kinds()) > 1 {
+func (r *Roster) OrderText(cluster string, order *Proposal) (string, error) {
+	act, ok := order.Act.kind().(orderedAct)
+	if !ok || len(order.Act.kinds()) > 1 {
 		return "", errors.New("the proposal is not an order for the safe: " +
 			"the safe doesn't carry out this kind of operation")
 	}
-	if err := p.Act.check(); err != nil { // it may have what the text doesn't show
+	if err := order.Act.check(); err != nil { // it may have what the text doesn't show
 		return "", err
 	}
-	text, err := p.textToSign(State{mapReader{clusterRecord: Encode(Cluster{ID: cluster}), rosterRecord: Encode(r)}}, a)
+	text, err := order.textToSign(State{mapReader{clusterRecord: Encode(Cluster{ID: cluster}), rosterRecord: Encode(r)}}, act)
 	if err != nil {
 		return "", fmt.Errorf("building the proposal's text to sign: %w", err)
 	}
@@ -78,18 +78,18 @@ func (r *Roster) OrderText(cluster string, p *Proposal) (string, error) {
 
 // Verify checks that enough of the roster's operators have signed the order for this cluster. It rebuilds the text from
 // the act, so it trusts no node.
-func (r *Roster) Verify(cluster string, p *Proposal) error {
-	if p.Roster != r.Number {
+func (r *Roster) Verify(cluster string, order *Proposal) error {
+	if order.Roster != r.Number {
 		return fmt.Errorf("the proposal can't be verified: it is for version %d of the list of operators, "+
-			"but the safe knows version %d", p.Roster, r.Number)
+			"but the safe knows version %d", order.Roster, r.Number)
 	}
-	text, err := r.OrderText(cluster, p)
+	text, err := r.OrderText(cluster, order)
 	if err != nil {
 		return err
 	}
 	signed := 0
-	for _, o := range r.Operators {
-		if o.Signed(ActNamespace, text, p.Signatures[o.Name]) == nil {
+	for _, operator := range r.Operators {
+		if operator.Signed(ActNamespace, text, order.Signatures[operator.Name]) == nil {
 			signed++
 		}
 	}
@@ -103,42 +103,42 @@ func (r *Roster) Verify(cluster string, p *Proposal) error {
 // safe's signature. Both are nil if there are no such keys, or if a newer version of the wrapping key was approved
 // since.
 func (s State) Delivered(node string, transport []byte) (keys, signature []byte, err error) {
-	d, err := readOrZero[Deliver](s, deliveryPrefix+node)
-	if err != nil || d.Recipient != sha256.Sum256(transport) {
+	delivery, err := readOrZero[Deliver](s, deliveryPrefix+node)
+	if err != nil || delivery.Recipient != sha256.Sum256(transport) {
 		return nil, nil, err
 	}
-	w, err := s.Wrapping()
-	if d.Version != w.Newest() {
+	wrapping, err := s.Wrapping()
+	if delivery.Version != wrapping.Newest() {
 		return nil, nil, err
 	}
-	return d.Keys, d.Signature, err
+	return delivery.Keys, delivery.Signature, err
 }
 
 // Safe returns the public signing key (PKIX DER) of the safe, the offline HSM that holds the wrapping keys. Operators
 // can name another safe when they approve a new version of the wrapping key. In a cluster that an earlier release
 // created, the result is nil until they have named one.
 func (s State) Safe() ([]byte, error) {
-	w, err := s.Wrapping()
+	wrapping, err := s.Wrapping()
 	if err != nil {
 		return nil, err
 	}
-	p, found, err := s.VersionOrder(w.Newest())
+	order, found, err := s.VersionOrder(wrapping.Newest())
 	if err != nil {
 		return nil, err
 	}
 	// After a restore, the state lacks the orders of the versions that were made since the backup.
 	looksBack, err := s.AtLeast(levelSafeKeyFromEarlierOrder)
-	for v := w.Newest(); err == nil && looksBack && !found && v > 1; v-- {
-		p, found, err = s.VersionOrder(v - 1)
+	for version := wrapping.Newest(); err == nil && looksBack && !found && version > 1; version-- {
+		order, found, err = s.VersionOrder(version - 1)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if found {
-		return p.Act.RotateKey.Safe, nil
+		return order.Act.RotateKey.Safe, nil
 	}
-	c, _, err := s.Cluster()
-	return c.Safe, err
+	info, _, err := s.Cluster()
+	return info.Safe, err
 }
 
 // DeliveryText returns the text that the safe signs when it wraps keys for a node. Nodes accept keys from nobody else.
@@ -157,13 +157,13 @@ func Signed(pkix []byte, text string, signature []byte) bool {
 // Awaiting returns the approved admissions of nodes for which the safe has yet to wrap the keys.
 func (s State) Awaiting(now account.Time) (waiting []Proposal, err error) {
 	var failed error
-	err = scanRecords(s, orderPrefix+"node/", func(id string, p Proposal) {
-		a := p.Act.ApproveNode
-		keys, _, err := s.Delivered(id, a.Transport)
+	err = scanRecords(s, orderPrefix+"node/", func(id string, order Proposal) {
+		approval := order.Act.ApproveNode
+		keys, _, err := s.Delivered(id, approval.Transport)
 		if err == nil && keys == nil {
-			var o account.Outcome
-			if o, err = s.Admittable(JoinHash(a.Member, a.Transport), id, now); o == account.Done {
-				waiting = append(waiting, p)
+			var outcome account.Outcome
+			if outcome, err = s.Admittable(JoinHash(approval.Member, approval.Transport), id, now); outcome == account.Done {
+				waiting = append(waiting, order)
 			}
 		}
 		failed = errors.Join(failed, err)
@@ -185,39 +185,39 @@ type Deliver struct {
 const maxPackage = 32 << 10
 
 func (q *Deliver) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{
+	result := decision{entryDraft: entryDraft{
 		operation: "wrap-keys", key: hsm.KeyWrapping, version: q.Version, subject: q.Node,
 		detail: fmt.Sprintf("to the key sha256 %x", q.Recipient),
 	}, outcome: account.NotFound}
-	p, joins, err := State{tx}.readOrder("node/" + q.Node)
+	order, joins, err := State{tx}.readOrder("node/" + q.Node)
 	if err != nil {
-		return d, err
+		return result, err
 	}
 	offer, offered, err := State{tx}.Offer(q.Node)
 	if err != nil || len(q.Keys)+len(q.Signature) > maxPackage ||
-		!(joins && sha256.Sum256(p.Act.ApproveNode.Transport) == q.Recipient || offered && sha256.Sum256(offer.Transport) == q.Recipient) {
-		return d, err
+		!(joins && sha256.Sum256(order.Act.ApproveNode.Transport) == q.Recipient || offered && sha256.Sum256(offer.Transport) == q.Recipient) {
+		return result, err
 	}
 
 	info, _, err := State{tx}.Cluster()
 	if err != nil {
-		return d, err
+		return result, err
 	}
 	safe, err := State{tx}.Safe()
 	if err != nil {
-		return d, err
+		return result, err
 	}
 	if safe != nil && !Signed(safe, DeliveryText(info.ID, q.Node, q.Keys), q.Signature) {
-		d.outcome = account.BadSignature
-		return d, nil
+		result.outcome = account.BadSignature
+		return result, nil
 	}
 	if strict, err := (State{tx}).AtLeast(levelDeliveryMatchesPackage); err != nil || strict && !q.matchesPackage() {
-		return d, err
+		return result, err
 	}
 
-	d.outcome = account.Done
-	d.write = func() { tx.Set([]byte(deliveryPrefix+q.Node), Encode(q)) }
-	return d, nil
+	result.outcome = account.Done
+	result.write = func() { tx.Set([]byte(deliveryPrefix+q.Node), Encode(q)) }
+	return result, nil
 }
 
 // matchesPackage reports whether the package of wrapped keys has the recipient and the version that the command states.

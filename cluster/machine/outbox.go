@@ -45,9 +45,9 @@ func (d Destination) check() error {
 
 // ParseDestination is the reverse of String; an unknown name is InvalidDestination.
 func ParseDestination(name string) Destination {
-	for _, d := range Destinations {
-		if d.String() == name {
-			return d
+	for _, destination := range Destinations {
+		if destination.String() == name {
+			return destination
 		}
 	}
 	return InvalidDestination
@@ -84,16 +84,16 @@ type Numbered struct {
 
 func noticePrefixOf(tenant string) string { return noticePrefix + tenant + "\x00" }
 
-func noticeKey(tenant string, n uint64) []byte {
-	return fmt.Appendf(nil, "%s%016x", noticePrefixOf(tenant), n)
+func noticeKey(tenant string, number uint64) []byte {
+	return fmt.Appendf(nil, "%s%016x", noticePrefixOf(tenant), number)
 }
 
-func pendingKey(tenant string, d Destination, n uint64) []byte {
-	return fmt.Appendf(nil, "%s%016x", pendingPrefixOf(tenant, d), n)
+func pendingKey(tenant string, destination Destination, number uint64) []byte {
+	return fmt.Appendf(nil, "%s%016x", pendingPrefixOf(tenant, destination), number)
 }
 
-func pendingPrefixOf(tenant string, d Destination) string {
-	return pendingPrefix + tenant + "\x00" + d.String() + "/"
+func pendingPrefixOf(tenant string, destination Destination) string {
+	return pendingPrefix + tenant + "\x00" + destination.String() + "/"
 }
 
 // Outbox returns the counters of a tenant's outbox.
@@ -110,14 +110,14 @@ func (s State) Pending(fn func(tenant string, d Destination, n Numbered) bool) e
 	for next := []byte(pendingPrefix); next != nil; {
 		from := next
 		next = nil
-		err := scanWhile(s, pendingPrefix, from, func(rest string, n Numbered) bool {
+		err := scanWhile(s, pendingPrefix, from, func(rest string, notice Numbered) bool {
 			tenant, rest, _ := strings.Cut(rest, "\x00")
 			name, _, _ := strings.Cut(rest, "/")
-			d := ParseDestination(name)
-			if fn(tenant, d, n) {
+			destination := ParseDestination(name)
+			if fn(tenant, destination, notice) {
 				return true
 			}
-			next = []byte(pendingPrefixOf(tenant, d) + "\xff") // after all numbers
+			next = []byte(pendingPrefixOf(tenant, destination) + "\xff") // after all numbers
 			return false
 		})
 		if err != nil {
@@ -128,19 +128,19 @@ func (s State) Pending(fn func(tenant string, d Destination, n Numbered) bool) e
 }
 
 // OldestPending reads the notice that has waited longest; the zero value when none waits.
-func (s State) OldestPending(tenant string, d Destination) (Numbered, error) {
-	return s.firstPending(tenant, d, 0, func(*account.Notice) bool { return true })
+func (s State) OldestPending(tenant string, destination Destination) (Numbered, error) {
+	return s.firstPending(tenant, destination, 0, func(*account.Notice) bool { return true })
 }
 
 // firstPending returns the first pending notice that wanted accepts, starting at the number from, or the zero value if
 // there is none.
 func (s State) firstPending(
-	tenant string, d Destination, from uint64, wanted func(*account.Notice) bool,
+	tenant string, destination Destination, from uint64, wanted func(*account.Notice) bool,
 ) (first Numbered, err error) {
-	prefix := pendingPrefixOf(tenant, d)
-	err = scanWhile(s, prefix, pendingKey(tenant, d, from), func(_ string, n Numbered) bool {
-		if wanted(&n.Notice) {
-			first = n
+	prefix := pendingPrefixOf(tenant, destination)
+	err = scanWhile(s, prefix, pendingKey(tenant, destination, from), func(_ string, notice Numbered) bool {
+		if wanted(&notice.Notice) {
+			first = notice
 		}
 		return first.Number == 0
 	})
@@ -149,15 +149,15 @@ func (s State) firstPending(
 
 // Notices returns the notices kept for a tenant's stream, starting at the number from. most limits how many.
 func (s State) Notices(tenant string, from uint64, most int) (list []Numbered, err error) {
-	err = scanWhile(s, noticePrefixOf(tenant), noticeKey(tenant, from), func(_ string, n Numbered) bool {
-		list = append(list, n)
+	err = scanWhile(s, noticePrefixOf(tenant), noticeKey(tenant, from), func(_ string, notice Numbered) bool {
+		list = append(list, notice)
 		return len(list) < most
 	})
 	return list, err
 }
 
 // setOutboxFlags sets Policy.NoticesFull and Policy.Gateway, if the command's decision depends on them.
-func (s State) setOutboxFlags(cmd *account.Command, p *account.Policy) error {
+func (s State) setOutboxFlags(cmd *account.Command, policy *account.Policy) error {
 	act := cmd.RecoveryAct
 	tells := cmd.StartRecovery != nil || act != nil && act.Act == account.RecoveryClaim ||
 		cmd.Delete != nil || cmd.Remove != nil // which may begin a wait
@@ -178,17 +178,17 @@ func (s State) setOutboxFlags(cmd *account.Command, p *account.Policy) error {
 		return err
 	}
 	if tells {
-		p.NoticesFull = head.Waiting[ToFrontend] >= maxPending || head.Waiting[ToGateway] >= maxPending
+		policy.NoticesFull = head.Waiting[ToFrontend] >= maxPending || head.Waiting[ToGateway] >= maxPending
 		return nil
 	}
 
 	to := ToGateway
 	if cmd.Begin != nil {
 		to = ToFrontend
-	} else if _, p.Gateway, err = s.Webhook(cmd.Tenant, ToGateway); err != nil {
+	} else if _, policy.Gateway, err = s.Webhook(cmd.Tenant, ToGateway); err != nil {
 		return err
 	}
-	p.NoticesFull = head.Waiting[to] >= maxPending
+	policy.NoticesFull = head.Waiting[to] >= maxPending
 	return nil
 }
 
@@ -203,8 +203,8 @@ func prepareNotices(tx Tx, tenant string, notices []account.Notice) (write func(
 	}
 
 	var configured [len(destinationNames)]bool
-	for _, d := range Destinations {
-		if _, configured[d], err = (State{tx}).Webhook(tenant, d); err != nil {
+	for _, destination := range Destinations {
+		if _, configured[destination], err = (State{tx}).Webhook(tenant, destination); err != nil {
 			return nil, err
 		}
 	}
@@ -216,44 +216,44 @@ func prepareNotices(tx Tx, tenant string, notices []account.Notice) (write func(
 	droppable := func(n *account.Notice) bool { return !keepsLinks || len(n.Link) == 0 }
 	var drop []noticeRecord
 	var outdated []noticeRecord // for each notice, the one that leaves the ring
-	for i, n := range notices {
-		if d := destinationOf(n.Kind); configured[d] {
-			if head.Waiting[d] >= 2*maxPending {
-				first, err := State{tx}.firstPending(tenant, d, head.Dropped[d]+1, droppable)
+	for i, notice := range notices {
+		if destination := destinationOf(notice.Kind); configured[destination] {
+			if head.Waiting[destination] >= 2*maxPending {
+				first, err := State{tx}.firstPending(tenant, destination, head.Dropped[destination]+1, droppable)
 				if err != nil {
 					return nil, err
 				}
 				if first.Number > 0 {
-					drop = append(drop, noticeRecord{pendingKey(tenant, d, first.Number), first.Notice.Account})
-					head.Dropped[d] = first.Number
-					head.Waiting[d]--
+					drop = append(drop, noticeRecord{pendingKey(tenant, destination, first.Number), first.Notice.Account})
+					head.Dropped[destination] = first.Number
+					head.Waiting[destination]--
 					head.Lost++
 				}
 			}
-			head.Waiting[d]++
+			head.Waiting[destination]++
 		}
 		if next := head.Next + uint64(i) + 1; next > KeepNotices {
-			r, err := State{tx}.readNoticeRecord(noticeKey(tenant, next-KeepNotices))
+			record, err := State{tx}.readNoticeRecord(noticeKey(tenant, next-KeepNotices))
 			if err != nil {
 				return nil, err
 			}
-			outdated = append(outdated, r)
+			outdated = append(outdated, record)
 		}
 	}
 
 	return func() {
-		for _, r := range drop {
-			head.deleteNotice(tx, tenant, r)
+		for _, record := range drop {
+			head.deleteNotice(tx, tenant, record)
 		}
-		for _, n := range notices {
+		for _, notice := range notices {
 			head.Next++
-			encoded := Encode(Numbered{Number: head.Next, Notice: n})
-			d := destinationOf(n.Kind)
-			if configured[d] {
-				head.setNotice(tx, tenant, noticeRecord{pendingKey(tenant, d, head.Next), n.Account}, encoded)
+			encoded := Encode(Numbered{Number: head.Next, Notice: notice})
+			destination := destinationOf(notice.Kind)
+			if configured[destination] {
+				head.setNotice(tx, tenant, noticeRecord{pendingKey(tenant, destination, head.Next), notice.Account}, encoded)
 			}
-			if d == ToFrontend {
-				head.setNotice(tx, tenant, noticeRecord{noticeKey(tenant, head.Next), n.Account}, encoded)
+			if destination == ToFrontend {
+				head.setNotice(tx, tenant, noticeRecord{noticeKey(tenant, head.Next), notice.Account}, encoded)
 			}
 			if head.Next > KeepNotices {
 				head.deleteNotice(tx, tenant, outdated[0])
@@ -276,16 +276,16 @@ func prepareNoticeErasure(tx Tx, tenant, name string) (erase func(), err error) 
 	if err != nil {
 		return nil, fmt.Errorf("finding an account's notices: %w", err)
 	}
-	for _, d := range Destinations {
-		for _, r := range drop {
-			if bytes.HasPrefix(r.key, []byte(pendingPrefixOf(tenant, d))) {
-				head.Waiting[d]--
+	for _, destination := range Destinations {
+		for _, record := range drop {
+			if bytes.HasPrefix(record.key, []byte(pendingPrefixOf(tenant, destination))) {
+				head.Waiting[destination]--
 			}
 		}
 	}
 	return func() {
-		for _, r := range drop {
-			head.deleteNotice(tx, tenant, r)
+		for _, record := range drop {
+			head.deleteNotice(tx, tenant, record)
 		}
 		if len(drop) > 0 {
 			tx.Set([]byte(headPrefix+tenant), Encode(head))
@@ -293,8 +293,8 @@ func prepareNoticeErasure(tx Tx, tenant, name string) (erase func(), err error) 
 	}, nil
 }
 
-func destinationOf(k account.NoticeKind) Destination {
-	if k.Gateway() {
+func destinationOf(kind account.NoticeKind) Destination {
+	if kind.Gateway() {
 		return ToGateway
 	}
 	return ToFrontend
@@ -338,21 +338,21 @@ func (c *NoticeCommand) apply(_ *Machine, tx Tx) (Applied, error) {
 	if c.Index != nil {
 		return c.Index.apply(tx)
 	}
-	q := c.Delivered
-	head, err := State{tx}.Outbox(q.Tenant)
+	delivered := c.Delivered
+	head, err := State{tx}.Outbox(delivered.Tenant)
 	if err != nil || head.Next == 0 { // there is none
 		return Applied{}, err
 	}
-	for _, n := range q.Numbers {
-		r, err := State{tx}.readNoticeRecord(pendingKey(q.Tenant, q.Destination, n))
+	for _, number := range delivered.Numbers {
+		record, err := State{tx}.readNoticeRecord(pendingKey(delivered.Tenant, delivered.Destination, number))
 		if err != nil {
 			return Applied{}, err
 		}
-		if r.account != "" { // another leader may have said so before
-			head.deleteNotice(tx, q.Tenant, r)
-			head.Waiting[q.Destination]--
+		if record.account != "" { // another leader may have said so before
+			head.deleteNotice(tx, delivered.Tenant, record)
+			head.Waiting[delivered.Destination]--
 		}
 	}
-	tx.Set([]byte(headPrefix+q.Tenant), Encode(head))
+	tx.Set([]byte(headPrefix+delivered.Tenant), Encode(head))
 	return Applied{}, nil
 }

@@ -20,8 +20,8 @@ func (s State) isPersonTaken(cmd *account.Command) (bool, error) {
 }
 
 // indexPerson updates the index from people's ids to accounts, if the command has linked its account to a person.
-func indexPerson(tx Tx, cmd *account.Command, d *account.Decision) {
-	if id := cmd.ClaimedPerson(); id != "" && d.Next != nil && d.Next.Person.ID == id {
+func indexPerson(tx Tx, cmd *account.Command, decision *account.Decision) {
+	if id := cmd.ClaimedPerson(); id != "" && decision.Next != nil && decision.Next.Person.ID == id {
 		tx.Set([]byte(personKey(cmd.Tenant, id)), Encode(cmd.Account))
 	}
 }

@@ -82,10 +82,10 @@ func (l Link) accountCommand(tenant string, now account.Time) *account.Command {
 // can take an id that an earlier one has freed. A link that is no longer possible is skipped, and doesn't fail the
 // others: among thousands of accounts, some always change while officers review the list.
 func (q *LinkPart) decideLinks(tx Tx, tenant string, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: opLinkAccounts, subject: tenant}, outcome: account.RefusedByPolicy}
-	s := State{tx}
-	if reached, err := s.AtLeast(levelPeople); err != nil || !reached {
-		return d, err
+	result := decision{entryDraft: entryDraft{operation: opLinkAccounts, subject: tenant}, outcome: account.RefusedByPolicy}
+	state := State{tx}
+	if reached, err := state.AtLeast(levelPeople); err != nil || !reached {
+		return result, err
 	}
 
 	var done []Link
@@ -95,27 +95,27 @@ func (q *LinkPart) decideLinks(tx Tx, tenant string, now account.Time) (decision
 		holder, moved := holders[link.Person]
 		if !moved {
 			var err error
-			if holder, err = s.AccountOfPerson(tenant, link.Person); err != nil {
-				return d, err
+			if holder, err = state.AccountOfPerson(tenant, link.Person); err != nil {
+				return result, err
 			}
 		}
 		cmd := link.accountCommand(tenant, now)
 		cmd.LinkPerson.Taken = holder != ""
-		x, err := s.Decide(cmd)
+		decision, err := state.Decide(cmd)
 		if err != nil {
-			return d, err
+			return result, err
 		}
-		if x.Result.Outcome == account.Done {
+		if decision.Result.Outcome == account.Done {
 			holders[link.Replaces], holders[link.Person] = "", link.Account
-			done, decided = append(done, link), append(decided, x)
-			for _, entry := range x.Entries() {
-				d.accounts = append(d.accounts, changedAccount{tenant, link.Account, entry})
+			done, decided = append(done, link), append(decided, decision)
+			for _, entry := range decision.Entries() {
+				result.accounts = append(result.accounts, changedAccount{tenant, link.Account, entry})
 			}
 		}
 	}
 
-	d.outcome, d.detail = account.Done, fmt.Sprintf("%d of %d linked, %d follow", len(done), len(q.Links), q.Left)
-	d.write = func() {
+	result.outcome, result.detail = account.Done, fmt.Sprintf("%d of %d linked, %d follow", len(done), len(q.Links), q.Left)
+	result.write = func() {
 		for i, link := range done {
 			if link.Replaces != "" {
 				tx.Delete([]byte(personKey(tenant, link.Replaces)))
@@ -125,7 +125,7 @@ func (q *LinkPart) decideLinks(tx Tx, tenant string, now account.Time) (decision
 			indexRefusals(tx, link.accountCommand(tenant, now), &decided[i])
 		}
 	}
-	return d, nil
+	return result, nil
 }
 
 // opLinkAccounts names the act in signed texts and in the log. Never change it.
@@ -183,33 +183,33 @@ func (p *Proposal) NextLinks() (digest [sha256.Size]byte) {
 
 func (q *ContinueLinks) decide(tx Tx, now account.Time) (decision, error) {
 	refused := decision{entryDraft: entryDraft{operation: opLinkAccounts}, outcome: account.NotFound}
-	s := State{tx}
-	p, found, err := s.Proposal(q.Proposal)
-	if err != nil || !found || p.NextLinks() != q.Part.Digest() {
+	state := State{tx}
+	proposal, found, err := state.Proposal(q.Proposal)
+	if err != nil || !found || proposal.NextLinks() != q.Part.Digest() {
 		return refused, err
 	}
-	deciders, _, err := s.Deciders(&p.Act)
-	if err != nil || now >= p.Until || deciders.Number != p.Roster {
+	deciders, _, err := state.Deciders(&proposal.Act)
+	if err != nil || now >= proposal.Until || deciders.Number != proposal.Roster {
 		refused.outcome = account.Ended
 		return refused, err
 	}
 
-	d, err := q.Part.decideLinks(tx, p.Act.LinkAccounts.Tenant, now)
-	if err != nil || d.outcome != account.Done {
-		return d, err
+	result, err := q.Part.decideLinks(tx, proposal.Act.LinkAccounts.Tenant, now)
+	if err != nil || result.outcome != account.Done {
+		return result, err
 	}
-	d.detail += ", by proposal " + p.ID
-	if err := p.addAuthority(State{tx}, &d); err != nil {
-		return d, err
+	result.detail += ", by proposal " + proposal.ID
+	if err := proposal.addAuthority(State{tx}, &result); err != nil {
+		return result, err
 	}
 
-	writeLinks := d.write
-	d.write = func() {
+	writeLinks := result.write
+	result.write = func() {
 		writeLinks()
-		p.AwaitedLinks = &q.Part.Next
-		tx.Set([]byte(proposalPrefix+p.ID), Encode(p))
+		proposal.AwaitedLinks = &q.Part.Next
+		tx.Set([]byte(proposalPrefix+proposal.ID), Encode(proposal))
 	}
-	return d, nil
+	return result, nil
 }
 
 // hasAccount reports whether the text of the act names an account.

@@ -45,15 +45,15 @@ func priorKey(day uint32, tenant, name string) []byte {
 
 // Prior returns an account's settings from before two-factor protection, as they were sealed on the given day. found is
 // false if there are none.
-func (s State) Prior(day uint32, tenant, name string) (p Prior, found bool, err error) {
+func (s State) Prior(day uint32, tenant, name string) (prior Prior, found bool, err error) {
 	return readRecord[Prior](s, string(priorKey(day, tenant, name)))
 }
 
 // Priors calls fn for each account whose settings from before two-factor protection were sealed on this day.
 func (s State) Priors(day uint32, fn func(tenant, name string, p Prior)) error {
-	return scanRecords(s, priorPrefixOf(day), func(rest string, p Prior) {
+	return scanRecords(s, priorPrefixOf(day), func(rest string, prior Prior) {
 		tenant, name, _ := strings.Cut(rest, "\x00")
-		fn(tenant, name, p)
+		fn(tenant, name, prior)
 	})
 }
 
@@ -81,9 +81,9 @@ func (s State) PriorDays() (days []uint32, err error) {
 // DayKeys calls fn for each public day key. Nodes have one for each day, to seal accounts' settings from before
 // two-factor protection.
 func (s State) DayKeys(fn func(node string, k hsm.DayKey)) error {
-	return scanRecords(s, dayKeyPrefix, func(rest string, k hsm.DayKey) {
+	return scanRecords(s, dayKeyPrefix, func(rest string, key hsm.DayKey) {
 		_, node, _ := strings.Cut(rest, "/")
-		fn(node, k)
+		fn(node, key)
 	})
 }
 
@@ -148,12 +148,12 @@ func (p *PublishDay) check(node string) error {
 }
 
 func (p *PublishDay) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: dayKeyEntry("create-prior-key", p.Node, p.Key.Day), outcome: account.Ended}
+	result := decision{entryDraft: dayKeyEntry("create-prior-key", p.Node, p.Key.Day), outcome: account.Ended}
 	if now < DayOver(p.Key.Day) && p.Key.Day <= account.DayOf(now)+1 {
-		d.outcome = account.Done
-		d.write = func() { tx.Set([]byte(dayKeyRecord(p.Key.Day, p.Node)), Encode(p.Key)) }
+		result.outcome = account.Done
+		result.write = func() { tx.Set([]byte(dayKeyRecord(p.Key.Day, p.Node)), Encode(p.Key)) }
 	}
-	return d, nil
+	return result, nil
 }
 
 // DestroyDay records that a node is about to destroy its key for a day. It deletes the public key, and up to
@@ -166,23 +166,23 @@ type DestroyDay struct {
 func (q *DestroyDay) check(node string) error { return checkIsSender(q.Node, node) }
 
 func (q *DestroyDay) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: dayKeyEntry("destroy-prior-key", q.Node, q.Day), outcome: account.TooSoon}
+	result := decision{entryDraft: dayKeyEntry("destroy-prior-key", q.Node, q.Day), outcome: account.TooSoon}
 	if now < DayOver(q.Day) {
-		return d, nil
+		return result, nil
 	}
-	d.outcome = account.Done
+	result.outcome = account.Done
 	var dead [][]byte
 	err := tx.Scan([]byte(priorPrefixOf(q.Day)), nil, func(key, _ []byte) bool {
 		dead = append(dead, bytes.Clone(key))
 		return len(dead) < maxDeletesAtOnce
 	})
-	d.write = func() {
+	result.write = func() {
 		for _, key := range dead {
 			tx.Delete(key)
 		}
 		tx.Delete([]byte(dayKeyRecord(q.Day, q.Node)))
 	}
-	return d, err
+	return result, err
 }
 
 // Reseal lets one more node decrypt an account's settings from before two-factor protection. It never replaces a node's
@@ -195,25 +195,25 @@ type Reseal struct {
 }
 
 func (q *Reseal) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: dayKeyEntry("reseal-earlier-settings", q.Slot.Node, q.Day), outcome: account.NotFound}
-	p, known, err := State{tx}.Prior(q.Day, q.Tenant, q.Account)
+	result := decision{entryDraft: dayKeyEntry("reseal-earlier-settings", q.Slot.Node, q.Day), outcome: account.NotFound}
+	prior, known, err := State{tx}.Prior(q.Day, q.Tenant, q.Account)
 	if err != nil || !known || now >= DayOver(q.Day) {
-		return d, err
+		return result, err
 	}
 	strict, err := State{tx}.AtLeast(levelResealChecksSlot)
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	slots := slices.DeleteFunc(slices.Clone(p.Slots), func(s Slot) bool { return s.Node == q.Slot.Node })
+	slots := slices.DeleteFunc(slices.Clone(prior.Slots), func(s Slot) bool { return s.Node == q.Slot.Node })
 	if strict {
-		m, err := readOrZero[Member](tx, memberPrefix+q.Slot.Node)
-		if err != nil || m.ID == "" || m.Retired || len(slots) < len(p.Slots) || len(q.Slot.Sealed) > maxSlot {
-			d.outcome = account.Conflict
-			return d, err
+		member, err := readOrZero[Member](tx, memberPrefix+q.Slot.Node)
+		if err != nil || member.ID == "" || member.Retired || len(slots) < len(prior.Slots) || len(q.Slot.Sealed) > maxSlot {
+			result.outcome = account.Conflict
+			return result, err
 		}
 	}
-	d.outcome = account.Done
-	p.Slots = append(slots, q.Slot)
-	d.write = func() { tx.Set(priorKey(q.Day, q.Tenant, q.Account), Encode(p)) }
-	return d, nil
+	result.outcome = account.Done
+	prior.Slots = append(slots, q.Slot)
+	result.write = func() { tx.Set(priorKey(q.Day, q.Tenant, q.Account), Encode(prior)) }
+	return result, nil
 }

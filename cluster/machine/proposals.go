@@ -64,7 +64,7 @@ const (
 type operatorAct interface {
 	kind
 	// textLines describes the change, for the text that operators sign. A line that replaces something names the old value too.
-	textLines(s State) ([]string, error)
+	textLines(state State) ([]string, error)
 	// changedRecord names the record that the act changes. Once it is done, all other open proposals about this record end:
 	// their signatures would be good again if the act were undone.
 	changedRecord() string
@@ -88,7 +88,7 @@ func (q *RetireKey) changedRecord() string     { return orderPrefix + retireOrde
 // if onlyRestricts reports that it only takes permissions away, and destroys nothing.
 type restrictingAct interface {
 	operatorAct
-	onlyRestricts(s State) (bool, error)
+	onlyRestricts(state State) (bool, error)
 }
 
 // Proposals returns all stored proposals: the open ones, and those that have ended recently.
@@ -98,7 +98,7 @@ func (s State) Proposals() (all []Proposal, err error) {
 }
 
 // Proposal returns the proposal with this id.
-func (s State) Proposal(id string) (p Proposal, found bool, err error) {
+func (s State) Proposal(id string) (proposal Proposal, found bool, err error) {
 	return readRecord[Proposal](s, proposalPrefix+id)
 }
 
@@ -108,12 +108,12 @@ func (p *Proposal) RejectionText() string {
 }
 
 // textToSign is what operators read and sign to approve.
-func (p *Proposal) textToSign(s State, a operatorAct) (string, error) {
-	info, _, err := s.Cluster()
+func (p *Proposal) textToSign(state State, act operatorAct) (string, error) {
+	info, _, err := state.Cluster()
 	if err != nil {
 		return "", err
 	}
-	lines, err := a.textLines(s)
+	lines, err := act.textLines(state)
 	if err != nil {
 		return "", err
 	}
@@ -126,9 +126,9 @@ func (p *Proposal) textToSign(s State, a operatorAct) (string, error) {
 }
 
 // fitsIntoProposal says whether the text of an act is short enough.
-func fitsIntoProposal(s State, a operatorAct) (bool, error) {
+func fitsIntoProposal(state State, act operatorAct) (bool, error) {
 	const head = 256 // the lines that each proposal has
-	lines, err := a.textLines(s)
+	lines, err := act.textLines(state)
 	return measureActText(strings.Join(lines, "\n")) <= maxActText-head, err
 }
 
@@ -174,75 +174,75 @@ func (q *Propose) check(node string) error {
 var proposalIDPattern = regexp.MustCompile("^[a-z2-7]{16}$")
 
 func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: "propose-act", subject: q.ID}, outcome: account.RefusedByPolicy}
-	s := State{tx}
-	a, is := q.Act.kind().(operatorAct)
-	roster, found, err := s.Deciders(&q.Act)
+	result := decision{entryDraft: entryDraft{operation: "propose-act", subject: q.ID}, outcome: account.RefusedByPolicy}
+	state := State{tx}
+	act, isAct := q.Act.kind().(operatorAct)
+	roster, found, err := state.Deciders(&q.Act)
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	isHelpdesk, err := q.isAllowedForHelpdesk(s)
-	if err != nil || !found || !is || !proposalIDPattern.MatchString(q.ID) || q.Until <= now || q.Until > now+MaxProposalLife ||
+	isHelpdesk, err := q.isAllowedForHelpdesk(state)
+	if err != nil || !found || !isAct || !proposalIDPattern.MatchString(q.ID) || q.Until <= now || q.Until > now+MaxProposalLife ||
 		roster.Operator(q.By) == nil && !isHelpdesk || q.Act.check() != nil {
-		d.subject = ""
-		return d, err
+		result.subject = ""
+		return result, err
 	}
 
 	// The text describes only one act, so a second one would be approved unseen.
-	if sure, err := s.AtLeast(levelOneActPerProposal); err != nil || sure && len(q.Act.kinds()) > 1 {
-		return d, err
+	if sure, err := state.AtLeast(levelOneActPerProposal); err != nil || sure && len(q.Act.kinds()) > 1 {
+		return result, err
 	}
-	if early, err := q.Act.ApproveNode.hasLabelsTooEarly(s); err != nil || early {
-		return d, err
+	if early, err := q.Act.ApproveNode.hasLabelsTooEarly(state); err != nil || early {
+		return result, err
 	}
-	if isUnproved, err := q.Act.Prune.lacksProof(s); err != nil || isUnproved {
-		return d, err
+	if isUnproved, err := q.Act.Prune.lacksProof(state); err != nil || isUnproved {
+		return result, err
 	}
-	all, err := s.Proposals()
+	all, err := state.Proposals()
 	if err != nil {
-		return d, err
+		return result, err
 	}
 
-	p := Proposal{ID: q.ID, By: q.By, Node: q.Node, Opened: now, Until: q.Until, Act: q.Act, RequestedBy: q.RequestedBy}
-	p.Roster, p.Needed = roster.Number, roster.Approvals
-	if c, is := a.(restrictingAct); is {
-		alone, err := c.onlyRestricts(s)
+	proposal := Proposal{ID: q.ID, By: q.By, Node: q.Node, Opened: now, Until: q.Until, Act: q.Act, RequestedBy: q.RequestedBy}
+	proposal.Roster, proposal.Needed = roster.Number, roster.Approvals
+	if restricting, ok := act.(restrictingAct); ok {
+		alone, err := restricting.onlyRestricts(state)
 		if err != nil {
-			return d, err
+			return result, err
 		}
 		if alone {
-			p.Needed = 1
+			proposal.Needed = 1
 		}
 	}
-	if p.Text, err = p.textToSign(s, a); err != nil || measureActText(p.Text) > maxActText {
-		return d, err
+	if proposal.Text, err = proposal.textToSign(state, act); err != nil || measureActText(proposal.Text) > maxActText {
+		return result, err
 	}
 	// The text can have what others may not read, such as the path of a URL. The log is public.
-	what, _, _ := strings.Cut(p.Text[strings.Index(p.Text, "\nact: ")+1:], "\n")
-	d.detail = fmt.Sprintf("%s, text sha256 %x", what, sha256.Sum256([]byte(p.Text)))
+	what, _, _ := strings.Cut(proposal.Text[strings.Index(proposal.Text, "\nact: ")+1:], "\n")
+	result.detail = fmt.Sprintf("%s, text sha256 %x", what, sha256.Sum256([]byte(proposal.Text)))
 
 	// Signatures stay in Raft's log. Under an id that was used, somebody could send them again.
-	spent, err := tx.Get([]byte(spentPrefix + p.ID))
+	spent, err := tx.Get([]byte(spentPrefix + proposal.ID))
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	if spent != nil || slices.ContainsFunc(all, func(o Proposal) bool { return o.ID == p.ID }) {
-		d.outcome = account.Exists
-		return d, nil
+	if spent != nil || slices.ContainsFunc(all, func(o Proposal) bool { return o.ID == proposal.ID }) {
+		result.outcome = account.Exists
+		return result, nil
 	}
 
-	gone := proposalsToEvict(all, &p, now)
-	d.outcome = account.Done
-	d.write = func() {
-		for _, o := range gone {
-			tx.Delete([]byte(proposalPrefix + o.ID))
-			if len(o.Yes)+len(o.No)+len(o.Passkeys) > 0 { // who says no may have said yes before
-				tx.Set([]byte(spentPrefix+o.ID), Encode(true))
+	gone := proposalsToEvict(all, &proposal, now)
+	result.outcome = account.Done
+	result.write = func() {
+		for _, other := range gone {
+			tx.Delete([]byte(proposalPrefix + other.ID))
+			if len(other.Yes)+len(other.No)+len(other.Passkeys) > 0 { // who says no may have said yes before
+				tx.Set([]byte(spentPrefix+other.ID), Encode(true))
 			}
 		}
-		tx.Set([]byte(proposalPrefix+p.ID), Encode(p))
+		tx.Set([]byte(proposalPrefix+proposal.ID), Encode(proposal))
 	}
-	return d, nil
+	return result, nil
 }
 
 // proposalsToEvict returns the stored proposals to delete when next is opened: those that ended long ago, and those
@@ -254,13 +254,13 @@ func proposalsToEvict(all []Proposal, next *Proposal, now account.Time) (gone []
 		return cmp.Or(b.worthKeeping(now)-a.worthKeeping(now), cmp.Compare(b.Opened, a.Opened))
 	})
 	own := 1
-	for _, p := range all {
-		same := p.competesWith(next)
+	for _, proposal := range all {
+		same := proposal.competesWith(next)
 		if same {
 			own++
 		}
-		if !p.Open(now) && max(p.Ended, p.Until) < now-keepProposals || same && own > next.places() {
-			gone = append(gone, p)
+		if !proposal.Open(now) && max(proposal.Ended, proposal.Until) < now-keepProposals || same && own > next.places() {
+			gone = append(gone, proposal)
 		}
 	}
 	return gone
@@ -288,112 +288,112 @@ type Decide struct {
 }
 
 func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: "reject-act", subject: q.ID, detail: "by " + q.Operator}}
+	result := decision{entryDraft: entryDraft{operation: "reject-act", subject: q.ID, detail: "by " + q.Operator}}
 	if q.Approve {
-		d.operation = "approve-act"
+		result.operation = "approve-act"
 	}
-	s := State{tx}
-	p, found, err := s.Proposal(q.ID)
+	state := State{tx}
+	proposal, found, err := state.Proposal(q.ID)
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	roster, _, err := s.Deciders(&p.Act)
+	roster, _, err := state.Deciders(&proposal.Act)
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	approvers, err := s.Approvers(&p.Act)
+	approvers, err := state.Approvers(&proposal.Act)
 	if err != nil {
-		return d, err
+		return result, err
 	}
 
 	operator := roster.Operator(q.Operator)
 	switch {
 	case !found:
-		d.outcome = account.NotFound
-	case !p.Open(now) || p.Roster != roster.Number:
-		d.outcome = account.Ended
+		result.outcome = account.NotFound
+	case !proposal.Open(now) || proposal.Roster != roster.Number:
+		result.outcome = account.Ended
 	case operator == nil:
-		d.outcome = account.NotEligible
-	case q.Withdraw && (q.Approve || p.By != q.Operator):
-		d.outcome = account.NotEligible
-	case q.Approve && slices.Contains(p.No, q.Operator): // somebody could send an approval again that was taken back
-		d.outcome = account.Ended
+		result.outcome = account.NotEligible
+	case q.Withdraw && (q.Approve || proposal.By != q.Operator):
+		result.outcome = account.NotEligible
+	case q.Approve && slices.Contains(proposal.No, q.Operator): // somebody could send an approval again that was taken back
+		result.outcome = account.Ended
 	case q.Approve && approvers.Operator(q.Operator) == nil:
-		d.outcome = account.NotEligible
+		result.outcome = account.NotEligible
 	default:
-		d.outcome = account.Done
+		result.outcome = account.Done
 	}
-	if d.outcome != account.Done {
-		return d, nil
-	}
-
-	check, err := s.CheckSignature(&p, operator, q)
-	if d.detail += check.logDetail(); err != nil || check.Refusal != "" {
-		d.outcome = account.BadSignature
-		return d, err
+	if result.outcome != account.Done {
+		return result, nil
 	}
 
-	standing, err := s.StandingApprovals(&p, &roster)
+	check, err := state.CheckSignature(&proposal, operator, q)
+	if result.detail += check.logDetail(); err != nil || check.Refusal != "" {
+		result.outcome = account.BadSignature
+		return result, err
+	}
+
+	standing, err := state.StandingApprovals(&proposal, &roster)
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	p.recordVote(q, check, standing)
+	proposal.recordVote(q, check, standing)
 	var done decision
 	var over []Proposal // since the act is done
 	switch {
-	case len(p.Yes) >= p.Needed:
-		if done, err = p.executeAct(tx, now); err != nil {
-			return d, err
+	case len(proposal.Yes) >= proposal.Needed:
+		if done, err = proposal.executeAct(tx, now); err != nil {
+			return result, err
 		}
 		if done.outcome == account.Done {
-			if over, err = p.conflictingProposals(s, now); err != nil {
-				return d, err
+			if over, err = proposal.conflictingProposals(state, now); err != nil {
+				return result, err
 			}
 		}
-		p.Outcome, p.Ended, d.outcome = done.outcome.String(), now, done.outcome
-		d.detail += fmt.Sprintf("; approved by %q", p.Yes)
-		d.moreEntries, d.accounts = append([]entryDraft{done.entryDraft}, done.moreEntries...), done.accounts
+		proposal.Outcome, proposal.Ended, result.outcome = done.outcome.String(), now, done.outcome
+		result.detail += fmt.Sprintf("; approved by %q", proposal.Yes)
+		result.moreEntries, result.accounts = append([]entryDraft{done.entryDraft}, done.moreEntries...), done.accounts
 	case q.Withdraw:
-		p.Outcome, p.Ended = Withdrawn, now
-	case approvers.CountApprovers(&p.Act, p.No) < p.Needed:
-		p.Outcome, p.Ended = Rejected, now
+		proposal.Outcome, proposal.Ended = Withdrawn, now
+	case approvers.CountApprovers(&proposal.Act, proposal.No) < proposal.Needed:
+		proposal.Outcome, proposal.Ended = Rejected, now
 	}
 
-	d.write = func() {
+	result.write = func() {
 		if done.write != nil {
 			done.write()
-			if o, is := p.Act.kind().(orderedAct); is {
-				tx.Set([]byte(orderPrefix+o.orderName(p.Roster)), Encode(p))
+			if act, ok := proposal.Act.kind().(orderedAct); ok {
+				tx.Set([]byte(orderPrefix+act.orderName(proposal.Roster)), Encode(proposal))
 			}
 		}
-		for _, o := range over {
-			o.Outcome, o.Ended = account.Conflict.String(), now
-			tx.Set([]byte(proposalPrefix+o.ID), Encode(o))
+		for _, other := range over {
+			other.Outcome, other.Ended = account.Conflict.String(), now
+			tx.Set([]byte(proposalPrefix+other.ID), Encode(other))
 		}
-		tx.Set([]byte(proposalPrefix+p.ID), Encode(p))
+		tx.Set([]byte(proposalPrefix+proposal.ID), Encode(proposal))
 	}
-	return d, nil
+	return result, nil
 }
 
 // conflictingProposals are the other open proposals about the same record.
-func (p *Proposal) conflictingProposals(s State, now account.Time) ([]Proposal, error) {
-	all, err := s.Proposals()
+func (p *Proposal) conflictingProposals(state State, now account.Time) ([]Proposal, error) {
+	all, err := state.Proposals()
 	changed := p.changedRecords()
-	return slices.DeleteFunc(all, func(o Proposal) bool {
-		return o.ID == p.ID || !o.Open(now) ||
-			!slices.ContainsFunc(o.changedRecords(), func(r string) bool { return slices.Contains(changed, r) })
+	return slices.DeleteFunc(all, func(other Proposal) bool {
+		return other.ID == p.ID || !other.Open(now) ||
+			!slices.ContainsFunc(other.changedRecords(), func(r string) bool { return slices.Contains(changed, r) })
 	}), err
 }
 
 // changedRecords names the records that the act changes.
 func (p *Proposal) changedRecords() []string {
 	records := []string{p.Act.kind().(operatorAct).changedRecord()}
-	if many, is := p.Act.kind().(*ExtendClients); is {
-		for _, c := range many.Clients {
-			records = append(records, clientPrefix+c.Identity)
+	if many, ok := p.Act.kind().(*ExtendClients); ok {
+		for _, term := range many.Clients {
+			records = append(records, clientPrefix+term.Identity)
 		}
 	}
-	if setup, is := p.Act.kind().(*SetUpTenant); is {
+	if setup, ok := p.Act.kind().(*SetUpTenant); ok {
 		for _, part := range setup.parts() {
 			records = append(records, part.changedRecord())
 		}
@@ -404,17 +404,17 @@ func (p *Proposal) changedRecords() []string {
 // executeAct decides an approved act. The outcome is Conflict if its text would now differ from the signed one, because
 // operators must have seen the values that it replaces.
 func (p *Proposal) executeAct(tx Tx, now account.Time) (decision, error) {
-	a := p.Act.kind().(operatorAct)
-	text, err := p.textToSign(State{tx}, a)
+	act := p.Act.kind().(operatorAct)
+	text, err := p.textToSign(State{tx}, act)
 	if err != nil {
 		return decision{}, err
 	}
-	d, err := a.decide(tx, now)
+	result, err := act.decide(tx, now)
 	if text != p.Text {
-		d.outcome, d.write, d.accounts = account.Conflict, nil, nil
+		result.outcome, result.write, result.accounts = account.Conflict, nil, nil
 	}
 	if err == nil {
-		err = p.addAuthority(State{tx}, &d)
+		err = p.addAuthority(State{tx}, &result)
 	}
-	return d, err
+	return result, err
 }

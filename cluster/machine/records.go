@@ -125,8 +125,8 @@ func decodeCached[T any](decoded *memo.Memo[T], raw []byte) (T, error) {
 }
 
 // readRecord reads one record; found is false when there is none.
-func readRecord[T any](r Reader, key string) (value T, found bool, err error) {
-	raw, err := r.Get([]byte(key))
+func readRecord[T any](reader Reader, key string) (value T, found bool, err error) {
+	raw, err := reader.Get([]byte(key))
 	if err != nil {
 		return value, false, fmt.Errorf("reading %q: %w", key, err)
 	}
@@ -140,20 +140,20 @@ func readRecord[T any](r Reader, key string) (value T, found bool, err error) {
 }
 
 // readOrZero reads one record; the zero value when there is none.
-func readOrZero[T any](r Reader, key string) (T, error) {
-	value, _, err := readRecord[T](r, key)
+func readOrZero[T any](reader Reader, key string) (T, error) {
+	value, _, err := readRecord[T](reader, key)
 	return value, err
 }
 
 // scanRecords decodes every record under a prefix, in key order. It gives fn the rest of the key.
-func scanRecords[T any](r Reader, prefix string, fn func(rest string, value T)) error {
-	return scanWhile(r, prefix, nil, func(rest string, value T) bool { fn(rest, value); return true })
+func scanRecords[T any](reader Reader, prefix string, fn func(rest string, value T)) error {
+	return scanWhile(reader, prefix, nil, func(rest string, value T) bool { fn(rest, value); return true })
 }
 
 // scanWhile is scanRecords from a key on (nil: the first), until fn returns false.
-func scanWhile[T any](r Reader, prefix string, from []byte, fn func(rest string, value T) bool) error {
+func scanWhile[T any](reader Reader, prefix string, from []byte, fn func(rest string, value T) bool) error {
 	var failed error
-	err := r.Scan([]byte(prefix), from, func(key, raw []byte) bool {
+	err := reader.Scan([]byte(prefix), from, func(key, raw []byte) bool {
 		var value T
 		if err := Decode(raw, &value); err != nil {
 			failed = fmt.Errorf("decoding %q: %w", key, err)

@@ -52,26 +52,26 @@ func (q *RecoveryRecipient) Validate() error {
 
 func (q *RecoveryRecipient) check(string) error { return q.Validate() }
 
-func (q *RecoveryRecipient) decide(tx Tx, _ account.Time) (d decision, err error) {
-	s := State{tx}
-	isKnown, errLevel := s.AtLeast(LevelRecoveryKeys)
-	info, _, errInfo := s.Cluster()
-	approved, errSafe := s.Safe()
-	old, errOld := readOrZero[RecoveryRecipient](s, recipientRecord)
+func (q *RecoveryRecipient) decide(tx Tx, _ account.Time) (result decision, err error) {
+	state := State{tx}
+	isKnown, errLevel := state.AtLeast(LevelRecoveryKeys)
+	info, _, errInfo := state.Cluster()
+	approved, errSafe := state.Safe()
+	old, errOld := readOrZero[RecoveryRecipient](state, recipientRecord)
 
-	d.operation = "set-recovery-recipient"
-	d.detail = fmt.Sprintf("key %x, version %d of the wrapping key", q.Key, q.Version)
+	result.operation = "set-recovery-recipient"
+	result.detail = fmt.Sprintf("key %x, version %d of the wrapping key", q.Key, q.Version)
 	switch {
 	case !isKnown:
-		d.outcome = account.RefusedByPolicy
+		result.outcome = account.RefusedByPolicy
 	case !Signed(approved, q.Text(info.ID), q.Signature):
-		d.outcome = account.BadSignature
+		result.outcome = account.BadSignature
 	case !q.IsNewerThan(&old):
-		d.outcome = account.Conflict
+		result.outcome = account.Conflict
 	default:
-		d.outcome, d.write = account.Done, func() { tx.Set([]byte(recipientRecord), Encode(q)) }
+		result.outcome, result.write = account.Done, func() { tx.Set([]byte(recipientRecord), Encode(q)) }
 	}
-	return d, errors.Join(errLevel, errInfo, errSafe, errOld)
+	return result, errors.Join(errLevel, errInfo, errSafe, errOld)
 }
 
 // NodeRecoveryKey is a node's report about the recovery key of its encrypted disk. It has no secret, and no key depends
@@ -94,23 +94,23 @@ func (q *NodeRecoveryKey) check(node string) error {
 	return checkIsSender(q.Node, node)
 }
 
-func (q *NodeRecoveryKey) decide(tx Tx, _ account.Time) (d decision, err error) {
+func (q *NodeRecoveryKey) decide(tx Tx, _ account.Time) (result decision, err error) {
 	isKnown, errLevel := State{tx}.AtLeast(LevelRecoveryKeys)
 	old, errOld := readOrZero[NodeRecoveryKey](tx, recoveryKeyPrefix+q.Node)
 
-	d.entryDraft = entryDraft{operation: "report-recovery-key", subject: q.Node, detail: "none"}
+	result.entryDraft = entryDraft{operation: "report-recovery-key", subject: q.Node, detail: "none"}
 	if len(q.Recipient) > 0 {
-		d.detail = fmt.Sprintf("for the recipient %x", q.Recipient)
+		result.detail = fmt.Sprintf("for the recipient %x", q.Recipient)
 	}
 	if q.Uses > old.Uses {
-		d.operation, d.detail = "unlock-node", fmt.Sprintf("use %d of a recovery key at its console", q.Uses)
+		result.operation, result.detail = "unlock-node", fmt.Sprintf("use %d of a recovery key at its console", q.Uses)
 	}
 
-	d.outcome = account.RefusedByPolicy
+	result.outcome = account.RefusedByPolicy
 	if isKnown {
-		d.outcome, d.write = account.Done, func() { tx.Set([]byte(recoveryKeyPrefix+q.Node), Encode(q)) }
+		result.outcome, result.write = account.Done, func() { tx.Set([]byte(recoveryKeyPrefix+q.Node), Encode(q)) }
 	}
-	return d, errors.Join(errLevel, errOld)
+	return result, errors.Join(errLevel, errOld)
 }
 
 // RecoveryKeys is what the cluster knows about the recovery keys of its nodes.
@@ -132,20 +132,20 @@ func (k *RecoveryKeys) IsRecipientMissingFrom(recipients [][]byte) bool {
 // keys.
 func (s State) RecoveryKeys() (RecoveryKeys, error) {
 	recipient, errRecipient := readOrZero[RecoveryRecipient](s, recipientRecord)
-	w, errWrapping := s.Wrapping()
+	wrapping, errWrapping := s.Wrapping()
 	approved, errSafe := s.Safe()
 	members, errMembers := s.Members()
 
 	keys := RecoveryKeys{Safe: approved}
-	if recipient.Version >= w.Active {
+	if recipient.Version >= wrapping.Active {
 		keys.Recipient = recipient
 	}
-	for _, m := range members {
-		report, err := readOrZero[NodeRecoveryKey](s, recoveryKeyPrefix+m.ID)
+	for _, member := range members {
+		report, err := readOrZero[NodeRecoveryKey](s, recoveryKeyPrefix+member.ID)
 		if err != nil {
 			return keys, err
 		}
-		if report.Node != "" && !m.Retired {
+		if report.Node != "" && !member.Retired {
 			keys.Nodes = append(keys.Nodes, report)
 		}
 	}

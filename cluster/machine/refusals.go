@@ -13,9 +13,9 @@ func (s State) DueRefusals(now account.Time, fn func(tenant, name string) bool) 
 
 // indexRefusals updates the index that says when an account is due a log entry summing up its refused attempts.
 // Whatever stores a decision must call it.
-func indexRefusals(tx Tx, cmd *account.Command, d *account.Decision) {
-	was, is := d.FormerRefusalsDue, d.Next.RefusalsDue()
-	if was == is || d.Next == nil && !d.Erase {
+func indexRefusals(tx Tx, cmd *account.Command, decision *account.Decision) {
+	was, is := decision.FormerRefusalsDue, decision.Next.RefusalsDue()
+	if was == is || decision.Next == nil && !decision.Erase {
 		return
 	}
 

@@ -11,10 +11,10 @@ type Remark struct {
 
 func (r *Remark) check(string) error { return checkModuleNames(r.Acknowledges) }
 
-func (r *Remark) decide(tx Tx, _ account.Time) (d decision, err error) {
-	d = decision{entryDraft: entryDraft{operation: "write-remark", detail: r.Text}, outcome: account.Done}
+func (r *Remark) decide(tx Tx, _ account.Time) (result decision, err error) {
+	result = decision{entryDraft: entryDraft{operation: "write-remark", detail: r.Text}, outcome: account.Done}
 	if len(r.Acknowledges) > 0 {
-		err = d.addAcknowledgements(tx, r.Acknowledges)
+		err = result.addAcknowledgements(tx, r.Acknowledges)
 	}
-	return d, err
+	return result, err
 }

@@ -16,22 +16,22 @@ import (
 // resealed has the keys that are, and missing has the old records of those that still need re-wrapping. The state keeps
 // the old records until every member has unwrapped the new ones. Otherwise, one node could destroy the keys for all
 // nodes.
-func (s State) ResealedKeys(w *Wrapping) (resealed, missing []hsm.SealedKey, err error) {
+func (s State) ResealedKeys(wrapping *Wrapping) (resealed, missing []hsm.SealedKey, err error) {
 	all, err := s.Keys()
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, k := range all {
-		next := k
-		if k.KeyVersion != w.Active {
-			if next, err = readOrZero[hsm.SealedKey](s, resealedPrefix+keyNameAndVersion(k)); err != nil {
+	for _, key := range all {
+		next := key
+		if key.KeyVersion != wrapping.Active {
+			if next, err = readOrZero[hsm.SealedKey](s, resealedPrefix+keyNameAndVersion(key)); err != nil {
 				return nil, nil, err
 			}
 		}
-		if next.KeyVersion == w.Active {
+		if next.KeyVersion == wrapping.Active {
 			resealed = append(resealed, next)
 		} else {
-			missing = append(missing, k)
+			missing = append(missing, key)
 		}
 	}
 	return resealed, missing, nil
@@ -47,9 +47,9 @@ func wrappingVersionOf(seed []byte) uint32 {
 }
 
 // OldWebhooks gives fn the webhooks whose secrets are sealed under old versions of the wrapping key.
-func (s State) OldWebhooks(w *Wrapping, fn func(tenant string, d Destination, hook Webhook)) error {
+func (s State) OldWebhooks(wrapping *Wrapping, fn func(tenant string, d Destination, hook Webhook)) error {
 	return scanRecords(s, webhookPrefix, func(key string, hook Webhook) {
-		if slices.Contains(w.Old, wrappingVersionOf(hook.Seed)) {
+		if slices.Contains(wrapping.Old, wrappingVersionOf(hook.Seed)) {
 			tenant, name, _ := strings.Cut(key, "\x00")
 			fn(tenant, ParseDestination(name), hook)
 		}
@@ -63,28 +63,28 @@ const maxAccountsAtOnce = 2000
 // fn returns false. It looks at a limited number of accounts, and returns the cursor from which to go on; nil at the
 // end.
 func (s State) OldAccounts(
-	w *Wrapping, fn func(tenant, name string, state *account.State) bool,
+	wrapping *Wrapping, fn func(tenant, name string, accountState *account.State) bool,
 ) (next []byte, err error) {
-	if w.Cursor == nil {
+	if wrapping.Cursor == nil {
 		return nil, nil
 	}
 	seen := 0
 	var failed error
-	err = s.Scan([]byte(accountPrefix), w.Cursor, func(key, raw []byte) bool {
+	err = s.Scan([]byte(accountPrefix), wrapping.Cursor, func(key, raw []byte) bool {
 		if seen++; seen > maxAccountsAtOnce {
 			next = bytes.Clone(key)
 			return false
 		}
-		state, err := account.DecodeState(raw)
+		accountState, err := account.DecodeState(raw)
 		if err != nil {
 			failed = fmt.Errorf("decoding an account: %w", err)
 			return false
 		}
 		tenant, name, _ := strings.Cut(string(key[len(accountPrefix):]), "\x00")
-		if !hasOldSeeds(w, tenant, name, state) {
+		if !hasOldSeeds(wrapping, tenant, name, accountState) {
 			return true
 		}
-		if !fn(tenant, name, state) {
+		if !fn(tenant, name, accountState) {
 			next = bytes.Clone(key)
 			return false
 		}
@@ -98,13 +98,13 @@ func (s State) OldAccounts(
 
 // Outdated reports whether a credential's seed needs re-wrapping: it is under an old version, and isn't listed as
 // damaged.
-func (w *Wrapping) Outdated(tenant, name string, k *account.Credential) bool {
-	return len(k.Seed) > 0 && slices.Contains(w.Old, k.KeyVersion) &&
-		(len(w.Damaged) == 0 || !slices.Contains(w.Damaged, newDamagedSeed(tenant, name, k)))
+func (w *Wrapping) Outdated(tenant, name string, credential *account.Credential) bool {
+	return len(credential.Seed) > 0 && slices.Contains(w.Old, credential.KeyVersion) &&
+		(len(w.Damaged) == 0 || !slices.Contains(w.Damaged, newDamagedSeed(tenant, name, credential)))
 }
 
-func hasOldSeeds(w *Wrapping, tenant, name string, s *account.State) bool {
-	return slices.ContainsFunc(s.Credentials, func(k account.Credential) bool { return w.Outdated(tenant, name, &k) })
+func hasOldSeeds(wrapping *Wrapping, tenant, name string, accountState *account.State) bool {
+	return slices.ContainsFunc(accountState.Credentials, func(k account.Credential) bool { return wrapping.Outdated(tenant, name, &k) })
 }
 
 // DamagedSeed identifies a seed that no module can unwrap. Re-wrapping skips it, but old versions of the wrapping key
@@ -120,19 +120,19 @@ type DamagedSeed struct {
 // only counted.
 const maxDamaged = 100
 
-func newDamagedSeed(tenant, name string, k *account.Credential) DamagedSeed {
-	return DamagedSeed{tenant, name, k.ID, sha256.Sum256(k.Seed)}
+func newDamagedSeed(tenant, name string, credential *account.Credential) DamagedSeed {
+	return DamagedSeed{tenant, name, credential.ID, sha256.Sum256(credential.Seed)}
 }
 
 // Damaged lists the damaged seeds whose credentials nobody has removed.
-func (s State) Damaged(w *Wrapping) (left []DamagedSeed, err error) {
-	for _, d := range w.Damaged {
-		k, err := s.findDamagedCredential(d)
+func (s State) Damaged(wrapping *Wrapping) (left []DamagedSeed, err error) {
+	for _, seed := range wrapping.Damaged {
+		credential, err := s.findDamagedCredential(seed)
 		if err != nil {
 			return nil, err
 		}
-		if k != nil {
-			left = append(left, d)
+		if credential != nil {
+			left = append(left, seed)
 		}
 	}
 	return left, nil
@@ -140,20 +140,20 @@ func (s State) Damaged(w *Wrapping) (left []DamagedSeed, err error) {
 
 // CountDamaged returns the number of seeds that no module can unwrap. It can be too high: it includes the seeds for
 // which the list had no room (Wrapping.Unlisted), and those may have been removed since.
-func (s State) CountDamaged(w *Wrapping) (int, error) {
-	listed, err := s.Damaged(w)
-	return len(listed) + w.Unlisted, err
+func (s State) CountDamaged(wrapping *Wrapping) (int, error) {
+	listed, err := s.Damaged(wrapping)
+	return len(listed) + wrapping.Unlisted, err
 }
 
 // findDamagedCredential finds the credential that has the seed; nil if it was removed.
-func (s State) findDamagedCredential(d DamagedSeed) (*account.Credential, error) {
-	state, err := s.Account(d.Tenant, d.Account)
-	if state == nil {
+func (s State) findDamagedCredential(seed DamagedSeed) (*account.Credential, error) {
+	accountState, err := s.Account(seed.Tenant, seed.Account)
+	if accountState == nil {
 		return nil, err
 	}
-	for i := range state.Credentials {
-		if k := &state.Credentials[i]; d == newDamagedSeed(d.Tenant, d.Account, k) {
-			return k, nil
+	for i := range accountState.Credentials {
+		if credential := &accountState.Credentials[i]; seed == newDamagedSeed(seed.Tenant, seed.Account, credential) {
+			return credential, nil
 		}
 	}
 	return nil, nil
@@ -196,8 +196,8 @@ func NewResealed(was [sha256.Size]byte, blob []byte) Resealed {
 // signature can't bring back a blob under a retired version.
 func ResealedText(cluster string, version uint32, all []Resealed) string {
 	b := fmt.Appendf(nil, "strongroom resealed v1\ncluster: %s\nwrapping key: version %d\n", cluster, version)
-	for _, r := range all {
-		b = fmt.Appendf(b, "%x\n", r)
+	for _, resealed := range all {
+		b = fmt.Appendf(b, "%x\n", resealed)
 	}
 	return string(b)
 }
@@ -205,16 +205,16 @@ func ResealedText(cluster string, version uint32, all []Resealed) string {
 // resealVerifier verifies the signature of the safe (the offline HSM) over the re-wrapped batch, and returns nil if it
 // is wrong. Otherwise it returns a function that takes an old and a new sealed seed, and reports whether the safe has
 // signed that the new one is the old one re-wrapped. Below levelSafeSignsReseals, that function accepts every pair.
-func (q *ReplaceSeals) resealVerifier(s State, placed bool) (func(was, next hsm.SealedSeed) bool, error) {
-	strict, err := s.AtLeast(levelSafeSignsReseals)
+func (q *ReplaceSeals) resealVerifier(state State, placed bool) (func(was, next hsm.SealedSeed) bool, error) {
+	strict, err := state.AtLeast(levelSafeSignsReseals)
 	if err != nil || !strict {
 		return func(_, _ hsm.SealedSeed) bool { return true }, err
 	}
-	info, _, err := s.Cluster()
+	info, _, err := state.Cluster()
 	if err != nil {
 		return nil, err
 	}
-	safe, err := s.Safe()
+	safe, err := state.Safe()
 	replaces := len(q.Keys)+len(q.Seeds) > 0 || placed && len(q.Damaged) > 0
 	if err != nil || replaces && !Signed(safe, ResealedText(info.ID, q.Version, q.Resealed), q.Signature) {
 		return nil, err
@@ -228,14 +228,14 @@ func (q *ReplaceSeals) resealVerifier(s State, placed bool) (func(was, next hsm.
 // isDamageProved reports whether, for each seed that the command lists as damaged, the safe (the offline HSM) has
 // confirmed that it can't unwrap that seed. No confirmation is needed for a seed under a version of the wrapping key
 // that the nodes don't have: at most the safe could still unwrap it.
-func (q *ReplaceSeals) isDamageProved(s State, w *Wrapping) (bool, error) {
-	for _, d := range q.Damaged {
-		k, err := s.findDamagedCredential(d)
+func (q *ReplaceSeals) isDamageProved(state State, wrapping *Wrapping) (bool, error) {
+	for _, seed := range q.Damaged {
+		credential, err := state.findDamagedCredential(seed)
 		if err != nil {
 			return false, err
 		}
-		if k != nil && slices.Contains(w.Versions(), wrappingVersionOf(k.Seed)) &&
-			!slices.Contains(q.Resealed, NewResealed(PlacedSeed{Binding(d.Tenant, d.Account, k), k.Seed}.Hash(), nil)) {
+		if credential != nil && slices.Contains(wrapping.Versions(), wrappingVersionOf(credential.Seed)) &&
+			!slices.Contains(q.Resealed, NewResealed(PlacedSeed{Binding(seed.Tenant, seed.Account, credential), credential.Seed}.Hash(), nil)) {
 			return false, nil
 		}
 	}
@@ -243,118 +243,118 @@ func (q *ReplaceSeals) isDamageProved(s State, w *Wrapping) (bool, error) {
 }
 
 func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{
+	result := decision{entryDraft: entryDraft{
 		operation: "reseal-seeds", key: hsm.KeyWrapping, version: q.Version,
 		detail: fmt.Sprintf("%d seeds, %d keys", len(q.Seeds), len(q.Keys)),
 	}, outcome: account.Conflict}
 	if len(q.Damaged) > 0 {
-		d.detail += fmt.Sprintf(", %d damaged", len(q.Damaged))
+		result.detail += fmt.Sprintf(", %d damaged", len(q.Damaged))
 	}
 
-	s := State{tx}
-	w, err := s.Wrapping()
-	if err != nil || w.Active != q.Version {
-		return d, err
+	state := State{tx}
+	wrapping, err := state.Wrapping()
+	if err != nil || wrapping.Active != q.Version {
+		return result, err
 	}
-	forgets, err := s.AtLeast(levelForgetsRemovedSeeds)
+	forgets, err := state.AtLeast(levelForgetsRemovedSeeds)
 	if err == nil && forgets && len(q.Damaged) > 0 { // those that were removed make room
-		w.Damaged, err = s.Damaged(&w)
+		wrapping.Damaged, err = state.Damaged(&wrapping)
 	}
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	placed, err := s.AtLeast(levelSafeSignsPlacedSeeds)
+	placed, err := state.AtLeast(levelSafeSignsPlacedSeeds)
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	if w.Damaged = append(w.Damaged, q.Damaged...); len(w.Damaged) > maxDamaged && !placed {
-		d.outcome = account.TooMany
-		return d, nil
+	if wrapping.Damaged = append(wrapping.Damaged, q.Damaged...); len(wrapping.Damaged) > maxDamaged && !placed {
+		result.outcome = account.TooMany
+		return result, nil
 	}
 
-	proves, err := q.resealVerifier(s, placed)
+	proves, err := q.resealVerifier(state, placed)
 	signed := proves != nil
 	if err == nil && signed && placed {
-		signed, err = q.isDamageProved(s, &w)
+		signed, err = q.isDamageProved(state, &wrapping)
 	}
 	if err != nil || !signed {
-		d.outcome = account.BadSignature
-		return d, err
+		result.outcome = account.BadSignature
+		return result, err
 	}
 
 	seeds := make(map[[sha256.Size]byte][]byte, len(q.Seeds))
-	for _, r := range q.Seeds {
-		if wrappingVersionOf(r.Seed) != w.Active || len(r.Seed) > account.MaxSeed {
-			return d, nil
+	for _, seed := range q.Seeds {
+		if wrappingVersionOf(seed.Seed) != wrapping.Active || len(seed.Seed) > account.MaxSeed {
+			return result, nil
 		}
-		seeds[r.Was] = r.Seed
+		seeds[seed.Was] = seed.Seed
 	}
 
-	replacement := func(b hsm.Binding, old []byte) (next []byte, ok bool) {
+	replacement := func(binding hsm.Binding, old []byte) (next []byte, ok bool) {
 		var was, sealed hsm.SealedSeed
 		next, ok = seeds[sha256.Sum256(old)]
 		if placed {
-			return next, ok && slices.Contains(q.Resealed, NewResealed(PlacedSeed{b, old}.Hash(), next))
+			return next, ok && slices.Contains(q.Resealed, NewResealed(PlacedSeed{binding, old}.Hash(), next))
 		}
 		return next, ok && Decode(old, &was) == nil && Decode(next, &sealed) == nil && proves(was, sealed)
 	}
 
 	records := map[string][]byte{}
-	_, missing, err := s.ResealedKeys(&w)
+	_, missing, err := state.ResealedKeys(&wrapping)
 	if err != nil {
-		return d, err
+		return result, err
 	}
 	for _, old := range missing {
-		for _, k := range q.Keys {
-			if keyNameAndVersion(k) == keyNameAndVersion(old) && k.KeyVersion == w.Active &&
-				proves(hsm.SealedSeed{Blob: old.Blob}, hsm.SealedSeed{Blob: k.Blob}) {
-				records[resealedPrefix+keyNameAndVersion(k)] = Encode(k)
+		for _, key := range q.Keys {
+			if keyNameAndVersion(key) == keyNameAndVersion(old) && key.KeyVersion == wrapping.Active &&
+				proves(hsm.SealedSeed{Blob: old.Blob}, hsm.SealedSeed{Blob: key.Blob}) {
+				records[resealedPrefix+keyNameAndVersion(key)] = Encode(key)
 			}
 		}
 	}
 
-	err = s.OldWebhooks(&w, func(tenant string, to Destination, hook Webhook) {
+	err = state.OldWebhooks(&wrapping, func(tenant string, to Destination, hook Webhook) {
 		if seed, ok := replacement(WebhookBinding(tenant, to, hook.Version), hook.Seed); ok {
 			hook.Seed = seed
 			records[webhookKey(tenant, to)] = Encode(hook)
 		}
 	})
 	if err != nil {
-		return d, err
+		return result, err
 	}
 
-	w.Cursor, err = s.OldAccounts(&w, func(tenant, name string, state *account.State) bool {
-		for i := range state.Credentials {
-			k := &state.Credentials[i]
-			if seed, ok := replacement(Binding(tenant, name, k), k.Seed); ok && w.Outdated(tenant, name, k) {
-				k.Seed, k.KeyVersion = seed, w.Active
-				records[string(accountKey(tenant, name))] = account.EncodeState(state)
+	wrapping.Cursor, err = state.OldAccounts(&wrapping, func(tenant, name string, accountState *account.State) bool {
+		for i := range accountState.Credentials {
+			credential := &accountState.Credentials[i]
+			if seed, ok := replacement(Binding(tenant, name, credential), credential.Seed); ok && wrapping.Outdated(tenant, name, credential) {
+				credential.Seed, credential.KeyVersion = seed, wrapping.Active
+				records[string(accountKey(tenant, name))] = account.EncodeState(accountState)
 			}
 		}
-		return !hasOldSeeds(&w, tenant, name, state)
+		return !hasOldSeeds(&wrapping, tenant, name, accountState)
 	})
-	if over := len(w.Damaged) - maxDamaged; over > 0 { // the cursor has passed them
-		w.Damaged, w.Unlisted = w.Damaged[:maxDamaged], w.Unlisted+over
+	if over := len(wrapping.Damaged) - maxDamaged; over > 0 { // the cursor has passed them
+		wrapping.Damaged, wrapping.Unlisted = wrapping.Damaged[:maxDamaged], wrapping.Unlisted+over
 	}
 
-	d.outcome = account.Done
-	d.write = func() {
+	result.outcome = account.Done
+	result.write = func() {
 		for _, key := range slices.Sorted(maps.Keys(records)) {
 			tx.Set([]byte(key), records[key])
 		}
-		tx.Set([]byte(wrappingRecord), Encode(w))
+		tx.Set([]byte(wrappingRecord), Encode(wrapping))
 	}
-	return d, err
+	return result, err
 }
 
 // prepareCursorRewind returns a function that moves the re-wrapping of seeds back to this account, if it has just got a
 // seed under an old wrapping key. That happens if its node didn't know of the active version yet.
 func prepareCursorRewind(tx Tx, tenant, name string, next *account.State) (move func(), err error) {
 	key := accountKey(tenant, name)
-	w, err := State{tx}.Wrapping()
-	if err != nil || !hasOldSeeds(&w, tenant, name, next) || w.Cursor != nil && bytes.Compare(w.Cursor, key) <= 0 {
+	wrapping, err := State{tx}.Wrapping()
+	if err != nil || !hasOldSeeds(&wrapping, tenant, name, next) || wrapping.Cursor != nil && bytes.Compare(wrapping.Cursor, key) <= 0 {
 		return func() {}, err
 	}
-	w.Cursor = key
-	return func() { tx.Set([]byte(wrappingRecord), Encode(w)) }, nil
+	wrapping.Cursor = key
+	return func() { tx.Set([]byte(wrappingRecord), Encode(wrapping)) }, nil
 }

@@ -34,13 +34,13 @@ type SetRetention struct {
 	Retention Retention `cbor:"1,keyasint"`
 }
 
-func (r *SetRetention) textLines(s State) ([]string, error) {
-	old, errRetention := s.Retention()
-	_, state, errDeletion := s.Deletion()
+func (r *SetRetention) textLines(state State) ([]string, error) {
+	old, errRetention := state.Retention()
+	_, deletionState, errDeletion := state.Deletion()
 
 	lines := append([]string{"act: set-retention"}, Changes(old, r.Retention)...)
-	if state != DeletionOff {
-		lines = append(lines, fmt.Sprintf("automatic deletion: %s -> %s", state, DeletionOff))
+	if deletionState != DeletionOff {
+		lines = append(lines, fmt.Sprintf("automatic deletion: %s -> %s", deletionState, DeletionOff))
 	}
 	return lines, errors.Join(errRetention, errDeletion)
 }
@@ -48,18 +48,18 @@ func (r *SetRetention) textLines(s State) ([]string, error) {
 func (r *SetRetention) check(string) error { return r.Retention.Validate() }
 
 func (r *SetRetention) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{
+	result := decision{
 		entryDraft: entryDraft{operation: "set-log-retention", detail: jsonString(r.Retention)}, outcome: account.Done,
 	}
 	_, state, err := State{tx}.Deletion()
 
-	d.write = func() {
+	result.write = func() {
 		tx.Set([]byte(retentionRecord), Encode(r.Retention))
 		if state != DeletionOff {
 			tx.Delete([]byte(deletionRecord))
 		}
 	}
-	return d, err
+	return result, err
 }
 
 // Archive is an operator's statement that the entries of one of the log's Merkle trees are in an archive.
@@ -80,26 +80,26 @@ func (a *Archive) decide(tx Tx, now account.Time) (decision, error) {
 	if a.Run != nil {
 		return a.decideArchiveRun(tx, now)
 	}
-	d := decision{entryDraft: entryDraft{
+	result := decision{entryDraft: entryDraft{
 		operation: "record-archive", subject: a.Tree, detail: fmt.Sprintf("size %d, root %x, in %s", a.Size, a.Root, a.Where),
 	}, outcome: account.NotFound}
-	c, known, err := readRecord[Checkpoint](tx, checkpointPrefix+a.Tree)
-	if err != nil || !known || a.Size > c.Size {
-		return d, err
+	checkpoint, known, err := readRecord[Checkpoint](tx, checkpointPrefix+a.Tree)
+	if err != nil || !known || a.Size > checkpoint.Size {
+		return result, err
 	}
 	old, err := readOrZero[Archive](tx, archivePrefix+a.Tree)
 	if err != nil {
-		return d, err
+		return result, err
 	}
 	corrects, err := State{tx}.AtLeast(levelArchiveCanBeCorrected)
 	if err != nil {
-		return d, err
+		return result, err
 	}
-	d.outcome = account.Done
+	result.outcome = account.Done
 	if a.Size > old.Size || corrects && a.Size == old.Size {
-		d.write = func() { tx.Set([]byte(archivePrefix+a.Tree), Encode(*a)) }
+		result.write = func() { tx.Set([]byte(archivePrefix+a.Tree), Encode(*a)) }
 	}
-	return d, nil
+	return result, nil
 }
 
 // Prune is the act that deletes the entries of one of the log's Merkle trees below a position. Last is the time of the
@@ -117,20 +117,20 @@ type Prune struct {
 
 // lacksProof reports whether a proposal to delete log entries lacks the required proof of their age, so that operators
 // would have to trust the proposing node. p may be nil.
-func (p *Prune) lacksProof(s State) (bool, error) {
+func (p *Prune) lacksProof(state State) (bool, error) {
 	if p == nil {
 		return false, nil
 	}
-	needsProof, errLevel := s.AtLeast(LevelKeepers)
-	t, errTree := s.TreeRetention(p.Tree)
-	return needsProof && !t.isAgeProved(p), errors.Join(errLevel, errTree)
+	needsProof, errLevel := state.AtLeast(LevelKeepers)
+	retention, errTree := state.TreeRetention(p.Tree)
+	return needsProof && !retention.isAgeProved(p), errors.Join(errLevel, errTree)
 }
 
 func (p *Prune) draftEntry() entryDraft {
 	return entryDraft{operation: "prune-log", subject: p.Tree, detail: fmt.Sprintf("below position %d", p.Position)}
 }
 
-func (p *Prune) textLines(s State) ([]string, error) {
+func (p *Prune) textLines(state State) ([]string, error) {
 	lines := []string{
 		"act: prune-log", "tree: " + quoteASCII(p.Tree), fmt.Sprintf("below: %d", p.Position), "last entry: " + rfc3339(p.Last),
 	}
@@ -139,27 +139,27 @@ func (p *Prune) textLines(s State) ([]string, error) {
 			"copy proof: only this keeper's word. Check that it has these entries before you sign"), nil
 	}
 
-	strict, err := s.AtLeast(levelPruneNamesArchive)
+	strict, err := state.AtLeast(levelPruneNamesArchive)
 	if err != nil || !strict {
 		return lines, err
 	}
-	archived, err := readOrZero[Archive](s, archivePrefix+p.Tree)
+	archived, err := readOrZero[Archive](state, archivePrefix+p.Tree)
 	return append(lines, "archive: "+quoteASCII(archived.Where),
 		"archive proof: none: a node may have made it up. Check that it has these entries before you sign"), err
 }
 
 func (p *Prune) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: p.draftEntry(), outcome: account.RefusedByPolicy}
-	t, err := State{tx}.TreeRetention(p.Tree)
-	if err != nil || t.CheckPrune(p, now) != nil {
-		return d, err
+	result := decision{entryDraft: p.draftEntry(), outcome: account.RefusedByPolicy}
+	retention, err := State{tx}.TreeRetention(p.Tree)
+	if err != nil || retention.CheckPrune(p, now) != nil {
+		return result, err
 	}
 
-	d.outcome = account.Done
-	if p.Position > t.pruned {
-		d.write = func() { tx.Set([]byte(prunedPrefix+p.Tree), Encode(p.Position)) }
+	result.outcome = account.Done
+	if p.Position > retention.pruned {
+		result.write = func() { tx.Set([]byte(prunedPrefix+p.Tree), Encode(p.Position)) }
 	}
-	return d, nil
+	return result, nil
 }
 
 // Pruned reads, for each tree that was pruned, the position below which its entries are no longer kept.

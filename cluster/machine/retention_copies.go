@@ -43,8 +43,8 @@ func (c *LogCopy) isFresh(now account.Time) bool {
 func (s State) LastCopies() (map[[ed25519.PublicKeySize]byte]account.Time, error) {
 	last := map[[ed25519.PublicKeySize]byte]account.Time{}
 	err := scanRecords(s, copiesPrefix, func(_ string, copies []LogCopy) {
-		for _, c := range copies {
-			last[c.Keeper] = max(last[c.Keeper], c.Verified)
+		for _, logCopy := range copies {
+			last[logCopy.Keeper] = max(last[logCopy.Keeper], logCopy.Verified)
 		}
 	})
 	return last, err
@@ -59,41 +59,41 @@ type RecordCopy struct {
 }
 
 // CheckCopy verifies a keeper's signed statement that it has a copy of the log. The error says why it doesn't count.
-func (t *TreeRetention) CheckCopy(q *RecordCopy, now account.Time) error {
-	c := &q.Copy
+func (t *TreeRetention) CheckCopy(report *RecordCopy, now account.Time) error {
+	logCopy := &report.Copy
 	isSuperseded := slices.ContainsFunc(t.copies, func(old LogCopy) bool {
-		return old.Keeper == c.Keeper && old.Verified >= c.Verified && old != *c
+		return old.Keeper == logCopy.Keeper && old.Verified >= logCopy.Verified && old != *logCopy
 	})
 
 	switch {
-	case t.deletion.NameOf(c.Keeper) == "":
+	case t.deletion.NameOf(logCopy.Keeper) == "":
 		return errors.New("operators haven't approved this keeper's key, so its copy of the log doesn't count: " +
 			"see `strongroom log start-deleting --help`")
-	case !ed25519.Verify(c.Keeper[:], c.Text(t.origin), c.Signature[:]):
+	case !ed25519.Verify(logCopy.Keeper[:], logCopy.Text(t.origin), logCopy.Signature[:]):
 		return errors.New("the keeper's signature is wrong, so its copy of the log doesn't count")
-	case !c.isFresh(now):
+	case !logCopy.isFresh(now):
 		return fmt.Errorf("the copy of the log wasn't verified in the 24 hours before the cluster's time, %s: "+
 			"compare the keeper's clock (on the machine that keeps the copy) with that time", rfc3339(now))
 	case isSuperseded:
 		return errors.New("this keeper (a machine that keeps a copy of the log) has already reported a verification " +
 			"with the same or a later time, so its clock may have gone back: try again in five minutes")
-	case c.From < 0 || c.From >= c.Size || !q.Proof.ShowsPrefix(t.signed, audit.Head{Size: c.Size, Root: c.Root}):
+	case logCopy.From < 0 || logCopy.From >= logCopy.Size || !report.Proof.ShowsPrefix(t.signed, audit.Head{Size: logCopy.Size, Root: logCopy.Root}):
 		return errors.New("the keeper's copy of the log is not a part of this cluster's signed log")
 	}
 	return nil
 }
 
 func (q *RecordCopy) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: "record-log-copy"}, outcome: account.RefusedByPolicy}
-	c := q.Copy
-	t, err := State{tx}.TreeRetention(c.Tree)
-	if err != nil || t.CheckCopy(q, now) != nil {
-		return d, err
+	result := decision{entryDraft: entryDraft{operation: "record-log-copy"}, outcome: account.RefusedByPolicy}
+	logCopy := q.Copy
+	retention, err := State{tx}.TreeRetention(logCopy.Tree)
+	if err != nil || retention.CheckCopy(q, now) != nil {
+		return result, err
 	}
 
-	others := slices.DeleteFunc(t.copies, func(old LogCopy) bool { return old.Keeper == c.Keeper })
-	d.outcome, d.subject = account.Done, c.Tree
-	d.detail = fmt.Sprintf("%s\nkeeper: %s\nsignature: %x", c.Text(t.origin), t.deletion.NameOf(c.Keeper), c.Signature)
-	d.write = func() { tx.Set([]byte(copiesPrefix+c.Tree), Encode(append(others, c))) }
-	return d, nil
+	others := slices.DeleteFunc(retention.copies, func(old LogCopy) bool { return old.Keeper == logCopy.Keeper })
+	result.outcome, result.subject = account.Done, logCopy.Tree
+	result.detail = fmt.Sprintf("%s\nkeeper: %s\nsignature: %x", logCopy.Text(retention.origin), retention.deletion.NameOf(logCopy.Keeper), logCopy.Signature)
+	result.write = func() { tx.Set([]byte(copiesPrefix+logCopy.Tree), Encode(append(others, logCopy))) }
+	return result, nil
 }

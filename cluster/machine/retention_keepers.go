@@ -49,25 +49,25 @@ const (
 
 // Deletion returns the operators' approval to delete old log entries automatically, and whether it is in force.
 func (s State) Deletion() (Deletion, DeletionState, error) {
-	d, errRecord := readOrZero[Deletion](s, deletionRecord)
+	deletion, errRecord := readOrZero[Deletion](s, deletionRecord)
 	epoch, errEpoch := s.Epoch()
 
 	switch err := errors.Join(errRecord, errEpoch); {
-	case err != nil || len(d.Keepers) == 0:
-		return d, DeletionOff, err
-	case d.IsStopped:
-		return d, DeletionStopped, nil
-	case d.Epoch != epoch.Number:
-		return d, DeletionRestored, nil
+	case err != nil || len(deletion.Keepers) == 0:
+		return deletion, DeletionOff, err
+	case deletion.IsStopped:
+		return deletion, DeletionStopped, nil
+	case deletion.Epoch != epoch.Number:
+		return deletion, DeletionRestored, nil
 	}
-	return d, DeletionOn, nil
+	return deletion, DeletionOn, nil
 }
 
 // NameOf returns the name of the approved keeper of log copies that has this key, or "" if there is none.
 func (d Deletion) NameOf(key [ed25519.PublicKeySize]byte) string {
-	for _, k := range d.Keepers {
-		if k.Key == key {
-			return k.Name
+	for _, keeper := range d.Keepers {
+		if keeper.Key == key {
+			return keeper.Name
 		}
 	}
 	return ""
@@ -92,11 +92,11 @@ func (q *StartDeleting) Validate() error {
 			neededCopies, maxKeepers)
 	}
 
-	for i, k := range q.Keepers {
-		if !keeperNamePattern.MatchString(k.Name) {
+	for i, keeper := range q.Keepers {
+		if !keeperNamePattern.MatchString(keeper.Name) {
 			return errors.New("a keeper's name must have 1 to 32 lower-case letters, digits, dots and hyphens")
 		}
-		if slices.ContainsFunc(q.Keepers[:i], func(other Keeper) bool { return other.Name == k.Name || other.Key == k.Key }) {
+		if slices.ContainsFunc(q.Keepers[:i], func(other Keeper) bool { return other.Name == keeper.Name || other.Key == keeper.Key }) {
 			return errors.New("each keeper of a copy of the log must have its own name and its own key")
 		}
 	}
@@ -109,8 +109,8 @@ func (q *StartDeleting) changedRecord() string { return retentionRecord }
 
 // KeeperLines returns the lines that name the keepers of log copies in the text that operators sign.
 func (q *StartDeleting) KeeperLines() (lines []string) {
-	for _, k := range q.Keepers {
-		lines = append(lines, fmt.Sprintf("keeper: %s, key %x", k.Name, k.Key))
+	for _, keeper := range q.Keepers {
+		lines = append(lines, fmt.Sprintf("keeper: %s, key %x", keeper.Name, keeper.Key))
 	}
 	return lines
 }
@@ -118,20 +118,20 @@ func (q *StartDeleting) KeeperLines() (lines []string) {
 // textLines describes the start of automatic log deletion, for operators to sign. It names the epoch, so that a node
 // can't replay the signatures after a restore has lost a StopDeleting. Within an epoch, a StopDeleting ends all open
 // proposals: see changedRecord.
-func (q *StartDeleting) textLines(s State) ([]string, error) {
-	retention, errRetention := s.Retention()
-	old, state, errDeletion := s.Deletion()
-	epoch, errEpoch := s.Epoch()
+func (q *StartDeleting) textLines(state State) ([]string, error) {
+	retention, errRetention := state.Retention()
+	old, deletionState, errDeletion := state.Deletion()
+	epoch, errEpoch := state.Epoch()
 
 	lines := append([]string{
 		"act: start-deleting",
 		fmt.Sprintf("epoch: %d", max(epoch.Number, 1)),
-		fmt.Sprintf("automatic deletion: %s -> %s", state, DeletionOn),
+		fmt.Sprintf("automatic deletion: %s -> %s", deletionState, DeletionOn),
 		fmt.Sprintf("keep_days: %d -> %d", retention.KeepDays, q.KeepDays),
 	}, q.KeeperLines()...)
-	for _, k := range old.Keepers {
-		if !slices.Contains(q.Keepers, k) {
-			lines = append(lines, fmt.Sprintf("former keeper: %s, key %x", k.Name, k.Key))
+	for _, keeper := range old.Keepers {
+		if !slices.Contains(q.Keepers, keeper) {
+			lines = append(lines, fmt.Sprintf("former keeper: %s, key %x", keeper.Name, keeper.Key))
 		}
 	}
 	lines = append(lines, "effect: nodes delete older entries without asking again, once two keepers have signed for copies")
@@ -139,22 +139,22 @@ func (q *StartDeleting) textLines(s State) ([]string, error) {
 }
 
 func (q *StartDeleting) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{
+	result := decision{entryDraft: entryDraft{
 		operation: "start-log-deletion",
 		detail:    fmt.Sprintf("after %d days; %s", q.KeepDays, strings.Join(q.KeeperLines(), "; ")),
 	}, outcome: account.RefusedByPolicy}
 	isKnown, errLevel := State{tx}.AtLeast(LevelKeepers)
 	epoch, errEpoch := State{tx}.Epoch()
 	if err := errors.Join(errLevel, errEpoch); err != nil || !isKnown {
-		return d, err
+		return result, err
 	}
 
-	d.outcome = account.Done
-	d.write = func() {
+	result.outcome = account.Done
+	result.write = func() {
 		tx.Set([]byte(retentionRecord), Encode(Retention{KeepDays: q.KeepDays}))
 		tx.Set([]byte(deletionRecord), Encode(Deletion{Keepers: q.Keepers, Epoch: epoch.Number}))
 	}
-	return d, nil
+	return result, nil
 }
 
 // StopDeleting is the act with which one operator stops the automatic deletion of log entries. Keepers can go on
@@ -168,12 +168,12 @@ func (*StopDeleting) changedRecord() string { return retentionRecord }
 func (*StopDeleting) textLines(State) ([]string, error) { return []string{"act: stop-deleting"}, nil }
 
 func (*StopDeleting) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: "stop-log-deletion"}, outcome: account.Done}
+	result := decision{entryDraft: entryDraft{operation: "stop-log-deletion"}, outcome: account.Done}
 	deletion, state, err := State{tx}.Deletion()
 
 	if state != DeletionOff {
 		deletion.IsStopped = true
-		d.write = func() { tx.Set([]byte(deletionRecord), Encode(deletion)) }
+		result.write = func() { tx.Set([]byte(deletionRecord), Encode(deletion)) }
 	}
-	return d, err
+	return result, err
 }

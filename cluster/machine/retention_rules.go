@@ -64,9 +64,9 @@ func (t *TreeRetention) isOldEnough(entry, now account.Time) bool {
 // listCoveringCopies returns the recently verified external copies of the log that contain all that a deletion below
 // position would remove.
 func (t *TreeRetention) listCoveringCopies(position int64, now account.Time) (covering []LogCopy) {
-	for _, c := range t.copies {
-		if c.isFresh(now) && c.From <= floorToBundle(t.pruned) && position <= c.Size {
-			covering = append(covering, c)
+	for _, logCopy := range t.copies {
+		if logCopy.isFresh(now) && logCopy.From <= floorToBundle(t.pruned) && position <= logCopy.Size {
+			covering = append(covering, logCopy)
 		}
 	}
 	return covering
@@ -75,26 +75,26 @@ func (t *TreeRetention) listCoveringCopies(position int64, now account.Time) (co
 // ListKeepersOf names the machines whose recently verified copies of the log contain all that a deletion below position
 // would remove.
 func (t *TreeRetention) ListKeepersOf(position int64, now account.Time) (names []string) {
-	for _, c := range t.listCoveringCopies(position, now) {
-		names = append(names, t.deletion.NameOf(c.Keeper))
+	for _, logCopy := range t.listCoveringCopies(position, now) {
+		names = append(names, t.deletion.NameOf(logCopy.Keeper))
 	}
 	return names
 }
 
 // CheckPrune returns the reason why operators can't delete these entries, or nil if they can.
-func (t *TreeRetention) CheckPrune(p *Prune, now account.Time) error {
-	hasCopy := p.Position <= t.archived
-	if p.Keeper != "" {
-		hasCopy = slices.Contains(t.ListKeepersOf(p.Position, now), p.Keeper)
+func (t *TreeRetention) CheckPrune(prune *Prune, now account.Time) error {
+	hasCopy := prune.Position <= t.archived
+	if prune.Keeper != "" {
+		hasCopy = slices.Contains(t.ListKeepersOf(prune.Position, now), prune.Keeper)
 	}
 
 	switch {
 	case t.keepDays == 0:
 		return errors.New("the log has no retention, so it is kept for ever: run `strongroom log set-retention DAYS` first")
-	case !t.isOldEnough(p.Last, now):
+	case !t.isOldEnough(prune.Last, now):
 		return fmt.Errorf("the last of these entries is from %s, and keep_days is %d: "+
 			"only entries from before %s can be deleted",
-			rfc3339(p.Last), t.keepDays, rfc3339(now-account.Time(t.keepDays)*dayLength))
+			rfc3339(prune.Last), t.keepDays, rfc3339(now-account.Time(t.keepDays)*dayLength))
 	case !hasCopy:
 		return errors.New("log entries can only be deleted once they are copied elsewhere, but " +
 			"no recorded copy has all of these entries, and no keeper has signed for them " +
@@ -105,11 +105,11 @@ func (t *TreeRetention) CheckPrune(p *Prune, now account.Time) error {
 
 // CanExpire reports whether log entries may be deleted automatically. They must also be old enough by the clocks of the
 // machines that keep copies. Otherwise a false time on all nodes would delete young entries.
-func (t *TreeRetention) CanExpire(p *Prune, now account.Time) bool {
-	agreeing := slices.DeleteFunc(t.listCoveringCopies(p.Position, now), func(c LogCopy) bool {
-		return !t.isOldEnough(p.Last, c.Verified)
+func (t *TreeRetention) CanExpire(prune *Prune, now account.Time) bool {
+	agreeing := slices.DeleteFunc(t.listCoveringCopies(prune.Position, now), func(logCopy LogCopy) bool {
+		return !t.isOldEnough(prune.Last, logCopy.Verified)
 	})
-	return t.state == DeletionOn && t.isOldEnough(p.Last, now) && len(agreeing) >= neededCopies
+	return t.state == DeletionOn && t.isOldEnough(prune.Last, now) && len(agreeing) >= neededCopies
 }
 
 // EntryProof is a log entry with the Merkle proof of its inclusion in its tree's newest checkpoint.
@@ -118,14 +118,14 @@ type EntryProof struct {
 	Path  audit.TreeProof `cbor:"2,keyasint,omitempty"`
 }
 
-// isAgeProved reports whether p proves that p.Last is the time of the last log entry that it would delete. Times never
+// isAgeProved reports whether prune proves that prune.Last is the time of the last log entry that it would delete. Times never
 // run backwards, so no other one is younger.
-func (t *TreeRetention) isAgeProved(p *Prune) bool {
-	if p.Proof == nil || !p.Proof.Path.ShowsEntry(t.signed, p.Position-1, p.Proof.Entry) {
+func (t *TreeRetention) isAgeProved(prune *Prune) bool {
+	if prune.Proof == nil || !prune.Proof.Path.ShowsEntry(t.signed, prune.Position-1, prune.Proof.Entry) {
 		return false
 	}
-	last, err := audit.ParseEntry(p.Proof.Entry)
-	return err == nil && account.Time(last.Time) == p.Last
+	last, err := audit.ParseEntry(prune.Proof.Entry)
+	return err == nil && account.Time(last.Time) == prune.Last
 }
 
 // TreeToExpire returns the oldest of the log's Merkle trees that still has a whole file of entries to delete, or "" if
@@ -138,11 +138,11 @@ func (s State) TreeToExpire() (string, error) {
 	slices.SortFunc(trees, func(a, b Checkpoint) int { return compareTreeNames(a.Tree, b.Tree) })
 
 	oldest := ""
-	for _, c := range slices.Backward(trees) {
-		if pruned[c.Tree] < floorToBundle(c.Size) {
-			oldest = c.Tree
+	for _, checkpoint := range slices.Backward(trees) {
+		if pruned[checkpoint.Tree] < floorToBundle(checkpoint.Size) {
+			oldest = checkpoint.Tree
 		}
-		if pruned[c.Tree] >= bundleSize {
+		if pruned[checkpoint.Tree] >= bundleSize {
 			break
 		}
 	}
@@ -162,22 +162,22 @@ type Expire struct {
 }
 
 func (q *Expire) decide(tx Tx, now account.Time) (decision, error) {
-	p := &q.Entries
-	d := decision{entryDraft: p.draftEntry(), outcome: account.RefusedByPolicy}
-	t, errTree := State{tx}.TreeRetention(p.Tree)
+	prune := &q.Entries
+	result := decision{entryDraft: prune.draftEntry(), outcome: account.RefusedByPolicy}
+	retention, errTree := State{tx}.TreeRetention(prune.Tree)
 	oldest, errOldest := State{tx}.TreeToExpire()
 	if err := errors.Join(errTree, errOldest); err != nil {
-		return d, err
+		return result, err
 	}
 
-	isNext := p.Tree == oldest && p.Position > t.pruned && p.Position%bundleSize == 0
-	if !isNext || !t.isAgeProved(p) || !t.CanExpire(p, now) {
-		return d, nil
+	isNext := prune.Tree == oldest && prune.Position > retention.pruned && prune.Position%bundleSize == 0
+	if !isNext || !retention.isAgeProved(prune) || !retention.CanExpire(prune, now) {
+		return result, nil
 	}
 
-	d.outcome = account.Done
-	d.detail += fmt.Sprintf(", automatically; last entry %s; copies kept by %s",
-		rfc3339(p.Last), strings.Join(t.ListKeepersOf(p.Position, now), ", "))
-	d.write = func() { tx.Set([]byte(prunedPrefix+p.Tree), Encode(p.Position)) }
-	return d, nil
+	result.outcome = account.Done
+	result.detail += fmt.Sprintf(", automatically; last entry %s; copies kept by %s",
+		rfc3339(prune.Last), strings.Join(retention.ListKeepersOf(prune.Position, now), ", "))
+	result.write = func() { tx.Set([]byte(prunedPrefix+prune.Tree), Encode(prune.Position)) }
+	return result, nil
 }

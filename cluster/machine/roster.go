@@ -58,29 +58,29 @@ func (r *Roster) ValidateInUse() error {
 // lab. Any other cluster needs at least two approvals, and more operators than approvals, so that one lost key doesn't
 // block all privileged operations.
 func (r *Roster) Validate() error {
-	n := len(r.Operators)
-	if n == 1 && r.Approvals != 1 {
+	count := len(r.Operators)
+	if count == 1 && r.Approvals != 1 {
 		return errors.New("one operator can only give one approval, so a cluster with one operator can't require more")
 	}
-	if n != 1 && (n < 3 || n > MaxOperators || r.Approvals < 2 || r.Approvals >= n) {
+	if count != 1 && (count < 3 || count > MaxOperators || r.Approvals < 2 || r.Approvals >= count) {
 		return fmt.Errorf("%d operators and %d approvals: there must be 3 to %d operators, and at least 2 approvals "+
 			"but fewer approvals than operators. A lab can instead have one operator and one approval",
-			n, r.Approvals, MaxOperators)
+			count, r.Approvals, MaxOperators)
 	}
 	return r.validateOperators()
 }
 
 func (r *Roster) validateOperators() error {
-	for i, o := range r.Operators {
-		if !isValidOperatorName(o.Name) {
+	for i, operator := range r.Operators {
+		if !isValidOperatorName(operator.Name) {
 			return fmt.Errorf("operator %q: the name must be 1 to 64 characters from a-z, 0-9, dot, hyphen and underscore",
-				o.Name)
+				operator.Name)
 		}
-		if _, err := o.parseKey(); err != nil {
-			return fmt.Errorf("operator %s: %w", o.Name, err)
+		if _, err := operator.parseKey(); err != nil {
+			return fmt.Errorf("operator %s: %w", operator.Name, err)
 		}
-		if slices.ContainsFunc(r.Operators[:i], func(p Operator) bool { return p.Name == o.Name || bytes.Equal(p.Key, o.Key) }) {
-			return fmt.Errorf("operator %s: the name or the key is there twice: each operator needs their own", o.Name)
+		if slices.ContainsFunc(r.Operators[:i], func(p Operator) bool { return p.Name == operator.Name || bytes.Equal(p.Key, operator.Key) }) {
+			return fmt.Errorf("operator %s: the name or the key is there twice: each operator needs their own", operator.Name)
 		}
 	}
 	return nil
@@ -137,19 +137,21 @@ func (o Operator) Signed(namespace, text string, signature []byte) error {
 	if err != nil {
 		return err
 	}
-	s, err := sshsig.ParseSignature(signature)
+	parsed, err := sshsig.ParseSignature(signature)
 	if err != nil {
 		return fmt.Errorf("reading the signature: %w", err)
 	}
 	if sk := key.Type() == ssh.KeyAlgoSKED25519 || key.Type() == ssh.KeyAlgoSKECDSA256; sk &&
-		(len(s.Signature.Rest) == 0 || s.Signature.Rest[0]&userPresentFlag == 0) {
+		(len(parsed.Signature.Rest) == 0 || parsed.Signature.Rest[0]&userPresentFlag == 0) {
 		return errors.New("the security key signed without being touched")
 	}
-	return sshsig.Verify(bytes.NewReader([]byte(text)), s, key, sshsig.HashSHA512, namespace)
+	return sshsig.Verify(bytes.NewReader([]byte(text)), parsed, key, sshsig.HashSHA512, namespace)
 }
 
 // Roster reads the operators; found is false in a cluster that was founded before there were any.
-func (s State) Roster() (r Roster, found bool, err error) { return readRecord[Roster](s, rosterRecord) }
+func (s State) Roster() (roster Roster, found bool, err error) {
+	return readRecord[Roster](s, rosterRecord)
+}
 
 // SetRoster replaces the operators or the number of approvals.
 type SetRoster struct {
@@ -159,21 +161,21 @@ type SetRoster struct {
 }
 
 // NewSetRoster returns the act that makes these the operators.
-func NewSetRoster(r *Roster) *SetRoster {
-	return &SetRoster{Roster: *r, WarnsOfNoSpare: r.HasNoSpare()}
+func NewSetRoster(roster *Roster) *SetRoster {
+	return &SetRoster{Roster: *roster, WarnsOfNoSpare: roster.HasNoSpare()}
 }
 
-func (q *SetRoster) textLines(s State) ([]string, error) {
-	old, _, err := s.Roster()
+func (q *SetRoster) textLines(state State) ([]string, error) {
+	old, _, err := state.Roster()
 	return append([]string{"act: set-operators"}, q.Lines(&old)...), err
 }
 
 // Lines describes how the new roster differs from old, for the text that operators sign.
 func (q *SetRoster) Lines(old *Roster) (lines []string) {
 	difference := func(what string, all, others []Operator) {
-		for _, o := range all {
-			if !slices.ContainsFunc(others, func(p Operator) bool { return p.Name == o.Name && bytes.Equal(p.Key, o.Key) }) {
-				lines = append(lines, fmt.Sprintf("%s: %s, key %s", what, quoteASCII(o.Name), o.Fingerprint()))
+		for _, operator := range all {
+			if !slices.ContainsFunc(others, func(p Operator) bool { return p.Name == operator.Name && bytes.Equal(p.Key, operator.Key) }) {
+				lines = append(lines, fmt.Sprintf("%s: %s, key %s", what, quoteASCII(operator.Name), operator.Fingerprint()))
 			}
 		}
 	}
@@ -188,13 +190,13 @@ func (q *SetRoster) Lines(old *Roster) (lines []string) {
 }
 
 func (q *SetRoster) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{
+	result := decision{
 		entryDraft: entryDraft{operation: "set-operators", detail: q.Roster.String()},
 		outcome:    account.RefusedByPolicy,
 	}
 	old, _, err := State{tx}.Roster()
 	if err != nil {
-		return d, err
+		return result, err
 	}
 
 	validate := q.Roster.Validate
@@ -204,20 +206,20 @@ func (q *SetRoster) decide(tx Tx, _ account.Time) (decision, error) {
 	}
 	// A cluster of several never becomes one person's, not even by mistake.
 	if err != nil || validate() != nil || old.Approvals > 1 && q.Roster.Approvals == 1 {
-		return d, err
+		return result, err
 	}
 	next := q.Roster
 	next.Number = old.Number + 1
-	d.outcome = account.Done
-	d.write = func() { tx.Set([]byte(rosterRecord), Encode(next)) }
-	return d, nil
+	result.outcome = account.Done
+	result.write = func() { tx.Set([]byte(rosterRecord), Encode(next)) }
+	return result, nil
 }
 
 // String is the roster for a log entry.
 func (r Roster) String() string {
 	b := fmt.Appendf(nil, "%d must approve", r.Approvals)
-	for _, o := range r.Operators {
-		b = fmt.Appendf(b, ", %s %s", o.Name, o.Fingerprint())
+	for _, operator := range r.Operators {
+		b = fmt.Appendf(b, ", %s %s", operator.Name, operator.Fingerprint())
 	}
 	return string(b)
 }

@@ -14,23 +14,23 @@ func (r *Roster) Equal(other *Roster) bool { return bytes.Equal(Encode(r), Encod
 // precede the roster are passed over.
 func (r Roster) FollowChanges(cluster string, changes [][]byte) (Roster, error) {
 	for _, change := range changes {
-		var p Proposal
-		if err := Decode(change, &p); err != nil {
+		var proposal Proposal
+		if err := Decode(change, &proposal); err != nil {
 			return r, fmt.Errorf("reading a change of the operators: %w", err)
 		}
-		if p.Roster < r.Number {
+		if proposal.Roster < r.Number {
 			continue
 		}
 
-		if p.Act.SetRoster == nil {
-			return r, fmt.Errorf("the proposal %q is not a change of the operators", p.ID)
+		if proposal.Act.SetRoster == nil {
+			return r, fmt.Errorf("the proposal %q is not a change of the operators", proposal.ID)
 		}
-		if err := r.Verify(cluster, &p); err != nil {
-			return r, fmt.Errorf("checking the change %q of the operators: %w", p.ID, err)
+		if err := r.Verify(cluster, &proposal); err != nil {
+			return r, fmt.Errorf("checking the change %q of the operators: %w", proposal.ID, err)
 		}
 
-		r = p.Act.SetRoster.Roster
-		r.Number = p.Roster + 1
+		r = proposal.Act.SetRoster.Roster
+		r.Number = proposal.Roster + 1
 	}
 	return r, nil
 }
@@ -54,9 +54,9 @@ func (s State) RecordsOfLaterChanges(newest *Roster, changes [][]byte) (map[stri
 
 	records := map[string][]byte{}
 	for _, change := range changes {
-		var p Proposal
-		if Decode(change, &p) == nil && p.Roster == roster.Number+uint32(len(records)) {
-			records[orderPrefix+rosterOrderName(p.Roster)] = change
+		var proposal Proposal
+		if Decode(change, &proposal) == nil && proposal.Roster == roster.Number+uint32(len(records)) {
+			records[orderPrefix+rosterOrderName(proposal.Roster)] = change
 		}
 	}
 	return records, nil

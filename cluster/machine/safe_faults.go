@@ -31,9 +31,9 @@ type FaultySafe struct {
 // FindFault returns what a recovery drill found wrong with the safe (offline HSM) that has this public key, or
 // NoSafeFault.
 func (r *DrillRecord) FindFault(safe []byte) SafeFault {
-	for _, f := range r.FaultySafes {
-		if bytes.Equal(f.Safe, safe) {
-			return f.Fault
+	for _, faulty := range r.FaultySafes {
+		if bytes.Equal(faulty.Safe, safe) {
+			return faulty.Fault
 		}
 	}
 	return NoSafeFault
@@ -48,26 +48,26 @@ func (r *DrillRecord) setFault(safe []byte, fault SafeFault) {
 
 // recordFault sets or clears the fault of a safe (an offline HSM) according to the result of a recovery drill. reported
 // is what that safe has last signed about itself, or nil.
-func (r *DrillRecord) recordFault(q *Drill, reported *SafeStatement, epoch uint32) {
+func (r *DrillRecord) recordFault(drill *Drill, reported *SafeStatement, epoch uint32) {
 	switch {
-	case q.hasSafeFailed():
-		r.setFault(q.Safe, SafeFailed)
-	case q.Problem != "": // the backup has failed, and the safe wasn't tried to the end
-	case reported != nil && (q.FolderRoster < reported.Roster.Number || q.FolderEpoch < min(reported.Epoch, epoch)):
-		r.setFault(q.Safe, SafeSetBack)
-	case q.LacksRecoveryKeys:
-		r.setFault(q.Safe, SafeLacksRecoveryKeys)
+	case drill.hasSafeFailed():
+		r.setFault(drill.Safe, SafeFailed)
+	case drill.Problem != "": // the backup has failed, and the safe wasn't tried to the end
+	case reported != nil && (drill.FolderRoster < reported.Roster.Number || drill.FolderEpoch < min(reported.Epoch, epoch)):
+		r.setFault(drill.Safe, SafeSetBack)
+	case drill.LacksRecoveryKeys:
+		r.setFault(drill.Safe, SafeLacksRecoveryKeys)
 	default:
-		r.setFault(q.Safe, NoSafeFault)
+		r.setFault(drill.Safe, NoSafeFault)
 	}
 }
 
 // doubtAll marks each safe (offline HSM) that has no fault yet as SafeInDoubt. It is for a recovery drill that failed
 // with a safe that couldn't be identified.
 func (r *DrillRecord) doubtAll(safes []SafeStatement) {
-	for _, s := range safes {
-		if r.FindFault(s.Safe) == NoSafeFault {
-			r.setFault(s.Safe, SafeInDoubt)
+	for _, statement := range safes {
+		if r.FindFault(statement.Safe) == NoSafeFault {
+			r.setFault(statement.Safe, SafeInDoubt)
 		}
 	}
 }

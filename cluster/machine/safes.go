@@ -62,9 +62,9 @@ func (q *SafeStatement) IsSigned(cluster string) bool {
 
 // Versions lists the safe's versions of the wrapping key.
 func (q *SafeStatement) Versions() (versions []uint32) {
-	for _, k := range q.Keys {
-		if k.Name == hsm.KeyWrapping {
-			versions = append(versions, k.Version)
+	for _, check := range q.Keys {
+		if check.Name == hsm.KeyWrapping {
+			versions = append(versions, check.Version)
 		}
 	}
 	return versions
@@ -148,13 +148,13 @@ func (q *SafeStatement) check(string) error {
 
 // Outcome returns the outcome that committing this statement of a safe (an offline HSM) would have, such as Done if it
 // would be stored. It is Exists if the statement is no newer than the stored one, or has the same facts.
-func (q *SafeStatement) Outcome(s State) (account.Outcome, error) {
-	isKnown, errLevel := s.AtLeast(LevelDrills)
-	info, _, errInfo := s.Cluster()
-	approved, errSafe := s.Safe()
-	roster, _, errRoster := s.Roster()
-	w, errWrapping := s.Wrapping()
-	all, errAll := s.SafeStatements()
+func (q *SafeStatement) Outcome(state State) (account.Outcome, error) {
+	isKnown, errLevel := state.AtLeast(LevelDrills)
+	info, _, errInfo := state.Cluster()
+	approved, errSafe := state.Safe()
+	roster, _, errRoster := state.Roster()
+	wrapping, errWrapping := state.Wrapping()
+	all, errAll := state.SafeStatements()
 	err := errors.Join(errLevel, errInfo, errSafe, errRoster, errWrapping, errAll)
 
 	old := FindStatement(all, q.Safe)
@@ -163,7 +163,7 @@ func (q *SafeStatement) Outcome(s State) (account.Outcome, error) {
 		return account.RefusedByPolicy, err
 	case !q.IsSigned(info.ID) || !q.isTrustedBy(approved, info.ID):
 		return account.BadSignature, nil
-	case q.Roster.Number > roster.Number || q.newestVersion() > w.Newest(): // a restore has lost that history
+	case q.Roster.Number > roster.Number || q.newestVersion() > wrapping.Newest(): // a restore has lost that history
 		return account.Conflict, nil
 	case old != nil && (!q.IsNewerThan(old) || q.hasSameFacts(old)):
 		return account.Exists, nil
@@ -171,17 +171,17 @@ func (q *SafeStatement) Outcome(s State) (account.Outcome, error) {
 	return account.Done, nil
 }
 
-func (q *SafeStatement) decide(tx Tx, _ account.Time) (d decision, err error) {
-	d.operation = "report-safe"
-	if d.outcome, err = q.Outcome(State{tx}); err != nil || d.outcome != account.Done {
-		return d, err
+func (q *SafeStatement) decide(tx Tx, _ account.Time) (result decision, err error) {
+	result.operation = "report-safe"
+	if result.outcome, err = q.Outcome(State{tx}); err != nil || result.outcome != account.Done {
+		return result, err
 	}
 
 	all, err := State{tx}.SafeStatements()
 	all = append(slices.DeleteFunc(all, func(old SafeStatement) bool { return bytes.Equal(old.Safe, q.Safe) }), *q)
 
-	d.detail = fmt.Sprintf("key sha256 %x, versions %v, roster %d, epoch %d",
+	result.detail = fmt.Sprintf("key sha256 %x, versions %v, roster %d, epoch %d",
 		sha256.Sum256(q.Safe), q.Versions(), q.Roster.Number, q.Epoch)
-	d.write = func() { tx.Set([]byte(safesRecord), Encode(all[max(0, len(all)-MaxSafes):])) }
-	return d, err
+	result.write = func() { tx.Set([]byte(safesRecord), Encode(all[max(0, len(all)-MaxSafes):])) }
+	return result, err
 }

@@ -17,11 +17,11 @@ func (s State) DueSessions(now account.Time, fn func(tenant, name string) bool) 
 }
 
 // writeSessions brings an account's sessions and their index in line with a decision.
-func writeSessions(tx Tx, cmd *account.Command, d *account.Decision) {
-	if d.Sessions == nil {
+func writeSessions(tx Tx, cmd *account.Command, decision *account.Decision) {
+	if decision.Sessions == nil {
 		return
 	}
-	key, was, is := []byte(sessionsKey(cmd.Tenant, cmd.Account)), d.FormerSessionErasure, d.Sessions.ErasureTime()
+	key, was, is := []byte(sessionsKey(cmd.Tenant, cmd.Account)), decision.FormerSessionErasure, decision.Sessions.ErasureTime()
 	if was != is && was != 0 {
 		tx.Delete(dueKey(sessionErasurePrefix, was, cmd))
 	}
@@ -29,7 +29,7 @@ func writeSessions(tx Tx, cmd *account.Command, d *account.Decision) {
 		tx.Set(dueKey(sessionErasurePrefix, is, cmd), []byte{})
 	}
 	if is != 0 {
-		tx.Set(key, Encode(d.Sessions))
+		tx.Set(key, Encode(decision.Sessions))
 	} else if was != 0 {
 		tx.Delete(key)
 	}

@@ -36,15 +36,15 @@ type Handover struct {
 func (s State) Handovers() ([]Handover, error) { return readOrZero[[]Handover](s, handoversRecord) }
 
 // addSignerChange extends a decision by which a member starts or stops signing the log: it adds a log entry, and a
-// Handover with which auditors can follow the change. m is the changed member.
-func addSignerChange(tx Tx, d *decision, m Member) error {
-	s := State{tx}
-	if isOn, err := s.AtLeast(levelSignerChanges); err != nil || !isOn {
+// Handover with which auditors can follow the change. member is the changed member.
+func addSignerChange(tx Tx, result *decision, member Member) error {
+	state := State{tx}
+	if isOn, err := state.AtLeast(levelSignerChanges); err != nil || !isOn {
 		return err
 	}
-	info, _, errCluster := s.Cluster()
-	members, errMembers := s.Members()
-	handovers, errHandovers := s.Handovers()
+	info, _, errCluster := state.Cluster()
+	members, errMembers := state.Members()
+	handovers, errHandovers := state.Handovers()
 	if err := cmp.Or(errCluster, errMembers, errHandovers); err != nil {
 		return err
 	}
@@ -58,38 +58,38 @@ func addSignerChange(tx Tx, d *decision, m Member) error {
 		}
 	}
 
-	change := audit.SignerChange{Key: m.cosignerKey(info.TrustDomain), IsRemoval: !m.Votes(), Before: audit.HashSigners(keys)}
-	logged := decision{entryDraft: entryDraft{operation: audit.OpChangeSigners, subject: m.ID, detail: change.Detail()}}
+	change := audit.SignerChange{Key: member.cosignerKey(info.TrustDomain), IsRemoval: !member.Votes(), Before: audit.HashSigners(keys)}
+	logged := decision{entryDraft: entryDraft{operation: audit.OpChangeSigners, subject: member.ID, detail: change.Detail()}}
 	if !change.IsRemoval { // a removal is the act of a proposal, which adds itself
-		if err := s.addApprovalOfNode(&logged, m.ID); err != nil {
+		if err := state.addApprovalOfNode(&logged, member.ID); err != nil {
 			return err
 		}
 	}
 
-	d.moreEntries = append(d.moreEntries, logged.entryDraft)
-	writeMember := d.write
-	d.write = func() {
+	result.moreEntries = append(result.moreEntries, logged.entryDraft)
+	writeMember := result.write
+	result.write = func() {
 		writeMember()
 		writeHandovers(tx, append(handovers, next))
 	}
 	return nil
 }
 
-// addApprovalOfNode names, in d's log entries, the proposal that admitted a node. That is either the proposal to add
+// addApprovalOfNode names, in result's log entries, the proposal that admitted a node. That is either the proposal to add
 // this node, or the proposal to create or restore the cluster that listed it.
-func (s State) addApprovalOfNode(d *decision, id string) error {
+func (s State) addApprovalOfNode(result *decision, id string) error {
 	order, found, err := s.readOrder("node/" + id)
 	if err == nil && !found {
-		err = scanRecords(s, orderPrefix, func(_ string, p Proposal) {
-			if slices.ContainsFunc(p.FirstNodes(), func(n ApproveNode) bool { return n.Member.ID == id }) {
-				order, found = p, true
+		err = scanRecords(s, orderPrefix, func(_ string, other Proposal) {
+			if slices.ContainsFunc(other.FirstNodes(), func(n ApproveNode) bool { return n.Member.ID == id }) {
+				order, found = other, true
 			}
 		})
 	}
 	if err != nil || !found {
 		return err
 	}
-	return order.addAuthority(s, d)
+	return order.addAuthority(s, result)
 }
 
 // improveHandovers updates the proofs with which auditors follow recent changes of the log's signers. In each open
@@ -99,7 +99,7 @@ func improveHandovers(tx Tx, tree string, agreed []Vote, voters map[string]Membe
 	if open, err := tx.Get([]byte(openHandoversRecord)); err != nil || open == nil {
 		return err
 	}
-	c, errCheckpoint := State{tx}.Checkpoint(tree)
+	checkpoint, errCheckpoint := State{tx}.Checkpoint(tree)
 	handovers, errHandovers := State{tx}.Handovers()
 	if err := cmp.Or(errCheckpoint, errHandovers); err != nil {
 		return err
@@ -107,10 +107,10 @@ func improveHandovers(tx Tx, tree string, agreed []Vote, voters map[string]Membe
 	var kept []Handover
 	hasChanged := false
 	for _, old := range handovers {
-		h := old.withCheckpoint(&c, agreed, voters)
-		hasChanged = hasChanged || h.Signatures != old.Signatures || h.IsOpen != old.IsOpen
-		kept = append(kept, h)
-		if !h.IsOpen && h.Checkpoint == nil { // nobody can follow past it, and earlier ones could only lead to removed nodes
+		handover := old.withCheckpoint(&checkpoint, agreed, voters)
+		hasChanged = hasChanged || handover.Signatures != old.Signatures || handover.IsOpen != old.IsOpen
+		kept = append(kept, handover)
+		if !handover.IsOpen && handover.Checkpoint == nil { // nobody can follow past it, and earlier ones could only lead to removed nodes
 			kept = nil
 		}
 	}
@@ -120,20 +120,20 @@ func improveHandovers(tx Tx, tree string, agreed []Vote, voters map[string]Membe
 	return nil
 }
 
-func (h Handover) withCheckpoint(c *Checkpoint, agreed []Vote, voters map[string]Member) Handover {
-	if !h.IsOpen || c.Tree < h.Tree || c.Tree == h.Tree && c.Size <= h.Position {
+func (h Handover) withCheckpoint(checkpoint *Checkpoint, agreed []Vote, voters map[string]Member) Handover {
+	if !h.IsOpen || checkpoint.Tree < h.Tree || checkpoint.Tree == h.Tree && checkpoint.Size <= h.Position {
 		return h
 	}
 	signed, possible := 0, 0
 	for _, id := range h.Before {
-		if _, votes := voters[id]; votes && c.Tree == h.Tree {
+		if _, votes := voters[id]; votes && checkpoint.Tree == h.Tree {
 			possible++
 			signed += boolToInt(slices.ContainsFunc(agreed, func(v Vote) bool { return v.Node == id }))
 		}
 	}
 	majority := audit.Majority(len(h.Before))
 	if signed >= majority && signed > h.Signatures {
-		h.Checkpoint, h.Signatures = c, signed
+		h.Checkpoint, h.Signatures = checkpoint, signed
 	}
 	h.IsOpen = possible >= majority && possible > h.Signatures
 	return h

@@ -26,8 +26,8 @@ const (
 	FoldSweep              // each account whose name isn't folded gets an Alias
 )
 
-func sweepKey(tenant string, k SweepKind) string {
-	return fmt.Sprintf("%s%s\x00%d", sweepPrefix, tenant, k)
+func sweepKey(tenant string, kind SweepKind) string {
+	return fmt.Sprintf("%s%s\x00%d", sweepPrefix, tenant, kind)
 }
 
 // Sweeps returns the unfinished background passes over tenants' accounts.
@@ -37,17 +37,17 @@ func (s State) Sweeps() (all []Sweep, err error) {
 }
 
 // Sweeping reports whether a tenant has an unfinished background pass of this kind over its accounts.
-func (s State) Sweeping(tenant string, k SweepKind) (bool, error) {
-	raw, err := s.Get([]byte(sweepKey(tenant, k)))
+func (s State) Sweeping(tenant string, kind SweepKind) (bool, error) {
+	raw, err := s.Get([]byte(sweepKey(tenant, kind)))
 	return raw != nil, err
 }
 
 // updateSweeps begins the background passes over the tenant's accounts that a new policy needs, and ends those that it
 // doesn't.
 func (p *SetPolicy) updateSweeps(tx Tx, old *account.Policy, now account.Time) {
-	keep := func(k SweepKind, was, is bool) {
-		if key := []byte(sweepKey(p.Tenant, k)); is && !was {
-			tx.Set(key, Encode(Sweep{p.Tenant, k, now}))
+	keep := func(kind SweepKind, was, is bool) {
+		if key := []byte(sweepKey(p.Tenant, kind)); is && !was {
+			tx.Set(key, Encode(Sweep{p.Tenant, kind, now}))
 		} else if was && !is {
 			tx.Delete(key)
 		}
@@ -83,42 +83,42 @@ func (q *SweepStep) check(string) error {
 
 func (q *SweepStep) decide(tx Tx, _ account.Time) (decision, error) {
 	tenant := q.Sweep.Tenant
-	d := decision{entryDraft: entryDraft{operation: "sweep-accounts", subject: tenant}, outcome: account.Ended}
+	result := decision{entryDraft: entryDraft{operation: "sweep-accounts", subject: tenant}, outcome: account.Ended}
 	key := sweepKey(tenant, q.Sweep.Kind)
 	running, found, err := readRecord[Sweep](tx, key)
 	if err != nil || !found || running != q.Sweep {
-		return d, err
+		return result, err
 	}
 
 	var added []Alias
-	for _, a := range q.Aliases {
-		record, errAccount := tx.Get(accountKey(tenant, a.Name))
-		taken, errAlias := State{tx}.Alias(tenant, a.Folded)
+	for _, alias := range q.Aliases {
+		record, errAccount := tx.Get(accountKey(tenant, alias.Name))
+		taken, errAlias := State{tx}.Alias(tenant, alias.Folded)
 		if err := errors.Join(errAccount, errAlias); err != nil {
-			return d, err
+			return result, err
 		}
 		if record != nil && taken == "" {
-			added = append(added, a)
+			added = append(added, alias)
 		}
 	}
 
-	d.outcome, d.detail = account.Done, fmt.Sprintf("%d names folded, finished %t", len(added), q.Finished)
-	d.write = func() {
-		for _, a := range added {
-			tx.Set([]byte(aliasPrefix+tenant+"\x00"+a.Folded), Encode(a.Name))
-			tx.Set([]byte(foldedPrefix+tenant+"\x00"+a.Name), Encode(a.Folded))
+	result.outcome, result.detail = account.Done, fmt.Sprintf("%d names folded, finished %t", len(added), q.Finished)
+	result.write = func() {
+		for _, alias := range added {
+			tx.Set([]byte(aliasPrefix+tenant+"\x00"+alias.Folded), Encode(alias.Name))
+			tx.Set([]byte(foldedPrefix+tenant+"\x00"+alias.Name), Encode(alias.Folded))
 		}
 		if q.Finished {
 			tx.Delete([]byte(key))
 		}
 	}
-	return d, nil
+	return result, nil
 }
 
 // FoldsNames reports whether a tenant's account names are case-insensitive (Policy.FoldNames). Each request asks that.
 func (s State) FoldsNames(tenant string) (bool, error) {
-	p, err := s.SharedPolicy(tenant)
-	return p.FoldNames, err
+	policy, err := s.SharedPolicy(tenant)
+	return policy.FoldNames, err
 }
 
 // Alias reads the name of the account that a folded (case-normalised) name leads to; empty if there is no alias.

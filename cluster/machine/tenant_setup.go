@@ -73,24 +73,24 @@ func (q *SetUpTenant) check(node string) error {
 		return errors.New("a tenant's setup can't remove a webhook")
 	}
 
-	for _, a := range q.Clients {
-		if tenant, _ := (&Client{Identity: a.Identity}).tenantAndRole(); tenant != q.Tenant {
+	for _, admission := range q.Clients {
+		if tenant, _ := (&Client{Identity: admission.Identity}).tenantAndRole(); tenant != q.Tenant {
 			return errors.New("a tenant's setup admits only clients of its tenant")
 		}
 	}
-	for _, a := range q.Auditors {
-		if !auditorIdentity.MatchString(a.Identity) {
+	for _, admission := range q.Auditors {
+		if !auditorIdentity.MatchString(admission.Identity) {
 			return errors.New("a tenant's setup lists an auditor whose SPIFFE ID is not that of an auditor")
 		}
 	}
-	for i, a := range admissions {
-		if slices.ContainsFunc(admissions[:i], func(b AdmitClient) bool { return a.Identity == b.Identity || a.Key == b.Key }) {
+	for i, admission := range admissions {
+		if slices.ContainsFunc(admissions[:i], func(b AdmitClient) bool { return admission.Identity == b.Identity || admission.Key == b.Key }) {
 			return errors.New("a tenant's setup lists the same client or key twice")
 		}
 	}
 
 	for _, part := range parts {
-		if checked, is := part.(checkedKind); is {
+		if checked, ok := part.(checkedKind); ok {
 			if err := checked.check(node); err != nil {
 				return err
 			}
@@ -105,13 +105,13 @@ func (q *SetUpTenant) changedRecord() string { return q.parts()[0].changedRecord
 
 // onlyRestricts reports whether each act in the tenant's setup only takes permissions away, so that one operator may
 // approve it alone.
-func (q *SetUpTenant) onlyRestricts(s State) (bool, error) {
+func (q *SetUpTenant) onlyRestricts(state State) (bool, error) {
 	for _, part := range q.parts() {
-		restricting, is := part.(restrictingAct)
-		if !is {
+		restricting, ok := part.(restrictingAct)
+		if !ok {
 			return false, nil
 		}
-		if alone, err := restricting.onlyRestricts(s); err != nil || !alone {
+		if alone, err := restricting.onlyRestricts(state); err != nil || !alone {
 			return false, err
 		}
 	}
@@ -120,17 +120,17 @@ func (q *SetUpTenant) onlyRestricts(s State) (bool, error) {
 
 // textLines describes each act in the tenant's setup, for operators to sign. Each begins with "part:", so that the
 // whole text has only one line "act:".
-func (q *SetUpTenant) textLines(s State) ([]string, error) {
+func (q *SetUpTenant) textLines(state State) ([]string, error) {
 	lines := []string{"act: " + opSetUpTenant, "tenant: " + quoteASCII(q.Tenant)}
 	for _, part := range q.parts() {
-		own, err := part.textLines(s)
+		own, err := part.textLines(state)
 		if err != nil {
 			return nil, err
 		}
 		lines = append(lines, "part: "+strings.TrimPrefix(own[0], "act: "))
-		if a, is := part.(*AdmitClient); is {
-			_, role := (&Client{Identity: a.Identity}).tenantAndRole()
-			if auditorIdentity.MatchString(a.Identity) {
+		if admission, ok := part.(*AdmitClient); ok {
+			_, role := (&Client{Identity: admission.Identity}).tenantAndRole()
+			if auditorIdentity.MatchString(admission.Identity) {
 				role = "auditor"
 			}
 			lines = append(lines, "role: "+quoteASCII(role))
@@ -141,31 +141,31 @@ func (q *SetUpTenant) textLines(s State) ([]string, error) {
 }
 
 // Fits reports whether the text that operators would sign for this setup is within a proposal's size limit.
-func (q *SetUpTenant) Fits(s State) (bool, error) { return fitsIntoProposal(s, q) }
+func (q *SetUpTenant) Fits(state State) (bool, error) { return fitsIntoProposal(state, q) }
 
 // decide carries out all parts, with log entries for each. If one part is refused, nothing changes, and the other parts
 // aren't logged.
 func (q *SetUpTenant) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: opSetUpTenant, subject: q.Tenant}, outcome: account.RefusedByPolicy}
+	result := decision{entryDraft: entryDraft{operation: opSetUpTenant, subject: q.Tenant}, outcome: account.RefusedByPolicy}
 	if known, err := (State{tx}).AtLeast(q.NeededLevel()); err != nil || !known || q.check("") != nil {
-		return d, err
+		return result, err
 	}
 	var writes []func()
 	for _, part := range q.parts() {
 		decided, err := part.decide(tx, now)
 		if err != nil || decided.outcome != account.Done {
-			d.outcome, d.moreEntries = decided.outcome, []entryDraft{decided.entryDraft}
-			return d, err
+			result.outcome, result.moreEntries = decided.outcome, []entryDraft{decided.entryDraft}
+			return result, err
 		}
-		d.moreEntries = append(d.moreEntries, decided.entryDraft)
-		d.moreEntries = append(d.moreEntries, decided.moreEntries...)
+		result.moreEntries = append(result.moreEntries, decided.entryDraft)
+		result.moreEntries = append(result.moreEntries, decided.moreEntries...)
 		writes = append(writes, decided.write)
 	}
-	d.outcome = account.Done
-	d.write = func() {
+	result.outcome = account.Done
+	result.write = func() {
 		for _, write := range writes {
 			write()
 		}
 	}
-	return d, nil
+	return result, nil
 }

@@ -21,8 +21,8 @@ func (s State) Policy(tenant string) (account.Policy, error) {
 // Tenants are the sorted names of all tenants that have a policy, a webhook, a client or an account.
 func (s State) Tenants() (names []string, err error) {
 	clients, err := s.Clients()
-	for _, c := range clients {
-		if _, path, found := strings.Cut(c.Identity, "/tenant/"); found {
+	for _, client := range clients {
+		if _, path, found := strings.Cut(client.Identity, "/tenant/"); found {
 			name, _, _ := strings.Cut(path, "/")
 			names = append(names, name)
 		}
@@ -45,15 +45,15 @@ func (s State) Tenants() (names []string, err error) {
 var decodedPolicies memo.Memo[account.Policy]
 
 // SharedPolicy returns a tenant's policy from a cache. The caller must not change its slices.
-func (s State) SharedPolicy(tenant string) (p account.Policy, err error) {
+func (s State) SharedPolicy(tenant string) (policy account.Policy, err error) {
 	raw, err := s.Get([]byte(policyPrefix + tenant))
 	if err == nil && raw != nil {
-		p, err = decodeCached(&decodedPolicies, raw)
+		policy, err = decodeCached(&decodedPolicies, raw)
 	}
 	if err != nil {
-		return p, fmt.Errorf("reading the policy of %q: %w", tenant, err)
+		return policy, fmt.Errorf("reading the policy of %q: %w", tenant, err)
 	}
-	return p, nil
+	return policy, nil
 }
 
 // SetPolicy replaces a tenant's policy.
@@ -99,10 +99,10 @@ func (p *SetPolicy) decide(tx Tx, now account.Time) (decision, error) {
 // onlyRestricts reports whether the new policy only turns permissions off. One operator may approve that alone, so that
 // nobody has to wait during an attack. From feature level 2 on, it is false for an unchanged policy: setting that would
 // do nothing but cancel other operators' open proposals about the policy.
-func (p *SetPolicy) onlyRestricts(s State) (bool, error) {
-	old, err := s.Policy(p.Tenant)
+func (p *SetPolicy) onlyRestricts(state State) (bool, error) {
+	old, err := state.Policy(p.Tenant)
 	if err == nil && bytes.Equal(Encode(old), Encode(p.Policy)) {
-		counts, err := s.AtLeast(levelSamePolicyNeedsQuorum)
+		counts, err := state.AtLeast(levelSamePolicyNeedsQuorum)
 		return !counts, err
 	}
 	return err == nil && OnlyRestrictsPolicy(old, p.Policy), err
@@ -132,8 +132,8 @@ func OnlyRestrictsPolicy(old, next account.Policy) bool {
 	return bytes.Equal(Encode(old), Encode(next))
 }
 
-func (p *SetPolicy) textLines(s State) ([]string, error) {
-	old, err := s.Policy(p.Tenant)
+func (p *SetPolicy) textLines(state State) ([]string, error) {
+	old, err := state.Policy(p.Tenant)
 	return append([]string{"act: set-policy", "tenant: " + quoteASCII(p.Tenant)}, Changes(old, p.Policy)...), err
 }
 

@@ -27,13 +27,13 @@ func (w Webhook) Host() string {
 	return ""
 }
 
-func webhookKey(tenant string, d Destination) string {
-	return webhookPrefix + tenant + "\x00" + d.String()
+func webhookKey(tenant string, destination Destination) string {
+	return webhookPrefix + tenant + "\x00" + destination.String()
 }
 
 // Webhook reads where a tenant's notices are posted; found is false when they aren't.
-func (s State) Webhook(tenant string, d Destination) (w Webhook, found bool, err error) {
-	return readRecord[Webhook](s, webhookKey(tenant, d))
+func (s State) Webhook(tenant string, destination Destination) (w Webhook, found bool, err error) {
+	return readRecord[Webhook](s, webhookKey(tenant, destination))
 }
 
 // SetWebhook sets where notices go. Without a URL it removes the webhook and all notices that wait for it.
@@ -43,8 +43,8 @@ type SetWebhook struct {
 	Webhook     Webhook     `cbor:"3,keyasint"`
 }
 
-func (w *SetWebhook) textLines(s State) ([]string, error) {
-	old, _, err := s.Webhook(w.Tenant, w.Destination)
+func (w *SetWebhook) textLines(state State) ([]string, error) {
+	old, _, err := state.Webhook(w.Tenant, w.Destination)
 	return []string{
 		"act: set-webhook", "tenant: " + quoteASCII(w.Tenant), "destination: " + w.Destination.String(),
 		fmt.Sprintf("url: %s -> %s", quoteASCII(old.URL), quoteASCII(w.Webhook.URL)),
@@ -57,39 +57,39 @@ func (w *SetWebhook) check(string) error { return w.Destination.check() }
 func (w *SetWebhook) decide(tx Tx, _ account.Time) (decision, error) {
 	key := webhookKey(w.Tenant, w.Destination)
 	if w.Webhook.URL != "" {
-		d := decision{entryDraft: entryDraft{
+		result := decision{entryDraft: entryDraft{
 			operation: "set-webhook", key: hsm.KeyWrapping, subject: w.Tenant,
 			detail: fmt.Sprintf("%v at %s", w.Destination, w.Webhook.Host()),
 		}, outcome: account.Done, write: func() { tx.Set([]byte(key), Encode(w.Webhook)) }}
 		versions, err := State{tx}.Wrapping()
 		if v := wrappingVersionOf(w.Webhook.Seed); v != 0 && !slices.Contains(versions.Versions(), v) { // retired since it was proposed
-			d.outcome, d.write = account.Conflict, nil
+			result.outcome, result.write = account.Conflict, nil
 		}
-		return d, err
+		return result, err
 	}
 
-	d := decision{
+	result := decision{
 		entryDraft: entryDraft{operation: "remove-webhook", subject: w.Tenant, detail: w.Destination.String()},
 		outcome:    account.NotFound,
 	}
 	_, found, err := State{tx}.Webhook(w.Tenant, w.Destination)
 	if err != nil || !found {
-		return d, err
+		return result, err
 	}
 
-	d.outcome = account.Done
+	result.outcome = account.Done
 	outbox, err := State{tx}.Outbox(w.Tenant)
 	if err != nil {
-		return d, err
+		return result, err
 	}
 	pending, err := State{tx}.noticeRecordsUnder(pendingPrefixOf(w.Tenant, w.Destination))
-	d.write = func() {
+	result.write = func() {
 		tx.Delete([]byte(key))
-		for _, r := range pending {
-			outbox.deleteNotice(tx, w.Tenant, r)
+		for _, record := range pending {
+			outbox.deleteNotice(tx, w.Tenant, record)
 		}
 		outbox.Waiting[w.Destination] = 0
 		tx.Set([]byte(headPrefix+w.Tenant), Encode(outbox))
 	}
-	return d, err
+	return result, err
 }

@@ -20,8 +20,8 @@ type SetWitnesses struct {
 	Witnesses []audit.Witness `cbor:"1,keyasint"`
 }
 
-func (w *SetWitnesses) textLines(s State) ([]string, error) {
-	old, err := s.Witnesses()
+func (w *SetWitnesses) textLines(state State) ([]string, error) {
+	old, err := state.Witnesses()
 	return append([]string{"act: set-witnesses"},
 		Changes(map[string]any{"witnesses": old}, map[string]any{"witnesses": w.Witnesses})...), err
 }
@@ -42,19 +42,19 @@ type Cosign struct {
 }
 
 func (w *Cosign) apply(tx Tx, _ *LogCommand, info Cluster) (Applied, error) {
-	c, known, err := readRecord[Checkpoint](tx, checkpointPrefix+w.Tree)
-	if err != nil || !known || c.Size != w.Size {
+	checkpoint, known, err := readRecord[Checkpoint](tx, checkpointPrefix+w.Tree)
+	if err != nil || !known || checkpoint.Size != w.Size {
 		return Applied{}, err
 	}
 	witnesses, err := State{tx}.Witnesses()
 	if err != nil || !slices.ContainsFunc(witnesses, func(a audit.Witness) bool { return a.VKey == w.VKey }) {
 		return Applied{}, err
 	}
-	if len(w.Line) > MaxWitnessLine || audit.CheckLine(c.Text(info.TrustDomain), w.Line, w.VKey) != nil {
+	if len(w.Line) > MaxWitnessLine || audit.CheckLine(checkpoint.Text(info.TrustDomain), w.Line, w.VKey) != nil {
 		return Applied{}, nil
 	}
-	c.Witnesses = slices.DeleteFunc(c.Witnesses, func(x Cosignature) bool { return x.VKey == w.VKey })
-	c.Witnesses = append(c.Witnesses, Cosignature{VKey: w.VKey, Line: w.Line})
-	tx.Set([]byte(checkpointPrefix+w.Tree), Encode(c))
+	checkpoint.Witnesses = slices.DeleteFunc(checkpoint.Witnesses, func(x Cosignature) bool { return x.VKey == w.VKey })
+	checkpoint.Witnesses = append(checkpoint.Witnesses, Cosignature{VKey: w.VKey, Line: w.Line})
+	tx.Set([]byte(checkpointPrefix+w.Tree), Encode(checkpoint))
 	return Applied{}, nil
 }

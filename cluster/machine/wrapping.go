@@ -28,11 +28,11 @@ type Wrapping struct {
 
 // Wrapping reads the state of the wrapping key's versions. A cluster that never had a second version has no record.
 func (s State) Wrapping() (Wrapping, error) {
-	w, found, err := readRecord[Wrapping](s, wrappingRecord)
+	wrapping, found, err := readRecord[Wrapping](s, wrappingRecord)
 	if !found {
-		w.Active = 1
+		wrapping.Active = 1
 	}
-	return w, err
+	return wrapping, err
 }
 
 var decodedWrappings memo.Memo[Wrapping]
@@ -48,8 +48,8 @@ func (s State) FingerprintKey() (uint32, error) {
 	if err != nil || raw == nil {
 		return 1, err
 	}
-	w, err := decodeCached(&decodedWrappings, raw)
-	return w.Active, err
+	wrapping, err := decodeCached(&decodedWrappings, raw)
+	return wrapping.Active, err
 }
 
 // Newest is the newest version of the wrapping key that operators have approved.
@@ -78,8 +78,8 @@ func (m *Member) Holder() KeyHolder { return KeyHolder{m.ID, m.IdentityKey, m.Tr
 
 // Holder returns the KeyHolder of a member, or the zero value for an unknown node.
 func (s State) Holder(node string) (KeyHolder, error) {
-	m, err := readOrZero[Member](s, memberPrefix+node)
-	return m.Holder(), err
+	member, err := readOrZero[Member](s, memberPrefix+node)
+	return member.Holder(), err
 }
 
 // Equal says whether two are the same node with the same keys.
@@ -96,9 +96,9 @@ func (h KeyHolder) Takes(transport []byte) bool {
 // KeyHolders returns the current members, as recipients of a new version of the wrapping key.
 func (s State) KeyHolders() (holders []KeyHolder, err error) {
 	members, err := s.Members()
-	for _, m := range members {
-		if !m.Retired {
-			holders = append(holders, m.Holder())
+	for _, member := range members {
+		if !member.Retired {
+			holders = append(holders, member.Holder())
 		}
 	}
 	return holders, err
@@ -128,10 +128,10 @@ func (q *RotateKey) textLines(State) ([]string, error) {
 	}
 	lines := []string{"act: rotate-key", fmt.Sprintf("wrapping key: version %d", q.Version), "safe: " + safe}
 	lines = append(lines, q.KeySetLines()...)
-	for _, n := range q.Nodes {
-		line := fmt.Sprintf("node: %s, key SHA-256 %x", quoteASCII(n.ID), sha256.Sum256(n.Key))
-		if len(n.Transport) > 0 {
-			line += fmt.Sprintf(", transport key SHA-256 %x", n.Transport)
+	for _, holder := range q.Nodes {
+		line := fmt.Sprintf("node: %s, key SHA-256 %x", quoteASCII(holder.ID), sha256.Sum256(holder.Key))
+		if len(holder.Transport) > 0 {
+			line += fmt.Sprintf(", transport key SHA-256 %x", holder.Transport)
 		}
 		lines = append(lines, line)
 	}
@@ -143,38 +143,38 @@ func (q *RotateKey) orderName(uint32) string { return versionOrderName(q.Version
 func versionOrderName(version uint32) string { return fmt.Sprintf("version/%08x", version) }
 
 // VersionOrder reads the proposal that has approved a version of the wrapping key; found is false for the first one.
-func (s State) VersionOrder(version uint32) (p Proposal, found bool, err error) {
+func (s State) VersionOrder(version uint32) (order Proposal, found bool, err error) {
 	return s.readOrder(versionOrderName(version))
 }
 
 func (q *RotateKey) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{
+	result := decision{entryDraft: entryDraft{
 		operation: "rotate-key", key: hsm.KeyWrapping, version: q.Version, detail: fmt.Sprintf("for %d nodes", len(q.Nodes)),
 	}, outcome: account.Conflict}
-	w, err := State{tx}.Wrapping()
+	wrapping, err := State{tx}.Wrapping()
 	if err != nil {
-		return d, err
+		return result, err
 	}
 	holders, err := State{tx}.KeyHolders()
-	if err != nil || q.Version != w.Newest()+1 || !bytes.Equal(Encode(holders), Encode(q.Nodes)) {
-		return d, err
+	if err != nil || q.Version != wrapping.Newest()+1 || !bytes.Equal(Encode(holders), Encode(q.Nodes)) {
+		return result, err
 	}
 	if was, err := (State{tx}).Safe(); err != nil || !bytes.Equal(was, q.Was) {
-		return d, err
+		return result, err
 	}
 	if holds, err := (State{tx}).AtLeast(LevelModuleLabels); err != nil || holds && q.CheckNewSafe() != nil {
-		d.outcome = account.RefusedByPolicy
-		return d, err
+		result.outcome = account.RefusedByPolicy
+		return result, err
 	}
 
-	d.outcome = account.Done
-	if w.Next > 0 { // a node was stolen before all had it, for example
-		w.Old = append(w.Old, w.Next)
+	result.outcome = account.Done
+	if wrapping.Next > 0 { // a node was stolen before all had it, for example
+		wrapping.Old = append(wrapping.Old, wrapping.Next)
 	}
-	w.Next = q.Version
-	d.write = func() { tx.Set([]byte(wrappingRecord), Encode(w)) }
-	err = q.addKeySet(tx, &d)
-	return d, err
+	wrapping.Next = q.Version
+	result.write = func() { tx.Set([]byte(wrappingRecord), Encode(wrapping)) }
+	err = q.addKeySet(tx, &result)
+	return result, err
 }
 
 // OfferKey is a member's request for the newest version of the wrapping key. It names the transport key (PKIX DER) to
@@ -200,15 +200,15 @@ func (s State) Offer(node string) (q OfferKey, found bool, err error) {
 func (q *OfferKey) check(node string) error { return checkIsSender(q.Node, node) }
 
 func (q *OfferKey) decide(tx Tx, _ account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{
+	result := decision{entryDraft: entryDraft{
 		operation: "offer-transport-key", subject: q.Node, detail: fmt.Sprintf("sha256 %x", sha256.Sum256(q.Transport)),
 	}, outcome: account.Conflict}
 	if me, err := (State{tx}).Holder(q.Node); err != nil || !me.Takes(q.Transport) {
-		return d, err
+		return result, err
 	}
-	d.outcome = account.Done
-	d.write = func() { tx.Set([]byte(offerPrefix+q.Node), Encode(q)) }
-	return d, nil
+	result.outcome = account.Done
+	result.write = func() { tx.Set([]byte(offerPrefix+q.Node), Encode(q)) }
+	return result, nil
 }
 
 // HoldKeys is a member's report of the versions of the wrapping key that its module holds.
@@ -274,26 +274,26 @@ func (q *Activate) check(string) error {
 }
 
 func (q *Activate) decide(tx Tx, now account.Time) (decision, error) {
-	d := decision{entryDraft: entryDraft{operation: "activate-key", key: hsm.KeyWrapping, version: q.Version}, outcome: account.TooSoon}
-	w, err := State{tx}.Wrapping()
-	if err != nil || w.Next != q.Version {
-		return d, err
+	result := decision{entryDraft: entryDraft{operation: "activate-key", key: hsm.KeyWrapping, version: q.Version}, outcome: account.TooSoon}
+	wrapping, err := State{tx}.Wrapping()
+	if err != nil || wrapping.Next != q.Version {
+		return result, err
 	}
 	ready, err := State{tx}.All(func(held HoldKeys) bool { return slices.Contains(held.Versions, q.Version) })
 	if err != nil || !ready {
-		return d, err
+		return result, err
 	}
-	d.outcome = account.Done
-	next := Wrapping{Active: q.Version, Old: append(w.Old, w.Active), Cursor: []byte(accountPrefix)}
-	d.write = func() { tx.Set([]byte(wrappingRecord), Encode(next)) }
-	err = q.addKeySet(tx, &d, now)
-	return d, err
+	result.outcome = account.Done
+	next := Wrapping{Active: q.Version, Old: append(wrapping.Old, wrapping.Active), Cursor: []byte(accountPrefix)}
+	result.write = func() { tx.Set([]byte(wrappingRecord), Encode(next)) }
+	err = q.addKeySet(tx, &result, now)
+	return result, err
 }
 
 // All reports whether the condition is true for every member's report of the wrapping keys that it holds. From feature
 // level 2 on, each report must also be signed by its member, because a leader can make commands in the name of other
 // nodes.
-func (s State) All(is func(HoldKeys) bool) (bool, error) {
+func (s State) All(matches func(HoldKeys) bool) (bool, error) {
 	info, _, err := s.Cluster()
 	if err != nil {
 		return false, err
@@ -303,9 +303,9 @@ func (s State) All(is func(HoldKeys) bool) (bool, error) {
 		return false, err
 	}
 	holders, err := s.KeyHolders()
-	for _, m := range holders {
-		held, err := s.Held(m.ID)
-		if err != nil || !is(held) || signs && !Signed(m.Key, held.Text(info.ID), held.Signature) {
+	for _, holder := range holders {
+		held, err := s.Held(holder.ID)
+		if err != nil || !matches(held) || signs && !Signed(holder.Key, held.Text(info.ID), held.Signature) {
 			return false, err
 		}
 	}
@@ -339,31 +339,31 @@ func (q *RetireKey) orderName(uint32) string { return retireOrderName(q.Version)
 func retireOrderName(version uint32) string { return fmt.Sprintf("retired/%08x", version) }
 
 // RetireOrder reads the proposal that has retired a version of the wrapping key; found is false if it isn't retired.
-func (s State) RetireOrder(version uint32) (p Proposal, found bool, err error) {
+func (s State) RetireOrder(version uint32) (order Proposal, found bool, err error) {
 	return s.readOrder(retireOrderName(version))
 }
 
 // Retirable checks whether a version of the wrapping key can be retired. It returns Done if so, and NotFound if the
 // version isn't among the old ones. It returns TooSoon while anything may still be wrapped under it, apart from the
-// damaged seeds that q gives up.
-func (s State) Retirable(q RetireKey) (account.Outcome, error) {
-	w, err := s.Wrapping()
-	if err != nil || !slices.Contains(w.Old, q.Version) {
+// damaged seeds that the act gives up.
+func (s State) Retirable(act RetireKey) (account.Outcome, error) {
+	wrapping, err := s.Wrapping()
+	if err != nil || !slices.Contains(wrapping.Old, act.Version) {
 		return account.NotFound, err
 	}
-	if loses, err := s.AtLeast(levelGivesUpDamagedSeeds); err != nil || q.Lose > 0 && !loses {
+	if loses, err := s.AtLeast(levelGivesUpDamagedSeeds); err != nil || act.Lose > 0 && !loses {
 		return account.TooSoon, err
 	}
-	_, missing, err := s.ResealedKeys(&w)
+	_, missing, err := s.ResealedKeys(&wrapping)
 	if err != nil {
 		return account.NotFound, err
 	}
-	opened, err := s.All(func(held HoldKeys) bool { return held.Opened == w.Active })
-	damaged, errDamaged := s.CountDamaged(&w)
+	opened, err := s.All(func(held HoldKeys) bool { return held.Opened == wrapping.Active })
+	damaged, errDamaged := s.CountDamaged(&wrapping)
 	err = errors.Join(err, errDamaged)
-	sealed := w.Cursor != nil || len(missing) > 0 || !opened || damaged > int(q.Lose)
+	sealed := wrapping.Cursor != nil || len(missing) > 0 || !opened || damaged > int(act.Lose)
 	if err == nil {
-		err = s.OldWebhooks(&w, func(string, Destination, Webhook) { sealed = true })
+		err = s.OldWebhooks(&wrapping, func(string, Destination, Webhook) { sealed = true })
 	}
 	if sealed {
 		return account.TooSoon, err
@@ -371,30 +371,30 @@ func (s State) Retirable(q RetireKey) (account.Outcome, error) {
 	return account.Done, err
 }
 
-func (q *RetireKey) decide(tx Tx, _ account.Time) (d decision, err error) {
-	d.entryDraft = entryDraft{operation: "retire-key", key: hsm.KeyWrapping, version: q.Version}
-	if d.outcome, err = (State{tx}).Retirable(*q); err != nil || d.outcome != account.Done {
-		return d, err
+func (q *RetireKey) decide(tx Tx, _ account.Time) (result decision, err error) {
+	result.entryDraft = entryDraft{operation: "retire-key", key: hsm.KeyWrapping, version: q.Version}
+	if result.outcome, err = (State{tx}).Retirable(*q); err != nil || result.outcome != account.Done {
+		return result, err
 	}
-	w, err := State{tx}.Wrapping()
+	wrapping, err := State{tx}.Wrapping()
 	if err != nil {
-		return d, err
+		return result, err
 	}
 	if q.Lose > 0 {
-		d.detail = q.LoseLine()
+		result.detail = q.LoseLine()
 	}
-	w.Old = slices.DeleteFunc(w.Old, func(v uint32) bool { return v == q.Version })
-	if q.Lose == 0 || len(w.Old) == 0 { // otherwise some may be sealed under another old version
-		w.Damaged, w.Unlisted = nil, 0
+	wrapping.Old = slices.DeleteFunc(wrapping.Old, func(v uint32) bool { return v == q.Version })
+	if q.Lose == 0 || len(wrapping.Old) == 0 { // otherwise some may be sealed under another old version
+		wrapping.Damaged, wrapping.Unlisted = nil, 0
 	}
-	keys, _, err := State{tx}.ResealedKeys(&w)
-	d.write = func() {
-		tx.Set([]byte(wrappingRecord), Encode(w))
-		for _, k := range keys {
-			tx.Set([]byte(sealedPrefix+keyNameAndVersion(k)), Encode(k))
+	keys, _, err := State{tx}.ResealedKeys(&wrapping)
+	result.write = func() {
+		tx.Set([]byte(wrappingRecord), Encode(wrapping))
+		for _, key := range keys {
+			tx.Set([]byte(sealedPrefix+keyNameAndVersion(key)), Encode(key))
 		}
 	}
-	return d, err
+	return result, err
 }
 
-func keyNameAndVersion(k hsm.SealedKey) string { return fmt.Sprintf("%s/%d", k.Name, k.Version) }
+func keyNameAndVersion(key hsm.SealedKey) string { return fmt.Sprintf("%s/%d", key.Name, key.Version) }

@@ -9,7 +9,7 @@ import (
 // that are or were active, and aren't retired. It omits versions that were superseded before they became active,
 // because they may never have been made.
 func (s State) VersionsInUse() ([]uint32, error) {
-	w, err := s.Wrapping()
+	wrapping, err := s.Wrapping()
 	if err != nil {
 		return nil, err
 	}
@@ -19,8 +19,8 @@ func (s State) VersionsInUse() ([]uint32, error) {
 	}
 
 	var held []uint32
-	for _, m := range members {
-		own, err := s.Held(m.ID)
+	for _, holder := range members {
+		own, err := s.Held(holder.ID)
 		if err != nil {
 			return nil, err
 		}
@@ -28,14 +28,14 @@ func (s State) VersionsInUse() ([]uint32, error) {
 	}
 
 	var inUse []uint32
-	for i, version := range w.Old {
+	for i, version := range wrapping.Old {
 		// A replaced version enters the list before the lower one that is active at that time.
-		wasNeverActive := version > min(w.Active, slices.Min(w.Old[i:]))
+		wasNeverActive := version > min(wrapping.Active, slices.Min(wrapping.Old[i:]))
 		if !wasNeverActive && slices.Contains(held, version) {
 			inUse = append(inUse, version)
 		}
 	}
-	return append(inUse, w.Active), nil
+	return append(inUse, wrapping.Active), nil
 }
 
 // CheckSafeIsCurrent returns an error if a safe (an offline HSM) lacks a version of the wrapping key that is in use.
