@@ -8,7 +8,8 @@ const levelRulesRefuseUncompared = 7
 
 // IsEveryCodeRefusedByRules reports whether cmd is an attempt with a code that the access rules would refuse even if it
 // were right. The node then skips the comparison, so the refusal doesn't count towards the lockout. Otherwise, right
-// codes that one application refuses would lock the account for all the others. s may be nil, and policy.Level must be set.
+// codes that one application refuses would lock the account for all the others. s may be nil, and policy.Level must be
+// set.
 func (s *State) IsEveryCodeRefusedByRules(policy Policy, cmd *Command) bool {
 	if policy.Level < levelRulesRefuseUncompared || cmd.Verify == nil && cmd.Enter == nil {
 		return false

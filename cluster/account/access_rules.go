@@ -26,7 +26,8 @@ func (q *RuleChoice) validate(v *validation) {
 
 // KnowsChoice reports whether choice has the current version of the rules, and names only rules that exist.
 func (p AccessPolicy) KnowsChoice(choice *RuleChoice) bool {
-	return choice.Version == p.RulesVersion && !slices.ContainsFunc(choice.Names, func(name string) bool { return p.findRule(name) == nil })
+	return choice.Version == p.RulesVersion &&
+		!slices.ContainsFunc(choice.Names, func(name string) bool { return p.findRule(name) == nil })
 }
 
 // listChosenRules returns the rules that choice names, skipping unknown names. choice may be nil.
@@ -144,8 +145,8 @@ func (d *Decision) findAcceptedProof(policy Policy, prev *State, cmd *Command) r
 	return prev.describeProof(policy, d.Next.findSessionMethod(cmd, signIn), signIn.Prover(), now)
 }
 
-// IsSessionRefusedByRules reports whether one of the chosen access rules refuses the second factor with which the session
-// was opened. policy.Level must be set.
+// IsSessionRefusedByRules reports whether one of the chosen access rules refuses the second factor with which the
+// session was opened. policy.Level must be set.
 func (s *State) IsSessionRefusedByRules(policy Policy, choice *RuleChoice, session *Session, now Time) bool {
 	return policy.refusesProof(choice, s.describeProof(policy, session.Method, session.Credential, now))
 }
@@ -158,8 +159,8 @@ const (
 	maxLoggedRules     = 8
 )
 
-// enforceRules returns the decision, or a refusal if the access rules of the command or of its sign-in forbid it. It names the
-// rules in the log entry. Apply calls it for every command, so that no kind of proof can forget it.
+// enforceRules returns the decision, or a refusal if the access rules of the command or of its sign-in forbid it. It
+// names the rules in the log entry. Apply calls it for every command, so that no kind of proof can forget it.
 func enforceRules(policy Policy, prev *State, cmd *Command, decision Decision) Decision {
 	var limits MethodLimits
 	if signIn := prev.SignIn(cmd.findSignInToFinish()); signIn != nil {

@@ -16,7 +16,8 @@ func (s *State) hasFactor() bool {
 // Otherwise, removing the factor first would bypass the wait.
 func (s *State) mustWaitToRemove(policy Policy, cmd *Command, signInID string) bool {
 	at := committedTime(s, cmd)
-	return (cmd.Strict && !policy.OpenEnrolment || s.Passkeys.Only) && (s.hasFactor() || at < s.Removable) && !s.isRemovalWaitOver(at) &&
+	return (cmd.Strict && !policy.OpenEnrolment || s.Passkeys.Only) &&
+		(s.hasFactor() || at < s.Removable) && !s.isRemovalWaitOver(at) &&
 		!s.hasFreshProofForChange(policy, signInID, at) && !s.hasPasskeyApproval(policy, cmd, signInID)
 }
 
@@ -72,7 +73,9 @@ func (s *State) startWaitIfNoFactor(policy Policy, prev *State, cmd *Command, si
 // notifyOfRemovalWait tells the devices and phones of the former state that the waiting period for a removal has begun.
 func (d *Decision) notifyOfRemovalWait(cmd *Command, prev *State) {
 	ready, link := d.Next.Removable, d.Next.removalVetoLink()
-	d.addNotices(cmd, Notice{Kind: NoticeRemovalStarted, Ready: ready, Link: link, Devices: prev.devicesToNotify(&SignIn{})})
+	d.addNotices(cmd, Notice{
+		Kind: NoticeRemovalStarted, Ready: ready, Link: link, Devices: prev.devicesToNotify(&SignIn{}),
+	})
 	d.notifyPhones(cmd, prev, Notice{About: NoticeRemovalStarted, Link: link, Ready: ready, Expires: ready})
 }
 

@@ -10,7 +10,10 @@ type Summary struct {
 
 // Summary describes the account at a time.
 func (s *State) Summary(at Time) Summary {
-	summary := Summary{Factor: s.hasFactor(), Suspended: s.Suspended != 0, Used: max(s.TwoStep.Proved, s.BackupCodes.LastUsed, s.Pass.LastUsed)}
+	summary := Summary{
+		Factor: s.hasFactor(), Suspended: s.Suspended != 0,
+		Used: max(s.TwoStep.Proved, s.BackupCodes.LastUsed, s.Pass.LastUsed),
+	}
 	_, summary.Locked = s.LockedAt(at)
 	for i := range s.Credentials {
 		summary.Used = max(summary.Used, s.Credentials[i].LastUsed)

@@ -11,7 +11,8 @@ import (
 // argument. The command must be valid, as every decoded command is. Apply adds to the decision what is the same for all
 // kinds: the assurance of an accepted answer, and the end of a recovery or a removal when the owner has signed in.
 func Apply(policy Policy, prev *State, cmd *Command) Decision {
-	if policy.Level >= levelEnrolCreatesAccount && cmd.Enrol != nil && cmd.Enrol.CreateAccount && (prev == nil || prev.Phantom) {
+	if policy.Level >= levelEnrolCreatesAccount && cmd.Enrol != nil && cmd.Enrol.CreateAccount &&
+		(prev == nil || prev.Phantom) {
 		return createAndEnrol(policy, prev, cmd)
 	}
 
@@ -39,7 +40,8 @@ func Apply(policy Policy, prev *State, cmd *Command) Decision {
 			decision.Next.Requests[len(decision.Next.Requests)-1].Assurance = decision.Result.Assurance
 		}
 		if decision.Entry != nil && decision.Result.Assurance > PasswordLevel {
-			decision.Entry.Detail = strings.TrimSuffix("assurance "+decision.Result.Assurance.String()+", "+decision.Entry.Detail, ", ")
+			decision.Entry.Detail = strings.TrimSuffix(
+				"assurance "+decision.Result.Assurance.String()+", "+decision.Entry.Detail, ", ")
 		}
 		if decision.Result.Assurance != InvalidAssurance && decision.Result.Credential != PassID {
 			decision.cancelRecoveryAndRemoval(policy, cmd, decision.Result.Credential)
@@ -53,7 +55,8 @@ func Apply(policy Policy, prev *State, cmd *Command) Decision {
 		decision.cancelRemoval(cmd, "by a device")
 	}
 
-	if policy.Level >= levelFirstFactorEndsWaits && prev != nil && !prev.hasFactor() && decision.Next != nil && decision.Next.hasFactor() { // it got no warning
+	if policy.Level >= levelFirstFactorEndsWaits && prev != nil && !prev.hasFactor() &&
+		decision.Next != nil && decision.Next.hasFactor() { // it got no warning
 		decision.reportRemovedSeeds(cmd, decision.Next.removeUnusedSeeds(policy))
 		decision.cancelRemoval(cmd, "by the first factor")
 		if decision.Next.Access.Recovery.Running(decision.Next.Time) {
@@ -93,9 +96,9 @@ func Apply(policy Policy, prev *State, cmd *Command) Decision {
 	return decision
 }
 
-// Readable returns the decision, or a Conflict if its new state is invalid. DecodeState would reject such a state, so each later
-// command about the account would stop all nodes. The check is separate from Apply, so that tests of the rules still
-// see the invalid state.
+// Readable returns the decision, or a Conflict if its new state is invalid. DecodeState would reject such a state, so
+// each later command about the account would stop all nodes. The check is separate from Apply, so that tests of the
+// rules still see the invalid state.
 func Readable(decision Decision, prev *State, cmd *Command) Decision {
 	if decision.Next == nil || decision.Next.validate() == nil {
 		return decision
@@ -118,7 +121,8 @@ func dispatch(policy Policy, prev *State, cmd *Command) Decision {
 			return refuseIgnoringProof(policy, prev, cmd, Conflict)
 		}
 		return Decision{Result: Result{
-			Outcome: request.Outcome, Credential: request.Credential, Replayed: true, Assurance: request.Assurance, Entry: request.Entry,
+			Outcome: request.Outcome, Credential: request.Credential, Replayed: true,
+			Assurance: request.Assurance, Entry: request.Entry,
 		}}
 	}
 
@@ -156,7 +160,8 @@ func dispatch(policy Policy, prev *State, cmd *Command) Decision {
 // used its id. That counts as a failed attempt only if a code was compared.
 func refuseIgnoringProof(policy Policy, prev *State, cmd *Command, outcome Outcome) Decision {
 	result := verdict{outcome: outcome, macs: cmd.macCount()}
-	if _, locked := prev.LockedAt(cmd.Time); prev == nil || policy.Level < levelComparedCodesAreCharged || locked || !cmd.hasComparedCode() {
+	if _, locked := prev.LockedAt(cmd.Time); prev == nil || policy.Level < levelComparedCodesAreCharged || locked ||
+		!cmd.hasComparedCode() {
 		return logOnly(prev, cmd, result)
 	}
 	next := nextState(prev, cmd)
@@ -243,9 +248,10 @@ func logOnly(state *State, cmd *Command, result verdict) Decision {
 	}
 
 	entry := &audit.Entry{
-		Time: int64(committedTime(state, cmd)), Tenant: cmd.Tenant, Account: Pseudonym(salt, cmd.Tenant, cmd.Account), Actor: cmd.Actor,
-		Request: LogRequest(salt, cmd.Request), Operation: cmd.operationName(), MACs: result.macs, Outcome: result.outcome.String(),
-		Node: cmd.Node, Module: cmd.Module,
+		Time: int64(committedTime(state, cmd)), Tenant: cmd.Tenant,
+		Account: Pseudonym(salt, cmd.Tenant, cmd.Account), Actor: cmd.Actor,
+		Request: LogRequest(salt, cmd.Request), Operation: cmd.operationName(),
+		MACs: result.macs, Outcome: result.outcome.String(), Node: cmd.Node, Module: cmd.Module,
 	}
 	if result.key != nil {
 		entry.Key, entry.KeyVersion = result.key.ID, result.key.KeyVersion

@@ -232,7 +232,8 @@ func (q *Remove) decide(policy Policy, prev *State, cmd *Command) Decision {
 
 func credentialRemovedNotice(state *State, credential *Credential) Notice {
 	return Notice{
-		Kind: NoticeDeviceRemoved, Credential: credential.ID, Name: credential.Name, Device: credential.noticeDescription(), Devices: state.devicesToNotify(&SignIn{}),
+		Kind: NoticeDeviceRemoved, Credential: credential.ID, Name: credential.Name,
+		Device: credential.noticeDescription(), Devices: state.devicesToNotify(&SignIn{}),
 	}
 }
 
@@ -245,7 +246,8 @@ func (s *State) removeCredential(policy Policy, i int) {
 	s.Keys++
 	if len(s.Credentials) == 0 {
 		s.Credentials = nil
-		if policy.Level < levelRemovalKeepsAttempts || !s.hasFactor() { // otherwise there would be new guesses at a phone's code
+		// otherwise there would be new guesses at a phone's code
+		if policy.Level < levelRemovalKeepsAttempts || !s.hasFactor() {
 			// NIST SP 800-63B, Section 5.2.2: an account that is locked for good has to bind a new credential.
 			s.resetFailures()
 		}

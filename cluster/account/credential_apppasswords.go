@@ -54,7 +54,8 @@ func (q *CreateAppPassword) validate(v *validation) {
 
 func (q *CreateAppPassword) fingerprint() (kind uint8, about uint64) {
 	password := &q.Password
-	return requestCreateAppPassword, digest(password.Label, password.Service, password.Network, strconv.FormatInt(int64(password.Expires), 10))
+	return requestCreateAppPassword,
+		digest(password.Label, password.Service, password.Network, strconv.FormatInt(int64(password.Expires), 10))
 }
 
 func (q *CreateAppPassword) macCount() uint32 { return q.MACs }
@@ -62,7 +63,9 @@ func (q *CreateAppPassword) macCount() uint32 { return q.MACs }
 func (q *CreateAppPassword) decide(policy Policy, prev *State, cmd *Command) Decision {
 	password := q.Password
 	refuse := func(outcome Outcome) Decision {
-		return saveAndRemember(nextState(prev, cmd), cmd, verdict{outcome: outcome, macs: q.MACs, clusterKey: PepperKey, subject: password.ID})
+		return saveAndRemember(nextState(prev, cmd), cmd, verdict{
+			outcome: outcome, macs: q.MACs, clusterKey: PepperKey, subject: password.ID,
+		})
 	}
 	switch {
 	case !policy.AllowAppPasswords:
@@ -81,10 +84,13 @@ func (q *CreateAppPassword) decide(policy Policy, prev *State, cmd *Command) Dec
 	password.Added = next.Time
 	next.AppPasswords.List = append(slices.Clip(prev.AppPasswords.List), password)
 
-	decision := saveAndRemember(next, cmd, verdict{outcome: Done, credential: password.ID, macs: q.MACs, clusterKey: PepperKey, subject: password.ID})
+	decision := saveAndRemember(next, cmd, verdict{
+		outcome: Done, credential: password.ID, macs: q.MACs, clusterKey: PepperKey, subject: password.ID,
+	})
 	if cmd.Strict {
 		decision.addNotices(cmd, Notice{
-			Kind: NoticeDeviceAdded, Credential: password.ID, Name: password.Label, Device: NewDevice{Kind: "app_password"},
+			Kind: NoticeDeviceAdded, Credential: password.ID, Name: password.Label,
+			Device:  NewDevice{Kind: "app_password"},
 			Devices: prev.devicesToNotify(&SignIn{}),
 		})
 	}
@@ -201,19 +207,24 @@ func (q *VerifyAppPassword) decide(policy Policy, prev *State, cmd *Command) Dec
 	if outcome != Accepted {
 		// It costs as much as a wrong one. Otherwise the lock would tell that it was right.
 		next.chargeWrongAppPassword(policy, q.MAC)
-		return saveAndRemember(next, cmd, verdict{outcome: outcome, macs: q.MACs, clusterKey: PepperKey, subject: password.ID})
+		return saveAndRemember(next, cmd, verdict{
+			outcome: outcome, macs: q.MACs, clusterKey: PepperKey, subject: password.ID,
+		})
 	}
 
 	next.AppPasswords.List = slices.Clone(prev.AppPasswords.List)
 	used := &next.AppPasswords.List[i]
 	used.LastUsed, used.LastFrom = next.Time, q.Source
-	return saveAndRemember(next, cmd, verdict{outcome: Accepted, credential: password.ID, macs: q.MACs, clusterKey: PepperKey, subject: password.ID})
+	return saveAndRemember(next, cmd, verdict{
+		outcome: Accepted, credential: password.ID, macs: q.MACs, clusterKey: PepperKey, subject: password.ID,
+	})
 }
 
 // chargeWrongAppPassword counts a wrong app password towards the lockout, unless it repeats the last one. It does
 // nothing from feature level 4 on. s is the new state.
 func (s *State) chargeWrongAppPassword(policy Policy, mac []byte) {
-	if policy.Level >= levelAppPasswordsIgnoreLock || subtle.ConstantTimeCompare(s.AppPasswords.Wrong, mac[:WrongSize]) == 1 {
+	if policy.Level >= levelAppPasswordsIgnoreLock ||
+		subtle.ConstantTimeCompare(s.AppPasswords.Wrong, mac[:WrongSize]) == 1 {
 		return
 	}
 	s.AppPasswords.Wrong = slices.Clone(mac[:WrongSize])

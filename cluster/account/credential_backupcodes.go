@@ -48,7 +48,10 @@ func (s *State) removeBackupCodes() (had bool) {
 }
 
 func (s *State) backupCodesNotice(kind NoticeKind) Notice {
-	return Notice{Kind: kind, Credential: BackupCodesID, Device: NewDevice{Kind: "backup_codes"}, Devices: s.devicesToNotify(&SignIn{})}
+	return Notice{
+		Kind: kind, Credential: BackupCodesID, Device: NewDevice{Kind: "backup_codes"},
+		Devices: s.devicesToNotify(&SignIn{}),
+	}
 }
 
 // MakeBackupCodes gives the account a set of backup codes, in place of the old one. It always needs a fresh second factor.

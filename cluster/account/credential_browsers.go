@@ -172,7 +172,8 @@ func (q *TrustBrowser) decide(policy Policy, prev *State, cmd *Command) Decision
 	signIn := next.cloneSignIn(at)
 	signIn.Trusted = true
 	next.removeBrowsers(func(browser *Browser) bool {
-		return browser.hasExpired(policy.BrowserPolicy, next.Time) || subtle.ConstantTimeCompare(browser.Digest, q.Browser.Digest) == 1
+		return browser.hasExpired(policy.BrowserPolicy, next.Time) ||
+			subtle.ConstantTimeCompare(browser.Digest, q.Browser.Digest) == 1
 	})
 	var gone []string
 	if len(next.Browsers.List) >= MaxBrowsers { // the browser that was used longest ago will need a code again
@@ -183,7 +184,8 @@ func (q *TrustBrowser) decide(policy Policy, prev *State, cmd *Command) Decision
 	}
 
 	browser := q.Browser
-	browser.N, browser.Added, browser.Expires = firstTokenNumber(cmd.Salt), next.Time, next.Time+policy.browserTrustLifetime()
+	browser.N, browser.Added, browser.Expires =
+		firstTokenNumber(cmd.Salt), next.Time, next.Time+policy.browserTrustLifetime()
 	next.Browsers.List = append(next.Browsers.List, browser)
 	result.outcome, result.credential = Done, browser.ID
 
@@ -285,7 +287,10 @@ func (q *CheckBrowser) decide(policy Policy, prev *State, cmd *Command) Decision
 		next.removeBrowsers(func(x *Browser) bool { return x.ID == browser.ID })
 		result.outcome = Reused
 		decision := saveAndRemember(next, cmd, result)
-		decision.addNotices(cmd, Notice{Kind: NoticeBrowserReused, Credential: browser.ID, Name: browser.Name, Devices: prev.devicesToNotify(&SignIn{})})
+		decision.addNotices(cmd, Notice{
+			Kind: NoticeBrowserReused, Credential: browser.ID, Name: browser.Name,
+			Devices: prev.devicesToNotify(&SignIn{}),
+		})
 		return decision
 	}
 

@@ -60,7 +60,8 @@ func (q *CheckDevice) decide(policy Policy, prev *State, cmd *Command) Decision 
 		result.outcome = Suspended
 		return saveAndRemember(next, cmd, result)
 	}
-	if policy.Level >= LevelWebApps && policy.NoBrowserTrust && result.key.IsWebApp() { // it would be a trusted browser by another name
+	// it would be a trusted browser by another name
+	if policy.Level >= LevelWebApps && policy.NoBrowserTrust && result.key.IsWebApp() {
 		result.outcome = RefusedByPolicy
 		return saveAndRemember(next, cmd, result)
 	}
@@ -77,7 +78,8 @@ const trustDomain = "strongroom/device-trust/v1"
 // and the time in Unix milliseconds as eight bytes, high byte first. Each part follows its length in four bytes, high
 // byte first. The golden files of api/device have an example.
 func TrustMessage(tenant, account string, check *CheckDevice) []byte {
-	return message.New(trustDomain, tenant, account, check.Device, string(check.Challenge), message.Uint64(uint64(check.Time)))
+	return message.New(trustDomain, tenant, account, check.Device, string(check.Challenge),
+		message.Uint64(uint64(check.Time)))
 }
 
 // decoyDevice stands in for a missing device, so that a signature is checked in any case. Its key is P-256's generator,
@@ -126,7 +128,8 @@ func (q *UpdateDevice) fingerprint() (kind uint8, about uint64) {
 func (q *UpdateDevice) decide(policy Policy, prev *State, cmd *Command) Decision {
 	next := nextState(prev, cmd)
 	i := prev.credentialIndex(q.Device)
-	renames := policy.Level >= levelRenamesAnyCredential && q.Name != "" && q.SystemVersion == "" // that works for an authenticator and a passkey too
+	// that works for an authenticator and a passkey too
+	renames := policy.Level >= levelRenamesAnyCredential && q.Name != "" && q.SystemVersion == ""
 	if i < 0 && renames && prev.Passkey(q.Device) != nil {
 		next.clonePasskey(q.Device).Name = q.Name
 		return saveAndRemember(next, cmd, verdict{outcome: Done, credential: q.Device, subject: q.Device})

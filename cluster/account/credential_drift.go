@@ -42,7 +42,9 @@ func (s *State) withWidenedWindows() *State {
 
 	for i := range s.Credentials {
 		credential := &s.Credentials[i]
-		if credential.Wide || !credential.hasDrifted() || s.attemptCost("")+s.countLiveCodes("", s.Time)*costPerCode[CodeDigits]+costPerCode[credential.Params.Digits] > Budget {
+		if credential.Wide || !credential.hasDrifted() ||
+			s.attemptCost("")+s.countLiveCodes("", s.Time)*costPerCode[CodeDigits]+
+				costPerCode[credential.Params.Digits] > Budget {
 			continue
 		}
 		next := *s

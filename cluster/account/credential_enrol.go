@@ -44,13 +44,17 @@ func (q *Enrol) validate(v *validation) {
 
 func (q *Enrol) fingerprint() (kind uint8, about uint64) {
 	credential := &q.Credential
-	params := []byte{byte(q.Door), byte(credential.Kind), byte(credential.Params.Mode), byte(credential.Params.Hash), credential.Params.Digits}
+	params := []byte{
+		byte(q.Door), byte(credential.Kind), byte(credential.Params.Mode), byte(credential.Params.Hash),
+		credential.Params.Digits,
+	}
 	params = binary.BigEndian.AppendUint16(params, credential.Params.Period)
 	params = binary.BigEndian.AppendUint64(params, uint64(credential.Counter))
 	if credential.Locked { // Push is left out: a front-end seals it again for a retry
 		params = append(params, 1)
 	}
-	return requestEnrol, digest(string(params), string(credential.PublicKey), credential.Name, credential.Model, credential.Serial, credential.Platform,
+	return requestEnrol, digest(string(params), string(credential.PublicKey),
+		credential.Name, credential.Model, credential.Serial, credential.Platform,
 		credential.SystemVersion, credential.Issuer, credential.Label)
 }
 
@@ -70,11 +74,15 @@ func (q *Enrol) decide(policy Policy, prev *State, cmd *Command) Decision {
 	case q.Guarded && prev.lacksProofToAdd(policy, cmd, q.SignIn):
 		refused.outcome = StepUp
 		return saveAndRemember(next, cmd, refused)
-	case prev.credentialIndex(q.Credential.ID) >= 0, prev.lostDeviceIndex(q.Credential.ID) >= 0, prev.Passkey(q.Credential.ID) != nil:
+	case prev.credentialIndex(q.Credential.ID) >= 0, prev.lostDeviceIndex(q.Credential.ID) >= 0,
+		prev.Passkey(q.Credential.ID) != nil:
 		refused.outcome = Conflict // with the id of a lost device, Lose would find the old one
 		return saveAndRemember(next, cmd, refused)
-	case policy.Level >= levelRefusesDuplicateSeeds && original != nil: // a copy would accept the codes that the original has spent
-		return saveAndRemember(next, cmd, verdict{outcome: Exists, credential: original.ID, key: original, macs: q.MACs})
+	case policy.Level >= levelRefusesDuplicateSeeds && original != nil:
+		// a copy would accept the codes that the original has spent
+		return saveAndRemember(next, cmd, verdict{
+			outcome: Exists, credential: original.ID, key: original, macs: q.MACs,
+		})
 	}
 
 	var ended []Credential
@@ -115,17 +123,21 @@ func (q *Enrol) decide(policy Policy, prev *State, cmd *Command) Decision {
 	}
 	next.startDelayIfOverBudget()
 
-	decision := saveAndRemember(next, cmd, verdict{outcome: Done, credential: credential.ID, key: &credential, macs: q.MACs})
+	decision := saveAndRemember(next, cmd, verdict{
+		outcome: Done, credential: credential.ID, key: &credential, macs: q.MACs,
+	})
 	if len(credential.Certificate) > 0 && decision.Entry != nil {
 		signed := *decision.Entry
-		signed.Operation, signed.Key, signed.Subject, signed.MACs, signed.Coalesced = opSignCertificate, deviceTrustKey, credential.ID, 0, 0
+		signed.Operation, signed.Key, signed.Subject, signed.MACs, signed.Coalesced =
+			opSignCertificate, deviceTrustKey, credential.ID, 0, 0
 		signed.KeyVersion = 1
 		decision.Also = append(decision.Also, &signed)
 	}
 
 	decision.reportRemovedSeeds(cmd, ended)
 	decision.addNotices(cmd, Notice{
-		Kind: NoticeDeviceAdded, Credential: credential.ID, Name: credential.Name, Device: credential.noticeDescription(), Devices: prev.devicesToNotify(&SignIn{}),
+		Kind: NoticeDeviceAdded, Credential: credential.ID, Name: credential.Name,
+		Device: credential.noticeDescription(), Devices: prev.devicesToNotify(&SignIn{}),
 	})
 	return decision
 }

@@ -75,15 +75,21 @@ func (q *Lose) decide(policy Policy, prev *State, cmd *Command) Decision {
 	}
 
 	next.recordLostDevice(LostDevice{
-		ID: device.ID, Name: device.Name, Model: device.Model, Serial: device.Serial, Platform: device.Platform, SystemVersion: device.SystemVersion,
+		ID: device.ID, Name: device.Name, Model: device.Model, Serial: device.Serial,
+		Platform: device.Platform, SystemVersion: device.SystemVersion,
 		Added: device.Added, LastUsed: device.LastUsed, Erased: q.Erased,
 	})
 	told := prev.devicesToNotify(&SignIn{Own: device.ID}) // not the device itself, which a stranger may have
 	next.removeCredential(policy, prev.credentialIndex(device.ID))
 	waitStarted := next.startWaitIfNoFactor(policy, prev, cmd, "")
 
-	decision := saveAndRemember(next, cmd, verdict{outcome: Done, credential: device.ID, key: device, subject: device.ID})
-	decision.addNotices(cmd, Notice{Kind: NoticeDeviceLost, Credential: device.ID, Name: device.Name, Device: device.noticeDescription(), Devices: told})
+	decision := saveAndRemember(next, cmd, verdict{
+		outcome: Done, credential: device.ID, key: device, subject: device.ID,
+	})
+	decision.addNotices(cmd, Notice{
+		Kind: NoticeDeviceLost, Credential: device.ID, Name: device.Name,
+		Device: device.noticeDescription(), Devices: told,
+	})
 	if waitStarted {
 		decision.notifyOfRemovalWait(cmd, prev)
 	}

@@ -123,8 +123,10 @@ func (q *AddPhone) fingerprint() (kind uint8, about uint64) {
 func (q *AddPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
 	next := nextState(prev, cmd)
 	result := verdict{subject: q.Phone.ID}
-	unproved := prev.needsStepUp(policy, q.SignIn, next.Time) || q.Guarded && prev.lacksProofToAdd(policy, cmd, q.SignIn)
-	if unproved && cmd.Strict { // before the numbers are compared: else the outcome tells whether a guessed number is right
+	unproved := prev.needsStepUp(policy, q.SignIn, next.Time) ||
+		q.Guarded && prev.lacksProofToAdd(policy, cmd, q.SignIn)
+	// before the numbers are compared: else the outcome tells whether a guessed number is right
+	if unproved && cmd.Strict {
 		result.outcome = StepUp
 		return saveAndRemember(next, cmd, result)
 	}
@@ -175,7 +177,8 @@ func (s *State) removePendingPhones() {
 // needsStepUp reports whether a change must be refused because the policy requires a recent second-factor proof, and
 // signInID doesn't provide one. It is false for an account that has no factor.
 func (s *State) needsStepUp(policy Policy, signInID string, now Time) bool {
-	if policy.StepUpMinutes == 0 || !s.hasSeedFactor() && s.VerifiedPhones() == 0 && len(s.BackupCodes.Left) == 0 && len(s.Passkeys.List) == 0 {
+	if policy.StepUpMinutes == 0 ||
+		!s.hasSeedFactor() && s.VerifiedPhones() == 0 && len(s.BackupCodes.Left) == 0 && len(s.Passkeys.List) == 0 {
 		return false
 	}
 	return !s.hasFreshProof(signInID, Time(policy.StepUpMinutes)*60*1000, now)
@@ -223,7 +226,8 @@ func (q *EditPhone) decide(policy Policy, prev *State, cmd *Command) Decision {
 		(q.Guarded || prev.Passkeys.Only) && prev.lacksProofToAdd(policy, cmd, q.SignIn):
 		result.outcome = StepUp
 		return saveAndRemember(next, cmd, result)
-	case q.Remove && phone.Verified != 0 && prev.VerifiedPhones() == 1 && !prev.canRemoveLastPhone(policy, cmd, q.SignIn):
+	case q.Remove && phone.Verified != 0 && prev.VerifiedPhones() == 1 &&
+		!prev.canRemoveLastPhone(policy, cmd, q.SignIn):
 		result.outcome = LastPhone
 		return saveAndRemember(next, cmd, result)
 	}
@@ -264,7 +268,8 @@ func (s *State) canRemoveLastPhone(policy Policy, cmd *Command, signInID string)
 		return false
 	}
 
-	return s.hasFreshProof(signInID, policy.maxProofAge(), committedTime(s, cmd)) || s.hasPasskeyApproval(policy, cmd, signInID)
+	return s.hasFreshProof(signInID, policy.maxProofAge(), committedTime(s, cmd)) ||
+		s.hasPasskeyApproval(policy, cmd, signInID)
 }
 
 // phoneRemovedTexts returns the text messages that announce a phone's removal. They go to all verified phones,
@@ -277,7 +282,10 @@ func (s *State) phoneRemovedTexts(policy Policy, removed *Phone, now Time) (list
 	}
 	for i := range s.Phones {
 		if phone := &s.Phones[i]; phone.Verified != 0 {
-			notice := Notice{Kind: NoticeTell, About: NoticePhoneRemoved, Phone: phone.ID, Number: phone.Number, Expires: now + TellFor}
+			notice := Notice{
+				Kind: NoticeTell, About: NoticePhoneRemoved, Phone: phone.ID, Number: phone.Number,
+				Expires: now + TellFor,
+			}
 			if phone.ID != removed.ID {
 				notice.Masked = removed.Masked()
 			}

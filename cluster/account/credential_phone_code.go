@@ -121,7 +121,8 @@ func (q *VerifyPhone) decide(policy Policy, prev *State, cmd *Command) Decision 
 	case prev.Phones[i].Verified != 0:
 		result.outcome = Exists
 		return saveAndRemember(next, cmd, result)
-	case code == 0, policy.Level >= levelPendingPhoneCodesExpire && policy.isTooLateToConfirm(cmd, prev.Phones[i].Added, next.Time):
+	case code == 0,
+		policy.Level >= levelPendingPhoneCodesExpire && policy.isTooLateToConfirm(cmd, prev.Phones[i].Added, next.Time):
 		result.outcome = Ended // whatever was typed, so nothing is charged
 		return saveAndRemember(next, cmd, result)
 	}
@@ -146,7 +147,9 @@ func (q *VerifyPhone) decide(policy Policy, prev *State, cmd *Command) Decision 
 
 	next = next.withPhoneVerified(i)
 	phone := &next.Phones[i]
-	added := Notice{Kind: NoticePhoneAdded, Phone: phone.ID, Masked: phone.Masked(), Devices: prev.devicesToNotify(&SignIn{})}
+	added := Notice{
+		Kind: NoticePhoneAdded, Phone: phone.ID, Masked: phone.Masked(), Devices: prev.devicesToNotify(&SignIn{}),
+	}
 	result.outcome, result.credential = Accepted, phone.ID
 	if q.Protect != nil {
 		return q.protectWithVerifiedPhone(policy, prev, next, cmd, result, added)
@@ -181,7 +184,9 @@ func (s *State) VerifiedWith(id string, at Time) *State {
 
 // protectWithVerifiedPhone turns two-factor protection on with the phone that was just verified. next is the new state,
 // which has the phone.
-func (q *VerifyPhone) protectWithVerifiedPhone(policy Policy, prev, next *State, cmd *Command, result verdict, added Notice) Decision {
+func (q *VerifyPhone) protectWithVerifiedPhone(
+	policy Policy, prev, next *State, cmd *Command, result verdict, added Notice,
+) Decision {
 	change := turnOnProtection(policy, next, cmd, q.Protect)
 	switch change.outcome {
 	case Stale:

@@ -58,7 +58,9 @@ func (q *Resync) decide(policy Policy, prev *State, cmd *Command) Decision {
 		}
 		i := prev.credentialIndex(credential.ID)
 		next.acceptCode(policy, i, step+1, cmd)
-		return saveAndRemember(next, cmd, verdict{outcome: Accepted, credential: credential.ID, key: &next.Credentials[i], macs: q.MACs})
+		return saveAndRemember(next, cmd, verdict{
+			outcome: Accepted, credential: credential.ID, key: &next.Credentials[i], macs: q.MACs,
+		})
 	}
 	next.chargeFailure(prev.attemptCost(""), next.Time)
 	return saveAndRemember(next, cmd, verdict{outcome: outcome, key: credential, macs: q.MACs})

@@ -149,7 +149,8 @@ func (d *Decision) endProofsAndTheirSeeds(policy Policy, cmd *Command, prev *Sta
 	d.endAllProofs(policy, cmd, prev, "")
 	if next := d.Next; next.hasFactor() {
 		d.reportRemovedSeeds(cmd, next.removeSeeds(policy, func(credential Credential) bool {
-			return credential.Unused && credential.ID != next.Invitation.Credential && !slices.Contains(spared, credential.ID)
+			return credential.Unused && credential.ID != next.Invitation.Credential &&
+				!slices.Contains(spared, credential.ID)
 		}))
 	}
 }

@@ -52,10 +52,12 @@ func (s *State) isBarredUnder(policy Policy, by string) bool {
 // an app and can unlock it has both factors. The wait gives the owner time to notice an app that somebody else has
 // added.
 func (s *State) WebResetFrom(policy Policy, credential *Credential) Time {
-	if !credential.IsWebApp() || !credential.Locked || !policy.AllowWebReset || policy.IsOfficer || policy.PasskeyRequired || !policy.ShowsCodes(credential) || s.isBarred(credential.ID) {
+	if !credential.IsWebApp() || !credential.Locked || !policy.AllowWebReset || policy.IsOfficer ||
+		policy.PasskeyRequired || !policy.ShowsCodes(credential) || s.isBarred(credential.ID) {
 		return 0
 	}
-	return credential.Added + Time(orDefaultCapped(policy.WebResetDays, DefaultWebResetDays, MaxRecoveryDays))*24*60*60*1000
+	return credential.Added +
+		Time(orDefaultCapped(policy.WebResetDays, DefaultWebResetDays, MaxRecoveryDays))*24*60*60*1000
 }
 
 // refusesWebReset reports whether the device is a web app that may not request a password reset now. That is so if

@@ -29,8 +29,8 @@ func (s *State) validateInheritedMethods(v *validation) {
 
 	for _, inherited := range s.Inherited {
 		v.checkText("inherited method", inherited.Credential, 1, MaxID)
-		v.check(isFactorMethod(inherited.Method) && inherited.Until > 0 && inherited.Until <= MaxTime, "inherited method",
-			"has inconsistent or invalid fields")
+		v.check(isFactorMethod(inherited.Method) && inherited.Until > 0 && inherited.Until <= MaxTime,
+			"inherited method", "has inconsistent or invalid fields")
 	}
 }
 
@@ -43,7 +43,8 @@ func (s *State) ListInheritedMethods(policy Policy, credentialID string, now Tim
 
 	hasRecord := false
 	for _, inherited := range s.Inherited {
-		if inherited.Until = s.findEndOfWait(inherited, now); inherited.Credential != credentialID || now >= inherited.Until {
+		if inherited.Until = s.findEndOfWait(inherited, now); inherited.Credential != credentialID ||
+			now >= inherited.Until {
 			continue
 		}
 		hasRecord = true
@@ -56,7 +57,8 @@ func (s *State) ListInheritedMethods(policy Policy, credentialID string, now Tim
 	}
 
 	// A device's signature is worth what its codes are. So is a browser that became trusted at an earlier level.
-	if credential := s.Find(credentialID); credential != nil && credential.Kind == Device || s.Browser(credentialID) != nil && !hasRecord {
+	if credential := s.Find(credentialID); credential != nil && credential.Kind == Device ||
+		s.Browser(credentialID) != nil && !hasRecord {
 		methods = append(methods, methodOTP)
 	}
 	return methods, waitsUntil
@@ -96,7 +98,8 @@ func (d *Decision) updateInheritedMethods(policy Policy, prev *State, cmd *Comma
 	if len(next.Inherited) > 0 {
 		next.Inherited = slices.Clone(next.Inherited)
 		for i, inherited := range next.Inherited {
-			if credential := next.Find(inherited.Credential); credential != nil && !credential.Unused { // this may have been its first code
+			// this may have been its first code
+			if credential := next.Find(inherited.Credential); credential != nil && !credential.Unused {
 				next.Inherited[i].Until = prev.findEndOfWait(inherited, next.Time)
 			}
 		}

@@ -213,7 +213,8 @@ func (d *Decision) addEntry(operation, key, subject string) {
 		return
 	}
 	entry := *d.Entry
-	entry.Operation, entry.Key, entry.KeyVersion, entry.Subject, entry.MACs, entry.Coalesced = operation, key, 1, subject, 1, 0
+	entry.Operation, entry.Key, entry.KeyVersion, entry.Subject, entry.MACs, entry.Coalesced =
+		operation, key, 1, subject, 1, 0
 	d.Also = append(d.Also, &entry)
 }
 

@@ -57,10 +57,12 @@ func (s *State) Enter(epoch Epoch) *State {
 	next.Attempts.Charge = max(next.Attempts.Charge, Budget) // the next wrong code begins the delays
 	next.SignIns, next.Browsers, next.Invitation, next.Pass = nil, Browsers{}, Invitation{}, Pass{}
 	next.Access = Access{Next: s.Access.Next}
-	if next.BackupCodes.Left = nil; s.hasFactor() && !next.hasFactor() { // any may have been used. The account stays closed
+	// any may have been used. The account stays closed
+	if next.BackupCodes.Left = nil; s.hasFactor() && !next.hasFactor() {
 		next.Removable = epoch.Gap + DefaultRemovalDays*24*60*60*1000
 	}
-	if epoch.EndsRemovals && next.hasFactor() { // the owner may have stopped it. The next request begins a wait, and tells them
+	// the owner may have stopped it. The next request begins a wait, and tells them
+	if epoch.EndsRemovals && next.hasFactor() {
 		next.Removable = 0
 	} else if next.Removable > 0 { // the wait begins again, and the account stays closed
 		next.Removable = max(next.Removable, epoch.Gap+DefaultRemovalDays*24*60*60*1000)
@@ -116,11 +118,13 @@ func (e Epoch) Unjudged(state *State, device string, now Time) (until Time) {
 
 	usual := e.CodesFrom(DecoyParams.Period)
 	until = usual
-	if state != nil && slices.ContainsFunc(state.Credentials, func(c Credential) bool { return device == "" || c.ID == device }) {
+	if state != nil &&
+		slices.ContainsFunc(state.Credentials, func(c Credential) bool { return device == "" || c.ID == device }) {
 		until = 0
 		for i := range state.Credentials {
 			credential := &state.Credentials[i]
-			if period := credential.Params.Period; (device == "" || credential.ID == device) && credential.Params.Mode == otp.TOTP && credential.Watermark == lastStepInGap(e.Gap, period) {
+			if period := credential.Params.Period; (device == "" || credential.ID == device) &&
+				credential.Params.Mode == otp.TOTP && credential.Watermark == lastStepInGap(e.Gap, period) {
 				until = max(until, e.CodesFrom(period)+Time(max(-credential.Drift-skewSteps, 0))*Time(period)*1000)
 			}
 		}

@@ -46,7 +46,10 @@ func (s *State) EnterRotation(rotation Rotation) *State {
 	}
 
 	next := *s
-	next.KeyVersions = KeyVersions{Present: rotation.Version, Former: s.KeyVersions.Present, LastCode: s.Channels.Made, LastStepCode: s.TwoStep.Made}
+	next.KeyVersions = KeyVersions{
+		Present: rotation.Version, Former: s.KeyVersions.Present, LastCode: s.Channels.Made,
+		LastStepCode: s.TwoStep.Made,
+	}
 	next.Browsers = Browsers{}
 	next.liftSuspensions(func(id string) bool { return s.Browser(id) != nil })
 	kept := s.VetoLinks(s.Time)
@@ -163,13 +166,14 @@ func (s *State) ExposedCredentials(until Time) (ids []string) {
 	return ids
 }
 
-// ApplyRotation completes a decision about prev in a cluster whose keys have been rotated. A new record gets the present
-// version, and each log entry names the version that was used.
+// ApplyRotation completes a decision about prev in a cluster whose keys have been rotated. A new record gets the
+// present version, and each log entry names the version that was used.
 func (d *Decision) ApplyRotation(rotation Rotation, prev *State, cmd *Command) {
 	if rotation.Version == 0 {
 		return
 	}
-	if cmd.FingerprintKey != 0 && cmd.FingerprintKey < rotation.Version { // the node evaluated an attempt before it knew of the rotation
+	// the node evaluated an attempt before it knew of the rotation
+	if cmd.FingerprintKey != 0 && cmd.FingerprintKey < rotation.Version {
 		*d = staleDecision
 		return
 	}

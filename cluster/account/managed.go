@@ -153,13 +153,14 @@ func (*Manage) decide(policy Policy, prev *State, cmd *Command) Decision {
 	}
 	decision := saveState(next, cmd, verdict{outcome: Done})
 	if next.Management.From > next.Time {
-		decision.notifyDevicesAndPhones(cmd, next, Notice{Kind: NoticeManaged, Ready: next.Management.From}, next.Management.From)
+		decision.notifyDevicesAndPhones(cmd, next,
+			Notice{Kind: NoticeManaged, Ready: next.Management.From}, next.Management.From)
 	}
 	return decision
 }
 
-// notifyDevicesAndPhones sends the notice about to the front-end, for the devices of state, and as a text message to the
-// phones of state. A text message that can't be sent by the time until is dropped.
+// notifyDevicesAndPhones sends the notice about to the front-end, for the devices of state, and as a text message to
+// the phones of state. A text message that can't be sent by the time until is dropped.
 func (d *Decision) notifyDevicesAndPhones(cmd *Command, state *State, about Notice, until Time) {
 	about.Devices = state.devicesToNotify(&SignIn{})
 	d.addNotices(cmd, about)
@@ -173,7 +174,9 @@ func (s *State) isLeaverDeletion(policy Policy, cmd *Command, signInID string) b
 	if s.Management.Erase != 0 {
 		return at < s.Management.Erase
 	}
-	return s.ManagedAt(policy, at) && (s.mustWaitToRemove(policy, cmd, signInID) || s.needsOfficerReset(policy, at) && !policy.OpenEnrolment && !s.isRemovalWaitOver(at))
+	return s.ManagedAt(policy, at) &&
+		(s.mustWaitToRemove(policy, cmd, signInID) ||
+			s.needsOfficerReset(policy, at) && !policy.OpenEnrolment && !s.isRemovalWaitOver(at))
 }
 
 // scheduleLeaverErasure suspends the account of an employee who has left, and schedules its erasure. The account is
@@ -192,6 +195,7 @@ func (s *State) scheduleLeaverErasure(policy Policy, cmd *Command) Decision {
 	decision := saveAndRemember(next, cmd, verdict{outcome: NotYet, retryAt: next.Management.Erase})
 	decision.addNotices(cmd, cancelled...)
 	decision.endPendingWaysIn(policy, cmd, s, "", "by a deletion")
-	decision.notifyDevicesAndPhones(cmd, next, Notice{Kind: NoticeLeft, Ready: next.Management.Erase}, next.Management.Erase)
+	decision.notifyDevicesAndPhones(cmd, next, Notice{Kind: NoticeLeft, Ready: next.Management.Erase},
+		next.Management.Erase)
 	return decision
 }

@@ -77,7 +77,8 @@ func (s *State) Invited(policy Policy, token string, at Time) Outcome {
 		return NotInvited
 	}
 	switch invitation, at := &s.Invitation, max(at, s.Time); {
-	case !invitation.Open(at) || sha256.Sum256([]byte(token)) != invitation.Hash, !invitation.Reset && !s.Invitable(policy, at):
+	case !invitation.Open(at) || sha256.Sum256([]byte(token)) != invitation.Hash,
+		!invitation.Reset && !s.Invitable(policy, at):
 		return NotInvited
 	case s.Suspended != 0:
 		return Suspended
@@ -131,7 +132,8 @@ func (s *State) endUsedInvitation() {
 	if invitation.Expires == 0 {
 		return
 	}
-	if credential := s.Find(invitation.Credential); credential != nil && !credential.Unused || !invitation.Reset && s.hasFactor() {
+	if credential := s.Find(invitation.Credential); credential != nil && !credential.Unused ||
+		!invitation.Reset && s.hasFactor() {
 		*invitation = Invitation{}
 	}
 }

@@ -36,7 +36,8 @@ type Pass struct {
 func (s *State) validatePass(v *validation) {
 	pass := &s.Pass
 	v.check(len(pass.Left) <= MaxPassCodes && (pass.Added != 0 || len(pass.Left) == 0), "pass", "has too many codes")
-	v.check(pass.Added >= 0 && pass.From >= pass.Added && pass.Expires >= pass.From && pass.Expires <= MaxTime+MaxRecovery && pass.LastUsed >= 0,
+	v.check(pass.Added >= 0 && pass.From >= pass.Added && pass.Expires >= pass.From &&
+		pass.Expires <= MaxTime+MaxRecovery && pass.LastUsed >= 0,
 		"pass", "its times are out of bounds")
 	v.check(!s.Phantom || pass.Added == 0, "phantom", "has a pass")
 }
@@ -51,7 +52,8 @@ func (x *Pass) HasCode(proof []byte) bool {
 
 // hasWorkingPass reports whether a code of the pass could finish the sign-in.
 func (s *State) hasWorkingPass(signIn *SignIn) bool {
-	return len(s.Pass.Left) > 0 && s.Pass.IsOpen(signIn.Begun) && s.Pass.From < signIn.Expires && s.SuspendedAt(PassID) == 0 && takesPass(signIn)
+	return len(s.Pass.Left) > 0 && s.Pass.IsOpen(signIn.Begun) && s.Pass.From < signIn.Expires &&
+		s.SuspendedAt(PassID) == 0 && takesPass(signIn)
 }
 
 // takesPass reports whether a temporary pass may finish the sign-in. It can't authorise a change or a password reset.
@@ -92,8 +94,12 @@ func (q *IssuePass) decide(policy Policy, prev *State, cmd *Command) Decision {
 	next.endProofsOf(PassID, "") // the new pass has the id of the old one
 	from := next.Time + policy.resetWait()
 	next.Pass = Pass{Left: q.Codes, Added: next.Time, From: from, Expires: from + Time(q.Hours)*60*60*1000}
-	decision := saveState(next, cmd, verdict{outcome: Done, subject: PassID, detail: fmt.Sprintf("%d codes for %d hours", len(q.Codes), q.Hours)})
-	issued := Notice{Kind: NoticePassIssued, Ready: from, Expires: next.Pass.Expires, Link: next.passVetoLink(next.Time)}
+	decision := saveState(next, cmd, verdict{
+		outcome: Done, subject: PassID, detail: fmt.Sprintf("%d codes for %d hours", len(q.Codes), q.Hours),
+	})
+	issued := Notice{
+		Kind: NoticePassIssued, Ready: from, Expires: next.Pass.Expires, Link: next.passVetoLink(next.Time),
+	}
 	decision.notifyDevicesAndPhones(cmd, next, issued, next.Pass.Expires)
 	return decision
 }

@@ -61,7 +61,8 @@ func (q *Reset) decide(policy Policy, prev *State, cmd *Command) Decision {
 	decision.Entry.Detail = "credentials removed: " + strings.Join(ended, " ")
 
 	next.Invitation = Invitation{Hash: q.Invitation, From: from, Expires: from + InvitationLife, Reset: true}
-	decision.notifyDevicesAndPhones(cmd, decision.stateToWarn(policy, prev), Notice{Kind: NoticeReset, Ready: from, Link: next.resetVetoLink(next.Time)}, next.Invitation.Expires)
+	decision.notifyDevicesAndPhones(cmd, decision.stateToWarn(policy, prev),
+		Notice{Kind: NoticeReset, Ready: from, Link: next.resetVetoLink(next.Time)}, next.Invitation.Expires)
 	return decision
 }
 
@@ -141,7 +142,8 @@ func (q *Reset) removeCredentials(policy Policy, next *State) (ended []string) {
 	next.removePendingPhones()
 
 	next.Phones = copyWithout(next.Phones, func(x Phone) bool { return ends(x.ID) })
-	if enrolment := &next.Enrolment; enrolment.Mode == TwoFactor && next.VerifiedPhones() == 0 { // protection needs a phone
+	// protection needs a phone
+	if enrolment := &next.Enrolment; enrolment.Mode == TwoFactor && next.VerifiedPhones() == 0 {
 		if enrolment.Mode, enrolment.Since, enrolment.Link, enrolment.Until = Unprotected, 0, nil, 0; enrolment.Born {
 			enrolment.Mode = Pending
 		}

@@ -203,7 +203,8 @@ func (k NoticeKind) Gateway() bool { return k == NoticeSend || k == NoticeTell }
 // signInNotice returns a notice that is filled in with the details of a sign-in.
 func signInNotice(kind NoticeKind, signIn *SignIn) Notice {
 	return Notice{
-		Kind: kind, SignIn: signIn.ID, Nonce: signIn.Nonce, Purpose: signIn.Purpose, Expires: signIn.Expires, Device: signIn.Device, Place: signIn.Place,
+		Kind: kind, SignIn: signIn.ID, Nonce: signIn.Nonce, Purpose: signIn.Purpose, Expires: signIn.Expires,
+		Device: signIn.Device, Place: signIn.Place,
 		Reason: signIn.Reason, Service: signIn.Service,
 	}
 }
@@ -216,7 +217,10 @@ func (d *Decision) addNotices(cmd *Command, notices ...Notice) {
 	}
 	for _, notice := range notices {
 		notice.Account, notice.Time = cmd.Account, Time(d.Entry.Time)
-		parts := []string{"strongroom/notice/v1", string(cmd.Salt), cmd.Account, notice.Kind.String(), message.Uint64(uint64(notice.Time))}
+		parts := []string{
+			"strongroom/notice/v1", string(cmd.Salt), cmd.Account, notice.Kind.String(),
+			message.Uint64(uint64(notice.Time)),
+		}
 		if count := d.countNotices(notice.Kind); count > 0 { // several notices of one kind
 			parts = append(parts, message.Uint64(count))
 		}

@@ -15,8 +15,12 @@ func (d *Decision) addNoticeDetails(policy Policy, prev *State, cmd *Command) {
 
 	isFirstProof := d.Result.Outcome == Accepted && prev.hasOnlyUntriedFactor(d.Next.Time)
 	for i := range prev.Credentials {
-		if credential := d.Next.Find(prev.Credentials[i].ID); prev.Credentials[i].Unused && credential != nil && !credential.Unused {
-			d.addNotices(cmd, Notice{Kind: NoticeSeedConfirmed, Credential: credential.ID, Name: credential.Name, Device: credential.noticeDescription()})
+		if credential := d.Next.Find(prev.Credentials[i].ID); prev.Credentials[i].Unused &&
+			credential != nil && !credential.Unused {
+			d.addNotices(cmd, Notice{
+				Kind: NoticeSeedConfirmed, Credential: credential.ID, Name: credential.Name,
+				Device: credential.noticeDescription(),
+			})
 			isFirstProof = isFirstProof || !prev.hasFactor()
 		}
 	}

@@ -84,7 +84,10 @@ func (s *State) removePasskeys(gone func(id string) bool) {
 }
 
 func (s *State) passkeyNotice(kind NoticeKind, passkey *Passkey) Notice {
-	return Notice{Kind: kind, Credential: passkey.ID, Name: passkey.Name, Device: NewDevice{Kind: "passkey"}, Devices: s.devicesToNotify(&SignIn{})}
+	return Notice{
+		Kind: kind, Credential: passkey.ID, Name: passkey.Name, Device: NewDevice{Kind: "passkey"},
+		Devices: s.devicesToNotify(&SignIn{}),
+	}
 }
 
 // AddPasskey adds the passkey that a browser has created. If the account has it already, the outcome is Exists, with its id.
@@ -129,7 +132,8 @@ func (q *AddPasskey) Passkey(policy Policy, state *State) (Passkey, error) {
 		err = policy.checkAuthenticatorFlags(made.Flags)
 	}
 	passkey := Passkey{
-		ID: q.ID, Name: q.Name, Handle: made.ID, RPID: policy.PasskeyRPID, Algorithm: int(made.Key.Algorithm), PublicKey: made.Key.Public,
+		ID: q.ID, Name: q.Name, Handle: made.ID, RPID: policy.PasskeyRPID,
+		Algorithm: int(made.Key.Algorithm), PublicKey: made.Key.Public,
 		Synced: made.BackupEligible, Counter: made.Counter, Transports: q.Transports,
 	}
 	if made.AAGUID != [16]byte{} {
@@ -210,7 +214,8 @@ func (q *AddPasskey) storePasskey(policy Policy, prev *State, cmd *Command, pass
 	}
 	added := prev.passkeyNotice(NoticeDeviceAdded, &passkey)
 	if passkey.IsWaiting(next.Time) {
-		added.Ready, added.Link, result.detail = passkey.WaitsUntil, prev.passkeyVetoLink(&passkey), result.detail+", with a wait"
+		added.Ready, added.Link, result.detail =
+			passkey.WaitsUntil, prev.passkeyVetoLink(&passkey), result.detail+", with a wait"
 	}
 
 	decision := saveAndRemember(next, cmd, result)
@@ -220,7 +225,9 @@ func (q *AddPasskey) storePasskey(policy Policy, prev *State, cmd *Command, pass
 
 // decidePasskeyRemoval removes a passkey. With lost set, it remembers the passkey as lost, and never waits: see
 // startWaitIfNoFactor.
-func (s *State) decidePasskeyRemoval(policy Policy, cmd *Command, passkey *Passkey, signInID string, lost *Lose) Decision {
+func (s *State) decidePasskeyRemoval(
+	policy Policy, cmd *Command, passkey *Passkey, signInID string, lost *Lose,
+) Decision {
 	next := nextState(s, cmd)
 	next.removePasskeys(func(id string) bool { return id == passkey.ID })
 	result := verdict{subject: passkey.ID}
@@ -237,8 +244,12 @@ func (s *State) decidePasskeyRemoval(policy Policy, cmd *Command, passkey *Passk
 
 	kind, waitStarted := NoticeDeviceRemoved, false
 	if lost != nil {
-		next.recordLostDevice(LostDevice{ID: passkey.ID, Name: passkey.Name, Added: passkey.Added, LastUsed: passkey.LastUsed, Erased: lost.Erased, Passkey: true})
-		next.SignIns = copyWithout(next.SignIns, func(x SignIn) bool { return x.By == passkey.ID }) // its finder may have signed in
+		next.recordLostDevice(LostDevice{
+			ID: passkey.ID, Name: passkey.Name, Added: passkey.Added, LastUsed: passkey.LastUsed,
+			Erased: lost.Erased, Passkey: true,
+		})
+		// its finder may have signed in
+		next.SignIns = copyWithout(next.SignIns, func(x SignIn) bool { return x.By == passkey.ID })
 		kind, waitStarted = NoticeDeviceLost, next.startWaitIfNoFactor(policy, s, cmd, signInID)
 	}
 

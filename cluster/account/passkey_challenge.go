@@ -57,7 +57,10 @@ type Challenge struct {
 func (s *State) newChallenge(cmd *Command, begin *Begin) *Challenge {
 	s.Passkeys.Challenges++
 	serial := saltedHash(s.Salt, message.New("strongroom/passkey-serial/v1", message.Uint32(s.Epoch), message.Uint64(s.Passkeys.Challenges)))
-	challenge := &Challenge{Serial: serial, Sum: begin.ChallengeOf(cmd.Tenant, cmd.Account, serial), Action: begin.Passkey.Action, Origin: begin.Passkey.Origin}
+	challenge := &Challenge{
+		Serial: serial, Sum: begin.ChallengeOf(cmd.Tenant, cmd.Account, serial), Action: begin.Passkey.Action,
+		Origin: begin.Passkey.Origin,
+	}
 	if challenge.Action != "" {
 		challenge.Change = hashChange(challenge.Action, begin.Passkey.Subject)
 	}
@@ -69,7 +72,8 @@ func (s *State) newChallenge(cmd *Command, begin *Begin) *Challenge {
 func (q *Begin) ChallengeOf(tenant, account, serial string) []byte {
 	request := q.Passkey
 	signed := message.New("strongroom/passkey-challenge/v1", tenant, account, q.SignIn,
-		strings.ReplaceAll(q.Purpose.String(), "-", "_"), request.Action, request.Subject, string(request.Random), serial)
+		strings.ReplaceAll(q.Purpose.String(), "-", "_"), request.Action, request.Subject,
+		string(request.Random), serial)
 	if request.Origin != "" {
 		signed = append(signed, message.New(request.Origin)...)
 	}
@@ -142,7 +146,8 @@ func (c *Command) changeToSign(state *State) (action, subject, signInID string) 
 // hasFreshPasskeyProof reports whether a passkey has finished this sign-in recently, and can still be trusted.
 func (s *State) hasFreshPasskeyProof(signInID string, within, now Time) bool {
 	signIn := s.SignIn(signInID)
-	return signIn != nil && signIn.Challenge != nil && signIn.Challenge.Signed && now-signIn.Ended < within && s.Passkey(signIn.By) != nil && !s.isSuspended(signIn.By)
+	return signIn != nil && signIn.Challenge != nil && signIn.Challenge.Signed && now-signIn.Ended < within &&
+		s.Passkey(signIn.By) != nil && !s.isSuspended(signIn.By)
 }
 
 // hasPasskeyApproval reports whether the owner's passkey has signed for this very command in the sign-in.

@@ -66,7 +66,9 @@ func (d *Decision) notifyOfKeysOnlyChange(policy Policy, cmd *Command, prev *Sta
 
 // UsablePasskeys counts the passkeys that policy takes and that aren't suspended.
 func (s *State) UsablePasskeys(policy Policy) int {
-	return len(copyWithout(s.Passkeys.List, func(k Passkey) bool { return !policy.Takes(&k) || s.SuspendedAt(k.ID) != 0 }))
+	return len(copyWithout(s.Passkeys.List, func(k Passkey) bool {
+		return !policy.Takes(&k) || s.SuspendedAt(k.ID) != 0
+	}))
 }
 
 // addsNonPasskey reports whether the command adds a credential other than a passkey, or turns on a protection scheme

@@ -71,7 +71,9 @@ func (p PasskeyPolicy) Takes(passkey *Passkey) bool {
 
 // expectedClientData is what a browser's response must contain in this sign-in.
 func (p PasskeyPolicy) expectedClientData(signIn *SignIn) webauthn.Expected {
-	return webauthn.Expected{RPID: p.PasskeyRPID, Origins: signIn.Challenge.narrowOrigins(p.PasskeyOrigins), Challenge: signIn.Challenge.Sum}
+	return webauthn.Expected{
+		RPID: p.PasskeyRPID, Origins: signIn.Challenge.narrowOrigins(p.PasskeyOrigins), Challenge: signIn.Challenge.Sum,
+	}
 }
 
 // expectedAssertion returns what a WebAuthn assertion must contain in this sign-in. A browser sign-in also accepts the
@@ -96,9 +98,9 @@ func (p PasskeyPolicy) checkAuthenticatorFlags(flags webauthn.Flags) error {
 	return nil
 }
 
-// IsEveryCodeRefusedByPolicy reports whether cmd is an attempt with a code where the policy requires a passkey. The node
-// then skips the comparison, so the refusal is logged without counting towards the lockout. s may be nil, and policy.Level
-// must be set.
+// IsEveryCodeRefusedByPolicy reports whether cmd is an attempt with a code where the policy requires a passkey. The
+// node then skips the comparison, so the refusal is logged without counting towards the lockout. s may be nil, and
+// policy.Level must be set.
 func (s *State) IsEveryCodeRefusedByPolicy(policy Policy, cmd *Command) bool {
 	return policy.Level >= LevelSignInFacts && s.isRefusedAsNonPasskey(policy, cmd)
 }
@@ -118,7 +120,8 @@ func (s *State) isRefusedAsNonPasskey(policy Policy, cmd *Command) bool {
 		signIn = s.SignIn(cmd.VerifyBackupCode.SignIn)
 	case cmd.ResetPassword != nil: // without a device, the sign-in was finished before
 		return cmd.ResetPassword.Device != ""
-	case cmd.Verify == nil && cmd.CheckBrowser == nil && cmd.CheckDevice == nil && cmd.VerifyAppPassword == nil && cmd.VerifyTwoStep == nil:
+	case cmd.Verify == nil && cmd.CheckBrowser == nil && cmd.CheckDevice == nil && cmd.VerifyAppPassword == nil &&
+		cmd.VerifyTwoStep == nil:
 		return false
 	}
 	return signIn == nil || signIn.Purpose != ForChange

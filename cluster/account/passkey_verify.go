@@ -54,9 +54,12 @@ func (q *VerifyPasskey) decide(policy Policy, prev *State, cmd *Command) Decisio
 		return saveAndRemember(next, cmd, result)
 	}
 
-	passkey := prev.findPasskey(func(k Passkey) bool { return k.RPID == policy.PasskeyRPID && bytes.Equal(k.Handle, q.Handle) })
+	passkey := prev.findPasskey(func(k Passkey) bool {
+		return k.RPID == policy.PasskeyRPID && bytes.Equal(k.Handle, q.Handle)
+	})
 	key := cmp.Or(passkey, &decoyPasskey)
-	flags, err := webauthn.Assert(policy.expectedAssertion(signIn), webauthn.Key{Algorithm: webauthn.Algorithm(key.Algorithm), Public: key.PublicKey},
+	flags, err := webauthn.Assert(policy.expectedAssertion(signIn),
+		webauthn.Key{Algorithm: webauthn.Algorithm(key.Algorithm), Public: key.PublicKey},
 		q.ClientData, q.AuthenticatorData, q.Signature)
 	if passkey == nil || len(q.User) > 0 && !bytes.Equal(q.User, prev.UserHandle()) {
 		result.outcome, result.detail = BadSignature, "the account doesn't have this passkey"
@@ -66,7 +69,8 @@ func (q *VerifyPasskey) decide(policy Policy, prev *State, cmd *Command) Decisio
 	flags.BackupEligible = flags.BackupEligible || passkey.Synced
 
 	// A synced passkey has a separate signature counter on each device, or none. Some device-bound ones have none either.
-	fell := flags.Counter < passkey.Counter || flags.Counter == passkey.Counter && passkey.Counter != 0 && !flags.BackupEligible
+	fell := flags.Counter < passkey.Counter ||
+		flags.Counter == passkey.Counter && passkey.Counter != 0 && !flags.BackupEligible
 	switch refused := policy.checkAuthenticatorFlags(flags); {
 	case err != nil:
 		result.outcome, result.detail = BadSignature, err.Error()
@@ -81,7 +85,8 @@ func (q *VerifyPasskey) decide(policy Policy, prev *State, cmd *Command) Decisio
 	case fell && !flags.BackupEligible:
 		result.outcome, result.detail = Reused, "counter fell"
 	default:
-		result.outcome, result.credential, result.detail = Accepted, passkey.ID, prev.describeAssertion(signIn.Challenge, flags, fell)
+		result.outcome, result.credential, result.detail =
+			Accepted, passkey.ID, prev.describeAssertion(signIn.Challenge, flags, fell)
 	}
 
 	var decision Decision

@@ -32,9 +32,9 @@ func (q *AddPasskey) findEndOfWait(policy Policy, prev *State, now Time) Time {
 	return now + passkeyWait
 }
 
-// isWaitingBesideOlderPasskey reports whether passkey is in its waiting period although the account has an older, usable
-// passkey that could have authorised it. PasskeyRequired refuses such a passkey, but accepts a person's first ones at
-// once.
+// isWaitingBesideOlderPasskey reports whether passkey is in its waiting period although the account has an older,
+// usable passkey that could have authorised it. PasskeyRequired refuses such a passkey, but accepts a person's first
+// ones at once.
 func (s *State) isWaitingBesideOlderPasskey(passkey *Passkey, at Time, isUsable func(*Passkey) bool) bool {
 	return passkey.IsWaiting(at) && slices.ContainsFunc(s.Passkeys.List, func(older Passkey) bool {
 		return older.Added <= passkey.Added && !older.IsWaiting(passkey.Added) && isUsable(&older)
@@ -42,7 +42,8 @@ func (s *State) isWaitingBesideOlderPasskey(passkey *Passkey, at Time, isUsable 
 }
 
 func (s *State) passkeyVetoLink(passkey *Passkey) []byte {
-	sum := sha256.Sum256(message.New("strongroom/passkey-veto/v1", string(s.Salt), message.Uint64(uint64(passkey.WaitsUntil))))
+	sum := sha256.Sum256(message.New("strongroom/passkey-veto/v1", string(s.Salt),
+		message.Uint64(uint64(passkey.WaitsUntil))))
 	return sum[:LinkSize]
 }
 

@@ -48,7 +48,8 @@ func (q *ChangePassword) fingerprint() (kind uint8, about uint64) {
 func (q *ChangePassword) decide(policy Policy, prev *State, cmd *Command) Decision {
 	next := nextState(prev, cmd)
 	if device := prev.Find(q.Device); q.Device != "" && (device == nil || device.Kind != Device) &&
-		(policy.Level < levelPasswordChangeSuspends || device == nil && q.Device != BackupCodesID && prev.Passkey(q.Device) == nil) {
+		(policy.Level < levelPasswordChangeSuspends ||
+			device == nil && q.Device != BackupCodesID && prev.Passkey(q.Device) == nil) {
 		return saveAndRemember(next, cmd, verdict{outcome: NotFound, subject: q.Device})
 	}
 
@@ -85,7 +86,9 @@ func (q *ChangePassword) decide(policy Policy, prev *State, cmd *Command) Decisi
 		decision.Entry.Detail = strings.Join(detail, " ")
 	}
 
-	notices = append(notices, Notice{Kind: NoticePasswordChanged, Credential: q.Device, Devices: prev.devicesToNotify(&SignIn{})})
+	notices = append(notices, Notice{
+		Kind: NoticePasswordChanged, Credential: q.Device, Devices: prev.devicesToNotify(&SignIn{}),
+	})
 	decision.addNotices(cmd, notices...)
 	if q.Security || policy.Level >= levelNewPasswordEndsProofs {
 		decision.endAllProofs(policy, cmd, prev, q.SignIn)
@@ -116,8 +119,10 @@ func (q *ChangePassword) suspendOtherCredentials(policy Policy, next *State) (su
 	}
 
 	for _, id := range ids {
-		spared := id == q.Device || id == prover || hasSameSeed(next.Find(id), next.Find(q.Device)) || hasSameSeed(next.Find(id), next.Find(prover))
-		if policy.Level >= levelPasswordChangeSuspends && !spared && next.hasCredential(id) && next.SuspendedAt(id) == 0 {
+		spared := id == q.Device || id == prover || hasSameSeed(next.Find(id), next.Find(q.Device)) ||
+			hasSameSeed(next.Find(id), next.Find(prover))
+		if policy.Level >= levelPasswordChangeSuspends && !spared && next.hasCredential(id) &&
+			next.SuspendedAt(id) == 0 {
 			next.Suspensions = append(slices.Clip(next.Suspensions), Suspension{id, next.Time})
 			suspended = append(suspended, id)
 		}
@@ -202,7 +207,8 @@ func (q *ResetPassword) decide(policy Policy, prev *State, cmd *Command) Decisio
 			result.outcome = RefusedByPolicy
 		case signIn.End == Verified && (signIn.Granted || signIn.By == signIn.Own):
 			result.outcome = Ended
-		case !prev.Fresh(q.SignIn, GrantLife, next.Time) && !prev.hasFreshPasskeyProof(q.SignIn, GrantLife, next.Time) || prev.Phantom:
+		case !prev.Fresh(q.SignIn, GrantLife, next.Time) &&
+			!prev.hasFreshPasskeyProof(q.SignIn, GrantLife, next.Time) || prev.Phantom:
 			result.outcome = StepUp // it isn't verified yet, or that was too long ago
 		default:
 			result.outcome = Done
@@ -219,7 +225,8 @@ func (q *ResetPassword) decide(policy Policy, prev *State, cmd *Command) Decisio
 			result.outcome = BadSignature
 		case prev.isBarredUnder(policy, device.ID):
 			result.outcome = Suspended
-		case signIn.Own != device.ID || !policy.ShowsCodes(device): // only the device on which the person signs in may ask
+		case signIn.Own != device.ID || !policy.ShowsCodes(device):
+			// only the device on which the person signs in may ask
 			result.outcome = NotEligible
 		case policy.Reset.LocalPresence && !q.Present, prev.refusesWebReset(policy, device, q.Present, next.Time):
 			result.outcome = RefusedByPolicy

@@ -70,8 +70,8 @@ func (q *SetPerson) decide(policy Policy, prev *State, cmd *Command) Decision {
 	return saveAndRemember(next, cmd, verdict{outcome: outcome})
 }
 
-// checkID returns Done if the account is linked to this person's id already, or may be. prev is nil if the command creates
-// the account.
+// checkID returns Done if the account is linked to this person's id already, or may be. prev is nil if the command
+// creates the account.
 func (q *SetPerson) checkID(policy Policy, prev *State, cmd *Command) Outcome {
 	exists := prev != nil
 	switch {

@@ -45,7 +45,8 @@ func (q *ReturnMail) fingerprint() (kind uint8, about uint64) {
 
 func (q *ReturnMail) decide(policy Policy, prev *State, cmd *Command) Decision {
 	next := nextState(prev, cmd)
-	if invitation := &prev.Invitation; prev.Person.Mails.Count != q.Mail || invitation.Reset || invitation.Expires != q.Expires {
+	if invitation := &prev.Invitation; prev.Person.Mails.Count != q.Mail || invitation.Reset ||
+		invitation.Expires != q.Expires {
 		return saveAndRemember(next, cmd, verdict{outcome: NotFound})
 	}
 	next.Person.Mails = InvitationMails{Count: q.Mail - 1, FailedAt: next.Time}

@@ -14,8 +14,9 @@ type DirectorySuspension struct {
 
 func (s *State) validateDirectorySuspension(v *validation) {
 	suspension := s.Person.Suspension
-	v.check(suspension == DirectorySuspension{} || suspension.Since > 0 && suspension.Since <= MaxTime && s.Suspended != 0, "directory's suspension",
-		"requires a valid time and a suspended account")
+	v.check(suspension == DirectorySuspension{} ||
+		suspension.Since > 0 && suspension.Since <= MaxTime && s.Suspended != 0,
+		"directory's suspension", "requires a valid time and a suspended account")
 }
 
 // IsSuspendedByHand reports whether the account is suspended for another reason than the directory.

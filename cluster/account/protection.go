@@ -201,8 +201,8 @@ func (s *State) Protectable(policy Policy, protect *Protect, cmd *Command) Outco
 	return Done
 }
 
-// hasPhoneVerifiedSince reports whether a usable phone was verified after the given time. Callers accept that as a recent
-// second-factor proof, because adding the phone needed such a proof too, unless the account had no factor.
+// hasPhoneVerifiedSince reports whether a usable phone was verified after the given time. Callers accept that as a
+// recent second-factor proof, because adding the phone needed such a proof too, unless the account had no factor.
 func (s *State) hasPhoneVerifiedSince(since Time) bool {
 	return slices.ContainsFunc(s.Phones, func(p Phone) bool { return p.Verified > since && !s.isBarred(p.ID) })
 }

@@ -58,7 +58,8 @@ func (q *Unprotect) decide(policy Policy, prev *State, cmd *Command) Decision {
 // WayBackUntil returns the time until which the owner's link can turn two-factor protection off, or 0 if it can't.
 func (s *State) WayBackUntil(policy Policy, at Time) Time {
 	enrolment := &s.Enrolment
-	if enrolment.Mode != TwoFactor || enrolment.Born || len(enrolment.Link) == 0 || policy.NoWayBack || max(at, s.Time) >= enrolment.Until {
+	if enrolment.Mode != TwoFactor || enrolment.Born || len(enrolment.Link) == 0 || policy.NoWayBack ||
+		max(at, s.Time) >= enrolment.Until {
 		return 0
 	}
 	return enrolment.Until

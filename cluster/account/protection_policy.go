@@ -38,11 +38,14 @@ func (p EnrolmentPolicy) validate() error {
 		v := &validation{}
 		v.checkText(fmt.Sprintf("platforms[%d].name", i), platform.Name, 1, MaxPlatform)
 		errs = append(errs, v.errs...)
-		if _, ok := parseVersion(platform.Minimum); platform.Minimum != "" && (!ok || len(platform.Minimum) > MaxVersion) {
+		if _, ok := parseVersion(platform.Minimum); platform.Minimum != "" &&
+			(!ok || len(platform.Minimum) > MaxVersion) {
 			errs = append(errs, fmt.Errorf("platforms[%d].minimum: must be numbers with dots between them, at most %d bytes",
 				i, MaxVersion))
 		}
-		if slices.ContainsFunc(p.Platforms[:i], func(y Platform) bool { return strings.EqualFold(platform.Name, y.Name) }) {
+		if slices.ContainsFunc(p.Platforms[:i], func(y Platform) bool {
+			return strings.EqualFold(platform.Name, y.Name)
+		}) {
 			errs = append(errs, fmt.Errorf("platforms[%d].name: is listed twice", i))
 		}
 	}

@@ -125,7 +125,8 @@ func (r *Recovery) Running(now Time) bool {
 // logDetail describes the recovery in log entries. Its times are in Unix milliseconds, so that an auditor can check them.
 func (r *Recovery) logDetail() string {
 	format := func(t Time) string { return strconv.FormatInt(int64(t), 10) }
-	return "started " + format(r.Started) + ", ready " + format(r.ReadyAt()) + ", floor " + format(r.Started+r.Terms.Floor)
+	return "started " + format(r.Started) + ", ready " + format(r.ReadyAt()) + ", floor " +
+		format(r.Started+r.Terms.Floor)
 }
 
 func (a *Access) validate(v *validation) {
@@ -137,7 +138,8 @@ func (a *Access) validate(v *validation) {
 
 	recovery := &a.Recovery
 	if recovery.ID == "" {
-		v.check(recovery.Started == 0 && len(recovery.Evidence) == 0 && recovery.End == InvalidRecoveryEnd, "recovery", "has no id")
+		v.check(recovery.Started == 0 && len(recovery.Evidence) == 0 && recovery.End == InvalidRecoveryEnd,
+			"recovery", "has no id")
 		return
 	}
 
@@ -233,7 +235,8 @@ func (d *Decision) notifyOfRecovery(policy Policy, cmd *Command, state *State, k
 
 func recoveryNotice(kind NoticeKind, state *State, recovery *Recovery, devices []string) Notice {
 	notice := Notice{
-		Kind: kind, Recovery: recovery.ID, Nonce: recovery.Nonce, Link: recovery.Nonce, Ready: recovery.ReadyAt(), Credential: recovery.By, Devices: devices,
+		Kind: kind, Recovery: recovery.ID, Nonce: recovery.Nonce, Link: recovery.Nonce, Ready: recovery.ReadyAt(),
+		Credential: recovery.By, Devices: devices,
 	}
 	for i := range state.Phones {
 		if state.Phones[i].Verified != 0 {

@@ -34,7 +34,8 @@ func (q *StartRecovery) decide(policy Policy, prev *State, cmd *Command) Decisio
 	case policy.Level >= levelResetAwaitsOwner && prev.refusesRecovery(policy, next.Time):
 		return saveAndRemember(next, cmd, result)
 	case old.Running(next.Time):
-		result.outcome, result.subject, result.credential = Exists, old.ID, old.ID // it doesn't start again, nor become shorter
+		// it doesn't start again, nor become shorter
+		result.outcome, result.subject, result.credential = Exists, old.ID, old.ID
 		return saveAndRemember(next, cmd, result)
 	case old.ID == q.ID:
 		result.outcome = Conflict
@@ -152,7 +153,8 @@ func (q *RecoveryAct) decide(policy Policy, prev *State, cmd *Command) Decision 
 	recovery := &prev.Access.Recovery
 	if !recovery.Running(next.Time) {
 		result.outcome = Ended
-		if q.Signed != nil && q.Act == RecoveryCancel && recovery.End == RecoveryEndCancelled && recovery.By == q.Signed.Device {
+		if q.Signed != nil && q.Act == RecoveryCancel && recovery.End == RecoveryEndCancelled &&
+			recovery.By == q.Signed.Device {
 			_, result.outcome = prev.checkRecoverySignature(policy, cmd, q.Signed, true)
 		}
 		return saveAndRemember(next, cmd, result)
@@ -174,7 +176,9 @@ func (q *RecoveryAct) decide(policy Policy, prev *State, cmd *Command) Decision 
 	by := ""
 	switch q.Kind {
 	case DeviceEvidence:
-		if result.key, result.outcome = prev.checkRecoverySignature(policy, cmd, q.Signed, q.Act == RecoveryCancel); result.outcome != Done {
+		if result.key, result.outcome = prev.checkRecoverySignature(
+			policy, cmd, q.Signed, q.Act == RecoveryCancel,
+		); result.outcome != Done {
 			return saveAndRemember(next, cmd, result)
 		}
 		if q.Act == RecoveryEvidence && result.key.Added > recovery.Started {
@@ -218,7 +222,9 @@ func (q *RecoveryAct) decide(policy Policy, prev *State, cmd *Command) Decision 
 
 	before := recovery.ReadyAt()
 	if !recovery.hasEvidence(q.Kind) {
-		next.Access.Recovery.Evidence = append(slices.Clip(recovery.Evidence), Evidence{Kind: q.Kind, At: next.Time, By: by})
+		next.Access.Recovery.Evidence = append(slices.Clip(recovery.Evidence), Evidence{
+			Kind: q.Kind, At: next.Time, By: by,
+		})
 	}
 
 	decision := saveAndRemember(next, cmd, result)
@@ -226,7 +232,8 @@ func (q *RecoveryAct) decide(policy Policy, prev *State, cmd *Command) Decision 
 		decision.Entry.Detail = q.Kind.String() + ", " + next.Access.Recovery.logDetail()
 	}
 	if ready := next.Access.Recovery.ReadyAt(); ready != before && !prev.Phantom {
-		decision.addNotices(cmd, recoveryNotice(NoticeRecoveryShortened, prev, &next.Access.Recovery, prev.devicesToNotify(&SignIn{})))
+		decision.addNotices(cmd,
+			recoveryNotice(NoticeRecoveryShortened, prev, &next.Access.Recovery, prev.devicesToNotify(&SignIn{})))
 	}
 	return decision
 }
@@ -277,7 +284,8 @@ func (q *RecoveryAct) sendCode(policy Policy, prev *State, cmd *Command, result 
 	decision.addEntry(opMakeCode, CodeKey, phone.ID)
 	if !prev.Phantom && prev.Suspended == 0 {
 		decision.addNotices(cmd, Notice{
-			Kind: NoticeSend, Phone: phone.ID, Number: phone.Number, Voice: q.Voice, N: recovery.Code, Expires: next.Time + policy.signInLifetime(),
+			Kind: NoticeSend, Phone: phone.ID, Number: phone.Number, Voice: q.Voice, N: recovery.Code,
+			Expires:  next.Time + policy.signInLifetime(),
 			Recovery: recovery.ID,
 		})
 	}
@@ -336,7 +344,8 @@ func (s *State) LiveRecoveryCode(policy Policy, now Time) uint32 {
 	}
 	recovery := &s.Access.Recovery
 	now = max(now, s.Time)
-	if !recovery.Running(now) || recovery.Code == 0 || recovery.Tries >= RecoveryTries || now-recovery.CodeAt >= policy.signInLifetime() {
+	if !recovery.Running(now) || recovery.Code == 0 || recovery.Tries >= RecoveryTries ||
+		now-recovery.CodeAt >= policy.signInLifetime() {
 		return 0
 	}
 	if phone := s.phoneOrPhantom(recovery.Phone); phone == nil || phone.Verified == 0 {

@@ -70,12 +70,15 @@ func RecoveryMessage(tenant, account string, recovery *Recovery, signed *Recover
 }
 
 // checkRecoverySignature checks a device's signature about the account's recovery.
-func (s *State) checkRecoverySignature(policy Policy, cmd *Command, signed *RecoverySigned, cancel bool) (*Credential, Outcome) {
+func (s *State) checkRecoverySignature(
+	policy Policy, cmd *Command, signed *RecoverySigned, cancel bool,
+) (*Credential, Outcome) {
 	device := s.Find(signed.Device)
 	if device == nil || device.Kind != Device {
 		return nil, NotFound
 	}
-	if !device.hasSigned(RecoveryMessage(cmd.Tenant, cmd.Account, &s.Access.Recovery, signed, cancel), signed.Signature) {
+	if !device.hasSigned(RecoveryMessage(cmd.Tenant, cmd.Account, &s.Access.Recovery, signed, cancel),
+		signed.Signature) {
 		return device, BadSignature
 	}
 	if s.isBarredUnder(policy, device.ID) {

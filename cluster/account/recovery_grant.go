@@ -109,7 +109,9 @@ func (s *State) issueGrant(purpose GrantPurpose, by string, random []byte) strin
 
 // revokeGrant removes the grant of a purpose. s is the new state.
 func (s *State) revokeGrant(purpose GrantPurpose) {
-	s.Access.Grants = slices.DeleteFunc(slices.Clone(s.Access.Grants), func(g Grant) bool { return g.Purpose == purpose })
+	s.Access.Grants = slices.DeleteFunc(slices.Clone(s.Access.Grants), func(g Grant) bool {
+		return g.Purpose == purpose
+	})
 	if len(s.Access.Grants) == 0 {
 		s.Access.Grants = nil
 	}
@@ -203,7 +205,9 @@ func (q *RedeemGrant) decide(policy Policy, prev *State, cmd *Command) Decision 
 		if policy.Level >= levelNewPasswordEndsProofs {
 			decision.endAllProofs(policy, cmd, prev, prev.findSignInOfGrant(grant))
 		}
-		decision.addNotices(cmd, Notice{Kind: NoticePasswordReset, Credential: grant.By, Devices: prev.devicesToNotify(&SignIn{})})
+		decision.addNotices(cmd, Notice{
+			Kind: NoticePasswordReset, Credential: grant.By, Devices: prev.devicesToNotify(&SignIn{}),
+		})
 		return decision
 	}
 	return saveAndRemember(next, cmd, result)

@@ -59,7 +59,8 @@ func (q *Veto) decide(policy Policy, prev *State, cmd *Command) Decision {
 		return decision
 	}
 
-	next.Removable = next.Time + policy.removalWait() // an account without a factor has to stay closed: see startWaitIfNoFactor
+	// an account without a factor has to stay closed: see startWaitIfNoFactor
+	next.Removable = next.Time + policy.removalWait()
 	decision := saveAndRemember(next, cmd, result)
 	decision.notifyOfRemovalWait(cmd, prev)
 	return decision

@@ -62,7 +62,8 @@ func (r *Requests) UnmarshalBinary(raw []byte) error {
 
 		fixed := raw[at : at+requestSize]
 		request := Request{
-			ID: RequestID(fixed[:16]), Operation: fixed[16], Outcome: Outcome(fixed[17] & 0x3f), Assurance: Assurance(fixed[17] >> 6),
+			ID: RequestID(fixed[:16]), Operation: fixed[16], Outcome: Outcome(fixed[17] & 0x3f),
+			Assurance:   Assurance(fixed[17] >> 6),
 			Fingerprint: binary.BigEndian.Uint64(fixed[18:]),
 			Entry:       int64(binary.BigEndian.Uint64(fixed[26:])), Time: Time(binary.BigEndian.Uint64(fixed[34:])),
 		}

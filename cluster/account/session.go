@@ -109,18 +109,21 @@ func (s *State) IsSessionValid(policy Policy, session *Session, now Time) bool {
 	if session.WaivedFor != "" {
 		return now < session.Expires && session.Generation == s.waiverGeneration(policy, session.WaivedFor, now)
 	}
-	if browser := s.Browser(session.Credential); browser != nil && browser.TrustedUntil(policy.BrowserPolicy, now) == 0 {
+	if browser := s.Browser(session.Credential); browser != nil &&
+		browser.TrustedUntil(policy.BrowserPolicy, now) == 0 {
 		return false
 	}
 	if session.Credential == PassID && !s.Pass.IsOpen(now) {
 		return false
 	}
-	return now < session.Expires && session.Generation != "" && session.Generation == s.ProofGeneration(session.Credential)
+	return now < session.Expires && session.Generation != "" &&
+		session.Generation == s.ProofGeneration(session.Credential)
 }
 
 // NeedsSessions reports whether Apply reads State.Sessions for this command.
 func (c *Command) NeedsSessions(state *State) bool {
-	return c.IssueToken != nil || c.EndSession != nil || c.Delete != nil || len(c.StepUpSignature) > 0 || c.findRequestedSession(state) != nil
+	return c.IssueToken != nil || c.EndSession != nil || c.Delete != nil || len(c.StepUpSignature) > 0 ||
+		c.findRequestedSession(state) != nil
 }
 
 // editSessions returns the decision's editable list of sessions, which it copies from the former state on the first

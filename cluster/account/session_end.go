@@ -46,7 +46,9 @@ func (q *EndSession) decide(policy Policy, prev *State, cmd *Command) Decision {
 	default:
 		result.subject, isEnded = named.ID, func(x Session) bool { return x.ID == named.ID }
 		next.SignIns = copyWithout(next.SignIns, func(signIn SignIn) bool { // its step-ups end with it
-			return slices.ContainsFunc(prev.Sessions.List, func(x Session) bool { return isEnded(x) && signIn.hasOpened(&x) })
+			return slices.ContainsFunc(prev.Sessions.List, func(x Session) bool {
+				return isEnded(x) && signIn.hasOpened(&x)
+			})
 		})
 	}
 

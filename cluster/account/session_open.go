@@ -135,19 +135,24 @@ func (d *Decision) openSessions(policy Policy, prev *State, cmd *Command) {
 	}
 
 	sessions := d.editSessions(prev)
-	sessions.List = slices.DeleteFunc(sessions.List, func(x Session) bool { return !next.IsSessionValid(policy, &x, next.Time) })
+	sessions.List = slices.DeleteFunc(sessions.List, func(x Session) bool {
+		return !next.IsSessionValid(policy, &x, next.Time)
+	})
 	for _, use := range requested.Uses {
 		session := Session{
-			ID: SessionKeyID(requested.Key, use.Kind), Key: requested.Key, Kind: use.Kind, Method: next.findSessionMethod(cmd, signIn),
+			ID: SessionKeyID(requested.Key, use.Kind), Key: requested.Key, Kind: use.Kind,
+			Method:     next.findSessionMethod(cmd, signIn),
 			Credential: credential, Generation: next.ProofGeneration(credential), Begun: next.Time,
 			PasswordMark: requested.PasswordMark, Browser: requested.Browser, Place: requested.Place,
 		}
 		if cmd.Waive != nil {
-			session.WaivedFor, session.Credential, session.Generation = cmd.Waive.Application, "none", next.waiverGeneration(policy, cmd.Waive.Application, next.Time)
+			session.WaivedFor, session.Credential, session.Generation =
+				cmd.Waive.Application, "none", next.waiverGeneration(policy, cmd.Waive.Application, next.Time)
 		}
 
 		if use.Continues != "" {
-			continued := prev.Sessions.findByIDOrKey(use.Continues) // it may have run out while the person looked for their phone
+			// it may have run out while the person looked for their phone
+			continued := prev.Sessions.findByIDOrKey(use.Continues)
 			if continued == nil || continued.Kind != use.Kind {
 				continue
 			}
@@ -179,7 +184,8 @@ func (d *Decision) logOpenedSession(session *Session) {
 	entry.Operation, entry.Outcome, entry.Subject = audit.OpOpenSession, Done.String(), session.ID
 	entry.Key, entry.KeyVersion, entry.MACs, entry.Coalesced = "", 0, 0, 0
 	entry.Detail = strings.Join([]string{
-		audit.DetailSessionKind + session.Kind, audit.DetailMethod + session.Method, audit.DetailCredential + session.Credential,
+		audit.DetailSessionKind + session.Kind, audit.DetailMethod + session.Method,
+		audit.DetailCredential + session.Credential,
 		audit.DetailSeconds + strconv.FormatInt(int64(session.Expires-d.Next.Time)/1000, 10),
 	}, ", ")
 	d.Also = append(d.Also, &entry)

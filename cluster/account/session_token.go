@@ -86,9 +86,11 @@ func (s *State) checkGrant(policy Policy, grant *TokenGrant, now Time) Outcome {
 		return Ended
 	case !ed25519.Verify(session.Key, grant.Message(), grant.Signature):
 		return BadSignature
-	case session.Kind != SessionSSO && session.Kind != SessionPrompt, session.WaivedFor != "" && session.WaivedFor != grant.Client:
+	case session.Kind != SessionSSO && session.Kind != SessionPrompt,
+		session.WaivedFor != "" && session.WaivedFor != grant.Client:
 		return NotEligible
-	case policy.PasskeyRequired && session.Method != methodPasskey && session.Method != sessionMethodNewPasskey: // a code for a change
+	case policy.PasskeyRequired && session.Method != methodPasskey && session.Method != sessionMethodNewPasskey:
+		// a code for a change
 		return RefusedByPolicy
 	}
 	return Done

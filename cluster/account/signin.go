@@ -281,5 +281,6 @@ func (s *State) Fresh(signInID string, within, now Time) bool {
 	if signIn != nil && signIn.Challenge != nil && signIn.Challenge.Signed && signIn.Challenge.Action != "" {
 		return false
 	}
-	return signIn != nil && signIn.End == Verified && signIn.By != PassID && (signIn.Own == "" || signIn.By != signIn.Own) && now-signIn.Ended < within && !s.isBarred(signIn.By)
+	return signIn != nil && signIn.End == Verified && signIn.By != PassID &&
+		(signIn.Own == "" || signIn.By != signIn.Own) && now-signIn.Ended < within && !s.isBarred(signIn.By)
 }

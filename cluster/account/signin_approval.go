@@ -61,7 +61,8 @@ func (q *Decide) decide(policy Policy, prev *State, cmd *Command) Decision {
 	case prev.isBarredUnder(policy, device.ID):
 		result.outcome = Suspended
 		return saveAndRemember(next, cmd, result)
-	case signIn.Own == device.ID, q.Allow && !policy.ShowsCodes(device): // a device that may not show codes may still deny
+	case signIn.Own == device.ID, q.Allow && !policy.ShowsCodes(device):
+		// a device that may not show codes may still deny
 		result.outcome = NotEligible
 		return saveAndRemember(next, cmd, result)
 	case signIn.End == Denied && !q.Allow && signIn.By == device.ID:
@@ -240,5 +241,6 @@ func DecisionMessage(tenant, account string, signIn *SignIn, decide *Decide) []b
 
 // FetchMessage is what a device signs to fetch its code: a DecisionMessage without the decision.
 func FetchMessage(tenant, account string, signIn *SignIn, fetch *Fetch) []byte {
-	return message.New(fetchDomain, tenant, account, signIn.ID, string(signIn.Nonce), fetch.Device, message.Uint64(uint64(fetch.Time)))
+	return message.New(fetchDomain, tenant, account, signIn.ID, string(signIn.Nonce), fetch.Device,
+		message.Uint64(uint64(fetch.Time)))
 }

@@ -44,7 +44,8 @@ func (s *State) Assurance() Assurance {
 // anybody in with a password alone.
 func (s *State) assuranceOf(policy Policy, cmd *Command, by string) Assurance {
 	switch {
-	case cmd.Verify != nil, cmd.Enter != nil, cmd.CheckBrowser != nil, cmd.CheckDevice != nil, cmd.VerifyBackupCode != nil, cmd.VerifyPasskey != nil:
+	case cmd.Verify != nil, cmd.Enter != nil, cmd.CheckBrowser != nil, cmd.CheckDevice != nil,
+		cmd.VerifyBackupCode != nil, cmd.VerifyPasskey != nil:
 		isWebApp := policy.Level >= LevelWebApps && s.Find(credentialOfChannel(by)).IsWebApp()
 		if s.Assurance() == TwoFactorLevel || isWebApp {
 			return TwoFactorLevel
@@ -61,7 +62,8 @@ func (s *State) assuranceOf(policy Policy, cmd *Command, by string) Assurance {
 // never accepted: it may come from a device that somebody had before, and would bypass the code that is sent.
 func (s *State) isProofOfOtherScheme(cmd *Command) bool {
 	return s != nil && s.Enrolment.Mode == TwoStep &&
-		(cmd.Verify != nil || cmd.Enter != nil || cmd.CheckBrowser != nil || cmd.CheckDevice != nil || cmd.VerifyBackupCode != nil)
+		(cmd.Verify != nil || cmd.Enter != nil || cmd.CheckBrowser != nil || cmd.CheckDevice != nil ||
+			cmd.VerifyBackupCode != nil)
 }
 
 // refuseOtherScheme refuses a factor such as a TOTP code or a trusted browser, because the account uses the older

@@ -24,7 +24,10 @@ type Begin struct {
 func (*Begin) operationName() string { return "begin-sign-in" }
 
 func (q *Begin) validate(v *validation) {
-	signIn := SignIn{ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Own: q.Own, Device: q.Device, Place: q.Place, Service: q.Service}
+	signIn := SignIn{
+		ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Own: q.Own, Device: q.Device,
+		Place: q.Place, Service: q.Service,
+	}
 	signIn.validate(v)
 	q.Session.validate(v)
 	v.check(q.Session == nil || q.Purpose == ForBrowser || q.Purpose == ForChange, "session",
@@ -36,7 +39,8 @@ func (q *Begin) validate(v *validation) {
 
 func (q *Begin) fingerprint() (kind uint8, about uint64) {
 	device := &q.Device
-	about = digest(q.Purpose.String(), q.Own, device.Kind, device.Name, device.Model, device.Platform, device.SystemVersion)
+	about = digest(q.Purpose.String(), q.Own, device.Kind, device.Name, device.Model,
+		device.Platform, device.SystemVersion)
 	if request := q.Passkey; request != nil {
 		about = digest(message.Uint64(about), string(request.Random), request.Action, request.Subject)
 		if request.Origin != "" {
@@ -75,8 +79,10 @@ func (q *Begin) decide(policy Policy, prev *State, cmd *Command) Decision {
 	}
 
 	next.SignIns = append(slices.Clip(next.SignIns), SignIn{
-		ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose, Begun: next.Time, Expires: next.Time + policy.signInLifetime(), Own: q.Own,
-		Device: q.Device, Place: q.Place, Service: q.Service, Quiet: prev.hasTooManyDenials(next.Time), Session: q.Session,
+		ID: q.SignIn, Nonce: q.Nonce, Purpose: q.Purpose,
+		Begun: next.Time, Expires: next.Time + policy.signInLifetime(), Own: q.Own,
+		Device: q.Device, Place: q.Place, Service: q.Service,
+		Quiet: prev.hasTooManyDenials(next.Time), Session: q.Session,
 	})
 	result.outcome = Done
 	if q.Service != "" { // for the help desk
@@ -94,7 +100,8 @@ func (q *Begin) decide(policy Policy, prev *State, cmd *Command) Decision {
 	}
 
 	toAsk := prev.devicesToAsk(policy, signIn)
-	seemsToAsk := len(toAsk) > 0 || prev.Options(policy, signIn).Devices // a suspended account and a name without an account pretend
+	// a suspended account and a name without an account pretend
+	seemsToAsk := len(toAsk) > 0 || prev.Options(policy, signIn).Devices
 	if policy.Level >= levelPromptsAreBounded && !signIn.Quiet && seemsToAsk {
 		signIn.Quiet = !next.recordPromptIfAllowed(signIn)
 	}
@@ -138,7 +145,8 @@ func (s *State) hasTooManyDenials(now Time) bool {
 // too.
 func (s *State) devicesToNotify(signIn *SignIn) (ids []string) {
 	for i := range s.Credentials {
-		if credential := &s.Credentials[i]; credential.Kind == Device && credential.ID != signIn.Own && (signIn.ID == "" || !s.isBarred(credential.ID)) {
+		if credential := &s.Credentials[i]; credential.Kind == Device && credential.ID != signIn.Own &&
+			(signIn.ID == "" || !s.isBarred(credential.ID)) {
 			ids = append(ids, credential.ID)
 		}
 	}
@@ -229,7 +237,8 @@ func (s *State) listOptionsWithoutRules(policy Policy, signIn *SignIn) Options {
 
 	canRing := false
 	for i := range s.Credentials {
-		if credential := &s.Credentials[i]; credential.Kind == Device && credential.ID != signIn.Own && policy.ShowsCodes(credential) && s.SuspendedAt(credential.ID) == 0 {
+		if credential := &s.Credentials[i]; credential.Kind == Device && credential.ID != signIn.Own &&
+			policy.ShowsCodes(credential) && s.SuspendedAt(credential.ID) == 0 {
 			options.Devices, canRing = true, canRing || credential.canRing()
 		}
 	}
@@ -247,6 +256,7 @@ func (s *State) listOptionsWithoutRules(policy Policy, signIn *SignIn) Options {
 // passkeys. Half of such names do, in a tenant that can have those accounts. So neither of the two usual answers
 // reveals that an account exists.
 func (s *State) PretendsApp(policy Policy) bool {
-	return s.Phantom && (policy.AllowReveal || policy.AllowImport || policy.PasskeyRPID != "") && !policy.BornProtected &&
+	return s.Phantom && (policy.AllowReveal || policy.AllowImport || policy.PasskeyRPID != "") &&
+		!policy.BornProtected &&
 		digest("strongroom/phantom-app/v1", string(s.Salt))&1 == 1
 }

@@ -90,7 +90,8 @@ func (q *Enter) decide(policy Policy, prev *State, cmd *Command) Decision {
 	switch {
 	case !q.Combined && (at < 0 || !prev.SignIns[at].Open(next.Time)):
 		result.outcome = Ended
-		if policy.Level >= levelComparedCodesAreCharged && cmd.hasComparedCode() && !q.repeatsFinishingCode(policy, prev) { // it has ended meanwhile
+		if policy.Level >= levelComparedCodesAreCharged && cmd.hasComparedCode() &&
+			!q.repeatsFinishingCode(policy, prev) { // it has ended meanwhile
 			next.chargeFailure(prev.attemptCost(""), next.Time)
 		}
 		return saveAndRemember(next, cmd, result)
@@ -100,7 +101,8 @@ func (q *Enter) decide(policy Policy, prev *State, cmd *Command) Decision {
 		return staleDecision
 	case !q.Evaluated || q.Keys != prev.Keys || q.Made != prev.Channels.Made || cmd.Time < prev.Time-MaxLag:
 		return staleDecision
-	case policy.Level < levelRoomCheckedAfterCode && q.Register && !prev.hasRoomForCredential(policy, deviceCost): // from level 2 on, only after a right code
+	case policy.Level < levelRoomCheckedAfterCode && q.Register && !prev.hasRoomForCredential(policy, deviceCost):
+		// from level 2 on, only after a right code
 		result.outcome = TooMany
 		return saveAndRemember(next, cmd, result)
 	}
@@ -163,22 +165,28 @@ func (q *Enter) repeatsFinishingCode(policy Policy, prev *State) bool {
 		return false
 	}
 	if credential := prev.Find(signIn.By); credential != nil {
-		return slices.ContainsFunc(q.Matches, func(m Match) bool { return m.Credential == credential.ID && m.Step == credential.Watermark })
+		return slices.ContainsFunc(q.Matches, func(m Match) bool {
+			return m.Credential == credential.ID && m.Step == credential.Watermark
+		})
 	}
 	return slices.ContainsFunc(q.Codes, func(l LiveCode) bool { return l.Channel == signIn.By })
 }
 
 // completeSignIn ends the sign-in at i of the new state, if there is one, and registers the new device in the same step.
-func (q *Enter) completeSignIn(policy Policy, prev, next *State, cmd *Command, result verdict, i int, by string) Decision {
+func (q *Enter) completeSignIn(
+	policy Policy, prev, next *State, cmd *Command, result verdict, i int, by string,
+) Decision {
 	result.outcome = Accepted
 	var notices []Notice
 	if i >= 0 {
 		signIn := next.endSignIn(i, Verified, by)
 		signIn.Invited = policy.Level >= levelPasskeysWait && by == prev.Invitation.Credential
-		if policy.SignedStepUps && q.Combined { // the code was typed elsewhere, so the holder of the key has proved nothing
+		// the code was typed elsewhere, so the holder of the key has proved nothing
+		if policy.SignedStepUps && q.Combined {
 			signIn.Session = nil
 		}
-		if signIn.Challenge != nil && cmd.VerifyPasskey == nil { // so a receipt proves this sign-in, whatever finished it
+		// so a receipt proves this sign-in, whatever finished it
+		if signIn.Challenge != nil && cmd.VerifyPasskey == nil {
 			result.detail = signIn.Challenge.logDetail(CodeMethod(by))
 		}
 		if signIn.Purpose == ForDevice {
@@ -237,7 +245,8 @@ func CodeMethod(by string) string {
 func (s *State) signInIndexOfCode(signInID string, match LiveCode, now Time) int {
 	for i := range s.SignIns {
 		signIn := &s.SignIns[i]
-		if signIn.Open(now) && (signInID == "" || signIn.ID == signInID) && match.N != 0 && signIn.Code(match.Channel) == match.N {
+		if signIn.Open(now) && (signInID == "" || signIn.ID == signInID) && match.N != 0 &&
+			signIn.Code(match.Channel) == match.N {
 			return i
 		}
 	}
@@ -272,5 +281,6 @@ type SignInCode struct {
 // must be usable and differ from own, the device on which the person signs in.
 func (s *State) Acceptable(match Match, own string) bool {
 	credential := s.Find(match.Credential)
-	return credential != nil && match.Step > credential.Watermark && match.Credential != own && !s.isBarred(credential.ID)
+	return credential != nil && match.Step > credential.Watermark && match.Credential != own &&
+		!s.isBarred(credential.ID)
 }

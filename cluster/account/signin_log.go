@@ -83,14 +83,16 @@ func (c *Command) canAdmitOrRefuse() bool {
 		audit.DescribeOperation(c.operationName()).Kind == audit.KindSignIn
 }
 
-// findOccasion returns the application, country and purpose to log for a command, from the command and its sign-in. prev
-// may be nil.
+// findOccasion returns the application, country and purpose to log for a command, from the command and its sign-in.
+// prev may be nil.
 func (c *Command) findOccasion(prev *State) Occasion {
 	occasion, signIn := c.Claims.Occasion, prev.SignIn(c.findSignInToFinish())
 	occasion.Application = cmp.Or(occasion.Application, c.Claims.Service)
 	switch {
 	case c.Begin != nil:
-		signIn = &SignIn{Service: c.Begin.Service, Place: c.Begin.Place, Purpose: c.Begin.Purpose, Device: c.Begin.Device}
+		signIn = &SignIn{
+			Service: c.Begin.Service, Place: c.Begin.Place, Purpose: c.Begin.Purpose, Device: c.Begin.Device,
+		}
 	case c.Decide != nil:
 		signIn = prev.SignIn(c.Decide.SignIn)
 	case c.Waive != nil:
@@ -105,7 +107,9 @@ func (c *Command) findOccasion(prev *State) Occasion {
 	if signIn.Purpose == ForLegacy { // connectors for older software give their service as the device's name
 		occasion.Application = cmp.Or(occasion.Application, signIn.Device.Name)
 	}
-	return Occasion{cmp.Or(signIn.Service, occasion.Application), cmp.Or(signIn.Place.Country(), occasion.Country), signIn.Purpose}
+	return Occasion{
+		cmp.Or(signIn.Service, occasion.Application), cmp.Or(signIn.Place.Country(), occasion.Country), signIn.Purpose,
+	}
 }
 
 // findStage returns which part of a sign-in the decision's log entry records (audit.SignInFacts.Stage), such as a token
@@ -124,7 +128,8 @@ func (d *Decision) findStage(prev *State, cmd *Command) string {
 
 	request := cmd.IssueToken
 	awaited := prev.Sessions.FindByKey(request.Grant.KeyID).Awaited
-	if d.Next.Time < awaited.Until && (awaited.Application == request.Service || awaited.Application == request.Grant.Client) {
+	if d.Next.Time < awaited.Until &&
+		(awaited.Application == request.Service || awaited.Application == request.Grant.Client) {
 		return audit.StageSequel
 	}
 	return audit.StageSession

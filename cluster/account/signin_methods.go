@@ -56,7 +56,8 @@ func (s *State) workingFactors(policy Policy, signIn *SignIn) factorKinds {
 	}
 	return factorKinds{
 		seed: slices.ContainsFunc(s.Credentials, func(credential Credential) bool {
-			return credential.ID != signIn.Own && s.SuspendedAt(credential.ID) == 0 && !credential.hasExpired(signIn.Begun) && !policy.refusesWebApp(&credential)
+			return credential.ID != signIn.Own && s.SuspendedAt(credential.ID) == 0 &&
+				!credential.hasExpired(signIn.Begun) && !policy.refusesWebApp(&credential)
 		}),
 		passkey:     s.UsablePasskeys(policy) > 0,
 		backupCodes: len(s.BackupCodes.Left) > 0 && s.SuspendedAt(BackupCodesID) == 0 || s.hasWorkingPass(signIn),

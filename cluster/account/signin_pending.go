@@ -37,5 +37,6 @@ func (s *State) removeSeeds(policy Policy, isEnded func(Credential) bool) (ended
 // restore access to it. A front-end's word is enough evidence for a recovery. So without the second rule, a front-end
 // could use a recovery to bypass the invitation that officers issue with a reset.
 func (s *State) refusesRecovery(policy Policy, at Time) bool {
-	return !policy.Recovery.Allow || s.IsAwaitingOwner(policy) || policy.Level >= levelPendingWaysEnd && s.needsOfficerReset(policy, at)
+	return !policy.Recovery.Allow || s.IsAwaitingOwner(policy) ||
+		policy.Level >= levelPendingWaysEnd && s.needsOfficerReset(policy, at)
 }

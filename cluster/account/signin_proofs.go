@@ -99,7 +99,8 @@ func (s *State) endProofsOf(credential, spared string) {
 // every command, so that no kind of command can forget it. s is the new state.
 func (s *State) endProofsOfClosedCredentials(policy Policy, prev *State, cmd *Command) {
 	spared := ""
-	if cmd.ChangePassword != nil { // the owner needs the sign-in at hand to add a device in the place of those that are removed
+	// the owner needs the sign-in at hand to add a device in the place of those that are removed
+	if cmd.ChangePassword != nil {
 		spared = cmd.ChangePassword.SignIn
 	} else if stepUp := prev.findStepUpOfRemoval(policy, cmd); stepUp != nil {
 		spared = stepUp.ID

@@ -70,7 +70,8 @@ func earliestEndedSignIn(list []SignIn, now Time) (first *SignIn) {
 func (s *State) chooseSignInToDisplace(policy Policy, purpose Purpose, open []SignIn) *SignIn {
 	if policy.Level < levelSignInsMakeRoom {
 		i := slices.IndexFunc(open, func(x SignIn) bool { return x.Purpose == ForLegacy })
-		if policy.Level < levelLegacySignInsMakeRoom || purpose != ForLegacy || i < 0 || len(s.devicesToNotify(&SignIn{})) > 0 {
+		if policy.Level < levelLegacySignInsMakeRoom || purpose != ForLegacy || i < 0 ||
+			len(s.devicesToNotify(&SignIn{})) > 0 {
 			return nil
 		}
 		return &open[i]

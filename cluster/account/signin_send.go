@@ -37,7 +37,8 @@ func (q *Send) decide(policy Policy, prev *State, cmd *Command) Decision {
 	case !prev.SignIns[i].Open(next.Time):
 		result.outcome = Ended
 		return saveAndRemember(next, cmd, result)
-	case !policy.Gateway, prev.SignIns[i].Purpose == ForPasswordReset && !policy.Reset.ByCode: // such a code would be for nothing
+	case !policy.Gateway, prev.SignIns[i].Purpose == ForPasswordReset && !policy.Reset.ByCode:
+		// such a code would be for nothing
 		result.outcome = RefusedByPolicy
 		return saveAndRemember(next, cmd, result)
 	case policy.Level >= levelNoCodesInVain && policy.refusesCodesIn(&prev.SignIns[i]):

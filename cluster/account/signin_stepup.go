@@ -61,7 +61,8 @@ func (s *State) findStepUpOfRemoval(policy Policy, cmd *Command) *SignIn {
 	}
 
 	stepUp := s.SignIn(cmd.FindStepUp())
-	if stepUp == nil || stepUp.Purpose != ForChange || !s.Fresh(stepUp.ID, policy.maxProofAge(), committedTime(s, cmd)) {
+	if stepUp == nil || stepUp.Purpose != ForChange ||
+		!s.Fresh(stepUp.ID, policy.maxProofAge(), committedTime(s, cmd)) {
 		return nil
 	}
 	return stepUp
@@ -80,7 +81,8 @@ func (s *State) isStepUpBorrowed(policy Policy, cmd *Command) bool {
 		return false
 	case stepUp.Session != nil:
 		return !ed25519.Verify(stepUp.Session.Key, StepUpMessage(stepUp.ID), cmd.StepUpSignature)
-	case policy.SignedStepUps && cmd.ResetPassword == nil: // that takes only a sign-in of its own purpose, which has no key
+	case policy.SignedStepUps && cmd.ResetPassword == nil:
+		// that takes only a sign-in of its own purpose, which has no key
 		return stepUp.Purpose == ForLegacy || !s.hasPasskeyApproval(policy, cmd, stepUp.ID)
 	default:
 		return stepUp.Purpose == ForLegacy
@@ -99,7 +101,8 @@ func (d *Decision) keepActingSession(policy Policy, prev *State, cmd *Command) {
 		return
 	}
 	for i := range prev.Sessions.List {
-		if session := &prev.Sessions.List[i]; spared.hasOpened(session) && prev.IsSessionValid(policy, session, cmd.Time) {
+		if session := &prev.Sessions.List[i]; spared.hasOpened(session) &&
+			prev.IsSessionValid(policy, session, cmd.Time) {
 			kept := &d.editSessions(prev).List[i]
 			kept.Generation = d.Next.ProofGeneration(session.Credential)
 			if change := cmd.ChangePassword; change != nil && change.PasswordMark != "" && d.Result.Outcome == Done {

@@ -108,12 +108,15 @@ func (q *Spend) decide(_ Policy, prev *State, cmd *Command) Decision {
 	}
 
 	next, ticket := nextState(prev, cmd), q.Ticket
-	list := slices.DeleteFunc(slices.Clone(prev.Tickets.List), func(old Ticket) bool { return old.hasExpired(next.Time) })
+	list := slices.DeleteFunc(slices.Clone(prev.Tickets.List), func(old Ticket) bool {
+		return old.hasExpired(next.Time)
+	})
 	i := slices.IndexFunc(list, func(old Ticket) bool { return bytes.Equal(old.ID, ticket.ID) })
 	switch {
 	case i >= 0 && (len(list[i].Holder) == 0 || !bytes.Equal(list[i].Holder, ticket.Holder)):
 		return logOnly(prev, cmd, verdict{outcome: Spent})
-	case i < 0 && (prev.Tickets.mayHaveForgotten(ticket) || ticket.hasExpired(next.Time) || ticket.Issued-next.Time > TicketAhead):
+	case i < 0 && (prev.Tickets.mayHaveForgotten(ticket) ||
+		ticket.hasExpired(next.Time) || ticket.Issued-next.Time > TicketAhead):
 		return logOnly(prev, cmd, verdict{outcome: Expired})
 	case i < 0:
 		i, list = len(list), append(list, ticket)

@@ -87,7 +87,8 @@ func (s *State) validate() error {
 		credential.validate(v)
 		v.check(credential.Watermark >= -1, "watermark", "out of bounds")
 		v.check(credential.Drift >= -MaxDrift && credential.Drift <= MaxDrift, "drift", "out of bounds")
-		v.check(credential.Trend.Codes < DriftCodes && (!credential.Wide || credential.hasDrifted()), "drift", "has inconsistent or invalid fields")
+		v.check(credential.Trend.Codes < DriftCodes && (!credential.Wide || credential.hasDrifted()), "drift",
+			"has inconsistent or invalid fields")
 		v.check(s.credentialIndex(credential.ID) == i, "credential", "its id is used twice")
 	}
 

@@ -57,8 +57,9 @@ func validateStepPhones(v *validation, list []StepPhone) {
 	for i := range list {
 		phone := &list[i]
 		phone.validate(v)
-		v.check(!slices.ContainsFunc(list[:i], func(q StepPhone) bool { return q.ID == phone.ID || q.Number == phone.Number }),
-			"phone", "is listed twice")
+		v.check(!slices.ContainsFunc(list[:i], func(q StepPhone) bool {
+			return q.ID == phone.ID || q.Number == phone.Number
+		}), "phone", "is listed twice")
 	}
 }
 
@@ -72,7 +73,8 @@ func (s *State) validateTwoStep(v *validation) {
 			"two-step verification", "its times are out of bounds")
 	}
 
-	v.check(isOn == (twoStep.Since > 0), "two-step verification", "must have a start time if it is on, and none otherwise")
+	v.check(isOn == (twoStep.Since > 0), "two-step verification",
+		"must have a start time if it is on, and none otherwise")
 	for i := range twoStep.Phones {
 		v.check(isOn == (twoStep.Phones[i].Verified > 0),
 			"two-step verification", "is on with a pending phone, or off with a verified one")
@@ -88,8 +90,10 @@ func (s *State) validateTwoStep(v *validation) {
 	}
 
 	v.check(len(twoStep.Key) == 0 || len(twoStep.Key) == MACSize, "recovery key", "its MAC must have 32 bytes")
-	v.check((len(twoStep.Key) == 0) == (twoStep.KeyAt == 0), "recovery key", "must have a time if it exists, and none otherwise")
-	v.check((twoStep.Code == 0) == (twoStep.Until == 0) && (twoStep.Code == 0) == (twoStep.To == "") && twoStep.Code <= twoStep.Made,
+	v.check((len(twoStep.Key) == 0) == (twoStep.KeyAt == 0), "recovery key",
+		"must have a time if it exists, and none otherwise")
+	v.check((twoStep.Code == 0) == (twoStep.Until == 0) && (twoStep.Code == 0) == (twoStep.To == "") &&
+		twoStep.Code <= twoStep.Made,
 		"two-step code", "has inconsistent or invalid fields")
 	v.checkText("two-step code", twoStep.To, 0, MaxID)
 	v.check(twoStep.Wrong <= MaxStepGuesses, "two-step codes", "too many were wrong")
@@ -164,7 +168,8 @@ func (q *EnrolTwoStep) decide(policy Policy, prev *State, cmd *Command) Decision
 		}
 	}
 
-	if !q.Imported && prev.needsStepUp(policy, q.SignIn, next.Time) || cmd.Strict && prev.lacksProofToAdd(policy, cmd, q.SignIn) {
+	if !q.Imported && prev.needsStepUp(policy, q.SignIn, next.Time) ||
+		cmd.Strict && prev.lacksProofToAdd(policy, cmd, q.SignIn) {
 		result.outcome = StepUp // otherwise this would be a way to replace the account's factors
 		return saveAndRemember(next, cmd, result)
 	}

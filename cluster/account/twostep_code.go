@@ -58,7 +58,8 @@ func (q *SendTwoStep) decide(policy Policy, prev *State, cmd *Command) Decision 
 	}
 
 	next.TwoStep.Made++
-	next.TwoStep.Code, next.TwoStep.To, next.TwoStep.Until = next.TwoStep.Made, phone.ID, next.Time+policy.signInLifetime()
+	next.TwoStep.Code, next.TwoStep.To, next.TwoStep.Until =
+		next.TwoStep.Made, phone.ID, next.Time+policy.signInLifetime()
 	next.startDelayIfOverBudget()
 	result.outcome, result.credential = Done, phone.ID
 
@@ -66,7 +67,8 @@ func (q *SendTwoStep) decide(policy Policy, prev *State, cmd *Command) Decision 
 	decision.addEntry(opMakeCode, CodeKey, phone.ID)
 	if real && !prev.isBarred(phone.ID) {
 		decision.addNotices(cmd, Notice{
-			Kind: NoticeSend, Phone: phone.ID, Number: phone.Number, Voice: q.Voice, N: next.TwoStep.Code, Expires: next.TwoStep.Until,
+			Kind: NoticeSend, Phone: phone.ID, Number: phone.Number, Voice: q.Voice, N: next.TwoStep.Code,
+			Expires: next.TwoStep.Until,
 			TwoStep: true,
 		})
 	}
@@ -132,8 +134,8 @@ func (s *State) stepPhonesOrDecoy() (list []StepPhone, real bool) {
 // recovery key is right.
 func (s *State) hasTwoStepGuessesLeft() bool { return s.TwoStep.Wrong < MaxStepGuesses }
 
-// LiveStepCode returns the sequence number and the phone of the two-step code that would be accepted now. number is 0 if
-// there is none.
+// LiveStepCode returns the sequence number and the phone of the two-step code that would be accepted now. number is 0
+// if there is none.
 func (s *State) LiveStepCode(at Time) (number uint32, phone string) {
 	if s == nil || s.TwoStep.Code == 0 || max(at, s.Time) >= s.TwoStep.Until || !s.hasTwoStepGuessesLeft() {
 		return 0, ""
@@ -207,7 +209,9 @@ func (q *VerifyTwoStep) decide(policy Policy, prev *State, cmd *Command) Decisio
 	phone, real := prev.StepPhone(to)
 	pending := real && phone != nil && prev.Enrolment.Mode != TwoStep
 	switch {
-	case code == 0, policy.Level >= levelPendingPhoneCodesExpire && pending && policy.isTooLateToConfirm(cmd, phone.Added, next.Time):
+	case code == 0,
+		policy.Level >= levelPendingPhoneCodesExpire && pending &&
+			policy.isTooLateToConfirm(cmd, phone.Added, next.Time):
 		result.outcome = Ended // whatever was typed, so nothing is charged
 		return saveAndRemember(next, cmd, result)
 	case !q.Evaluated || q.Code != code || cmd.Time < prev.Time-MaxLag:

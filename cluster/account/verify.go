@@ -53,7 +53,9 @@ func (q *Verify) decide(policy Policy, prev *State, cmd *Command) Decision {
 
 	// A locked account gives its answer before anyone looks at what matched.
 	if retryAt, locked := prev.LockedAt(cmd.Time); locked {
-		return refuseLocked(prev, cmd, verdict{outcome: Locked, retryAt: retryAt, key: prev.lastUsedCredential(q.Device), macs: q.MACs})
+		return refuseLocked(prev, cmd, verdict{
+			outcome: Locked, retryAt: retryAt, key: prev.lastUsedCredential(q.Device), macs: q.MACs,
+		})
 	}
 	if prev.wrongTextIndex(q.Repeat) >= 0 {
 		return refuseRepeatedText(prev, q.Repeat, q.MACs)
@@ -74,11 +76,14 @@ func (q *Verify) decide(policy Policy, prev *State, cmd *Command) Decision {
 		}
 		if prev.isBarredUnder(policy, match.Credential) {
 			next.chargeFailure(prev.attemptCost(q.Device), next.Time)
-			return recordWrongCode(policy, next, cmd, verdict{outcome: Suspended, key: &prev.Credentials[i], macs: q.MACs}, q.Repeat)
+			return recordWrongCode(policy, next, cmd,
+				verdict{outcome: Suspended, key: &prev.Credentials[i], macs: q.MACs}, q.Repeat)
 		}
 		next.acceptCode(policy, i, match.Step, cmd)
 		credential := &next.Credentials[i]
-		return saveAndRemember(next, cmd, verdict{outcome: Accepted, credential: credential.ID, key: credential, macs: q.MACs})
+		return saveAndRemember(next, cmd, verdict{
+			outcome: Accepted, credential: credential.ID, key: credential, macs: q.MACs,
+		})
 	}
 
 	// A spent code costs as much as a wrong one. Otherwise somebody who saw it over a shoulder could try similar codes
@@ -89,10 +94,12 @@ func (q *Verify) decide(policy Policy, prev *State, cmd *Command) Decision {
 			if prev.needsRepeatMAC(policy, q.Repeat, q.Matches) {
 				return staleDecision
 			}
-			return recordWrongCode(policy, next, cmd, verdict{outcome: Spent, key: &prev.Credentials[i], macs: q.MACs}, q.Repeat)
+			return recordWrongCode(policy, next, cmd,
+				verdict{outcome: Spent, key: &prev.Credentials[i], macs: q.MACs}, q.Repeat)
 		}
 	}
-	return recordWrongCode(policy, next, cmd, verdict{outcome: Wrong, key: prev.lastUsedCredential(q.Device), macs: q.MACs}, q.Repeat)
+	return recordWrongCode(policy, next, cmd,
+		verdict{outcome: Wrong, key: prev.lastUsedCredential(q.Device), macs: q.MACs}, q.Repeat)
 }
 
 // Match says that a typed code equals the code that a credential has for one TOTP time step or HOTP counter value.
@@ -112,7 +119,8 @@ func (s *State) credentialIndexOfMatch(device string, match Match, at Time) int 
 	if i < 0 || s.Credentials[i].hasExpired(max(at, s.Time)) {
 		return -1
 	}
-	if credential := &s.Credentials[i]; credential.Wide && match.Step == otp.StepAt(int64(at), credential.Params.Period) {
+	if credential := &s.Credentials[i]; credential.Wide &&
+		match.Step == otp.StepAt(int64(at), credential.Params.Period) {
 		return i
 	}
 	if first, last := s.Credentials[i].acceptedSteps(at); match.Step < first || match.Step > last {

@@ -28,7 +28,9 @@ func refuseThrottled(prev *State, cmd *Command) Decision {
 	if prev = prev.orPhantom(cmd); prev == nil {
 		return staleDecision
 	}
-	decision := refuseLocked(prev, cmd, verdict{outcome: Locked, retryAt: cmd.Throttled, key: prev.lastUsedCredential(""), macs: cmd.macCount()})
+	decision := refuseLocked(prev, cmd, verdict{
+		outcome: Locked, retryAt: cmd.Throttled, key: prev.lastUsedCredential(""), macs: cmd.macCount(),
+	})
 	if decision.Next.Throttled = cmd.Throttled; decision.Entry != nil {
 		decision.Entry.Detail = "by the module's own count"
 	}
@@ -42,7 +44,9 @@ func refuseLocked(prev *State, cmd *Command, result verdict) Decision {
 	refused := &next.Refused
 	if result.macs == 0 && refused.Since != 0 && committedTime(prev, cmd)-refused.Since < CoalesceFor {
 		refused.countAttempt(0)
-		return Decision{Result: Result{Outcome: result.outcome, RetryAt: result.retryAt, Entry: refused.Entry}, Next: &next}
+		return Decision{
+			Result: Result{Outcome: result.outcome, RetryAt: result.retryAt, Entry: refused.Entry}, Next: &next,
+		}
 	}
 	decision := logOnly(prev, cmd, result)
 	decision.Entry.Coalesced = refused.Count

@@ -34,7 +34,8 @@ func (s *State) Repeated(repeat []byte, now Time) bool {
 		return false
 	}
 	channels := &s.Channels
-	return s.wrongTextIndex(repeat) >= 0 || bytes.Equal(repeat, channels.Repeat) && max(now, s.Time)-channels.RepeatAt < RepeatFor
+	return s.wrongTextIndex(repeat) >= 0 ||
+		bytes.Equal(repeat, channels.Repeat) && max(now, s.Time)-channels.RepeatAt < RepeatFor
 }
 
 // lacksRepeatMAC reports whether the node has omitted the MAC of the typed code although the account remembers wrong
@@ -70,7 +71,9 @@ func recordWrongCode(policy Policy, next *State, cmd *Command, result verdict, r
 	decision := saveAndRemember(next, cmd, result)
 	if policy.Level >= levelWrongCodeCountsOnce && len(repeat) > 0 {
 		kept := next.WrongTexts[max(0, len(next.WrongTexts)+1-MaxWrongTexts):]
-		next.WrongTexts = append(slices.Clone(kept), WrongText{MAC: repeat, Outcome: result.outcome, Key: cmd.TypedKey()})
+		next.WrongTexts = append(slices.Clone(kept), WrongText{
+			MAC: repeat, Outcome: result.outcome, Key: cmd.TypedKey(),
+		})
 		decision.wrongText = repeat
 	}
 	return decision

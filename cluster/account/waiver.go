@@ -24,8 +24,9 @@ func (q *Waive) validate(v *validation) {
 	v.check(IsPersonID(q.Person), "person", "must be 1 to 64 characters from a-z, 0-9, dot, hyphen and underscore")
 	if requested := q.Session; requested != nil {
 		requested.validate(v)
-		v.check(len(requested.Uses) == 1 && requested.Uses[0].Kind == SessionPrompt && requested.Uses[0].Continues == "", "session",
-			"must have exactly one use, of the kind prompt, that continues no session")
+		v.check(len(requested.Uses) == 1 && requested.Uses[0].Kind == SessionPrompt &&
+			requested.Uses[0].Continues == "",
+			"session", "must have exactly one use, of the kind prompt, that continues no session")
 	}
 }
 
@@ -37,7 +38,8 @@ func (q *Waive) fingerprint() (kind uint8, about uint64) {
 // is no code to guess, and people try some before they have enrolled.
 func (q *Waive) decide(policy Policy, prev *State, cmd *Command) Decision {
 	result := verdict{outcome: NotEligible, detail: ServiceDetail + q.Application}
-	if !prev.IsWaived(policy, cmd.Time) || prev.Person.ID != q.Person || !slices.Contains(policy.EnrolApplications, q.Application) || cmd.Rules == nil {
+	if !prev.IsWaived(policy, cmd.Time) || prev.Person.ID != q.Person ||
+		!slices.Contains(policy.EnrolApplications, q.Application) || cmd.Rules == nil {
 		return logOnly(prev, cmd, result)
 	}
 	next := nextState(prev, cmd)
@@ -51,6 +53,7 @@ func (s *State) waiverGeneration(policy Policy, application string, now Time) st
 	if !s.IsWaived(policy, now) || !slices.Contains(policy.EnrolApplications, application) {
 		return ""
 	}
-	return saltedHash(s.Salt, message.New("strongroom/waiver-generation/v1", s.WaiverID(policy, now), message.Uint64(s.EndedProofs.All),
+	return saltedHash(s.Salt, message.New("strongroom/waiver-generation/v1", s.WaiverID(policy, now),
+		message.Uint64(s.EndedProofs.All),
 		message.Uint32(s.Tightenings.Codes), message.Uint32(s.Tightenings.Waivers)))
 }

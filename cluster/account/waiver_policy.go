@@ -91,7 +91,8 @@ func (p *AccessPolicy) NarrowWaiverTo(next AccessPolicy) {
 // on that list. The id changes when the account is created again, when it passes to another person, and with a restore,
 // which may have forgotten a first factor.
 func (s *State) WaiverID(policy Policy, at Time) string {
-	if s == nil || s.Person.ID == "" || s.Management.HadFactor || s.Management.WasReset || !s.ManagedAt(policy, at) || !s.Invitable(policy, at) {
+	if s == nil || s.Person.ID == "" || s.Management.HadFactor || s.Management.WasReset || !s.ManagedAt(policy, at) ||
+		!s.Invitable(policy, at) {
 		return ""
 	}
 	sum := sha256.Sum256(message.New("strongroom/waiver-id/v1", string(s.Salt), s.Person.ID, message.Uint32(s.Epoch)))
@@ -100,5 +101,6 @@ func (s *State) WaiverID(policy Policy, at Time) string {
 
 // IsWaived reports whether the account signs in to Policy.EnrolApplications without a second factor.
 func (s *State) IsWaived(policy Policy, at Time) bool {
-	return s != nil && max(at, s.Time) < Time(policy.EnrolUntil) && s.Suspended == 0 && !policy.PasskeyRequired && policy.EnrolAccounts.Has(s.WaiverID(policy, at))
+	return s != nil && max(at, s.Time) < Time(policy.EnrolUntil) && s.Suspended == 0 && !policy.PasskeyRequired &&
+		policy.EnrolAccounts.Has(s.WaiverID(policy, at))
 }

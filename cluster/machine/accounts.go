@@ -68,7 +68,8 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 	if policy.FingerprintKey, err = s.FingerprintKey(); err != nil {
 		return account.Decision{}, err
 	}
-	if level.Number >= levelFoldedNames && policy.FoldNames && (cmd.Create != nil || cmd.Enrol != nil) && (accountState == nil || accountState.Phantom) {
+	if level.Number >= levelFoldedNames && policy.FoldNames && (cmd.Create != nil || cmd.Enrol != nil) &&
+		(accountState == nil || accountState.Phantom) {
 		if policy.Twin, err = s.isOtherSpellingOfAccount(cmd.Tenant, cmd.Account); err != nil {
 			return account.Decision{}, err
 		}
@@ -98,7 +99,8 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 	}
 	decision.ApplyRotation(rotation, accountState, cmd)
 	if level.Number >= LevelAuditDetails && decision.Entry != nil {
-		decision.Entry.Detail = joinDetails(describeCircumstances(policy.LogPolicy, accountState, cmd, &decision), decision.Entry.Detail)
+		decision.Entry.Detail = joinDetails(describeCircumstances(policy.LogPolicy, accountState, cmd, &decision),
+			decision.Entry.Detail)
 	}
 	decision.RecordSignIn(policy, accountState, cmd)
 	if decision.Next != nil {

@@ -40,7 +40,8 @@ func (*Machine) Admission(reader Reader, node string) ([]byte, error) {
 func (s State) findAdmission(node string) (order Proposal, found bool, err error) {
 	all, err := s.Proposals()
 	for _, other := range all {
-		if approval := other.Act.ApproveNode; approval != nil && approval.Member.ID == node && other.Outcome == account.Done.String() && other.Ended >= order.Ended {
+		if approval := other.Act.ApproveNode; approval != nil && approval.Member.ID == node &&
+			other.Outcome == account.Done.String() && other.Ended >= order.Ended {
 			order, found = other, true
 		}
 	}

@@ -24,7 +24,9 @@ func (s State) Archivers() (all []Archiver, err error) {
 	}
 	clients, err := s.Clients()
 	return slices.DeleteFunc(all, func(archiver Archiver) bool {
-		return !slices.ContainsFunc(clients, func(c Client) bool { return c.Identity == archiver.Client && !c.Suspended && !c.Replaced })
+		return !slices.ContainsFunc(clients, func(c Client) bool {
+			return c.Identity == archiver.Client && !c.Suspended && !c.Replaced
+		})
 	}), err
 }
 

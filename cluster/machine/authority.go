@@ -96,7 +96,9 @@ func (q *EndRoots) decide(tx Tx, now account.Time) (decision, error) {
 	safe, errSafe := state.Safe()
 	_, isApproved, errOrder := state.AuthorityOrder()
 	set := sets.Active()
-	result := decision{entryDraft: entryDraft{operation: "end-authority", key: hsm.KeyAuthority, version: sets.Trusted()[0].Version}}
+	result := decision{
+		entryDraft: entryDraft{operation: "end-authority", key: hsm.KeyAuthority, version: sets.Trusted()[0].Version},
+	}
 	switch err := errors.Join(errSets, errSafe, errOrder); {
 	case err != nil:
 		return result, err
@@ -105,7 +107,9 @@ func (q *EndRoots) decide(tx Tx, now account.Time) (decision, error) {
 	case !Signed(safe, EndRootsText(sha256.Sum256(set.Root)), q.Signature):
 		result.outcome = account.BadSignature
 	default:
-		result.outcome, result.moreEntries = account.Done, []entryDraft{{operation: "activate-key", key: hsm.KeyAuthority, version: set.Version}}
+		result.outcome, result.moreEntries = account.Done, []entryDraft{
+			{operation: "activate-key", key: hsm.KeyAuthority, version: set.Version},
+		}
 		set.EndSignature, set.Switched = q.Signature, now
 		result.write = func() { tx.Set(keySetKey(set.Version), Encode(set)) }
 	}

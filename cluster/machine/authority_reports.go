@@ -70,7 +70,10 @@ func (q *ReportRoots) check(string) error {
 }
 
 func (q *ReportRoots) decide(tx Tx, now account.Time) (decision, error) {
-	result := decision{entryDraft: entryDraft{operation: "report-roots", subject: q.Identity, detail: "not told"}, outcome: account.Exists}
+	result := decision{
+		entryDraft: entryDraft{operation: "report-roots", subject: q.Identity, detail: "not told"},
+		outcome:    account.Exists,
+	}
 	if q.Roots != (RootRange{}) {
 		result.detail = fmt.Sprintf("versions %d to %d", q.Roots.Oldest, q.Roots.Newest)
 	}

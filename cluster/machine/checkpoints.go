@@ -150,7 +150,9 @@ func (s *Sign) addVote(tx Tx, node string, now account.Time, info Cluster) error
 		sure && !voters[node].hasSigned(info.TrustDomain, s.EffectsText(info.TrustDomain), s.EffectsSignature) {
 		return err
 	}
-	intent.Signed = append(intent.Signed, Vote{Node: node, Root: s.Root, Effects: s.Effects, Log: s.Log, Cosigner: s.Cosigner})
+	intent.Signed = append(intent.Signed, Vote{
+		Node: node, Root: s.Root, Effects: s.Effects, Log: s.Log, Cosigner: s.Cosigner,
+	})
 	slices.SortFunc(intent.Signed, func(a, b Vote) int { return strings.Compare(a.Node, b.Node) })
 
 	// A member that signed and was removed since is no part of the majority.

@@ -95,12 +95,14 @@ func (q *ExtendClients) decide(tx Tx, now account.Time) (decision, error) {
 			if client.Identity != term.Identity {
 				continue
 			}
-			client.RenewUntil, client.Life, client.Suspended = term.Until, cmp.Or(q.Life, client.Life), client.Suspended && !q.Reopen
+			client.RenewUntil, client.Life, client.Suspended =
+				term.Until, cmp.Or(q.Life, client.Life), client.Suspended && !q.Reopen
 			if !client.Replaced {
 				client.Ends = client.keyExpiryFrom(now)
 				uses = append(uses, entryDraft{
 					operation: q.operationName(), subject: client.Identity,
-					detail: fmt.Sprintf("key sha256 %x, renewed until %s, %s", client.Key, rfc3339(term.Until), KeyLifeLine(client.KeyLifetime())),
+					detail: fmt.Sprintf("key sha256 %x, renewed until %s, %s", client.Key, rfc3339(term.Until),
+						KeyLifeLine(client.KeyLifetime())),
 				})
 			}
 			changed = append(changed, client)

@@ -33,8 +33,9 @@ func (s State) CountLocked(from []byte, now account.Time) (locked int64, next []
 			next = append(next, key[len(accountPrefix):]...)
 			return false
 		}
-		accountState, _ := account.DecodeState(raw)  // a damaged one is nil, and isn't locked
-		if _, isLocked := accountState.LockedAt(now); isLocked { // phantoms too, or the number would tell which names are accounts
+		accountState, _ := account.DecodeState(raw) // a damaged one is nil, and isn't locked
+		// phantoms too, or the number would tell which names are accounts
+		if _, isLocked := accountState.LockedAt(now); isLocked {
 			locked++
 		}
 		return true

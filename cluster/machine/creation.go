@@ -84,9 +84,11 @@ func (q *CreateCluster) decide(Tx, account.Time) (decision, error) {
 // the first node from changing the operators, the safe (the offline HSM) or a node's keys.
 func (f *Found) isAsOrdered() bool {
 	act := f.Order.Act.CreateCluster
-	return f.Roster != nil && bytes.Equal(Encode(f.Roster), Encode(act.Roster)) && act.Roster.Verify(f.Cluster.ID, f.Order) == nil &&
+	return f.Roster != nil && bytes.Equal(Encode(f.Roster), Encode(act.Roster)) &&
+		act.Roster.Verify(f.Cluster.ID, f.Order) == nil &&
 		f.Cluster.TrustDomain == act.TrustDomain && bytes.Equal(f.Cluster.Safe, act.Safe) &&
-		bytes.Equal(Encode(f.SafeLabel), Encode(act.SafeLabel())) && bytes.Equal(Encode(f.Member), Encode(act.Nodes[0].FirstMember()))
+		bytes.Equal(Encode(f.SafeLabel), Encode(act.SafeLabel())) &&
+		bytes.Equal(Encode(f.Member), Encode(act.Nodes[0].FirstMember()))
 }
 
 // addOrder extends the decision to create the cluster: it logs and stores the operators' approval, and admits the other
@@ -94,10 +96,13 @@ func (f *Found) isAsOrdered() bool {
 func (f *Found) addOrder(tx Tx, result *decision, now account.Time) {
 	act := f.Order.Act.CreateCluster
 	order := act.Roster.finishOrder(f.Cluster.ID, *f.Order, now)
-	result.moreEntries = append(result.moreEntries, entryDraft{operation: "set-operators", detail: act.Roster.String()}, entryDraft{
-		operation: "approve-act", subject: order.ID,
-		detail: fmt.Sprintf("act: create-cluster, text sha256 %x; approved by %q", sha256.Sum256([]byte(order.Text)), order.Yes),
-	})
+	result.moreEntries = append(result.moreEntries,
+		entryDraft{operation: "set-operators", detail: act.Roster.String()},
+		entryDraft{
+			operation: "approve-act", subject: order.ID,
+			detail: fmt.Sprintf("act: create-cluster, text sha256 %x; approved by %q",
+				sha256.Sum256([]byte(order.Text)), order.Yes),
+		})
 	result.moreEntries = append(result.moreEntries, laterNodeEntries(act.Nodes, act.TrustDomain)...)
 	writeCluster := result.write
 	result.write = func() {
@@ -165,7 +170,9 @@ func checkFirstNodes(nodes []ApproveNode) error {
 func laterNodeEntries(nodes []ApproveNode, trustDomain string) (entries []entryDraft) {
 	for _, node := range nodes[1:] {
 		member := node.LabelledMember()
-		entries = append(entries, entryDraft{operation: "admit-node", key: hsm.KeyWrapping, subject: member.ID, detail: member.admissionDetail()})
+		entries = append(entries, entryDraft{
+			operation: "admit-node", key: hsm.KeyWrapping, subject: member.ID, detail: member.admissionDetail(),
+		})
 		entries = append(entries, member.joinEntries(trustDomain)...)
 	}
 	return entries

@@ -76,7 +76,9 @@ func (p *SetPolicy) draftChangeEntries(state State) (entries []entryDraft, err e
 
 // describeCircumstances returns the context that begins the detail of an account's log entry: a sign-in's purpose, the
 // date of a delayed deletion, or the step-up sign-in that came with a change. old is the account before the command.
-func describeCircumstances(policy account.LogPolicy, old *account.State, cmd *account.Command, decision *account.Decision) string {
+func describeCircumstances(
+	policy account.LogPolicy, old *account.State, cmd *account.Command, decision *account.Decision,
+) string {
 	isDeletionWaiting := cmd.Delete != nil && decision.Next != nil && decision.Result.Outcome == account.NotYet
 	switch {
 	case cmd.Begin != nil:

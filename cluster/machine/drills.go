@@ -76,7 +76,9 @@ func (q *BackupReceipt) Validate() error {
 func (q *BackupReceipt) check(string) error { return q.Validate() }
 
 func (q *BackupReceipt) decide(tx Tx, now account.Time) (decision, error) {
-	result := decision{entryDraft: entryDraft{operation: "store-backup", detail: q.describe()}, outcome: account.RefusedByPolicy}
+	result := decision{
+		entryDraft: entryDraft{operation: "store-backup", detail: q.describe()}, outcome: account.RefusedByPolicy,
+	}
 	isKnown, errLevel := State{tx}.AtLeast(LevelDrills)
 	record, errRecord := State{tx}.DrillRecord()
 	basis, errBasis := State{tx}.RestoreBasis()

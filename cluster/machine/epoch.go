@@ -90,8 +90,10 @@ func (q *BeginEpoch) nodeLines() []string {
 	}
 	member := q.Member
 	return []string{
-		"node: " + quoteASCII(member.ID), "cluster address: " + quoteASCII(member.ClusterAddr), "api address: " + quoteASCII(member.APIAddr),
-		"module: " + quoteASCII(member.Module), "module serial: " + quoteASCII(member.Serial), fmt.Sprintf("keys: SHA-256 %x", JoinHash(member, q.Transport)),
+		"node: " + quoteASCII(member.ID), "cluster address: " + quoteASCII(member.ClusterAddr),
+		"api address: " + quoteASCII(member.APIAddr),
+		"module: " + quoteASCII(member.Module), "module serial: " + quoteASCII(member.Serial),
+		fmt.Sprintf("keys: SHA-256 %x", JoinHash(member, q.Transport)),
 	}
 }
 
@@ -174,7 +176,8 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 
 	head := tx.LogHead()
 	switch {
-	case act.Number < NextEpoch(epoch) || act.Tree != head.Tree || act.Size != head.Size || act.Root != head.Root || !act.canContinueWith(members):
+	case act.Number < NextEpoch(epoch) || act.Tree != head.Tree || act.Size != head.Size || act.Root != head.Root ||
+		!act.canContinueWith(members):
 		return result, nil
 	case now >= q.Order.Until:
 		result.outcome = account.Ended
@@ -195,13 +198,16 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 		operation: audit.OpBeginEpoch, subject: result.newTree,
 		detail: audit.CheckpointText(audit.Origin(info.TrustDomain, head.Tree), head.Size, head.Root) + act.Known,
 	}
-	result.moreEntries = []entryDraft{{operation: "approve-act", subject: q.Order.ID, detail: fmt.Sprintf("approved by %q", q.Order.Yes)}}
+	result.moreEntries = []entryDraft{
+		{operation: "approve-act", subject: q.Order.ID, detail: fmt.Sprintf("approved by %q", q.Order.Yes)},
+	}
 	nodes := act.Nodes
 	if len(nodes) == 0 {
 		nodes = []ApproveNode{{Member: act.Member, Labels: act.Member.Labels}}
 	}
 	first := nodes[0].FirstMember()
-	result.moreEntries = slices.Concat(result.moreEntries, first.joinEntries(info.TrustDomain), laterNodeEntries(nodes, info.TrustDomain))
+	result.moreEntries = slices.Concat(result.moreEntries, first.joinEntries(info.TrustDomain),
+		laterNodeEntries(nodes, info.TrustDomain))
 	result.write = func() {
 		tx.Set([]byte(epochRecord), Encode(account.Epoch{Number: act.Number, Gap: act.Off, EndsRemovals: ends}))
 		tx.Set([]byte(orderPrefix+act.orderName(0)), Encode(q.Order))
@@ -285,7 +291,8 @@ func (s State) Revised(roster *Roster, versions []uint32) (map[string][]byte, er
 				"Take a backup that was made later", version)
 		}
 	}
-	if set, err := s.NextKeySet(); err != nil || set.Root != nil && set.Version == wrapping.Next && slices.Equal(versions, wrapping.Versions()) {
+	if set, err := s.NextKeySet(); err != nil ||
+		set.Root != nil && set.Version == wrapping.Next && slices.Equal(versions, wrapping.Versions()) {
 		return records, err // the new nodes finish this rotation by themselves
 	}
 	if newest := versions[len(versions)-1]; newest != wrapping.Active || wrapping.Next > 0 {

@@ -125,7 +125,8 @@ func (q *StopFormer) decide(tx Tx, now account.Time) (decision, error) {
 	}
 
 	restored := order.Act.BeginEpoch.Member
-	result.subject, result.detail = restored.ID, fmt.Sprintf("epoch %d, text sha256 %x", former.Epoch.Number, former.Epoch.Act)
+	result.subject, result.detail = restored.ID,
+		fmt.Sprintf("epoch %d, text sha256 %x", former.Epoch.Number, former.Epoch.Act)
 	switch {
 	case former.Signature != nil:
 		result.outcome = account.Exists

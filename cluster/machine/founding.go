@@ -75,7 +75,9 @@ func (f *Found) decide(tx Tx, now account.Time) (decision, error) {
 
 	result.outcome = account.Done
 	result.newTree = TreeAt(now)
-	result.moreEntries = []entryDraft{{operation: opCreateKey, key: hsm.KeyWrapping}, {operation: opCreateKey, key: hsm.KeyBinding}}
+	result.moreEntries = []entryDraft{
+		{operation: opCreateKey, key: hsm.KeyWrapping}, {operation: opCreateKey, key: hsm.KeyBinding},
+	}
 	for _, key := range f.Keys {
 		result.moreEntries = append(result.moreEntries, entryDraft{operation: opCreateKey, key: key.Name})
 	}

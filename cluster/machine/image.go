@@ -106,7 +106,8 @@ func (q *SetImage) decide(tx Tx, now account.Time) (decision, error) {
 		result.write = func() { tx.Set([]byte(imageRecord), Encode(old.cancelled())) }
 		return result, nil
 	}
-	result.subject, result.detail = q.Image.Version, fmt.Sprintf("kernel sha256 %s, root sha256 %s", q.Image.Kernel, q.Image.Root)
+	result.subject, result.detail = q.Image.Version,
+		fmt.Sprintf("kernel sha256 %s, root sha256 %s", q.Image.Kernel, q.Image.Root)
 	result.write = func() {
 		tx.Set([]byte(imageRecord), Encode(ApprovedImage{Image: *q.Image, At: now, Changes: old.Changes + 1}))
 	}

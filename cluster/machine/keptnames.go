@@ -49,7 +49,9 @@ func prepareKeptName(tx Tx, listed Listed, now account.Time) (write func(), err 
 	}
 	name := keptName(listed.AuditName())
 	name.Erased = int64(now)
-	return func() { tx.Set([]byte(keptNamesOf(listed.Tenant)+keptNamePosition(now, name.Pseudonym)), Encode(name)) }, nil
+	return func() {
+		tx.Set([]byte(keptNamesOf(listed.Tenant)+keptNamePosition(now, name.Pseudonym)), Encode(name))
+	}, nil
 }
 
 // firstKeptPosition returns the cut-off for the names of a tenant's erased accounts: those that sort before it have

@@ -122,7 +122,8 @@ func (a *ApproveNode) hasLabelsTooEarly(state State) (bool, error) {
 // nil if there are none.
 func (s State) approvedLabels(member Member, transport []byte) (*ModuleLabels, error) {
 	order, found, err := s.readOrder("node/" + member.ID)
-	if approval := order.Act.ApproveNode; found && JoinHash(approval.Member, approval.Transport) == JoinHash(member, transport) {
+	if approval := order.Act.ApproveNode; found &&
+		JoinHash(approval.Member, approval.Transport) == JoinHash(member, transport) {
 		return approval.Labels, err
 	}
 	return nil, err

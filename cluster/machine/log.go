@@ -83,7 +83,8 @@ func (c *LogCommand) callHooks(machine *Machine, state State) {
 			machine.CheckpointSigned(newest)
 		}
 	}
-	if cosign := c.Cosign; cosign != nil && machine.Cosigned != nil && max(len(cosign.Tree), len(cosign.VKey), len(cosign.Line)) <= MaxWitnessLine {
+	if cosign := c.Cosign; cosign != nil && machine.Cosigned != nil &&
+		max(len(cosign.Tree), len(cosign.VKey), len(cosign.Line)) <= MaxWitnessLine {
 		machine.Cosigned(*cosign)
 	}
 	if machine.LogChanged != nil {
@@ -114,7 +115,8 @@ func (b *Begin) apply(tx Tx, cmd *LogCommand, info Cluster) (Applied, error) {
 	}
 
 	first := &audit.Entry{
-		Time: int64(cmd.Time), Operation: audit.OpBeginTree, Subject: name, Outcome: account.Done.String(), Node: cmd.Node,
+		Time: int64(cmd.Time), Operation: audit.OpBeginTree, Subject: name,
+		Outcome: account.Done.String(), Node: cmd.Node,
 	}
 	last := *first
 	last.Operation = opEndTree
@@ -127,7 +129,8 @@ func (b *Begin) apply(tx Tx, cmd *LogCommand, info Cluster) (Applied, error) {
 		}},
 		Finish: func(int64) []byte {
 			tx.Set([]byte(intentRecord), Encode(Intent{
-				Tree: ended.Tree, Size: ended.Size, Root: ended.Root, Effects: head.Effects, Time: max(cmd.Time, old.Time),
+				Tree: ended.Tree, Size: ended.Size, Root: ended.Root, Effects: head.Effects,
+				Time: max(cmd.Time, old.Time),
 			}))
 			return nil
 		},

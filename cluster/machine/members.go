@@ -97,7 +97,8 @@ func (a *ApproveNode) nodeLines() []string {
 	member := a.Member
 	lines := []string{
 		"node: " + quoteASCII(member.ID), "cluster address: " + quoteASCII(member.ClusterAddr),
-		"api address: " + quoteASCII(member.APIAddr), "module: " + quoteASCII(member.Module), "module serial: " + quoteASCII(member.Serial),
+		"api address: " + quoteASCII(member.APIAddr), "module: " + quoteASCII(member.Module),
+		"module serial: " + quoteASCII(member.Serial),
 		fmt.Sprintf("keys: SHA-256 %x", JoinHash(member, a.Transport)),
 	}
 	lines = append(lines, a.Labels.textLines()...)
@@ -139,7 +140,9 @@ func (a *Admit) decide(tx Tx, now account.Time) (result decision, err error) {
 		return result, err
 	}
 	// The wrapping key is what leaves a module here, whether or not the token turns out good.
-	result.entryDraft = entryDraft{operation: "admit-node", key: hsm.KeyWrapping, subject: member.ID, detail: member.admissionDetail()}
+	result.entryDraft = entryDraft{
+		operation: "admit-node", key: hsm.KeyWrapping, subject: member.ID, detail: member.admissionDetail(),
+	}
 	info, _, err := State{tx}.Cluster()
 	if err != nil {
 		return result, err
@@ -150,10 +153,12 @@ func (a *Admit) decide(tx Tx, now account.Time) (result decision, err error) {
 		result.outcome = account.NotFound
 		return result, err
 	}
-	if result.outcome, err = (State{tx}).Admittable(a.Token, member.ID, now); err != nil || result.outcome != account.Done {
+	if result.outcome, err = (State{tx}).Admittable(a.Token, member.ID, now); err != nil ||
+		result.outcome != account.Done {
 		return result, err
 	}
-	if refused, err := (State{tx}).refusesModule(member, now); err != nil || refused { // it was approved at an earlier level
+	// it was approved at an earlier level
+	if refused, err := (State{tx}).refusesModule(member, now); err != nil || refused {
 		result.outcome = account.RefusedByPolicy
 		return result, err
 	}

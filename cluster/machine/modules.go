@@ -97,10 +97,14 @@ func (s State) knownSafes() ([]knownSafe, error) {
 		return nil, err
 	}
 
-	safes := []knownSafe{{key: present, isInUse: true}, {key: info.Safe, isInUse: slices.Contains(wrapping.Versions(), 1)}}
+	safes := []knownSafe{
+		{key: present, isInUse: true}, {key: info.Safe, isInUse: slices.Contains(wrapping.Versions(), 1)},
+	}
 	if err := scanRecords(s, orderPrefix+"version/", func(_ string, order Proposal) {
 		rotation := order.Act.RotateKey
-		safes = append(safes, knownSafe{key: rotation.Safe, isInUse: slices.Contains(wrapping.Versions(), rotation.Version)})
+		safes = append(safes, knownSafe{
+			key: rotation.Safe, isInUse: slices.Contains(wrapping.Versions(), rotation.Version),
+		})
 	}); err != nil {
 		return nil, err
 	}
@@ -125,7 +129,9 @@ func (s State) MembersOnSafe() ([]Member, error) {
 	}
 	members, err := s.membersThatGotKeys()
 	return slices.DeleteFunc(members, func(member Member) bool {
-		return !slices.ContainsFunc(safes, func(k knownSafe) bool { return member.HasModule(k.key, k.tpmSerial) && (k.isInUse || !member.Retired) })
+		return !slices.ContainsFunc(safes, func(k knownSafe) bool {
+			return member.HasModule(k.key, k.tpmSerial) && (k.isInUse || !member.Retired)
+		})
 	}), err
 }
 

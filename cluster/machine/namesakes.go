@@ -15,7 +15,9 @@ import (
 // second factor, and must not be linked to a person in the directory.
 //
 // If any given account is exempt, it reads every name of the tenant once, and decodes only the accounts that match.
-func (s State) FindEnrolledNamesakes(policy account.Policy, now account.Time, accounts ...Listed) (map[string]bool, error) {
+func (s State) FindEnrolledNamesakes(
+	policy account.Policy, now account.Time, accounts ...Listed,
+) (map[string]bool, error) {
 	wanted := map[string][]string{} // accounts by their names without a domain
 	for _, listed := range accounts {
 		if !listed.State.IsWaived(policy, now) {

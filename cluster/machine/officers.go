@@ -42,7 +42,9 @@ func (s State) Officers(tenant string) (roster Roster, found bool, err error) {
 // or is named by an id. state is nil if there is no such account.
 func (s State) IsOfficersAccount(tenant, name string, accountState *account.State) (bool, error) {
 	officers, _, err := s.Officers(tenant)
-	return slices.ContainsFunc(officers.Operators, func(o Operator) bool { return o.mayBeOwnerOf(name, accountState) }), err
+	return slices.ContainsFunc(officers.Operators, func(o Operator) bool {
+		return o.mayBeOwnerOf(name, accountState)
+	}), err
 }
 
 // mayBeOwnerOf is IsOfficersAccount for one officer.
@@ -62,7 +64,9 @@ func (s State) Approvers(act *Command) (Roster, error) {
 	if err != nil || act.ResetAccounts == nil {
 		return roster, err
 	}
-	roster.Operators = slices.DeleteFunc(slices.Clone(roster.Operators), func(o Operator) bool { return !o.CanApprove(act) })
+	roster.Operators = slices.DeleteFunc(slices.Clone(roster.Operators), func(o Operator) bool {
+		return !o.CanApprove(act)
+	})
 	if goesByName, err := s.AtLeast(levelOwnersByName); err != nil || !goesByName {
 		return roster, err
 	}
@@ -71,7 +75,9 @@ func (s State) Approvers(act *Command) (Roster, error) {
 		if err != nil {
 			return roster, err
 		}
-		roster.Operators = slices.DeleteFunc(roster.Operators, func(o Operator) bool { return o.mayBeOwnerOf(target.Name, accountState) })
+		roster.Operators = slices.DeleteFunc(roster.Operators, func(o Operator) bool {
+			return o.mayBeOwnerOf(target.Name, accountState)
+		})
 	}
 	return roster, nil
 }
@@ -155,7 +161,8 @@ func prepareProposalErasure(tx Tx, tenant, name string) (erase func(), err error
 			slices.ContainsFunc(reset.Accounts, func(a AccountReset) bool { return a.Name == name }) {
 			ids = append(ids, proposal.ID)
 		}
-		if proposal.Act.LinkAccounts.hasAccount(tenant, name) || proposal.RequestedBy == name && proposal.Act.OfficersTenant() == tenant {
+		if proposal.Act.LinkAccounts.hasAccount(tenant, name) ||
+			proposal.RequestedBy == name && proposal.Act.OfficersTenant() == tenant {
 			ids = append(ids, proposal.ID)
 		}
 		return failed == nil

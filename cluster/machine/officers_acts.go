@@ -203,7 +203,9 @@ func (q *ResetAccounts) findLatestSuspension(state State) (latest account.Time, 
 }
 
 func (q *ResetAccounts) decide(tx Tx, now account.Time) (decision, error) {
-	result := decision{entryDraft: entryDraft{operation: q.operationName(), subject: q.Tenant}, outcome: account.NotFound}
+	result := decision{
+		entryDraft: entryDraft{operation: q.operationName(), subject: q.Tenant}, outcome: account.NotFound,
+	}
 	decided := make([]account.Decision, len(q.Accounts))
 	var notices []account.Notice
 	for i, target := range q.Accounts {

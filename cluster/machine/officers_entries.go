@@ -98,7 +98,8 @@ func parseOfficerKey(name, line string) (Operator, error) {
 		_, err = officer.parseKey()
 	}
 	if err != nil {
-		return officer, fmt.Errorf("officer %s: the name must be followed by a line of ssh-keygen -t ed25519, such as ssh-ed25519 AAAA…", name)
+		return officer, fmt.Errorf(
+			"officer %s: the name must be followed by a line of ssh-keygen -t ed25519, such as ssh-ed25519 AAAA…", name)
 	}
 	return officer, nil
 }
@@ -157,7 +158,9 @@ func keptOfficers(old, next []string) (kept []string) {
 		i := slices.IndexFunc(next, func(other string) bool {
 			current, err := parseOfficer(other)
 			hasNewKey := slices.ContainsFunc(current.Keys(), func(key []byte) bool { return !was.HasKey(key) })
-			return other == entry || err == nil && was.Account != "" && current.Account == was.Account && current.Name == was.Name && !hasNewKey
+			return other == entry ||
+				err == nil && was.Account != "" && current.Account == was.Account &&
+					current.Name == was.Name && !hasNewKey
 		})
 		if i >= 0 {
 			kept = append(kept, next[i])

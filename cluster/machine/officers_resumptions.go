@@ -13,7 +13,8 @@ const levelSuspensionEndsResumptions = 7
 // before a theft was reported would still count.
 func prepareResumptionConflicts(tx Tx, cmd *account.Command, decision *account.Decision) (write func(), err error) {
 	suspend, state := cmd.Suspend, State{tx}
-	if suspend.Lift || suspend.Directory || decision.Next == nil || decision.Result.Outcome != account.Done || decision.Result.Replayed {
+	if suspend.Lift || suspend.Directory || decision.Next == nil || decision.Result.Outcome != account.Done ||
+		decision.Result.Replayed {
 		return func() {}, nil
 	}
 	old, err := state.Account(cmd.Tenant, cmd.Account)

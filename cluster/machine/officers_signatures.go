@@ -171,7 +171,8 @@ func (p *Proposal) recordVote(vote *Decide, check SignatureCheck, standing []str
 // officer's entry; State.Approvers has the whole rule.
 func (o Operator) CanApprove(act *Command) bool {
 	reset := act.ResetAccounts
-	return reset == nil || !slices.ContainsFunc(reset.Accounts, func(a AccountReset) bool { return o.IsOwnerOf(a.Name) })
+	return reset == nil ||
+		!slices.ContainsFunc(reset.Accounts, func(a AccountReset) bool { return o.IsOwnerOf(a.Name) })
 }
 
 // CountApprovers counts who could approve an act, apart from those who have rejected it.

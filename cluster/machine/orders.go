@@ -69,7 +69,9 @@ func (r *Roster) OrderText(cluster string, order *Proposal) (string, error) {
 	if err := order.Act.check(); err != nil { // it may have what the text doesn't show
 		return "", err
 	}
-	text, err := order.textToSign(State{mapReader{clusterRecord: Encode(Cluster{ID: cluster}), rosterRecord: Encode(r)}}, act)
+	text, err := order.textToSign(State{
+		mapReader{clusterRecord: Encode(Cluster{ID: cluster}), rosterRecord: Encode(r)},
+	}, act)
 	if err != nil {
 		return "", fmt.Errorf("building the proposal's text to sign: %w", err)
 	}
@@ -162,7 +164,9 @@ func (s State) Awaiting(now account.Time) (waiting []Proposal, err error) {
 		keys, _, err := s.Delivered(id, approval.Transport)
 		if err == nil && keys == nil {
 			var outcome account.Outcome
-			if outcome, err = s.Admittable(JoinHash(approval.Member, approval.Transport), id, now); outcome == account.Done {
+			if outcome, err = s.Admittable(
+				JoinHash(approval.Member, approval.Transport), id, now,
+			); outcome == account.Done {
 				waiting = append(waiting, order)
 			}
 		}
@@ -195,7 +199,8 @@ func (q *Deliver) decide(tx Tx, _ account.Time) (decision, error) {
 	}
 	offer, offered, err := State{tx}.Offer(q.Node)
 	if err != nil || len(q.Keys)+len(q.Signature) > maxPackage ||
-		!(joins && sha256.Sum256(order.Act.ApproveNode.Transport) == q.Recipient || offered && sha256.Sum256(offer.Transport) == q.Recipient) {
+		!(joins && sha256.Sum256(order.Act.ApproveNode.Transport) == q.Recipient ||
+			offered && sha256.Sum256(offer.Transport) == q.Recipient) {
 		return result, err
 	}
 

@@ -224,7 +224,9 @@ func prepareNotices(tx Tx, tenant string, notices []account.Notice) (write func(
 					return nil, err
 				}
 				if first.Number > 0 {
-					drop = append(drop, noticeRecord{pendingKey(tenant, destination, first.Number), first.Notice.Account})
+					drop = append(drop, noticeRecord{
+						pendingKey(tenant, destination, first.Number), first.Notice.Account,
+					})
 					head.Dropped[destination] = first.Number
 					head.Waiting[destination]--
 					head.Lost++
@@ -250,7 +252,8 @@ func prepareNotices(tx Tx, tenant string, notices []account.Notice) (write func(
 			encoded := Encode(Numbered{Number: head.Next, Notice: notice})
 			destination := destinationOf(notice.Kind)
 			if configured[destination] {
-				head.setNotice(tx, tenant, noticeRecord{pendingKey(tenant, destination, head.Next), notice.Account}, encoded)
+				head.setNotice(tx, tenant,
+					noticeRecord{pendingKey(tenant, destination, head.Next), notice.Account}, encoded)
 			}
 			if destination == ToFrontend {
 				head.setNotice(tx, tenant, noticeRecord{noticeKey(tenant, head.Next), notice.Account}, encoded)

@@ -82,7 +82,9 @@ func (l Link) accountCommand(tenant string, now account.Time) *account.Command {
 // can take an id that an earlier one has freed. A link that is no longer possible is skipped, and doesn't fail the
 // others: among thousands of accounts, some always change while officers review the list.
 func (q *LinkPart) decideLinks(tx Tx, tenant string, now account.Time) (decision, error) {
-	result := decision{entryDraft: entryDraft{operation: opLinkAccounts, subject: tenant}, outcome: account.RefusedByPolicy}
+	result := decision{
+		entryDraft: entryDraft{operation: opLinkAccounts, subject: tenant}, outcome: account.RefusedByPolicy,
+	}
 	state := State{tx}
 	if reached, err := state.AtLeast(levelPeople); err != nil || !reached {
 		return result, err
@@ -114,7 +116,8 @@ func (q *LinkPart) decideLinks(tx Tx, tenant string, now account.Time) (decision
 		}
 	}
 
-	result.outcome, result.detail = account.Done, fmt.Sprintf("%d of %d linked, %d follow", len(done), len(q.Links), q.Left)
+	result.outcome, result.detail = account.Done,
+		fmt.Sprintf("%d of %d linked, %d follow", len(done), len(q.Links), q.Left)
 	result.write = func() {
 		for i, link := range done {
 			if link.Replaces != "" {

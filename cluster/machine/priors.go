@@ -195,7 +195,9 @@ type Reseal struct {
 }
 
 func (q *Reseal) decide(tx Tx, now account.Time) (decision, error) {
-	result := decision{entryDraft: dayKeyEntry("reseal-earlier-settings", q.Slot.Node, q.Day), outcome: account.NotFound}
+	result := decision{
+		entryDraft: dayKeyEntry("reseal-earlier-settings", q.Slot.Node, q.Day), outcome: account.NotFound,
+	}
 	prior, known, err := State{tx}.Prior(q.Day, q.Tenant, q.Account)
 	if err != nil || !known || now >= DayOver(q.Day) {
 		return result, err
@@ -207,7 +209,8 @@ func (q *Reseal) decide(tx Tx, now account.Time) (decision, error) {
 	slots := slices.DeleteFunc(slices.Clone(prior.Slots), func(s Slot) bool { return s.Node == q.Slot.Node })
 	if strict {
 		member, err := readOrZero[Member](tx, memberPrefix+q.Slot.Node)
-		if err != nil || member.ID == "" || member.Retired || len(slots) < len(prior.Slots) || len(q.Slot.Sealed) > maxSlot {
+		if err != nil || member.ID == "" || member.Retired || len(slots) < len(prior.Slots) ||
+			len(q.Slot.Sealed) > maxSlot {
 			result.outcome = account.Conflict
 			return result, err
 		}

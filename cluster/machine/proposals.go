@@ -174,7 +174,9 @@ func (q *Propose) check(node string) error {
 var proposalIDPattern = regexp.MustCompile("^[a-z2-7]{16}$")
 
 func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
-	result := decision{entryDraft: entryDraft{operation: "propose-act", subject: q.ID}, outcome: account.RefusedByPolicy}
+	result := decision{
+		entryDraft: entryDraft{operation: "propose-act", subject: q.ID}, outcome: account.RefusedByPolicy,
+	}
 	state := State{tx}
 	act, isAct := q.Act.kind().(operatorAct)
 	roster, found, err := state.Deciders(&q.Act)
@@ -182,7 +184,8 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 		return result, err
 	}
 	isHelpdesk, err := q.isAllowedForHelpdesk(state)
-	if err != nil || !found || !isAct || !proposalIDPattern.MatchString(q.ID) || q.Until <= now || q.Until > now+MaxProposalLife ||
+	if err != nil || !found || !isAct || !proposalIDPattern.MatchString(q.ID) ||
+		q.Until <= now || q.Until > now+MaxProposalLife ||
 		roster.Operator(q.By) == nil && !isHelpdesk || q.Act.check() != nil {
 		result.subject = ""
 		return result, err
@@ -203,7 +206,9 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 		return result, err
 	}
 
-	proposal := Proposal{ID: q.ID, By: q.By, Node: q.Node, Opened: now, Until: q.Until, Act: q.Act, RequestedBy: q.RequestedBy}
+	proposal := Proposal{
+		ID: q.ID, By: q.By, Node: q.Node, Opened: now, Until: q.Until, Act: q.Act, RequestedBy: q.RequestedBy,
+	}
 	proposal.Roster, proposal.Needed = roster.Number, roster.Approvals
 	if restricting, ok := act.(restrictingAct); ok {
 		alone, err := restricting.onlyRestricts(state)
@@ -259,7 +264,8 @@ func proposalsToEvict(all []Proposal, next *Proposal, now account.Time) (gone []
 		if same {
 			own++
 		}
-		if !proposal.Open(now) && max(proposal.Ended, proposal.Until) < now-keepProposals || same && own > next.places() {
+		if !proposal.Open(now) && max(proposal.Ended, proposal.Until) < now-keepProposals ||
+			same && own > next.places() {
 			gone = append(gone, proposal)
 		}
 	}
@@ -316,7 +322,8 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 		result.outcome = account.NotEligible
 	case q.Withdraw && (q.Approve || proposal.By != q.Operator):
 		result.outcome = account.NotEligible
-	case q.Approve && slices.Contains(proposal.No, q.Operator): // somebody could send an approval again that was taken back
+	case q.Approve && slices.Contains(proposal.No, q.Operator):
+		// somebody could send an approval again that was taken back
 		result.outcome = account.Ended
 	case q.Approve && approvers.Operator(q.Operator) == nil:
 		result.outcome = account.NotEligible

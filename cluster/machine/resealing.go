@@ -104,7 +104,9 @@ func (w *Wrapping) Outdated(tenant, name string, credential *account.Credential)
 }
 
 func hasOldSeeds(wrapping *Wrapping, tenant, name string, accountState *account.State) bool {
-	return slices.ContainsFunc(accountState.Credentials, func(k account.Credential) bool { return wrapping.Outdated(tenant, name, &k) })
+	return slices.ContainsFunc(accountState.Credentials, func(k account.Credential) bool {
+		return wrapping.Outdated(tenant, name, &k)
+	})
 }
 
 // DamagedSeed identifies a seed that no module can unwrap. Re-wrapping skips it, but old versions of the wrapping key
@@ -235,7 +237,8 @@ func (q *ReplaceSeals) isDamageProved(state State, wrapping *Wrapping) (bool, er
 			return false, err
 		}
 		if credential != nil && slices.Contains(wrapping.Versions(), wrappingVersionOf(credential.Seed)) &&
-			!slices.Contains(q.Resealed, NewResealed(PlacedSeed{Binding(seed.Tenant, seed.Account, credential), credential.Seed}.Hash(), nil)) {
+			!slices.Contains(q.Resealed,
+				NewResealed(PlacedSeed{Binding(seed.Tenant, seed.Account, credential), credential.Seed}.Hash(), nil)) {
 			return false, nil
 		}
 	}
@@ -326,7 +329,8 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 	wrapping.Cursor, err = state.OldAccounts(&wrapping, func(tenant, name string, accountState *account.State) bool {
 		for i := range accountState.Credentials {
 			credential := &accountState.Credentials[i]
-			if seed, ok := replacement(Binding(tenant, name, credential), credential.Seed); ok && wrapping.Outdated(tenant, name, credential) {
+			if seed, ok := replacement(Binding(tenant, name, credential), credential.Seed); ok &&
+				wrapping.Outdated(tenant, name, credential) {
 				credential.Seed, credential.KeyVersion = seed, wrapping.Active
 				records[string(accountKey(tenant, name))] = account.EncodeState(accountState)
 			}
@@ -352,7 +356,8 @@ func (q *ReplaceSeals) decide(tx Tx, _ account.Time) (decision, error) {
 func prepareCursorRewind(tx Tx, tenant, name string, next *account.State) (move func(), err error) {
 	key := accountKey(tenant, name)
 	wrapping, err := State{tx}.Wrapping()
-	if err != nil || !hasOldSeeds(&wrapping, tenant, name, next) || wrapping.Cursor != nil && bytes.Compare(wrapping.Cursor, key) <= 0 {
+	if err != nil || !hasOldSeeds(&wrapping, tenant, name, next) ||
+		wrapping.Cursor != nil && bytes.Compare(wrapping.Cursor, key) <= 0 {
 		return func() {}, err
 	}
 	wrapping.Cursor = key

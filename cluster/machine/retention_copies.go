@@ -77,7 +77,8 @@ func (t *TreeRetention) CheckCopy(report *RecordCopy, now account.Time) error {
 	case isSuperseded:
 		return errors.New("this keeper (a machine that keeps a copy of the log) has already reported a verification " +
 			"with the same or a later time, so its clock may have gone back: try again in five minutes")
-	case logCopy.From < 0 || logCopy.From >= logCopy.Size || !report.Proof.ShowsPrefix(t.signed, audit.Head{Size: logCopy.Size, Root: logCopy.Root}):
+	case logCopy.From < 0 || logCopy.From >= logCopy.Size ||
+		!report.Proof.ShowsPrefix(t.signed, audit.Head{Size: logCopy.Size, Root: logCopy.Root}):
 		return errors.New("the keeper's copy of the log is not a part of this cluster's signed log")
 	}
 	return nil
@@ -93,7 +94,8 @@ func (q *RecordCopy) decide(tx Tx, now account.Time) (decision, error) {
 
 	others := slices.DeleteFunc(retention.copies, func(old LogCopy) bool { return old.Keeper == logCopy.Keeper })
 	result.outcome, result.subject = account.Done, logCopy.Tree
-	result.detail = fmt.Sprintf("%s\nkeeper: %s\nsignature: %x", logCopy.Text(retention.origin), retention.deletion.NameOf(logCopy.Keeper), logCopy.Signature)
+	result.detail = fmt.Sprintf("%s\nkeeper: %s\nsignature: %x", logCopy.Text(retention.origin),
+		retention.deletion.NameOf(logCopy.Keeper), logCopy.Signature)
 	result.write = func() { tx.Set([]byte(copiesPrefix+logCopy.Tree), Encode(append(others, logCopy))) }
 	return result, nil
 }

@@ -96,7 +96,9 @@ func (q *StartDeleting) Validate() error {
 		if !keeperNamePattern.MatchString(keeper.Name) {
 			return errors.New("a keeper's name must have 1 to 32 lower-case letters, digits, dots and hyphens")
 		}
-		if slices.ContainsFunc(q.Keepers[:i], func(other Keeper) bool { return other.Name == keeper.Name || other.Key == keeper.Key }) {
+		if slices.ContainsFunc(q.Keepers[:i], func(other Keeper) bool {
+			return other.Name == keeper.Name || other.Key == keeper.Key
+		}) {
 			return errors.New("each keeper of a copy of the log must have its own name and its own key")
 		}
 	}

@@ -118,8 +118,8 @@ type EntryProof struct {
 	Path  audit.TreeProof `cbor:"2,keyasint,omitempty"`
 }
 
-// isAgeProved reports whether prune proves that prune.Last is the time of the last log entry that it would delete. Times never
-// run backwards, so no other one is younger.
+// isAgeProved reports whether prune proves that prune.Last is the time of the last log entry that it would delete.
+// Times never run backwards, so no other one is younger.
 func (t *TreeRetention) isAgeProved(prune *Prune) bool {
 	if prune.Proof == nil || !prune.Proof.Path.ShowsEntry(t.signed, prune.Position-1, prune.Proof.Entry) {
 		return false

@@ -79,8 +79,11 @@ func (r *Roster) validateOperators() error {
 		if _, err := operator.parseKey(); err != nil {
 			return fmt.Errorf("operator %s: %w", operator.Name, err)
 		}
-		if slices.ContainsFunc(r.Operators[:i], func(p Operator) bool { return p.Name == operator.Name || bytes.Equal(p.Key, operator.Key) }) {
-			return fmt.Errorf("operator %s: the name or the key is there twice: each operator needs their own", operator.Name)
+		if slices.ContainsFunc(r.Operators[:i], func(p Operator) bool {
+			return p.Name == operator.Name || bytes.Equal(p.Key, operator.Key)
+		}) {
+			return fmt.Errorf("operator %s: the name or the key is there twice: each operator needs their own",
+				operator.Name)
 		}
 	}
 	return nil
@@ -174,8 +177,11 @@ func (q *SetRoster) textLines(state State) ([]string, error) {
 func (q *SetRoster) Lines(old *Roster) (lines []string) {
 	difference := func(what string, all, others []Operator) {
 		for _, operator := range all {
-			if !slices.ContainsFunc(others, func(p Operator) bool { return p.Name == operator.Name && bytes.Equal(p.Key, operator.Key) }) {
-				lines = append(lines, fmt.Sprintf("%s: %s, key %s", what, quoteASCII(operator.Name), operator.Fingerprint()))
+			if !slices.ContainsFunc(others, func(p Operator) bool {
+				return p.Name == operator.Name && bytes.Equal(p.Key, operator.Key)
+			}) {
+				lines = append(lines,
+					fmt.Sprintf("%s: %s, key %s", what, quoteASCII(operator.Name), operator.Fingerprint()))
 			}
 		}
 	}

@@ -53,7 +53,8 @@ func (r *DrillRecord) recordFault(drill *Drill, reported *SafeStatement, epoch u
 	case drill.hasSafeFailed():
 		r.setFault(drill.Safe, SafeFailed)
 	case drill.Problem != "": // the backup has failed, and the safe wasn't tried to the end
-	case reported != nil && (drill.FolderRoster < reported.Roster.Number || drill.FolderEpoch < min(reported.Epoch, epoch)):
+	case reported != nil &&
+		(drill.FolderRoster < reported.Roster.Number || drill.FolderEpoch < min(reported.Epoch, epoch)):
 		r.setFault(drill.Safe, SafeSetBack)
 	case drill.LacksRecoveryKeys:
 		r.setFault(drill.Safe, SafeLacksRecoveryKeys)

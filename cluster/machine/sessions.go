@@ -21,7 +21,8 @@ func writeSessions(tx Tx, cmd *account.Command, decision *account.Decision) {
 	if decision.Sessions == nil {
 		return
 	}
-	key, was, is := []byte(sessionsKey(cmd.Tenant, cmd.Account)), decision.FormerSessionErasure, decision.Sessions.ErasureTime()
+	key, was, is :=
+		[]byte(sessionsKey(cmd.Tenant, cmd.Account)), decision.FormerSessionErasure, decision.Sessions.ErasureTime()
 	if was != is && was != 0 {
 		tx.Delete(dueKey(sessionErasurePrefix, was, cmd))
 	}

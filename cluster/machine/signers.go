@@ -58,8 +58,12 @@ func addSignerChange(tx Tx, result *decision, member Member) error {
 		}
 	}
 
-	change := audit.SignerChange{Key: member.cosignerKey(info.TrustDomain), IsRemoval: !member.Votes(), Before: audit.HashSigners(keys)}
-	logged := decision{entryDraft: entryDraft{operation: audit.OpChangeSigners, subject: member.ID, detail: change.Detail()}}
+	change := audit.SignerChange{
+		Key: member.cosignerKey(info.TrustDomain), IsRemoval: !member.Votes(), Before: audit.HashSigners(keys),
+	}
+	logged := decision{
+		entryDraft: entryDraft{operation: audit.OpChangeSigners, subject: member.ID, detail: change.Detail()},
+	}
 	if !change.IsRemoval { // a removal is the act of a proposal, which adds itself
 		if err := state.addApprovalOfNode(&logged, member.ID); err != nil {
 			return err
@@ -75,8 +79,8 @@ func addSignerChange(tx Tx, result *decision, member Member) error {
 	return nil
 }
 
-// addApprovalOfNode names, in result's log entries, the proposal that admitted a node. That is either the proposal to add
-// this node, or the proposal to create or restore the cluster that listed it.
+// addApprovalOfNode names, in result's log entries, the proposal that admitted a node. That is either the proposal to
+// add this node, or the proposal to create or restore the cluster that listed it.
 func (s State) addApprovalOfNode(result *decision, id string) error {
 	order, found, err := s.readOrder("node/" + id)
 	if err == nil && !found {
@@ -110,7 +114,8 @@ func improveHandovers(tx Tx, tree string, agreed []Vote, voters map[string]Membe
 		handover := old.withCheckpoint(&checkpoint, agreed, voters)
 		hasChanged = hasChanged || handover.Signatures != old.Signatures || handover.IsOpen != old.IsOpen
 		kept = append(kept, handover)
-		if !handover.IsOpen && handover.Checkpoint == nil { // nobody can follow past it, and earlier ones could only lead to removed nodes
+		// nobody can follow past it, and earlier ones could only lead to removed nodes
+		if !handover.IsOpen && handover.Checkpoint == nil {
 			kept = nil
 		}
 	}

@@ -21,7 +21,9 @@ func (*Machine) StateSigners(reader Reader) (map[string]func(text, signature []b
 	signers := map[string]func(text, signature []byte) bool{}
 	for _, member := range members {
 		if member.Votes() {
-			signers[member.ID] = func(text, signature []byte) bool { return member.hasSigned(info.TrustDomain, text, signature) }
+			signers[member.ID] = func(text, signature []byte) bool {
+				return member.hasSigned(info.TrustDomain, text, signature)
+			}
 		}
 	}
 	return signers, nil

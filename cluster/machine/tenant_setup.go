@@ -84,7 +84,9 @@ func (q *SetUpTenant) check(node string) error {
 		}
 	}
 	for i, admission := range admissions {
-		if slices.ContainsFunc(admissions[:i], func(b AdmitClient) bool { return admission.Identity == b.Identity || admission.Key == b.Key }) {
+		if slices.ContainsFunc(admissions[:i], func(b AdmitClient) bool {
+			return admission.Identity == b.Identity || admission.Key == b.Key
+		}) {
 			return errors.New("a tenant's setup lists the same client or key twice")
 		}
 	}
@@ -146,7 +148,9 @@ func (q *SetUpTenant) Fits(state State) (bool, error) { return fitsIntoProposal(
 // decide carries out all parts, with log entries for each. If one part is refused, nothing changes, and the other parts
 // aren't logged.
 func (q *SetUpTenant) decide(tx Tx, now account.Time) (decision, error) {
-	result := decision{entryDraft: entryDraft{operation: opSetUpTenant, subject: q.Tenant}, outcome: account.RefusedByPolicy}
+	result := decision{
+		entryDraft: entryDraft{operation: opSetUpTenant, subject: q.Tenant}, outcome: account.RefusedByPolicy,
+	}
 	if known, err := (State{tx}).AtLeast(q.NeededLevel()); err != nil || !known || q.check("") != nil {
 		return result, err
 	}

@@ -274,7 +274,10 @@ func (q *Activate) check(string) error {
 }
 
 func (q *Activate) decide(tx Tx, now account.Time) (decision, error) {
-	result := decision{entryDraft: entryDraft{operation: "activate-key", key: hsm.KeyWrapping, version: q.Version}, outcome: account.TooSoon}
+	result := decision{
+		entryDraft: entryDraft{operation: "activate-key", key: hsm.KeyWrapping, version: q.Version},
+		outcome:    account.TooSoon,
+	}
 	wrapping, err := State{tx}.Wrapping()
 	if err != nil || wrapping.Next != q.Version {
 		return result, err
