@@ -85,22 +85,7 @@ var (
 
 // A file that a person has saved may have a byte-order mark, UTF-16 or CRLF, and any size.
 func TestUsersFilesGoThroughTheCommonReader(t *testing.T) {
-	calls := map[string]int{}
-	err := filepath.WalkDir("..", func(path string, entry fs.DirEntry, err error) error {
-		name := strings.TrimPrefix(filepath.ToSlash(path), "../")
-		switch {
-		case err != nil || path == "..":
-			return err
-		case entry.IsDir() && (slices.Contains(notShipped, name) || entry.Name() == "testdata" || entry.Name()[0] == '.'):
-			return filepath.SkipDir
-		case strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go"):
-			calls[name], err = countOpeningCalls(path)
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	calls := countShippedCalls(t, opensForReading)
 	for name, count := range calls {
 		if listed := fileOpeners[name].calls; count > listed {
 			t.Errorf("%s opens %d files by itself, and %d are listed. Read a user's file with package textfile, and a secret with "+
@@ -114,14 +99,59 @@ func TestUsersFilesGoThroughTheCommonReader(t *testing.T) {
 	}
 }
 
-func countOpeningCalls(path string) (count int, err error) {
+func opensForReading(call *ast.CallExpr) bool {
+	return slices.Contains(openingFunctions, types.ExprString(call.Fun)) &&
+		!strings.Contains(types.ExprString(call), "os.O_WRONLY")
+}
+
+// plainRenames counts the calls of os.Rename in each source file that may have some.
+var plainRenames = map[string]int{
+	"appliance/internal/admin/dev/folder.go": 1, // a lock in a temporary folder
+	"cluster/audit/export/destination.go":    1, // it syncs the whole export at the end
+	"cluster/audit/tiles/disk.go":            1, // it syncs each folder once for many tiles
+	"cluster/durable/durable.go":             1,
+}
+
+func TestRenamesGoThroughPackageDurable(t *testing.T) {
+	isRename := func(call *ast.CallExpr) bool { return types.ExprString(call.Fun) == "os.Rename" }
+	for name, count := range countShippedCalls(t, isRename) {
+		if count != plainRenames[name] {
+			t.Errorf("%s calls os.Rename %d times, and plainRenames lists %d. A power cut can undo such a rename: "+
+				"sync the file, and call durable.Rename", name, count, plainRenames[name])
+		}
+	}
+}
+
+// countShippedCalls returns the number of matching calls in each source file that ships.
+func countShippedCalls(t *testing.T, matches func(*ast.CallExpr) bool) map[string]int {
+	t.Helper()
+	calls := map[string]int{}
+	err := filepath.WalkDir("..", func(path string, entry fs.DirEntry, err error) error {
+		name := strings.TrimPrefix(filepath.ToSlash(path), "../")
+		switch {
+		case err != nil || path == "..":
+			return err
+		case entry.IsDir() && (slices.Contains(notShipped, name) || entry.Name() == "testdata" || entry.Name()[0] == '.'):
+			return filepath.SkipDir
+		case strings.HasSuffix(name, ".go") && !strings.HasSuffix(name, "_test.go"):
+			calls[name], err = countCalls(path, matches)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return calls
+}
+
+func countCalls(path string, matches func(*ast.CallExpr) bool) (count int, err error) {
 	file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
 	if err != nil {
 		return 0, err
 	}
 	for node := range ast.Preorder(file) {
 		call, isCall := node.(*ast.CallExpr)
-		if isCall && slices.Contains(openingFunctions, types.ExprString(call.Fun)) && !strings.Contains(types.ExprString(call), "os.O_WRONLY") {
+		if isCall && matches(call) {
 			count++
 		}
 	}

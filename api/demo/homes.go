@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"strongroom.internal/api/demo/app"
+	"strongroom.internal/cluster/durable"
 )
 
 const maxHomes = 200
@@ -133,11 +134,8 @@ func (a *homes) save(h *home) error {
 		return nil // another took its place
 	}
 	path := filepath.Join(a.dir, "home-"+h.id+".json")
-	if err := os.WriteFile(path+".new", raw, 0o600); err != nil {
-		return fmt.Errorf("encoding a demo user's saved data: %w", err)
-	}
-	if err := os.Rename(path+".new", path); err != nil {
-		return fmt.Errorf("encoding a demo user's saved data: %w", err)
+	if err := durable.WriteFile(path, raw, 0o600); err != nil {
+		return fmt.Errorf("saving a demo user's data: %w", err)
 	}
 	return nil
 }

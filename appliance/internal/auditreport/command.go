@@ -15,6 +15,7 @@ import (
 
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/export"
+	"strongroom.internal/cluster/durable"
 )
 
 // Command makes one report.
@@ -121,12 +122,12 @@ func (c *Command) Run(ctx context.Context) error {
 	buffered := bufio.NewWriterSize(file, 1<<20)
 	v, err := c.verifyAndWrite(ctx, buffered)
 	if err == nil {
-		err = buffered.Flush()
+		err = errors.Join(buffered.Flush(), file.Sync())
 	}
 	if err := errors.Join(err, file.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(file.Name(), c.Out); err != nil {
+	if err := durable.Rename(file.Name(), c.Out); err != nil {
 		return err
 	}
 	return c.sayVerdict(v)

@@ -17,6 +17,7 @@ import (
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/archive"
 	"strongroom.internal/cluster/audit/export"
+	"strongroom.internal/cluster/durable"
 )
 
 // exportReport describes an export.
@@ -174,7 +175,7 @@ func (o *connection) exportWithNames(ctx context.Context, source clusterLog, job
 			"because the cluster didn't record the export: %v", errRecord)
 	}
 	if err == nil && job.names != "" {
-		err = os.Rename(downloaded, job.names)
+		err = durable.Rename(downloaded, job.names)
 	}
 	return done, err
 }

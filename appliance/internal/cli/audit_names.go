@@ -34,7 +34,7 @@ func (o *connection) downloadNames(ctx context.Context, cluster *client.Client, 
 	if err != nil {
 		return "", fmt.Errorf("writing %s: %w", path, err)
 	}
-	if err := errors.Join(o.writeNames(ctx, cluster, file), file.Close()); err != nil {
+	if err := errors.Join(o.writeNames(ctx, cluster, file), file.Sync(), file.Close()); err != nil {
 		return "", errors.Join(fmt.Errorf("getting the names: %w", err), os.Remove(file.Name()))
 	}
 	return file.Name(), nil

@@ -68,10 +68,7 @@ func Save(
 			return made, fmt.Errorf("the wrapping key was rotated after the earlier backup, which opens only with version %d. Leave out --after", was)
 		}
 	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return made, err
-	}
-	return made, durable.SyncDir(filepath.Dir(path))
+	return made, durable.Rename(f.Name(), path)
 }
 
 // DescribeFile reads the description of the backup at a path.

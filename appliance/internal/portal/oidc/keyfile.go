@@ -17,6 +17,7 @@ import (
 
 	"strongroom.internal/appliance/internal/base/platform"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/cluster/durable"
 )
 
 var errKeyFileMode = errors.New("can be read by users other than its owner")
@@ -118,5 +119,5 @@ func writeKeyFile(path string, keys keySchedule) error {
 	if err := errors.Join(err, errWrite, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return os.Rename(f.Name(), path)
+	return durable.Rename(f.Name(), path)
 }
