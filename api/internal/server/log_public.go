@@ -4,7 +4,8 @@ import (
 	"context"
 	"net"
 	"net/http"
-	"sync"
+
+	"golang.org/x/net/netutil"
 )
 
 // publicOperations are all that the public listener serves. It is for mirrors, monitors and witnesses, without a
@@ -67,42 +68,5 @@ func serveCORSPreflight(w http.ResponseWriter, _ *http.Request) {
 // LimitListener returns a listener that accepts at most n connections at a time, so that unauthenticated clients can't
 // use up the node's resources.
 func LimitListener(l net.Listener, n int) net.Listener {
-	return &limitedListener{Listener: l, free: make(chan struct{}, n), closed: make(chan struct{})}
-}
-
-type limitedListener struct {
-	net.Listener
-	free   chan struct{} // holds one for each open connection
-	once   sync.Once
-	closed chan struct{}
-}
-
-func (l *limitedListener) Accept() (net.Conn, error) {
-	select {
-	case l.free <- struct{}{}:
-	case <-l.closed:
-		return nil, net.ErrClosed
-	}
-	c, err := l.Listener.Accept()
-	if err != nil {
-		<-l.free
-		return nil, err
-	}
-	return &limitedConn{Conn: c, leave: func() { <-l.free }}, nil
-}
-
-func (l *limitedListener) Close() error {
-	l.once.Do(func() { close(l.closed) })
-	return l.Listener.Close()
-}
-
-type limitedConn struct {
-	net.Conn
-	once  sync.Once
-	leave func()
-}
-
-func (c *limitedConn) Close() error {
-	defer c.once.Do(c.leave)
-	return c.Conn.Close()
+	return netutil.LimitListener(l, n)
 }
