@@ -14,19 +14,21 @@
 //	raft.go         Create, Open and Close
 //	nodefile.go     the data directory, and the file that says who a node is
 //	status.go       Status and Health
+//	diskspace_*.go  the free space of a disk
 //	restart.go      rolling restarts: nodes take turns
 //	compat.go       what only a cluster with nodes of an earlier release needs
 //
 // Commands and reads:
 //
-//	propose.go      the queue, batching, and forwarding to the leader
-//	batch.go        the bytes of a Raft entry
-//	raft_log.go     Raft's log on disk, with a deadline for each write; raft_log_linux.go syncs it
-//	raft_filter.go  checks of other nodes' Raft messages, against Byzantine members
-//	fsm.go          applying committed entries
-//	read*.go        views, and linearizable reads by ReadIndex
-//	leader.go       failover: noticing and replacing a leader that is gone or commits nothing
-//	members.go      adding and removing nodes
+//	propose.go          the queue, batching, and forwarding to the leader
+//	batch.go            the bytes of a Raft entry
+//	raft_log.go         Raft's log on disk, with a deadline for each write; raft_log_linux.go syncs it
+//	raft_filter.go      checks of other nodes' Raft messages, against Byzantine members
+//	fsm.go              applying committed entries
+//	read*.go            views, and linearizable reads by ReadIndex
+//	leader.go           failover: noticing and replacing a leader that is gone or commits nothing
+//	leader_transfer.go  handing the lead to another voter on request
+//	members.go          adding and removing nodes
 //
 // The state:
 //
@@ -56,6 +58,8 @@
 //	peer_idle.go       holding back appends that have no news
 //	peer_watch.go      pings, and who may connect
 //	peer_absence.go    logging that a member is away
+//	peer_isolation.go  noticing that no other node answers this one
+//	peer_roots.go      trusting the further root certificates that the state names
 //	peer_admission.go  proofs that a new member was let in
 //	clock*.go          comparing clocks, following their steps, and an operator's confirmation
 //	boottime_*.go      the time since the machine's start
