@@ -320,11 +320,15 @@ func TestPromisesOfKeysOnly(t *testing.T) {
 			}),
 		})
 	})
-	for _, answer := range []string{
+	answers := []string{
 		"VerifyPasskey accepted", "VerifyPasskey bad-signature", "AddPasskey done", "AddPasskey step-up-needed", "AddPasskey not-invited",
-		"SetKeysOnly done", "SetKeysOnly step-up-needed", "Lose step-up-needed", "Delete not-yet", "Delete done", "Verify suspended",
+		"SetKeysOnly done", "SetKeysOnly step-up-needed", "Lose step-up-needed", "Delete not-yet", "Delete done",
 		"Enrol keys-only", "Reset done", "RedeemGrant done",
-	} {
+	}
+	if !testing.Short() { // a fifth of the histories is too few to forge a right code
+		answers = append(answers, "Verify suspended")
+	}
+	for _, answer := range answers {
 		if tally[answer] == 0 && !t.Failed() {
 			t.Errorf("the model never reached %q: %v", answer, tally)
 		}
