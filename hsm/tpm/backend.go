@@ -147,7 +147,7 @@ func newBackend(c Config) (b *Backend, err error) {
 // connect connects to the TPM, and asks which one it is.
 func (b *Backend) connect() (hsm.Info, error) {
 	_ = b.tpm.Close()
-	err := b.readPIN() // first: the PIN may be sealed in the same TPM, which has little room
+	err := b.makeRoomAndReadPIN()
 	if err != nil {
 		return hsm.Info{}, err
 	}
@@ -169,6 +169,20 @@ func (b *Backend) connect() (hsm.Info, error) {
 		return hsm.Info{}, err
 	}
 	return b.tpm.readInfo()
+}
+
+// makeRoomAndReadPIN reads the PIN while the TPM is empty and not open. The PIN may be sealed in the same TPM, and
+// unsealing needs the room that the objects of a killed process would take.
+func (b *Backend) makeRoomAndReadPIN() error {
+	if b.config.PIN == nil {
+		return nil
+	}
+	defer b.meter.Begin(activity.Lengthy).End()
+
+	if l, err := dial(b.config.Path); err == nil {
+		_ = errors.Join(l.flushLeftovers(), l.Close()) // connect meets the same errors, and reports them
+	}
+	return b.readPIN()
 }
 
 // flushLeftovers unloads the objects and sessions that a killed process left. /dev/tpmrm0 does that itself, and hides those of

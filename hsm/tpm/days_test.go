@@ -73,19 +73,41 @@ func TestKeysOfAnEarlierReleaseMakeRoom(t *testing.T) {
 	}
 }
 
-// As in Linux's drivers/char/tpm: /dev/tpm0 opens once, and /dev/tpmrm0 always.
-func TestADeviceThatOpensOnce(t *testing.T) {
-	k, isOpen := swtpm.New(t), false
+// exclusiveDevice is /dev/tpm0 while a program has it open.
+type exclusiveDevice struct {
+	transport.TPMCloser
+	isOpen *bool
+}
+
+func (d exclusiveDevice) Close() error {
+	*d.isOpen = false
+	return d.TPMCloser.Close()
+}
+
+// provideDevices imitates Linux's drivers/char/tpm: /dev/tpm0 opens once at a time, and /dev/tpmrm0 always. It returns
+// the first of them.
+func provideDevices(t *testing.T, direct, managed *swtpm.TPM) *swtpm.TPM {
+	isOpen := false
 	tpm.ReplaceDevices(t, func(path string) (transport.TPMCloser, error) {
-		if path == "/dev/tpm9999" && isOpen {
+		switch {
+		case path == "/dev/tpmrm9999":
+			return linuxudstpm.Open(managed.Path)
+		case path != "/dev/tpm9999":
+			return nil, fs.ErrNotExist
+		case isOpen:
 			return nil, &fs.PathError{Op: "open", Path: path, Err: syscall.EBUSY}
 		}
-		if isOpen = true; path != "/dev/tpm9999" && path != "/dev/tpmrm9999" {
-			return nil, fs.ErrNotExist
-		}
-		return linuxudstpm.Open(k.Path)
+
+		isOpen = true
+		opened, err := linuxudstpm.Open(direct.Path)
+		return exclusiveDevice{opened, &isOpen}, err
 	})
-	device := &swtpm.TPM{Path: "/dev/tpm9999"}
+	return &swtpm.TPM{Path: "/dev/tpm9999"}
+}
+
+func TestADeviceThatOpensOnce(t *testing.T) {
+	k := swtpm.New(t)
+	device := provideDevices(t, k, k)
 	m, c, err := startNode(t, device)
 	check(t, err)
 	key, err := m.CreateTransportKey(t.Context())

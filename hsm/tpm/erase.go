@@ -11,12 +11,14 @@ import (
 // Erase destroys all keys and NV indexes in the places that a node uses, so that the TPM can join a cluster again. It needs no PIN.
 // The owner hierarchy must have no password.
 func Erase(path string) error {
-	t, err := Dial(path)
+	t, err := dialShared(path)
 	if err != nil {
 		return err
 	}
 	const lastIndex = approvalHandle + 0xff
-	err = errors.Join(eraseHandles(t, bindingHandle, transportHandle, evictKey), eraseHandles(t, approvalHandle, lastIndex, undefineIndex), t.Close())
+	_, err = t.removePlaceholders()
+	err = errors.Join(err, eraseHandles(t, bindingHandle, transportHandle, evictKey),
+		eraseHandles(t, approvalHandle, lastIndex, undefineIndex), t.Close())
 	if err != nil {
 		return fmt.Errorf("erasing the node's keys: %w", err)
 	}

@@ -111,3 +111,32 @@ func TestTPMThatKeepsALeftoverObjectIsNotOpened(t *testing.T) {
 	}
 	check(t, open(t, k).Close())
 }
+
+// Without the resource manager, the objects of a killed process stay. Unsealing a PIN needs two of the three slots.
+func TestSealedPINOpensAfterAKill(t *testing.T) {
+	k := swtpm.New(t)
+	raw := thiefAt(t, k).tpm
+	loadTwoObjects := func() error {
+		create := tpm2.CreatePrimary{PrimaryHandle: tpm2.TPMRHOwner, InPublic: tpm2.New2B(tpm2.ECCSRKTemplate)}
+		_, errFirst := create.Execute(raw)
+		_, errSecond := create.Execute(raw)
+		return errors.Join(errFirst, errSecond)
+	}
+	check(t, loadTwoObjects())
+
+	config := configOf(k)
+	config.PIN = func() (*hsm.Secret, error) { return hsm.NewSecret([]byte("0123456789abcdef")), loadTwoObjects() }
+	backend, err := tpm.Open(t.Context(), config)
+	check(t, err)
+	check(t, backend.Close())
+}
+
+func TestTrialsSealToADeviceThroughTheResourceManager(t *testing.T) {
+	whole := swtpm.New(t)
+	direct := whole.Refusing(t, func(command tpm2.TPMCC) tpm2.TPMRC {
+		return map[tpm2.TPMCC]tpm2.TPMRC{tpm2.TPMCCDuplicate: tpm2.TPMRCDisabled}[command]
+	})
+
+	_, err := tpm.CheckNewNode(t.Context(), configOf(provideDevices(t, direct, whole)), func() {})
+	check(t, err)
+}

@@ -49,6 +49,22 @@ func dialShared(path string) (link, error) {
 	return l, err
 }
 
+// useResourceManager sends a link's commands to /dev/tpmrm0 instead of /dev/tpm0, until restore is called. It is for
+// work that loads three objects: Linux disables a TPM that has no room for its own key (tpm2_load_null).
+func (l *link) useResourceManager(path string) (restore func()) {
+	shared, err := dialShared(path)
+	if err != nil {
+		return func() {}
+	}
+
+	direct := l.transport
+	l.transport = shared.transport
+	return func() {
+		l.transport = direct
+		_ = shared.Close()
+	}
+}
+
 // Dial opens a raw connection to a TPM, even one that a Backend has open.
 func Dial(path string) (transport.TPMCloser, error) {
 	l, err := dialShared(path)
@@ -93,6 +109,9 @@ func (l link) Send(command []byte) ([]byte, error) {
 		pending.End()
 		if err != nil {
 			return nil, fmt.Errorf("asking the TPM: %w: %w", hsm.ErrGone, err)
+		}
+		if response == nil { // go-tpm has given up
+			return nil, fmt.Errorf("asking the TPM: %w: it keeps answering %w", hsm.ErrGone, tpm2.TPMRCRetry)
 		}
 		if len(response) < headerSize {
 			return nil, fmt.Errorf("asking the TPM: %w: its response has only %d bytes", hsm.ErrGone, len(response))

@@ -198,7 +198,9 @@ func (l link) persist(parent object, s sealedObject, at tpm2.TPMHandle) (object,
 		return object{}, err
 	}
 	defer l.flush(o.handle)
-	err = l.displacePlaceholders(func() error { return l.evictControl(o, at) })
+	err = l.displacePlaceholders(func() error {
+		return retryDelayedWrite(func() error { return l.evictControl(o, at) })
+	})
 	if errors.Is(err, tpm2.TPMRCNVSpace) {
 		return object{}, errors.New("storing a key permanently: the TPM's memory is full. " + seeFullTPM)
 	}

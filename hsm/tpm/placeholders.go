@@ -27,7 +27,7 @@ var placeholderMark = sha256.Sum256([]byte("strongroom/placeholder/v1"))
 const maxWriteWait = 30 * time.Second
 
 // retryDelayedWrite repeats a write while the TPM asks for that. A node writes a few times a day, but a check writes
-// dozens of times in a row.
+// dozens of times in a row, just before the node stores its first keys.
 func retryDelayedWrite(write func() error) error {
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		if err := write(); !isWriteDelayed(err) || time.Since(began) > maxWriteWait {
