@@ -66,7 +66,8 @@ type Pool struct {
 	slots    chan *sessionSlot // free ones, in the order in which they came free
 	resident *seedCache
 	counters poolCounters
-	meter    *activity.Meter
+	meter    *activity.Meter // the module's commands
+	checks   activity.Meter  // the health checks alone
 
 	changeMu sync.Mutex // held from a change of status until OnChange has returned; taken before mu
 
@@ -157,6 +158,7 @@ func (p *Pool) Start(ctx context.Context) error {
 	ctx, p.stop = context.WithCancel(context.WithoutCancel(ctx))
 	if !p.config.Patient {
 		go p.watchSilence(ctx)
+		go p.watchChecks(ctx)
 	}
 
 	w := watcher{pool: p}

@@ -2,7 +2,6 @@ package hsm
 
 import (
 	"context"
-	"strings"
 	"time"
 )
 
@@ -13,15 +12,20 @@ var loadsPerRestart uint64 = 20_000
 // maxDrainWait is how long a restart of the library waits for the calls under way. New calls wait meanwhile.
 const maxDrainWait = time.Second
 
+// reclaimingBackend is a Backend that can tell whether Recover would free memory, and is likely to succeed.
+type reclaimingBackend interface{ CanReclaimMemory() bool }
+
 // reclaimMemoryIfDue restarts SoftHSM's library between two calls. The module stays ready, and callers notice only a
 // short wait.
 func (w *watcher) reclaimMemoryIfDue(ctx context.Context) error {
 	p := w.pool
-	isDue := p.counters.loads.Load() >= loadsPerRestart && !p.isResealing.Load()
-	if !isDue || !strings.HasPrefix(p.Info().Manufacturer, "SoftHSM") {
+	if p.counters.loads.Load() < loadsPerRestart || p.isResealing.Load() {
 		return nil
 	}
 	p.counters.loads.Store(0)
+	if backend, ok := p.backend.(reclaimingBackend); !ok || !backend.CanReclaimMemory() {
+		return nil
+	}
 
 	draining, cancel := context.WithTimeout(ctx, maxDrainWait)
 	defer cancel()

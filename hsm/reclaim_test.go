@@ -28,15 +28,19 @@ func check(t testing.TB, err error) {
 // busyToken is a SoftHSM token with more accounts than stay loaded.
 type busyToken struct {
 	*hsm.Pool
-	attempts []*hsm.Attempt // one for each account, with a correct code
-	logins   atomic.Int32
+	attempts   []*hsm.Attempt // one for each account, with a correct code
+	pinReads   atomic.Int32
+	hasLostPIN atomic.Bool
 }
 
 func newBusyToken(t testing.TB, settings hsm.PoolConfig) *busyToken {
 	ctx, token := t.Context(), &busyToken{}
 	config := softhsm.New(t).Config(softhsm.User)
 	config.PIN = func() (*hsm.Secret, error) {
-		token.logins.Add(1)
+		token.pinReads.Add(1)
+		if token.hasLostPIN.Load() {
+			return nil, os.ErrNotExist
+		}
 		return hsm.NewSecret([]byte(softhsm.UserPIN)), nil
 	}
 	backend, err := pkcs11.Open(ctx, config)
@@ -66,9 +70,9 @@ func newBusyToken(t testing.TB, settings hsm.PoolConfig) *busyToken {
 }
 
 // verifyCode fails the test unless the code of the nth account is accepted. It returns that account.
-func (k *busyToken) verifyCode(t testing.TB, n int) (account string) {
-	attempt := k.attempts[n%len(k.attempts)]
-	if matched, err := k.Match(t.Context(), attempt); err != nil || len(matched.Records) != 1 {
+func (token *busyToken) verifyCode(t testing.TB, n int) (account string) {
+	attempt := token.attempts[n%len(token.attempts)]
+	if matched, err := token.Match(t.Context(), attempt); err != nil || len(matched.Records) != 1 {
 		t.Errorf("a correct code gives %+v, %v", matched, err)
 	}
 	return attempt.Account
@@ -79,14 +83,22 @@ func TestRestartOfSoftHSMRejectsNoCode(t *testing.T) {
 	*hsm.LoadsPerRestart = 50
 	t.Cleanup(func() { *hsm.LoadsPerRestart = usual })
 	token := newBusyToken(t, hsm.PoolConfig{PingEvery: time.Millisecond, Sessions: 2})
+	t.Run("with its PIN", token.verifyThroughRestarts)
+
+	check(t, token.Unwatched(func() error { token.hasLostPIN.Store(true); return nil }))
+	t.Run("after the PIN's file was removed", token.verifyThroughRestarts)
+}
+
+func (token *busyToken) verifyThroughRestarts(t *testing.T) {
+	token.pinReads.Store(0)
 	readySince := token.State().Since
 
-	const logins = 20
+	const want = 20
 	deadline := time.Now().Add(2 * time.Minute)
 	var callers sync.WaitGroup
 	for caller := range 8 {
 		callers.Go(func() {
-			for n := 10 * caller; token.logins.Load() < logins && !t.Failed() && time.Now().Before(deadline); n++ {
+			for n := 10 * caller; token.pinReads.Load() < want && !t.Failed() && time.Now().Before(deadline); n++ {
 				// Forget may wait for its session during a restart, after which its handle can name another key.
 				token.Forget("tenant", token.verifyCode(t, n))
 			}
@@ -94,12 +106,13 @@ func TestRestartOfSoftHSMRejectsNoCode(t *testing.T) {
 	}
 	callers.Wait()
 
-	if state := token.State(); token.logins.Load() < logins || state.Since != readySince {
-		t.Errorf("after %d of %d logins, the module is %+v", token.logins.Load(), logins, state)
+	if state := token.State(); token.pinReads.Load() < want || state.Since != readySince {
+		t.Errorf("after %d of %d reads of the PIN, the module is %+v", token.pinReads.Load(), want, state)
 	}
 }
 
-// BenchmarkMemoryOfSoftHSM prints the peak memory after each 50,000 codes. Run it with -benchtime 300000x.
+// BenchmarkMemoryOfSoftHSM prints the peak memory after each 50,000 codes. Run it with -benchtime 300000x, and with
+// the GLIBC_TUNABLES of strongroom-module.service.
 func BenchmarkMemoryOfSoftHSM(b *testing.B) {
 	token := newBusyToken(b, hsm.PoolConfig{})
 	for n := 1; b.Loop(); n++ {
@@ -107,7 +120,7 @@ func BenchmarkMemoryOfSoftHSM(b *testing.B) {
 		if n%50_000 == 0 {
 			status, err := os.ReadFile("/proc/self/status")
 			check(b, err)
-			b.Logf("%d codes, %d logins, %s", n, token.logins.Load(), regexp.MustCompile(`VmHWM.*`).Find(status))
+			b.Logf("%d codes, %s", n, regexp.MustCompile(`VmHWM.*`).Find(status))
 		}
 	}
 }

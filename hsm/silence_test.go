@@ -60,10 +60,10 @@ func TestModuleIsGoneOnlyIfOneCommandTakesTooLong(t *testing.T) {
 		cost           signatureCost
 		goneAt, hangAt int64 // whole seconds; 0: never
 	}{
-		"a long queue of slow commands":  {signatureCost{10, activity.Ordinary, 2900 * time.Millisecond}, 0, 0},
+		"a long queue of slow commands":  {signatureCost{10, activity.Ordinary, 3900 * time.Millisecond}, 0, 0},
 		"slow key generations":           {signatureCost{2, activity.Lengthy, 29 * time.Second}, 0, 0},
-		"a pause":                        {signatureCost{1, activity.Ordinary, 5 * time.Second}, 3, 0},
-		"an ordinary command that hangs": {signatureCost{1, activity.Ordinary, time.Minute}, 3, 13},
+		"a pause":                        {signatureCost{1, activity.Ordinary, 5 * time.Second}, 4, 0},
+		"an ordinary command that hangs": {signatureCost{1, activity.Ordinary, time.Minute}, 4, 14},
 		"a key generation that hangs":    {signatureCost{1, activity.Lengthy, time.Minute}, 30, 40},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -122,6 +122,31 @@ func TestPatientPoolWaitsAndReportsTheSilence(t *testing.T) {
 		}
 		if longest := slices.Max(reports); longest.Round(time.Minute) != 5*time.Minute {
 			t.Errorf("the longest reported silence is %v, want 5 minutes", longest)
+		}
+	})
+}
+
+// stuckPings is a module whose pings wait for the test, while its other commands work.
+type stuckPings struct{ *serialModule }
+
+func (m stuckPings) OpenSession(context.Context) (Session, error) { return m, nil }
+func (m stuckPings) Ping() error                                  { return <-m.pinged.answers }
+
+func TestHealthCheckThatHangsIsNoticedUnderLoad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		module := stuckPings{newSerialModule(signatureCost{1, activity.Ordinary, time.Second})}
+		module.pinged.answers = make(chan error, 1)
+		defer close(module.pinged.answers)
+		module.pinged.answers <- nil
+		p := NewPool(module, PoolConfig{})
+		startPool(t, p)
+
+		began := time.Now()
+		for p.State().Status == Ready && time.Since(began) < time.Hour {
+			_, _ = p.Sign(t.Context(), KeyIdentity, nil, nil)
+		}
+		if took := time.Since(began); took.Round(time.Minute) != maxCheckTime {
+			t.Errorf("the module was ready for %v without a health check", took)
 		}
 	})
 }

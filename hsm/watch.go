@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"time"
-
-	"strongroom.internal/hsm/internal/activity"
 )
 
 // watcher runs the health checks of a pool's module, in a session of its own, and recovers the module after a failure.
@@ -169,15 +167,6 @@ func (w *watcher) setStateFromResult(ctx context.Context, err error) {
 	default:
 		w.pool.setState(Gone, err)
 	}
-}
-
-// expectAnswer counts a check as a pending command until end is called. So a check that hangs is noticed even if it
-// hangs outside of the commands that the backend counts.
-func (p *Pool) expectAnswer() (end func()) {
-	if p.config.Patient {
-		return func() {}
-	}
-	return p.meter.Begin(activity.Ordinary).End
 }
 
 // pingInTurn pings a module that is in service. On a TPM, it queues like a caller. Otherwise it would unload a caller's

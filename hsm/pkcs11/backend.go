@@ -16,6 +16,7 @@ import (
 	"github.com/miekg/pkcs11"
 
 	"strongroom.internal/hsm"
+	"strongroom.internal/hsm/internal/activity"
 )
 
 // Backend is one token, logged in.
@@ -186,7 +187,7 @@ func (b *Backend) logIn(session pkcs11.SessionHandle) error {
 	if b.pinErr != nil {
 		return b.pinErr
 	}
-	pin, err := b.config.PIN()
+	pin, err := b.readPIN()
 	if err != nil {
 		return fmt.Errorf("reading the PIN: %w", err)
 	}
@@ -198,6 +199,25 @@ func (b *Backend) logIn(session pkcs11.SessionHandle) error {
 		b.pinErr = err
 	}
 	return err
+}
+
+// readPIN returns the PIN. That can take seconds if it is sealed in a TPM.
+func (b *Backend) readPIN() (*hsm.Secret, error) {
+	defer b.Activity().Begin(activity.Lengthy).End()
+	return b.config.PIN()
+}
+
+// CanReclaimMemory reports whether the library is SoftHSM, whose memory Recover frees, and whether the PIN for a new
+// login is still there.
+func (b *Backend) CanReclaimMemory() bool {
+	if !strings.HasPrefix(b.info.Manufacturer, "SoftHSM") {
+		return false
+	}
+	pin, err := b.readPIN()
+	if err == nil {
+		pin.Destroy()
+	}
+	return err == nil
 }
 
 func limitsOf(token pkcs11.TokenInfo) hsm.Limits {

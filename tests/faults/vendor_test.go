@@ -37,7 +37,7 @@ var moduleFaults = []struct{ name, reason string }{
 	{"locked", "The security officer can unlock it."},
 	// For `make long`.
 	{"slow", ""}, // the node goes on; the time of health checks shows it
-	{"hanging", "it has not answered for 3s"},
+	{"hanging", "it has not answered for 4s"},
 }
 
 // tooSlow is what a node on a busy machine can say before it meets the fault. Its log has only the first reason.

@@ -17,10 +17,10 @@ const (
 	Lengthy       // such as generating a key pair, or writing to flash memory
 )
 
-// How long the module of a serving node may be silent. Linux gives a TPM up to 2 seconds for an ordinary command, and
-// at least 30 seconds for a new key (tpm2_calc_ordinal_duration).
+// How long the module of a serving node may be silent. Healthy TPMs can stall for over 2 seconds, so Linux waits 4 for a
+// change of their status (TPM2_TIMEOUT_B). For a whole command it waits minutes, which is too long for a sign-in.
 const (
-	OrdinaryLimit = 3 * time.Second
+	OrdinaryLimit = 4 * time.Second
 	LengthyLimit  = 30 * time.Second
 )
 
