@@ -218,7 +218,7 @@ func TestGuidesKeepTheirWordBudget(t *testing.T) {
 	const pageWords = 2_600
 	for _, page := range slices.DeleteFunc(manualPages(t), isGenerated) {
 		words := len(strings.Fields(read(t, page)))
-		if words > pageWords {
+		if words > pageWords && !strings.HasSuffix(page, "CHANGELOG.md") { // it is no guide, and grows with each release
 			t.Errorf("%s has %d words, and may have %d", page, words, pageWords)
 		}
 	}
