@@ -51,7 +51,7 @@ func checkGroupImport(importer, imported string) error {
 
 	why := ""
 	switch {
-	case other == "cli" && importer != mainFolder:
+	case other == "cli" && importer != mainFolder && !within(importer, "appliance/tests"):
 		why = "only " + mainFolder + " does"
 	case isFlagLibrary && (importer == mainFolder || group != "" && group != "cli"):
 		why = "only cli knows commands and flags"

@@ -95,6 +95,7 @@ var rules = []rule{
 	{"tests/need", ours, nil, "the tests of every folder import it"},
 
 	{"appliance", []string{"firmware-sim", "tests"}, nil, "programs that people install link no test code"},
+	{"appliance/tests", nil, nil, "rigs may use everything; they are internal, so no program can import them"},
 	{
 		"appliance/cmd/strongroom-verify", ours,
 		[]string{"appliance/internal/auditreport", "appliance/internal/base/keylist", "appliance/internal/base/release", "appliance/internal/base/spreadsheet", "cluster/audit", "cluster/audit/export", "cluster/durable", "hsm/otp/text"},

@@ -135,7 +135,7 @@ var testedElsewhere = []string{
 	"PushesFail",      // alerts_test.yml, TestEndedSubscriptionIsDeletedAndFailuresAreCounted
 	// alerts_test.yml, TestFaultsOfTheDirectoryShowInLogMetricsAndReadiness
 	"DirectoryServerDown",
-	// alerts_test.yml; appliance/tests/retention_test.go sees their causes
+	// alerts_test.yml; appliance/tests/audit/retention_test.go sees their causes
 	"KeeperBehind", "DeletionStalled",
 	// alerts_test.yml, TestChangeOfAGroupInTheDirectoryGivesNobodyAccess
 	"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty",

@@ -1,0 +1,190 @@
+//go:build e2e && !race
+
+// Package chromium opens the pages of a site in a real browser.
+package chromium
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/cdproto/cdp"
+	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/log"
+	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/cdproto/target"
+	"github.com/chromedp/cdproto/webauthn"
+	"github.com/chromedp/chromedp"
+
+	"strongroom.internal/appliance/tests/internal/site"
+	"strongroom.internal/tests/need"
+	"strongroom.internal/tests/rig"
+)
+
+// Browser is a real browser, for what takes days on the node's clock. tests/browser has all others, whose nodes keep the machine's time.
+type Browser struct {
+	T        *testing.T
+	Ctx      context.Context
+	Language string
+	// Inspect is called for each screen, light and dark; nil: nothing is.
+	Inspect func(w Window, screen string)
+	// ExpectedError is a part of the messages in the console that a test provokes; empty: there are none.
+	ExpectedError string
+}
+
+func Start(t *testing.T, language string) *Browser {
+	t.Helper()
+	program := need.Chromium(t)
+	dir, err := os.MkdirTemp("", "strongroom-browser-")
+	rig.Check(t, err)
+	options := []chromedp.ExecAllocatorOption{
+		chromedp.ExecPath(program), chromedp.UserDataDir(dir), chromedp.Env("HOME=" + dir),
+		chromedp.Headless, chromedp.DisableGPU, chromedp.NoFirstRun,
+		chromedp.Flag("disable-background-networking", true), chromedp.Flag("disable-component-update", true),
+		chromedp.Flag("accept-lang", language), chromedp.Flag("hide-scrollbars", true), chromedp.Flag("no-sandbox", os.Geteuid() == 0),
+	}
+	allocator, release := chromedp.NewExecAllocator(context.Background(), options...)
+	ctx, _ := chromedp.NewContext(allocator, chromedp.WithErrorf(func(string, ...any) {})) // it logs events that are newer than it
+	t.Cleanup(func() {
+		_ = chromedp.Cancel(ctx) // waits for Chromium to end
+		release()
+		_ = os.RemoveAll(dir)
+	})
+	rig.Check(t, chromedp.Run(ctx))
+	return &Browser{T: t, Ctx: ctx, Language: language}
+}
+
+// Window is a phone's browser, with cookies, storage and a fingerprint reader of its own.
+type Window struct {
+	*Browser
+	Tab    context.Context
+	Reader webauthn.AuthenticatorID
+}
+
+func (c *Browser) NewWindow() Window {
+	c.T.Helper()
+	onBrowser := cdp.WithExecutor(c.Ctx, chromedp.FromContext(c.Ctx).Browser)
+	profile, err := target.CreateBrowserContext().Do(onBrowser)
+	rig.Check(c.T, err)
+	id, err := target.CreateTarget("about:blank").WithBrowserContextID(profile).WithNewWindow(true).Do(onBrowser)
+	rig.Check(c.T, err)
+	tab, closeTab := chromedp.NewContext(c.Ctx, chromedp.WithTargetID(id))
+	c.T.Cleanup(closeTab)
+	chromedp.ListenTarget(tab, c.ReportScriptError)
+	w := Window{Browser: c, Tab: tab}
+	addReader := chromedp.ActionFunc(func(ctx context.Context) (err error) {
+		w.Reader, err = webauthn.AddVirtualAuthenticator(&webauthn.VirtualAuthenticatorOptions{
+			Protocol: webauthn.AuthenticatorProtocolCtap2, Transport: webauthn.AuthenticatorTransportInternal,
+			HasResidentKey: true, HasUserVerification: true, IsUserVerified: true, HasPrf: true, AutomaticPresenceSimulation: true,
+		}).Do(ctx)
+		return err
+	})
+	rig.Check(c.T, chromedp.Run(tab, chromedp.EmulateViewport(375, 667), webauthn.Enable(), addReader))
+	return w
+}
+
+// ReportScriptError also reports what the content security policy forbids.
+func (c *Browser) ReportScriptError(event any) {
+	switch e := event.(type) {
+	case *runtime.EventExceptionThrown:
+		c.T.Errorf("a script has failed: %v", e.ExceptionDetails)
+	case *log.EventEntryAdded:
+		isExpected := c.ExpectedError != "" && strings.Contains(e.Entry.Text, c.ExpectedError)
+		if e.Entry.Level == log.LevelError && e.Entry.Source != log.SourceNetwork && !isExpected {
+			c.T.Errorf("the browser says: %s", e.Entry.Text)
+		}
+	}
+}
+
+func (w Window) Run(actions ...chromedp.Action) {
+	w.T.Helper()
+	ctx, cancel := context.WithTimeout(w.Tab, rig.Patience)
+	defer cancel()
+	rig.Check(w.T, chromedp.Run(ctx, actions...))
+}
+
+// Open loads a page anew, also if only its fragment differs.
+func (w Window) Open(address string) {
+	w.T.Helper()
+	w.Run(chromedp.Navigate("about:blank"), chromedp.Navigate(address))
+}
+
+// AwaitScript runs a script until it returns a text that isn't empty. Pages are left and loaded meanwhile.
+func (w Window) AwaitScript(script string) (result string) {
+	w.T.Helper()
+	rig.Eventually(w.T, func(context.Context) error {
+		ctx, cancel := context.WithTimeout(w.Tab, 5*time.Second)
+		defer cancel()
+		if err := chromedp.Run(ctx, chromedp.Evaluate(script, &result)); err != nil || result != "" {
+			return err
+		}
+		var shown string
+		_ = chromedp.Run(ctx, chromedp.Evaluate(`document.body.innerText`, &shown))
+		return fmt.Errorf("nothing comes of %s on:\n%s", script, shown)
+	})
+	return result
+}
+
+// UseElement waits until a page is loaded and shows an element, and then evaluates an expression about it, which calls it e.
+func (w Window) UseElement(selector, expression string) string {
+	w.T.Helper()
+	return w.AwaitScript(fmt.Sprintf(`((e) => document.readyState === "complete" && e?.checkVisibility() ? (%s) : "")(document.querySelector(%q))`,
+		expression, selector))
+}
+
+func (w Window) Click(selector string) {
+	w.T.Helper()
+	w.UseElement(selector, `e.click(), "clicked"`)
+}
+
+// Unfold clicks a summary, unless its details are open already.
+func (w Window) Unfold(selector string) {
+	w.T.Helper()
+	w.UseElement(selector, `e.parentElement.open || e.click(), "open"`)
+}
+
+func (w Window) Fill(selector, text string) {
+	w.T.Helper()
+	w.UseElement(selector, fmt.Sprintf(`e.value = %q, "filled"`, text))
+}
+
+func (w Window) Read(selector string) string {
+	w.T.Helper()
+	return w.UseElement(selector, `e.innerText`)
+}
+
+// See waits for English words or their translation, and then inspects the screen under a name.
+// If STRONGROOM_SCREENSHOTS names a folder, it keeps pictures there.
+func (w Window) See(screen, text string) {
+	w.T.Helper()
+	translations, _ := json.Marshal(site.Translate(text, w.Language))
+	w.UseElement("body", fmt.Sprintf(`%s.some((text) => e.innerText.replace(/\s+/g, " ").includes(text)) ? "seen" : ""`, translations))
+	if marked := w.UseElement("html", "e.lang"); marked != w.Language {
+		w.T.Errorf("%s is marked as %s", screen, marked)
+	}
+	if overflow := w.UseElement("html", `String(e.scrollWidth - innerWidth)`); overflow != "0" {
+		w.T.Errorf("%s is %s pixels too wide for a phone", screen, overflow)
+	}
+	folder := os.Getenv("STRONGROOM_SCREENSHOTS")
+	if folder == "" && w.Inspect == nil {
+		return
+	}
+	for _, scheme := range []string{"dark", "light"} {
+		w.Run(emulation.SetEmulatedMedia().WithFeatures([]*emulation.MediaFeature{
+			{Name: "prefers-color-scheme", Value: scheme}, {Name: "prefers-reduced-motion", Value: "reduce"},
+		}))
+		if folder != "" {
+			var picture []byte
+			w.Run(chromedp.FullScreenshot(&picture, 100))
+			rig.Write(w.T, filepath.Join(folder, screen+"-"+scheme+".png"), string(picture))
+		}
+		if w.Inspect != nil {
+			w.Inspect(w, screen+", "+scheme)
+		}
+	}
+}

@@ -1,0 +1,100 @@
+package site
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"sync"
+	"time"
+)
+
+// Clock is the node's clock. It runs with that of the machine, and a test can advance it.
+//
+// Connectors read the machine's clock. So whatever only the portal times doesn't expire by advance: a session, an
+// authorisation code, and the limits on wrong passwords.
+type Clock struct {
+	mu    sync.Mutex // guards jumps
+	jumps []jump
+
+	StepAll func(by time.Duration) // takes the place of jumps where all programs share a shifted clock: see life
+}
+
+// jump is one call of advance.
+type jump struct {
+	at time.Time // by the machine's clock
+	by time.Duration
+}
+
+func (c *Clock) Now() time.Time { return c.convertMachineTime(time.Now()) }
+
+func (c *Clock) Advance(by time.Duration) {
+	if c.StepAll != nil {
+		c.StepAll(by)
+		return
+	}
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.jumps = append(c.jumps, jump{at: time.Now(), by: by})
+}
+
+// SumAdvances returns how far the clock is ahead of the machine's.
+func (c *Clock) SumAdvances() time.Duration {
+	machineTime := time.Now()
+	return c.convertMachineTime(machineTime).Sub(machineTime)
+}
+
+// convertMachineTime returns what the node's clock shows when that of the machine shows a time.
+func (c *Clock) convertMachineTime(machineTime time.Time) time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	nodeTime := machineTime
+	for _, j := range c.jumps {
+		if !j.at.After(machineTime) {
+			nodeTime = nodeTime.Add(j.by)
+		}
+	}
+	return nodeTime
+}
+
+var timeField = regexp.MustCompile(`"(\w+_at)":"([^"]+)"`)
+
+// convertRequestTimes converts the times in connectors' requests to the node's clock. Otherwise, after an advance of an hour,
+// the node would refuse each new ticket and invitation of the portal as expired.
+func (c *Clock) convertRequestTimes(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		body = timeField.ReplaceAllFunc(body, c.convertTimeField)
+		r.Body = io.NopCloser(bytes.NewReader(body))
+		r.ContentLength = int64(len(body))
+		next.ServeHTTP(w, r)
+	})
+}
+
+func (c *Clock) convertTimeField(field []byte) []byte {
+	parts := timeField.FindSubmatch(field)
+	machineTime, err := time.Parse(time.RFC3339Nano, string(parts[2]))
+	if err != nil {
+		return field
+	}
+	return fmt.Appendf(nil, "%q:%q", parts[1], c.convertMachineTime(machineTime).Format(time.RFC3339Nano))
+}
+
+// Lifetimes and limits of the manual, with the default policy.
+const (
+	Day             = 24 * time.Hour
+	SignInLife      = 10 * time.Minute
+	SessionLife     = 30 * time.Minute
+	InvitationLife  = 7 * Day
+	UnconfirmedLife = 30 * Day
+	ErasureWait     = 7 * Day
+	TrustLife       = 30 * Day
+	PasskeyWait     = 3 * Day
+	MaxOpenSignIns  = 8
+)

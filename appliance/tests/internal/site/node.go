@@ -1,0 +1,172 @@
+package site
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"io"
+	"log"
+	"maps"
+	"math/big"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"strongroom.internal/api"
+	"strongroom.internal/api/client"
+	"strongroom.internal/cluster/node"
+	"strongroom.internal/cluster/node/nodetest"
+	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/hsm"
+	"strongroom.internal/hsm/hsmtest/softhsm"
+	"strongroom.internal/tests/rig"
+)
+
+// Main runs the tests of a package that starts sites. Call it from TestMain, and exit with its result.
+func Main(m *testing.M) int { return firmwaresim.Main(testsWithTokens{m}) }
+
+// testsWithTokens runs the tests with a folder for SoftHSM's tokens.
+type testsWithTokens struct{ m *testing.M }
+
+func (tests testsWithTokens) Run() int { return softhsm.Run(tests.m) }
+
+// ServedNode is a cluster of one node with its API. It has no operators' keys, so it believes the certificates of its authority.
+type ServedNode struct {
+	*nodetest.Node
+	T                testing.TB
+	Authority        *x509.Certificate
+	Address          string   // for the test's own clients
+	ConnectorAddress string   // for connectors; see clock.convertRequestTimes
+	RaiseLevel       func()   // nil at the newest level
+	FalsePaths       sync.Map // for a path that connectors ask for, the one that a lying node answers
+
+	Admit func(identity string) client.Folder // takes the place of the authority if the node is in a rack: see life
+
+	UnknownField atomic.Value // the name of a field that connectors can't send, as to a node of an earlier release
+}
+
+func StartNode(t testing.TB, c *Clock) *ServedNode {
+	t.Helper()
+	return startNodeAtLevel(t, c, 0)
+}
+
+// startNodeAtLevel takes 0 for the newest feature level.
+func startNodeAtLevel(t testing.TB, c *Clock, level uint32) *ServedNode {
+	t.Helper()
+	n := &ServedNode{T: t}
+	configure := func(config *node.Config) {
+		config.Now = c.Now
+		config.Body = api.NoticeBody
+	}
+	if level == 0 {
+		n.Node = nodetest.New(t, configure)
+	} else {
+		n.Node, n.RaiseLevel = nodetest.NewHeldAtLevel(t, level, configure)
+	}
+	block, _ := pem.Decode(n.Identity.Authority)
+	var err error
+	n.Authority, err = x509.ParseCertificate(block.Bytes)
+	rig.Check(t, err)
+
+	handler, err := api.New(api.Config{
+		Node:        n.Node.Node,
+		TrustDomain: nodetest.TrustDomain,
+		MaxWrong:    1_000_000, // otherwise, after 100 wrong codes in the tenant, each answer waits two seconds
+	})
+	rig.Check(t, err)
+	t.Cleanup(handler.Close)
+	n.Address = n.serveAPI(handler)
+	n.ConnectorAddress = n.serveAPI(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if path, isFalse := n.FalsePaths.Load(r.URL.Path); isFalse {
+			r.URL.Path = path.(string)
+		}
+		c.convertRequestTimes(n.refuseUnknownField(handler)).ServeHTTP(w, r)
+	}))
+	return n
+}
+
+// refuseUnknownField misspells UnknownField on the way in, and corrects it on the way out. So the refusal is the API's own.
+func (n *ServedNode) refuseUnknownField(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		name, isSet := n.UnknownField.Load().(string)
+		if !isSet || r.Method != http.MethodPost {
+			next.ServeHTTP(w, r)
+			return
+		}
+
+		misspelt := "x" + name[1:]
+		body, _ := io.ReadAll(r.Body) // it is in memory
+		r.Body = io.NopCloser(strings.NewReader(strings.ReplaceAll(string(body), name, misspelt)))
+		answer := httptest.NewRecorder()
+		next.ServeHTTP(answer, r)
+
+		maps.Copy(w.Header(), answer.Header())
+		w.WriteHeader(answer.Code)
+		_, _ = io.WriteString(w, strings.ReplaceAll(answer.Body.String(), misspelt, name))
+	})
+}
+
+func (n *ServedNode) serveAPI(handler http.Handler) (address string) {
+	n.T.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	rig.Check(n.T, err)
+	config := api.ServerTLS(func() (*tls.Certificate, error) { return n.Certificate, nil }, n.Authority)
+	server := &http.Server{Handler: handler, ErrorLog: log.New(io.Discard, "", 0)}
+	go func() { _ = server.Serve(tls.NewListener(listener, config)) }()
+	n.T.Cleanup(func() { _ = server.Close() })
+	return listener.Addr().String()
+}
+
+// IssueCredentials writes the folder of a client, for an identity such as "tenant/acme/frontend/portal" or "operator/olga".
+func (n *ServedNode) IssueCredentials(identity string) client.Folder {
+	n.T.Helper()
+	if n.Admit != nil {
+		return n.Admit(identity)
+	}
+
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	rig.Check(n.T, err)
+	encodedKey, err := x509.MarshalPKCS8PrivateKey(key)
+	rig.Check(n.T, err)
+	signer, err := n.Pool.Signer(n.T.Context(), hsm.KeyAuthority)
+	rig.Check(n.T, err)
+	certificate, err := x509.CreateCertificate(rand.Reader, &x509.Certificate{
+		SerialNumber: big.NewInt(1),
+		URIs:         []*url.URL{node.SPIFFE(nodetest.TrustDomain, strings.Split(identity, "/")...)},
+		NotBefore:    time.Now().Add(-time.Minute),
+		NotAfter:     n.Authority.NotAfter,
+		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	}, n.Authority, key.Public(), signer)
+	rig.Check(n.T, err)
+
+	dir := n.T.TempDir()
+	for name, content := range map[string][]byte{
+		client.KeyFile:       pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: encodedKey}),
+		client.CertFile:      pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}),
+		client.AuthorityFile: n.Identity.Authority,
+	} {
+		rig.Write(n.T, filepath.Join(dir, name), string(content))
+	}
+	return client.Folder(dir)
+}
+
+// NewClient makes a client of the API, for an identity as in IssueCredentials.
+func (n *ServedNode) NewClient(identity string) *client.Client {
+	n.T.Helper()
+	config, err := n.IssueCredentials(identity).TLS()
+	rig.Check(n.T, err)
+	c, err := client.New(client.Config{Nodes: []string{n.Address}, TLS: config, Timeout: rig.Patience, AttemptTimeout: rig.Patience})
+	rig.Check(n.T, err)
+	n.T.Cleanup(c.Close)
+	return c
+}

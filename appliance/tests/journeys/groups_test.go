@@ -1,0 +1,180 @@
+package journeys
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/appliance/internal/people/directory"
+	"strongroom.internal/appliance/tests/internal/site"
+	"strongroom.internal/tests/rig"
+)
+
+// groupedSite has one group, with ann and without bob, in every setting.
+type groupedSite struct {
+	*site.Site
+	apps     map[string]*site.App
+	desk     *site.Desk
+	sync     site.Synchroniser
+	people   *directory.Directory
+	filtered *directory.Directory // excludes the group
+	reset    directory.Delegation
+}
+
+func startGroupedSite(t *testing.T, isByID bool) *groupedSite {
+	var group string
+	s := &groupedSite{apps: map[string]*site.App{}}
+	s.Site = site.StartWithRules(t, site.Config{PortalTables: func(d *rig.Directory) string {
+		d.AddGroup("Team", "ann")
+		if group = d.AddGroup("Chosen", "Team"); isByID {
+			group = strings.ToUpper(d.ID("Chosen"))
+		}
+		return site.RuledClientTable(site.ConsoleClient, fmt.Sprintf("allowed_groups = [%q]", group))
+	}})
+	dn := s.Directory.DN("Chosen")
+	s.Directory.AddMember("Chosen", "ann")
+	s.Directory.AddResetter()
+	s.reset = directory.Delegation{BindDN: rig.Resetter, BindPassword: wire.NewSecret(rig.ResetterPassword), BaseDN: rig.People, RefusedGroups: []string{group}}
+	s.desk = s.StartDesk(fmt.Sprintf("staff_group = %q\n%s", group, s.LDAPTable()))
+	s.sync = s.NewSynchroniser(fmt.Sprintf("group = %q\n%s", group, s.LDAPTable()))
+	s.people = openDirectory(s.Site, "")
+	s.filtered = openDirectory(s.Site, fmt.Sprintf("filter = '(&(mail={name}@mail.example)(!(memberOf=%s)))'", dn))
+	for _, name := range []string{"ann", "bob"} {
+		s.apps[name], _ = s.EnrolApp(s.InviteWithID(name))
+		s.AddInvitedPasskey(name)
+	}
+	s.NameGroups("Chosen")
+	s.SetRules(
+		wire.Rule{Name: "members", Applications: []string{"g1"}, Groups: []string{"Chosen"}, Deny: true},
+		wire.Rule{Name: "others", Applications: []string{"g2"}, ExceptGroups: []string{"Chosen"}, Deny: true},
+	)
+	s.StartGateways(s.LDAPTable(), "", "",
+		fmt.Sprintf("allowed_groups = [%q]", group),
+		fmt.Sprintf("filter_id = 'full'\ngroups = [{dn = %q, filter_id = 'restricted'}]", group),
+		fmt.Sprintf("filter_id = 'full'\ngroups = [{dn = %q, filter_id = 'restricted', restricts = true}]", group),
+		fmt.Sprintf("groups = [{dn = %q, filter_id = 'admin', restricts = false}]", group),
+		fmt.Sprintf("send_groups = {attribute = 'Filter-Id', under = %q, restricting_groups = [%q]}", rig.Groups, dn),
+	)
+	return s
+}
+
+func openDirectory(s *site.Site, more string) *directory.Directory {
+	s.T.Helper()
+	d, err := connect.ReadClientDirectory(rig.Write(s.T, s.T.TempDir()+"/client.toml", s.LDAPTable()+more))
+	rig.Check(s.T, err)
+	return d
+}
+
+// describeAccess has a word for each gateway, and then the other things that the person gets.
+func (s *groupedSite) describeAccess(name string) string {
+	var words []string
+	for gateway := 1; gateway <= 7; gateway++ {
+		word := "-"
+		if reply := s.AskGateway(gateway, name, rig.Password+","+s.apps[name].NextCode()); reply.IsAccept() {
+			word = cmp.Or(reply.Filter, "in")
+		}
+		words = append(words, word)
+	}
+	note := func(word string, gets bool) {
+		if gets {
+			words = append(words, word)
+		}
+	}
+	ctx := s.T.Context()
+	note("client", s.NewBrowser().Authorise(site.ConsoleClient).EnterSSOPassword(name).Name() == "step")
+	note("desk", s.desk.EnterName(s.desk.NewBrowser(), name).HasForm("/sign-in/passkey", nil))
+	members, err := s.sync.Directory.Members(ctx, s.sync.Group)
+	note("account", err == nil && len(members) == 1 && members[0].Login == name)
+	person, err := s.people.Find(ctx, name)
+	note("reset", err == nil && s.people.CheckDelegation(ctx, s.reset) == nil && s.people.CheckReset(s.reset, person) == nil)
+	return strings.Join(words, " ")
+}
+
+func (s *groupedSite) expectAccess(after string, want [2]string) {
+	s.T.Helper()
+	if got := [2]string{s.describeAccess("ann"), s.describeAccess("bob")}; got != want {
+		s.T.Errorf("after %s, ann and bob get\n%q, and not\n%q", after, got, want)
+	}
+}
+
+func TestChangeOfAGroupInTheDirectoryGivesNobodyAccess(t *testing.T) {
+	atFirst := [2]string{"- in in restricted restricted admin Chosen client desk account", "in - - full full in in reset"}
+	afterMove := map[bool][2]string{
+		false: {"- in - - - in -", "in - - - - in -"},
+		true:  {"- in in restricted restricted admin - client desk account", "in - - full full in - reset"},
+	}
+	for isByID, moved := range afterMove {
+		t.Run(fmt.Sprint("by id: ", isByID), func(t *testing.T) {
+			t.Parallel()
+			s := startGroupedSite(t, isByID)
+			expectChecks := func(isMissing bool) {
+				t.Helper()
+				for _, k := range []connect.Connector{connect.Portal, connect.Helpdesk} {
+					if _, err := s.CheckConnector(k); strings.Contains(fmt.Sprint(err), "A missing group") != isMissing {
+						t.Errorf("the check of %s: %v", k.Name, err)
+					}
+				}
+				if _, err := s.filtered.Find(t.Context(), "ann"); err == nil || directory.RefusalOf(err) != "" {
+					t.Errorf("the filter decides without its group: %v", err)
+				}
+			}
+			s.expectAccess("nothing", atFirst)
+			_, err := s.CheckConnector(connect.RADIUS)
+			rig.Check(t, err)
+			_, err = s.filtered.Find(t.Context(), "bob")
+			if lacksMemberOf := s.Directory.Kind == "openldap"; !lacksMemberOf {
+				rig.Check(t, err)
+			} else if !strings.Contains(fmt.Sprint(err), "nobody under base_dn shows that attribute") {
+				t.Errorf("the filter decides without memberOf: %v", err)
+			}
+
+			s.Directory.MoveGroup("Chosen", "Renamed", rig.Groups)
+			s.expectAccess("a rename", moved)
+			expectChecks(!isByID)
+			s.Directory.MoveGroup("Chosen", "Chosen", rig.People)
+			s.expectAccess("a move", moved)
+			expectChecks(!isByID)
+			s.Directory.MoveGroup("Chosen", "Chosen", rig.Groups)
+			s.expectAccess("the way back", atFirst)
+
+			if s.Directory.MakeList("Chosen") {
+				s.expectAccess("it became a list", [2]string{"- - - - restricted in Chosen", atFirst[1]})
+				if warnings, err := s.CheckConnector(connect.RADIUS); err != nil || strings.Count(warnings, "is a distribution list") != 5 {
+					t.Errorf("the check says %v, and warns:\n%s", err, warnings)
+				}
+			}
+			s.Directory.Delete("Chosen")
+			s.expectAccess("a deletion", [2]string{"- - - - - in -", "- - - - - in -"})
+			expectChecks(true)
+			if _, err := s.CheckConnector(connect.RADIUS); strings.Count(fmt.Sprint(err), "A missing group") != 7 {
+				t.Errorf("the check of RADIUS: %v", err)
+			}
+			monitor := rig.FreeAddress(t)
+			s.StartGateways(fmt.Sprintf("metrics_listen = %q\n%s", monitor, s.LDAPTable()), "")
+			rig.Eventually(t, func(ctx context.Context) error {
+				page, err := rig.Get(ctx, "http://"+monitor+"/metrics")
+				if err == nil && !strings.Contains(page, `missing_groups{connector="radius"} 1`) {
+					err = fmt.Errorf("no group is missing in:\n%s", page)
+				}
+				return err
+			})
+		})
+	}
+}
+
+func TestClientWithoutAskPasswordTakesAllowedGroups(t *testing.T) {
+	t.Parallel()
+	s := site.Start(t, site.Config{Company: true, PortalTables: func(d *rig.Directory) string { // it goes on with the wiki's table
+		return fmt.Sprintf("allowed_groups = [%q]", d.AddGroup("Writers", "ann"))
+	}})
+	app, _ := s.EnrolApp(s.InviteWithID("ann"))
+	s.EnrolApp(s.InviteWithID("bob"))
+	s.NewBrowser().OpenPrompt("bob").RequireText("none of the groups")
+	if p := s.NewBrowser().OpenPrompt("ann").EnterCode(app.NextCode()); !p.GivesToken(site.OIDCClientID) {
+		t.Errorf("a member gets %v", p)
+	}
+}

@@ -1,6 +1,0 @@
-//go:build race
-
-package tests
-
-// A history sends one request after the other, so a second one shows the race detector little that is new, at several times its usual cost.
-const defaultHistories = 1
