@@ -12,15 +12,15 @@ import (
 
 const (
 	pollEvery    = 20 * time.Millisecond
+	maxPollPause = 200 * time.Millisecond
 	probeTimeout = 3 * time.Second
 )
 
 // poll asks check until it answers nil, and gives up when ctx ends or fatal answers an error.
 func poll(ctx context.Context, fatal func() error, check func(context.Context) error) error {
-	ticker := time.NewTicker(pollEvery)
-	defer ticker.Stop()
 	var last error
-	for {
+	// The pause grows, because each check opens a connection.
+	for pause := pollEvery; ; pause = min(pause*5/4, maxPollPause) {
 		if err := fatal(); err != nil {
 			return err
 		}
@@ -36,7 +36,7 @@ func poll(ctx context.Context, fatal func() error, check func(context.Context) e
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w; last: %w", ctx.Err(), last)
-		case <-ticker.C:
+		case <-time.After(pause):
 		}
 	}
 }

@@ -17,7 +17,6 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
-	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/long"
 	"strongroom.internal/tests/rig"
 )
@@ -146,7 +145,7 @@ func TestCodesAreVerifiedWhileSeedsAreSealedAgain(t *testing.T) {
 // TestSeedsAreSealedAgainAtASlowModule has more seeds than the module compares within the time of one request.
 func TestSeedsAreSealedAgainAtASlowModule(t *testing.T) {
 	t.Parallel() // it has a rack of its own, and mostly waits
-	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1, Hardware: firmwaresim.SoftHSM})
+	r := rig.OpenCopy(t)
 	loadFaultyLibrary(t, r)
 	x := r.Tenant(t)
 	for range 30 {
@@ -164,7 +163,7 @@ func TestSeedsAreSealedAgainAtASlowModule(t *testing.T) {
 // TestADamagedSeedDoesNotKeepAVersionAlive: the other seeds are sealed again, and operators can give the damaged one up.
 func TestADamagedSeedDoesNotKeepAVersionAlive(t *testing.T) {
 	t.Parallel() // it has a rack of its own
-	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1})
+	r := rig.OpenCopy(t)
 	x := r.Tenant(t)
 	ann, bob := x.Named("ann"), x.Named("bob")
 	ann.Device()

@@ -20,7 +20,7 @@ import (
 // TestReadyMeansThatTheKeysWork has one node, with the module's own process and the default intervals. The tests of the
 // drivers break each kind of call.
 func TestReadyMeansThatTheKeysWork(t *testing.T) {
-	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Binary: rig.Binary(t), Nodes: 1, Hardware: firmwaresim.SoftHSM})
+	r := rig.OpenCopy(t)
 	loadFaultyLibrary(t, r)
 	c, x := r.Chassis[0], r.Tenant(t)
 	setFault := func(fault string) { rig.Check(t, os.WriteFile(faultFile(c), []byte(fault), 0o600)) }

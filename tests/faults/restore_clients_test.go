@@ -16,7 +16,7 @@ import (
 // A client renews its key three times after a backup. After the restore it catches up without operators, and nobody else does.
 func TestAClientCatchesUpAfterARestore(t *testing.T) {
 	t.Parallel() // it has a rack of its own
-	r := rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1})
+	r := rig.OpenCopy(t)
 	ctx, node, backup := rig.Deadline(t, 3*rig.Patience), r.Chassis[0], filepath.Join(t.TempDir(), "backup")
 	own, err := r.IssueClient(ctx, "auditor", "", "renewing")
 	rig.Check(t, err)

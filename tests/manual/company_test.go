@@ -16,7 +16,6 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/clustertest/passkeytest"
-	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
 )
 
@@ -57,7 +56,7 @@ func newCompany(t *testing.T, staff int) *company {
 	c.authorities.AppendCertsFromPEM([]byte(rig.Shell(t, c.tlsDir, "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes "+
 		"-subj /CN=acme -addext subjectAltName=DNS:localhost,IP:127.0.0.1 -keyout tls.key -out tls.pem; cat tls.pem")))
 	t.Setenv("SSL_CERT_FILE", c.tlsDir+"/tls.pem") // for the node's webhook, in the place of a public authority
-	c.rack = rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1})
+	c.rack = rig.OpenCopy(t)
 	c.desk, c.units = c.rack.Desk(t), startUnits(t, c.servers)
 	c.directory.AddGroup("Engineering", "ann", "ben", "ida")
 	c.directory.AddGroup("Desk", officers...)

@@ -16,7 +16,7 @@ import (
 // TestAllKeysAreRotatedAsPrinted has a rack of its own, because each client and each operator has to follow the new root.
 func TestAllKeysAreRotatedAsPrinted(t *testing.T) {
 	const page, heading = "rotation.md", "Rotate all keys"
-	r := newReader(t, rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1, Hardware: firmwaresim.SoftHSM}))
+	r := newReader(t, rig.OpenCopy(t))
 	seed := r.tenant.Named("ann").Import()
 
 	spreadRoots := func(block int, warning string) {

@@ -14,13 +14,12 @@ import (
 	"testing"
 	"time"
 
-	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
 )
 
 // TestGuidesWorkAsPrinted has a rack of its own, because the guides change settings of the whole cluster.
 func TestGuidesWorkAsPrinted(t *testing.T) {
-	rack := rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1, Hardware: firmwaresim.SoftHSM})
+	rack := rig.OpenCopy(t)
 	for _, guide := range []struct {
 		name   string
 		follow func(*reader)

@@ -34,7 +34,7 @@ func newDisaster(t *testing.T, h hardware) *disaster {
 	x := &disaster{team: newTeam(t, h)}
 	x.buyServers("n1", "n2", "n3")
 	x.pairServers()
-	x.finish(x.startCreation(), x.bob)
+	x.createCluster()
 	giveOutFob(x.team)
 	rig.Write(t, x.alice.home+"/apps.csv", "account,secret,encoding,mode\ntom,"+strings.Repeat("44", 20)+",hex,totp\n")
 	x.alice.run("", "account", "import", "apps.csv", "--create-accounts", "--credentials", "web").succeeds()

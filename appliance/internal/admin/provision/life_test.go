@@ -86,7 +86,7 @@ type restoreKit struct {
 func beginLife(x *team, seed int) *life {
 	x.buyServers("n0")
 	x.pairServers()
-	x.finish(x.startCreation(), x.bob)
+	x.createCluster()
 	x.approve(x.bob, "policy", "set", "acme", "allow_import=true", "--new-tenant")
 	x.approve(x.bob, "client", "admit", "--role", "frontend", "--tenant", "acme", "--name", "web", "--out", "web")
 

@@ -174,7 +174,7 @@ func TestRestoreFollowsTheBackupsOperators(t *testing.T) {
 	x := newTeam(t, tpmSafe)
 	x.buyServers("n1")
 	x.pairServers()
-	x.finish(x.startCreation(), x.bob)
+	x.createCluster()
 	dora := newPerson(t, "dora")
 	x.approve(x.bob, "operators", "change", "--remove", "carol", "--operator", dora.code)
 	dora.run("", "cluster", "connect", strings.TrimSpace(x.alice.run("", "cluster", "code").succeeds())).succeeds()

@@ -46,9 +46,11 @@ type process struct {
 }
 
 // bareEnv returns the environment of a user who has set nothing. It keeps GORACE, which says where a program reports
-// a race: the exit code of a killed node doesn't show one.
+// a race: the exit code of a killed node doesn't show one. And it keeps GOGC, which only saves time.
 func bareEnv(home string) []string {
-	return []string{"PATH=" + os.Getenv("PATH"), "HOME=" + home, "GORACE=" + os.Getenv("GORACE")}
+	return []string{
+		"PATH=" + os.Getenv("PATH"), "HOME=" + home, "GORACE=" + os.Getenv("GORACE"), "GOGC=" + os.Getenv("GOGC"),
+	}
 }
 
 // start runs the program with a folder as its home, its working folder and its place for temporary files.
@@ -340,6 +342,16 @@ func (x *team) startCreation(more ...string) *process {
 		args = append(args, "--safe-tpm", x.laptop.Path)
 	}
 	return x.alice.run(x.safeAnswers(), append(args, more...)...)
+}
+
+// createCluster is for tests of what comes after the creation. Alice brings her own approval key, with one round of
+// bcrypt. The program's key has 16 rounds, which each later ceremony would spend again.
+func (x *team) createCluster() {
+	x.t.Helper()
+	if x.hardware != tokens {
+		rig.Shell(x.t, x.alice.home, "mkdir -m 700 safe; ssh-keygen -q -t ecdsa -a 1 -f safe/approval -N "+passphrase)
+	}
+	x.finish(x.startCreation(), x.bob)
 }
 
 func (x *team) startRestore() *process {

@@ -17,7 +17,7 @@ func TestStaleSafeIsRefusedBeforeAnythingChanges(t *testing.T) {
 	x := newTeam(t, softwareSafe)
 	x.buyServers("n1")
 	x.pairServers()
-	x.finish(x.startCreation(), x.bob)
+	x.createCluster()
 	ann := giveOutFob(x)
 	rig.Shell(t, x.alice.home, "cp -a safe stale")
 	x.alice.run("", "backup", "make", "monday.backup").succeeds()
@@ -52,7 +52,7 @@ func TestCeremonyMakesNoKeyWithAWrongOfficersSecret(t *testing.T) {
 	forEachHardware(t, func(x *team) {
 		x.buyServers("n1")
 		x.pairServers()
-		x.finish(x.startCreation(), x.bob)
+		x.createCluster()
 		x.approve(x.bob, "key", "rotate", "--safe", "safe")
 
 		mistyped := strings.Replace(x.safeAnswers(), passphrase, "not-the-passphrase", 1)
