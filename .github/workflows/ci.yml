@@ -1,4 +1,4 @@
-# Runs .ci/run as root on Debian. That script has all checks, and installs the packages that they need.
+# Runs the stages of .ci/run side by side, as root on Debian. That script has all checks, and installs what they need.
 name: CI
 
 on:
@@ -16,6 +16,10 @@ concurrency:
 
 jobs:
   debian:
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [lint, package, test, e2e, race]
     runs-on: ubuntu-24.04
     timeout-minutes: 120
     container:
@@ -46,9 +50,18 @@ jobs:
 
       # go.mod names the oldest Go that works. govulncheck wants the newest patch release.
       - uses: actions/setup-go@v6
+        id: go
         with:
           go-version: 1.26.x
           check-latest: true
           cache: false
 
-      - run: bash .ci/run
+      # Stages compile with different flags, so each has its own cache. .ci/run takes no test result from it.
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/go-build
+            ~/go/pkg/mod
+          key: ${{ matrix.stage }}-${{ steps.go.outputs.go-version }}-${{ hashFiles('go.sum', 'tests/tools/go.sum') }}
+
+      - run: bash .ci/run ${{ matrix.stage }}

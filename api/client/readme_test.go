@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"strongroom.internal/tests/inputs"
 )
 
 // TestTheProgramOfTheREADMECompiles is the quick part: tests/interop runs the whole section against a node.
@@ -20,6 +22,9 @@ func TestTheProgramOfTheREADMECompiles(t *testing.T) {
 	}
 	file := filepath.Join(t.TempDir(), "main.go")
 	if err := os.WriteFile(file, program[1], 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if err := inputs.AddPackages(t.Context(), "."); err != nil {
 		t.Fatal(err)
 	}
 	// "go list -export" compiles without linking.

@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"strongroom.internal/tests/inputs"
 	"strongroom.internal/tests/need"
 	"strongroom.internal/tests/rig"
 )
@@ -21,7 +22,10 @@ import (
 // renderManual writes the manual into a folder, and returns a function that opens its pages from disk. It needs no rack.
 func renderManual(t *testing.T) (folder string, open func(t *testing.T, page string) tab) {
 	folder = t.TempDir()
-	render := exec.CommandContext(t.Context(), "go", "run", "../../appliance/package/internal/htmlmanual", "../../appliance/docs", folder)
+	const renderer, pages = "../../appliance/package/internal/htmlmanual", "../../appliance/docs"
+	inputs.AddFiles(pages)
+	rig.Check(t, inputs.AddPackages(t.Context(), renderer))
+	render := exec.CommandContext(t.Context(), "go", "run", renderer, pages, folder)
 	if output, err := render.CombinedOutput(); err != nil {
 		t.Fatalf("rendering the pages: %v: %s", err, output)
 	}

@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/inputs"
 	"strongroom.internal/tests/rig"
 )
 
@@ -31,6 +32,7 @@ func newProduct(t *testing.T) *product {
 	root, err := filepath.Abs(cmp.Or(*source, "../.."))
 	rig.Check(t, err)
 	p := &product{root: root, sources: goFiles(t, root), bin: t.TempDir()}
+	inputs.AddFiles(filepath.Join(root, "go.mod"))
 	// Not the program of other tests: that may have the race detector, and this one starts hundreds of times.
 	goCommand(t, root, "build", "-buildvcs=false", "-ldflags=-s -w", "-o", p.bin, "./appliance/cmd/...", "./firmware-sim/cmd/...")
 	p.rack = rig.Open(t, firmwaresim.Config{Dir: t.TempDir(), Nodes: 1, Binary: filepath.Join(p.bin, "strongroom")})

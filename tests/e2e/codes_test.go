@@ -101,13 +101,6 @@ func TestTheDeviceProvesThatItReceivedTheText(t *testing.T) {
 	}
 }
 
-func newKey(t *testing.T) *device.Key {
-	t.Helper()
-	key, err := device.NewKey()
-	rig.Check(t, err)
-	return key
-}
-
 // TestACodeAfterThePassword: for software with one field. A saved password with an old code costs one guess, however
 // often it is sent.
 func TestACodeAfterThePassword(t *testing.T) {

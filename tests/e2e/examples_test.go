@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"strongroom.internal/tests/inputs"
 	"strongroom.internal/tests/need"
 	"strongroom.internal/tests/rig"
 )
@@ -20,6 +21,7 @@ import (
 // compare each request with it.
 func TestDjangoExamplePassesItsOwnTests(t *testing.T) {
 	need.Installed(t, need.SoftHSM, need.Django, "oathtool")
+	inputs.AddFiles("../../api/examples", "../../api/openapi-front-end.json")
 	out := rig.Shell(t, "../../api/examples/django_site",
 		"PYTHONDONTWRITEBYTECODE=1 STRONGROOM_BINARY='"+rig.Binary(t)+"' ./manage.py test")
 	if t.Log(out); !regexp.MustCompile(`Ran [1-9]\d* tests`).MatchString(out) {
@@ -72,6 +74,7 @@ func startServerOfREADME(t *testing.T, replacements ...string) (dir string) {
 
 	dir = t.TempDir()
 	rig.Write(t, filepath.Join(dir, strings.TrimSpace(file)), addresses)
+	inputs.AddFiles("../../api/examples")
 	api, err := filepath.Abs("../../api")
 	rig.Check(t, err)
 	rig.Check(t, os.Symlink(api, filepath.Join(dir, "api")))

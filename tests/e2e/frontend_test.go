@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/inputs"
 	"strongroom.internal/tests/need"
 	"strongroom.internal/tests/rig"
 )
@@ -24,11 +25,13 @@ import (
 // Python.
 func TestTheFrontendOfTheDocumentation(t *testing.T) {
 	need.Installed(t, "python3")
+	const script = "../../appliance/docs/front-end.py"
+	inputs.AddFiles(script)
 	x := tenant(t)
 	for _, allow := range []bool{true, false} {
 		alice := x.Person()
 		phone := alice.Device()
-		program := exec.CommandContext(rig.Deadline(t, rig.Patience), "python3", "../../appliance/docs/front-end.py",
+		program := exec.CommandContext(rig.Deadline(t, rig.Patience), "python3", script,
 			x.Rack.Chassis[0].APIAddr(), x.Frontend.Dir, alice.Account)
 		keyboard, err := program.StdinPipe()
 		rig.Check(t, err)

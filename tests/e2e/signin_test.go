@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build e2e || !race
 
 package e2e
 
@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"strongroom.internal/api/device"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/tests/rig"
 )
@@ -135,4 +136,11 @@ func TestWaitingForADecisionEndsWithIt(t *testing.T) {
 	if x := <-waited; x == nil || x.State != wire.SignInAllowed || time.Since(began) > 25*time.Second {
 		t.Errorf("after %v: %+v", time.Since(began), x)
 	}
+}
+
+func newKey(t *testing.T) *device.Key {
+	t.Helper()
+	key, err := device.NewKey()
+	rig.Check(t, err)
+	return key
 }

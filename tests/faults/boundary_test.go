@@ -53,7 +53,7 @@ func TestTheTokenLetsNothingOut(t *testing.T) {
 	need.Installed(t, "pkcs11-tool")
 	r := rig.Power(t)
 	if r.Hardware() == firmwaresim.TPM {
-		t.Skip("this is about tokens: run `make test` without HARDWARE=tpm")
+		t.Skip("this is about tokens: run `make e2e` without HARDWARE=tpm")
 	}
 	c := r.Chassis[1]
 	pin, err := os.ReadFile(c.PINFile())

@@ -68,7 +68,7 @@ func loadFaultyLibrary(t *testing.T, r *rig.Rack) {
 func TestEachFaultOfAModule(t *testing.T) {
 	r := rig.Power(t)
 	if r.Hardware() == firmwaresim.TPM {
-		t.Skip("needs a PKCS#11 library: make test runs it without HARDWARE=tpm")
+		t.Skip("needs a PKCS#11 library: make e2e runs it without HARDWARE=tpm")
 	}
 	loadFaultyLibrary(t, r)
 	x := r.Tenant(t)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/inputs"
 	"strongroom.internal/tests/postgres"
 	"strongroom.internal/tests/rig"
 )
@@ -29,7 +30,9 @@ func (r *reader) signIn(account string) {
 }
 
 func exportAndVerifyLog(r *reader) {
-	rig.Shell(r.t, "", "go build -buildvcs=false -ldflags='-s -w' -o "+r.path("bin")+" strongroom.internal/appliance/cmd/strongroom-verify")
+	const verifier = "strongroom.internal/appliance/cmd/strongroom-verify"
+	rig.Check(r.t, inputs.AddPackages(r.t.Context(), verifier))
+	rig.Shell(r.t, "", "go build -buildvcs=false -ldflags='-s -w' -o "+r.path("bin")+" "+verifier)
 	r.run("strongroom client key auditor --authority authority.pem >auditor.pub")
 	r.run("strongroom client admit --role auditor --name auditor --public-key auditor.pub --names-of acme")
 	r.write("auditor.toml", r.clientSettings("auditor"))

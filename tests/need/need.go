@@ -61,7 +61,7 @@ var debianPackages = map[string]string{
 func Root(t testing.TB) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root: run `sudo make test`")
+		t.Skip("needs root: run the tests with sudo")
 	}
 }
 
@@ -101,7 +101,7 @@ func Chromium(t testing.TB) string {
 	}
 
 	if os.Geteuid() != 0 && exec.Command("unshare", "--map-root-user", "true").Run() != nil {
-		t.Skip("needs user namespaces for Chromium's sandbox: allow them, or run `sudo make test`")
+		t.Skip("needs user namespaces for Chromium's sandbox: allow them, or run `sudo make e2e`")
 	}
 	return program
 }

@@ -74,7 +74,7 @@ func TestMakeInstallsEveryAdvisedPackage(t *testing.T) {
 	}
 
 	var installed []string
-	for _, list := range regexp.MustCompile(`\b(?:run|test)\+?=\(([^)]*)`).FindAllStringSubmatch(string(script), -1) {
+	for _, list := range regexp.MustCompile(`\b(?:run|unit|test)\+?=\(([^)]*)`).FindAllStringSubmatch(string(script), -1) {
 		installed = append(installed, strings.Fields(list[1])...)
 	}
 	for name, debianPackage := range debianPackages {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/inputs"
 )
 
 // folderPlaceholder stands for a rack's folder in the settings of an archive.
@@ -48,6 +49,7 @@ func writeArchive(dir, archive string) error {
 // Unpack puts the rack of an archive into a new folder, and gives it free ports.
 func Unpack(t testing.TB, archive string) (dir string) {
 	t.Helper()
+	inputs.AddFiles(archive)
 	dir = t.TempDir()
 	if out, err := exec.Command("tar", "-xzf", archive, "-C", dir).CombinedOutput(); err != nil {
 		t.Fatalf("unpacking: %v\n%s", err, out)

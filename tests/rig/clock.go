@@ -15,6 +15,7 @@ import (
 	"unsafe"
 
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/inputs"
 	"strongroom.internal/tests/need"
 )
 
@@ -45,6 +46,7 @@ func RunAt(t *testing.T, date string, test func()) {
 		return
 	}
 
+	inputs.AddFiles("testdata") // only the new process reads it
 	dir := t.TempDir()
 	Write(t, dir+"/clock.c", clockSource)
 	Shell(t, dir, "gcc -shared -fPIC -O2 -Wall -Werror -Wl,-z,now -o clock.so clock.c")

@@ -19,6 +19,7 @@ import (
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/audittest"
 	"strongroom.internal/cluster/audit/export"
+	"strongroom.internal/tests/inputs"
 )
 
 // appliance/tests compares a report with what a real node has lived through. These tests have the logs that no node of today writes.
@@ -124,7 +125,9 @@ func expectText(t *testing.T, text, want string) {
 func TestExportsOfEarlierReleasesGiveReports(t *testing.T) {
 	for _, release := range []string{"1.5.0", "1.6.0", "1.7.0"} {
 		dir := t.TempDir()
-		check(t, exec.Command("tar", "xzf", "../../../tests/e2e/testdata/release-"+release+".tar.gz", "-C", dir, "./export.tar", "./log.policy").Run())
+		archive := "../../../tests/e2e/testdata/release-" + release + ".tar.gz"
+		inputs.AddFiles(archive)
+		check(t, exec.Command("tar", "xzf", archive, "-C", dir, "./export.tar", "./log.policy").Run())
 		page := makePage(t, &Command{Export: dir + "/export.tar", Policy: dir + "/log.policy", Say: t.Logf})
 		expectText(t, page.Text("answers"), "From where is not recorded")
 		expectText(t, page.Text("answers"), "reads were not recorded")

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/inputs"
 	"strongroom.internal/tests/need"
 	"strongroom.internal/tests/rig"
 )
@@ -121,7 +122,10 @@ func link(ctx context.Context, t *testing.T, programs string) {
 	if err := os.Symlink(strongroom, filepath.Join(programs, "strongroom")); err != nil {
 		t.Fatal(err)
 	}
-	build := exec.CommandContext(ctx, "go", "build", "-o", programs, ".")
+	if err := inputs.AddPackages(ctx, "."); err != nil {
+		t.Fatal(err)
+	}
+	build := exec.CommandContext(ctx, "go", "build", "-ldflags=-s -w", "-o", programs, ".")
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -1,9 +1,11 @@
 // Summary reads the output of "go test -json". It prints a line for each package and the output of failed tests, as
-// plain "go test" does, and then lists the skipped tests by reason. Whether tests failed is in the exit code of "go test".
+// plain "go test" does, and then lists the slowest tests, and the skipped ones by reason.
+// Whether tests failed is in the exit code of "go test".
 package main
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -19,14 +21,26 @@ import (
 // maxNames is the most tests that are named for one reason. With -short, hundreds have the same.
 const maxNames = 25
 
+// maxSlowest is how many of the slowest tests are listed.
+const maxSlowest = 10
+
 // event is a line of the input: see "go doc test2json".
-type event struct{ Action, Package, Test, Output string }
+type event struct {
+	Action, Package, Test, Output string
+
+	Elapsed float64 // seconds
+}
+
+func (e event) testName() string {
+	return strings.TrimPrefix(e.Package, "strongroom.internal/") + " " + e.Test
+}
 
 // summary collects the events of a run.
 type summary struct {
 	out     io.Writer
 	running map[string]map[string][]byte // the output so far, by package and test; the package's own has no test
 	skipped map[string][]string          // tests, by reason
+	seconds map[string]float64           // by top-level test
 }
 
 func main() {
@@ -36,7 +50,12 @@ func main() {
 }
 
 func summarize(in io.Reader, out io.Writer) error {
-	s := summary{out: out, running: map[string]map[string][]byte{}, skipped: map[string][]string{}}
+	s := summary{
+		out:     out,
+		running: map[string]map[string][]byte{},
+		skipped: map[string][]string{},
+		seconds: map[string]float64{},
+	}
 
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 16<<20)
@@ -49,6 +68,7 @@ func summarize(in io.Reader, out io.Writer) error {
 		s.addEvent(e)
 	}
 
+	s.printSlowest()
 	s.printSkips()
 	return lines.Err()
 }
@@ -77,13 +97,14 @@ func (s summary) addEvent(e event) {
 func (s summary) endTest(e event) {
 	output := string(s.running[e.Package][e.Test])
 	delete(s.running[e.Package], e.Test)
+	s.recordDuration(e)
 
 	switch e.Action {
 	case "fail":
 		fmt.Fprint(s.out, output)
 	case "skip":
 		reason := need.FindReason(output)
-		s.skipped[reason] = append(s.skipped[reason], strings.TrimPrefix(e.Package, "strongroom.internal/")+" "+e.Test)
+		s.skipped[reason] = append(s.skipped[reason], e.testName())
 	}
 }
 
@@ -96,6 +117,35 @@ func (s summary) endPackage(e event) {
 	outputs := s.running[e.Package]
 	for _, test := range slices.Backward(slices.Sorted(maps.Keys(outputs))) {
 		fmt.Fprintf(s.out, "%s", outputs[test])
+	}
+}
+
+// recordDuration gives a top-level test its own time or the sum of its subtests, whichever is more. Its own time lacks
+// that of parallel subtests. Subtests end first.
+func (s summary) recordDuration(e event) {
+	levels := strings.Split(e.Test, "/")
+	e.Test = levels[0]
+
+	switch name := e.testName(); len(levels) {
+	case 1:
+		s.seconds[name] = max(s.seconds[name], e.Elapsed)
+	case 2:
+		s.seconds[name] += e.Elapsed
+	}
+}
+
+func (s summary) printSlowest() {
+	maps.DeleteFunc(s.seconds, func(_ string, seconds float64) bool { return seconds < 1 })
+	if len(s.seconds) == 0 {
+		return
+	}
+
+	names := slices.SortedFunc(maps.Keys(s.seconds), func(a, b string) int {
+		return cmp.Or(cmp.Compare(s.seconds[b], s.seconds[a]), cmp.Compare(a, b))
+	})
+	fmt.Fprintln(s.out, "\nThe slowest tests:")
+	for _, name := range names[:min(len(names), maxSlowest)] {
+		fmt.Fprintf(s.out, "%6.0f s  %s\n", s.seconds[name], name)
 	}
 }
 

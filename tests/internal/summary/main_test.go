@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"fmt"
 	"os"
 	"os/exec"
 	"strings"
@@ -42,10 +43,35 @@ func TestSummaryShowsFailuresAndSkipsOnly(t *testing.T) {
 		"1 skipped: needs root\n    sample TestNeeds\n": true,
 		"1 skipped: takes long\n    sample TestSkips\n": true,
 
-		"chatter": false, "TestPasses": false, "=== RUN": false,
+		"chatter": false, "PASS: TestPasses": false, "=== RUN": false,
 	} {
 		if strings.Contains(got.String(), text) != want {
 			t.Errorf("%q is shown: %t, want %t, in\n%s", text, !want, want, &got)
+		}
+	}
+}
+
+func TestSummaryListsTheTenSlowestTests(t *testing.T) {
+	var events, got bytes.Buffer
+	pass := func(test string, seconds int) {
+		fmt.Fprintf(&events, `{"Action":"pass","Package":"p","Test":%q,"Elapsed":%d}`+"\n", test, seconds)
+	}
+	for seconds := range 10 {
+		pass(fmt.Sprint("Test", seconds), seconds)
+	}
+	pass("TestSerial/a", 25)
+	pass("TestSerial", 30)
+	pass("TestParallel/a", 20)
+	pass("TestParallel/b", 20)
+	pass("TestParallel", 0)
+
+	if err := summarize(&events, &got); err != nil {
+		t.Fatal(err)
+	}
+
+	for _, want := range []string{":\n    40 s  p TestParallel\n    30 s  p TestSerial\n", " 2 s  p Test2\n\n"} {
+		if !strings.Contains(got.String(), want) {
+			t.Errorf("%q is missing in\n%s", want, &got)
 		}
 	}
 }
