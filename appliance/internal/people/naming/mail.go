@@ -3,11 +3,15 @@ package naming
 import (
 	"regexp"
 	"strconv"
+	"sync"
 )
 
 var (
 	// plainName has no dot, colon, slash or @, of which mail programs make links, and no invisible character.
-	plainName = regexp.MustCompile(`^[\pL\pM\pN\p{So} '’(),•_+&#-]{1,64}$`)
+	// It is compiled at first use, because that would add milliseconds to the start of each command.
+	plainName = sync.OnceValue(func() *regexp.Regexp {
+		return regexp.MustCompile(`^[\pL\pM\pN\p{So} '’(),•_+&#-]{1,64}$`)
+	})
 	// phoneNumber matches seven digits, however they are grouped. Phones make links of those too.
 	phoneNumber = regexp.MustCompile(`(\pN[^\pL\pN]*){7}`)
 )
@@ -15,7 +19,7 @@ var (
 // QuoteForMail puts a name in quotes, so that it can't pass for our text. It returns "" for a name that could become
 // a link: an intruder may have chosen it, to lead the owner to a false help desk.
 func QuoteForMail(name string) string {
-	if !plainName.MatchString(name) || phoneNumber.MatchString(name) {
+	if !plainName().MatchString(name) || phoneNumber.MatchString(name) {
 		return ""
 	}
 	return strconv.Quote(name)
