@@ -8,9 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"net/netip"
+	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -19,6 +22,7 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/appliance/internal/connect/dirsync"
+	"strongroom.internal/appliance/internal/portal/oidc"
 	"strongroom.internal/tests/rig"
 )
 
@@ -73,6 +77,7 @@ func startSite(t *testing.T, first companyFile, slapdConfig string) *site {
 		}
 	})
 	s.clearFaults()
+	writeTokenKeys(t, s.pathOf("a", tokenKeysFile))
 	s.applyWhole(first, "ldap.secret="+s.directory.PasswordFile)
 
 	key, err := client.Folder(s.pathOf("a", "portal")).TLS()
@@ -85,6 +90,27 @@ func startSite(t *testing.T, first companyFile, slapdConfig string) *site {
 		rig.Check(t, err)
 	}
 	return s
+}
+
+// tokenKeys are shared by all sites. Otherwise, each trial in a site's first apply would generate an RSA key.
+var tokenKeys struct {
+	sync.Mutex
+	content []byte
+}
+
+func writeTokenKeys(t *testing.T, path string) {
+	tokenKeys.Lock()
+	defer tokenKeys.Unlock()
+	rig.Check(t, os.MkdirAll(filepath.Dir(path), 0o755))
+	if tokenKeys.content != nil {
+		rig.Write(t, path, string(tokenKeys.content))
+		return
+	}
+
+	_, err := oidc.PlanKey(path, time.Now())
+	rig.Check(t, err)
+	tokenKeys.content, err = os.ReadFile(path)
+	rig.Check(t, err)
 }
 
 func (s *site) clearFaults() {
