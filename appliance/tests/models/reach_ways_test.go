@@ -152,7 +152,7 @@ func (h *reachHistory) giveSecondFactor(p *site.Page, k *holding) *site.Page {
 	byText := site.Fields{"channel": wire.ChannelText}
 	switch {
 	case k.device != nil:
-		return site.OwnApp{k.device, k.browser}.SignIfAsked(p)
+		return site.OwnApp{TrustedDevice: k.device, Browser: k.browser}.SignIfAsked(p)
 	case p.Name() != "step":
 	case k.passkey != nil && p.HasForm("/step/passkey", nil):
 		return p.UsePasskey(k.passkey)

@@ -35,7 +35,7 @@ func checkOwnDevice(h *history) {
 }
 
 func (h *history) signInOnDevice(d *door, c *credential) {
-	own := site.OwnApp{c.device, c.deviceBrowser}
+	own := site.OwnApp{TrustedDevice: c.device, Browser: c.deviceBrowser}
 	own.Browser.Restart()
 	var first *site.Page
 	if d == portalDoor {
@@ -148,7 +148,7 @@ func stopRecovery(h *history) {
 	link := h.startRecovery()
 	if devices := h.listWorkingDevices(); len(devices) > 0 && h.isOneIn(2) {
 		c := pick(h, devices)
-		h.site.RequireProblem(site.OwnApp{c.device, c.deviceBrowser}.DecideRecovery(wire.Cancel), "")
+		h.site.RequireProblem(site.OwnApp{TrustedDevice: c.device, Browser: c.deviceBrowser}.DecideRecovery(wire.Cancel), "")
 	} else {
 		h.openAnySession()
 	}
