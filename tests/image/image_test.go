@@ -32,7 +32,7 @@ func TestImageFromFirstBootToReplacement(t *testing.T) {
 	s.machine.powerOff()
 	stolen := s.machine.clone()
 	s.returnFromPowerCut()
-	s.fallBackTo(s.update())
+	s.fallBackTo(s.update(), s.programs)
 	s.changeSettingsAtConsole()
 	s.machine.powerOff()
 	s.replaceAfterChangeOfPCR7()
@@ -99,8 +99,9 @@ func (s *site) update() (version string) {
 	return version
 }
 
-func (s *site) fallBackTo(working string) {
-	s.shell("cp -r " + s.programs + " broken; cp /usr/bin/false broken/strongroom")
+// fallBackTo updates to an image of the programs in a folder, in which the module starts but the node fails.
+func (s *site) fallBackTo(working, programs string) {
+	s.shell("cp -r " + programs + " broken; cp /usr/bin/false broken/strongroom")
 	broken := s.buildImage("broken")
 	s.shell("cp image/update/* web")
 	s.doApproved(updateCommand(s.t, builtChecksums))

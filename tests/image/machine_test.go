@@ -4,6 +4,7 @@ package image
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -36,10 +37,12 @@ type machine struct {
 	number   int // from 1 on; each machine has a subnet of its own
 	serial   *transcript
 	keyboard io.Writer
+	tpmBus   *tpmBus
 	powerOff func()
 
 	// These are arguments of QEMU. Without them, the machine has one virtio disk in the file "disk", and one network card.
 	drives, cards []string
+	tpmModel      string // empty: "tpm-crb", a TPM in the processor
 }
 
 func (m *machine) name() string { return fmt.Sprint("rack", m.number) }
@@ -80,11 +83,11 @@ func (m *machine) replaceTPM() { m.shell("rm -rf tpm; mkdir tpm; swtpm_setup --t
 
 // powerOn starts the machine with strings for SMBIOS, such as credentials. powerOff is a power cut.
 func (m *machine) powerOn(oemStrings ...string) {
-	m.shell("rm -f tpm.socket")
+	m.shell("rm -f tpm.socket bus.socket")
 	tpm := exec.Command("swtpm", "socket", "--tpm2", "--tpmstate", "dir=tpm", "--ctrl", "type=unixio,path=tpm.socket")
 	tpm.Dir = m.dir
 	stopTPM := start(m.t, tpm)
-	await(m.t, func() error { _, err := os.Stat(filepath.Join(m.dir, "tpm.socket")); return err })
+	m.tpmBus = newTPMBus(m.t, filepath.Join(m.dir, "bus.socket"), filepath.Join(m.dir, "tpm.socket"))
 
 	drives, cards := m.drives, m.cards
 	if drives == nil {
@@ -96,8 +99,8 @@ func (m *machine) powerOn(oemStrings ...string) {
 	qemu := exec.Command("qemu-system-x86_64", "-nodefaults", "-machine", "q35,smm=on", "-accel", "tcg", "-smp", "1", "-m", "2G",
 		"-global", "driver=cfi.pflash01,property=secure,value=on",
 		"-drive", "if=pflash,format=raw,readonly=on,file="+firmware, "-drive", "if=pflash,format=raw,file=variables",
-		"-chardev", "socket,id=tpm,path=tpm.socket", "-tpmdev", "emulator,id=tpm,chardev=tpm", "-device", "tpm-crb,tpmdev=tpm",
-		"-device", "virtio-rng-pci",
+		"-chardev", "socket,id=tpm,path=bus.socket", "-tpmdev", "emulator,id=tpm,chardev=tpm",
+		"-device", cmp.Or(m.tpmModel, "tpm-crb")+",tpmdev=tpm", "-device", "virtio-rng-pci",
 		"-device", "VGA,xres=800,yres=600", "-display", "none", "-serial", "stdio", "-monitor", "unix:monitor,server,nowait")
 	qemu.Args = slices.Concat(qemu.Args, drives, cards)
 	for _, text := range oemStrings {

@@ -31,6 +31,7 @@ const (
 type site struct {
 	t        *testing.T
 	dir      string // has the image's keys, the web server's folder, and a home for each operator
+	source   string // the folder with the image's scripts and files
 	programs string
 	machine  *machine // the one that a test damages
 	syslog   *transcript
@@ -60,7 +61,7 @@ func newSite(t *testing.T) *site {
 	if parent, err := os.Readlink(fmt.Sprintf("/proc/%d/ns/net", os.Getppid())); err != nil || own == parent {
 		t.Fatal("this test needs a network namespace of its own: run `make image-test`")
 	}
-	s := &site{t: t, dir: t.TempDir(), programs: programsFolder(t)}
+	s := &site{t: t, dir: t.TempDir(), source: repositoryPath(t, "appliance/image"), programs: programsFolder(t)}
 	rig.Check(t, os.RemoveAll(resultPath(t, "")))
 	s.shell("ip link set lo up; mkdir -p web keys alice bob carol " + resultPath(t, ""))
 	s.shell("ip address replace " + serverAddress + " dev lo")
@@ -111,7 +112,7 @@ func (s *site) find(pattern, text string) string {
 
 // buildImage builds into the folder "image", and returns the version.
 func (s *site) buildImage(programs string) string {
-	said := s.shell("IMAGE_KEYS=keys IMAGE_PROGRAMS=" + programs + " " + repositoryPath(s.t, "appliance/image/build") + " image")
+	said := s.shell("IMAGE_KEYS=keys IMAGE_PROGRAMS=" + programs + " " + s.source + "/build image")
 	return s.find(`The image (\S+) is`, said)
 }
 

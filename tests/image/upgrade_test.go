@@ -14,8 +14,13 @@ func TestLastReleaseUpdatesWithItsData(t *testing.T) {
 	s := newSite(t)
 	m := s.createClusterWithRelease(lastRelease)
 	s.awaitRecoveryKeys(1, 1)
+	t.Log("with the last release, a code takes:", s.traceCorrectCode())
+
+	released := s.find(`, image ([\d.]+)`, m.serial.all())
+	s.fallBackTo(released, programsFolder(t))
 
 	version := s.updateToPresentRelease(m)
+	s.expectThreeCommandsForACode()
 	s.unlockWithRecoveryKey(m)
 	m.expectImageKept(version)
 }
@@ -35,6 +40,7 @@ func TestReleaseWithoutRecoveryKeysUpdatesWithItsData(t *testing.T) {
 func (s *site) createClusterWithRelease(release string) *machine {
 	s.programs = s.buildRelease(release)
 	m := s.bootMachine(1)
+	s.machine = m
 	m.serial.await(`Strongroom ` + regexp.QuoteMeta(release) + `, image`)
 	s.pairWithTwoProcesses(m)
 	return m

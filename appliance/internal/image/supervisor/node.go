@@ -16,6 +16,10 @@ const (
 	bucketKeyFile   = configDir + "/s3-key"
 	approvalKeyFile = dataDir + "/approval.pub"
 
+	// directTPMDevice is tpmDevice without the kernel's resource manager, and so several times as fast. Only one
+	// process can open it. The module's service gets it, so that commands such as `backup verify` can run beside it.
+	directTPMDevice = "/dev/tpm0"
+
 	// maxClockWait is how long after the boot a node waits for a time server.
 	maxClockWait = 3 * time.Minute
 	// slowStart is the time after which the console shows the messages of a node that hasn't started.
@@ -25,13 +29,15 @@ const (
 )
 
 // formatNodeConfig writes the node's configuration. It isn't stored, so the data partition can't name a library.
-func formatNodeConfig(r *record, s settings) string {
+func formatNodeConfig(r *record, s settings, device string) string {
 	host := cmp.Or(s["host"], r.Address)
 	c := config.Defaults()
 	c.Node.ID, c.Node.DataDir = r.NodeID, nodeDir
 	c.API.Listen, c.API.Advertise = ":7300", net.JoinHostPort(host, "7300")
 	c.Cluster.Listen, c.Cluster.Advertise, c.Cluster.Peers = ":7301", net.JoinHostPort(host, "7301"), strings.Fields(s["peers"])
-	c.Module = config.Module{Kind: config.TPM, Path: tpmDevice, PINFile: pinFile, ApprovalKey: approvalKeyFile, Socket: config.ModuleSocket}
+	c.Module = config.Module{
+		Kind: config.TPM, Path: device, PINFile: pinFile, ApprovalKey: approvalKeyFile, Socket: config.ModuleSocket,
+	}
 	if s["metrics"] == "yes" {
 		c.API.MetricsListen = ":7302"
 	}
@@ -53,7 +59,10 @@ func formatNodeConfig(r *record, s settings) string {
 }
 
 func configureNode(r *record, s settings) (hasChanged bool, err error) {
-	hasChanged, err = writeIfChanged(configDir+"/strongroom.toml", formatNodeConfig(r, s))
+	if _, err := writeIfChanged(configDir+"/module.toml", formatNodeConfig(r, s, directTPMDevice)); err != nil {
+		return false, err
+	}
+	hasChanged, err = writeIfChanged(configDir+"/strongroom.toml", formatNodeConfig(r, s, tpmDevice))
 	if err != nil {
 		return hasChanged, err
 	}

@@ -52,7 +52,8 @@ func TestCredentialsAreAFixedList(t *testing.T) {
 
 func TestNodeReadsItsConfiguration(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "node.toml")
-	if err := os.WriteFile(path, []byte(formatNodeConfig(&record{NodeID: "rack1-abcd"}, exampleSettings)), 0o600); err != nil {
+	text := formatNodeConfig(&record{NodeID: "rack1-abcd"}, exampleSettings, tpmDevice)
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	c, err := config.Read(path)
@@ -211,11 +212,12 @@ func TestConsoleTakesACommandAfterAnErrorOrItsHelp(t *testing.T) {
 }
 
 func TestFrequentBackupsAreKeptForTwoWeeks(t *testing.T) {
-	text := formatNodeConfig(&record{}, settings{"backup": "s3://b", "backup-key": "a:b", "backup-hours": "6"})
+	sixHourly := settings{"backup": "s3://b", "backup-key": "a:b", "backup-hours": "6"}
+	text := formatNodeConfig(&record{}, sixHourly, tpmDevice)
 	expectParts(t, text, `every = "6h`, "keep = 56")
 }
 
 func TestHeartbeatGoesFromTheConsoleToTheNode(t *testing.T) {
 	_, changed := typeAtConsole("heartbeat", "5")
-	expectParts(t, formatNodeConfig(&record{}, changed), `heartbeat = "5s"`)
+	expectParts(t, formatNodeConfig(&record{}, changed, tpmDevice), `heartbeat = "5s"`)
 }
