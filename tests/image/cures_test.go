@@ -179,10 +179,22 @@ func (s *site) awaitStatus(text string) {
 // pressPowerButton expects an orderly end, and a node that serves again.
 func (s *site) pressPowerButton() {
 	m := s.machine
-	m.monitor("system_powerdown")
-	m.serial.await(`reboot: Power down`)
-	m.awaitExit()
+	m.shutDownByButton()
 
 	m.powerOn()
 	s.expectCodeAccepted(m, leasedHost)
+}
+
+// The machine has no network card. The press interrupts its first boot, which the second one has to complete.
+func TestPowerButtonWorksOnceTheConsoleAppears(t *testing.T) {
+	s := newSite(t)
+	s.buildImage(s.programs)
+	m := newMachine(t, 1, s.dir+"/image/strongroom.raw")
+	m.cards = []string{}
+
+	for _, state := range []string{"opening the data partition", "waiting for an address"} {
+		m.powerOn()
+		m.serial.await("State " + state)
+		m.shutDownByButton()
+	}
 }

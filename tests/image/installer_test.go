@@ -90,13 +90,14 @@ func TestBootNamesCopiesAndAMissingDisk(t *testing.T) {
 	s.buildImage(s.programs)
 	m := newMachine(t, 1, filepath.Join(s.dir, "image/strongroom.raw"))
 	s.machine = m
-	m.shell("cp --sparse=always disk copy; touch -d @0 copy")
+	m.shell("cp --sparse=always disk copy; touch -d @0 disk copy")
 	m.drives = slices.Concat(attachDisk("disk", "virtio-blk-pci,bootindex=0"), attachDisk("copy", "nvme,serial=COPY"))
 
 	m.powerOn()
 	m.serial.await(`(?s)copies with one UUID: nvme0n1 .*COPY.* vda .*type wipe`)
 	s.saveScreenshot("copies.png")
-	m.powerOff()
+	m.shutDownByButton()
+	m.expectUnwritten("disk")
 	m.expectUnwritten("copy")
 
 	// The firmware reads the boot partition from a folder, so Linux finds no disk with a root.

@@ -149,6 +149,14 @@ func (m *machine) monitor(command string) {
 	}
 }
 
+// shutDownByButton presses the power button once, and waits until the machine is off.
+func (m *machine) shutDownByButton() {
+	m.t.Helper()
+	m.monitor("system_powerdown")
+	m.serial.await(`reboot: Power down`)
+	m.awaitExit()
+}
+
 // awaitExit waits until the machine has turned itself off.
 func (m *machine) awaitExit() {
 	m.t.Helper()

@@ -40,6 +40,7 @@ func Boot() error {
 	}
 
 	err := startSystem()
+	allowPowerOff()
 	announce(fmt.Sprintf("Strongroom can't boot: %v.\nThe machine restarts in %.0f seconds", err, readingTime.Seconds()))
 	time.Sleep(readingTime)
 	return errors.Join(err, unix.Reboot(unix.LINUX_REBOOT_CMD_RESTART))

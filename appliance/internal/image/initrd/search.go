@@ -55,6 +55,7 @@ func (s search) awaitDisk() (Disk, error) {
 		}
 		if err != nil && hasSettled && err.Error() != announced {
 			announced = err.Error()
+			allowPowerOff()
 			announce(fmt.Sprintf("Strongroom waits up to %.0f minutes: %s", diskTimeout.Minutes(), announced))
 		}
 	}

@@ -1,8 +1,6 @@
 package supervisor
 
 import (
-	"bytes"
-	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -13,8 +11,6 @@ import (
 	"testing"
 	"testing/fstest"
 	"time"
-
-	"golang.org/x/sys/unix"
 
 	"strongroom.internal/appliance/internal/node/pairing"
 )
@@ -34,22 +30,6 @@ func TestSilentTimeServerIsAFault(t *testing.T) {
 		t.Errorf("after a few lost answers: %v", err)
 	}
 	expectParts(t, fmt.Sprint(checkTimeServer(mark, time.Now().Add(11*time.Minute))), "has answered since")
-}
-
-func TestOnlyAPressOfThePowerKeyCounts(t *testing.T) {
-	for event, counts := range map[inputEvent]bool{
-		{Type: unix.EV_KEY, Code: powerKey, Value: keyPressed}:     true,
-		{Type: unix.EV_KEY, Code: powerKey}:                        false,
-		{Type: unix.EV_KEY, Code: powerKey + 1, Value: keyPressed}: false,
-	} {
-		var events bytes.Buffer
-		if err := binary.Write(&events, binary.NativeEndian, []inputEvent{{}, event}); err != nil {
-			t.Fatal(err)
-		}
-		if err := awaitPowerKey(&events); (err == nil) != counts {
-			t.Errorf("%+v: %v", event, err)
-		}
-	}
 }
 
 func TestTPMCertificateIsSavedOnlyIfItArrivesWhole(t *testing.T) {

@@ -41,7 +41,7 @@ func Run() error {
 	if s.version == "" || !exists(initrd.BootDisk) {
 		return errors.New("this program is only for the appliance's image")
 	}
-	go watchPowerButtons()
+	initrd.WatchPowerButtons(powerOff) // the image has no systemd-logind
 	if exists(initrd.Medium) {
 		return runInstaller(s.newScreen(""))
 	}

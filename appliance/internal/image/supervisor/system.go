@@ -44,6 +44,11 @@ func reboot() error {
 	return run("systemctl", "start", "--no-block", "--job-mode=replace-irreversibly", "reboot.target")
 }
 
+// powerOff stops the node, closes the data, and switches the machine off.
+func powerOff() error {
+	return run("systemctl", "start", "--no-block", "--job-mode=replace-irreversibly", "poweroff.target")
+}
+
 // readOrEmpty is for files of the kernel and of this program, where a missing file means "none".
 func readOrEmpty(path string) string {
 	content, _ := os.ReadFile(path)
