@@ -185,9 +185,13 @@ func (b *Backend) makeRoomAndReadPIN() error {
 	return b.readPIN()
 }
 
-// flushLeftovers unloads the objects and sessions that a killed process left. /dev/tpmrm0 does that itself, and hides those of
-// other processes.
+// flushLeftovers unloads the objects and sessions that a killed process left. /dev/tpmrm0 does that itself. The loaded
+// sessions that it lists belong to the kernel, or to a node that has /dev/tpm0 open.
 func (l link) flushLeftovers() error {
+	if l.isManaged {
+		return nil
+	}
+
 	const transient, loaded = 0x80000000, 0x02000000
 	for _, from := range []tpm2.TPMHandle{transient, loaded} {
 		left, err := l.listHandles(from)

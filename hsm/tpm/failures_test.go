@@ -140,3 +140,15 @@ func TestTrialsSealToADeviceThroughTheResourceManager(t *testing.T) {
 	_, err := tpm.CheckNewNode(t.Context(), configOf(provideDevices(t, direct, whole)), func() {})
 	check(t, err)
 }
+
+func TestOpeningTheResourceManagerKeepsTheSessionOfANode(t *testing.T) {
+	k := swtpm.New(t)
+	provideDevices(t, k, k)
+	_, flushSession, err := tpm2.PolicySession(thiefAt(t, k).tpm, tpm2.TPMAlgSHA256, 16)
+	check(t, err)
+
+	check(t, open(t, &swtpm.TPM{Path: "/dev/tpmrm9999"}).Close())
+	if err := flushSession(); err != nil {
+		t.Errorf("the session is gone: %v", err)
+	}
+}

@@ -22,6 +22,7 @@ type link struct {
 	transport     transport.TPMCloser // nil: closed
 	ownerPassword []byte              // see loadOwnerPassword
 	meter         *activity.Meter
+	isManaged     bool // it goes through the kernel's resource manager
 }
 
 // dial opens a device, or the Unix socket of a TPM in software.
@@ -37,7 +38,7 @@ func dial(path string) (link, error) {
 	if err != nil {
 		return link{}, fmt.Errorf("opening the TPM: %w: %w", hsm.ErrGone, err)
 	}
-	return link{transport: t, meter: new(activity.Meter)}, nil
+	return link{transport: t, meter: new(activity.Meter), isManaged: strings.HasPrefix(path, "/dev/tpmrm")}, nil
 }
 
 // dialShared opens a TPM that a Backend may have open. Linux opens /dev/tpm0 only once, but /dev/tpmrm0 leads to the same chip.
