@@ -96,6 +96,11 @@ func BuildShim(ctx context.Context, dir string) (string, error) {
 		return "", fmt.Errorf("looking for the shim's source: %w", err)
 	}
 	ours, headers, _ := strings.Cut(strings.TrimSpace(string(folders)), "\n")
+	// Go's test cache doesn't see what gcc reads, but it records this look at the sources.
+	if _, err := os.ReadDir(filepath.Join(ours, "shim")); err != nil {
+		return "", fmt.Errorf("looking for the shim's source: %w", err)
+	}
+
 	library := filepath.Join(dir, "shim.so")
 	out, err := exec.CommandContext(ctx, "gcc", "-O1", "-Wall", "-Wno-parentheses", "-shared", "-fPIC", "-I", headers,
 		"-o", library, filepath.Join(ours, "shim", "module.c"), "-ldl").CombinedOutput()
