@@ -9,6 +9,7 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"os/exec"
 	"path"
 	"path/filepath"
 	"slices"
@@ -73,13 +74,28 @@ func (r *constantReader) checkPackage(importPath string) (*types.Package, error)
 	return r.packages[importPath], nil
 }
 
-func (r *constantReader) parsePackage(importPath string) (files []*ast.File, err error) {
-	var source *build.Package
+// findFolder returns the folder of a package. For those of others it asks the go command, because a program that was
+// built with -trimpath doesn't know where Go is installed.
+func (r *constantReader) findFolder(importPath string) (string, error) {
 	if folder, isOurs := strings.CutPrefix(importPath, modulePrefix); isOurs {
-		source, err = build.ImportDir(filepath.Join(r.root, folder), 0)
-	} else {
-		source, err = build.Import(importPath, r.root, 0)
+		return filepath.Join(r.root, folder), nil
 	}
+
+	list := exec.Command("go", "list", "-find", "-f", "{{.Dir}}", importPath)
+	list.Dir = r.root
+	folder, err := list.Output()
+	if err != nil {
+		return "", fmt.Errorf("looking for the package %s: %w", importPath, err)
+	}
+	return strings.TrimSpace(string(folder)), nil
+}
+
+func (r *constantReader) parsePackage(importPath string) (files []*ast.File, err error) {
+	folder, err := r.findFolder(importPath)
+	if err != nil {
+		return nil, err
+	}
+	source, err := build.ImportDir(folder, 0)
 	if err != nil {
 		return nil, err
 	}
