@@ -67,14 +67,14 @@ var fileOpeners = map[string]struct {
 	"cluster/audit/tiles/disk.go":                           {1, ownFile},
 	"cluster/clock_confirm.go":                              {2, ownFile},
 	"cluster/internal/fastcbor/generate/main.go":            {1, notText},
-	"cluster/db.go":                    {1, ownFile},
-	"cluster/durable/files_other.go":   {1, notText},
-	"cluster/durable/files_windows.go": {1, ownFile},
-	"cluster/durable/tree_linux.go":    {1, notText},
-	"cluster/durable/tree_other.go":    {1, notText},
-	"cluster/node/backup_uses.go":      {1, ownFile},
-	"cluster/nodefile.go":              {1, ownFile},
-	"hsm/process/guard.go":             {1, ownFile},
+	"cluster/db.go":                                         {1, ownFile},
+	"cluster/durable/files_other.go":                        {1, notText},
+	"cluster/durable/files_windows.go":                      {1, ownFile},
+	"cluster/durable/tree_linux.go":                         {1, notText},
+	"cluster/durable/tree_other.go":                         {1, notText},
+	"cluster/node/backup_uses.go":                           {1, ownFile},
+	"cluster/nodefile.go":                                   {1, ownFile},
+	"hsm/process/guard.go":                                  {1, ownFile},
 }
 
 var (
