@@ -198,18 +198,18 @@ func enforceRules(policy Policy, prev *State, cmd *Command, decision Decision) D
 	return decision
 }
 
-// refuseByRule returns the RefusedByRule decision that takes the place of the decision replaced. The new log entry
-// keeps what the replaced entry says about the application. It omits a passkey's challenge, because front-ends look for
+// refuseByRule returns the RefusedByRule decision that replaces the original decision. The new log entry
+// keeps what the original entry says about the application. It omits a passkey's challenge, because front-ends look for
 // the challenge in a receipt as evidence that the sign-in succeeded.
-func refuseByRule(policy Policy, prev *State, cmd *Command, replaced Decision) Decision {
+func refuseByRule(policy Policy, prev *State, cmd *Command, original Decision) Decision {
 	decision := refuseIgnoringProof(policy, prev, cmd, RefusedByRule)
-	if replaced.Result.Outcome == Accepted {
-		decision.refusedProver = replaced.findProver(cmd)
+	if original.Result.Outcome == Accepted {
+		decision.refusedProver = original.findProver(cmd)
 	}
 	if decision.Entry != nil {
-		decision.Entry.Subject = replaced.Entry.Subject
+		decision.Entry.Subject = original.Entry.Subject
 		if cmd.Begin != nil || cmd.IssueToken != nil || cmd.Waive != nil {
-			decision.Entry.Detail = replaced.Entry.Detail
+			decision.Entry.Detail = original.Entry.Detail
 		}
 	}
 	return decision

@@ -127,11 +127,11 @@ func (q *Enrol) decide(policy Policy, prev *State, cmd *Command) Decision {
 		outcome: Done, credential: credential.ID, key: &credential, macs: q.MACs,
 	})
 	if len(credential.Certificate) > 0 && decision.Entry != nil {
-		signed := *decision.Entry
-		signed.Operation, signed.Key, signed.Subject, signed.MACs, signed.Coalesced =
+		entry := *decision.Entry
+		entry.Operation, entry.Key, entry.Subject, entry.MACs, entry.Coalesced =
 			opSignCertificate, deviceTrustKey, credential.ID, 0, 0
-		signed.KeyVersion = 1
-		decision.Also = append(decision.Also, &signed)
+		entry.KeyVersion = 1
+		decision.Also = append(decision.Also, &entry)
 	}
 
 	decision.reportRemovedSeeds(cmd, ended)

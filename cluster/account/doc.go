@@ -36,6 +36,10 @@
 //	twostep*       two-step verification, the older scheme, and its recovery key
 //	recovery*      account recovery, its evidence, grants, and the owner's veto
 //	managed*       accounts that an employer owns: invitations, resets by officers, and leavers
+//	access*        access rules: which methods an application accepts
+//	session*       sessions, and the ID tokens that they authorise
+//	person*        the link to a user of the directory
+//	waiver*        sign-ins without a second factor, during the enrolment grace period
 //	password.go    what follows from a change or a reset of the password
 //	requests.go    idempotency: the answers that an account remembers
 //	notice.go      notices for front-ends and gateways
@@ -48,7 +52,8 @@
 //
 // In a decide method, cmd is the command, the receiver q is its kind, and prev is the state before it. prev is never
 // written to: nextState makes the new state, next, and a slice of next must be cloned before it is changed. The method
-// collects its verdict in result, and returns saveAndRemember, saveState, logOnly or staleDecision.
+// collects its verdict in result, and returns saveAndRemember, saveState, logOnly or staleDecision. When one
+// decision calls another, it passes its next as that one's prev.
 //
 // A parameter named state can be either state. So can the receiver s, unless the method changes it: then it is next.
 package account

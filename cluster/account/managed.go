@@ -159,12 +159,12 @@ func (*Manage) decide(policy Policy, prev *State, cmd *Command) Decision {
 	return decision
 }
 
-// notifyDevicesAndPhones sends the notice about to the front-end, for the devices of state, and as a text message to
+// notifyDevicesAndPhones sends the notice to the front-end, for the devices of state, and as a text message to
 // the phones of state. A text message that can't be sent by the time until is dropped.
-func (d *Decision) notifyDevicesAndPhones(cmd *Command, state *State, about Notice, until Time) {
-	about.Devices = state.devicesToNotify(&SignIn{})
-	d.addNotices(cmd, about)
-	d.notifyPhones(cmd, state, Notice{About: about.Kind, Link: about.Link, Ready: about.Ready, Expires: until})
+func (d *Decision) notifyDevicesAndPhones(cmd *Command, state *State, notice Notice, until Time) {
+	notice.Devices = state.devicesToNotify(&SignIn{})
+	d.addNotices(cmd, notice)
+	d.notifyPhones(cmd, state, Notice{About: notice.Kind, Link: notice.Link, Ready: notice.Ready, Expires: until})
 }
 
 // isLeaverDeletion reports whether a deletion is treated as that of an employee who has left: the account is managed,

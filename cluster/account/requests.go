@@ -225,16 +225,16 @@ func (c *Command) isRetryOf(request *Request) bool {
 func (r *Request) isRecent(now Time) bool { return now-r.Time < RequestLife }
 
 // rememberAnswer adds an answer, and drops expired ones. s is the new state; the slice that it shares with the old one isn't written to.
-func (s *State) rememberAnswer(cmd *Command, result Result) {
+func (s *State) rememberAnswer(cmd *Command, answer Result) {
 	kept := s.Requests
 	for len(kept) > 0 && !kept[0].isRecent(s.Time) {
 		kept = kept[1:]
 	}
 	operation, fingerprint := cmd.fingerprint()
-	next := append(make(Requests, 0, len(kept)+1), kept...)
-	s.Requests = append(next, Request{
-		ID: cmd.Request, Operation: operation, Fingerprint: fingerprint, Outcome: result.Outcome,
-		Credential: result.Credential, Time: s.Time,
+	requests := append(make(Requests, 0, len(kept)+1), kept...)
+	s.Requests = append(requests, Request{
+		ID: cmd.Request, Operation: operation, Fingerprint: fingerprint, Outcome: answer.Outcome,
+		Credential: answer.Credential, Time: s.Time,
 	})
 }
 

@@ -142,7 +142,7 @@ func (s *State) isCodeSpent(matches []Match, at Time) bool {
 
 // acceptCode spends the code of a step and all codes before it, ends a series of failures, and moves the counter or the drift.
 // s is the new state.
-func (s *State) acceptCode(policy Policy, i int, step otp.Step, by *Command) {
+func (s *State) acceptCode(policy Policy, i int, step otp.Step, cmd *Command) {
 	s.cloneCredentials()
 	credential := &s.Credentials[i]
 	credential.Watermark = step
@@ -160,9 +160,9 @@ func (s *State) acceptCode(policy Policy, i int, step otp.Step, by *Command) {
 		return
 	}
 
-	seen := driftAt(credential, step, by.Time)
+	seen := driftAt(credential, step, cmd.Time)
 	drift := seen
-	if policy.Level >= levelDriftFollowsTrend && by.Resync == nil { // which has two codes that agree
+	if policy.Level >= levelDriftFollowsTrend && cmd.Resync == nil { // which has two codes that agree
 		drift = credential.observeDrift(seen)
 	}
 	if drift == seen {
