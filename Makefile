@@ -73,7 +73,7 @@ fmt: go-version ## Format the code
 ##@ Before a merge (.ci/run has all checks)
 
 .PHONY: e2e
-e2e: install-test test-programs ## Run those tests and the slow ones: racks, scripts, browsers and random histories
+e2e: install-test test-programs ## Run the tests of "make test" and the slow ones: racks, scripts, browsers and random histories
 	$(WITH_PROGRAMS) $(GOTEST) -tags e2e $(TESTFLAGS) $(PACKAGES) $(SUMMARY)
 
 .PHONY: race

@@ -29,7 +29,7 @@ type accountWalk struct {
 }
 
 func walkMyAccount(c *chromium.Browser) {
-	s := site.Start(c.T, site.Config{Company: true, PortalKeys: site.AllowsNewPasswords + site.DescribesGateways})
+	s := site.Start(c.T, site.Config{Company: true, PortalKeys: site.AllowsNewPasswords + site.GatewaysWithCode})
 	w := &accountWalk{Window: c.NewWindow(), site: s}
 	w.Open(strings.Replace(s.Invite("ann"), "/invitation#", "/key/#", 1))
 	w.Click("#cancel")

@@ -14,7 +14,7 @@ import (
 func TestInvitationAndAppSayWhatToTypeAtGateways(t *testing.T) {
 	t.Parallel()
 	const instruction = "Type your password as usual. You are then asked for your code."
-	s := site.StartWithRules(t, site.Config{PortalKeys: site.Gateways, NeedsCode: true})
+	s := site.StartWithRules(t, site.Config{PortalKeys: site.GatewaysWithChallenge, NeedsCode: true})
 	link := s.InviteWithID("ann")
 	s.WaiveAll("wifi")
 

@@ -8,7 +8,7 @@ import (
 
 func TestMyAccountSaysWhatTheGatewaysNeed(t *testing.T) {
 	t.Parallel()
-	s := site.Start(t, site.Config{PortalKeys: site.DescribesGateways}) // and passkey_is_enough
+	s := site.Start(t, site.Config{PortalKeys: site.GatewaysWithCode}) // and passkey_is_enough
 	key, _ := s.EnrolPasskey(s.Invite("ann"))
 	b := s.SignInWithPasskey("ann", key)
 

@@ -91,7 +91,7 @@ func TestPeopleWhoFollowTheirInvitationPassEachGateway(t *testing.T) {
 
 func TestEnrolmentOnTheWayToAnApplicationNamesTheGateways(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithRules(t, site.Config{PortalKeys: site.Gateways, EnrolWithPassword: true, NeedsCode: true})
+	s := site.StartWithRules(t, site.Config{PortalKeys: site.GatewaysWithChallenge, EnrolWithPassword: true, NeedsCode: true})
 	s.InviteWithID("ann")
 	s.WaiveAll(site.ChatClient)
 
@@ -101,7 +101,7 @@ func TestEnrolmentOnTheWayToAnApplicationNamesTheGateways(t *testing.T) {
 
 func TestInvitationFollowsRulesAndDirectoryGroups(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithRules(t, site.Config{PortalKeys: site.Gateways, PortalTables: func(d *rig.Directory) string {
+	s := site.StartWithRules(t, site.Config{PortalKeys: site.GatewaysWithChallenge, PortalTables: func(d *rig.Directory) string {
 		d.AddGroup("Sales", "ann")
 		return ""
 	}})
@@ -158,7 +158,7 @@ func TestInvitationNamesAGatewayOnlyToItsAllowedGroups(t *testing.T) {
 
 func TestEnrolmentOfOnlyAPasskeyAsksForAnAppIfAGatewayNeedsOne(t *testing.T) {
 	t.Parallel()
-	s := site.StartWithRules(t, site.Config{PortalKeys: site.Gateways})
+	s := site.StartWithRules(t, site.Config{PortalKeys: site.GatewaysWithChallenge})
 	key := site.NewPasskey()
 
 	codes := s.NewBrowser().OpenLinkForPasskey(s.InviteWithID("ann")).CreatePasskey(key).UsePasskey(key)

@@ -12,16 +12,16 @@ import (
 
 // Clock is the node's clock. It runs with that of the machine, and a test can advance it.
 //
-// Connectors read the machine's clock. So whatever only the portal times doesn't expire by advance: a session, an
+// Connectors read the machine's clock. So whatever only the portal times doesn't expire by Advance: a session, an
 // authorisation code, and the limits on wrong passwords.
 type Clock struct {
 	mu    sync.Mutex // guards jumps
 	jumps []jump
 
-	StepAll func(by time.Duration) // takes the place of jumps where all programs share a shifted clock: see life
+	StepAll func(by time.Duration) // takes the place of jumps where all programs share a shifted clock
 }
 
-// jump is one call of advance.
+// jump is one call of Advance.
 type jump struct {
 	at time.Time // by the machine's clock
 	by time.Duration

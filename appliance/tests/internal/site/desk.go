@@ -31,7 +31,7 @@ func StartWithDesk(t testing.TB) (*Site, *Desk) {
 	s := Start(t, Config{Company: true, People: append([]string{"ann", "bob"}, DeskStaff...)})
 	s.Directory.AddGroup("Officers", DeskStaff[1:]...)
 	group, mail := s.Directory.AddGroup("Desk", "hal", "Officers"), rig.StartMailServer(t)
-	d := s.StartDesk(Gateways + "\n" +
+	d := s.StartDesk(GatewaysWithChallenge + "\n" +
 		fmt.Sprintf("staff_group = %q\n%s\n%s", group, s.LDAPTable(), mail.Table(mail.SMTPS)))
 	d.Mail = mail
 	return s, d

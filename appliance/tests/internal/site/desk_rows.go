@@ -22,7 +22,7 @@ var (
 func (s *Site) OpenDesk() *Browser {
 	s.T.Helper()
 	s.Directory.Add("hal")
-	d := s.StartDesk(Gateways + "\n" +
+	d := s.StartDesk(GatewaysWithChallenge + "\n" +
 		fmt.Sprintf("staff_group = %q\n%s", s.Directory.AddGroup("Desk", "hal"), s.LDAPTable()))
 	d.EnrolStaff("hal")
 	return d.SignIn("hal")

@@ -46,11 +46,11 @@ type ServedNode struct {
 	T                testing.TB
 	Authority        *x509.Certificate
 	Address          string   // for the test's own clients
-	ConnectorAddress string   // for connectors; see clock.convertRequestTimes
+	ConnectorAddress string   // for connectors; see Clock.convertRequestTimes
 	RaiseLevel       func()   // nil at the newest level
 	FalsePaths       sync.Map // for a path that connectors ask for, the one that a lying node answers
 
-	Admit func(identity string) client.Folder // takes the place of the authority if the node is in a rack: see life
+	Admit func(identity string) client.Folder // takes the place of the authority if the node is in a rack
 
 	UnknownField atomic.Value // the name of a field that connectors can't send, as to a node of an earlier release
 }

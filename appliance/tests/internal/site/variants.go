@@ -8,8 +8,8 @@ import (
 	"strongroom.internal/tests/rig"
 )
 
-// DescribesGateways is for Config.PortalKeys, and tells the portal about a VPN and a Wi-Fi.
-const DescribesGateways = `
+// GatewaysWithCode is for Config.PortalKeys, and tells the portal about a VPN and a Wi-Fi.
+const GatewaysWithCode = `
 gateways = [{ service = "vpn", accepts = ["password_and_code"] }, { service = "wifi", accepts = ["app_password"] }]`
 
 // AllowSelfService adds keys to the table of the rig's client.
@@ -17,8 +17,8 @@ func AllowSelfService(*rig.Directory) string {
 	return "name = \"Wiki\"\nallow_enrolment = true\nallow_my_account = true\n"
 }
 
-// Gateways describes those of StartRADIUS to a portal.
-const Gateways = `gateways = [
+// GatewaysWithChallenge describes those of StartRADIUS to a portal.
+const GatewaysWithChallenge = `gateways = [
 	{ service = "vpn", accepts = ["challenge"] },
 	{ service = "wifi", accepts = ["app_password", "password_and_code"] },
 ]`
