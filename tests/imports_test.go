@@ -92,6 +92,7 @@ var rules = []rule{
 	{"api/web", ours, []string{"api/client", "api/wire", "cluster/audit", "cluster/durable", "hsm/otp/text"}, "the demo imports it"},
 	{"api/wire", ours, nil, "a front-end links nothing of the server"},
 
+	{"tests/codeblock", ours, nil, "the tests of several folders import it"},
 	{"tests/need", ours, nil, "the tests of every folder import it"},
 
 	{"appliance", []string{"firmware-sim", "tests"}, nil, "programs that people install link no test code"},

@@ -13,6 +13,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -94,7 +95,7 @@ func TestInteropLemonLDAP(t *testing.T) {
 	dir, address := t.TempDir(), rig.FreeAddress(t)
 	portal := "http://auth.example.localhost" + strings.TrimPrefix(address, "127.0.0.1") + "/"
 	here := strings.NewReplacer("SECRET", rig.Secret, "127.0.0.1:730", x.Connect("lemonldap", "secret_file = \"secret\"\nservice = \"portal\""))
-	rig.Write(t, dir+"/ours", here.Replace(rig.Block(t, "lemonldap.md", "ini")))
+	rig.Write(t, dir+"/ours", here.Replace(codeblock.Text(t, "block:lemonldap-settings")))
 	rig.Shell(t, dir, `cp -r /var/lib/lemonldap-ng/. /etc/lemonldap-ng/lemonldap-ng.ini .
 		sed -i "s,/var/lib/lemonldap-ng,$PWD,; s,http://auth.example.com/,`+portal+`,; s,example.com,example.localhost," *.ini conf/*.json
 		sed -i '/^\[portal\]/r ours' *.ini`)

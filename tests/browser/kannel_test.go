@@ -14,6 +14,7 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -40,7 +41,7 @@ bearerbox-host = 127.0.0.1
 sendsms-port = %s
 sendsms-interface = 127.0.0.1
 
-%s`, admin, box, smsc, send, strings.Replace(rig.Block(t, "sms.md", "ini"), "PASSWORD", kannelPassword, 1)))
+%s`, admin, box, smsc, send, strings.Replace(codeblock.Text(t, "block:kannel-user"), "PASSWORD", kannelPassword, 1)))
 	listens := func(port string) {
 		rig.Eventually(t, func(context.Context) error {
 			sockets := strings.Fields(rig.Shell(t, ".", fmt.Sprintf(
@@ -75,7 +76,7 @@ func TestInteropKannelConfirmsAPhone(t *testing.T) {
 	rig.Check(t, x.Rack.Approved(t.Context())(x.Rack.Operator.PutWebhook(t.Context(), x.Name, "gateway", hook)))
 	rig.Write(t, dir+"/sms.secret", secret)
 	rig.Write(t, dir+"/kannel.secret", kannelPassword)
-	recipe := rig.Block(t, "sms.md", "toml")
+	recipe := codeblock.Text(t, "block:kannel-provider")
 	k := rig.Connector{Monitor: rig.FreeAddress(t)}
 	head := fmt.Sprintf("listen = %q\nmetrics_listen = %q\nsecret_file = 'sms.secret'\ncountries = ['CH']\n", address, k.Monitor)
 	up := strings.Replace(recipe, "127.0.0.1:13013", sendsms, 1)

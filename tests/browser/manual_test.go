@@ -66,6 +66,8 @@ func TestHTMLManual(t *testing.T) {
 			"wrapping key rota":                "/operate/rotation.html#rotate-the-wrapping-key",
 			"allow_import":                     "/reference/reference.html#policy.allow_import",
 			"new phone":                        "/administer/portal.html#move-to-a-new-phone",
+			`"Delete old entries" in audit.md`: "/audit/retention.html",
+			"k8s":                              "/connect/agent.html#kubernetes",
 			"add a node":                       "/operate/nodes.html#add-a-node",
 		} {
 			b.fill(field, query)

@@ -3,10 +3,10 @@
 package debian
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -19,36 +19,32 @@ func (r release) bootLab(t *testing.T, more string) *machine {
 	return m
 }
 
-// pageCommands are the blocks of commands on a page, for the lab. In the place of an editor, they run sed.
-func (m *machine) pageCommands(page, edit string) (blocks []string) {
+// readCommands returns the commands of a named block, adapted to the lab. They run sed instead of an editor.
+func (m *machine) readCommands(block, edit string) string {
 	m.t.Helper()
-	text := rig.Page(m.t, page)
 	here := strings.NewReplacer("acme", "lab", "admit", "admit --yes", "policy set", "policy set --yes", "radius check", "radius check --offline",
 		"editor", editor(edit))
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1) {
-		blocks = append(blocks, here.Replace(block[1]))
-	}
-	return blocks
+	return here.Replace(codeblock.Text(m.t, block))
 }
 
 // editor is a command that gives a connector's configuration the lab's node, and makes more edits with sed.
 func editor(edit string) string { return `sed -i '/^nodes/s/\[.*/["127.0.0.1:7300"]/; ` + edit + "'" }
 
-// follow runs the first blocks of commands on a page.
-func (m *machine) follow(page string, blocks int, edit string) {
+// follow runs the commands of a named block.
+func (m *machine) follow(block, edit string) {
 	m.t.Helper()
-	for _, block := range m.pageCommands(page, edit)[:blocks] {
-		m.run(block)
-	}
+	m.run(m.readCommands(block, edit))
 }
 
 func TestConnectorsRunAsTheirPagesSay(t *testing.T) { onEachRelease(t, runConnectors) }
 
 func runConnectors(t *testing.T, r release) {
 	m := r.bootLab(t, "")
-	m.follow("radius.md", 2, "s/192.0.2.10/127.0.0.1/; s/wifi.secret/vpn.secret/; s/ldap[12].acme.example/127.0.0.1/g")
-	m.follow("lemonldap.md", 2, "")
-	m.follow("siem.md", 1, "/^syslog/d; s/^# file/file/")
+	m.follow("block:radius-key", "")
+	m.follow("block:radius-start", "s/192.0.2.10/127.0.0.1/; s/wifi.secret/vpn.secret/; s/ldap[12].acme.example/127.0.0.1/g")
+	m.follow("block:lemonldap-key", "")
+	m.follow("block:lemonldap-start", "")
+	m.follow("block:siem-setup", "/^syslog/d; s/^# file/file/")
 	m.await(`for name in radius lemonldap; do journalctl -u strongroom-connect@$name | grep listening; done`)
 	m.fails("runuser -u $(systemctl show -P User strongroom-connect@radius) cat /etc/strongroom/lemonldap.secret", "Permission denied")
 	m.run("touch -d '2 days ago' /var/lib/strongroom-connect/*/key.pem; apt-get install -y /mnt/next.deb")
@@ -62,10 +58,10 @@ func TestPAMTakesACodeOnce(t *testing.T) { onEachRelease(t, signInThroughPAM) }
 
 func signInThroughPAM(t *testing.T, r release) {
 	m := r.bootLab(t, "pamtester openssh-server sudo")
-	m.follow("pam.md", 1, "")
-	rig.Write(t, m.dir+"/etc/strongroom/pam.toml", strings.ReplaceAll(rig.Block(t, "pam.md", "toml"), "n1.strongroom.example", "127.0.0.1"))
-	rig.Write(t, m.dir+"/etc/pam.d/test", rig.Block(t, "pam.md", "pam"))
-	rig.Write(t, m.dir+"/etc/ssh/sshd_config.d/00-strongroom.conf", rig.Block(t, "pam.md", "sshd"))
+	m.follow("block:pam-key", "")
+	rig.Write(t, m.dir+"/etc/strongroom/pam.toml", strings.ReplaceAll(codeblock.Text(t, "block:pam-settings"), "n1.strongroom.example", "127.0.0.1"))
+	rig.Write(t, m.dir+"/etc/pam.d/test", codeblock.Text(t, "block:pam-sudo"))
+	rig.Write(t, m.dir+"/etc/ssh/sshd_config.d/00-strongroom.conf", codeblock.Text(t, "block:pam-sshd"))
 	m.run(`sed -i '/^@include common-auth/r /etc/pam.d/test' /etc/pam.d/{sudo,sshd}; sed -i '/^@include common-auth/d' /etc/pam.d/sshd
 		systemctl restart ssh; ssh-keygen -q -N '' -t ed25519 -f key; printf '#!/bin/sh\ncat /root/code' >ask; chmod +x ask
 		cp /var/lib/strongroom-pam/key.pem old; systemctl is-active strongroom-pam-renew.timer; systemctl start strongroom-pam-renew

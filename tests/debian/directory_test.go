@@ -57,12 +57,14 @@ func runSynchronisationAndHelpDesk(t *testing.T, r release) {
 	m := r.bootLab(t, "slapd")
 	m.startSlapd()
 
-	blocks := m.pageCommands("directory-sync.md", "")
-	m.run(blocks[0] + editor(useSlapd) + " /etc/strongroom/directory.toml\n" + blocks[1])
+	prepare, start := m.readCommands("block:sync-prepare", ""), m.readCommands("block:sync-start", "")
+	m.run(prepare + editor(useSlapd) + " /etc/strongroom/directory.toml\n" + start)
 	m.await("strongroom account list --client-config /var/lib/strongroom-lab/web.toml >accounts; cat accounts; grep -w hal accounts")
 
 	m.run("strongroom policy set lab passkey_rp_id=2fa.lab.example passkey_origins=https://2fa.lab.example --yes")
-	m.follow("helpdesk-setup.md", 3, useSlapd)
+	m.follow("block:desk-keys", useSlapd)
+	m.follow("block:desk-admit", "")
+	m.follow("block:desk-start", "")
 	const deskAnswers = `exec 3<>/dev/tcp/127.0.0.1/7314
 		printf 'GET / HTTP/1.0\r\nHost: desk.2fa.lab.example\r\n\r\n' >&3; page=$(cat <&3); echo "$page"; grep '^HTTP/1.0 200' <<<"$page"`
 	m.await(deskAnswers)

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -24,11 +25,9 @@ func runKeepers(t *testing.T, r release) {
 		"/root/safe", "1", "user-pin", "officer-pin"))
 
 	const asAnn = " --nodes n1:7300 --credentials ann --yes"
-	var steps []string
-	for _, lines := range rig.Commands(t, "retention.md", "Set up two keepers") {
-		steps = append(steps, strings.Join(lines, "\n"))
-	}
-	makeKeys, admit, startDeleting, startKeeper := steps[0], steps[1]+asAnn, steps[2]+asAnn, steps[3]
+	read := func(block string) string { return strings.Join(codeblock.Commands(t, block), "\n") }
+	makeKeys, admit := read("block:keeper-keys"), read("block:keeper-admit")+asAnn
+	startDeleting, startKeeper := read("block:retention-start")+asAnn, read("block:keeper-start")
 
 	node.run("strongroom policy set acme keep_names_days=7" + asAnn)
 	for name, m := range map[string]*machine{"basement": keeper, "branch": node} {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -46,7 +47,7 @@ const traces = `cat /etc/passwd /etc/group; cat /proc/[0-9]*/comm 2>/dev/null | 
 func TestAnUpgradeMovesThePINToTheSmallProgram(t *testing.T) {
 	once(t, packages(t)+"/1.8.0.deb", `tests/checkout 6b0ae170 $work/earlier; ln -s "$PWD/bin" $work/earlier/bin
 		$work/earlier/appliance/package/build $work/earlier/built; cp $work/earlier/built/*.deb $path`)
-	steps := rig.Commands(t, "install.md", "Try it in a minute")[0]
+	steps := codeblock.Commands(t, "block:lab")
 	setUp, verify := steps[0], steps[1]
 
 	onEachRelease(t, func(t *testing.T, r release) {
@@ -67,7 +68,7 @@ func installUpgradeAndPurge(t *testing.T, r release) {
 	m := r.boot(t, "lab")
 	before, began := m.run(traces), time.Now()
 	m.install("")
-	steps := rig.Commands(t, "install.md", "Try it in a minute")[0]
+	steps := codeblock.Commands(t, "block:lab")
 	said, verify := m.run(steps[0]), steps[1]
 	if !strings.Contains(said, verify) {
 		t.Errorf("the lab doesn't print the manual's command %s", verify)
@@ -126,7 +127,7 @@ func TestTheFilesWorkWithoutDpkg(t *testing.T) { onEachRelease(t, installTarball
 
 func installTarball(t *testing.T, r release) {
 	m := r.boot(t, "tarball")
-	commands := rig.Block(t, "install.md", "sh")
+	commands := codeblock.Text(t, "block:install-tarball")
 	tarball := regexp.MustCompile(`strongroom_\S+\.tar\.gz`).FindString(commands)
 	m.run("dpkg-deb --fsys-tarfile /mnt/strongroom.deb | gzip -1 >" + tarball + "\n" + commands + "strongroom setup --lab")
 }

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -68,7 +68,7 @@ func followTheManual(t *testing.T, r release, safe safeKind) {
 	c.replaceNode()
 	c.expectOutcome(erik, 0, "accepted")
 
-	for _, line := range rig.Commands(t, "backup.md", "Make a backup by hand")[0][:2] { // the third runs on a node
+	for _, line := range codeblock.Commands(t, "block:backup-make")[:2] { // the third runs on a node
 		c.alice.do(line)
 	}
 	c.expectOutcome(erik, 1, "accepted") // which the backup doesn't know
@@ -97,7 +97,7 @@ func (c *company) addMachine(name string) *machine {
 
 // installCommand returns the manual's command, and puts the package where that expects it.
 func (c *company) installCommand(m *machine) string {
-	line := rig.Commands(c.t, "install.md", "Create a cluster")[0][0]
+	line := codeblock.Commands(c.t, "block:cluster-pair")[0]
 	m.run("cp /mnt/strongroom.deb " + line[strings.LastIndexByte(line, ' '):])
 	return line
 }
@@ -170,18 +170,19 @@ func (c *company) awaitAll(terminals ...*rig.Terminal) {
 	}
 }
 
-// readSteps returns the commands of a section, which has to have as many as the test runs.
-func (c *company) readSteps(page, heading string, count int) []string {
+// readSteps returns the commands of named blocks, which have to have as many as the test runs.
+func (c *company) readSteps(count int, blocks ...string) []string {
 	c.t.Helper()
-	steps := slices.Concat(rig.Commands(c.t, page, heading)...)
+	steps := codeblock.Commands(c.t, blocks...)
 	if len(steps) != count {
-		c.t.Fatalf("%q in %s has %d commands, and the test knows %d: %q", heading, page, len(steps), count, steps)
+		c.t.Fatalf("%s have %d commands, and the test knows %d: %q", blocks, len(steps), count, steps)
 	}
 	return steps
 }
 
 func (c *company) createCluster() {
-	steps := c.readSteps("install.md", "Create a cluster", 5)
+	steps := c.readSteps(5,
+		"block:cluster-pair", "block:cluster-operator-key", "block:cluster-create", "block:cluster-connect")
 	pair, makeKey, create, connect := steps[1], steps[2], steps[3], steps[4]
 	waiting := c.pairThreeServers(pair)
 	for _, operator := range []*person{c.alice, c.bob, c.carol} {
@@ -271,11 +272,13 @@ func (c *company) doApproved(line string) {
 // admitFrontEnd makes one on alice's machine, and has it verify a first code.
 func (c *company) admitFrontEnd() {
 	c.alice.do("cp .config/strongroom/alice/authority.pem .")
-	for _, line := range c.readSteps("clients.md", "Admit a client", 3) {
+	for _, line := range c.readSteps(3, "block:client-key", "block:client-admit") {
 		c.doApproved(line)
 	}
 	c.writeFrontEndConfig()
-	for _, line := range slices.Concat(rig.Commands(c.t, "tenants.md", "Add a first authenticator")...) {
+	enrol := codeblock.Commands(c.t,
+		"block:authenticator-allow", "block:authenticator-add", "block:authenticator-verify")
+	for _, line := range enrol {
 		c.doApproved(line) // `account verify` fails unless the code is accepted
 	}
 }
@@ -313,7 +316,7 @@ func (c *company) expectOutcome(fob keyFob, counter int, want string) {
 }
 
 func (c *company) replaceNode() {
-	steps := c.readSteps("nodes.md", "Replace a node", 4)
+	steps := c.readSteps(4, "block:replace-node-remove", "block:replace-node-admit")
 	remove, pair, admit, ceremony := steps[0], steps[1], steps[2], steps[3]
 	c.servers[2].destroy()
 	c.doApproved(paste(remove, map[string]string{"n3": c.find(`\b(server3-\w{4})\b`, c.alice.do("strongroom cluster status"))}))
@@ -325,7 +328,7 @@ func (c *company) replaceNode() {
 }
 
 func (c *company) restoreCluster() {
-	steps := c.readSteps("disaster-recovery.md", "All nodes are lost", 3)
+	steps := c.readSteps(3, "block:restore-cluster")
 	pair, restore, connect := steps[0], steps[1], steps[2]
 	waiting := c.pairThreeServers(pair)
 	restore = strings.Replace(restore, " --checkpoint checkpoint", "", 1) // as the page says for a company without auditors

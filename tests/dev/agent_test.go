@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -157,7 +158,7 @@ func TestPortNeedsTheToken(t *testing.T) {
 
 func TestScriptOfTheManualWorks(t *testing.T) {
 	path := "PATH=" + filepath.Dir(rig.Binary(t)) + ":$PATH\n"
-	got := rig.Shell(t, newScratchFolder(t), path+rig.Block(t, "dev.md", "bash"))
+	got := rig.Shell(t, newScratchFolder(t), path+codeblock.Text(t, "block:dev-from-test"))
 	if strings.Count(got, "accepted") != 3 {
 		t.Errorf("got %s, want three times accepted", got)
 	}

@@ -7,16 +7,30 @@ import (
 	"testing"
 )
 
-// Each cause of trouble in the status and the console has an alert of the same name, and the reverse. monitoring.md names the exceptions.
+var (
+	// causesWithoutAlert show only in the status and the console.
+	causesWithoutAlert = []string{
+		"setup", "software-module", "roots-outdated", "secrets-exposed", "epochs-differ", "logs-differ",
+	}
+	// alertsWithoutCause have no cause of the same name. The status shows DiskFull as a critical disk-low.
+	alertsWithoutCause = []string{
+		"RequestsFail", "HandshakesRefused", "VerificationsSlow", "NodeRestarts", "ManyElections", "DiskFills",
+		"DiskFull", "ConnectorNotReady", "ConnectorDown", "SMSLimitReached", "PushesFail", "DirectoryServerDown",
+		"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty", "SyncFails", "MassDeparture", "PersonHasTwoAccounts",
+		"AccountsUnlinked", "InvitationsWait",
+	}
+)
+
+// Each cause of trouble in the status and the console has an alert of the same name, and the reverse.
 func TestTroublesAndAlertsHaveTheSameCauses(t *testing.T) {
 	rules := read(t, "api/internal/health/rules.go") + read(t, "appliance/internal/cli/cluster_troubles.go")
-	_, gaps, _ := strings.Cut(read(t, findPage(t, "monitoring.md")), "## What the alerts miss")
 	file := read(t, "appliance/monitoring/alerts.yml")
 	causes := matches(regexp.MustCompile(`[cC]ause: "([a-z-]+)"`), rules)
 	alerts := matches(regexp.MustCompile(`alert: Strongroom(\w+)`), file)
 	same := func(cause, alert string) bool { return strings.EqualFold(strings.ReplaceAll(cause, "-", ""), alert) }
 	for _, cause := range causes {
-		if !slices.ContainsFunc(alerts, func(alert string) bool { return same(cause, alert) }) && !strings.Contains(gaps, "`"+cause+"`") {
+		hasAlert := slices.ContainsFunc(alerts, func(alert string) bool { return same(cause, alert) })
+		if !hasAlert && !slices.Contains(causesWithoutAlert, cause) {
 			t.Errorf("the cause %s has no alert", cause)
 		}
 	}
@@ -24,7 +38,8 @@ func TestTroublesAndAlertsHaveTheSameCauses(t *testing.T) {
 		if strings.HasPrefix(alert, "Recovery") { // the status has a section of its own for these
 			continue
 		}
-		if !slices.ContainsFunc(causes, func(cause string) bool { return same(cause, alert) }) && !strings.Contains(gaps, "`Strongroom"+alert+"`") {
+		hasCause := slices.ContainsFunc(causes, func(cause string) bool { return same(cause, alert) })
+		if !hasCause && !slices.Contains(alertsWithoutCause, alert) {
 			t.Errorf("the status and the console don't show what the alert Strongroom%s reports", alert)
 		}
 	}

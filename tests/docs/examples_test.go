@@ -5,16 +5,18 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"strongroom.internal/tests/codeblock"
 )
 
 var (
-	shellBlock   = regexp.MustCompile("(?ms)^```sh\n(.*?)^```")
-	shellComment = regexp.MustCompile(`(?m) # .*$`)
+	comment  = regexp.MustCompile(`(?m)(?:^|\s)(?:#|--|//) (.*)$`)
+	fileName = regexp.MustCompile(`([\w./~-]*\w)`)
 
 	// localFile is an argument that names a file in the reader's folder.
 	localFile = regexp.MustCompile(`^[\w-]+\.(conf|csv|json|ldif|log|names|pem|policy|pub|secret|sql|tar|toml|txt|xml)$`)
 	// outputMarks come before a file that a command writes.
-	outputMarks = []string{">", "--out", "-out", "--report"}
+	outputMarks = []string{">", "--out", "-out", "--report", "tee"}
 )
 
 // listInputs returns the files and the folders of keys that commands read, and that no earlier one has written.
@@ -22,7 +24,7 @@ func listInputs(commands string) (inputs []string) {
 	separate := strings.NewReplacer(">", " > ", "<", " ", "=", " ", ")", " ", ";", " ")
 	seen, previous := map[string]bool{}, ""
 
-	for _, word := range strings.Fields(separate.Replace(shellComment.ReplaceAllString(commands, ""))) {
+	for _, word := range strings.Fields(separate.Replace(commands)) {
 		isFile := localFile.MatchString(word) || previous == "--credentials"
 		if isFile && !seen[word] && !slices.Contains(outputMarks, previous) {
 			inputs = append(inputs, word)
@@ -36,12 +38,19 @@ func listInputs(commands string) (inputs []string) {
 // tests/manual writes such files itself, so it would pass where a reader is stuck.
 func TestGuidesExplainTheFilesThatTheirCommandsRead(t *testing.T) {
 	for _, page := range manualPages(t) {
-		commands := strings.Join(matches(shellBlock, read(t, page)), "")
+		var commands []string
 		explained := strings.Fields(strings.Join(matches(codeSpan, prose(t, page)), " "))
+		for _, block := range codeblock.Parse(page, read(t, page)) {
+			if block.HasCommands() {
+				commands = append(commands, block.Commands()...)
+			}
+			comments := strings.Join(matches(comment, block.Text), " ")
+			explained = append(explained, matches(fileName, comments)...)
+		}
 
-		for _, input := range listInputs(commands) {
+		for _, input := range listInputs(strings.Join(commands, "\n")) {
 			if !slices.Contains(explained, input) {
-				t.Errorf("a command in %s reads `%s`: say in the text what that is", page, input)
+				t.Errorf("a command in %s reads `%s`: say what that is, in the text or in a comment", page, input)
 			}
 		}
 	}

@@ -1,8 +1,10 @@
 package docs
 
 import (
+	"maps"
 	"reflect"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -11,62 +13,126 @@ import (
 	"strongroom.internal/hsm"
 )
 
-const keyUsesPage = "appliance/docs/audit/key-uses.md"
+const keyUsesPage = "key-uses.md"
 
+// notLogged marks a call that leaves no entry. The page gives the reason.
+const notLogged = ""
+
+// These tables have each method of a module, and one of the operations that log its use.
 var (
-	keyUseRow  = regexp.MustCompile("(?m)^\\| ([^|]+) \\| ([^|]+) \\| (`[^|]+) \\|$")
-	quotedName = regexp.MustCompile("`([^`]+)`")
+	nodeCalls = map[string]string{
+		"Match":                       "verify",
+		"MAC":                         "verify",
+		"SealSent":                    "make-code",
+		"TextSent":                    "make-code",
+		"KeyedMAC":                    "make-code",
+		"Pepper":                      "make-backup-codes",
+		"PepperOfVersion":             "make-backup-codes",
+		"GenerateSeed":                "enrol-device",
+		"RevealSeed":                  "reveal-seed",
+		"ImportSeed":                  "reveal-seed",
+		"Sign":                        "issue-certificate",
+		"Signer":                      "issue-certificate",
+		"BackupKey":                   "make-backup",
+		"SnapshotMAC":                 "open-backup",
+		"CreateNodeKey":               "create-node-key",
+		"CreateTransportKey":          "found-cluster",
+		"CreateTransportKeyInService": "found-cluster",
+		"ImportFrom":                  "found-cluster",
+		"InstallClusterKeys":          "install-keys",
+		"ReplaceSeed":                 "reseal-seeds",
+		"ReplaceClusterKey":           "reseal-seeds",
+		"DestroyWrappingKey":          "retire-key",
+		"CreateDayKey":                "create-prior-key",
+		"DestroyDayKey":               "create-prior-key",
+		"OpenDay":                     "open-earlier-settings",
+		"SignNotice":                  notLogged,
+		"Start":                       notLogged,
+		"KeyChecks":                   notLogged,
+		"Info":                        notLogged,
+		"State":                       notLogged,
+		"DayKeys":                     notLogged,
+		"Forget":                      notLogged,
+		"SealUnder":                   notLogged,
+		"Unwatched":                   notLogged,
+		"Close":                       notLogged,
+	}
+	portalCalls = map[string]string{
+		"Sign":         "issue-token",
+		"CreateKey":    notLogged,
+		"DestroyKey":   notLogged,
+		"Info":         notLogged,
+		"CheckFitness": notLogged,
+		"ListKeys":     notLogged,
+		"Close":        notLogged,
+	}
+	safeCalls = map[string]string{
+		"CreateWrappingKey":  "create-key",
+		"GenerateClusterKey": "create-key",
+		"ExportTo":           "wrap-keys",
+		"CreateResealingKey": "reseal-seeds",
+		"StartResealing":     "reseal-seeds",
+		"Reseal":             "reseal-seeds",
+		"Sign":               "report-safe",
+		"Signer":             "report-safe",
+		"BackupKey":          "drill-recovery",
+		"TrySeed":            "drill-recovery",
+		"TryClusterKey":      "drill-recovery",
+		"GenerateSeed":       notLogged,
+		"CreateSpareKey":     notLogged,
+		"ImportFrom":         notLogged,
+	}
 )
 
 func TestKeyUsesListEachCallToAModule(t *testing.T) {
-	page := read(t, keyUsesPage)
-	findSection := func(heading string) string {
-		_, section, _ := strings.Cut(page, "\n## "+heading+"\n")
-		section, _, _ = strings.Cut(section, "\n## ")
-		return section
-	}
+	poolCalls := maps.Clone(nodeCalls)
+	maps.Copy(poolCalls, safeCalls)
 
-	isCall := map[string]bool{}
-	for module, text := range map[reflect.Type]string{
-		reflect.TypeFor[node.Module]():       findSection("On a node"),
-		reflect.TypeFor[hsm.SigningModule](): findSection("In a portal"),
-		reflect.TypeFor[*hsm.Pool]():         findSection("On a node") + findSection("In a safe"),
+	isMethod := map[string]bool{}
+	for module, calls := range map[reflect.Type]map[string]string{
+		reflect.TypeFor[node.Module]():       nodeCalls,
+		reflect.TypeFor[hsm.SigningModule](): portalCalls,
+		reflect.TypeFor[*hsm.Pool]():         poolCalls,
 	} {
-		isListed := findListedCalls(text)
 		for method := range module.Methods() {
-			if isCall[method.Name] = true; !isListed[method.Name] {
-				t.Errorf("%s needs a row for %s of %v: its log entry, or why it has none", keyUsesPage, method.Name, module)
+			isMethod[method.Name] = true
+			if _, isListed := calls[method.Name]; !isListed {
+				t.Errorf("list %s of %v here, and say in %s whether it is logged", method.Name, module, keyUsesPage)
 			}
 		}
 	}
 
-	for name := range findListedCalls(page) {
-		if !isCall[name] {
-			t.Errorf("%s lists the call %s, which no module has", keyUsesPage, name)
+	documented := matches(codeSpan, prose(t, findPage(t, keyUsesPage)))
+	for _, calls := range []map[string]string{nodeCalls, portalCalls, safeCalls} {
+		for call, operation := range calls {
+			if !isMethod[call] {
+				t.Errorf("this test lists the call %s, which no module has", call)
+			}
+			if operation != notLogged && !slices.Contains(documented, operation) {
+				t.Errorf("%s doesn't mention `%s`, which logs the call %s", keyUsesPage, operation, call)
+			}
 		}
 	}
 }
 
-func findListedCalls(text string) map[string]bool {
-	isListed := map[string]bool{}
-	for _, row := range keyUseRow.FindAllStringSubmatch(text, -1) {
-		for _, call := range quotedName.FindAllStringSubmatch(row[3], -1) {
-			isListed[call[1]] = true
-		}
-	}
-	return isListed
-}
-
+// This test reads the tables whose second column has "entry" in its header.
 func TestKeyUsesHaveAnEntryOrAReason(t *testing.T) {
-	for _, row := range keyUseRow.FindAllStringSubmatch(read(t, keyUsesPage), -1) {
-		use, operations := row[1], quotedName.FindAllStringSubmatch(row[2], -1)
-		if hasReason := strings.HasPrefix(row[2], "None: "); hasReason == (len(operations) > 0) {
+	table := regexp.MustCompile(`(?im)^\|[^|\n]+\|[^|\n]*entry.*\n\|[-| :]+\n((?:\|.*\n)+)`)
+	rows := strings.Join(matches(table, read(t, findPage(t, keyUsesPage))), "")
+	if rows == "" {
+		t.Fatalf("%s has no table of entries", keyUsesPage)
+	}
+
+	for row := range strings.Lines(rows) {
+		cells := strings.Split(row, "|")
+		use, operations := cells[1], matches(codeSpan, cells[2])
+		if hasReason := strings.HasPrefix(cells[2], " None: "); hasReason == (len(operations) > 0) {
 			t.Errorf(`%q needs either its entries, or "None: " and a reason`, use)
 		}
 
 		for _, operation := range operations {
-			if err := audit.CheckOperation(operation[1]); err != nil {
-				t.Errorf("%q: %s %v", use, operation[1], err)
+			if err := audit.CheckOperation(operation); err != nil {
+				t.Errorf("%q: %s %v", use, operation, err)
 			}
 		}
 	}

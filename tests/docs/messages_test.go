@@ -4,7 +4,6 @@ import (
 	"go/scanner"
 	"go/token"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -18,28 +17,24 @@ func TestMessagesNamePagesAndHeadingsThatExist(t *testing.T) {
 	const alerts = "appliance/monitoring/alerts.yml"
 	messages[alerts] = strings.Split(read(t, alerts), "\n")
 	for _, file := range files(t, ".go") {
-		if !strings.HasSuffix(file, "_test.go") {
+		if !strings.HasSuffix(file, "_test.go") && !strings.HasPrefix(file, "tests/codeblock/") {
 			messages[file] = literals(read(t, file))
 		}
 	}
-	headings := 0
+	headings, redirects := 0, readRedirects(t)
 	for file, texts := range messages {
 		for _, text := range texts {
 			if strings.Contains(text, "the manual") {
 				t.Errorf("%s refers to the manual, and has to name a page: %s", file, text)
 			}
 			for _, found := range reference.FindAllStringSubmatch(text, -1) {
-				title, page := found[1], strings.TrimPrefix(found[2], "/usr/share/doc/strongroom/")
-				if !strings.Contains(page, "/") {
-					page = findPage(t, page)
-				}
+				cited := citation{title: found[1], page: strings.TrimPrefix(found[2], "/usr/share/doc/strongroom/")}
 				switch {
-				case !exists(page):
-					t.Errorf("%s names %s, which doesn't exist", file, page)
-				case title == "":
-				case !slices.Contains(matches(heading, prose(t, page)), title):
-					t.Errorf("%s names %q, which is no heading of %s", file, title, page)
-				default:
+				case redirects[cited] != "":
+					t.Logf("%s cites %s, which has moved to %s", file, cited, redirects[cited])
+				case !cited.exists(t):
+					t.Errorf("%s cites %s, which doesn't exist", file, cited)
+				case cited.title != "":
 					headings++
 				}
 			}

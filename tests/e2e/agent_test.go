@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/need"
 	"strongroom.internal/tests/rig"
 )
@@ -21,7 +22,7 @@ func TestAgentVerifiesACodeAsItsGuideSays(t *testing.T) {
 	code := rig.TOTP(t, x.Named("u-1042").Import(), time.Now())
 
 	here := strings.NewReplacer("/run/strongroom-agent/agent.sock", string(socket), "123456", code)
-	guide := here.Replace(strings.Join(rig.Commands(t, "agent.md", "Verify a code with curl")[0], "\n"))
+	guide := here.Replace(strings.Join(codeblock.Commands(t, "block:agent-curl"), "\n"))
 	if out := rig.Shell(t, ".", guide); !strings.Contains(out, `"outcome":"accepted"`) {
 		t.Errorf("the guide's sign-in prints %s", out)
 	}

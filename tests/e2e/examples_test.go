@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/inputs"
 	"strongroom.internal/tests/need"
 	"strongroom.internal/tests/rig"
@@ -29,8 +30,10 @@ func TestDjangoExamplePassesItsOwnTests(t *testing.T) {
 	}
 }
 
-func TestREADMELeadsThroughAnAccountsLife(t *testing.T) {
-	dir, script := startServerOfREADME(t), readShellBlocks(t, "ask u-")
+func TestAPIGuideLeadsThroughAnAccountsLife(t *testing.T) {
+	dir := startServerOfAPIGuide(t)
+	script := codeblock.Text(t, "block:api-sign-in", "block:api-enrol", "block:api-remember", "block:api-sms",
+		"block:api-new-phone", "block:api-delete")
 	var want, got []string
 	for _, comment := range regexp.MustCompile(`(?m)  # (\w+)$`).FindAllStringSubmatch(script, -1) {
 		want = append(want, comment[1])
@@ -43,17 +46,17 @@ func TestREADMELeadsThroughAnAccountsLife(t *testing.T) {
 		got = append(got, cmp.Or(answer.Outcome, answer.State))
 	}
 	if !slices.Equal(got, want) {
-		t.Errorf("the README promises %q, and gets %q:\n%s", want, got, out)
+		t.Errorf("the guide promises %q, and gets %q:\n%s", want, got, out)
 	}
 }
 
-func TestREADMEProgramsSignIn(t *testing.T) {
+func TestAPIGuideProgramsSignIn(t *testing.T) {
 	need.Installed(t, "python3", "node", "javac")
 	const name = "zoë-1042" // has to be escaped in a URL
-	dir := startServerOfREADME(t, "u-1042", name)
-	variables, _, _ := strings.Cut(readShellBlocks(t, "ask()"), "\n")
+	dir := startServerOfAPIGuide(t, "u-1042", name)
+	variables, _, _ := strings.Cut(codeblock.Text(t, "block:api-sign-in"), "\n")
 
-	for line := range strings.Lines(readShellBlocks(t, "SignIn.java")) {
+	for line := range strings.Lines(codeblock.Text(t, "block:api-programs")) {
 		app, program, _ := strings.Cut(strings.Replace(line, "u-1042", name, 1), "|")
 		script := variables + "; export LC_ALL=C.UTF-8; right=$(" + app + ")\n" +
 			"for code in $right $right 12345; do echo $code |" + strings.TrimSpace(program) + " || echo failed; done"
@@ -63,12 +66,12 @@ func TestREADMEProgramsSignIn(t *testing.T) {
 	}
 }
 
-// startServerOfREADME runs the first command of api/README.md, with pairs of old and new words. It returns the folder in
-// which the other commands work.
-func startServerOfREADME(t *testing.T, replacements ...string) (dir string) {
+// startServerOfAPIGuide runs the first command of the API guide, with pairs of old and new words.
+// It returns the folder in which the other commands work.
+func startServerOfAPIGuide(t *testing.T, replacements ...string) (dir string) {
 	t.Helper()
 	need.Installed(t, need.SoftHSM, "curl", "jq", "oathtool", "openssl")
-	command, file, _ := strings.Cut(readShellBlocks(t, "strongroom dev"), "| tee ")
+	command, file, _ := strings.Cut(codeblock.Text(t, "block:api-server"), "| tee ")
 	words := strings.Fields(strings.NewReplacer(replacements...).Replace(command))
 	addresses := rig.Start(t, words[0], words[1:]...).Await(`\{.*"socket".*\}\n`)
 
@@ -79,21 +82,4 @@ func startServerOfREADME(t *testing.T, replacements ...string) (dir string) {
 	rig.Check(t, err)
 	rig.Check(t, os.Symlink(api, filepath.Join(dir, "api")))
 	return dir
-}
-
-// readShellBlocks joins those shell blocks of api/README.md that contain a text.
-func readShellBlocks(t *testing.T, text string) (script string) {
-	t.Helper()
-	page, err := os.ReadFile("../../api/README.md")
-	rig.Check(t, err)
-
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
-		if strings.Contains(block[1], text) {
-			script += block[1]
-		}
-	}
-	if script == "" {
-		t.Fatalf("no command of the README has %q", text)
-	}
-	return script
 }

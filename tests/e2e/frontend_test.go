@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/inputs"
 	"strongroom.internal/tests/need"
 	"strongroom.internal/tests/rig"
@@ -83,12 +84,11 @@ func TestAKeyIsRenewedWithOpenSSL(t *testing.T) {
 	need.Installed(t, "curl", "openssl")
 	x, dir := tenant(t), t.TempDir()
 	ctx := rig.Deadline(t, rig.Patience)
-	page, err := os.ReadFile("../../api/REFERENCE.md")
-	rig.Check(t, err)
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(page), -1)
-	functions := strings.Join(regexp.MustCompile(`(?ms)^\w+\(\) \{\n.*?^\}\n`).FindAllString(string(page), -1), "")
-	run := func(ctx context.Context, block int) error {
-		script := strings.ReplaceAll(functions+blocks[block][1], "n1.strongroom.example:7300", x.Rack.Chassis[0].APIAddr())
+	blocks := codeblock.Text(t, "block:api-mutual-tls", "block:api-new-key", "block:api-renew-key")
+	functions := strings.Join(regexp.MustCompile(`(?ms)^\w+\(\) \{\n.*?^\}\n`).FindAllString(blocks, -1), "")
+	run := func(ctx context.Context, block string) error {
+		script := functions + codeblock.Text(t, block)
+		script = strings.ReplaceAll(script, "n1.strongroom.example:7300", x.Rack.Chassis[0].APIAddr())
 		c := exec.CommandContext(ctx, "bash", "-ec", script)
 		c.Dir = dir
 		if out, err := c.CombinedOutput(); err != nil {
@@ -96,7 +96,7 @@ func TestAKeyIsRenewedWithOpenSSL(t *testing.T) {
 		}
 		return nil
 	}
-	rig.Check(t, run(ctx, 1))
+	rig.Check(t, run(ctx, "block:api-new-key"))
 	public, err := os.ReadFile(filepath.Join(dir, "web-1.pub"))
 	rig.Check(t, err)
 	key, _ := pem.Decode(public)
@@ -104,6 +104,6 @@ func TestAKeyIsRenewedWithOpenSSL(t *testing.T) {
 	rig.Check(t, x.Rack.Approved(ctx)(x.Rack.Operator.AdmitClient(ctx, request)))
 	rig.Check(t, os.Symlink(x.Frontend.AuthorityFile(), filepath.Join(dir, "web-1", "authority.pem")))
 	for range 2 { // the second time with the new key
-		rig.Eventually(t, func(ctx context.Context) error { return run(ctx, 2) })
+		rig.Eventually(t, func(ctx context.Context) error { return run(ctx, "block:api-renew-key") })
 	}
 }

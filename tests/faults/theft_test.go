@@ -69,21 +69,22 @@ func testTheft(t *testing.T, r *rig.Rack) {
 		}
 		awaitTrouble(t, r, "client spiffe://", false)
 	}
-	said := desk.Follow("incidents.md", "A node was stolen", nil, func() {
-		awaitTrouble(t, r, "frontend/web hasn't reported the new root", true)
-		if _, err := r.Operator.RetireKey(ctx, "authority", wire.Retirement{}); !strings.Contains(fmt.Sprint(err), "hasn't reported") {
-			t.Errorf("ending the old root before the clients have the new one: %v", err)
-		}
-		awaitTrouble(t, r, "can sign for its gateway webhook", true)
-		for _, destination := range []string{"frontend", "gateway"} {
-			rig.Check(t, r.Approved(ctx)(r.Operator.PutWebhook(ctx, x.Name, destination, wire.Webhook{URL: "https://" + rig.FreeAddress(t)})))
-		}
-		awaitTrouble(t, r, "can sign for", false)
-		renewClients()
-	}, func() {
-		awaitTrouble(t, r, "frontend/web still trusts the old root", true)
-		renewClients()
-	})
+	said := desk.Follow("block:stolen-node-rotate")
+	awaitTrouble(t, r, "frontend/web hasn't reported the new root", true)
+	if _, err := r.Operator.RetireKey(ctx, "authority", wire.Retirement{}); !strings.Contains(fmt.Sprint(err), "hasn't reported") {
+		t.Errorf("ending the old root before the clients have the new one: %v", err)
+	}
+	awaitTrouble(t, r, "can sign for its gateway webhook", true)
+	for _, destination := range []string{"frontend", "gateway"} {
+		rig.Check(t, r.Approved(ctx)(r.Operator.PutWebhook(ctx, x.Name, destination, wire.Webhook{URL: "https://" + rig.FreeAddress(t)})))
+	}
+	awaitTrouble(t, r, "can sign for", false)
+	renewClients()
+
+	said += desk.Follow("block:stolen-node-retire")
+	awaitTrouble(t, r, "frontend/web still trusts the old root", true)
+	renewClients()
+
 	list, err := r.RunAs(ctx, r.Rack.Operator(), "", "key", "list")
 	rig.Check(t, err)
 	if t.Log(list); !strings.Contains(said, `cut off unless it has the new root: "operator carol"`) {

@@ -25,10 +25,10 @@ func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 	x, earlier := m.r.Tenant(t), filepath.Join(m.programs, oldProgram)
 	users := startUsers(t, x, earlier)
 	defer users.stop()
-	followOn := func(section string, nodes ...*firmwaresim.Chassis) {
+	followOn := func(block string, nodes ...*firmwaresim.Chassis) {
 		t.Helper()
 		for _, c := range nodes {
-			m.follow(t, section, c)
+			m.follow(t, block, c)
 			rig.Check(t, c.AwaitReady(rig.Deadline(t, rig.Patience)))
 			users.awaitTurns(3)
 		}
@@ -36,18 +36,18 @@ func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 
 	leader := m.r.Leader(t)
 	last, others := m.r.Chassis[leader], []*firmwaresim.Chassis{m.r.Chassis[(leader+1)%3], m.r.Chassis[(leader+2)%3]}
-	m.follow(t, "Upgrade a cluster", nil)
+	m.follow(t, "block:upgrade-check", nil)
 	users.awaitTurns(3)
 	exportWithoutNode(t, m.r, others[0])
-	followOn("Each node", others...)
+	followOn("block:upgrade-node", others...)
 
 	// The last node restarts with the earlier release, so it follows a leader of the new one.
 	rig.Check(t, last.PowerOff())
 	giveModuleASocket(t, last)
 	module := startModuleService(t, last, earlier)
-	followOn("Go back", last)
-	followOn("Go back", others...)
-	followOn("Each node", others...)
+	followOn("block:downgrade-node", last)
+	followOn("block:downgrade-node", others...)
+	followOn("block:upgrade-node", others...)
 	if level := m.readLevel(t); level != machine.Known-1 {
 		t.Fatalf("the feature level is %d, and a node doesn't know it", level)
 	}

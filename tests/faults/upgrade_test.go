@@ -14,6 +14,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/machine"
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -25,14 +26,14 @@ func TestARollingUpgrade(t *testing.T) {
 	x := m.r.Tenant(t)
 	load := busy(t, x, careful(x), careful(x), owner(x))
 	leader := m.r.Leader(t)
-	m.follow(t, "Upgrade a cluster", nil)
+	m.follow(t, "block:upgrade-check", nil)
 	for _, node := range []int{leader + 1, leader + 2, leader} {
 		c := m.r.Chassis[node%3]
-		m.follow(t, "Each node", c)
+		m.follow(t, "block:upgrade-node", c)
 		if node == leader+1 {
-			m.follow(t, "Go back", c)
+			m.follow(t, "block:downgrade-node", c)
 			rig.Check(t, c.AwaitReady(rig.Deadline(t, rig.Patience)))
-			m.follow(t, "Each node", c)
+			m.follow(t, "block:upgrade-node", c)
 		}
 		if now := m.readLevel(t); node != leader && now >= machine.Known {
 			t.Errorf("the feature level is %d, and a node doesn't know it", now)
@@ -109,34 +110,27 @@ func (m *manual) awaitNewLevel(t *testing.T) {
 // goBackTooLate starts the release before on a node that has the new level, and then the new release again.
 func (m *manual) goBackTooLate(t *testing.T, c *firmwaresim.Chassis) {
 	t.Helper()
-	err := m.try(t, "Go back", c)
+	err := m.try(t, "block:downgrade-node", c)
 	if err == nil { // it answers /livez before it reads its state
 		err = c.AwaitEnd(rig.Deadline(t, rig.Patience))
 	}
 	if err == nil || !strings.Contains(err.Error(), "exit status 78") {
 		t.Errorf("a node with the level %d was started with the release before: %v", machine.Known, err)
 	}
-	m.follow(t, "Each node", c)
+	m.follow(t, "block:upgrade-node", c)
 }
 
-func (m *manual) follow(t *testing.T, section string, c *firmwaresim.Chassis) {
+func (m *manual) follow(t *testing.T, block string, c *firmwaresim.Chassis) {
 	t.Helper()
-	if err := m.try(t, section, c); err != nil {
+	if err := m.try(t, block, c); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// try runs the commands of a section on a node, up to the first one that fails.
-func (m *manual) try(t *testing.T, section string, c *firmwaresim.Chassis) error {
+// try runs the commands of a block on a node, up to the first one that fails.
+func (m *manual) try(t *testing.T, block string, c *firmwaresim.Chassis) error {
 	t.Helper()
-	page := rig.Page(t, "upgrade.md")
-	_, text, _ := strings.Cut(page, "# "+section+"\n")
-	_, text, _ = strings.Cut(text, "```sh\n")
-	text, _, _ = strings.Cut(text, "```")
-	if text == "" {
-		t.Fatalf("the page has no commands under %q", section)
-	}
-	for line := range strings.Lines(text) {
+	for line := range strings.Lines(codeblock.Text(t, block)) {
 		line, comment, _ := strings.Cut(strings.TrimSpace(line), " #")
 		ctx := rig.Deadline(t, rig.Patience)
 		run := func(ctx context.Context) error { return m.run(ctx, strings.Fields(line), c) }

@@ -8,13 +8,14 @@ import (
 	"strings"
 	"testing"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
 // The manual's key has a passphrase, which the other tests' keys lack.
 func TestImageBuildsAsTheManualSays(t *testing.T) {
 	home, cache := t.TempDir(), strings.TrimSpace(shell(t, ".", repositoryPath(t, "appliance/image/fetch")))
-	c := exec.Command("bash", "-ec", strings.Join(rig.Commands(t, "image.md", "Build the image")[0], "\n"))
+	c := exec.Command("bash", "-ec", strings.Join(codeblock.Commands(t, "block:image-build"), "\n"))
 	c.Dir = repositoryPath(t, "")
 	c.Env = append(os.Environ(), "HOME="+home, "IMAGE_CACHE="+cache, "IMAGE_PROGRAMS="+programsFolder(t))
 	terminal := rig.StartInTerminal(t, c, func(prompt string) (string, bool) {
@@ -31,5 +32,5 @@ func TestImageBuildsAsTheManualSays(t *testing.T) {
 // updateCommand is the manual's, with the test's web server and a file of checksums.
 func updateCommand(t *testing.T, checksums string) string {
 	ours := strings.NewReplacer("http://files.example/strongroom", updateURL, "bin/image/update/SHA256SUMS", checksums)
-	return ours.Replace(rig.Commands(t, "image.md", "Update the nodes")[0][0])
+	return ours.Replace(codeblock.Commands(t, "block:image-update")[0])
 }

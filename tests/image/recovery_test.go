@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"strongroom.internal/hsm/hsmtest/swtpm"
-	"strongroom.internal/tests/rig"
+	"strongroom.internal/tests/codeblock"
 )
 
 func TestRecoveryKeysOpenAllNodesAfterAChangeOfDbx(t *testing.T) {
@@ -162,7 +162,7 @@ func (m *machine) askForRecovery() string {
 // fetchRecoveryKey runs the manual's command.
 func (s *site) fetchRecoveryKey(request string) string {
 	ours := strings.NewReplacer("/media/stick/safe", "~/safe", "NODE CODE", request)
-	command := ours.Replace(rig.Commands(s.t, "image-recovery.md", "Open a locked node")[0][0])
+	command := ours.Replace(codeblock.Commands(s.t, "block:unlock-disk")[0])
 	return s.find(`((?:\w{4}-){6}\w{4})`, s.do("alice", command))
 }
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"strongroom.internal/cluster/account"
-	"strongroom.internal/tests/rig"
+	"strongroom.internal/tests/codeblock"
 )
 
 // The cluster has no backup, so the key fob is only on the machine's disk.
@@ -31,7 +31,7 @@ func TestLastNodeGoesOnWithoutAShell(t *testing.T) {
 	m.typeLines("restore", updateURL+"/checkpoint", "yes")
 	hash := m.serial.await(`0 of 2 operators have signed begin-epoch.txt, which has the SHA-256 (\w{64})`)
 
-	commands := rig.Commands(t, "disaster-recovery.md", "Go on with the last node on the image")[0]
+	commands := codeblock.Commands(t, "block:restore-survivor-image")
 	sign := func(operator string) string {
 		ours := strings.NewReplacer("NODE", m.address(leasedHost), "alice", operator)
 		return s.do(operator, "set -e\n"+ours.Replace(strings.Join(commands, "\n")))

@@ -23,6 +23,7 @@ import (
 	"strongroom.internal/api/wire"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/hsm/hsmtest/softhsm"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -157,7 +158,7 @@ func watchRack(t *testing.T, r *rig.Rack, jobs ...string) *prometheus {
 	for _, name := range regexp.MustCompile(`alert: Strongroom(\w+)`).FindAllStringSubmatch(rules, -1) {
 		p.silent[name[1]] = true
 	}
-	config := "global: {evaluation_interval: 1s}\n" + strings.Replace(rig.Block(t, "monitoring.md", "yaml"), "15s", "2s", 1)
+	config := "global: {evaluation_interval: 1s}\n" + strings.Replace(codeblock.Text(t, "block:prometheus"), "15s", "2s", 1)
 	for _, c := range r.Chassis {
 		config = strings.Replace(config, c.ID()+".strongroom.example:7302", c.MetricsAddr(), 1)
 	}

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -58,27 +59,22 @@ func shortPort(t *testing.T) (port string) {
 	return port
 }
 
-// printed is the block of a page that begins with this comment.
-func (s *site) printed(page, comment string) string {
+// printed returns a named block, with the site's addresses and folders.
+func (s *site) printed(block string) string {
 	s.t.Helper()
-	text := rig.Page(s.t, page)
-	block := regexp.MustCompile("(?ms)^# " + regexp.QuoteMeta(comment) + "\n.*?^```").FindString(text)
-	if block == "" {
-		s.t.Fatalf("%s has no block that begins with # %s", page, comment)
-	}
-	return s.here.Replace(strings.TrimSuffix(block, "```"))
+	return s.here.Replace(codeblock.Text(s.t, block))
 }
 
-// write writes a block of gateways.md to a file of the machine, with what the page leaves to the reader.
-func (s *site) write(name, comment, more string) (path string) {
+// write writes a named block to a file of the machine, with what the page leaves to the reader.
+func (s *site) write(name, block, more string) (path string) {
 	s.t.Helper()
-	return rig.Write(s.t, s.dir+"/"+name, s.printed("gateways.md", comment)+more)
+	return rig.Write(s.t, s.dir+"/"+name, s.printed(block)+more)
 }
 
-// connect starts the directory, and the connector for a gateway.
-func (s *site) connect(gateway string) rig.Radius {
+// connect starts the directory, and the connector for the gateway in a named block.
+func (s *site) connect(block string) rig.Radius {
 	s.t.Helper()
-	table := regexp.MustCompile(`\w+\.secret`).ReplaceAllString(s.printed("gateways.md", "/etc/strongroom/radius.toml, for "+gateway), "secret")
+	table := regexp.MustCompile(`\w+\.secret`).ReplaceAllString(s.printed(block), "secret")
 	return s.Radius("127.0.0.1:"+s.port, rig.StartDirectory(s.t, "ann", "ben").Table()+table)
 }
 
@@ -119,9 +115,9 @@ func (s *site) twoFactors(signIn func(password, code string) (said string, in bo
 
 func TestPAMRadiusNeedsPasswordAndCode(t *testing.T) {
 	s := newSite(t)
-	s.connect("pam_radius")
-	s.write("pam_radius_auth.conf", "/etc/pam_radius_auth.conf", "")
-	s.write("pam.d/sudo", "/etc/pam.d/sudo", "")
+	s.connect("block:pam-radius-gateway")
+	s.write("pam_radius_auth.conf", "block:pam-radius-servers", "")
+	s.write("pam.d/sudo", "block:pam-radius-sudo", "")
 	s.twoFactors(func(password, code string) (string, bool) {
 		return s.run([]string{password, code}, "unshare", s.withPAM("pamtester", "sudo", "ann", "authenticate")...)
 	})
@@ -129,11 +125,11 @@ func TestPAMRadiusNeedsPasswordAndCode(t *testing.T) {
 
 func TestOcservNeedsPasswordAndCode(t *testing.T) {
 	s := newSite(t)
-	s.connect("ocserv")
-	s.write("radiusclient.conf", "/etc/radcli/radiusclient.conf", "")
-	s.write("servers", "/etc/radcli/servers", "")
+	s.connect("block:ocserv-gateway")
+	s.write("radiusclient.conf", "block:ocserv-radcli", "")
+	s.write("servers", "block:ocserv-secret", "")
 	address := rig.FreeAddress(t)
-	config := s.write("ocserv.conf", "/etc/ocserv/ocserv.conf", fmt.Sprintf(`listen-host = 127.0.0.1
+	config := s.write("ocserv.conf", "block:ocserv-server", fmt.Sprintf(`listen-host = 127.0.0.1
 tcp-port = %s
 run-as-user = nobody
 run-as-group = nogroup
@@ -154,10 +150,10 @@ max-ban-score = 0
 // The server's tun device stays down and gets no address. Clients have none.
 func TestOpenVPNNeedsPasswordAndCode(t *testing.T) {
 	s := newSite(t)
-	connector := s.connect("OpenVPN")
-	s.write("radiusplugin.cnf", "/etc/openvpn/radiusplugin.cnf", "")
+	connector := s.connect("block:openvpn-gateway")
+	s.write("radiusplugin.cnf", "block:openvpn-plugin", "")
 	port := freePort(t)
-	rig.Start(t, "openvpn", "--config", s.write("server.conf", "/etc/openvpn/server/server.conf", fmt.Sprintf(`mode server
+	rig.Start(t, "openvpn", "--config", s.write("server.conf", "block:openvpn-server", fmt.Sprintf(`mode server
 tls-server
 dev tun
 disable-dco

@@ -11,29 +11,23 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
 
 	"strongroom.internal/api/client"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
 // TestAGoModuleElsewhereVerifiesACode follows "Use it from Go" in api/README.md. The repository is a new one with the
 // files of the checkout, so uncommitted changes count, and no history is needed.
 func TestAGoModuleElsewhereVerifiesACode(t *testing.T) {
-	page, err := os.ReadFile("../../api/README.md")
-	rig.Check(t, err)
-	_, section, _ := strings.Cut(string(page), "\n## Use it from Go\n")
-	section, _, _ = strings.Cut(section, "\n## ")
 	x, work, module := rig.Power(t).Tenant(t), t.TempDir(), t.TempDir()
 	here := strings.NewReplacer("n1.strongroom.example:7300", x.Rack.Chassis[0].APIAddr(), "/srv/git", work)
-	blocks := regexp.MustCompile("(?ms)^```\\w+\n(.*?)^```").FindAllStringSubmatch(here.Replace(section), -1)
-	if len(blocks) != 3 {
-		t.Fatalf("the section has %d blocks, want the program, the steps, and the setting of git", len(blocks))
-	}
-	program, steps, setting := blocks[0][1], blocks[1][1], blocks[2][1]
+	program := here.Replace(codeblock.Text(t, "block:go-program"))
+	steps := here.Replace(codeblock.Text(t, "block:go-module"))
+	setting := here.Replace(codeblock.Text(t, "block:go-git-url"))
 
 	// Git reaches only files. Go has a module cache of its own, and fills it from the usual one before it asks the proxy.
 	rig.Write(t, module+"/main.go", program)

@@ -45,7 +45,7 @@ func TestPAMTakesPasswordAndCodeInOneField(t *testing.T) {
 	s := newSite(t)
 	s.installModule()
 	s.twoFactors(func(password, code string) (string, bool) {
-		return s.pamtester(s.printed("pam.md", "/etc/pam.d/one-field"), password+code[:3]+" "+code[3:])
+		return s.pamtester(s.printed("block:pam-one-field"), password+code[:3]+" "+code[3:])
 	})
 }
 
@@ -122,9 +122,9 @@ func (s *site) dovecotMailboxes() string {
 }
 
 // dovecot starts an IMAP server with Debian's defaults for PAM, and returns how to log in there as ann.
-func (s *site) dovecot(pam, more string) (login func(password string) (said string, in bool)) {
+func (s *site) dovecot(pamBlock, more string) (login func(password string) (said string, in bool)) {
 	s.t.Helper()
-	s.write("pam.d/dovecot", "/etc/pam.d/dovecot, "+pam, "account required pam_permit.so\n")
+	s.write("pam.d/dovecot", pamBlock, "account required pam_permit.so\n")
 	address := rig.FreeAddress(s.t)
 	rig.Check(s.t, os.MkdirAll(s.dir+"/mail", 0o700))
 	rig.Shell(s.t, s.dir, "chown mail: mail")
@@ -170,9 +170,9 @@ func (s *site) appPasswords(ann rig.Person, login func(string) (string, bool)) {
 
 func TestDovecotWithRadius(t *testing.T) {
 	s := newSite(t)
-	s.connect("Dovecot")
-	s.write("pam_radius_auth.conf", "/etc/pam_radius_auth.conf", "")
-	login := s.dovecot("with RADIUS", "")
+	s.connect("block:dovecot-gateway")
+	s.write("pam_radius_auth.conf", "block:pam-radius-servers", "")
+	login := s.dovecot("block:dovecot-radius", "")
 	s.twoFactors(func(password, code string) (string, bool) { return login(password + code) })
 	s.appPasswords(s.Named("ann"), login)
 }
@@ -183,7 +183,7 @@ func TestDovecotWithThePAMModule(t *testing.T) {
 	more := ""
 	if _, raises := s.run(nil, "sh", "-c", "ulimit -v 262144 && ulimit -v unlimited"); !raises {
 		t.Log("root can't raise a hard limit here, so Dovecot gets the manual's setting for containers")
-		more = s.printed("gateways.md", "/etc/dovecot/conf.d/99-strongroom.conf")
+		more = s.printed("block:dovecot-worker")
 	}
-	s.appPasswords(s.Named("ann"), s.dovecot("with the PAM module", more))
+	s.appPasswords(s.Named("ann"), s.dovecot("block:dovecot-pam", more))
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -46,8 +47,8 @@ func freeRADIUS(t *testing.T, server string) (port string) {
 	rig.Check(t, err)
 	here := strings.NewReplacer(
 		"192.0.2.10", "127.0.0.1", "1812", home, "SHARED-SECRET", rig.Secret, original, dir)
-	rig.Write(t, dir+"/sites-enabled/strongroom", here.Replace(rig.Block(t, "radius.md", "unlang")))
-	rig.Shell(t, dir, here.Replace(rig.Block(t, "radius.md", "sh")))
+	rig.Write(t, dir+"/sites-enabled/strongroom", here.Replace(codeblock.Text(t, "block:freeradius-site")))
+	rig.Shell(t, dir, here.Replace(codeblock.Text(t, "block:freeradius-enable")))
 	// The copy keeps its files to itself, and listens on a port of its own. Its user couldn't read the test's folder.
 	port = freePort(t)
 	rewrite(t, dir+"/radiusd.conf", `(?m)^(raddbdir|logdir|run_dir) = .*`, "$1 = "+dir)

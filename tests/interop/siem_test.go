@@ -14,6 +14,7 @@ import (
 	"strongroom.internal/api/siem"
 	"strongroom.internal/cluster/audit"
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -52,7 +53,7 @@ func TestRsyslogGetsEveryEntry(t *testing.T) {
 	receive := func(peer string) *rig.Program {
 		here := strings.NewReplacer("/etc/rsyslog.d", dir, "/var/log", dir, "connector.example.com", peer,
 			`port="6514"`, `address="`+strings.Replace(address, ":", `" port="`, 1)+`"`)
-		config := rig.Write(t, dir+"/rsyslog.conf", here.Replace(rig.Block(t, "siem.md", "rsyslog")))
+		config := rig.Write(t, dir+"/rsyslog.conf", here.Replace(codeblock.Text(t, "block:siem-rsyslog")))
 		return rig.Start(t, "rsyslogd", "-n", "-iNONE", "-f", config)
 	}
 	auditor, err := r.IssueClient(t.Context(), firmwaresim.Auditor, "", "siem")

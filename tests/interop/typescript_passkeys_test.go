@@ -19,6 +19,7 @@ import (
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/audittest"
 	"strongroom.internal/cluster/clustertest/passkeytest"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -52,7 +53,7 @@ func typeScriptPasskeys(t *testing.T, dir string) {
 			t.Errorf("the front-end says %q, %v", last, err)
 		}
 	}
-	welcomes(rig.Block(t, "../../api/typescript/README.md", "js"))
+	welcomes(codeblock.Text(t, "block:typescript-passkeys"))
 	welcomes(`
 		import assert from "node:assert/strict";
 		import { createInterface } from "node:readline/promises";

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -18,7 +19,7 @@ import (
 // with that package in strict mode, and to sign a person in while the first node is away.
 func TestATypeScriptClientSignsAPersonIn(t *testing.T) {
 	dir := t.TempDir()
-	rig.Write(t, dir+"/front-end.mts", rig.Block(t, "../../api/typescript/README.md", "ts"))
+	rig.Write(t, dir+"/front-end.mts", codeblock.Text(t, "block:typescript-sign-in"))
 	t.Log(rig.Shell(t, "../../api/typescript", "dir="+dir+`
 		npm ci --silent; npm test --silent; npm pack --silent --pack-destination $dir
 		cd $dir; npm install --silent --prefix . ./*.tgz typescript@5 @types/node@20

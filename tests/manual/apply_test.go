@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -54,7 +55,7 @@ func (c *company) checkRepeatedAndWrongRuns(t *testing.T) {
 
 func (c *company) checkExport(t *testing.T) {
 	c.requireNoChange(t, func() {
-		export := strings.TrimSpace(rig.Block(t, "company.md", "sh")) + c.servers.setupFlags()
+		export := strings.TrimSpace(codeblock.Text(t, "block:company-export")) + c.servers.setupFlags()
 		c.run(t, export, 2, "company.toml exists")
 		c.run(t, export+" --file exported.toml", 0, nothingToChange)
 		c.run(t, "cat exported.toml", 0, "[officers.olga]", "[[portal.oidc.clients]]")
@@ -99,7 +100,7 @@ func (c *company) checkInterruptions(t *testing.T) {
 	here := strings.NewReplacer("192.0.2.11:1812", rig.FreeAddress(t), "ldaps://dc2.acme.example", c.directory.LDAPS)
 	rig.Shell(t, c.desk.Path(""), `mkdir texts; echo '"help" = "the night shift"' >texts/en.toml`)
 	c.editFile(t, "[radius]\nservers = [", "[radius]\nservers = [\"root@"+p2+"\", ", "[portal]\n", "[portal]\ntexts_dir = 'texts'\n",
-		"[directory]\n", here.Replace(rig.Block(t, "company.md", "toml"))+fmt.Sprintf(`
+		"[directory]\n", here.Replace(codeblock.Text(t, "block:company-server-override"))+fmt.Sprintf(`
 [[portal.oidc.clients]]
 id = "chat"
 redirect_uris = ["https://chat.acme.example/callback"]

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/inputs"
 	"strongroom.internal/tests/postgres"
 	"strongroom.internal/tests/rig"
@@ -42,48 +43,46 @@ func exportAndVerifyLog(r *reader) {
 	r.signIn("ben")
 	lastOfPeriod := strconv.FormatInt(r.rack.Head(r.t)-1, 10) // an index, because no day has ended yet
 	r.replace("2026-06-30", today())
-	r.follow("audit.md", "Export", 0, "out 2026-q2.tar")
-	r.follow("audit.md", "Verify", 0, "verified every entry", "consistent with")
+	r.follow("block:audit-export", "out 2026-q2.tar")
+	r.follow("block:audit-verify", "verified every entry", "consistent with")
 
 	r.run("strongroom audit export --out q1.tar --names q1.names --client-config auditor.toml")
-	r.follow("audit-report.md", "Make a report for an auditor", 0, "and wrote q1.html")
+	r.follow("block:audit-report", "and wrote q1.html")
 	r.expect(r.read("q1.html"), r.tenant.Name, ">ben<")
 
 	r.shell("mkdir exports && cp 2026-q1.tar 2026-q2.tar q1.tar q1.names exports/")
 	r.replace("2026-01-01", yesterday(), "2026-03-31", lastOfPeriod)
-	r.follow("audit-report.md", "Use several exports", 0, "of the 3 exports", "and wrote period.html")
+	r.follow("block:audit-report-series", "of the 3 exports", "and wrote period.html")
 	r.expect(r.read("period.html"), "Genuine and complete", ">ben<")
 }
 
 func archiveLog(r *reader) {
-	const page = "archive.md"
 	var server postgres.Server
 	r.t.Cleanup(func() { rig.Check(r.t, server.Stop()) })
 	superuser := server.Database(r.t)
-	statements := blocks(r.t, page+"#Set it up", "sql")
-	r.write("roles.sql", statements[0])
+	r.write("roles.sql", codeblock.Text(r.t, "block:archive-roles"))
 	r.shell("psql -X -v ON_ERROR_STOP=1 -f roles.sql '" + superuser + "'")
 
 	host := regexp.MustCompile(`host=\S+`)
-	login := host.ReplaceAllLiteralString(rig.Block(r.t, page, "ini"), host.FindString(superuser))
+	login := host.ReplaceAllLiteralString(codeblock.Text(r.t, "block:archive-login"), host.FindString(superuser))
 	r.write("owner-db.conf", login)
-	r.write("grants.sql", statements[1])
+	r.write("grants.sql", codeblock.Text(r.t, "block:archive-grants"))
 	r.signIn("ann")
-	r.follow(page, "Set it up", 0)
-	r.follow(page, "Set it up", 1, "new entries are stored")
-	r.follow(page, "Set it up", 2, "GRANT GRANT GRANT")
+	r.follow("block:archive-policy")
+	r.follow("block:archive-first-run", "new entries are stored")
+	r.follow("block:archive-grant", "GRANT GRANT GRANT")
 
 	r.write("archive-db.conf", strings.Replace(login, "audit_owner", "archiver", 1))
-	r.write("client.toml", edit(r.t, rig.Block(r.t, page, "toml"), r.nodesSetting()+"\n"))
+	r.write("client.toml", edit(r.t, codeblock.Text(r.t, "block:archive-client"), r.nodesSetting()+"\n"))
 	r.signIn("ben")
-	r.follow(page, "Run it", 0)
-	r.follow(page, "Run it", 1)
-	r.follow(page, "Run it", 2, "new entries are stored")
+	r.follow("block:archive-key")
+	r.follow("block:archive-admit")
+	r.follow("block:archive-start", "new entries are stored")
 
 	r.write("auditor-db.conf", strings.Replace(login, "audit_owner", "auditor", 1))
-	r.follow(page, "Check it", 0, "SIZE")
+	r.follow("block:archive-check", "SIZE")
 	r.replace("--from 2026-01-01 --to 2026-03-31", "--from "+yesterday()+" --to "+today())
-	r.follow(page, "Export from it", 0, "out archived.tar")
+	r.follow("block:archive-export", "out archived.tar")
 
 	signForArchive(r)
 }
@@ -91,7 +90,7 @@ func archiveLog(r *reader) {
 func sendLogToSIEM(r *reader) {
 	r.replace("2026-07-01", yesterday())
 	r.edit = func() { r.editConfig("siem", "syslog = ", `file = "events.json"`) }
-	r.follow("siem.md", "Send the log to a SIEM", 0)
+	r.follow("block:siem-setup")
 	r.signIn("ann")
 	last := `"index":` + strconv.FormatInt(r.rack.Head(r.t)-1, 10) + ","
 	rig.Eventually(r.t, func(context.Context) error {
@@ -104,10 +103,10 @@ func sendLogToSIEM(r *reader) {
 	r.services["siem"].Stop()
 
 	r.write("auditor.toml", r.clientSettings(r.admit(firmwaresim.Auditor, "")))
-	r.run(rig.Commands(r.t, "audit.md", "Export")[0][0])
+	r.run(codeblock.Commands(r.t, "block:audit-export")[0])
 	lost := r.shell("sed 3d etc/strongroom/events.json >events.log; sed -n 3p etc/strongroom/events.json")
 	r.replace("2026-07-31", today(), ">lost.json", ">lost.json; echo exit code $?")
-	r.follow("siem.md", "Find what the SIEM has lost", 0, "exit code 4")
+	r.follow("block:siem-compare", "exit code 4")
 	if got := r.read("lost.json"); !strings.HasPrefix(got, lost) {
 		r.t.Errorf("lost.json has\n%s\nand the SIEM has lost\n%s", got, lost)
 	}
@@ -116,7 +115,7 @@ func sendLogToSIEM(r *reader) {
 func openConsole(r *reader) {
 	r.write("auditor.toml", r.clientSettings(r.admit(firmwaresim.Auditor, "")))
 	r.run("strongroom audit policy >strongroom.policy")
-	line := rig.Commands(r.t, "monitoring.md", "The console")[0][0] + " --client-config auditor.toml"
+	line := codeblock.Commands(r.t, "block:console")[0] + " --client-config auditor.toml"
 	r.replace("strongroom console", "exec "+rig.Binary(r.t)+" console")
 	link := rig.Start(r.t, "bash", "-c", r.script(line)).Await(`(http://127\.0\.0\.1:\S+)\n`)
 	r.run(curl+"'"+link+"'", "<title>Strongroom</title>")

@@ -16,6 +16,7 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/clustertest/passkeytest"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -76,7 +77,7 @@ func (c *company) startProxies(t *testing.T) {
 	for _, host := range serverNames {
 		c.proxies[host], c.backends[host] = rig.FreeAddress(t), rig.FreeAddress(t)
 		here := strings.NewReplacer("443", c.proxies[host], "127.0.0.1:7310", c.backends[host], "/etc/nginx", c.tlsDir)
-		config += here.Replace(rig.Block(t, "tutorial.md", "nginx"))
+		config += here.Replace(codeblock.Text(t, "block:tutorial-proxy"))
 	}
 	rig.Start(t, "/usr/sbin/nginx", "-e", "stderr", "-p", c.tlsDir, "-c", rig.Write(t, c.tlsDir+"/nginx.conf", config+"}"))
 	rig.AwaitPort(t, c.proxies[inner])

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -41,7 +42,7 @@ func setUpSMS(r *reader) {
 		r.write("etc/strongroom/twilio.secret", rig.Secret+"\n")
 		r.editConfig("sms", "listen = ", fmt.Sprintf("listen = %q", address), "url = ", fmt.Sprintf("url = %q", provider.URL))
 	}
-	r.follow("sms.md", "Text messages and calls", 0)
+	r.follow("block:sms-setup")
 	expectText("+12025550123")
 	r.tenant.Named("ann")
 	r.run("strongroom credential add phone ann --channel text --client-config web-1.toml <<<+12025550124")
@@ -55,8 +56,8 @@ func setUpPrivacyIDEA(r *reader) {
 	r.edit = func() {
 		r.editConfig("privacyidea", "listen = ", fmt.Sprintf("listen = %q", address), "networks = ", `networks = ["127.0.0.1/32"]`)
 	}
-	r.follow("privacyidea.md", "Run the connector", 0)
-	r.follow("privacyidea.md", "Run the connector", 1)
+	r.follow("block:privacyidea-key")
+	r.follow("block:privacyidea-start")
 	code := r.enrolAndGetCode("ann")
 	check := curl + "--cacert cert.pem https://" + address + "/$(cat etc/strongroom/keycloak.secret)/validate/check -d user=ann"
 	transaction := strings.TrimSpace(r.run(check + " -d pass= | jq -r .detail.transaction_id"))
@@ -64,15 +65,14 @@ func setUpPrivacyIDEA(r *reader) {
 }
 
 func setUpRADIUS(r *reader) {
-	const page, heading = "radius.md", "RADIUS for VPNs, Wi-Fi and older clients"
 	directory, useDirectory := r.startDirectory()
 	r.edit = func() {
 		r.shell("cp ldap.secret etc/strongroom/")
 		r.editConfig("radius", append(useDirectory, "listen = ", `listen = "127.0.0.1:0"`,
 			`network = "192`, `network = "127.0.0.1/32"`, `secret_file = "wifi`, `secret_file = "vpn.secret"`)...)
 	}
-	r.follow(page, heading, 0)
-	r.follow(page, heading, 1, "ok yes")
+	r.follow("block:radius-key")
+	r.follow("block:radius-start", "ok yes")
 	r.enrolAndGetCode("ann")
 	address := r.services["radius"].Await(`listening: address="?([0-9.:]+)"?\n`)
 	expectAnswer := func(name, answer string) {
@@ -96,28 +96,27 @@ func setUpRADIUS(r *reader) {
 }
 
 func admitOnlyAdmins(r *reader) {
-	const page, heading = "rules.md", "Rules: admit only one group"
 	r.replace("connect explain", "connect explain --config etc/strongroom/radius.toml")
-	steps := rig.Commands(r.t, page, heading)
 
-	group := regexp.MustCompile(`cn=Admins,\S+ +(\S+)`).FindStringSubmatch(r.run(steps[0][0]))
+	explained := r.run(codeblock.Commands(r.t, "block:rules-find-group")[0])
+	group := regexp.MustCompile(`cn=Admins,\S+ +(\S+)`).FindStringSubmatch(explained)
 	if group == nil {
 		r.t.Fatal("the first step doesn't show the group's id")
 	}
-	example := blocks(r.t, page+"#"+heading, "toml")[0]
+	example := codeblock.Text(r.t, "block:rules-file")
 	r.write("rules.toml", edit(r.t, example, fmt.Sprintf("[groups]\nAdmins = %q\n", group[1])))
-	r.follow(page, heading, 1)
+	r.follow("block:rules-set")
 
-	r.run(steps[2][0], "gets_in yes")
-	r.run(steps[2][1]+"; echo exit code $?", "gets_in no", "only-admins", "exit code 4")
+	checks := codeblock.Commands(r.t, "block:rules-check")
+	r.run(checks[0], "gets_in yes")
+	r.run(checks[1]+"; echo exit code $?", "gets_in no", "only-admins", "exit code 4")
 }
 
 func setUpLemonLDAP(r *reader) {
-	const page, heading = "lemonldap.md", "Codes for SAML, OpenID Connect and CAS"
 	address := rig.FreeAddress(r.t)
 	r.edit = func() { r.editConfig("lemonldap", "listen = ", fmt.Sprintf("listen = %q", address)) }
-	r.follow(page, heading, 0)
-	r.follow(page, heading, 1, "ok yes")
+	r.follow("block:lemonldap-key")
+	r.follow("block:lemonldap-start", "ok yes")
 	r.write("request.json", fmt.Sprintf(`{"user": "ann", "code": %q}`, r.enrolAndGetCode("ann")))
 	post := curl + "-u portal:$(cat etc/strongroom/lemonldap.secret) --json @request.json http://" + address
 	r.run(post+"/begin", `"result":true`)
@@ -126,10 +125,10 @@ func setUpLemonLDAP(r *reader) {
 
 // setUpPAM ends before the machine's own files of PAM, which tests/debian changes.
 func setUpPAM(r *reader) {
-	r.follow("pam.md", "Codes for SSH and sudo", 0)
-	r.write("etc/strongroom/pam.toml", rig.Block(r.t, "pam.md", "toml"))
+	r.follow("block:pam-key")
+	r.write("etc/strongroom/pam.toml", codeblock.Text(r.t, "block:pam-settings"))
 	r.editConfig("pam")
-	try := regexp.MustCompile("strongroom connect pam [^`]*").FindString(rig.Page(r.t, "pam.md"))
+	try := codeblock.Commands(r.t, "block:pam-try")[0]
 	r.run(try+" <<<"+r.enrolAndGetCode("alice"), "accepted")
 }
 
@@ -138,7 +137,7 @@ func setUpAgent(r *reader) {
 	r.run("strongroom client admit --role verifier --tenant acme --name agent --public-key agent.pub")
 	r.shell("mkdir -p run/strongroom-agent")  // as systemd does
 	r.replace("curl ", "curl --noproxy '*' ") // the test's machine may have a proxy
-	lines := rig.Commands(r.t, "agent.md", "Run it")[0]
+	lines := codeblock.Commands(r.t, "block:agent-setup")
 	r.run(lines[0])
 	r.editConfig("agent")
 	var said string
@@ -153,14 +152,14 @@ func setUpAgent(r *reader) {
 func setWebhooks(r *reader) {
 	frontend, gateway := "https://"+rig.FreeAddress(r.t), "https://"+rig.FreeAddress(r.t)
 	r.replace("https://push.example.com", frontend, "https://sms.example.com", gateway)
-	r.follow("tenants.md", "Webhooks", 0)
+	r.follow("block:webhook-set")
 	r.expect(r.shell("stat -c %a *-secret; cut -c 1-6 *-secret"), "600 600 whsec_ whsec_")
 	r.run("strongroom tenant get acme", frontend+"/strongroom", gateway+"/strongroom")
 }
 
 func prepareRenewalTimer(r *reader) {
 	r.replace("n1.strongroom.example:7300", r.rack.Chassis[0].APIAddr())
-	r.follow("clients.md", "Use the timer", 0)
+	r.follow("block:client-timer")
 	r.run("strongroom client admit --role frontend --tenant acme --name web-1 --public-key web-1.pub")
 	r.replace("%i", "www-data")
 	r.runUnit("strongroom-renew@", "state working")

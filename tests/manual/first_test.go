@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -45,38 +46,38 @@ func TestFirstStepsLeadToAnAcceptedCode(t *testing.T) {
 	}
 	write := func(name, text string) string { return rig.Write(t, filepath.Join(dir, name), here.Replace(text)) }
 
-	run(blocks(t, "hardware.md#SoftHSM", "sh")...)
+	run(codeblock.Text(t, "block:softhsm-tokens"))
 	for _, name := range []string{"alice", "bob", "carol"} {
-		run(strings.ReplaceAll(blocks(t, "operators.md#Make your key", "sh")[0], "alice", name))
+		run(strings.ReplaceAll(codeblock.Text(t, "block:operator-key"), "alice", name))
 		run("cp ~/.config/strongroom/" + name + "/operator.pub " + name + ".pub")
 	}
 
-	const byHand = "install.md#Create a cluster by hand"
-	steps, files := blocks(t, byHand, "sh"), blocks(t, byHand, "toml")
-	run(steps[0])
+	run(codeblock.Text(t, "block:by-hand-example"))
 	example, err := os.ReadFile(filepath.Join(dir, "n1.toml"))
 	rig.Check(t, err)
-	config := write("n1.toml", edit(t, string(example), files[0]))
-	write("safe.toml", files[1])
-	run(steps[1])
-	rig.Start(t, "strongroom", strings.Fields(strings.Replace(steps[2], "n1.toml", config, 1))[1:]...)
+	config := write("n1.toml", edit(t, string(example), codeblock.Text(t, "block:by-hand-node")))
+	write("safe.toml", codeblock.Text(t, "block:by-hand-safe"))
+	run(codeblock.Text(t, "block:by-hand-init"))
+	serve := strings.Replace(codeblock.Text(t, "block:by-hand-serve"), "n1.toml", config, 1)
+	rig.Start(t, "strongroom", strings.Fields(serve)[1:]...)
 	rig.Eventually(t, healthy(t, config))
 
 	run("for to in . ~/.config/strongroom/{alice,bob}; do cp data/authority.pem $to; done")
-	write(".config/strongroom/client.toml", blocks(t, "operators.md#Connect to the cluster", "toml")[0])
+	write(".config/strongroom/client.toml", codeblock.Text(t, "block:operator-settings"))
 	code := strings.TrimSpace(run("strongroom cluster code; cd ~/.config/strongroom; rm alice/authority.pem; sed -i /^nodes/d client.toml"))
-	run(strings.ReplaceAll(blocks(t, "operators.md#Connect to the cluster", "sh")[0], "CLUSTER", code))
-	run(blocks(t, "clients.md#Admit a client", "sh")...)
-	write("web-1.toml", blocks(t, "clients.md#Admit a client", "toml")[0])
-	run(blocks(t, "clients.md#Renew a key", "sh")...)
-	run(blocks(t, "clients.md#Extend an admission", "sh")...)
-	run(blocks(t, "tenants.md#Set a policy", "sh")...)
-	if said := run(blocks(t, "tenants.md#Add a first authenticator", "sh")...); !strings.Contains(said, "accepted") {
+	run(strings.ReplaceAll(codeblock.Text(t, "block:operator-connect"), "CLUSTER", code))
+	run(codeblock.Text(t, "block:client-key", "block:client-admit"))
+	write("web-1.toml", codeblock.Text(t, "block:client-settings"))
+	run(codeblock.Text(t, "block:client-renew"))
+	run(codeblock.Text(t, "block:client-extend"))
+	run(codeblock.Text(t, "block:policy-set", "block:policy-get"))
+	said := run(codeblock.Text(t, "block:authenticator-allow", "block:authenticator-add", "block:authenticator-verify"))
+	if !strings.Contains(said, "accepted") {
 		t.Errorf("the first code isn't accepted:\n%s", said)
 	}
 	helpPeople(t, run)
 	meetStandards(t, run)
-	run(blocks(t, "clients.md#Suspend a client", "sh")...)
+	run(codeblock.Text(t, "block:client-suspend"))
 }
 
 // healthy asks the node of a configuration whether it is ready.
@@ -87,22 +88,6 @@ func healthy(t *testing.T, config string) func(context.Context) error {
 		}
 		return nil
 	}
-}
-
-// blocks returns the code blocks in one language of a section, which is named as PAGE#HEADING and has a heading of level 2.
-func blocks(t *testing.T, section, language string) (all []string) {
-	t.Helper()
-	page, heading, _ := strings.Cut(section, "#")
-	text := rig.Page(t, page)
-	_, body, _ := strings.Cut(text, "## "+heading+"\n") // of the second level or below
-	body, _, _ = strings.Cut(body, "\n## ")
-	for _, block := range regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatch(body, -1) {
-		all = append(all, block[1])
-	}
-	if all == nil {
-		t.Fatalf("%s has no block of %s", section, language)
-	}
-	return all
 }
 
 // edit puts each setting of changes in the place of the line that has it in the same table, commented out or not.

@@ -6,12 +6,13 @@ import (
 	"os"
 	"strings"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
 func checkModule(r *reader) {
 	r.replace("safe.toml", r.desk.Path("safe.toml"))
-	r.follow("hardware.md", "Hardware", 0, "runs_a_cluster yes")
+	r.follow("block:module-check", "runs_a_cluster yes")
 }
 
 // copySafe attaches a new token beside the safe's. Its label puts it first in the list that the command offers.
@@ -25,7 +26,7 @@ func copySafe(r *reader) {
 	r.write("answers", strings.Join([]string{strings.TrimSpace(string(firstOfficerPIN)), "1", userPIN, officerPIN, ""}, "\n"))
 	r.shell("mkdir -p media/stick")
 	r.replace("key copy", "key copy <answers")
-	r.follow("keys.md", "Keep a second safe", 0)
+	r.follow("block:copy-safe")
 	r.expect(r.read("media/stick/safe/safe.toml"), "another-safe")
 	r.shell("cmp media/stick/safe/operators.json " + r.desk.Path("operators.json"))
 }
@@ -33,6 +34,6 @@ func copySafe(r *reader) {
 func signImageName(r *reader) {
 	r.write("text", "strongroom boot image v1\n")
 	r.shell("openssl genrsa -out image-key.pem 2048")
-	r.write("signature", r.run(rig.Commands(r.t, "hardening.md", "Names of images")[0][0]))
+	r.write("signature", r.run(codeblock.Commands(r.t, "block:sign-image-name")[0]))
 	r.run("openssl dgst -sha256 -prverify image-key.pem -signature <(base64 -d signature) text", "Verified OK")
 }

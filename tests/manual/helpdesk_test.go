@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"strongroom.internal/tests/codeblock"
 )
 
 // helpPeople follows the pages about employees and for the help desk, on the cluster of the first steps.
@@ -15,43 +17,43 @@ func helpPeople(t *testing.T, run func(...string) string) {
 printf 'account\ndora\nerik\n' >staff.csv; echo dora >leavers.csv
 strongroom client admit --role helpdesk --tenant acme --name hal --out hal
 `)
-	run(blocks(t, "managed.md#Name the officers", "sh")...)
-	invite := blocks(t, "managed.md#Invite people", "sh")
+	run(codeblock.Text(t, "block:name-officers"))
 	const firstCode = "grep -oP 'secret=\\K\\w+' | oathtool --totp -b - | strongroom account verify dora --client-config web-1.toml\n"
 	enrol := func(token string) {
 		t.Helper()
-		if said := run(token + " | " + strings.TrimSpace(invite[1]) + " | " + firstCode); !strings.Contains(said, "accepted") {
+		redeem := strings.TrimSpace(codeblock.Text(t, "block:redeem-invitation"))
+		if said := run(token + " | " + redeem + " | " + firstCode); !strings.Contains(said, "accepted") {
 			t.Errorf("the first code isn't accepted:\n%s", said)
 		}
 	}
-	run(invite[0])
+	run(codeblock.Text(t, "block:invite-users"))
 	enrol("grep -oP '^dora,.*token=\\K\\w+' invitations.csv")
-	run(blocks(t, "managed.md#List accounts", "sh")...)
+	run(codeblock.Text(t, "block:list-accounts"))
 	run("printf 'alice\\ndora\\nerik\\n' >logins.txt; strongroom account invite ªlice --client-config web-1.toml\n")
-	if said := run(blocks(t, "earlier-releases.md#Accounts under a second spelling", "sh")...); !strings.Contains(said, "ªlice") || strings.Contains(said, "dora") {
+	if said := run(codeblock.Text(t, "block:find-second-spellings")); !strings.Contains(said, "ªlice") || strings.Contains(said, "dora") {
 		t.Errorf("the accounts under a second spelling are:\n%s", said)
 	}
 
 	const anID = `[a-z2-7]{16}`
 	credential := regexp.MustCompile(`(?m)^` + anID).FindString(run("strongroom credential list dora --credentials hal"))
 	here := strings.NewReplacer("alice", "dora", "x9d3hf6kq2wv7ran", credential, "olga", "olga --yes", "otto", "otto --yes")
-	for _, situation := range []string{
-		"A code is refused", "A phone is stolen", "A phone is found again", "An account is locked", "A phone was left at home",
-		"Somebody needs another credential", "A phone is lost",
+	for _, block := range []string{
+		"block:desk-look-up", "block:desk-suspend-credential", "block:desk-suspend-account",
+		"block:desk-resume", "block:desk-unlock", "block:desk-pass", "block:desk-invite", "block:desk-reset",
 	} {
 		proposal := ""
-		for line := range strings.Lines(here.Replace(strings.Join(blocks(t, "helpdesk.md#"+situation, "sh"), ""))) {
+		for line := range strings.Lines(here.Replace(codeblock.Text(t, block))) {
 			said := run("exec 2>&1\n", strings.Replace(line, "proposal approve k3x7vq2m9d4tb8ws", proposal, 1))
 			proposal = regexp.MustCompile(`proposal approve ` + anID).FindString(said)
 		}
 	}
 	enrol("grep -oP 'token=\\K\\w+' dora.invitation")
 	run("strongroom account create olga --client-config web-1.toml\n")
-	run(blocks(t, "managed.md#Sign with a passkey", "sh")...)
+	run(codeblock.Text(t, "block:officer-passkey"))
 	run("grep '^olga account=olga ssh-ed25519 ' olga.entry\n")
-	run(blocks(t, "report.md#Get the report", "sh")...)
+	run(codeblock.Text(t, "block:report-counts", "block:report-lists"))
 	run("grep '^dora,.*authenticator' people.csv\n")
-	run(blocks(t, "managed.md#Delete a leaver", "sh")...)
+	run(codeblock.Text(t, "block:delete-leaver"))
 	if said := run("strongroom account list --only suspended --credentials hal"); !strings.Contains(said, "dora") {
 		t.Errorf("the leaver isn't suspended:\n%s", said)
 	}

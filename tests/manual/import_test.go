@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/need"
 	"strongroom.internal/tests/rig"
 )
@@ -26,7 +27,7 @@ func importTokens(r *reader) {
 	r.write("key", pskcKey+"\n")
 	r.write("owners.csv", "serial,account\n987654321,ben\n")
 	r.tenant.Named("ben")
-	r.follow("import.md", "Import tokens and phones", 0, "1 ready", "1 imported")
+	r.follow("block:import-tokens", "1 ready", "1 imported")
 	r.expect(r.read("report.jsonl"), `"ben"`)
 	r.run("strongroom account verify ben --client-config web-1.toml <<<"+firstHOTPCode, "accepted")
 
@@ -34,17 +35,17 @@ func importTokens(r *reader) {
 	r.shell("umask 077; sed s/987654321/987654322/ tokens.xml >fobs.xml")
 	r.replace("--serial 987654321", "--serial 987654322") // Ben has the other number
 	r.run("(umask 077; strongroom account invite alice --portal https://2fa.acme.example --client-config web-1.toml >link.txt)")
-	r.follow("import.md", "Make a key for the import", 0)
+	r.follow("block:import-key")
 	r.run("strongroom account import fobs.xml --key-file key --account alice --dry-run --credentials importer", "1 ready")
-	r.follow("import.md", "Give out key fobs", 0)
+	r.follow("block:import-fob")
 	r.run("strongroom account verify alice --client-config web-1.toml <<<"+firstHOTPCode, "accepted")
 }
 
 func importPhones(r *reader) {
 	r.tenant.Named("alice")
 	r.tenant.Named("ben")
-	r.write("phones.csv", rig.Block(r.t, "import.md", "phones"))
-	r.follow("import.md", "Phones of two-step verification", 0)
+	r.write("phones.csv", codeblock.Text(r.t, "block:format-phones"))
+	r.follow("block:import-phones")
 	r.expect(r.read("report.jsonl"), `"alice"`, `"ben"`)
 	r.run("strongroom credential list alice --client-config web-1.toml", "mine", "Mum")
 }
@@ -76,7 +77,7 @@ access to * by * none
 
 func exportFromFreeIPA(r *reader) {
 	need.Installed(r.t, "/usr/sbin/slapd", "ldapsearch")
-	token := rig.Block(r.t, "import-formats.md", "freeipa")
+	token := codeblock.Text(r.t, "block:format-freeipa")
 	entries := "dn: dc=example\nobjectClass: domain\n\ndn: dc=acme,dc=example\nobjectClass: domain\n\n"
 	const container = "dn: %s,dc=acme,dc=example\nobjectClass: nsContainer\n%s\n"
 	for _, name := range []string{"cn=otp", "cn=accounts", "cn=users,cn=accounts", "uid=alice,cn=users,cn=accounts"} {
@@ -94,7 +95,7 @@ func exportFromFreeIPA(r *reader) {
 
 	r.shell("cp tls.pem ipa-ca.pem")
 	r.replace("ipa.acme.example", address)
-	for _, line := range rig.Commands(r.t, "import-formats.md", "freeipa")[0] {
+	for _, line := range codeblock.Commands(r.t, "block:freeipa-export") {
 		if !strings.HasPrefix(line, "ldapsearch ") {
 			r.run(line)
 			continue

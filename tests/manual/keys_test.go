@@ -15,14 +15,13 @@ import (
 
 // TestAllKeysAreRotatedAsPrinted has a rack of its own, because each client and each operator has to follow the new root.
 func TestAllKeysAreRotatedAsPrinted(t *testing.T) {
-	const page, heading = "rotation.md", "Rotate all keys"
 	r := newReader(t, rig.OpenCopy(t))
 	seed := r.tenant.Named("ann").Import()
 
-	spreadRoots := func(block int, warning string) {
+	spreadRoots := func(block, warning string) {
 		t.Helper()
 		r.run("strongroom cluster status", warning)
-		r.follow(page, heading, block)
+		r.follow(block)
 		for _, operator := range firmwaresim.Operators[1:] {
 			r.run("strongroom key list --credentials ~/.config/strongroom/" + operator)
 		}
@@ -34,12 +33,12 @@ func TestAllKeysAreRotatedAsPrinted(t *testing.T) {
 		})
 	}
 
-	r.follow(page, heading, 0, "safe: unchanged", "made 2", "made_other_keys 2")
-	r.follow(page, heading, 1)
-	spreadRoots(2, "hasn't reported the new root")
-	r.follow(page, heading, 3, "retired 1", "ended_old_roots yes")
-	spreadRoots(4, "still trusts the old root")
-	r.follow(page, heading, 5, "the drill has passed")
+	r.follow("block:rotate-all", "safe: unchanged", "made 2", "made_other_keys 2")
+	r.follow("block:rotate-retire-key")
+	spreadRoots("block:rotate-spread-root", "hasn't reported the new root")
+	r.follow("block:rotate-retire-root", "retired 1", "ended_old_roots yes")
+	spreadRoots("block:rotate-drop-root", "still trusts the old root")
+	r.follow("block:rotate-drill", "the drill has passed")
 
 	code := rig.OathtoolAt(t, seed, time.Now(), "--totp")
 	r.run("strongroom account verify ann --client-config web-1.toml <<<"+code, "outcome accepted")

@@ -32,14 +32,14 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 			t.Errorf("a right code is %s", a.Outcome)
 		}
 	}
-	chapter := func(page, heading, want string, between ...func()) {
+	follow := func(want string, blocks ...string) {
 		t.Helper()
 		began := time.Now()
-		said := d.Follow(page, heading, between...)
+		said := d.Follow(blocks...)
 		if !strings.Contains(strings.Join(strings.Fields(said), " "), want) {
-			t.Errorf("%s: no %q in:\n%s", heading, want, said)
+			t.Errorf("%s: no %q in:\n%s", blocks, want, said)
 		}
-		t.Logf("%s: %v", heading, time.Since(began).Round(time.Second/10))
+		t.Logf("%s: %v", blocks, time.Since(began).Round(time.Second/10))
 	}
 	n1, n2, n3 := r.Chassis[0], r.Chassis[1], r.Chassis[2]
 	lose := func(all ...*firmwaresim.Chassis) {
@@ -49,35 +49,33 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 		}
 	}
 	// replace puts a new machine in the place of a lost one, under the name that the manual gives it.
-	replace := func(c *firmwaresim.Chassis, name string) func() {
-		return func() {
-			rig.Check(t, r.Renew(t.Context(), c))
-			d.Nodes[name] = c
-			if r.Hardware() == firmwaresim.TPM {
-				key, err := os.ReadFile(d.Path("approval.pub"))
-				rig.Check(t, err)
-				rig.Check(t, os.WriteFile(filepath.Join(c.Dir(), "approval.pub"), key, 0o644))
-			}
+	replace := func(c *firmwaresim.Chassis, name string) {
+		rig.Check(t, r.Renew(t.Context(), c))
+		d.Nodes[name] = c
+		if r.Hardware() == firmwaresim.TPM {
+			key, err := os.ReadFile(d.Path("approval.pub"))
+			rig.Check(t, err)
+			rig.Check(t, os.WriteFile(filepath.Join(c.Dir(), "approval.pub"), key, 0o644))
 		}
 	}
 	// unpack puts new machines in the place of lost ones, by the words that stand for their pairing codes.
-	unpack := func(servers map[string]*firmwaresim.Chassis) func() {
-		return func() {
-			for word, c := range servers {
-				rig.Check(t, r.Renew(t.Context(), c))
-				d.NewServers[word] = c
-			}
+	unpack := func(servers map[string]*firmwaresim.Chassis) {
+		for word, c := range servers {
+			rig.Check(t, r.Renew(t.Context(), c))
+			d.NewServers[word] = c
 		}
 	}
 
-	chapter("audit.md", "New Year", fmt.Sprintf(`/log/%d", "keys": [ "`, time.Now().UTC().Year()+1))
+	follow(fmt.Sprintf(`/log/%d", "keys": [ "`, time.Now().UTC().Year()+1), "block:audit-new-year")
 	lose(n3)
-	chapter("nodes.md", "Replace a node", "nodes n3-2", nil, unpack(map[string]*firmwaresim.Chassis{"NODE4": n3}))
+	d.Follow("block:replace-node-remove")
+	unpack(map[string]*firmwaresim.Chassis{"NODE4": n3})
+	follow("nodes n3-2", "block:replace-node-admit")
 	d.Nodes["n4"] = n3
 	works(2)
 	rig.Check(t, n3.Pause())
 	rig.Check(t, r.RemoveNode(t.Context(), n3.ID())) // TestClusterHealsAfterANodeWasStolen follows the steps for a theft
-	chapter("rotation.md", "Rotate the wrapping key", "retired 1")
+	follow("retired 1", "block:rotate-wrapping-key")
 	// The stolen node still believes that it is a member. Operators who ask it first must not believe that too.
 	rig.Check(t, n3.Resume())
 	rig.Eventually(t, func(ctx context.Context) error {
@@ -95,8 +93,8 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 		}
 		return err
 	})
-	chapter("backup.md", "Make a backup by hand", "the backup is good")
-	chapter("backup.md", "Test a restore", "the drill has passed")
+	follow("the backup is good", "block:backup-make")
+	follow("the drill has passed", "block:backup-drill")
 	_, err := r.Run(t.Context(), "", "backup", "verify", "--config", n3.ConfigFile(), d.Path("monday.backup"))
 	if err == nil || !strings.Contains(err.Error(), "version 2 of the wrapping key, which this module never got") {
 		t.Errorf("the stolen node opens a later backup: %v", err)
@@ -105,17 +103,19 @@ func TestTheManualBringsAClusterBack(t *testing.T) {
 	rig.Check(t, err)
 	rig.Check(t, os.WriteFile(d.Path("checkpoint"), checkpoint, 0o600))
 	lose(n1, n2, n3)
-	chapter("disaster-recovery.md", "The last node goes on", "epoch: 1 -> 2")
+	follow("epoch: 1 -> 2", "block:restore-survivor")
 	works(0)
 	lose(n1)
-	chapter("disaster-recovery.md", "All nodes are lost", "epoch: 2 -> 3", // the backup is of epoch 1
-		unpack(map[string]*firmwaresim.Chassis{"NODE1": n1, "NODE2": n2, "NODE3": n3}))
+	unpack(map[string]*firmwaresim.Chassis{"NODE1": n1, "NODE2": n2, "NODE3": n3})
+	follow("epoch: 2 -> 3", "block:restore-cluster") // the backup is of epoch 1
 	works(2)
 	lose(n1, n2, n3)
-	chapter("disaster-recovery.md", "Restore with the safe at the node", "epoch: 3 -> 4", replace(n2, "n4"))
+	replace(n2, "n4")
+	follow("epoch: 3 -> 4", "block:restore-at-node")
 	works(1)
 	for _, c := range []*firmwaresim.Chassis{n1, n3} {
-		chapter("nodes.md", "Add a node", c.APIAddr(), unpack(map[string]*firmwaresim.Chassis{"NODE4": c}))
+		unpack(map[string]*firmwaresim.Chassis{"NODE4": c})
+		follow(c.APIAddr(), "block:add-node-pair", "block:add-node-admit")
 	}
 	works(0)
 }

@@ -45,7 +45,7 @@ func TestNodesMoveToOtherAddresses(t *testing.T) {
 		rig.Check(t, r.Move(c))
 		d := r.Desk(t)
 		d.Nodes["n2"] = c
-		d.Follow("nodes.md", "Move a node")
+		d.Follow("block:move-node")
 		know(c)
 	}
 	var peers []string

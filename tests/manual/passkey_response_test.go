@@ -8,12 +8,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
 func TestPasskeyResponseIsEncodedWithoutToJSON(t *testing.T) {
 	dir := t.TempDir()
-	rig.Write(t, dir+"/page.mjs", rig.Block(t, "passkeys.md", "js")+`
+	rig.Write(t, dir+"/page.mjs", codeblock.Text(t, "block:passkey-response")+`
 		const bytes = (...values) => new Uint8Array(values).buffer;
 		console.log(encodeResponse({
 		  id: "AQI", type: "public-key", toJSON() { throw new TypeError("Illegal invocation"); },

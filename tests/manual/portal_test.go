@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"strongroom.internal/hsm/hsmtest/swtpm"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -23,12 +24,11 @@ func (r *reader) startDirectory() (d *rig.Directory, changes []string) {
 }
 
 func synchroniseAndLink(r *reader) {
-	const page = "directory-sync.md"
 	mail := rig.StartMailServer(r.t)
 	directory, useDirectory := r.startDirectory()
-	r.follow(page, "Run it", 0)
+	r.follow("block:sync-prepare")
 	r.editConfig("directory", append(useDirectory, `url = "https`, `url = "http://localhost"`, `\[smtp\]\n.*\n`, mail.Table(mail.SMTPS))...)
-	r.follow(page, "Run it", 1, "2 accounts would be changed")
+	r.follow("block:sync-start", "2 accounts would be changed")
 	mail.Got(1, "ben@mail.example", "")
 
 	r.services["directory"].Stop()
@@ -36,7 +36,7 @@ func synchroniseAndLink(r *reader) {
 	directory.AddMember("Staff", "cem")
 	r.signIn("cem") // his account is like one from before the synchronisation
 	r.nameOfficers()
-	r.follow(page, "Link accounts to people", 0, "1 of 1 linked")
+	r.follow("block:sync-link", "1 of 1 linked")
 	r.expect(r.read("people.csv"), "cem", directory.ID("cem"))
 	r.run("strongroom connect directory list", "strongroom: 0 accounts")
 }
@@ -45,11 +45,10 @@ func synchroniseAndLink(r *reader) {
 func (r *reader) nameOfficers() {
 	r.t.Helper()
 	r.shell("for o in olga otto omar; do mkdir $o; ssh-keygen -q -N '' -t ed25519 -f $o/operator; cp authority.pem $o; done")
-	r.run(strings.ReplaceAll(strings.TrimSpace(blocks(r.t, "managed.md#Name the officers", "sh")[0]), "\\\n", ""))
+	r.run(strings.ReplaceAll(strings.TrimSpace(codeblock.Text(r.t, "block:name-officers")), "\\\n", ""))
 }
 
 func setUpHelpDesk(r *reader) {
-	const page = "helpdesk-setup.md"
 	address, mail := rig.FreeAddress(r.t), rig.StartMailServer(r.t)
 	directory, useDirectory := r.startDirectory()
 	staff := directory.AddGroup("Help desk", "ann")
@@ -61,9 +60,9 @@ func setUpHelpDesk(r *reader) {
 			"portal_url = ", `portal_url = "https://localhost"`, "listen = ", fmt.Sprintf("listen = %q", address),
 			"staff_group = ", fmt.Sprintf("staff_group = %q", staff), `\[smtp\]\n.*\n`, mail.Table(mail.SMTPS))...)
 	}
-	for block := range rig.Commands(r.t, page, "Set it up") {
-		r.follow(page, "Set it up", block)
-	}
+	r.follow("block:desk-keys")
+	r.follow("block:desk-admit")
+	r.follow("block:desk-start")
 	r.run(curl+"-H 'Host: desk.localhost' http://"+address, "ACME")
 }
 
@@ -75,21 +74,21 @@ func setUpPortal(r *reader) {
 	r.edit = func() {
 		r.editConfig("portal", append(useDirectory, "url = ", fmt.Sprintf("url = %q", portal), "listen = ", fmt.Sprintf("listen = %q", address))...)
 	}
-	r.follow("portal.md", "Set it up", 0, "ok yes")
+	r.follow("block:portal-setup", "ok yes")
 	r.run(curl+portal+" | grep 4357", "the help desk, extension 4357")
 
 	r.edit = func() {
 		r.shell(`sed -i -E 's/^# ?("?help"? = ).*/\1"die Nachtschicht"/' etc/strongroom/texts/de.toml`)
 		r.editConfig("portal", "# texts_dir = ", `texts_dir = "texts"`)
 	}
-	r.follow("languages.md", "Change a text", 0)
+	r.follow("block:change-text")
 	r.run(curl+"-H 'Accept-Language: de' "+portal+" | grep Nachtschicht", "die Nachtschicht")
 
 	mailPeople(r, portal)
 	addOpenIDConnect(r, portal)
 	explainRules(r)
 
-	r.follow("passkeys.md", "Set it up", 0)
+	r.follow("block:passkey-policy")
 	r.run("strongroom policy get acme", "passkey_rp_id acme.example", "https://2fa.acme.example")
 }
 
@@ -102,22 +101,22 @@ func mailPeople(r *reader, portal string) {
 	r.addToPortal(mail.Table(mail.SMTPS))
 	r.replace("--portal-config portal.toml", "--portal-config etc/strongroom/portal.toml", "https://2fa.acme.example/notices", portal+"/notices")
 	r.write("staff.csv", "account\nann\n")
-	r.follow("mail.md", "Mail invitations", 0, "1 of 1 mailed now")
+	r.follow("block:mail-invitations", "1 of 1 mailed now")
 	r.expect(mail.Got(1, "ann@mail.example", "").Link(), portal+"/invitation#")
 
-	r.follow("mail.md", "Warn owners", 0)
+	r.follow("block:mail-warnings")
 	r.editConfig("portal", "# webhook_secret_file = ", `webhook_secret_file = "../../portal-webhook.secret"`)
 	r.startService("portal")
 	r.signIn("ben")
 	mail.Got(1, "ben@mail.example", "")
 
 	// No node was stolen here. TestClusterHealsAfterANodeWasStolen reads the mails.
-	r.follow("report.md", "After a theft", 0, "no active account has a credential that was on a stolen node")
+	r.follow("block:invite-exposed", "no active account has a credential that was on a stolen node")
 }
 
 func addOpenIDConnect(r *reader, portal string) {
 	r.write("etc/strongroom/wiki.secret", rig.Secret)
-	r.addToPortal(blocks(r.t, "oidc.md#Set it up", "toml")[0] + fmt.Sprintf(`path = %q
+	r.addToPortal(codeblock.Text(r.t, "block:oidc-settings") + fmt.Sprintf(`path = %q
 [[oidc.clients]]
 id = "vpn"
 redirect_uris = ["https://wiki.acme.example/callback"]
@@ -125,7 +124,7 @@ secret_file = "wiki.secret"
 ask_password = true
 `, swtpm.New(r.t).Path))
 	r.replace("/usr/share/strongroom/", strings.TrimSpace(rig.Shell(r.t, packageUnits, "pwd"))+"/")
-	r.follow("oidc.md", "Set it up", 0)
+	r.follow("block:oidc-key")
 	r.shell("cat etc/systemd/system/strongroom-connect@portal.service.d/*.conf")
 	r.run(curl+portal+"/.well-known/openid-configuration", `"issuer":"`+portal+`"`)
 	r.run(curl+portal+"/oidc/keys", `"kid"`)
@@ -136,12 +135,12 @@ func explainRules(r *reader) {
 	r.run("strongroom policy set acme --file rules.toml")
 	r.signIn("ann")
 	r.replace("connect explain", "connect explain --config etc/strongroom/portal.toml")
-	r.follow("rules.md", "Why does somebody get in, or not?", 0, "gets_in yes", "away yes")
+	r.follow("block:rules-explain", "gets_in yes", "away yes")
 }
 
 func startGradually(r *reader) {
 	r.run("strongroom policy set acme managed=true fold_names=true")
-	commands := rig.Commands(r.t, "gradual-start.md", "Begin without a company's file")[0]
+	commands := codeblock.Commands(r.t, "block:grace-period")
 	r.run(strings.Join(commands, "; ")) // they share a variable
 	r.run("strongroom policy get acme", "enrol_until", "q3Zr8xKd")
 }

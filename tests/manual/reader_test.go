@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -136,21 +137,24 @@ func (r *reader) admit(role, tenant string) (credentials string) {
 	return key.Dir
 }
 
-// follow runs a block of commands below a heading, counted from 0. They have to print the wanted texts.
-func (r *reader) follow(page, heading string, block int, wanted ...string) {
+// follow runs the commands of a named block. They have to print the wanted texts.
+func (r *reader) follow(block string, wanted ...string) {
 	r.t.Helper()
 	var said string
-	for _, line := range rig.Commands(r.t, page, heading)[block] {
+	for _, line := range codeblock.Commands(r.t, block) {
 		said += r.run(line)
 	}
 	r.expect(said, wanted...)
 }
 
-// expect treats all white space alike.
+// expect checks that a text contains each wanted text, or the output that a named block shows.
+// It treats all white space alike.
 func (r *reader) expect(text string, wanted ...string) {
 	r.t.Helper()
 	for _, want := range wanted {
-		if !strings.Contains(strings.Join(strings.Fields(text), " "), want) {
+		if codeblock.IsName(want) {
+			codeblock.CheckOutput(r.t, want, text)
+		} else if !strings.Contains(strings.Join(strings.Fields(text), " "), want) {
 			r.t.Errorf("no %q in:\n%s", want, text)
 		}
 	}

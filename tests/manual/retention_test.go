@@ -5,13 +5,12 @@ package manual
 import (
 	"time"
 
-	"strongroom.internal/tests/rig"
+	"strongroom.internal/tests/codeblock"
 )
 
 // setUpKeepers deletes nothing, because no entry of a new cluster is old enough.
 // TestRetentionOutlivesNewYearNewNodesAndARestore does.
 func setUpKeepers(operator *reader) {
-	const page, setUp = "retention.md", "Set up two keepers"
 	basement, branch := operator, newReader(operator.t, operator.rack)
 	branch.replace("basement", "branch")
 	operator.signIn("ann")
@@ -20,23 +19,23 @@ func setUpKeepers(operator *reader) {
 	for _, r := range []*reader{basement, branch} {
 		r.shell("mkdir -p var/backups/strongroom-log") // as the package does
 		r.run("strongroom audit policy >log.policy")
-		r.write("client.toml", edit(r.t, rig.Block(r.t, page, "toml"), r.nodesSetting()+"\n"))
-		r.follow(page, setUp, 0)
-		r.follow(page, setUp, 1)
+		r.write("client.toml", edit(r.t, codeblock.Text(r.t, "block:keeper-client"), r.nodesSetting()+"\n"))
+		r.follow("block:keeper-keys")
+		r.follow("block:keeper-admit")
 	}
 	operator.write("branch-keeper.pub", branch.read("branch-keeper.pub"))
-	operator.follow(page, setUp, 2, "keeper: branch, key")
-	basement.follow(page, setUp, 3, "signed_trees")
-	branch.follow(page, setUp, 3, "signed_trees")
+	operator.follow("block:retention-start", "keeper: branch, key")
+	basement.follow("block:keeper-start", "signed_trees")
+	branch.follow("block:keeper-start", "signed_trees")
 	operator.run("strongroom log get", "deletion on", "VERIFIED")
 
-	operator.follow(page, "Report on a deleted period", 0)
+	operator.follow("block:retention-report")
 	operator.expect(operator.read("q1.html"), ">ann<")
-	operator.follow(page, "Stop the deletion", 0)
+	operator.follow("block:retention-stop")
 	operator.run("strongroom log get", "deletion stopped")
 
 	operator.replace("old.tar --policy log.policy", "old.tar --policy log.policy; echo exit code $?")
-	operator.follow(page, "Delete once, by hand", 0, "nothing would be freed", "exit code 4")
+	operator.follow("block:retention-prune", "nothing would be freed", "exit code 4")
 	operator.run("strongroom log get", "deletion off")
 }
 
@@ -44,10 +43,10 @@ func setUpKeepers(operator *reader) {
 func signForArchive(r *reader) {
 	r.run("strongroom audit keeper-key $folder/keeper.key >basement-keeper.pub")
 	r.run("strongroom audit keeper-key branch.key >branch-keeper.pub")
-	r.follow("retention.md", "Set up two keepers", 2)
+	r.follow("block:retention-start")
 
 	r.replace("$COPY", "--db service=audit") // as keeper.env does
-	r.follow("retention.md", "Set up two keepers", 3, "signed_trees")
+	r.follow("block:keeper-start", "signed_trees")
 	r.run("PGSERVICEFILE=archive-db.conf strongroom audit archive --db service=audit --policy log.policy --record vault")
 	r.run("strongroom log set-retention 0")
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"strongroom.internal/hsm/hsmtest/swtpm"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -17,13 +18,13 @@ func TestInteropSystemdSealsThePIN(t *testing.T) {
 	dir, device := t.TempDir(), " --tpm2-device=swtpm:path="+swtpm.New(t).Path
 	here := strings.NewReplacer(" /etc/", " etc/", "systemd-creds encrypt", "systemd-creds encrypt"+device)
 	rig.Shell(t, dir, "mkdir -p etc/strongroom; printf "+pin+" >etc/strongroom/pin")
-	for _, line := range rig.Commands(t, "hardening.md", "Without signed images")[0] {
+	for _, line := range codeblock.Commands(t, "block:seal-pin") {
 		if !strings.HasPrefix(line, "systemctl ") {
 			rig.Shell(t, dir, here.Replace(line))
 		}
 	}
-	_, setting, _ := strings.Cut(rig.Page(t, "hardening.md"), "`LoadCredentialEncrypted=")
-	setting, _, _ = strings.Cut(setting, "`")
+	_, setting, _ := strings.Cut(codeblock.Text(t, "block:sealed-pin-unit"), "LoadCredentialEncrypted=")
+	setting, _, _ = strings.Cut(setting, "\n")
 	name, file, _ := strings.Cut(setting, ":/")
 	rig.Shell(t, dir, "systemd-creds decrypt"+device+" --name="+name+" "+file+" unsealed")
 	if got := rig.Shell(t, dir, "cat unsealed"); got != pin {

@@ -5,6 +5,8 @@ package manual
 import (
 	"strings"
 	"testing"
+
+	"strongroom.internal/tests/codeblock"
 )
 
 // meetStandards follows the page about standards on the cluster of the first steps, and checks what its commands change.
@@ -16,11 +18,10 @@ func meetStandards(t *testing.T, run func(...string) string) {
 			t.Errorf("%s doesn't say %q:\n%s", command, want, said)
 		}
 	}
-	steps := blocks(t, "standards.md#Set up a tenant for AAL2", "sh")
-	run(steps[0])
+	run(codeblock.Text(t, "block:aal2-policy"))
 	says("strongroom recovery start erik", "policy")
 	says("strongroom account invite fred --expires-at 10m --output json", "expires_at")
 	says("echo 000000 | strongroom account verify erik", "wrong")
-	run(steps[1])
+	run(codeblock.Text(t, "block:aal2-require-passkey"))
 	says("echo 000000 | strongroom account verify erik", "requires a passkey")
 }

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"strongroom.internal/cluster/clustertest/passkeytest"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -60,10 +61,8 @@ func TestTutorialLeadsFromTheDirectoryToTheVPN(t *testing.T) {
 
 // followTutorial runs the page's commands, and counts them.
 func (c *company) followTutorial(t *testing.T) int {
-	var commands []string
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(rig.Page(t, "tutorial.md"), -1) {
-		commands = append(commands, strings.Split(block[1], "\n")...)
-	}
+	commands := codeblock.Commands(t, "block:tutorial-describe", "block:tutorial-propose", "block:tutorial-start",
+		"block:tutorial-secrets", "block:tutorial-officers")
 	dialogues, said := [][]rig.Exchange{append(passwords, signing), nil, {signing}}, "" // of the three runs of apply
 	for _, line := range commands {
 		switch {
@@ -96,7 +95,7 @@ func (c *company) followTutorial(t *testing.T) int {
 
 // fillInExample puts this company's addresses into the file that the tutorial shows.
 func (c *company) fillInExample(t *testing.T) {
-	c.run(t, "cat company.toml", 0, rig.Block(t, "tutorial.md", "toml"))
+	c.run(t, "cat company.toml", 0, codeblock.Text(t, "block:tutorial-company"))
 	c.editFile(t, "https://2fa.acme.example", c.portalURL, "https://desk.2fa.acme.example", c.deskURL,
 		"192.0.2.10:1812", c.radiusAddress, "192.0.2.20", "127.0.0.1", "siem.acme.example:6514", c.startSIEM(t),
 		"active-directory", c.directory.Kind, "ldaps://dc1.acme.example", c.directory.LDAPS, "smtp://mail.acme.example", c.mail.StartTLS,

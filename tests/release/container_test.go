@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -65,7 +66,7 @@ const asInDevRecipe = `.root.readonly = true | .process.terminal = false | .proc
 
 func testDevInContainer(t *testing.T) {
 	dir := t.TempDir()
-	_, recipe, _ := strings.Cut(rig.Page(t, "dev.md"), "localhost/strongroom:VERSION ")
+	_, recipe, _ := strings.Cut(codeblock.Text(t, "block:dev-container"), "localhost/strongroom:VERSION ")
 	recipe, _, _ = strings.Cut(recipe, "\n")
 	rig.Shell(t, dir, fmt.Sprintf(`skopeo copy --quiet oci-archive:%q oci:layout:image
 		umoci unpack --image layout:image bundle

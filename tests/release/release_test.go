@@ -16,6 +16,7 @@ import (
 	"time"
 
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -122,10 +123,10 @@ func compileLogin(t *testing.T, compiler string) {
 
 func nodesLine(r *rig.Rack) string { return fmt.Sprintf("nodes = [%q]\n", r.Chassis[0].APIAddr()) }
 
-// printedCommands returns the commands below a heading of the manual's page.
-func printedCommands(t *testing.T, heading string) string {
+// printedCommands returns the commands of a named block.
+func printedCommands(t *testing.T, block string) string {
 	t.Helper()
-	return strings.Join(rig.Commands(t, "downloads.md", heading)[0], "\n")
+	return strings.Join(codeblock.Commands(t, block), "\n")
 }
 
 func readFile(t *testing.T, path string) string {

@@ -13,7 +13,7 @@ import (
 const goodSignature = `Good "strongroom-release" signature`
 
 func TestManualsCommandsVerifyTheRelease(t *testing.T) {
-	said := rig.Shell(t, inBin(t, "release"), printedCommands(t, "Check the signature"))
+	said := rig.Shell(t, inBin(t, "release"), printedCommands(t, "block:check-signature"))
 	if !strings.Contains(said, goodSignature) {
 		t.Errorf("the commands say:\n%s", said)
 	}
@@ -29,7 +29,7 @@ func TestManualsCommandsVerifyTheRelease(t *testing.T) {
 }
 
 func TestManualsCommandsRefuseAChangedRelease(t *testing.T) {
-	dir, commands := t.TempDir(), printedCommands(t, "Check the signature")
+	dir, commands := t.TempDir(), printedCommands(t, "block:check-signature")
 	said := rig.Shell(t, dir, fmt.Sprintf(`ssh-keygen -q -t ed25519 -N '' -f team; mkdir out; echo program >out/file
 		RELEASE_KEY=team %q out; ls out; cut -d ' ' -f 2 team.pub | grep -Ff - out/allowed_signers`, inBin(t, "../appliance/package/sign")))
 	if strings.Contains(said, "TRIAL") {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/codeblock"
 )
 
 // Desk is where an operator works through the manual: a folder with the files that its commands name, and a terminal.
@@ -73,26 +74,13 @@ func (d *Desk) link(name, to string) {
 	Check(d.t, os.Symlink(to, d.Path(name)))
 }
 
-// Follow runs all commands below a heading of a file in appliance/docs, line by line, and returns what they said. Each has
-// to succeed. between are the things that the text says between the code blocks: the first one comes before the first
-// block. Nil: nothing is to be done there.
-func (d *Desk) Follow(file, heading string, between ...func()) string {
+// Follow runs the commands of named blocks, line by line, and returns what they printed. Each has to succeed.
+// A command that waits for a later one, such as a pairing, must be in the same call.
+func (d *Desk) Follow(blocks ...string) string {
 	d.t.Helper()
-	blocks := Commands(d.t, file, heading)
-	if len(between) > len(blocks)+1 {
-		d.t.Fatalf("%s has %d blocks of commands below %q, and the test does %d things between them", file, len(blocks),
-			heading, len(between))
-	}
 	d.said.Reset()
-	for i := range max(len(blocks), len(between)) {
-		if i < len(between) && between[i] != nil {
-			between[i]()
-		}
-		if i < len(blocks) {
-			for _, line := range blocks[i] {
-				d.do(line)
-			}
-		}
+	for _, line := range codeblock.Commands(d.t, blocks...) {
+		d.do(line)
 	}
 	d.awaitWaitingCommands()
 	return d.said.String()
@@ -118,9 +106,6 @@ func Page(t testing.TB, name string) string {
 		root = filepath.Dir(root)
 	}
 	var found []string
-	if strings.HasPrefix(name, "../") { // a page outside the manual
-		found = append(found, filepath.Join(root, "appliance", "docs", name))
-	}
 	Check(t, filepath.WalkDir(filepath.Join(root, "appliance", "docs"), func(path string, _ fs.DirEntry, err error) error {
 		if filepath.Base(path) == name {
 			found = append(found, path)
@@ -133,41 +118,6 @@ func Page(t testing.TB, name string) string {
 	text, err := os.ReadFile(found[0])
 	Check(t, err)
 	return string(text)
-}
-
-// Commands returns the lines of each block of commands below a heading of a page in appliance/docs.
-func Commands(t testing.TB, page, heading string) [][]string {
-	t.Helper()
-	text := Page(t, page)
-	blocks := commands(text, heading)
-	if len(blocks) == 0 {
-		t.Fatalf("%s has no commands below %q", page, heading)
-	}
-	return blocks
-}
-
-// commands are the lines of the code blocks in a chapter, up to the next heading that isn't below its own.
-func commands(text, heading string) (blocks [][]string) {
-	level, inside := 0, false // of the heading; in a block
-	for line := range strings.Lines(text) {
-		line = strings.TrimSpace(line)
-		marks := len(line) - len(strings.TrimLeft(line, "#"))
-		switch {
-		case strings.HasPrefix(line, "```"):
-			if inside = line == "```sh"; inside && level > 0 {
-				blocks = append(blocks, nil)
-			}
-		case inside && level > 0:
-			if line, _, _ = strings.Cut(line, " #"); line != "" && marks == 0 {
-				blocks[len(blocks)-1] = append(blocks[len(blocks)-1], strings.TrimSpace(line))
-			}
-		case !inside && marks > 0 && strings.TrimSpace(line[marks:]) == heading:
-			level = marks
-		case !inside && marks > 0 && marks <= level:
-			return blocks
-		}
-	}
-	return blocks
 }
 
 var (

@@ -144,17 +144,6 @@ func (x *Tenant) Connect(name, settings string) string {
 	return Start(x.t, "strongroom", "connect", name, "--config", config).Await(`address="?([0-9.:]+)"?\n`)
 }
 
-// Block is the last block of code in a language on a page of appliance/docs.
-func Block(t testing.TB, page, language string) string {
-	t.Helper()
-	text := Page(t, page)
-	all := regexp.MustCompile("(?ms)^```"+language+"\n(.*?)^```").FindAllStringSubmatch(text, -1)
-	if all == nil {
-		t.Fatalf("%s has no block of %s", page, language)
-	}
-	return all[len(all)-1][1]
-}
-
 // FreeAddress is a loopback address on which nobody listens.
 func FreeAddress(t testing.TB) string {
 	t.Helper()

@@ -29,6 +29,7 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -107,7 +108,8 @@ func startSite(t *testing.T, rack *rig.Rack, module *rig.PortalModule) *site {
 	directory.AddGroup("Staff", "Admins")
 	s.people = enrolPeople(tenant, directory, logins)
 
-	clients := s.readRecipe("Vault", "toml") + s.readRecipe("oauth2-proxy", "toml") + s.readRecipe("Command lines and apps", "toml")
+	clients := s.readRecipe("block:vault-client") + s.readRecipe("block:oauth2-proxy-client") +
+		s.readRecipe("block:kubectl-client")
 	portal := tenant.Portal(fmt.Sprintf("url = %q\nproxies = [\"127.0.0.1\"]\n", s.url) + directory.Table() + module.Table + clients + `token_algorithm = "ES256"`)
 	portal.Shows("/metrics", `strongroom_connector_ready{check="module",connector="portal"} 1`)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: portal.Address()})
@@ -118,11 +120,9 @@ func startSite(t *testing.T, rack *rig.Rack, module *rig.PortalModule) *site {
 	return s
 }
 
-// readRecipe returns the block of code in a language below a heading of sso.md, with the test's own addresses and secrets.
-func (s *site) readRecipe(heading, language string) string {
-	_, section, _ := strings.Cut(rig.Page(s.t, "sso.md"), "\n## "+heading+"\n")
-	_, block, _ := strings.Cut(section, "```"+language+"\n")
-	block, _, _ = strings.Cut(block, "```")
+// readRecipe returns a named block, with the test's own addresses and secrets.
+func (s *site) readRecipe(name string) string {
+	block := codeblock.Text(s.t, name)
 	for origin := range s.addresses {
 		block = strings.ReplaceAll(block, origin, "http://localhost:"+s.portOf(origin))
 	}
@@ -236,7 +236,7 @@ func (s *site) startVault() application {
 	dir, server := s.t.TempDir(), "VAULT_ADDR=http://"+s.addresses[vaultOrigin]
 	rig.Start(s.t, "env", "HOME="+dir, "vault", "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root",
 		"-dev-listen-address="+s.addresses[vaultOrigin]).Await("Development mode should NOT")
-	rig.Shell(s.t, dir, "export VAULT_TOKEN=root HOME="+dir+" "+server+"\n"+s.readRecipe("Vault", "sh"))
+	rig.Shell(s.t, dir, "export VAULT_TOKEN=root HOME="+dir+" "+server+"\n"+s.readRecipe("block:vault-setup"))
 	return application{clientID: "vault", signIn: func(t *testing.T, v *visit, p person) {
 		login := rig.Start(t, "env", "HOME="+dir, server, "vault", "login", "-no-store", "-method=oidc", "skip_browser=true",
 			"listenaddress=127.0.0.1", "port="+s.portOf(vaultCLIOrigin))
@@ -255,7 +255,7 @@ func (s *site) startVault() application {
 }
 
 func (s *site) startProxy() application {
-	config := rig.Write(s.t, filepath.Join(s.t.TempDir(), "proxy.cfg"), s.readRecipe("oauth2-proxy", "ini"))
+	config := rig.Write(s.t, filepath.Join(s.t.TempDir(), "proxy.cfg"), s.readRecipe("block:oauth2-proxy-settings"))
 	rig.Start(s.t, "oauth2-proxy", "--config", config, "--http-address", s.addresses[proxyOrigin])
 	rig.AwaitPort(s.t, s.addresses[proxyOrigin])
 	return application{clientID: "proxy", signIn: func(t *testing.T, v *visit, p person) {

@@ -1,31 +1,27 @@
 package cli
 
 import (
-	"os"
 	"strings"
 	"testing"
 
 	"strongroom.internal/appliance/internal/admin/bulk"
 	"strongroom.internal/hsm/otp/tokenfile"
+	"strongroom.internal/tests/codeblock"
 )
 
 // TestDocumentedImports reads every example of the manual's pages on imports: its language is the format.
 func TestDocumentedImports(t *testing.T) {
-	raw, err := os.ReadFile("../../docs/administer/import.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	formats, err := os.ReadFile("../../docs/administer/import-formats.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	raw = append(raw, formats...)
 	seen := make(map[string]int)
-	for _, block := range strings.Split(string(raw), "\n```")[1:] {
-		name, example, _ := strings.Cut(block, "\n")
-		if name == "" || name == "sh" { // the end of one, or commands
-			continue
-		}
+	for _, blockName := range []string{
+		"block:format-accounts", "block:format-phones", "block:format-otpauth", "block:format-migration",
+		"block:format-pskc", "block:format-csv", "block:format-privacyidea",
+		"block:format-privacyidea-unassigned", "block:format-privacyidea-v2", "block:format-linotp",
+		"block:format-yubico", "block:format-entra", "block:format-authelia", "block:format-keycloak",
+		"block:format-users-oath", "block:format-google-authenticator", "block:format-freeipa",
+		"block:format-duo",
+	} {
+		block := codeblock.Find(t, blockName)
+		name, example := block.Language, strings.TrimSuffix(block.Text, "\n")
 		seen[name]++
 		if name == "phones" {
 			rows, err := bulk.ReadPhones(strings.NewReader(example), bulk.PhoneOptions{})

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"strongroom.internal/appliance/internal/base/term"
+	"strongroom.internal/tests/codeblock"
 )
 
 // TestHelp goes through all commands: each begins with a verb and has an example that its flags and arguments allow.
@@ -58,13 +59,11 @@ func TestDocumentedCommands(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		language := ""
-		for line := range strings.Lines(string(text)) {
-			if rest, fence := strings.CutPrefix(line, "```"); fence {
-				language = strings.TrimSpace(rest)
-			} else if language == "sh" || language == "" && strings.HasPrefix(line, "    ") {
-				line, _, _ = strings.Cut(line, " #")
-				checkCommands(t, line)
+		for _, block := range codeblock.Parse(name, string(text)) {
+			if block.Language == "sh" || block.Language == "console" {
+				for _, line := range block.Commands() {
+					checkCommands(t, line)
+				}
 			}
 		}
 		for _, inline := range regexp.MustCompile("`strongroom ([^`]*)`").FindAllStringSubmatch(string(text), -1) {

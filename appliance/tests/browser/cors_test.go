@@ -14,6 +14,7 @@ import (
 
 	"strongroom.internal/appliance/tests/internal/chromium"
 	"strongroom.internal/appliance/tests/internal/site"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -29,7 +30,7 @@ func TestInteropOIDCClientTSSignsInAndOut(t *testing.T) {
 	here := strings.NewReplacer("https://2fa.acme.example", s.PortalURL, "https://board.acme.example", own)
 	rig.Write(t, dir+"/index.html", `<!doctype html><h1 id="board">Board</h1>
 		<script src="node_modules/oidc-client-ts/dist/browser/oidc-client-ts.js"></script>
-		<script>const { UserManager } = oidc; `+here.Replace(rig.Block(t, "sso.md", "js"))+`</script>`)
+		<script>const { UserManager } = oidc; `+here.Replace(codeblock.Text(t, "block:spa-script"))+`</script>`)
 	app, _ := s.EnrolApp(s.Invite("ann"))
 
 	browser := chromium.Start(t, "en")

@@ -22,6 +22,7 @@ import (
 	"strongroom.internal/appliance/tests/internal/chromium"
 	"strongroom.internal/appliance/tests/internal/site"
 	"strongroom.internal/cluster/clustertest/passkeytest"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/rig"
 )
 
@@ -46,7 +47,6 @@ const (
 	vaultOrigin, vaultCLIOrigin = "https://vault.acme.example", "http://localhost:8250"
 	proxyOrigin, upstreamOrigin = "https://app.acme.example", "http://127.0.0.1:8080"
 	giteaOrigin, apacheOrigin   = "https://git.acme.example", "https://intranet.acme.example"
-	maxRecipeLines              = 20
 )
 
 func TestInteropRecipesSignInToRealApplications(t *testing.T) {
@@ -136,24 +136,10 @@ func addPasskey(w chromium.Window, key *passkeytest.Key) {
 	}))
 }
 
-var codeBlockPattern = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```")
-
-// readBlock returns the block of code in a language below a heading of sso.md.
-func (r *recipes) readBlock(heading, language string) (block string) {
+// readBlock returns a named block, with the test's own addresses and secrets.
+func (r *recipes) readBlock(name string) string {
 	r.t.Helper()
-	page := rig.Page(r.t, "sso.md")
-	_, section, _ := strings.Cut(page, "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	lines := 0
-	for _, found := range codeBlockPattern.FindAllStringSubmatch(section, -1) {
-		lines += strings.Count(found[2], "\n")
-		if found[1] == language {
-			block = found[2]
-		}
-	}
-	if block == "" || lines > maxRecipeLines {
-		r.t.Fatalf("the recipe for %s has %d lines, or no block of %s", heading, lines, language)
-	}
+	block := codeblock.Text(r.t, name)
 	for origin := range r.addresses {
 		block = strings.ReplaceAll(block, origin, r.urlOf(origin))
 	}
@@ -169,8 +155,10 @@ func (r *recipes) portOf(origin string) string {
 }
 
 func (r *recipes) readClientTables(*rig.Directory) (tables string) {
-	for _, heading := range []string{"Vault", "oauth2-proxy", "Gitea", "Apache"} {
-		tables += r.readBlock(heading, "toml")
+	for _, name := range []string{
+		"block:vault-client", "block:oauth2-proxy-client", "block:gitea-client", "block:apache-client",
+	} {
+		tables += r.readBlock(name)
 	}
 	return regexp.MustCompile(`"\w+\.secret"`).ReplaceAllString(tables, `"secret"`)
 }
@@ -188,7 +176,7 @@ func (r *recipes) startVault() application {
 	r.t.Setenv("VAULT_ADDR", "http://"+r.addresses[vaultOrigin])
 	rig.Start(r.t, "env", "HOME="+dir, "vault", "server", "-dev", "-dev-no-store-token", "-dev-root-token-id=root",
 		"-dev-listen-address="+r.addresses[vaultOrigin]).Await("Development mode should NOT")
-	rig.Shell(r.t, dir, "export VAULT_TOKEN=root\n"+r.readBlock("Vault", "sh"))
+	rig.Shell(r.t, dir, "export VAULT_TOKEN=root\n"+r.readBlock("block:vault-setup"))
 	var login *rig.Program
 	return application{
 		name: "Vault", refusal: "Vault login failed",
@@ -210,7 +198,7 @@ func (r *recipes) startProxy() application {
 	})}
 	go func() { _ = upstream.ListenAndServe() }()
 	r.t.Cleanup(func() { _ = upstream.Close() })
-	config := rig.Write(r.t, filepath.Join(r.t.TempDir(), "proxy.cfg"), r.readBlock("oauth2-proxy", "ini"))
+	config := rig.Write(r.t, filepath.Join(r.t.TempDir(), "proxy.cfg"), r.readBlock("block:oauth2-proxy-settings"))
 	rig.Start(r.t, "oauth2-proxy", "--config", config, "--http-address", r.addresses[proxyOrigin])
 	rig.AwaitPort(r.t, r.addresses[proxyOrigin])
 	return application{
@@ -239,8 +227,8 @@ ENABLED = false
 func (r *recipes) startGitea() application {
 	dir, home := r.makeOpenFolder(), r.urlOf(giteaOrigin)
 	rig.Check(r.t, os.MkdirAll(dir+"/custom/conf", 0o700))
-	rig.Write(r.t, dir+"/custom/conf/app.ini", fmt.Sprintf(giteaSettings, r.portOf(giteaOrigin), home)+r.readBlock("Gitea", "ini"))
-	rig.Write(r.t, dir+"/recipe", "gitea migrate\n"+r.readBlock("Gitea", "sh"))
+	rig.Write(r.t, dir+"/custom/conf/app.ini", fmt.Sprintf(giteaSettings, r.portOf(giteaOrigin), home)+r.readBlock("block:gitea-settings"))
+	rig.Write(r.t, dir+"/recipe", "gitea migrate\n"+r.readBlock("block:gitea-setup"))
 	asNobody := fmt.Sprintf("setpriv --reuid=nobody --regid=nogroup --clear-groups env USER=nobody HOME=%s GITEA_WORK_DIR=%[1]s ", dir)
 	rig.Shell(r.t, dir, "chown -R nobody .; "+asNobody+"bash -e recipe")
 	rig.Start(r.t, "sh", "-c", "cd "+dir+" && exec "+asNobody+"gitea web").Await("Starting new Web server")
@@ -263,7 +251,7 @@ func (r *recipes) startApache() application {
 Header set X-Person "%{OIDC_CLAIM_preferred_username}e is in %{OIDC_CLAIM_groups}e"
 Header set X-Access-Token "%{OIDC_access_token}e"
 `
-	rig.Write(r.t, dir+"/conf", conf+r.readBlock("Apache", "apache"))
+	rig.Write(r.t, dir+"/conf", conf+r.readBlock("block:apache-settings"))
 	rig.Shell(r.t, dir, `echo "The menu of the week" >menu; chmod -R a+rX .`)
 	rig.Start(r.t, "setsid", "/usr/sbin/apache2", "-d", dir, "-f", "conf", "-DFOREGROUND") // it ends its whole process group
 	rig.AwaitPort(r.t, r.addresses[apacheOrigin])

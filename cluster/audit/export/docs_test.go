@@ -9,21 +9,14 @@ import (
 
 	"strongroom.internal/cluster/audit/audittest"
 	"strongroom.internal/cluster/audit/export"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/need"
 )
 
 // The program in appliance/docs/audit/audit-tools.md shares nothing with this module. It has to accept what we accept, and refuse the same.
 func TestPythonOfTheDocs(t *testing.T) {
 	need.Installed(t, "python3", "openssl")
-	page, err := os.ReadFile("../../../appliance/docs/audit/audit-tools.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, script, ok := strings.Cut(string(page), "```python\n")
-	script, _, ok2 := strings.Cut(script, "```\n")
-	if !ok || !ok2 {
-		t.Fatal("appliance/docs/audit/audit-tools.md has no program in Python")
-	}
+	script := codeblock.Text(t, "block:audit-python")
 	dir := t.TempDir()
 	in := func(name string) string { return filepath.Join(dir, name) }
 	l := makeLog(t, audittest.Config{Trees: []int64{700, 300}})

@@ -56,17 +56,19 @@ func renderPage(name string, source []byte) (*page, error) {
 		} else if block.Kind() == tableast.KindTable && p.isReference() {
 			p.addReferenceTable(block, source)
 		} else {
-			p.lastSection().text += extractText(block, source) + " "
+			p.lastSection().text += alertInText.ReplaceAllString(extractText(block, source), "") + " "
 		}
 		p.rewriteLinks(block)
 	}
 	var body strings.Builder
 	err := markdown.Renderer().Render(&body, source, document)
-	p.Body = template.HTML(focusableBlocks.Replace(body.String()))
+	p.Body = template.HTML(focusableBlocks.Replace(renderAlerts(body.String())))
 	return p, err
 }
 
 func (p *page) lastSection() *section { return p.Sections[len(p.Sections)-1] }
+
+func (p *page) isChangelog() bool { return p.Path == "CHANGELOG.html" }
 
 func (p *page) isReference() bool { return path.Dir(p.Path) == "reference" }
 

@@ -136,3 +136,35 @@ func TestSiteRefusesFaultySources(t *testing.T) {
 		}
 	}
 }
+
+func TestPageShowsAlertsAndHidesBlockNames(t *testing.T) {
+	for source, want := range map[string]string{
+		"> [!WARNING]\n> No.":    `<blockquote class="alert warning" role="note"><p>Warning</p><p>No.</p></blockquote>`,
+		"> [!NOTE]\n>\n> Go.":    `<blockquote class="alert note" role="note"><p>Note</p><p>Go.</p></blockquote>`,
+		"> Quoted.":              `<blockquote><p>Quoted.</p></blockquote>`,
+		"```sh block:a\nls\n```": `<pre tabindex="0"><code class="language-sh">ls</code></pre>`,
+	} {
+		p, err := renderPage("a.md", []byte("# A\n"+source+"\n"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, got, _ := strings.Cut(strings.ReplaceAll(string(p.Body), "\n", ""), "</h1>"); got != want {
+			t.Errorf("%q becomes %s, want %s", source, got, want)
+		}
+		if text := p.lastSection().text; strings.ContainsAny(text, "!:") {
+			t.Errorf("the search shows markup: %s", text)
+		}
+	}
+}
+
+func TestChangelogIsOutsideContentsAndSearch(t *testing.T) {
+	files := mustBuild(t, newSource(map[string]string{"manual.md": "# Manual\n", "CHANGELOG.md": "# Changes\n"}))
+	if files["CHANGELOG.html"] == nil {
+		t.Error("the changelog isn't rendered")
+	}
+	for _, name := range []string{frontPath, "static/index.js"} {
+		if bytes.Contains(files[name], []byte("CHANGELOG")) {
+			t.Errorf("%s lists the changelog", name)
+		}
+	}
+}

@@ -4,23 +4,25 @@
 //
 // Messages name a page without its folder, and often one of its headings. So a pointer has the page's file name, and
 // links to each of its headings. A symbolic link wouldn't do: the page's relative links would lead nowhere.
+// Pages and headings that have moved get pointers too, from the table of redirects.
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"strongroom.internal/appliance/package/internal/anchor"
+	"strongroom.internal/appliance/package/internal/redirect"
 )
 
 var (
-	codeBlock = regexp.MustCompile("(?ms)^```.*?^```")
+	codeBlock = regexp.MustCompile("(?ms)^ *```.*?^ *```")
 	heading   = regexp.MustCompile(`(?m)^#+ (.*)$`)
 )
 
@@ -36,30 +38,67 @@ func main() {
 }
 
 func writePointers(folder string) error {
-	manual := os.DirFS(folder)
-	pages, _ := fs.Glob(manual, "*/*.md") // the pattern is right
-	for _, page := range pages {
-		text, err := fs.ReadFile(manual, page)
-		if err != nil {
-			return err
-		}
-		name := path.Base(page)
-		if _, err := fs.Stat(manual, name); !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("another page has the name of %s: rename one of them", page)
-		}
-		if err := os.WriteFile(filepath.Join(folder, name), formatPointer(page, text), 0o644); err != nil {
+	pointers, err := buildPointers(os.DirFS(folder))
+	if err != nil {
+		return err
+	}
+
+	for name, sections := range pointers {
+		if err := os.WriteFile(filepath.Join(folder, name), []byte(strings.Join(sections, "\n")), 0o644); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// formatPointer repeats the headings of a page, each with a link to the original.
-func formatPointer(page string, text []byte) []byte {
-	var sections []string
+// buildPointers returns the sections of each pointer, by its file name.
+func buildPointers(manual fs.FS) (map[string][]string, error) {
+	pointers := map[string][]string{}
+	pages, _ := fs.Glob(manual, "*/*.md") // the pattern is right
+	for _, page := range pages {
+		text, err := fs.ReadFile(manual, page)
+		if err != nil {
+			return nil, err
+		}
+		name := path.Base(page)
+		if hasFile(manual, name) || pointers[name] != nil {
+			return nil, fmt.Errorf("another page has the name of %s: rename one of them", page)
+		}
+		pointers[name] = linkHeadings(page, text)
+	}
+
+	redirects, err := redirect.ReadAll(manual)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range redirects {
+		switch {
+		case hasFile(manual, r.OldPage):
+			return nil, fmt.Errorf("a pointer would replace the page %s: delete its redirect", r.OldPage)
+		case r.OldHeading == "":
+			title := formatSection("# "+r.OldPage, r.Page, r.Fragment)
+			pointers[r.OldPage] = slices.Insert(pointers[r.OldPage], 0, title)
+		default:
+			pointers[r.OldPage] = append(pointers[r.OldPage], formatSection("## "+r.OldHeading, r.Page, r.Fragment))
+		}
+	}
+	return pointers, nil
+}
+
+func hasFile(manual fs.FS, name string) bool {
+	_, err := fs.Stat(manual, name)
+	return err == nil
+}
+
+// linkHeadings repeats the headings of a page, each with a link to the original.
+func linkHeadings(page string, text []byte) (sections []string) {
 	anchors := anchor.Set{}
 	for _, found := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(string(text), ""), -1) {
-		sections = append(sections, fmt.Sprintf("%s\nSee [%s](%[2]s#%s).\n", found[0], page, anchors.Add(found[1])))
+		sections = append(sections, formatSection(found[0], page, "#"+anchors.Add(found[1])))
 	}
-	return []byte(strings.Join(sections, "\n"))
+	return sections
+}
+
+func formatSection(headingLine, page, fragment string) string {
+	return fmt.Sprintf("%s\nSee [%s](%[2]s%s).\n", headingLine, page, fragment)
 }

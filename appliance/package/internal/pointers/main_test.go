@@ -53,3 +53,42 @@ func TestPointerReplacesNoFile(t *testing.T) {
 		}
 	}
 }
+
+func newManualWithRedirects(rows string) fstest.MapFS {
+	return fstest.MapFS{
+		"manual.md":       {Data: []byte("# Manual\n")},
+		"a/new.md":        {Data: []byte("# New\n")},
+		"redirects/a.txt": {Data: []byte(rows)},
+	}
+}
+
+func TestPointersFollowRedirects(t *testing.T) {
+	got, err := buildPointers(newManualWithRedirects(`# A comment.
+"Part" in old.md -> new.md#new
+old.md -> new.md
+"Terms" in new.md -> manual.md
+`))
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	want := map[string][]string{
+		"old.md": {"# old.md\nSee [a/new.md](a/new.md).\n", "## Part\nSee [a/new.md](a/new.md#new).\n"},
+		"new.md": {"# New\nSee [a/new.md](a/new.md#new).\n", "## Terms\nSee [manual.md](manual.md).\n"},
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("the pointers differ (-want +got):\n%s", diff)
+	}
+}
+
+func TestPointersRejectFaultyRedirects(t *testing.T) {
+	for row, want := range map[string]string{
+		"old.md new.md":                  "redirects/a.txt:1",
+		"old.md -> absent.md":            "absent.md doesn't exist",
+		`"Terms" in manual.md -> new.md`: "would replace",
+	} {
+		if _, err := buildPointers(newManualWithRedirects(row)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got the error %v, want one with %q", row, err, want)
+		}
+	}
+}

@@ -7,7 +7,8 @@
  * @property {string} page the page's title
  * @property {string} heading
  * @property {string} text
- * @property {boolean} isGuide false for the reference, the front page and the changelog
+ * @property {boolean} isGuide false for the reference and the front page
+ * @property {boolean} [isMoved] true for a redirect: page is the former file name, and heading the former heading
  *
  * @typedef {{entry: Entry, heading: Set<string>, page: Set<string>, counts: Map<string, number>, length: number}} Analysed
  * @typedef {{entries: Entry[], isMatch: (word: string) => boolean}} Found
@@ -42,6 +43,32 @@ function stem(word) {
     .replace(/(?<=..)(\p{L})\1$/u, "$1");
 }
 
+// The words of each row count as the same word, in pages and in queries.
+const synonyms = [
+  ["user", "person", "people", "employee"],
+  ["factor", "mfa", "2fa"],
+  ["directory", "ldap"],
+  ["synchronise", "synchronisation", "synchronize", "synchronization", "sync"],
+  ["onboarding", "newcomer", "joiner"],
+  ["offboarding", "leaver", "deprovision"],
+  ["email", "mail"],
+  ["reject", "refuse"],
+  ["lock", "lockout"],
+  ["certificate", "cert"],
+  ["passkey", "webauthn", "fido2"],
+  ["kubernetes", "k8s"],
+];
+const sharedStems = new Map(synonyms.flatMap((row) => row.map((word) => [stem(word), stem(row[0] ?? word)])));
+
+/**
+ * Returns the stem that a word shares with its synonyms.
+ * @param {string} word
+ */
+function toTerm(word) {
+  const own = stem(word);
+  return sharedStems.get(own) ?? own;
+}
+
 /**
  * Returns the stems of a text. A name such as allow_import or --client-config also gives each pair of its parts, which is much rarer.
  * @param {string} text
@@ -50,7 +77,7 @@ function extractTerms(text) {
   const terms = [];
   for (const name of text.toLowerCase().match(/[\p{L}\p{N}]+([_.-][\p{L}\p{N}]+)*/gu) ?? []) {
     const parts = name.split(/[_.-]/);
-    terms.push(...parts.filter((part) => !stopWords.has(part)).map(stem));
+    terms.push(...parts.filter((part) => !stopWords.has(part)).map(toTerm));
     terms.push(...parts.slice(1).map((part, i) => `${parts[i]}_${stem(part)}`));
   }
   return terms;
@@ -90,11 +117,24 @@ function scoreEntry({ entry, heading, page, counts, length }, rarities) {
 }
 
 /**
+ * Returns the redirects for a query that is a former heading or file name, or a whole citation from a message.
+ * @param {Entry[]} entries
+ * @param {string} query in lower case
+ */
+function findRedirects(entries, query) {
+  const cited = query.replace(/^see |"|\.$/g, "");
+  return entries.filter(
+    ({ isMoved, heading, page }) =>
+      isMoved && [heading, `${heading} in ${page}`].some((form) => form.toLowerCase() === cited),
+  );
+}
+
+/**
  * @param {Entry[]} entries
  * @returns {(query: string) => Found} a search that returns the best entry first
  */
 function createSearch(entries) {
-  const sections = entries.map(analyseEntry);
+  const sections = entries.filter((entry) => !entry.isMoved).map(analyseEntry);
   /** @type {Map<string, number>} how many entries have each term */
   const frequencies = new Map();
   for (const { counts } of sections) {
@@ -124,7 +164,10 @@ function createSearch(entries) {
         perPage.set(entry.page, count);
         return entry.isGuide || count <= maxPerOtherPage;
       });
-    return { entries: ranked, isMatch: (word) => extractTerms(word).some((term) => rarities.has(term)) };
+    return {
+      entries: [...findRedirects(entries, name), ...ranked],
+      isMatch: (word) => extractTerms(word).some((term) => rarities.has(term)),
+    };
   };
 }
 
