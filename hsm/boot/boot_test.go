@@ -134,7 +134,7 @@ func TestAnImageThatSystemdHasSigned(t *testing.T) {
 			t.Errorf("phase %s, systemd and ours:\n%s", phase, diff)
 		}
 	}
-	// As appliance/docs/install/hardening.md explains it.
+	// As appliance/docs/operate/manual-setup.md explains it.
 	ready := &approvals["sha256"][3]
 	text := fmt.Sprintf("strongroom boot image v1\nimage: \"Strongroom 1.4\"\npolicy: %x\n", []byte(ready.Policy))
 	c := exec.Command("openssl", "dgst", "-sha256", "-sign", "testdata/image-key.pem")

@@ -118,7 +118,7 @@ var tokenAnswers = map[string]string{
 
 const initToken = "softhsm2-util --init-token --free --label "
 
-// prepareSafe does what install.md and hardware.md say in their text.
+// prepareSafe does what install.md and hsm.md say in their text.
 func (c *company) prepareSafe() {
 	if c.safe == tokenSafe {
 		maps.Copy(c.alice.answers, tokenAnswers)

@@ -57,7 +57,7 @@ func TestFirstStepsLeadToAnAcceptedCode(t *testing.T) {
 	rig.Check(t, err)
 	config := write("n1.toml", edit(t, string(example), codeblock.Text(t, "block:by-hand-node")))
 	write("safe.toml", codeblock.Text(t, "block:by-hand-safe"))
-	run(codeblock.Text(t, "block:by-hand-init"))
+	codeblock.CheckOutput(t, "block:by-hand-init-output", run(codeblock.Text(t, "block:by-hand-init")))
 	serve := strings.Replace(codeblock.Text(t, "block:by-hand-serve"), "n1.toml", config, 1)
 	rig.Start(t, "strongroom", strings.Fields(serve)[1:]...)
 	rig.Eventually(t, healthy(t, config))

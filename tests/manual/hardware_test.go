@@ -12,7 +12,7 @@ import (
 
 func checkModule(r *reader) {
 	r.replace("safe.toml", r.desk.Path("safe.toml"))
-	r.follow("block:module-check", "runs_a_cluster yes")
+	r.follow("block:module-check", "block:module-check-output")
 }
 
 // copySafe attaches a new token beside the safe's. Its label puts it first in the list that the command offers.

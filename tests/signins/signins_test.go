@@ -1,7 +1,7 @@
 //go:build e2e
 
 // Package signins measures whole sign-ins of an ordinary OpenID client, with one node, one portal and slapd as processes of their own.
-// "Sign-ins at the portal" in appliance/docs/evaluate/performance.md has the command and the results.
+// "Sign-ins at the portal" in appliance/docs/reference/performance.md has the command and the results.
 package signins
 
 import (

@@ -1,6 +1,6 @@
 # A sign-in service with the agent as its sidecar, and the job that renews their key. See "Kubernetes" in agent.md.
 # It needs Kubernetes 1.29 or later, for the sidecar.
-# The image "strongroom" is the release's: see downloads.md. Its kubectl sends only one PUT of a v1 Secret, so its version needn't match the server's.
+# The image "strongroom" is the release's: see platforms.md. Its kubectl sends only one PUT of a v1 Secret, so its version needn't match the server's.
 apiVersion: v1
 kind: ConfigMap
 metadata:
