@@ -44,6 +44,9 @@ const (
 	levelResetAwaitsOwner      = 6 // Management.AwaitsOwner
 	levelNewPasswordEndsProofs = 6
 
+	// LevelSignInNoticesYield is the feature level from which a sign-in begins even if its notice can't be queued.
+	LevelSignInNoticesYield = 8
+
 	// LevelTightenings is the feature level from which a stricter policy ends proofs: see Tightenings.
 	LevelTightenings = 6
 	// LevelSignInOrigins is the feature level from which a node may set ChallengeRequest.Origin.

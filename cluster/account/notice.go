@@ -200,6 +200,22 @@ func (k NoticeKind) String() string {
 // Gateway reports whether the notice is for the operator's gateway, and not for the front-end.
 func (k NoticeKind) Gateway() bool { return k == NoticeSend || k == NoticeTell }
 
+// IsSignInProgress reports whether the notice only says how far a sign-in has got. A denial is a warning instead.
+func (k NoticeKind) IsSignInProgress() bool {
+	return k == NoticeBegun || k == NoticeAllowed || k == NoticeVerified || k == NoticeCancelled
+}
+
+// minSignInNoticeLife leaves time to deliver the notice of a sign-in that ends just before it expires.
+const minSignInNoticeLife = minuteInMilliseconds
+
+// HasExpired reports whether it is too late to deliver the notice. Security warnings for the front-end never expire.
+func (n *Notice) HasExpired(now Time) bool {
+	if n.Kind.IsSignInProgress() {
+		return now >= max(n.Expires, n.Time+minSignInNoticeLife)
+	}
+	return n.Kind == NoticeTell && now >= n.Expires
+}
+
 // signInNotice returns a notice that is filled in with the details of a sign-in.
 func signInNotice(kind NoticeKind, signIn *SignIn) Notice {
 	return Notice{

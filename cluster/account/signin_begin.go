@@ -67,7 +67,7 @@ func (q *Begin) decide(policy Policy, prev *State, cmd *Command) Decision {
 		result.outcome = Conflict
 		return saveAndRemember(next, cmd, result)
 	}
-	if policy.NoticesFull {
+	if policy.NoticesFull && policy.Level < LevelSignInNoticesYield {
 		result.outcome = Full
 		return saveAndRemember(next, cmd, result)
 	}

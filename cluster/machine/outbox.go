@@ -16,7 +16,7 @@ import (
 // While maxPending notices are pending, acts that are nothing without their notice are refused. Other acts, such as the
 // removal of a stolen device, must not be refused. Beyond twice as many, their notice takes the place of the oldest
 // that is pending, which is counted as lost. Notices with a link are never dropped: with the link, the owner can stop
-// what a thief has begun.
+// what a thief has begun. outbox_signins.go has the lower limits for the notices of sign-ins.
 
 // Destination is where a pending notice goes.
 type Destination uint8
@@ -216,8 +216,15 @@ func prepareNotices(tx Tx, tenant string, notices []account.Notice) (write func(
 	droppable := func(n *account.Notice) bool { return !keepsLinks || len(n.Link) == 0 }
 	var drop []noticeRecord
 	var outdated []noticeRecord // for each notice, the one that leaves the ring
+	isQueued := make([]bool, len(notices))
 	for i, notice := range notices {
-		if destination := destinationOf(notice.Kind); configured[destination] {
+		hasRoom, err := head.hasRoomFor(tx, tenant, &notice)
+		if err != nil {
+			return nil, err
+		}
+
+		destination := destinationOf(notice.Kind)
+		if isQueued[i] = configured[destination] && hasRoom; isQueued[i] {
 			if head.Waiting[destination] >= 2*maxPending {
 				first, err := State{tx}.firstPending(tenant, destination, head.Dropped[destination]+1, droppable)
 				if err != nil {
@@ -247,11 +254,11 @@ func prepareNotices(tx Tx, tenant string, notices []account.Notice) (write func(
 		for _, record := range drop {
 			head.deleteNotice(tx, tenant, record)
 		}
-		for _, notice := range notices {
+		for i, notice := range notices {
 			head.Next++
 			encoded := Encode(Numbered{Number: head.Next, Notice: notice})
 			destination := destinationOf(notice.Kind)
-			if configured[destination] {
+			if isQueued[i] {
 				head.setNotice(tx, tenant,
 					noticeRecord{pendingKey(tenant, destination, head.Next), notice.Account}, encoded)
 			}

@@ -239,15 +239,7 @@ func (n *Node) deliverQueue(ctx context.Context, q queueKey, list []machine.Numb
 		return failed
 	}
 	failpoint.Hit("notice-posted")
-	cmd := machine.NoticeCommand{
-		Time: n.Time(), Node: n.NodeID,
-		Delivered: &machine.Delivered{Tenant: q.tenant, Destination: q.to, Numbers: taken},
-	}
-	committed, err := n.Engine.Propose(ctx, cmd.Encode())
-	if err == nil {
-		err = n.Engine.WaitApplied(ctx, committed.Position)
-	}
-	return errors.Join(failed, err)
+	return errors.Join(failed, n.removeNotices(ctx, q.webhook(), taken))
 }
 
 // postNotice posts one notice to its webhook. It also returns nil for a notice that nobody needs any more.

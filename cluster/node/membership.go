@@ -53,6 +53,7 @@ func (n *Node) Run(ctx context.Context) error {
 		"erasing expired sessions":       n.eraseSessions,
 		"logging counted refusals":       n.logCountedRefusals,
 		"forgetting expired names":       n.forgetExpiredNames,
+		"removing expired notices":       n.removeExpiredNotices,
 		"sweeping accounts":              n.advanceSweeps,
 	} {
 		group.Go(func() error { return n.runPeriodically(working, task, run) })

@@ -105,6 +105,7 @@ type Node struct {
 	refusals         refusalCounter
 	notFoundRefusals refusalCounter // of commands about what doesn't exist
 	delivery         deliveryState
+	noticesExpiredAt time.Time // of removeExpiredNotices's goroutine alone
 	days             dayKeyState
 	upkeep           upkeepState
 

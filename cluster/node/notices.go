@@ -22,7 +22,7 @@ type Notice struct {
 // buildNoticeBody is the body of a notice; nil if nobody needs it any more. A code is computed here, when it is delivered,
 // and is kept nowhere. The log has had the entry since somebody asked for the code.
 func (n *Node) buildNoticeBody(ctx context.Context, tenant string, notice account.Notice) ([]byte, error) {
-	if notice.Kind == account.NoticeTell && n.Time() >= notice.Expires {
+	if notice.HasExpired(n.Time()) {
 		return nil, nil
 	}
 	state, err := n.Account(tenant, notice.Account)

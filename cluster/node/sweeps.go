@@ -14,7 +14,8 @@ import (
 const (
 	// sweepBatchSize is how many accounts the leader changes in one step.
 	sweepBatchSize = machine.MaxAliases
-	// maxNoticesDuringSweep is how many waiting notices stop a sweep that tells owners. A full outbox would refuse sign-ins.
+	// maxNoticesDuringSweep is how many waiting notices stop a sweep that tells owners.
+	// Otherwise, it would crowd out more urgent notices.
 	maxNoticesDuringSweep = 1_000
 )
 
