@@ -77,7 +77,7 @@ func (r *Raft) adjustSteadyClock() {
 		if step := r.wallClockLead(); step.Abs() >= minClockStep {
 			k.adjustment.Add(int64(step))
 		}
-		last := r.fsm.time.Load()
+		last := r.correctedLogTime()
 		away := r.steadyTime().Sub(time.UnixMilli(last))
 		k.trusted.Store(last == 0 || -maxClockBehindLog < away && away < maxDowntime)
 	}
@@ -101,6 +101,32 @@ func (r *Raft) adjustSteadyClock() {
 		k.confirmedUntil.Store(int64(now + confirmedFor))
 	}
 	r.writeClockAnswer()
+}
+
+// logTimeCorrector is a Machine that knows whether the clocks were set back.
+type logTimeCorrector interface {
+	// CorrectedLogTime returns when the log's last entry was written, given the time that it states.
+	CorrectedLogTime(state Reader, logTime int64) (int64, error)
+}
+
+// correctedLogTime returns when the log's last entry was written. After a clock correction, entries state a later time,
+// which must not make a restarted node distrust its clock.
+func (r *Raft) correctedLogTime() int64 {
+	stated := r.fsm.time.Load()
+	corrector, canCorrect := r.cfg.Machine.(logTimeCorrector)
+	if !canCorrect || stated <= r.steadyTime().UnixMilli() {
+		return stated
+	}
+
+	var corrected int64
+	err := r.View(func(state Reader) (err error) {
+		corrected, err = corrector.CorrectedLogTime(state, stated)
+		return err
+	})
+	if err != nil {
+		return stated
+	}
+	return corrected
 }
 
 // ClockOffset is how far this node's clock is ahead of the median of the members' clocks, its own among them: with three
@@ -170,7 +196,7 @@ func (r *Raft) checkClock() error {
 	const cure = "If the clock is right, run strongroom clock on one node; else correct the clocks"
 	if !r.clock.trusted.Load() {
 		return fmt.Errorf("%w: it says %s, but the last entry of the log is from %s. %s", ErrClock,
-			r.cfg.Clock().UTC().Format(time.RFC3339), time.UnixMilli(r.fsm.time.Load()).UTC().Format(time.RFC3339), cure)
+			r.cfg.Clock().UTC().Format(time.RFC3339), time.UnixMilli(r.correctedLogTime()).UTC().Format(time.RFC3339), cure)
 	}
 	c := r.compareClocks()
 	switch offset := c.own - c.steady; {

@@ -261,3 +261,33 @@ func TestClocksAreBelievedAfterAHoliday(t *testing.T) {
 		}
 	})
 }
+
+// corrected is a machine whose clocks were set back by an hour.
+type corrected struct{ timed }
+
+func (corrected) CorrectedLogTime(_ cluster.Reader, logTime int64) (int64, error) {
+	return logTime - time.Hour.Milliseconds(), nil
+}
+
+func TestRestartAfterAClockCorrectionNeedsNoConfirmation(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var clocks wallClocks
+		c := clocks.start(t, corrected{})
+		c.must(t, 0, Set(newID(), "time", time.Now().UnixMilli()))
+		for i := range 3 {
+			catchUp(t, c.engine(i))
+		}
+
+		for _, behind := range []time.Duration{time.Hour, 2 * time.Hour} {
+			for i := range 3 {
+				c.close(i)
+			}
+			clocks.set(-behind, 0, 1, 2)
+			for i := range 3 {
+				c.start(i)
+			}
+			isRight := behind == time.Hour
+			believe(t, c, isRight, isRight, isRight)
+		}
+	})
+}

@@ -25,6 +25,8 @@ type Status struct {
 	FreeBytes uint64         `json:"free_bytes"` // on the disk of DataDir
 	DiskBytes uint64         `json:"disk_bytes"`
 	Refused   uint64         `json:"refused"` // handshakes, since the start
+	// LogTime is the time of the log's last entry, in Unix milliseconds.
+	LogTime int64 `json:"-"`
 	// ClockSteps is the sum of the clock steps that this node has followed by itself. It stays within two minutes either way, and
 	// shrinks by ten seconds a day.
 	ClockSteps time.Duration `json:"clock_steps"`
@@ -52,6 +54,7 @@ func (r *Raft) Status() Status {
 		h := heads[len(heads)-1]
 		s.LogSize, s.Tree, s.Root = h.First+h.Size, h.Tree, h.Root
 	}
+	s.LogTime = r.fsm.time.Load()
 	s.Missing = r.writer.countMissingEntries()
 	s.FreeBytes, s.DiskBytes, _ = diskSpace(r.cfg.DataDir)
 	s.Refused, s.ClockSteps = r.link.Refusals(), time.Duration(r.clock.stepsUsed.Load())

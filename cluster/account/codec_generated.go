@@ -158,6 +158,9 @@ func appendState(b []byte, v *State) []byte {
 	if len(v.Dependants) > 0 {
 		b = fastcbor.AppendSlice(m.Key(b, 44), &v.Dependants, func(b []byte, e *Dependant) []byte { return appendDependant(b, e) })
 	}
+	if v.ClockCorrections != 0 {
+		b = fastcbor.AppendUint(m.Key(b, 45), &v.ClockCorrections)
+	}
 	if v.KeyVersions.Present != 0 ||
 		v.KeyVersions.Former != 0 ||
 		v.KeyVersions.LastCode != 0 ||
@@ -241,6 +244,8 @@ func readState(r *fastcbor.Reader, v *State) {
 			fastcbor.ReadSlice(r, &v.Inherited, func(r *fastcbor.Reader, e *InheritedMethod) { readInheritedMethod(r, e) })
 		case 44:
 			fastcbor.ReadSlice(r, &v.Dependants, func(r *fastcbor.Reader, e *Dependant) { readDependant(r, e) })
+		case 45:
+			fastcbor.ReadUint(r, &v.ClockCorrections)
 		case 120:
 			readKeyVersions(r, &v.KeyVersions)
 		default:

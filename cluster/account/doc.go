@@ -44,6 +44,7 @@
 //	requests.go    idempotency: the answers that an account remembers
 //	notice.go      notices for front-ends and gateways
 //	epoch.go       what an account assumes after a restore from a backup
+//	clock.go       how an account's time is set back after a clock correction
 //	pseudonym.go   an account's name in the log
 //	message.go     digests, and the messages for text proofs and sealed codes
 //	compat.go      what only the data of an earlier release needs

@@ -131,7 +131,12 @@ func TestNoCodeIsAcceptedTwiceAfterARestore(t *testing.T) {
 				c.SendPhone = &SendPhone{Phone: "phone"}
 				d.apply(c)
 			},
-			"type":   func(rt *rapid.T) { d.typePhoneCode(d.state.LivePhoneCode(d.policy, "phone", d.now)) },
+			"type": func(rt *rapid.T) { d.typePhoneCode(d.state.LivePhoneCode(d.policy, "phone", d.now)) },
+			"correct the clocks": func(rt *rapid.T) {
+				if d.restored { // before, it could move the gap's end before a code that was accepted
+					d.setClocksBack(Time(rapid.IntRange(6, 600).Draw(rt, "seconds")) * second)
+				}
+			},
 			"unlock": func(rt *rapid.T) { d.now = max(d.now, d.state.RetryAt) },
 			"replay": func(rt *rapid.T) {
 				for _, code := range slices.Sorted(maps.Keys(d.accepted)) {

@@ -113,6 +113,14 @@ func TestPromisesAboutAccess(t *testing.T) {
 			"waive again": waive,
 			"prove":       prove,
 			"prove again": prove,
+			"correct the clocks": func(rt *rapid.T) { // on a copy, because the model's own time doesn't go back
+				back := evenly([]Time{minute, 3 * day, 30 * day}).Draw(rt, "back")
+				if s := m.states[names[0]].CorrectClock(ClockCorrection{Number: 1, To: m.now - back}); s != nil {
+					if err := s.validate(); err != nil {
+						rt.Fatalf("the state after a clock correction: %v", err)
+					}
+				}
+			},
 			"restore": func(*rapid.T) {
 				if s := m.states[names[0]]; s != nil && m.isListed {
 					m.states[names[0]], m.isListed = s.Enter(Epoch{Number: s.Epoch + 2, Gap: m.now}), false

@@ -60,6 +60,8 @@ type State struct {
 	Inherited  []InheritedMethod `cbor:"43,keyasint,omitempty"`
 	Dependants []Dependant       `cbor:"44,keyasint,omitempty"`
 
+	ClockCorrections uint32 `cbor:"45,keyasint,omitempty"` // their count at the last write: see CorrectClock
+
 	// Sessions holds the account's sessions, which are stored in a separate record. Read them before a command that
 	// NeedsSessions, and store Decision.Sessions.
 	Sessions Sessions `cbor:"-"`

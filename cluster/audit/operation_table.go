@@ -132,6 +132,7 @@ var operations = map[string]Operation{
 	"change-signers":       {Kind: KindAdministration, Words: "Change which servers sign the log"},
 	"move-node":            {Kind: KindAdministration, Words: "Change a server's addresses"},
 	"prune-log":            {Kind: KindAdministration, Words: "Delete old entries from the servers"},
+	OpCorrectClock:         {Kind: KindAdministration, Words: "Record that the servers' clocks were set back"},
 	"raise-level":          {Kind: KindAdministration, Words: "Turn on the rules of a newer release"},
 	"record-archive":       {Kind: KindAdministration, Words: "Record that entries are archived"},
 	"remove-node":          {Kind: KindAdministration, Words: "Remove a server"},

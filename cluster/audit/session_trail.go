@@ -33,6 +33,9 @@ type trailedSession struct {
 var ErrProofBeforeRange = errors.New("the token's sign-in can't be checked: the log entry of that sign-in is before " +
 	"the range of the export")
 
+// ErrNoRunningSession says that a token's session was never opened, or had expired by the time of the token's entry.
+var ErrNoRunningSession = errors.New("the token's account has no running session")
+
 const (
 	// ClockSlack is how far an entry's time can be from that of its act, in milliseconds: commands wait, and clocks differ.
 	ClockSlack     = int64(time.Minute / time.Millisecond)
@@ -147,7 +150,7 @@ func (t *SessionTrail) checkToken(e *Entry) error {
 	sessions := t.sessions[e.Account]
 	i := slices.IndexFunc(sessions, func(s trailedSession) bool { return s.id == e.Subject && s.proof == proof })
 	if i < 0 || e.Time > sessions[i].expires {
-		return fmt.Errorf("the token's account has no running session from an accepted proof in entry %d", proof)
+		return fmt.Errorf("%w from an accepted proof in entry %d", ErrNoRunningSession, proof)
 	}
 	switch s := &sessions[i]; {
 	case s.endedBy != 0:

@@ -16,7 +16,7 @@ func accountKey(tenant, name string) []byte {
 }
 
 // Account returns an account's state, or nil if there is no such account. The state is adjusted for any restore from a
-// backup, key rotation or change of policy since it was stored.
+// backup, clock correction, key rotation or change of policy since it was stored.
 func (s State) Account(tenant, name string) (*account.State, error) {
 	accountState, _, err := s.accountAndEpoch(tenant, name)
 	return accountState, err
@@ -42,8 +42,12 @@ func (s State) accountAndEpoch(tenant, name string) (*account.State, account.Epo
 	if err != nil {
 		return nil, epoch, err
 	}
+	clock, err := s.Clock()
+	if err != nil {
+		return nil, epoch, err
+	}
 	tightenings, err := s.readTightenings(tenant)
-	return accountState.Enter(epoch).EnterRotation(rotation).ApplyTightenings(tightenings), epoch, err
+	return clock.correctAccount(accountState.Enter(epoch)).EnterRotation(rotation).ApplyTightenings(tightenings), epoch, err
 }
 
 // Decide computes the decision that a command would get in this state. It writes nothing.
@@ -107,9 +111,20 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 		decision.Next.Epoch = epoch.Number
 	}
 	if decision.Next != nil && accountState == nil {
-		decision.Next.Tightenings, err = s.readTightenings(cmd.Tenant)
+		err = s.markAsUpToDate(cmd.Tenant, decision.Next)
 	}
 	return decision, err
+}
+
+// markAsUpToDate exempts a new account from the clock corrections and changes of policy that came before it.
+func (s State) markAsUpToDate(tenant string, created *account.State) error {
+	clock, err := s.Clock()
+	if err != nil {
+		return err
+	}
+	created.ClockCorrections = clock.Count
+	created.Tightenings, err = s.readTightenings(tenant)
+	return err
 }
 
 // accountCommand adapts an account.Command to the interface command.

@@ -56,6 +56,8 @@ func (q *ReportRoots) IsNews(last RootReport, now account.Time) bool {
 		return true
 	case q.Roots == last.Roots, q.IsRenewal && last.Roots == RootRange{}:
 		return false
+	case last.At > now+account.MaxLag: // the clocks were set back
+		return true
 	case q.Roots.isBehind(last.Roots):
 		return q.Roots == RootRange{} || now >= last.At+rootReloadTime
 	}

@@ -133,16 +133,9 @@ func (s *Sign) addVote(tx Tx, node string, now account.Time, info Cluster) error
 	if err != nil || intent.Tree == "" || intent.Tree != s.Tree || intent.Size != s.Size || intent.SignedBy(node) {
 		return err
 	}
-	members, err := State{tx}.Members()
+	voters, err := State{tx}.votersByID()
 	if err != nil {
 		return err
-	}
-
-	voters := map[string]Member{}
-	for _, member := range members {
-		if member.Votes() {
-			voters[member.ID] = member
-		}
 	}
 
 	sure, err := State{tx}.AtLeast(levelEffectsAreSigned)
@@ -171,6 +164,18 @@ func (s *Sign) addVote(tx Tx, node string, now account.Time, info Cluster) error
 	}
 	tx.Set([]byte(intentRecord), Encode(intent))
 	return nil
+}
+
+// votersByID returns the members whose signatures count towards a majority.
+func (s State) votersByID() (map[string]Member, error) {
+	members, err := s.Members()
+	voters := map[string]Member{}
+	for _, member := range members {
+		if member.Votes() {
+			voters[member.ID] = member
+		}
+	}
+	return voters, err
 }
 
 // EffectsText returns the text with which a node attests its hash of all writes (LogHead.Effects) at this checkpoint.

@@ -235,7 +235,11 @@ func (c *Command) apply(machine *Machine, tx Tx) (Applied, error) {
 	}
 	now := c.Time
 	if strict { // a leader can date commands back, and what has run out must not work again
-		now = max(now, account.Time(tx.LogHead().Time))
+		logTime, err := State{tx}.correctedLogTime(account.Time(tx.LogHead().Time))
+		if err != nil {
+			return Applied{}, err
+		}
+		now = max(now, logTime)
 	}
 
 	result, err := cmdKind.decide(tx, now)

@@ -21,6 +21,11 @@ func (s State) Accounts(tenant, after string, fn func(Listed) bool) (last string
 	if err != nil {
 		return "", err
 	}
+	clock, err := s.Clock()
+	if err != nil {
+		return "", err
+	}
+
 	prefix, seen, more := accountKey(tenant, ""), 0, true
 	var failed error
 	ended := true
@@ -35,7 +40,7 @@ func (s State) Accounts(tenant, after string, fn func(Listed) bool) (last string
 			return false
 		}
 		last = string(key[len(prefix):])
-		more = fn(Listed{tenant, last, accountState.Enter(epoch)})
+		more = fn(Listed{tenant, last, clock.correctAccount(accountState.Enter(epoch))})
 		return true
 	})
 	if ended {

@@ -16,6 +16,8 @@ type LogCommand struct {
 	Sign   *Sign   `cbor:"11,keyasint,omitempty"`
 	Cosign *Cosign `cbor:"12,keyasint,omitempty"`
 	Begin  *Begin  `cbor:"13,keyasint,omitempty"`
+
+	CorrectClock *CorrectClock `cbor:"14,keyasint,omitempty"`
 }
 
 // Encode serialises the command for the engine to replicate.
@@ -38,6 +40,8 @@ func (c *LogCommand) kind() logKind {
 		return c.Cosign
 	case c.Begin != nil:
 		return c.Begin
+	case c.CorrectClock != nil:
+		return c.CorrectClock
 	}
 	return nil
 }

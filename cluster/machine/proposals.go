@@ -183,9 +183,13 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil {
 		return result, err
 	}
+	approvalTime, err := state.ApprovalTime(now)
+	if err != nil {
+		return result, err
+	}
 	isHelpdesk, err := q.isAllowedForHelpdesk(state)
 	if err != nil || !found || !isAct || !proposalIDPattern.MatchString(q.ID) ||
-		q.Until <= now || q.Until > now+MaxProposalLife ||
+		q.Until <= approvalTime || q.Until > approvalTime+MaxProposalLife ||
 		roster.Operator(q.By) == nil && !isHelpdesk || q.Act.check() != nil {
 		result.subject = ""
 		return result, err
@@ -207,7 +211,7 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 	}
 
 	proposal := Proposal{
-		ID: q.ID, By: q.By, Node: q.Node, Opened: now, Until: q.Until, Act: q.Act, RequestedBy: q.RequestedBy,
+		ID: q.ID, By: q.By, Node: q.Node, Opened: approvalTime, Until: q.Until, Act: q.Act, RequestedBy: q.RequestedBy,
 	}
 	proposal.Roster, proposal.Needed = roster.Number, roster.Approvals
 	if restricting, ok := act.(restrictingAct); ok {
@@ -236,7 +240,7 @@ func (q *Propose) decide(tx Tx, now account.Time) (decision, error) {
 		return result, nil
 	}
 
-	gone := proposalsToEvict(all, &proposal, now)
+	gone := proposalsToEvict(all, &proposal, approvalTime)
 	result.outcome = account.Done
 	result.write = func() {
 		for _, other := range gone {
@@ -311,12 +315,16 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil {
 		return result, err
 	}
+	approvalTime, err := state.ApprovalTime(now)
+	if err != nil {
+		return result, err
+	}
 
 	operator := roster.Operator(q.Operator)
 	switch {
 	case !found:
 		result.outcome = account.NotFound
-	case !proposal.Open(now) || proposal.Roster != roster.Number:
+	case !proposal.Open(approvalTime) || proposal.Roster != roster.Number:
 		result.outcome = account.Ended
 	case operator == nil:
 		result.outcome = account.NotEligible
@@ -357,13 +365,13 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 				return result, err
 			}
 		}
-		proposal.Outcome, proposal.Ended, result.outcome = done.outcome.String(), now, done.outcome
+		proposal.Outcome, proposal.Ended, result.outcome = done.outcome.String(), approvalTime, done.outcome
 		result.detail += fmt.Sprintf("; approved by %q", proposal.Yes)
 		result.moreEntries, result.accounts = append([]entryDraft{done.entryDraft}, done.moreEntries...), done.accounts
 	case q.Withdraw:
-		proposal.Outcome, proposal.Ended = Withdrawn, now
+		proposal.Outcome, proposal.Ended = Withdrawn, approvalTime
 	case approvers.CountApprovers(&proposal.Act, proposal.No) < proposal.Needed:
-		proposal.Outcome, proposal.Ended = Rejected, now
+		proposal.Outcome, proposal.Ended = Rejected, approvalTime
 	}
 
 	result.write = func() {
@@ -374,7 +382,7 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 			}
 		}
 		for _, other := range over {
-			other.Outcome, other.Ended = account.Conflict.String(), now
+			other.Outcome, other.Ended = account.Conflict.String(), approvalTime
 			tx.Set([]byte(proposalPrefix+other.ID), Encode(other))
 		}
 		tx.Set([]byte(proposalPrefix+proposal.ID), Encode(proposal))

@@ -18,6 +18,7 @@ const (
 	clusterRecord = "c/cluster"
 	imageRecord   = "c/image"
 	levelRecord   = "c/strict" // see State.Level
+	clockRecord   = "c/clock"
 	epochRecord   = "c/epoch"
 	safesRecord   = "c/safes"
 	drillsRecord  = "c/drills"

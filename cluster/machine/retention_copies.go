@@ -62,7 +62,8 @@ type RecordCopy struct {
 func (t *TreeRetention) CheckCopy(report *RecordCopy, now account.Time) error {
 	logCopy := &report.Copy
 	isSuperseded := slices.ContainsFunc(t.copies, func(old LogCopy) bool {
-		return old.Keeper == logCopy.Keeper && old.Verified >= logCopy.Verified && old != *logCopy
+		hadClockAhead := old.Verified > now+maxKeeperLead
+		return old.Keeper == logCopy.Keeper && old.Verified >= logCopy.Verified && old != *logCopy && !hadClockAhead
 	})
 
 	switch {

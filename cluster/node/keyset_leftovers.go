@@ -40,7 +40,7 @@ func (n *Node) countLeftovers(ctx context.Context) error {
 		return err
 	}
 	if last := n.leftovers.last.Load(); last != nil && last.version == rotation.Version {
-		if time.Now().Before(n.leftovers.next) || !n.leftovers.wanted.Swap(false) && n.Now().Sub(last.At) < time.Hour {
+		if time.Now().Before(n.leftovers.next) || !n.leftovers.wanted.Swap(false) && n.Now().Sub(last.At).Abs() < time.Hour {
 			return nil
 		}
 	}

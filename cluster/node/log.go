@@ -123,7 +123,13 @@ func (n *Node) LogPolicy(ctx context.Context) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n.LogPolicyWith(witnesses)
+	policy, err := n.LogPolicyWith(witnesses)
+	if err != nil {
+		return nil, err
+	}
+
+	clock, err := View(n, machine.State.Clock)
+	return audit.AppendClockCorrections(policy, clock.Corrections), err
 }
 
 // LogPolicyWith is LogPolicy with other witnesses than those in force, as this node sees the cluster.

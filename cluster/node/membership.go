@@ -54,6 +54,7 @@ func (n *Node) Run(ctx context.Context) error {
 		"logging counted refusals":       n.logCountedRefusals,
 		"forgetting expired names":       n.forgetExpiredNames,
 		"removing expired notices":       n.removeExpiredNotices,
+		"correcting the cluster's time":  n.voteForClockCorrection,
 		"sweeping accounts":              n.advanceSweeps,
 	} {
 		group.Go(func() error { return n.runPeriodically(working, task, run) })

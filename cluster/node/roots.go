@@ -52,7 +52,7 @@ func readTrustedRoots(s machine.State) ([]root, error) {
 // HasSwitchedTo reports whether clients may learn that the roots before a set's have ended. This node must have its new certificate, and
 // the others have had time for theirs. Otherwise a client could delete the old root while no node has the new one.
 func (n *Node) HasSwitchedTo(set *machine.KeySet) bool {
-	return n.certificateRoot.Load() >= set.Version && n.Now().Sub(Moment(set.Switched)) > 2*reconcileEvery
+	return n.certificateRoot.Load() >= set.Version && n.Now().Sub(Moment(set.Switched)).Abs() > 2*reconcileEvery
 }
 
 // encodeChain returns a node's certificate as PEM. A later root goes with it, because a listener adds only the root that it has

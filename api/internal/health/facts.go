@@ -83,7 +83,7 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 	}
 	trees, _ := m.node.LogTrees(ctx) // the checks "keys" and "log" report its errors
 	f.entriesPerDay = m.EntriesPerDay(ctx, trees, f.now)
-	f.unsigned = m.entryTime(trees, node.SignedUpTo(trees))
+	f.unsigned = m.findUnsignedSince(trees, f.now)
 	f.retention.oldest = m.findOldestBundleTime(ctx, trees)
 	return f.findTroubles(), nil
 }
@@ -129,6 +129,27 @@ func (m *Monitor) entryTime(trees []node.LogTree, index int64) time.Time {
 		return time.UnixMilli(e.Time)
 	}
 	return time.Time{}
+}
+
+// unsignedEntry is the first entry without a checkpoint, and when this node first saw that.
+type unsignedEntry struct {
+	index  int64
+	seenAt time.Time
+}
+
+// findUnsignedSince returns since when an entry has been without a checkpoint, or zero if all have one. After the clocks
+// were set back, the entry's own time is in the future.
+func (m *Monitor) findUnsignedSince(trees []node.LogTree, now time.Time) time.Time {
+	index := node.SignedUpTo(trees)
+	if stated := m.entryTime(trees, index); !stated.After(now) {
+		return stated
+	}
+
+	if known := m.unsigned.Load(); known != nil && known.index == index {
+		return known.seenAt
+	}
+	m.unsigned.Store(&unsignedEntry{index, now})
+	return now
 }
 
 // logGrowth is the last result of EntriesPerDay.

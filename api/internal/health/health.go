@@ -17,6 +17,7 @@ type Monitor struct {
 	isIdentity func(name string) bool
 	refused    refusedKeys
 	growth     atomic.Pointer[logGrowth]
+	unsigned   atomic.Pointer[unsignedEntry]
 
 	machineFaults atomic.Pointer[[]string]
 }

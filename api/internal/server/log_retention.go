@@ -103,7 +103,8 @@ func (a *API) hasRecentArchiveRun(ctx context.Context, run *machine.ArchiveRun) 
 	all, err := node.View(a.node, machine.State.Archivers)
 	return slices.ContainsFunc(all, func(last machine.Archiver) bool {
 		ran := node.Moment(last.Ran)
-		return last.Client == run.Client && a.node.Now().Sub(ran) < 5*time.Minute && node.Moment(last.Due).Sub(ran) == time.Duration(run.Hours)*time.Hour
+		isRecent := a.node.Now().Sub(ran).Abs() < 5*time.Minute
+		return last.Client == run.Client && isRecent && node.Moment(last.Due).Sub(ran) == time.Duration(run.Hours)*time.Hour
 	}), err
 }
 

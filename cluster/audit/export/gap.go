@@ -23,6 +23,7 @@ const (
 	GapDeleted     GapKind = "deleted"      // the copy lacks entries, and the nodes have deleted some or all of them
 	GapMissing     GapKind = "missing"      // the copy lacks entries that the nodes may still have
 	GapUnsignedEnd GapKind = "unsigned-end" // the period goes on after the copy's newest checkpoint
+	GapClock       GapKind = "clock"        // entries are dated too late; After and Before are nil
 )
 
 // Mark is a verified entry's place in the log.

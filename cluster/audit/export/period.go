@@ -77,7 +77,7 @@ func (p *periodReader) takeEntry(origin string, e *audit.Entry) error {
 	p.next, p.origin, p.lastTime = e.Index+1, origin, e.Time
 	p.coverage.AddEntry(e)
 	if p.Tokens != nil {
-		p.Tokens.addEntry(e, !p.from.isEntryBefore(e.Index, e.Time) && !p.to.isEntryAfter(e.Index, e.Time))
+		p.Tokens.addEntry(e, &p.coverage, !p.from.isEntryBefore(e.Index, e.Time) && !p.to.isEntryAfter(e.Index, e.Time))
 	}
 
 	var err error

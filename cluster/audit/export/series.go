@@ -96,6 +96,7 @@ func (s *Series) addExports(u *unpacker, path string, depth int) error {
 		return m.nameError(err)
 	}
 	m.manifest, m.deletedBefore = e.manifest, findDeletion(e.proposed)
+	m.corrections = audit.FindClockCorrections(e.proposed)
 	return nil
 }
 

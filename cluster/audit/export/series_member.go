@@ -17,6 +17,7 @@ type seriesMember struct {
 	opened        *Export // nil: it is closed
 	manifest      *Manifest
 	deletedBefore int64 // see deletionComment
+	corrections   []audit.ClockCorrection
 
 	from, to int64 // the indices of its entries that the series can use, from `from` to before `to`
 	lostFrom int64 // the index from which a restore has lost its history; maxIndex: none has

@@ -34,6 +34,7 @@ func (s *Series) Verify(ctx context.Context, asked Asked, o Options) (_ *Report,
 	}
 	for _, m := range s.members {
 		p.coverage.deletions = append(p.coverage.deletions, m.deletedBefore)
+		p.coverage.addClockCorrections(m.corrections...)
 	}
 	if s.Len() > 1 && o.Since != nil {
 		if err := s.checkSince(o.Since); err != nil {

@@ -14,6 +14,9 @@ type TokenReport struct {
 	Issued      int64 `json:"issued"`             // by the log
 	Followed    int64 `json:"followed"`           // to an accepted proof or a waiver
 	BeforeRange int64 `json:"proof_before_range"` // not checked: their proofs may be in the day before the range
+	// AfterCorrection counts those that seem to have no running session, while the log's time stood still after a clock
+	// correction. They aren't checked.
+	AfterCorrection int64 `json:"after_clock_correction,omitempty"`
 
 	Kept        int `json:"kept"`              // in the file
 	Matched     int `json:"kept_with_entry"`   // they have passed every check
@@ -25,6 +28,8 @@ type TokenReport struct {
 	Wrong int64 `json:"wrong"` // entries and kept tokens together
 	// Findings are the first 400 of the wrong tokens, and then of the kept ones that weren't checked.
 	Findings []TokenFinding `json:"findings"`
+
+	correctedAt int64 // the time of the last entry that records a clock correction
 
 	trail audit.SessionTrail
 	path  string
@@ -73,17 +78,24 @@ func (r *TokenReport) addKeptToken(k *keptToken) {
 }
 
 // addEntry takes each verified entry in order. Those before the period can have the sessions of its first tokens.
-func (r *TokenReport) addEntry(e *audit.Entry, isInPeriod bool) {
+func (r *TokenReport) addEntry(e *audit.Entry, coverage *Coverage, isInPeriod bool) {
 	err := r.trail.Add(e)
+	if e.Operation == audit.OpCorrectClock {
+		r.correctedAt = e.Time
+	}
 	if !e.IsIssuedToken() || !isInPeriod {
 		return
 	}
 
 	r.Issued++
 	id := e.FindDetail(audit.DetailToken)
+	isTimeUnreliable := coverage.isTimeUnreliable(e.Time)
+	mayHaveRun := isTimeUnreliable && e.Time == r.correctedAt && errors.Is(err, audit.ErrNoRunningSession)
 	switch {
 	case err == nil:
 		r.Followed++
+	case mayHaveRun:
+		r.AfterCorrection++
 	case errors.Is(err, audit.ErrProofBeforeRange):
 		r.BeforeRange++
 	default:
@@ -96,6 +108,9 @@ func (r *TokenReport) addEntry(e *audit.Entry, isInPeriod bool) {
 
 	if r.Kept > 0 && e.FindDetail(audit.DetailSessionKind) == "sso" {
 		r.hasSingleSignOn[e.FindDetail(audit.DetailAudience)] = true
+	}
+	if mayHaveRun || isTimeUnreliable && err == nil {
+		err = errUnreliableTime
 	}
 	judgeTokensOfEntry(r.byID[id], e, err)
 }
@@ -190,6 +205,8 @@ func (k *keptToken) judgeWithoutEntry(coverage *Coverage) tokenVerdict {
 	switch around := coverage.judge(from, to); {
 	case around.Complete:
 		return wrongToken("the log has no entry for it")
+	case around.Gaps[0].Kind == GapClock:
+		return uncheckedToken("it has no entry here, but the servers' clocks were wrong around that time")
 	case around.Gaps[0].Kind == GapRestore:
 		return uncheckedToken("it has no entry, but a restore may have lost that")
 	}

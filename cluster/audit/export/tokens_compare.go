@@ -54,11 +54,15 @@ var amrOfMethod = map[string]string{
 // compareWithEntry judges a token by the entry that has its jti. errTrail is what audit.SessionTrail says of that entry.
 // A difference makes the token wrong, even if other things can't be checked.
 func (t *idToken) compareWithEntry(e *audit.Entry, errTrail error) tokenVerdict {
-	if errTrail != nil && !errors.Is(errTrail, audit.ErrProofBeforeRange) {
+	isTimeReliable := !errors.Is(errTrail, errUnreliableTime)
+	if errTrail != nil && !errors.Is(errTrail, audit.ErrProofBeforeRange) && isTimeReliable {
 		return wrongToken("entry %d has it, but %v", e.Index, errTrail)
 	}
 	if what := t.findDifferenceInSignIn(e); what != "" {
 		return wrongToken("its %s is not that of entry %d", what, e.Index)
+	}
+	if delay := t.claims.readTime("iat") - e.Time; isTimeReliable && max(delay, -delay) > maxSigningDelay {
+		return wrongToken("its time of issue (iat) is not that of entry %d", e.Index)
 	}
 	if life := t.claims.readTime("exp") - t.claims.readTime("iat"); life <= 0 || life > maxTokenLife {
 		return wrongToken("its expiry (exp) is not within 24 hours after its time of issue")
@@ -76,6 +80,8 @@ func (t *idToken) compareWithEntry(e *audit.Entry, errTrail error) tokenVerdict 
 		return uncheckedToken("%v", err)
 	case err != nil:
 		return wrongToken("its signature is not from the key in entry %d", e.Index)
+	case !isTimeReliable:
+		return uncheckedToken("%v", errTrail)
 	case errTrail != nil:
 		return uncheckedToken("its session began before the export: begin it a day earlier")
 	}
@@ -87,7 +93,6 @@ func (t *idToken) compareWithEntry(e *audit.Entry, errTrail error) tokenVerdict 
 // findDifferenceInSignIn compares what the entries of all releases have. It names the first difference, or is empty.
 func (t *idToken) findDifferenceInSignIn(e *audit.Entry) string {
 	audiences, method := t.claims.readList("aud"), e.FindDetail(audit.DetailMethod)
-	delay := t.claims.readTime("iat") - e.Time
 
 	switch {
 	case len(audiences) != 1 || audit.EscapeDetail(audiences[0]) != e.FindDetail(audit.DetailAudience):
@@ -98,8 +103,6 @@ func (t *idToken) findDifferenceInSignIn(e *audit.Entry) string {
 		return "method (amr or acr)"
 	case string(t.claims["strongroom_entry"]) != e.FindDetail(audit.DetailProof):
 		return "proof (strongroom_entry)"
-	case delay < -maxSigningDelay || delay > maxSigningDelay:
-		return "time of issue (iat)"
 	}
 	return ""
 }

@@ -10,12 +10,16 @@ import (
 // writeText writes the part of `verify` about ID tokens.
 func (r *TokenReport) writeText(w io.Writer) {
 	fmt.Fprintf(w, "\nID tokens\t%d of %d followed to a session and an accepted proof or a waiver\n", r.Followed, r.Issued)
-	if wrong := r.Issued - r.Followed - r.BeforeRange; wrong > 0 {
+	if wrong := r.Issued - r.Followed - r.BeforeRange - r.AfterCorrection; wrong > 0 {
 		fmt.Fprintf(w, "WRONG\t%d, which no valid session justifies: ask the operators about each\n", wrong)
 	}
 	if r.BeforeRange > 0 {
 		fmt.Fprintf(w, "not checked\t%d, whose sessions began before the export: begin it a day earlier\n",
 			r.BeforeRange)
+	}
+	if r.AfterCorrection > 0 {
+		fmt.Fprintf(w, "not checked\t%d, which have no running session by the log's time, after a clock correction\n",
+			r.AfterCorrection)
 	}
 	r.writeKeptTokens(w)
 

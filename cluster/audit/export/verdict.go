@@ -11,7 +11,7 @@ import (
 // Verdict says whether a copy of the log is proved to have every entry of a period.
 type Verdict struct {
 	Complete bool  `json:"complete"`
-	Gaps     []Gap `json:"gaps"` // the oldest first
+	Gaps     []Gap `json:"gaps"` // the oldest first, and those of the kind GapClock last
 }
 
 // Coverage records which entries a copy of the log has, and gives the verdict on any period. Exports, reports and the
@@ -21,6 +21,8 @@ type Coverage struct {
 	trees     map[string]Tree // by name
 	logEnd    int64           // the index after the last entry that is known to be signed
 	deletions []int64         // indices before which the nodes have deleted entries
+
+	corrections []audit.ClockCorrection
 }
 
 // span is a run of consecutive entries, without a restore between any two of them.
@@ -44,6 +46,11 @@ func (c *Coverage) AddEntry(e *audit.Entry) {
 	if tree, position, isDeletion := ParseDeletion(e); isDeletion {
 		if t, isKnown := c.trees[tree]; isKnown {
 			c.deletions = append(c.deletions, t.First+position)
+		}
+	}
+	if e.Operation == audit.OpCorrectClock {
+		if correction, err := audit.ParseClockCorrection(e.Detail); err == nil {
+			c.addClockCorrections(correction)
 		}
 	}
 
@@ -109,6 +116,7 @@ func (c *Coverage) judge(from, to rangeBound) Verdict {
 	for i := range gaps {
 		gaps[i].Text = gaps[i].describe()
 	}
+	gaps = append(gaps, c.findClockGaps(from, to)...)
 	return Verdict{Complete: len(gaps) == 0, Gaps: gaps}
 }
 

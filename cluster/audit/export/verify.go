@@ -59,6 +59,7 @@ func Verify(ctx context.Context, e *Export, o Options) (*Report, error) {
 		p.coverage.AddTree(t.Name, t.First, t.Size)
 	}
 	p.coverage.deletions = []int64{findDeletion(e.proposed)}
+	p.coverage.addClockCorrections(audit.FindClockCorrections(e.proposed)...)
 
 	c, err := p.readExport(ctx, e, o)
 	if err == nil {

@@ -1,0 +1,131 @@
+package account
+
+import "slices"
+
+// ClockCorrection is an event in which most nodes agreed that their clocks had been ahead, and were set back.
+type ClockCorrection struct {
+	Number uint32 // the first is 1
+	To     Time   // the time after the correction
+}
+
+// CorrectClock returns the state as adjusted for a clock correction. If the account was used while the clocks were
+// ahead, its time goes back to the corrected one. Otherwise, its time would stand still until the clocks caught up: it
+// would reject all codes, and no lockout or rate limit would end.
+//
+// Used codes stay used, what had expired by the account's time stays expired, and every wait lasts at least its full
+// length. Each read does this, until the next write stores the result.
+func (s *State) CorrectClock(correction ClockCorrection) *State {
+	if s == nil || s.ClockCorrections >= correction.Number {
+		return s
+	}
+
+	next := *s
+	next.ClockCorrections = correction.Number
+	if s.Time <= correction.To+MaxLag {
+		return &next
+	}
+
+	next.endShortLivedProofs(correction.To)
+	next.keepExpired(correction.To)
+	next.restartWaits(correction.To)
+	next.backdateUses(correction.To)
+	next.Time = correction.To
+	return &next
+}
+
+// endShortLivedProofs ends the sign-ins, sessions, sent codes, grants and tickets. With an expiry in the future, they
+// would last much longer than the policy allows.
+func (s *State) endShortLivedProofs(now Time) {
+	s.EndedProofs.All++
+	s.SignIns, s.Access.Grants = nil, nil
+	s.Tickets.Forgotten, s.Tickets.ForgottenLongLived = now, now
+
+	s.Phones = copyAndEdit(s.Phones, func(phone *Phone) { phone.Code, phone.CodeAt = 0, 0 })
+	s.TwoStep.Code, s.TwoStep.To, s.TwoStep.Until, s.TwoStep.Proved = 0, "", 0, 0
+	recovery := &s.Access.Recovery
+	recovery.Phone, recovery.Code, recovery.CodeAt, recovery.Tries = "", 0, 0, 0
+}
+
+// keepExpired makes sure that whatever has expired by s.Time has also expired by now, which is earlier.
+func (s *State) keepExpired(now Time) {
+	backdateIfPast := func(expiry *Time) {
+		if *expiry <= s.Time {
+			*expiry = min(*expiry, now)
+		}
+	}
+	s.Credentials = copyAndEdit(s.Credentials, func(c *Credential) { backdateIfPast(&c.Expires) })
+	s.AppPasswords.List = copyAndEdit(s.AppPasswords.List, func(p *AppPassword) { backdateIfPast(&p.Expires) })
+	s.Browsers.List = copyAndEdit(s.Browsers.List, func(b *Browser) { backdateIfPast(&b.Expires) })
+	backdateIfPast(&s.Enrolment.Until)
+
+	backdateIfPast(&s.Invitation.Expires)
+	s.Invitation.From = min(s.Invitation.From, s.Invitation.Expires)
+	if s.Pass.Expires <= s.Time {
+		s.Pass = Pass{}
+	}
+
+	if s.Access.Recovery.State(s.Time) == RecoveryExpired {
+		s.Access.Recovery = Recovery{}
+	}
+	if s.Removable+RemovalOpen <= s.Time {
+		s.Removable = 0
+	}
+	s.Requests = copyWithout(s.Requests, func(request Request) bool { return !request.isRecent(s.Time) })
+}
+
+// restartWaits lets the lockout, the rate limits and a recovery count from now, if they began at a later time. All
+// other waits keep their end dates.
+func (s *State) restartWaits(now Time) {
+	if attempts := &s.Attempts; attempts.Last > now {
+		attempts.Last = now
+		attempts.RetryAt = min(attempts.RetryAt, now+max(attempts.RetryAt-s.Time, 0))
+	}
+
+	backdate := func(at *Time) { *at = min(*at, now) }
+	s.Channels.Sent = copyAndEdit(s.Channels.Sent, func(sent *Sent) { backdate(&sent.Time) })
+	s.Channels.Unanswered = copyAndEdit(s.Channels.Unanswered, func(prompt *Prompt) { backdate(&prompt.Time) })
+	s.Channels.Denied = copyAndEdit(s.Channels.Denied, backdate)
+	s.TwoStep.Sent = copyAndEdit(s.TwoStep.Sent, backdate)
+	backdate(&s.Access.Recovery.Started)
+
+	// These took effect without a wait.
+	if s.Management.From == s.Created {
+		backdate(&s.Management.From)
+	}
+	if !s.Invitation.Reset {
+		backdate(&s.Invitation.From)
+	}
+	if s.Pass.From == s.Pass.Added {
+		backdate(&s.Pass.Added)
+		backdate(&s.Pass.From)
+	}
+}
+
+// backdateUses moves the times of past events that rules compare with later ones, so that none is after now.
+func (s *State) backdateUses(now Time) {
+	backdate := func(at *Time) { *at = min(*at, now) }
+	s.Credentials = copyAndEdit(s.Credentials, func(credential *Credential) {
+		backdate(&credential.LastUsed)
+		backdate(&credential.Presence.Seen)
+	})
+	s.Browsers.List = copyAndEdit(s.Browsers.List, func(browser *Browser) {
+		backdate(&browser.Added)
+		browser.LastUsed = min(browser.LastUsed, now-RotateGrace) // its previous token must not work again
+	})
+	s.Requests = copyAndEdit(s.Requests, func(request *Request) { backdate(&request.Time) })
+
+	backdate(&s.Channels.RepeatAt)
+	backdate(&s.Refused.Since)
+	backdate(&s.Throttled)
+	backdate(&s.Management.Theft)
+	backdate(&s.Person.Mails.FailedAt)
+}
+
+// copyAndEdit returns a copy of a list, with edit applied to each element.
+func copyAndEdit[T any](list []T, edit func(*T)) []T {
+	list = slices.Clone(list)
+	for i := range list {
+		edit(&list[i])
+	}
+	return list
+}

@@ -1,0 +1,109 @@
+package account
+
+import (
+	"bytes"
+	"testing"
+)
+
+// setClocksBack corrects the clocks, and checks that the adjusted state is valid and the stored one is untouched.
+func (w *world) setClocksBack(by Time) {
+	w.t.Helper()
+	w.now -= by
+	stored := EncodeState(w.state)
+	next := w.state.CorrectClock(ClockCorrection{Number: w.state.ClockCorrections + 1, To: w.now})
+	if err := next.validate(); err != nil || !bytes.Equal(stored, EncodeState(w.state)) {
+		w.t.Fatalf("the correction has changed the stored state, or made an invalid one: %v", err)
+	}
+	w.state = next
+}
+
+const clockError = 70 * hour
+
+func TestClockCorrectionLetsEveryFactorSignIn(t *testing.T) {
+	w := holder(t, "phone")
+	w.phone("mobile", "+14155550100")
+	w.want(Done, w.enrol("app", totp6))
+	w.policy.Level = 8
+	used := w.current("app")
+	w.want(Accepted, w.verify(used))
+	signInBySMS := func(id string) {
+		w.want(Done, w.begin(id))
+		w.want(Done, w.send(id, "mobile"))
+		w.want(Accepted, w.enter(id, w.live(id, PhoneChannel("mobile"))))
+	}
+
+	w.now += clockError
+	signInBySMS("during")
+	session := w.openSession("phone", SessionUse{Kind: SessionSSO, Minutes: 10})
+	w.setClocksBack(clockError)
+	replay := w.verify(used)
+	replay.Verify.Repeat = make([]byte, RepeatSize)
+	if got := Apply(w.policy, w.state, replay).Result.Outcome; got != Spent {
+		t.Errorf("a used code: %v", got)
+	}
+	if w.hasSession(session) || w.state.SignIn("during") != nil {
+		t.Error("a session or a step-up of ten minutes lasts for days")
+	}
+
+	for _, id := range []string{"first", "second"} {
+		w.now += minute
+		signInBySMS(id)
+		w.verified(id + " on the device")
+		w.want(Accepted, w.verify(w.current("app")))
+	}
+	w.want(Done, w.spend(1, w.now, "", false))
+}
+
+func TestClockCorrectionLeavesUnusedAccountsAlone(t *testing.T) {
+	w := holder(t, "phone")
+	w.policy.Level = 8
+	session := w.openSession("phone", SessionUse{Kind: SessionSSO, Minutes: 10})
+	w.now += clockError
+	w.setClocksBack(clockError)
+	if !w.hasSession(session) {
+		t.Error("the session has ended")
+	}
+}
+
+func TestClockCorrectionKeepsTheLengthOfALockout(t *testing.T) {
+	w := holder(t, "phone")
+	w.now += clockError
+	for w.state.RetryAt == 0 {
+		w.want(Wrong, w.verify())
+	}
+	length := w.state.RetryAt - w.now
+
+	w.setClocksBack(clockError)
+	if retryAt, isLocked := w.state.LockedAt(w.now); !isLocked || retryAt != w.now+length {
+		t.Errorf("locked: %v, for %d ms, want %d ms", isLocked, retryAt-w.now, length)
+	}
+}
+
+func TestClockCorrectionShortensNoWaitAndRevivesNothing(t *testing.T) {
+	const past, future = start + day, start + 7*day // by the wrong clocks
+	recovery := Recovery{ID: "r", Started: past, Terms: Terms{Wait: 2 * day}}
+	prev := &State{
+		Time: start + clockError, Removable: past, Access: Access{Recovery: recovery},
+		Management:   Management{From: past, Erase: past},
+		Invitation:   Invitation{From: past, Expires: future, Reset: true},
+		Pass:         Pass{Added: start, From: start, Expires: past},
+		AppPasswords: AppPasswords{List: []AppPassword{{Expires: past}, {Expires: future}, {}}},
+	}
+	next := prev.CorrectClock(ClockCorrection{Number: 1, To: start})
+
+	for name, times := range map[string][2]Time{
+		"removal":                {next.Removable, past},
+		"erasure":                {next.Management.Erase, past},
+		"management":             {next.Management.From, past},
+		"reset":                  {next.Invitation.From, past},
+		"recovery":               {next.Access.Recovery.ReadyAt(), start + 2*day},
+		"expired pass":           {next.Pass.Expires, 0},
+		"expired app password":   {next.AppPasswords.List[0].Expires, start},
+		"valid app password":     {next.AppPasswords.List[1].Expires, future},
+		"permanent app password": {next.AppPasswords.List[2].Expires, 0},
+	} {
+		if times[0] != times[1] {
+			t.Errorf("%s: at %d, want %d", name, times[0], times[1])
+		}
+	}
+}
