@@ -76,7 +76,7 @@ func TestInteropKannelConfirmsAPhone(t *testing.T) {
 	rig.Check(t, x.Rack.Approved(t.Context())(x.Rack.Operator.PutWebhook(t.Context(), x.Name, "gateway", hook)))
 	rig.Write(t, dir+"/sms.secret", secret)
 	rig.Write(t, dir+"/kannel.secret", kannelPassword)
-	recipe := codeblock.Text(t, "block:kannel-provider")
+	recipe := strings.ReplaceAll(codeblock.Text(t, "block:kannel-provider"), "[sms.", "[") // as connect apply does
 	k := rig.Connector{Monitor: rig.FreeAddress(t)}
 	head := fmt.Sprintf("listen = %q\nmetrics_listen = %q\nsecret_file = 'sms.secret'\ncountries = ['CH']\n", address, k.Monitor)
 	up := strings.Replace(recipe, "127.0.0.1:13013", sendsms, 1)

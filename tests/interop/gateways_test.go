@@ -75,6 +75,7 @@ func (s *site) write(name, block, more string) (path string) {
 func (s *site) connect(block string) rig.Radius {
 	s.t.Helper()
 	table := regexp.MustCompile(`\w+\.secret`).ReplaceAllString(s.printed(block), "secret")
+	table = strings.Replace(table, "[[radius.clients]]", "[[clients]]", 1) // as connect apply does
 	return s.Radius("127.0.0.1:"+s.port, rig.StartDirectory(s.t, "ann", "ben").Table()+table)
 }
 

@@ -33,12 +33,12 @@ func TestAllKeysAreRotatedAsPrinted(t *testing.T) {
 		})
 	}
 
-	r.follow("block:rotate-all", "safe: unchanged", "made 2", "made_other_keys 2")
+	r.follow("block:rotate-all", "safe: unchanged", "made 2", "made_other_keys 2", "block:rotate-all-output")
 	r.follow("block:rotate-retire-key")
 	spreadRoots("block:rotate-spread-root", "hasn't reported the new root")
-	r.follow("block:rotate-retire-root", "retired 1", "ended_old_roots yes")
+	r.follow("block:rotate-retire-root", "retired 1", "block:rotate-retire-root-output")
 	spreadRoots("block:rotate-drop-root", "still trusts the old root")
-	r.follow("block:rotate-drill", "the drill has passed")
+	r.follow("block:rotate-drill", "block:rotate-drill-output")
 
 	code := rig.OathtoolAt(t, seed, time.Now(), "--totp")
 	r.run("strongroom account verify ann --client-config web-1.toml <<<"+code, "outcome accepted")
