@@ -19,6 +19,7 @@ import (
 	"time"
 
 	firmwaresim "strongroom.internal/firmware-sim"
+	"strongroom.internal/tests/codeblock"
 	"strongroom.internal/tests/inputs"
 	"strongroom.internal/tests/need"
 	"strongroom.internal/tests/rig"
@@ -175,9 +176,11 @@ func powerUp(
 	if count := strings.Count(readMessages()+printed, "\n") + 1; count > maxStartLines {
 		t.Errorf("the start prints %d lines:\n%s%s", count, readMessages(), printed)
 	}
-	if logins := bash(ctx, t, dir, []string{"bin/firmware-sim logins"}); !strings.HasSuffix(printed, logins) || !strings.Contains(logins, acme.app) {
-		t.Errorf("the start doesn't end with the logins:\n%s\n%s", printed, logins)
+	logins := bash(ctx, t, dir, []string{"bin/firmware-sim logins"})
+	if !strings.HasPrefix(logins, "Begin here") || !strings.Contains(printed, logins+"To try the API") {
+		t.Errorf("the instructions don't begin with the logins:\n%s\n%s", printed, logins)
 	}
+	codeblock.CheckOutput(t, "block:quickstart-demo-output", printed)
 	for line := range strings.SplitSeq(bash(ctx, t, dir, []string{"bin/firmware-sim tour"}), "\n") {
 		if command, ok := strings.CutPrefix(line, "  "); ok {
 			lines = append(lines, command)

@@ -183,8 +183,10 @@ func startDemo(ctx context.Context, c *cobra.Command, rack *firmwaresim.Rack) (s
 		stop()
 		return nil, err
 	}
+
+	fmt.Fprint(out, &logins)
 	fmt.Fprintf(out, "To try the API with curl, and to break nodes, run `%s tour` in another terminal.\n", sim)
-	fmt.Fprintf(out, "Text messages and mail appear here. `%s logins` prints the following again.\n\n%s", sim, &logins)
+	fmt.Fprintf(out, "SMS and emails appear here. `%s logins` prints the links and passwords again.\n", sim)
 	return stop, nil
 }
 

@@ -192,24 +192,24 @@ func (c *Company) choosePort(file string) (string, error) {
 	return port, c.writeFile(file, port)
 }
 
-// PrintInstructions says what to open, and who can sign in.
+// PrintInstructions prints where to begin, the users' passwords, and what else to try.
 func (c *Company) PrintInstructions(ctx context.Context, w io.Writer) error {
-	fmt.Fprintf(w, "The wiki, for single sign-on: %s/\n", c.wikiURL)
 	first := people[0].login
 	invitation, err := c.inviteNewcomer(ctx, first)
 	if err != nil {
 		return fmt.Errorf("inviting %s: %w", first, err)
 	}
-	if err := c.printDeskInstructions(ctx, w); err != nil {
-		return err
-	}
-	fmt.Fprintln(w, "Begin here: open these side by side. Use a private window for the second, so that it is a new computer.")
-	fmt.Fprintf(w, "1. The app, as %s's phone: %s\n2. Sign in as %[1]s:          %[3]s/\n", first, c.portalURL+"/key/"+invitation, c.portalURL)
-	fmt.Fprintln(w, "ACME's people, with their first passwords. The others choose a second factor when they first sign in.")
+
+	fmt.Fprintln(w, "Begin here: open these side by side, the second in a private window.")
+	fmt.Fprintf(w, "1. The app, as %s's phone: %s/key/%s\n", first, c.portalURL, invitation)
+	fmt.Fprintf(w, "2. Sign in as %s:          %s/\n", first, c.portalURL)
+	fmt.Fprintln(w, "Initial passwords (the other users enrol when they first sign in):")
 	for _, p := range people {
 		fmt.Fprintf(w, "- %-5s %s\n", p.login, c.passwords[p.login])
 	}
-	return nil
+
+	fmt.Fprintf(w, "\nThe wiki, for single sign-on: %s/\n", c.wikiURL)
+	return c.printDeskInstructions(ctx, w)
 }
 
 // inviteNewcomer returns the fragment of an invitation's link. It is empty if the person has had a factor.
