@@ -2,7 +2,7 @@ package main
 
 import "slices"
 
-// group is a section of the front page in the sidebar. One without pages, such as the glossary, is a link to that section.
+// group is a section of the front page in the sidebar. One without pages is a link to that section.
 type group struct {
 	Title, Anchor string
 	Pages         []*page
