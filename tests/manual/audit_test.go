@@ -69,7 +69,7 @@ func archiveLog(r *reader) {
 	r.write("grants.sql", codeblock.Text(r.t, "block:archive-grants"))
 	r.signIn("ann")
 	r.follow("block:archive-policy")
-	r.follow("block:archive-first-run", "new entries are stored")
+	r.follow("block:archive-first-run", "block:archive-first-run-output")
 	r.follow("block:archive-grant", "GRANT GRANT GRANT")
 
 	r.write("archive-db.conf", strings.Replace(login, "audit_owner", "archiver", 1))
@@ -80,7 +80,7 @@ func archiveLog(r *reader) {
 	r.follow("block:archive-start", "new entries are stored")
 
 	r.write("auditor-db.conf", strings.Replace(login, "audit_owner", "auditor", 1))
-	r.follow("block:archive-check", "SIZE")
+	r.follow("block:archive-check", "block:archive-check-output")
 	r.replace("--from 2026-01-01 --to 2026-03-31", "--from "+yesterday()+" --to "+today())
 	r.follow("block:archive-export", "out archived.tar")
 
@@ -88,9 +88,20 @@ func archiveLog(r *reader) {
 }
 
 func sendLogToSIEM(r *reader) {
-	r.replace("2026-07-01", yesterday())
 	r.edit = func() { r.editConfig("siem", "syslog = ", `file = "events.json"`) }
 	r.follow("block:siem-setup")
+	awaitSignInEvent(r)
+	compareSIEMWithLog(r)
+}
+
+// deploySIEM writes events to a file. The tutorial's test covers syslog.
+func deploySIEM(r *reader) {
+	section, _, _ := strings.Cut(codeblock.Text(r.t, "block:siem-company"), "syslog = ")
+	r.deployConnector("siem", section+`file = "events.json"`, "block:siem-apply")
+	awaitSignInEvent(r)
+}
+
+func awaitSignInEvent(r *reader) {
 	r.signIn("ann")
 	last := `"index":` + strconv.FormatInt(r.rack.Head(r.t)-1, 10) + ","
 	rig.Eventually(r.t, func(context.Context) error {
@@ -100,13 +111,16 @@ func sendLogToSIEM(r *reader) {
 		}
 		return err
 	})
+}
+
+func compareSIEMWithLog(r *reader) {
 	r.services["siem"].Stop()
 
 	r.write("auditor.toml", r.clientSettings(r.admit(firmwaresim.Auditor, "")))
 	r.run(codeblock.Commands(r.t, "block:audit-export")[0])
 	lost := r.shell("sed 3d etc/strongroom/events.json >events.log; sed -n 3p etc/strongroom/events.json")
-	r.replace("2026-07-31", today(), ">lost.json", ">lost.json; echo exit code $?")
-	r.follow("block:siem-compare", "exit code 4")
+	r.replace("2026-07-01", yesterday(), "2026-07-31", today(), ">lost.json", ">lost.json; echo exit code $?")
+	r.follow("block:siem-compare", "block:siem-compare-output", "exit code 4")
 	if got := r.read("lost.json"); !strings.HasPrefix(got, lost) {
 		r.t.Errorf("lost.json has\n%s\nand the SIEM has lost\n%s", got, lost)
 	}

@@ -19,7 +19,8 @@ import (
 
 const curl = "curl -sS --fail --noproxy '*' "
 
-func setUpSMS(r *reader) {
+// startSMSProvider starts a mock of Twilio. expectText waits for its next message.
+func startSMSProvider(r *reader) (providerURL string, expectText func(number string)) {
 	texts := make(chan url.Values, 8)
 	provider := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, q *http.Request) {
 		if _, password, _ := q.BasicAuth(); password == rig.Secret && q.ParseForm() == nil {
@@ -27,7 +28,8 @@ func setUpSMS(r *reader) {
 		}
 	}))
 	r.t.Cleanup(provider.Close)
-	expectText := func(number string) {
+
+	return provider.URL, func(number string) {
 		r.t.Helper()
 		select {
 		case text := <-texts:
@@ -36,14 +38,37 @@ func setUpSMS(r *reader) {
 			r.t.Fatalf("the provider got no text for %s", number)
 		}
 	}
+}
+
+func setUpSMS(r *reader) {
+	providerURL, expectText := startSMSProvider(r)
 	address := rig.FreeAddress(r.t)
 	r.replace("https://sms.acme.example:7313/", "http://"+address+"/")
 	r.edit = func() {
 		r.write("etc/strongroom/twilio.secret", rig.Secret+"\n")
-		r.editConfig("sms", "listen = ", fmt.Sprintf("listen = %q", address), "url = ", fmt.Sprintf("url = %q", provider.URL))
+		r.editConfig("sms", "listen = ", fmt.Sprintf("listen = %q", address), "url = ", fmt.Sprintf("url = %q", providerURL))
 	}
 	r.follow("block:sms-setup")
 	expectText("+12025550123")
+	r.tenant.Named("ann")
+	r.run("strongroom credential add phone ann --channel text --client-config web-1.toml <<<+12025550124")
+	expectText("+12025550124")
+}
+
+// deploySMS runs the connector beside the node, without TLS.
+func deploySMS(r *reader) {
+	providerURL, expectText := startSMSProvider(r)
+	address := rig.FreeAddress(r.t)
+	here := strings.NewReplacer("https://sms.acme.example:7313", "http://"+address, "192.0.2.30:7313", address,
+		"https://api.twilio.com", providerURL, "tls_", "# tls_", "…", "0")
+	r.write("api-key", rig.Secret+"\n")
+	r.replace("connect apply", "connect apply --secret twilio.secret=api-key")
+	r.deployConnector("sms", here.Replace(codeblock.Text(r.t, "block:sms-company")), "block:sms-apply")
+	rig.AwaitPort(r.t, address)
+
+	r.follow("block:sms-test", "block:sms-test")
+	expectText("+12025550123")
+
 	r.tenant.Named("ann")
 	r.run("strongroom credential add phone ann --channel text --client-config web-1.toml <<<+12025550124")
 	expectText("+12025550124")
@@ -129,7 +154,7 @@ func setUpPAM(r *reader) {
 	r.write("etc/strongroom/pam.toml", codeblock.Text(r.t, "block:pam-settings"))
 	r.editConfig("pam")
 	try := codeblock.Commands(r.t, "block:pam-try")[0]
-	r.run(try+" <<<"+r.enrolAndGetCode("alice"), "accepted")
+	r.run(try+" <<<"+r.enrolAndGetCode("alice"), "block:pam-try-output")
 }
 
 func setUpAgent(r *reader) {

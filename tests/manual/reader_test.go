@@ -29,6 +29,7 @@ func TestGuidesWorkAsPrinted(t *testing.T) {
 		{"archive", archiveLog},
 		{"retention", setUpKeepers},
 		{"siem", sendLogToSIEM},
+		{"siem in company.toml", deploySIEM},
 		{"console", openConsole},
 		{"webhooks", setWebhooks},
 		{"timer", prepareRenewalTimer},
@@ -40,6 +41,7 @@ func TestGuidesWorkAsPrinted(t *testing.T) {
 		{"gradual start", startGradually},
 		{"help desk", setUpHelpDesk},
 		{"sms", setUpSMS},
+		{"sms in company.toml", deploySMS},
 		{"radius", setUpRADIUS},
 		{"lemonldap", setUpLemonLDAP},
 		{"pam", setUpPAM},
@@ -244,6 +246,27 @@ func (r *reader) startService(connector string) {
 	rig.Eventually(r.t, func(ctx context.Context) error {
 		return exec.CommandContext(ctx, "curl", "--fail", "--noproxy", "*", "http://"+monitor+"/readyz").Run()
 	})
+}
+
+// deployConnector applies a company.toml with one connector's section on this machine, and starts that connector.
+func (r *reader) deployConnector(connector, section, applyBlock string) {
+	r.t.Helper()
+	if setting := outsideAddress.FindString(section); setting != "" {
+		r.t.Fatalf("company.toml names another host: %s", setting)
+	}
+	head := fmt.Sprintf("tenant = %q\nfolder = %q\n", r.tenant.Name, r.path("etc/strongroom"))
+	head += "[policy]\nallow_import = true\nopen_enrolment = true\n" // the tests enrol their users with these
+	r.write("company.toml", head+edit(r.t, section, "["+connector+"]\nservers = ['local']\n"))
+
+	for _, line := range codeblock.Commands(r.t, applyBlock) {
+		if !strings.HasPrefix(line, "strongroom proposal approve ") { // the desk does that, with the real id
+			r.run(line)
+		}
+	}
+	r.run(plan, nothingToChange)
+
+	config := r.path("etc/strongroom/" + connector + ".toml")
+	r.services[connector] = rig.Start(r.t, "strongroom", "connect", connector, "--config", config)
 }
 
 // runUnit runs the command of one of the package's services that end.
