@@ -51,8 +51,9 @@ type Policy struct {
 	AllowTwoStepImport bool `json:"allow_two_step_import,omitzero"`
 	// Recoveries can be started and completed.
 	AllowRecovery bool `json:"allow_recovery,omitzero"`
-	// Devices and authenticators can be added without a fresh second factor, and accounts are removed without a wait. Use
-	// it only while you move accounts from another system: a stolen front-end key can then take accounts over.
+	// Devices and authenticators can be added without a fresh second factor, and removed without a wait. Accounts are
+	// deleted without a wait too, unless the tenant is managed. Use it only while you move accounts from another
+	// system: a stolen front-end key can then take accounts over.
 	OpenEnrolment bool `json:"open_enrolment,omitzero"`
 	// New accounts are protected from the start.
 	BornProtected bool `json:"born_protected,omitzero"`

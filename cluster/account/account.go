@@ -127,6 +127,10 @@ func (q *Delete) decide(policy Policy, prev *State, cmd *Command) Decision {
 }
 
 func (q *Delete) eraseOrWait(policy Policy, prev *State, cmd *Command) Decision {
+	if policy.Managed && policy.Level >= levelManagedDeletionsWait {
+		policy.OpenEnrolment = false // otherwise, a mistaken deletion during an import couldn't be undone
+	}
+
 	switch leaver := prev.Management.Erase != 0; {
 	case q.Leaver && !leaver, q.Directory && prev.Person.Suspension.Since == 0:
 		return logOnly(prev, cmd, verdict{outcome: Ended})

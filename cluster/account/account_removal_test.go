@@ -290,3 +290,38 @@ func TestTheFirstFactorEndsTheWaitsThatBeganBefore(t *testing.T) {
 		w.want(want.recovery, w.claim())
 	}
 }
+
+func TestManagedDeletionWaitsDuringAnImport(t *testing.T) {
+	for name, c := range map[string]struct {
+		level                uint32
+		isManaged, hasFactor bool
+		want                 Outcome
+	}{
+		"managed":          {8, true, true, NotYet},
+		"never enrolled":   {8, true, false, Done},
+		"not managed":      {8, false, true, Done},
+		"an older command": {7, true, true, Done},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t)
+			w.policy.Level, w.policy.Managed, w.policy.OpenEnrolment = c.level, c.isManaged, true
+			w.want(Done, w.create())
+			if c.hasFactor {
+				w.want(Done, w.device("phone"))
+			}
+			if w.want(c.want, w.delete("")); c.want == Done {
+				return
+			}
+
+			w.want(Done, w.commandOf(func(c *Command) { c.Suspend = &Suspend{Lift: true} }))
+			w.now += 7 * day
+			w.signsIn("back", ForBrowser)
+
+			// A wrongly imported token can still be removed at once, but that is no way around the wait.
+			w.want(Done, strict(w.commandOf(func(c *Command) { c.Remove = &Remove{Credential: "phone"} })))
+			w.want(NotYet, w.delete(""))
+			w.now += 7 * day
+			w.want(Done, w.delete(""))
+		})
+	}
+}

@@ -44,6 +44,8 @@ const (
 	levelResetAwaitsOwner      = 6 // Management.AwaitsOwner
 	levelNewPasswordEndsProofs = 6
 
+	levelManagedDeletionsWait = 8 // also under OpenEnrolment
+
 	// LevelSignInNoticesYield is the feature level from which a sign-in begins even if its notice can't be queued.
 	LevelSignInNoticesYield = 8
 

@@ -25,6 +25,8 @@ type employee struct {
 	hadFactor  bool
 	leavesAt   Time
 	pass       passLedger
+
+	isImporting bool // deletions meet OpenEnrolment
 }
 
 // deliver applies a command, and checks what managed tenants promise.
@@ -40,7 +42,11 @@ func (e *employee) deliver(c *Command) {
 	if c.AddPhone != nil {
 		c.AddPhone.Guarded = true
 	}
-	d := Apply(e.policy, before, c)
+	policy := e.policy
+	if e.isImporting && c.Delete != nil { // the promises about additions don't hold during an import
+		policy.Level, policy.OpenEnrolment = levelManagedDeletionsWait, true
+	}
+	d := Apply(policy, before, c)
 	d.SetEntry(1)
 	after, at, done := before, committedTime(before, c), d.Result.Outcome == Done && !d.Result.Replayed
 	e.tally[kindOf(c)+" "+d.Result.Outcome.String()]++
@@ -156,6 +162,7 @@ func TestPromisesOfManagedAccounts(t *testing.T) {
 			"anything": other(others...),
 			"everyday": other("Create", "Enrol", "Verify", "Verify", "AddPhone", "EnrolTwoStep", "Veto", "Suspend", "Lose"),
 			"leave or come back": func(rt *rapid.T) {
+				e.isImporting = e.policy.Level > 4 && rapid.Bool().Draw(rt, "import")
 				send(rt, func(h *hand) {
 					if h.c.Suspend = (&Suspend{Lift: true}); h.in(2) {
 						h.c.Suspend, h.c.Delete = nil, &Delete{Leaver: h.in(3)}
