@@ -410,8 +410,8 @@ func (c *Client) GetClients(ctx context.Context) (*wire.Clients, error) {
 }
 
 // AdmitClient proposes to let a client in. Only its key counts. The client makes its own certificate, and renews its
-// key every few days until the end that you give. To admit several clients of a tenant, and set its policy and its
-// webhook with the same proposal, give setup.
+// key every few days until the end that you give, or until it is suspended. To admit several clients of a tenant, and
+// set its policy and its webhook with the same proposal, give setup.
 func (c *Client) AdmitClient(ctx context.Context, r wire.ClientRequest) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "POST", "/v1/clients", r)
 }

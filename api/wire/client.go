@@ -15,6 +15,9 @@ type ClientRequest struct {
 	Name string `json:"name,omitzero" minLength:"1" maxLength:"64" example:"web-1"`
 	// How long the client may renew its key. Default: one year.
 	LifetimeSeconds int64 `json:"lifetime_seconds,omitzero" minimum:"0" maximum:"94867200"`
+	// Instead of lifetime_seconds: the admission has no end date. The client still has to renew its key. It needs
+	// feature level 8.
+	UntilSuspended bool `json:"until_suspended,omitzero"`
 	// How long each key lasts: 2 to 366 days. Default: 7 days.
 	KeyLifetimeSeconds int64 `json:"key_lifetime_seconds,omitzero" minimum:"0" maximum:"31622400"`
 	// Only for auditors: the tenants whose account names it gets with an export. It needs feature level 6.
@@ -82,9 +85,11 @@ type Client struct {
 	Key string `json:"key"`
 	// When the key ends. The client renews it before.
 	EndsAt time.Time `json:"ends_at"`
-	// After that, operators have to let the client in again.
+	// After that, operators have to let the client in again. With until_suspended, it is 9999-01-01T00:00:00Z.
 	RenewUntil time.Time `json:"renew_until"`
-	Suspended  bool      `json:"suspended,omitzero"`
+	// The admission has no end date.
+	UntilSuspended bool `json:"until_suspended,omitzero"`
+	Suspended      bool `json:"suspended,omitzero"`
 	// The client has a newer key.
 	Replaced bool `json:"replaced,omitzero"`
 	// Monitoring reports it when this client expires: it is a tenant's client, or an auditor that has renewed its key or has a
@@ -127,12 +132,15 @@ type Suspension struct {
 }
 
 // Extension gives the present keys of clients their full lifetime again, and extends their admissions. With reopen, it also lifts
-// their suspensions, and leaves admissions that have not ended as they are, unless lifetime_seconds is given.
+// their suspensions, and leaves admissions that have not ended as they are, unless lifetime_seconds or
+// until_suspended is given.
 type Extension struct {
 	// Their SPIFFE IDs.
 	Clients []string `json:"clients" minItems:"1" maxItems:"100"`
 	// How long from now the clients may renew their keys. Default: one year. No admission is shortened.
 	LifetimeSeconds int64 `json:"lifetime_seconds,omitzero" minimum:"0" maximum:"94867200"`
+	// Instead of lifetime_seconds: removes the end dates of the admissions. It needs feature level 8.
+	UntilSuspended bool `json:"until_suspended,omitzero"`
 	// How long each key lasts: 2 to 366 days. Default: as before.
 	KeyLifetimeSeconds int64 `json:"key_lifetime_seconds,omitzero" minimum:"0" maximum:"31622400"`
 }

@@ -154,8 +154,8 @@ type Policy struct {
 	RecoveryHours map[string]int `json:"recovery_hours,omitempty"`
 	// The groups that rules name: for each name of your choice, the objectGUID or entryUUID. At most 200.
 	Groups map[string]string `json:"groups,omitempty"`
-	// The names in groups that may have no members. Directories show an empty group like one whose members are hidden, so the
-	// rules of any other group without visible members may hold for everybody. It needs feature level 7.
+	// The names in groups that count as empty while the directory shows no members of them, or lacks them altogether.
+	// Members that are only hidden then escape the rules. It needs feature level 7.
 	GroupsMayBeEmpty []string `json:"groups_may_be_empty,omitzero" maxItems:"200"`
 	// Access rules for the portal and the connectors. The first that matches decides. They need feature level 6.
 	Rules []Rule `json:"rules,omitzero" maxItems:"100"`

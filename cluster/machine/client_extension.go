@@ -45,6 +45,11 @@ func (q *ExtendClients) operationName() string {
 // textLines describes the extension for operators to sign. It lists the keys of suspended clients only: any other
 // client could renew its key meanwhile, which would change the text before it is signed.
 func (q *ExtendClients) textLines(state State) ([]string, error) {
+	level, err := state.Level()
+	if err != nil {
+		return nil, err
+	}
+
 	all, err := state.Clients()
 	lines := []string{"act: " + q.operationName()}
 	for _, term := range q.Clients {
@@ -53,7 +58,8 @@ func (q *ExtendClients) textLines(state State) ([]string, error) {
 			if client.Identity != term.Identity || client.Replaced {
 				continue
 			}
-			lines = append(lines, "renew until: "+rfc3339(client.RenewUntil)+" -> "+rfc3339(term.Until))
+			before, after := level.describeAdmissionEnd(client.RenewUntil), level.describeAdmissionEnd(term.Until)
+			lines = append(lines, "renew until: "+before+" -> "+after)
 			if client.Suspended {
 				lines = append(lines, client.keyLine())
 			}
@@ -71,7 +77,8 @@ func (q *ExtendClients) Fits(state State) (bool, error) { return fitsIntoProposa
 // decide extends the admissions of all listed clients, or of none. Each has its entry in the log.
 func (q *ExtendClients) decide(tx Tx, now account.Time) (decision, error) {
 	result := decision{entryDraft: entryDraft{operation: q.operationName()}, outcome: account.RefusedByPolicy}
-	if known, err := (State{tx}).AtLeast(levelExtendClients); err != nil || !known || q.check("") != nil {
+	level, err := State{tx}.Level()
+	if err != nil || level.Number < levelExtendClients || q.check("") != nil {
 		return result, err
 	}
 	all, err := State{tx}.Clients()
@@ -101,8 +108,8 @@ func (q *ExtendClients) decide(tx Tx, now account.Time) (decision, error) {
 				client.Ends = client.keyExpiryFrom(now)
 				uses = append(uses, entryDraft{
 					operation: q.operationName(), subject: client.Identity,
-					detail: fmt.Sprintf("key sha256 %x, renewed until %s, %s", client.Key, rfc3339(term.Until),
-						KeyLifeLine(client.KeyLifetime())),
+					detail: fmt.Sprintf("key sha256 %x, renewed until %s, %s", client.Key,
+						level.describeAdmissionEnd(term.Until), KeyLifeLine(client.KeyLifetime())),
 				})
 			}
 			changed = append(changed, client)

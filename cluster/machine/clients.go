@@ -18,7 +18,7 @@ type Client struct {
 	Identity string            `cbor:"1,keyasint"` // SPIFFE ID
 	Key      [sha256.Size]byte `cbor:"2,keyasint"` // SHA-256 of the public key, PKIX DER
 	Ends     account.Time      `cbor:"3,keyasint"`
-	// RenewUntil is when the client's admission ends. Until then, it may renew its key.
+	// RenewUntil is when the client's admission ends, or NoAdmissionEnd. Until then, it may renew its key.
 	RenewUntil account.Time `cbor:"4,keyasint"`
 	Suspended  bool         `cbor:"5,keyasint,omitempty"`
 	// Replaced says that the client has a newer key. Somebody who still uses this one may be a thief.
@@ -77,10 +77,15 @@ func (a *AdmitClient) check(string) error {
 }
 
 func (a *AdmitClient) textLines(state State) ([]string, error) {
+	level, err := state.Level()
+	if err != nil {
+		return nil, err
+	}
+
 	former, err := state.keyLinesOf(a.Identity)
 	lines := []string{
 		"act: admit-client", "client: " + quoteASCII(a.Identity), fmt.Sprintf("key: SHA-256 %x", a.Key),
-		"renew until: " + rfc3339(a.RenewUntil),
+		"renew until: " + level.describeAdmissionEnd(a.RenewUntil),
 	}
 	if a.Life != 0 {
 		lines = append(lines, KeyLifeLine(a.Life))
@@ -117,21 +122,26 @@ func (c *Client) keyLine() string {
 }
 
 func (a *AdmitClient) decide(tx Tx, now account.Time) (decision, error) {
+	level, err := State{tx}.Level()
+	if err != nil {
+		return decision{}, err
+	}
+
 	result := decision{entryDraft: entryDraft{
 		operation: "admit-client", subject: a.Identity,
-		detail: fmt.Sprintf("key sha256 %x, renewed until %s", a.Key, rfc3339(a.RenewUntil)),
+		detail: fmt.Sprintf("key sha256 %x, renewed until %s", a.Key, level.describeAdmissionEnd(a.RenewUntil)),
 	}, outcome: account.Exists}
 	known, found, err := State{tx}.Client(a.Key)
 	if err != nil {
 		return result, err
 	}
-	extends, err := State{tx}.AtLeast(levelAdmitExtendsClient)
-	if err != nil || found && (!extends || known.Identity != a.Identity || known.Replaced || known.Suspended) {
-		return result, err
+	extends := level.Number >= levelAdmitExtendsClient
+	if found && (!extends || known.Identity != a.Identity || known.Replaced || known.Suspended) {
+		return result, nil
 	}
-	if chosen, err := (State{tx}).AtLeast(levelChosenKeyLife); err != nil || a.Life != 0 && !chosen {
+	if a.Life != 0 && level.Number < levelChosenKeyLife {
 		result.outcome = account.RefusedByPolicy
-		return result, err
+		return result, nil
 	}
 
 	if a.Life != 0 {

@@ -11,7 +11,7 @@ import (
 type Outlook struct {
 	CertificateEnds time.Time // of this node
 	KeyEnds         time.Time // the first key of a client that has to be renewed; in the past if it has expired
-	AdmissionEnds   time.Time // the first admission of a client; likewise
+	AdmissionEnds   time.Time // the first end date of a client's admission; likewise
 	OldestNotice    time.Time // of those that wait to be delivered
 	Locked          int64     // accounts that refused attempts when they were counted last
 }
@@ -33,7 +33,10 @@ func (n *Node) Outlook() (Outlook, error) {
 			if state == machine.ClientSuspended || state == machine.ClientReplaced || state.Expired() && !c.InUse() {
 				continue
 			}
-			if keepEarlier(&o.AdmissionEnds, Moment(c.RenewUntil)); c.Ends < c.RenewUntil {
+			if c.RenewUntil != machine.NoAdmissionEnd {
+				keepEarlier(&o.AdmissionEnds, Moment(c.RenewUntil))
+			}
+			if c.Ends < c.RenewUntil {
 				keepEarlier(&o.KeyEnds, Moment(c.Ends))
 			}
 		}

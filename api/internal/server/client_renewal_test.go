@@ -9,11 +9,14 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/machine"
+	"strongroom.internal/cluster/node"
 	"strongroom.internal/cluster/node/nodetest"
 )
 
@@ -168,5 +171,46 @@ func TestClientsAreReopenedAfterTheirAdmission(t *testing.T) {
 	}
 	if _, err := r.from(t, folder).GetClients(t.Context()); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestAdmissionUntilSuspensionOutlastsTheLongestLifetime(t *testing.T) {
+	var elapsed atomic.Int64
+	r := newRigWith(t, func(c *node.Config) {
+		c.Now = func() time.Time { return time.Now().Add(time.Duration(elapsed.Load())) }
+	})
+	nodetest.Eventually(t, func() error { return r.NeedLevel(t.Context(), machine.LevelUntilSuspended) })
+	const year = 365 * 86400
+	admitted, first := r.admitted(t, wire.ClientRequest{Name: "first", KeyLifetimeSeconds: year, UntilSuspended: true})
+	extended, second := r.admitted(t, wire.ClientRequest{Name: "second", KeyLifetimeSeconds: year})
+	extend := func(extension wire.Extension) error {
+		return errorOf(r.client(t, "operator/test").Suspend(t.Context(), wire.Suspension{Extend: &extension}))
+	}
+
+	problem(t, extend(wire.Extension{Clients: []string{second}, UntilSuspended: true, LifetimeSeconds: 60}), "invalid")
+	err := errors.Join(
+		extend(wire.Extension{Clients: []string{second}, UntilSuspended: true}),
+		extend(wire.Extension{Clients: []string{first}}), // which shortens nothing
+	)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if outlook, err := r.Outlook(); err != nil || !outlook.AdmissionEnds.IsZero() || outlook.KeyEnds.IsZero() {
+		t.Errorf("monitoring should see keys expire, and no admission: %+v, %v", outlook, err)
+	}
+
+	dated, _ := r.admitted(t, wire.ClientRequest{Name: "dated", KeyLifetimeSeconds: year})
+	idle, _ := r.admitted(t, wire.ClientRequest{Name: "idle", UntilSuspended: true})
+	for range 4 {
+		elapsed.Add(int64(366 * 24 * time.Hour))
+		for _, folder := range []client.Folder{admitted, extended} {
+			c, err := folder.Renew(t.Context(), r.from(t, folder))
+			if err != nil || c.State != "working" || !c.UntilSuspended || c.RenewUntil.Year() != 9999 {
+				t.Fatalf("renewing: %+v, %v", c, err)
+			}
+		}
+		for _, folder := range []client.Folder{dated, idle} {
+			problem(t, errorOf(folder.Renew(t.Context(), r.from(t, folder))), "unknown-client")
+		}
 	}
 }

@@ -24,7 +24,8 @@ var clientOperations = []operation{
 	newOperation("GET /v1/clients", operator|auditor, "get-clients", "Read who may use the API", "", (*API).getClients),
 	newOperation("POST /v1/clients", operator, "admit-client", "Propose to let a client in", `
 Only its key counts. The client makes its own certificate, and renews its key every few days until the end that you
-give. To admit several clients of a tenant, and set its policy and its webhook with the same proposal, give setup.`, (*API).admitClient).withStatusCreated(),
+give, or until it is suspended. To admit several clients of a tenant, and set its policy and its webhook with the same
+proposal, give setup.`, (*API).admitClient).withStatusCreated(),
 	newOperation("POST /v1/clients/renewals", verifier|enroller|helpdesk|auditor, renewClientOperation, "Replace this client's key",
 		`
 Ask over a connection with the old key, which works for ten more minutes. The function KeepRenewed of the Go client does
@@ -46,7 +47,7 @@ The field image is deprecated: use POST /v1/images and POST /v1/images/cancellat
 
 const renewClientOperation = "renew-client"
 
-// The default and the maximum length of a client's admission, during which it may renew its key.
+// The default and the maximum length of an admission that has an end date.
 const (
 	clientLifetime    = 365 * 24 * time.Hour
 	maxClientLifetime = 3 * 366 * 24 * time.Hour
@@ -91,7 +92,11 @@ func (a *API) parseClientRequest(ctx context.Context, r *wire.ClientRequest) (*m
 	if err != nil || caller.Role == node.Operator || caller.Role == node.Peer {
 		return nil, invalidField("name", node.NameRule+"; so must the tenant, which is required for every role but auditor")
 	}
-	until, life, err := a.parseClientLifetimes(ctx, r.LifetimeSeconds, r.KeyLifetimeSeconds)
+	until, err := a.parseAdmissionEnd(ctx, r.LifetimeSeconds, r.UntilSuspended)
+	if err != nil {
+		return nil, err
+	}
+	life, err := a.parseKeyLifetime(ctx, r.KeyLifetimeSeconds)
 	if err != nil {
 		return nil, err
 	}
@@ -107,20 +112,33 @@ func (a *API) parseClientRequest(ctx context.Context, r *wire.ClientRequest) (*m
 	}, nil
 }
 
-// parseClientLifetimes returns the end of an admission that begins now, and the lifetime of its keys.
-func (a *API) parseClientLifetimes(ctx context.Context, seconds, keySeconds int64) (until, keyLife account.Time, err error) {
+// parseAdmissionEnd returns the end of an admission that begins now.
+func (a *API) parseAdmissionEnd(ctx context.Context, seconds int64, untilSuspended bool) (account.Time, error) {
+	if untilSuspended && seconds != 0 {
+		return 0, invalidField("until_suspended", "must not be given with lifetime_seconds")
+	}
+	if untilSuspended {
+		return machine.NoAdmissionEnd, a.node.NeedLevel(ctx, machine.LevelUntilSuspended)
+	}
+
 	life := cmp.Or(time.Duration(seconds)*time.Second, clientLifetime)
 	if life < time.Minute || life > maxClientLifetime {
-		return 0, 0, invalidField("lifetime_seconds", fmt.Sprintf("must be from 60 to %d", int64(maxClientLifetime.Seconds())))
+		return 0, invalidField("lifetime_seconds", fmt.Sprintf("must be from 60 to %d", maxClientLifetime/time.Second))
 	}
-	keyLife = account.Time(keySeconds * 1000)
-	if err := machine.CheckKeyLife(keyLife); err != nil {
-		return 0, 0, invalidField("key_lifetime_seconds", err.Error())
+	return account.Time(a.node.Now().Add(life).Truncate(time.Second).UnixMilli()), nil
+}
+
+// parseKeyLifetime returns the lifetime of a client's keys, or 0 if the request chooses none.
+func (a *API) parseKeyLifetime(ctx context.Context, seconds int64) (account.Time, error) {
+	if seconds == 0 {
+		return 0, nil
 	}
-	if keyLife != 0 {
-		err = a.node.NeedLevel(ctx, levelClientKeyLifetime)
+
+	life := account.Time(seconds * 1000)
+	if err := machine.CheckKeyLife(life); err != nil {
+		return 0, invalidField("key_lifetime_seconds", err.Error())
 	}
-	return account.Time(a.node.Now().Add(life).Truncate(time.Second).UnixMilli()), keyLife, err
+	return life, a.node.NeedLevel(ctx, levelClientKeyLifetime)
 }
 
 // hashClientKey validates a client's public key, and returns the hash by which the state knows it.
@@ -154,6 +172,7 @@ func wireClient(s machine.State, c *machine.Client, now account.Time) (wire.Clie
 		Identity: c.Identity, Key: fmt.Sprintf("%x", c.Key), EndsAt: node.Moment(c.Ends), RenewUntil: node.Moment(c.RenewUntil),
 		Suspended: c.Suspended, Replaced: c.Replaced, State: string(state), InUse: c.InUse(),
 		KeyLifetimeSeconds: int64(c.KeyLifetime() / 1000), NamesOf: c.NamesOf, NoNameSearch: c.NoNameSearch,
+		UntilSuspended: c.RenewUntil == machine.NoAdmissionEnd,
 	}, err
 }
 
@@ -256,7 +275,11 @@ func (a *API) extendClients(ctx context.Context, c *call, r *wire.Extension, reo
 		return nil, err
 	}
 
-	until, life, err := a.parseClientLifetimes(ctx, r.LifetimeSeconds, r.KeyLifetimeSeconds)
+	until, err := a.parseAdmissionEnd(ctx, r.LifetimeSeconds, r.UntilSuspended)
+	if err != nil {
+		return nil, err
+	}
+	life, err := a.parseKeyLifetime(ctx, r.KeyLifetimeSeconds)
 	if err != nil {
 		return nil, err
 	}
@@ -272,7 +295,7 @@ func (a *API) extendClients(ctx context.Context, c *call, r *wire.Extension, reo
 		if !known || slices.Index(r.Clients, identity) != i {
 			return nil, invalidField(fmt.Sprintf("extend.clients[%d]", i), "must be the SPIFFE ID of a client, and be given once")
 		}
-		if !reopen || r.LifetimeSeconds != 0 || end <= a.node.Time() {
+		if !reopen || r.LifetimeSeconds != 0 || r.UntilSuspended || end <= a.node.Time() {
 			end = max(end, until)
 		}
 		act.Clients = append(act.Clients, machine.ClientTerm{Identity: identity, Until: end})
