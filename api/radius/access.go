@@ -51,7 +51,7 @@ type Waiver struct {
 
 // CanWaive reports whether somebody checks the password at this gateway, provided that there is a directory.
 func (c Client) CanWaive() bool {
-	return !c.isPasswordUnchecked(true) && slices.ContainsFunc(c.Accepts, func(f Form) bool { return f != AppPassword })
+	return !c.IsPasswordUnchecked(true) && slices.ContainsFunc(c.Accepts, func(f Form) bool { return f != AppPassword })
 }
 
 // reloadTimeout is short, because a rejection waits for it.
@@ -97,6 +97,9 @@ func (x *exchange) admitPerson(ctx context.Context, a attempt, person *Person) (
 		return ctx, nil
 	}
 
+	if silence := x.hideRefusalInOutage(); silence != nil {
+		return ctx, silence
+	}
 	if admission.ReasonToLog != "" { // with old rules, nothing is logged, and the request is decided again
 		x.logRefusal(ctx, a, person.Account, admission.ReasonToLog)
 	}

@@ -88,6 +88,9 @@ func (x exchange) decideInput(ctx context.Context, a attempt, r parsedInput) rep
 		return x.dropForLookUpError(err)
 	}
 	if x.login = person.Login; person.Account == "" {
+		if silence := x.hideRefusalInOutage(); silence != nil {
+			return *silence
+		}
 		rejection := x.rejectRequest(cmp.Or(person.Refused, "the directory refuses"))
 		rejection.prompt, rejection.dependsOnRules = person.Advice, x.mayMissWaiver()
 		return rejection
@@ -103,6 +106,9 @@ func (x exchange) decideInput(ctx context.Context, a attempt, r parsedInput) rep
 		return *refusal
 	}
 	if x.groups, err = x.from.GroupList.encode(person.Memberships); err != nil { // before a code is spent
+		if silence := x.hideRefusalInOutage(); silence != nil {
+			return *silence
+		}
 		x.logRefusal(ctx, a, person.Account, wire.RefusalBrokenGroup)
 		return x.rejectRequest(err.Error())
 	}

@@ -103,6 +103,7 @@ type reply struct {
 
 	dependsOnRules bool // newer access rules may give another reply
 	refusesPerson  bool // whatever they have typed
+	staysSilent    bool // retransmissions get no answer either, and aren't decided again
 
 	afterSending func() // work whose duration the sender must not see; may be nil
 }

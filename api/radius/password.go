@@ -31,6 +31,28 @@ func (c *passwordCheck) authenticatePerson(password wire.Secret, askDirectory fu
 	return c.person, c.err
 }
 
+// hideRefusalInOutage returns silence if a password was checked and the cluster can't be used, and otherwise nil. A
+// right password gets no answer in an outage, so a rejection would tell the two apart.
+func (x exchange) hideRefusalInOutage() *reply {
+	if x.passwordCheck.password.IsZero() {
+		return nil
+	}
+
+	_, err, _ := x.outageProbes.Do("", func() (any, error) { // so a flood of guesses has one call under way
+		ctx, cancel := context.WithTimeout(context.Background(), askTimeout)
+		defer cancel()
+		return nil, x.cluster.CanVerify(ctx)
+	})
+	if err == nil {
+		return nil
+	}
+
+	// The gateway repeats the request. The directory must not count the same typo each time.
+	silence := x.dropForClusterError(err)
+	silence.staysSilent = true
+	return &silence
+}
+
 // endsWithFirstCode says how to read a waived person's text that could end with a code. It is all their password,
 // unless their account waits for an app's first code, and they have typed a comma or a rule overrides the waiver.
 func (x exchange) endsWithFirstCode(ctx context.Context, a attempt, split parsedInput, person Person) bool {

@@ -91,8 +91,8 @@ func (c Client) attributesForGroups(groups []string) Attributes {
 
 func (c Client) stripDomain(name string) string { return typed.StripDomain(name, c.StripDomains) }
 
-// isPasswordUnchecked reports whether a code gets a person in although nobody is known to check their password.
-func (c Client) isPasswordUnchecked(hasDirectory bool) bool {
+// IsPasswordUnchecked reports whether a code gets a person in although nobody is known to check their password.
+func (c Client) IsPasswordUnchecked(hasDirectory bool) bool {
 	return !c.ChecksPassword && slices.ContainsFunc(c.Accepts, func(f Form) bool { return f == Code || f != AppPassword && !hasDirectory })
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"golang.org/x/sync/singleflight"
 	layeh "layeh.com/radius"
 
 	"strongroom.internal/api/client"
@@ -57,6 +58,7 @@ type Server struct {
 
 	help         string
 	refusedTexts *refusedTexts
+	outageProbes singleflight.Group
 }
 
 // New makes a server. It does not listen.
@@ -74,7 +76,7 @@ func New(c Config) (*Server, error) {
 		if (len(k.Groups) > 0 || k.GroupList != nil) && c.Directory == nil {
 			return nil, fmt.Errorf("making a RADIUS server: client %d: groups: need a directory", i+1)
 		}
-		if k.isPasswordUnchecked(c.Directory != nil) {
+		if k.IsPasswordUnchecked(c.Directory != nil) {
 			c.Log.Warn("nobody is known to check the password at this gateway, so a code alone may get people in. "+
 				`See "Who checks the password" in radius.md`, "network", k.Network, "service", k.Service)
 		}
@@ -168,7 +170,9 @@ func (x exchange) answerRequest(request *layeh.Packet, send func([]byte)) {
 			x.drops.add(x.gateway, "too much Proxy-State for an answer", err)
 		}
 	}
-	x.answers.storeAnswer(x.id, answer)
+	if !r.staysSilent {
+		x.answers.storeAnswer(x.id, answer)
+	}
 	if request.Code == layeh.CodeAccessRequest && answer != nil {
 		x.count("done")
 	} else if request.Code == layeh.CodeAccessRequest {
