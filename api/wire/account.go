@@ -200,6 +200,8 @@ type Eligibility struct {
 	Passkeys *PasskeyPolicy `json:"passkeys,omitzero"`
 	// Whatever was asked. Absent below feature level 5.
 	Offers *Offers `json:"offers,omitzero"`
+	// Whatever was asked. The policy refuses the codes of all devices of the platform web.
+	NoWebDevices bool `json:"no_web_devices,omitzero"`
 	// Only the version, unless you ask for rules. Absent: the tenant has neither access rules nor enrol_until.
 	Access *AccessRules `json:"access,omitzero"`
 	// Whatever was asked. Only for the help desk of a managed tenant, from feature level 5 on.

@@ -126,6 +126,8 @@ type Passkey struct {
 	Synced bool `json:"synced"`
 	// The tenant's policy accepts it now.
 	Usable bool `json:"usable"`
+	// It was last used, or added, without a PIN or a fingerprint. With passkey_user_verification, it needs one.
+	NoUserVerification bool `json:"no_user_verification,omitzero"`
 	// The model that the authenticator claims to be, in hexadecimal. Nobody has checked it.
 	AAGUID string `json:"aaguid,omitzero"`
 	// Only for ES256: the passkey as an SSH public key, for an officer's entry in the policy.
@@ -143,6 +145,10 @@ type PasskeyPolicy struct {
 	OfficerOrigins []string `json:"officer_origins,omitzero"`
 	// Codes only finish sign-ins with the purpose change.
 	Required bool `json:"required,omitzero"`
+	// A passkey must ask for a PIN or a fingerprint.
+	UserVerification bool `json:"user_verification,omitzero"`
+	// Passkeys that can be synced are refused.
+	DeviceBound bool `json:"device_bound,omitzero"`
 	// A sign-in can name its origin. Absent below feature level 6.
 	BindsOrigin bool `json:"binds_origin,omitzero"`
 }

@@ -6,6 +6,9 @@ import "slices"
 // rules would refuse it anyway.
 const levelRulesRefuseUncompared = 7
 
+// levelRightCodeIsNoGuess is the feature level from which spareRightCode applies.
+const levelRightCodeIsNoGuess = 8
+
 // IsEveryCodeRefusedByRules reports whether cmd is an attempt with a code that the access rules would refuse even if it
 // were right. The node then skips the comparison, so the refusal doesn't count towards the lockout. Otherwise, right
 // codes that one application refuses would lock the account for all the others. s may be nil, and policy.Level must be
@@ -49,4 +52,39 @@ func (s *State) listCodeProofs(policy Policy, cmd *Command, now Time) (proofs []
 		}
 	}
 	return proofs
+}
+
+// spareRightCode keeps a right code that a rule refuses from counting towards the lockout, unless it was also compared
+// with the codes of another credential. Otherwise, whoever holds a waiting credential could guess those for free.
+// prover is the code's credential or channel, and charged is the refusal that counts.
+func spareRightCode(prev *State, cmd *Command, prover string, charged Decision) Decision {
+	if prev.wasComparedAlone(cmd, prover) {
+		return logOnly(prev, cmd, verdict{outcome: RefusedByRule, macs: cmd.macCount()})
+	}
+
+	// The seed that was last right is compared first, so its next codes are spared.
+	if i := prev.credentialIndex(prover); i >= 0 && !prev.Credentials[i].Unused && charged.Next != nil {
+		charged.Next.cloneCredentials()
+		charged.Next.Credentials[i].LastUsed = charged.Next.Time
+	}
+	return charged
+}
+
+// wasComparedAlone reports whether the module has found a right code without looking at any other credential. It
+// compares all sent codes first, and then the seeds in the order of Candidates until one matches.
+func (s *State) wasComparedAlone(cmd *Command, prover string) bool {
+	credential, named := credentialOfChannel(prover), ""
+	isOfAnother := func(code SignInCode) bool { return credentialOfChannel(code.Channel) != credential }
+
+	switch {
+	case cmd.Verify != nil:
+		named = cmd.Verify.Device
+	case slices.ContainsFunc(s.Live(cmd.Enter.SignIn, cmd.Time), isOfAnother):
+		return false
+	case prover != credential: // a sent code
+		return true
+	}
+
+	candidates := s.Candidates(named, cmd.Time)
+	return len(candidates) > 0 && candidates[0].Credential.ID == credential
 }

@@ -204,7 +204,11 @@ func enforceRules(policy Policy, prev *State, cmd *Command, decision Decision) D
 func refuseByRule(policy Policy, prev *State, cmd *Command, original Decision) Decision {
 	decision := refuseIgnoringProof(policy, prev, cmd, RefusedByRule)
 	if original.Result.Outcome == Accepted {
-		decision.refusedProver = original.findProver(cmd)
+		prover := original.findProver(cmd)
+		if policy.Level >= levelRightCodeIsNoGuess && cmd.hasComparedCode() {
+			decision = spareRightCode(prev, cmd, prover, decision)
+		}
+		decision.refusedProver = prover
 	}
 	if decision.Entry != nil {
 		decision.Entry.Subject = original.Entry.Subject

@@ -4531,6 +4531,9 @@ func appendPasskey(b []byte, v *Passkey) []byte {
 	if v.Unverified {
 		b = fastcbor.AppendBool(m.Key(b, 14), &v.Unverified)
 	}
+	if v.LastVerification != 0 {
+		b = fastcbor.AppendUint(m.Key(b, 15), &v.LastVerification)
+	}
 	return m.End(b)
 }
 
@@ -4565,6 +4568,8 @@ func readPasskey(r *fastcbor.Reader, v *Passkey) {
 			fastcbor.ReadInt(r, &v.WaitsUntil)
 		case 14:
 			fastcbor.ReadBool(r, &v.Unverified)
+		case 15:
+			fastcbor.ReadUint(r, &v.LastVerification)
 		default:
 			r.GiveUp()
 		}

@@ -72,6 +72,37 @@ func TestCredentialsInheritTheirProofUntilTheWaitIsOver(t *testing.T) {
 	}
 }
 
+func TestRightCodeThatWaitsIsChargedOnlyAsAGuessAtAnotherCredential(t *testing.T) {
+	w := newRuledWorld(t, Rule{Methods: []string{methodOTP}})
+	w.policy.Level = levelRightCodeIsNoGuess
+	w.now += dayLength
+	w.want(Accepted, w.sendText(w.begin("text")))
+	w.addDeviceWith("new", "text")
+	w.now += hour
+
+	try := func(what string, outcome Outcome, c *Command, failures uint32) {
+		t.Helper()
+		if w.want(outcome, underRule(c)); w.state.Failures != failures {
+			t.Fatalf("after %s, the account has %d failures, want %d", what, w.state.Failures, failures)
+		}
+	}
+	try("a code that was compared with the old seed first", RefusedByRule, w.verify(w.current("new")), 1)
+	for range MaxFailures {
+		try("a code that was compared alone", RefusedByRule, w.verify(w.current("new")), 1)
+	}
+	try("a wrong code", Wrong, w.verify(), 2)
+
+	w.want(Done, w.begin("push"))
+	w.want(Done, w.decide("push", "new", true))
+	try("the only sent code", RefusedByRule, w.enter("push", w.live("push", "device/new")), 2)
+
+	w.want(Done, w.send("push", "p"))
+	try("one of two sent codes", RefusedByRule, w.enter("push", w.live("push", "device/new")), 3)
+
+	w.policy.Level--
+	try("a code at the level before", RefusedByRule, w.verify(w.current("new")), 4)
+}
+
 func TestAppPasswordWaitsOnlyWhereARulePrefersAFactor(t *testing.T) {
 	w := newRuledWorld(t, Rule{Methods: []string{methodAppPassword}})
 	w.verified("s")

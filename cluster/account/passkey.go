@@ -40,6 +40,34 @@ type Passkey struct {
 	// Unverified is true if the passkey has signed without user verification (a PIN or a fingerprint), and that proof
 	// may still be valid.
 	Unverified bool `cbor:"14,keyasint,omitempty"`
+	// LastVerification says whether it verified its user when it was last used or added; 0: not recorded.
+	LastVerification uint8 `cbor:"15,keyasint,omitempty"`
+}
+
+// levelLastVerification is the feature level from which Passkey.LastVerification is recorded.
+const levelLastVerification = 8
+
+// The values of Passkey.LastVerification.
+const (
+	userVerified    = 1
+	userNotVerified = 2
+)
+
+// recordVerification notes whether an authentic response of the passkey has verified its user.
+func (k *Passkey) recordVerification(policy Policy, flags webauthn.Flags) {
+	switch {
+	case policy.Level < levelLastVerification:
+	case flags.UserVerified:
+		k.LastVerification = userVerified
+	default:
+		k.LastVerification = userNotVerified
+	}
+}
+
+// LacksUserVerification reports whether the passkey was last seen without a PIN or a fingerprint. It serves forecasts
+// and advice. No decision depends on it, because the owner can set a PIN at any time.
+func (k *Passkey) LacksUserVerification() bool {
+	return k.LastVerification == userNotVerified || k.LastVerification == 0 && k.Unverified
 }
 
 // PasskeyAlgorithms are the COSE identifiers of the accepted algorithms, the preferred one first. Windows Hello needs the last.
@@ -136,6 +164,7 @@ func (q *AddPasskey) Passkey(policy Policy, state *State) (Passkey, error) {
 		Algorithm: int(made.Key.Algorithm), PublicKey: made.Key.Public,
 		Synced: made.BackupEligible, Counter: made.Counter, Transports: q.Transports,
 	}
+	passkey.recordVerification(policy, made.Flags)
 	if made.AAGUID != [16]byte{} {
 		passkey.AAGUID = made.AAGUID[:]
 	}

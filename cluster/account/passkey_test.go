@@ -84,13 +84,19 @@ func TestPasskeyPolicyRefusesWhatNoBrowserSends(t *testing.T) {
 }
 
 func init() {
+	goldenStates["state-passkey-without-pin"] = &State{
+		Version: 1, Salt: []byte("0123456789abcdef"), Created: start, Time: start, Keys: 0x303132333436,
+		Passkeys: Passkeys{List: []Passkey{
+			{ID: "k1", Handle: []byte("handle"), PublicKey: []byte("key"), LastVerification: userNotVerified},
+		}},
+	}
 	goldenStates["state-passkeys"] = &State{
 		Version: 1, Salt: []byte("0123456789abcdef"), Created: start, Time: start, Keys: 0x303132333436,
 		SignIns: []SignIn{{
 			ID: "s1", Nonce: []byte("0123456789abcdef"), Purpose: ForChange, Begun: start, Expires: start + minute,
 			Challenge: &Challenge{"serial", []byte("sum"), actionDelete, []byte("change"), true, true, ""},
 		}},
-		Passkeys: Passkeys{[]Passkey{{"k1", "blue", []byte("handle"), rpID, -7, []byte("key"), []byte("model"), true, 5, start, start, 0, 0, false}}, true, 9},
+		Passkeys: Passkeys{[]Passkey{{"k1", "blue", []byte("handle"), rpID, -7, []byte("key"), []byte("model"), true, 5, start, start, 0, 0, false, 0}}, true, 9},
 	}
 	for name, set := range map[string]func(*Command){
 		"command-begin-passkey": func(c *Command) {

@@ -89,6 +89,10 @@ func (q *VerifyPasskey) decide(policy Policy, prev *State, cmd *Command) Decisio
 			Accepted, passkey.ID, prev.describeAssertion(signIn.Challenge, flags, fell)
 	}
 
+	if result.outcome == Accepted || result.outcome == RefusedByPolicy {
+		next.clonePasskey(passkey.ID).recordVerification(policy, flags)
+	}
+
 	var decision Decision
 	if result.outcome == Accepted {
 		used := next.clonePasskey(passkey.ID)

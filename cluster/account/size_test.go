@@ -41,7 +41,7 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 	s.KeyVersions.Tokens = slices.Repeat([]FormerToken{{zeros(32), 1 << 31}}, MaxPasskeys+7) // all veto links, the way back, two grants
 	s.Tickets = Tickets{slices.Repeat([]Ticket{{zeros(TicketSize), at, zeros(TicketSize), true}}, MaxTickets), at, at}
 	s.Passkeys.List = slices.Repeat([]Passkey{{
-		id, text, zeros(1023), text + text, -257, zeros(1024), zeros(16), true, 1 << 31, at, at, 63, at, true,
+		id, text, zeros(1023), text + text, -257, zeros(1024), zeros(16), true, 1 << 31, at, at, 63, at, true, userNotVerified,
 	}}, MaxPasskeys)
 	if n := len(EncodeState(s)); n > MaxState {
 		t.Errorf("it has %d bytes, and MaxState is %d", n, MaxState)

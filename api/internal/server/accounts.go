@@ -272,8 +272,10 @@ func (a *API) getEligibility(ctx context.Context, c *call, r *wire.EligibilityQu
 	}
 
 	w := &wire.Eligibility{Reasons: []string{}, Access: wireAccessRules(c, policy.AccessPolicy, r.Rules)}
+	w.NoWebDevices = policy.NoWebDevices
 	if policy.PasskeyRPID != "" {
 		w.Passkeys = &wire.PasskeyPolicy{RPID: policy.PasskeyRPID, Origins: policy.PasskeyOrigins, Required: policy.PasskeyRequired}
+		w.Passkeys.UserVerification, w.Passkeys.DeviceBound = policy.PasskeyUserVerification, policy.PasskeyDeviceBound
 		w.Passkeys.OfficerOrigins = policy.OfficerOrigins
 		w.Passkeys.BindsOrigin = a.node.AtLevel(account.LevelSignInOrigins)
 	}

@@ -257,7 +257,7 @@ func wirePasskey(p account.Policy, k *account.Passkey, now account.Time) wire.Cr
 		ID: k.ID, Kind: wire.KindPasskey, Name: k.Name, State: wire.StateActive, AddedAt: node.Moment(k.Added), UsedAt: node.Moment(k.LastUsed),
 		Passkey: &wire.Passkey{
 			RPID: k.RPID, Algorithm: passkeyAlgorithms[k.Algorithm], Synced: k.Synced, Usable: p.Takes(k), AAGUID: hex.EncodeToString(k.AAGUID),
-			SSHKey: sshKeyOfPasskey(k),
+			SSHKey: sshKeyOfPasskey(k), NoUserVerification: k.LacksUserVerification(),
 		},
 	}
 	if k.IsWaiting(now) {
