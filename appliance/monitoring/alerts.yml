@@ -298,6 +298,13 @@ groups:
         annotations:
           summary: A connector does not work. The label `check` names what has failed.
           runbook: Read `journalctl -u 'strongroom-connect@*'` on its machine. See "Connectors" in monitoring.md.
+      - alert: StrongroomApplicationClosed
+        expr: strongroom_connector_application_closed > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The policy or the access rules let nobody sign in to the application in the label `application`.
+          runbook: Run the connector's `check`, which names the setting or the rule. Change that, or remove the application.
       - alert: StrongroomConnectorDown
         expr: up{job=~"connectors-strongroom.*"} == 0
         for: 5m

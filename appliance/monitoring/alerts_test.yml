@@ -34,6 +34,7 @@ tests:
       - {series: 'strongroom_recovery_verdict{job="strongroom", instance="n2", verdict="not proved"}', values: '0x240 1x240'}
       - {series: 'strongroom_recovery_risks{job="strongroom", instance="n1", cause="no-second-safe"}', values: '0x240 1x240'}
       - {series: 'strongroom_backup_scheduled{job="strongroom", instance="n1"}', values: '1x240 0x240'}
+      - {series: 'strongroom_connector_application_closed{job="connectors-strongroom", instance="c2", application="vpn"}', values: '0x240 1x240'}
       - {series: 'up{job="connectors-strongroom", instance="c1"}', values: '1x240 0x240'}
       - {series: 'strongroom_connector_directory_server_up{job="connectors-strongroom", instance="c2", server="1"}', values: '1x240 0x240'}
       - {series: 'strongroom_connector_missing_groups{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
@@ -56,6 +57,7 @@ tests:
         eval_time: 8h
         exp_samples:
           - {labels: '{alertname="StrongroomNoQuorum"}', value: 1}
+          - {labels: '{alertname="StrongroomApplicationClosed"}', value: 1}
           - {labels: '{alertname="StrongroomRequestsFail"}', value: 1}
           - {labels: '{alertname="StrongroomNodeDown"}', value: 1}
           - {labels: '{alertname="StrongroomTooFewNodes"}', value: 1}

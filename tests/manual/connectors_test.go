@@ -94,7 +94,8 @@ func setUpRADIUS(r *reader) {
 	r.edit = func() {
 		r.shell("cp ldap.secret etc/strongroom/")
 		r.editConfig("radius", append(useDirectory, "listen = ", `listen = "127.0.0.1:0"`,
-			`network = "192`, `network = "127.0.0.1/32"`, `secret_file = "wifi`, `secret_file = "vpn.secret"`)...)
+			`network = "192`, `network = "127.0.0.1/32"`, `secret_file = "wifi`, `secret_file = "vpn.secret"`,
+			`accepts = ."app_password`, `accepts = ["password_and_code"]`)...)
 	}
 	r.follow("block:radius-key")
 	r.follow("block:radius-start", "ok yes")

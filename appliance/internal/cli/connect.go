@@ -66,8 +66,11 @@ func newConnectorCommand(t *term.Terminal, k connect.Connector) *cobra.Command {
 		Long: `It listens nowhere and changes nothing, so it can run beside the connector. With a table [ldap], it tries each server.
 For the configuration of the package's service, it also names the files that the service's user can't read.
 The line not_checked names the servers that it hasn't tried, and the cluster if that is unreachable or refuses the key.
+Without the cluster's answer, ok is "not checked"; in JSON it is true, because no fault was found. The table critical
+lists what stops all sign-ins to an application.
 
-Exit code 78: the configuration is wrong. 1: a server has failed. 4: the person of --name may not sign in.`,
+Exit code 78: the configuration is wrong. 1: a server has failed, or a group, a rule or the policy keeps the connector
+from working. 4: the person of --name may not sign in.`,
 		Example: fmt.Sprintf("  strongroom connect %s check --config %[1]s.toml", k.Name),
 		RunE: func(c *cobra.Command, _ []string) error {
 			trial.Config = path

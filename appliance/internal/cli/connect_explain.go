@@ -18,6 +18,7 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
@@ -38,7 +39,7 @@ Exit code 4: the person doesn't get in. 78: the configuration is wrong.`,
 				return usageError(c, errors.New("--address must be an IP address, such as 203.0.113.7"))
 			}
 			if draft != "" {
-				if question.Draft, err = readDraftRules(draft); err != nil {
+				if err := readDraft(draft, &question); err != nil {
 					return fmt.Errorf("reading the rules in %s: %w", draft, err)
 				}
 			}
@@ -63,7 +64,7 @@ Exit code 4: the person doesn't get in. 78: the configuration is wrong.`,
 	c.Flags().StringVar(&question.Application, "application", wire.MyAccount, "The id of an OpenID client, or the service of another connector")
 	c.Flags().IntVar(&question.Gateway, "gateway", 1, "Which of several gateways with this service, in the order of the file")
 	c.Flags().StringVar(&address, "address", "", "The person's IP address (default: unknown)")
-	c.Flags().StringVar(&draft, "file", "", "Try the groups and rules of a policy's or a company's file, before they are signed")
+	c.Flags().StringVar(&draft, "file", "", "Try the rules and the policy of this file before they are signed")
 	c.Flags().StringVar(&path, "config", "", "Configuration of the application's connector (default: those of the package)")
 	_ = c.MarkFlagRequired("name")
 	_ = c.MarkFlagFilename("config", "toml")
@@ -71,22 +72,58 @@ Exit code 4: the person doesn't get in. 78: the configuration is wrong.`,
 	return c
 }
 
-// readDraftRules reads only the keys groups, groups_may_be_empty, rule_clients and rules.
-// A group can have its distinguished name, as in a company's file.
-func readDraftRules(path string) (connect.Draft, error) {
+// readDraft adds what a policy file or a company.toml would change to a question.
+func readDraft(path string, question *connect.Question) error {
 	text, err := textfile.ReadPublic(path, textfile.Small)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	document, err := policyfile.ParseDocument(text)
 	if err != nil {
-		return nil, err
-	}
-	keys := document.Values
-	if keys["rules"] == nil {
-		return nil, errors.New("it has no table [[rules]]")
+		return err
 	}
 
+	settings, hasTable := document.Values["policy"].(map[string]any)
+	isCompany := hasTable || document.Values["tenant"] != nil
+	if !isCompany {
+		settings = document.Values
+	}
+	settings = maps.Clone(settings)
+	maps.DeleteFunc(settings, func(key string, _ any) bool { return !slices.Contains(draftSettings, key) })
+	if isCompany || document.Values["rules"] != nil {
+		if question.Draft, err = readDraftRules(path, document); err != nil {
+			return err
+		}
+	} else if len(settings) == 0 {
+		return errors.New("it has no table [[rules]], and no setting that decides a sign-in")
+	}
+
+	var draft wire.Policy
+	report := document.NewReport()
+	policyfile.Decode(report, settings, &draft)
+	question.DraftPolicy = func(policy *access.Policy) {
+		next := wire.Policy{PasskeyRPID: policy.Passkeys.RPID, PasskeyOrigins: policy.Passkeys.Origins}
+		if !isCompany { // which turns off the switches that it leaves out
+			next.PasskeyRequired, next.PasskeyDeviceBound = policy.Passkeys.Required, policy.Passkeys.DeviceBound
+			next.PasskeyUserVerification = policy.Passkeys.UserVerification
+			next.NoWebDevices, next.AllowAppPasswords = policy.NoWebDevices, !policy.NoAppPasswords
+		}
+		policyfile.Decode(report, settings, &next)
+		*policy = access.DescribeDraft(next, !policy.NoPhones)
+	}
+	return report.Err()
+}
+
+// draftSettings are those of a policy that access.DescribeDraft reads.
+var draftSettings = []string{
+	"passkey_rp_id", "passkey_origins", "passkey_required", "passkey_user_verification", "passkey_device_bound",
+	"no_web_devices", "allow_app_passwords",
+}
+
+// readDraftRules reads only the keys groups, groups_may_be_empty, rule_clients and rules.
+// A group can have its distinguished name, as in a company's file.
+func readDraftRules(path string, document *config.Document) (connect.Draft, error) {
+	keys := document.Values
 	const mayBeEmpty, clients = "groups_may_be_empty", "rule_clients"
 	if policy, has := keys["policy"].(map[string]any); has || keys["tenant"] != nil {
 		// A company's file clears what it leaves out, except rule_clients.

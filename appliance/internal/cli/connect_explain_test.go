@@ -9,17 +9,19 @@ import (
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/policyfile"
+	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/appliance/internal/people/access"
 )
 
 func TestExplainReadsTheRulesOfADraft(t *testing.T) {
 	const rule = "tenant = 'acme'\n[groups]\nAdmins = 'CN=Admins,DC=acme'\n[[rules]]\nname = 'admins'\n"
 	const ofPolicy = "[[rules]]\nname = 'all'\n"
 	describeDraft := func(path string) string {
-		draft, err := readDraftRules(path)
-		if err != nil {
+		var q connect.Question
+		if err := readDraft(path, &q); err != nil {
 			return err.Error()
 		}
-		list, err := draft(wire.AccessRules{
+		list, err := q.Draft(wire.AccessRules{
 			Groups:           map[string]string{"Old": "6f1c2a4e-93b0-4d57-8a1e-0c5d7b9e3f21"},
 			GroupsMayBeEmpty: []string{"Old"}, RuleClients: []string{"old"},
 		})
@@ -50,6 +52,27 @@ func TestExplainReadsTheRulesOfADraft(t *testing.T) {
 		}
 		if got := describeDraft(path); !strings.Contains(got, says) {
 			t.Errorf("%q gives %s", text, got)
+		}
+	}
+}
+
+func TestExplainReadsTheSettingsOfADraft(t *testing.T) {
+	for text, keepsOthers := range map[string]bool{
+		"passkey_required = true": true, "tenant = 'acme'\n[policy]\npasskey_required = true": false,
+	} {
+		path := filepath.Join(t.TempDir(), "acme.toml")
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		var q connect.Question
+		if err := readDraft(path, &q); err != nil {
+			t.Fatal(err)
+		}
+
+		policy := access.Policy{NoWebDevices: true, Passkeys: wire.PasskeyPolicy{RPID: "acme.example"}}
+		q.DraftPolicy(&policy)
+		if !policy.Passkeys.Required || policy.Passkeys.RPID == "" || policy.NoWebDevices != keepsOthers {
+			t.Errorf("%q gives %+v", text, policy)
 		}
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strconv"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -24,12 +26,54 @@ type Trial struct {
 
 // TrialResult is what `strongroom connect NAME check` prints.
 type TrialResult struct {
-	Config     string        `json:"config"`
-	OK         bool          `json:"ok"`
-	NotChecked []string      `json:"not_checked,omitzero"` // what a passed check says nothing about
-	Servers    []serverTrial `json:"directory_servers,omitzero"`
-	Person     *personTrial  `json:"person,omitzero"`
+	Config     string            `json:"config"`
+	OK         Verdict           `json:"ok"`
+	NotChecked []string          `json:"not_checked,omitzero"` // what a passed check says nothing about
+	Critical   []CriticalProblem `json:"critical,omitzero"`
+	Servers    []serverTrial     `json:"directory_servers,omitzero"`
+	Person     *personTrial      `json:"person,omitzero"`
 	PortalTrial
+}
+
+// Verdict says whether a connector works.
+type Verdict string
+
+// The verdicts.
+const (
+	Works Verdict = "yes"
+	Fails Verdict = "no"
+	// NotChecked says that no fault was found, but the cluster's opinion is missing.
+	NotChecked Verdict = "not checked"
+)
+
+// MarshalJSON writes true if no fault was found, as the exit code has it. Scripts find the rest in not_checked.
+func (v Verdict) MarshalJSON() ([]byte, error) { return strconv.AppendBool(nil, v != Fails), nil }
+
+// CriticalProblem is something that stops all sign-ins to one or more applications.
+type CriticalProblem struct {
+	Problem string `json:"problem"`
+}
+
+// The entries of not_checked without which there is no verdict.
+const allServers, theCluster, thePolicy = "all servers", "the cluster", "the policy and the access rules"
+
+// setVerdict sums up a check that has ended with an error, or with nil.
+func (r *TrialResult) setVerdict(err error) {
+	isEssential := func(name string) bool { return name == allServers || name == theCluster || name == thePolicy }
+	switch {
+	case err != nil:
+		r.OK = Fails
+	case slices.ContainsFunc(r.NotChecked, isEssential):
+		r.OK = NotChecked
+	default:
+		r.OK = Works
+	}
+}
+
+func (r *TrialResult) addCritical(problems ...error) {
+	for _, problem := range problems {
+		r.Critical = append(r.Critical, CriticalProblem{problem.Error()})
+	}
 }
 
 type serverTrial struct {
@@ -78,15 +122,20 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 		result.PortalTrial, err = s.tryPortal(trial)
 	}
 	if trial.Offline {
-		result.OK, result.NotChecked = err == nil, []string{"all servers"}
+		result.NotChecked = []string{allServers}
+		result.setVerdict(err)
 		return result, err
 	}
 	if s.directory != nil {
 		var serversErr error
 		result.Servers, serversErr = s.tryServers(ctx)
 		err = errors.Join(err, serversErr)
+		if !slices.ContainsFunc(result.Servers, func(t serverTrial) bool { return t.Result == "ok" }) {
+			result.addCritical(errors.New("no directory server works"))
+		}
 	}
 	result.NotChecked = s.listUnchecked(ctx)
+	errClosures := s.tryClosures(ctx, result)
 
 	ctx, cancel := context.WithTimeout(ctx, trialTimeout)
 	defer cancel()
@@ -98,6 +147,7 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 	if err == nil {
 		err = s.tryAccess(ctx)
 	}
+	err = errors.Join(err, errClosures)
 	if s.requiredProbe != nil {
 		err = cmp.Or(err, s.requiredProbe(ctx))
 	}
@@ -106,8 +156,29 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 			log.Warn(failure.Error())
 		}
 	}
-	result.OK = err == nil
+	result.setVerdict(err)
 	return result, err
+}
+
+// tryClosures fails if the rules or the policy close an application to everybody.
+func (s *service) tryClosures(ctx context.Context, result *TrialResult) (failures error) {
+	if len(s.access.applications) == 0 {
+		return nil
+	}
+	if slices.Contains(result.NotChecked, theCluster) {
+		result.addCritical(errors.New("nobody can sign in here until the cluster answers and accepts this key"))
+		return nil
+	}
+
+	closures, err := s.access.fetchClosures(ctx)
+	if err != nil {
+		result.NotChecked = append(result.NotChecked, thePolicy)
+	}
+	for _, closure := range closures {
+		result.addCritical(closure)
+		failures = errors.Join(failures, closure)
+	}
+	return failures
 }
 
 // listUnchecked names the servers that the verdict says nothing about. It asks the cluster as /readyz does. A failure
@@ -121,7 +192,7 @@ func (s *service) listUnchecked(ctx context.Context) []string {
 
 	if err := s.probeCluster(ctx); err != nil {
 		s.log.Warn("the connector won't work until the cluster answers and accepts its key", "error", term.Explain(err))
-		return append([]string{"the cluster"}, s.uncheckedPeers...)
+		return append([]string{theCluster}, s.uncheckedPeers...)
 	}
 	return s.uncheckedPeers
 }

@@ -28,6 +28,8 @@ type Question struct {
 	Gateway     int        // of those with this service, from 1; 0: the first
 	Address     netip.Addr // invalid: unknown
 	Draft       Draft      // nil: the tenant's rules hold as they are
+	// DraftPolicy changes the other settings as a policy that isn't signed yet would; may be nil.
+	DraftPolicy func(*access.Policy)
 }
 
 // Explainer answers questions with the configurations of the connectors that apply rules.
@@ -132,6 +134,15 @@ func (s *service) explain(ctx context.Context, application access.Application, q
 			return nil, err
 		}
 	}
+
+	policy, err := s.access.gate.FetchPolicy(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if q.DraftPolicy != nil {
+		q.DraftPolicy(&policy)
+	}
+
 	request, account := access.Request{Application: application, Address: q.Address}, typed.StripDomain(q.Name, s.stripDomains)
 	if s.directory != nil {
 		request.Person, account, err = s.directory.FindWithAccount(ctx, s.cluster, q.Name, s.stripDomains...)
@@ -142,5 +153,5 @@ func (s *service) explain(ctx context.Context, application access.Application, q
 	case err != nil:
 		return nil, errors.New(err.Error()) // as in tryServers
 	}
-	return s.access.gate.Explain(ctx, list, request, account)
+	return s.access.gate.Explain(ctx, list, policy, request, account)
 }

@@ -2,6 +2,7 @@ package connect
 
 import (
 	"strongroom.internal/api/radius"
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/hsm/otp"
@@ -58,9 +59,35 @@ func (s gatewaySettings) newGateway(report config.Report) access.Gateway {
 		gateway.Inputs = append(gateway.Inputs, input)
 		client.Accepts = append(client.Accepts, radius.Form(form))
 	}
+	gateway.Methods = DescribeGateway(client, false).Methods
 
 	report.Add(serviceSettings{Service: s.Service}.checkService(), client.ValidateInput())
 	return gateway
+}
+
+// DescribeGateway says which methods a RADIUS gateway takes, and who checks the password there.
+func DescribeGateway(c radius.Client, hasDirectory bool) access.Application {
+	a := access.Application{Name: c.Service, CanWaive: hasDirectory && c.CanWaive()}
+	for _, form := range c.Accepts {
+		switch form {
+		case radius.Challenge:
+			a.Methods = append(a.Methods, access.CodeMethods...)
+		case radius.AppPassword:
+			a.Methods = append(a.Methods, wire.MethodAppPassword)
+		default:
+			a.Methods = append(a.Methods, wire.MethodOTP, wire.MethodBackupCode)
+		}
+	}
+
+	switch {
+	case c.IsPasswordUnchecked(hasDirectory):
+		a.PasswordChecker = access.CheckedByNobody
+	case c.ChecksPassword:
+		a.PasswordChecker = access.CheckedByApplication
+	default:
+		a.PasswordChecker = access.CheckedByConnector
+	}
+	return a
 }
 
 // IsValidGateway reports whether a table can be one of a connector's gateways. The report must be empty.

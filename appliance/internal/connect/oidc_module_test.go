@@ -118,8 +118,13 @@ func TestCheckSaysWhatItHasNotChecked(t *testing.T) {
 		var printed strings.Builder
 		rig.Check(t, (&term.Terminal{Out: &printed}).Print(result))
 		hasWarned := strings.Contains(warnings, "until the cluster answers")
-		if !result.OK || !strings.Contains(printed.String(), want) || hasWarned == isOffline {
+		if result.OK != NotChecked || !strings.Contains(printed.String(), want) || hasWarned == isOffline {
 			t.Errorf("offline %t: check prints:\n%s%s", isOffline, &printed, warnings)
+		}
+
+		rig.Check(t, (&term.Terminal{Out: &printed, Format: "json"}).Print(result))
+		if text := printed.String(); !strings.Contains(text, "not checked") || !strings.Contains(text, `"ok": true`) {
+			t.Errorf("offline %t: the text and the JSON are:\n%s", isOffline, text)
 		}
 	}
 }

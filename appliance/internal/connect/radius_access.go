@@ -116,22 +116,10 @@ func (a accessForRadius) FindWaiver(ctx context.Context, from radius.Client, per
 
 // newApplication describes the gateway that newClient has made of the same settings.
 func (s radiusClientSettings) newApplication(report config.Report, c radius.Client, hasDirectory bool) access.Application {
-	a := access.Application{
-		Name: c.Service, IgnoresAddress: !s.SendsAddress, CanWaive: hasDirectory && c.CanWaive(),
-		AllowedGroups: readAllowedGroups(report, s.AllowedGroups),
-	}
+	a := DescribeGateway(c, hasDirectory)
+	a.IgnoresAddress, a.AllowedGroups = !s.SendsAddress, readAllowedGroups(report, s.AllowedGroups)
 	if len(a.AllowedGroups) > 0 && !hasDirectory {
 		report.Addf("allowed_groups: needs the table [ldap]")
-	}
-	for _, form := range c.Accepts {
-		switch form {
-		case radius.Challenge:
-			a.Methods = append(a.Methods, access.CodeMethods...)
-		case radius.AppPassword:
-			a.Methods = append(a.Methods, wire.MethodAppPassword)
-		default:
-			a.Methods = append(a.Methods, wire.MethodOTP, wire.MethodBackupCode)
-		}
 	}
 	for i, group := range c.Groups {
 		a.AttributeGroups = append(a.AttributeGroups, access.AttributeGroup{Group: group.Name, Restricts: s.Groups[i].Restricts})

@@ -71,6 +71,9 @@ func (k Connector) Run(ctx context.Context, path string, log hclog.Logger) error
 	if s.directory != nil || s.access.gate != nil {
 		s.startWatchingGroups(ctx)
 	}
+	if len(s.access.applications) > 0 {
+		s.startWatchingClosures(ctx)
+	}
 	folder := client.Folder(s.config.Credentials)
 	if s.config.MetricsListen != "" {
 		stop, err := s.serveMonitoring(s.config.MetricsListen, folder)

@@ -23,14 +23,31 @@ type Survey struct {
 
 // Cohort has people whom all applications treat alike.
 type Cohort struct {
-	Logins []string
-	Ways   map[string][]Way // by application
+	Logins     []string
+	Admissions []Admission
 }
 
-// Way is a method that counts from an address.
-type Way struct {
-	Method  string
-	Address netip.Addr
+// Admission says that an application lets a cohort on to their second factor, from some addresses.
+type Admission struct {
+	Application access.Application
+	Addresses   []netip.Addr
+	Rules       []string // that apply
+}
+
+// DescribeCase returns the sign-in under the survey's rules, without a policy and an account. isListed says that
+// enrol_accounts has the user.
+func (a Admission) DescribeCase(list *wire.AccessRules, isListed bool) access.Case {
+	c := access.Case{Application: a.Application, Decision: access.Decision{List: list}}
+	for i, rule := range list.Rules {
+		if slices.Contains(a.Rules, rule.Name) {
+			c.Decision.Steps = append(c.Decision.Steps, access.Step{Rule: &list.Rules[i], Match: access.Matches})
+		}
+	}
+
+	if isListed && access.HasWaiver(list, a.Application) {
+		c.Waiver = &wire.Waiver{Until: list.EnrolUntil}
+	}
+	return c
 }
 
 // TakeSurvey decides for each person and application of a configuration as a sign-in does.
@@ -76,11 +93,11 @@ func (k Connector) TakeSurvey(ctx context.Context, path string, q Survey) (cohor
 			key += fmt.Sprintf("%q", p.GroupDNs)
 		}
 		if byStandings[key] == nil {
-			ways, err := s.access.listWays(ctx, p, q)
+			admissions, err := s.access.listAdmissions(ctx, p, q)
 			if err != nil {
 				return nil, fmt.Errorf("applying the rules: %w", err)
 			}
-			byStandings[key] = &Cohort{Ways: ways}
+			byStandings[key] = &Cohort{Admissions: admissions}
 			cohorts = append(cohorts, byStandings[key])
 		}
 		byStandings[key].Logins = append(byStandings[key].Logins, login)
@@ -114,25 +131,24 @@ func (a accessSettings) listDecidingGroups(list *wire.AccessRules) []directory.G
 	return settings
 }
 
-func (a accessSettings) listWays(ctx context.Context, p directory.Person, q Survey) (_ map[string][]Way, err error) {
-	ways := map[string][]Way{}
+func (a accessSettings) listAdmissions(ctx context.Context, p directory.Person, q Survey) (list []Admission, _ error) {
 	for _, application := range a.applications {
-		var d access.Decision
-		for i, address := range q.Addresses {
-			if i == 0 || access.HasNetworkRules(&q.Rules, application.Name) {
-				request := access.Request{Application: application, Person: p, Address: address}
-				if d, err = a.gate.Decide(ctx, &q.Rules, request); err != nil {
-					return nil, err
-				}
-			}
-			if d.Cause != access.NotRefused {
-				continue
-			}
+		alike := max(len(q.Addresses), 1) // how many addresses get the same decision
+		if access.HasNetworkRules(&q.Rules, application.Name) ||
+			application.CanEnrol && access.HasNetworkRules(&q.Rules, wire.MyAccount) {
+			alike = 1
+		}
 
-			for _, method := range d.KeepAllowed(application.Methods) {
-				ways[application.Name] = append(ways[application.Name], Way{Method: method, Address: address})
+		for addresses := range slices.Chunk(q.Addresses, alike) {
+			request := access.Request{Application: application, Person: p, Address: addresses[0]}
+			c, _, err := a.gate.DescribeCase(ctx, &q.Rules, request)
+			if err != nil {
+				return nil, err
+			}
+			if c.Decision.Cause == access.NotRefused {
+				list = append(list, Admission{c.Application, addresses, c.Decision.ListRuleNames()})
 			}
 		}
 	}
-	return ways, nil
+	return list, nil
 }

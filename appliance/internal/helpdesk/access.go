@@ -41,7 +41,12 @@ func (d *Desk) showAccess(v visit) error {
 		Person:      *cmp.Or(s.Person, &directory.Person{}), Address: address,
 	}
 	request.Person.Barred = cmp.Or(request.Person.Barred, s.Refusal)
-	if page.Explanation, err = gate.Explain(v.context(), list, request, s.Account.Account); err != nil {
+
+	policy, err := gate.FetchPolicy(v.context())
+	if err != nil {
+		return err
+	}
+	if page.Explanation, err = gate.Explain(v.context(), list, policy, request, s.Account.Account); err != nil {
 		return err
 	}
 	return d.renderPage(v, view{Page: "access", Title: "Access rules", Data: page})

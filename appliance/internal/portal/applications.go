@@ -12,21 +12,27 @@ var myAccountApplication = access.Application{Name: wire.MyAccount, Methods: acc
 func (c Config) ListApplications() []access.Application {
 	applications := []access.Application{myAccountApplication}
 	applications[0].CanEnrol = c.EnrolWithPassword
+	applications[0].Origin, applications[0].PasswordChecker = originOfURL(c.URL), access.CheckedByConnector
 	if c.OIDC != nil {
 		for _, client := range c.OIDC.Clients {
-			applications = append(applications, c.describeClient(client))
+			applications = append(applications, c.DescribeClient(client))
 		}
 	}
 	return applications
 }
 
-// describeClient waives nobody at a client without AskPassword, which takes any token for a second factor. Nor with receipts, where
-// one node's word must open nothing.
-func (c Config) describeClient(client *oidc.Client) access.Application {
+// DescribeClient describes the application behind an OpenID client. It waives nobody at a client without AskPassword,
+// which takes any token for a second factor. Nor with receipts, where one node's word must open nothing.
+func (c Config) DescribeClient(client *oidc.Client) access.Application {
 	a := access.Application{
 		Name: client.ID, ShownName: client.Name, Methods: access.WebMethods, AllowedGroups: client.AllowedGroups,
 		CanWaive: client.AskPassword && !client.RequirePasskey && c.ReceiptsFor == "", WaiverGroup: c.WaiverGroup,
+		Origin: originOfURL(c.URL), PasswordChecker: access.CheckedByApplication,
 	}
+	if client.AskPassword {
+		a.PasswordChecker = access.CheckedByConnector
+	}
+
 	a.CanEnrol = !client.Public && (client.AllowEnrolment || client.AskPassword && c.EnrolWithPassword)
 	a.CanChangeAccount = a.CanEnrol || client.AskPassword && c.ChangeExpiredPasswords
 	if client.RequirePasskey {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -17,7 +18,8 @@ import (
 // deviceSetup serves the device's app, and leads people to it.
 type deviceSetup struct {
 	*site
-	people *people
+	people       *people
+	secondFactor *secondFactor
 
 	app *deviceapp.App
 }
@@ -105,6 +107,7 @@ func (p *deviceSetup) handOverToDevice(w http.ResponseWriter, r *http.Request, c
 	link := deviceapp.SetupLink{Account: c.Account, Login: c.Name, Pass: wire.NewSecret(pass)}
 	page := deviceSetupPage{
 		Login: c.Name, Link: link.URL(""), Account: c.Account, LastAddition: findLastAddition(c.account, wire.KindDevice), Until: now.Add(passLife),
+		Provers: slices.Collect(maps.Keys(c.proofRecord.By)),
 	}
 	p.showDeviceSetup(w, r, page, c.form.Get("do") == "add-this-device")
 }
@@ -153,6 +156,7 @@ type deviceSetupPage struct {
 	Account      string
 	LastAddition time.Time // of a device, before this one
 	Until        time.Time
+	Provers      []string `json:",omitzero"` // the credentials that may have authorised the addition
 }
 
 // showDeviceSetup leads to the app: at once if it is to be set up in this browser, or else by a QR code.
@@ -162,9 +166,14 @@ func (p *deviceSetup) showDeviceSetup(w http.ResponseWriter, r *http.Request, pa
 		http.Redirect(w, r, page.Link, http.StatusSeeOther)
 		return
 	}
-	p.renderPage(w, r, view{Page: "device-setup", Title: "device-setup.title", State: page, Data: map[string]any{
-		"Login": page.Login, "Link": page.Link, "QR": p.URL + page.Link, "IsInvitation": page.Account == "",
-	}})
+
+	p.renderPage(w, r, view{
+		Page: "device-setup", Title: "device-setup.title", State: page,
+		Outlook: p.secondFactor.rules.describeDeviceWaits(r, page),
+		Data: map[string]any{
+			"Login": page.Login, "Link": page.Link, "QR": p.URL + page.Link, "IsInvitation": page.Account == "",
+		},
+	})
 }
 
 // redrawDeviceSetup redirects when a pass is used or too old. The page's script asks for that with HEAD.

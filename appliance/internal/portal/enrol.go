@@ -182,8 +182,14 @@ func (p *enrolmentFlow) showSeed(w http.ResponseWriter, r *http.Request, e enrol
 }
 
 func (p *enrolmentFlow) drawSeed(w http.ResponseWriter, r *http.Request, page seedPage, said flash) {
+	var waits []string
+	if page.Link == "" { // an invited app doesn't wait
+		outlook := p.secondFactor.rules.readOutlook(r.Context(), page.Account)
+		waits = letters.DescribeWaits(p.languageOf(r), outlook.Waits)
+	}
+
 	p.renderPage(w, r, view{
-		Page: "enrol", Title: "enrol.title", Said: said, State: page,
+		Page: "enrol", Title: "enrol.title", Said: said, State: page, Outlook: waits,
 		Flow: p.seal(p.bindToBrowser(w, r, "enrolment"), time.Now().Add(enrolmentLifetime), page.enrolment),
 		Data: map[string]any{"Account": page.Login, "Link": page.Link, "URI": wire.NewSecret(page.URI), "OffersDevice": page.OffersDevice},
 	})

@@ -60,7 +60,7 @@ func newFlows(c Config) *flows {
 		signIns:       &client.Passkeys{Client: c.Cluster, Tenant: c.ReceiptsFor, LogPolicy: c.LogPolicy},
 		stepCallbacks: map[string]stepCallbacks{},
 	}
-	f.deviceSetup = &deviceSetup{site: f.site, people: f.people}
+	f.deviceSetup = &deviceSetup{site: f.site, people: f.people, secondFactor: f.secondFactor}
 	f.deviceSetup.app = newDeviceApp(c, f.deviceSetup, f.secondFactor)
 	f.phoneNumbers = &phoneNumbers{site: f.site, CanReachPhone: c.CanReachPhone}
 	f.protection = &protection{

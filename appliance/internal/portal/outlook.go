@@ -1,6 +1,7 @@
 package portal
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 
@@ -14,7 +15,28 @@ func (p *accessRules) readOutlook(ctx context.Context, account string) access.Ou
 	if account == "" { // the browser has no enrolment
 		return access.Outlook{}
 	}
-	return p.gate.ReadOutlook(ctx, p.gateways, account)
+
+	outlook := p.gate.ReadOutlook(ctx, p.gateways, account)
+	p.setShownNames(outlook.Waits)
+	return outlook
+}
+
+// setShownNames replaces the ids of OpenID clients by the names that users know.
+func (p *accessRules) setShownNames(waits []access.Wait) {
+	for i, wait := range waits {
+		waits[i].Application = cmp.Or(p.findApplication(wait.Application).ShownName, wait.Application)
+	}
+}
+
+// describeDeviceWaits says where the trusted device that a page adds won't work at first.
+func (p *accessRules) describeDeviceWaits(r *http.Request, page deviceSetupPage) []string {
+	if len(page.Provers) == 0 { // an invited device doesn't wait
+		return nil
+	}
+
+	waits := p.gate.ForecastDeviceWaits(r.Context(), p.gateways, page.Account, page.Provers)
+	p.setShownNames(waits)
+	return letters.DescribeWaits(p.languageOf(r), waits)
 }
 
 // readOutlookAfterEnrolment also finds out whether the password keeps them out. An invitation works without one.

@@ -50,13 +50,21 @@ func (p *secondFactor) weighPasskey(w http.ResponseWriter, r *http.Request, s st
 	return true
 }
 
-// explainRefusalByPolicy also names a wait, because the cluster's answer doesn't say which rule has refused a passkey.
+// explainRefusalByPolicy says why the policy has refused a passkey. The cluster's answer doesn't say which setting did,
+// so it looks for a missing PIN or a wait.
 func (p *secondFactor) explainRefusalByPolicy(r *http.Request, s step) flash {
 	said := errorFlash(passkeyPolicyText)
-	if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil && s.NoCodes {
-		if i := slices.IndexFunc(a.Credentials, isWaitingPasskey); i >= 0 {
-			return said.followedBy("account.passkeys.waits", "time", a.Credentials[i].Passkey.WaitsUntil)
-		}
+	a, err := p.Cluster.GetAccount(r.Context(), s.Account)
+	if err != nil {
+		return said
+	}
+
+	policy, err := p.rules.gate.FetchPolicy(r.Context())
+	if err == nil && slices.ContainsFunc(a.Credentials, policy.NeedsPIN) {
+		said = errorFlash("passkey.needs-pin")
+	}
+	if i := slices.IndexFunc(a.Credentials, isWaitingPasskey); i >= 0 && s.NoCodes {
+		return said.followedBy("account.passkeys.waits", "time", a.Credentials[i].Passkey.WaitsUntil)
 	}
 	return said
 }

@@ -66,9 +66,12 @@ func (p *site) interpretPasskeyPolicy(policy *wire.PasskeyPolicy) passkeyPolicy 
 }
 
 // origin is the portal's URL as browsers write it.
-func (p *site) origin() string {
-	if p.isHTTPS {
-		return strings.TrimSuffix(strings.ToLower(p.URL), ":443")
+func (p *site) origin() string { return originOfURL(p.URL) }
+
+func originOfURL(url string) string {
+	origin := strings.TrimSuffix(strings.ToLower(url), "/")
+	if strings.HasPrefix(origin, "https:") {
+		return strings.TrimSuffix(origin, ":443")
 	}
-	return strings.ToLower(p.URL)
+	return origin
 }

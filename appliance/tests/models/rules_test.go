@@ -35,6 +35,7 @@ type ruledPerson struct {
 	groups                map[string]bool // their own
 	isListed, isSuspended bool
 	wasReset              bool
+	addedWith             map[string]string // by the method of a credential that waits
 
 	session       *site.Browser // with single sign-on; nil: they have none
 	sessionMethod string
@@ -55,8 +56,9 @@ func (c ruledCase) isOrdinary() bool {
 // ruledHistory changes the rules, the groups and the waiver of a company at random.
 type ruledHistory struct {
 	*history
-	people         []*ruledPerson // the first two have enrolled
+	people         []*ruledPerson // the third and the fourth are newcomers
 	radius, portal *connect.Explainer
+	plan           ruledPlan
 }
 
 func TestRandomRulesAgreeWithTheOracleAndWithExplain(t *testing.T) {
@@ -76,18 +78,22 @@ func TestRandomRulesAgreeWithTheOracleAndWithExplain(t *testing.T) {
 		p.app, _ = s.EnrolApp(s.Invite(p.name))
 	}
 	h.people[1].passkey = s.AddInvitedPasskey(h.people[1].name)
+	h.hirePeopleWithLimitedFactors()
 
 	tally := map[string]int{}
-	for i := range long.Times(200, 1000) {
+	for i := range long.Times(300, 1000) {
 		if i%10 == 0 {
+			s.Policy.PasskeyRequired, s.Policy.PasskeyUserVerification, s.Policy.PasskeyDeviceBound = false, false, false
 			h.drawRules()
 			h.changeCompany()
+			h.planAndDrawSettings()
 		}
 		c := h.drawCase()
 		want, explained, got := h.expectEntry(c), h.explain(c), h.signIn(c)
 		if got != want || explained != want {
 			t.Fatalf("case %d: %+v of %+v opens: %t, explain says %t, and the oracle %t. The policy: %+v", i, c, *c.who, got, explained, want, s.Policy)
 		}
+		h.compareForecasts(c, got)
 		tally[fmt.Sprint(c.method, " ", got)]++
 		h.trySession(c)
 	}
@@ -178,7 +184,7 @@ func (h *ruledHistory) expectEntry(c ruledCase) bool {
 	p, policy := c.who, h.site.Policy
 	isWaived := p.isListed && p.app == nil && !p.wasReset && !policy.EnrolUntil.IsZero() &&
 		slices.Contains(policy.EnrolApplications, c.application) && (c.isRADIUS() || c.isOrdinary())
-	if p.isSuspended || c.method == wire.Waived && !isWaived {
+	if p.isSuspended || c.method == wire.Waived && !isWaived || !h.isAllowedBySettings(c) {
 		return false
 	}
 	isIn := func(group string) bool { return p.groups[group] || group == "Staff" && p.groups["Sales"] }
@@ -192,6 +198,8 @@ func (h *ruledHistory) expectEntry(c ruledCase) bool {
 		case rule.Groups != nil && !slices.ContainsFunc(rule.Groups, isIn), slices.ContainsFunc(rule.ExceptGroups, isIn):
 		case isAddressKnown && (rule.Networks != nil && !slices.ContainsFunc(rule.Networks, isFrom) || slices.ContainsFunc(rule.ExceptNetworks, isFrom)):
 		case rule.Deny, rule.Methods != nil && !slices.Contains(rule.Methods, c.method):
+			return false
+		case rule.Methods != nil && p.addedWith[c.method] != "" && !slices.Contains(rule.Methods, p.addedWith[c.method]):
 			return false
 		case isAddressKnown || rule.Networks == nil && rule.ExceptNetworks == nil:
 			return true
@@ -255,7 +263,7 @@ func (h *ruledHistory) signInAtPortal(c ruledCase, name string) bool {
 	if opens && c.application != wire.MyAccount && !p.GivesToken(c.application) {
 		h.t.Fatalf("the code of %+v gives no token", c)
 	}
-	if opens && c.isOrdinary() {
+	if opens && c.isOrdinary() && c.who.addedWith == nil {
 		c.who.session, c.who.sessionMethod = b, c.method
 	}
 	return opens

@@ -29,6 +29,7 @@ type Apply struct {
 	changed        instances // those that need a restart
 	changesServers bool
 	waivedLogins   []string
+	passwordDoors  []string // the applications that lose a password check
 
 	withdrawals     []wire.Proposal
 	closings        []closing
@@ -95,6 +96,7 @@ func (a *Apply) findChanges(ctx context.Context) (*Result, error) {
 	if err := a.addClusterChanges(ctx, result); err != nil {
 		return nil, err
 	}
+	a.judgeApplications(result)
 	if len(result.Changes) > 0 {
 		result.Access = append(result.Access, a.surveyAccess(ctx)...)
 	}
@@ -274,7 +276,11 @@ func (a *Apply) makeChanges(ctx context.Context, result *Result) (err error) {
 	if isOpen(result.Proposal) {
 		result.Next = append(result.Next, describeApproval(result.Proposal))
 		if a.changesServers {
-			result.Next = append(result.Next, withComment(a.Command(), "then this changes the servers"))
+			command := a.Command()
+			for _, door := range a.passwordDoors { // which only the servers open
+				command += " --open " + server(thisMachine).quotePath(door)
+			}
+			result.Next = append(result.Next, withComment(command, "then this changes the servers"))
 		}
 		return nil
 	}

@@ -1,7 +1,6 @@
 package company
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,10 +20,10 @@ type lookUp struct {
 	ListsWaivable bool
 	Groups        []string // each a DN or an id; not with the other questions
 
-	ListsPasskeyOwners bool              `json:",omitzero"`
-	PlansAccounts      bool              `json:",omitzero"` // of the synchronisation; not with the other questions
-	JudgesGroupsOf     *wire.AccessRules `json:",omitzero"` // the answer is in the notes; not with the other questions
-	Survey             *connect.Survey   `json:",omitzero"` // not with the other questions
+	SurveysAccounts bool              `json:",omitzero"`
+	PlansAccounts   bool              `json:",omitzero"` // of the synchronisation; not with the other questions
+	JudgesGroupsOf  *wire.AccessRules `json:",omitzero"` // the answer is in the notes; not with the other questions
+	Forecast        *connect.Survey   `json:",omitzero"` // not with the other questions
 }
 
 // found has the answers to a lookUp.
@@ -33,7 +32,7 @@ type found struct {
 	Waivable       []string             // for enrol_accounts
 	WaivableLogins []string
 	Groups         map[string]directory.Group // as they were asked for, without those that are missing
-	HasPasskey     map[string]bool            // by login
+	AccountKinds   []connect.AccountKind      // nil unless they were read
 	Accounts       accountChanges
 	Cohorts        []*connect.Cohort
 }
@@ -69,7 +68,7 @@ func (x *installation) lookUp(ctx context.Context) error {
 	switch questions := x.request.LookUp; {
 	case questions.JudgesGroupsOf != nil:
 		return x.judgeGroups(ctx)
-	case questions.Survey != nil:
+	case questions.Forecast != nil:
 		return x.takeSurvey(ctx)
 	case questions.PlansAccounts && x.part == syncPart:
 		return x.planAccounts(ctx)
@@ -115,8 +114,10 @@ func (x *installation) readAccounts(ctx context.Context) error {
 			return fmt.Errorf("reading the account %q: %w", name, err)
 		}
 	}
-	if x.request.LookUp.ListsPasskeyOwners {
-		if x.reply.Found.HasPasskey, err = fetchPasskeyOwners(ctx, cluster); err != nil {
+	if x.request.LookUp.SurveysAccounts {
+		ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+		defer cancel()
+		if x.reply.Found.AccountKinds, err = connect.SurveyAccounts(ctx, cluster); err != nil {
 			return err
 		}
 	}
@@ -129,27 +130,6 @@ func (x *installation) readAccounts(ctx context.Context) error {
 		x.reply.Found.WaivableLogins = append(x.reply.Found.WaivableLogins, row.Person.Login)
 	}
 	return err
-}
-
-// fetchPasskeyOwners returns the logins whose accounts have a passkey.
-func fetchPasskeyOwners(ctx context.Context, cluster *client.Client) (map[string]bool, error) {
-	const accountsPerPage = 2000
-	owners := map[string]bool{}
-	for query := (wire.AccountQuery{Limit: accountsPerPage}); ; {
-		page, err := cluster.ListAccounts(ctx, query)
-		if err != nil {
-			return nil, err
-		}
-
-		for _, row := range page.Accounts {
-			if slices.Contains(row.Factors, wire.KindPasskey) {
-				owners[cmp.Or(row.Person, &wire.Person{Login: row.Account}).Login] = true
-			}
-		}
-		if query.After = page.Next; query.After == "" {
-			return owners, nil
-		}
-	}
 }
 
 func fetchPasskeys(ctx context.Context, cluster *client.Client, name string) (passkeys []passkey, _ error) {

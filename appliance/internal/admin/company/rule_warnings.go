@@ -82,17 +82,8 @@ func (c *Company) checkRulesHaveEffects(t *term.Terminal, stored []wire.Rule) er
 // listMissingFacts names the connector's applications at which a rule holds for more people than it is meant to.
 func (in *instance) listMissingFacts(rule wire.Rule) (missing []access.MissingFact) {
 	list := &wire.AccessRules{Rules: []wire.Rule{rule}}
-	knowsGroups := stringAt(tableAt(in.settings, "ldap"), "kind") != ""
-	isReachedDirectly := in.settings["proxies"] != nil && in.settings["tls_cert_file"] != nil
-	portalKnowsAddress := isReachedDirectly || len(listAt[string](in.settings, "proxies")) > 0
-
-	clients := listClients(in.settings)
-	if in.part == portalPart {
-		clients = append(clients, table{"id": wire.MyAccount})
-	}
-	for _, client := range clients {
-		knowsAddress := portalKnowsAddress || client["sends_address"] == true
-		application := access.Application{Name: applicationOf(client), IgnoresAddress: !knowsAddress}
+	knowsGroups := tableAt(in.settings, "ldap") != nil
+	for _, application := range in.describeApplications() {
 		missing = append(missing, access.ListMissingFacts(list, application, knowsGroups)...)
 	}
 	return missing

@@ -7,12 +7,11 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/appliance/internal/people/access"
 )
 
 const (
@@ -23,30 +22,24 @@ const (
 	shownPeople        = 5
 )
 
-// accessMap has the ways in, by application and then by login.
-type accessMap map[string]map[string][]connect.Way
-
-func (m accessMap) addCohorts(cohorts []*connect.Cohort) {
-	for _, cohort := range slices.DeleteFunc(cohorts, func(c *connect.Cohort) bool { return c == nil }) {
-		for application, ways := range cohort.Ways {
-			if m[application] == nil {
-				m[application] = map[string][]connect.Way{}
-			}
-			for _, login := range cohort.Logins {
-				m[application][login] = append(slices.Clip(ways), m[application][login]...)
-			}
-		}
-	}
-}
-
 // situation is the company before or after apply, as far as it decides who gets in.
 type situation struct {
 	survey    connect.Survey
-	entrances instances // without twins
+	policy    access.Policy
+	waived    map[string]bool // the ids in enrol_accounts
+	entrances instances       // without twins
+
+	cohorts map[string][]*connect.Cohort // by login, once the servers have answered
 }
 
-func newSituation(policy wire.Policy, all instances) (s situation) {
-	s.survey.Rules = *accessRulesOf(policy)
+func newSituation(policy wire.Policy, hasSMSGateway bool, all instances) (s situation) {
+	s.survey.Rules, s.policy = *accessRulesOf(policy), access.DescribeDraft(policy, hasSMSGateway)
+	s.survey.Rules.EnrolUntil, s.survey.Rules.EnrolApplications = policy.EnrolUntil.UTC(), policy.EnrolApplications
+	s.waived = map[string]bool{}
+	for _, id := range policy.EnrolAccounts {
+		s.waived[id] = true
+	}
+
 	for _, in := range all.of(syncPart) {
 		s.survey.Group = stringAt(in.settings, "group")
 	}
@@ -59,7 +52,7 @@ func newSituation(policy wire.Policy, all instances) (s situation) {
 }
 
 func (in *instance) admitsSamePeopleAs(other *instance) bool {
-	return in.part == other.part &&
+	return in.part == other.part && stringAt(in.settings, "url") == stringAt(other.settings, "url") &&
 		!mayAdmitMore(in.settings, other.settings) && !mayAdmitMore(other.settings, in.settings)
 }
 
@@ -84,14 +77,18 @@ func (a *Apply) describeSituations() (before, after situation) {
 		}
 		present = append(present, former)
 	}
-	return newSituation(r.has.tenant.Policy, present), newSituation(r.want.policy, wanted)
+
+	hasSMSGateway := r.has.tenant.Gateway != nil
+	return newSituation(r.has.tenant.Policy, hasSMSGateway, present),
+		newSituation(r.want.policy, hasSMSGateway || r.want.gateway.url != "", wanted)
 }
 
 // surveyAccess says who gains and who loses access. A failure stops nothing, so that an outage keeps nobody from
 // closing an application.
 func (a *Apply) surveyAccess(ctx context.Context) (lines []string) {
 	before, after := a.describeSituations()
-	hasSameRules := formatValue(before.survey) == formatValue(after.survey)
+	hasSameRules := formatValue(before.survey) == formatValue(after.survey) &&
+		formatValue(before.policy) == formatValue(after.policy) && maps.Equal(before.waived, after.waived)
 	if hasSameRules && slices.EqualFunc(before.entrances, after.entrances, (*instance).admitsSamePeopleAs) {
 		return nil
 	}
@@ -101,7 +98,6 @@ func (a *Apply) surveyAccess(ctx context.Context) (lines []string) {
 			lines = append(lines, fmt.Sprintf("access: not checked: %s, whose key the cluster refuses", in))
 		}
 	}
-	isPartial := len(lines) > 0
 
 	addresses := listSampleAddresses(slices.Concat(before.survey.Rules.Rules, after.survey.Rules.Rules))
 	if len(addresses) > maxSurveyAddresses {
@@ -110,38 +106,51 @@ func (a *Apply) surveyAccess(ctx context.Context) (lines []string) {
 	}
 	before.survey.Addresses, after.survey.Addresses = addresses, addresses
 
-	var comparison accessComparison
 	var err error
-	if comparison.before, err = a.run.mapAccess(ctx, before); err == nil {
-		comparison.after, err = a.run.mapAccess(ctx, after)
+	if before.cohorts, err = a.run.fetchCohorts(ctx, before); err == nil {
+		after.cohorts, err = a.run.fetchCohorts(ctx, after)
 	}
 	if err != nil {
 		return []string{fmt.Sprintf("access: not checked: %v", err)}
 	}
 
-	accounts, err := a.run.lookUpAccounts(ctx, lookUp{ListsPasskeyOwners: true})
-	if err != nil {
-		lines = append(lines, fmt.Sprintf("access: not checked: who has a passkey: %v", err))
+	answers, err := a.run.lookUpAccounts(ctx, lookUp{SurveysAccounts: true})
+	hasMethods := func(rule wire.Rule) bool { return len(rule.Methods) > 0 }
+	switch {
+	case len(before.entrances) == 0: // nobody can lose anything
+	case err != nil:
+		lines = append(lines, fmt.Sprintf("access: not checked: users' credentials: %v", err))
+	case answers.AccountKinds == nil:
+		lines = append(lines, "access: not checked: users' credentials, which no connector of the file may list")
+	case len(before.survey.Rules.Rules) == 0 && slices.ContainsFunc(after.survey.Rules.Rules, hasMethods):
+		// The cluster shows these waits only in a tenant with rules.
+		lines = append(lines, "access: not checked: whether credentials of the last three days will have to wait")
 	}
-	comparison.hasPasskey = accounts.HasPasskey
 
-	changes := comparison.describeChanges()
-	if changes == nil && !isPartial {
-		return append(lines, "access: the rules and the groups admit the same people to the file's applications")
+	isPartial := len(lines) > 0
+	changes := describeAccessChanges(before, after, answers.AccountKinds)
+	if changes == nil && !isPartial && a.passwordDoors == nil {
+		return []string{"access: the same people can sign in to the file's applications"}
 	}
 	return append(lines, changes...)
 }
 
-func (r *run) mapAccess(ctx context.Context, s situation) (accessMap, error) {
-	ways := accessMap{}
+// fetchCohorts has each portal and RADIUS server apply the rules, and returns the cohorts of each login.
+func (r *run) fetchCohorts(ctx context.Context, s situation) (map[string][]*connect.Cohort, error) {
+	cohorts := map[string][]*connect.Cohort{}
 	for _, in := range s.entrances {
-		answer, err := r.send(ctx, in, request{Step: stepLookUp, LookUp: lookUp{Survey: &s.survey}})
+		answer, err := r.send(ctx, in, request{Step: stepLookUp, LookUp: lookUp{Forecast: &s.survey}})
 		if err != nil {
 			return nil, err
 		}
-		ways.addCohorts(answer.Found.Cohorts)
+
+		for _, cohort := range slices.DeleteFunc(answer.Found.Cohorts, func(c *connect.Cohort) bool { return c == nil }) {
+			for _, login := range cohort.Logins {
+				cohorts[login] = append(cohorts[login], cohort)
+			}
+		}
 	}
-	return ways, nil
+	return cohorts, nil
 }
 
 func (x *installation) takeSurvey(ctx context.Context) error {
@@ -153,7 +162,7 @@ func (x *installation) takeSurvey(ctx context.Context) error {
 		return err
 	}
 	return x.withTrialConfig(settings, func(path string) (err error) {
-		x.reply.Found.Cohorts, err = x.TakeSurvey(ctx, path, *x.request.LookUp.Survey)
+		x.reply.Found.Cohorts, err = x.TakeSurvey(ctx, path, *x.request.LookUp.Forecast)
 		if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return fmt.Errorf("working out which people can sign in took longer than the limit of %.0f minutes: %w",
 				surveyTimeout.Minutes(), err)
@@ -192,89 +201,4 @@ func findLastAddress(network netip.Prefix) netip.Addr {
 	}
 	last, _ := netip.AddrFromSlice(bytes) // it has the length of an address
 	return last
-}
-
-// accessComparison has who gets in before and after apply.
-type accessComparison struct {
-	before, after accessMap
-	hasPasskey    map[string]bool // by login; nil: unknown
-}
-
-func listKeysOfBoth[V any](a, b map[string]V) []string {
-	return slices.Compact(slices.Sorted(slices.Values(append(sortedKeys(a), sortedKeys(b)...))))
-}
-
-// describeChanges has a line for each application and each kind of gain or loss.
-func (c accessComparison) describeChanges() (lines []string) {
-	for _, application := range listKeysOfBoth(c.before, c.after) {
-		people := map[string][]string{} // by their change
-		for _, login := range listKeysOfBoth(c.before[application], c.after[application]) {
-			for _, change := range c.describePerson(application, login) {
-				people[change] = append(people[change], login)
-			}
-		}
-		for _, change := range sortedKeys(people) {
-			who := describePeople(people[change])
-			lines = append(lines, fmt.Sprintf("access: %s: %s for %s", application, change, who))
-		}
-	}
-	return lines
-}
-
-func (c accessComparison) describePerson(application, login string) (changes []string) {
-	before, after := c.before[application][login], c.after[application][login]
-	isCode := func(way connect.Way) bool { return way.Method != wire.MethodPasskey }
-	needsPasskey := slices.ContainsFunc(before, isCode) && !slices.ContainsFunc(after, isCode)
-	switch {
-	case len(before) == 0:
-		return []string{"opens"}
-	case len(after) == 0:
-		return []string{"CLOSES"}
-	case needsPasskey && c.hasPasskey != nil && !c.hasPasskey[login]:
-		return []string{"CLOSES until they have a passkey, and its wait is over,"}
-	}
-
-	if lost := describeExtraWays(before, after); lost != "" {
-		changes = append(changes, "CLOSES "+lost)
-	}
-	if gained := describeExtraWays(after, before); gained != "" {
-		changes = append(changes, "opens "+gained)
-	}
-	return changes
-}
-
-// describeExtraWays names the ways of a list that another one lacks; empty if there are none.
-func describeExtraWays(ways, others []connect.Way) string {
-	methods, place := map[string]bool{}, ""
-	for _, way := range ways {
-		if slices.Contains(others, way) {
-			continue
-		}
-		methods[way.Method] = true
-		if slices.ContainsFunc(others, func(other connect.Way) bool { return other.Method == way.Method }) {
-			place = " from some networks"
-		}
-	}
-
-	if len(methods) == 0 {
-		return ""
-	}
-	return "to " + strings.Join(sortedKeys(methods), ", ") + place
-}
-
-// describePeople has a count and a few names.
-func describePeople(logins []string) string {
-	shown := slices.Sorted(slices.Values(logins))[:min(len(logins), shownPeople)]
-	for i, login := range shown {
-		shown[i] = term.Quote(login)
-	}
-
-	names := strings.Join(shown, ", ")
-	switch {
-	case len(logins) == 1:
-		return "1 person (" + names + ")"
-	case len(logins) > shownPeople:
-		names += ", …"
-	}
-	return fmt.Sprintf("%d people (%s)", len(logins), names)
 }

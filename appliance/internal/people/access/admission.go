@@ -10,7 +10,10 @@ import (
 
 // DescribeService describes the application behind PAM, privacyIDEA or LemonLDAP.
 func DescribeService(name string, knowsAddress bool) Application {
-	return Application{Name: name, Methods: CodeMethods, IgnoresAddress: !knowsAddress, NeedsNaming: true}
+	return Application{
+		Name: name, Methods: CodeMethods, IgnoresAddress: !knowsAddress, NeedsNaming: true,
+		PasswordChecker: CheckedByApplication,
+	}
 }
 
 // ParseAddress reads the address that another program gives for a person. A host name and loopback count as unknown.

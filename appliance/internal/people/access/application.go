@@ -24,12 +24,15 @@ type Application struct {
 	// CanEnrol says that a newcomer's password gets them a first factor while they sign in to it.
 	CanEnrol bool
 
+	Origin          string // of the page that asks for passkeys; empty: unknown
+	PasswordChecker PasswordChecker
+
 	AllowedGroups []string // empty: everybody
 	// RequiredGroups must exist: the application is told of groups, and may restrict by them.
 	RequiredGroups  []directory.GroupSetting
 	AttributeGroups []AttributeGroup
 	// CheckGroupList says why the list of a person's groups can't be sent to it; nil if it gets no list.
-	CheckGroupList func(Request) error
+	CheckGroupList func(Request) error `json:"-"`
 }
 
 // AttributeGroup is a group that picks the attributes of a RADIUS answer. The first one that has the person counts.

@@ -1,6 +1,10 @@
 package access
 
-import "strongroom.internal/api/wire"
+import (
+	"slices"
+
+	"strongroom.internal/api/wire"
+)
 
 // Gateway is a RADIUS gateway, as connectors that tell people about it know it.
 type Gateway struct {
@@ -29,4 +33,12 @@ func (i Input) listEverydayMethods() []string {
 		return []string{wire.MethodAppPassword}
 	}
 	return []string{wire.MethodOTP}
+}
+
+// keepInputs returns the inputs that work with one of some methods.
+func keepInputs(inputs []Input, methods []string) []Input {
+	isOpen := func(method string) bool { return slices.Contains(methods, method) }
+	return slices.DeleteFunc(slices.Clone(inputs), func(input Input) bool {
+		return !slices.ContainsFunc(input.listEverydayMethods(), isOpen)
+	})
 }

@@ -30,22 +30,38 @@ func (d Decision) FindRuleAgainstOrigin(k *wire.Credential) string {
 // IsWaiting reports whether a credential is still too new to count as its own method alone.
 func IsWaiting(k wire.Credential) bool { return k.Inherited != nil && !k.Inherited.WaitsUntil.IsZero() }
 
-// explainWait names a credential that will get the person in when its wait is over; empty if they have none.
-func (c explainedCase) explainWait() string {
-	allowed := c.decision.KeepAllowed(c.request.Application.Methods)
-	for _, k := range c.account.Credentials {
-		rule := c.decision.FindRuleAgainstOrigin(&k)
-		if rule != "" && IsWaiting(k) && isUsableNow(k) && slices.Contains(allowed, methodOfKind[k.Kind]) {
-			return "the rule " + rule + " refuses their new " + k.Kind + ", which also counts as " +
-				strings.Join(k.Inherited.Methods, " and ") + " until " + k.Inherited.WaitsUntil.Format(time.RFC3339) +
-				"; a factor that comes with an officers' invitation doesn't wait"
-		}
+func isWaitingPasskey(k wire.Credential) bool {
+	return k.Passkey != nil && !k.Passkey.WaitsUntil.IsZero()
+}
 
-		countsAsCode := k.Passkey != nil && k.Passkey.Usable && !k.Passkey.WaitsUntil.IsZero()
-		if countsAsCode && isUsableNow(k) && slices.Contains(allowed, wire.MethodPasskey) {
-			return "their new passkey counts only as otp until " + k.Passkey.WaitsUntil.Format(time.RFC3339) +
-				"; a factor that comes with an officers' invitation doesn't wait"
-		}
+// credentialWait says until when an application refuses a new credential. The zero value is no wait.
+type credentialWait struct {
+	until time.Time
+	why   string
+}
+
+func (w credentialWait) describe() string {
+	return w.why + " until " + w.until.Format(time.RFC3339) +
+		"; a factor that comes with an officers' invitation doesn't wait"
+}
+
+// findWait returns the longest wait that keeps a credential from working.
+func (c Case) findWait(k wire.Credential) (wait credentialWait) {
+	if rule := c.Decision.FindRuleAgainstOrigin(&k); rule != "" && IsWaiting(k) {
+		wait.until = k.Inherited.WaitsUntil
+		wait.why = "the rule " + rule + " refuses their new " + k.Kind + ", which also counts as " +
+			strings.Join(k.Inherited.Methods, " and ")
 	}
-	return ""
+	if !isWaitingPasskey(k) || !k.Passkey.WaitsUntil.After(wait.until) {
+		return wait
+	}
+
+	takesCodes := slices.Contains(c.Decision.KeepAllowed(c.Application.Methods), wire.MethodOTP)
+	hasOlder := slices.ContainsFunc(c.Account.Credentials, func(other wire.Credential) bool {
+		return c.Policy.takesPasskey(other) && !isWaitingPasskey(other) && !other.AddedAt.After(k.AddedAt)
+	})
+	if !takesCodes || c.Policy.Passkeys.Required && hasOlder {
+		return credentialWait{k.Passkey.WaitsUntil, "their new passkey counts only as otp"}
+	}
+	return wait
 }

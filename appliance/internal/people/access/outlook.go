@@ -17,7 +17,8 @@ type Outlook struct {
 	// IsWaived says that the policy lists them. The first invitations go out before operators have signed that list.
 	IsWaived bool
 
-	Gateways []Gateway // those that they may use, with the inputs that work for them
+	Gateways []Gateway // those that they may use, with the inputs and methods that work for them
+	Waits    []Wait    // of their newest factor
 	// NeedsCodeSource says that they have nothing that shows codes, and may rely on a passkey.
 	NeedsCodeSource bool
 
@@ -39,6 +40,10 @@ const outlookTimeout = 5 * time.Second
 // ReadOutlook never fails. What the cluster or the directory doesn't answer counts as unknown: then the outlook has all
 // gateways, and warns of nothing.
 func (g *Gate) ReadOutlook(ctx context.Context, gateways []Gateway, account string) Outlook {
+	return g.readOutlookFacts(ctx, gateways, account).computeOutlook()
+}
+
+func (g *Gate) readOutlookFacts(ctx context.Context, gateways []Gateway, account string) outlookFacts {
 	ctx, cancel := context.WithTimeout(ctx, outlookTimeout)
 	defer cancel()
 
@@ -50,12 +55,10 @@ func (g *Gate) ReadOutlook(ctx context.Context, gateways []Gateway, account stri
 		}
 		f.standings = g.findOwnersStandings(ctx, a, f)
 	}
-	if len(gateways) > 0 {
-		if policy, err := g.Cluster.GetEligibility(ctx, wire.EligibilityQuery{Platform: "none"}); err == nil {
-			f.policy = *policy
-		}
+	if len(gateways)+len(f.list.Rules) > 0 {
+		f.policy, _ = g.FetchPolicy(ctx)
 	}
-	return f.computeOutlook()
+	return f
 }
 
 // NeedsNewPassword reports whether the directory shows that the password of an account's owner has expired, or must be
@@ -83,7 +86,7 @@ func (g *Gate) findOwnersStandings(ctx context.Context, a *wire.Account, f outlo
 	for _, gateway := range f.gateways {
 		settings = append(settings, gateway.ListGroupSettings()...)
 	}
-	if len(settings) == 0 || g.Directory == nil || !g.Directory.FindsNestedGroups() {
+	if len(settings) == 0 || g.Directory == nil {
 		return nil
 	}
 
@@ -103,7 +106,7 @@ type outlookFacts struct {
 	gateways  []Gateway
 	list      *wire.AccessRules
 	account   wire.Account
-	policy    wire.Eligibility
+	policy    Policy
 	standings map[string]directory.Standing
 	now       time.Time
 }
@@ -114,19 +117,20 @@ func (f outlookFacts) computeOutlook() (o Outlook) {
 	} else if !f.account.HadFactor && f.now.Before(f.list.EnrolUntil) {
 		o.Deadline = f.list.EnrolUntil
 	}
-	o.NeedsCodeSource = f.account.Account != "" && f.policy.Passkeys != nil && !f.hasMethod(wire.MethodOTP)
+	o.NeedsCodeSource = f.account.Account != "" && f.policy.Passkeys.RPID != "" && !f.hasMethod(wire.MethodOTP)
 	o.DenyingRule, o.PasskeyRule = f.findDenyingRule(), f.findPasskeyRule()
+	o.Waits = f.listWaits(f.findNewestFactor())
 
 	for _, gateway := range f.gateways {
-		d := f.decideIfCertain(gateway.Application)
-		offered := slices.DeleteFunc(slices.Clone(gateway.Inputs), f.isRefusedByPolicy)
-		if d.Cause == NotAllowed || d.Cause == DeniedByRule || len(offered) == 0 {
+		c := f.describeCase(gateway.Application)
+		d, withoutRules := c.Decision, Case{Application: c.Application, Policy: c.Policy}
+		offered := keepInputs(gateway.Inputs, withoutRules.ListOpenMethods())
+		if d.Cause != NotRefused || len(offered) == 0 || c.takesOnlyPasskeys() {
 			continue
 		}
 
-		gateway.Inputs = slices.DeleteFunc(slices.Clone(offered), func(input Input) bool {
-			return len(d.KeepAllowed(input.listEverydayMethods())) == 0
-		})
+		gateway.Methods = c.ListOpenMethods()
+		gateway.Inputs = keepInputs(offered, gateway.Methods)
 		closed := ClosedGateway{Service: gateway.Name, Rule: d.FindRuleAgainst(offered[0].listEverydayMethods()[0])}
 		if len(gateway.Inputs) > 0 {
 			o.Gateways = append(o.Gateways, gateway)
@@ -135,6 +139,15 @@ func (f outlookFacts) computeOutlook() (o Outlook) {
 		}
 	}
 	return o
+}
+
+// describeCase describes the person's sign-in to an application. It ignores a broken group, which operators will fix.
+func (f outlookFacts) describeCase(a Application) Case {
+	c := Case{Application: a, Decision: f.decideIfCertain(a), Policy: f.policy, Account: &f.account}
+	if c.Decision.Cause == BrokenGroup {
+		c.Decision.Refusal = Refusal{}
+	}
+	return c
 }
 
 // decideIfCertain returns the zero Decision, which allows everything, if the real one depends on where the person will
@@ -181,19 +194,17 @@ func (f outlookFacts) findPasskeyRule() string {
 		return ""
 	}
 	for _, name := range listApplicationNames(f.list) {
-		isGateway := slices.ContainsFunc(f.gateways, func(g Gateway) bool { return g.Name == name })
 		d := f.decideIfCertain(Application{Name: name})
 		allowed := d.KeepAllowed([]string{wire.MethodPasskey, wire.MethodOTP, wire.MethodPhone})
-		if !isGateway && slices.Equal(allowed, []string{wire.MethodPasskey}) {
+		if !f.isGateway(name) && slices.Equal(allowed, []string{wire.MethodPasskey}) {
 			return d.FindRuleAgainst(wire.MethodOTP)
 		}
 	}
 	return ""
 }
 
-func (f outlookFacts) isRefusedByPolicy(input Input) bool {
-	takesOnlyPasskeys := f.account.Protection.KeysOnly || f.policy.Passkeys != nil && f.policy.Passkeys.Required
-	return takesOnlyPasskeys || input == InputAppPassword && f.policy.Offers != nil && !f.policy.Offers.AppPasswords
+func (f outlookFacts) isGateway(name string) bool {
+	return slices.ContainsFunc(f.gateways, func(g Gateway) bool { return g.Name == name })
 }
 
 func (f outlookFacts) hasMethod(method string) bool {
