@@ -291,3 +291,33 @@ func TestRestartAfterAClockCorrectionNeedsNoConfirmation(t *testing.T) {
 		}
 	})
 }
+
+// datedLog is timed, and refuses commands of the future as dated does.
+type datedLog struct{ timed }
+
+func (datedLog) Check(command []byte, sender string, now int64) error {
+	return dated{}.Check(command, sender, now)
+}
+
+func TestNodeCatchesUpAfterAClockCorrection(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		var clocks wallClocks
+		c := clocks.start(t, datedLog{})
+		for i := range 3 {
+			c.close(i)
+		}
+		clocks.set(70*time.Hour, 0, 1)
+		c.start(0)
+		c.start(1)
+		c.must(t, 0, Set(newID(), "time", clocks.now(0).UnixMilli()))
+
+		clocks.set(0, 0, 1)
+		n, _ := c.node(0)
+		if err := cluster.ConfirmClock(n.dir, clocks.now(0)); err != nil {
+			t.Fatal(err)
+		}
+		believe(t, c, true, true)
+		c.start(2)
+		catchUp(t, c.engine(2))
+	})
+}

@@ -66,6 +66,7 @@ type pong struct {
 	Misses     string            `cbor:"15,keyasint,omitempty"` // a third voter that doesn't answer it
 	Step       time.Duration     `cbor:"16,keyasint,omitempty"` // how far its wall clock is ahead of Clock
 	Vouches    bool              `cbor:"17,keyasint,omitempty"` // a person has confirmed Clock
+	LogTime    int64             `cbor:"18,keyasint,omitempty"` // of its log's last entry, in Unix milliseconds
 }
 
 // handlePing answers a ping. Its payload has, in CBOR, the ids of members that the other node doesn't know, or the address of that
@@ -94,7 +95,7 @@ func (r *Raft) handlePing(sender string, payload []byte) ([]byte, error) {
 		Reached: r.signedPosition.Load(), Yours: yours, Admissions: admissions,
 		Said: r.watch.ownExchangeMessage(), Level: r.cfg.Level,
 		Leaving: r.leaving.Load(), Unready: r.cfg.Ready != nil && !r.cfg.Ready(), Misses: r.findAbsentVoter(sender),
-		Step: r.wallClockLead(), Vouches: r.clock.isRecentlyConfirmed(),
+		Step: r.wallClockLead(), Vouches: r.clock.isRecentlyConfirmed(), LogTime: r.fsm.time.Load(),
 	})
 }
 
@@ -146,6 +147,7 @@ type peerReport struct {
 	step           time.Duration // see pong
 	clockConfirmed bool
 	applied        uint64
+	logTime        int64
 	wantsPadding   bool
 	knowsMarks     bool
 
@@ -310,7 +312,8 @@ func (r *Raft) pingMember(m Member) {
 	// Of all offsets that fit, take the one nearest to the last one. Otherwise a slow answer would look like a wrong clock.
 	offset = min(max(r.watch.reports[m.ID].offset, offset-took/2), offset+took/2)
 	r.watch.reports[m.ID] = peerReport{
-		at: time.Now(), offset: offset, step: p.Step, clockConfirmed: p.Vouches, applied: p.Applied, wantsPadding: p.WantsPad, knowsMarks: p.Marks,
+		at: time.Now(), offset: offset, step: p.Step, clockConfirmed: p.Vouches, logTime: p.LogTime,
+		applied: p.Applied, wantsPadding: p.WantsPad, knowsMarks: p.Marks,
 		configIndex: p.ConfigIndex, members: admitted, unknown: strangers, message: p.Said, level: p.Level, addresses: p.Members,
 	}
 }

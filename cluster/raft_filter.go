@@ -176,7 +176,9 @@ func (r *Raft) countAcceptableEntries(q *raft.AppendEntriesRequest) (int, error)
 				err = fmt.Errorf("%w: a no-op entry must be empty, but has data", errMessageRefused)
 			}
 		case raft.LogCommand:
-			err = r.checkCommands(l, now)
+			if err = r.checkCommands(l, now); err != nil {
+				err = r.checkCommands(l, r.findVouchedTime(l.Index, now))
+			}
 		case raft.LogConfiguration:
 			var c raft.Configuration
 			if c, err = decodeConfiguration(l.Data); err == nil && !stored {
@@ -191,6 +193,27 @@ func (r *Raft) countAcceptableEntries(q *raft.AppendEntriesRequest) (int, error)
 		}
 	}
 	return len(q.Entries), nil
+}
+
+// findVouchedTime returns the latest time that the entry with this index may have. That is now, unless a majority has
+// applied the entry and has a log that is ahead. So a node can catch up after all clocks were set back, but a leader
+// alone can't date an entry ahead.
+func (r *Raft) findVouchedTime(index uint64, now int64) int64 {
+	voters := slices.DeleteFunc(r.knownMembers(), func(member Member) bool { return !member.Voter })
+	r.watch.mu.Lock()
+	defer r.watch.mu.Unlock()
+
+	var logTimes []int64
+	ahead := now + maxClockBehindLog.Milliseconds() // more than a leader can cause
+	for _, voter := range voters {
+		if report := r.watch.reports[voter.ID]; report.applied >= index && report.logTime > ahead {
+			logTimes = append(logTimes, report.logTime)
+		}
+	}
+	if 2*len(logTimes) <= len(voters) {
+		return now
+	}
+	return slices.Min(logTimes) + maxLogPause.Milliseconds() // not every command leaves an entry
 }
 
 // hasEntry says whether this node has an entry. Leaders send some twice, and then the state may be further.
