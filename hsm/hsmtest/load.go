@@ -74,7 +74,7 @@ func (s Suite) testLostSessionsUnderLoad(t *testing.T) {
 	}
 	c.waitForCalls(t, 100)
 	c.stopAndWait()
-	if state := w.State(); state.Recoveries != 0 || state.SessionsInUse != 0 {
+	if state := w.awaitIdle(t); state.Recoveries != 0 {
 		t.Errorf("afterwards: %+v", state)
 	}
 }
