@@ -61,7 +61,7 @@ func openAgent(s *service, path string) (func(context.Context) error, error) {
 	return func(ctx context.Context) error { return settings.serve(ctx, s, token) }, nil
 }
 
-// checkListeners returns the token, if the agent needs one.
+// checkListeners validates the settings socket, listen and token_file. It returns the token, if the agent needs one.
 func (a agentSettings) checkListeners(report config.Report) (token wire.Secret) {
 	if len(a.Socket) > maxSocketPath {
 		report.Addf("socket: %s is longer than %d bytes, the limit of Linux; choose a folder such as /run", a.Socket, maxSocketPath)
@@ -81,7 +81,8 @@ func (a agentSettings) checkListeners(report config.Report) (token wire.Secret) 
 	return token
 }
 
-// probeAsFrontEnd passes for a verifier and for an enroller.
+// probeAsFrontEnd is the agent's health check.
+// It passes if the cluster is ready and the key is that of a verifier or an enroller.
 func probeAsFrontEnd(cluster *client.Client, ctx context.Context) error {
 	if _, err := cluster.GetEligibility(ctx, wire.EligibilityQuery{Platform: "none"}); err != nil {
 		return err

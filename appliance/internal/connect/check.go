@@ -211,7 +211,8 @@ func (s *service) tryServers(ctx context.Context) (trials []serverTrial, _ error
 	return trials, errors.Join(failures...)
 }
 
-// tryName returns the person also if they are refused.
+// tryName looks up a user in the directory and the cluster, for `check --name`.
+// For a user who exists but is rejected, it returns both the description and an error.
 func (s *service) tryName(ctx context.Context, name string) (*personTrial, error) {
 	p, err := s.directory.Find(ctx, name, s.stripDomains...)
 	if directory.RefusalOf(err) == "" && err != nil {

@@ -68,7 +68,8 @@ func OpenExplainer(path string, log hclog.Logger) (*Explainer, error) {
 	return e, nil
 }
 
-// guessConnector leaves it to the connector to say what is wrong with a file.
+// guessConnector infers from a file's keys which connector it configures.
+// It ignores errors in the file, because the connector reports them.
 func guessConnector(path string) Connector {
 	text, _ := textfile.ReadPublic(path, textfile.Small)
 	keys, _ := config.ParseTOML(text)

@@ -16,7 +16,7 @@ type languageSettings struct {
 	TextsDir string `toml:"texts_dir" path:""`
 }
 
-// loadTexts returns nil after a problem.
+// loadTexts loads the texts of the configured languages. It returns nil after reporting a problem.
 func (s languageSettings) loadTexts(report config.Report) *texts.Catalog {
 	catalog, problems := texts.Settings{Default: s.DefaultLanguage, Offered: s.Languages, Folder: s.TextsDir}.Load()
 	report.Add(problems...)

@@ -42,7 +42,7 @@ type listener struct {
 	proxies     []netip.Prefix    // their X-Forwarded-For is believed
 }
 
-// newListener doesn't listen yet.
+// newListener validates the address, the TLS files and the proxies, and returns a listener. It doesn't open the port.
 func (s listenerSettings) newListener(report config.Report, proxies []string) *listener {
 	l, cert, key := &listener{address: s.Listen}, s.TLSCertFile, s.TLSKeyFile
 	switch at, err := netip.ParseAddrPort(l.address); {
@@ -123,7 +123,8 @@ func (l *listener) callerAddress(r *http.Request) (caller netip.Addr) {
 	return caller
 }
 
-// certificateFiles are read again every few seconds, so that a renewal needs no restart.
+// certificateFiles provides the TLS certificate and its key.
+// It rereads them every few seconds, so that a renewal needs no restart.
 type certificateFiles struct {
 	cert, key string
 

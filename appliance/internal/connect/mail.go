@@ -49,7 +49,7 @@ type smtpOAuthSettings struct {
 	Scope string `toml:"scope"`
 }
 
-// read returns nil without the table, and after a problem.
+// read loads the OAuth settings and their secrets. It returns nil if the table is absent, or after reporting a problem.
 func (s *smtpOAuthSettings) read(report config.Report) *mail.OAuth {
 	if s == nil {
 		return nil
@@ -73,8 +73,8 @@ func (s *smtpOAuthSettings) read(report config.Report) *mail.OAuth {
 	return o
 }
 
-// newServer returns nil without the table, and after a problem. The mail server is no part of the health check: its failure must
-// not take all portals out of a load balancer.
+// newServer builds the mail client from [smtp]. It returns nil if the table is absent or too faulty to use.
+// The mail server is not part of the health check: its failure must not take all portals out of a load balancer.
 func (s *smtpSettings) newServer(file config.Report) *mail.Server {
 	if s == nil {
 		return nil

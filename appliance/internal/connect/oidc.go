@@ -88,7 +88,7 @@ type oidcClientSettings struct {
 	AllowMyAccount bool `toml:"allow_my_account"`
 }
 
-// newProvider returns nil without the table.
+// newProvider builds the OpenID provider and its clients from [oidc]. It returns nil if the table is absent.
 func (s *oidcSettings) newProvider(file config.Report, c portal.Config, log hclog.Logger) *oidc.Provider {
 	if s == nil {
 		return nil
@@ -142,7 +142,7 @@ func (s oidcClientSettings) readTokenAlgorithm(report config.Report, hasModule b
 	return s.TokenAlgorithm
 }
 
-// readTokenLife returns 0 for the default.
+// readTokenLife validates token_minutes, and returns the lifetime of the client's tokens. Zero means the default.
 func (s oidcClientSettings) readTokenLife(report config.Report, sessionHours int) time.Duration {
 	switch minutes := s.TokenMinutes; {
 	case minutes == nil:

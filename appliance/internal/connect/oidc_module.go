@@ -74,7 +74,8 @@ func (s *oidcSettings) newKeySource(report config.Report) oidc.KeySource {
 	return source
 }
 
-// openTokenKeys returns nil after a problem.
+// openTokenKeys loads the keys that sign ID tokens, and reports any problem.
+// It returns nil if their settings are invalid.
 func (s *oidcSettings) openTokenKeys(report config.Report, log hclog.Logger) *oidc.TokenKeys {
 	before := report.Count()
 	source := s.newKeySource(report)

@@ -22,12 +22,14 @@ const (
 	forgedAddress = "192.0.2.255"
 )
 
-// canKnowAddresses takes nil without the key proxies. Without TLS of its own, a portal always has a proxy.
+// canKnowAddresses reports whether the portal can determine the IP addresses of its users. proxies is nil if the
+// setting is absent. Without TLS of its own, a portal always has a proxy.
 func (l *listener) canKnowAddresses(proxies []string) bool {
 	return len(proxies) > 0 || proxies != nil && l.certificate != nil
 }
 
-// watchPortalAccess comes after useDirectory.
+// watchPortalAccess registers the portal's applications, groups and proxy for the access checks, and opens the gate.
+// Call it after useDirectory.
 func (s *service) watchPortalAccess(c portal.Config, canKnowAddresses bool) {
 	for _, application := range c.ListApplications() {
 		application.IgnoresAddress = !canKnowAddresses
@@ -47,7 +49,8 @@ func (s *service) watchPortalAccess(c portal.Config, canKnowAddresses bool) {
 	s.openGate()
 }
 
-// withAddressForRules leaves the address unknown if it may be that of a proxy. proxies is nil without the key.
+// withAddressForRules adds the caller's address to each request's context, for the access rules.
+// It leaves the address unknown if it may be that of a proxy. proxies is nil if the setting is absent.
 func (l *listener) withAddressForRules(proxies []string, next http.Handler) http.Handler {
 	canKnow := l.canKnowAddresses(proxies)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -66,7 +69,8 @@ func (l *listener) withAddressForRules(proxies []string, next http.Handler) http
 	})
 }
 
-// tryForgedAddress asks the running portal, through its proxy.
+// tryForgedAddress checks that users can't fake their address.
+// It sends a forged X-Forwarded-For to the running portal, through its proxy.
 func (s *service) tryForgedAddress(ctx context.Context, url string) error {
 	isBelieved, isUnchanged, err := sendForgedAddress(ctx, strings.TrimSuffix(url, "/")+addressPath)
 	switch {

@@ -63,7 +63,8 @@ func (s *service) addPortalChecks(c portal.Config, settings *oidcSettings) {
 	}
 }
 
-// checkLevelForModule fails only if it can tell: a front-end sees the feature level in the answer about an account.
+// checkLevelForModule checks that the cluster's feature level supports token keys in a module.
+// A front-end can infer the level only from an account, so the check passes if it can't read one.
 func (s *service) checkLevelForModule(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -77,7 +78,8 @@ func (s *service) checkLevelForModule(ctx context.Context) error {
 	return nil
 }
 
-// computeFingerprint tells nothing about a random secret, nor about the keys that are derived from it.
+// computeFingerprint returns a short digest for comparing a value between portals.
+// It reveals nothing about a random secret, or about the keys derived from it.
 func computeFingerprint(text string) string {
 	mac := hmac.New(sha256.New, []byte("strongroom/portal-fingerprint/v1"))
 	mac.Write([]byte(text))
@@ -107,7 +109,7 @@ func listKeyIDs(set jose.JSONWebKeySet) (ids []string) {
 	return ids
 }
 
-// comparePublishedKeys asks whichever portal answers at the public address.
+// comparePublishedKeys checks that the portal at the public address publishes the same token keys as this one.
 func comparePublishedKeys(ctx context.Context, provider *oidc.Provider) []error {
 	address := provider.Issuer + oidc.KeysPath
 	published, err := fetchKeySet(ctx, address)

@@ -78,7 +78,7 @@ func openPrivacyIDEA(s *service, path string) (func(context.Context) error, erro
 	return func(ctx context.Context) error { return listener.serve(ctx, s, h) }, nil
 }
 
-// pathSecretPattern passes through each plugin's URL unchanged.
+// pathSecretPattern matches the secrets that pass through every plugin's URL unchanged.
 var pathSecretPattern = regexp.MustCompile(`^[A-Za-z0-9_-]+$`)
 
 func (s pluginSettings) newClient(report config.Report, others []privacyidea.Client) privacyidea.Client {

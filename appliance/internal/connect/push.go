@@ -36,7 +36,7 @@ type pushSettings struct {
 	CAFile string `toml:"ca_file" path:""`
 }
 
-// newSender returns nil without the table, and after a problem.
+// newSender builds the Web Push sender from [push]. It returns nil if the table is absent or too faulty to use.
 func (s *pushSettings) newSender(file config.Report, portalURL string) *push.Sender {
 	if s == nil {
 		return nil

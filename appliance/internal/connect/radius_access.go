@@ -62,7 +62,8 @@ func (a accessForRadius) Admit(ctx context.Context, from radius.Client, person r
 	}, nil
 }
 
-// listGroupsToSend lists those that give rights, and those that are known to restrict.
+// listGroupsToSend returns the user's groups for an Access-Accept: those that grant rights, and those that are known to
+// restrict.
 func listGroupsToSend(r access.Request) []string {
 	groups := slices.Clone(r.Person.GroupDNs)
 	for _, setting := range r.Application.RequiredGroups {

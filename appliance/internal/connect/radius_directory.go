@@ -16,7 +16,8 @@ type ldapForRadius struct {
 	stripDomains []string
 }
 
-// radiusAdvice is only for refusals that need the right password, so it tells a stranger nothing.
+// radiusAdvice tells the user what to do after a rejection.
+// It covers only rejections that follow a correct password, so it reveals nothing to a stranger.
 var radiusAdvice = map[directory.Refusal]string{
 	directory.ErrPasswordExpired:    "Your password has expired. Change it, and then connect again.",
 	directory.ErrPasswordMustChange: "You have to choose a new password first. Change it, and then connect again.",

@@ -104,7 +104,8 @@ func (s *service) keepKeyCurrent(ctx context.Context, key client.Folder, cluster
 
 func (s *service) renewsKey(key client.Folder) bool { return s.config.Renew && !key.IsShared() }
 
-// warnAndOpen logs the warnings first, because they may explain an error.
+// warnAndOpen logs the warnings about a configuration, and opens the connector.
+// The warnings come first, because they may explain an error.
 func (k Connector) warnAndOpen(s *service, path string) (serve func(context.Context) error, err error) {
 	for _, warning := range Warnings(path) {
 		s.log.Warn(warning)

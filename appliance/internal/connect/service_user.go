@@ -65,7 +65,8 @@ func (u serviceUser) checkConfig(path string) error {
 	return errors.Join(problems...)
 }
 
-// checkReadable follows a path from the top. It leaves a missing file to the connector, which reports it.
+// checkReadable checks that the service user can read a file and enter each folder above it.
+// It ignores a missing file, which the connector reports.
 func (u serviceUser) checkReadable(path string) error {
 	at := "/"
 	for name := range strings.SplitSeq(filepath.Clean(path), "/") {
@@ -87,7 +88,8 @@ func (u serviceUser) checkReadable(path string) error {
 	return nil
 }
 
-// mayOpen is false only if the mode rules it out. The unit may add any group, and an ACL shows in the bits of the group.
+// mayOpen reports whether the service user might be able to read a file or enter a folder.
+// It is false only if the mode rules that out: the unit may add any group, and an ACL shows in the group bits.
 func (u serviceUser) mayOpen(info fs.FileInfo) bool {
 	const groupAndOthersRead, groupAndOthersEnter = 0o044, 0o011
 	needed := fs.FileMode(groupAndOthersRead)

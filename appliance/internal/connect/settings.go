@@ -62,7 +62,7 @@ type secretFile struct {
 	least, most int    // bytes
 }
 
-// read returns nil after a problem.
+// read returns the secret in the file, or nil after reporting a problem.
 func (f secretFile) read(report config.Report) *hsm.Secret {
 	if f.path == "" {
 		report.Addf("%s: is needed", f.key)

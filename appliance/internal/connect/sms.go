@@ -176,7 +176,8 @@ func (s providerSettings) newProvider(report config.Report) *sms.Provider {
 	return p
 }
 
-// addToProvider does nothing without the table.
+// addToProvider validates a request template, and sets it for one channel of the provider.
+// It does nothing if the table is absent.
 func (s *requestSettings) addToProvider(report config.Report, p *sms.Provider, channel string) {
 	if s == nil {
 		return

@@ -50,7 +50,8 @@ func newEntrant(r *http.Request, s step, a *wire.Account) entrant {
 	return e
 }
 
-// findApplication has only the name of a client that has lost its table, and gets no token.
+// findApplication returns the application of an OpenID client, or "my account" for an empty id.
+// For a client that is no longer configured, and so gets no token, only the name is set.
 func (p *accessRules) findApplication(client string) access.Application {
 	if client == "" {
 		return myAccountApplication
@@ -62,7 +63,7 @@ func (p *accessRules) findApplication(client string) access.Application {
 	return access.Application{Name: client}
 }
 
-// decide asks the directory only if groups matter.
+// decide applies the access rules and allowed_groups to an entrant. It asks the directory only if groups matter.
 func (p *accessRules) decide(ctx context.Context, e entrant) (access.Decision, error) {
 	list, err := p.gate.FindRulesOf(ctx, e.account)
 	if err != nil {
@@ -82,7 +83,8 @@ func (p *accessRules) decide(ctx context.Context, e entrant) (access.Decision, e
 	return p.gate.Decide(ctx, list, request)
 }
 
-// findPersonWithGroups returns the zero person for somebody whom the directory doesn't know.
+// findPersonWithGroups returns the entrant's directory entry with its groups, or the zero value if the directory
+// doesn't know the user.
 func (p *accessRules) findPersonWithGroups(ctx context.Context, e entrant) (person directory.Person, err error) {
 	switch people := p.gate.Directory; {
 	case people == nil:
@@ -107,7 +109,8 @@ var ruleMethods = map[string]string{
 	methodCall: wire.MethodPhone, methodBackup: wire.MethodBackupCode, methodBrowser: wire.MethodBrowser, methodDevice: wire.MethodBrowser,
 }
 
-// meetsRules takes nil, which is the session of a cluster below feature level 6. That has no rules.
+// meetsRules reports whether the rules accept the proof of a session. held is nil below feature level 6, where there
+// are no rules.
 func meetsRules(d access.Decision, a *wire.Account, held *wire.Session) bool {
 	return findRuleAgainstSession(d, a, held) == ""
 }
@@ -205,13 +208,15 @@ func (p *accessRules) applyToStep(w http.ResponseWriter, r *http.Request, s *ste
 	return r.WithContext(d.AddTo(r.Context())), true
 }
 
-// takesDetourProof is false if the directory doesn't answer.
+// takesDetourProof reports whether the rules accept a detour's proof for its application.
+// It is false if the directory doesn't answer.
 func (p *accessRules) takesDetourProof(r *http.Request, from detour, a *wire.Account) bool {
 	d, err := p.decide(r.Context(), entrant{client: from.Request.Client, account: a, person: from.Person, address: access.AddressOf(r.Context())})
 	return err == nil && d.Cause == access.NotRefused && meetsRules(d, a, &wire.Session{Method: from.Proof.Method, Credential: from.Proof.Credential})
 }
 
-// takesAccountSession is false for a session that has to sign in again, and then reads why it can't.
+// takesAccountSession reports whether the rules accept a session for "my account".
+// If not, the user has to sign in again, and sees the reason then.
 func (p *accessRules) takesAccountSession(ctx context.Context, s *session, a *wire.Account) (bool, error) {
 	d, err := p.decide(ctx, entrant{account: a, person: s.Person, address: access.AddressOf(ctx)})
 	return err == nil && d.Cause == access.NotRefused && meetsRules(d, a, a.FindSession(s.keyID)), err

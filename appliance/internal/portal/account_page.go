@@ -156,7 +156,8 @@ func hasExposedCodes(a *wire.Account) bool {
 	})
 }
 
-// isWorkingFactor leaves out backup codes, which run out.
+// isWorkingFactor reports whether a credential is an active second factor.
+// Backup codes don't count, because they run out.
 func isWorkingFactor(k wire.Credential) bool {
 	return isFactor(k) && k.State == wire.StateActive && k.Kind != wire.KindBackupCodes
 }

@@ -33,7 +33,8 @@ func (p *myAccount) listSessions(w http.ResponseWriter, r *http.Request, own ses
 	return rows
 }
 
-// handleEndSessionForm needs no fresh proof: it only closes.
+// handleEndSessionForm ends one of the user's sessions, or all of them.
+// It needs no fresh proof, because it only removes access.
 func (p *myAccount) handleEndSessionForm(w http.ResponseWriter, r *http.Request, own session, a *wire.Account) {
 	id := r.PostForm.Get("session")
 	signedOut := infoFlash("session.signed-out")

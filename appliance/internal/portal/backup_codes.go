@@ -46,7 +46,8 @@ func (p *enrolmentFlow) redirectToIssuedCodes(w http.ResponseWriter, r *http.Req
 	http.Redirect(w, r, issuedCodesPath, http.StatusSeeOther)
 }
 
-// readIssuedCodes returns no account if the browser has none, or they have ended.
+// readIssuedCodes returns the backup codes in the browser's cookie, and their account.
+// The account is nil if there are none, or if they are no longer valid.
 func (p *enrolmentFlow) readIssuedCodes(w http.ResponseWriter, r *http.Request) (issued issuedCodes, _ *wire.Account, _ error) {
 	if !p.unseal(p.bindToBrowser(w, r, issuedCodesCookie), p.readCookie(r, issuedCodesCookie), &issued) {
 		return issuedCodes{}, nil, nil

@@ -69,7 +69,7 @@ func (p *deviceSetup) addDeviceAppRoutes() {
 	})
 }
 
-// isDeviceAppOffered is false if the cluster doesn't answer.
+// isDeviceAppOffered reports whether the policy allows the device app. It is false if the cluster doesn't answer.
 func (p *deviceSetup) isDeviceAppOffered(r *http.Request) bool {
 	offer, _ := p.app.FetchOffer(r.Context())
 	return offer.IsAllowed
@@ -80,7 +80,7 @@ func (p *deviceSetup) isComingFromApp(r *http.Request) bool {
 	return p.readCookie(r, addDeviceCookie) != ""
 }
 
-// isPhone is a guess. A phone that opens an invitation needs no QR code.
+// isPhone guesses from the User-Agent whether the browser is on a phone, which needs no QR code to open the app.
 func isPhone(r *http.Request) bool { return strings.Contains(r.UserAgent(), "Mobile") }
 
 // addsDevice reports whether the change leads to the app: in this browser, or by a QR code.
@@ -176,7 +176,8 @@ func (p *deviceSetup) showDeviceSetup(w http.ResponseWriter, r *http.Request, pa
 	})
 }
 
-// redrawDeviceSetup redirects when a pass is used or too old. The page's script asks for that with HEAD.
+// redrawDeviceSetup shows the page with the QR code again, or redirects if its pass is used or has expired.
+// The page's script polls for that with HEAD.
 func (p *deviceSetup) redrawDeviceSetup(w http.ResponseWriter, r *http.Request, page deviceSetupPage, _ view) {
 	if page.Account == "" {
 		p.showDeviceSetup(w, r, page, false)
@@ -192,7 +193,7 @@ func (p *deviceSetup) redrawDeviceSetup(w http.ResponseWriter, r *http.Request, 
 	}
 }
 
-// findLoginForDevice refuses the account of somebody who has left.
+// findLoginForDevice returns the login of an account's owner, or deviceapp.ErrNoOwner if the directory rejects them.
 func (p *deviceSetup) findLoginForDevice(ctx context.Context, account string) (login string, err error) {
 	login, err = p.people.checkOwnerByName(ctx, account, personRef{})
 	if directory.RefusalOf(err) != "" {

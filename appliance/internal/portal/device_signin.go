@@ -58,7 +58,8 @@ func (d deviceStep) view(flow string) view {
 	}
 }
 
-// redrawDeviceStep leads on if the page was used: to the account, or to the code that the person has chosen instead.
+// redrawDeviceStep shows the page of a deviceStep again.
+// If the page was already used, it leads to the account, or to the code prompt that the user chose instead.
 func (p *secondFactor) redrawDeviceStep(w http.ResponseWriter, r *http.Request, d deviceStep, _ view) {
 	switch s := d.Step; {
 	case s.For == "account" && p.readCookie(r, sessionCookie) != "":
@@ -75,8 +76,8 @@ func (p *secondFactor) redrawDeviceStep(w http.ResponseWriter, r *http.Request, 
 	}
 }
 
-// handleDeviceForm begins the step again, so that the account and the policy are judged as they are now. Without a right signature, that
-// asks for a code.
+// handleDeviceForm receives the device's signature. It restarts the step, so that the current account and policy apply.
+// Without a valid signature, the step asks for a code.
 func (p *secondFactor) handleDeviceForm(w http.ResponseWriter, r *http.Request) {
 	var d deviceStep
 	if !p.unseal(p.bindToBrowser(w, r, "device step"), r.PostForm.Get("flow"), &d) {
@@ -110,7 +111,7 @@ func (p *secondFactor) spendDeviceStep(r *http.Request, d deviceStep) (isOpen bo
 	return p.spendTicket(r.Context(), a.Account, wire.Ticket{ID: wire.NewSecret(d.Challenge), IssuedAt: d.Issued})
 }
 
-// readDeviceSignature returns nil if the form has none that the cluster could check.
+// readDeviceSignature returns the device's signature from the form, or nil if it is missing or malformed.
 func readDeviceSignature(r *http.Request, d deviceStep) *wire.Signed {
 	const maxSignature, maxTimeBits = 72, 47 // P-256 in DER; milliseconds until the year 6429
 	signature, signatureErr := base64.StdEncoding.DecodeString(r.PostForm.Get("signature"))

@@ -47,7 +47,7 @@ type enrolment struct {
 	ShownIn             sessionRef `json:",omitzero"`
 }
 
-// enrolmentLifetime leaves time to install an app.
+// enrolmentLifetime is how long an enrolment waits for its first code. It leaves time to install an app.
 const enrolmentLifetime = time.Hour
 
 var usedInvitationPage = notePage("note.invitation-used")
@@ -55,7 +55,8 @@ var usedInvitationPage = notePage("note.invitation-used")
 // firstProofStep asks for the first proof of a new credential.
 const firstProofStep = "first-key"
 
-// untriedPasskeyStep has only a way back: to the try of a first passkey, without which there are no backup codes.
+// untriedPasskeyStep names a step that only leads back to trying a first passkey.
+// Without that try, the user gets no backup codes.
 const untriedPasskeyStep = "untried-key"
 
 func (p *enrolmentFlow) addEnrolRoutes() {
@@ -86,7 +87,8 @@ func (p *enrolmentFlow) addEnrolRoutes() {
 	}
 }
 
-// newAuthenticatorRequest has the app show the login, because the account may be named by an id. A label can't have a colon.
+// newAuthenticatorRequest returns the request that adds an authenticator app.
+// It labels the entry with the login, because the account may be named by an id. A label can't contain a colon.
 func (p *enrolmentFlow) newAuthenticatorRequest(login string) wire.NewCredential {
 	const maxLabel = 128
 	q := wire.NewCredential{Authenticator: &wire.Authenticator{Issuer: p.Company}}
@@ -195,7 +197,7 @@ func (p *enrolmentFlow) drawSeed(w http.ResponseWriter, r *http.Request, page se
 	})
 }
 
-// redrawSeed never shows a seed that is in use.
+// redrawSeed shows the page with the QR code again. It never shows a seed that is already in use.
 func (p *enrolmentFlow) redrawSeed(w http.ResponseWriter, r *http.Request, page seedPage, v view) {
 	a, err := p.Cluster.GetAccount(r.Context(), page.Account)
 	if err != nil {

@@ -189,7 +189,8 @@ func newFlows(c Config) *flows {
 	return f
 }
 
-// setCallbacks needs every flow to be built: a method value keeps the pointer that it was taken from.
+// setCallbacks connects flows to those that are built after them.
+// Call it once all are built: a method value keeps the pointer that it was taken from.
 func (f *flows) setCallbacks() {
 	f.secondFactor.rules, f.sessions.rules, f.tokens.rules = f.rules, f.rules, f.rules
 	f.notices.rules = f.rules

@@ -73,7 +73,8 @@ func (p *site) signGrant(w http.ResponseWriter, r *http.Request, g authorisation
 	return g
 }
 
-// redeemGrant is the only way to an ID token. It replaces in g what only the cluster and the client's settings can say.
+// redeemGrant redeems a grant, and returns its signed ID token. No other function issues one.
+// It overwrites the fields of g that only the cluster and the client's settings may decide.
 func (p *tokenEndpoints) redeemGrant(ctx context.Context, c *oidc.Client, g *authorisationCode, verifier string) (idToken string, _ *oidc.Error) {
 	if g.KeyID == "" {
 		if err := p.spendSealedCode(ctx, *g); err != nil {

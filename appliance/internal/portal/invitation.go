@@ -39,7 +39,8 @@ func (p *enrolmentFlow) addInvitationRoutes() {
 	})
 }
 
-// fetchInvitationOffer offers the app if the cluster doesn't answer. Then its form reports what is wrong.
+// fetchInvitationOffer returns the factors that an invitation offers under the current policy.
+// If the cluster doesn't answer, it offers an authenticator app, whose form then reports the problem.
 func (p *enrolmentFlow) fetchInvitationOffer(r *http.Request) invitationOffer {
 	policy, _ := p.fetchTenantPolicy(r)
 	keys := policy.Passkeys
@@ -82,7 +83,8 @@ func (p *enrolmentFlow) tellInvitationState(w http.ResponseWriter, r *http.Reque
 	writeJSON(w, http.StatusOK, state)
 }
 
-// readInvitationState returns the zero state if the cluster doesn't answer, or can't tell.
+// readInvitationState returns the state of the invitation in the form.
+// It is zero if the cluster doesn't answer, or can't tell.
 func (p *enrolmentFlow) readInvitationState(r *http.Request) (state invitationState) {
 	l, isLink := letters.ParseLink(r.PostForm.Get("link"))
 	if !isLink {

@@ -20,7 +20,7 @@ type keptPages struct {
 	hasSessionEnded func(http.ResponseWriter, *http.Request, sessionRef) bool
 }
 
-// keptPage has either a State, or a View with its Flow and Data.
+// keptPage is the content that is sealed into a page's address: either a State, or a View with its Flow and Data.
 type keptPage struct {
 	View  view
 	Said  storedFlash     `json:",omitzero"`
@@ -121,7 +121,8 @@ func (p *keptPages) showKeptPage(w http.ResponseWriter, r *http.Request) {
 	p.renderPage(w, r, kept.View)
 }
 
-// leaveFinishedPage is for somebody who comes back to a page whose work is done. It leads to where they have got since, or shows done.
+// leaveFinishedPage answers a user who returns to a completed page.
+// It redirects to their backup codes or their account, or else shows done.
 func (p *keptPages) leaveFinishedPage(w http.ResponseWriter, r *http.Request, done messagePage) {
 	switch {
 	case p.readCookie(r, issuedCodesCookie) != "":

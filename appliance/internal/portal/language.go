@@ -24,7 +24,8 @@ func (p *site) languageOf(r *http.Request) texts.Language {
 	return p.chooseLanguage(p.readLanguageCookie(r), r.Header.Get("Accept-Language"))
 }
 
-// readLanguageCookie reads the last one, which setLanguageCookie may have added to this request.
+// readLanguageCookie returns the language tag in the request's cookie.
+// The last cookie wins, because setLanguageCookie may have added it to this request.
 func (p *site) readLanguageCookie(r *http.Request) (tag string) {
 	for _, cookie := range r.CookiesNamed(p.guard.CookieName(languageCookie)) {
 		tag = cookie.Value

@@ -34,7 +34,8 @@ func (p *logoutFlow) addLogoutRoutes() {
 	p.handleForm(logoutConfirmPath, func(w http.ResponseWriter, r *http.Request) { p.logOut(w, r, p.readLogoutForm(r)) })
 }
 
-// readLogoutForm returns zero for a page that is too old. The person still signs out, and stays at the portal.
+// readLogoutForm returns the logout request that is sealed into the form.
+// It is zero if the page is too old: the user still signs out, but stays at the portal.
 func (p *logoutFlow) readLogoutForm(r *http.Request) (logout oidc.Logout) {
 	if !p.unseal(logoutPurpose, r.PostForm.Get("flow"), &logout) {
 		return oidc.Logout{}
@@ -65,7 +66,8 @@ func (p *logoutFlow) handleLogout(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// logOutOrAsk asks first, unless the request has a token of the browser's session. Otherwise, any site could sign people out.
+// logOutOrAsk signs the browser out, or asks for confirmation if the request has no token of its session.
+// Otherwise, any site could sign users out.
 func (p *logoutFlow) logOutOrAsk(w http.ResponseWriter, r *http.Request, logout oidc.Logout) {
 	s, hasSession := p.ssoSessions.readSSOSession(w, r)
 	hasMoreToLose := p.readCookie(r, sessionCookie) != "" || p.readCookie(r, issuedCodesCookie) != ""

@@ -28,7 +28,8 @@ func (p *oidcRequests) refuseRequest(w http.ResponseWriter, r *http.Request, q *
 	p.secondFactor.refuseStep(w, r, refused, status, n)
 }
 
-// refuseExpiredRequest is for a sealed request that no longer opens.
+// refuseExpiredRequest shows the error page for a sealed request that has expired.
+// If it expired recently, the page leads back to the client.
 func (p *oidcRequests) refuseExpiredRequest(w http.ResponseWriter, r *http.Request, purpose, sealed string) {
 	q := &oidc.Request{}
 	if !p.guard.UnsealAt(time.Now().Add(-wayBackLife), purpose, sealed, q) {

@@ -34,7 +34,8 @@ const (
 	leastTimeToAnswer = 30 * time.Second
 )
 
-// digestStep is the same for steps that one sign-in can serve. It covers all that decides what the sign-in's proof opens.
+// digestStep returns a digest that is equal for steps that can share one sign-in.
+// It covers everything that decides what the sign-in's proof grants.
 func (p *openSignIns) digestStep(w http.ResponseWriter, r *http.Request, s step) string {
 	q := requestOfStep(s) // zero for a step without one
 	d, _ := p.findDetour(w, r)
@@ -52,7 +53,7 @@ func (p *openSignIns) readOpenSignIns(w http.ResponseWriter, r *http.Request) (l
 	return list
 }
 
-// rememberSignIn takes a step that has just begun its sign-in.
+// rememberSignIn adds the sign-in that a step has just begun to the browser's cookie.
 func (p *openSignIns) rememberSignIn(w http.ResponseWriter, r *http.Request, s step) {
 	begun := openSignIn{Step: p.digestStep(w, r, s), Attempt: s.Attempt, SessionKey: s.SessionKey, Until: s.Until.Truncate(time.Second)}
 	list := slices.DeleteFunc(p.readOpenSignIns(w, r), func(o openSignIn) bool { return o.Step == begun.Step || time.Now().After(o.Until) })

@@ -39,7 +39,8 @@ func (p *accessRules) describeDeviceWaits(r *http.Request, page deviceSetupPage)
 	return letters.DescribeWaits(p.languageOf(r), waits)
 }
 
-// readOutlookAfterEnrolment also finds out whether the password keeps them out. An invitation works without one.
+// readOutlookAfterEnrolment is readOutlook, and also checks whether the user needs a new password.
+// They may not know yet, because an invitation works without one.
 func (p *accessRules) readOutlookAfterEnrolment(ctx context.Context, account string) access.Outlook {
 	outlook := p.readOutlook(ctx, account)
 	outlook.NeedsNewPassword = account != "" && p.gate.NeedsNewPassword(ctx, account)

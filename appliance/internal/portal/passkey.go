@@ -10,7 +10,8 @@ import (
 	"strongroom.internal/appliance/internal/people/guard"
 )
 
-// isAllowedPasskey is true for a suspended passkey too. Otherwise, whoever can suspend it would let codes in again.
+// isAllowedPasskey reports whether a credential is a passkey that the policy allows. A suspended one counts.
+// Otherwise, anyone who can suspend it could make codes work again.
 func isAllowedPasskey(k wire.Credential) bool { return k.Passkey != nil && k.Passkey.Usable }
 
 // needsPasskey reports whether the policy requires a passkey, and the account has one.

@@ -70,7 +70,8 @@ func (p *enrolmentFlow) showPasskeyCreation(w http.ResponseWriter, r *http.Reque
 	p.renderPage(w, r, view{Page: "passkey", Title: "passkey.title", Said: said, Flow: flow, Data: c, State: c})
 }
 
-// redrawPasskeyCreation has no browser create a passkey that the account would refuse.
+// redrawPasskeyCreation shows the page that creates a passkey again, unless it has expired or a passkey was added
+// since. Otherwise, the browser would create a passkey that the account rejects.
 func (p *enrolmentFlow) redrawPasskeyCreation(w http.ResponseWriter, r *http.Request, c passkeyCreation, v view) {
 	switch a, err := p.Cluster.GetAccount(r.Context(), c.Account); {
 	case time.Now().After(c.Until):

@@ -69,7 +69,8 @@ func (p *secondFactor) explainRefusalByPolicy(r *http.Request, s step) flash {
 	return said
 }
 
-// explainRefusalByRule also names the wait of a new credential, which may be the cause.
+// explainRefusalByRule returns the message for a proof that an access rule has rejected.
+// It mentions the waiting period of a new credential, which may be the cause.
 func (p *secondFactor) explainRefusalByRule(r *http.Request, s step) flash {
 	said := errorFlash("problem.refused-by-rule")
 	if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil {

@@ -61,7 +61,8 @@ func (p *passwordResetFlow) addPasswordResetRoutes() {
 	deviceapp.Handle(p.app, "set-password", p.setPassword)
 }
 
-// showForgotPage is the same for everybody, so it tells nothing about a name.
+// showForgotPage explains how to reset a forgotten password.
+// The page is the same for everyone, so it reveals nothing about a name.
 func (p *passwordResetFlow) showForgotPage(w http.ResponseWriter, r *http.Request) {
 	policy, err := p.fetchTenantPolicy(r)
 	switch {
@@ -166,7 +167,8 @@ type setPasswordCall struct {
 	Password wire.Secret `json:"password"`
 }
 
-// setPassword checks everything again, because the pass can be minutes old.
+// setPassword sets a new directory password for the holder of a resetPass.
+// It repeats all checks, because the pass can be minutes old.
 func (p *passwordResetFlow) setPassword(ctx context.Context, call deviceapp.Call, q *setPasswordCall) (any, error) {
 	var pass resetPass
 	if !p.unseal(resetPassPurpose, q.Pass, &pass) {

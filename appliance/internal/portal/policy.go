@@ -17,7 +17,8 @@ type tenantPolicy struct {
 	StatesOffers bool
 }
 
-// fetchTenantPolicy asks the cluster each time, so that a new policy holds at once.
+// fetchTenantPolicy returns what the policy lets the portal offer.
+// It asks the cluster each time, so that a new policy applies immediately.
 func (p *site) fetchTenantPolicy(r *http.Request) (tenantPolicy, error) {
 	e, err := p.Cluster.GetEligibility(r.Context(), wire.EligibilityQuery{Platform: "none"})
 	if err != nil {
@@ -30,7 +31,8 @@ func (p *site) fetchTenantPolicy(r *http.Request) (tenantPolicy, error) {
 	return policy, nil
 }
 
-// offersAuthenticators is true below feature level 5, unless codes sign nobody in.
+// offersAuthenticators reports whether users can enrol an authenticator app.
+// Below feature level 5 the cluster doesn't say, so it is true unless passkeys are required.
 func (t tenantPolicy) offersAuthenticators() bool {
 	return !t.Passkeys.Required && (t.Offers.Authenticators || !t.StatesOffers)
 }

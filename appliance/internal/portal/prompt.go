@@ -41,10 +41,10 @@ var (
 	errNotAdmitted      = &oidc.Error{Code: oidc.AccessDenied, Description: "the person is in none of the client's allowed_groups, or an access rule refuses them"}
 )
 
-// notAdmittedStep has only a way back, which tells the client why.
+// notAdmittedStep names the step of a user who is denied access. It only leads back to the client, with the reason.
 const notAdmittedStep = "not admitted"
 
-// badRequestStep has only a way back too. It names nobody.
+// badRequestStep names the step of a rejected request. It has no user, and only leads back to the client.
 const badRequestStep = "bad request"
 
 func (p *promptFlow) addPromptRoutes() {
@@ -100,7 +100,8 @@ func (p *promptFlow) handleAuthorize(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// isPushedRequest leaves an ordinary client's foreign request_uri to the provider, which sends the error back.
+// isPushedRequest reports whether the parameters refer to a pushed authorisation request.
+// An ordinary client's foreign request_uri doesn't count, so that the provider sends the error back.
 func (p *promptFlow) isPushedRequest(form url.Values) bool {
 	if c := p.OIDC.FindClient(form.Get("client_id")); c != nil && c.AskPassword {
 		return strings.HasPrefix(form.Get("request_uri"), pushedPrefix)
@@ -161,7 +162,8 @@ func (p *promptFlow) holdRequest(w http.ResponseWriter, r *http.Request, q oidc.
 	return p.spendTicketOrRefuse(w, r, q, hold)
 }
 
-// explainRefusedName is for somebody whose password the client has checked.
+// explainRefusedName returns the page for a user whom the directory rejects.
+// Show it only if the client has checked the password.
 func explainRefusedName(refusal directory.Refusal) messagePage {
 	switch {
 	case refusal == directory.ErrUnknownPerson:
@@ -203,7 +205,8 @@ func (p *promptFlow) spendTicketOrRefuse(w http.ResponseWriter, r *http.Request,
 	return ok
 }
 
-// completePrompt spends the proof: a browser that has loaded the prompt twice can have two sign-ins, and gets one token.
+// completePrompt answers the OpenID request after the second factor is verified.
+// It spends the request's ticket: a browser that has loaded the prompt twice can have two sign-ins, but gets one token.
 func (p *promptFlow) completePrompt(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	q, now := requestOfStep(s), time.Now()
 	if q.AskPassword {
@@ -241,7 +244,7 @@ func (p *promptFlow) completePrompt(w http.ResponseWriter, r *http.Request, s st
 	}
 }
 
-// redirectToClient shows no page, as prompt=none demands.
+// redirectToClient redirects the browser to the client without showing a page, as prompt=none requires.
 func redirectToClient(w http.ResponseWriter, r *http.Request, address string) {
 	w.Header().Del("Cross-Origin-Opener-Policy") // as in renderPage
 	w.Header().Set("Cache-Control", "no-store")

@@ -37,7 +37,8 @@ func (p *promptFlow) leavePromptForAccount(w http.ResponseWriter, r *http.Reques
 	p.secondFactor.beginStep(w, r, step{For: "account", Account: s.Account, Name: s.Name, Person: s.Person, Fresh: true})
 }
 
-// hasSignInEnded is false for a sign-in that may only have made room for newer ones, if a reload would begin it again.
+// hasSignInEnded reports whether a step's sign-in is over.
+// It is false for one that newer sign-ins may only have evicted, if a reload would begin it again.
 func (p *promptFlow) hasSignInEnded(r *http.Request, s step) bool {
 	switch p.secondFactor.readSignInState(r, awaitedSignIn{s.Account, s.SignIn}) {
 	case wire.SignInOpen, wire.SignInAllowed:
@@ -74,8 +75,9 @@ func (p *promptFlow) resumePrompt(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// hasFittingProof is false if the cluster doesn't answer. A code for a change counts where the policy lets none sign in, and a first code
-// has no receipt.
+// hasFittingProof reports whether a detour has a recent proof that the prompt accepts. It is false if the cluster
+// doesn't answer. A code isn't always enough: it can authorise a change where the policy requires passkeys, and a first
+// code has no receipt.
 func (p *promptFlow) hasFittingProof(r *http.Request, d detour) bool {
 	if time.Since(d.Proved) > maxProofAge || !d.Request.Allows(d.Proof.Method) {
 		return false

@@ -22,7 +22,7 @@ const (
 	maxOpenings    = 12
 )
 
-// digestRequest is the same for a reload.
+// digestRequest returns a digest of a request's parameters, by which a reload is recognised.
 func digestRequest(r *http.Request) string {
 	return fmt.Sprintf("%.12x", sha256.Sum256([]byte(r.Form.Encode())))
 }
@@ -44,7 +44,8 @@ func (p *promptFlow) findOpeningTime(r *http.Request) time.Time {
 	return time.Now()
 }
 
-// recordOpening is for a browser that holds the request's ticket. A reload doesn't prolong anything.
+// recordOpening stores in a cookie when this browser opened the prompt. The browser must hold the request's ticket.
+// A reload keeps the first time.
 func (p *promptFlow) recordOpening(w http.ResponseWriter, r *http.Request, at, until time.Time) {
 	list, request := p.readOpenings(r), digestRequest(r)
 	if slices.ContainsFunc(list, func(o opening) bool { return o.Request == request }) {
@@ -55,7 +56,8 @@ func (p *promptFlow) recordOpening(w http.ResponseWriter, r *http.Request, at, u
 	p.setCookie(w, openingsCookie, p.seal(openingsCookie, until, list), time.Until(until))
 }
 
-// digestGenerations changes with each event that ends an account's proofs. It is empty below feature level 5.
+// digestGenerations returns a digest that changes whenever an account's proofs are revoked.
+// It is empty below feature level 5.
 func digestGenerations(a *wire.Account) string {
 	var generations string
 	for _, k := range a.Credentials {

@@ -20,7 +20,8 @@ const (
 	methodNewPasskey = "new_passkey"
 )
 
-// meetsPasskeyRequired includes a new passkey: the cluster has decided whether that policy takes it.
+// meetsPasskeyRequired reports whether a method satisfies a policy that requires passkeys.
+// A new passkey counts, because the cluster has already decided whether the policy accepts it.
 func meetsPasskeyRequired(method string) bool {
 	return method == methodPasskey || method == methodNewPasskey
 }

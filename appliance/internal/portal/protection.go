@@ -59,7 +59,8 @@ func (p *protection) findProtectionStage(r *http.Request, a *wire.Account, offer
 	return protectionIsReady
 }
 
-// isClassExcluded is false if the cluster doesn't answer. Then the form reports what is wrong.
+// isClassExcluded reports whether the policy excludes the account's class from protection.
+// It is false if the cluster doesn't answer; the form then reports the problem.
 func (p *protection) isClassExcluded(r *http.Request, a *wire.Account) bool {
 	if a.Class == "" {
 		return false
@@ -82,7 +83,8 @@ func isWorkingDevice(k wire.Credential) bool {
 	return k.Device != nil && k.State == wire.StateActive && k.Device.ShowsCodes
 }
 
-// showProtectionIsOn shows the link that turns protection off only if the portal doesn't mail it.
+// showProtectionIsOn confirms that protection is on.
+// It shows the link that turns it off only if the portal doesn't email it.
 func (p *protection) showProtectionIsOn(w http.ResponseWriter, r *http.Request, in sessionRef, issued *wire.Issued) {
 	data := map[string]any{"SignedIn": true}
 	if issued != nil && !issued.LinkToken.IsZero() {
@@ -94,7 +96,8 @@ func (p *protection) showProtectionIsOn(w http.ResponseWriter, r *http.Request, 
 	p.renderPage(w, r, view{Page: "protection-on", Title: "protection-on.title", Data: data, ShownIn: in})
 }
 
-// turnProtectionOff gives all refusals one page, so that they tell nothing about the name.
+// turnProtectionOff handles the link that turns protection off.
+// All rejections get the same page, so that they don't reveal whether the account exists.
 func (p *protection) turnProtectionOff(w http.ResponseWriter, r *http.Request, l letters.Link) (wrong bool) {
 	var answer *wire.Answer
 	_, err := p.people.checkOwnerByName(r.Context(), l.Account, personRef{})

@@ -19,7 +19,8 @@ type firstPhone struct {
 	proofRecord
 }
 
-// firstPhoneLifetime leaves time to save the backup codes first. The cluster limits the age of the proof too.
+// firstPhoneLifetime is how long the form for the first phone works. It leaves time to save the backup codes first.
+// The cluster also limits the age of the proof.
 const firstPhoneLifetime = 20 * time.Minute
 
 var firstPhoneLatePage = notePage("note.first-phone-late")

@@ -19,7 +19,7 @@ type tokenEndpoints struct {
 	OIDC *oidc.Provider
 }
 
-// pushedPrefix is followed by the sealed request.
+// pushedPrefix begins the request_uri of a pushed request. The sealed request follows it.
 const pushedPrefix = "urn:ietf:params:oauth:request_uri:"
 
 // addProviderRoutes adds the endpoints of OpenID Connect that programs call.
@@ -77,7 +77,8 @@ func (p *tokenEndpoints) handlePushedRequest(r *http.Request, c *oidc.Client) (m
 	return map[string]any{"request_uri": pushedPrefix + p.seal("pushed\x00"+c.ID, until, q), "expires_in": max(1, int(time.Until(until).Seconds()))}, nil
 }
 
-// exchangeCodeForToken spends the code only for a request that is right.
+// exchangeCodeForToken redeems an authorisation code, and returns the token response.
+// An invalid request doesn't spend the code.
 func (p *tokenEndpoints) exchangeCodeForToken(r *http.Request, c *oidc.Client) (map[string]any, *oidc.Error) {
 	if r.PostForm.Get("grant_type") != "authorization_code" {
 		return nil, &oidc.Error{Code: "unsupported_grant_type", Description: "grant_type must be authorization_code"}

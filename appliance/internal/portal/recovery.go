@@ -76,7 +76,7 @@ func (p *recoveryFlow) showLostPage(w http.ResponseWriter, r *http.Request) {
 	p.renderPage(w, r, view{Page: "lost", Title: "lost.title", Data: p.offersRecovery(policy)})
 }
 
-// requireRecoveryOffer shows why, if there are no recoveries.
+// requireRecoveryOffer reports whether account recovery is available. If not, it shows a page with the reason.
 func (p *recoveryFlow) requireRecoveryOffer(w http.ResponseWriter, r *http.Request) bool {
 	policy, err := p.fetchTenantPolicy(r)
 	if err != nil {
@@ -102,7 +102,8 @@ func (p *recoveryFlow) showRecoveryStart(w http.ResponseWriter, r *http.Request,
 	p.renderPage(w, r, view{Page: "recovery-start", Title: "recovery-start.title", Status: status, Said: said, Data: r.PostForm.Get("user")})
 }
 
-// startRecovery needs the password. So a name alone rings no phone, and doesn't tell whether it exists.
+// startRecovery handles the form that starts an account recovery.
+// It requires the password, so that a name alone neither notifies a phone nor reveals whether it exists.
 func (p *recoveryFlow) startRecovery(w http.ResponseWriter, r *http.Request) {
 	if !p.requireRecoveryOffer(w, r) {
 		return
@@ -201,7 +202,8 @@ func (p *recoveryFlow) followRecoveryLink(w http.ResponseWriter, r *http.Request
 	p.redirectToRecovery(w, r, pass, flash{})
 }
 
-// requireRecoveryPass takes a pass for following in the place of any other.
+// requireRecoveryPass wraps a handler whose form must carry a recovery pass for the given purpose.
+// A pass for following is accepted for every purpose.
 func (p *recoveryFlow) requireRecoveryPass(purpose string, next func(http.ResponseWriter, *http.Request, recoveryPass)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var pass recoveryPass

@@ -10,7 +10,8 @@ import (
 
 const year = 365 * 24 * time.Hour
 
-// newGuard keeps the keys and the cookies' names of release 1.6, so that sessions and trusted browsers outlast an upgrade.
+// newGuard returns the guard for the portal's seals, cookies and forms.
+// It keeps the keys and cookie names of release 1.6, so that sessions and trusted browsers survive an upgrade.
 func newGuard(c Config, isHTTPS bool) *guard.Guard {
 	return guard.New(guard.Config{Site: "portal", CookiePrefix: "strongroom-", Secret: c.Secret, IsHTTPS: isHTTPS, TakesCrossSitePosts: true})
 }

@@ -29,7 +29,8 @@ func (p *ssoSessions) holdTicket(ctx context.Context, account string, ticket wir
 	return err
 }
 
-// spendSealedCode comes before the look at the account: a deletion forgets which codes were spent.
+// spendSealedCode marks an authorisation code as used, and revokes its access token on a second use.
+// Call it before reading the account: a deletion forgets which codes were spent.
 func (p *tokenEndpoints) spendSealedCode(ctx context.Context, g authorisationCode) *oidc.Error {
 	ok, err := p.spendTicket(ctx, g.Account, wire.Ticket{ID: wire.NewSecret(g.Proof), IssuedAt: g.Issued})
 	if err != nil {

@@ -45,8 +45,8 @@ type sessionRef struct{ Account, ID string }
 
 func (s session) ref() sessionRef { return sessionRef{Account: s.Account, ID: s.ID} }
 
-// hasSessionEnded is false while the cluster or the directory doesn't answer: a page may be the only one that
-// ever shows its secret.
+// hasSessionEnded reports whether the session in which a secret was shown is over. It is false while the cluster or the
+// directory doesn't answer, because the page may be the only one that ever shows its secret.
 func (p *sessions) hasSessionEnded(w http.ResponseWriter, r *http.Request, ref sessionRef) bool {
 	if ref.ID == "" {
 		return false
@@ -102,7 +102,7 @@ func (p *sessions) takeProof(w http.ResponseWriter, r *http.Request, s *session,
 	return p.refreshSession(s, a)
 }
 
-// findAccountUnlessEnded returns nil if the session has ended, also because its person has left.
+// findAccountUnlessEnded returns a session's account, or nil if the session has ended or its user has left.
 // After a rename, it updates s.Name.
 func (p *sessions) findAccountUnlessEnded(ctx context.Context, s *session) (*wire.Account, error) {
 	a, err := p.Cluster.GetAccount(ctx, s.Account)
@@ -122,7 +122,8 @@ func (p *sessions) findAccountUnlessEnded(ctx context.Context, s *session) (*wir
 	return a, nil
 }
 
-// findAccountOfSession also returns nil if the access rules don't take the session for this request.
+// findAccountOfSession returns a session's account, or nil if the session has ended or the access rules reject it for
+// this request.
 func (p *sessions) findAccountOfSession(ctx context.Context, s *session) (*wire.Account, error) {
 	a, err := p.findAccountUnlessEnded(ctx, s)
 	if a == nil {

@@ -20,7 +20,8 @@ type keyRef struct {
 	TokenKind string `json:",omitzero"` // of the key's session that gives tokens; empty: it has none
 }
 
-// promptMinutes outlasts a detour's proof, the authorisation code and its access token.
+// promptMinutes is the lifetime of a prompt's session.
+// It outlasts a detour's proof, the authorisation code and its access token.
 const promptMinutes = 15
 
 // trustsSealedProofs reports whether a cookie or a code without a key counts. With the token key in a module none does, whatever a node
@@ -32,7 +33,7 @@ func (p *site) trustsSealedProofs(a *wire.Account) bool {
 	return a.Sessions == nil && !p.hasKeyInModule()
 }
 
-// findKeyID is empty for the zero keyRef.
+// findKeyID returns the id of the browser's session key for a kind of session. It is empty for the zero keyRef.
 func (p *site) findKeyID(w http.ResponseWriter, r *http.Request, key keyRef, kind string) string {
 	if key.Salt == "" {
 		return ""
@@ -51,7 +52,7 @@ func (p *site) addKeyToProof(w http.ResponseWriter, r *http.Request, by proof, k
 	return by
 }
 
-// endClusterSession succeeds if the session is gone already, or the id is empty.
+// endClusterSession ends a session in the cluster. It succeeds if the session is already gone, or the id is empty.
 func (p *site) endClusterSession(ctx context.Context, account, id string) error {
 	if id == "" {
 		return nil
@@ -62,7 +63,8 @@ func (p *site) endClusterSession(ctx context.Context, account, id string) error 
 	return nil
 }
 
-// tryToEndClusterSession is for a session that the portal refuses anyway, or whose cookie it deletes.
+// tryToEndClusterSession ends a session in the cluster, and only logs a failure.
+// Use it for a session that the portal rejects anyway, or whose cookie it deletes.
 func (p *site) tryToEndClusterSession(ctx context.Context, account, id string) {
 	if err := p.endClusterSession(ctx, account, id); err != nil {
 		p.Log.Warn("a session stays in the cluster until it expires", "account", account, "error", err)

@@ -101,7 +101,7 @@ func (p *singleSignOn) continueSSOSession(w http.ResponseWriter, r *http.Request
 	}
 }
 
-// matchesLoginHint is true without a hint.
+// matchesLoginHint reports whether login_hint is empty, or is the user's login, email address or alias.
 func (p *singleSignOn) matchesLoginHint(person directory.Person, hint string) bool {
 	isHinted := func(name string) bool {
 		folded := directory.FoldName(name)
@@ -118,7 +118,7 @@ func (p *singleSignOn) askForSSOPassword(w http.ResponseWriter, r *http.Request,
 	p.showSSOPasswordPage(w, r, ssoPasswordPage{request: q, Name: q.LoginHint})
 }
 
-// ssoPasswordPage is the data of its template.
+// ssoPasswordPage is the template data of the password page for single sign-on.
 type ssoPasswordPage struct {
 	request oidc.Request
 	said    flash

@@ -11,7 +11,8 @@ const (
 	confirmationPurpose = "confirmation"
 )
 
-// askForConfirmation comes before a session serves a public client. Otherwise, any program that can open the browser would get a token.
+// askForConfirmation asks the user before their session signs them in to a public client.
+// Otherwise, any program that can open the browser would get a token.
 func (p *singleSignOn) askForConfirmation(w http.ResponseWriter, r *http.Request, q oidc.Request) {
 	p.renderPage(w, r, view{
 		Page: "confirmation", Title: "confirmation.title", Back: q.Origin(),

@@ -42,7 +42,8 @@ const ssoCookie = "sso"
 // errSignInEnded says that a session, a code or an access token counts no more. After any other error, nothing is decided.
 var errSignInEnded = errors.New("the sign-in has ended")
 
-// readSSOSession sets no cookie in a browser that has no session.
+// readSSOSession returns the browser's single sign-on session from its cookie.
+// It sets no cookie in a browser without a session.
 func (p *ssoSessions) readSSOSession(w http.ResponseWriter, r *http.Request) (s ssoSession, ok bool) {
 	sealed := p.readCookie(r, ssoCookie)
 	ok = sealed != "" && p.OIDC != nil && p.unseal(p.bindToBrowser(w, r, ssoCookie), sealed, &s)
@@ -54,8 +55,8 @@ func (p *ssoSessions) setSSOCookie(w http.ResponseWriter, r *http.Request, s sso
 	p.setCookie(w, ssoCookie, p.seal(p.bindToBrowser(w, r, ssoCookie), s.Began.Add(p.OIDC.SessionLife), s), 0)
 }
 
-// beginSSOSession ends the browser's former session. Otherwise, a copy of that one would outlive the next logout. held is nil
-// below feature level 6.
+// beginSSOSession gives a new session its id and start time, and revokes the browser's previous one.
+// Otherwise, a copy of that one would survive the next logout. held is nil below feature level 6.
 func (p *ssoSessions) beginSSOSession(w http.ResponseWriter, r *http.Request, s *ssoSession, held *wire.Session) {
 	if s.ID, s.Began = rand.Text(), time.Now(); held != nil {
 		s.ID = held.ID

@@ -269,7 +269,8 @@ func (p *secondFactor) beginSignIn(r *http.Request, account string, q wire.NewSi
 
 const notACodeText = "code.not-a-code"
 
-// handleCodeForm doesn't use the form's Idempotency-Key. Otherwise, a form that is sent again would be accepted again.
+// handleCodeForm verifies the code that the user has entered.
+// It doesn't use the form's Idempotency-Key, because a resubmitted form would then be accepted again.
 func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s step) {
 	q, ok := typed.ParseProof(cmp.Or(r.PostForm.Get("code"), r.PostForm.Get("backup")))
 	if s.NoCodes {
@@ -296,7 +297,8 @@ func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s 
 	p.completeStep(w, r, s, proofOfAnswer(answer, s.SignIn, s.Channel))
 }
 
-// completeStep asks the directory once more if a page was shown: the person may have left while it was open.
+// completeStep passes a verified second factor to the flow that began the step.
+// If a page was shown, it asks the directory again: the user may have left while it was open.
 func (p *secondFactor) completeStep(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	by = p.addKeyToProof(w, r, by, s.SessionKey)
 	if by.StepUp != "" {

@@ -29,7 +29,7 @@ func (p *secondFactor) showStep(w http.ResponseWriter, r *http.Request, s step, 
 	p.drawStep(w, r, page, view{Said: said, Status: status})
 }
 
-// drawStep takes a view with Status and Said.
+// drawStep renders the page that asks for a second factor. It uses only Status and Said of v.
 func (p *secondFactor) drawStep(w http.ResponseWriter, r *http.Request, page stepPage, v view) {
 	s, title := page.step, "step.title.code"
 	if s.Key != nil {
@@ -58,7 +58,8 @@ func (p *secondFactor) redrawStep(w http.ResponseWriter, r *http.Request, page s
 	}
 }
 
-// leaveFinishedStep sends an application nothing, because it has had its answer.
+// leaveFinishedStep answers a user who returns to a completed step.
+// It sends nothing to the application, which already has its answer.
 func (p *keptPages) leaveFinishedStep(w http.ResponseWriter, r *http.Request, s step) {
 	if s.For == "prompt" && strings.HasPrefix(s.Back, "https://") {
 		p.renderPage(w, r, view{Page: "step-finished", Title: stepFinishedPage.Title, Back: s.Back, Data: s.Service})

@@ -16,7 +16,8 @@ import (
 // browserTrust is the cookie of a browser that an account trusts.
 type browserTrust struct{ Browser, Token string }
 
-// trustCookieName differs for each account, because people share computers.
+// trustCookieName returns the name of the cookie that marks a trusted browser.
+// It differs for each account, because users share computers.
 func trustCookieName(account string) string {
 	return fmt.Sprintf("trust-%.6x", sha256.Sum256([]byte(account)))
 }
@@ -37,7 +38,8 @@ func (p *secondFactor) setTrustCookie(w http.ResponseWriter, account string, bro
 	}
 }
 
-// trustBrowser is a call of its own, so that a policy against trusted browsers doesn't refuse the sign-in.
+// trustBrowser registers this browser as trusted, and sets its cookie.
+// It is a separate call, so that a policy against trusted browsers doesn't make the sign-in fail.
 func (p *secondFactor) trustBrowser(w http.ResponseWriter, r *http.Request, s step, by proof) {
 	q := wire.NewCredential{Name: p.nameBrowser(r), Browser: wire.NewSecret(rand.Text())}
 	answer, err := p.Cluster.AddCredential(client.WithStepUp(r.Context(), by.StepUp), s.Account, q)

@@ -62,7 +62,8 @@ func (p *tokenEndpoints) handleUserinfo(w http.ResponseWriter, r *http.Request) 
 	writeJSON(w, status, err)
 }
 
-// readBearerToken takes no token from the query, which proxies write into their logs.
+// readBearerToken returns the access token from the Authorization header or the body.
+// It ignores the query, which proxies write to their logs.
 func readBearerToken(w http.ResponseWriter, r *http.Request) (string, *oidc.Error) {
 	if err := parseOIDCForm(w, r); err != nil {
 		return "", err
@@ -90,7 +91,8 @@ func (p *tokenEndpoints) openAccessToken(token string) (authorisationCode, *oidc
 	return g, p.OIDC.FindClient(g.Client)
 }
 
-// describeBearer tells a client that has checked the password itself only the sub, which it knows.
+// describeBearer checks an access token's grant, and returns the claims for userinfo.
+// A client that has checked the password itself gets no profile claims.
 func (p *tokenEndpoints) describeBearer(r *http.Request, c *oidc.Client, g authorisationCode) (map[string]any, *oidc.Error) {
 	if c == nil {
 		return nil, &oidc.Error{Code: oidc.InvalidGrant, Description: "the access token is unknown, or has expired"}

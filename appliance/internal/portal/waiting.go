@@ -48,7 +48,8 @@ func (p *secondFactor) awaitDenial(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, map[string]string{"state": state})
 }
 
-// readSignInState returns the state open while the cluster doesn't answer, so that the page asks again.
+// readSignInState returns the state of a sign-in.
+// While the cluster doesn't answer, the state is open, so that the page asks again.
 func (p *secondFactor) readSignInState(r *http.Request, awaited awaitedSignIn) string {
 	in, err := p.Cluster.GetSignIn(r.Context(), awaited.Account, awaited.SignIn, wire.SignInQuery{})
 	switch {

@@ -67,7 +67,8 @@ func (p *waivers) addWaiverRoutes() {
 	})
 }
 
-// offerEnrolment takes a step whose password was checked. It answers nothing unless the account is waived.
+// offerEnrolment shows the offer to enrol to a user who is exempt from the second factor.
+// The step's password must have been checked. For any other user it writes no response.
 func (p *waivers) offerEnrolment(w http.ResponseWriter, r *http.Request, s step, a *wire.Account) (answered bool) {
 	q := requestOfStep(s)
 	hasOurPassword := s.For == renewalPurpose || s.For == "account" && !s.Change ||
@@ -104,7 +105,8 @@ func (p *waivers) offerEnrolment(w http.ResponseWriter, r *http.Request, s step,
 	return true
 }
 
-// waiveSignIn returns the zero key for somebody who needs a second factor here.
+// waiveSignIn has the cluster accept a sign-in without a second factor, and returns its session key.
+// The key is zero if the user needs a second factor here.
 func (p *waivers) waiveSignIn(w http.ResponseWriter, r *http.Request, s step, person directory.Person, d access.Decision) (keyRef, error) {
 	q := requestOfStep(s)
 	waiver, err := p.rules.gate.FindWaiver(r.Context(), d.List, access.Request{Application: p.rules.findApplication(q.Client), Person: person}, s.Account)

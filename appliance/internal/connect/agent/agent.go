@@ -17,7 +17,8 @@ import (
 	"strongroom.internal/appliance/internal/base/httpserver"
 )
 
-// Handler makes whoever reaches it the front-end. On a TCP port, put RequireToken before it.
+// Handler forwards API requests to the cluster with the front-end's key.
+// It doesn't authenticate callers, so wrap it in RequireToken on a TCP port.
 type Handler struct {
 	Cluster *client.Client
 	Health  http.Handler // answers /livez and /readyz
@@ -55,7 +56,8 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// isForFrontEnds keeps callers away from everything else that the key may do, such as its renewal.
+// isForFrontEnds reports whether the agent forwards a request.
+// It excludes everything else that the key may do, such as renewing itself.
 func isForFrontEnds(method, route string) bool {
 	if strings.HasPrefix(route, "/v1/accounts/") {
 		return path.Clean(route) == route && slices.Contains(accountMethods, method)

@@ -8,7 +8,7 @@ import (
 	"strongroom.internal/api/client"
 )
 
-// eventWriter sends each event at once.
+// eventWriter streams events to a caller, and flushes each one immediately.
 type eventWriter struct {
 	to       http.ResponseWriter
 	hasBegun bool

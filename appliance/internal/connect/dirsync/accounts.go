@@ -27,7 +27,8 @@ func indexAccounts(accounts []wire.AccountRow) accountIndex {
 	return x
 }
 
-// candidatesFor takes every spelling of the person's name, because a tenant that folds names does too.
+// candidatesFor returns the accounts that may belong to a user.
+// It matches every spelling of the name, as a tenant that folds names does.
 func (x accountIndex) candidatesFor(p *directory.Person) (found directory.Candidates) {
 	for _, a := range x.byFoldedName[directory.FoldName(p.Account)] {
 		found.UnderLogin = append(found.UnderLogin, candidateOf(a))

@@ -28,7 +28,7 @@ const (
 	noteTwoSecond = "this person has two accounts: this row gives the id to the one under their login"
 )
 
-// addLink lists each account once.
+// addLink adds a row to the list for the officers, unless its account is already listed.
 func (b *planner) addLink(link Link) {
 	if !b.isListed[link.Account] {
 		b.isListed[link.Account] = true

@@ -117,7 +117,8 @@ func (b *planner) planPerson(p *directory.Person) {
 	}
 }
 
-// planUnnamed still closes a leaver's account. Connectors with the directory refuse the others, and say why.
+// planUnnamed plans for a user whose login is not a valid account name. If the user has left, the linked account is
+// still suspended. Connectors that use the directory reject the others, and say why.
 func (b *planner) planUnnamed(p *directory.Person, linked *wire.AccountRow) {
 	switch {
 	case linked != nil && p.HasLeft():
@@ -129,7 +130,8 @@ func (b *planner) planUnnamed(p *directory.Person, linked *wire.AccountRow) {
 	}
 }
 
-// planNewcomer creates no account for somebody who may have one under another of their names. Otherwise they would have two.
+// planNewcomer plans the account and the invitation of a new user.
+// It skips a user who may have an account under another name, to avoid a duplicate.
 func (b *planner) planNewcomer(p *directory.Person, name string) {
 	if other := b.accounts.findUnderAlias(p); other != nil {
 		b.Unlinked = append(b.Unlinked, p.Login)
@@ -146,7 +148,8 @@ func (b *planner) planNewcomer(p *directory.Person, name string) {
 	b.planLetter(p, &wire.AccountRow{Account: name, CreatedAt: b.now})
 }
 
-// planAccount is for an account that has the person's id, or can get it from an enroller.
+// planAccount plans the changes and the email for an existing account.
+// The account must have the user's id, or be one that an enroller can link.
 func (b *planner) planAccount(p *directory.Person, a *wire.AccountRow) {
 	b.isListed[a.Account] = true
 	step := Step{Account: a.Account, Owner: p.AsOwnerOf(a.Account)}
@@ -179,7 +182,8 @@ func (b *planner) planLeaver(step Step, a *wire.AccountRow) {
 	b.addStep(step)
 }
 
-// isDeletionDue is false while a deletion waits. The cluster then erases a managed account, and any other needs a second request.
+// isDeletionDue reports whether to request the deletion of an offboarded account. It is false while a deletion is
+// pending: the cluster then erases a managed account, and any other needs a second request.
 func (b *planner) isDeletionDue(a *wire.AccountRow) bool {
 	isWaiting := !a.ErasedAt.IsZero() || b.now.Before(a.RemovableAt)
 	return b.rules.DeleteAfter > 0 && !isWaiting && b.now.Sub(a.Directory.SuspendedAt) >= b.rules.DeleteAfter

@@ -131,7 +131,8 @@ func (s *Synchroniser) Run(ctx context.Context, o Options) (*Report, error) {
 // stepsAtOnce lets the cluster commit several changes with one write, and leaves it room for sign-ins.
 const stepsAtOnce = 8
 
-// takeSteps goes on after a step that the cluster refuses, and stops at any other failure. Leavers come first.
+// takeSteps carries out the plan's steps in parallel, starting with users who have left.
+// It continues after a step that the cluster rejects, and stops at any other failure.
 func (s *Synchroniser) takeSteps(ctx context.Context, report *Report) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)

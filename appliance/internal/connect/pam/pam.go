@@ -116,7 +116,7 @@ func verdictLine(err error) string {
 	return ""
 }
 
-// authenticate returns nil only if the cluster accepts the person.
+// authenticate asks the user for a second factor and verifies it. It returns nil only if the cluster accepts the user.
 func (l *Login) authenticate(ctx context.Context) error {
 	cluster, err := l.Connect()
 	if err != nil {
@@ -253,7 +253,7 @@ func (l *Login) openSignIn(ctx context.Context, cluster *client.Client) (id, exp
 	return x.ID, client.ExplainDevices(x, text), nil
 }
 
-// promptForCode returns an empty secret if the person doesn't answer.
+// promptForCode asks the user for a code through the PAM module. It returns an empty secret if there is no answer.
 func (l *Login) promptForCode(explanation string) wire.Secret {
 	if l.Explain && explanation != "" {
 		fmt.Fprintln(l.Out, lineAsk, explanation)

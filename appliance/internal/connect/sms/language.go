@@ -42,8 +42,9 @@ func (l Languages) translate(m wire.MessageData, country string) wire.MessageDat
 	return m
 }
 
-// translateText returns the node's own English where it has nothing better: a node of release 1.6 sends no parts, and a later one can
-// have a new notice. For English it keeps the node's spelling of dates, which programs may read.
+// translateText returns the text of a message in the wanted language, and the language that it used.
+// It falls back to the node's English: a node of release 1.6 sends no parts, and a later one can have a new notice.
+// For English it keeps the node's date format, which programs may read.
 func translateText(m wire.MessageData, wanted texts.Language) (string, texts.Language) {
 	switch english := texts.English(); {
 	case m.Channel == wire.ChannelVoice:
@@ -67,7 +68,8 @@ func findTextOfMessage(m wire.MessageData) string {
 	return "sms.notice." + m.About
 }
 
-// composeText ends with the line that binds a code to its domain, or with the token of a veto.
+// composeText builds an SMS from its parts.
+// The text ends with the line that binds a code to its domain, or with a veto token.
 func composeText(m wire.MessageData, l texts.Language) string {
 	parts := m.Parts
 	readyAt := l.FormatTime("format.sms", parts.ReadyAt.Local())

@@ -137,8 +137,9 @@ func isHTTPOnLoopback(r *http.Request) bool {
 	return r.URL.Scheme == "http" && (at.IsLoopback() || r.URL.Hostname() == "localhost")
 }
 
-// newTransport pings, because a request that times out doesn't end an HTTP/2 connection: all later ones would go into the dead
-// one. There is no http.Client, so no redirect is followed and no error quotes a URL.
+// newTransport returns the HTTP transport for requests to providers.
+// It sends pings, because a timeout doesn't close an HTTP/2 connection, and later requests would use the dead one.
+// There is no http.Client, so no redirect is followed and no error quotes a URL.
 func newTransport() *http.Transport {
 	return &http.Transport{
 		Proxy: http.ProxyFromEnvironment, ForceAttemptHTTP2: true, TLSHandshakeTimeout: sendTimeout, IdleConnTimeout: time.Minute,

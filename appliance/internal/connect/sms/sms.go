@@ -86,7 +86,7 @@ func New(c Config) *Gateway {
 	return g
 }
 
-// Metrics name no account and no number.
+// Metrics returns the counters of messages and delivery attempts. They name no account and no phone number.
 func (g *Gateway) Metrics() []prometheus.Collector {
 	return []prometheus.Collector{g.messages, g.attempts}
 }

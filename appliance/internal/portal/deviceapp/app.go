@@ -61,7 +61,7 @@ type App struct {
 	watches *watches
 }
 
-// New asks nobody.
+// New returns an App with its routes. It makes no network calls.
 func New(c Config) *App {
 	app := &App{Config: c, mux: http.NewServeMux(), watches: newWatches()}
 	app.addFileRoutes()
@@ -87,7 +87,8 @@ type Offer struct {
 	HasLevelOfApp bool // the cluster can store a device's lock and its subscription
 }
 
-// FetchOffer asks the cluster each time, so that a new policy holds at once.
+// FetchOffer returns whether the tenant can use the app.
+// It asks the cluster each time, so that a new policy applies immediately.
 func (app *App) FetchOffer(ctx context.Context) (Offer, error) {
 	e, err := app.Cluster.GetEligibility(ctx, wire.EligibilityQuery{Platform: wire.PlatformWeb})
 	if err != nil {

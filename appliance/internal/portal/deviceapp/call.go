@@ -62,7 +62,8 @@ func Handle[Body any](app *App, name string, act func(context.Context, Call, *Bo
 	})
 }
 
-// readCall demands the type JSON, which the forms and scripts of other sites can't send here.
+// readCall decodes the body of a call.
+// It requires the JSON content type, which forms and scripts of other sites can't send here.
 func readCall(r *http.Request, body any) error {
 	media, _, _ := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	text, err := io.ReadAll(io.LimitReader(r.Body, maxCall+1))

@@ -114,7 +114,7 @@ func (app *App) CompleteEnrolment(ctx context.Context, call Call, binding *wire.
 	return Enrolment{token, binding, login, app.DescribeOutlook(call.Request, binding.Account)}
 }
 
-// enrolCall has the fields of a SetupLink.
+// enrolCall asks to enrol a device with the invitation or the pass of a SetupLink.
 type enrolCall struct {
 	Account    string      `json:"account"`
 	Invitation wire.Secret `json:"token"`
@@ -163,7 +163,8 @@ func (q *enrolCall) withIdempotencyKey(ctx context.Context) context.Context {
 	return client.WithIdempotencyKey(ctx, fmt.Sprintf("app-%.24x", sha256.Sum256(text)))
 }
 
-// addByInvitation passes on only the problems that need a right token. All others look alike, so they tell nothing about the name.
+// addByInvitation enrols a device with an invitation. It passes on only the problems that follow a valid token.
+// All others look alike, so that they don't reveal whether the account exists.
 func (app *App) addByInvitation(ctx context.Context, q *enrolCall, device *wire.Device) (*wire.Answer, error) {
 	token, err := app.AdmitInvitation(ctx, q.Account, q.Invitation)
 	if err != nil {

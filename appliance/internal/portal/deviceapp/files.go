@@ -28,7 +28,8 @@ var static embed.FS
 const contentPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; manifest-src 'self'; " +
 	"worker-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// mediaTypes don't depend on the machine's own table, as those of package mime do.
+// mediaTypes maps file extensions to content types.
+// Unlike package mime, it doesn't depend on the machine's configuration.
 var mediaTypes = map[string]string{
 	".html": "text/html; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".css": "text/css; charset=utf-8",
 	".json": "application/json", ".webmanifest": "application/manifest+json", ".svg": "image/svg+xml", ".png": "image/png",
@@ -92,7 +93,8 @@ func (c Config) encodeSettings() []byte {
 	return encodeJSON(settings)
 }
 
-// encodeManifest gives the app the whole portal as its scope. So the pages that ask for a password stay inside the installed app.
+// encodeManifest returns the web app manifest.
+// Its scope is the whole portal, so that password pages stay inside the installed app.
 func (c Config) encodeManifest() []byte {
 	return encodeJSON(map[string]any{
 		"id": Path, "start_url": Path, "scope": "/", "name": c.Company, "display": "standalone",
@@ -136,7 +138,8 @@ func (app *App) newTranslatedFileHandler(name string) http.HandlerFunc {
 	}
 }
 
-// newFileHandler has browsers ask each time whether the file has changed. The service worker keeps the app for use without a network.
+// newFileHandler serves one static file, which browsers revalidate on each use.
+// The service worker caches the app for offline use.
 func newFileHandler(media string, content []byte) http.HandlerFunc {
 	tag := fmt.Sprintf(`W/"%.8x"`, sha256.Sum256(content))
 	compressed := sync.OnceValue(func() []byte { return compress(content) })

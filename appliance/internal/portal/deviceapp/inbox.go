@@ -53,7 +53,7 @@ type request struct {
 	ExpiresAt time.Time   `json:"expires_at"`
 }
 
-// newInbox takes nil for a device or an account that isn't there.
+// newInbox builds a device's inbox from its account. Either argument is nil if it doesn't exist.
 func newInbox(account *wire.Account, device *wire.Credential) inbox {
 	box := inbox{State: describeState(account, device)}
 	if box.State == wire.StateActive {

@@ -97,8 +97,8 @@ func (app *App) checkOwner(ctx context.Context, call, account string) (login str
 	return login, err
 }
 
-// chargeUnlessKnown spares a call that has its device's token. Otherwise strangers behind the same address could keep the owner from
-// allowing a sign-in.
+// chargeUnlessKnown counts a call against the rate limit of its address, unless it carries its device's token.
+// Otherwise, strangers behind the same address could keep the owner from allowing a sign-in.
 func (app *App) chargeUnlessKnown(r *http.Request, signed *signedCall) (refund func(), ok bool) {
 	if owner, err := app.openToken(signed.Token); err == nil && owner == signed.deviceName {
 		return func() {}, true
@@ -146,7 +146,8 @@ func (s *signedCall) buildMessage(call string) []byte {
 	return message.New(callDomain, s.Account, s.ID, call, message.Uint64(uint64(s.TimeMS)), s.Body)
 }
 
-// isSignedBy is false without a certificate, as for a lost device. The certificate comes from the cluster, so its issuer isn't checked.
+// isSignedBy verifies a signature with a device's certificate. It is false without one, as for a lost device.
+// The certificate comes from the cluster, so its issuer isn't checked.
 func isSignedBy(certificate, signed, signature []byte) bool {
 	parsed, err := x509.ParseCertificate(certificate)
 	if err != nil {

@@ -26,8 +26,9 @@ type subscriptionAnswer struct {
 	HasNone          bool `json:"has_none"` // as after the push service has said that the subscription is gone
 }
 
-// checkSubscription is called at each start of the app, because a browser can change its subscription without a word. Storing another
-// one needs a signature. Otherwise a copy of the token could turn the owner's notifications off, or take them.
+// checkSubscription tells the app whether its push subscription is the stored one. The app asks at each start, because
+// a browser can silently change its subscription. Storing another one needs a signature. Otherwise, a copy of the token
+// could disable or divert the owner's notifications.
 func (app *App) checkSubscription(ctx context.Context, _ Call, q *subscriptionCall) (any, error) {
 	name, err := app.openToken(q.Token)
 	if err != nil {

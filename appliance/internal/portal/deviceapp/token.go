@@ -21,7 +21,7 @@ type tokenAnswer struct {
 	Token string `json:"token"`
 }
 
-// issueToken also marks the browser; see formerDeviceCookie.
+// issueToken returns a new token for a device, and marks its browser with cookies; see formerDeviceCookie.
 func (app *App) issueToken(w http.ResponseWriter, device deviceName) tokenAnswer {
 	until := time.Now().AddDate(tokenYears, 0, 0)
 	app.setFormerDeviceCookie(w, app.Seal(formerDeviceCookie, until, device))
@@ -47,7 +47,7 @@ const (
 	maxCookieLife      = 400 * 24 * time.Hour // browsers keep none longer
 )
 
-// setFormerDeviceCookie deletes the cookie if the value is empty.
+// setFormerDeviceCookie sets formerDeviceCookie, or deletes it if the value is empty.
 func (app *App) setFormerDeviceCookie(w http.ResponseWriter, value string) {
 	cookie := &http.Cookie{
 		Name: formerDeviceCookie, Value: value, Path: callPath, MaxAge: int(maxCookieLife.Seconds()),

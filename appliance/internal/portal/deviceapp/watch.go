@@ -60,7 +60,7 @@ type inboxCall struct {
 	Seen  string `json:"seen"`
 }
 
-// inboxAnswer has no inbox if nothing has changed.
+// inboxAnswer is the response to an inboxCall. Inbox is nil if nothing has changed.
 type inboxAnswer struct {
 	Inbox   *inbox `json:"inbox,omitzero"`
 	PauseMS int64  `json:"pause_ms,omitzero"`

@@ -62,7 +62,7 @@ func KeysIn(path string, log hclog.Logger) (*ClientKeys, error) {
 	return k, k.load(context.Background(), time.Now())
 }
 
-// load skips the keys that it can't use, as RFC 7517, Section 5, asks.
+// load reads the JWK set, and replaces the cached keys. It skips unusable keys, as RFC 7517, Section 5, asks.
 func (k *ClientKeys) load(ctx context.Context, now time.Time) error {
 	text, err := k.read(ctx)
 	if err != nil {

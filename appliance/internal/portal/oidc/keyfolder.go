@@ -34,7 +34,8 @@ const (
 
 var errEmptyKeyFolder = errors.New("has no file *.pem with a portal's keys; `strongroom connect portal key` makes one")
 
-// readKeyFolder also returns a folder with its error. What it can't read, such as a file that is being copied, stays as it was before.
+// readKeyFolder reads the public keys in dir. The result is usable even with an error: a file that can't be read, for
+// example while it is being copied, keeps its keys from before.
 func readKeyFolder(dir string, before keyFolder) (keyFolder, error) {
 	entries, err := os.ReadDir(dir)
 	entries = slices.DeleteFunc(entries, func(e fs.DirEntry) bool {

@@ -46,7 +46,8 @@ func newModuleConnection(open func() (hsm.SigningModule, error)) *moduleConnecti
 	return m
 }
 
-// callWithTimeout leaves a call behind if it takes too long: nothing can interrupt a driver.
+// callWithTimeout runs a call to the module, and waits at most moduleTimeout.
+// A slower call keeps running, because nothing can interrupt a driver.
 func (m *moduleConnection) callWithTimeout(call func() error) error {
 	timeout, done := time.After(moduleTimeout), make(chan error, 1)
 	select {
@@ -93,7 +94,7 @@ func (l *moduleLogin) close() {
 	}
 }
 
-// sign verifies the signature. A faulty one of RSA gives the key away.
+// sign signs a digest in the module. It verifies the result, because a faulty RSA signature reveals the key.
 func (l *moduleLogin) sign(key tokenKey, digest []byte) ([]byte, error) {
 	if l.err != nil {
 		return nil, l.err
@@ -160,7 +161,8 @@ type moduleSigner struct {
 
 func (s moduleSigner) Public() crypto.PublicKey { return s.key.Key }
 
-// Sign tries a second time with a new login, because the cluster has already logged the token.
+// Sign implements crypto.Signer.
+// After a failure it retries once with a new login, because the cluster has already logged the token.
 func (s moduleSigner) Sign(_ io.Reader, digest []byte, _ crypto.SignerOpts) ([]byte, error) {
 	var signature []byte
 	err := s.connection.callWithTimeout(func() (err error) {

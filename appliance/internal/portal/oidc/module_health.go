@@ -89,7 +89,8 @@ func (k *TokenKeys) Watch() (stop func()) {
 	}
 }
 
-// tryModuleIfDue opens the module again for a new key, because some libraries don't show what another process has made.
+// tryModuleIfDue makes a test signature when one is due, and records the result. It reopens the module after a failure,
+// and when the keys have changed: some libraries don't show keys that another process has generated.
 func (w *moduleWatch) tryModuleIfDue() {
 	module := w.keys.module
 	_, published := w.keys.listPublishedKeys(time.Now())
@@ -123,7 +124,8 @@ func (w *moduleWatch) logChange(err error) {
 	}
 }
 
-// explainModuleError keeps only the text. Otherwise, the error would get the advice that is meant for nodes.
+// explainModuleError adds advice for the portal's administrator to an error of the module.
+// It doesn't wrap the error, which would then get the advice that is meant for nodes.
 func explainModuleError(err error) error {
 	switch {
 	case err == nil:

@@ -77,7 +77,7 @@ func (s KeySource) FindModuleKeyFile() (string, error) {
 	return login.findOwnFile(folder).path, nil
 }
 
-// readFolderAndLogIn also takes a folder that is empty or missing.
+// readFolderAndLogIn reads the public keys, and logs in to the module. The folder may be empty or missing.
 func (s KeySource) readFolderAndLogIn() (keyFolder, *moduleLogin, error) {
 	folder, err := readKeyFolder(s.Folder, nil)
 	if err != nil && !errors.Is(err, errEmptyKeyFolder) {
@@ -107,7 +107,8 @@ func lockKeyFolder(dir string) (*os.File, error) {
 	return lock, nil
 }
 
-// chooseKeyFileName has a random part, because machines can have the same name, and get a new module.
+// chooseKeyFileName returns a name for this module's public key file.
+// It has a random part, because machines can share a host name, or get a new module.
 func chooseKeyFileName() string {
 	host, err := os.Hostname()
 	if err != nil {
@@ -123,7 +124,8 @@ type ownKeyFile struct {
 	keys  keySchedule // empty: there is no such file yet
 }
 
-// findOwnFile takes the newest if somebody has kept a copy.
+// findOwnFile returns the file whose keys are in this module.
+// If there are several copies, it picks the one with the newest key.
 func (l *moduleLogin) findOwnFile(folder keyFolder) *ownKeyFile {
 	own := &ownKeyFile{login: l}
 	for path, keys := range folder {
@@ -163,7 +165,8 @@ func (f *ownKeyFile) prepareModule(now time.Time) error {
 	return nil
 }
 
-// addKeys leaves nothing in the module if it fails.
+// addKeys generates an RSA and an ECDSA key in the module, and writes their public keys to the file.
+// If it fails, it destroys the new keys.
 func (f *ownKeyFile) addKeys(from, now time.Time) (err error) {
 	f.keys = f.keys.dropRetired(now)
 	var made []crypto.Signer

@@ -49,7 +49,8 @@ func (q *signingQueue) freePlace() {
 	q.taken--
 }
 
-// recordTrial ends a failure. The fastest trial counts, because the others have waited behind tokens.
+// recordTrial clears the failure, and sizes the queue by the duration of a test signature.
+// The fastest trial counts, because the others have waited behind tokens.
 func (q *signingQueue) recordTrial(took time.Duration) {
 	q.mu.Lock()
 	defer q.mu.Unlock()

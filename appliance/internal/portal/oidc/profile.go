@@ -17,7 +17,7 @@ var profileClaims = []struct{ name, scope string }{
 
 var ordinaryScopes = []string{"openid", "profile", "email", "groups"}
 
-// chooseScopes drops the scopes that the provider doesn't know.
+// chooseScopes returns the requested scopes that the provider supports.
 func chooseScopes(scope string) string {
 	requested := strings.Fields(scope)
 	isUnwanted := func(known string) bool { return !slices.Contains(requested, known) }

@@ -88,7 +88,8 @@ func (c *Client) verifySignature(ctx context.Context, name, text string, now tim
 	return s, nil
 }
 
-// timeClaim is zero for a claim that is absent, or no time. Apache can only send the number as a string.
+// timeClaim returns a claim as a time, or zero if it is absent or invalid.
+// It accepts a number in a string, which is all that Apache can send.
 func (s *verifiedJWT) timeClaim(claim string) time.Time {
 	var t *jwt.NumericDate
 	if json.Unmarshal([]byte(s.form.Get(claim)), &t) != nil {

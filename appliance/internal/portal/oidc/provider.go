@@ -162,7 +162,7 @@ func AddQuery(address string, parameters url.Values) string {
 	return address + "?" + parameters.Encode()
 }
 
-// FindClient returns nil if there is no such client.
+// FindClient returns the client with this id, or nil if there is none.
 func (p *Provider) FindClient(id string) *Client {
 	if i := slices.IndexFunc(p.Clients, func(c *Client) bool { return c.ID == id }); i >= 0 {
 		return p.Clients[i]

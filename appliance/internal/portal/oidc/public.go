@@ -22,7 +22,7 @@ func (c *Client) listProblemsOfPublic() (problems []error) {
 	return problems
 }
 
-// browserSchemes lead to no app.
+// browserSchemes are the URL schemes that a browser handles itself, so they can't belong to an app.
 var browserSchemes = []string{"", "http", "https", "about", "blob", "data", "file", "ftp", "javascript", "vbscript", "ws", "wss"}
 
 func hasAppScheme(address string) bool {
@@ -45,7 +45,8 @@ func (c *Client) checkReturnAddress(text string) error {
 
 var loopbackPortPattern = regexp.MustCompile(`^(http://(?:127\.0\.0\.1|\[::1\])):([1-9][0-9]{0,4})([/?].*)?$`)
 
-// withoutLoopbackPort leaves localhost alone, because a name can lead elsewhere.
+// withoutLoopbackPort removes the port from a URL whose host is a loopback IP address.
+// It doesn't change localhost, because a name can resolve to another address.
 func withoutLoopbackPort(address string) string {
 	if parts := loopbackPortPattern.FindStringSubmatch(address); parts != nil {
 		if _, err := strconv.ParseUint(parts[2], 10, 16); err == nil {
@@ -55,7 +56,8 @@ func withoutLoopbackPort(address string) string {
 	return address
 }
 
-// isListed compares byte by byte, but for the port on which a public client listens.
+// isListed reports whether an address is among the registered ones.
+// It compares byte by byte, but ignores the loopback port of a public client.
 func (c *Client) isListed(addresses []string, address string) bool {
 	return slices.ContainsFunc(addresses, func(listed string) bool {
 		return listed == address || c.Public && withoutLoopbackPort(listed) == withoutLoopbackPort(address)
@@ -68,7 +70,8 @@ func (p *Provider) IsPublic(q Request) bool {
 	return c != nil && c.Public
 }
 
-// restrictToPublic drops the hints, with which a program could find out who is signed in, and refuses to go without a page.
+// restrictToPublic applies the restrictions for public clients to a request.
+// It rejects prompt=none, and drops the hints, with which a program could find out who is signed in.
 func (q *Request) restrictToPublic() *Error {
 	q.LoginHint, q.WantedSubject = "", ""
 	switch {

@@ -10,7 +10,8 @@ import (
 
 // A Request comes back sealed, and whoever has the portal's secret can seal one. This file compares it with the client's settings again.
 
-// maxHintAge outlasts the longest sign-in, a detour and the access token.
+// maxHintAge is the maximum age of a hint that is checked again.
+// It outlasts the longest sign-in, a detour and the access token.
 const maxHintAge = 3 * time.Hour
 
 // ListsRedirect reports whether the request's answer would go to its client.

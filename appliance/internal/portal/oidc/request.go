@@ -150,7 +150,8 @@ func (q *Request) checkSize() *Error {
 // maxUILocales bounds ui_locales, in bytes.
 const maxUILocales = 128
 
-// parseUILocales drops the tags beyond the limit. The parameter is only a wish, so it never causes an error.
+// parseUILocales returns the language tags of ui_locales that fit into maxUILocales.
+// The parameter is only a preference, so it never causes an error.
 func parseUILocales(form url.Values) string {
 	kept := ""
 	for _, tag := range strings.Fields(form.Get("ui_locales")) {
@@ -208,7 +209,7 @@ func (d claimRequest) allValues() []string {
 	return d.Values
 }
 
-// parseClaimRequests is for a client that has named the person.
+// parseClaimRequests reads the parameters claims, prompt and max_age for a client that has named the user.
 func (q *Request) parseClaimRequests(c *Client, form url.Values) *Error {
 	claims, err := parseClaimsParameter(form)
 	if err != nil {

@@ -149,7 +149,8 @@ type ownToken struct {
 	Session string `json:"sid"`
 }
 
-// verifyOwnToken ignores exp: a hint is as old as the client's own session.
+// verifyOwnToken checks that this provider has signed an ID token, and returns its claims.
+// It ignores exp: a hint is as old as the client's own session.
 func (p *Provider) verifyOwnToken(text string, now time.Time) (token ownToken, ok bool) {
 	signed, err := jwt.ParseSigned(text, TokenAlgorithms)
 	if err != nil || signed.Claims(p.Keys.Set(now), &token) != nil {

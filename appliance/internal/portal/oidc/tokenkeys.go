@@ -83,7 +83,8 @@ func (s KeySource) Open(log hclog.Logger) (*TokenKeys, error) {
 	return k, nil
 }
 
-// readFiles keeps the keys of a file that can't be read, unless they are revoked.
+// readFiles reloads token_keys_file and public_keys_dir.
+// It keeps the keys of a file that can't be read, unless they are revoked.
 func (k *TokenKeys) readFiles(now time.Time) error {
 	k.readAt = now
 	var problems []error
@@ -104,9 +105,9 @@ func (k *TokenKeys) readFiles(now time.Time) error {
 	return errors.Join(problems...)
 }
 
-// readFileKeys revokes the keys if their file is deleted or made anew, as after a theft, even if the new file has the
-// wrong owner or mode. The same mistake in a planned change must lock nobody out. Such a file is known by its size,
-// because it has a second key.
+// readFileKeys reloads token_keys_file. It revokes the old keys if the file is deleted or recreated, as after a theft,
+// even if the new file has the wrong owner or mode. The same mistake in a planned rotation must lock nobody out. Such a
+// file is recognised by its size, because it has a second key.
 func (k *TokenKeys) readFileKeys() error {
 	info, err := os.Stat(k.source.File)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -195,7 +196,8 @@ func (k *TokenKeys) ListAlgorithms() []jose.SignatureAlgorithm {
 	return TokenAlgorithms[:1]
 }
 
-// findSigningKey prefers the module. The file signs only until the module's first key is due.
+// findSigningKey returns the current signing key for an algorithm.
+// It prefers the module: the file signs only until the module's first key is due.
 func (k *TokenKeys) findSigningKey(algorithm jose.SignatureAlgorithm, now time.Time) (tokenKey, error) {
 	ofFile, _ := k.listPublishedKeys(now)
 	if !k.IsInModule() {
@@ -239,7 +241,8 @@ func newPublicJWK(certificate *x509.Certificate, algorithm jose.SignatureAlgorit
 	}
 }
 
-// createCertificate returns one that only carries the key. If it expired, a forgotten change of key would lock everybody out.
+// createCertificate returns a self-signed certificate that only carries the key.
+// It is valid for 20 years, so that a forgotten key rotation locks nobody out.
 func createCertificate(key crypto.Signer, now time.Time) ([]byte, error) {
 	template := &x509.Certificate{
 		Subject: pkix.Name{CommonName: "Strongroom ID tokens"}, NotBefore: now.Add(-day), NotAfter: now.AddDate(20, 0, 0),

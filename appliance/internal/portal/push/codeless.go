@@ -6,5 +6,5 @@ import "strongroom.internal/api/wire"
 // passkey's challenge. No app rings for it, or lists it. Otherwise, people would learn to allow what they don't understand.
 const CodelessKind = "browser-without-code"
 
-// IsCodeless takes the device of a sign-in, which can be nil.
+// IsCodeless reports whether the device of a sign-in has CodelessKind. The device can be nil.
 func IsCodeless(device *wire.Device) bool { return device != nil && device.Kind == CodelessKind }

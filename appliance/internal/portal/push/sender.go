@@ -134,7 +134,8 @@ func originOf(endpoint *url.URL) string {
 	return "https://" + strings.TrimSuffix(strings.ToLower(endpoint.Host), ":"+httpsPort)
 }
 
-// probeHosts stand in for wildcards. Microsoft's hosts differ by region, so none of them can.
+// probeHosts maps a wildcard to the host that Probe contacts for it.
+// Microsoft has no entry, because its hosts differ by region.
 var probeHosts = map[string]string{"*.push.apple.com": "web.push.apple.com"}
 
 // Probe asks each listed push service for its first page, and returns an error for each that doesn't answer. It sends no push.

@@ -70,7 +70,7 @@ func (s Subscription) parseKeys() (recipient, error) {
 	return recipient{publicKey: publicKey, authSecret: authSecret}, nil
 }
 
-// decodeBase64URL takes padding too, which some browsers add.
+// decodeBase64URL decodes base64url with or without padding, which some browsers add.
 func decodeBase64URL(text string) ([]byte, error) {
 	return base64.RawURLEncoding.DecodeString(strings.TrimRight(text, "="))
 }

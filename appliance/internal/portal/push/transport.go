@@ -54,7 +54,8 @@ func newHTTPClient(c Config, hosts allowedHosts) *http.Client {
 	}
 }
 
-// refusePrivateAddress sees the address after the name is resolved, and before the connection is made.
+// refusePrivateAddress is a dialer's Control function that allows only public addresses.
+// It runs after the name is resolved, and before the connection is made.
 func refusePrivateAddress(_, address string, _ syscall.RawConn) error {
 	if parsed, err := netip.ParseAddrPort(address); err != nil || !isPublicAddress(parsed.Addr()) {
 		return errPrivateAddress
