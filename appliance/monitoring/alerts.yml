@@ -320,26 +320,33 @@ groups:
           summary: A directory server does not answer a connector. The label `server` is its place in `urls`.
           runbook: Run the connector's `check`. See "When a server fails" in directory.md.
       - alert: StrongroomGroupMissing
-        expr: strongroom_connector_missing_groups > 0
+        expr: strongroom_connector_group_missing > 0 or on (job, instance) strongroom_connector_missing_groups > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: The directory lacks a group that a connector or an access rule names, so people may be refused.
-          runbook: Run the connector's `check`. See "A missing group" in rules.md.
+          summary: Users may be denied, because a group is missing from the directory. {{ $labels.group }} {{ $labels.setting }}
+          runbook: Restore the group, or replace or remove it in that rule or setting. See "A missing group" in rules.md.
+      - alert: StrongroomGroupOutdated
+        expr: strongroom_connector_outdated_groups > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A group was renamed, or deleted while empty. This connector copes, but new servers and PAM may not.
+          runbook: Update the rule or setting that the connector's `check` names. See "A missing group" in rules.md.
       - alert: StrongroomGroupUnreadable
         expr: strongroom_connector_unreadable_groups > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: A connector sees no members of a group, so its rule or setting restricts everybody.
-          runbook: Run the connector's `check`. If the group is empty, add it to `groups_may_be_empty`. See "A group without visible members" in rules.md.
+          runbook: Run the connector's `check`. Let `bind_dn` read the members of the group that it names. See "A group without visible members" in rules.md.
       - alert: StrongroomGroupNearlyEmpty
         expr: strongroom_connector_nearly_empty_groups > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: A group has one visible member. When they leave, its rule or setting restricts everybody.
-          runbook: Add the group that the connector's `check` names to `groups_may_be_empty`. See "A group without visible members" in rules.md.
+          summary: A group whose member list is hidden has one visible member. When they leave, its rule or setting restricts everybody.
+          runbook: Let `bind_dn` read the members of the group that the connector's `check` names. See "A group without visible members" in rules.md.
       - alert: StrongroomPushesFail
         expr: |
           sum by (job, instance) (increase(strongroom_portal_pushes_total{outcome!~"sent|gone"}[30m])) >= 3

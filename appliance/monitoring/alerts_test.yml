@@ -39,6 +39,7 @@ tests:
       - {series: 'strongroom_connector_directory_server_up{job="connectors-strongroom", instance="c2", server="1"}', values: '1x240 0x240'}
       - {series: 'strongroom_connector_missing_groups{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
       - {series: 'strongroom_connector_unreadable_groups{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
+      - {series: 'strongroom_connector_outdated_groups{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
       - {series: 'strongroom_connector_nearly_empty_groups{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
       - {series: 'strongroom_connector_ready{job="connectors-strongroom", instance="c2", check="key"}', values: '1x240 0x240'}
       - {series: 'strongroom_sms_messages_total{job="connectors-strongroom", instance="c3", outcome="total_limit"}', values: '0x240 0+1x240'}
@@ -94,6 +95,7 @@ tests:
           - {labels: '{alertname="StrongroomGroupMissing"}', value: 1}
           - {labels: '{alertname="StrongroomGroupUnreadable"}', value: 1}
           - {labels: '{alertname="StrongroomGroupNearlyEmpty"}', value: 1}
+          - {labels: '{alertname="StrongroomGroupOutdated"}', value: 1}
           - {labels: '{alertname="StrongroomConnectorDown"}', value: 1}
           - {labels: '{alertname="StrongroomConnectorNotReady"}', value: 1}
           - {labels: '{alertname="StrongroomSMSLimitReached"}', value: 1}
@@ -268,3 +270,17 @@ tests:
         eval_time: 25h
         exp_samples:
           - {labels: '{alertname="StrongroomAccountsUnlinked"}', value: 1}
+
+  - name: a missing group is named, and reported once
+    interval: 1m
+    input_series:
+      - {series: 'strongroom_connector_missing_groups{job="c", instance="c1"}', values: '1x5'}
+      - {series: 'strongroom_connector_group_missing{job="c", instance="c1", group="cn=Blocked", setting="vpn: groups"}', values: '1x5'}
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: StrongroomGroupMissing
+        exp_alerts:
+          - exp_labels: {severity: critical, job: c, instance: c1, group: cn=Blocked, setting: 'vpn: groups'}
+            exp_annotations:
+              summary: 'Users may be denied, because a group is missing from the directory. cn=Blocked vpn: groups'
+              runbook: Restore the group, or replace or remove it in that rule or setting. See "A missing group" in rules.md.

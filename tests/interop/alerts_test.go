@@ -139,7 +139,7 @@ var testedElsewhere = []string{
 	// alerts_test.yml; appliance/tests/audit/retention_test.go sees their causes
 	"KeeperBehind", "DeletionStalled",
 	// alerts_test.yml, TestChangeOfAGroupInTheDirectoryGivesNobodyAccess
-	"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty",
+	"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty", "GroupOutdated",
 	// alerts_test.yml; TestDirectoryThatIsBrokenSuspendsNobody sees their metric
 	"SyncFails", "MassDeparture", "PersonHasTwoAccounts", "AccountsUnlinked", "InvitationsWait",
 }

@@ -65,7 +65,7 @@ func readAllowedGroups(report config.Report, texts []string) (groups []string) {
 // waiverSettings are those of each connector that lets people in during a gradual start.
 type waiverSettings struct {
 	// The synchronisation's `group`. Whoever leaves it is no longer waived by `enrol_until`, even before the next run.
-	// `connect apply` writes it. Limits: needs `kind` in `ldap`.
+	// `connect apply` writes it. Limits: needs `ldap`.
 	EnrolGroup string `toml:"enrol_group" example:"\"cn=Staff,ou=Groups,dc=acme,dc=example\""`
 }
 
@@ -73,8 +73,8 @@ func (s waiverSettings) readWaiverGroup(report config.Report, ldap *ldapSettings
 	if s.EnrolGroup == "" {
 		return ""
 	}
-	if ldap == nil || ldap.Kind == "" {
-		report.Addf("enrol_group: needs kind in the table [ldap], so that nested groups count")
+	if ldap == nil {
+		report.Addf("enrol_group: needs the table [ldap]")
 	}
 
 	group, err := directory.NormalGroup(s.EnrolGroup)
@@ -118,7 +118,8 @@ func (s *service) tryAccess(ctx context.Context) error {
 	}
 	groups, errGroups := s.checkGroups(ctx)
 	warnings, errLists := s.directory.WarnOfLists(ctx, s.access.listGroupSettings())
-	for _, warning := range slices.Concat(warnings, groups.PartlyHidden, groups.NearlyEmpty, groups.NotChecked) {
+	warnings = slices.Concat(warnings, groups.Outdated, groups.PartlyHidden, groups.NearlyEmpty, groups.NotChecked)
+	for _, warning := range warnings {
 		s.log.Warn(warning.Error())
 	}
 	if err := errors.Join(errGroups, errLists); err != nil {
@@ -137,9 +138,8 @@ func (s *service) checkGroups(ctx context.Context) (directory.GroupReport, error
 }
 
 func (s *service) listMissingFacts(list *wire.AccessRules) (missing []access.MissingFact) {
-	knowsGroups := s.directory != nil && s.directory.FindsNestedGroups()
 	for _, application := range s.access.applications {
-		missing = append(missing, access.ListMissingFacts(list, application, knowsGroups)...)
+		missing = append(missing, access.ListMissingFacts(list, application, s.directory != nil)...)
 	}
 	return missing
 }

@@ -13,8 +13,8 @@ const maxBindPassword = 1024
 
 // ldapSettings is the table [ldap].
 type ldapSettings struct {
-	// The product. It sets `filter` and `account_attribute`, and makes nested and primary groups count. Limits: `active-directory` or
-	// `openldap`.
+	// The product. It sets `filter` and `account_attribute`, and turns on the product's own checks of accounts. Without
+	// it, the product is detected, but only for reading groups. Limits: `active-directory` or `openldap`.
 	Kind string `toml:"kind" example:"\"active-directory\""`
 	// The servers, best first. `ldap://` uses StartTLS. Limits: 1 to 8, each `ldaps://HOST[:PORT]` or `ldap://HOST[:PORT]`. Required.
 	URLs []string `toml:"urls" example:"[\"ldaps://ldap.acme.example\"]"`
@@ -89,5 +89,9 @@ func ReadClientDirectory(path string) (*directory.Directory, error) {
 		return nil, err
 	}
 	d := file.LDAP.newDirectory(report)
+	if d != nil && file.Credentials != "" {
+		d.RecallGroupsFrom(file.Credentials)
+		d.RecordGroups()
+	}
 	return d, report.Err()
 }

@@ -26,9 +26,11 @@ type serverWatch struct {
 }
 
 // useDirectory adds a directory, unless it is nil, to the health check, the metrics and Try. stripDomains are for Trial.Name.
+// Call it after createClusterClient.
 func (s *service) useDirectory(d *directory.Directory, stripDomains ...string) {
 	if d != nil {
 		s.directory, s.stripDomains = d, stripDomains
+		d.RecallGroupsFrom(s.config.Credentials)
 		s.addHealthCheck("directory", d.Ready)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 	"strongroom.internal/appliance/internal/portal"
 )
@@ -28,8 +29,8 @@ func (s *passwordResetSettings) newDelegation(file config.Report, c portal.Confi
 		return nil
 	}
 	report := file.Table("password_reset")
-	if c.Directory == nil || !c.Directory.FindsNestedGroups() {
-		report.Addf("needs the table [ldap] with the key kind: otherwise the members of nested groups wouldn't be refused")
+	if c.Directory == nil {
+		report.Addf("needs the table [ldap]")
 	}
 	if c.ReceiptsFor != "" {
 		report.Addf("can't be used with receipts_for_tenant: no receipt confirms a device's signature, " +
@@ -50,7 +51,12 @@ func watchPasswordReset(s *service, c portal.Config) {
 		s.log.Warn("[password_reset] without webhook_secret_file: owners aren't mailed when a device sets their password")
 	}
 	s.addAdvisoryProbe(func(ctx context.Context) []error {
-		if err := c.Directory.CheckDelegation(ctx, *c.PasswordReset); err != nil {
+		delegation := *c.PasswordReset
+		if list, err := s.access.fetchRules(ctx); err == nil { // another probe reports the cluster
+			delegation.MayBeEmpty = access.ListMayBeEmpty(list)
+		}
+
+		if err := c.Directory.CheckDelegation(ctx, delegation); err != nil {
 			return []error{fmt.Errorf("password resets don't work, so no device can set a password: %w", err)}
 		}
 		return nil

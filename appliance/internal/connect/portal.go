@@ -71,7 +71,7 @@ type portalSettings struct {
 	OIDC *oidcSettings `toml:"oidc"`
 	// Web Push, which rings trusted devices. Without it, people open the app themselves.
 	Push *pushSettings `toml:"push"`
-	// Lets people set a new password in the directory from a trusted device. Limits: needs `kind` in `ldap`, and `allow_web_reset`
+	// Lets people set a new password in the directory from a trusted device. Limits: needs `ldap`, and `allow_web_reset`
 	// in the tenant's policy; not with `receipts_for_tenant`.
 	PasswordReset *passwordResetSettings `toml:"password_reset"`
 	// The app for trusted devices. The portal serves it without this table too, wherever the tenant's policy allows it.

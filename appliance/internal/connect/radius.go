@@ -53,9 +53,6 @@ func openRadius(s *service, path string) (func(context.Context) error, error) {
 		stripDomains = append(stripDomains, gateway.StripDomains...)
 		application := cfg.applications[gateway.Network]
 		s.access.applications = append(s.access.applications, application)
-		if len(application.ListGroupSettings()) > 0 && !cfg.directory.FindsNestedGroups() {
-			s.log.Warn("nested and primary groups don't count for this gateway: set kind in [ldap]", "service", gateway.Service)
-		}
 	}
 	s.useDirectory(cfg.directory, stripDomains...)
 	rules := accessForRadius{gate: s.openGateForCodes(), applications: cfg.applications, help: cfg.help}

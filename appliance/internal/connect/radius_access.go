@@ -54,7 +54,8 @@ func (a accessForRadius) Admit(ctx context.Context, from radius.Client, person r
 		person.Advice = advice + " Ask " + a.help + "."
 	}
 	if from.GroupList != nil {
-		person.Memberships = membershipsOfGroups(listGroupsToSend(request))
+		formerNames := listFormerGroupNames(a.gate.Directory, request)
+		person.Memberships = membershipsOfGroups(append(listGroupsToSend(request), formerNames...))
 	}
 	return radius.Admission{
 		Person: person, Version: d.List.Version, Rules: d.ListRuleNames(), ReasonToLog: d.ReasonToLog(),

@@ -7,6 +7,7 @@ import (
 
 	"strongroom.internal/api/radius"
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
@@ -21,8 +22,9 @@ type radiusGroupListSettings struct {
 	Separator string `toml:"separator"`
 	// Begins each attribute. Limits: up to 32 bytes.
 	Prefix string `toml:"prefix"`
-	// The groups under `under` by which the gateway restricts people. They are sent also if they are distribution lists. While one is
-	// missing, everybody is rejected. Limits: distinguished names.
+	// The groups under `under` by which the gateway restricts people. They are sent even as distribution lists, and
+	// under these names after a rename or a move. While one is missing, everybody is rejected.
+	// Limits: distinguished names.
 	RestrictingGroups []string `toml:"restricting_groups" example:"[\"cn=contractors,ou=groups,dc=acme,dc=example\"]"`
 }
 
@@ -41,7 +43,7 @@ func (s *radiusGroupListSettings) newGroupList(report config.Report, hasDirector
 	return &radius.GroupList{Attribute: s.Attribute, Under: under, Separator: s.Separator, Prefix: s.Prefix}
 }
 
-// listRequiredGroups takes no ids: the gateway knows a group by its name, so a rename would lift its restriction.
+// listRequiredGroups takes no ids, because the gateway knows a group by its name.
 func (s *radiusGroupListSettings) listRequiredGroups(report config.Report, c radius.Client) []directory.GroupSetting {
 	key := c.Service + ": send_groups"
 	settings := []directory.GroupSetting{{Key: key, Group: c.GroupList.Under, Use: directory.HoldsGroups}}
@@ -54,6 +56,20 @@ func (s *radiusGroupListSettings) listRequiredGroups(report config.Report, c rad
 		settings = append(settings, directory.GroupSetting{Key: key, Group: name, Use: directory.Restricts})
 	}
 	return settings
+}
+
+// listFormerGroupNames returns the configured names of a user's restricting groups that were renamed or moved. The
+// gateway still restricts by those names.
+func listFormerGroupNames(d *directory.Directory, r access.Request) (dns []string) {
+	for _, setting := range r.Application.RequiredGroups {
+		if setting.Use != directory.Restricts || r.Person.StandingIn(setting.Group) != directory.NotMember {
+			continue
+		}
+		if former := d.RecallGroup(setting.Group); r.Person.StandingIn(former.ID) != directory.NotMember {
+			dns = append(dns, former.DN)
+		}
+	}
+	return dns
 }
 
 // membershipsOfGroups splits distinguished names. Comparing their ends as text would be wrong, because a name can have a comma.

@@ -65,6 +65,7 @@ func (k Connector) Run(ctx context.Context, path string, log hclog.Logger) error
 		return term.WithExit(term.ExitConfig, errors.Join(err, k.checkServiceAccess(path)))
 	}
 	if s.directory != nil {
+		s.directory.RecordGroups()
 		s.watchServers(s.directory)
 		go keepProbing(ctx, s.directory)
 	}

@@ -119,7 +119,7 @@ func (k Connector) WarnOfGroups(ctx context.Context, path string, list *wire.Acc
 
 	settings := append(s.access.listGroupSettings(), access.ListRuleGroups(list, s.access.applications...)...)
 	report, err := s.directory.CheckGroups(ctx, settings, access.ListMayBeEmpty(list)...)
-	return slices.Concat(report.Missing, report.Hidden, report.PartlyHidden, report.NearlyEmpty), err
+	return slices.Concat(report.Missing, report.Hidden, report.Outdated, report.PartlyHidden, report.NearlyEmpty), err
 }
 
 // listDecidingGroups returns the groups of the applications, and of their rules in a list.

@@ -41,7 +41,7 @@ const (
 )
 
 func (c Config) isStaff(person directory.Person) bool {
-	return !person.HasLeft() && person.StandingIn(c.StaffGroup) == directory.Member
+	return !person.HasLeft() && c.Directory.StandingOf(person, c.StaffGroup) == directory.Member
 }
 
 // findStaffAccount returns a name as StaffAccounts spells it. The exact spelling comes first: Ann and ann can be two accounts.

@@ -42,6 +42,10 @@ func startGroupedSite(t *testing.T, isByID bool) *groupedSite {
 	s.desk = s.StartDesk(fmt.Sprintf("staff_group = %q\n%s", group, s.LDAPTable()))
 	s.sync = s.NewSynchroniser(fmt.Sprintf("group = %q\n%s", group, s.LDAPTable()))
 	s.people = openDirectory(s.Site, "")
+	for _, d := range []*directory.Directory{s.people, s.sync.Directory} { // as in a running connector
+		d.RecallGroupsFrom(t.TempDir())
+		d.RecordGroups()
+	}
 	s.filtered = openDirectory(s.Site, fmt.Sprintf("filter = '(&(mail={name}@mail.example)(!(memberOf=%s)))'", dn))
 	for _, name := range []string{"ann", "bob"} {
 		s.apps[name], _ = s.EnrolApp(s.InviteWithID(name))
@@ -103,11 +107,7 @@ func (s *groupedSite) expectAccess(after string, want [2]string) {
 
 func TestChangeOfAGroupInTheDirectoryGivesNobodyAccess(t *testing.T) {
 	atFirst := [2]string{"- in in restricted restricted admin Chosen client desk account", "in - - full full in in reset"}
-	afterMove := map[bool][2]string{
-		false: {"- in - - - in -", "in - - - - in -"},
-		true:  {"- in in restricted restricted admin - client desk account", "in - - full full in - reset"},
-	}
-	for isByID, moved := range afterMove {
+	for _, isByID := range []bool{false, true} {
 		t.Run(fmt.Sprint("by id: ", isByID), func(t *testing.T) {
 			t.Parallel()
 			s := startGroupedSite(t, isByID)
@@ -133,11 +133,11 @@ func TestChangeOfAGroupInTheDirectoryGivesNobodyAccess(t *testing.T) {
 			}
 
 			s.Directory.MoveGroup("Chosen", "Renamed", rig.Groups)
-			s.expectAccess("a rename", moved)
-			expectChecks(!isByID)
+			s.expectAccess("a rename", atFirst)
+			expectChecks(false)
 			s.Directory.MoveGroup("Chosen", "Chosen", rig.People)
-			s.expectAccess("a move", moved)
-			expectChecks(!isByID)
+			s.expectAccess("a move", atFirst)
+			expectChecks(false)
 			s.Directory.MoveGroup("Chosen", "Chosen", rig.Groups)
 			s.expectAccess("the way back", atFirst)
 
@@ -157,13 +157,47 @@ func TestChangeOfAGroupInTheDirectoryGivesNobodyAccess(t *testing.T) {
 			s.StartGateways(fmt.Sprintf("metrics_listen = %q\n%s", monitor, s.LDAPTable()), "")
 			rig.Eventually(t, func(ctx context.Context) error {
 				page, err := rig.Get(ctx, "http://"+monitor+"/metrics")
-				if err == nil && !strings.Contains(page, `missing_groups{connector="radius"} 1`) {
+				isNamed := strings.Contains(page, `setting="rule members: group Chosen"} 1`)
+				if err == nil && (!isNamed || !strings.Contains(page, `missing_groups{connector="radius"} 1`)) {
 					err = fmt.Errorf("no group is missing in:\n%s", page)
 				}
 				return err
 			})
 		})
 	}
+}
+
+func TestDirectoryGroupThatIsEmptiedAndDeletedLocksNobodyOut(t *testing.T) {
+	t.Parallel()
+	s := site.StartWithRules(t, site.Config{})
+	app, _ := s.EnrolApp(s.InviteWithID("ann"))
+	s.Directory.AddGroup("Blocked", "ann")
+	s.NameGroups("Blocked")
+	applications := []string{"wifi", "login", site.ChatClient}
+	s.SetRules(wire.Rule{Name: "blocked", Applications: applications, Groups: []string{"Blocked"}, Deny: true})
+
+	ofPAM := fmt.Sprintf("credentials = %q\n%s", t.TempDir(), s.LDAPTable())
+	expectEntry := func(want bool) {
+		t.Helper()
+		for way, got := range map[string]bool{
+			"RADIUS": s.JoinWiFi("ann", rig.Password+","+app.NextCode()).IsAccept(),
+			"PAM":    s.AskPAM(ofPAM, "ann", app.NextCode()) == "accepted",
+			"portal": s.NewBrowser().Authorise(site.ChatClient).EnterSSOPassword("ann").Name() == "step",
+		} {
+			if got != want {
+				t.Errorf("%s admits ann: %t", way, got)
+			}
+		}
+	}
+
+	expectEntry(false)
+	s.Directory.RemoveMember("Blocked", "ann")
+	expectEntry(true)
+	s.Directory.Delete("Blocked")
+	expectEntry(true)
+	expectCheckToSay(s, connect.RADIUS, "counts as empty")
+	s.Directory.AddGroup("Blocked", "ann")
+	expectEntry(false)
 }
 
 func TestClientWithoutAskPasswordTakesAllowedGroups(t *testing.T) {

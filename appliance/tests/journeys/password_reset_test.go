@@ -114,7 +114,6 @@ func TestPasswordResetRefusesSettingsThatWeakenItsGuards(t *testing.T) {
 	rig.Check(t, err)
 	for want, changed := range map[string]string{
 		"receipts_for_tenant": `receipts_for_tenant = "acme"` + "\n" + string(settings),
-		"the key kind":        strings.Replace(string(settings), `kind = "openldap"`, `filter = "(uid={name})"`, 1),
 		"refused_groups":      strings.Replace(string(settings), "refused_groups", "# refused_groups", 1),
 	} {
 		if err := connect.Portal.Check(rig.Write(t, path, changed), hclog.NewNullLogger()); err == nil || !strings.Contains(err.Error(), want) {

@@ -50,7 +50,11 @@ func TestDirectoryThatHidesMembersLiftsNoRestriction(t *testing.T) {
 	s.Directory.HideMemberOf("ann")
 	s.NameGroups("Barred")
 	s.SetRules(wire.Rule{Name: "barred", Applications: []string{site.ChatClient, "g1"}, Groups: []string{"Barred"}, Deny: true})
-	startWatchedGateways(s, s.LDAPTable(), 3, "",
+	unreadable := 3
+	if s.Directory.Kind == "active-directory" { // where tokenGroups singles the member out
+		unreadable = 0
+	}
+	startWatchedGateways(s, s.LDAPTable(), unreadable, "",
 		fmt.Sprintf("groups = [{dn = %q, filter_id = 'restricted'}]", dn),
 		fmt.Sprintf("send_groups = {attribute = 'Filter-Id', under = %q, restricting_groups = [%q]}", rig.Groups, dn),
 	)
@@ -60,7 +64,7 @@ func TestDirectoryThatHidesMembersLiftsNoRestriction(t *testing.T) {
 		t.Error("a gateway accepts a hidden member")
 	}
 	for k, application := range map[*connect.Connector]string{&connect.Portal: site.ChatClient, &connect.RADIUS: "g1"} {
-		if _, err := s.CheckConnector(*k); !strings.Contains(fmt.Sprint(err), "groups_may_be_empty") {
+		if _, err := s.CheckConnector(*k); strings.Contains(fmt.Sprint(err), "groups_may_be_empty") != (unreadable > 0) {
 			t.Errorf("the check of %s: %v", k.Name, err)
 		}
 		e, err := s.OpenExplainer(*k).Explain(t.Context(), connect.Question{Name: "ann", Application: application})
@@ -74,16 +78,9 @@ func TestDirectoryThatHidesMembersLiftsNoRestriction(t *testing.T) {
 	if !opens(1) || !opens(2) || !opens(3) {
 		t.Error("groups_may_be_empty doesn't end the refusal")
 	}
-
-	withoutKind := strings.Replace(s.LDAPTable(), "kind =", "filter = '(cn={name})'\n# kind =", 1)
-	startWatchedGateways(s, withoutKind, 1, "", "")
-	if opens(1) || !opens(2) {
-		t.Error("without kind, the rule must hold at its gateway, and only there")
-	}
-	expectCheckToSay(s, connect.RADIUS, `the rule barred holds for everybody at "g1"`)
 }
 
-func TestGatewayWithoutKindRestrictsNestedMembers(t *testing.T) {
+func TestGatewayWithoutKindFindsNestedMembers(t *testing.T) {
 	t.Parallel()
 	s := site.Start(t, site.Config{Company: true})
 	s.Directory = rig.StartOpenLDAP(t, "overlay memberof")
@@ -98,7 +95,7 @@ func TestGatewayWithoutKindRestrictsNestedMembers(t *testing.T) {
 	)
 
 	for name, answers := range map[string][]string{
-		"ann":  {"guest", "rejected", "rejected", ""},
+		"ann":  {"guest", "guest", "Guests", "admin"},
 		"bob":  {"guest", "guest", "Guests", "admin"},
 		"cara": {"full", "full", "", ""},
 	} {

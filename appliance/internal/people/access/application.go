@@ -123,8 +123,6 @@ func (f facts) checkRequiredGroups() Refusal {
 			return refuseForMissingGroup(setting.Key, setting.Group)
 		case directory.MembersHidden:
 			return refuseForHiddenMembers(setting.Key, setting.Group)
-		case directory.IndirectMember: // the group wouldn't be sent
-			return refuseIndirectMember(setting.Key, setting.Group)
 		}
 	}
 	return Refusal{}
@@ -141,8 +139,6 @@ func (f facts) pickAttributeGroup() (group string, _ Refusal) {
 			return "", refuseForMissingGroup("groups", g.Group)
 		case standing == directory.MembersHidden: // its attributes may also give a stranger rights
 			return "", refuseForHiddenMembers("groups", g.Group)
-		case g.Restricts == nil && standing == directory.IndirectMember:
-			return "", refuseIndirectMember("groups", g.Group)
 		case g.Restricts == nil:
 			return "", Refusal{Cause: BrokenGroup, Reason: fmt.Sprintf("groups: the person is in %q, %s: set the key restricts there", g.Group, withoutRights)}
 		default:
@@ -158,9 +154,4 @@ func refuseForMissingGroup(key, group string) Refusal {
 
 func refuseForHiddenMembers(key, group string) Refusal {
 	return Refusal{Cause: BrokenGroup, Reason: fmt.Sprintf("%s: the directory shows no members of %q", key, group)}
-}
-
-func refuseIndirectMember(key, group string) Refusal {
-	const reason = "%s: the person is in %q, but their memberOf doesn't say so: set kind in [ldap]"
-	return Refusal{Cause: BrokenGroup, Reason: fmt.Sprintf(reason, key, group)}
 }

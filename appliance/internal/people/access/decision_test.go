@@ -49,19 +49,14 @@ func FuzzDecide(f *testing.F) {
 			changed := known
 			changed.standings = maps.Clone(known.standings)
 			changed.standings["id-a"] = standing
-			changed.lacksKind = standing == directory.IndirectMember // it exists only without kind
 			return changed
 		}
 		for doubt, doubtful := range map[string]facts{
-			"an unknown address": {application: known.application, standings: known.standings},
-			"no directory":       {application: known.application, address: known.address},
-			"a missing group":    withStanding(directory.GroupMissing),
-			"hidden members":     withStanding(directory.MembersHidden),
-			"no kind": {
-				application: known.application, standings: map[string]directory.Standing{}, lacksKind: true,
-			},
+			"an unknown address":  {application: known.application, standings: known.standings},
+			"no directory":        {application: known.application, address: known.address},
+			"a missing group":     withStanding(directory.GroupMissing),
+			"hidden members":      withStanding(directory.MembersHidden),
 			"a distribution list": withStanding(directory.RestrictedOnly),
-			"an indirect member":  withStanding(directory.IndirectMember),
 		} {
 			for _, method := range listWaysIn(decide(list, doubtful)) {
 				if !slices.Contains(ways, method) {

@@ -101,7 +101,7 @@ func (g *Gate) decideForApplication(ctx context.Context, list *wire.AccessRules,
 		if err != nil {
 			return Decision{}, err
 		}
-		f.standings, f.lacksKind = standings, !g.Directory.FindsNestedGroups()
+		f.standings = standings
 	}
 
 	d := decide(list, f)

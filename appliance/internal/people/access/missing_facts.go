@@ -18,11 +18,11 @@ func (m MissingFact) Error() string {
 			"or proxies if it is a portal", m.Rule, m.Application)
 	}
 	return fmt.Sprintf("the rule %s holds for everybody at %q: it names groups, "+
-		"which needs the table [ldap] with the key kind", m.Rule, m.Application)
+		"which needs the table [ldap]", m.Rule, m.Application)
 }
 
 // ListMissingFacts names each rule for which an application's connector lacks a fact. knowsGroups says that it has
-// [ldap] with a kind.
+// [ldap].
 func ListMissingFacts(list *wire.AccessRules, a Application, knowsGroups bool) (missing []MissingFact) {
 	for _, rule := range list.Rules {
 		if !a.obeysRule(list, &rule) {

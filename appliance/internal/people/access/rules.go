@@ -14,7 +14,6 @@ type facts struct {
 	application Application
 	address     netip.Addr                    // invalid: unknown
 	standings   map[string]directory.Standing // by directory.NormalGroup; nil: no directory knows the person
-	lacksKind   bool                          // [ldap] has no kind, so the person may be in more groups
 }
 
 // Match says whether a rule is for a sign-in. Of a rule's conditions, the lowest counts.
@@ -134,9 +133,6 @@ func (f facts) matchGroups(list *wire.AccessRules, names []string) condition {
 	}
 	if i := findGroup(directory.RestrictedOnly); i >= 0 {
 		return condition{MayMatch, "in " + names[i] + ", " + withoutRights}
-	}
-	if f.lacksKind {
-		return condition{MayMatch, "the person's groups are unknown without kind in [ldap]"}
 	}
 	if i := findGroup(directory.MembersHidden); i >= 0 {
 		const orElse = ", or of a group in it, or can't rule this person out"

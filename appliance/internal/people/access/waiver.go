@@ -38,7 +38,7 @@ func (g *Gate) FindWaiver(ctx context.Context, list *wire.AccessRules, r Request
 }
 
 // hasLeftWaiverGroup ends a leaver's waiver before the synchronisation suspends them. As there, a group that is missing
-// or shows no members makes nobody a leaver.
+// or hides its members makes nobody a leaver.
 func (g *Gate) hasLeftWaiverGroup(ctx context.Context, r Request) (bool, error) {
 	group := r.Application.WaiverGroup
 	if group == "" || g.Directory == nil {

@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"sync/atomic"
 
 	"github.com/go-ldap/ldap/v3"
 
@@ -17,7 +18,7 @@ import (
 
 // Config describes a directory. Errors name its fields by the keys of the table [ldap] in a connector's configuration.
 type Config struct {
-	Kind             Kind           // sets the defaults of Filter and AccountAttribute, and how groups are found; may be empty
+	Kind             Kind           // sets the defaults of Filter and AccountAttribute, and serverTraits; may be empty
 	URLs             []string       // 1 to 8 servers, best first: ldaps://HOST[:PORT], or ldap://HOST[:PORT] with StartTLS
 	Authorities      *x509.CertPool // of the servers' certificates; nil: those of the system
 	BindDN           string         // who searches; empty: the search is anonymous
@@ -27,6 +28,8 @@ type Config struct {
 	AccountAttribute string // its value names the account; empty: the attribute that Filter compares with the name does
 	MailAttribute    string // empty: mail
 	GroupBaseDN      string // empty: the dc= parts of BaseDN
+
+	detected *atomic.Pointer[serverTraits] // without Kind: set by the first connection
 }
 
 // Kind is a product whose attributes are known.
@@ -39,14 +42,14 @@ const (
 )
 
 // kinds has the defaults of each kind. The filters find disabled people too, so that the log can say why they are refused.
-var kinds = map[Kind]struct{ filter, accountAttribute, groups, dnAttribute string }{
+var kinds = map[Kind]struct{ filter, accountAttribute string }{
 	ActiveDirectory: {
 		filter:           "(&(objectCategory=person)(objectClass=user)(|(sAMAccountName={name})(userPrincipalName={name})))",
-		accountAttribute: "sAMAccountName", groups: windowsGroups, dnAttribute: "distinguishedName",
+		accountAttribute: "sAMAccountName",
 	},
 	OpenLDAP: {
 		filter:           "(&(|(objectClass=person)(objectClass=posixAccount))(|(uid={name})(mail={name})))",
-		accountAttribute: "uid", groups: ldapGroups, dnAttribute: "entryDN",
+		accountAttribute: "uid",
 	},
 }
 

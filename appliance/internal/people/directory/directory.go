@@ -30,6 +30,8 @@ type Directory struct {
 	idle            idleConnections
 	defersGroups    bool
 	memberLists     sync.Map // a memberList for the DN of each group that settings depend on
+	memory          groupMemory
+	judgedGroups    sync.Map // has the id of each group for which this process has recorded whether it is empty
 }
 
 // New makes a Directory. It doesn't connect.
@@ -38,6 +40,7 @@ func New(c Config) (*Directory, error) {
 		return nil, err
 	}
 	d := &Directory{config: c.withDefaults()}
+	d.config.detected = new(atomic.Pointer[serverTraits])
 	d.filterGroups = listFilterGroups(d.config.Filter)
 	d.idle.byServer = map[server][]*keptConnection{}
 	for _, text := range c.URLs {

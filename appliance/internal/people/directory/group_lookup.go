@@ -16,17 +16,22 @@ type Group struct {
 	ID     string // as Person.ID; empty if the directory doesn't show it
 	DN     string
 	IsList bool // a distribution list of Active Directory
+	// IsFoundByID says that its ID works in settings. Only FindGroup sets it.
+	IsFoundByID bool `json:",omitzero"`
 
-	showsType bool   // the server has given its groupType
-	sid       string // its objectSid; empty if it isn't shown
-	version   string // changes with its entry; empty if it wasn't asked for, or isn't shown
+	isRead     bool   // the server has shown its entry
+	showsType  bool   // the server has given its groupType
+	sid        string // its objectSid; empty if it isn't shown
+	relativeID uint32 // the last number of sid
+	gid        string // its gidNumber
+	version    string // changes with its entry; empty if it wasn't asked for, or isn't shown
 }
 
 // ErrNoGroup says that the directory doesn't show a group.
 var ErrNoGroup = errors.New("the group was moved, renamed or deleted, is outside group_base_dn, or bind_dn may not read it")
 
 // groupAttributes lists what groupFromEntry reads.
-var groupAttributes = []string{guidAttribute, uuidAttribute, "groupType", "objectSid"}
+var groupAttributes = []string{guidAttribute, uuidAttribute, "groupType", "objectSid", "gidNumber"}
 
 // versionAttributes change with each change of an entry, in OpenLDAP and in Active Directory.
 var versionAttributes = []string{"entryCSN", "uSNChanged"}
@@ -35,8 +40,10 @@ const flagSecurityGroup = 0x80000000 // of groupType
 
 func groupFromEntry(entry *ldap.Entry) Group {
 	groupType := numberOf(entry, "groupType")
-	group := Group{ID: idOfEntry(entry), DN: entry.DN, showsType: groupType != 0}
+	group := Group{ID: idOfEntry(entry), DN: entry.DN, isRead: true, showsType: groupType != 0}
 	group.sid = string(entry.GetEqualFoldRawAttributeValue("objectSid"))
+	_, group.relativeID, _ = splitSID(entry)
+	group.gid = entry.GetEqualFoldAttributeValue("gidNumber")
 	group.IsList = group.showsType && uint32(groupType)&flagSecurityGroup == 0
 	for _, attribute := range versionAttributes {
 		group.version += entry.GetEqualFoldAttributeValue(attribute)
@@ -62,32 +69,38 @@ func NormalGroup(text string) (string, error) {
 }
 
 // StandingIn takes a NormalGroup. It asks nobody, so a missing group has no members. Where a group restricts, use FindStandings.
-func (p Person) StandingIn(group string) Standing {
+func (p Person) StandingIn(group string) Standing { return p.findMembership(group).Standing }
+
+// findMembership returns the zero Membership unless the person is known to be in a NormalGroup.
+func (p Person) findMembership(group string) Membership {
 	if membership, isMember := p.Memberships[group]; isMember || group == "" {
-		return membership.Standing
+		return membership
 	}
 	for _, membership := range p.Memberships {
 		if membership.ID == group {
-			return membership.Standing
+			return membership
 		}
 	}
-	return NotMember
+	return Membership{}
 }
 
 // FindGroup looks a group up by its id or its distinguished name, in any spelling. It returns ErrNoGroup if there is none.
-func (d *Directory) FindGroup(ctx context.Context, text string) (Group, error) {
-	return findOneGroup(text, func(names []string) (map[string]Group, error) { return d.findGroups(ctx, names) })
-}
-
-func (d *Directory) findGroups(ctx context.Context, groups []string) (found map[string]Group, err error) {
-	if len(groups) == 0 {
-		return nil, nil
+func (d *Directory) FindGroup(ctx context.Context, text string) (group Group, _ error) {
+	name, err := NormalGroup(text)
+	if err != nil {
+		return Group{}, err
 	}
+
 	err = d.queryKeepingConnection(ctx, func(conn *ldap.Conn) (isBoundForSearch bool, _ error) {
-		found, err = d.readGroups(conn, groups)
+		found, err := d.readGroups(conn, []string{name})
+		group = found[name]
+		group.IsFoundByID = IsGroupID(group.ID) && isAtOrBelow(group.DN, d.config.groupSearchBase())
 		return true, err
 	})
-	return found, err
+	if err == nil && group.DN == "" {
+		err = ErrNoGroup
+	}
+	return group, err
 }
 
 // readGroups takes each as a NormalGroup, and leaves out those that are missing. A name can also be that of an entry above groups.
@@ -127,20 +140,22 @@ func (d *Directory) readMatchingGroups(conn *ldap.Conn, groups []string, conditi
 	return found, nil
 }
 
-// requireGroup is FindGroup on an open connection.
+// requireGroup is FindGroup on an open connection, and follows a group that was renamed or moved.
 func (d *Directory) requireGroup(conn *ldap.Conn, text string) (Group, error) {
-	return findOneGroup(text, func(names []string) (map[string]Group, error) { return d.readGroups(conn, names) })
-}
-
-func findOneGroup(text string, find func([]string) (map[string]Group, error)) (Group, error) {
 	name, err := NormalGroup(text)
 	if err != nil {
 		return Group{}, err
 	}
-	found, err := find([]string{name})
-	group, exists := found[name]
-	if err == nil && !exists {
+
+	found, err := d.readGroups(conn, []string{name})
+	if group, exists := found[name]; exists || err != nil {
+		d.recordNames(found)
+		return group, err
+	}
+
+	fate, err := d.findFate(conn, name, nil)
+	if err == nil && fate.renamed.DN == "" {
 		err = ErrNoGroup
 	}
-	return group, err
+	return fate.renamed, err
 }

@@ -4,17 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/go-ldap/ldap/v3"
 )
 
 // GroupReport says what is wrong with the groups of some settings. Each error names the setting and the cure.
 type GroupReport struct {
-	Missing      []error
+	Missing      []error // each wraps a MissingGroupError
+	Outdated     []error // renamed, or deleted while empty: they refuse nobody at this connector
 	Hidden       []error // they restrict everybody, because no members are visible
 	NearlyEmpty  []error // they will be among Hidden when their last member leaves
 	PartlyHidden []error // they restrict the people whom the directory can't rule out
 	NotChecked   []error // what LDAP doesn't reveal
+	Unsaved      error   // why GroupsFile can't be written
 }
 
 var errBeyondLDAP = errors.New("not checked: whether the directory hides single members of a visible list, or has " +
@@ -23,56 +26,83 @@ var errBeyondLDAP = errors.New("not checked: whether the directory hides single 
 var errTooLargeTogether = errors.New("not checked: the groups together are too large for a sign-in to see whether " +
 	"each group in them shows its members. Let bind_dn read each person's memberOf. " + seeHiddenMembers)
 
-// CheckGroups judges the groups of some settings, and those of the filter, as FindStandings does at a sign-in.
+var errHiddenGroupBase = errors.New("bind_dn can't search for groups, so nested groups give no rights, and only " +
+	"memberOf shows who is restricted. Set group_base_dn in [ldap] to an entry that it can search")
+
+// CheckGroups judges the groups of some settings, and those of the filter, as FindStandings does at a sign-in. It also
+// renews what sign-ins rely on: the detected kind of server, the cached member lists, and the record of groups.
 func (d *Directory) CheckGroups(
 	ctx context.Context, settings []GroupSetting, mayBeEmpty ...string,
 ) (report GroupReport, err error) {
-	report.Missing, err = d.FindMissingGroups(ctx, settings)
-	allGroups := listGroupsOf(settings)
-	settings = keepRestricting(settings)
-	if err != nil || len(settings)+len(d.filterGroups) == 0 {
-		return report, err
+	if len(settings)+len(d.filterGroups) == 0 {
+		return report, nil
 	}
 
 	err = d.queryServers(ctx, listTimeout, func(conn *ldap.Conn) error {
+		report = GroupReport{}
+		if err := d.detectTraits(conn); err != nil {
+			return err
+		}
+		existing, err := report.addMissingGroups(d, conn, settings, mayBeEmpty)
+		if err != nil {
+			return err
+		}
+
 		conn.SetTimeout(pageTimeout)
-		report = GroupReport{Missing: report.Missing}
 		if err := d.requireWorkingExclusion(conn); errors.Is(err, errBlindFilter) {
 			report.Hidden = append(report.Hidden, err)
 		} else if err != nil {
 			return err
 		}
-
-		for _, setting := range settings {
-			trees, err := d.readGroupTrees(conn, []string{setting.Group}, "uid=nobody,"+d.config.BaseDN)
-			if err == nil {
-				err = report.addSetting(trees, setting, mayBeEmpty)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if len(settings) == 0 {
-			return nil
-		}
-
-		report.NotChecked = append(report.NotChecked, errBeyondLDAP)
-		if err := report.addTotalSize(d, conn, allGroups); err != nil {
-			return err
-		}
-		return report.addHiddenPrimaryGroups(d, conn)
+		return report.addExistingGroups(d, conn, existing, mayBeEmpty)
 	})
+	report.Unsaved = d.memory.checkSaved()
 	return report, err
 }
 
+func (r *GroupReport) addExistingGroups(
+	d *Directory, conn *ldap.Conn, settings []GroupSetting, mayBeEmpty []string,
+) error {
+	if d.config.traits().hidesGroupBase {
+		r.PartlyHidden = append(r.PartlyHidden, errHiddenGroupBase)
+	}
+
+	restricting := keepRestricting(settings)
+	for _, setting := range settings {
+		restricts := slices.Contains(restricting, setting)
+		if !restricts && !d.defersGroups { // no sign-in reads its list
+			continue
+		}
+
+		trees, err := d.refreshGroupTrees(conn, setting.Group)
+		if err == nil && restricts {
+			err = r.addSetting(trees, setting, mayBeEmpty)
+		}
+		if err != nil {
+			return err
+		}
+		d.judgedGroups.Delete(setting.Group)
+		trees.recordGroups([]string{setting.Group})
+	}
+	if len(restricting) == 0 {
+		return nil
+	}
+
+	r.NotChecked = append(r.NotChecked, errBeyondLDAP)
+	if err := r.addTotalSize(d, conn, listGroupsOf(settings)); err != nil {
+		return err
+	}
+	return r.addHiddenPrimaryGroups(d, conn)
+}
+
 func (r *GroupReport) addSetting(trees *groupTrees, setting GroupSetting, mayBeEmpty []string) error {
-	for i, node := range trees.listGroupsIn(setting.Group) {
+	for _, node := range trees.listGroupsIn(setting.Group) {
 		r.addGroup(trees.directory.config, setting.Key, node)
 		if node.showsList() || node.isOneOf(mayBeEmpty) {
 			continue
 		}
 
-		found, err := trees.findEvidence(node.Group, i > 0)
+		found, err := trees.findEvidence(node.Group)
 		if err != nil {
 			return err
 		}
@@ -92,7 +122,7 @@ func (r *GroupReport) addSetting(trees *groupTrees, setting GroupSetting, mayBeE
 	isNearlyEmpty, err := trees.dependsOnOneMember(node)
 	if isNearlyEmpty {
 		const text = "%s: %q has one visible member, and without any it restricts everybody. " +
-			"Unless its list is hidden, add it to the policy's groups_may_be_empty before they leave. %s"
+			"Let bind_dn read its member list, or add it to the policy's groups_may_be_empty. %s"
 		r.NearlyEmpty = append(r.NearlyEmpty, fmt.Errorf(text, setting.Key, node.DN, seeHiddenMembers))
 	}
 	return err
@@ -101,11 +131,11 @@ func (r *GroupReport) addSetting(trees *groupTrees, setting GroupSetting, mayBeE
 // addTotalSize reports groups that together exceed the limits of a sign-in, which reads them all at once. Those that
 // only give rights count too.
 func (r *GroupReport) addTotalSize(d *Directory, conn *ldap.Conn, groups []string) error {
-	if d.config.Kind != ActiveDirectory || len(groups) < 2 {
+	if !d.config.hasWindowsGroups() || len(groups) < 2 {
 		return nil
 	}
 
-	trees, err := d.readGroupTrees(conn, groups, "uid=nobody,"+d.config.BaseDN)
+	trees, err := d.refreshGroupTrees(conn, groups...)
 	if err == nil && trees.isCutShort {
 		r.NotChecked = append(r.NotChecked, errTooLargeTogether)
 	}
@@ -130,23 +160,23 @@ func (r *GroupReport) addGroup(c Config, key string, node groupNode) {
 	}
 }
 
-// addEvidence reports a group without a visible list.
+// addEvidence reports a group without a visible list, unless it is merely empty.
 func (r *GroupReport) addEvidence(c Config, key string, group Group, found evidence) {
 	switch {
 	case found == noEvidence:
 		r.Hidden = append(r.Hidden, c.explainHiddenMembers(key, group.DN))
-	case found == shownByMemberOf && c.needsOwnMemberOf(group):
+	case found == shownByMemberOf && !c.isInOtherDomain(group.DN):
 		const text = "%s: only memberOf shows the members of %q, so it restricts everybody whose memberOf may be " +
 			"hidden. Unless it is dynamic, let bind_dn read its list. Not checked: whether groups in it hide theirs. %s"
 		r.PartlyHidden = append(r.PartlyHidden, fmt.Errorf(text, key, group.DN, seeHiddenMembers))
-	default:
+	case found == shownByMemberOf:
 		const text = "not checked: %s: whether %q, whose list isn't seen, has members whose memberOf is hidden"
 		r.NotChecked = append(r.NotChecked, fmt.Errorf(text, key, group.DN))
 	}
 }
 
 func (r *GroupReport) addHiddenPrimaryGroups(d *Directory, conn *ldap.Conn) error {
-	if d.config.Kind != ActiveDirectory {
+	if !d.config.hasWindowsGroups() {
 		return nil
 	}
 

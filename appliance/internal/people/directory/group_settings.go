@@ -29,32 +29,6 @@ const (
 	inFilter    // the server lets its members in, by its own idea of membership
 )
 
-func (s GroupSetting) newMissingError() error {
-	return fmt.Errorf(`%s: the directory has no %q: %w. See "A missing group" in rules.md`, s.Key, s.Group, ErrNoGroup)
-}
-
-func (c Config) explainMissingGroup(s GroupSetting) error {
-	if !c.isInOtherDomain(s.Group) {
-		return s.newMissingError()
-	}
-	return fmt.Errorf("%w. %s", s.newMissingError(), c.adviseOnUnreadGroup(s.Group))
-}
-
-// FindMissingGroups returns an error for each setting whose group is missing. It adds those of the filter.
-func (d *Directory) FindMissingGroups(ctx context.Context, settings []GroupSetting) (missing []error, _ error) {
-	settings = slices.Concat(d.filterGroups, settings)
-	found, err := d.findGroups(ctx, listGroupsOf(settings))
-	if err != nil {
-		return nil, err
-	}
-	for _, setting := range settings {
-		if _, exists := found[setting.Group]; !exists {
-			missing = append(missing, d.config.explainMissingGroup(setting))
-		}
-	}
-	return missing, nil
-}
-
 // keepRestricting returns the settings from which somebody could gain by not being seen in the group.
 func keepRestricting(settings []GroupSetting) []GroupSetting {
 	isHarmless := func(s GroupSetting) bool { return s.Use != Restricts && s.Use != MayRestrict }
@@ -79,8 +53,8 @@ func (d *Directory) WarnOfLists(ctx context.Context, settings []GroupSetting) (w
 	err = d.queryServers(ctx, listTimeout, func(conn *ldap.Conn) error {
 		conn.SetTimeout(pageTimeout)
 		warnings = nil
-		if hasTypes, err := d.config.hasGroupTypes(conn); !hasTypes {
-			return err
+		if !d.config.hasWindowsGroups() {
+			return nil
 		}
 		found, err := d.readGroups(conn, listGroupsOf(settings))
 		if err != nil {
@@ -126,7 +100,7 @@ func (d *Directory) listGroupsBehind(conn *ldap.Conn, top Group, use GroupUse) (
 	case use == HoldsGroups && !top.IsList:
 		err = subtreeSearch{base: top.DN, filter: windowsGroups, attributes: groupAttributes}.visitEntries(conn, add)
 		return groups, err
-	case top.IsList || !d.FindsNestedGroups():
+	case top.IsList || d.config.traits().hidesGroupBase:
 		return []Group{top}, nil
 	}
 	groups = []Group{top}
@@ -194,10 +168,10 @@ func (d *Directory) requireFilterGroups(conn *ldap.Conn, uses ...GroupUse) error
 		if !slices.Contains(uses, setting.Use) {
 			continue
 		}
-		if _, err := d.requireGroup(conn, setting.Group); err == ErrNoGroup {
-			return setting.newMissingError()
-		} else if err != nil {
+		if found, err := d.readGroups(conn, []string{setting.Group}); err != nil {
 			return err
+		} else if len(found) == 0 {
+			return MissingGroupError{GroupSetting: setting}
 		}
 	}
 	return nil

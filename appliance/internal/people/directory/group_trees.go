@@ -15,14 +15,16 @@ import (
 type groupTrees struct {
 	directory *Directory
 	conn      *ldap.Conn
+	maxAge    time.Duration // of the lists that are taken from the cache
 
 	nodes map[string]groupNode // by NormalGroup; without those that are missing
 	// isComplete says that nobody can be in one of these groups through any other group.
 	isComplete bool
 
-	members, lists   int  // that were read
-	isCutShort       bool // no more lists are read
-	showsAnyMemberOf bool // false until it was asked
+	members, lists     int  // that were read
+	isCutShort         bool // no more lists are read
+	lacksGroup         bool // one that was asked for is missing
+	hasSeenMemberships bool // caches a true answer of showsMemberships
 }
 
 // groupNode is one group of groupTrees.
@@ -34,9 +36,10 @@ type groupNode struct {
 
 // memberList summarises the members that a group lists.
 type memberList struct {
-	size        int
-	innerGroups map[string]string // the DN of each, by its NormalGroup
-	isComplete  bool              // no other member can be a group
+	size         int
+	placeholders int               // empty names, which stand in where the schema demands a member
+	innerGroups  map[string]string // the DN of each, by its NormalGroup
+	isComplete   bool              // no other member can be a group
 
 	// hidesInnerGroups says that OpenLDAP withholds the members' names, or the classes of one of them.
 	hidesInnerGroups bool
@@ -54,22 +57,38 @@ const (
 	maxListsWithMemberOf = 32
 	// maxListAge is how long an unchanged group's memberList is kept. New access rights don't change a group's version.
 	maxListAge = time.Minute
+	// listRefreshAge is the age from which CheckGroups reads a list again. A connector runs that check more often than
+	// lists expire, so that no sign-in has to wait for them.
+	listRefreshAge = 10 * time.Second
 )
 
 // readGroupTrees reads some groups and those in them, with one search for each level of nesting. member is the
 // distinguished name for which their lists have to be searchable.
 func (d *Directory) readGroupTrees(conn *ldap.Conn, groups []string, member string) (*groupTrees, error) {
-	t := &groupTrees{directory: d, conn: conn, nodes: map[string]groupNode{}, isComplete: true}
+	t := &groupTrees{directory: d, conn: conn, maxAge: maxListAge}
+	return t, t.readLevels(groups, member)
+}
+
+// refreshGroupTrees is readGroupTrees outside a sign-in. It renews the cached lists before they expire.
+func (d *Directory) refreshGroupTrees(conn *ldap.Conn, groups ...string) (*groupTrees, error) {
+	t := &groupTrees{directory: d, conn: conn, maxAge: listRefreshAge}
+	return t, t.readLevels(groups, d.config.nameNobody())
+}
+
+func (t *groupTrees) readLevels(groups []string, member string) error {
+	d := t.directory
+	t.nodes, t.isComplete = map[string]groupNode{}, true
+
 	isAsked := map[string]bool{}
 	for level := groups; len(level) > 0; {
 		if err := t.addLevel(level, member); err != nil {
-			return nil, err
+			return err
 		}
 
 		next := map[string]string{}
 		for _, name := range level {
-			node := t.nodes[name]
-			isAsked[name] = true
+			node, exists := t.nodes[name]
+			isAsked[name], t.lacksGroup = true, t.lacksGroup || !exists
 			t.isComplete = t.isComplete && node.list.isComplete && node.ID != "" && !d.config.hidesSID(node.Group)
 			maps.Copy(next, node.list.innerGroups)
 		}
@@ -85,17 +104,18 @@ func (d *Directory) readGroupTrees(conn *ldap.Conn, groups []string, member stri
 			t.isComplete = t.isComplete && t.nodes[name].DN == dn // another group may have the name of one that moved
 		}
 	}
-	return t, nil
+	return nil
 }
 
 func (t *groupTrees) addLevel(names []string, member string) error {
 	d := t.directory
-	if d.FindsNestedGroups() {
+	if d.config.canProveListsVisible() {
 		searchable, err := d.readMatchingGroups(t.conn, names, d.config.filterForSearchableList(member))
 		if err != nil {
 			return err
 		}
-		for name, group := range searchable {
+		for _, name := range slices.Sorted(maps.Keys(searchable)) { // so that large trees are always cut alike
+			group := searchable[name]
 			if !IsGroupID(name) && !isAtOrBelow(group.DN, d.config.groupSearchBase()) {
 				continue
 			}
@@ -118,26 +138,27 @@ func (t *groupTrees) addLevel(names []string, member string) error {
 func (t *groupTrees) addSearchableGroup(name string, group Group) (err error) {
 	node := groupNode{Group: group, isSearchable: true}
 	if !t.isCutShort {
-		node.list, err = t.directory.findMemberList(t.conn, group)
+		node.list, err = t.findMemberList(group)
 	}
 	t.nodes[name] = node
 	t.members, t.lists = t.members+node.list.size, t.lists+1
 
 	isLarge := t.members > maxInspectedMembers || t.lists+len(node.list.innerGroups) > maxListsWithMemberOf
-	if err == nil && isLarge && !t.isCutShort && t.directory.config.Kind == ActiveDirectory {
+	if err == nil && isLarge && !t.isCutShort && t.directory.config.hasWindowsGroups() {
 		t.isCutShort, err = t.directory.showsMemberOf(t.conn)
 	}
 	return err
 }
 
 // findMemberList reads a group's list only if the group has changed. Otherwise, a large one would slow each sign-in.
-func (d *Directory) findMemberList(conn *ldap.Conn, group Group) (memberList, error) {
+func (t *groupTrees) findMemberList(group Group) (memberList, error) {
+	d := t.directory
 	kept, _ := d.memberLists.Load(group.DN)
-	if list, _ := kept.(memberList); list.version == group.version && time.Since(list.readAt) < maxListAge {
+	if list, _ := kept.(memberList); list.version == group.version && time.Since(list.readAt) < t.maxAge {
 		return list, nil
 	}
 
-	list, err := d.readMemberList(conn, group)
+	list, err := d.readMemberList(t.conn, group)
 	if err == nil {
 		d.memberLists.Store(group.DN, list)
 	}
@@ -147,7 +168,7 @@ func (d *Directory) findMemberList(conn *ldap.Conn, group Group) (memberList, er
 func (d *Directory) readMemberList(conn *ldap.Conn, group Group) (memberList, error) {
 	list := memberList{innerGroups: map[string]string{}, version: group.version, readAt: time.Now()}
 	attributes := []string{"member", "uniqueMember", "memberUid"}
-	if d.config.Kind == OpenLDAP {
+	if !d.config.hasWindowsGroups() {
 		attributes = append(attributes, "objectClass", "labeledURI", "memberURL")
 	}
 	entry, err := readEntryIfShown(conn, group.DN, attributes...)
@@ -156,13 +177,13 @@ func (d *Directory) readMemberList(conn *ldap.Conn, group Group) (memberList, er
 	}
 
 	candidates := list.noteMembers(entry)
-	if len(candidates) == 0 && d.config.Kind == OpenLDAP {
+	if len(candidates) == 0 && !d.config.hasWindowsGroups() {
 		if list.hidesInnerGroups, err = hasUnreadableList(conn, entry); err != nil {
 			return list, err
 		}
 	}
 	candidates = d.config.listPossibleGroups(candidates)
-	if len(candidates) > maxInspectedMembers && d.config.Kind == OpenLDAP {
+	if len(candidates) > maxInspectedMembers && !d.config.hasWindowsGroups() {
 		candidates = d.putGroupsFirst(conn, candidates)
 	}
 
@@ -171,7 +192,7 @@ func (d *Directory) readMemberList(conn *ldap.Conn, group Group) (memberList, er
 		classes := member.GetEqualFoldAttributeValues("objectClass")
 		if len(classes) > 0 {
 			inspected++
-		} else if d.config.Kind == OpenLDAP {
+		} else if !d.config.hasWindowsGroups() {
 			list.hidesInnerGroups = true
 		}
 		if slices.ContainsFunc(classes, isGroupClass) {
@@ -211,6 +232,9 @@ func (l *memberList) noteMembers(entry *ldap.Entry) (dns []string) {
 	}
 
 	l.size += len(dns)
+	if slices.Contains(dns, "") {
+		l.placeholders++
+	}
 	return dns
 }
 
@@ -288,10 +312,14 @@ func (d *Directory) visitNamedEntries(conn *ldap.Conn, dns []string, visit func(
 		search.base = d.config.groupSearchBase()
 	}
 
+	dnAttribute := "entryDN"
+	if d.config.hasWindowsGroups() {
+		dnAttribute = "distinguishedName"
+	}
 	for some := range slices.Chunk(dns, termsPerFilter) {
 		var terms []string
 		for _, dn := range some {
-			terms = append(terms, equalityFilter(kinds[d.config.Kind].dnAttribute, dn))
+			terms = append(terms, equalityFilter(dnAttribute, dn))
 		}
 		search.filter = anyOf(terms...)
 		if err := search.visitEntries(conn, visit); err != nil {

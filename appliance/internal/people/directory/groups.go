@@ -21,14 +21,22 @@ func (c Config) groupBase() string { return cmp.Or(c.GroupBaseDN, domainOfDN(c.B
 
 // groupSearchBase is the whole domain in Active Directory, which keeps primary groups in CN=Users.
 func (c Config) groupSearchBase() string {
-	if c.Kind == OpenLDAP {
+	if !c.hasWindowsGroups() {
 		return c.groupBase()
 	}
 	return domainOfDN(c.groupBase())
 }
 
-// FindsNestedGroups reports whether Person.Groups has more than the entry's own memberOf.
-func (d *Directory) FindsNestedGroups() bool { return d.config.Kind != "" }
+// filterForGroups matches the groups that list their members.
+func (c Config) filterForGroups() string {
+	switch {
+	case c.hasWindowsGroups():
+		return windowsGroups
+	case c.Kind == OpenLDAP:
+		return ldapGroups
+	}
+	return anyOf(ldapGroups, windowsGroups) // the server may be a proxy for Active Directory
+}
 
 // Standing says how somebody belongs to a group.
 type Standing int
@@ -44,9 +52,6 @@ const (
 	GroupMissing
 	// MembersHidden says that the group, or one in it, has no visible members. So anybody may be in it.
 	MembersHidden
-	// IndirectMember is a membership that the person's memberOf lacks, such as a nested one, while Config.Kind is
-	// empty. It gives no rights, and is found only for groups that can restrict.
-	IndirectMember
 )
 
 // Membership is a group that has a person.
@@ -58,10 +63,8 @@ type Membership struct {
 // membershipSearch climbs from a person to all their groups. It takes one search for each level of nesting, and groups may contain
 // each other.
 type membershipSearch struct {
-	config    Config
-	conn      *ldap.Conn
-	isWindows bool
-	needsType bool // see hasGroupTypes
+	config Config
+	conn   *ldap.Conn
 	// followsMemberOf also climbs by each group's memberOf, which finds the groups that hide their members.
 	followsMemberOf bool
 	scope           *searchScope // nil: all groups
@@ -73,22 +76,15 @@ type membershipSearch struct {
 
 func (d *Directory) newMembershipSearch(conn *ldap.Conn) *membershipSearch {
 	return &membershipSearch{
-		config: d.config, conn: conn, followsMemberOf: d.config.Kind == ActiveDirectory,
+		config: d.config, conn: conn, followsMemberOf: d.config.hasWindowsGroups(),
 		found: map[string]Membership{}, unexplored: map[Standing][]string{},
 	}
 }
 
 // findGroupsOf returns a person's groups by NormalDN.
 func (s *membershipSearch) findGroupsOf(entry *ldap.Entry) (_ map[string]Membership, err error) {
-	_, _, s.isWindows = splitSID(entry)
-	if s.isWindows || s.config.Kind == ActiveDirectory {
-		if s.needsType, err = s.config.hasGroupTypes(s.conn); err != nil {
-			return nil, err
-		}
-	}
-
 	err = s.addOwnGroups(entry)
-	for err == nil && s.config.Kind != "" {
+	for err == nil {
 		switch { // in this order, so that the better path to a group counts
 		case len(s.unexplored[Member]) > 0:
 			err = s.addNextLevel(Member)
@@ -107,15 +103,14 @@ func (s *membershipSearch) findGroupsOf(entry *ldap.Entry) (_ map[string]Members
 
 func (s *membershipSearch) addOwnGroups(entry *ldap.Entry) error {
 	isRead := map[string]bool{}
-	if s.config.Kind != "" || s.isWindows { // memberOf doesn't tell a list from a security group
-		err := s.visitGroups(s.config.termsForOwnGroups(entry), func(group Group) {
-			isRead[group.DN] = true
-			s.addGroup(group, Member)
-		})
-		if err != nil {
-			return err
-		}
+	err := s.visitGroups(s.config.termsForOwnGroups(entry), func(group Group) {
+		isRead[group.DN] = true
+		s.addGroup(group, Member)
+	})
+	if err != nil {
+		return err
 	}
+
 	for _, dn := range entry.GetEqualFoldAttributeValues(groupAttribute) {
 		if isRead[dn] {
 			continue
@@ -135,7 +130,7 @@ func (s *membershipSearch) addNamedGroup(dn string, standing Standing) error {
 	}
 
 	group := Group{DN: dn}
-	if s.needsType || s.followsMemberOf {
+	if s.followsMemberOf {
 		entry, err := readEntryIfShown(s.conn, dn, s.listAttributes()...)
 		if err != nil {
 			return fmt.Errorf("reading the group %s: %w", dn, err)
@@ -178,7 +173,7 @@ func (s *membershipSearch) addGroup(group Group, standing Standing) {
 	if _, isKnown := s.found[name]; isKnown || name == "" {
 		return
 	}
-	if group.IsList || s.needsType && !group.showsType {
+	if group.IsList || s.config.hasWindowsGroups() && !group.showsType {
 		standing = RestrictedOnly
 	}
 	s.found[name] = Membership{group, standing}
@@ -188,9 +183,13 @@ func (s *membershipSearch) addGroup(group Group, standing Standing) {
 }
 
 func (s *membershipSearch) visitGroups(terms []string, visit func(Group)) error {
+	if s.config.traits().hidesGroupBase {
+		return nil
+	}
+
 	base := s.config.groupSearchBase()
 	for some := range slices.Chunk(terms, termsPerFilter) {
-		filter := allOf(cmp.Or(kinds[s.config.Kind].groups, windowsGroups), anyOf(some...))
+		filter := allOf(s.config.filterForGroups(), anyOf(some...))
 		if s.scope != nil {
 			filter = allOf(s.scope.filter, filter)
 		}
@@ -204,7 +203,7 @@ func (s *membershipSearch) visitGroups(terms []string, visit func(Group)) error 
 
 // termsForGroupsWith match the groups that list an entry as a member.
 func (c Config) termsForGroupsWith(dn string) []string {
-	if c.Kind != OpenLDAP {
+	if c.hasWindowsGroups() {
 		return []string{equalityFilter("member", dn)}
 	}
 	return []string{equalityFilter("member", dn), equalityFilter("uniqueMember", dn)}
@@ -213,12 +212,13 @@ func (c Config) termsForGroupsWith(dn string) []string {
 // termsForOwnGroups match the groups that have a person directly, also as their primary group.
 func (c Config) termsForOwnGroups(entry *ldap.Entry) []string {
 	terms := c.termsForGroupsWith(entry.DN)
-	if c.Kind != OpenLDAP {
-		if sid := findPrimaryGroupSID(entry); sid != "" && c.Kind == ActiveDirectory {
-			terms = append(terms, equalityFilter("objectSid", sid))
-		}
+	if sid := findPrimaryGroupSID(entry); sid != "" && c.Kind != OpenLDAP {
+		terms = append(terms, equalityFilter("objectSid", sid))
+	}
+	if c.hasWindowsGroups() {
 		return terms
 	}
+
 	for _, uid := range entry.GetEqualFoldAttributeValues("uid") {
 		terms = append(terms, equalityFilter("memberUid", uid))
 	}
@@ -226,6 +226,17 @@ func (c Config) termsForOwnGroups(entry *ldap.Entry) []string {
 		terms = append(terms, equalityFilter("gidNumber", gid))
 	}
 	return terms
+}
+
+// termsForPrimaryMembers match the people whose primary group this is. It doesn't list them.
+func (c Config) termsForPrimaryMembers(group Group) []string {
+	switch {
+	case c.hasWindowsGroups() && group.relativeID != 0 && !c.isInOtherDomain(group.DN):
+		return []string{fmt.Sprintf("(primaryGroupID=%d)", group.relativeID)}
+	case !c.hasWindowsGroups() && group.gid != "":
+		return []string{equalityFilter("gidNumber", group.gid)}
+	}
+	return nil
 }
 
 // findPrimaryGroupSID returns the objectSid of the primary group that each user of Active Directory has. It is empty

@@ -1,6 +1,7 @@
 package directory
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 
 // A search doesn't tell hidden members from none. So "not a member" needs a proof that a member would have been found:
 // the group's list can be searched, or the directory keeps memberOf for the group, and shows the person's own.
+// Active Directory keeps memberOf for all groups of its domain, so an empty group needs no other proof there.
 
 const seeHiddenMembers = `See "A group without visible members" in rules.md`
 
@@ -19,7 +21,7 @@ const seeHiddenMembers = `See "A group without visible members" in rules.md`
 // To OpenLDAP, a forbidden comparison is neither true nor false, and neither is its negation. So it proves that of an
 // empty group too. Active Directory takes a hidden attribute for absent, so there a member has to be seen.
 func (c Config) filterForSearchableList(member string) string {
-	if c.Kind == ActiveDirectory {
+	if c.hasWindowsGroups() {
 		return allOf(windowsGroups, "(member=*)")
 	}
 
@@ -43,7 +45,7 @@ func (t *groupTrees) hasHiddenList() bool {
 			return true
 		}
 	}
-	return false
+	return t.lacksGroup
 }
 
 // listGroupsIn returns a group, and then those in it at any depth.
@@ -68,25 +70,31 @@ const (
 	shownByMemberOf
 	// seemsEmpty says that Active Directory shows no member, other than those whose primary group it is.
 	seemsEmpty
+	// shownByURLs says that the group is dynamic, and that its URLs can be tried on each person.
+	shownByURLs
 )
 
-func (t *groupTrees) findEvidence(group Group, isInner bool) (evidence, error) {
+func (t *groupTrees) findEvidence(group Group) (evidence, error) {
 	d := t.directory
 	count, err := d.countPeople(t.conn, equalityFilter(groupAttribute, group.DN), 1, groupAttribute)
+	if err != nil {
+		return noEvidence, err
+	}
 	if count > 0 {
 		return shownByMemberOf, nil
 	}
-	if err != nil || d.config.Kind != ActiveDirectory {
+
+	if !d.config.keepsMemberOf(group) {
+		urls, err := t.readMemberURLs(group)
+		if len(urls) > 0 {
+			return shownByURLs, nil
+		}
 		return noEvidence, err
 	}
 
-	// Empty inner groups are common in Active Directory, and memberOf would show a member of any group.
-	if isInner && !t.showsAnyMemberOf {
-		if t.showsAnyMemberOf, err = d.showsMemberOf(t.conn); err != nil {
-			return noEvidence, err
-		}
-	}
-	if isInner && t.showsAnyMemberOf {
+	if isShown, err := t.showsMemberships(); err != nil {
+		return noEvidence, err
+	} else if isShown {
 		return seemsEmpty, nil
 	}
 	if count, err = t.countPeopleShowing(group, 1); count == 0 {
@@ -95,50 +103,67 @@ func (t *groupTrees) findEvidence(group Group, isInner bool) (evidence, error) {
 	return seemsEmpty, nil
 }
 
+// keepsMemberOf reports whether the server is known to name a group in the memberOf of all its members.
+func (c Config) keepsMemberOf(group Group) bool {
+	return c.hasWindowsGroups() && !c.isInOtherDomain(group.DN)
+}
+
 // mayHidePerson reports whether somebody may be in a group, although the search for their groups hasn't found it. The
 // groups of mayBeEmpty are taken as they are shown.
 func (t *groupTrees) mayHidePerson(top string, p Person, mayBeEmpty []string) (bool, error) {
 	nodes := t.listGroupsIn(top)
-	if t.directory.config.Kind == ActiveDirectory && t.mayHidePrimaryGroup(nodes, p) {
+	if t.directory.config.hasWindowsGroups() && t.mayHidePrimaryGroup(nodes, p) {
 		return true, nil
 	}
 
-	for i, node := range nodes {
+	var unlisted []Group
+	for _, node := range nodes {
 		mayBeIn, err := node.list.indirect.mayInclude(t.conn, p)
 		if err == nil && !mayBeIn && !node.showsList() && !node.isOneOf(mayBeEmpty) {
-			mayBeIn, err = t.mayBeOnHiddenList(node.Group, i > 0, p.entry)
+			unlisted = append(unlisted, node.Group)
+			mayBeIn, err = t.mayBeOnHiddenList(node.Group, p)
 		}
 		if err != nil || mayBeIn {
 			return true, err
 		}
 	}
-	return false, nil
+	return t.isInTokenGroups(p, unlisted)
 }
 
-func (t *groupTrees) mayBeOnHiddenList(group Group, isInner bool, person *ldap.Entry) (bool, error) {
+func (t *groupTrees) mayBeOnHiddenList(group Group, p Person) (bool, error) {
 	c := t.directory.config
-	if person.GetEqualFoldAttributeValue(groupAttribute) != "" {
-		if isInner && c.Kind == ActiveDirectory {
-			return false, nil
-		}
-		count, err := t.countPeopleShowing(group, 1)
-		return count == 0, err
+	hasMemberOf := p.entry.GetEqualFoldAttributeValue(groupAttribute) != ""
+	if hasMemberOf && c.keepsMemberOf(group) {
+		return false, nil
 	}
-
-	found, err := t.findEvidence(group, isInner)
-	if found != shownByMemberOf || !c.needsOwnMemberOf(group) {
-		return found == noEvidence, err
-	}
-	if c.Kind == ActiveDirectory { // which shows a hidden memberOf like none
+	if !c.hasWindowsGroups() && group.gid != "" && group.gid == p.entry.GetEqualFoldAttributeValue("gidNumber") {
 		return true, nil
 	}
-	return mayMatchFilter(t.conn, person.DN, equalityFilter(groupAttribute, group.DN))
+	if c.traits().hidesGroupBase && p.hasUnreadGroup() { // which may be inside this one
+		return true, nil
+	}
+
+	switch found, err := t.findEvidence(group); {
+	case err != nil || found == noEvidence:
+		return true, err
+	case found == shownByURLs:
+		return t.mayBeInDynamicGroup(group, p)
+	case found == seemsEmpty || hasMemberOf || c.isInOtherDomain(group.DN):
+		return false, nil
+	case c.hasWindowsGroups(): // which shows a hidden memberOf like none
+		return true, nil
+	}
+	return mayMatchFilter(t.conn, p.DN, equalityFilter(groupAttribute, group.DN))
 }
 
-// needsOwnMemberOf is false where lists aren't searched at all. Otherwise, an ordinary directory would restrict each
-// person who is in no group.
-func (c Config) needsOwnMemberOf(group Group) bool {
-	return c.Kind != "" && !c.isInOtherDomain(normalDNOrEmpty(group.DN))
+// hasUnreadGroup reports whether the person is in a group of which only the name is known.
+func (p Person) hasUnreadGroup() bool {
+	for _, membership := range p.Memberships {
+		if !membership.isRead {
+			return true
+		}
+	}
+	return false
 }
 
 // mayMatchFilter is true unless OpenLDAP confirms that an entry doesn't match a filter.
@@ -165,18 +190,21 @@ func (t *groupTrees) mayHidePrimaryGroup(nodes []groupNode, p Person) bool {
 	})
 }
 
-func (c Config) hidesSID(group Group) bool { return c.Kind == ActiveDirectory && group.sid == "" }
+func (c Config) hidesSID(group Group) bool { return c.hasWindowsGroups() && group.sid == "" }
 
 // isOneOf takes each as a NormalGroup.
 func (g Group) isOneOf(groups []string) bool {
 	return g.ID != "" && slices.Contains(groups, g.ID) || slices.Contains(groups, normalDNOrEmpty(g.DN))
 }
 
-// dependsOnOneMember reports whether a group's members would count as hidden after one of them has left.
+// dependsOnOneMember reports whether a group's members would count as hidden after one of them has left. That
+// happens only where memberOf is the sole evidence, and the server may not keep it for every group.
 func (t *groupTrees) dependsOnOneMember(node groupNode) (bool, error) {
-	isProvedWhenEmpty := node.showsList() && t.directory.config.Kind == OpenLDAP
-	if isProvedWhenEmpty || node.list.size > 1 || len(node.list.innerGroups) > 0 {
+	if node.showsList() || t.directory.config.keepsMemberOf(node.Group) {
 		return false, nil
+	}
+	if urls, err := t.readMemberURLs(node.Group); err != nil || len(urls) > 0 {
+		return false, err
 	}
 
 	count, err := t.countPeopleShowing(node.Group, 2)
@@ -186,17 +214,11 @@ func (t *groupTrees) dependsOnOneMember(node groupNode) (bool, error) {
 // countPeopleShowing counts, up to a limit, the people whose own entries show that they are in a group.
 func (t *groupTrees) countPeopleShowing(group Group, limit int) (int, error) {
 	filter := equalityFilter(groupAttribute, group.DN)
-	if t.directory.config.Kind != ActiveDirectory {
+	if !t.directory.config.hasWindowsGroups() {
 		return t.directory.countPeople(t.conn, filter, limit, groupAttribute)
 	}
 
-	entry, err := readEntryIfShown(t.conn, group.DN, "objectSid")
-	if entry == nil {
-		return 0, err
-	}
-	if _, id, ok := splitSID(entry); ok && !t.directory.config.isInOtherDomain(group.DN) {
-		filter = anyOf(filter, fmt.Sprintf("(primaryGroupID=%d)", id))
-	}
+	filter = anyOf(append(t.directory.config.termsForPrimaryMembers(group), filter)...)
 	return t.directory.countPeople(t.conn, filter, limit, groupAttribute, "primaryGroupID")
 }
 
@@ -206,11 +228,12 @@ func (d *Directory) showsMemberOf(conn *ldap.Conn) (bool, error) {
 	return count > 0, err
 }
 
+const anyPerson = "(|(objectClass=person)(uid=*))"
+
 // countPeople counts, up to a limit, the people under base_dn who match a filter and show one of the attributes.
 func (d *Directory) countPeople(conn *ldap.Conn, filter string, limit int, attributes ...string) (count int, _ error) {
-	const people = "(|(objectClass=person)(uid=*))"
 	found, err := conn.Search(&ldap.SearchRequest{
-		BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, Filter: allOf(filter, people),
+		BaseDN: d.config.BaseDN, Scope: ldap.ScopeWholeSubtree, Filter: allOf(filter, anyPerson),
 		Attributes: attributes, SizeLimit: limit,
 	})
 	if err != nil && !ldap.IsErrorWithCode(err, ldap.LDAPResultSizeLimitExceeded) {
@@ -239,8 +262,17 @@ func (d *Directory) requireWorkingExclusion(conn *ldap.Conn) error {
 		filter := anyOf(equalityFilter(groupAttribute, setting.Group), "(memberOf=*)")
 		if count, err := d.countPeople(conn, filter, 1, groupAttribute); err != nil {
 			return err
-		} else if count == 0 {
-			return errBlindFilter
+		} else if count > 0 {
+			continue
+		}
+
+		// The last member of the only group takes the last memberOf along.
+		trees, err := d.readGroupTrees(conn, []string{setting.Group}, d.config.nameNobody())
+		if err != nil {
+			return err
+		}
+		if isEmpty, err := trees.isEmpty(setting.Group); !isEmpty {
+			return cmp.Or(err, errBlindFilter)
 		}
 	}
 	return nil
@@ -248,8 +280,10 @@ func (d *Directory) requireWorkingExclusion(conn *ldap.Conn) error {
 
 func (c Config) explainHiddenMembers(key, dn string) error {
 	cure := "Let bind_dn read them, and their objectClass"
-	if c.Kind == "" {
-		cure = "Set kind in [ldap]"
+	if traits := c.traits(); traits.hidesGroupBase {
+		cure = "Set group_base_dn in [ldap] to an entry that bind_dn can search"
+	} else if traits.kind == "" {
+		cure = "The server isn't recognised: set kind in [ldap]"
 	}
 	return fmt.Errorf("%s: the directory shows no members of %q, so anybody may be in it. %s. "+
 		"If it is empty, add it to the policy's groups_may_be_empty. %s", key, dn, cure, seeHiddenMembers)

@@ -58,6 +58,7 @@ func TestOpenLDAPRestrictsMembersWhomASearchMisses(t *testing.T) {
 	const (
 		ann, names, unique = "uid=ann," + rig.People, "groupOfNames\nmember: ", "groupOfUniqueNames\nuniqueMember: "
 		withURL            = "groupOfNames\nobjectClass: labeledURIObject\nmember:\nlabeledURI: "
+		dynamic            = "groupOfURLs\nmemberURL: "
 		people             = "ldap:///" + rig.People
 	)
 	var crowd strings.Builder
@@ -80,11 +81,15 @@ func TestOpenLDAPRestrictsMembersWhomASearchMisses(t *testing.T) {
 		{"url-of-all", withURL + people + "??one", MembersHidden, MembersHidden, "by a URL"},
 		{"url-of-base", withURL + people, NotMember, NotMember, "by a URL"},
 		{"broken-url", withURL + people + "??sub?(uid", MembersHidden, MembersHidden, "by a URL"},
+		{"dynamic", dynamic + people + "??sub?(uid=ann)", MembersHidden, NotMember, ""},
+		{"with-dynamic", names + "cn=dynamic," + rig.Groups, MembersHidden, NotMember, ""},
+		{"dynamic-of-groups", dynamic + "ldap:///cn=plain," + rig.Groups, MembersHidden, NotMember, ""},
 		{"home-page", withURL + "https://acme.example", NotMember, NotMember, ""},
 		{"unique", unique + ann + "#'01'B", MembersHidden, NotMember, "identifier"},
 		{"unique-group", unique + "cn=plain," + rig.Groups + "#'01'B", MembersHidden, NotMember, "identifier"},
 	}
-	slapd := rig.Slapd{Settings: "access to filter=(cn=unreadable) attrs=member by * search\n" +
+	slapd := rig.Slapd{Settings: "include /etc/ldap/schema/dyngroup.schema\n" +
+		"access to filter=(cn=unreadable) attrs=member by * search\n" +
 		"access to filter=(cn=classless) attrs=member,objectClass by * none"}
 	for _, g := range groups {
 		slapd.Entries += fmt.Sprintf("dn: cn=%s,%s\ncn: %[1]s\nobjectClass: %[3]s\n\n", g.name, rig.Groups, g.entry)

@@ -55,7 +55,7 @@ func (c Config) filtersForID(id string) (filters []string) {
 	if guid, ok := parseGUID(id); ok && c.Kind != OpenLDAP {
 		filters = append(filters, equalityFilter(guidAttribute, string(guid)))
 	}
-	if c.Kind != ActiveDirectory {
+	if !c.hasWindowsGroups() {
 		filters = append(filters, equalityFilter(uuidAttribute, id))
 	}
 	return filters

@@ -2,6 +2,7 @@ package directory
 
 import (
 	"cmp"
+	"maps"
 	"net/url"
 	"regexp"
 	"slices"
@@ -66,4 +67,41 @@ func mayURLSelect(conn *ldap.Conn, address, dn string) (bool, error) {
 		return false, nil
 	}
 	return mayMatchFilter(conn, dn, filter)
+}
+
+// readMemberURLs returns the URLs of a dynamic group of OpenLDAP. It returns none unless they alone select its members.
+func (t *groupTrees) readMemberURLs(group Group) ([]string, error) {
+	if t.directory.config.traits().kind != OpenLDAP {
+		return nil, nil
+	}
+
+	const onlyDynamic = "(&(objectClass=groupOfURLs)(!(objectClass=posixGroup))(!(objectClass=extensibleObject)))"
+	entry, err := readMatchingEntryIfShown(t.conn, group.DN, onlyDynamic, "memberURL")
+	if entry == nil {
+		return nil, err
+	}
+
+	urls := entry.GetEqualFoldAttributeValues("memberURL")
+	isRemote := func(address string) bool { return !strings.HasPrefix(strings.ToLower(address), localURLPrefix) }
+	if slices.ContainsFunc(urls, isRemote) {
+		return nil, nil
+	}
+	return urls, nil
+}
+
+// mayBeInDynamicGroup reports whether a group's URLs may select a person, or one of their groups.
+func (t *groupTrees) mayBeInDynamicGroup(group Group, p Person) (bool, error) {
+	urls, err := t.readMemberURLs(group)
+	if len(urls) == 0 {
+		return true, err
+	}
+
+	for _, dn := range append(slices.Sorted(maps.Keys(p.Memberships)), p.DN) {
+		for _, address := range urls {
+			if isSelected, err := mayURLSelect(t.conn, address, dn); err != nil || isSelected {
+				return true, err
+			}
+		}
+	}
+	return false, nil
 }

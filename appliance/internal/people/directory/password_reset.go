@@ -120,7 +120,7 @@ func (d *Directory) CheckReset(g Delegation, person Person) error {
 	entry, entryErr := ldap.ParseDN(person.DN)
 	isInGroup := func(group string) bool {
 		name, _ := NormalGroup(group) // Problems has checked it
-		return person.StandingIn(name) != NotMember
+		return d.StandingOf(person, name) != NotMember
 	}
 	switch name := normalDNOrEmpty(person.DN); {
 	case baseErr != nil || entryErr != nil || !base.AncestorOfFold(entry):
@@ -139,8 +139,18 @@ func (d *Directory) CheckReset(g Delegation, person Person) error {
 
 // checkRefusedGroups returns an error for a group that the search for a person's groups wouldn't find. It would protect nobody.
 func (d *Directory) checkRefusedGroups(conn *ldap.Conn, g Delegation) error {
+	if d.config.traits().hidesGroupBase {
+		return errHiddenGroupBase
+	}
+
 	for _, name := range g.RefusedGroups {
 		found, err := d.requireGroup(conn, name)
+		if errors.Is(err, ErrNoGroup) {
+			normal, _ := NormalGroup(name) // Problems has checked it
+			if fate, _ := d.findFate(conn, normal, g.MayBeEmpty); fate.countsAsEmpty {
+				continue
+			}
+		}
 		if err != nil {
 			return fmt.Errorf("looking for %q of refused_groups: %w", name, err)
 		}

@@ -24,7 +24,7 @@ type Person struct {
 	Created     time.Time // zero if the directory doesn't say
 	// PasswordSet changes whenever their password does. It is empty if the directory doesn't say, as OpenLDAP without ppolicy.
 	PasswordSet string
-	// Groups are those that give rights, spelled by NormalDN, and sorted. With Config.Kind, nested and primary groups are among them.
+	// Groups are those that give rights, spelled by NormalDN, and sorted. Nested and primary groups are among them.
 	Groups   []string
 	GroupDNs []string // the same groups in the same order, as the directory spells them
 	// Memberships has all their groups by NormalDN, also those that only restrict. Nil: they weren't searched for.

@@ -163,8 +163,11 @@ func TestGroupsAreTheSameWithTheMemberofOverlay(t *testing.T) {
 	server := rig.StartOpenLDAP(t, "overlay memberof")
 	testGroups(t, server)
 	p, err := openCompany(t, server, func(c *Config) { c.Kind, c.Filter = "", "(uid={name})" }).Find(t.Context(), "ben")
-	if want := []string{normalDNOrEmpty(server.DN("R&D (Berlin)"))}; err != nil || !slices.Equal(p.Groups, want) {
-		t.Errorf("without a kind: %q, %v; want only %q", p.Groups, err, want)
+	rig.Check(t, err)
+
+	want, err := openCompany(t, server).Find(t.Context(), "ben")
+	if err != nil || !slices.Equal(p.Groups, want.Groups) {
+		t.Errorf("without a kind: %q; with it: %q, %v", p.Groups, want.Groups, err)
 	}
 }
 

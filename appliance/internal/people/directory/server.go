@@ -45,7 +45,8 @@ func (d *Directory) CheckServers(ctx context.Context) []ServerStatus {
 		case found != nil && slices.ContainsFunc(found.Entries, d.config.hidesAccountState):
 			return errHiddenState
 		case found != nil && len(found.Entries) > 0:
-			if _, err := readEntry(conn, d.config.groupBase(), anyEntry, noAttributes); err != nil && d.FindsNestedGroups() {
+			_, err := readEntry(conn, d.config.groupBase(), anyEntry, noAttributes)
+			if err != nil && d.config.Kind != "" {
 				return fmt.Errorf("searching for groups under %s (group_base_dn): %w", d.config.groupBase(), err)
 			}
 			_, err = d.newMembershipSearch(conn).findGroupsOf(found.Entries[0])
@@ -144,6 +145,14 @@ func (d *Directory) connect(ctx context.Context, s server) (*ldap.Conn, net.Conn
 		_ = socket.Close()
 		_ = conn.Close()
 		return nil, nil, explainTimeout(ctx, fmt.Errorf("signing in with bind_dn and bind_password_file: %w", explainBindError(err)))
+	}
+
+	if d.config.detected.Load() == nil {
+		if err := d.detectTraits(conn); err != nil {
+			_ = socket.Close()
+			_ = conn.Close()
+			return nil, nil, explainTimeout(ctx, err)
+		}
 	}
 	return conn, socket, nil
 }

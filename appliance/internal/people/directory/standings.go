@@ -29,11 +29,17 @@ func (d *Directory) FindStandings(
 ) (map[string]Standing, error) {
 	standings := map[string]Standing{}
 	var open []GroupSetting
+	seen := sightings{}
 	for _, setting := range settings {
-		if standings[setting.Group] = p.StandingIn(setting.Group); standings[setting.Group] == NotMember {
+		membership := p.findMembership(setting.Group)
+		if standings[setting.Group] = membership.Standing; membership.Standing == NotMember {
 			open = append(open, setting)
+		} else if membership.ID != "" {
+			seen[setting.Group] = sighting{ID: membership.ID, DN: membership.DN}
 		}
 	}
+
+	d.memory.record(seen)
 	if len(open) == 0 {
 		return standings, nil
 	}
@@ -56,6 +62,57 @@ type standingSearch struct {
 }
 
 func (s standingSearch) run(conn *ldap.Conn) error {
+	if err := s.searchAsNamed(conn); err != nil {
+		return err
+	}
+
+	isTried := map[string]bool{}
+	// Settings that restrict go first, because they need more proof than others with the same group.
+	for _, setting := range slices.Concat(keepRestricting(s.settings), s.settings) {
+		if s.standings[setting.Group] != GroupMissing || setting.Use == HoldsGroups || isTried[setting.Group] {
+			continue
+		}
+		isTried[setting.Group] = true
+
+		standing, err := s.findStandingInMissingGroup(conn, setting)
+		if err != nil {
+			return err
+		}
+		s.standings[setting.Group] = standing
+	}
+	return nil
+}
+
+// findStandingInMissingGroup follows a renamed group, and takes a deleted one for empty where findFate allows that.
+func (s standingSearch) findStandingInMissingGroup(conn *ldap.Conn, setting GroupSetting) (Standing, error) {
+	searchAs := func(name string) (Standing, error) {
+		s.settings, s.standings = []GroupSetting{{Group: name, Use: setting.Use}}, map[string]Standing{}
+		err := s.searchAsNamed(conn)
+		return s.standings[name], err
+	}
+
+	fate, err := s.directory.findFate(conn, setting.Group, s.mayBeEmpty)
+	if fate.renamed.ID != "" {
+		return searchAs(fate.renamed.ID)
+	}
+	if !fate.countsAsEmpty {
+		return GroupMissing, err
+	}
+
+	// The group may only be hidden, or be recreated with a new id. Members under its last name keep its restrictions.
+	lastDN := normalDNOrEmpty(s.directory.memory.recall(setting.Group).DN)
+	if lastDN == "" {
+		return NotMember, nil
+	}
+	standing, err := searchAs(lastDN)
+	if standing == NotMember || standing == GroupMissing {
+		return NotMember, err
+	}
+	return GroupMissing, err
+}
+
+// searchAsNamed sets the standing for each setting. It is GroupMissing for any group that isn't found by its name.
+func (s standingSearch) searchAsNamed(conn *ldap.Conn) error {
 	all, restricting := listGroupsOf(s.settings), listGroupsOf(keepRestricting(s.settings))
 	explored := restricting
 	if s.person.Memberships == nil {
@@ -71,6 +128,8 @@ func (s standingSearch) run(conn *ldap.Conn) error {
 	if err != nil {
 		return err
 	}
+	s.directory.recordNames(groups)
+	trees.recordGroups(explored)
 	for name, node := range trees.nodes {
 		groups[name] = node.Group
 	}
@@ -95,32 +154,7 @@ func (s standingSearch) run(conn *ldap.Conn) error {
 			s.standings[name] = MembersHidden
 		}
 	}
-
-	if s.directory.FindsNestedGroups() || len(restricting) == 0 {
-		return nil
-	}
-	indirect, err := s.directory.findGroupsByGuessedKind(conn, s.person.entry)
-	for _, name := range restricting {
-		if _, isIn := indirect[normalDNOrEmpty(groups[name].DN)]; isIn && s.standings[name] == NotMember {
-			s.standings[name] = IndirectMember
-		}
-	}
-	return err
-}
-
-// findGroupsByGuessedKind finds a person's nested and primary groups although Config.Kind is empty. It finds none if
-// bind_dn can't see the base of that search, because such a configuration doesn't need that right otherwise.
-func (d *Directory) findGroupsByGuessedKind(conn *ldap.Conn, person *ldap.Entry) (map[string]Membership, error) {
-	search := d.newMembershipSearch(conn)
-	search.config.Kind, search.followsMemberOf = OpenLDAP, true
-	if _, _, hasSID := splitSID(person); hasSID {
-		search.config.Kind = ActiveDirectory
-	}
-
-	if base, err := readEntryIfShown(conn, search.config.groupSearchBase(), noAttributes); base == nil {
-		return nil, err
-	}
-	return search.findGroupsOf(person)
+	return nil
 }
 
 // findStanding is StandingIn for a group that was looked up. It takes the zero Group for one that is missing.
@@ -137,7 +171,7 @@ func (p Person) findStanding(name string, group Group) Standing {
 // findMemberships returns at least those of a person's groups that are in the trees.
 func (t *groupTrees) findMemberships(p Person) (map[string]Membership, error) {
 	search := t.directory.newMembershipSearch(t.conn)
-	needsMemberOf := search.config.Kind == OpenLDAP && t.hasHiddenList()
+	needsMemberOf := !search.config.hasWindowsGroups() && t.hasHiddenList()
 	if p.Memberships != nil && !needsMemberOf {
 		return p.Memberships, nil
 	}

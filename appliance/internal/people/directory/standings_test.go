@@ -45,10 +45,15 @@ func TestDirectoryTakesHiddenMembersForUnknown(t *testing.T) {
 	expectStanding(t, r.Directory, "ann", outer, Member)
 	expectStanding(t, r.Directory, "ben", outer, NotMember)
 
+	ofBystander := MembersHidden
+	if r.config.hasWindowsGroups() { // tokenGroups tells the two apart
+		ofBystander = NotMember
+	}
 	r.server.HideMembers("Inner")
 	r.server.HideMemberOf("ann")
 	for _, group := range []string{inner, outer, normalDNOrEmpty(r.server.DN("Inner"))} {
-		expectStanding(t, r.Directory, "ann", group, MembersHidden)
+		expectOwnStanding(t, r.Directory, "ann", group, MembersHidden)
+		expectStanding(t, r.Directory, "ben", group, ofBystander)
 		expectStanding(t, r.Directory, "ben", group, NotMember, inner)
 	}
 
@@ -59,13 +64,10 @@ func TestDirectoryTakesHiddenMembersForUnknown(t *testing.T) {
 	}
 }
 
-func TestDirectoryWarnsBeforeAGroupBecomesUnknown(t *testing.T) {
+func TestOpenLDAPWarnsBeforeAHiddenListBecomesUnknown(t *testing.T) {
 	t.Parallel()
-	server := rig.StartCompany(t, "ann", "ben", "cara")
-	if Kind(server.Kind) == OpenLDAP { // which depends on members only where memberOf is all that it shows
-		server = rig.StartOpenLDAP(t, "overlay memberof\naccess to attrs=member by * none")
-		server.Add("ann", "ben", "cara")
-	}
+	server := rig.StartOpenLDAP(t, "overlay memberof\naccess to attrs=member by * none")
+	server.Add("ann", "ben")
 	server.AddGroup("Few", "ann", "ben")
 	d, few := openCompany(t, server), server.ID("Few")
 	expectWarning := func(want bool, mayBeEmpty ...string) {
@@ -85,10 +87,19 @@ func TestDirectoryWarnsBeforeAGroupBecomesUnknown(t *testing.T) {
 	server.RemoveMember("Few", "ann")
 	expectStanding(t, d, "ben", few, MembersHidden)
 	expectStanding(t, d, "ben", few, NotMember, few)
+}
 
-	// memberOf also leads to somebody in a group inside a hidden list.
+func TestDirectoryFindsANestedMemberOfAHiddenList(t *testing.T) {
+	t.Parallel()
+	server := rig.StartCompany(t)
+	if Kind(server.Kind) == OpenLDAP {
+		server = rig.StartOpenLDAP(t, "overlay memberof")
+	}
+	server.Add("ann", "ben", "cara")
 	server.AddGroup("Team", "cara")
-	server.AddMember("Few", "ann", "Team")
+	server.AddGroup("Few", "ann", "Team")
+	d, few := openCompany(t, server), server.ID("Few")
+
 	server.AddGroup("Others", "ben")
 	server.HideMembers("Few")
 	expectStanding(t, d, "cara", few, RestrictedOnly)
@@ -108,8 +119,9 @@ func TestOpenLDAPProvesEachClassOfGroupReadable(t *testing.T) {
 		{"hidden-posix", posix + "\nmemberUid: ann" + hidden, MembersHidden},
 		{"unique", "groupOfUniqueNames\nuniqueMember: cn=posix," + rig.Groups, Member},
 		{"hidden-unique", "groupOfUniqueNames\nuniqueMember: " + ann + hidden, MembersHidden},
-		{"dynamic", "groupOfURLs\nmemberURL: ldap:///" + rig.People + "??sub?(uid=ann)", MembersHidden},
-		{"with-dynamic", "groupOfNames\nmember: cn=dynamic," + rig.Groups, MembersHidden},
+		{"empty-unique", "groupOfUniqueNames\nuniqueMember:", NotMember},
+		{"empty-dynamic", "groupOfURLs\nmemberURL: ldap:///" + rig.People + "??sub?(uid=nobody)", NotMember},
+		{"remote-dynamic", "groupOfURLs\nmemberURL: ldap://other.invalid/" + rig.People, MembersHidden},
 		{"with-deleted", "groupOfNames\nmember: cn=deleted," + rig.Groups, NotMember},
 	}
 	slapd := rig.Slapd{Settings: "include /etc/ldap/schema/dyngroup.schema"}
@@ -120,16 +132,15 @@ func TestOpenLDAPProvesEachClassOfGroupReadable(t *testing.T) {
 	server := rig.StartOpenLDAPWith(t, slapd)
 	server.Add("ann")
 
-	d := openCompany(t, server)
-	for _, group := range groups {
-		expectStanding(t, d, "ann", "cn="+group.name+","+rig.Groups, group.want)
-	}
-
 	withoutKind := openCompany(t, server, func(c *Config) { c.Kind, c.Filter = "", "(uid={name})" })
-	expectStanding(t, withoutKind, "ann", "cn=posix,"+rig.Groups, MembersHidden)
+	for _, d := range []*Directory{openCompany(t, server), withoutKind} {
+		for _, group := range groups {
+			expectStanding(t, d, "ann", "cn="+group.name+","+rig.Groups, group.want)
+		}
+	}
 }
 
-func TestDirectoryWithoutKindLiftsNoRestrictionOfANestedMember(t *testing.T) {
+func TestDirectoryWithoutKindFindsNestedMembers(t *testing.T) {
 	t.Parallel()
 	server := rig.StartCompany(t, "ann", "ben", "cara")
 	if Kind(server.Kind) == OpenLDAP {
@@ -140,15 +151,15 @@ func TestDirectoryWithoutKindLiftsNoRestrictionOfANestedMember(t *testing.T) {
 	outer := normalDNOrEmpty(server.AddGroup("Outer", "Inner", "ben"))
 	d := openCompany(t, server, func(c *Config) { c.Kind, c.Filter = "", "(cn={name})" })
 
-	expectOwnStanding(t, d, "ann", outer, IndirectMember)
-	expectOwnStanding(t, d, "ann", server.ID("Outer"), IndirectMember)
+	expectOwnStanding(t, d, "ann", outer, Member)
+	expectOwnStanding(t, d, "ann", server.ID("Outer"), Member)
 	expectOwnStanding(t, d, "ben", outer, Member)
 	expectOwnStanding(t, d, "cara", outer, NotMember)
 
 	ann, err := d.Find(t.Context(), "ann")
 	rig.Check(t, err)
 	got, err := d.FindStandings(t.Context(), ann, []GroupSetting{{"allowed_groups", outer, GivesRights}})
-	if err != nil || got[outer] != NotMember {
+	if err != nil || got[outer] != Member {
 		t.Errorf("a nested member's standing in a group that gives rights: %v, %v", got, err)
 	}
 }
@@ -156,12 +167,18 @@ func TestDirectoryWithoutKindLiftsNoRestrictionOfANestedMember(t *testing.T) {
 func TestOpenLDAPWithoutKindNeedsNoRightToSearchTheDomain(t *testing.T) {
 	t.Parallel()
 	hideDomain := fmt.Sprintf("access to dn.base=%q by * none", domainOfDN(rig.People))
-	server := rig.StartOpenLDAP(t, "overlay memberof\n"+hideDomain)
-	server.Add("ann", "ben")
-	group := normalDNOrEmpty(server.AddGroup("Barred", "ann"))
+	server := rig.StartOpenLDAP(t, "overlay memberof\naccess to filter=(cn=Secret) by * none\n"+hideDomain)
+	server.Add("ann", "ben", "cara", "dora")
+	server.AddGroup("Team", "cara")
+	server.AddGroup("Secret", "dora")
+	group := normalDNOrEmpty(server.AddGroup("Barred", "ann", "Team", "Secret"))
 	d := openCompany(t, server, func(c *Config) { c.Kind, c.Filter = "", "(cn={name})" })
 
+	expectOwnStanding(t, d, "ann", group, Member)
 	expectOwnStanding(t, d, "ben", group, NotMember)
+	expectOwnStanding(t, d, "cara", group, RestrictedOnly)
+	expectOwnStanding(t, d, "dora", group, MembersHidden)
+	expectReport(t, d, group, "Set group_base_dn")
 }
 
 // The groups change between the questions, so a kept list of members must never decide.

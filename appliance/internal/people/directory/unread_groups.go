@@ -12,14 +12,6 @@ import (
 // A person's memberOf can name groups that the search of their domain doesn't return: those of another domain, and those that bind_dn
 // may not read. In Active Directory, any of them may be a distribution list.
 
-// hasGroupTypes reports whether a group has to show its groupType before it gives rights.
-func (c Config) hasGroupTypes(conn *ldap.Conn) (bool, error) {
-	if c.Kind != "" {
-		return c.Kind == ActiveDirectory, nil
-	}
-	return speaksActiveDirectory(conn)
-}
-
 // readGroupOrName returns a group with only its name if the server doesn't show it. A global catalogue shows those of other domains.
 func readGroupOrName(conn *ldap.Conn, dn string) (Group, error) {
 	entry, err := readEntryIfShown(conn, dn, groupAttributes...)
@@ -35,7 +27,7 @@ func readGroupOrName(conn *ldap.Conn, dn string) (Group, error) {
 // isInOtherDomain is false for an id, and for a name without dc= parts.
 func (c Config) isInOtherDomain(group string) bool {
 	domain := domainOfDN(group)
-	return c.Kind != OpenLDAP && domain != group && domain != c.groupSearchBase()
+	return c.hasWindowsGroups() && domain != group && domain != c.groupSearchBase()
 }
 
 // adviseOnUnreadGroup says how the members of a group without a readable groupType get their rights.

@@ -77,9 +77,6 @@ func TestOnlyGroupsThatShowTheirTypeGiveRights(t *testing.T) {
 		ann, err := d.Find(t.Context(), "ann")
 		rig.Check(t, err)
 		for _, group := range forestGroups {
-			if kind == "" && group.member != "" {
-				continue
-			}
 			if got := ann.StandingIn(group.dn); got != group.want {
 				t.Errorf("kind %q, %s: the standing is %v, want %v", kind, group.dn, got, group.want)
 			}
