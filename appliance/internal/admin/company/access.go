@@ -72,7 +72,7 @@ func (c *Company) checkGroupsCanBeRead(report config.Report) {
 		for _, in := range c.instances {
 			isAboutGroups := func(fact access.MissingFact) bool { return !fact.IsAddress }
 			if slices.ContainsFunc(in.listMissingFacts(rule), isAboutGroups) {
-				report.Item("rules", i).Addf("names groups, so %s needs [ldap] with the key kind", in)
+				report.Item("rules", i).Addf("names groups, so %s needs [ldap]", in)
 			}
 		}
 	}
@@ -139,6 +139,8 @@ func (r *run) resolveGroups(ctx context.Context) (map[string]string, error) {
 	for _, name := range sortedKeys(r.settings.Groups) {
 		text := r.settings.Groups[name]
 		group, former := groups[text], groups[present[name]]
+		normal, _ := directory.NormalGroup(text) // decodeAccess has checked it
+		isKnown := present[name] != "" && (!directory.IsGroupID(text) || normal == present[name])
 		switch {
 		case groups == nil && directory.IsGroupID(text):
 			group.ID = text
@@ -151,6 +153,13 @@ func (r *run) resolveGroups(ctx context.Context) (map[string]string, error) {
 			r.Say("warning: the directory has no %s, so %s stays the group that is now %s. Correct the file",
 				term.Quote(text), name, term.Quote(former.DN))
 			group = former
+		case group.ID == "" && isKnown && slices.Contains(r.policy.GroupsMayBeEmpty, name):
+			r.Say("warning: the directory has no %s, so %s counts as empty. Remove it from the file",
+				term.Quote(text), name)
+			group.ID = present[name]
+		case group.ID == "" && isKnown:
+			report.Addf("groups: %s: the directory has no group %s. If it was deleted, remove it from the file, "+
+				"or add %[1]s to groups_may_be_empty", name, term.Quote(text))
 		case group.ID == "":
 			report.Addf("groups: %s: the directory has no group %s", name, term.Quote(text))
 		}

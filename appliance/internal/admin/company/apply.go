@@ -77,6 +77,9 @@ func (a *Apply) findChanges(ctx context.Context) (*Result, error) {
 	if err := r.chooseTokenKeys(ctx); err != nil {
 		return nil, err
 	}
+	if err := r.nameGroupsByID(ctx); err != nil {
+		return nil, err
+	}
 	for _, in := range r.instances {
 		a.addServerChanges(in, result)
 	}

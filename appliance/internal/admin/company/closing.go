@@ -33,7 +33,7 @@ func (a *Apply) planClosings(result *Result) {
 		if in.state.Config == "" || in.state.isPaused() {
 			continue
 		}
-		present, err := in.readPresentSettings()
+		present, err := in.readComparableSettings()
 		if err != nil { // nobody knows what it runs with
 			step := interim{stops: true, paused: in.listApplications()}
 			a.addClosing(closing{instance: in, interim: step, keepsConfig: true}, result)
@@ -166,13 +166,13 @@ func (a *Apply) pauseSynchronisation(waitsForApproval bool, result *Result) {
 
 // selectsOtherPeople reports whether the new settings of a synchronisation may find other people.
 func (in *instance) selectsOtherPeople() bool {
-	present, _ := in.readPresentSettings() // a configuration that can't be read finds nobody
+	present, _ := in.readComparableSettings() // a configuration that can't be read finds nobody
 	return narrowSettings(pickKeys(present, "group", "ldap"), pickKeys(in.settings, "group", "ldap")) == nil
 }
 
 // mayOpen reports whether the new settings of a portal or a RADIUS server may admit more people.
 func (in *instance) mayOpen() bool {
-	present, _ := in.readPresentSettings() // a configuration that can't be read admits nobody
+	present, _ := in.readComparableSettings() // a configuration that can't be read admits nobody
 	wanted := withShortPaths(in.settings, in.state.Folder)
 	return mayAdmitMore(wanted, present)
 }

@@ -71,8 +71,8 @@ func TestMistakeInTheFileNamesItsLine(t *testing.T) {
 		{days, rules + "denny = true", "line 12: rules, number 2: denny: no such key; did you mean deny?"},
 		{days, rules + "groups = ['Admins']", `line 12: rules, number 2: groups: "Admins" must be`},
 		{
-			"[ldap]\nkind", "[groups]\nA = 'cn=a'\n" + rules + "groups = ['A']\n[ldap]\n# kind",
-			"line 20: rules, number 2: names groups, so radius on",
+			"[radius]", "[groups]\nA = 'cn=a'\n" + rules + "groups = ['A']\n[radius]\nldap = ''",
+			"rules, number 2: names groups, so radius on",
 		},
 		{
 			days, rules + "applications = ['wikki']",

@@ -16,7 +16,7 @@ func (c *Company) addDerivedSettings(p *part, settings table) {
 	}
 
 	hasWaiver := tableAt(c.document.Values, "policy")["enrol_until"] != nil
-	if (p == portalPart || p == radiusPart) && hasWaiver && stringAt(tableAt(settings, "ldap"), "kind") != "" {
+	if (p == portalPart || p == radiusPart) && hasWaiver && tableAt(settings, "ldap") != nil {
 		setDefault(settings, "enrol_group", c.findSynchronisedGroup())
 	}
 }

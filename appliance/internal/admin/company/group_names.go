@@ -9,24 +9,30 @@ import (
 	"strongroom.internal/appliance/internal/people/directory"
 )
 
-// groupKeys are the settings of connectors that name a group, or a list of groups.
-var groupKeys = []string{
-	"allowed_groups", "dn", "enrol_group", "group", "groups_under", "refused_groups", "restricting_groups",
-	"staff_group", "under",
-}
+var (
+	// groupIDKeys are the settings of connectors that take a group's id, or a list of ids.
+	groupIDKeys = []string{"allowed_groups", "dn", "enrol_group", "group", "refused_groups", "staff_group"}
+	// groupKeys also has those that take only distinguished names.
+	groupKeys = append([]string{"groups_under", "restricting_groups", "under"}, groupIDKeys...)
+)
 
 // replaceGroups calls a function for each group that a table names at any depth, and stores its result. The report is
 // that of the group's setting.
 func replaceGroups(t table, report config.Report, replace func(report config.Report, group string) string) {
+	replaceGroupsAt(groupKeys, t, report, replace)
+}
+
+// replaceGroupsAt is replaceGroups for some of groupKeys.
+func replaceGroupsAt(keys []string, t table, report config.Report, replace func(config.Report, string) string) {
 	for _, key := range sortedKeys(t) {
 		if key == "providers" { // which choose their own keys
 			continue
 		}
-		replaceGroups(tableAt(t, key), report.Table(key), replace)
+		replaceGroupsAt(keys, tableAt(t, key), report.Table(key), replace)
 		for i, item := range listAt[table](t, key) {
-			replaceGroups(item, report.Item(key, i), replace)
+			replaceGroupsAt(keys, item, report.Item(key, i), replace)
 		}
-		if !slices.Contains(groupKeys, key) {
+		if !slices.Contains(keys, key) {
 			continue
 		}
 

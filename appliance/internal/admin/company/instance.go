@@ -17,6 +17,8 @@ type instance struct {
 	attachments attachments
 	// sharedNames has the name in the company's file for each secret of [ldap] and [smtp], by this connector's copy.
 	sharedNames map[string]string
+	// groupIDs has the ids that settings has instead of distinguished names of [groups], by those names.
+	groupIDs map[string]string
 
 	state       serverState
 	secrets     map[string]string // that it gets in this run, by their files

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"strongroom.internal/api/client"
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/connect"
+	"strongroom.internal/appliance/internal/people/directory"
 )
 
 // try has the connector read its configuration, and ask the directory and the mail server.
@@ -65,8 +67,7 @@ func (x *installation) withTrialConfig(settings table, use func(path string) err
 	for _, s := range listPaths(settings) {
 		switch {
 		case slices.ContainsFunc(x.keys, func(key partKey) bool { return key.setting == s.place }):
-			s.set(s.key)
-			err = scratch.ensureKey(client.Folder(scratch.pathOf(s.key)), x.Name, x.request.Authority)
+			err = x.makeTrialKey(scratch, s)
 		case s.isSecret() && (x.request.Secrets[s.value] != "" || !x.folder.hasSecret(s.value)):
 			err = x.writeNewSecret(scratch, s)
 		case !s.isAttachment() || !scratch.has(s.value):
@@ -80,6 +81,22 @@ func (x *installation) withTrialConfig(settings table, use func(path string) err
 		return err
 	}
 	return use(scratch.pathOf(x.configFile()))
+}
+
+// makeTrialKey points a setting to a throwaway key. The trial reads what the real connector remembers of groups, so
+// that both judge renamed and deleted ones alike.
+func (x *installation) makeTrialKey(scratch *folder, s setting) error {
+	own, trial := x.folder.pathOf(s.value), scratch.pathOf(s.key)
+	s.set(s.key)
+
+	if err := scratch.ensureKey(client.Folder(trial), x.Name, x.request.Authority); err != nil {
+		return err
+	}
+	remembered := filepath.Join(own, directory.GroupsFile)
+	if !x.folder.has(remembered) {
+		return nil
+	}
+	return os.Symlink(remembered, filepath.Join(trial, directory.GroupsFile))
 }
 
 // checkSecretsAreOwn refuses a secret with an absolute path that the connector's user can't read. A trial runs as root,
