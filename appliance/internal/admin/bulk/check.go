@@ -61,14 +61,29 @@ func (im *Import) Check(ctx context.Context, rows []*Row, policy *wire.Policy) e
 }
 
 func (r *Row) checkPhones(a *wire.Account, policy *wire.Policy, hasStepUp bool) {
-	switch a.Protection.Mode {
-	case wire.ProtectionTwoStep:
+	switch mode := a.Protection.Mode; {
+	case mode == wire.ProtectionTwoStep:
 		r.settle(Before, "")
-	case wire.ProtectionTwoFactor, wire.ProtectionPending:
+	case mode == wire.ProtectionTwoFactor, mode == wire.ProtectionPending:
 		r.settle(Refused, "its account has two-factor protection, which two-step verification can't replace")
+	case slices.ContainsFunc(a.Credentials, isStrongerThanPhone):
+		r.settle(Refused, "its account has an authenticator, a passkey, a trusted device or backup codes, which "+
+			"two-step verification would turn off. Give --skip-bad to keep them, or remove them first")
 	default:
 		r.checkEnrolment(hasOrJustLostFactor(a) && !hasStepUp, policy)
 	}
+}
+
+// isStrongerThanPhone reports whether a credential is a factor that two-step verification would turn off. A suspended
+// one counts, because it can be resumed.
+func isStrongerThanPhone(c wire.Credential) bool {
+	switch c.Kind {
+	case wire.KindAuthenticator, wire.KindDevice, wire.KindPasskey:
+		return !c.Unused && c.State != "lost" && c.State != "erased"
+	case wire.KindBackupCodes:
+		return c.CodesLeft != nil && *c.CodesLeft > 0
+	}
+	return false
 }
 
 func (im *Import) checkTokens(a *wire.Account, rows []*Row, policy *wire.Policy) {
@@ -116,6 +131,9 @@ func (im *Import) checkTokens(a *wire.Account, rows []*Row, policy *wire.Policy)
 			continue
 		}
 		count, chance, hasFactor = count+1, chance+own, true
+		if a.Protection.Mode == wire.ProtectionTwoStep {
+			r.Notes = append(r.Notes, "its codes are rejected for as long as its account has two-step verification")
+		}
 		if policy == nil && count > account.DefaultCredentials {
 			r.Notes = append(r.Notes, fmt.Sprintf("it needs max_credentials above %d in the policy, which was not checked", account.DefaultCredentials))
 		}

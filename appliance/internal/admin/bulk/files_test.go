@@ -109,6 +109,8 @@ func TestPlanNamesWhatIsWrongWithAnAccount(t *testing.T) {
 
 func TestCheckAppliesTheRuleOfEnrolment(t *testing.T) {
 	token := &wire.Account{Credentials: []wire.Credential{newAuthenticator("c", otp.Params{Mode: otp.HOTP, Digits: 6}, noon)}}
+	with := func(c wire.Credential) *wire.Account { return &wire.Account{Credentials: []wire.Credential{c}} }
+	phone, open := with(wire.Credential{Kind: wire.KindPhone, State: "active"}), &wire.Policy{OpenEnrolment: true}
 	for _, c := range []struct {
 		account *wire.Account
 		policy  *wire.Policy
@@ -116,9 +118,16 @@ func TestCheckAppliesTheRuleOfEnrolment(t *testing.T) {
 		notes   int
 	}{
 		{&wire.Account{}, &wire.Policy{}, "", 0},
-		{token, &wire.Policy{}, Refused, 0},
-		{token, &wire.Policy{OpenEnrolment: true}, "", 0},
-		{token, nil, "", 1},
+		{phone, &wire.Policy{}, Refused, 0},
+		{phone, open, "", 0},
+		{phone, nil, "", 1},
+		{token, open, Refused, 0},
+		{token, nil, Refused, 0},
+		{with(wire.Credential{Kind: wire.KindPasskey, State: "suspended"}), open, Refused, 0},
+		{with(wire.Credential{Kind: wire.KindDevice, State: "active"}), open, Refused, 0},
+		{with(wire.Credential{Kind: wire.KindBackupCodes, CodesLeft: new(3)}), open, Refused, 0},
+		{with(wire.Credential{Kind: wire.KindDevice, State: "lost"}), open, "", 0},
+		{with(wire.Credential{Kind: wire.KindAuthenticator, Unused: true}), open, "", 0},
 		{&wire.Account{Protection: wire.Protection{Mode: wire.ProtectionTwoFactor}}, &wire.Policy{OpenEnrolment: true}, Refused, 0},
 	} {
 		r := &Row{}
