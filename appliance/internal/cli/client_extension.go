@@ -13,6 +13,7 @@ import (
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/base/textfile"
+	"strongroom.internal/appliance/internal/connect"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
 )
@@ -23,6 +24,7 @@ type extendCommand struct {
 	reopen                bool
 	isDue                 func(wire.Client) bool // which clients the flag all selects
 	all                   bool
+	untilSuspended        bool
 	file                  string
 	lifetime, keyLifetime time.Duration
 }
@@ -40,12 +42,15 @@ If a key may have been stolen, admit the client with a new key instead.`,
 }
 
 func newClientExtendCommand(o *connection) *cobra.Command {
-	e := &extendCommand{connection: o, isDue: func(c wire.Client) bool { return time.Until(c.RenewUntil) < 30*24*time.Hour }}
+	e := &extendCommand{connection: o, isDue: func(c wire.Client) bool {
+		return time.Until(c.RenewUntil) < connect.AdmissionNotice
+	}}
 	return e.addExtendFlags(&cobra.Command{
 		Use: "extend [CLIENT...]", Short: "Propose to extend the admissions of clients",
 		Long: `The clients keep their keys, and expired ones work again. Suspended clients stay suspended. One proposal takes up to 100
 clients.`,
 		Example: `  strongroom client extend --ending
+  strongroom client extend spiffe://strongroom.example/tenant/acme/frontend/web-1 --until-suspended
   strongroom client extend spiffe://strongroom.example/auditor/jo --key-lifetime 100d`,
 	}, "ending", "All clients in use and not suspended whose admission has ended, or ends within 30 days")
 }
@@ -56,11 +61,12 @@ func (e *extendCommand) addExtendFlags(c *cobra.Command, all, which string) *cob
 	f.StringVar(&e.file, "file", "", "File with the SPIFFE ID of a client on each line; # begins a comment")
 	f.Var(newDurationFlag(&e.lifetime, 0), "lifetime", "How long from now the clients may renew their keys (default 8760h)")
 	f.Var(newDurationFlag(&e.keyLifetime, 0), "key-lifetime", "How long each key lasts, 2d to 366d (default: as before)")
+	addUntilSuspendedFlag(c, &e.untilSuspended)
 	c.PreRunE = func(c *cobra.Command, args []string) error {
 		if len(args) == 0 && e.file == "" && !e.all {
 			return usageError(c, fmt.Errorf("name the clients, or give --file or --%s", all))
 		}
-		return nil
+		return checkAdmissionFlags(c, e.untilSuspended)
 	}
 	c.RunE = e.runRequest(e.proposeExtension)
 	return c
@@ -79,12 +85,16 @@ func (e *extendCommand) proposeExtension(q request) (any, error) {
 		e.Say("no client needs it, so nothing was proposed")
 		return alreadyPrinted{}, nil
 	}
-	r := &wire.Extension{LifetimeSeconds: int64(e.lifetime / time.Second), KeyLifetimeSeconds: int64(e.keyLifetime / time.Second)}
+	r := &wire.Extension{
+		LifetimeSeconds: int64(e.lifetime / time.Second), KeyLifetimeSeconds: int64(e.keyLifetime / time.Second),
+		UntilSuspended: e.untilSuspended,
+	}
 	e.expectedLines = []string{machine.KeyLifeLine(account.Time(r.KeyLifetimeSeconds * 1000))}
 	for _, c := range clients {
 		r.Clients, e.expectedLines = append(r.Clients, c.Identity), append(e.expectedLines, "client: "+strconv.QuoteToASCII(c.Identity))
 	}
-	if e.reopen && len(clients) == 1 && e.lifetime == 0 && e.keyLifetime == 0 && time.Now().Before(clients[0].RenewUntil) {
+	keepsLifetimes := e.lifetime == 0 && e.keyLifetime == 0 && !e.untilSuspended
+	if e.reopen && len(clients) == 1 && keepsLifetimes && time.Now().Before(clients[0].RenewUntil) {
 		return q.Suspend(q.ctx, wire.Suspension{Client: r.Clients[0], Reopen: true}) // this works at every feature level
 	}
 	return q.Suspend(q.ctx, wire.Suspension{Extend: r, Reopen: e.reopen})

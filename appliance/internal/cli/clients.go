@@ -108,8 +108,9 @@ func newClientAdmitCommand(o *connection) *cobra.Command {
 		Long: `With --public-key, lets in the key that strongroom client key has made on the client's machine. With --out, makes a key
 on this machine, and writes cert.pem, authority.pem and key.pem, which only its owner can read, to a folder.
 
-A key expires after seven days, or after --key-lifetime: have the client run strongroom client renew every day.`,
-		Example: `  strongroom client admit --role frontend --tenant acme --name web-1 --public-key web-1.pub
+A key expires after seven days, or after --key-lifetime: have the client run strongroom client renew every day.
+The admission expires after a year, or after --lifetime. For a service that should keep running, give --until-suspended.`,
+		Example: `  strongroom client admit --role frontend --tenant acme --name web-1 --public-key web-1.pub --until-suspended
   strongroom client admit --role auditor --name jo --lifetime 720h --out jo
   strongroom client admit --role auditor --name quarterly --key-lifetime 100d --public-key quarterly.pub`,
 		PreRunE: func(c *cobra.Command, _ []string) error {
@@ -127,7 +128,7 @@ A key expires after seven days, or after --key-lifetime: have the client run str
 			if (out == "") == (public == "") {
 				return usageError(c, errors.New("give either --public-key or --out"))
 			}
-			return nil
+			return checkAdmissionFlags(c, r.UntilSuspended)
 		},
 		RunE: o.runRequest(func(q request) (_ any, err error) {
 			if r.Tenant != "" {
@@ -149,6 +150,9 @@ A key expires after seven days, or after --key-lifetime: have the client run str
 				return nil, err
 			}
 			r.LifetimeSeconds, r.KeyLifetimeSeconds = int64(lifetime/time.Second), int64(keyLifetime/time.Second)
+			if r.UntilSuspended {
+				r.LifetimeSeconds = 0
+			}
 			cluster, err := q.GetCluster(q.ctx)
 			if err != nil {
 				return nil, err
@@ -172,18 +176,32 @@ A key expires after seven days, or after --key-lifetime: have the client run str
 			return p, client.Folder(out).Finish(identity, authority)
 		}),
 	}
-	addFieldFlags(c, &r, "lifetime_seconds", "key_lifetime_seconds")
+	addFieldFlags(c, &r, "lifetime_seconds", "key_lifetime_seconds", "until_suspended")
 	o.addNewTenantFlag(c)
 	c.Flags().StringVar(&out, "out", "", "Folder for a new key and the certificates")
 	c.Flags().StringVar(&public, "public-key", "", "File with the client's public key (PKIX, PEM or DER)")
 	c.Flags().Var(newDurationFlag(&lifetime, 365*24*time.Hour), "lifetime", "How long the client may renew its key")
 	c.Flags().Var(newDurationFlag(&keyLifetime, 0), "key-lifetime", "How long each key lasts, 2d to 366d (default 7d)")
+	addUntilSuspendedFlag(c, &r.UntilSuspended)
 	for _, name := range []string{"role", "name"} {
 		_ = c.MarkFlagRequired(name)
 	}
 	_ = c.MarkFlagDirname("out")
 	_ = c.MarkFlagFilename("public-key", "pub", "pem")
 	return c
+}
+
+// addUntilSuspendedFlag adds the alternative to a command's --lifetime.
+func addUntilSuspendedFlag(c *cobra.Command, value *bool) {
+	c.Flags().BoolVar(value, "until-suspended", false, "Admit with no end date; the key still has to be renewed")
+}
+
+// checkAdmissionFlags refuses an admission that both has an end date and has none.
+func checkAdmissionFlags(c *cobra.Command, untilSuspended bool) error {
+	if untilSuspended && c.Flags().Changed("lifetime") {
+		return usageError(c, errors.New("give either --lifetime or --until-suspended"))
+	}
+	return nil
 }
 
 func newClientKeyCommand(t *connection) *cobra.Command {

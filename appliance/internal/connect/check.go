@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/base/term"
 	"strongroom.internal/appliance/internal/people/access"
@@ -194,6 +195,7 @@ func (s *service) listUnchecked(ctx context.Context) []string {
 		s.log.Warn("the connector won't work until the cluster answers and accepts its key", "error", term.Explain(err))
 		return append([]string{theCluster}, s.uncheckedPeers...)
 	}
+	s.warnOfAdmissionEnd(ctx, client.Folder(s.config.Credentials))
 	return s.uncheckedPeers
 }
 

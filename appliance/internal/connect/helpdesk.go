@@ -91,7 +91,10 @@ func openHelpdesk(s *service, path string) (func(context.Context) error, error) 
 	s.addHealthCheck("verifier", verifier.CanVerify)
 	s.useDirectory(c.Directory, c.StripDomains...)
 	s.watchGroups("staff_group", directory.GivesRights, c.StaffGroup)
-	s.requiredProbe = func(ctx context.Context) error { return tryDesk(ctx, c) }
+	s.requiredProbe = func(ctx context.Context) error {
+		s.warnOfAdmissionEnd(ctx, verifierKey)
+		return tryDesk(ctx, c)
+	}
 	if c.Mail != nil {
 		s.onClose(c.Mail.Close)
 		s.uncheckedPeers = append(s.uncheckedPeers, "the mail server")

@@ -2,6 +2,7 @@ package connect
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -15,7 +16,8 @@ import (
 // answer while it gets none.
 func (s *service) newExpiryCollector() prometheus.Collector {
 	key := prometheus.NewDesc("strongroom_connector_key_expiry_timestamp_seconds", "When the key expires.", nil, s.labels)
-	admission := prometheus.NewDesc("strongroom_connector_admission_expiry_timestamp_seconds", "When the admission expires.", nil, s.labels)
+	admission := prometheus.NewDesc("strongroom_connector_admission_expiry_timestamp_seconds",
+		"When the admission expires; +Inf if it has no end date.", nil, s.labels)
 	var mu sync.Mutex
 	var askedAt time.Time
 	var known *wire.Client
@@ -32,7 +34,14 @@ func (s *service) newExpiryCollector() prometheus.Collector {
 		}
 		if known != nil {
 			ch <- prometheus.MustNewConstMetric(key, prometheus.GaugeValue, float64(known.EndsAt.Unix()))
-			ch <- prometheus.MustNewConstMetric(admission, prometheus.GaugeValue, float64(known.RenewUntil.Unix()))
+			ch <- prometheus.MustNewConstMetric(admission, prometheus.GaugeValue, admissionExpirySeconds(known))
 		}
 	})
+}
+
+func admissionExpirySeconds(c *wire.Client) float64 {
+	if c.UntilSuspended {
+		return math.Inf(1)
+	}
+	return float64(c.RenewUntil.Unix())
 }

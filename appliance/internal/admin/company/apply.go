@@ -48,6 +48,9 @@ func (a *Apply) Run(ctx context.Context) (_ *Result, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w\nNothing was changed", err)
 	}
+	a.run.warnOfAdmissionEnds()
+	dated := a.run.planExtension(result)
+
 	if a.Show(slices.Concat(result.Changes, result.Access)); a.IsDryRun || len(result.Changes) == 0 {
 		return result, nil
 	}
@@ -59,6 +62,7 @@ func (a *Apply) Run(ctx context.Context) (_ *Result, err error) {
 	if err := a.makeChanges(ctx, result); err != nil {
 		return nil, fmt.Errorf("%w\nThe next apply does the rest", err)
 	}
+	a.run.proposeExtension(ctx, dated, result)
 	return result, nil
 }
 

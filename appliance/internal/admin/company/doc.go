@@ -19,6 +19,7 @@
 //	instance.go   what one connector on one server has to change; secrets.go says where its secrets come from
 //	tokenkeys.go  where the portals have their keys for ID tokens
 //	plan.go       what the cluster has to change, with webhook.go and doors.go; proposal.go finds or opens the proposal
+//	admissions.go warns of the end dates of admissions, and proposes to remove them
 //	closing.go    what must close before the proposal: policy_change.go says where, and interim.go how
 //	leftovers.go  connectors that have left the file; suspects.go finds servers that must get no secret
 //	survey.go     who gains and who loses access

@@ -37,8 +37,11 @@ func TestApplyAdmitsOnlyWhomTheOldOrTheNewFileAdmits(t *testing.T) {
 		pairs = 200
 	}
 
-	for range pairs {
+	for pair := range pairs {
 		h.next, h.isInOffice = h.drawFile(), h.random.IntN(3) == 0
+		if pair%4 == 3 {
+			h.limitAdmission(portalPart, 20)
+		}
 		h.applyWithStops(h.next)
 		if h.random.IntN(5) == 0 && h.isProposalOpen() { // it was a mistake
 			h.old, h.next = h.next, h.old
@@ -50,6 +53,7 @@ func TestApplyAdmitsOnlyWhomTheOldOrTheNewFileAdmits(t *testing.T) {
 			h.applyWithStops(h.next)
 		}
 		h.checkFileHolds()
+		h.requireEndDates()
 		h.old = h.next
 	}
 	t.Logf("%d pairs, checked at %d moments", pairs, h.checks)

@@ -46,7 +46,7 @@ const maxRequestBytes = 64 << 10
 
 // checkSize refuses a plan that the cluster would refuse only after apply has closed applications.
 func (p *plan) checkSize(tenant string) error {
-	body, err := wire.Marshal(wire.ClientRequest{Tenant: tenant, Setup: &p.change})
+	body, err := wire.Marshal(wire.ClientRequest{Tenant: tenant, Setup: &p.change, UntilSuspended: true})
 	if err == nil && len(body) > maxRequestBytes {
 		err = term.WithExit(term.ExitConfig, fmt.Errorf("nothing was changed, because the proposal would have %d bytes, "+
 			"and the limit is %d. Shorten the rules' lists of networks, or enrol_accounts", len(body), maxRequestBytes))

@@ -11,7 +11,7 @@ import (
 	"strongroom.internal/appliance/internal/base/term"
 )
 
-// propose returns nil if the cluster has everything. It opens a proposal only if no open one says the same.
+// propose returns nil if the cluster has everything.
 func (r *run) propose(ctx context.Context) (*wire.Proposal, error) {
 	if err := r.readClients(ctx); err != nil { // a connector may have renewed its key meanwhile
 		return nil, err
@@ -20,13 +20,25 @@ func (r *run) propose(ctx context.Context) (*wire.Proposal, error) {
 	if err != nil || p.isEmpty() {
 		return nil, err
 	}
+
+	request := wire.ClientRequest{Tenant: r.settings.Tenant, Setup: &p.change}
+	request.UntilSuspended = r.canAdmitUntilSuspended()
+	return r.findOrOpenProposal(ctx, p.matches, func() (*wire.Proposal, error) {
+		return r.Cluster.AdmitClient(ctx, request)
+	})
+}
+
+// findOrOpenProposal has the operator sign a proposal that matches. It calls openNew only if no such proposal is open.
+func (r *run) findOrOpenProposal(
+	ctx context.Context, matches func(*wire.Proposal) bool, openNew func() (*wire.Proposal, error),
+) (*wire.Proposal, error) {
 	all, err := r.Cluster.GetProposals(ctx)
 	if err != nil {
 		return nil, err
 	}
 	operator := operatorName(r.cluster, r.PublicKey)
 	for _, open := range all.Proposals {
-		if !isOpen(&open) || !p.matches(&open) || slices.Contains(open.RejectedBy, operator) {
+		if !isOpen(&open) || !matches(&open) || slices.Contains(open.RejectedBy, operator) {
 			continue
 		}
 		r.Say("the proposal %s is open already", open.ID)
@@ -36,11 +48,11 @@ func (r *run) propose(ctx context.Context) (*wire.Proposal, error) {
 		return r.Sign(&open)
 	}
 
-	proposal, err := r.Cluster.AdmitClient(ctx, wire.ClientRequest{Tenant: r.settings.Tenant, Setup: &p.change})
+	proposal, err := openNew()
 	if err != nil || !isOpen(proposal) {
 		return proposal, err
 	}
-	if !p.matches(proposal) { // with --yes, nobody reads it
+	if !matches(proposal) { // with --yes, nobody reads it
 		return nil, fmt.Errorf("the proposal %s isn't what was asked for. Don't sign it. "+
 			"If nobody has changed the tenant meanwhile, investigate the node that answers:\n%s", proposal.ID, proposal.Text)
 	}

@@ -46,7 +46,9 @@ type Result struct {
 	WaivedLogins []string `json:"waived_logins,omitzero"`
 	// Proposal is nil if the cluster has everything already.
 	Proposal *wire.Proposal `json:"proposal,omitzero"`
-	Next     []string       `json:"next"`
+	// Extension is the proposal that removes the end dates of admissions, if apply has made or found one.
+	Extension *wire.Proposal `json:"extension,omitzero"`
+	Next      []string       `json:"next"`
 }
 
 func (r *Result) addChange(format string, args ...any) {

@@ -86,7 +86,8 @@ export const clients = () => ({
       Client: (c) => h("a", { href: `#log?${new URLSearchParams({ actor: c.identity })}` }, withoutDomain(c.identity)),
       State: (c) => state(c, troubles),
       "Key expires (UTC)": (c) => [distance(c.ends_at), quiet(moment(c.ends_at))],
-      "Admission ends (UTC)": (c) => [distance(c.renew_until), quiet(moment(c.renew_until))],
+      "Admission ends (UTC)": (c) =>
+        c.until_suspended ? "no end date" : [distance(c.renew_until), quiet(moment(c.renew_until))],
       "SHA-256 of the key": (c) => code(`${c.key.slice(0, 16)}…`),
     }));
   },
