@@ -68,7 +68,7 @@ func TestFirstStepsLeadToAnAcceptedCode(t *testing.T) {
 	run(strings.ReplaceAll(codeblock.Text(t, "block:operator-connect"), "CLUSTER", code))
 	run(codeblock.Text(t, "block:client-key", "block:client-admit"))
 	write("web-1.toml", codeblock.Text(t, "block:client-settings"))
-	run(codeblock.Text(t, "block:client-renew"))
+	codeblock.CheckOutput(t, "block:client-renew-output", run(codeblock.Text(t, "block:client-renew")))
 	run(codeblock.Text(t, "block:client-extend"))
 	run(codeblock.Text(t, "block:policy-set", "block:policy-get"))
 	said := run(codeblock.Text(t, "block:authenticator-allow", "block:authenticator-add", "block:authenticator-verify"))

@@ -27,7 +27,8 @@ func importTokens(r *reader) {
 	r.write("key", pskcKey+"\n")
 	r.write("owners.csv", "serial,account\n987654321,ben\n")
 	r.tenant.Named("ben")
-	r.follow("block:import-tokens", "1 ready", "1 imported")
+	r.follow("block:import-key")
+	r.follow("block:import-tokens", "block:import-tokens-output", "1 ready", "1 imported")
 	r.expect(r.read("report.jsonl"), `"ben"`)
 	r.run("strongroom account verify ben --client-config web-1.toml <<<"+firstHOTPCode, "accepted")
 
@@ -35,8 +36,6 @@ func importTokens(r *reader) {
 	r.shell("umask 077; sed s/987654321/987654322/ tokens.xml >fobs.xml")
 	r.replace("--serial 987654321", "--serial 987654322") // Ben has the other number
 	r.run("(umask 077; strongroom account invite alice --portal https://2fa.acme.example --client-config web-1.toml >link.txt)")
-	r.follow("block:import-key")
-	r.run("strongroom account import fobs.xml --key-file key --account alice --dry-run --credentials importer", "1 ready")
 	r.follow("block:import-fob")
 	r.run("strongroom account verify alice --client-config web-1.toml <<<"+firstHOTPCode, "accepted")
 }
@@ -45,6 +44,7 @@ func importPhones(r *reader) {
 	r.tenant.Named("alice")
 	r.tenant.Named("ben")
 	r.write("phones.csv", codeblock.Text(r.t, "block:format-phones"))
+	r.follow("block:import-key")
 	r.follow("block:import-phones")
 	r.expect(r.read("report.jsonl"), `"alice"`, `"ben"`)
 	r.run("strongroom credential list alice --client-config web-1.toml", "mine", "Mum")
