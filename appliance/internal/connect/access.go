@@ -24,7 +24,7 @@ type accessSettings struct {
 	tryProxy func(context.Context) error
 }
 
-// openGate comes after createClusterClient and useDirectory.
+// openGate creates the gate that applies the access rules. Call it after createClusterClient and useDirectory.
 func (s *service) openGate() *access.Gate {
 	s.access.gate = &access.Gate{Cluster: s.cluster, Directory: s.directory, StripDomains: s.stripDomains}
 	return s.access.gate
@@ -95,15 +95,16 @@ func (a accessSettings) listGroupSettings() []directory.GroupSetting {
 	return settings
 }
 
-// fetchRules doesn't wait long: a check also runs before operators have admitted the connector.
+// fetchRules reads the access rules from the cluster.
+// Its timeout is short, because a check also runs before operators have admitted the connector.
 func (a accessSettings) fetchRules(ctx context.Context) (*wire.AccessRules, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	return a.gate.FetchRules(ctx)
 }
 
-// tryAccess fails for a missing group, for hidden members, and for rules that this connector can't apply as
-// they are meant.
+// tryAccess checks the access rules and the groups that the connector depends on.
+// It fails for a missing group, for hidden members, and for rules that this connector can't apply as they are meant.
 func (s *service) tryAccess(ctx context.Context) error {
 	var failures []error
 	if s.access.gate != nil {

@@ -184,7 +184,8 @@ func checkHelpdeskRole(c *client.Client, ctx context.Context) error {
 	return err
 }
 
-// checkDeskKeys gives a key in a wrong role the exit code of a wrong configuration, with which systemd doesn't try again.
+// checkDeskKeys verifies the roles of the help desk's keys, and returns their tenant.
+// A wrong role gets the exit code of a configuration error, so that systemd doesn't restart the service.
 func checkDeskKeys(ctx context.Context, c helpdesk.Config) (tenant string, err error) {
 	tenant, err = c.Keys.Check(ctx)
 	if _, isWrong := errors.AsType[helpdesk.WrongKeyError](err); isWrong {

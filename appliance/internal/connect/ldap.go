@@ -37,7 +37,7 @@ type ldapSettings struct {
 	GroupBaseDN string `toml:"group_base_dn"`
 }
 
-// newDirectory returns nil without the table, and after a problem.
+// newDirectory builds the directory client from [ldap]. It returns nil if the table is absent or too faulty to use.
 func (s *ldapSettings) newDirectory(file config.Report) *directory.Directory {
 	if s == nil {
 		return nil

@@ -23,7 +23,8 @@ type passwordResetSettings struct {
 	RefusedGroups []string `toml:"refused_groups" example:"[\"cn=it,ou=groups,dc=acme,dc=example\"]"`
 }
 
-// newDelegation returns nil without the table.
+// newDelegation reads from [password_reset] which service account resets passwords, and for whom.
+// It returns nil if the table is absent.
 func (s *passwordResetSettings) newDelegation(file config.Report, c portal.Config) *directory.Delegation {
 	if s == nil {
 		return nil

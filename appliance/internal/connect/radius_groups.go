@@ -28,7 +28,8 @@ type radiusGroupListSettings struct {
 	RestrictingGroups []string `toml:"restricting_groups" example:"[\"cn=contractors,ou=groups,dc=acme,dc=example\"]"`
 }
 
-// newGroupList returns nil without the table.
+// newGroupList validates send_groups, and returns how the gateway receives groups.
+// It returns nil if the table is absent.
 func (s *radiusGroupListSettings) newGroupList(report config.Report, hasDirectory bool) *radius.GroupList {
 	if s == nil {
 		return nil
