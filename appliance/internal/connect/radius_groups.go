@@ -44,7 +44,8 @@ func (s *radiusGroupListSettings) newGroupList(report config.Report, hasDirector
 	return &radius.GroupList{Attribute: s.Attribute, Under: under, Separator: s.Separator, Prefix: s.Prefix}
 }
 
-// listRequiredGroups takes no ids, because the gateway knows a group by its name.
+// listRequiredGroups returns the directory entries that send_groups depends on.
+// It accepts no ids, because the gateway knows a group by its name.
 func (s *radiusGroupListSettings) listRequiredGroups(report config.Report, c radius.Client) []directory.GroupSetting {
 	key := c.Service + ": send_groups"
 	settings := []directory.GroupSetting{{Key: key, Group: c.GroupList.Under, Use: directory.HoldsGroups}}
