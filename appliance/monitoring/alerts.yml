@@ -291,6 +291,13 @@ groups:
         annotations:
           summary: A webhook does not answer. People get no notices, or no codes by phone.
           runbook: The page Tenants of `strongroom console` names the webhook and the failure.
+      - alert: StrongroomConnectorCertificateEnds
+        expr: strongroom_connector_certificate_left_seconds < 14 * 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A connector's TLS certificate expires within 14 days. Its connections will then fail.
+          runbook: Renew the file that the label `setting` names. After renewing `syslog_certificate`, restart the connector.
       - alert: StrongroomConnectorNotReady
         expr: strongroom_connector_ready == 0
         for: 2m

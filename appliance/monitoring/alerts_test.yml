@@ -39,6 +39,7 @@ tests:
       - {series: 'strongroom_connector_directory_server_up{job="connectors-strongroom", instance="c2", server="1"}', values: '1x240 0x240'}
       - {series: 'strongroom_connector_missing_groups{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
       - {series: 'strongroom_connector_unreadable_groups{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
+      - {series: 'strongroom_connector_certificate_left_seconds{job="connectors-strongroom", instance="c2"}', values: '2000000x240 1000000x240'}
       - {series: 'strongroom_connector_outdated_groups{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
       - {series: 'strongroom_connector_nearly_empty_groups{job="connectors-strongroom", instance="c2"}', values: '0x240 1x240'}
       - {series: 'strongroom_connector_ready{job="connectors-strongroom", instance="c2", check="key"}', values: '1x240 0x240'}
@@ -96,6 +97,7 @@ tests:
           - {labels: '{alertname="StrongroomGroupUnreadable"}', value: 1}
           - {labels: '{alertname="StrongroomGroupNearlyEmpty"}', value: 1}
           - {labels: '{alertname="StrongroomGroupOutdated"}', value: 1}
+          - {labels: '{alertname="StrongroomConnectorCertificateEnds"}', value: 1}
           - {labels: '{alertname="StrongroomConnectorDown"}', value: 1}
           - {labels: '{alertname="StrongroomConnectorNotReady"}', value: 1}
           - {labels: '{alertname="StrongroomSMSLimitReached"}', value: 1}

@@ -140,7 +140,7 @@ var testedElsewhere = []string{
 	"KeeperBehind", "DeletionStalled",
 	// alerts_test.yml, TestChangeOfAGroupInTheDirectoryGivesNobodyAccess
 	"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty", "GroupOutdated",
-	"ApplicationClosed", // alerts_test.yml
+	"ApplicationClosed", "ConnectorCertificateEnds", // alerts_test.yml
 	// alerts_test.yml; TestDirectoryThatIsBrokenSuspendsNobody sees their metric
 	"SyncFails", "MassDeparture", "PersonHasTwoAccounts", "AccountsUnlinked", "InvitationsWait",
 }

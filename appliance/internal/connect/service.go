@@ -111,6 +111,8 @@ func (k Connector) warnAndOpen(s *service, path string) (serve func(context.Cont
 	for _, warning := range Warnings(path) {
 		s.log.Warn(warning)
 	}
+
+	s.collectors = append(s.collectors, s.newCertificateCollector(findOwnCertificates(path)))
 	return k.open(s, path)
 }
 

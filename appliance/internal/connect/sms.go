@@ -95,7 +95,7 @@ func openSMS(s *service, path string) (func(context.Context) error, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.config.MetricsListen, s.collectors = c.metricsListen, c.gateway.Metrics()
+	s.config.MetricsListen, s.collectors = c.metricsListen, append(s.collectors, c.gateway.Metrics()...)
 	s.uncheckedPeers = append(s.uncheckedPeers, "the providers")
 	s.addHealthCheck("provider", c.gateway.Ready)
 	return func(ctx context.Context) error { return c.listener.serve(ctx, s, c.webhook) }, s.config.checkMetricsListen()

@@ -27,16 +27,16 @@ func Warnings(path string) []string {
 			}
 		}
 	}
-	server := certfile.PairFiles{Certificates: settings["tls_cert_file"].Path(), Key: settings["tls_key_file"].Path()}
-	if pair, err := server.Read(); err == nil {
+
+	own := findOwnCertificates(path)
+	if pair, err := own["tls_cert_file"].Read(); err == nil {
 		var host string
 		if u, err := url.Parse(settings["url"].Value); err == nil {
 			host = u.Hostname()
 		}
 		add("tls_cert_file", pair.ServerWarnings(host, now))
 	}
-	client := certfile.PairFiles{Certificates: settings["syslog_certificate"].Path(), Key: settings["syslog_key"].Path()}
-	if pair, err := client.Read(); err == nil {
+	if pair, err := own["syslog_certificate"].Read(); err == nil {
 		add("syslog_certificate", pair.ChainWarnings(now))
 	}
 	return warnings

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"strongroom.internal/tests/need"
 )
@@ -41,5 +42,15 @@ END`
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log lacks %q: %s", want, &log)
 		}
+	}
+
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(newMonitor("portal", nil).newCertificateCollector(findOwnCertificates("portal.toml")))
+	metrics, err := registry.Gather()
+	if err != nil || len(metrics) != 1 || len(metrics[0].Metric) != 1 {
+		t.Fatalf("want the expiry of one certificate: %v, %v", metrics, err)
+	}
+	if days := metrics[0].Metric[0].Gauge.GetValue() / (24 * 60 * 60); days < 29 || days > 30 {
+		t.Errorf("the certificate has %.1f days left, want OpenSSL's default of 30", days)
 	}
 }
