@@ -28,7 +28,9 @@ import (
 //	   Browsers and unfinished enrolments end with the factor that added them, and a new QR code ends unused ones.
 //	   A step-up outlives a removal that it authorised, and can remove the only phone.
 //	   A repeated suspension ends the proposals to lift it
-//	8  a sign-in begins even if its notice can't be queued. Nodes agree on clock corrections
+//	8  a sign-in begins even if its notice can't be queued. Nodes agree on clock corrections. Clients can be
+//	   admitted until they are suspended. Deletions in a managed tenant always wait. A right code that a rule refuses is no
+//	   failed attempt. Passkeys record whether they verified their user
 //
 // Only a test changes it, to have the program of an earlier release.
 var Known uint32 = 8
