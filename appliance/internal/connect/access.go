@@ -105,7 +105,7 @@ func (a accessSettings) fetchRules(ctx context.Context) (*wire.AccessRules, erro
 
 // tryAccess checks the access rules and the groups that the connector depends on.
 // It fails for a missing group, for hidden members, and for rules that this connector can't apply as they are meant.
-func (s *service) tryAccess(ctx context.Context) error {
+func (s *service) tryAccess(ctx context.Context, result *TrialResult) error {
 	var failures []error
 	if s.access.gate != nil {
 		if list, err := s.access.fetchRules(ctx); err != nil {
@@ -126,6 +126,7 @@ func (s *service) tryAccess(ctx context.Context) error {
 	if err := errors.Join(errGroups, errLists); err != nil {
 		failures = append(failures, fmt.Errorf("ldap: %s", err.Error())) // as in tryServers
 	}
+	result.addCritical(slices.Concat(groups.Missing, groups.Hidden)...)
 	return errors.Join(slices.Concat(failures, groups.Missing, groups.Hidden)...)
 }
 

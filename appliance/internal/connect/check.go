@@ -146,7 +146,7 @@ func (k Connector) Try(ctx context.Context, trial Trial, log hclog.Logger) (*Tri
 		err = cmp.Or(err, nameErr)
 	}
 	if err == nil {
-		err = s.tryAccess(ctx)
+		err = s.tryAccess(ctx, result)
 	}
 	err = errors.Join(err, errClosures)
 	if s.requiredProbe != nil {
