@@ -36,7 +36,7 @@ func TestABackupCodeIsNoAppPassword(t *testing.T) {
 	}
 }
 
-// The hash is stored, and front-ends compute it as managed.md specifies.
+// The hash is stored, and front-ends compute it as api-reference.md specifies.
 func TestPassHasTheHashOfTheManual(t *testing.T) {
 	const want = "97bae6e8cd3fa16357a91a91e4b8a521701b6ddac810828e24ef995339352e3d"
 	shown, hashes, err := NewPass(bytes.NewReader(make([]byte, backupCodeLength)), "ann", 1)
