@@ -113,11 +113,11 @@ func TestPromisesAboutAccess(t *testing.T) {
 			"waive again": waive,
 			"prove":       prove,
 			"prove again": prove,
-			"correct the clocks": func(rt *rapid.T) { // on a copy, because the model's own time doesn't go back
-				back := evenly([]Time{minute, 3 * day, 30 * day}).Draw(rt, "back")
-				if s := m.states[names[0]].CorrectClock(ClockCorrection{Number: 1, To: m.now - back}); s != nil {
-					if err := s.validate(); err != nil {
-						rt.Fatalf("the state after a clock correction: %v", err)
+			"": func(rt *rapid.T) { // each state must survive a clock correction
+				for _, back := range []Time{minute, 30 * day} {
+					corrected := m.states[names[0]].CorrectClock(ClockCorrection{Number: 1, To: m.now - back})
+					if corrected != nil && corrected.validate() != nil {
+						rt.Fatalf("the state after a clock correction: %v", corrected.validate())
 					}
 				}
 			},
