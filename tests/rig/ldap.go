@@ -23,7 +23,7 @@ type Directory struct {
 	administrator string
 	isGroup       map[string]bool
 	lastGID       int
-	movedGroups   map[string]string // the distinguished name of each, by its first name
+	movedEntries  map[string]string // the distinguished name of each, by its first name
 }
 
 // The entries of a Directory, and their passwords. Samba has no Admins, and another Searcher: see Directory.BindDN.

@@ -25,7 +25,7 @@ func (d *Directory) isSamba() bool { return d.Kind == activeDirectory }
 
 // DN is the distinguished name of a person or a group.
 func (d *Directory) DN(name string) string {
-	if moved := d.movedGroups[name]; moved != "" {
+	if moved := d.movedEntries[name]; moved != "" {
 		return moved
 	}
 	if d.isGroup[name] {
@@ -199,6 +199,20 @@ func (d *Directory) ExpirePassword(name string) {
 	} else {
 		d.Set(name, "pwdChangedTime", generalizedTime(lastYear))
 	}
+}
+
+// DisablePasswordExpiry lets all passwords last indefinitely.
+func (d *Directory) DisablePasswordExpiry() {
+	d.t.Helper()
+	if !d.isSamba() {
+		d.SetPolicy("pwdMaxAge", "0")
+		return
+	}
+
+	const never = "-9223372036854775808"
+	change := ldap.NewModifyRequest(domain, nil)
+	change.Replace("maxPwdAge", []string{never})
+	d.administer(func(conn *ldap.Conn) { Check(d.t, conn.Modify(change)) })
 }
 
 // SetPassword is an administrator who gives a person another password.

@@ -9,11 +9,14 @@
 //
 // rules_test.go has histories of their own, of access rules, groups and the waiver for several people.
 // In reach_test.go, a person with a password and one factor tries to get further than the rules allow.
+// bystander_test.go asks the opposite: do uninvolved users still get in after routine events? A new safeguard needs a
+// row in its routineEvents or its lockoutExceptions.
 //
 // A failure prints its history. To run one history alone, or many longer ones:
 //
 //	STRONGROOM_SEED=5 go test -tags e2e ./appliance/tests/models -v -run RandomHistories
 //	STRONGROOM_LONG=1 go test -tags e2e ./appliance/tests/models -timeout 1h -run RandomHistories
+//	STRONGROOM_SEED=5 STRONGROOM_EVENT=webhook go test -tags e2e ./appliance/tests/models -v -run Bystanders
 //
 // # Add a feature
 //
