@@ -52,6 +52,8 @@ type About struct {
 	// Releases before 1.9 name neither.
 	Roster    uint32 `json:"roster,omitempty"`
 	Authority uint32 `json:"authority,omitempty"`
+	// ClockCorrections counts how often the cluster's clocks had been set back.
+	ClockCorrections uint32 `json:"clock_corrections,omitempty"`
 	// Seed goes into the key of the file. It is zero below feature level 4: then the binding key alone opens the file.
 	Seed Seed `json:"seed,omitzero"`
 }

@@ -227,7 +227,8 @@ func (r *DrillRecord) keepBetterBackup(next BackupReceipt, present RestoreBasis,
 	case present.NameChange(next.Basis) != "":
 	case old == nil, present.NameChange(old.Basis) != "":
 		r.Backup = &next
-	case old.IsOnNode && !next.IsOnNode, old.IsOnNode == next.IsOnNode && next.Made >= old.Made:
+	case old.IsOnNode && !next.IsOnNode, old.IsOnNode == next.IsOnNode && next.Made >= old.Made,
+		old.IsOnNode == next.IsOnNode && old.Made > now: // the clocks were set back
 		r.Backup = &next
 	}
 }

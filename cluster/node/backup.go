@@ -61,9 +61,14 @@ func (n *Node) BackupFor(ctx context.Context, c Caller, from int64, to io.Writer
 	if err != nil {
 		return err
 	}
+	clock, err := View(n, machine.State.Clock)
+	if err != nil {
+		return err
+	}
 
 	err = n.Members.Backup(ctx, from, func(a backup.About) (io.WriteCloser, error) {
 		a.Cluster, a.Epoch, a.Keys, a.Roster, a.Authority = info.ID, basis.Epoch, basis.Keys, basis.Roster, basis.Authority
+		a.ClockCorrections = clock.Count
 		if err := n.addBackupKeysAndSeed(ctx, &a); err != nil {
 			return nil, err
 		}

@@ -108,9 +108,11 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 		return trouble
 	}
 	// Each node can write there. A file for each day to come would keep all nodes from making backups, and look new.
-	if i := slices.IndexFunc(s.known, func(b storedBackup) bool { return time.Until(b.Made) > time.Minute }); i >= 0 {
+	isDatedAhead := func(b storedBackup) bool { return time.Until(b.correctedDate(s.known)) > time.Minute }
+	if i := slices.IndexFunc(s.known, isDatedAhead); i >= 0 {
 		trouble = errors.Join(trouble, fmt.Errorf("%q says that it was made at %s, which is in the future. "+
-			"Find out who has written it, and delete it", s.known[i].name, s.known[i].Made.Format(time.RFC3339)))
+			"Unless the clocks were ahead, find out who has written it, and delete it",
+			s.known[i].name, s.known[i].Made.Format(time.RFC3339)))
 		s.known = s.known[:i]
 	}
 

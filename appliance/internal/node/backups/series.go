@@ -49,10 +49,31 @@ func scanStore(ctx context.Context, in store) (all []storedBackup, unread []unre
 			unread = append(unread, unreadableFile{name, err})
 		}
 	}
-	slices.SortFunc(all, func(a, b storedBackup) int {
-		return cmp.Or(a.Made.Compare(b.Made), cmp.Compare(a.Entry, b.Entry))
+	return sortByAge(all), unread, nil
+}
+
+// sortByAge returns the backups with the newest one last.
+func sortByAge(all []storedBackup) []storedBackup {
+	made := map[string]time.Time{}
+	for _, b := range all {
+		made[b.name] = b.correctedDate(all)
+	}
+	return slices.SortedFunc(slices.Values(all), func(a, b storedBackup) int {
+		return cmp.Or(made[a.name].Compare(made[b.name]), cmp.Compare(a.Entry, b.Entry))
 	})
-	return all, unread, nil
+}
+
+// correctedDate returns when a backup was made, at the latest. If the clocks were ahead then, its own date would make
+// it seem newer than the backups after their correction.
+func (b storedBackup) correctedDate(all []storedBackup) time.Time {
+	made := b.Made
+	for _, other := range all {
+		isLater := other.ClockCorrections > b.ClockCorrections && other.Entry > b.Entry
+		if isLater && other.Cluster == b.Cluster && other.Epoch == b.Epoch && other.Made.Before(made) {
+			made = other.Made
+		}
+	}
+	return made
 }
 
 // listBackupsForRestore is scanStore for a restore. It fails if a file can't be read that may be the newest backup, or a part
