@@ -29,16 +29,21 @@ func (s *State) CorrectClock(correction ClockCorrection) *State {
 	next.keepExpired(correction.To)
 	next.restartWaits(correction.To)
 	next.backdateUses(correction.To)
+	next.backdateAdditions(correction.To)
 	next.Time = correction.To
 	return &next
 }
 
-// endShortLivedProofs ends the sign-ins, sessions, sent codes, grants and tickets. With an expiry in the future, they
-// would last much longer than the policy allows.
+// endShortLivedProofs ends the sign-ins, sessions, sent codes, grants and tickets, and a new temporary pass. With an
+// expiry in the future, they would last much longer than the policy allows.
 func (s *State) endShortLivedProofs(now Time) {
 	s.EndedProofs.All++
 	s.SignIns, s.Access.Grants = nil, nil
 	s.Tickets.Forgotten, s.Tickets.ForgottenLongLived = now, now
+
+	if s.Pass.Added > now {
+		s.Pass = Pass{}
+	}
 
 	s.Phones = copyAndEdit(s.Phones, func(phone *Phone) { phone.Code, phone.CodeAt = 0, 0 })
 	s.TwoStep.Code, s.TwoStep.To, s.TwoStep.Until, s.TwoStep.Proved = 0, "", 0, 0
@@ -92,12 +97,8 @@ func (s *State) restartWaits(now Time) {
 	if s.Management.From == s.Created {
 		backdate(&s.Management.From)
 	}
-	if !s.Invitation.Reset {
-		backdate(&s.Invitation.From)
-	}
-	if s.Pass.From == s.Pass.Added {
-		backdate(&s.Pass.Added)
-		backdate(&s.Pass.From)
+	if invitation := &s.Invitation; !invitation.Reset && invitation.From > now {
+		invitation.From, invitation.Expires = now, now+invitation.Expires-s.Time
 	}
 }
 
@@ -109,7 +110,6 @@ func (s *State) backdateUses(now Time) {
 		backdate(&credential.Presence.Seen)
 	})
 	s.Browsers.List = copyAndEdit(s.Browsers.List, func(browser *Browser) {
-		backdate(&browser.Added)
 		browser.LastUsed = min(browser.LastUsed, now-RotateGrace) // its previous token must not work again
 	})
 	s.Requests = copyAndEdit(s.Requests, func(request *Request) { backdate(&request.Time) })
@@ -119,6 +119,21 @@ func (s *State) backdateUses(now Time) {
 	backdate(&s.Throttled)
 	backdate(&s.Management.Theft)
 	backdate(&s.Person.Mails.FailedAt)
+}
+
+// backdateAdditions dates the newest credentials to just after now. So they come before a later theft or key rotation,
+// but still after a recovery or a theft report from the time of the error.
+func (s *State) backdateAdditions(now Time) {
+	backdate := func(at *Time) { *at = min(*at, now+1) }
+	s.Credentials = copyAndEdit(s.Credentials, func(credential *Credential) { backdate(&credential.Added) })
+	s.Passkeys.List = copyAndEdit(s.Passkeys.List, func(passkey *Passkey) { backdate(&passkey.Added) })
+	s.Browsers.List = copyAndEdit(s.Browsers.List, func(browser *Browser) { backdate(&browser.Added) })
+	s.AppPasswords.List = copyAndEdit(s.AppPasswords.List, func(password *AppPassword) { backdate(&password.Added) })
+	s.Phones = copyAndEdit(s.Phones, func(phone *Phone) {
+		backdate(&phone.Added)
+		backdate(&phone.Verified)
+	})
+	backdate(&s.BackupCodes.Added)
 }
 
 // copyAndEdit returns a copy of a list, with edit applied to each element.

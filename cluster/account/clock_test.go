@@ -107,3 +107,21 @@ func TestClockCorrectionShortensNoWaitAndRevivesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestClockCorrectionProlongsNothingThatWasIssuedDuringTheError(t *testing.T) {
+	const issued = start + clockError
+	prev := &State{
+		Time: issued + minute, Credentials: []Credential{{Added: issued}},
+		Access:     Access{Recovery: Recovery{ID: "r", Started: issued - minute, Terms: Terms{Wait: day}}},
+		Invitation: Invitation{From: issued, Expires: issued + hour},
+		Pass:       Pass{Added: issued, From: issued, Expires: issued + hour},
+	}
+	next := prev.CorrectClock(ClockCorrection{Number: 1, To: start})
+
+	if next.Pass.Expires != 0 || next.Invitation.From != start || next.Invitation.Expires != start+hour-minute {
+		t.Errorf("the pass is %+v, and the invitation %+v", next.Pass, next.Invitation)
+	}
+	if added := next.Credentials[0].Added; added <= next.Access.Recovery.Started || added > start+second {
+		t.Errorf("the credential is dated %d, want just after the recovery's start, %d", added, start)
+	}
+}

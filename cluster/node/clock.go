@@ -70,7 +70,7 @@ func (n *Node) findStartOfClockError(ctx context.Context, correction audit.Clock
 	if beforePause := timeOf(index - 1); beforePause != 0 {
 		return min(beforePause, correction.To)
 	}
-	return min(since-pause, correction.To)
+	return min(since, correction.To)
 }
 
 // ApprovalTime returns the time by which proposals are dated and expire: see machine.State.ApprovalTime.

@@ -28,7 +28,8 @@ type Command struct {
 }
 
 // ErrIncomplete says that the report was written, and that entries of its period may be missing. Programs exit with ExitIncomplete.
-var ErrIncomplete = errors.New("the report is written, but incomplete: log entries of its period may be missing")
+var ErrIncomplete = errors.New("the report is written, but incomplete: log entries of its period may be missing " +
+	"or misdated")
 
 // IncompleteError is ErrIncomplete with the gaps.
 type IncompleteError struct{ Gaps []export.Gap }
