@@ -25,6 +25,9 @@ const (
 	nodeLifetime = 10 * 365 * 24 * time.Hour
 	// backdate forgives clocks that are a little behind.
 	backdate = 5 * time.Minute
+	// nodeBackdate keeps a node reachable if its certificate was issued while the clocks were ahead. Without a
+	// confirmation, they can be ahead by 18 days.
+	nodeBackdate = 30 * 24 * time.Hour
 )
 
 // noExpiry is RFC 5280's date for "no well-defined expiration" (Section 4.1.2.5). A device is trusted until it is removed, and
@@ -142,6 +145,8 @@ func leafTemplate(identity *url.URL, now, notAfter time.Time, uses ...x509.ExtKe
 func nodeTemplate(trustDomain, id string, now time.Time, addresses ...string) *x509.Certificate {
 	t := leafTemplate(SPIFFE(trustDomain, Peer.String(), id), now, now.Add(nodeLifetime),
 		x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth)
+	t.NotBefore = now.Add(-nodeBackdate)
+
 	var hosts []string
 	for _, address := range addresses {
 		host, _, err := net.SplitHostPort(address)

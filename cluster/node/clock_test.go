@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"crypto/x509"
 	"testing"
 	"time"
 
@@ -70,4 +71,14 @@ func TestSignInNoticesExpireBehindAnUndeliveredWarning(t *testing.T) {
 	r.outbox(t, tenant, machine.ToFrontend, 1)
 	receiver.refusing(nil)
 	receiver.arrives(t, "alice", account.NoticePasswordChanged)
+}
+
+func TestNodeCertificateSurvivesAClockCorrection(t *testing.T) {
+	leaf, err := x509.ParseCertificate(newRig(t).Certificate.Certificate[0])
+	if err != nil {
+		t.Fatal(err)
+	}
+	if corrected := time.Now().AddDate(0, 0, -18); leaf.NotBefore.After(corrected) {
+		t.Errorf("it is valid only from %v", leaf.NotBefore)
+	}
 }

@@ -136,8 +136,7 @@ func (n *Node) renewCertificate(ctx context.Context, leaf *x509.Certificate, m m
 	}
 	// The state of a node that has just joined or started may be behind its certificate.
 	hasTrustedRoot := rootVersion(leaf.Issuer) >= roots[0].version
-	isCurrent := !leaf.NotBefore.After(n.Now()) && leaf.NotAfter.Sub(n.Now()) > nodeLifetime/10
-	if named && hasTrustedRoot && isCurrent || n.OnTime() != nil {
+	if named && hasTrustedRoot && leaf.NotAfter.Sub(n.Now()) > nodeLifetime/10 || n.OnTime() != nil {
 		return nil
 	}
 	der, err := n.issueCertificate(ctx, roots[0], next, leaf.PublicKey)
