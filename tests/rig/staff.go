@@ -1,6 +1,7 @@
 package rig
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/binary"
@@ -172,12 +173,17 @@ func (d *Directory) Lock(name string) {
 	conn, err := d.dial()
 	Check(d.t, err)
 	defer conn.Close()
-	for range lockoutThreshold {
-		_ = conn.Bind(d.DN(name), "a wrong password")
-	}
-	if conn.Bind(d.DN(name), Password) == nil {
-		d.t.Fatalf("%s isn't locked", name)
-	}
+
+	// slapd can ignore a lock that was set in the first milliseconds of a second, and the right password then lifts it.
+	Eventually(d.t, func(context.Context) error {
+		for range lockoutThreshold {
+			_ = conn.Bind(d.DN(name), "a wrong password")
+		}
+		if conn.Bind(d.DN(name), Password) == nil {
+			return fmt.Errorf("%s isn't locked", name)
+		}
+		return nil
+	})
 }
 
 // CountWrongPasswords returns how many of them count towards a person's lockout.
