@@ -97,7 +97,30 @@ func (t *archivedTree) loadServedCheckpoint(ctx context.Context, db *pgx.Conn) e
 	return nil
 }
 
-func (s *exportSource) Policy(context.Context) ([]byte, error) { return s.options.Policy, nil }
+// maxNamedCorrections is how many clock corrections an export's policy names, as with an export from the cluster.
+const maxNamedCorrections = 100
+
+// Policy adds the newest clock corrections to the given policy, because their entries can be outside the export.
+func (s *exportSource) Policy(ctx context.Context) ([]byte, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+
+	// The second condition lets the database use the index log_entries_act. CollectRows reports an error of the query.
+	rows, _ := s.db.Query(ctx, `SELECT detail FROM log_entries WHERE operation = $1 AND operation <> 'verify'
+		ORDER BY time DESC LIMIT $2`, audit.OpCorrectClock, maxNamedCorrections)
+	details, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	if err != nil || len(details) == 0 {
+		return s.options.Policy, err
+	}
+
+	var corrections []audit.ClockCorrection
+	for _, detail := range slices.Backward(details) {
+		if correction, err := audit.ParseClockCorrection(detail); err == nil {
+			corrections = append(corrections, correction)
+		}
+	}
+	return audit.AppendClockCorrections(append(slices.Clip(s.options.Policy), '\n'), corrections), nil
+}
 
 func (s *exportSource) Trees(context.Context) (trees []Tree, _ error) {
 	for k, t := range s.trees {

@@ -172,3 +172,18 @@ func TestArchiverWaitsForTheRestoredNodesFirstCheckpoint(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestExportFromTheArchiveNamesClockCorrections(t *testing.T) {
+	l, db := newLog(1).add(3), emptyDatabase(t)
+	correction := audit.ClockCorrection{Since: l.time, To: l.time, From: l.time + 3_600_000}
+	l.append(&audit.Entry{Operation: audit.OpCorrectClock, Outcome: "done", Detail: correction.String()})
+	l.sign().archive(t, db)
+
+	source := must(NewExportSource(deadline(t), db, SourceOptions{Policy: l.file}))
+	if got := audit.FindClockCorrections(must(source.Policy(deadline(t)))); len(got) != 1 || got[0] != correction {
+		t.Errorf("the policy names %v, want %v", got, correction)
+	}
+	if report := must(l.exportArchive(t, db, "")); len(report.Gaps) != 1 || report.Gaps[0].Kind != export.GapClock {
+		t.Errorf("the export says %+v", report.Verdict)
+	}
+}
