@@ -52,7 +52,7 @@ func (d *Directory) RecordGroups() { d.memory.isRecording = d.memory.path != "" 
 
 // RecallGroup returns the id and the name that a NormalGroup had when it was last found, or the zero Group.
 func (d *Directory) RecallGroup(name string) Group {
-	last := d.memory.recall(name)
+	last := d.memory.lastSighting(name)
 	return Group{ID: last.ID, DN: last.DN}
 }
 
@@ -62,10 +62,10 @@ func (d *Directory) StandingOf(p Person, group string) Standing {
 		d.recordNames(map[string]Group{group: membership.Group})
 		return membership.Standing
 	}
-	return p.StandingIn(d.memory.recall(group).ID)
+	return p.StandingIn(d.memory.lastSighting(group).ID)
 }
 
-func (m *groupMemory) recall(name string) sighting {
+func (m *groupMemory) lastSighting(name string) sighting {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.load()[name]
@@ -85,8 +85,8 @@ func (m *groupMemory) load() sightings {
 	return saved
 }
 
-// record adds sightings, and writes the file if they change it. A failure stops no sign-in: see checkSaved.
-func (m *groupMemory) record(seen sightings) {
+// addSightings stores them, and writes the file if they change it. A failure stops no sign-in: see checkSaved.
+func (m *groupMemory) addSightings(seen sightings) {
 	if !m.isRecording || len(seen) == 0 {
 		return
 	}

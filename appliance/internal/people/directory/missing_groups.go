@@ -37,7 +37,7 @@ type groupFate struct {
 // findFate takes the NormalGroup of a missing group. A deleted group looks like a hidden one, so it counts as empty
 // only if it is named by id, and was last seen empty or is one of mayBeEmpty.
 func (d *Directory) findFate(conn *ldap.Conn, name string, mayBeEmpty []string) (groupFate, error) {
-	last := d.memory.recall(name)
+	last := d.memory.lastSighting(name)
 	switch {
 	case IsGroupID(name) && (last.IsEmpty || slices.Contains(mayBeEmpty, name)):
 		isElsewhere, err := d.isOutsideGroupBase(conn, name)
@@ -129,7 +129,7 @@ func (r *GroupReport) addMissingGroups(
 func (d *Directory) explainMissingGroup(s GroupSetting) error {
 	missing := MissingGroupError{GroupSetting: s}
 	if IsGroupID(s.Group) {
-		missing.LastDN = d.memory.recall(s.Group).DN
+		missing.LastDN = d.memory.lastSighting(s.Group).DN
 	}
 
 	if d.config.isInOtherDomain(s.Group) {
@@ -146,7 +146,7 @@ func (d *Directory) recordNames(found map[string]Group) {
 			seen[name] = sighting{ID: group.ID, DN: group.DN}
 		}
 	}
-	d.memory.record(seen)
+	d.memory.addSightings(seen)
 }
 
 // recordGroups remembers some groups of the trees, and whether those that are named by id are empty.
@@ -168,7 +168,7 @@ func (t *groupTrees) recordGroups(names []string) {
 			t.directory.judgedGroups.Store(name, true)
 		}
 	}
-	t.directory.memory.record(seen)
+	t.directory.memory.addSightings(seen)
 }
 
 // isStillEmpty reports whether this process has found a group empty, and its lists still agree. That spares a sign-in
@@ -178,7 +178,7 @@ func (t *groupTrees) isStillEmpty(node groupNode) bool {
 	if !isJudged || slices.ContainsFunc(t.listGroupsIn(node.ID), t.mayListPeople) {
 		return false
 	}
-	return t.directory.memory.recall(node.ID) == sighting{ID: node.ID, DN: node.DN, IsEmpty: true}
+	return t.directory.memory.lastSighting(node.ID) == sighting{ID: node.ID, DN: node.DN, IsEmpty: true}
 }
 
 // isEmpty reports whether the directory shows that nobody is in a group, nor in a group inside it.

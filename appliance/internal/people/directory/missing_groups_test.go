@@ -92,7 +92,7 @@ func TestDirectoryTakesADeletedGroupForEmptyOnlyIfItWas(t *testing.T) {
 
 	d, primary := openRecording(t, server, folder), server.ID("Nobody")
 	server.SetPrimaryGroup("ann", "Nobody")
-	if checkGroup(t, d, primary, Restricts); d.memory.recall(primary).IsEmpty {
+	if checkGroup(t, d, primary, Restricts); d.memory.lastSighting(primary).IsEmpty {
 		t.Error("a primary group counts as empty")
 	}
 }

@@ -39,7 +39,7 @@ func (d *Directory) FindStandings(
 		}
 	}
 
-	d.memory.record(seen)
+	d.memory.addSightings(seen)
 	if len(open) == 0 {
 		return standings, nil
 	}
@@ -100,7 +100,7 @@ func (s standingSearch) findStandingInMissingGroup(conn *ldap.Conn, setting Grou
 	}
 
 	// The group may only be hidden, or be recreated with a new id. Members under its last name keep its restrictions.
-	lastDN := normalDNOrEmpty(s.directory.memory.recall(setting.Group).DN)
+	lastDN := normalDNOrEmpty(s.directory.memory.lastSighting(setting.Group).DN)
 	if lastDN == "" {
 		return NotMember, nil
 	}
