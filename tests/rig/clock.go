@@ -72,6 +72,18 @@ func RunAt(t *testing.T, date string, test func()) {
 	}
 }
 
+// ClockEnv returns the variables that give the date of RunAt to a program that doesn't inherit the test's environment.
+func ClockEnv() (env []string) {
+	if os.Getenv(shiftVariable) == "" {
+		return nil
+	}
+
+	for _, name := range []string{"LD_PRELOAD", shiftVariable, advanceVariable} {
+		env = append(env, name+"="+os.Getenv(name))
+	}
+	return env
+}
+
 // AdvanceClock steps the wall clock of a test under RunAt, and of all programs that it has started, by whole seconds.
 // No timer fires because of it. A running node follows a large step only after cluster.ConfirmClock.
 func AdvanceClock(t testing.TB, by time.Duration) {

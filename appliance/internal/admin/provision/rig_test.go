@@ -48,9 +48,8 @@ type process struct {
 // bareEnv returns the environment of a user who has set nothing. It keeps GORACE, which says where a program reports
 // a race: the exit code of a killed node doesn't show one. And it keeps GOGC, which only saves time.
 func bareEnv(home string) []string {
-	return []string{
-		"PATH=" + os.Getenv("PATH"), "HOME=" + home, "GORACE=" + os.Getenv("GORACE"), "GOGC=" + os.Getenv("GOGC"),
-	}
+	return append(rig.ClockEnv(),
+		"PATH="+os.Getenv("PATH"), "HOME="+home, "GORACE="+os.Getenv("GORACE"), "GOGC="+os.Getenv("GOGC"))
 }
 
 // start runs the program with a folder as its home, its working folder and its place for temporary files.
