@@ -78,6 +78,9 @@ type Account struct {
 	SignIns []SignIn `json:"sign_ins"`
 	// The sessions that count, the oldest first; at most 32. Absent below feature level 6.
 	Sessions []Session `json:"sessions,omitzero"`
+	// The OpenID clients without back-channel logout that got an ID token in the last 30 days, the most recent first.
+	// Their own sessions outlive a sign-out or a suspension. Absent below feature level 8.
+	ApplicationsWithoutLogout []string `json:"applications_without_logout,omitzero"`
 	// The recovery that is waiting or ready. Absent: none is.
 	Recovery *Recovery `json:"recovery,omitzero"`
 	// The person should do this. Otherwise, one lost device or phone can lock them out.
