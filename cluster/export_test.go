@@ -24,6 +24,9 @@ func (r *Raft) Crash() {
 	})
 }
 
+// IsLeaderless is isLeaderless.
+func (r *Raft) IsLeaderless() bool { return r.isLeaderless() }
+
 // FirstEntry is the first entry that Raft's log still has.
 func (r *Raft) FirstEntry() uint64 {
 	first, err := r.store.FirstIndex()

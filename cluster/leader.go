@@ -203,12 +203,13 @@ func (r *Raft) isLeaderReachable() bool {
 }
 
 // isLeaderless reports whether this node follows nobody, or a leader that is gone or serves nobody. It is false for a
-// candidate, which must not be disturbed.
+// candidate, which must not be disturbed, and for a node that has just voted, which Raft counts as contact. Otherwise,
+// voters could depose the winner of an election before its first message reaches them.
 func (r *Raft) isLeaderless() bool {
 	leader, _ := r.raft.LeaderWithID()
 	silence := r.heartbeatsSinceLeaderContact()
-	gone := leader == "" || silence > goneAfter || silence > askAfter && r.leaderUnreachable.Load() ||
-		r.leadership.Load().useless.Load()
+	isAbsent := leader == "" || r.leaderUnreachable.Load()
+	gone := silence > goneAfter || silence > askAfter && isAbsent || r.leadership.Load().useless.Load()
 	return gone && r.participates.Load() && r.raft.State() == raft.Follower
 }
 

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 
 	"strongroom.internal/cluster"
 )
@@ -31,6 +32,22 @@ func TestLeadershipGoesOnlyToAReadyVoter(t *testing.T) {
 			}
 			if got := c.leader(); got != next {
 				t.Fatalf("node %d leads, and only node %d is ready", got, next)
+			}
+		}
+	})
+}
+
+func TestVotersStartNoSecondElectionDuringATransfer(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startCluster(t, 3, signing{}, steady)
+		if err := c.engine(c.leader()).TransferLeadership(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+
+		synctest.Wait() // the old leader has voted, and hasn't heard from the winner yet
+		for i := range 3 {
+			if c.engine(i).IsLeaderless() {
+				t.Errorf("node %d would nominate another candidate", i)
 			}
 		}
 	})
