@@ -27,10 +27,13 @@ socket    %[3]s
 messages  %[4]s
 operator  --client-config %[5]s
 
-Ask whether this is really %[6]s, whose seed is %[7]s. A code works once:
+Check a code of %[6]s, whose seed is %[7]s. A code works once:
 
   curl '%[1]s/v1/accounts/%[8]s/verifications' -H 'Authorization: Bearer %[2]s' ` +
 	`-H 'Content-Type: application/json' -d '{"code": "%[9]s"}'
+
+That request is not a sign-in, and its answer has no "proof". To let a user in, begin a sign-in first:
+see "A first sign-in" in api.md.
 
 Strongroom is ready. Ctrl-C ends it.
 `
