@@ -13,6 +13,8 @@ Run ` + "`strongroom connect agent`" + ` beside your service, and send it plain 
 
 Name each account by your user's id, which never changes and is never used again. Put the login into the name of an authenticator.
 
+Store with your user that they have enrolled. If their account is then missing, or has no had_factor, don't let them in.
+
 Let a person in only if their verification has the outcome accepted, with proof, and without renamed. For a remembered browser, the state
 trusted at the beginning of the sign-in takes the place of that outcome. A wrong code is an answer with the
 status 200. Errors are RFC 9457 problems: branch on their type. Ignore fields that you don't know, and take an unknown outcome for a refusal.
@@ -38,6 +40,10 @@ var frontEndTasks = []struct {
 	{
 		"removal", "Remove an old app, a number or a browser. To turn two-factor off, delete the account. Send Step-Up with both.",
 		[]string{"remove-credential", "delete-account"},
+	},
+	{
+		"password", "Report each new password, so that sessions and sign-ins that began with the old one end.",
+		[]string{"change-password"},
 	},
 }
 

@@ -34,9 +34,8 @@ def confirm_app(request: HttpRequest, account: Account, credential: str) -> Http
         report_outcome(request, answer)
         return render(request, "app.html", {"credential": credential})
 
-    # Otherwise, a session from before the first app would work again once two-factor is off.
-    request.user.session_generation += 1
-    request.user.save(update_fields=["session_generation"])
+    request.user.set_enrolled(True)
+    request.user.end_sessions()  # otherwise, one from before the first app would work again once two-factor is off
     auth.update_session_auth_hash(request, request.user)
 
     request.session["proof"] = answer["proof"]

@@ -1,4 +1,5 @@
 """Signs a user in: the password, and then a code or a remembered browser. A step-up uses the same page for its code."""
+import logging
 import secrets
 from collections.abc import Callable
 from datetime import datetime
@@ -6,6 +7,7 @@ from functools import wraps
 
 from django.contrib import auth, messages
 from django.contrib.auth.forms import AuthenticationForm
+from django.core import signing
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect, render
 from django.views.decorators.http import require_POST
@@ -13,6 +15,11 @@ from django.views.decorators.http import require_POST
 from .models import User
 from .refusals import report_outcome
 from .strongroom import JSON, Account, Problem, is_signed_in
+
+SIGN_IN_COOKIE = "sign-in"
+SIGN_IN_SECONDS = 600
+
+logger = logging.getLogger(__name__)
 
 
 def check_password(request: HttpRequest) -> HttpResponse:
@@ -24,8 +31,9 @@ def check_password(request: HttpRequest) -> HttpResponse:
     user = form.get_user()
     account = Account(str(user.id))
     if not account.has_two_factor():
-        auth.login(request, user)
-        return redirect("/")
+        return sign_in_without_factor(request, user)
+    if not user.is_enrolled:  # the answer to their first code may have been lost
+        user.set_enrolled(True)
 
     body = {"purpose": "browser"}
     browser, _, token = request.COOKIES.get(f"browser-{account.user_id}", "").partition(":")
@@ -37,29 +45,60 @@ def check_password(request: HttpRequest) -> HttpResponse:
     return ask_for_code(request, account, sign_in)
 
 
+def sign_in_without_factor(request: HttpRequest, user: User) -> HttpResponse:
+    """Lets a user in of whom Strongroom knows no second factor, unless the site knows that they have enrolled."""
+    if user.is_enrolled:
+        logger.error(
+            "%s has enrolled, but Strongroom knows no second factor. Check the agent's cluster and tenant. "
+            "If a restore has lost the account, run ./manage.py allow_enrolment.", user.username,
+        )
+        messages.error(request, "We can't find your second factor. Ask for help.")
+        return redirect("/sign-in")
+
+    auth.login(request, user)
+    return redirect("/")
+
+
 def ask_for_step_up(request: HttpRequest, account: Account) -> HttpResponse:
     messages.info(request, "Confirm that it is you, and then try again.")
     return ask_for_code(request, account, account.call("POST", "/sign-ins", {"purpose": "change"}))
 
 
 def ask_for_code(request: HttpRequest, account: Account, sign_in: JSON) -> HttpResponse:
-    """Keeps the sign-in in the session on the server, so that the browser can't choose another one."""
+    """Keeps the sign-in in a signed cookie, so that the browser can't choose another one.
+
+    The session won't do: the first request of a double click replaces it, and the browser discards that response.
+    """
     if sign_in["state"] != "open":
         messages.error(request, "This account can't sign in. Ask for help.")
         return redirect("/sign-in")
 
-    request.session["waiting"] = (account.user_id, sign_in)
-    return redirect("/code")
+    waiting = sign_in | {"user_id": account.user_id, "new_browser": secrets.token_hex(16)}
+    response = redirect("/code")
+    response.set_cookie(
+        SIGN_IN_COOKIE, signing.dumps(waiting, salt=SIGN_IN_COOKIE),
+        secure=request.is_secure(), httponly=True, samesite="Lax",
+    )
+    return response
+
+
+def read_sign_in(request: HttpRequest) -> JSON | None:
+    """Returns the sign-in that waits for a code, or None if its cookie is missing, forged or too old."""
+    cookie = request.COOKIES.get(SIGN_IN_COOKIE, "")
+    try:
+        return dict(signing.loads(cookie, salt=SIGN_IN_COOKIE, max_age=SIGN_IN_SECONDS))
+    except signing.BadSignature:
+        return None
 
 
 def check_code(request: HttpRequest) -> HttpResponse:
-    if "waiting" not in request.session:
+    sign_in = read_sign_in(request)
+    if sign_in is None:
         return redirect("/")
-    user_id, sign_in = request.session["waiting"]
     if request.method != "POST":
         return render(request, "code.html", sign_in)
 
-    account, browser = Account(user_id), secrets.token_hex(16)
+    account, browser = Account(sign_in["user_id"]), sign_in["new_browser"]
     field = "backup_code" if request.POST.get("backup_code") else "code"
     body = {"sign_in": sign_in["id"], field: request.POST.get(field, "")}
     if "remember" in request.POST:
@@ -69,16 +108,15 @@ def check_code(request: HttpRequest) -> HttpResponse:
         report_outcome(request, answer)
         return redirect("/" if answer["outcome"] == "ended" else "/code")
 
-    del request.session["waiting"]
     request.session["step_up"] = sign_in["id"]
     return open_session(request, account, answer, browser)
 
 
 @require_POST
 def send_text(request: HttpRequest, phone: str) -> HttpResponse:
-    if "waiting" in request.session:
-        user_id, sign_in = request.session["waiting"]
-        report_outcome(request, Account(user_id).call("POST", "/codes", {"sign_in": sign_in["id"], "phone": phone}))
+    if sign_in := read_sign_in(request):
+        body = {"sign_in": sign_in["id"], "phone": phone}
+        report_outcome(request, Account(sign_in["user_id"]).call("POST", "/codes", body))
     return redirect("/code")
 
 
@@ -88,6 +126,7 @@ def open_session(request: HttpRequest, account: Account, answer: JSON, browser: 
     request.session["proof"] = answer["proof"]
 
     response = redirect("/")
+    response.delete_cookie(SIGN_IN_COOKIE)
     issued = answer.get("issued", {})
     if "browser_token" in issued:
         response.set_cookie(
@@ -101,14 +140,16 @@ def open_session(request: HttpRequest, account: Account, answer: JSON, browser: 
 @require_POST
 def sign_out(request: HttpRequest) -> HttpResponse:
     auth.logout(request)
-    return redirect("/sign-in")
+    response = redirect("/sign-in")
+    response.delete_cookie(SIGN_IN_COOKIE)
+    return response
 
 
-def is_session_valid(account: Account, proof: JSON | None) -> bool:
+def is_session_valid(user: User, account: Account, proof: JSON | None) -> bool:
     """Says whether a session's proof still counts. A removal or a suspension ends the sessions on a lost phone."""
     state = account.read()
     if proof is None:
-        return not state.get("had_factor")
+        return not user.is_enrolled and not state.get("had_factor")
 
     valid = [(credential["id"], credential.get("generation")) for credential in state["credentials"]]
     return (proof["credential"], proof["generation"]) in valid
@@ -122,7 +163,7 @@ def require_account(view: Callable[..., HttpResponse]) -> Callable[..., HttpResp
         if not request.user.is_authenticated:
             return redirect("/sign-in")
         account = Account(str(request.user.id), request.session.get("step_up", ""))
-        if not is_session_valid(account, request.session.get("proof")):
+        if not is_session_valid(request.user, account, request.session.get("proof")):
             auth.logout(request)
             return redirect("/sign-in")
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from django.conf import settings
+from django.utils.crypto import salted_hmac
 
 JSON = dict[str, Any]
 
@@ -38,9 +39,9 @@ class Account:
     user_id: str
     step_up: str = ""  # the id of a sign-in that the user has just finished; it allows changes
 
-    def call(self, method: str, path: str = "", body: JSON | None = None) -> JSON:
+    def call(self, method: str, path: str = "", body: JSON | None = None, key: str = "") -> JSON:
         """Sends a request until it is answered. All tries have the same Idempotency-Key, so it is done only once."""
-        headers = {"Content-Type": "application/json", "Idempotency-Key": str(uuid.uuid4())}
+        headers = {"Content-Type": "application/json", "Idempotency-Key": key or str(uuid.uuid4())}
         if self.step_up:
             headers["Step-Up"] = self.step_up
 
@@ -66,7 +67,7 @@ class Account:
             return {"credentials": []}
 
     def has_two_factor(self) -> bool:
-        """Says whether the user needs a second factor. That stays so if their last one is lost or suspended."""
+        """Says whether the account has had a second factor, even if its last one is lost or suspended."""
         return bool(self.read().get("had_factor"))
 
     def check_code(self, path: str, body: JSON) -> JSON:
@@ -74,8 +75,10 @@ class Account:
         if not body.get("code", body.get("backup_code")):
             return {"outcome": "wrong"}
 
+        # Both requests of a double click get the same key, and so the same answer.
+        key = salted_hmac(path, json.dumps(body), algorithm="sha256").hexdigest()
         try:
-            return self.call("POST", path, body)
+            return self.call("POST", path, body, key)
         except Problem as problem:
             if not problem.fields.keys() & {"code", "backup_code", "credential"}:  # four digits don't go with credential
                 raise

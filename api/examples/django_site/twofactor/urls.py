@@ -18,6 +18,7 @@ urlpatterns = [
 
     path("register", users.register_user),
     path("rename", users.rename_user),
+    path("password", users.change_password),
     path("turn-off", users.turn_off_two_factor),
     path("delete", users.delete_user),
 ]

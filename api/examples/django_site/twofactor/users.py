@@ -1,6 +1,6 @@
-"""Registers, renames and deletes users, and turns their two-factor authentication off."""
-from django.contrib import auth
-from django.contrib.auth.forms import UserCreationForm
+"""Registers, renames and deletes users, changes their passwords, and turns their two-factor authentication off."""
+from django.contrib import auth, messages
+from django.contrib.auth.forms import PasswordChangeForm, UserCreationForm
 from django.forms import modelform_factory
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
@@ -34,6 +34,22 @@ def rename_user(request: HttpRequest, account: Account) -> HttpResponse:
     return redirect("/")
 
 
+@require_account
+def change_password(request: HttpRequest, account: Account) -> HttpResponse:
+    """Changes the password. Strongroom is told first, so that no sign-in with the old one can be finished later."""
+    form = PasswordChangeForm(request.user, request.POST or None)
+    if not form.is_valid():
+        return render(request, "form.html", {"title": "Change password", "form": form})
+
+    if account.has_two_factor():
+        account.call("POST", "/password-changes", {})
+    form.save()
+
+    auth.logout(request)
+    messages.info(request, "Sign in with your new password.")
+    return redirect("/sign-in")
+
+
 @require_POST
 @require_account
 def turn_off_two_factor(request: HttpRequest, account: Account) -> HttpResponse:
@@ -61,4 +77,9 @@ def delete_account(request: HttpRequest, account: Account) -> bool:
     if account.has_two_factor() and request.session["proof"]["purpose"] != "change":
         return False  # the request would start a wait of seven days, and warn the owner
 
-    return bool(account.delete()["outcome"] == "done")
+    # Clear the record first. Otherwise, a lost answer would leave an enrolled user without an account, and locked out.
+    request.user.set_enrolled(False)
+    try:
+        return bool(account.delete()["outcome"] == "done")
+    finally:
+        request.user.set_enrolled(account.has_two_factor())

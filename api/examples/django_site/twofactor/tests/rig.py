@@ -1,4 +1,5 @@
 """What the tests run with: `strongroom dev`, a browser, and an authenticator app."""
+import copy
 import json
 import os
 import re
@@ -71,6 +72,13 @@ class Browser:
     def post(self, path: str, **fields: str) -> "Browser":
         self.page = self.client.post(path, fields, follow=True).content.decode()
         return self
+
+    def double_click(self, path: str, **fields: str) -> "Browser":
+        """Sends a form twice. A browser discards the first response, with its cookies."""
+        first = Client()
+        first.cookies = copy.deepcopy(self.client.cookies)
+        first.post(path, fields)
+        return self.post(path, **fields)
 
     def find_text(self, pattern: str) -> str:
         found = re.search(pattern, self.page)

@@ -1,11 +1,13 @@
 """Takes users through their whole life, against a real node."""
+from io import StringIO
 from unittest.mock import patch
 
+from django.core.management import CommandError, call_command
 from django.test import TestCase, override_settings
 
 from ..models import User
 from ..strongroom import JSON, Account, send_request
-from .rig import Browser, advance_clock, read_texted_code, run_strongroom
+from .rig import PASSWORD, Browser, advance_clock, read_texted_code, run_strongroom
 from .specification import send_specified_request
 
 WELCOME, CODE_PAGE, PASSWORD_PAGE, WRONG = "Welcome, ann", "Enter your code", "<h1>Sign in", "The code is wrong"
@@ -85,6 +87,7 @@ class LifeTest(TestCase):
             advance_clock(11 * 60)
             self.laptop.post(change).expect(CODE_PAGE).post("/code", code=self.app.make_code())
             self.assertNotIn("removable_at", self.account.read())
+            self.assertTrue(User.objects.get().is_enrolled)
             self.laptop.post(change).expect(result)
 
     def test_text_signs_in_until_the_number_is_removed(self) -> None:
@@ -145,6 +148,49 @@ class LifeTest(TestCase):
         with self.settings(STRONGROOM_SOCKET=self.server["socket"] + ".missing"):
             browser = Browser().enter_password().expect("Try again in a moment")
         browser.get("/").expect(PASSWORD_PAGE)
+
+    def test_missing_account_is_refused_until_an_administrator_allows_enrolment(self) -> None:
+        Browser().register("bob")
+        with self.assertRaisesRegex(CommandError, "still has the account"):
+            call_command("allow_enrolment", "ann")
+
+        with run_strongroom():  # this one has never heard of Ann
+            with self.assertLogs("twofactor", "ERROR"):
+                browser = Browser().enter_password().expect("find your second factor")
+            for refused in (browser, self.laptop):
+                refused.post("/app").expect(PASSWORD_PAGE)
+            Browser().enter_password("bob").expect("Welcome, bob")
+
+            call_command("allow_enrolment", "ann", stdout=StringIO())
+            app = browser.enter_password().enrol_app()
+            Browser().enter_password().post("/code", code=app.make_code()).expect(WELCOME)
+
+    def test_sign_in_records_an_enrolment_that_the_site_has_missed(self) -> None:
+        User.objects.update(is_enrolled=False)
+        Browser().enter_password().expect(CODE_PAGE)
+        self.assertTrue(User.objects.get().is_enrolled)
+
+    def test_double_click_signs_in(self) -> None:
+        browser, code = Browser().enter_password(), self.app.make_code()
+        browser.double_click("/code", code=code, remember="on").expect(WELCOME)
+        browser.post("/sign-out").post("/code", code=code, remember="on").expect(PASSWORD_PAGE)
+
+        browser.double_click("/sign-in", username="ann", password=PASSWORD).expect(WELCOME)
+        Browser().enter_password().post("/code", code=code).expect(WRONG)
+
+    def test_new_password_ends_what_began_with_the_old_one(self) -> None:
+        signed_in, code = Browser().enter_password(), self.app.make_code()
+        used_cookie = signed_in.client.cookies["sign-in"].value
+        signed_in.post("/code", code=code).expect(WELCOME)
+        halfway = Browser().enter_password().expect(CODE_PAGE)
+
+        self.laptop.post("/password", old_password=PASSWORD, new_password1="staple", new_password2="staple")
+        signed_in.get("/").expect(PASSWORD_PAGE).client.cookies["sign-in"] = used_cookie
+        signed_in.post("/code", code=code).expect(PASSWORD_PAGE)
+        halfway.post("/code", code=self.app.make_code()).expect(PASSWORD_PAGE)
+
+        self.laptop.post("/sign-in", username="ann", password="staple")
+        self.laptop.post("/code", code=self.app.make_code()).expect(WELCOME)
 
     def test_lost_answer_spends_no_code(self) -> None:
         tried = set()
