@@ -270,6 +270,12 @@ func (c *Client) sendToNode(ctx context.Context, addr string, k call, key string
 	if address, _ := ctx.Value(addressContext{}).(string); address != "" {
 		r.Header["Person-Address"] = []string{address}
 	}
+	if browser, _ := ctx.Value(browserContext{}).(string); browser != "" {
+		r.Header["Person-Browser"] = []string{url.PathEscape(browser)}
+	}
+	if ctx.Value(passwordVerifiedContext{}) != nil {
+		r.Header["Password-Verified"] = []string{"true"}
+	}
 	if rules, _ := ctx.Value(rulesContext{}).(string); rules != "" {
 		r.Header["Access-Rules"] = []string{rules}
 	}

@@ -179,6 +179,21 @@ func WithAddress(ctx context.Context, address string) context.Context {
 	return context.WithValue(ctx, addressContext{}, normalizeAddress(address))
 }
 
+type browserContext struct{}
+
+// WithBrowser names the user's browser, for verifications without a sign-in. The account's history shows it.
+func WithBrowser(ctx context.Context, name string) context.Context {
+	return context.WithValue(ctx, browserContext{}, name)
+}
+
+type passwordVerifiedContext struct{}
+
+// WithPasswordVerified states that the user has entered the correct password before a verification. After several
+// different wrong codes, the cluster then warns the owner. Don't use it where a stranger can get as far as the code.
+func WithPasswordVerified(ctx context.Context) context.Context {
+	return context.WithValue(ctx, passwordVerifiedContext{}, true)
+}
+
 // LogResource reads a file of a tree of the log, named as C2SP tlog-tiles does: "checkpoint", "tile/0/x001/067",
 // "tile/entries/000.p/12".
 func (c *Client) LogResource(ctx context.Context, tree, path string) ([]byte, error) {

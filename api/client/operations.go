@@ -105,6 +105,13 @@ func (c *Client) GetAccount(ctx context.Context, account string) (*wire.Account,
 	return ask[wire.Account](ctx, c, "GET", "/v1/accounts/{account}", nil, account)
 }
 
+// GetHistory lists an account's recent sign-ins. Show them to the owner, who can tell whether someone else has got in.
+// The help desk sees the same sign-ins. An enroller learns no more about a refused proof than the answer to the
+// verification has told.
+func (c *Client) GetHistory(ctx context.Context, account string) (*wire.History, error) {
+	return ask[wire.History](ctx, c, "GET", "/v1/accounts/{account}/history", nil, account)
+}
+
 // DeleteAccount deletes an account. The log keeps its entries, and nobody can link them to the person any more. An
 // account that has a credential, a confirmed phone or two-step verification is deleted at once only if its owner
 // agrees: finish a sign-in with the purpose change, and name it in Step-Up. Otherwise the outcome is too_soon, and

@@ -144,7 +144,7 @@ func (h *Handler) verifyCode(ctx context.Context, q request) (bool, error) {
 		h.Log.Info("refused", "why", "no sign-in is open: the owner has denied it, or it is too old, or rest2fInitUrl isn't set")
 		return false, nil
 	}
-	answer, err := h.Cluster.Verify(ctx, q.User, proof)
+	answer, err := h.Cluster.Verify(client.WithPasswordVerified(ctx), q.User, proof)
 	if err != nil {
 		return false, err
 	}

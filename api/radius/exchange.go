@@ -196,6 +196,9 @@ func (x exchange) lookUpPerson(ctx context.Context, a attempt, r parsedInput) (P
 
 func (x exchange) verifyProof(ctx context.Context, name string, person Person, proof wire.Verification) reply {
 	asking := client.WithService(x.id.withIdempotencyKey(ctx, "verify"), x.from.Service)
+	if x.isPasswordRight {
+		asking = client.WithPasswordVerified(asking)
+	}
 	v, err := x.cluster.Verify(asking, person.Account, proof)
 	if err != nil {
 		return x.replyToClusterError(err)

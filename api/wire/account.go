@@ -40,6 +40,12 @@ type Account struct {
 	Protection Protection `json:"protection"`
 	// Since then the account is suspended, and accepts no proof. Absent: it isn't.
 	SuspendedAt time.Time `json:"suspended_at,omitzero"`
+	// Who has suspended it. Only for the help desk and officers. Absent if only the directory has, or it isn't recorded.
+	SuspendedBy *Requester `json:"suspended_by,omitzero"`
+	// The time of the first warning since the last password change. It doesn't expire. Absent: there is none.
+	WarnedSince time.Time `json:"warned_since,omitzero"`
+	// The warnings of the last seven days, newest first; at most 8.
+	Warnings []Warning `json:"warnings,omitzero"`
 	// Codes are refused now, right ones too: by the cluster, or by the module of a node.
 	Locked bool `json:"locked"`
 	// When the next attempt is possible. Absent if the account is not locked, or if waiting doesn't help.

@@ -42,6 +42,8 @@ type Credential struct {
 	ReportedAt time.Time `json:"reported_at,omitzero"`
 	// When it was suspended.
 	SuspendedAt time.Time `json:"suspended_at,omitzero"`
+	// Who has suspended it. Only for the help desk and officers. Absent if it isn't recorded.
+	SuspendedBy *Requester `json:"suspended_by,omitzero"`
 	// From then on it proves nothing. Absent: it doesn't end by itself.
 	ExpiresAt time.Time `json:"expires_at,omitzero"`
 	// Changes whenever the proofs that were made with it end: see Proof. Absent while it proves nothing, and below feature level 5.

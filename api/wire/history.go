@@ -4,13 +4,49 @@ import "time"
 
 // History has an account's latest admissions and refusals. They are the rows of the auditor's report.
 type History struct {
-	// The newest first. They go back at least as far as the account's attempts.
+	// The newest first. They cover the last seven days, and go back at least as far as the account's attempts.
+	// Consecutive equal refusals of one day share a row, and so do uses of an app password.
 	SignIns []PastSignIn `json:"sign_ins,omitzero"`
 	// The sign-ins of the last seven days that were denied on a trusted device, the newest first. Later sign-ins don't
 	// displace them.
 	Denials []PastSignIn `json:"denials,omitzero"`
 	// The node couldn't read all of the log that it needed, so both lists may lack rows.
 	Incomplete bool `json:"incomplete,omitzero"`
+	// There were too many accepted sign-ins in the last seven days: the oldest are missing, or lack their place and
+	// browser. Refusals never cause this.
+	Truncated bool `json:"truncated,omitzero"`
+	// Older refusals of the last seven days may be missing.
+	RefusalsTruncated bool `json:"refusals_truncated,omitzero"`
+}
+
+// Kinds of warnings.
+const (
+	WarningDenied     = "denied"
+	WarningWrongCodes = "wrong_codes"
+)
+
+// Warning is a sign that someone else may know the account's password.
+type Warning struct {
+	At time.Time `json:"at"`
+	// denied: the owner denied a prompt, and didn't call that a mistake. wrong_codes: five different wrong codes within
+	// 24 hours, each sent with the header Password-Verified. The other fields describe the last of them.
+	Kind string `json:"kind" enum:"denied,wrong_codes"`
+	// The application, as the client has named it.
+	Application string `json:"application,omitzero" example:"vpn"`
+	// The approximate place of the IP address.
+	Place string `json:"place,omitzero" example:"Zürich, Switzerland"`
+	// The name of the browser or device, as the client has reported it.
+	Browser string `json:"browser,omitzero" example:"Firefox on Linux"`
+	// The password has changed since.
+	Cleared bool `json:"cleared,omitzero"`
+}
+
+// Requester names who has made a change.
+type Requester struct {
+	// The client or operator whose key was used.
+	Client string `json:"client" example:"helpdesk/desk"`
+	// The login of the user at the help desk, as the desk has claimed it.
+	Staff string `json:"staff,omitzero" example:"hal"`
 }
 
 // PastSignIn is one admission or refusal. A field is absent if the log doesn't have it.
@@ -32,8 +68,10 @@ type PastSignIn struct {
 	SingleSignOn bool `json:"single_sign_on,omitzero"`
 	// How many attempts the row stands for. 0: it only gives the reason for an earlier denial.
 	Count int64 `json:"count" example:"1"`
-	// About where it came from, while the cluster remembers the sign-in or its session. Later, at most the country.
+	// The approximate place of the IP address, for seven days. Later, at most the country.
 	Place string `json:"place,omitzero" example:"Zürich, Switzerland"`
+	// The name of the browser or device, for seven days. For single sign-on, it is the one that opened the session.
+	Browser string `json:"browser,omitzero" example:"Firefox on Linux"`
 	// The operation of the log entry.
 	Operation string `json:"operation" example:"verify"`
 	// The client that asked.

@@ -106,13 +106,15 @@ const (
 	OnlyLeaving   = "leaving"
 	OnlyExposed   = "exposed"
 	OnlyWaived    = "waived"
+	OnlyWarned    = "warned"
 )
 
 // AccountQuery selects accounts.
 type AccountQuery struct {
 	// Only these accounts. no_factor: nothing can prove who owns it. never_used: none of its credentials was ever right. leaving:
 	// deleted, and waiting to be erased. waived: it relies on enrol_until. exposed: it has credentials that were on a stolen node.
-	Only string `json:"only,omitzero" enum:"no_factor,never_used,locked,suspended,leaving,waived,exposed"`
+	// warned: it has had a warning in the last seven days. This filter uses an index, and reads no other accounts.
+	Only string `json:"only,omitzero" enum:"no_factor,never_used,locked,suspended,leaving,waived,exposed,warned"`
 	// Only accounts that weren't used since this time.
 	UnusedSince time.Time `json:"unused_since,omitzero"`
 	// Only accounts with this name, or whose person has this login. Upper and lower case are the same.
@@ -166,6 +168,8 @@ type AccountRow struct {
 	UsedAt    time.Time `json:"used_at,omitzero"`
 	Locked    bool      `json:"locked"`
 	Suspended bool      `json:"suspended"`
+	// Its newest warning of the last seven days. Absent: it has none.
+	Warning *Warning `json:"warning,omitzero"`
 	// When its invitation expires. Absent: it has none.
 	InvitedUntil time.Time `json:"invited_until,omitzero"`
 	// When a leaver's account is erased.

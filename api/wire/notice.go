@@ -4,10 +4,13 @@ import "time"
 
 // Types of notices.
 const (
-	NoticeSignInBegun     = "sign_in.begun"
-	NoticeSignInAllowed   = "sign_in.allowed"
-	NoticeSignInDenied    = "sign_in.denied"
-	NoticeSignInNotMe     = "sign_in.not_me"
+	NoticeSignInBegun   = "sign_in.begun"
+	NoticeSignInAllowed = "sign_in.allowed"
+	NoticeSignInDenied  = "sign_in.denied"
+	NoticeSignInNotMe   = "sign_in.not_me"
+
+	NoticeSignInWrongCodes = "sign_in.wrong_codes"
+
 	NoticeSignInAccepted  = "sign_in.accepted"
 	NoticeSignInCancelled = "sign_in.cancelled"
 
@@ -58,6 +61,7 @@ const (
 // event. A webhook can come twice: ignore a webhook-id that you have seen.
 type Notice struct {
 	// sign_in.begun, allowed, denied, accepted, cancelled; sign_in.not_me: somebody else knows the password.
+	// sign_in.wrong_codes: five different wrong codes in 24 hours, each with Password-Verified; sent at most hourly.
 	// credential.added, removed, lost; credential.copied: two browsers had one token, and its trust has ended, or
 	// the counter of a passkey fell; credential.used: the recovery key or a backup code was used. protection.on, off.
 	// keys_only.on, off. password.changed, reset. recovery.started,

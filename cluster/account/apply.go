@@ -89,6 +89,7 @@ func Apply(policy Policy, prev *State, cmd *Command) Decision {
 	}
 
 	decision.updateSessions(policy, prev, cmd)
+	decision.recordHistory(policy, prev, cmd)
 	decision.setLanguageOfCodes(cmd.Language)
 	if cmd.Claims != (Claims{}) {
 		cmd.Claims.AddTo(decision.Entries())

@@ -7,7 +7,7 @@ import (
 )
 
 // Claims are what a client says about its request, such as the service that somebody signs in to. Nobody has checked
-// them, so they decide nothing, and only go into the detail of log entries. They need the feature level LevelHelpDesk.
+// them, so they never decide who gets in. They need the feature level LevelHelpDesk.
 type Claims struct {
 	// OnBehalfOf is the pseudonym of the account of the person at a help desk.
 	OnBehalfOf string `cbor:"1,keyasint,omitempty"`
@@ -15,6 +15,15 @@ type Claims struct {
 	Service string `cbor:"2,keyasint,omitempty"`
 	// Occasion needs LevelSignInFacts. Decision.RecordSignIn logs it, with its commas escaped.
 	Occasion Occasion `cbor:"205,keyasint,omitzero"`
+
+	// The following claims need LevelWarnings, and are not logged.
+
+	// IsPasswordVerified is true if the user has passed the first factor before this attempt.
+	IsPasswordVerified bool `cbor:"210,keyasint,omitempty"`
+	// Origin is for attempts that belong to no stored sign-in.
+	Origin Origin `cbor:"211,keyasint,omitzero"`
+	// Requester is set by the node, for commands that can suspend something.
+	Requester Requester `cbor:"212,keyasint,omitzero"`
 }
 
 // Prefixes of the claims in a log entry's detail. They are signed: never change one.
@@ -30,7 +39,13 @@ func (x Claims) IsValid() bool {
 	isWord := func(s string) bool {
 		return len(s) <= MaxID && !strings.ContainsFunc(s, func(r rune) bool { return r <= ' ' || r > '~' || r == ',' })
 	}
-	return isWord(x.OnBehalfOf) && isWord(x.Service) && x.Occasion.isValid()
+
+	var v validation
+	v.checkText("place", x.Origin.Place, 0, MaxText)
+	v.checkText("browser", x.Origin.Browser, 0, MaxText)
+	v.checkText("client", x.Requester.Client, 0, MaxActor)
+	v.checkText("staff", x.Requester.Staff, 0, MaxAccount)
+	return len(v.errs) == 0 && isWord(x.OnBehalfOf) && isWord(x.Service) && x.Occasion.isValid()
 }
 
 // AddTo appends what the client says about its request (the service, and on whose behalf it acts) to each log entry's

@@ -119,6 +119,7 @@ func (s *State) backdateUses(now Time) {
 	backdate(&s.Throttled)
 	backdate(&s.Management.Theft)
 	backdate(&s.Person.Mails.FailedAt)
+	s.Warnings.backdate(now)
 }
 
 // backdateAdditions dates the newest credentials to just after now. So they come before a later theft or key rotation,

@@ -161,6 +161,15 @@ func appendState(b []byte, v *State) []byte {
 	if v.ClockCorrections != 0 {
 		b = fastcbor.AppendUint(m.Key(b, 45), &v.ClockCorrections)
 	}
+	if v.Warnings.List != nil ||
+		v.Warnings.FirstDropped != 0 ||
+		v.Warnings.Codes != nil ||
+		v.Warnings.Notified != 0 {
+		b = appendWarnings(m.Key(b, 50), &v.Warnings)
+	}
+	if len(v.Suspenders) > 0 {
+		b = fastcbor.AppendSlice(m.Key(b, 51), &v.Suspenders, func(b []byte, e *Suspender) []byte { return appendSuspender(b, e) })
+	}
 	if v.KeyVersions.Present != 0 ||
 		v.KeyVersions.Former != 0 ||
 		v.KeyVersions.LastCode != 0 ||
@@ -246,6 +255,10 @@ func readState(r *fastcbor.Reader, v *State) {
 			fastcbor.ReadSlice(r, &v.Dependants, func(r *fastcbor.Reader, e *Dependant) { readDependant(r, e) })
 		case 45:
 			fastcbor.ReadUint(r, &v.ClockCorrections)
+		case 50:
+			readWarnings(r, &v.Warnings)
+		case 51:
+			fastcbor.ReadSlice(r, &v.Suspenders, func(r *fastcbor.Reader, e *Suspender) { readSuspender(r, e) })
 		case 120:
 			readKeyVersions(r, &v.KeyVersions)
 		default:
@@ -1801,6 +1814,64 @@ func readDependant(r *fastcbor.Reader, v *Dependant) {
 	}
 }
 
+func appendWarnings(b []byte, v *Warnings) []byte {
+	var m fastcbor.MapWriter
+	b = m.Begin(b)
+	if len(v.List) > 0 {
+		b = fastcbor.AppendSlice(m.Key(b, 1), &v.List, func(b []byte, e *Warning) []byte { return appendWarning(b, e) })
+	}
+	if v.FirstDropped != 0 {
+		b = fastcbor.AppendInt(m.Key(b, 2), &v.FirstDropped)
+	}
+	if len(v.Codes) > 0 {
+		b = fastcbor.AppendSlice(m.Key(b, 3), &v.Codes, func(b []byte, e *SeenCode) []byte { return appendSeenCode(b, e) })
+	}
+	if v.Notified != 0 {
+		b = fastcbor.AppendInt(m.Key(b, 4), &v.Notified)
+	}
+	return m.End(b)
+}
+
+func readWarnings(r *fastcbor.Reader, v *Warnings) {
+	for m := r.BeginMap(); r.NextKey(&m); {
+		switch m.Key {
+		case 1:
+			fastcbor.ReadSlice(r, &v.List, func(r *fastcbor.Reader, e *Warning) { readWarning(r, e) })
+		case 2:
+			fastcbor.ReadInt(r, &v.FirstDropped)
+		case 3:
+			fastcbor.ReadSlice(r, &v.Codes, func(r *fastcbor.Reader, e *SeenCode) { readSeenCode(r, e) })
+		case 4:
+			fastcbor.ReadInt(r, &v.Notified)
+		default:
+			r.GiveUp()
+		}
+	}
+}
+
+func appendSuspender(b []byte, v *Suspender) []byte {
+	var m fastcbor.MapWriter
+	b = m.Begin(b)
+	if v.Credential != "" {
+		b = fastcbor.AppendText(m.Key(b, 1), &v.Credential)
+	}
+	b = appendRequester(m.Key(b, 2), &v.By)
+	return m.End(b)
+}
+
+func readSuspender(r *fastcbor.Reader, v *Suspender) {
+	for m := r.BeginMap(); r.NextKey(&m); {
+		switch m.Key {
+		case 1:
+			fastcbor.ReadText(r, &v.Credential)
+		case 2:
+			readRequester(r, &v.By)
+		default:
+			r.GiveUp()
+		}
+	}
+}
+
 func appendKeyVersions(b []byte, v *KeyVersions) []byte {
 	var m fastcbor.MapWriter
 	b = m.Begin(b)
@@ -2217,6 +2288,9 @@ func appendEnter(b []byte, v *Enter) []byte {
 	if v.Own != 0 {
 		b = fastcbor.AppendUint(m.Key(b, 13), &v.Own)
 	}
+	if len(v.Typed) > 0 {
+		b = fastcbor.AppendBytes(m.Key(b, 14), &v.Typed)
+	}
 	return m.End(b)
 }
 
@@ -2250,6 +2324,8 @@ func readEnter(r *fastcbor.Reader, v *Enter) {
 			fastcbor.ReadBool(r, &v.Proof)
 		case 13:
 			fastcbor.ReadUint(r, &v.Own)
+		case 14:
+			fastcbor.ReadBytes(r, &v.Typed)
 		default:
 			r.GiveUp()
 		}
@@ -3625,6 +3701,15 @@ func appendClaims(b []byte, v *Claims) []byte {
 	if v.Occasion != (Occasion{}) {
 		b = appendOccasion(m.Key(b, 205), &v.Occasion)
 	}
+	if v.IsPasswordVerified {
+		b = fastcbor.AppendBool(m.Key(b, 210), &v.IsPasswordVerified)
+	}
+	if v.Origin != (Origin{}) {
+		b = appendOrigin(m.Key(b, 211), &v.Origin)
+	}
+	if v.Requester != (Requester{}) {
+		b = appendRequester(m.Key(b, 212), &v.Requester)
+	}
 	return m.End(b)
 }
 
@@ -3637,6 +3722,12 @@ func readClaims(r *fastcbor.Reader, v *Claims) {
 			fastcbor.ReadText(r, &v.Service)
 		case 205:
 			readOccasion(r, &v.Occasion)
+		case 210:
+			fastcbor.ReadBool(r, &v.IsPasswordVerified)
+		case 211:
+			readOrigin(r, &v.Origin)
+		case 212:
+			readRequester(r, &v.Requester)
 		default:
 			r.GiveUp()
 		}
@@ -4652,6 +4743,95 @@ func readInvitationMails(r *fastcbor.Reader, v *InvitationMails) {
 	}
 }
 
+func appendWarning(b []byte, v *Warning) []byte {
+	var m fastcbor.MapWriter
+	b = m.Begin(b)
+	b = fastcbor.AppendInt(m.Key(b, 1), &v.Time)
+	if v.DeniedSignIn != "" {
+		b = fastcbor.AppendText(m.Key(b, 2), &v.DeniedSignIn)
+	}
+	if v.Application != "" {
+		b = fastcbor.AppendText(m.Key(b, 3), &v.Application)
+	}
+	if v.Origin != (Origin{}) {
+		b = appendOrigin(m.Key(b, 4), &v.Origin)
+	}
+	if v.IsCleared {
+		b = fastcbor.AppendBool(m.Key(b, 5), &v.IsCleared)
+	}
+	return m.End(b)
+}
+
+func readWarning(r *fastcbor.Reader, v *Warning) {
+	for m := r.BeginMap(); r.NextKey(&m); {
+		switch m.Key {
+		case 1:
+			fastcbor.ReadInt(r, &v.Time)
+		case 2:
+			fastcbor.ReadText(r, &v.DeniedSignIn)
+		case 3:
+			fastcbor.ReadText(r, &v.Application)
+		case 4:
+			readOrigin(r, &v.Origin)
+		case 5:
+			fastcbor.ReadBool(r, &v.IsCleared)
+		default:
+			r.GiveUp()
+		}
+	}
+}
+
+func appendSeenCode(b []byte, v *SeenCode) []byte {
+	var m fastcbor.MapWriter
+	b = m.Begin(b)
+	b = fastcbor.AppendUint(m.Key(b, 1), &v.Digest)
+	b = fastcbor.AppendInt(m.Key(b, 2), &v.Time)
+	if v.IsCounted {
+		b = fastcbor.AppendBool(m.Key(b, 3), &v.IsCounted)
+	}
+	return m.End(b)
+}
+
+func readSeenCode(r *fastcbor.Reader, v *SeenCode) {
+	for m := r.BeginMap(); r.NextKey(&m); {
+		switch m.Key {
+		case 1:
+			fastcbor.ReadUint(r, &v.Digest)
+		case 2:
+			fastcbor.ReadInt(r, &v.Time)
+		case 3:
+			fastcbor.ReadBool(r, &v.IsCounted)
+		default:
+			r.GiveUp()
+		}
+	}
+}
+
+func appendRequester(b []byte, v *Requester) []byte {
+	var m fastcbor.MapWriter
+	b = m.Begin(b)
+	if v.Client != "" {
+		b = fastcbor.AppendText(m.Key(b, 1), &v.Client)
+	}
+	if v.Staff != "" {
+		b = fastcbor.AppendText(m.Key(b, 2), &v.Staff)
+	}
+	return m.End(b)
+}
+
+func readRequester(r *fastcbor.Reader, v *Requester) {
+	for m := r.BeginMap(); r.NextKey(&m); {
+		switch m.Key {
+		case 1:
+			fastcbor.ReadText(r, &v.Client)
+		case 2:
+			fastcbor.ReadText(r, &v.Staff)
+		default:
+			r.GiveUp()
+		}
+	}
+}
+
 func appendFormerToken(b []byte, v *FormerToken) []byte {
 	var m fastcbor.MapWriter
 	b = m.Begin(b)
@@ -4808,6 +4988,31 @@ func readOccasion(r *fastcbor.Reader, v *Occasion) {
 			fastcbor.ReadText(r, &v.Country)
 		case 3:
 			fastcbor.ReadUint(r, &v.Purpose)
+		default:
+			r.GiveUp()
+		}
+	}
+}
+
+func appendOrigin(b []byte, v *Origin) []byte {
+	var m fastcbor.MapWriter
+	b = m.Begin(b)
+	if v.Place != "" {
+		b = fastcbor.AppendText(m.Key(b, 1), &v.Place)
+	}
+	if v.Browser != "" {
+		b = fastcbor.AppendText(m.Key(b, 2), &v.Browser)
+	}
+	return m.End(b)
+}
+
+func readOrigin(r *fastcbor.Reader, v *Origin) {
+	for m := r.BeginMap(); r.NextKey(&m); {
+		switch m.Key {
+		case 1:
+			fastcbor.ReadText(r, &v.Place)
+		case 2:
+			fastcbor.ReadText(r, &v.Browser)
 		default:
 			r.GiveUp()
 		}

@@ -150,6 +150,11 @@ type Decision struct {
 	refusingRule      string // the access rule that has refused the command
 	refusedProver     string // the credential or channel of the right proof that this rule has refused
 
+	// Origin is to be added to the account's Origins, unless it is zero.
+	Origin SignInOrigin
+	// ChangesWarnedIndex is true if the account has got its first warning, or has lost its last.
+	ChangesWarnedIndex bool
+
 	// Keeps is true if the front-end's sealed settings in Protect.Prior must be stored.
 	Keeps bool
 

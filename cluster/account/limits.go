@@ -268,5 +268,5 @@ const (
 
 	// MaxCommand and MaxState are the longest encodings that decoders accept.
 	MaxCommand = 32 << 10
-	MaxState   = 448 << 10
+	MaxState   = 480 << 10
 )

@@ -108,6 +108,9 @@ const (
 // NoticeNotMe is a warning: somebody denied a sign-in and says that it isn't theirs.
 const NoticeNotMe NoticeKind = 56
 
+// NoticeWrongCodes is a warning: several different wrong codes have followed a verified password.
+const NoticeWrongCodes NoticeKind = 57
+
 // Kinds of notice about two-step verification, the older scheme with 4-digit codes.
 const (
 	NoticeTwoStepOn NoticeKind = 50 + iota
@@ -175,8 +178,8 @@ var noticeNames = [...]string{
 	NoticePasswordChanged: "password.changed",
 	NoticeProtectionOn:    "protection.on", NoticeProtectionOff: "protection.off", NoticeDeviceLost: "device.lost",
 	NoticeManaged: "account.managed", NoticeReset: "reset.started", NoticeResetCancelled: "reset.cancelled",
-	NoticeLeft:      "account.deleted",
-	NoticeNotMe:     "sign-in.not_me",
+	NoticeLeft:  "account.deleted",
+	NoticeNotMe: "sign-in.not_me", NoticeWrongCodes: "sign-in.wrong-codes",
 	NoticeTwoStepOn: "two-step.on", NoticeTwoStepOff: "two-step.off", NoticeRecoveryKeyMade: "recovery-key.made",
 	NoticeRecoveryKeyUsed: "recovery-key.used",
 	NoticeRecoveryStarted: "recovery.started", NoticeRecoveryShortened: "recovery.shortened",

@@ -33,6 +33,9 @@ type Enter struct {
 	Proof bool `cbor:"12,keyasint,omitempty"`
 	// Own is a digest of the new device's public key, for the fingerprint.
 	Own uint64 `cbor:"13,keyasint,omitempty"`
+	// Typed is a MAC of the code alone, if Repeat also covers the codes that were sent for the sign-in. It lets
+	// countWrongCode recognise the code in another sign-in.
+	Typed []byte `cbor:"14,keyasint,omitempty"`
 }
 
 func (q *Enter) operationName() string {
@@ -54,6 +57,7 @@ func (q *Enter) validate(v *validation) {
 		v.checkText("channel", q.Codes[i].Channel, 1, MaxChannel)
 	}
 	v.check(len(q.Repeat) == 0 || len(q.Repeat) == RepeatSize, "repeat", "must have 16 bytes")
+	v.check(len(q.Typed) == 0 || len(q.Typed) == RepeatSize, "typed", "must have 16 bytes")
 	v.check(!q.Register || !q.Combined, "register", "requires a sign-in")
 	if q.Device != nil {
 		v.check(q.Register, "device", "is only allowed in a command that registers a device")

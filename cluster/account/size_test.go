@@ -43,6 +43,9 @@ func TestAnAccountWithFullListsFits(t *testing.T) {
 	s.Passkeys.List = slices.Repeat([]Passkey{{
 		id, text, zeros(1023), text + text, -257, zeros(1024), zeros(16), true, 1 << 31, at, at, 63, at, true, userNotVerified,
 	}}, MaxPasskeys)
+	s.Warnings.List = slices.Repeat([]Warning{{at, id, text, Origin{text, text}, true}}, maxWarnings)
+	s.Warnings.Codes = slices.Repeat([]SeenCode{{1 << 31, at, true}}, maxSeenCodes)
+	s.Suspenders = slices.Repeat([]Suspender{{id, Requester{strings.Repeat("c", MaxActor), text}}}, MaxSuspenders+1)
 	if n := len(EncodeState(s)); n > MaxState {
 		t.Errorf("it has %d bytes, and MaxState is %d", n, MaxState)
 	}

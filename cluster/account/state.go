@@ -62,6 +62,9 @@ type State struct {
 
 	ClockCorrections uint32 `cbor:"45,keyasint,omitempty"` // their count at the last write: see CorrectClock
 
+	Warnings   Warnings    `cbor:"50,keyasint,omitzero"`
+	Suspenders []Suspender `cbor:"51,keyasint,omitempty"`
+
 	// Sessions holds the account's sessions, which are stored in a separate record. Read them before a command that
 	// NeedsSessions, and store Decision.Sessions.
 	Sessions Sessions `cbor:"-"`
@@ -126,6 +129,7 @@ func (s *State) validate() error {
 	s.validateDependants(v)
 	s.validatePasskeys(v)
 	s.validateWrongTexts(v)
+	s.Warnings.validate(v)
 	s.BackupCodes.validate(v)
 	v.check(!s.Phantom || s.BackupCodes.Added == 0 && len(s.BackupCodes.Left) == 0, "phantom", "has backup codes")
 	v.check(s.Removable >= 0 && s.Removable <= MaxTime+MaxRecovery && !(s.Phantom && s.Removable > 0),

@@ -193,6 +193,10 @@ func (c *accountCommand) apply(machine *Machine, tx Tx) (Applied, error) {
 			return Applied{}, err
 		}
 	}
+	origins, err := readOriginsToChange(tx, cmd, &decision)
+	if err != nil {
+		return Applied{}, err
+	}
 	var priors [][]byte
 	if decision.Erase { // an erasure sends no notice
 		if keep, err = prepareNoticeErasure(tx, cmd.Tenant, cmd.Account); err != nil {
@@ -214,6 +218,8 @@ func (c *accountCommand) apply(machine *Machine, tx Tx) (Applied, error) {
 			endResumptions()
 			indexPerson(tx, cmd, &decision)
 			indexRefusals(tx, cmd, &decision)
+			indexWarnings(tx, cmd, &decision)
+			writeOrigins(tx, cmd, &decision, origins)
 			writeSessions(tx, cmd, &decision)
 			if len(decision.Notices) > 0 {
 				callHook(machine.Noticed, cmd.Tenant, cmd.Account)
@@ -255,6 +261,7 @@ func prefixesToErase(cmd *account.Command, erase bool) [][]byte {
 	return [][]byte{
 		accountKey(cmd.Tenant, cmd.Account), []byte(priorPrefix), []byte(outboxPrefix), []byte(leaverPrefix), []byte(namePrefix),
 		[]byte(proposalPrefix), []byte(sessionsKey(cmd.Tenant, cmd.Account)), []byte(sessionErasurePrefix),
+		[]byte(originsKey(cmd.Tenant, cmd.Account)), []byte(originErasurePrefix), warnedKey(cmd.Tenant, cmd.Account),
 		[]byte(refusalsPrefix),
 	}
 }

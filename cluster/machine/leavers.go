@@ -14,6 +14,16 @@ func dueKey(prefix string, at account.Time, cmd *account.Command) []byte {
 	return fmt.Appendf(nil, "%s%0*x%s\x00%s", prefix, leaverTimeDigits, at, cmd.Tenant, cmd.Account)
 }
 
+// moveDueKey changes the time of the command's account in such an index. The time 0 means that it isn't listed.
+func moveDueKey(tx Tx, cmd *account.Command, prefix string, was, is account.Time) {
+	if was != is && was != 0 {
+		tx.Delete(dueKey(prefix, was, cmd))
+	}
+	if was != is && is != 0 {
+		tx.Set(dueKey(prefix, is, cmd), []byte{})
+	}
+}
+
 // scanDue calls fn for each account that is due by now in a time-sorted index, until fn returns false.
 func (s State) scanDue(prefix string, now account.Time, fn func(tenant, name string) bool) error {
 	end := string(dueKey(prefix, now+1, &account.Command{}))
@@ -66,11 +76,6 @@ func prepareIndexes(tx Tx, cmd *account.Command, decision *account.Decision) (wr
 		if decision.Erase && old.Person.ID != "" {
 			tx.Delete([]byte(personKey(cmd.Tenant, old.Person.ID)))
 		}
-		if was != is && was != 0 {
-			tx.Delete(dueKey(leaverPrefix, was, cmd))
-		}
-		if was != is && is != 0 {
-			tx.Set(dueKey(leaverPrefix, is, cmd), []byte{})
-		}
+		moveDueKey(tx, cmd, leaverPrefix, was, is)
 	}, err
 }

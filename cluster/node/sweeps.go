@@ -24,9 +24,14 @@ func (n *Node) eraseLeavers(ctx context.Context) error {
 	return n.proposeForDueAccounts(ctx, machine.State.DueLeavers, func(cmd *account.Command) { cmd.Delete = &account.Delete{Leaver: true} })
 }
 
-// eraseSessions has the leader erase the sessions of accounts that have none left that counts.
+// eraseSessions has the leader erase the sessions of accounts that have none left that counts, and likewise the
+// origins of their sign-ins.
 func (n *Node) eraseSessions(ctx context.Context) error {
-	return n.proposeForDueAccounts(ctx, machine.State.DueSessions, func(cmd *account.Command) { cmd.EndSession = &account.EndSession{Expired: true} })
+	erase := func(cmd *account.Command) { cmd.EndSession = &account.EndSession{Expired: true} }
+	return errors.Join(
+		n.proposeForDueAccounts(ctx, machine.State.DueSessions, erase),
+		n.proposeForDueAccounts(ctx, machine.State.DueOrigins, erase),
+	)
 }
 
 // logCountedRefusals has the leader log the refused attempts that accounts have only counted so far.

@@ -68,8 +68,14 @@ func (p *SignIn) evaluate(ctx context.Context, e evaluation) (err error) {
 		if err := e.checkRestoreWait(p.Credential); err != nil {
 			return err
 		}
-		if err := e.compareUnlessRepeated(ctx, p, p.codeAndCredential()+e.describeComparedCodes(), &q.Repeat); err != nil {
+		compared := e.describeComparedCodes()
+		if err := e.compareUnlessRepeated(ctx, p, p.codeAndCredential()+compared, &q.Repeat); err != nil {
 			return err
+		}
+		if e.cmd.Claims.IsPasswordVerified && compared != "" && len(q.Repeat) > 0 {
+			if q.Typed, err = e.computeRepeatMAC(ctx, p.codeAndCredential()); err != nil {
+				return err
+			}
 		}
 	}
 	// A seed is only made for a code that is right and not spent, so that a spent code takes as long as a wrong one.

@@ -17,6 +17,10 @@ Repeat it as often as you like: an account that exists stays as it is.`, (*API).
 The answer has all credentials, the open sign-ins and a running recovery. The help desk and officers see only the ends of serial numbers, and
 they alone see the last attempts.`,
 		(*API).getAccount),
+	newOperation("GET /v1/accounts/{account}/history", enroller|helpdesk|officer, "get-history",
+		"List an account's recent sign-ins", `
+Show them to the owner, who can tell whether someone else has got in. The help desk sees the same sign-ins. An enroller
+learns no more about a refused proof than the answer to the verification has told.`, (*API).getHistory),
 	newOperation("DELETE /v1/accounts/{account}", enroller, "delete-account", "Delete an account", `
 The log keeps its entries, and nobody can link them to the person any more.
 
@@ -103,7 +107,7 @@ func (a *API) getAccount(ctx context.Context, c *call, _ *none) (*wire.Account, 
 	}
 	w, err := a.wireAccount(c, state)
 	if err == nil && c.isHelpdeskOrOfficer() {
-		a.addHistory(ctx, c, state, w)
+		w.History, w.Attempts = a.readHistory(ctx, c, state)
 	}
 	return w, err
 }
@@ -160,6 +164,7 @@ func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) 
 		Account: c.Account, Class: state.Enrolment.Class, CreatedAt: node.Moment(state.Created),
 		Protection: wireProtection(policy, state, now), Failures: int(state.Failures),
 		Credentials: wireCredentials(policy, state, now), SignIns: []wire.SignIn{}, Advice: securityAdviceFor(policy, state, now),
+		WarnedSince: node.Moment(state.WarnedSince()), Warnings: wireWarnings(state, now),
 		RemovableAt: node.Moment(state.Removable), SuspendedAt: node.Moment(state.Suspended),
 	}
 	if retryAt, locked := state.LockedAt(now); locked {
@@ -199,7 +204,9 @@ func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) 
 	}
 
 	if c.isHelpdeskOrOfficer() {
-		for _, k := range w.Credentials {
+		w.SuspendedBy = a.wireRequester(c, state.SuspendedBy(""))
+		for i, k := range w.Credentials {
+			w.Credentials[i].SuspendedBy = a.wireRequester(c, state.SuspendedBy(k.ID))
 			if k.Device != nil {
 				k.Device.Serial = maskSerial(k.Device.Serial)
 			}

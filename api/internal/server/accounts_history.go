@@ -4,69 +4,117 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/index"
+	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 )
 
-// Limits on what the help desk sees of an account's log.
+// Limits on what the owner and the help desk see of an account's log.
 const (
 	shownAttempts = 10
 	shownTokens   = 1000 // sign-ins to applications since the oldest of those attempts
-	shownSignIns  = 20   // more are shown if they are newer than the oldest attempt
-	shownDenials  = 7 * 24 * time.Hour
 
-	maxHistoryEntries = 5000
-	maxHistoryWait    = 2 * time.Second
+	// Rows of the last seven days. More are shown if they are newer than the oldest attempt.
+	shownAdmissions = 200
+	shownRefusals   = 50
+	// shownSignIns is the number of rows up to which older sign-ins fill the list.
+	shownSignIns = 20
+
+	maxUnfilteredEntries = 1000 // further back, only accepted sign-ins and denials are searched for
+	maxHistoryEntries    = 5000 // for each search
+	maxHistoryWait       = 2 * time.Second
 )
 
-// addHistory adds an account's latest attempts and sign-ins to its API form, from the key-usage log. If reading fails,
-// it logs a warning and returns no error, because the account is worth showing without its history.
-func (a *API) addHistory(ctx context.Context, c *call, state *account.State, w *wire.Account) {
+// admissionQueries find all entries that let a user in.
+var admissionQueries = []index.Query{
+	{Outcome: account.Accepted.String()},
+	{Outcome: account.Waived.String()},
+	{Operation: audit.OpIssueToken, Outcome: account.Done.String()},
+}
+
+func (a *API) getHistory(ctx context.Context, c *call, _ *none) (*wire.History, error) {
+	state, err := a.node.Current(ctx, c.Tenant, c.Account)
+	if err != nil {
+		return nil, err
+	}
+
+	history, _ := a.readHistory(ctx, c, state)
+	return history, nil
+}
+
+// readHistory returns an account's recent sign-ins and attempts, from the key-usage log. If reading fails, it marks the
+// history as incomplete and returns no error, because the account is worth showing without it.
+func (a *API) readHistory(ctx context.Context, c *call, state *account.State) (*wire.History, []wire.Attempt) {
 	ctx, cancel := context.WithTimeout(ctx, maxHistoryWait)
 	defer cancel()
 
-	denialQuery := index.Query{
-		Operation: "deny-sign-in", Outcome: account.Done.String(), From: node.Moment(a.node.Time()).Add(-shownDenials),
-	}
-	denials, errDenials := a.searchAccountLog(ctx, c, denialQuery, func([]*audit.Entry) bool { return false })
-	entries, errEntries := a.searchAccountLog(ctx, c, index.Query{}, hasEnoughAttempts)
-	sessions, errSessions := a.readSessions(c)
-	if err := cmp.Or(errDenials, errEntries, errSessions); err != nil {
+	search := historySearch{node: a.node, call: c, from: node.Moment(a.node.Time() - account.HistoryPeriod)}
+	denials := search.findAll(ctx, index.Query{Operation: "deny-sign-in", Outcome: account.Done.String()}, 0)
+	latest := search.find(ctx, node.LogQuery{}, search.hasEnoughUnfiltered)
+	earlier := search.findEarlierAdmissions(ctx, latest)
+
+	view, errView := a.newHistoryView(c, state)
+	history := &search.history
+	if err := cmp.Or(search.err, errView); err != nil {
 		a.log.Warn("an account is shown without all its last attempts", "error", err)
+		history.Incomplete = true
 	}
 
-	view := historyView{tenant: c.Tenant, places: map[string]string{}}
+	attempts := view.listAttempts(latest)
+	history.Denials, history.SignIns = view.listSignIns(denials), view.listSignIns(slices.Concat(latest, earlier))
+	history.Truncated = history.Truncated || view.hasEvictedOrigin(history.SignIns, search.from)
+	if !c.isHelpdeskOrOfficer() {
+		hideCorrectProofs(history.SignIns)
+	}
+
+	history.SignIns = foldSignIns(history.SignIns)
+	trimSignIns(history, search.from, attempts)
+	return history, attempts
+}
+
+// newHistoryView reads the places and browsers of an account's sign-ins. The view is usable after an error too.
+func (a *API) newHistoryView(c *call, state *account.State) (historyView, error) {
+	sessions, errSessions := a.readSessions(c)
+	origins, errOrigins := node.View(a.node, func(s machine.State) (account.Origins, error) {
+		return s.Origins(c.Tenant, c.Account)
+	})
+	origins.DropExpired(a.node.Time())
+
+	view := historyView{
+		tenant: c.Tenant, origins: origins.ByEntry(), lastEvicted: origins.LastEvicted, places: map[string]string{},
+	}
 	for _, x := range state.SignIns {
 		view.places[x.ID] = x.Place.Label
 	}
 	for _, x := range sessions.List {
 		view.places[x.ID] = x.Place
 	}
-
-	w.Attempts = view.listAttempts(entries)
-	signIns := trimSignIns(view.listSignIns(entries), w.Attempts)
-	isCutShort := len(denials) >= maxHistoryEntries || len(entries) >= maxHistoryEntries && len(signIns) < shownSignIns
-	w.History = &wire.History{
-		SignIns: signIns, Denials: view.listSignIns(denials),
-		Incomplete: errDenials != nil || errEntries != nil || isCutShort,
-	}
+	return view, cmp.Or(errSessions, errOrigins)
 }
 
-// searchAccountLog returns the account's entries that match, the newest first, until it has enough or about
-// maxHistoryEntries. With an error, it returns those that it has found so far.
-func (a *API) searchAccountLog(
-	ctx context.Context, c *call, q index.Query, isEnough func([]*audit.Entry) bool,
-) (entries []*audit.Entry, _ error) {
-	q.Tenant = c.Tenant
-	query := node.LogQuery{Query: q, Name: c.Account, Limit: 200}
+// historySearch searches the log for one account's entries. All its results have the newest first.
+type historySearch struct {
+	node *node.Node
+	call *call
+	from time.Time // the start of the seven days
+
+	history wire.History // its flags say which limits were reached
+	err     error        // the first one
+}
+
+// find returns the entries that match, until it has enough or about maxHistoryEntries. After an error, it returns those
+// that it has found so far.
+func (s *historySearch) find(
+	ctx context.Context, query node.LogQuery, isEnough func([]*audit.Entry) bool,
+) (entries []*audit.Entry) {
+	query.Tenant, query.Name, query.Limit = s.call.Tenant, s.call.Account, 200
 	for {
-		page, err := a.node.SearchLog(ctx, query)
+		page, err := s.node.SearchLog(ctx, query)
 		for _, found := range page.Found {
 			if e, errParse := audit.ParseEntry(found.Entry); errParse == nil {
 				entries = append(entries, e)
@@ -74,49 +122,40 @@ func (a *API) searchAccountLog(
 		}
 
 		if err != nil || page.Cursor == "" || len(entries) >= maxHistoryEntries || isEnough(entries) {
-			return entries, err
+			s.err = cmp.Or(s.err, err)
+			return entries
 		}
 		query.Cursor = page.Cursor
 	}
 }
 
-// historyView converts an account's log entries to their API forms. All its lists have the newest first.
-type historyView struct {
-	tenant string
-	places map[string]string // by the id of a sign-in or session that is still stored; the log has none
+// findAll returns the matching entries of the seven days. Unless end is 0, their indexes are below it.
+func (s *historySearch) findAll(ctx context.Context, query index.Query, end int64) []*audit.Entry {
+	query.From = s.from
+	entries := s.find(ctx, node.LogQuery{Query: query, End: end}, func([]*audit.Entry) bool { return false })
+	s.history.Truncated = s.history.Truncated || len(entries) >= maxHistoryEntries
+	return entries
 }
 
-func (v historyView) nameClient(e *audit.Entry) string {
-	_, client, _ := strings.Cut(e.Actor, "/tenant/"+v.tenant+"/")
-	return cmp.Or(client, e.Actor)
+func (s *historySearch) hasEnoughUnfiltered(entries []*audit.Entry) bool {
+	return hasEnoughAttempts(entries) && (len(entries) >= maxUnfilteredEntries || s.coversPeriod(entries))
 }
 
-func (v historyView) listSignIns(entries []*audit.Entry) (list []wire.PastSignIn) {
-	inOrder := slices.Clone(entries)
-	slices.Reverse(inOrder)
+func (s *historySearch) coversPeriod(entries []*audit.Entry) bool {
+	return entries[len(entries)-1].Time < s.from.UnixMilli()
+}
 
-	for _, row := range slices.Backward(audit.ListSignInRows(inOrder)) {
-		e := row.Entry
-		place := v.places[e.Subject]
-		if !strings.HasSuffix(place, row.Country) { // a session can move, as with a stolen cookie
-			place = row.Country
-		}
-
-		list = append(list, wire.PastSignIn{
-			At: node.Moment(account.Time(e.Time)), Result: string(row.Result), Reason: row.Reason, Rule: row.Rule,
-			Application: row.Application, Factor: row.Factor, Credential: row.Credential, SingleSignOn: row.IsSingleSignOn,
-			Count: row.Attempts, Place: place, Operation: e.Operation, Client: v.nameClient(e), Entry: e.Index,
-		})
+// findEarlierAdmissions returns the accepted sign-ins of the seven days that came before the latest entries. The log's
+// index skips the failed attempts, so no number of them can hide a sign-in.
+func (s *historySearch) findEarlierAdmissions(ctx context.Context, latest []*audit.Entry) (earlier []*audit.Entry) {
+	if len(latest) < maxUnfilteredEntries || s.coversPeriod(latest) {
+		return nil
 	}
-	return list
-}
 
-// trimSignIns shortens an account's history of sign-ins to shownSignIns rows. It keeps more if they are needed to reach
-// back to the oldest listed attempt.
-func trimSignIns(list []wire.PastSignIn, attempts []wire.Attempt) []wire.PastSignIn {
-	kept := min(len(list), shownSignIns)
-	for kept < len(list) && len(attempts) > 0 && list[kept].Entry >= attempts[len(attempts)-1].Entry {
-		kept++
+	s.history.RefusalsTruncated = true
+	for _, query := range admissionQueries {
+		earlier = append(earlier, s.findAll(ctx, query, latest[len(latest)-1].Index)...)
 	}
-	return list[:kept]
+	slices.SortFunc(earlier, func(x, y *audit.Entry) int { return cmp.Compare(y.Index, x.Index) })
+	return earlier
 }

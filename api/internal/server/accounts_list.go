@@ -35,8 +35,13 @@ func (a *API) listAccounts(ctx context.Context, c *call, r *wire.AccountQuery) (
 			return nil, err
 		}
 
+		scan := s.Accounts
+		if r.Only == wire.OnlyWarned {
+			scan = s.WarnedAccounts
+		}
+
 		var waived []machine.Listed
-		w.Next, err = s.Accounts(c.Tenant, r.After, func(x machine.Listed) bool {
+		w.Next, err = scan(c.Tenant, r.After, func(x machine.Listed) bool {
 			row := wireAccountRow(policy, x, now)
 			row.Exposed = x.State.ExposedCredentials(exposedUntil)
 			if !x.State.Phantom && matchesAccountQuery(r, &row) {
@@ -79,6 +84,9 @@ func wireAccountRow(p account.Policy, a machine.Listed, now account.Time) wire.A
 	row.WaiverID, row.Waiver = a.State.WaiverID(p, now), wireWaiver(p, a.State, now)
 	if i := &a.State.Invitation; i.Open(now) {
 		row.InvitedUntil = node.Moment(i.Expires)
+	}
+	if warnings := wireWarnings(a.State, now); len(warnings) > 0 {
+		row.Warning = &warnings[0]
 	}
 	return row
 }
@@ -129,6 +137,8 @@ func matchesAccountQuery(q *wire.AccountQuery, row *wire.AccountRow) bool {
 		return len(row.Exposed) > 0
 	case wire.OnlyWaived:
 		return row.Waiver != nil
+	case wire.OnlyWarned:
+		return row.Warning != nil
 	case wire.OnlyLeaving:
 		return !row.ErasedAt.IsZero()
 	}

@@ -176,7 +176,7 @@ func (d *document) add(tag string, o operation) *huma.Operation {
 		op.Parameters = append(op.Parameters, rulesParameter)
 	}
 	if o.takesServiceHeader() {
-		op.Parameters = append(op.Parameters, serviceParameter)
+		op.Parameters = append(op.Parameters, serviceParameter, passwordParameter, browserParameter)
 	}
 	if o.name == "verify" || o.name == "issue-token" {
 		op.Parameters = append(op.Parameters, addressParameter)
@@ -355,7 +355,17 @@ var (
 	addressParameter = &huma.Param{
 		Name: "Person-Address", In: "header", Schema: &huma.Schema{Type: "string"},
 		Description: "The person's IP address. From feature level 7 on, the log gets its country " +
-			"if the policy has log_countries.",
+			"if the policy has log_countries. From level 8 on, the account's history shows its place.",
+	}
+	browserParameter = &huma.Param{
+		Name: "Person-Browser", In: "header", Schema: &huma.Schema{Type: "string"},
+		Description: "The name of the user's browser, for a verification without a sign-in: up to 128 bytes, " +
+			"percent-encoded. From feature level 8 on, the account's history shows it.",
+	}
+	passwordParameter = &huma.Param{
+		Name: "Password-Verified", In: "header", Schema: &huma.Schema{Type: "string"},
+		Description: "Send true if you have verified the user's password before this attempt. From feature level 8 on, " +
+			"five different wrong codes in 24 hours then cause a warning, and the notice sign_in.wrong_codes.",
 	}
 	stepUpParameter = &huma.Param{
 		Name: "Step-Up", In: "header", Schema: &huma.Schema{Type: "string", MaxLength: &one128},

@@ -54,28 +54,47 @@ func (o operation) takesServiceHeader() bool { return o.name == "verify" }
 
 // readOccasion reads a sign-in's application and IP address for the key-usage log, from the headers Service and
 // Person-Address. If address (from the request's body) is set, it overrides that header. Malformed values are left out,
-// because they must not keep anybody from signing in.
+// because they must not keep anybody from signing in. It also reads Password-Verified and Person-Browser.
 func (a *API) readOccasion(ctx context.Context, c *call, address string) {
 	var occasion account.Occasion
 	if exchangeFromContext(ctx).operation.takesServiceHeader() && c.Claims.Service == "" {
-		name, err := url.PathUnescape(c.r.Header.Get("Service"))
-		if err == nil && utf8.ValidString(name) && validateTexts("Service", name) == nil {
-			occasion.Application = name
-		}
+		occasion.Application = c.readTextHeader("Service")
 	}
-	c.Claims.Occasion = a.describeOccasion(c, occasion, cmp.Or(address, c.r.Header.Get("Person-Address")))
+	a.setOccasion(c, occasion, cmp.Or(address, c.r.Header.Get("Person-Address")))
+
+	isVerified, browser := c.r.Header.Get("Password-Verified") == "true", c.readTextHeader("Person-Browser")
+	if (isVerified || browser != "") && a.node.AtLevel(account.LevelWarnings) {
+		c.Claims.IsPasswordVerified, c.Claims.Origin.Browser = isVerified, browser
+	}
 }
 
-// describeOccasion completes what is logged about a sign-in with the country of its IP address, if the tenant logs
-// countries. It returns the zero value below account.LevelSignInFacts.
-func (a *API) describeOccasion(c *call, occasion account.Occasion, address string) account.Occasion {
+// readTextHeader decodes a percent-encoded header. It returns "" if the header is absent or malformed.
+func (c *call) readTextHeader(name string) string {
+	text, err := url.PathUnescape(c.r.Header.Get(name))
+	if err != nil || text == "" || !utf8.ValidString(text) || validateTexts(name, text) != nil {
+		return ""
+	}
+	return text
+}
+
+// setOccasion sets the claims that describe a sign-in, as far as the feature level allows. The account's history gets
+// the place of the IP address. The log gets only its country, and only if the tenant logs countries.
+func (a *API) setOccasion(c *call, occasion account.Occasion, address string) {
 	if occasion == (account.Occasion{}) && address == "" || !a.node.AtLevel(account.LevelSignInFacts) {
-		return account.Occasion{}
+		return
 	}
 
-	parsed, errAddress := netip.ParseAddr(address)
-	if policy, err := a.node.Policy(c.Tenant); err == nil && errAddress == nil && policy.LogCountries {
-		occasion.Country = a.node.Locate(parsed).Country()
+	c.Claims.Occasion = occasion
+	parsed, err := netip.ParseAddr(address)
+	if err != nil {
+		return
 	}
-	return occasion
+
+	place := a.node.Locate(parsed)
+	if policy, err := a.node.Policy(c.Tenant); err == nil && policy.LogCountries {
+		c.Claims.Occasion.Country = place.Country()
+	}
+	if a.node.AtLevel(account.LevelWarnings) {
+		c.Claims.Origin.Place = place.Label
+	}
 }

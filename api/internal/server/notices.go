@@ -83,6 +83,7 @@ var noticeTypes = map[account.NoticeKind]noticeType{
 	account.NoticeBegun:               {name: wire.NoticeSignInBegun},
 	account.NoticeAllowed:             {name: wire.NoticeSignInAllowed},
 	account.NoticeDenied:              {name: wire.NoticeSignInDenied},
+	account.NoticeWrongCodes:          {name: wire.NoticeSignInWrongCodes},
 	account.NoticeNotMe:               {name: wire.NoticeSignInNotMe},
 	account.NoticeVerified:            {name: wire.NoticeSignInAccepted},
 	account.NoticeCancelled:           {name: wire.NoticeSignInCancelled},
@@ -151,7 +152,7 @@ func NoticeBody(n node.Notice) ([]byte, error) {
 	if n.Purpose != account.InvalidPurpose {
 		data.Purpose = hyphensToUnderscores(n.Purpose.String())
 	}
-	if data.Device != nil && n.SignIn == "" { // the notice is about this credential
+	if data.Device != nil && n.SignIn == "" && n.Kind != account.NoticeWrongCodes { // it describes a credential
 		if data.Kind, data.Device.Kind = data.Device.Kind, ""; data.Kind != wire.KindDevice {
 			data.Device = nil
 		}

@@ -139,7 +139,10 @@ func (a *API) signInIfTrusted(ctx context.Context, c *call, r *wire.NewSignIn, p
 	}
 
 	proof := *c
-	proof.Claims.Occasion = a.describeOccasion(c, account.Occasion{Application: r.Service, Purpose: purpose}, r.Address)
+	a.setOccasion(&proof, account.Occasion{Application: r.Service, Purpose: purpose}, r.Address)
+	if r.Device != nil && a.node.AtLevel(account.LevelWarnings) {
+		proof.Claims.Origin.Browser = r.Device.Name
+	}
 	proof.extendIdempotencyKey("trust")
 	answer, err := a.verifyProof(ctx, &proof, &wire.Verification{
 		Signed: r.Signed, Browser: r.Browser, BrowserToken: r.BrowserToken,
@@ -172,7 +175,7 @@ func (a *API) reportRefusal(ctx context.Context, c *call, r *wire.Refusal) (*wir
 		return nil, err
 	}
 
-	c.Claims.Occasion = a.describeOccasion(c, account.Occasion{Application: r.Service}, r.Address)
+	a.setOccasion(c, account.Occasion{Application: r.Service}, r.Address)
 	refusal := &account.ReportRefusal{Reason: strings.ReplaceAll(r.Reason, "_", "-")}
 	answer, _, err := a.commitAndAnswer(ctx, c, account.Command{ReportRefusal: refusal})
 	return answer, err

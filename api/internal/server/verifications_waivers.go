@@ -17,7 +17,10 @@ func (a *API) waiveSignIn(ctx context.Context, c *call, r *wire.WaiverRequest) (
 	if c.Rules == nil {
 		return nil, invalidField("waiver", "needs the header Access-Rules, with the version of the rules")
 	}
-	session, err := a.parseNewSession(ctx, r.Session, &account.Begin{Purpose: account.ForBrowser})
+	session, err := a.parseNewSession(ctx, r.Session, &account.Begin{
+		Purpose: account.ForBrowser,
+		Device:  account.NewDevice{Name: c.Claims.Origin.Browser}, Place: account.Place{Label: c.Claims.Origin.Place},
+	})
 	if err != nil {
 		return nil, err
 	}

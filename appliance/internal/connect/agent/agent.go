@@ -31,9 +31,12 @@ const idempotencyKey = "Idempotency-Key"
 const maxForwardedHeader = 4 << 10
 
 var (
-	forwardedHeaders = []string{"Content-Type", idempotencyKey, "Step-Up", "Service", "Access-Rules", "Last-Event-Id"}
-	accountMethods   = []string{http.MethodGet, http.MethodPut, http.MethodPost, http.MethodPatch, http.MethodDelete}
-	readablePaths    = []string{"/v1/accounts", "/v1/eligibility", "/v1/notices", "/docs", "/openapi.json", "/openapi-front-end.json"}
+	forwardedHeaders = []string{
+		"Content-Type", idempotencyKey, "Step-Up", "Service", "Access-Rules", "Last-Event-Id",
+		"Password-Verified", "Person-Address", "Person-Browser",
+	}
+	accountMethods = []string{http.MethodGet, http.MethodPut, http.MethodPost, http.MethodPatch, http.MethodDelete}
+	readablePaths  = []string{"/v1/accounts", "/v1/eligibility", "/v1/notices", "/docs", "/openapi.json", "/openapi-front-end.json"}
 )
 
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
