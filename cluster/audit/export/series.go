@@ -22,6 +22,8 @@ type Series struct {
 	unpacked []*unpacker
 	policies []*audit.Policy // the auditor's, and each that it was followed to
 	prover   *prover         // nil for one export, and before ReadTrust
+
+	isInFolder bool // an export was found in a folder, rather than named
 }
 
 // OpenSeries opens exports in any order. Each path is something that Open takes, or a folder or container with several
@@ -86,6 +88,7 @@ func (s *Series) addExports(u *unpacker, path string, depth int) error {
 	}
 
 	e.notes = l.notes
+	s.isInFolder = s.isInFolder || e.path != path && filepath.Dir(e.path) == filepath.Clean(path)
 	m := &seriesMember{name: filepath.Base(path), path: e.path, opened: e}
 	if len(s.members) > 0 { // a single export stays open, because it may come from a pipe
 		s.members[len(s.members)-1].close()
@@ -131,12 +134,19 @@ func (s *Series) traceHistory() {
 // Len returns the number of exports.
 func (s *Series) Len() int { return len(s.members) }
 
-// ResolvePeriod fills the open ends of a period with those that the exports were made for.
+// ResolvePeriod fills the open ends of a period with those that the exports were made for. A collection of exports has
+// an open start instead of an index: that index is only where a keeper continued, so the exports before it are missing.
 func (s *Series) ResolvePeriod(asked Asked) Asked {
 	first := slices.MinFunc(s.members, func(a, b *seriesMember) int { return cmp.Compare(a.manifest.From, b.manifest.From) })
 	last := slices.MaxFunc(s.members, func(a, b *seriesMember) int { return cmp.Compare(a.to, b.to) })
 
-	period := Asked{From: cmp.Or(asked.From, first.manifest.Asked.From), To: cmp.Or(asked.To, last.manifest.Asked.To)}
+	start := first.manifest.Asked.From
+	bound, _, _ := parseRange(start, "") // an error comes again below
+	if isCollection := s.Len() > 1 || s.isInFolder; isCollection && bound.kind == boundIndex && bound.index > 0 {
+		start = ""
+	}
+
+	period := Asked{From: cmp.Or(asked.From, start), To: cmp.Or(asked.To, last.manifest.Asked.To)}
 	if _, _, err := parseRange(period.From, period.To); err != nil { // it lies outside the exports
 		return asked
 	}
