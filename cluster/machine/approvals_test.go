@@ -37,6 +37,7 @@ func actsOfSeveral(t *testing.T) map[string]*Command {
 		"LinkAccounts":  {LinkAccounts: &LinkAccounts{Tenant: "firm", First: LinkPart{Links: []Link{{Account: "ann", Person: "id-1"}}}}},
 		"RetireKey":     {RetireKey: &RetireKey{Version: 1}},
 
+		"KeepCopiesFrom":  {KeepCopiesFrom: &KeepCopiesFrom{Day: dayLength}},
 		"RetireAuthority": {RetireAuthority: &RetireAuthority{Version: 2, Root: sha256.Sum256(nil)}},
 	}
 }
@@ -120,6 +121,9 @@ func doesNothingAlone(t *testing.T, example *Command) {
 	}
 	if example.StartDeleting != nil {
 		m.Set([]byte(levelRecord), Encode(Level{Number: LevelKeepers}))
+	}
+	if example.KeepCopiesFrom != nil {
+		m.Set([]byte(levelRecord), Encode(Level{Number: LevelCopyReports}))
 	}
 	if example.ExtendClients != nil {
 		m.Set([]byte(levelRecord), Encode(Level{Number: 4}))

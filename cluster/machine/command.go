@@ -86,6 +86,9 @@ type Command struct {
 	RecordCopy    *RecordCopy    `cbor:"192,keyasint,omitempty"`
 	Expire        *Expire        `cbor:"193,keyasint,omitempty"`
 
+	ReportCopy     *CopyReport     `cbor:"194,keyasint,omitempty"`
+	KeepCopiesFrom *KeepCopiesFrom `cbor:"195,keyasint,omitempty"`
+
 	Raise *Level `cbor:"61,keyasint,omitempty"`
 	Move  *Move  `cbor:"62,keyasint,omitempty"`
 
@@ -141,6 +144,7 @@ func (c *Command) kinds() []kind {
 		kindOrNil(c.StopFormer), kindOrNil(c.ResumeFormer), kindOrNil(c.SetRecoveryRecipient), kindOrNil(c.ReportRecoveryKey),
 		kindOrNil(c.Certify), kindOrNil(c.Install), kindOrNil(c.SetWitnesses), kindOrNil(c.SetRetention), kindOrNil(c.Archive), kindOrNil(c.Prune),
 		kindOrNil(c.StartDeleting), kindOrNil(c.StopDeleting), kindOrNil(c.RecordCopy), kindOrNil(c.Expire),
+		kindOrNil(c.ReportCopy), kindOrNil(c.KeepCopiesFrom),
 		kindOrNil(c.SetWebhook), kindOrNil(c.PublishDay), kindOrNil(c.DestroyDay), kindOrNil(c.Reseal), kindOrNil(c.Refuse),
 		kindOrNil(c.Remark), kindOrNil(c.Propose), kindOrNil(c.Decide), kindOrNil(c.SetRoster), kindOrNil(c.ApproveNode), kindOrNil(c.AdmitClient),
 		kindOrNil(c.RenewClient), kindOrNil(c.SuspendClient), kindOrNil(c.SuspendTenant), kindOrNil(c.Deliver),

@@ -390,14 +390,22 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 	return result, nil
 }
 
-// conflictingProposals are the other open proposals about the same record.
+// conflictingProposals returns the other open proposals that end once this one is done: those about the same record,
+// and after a StopDeleting all that give up log entries.
 func (p *Proposal) conflictingProposals(state State, now account.Time) ([]Proposal, error) {
-	all, err := state.Proposals()
+	all, errProposals := state.Proposals()
+	stopsAll, errLevel := state.AtLeast(levelStopCoversPrunes)
+	isHold := stopsAll && p.Act.StopDeleting != nil
 	changed := p.changedRecords()
+
 	return slices.DeleteFunc(all, func(other Proposal) bool {
-		return other.ID == p.ID || !other.Open(now) ||
-			!slices.ContainsFunc(other.changedRecords(), func(r string) bool { return slices.Contains(changed, r) })
-	}), err
+		if other.ID == p.ID || !other.Open(now) {
+			return true
+		}
+		isHeld := isHold && (other.Act.Prune != nil || other.Act.KeepCopiesFrom != nil)
+		isChanged := func(record string) bool { return slices.Contains(changed, record) }
+		return !isHeld && !slices.ContainsFunc(other.changedRecords(), isChanged)
+	}), errors.Join(errProposals, errLevel)
 }
 
 // changedRecords names the records that the act changes.

@@ -80,6 +80,9 @@ const (
 	deletionRecord   = "g/deletion"
 	copiesPrefix     = "g/copies/" // g/copies/<tree>
 
+	copyReportsRecord = "g/copy-reports"
+	keepFromPrefix    = "g/keep-from/" // g/keep-from/<keeper's key, or "all">
+
 	dayKeyPrefix = "h/key/"   // h/key/<day>/<node>
 	priorPrefix  = "h/prior/" // h/prior/<day>/<tenant>\x00<account>
 )

@@ -28,21 +28,34 @@ func (r Retention) Validate() error {
 // Retention returns the policy that says how long log entries must be kept.
 func (s State) Retention() (Retention, error) { return readOrZero[Retention](s, retentionRecord) }
 
-// SetRetention replaces the log's retention policy. It ends automatic deletion, which operators have approved for the
-// old policy.
+// SetRetention replaces the log's retention policy. Automatic deletion follows the new number of days.
 type SetRetention struct {
 	Retention Retention `cbor:"1,keyasint"`
+}
+
+// endsDeletion reports whether the act turns automatic deletion off, and so forgets the keepers and any stop.
+func (r *SetRetention) endsDeletion(state State) (bool, error) {
+	keepsDeletion, err := state.AtLeast(levelRetentionKeepsDeletion)
+	return !keepsDeletion || r.Retention.KeepDays == 0, err
 }
 
 func (r *SetRetention) textLines(state State) ([]string, error) {
 	old, errRetention := state.Retention()
 	_, deletionState, errDeletion := state.Deletion()
+	endsDeletion, errLevel := r.endsDeletion(state)
+	hold, errHold := state.describeHold()
 
 	lines := append([]string{"act: set-retention"}, Changes(old, r.Retention)...)
-	if deletionState != DeletionOff {
+	switch {
+	case deletionState == DeletionOff:
+	case endsDeletion:
 		lines = append(lines, fmt.Sprintf("automatic deletion: %s -> %s", deletionState, DeletionOff))
+	case deletionState == DeletionOn:
+		lines = append(lines, "automatic deletion: stays on", deletionEffectLine)
+	default:
+		lines = append(lines, fmt.Sprintf("automatic deletion: stays %s", deletionState))
 	}
-	return lines, errors.Join(errRetention, errDeletion)
+	return append(lines, hold...), errors.Join(errRetention, errDeletion, errLevel, errHold)
 }
 
 func (r *SetRetention) check(string) error { return r.Retention.Validate() }
@@ -51,15 +64,16 @@ func (r *SetRetention) decide(tx Tx, _ account.Time) (decision, error) {
 	result := decision{
 		entryDraft: entryDraft{operation: "set-log-retention", detail: jsonString(r.Retention)}, outcome: account.Done,
 	}
-	_, state, err := State{tx}.Deletion()
+	deletion, state, errDeletion := State{tx}.Deletion()
+	endsDeletion, errLevel := r.endsDeletion(State{tx})
 
 	result.write = func() {
 		tx.Set([]byte(retentionRecord), Encode(r.Retention))
-		if state != DeletionOff {
+		if endsDeletion && (state != DeletionOff || deletion.IsStopped) {
 			tx.Delete([]byte(deletionRecord))
 		}
 	}
-	return result, err
+	return result, errors.Join(errDeletion, errLevel)
 }
 
 // Archive is an operator's statement that the entries of one of the log's Merkle trees are in an archive.
@@ -131,9 +145,14 @@ func (p *Prune) draftEntry() entryDraft {
 }
 
 func (p *Prune) textLines(state State) ([]string, error) {
-	lines := []string{
-		"act: prune-log", "tree: " + quoteASCII(p.Tree), fmt.Sprintf("below: %d", p.Position), "last entry: " + rfc3339(p.Last),
+	hold, err := state.describeHold()
+	if err != nil {
+		return nil, err
 	}
+
+	lines := append([]string{
+		"act: prune-log", "tree: " + quoteASCII(p.Tree), fmt.Sprintf("below: %d", p.Position), "last entry: " + rfc3339(p.Last),
+	}, hold...)
 	if p.Keeper != "" {
 		return append(lines, "copy: kept by "+quoteASCII(p.Keeper)+", whose signature each node checks",
 			"copy proof: only this keeper's word. Check that it has these entries before you sign"), nil

@@ -35,8 +35,9 @@ func (c *LogCopy) Text(origin string) []byte {
 		quoteASCII(origin), c.From, c.Size, c.Root, c.Verified)
 }
 
-func (c *LogCopy) isFresh(now account.Time) bool {
-	return now-copyLife <= c.Verified && c.Verified <= now+maxKeeperLead
+// isFreshStatement reports whether a keeper's statement with this time still counts.
+func isFreshStatement(signed, now account.Time) bool {
+	return now-copyLife <= signed && signed <= now+maxKeeperLead
 }
 
 // LastCopies returns when each keeper of a copy of the log last verified that copy, by the keeper's public key.
@@ -61,26 +62,51 @@ type RecordCopy struct {
 // CheckCopy verifies a keeper's signed statement that it has a copy of the log. The error says why it doesn't count.
 func (t *TreeRetention) CheckCopy(report *RecordCopy, now account.Time) error {
 	logCopy := &report.Copy
-	isSuperseded := slices.ContainsFunc(t.copies, func(old LogCopy) bool {
-		hadClockAhead := old.Verified > now+maxKeeperLead
-		return old.Keeper == logCopy.Keeper && old.Verified >= logCopy.Verified && old != *logCopy && !hadClockAhead
-	})
+	statement := keeperStatement{
+		keeper: logCopy.Keeper, text: logCopy.Text(t.origin), signature: logCopy.Signature, time: logCopy.Verified,
+	}
+	for _, old := range t.copies {
+		if old.Keeper == logCopy.Keeper && old != *logCopy {
+			statement.previous = &old.Verified
+		}
+	}
+	if err := t.deletion.checkStatement(statement, now); err != nil {
+		return err
+	}
+
+	if logCopy.From < 0 || logCopy.From >= logCopy.Size ||
+		!report.Proof.ShowsPrefix(t.signed, audit.Head{Size: logCopy.Size, Root: logCopy.Root}) {
+		return errors.New("the keeper's copy of the log is not a part of this cluster's signed log")
+	}
+	return nil
+}
+
+// keeperStatement is the signed part of a LogCopy or a CopyReport.
+type keeperStatement struct {
+	keeper    [ed25519.PublicKeySize]byte
+	text      []byte
+	signature [ed25519.SignatureSize]byte
+	time      account.Time
+	previous  *account.Time // of the different statement that it would replace; nil: none
+}
+
+// checkStatement returns an error unless an approved keeper has signed the statement, and it is no replay.
+func (d Deletion) checkStatement(s keeperStatement, now account.Time) error {
+	// A previous time in the future comes from clocks that were ahead, and must not block the keeper.
+	isSuperseded := s.previous != nil && s.time <= *s.previous && *s.previous <= now+maxKeeperLead
 
 	switch {
-	case t.deletion.NameOf(logCopy.Keeper) == "":
+	case d.NameOf(s.keeper) == "":
 		return errors.New("operators haven't approved this keeper's key, so its copy of the log doesn't count: " +
 			"see `strongroom log start-deleting --help`")
-	case !ed25519.Verify(logCopy.Keeper[:], logCopy.Text(t.origin), logCopy.Signature[:]):
+	case !ed25519.Verify(s.keeper[:], s.text, s.signature[:]):
 		return errors.New("the keeper's signature is wrong, so its copy of the log doesn't count")
-	case !logCopy.isFresh(now):
+	case !isFreshStatement(s.time, now):
 		return fmt.Errorf("the copy of the log wasn't verified in the 24 hours before the cluster's time, %s: "+
 			"compare the keeper's clock (on the machine that keeps the copy) with that time", rfc3339(now))
 	case isSuperseded:
 		return errors.New("this keeper (a machine that keeps a copy of the log) has already reported a verification " +
 			"with the same or a later time, so its clock may have gone back: try again in five minutes")
-	case logCopy.From < 0 || logCopy.From >= logCopy.Size ||
-		!report.Proof.ShowsPrefix(t.signed, audit.Head{Size: logCopy.Size, Root: logCopy.Root}):
-		return errors.New("the keeper's copy of the log is not a part of this cluster's signed log")
 	}
 	return nil
 }

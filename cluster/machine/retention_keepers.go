@@ -16,6 +16,11 @@ import (
 const LevelKeepers = 7
 
 const (
+	levelStopCoversPrunes       = 8 // StopDeleting ends open proposals to prune, and later ones name it
+	levelRetentionKeepsDeletion = 8 // SetRetention turns automatic deletion off only with 0 days
+)
+
+const (
 	neededCopies = 2 // of an entry, by different keepers, before it is deleted automatically
 	maxKeepers   = 8
 )
@@ -80,6 +85,9 @@ type StartDeleting struct {
 	Keepers  []Keeper `cbor:"2,keyasint"`
 }
 
+const deletionEffectLine = "effect: nodes delete older entries without asking again, " +
+	"once two keepers have signed for copies"
+
 var keeperNamePattern = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]{0,31}$`)
 
 // Validate checks the log's retention time, and the list of machines that keep copies of the log.
@@ -124,6 +132,7 @@ func (q *StartDeleting) textLines(state State) ([]string, error) {
 	retention, errRetention := state.Retention()
 	old, deletionState, errDeletion := state.Deletion()
 	epoch, errEpoch := state.Epoch()
+	hold, errHold := state.describeHold()
 
 	lines := append([]string{
 		"act: start-deleting",
@@ -136,8 +145,8 @@ func (q *StartDeleting) textLines(state State) ([]string, error) {
 			lines = append(lines, fmt.Sprintf("former keeper: %s, key %x", keeper.Name, keeper.Key))
 		}
 	}
-	lines = append(lines, "effect: nodes delete older entries without asking again, once two keepers have signed for copies")
-	return lines, errors.Join(errRetention, errDeletion, errEpoch)
+	lines = append(lines, deletionEffectLine)
+	return append(lines, hold...), errors.Join(errRetention, errDeletion, errEpoch, errHold)
 }
 
 func (q *StartDeleting) decide(tx Tx, _ account.Time) (decision, error) {
@@ -159,8 +168,8 @@ func (q *StartDeleting) decide(tx Tx, _ account.Time) (decision, error) {
 	return result, nil
 }
 
-// StopDeleting is the act with which one operator stops the automatic deletion of log entries. Keepers can go on
-// signing for their copies of the log.
+// StopDeleting is the act with which one operator stops the automatic deletion of log entries, and ends all open
+// proposals to delete any. Keepers can go on signing for their copies of the log.
 type StopDeleting struct{}
 
 func (*StopDeleting) onlyRestricts(State) (bool, error) { return true, nil }
@@ -171,11 +180,22 @@ func (*StopDeleting) textLines(State) ([]string, error) { return []string{"act: 
 
 func (*StopDeleting) decide(tx Tx, _ account.Time) (decision, error) {
 	result := decision{entryDraft: entryDraft{operation: "stop-log-deletion"}, outcome: account.Done}
-	deletion, state, err := State{tx}.Deletion()
+	deletion, state, errDeletion := State{tx}.Deletion()
+	coversPrunes, errLevel := State{tx}.AtLeast(levelStopCoversPrunes)
 
-	if state != DeletionOff {
+	if state != DeletionOff || coversPrunes {
 		deletion.IsStopped = true
 		result.write = func() { tx.Set([]byte(deletionRecord), Encode(deletion)) }
 	}
-	return result, err
+	return result, errors.Join(errDeletion, errLevel)
+}
+
+// describeHold returns a line that warns the signers of a proposal, if an operator has stopped the deletion.
+func (s State) describeHold() ([]string, error) {
+	deletion, _, errDeletion := s.Deletion()
+	coversPrunes, errLevel := s.AtLeast(levelStopCoversPrunes)
+	if err := errors.Join(errDeletion, errLevel); err != nil || !coversPrunes || !deletion.IsStopped {
+		return nil, err
+	}
+	return []string{"hold: an operator has stopped the deletion of log entries. Find out why before you sign"}, nil
 }

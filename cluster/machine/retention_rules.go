@@ -23,6 +23,7 @@ type TreeRetention struct {
 	deletion Deletion
 	state    DeletionState
 	copies   []LogCopy // at most one of each present keeper
+	reports  copyReports
 }
 
 // bundleSize is the number of entries in one of the log's files. Nodes delete only whole files.
@@ -40,6 +41,7 @@ func (s State) TreeRetention(tree string) (*TreeRetention, error) {
 	archive, errArchive := readOrZero[Archive](s, archivePrefix+tree)
 	deletion, state, errDeletion := s.Deletion()
 	copies, errCopies := readOrZero[[]LogCopy](s, copiesPrefix+tree)
+	reports, errReports := s.readCopyReports(deletion)
 
 	return &TreeRetention{
 		origin:   audit.Origin(info.TrustDomain, tree),
@@ -49,8 +51,9 @@ func (s State) TreeRetention(tree string) (*TreeRetention, error) {
 		archived: archive.Size,
 		deletion: deletion,
 		state:    state,
+		reports:  reports,
 		copies:   slices.DeleteFunc(copies, func(c LogCopy) bool { return deletion.NameOf(c.Keeper) == "" }),
-	}, errors.Join(errInfo, errCheckpoint, errPruned, errRetention, errArchive, errDeletion, errCopies)
+	}, errors.Join(errInfo, errCheckpoint, errPruned, errRetention, errArchive, errDeletion, errCopies, errReports)
 }
 
 // SignedSize returns the size of the checkpoint against which proofs are checked.
@@ -62,13 +65,23 @@ func (t *TreeRetention) isOldEnough(entry, now account.Time) bool {
 }
 
 // listCoveringCopies returns the recently verified external copies of the log that contain all that a deletion below
-// position would remove.
+// position would remove. Keepers that share a folder or database count as one, and a failed run withdraws a keeper's
+// earlier signatures.
 func (t *TreeRetention) listCoveringCopies(position int64, now account.Time) (covering []LogCopy) {
-	for _, logCopy := range t.copies {
-		if logCopy.isFresh(now) && logCopy.From <= floorToBundle(t.pruned) && position <= logCopy.Size {
+	for _, logCopy := range slices.Backward(t.copies) { // of a shared copy, the newest signature counts
+		report := t.reports.findReport(logCopy.Keeper)
+		isWithdrawn := report.Finding == CopyUnverified && report.Checked >= logCopy.Verified
+		isCounted := slices.ContainsFunc(covering, func(other LogCopy) bool {
+			return report.sharesStorageWith(t.reports.findReport(other.Keeper))
+		})
+		hasEntries := logCopy.From <= floorToBundle(t.pruned) && position <= logCopy.Size
+
+		if hasEntries && isFreshStatement(logCopy.Verified, now) && !isWithdrawn && !isCounted {
 			covering = append(covering, logCopy)
 		}
 	}
+
+	slices.Reverse(covering)
 	return covering
 }
 
