@@ -342,7 +342,8 @@ func (c *Client) GetCosignedCheckpoint(
 	return askText(ctx, c, "GET", "/v1/log/{tree}/cosigned-checkpoint", r, tree)
 }
 
-// PutLogRetention sets how long the log is kept. This removes nothing, and turns automatic deletion off.
+// PutLogRetention sets how long the log is kept. Automatic deletion follows the new number of days. 0 turns it off, and
+// below feature level 8 any number does.
 func (c *Client) PutLogRetention(ctx context.Context, r wire.LogRetention) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "PUT", "/v1/log/retention", r)
 }
@@ -353,7 +354,8 @@ func (c *Client) StartLogDeletion(ctx context.Context, r wire.NewLogDeletion) (*
 	return ask[wire.Proposal](ctx, c, "PUT", "/v1/log/deletion", r)
 }
 
-// StopLogDeletion stops deleting old entries. One operator's approval is enough. Needs feature level 7.
+// StopLogDeletion stops deleting old entries. One operator's approval is enough. Needs feature level 7. From level 8
+// on, it also cancels open proposals to prune.
 func (c *Client) StopLogDeletion(ctx context.Context) (*wire.Proposal, error) {
 	return ask[wire.Proposal](ctx, c, "DELETE", "/v1/log/deletion", nil)
 }
@@ -362,6 +364,18 @@ func (c *Client) StopLogDeletion(ctx context.Context) (*wire.Proposal, error) {
 // log. Needs feature level 7.
 func (c *Client) RecordLogCopy(ctx context.Context, r wire.LogCopy) error {
 	return c.do(ctx, "POST", "/v1/log/copies", r, nil)
+}
+
+// ReportLogCopy reports on a keeper's whole copy. The cluster warns if the copy is damaged or shared, or lacks entries
+// that any keeper has held. Needs feature level 8.
+func (c *Client) ReportLogCopy(ctx context.Context, r wire.LogCopyReport) (*wire.LogCopyVerdict, error) {
+	return ask[wire.LogCopyVerdict](ctx, c, "POST", "/v1/log/copy-reports", r)
+}
+
+// PutLogCopyRetention sets how far back copies must reach. This accepts a loss, or allows old exports to be deleted. It
+// deletes nothing. Needs feature level 8.
+func (c *Client) PutLogCopyRetention(ctx context.Context, r wire.LogCopyRetention) (*wire.Proposal, error) {
+	return ask[wire.Proposal](ctx, c, "PUT", "/v1/log/copy-retention", r)
 }
 
 // PutLogWitnesses replaces the list of witnesses. A witness that doesn't answer holds nothing up.

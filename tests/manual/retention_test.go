@@ -25,17 +25,21 @@ func setUpKeepers(operator *reader) {
 	}
 	operator.write("branch-keeper.pub", branch.read("branch-keeper.pub"))
 	operator.follow("block:retention-start", "keeper: branch, key")
-	basement.follow("block:keeper-start", "signed_trees")
+	basement.follow("block:keeper-start", "block:keeper-start-output")
 	branch.follow("block:keeper-start", "signed_trees")
-	operator.run("strongroom log get", "deletion on", "VERIFIED")
+	operator.run("strongroom log get", "deletion on", "VERIFIED", "intact")
 
 	operator.follow("block:retention-report")
 	operator.expect(operator.read("q1.html"), ">ann<")
+	operator.follow("block:retention-keep-from", "keepers: all")
+	operator.run("strongroom log keep-copies-from "+today()+" --keeper branch", "keepers: only branch")
 	operator.follow("block:retention-stop")
 	operator.run("strongroom log get", "deletion stopped")
 
 	operator.replace("old.tar --policy log.policy", "old.tar --policy log.policy; echo exit code $?")
 	operator.follow("block:retention-prune", "nothing would be freed", "exit code 4")
+	operator.run("strongroom log get", "deletion stopped")
+	operator.run("strongroom log set-retention 0")
 	operator.run("strongroom log get", "deletion off")
 }
 

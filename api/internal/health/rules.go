@@ -29,6 +29,7 @@ var troubleRules = []struct {
 	{cause: "log-unsigned", find: checkLogSigned},
 	{cause: "archive-behind", find: findLateArchives},
 	{cause: "keeper-behind", find: findLateKeepers},
+	{cause: "keeper-copy", find: findBrokenCopies},
 	{cause: "deletion-stalled", find: checkDeletionRuns},
 	{cause: "witness-fails", find: findFailingWitnesses},
 	{cause: "module-slow", find: checkModuleLatency},

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"encoding/hex"
 	"errors"
+	"time"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/cluster/account"
@@ -88,16 +89,29 @@ func parseLogCopy(r *wire.LogCopy) (machine.LogCopy, error) {
 // describeDeletion adds to an answer whether old log entries are deleted automatically, and which machines keep copies
 // of the log.
 func describeDeletion(s machine.State, w *wire.Log) error {
-	deletion, state, errDeletion := s.Deletion()
-	lastCopies, errCopies := s.LastCopies()
+	_, state, errDeletion := s.Deletion()
+	keepers, errKeepers := s.KeeperStatuses()
 
 	w.Deletion = string(state)
-	for _, k := range deletion.Keepers {
-		keeper := wire.LogKeeper{Name: k.Name, Key: hex.EncodeToString(k.Key[:])}
-		if verified, hasSigned := lastCopies[k.Key]; hasSigned {
-			keeper.VerifiedAt = node.Moment(verified)
-		}
-		w.Keepers = append(w.Keepers, keeper)
+	for _, k := range keepers {
+		w.Keepers = append(w.Keepers, describeKeeper(k))
 	}
-	return errors.Join(errDeletion, errCopies)
+	return errors.Join(errDeletion, errKeepers)
+}
+
+func describeKeeper(k machine.KeeperStatus) wire.LogKeeper {
+	w := wire.LogKeeper{
+		Name: k.Name, Key: hex.EncodeToString(k.Key[:]), Copy: string(k.Copy),
+		VerifiedAt: node.Moment(k.Signed), CheckedAt: node.Moment(k.Report.Checked),
+	}
+	if k.UnbrokenFrom != 0 {
+		w.UnbrokenFrom = node.Moment(k.UnbrokenFrom).UTC().Format(time.DateOnly)
+	}
+	if k.KeepFrom != 0 {
+		w.KeepFrom = node.Moment(k.KeepFrom).UTC().Format(time.DateOnly)
+	}
+	if k.Report.Storage != (machine.StorageID{}) {
+		w.Storage = hex.EncodeToString(k.Report.Storage[:])
+	}
+	return w
 }

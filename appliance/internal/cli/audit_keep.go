@@ -5,15 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
-	"strongroom.internal/api/client"
+	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/admin/keeper"
 	"strongroom.internal/appliance/internal/auditreport"
 	"strongroom.internal/appliance/internal/node/safe"
-	"strongroom.internal/cluster/audit/archive"
-	"strongroom.internal/cluster/machine"
 )
 
 func newAuditKeeperKeyCommand(o *connection) *cobra.Command {
@@ -46,8 +45,9 @@ type keptCopy struct {
 	To     int64    `json:"to"`           // index after the last entry
 	Signed []string `json:"signed_trees"` // the names of the trees
 
-	copies []machine.LogCopy
-	faults []error
+	// These are the cluster's verdict: see wire.LogKeeper.
+	Copy         string `json:"copy,omitzero"`
+	UnbrokenFrom string `json:"unbroken_from,omitzero"`
 }
 
 func newAuditKeepCommand(o *connection) *cobra.Command {
@@ -55,8 +55,11 @@ func newAuditKeepCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "keep --dir FOLDER --policy FILE --key FILE",
 		Short: "Keep a copy of the log, and sign for it, so that nodes can delete old entries",
-		Long: `Verifies all exports in the folder, exports what they lack, and signs for the copy. The signature counts for
+		Long: `Verifies all files in the folder, exports what is missing, and signs for the copy. The signature counts for
 24 hours. Run it daily, on a machine that is not a node: the package's strongroom-keeper.timer does that.
+
+The command fails, and cluster status warns, if the copy has lost entries, contains a damaged file, or is also used
+by another keeper. See "Repair a copy" in retention.md.
 
 With --db instead of --dir, it checks all rows of an SQL archive, and signs for those. retention.md has the procedure.`,
 		Example: "  strongroom audit keep --dir log-copy --policy log.policy --key keeper.key --names",
@@ -91,92 +94,70 @@ func (o *connection) keepCopy(c *cobra.Command, f *keepFlags) error {
 		return err
 	}
 	defer cluster.Close()
-	if err := checkCopyIsOffNodes(ctx, cluster); err != nil {
+
+	status, err := cluster.GetCluster(ctx)
+	if err != nil {
 		return err
+	}
+	if safe.IsOnAnyNode(ctx, status.Nodes) {
+		return errors.New("this machine is a node, so a copy here would be lost with it: keep the copy on another machine")
 	}
 
 	k := &keeper.Keeper{
-		Dir: f.dir, Policy: f.policy, Cluster: cluster, Log: clusterLog{cluster, o.Say},
-		Began: readClock(ctx), Say: o.Say,
+		Dir: f.dir, Policy: f.policy, Key: key, Cluster: cluster, Log: clusterLog{cluster, o.Say},
+		Began: readClock(ctx), Say: o.Say, VerifyNames: auditreport.VerifyNames,
 	}
 	if f.withNames {
 		k.WriteNames = func(ctx context.Context, file io.Writer) error { return o.writeNames(ctx, cluster, file) }
-		k.VerifyNames = auditreport.VerifyNames
 	}
-	var kept *keptCopy
+
+	holdings, err := f.verifyCopy(c, k)
+	if err != nil {
+		k.ReportFailure(ctx, status, err)
+		return err
+	}
+	return o.signForCopy(ctx, k, status, holdings)
+}
+
+// verifyCopy updates and verifies the folder, or verifies the SQL archive.
+func (f *keepFlags) verifyCopy(c *cobra.Command, k *keeper.Keeper) (*keeper.Holdings, error) {
 	if f.dir != "" {
-		kept, err = updateFolderCopy(ctx, k)
-	} else {
-		kept, err = checkArchiveCopy(c, &f.archiveFlags, cluster)
-	}
-	if err != nil {
-		return err
+		holdings, err := k.Update(c.Context())
+		return holdings, withRefusedExit(err)
 	}
 
-	for _, fault := range kept.faults {
-		o.Say("%v", fault)
-	}
-	if kept.From > 0 {
-		o.Say("this copy begins at entry %d: reports about earlier times need another keeper's files", kept.From)
-	}
-	if kept.Signed, err = k.Sign(ctx, key, kept.copies); err != nil {
-		return err
-	}
-	if err := o.Print(kept); err != nil || len(kept.faults) == 0 {
-		return err
-	}
-	return errors.New("the keeper has signed for the entries that are still on the nodes, " +
-		"but its folder has the faults above. Move damaged exports away, and fill gaps with another keeper's files")
-}
-
-func checkCopyIsOffNodes(ctx context.Context, cluster *client.Client) error {
-	status, err := cluster.GetCluster(ctx)
-	if err == nil && safe.IsOnAnyNode(ctx, status.Nodes) {
-		return errors.New("this machine is a node, so a copy here would be lost with it: keep the copy on another machine")
-	}
-	return err
-}
-
-func updateFolderCopy(ctx context.Context, k *keeper.Keeper) (*keptCopy, error) {
-	holdings, err := k.Update(ctx)
-	if err != nil {
-		return nil, withRefusedExit(err)
-	}
-
-	kept := &keptCopy{copies: holdings.Copies, faults: holdings.Faults}
-	kept.From, kept.To = holdings.Range()
-	return kept, nil
-}
-
-func checkArchiveCopy(c *cobra.Command, f *archiveFlags, cluster *client.Client) (*keptCopy, error) {
 	policy, db, done, err := f.openPolicyAndDatabase(c)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	trees, err := archive.Check(c.Context(), db, policy)
+
+	holdings, err := k.InspectArchive(c.Context(), db, policy)
+	return holdings, withArchiveExit(err)
+}
+
+// signForCopy reports on the copy, and signs for the entries that are still on the nodes. It signs even if older ones
+// are lost. Otherwise the nodes' disks would fill.
+func (o *connection) signForCopy(ctx context.Context, k *keeper.Keeper, status *wire.Cluster, h *keeper.Holdings) error {
+	var kept keptCopy
+	for _, fault := range slices.Concat(h.Faults, h.Gaps) {
+		o.Say("%v", fault)
+	}
+	if kept.From, kept.To = h.Range(); kept.From > 0 {
+		o.Say("this copy begins at entry %d", kept.From)
+	}
+
+	verdict, err := k.Report(ctx, status, h) // first, so that a shared copy never counts twice
 	if err != nil {
-		return nil, withArchiveExit(err)
+		return err
+	}
+	if kept.Signed, err = k.Sign(ctx, h.Copies); err != nil {
+		return err
 	}
 
-	log, err := cluster.GetLog(c.Context())
-	if err != nil {
-		return nil, err
+	kept.Copy, kept.UnbrokenFrom = verdict.Keeper.Copy, verdict.Keeper.UnbrokenFrom
+	if err := o.Print(kept); err != nil || verdict.Problem == "" {
+		return err
 	}
-
-	kept := &keptCopy{From: trees[0].First + trees[0].Start}
-	for _, t := range trees {
-		for _, live := range log.Trees {
-			if isCutByRestore := live.Origin == t.Origin && live.Closed && live.Size < t.Size; !isCutByRestore {
-				continue
-			}
-			if t.Extent, err = archive.ArchivedUpTo(c.Context(), db, t.Origin, live.Size); err != nil {
-				return nil, err
-			}
-		}
-
-		kept.To = t.First + t.Size
-		kept.copies = append(kept.copies, machine.LogCopy{Tree: t.Tree, From: t.Start, Size: t.Size, Root: t.Root})
-	}
-	return kept, nil
+	return errors.New("signed for the entries that are still on the nodes, but " + verdict.Problem)
 }

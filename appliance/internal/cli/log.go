@@ -19,12 +19,12 @@ import (
 )
 
 func newLogCommand(o *connection) *cobra.Command {
-	return o.addConnectionFlags(newCommandGroup("log", "Read, search, follow, prove and prune the key-usage log", `
-The key-usage log has sign-ins, backups and changes. Auditors and operators read it. Operators set how long it is
+	return o.addConnectionFlags(newCommandGroup("log", "Read, search, follow, prove and prune the audit log", `
+The audit log records sign-ins, backups and changes. Auditors and operators read it. Operators set how long it is
 kept, and who else signs it.`,
 		&cobra.Command{
 			Use:     "get",
-			Short:   "Show the trees of the log, its witnesses, and how long entries are kept",
+			Short:   "Show the trees of the log, its witnesses and keepers, and how long entries are kept",
 			Long:    "There is one tree for each year. The last one grows.",
 			Example: "  strongroom log get",
 			RunE:    o.runRequest(func(q request) (any, error) { return q.GetLog(q.ctx) }),
@@ -33,7 +33,7 @@ kept, and who else signs it.`,
 		&cobra.Command{
 			Use:     "set-retention DAYS",
 			Short:   "Set the minimum number of days to keep entries; 0 keeps them for ever",
-			Long:    "This deletes nothing, and turns automatic deletion off. See `strongroom log start-deleting` and `prune`.",
+			Long:    "If automatic deletion is on, it follows the new number of days. 0 turns it off.",
 			Example: "  strongroom log set-retention 730",
 			RunE: o.runRequest(func(q request) (any, error) {
 				days, err := strconv.Atoi(q.args[0])
@@ -45,7 +45,8 @@ kept, and who else signs it.`,
 			}),
 		},
 		newLogSetWitnessesCommand(o),
-		newLogStartDeletingCommand(o), newLogStopDeletingCommand(o), newLogPruneCommand(o)))
+		newLogStartDeletingCommand(o), newLogStopDeletingCommand(o), newLogKeepCopiesFromCommand(o),
+		newLogPruneCommand(o)))
 }
 
 // logRow is an entry in a table.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -22,7 +23,7 @@ func newLogStartDeletingCommand(o *connection) *cobra.Command {
 		Use:   "start-deleting DAYS --keeper NAME=KEY --keeper NAME=KEY",
 		Short: "Have the nodes delete entries that are older than DAYS, once two keepers have copies",
 		Long: `A keeper is a machine off the nodes that runs strongroom audit keep. Ask its owner for the key before you
-sign. To change the days or replace a keeper, run this again with all keepers. retention.md has the procedure.`,
+sign. To replace a keeper, run this again with all keepers. retention.md has the procedure.`,
 		Example: "  strongroom log start-deleting 90 --keeper basement=basement.pub --keeper branch=branch.pub",
 		PreRunE: func(c *cobra.Command, args []string) (err error) {
 			if act, err = parseStartDeleting(args[0], keepers); err != nil {
@@ -81,10 +82,41 @@ func readKeeperPublicKey(keyOrPath string) (ed25519.PublicKey, error) {
 
 func newLogStopDeletingCommand(o *connection) *cobra.Command {
 	return &cobra.Command{
-		Use:     "stop-deleting",
-		Short:   "Stop the automatic deletion of old entries; one operator is enough",
-		Long:    "The keepers go on copying. To start again, operators approve strongroom log start-deleting anew.",
+		Use:   "stop-deleting",
+		Short: "Stop the deletion of old entries; one operator is enough",
+		Long: `This also cancels all open proposals that delete entries, and later ones mention the stop. The keepers
+continue to copy. To resume, operators approve strongroom log start-deleting again.`,
 		Example: "  strongroom log stop-deleting",
 		RunE:    o.runRequest(func(q request) (any, error) { return q.StopLogDeletion(q.ctx) }),
 	}
+}
+
+func newLogKeepCopiesFromCommand(o *connection) *cobra.Command {
+	var keeper string
+	c := &cobra.Command{
+		Use:   "keep-copies-from DAY",
+		Short: "Accept that the keepers' copies lack the entries before a day",
+		Long: `Use this before you delete old exports, or to accept a loss that can't be repaired. It deletes nothing, but
+keepers and cluster status no longer warn about missing entries from before DAY (UTC). To undo it, set an earlier day.
+If a keeper has a day of its own, the later of the two applies.`,
+		Example: `  strongroom log keep-copies-from 2026-01-01
+  strongroom log keep-copies-from 2026-04-01 --keeper branch`,
+		PreRunE: func(c *cobra.Command, args []string) error {
+			if _, err := time.Parse(time.DateOnly, args[0]); err != nil {
+				return usageError(c, errors.New("give a day such as 2026-04-01"))
+			}
+			return nil
+		},
+		RunE: o.runRequest(func(q request) (any, error) {
+			scope := "all"
+			if keeper != "" {
+				scope = "only " + keeper
+			}
+
+			o.expectedLines = []string{"keepers: " + scope, "day: " + q.args[0]}
+			return q.PutLogCopyRetention(q.ctx, wire.LogCopyRetention{KeepFrom: q.args[0], Keeper: keeper})
+		}),
+	}
+	c.Flags().StringVar(&keeper, "keeper", "", "Name of the one keeper to which this applies (default: all)")
+	return c
 }

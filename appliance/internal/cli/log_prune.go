@@ -170,7 +170,7 @@ func (p *pruning) recordCopy(ctx context.Context, cluster *client.Client) error 
 	if err != nil {
 		return err
 	}
-	for _, fault := range holdings.Faults {
+	for _, fault := range slices.Concat(holdings.Faults, holdings.Gaps) {
 		p.Say("%v", fault)
 	}
 

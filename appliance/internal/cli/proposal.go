@@ -97,6 +97,7 @@ var actByCommand = map[string]string{
 	"operators change": "set-operators", "log set-retention": "set-retention", "log set-witnesses": "set-witnesses",
 	"log prune": "prune-log", "key rotate": "rotate-key", "key retire": "retire-key", "client extend": "extend-client",
 	"log start-deleting": "start-deleting", "log stop-deleting": "stop-deleting",
+	"log keep-copies-from": "keep-copies-from",
 }
 
 // checkProposalMatchesRequest refuses a text that isn't what the command asked for: with --yes, nobody reads it, and a node
@@ -113,7 +114,7 @@ func checkProposalMatchesRequest(c *cobra.Command, args []string, p *wire.Propos
 	}
 	_, text, _ := strings.Cut(p.Text, "\nact: ")
 	hasUnquotedArgument := slices.Contains([]string{
-		"admit-node", "set-retention", "set-witnesses", "retire-key", "start-deleting", "prune-log",
+		"admit-node", "set-retention", "set-witnesses", "retire-key", "start-deleting", "prune-log", "keep-copies-from",
 	}, act)
 	named := len(args) == 0 || hasUnquotedArgument || strings.Contains(text, strconv.QuoteToASCII(args[0])+"\n")
 	if proposes && (!strings.HasPrefix(text, act+"\n") || !named) {

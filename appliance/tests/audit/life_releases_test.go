@@ -63,7 +63,7 @@ func buildEarlierVerifiers(t *testing.T) (folder string) {
 var newOperations = []string{
 	"issue-token", "report-refusal", "count-refusals", "withhold-names",
 	"make-backup", "open-backup", "store-backup", "drill-recovery", "report-safe", "stop-former-nodes",
-	"start-log-deletion", "record-log-copy", "prune-log", "stop-log-deletion",
+	"start-log-deletion", "record-log-copy", "report-log-copy", "prune-log", "stop-log-deletion",
 }
 
 // logRemainingOperations makes the new entries that a life lacks or may have lost, and has them exported.

@@ -98,7 +98,7 @@ func (q keptQuarter) awaitTroubles(want ...string) {
 
 		var got []string
 		for _, trouble := range status.Troubles {
-			if trouble.Cause == "keeper-behind" || trouble.Cause == "deletion-stalled" {
+			if strings.HasPrefix(trouble.Cause, "keeper-") || trouble.Cause == "deletion-stalled" {
 				got = append(got, strings.TrimSpace(trouble.Cause+" "+trouble.Subject))
 			}
 		}
@@ -230,7 +230,11 @@ func TestKeepersMendTheirCopiesAndCanBeReplaced(t *testing.T) {
 	q.keep("a", 0)
 
 	q.approveKeepers("a", "d")
-	q.expectText(q.keep("d", 0), "this copy begins at entry")
+	q.expectText(q.keep("d", 1), "this copy begins at entry")
+	q.awaitTroubles("keeper-copy d")
+	rig.Shell(t, q.dir, "cp a-copy/* d-copy/")
+	q.keep("d", 0)
+	q.awaitTroubles()
 }
 
 func TestKeeperRefusesTheFolderOfAnotherCluster(t *testing.T) {
@@ -242,7 +246,7 @@ func TestKeeperRefusesTheFolderOfAnotherCluster(t *testing.T) {
 	q.expectText(q.keep("a", 1), "doesn't continue")
 	rig.Shell(t, q.dir, "cp "+other.path("log.policy")+" .")
 	q.expectText(q.keep("b", 4), "the cluster's log doesn't verify")
-	q.awaitTroubles("keeper-behind a", "keeper-behind b")
+	q.awaitTroubles("keeper-behind a", "keeper-behind b", "keeper-copy a", "keeper-copy b")
 }
 
 func TestHelpDeskSeesTheAttemptsThatADeletionHasLeft(t *testing.T) {

@@ -74,6 +74,17 @@ func (c *Coverage) LastEntry() Mark {
 	return c.spans[len(c.spans)-1].last
 }
 
+// UnbrokenFrom returns the entry from which the copy lacks none up to its last, or the zero Mark if it has none.
+// A restore is no break, because the log itself lacks that time.
+func (c *Coverage) UnbrokenFrom() (first Mark) {
+	for i, s := range c.spans {
+		if i == 0 || c.spans[i-1].last.Index+1 < s.first.Index {
+			first = s.first
+		}
+	}
+	return first
+}
+
 // Judge gives the verdict on a period. An open start is the log's first entry, and an open end is the copy's last one.
 //
 // Times never run backwards in the log. So whatever the copy lacks between two of its entries has happened between

@@ -6,16 +6,21 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/export"
 )
 
+// progressEvery is the number of files between two progress messages.
+const progressEvery = 50
+
 // verifiedExport is the result of reading all of an export.
 type verifiedExport struct {
-	path  string
-	trees []export.TreeReport // none if it has a fault
-	fault error
+	path   string
+	trees  []export.TreeReport    // none if it has a fault
+	starts map[string]export.Mark // the first entry of its range in each tree, by origin
+	fault  error
 }
 
 // listFiles returns the paths of the folder's files with an extension, in the order of their names.
@@ -36,8 +41,6 @@ func isSingleExport(path string) bool {
 }
 
 func (k *Keeper) verifyExports(ctx context.Context, policies []*audit.Policy) (exports []verifiedExport, err error) {
-	const progressEvery = 50
-
 	paths := []string{k.Dir}
 	if !isSingleExport(k.Dir) {
 		if paths, err = k.listFiles(".tar"); err != nil {
@@ -70,6 +73,14 @@ func (k *Keeper) verifyExport(ctx context.Context, path string, policies []*audi
 		}
 	}
 
+	starts := map[string]export.Mark{}
+	options.Each = func(origin string, e *audit.Entry) error {
+		if _, isKnown := starts[origin]; !isKnown {
+			starts[origin] = export.Mark{Index: e.Index, Time: time.UnixMilli(e.Time)}
+		}
+		return nil
+	}
+
 	opened, err := export.OpenContext(ctx, path, k.Say)
 	if err != nil {
 		return faulty(err)
@@ -81,5 +92,5 @@ func (k *Keeper) verifyExport(ctx context.Context, path string, policies []*audi
 		return faulty(err)
 	}
 	defer report.Close()
-	return verifiedExport{path: path, trees: report.Trees}
+	return verifiedExport{path: path, trees: report.Trees, starts: starts}
 }

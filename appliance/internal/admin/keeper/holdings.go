@@ -4,23 +4,31 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"slices"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/audit/export"
 	"strongroom.internal/cluster/audit/tiles"
 	"strongroom.internal/cluster/machine"
 )
 
-// Holdings say which entries of the cluster's log a folder has.
+// Holdings say which entries of the cluster's log a folder or an SQL archive has.
 type Holdings struct {
 	// Copies are unsigned. Each begins with the first entry that the nodes have of its tree, and ends at the first gap.
 	Copies []machine.LogCopy
-	// Faults name the exports that don't count, and the gaps between the others.
+	// Faults name the files that don't verify.
 	Faults []error
+	// Gaps name the entries that are missing between the other exports.
+	Gaps []error
 
-	spans     []span // in order; none touches another
-	beginning int64  // the index from which the cluster can export its log
+	spans     []span        // in order; none touches another
+	beginning int64         // the index from which the cluster can export its log
+	starts    []export.Mark // of each export's part in each tree
+	unbroken  export.Mark   // the entry from which none is missing
+	storage   machine.StorageID
+	keepers   []wire.LogKeeper // as the cluster lists them
 }
 
 // span is the entries from one index or position up to before another.
@@ -70,7 +78,7 @@ func (k *Keeper) compareWithCluster(ctx context.Context, exports []verifiedExpor
 		return nil, err
 	}
 
-	h := &Holdings{}
+	h := &Holdings{keepers: log.Keepers}
 	for _, tree := range log.Trees {
 		if err := h.addTree(newRemoteTree(ctx, k.Log, tree), exports); err != nil {
 			return nil, err
@@ -83,9 +91,24 @@ func (k *Keeper) compareWithCluster(ctx context.Context, exports []verifiedExpor
 		}
 	}
 	for i := 1; i < len(h.spans); i++ {
-		h.Faults = append(h.Faults, fmt.Errorf("%s lacks the entries %d to %d", k.Dir, h.spans[i-1].to, h.spans[i].from-1))
+		h.Gaps = append(h.Gaps, fmt.Errorf("%s lacks the entries %d to %d", k.Dir, h.spans[i-1].to, h.spans[i].from-1))
 	}
-	return h, nil
+	return h, h.findUnbrokenStart()
+}
+
+// findUnbrokenStart sets unbroken to the first entry of the last span.
+func (h *Holdings) findUnbrokenStart() error {
+	if len(h.spans) == 0 {
+		return nil
+	}
+
+	i := slices.IndexFunc(h.starts, func(m export.Mark) bool { return m.Index == h.spans[len(h.spans)-1].from })
+	if i < 0 {
+		return errors.New("the node numbers the log's entries differently from the exports: " +
+			"move any exports of another cluster away, or ask another node with --nodes")
+	}
+	h.unbroken = h.starts[i]
+	return nil
 }
 
 // addTree adds what the exports have of a tree. Its copy goes by positions in that tree alone, because the tree's
@@ -99,6 +122,9 @@ func (h *Holdings) addTree(tree *remoteTree, exports []verifiedExport) error {
 		}
 		positions = append(positions, s)
 		h.spans = append(h.spans, span{tree.First + s.from, tree.First + s.to})
+		if s.from < s.to {
+			h.starts = append(h.starts, e.starts[tree.Origin])
+		}
 	}
 	h.spans = mergeSpans(h.spans)
 	if tree.Minimum > 0 {

@@ -1,4 +1,5 @@
-// Package keeper keeps a copy of the key-usage log in a folder, and signs for it, so that nodes can delete old entries.
+// Package keeper keeps a copy of the audit log in a folder, and signs for it, so that nodes can delete old entries.
+// It can also sign for an SQL archive.
 //
 // The folder has these files, which never change. TIME is when a run began, in UTC:
 //
@@ -8,10 +9,12 @@
 //
 // A keeper remembers nothing about what it has copied. Each run reads and verifies all exports, so it never signs for
 // a file that is lost or damaged, and it counts exports that somebody has brought from another keeper.
+// The cluster remembers how far back the copy must reach, because a note in the folder would be lost with it.
 package keeper
 
 import (
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io"
@@ -23,7 +26,6 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
-	"strongroom.internal/appliance/internal/base/platform"
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/audit/export"
 	"strongroom.internal/cluster/durable"
@@ -33,19 +35,22 @@ import (
 type Keeper struct {
 	Dir     string
 	Policy  string // path of the nodes' keys
+	Key     ed25519.PrivateKey
 	Cluster *client.Client
 	Log     export.Source // of the same cluster
 	Began   time.Time
 	Say     func(format string, args ...any)
 	// WriteNames downloads a names file. If it is nil, no names are kept.
 	WriteNames func(context.Context, io.Writer) error
-	// VerifyNames checks such a file as a report will. WriteNames needs it.
+	// VerifyNames checks such a file as a report will. Update needs it.
 	VerifyNames func(ctx context.Context, path string, policy *audit.Policy) error
+
+	lastNames string // path of the newest names file that verifyNames has found intact
 }
 
 // Update exports what the folder lacks, and returns what it then has.
 func (k *Keeper) Update(ctx context.Context) (*Holdings, error) {
-	lock, err := k.lockFolder()
+	lock, err := lockFolder(k.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -64,11 +69,23 @@ func (k *Keeper) Update(ctx context.Context) (*Holdings, error) {
 		return nil, err
 	}
 
+	damagedNames, err := k.verifyNames(ctx, policies)
+	if err != nil {
+		return nil, err
+	}
+
 	added, err := k.addExport(ctx, before.findNextExportStart())
 	if err != nil {
 		return nil, err
 	}
-	return k.compareWithCluster(ctx, append(exports, added))
+	holdings, err := k.compareWithCluster(ctx, append(exports, added))
+	if err != nil {
+		return nil, err
+	}
+
+	holdings.Faults = append(holdings.Faults, damagedNames...)
+	holdings.storage, err = lock.identifyFolder(fmt.Sprintf("%x", k.Key.Public()), k.Began, holdings.keepers)
+	return holdings, err
 }
 
 // Inspect returns what the folder has, and changes nothing. Dir can also be a single export.
@@ -82,22 +99,6 @@ func (k *Keeper) Inspect(ctx context.Context) (*Holdings, error) {
 		return nil, err
 	}
 	return k.compareWithCluster(ctx, exports)
-}
-
-// lockFolder doesn't create the folder. Otherwise the copy would land on the wrong disk while the right one isn't mounted.
-func (k *Keeper) lockFolder() (*os.File, error) {
-	if isSingleExport(k.Dir) {
-		return nil, fmt.Errorf("%s is a file or an export: give --dir a folder of its own", k.Dir)
-	}
-	lock, err := os.OpenFile(filepath.Join(k.Dir, ".lock"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, fmt.Errorf("%s must be a folder that exists, and in which this user can write: %w", k.Dir, err)
-	}
-
-	if err := platform.TryLock(lock); err != nil {
-		return nil, errors.Join(fmt.Errorf("locking %s against a second run: %w", k.Dir, err), lock.Close())
-	}
-	return lock, nil
 }
 
 func (k *Keeper) newPath(suffix string) string {
@@ -138,8 +139,7 @@ func (k *Keeper) download(ctx context.Context, config export.Config, path string
 	isContinued := errStat == nil
 
 	_, err := export.Run(ctx, k.Log, config)
-	isInterrupted := ctx.Err() != nil || errors.Is(err, client.ErrUnavailable)
-	if err != nil && isContinued && !isInterrupted { // the log may have been pruned or restored since
+	if err != nil && isContinued && !isInterrupted(ctx, err) { // the log may have been pruned or restored since
 		if err = os.RemoveAll(unfinished); err == nil {
 			_, err = export.Run(ctx, k.Log, config)
 		}

@@ -73,7 +73,7 @@ func giveToFolderOwner(file *os.File) error {
 }
 
 // Sign tells the cluster that this run has verified the copies. It returns the names of the trees that it has signed for.
-func (k *Keeper) Sign(ctx context.Context, key ed25519.PrivateKey, copies []machine.LogCopy) (signed []string, _ error) {
+func (k *Keeper) Sign(ctx context.Context, copies []machine.LogCopy) (signed []string, _ error) {
 	log, err := k.Cluster.GetLog(ctx)
 	if err != nil {
 		return nil, err
@@ -87,8 +87,8 @@ func (k *Keeper) Sign(ctx context.Context, key ed25519.PrivateKey, copies []mach
 
 		c.Verified = account.Time(k.Began.UnixMilli())
 		err := k.Cluster.RecordLogCopy(ctx, wire.LogCopy{
-			Key: key.Public().(ed25519.PublicKey), Tree: c.Tree, From: c.From, Size: c.Size, Root: c.Root[:],
-			VerifiedMS: int64(c.Verified), Signature: ed25519.Sign(key, c.Text(log.Trees[i].Origin)),
+			Key: k.Key.Public().(ed25519.PublicKey), Tree: c.Tree, From: c.From, Size: c.Size, Root: c.Root[:],
+			VerifiedMS: int64(c.Verified), Signature: ed25519.Sign(k.Key, c.Text(log.Trees[i].Origin)),
 		})
 		if err != nil {
 			return signed, fmt.Errorf("the copy of the log's tree %s is verified, "+

@@ -8,10 +8,33 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/durable"
 )
+
+// verifyNames returns a fault for each names file in the folder that none of the policies proves.
+func (k *Keeper) verifyNames(ctx context.Context, policies []*audit.Policy) (faults []error, _ error) {
+	paths, err := k.listFiles(".names")
+	for i, path := range paths {
+		fault := k.VerifyNames(ctx, path, policies[0])
+		isProvedBy := func(policy *audit.Policy) bool { return k.VerifyNames(ctx, path, policy) == nil }
+		if fault == nil || slices.ContainsFunc(policies[1:], isProvedBy) {
+			k.lastNames = path
+		} else {
+			faults = append(faults, fmt.Errorf("the names file %s doesn't verify: %w", path, fault))
+		}
+
+		if ctx.Err() != nil {
+			return nil, ctx.Err()
+		}
+		if (i+1)%progressEvery == 0 {
+			k.Say("%d of %d names files are read", i+1, len(paths))
+		}
+	}
+	return faults, err
+}
 
 // addNames stores the accounts' names. The previous file stays only if it has a name that the new one lacks, such as a
 // leaver's: later reports need it, and the cluster has forgotten it.
@@ -19,18 +42,14 @@ func (k *Keeper) addNames(ctx context.Context, policy *audit.Policy) error {
 	if k.WriteNames == nil {
 		return nil
 	}
-	earlier, err := k.listFiles(".names")
-	if err != nil {
-		return err
-	}
 
 	path := k.newPath(".names")
 	if err := k.downloadNames(ctx, policy, path); err != nil {
 		return fmt.Errorf("the log is copied, but nothing was signed, because the account names are missing: %w", err)
 	}
 
-	if last := len(earlier) - 1; last >= 0 && earlier[last] != path && hasAllNamesOf(path, earlier[last]) {
-		return durable.Remove(earlier[last])
+	if k.lastNames != "" && k.lastNames != path && hasAllNamesOf(path, k.lastNames) {
+		return durable.Remove(k.lastNames)
 	}
 	return nil
 }
