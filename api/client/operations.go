@@ -88,9 +88,38 @@ func (c *Client) IssueToken(ctx context.Context, account string, r wire.TokenReq
 
 // EndSession ends a session, or all. It needs no proof, and counts on every node with the next request. The id all also
 // cancels open sign-ins and ends all earlier proofs. From feature level 7 on, it ends the trust in all browsers too.
-// Applications keep their own sessions. It needs feature level 6.
+// Applications without back-channel logout keep their own sessions. It needs feature level 6.
 func (c *Client) EndSession(ctx context.Context, account, id string) (*wire.Answer, error) {
 	return ask[wire.Answer](ctx, c, "DELETE", "/v1/accounts/{account}/sessions/{id}", nil, account, id)
+}
+
+// ListLogouts lists the back-channel logouts that are due. For an OpenID provider, such as the portal. An ID token that
+// was issued with backchannel_logout gets a logout when its session is ended, but not when that expires. A logout waits
+// for 72 hours. It needs feature level 8.
+func (c *Client) ListLogouts(ctx context.Context) (*wire.Logouts, error) {
+	return ask[wire.Logouts](ctx, c, "GET", "/v1/logouts", nil)
+}
+
+// IssueLogoutToken takes a logout, and log its token. Sign the token only if the outcome is done. Other providers then
+// get the outcome ended for five seconds. After that, the logout is due again, unless you have reported its result.
+func (c *Client) IssueLogoutToken(ctx context.Context, r wire.LogoutTokenRequest) (*wire.Answer, error) {
+	return ask[wire.Answer](ctx, c, "POST", "/v1/logouts/tokens", r)
+}
+
+// ReportLogout reports an application's answer to a logout. Report nothing if the application was unreachable. A
+// rejected logout is due again up to five times. An accepted one is due again if its ID token is less than six minutes
+// old, because it may have overtaken that token.
+func (c *Client) ReportLogout(ctx context.Context, r wire.LogoutReport) (*wire.Answer, error) {
+	return ask[wire.Answer](ctx, c, "POST", "/v1/logouts/reports", r)
+}
+
+// ReplaceSession ends a session, and keep its applications signed in. For a user who has signed in again in the same
+// browser. The applications get their logouts when the successor is ended, or at once if it isn't a valid session of
+// the account. It needs feature level 8.
+func (c *Client) ReplaceSession(
+	ctx context.Context, account, id string, r wire.SessionSuccessor,
+) (*wire.Answer, error) {
+	return ask[wire.Answer](ctx, c, "PUT", "/v1/accounts/{account}/sessions/{id}/successor", r, account, id)
 }
 
 // PutAccount creates an account, or changes its class or its person. Repeat it as often as you like: an account that

@@ -73,6 +73,9 @@ type TokenRequest struct {
 	Confirm bool `json:"confirm,omitzero"`
 	// Lets auditors check the token. It is ignored below feature level 7, and nodes before release 1.9 refuse the field.
 	Statement *TokenStatement `json:"statement,omitzero"`
+	// The client takes back-channel logouts. The token's sid must then be the session's id, a dot and the grant's id.
+	// It is ignored below feature level 8, and nodes up to release 1.9 refuse the field.
+	BackChannelLogout bool `json:"backchannel_logout,omitzero"`
 }
 
 // TokenStatement describes the ID token that you are about to sign, for the log. api/REFERENCE.md has the hashed bytes.

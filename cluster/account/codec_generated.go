@@ -3747,6 +3747,9 @@ func appendIssueToken(b []byte, v *IssueToken) []byte {
 	if v.Statement != nil {
 		b = appendTokenStatement(m.Key(b, 4), v.Statement)
 	}
+	if v.HasLogout {
+		b = fastcbor.AppendBool(m.Key(b, 5), &v.HasLogout)
+	}
 	return m.End(b)
 }
 
@@ -3762,6 +3765,8 @@ func readIssueToken(r *fastcbor.Reader, v *IssueToken) {
 		case 4:
 			v.Statement = new(TokenStatement)
 			readTokenStatement(r, v.Statement)
+		case 5:
+			fastcbor.ReadBool(r, &v.HasLogout)
 		default:
 			r.GiveUp()
 		}
@@ -3777,6 +3782,9 @@ func appendEndSession(b []byte, v *EndSession) []byte {
 	if v.Expired {
 		b = fastcbor.AppendBool(m.Key(b, 2), &v.Expired)
 	}
+	if v.Successor != "" {
+		b = fastcbor.AppendText(m.Key(b, 70), &v.Successor)
+	}
 	return m.End(b)
 }
 
@@ -3787,6 +3795,8 @@ func readEndSession(r *fastcbor.Reader, v *EndSession) {
 			fastcbor.ReadText(r, &v.Session)
 		case 2:
 			fastcbor.ReadBool(r, &v.Expired)
+		case 70:
+			fastcbor.ReadText(r, &v.Successor)
 		default:
 			r.GiveUp()
 		}

@@ -145,6 +145,9 @@ type Decision struct {
 	FormerSessionErasure Time
 	openedSessions       int // how many sessions at the end of Sessions.List this command has opened
 
+	// Applications is the effect on the sessions of applications, or nil if there is none. UpdateApplications sets it.
+	Applications *ApplicationChange
+
 	// FormerRefusalsDue is the RefusalsDue of the old state. RecordSignIn sets it.
 	FormerRefusalsDue Time
 	refusingRule      string // the access rule that has refused the command

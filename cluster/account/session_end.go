@@ -14,6 +14,8 @@ type EndSession struct {
 	Session string `cbor:"1,keyasint,omitempty"`
 	// Expired marks the cluster's own command to erase the expired sessions.
 	Expired bool `cbor:"2,keyasint,omitempty"`
+	// Successor is the id of a session that takes over the applications of this one. It needs LevelLogouts.
+	Successor string `cbor:"70,keyasint,omitempty"`
 }
 
 func (q *EndSession) operationName() string {
@@ -25,10 +27,14 @@ func (q *EndSession) operationName() string {
 
 func (q *EndSession) validate(v *validation) {
 	v.checkText("session", q.Session, 0, MaxID)
+	v.checkText("successor", q.Successor, 0, MaxID)
 	v.check(q.Expired == (q.Session == ""), "session", "exactly one of session and expired must be set")
 }
 
 func (q *EndSession) fingerprint() (kind uint8, about uint64) {
+	if q.Successor != "" {
+		return requestEndSession, digest(q.Session, q.Successor)
+	}
 	return requestEndSession, digest(q.Session)
 }
 

@@ -116,6 +116,7 @@ type IssueToken struct {
 	Service  string     `cbor:"3,keyasint,omitempty"` // the client, as people know it
 
 	Statement *TokenStatement `cbor:"4,keyasint,omitempty"` // nil below LevelTokenStatements
+	HasLogout bool            `cbor:"5,keyasint,omitempty"` // the client takes back-channel logouts; from LevelLogouts on
 }
 
 func (*IssueToken) operationName() string { return audit.OpIssueToken }

@@ -32,6 +32,9 @@ var operations = map[string]Operation{
 	"send-two-step-code": {Kind: KindSignInStep, Words: "Send a code for two-step verification"},
 	"spend-ticket":       {Kind: KindSignInStep, Words: "Use up an application's ticket or session"},
 
+	"issue-logout-token": {Kind: KindSignInStep, Words: "Sign a logout token for an application"},
+	"finish-logout":      {Kind: KindSignInStep, Words: "Deliver a logout to an application"},
+
 	"invite-to-add":         {Kind: KindReset, Words: "Invite the person to add another factor"},
 	"issue-pass":            {Kind: KindReset, Words: "Issue a temporary pass"},
 	"redeem-password-reset": {Kind: KindReset, Words: "Complete a password reset"},

@@ -96,6 +96,9 @@ func (s State) Decide(cmd *account.Command) (account.Decision, error) {
 	if level.Number >= levelRefusesUnreadableStates {
 		decision = account.Readable(decision, accountState, cmd)
 	}
+	if err := s.decideApplications(policy, accountState, cmd, &decision); err != nil {
+		return account.Decision{}, err
+	}
 
 	rotation, err := s.Rotation()
 	if err != nil {
@@ -221,6 +224,7 @@ func (c *accountCommand) apply(machine *Machine, tx Tx) (Applied, error) {
 			indexWarnings(tx, cmd, &decision)
 			writeOrigins(tx, cmd, &decision, origins)
 			writeSessions(tx, cmd, &decision)
+			writeApplications(tx, cmd, &decision)
 			if len(decision.Notices) > 0 {
 				callHook(machine.Noticed, cmd.Tenant, cmd.Account)
 			}
@@ -262,6 +266,6 @@ func prefixesToErase(cmd *account.Command, erase bool) [][]byte {
 		accountKey(cmd.Tenant, cmd.Account), []byte(priorPrefix), []byte(outboxPrefix), []byte(leaverPrefix), []byte(namePrefix),
 		[]byte(proposalPrefix), []byte(sessionsKey(cmd.Tenant, cmd.Account)), []byte(sessionErasurePrefix),
 		[]byte(originsKey(cmd.Tenant, cmd.Account)), []byte(originErasurePrefix), warnedKey(cmd.Tenant, cmd.Account),
-		[]byte(refusalsPrefix),
+		[]byte(refusalsPrefix), []byte(applicationsKey(cmd.Tenant, cmd.Account)),
 	}
 }

@@ -8,6 +8,7 @@
 //	e  the cluster, its tenants or its log's settings: a [Command]
 //	l  the signing of the log: a [LogCommand]
 //	n  the delivery of notices: a [NoticeCommand]
+//	o  the delivery of back-channel logouts: a [LogoutCommand]
 //
 // Each kind of command is a type of its own, in the file of its noun, and decides itself. [State] reads the records
 // that commands have written. Stored and signed bytes never change: the files in testdata fix them.

@@ -49,9 +49,10 @@ const (
 	aboutCluster byte = 'e'
 	aboutLog     byte = 'l'
 	aboutNotices byte = 'n'
+	aboutLogouts byte = 'o'
 )
 
-// command is a decoded command of any type: about an account, the cluster, the log or notices.
+// command is a decoded command of any type: about an account, the cluster, the log, notices or logouts.
 type command interface {
 	// origin is the node that made the command, and when.
 	origin() (node string, at account.Time)
@@ -77,6 +78,9 @@ func decode(encoded []byte) (command, error) {
 		err = Decode(rest, cmd)
 	case aboutNotices:
 		cmd = &NoticeCommand{}
+		err = Decode(rest, cmd)
+	case aboutLogouts:
+		cmd = &LogoutCommand{}
 		err = Decode(rest, cmd)
 	case aboutLog:
 		cmd = &LogCommand{}

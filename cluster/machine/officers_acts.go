@@ -234,6 +234,7 @@ func (q *ResetAccounts) decide(tx Tx, now account.Time) (decision, error) {
 		keep()
 		for i, target := range q.Accounts {
 			tx.Set(accountKey(q.Tenant, target.Name), account.EncodeState(decided[i].Next))
+			writeApplications(tx, q.accountCommandFor(target, now), &decided[i])
 			indexRefusals(tx, &account.Command{Tenant: q.Tenant, Account: target.Name}, &decided[i])
 		}
 	}

@@ -42,6 +42,9 @@ const (
 	sessionsPrefix       = "s/own/" // s/own/<tenant>\x00<account>
 	sessionErasurePrefix = "s/due/" // s/due/<time><tenant>\x00<account>
 
+	applicationsPrefix = "s/applications/" // s/applications/<tenant>\x00<account>
+	logoutPrefix       = "s/logout/"       // s/logout/<tenant>\x00<client>\x00<id>
+
 	refusalsPrefix = "s/refusals/" // s/refusals/<time><tenant>\x00<account>, whose counted refusals are logged then
 
 	keptNamePrefix = namePrefix + "kept/" // f/kept/<tenant>\x00<time of the erasure><pseudonym>

@@ -51,6 +51,7 @@ func (n *Node) Run(ctx context.Context) error {
 		"counting accounts":              n.countAccounts,
 		"erasing offboarded accounts":    n.eraseLeavers,
 		"erasing expired sessions":       n.eraseSessions,
+		"expiring undelivered logouts":   n.newLogoutAgeing(),
 		"logging counted refusals":       n.logCountedRefusals,
 		"forgetting expired names":       n.forgetExpiredNames,
 		"removing expired notices":       n.removeExpiredNotices,

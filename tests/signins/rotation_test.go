@@ -110,6 +110,7 @@ func startSite(t *testing.T, rack *rig.Rack, module *rig.PortalModule) *site {
 
 	clients := s.readRecipe("block:vault-client") + s.readRecipe("block:oauth2-proxy-client") +
 		s.readRecipe("block:kubectl-client")
+	clients = strings.ReplaceAll(clients, "[[portal.", "[[")
 	portal := tenant.Portal(fmt.Sprintf("url = %q\nproxies = [\"127.0.0.1\"]\n", s.url) + directory.Table() + module.Table + clients + `token_algorithm = "ES256"`)
 	portal.Shows("/metrics", `strongroom_connector_ready{check="module",connector="portal"} 1`)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: portal.Address()})

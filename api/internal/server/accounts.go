@@ -187,6 +187,9 @@ func (a *API) wireAccount(c *call, state *account.State) (*wire.Account, error) 
 		w.Recovery = wireRecovery(policy, state, now)
 	}
 
+	if w.ApplicationsWithoutLogout, err = a.listApplicationsWithoutLogout(c); err != nil {
+		return nil, err
+	}
 	if w.Sessions, err = a.listSessions(c, policy, state); err != nil {
 		return nil, err
 	}

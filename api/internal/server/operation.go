@@ -155,6 +155,7 @@ func operationGroups() []operationGroup {
 		{"sign-ins", "Sign a person in: begin, wait for the owner's decision, send the code.", signInOperations},
 		{"verifications", "Is this person really the owner of the account?", verificationOperations},
 		{"sessions", "What a sign-in with a key has opened.", sessionOperations},
+		{"logouts", "End the sessions of applications, with OpenID Connect Back-Channel Logout.", logoutOperations},
 		{"accounts", "Accounts of your tenant, and their protection.", accountOperations},
 		{"management", "What an employer does with accounts: list, invite, reset and unlock.", managedOperations},
 		{"credentials", "Everything that can prove something for an account.", credentialOperations},

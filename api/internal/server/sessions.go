@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"encoding/base64"
+	"errors"
 	"strings"
 
 	"strongroom.internal/api/wire"
@@ -21,7 +22,8 @@ answer. Every node checks the grant's signature, the session, the verifier and t
 A grant works once. A second use has the outcome spent, and from then on confirm has the outcome ended.`, (*API).issueToken),
 	newOperation("DELETE /v1/accounts/{account}/sessions/{id}", verifier|enroller|helpdesk|operator, "end-session", "End a session, or all", `
 It needs no proof, and counts on every node with the next request. The id all also cancels open sign-ins and ends all earlier proofs.
-From feature level 7 on, it ends the trust in all browsers too. Applications keep their own sessions. It needs feature level 6.`, (*API).endSession),
+From feature level 7 on, it ends the trust in all browsers too. Applications without back-channel logout keep their own
+sessions. It needs feature level 6.`, (*API).endSession),
 }
 
 // parseNewSession validates and converts a sign-in's request for a session. It returns nil if there is none.
@@ -83,6 +85,13 @@ func (a *API) issueToken(ctx context.Context, c *call, r *wire.TokenRequest) (*w
 	}
 
 	q := &account.IssueToken{Grant: grant, Verifier: r.Verifier.Reveal(), Service: r.Service, Statement: statement}
+	if r.BackChannelLogout {
+		err := a.node.NeedLevel(ctx, account.LevelLogouts)
+		if q.HasLogout = err == nil; err != nil && !errors.Is(err, node.ErrLevel) {
+			return nil, err
+		}
+	}
+
 	result, err := a.commitCoalescingNotFound(ctx, c, account.Command{IssueToken: q})
 	if err != nil {
 		return nil, err

@@ -79,7 +79,7 @@ func (k *keys) add(e *event) {
 func (k *keys) countUse(e *event, id string, isSignIn bool) {
 	name := keyName{id, e.Account}
 	meaning, isOfSystem := systemKeys[name.id]
-	isOfPortal := e.IsIssuedToken()
+	isOfPortal := e.IsIssuedToken() || e.Operation == audit.OpIssueLogoutToken
 	if isOfPortal {
 		meaning = tokenKeyMeaning
 	}

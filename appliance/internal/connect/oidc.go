@@ -62,6 +62,9 @@ type oidcClientSettings struct {
 	GroupsUnder string `toml:"groups_under" example:"\"ou=groups,dc=acme,dc=example\""`
 	// The addresses to which people may be sent after a logout. Limits: as for `redirect_uris`.
 	PostLogoutRedirectURIs []string `toml:"post_logout_redirect_uris" example:"[\"https://intranet.acme.example/\"]"`
+	// The address to which the portal posts a logout token after a sign-out, a suspension, a reset or a theft report.
+	// Default: the application isn't told. Limits: up to 512 characters; https, or http on localhost; needs feature level 8.
+	BackChannelLogoutURI string `toml:"backchannel_logout_uri" example:"\"https://intranet.acme.example/callback?logout=backchannel\""`
 	// Only a passkey counts as the second factor for this client.
 	RequirePasskey bool `toml:"require_passkey"`
 	// The URL of the JWK set that signs hints or, without `hint_issuer`, requests. It is read every hour, and when a key is unknown.
@@ -162,6 +165,7 @@ func (s oidcClientSettings) newClient(report config.Report, log hclog.Logger) *o
 		HintIssuer: s.HintIssuer, HintAudience: s.HintAudience, HintTenant: s.HintTenant, AccountClaim: s.AccountClaim,
 		AllowEnrolment: s.AllowEnrolment, AllowMyAccount: s.AllowMyAccount, Public: s.Public,
 		AskPassword: s.AskPassword, RequirePasskey: s.RequirePasskey, GroupsUnder: s.GroupsUnder, LogoutRedirectURIs: s.PostLogoutRedirectURIs,
+		BackChannelLogoutURI: s.BackChannelLogoutURI,
 	}
 	if len(s.AllowedGroups) > 0 { // release 1.7 takes an empty list for the default
 		c.AllowedGroups = readAllowedGroups(report, s.AllowedGroups)

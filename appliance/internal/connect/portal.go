@@ -12,6 +12,7 @@ import (
 	"strongroom.internal/appliance/internal/base/textfile"
 	"strongroom.internal/appliance/internal/connect/sms"
 	"strongroom.internal/appliance/internal/portal"
+	"strongroom.internal/appliance/internal/portal/backchannel"
 	"strongroom.internal/appliance/internal/portal/push"
 )
 
@@ -117,10 +118,14 @@ func openPortal(s *service, path string) (func(context.Context) error, error) {
 		return nil, err
 	}
 	followNotices := prepareNotices(s, c)
+	logouts := backchannel.NewSender(c.OIDC, s.cluster, s.log)
+	s.collectors = append(s.collectors, logouts.Metrics())
 	return func(ctx context.Context) error {
 		if c.OIDC != nil {
 			closeModule := c.OIDC.Keys.Watch()
 			defer closeModule()
+			stopLogouts := logouts.Start(ctx)
+			defer stopLogouts()
 		}
 		stop := followNotices(ctx)
 		defer stop()

@@ -105,7 +105,7 @@ func (p *tokenEndpoints) redeemGrant(ctx context.Context, c *oidc.Client, g *aut
 		return "", p.reportSigningError(errSigning)
 	}
 	if g.KeyID != "" {
-		request.Statement = &draft.Statement
+		request.Statement, request.BackChannelLogout = &draft.Statement, c.HasBackChannelLogout()
 		if err := p.presentGrant(ctx, c, g, request); err != nil {
 			return "", err
 		}
@@ -123,10 +123,10 @@ func (p *tokenEndpoints) reportSigningError(err error) *oidc.Error {
 	return &oidc.Error{Code: oidc.Unavailable, Description: "the token can't be signed"}
 }
 
-// isStatementUnknown reports whether a node has refused a token's statement because its release lacks that field.
-func isStatementUnknown(err error) bool {
+// isFieldUnknown reports whether a node has refused a field of a token request, because its release lacks that field.
+func isFieldUnknown(err error, field string) bool {
 	problem, isProblem := errors.AsType[*wire.Problem](err)
-	return isProblem && slices.ContainsFunc(problem.Errors, func(e wire.FieldError) bool { return e.Field == "statement" })
+	return isProblem && slices.ContainsFunc(problem.Errors, func(e wire.FieldError) bool { return e.Field == field })
 }
 
 // presentGrant has the cluster redeem or confirm a grant. The cluster and the seal must agree on the method: the seal has what a receipt
@@ -135,8 +135,12 @@ func (p *tokenEndpoints) presentGrant(ctx context.Context, c *oidc.Client, g *au
 	q.Grant = g.signedPart()
 	ctx = client.WithAddress(ctx, g.SeenFrom.String())
 	answer, err := p.Cluster.IssueToken(g.rules.AddTo(ctx), g.Account, q)
-	if isStatementUnknown(err) {
-		q.Statement = nil
+	if isFieldUnknown(err, "backchannel_logout") {
+		q.BackChannelLogout = false
+		answer, err = p.Cluster.IssueToken(g.rules.AddTo(ctx), g.Account, q)
+	}
+	if isFieldUnknown(err, "statement") {
+		q.Statement, q.BackChannelLogout = nil, false
 		answer, err = p.Cluster.IssueToken(g.rules.AddTo(ctx), g.Account, q)
 	}
 

@@ -69,7 +69,7 @@ func (p *logoutFlow) handleLogout(w http.ResponseWriter, r *http.Request) {
 // logOutOrAsk signs the browser out, or asks for confirmation if the request has no token of its session.
 // Otherwise, any site could sign users out.
 func (p *logoutFlow) logOutOrAsk(w http.ResponseWriter, r *http.Request, logout oidc.Logout) {
-	s, hasSession := p.ssoSessions.readSSOSession(w, r)
+	s, hasSession := p.ssoSessions.readSSOSessionToEnd(w, r)
 	hasMoreToLose := p.readCookie(r, sessionCookie) != "" || p.readCookie(r, issuedCodesCookie) != ""
 	if hasSession && s.ID != logout.Session || !hasSession && hasMoreToLose {
 		p.renderPage(w, r, view{Page: "logout", Title: "logout.title", Flow: p.sealLogout(logout)})
@@ -79,10 +79,17 @@ func (p *logoutFlow) logOutOrAsk(w http.ResponseWriter, r *http.Request, logout 
 }
 
 func (p *logoutFlow) logOut(w http.ResponseWriter, r *http.Request, logout oidc.Logout) {
+	var said flash
+	if s, ok := p.ssoSessions.readSSOSession(w, r); ok && logout.ReturnTo == "" {
+		if a, err := p.Cluster.GetAccount(r.Context(), s.Account); err == nil && a.FindSession(s.keyID) != nil {
+			said = said.withOpenApplications(a)
+		}
+	}
+
 	switch {
 	case !p.endSessions(w, r):
 	case logout.ReturnTo == "":
-		p.renderPage(w, r, view{Page: "logged-out", Title: "logged-out.title"})
+		p.renderPage(w, r, view{Page: "logged-out", Title: "logged-out.title", Said: said})
 	case r.Method == http.MethodGet:
 		redirectToClient(w, r, logout.ReturnTo)
 	default:
@@ -101,7 +108,7 @@ func (p *logoutFlow) endSessions(w http.ResponseWriter, r *http.Request) (ok boo
 	p.sessions.forgetNewcomer(w, r)
 	p.guard.ForgetPages(w, r)
 	p.revokeDetour(w, r)
-	s, hasSession := p.ssoSessions.readSSOSession(w, r)
+	s, hasSession := p.ssoSessions.readSSOSessionToEnd(w, r)
 	if !hasSession {
 		return true
 	}

@@ -45,10 +45,23 @@ var errSignInEnded = errors.New("the sign-in has ended")
 // readSSOSession returns the browser's single sign-on session from its cookie.
 // It sets no cookie in a browser without a session.
 func (p *ssoSessions) readSSOSession(w http.ResponseWriter, r *http.Request) (s ssoSession, ok bool) {
-	sealed := p.readCookie(r, ssoCookie)
-	ok = sealed != "" && p.OIDC != nil && p.unseal(p.bindToBrowser(w, r, ssoCookie), sealed, &s)
-	s.keyID = p.findKeyID(w, r, s.Key, wire.SessionSSO)
+	s, ok = p.unsealSSOCookie(w, r, time.Now())
 	return s, ok && time.Since(s.Began) < p.OIDC.SessionLife // a shorter setting holds at once
+}
+
+// readSSOSessionToEnd is readSSOSession, but also returns an expired session, whose applications may still be open.
+func (p *ssoSessions) readSSOSessionToEnd(w http.ResponseWriter, r *http.Request) (ssoSession, bool) {
+	if s, ok := p.unsealSSOCookie(w, r, time.Time{}); ok && s.keyID != "" {
+		return s, true
+	}
+	return p.readSSOSession(w, r)
+}
+
+func (p *ssoSessions) unsealSSOCookie(w http.ResponseWriter, r *http.Request, asOf time.Time) (s ssoSession, ok bool) {
+	sealed := p.readCookie(r, ssoCookie)
+	ok = sealed != "" && p.OIDC != nil && p.guard.UnsealAt(asOf, p.bindToBrowser(w, r, ssoCookie), sealed, &s)
+	s.keyID = p.findKeyID(w, r, s.Key, wire.SessionSSO)
+	return s, ok
 }
 
 func (p *ssoSessions) setSSOCookie(w http.ResponseWriter, r *http.Request, s ssoSession) {
@@ -61,11 +74,23 @@ func (p *ssoSessions) beginSSOSession(w http.ResponseWriter, r *http.Request, s 
 	if s.ID, s.Began = rand.Text(), time.Now(); held != nil {
 		s.ID = held.ID
 	}
-	if former, ok := p.readSSOSession(w, r); ok && former.ID != s.ID {
-		if err := p.revokeSSOSession(r.Context(), former); err != nil {
+	if former, ok := p.readSSOSessionToEnd(w, r); ok && former.ID != s.ID {
+		if err := p.replaceSSOSession(r.Context(), former, *s); err != nil {
 			p.Log.Warn("ending a browser's former session", "error", err)
 		}
 	}
+}
+
+// replaceSSOSession revokes a browser's former session. If the same user has only signed in again, their applications
+// stay open, and end with the new session.
+func (p *ssoSessions) replaceSSOSession(ctx context.Context, former, next ssoSession) error {
+	if former.keyID != "" && former.Account == next.Account {
+		_, err := p.Cluster.ReplaceSession(ctx, former.Account, former.ID, wire.SessionSuccessor{Session: next.ID})
+		if err == nil { // a cluster below feature level 8 refuses it
+			return nil
+		}
+	}
+	return p.revokeSSOSession(ctx, former)
 }
 
 // grant is what the session gives to a request.

@@ -14,11 +14,14 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -265,8 +268,16 @@ func TestKeptTokensFromAModuleAgree(t *testing.T) {
 	module := rig.NewPortalModule(t, firmwaresim.TPM)
 	_, err := connect.MakePortalKey(connect.PortalKeyRequest{Config: module.Config})
 	rig.Check(t, err)
+
+	var logoutToken atomic.Value
+	application := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		logoutToken.Store(r.PostFormValue("logout_token"))
+	}))
+	t.Cleanup(application.Close)
+
 	s := site.Start(t, site.Config{Company: true, KeyTables: module.Table, PortalTables: func(d *rig.Directory) string {
-		return site.OrdinaryClientTables(d) + site.RuledClientTable("curve", `token_algorithm = "ES256"`)
+		settings := fmt.Sprintf("token_algorithm = 'ES256'\nbackchannel_logout_uri = %q", application.URL)
+		return site.OrdinaryClientTables(d) + site.RuledClientTable("curve", settings)
 	}})
 	carl := s.HireSSOUser("carl")
 	fetchWithES256 := func() string {
@@ -274,7 +285,16 @@ func TestKeptTokensFromAModuleAgree(t *testing.T) {
 	}
 	first, second := fetchWithES256(), fetchWithES256()
 
+	carl.LogOut()
+	rig.Eventually(t, func(context.Context) error {
+		if logoutToken.Load() == nil {
+			return errors.New("the application gets no logout")
+		}
+		return nil
+	})
+
 	exported := s.ExportLog()
+	exported.ExpectFinding(logoutToken.Load().(string), exitNotChecked, "it is a logout token")
 	exported.RequireAgreement(carl.Tokens.ID, first, second)
 	swapped := splitToken(t, first).encodeUnsigned() + "." + splitToken(t, second).signature
 	exported.ExpectFinding(swapped, exitWrongToken, "its signature is not from the key")

@@ -158,7 +158,7 @@ func (r *recipes) readClientTables(*rig.Directory) (tables string) {
 	for _, name := range []string{
 		"block:vault-client", "block:oauth2-proxy-client", "block:gitea-client", "block:apache-client",
 	} {
-		tables += r.readBlock(name)
+		tables += strings.ReplaceAll(r.readBlock(name), "[[portal.", "[[")
 	}
 	return regexp.MustCompile(`"\w+\.secret"`).ReplaceAllString(tables, `"secret"`)
 }
@@ -241,7 +241,8 @@ func (r *recipes) startGitea() application {
 	}
 }
 
-func (r *recipes) startApache() application {
+// runApache starts Apache with the recipe, and these further settings.
+func (r *recipes) runApache(settings string) *rig.Program {
 	dir := r.makeOpenFolder()
 	conf := fmt.Sprintf("ServerName localhost\nListen %s\nPidFile pid\nErrorLog /dev/stderr\nUser nobody\nGroup nogroup\nDocumentRoot %s\n", r.addresses[apacheOrigin], dir)
 	for module := range strings.FieldsSeq("mpm_event authn_core authz_core authz_user auth_openidc headers rewrite") {
@@ -251,10 +252,15 @@ func (r *recipes) startApache() application {
 Header set X-Person "%{OIDC_CLAIM_preferred_username}e is in %{OIDC_CLAIM_groups}e"
 Header set X-Access-Token "%{OIDC_access_token}e"
 `
-	rig.Write(r.t, dir+"/conf", conf+r.readBlock("block:apache-settings"))
+	rig.Write(r.t, dir+"/conf", conf+settings+r.readBlock("block:apache-settings"))
 	rig.Shell(r.t, dir, `echo "The menu of the week" >menu; chmod -R a+rX .`)
-	rig.Start(r.t, "setsid", "/usr/sbin/apache2", "-d", dir, "-f", "conf", "-DFOREGROUND") // it ends its whole process group
+	apache := rig.Start(r.t, "setsid", "/usr/sbin/apache2", "-d", dir, "-f", "conf", "-DFOREGROUND") // it ends its whole process group
 	rig.AwaitPort(r.t, r.addresses[apacheOrigin])
+	return apache
+}
+
+func (r *recipes) startApache() application {
+	r.runApache("")
 	return application{
 		name: "Apache", refusal: "allowed_groups|Bad Request", // newer versions of the module don't show the reason
 		begin: func(w chromium.Window) { goTo(w, r.urlOf(apacheOrigin)+"/menu") },

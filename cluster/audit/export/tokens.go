@@ -72,6 +72,8 @@ func (r *TokenReport) addKeptToken(k *keptToken) {
 		k.verdict = wrongToken("%v", err)
 	case strings.EqualFold(t.header.readText("alg"), "none"):
 		k.verdict = wrongToken("it is unsigned: its algorithm (alg) is none")
+	case t.claims["events"] != nil && t.claims["sub"] == nil:
+		k.verdict = uncheckedToken("it is a logout token, and not an ID token")
 	default:
 		r.byID[t.loggedID()] = append(r.byID[t.loggedID()], k)
 	}
@@ -184,7 +186,7 @@ func (r *TokenReport) countKeptTokens(coverage *Coverage) {
 func (r *TokenReport) judgeUnknownSubject(k *keptToken) {
 	t, _ := k.decode() // it agrees with its entry, so it has one audience
 	audience := t.claims.readList("aud")[0]
-	if t.claims["sid"] == nil && r.hasSingleSignOn[audit.EscapeDetail(audience)] {
+	if !k.verdict.isPortalsSignIn && r.hasSingleSignOn[audit.EscapeDetail(audience)] {
 		k.verdict = uncheckedToken("its sub is not the person's id, although its application uses single sign-on: " +
 			"ask whether the application's settings have changed")
 		return

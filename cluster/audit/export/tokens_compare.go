@@ -16,6 +16,7 @@ type tokenVerdict struct {
 	why    string // empty if the token agrees
 	// isSubjectUnknown says that the token agrees, and that its sub is a name that only the application and the portal know.
 	isSubjectUnknown bool
+	isPortalsSignIn  bool // the token agrees, and the portal has checked the password
 }
 
 // tokenResult is ordered: if several entries have a token's jti, the highest result counts.
@@ -87,7 +88,11 @@ func (t *idToken) compareWithEntry(e *audit.Entry, errTrail error) tokenVerdict 
 	}
 
 	isKnown := t.hasName("sub", e, audit.DetailPersonHash) || t.hasName("sub", e, audit.DetailAccountHash)
-	return tokenVerdict{result: tokenAgrees, isSubjectUnknown: !isKnown}
+	return tokenVerdict{result: tokenAgrees, isSubjectUnknown: !isKnown, isPortalsSignIn: hasPortalCheckedPassword(e)}
+}
+
+func hasPortalCheckedPassword(e *audit.Entry) bool {
+	return e.FindDetail(audit.DetailSessionKind) == "sso" || e.FindDetail(audit.DetailMethod) == methodWaived
 }
 
 // findDifferenceInSignIn compares what the entries of all releases have. It names the first difference, or is empty.
@@ -121,16 +126,20 @@ func (t *idToken) claimsMoreThan(method string) bool {
 // findDifferenceInStatement compares what entries have from feature level 7 on. It names the first difference, or is empty.
 func (t *idToken) findDifferenceInStatement(e *audit.Entry) string {
 	// If the portal has checked the password, the token names its session, and its sub is the person's id.
-	isPortalsSignIn := e.FindDetail(audit.DetailSessionKind) == "sso" || e.FindDetail(audit.DetailMethod) == methodWaived
+	isPortalsSignIn := hasPortalCheckedPassword(e)
 	isLinked := e.FindDetail(audit.DetailPersonHash) != ""
 	claimsHash := base64.RawURLEncoding.EncodeToString(audit.TokenClaims(t.claims).Hash())
+
+	sid := t.claims.readText("sid")
+	hasRightSID := isPortalsSignIn && sid == e.Subject || !isPortalsSignIn && t.claims["sid"] == nil ||
+		sid == audit.ApplicationSessionID(e.Subject, t.claims.readText("jti"))
 
 	switch {
 	case !t.hasName("strongroom_account", e, audit.DetailAccountHash):
 		return "account (strongroom_account, with strongroom_salt)"
 	case isPortalsSignIn && isLinked && !t.hasName("sub", e, audit.DetailPersonHash):
 		return "person (sub)"
-	case isPortalsSignIn && t.claims.readText("sid") != e.Subject, !isPortalsSignIn && t.claims["sid"] != nil:
+	case !hasRightSID:
 		return "session (sid)"
 	case string(t.claims["auth_time"]) != e.FindDetail(audit.DetailAuthTime):
 		return "time of sign-in (auth_time)"

@@ -28,7 +28,7 @@ var (
 		"nodes", "credentials", "renew", "metrics_listen", "listen", "listen_accounting", "url", "passkey_is_enough",
 		"tls_cert_file", "tls_key_file", "secret_file", "webhook_secret_file",
 		"urls", "ca_file", "bind_dn", "bind_password_file", "mail_attribute",
-		"module", "public_keys_dir", "token_keys_file", "token_algorithm",
+		"module", "public_keys_dir", "token_keys_file", "token_algorithm", "backchannel_logout_uri",
 		"name", "post_logout_redirect_uris", "acknowledge_accounting", "encoding", "code_digits", "gateways",
 		"enrol_group", // it only anticipates the synchronisation, whose departures apply handles
 	}

@@ -2,12 +2,13 @@ package oidc
 
 import (
 	"net/url"
+	"strings"
 	"time"
 )
 
 // Logout is a request of OpenID Connect RP-Initiated Logout 1.0.
 type Logout struct {
-	Session   string // the sid of its id_token_hint; empty without a hint
+	Session   string // the portal's session that issued its id_token_hint; empty without a hint
 	ReturnTo  string // a registered address, with the state; empty: the person stays at the portal
 	UILocales string
 }
@@ -21,7 +22,8 @@ func (p *Provider) ParseLogout(form url.Values, now time.Time) (Logout, *Error) 
 		if !ok || clientID != "" && clientID != hint.Client {
 			return logout, Invalid("id_token_hint is not a token that this provider has issued to this client")
 		}
-		clientID, session = hint.Client, hint.Session
+		clientID = hint.Client
+		session, _, _ = strings.Cut(hint.Session, ".") // see audit.ApplicationSessionID
 	}
 	address, state := form.Get("post_logout_redirect_uri"), form.Get("state")
 	switch c := p.FindClient(clientID); {

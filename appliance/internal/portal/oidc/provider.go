@@ -70,6 +70,8 @@ type Client struct {
 	AllowedGroups      []string // each a directory.NormalGroup; empty: everybody
 	TokenAlgorithm     string   // one of TokenAlgorithms; empty: the first
 
+	BackChannelLogoutURI string // empty: it isn't told when a session ends
+
 	AskPassword bool          // it is an ordinary client. Only those have the following
 	Public      bool          // it has no secret: see public.go
 	TokenLife   time.Duration // 0: DefaultTokenLife
@@ -96,6 +98,9 @@ func (c *Client) Problems() (problems []error) {
 		if err := c.checkReturnAddress(uri); err != nil {
 			problems = append(problems, fmt.Errorf("post_logout_redirect_uris: %w", err))
 		}
+	}
+	if err := checkURL(c.BackChannelLogoutURI); c.HasBackChannelLogout() && err != nil {
+		problems = append(problems, fmt.Errorf("backchannel_logout_uri: %w", err))
 	}
 	if c.Public {
 		problems = append(problems, c.listProblemsOfPublic()...)
@@ -231,6 +236,8 @@ func (p *Provider) Discovery() map[string]any {
 		"request_parameter_supported":                    true,
 		"request_uri_parameter_supported":                false,
 		"authorization_response_iss_parameter_supported": true,
+		"backchannel_logout_supported":                   true,
+		"backchannel_logout_session_supported":           true,
 	}
 	if p.HasOrdinaryClients() {
 		metadata["userinfo_endpoint"], metadata["end_session_endpoint"] = p.Issuer+UserinfoPath, p.Issuer+LogoutPath

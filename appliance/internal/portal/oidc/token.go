@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"time"
 
+	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"strongroom.internal/api/wire"
@@ -58,12 +59,17 @@ func (g *Grant) Redeems(form url.Values) *Error {
 	return nil
 }
 
+// idTokenType is the typ in the header of an ID token.
+const idTokenType = "JWT"
+
 // TokenDraft is an ID token that isn't signed yet. The cluster first logs its Statement.
 type TokenDraft struct {
 	Statement wire.TokenStatement
 
 	key    tokenKey
 	claims audit.TokenClaims
+
+	hasLogout bool // its client takes back-channel logouts
 }
 
 // DraftToken chooses the key and the claims of a grant's token. profile has more claims, from DescribePerson.
@@ -81,7 +87,7 @@ func (p *Provider) DraftToken(g Grant, profile map[string]any, now time.Time) (*
 	maps.Copy(claims, profile)
 	claims[audit.ClaimSalt] = salt
 
-	d := &TokenDraft{key: key, claims: audit.TokenClaims{}}
+	d := &TokenDraft{key: key, claims: audit.TokenClaims{}, hasLogout: p.FindClient(g.Client).HasBackChannelLogout()}
 	if err := d.addClaims(claims); err != nil {
 		return nil, err
 	}
@@ -124,12 +130,14 @@ func (d *TokenDraft) addClaims(claims map[string]any) (err error) {
 // Sign adds the claims that the cluster's answer has put into the grant, and returns the signed token.
 func (d *TokenDraft) Sign(redeemed Grant) (string, error) {
 	fromCluster := map[string]any{"auth_time": redeemed.At.Unix(), "strongroom_entry": redeemed.Entry}
-	if redeemed.AskPassword {
+	if d.hasLogout {
+		fromCluster["sid"] = audit.ApplicationSessionID(redeemed.Session.ID, redeemed.Proof)
+	} else if redeemed.AskPassword {
 		fromCluster["sid"] = redeemed.Session.ID
 	}
 	errClaims := d.addClaims(fromCluster)
 	payload, errPayload := json.Marshal(d.claims)
-	signer, errSigner := newTokenSigner(d.key)
+	signer, errSigner := newTokenSigner(d.key, idTokenType)
 	if err := cmp.Or(errClaims, errPayload, errSigner); err != nil {
 		return "", err
 	}
@@ -156,5 +164,5 @@ func (p *Provider) verifyOwnToken(text string, now time.Time) (token ownToken, o
 	if err != nil || signed.Claims(p.Keys.Set(now), &token) != nil {
 		return ownToken{}, false
 	}
-	return token, token.Issuer == p.Issuer
+	return token, token.Issuer == p.Issuer && signed.Headers[0].ExtraHeaders[jose.HeaderType] != logoutTokenType
 }

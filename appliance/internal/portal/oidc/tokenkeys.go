@@ -222,10 +222,10 @@ func (p *Provider) findKeyOfClient(clientID string, now time.Time) (tokenKey, er
 	return p.Keys.findSigningKey(algorithm, now)
 }
 
-func newTokenSigner(key tokenKey) (jose.Signer, error) {
+func newTokenSigner(key tokenKey, tokenType jose.ContentType) (jose.Signer, error) {
 	algorithm := jose.SignatureAlgorithm(key.Algorithm)
 	private := jose.JSONWebKey{Key: cryptosigner.Opaque(key.signer), KeyID: key.KeyID}
-	return jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: private}, new(jose.SignerOptions).WithType("JWT"))
+	return jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: private}, new(jose.SignerOptions).WithType(tokenType))
 }
 
 // computeKeyID returns the thumbprint of RFC 7638. It is empty for a key of an unknown type.

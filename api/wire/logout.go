@@ -1,0 +1,42 @@
+package wire
+
+// Logouts lists the back-channel logouts that are due.
+type Logouts struct {
+	// At most 64 for each client, in the order in which to deliver them.
+	Logouts []Logout `json:"logouts"`
+}
+
+// Logout is a session that an application must be told to end.
+type Logout struct {
+	ID string `json:"id"`
+	// The client_id.
+	Client string `json:"client" example:"wiki"`
+	// The claim sid of the ID token, and so of the logout token.
+	SID string `json:"sid"`
+}
+
+// LogoutTokenRequest describes the logout token that you are about to sign, for the audit log.
+type LogoutTokenRequest struct {
+	// The id of the logout.
+	Logout string `json:"logout" minLength:"1" maxLength:"128"`
+	Client string `json:"client" minLength:"1" maxLength:"128" example:"wiki"`
+	// The token's jti. Draw it at random.
+	TokenID string `json:"jti" minLength:"1" maxLength:"64"`
+	// The kid of the token's header.
+	KeyID string `json:"kid" minLength:"1" maxLength:"64"`
+}
+
+// LogoutReport is an application's answer to a logout token.
+type LogoutReport struct {
+	// The id of the logout.
+	Logout string `json:"logout" minLength:"1" maxLength:"128"`
+	Client string `json:"client" minLength:"1" maxLength:"128" example:"wiki"`
+	// false: the application has rejected the token.
+	Accepted bool `json:"accepted"`
+}
+
+// SessionSuccessor names the session that replaces another one in the same browser.
+type SessionSuccessor struct {
+	// The id of the new session.
+	Session string `json:"session" minLength:"1" maxLength:"64"`
+}

@@ -1,0 +1,51 @@
+package backchannel
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"strongroom.internal/appliance/internal/portal/oidc"
+)
+
+// outcome is the result of one request. The values are labels of a metric.
+type outcome string
+
+const (
+	accepted    outcome = "accepted"
+	rejected    outcome = "rejected"    // that may be about this token, so the application's other logouts go on
+	unreachable outcome = "unreachable" // the application's other logouts wait
+)
+
+const maxHeaders = 64 << 10 // bytes of a response
+
+// postToken sends one logout request: Sections 2.5 and 2.8 of the specification. It doesn't read the response's body,
+// which may quote the token. The error is nil only if the token was accepted.
+func (s *Sender) postToken(ctx context.Context, application *oidc.Client, token string) (outcome, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+
+	form := strings.NewReader(url.Values{"logout_token": {token}}.Encode())
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, application.BackChannelLogoutURI, form)
+	if err != nil {
+		return unreachable, err
+	}
+	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+
+	response, err := s.web.RoundTrip(request)
+	if err != nil {
+		return unreachable, err
+	}
+	defer response.Body.Close()
+
+	failure := fmt.Errorf("backchannel_logout_uri answers with status %d", response.StatusCode)
+	switch response.StatusCode {
+	case http.StatusOK, http.StatusNoContent:
+		return accepted, nil
+	case http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout:
+		return unreachable, failure
+	}
+	return rejected, failure
+}

@@ -1,0 +1,211 @@
+package journeys
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/tests/internal/site"
+	"strongroom.internal/cluster/audit"
+	"strongroom.internal/tests/rig"
+)
+
+// logoutReceiver is a client with back-channel logout.
+type logoutReceiver struct {
+	t       *testing.T
+	id, url string
+	status  atomic.Int32 // of its answers
+	refused atomic.Int32
+	tokens  sync.Map // the last accepted one, by sid
+}
+
+func startLogoutReceiver(t *testing.T, id string, status int32) *logoutReceiver {
+	receiver := &logoutReceiver{t: t, id: id}
+	receiver.status.Store(status)
+	server := httptest.NewServer(receiver)
+	t.Cleanup(server.Close)
+	receiver.url = server.URL + "/?logout=backchannel"
+	return receiver
+}
+
+func (l *logoutReceiver) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var claims map[string]any
+	text := r.PostFormValue("logout_token")
+	token, err := jwt.ParseSigned(text, []jose.SignatureAlgorithm{jose.RS256})
+	if err != nil || token.UnsafeClaimsWithoutVerification(&claims) != nil || r.URL.RawQuery != "logout=backchannel" {
+		w.WriteHeader(http.StatusBadRequest)
+		return
+	}
+
+	status := int(l.status.Load())
+	if status < http.StatusMultipleChoices {
+		l.tokens.Store(claims["sid"], text)
+	} else {
+		l.refused.Add(1)
+	}
+	w.WriteHeader(status)
+}
+
+func (l *logoutReceiver) clientTable() string {
+	return fmt.Sprintf("[[oidc.clients]]\nid = %q\nask_password = true\nsecret_file = 'secret'\n"+
+		"redirect_uris = [%q]\nbackchannel_logout_uri = %q\n", l.id, site.RedirectURI, l.url)
+}
+
+func (l *logoutReceiver) signIn(u *site.SSOUser) site.Tokens {
+	return u.Authorise(l.id).RequireTokens(l.id)
+}
+
+func (l *logoutReceiver) awaitLogout(event string, of site.Tokens) (logoutToken string) {
+	l.t.Helper()
+	rig.Eventually(l.t, func(context.Context) error {
+		token, found := l.tokens.Load(of.Claims["sid"])
+		if !found {
+			return fmt.Errorf("%s gets no logout after %s", l.id, event)
+		}
+		logoutToken = token.(string)
+		return nil
+	})
+	return logoutToken
+}
+
+// The portal of this test has neither mail nor a webhook.
+func TestBackChannelLogoutReachesApplications(t *testing.T) {
+	t.Parallel()
+	live := startLogoutReceiver(t, "live", http.StatusOK)
+	dead := startLogoutReceiver(t, "dead", http.StatusServiceUnavailable)
+	faulty := startLogoutReceiver(t, "faulty", http.StatusBadRequest)
+	s := site.Start(t, site.Config{Company: true, PortalTables: func(d *rig.Directory) string {
+		return site.OrdinaryClientTables(d) + live.clientTable() + dead.clientTable() + faulty.clientTable()
+	}})
+
+	leaver := s.HireSSOUser("leaver")
+	atDead, atFaulty := dead.signIn(leaver), faulty.signIn(leaver)
+	s.SuspendAccount(leaver.Login)
+	if names := s.ReadAccount(leaver.Login).ApplicationsWithoutLogout; !slices.Equal(names, []string{"The chat"}) {
+		t.Errorf("the applications without logout are %q", names)
+	}
+
+	checkEventsSendLogouts(s, live)
+	rig.Eventually(t, func(context.Context) error {
+		if dead.refused.Load() == 0 || faulty.refused.Load() == 0 {
+			return fmt.Errorf("refusals: %d and %d", dead.refused.Load(), faulty.refused.Load())
+		}
+		return nil
+	})
+	dead.status.Store(http.StatusNoContent)
+	faulty.status.Store(http.StatusOK)
+
+	checkExpiryAndNewSignInSendNoLogout(s, live)
+	faulty.awaitLogout("its repair", atFaulty)
+	checkLogoutToken(s, dead.awaitLogout("its return", atDead))
+
+	s.Node.UnknownField.Store("backchannel_logout") // sign-ins go on while nodes are of an earlier release
+	live.signIn(s.HireSSOUser("early"))
+}
+
+func checkEventsSendLogouts(s *site.Site, live *logoutReceiver) {
+	ctx := s.T.Context()
+	appOf := func(u *site.SSOUser) string { return s.FindNewestCredential(u.Login, wire.KindAuthenticator) }
+	events := map[string]func(*site.SSOUser){
+		"sign-out": func(u *site.SSOUser) {
+			u.Get("/oidc/logout?id_token_hint=" + live.signIn(u).ID).RequireName("logged-out").RequireText("The chat")
+		},
+		"everywhere": func(u *site.SSOUser) { s.RequireDone(s.Frontend.EndSession(ctx, u.Login, wire.AllSessions)) },
+		"suspension": func(u *site.SSOUser) { s.SuspendAccount(u.Login) },
+		"credential": func(u *site.SSOUser) { s.SuspendCredential(u.Login, appOf(u)) },
+		"reset":      func(u *site.SSOUser) { s.ResetAccount(u.Login) },
+		"theft": func(u *site.SSOUser) {
+			s.PutSuspension(u.Login, wire.AccountSuspension{Suspended: true, Stolen: true, Credentials: []string{appOf(u)}})
+		},
+		"offboarding": func(u *site.SSOUser) {
+			s.PutSuspension(u.Login, wire.AccountSuspension{Suspended: true, Directory: true})
+		},
+		"deletion": func(u *site.SSOUser) {
+			_, err := s.Frontend.DeleteAccount(ctx, u.Login)
+			rig.Check(s.T, err)
+		},
+	}
+
+	sessions := map[string]site.Tokens{}
+	for name, happen := range events {
+		u := s.HireSSOUser(name)
+		sessions[name] = live.signIn(u)
+		happen(u)
+	}
+	for name, session := range sessions {
+		live.awaitLogout(name, session)
+	}
+}
+
+func checkExpiryAndNewSignInSendNoLogout(s *site.Site, live *logoutReceiver) {
+	u, marker := s.HireSSOUser("stayer"), s.HireSSOUser("marker")
+	first, ofMarker := live.signIn(u), live.signIn(marker)
+	second := u.SignInAgain(u.Authorise(live.id, site.Fields{"prompt": "login"})).RequireTokens(live.id)
+	elsewhere := u.SignInAgain(s.NewBrowser().Authorise(live.id)).RequireTokens(live.id)
+
+	requireOpen := func(sessions ...site.Tokens) {
+		for _, session := range sessions {
+			if _, isEnded := live.tokens.Load(session.Claims["sid"]); isEnded {
+				s.T.Errorf("the session %s got a logout", session.Claims["sid"])
+			}
+		}
+	}
+
+	s.Clock.Advance(site.SSOSessionLife + site.Day + time.Hour)
+	rig.Eventually(s.T, func(context.Context) error {
+		if len(s.ReadLogEntries(wire.LogQuery{Tenant: site.Tenant, Account: u.Login, Operation: "erase-sessions"})) == 0 {
+			return fmt.Errorf("the sessions of %s aren't erased", u.Login)
+		}
+		return nil
+	})
+	s.SuspendAccount(marker.Login)
+	live.awaitLogout("a suspension after the expiry", ofMarker) // any earlier logout has arrived too
+	requireOpen(first, second, elsewhere)
+
+	u.LogOut()
+	live.awaitLogout("a sign-out after the expiry", second)
+	live.awaitLogout("the sign-out of its successor", first)
+	requireOpen(elsewhere)
+}
+
+// checkLogoutToken compares a token for the client "dead" with Section 2.4 of the specification, and with the log.
+func checkLogoutToken(s *site.Site, text string) {
+	var claims map[string]any
+	token, err := jwt.ParseSigned(text, []jose.SignatureAlgorithm{jose.RS256})
+	rig.Check(s.T, err)
+	rig.Check(s.T, token.Claims(s.FetchTokenKeys(), &claims))
+
+	got := fmt.Sprintln(token.Headers[0].ExtraHeaders["typ"], slices.Sorted(maps.Keys(claims)),
+		claims["iss"], claims["aud"], claims["exp"].(float64)-claims["iat"].(float64), claims["events"])
+	want := "logout+jwt [aud events exp iat iss jti sid] " + s.PortalURL +
+		" dead 120 map[http://schemas.openid.net/event/backchannel-logout:map[]]\n"
+	if got != want {
+		s.T.Errorf("the logout token has\n%swant\n%s", got, want)
+	}
+
+	answer := s.NewBrowser().Authorise("dead", site.Fields{"id_token_hint": text}).ReadRedirect()
+	if answer.Get("error") != "invalid_request" {
+		s.T.Errorf("as an ID token, it gets %v", answer)
+	}
+
+	isItsEntry := func(e *audit.Entry) bool {
+		return e.FindDetail(audit.DetailToken) == claims["jti"] && e.Subject == claims["sid"]
+	}
+	rig.Eventually(s.T, func(context.Context) error {
+		if !slices.ContainsFunc(s.ReadLogEntries(wire.LogQuery{Operation: audit.OpIssueLogoutToken}), isItsEntry) {
+			return fmt.Errorf("the log lacks the token %s", claims["jti"])
+		}
+		return nil
+	})
+}

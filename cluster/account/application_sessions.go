@@ -1,0 +1,181 @@
+package account
+
+import (
+	"cmp"
+	"slices"
+
+	"strongroom.internal/cluster/audit"
+)
+
+// LevelLogouts is the feature level from which the cluster keeps ApplicationSessions. From it on, a node may set
+// IssueToken.HasLogout and EndSession.Successor.
+const LevelLogouts = 8
+
+// Bounds of one account's ApplicationSessions.
+const (
+	maxApplicationSessions    = 128
+	maxSessionsPerApplication = 16
+	maxUnreachable            = 128
+	unreachableShownFor       = 30 * dayLength
+)
+
+// ApplicationSessions records where an account has signed in with ID tokens. It is stored beside the account. Nothing
+// in it expires, because nobody here knows how long an application keeps a session. SESSIONS.md has the design.
+type ApplicationSessions struct {
+	List        []ApplicationSession     `cbor:"1,keyasint,omitempty"` // oldest first
+	Unreachable []UnreachableApplication `cbor:"2,keyasint,omitempty"` // oldest first
+}
+
+// ApplicationSession is the session that a client with back-channel logout has opened with one ID token.
+type ApplicationSession struct {
+	Client     string `cbor:"1,keyasint"`
+	SID        string `cbor:"2,keyasint"`
+	Session    string `cbor:"3,keyasint"` // the id of the Session whose sign-out ends it
+	Credential string `cbor:"4,keyasint"`
+	Issued     Time   `cbor:"5,keyasint"`
+}
+
+// UnreachableApplication is a client without back-channel logout that got an ID token.
+type UnreachableApplication struct {
+	Name     string `cbor:"1,keyasint"`
+	LastUsed Time   `cbor:"2,keyasint"`
+}
+
+// ListUnreachable returns the names of the recently used applications that get no logouts, the most recent first.
+func (l ApplicationSessions) ListUnreachable(now Time) (names []string) {
+	for _, application := range slices.Backward(l.Unreachable) {
+		if now < application.LastUsed+unreachableShownFor {
+			names = append(names, application.Name)
+		}
+	}
+	return names
+}
+
+// ApplicationChange is the effect of a command on an account's ApplicationSessions.
+type ApplicationChange struct {
+	Next    ApplicationSessions
+	Logouts []ApplicationSession // those that have left the list
+}
+
+// AffectsApplications reports whether the decision needs UpdateApplications. It is false for an ordinary verification,
+// which therefore reads no further record.
+func (d *Decision) AffectsApplications(policy Policy, prev *State, cmd *Command) bool {
+	switch {
+	case policy.Level < LevelLogouts || prev == nil || d.Entry == nil:
+		return false
+	case d.Erase:
+		return true
+	case cmd.EndSession != nil:
+		return !cmd.EndSession.Expired && (d.Result.Outcome == Done || d.Result.Outcome == NotFound)
+	case d.Next == nil:
+		return false
+	case cmd.IssueToken != nil:
+		return d.Result.Outcome == Done
+	}
+
+	mayCloseCredential := cmd.Suspend != nil || cmd.Remove != nil || cmd.EndTrust != nil || cmd.EditPhone != nil ||
+		d.Result.Outcome == Reused
+	return mayCloseCredential || d.signsOutEverywhere(prev, cmd)
+}
+
+// signsOutEverywhere reports whether the decision ends the account's sessions whatever their credential. d.Next must
+// be set.
+func (d *Decision) signsOutEverywhere(prev *State, cmd *Command) bool {
+	return d.Next.EndedProofs.All != prev.EndedProofs.All || prev.Suspended == 0 && d.Next.Suspended != 0 ||
+		cmd.Lose != nil && d.Result.Outcome == Done
+}
+
+// UpdateApplications sets d.Applications. No other code decides who gets a logout. prev.Sessions must have been read.
+func (d *Decision) UpdateApplications(policy Policy, prev *State, cmd *Command, stored ApplicationSessions) {
+	change := &ApplicationChange{Next: stored}
+	d.Applications = change
+
+	switch {
+	case d.Erase:
+		*change = ApplicationChange{Logouts: stored.List}
+	case cmd.IssueToken != nil:
+		change.recordToken(cmd.IssueToken, prev.Sessions.FindByKey(cmd.IssueToken.Grant.KeyID), d.Next.Time)
+	case cmd.EndSession != nil && cmd.EndSession.Session != audit.AllSessions:
+		d.endApplicationsOfSession(policy, prev, cmd)
+	default:
+		isEverywhere, remaining := d.signsOutEverywhere(prev, cmd), cmp.Or(d.Sessions, &prev.Sessions)
+		change.logOut(func(x ApplicationSession) bool {
+			hasLostCredential := prev.canProve(x.Credential) && !d.Next.canProve(x.Credential)
+			return hasLostCredential || isEverywhere && !d.Next.hasValidSession(policy, remaining, x.Session)
+		})
+	}
+}
+
+// hasValidSession reports whether any key of the session with this id is valid at the state's time.
+func (s *State) hasValidSession(policy Policy, sessions *Sessions, id string) bool {
+	return slices.ContainsFunc(sessions.List, func(x Session) bool {
+		return x.ID == id && s.IsSessionValid(policy, &x, s.Time)
+	})
+}
+
+// endApplicationsOfSession logs out the applications of one session, or hands them over to its successor.
+func (d *Decision) endApplicationsOfSession(policy Policy, prev *State, cmd *Command) {
+	id, successor, change := cmd.EndSession.Session, cmd.EndSession.Successor, d.Applications
+	if named := prev.Sessions.findByIDOrKey(id); named != nil {
+		id = named.ID
+	}
+	isOfSession := func(x ApplicationSession) bool { return x.Session == id }
+
+	if d.Result.Outcome == NotFound && slices.ContainsFunc(change.Next.List, isOfSession) { // they have outlived it
+		d.Result.Outcome, d.Entry.Outcome, d.Entry.Subject = Done, Done.String(), id
+	}
+
+	if successor == id || !prev.hasValidSession(policy, &prev.Sessions, successor) {
+		change.logOut(isOfSession)
+		return
+	}
+	change.Next.List = copyAndEdit(change.Next.List, func(x *ApplicationSession) {
+		if isOfSession(*x) {
+			x.Session = successor
+		}
+	})
+}
+
+// recordToken remembers the application that gets an ID token.
+func (c *ApplicationChange) recordToken(token *IssueToken, session *Session, now Time) {
+	if !token.HasLogout {
+		name := cmp.Or(token.Service, token.Grant.Client)
+		list := copyWithout(c.Next.Unreachable, func(x UnreachableApplication) bool { return x.Name == name })
+		list = append(slices.Clip(list), UnreachableApplication{Name: name, LastUsed: now})
+		c.Next.Unreachable = list[max(len(list)-maxUnreachable, 0):]
+		return
+	}
+
+	c.Next.List = append(slices.Clip(c.Next.List), ApplicationSession{
+		Client: token.Grant.Client, SID: audit.ApplicationSessionID(session.ID, token.Grant.ID),
+		Session: session.ID, Credential: session.Credential, Issued: now,
+	})
+	c.enforceBounds()
+}
+
+// enforceBounds logs out the oldest session of the client that has the most, if the list is too long. If that session
+// were only forgotten, an attacker could hide it by signing in again and again.
+func (c *ApplicationChange) enforceBounds() {
+	counts := map[string]int{}
+	for _, x := range c.Next.List {
+		counts[x.Client]++
+	}
+	oldest := slices.MaxFunc(c.Next.List, func(x, y ApplicationSession) int { return counts[x.Client] - counts[y.Client] })
+
+	if counts[oldest.Client] > maxSessionsPerApplication || len(c.Next.List) > maxApplicationSessions {
+		c.logOut(func(x ApplicationSession) bool { return x == oldest })
+	}
+}
+
+// logOut moves sessions from the list to the logouts.
+func (c *ApplicationChange) logOut(isEnded func(ApplicationSession) bool) {
+	var kept []ApplicationSession
+	for _, x := range c.Next.List {
+		if isEnded(x) {
+			c.Logouts = append(c.Logouts, x)
+		} else {
+			kept = append(kept, x)
+		}
+	}
+	c.Next.List = kept
+}
