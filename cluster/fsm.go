@@ -30,12 +30,16 @@ type fsm struct {
 	applied position
 	recent  recentCache
 	erased  [][]byte // prefixes, by the batch that is being applied
+	changed uint64   // lastChange, with the batch that is being applied
 
 	installed atomic.Bool // a snapshot has just replaced the state, and Raft's log is still the old one
 
 	progress progressCounter // the index up to which views contain everything that has effects
 	logged   progressCounter // the number of entries of the key-usage log
 	time     atomic.Int64    // of its last entry, in Unix milliseconds
+
+	// lastChange is progress without the quiet commands at its end: see Applied.IsQuiet.
+	lastChange atomic.Uint64
 
 	mu          sync.Mutex // guards what follows
 	st          *stateDB
@@ -86,7 +90,7 @@ func (f *fsm) loadMeta(st *stateDB) error {
 			return err
 		}
 	}
-	f.ledger, f.applied = m.ledger, m.at
+	f.ledger, f.applied, f.changed = m.ledger, m.at, m.at.index
 	f.recent.clear()
 	if m.erase > m.erased {
 		f.eraser.resumeErasure(m.erase)
@@ -95,6 +99,7 @@ func (f *fsm) loadMeta(st *stateDB) error {
 	f.configIndex, f.config = m.configIndex, m.config
 	f.mu.Unlock()
 	f.progress.advance(m.at.index)
+	f.lastChange.Store(f.changed)
 	f.logged.advance(uint64(m.ledger.nextIndex()))
 	f.time.Store(m.ledger.time)
 	return nil
@@ -179,7 +184,7 @@ func (f *fsm) applyAndCommit(logs []*raft.Log, answers []any) error {
 			answers[i] = results
 		case raft.LogConfiguration:
 			c := raft.DecodeConfiguration(l.Data)
-			config, configIndex = &c, l.Index
+			config, configIndex, f.changed = &c, l.Index, l.Index
 			if err := b.Set(keyConfig, append(binary.BigEndian.AppendUint64(nil, l.Index), l.Data...), nil); err != nil {
 				return f.halt(err)
 			}
@@ -224,6 +229,7 @@ func (f *fsm) applyAndCommit(logs []*raft.Log, answers []any) error {
 		f.mu.Unlock()
 	}
 	f.progress.advance(at.index)
+	f.lastChange.Store(f.changed)
 	f.logged.advance(uint64(f.ledger.nextIndex()))
 	f.time.Store(f.ledger.time)
 	if listener, is := f.cfg.Machine.(commitListener); is {
@@ -240,6 +246,7 @@ type commitListener interface {
 
 func (f *fsm) applyEntry(b *pebble.Batch, l *raft.Log) ([]Result, error) {
 	if isPadding(l.Data) || isMark(l) {
+		f.changed = l.Index
 		return nil, nil
 	}
 	// Raft's log cache shares l.Data: the machine gets a copy.
@@ -266,6 +273,9 @@ func (f *fsm) applyEntry(b *pebble.Batch, l *raft.Log) ([]Result, error) {
 		}
 		if t.err != nil {
 			return nil, t.err
+		}
+		if !a.IsQuiet {
+			f.changed = l.Index
 		}
 		f.erased = append(f.erased, a.Erases...)
 		f.ledger.endCommand()

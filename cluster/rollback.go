@@ -64,7 +64,7 @@ func (r *Raft) keepSigningPosition() {
 		case <-r.stopping:
 			return
 		}
-		now := &signedPosition{Term: r.raft.CurrentTerm(), Applied: r.fsm.progress.load()}
+		now := &signedPosition{Term: r.raft.CurrentTerm(), Applied: r.fsm.lastChange.Load()}
 		began := time.Now()
 		if !now.isAfter(last) || now.Term == last.Term && began.Before(due) {
 			continue

@@ -309,5 +309,5 @@ func (s *markedStates) isMarkDue() bool {
 	applied := s.r.fsm.progress.load()
 	return config > best.configIndex || // new members have signed nothing yet
 		applied > best.at.index+2*s.cfg.SnapshotEntries ||
-		applied > best.at.index && since >= markInterval
+		s.r.fsm.lastChange.Load() > best.at.index && since >= markInterval
 }

@@ -41,6 +41,8 @@ type Applied struct {
 	// Erases lists the key prefixes whose old data must be physically erased. The engine soon clears from the disk all
 	// values that were deleted or replaced under them, this command, and all commands before it.
 	Erases [][]byte
+	// IsQuiet marks a command that an idle cluster repeats. The engine neither hashes nor signs anything because of it.
+	IsQuiet bool
 	// Finish is called with the index of the first entry (-1 without one) before the writes are kept, so that they and
 	// the result can name it. It may still call tx.Set. It returns the answer for the caller of Propose.
 	Finish func(entry int64) []byte

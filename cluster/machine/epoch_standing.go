@@ -23,6 +23,9 @@ type Standing struct {
 	// Former are the nodes that restores have replaced, and Notice stops them. It lacks its signature until StopFormer.
 	Former []Peer      `cbor:"7,keyasint,omitempty"`
 	Notice *StopNotice `cbor:"8,keyasint,omitempty"`
+
+	// Uptime is zero before the first Timestamp, because earlier releases can't read a stored Standing that has it.
+	Uptime Uptime `cbor:"9,keyasint,omitzero"`
 }
 
 // StopNotice proves to former members that the cluster was restored without them, and that they must stop. Anybody may
@@ -76,6 +79,10 @@ func (s State) Standing() (own Standing, err error) {
 		return own, err
 	}
 
+	if own.Uptime, err = readOrZero[Uptime](s, uptimeRecord); err != nil {
+		return own, err
+	}
+
 	former, order, found, err := s.readFormerMembers()
 	if err != nil || !found {
 		return own, err
@@ -94,8 +101,8 @@ func (own *Standing) HasMember(node string) bool {
 	return slices.ContainsFunc(own.Members, func(p Peer) bool { return p.ID == node })
 }
 
-// CheckStop returns nil if the notice proves that a restore has replaced this node, which must then stop. Otherwise,
-// the error says why the notice doesn't count.
+// CheckStop returns nil if the notice proves that the cluster was restored without this node. Otherwise, the error says
+// why the notice doesn't count. Uptime.CheckRestore then decides whether the node stops.
 func (own *Standing) CheckStop(node string, notice *StopNotice) error {
 	order, id, err := notice.ReadOrder(own.Cluster)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"strongroom.internal/cluster/audit"
 )
 
-// LogCommand is about the signing of the key-usage log. Exactly one pointer is set.
+// LogCommand is about the signing of the key-usage log, or about the cluster's time. Exactly one pointer is set.
 type LogCommand struct {
 	Time account.Time `cbor:"1,keyasint"`
 	Node string       `cbor:"2,keyasint"`
@@ -18,6 +18,7 @@ type LogCommand struct {
 	Begin  *Begin  `cbor:"13,keyasint,omitempty"`
 
 	CorrectClock *CorrectClock `cbor:"14,keyasint,omitempty"`
+	Timestamp    *Timestamp    `cbor:"15,keyasint,omitempty"`
 }
 
 // Encode serialises the command for the engine to replicate.
@@ -42,6 +43,8 @@ func (c *LogCommand) kind() logKind {
 		return c.Begin
 	case c.CorrectClock != nil:
 		return c.CorrectClock
+	case c.Timestamp != nil:
+		return c.Timestamp
 	}
 	return nil
 }
@@ -73,7 +76,7 @@ func (c *LogCommand) apply(machine *Machine, tx Tx) (Applied, error) {
 		return Applied{}, errKind
 	}
 	applied, err := cmdKind.apply(tx, c, info)
-	if err != nil {
+	if err != nil || applied.IsQuiet {
 		return applied, err
 	}
 	c.callHooks(machine, State{tx})

@@ -156,10 +156,14 @@ func (m *Machine) Check(command []byte, sender string, now int64) error {
 }
 
 // isLeaderOnly reports whether only the leader may propose the command. Otherwise, another node could suppress the
-// notices about its own actions, keep an approved node from joining, or stop a node that isn't upgraded yet.
+// notices about its own actions, keep an approved node from joining, stop a node that isn't upgraded yet, or invent an
+// outage.
 func isLeaderOnly(cmd command) bool {
 	if clusterCmd, ok := cmd.(*Command); ok {
 		return clusterCmd.Join != nil || clusterCmd.Raise != nil || clusterCmd.SweepStep != nil
+	}
+	if logCmd, ok := cmd.(*LogCommand); ok {
+		return logCmd.Timestamp != nil
 	}
 	_, ok := cmd.(*NoticeCommand)
 	return ok

@@ -374,7 +374,14 @@ func (q *Decide) decide(tx Tx, now account.Time) (decision, error) {
 		proposal.Outcome, proposal.Ended = Rejected, approvalTime
 	}
 
+	uptime, hasTimestamps, err := readRecord[Uptime](state, uptimeRecord)
+	if err != nil {
+		return result, err
+	}
 	result.write = func() {
+		if hasTimestamps && proposal.isDoneByOperators(&roster) {
+			tx.Set([]byte(uptimeRecord), Encode(uptime.addApproval(now)))
+		}
 		if done.write != nil {
 			done.write()
 			if act, ok := proposal.Act.kind().(orderedAct); ok {

@@ -24,6 +24,7 @@ const (
 	drillsRecord  = "c/drills"
 	formerRecord  = "c/former"
 	resumedRecord = "c/resumed"
+	uptimeRecord  = "c/uptime"
 
 	recipientRecord   = "c/recipient"
 	recoveryKeyPrefix = "c/recovery-key/" // c/recovery-key/<node id>

@@ -56,6 +56,7 @@ func (n *Node) Run(ctx context.Context) error {
 		"forgetting expired names":       n.forgetExpiredNames,
 		"removing expired notices":       n.removeExpiredNotices,
 		"correcting the cluster's time":  n.voteForClockCorrection,
+		"recording the cluster's uptime": n.recordUptime,
 		"sweeping accounts":              n.advanceSweeps,
 	} {
 		group.Go(func() error { return n.runPeriodically(working, task, run) })

@@ -83,6 +83,9 @@ type Node struct {
 	FindPINFileInClear func() (string, error)
 	// LacksPIN says that the module is a TPM whose keys work without a PIN. Set it before the node serves, or never.
 	LacksPIN bool
+	// ListRestoreConflicts describes the nodes that run on the other side of a rejected restore. Set it before the node
+	// serves, or never.
+	ListRestoreConflicts func() []string
 
 	gate    attemptGate
 	cluster atomic.Pointer[machine.Cluster] // set once the cluster keys are installed
@@ -108,6 +111,7 @@ type Node struct {
 	noticesExpiredAt time.Time // of removeExpiredNotices's goroutine alone
 	days             dayKeyState
 	upkeep           upkeepState
+	contact          leaderContact
 
 	lacksActiveKey atomic.Bool   // the module has only older versions of the wrapping key than the active one
 	versionsKept   []byte        // the machine.Wrapping that maintainWrappingKeys has done its part for; of its goroutine alone

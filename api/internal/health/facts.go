@@ -39,6 +39,8 @@ type facts struct {
 	unsigned      time.Time // of the first entry of the log that has no checkpoint; zero: there is none
 	authorityEnds time.Time
 	machineFaults []string
+
+	restoreConflicts []string
 }
 
 type clientFacts struct {
@@ -67,6 +69,9 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 	}
 	if faults := m.machineFaults.Load(); faults != nil {
 		f.machineFaults = *faults
+	}
+	if list := m.node.ListRestoreConflicts; list != nil {
+		f.restoreConflicts = list()
 	}
 	if f.Outlook, err = m.node.Outlook(); err != nil {
 		return nil, err

@@ -37,6 +37,7 @@ var troubleRules = []struct {
 	{cause: "clock-steps", find: checkClockSteps},
 	{cause: "machine-fault", find: findMachineFaults},
 	{cause: "upkeep-fails", find: findUpkeepFailures},
+	{cause: "restore-conflict", find: findRestoreConflicts},
 	{cause: "guessing", find: checkGuessing},
 	{cause: "accounts-locked", find: checkLockedAccounts},
 	{cause: "node-is-safe", find: findNodesOnSafe},

@@ -268,12 +268,59 @@ func TestOldNodesStopAfterARestoreWithTheSafeAtTheNode(t *testing.T) {
 	restored.run(x.safeAnswers(), restore...).fails(saysRunning + "n1, n2")
 
 	cutPower(x.old[1])
-	servedUntil := time.Now()
+	servedUntil, counter := time.Now(), x.counter
 	restored.run(x.safeAnswers(), restore...).succeeds()
 	powerOn(restored)
 	x.expectStopped(x.old[0])
 	x.expectCodesSpent(restored, 2, servedUntil)
 
-	cutPower(x.old[0])
-	x.expectStopAtStart(x.old[1:]...)
+	// The other two serve as a majority before they hear of it.
+	cutPower(x.old[0], restored)
+	powerOn(x.old[1:]...)
+	x.counter = counter
+	x.expectServing(x.old[1:]...)
+	powerOn(restored)
+	x.expectStopped(x.old[1:]...)
+	x.old[1].current().find(`alice and bob signed the restore of 2.* on node "m1".*strongroom node resume`)
+}
+
+// expectConflict waits until a node's status names a node of the other cluster.
+func (x *disaster) expectConflict(at *server, other string) {
+	x.t.Helper()
+	rig.Eventually(x.t, func(context.Context) error {
+		status := x.alice.run("", "cluster", "status", "--nodes", at.api)
+		if status.exitCode(); !regexp.MustCompile("critical: .*" + other).MatchString(status.said()) {
+			return fmt.Errorf("the status at %s doesn't name %s:\n%s", at.id, other, status.said())
+		}
+		return nil
+	})
+}
+
+func TestAbandonedRestoreStopsNobody(t *testing.T) {
+	x := newDisaster(t, tokens)
+	abandoned, others := x.old[0], x.old[1:]
+	abandoned.run("", x.approveRestore(abandoned)...).succeeds()
+
+	// The power returns, and operators continue without the restored node.
+	powerOn(others...)
+	x.expectServing(others...)
+	x.approve(x.bob, "node", "remove", abandoned.id)
+
+	powerOn(abandoned)
+	abandoned.current().find("the old cluster rejects this restore.*n2, n3")
+	x.expectConflict(others[0], `restored node "n1"`)
+
+	// Restarting one of the others doesn't let it serve.
+	cutPower(others[1])
+	powerOn(others[1])
+	x.expectServing(others...)
+	x.alice.run("", "health", "--credentials", "web", "--nodes", abandoned.api).fails("connection refused")
+
+	// Switching them off does. If they return, both sides serve and report it.
+	cutPower(others...)
+	x.awaitReady(abandoned)
+	powerOn(others...)
+	x.expectServing(others...)
+	x.expectConflict(others[0], `restored node "n1"`)
+	x.expectConflict(abandoned, `old node "n2"`)
 }

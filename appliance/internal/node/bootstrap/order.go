@@ -16,8 +16,13 @@ import (
 
 // NewProposal returns an order that operators sign while no cluster runs. It has no text yet.
 func NewProposal(act machine.Command, roster *machine.Roster, now account.Time) machine.Proposal {
+	life := machine.MaxProposalLife
+	if act.BeginEpoch != nil && act.BeginEpoch.Overrides {
+		life = machine.MaxUptimeAfterRestore // later, it would stop no running node
+	}
+
 	return machine.Proposal{
-		ID: strings.ToLower(rand.Text()[:16]), Opened: now, Until: now + machine.MaxProposalLife,
+		ID: strings.ToLower(rand.Text()[:16]), Opened: now, Until: now + life,
 		Act: act, Roster: roster.Number, Needed: roster.Approvals,
 	}
 }

@@ -20,7 +20,7 @@ import (
 // standingInterval is how often a node copies its standing from the state.
 const standingInterval = time.Second
 
-// restoreCheck names the readiness check that fails on a stopped node.
+// restoreCheck names the readiness check that fails on a stopped node, and on a restored node that is rejected.
 const restoreCheck = "restore"
 
 // serveUnlessStopped runs the node until ctx ends, except while a restore has stopped it.
@@ -74,6 +74,14 @@ func (s *service) awaitResume(why error) error {
 		return errors.Join(why, err)
 	}
 
+	defer s.reportUnready(why)()
+	s.guard.AwaitResume(s.restart, listener)
+	return nil
+}
+
+// reportUnready tells monitoring, the console, the log and systemd why a restore keeps the node from serving, until the
+// returned function is called.
+func (s *service) reportUnready(why error) (end func()) {
 	s.health.setHandlers(http.NotFoundHandler(), func(context.Context) []node.Check {
 		return []node.Check{{Name: restoreCheck, Err: why}}
 	})
@@ -85,11 +93,12 @@ func (s *service) awaitResume(why error) error {
 	}
 	s.log.Error(why.Error())
 	s.system.notifyReady()
-	defer runInBackground(s.restart, func(ctx context.Context) { s.system.runWatchdog(ctx, why.Error, func() {}) })()
+	endWatchdog := runInBackground(s.restart, func(ctx context.Context) { s.system.runWatchdog(ctx, why.Error, func() {}) })
 
-	s.guard.AwaitResume(s.restart, listener)
-	s.health.setStarting()
-	return nil
+	return func() {
+		endWatchdog()
+		s.health.setStarting()
+	}
 }
 
 func (s *service) listenForNodes() (net.Listener, error) {
@@ -104,11 +113,6 @@ func (s *service) listenForNodes() (net.Listener, error) {
 // restore has replaced it, the guard ends ctx.
 func (s *service) openUnlessReplaced(ctx context.Context, n *Node) error {
 	hasStanding := s.guard.Standing().Cluster != ""
-	isMajorityServing := hasStanding && s.guard.AskMembers(ctx)
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-
 	listener, err := s.listenForNodes()
 	if err != nil {
 		return err
@@ -122,24 +126,27 @@ func (s *service) openUnlessReplaced(ctx context.Context, n *Node) error {
 		return err
 	}
 
-	if err := n.copyStanding(s.guard); err != nil {
+	if err := s.guard.CopyStanding(n.Engine); err != nil {
 		s.log.Warn("noting the cluster's epoch, operators and members", "error", err)
 	}
+	s.guard.Attach(ctx, n.node, n.Engine)
 
 	// A node that has never served has no level in its identity. One that an earlier release has run has no standing.
 	isNew := !hasStanding && n.Identity.Level.Number == 0
-	if !hasStanding && !isNew {
-		isMajorityServing = s.guard.AskMembers(ctx)
-	}
-	if !isMajorityServing && !isNew {
+	if !isNew && !s.guard.AskMembers(ctx) {
 		s.guard.AwaitNotice(ctx)
 	}
 
+	ctx, cancel := context.WithCancel(ctx) // a rejected restore can wait for ever, so a restart must end the wait
+	defer cancel()
+	defer context.AfterFunc(s.restart, cancel)()
 	s.repeatWork(ctx, "countersigning the restore", func() (isDone bool, err error) {
 		err = s.stopFormerMembers(ctx, n)
 		return err == nil, err
 	})
-	s.guard.MarkServing()
+	if ctx.Err() == nil {
+		s.guard.MarkServing()
+	}
 	return ctx.Err()
 }
 
@@ -168,7 +175,7 @@ func (s *service) repeatWork(ctx context.Context, what string, work func() (isDo
 func (s *service) followStanding(ctx context.Context, n *Node) {
 	decided := map[machine.EpochID]bool{}
 	s.repeatWork(ctx, "noting the cluster's epoch, operators and members", func() (isDone bool, err error) {
-		err = n.copyStanding(s.guard)
+		err = s.guard.CopyStanding(n.Engine)
 		for _, resume := range s.guard.ListUncommittedResumes() {
 			if !decided[resume.Epoch] && n.Engine.HearsLeader() {
 				_, _, failure := n.node.ProposeCluster(ctx, machine.Command{ResumeFormer: &resume})
@@ -176,17 +183,6 @@ func (s *service) followStanding(ctx context.Context, n *Node) {
 			}
 		}
 		return false, err
-	})
-}
-
-func (n *Node) copyStanding(to *fence.Guard) error {
-	applied := n.Engine.Status().Applied
-	return n.Engine.View(func(r cluster.Reader) error {
-		standing, err := machine.State{Reader: r}.Standing()
-		if err != nil {
-			return err
-		}
-		return to.KeepStanding(standing, applied)
 	})
 }
 
@@ -200,11 +196,11 @@ func (n *Node) noteNewEpoch(ctx context.Context) error {
 	if err := n.Engine.Sync(ctx); err != nil {
 		return err
 	}
-	return n.copyStanding(guard)
+	return guard.CopyStanding(n.Engine)
 }
 
 // stopFormerMembers countersigns an epoch that has begun with this node, unless that is done, and tells the former
-// members at once.
+// members at once. It waits while they reject the restore.
 func (s *service) stopFormerMembers(ctx context.Context, n *Node) error {
 	own := s.guard.Standing()
 	if own.Notice == nil || own.Notice.Signature != nil {
@@ -219,11 +215,21 @@ func (s *service) stopFormerMembers(ctx context.Context, n *Node) error {
 	if err != nil {
 		return err
 	}
+	if !order.Act.BeginEpoch.Overrides {
+		notice, endReport := *own.Notice, func() {}
+		notice.Signature = signature
+		s.guard.AwaitFormerMembers(ctx, &notice, func(why error) { endReport = s.reportUnready(why) })
+		endReport()
+	}
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+
 	_, position, err := n.node.ProposeCluster(ctx, machine.Command{StopFormer: &machine.StopFormer{Signature: signature}})
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(n.Engine.WaitApplied(ctx, position), n.copyStanding(s.guard)); err != nil {
+	if err := errors.Join(n.Engine.WaitApplied(ctx, position), s.guard.CopyStanding(n.Engine)); err != nil {
 		return err
 	}
 
@@ -243,6 +249,11 @@ func (n *Node) checkFormerMajorityIsOff(ctx context.Context, act *machine.BeginE
 			return fmt.Errorf("%w. This node's disk is prepared already for the restore that operators have signed, "+
 				"so it can't accept a different one", err)
 		}
-		return nil
+
+		guard, err := fence.Open(n.config, n.log)
+		if err != nil {
+			return err
+		}
+		return guard.KeepFormerVoters(members)
 	})
 }

@@ -104,7 +104,7 @@ func (s *service) serveNode(ctx context.Context) (err error) {
 		err = s.openUnlessReplaced(ctx, n)
 	}
 	if err != nil {
-		if ctx.Err() != nil && errors.Is(err, ctx.Err()) {
+		if ended := cmp.Or(ctx.Err(), s.restart.Err()); ended != nil && errors.Is(err, ended) {
 			return nil // told to end while it opened
 		}
 		return err

@@ -10,11 +10,13 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/cluster"
 	"strongroom.internal/cluster/durable"
 	"strongroom.internal/cluster/machine"
 )
@@ -24,9 +26,13 @@ type Guard struct {
 	cfg *config.Config
 	log hclog.Logger
 
+	open      atomic.Pointer[openNode] // nil until Attach
+	judging   sync.Mutex               // held while the node catches up before a stop
+	conflicts conflictList
+
 	mu        sync.Mutex // guards what follows
 	record    record
-	stored    []byte // the content of recordFile
+	stored    []byte // the record in recordFile, by encodeWithoutTimestamp
 	isServing bool
 	onStop    context.CancelCauseFunc
 	warnedAt  map[string]time.Time
@@ -43,6 +49,15 @@ type record struct {
 
 	Stop    *stop                  `cbor:"3,keyasint,omitempty"`
 	Resumes []machine.ResumeFormer `cbor:"4,keyasint,omitempty"`
+
+	// FormerVoters is the size of the cluster before a restore. It is 0 once the restored node has served.
+	FormerVoters int `cbor:"5,keyasint,omitempty"`
+}
+
+// encodeWithoutTimestamp encodes the parts of a record whose change is worth a write. Raft's log has the timestamps.
+func (r record) encodeWithoutTimestamp() []byte {
+	r.Applied, r.Standing.Uptime.Last = 0, 0
+	return machine.Encode(r)
 }
 
 // stop is a notice that the node has accepted.
@@ -57,8 +72,12 @@ var ErrStopped = errors.New("a restore has stopped this node")
 // Open reads a node's record. The caller holds the lock of the data directory.
 func Open(cfg *config.Config, log hclog.Logger) (g *Guard, err error) {
 	g = &Guard{cfg: cfg, log: log, onStop: func(error) {}, warnedAt: map[string]time.Time{}}
-	if g.stored, err = os.ReadFile(g.recordPath()); err == nil {
-		err = machine.Decode(g.stored, &g.record)
+	g.conflicts.byAddress = map[string]conflict{}
+
+	content, err := os.ReadFile(g.recordPath())
+	if err == nil {
+		err = machine.Decode(content, &g.record)
+		g.stored = g.record.encodeWithoutTimestamp()
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("reading %s: %w. It says whether a restore has replaced this node. If none has, "+
@@ -71,12 +90,12 @@ func (g *Guard) recordPath() string { return filepath.Join(g.cfg.Node.DataDir, r
 
 // storeRecord writes a record unless the file has it. The caller holds mu.
 func (g *Guard) storeRecord(r record) error {
-	encoded := machine.Encode(r)
+	encoded := r.encodeWithoutTimestamp()
 	if bytes.Equal(encoded, g.stored) {
 		return nil
 	}
 
-	if err := durable.WriteFile(g.recordPath(), encoded, 0o600); err != nil {
+	if err := durable.WriteFile(g.recordPath(), machine.Encode(r), 0o600); err != nil {
 		return fmt.Errorf("writing %s: %w", recordFile, err)
 	}
 	g.stored = encoded
@@ -91,6 +110,18 @@ func (g *Guard) readRecord() record {
 
 // Standing returns the newest standing that the node has seen.
 func (g *Guard) Standing() machine.Standing { return g.readRecord().Standing }
+
+// CopyStanding is KeepStanding for the present state of an engine.
+func (g *Guard) CopyStanding(engine *cluster.Raft) error {
+	applied := engine.Status().Applied
+	return engine.View(func(r cluster.Reader) error {
+		standing, err := machine.State{Reader: r}.Standing()
+		if err != nil {
+			return err
+		}
+		return g.KeepStanding(standing, applied)
+	})
+}
 
 // KeepStanding takes the standing of a state that has an entry of Raft's log, unless the guard has a newer one.
 func (g *Guard) KeepStanding(standing machine.Standing, applied uint64) error {
@@ -114,12 +145,14 @@ func (g *Guard) ListUncommittedResumes() []machine.ResumeFormer {
 
 // CheckNotStopped returns ErrStopped, with advice, while the node must not serve.
 func (g *Guard) CheckNotStopped() error {
-	stop := g.readRecord().Stop
-	if stop == nil {
+	r := g.readRecord()
+	if r.Stop == nil {
 		return nil
 	}
-	return fmt.Errorf("%w: the cluster goes on in epoch %d, on other nodes. This node's data is kept. "+
-		`Switch this node off, or see "Undo a stop" in disaster-recovery.md`, ErrStopped, stop.Epoch.Number)
+
+	return fmt.Errorf("%w: %s. This node's data is kept. Switch this node off. If the restore was a mistake, switch the "+
+		"restored nodes off instead, and run `strongroom node resume %s`. See \"Undo a stop\" in disaster-recovery.md",
+		ErrStopped, r.Stop.describe(r.Standing.Roster), g.cfg.ClusterAddress())
 }
 
 // UntilStopped returns a context that ends with the cause ErrStopped when the node is stopped. There is one at a time.
@@ -167,35 +200,6 @@ func (g *Guard) answerRequest(q request) (answer reply) {
 		answer.Notice = nil
 	}
 	return answer
-}
-
-// takeNotice stops the node, or says why the notice doesn't.
-func (g *Guard) takeNotice(notice *machine.StopNotice) error {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if g.record.Stop != nil {
-		return nil
-	}
-
-	own := g.record.Standing
-	own.Resumed = slices.Clone(own.Resumed)
-	for _, resume := range g.record.Resumes {
-		own.Resumed = append(own.Resumed, resume.Epoch)
-	}
-	if err := own.CheckStop(g.cfg.Node.ID, notice); err != nil {
-		return err
-	}
-	_, epoch, err := notice.ReadOrder(own.Cluster)
-	if err != nil {
-		return err
-	}
-
-	g.record.Stop, g.isServing = &stop{Epoch: epoch, Notice: *notice}, false
-	g.onStop(ErrStopped)
-	if err := g.storeRecord(g.record); err != nil {
-		g.log.Error("this node stops, but has to be told again after a restart", "error", err)
-	}
-	return nil
 }
 
 // takeApprovals undoes the stop, or says why the signatures don't.

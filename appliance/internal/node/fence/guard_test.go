@@ -8,6 +8,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"strongroom.internal/appliance/internal/base/config"
+	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -33,6 +34,22 @@ func TestStandingNeverGoesBackWithTheState(t *testing.T) {
 	for _, start := range []struct{ inState, want uint32 }{{5, 5}, {4, 5}, {6, 6}} {
 		if got := openGuard(t, dir, start.inState).Standing().Roster.Number; got != start.want {
 			t.Errorf("the state has roster %d, and the guard %d; want %d", start.inState, got, start.want)
+		}
+	}
+}
+
+func TestRecordIsWrittenForAnOutageButNotForATimestamp(t *testing.T) {
+	dir := t.TempDir()
+	g := openGuard(t, dir, 1)
+	standing := g.Standing()
+
+	for _, run := range []struct{ from, to, stored account.Time }{{0, 10, 0}, {20, 30, 30}, {30, 40, 30}} {
+		standing.Uptime = standing.Uptime.AddRun(run.from, run.to)
+		if err := g.KeepStanding(standing, uint64(run.to)); err != nil {
+			t.Fatal(err)
+		}
+		if got := openGuard(t, dir, 1).Standing().Uptime.Last; got != run.stored {
+			t.Errorf("after the timestamp %d, the file has %d; want %d", run.to, got, run.stored)
 		}
 	}
 }

@@ -85,7 +85,7 @@ func (g *Guard) AwaitResume(ctx context.Context, l net.Listener) {
 		}
 		running.Go(func() {
 			g.serveConn(conn, nil)
-			if g.CheckNotStopped() == nil {
+			if g.readRecord().Stop == nil {
 				cancel()
 			}
 		})

@@ -27,7 +27,7 @@ func CheckFormerMajorityIsOff(ctx context.Context, act *machine.BeginEpoch, memb
 		return nil
 	}
 
-	voters := slices.DeleteFunc(slices.Clone(members), func(m machine.Member) bool { return !m.Votes() })
+	voters := listVoters(members)
 	running := listRunningNodes(ctx, voters, listRestoredNodes(act))
 	if 2*len(running) <= len(voters) {
 		return ctx.Err()
@@ -35,6 +35,10 @@ func CheckFormerMajorityIsOff(ctx context.Context, act *machine.BeginEpoch, memb
 	return term.WithExit(term.ExitRefused, fmt.Errorf("most nodes of the cluster still run (%s), "+
 		`so it wasn't restored. If they work, see "Replace a node" in nodes.md. Otherwise, switch them off, `+
 		"or have operators approve a restore with --%s", strings.Join(running, ", "), OverrideFlag))
+}
+
+func listVoters(members []machine.Member) []machine.Member {
+	return slices.DeleteFunc(slices.Clone(members), func(m machine.Member) bool { return !m.Votes() })
 }
 
 func listRestoredNodes(act *machine.BeginEpoch) (nodes []machine.Member) {

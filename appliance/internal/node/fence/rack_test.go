@@ -51,7 +51,8 @@ type noticeDraft struct {
 
 func newKey() *ecdsa.PrivateKey { return must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)) }
 
-// makeNotice changes a notice that would stop the rack, and has it signed.
+// makeNotice changes a notice that would stop the rack if that were down, and has it signed. The notice has only the
+// fields of release 1.9.0.
 func makeNotice(t *testing.T, r *rig.Rack, change func(*noticeDraft)) (*machine.StopNotice, machine.EpochID) {
 	d := noticeDraft{
 		cluster: must(r.Operator.GetCluster(t.Context())).ID, operators: firmwaresim.Operators[:2], countersigner: newKey(),
@@ -133,11 +134,46 @@ func TestNoticeWithoutEveryProofStopsNobody(t *testing.T) {
 	}
 }
 
+func TestPracticeRestoreStopsNoIdleNode(t *testing.T) {
+	r := rig.Power(t)
+	ctx, leader := rig.Deadline(t, 3*rig.Patience), r.Leader(t)
+	absent, follower := r.Chassis[(leader+1)%3], r.Chassis[(leader+2)%3]
+	rig.Check(t, absent.PowerOff())
+
+	// The restore is newer than the last timestamp, so the leader commits another.
+	notice, _ := makeNotice(t, r, func(*noticeDraft) {})
+	applied := must(r.Cluster(ctx, r.Chassis[leader])).Applied
+	expectRefusal(t, follower, notice, "was running")
+	rig.Eventually(t, func(ctx context.Context) error {
+		expectRefusal(t, r.Chassis[leader], notice, "was running")
+		seen, err := r.Cluster(ctx, r.Chassis[leader])
+		if err == nil && (seen.Applied == applied || !strings.Contains(fmt.Sprint(seen.Troubles), `restored node "m1"`)) {
+			err = fmt.Errorf("the leader has committed nothing, or doesn't name the other side: %v", seen.Troubles)
+		}
+		return err
+	})
+
+	rig.Check(t, errors.Join(absent.PowerOn(ctx), absent.AwaitReady(ctx)))
+	expectRefusal(t, absent, notice, "was running")
+
+	override, _ := makeNotice(t, r, func(d *noticeDraft) {
+		d.act.Overrides, d.act.Off = true, d.act.Off-2*machine.MaxUptimeAfterRestore
+	})
+	expectRefusal(t, r.Chassis[leader], override, "more than a day")
+
+	// After a power cut, a node without a quorum has the timestamp only in Raft's log.
+	for _, c := range r.Chassis {
+		rig.Check(t, c.Kill())
+	}
+	rig.Check(t, r.Chassis[leader].PowerOn(ctx))
+	expectRefusal(t, r.Chassis[leader], notice, "was running")
+}
+
 // Nobody tells the nodes. One learns of the restore by asking, and passes it on.
 func TestStopSpreadsAndStaysUndone(t *testing.T) {
 	r := rig.Power(t)
 	ctx, absent, stopping := rig.Deadline(t, 3*rig.Patience), r.Chassis[0], r.Chassis[1:]
-	notice, id := makeNotice(t, r, func(*noticeDraft) {})
+	notice, id := makeNotice(t, r, func(d *noticeDraft) { d.act.Overrides = true })
 	listener := answerInPlaceOf(t, absent, notice, id)
 	rig.Check(t, errors.Join(stopping[0].Kill(), stopping[0].PowerOn(ctx)))
 

@@ -2,6 +2,7 @@ package fence
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -52,11 +53,15 @@ func (g *Guard) AskMembers(ctx context.Context) (isMajorityServing bool) {
 // AwaitNotice gives a restored cluster the time to reach this node, whose port must be open.
 func (g *Guard) AwaitNotice(ctx context.Context) { pause(ctx, startWait) }
 
-// MarkServing lets other starting nodes know that this one has waited, and has heard of no restore.
+// MarkServing lets other starting nodes know that this one has waited, and has heard of no restore. If the node is
+// judging a notice, it waits for the verdict.
 func (g *Guard) MarkServing() {
+	g.judging.Lock()
+	defer g.judging.Unlock()
+
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.isServing = g.record.Stop == nil
+	g.isServing, g.record.FormerVoters = g.record.Stop == nil, 0
 }
 
 // KeepTelling repeats TellFormerMembers until ctx ends. The rounds overlap, so a silent machine delays none.
@@ -88,7 +93,11 @@ func (g *Guard) listFormerMembers() []machine.Peer {
 	if r.Stop != nil {
 		return g.addConfiguredPeers(slices.Concat(own.Members, own.Former))
 	}
+	return g.listReplacedNodes(own)
+}
 
+// listReplacedNodes returns the former members and the configured peers whose addresses no member has.
+func (g *Guard) listReplacedNodes(own machine.Standing) []machine.Peer {
 	return slices.DeleteFunc(g.addConfiguredPeers(own.Former), func(former machine.Peer) bool {
 		return slices.ContainsFunc(own.Members, func(m machine.Peer) bool { return m.Address == former.Address })
 	})
@@ -121,13 +130,14 @@ func (g *Guard) exchangeNotices(ctx context.Context, address string) reply {
 
 	switch {
 	case answer.Notice != nil:
-		if err := g.takeNotice(answer.Notice); err != nil {
+		if err := g.takeNotice(answer.Notice); err != nil && !errors.Is(err, errUndecided) {
 			g.warnAbout(address, "another node tells of a restore, which doesn't stop this one", err.Error())
 		}
 	case notice != nil && answer.Epoch < epoch && !answer.IsStopped:
 		told, err := sendRequest(ctx, address, request{Epoch: epoch, Notice: notice})
-		if err == nil && !told.IsStopped {
-			g.warnAbout(address, "a node from before the restore runs, and doesn't stop", told.Refusal)
+		if err == nil && !told.IsStopped && told.Refusal != errUndecided.Error() {
+			g.reportConflict(address, fmt.Sprintf("the old node %.64q at %s runs, and doesn't stop for the restore: %.300q",
+				told.Node, address, told.Refusal))
 		}
 	}
 	return answer
@@ -139,6 +149,6 @@ func (g *Guard) warnAbout(address, what, why string) {
 
 	if time.Since(g.warnedAt[address]) >= warningInterval {
 		g.warnedAt[address] = time.Now()
-		g.log.Warn(what, "address", address, "why", fmt.Sprintf("%.300s", why))
+		g.log.Warn(what, "address", address, "why", fmt.Sprintf("%.600s", why))
 	}
 }
