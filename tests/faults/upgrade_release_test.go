@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/account"
 	"strongroom.internal/cluster/machine"
 	firmwaresim "strongroom.internal/firmware-sim"
 	"strongroom.internal/tests/rig"
@@ -69,6 +71,45 @@ func TestInteropUpgradeFromTheLastRelease(t *testing.T) {
 	users.awaitTurns(20)
 	m.goBackTooLate(t, others[0])
 	users.awaitTurns(3)
+}
+
+// TestInteropLastReleaseRestoresAfterAnUpgrade undoes a finished upgrade. Meanwhile, today's program has given the safe
+// a new wrapping key and new operators.
+func TestInteropLastReleaseRestoresAfterAnUpgrade(t *testing.T) {
+	m := openEarlierRack(t, buildLastRelease)
+	r, ctx := m.r, rig.Deadline(t, 8*rig.Patience)
+	p, code := hotp(r.Tenant(t))
+	m.follow(t, "block:upgrade-check", nil)
+	for _, c := range r.Chassis {
+		m.follow(t, "block:upgrade-node", c)
+	}
+	m.awaitNewLevel(t)
+
+	seen, err := r.Operator.GetCluster(ctx)
+	rig.Check(t, err)
+	slices.Reverse(seen.Operators)
+	roster := wire.Roster{Operators: seen.Operators, Approvals: seen.Approvals}
+	rig.Check(t, r.Approved(ctx)(r.Operator.PutOperators(ctx, roster)))
+	rig.Check(t, r.RotateKey(ctx))
+	rig.Check(t, r.Ceremony(ctx))
+
+	for _, c := range r.Chassis {
+		rig.Check(t, c.PowerOff())
+	}
+	restored := r.Chassis[0]
+	rig.Check(t, m.run(ctx, []string{"install", oldProgram}, nil))
+	rig.Check(t, r.Renew(ctx, restored))
+	rig.Check(t, r.Restore(ctx, restored, filepath.Join(m.programs, "before-upgrade.backup")))
+	rig.Check(t, restored.PowerOn(ctx))
+	rig.Check(t, restored.AwaitReady(ctx))
+	rig.Check(t, r.Ceremony(ctx))
+	if answer := p.Enter(0, code(account.GapCounters)); answer.Outcome != wire.Accepted || m.readLevel(t) != machine.Known-1 {
+		t.Errorf("at feature level %d, a right code gets %+v", m.readLevel(t), answer)
+	}
+
+	// The last release's notice stops an upgraded node that was down.
+	rig.Check(t, m.run(ctx, []string{"install", newProgram}, nil))
+	stranded(t, r, r.Chassis[2])
 }
 
 // exportWithoutNode has today's program wait for a missing signature at nodes of the earlier release.

@@ -151,6 +151,8 @@ func (m *manual) run(ctx context.Context, words []string, c *firmwaresim.Chassis
 		return c.PowerOn(ctx)
 	case "strongroom cluster":
 		_, err = m.r.RunAs(ctx, m.r.Rack.Operator(), "", words[1:]...)
+	case "strongroom backup": // make FILE
+		_, err = m.r.RunAs(ctx, m.r.Rack.Operator(), "", "backup", words[2], filepath.Join(m.programs, words[3]))
 	case "strongroom health":
 		_, err = m.r.Run(ctx, "", append(words[1:len(words)-1], c.ConfigFile())...)
 	default: // install FILE /usr/bin/strongroom
