@@ -72,7 +72,7 @@ func (w *logWriter) openTreeStore(tree string) (*tiles.Store, error) {
 	}
 	s, err := tiles.Open(filepath.Join(w.dir, tree))
 	if err != nil {
-		return nil, fmt.Errorf("opening the files of the log's tree %s: %w", tree, err)
+		return nil, fmt.Errorf("opening the files of the log's tree %s: %w", tree, addLogDamageFix(err))
 	}
 	w.stores[tree] = s
 	return s, nil
@@ -250,12 +250,15 @@ func (w *logWriter) checkRootMatchesState(tree string, size int64, root [audit.H
 			return nil // its leaves are gone, and with them what there was to compare
 		}
 		if err != nil {
-			return fmt.Errorf("reading the files of the log's tree %s: %w", tree, err)
+			return fmt.Errorf("reading the files of the log's tree %s: %w", tree, addLogDamageFix(err))
 		}
 		if got != tlog.Hash(root) {
 			err := fmt.Errorf("the files of the log's tree %s have a different root at size %d from the state: "+
 				"one of the two was changed",
 				tree, size)
+			if damage := s.CheckEdge(); damage != nil {
+				err = fmt.Errorf("%w: %w", err, addLogDamageFix(damage))
+			}
 			w.r.stopWithFatalError(err)
 			return err
 		}

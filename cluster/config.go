@@ -82,7 +82,7 @@ type Config struct {
 	MinFreeBytes uint64
 
 	// OnFatal is called once, in a goroutine of its own, when the node must not go on: its disk failed or hung, or a
-	// command could not be decided. It must end the process. Default: log the error and exit with status 70.
+	// command could not be decided. It must end the process. Default: print the error and exit with status 70.
 	OnFatal func(error)
 	// Dial opens connections to other nodes. Default: a net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -168,9 +168,7 @@ func (c Config) withDefaults() Config {
 		c.Clock = time.Now
 	}
 	if c.OnFatal == nil {
-		log := c.Logger
 		c.OnFatal = func(err error) {
-			log.Error("this node must not go on", "error", err)
 			fmt.Fprintln(os.Stderr, "strongroom: this node must not go on:", err)
 			os.Exit(70) // EX_SOFTWARE
 		}

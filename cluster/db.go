@@ -94,9 +94,13 @@ func openState(cfg *Config, dir string, create bool, fatal func(error)) (*stateD
 		MemTableStopWritesThreshold: 4,
 		L0CompactionThreshold:       2,
 		MaxManifestFileSize:         maxManifest,
-		EventListener: &pebble.EventListener{BackgroundError: func(err error) {
-			fatal(fmt.Errorf("writing the state: %w", err))
-		}},
+		EventListener: &pebble.EventListener{
+			BackgroundError: func(err error) { fatal(fmt.Errorf("writing the state: %w", err)) },
+			DataCorruption: func(info pebble.DataCorruptionInfo) {
+				fatal(&durable.DamagedError{Path: info.Path, Err: info.Details})
+				select {} // the reader must not go on without the record
+			},
+		},
 	}
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(10) // most reads of request ids find nothing
@@ -226,8 +230,11 @@ func currentStateDir(root string) (string, error) {
 		return "", err
 	}
 	name := strings.TrimSuffix(string(b), "\n")
-	if _, err := strconv.ParseUint(name, 10, 64); err != nil {
-		return "", fmt.Errorf("reading %s: %q is not a valid name for the state's directory", currentFile, name)
+	if !stateDirName.MatchString(name) {
+		return repairCurrentFile(root)
+	}
+	if _, err := os.Stat(filepath.Join(root, name)); errors.Is(err, os.ErrNotExist) { // or the real one would be an orphan
+		return "", &durable.DamagedError{Path: filepath.Join(root, currentFile), Err: err}
 	}
 	return filepath.Join(root, name), nil
 }

@@ -13,9 +13,10 @@ import (
 // A node knows from its own file who it is, and whether it has been a member. Otherwise a node that has lost its disk could
 // vote twice in a term, or start a cluster again from nothing.
 const (
-	nodeFile = "node.json"
-	logDir   = "log"
-	stateDir = "state"
+	nodeFile  = "node.json"
+	probeFile = "probe" // see probeDisk and logProgress
+	logDir    = "log"
+	stateDir  = "state"
 
 	logFilesDir = "key-usage-log"
 	logIndexDir = "key-usage-log-index"
@@ -56,7 +57,7 @@ func readIdentity(dir string) (*nodeIdentity, error) {
 	}
 	var id nodeIdentity
 	if err := json.Unmarshal(b, &id); err != nil {
-		return nil, fmt.Errorf("reading %s: %w", path, err)
+		return nil, &durable.DamagedError{Path: path, Err: err, Fix: "Write it again: it only names the node"}
 	}
 	if id.Format != 1 {
 		return nil, fmt.Errorf("reading %s: format %d is not known", path, id.Format)
@@ -102,8 +103,10 @@ func prepareDataDir(cfg *Config, p nodePhase) (*nodeIdentity, error) {
 	if err := id.write(cfg.DataDir); err != nil {
 		return nil, err
 	}
-	if err := os.RemoveAll(filepath.Join(cfg.DataDir, logFilesDir)); err != nil { // of a backup that was no good
-		return nil, err
+	for _, name := range []string{logFilesDir, probeFile} { // of an attempt that has failed
+		if err := os.RemoveAll(filepath.Join(cfg.DataDir, name)); err != nil {
+			return nil, err
+		}
 	}
 	for _, d := range []string{logDir, stateDir} {
 		d = filepath.Join(cfg.DataDir, d)
@@ -141,8 +144,15 @@ func readExistingIdentity(cfg *Config) (*nodeIdentity, error) {
 // probeDisk writes and syncs a file before the node takes part: one with a bad disk must not win elections.
 // Low free space is no obstacle here, because operators can prune the log only while most nodes run.
 func probeDisk(cfg *Config) error {
+	progress, err := readLogProgress(cfg.DataDir)
+	if err != nil {
+		return err
+	}
+	page := make([]byte, 4096)
+	copy(page, progress.encode())
+
 	done := make(chan error, 1)
-	go func() { done <- durable.WriteFile(filepath.Join(cfg.DataDir, "probe"), make([]byte, 4096), 0o600) }()
+	go func() { done <- durable.WriteFile(filepath.Join(cfg.DataDir, probeFile), page, 0o600) }()
 	if err := awaitDiskWrite(done, cfg.StoreDeadline); err != nil {
 		return errors.Join(fmt.Errorf("testing whether the disk can be written: %w", err), cfg.checkFreeSpace())
 	}

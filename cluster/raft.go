@@ -122,7 +122,7 @@ func startNode(cfg Config, id *nodeIdentity) (_ *Raft, err error) {
 	if err := probeDisk(&r.cfg); err != nil {
 		return nil, err
 	}
-	w, err := openRaftLog(&r.cfg)
+	w, err := checkStateAndOpenLog(&r.cfg)
 	if err != nil {
 		return nil, err
 	}
@@ -261,8 +261,7 @@ func (r *Raft) discardStaleRaftLog() error {
 	}
 	if !stale {
 		if first > at.index+1 {
-			return fmt.Errorf("entries are missing: the Raft log begins at entry %d and the state ends at entry %d: %w",
-				first, at.index, ErrNoNode)
+			return newGapError(at.index, first)
 		}
 		return nil
 	}

@@ -25,14 +25,21 @@ type logStore interface {
 const walSegment = 4 << 20
 
 // openRaftLog opens raft-wal's log. Before you take another version of it, read DESIGN.md, Disks.
-func openRaftLog(cfg *Config) (logStore, error) {
+func openRaftLog(cfg *Config) (logStore, error) { return openRaftLogAfter(cfg, 0) }
+
+// openRaftLogAfter is openRaftLog for a node whose state has the entries up to applied, so that damage to them is harmless.
+func openRaftLogAfter(cfg *Config, applied uint64) (logStore, error) {
 	dir := filepath.Join(cfg.DataDir, logDir)
+	if err := (&raftLogCheck{cfg: cfg, dir: dir, applied: applied}).run(); err != nil {
+		return nil, err
+	}
+
 	w, err := wal.Open(dir, wal.WithLogger(cfg.Logger.Named("log")), wal.WithSegmentSize(walSegment),
 		wal.WithSegmentFiler(segment.NewFiler(dir, newRaftLogFS())))
 	if err != nil {
 		return nil, fmt.Errorf("opening the Raft log: %w", err)
 	}
-	return w, nil
+	return trackLog(w, cfg.DataDir)
 }
 
 // errPoisoned: an earlier write failed or hung.

@@ -73,6 +73,8 @@ var fileOpeners = map[string]struct {
 	"cluster/durable/tree_linux.go":                         {1, notText},
 	"cluster/durable/tree_other.go":                         {1, notText},
 	"cluster/node/backup_uses.go":                           {1, ownFile},
+	"cluster/raft_log_progress.go":                          {1, ownFile},
+	"cluster/raft_log_segment.go":                           {1, ownFile},
 	"cluster/nodefile.go":                                   {1, ownFile},
 	"hsm/process/guard.go":                                  {1, ownFile},
 }

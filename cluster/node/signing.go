@@ -63,6 +63,8 @@ func (n *Node) runLogSigning(ctx context.Context) error {
 		if errors.Is(err, ErrRolledBack) {
 			return err
 		}
+		n.upkeep.recordResult("signing the audit log", err, time.Now())
+
 		// A leader that can't sign, because it is still fetching its log or its module is away, asks the others all the same.
 		trouble.warnOnce(ctx, n.Log, "signing the log", errors.Join(err, n.proposeCheckpointAsLeader(ctx), n.signMarkedState(ctx)))
 		select {

@@ -119,9 +119,10 @@ func (s *Store) recoverBundlesAfterMark(st *state) (*state, error) {
 	var dirs []string
 	for {
 		entries, err := s.readBundle(st.complete/BundleSize, BundleSize)
-		if ok, err := isIntact(err); err != nil {
-			return nil, err
+		if ok, failure := isIntact(err); failure != nil {
+			return nil, failure
 		} else if !ok {
+			s.noteBrokenBundle(st.complete, err)
 			break
 		}
 		next, outputs, err := planBundleAppend(st, entries)
@@ -134,6 +135,10 @@ func (s *Store) recoverBundlesAfterMark(st *state) (*state, error) {
 			ok, err := isIntact(err)
 			if err != nil {
 				return nil, err
+			}
+			if ok && !bytes.Equal(b, o.content) {
+				s.noteBrokenBundle(st.complete,
+					fmt.Errorf("%w: %s doesn't match %s", ErrDamaged, s.path(o.path), s.path(outputs[0].path)))
 			}
 			whole = whole && ok && bytes.Equal(b, o.content)
 		}

@@ -154,9 +154,17 @@ func readWithRetry[T any](r *Reader, read func(*state) (T, error)) (T, error) {
 		now := r.store.state.Load()
 		moved := errors.Is(err, ErrAbsent) && now.size() > st.size()
 		pruned := errors.Is(err, ErrDamaged) && now.pruned > st.pruned
-		if !moved && !pruned {
-			return v, err
+		if moved || pruned {
+			continue
 		}
+
+		if errors.Is(err, ErrDamaged) {
+			r.store.noteDamage(func() error {
+				_, err := read(r.store.state.Load())
+				return err
+			})
+		}
+		return v, err
 	}
 }
 

@@ -20,6 +20,7 @@ type Store struct {
 	state atomic.Pointer[state]
 
 	checked [levels]atomic.Pointer[fullTile] // the last of each level that was read and found right; none of level 0
+	recheck atomic.Pointer[func() error]     // see Damage
 
 	write          sync.Mutex      // guards the steps from one state to the next, and what follows
 	markedComplete int64           // what the mark says is complete; -1 if there is none
