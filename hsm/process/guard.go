@@ -1,10 +1,13 @@
 package process
 
 import (
+	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
+	"io"
 	"math"
 	"os"
 	"slices"
@@ -76,10 +79,10 @@ func openGuard(path string, now func() time.Time, elapsed func() time.Duration) 
 		return nil, fmt.Errorf("opening the file that counts wrong codes: %w", err)
 	}
 	defer file.Close()
-	info, err := file.Stat()
+	isIntact, err := hasIntactCounts(file)
 	// It is written now, so that a full disk is noticed here. The shorter file of an earlier release has counts of whole
 	// accounts, which are dropped.
-	if err == nil && info.Size() < fileSize {
+	if err == nil && !isIntact {
 		empty := make([]byte, fileSize)
 		_, _ = rand.Read(empty[fileSize-secretSize:])
 		if _, err = file.WriteAt(empty, 0); err == nil {
@@ -96,6 +99,35 @@ func openGuard(path string, now func() time.Time, elapsed func() time.Duration) 
 		return nil, fmt.Errorf("reading the file that counts wrong codes: %w", err)
 	}
 	return g, nil
+}
+
+// hasIntactCounts is false for a file that is too short, or has values that a Guard never writes. Garbage would count as
+// wrong codes, and lock most credentials.
+func hasIntactCounts(file io.ReaderAt) (bool, error) {
+	var secret [secretSize]byte
+	_, err := file.ReadAt(secret[:], fileSize-secretSize)
+	if errors.Is(err, io.EOF) {
+		return false, nil
+	}
+	if err != nil || secret == [secretSize]byte{} {
+		return false, err
+	}
+
+	part := make([]byte, 4096*slotSize)
+	for at := 0; at < slotCount*slotSize; at += len(part) {
+		if _, err := file.ReadAt(part, int64(at)); err != nil {
+			return false, err
+		}
+		if bytes.Count(part, []byte{0}) == len(part) {
+			continue
+		}
+		for s := range slices.Chunk(slot(part), slotSize) {
+			if owner := s.get(ownerField); owner != 0 && owner%2 == 0 || s.get(fullAtField) == math.MaxUint32 {
+				return false, nil
+			}
+		}
+	}
+	return true, nil
 }
 
 // Close unmaps the file. It doesn't wait for a comparison, which may hang: then the file stays until the process ends.
@@ -127,7 +159,7 @@ func (s slot) set(field int, n uint32) { binary.BigEndian.PutUint32(s[field:], n
 type guessBucket struct {
 	slot
 	lockIndex uint32
-	tag       uint32 // never 0
+	tag       uint32 // odd, and so never 0
 	cost      uint32 // what a guess takes, in seconds
 }
 
