@@ -41,6 +41,7 @@ type facts struct {
 	machineFaults []string
 
 	restoreConflicts []string
+	logDamage        error
 }
 
 type clientFacts struct {
@@ -90,6 +91,7 @@ func (m *Monitor) Troubles(ctx context.Context, status *node.ClusterStatus, gues
 	f.entriesPerDay = m.EntriesPerDay(ctx, trees, f.now)
 	f.unsigned = m.findUnsignedSince(trees, f.now)
 	f.retention.oldest = m.findOldestBundleTime(ctx, trees)
+	f.logDamage = m.findLogDamage()
 	return f.findTroubles(), nil
 }
 

@@ -6,7 +6,7 @@ import "strongroom.internal/api/wire"
 func (m *Monitor) SetMachineFaults(faults []string) { m.machineFaults.Store(&faults) }
 
 func findMachineFaults(f *facts) (all []wire.Trouble) {
-	const fix = `Use the console of its machine. See "Faults of the machine" in image-console.md.`
+	const fix = `Use the console of the machine. See "Machine faults" in image-console.md.`
 	for _, fault := range f.machineFaults {
 		all = append(all, f.warnOfNodeIf(true, wire.Trouble{Text: fault, Fix: fix})...)
 	}

@@ -10,12 +10,12 @@ import (
 
 func findNodesOnSafe(f *facts) (all []wire.Trouble) {
 	for _, m := range f.onSafe {
-		text := "node " + m.ID + " has the key or the TPM of a safe, so whoever takes over the node may get the wrapping key"
+		text := "node " + m.ID + " has the key or the TPM of a safe, so anyone who takes over the node may get the wrapping key"
 		if m.Retired {
 			text = "the removed node " + m.ID + " had the key or the TPM of a safe whose keys are still in use"
 		}
 		all = append(all, wire.Trouble{
-			Subject: m.ID, Severity: wire.SeverityCritical, Text: text, Fix: `See "If a node is the safe" in keys.md.`,
+			Subject: m.ID, Severity: wire.SeverityCritical, Text: text, Fix: `See "A node is also the safe" in incidents.md.`,
 		})
 	}
 	return all

@@ -48,7 +48,7 @@ func (r *rotationFacts) read(s machine.State, now account.Time) error {
 // checkRotationFinished names the next step of a rotation.
 func checkRotationFinished(f *facts) []wire.Trouble {
 	r := &f.rotation
-	t := wire.Trouble{Text: "the authority's old root is still trusted, and whoever has its key can pose as a node", Fix: "Run `strongroom ceremony`."}
+	t := wire.Trouble{Text: "the CA's old root is still trusted, and anyone with its key can impersonate a node", Fix: "Run `strongroom ceremony`."}
 	switch {
 	case r.next != 0 && r.isInterrupted:
 		t.Text, t.Fix = "a restore has interrupted the rotation of all keys, and the old ones are in use", "Run `strongroom key rotate --all`."
@@ -79,7 +79,7 @@ func findOutdatedRoots(f *facts) (all []wire.Trouble) {
 		case h.Roots.Newest == 0 || h.Roots.Oldest >= certifying.Version:
 			continue
 		case h.Roots.Newest < certifying.Version:
-			t.Text, t.Fix = "is cut off, because it lacks the new root", "Give it "+file+"."
+			t.Text, t.Fix = "is cut off, because it is missing the new root", "Give it "+file+"."
 		default:
 			t.Text = "still trusts the old root"
 		}
@@ -88,7 +88,7 @@ func findOutdatedRoots(f *facts) (all []wire.Trouble) {
 		case !h.IsClient:
 			t.Fix = "An operator follows with `strongroom key list`. Otherwise, give them " + file + "."
 		case h.Roots.Newest == 0:
-			t.Fix = "Unless `strongroom client renew` on its machine ends this, give it " + file + ", and restart it."
+			t.Fix = "Unless `strongroom client renew` on its machine fixes this, give it " + file + ", and restart it."
 		default:
 			t.Fix = "It follows at its next renewal, or with `strongroom client renew`. Otherwise, give it " + file + "."
 		}

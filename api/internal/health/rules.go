@@ -25,6 +25,7 @@ var troubleRules = []struct {
 	{cause: "notices-wait", find: findUndeliveredTo(machine.ToFrontend)},
 	{cause: "certificate-ends", find: checkCertificateEnd},
 	{cause: "authority-ends", find: checkAuthorityEnd},
+	{cause: "file-damaged", find: checkLogFiles},
 	{cause: "disk-low", find: checkDiskSpace},
 	{cause: "log-unsigned", find: checkLogSigned},
 	{cause: "archive-behind", find: findLateArchives},
@@ -130,13 +131,13 @@ const renewFix = "Run `strongroom client renew` on its machine, and check its re
 
 func checkClientExpired(c *clientFacts, _ time.Time) (wire.Trouble, bool) {
 	t := wire.Trouble{Due: node.Moment(c.Ends), Fix: "Run `strongroom client reopen " + c.Identity + "`."}
-	t.Text = "it is refused, because its key expired at " + formatTime(t.Due)
+	t.Text = "it is rejected, because its key expired at " + formatTime(t.Due)
 	switch c.state {
 	case machine.ClientRenewable:
 		t.Fix = renewFix
 	case machine.ClientAdmissionEnded:
 		t.Due = node.Moment(c.RenewUntil)
-		t.Text = "it is refused, because its admission ended at " + formatTime(t.Due)
+		t.Text = "it is rejected, because its admission expired at " + formatTime(t.Due)
 	}
 	return t, c.state.Expired() && c.inUse
 }
@@ -150,7 +151,7 @@ func checkRenewalOverdue(c *clientFacts, _ time.Time) (wire.Trouble, bool) {
 func checkAdmissionEnd(c *clientFacts, now time.Time) (wire.Trouble, bool) {
 	due := node.Moment(c.RenewUntil)
 	working := c.state == machine.ClientWorking || c.state == machine.ClientRenewalOverdue || c.state == machine.ClientRenewable && c.inUse
-	return wire.Trouble{Due: due, Text: "its admission ends at " + formatTime(due), Fix: "Run `strongroom client extend --ending`."},
+	return wire.Trouble{Due: due, Text: "its admission expires at " + formatTime(due), Fix: "Run `strongroom client extend --ending`."},
 		working && due.Sub(now) < admissionWarning
 }
 
@@ -165,7 +166,7 @@ func findRefusedClients(f *facts) (all []wire.Trouble) {
 		}
 		t := wire.Trouble{
 			Subject: fmt.Sprintf("%x", r.key),
-			Text:    fmt.Sprintf("a client that calls itself %q was refused at %s: its key is unknown", r.name, formatTime(r.at)),
+			Text:    fmt.Sprintf("a client that calls itself %q was rejected at %s: its key is unknown", r.name, formatTime(r.at)),
 			Fix:     "If it is yours, have it load its newest key, or run `strongroom client admit`. If not, check the firewall.",
 		}
 		if i := slices.IndexFunc(f.clients, func(c clientFacts) bool { return c.isSuspendedUnder(r.name) }); i >= 0 {
@@ -180,11 +181,11 @@ func findRefusedClients(f *facts) (all []wire.Trouble) {
 			case c.Key == r.key, c.state == machine.ClientSuspended, node.Moment(issued).After(r.at.Add(-time.Second)):
 				found = false // another rule reports it, or operators have decided, or it has had a new key since
 			case r.proven:
-				t.StopsSignIns, t.Text = c.SignsIn(), "client "+r.name+": it was refused at "+formatTime(r.at)+", because its key was replaced"
+				t.StopsSignIns, t.Text = c.SignsIn(), "client "+r.name+": it was rejected at "+formatTime(r.at)+", because its key was replaced"
 				t.Fix = `Have it load its newest key. If it has none, see "A client key was stolen" in incidents.md.`
 			case f.epoch.Number > 0 && issued <= f.epoch.Gap:
 				found, t.StopsSignIns = true, c.SignsIn()
-				t.Text = "client " + r.name + ": it is refused, probably because it renewed its key after the backup that was restored"
+				t.Text = "client " + r.name + ": it is rejected, probably because it renewed its key after the backup that was restored"
 				t.Fix = "Run `strongroom client renew` on its machine. If it is no longer needed, suspend it."
 			}
 		}
@@ -209,13 +210,13 @@ func findUndeliveredTo(to machine.Destination) func(*facts) []wire.Trouble {
 	return func(f *facts) (all []wire.Trouble) {
 		codes, what := to == machine.ToGateway, "notices to the front-end"
 		if codes {
-			what = "codes to phones"
+			what = "SMS or voice codes"
 		}
 		for _, w := range f.waiting {
 			all = append(all, warnIf(w.to == to && f.now.Sub(w.since) > noticeWarning, wire.Trouble{
 				Subject: w.tenant, StopsSignIns: codes, Severity: severityName(codes),
 				Text: fmt.Sprintf("tenant %s: its webhook has accepted no %s since %s", w.tenant, what, formatTime(w.since)),
-				Fix:  "Repair the receiver. The page Tenants of `strongroom console` names it and the failure.",
+				Fix:  "Repair the receiver. The Tenants page of `strongroom console` names it and the failure.",
 			})...)
 		}
 		return all
@@ -228,8 +229,8 @@ func checkCertificateEnd(f *facts) []wire.Trouble {
 		verb = "expired"
 	}
 	return f.warnOfNodeIf(!due.IsZero() && due.Sub(f.now) < certificateWarning, wire.Trouble{
-		Due: due, StopsSignIns: true, Severity: severityName(!f.now.Before(due)), Text: "its certificate " + verb + " at " + formatTime(due),
-		Fix: "It renews that by itself. Check its clock; the node's own log says why it hasn't.",
+		Due: due, StopsSignIns: true, Severity: severityName(!f.now.Before(due)), Text: "the node certificate " + verb + " at " + formatTime(due),
+		Fix: "Automatic renewal has failed. Check the node's clock and its log.",
 	})
 }
 
@@ -237,7 +238,7 @@ func checkCertificateEnd(f *facts) []wire.Trouble {
 func checkAuthorityEnd(f *facts) []wire.Trouble {
 	left := f.authorityEnds.Sub(f.now)
 	return warnIf(left > 0 && left < certificateWarning, wire.Trouble{
-		Due: f.authorityEnds, StopsSignIns: true, Text: "the authority's first certificate expires at " + formatTime(f.authorityEnds),
+		Due: f.authorityEnds, StopsSignIns: true, Text: "the first CA certificate expires at " + formatTime(f.authorityEnds),
 		Fix: "Run `strongroom client renew` for each client whose authority.pem has only one certificate. See \"Certificates\" in nodes.md.",
 	})
 }
@@ -246,8 +247,8 @@ func checkAuthorityEnd(f *facts) []wire.Trouble {
 // The disks of all nodes fill together, so the trouble is critical while people can still sign in.
 func checkDiskSpace(f *facts) []wire.Trouble {
 	t := wire.Trouble{
-		StopsSignIns: true, Text: fmt.Sprintf("its disk has %d of %d MiB free", f.freeBytes>>20, f.diskBytes>>20),
-		Fix: "Make the disk larger, or run `strongroom log prune`. See \"A disk is full\" in troubleshooting.md.",
+		StopsSignIns: true, Text: fmt.Sprintf("the disk has %d of %d MiB free", f.freeBytes>>20, f.diskBytes>>20),
+		Fix: "Enlarge the disk, or run `strongroom log prune`. See \"A disk is full\" in troubleshooting.md.",
 	}
 	room, daily := float64(f.freeBytes)-float64(f.minFreeBytes), f.entriesPerDay*bytesPerEntry
 	isFullWithin := func(d time.Duration) bool { return room < daily*float64(d/oneDay) }
@@ -256,14 +257,14 @@ func checkDiskSpace(f *facts) []wire.Trouble {
 
 	if room >= 0 && isFullWithin(diskWarning) {
 		t.Due = f.now.Add(time.Duration(room / daily * float64(oneDay))).Truncate(time.Hour)
-		t.Text += ", and the log will fill it by about " + t.Due.UTC().Format(time.DateOnly)
+		t.Text += ", and the audit log will fill it by about " + t.Due.UTC().Format(time.DateOnly)
 	}
 	switch {
 	case room < 0:
 		t.StopsSignIns = false // the check "log" reports that
-		t.Text += fmt.Sprintf(": it verifies no codes until it has %d MiB", f.minFreeBytes>>20)
+		t.Text += fmt.Sprintf(": the node verifies no codes until it has %d MiB", f.minFreeBytes>>20)
 	case isCritical:
-		t.Text += fmt.Sprintf(": it is about to stop, at %d MiB", f.minFreeBytes>>20)
+		t.Text += fmt.Sprintf(": the node is about to stop, at %d MiB", f.minFreeBytes>>20)
 	}
 
 	isLow := isCritical || isFullWithin(diskWarning) || f.freeBytes < f.diskBytes/10
@@ -272,8 +273,8 @@ func checkDiskSpace(f *facts) []wire.Trouble {
 
 func checkLogSigned(f *facts) []wire.Trouble {
 	return warnIf(!f.unsigned.IsZero() && f.now.Sub(f.unsigned) > 2*time.Minute, wire.Trouble{
-		Severity: wire.SeverityCritical, Text: "the entries of the key-usage log since " + formatTime(f.unsigned) + " have no checkpoint",
-		Fix: "Most nodes must sign. Start the nodes that are down, or give them their modules back.",
+		Severity: wire.SeverityCritical, Text: "audit log entries since " + formatTime(f.unsigned) + " are unsigned",
+		Fix: "A majority must sign. Start the nodes that are down, or reconnect their TPMs or HSMs.",
 	})
 }
 
@@ -302,10 +303,10 @@ func findFailingWitnesses(f *facts) (all []wire.Trouble) {
 const slowHSMCheck, slowTPMCheck = 250 * time.Millisecond, 1500 * time.Millisecond
 
 func checkModuleLatency(f *facts) []wire.Trouble {
-	fix := "Look at the load of the module, and at the network to it."
+	fix := "Check the HSM's load, and the network to it."
 	if f.rotation.isSpreading {
-		fix = "A rotation is under way, and making its transport key can keep a module busy. " +
-			"Finish it with `strongroom ceremony`. If this stays, look at the module's load and network."
+		fix = "A rotation is under way, and generating its transport key can keep an HSM busy. " +
+			"Finish it with `strongroom ceremony`. If this persists, check the HSM's load and network."
 	}
 
 	limit := slowHSMCheck
@@ -314,14 +315,14 @@ func checkModuleLatency(f *facts) []wire.Trouble {
 	}
 
 	return f.warnOfNodeIf(f.moduleCheck > limit, wire.Trouble{
-		Text: fmt.Sprintf("its module took %v for a check, so sign-ins are slow", f.moduleCheck.Round(time.Millisecond)),
+		Text: fmt.Sprintf("the TPM or HSM took %v for a health check, so sign-ins are slow", f.moduleCheck.Round(time.Millisecond)),
 		Fix:  fix,
 	})
 }
 
 func checkClockOffset(f *facts) []wire.Trouble {
 	return f.warnOfNodeIf(f.clockOffset.Abs() > 500*time.Millisecond, wire.Trouble{
-		Text: fmt.Sprintf("its clock is %v off the others'", f.clockOffset.Round(time.Millisecond)),
+		Text: fmt.Sprintf("the clock differs from the other nodes' by %v", f.clockOffset.Round(time.Millisecond)),
 		Fix:  `Repair NTP on the node. See "Clocks" in troubleshooting.md.`,
 	})
 }
@@ -329,21 +330,21 @@ func checkClockOffset(f *facts) []wire.Trouble {
 // checkClockSteps warns before the nodes' allowance for steps, two minutes, is used up.
 func checkClockSteps(f *facts) []wire.Trouble {
 	return f.warnOfNodeIf(f.clockSteps.Abs() > 90*time.Second, wire.Trouble{
-		StopsSignIns: true, Text: fmt.Sprintf("the steps of its clock add up to %v. Beyond 2m, a step of all clocks stops the nodes", f.clockSteps.Round(time.Second)),
+		StopsSignIns: true, Text: fmt.Sprintf("clock steps add up to %v. Beyond 2m, a step of all clocks stops the nodes", f.clockSteps.Round(time.Second)),
 		Fix: "Check the time server. The sum shrinks by 10 seconds a day. After such a stop, run `strongroom clock` on one node.",
 	})
 }
 
 func checkGuessing(f *facts) []wire.Trouble {
 	return warnIf(f.guessed > 0, wire.Trouble{
-		Text: "somebody may be trying codes on many accounts",
+		Text: "an attacker may be guessing codes on many accounts",
 		Fix:  "Find the front-end with `strongroom log entries --outcome wrong`. Block the attacker there.",
 	})
 }
 
 func checkLockedAccounts(f *facts) []wire.Trouble {
 	return warnIf(f.Locked >= 10, wire.Trouble{
-		Text: fmt.Sprintf("%d people are locked out. Somebody may know their passwords", f.Locked),
+		Text: fmt.Sprintf("%d users are locked out. An attacker may know their passwords", f.Locked),
 		Fix:  "Find the front-end with `strongroom log entries --outcome locked`, and tell its owners.",
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/appliance/internal/node/module"
 	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/durable"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
@@ -57,7 +58,8 @@ back. The log says which.`,
 			if errors.Is(err, hsm.ErrPIN) || errors.Is(err, hsm.ErrUnfit) || errors.Is(err, datadir.ErrNoIdentity) || errors.Is(err, machine.ErrOldProgram) {
 				err = term.WithExit(term.ExitConfig, errors.New(term.Explain(err)))
 			}
-			if errors.Is(err, node.ErrRolledBack) || errors.Is(err, cluster.ErrSetBack) {
+			_, isDamaged := errors.AsType[*durable.DamagedError](err)
+			if isDamaged || errors.Is(err, node.ErrRolledBack) || errors.Is(err, cluster.ErrSetBack) {
 				err = term.WithExit(term.ExitFatal, err)
 			}
 			return err

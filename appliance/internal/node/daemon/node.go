@@ -18,6 +18,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/durable"
 	"strongroom.internal/cluster/failpoint"
 	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
@@ -145,10 +146,11 @@ func (n *Node) openEngine(ctx context.Context) error {
 		n.Identity.Started = true
 		return n.Identity.Write(n.config.Node.DataDir)
 	}
-	if n.Engine, err = cluster.Open(ctx, c); errors.Is(err, cluster.ErrNoNode) {
-		return fmt.Errorf("%w. This node had a state, and it is gone. It can't continue as %s, which may have voted: "+
-			"run `strongroom node remove %s`, initialise the token, empty %s, choose a new node.id, and join",
-			err, n.config.Node.ID, n.config.Node.ID, n.config.Node.DataDir)
+
+	n.Engine, err = cluster.Open(ctx, c)
+	if _, hasFix := errors.AsType[*durable.DamagedError](err); errors.Is(err, cluster.ErrNoNode) && !hasFix {
+		return fmt.Errorf("%w. This node had a state, and it is gone. It can't continue as %s, which may have voted. "+
+			`%s. See "A file is damaged" in troubleshooting.md`, err, n.config.Node.ID, durable.ReplaceNodeFix)
 	}
 	return err
 }

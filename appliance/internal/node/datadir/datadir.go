@@ -32,6 +32,9 @@ func ReadRecord(dir, name string, record any) (found bool, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
+	if err == nil && !json.Valid(raw) {
+		return true, newDamagedError(dir, name, errors.New("it is empty, incomplete or not JSON"))
+	}
 	if err == nil {
 		decoder := json.NewDecoder(bytes.NewReader(raw))
 		decoder.DisallowUnknownFields()
@@ -107,5 +110,5 @@ func ServingIdentity(cfg *config.Config) (*Identity, error) {
 			id.NodeID,
 			cfg.Node.ID)
 	}
-	return id, nil
+	return id, checkServingFiles(dir, id)
 }

@@ -3,7 +3,7 @@ package datadir
 import (
 	"encoding/hex"
 	"encoding/json"
-	"fmt"
+	"errors"
 	"os"
 	"path/filepath"
 	"sync"
@@ -44,7 +44,7 @@ func (m *Memory) Last() (node.SignedHead, error) {
 	}
 	root, err := hex.DecodeString(r.Root)
 	if err != nil || len(root) != 32 {
-		return node.SignedHead{}, fmt.Errorf("reading the node's %s: it is damaged", signedCheckpointFile)
+		return node.SignedHead{}, newDamagedError(m.Dir, signedCheckpointFile, errors.New("its root hash is invalid"))
 	}
 	m.last = &node.SignedHead{Tree: r.Tree, Size: r.Size, Root: [32]byte(root)}
 	return *m.last, nil
