@@ -23,20 +23,20 @@ groups:
         expr: max by (job, severity) (strongroom_troubles{cause="client-expired"} unless on (job, instance) strongroom_ready == 0) > 0
         for: 1m
         annotations:
-          summary: A client is refused, because its key has expired or its admission has ended.
+          summary: A client is rejected, because its key or its admission has expired.
           runbook: Run `strongroom cluster status`. It names the client and the command. If the client is no longer needed, suspend it.
       - alert: StrongroomClientsRefused
         expr: max by (job, severity) (strongroom_troubles{cause="clients-refused"}) > 0
         for: 1m
         annotations:
-          summary: A client is refused, because its key is unknown or replaced. After a restore, that is likely.
+          summary: A client is rejected, because its key is unknown or replaced. After a restore, that is likely.
           runbook: Run `strongroom cluster status`. It names the client. See "Renew a key" in clients.md.
       - alert: StrongroomCodesUndelivered
         expr: max by (job, severity) (strongroom_troubles{cause="codes-undelivered"} unless on (job, instance) strongroom_ready == 0) > 0
         for: 2m
         annotations:
-          summary: A webhook takes no codes for phones. People who have only a phone can't sign in.
-          runbook: The page Tenants of `strongroom console` names the webhook and the failure.
+          summary: A webhook accepts no SMS or voice codes. Users who have only a phone can't sign in.
+          runbook: The Tenants page of `strongroom console` names the webhook and the failure.
       # Anybody can send requests with an unknown key, so they don't count here.
       - alert: StrongroomRequestsFail
         expr: sum by (job) (rate(strongroom_api_requests_total{route=~"POST .*/verifications", outcome=~"unavailable|unknown|overloaded|internal"}[5m]))
@@ -100,8 +100,50 @@ groups:
         expr: max by (job) (strongroom_troubles{cause="node-is-safe"}) > 0
         labels: {severity: critical}
         annotations:
-          summary: A node has the key or the TPM of a safe. Whoever takes over that node may get the wrapping key.
-          runbook: Run `strongroom cluster status`, which names the node. See "If a node is the safe" in keys.md.
+          summary: A node has the key or the TPM of a safe. Anyone who takes over that node may get the wrapping key.
+          runbook: Run `strongroom cluster status`, which names the node. See "A node is also the safe" in incidents.md.
+      - alert: StrongroomFileDamaged
+        expr: max by (job, instance) (strongroom_troubles{cause="file-damaged"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A file of the audit log is damaged on this node.
+          runbook: Run `strongroom cluster status`, which names the file. See "A file is damaged" in troubleshooting.md.
+      - alert: StrongroomLogsDiffer
+        expr: max by (job) (strongroom_troubles{cause="logs-differ"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The nodes have different audit logs. Disks were rolled back, or a node is compromised.
+          runbook: Erase no node. Run `strongroom cluster status`, which names the cause. See "Two histories" in incidents.md.
+      - alert: StrongroomBackupsDiffer
+        expr: max by (job) (strongroom_troubles{cause="backups-differ"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The backups are from another history of this cluster. All disks were rolled back, or a restored copy runs too.
+          runbook: Delete no backup. Run `strongroom cluster status`, which names the fix.
+      - alert: StrongroomRestoreConflict
+        expr: max by (job) (strongroom_troubles{cause="restore-conflict"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: A restored cluster and the original both run, so a code may work in both.
+          runbook: Switch one of them off. See "Old nodes stop by themselves" in disaster-recovery.md.
+      - alert: StrongroomEpochsDiffer
+        expr: count by (job) (count_values by (job) ("restore", strongroom_restore_timestamp_seconds and on (job, instance) strongroom_ready{check="quorum"} == 1)) > 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Nodes of different restores serve, so a code may work twice.
+          runbook: Switch off the nodes that you have given up. See "Old nodes stop by themselves" in disaster-recovery.md.
+      - alert: StrongroomCertificateExpired
+        expr: max by (job, instance) (strongroom_troubles{cause="certificate-ends", severity="critical"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The certificate of the node has expired, so clients reject it.
+          runbook: Check the clock of the node. Its log says why it has not renewed its certificate.
       - alert: StrongroomRotationUnfinished
         expr: max by (job) (strongroom_troubles{cause="rotation-unfinished"}) > 0
         for: 1h
@@ -129,7 +171,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A node that boots the image has lost its time server, a network card or a link.
-          runbook: Run `strongroom cluster status`, which names the fault. See "Faults of the machine" in image-console.md.
+          runbook: Run `strongroom cluster status`, which names the fault. See "Machine faults" in image-console.md.
       - alert: StrongroomUpkeepFails
         expr: max by (job, instance) (strongroom_troubles{cause="upkeep-fails"}) > 0
         for: 5m
@@ -142,7 +184,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: New entries of the key-usage log get no checkpoint.
+          summary: New entries of the audit log get no checkpoint.
           runbook: Most nodes must sign. Look for nodes that are down, or that have no module.
       - alert: StrongroomDiskLow
         expr: max by (job, instance) (strongroom_troubles{cause="disk-low"}) > 0 or strongroom_disk_free_bytes < 0.1 * strongroom_disk_size_bytes
@@ -198,7 +240,7 @@ groups:
         for: 3h
         labels: {severity: warning}
         annotations:
-          summary: No drill has proved a restore with the present keys and operators.
+          summary: A restore is not proved. The drill or the newest backup is missing or outdated.
           runbook: See "Test a restore" in backup.md.
       - alert: StrongroomRecoveryAtRisk
         expr: max by (job, cause) (strongroom_recovery_risks) > 0
@@ -219,7 +261,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: The first certificate of the authority expires within 90 days. Nodes and Go clients need no help.
+          summary: The first CA certificate expires within 90 days. Nodes and Go clients need no help.
           runbook: Run `strongroom client renew` for each client whose authority.pem has only one certificate. See "Certificates" in nodes.md.
       - alert: StrongroomClientKeyEnds
         expr: max by (job) (strongroom_troubles{cause="client-key-ends"}) > 0
@@ -233,7 +275,7 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: The admission of a client ends within three weeks.
+          summary: The admission of a client expires within three weeks.
           runbook: Find it with `strongroom cluster status`. Run `strongroom client extend --ending`, or suspend it.
       - alert: StrongroomArchiveBehind
         expr: max by (job) (strongroom_troubles{cause="archive-behind"}) > 0
@@ -241,7 +283,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: An archiver has not run in time.
-          runbook: Find it with `strongroom cluster status`. See "Run it" in archive.md.
+          runbook: Find it with `strongroom cluster status`. See "Schedule the archiver" in archive.md.
       - alert: StrongroomKeeperBehind
         expr: max by (job) (strongroom_troubles{cause="keeper-behind"}) > 0
         for: 1h
@@ -249,6 +291,13 @@ groups:
         annotations:
           summary: A keeper has not signed for its copy of the log in three days.
           runbook: Find the cause with `strongroom cluster status`. See "If something changes" in retention.md.
+      - alert: StrongroomKeeperCopy
+        expr: max by (job) (strongroom_troubles{cause="keeper-copy"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: A keeper's copy of the audit log is incomplete, damaged, or shared with another keeper.
+          runbook: Run `strongroom cluster status`, which names the keeper and the fix.
       - alert: StrongroomDeletionStalled
         expr: max by (job) (strongroom_troubles{cause="deletion-stalled"}) > 0
         for: 1h
@@ -268,14 +317,14 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: Somebody may be trying codes on many accounts.
+          summary: An attacker may be guessing codes on many accounts.
           runbook: Find the front-end with `strongroom log entries --outcome wrong`. Block the attacker there.
       - alert: StrongroomAccountsLocked
         expr: max by (job) (strongroom_locked_accounts) >= 10
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: Ten or more people are locked out. Somebody may know their passwords.
+          summary: Ten or more users are locked out. An attacker may know their passwords.
           runbook: Find the front-end with `strongroom log entries --outcome locked`, and tell its owners.
       - alert: StrongroomHandshakesRefused
         expr: rate(strongroom_api_refused_handshakes_total[5m]) + rate(strongroom_raft_refused_handshakes_total[5m]) > 0.2
@@ -289,8 +338,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: A webhook does not answer. People get no notices, or no codes by phone.
-          runbook: The page Tenants of `strongroom console` names the webhook and the failure.
+          summary: A webhook does not answer. Users get no notices, or no codes by phone.
+          runbook: The Tenants page of `strongroom console` names the webhook and the failure.
       - alert: StrongroomConnectorCertificateEnds
         expr: strongroom_connector_certificate_left_seconds < 14 * 86400
         for: 15m
@@ -360,44 +409,44 @@ groups:
             > sum by (job, instance) (increase(strongroom_portal_pushes_total{outcome="sent"}[30m]))
         labels: {severity: warning}
         annotations:
-          summary: Trusted devices don't ring. People have to open the app themselves.
-          runbook: Read `journalctl -u strongroom-connect@portal`. See "When nothing rings" in push.md.
+          summary: Push notifications fail. Users have to open the app themselves.
+          runbook: Read `journalctl -u strongroom-connect@portal`. See "Push notifications don't arrive" in devices.md.
       - alert: StrongroomSMSLimitReached
         expr: increase(strongroom_sms_messages_total{outcome="total_limit"}[10m]) > 0
         labels: {severity: critical}
         annotations:
           summary: The SMS connector has reached total_per_hour. Codes by phone come late or not at all.
-          runbook: Look for fraud in `journalctl -u strongroom-connect@sms`, or raise the limit. See "The total limit" in sms.md.
+          runbook: Look for fraud in `journalctl -u strongroom-connect@sms`, or raise the limit. See "Limit SMS pumping and toll fraud" in sms.md.
       - alert: StrongroomSyncFails
         expr: strongroom_directory_troubles{kind="run-fails"} > 0
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: The synchronisation with the directory fails. Leavers stay in where a connector has no directory.
-          runbook: Run `strongroom connect directory run --dry-run`, which says why. See "When it stops" in directory-sync.md.
+          summary: Directory sync fails. Departed users keep their access where a connector has no directory.
+          runbook: Run `strongroom connect directory run --dry-run`, which says why. See "If the sync stops" in directory-sync.md.
       - alert: StrongroomMassDeparture
         expr: strongroom_directory_troubles{kind="mass-departure"} > 0
         labels: {severity: critical}
         annotations:
-          summary: Many people seem to have left the directory's group, so the synchronisation changes nothing.
+          summary: Many users seem to have left the directory's group, so directory sync changes nothing.
           runbook: List them with `strongroom connect directory run --dry-run`. If they have left, run `strongroom connect directory run --allow-departures {{ $value }}`.
       - alert: StrongroomPersonHasTwoAccounts
         expr: strongroom_directory_troubles{kind="two-accounts"} > 0
         labels: {severity: critical}
         annotations:
-          summary: Somebody has two accounts, and can't sign in until officers decide. An enroller's key may be stolen.
-          runbook: Run `strongroom connect directory list`. See "Link accounts to people" in directory-sync.md.
+          summary: A user has two accounts, and can't sign in until officers decide. An enroller's key may be stolen.
+          runbook: Run `strongroom connect directory list`. See "Link existing accounts" in directory-sync.md.
       - alert: StrongroomAccountsUnlinked
         expr: strongroom_directory_troubles{kind="unlinked"} > 0
         for: 1d
         labels: {severity: warning}
         annotations:
-          summary: Some people's accounts have no id, so they stay open when these people leave.
-          runbook: Run `strongroom connect directory list`. See "Link accounts to people" in directory-sync.md.
+          summary: Some users' accounts have no id, so they stay open when these users leave.
+          runbook: Run `strongroom connect directory list`. See "Link existing accounts" in directory-sync.md.
       - alert: StrongroomInvitationsWait
         expr: max without (kind) (strongroom_directory_troubles{kind=~"mail-fails|uninvited"}) > 0
         for: 3h
         labels: {severity: warning}
         annotations:
-          summary: Newcomers get no invitation.
-          runbook: Read `journalctl -u strongroom-connect@directory`. See "Invitations" in directory-sync.md.
+          summary: New users get no invitation.
+          runbook: Read `journalctl -u strongroom-connect@directory`. See "Onboarding and invitations" in directory-sync.md.

@@ -30,6 +30,12 @@ tests:
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="witness-fails", severity="warning"}', values: '0x240 1x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="node-is-safe", severity="critical"}', values: '0x240 1x240'}
       - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="rotation-unfinished", severity="warning"}', values: '0x240 1x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="file-damaged", severity="critical"}', values: '0x240 1x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="logs-differ", severity="critical"}', values: '0x240 1x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="backups-differ", severity="critical"}', values: '0x240 1x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="restore-conflict", severity="critical"}', values: '0x240 1x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="certificate-ends", severity="critical"}', values: '0x240 1x240'}
+      - {series: 'strongroom_troubles{job="strongroom", instance="n1", cause="keeper-copy", severity="warning"}', values: '0x240 1x240'}
       - {series: 'strongroom_recovery_verdict{job="strongroom", instance="n1", verdict="no"}', values: '0x240 1x240'}
       - {series: 'strongroom_recovery_verdict{job="strongroom", instance="n2", verdict="not proved"}', values: '0x240 1x240'}
       - {series: 'strongroom_recovery_risks{job="strongroom", instance="n1", cause="no-second-safe"}', values: '0x240 1x240'}
@@ -88,6 +94,12 @@ tests:
           - {labels: '{alertname="StrongroomWitnessFails"}', value: 1}
           - {labels: '{alertname="StrongroomNodeIsSafe"}', value: 1}
           - {labels: '{alertname="StrongroomRotationUnfinished"}', value: 1}
+          - {labels: '{alertname="StrongroomFileDamaged"}', value: 1}
+          - {labels: '{alertname="StrongroomLogsDiffer"}', value: 1}
+          - {labels: '{alertname="StrongroomBackupsDiffer"}', value: 1}
+          - {labels: '{alertname="StrongroomRestoreConflict"}', value: 1}
+          - {labels: '{alertname="StrongroomCertificateExpired"}', value: 1}
+          - {labels: '{alertname="StrongroomKeeperCopy"}', value: 1}
           - {labels: '{alertname="StrongroomNoBackups"}', value: 1}
           - {labels: '{alertname="StrongroomRecoveryFails"}', value: 1}
           - {labels: '{alertname="StrongroomRecoveryNotProved"}', value: 1}
@@ -114,6 +126,21 @@ tests:
         eval_time: 30m
         exp_samples:
           - {labels: '{alertname="StrongroomPushesFail", instance="cut-off"}', value: 1}
+
+  - name: an old node matters once it has a quorum
+    interval: 1m
+    input_series:
+      - {series: 'strongroom_restore_timestamp_seconds{job="strongroom", instance="old"}', values: '0x20'}
+      - {series: 'strongroom_restore_timestamp_seconds{job="strongroom", instance="new"}', values: '1800000000x20'}
+      - {series: 'strongroom_ready{job="strongroom", instance="old", check="quorum"}', values: '0x10 1x10'}
+      - {series: 'strongroom_ready{job="strongroom", instance="new", check="quorum"}', values: '1x20'}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="StrongroomEpochsDiffer"})
+        eval_time: 10m
+        exp_samples: []
+      - expr: count(ALERTS{alertname="StrongroomEpochsDiffer", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{}', value: 1}]
 
   - name: a restart wakes nobody
     interval: 1m

@@ -81,6 +81,7 @@ func walkConsole(t *testing.T, visit func(b tab, page string)) {
 		return nil
 	})
 	b.see("[aria-label=Outcomes]", "accepted")
+	b.until("the period since the page opened", `/Last \d+ s/.test(document.querySelector("[aria-label=Outcomes]").textContent)`)
 	b.see("[aria-label=Nodes]", "leader ready")
 	visit(b, "overview")
 
@@ -129,7 +130,9 @@ func walkConsole(t *testing.T, visit func(b tab, page string)) {
 	visit(b, "tampered")
 
 	turn("overview")
-	b.see("#verdict.warn", "3 of 3")
+	b.see("#verdict.bad", "Act now. Users can sign in. 3 of 3")
+	b.see("#troubles li:first-child.bad", "the cluster can't be restored") // a rack has no backup
+	b.see("#troubles .warn", "nodes n1, n2, n3: ")
 	b.see("#troubles .warn", "no node makes backups")
 	late := client.Folder(t.TempDir())
 	key, err := late.NewKey()
@@ -141,7 +144,7 @@ func walkConsole(t *testing.T, visit func(b tab, page string)) {
 		rig.Check(t, r.Approved(t.Context())(r.Operator.AdmitClient(t.Context(), wire.ClientRequest{PublicKey: key, Role: "frontend", Tenant: x.Name, Name: "web-2"})))
 	}
 	_, _ = refused.GetAccount(t.Context(), alice.Account)
-	b.see("#troubles li:first-child.warn", `calls itself "web-2" was refused`) // it could be anybody
+	b.see("#troubles li:nth-child(2).warn", `calls itself "web-2" was rejected`) // it could be anybody
 	admit(key)
 	must(refused.GetAccount(t.Context(), alice.Account))
 	admit(must(client.Folder(t.TempDir()).NewKey()))
@@ -151,15 +154,15 @@ func walkConsole(t *testing.T, visit func(b tab, page string)) {
 			_, _ = refused.GetAccount(asking, alice.Account)
 		}
 	}()
-	b.see("#verdict.bad", "Some people can't sign in")
-	b.see("#troubles li:first-child.bad", "/web-2: it was refused")
+	b.see("#verdict.bad", "Some users can't sign in")
+	b.see("#troubles li:first-child.bad", "/web-2: it was rejected")
 	stop()
 	b.until("nothing to be green", `[...document.querySelectorAll(".good")].every((e) => getComputedStyle(e).color === getComputedStyle(document.body).color)`)
 	visit(b, "refused")
 	admit(key)
-	b.see("#verdict.warn", "3 of 3")
+	b.see("#verdict", "Users can sign in. 3 of 3")
 	r.KillLeader(t)
-	b.see("#verdict", "People can sign in. 2 of 3 nodes are ready")
+	b.see("#verdict", "Users can sign in. 2 of 3 nodes are ready")
 	visit(b, "node-down")
 }
 

@@ -1,6 +1,7 @@
 package docs
 
 import (
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,23 +10,68 @@ import (
 
 var (
 	// causesWithoutAlert show only in the status and the console.
-	causesWithoutAlert = []string{
-		"setup", "software-module", "roots-outdated", "secrets-exposed", "epochs-differ", "logs-differ",
-	}
-	// alertsWithoutCause have no cause of the same name. The status shows DiskFull as a critical disk-low.
+	causesWithoutAlert = []string{"setup", "software-module", "roots-outdated", "secrets-exposed"}
+	// alertsWithoutCause have no cause of the same name. DiskFull and CertificateExpired are for the critical stages of
+	// disk-low and certificate-ends.
 	alertsWithoutCause = []string{
 		"RequestsFail", "HandshakesRefused", "VerificationsSlow", "NodeRestarts", "ManyElections", "DiskFills",
 		"DiskFull", "ConnectorNotReady", "ConnectorDown", "SMSLimitReached", "PushesFail", "DirectoryServerDown",
 		"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty", "SyncFails", "MassDeparture", "PersonHasTwoAccounts",
 		"AccountsUnlinked", "InvitationsWait", "GroupOutdated", "ApplicationClosed", "ConnectorCertificateEnds",
+		"CertificateExpired",
 	}
 )
 
+func readStatusRules(t *testing.T) string {
+	return read(t, "appliance/internal/cli/cluster_troubles.go") + read(t, "appliance/internal/cli/cluster_epochs.go")
+}
+
+// listCriticalCauses returns the causes whose rule can give the severity "critical".
+func listCriticalCauses(t *testing.T) []string {
+	var source string
+	files, _ := filepath.Glob("../../api/internal/health/*.go")
+	for _, file := range files {
+		source += read(t, "api/internal/health/"+filepath.Base(file))
+	}
+
+	causes := matches(regexp.MustCompile(`Cause: "([a-z-]+)", Severity: wire.SeverityCritical`), readStatusRules(t))
+	rules := regexp.MustCompile(`cause: "([a-z-]+)", find: (\w+)`)
+	for _, rule := range rules.FindAllStringSubmatch(read(t, "api/internal/health/rules.go"), -1) {
+		body := regexp.MustCompile(`(?s)\nfunc ` + rule[2] + `\(.*?\n}`).FindString(source)
+		if strings.Contains(body, "SeverityCritical") || strings.Contains(body, "severityName(") {
+			causes = append(causes, rule[1])
+		}
+	}
+
+	// These warnings share their function with a critical cause.
+	warnings := []string{"client-key-ends", "client-admission-ends", "notices-wait"}
+	return slices.DeleteFunc(causes, func(cause string) bool { return slices.Contains(warnings, cause) })
+}
+
+func TestCriticalTroublesHaveCriticalAlerts(t *testing.T) {
+	alerts := strings.Split(read(t, "appliance/monitoring/alerts.yml"), "- alert: Strongroom")
+	causes := listCriticalCauses(t)
+	if !slices.Contains(causes, "no-quorum") || !slices.Contains(causes, "disk-low") {
+		t.Fatal("the patterns of this test are out of date")
+	}
+
+	for _, cause := range causes {
+		watches := regexp.MustCompile(`(?i)^` + strings.ReplaceAll(cause, "-", "") + `\n|cause="` + cause + `"`)
+		if !slices.ContainsFunc(alerts, func(alert string) bool {
+			isCritical := strings.Contains(alert, "{severity: critical}") || strings.Contains(alert, "by (job, severity)")
+			return isCritical && watches.MatchString(alert)
+		}) {
+			t.Errorf("the cause %s can be critical, and has no critical alert", cause)
+		}
+	}
+}
+
 // Each cause of trouble in the status and the console has an alert of the same name, and the reverse.
 func TestTroublesAndAlertsHaveTheSameCauses(t *testing.T) {
-	rules := read(t, "api/internal/health/rules.go") + read(t, "appliance/internal/cli/cluster_troubles.go")
+	rules := read(t, "api/internal/health/rules.go") + readStatusRules(t)
 	file := read(t, "appliance/monitoring/alerts.yml")
 	causes := matches(regexp.MustCompile(`[cC]ause: "([a-z-]+)"`), rules)
+	causes = append(causes, "backups-differ") // reserved
 	alerts := matches(regexp.MustCompile(`alert: Strongroom(\w+)`), file)
 	same := func(cause, alert string) bool { return strings.EqualFold(strings.ReplaceAll(cause, "-", ""), alert) }
 	for _, cause := range causes {

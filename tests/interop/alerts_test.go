@@ -140,6 +140,8 @@ var testedElsewhere = []string{
 	"KeeperBehind", "DeletionStalled",
 	// alerts_test.yml, TestChangeOfAGroupInTheDirectoryGivesNobodyAccess
 	"GroupMissing", "GroupUnreadable", "GroupNearlyEmpty", "GroupOutdated",
+	// alerts_test.yml
+	"FileDamaged", "LogsDiffer", "BackupsDiffer", "RestoreConflict", "EpochsDiffer", "CertificateExpired", "KeeperCopy",
 	"ApplicationClosed", "ConnectorCertificateEnds", // alerts_test.yml
 	// alerts_test.yml; TestDirectoryThatIsBrokenSuspendsNobody sees their metric
 	"SyncFails", "MassDeparture", "PersonHasTwoAccounts", "AccountsUnlinked", "InvitationsWait",

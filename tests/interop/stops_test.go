@@ -80,14 +80,14 @@ func TestEachStopIsSeen(t *testing.T) {
 	stops("ended admission", func() {
 		admit(wire.ClientRequest{Role: "frontend", Tenant: x.Name, Name: "brief", LifetimeSeconds: 60})
 		p.await("strongroom_client_admission_left_seconds < 30") // one wait isn't patient enough
-	}, "its admission ended", "ClientExpired")
+	}, "its admission expired", "ClientExpired")
 	suspend("/frontend/brief")
 	shows("")
 	var accept func()
 	stops("dead webhook", func() {
 		phone := wire.NewCredential{Name: "mine", Phone: &wire.Phone{Number: wire.NewSecret("+14155550123"), Channel: wire.ChannelText}}
 		accept = x.Messages.Refuse(func() { x.Person().Add(0, phone) })
-	}, "no codes to phones", "CodesUndelivered")
+	}, "no SMS or voice codes", "CodesUndelivered")
 	accept()
 	stops("full disk", func() { rig.Shell(t, disk, `fallocate -l $(($(df -m --output=avail . | tail -n 1) - 150))M filler`) },
 		"verifies no codes", "DiskLow")
@@ -133,7 +133,7 @@ func openConsole(t *testing.T, config string) func(context.Context) string {
 		var page struct{ Troubles []wire.Trouble }
 		rig.Check(t, json.Unmarshal(body, &page))
 		for _, trouble := range page.Troubles {
-			if trouble.Severity == wire.SeverityCritical {
+			if trouble.Severity == wire.SeverityCritical && trouble.Cause != "recovery" { // a rack has no backup
 				red += trouble.Text + "\n"
 			}
 		}

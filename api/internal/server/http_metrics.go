@@ -16,6 +16,7 @@ import (
 
 	"strongroom.internal/api/internal/health"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/cluster/machine"
 	"strongroom.internal/cluster/node"
 	"strongroom.internal/hsm"
 )
@@ -174,7 +175,8 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 	o, errOutlook := c.a.node.Outlook()
 	troubles, err := c.a.findTroubles(ctx, &s)
 	recovery, errRecovery := c.a.health.JudgeRecovery(&s)
-	if err = errors.Join(errStatus, errOutlook, errRecovery, err); err != nil {
+	epoch, errEpoch := node.View(c.a.node, machine.State.Epoch)
+	if err = errors.Join(errStatus, errOutlook, errRecovery, errEpoch, err); err != nil {
 		ch <- prometheus.NewInvalidMetric(prometheus.NewInvalidDesc(err), err)
 		return
 	}
@@ -183,6 +185,10 @@ func (c *nodeCollector) Collect(ch chan<- prometheus.Metric) {
 		ch <- m.withLabels(nil)
 	}
 
+	ch <- nodeMetric{
+		"restore_timestamp_seconds", "When the old nodes were off, according to the last restore; 0 without a restore.",
+		gauge, float64(epoch.Gap) / 1000,
+	}.withLabels(nil)
 	ch <- nodeMetric{"build_info", "Always 1. The labels name the node and its program.", gauge, 1}.
 		withLabels(prometheus.Labels{"node": s.Node, "version": s.Version, "goversion": runtime.Version()})
 	for _, m := range moduleMetrics(&s) {

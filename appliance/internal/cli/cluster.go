@@ -18,47 +18,61 @@ import (
 
 func newClusterCommand(o *connection) *cobra.Command {
 	return o.addConnectionFlags(newCommandGroup("cluster", "Create or restore a cluster, connect to it, and show its status", "",
-		newClusterCreateCommand(o), newClusterConnectCommand(o), newClusterCodeCommand(o), newClusterRestoreCommand(o), &cobra.Command{
-			Use:   "status",
-			Short: "Show the nodes, and what needs an operator",
-			Long: `Asks each node about itself, so it also shows what the nodes don't agree on. Then lists what needs an operator, the worst
-first, with what to do. With --output json, the field troubles has that list.
+		newClusterCreateCommand(o), newClusterConnectCommand(o), newClusterCodeCommand(o), newClusterRestoreCommand(o),
+		newClusterStatusCommand(o), newAcknowledgeSoftwareCommand(o)))
+}
+
+func newClusterStatusCommand(o *connection) *cobra.Command {
+	var isStrict bool
+	c := &cobra.Command{
+		Use:   "status",
+		Short: "Show the nodes, and what needs an operator",
+		Long: `Asks each node about itself, so it also shows where the nodes disagree. Then lists the problems, worst first, each
+with its fix. A problem of several nodes takes one line. With --output json, the field troubles lists it for each node.
 
 The section recovery says whether the cluster could be restored if all nodes were lost: proved, not proved, or no.
 
-Exit code 1: no node answers. Exit code 3: the cluster has no quorum, and nothing can be verified.`,
-			Example: "  strongroom cluster status",
-			RunE: func(c *cobra.Command, _ []string) error {
-				in, err := o.newInspector()
-				if err != nil {
-					return err
-				}
-				defer in.close()
-				ctx, cancel := context.WithTimeout(c.Context(), o.timeout)
-				defer cancel()
-				s, err := in.fetchClusterStatus(ctx)
-				if err != nil {
-					return err
-				}
-				o.followRoots(ctx, in.cluster, s.roots)
-				troubles, recovery := s.Troubles, s.Recovery
-				if o.Format != "json" {
-					s.Troubles, s.Recovery = nil, withoutSentences(recovery) // they are too wide for a table
-				}
-				if err := o.Print(s); err != nil {
-					return err
-				}
-				for _, t := range abridgeTroubles(troubles) {
-					o.Say("%s: %s", t.Severity, strings.TrimSuffix(t.Text+". "+t.Fix, ". "))
-				}
-				o.sayRecovery(recovery)
-				if !s.Quorum {
-					err := errors.New("no quorum: too few nodes are up, and nothing can be verified")
-					return term.WithExit(term.ExitNoQuorum, err)
-				}
-				return nil
-			},
-		}, newAcknowledgeSoftwareCommand(o)))
+Exit code 1: no node answers. Exit code 3: the cluster has no quorum, and nothing can be verified.
+Exit code 6, only with --strict: there is a problem or a recovery risk, recovery is not proved, or a join or an upgrade
+is unfinished.`,
+		Example: "  strongroom cluster status\n  strongroom cluster status --strict",
+		RunE:    func(c *cobra.Command, _ []string) error { return o.showClusterStatus(c.Context(), isStrict) },
+	}
+	c.Flags().BoolVar(&isStrict, "strict", false, "Exit with 6 if there is any warning, or recovery is not proved")
+	return c
+}
+
+func (o *connection) showClusterStatus(ctx context.Context, isStrict bool) error {
+	in, err := o.newInspector()
+	if err != nil {
+		return err
+	}
+	defer in.close()
+
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	s, err := in.fetchClusterStatus(ctx)
+	if err != nil {
+		return err
+	}
+	o.followRoots(ctx, in.cluster, s.roots)
+
+	printed := *s
+	if o.Format != "json" {
+		printed.Troubles, printed.Recovery = nil, withoutSentences(s.Recovery) // they are too wide for a table
+	}
+	if err := o.Print(&printed); err != nil {
+		return err
+	}
+	o.sayProblems(s)
+
+	switch {
+	case !s.Quorum:
+		return term.WithExit(term.ExitNoQuorum, errors.New("no quorum: too few nodes are up, and nothing can be verified"))
+	case isStrict:
+		return s.checkStrictly()
+	}
+	return nil
 }
 
 // clusterStatus is the cluster, with the answers of all nodes.

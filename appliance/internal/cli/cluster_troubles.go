@@ -19,19 +19,8 @@ func (s *clusterStatus) listTroubles(now time.Time) []wire.Trouble {
 	for i := range all {
 		all[i].Severity = cmp.Or(all[i].Severity, wire.SeverityWarning)
 	}
-	slices.SortStableFunc(all, func(a, b wire.Trouble) int { return rankTrouble(a) - rankTrouble(b) })
+	sortWorstFirst(all)
 	return all
-}
-
-// rankTrouble is 0 for the worst. A module in software is how the cluster is set up, so it comes after all that has happened.
-func rankTrouble(t wire.Trouble) int {
-	switch {
-	case t.Severity == wire.SeverityCritical:
-		return 0
-	case t.Cause == "software-module":
-		return 2
-	}
-	return 1
 }
 
 func (s *clusterStatus) hasNode(fits func(nodeStatus) bool) bool {
@@ -57,7 +46,7 @@ func (s *clusterStatus) outageTroubles() (all []wire.Trouble) {
 	case !s.hasNode(isReady):
 		all = append(all, wire.Trouble{
 			Cause: "no-node-ready", Severity: wire.SeverityCritical, StopsSignIns: true, Text: "no node is ready, so nobody can sign in",
-			Fix: "The next lines say what each node lacks.",
+			Fix: "The next lines say what is wrong on each node.",
 		})
 	}
 	severity := map[bool]string{true: wire.SeverityCritical}[len(all) > 0]
@@ -88,7 +77,11 @@ func (s *clusterStatus) troublesReportedByNodes() (all []wire.Trouble) {
 			if t.Cause == "clock-off" && slices.ContainsFunc(n.failedChecks, func(l wire.FieldError) bool { return l.Field == "clock" }) {
 				continue // the check says more. After a step of all clocks, none is off the others'
 			}
-			if id := [3]string{t.Cause, t.Node, t.Subject + t.Due.String()}; !seen[id] && (n.Ready || !anyReady || t.Node == n.ID) {
+			id := [3]string{t.Cause, t.Node, t.Subject + t.Due.String()}
+			if t.Cause == "machine-fault" { // a machine can have several
+				id[2] = t.Text
+			}
+			if !seen[id] && (n.Ready || !anyReady || t.Node == n.ID) {
 				seen[id], all = true, append(all, t)
 			}
 		}
@@ -115,7 +108,7 @@ func (s *clusterStatus) backupTroubles(now time.Time) (all []wire.Trouble) {
 			all = append(all, wire.Trouble{Cause: "backup-old", Text: text, Fix: fix})
 		}
 	case !s.hasNode(func(n nodeStatus) bool { return !n.Ready || n.Version == "" }): // in 1.5.0, only a node that was ready tells of its schedule
-		all = append(all, wire.Trouble{Cause: "no-backups", Text: "no node makes backups by itself", Fix: fix})
+		all = append(all, wire.Trouble{Cause: "no-backups", Text: "no node makes backups automatically", Fix: fix})
 	}
 	return all
 }
@@ -153,7 +146,7 @@ func (s *clusterStatus) setupTroubles() (all []wire.Trouble) {
 	const operators = "See `strongroom operators change --help`."
 	add(s.Approvals == 0, wire.Trouble{Text: "this cluster has no operators with keys: one certificate is enough for everything", Fix: operators})
 	add(s.Approvals == 1, wire.Trouble{
-		Text: "one operator alone can do everything: read seeds, let anybody in, and send codes elsewhere. This is for a lab", Fix: operators,
+		Text: "one operator alone can do everything: read seeds, let anyone in, and send codes elsewhere. This is for a lab", Fix: operators,
 	})
 	for _, tenant := range s.loneOfficers {
 		add(true, wire.Trouble{
@@ -164,7 +157,7 @@ func (s *clusterStatus) setupTroubles() (all []wire.Trouble) {
 	add(len(s.officersWithoutAccount) > 0, wire.Trouble{
 		Text: "these officers' entries name no account, so each could approve for an account of their own that has another name: " +
 			strings.Join(s.officersWithoutAccount, ", "),
-		Fix: `Add account=NAME to each entry. See "Name the officers" in managed.md.`,
+		Fix: `Add account=NAME to each entry. See "Officer keys" in manual-setup.md.`,
 	})
 	add(s.hasNode(func(n nodeStatus) bool { return n.Version != "" }) && newest < levelNodesReportExpiry, wire.Trouble{
 		Text: "the nodes run an earlier release, which doesn't report what expires",
@@ -172,7 +165,7 @@ func (s *clusterStatus) setupTroubles() (all []wire.Trouble) {
 	})
 	for _, n := range s.Nodes {
 		add(n.ModuleStatus != "" && !n.ModuleApart, n.attributeTrouble(wire.Trouble{
-			Text: "its module has no user of its own, so an attacker who takes over the node can read the PIN",
+			Text: "the module process shares the node's Unix user, so an attacker who takes over the node can read the PIN",
 			Fix:  `See "A user for the module" in hardening.md.`,
 		}))
 		add(n.KnownLevel < newest && s.FeatureLevel < newest, wire.Trouble{

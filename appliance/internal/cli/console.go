@@ -154,7 +154,7 @@ func (v consoleBackend) fetchOverview(r *http.Request) (any, error) {
 		})
 	}
 	asking.Wait()
-	return map[string]any{"status": s, "troubles": abridgeTroubles(s.Troubles), "counts": counts}, nil
+	return map[string]any{"status": s, "troubles": s.summariseProblems(), "counts": counts}, nil
 }
 
 // fetchTenants asks the leader if it can: only the leader knows why a delivery fails.

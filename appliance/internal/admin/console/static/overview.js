@@ -23,7 +23,14 @@ function sample(counts) {
   const grown = (kind) => total(both.map(([id, now]) => since(now[kind], before.counts.get(id)[kind])));
   samples = samples.filter((s) => s.at > at - span);
   if (seconds < span && both.length > 0) samples.push({ at, seconds, outcomes: grown("outcomes"), buckets: grown("buckets") });
+  else samples = []; // they must cover one unbroken period
   before = { at, counts };
+}
+
+// period is the time that the samples cover. It begins when the page opens, and grows to about two minutes.
+function period() {
+  const seconds = Math.round(samples.reduce((sum, s) => sum + s.seconds, 0));
+  return Math.abs(seconds - span) <= 5 ? "2 min" : `${seconds} s`;
 }
 
 // bound is a time in which this share of the verifications was answered, in milliseconds. 0: there were none.
@@ -39,7 +46,7 @@ function chart(name, value) {
   const highest = Math.max(0, ...samples.map(value));
   const point = (at, s) => `${at - before.at + span},${98 - (96 * value(s)) / (highest || 1)}`;
   const points = samples.flatMap((s) => [point(s.at - s.seconds, s), point(s.at, s)]).join(" ");
-  const label = `${name} in the last two minutes. Highest: ${number(highest, 1)}`;
+  const label = `${name} in the last ${period()}. Highest: ${number(highest, 1)}`;
   const frame = { viewBox: `0 0 ${span} 100`, preserveAspectRatio: "none", "aria-hidden": true };
   return [h("svg", frame, h("polyline", { points })), quiet(label)];
 }
@@ -52,8 +59,8 @@ function verdict(status, troubles) {
   const nodes = `${ready} of ${status.nodes.length} nodes are ready.`;
   const critical = troubles.filter((t) => t.severity === "critical");
   if (!status.quorum || ready === 0) return ["bad", `Nobody can sign in. ${nodes}`];
-  if (critical.some((t) => t.stops_sign_ins)) return ["bad", `Some people can't sign in. ${nodes}`];
-  const works = `People can sign in. ${nodes} The leader is ${status.leader ?? "being elected"}.`;
+  if (critical.some((t) => t.stops_sign_ins)) return ["bad", `Some users can't sign in. ${nodes}`];
+  const works = `Users can sign in. ${nodes} The leader is ${status.leader ?? "being elected"}.`;
   if (critical.length > 0) return ["bad", `Act now. ${works}`];
   return troubles.length > 0 ? ["warn", `There are warnings. ${works}`] : ["good", works];
 }
@@ -69,19 +76,20 @@ function troubleItem(t) {
 }
 
 /**
- * recoverySection says whether the cluster could be restored if all nodes were lost.
+ * recoverySection says whether the cluster could be restored if all nodes were lost. Its fixes and risks are
+ * among the problems at the top.
  * @param {any} r the field recovery of the status
  */
 function recoverySection(r) {
   const kind = { proved: "good", no: "bad" }[r.verdict] ?? "warn";
-  const why = r.proved_at ? [" on ", moment(r.proved_at)] : [", because ", prose(`${r.reason}. ${r.next}`)];
+  const why = r.verdict === "proved" ? [" on ", moment(r.proved_at)] : [", because ", prose(`${r.reason}.`)];
   const backup = r.backup ? [moment(r.backup.made_at), r.backup.off_nodes ? ", off the nodes" : ", on a node"] : "none";
   const drill = r.last_drill ? [moment(r.last_drill.at), r.last_drill.problem ? ", failed" : ", passed"] : "none";
 
   return section("Recovery",
     h("p", { id: "recovery", class: `note ${kind}` }, h("strong", {}, r.verdict), why),
-    (r.risks ?? []).map((risk) => h("p", { class: "note warn" }, prose(`${risk.text}. ${risk.fix}`))),
     quiet("Newest backup: ", backup, ". Last drill: ", drill, "."),
+    r.at_risk && quiet(r.at_risk.text.replace(/^i/, "I"), "."),
     r.safes && table("Safes", r.safes, {
       Safe: (s) => [h("strong", {}, s.name), quiet(s.key)],
       Role: (s) => (s.approved ? "approved" : "second"),
@@ -100,7 +108,7 @@ async function load() {
   const own = (cell) => (n) => (n.version ? cell(n) : "–");
   return h("div", { class: kind === "good" ? "" : "troubled" },
     h("p", { id: "verdict", class: `note ${kind}`, role: "status" }, text),
-    h("ul", { id: "troubles", "aria-label": "Troubles" }, troubles.map(troubleItem)),
+    h("ul", { id: "troubles", "aria-label": "Problems" }, troubles.map(troubleItem)),
     h("div", { class: "row" },
       section("Verifications per second", h("p", { id: "rate", class: "figure" }, samples.length ? number(rate(samples.at(-1)), 1) : "…"),
         quiet("All nodes together"), chart("Requests per second", rate)),
@@ -108,8 +116,8 @@ async function load() {
         quiet(`Median (p50): ${duration(bound(buckets, 0.5))}`), chart("p99 in ms", (s) => Math.min(10_000, bound(s.buckets, 0.99)))),
       section("Verifications by outcome", table("Outcomes", outcomes, {
         Outcome: ([name]) => outcome(name),
-        "Last 2 min": ([name]) => number(lately[name]),
-        "Since start": ([, n]) => number(n),
+        [`Last ${period()}`]: ([name]) => (samples.length ? number(lately[name]) : "…"),
+        "Since node start": ([, n]) => number(n),
       }))),
     section("Nodes", table("Nodes", status.nodes, {
       Node: (n) => [h("strong", {}, n.id), quiet(n.api_address)],
