@@ -61,7 +61,7 @@ func (c connectors) suspendAtDesk() signIn {
 		b.readPage(b.client.Get(site + "/acts/suspend-account?account=" + caller))
 		b.submitForm("/acts/suspend-account", url.Values{})
 		b.readPage(b.client.Get(site + "/person?account=" + caller))
-		if !strings.Contains(b.page, "Somebody has suspended the account") {
+		if !strings.Contains(b.page, "It has been closed since") {
 			t.Fatalf("%s isn't suspended: %s", caller, b.page)
 		}
 		b.submitForm("/sign-out", url.Values{})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
@@ -21,6 +22,11 @@ func (d *Desk) listActWarnings(ctx context.Context, c caseFile, name actName) (w
 		warnings = append(warnings, "A new pass ends the one that they have.")
 	}
 
+	endsSessions := name == actStolenPhone || name == actReset
+	if warning := c.WarnOfApplications(); endsSessions && warning != "" {
+		warnings = append(warnings, warning)
+	}
+
 	gate := &access.Gate{Cluster: d.Keys.Verifier, Directory: d.Directory}
 	switch name {
 	case actInvite, actReset, actStolenPhone:
@@ -29,4 +35,13 @@ func (d *Desk) listActWarnings(ctx context.Context, c caseFile, name actName) (w
 		warnings = append(warnings, gate.WarnOfRulesAgainstPass(ctx, *cmp.Or(c.Person, &directory.Person{}))...)
 	}
 	return warnings
+}
+
+// WarnOfApplications names the user's applications that have no back-channel logout. It returns "" if there is none.
+func (s subject) WarnOfApplications() string {
+	if len(s.Account.ApplicationsWithoutLogout) == 0 {
+		return ""
+	}
+	return "These applications can't be told when a session ends, and may keep the user signed in: " +
+		strings.Join(s.Account.ApplicationsWithoutLogout, ", ") + ". Ask their administrators to end those sessions."
 }

@@ -52,6 +52,8 @@ func (d *Desk) prepareActForm(v visit, account string) (*actForm, error) {
 	}
 	if form.Proposes {
 		form.Warnings = d.listActWarnings(v.context(), c, a.Name)
+	} else if warning := c.WarnOfApplications(); warning != "" {
+		form.Warnings = []string{warning}
 	}
 	for _, row := range c.listCredentials() {
 		if a.lists != nil && a.lists(row.Credential) {

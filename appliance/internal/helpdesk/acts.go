@@ -55,19 +55,21 @@ var acts = []act{
 	{
 		Name: actStolenPhone, Title: "This phone is lost or stolen", Button: "Suspend what is ticked",
 		Explanation: "All that may be on a phone is ticked. Ask the caller, and untick what is somewhere else, such as a security key or " +
-			"their laptop's browser. Backup codes may be among the phone's downloads. What is ticked stops working at once, and all sessions end.",
+			"their laptop's browser. Backup codes may be among the phone's downloads. What is ticked stops working at once. " +
+			"All portal sessions, trusted browsers and app passwords end too.",
 		Suspends: true, proposes: &wire.Resets{}, lists: canBeStolen, ticks: mayBeOnPhone,
 		AboutInvitation: "Its link goes on working until a reset, and needs no password. If it may be in the phone's mail, suspend the account too.",
 	},
 	{
 		Name: actSuspend, Title: "Suspend a credential", Button: "Suspend what is ticked",
-		Explanation: "What is ticked stops working at once, and its sessions end. It takes officers to lift that.",
+		Explanation: "What is ticked stops working at once, and its portal sessions end. It takes officers to lift that.",
 		Suspends:    true, lists: isActive,
 	},
 	{
 		Name: actSuspendAccount, Title: "Suspend the account", Button: "Suspend the account",
-		Explanation: "Nothing signs this person in any more, and their sessions end. It takes officers to lift that.",
-		Suspends:    true, appliesTo: func(s situation) bool { return !isSuspendedByHand(s.Account) },
+		Explanation: "Nothing signs this person in any more, and their portal sessions end. " +
+			"VPN and SSH connections stay open. It takes officers to lift the suspension.",
+		Suspends: true, appliesTo: func(s situation) bool { return !isSuspendedByHand(s.Account) },
 	},
 	{
 		Name: actPass, Title: "Temporary pass", Button: "Ask the officers",
@@ -82,7 +84,7 @@ var acts = []act{
 	},
 	{
 		Name: actReset, Title: "Reset", Button: "Ask the officers",
-		Explanation: "What is ticked ends for good, with all sessions and the lock. They get a link with which they set up a new second factor. " +
+		Explanation: "What is ticked ends for good, with all portal sessions and the lock. They get a link with which they set up a new second factor. " +
 			"If all is ticked, whatever is added before the last approval ends too.",
 		proposes: &wire.Resets{}, lists: canBeReset, ticks: canBeReset,
 	},

@@ -104,6 +104,9 @@ func listDetails(k wire.Credential) (details []string) {
 	if from := k.Inherited; from != nil && !from.WaitsUntil.IsZero() {
 		add(true, "new: until "+formatTime(from.WaitsUntil)+", access rules also judge the factor that added it")
 	}
+	if k.SuspendedBy != nil {
+		add(true, "suspended by "+nameRequester(k.SuspendedBy))
+	}
 	add(k.Unused, "no first code yet")
 	add(!k.ExpiresAt.IsZero(), "ends "+formatTime(k.ExpiresAt))
 	return details

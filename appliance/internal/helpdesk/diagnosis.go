@@ -23,7 +23,7 @@ type situation struct {
 	Now             time.Time
 }
 
-// diagnose lists a person's denials, then what keeps them out, in the order in which a sign-in meets it, and then what else
+// diagnose lists a user's warnings, then what keeps them out, in the order in which a sign-in meets it, and then what else
 // may explain their call.
 func diagnose(s situation) []finding {
 	findings := diagnoseDirectory(s.subject)
@@ -54,7 +54,7 @@ func diagnose(s situation) []finding {
 	if len(obstacles) == 0 && !h.endsWithDenial() {
 		others = append(others, diagnoseLastAttempt(s, h))
 	}
-	return slices.Concat(diagnoseDenials(h), obstacles, diagnoseGaps(h), others)
+	return slices.Concat(diagnoseDenials(h), diagnoseWrongCodes(h), obstacles, diagnoseGaps(h), others)
 }
 
 // directoryFindings has the reasons that an entry of the directory shows.
@@ -108,8 +108,12 @@ func diagnoseSuspension(a *wire.Account) (findings []finding) {
 		})
 	}
 	if !a.SuspendedAt.IsZero() && (!byDirectory || a.Directory.AlsoByHand) {
+		text := "Somebody has suspended the account."
+		if a.SuspendedBy != nil {
+			text = "The account was suspended by " + nameRequester(a.SuspendedBy) + "."
+		}
 		findings = append(findings, finding{
-			Text: "Somebody has suspended the account.", KeepsOut: true, Cures: []actName{actResumeAccount},
+			Text: text, KeepsOut: true, Cures: []actName{actResumeAccount},
 			Advice: "It has been closed since " + formatTime(a.SuspendedAt) + ". Find out why before you ask to lift that.",
 		})
 	}
@@ -209,7 +213,7 @@ func diagnoseLock(s situation) []finding {
 	if !a.RetryAt.IsZero() {
 		f.Advice = "The lock ends by itself on " + formatTime(a.RetryAt) + ". "
 	}
-	f.Advice += "A passkey or a backup code works meanwhile. If the attempts below aren't theirs, somebody else knows their password."
+	f.Advice += "A passkey or a backup code works meanwhile. Ask whether the attempts below are theirs."
 	return []finding{f}
 }
 

@@ -6,7 +6,8 @@
 //	signin.go, session.go    who gets in
 //	keys.go, policy.go       what it demands of its two keys, and of the tenant's policy
 //	search.go, subject.go    finding a person
-//	person.go, diagnosis.go  their page; credentials.go and attempts.go have its words
+//	person.go, diagnosis.go  their page; credentials.go and history.go have its words
+//	warnings.go              signs that someone else knows a password
 //	acts.go, actform.go      what staff can do, and ask for
 //	proposals.go, vote.go    what officers see, and sign
 //	handover.go              the link or the pass of a proposal, which only desks can compute

@@ -17,8 +17,13 @@ type history struct {
 	Denials []historyRow // of the last days, except those that the owner has called a mistake
 	// OtherRefusals aren't sign-ins, but explain calls too: a text that wasn't sent, or a link that no longer works.
 	OtherRefusals []historyRow
-	IsIncomplete  bool
-	NewPasswordAt time.Time // zero unless the directory shows a new password after the last denial
+
+	IsIncomplete, IsTruncated, AreRefusalsTruncated bool // as in wire.History
+
+	WrongCodes     *wire.Warning // the newest one of the last days, or nil
+	WarnedAt       time.Time     // of that warning or the last denial, whichever is later; zero: there is neither
+	HasNewPassword bool          // since then
+	NewPasswordAt  time.Time     // zero unless the directory shows it
 }
 
 // historyRow is an admission or a refusal, in the words that staff read.
@@ -55,11 +60,25 @@ func (s subject) readHistory() history {
 	h := history{
 		SignIns: s.describeRows(logged.SignIns), Denials: s.describeRows(listAlarmingDenials(logged.Denials)),
 		OtherRefusals: s.describeRows(others), IsIncomplete: logged.Incomplete,
+		IsTruncated: logged.Truncated, AreRefusalsTruncated: logged.RefusalsTruncated,
 	}
-	if len(h.Denials) > 0 && s.Person != nil && s.Person.PasswordChangedAt().After(h.Denials[0].At) {
+	h.addWarnings(s)
+	return h
+}
+
+// addWarnings finds the time of the subject's last warning, and whether their password has changed since.
+func (h *history) addWarnings(s subject) {
+	if h.WrongCodes = findWrongCodes(s.Account); h.WrongCodes != nil {
+		h.WarnedAt = h.WrongCodes.At
+	}
+	if len(h.Denials) > 0 && h.Denials[0].At.After(h.WarnedAt) {
+		h.WarnedAt = h.Denials[0].At
+	}
+
+	if !h.WarnedAt.IsZero() && s.Person != nil && s.Person.PasswordChangedAt().After(h.WarnedAt) {
 		h.NewPasswordAt = s.Person.PasswordChangedAt()
 	}
-	return h
+	h.HasNewPassword = !h.NewPasswordAt.IsZero() || len(s.Account.Warnings) > 0 && s.Account.Warnings[0].Cleared
 }
 
 func listAlarmingDenials(denials []wire.PastSignIn) []wire.PastSignIn {

@@ -33,15 +33,9 @@ func diagnoseDenials(h history) []finding {
 		text += fmt.Sprintf(" They have denied %d sign-ins in the last seven days.", count)
 	}
 
-	ask += " change their password now."
-	if !h.NewPasswordAt.IsZero() {
-		ask = "Their password was changed afterwards, on " + formatTime(h.NewPasswordAt) + ". Ask whether they did that."
-	}
-
 	// The device's name comes last, because its owner chooses it.
-	advice := ask + " Read the accepted sign-ins below to them, and suspend the account " +
-		"if one isn't theirs. This warning stays for seven days. " +
-		"The answer came from the device “" + denial.CredentialName + "”."
+	advice := h.adviseOnWarning(ask+" change their password now.") +
+		" The answer came from the device “" + denial.CredentialName + "”."
 	return []finding{{Text: text, Advice: advice}}
 }
 

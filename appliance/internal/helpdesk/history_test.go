@@ -21,6 +21,10 @@ func addDenials(s *situation, reasons ...string) {
 	}
 }
 
+func addWrongCodes(s *situation, isCleared bool) {
+	s.Account.Warnings = []wire.Warning{{At: noon, Kind: wire.WarningWrongCodes, Cleared: isCleared}}
+}
+
 func TestVerdictIsGreenOnlyWithoutDoubt(t *testing.T) {
 	for name, c := range map[string]struct {
 		change       func(*situation)
@@ -44,6 +48,12 @@ func TestVerdictIsGreenOnlyWithoutDoubt(t *testing.T) {
 			addDenials(s, "not-me")
 			s.Person.PasswordSet = "20260302115900Z"
 		}, toneBad, "That Wasn't Me"},
+		"wrong codes":                        {func(s *situation) { addWrongCodes(s, false) }, toneBad, "several wrong codes"},
+		"wrong codes, and a reported change": {func(s *situation) { addWrongCodes(s, true) }, toneUnsure, "wrong codes"},
+		"wrong codes, and a change in the directory": {func(s *situation) {
+			addWrongCodes(s, false)
+			s.Person.PasswordSet = "20260302120100Z"
+		}, toneUnsure, "several wrong codes"},
 		"waived": {func(s *situation) {
 			s.Account.Credentials, s.Account.HadFactor, s.Account.Waiver = nil, false, &wire.Waiver{Until: noon}
 		}, toneUnsure, "never set up"},

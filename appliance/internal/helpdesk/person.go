@@ -100,18 +100,18 @@ const (
 
 func (p personPage) chooseVerdict() verdict {
 	isKeptOut := slices.ContainsFunc(p.Findings, func(f findingRow) bool { return f.KeepsOut })
-	hasDenied := len(p.History.Denials) > 0 && p.History.NewPasswordAt.IsZero()
+	isWarned := !p.History.WarnedAt.IsZero() && !p.History.HasNewPassword
 	last, _ := p.History.findLastAttempt()
 
 	switch {
-	case hasDenied && isKeptOut:
+	case isWarned && isKeptOut:
 		return verdict{toneBad, "Somebody else may know their password, and they can't get in"}
-	case hasDenied:
+	case isWarned:
 		return verdict{toneBad, "Somebody else may know their password"}
 	case isKeptOut:
 		return verdict{toneBad, "Why they can't get in"}
-	case len(p.History.Denials) > 0:
-		return verdict{toneUnsure, "They have denied a sign-in, and their password has changed since"}
+	case !p.History.WarnedAt.IsZero():
+		return verdict{toneUnsure, "There was a warning, and their password has changed since"}
 	case p.PasswordMayHaveExpired:
 		return verdict{toneUnsure, "Their account is open, but their password is old"}
 	case p.Account != nil && p.Account.Waiver != nil:

@@ -81,7 +81,10 @@ func (d *Desk) showHome(v visit) error {
 			ended = append(ended, p)
 		}
 	}
-	data := map[string]any{"Open": d.describeProposals(v, open), "Ended": d.describeProposals(v, ended)}
+	data := map[string]any{
+		"Open": d.describeProposals(v, open), "Ended": d.describeProposals(v, ended),
+		"Warned": d.listWarnedUsers(v.context()),
+	}
 	return d.renderPage(v, view{Page: "home", Title: "Find a person", Data: data})
 }
 

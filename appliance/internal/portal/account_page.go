@@ -17,6 +17,7 @@ type accountPage struct {
 	Advice      string // the id of a text
 	Credentials []naming.Credential
 	Sessions    []sessionRow
+	Warning     *wire.Warning
 
 	HasExposedCodes bool // the backup codes may be on a phone that is gone
 
@@ -94,6 +95,7 @@ func (p *myAccount) showAccountPage(w http.ResponseWriter, r *http.Request, s se
 		Advice:            adviseOn(a, offers, !p.PasskeyIsEnough || len(codeServices) > 0),
 		Credentials:       arrangeCredentials(naming.ListCredentials(a, s.Name, p.languageOf(r)), a.Protection.KeysOnly),
 		Sessions:          p.listSessions(w, r, s, a),
+		Warning:           findOpenWarning(a),
 		Instructions:      letters.DescribeGateways(p.languageOf(r), outlook),
 		CodeServices:      strings.Join(codeServices, ", "),
 		HasExposedCodes:   offers.BackupCodes && hasExposedCodes(a),

@@ -26,6 +26,7 @@ func (p *myAccount) addSessionRoutes() {
 	p.handleForm("/change", p.sessions.requireSession(func(w http.ResponseWriter, r *http.Request, s session, a *wire.Account) {
 		p.handleAccountChange(w, r, accountChange{session: s, account: a, form: r.PostForm})
 	}))
+	p.mux.HandleFunc("GET /sign-ins", p.sessions.requireSession(p.showHistory))
 	p.handleForm("/end-session", p.sessions.requireSession(p.handleEndSessionForm))
 	p.handleForm("/sign-out", func(w http.ResponseWriter, r *http.Request) {
 		if p.logout.endSessions(w, r) {

@@ -20,7 +20,7 @@ func describeNotice(n wire.Notice, a *wire.Account, login string, l texts.Langua
 
 	credential := labelCredentialOfNotice(n.Data, a, login, l)
 	switch {
-	case isDenial(n):
+	case isSignInWarning(n):
 		if n.Data.Service != "" {
 			add("mail.fact.service", strconv.Quote(n.Data.Service))
 		}

@@ -54,7 +54,7 @@ func (p *notices) mailNotice(ctx context.Context, body []byte) error {
 	if findMailOfNotice(n) == "" {
 		return nil
 	}
-	if !isDenial(n) {
+	if !isSignInWarning(n) {
 		return p.mailOwner(ctx, n, string(body))
 	}
 
@@ -71,12 +71,12 @@ func (p *notices) mailNotice(ctx context.Context, body []byte) error {
 	return err
 }
 
-// denialMailPause is the least time between two mails to an account about the same answer to a sign-in. Otherwise,
+// denialMailPause is the least time between two mails to an account about the same kind of warning. Otherwise,
 // somebody who keeps trying a stolen password would fill the owner's mailbox.
 const denialMailPause = time.Hour
 
-func isDenial(n wire.Notice) bool {
-	return n.Type == wire.NoticeSignInDenied || n.Type == wire.NoticeSignInNotMe
+func isSignInWarning(n wire.Notice) bool {
+	return n.Type == wire.NoticeSignInDenied || n.Type == wire.NoticeSignInNotMe || n.Type == wire.NoticeSignInWrongCodes
 }
 
 // mailOwner sends a notice's mail. Its errors are those of mailNotice. The key is that of mail.Message.
@@ -127,10 +127,11 @@ func (p *notices) findAddressee(ctx context.Context, account string) (directory.
 	return owner, a, err
 }
 
-// mailsByNotice has the ids of the texts ID.subject and ID.body. Of sign-ins, it has only denials.
+// mailsByNotice has the ids of the texts ID.subject and ID.body. Of sign-ins, it has only warnings.
 var mailsByNotice = map[string]string{
 	wire.NoticeSignInDenied:      "mail.denied",
 	wire.NoticeSignInNotMe:       "mail.not-me",
+	wire.NoticeSignInWrongCodes:  "mail.wrong-codes",
 	wire.NoticeResetStarted:      "mail.reset",
 	wire.NoticePassIssued:        "mail.pass",
 	wire.NoticePassUsed:          "mail.pass-used",
@@ -196,7 +197,7 @@ func (c Config) composeNoticeMail(n wire.Notice, a *wire.Account, to letters.Add
 	case id == enrolmentMail:
 		paragraphs = append(paragraphs, l.Text("mail.advice.enrolled"))
 		paragraphs = append(paragraphs, letters.DescribeAfterEnrolment(l, to.Outlook)...)
-	case n.Type == wire.NoticeSignInDenied:
+	case n.Type == wire.NoticeSignInDenied, n.Type == wire.NoticeSignInWrongCodes:
 		paragraphs = append(paragraphs, c.adviseNewPassword(l, "mail.advice.denied"))
 	case n.Type == wire.NoticeSignInNotMe:
 		paragraphs = append(paragraphs, c.adviseNewPassword(l, "mail.advice.not-me"))

@@ -244,7 +244,8 @@ func (p *secondFactor) nameServiceOfStep(r *http.Request, s step) string {
 
 // describeSignIn has what trusted devices show about a sign-in in this browser.
 func (p *secondFactor) describeSignIn(r *http.Request) wire.NewSignIn {
-	q := wire.NewSignIn{Purpose: wire.PurposeBrowser, Device: &wire.Device{Kind: "browser", Name: p.nameBrowser(r)}}
+	browser := &wire.Device{Kind: "browser", Name: nameBrowser(r, p.languageOf(r))}
+	q := wire.NewSignIn{Purpose: wire.PurposeBrowser, Device: browser}
 	if at := clientAddress(r); at.IsValid() {
 		q.Address = at.String()
 	}
@@ -289,7 +290,12 @@ func (p *secondFactor) handleCodeForm(w http.ResponseWriter, r *http.Request, s 
 			return
 		}
 	}
-	answer, err := p.signIns.Verify(r.Context(), s.Attempt, q)
+
+	ctx := r.Context()
+	if s.followsPassword() {
+		ctx = client.WithPasswordVerified(ctx)
+	}
+	answer, err := p.signIns.Verify(ctx, s.Attempt, q)
 	if err != nil || answer.Outcome != wire.Accepted {
 		p.showStepFailure(w, r, s, answer, err)
 		return

@@ -11,6 +11,7 @@ import (
 
 	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
+	"strongroom.internal/appliance/internal/people/texts"
 )
 
 // browserTrust is the cookie of a browser that an account trusts.
@@ -41,7 +42,7 @@ func (p *secondFactor) setTrustCookie(w http.ResponseWriter, account string, bro
 // trustBrowser registers this browser as trusted, and sets its cookie.
 // It is a separate call, so that a policy against trusted browsers doesn't make the sign-in fail.
 func (p *secondFactor) trustBrowser(w http.ResponseWriter, r *http.Request, s step, by proof) {
-	q := wire.NewCredential{Name: p.nameBrowser(r), Browser: wire.NewSecret(rand.Text())}
+	q := wire.NewCredential{Name: nameBrowser(r, p.languageOf(r)), Browser: wire.NewSecret(rand.Text())}
 	answer, err := p.Cluster.AddCredential(client.WithStepUp(r.Context(), by.StepUp), s.Account, q)
 	if err != nil {
 		p.Log.Warn("a browser doesn't become trusted", "account", s.Login, "error", err)
@@ -51,7 +52,7 @@ func (p *secondFactor) trustBrowser(w http.ResponseWriter, r *http.Request, s st
 }
 
 // nameBrowser is what the owner reads in the list of browsers. None of the header's own text gets into it.
-func (p *secondFactor) nameBrowser(r *http.Request) string {
+func nameBrowser(r *http.Request, l texts.Language) string {
 	first := func(marksAndNames ...string) string {
 		for i := 0; i < len(marksAndNames); i += 2 {
 			if strings.Contains(r.UserAgent(), marksAndNames[i]) {
@@ -60,7 +61,6 @@ func (p *secondFactor) nameBrowser(r *http.Request) string {
 		}
 		return ""
 	}
-	l := p.languageOf(r)
 	name := first("Edg", "Edge", "Firefox", "Firefox", "FxiOS", "Firefox", "Chrome", "Chrome", "CriOS", "Chrome", "Safari", "Safari")
 	name = cmp.Or(name, l.Text("browser.unknown"))
 	system := first("Windows", "Windows", "Android", "Android", "iPhone", "iPhone", "iPad", "iPad", "Mac OS", "macOS", "Linux", "Linux")

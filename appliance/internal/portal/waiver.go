@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"strongroom.internal/api/client"
 	"strongroom.internal/api/wire"
 	"strongroom.internal/appliance/internal/people/access"
 	"strongroom.internal/appliance/internal/people/directory"
@@ -118,7 +119,8 @@ func (p *waivers) waiveSignIn(w http.ResponseWriter, r *http.Request, s step, pe
 		Key: p.guard.DeriveSessionKey(w, r, key.Salt).PublicKey(), Uses: []wire.SessionUse{{Kind: wire.SessionPrompt, Minutes: promptMinutes}},
 	}
 	request := wire.Verification{Waiver: &wire.WaiverRequest{Application: q.Client, Person: person.ID, Session: session}}
-	answer, err := p.Cluster.Verify(d.AddTo(r.Context()), s.Account, request)
+	ctx := client.WithBrowser(client.WithAddress(r.Context(), clientAddress(r).String()), nameBrowser(r, p.languageOf(r)))
+	answer, err := p.Cluster.Verify(d.AddTo(ctx), s.Account, request)
 	if err != nil || answer.Outcome != wire.Waived {
 		return keyRef{}, err
 	}

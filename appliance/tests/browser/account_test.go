@@ -30,6 +30,7 @@ type accountWalk struct {
 
 func walkMyAccount(c *chromium.Browser) {
 	s := site.Start(c.T, site.Config{Company: true, PortalKeys: site.AllowsNewPasswords + site.GatewaysWithCode})
+	s.LocateAllIn("Lima, Peru")
 	w := &accountWalk{Window: c.NewWindow(), site: s}
 	w.Open(strings.Replace(s.Invite("ann"), "/invitation#", "/key/#", 1))
 	w.Click("#cancel")
@@ -42,6 +43,7 @@ func walkMyAccount(c *chromium.Browser) {
 	w.changePasswordAfterDenial()
 	w.signInAndAddNumber()
 	w.checkHeight()
+	w.followWarning()
 	w.unfoldRows()
 	w.findLostPhone()
 }
@@ -114,6 +116,15 @@ func (w *accountWalk) checkHeight() {
 	if height > twoScreens {
 		w.T.Errorf("two screens have only %d pixels", twoScreens)
 	}
+}
+
+func (w *accountWalk) followWarning() {
+	w.site.GuessCodesAtPortal("ann", site.ChosenPassword)
+	w.Open(w.site.PortalURL)
+	w.seeScreen("warning", "somebody may know your password")
+	w.Click("#warning a")
+	w.seeScreen("sign-ins", "Places are approximate")
+	w.Click("#done")
 }
 
 func (w *accountWalk) unfoldRows() {

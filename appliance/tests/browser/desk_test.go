@@ -41,6 +41,7 @@ func walkDesk(c *chromium.Browser) {
 	s, d := site.StartWithDesk(c.T)
 	s.Directory.Set("ann", "displayName", "Ann Example")
 	s.Directory.Set("bob", "displayName", "Bob Example")
+	s.LocateAllIn("Lima, Peru")
 	w := &deskWalk{Desk: d}
 	w.hal, w.olga, w.oscar = w.startWork(c, "hal"), w.startWork(c, "olga"), w.startWork(c, "oscar")
 	s.NameOfficers("olga", "oscar")
@@ -50,6 +51,7 @@ func walkDesk(c *chromium.Browser) {
 	w.verifySignatures()
 	w.rejectRequest()
 	w.lookAtDenial()
+	w.lookAtWrongCodes()
 	w.usePassAtVPN(codes)
 }
 
@@ -229,6 +231,19 @@ func (w *deskWalk) lookAtDenial() {
 	w.hal.see("person-denial", "Somebody else may know their password")
 	w.hal.Open(w.URL + "/acts/reset?account=bob")
 	w.hal.see("reset", "A reset ends their temporary pass")
+}
+
+func (w *deskWalk) lookAtWrongCodes() {
+	s := w.Site
+	s.Directory.Add("dora")
+	s.Directory.Set("dora", "displayName", "Dora Example")
+	s.EnrolApp(s.InviteWithID("dora"))
+	s.GuessCodesAtPortal("dora", rig.Password)
+
+	w.hal.Open(w.URL)
+	w.hal.see("home-warnings", "Several wrong codes")
+	w.hal.click(`#warned a[href$="dora"]`)
+	w.hal.see("person-wrong-codes", "Somebody else may know their password")
 }
 
 func (w *deskWalk) usePassAtVPN(codes []string) {

@@ -37,8 +37,8 @@ func TestDeskKeepsADenialAtTheTopForAWeek(t *testing.T) {
 	}
 	s.Clock.Advance(6 * 24 * time.Hour)
 	shown := d.SignIn("hal").Get(annsDeskPage).RequireTone("bad").RequireText(alarm)
-	if rows := shown.ReadDeskRows(); strings.Contains(strings.Join(rows, ""), "Refused") {
-		t.Errorf("later sign-ins haven't displaced the denial's row: %q", rows)
+	if rows := shown.ReadDeskRows(); !strings.Contains(strings.Join(rows, ""), "That Wasn't Me") {
+		t.Errorf("later sign-ins have displaced the denial's row: %q", rows)
 	}
 
 	s.Clock.Advance(24 * time.Hour)

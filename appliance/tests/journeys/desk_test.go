@@ -182,7 +182,7 @@ func checkOfficersRules(d *site.Desk) {
 	form.Hidden["credential"] = []string{"backup-codes", s.FindNewestCredential("bob", wire.KindPasskey)}
 	hal.Post("/acts/reset", form.Hidden).RequireText("ends all credentials")
 
-	hal.Get("/acts/suspend-account?account=bob").Submit("/acts/suspend-account", nil).RequireText("Somebody has suspended the account")
+	hal.Get("/acts/suspend-account?account=bob").Submit("/acts/suspend-account", nil).RequireText("suspended by hal at the help desk")
 	lift := ask(d, hal, "resume-account", "bob", nil)
 	approveAt(d, d.URL, lift)
 	hal.Get("/person?login=bob").RequireText("Nothing here keeps them out")

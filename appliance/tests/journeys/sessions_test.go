@@ -144,8 +144,11 @@ func checkStaffEndSessions(d *site.Desk) {
 	s.RedeemCode(s.NewBrowser().OpenPrompt("dov").EnterCode(app.NextCode()).ReadRedirect().Get("code"))
 
 	shown := hal.Get("/person?account=dov").Submit("/end-session", site.Fields{"session": s.ReadAccount("dov").Sessions[0].ID})
-	if first.IsSignedIn() || !second.IsSignedIn() || !strings.HasPrefix(shown.ReadDeskRows()[0], "wiki.acme.example | Code") {
+	if first.IsSignedIn() || !second.IsSignedIn() || !strings.HasPrefix(shown.ReadDeskRows()[0], "wiki.acme.example ") {
 		s.T.Errorf("only the first session must end, and the wiki be listed in %s", shown.Text())
+	}
+	for _, page := range []*site.Page{shown, hal.Get("/acts/suspend-account?account=dov")} {
+		page.RequireText("may keep the user signed in: wiki")
 	}
 	if shown.Submit("/end-session", site.Fields{"session": wire.AllSessions}); second.IsSignedIn() {
 		s.T.Error("a session outlives the end of all")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"strongroom.internal/appliance/internal/people/naming"
@@ -15,6 +16,7 @@ import (
 
 var (
 	signInsPattern = regexp.MustCompile(`(?s)id="sign-ins">(.*?)</section>`)
+	timesPattern   = regexp.MustCompile(`(\d+) times`)
 	tonePattern    = regexp.MustCompile(`class="panel verdict (\w+)"`)
 )
 
@@ -65,6 +67,7 @@ func (w *RowWatcher) expectDeskToAgree(all []audit.SignInRow) {
 		rows := slices.DeleteFunc(slices.Clone(all), func(r audit.SignInRow) bool { return r.Entry.Account != pseudonym })
 		slices.Reverse(rows)
 		shown := w.staff.Get("/person?account=" + login).RequireName("person").ReadDeskRows()
+		rows = foldRows(rows, shown)
 		if len(shown) > len(rows) || len(shown) < min(len(rows), 20) {
 			w.T.Fatalf("%s has %d rows, and the desk shows %q", login, len(rows), shown)
 		}
@@ -74,6 +77,21 @@ func (w *RowWatcher) expectDeskToAgree(all []audit.SignInRow) {
 			w.expectDeskRow(text, rows[i], naming.FindCredential(credentials, rows[i].Credential))
 		}
 	}
+}
+
+// foldRows merges consecutive equal rows for as long as the desk's row counts more attempts.
+func foldRows(rows []audit.SignInRow, shown []string) []audit.SignInRow {
+	describe := func(r audit.SignInRow) string {
+		return fmt.Sprint(r.Application, r.Country, r.Credential, r.DescribeProof(), r.DescribeResult())
+	}
+	for i, text := range shown {
+		count, _ := strconv.ParseInt(FindGroup(timesPattern, text), 10, 64) // 0 for a single attempt
+		for i+1 < len(rows) && rows[i].Attempts < count && describe(rows[i]) == describe(rows[i+1]) {
+			rows[i].Attempts += rows[i+1].Attempts
+			rows = slices.Delete(rows, i+1, i+2)
+		}
+	}
+	return rows
 }
 
 func (w *RowWatcher) expectDeskRow(shown string, r audit.SignInRow, used naming.Credential) {

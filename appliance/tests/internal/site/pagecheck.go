@@ -9,8 +9,10 @@ var (
 	// A link to a file, to an authenticator app or into the same page leads nowhere.
 	wayOnPattern      = regexp.MustCompile(`<a\b[^>]*\bhref="(?:/|https?:)|<a id="onward"|<form\b[^>]*>(?s:.*?)<button\b`)
 	mainActionPattern = regexp.MustCompile(`<(?:a|button)\b[^>]*\bclass="(?:button )?main"`)
-	// The other pages have one main action. On these, people choose, wait or scan, or the page leads on by itself.
-	pagesWithoutMainAction = map[string]bool{"account": true, "device-setup": true, "first-phone": true, "onward": true, "recovery": true}
+	// The other pages have one main action. On these, people read, choose, wait or scan, or the page leads on by itself.
+	pagesWithoutMainAction = map[string]bool{
+		"account": true, "device-setup": true, "first-phone": true, "history": true, "onward": true, "recovery": true,
+	}
 )
 
 // checkWayOn fails the test for a page of the portal that is a dead end, or that has several main actions. It goes by the markup, so it
