@@ -2,14 +2,6 @@ package machine
 
 import "strongroom.internal/cluster/account"
 
-// The keys of what is kept about recent sign-ins.
-const (
-	historyPrefix       = "s/history/"
-	originsPrefix       = historyPrefix + "own/"    // s/history/own/<tenant>\x00<account>
-	originErasurePrefix = historyPrefix + "due/"    // s/history/due/<time><tenant>\x00<account>
-	warnedPrefix        = historyPrefix + "warned/" // s/history/warned/<tenant>\x00<account>
-)
-
 func originsKey(tenant, name string) string { return originsPrefix + tenant + "\x00" + name }
 
 // Origins returns the places and browsers of an account's recent sign-ins.

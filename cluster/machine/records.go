@@ -48,6 +48,11 @@ const (
 
 	refusalsPrefix = "s/refusals/" // s/refusals/<time><tenant>\x00<account>, whose counted refusals are logged then
 
+	historyPrefix       = "s/history/"
+	originsPrefix       = historyPrefix + "own/"    // s/history/own/<tenant>\x00<account>
+	originErasurePrefix = historyPrefix + "due/"    // s/history/due/<time><tenant>\x00<account>
+	warnedPrefix        = historyPrefix + "warned/" // s/history/warned/<tenant>\x00<account>
+
 	keptNamePrefix = namePrefix + "kept/" // f/kept/<tenant>\x00<time of the erasure><pseudonym>
 
 	wrappingRecord = "w/wrapping"
