@@ -180,6 +180,11 @@ func (r keptRack) signForArchive() {
 	r.changeArchive("UPDATE log_entries SET log_index = -log_index WHERE position = 300")
 	r.expectRefusal(keepArchive, "log_index")
 	r.changeArchive("UPDATE log_entries SET log_index = -log_index WHERE position = 300")
+
+	// The archive was begun after a deletion, so it lacks entries that the other keeper has.
+	const acceptLoss = "log keep-copies-from 2027-06-02 --keeper b"
+	r.expectRefusal(keepArchive, acceptLoss)
+	r.approve(acceptLoss)
 	r.run(keepArchive)
 
 	r.run("backup make DIR/backup")
