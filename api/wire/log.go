@@ -2,7 +2,7 @@ package wire
 
 import "time"
 
-// Log says where the key-usage log stands, and who signs it.
+// Log says where the audit log stands, and who signs it.
 type Log struct {
 	// Oldest first. The last one grows.
 	Trees []LogTree `json:"trees"`

@@ -192,7 +192,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The disk has less than 10 % free, or the log fills it within 30 days. A node with a full disk stops.
-          runbook: Make the disk larger, or see "Delete old entries of the log" in retention.md.
+          runbook: Make the disk larger, or see "Audit log retention" in retention.md.
       - alert: StrongroomDiskFull
         expr: max by (job, instance) (strongroom_troubles{cause="disk-low", severity="critical"}) > 0
         for: 1m
@@ -206,7 +206,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: At the rate of the last three days, the disk is full within three weeks.
-          runbook: Find what grows with `du -xh` on the node. If it is the log, or the node boots the image, see "Delete old entries of the log" in retention.md.
+          runbook: Find what grows with `du -xh` on the node. If it is the log, or the node boots the image, see "Audit log retention" in retention.md.
       - alert: StrongroomNoBackups
         expr: max by (job) (strongroom_backup_scheduled) == 0
         for: 1h
@@ -311,7 +311,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: A witness doesn't cosign the log, or doesn't know next year's log.
-          runbook: Run `strongroom cluster status`. It names the witness. See "New Year" in audit.md.
+          runbook: Run `strongroom cluster status`. It names the witness. See "New Year" in witnesses.md.
       - alert: StrongroomGuessing
         expr: max by (job) (strongroom_guessed_tenants) > 0
         for: 1m

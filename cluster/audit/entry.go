@@ -28,7 +28,7 @@
 // for each change of keys, nodes, operators, clients and policies; and for each refusal of these.
 //
 // Some uses of a key have no entry, such as the signatures of TLS handshakes and of checkpoints.
-// appliance/docs/audit/key-uses.md lists each call to a module with its entry, or the reason for having none.
+// appliance/docs/reference/key-uses.md lists each call to a module with its entry, or the reason for having none.
 //
 // While an account is locked, attempts use no key. The first one has an entry. The others are counted, and the next
 // entry of the account has their number in coalesced. The same goes for a wrong code that is sent again. From feature

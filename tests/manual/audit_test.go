@@ -44,10 +44,10 @@ func exportAndVerifyLog(r *reader) {
 	lastOfPeriod := strconv.FormatInt(r.rack.Head(r.t)-1, 10) // an index, because no day has ended yet
 	r.replace("2026-06-30", today())
 	r.follow("block:audit-export", "out 2026-q2.tar")
-	r.follow("block:audit-verify", "verified every entry", "consistent with")
+	r.follow("block:audit-verify", "block:audit-verify-output")
 
 	r.run("strongroom audit export --out q1.tar --names q1.names --client-config auditor.toml")
-	r.follow("block:audit-report", "and wrote q1.html")
+	r.follow("block:audit-report", "block:audit-report-output")
 	r.expect(r.read("q1.html"), r.tenant.Name, ">ben<")
 
 	r.shell("mkdir exports && cp 2026-q1.tar 2026-q2.tar q1.tar q1.names exports/")

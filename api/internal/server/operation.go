@@ -162,7 +162,7 @@ func operationGroups() []operationGroup {
 		{"recoveries", "For people who have no device and no phone.", recoveryOperations},
 		{"notices", "What happened to accounts, as it happens.", noticeOperations},
 		{"tenants", "What operators set for the front-ends of a tenant.", tenantOperations},
-		{"log", "The signed key-usage log.", logOperations},
+		{"log", "The signed audit log.", logOperations},
 		{"proposals", "What operators decide together.", proposalOperations},
 		{"clients", "Who may use the API.", clientOperations},
 		{"cluster", "Nodes and health.", clusterOperations},

@@ -1,4 +1,4 @@
-// Command strongroom-verify verifies exports of the key-usage log, and receipts. It is for auditors: it needs only a
+// Command strongroom-verify verifies exports of the audit log, and receipts. It is for auditors: it needs only a
 // policy file, no network and no hardware. It has nothing of the server, and builds anywhere without cgo. `strongroom
 // audit` has the same commands.
 package main
@@ -90,8 +90,8 @@ func escapeUnprintable(message string) string {
 func newRootCommand(stdout io.Writer, say func(string, ...any)) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "strongroom-verify",
-		Short: "Verify exports of the key-usage log, and receipts",
-		Long: `Verifies exports of Strongroom's key-usage log, and receipts. It needs no network. The policy file has the keys
+		Short: "Verify exports of the audit log, and receipts",
+		Long: `Verifies exports of Strongroom's audit log, and receipts. It needs no network. The policy file has the keys
 that you trust, and how many of them have to sign. Get the keys from the owners of the nodes, and keep the file yourself.
 
 Exit code 4: the export or receipt is wrong. Exit code 1: it can't be read.`,

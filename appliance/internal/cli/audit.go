@@ -13,7 +13,7 @@ import (
 )
 
 func newAuditCommand(o *connection) *cobra.Command {
-	c := newCommandGroup("audit", "Export, verify and archive the key-usage log", `
+	c := newCommandGroup("audit", "Export, verify and archive the audit log", `
 export, policy, archive, keep and compare ask the cluster, with the certificate of an auditor. verify, report and receipt
 need no network; the small program strongroom-verify has them too.`,
 		newAuditPolicyCommand(o), newAuditExportCommand(o), newAuditVerifyCommand(o), newAuditReportCommand(o),

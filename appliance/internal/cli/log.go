@@ -201,7 +201,7 @@ signed-note writes it, and URL the prefix of the witness's URLs. Without any, no
 doesn't answer holds nothing up.
 
 ML-DSA keys aren't supported. Nodes with a TPM, or with a module without EdDSA, sign with P-256, and witnesses that need
-Ed25519 refuse that. See "Witnesses" in audit.md.`,
+Ed25519 refuse that. See witnesses.md.`,
 		Example: "  strongroom log set-witnesses " +
 			"witness.example/w+a9087eff+BDtqJ7zOtqQtYqOo0CpvDXNlMhV3HeJDpjrASKGLWdop=https://witness.example/w",
 		RunE: o.runRequest(func(q request) (any, error) {
