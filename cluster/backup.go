@@ -28,12 +28,16 @@ import (
 //	pruned/<tree>/<position>    the roots of pruned bundles of the key-usage log, from this position on: 32 bytes each
 //	log/<tree>/<position>       entries of the log from this position on, each after its length in two bytes: whole bundles, or
 //	                            the end of a tree
+//	earlier/...                 the log before About.From, in the two forms above, as if all whole bundles were pruned
 //
 // The newest entries of the log are in the state. A backup that follows an earlier one lacks the entries that the earlier one has.
+// Its files in earlier/ are read only if that one is missing.
 const (
 	stateMember  = "state"
 	prunedMember = "pruned"
 	logMember    = "log"
+
+	earlierFolder = "earlier/"
 )
 
 // maxEntriesPerBackupFile is how many entries are in a file of the archive, at most.
@@ -43,6 +47,7 @@ const maxEntriesPerBackupFile = 16 * tiles.BundleSize
 // 0, or About.To of an earlier backup. create begins the file.
 func (r *Raft) Backup(ctx context.Context, from int64, create func(backup.About) (io.WriteCloser, error)) error {
 	r.awaitRecentLogEntry(ctx)
+	voters := r.Status().ListVoters()
 	k, done, err := r.awaitRestorableState(ctx)
 	if err != nil {
 		return fmt.Errorf("collecting the members' signatures for a snapshot of the state: %w", err)
@@ -63,10 +68,16 @@ func (r *Raft) Backup(ctx context.Context, from int64, create func(backup.About)
 		TrustDomain: r.cfg.TrustDomain,
 		Made:        r.cfg.Clock().UTC().Truncate(time.Second), Entry: k.at.index, State: sum[:], Tree: head.Tree, Size: head.Size,
 		Signers: slices.Sorted(maps.Keys(signed)), Root: head.Root[:], From: from, To: full.First + full.Size,
+		Voters: voters,
 	}
 	if from > about.To {
 		return fmt.Errorf("%w: the log has no files up to entry %d yet", ErrNoEffect, from)
 	}
+	trees := append(slices.Clone(k.ledger.closed), full)
+	if err := r.describeEarlierLog(&about, trees, &stateReader{src: k.snap}); err != nil {
+		return err
+	}
+
 	w, err := create(about)
 	if err != nil {
 		return err
@@ -84,12 +95,67 @@ func (r *Raft) Backup(ctx context.Context, from int64, create func(backup.About)
 		return fmt.Errorf("writing the state: %w", err)
 	}
 	done() // Raft's log must not grow while the key-usage log is read
-	for _, h := range append(k.ledger.closed[:len(k.ledger.closed):len(k.ledger.closed)], full) {
-		if err := r.writeTreeToBackup(ctx, archive, h, max(from-h.First, 0)); err != nil {
+	for _, h := range trees {
+		part := treePart{tree: h.Tree, from: max(from-h.First, 0), to: h.Size}
+		if hashed, isEarlier := about.Hashed[h.Tree]; isEarlier {
+			earlier := treePart{folder: earlierFolder, tree: h.Tree, hashed: hashed, to: min(part.from, h.Size)}
+			if err := r.writeTreeToBackup(ctx, archive, earlier); err != nil {
+				return fmt.Errorf("writing the hashes of the log's tree %s: %w", h.Tree, err)
+			}
+		}
+		if err := r.writeTreeToBackup(ctx, archive, part); err != nil {
 			return fmt.Errorf("writing the log's tree %s: %w", h.Tree, err)
 		}
 	}
 	return errors.Join(archive.Close(), w.Close())
+}
+
+// backupFormatChooser is a Machine whose cluster may have nodes that can't read the files in earlierFolder.
+type backupFormatChooser interface {
+	// HasSelfContainedBackups reports whether all nodes can read them.
+	HasSelfContainedBackups(state Reader) (bool, error)
+}
+
+// describeEarlierLog fills in what links a backup to the earlier ones, and what it has in their place.
+func (r *Raft) describeEarlierLog(a *backup.About, trees []audit.Head, state Reader) (err error) {
+	if a.FromRoot, err = r.computeRootBefore(trees, a.From); err != nil {
+		return err
+	}
+	if a.ToRoot, err = r.computeRootBefore(trees, a.To); err != nil || a.From == 0 {
+		return err
+	}
+
+	if chooser, canChoose := r.cfg.Machine.(backupFormatChooser); canChoose {
+		if isAllowed, err := chooser.HasSelfContainedBackups(state); err != nil || !isAllowed {
+			return err
+		}
+	}
+
+	a.Hashed = map[string]int64{}
+	for _, h := range trees {
+		if h.First < a.From {
+			a.Hashed[h.Tree] = min(a.From-h.First, h.Size) &^ (tiles.BundleSize - 1)
+		}
+	}
+	return nil
+}
+
+// computeRootBefore returns the root hash that the log had before it got the entry with an index, or nil for index 0.
+func (r *Raft) computeRootBefore(trees []audit.Head, index int64) ([]byte, error) {
+	if index == 0 {
+		return nil, nil
+	}
+
+	h := headForIndex(trees, index-1)
+	tree, err := r.Log().Tree(h.Tree)
+	if err != nil {
+		return nil, err
+	}
+	root, err := tlog.TreeHash(index-h.First, tree)
+	if err != nil {
+		return nil, fmt.Errorf("computing the log's root hash before entry %d: %w", index, err)
+	}
+	return root[:], nil
 }
 
 // awaitRecentLogEntry waits a while for the first log entry after all nodes were off for days. They write one as soon as they
@@ -105,32 +171,37 @@ func (r *Raft) awaitRecentLogEntry(ctx context.Context) {
 	}
 }
 
-// writeTreeToBackup writes the entries of a tree from a position on.
-func (r *Raft) writeTreeToBackup(ctx context.Context, to *tar.Writer, h audit.Head, at int64) error {
-	if at >= h.Size {
+// treePart is a range of positions in one tree of the log.
+type treePart struct {
+	folder, tree string
+	from, to     int64
+	hashed       int64 // before this position, only the roots of bundles are written
+}
+
+// writeTreeToBackup writes a part of a tree.
+func (r *Raft) writeTreeToBackup(ctx context.Context, to *tar.Writer, part treePart) error {
+	at := part.from
+	if at >= part.to {
 		return nil
 	}
-	t, err := r.Log().Tree(h.Tree)
+	t, err := r.Log().Tree(part.tree)
 	if err != nil {
 		return err
 	}
-	s, err := r.writer.openTreeStore(h.Tree)
+	s, err := r.writer.openTreeStore(part.tree)
 	if err != nil {
 		return err
 	}
 	write := func(kind string, b []byte) error {
-		if err := to.WriteHeader(&tar.Header{Name: fmt.Sprintf("%s/%s/%d", kind, h.Tree, at), Size: int64(len(b)), Mode: 0o600}); err != nil {
+		name := fmt.Sprintf("%s%s/%s/%d", part.folder, kind, part.tree, at)
+		if err := to.WriteHeader(&tar.Header{Name: name, Size: int64(len(b)), Mode: 0o600}); err != nil {
 			return err
 		}
 		_, err := to.Write(b)
 		return err
 	}
-	if pruned := min(s.Pruned(), h.Size) &^ (tiles.BundleSize - 1); at < pruned {
-		var indexes []int64
-		for n := at / tiles.BundleSize; n < pruned/tiles.BundleSize; n++ {
-			indexes = append(indexes, tlog.StoredHashIndex(torchwood.TileHeight, n))
-		}
-		roots, err := t.ReadHashes(indexes)
+	if pruned := min(max(s.Pruned(), part.hashed), part.to) &^ (tiles.BundleSize - 1); at < pruned {
+		roots, err := readBundleRoots(t, at, pruned)
 		if err != nil {
 			return err
 		}
@@ -143,8 +214,8 @@ func (r *Raft) writeTreeToBackup(ctx context.Context, to *tar.Writer, h audit.He
 		}
 		at = pruned
 	}
-	for at < h.Size && ctx.Err() == nil {
-		entries, err := t.Entries(at, int(min(h.Size-at, maxEntriesPerBackupFile)))
+	for at < part.to && ctx.Err() == nil {
+		entries, err := t.Entries(at, int(min(part.to-at, maxEntriesPerBackupFile)))
 		if err != nil {
 			return err
 		}
@@ -160,6 +231,15 @@ func (r *Raft) writeTreeToBackup(ctx context.Context, to *tar.Writer, h audit.He
 		at += int64(len(entries))
 	}
 	return ctx.Err()
+}
+
+// readBundleRoots returns the root hashes of a tree's whole bundles between two positions.
+func readBundleRoots(tree *tiles.Reader, from, to int64) ([]tlog.Hash, error) {
+	var indexes []int64
+	for n := from / tiles.BundleSize; n < to/tiles.BundleSize; n++ {
+		indexes = append(indexes, tlog.StoredHashIndex(torchwood.TileHeight, n))
+	}
+	return tree.ReadHashes(indexes)
 }
 
 var errMembersAreJoining = fmt.Errorf("%w: too few members have signed, because nodes are still joining. Try again when they are ready",

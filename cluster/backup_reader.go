@@ -64,7 +64,7 @@ func (b *backupReader) checkNoEntriesMissing(r Reader) error {
 		if err == nil && position > allowed[tree] {
 			err = fmt.Errorf("it lacks the entries of the log's tree %s before position %d, "+
 				"but its state records pruning only up to position %d. "+
-				"Make a backup on another node", tree, position, allowed[tree])
+				"Name the earlier backups too, or make a backup on another node", tree, position, allowed[tree])
 		}
 	}
 	return err
@@ -86,14 +86,15 @@ func (b *backupReader) readAll(files []BackupFile, into *pebble.DB) error {
 		if i == len(files)-1 {
 			b.into = into
 		}
-		if err := b.readFile(f); err != nil {
+		if err := b.readFile(f, i == 0); err != nil {
 			return fmt.Errorf("reading the backup of %s: %w", f.Made.Format(time.RFC3339), err)
 		}
 	}
 	return b.checkLogMatchesState()
 }
 
-func (b *backupReader) readFile(f BackupFile) error {
+// readFile reads one backup. Of the first one, it also takes the hashes that stand in for earlier backups.
+func (b *backupReader) readFile(f BackupFile, isFirst bool) error {
 	archive := tar.NewReader(f)
 	for {
 		m, err := archive.Next()
@@ -104,10 +105,20 @@ func (b *backupReader) readFile(f BackupFile) error {
 		if err != nil {
 			return err
 		}
-		kind, where, _ := strings.Cut(m.Name, "/")
+		name, isEarlier := strings.CutPrefix(m.Name, earlierFolder)
+		kind, where, _ := strings.Cut(name, "/")
 		switch {
+		case isEarlier && !isFirst:
+		case isEarlier:
+			err = b.readLog(kind, where, archive)
+			// Operators sign the loss that the description names.
+			if tree, _, _ := strings.Cut(where, "/"); err == nil && b.pruned[tree] != f.Hashed[tree] {
+				err = fmt.Errorf("%w: it lacks other log entries than its first lines say", errBackup)
+			}
 		case kind != stateMember:
 			err = b.readLog(kind, where, archive)
+		case b.into != nil && f.IsAuthenticated:
+			err = b.readState(f.About, authenticatedStream{archive})
 		case b.into != nil:
 			err = b.readState(f.About, archive)
 		}
@@ -182,24 +193,44 @@ func (b *backupReader) readLog(kind, where string, r io.Reader) error {
 		if e, content, err = torchwood.ReadTileEntry(content); err != nil {
 			return err
 		}
-		t.Append(e)
 		entries = append(entries, e)
 	}
 	if len(entries) > tiles.MaxAppend {
 		return fmt.Errorf("%w: its file %s/%s has %d entries", errBackup, kind, where, len(entries))
 	}
-	return b.updateTreeFiles(tree, func(s *tiles.Store) error {
+
+	err = b.updateTreeFiles(tree, func(s *tiles.Store) error {
 		full := len(entries) &^ (tiles.BundleSize - 1)
-		if full > 0 {
-			if err := s.Append(entries[:full]); err != nil {
-				return err
-			}
+		if err := appendBundles(s, t, entries[:full]); err != nil {
+			return err
 		}
-		if full == len(entries) {
+		if entries = entries[full:]; len(entries) == 0 {
 			return nil
 		}
-		return s.Finish(entries[full:])
+		return s.Finish(entries)
 	})
+	for _, e := range entries { // that appendBundles hasn't taken
+		t.Append(e)
+	}
+	return err
+}
+
+// appendBundles adds whole bundles to a tree's files and to the tree. It hashes each entry only once.
+func appendBundles(s *tiles.Store, t *audit.Tree, entries [][]byte) error {
+	if len(entries) == 0 {
+		return nil
+	}
+	from := s.Complete()
+	if err := s.Append(entries); err != nil {
+		return err
+	}
+
+	noTail := func(int64, int) ([][]byte, error) { return nil, nil }
+	roots, err := readBundleRoots(tiles.NewReader(s, s.Complete(), noTail), from, s.Complete())
+	for _, root := range roots {
+		t.AppendPerfect(root, tiles.BundleSize)
+	}
+	return err
 }
 
 // updateTreeFiles changes the files of a tree, if they are wanted.

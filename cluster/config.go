@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/internal/peer"
 )
 
@@ -57,6 +58,9 @@ type Config struct {
 
 	// Level is the highest feature level that this node's program knows. The other nodes hear it: see MemberStatus.
 	Level uint32
+	// LastSigned is the last head of the log that this node has signed. It shows whether other nodes were rolled back,
+	// also if a power cut has left this node's state behind. Default: none.
+	LastSigned audit.Head
 
 	// Ready says, without waiting, whether this node serves its clients. Other nodes don't restart while it is false. Default: true.
 	Ready func() bool

@@ -41,6 +41,7 @@
 //	backup.go, restore.go   backups and disaster recovery
 //	backup_reader.go        reading and checking a backup
 //	rollback.go             detecting a disk that was rolled back
+//	rollback_peers.go       detecting that most other disks were
 //
 // The key-usage log:
 //

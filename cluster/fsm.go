@@ -341,8 +341,9 @@ func (f *fsm) checkTruncation(from uint64) error {
 	if from > applied || f.installed.Swap(false) {
 		return nil
 	}
-	return fmt.Errorf("another node replaces entries from %d on, and this node has applied all up to %d: "+
-		"that node breaks the rules of Raft. The logs of the nodes say which node was the last leader; "+
+	return fmt.Errorf("another node replaces entries from %d on, and this node has applied all up to %d. "+
+		`If the other nodes were rolled back, keep this disk, and see "After a snapshot rollback" in backup.md. `+
+		"Otherwise, that node breaks the rules of Raft. The logs of the nodes say which node was the last leader; "+
 		"remove that node before you start this node again", from, applied)
 }
 

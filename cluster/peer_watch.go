@@ -67,10 +67,11 @@ type pong struct {
 	Step       time.Duration     `cbor:"16,keyasint,omitempty"` // how far its wall clock is ahead of Clock
 	Vouches    bool              `cbor:"17,keyasint,omitempty"` // a person has confirmed Clock
 	LogTime    int64             `cbor:"18,keyasint,omitempty"` // of its log's last entry, in Unix milliseconds
+	History    *historyAnswer    `cbor:"19,keyasint,omitempty"` // only if the ping has a historyMark
 }
 
 // handlePing answers a ping. Its payload has, in CBOR, the ids of members that the other node doesn't know, or the address of that
-// node; or nothing.
+// node, or its historyMark; or nothing.
 func (r *Raft) handlePing(sender string, payload []byte) ([]byte, error) {
 	var at string
 	if cbor.Unmarshal(payload, &at) == nil && at != "" {
@@ -96,6 +97,7 @@ func (r *Raft) handlePing(sender string, payload []byte) ([]byte, error) {
 		Said: r.watch.ownExchangeMessage(), Level: r.cfg.Level,
 		Leaving: r.leaving.Load(), Unready: r.cfg.Ready != nil && !r.cfg.Ready(), Misses: r.findAbsentVoter(sender),
 		Step: r.wallClockLead(), Vouches: r.clock.isRecentlyConfirmed(), LogTime: r.fsm.time.Load(),
+		History: r.answerHistoryMark(payload),
 	})
 }
 
@@ -132,6 +134,7 @@ type peerWatch struct {
 
 	ownMessage []byte            // to the others
 	keys       map[string][]byte // of other nodes (PKIX DER), by Config.Members and by admissions
+	rolledBack map[string]bool   // see compareHistory
 }
 
 func (w *peerWatch) setNewcomer(id string) {
@@ -161,6 +164,7 @@ type peerReport struct {
 
 func (w *peerWatch) init(keys map[string][]byte) {
 	w.reports, w.absent, w.keys = map[string]peerReport{}, map[string]absence{}, map[string][]byte{}
+	w.rolledBack = map[string]bool{}
 	maps.Copy(w.keys, keys)
 }
 

@@ -51,6 +51,8 @@ func (d *Disk) Close() error {
 type BackupFile struct {
 	backup.About
 	io.Reader
+	// IsAuthenticated says that Reader is from backup.Open, which fails on any byte that was changed.
+	IsAuthenticated bool
 }
 
 var errBackup = errors.New("this backup can't be restored")
@@ -58,6 +60,8 @@ var errBackup = errors.New("this backup can't be restored")
 // Restore makes the disk of a new node from a backup, which is the last file, and from the earlier ones that it follows. It checks
 // that most members have signed the state, and that the entries of the log hash up to the tree in the state. The configuration needs
 // the directory, the ids, the machine and the MAC. revise can return records that replace those of the state, by their keys.
+//
+// If the first file follows a backup that isn't given, the log is restored as if its About.Hashed entries were pruned.
 func Restore(cfg Config, files []BackupFile, revise func(Reader) (map[string][]byte, error)) (*Disk, error) {
 	cfg = cfg.withDefaults()
 	if _, err := prepareDataDir(&cfg, phaseCreating); err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"testing"
 
@@ -41,7 +42,7 @@ func (c *testCluster) backup(t *testing.T, i int, from int64) *copyOf {
 
 func filesOf(copies ...*copyOf) (all []cluster.BackupFile) {
 	for _, b := range copies {
-		all = append(all, cluster.BackupFile{About: b.About, Reader: bytes.NewReader(b.Bytes())})
+		all = append(all, cluster.BackupFile{About: b.About, Reader: bytes.NewReader(b.Bytes()), IsAuthenticated: true})
 	}
 	return all
 }
@@ -100,13 +101,18 @@ func TestAClusterComesBackFromBackups(t *testing.T) {
 			c.crash(i)
 		}
 
+		understated := filesOf(rest)
+		understated[0].Hashed = map[string]int64{"0": 256}
+		forged := filesOf(whole)
+		forged[0].Reader = bytes.NewReader(bytes.Replace(whole.Bytes(), []byte("s/r/x"), []byte("s/r/y"), 1))
 		for name, wrong := range map[string][]cluster.BackupFile{
-			"the log's beginning": filesOf(rest),
-			"a part of the log":   filesOf(whole, whole),
-			"a backup cut short":  {{About: whole.About, Reader: bytes.NewReader(whole.Bytes()[:whole.Len()/2])}},
-			"another state":       {{About: rest.About, Reader: bytes.NewReader(whole.Bytes())}},
-			"a changed state":     {{About: whole.About, Reader: bytes.NewReader(bytes.Replace(whole.Bytes(), []byte("s/r/x"), []byte("s/r/y"), 1))}},
-			"a changed entry":     {{About: whole.About, Reader: bytes.NewReader(bytes.ReplaceAll(whole.Bytes(), []byte(`"index":17,`), []byte(`"index":71,`)))}},
+			"a forged state":     forged,
+			"a hidden loss":      understated,
+			"a part of the log":  filesOf(whole, whole),
+			"a backup cut short": {{About: whole.About, Reader: bytes.NewReader(whole.Bytes()[:whole.Len()/2])}},
+			"another state":      {{About: rest.About, Reader: bytes.NewReader(whole.Bytes())}},
+			"a changed state":    {{About: whole.About, Reader: bytes.NewReader(bytes.Replace(whole.Bytes(), []byte("s/r/x"), []byte("s/r/y"), 1))}},
+			"a changed entry":    {{About: whole.About, Reader: bytes.NewReader(bytes.ReplaceAll(whole.Bytes(), []byte(`"index":17,`), []byte(`"index":71,`)))}},
 		} {
 			cfg := c.idle(c.newNode())
 			if d, err := cluster.Restore(cfg, wrong, nil); err == nil {
@@ -163,6 +169,43 @@ func TestAClusterComesBackFromBackups(t *testing.T) {
 		checkWhole(t, c.engine(added), all)
 		if len(all) != 2 || all[0] != heads[0] {
 			t.Errorf("the log has the trees %+v", all)
+		}
+	})
+}
+
+func TestNewestBackupRestoresAlone(t *testing.T) {
+	inBubble(t, func(t *testing.T) {
+		c := startSigning(t, 1, 64)
+		writeMany(t, c.engine(0), 1, 300)
+		inFirstTree := c.backup(t, 0, 0)
+		if err := decide(t, c.engine(0), Begin(id(3_000_000), "2027")); err != nil {
+			t.Fatal(err)
+		}
+		betweenTrees := c.backup(t, 0, 0)
+		writeMany(t, c.engine(0), 301, 900)
+		inLastBundle := c.backup(t, 0, 0)
+
+		for earlier, want := range map[*copyOf]map[string]int64{
+			inFirstTree: {"0": 256}, betweenTrees: {"0": 256}, inLastBundle: {"0": 256, "2027": 512},
+		} {
+			newest := c.backup(t, 0, earlier.To)
+			if !maps.Equal(newest.Hashed, want) || !bytes.Equal(newest.FromRoot, earlier.ToRoot) {
+				t.Errorf("%+v follows %+v", newest.About, earlier.About)
+			}
+			accept := func(cluster.Reader, []string) error { return nil }
+			if cluster.Verify(c.idle(c.newNode()), filesOf(newest), nil, accept) == nil {
+				t.Errorf("a backup from entry %d on passes for complete", newest.From)
+			}
+
+			disk, err := cluster.Restore(c.idle(c.newNode()), filesOf(newest), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var commands int64
+			err = disk.View(func(r cluster.Reader) (err error) { commands, err = ReadRegister(r, "x"); return err })
+			if err = errors.Join(err, disk.Close()); err != nil || commands != 900 {
+				t.Errorf("the disk has %d commands of 900: %v", commands, err)
+			}
 		}
 	})
 }

@@ -106,8 +106,9 @@ func (p *signedPosition) verifySignature(leaf *x509.Certificate, trustDomain, no
 }
 
 // recordPeerPosition stores the position that another node reports, if it is newer and has that node's signature.
+// A node that still waits stores none. Otherwise, a position from a rolled-back disk would shut out the newest disk.
 func (r *Raft) recordPeerPosition(node string, p *signedPosition) error {
-	if p == nil {
+	if p == nil || !r.participates.Load() {
 		return nil
 	}
 	known, err := r.loadPeerPosition(node)
@@ -228,18 +229,24 @@ func (r *Raft) checkRollbackWithMember(ctx context.Context, m Member, own *signe
 	if m.ID == r.cfg.NodeID {
 		return true, nil
 	}
-	body, err := r.peers.Call(ctx, peer.Address(m.ID, m.Address), peer.KindPing, nil)
+	question, err := r.newHistoryQuestion(m.ID)
+	if err != nil && r.life.Err() == nil {
+		return false, err
+	}
+
+	body, err := r.peers.Call(ctx, peer.Address(m.ID, m.Address), peer.KindPing, question.payload)
 	var p pong
 	if err != nil || cbor.Unmarshal(body, &p) != nil {
 		return false, nil
 	}
 	if !r.hasOwnSignature(p.Yours) || p.Yours.Term <= own.Term && p.Yours.Applied <= own.Applied {
-		return true, nil
+		return r.compareHistory(question, p.History), nil
 	}
 	return true, fmt.Errorf("%w: its state ends at Raft entry %d and term %d, "+
 		"but node %s shows this node's signature of entry %d and term %d. "+
 		"Was an old copy of the disk or of the virtual machine put back? Start the node with its newest disk. "+
-		"If that is lost, remove the node, and let a new one join",
+		"If that is lost, remove the node, and let a new one join. "+
+		`If most nodes were rolled back, see "After a snapshot rollback" in backup.md`,
 		ErrSetBack, own.Applied, own.Term, m.ID, p.Yours.Applied, p.Yours.Term)
 }
 

@@ -6,11 +6,14 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/audit"
 )
 
 // A node whose disk was put back from a copy could vote twice. If another node is up that knows better, it doesn't
@@ -141,4 +144,74 @@ func TestPositionsTakeATenthOfASlowModule(t *testing.T) {
 			t.Errorf("a busy node has signed %d positions in 20 s, want about 10", n)
 		}
 	})
+}
+
+// Two nodes whose disks are rolled back confirm each other. Their leader must not overwrite the third node's newer data.
+func TestThirdNodeKeepsItsDataWhenTwoDisksAreRolledBack(t *testing.T) {
+	for name, x := range map[string]struct {
+		laterWrites int
+		losesPower  bool
+	}{
+		"their log is shorter":                  {laterWrites: 1},
+		"their log is longer":                   {laterWrites: 300},
+		"their log is shorter, and a power cut": {laterWrites: 1, losesPower: true},
+		"their log is longer, and a power cut":  {laterWrites: 300, losesPower: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inBubble(t, func(t *testing.T) { testTwoDisksRolledBack(t, x.laterWrites, x.losesPower) })
+		})
+	}
+}
+
+func testTwoDisksRolledBack(t *testing.T, laterWrites int, losesPower bool) {
+	var lastSigned audit.Head
+	c := startCluster(t, 3, Machine{}, func(cfg *cluster.Config) {
+		if cfg.NodeID == "n2" {
+			cfg.LastSigned = lastSigned
+		}
+	})
+	restartTwo := func(changeDisk func(n *testNode)) {
+		for i := range 2 {
+			n, running := c.node(i)
+			if running != nil {
+				c.close(i)
+			}
+			changeDisk(n)
+		}
+		c.start(0)
+		c.start(1)
+	}
+
+	write(t, c.engine(c.leader()), 1)
+	restartTwo(func(n *testNode) {
+		if err := os.CopyFS(n.dir+"-old", os.DirFS(n.dir)); err != nil {
+			t.Fatal(err)
+		}
+	})
+	writeMany(t, c.engine(c.leader()), 2, 20)
+	catchUp(t, c.engine(2))
+	if status := c.engine(2).Status(); losesPower {
+		lastSigned = audit.Head{Tree: status.Tree, Size: status.LogSize, Root: status.Root}
+		c.crash(2)
+	} else {
+		c.close(2)
+	}
+
+	restartTwo(func(n *testNode) { n.dir += "-old" })
+	writeMany(t, c.engine(c.leader()), 101, 100+laterWrites)
+	c.start(2)
+	isKeptOut := func() bool { return slices.Equal(c.engine(2).Status().RolledBack, []string{"n0", "n1"}) }
+	eventually(t, "the third node names the others", isKeptOut)
+
+	c.close(0)
+	time.Sleep(5 * time.Second) // in the bubble
+	if !isKeptOut() {
+		t.Fatal("the third node has joined a rolled-back node that has lost its leader")
+	}
+
+	restartTwo(func(n *testNode) { n.dir = strings.TrimSuffix(n.dir, "-old") })
+	eventually(t, "it takes part with the newest disks", func() bool { return c.engine(2).Status().Leader != "" })
+	if got := count(t, c.engine(2)); got != 20 {
+		t.Errorf("the third node knows of %d commands, want 20", got)
+	}
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash"
 	"io"
 
 	"github.com/cockroachdb/pebble/v2"
@@ -141,7 +140,7 @@ func writeSnapshotStream(w io.Writer, snap *pebble.Snapshot, h streamHeader, mac
 	if err := buf.Flush(); err != nil {
 		return err
 	}
-	tail, err := snapshotTrailer(sum, mac)
+	tail, err := snapshotTrailer(sum.Sum(nil), mac)
 	if err != nil {
 		return err
 	}
@@ -150,8 +149,7 @@ func writeSnapshotStream(w io.Writer, snap *pebble.Snapshot, h streamHeader, mac
 }
 
 // snapshotTrailer returns the hash and the MAC that end a stream whose other bytes were hashed.
-func snapshotTrailer(sum hash.Hash, mac func([]byte) ([]byte, error)) ([]byte, error) {
-	digest := sum.Sum(nil)
+func snapshotTrailer(digest []byte, mac func([]byte) ([]byte, error)) ([]byte, error) {
 	if mac == nil {
 		return append(digest, 0), nil
 	}
@@ -164,6 +162,11 @@ func snapshotTrailer(sum hash.Hash, mac func([]byte) ([]byte, error)) ([]byte, e
 	}
 	return append(append(digest, macSize), tag...), nil
 }
+
+// authenticatedStream is a stream from a backup, whose encryption already proves that a module of the cluster has
+// written each byte. The stream's own hash would prove only the same, so it isn't computed. The hash that the members
+// have signed still is.
+type authenticatedStream struct{ io.Reader }
 
 // readSnapshotStream checks a stream and puts its records into db, an empty database of which nothing may be used when there is
 // an error. It returns the header, and the errors of reading r or of db, or errSnapshot. skip says which of the machine's records are
@@ -178,6 +181,10 @@ func readSnapshotStream(
 	sum := sha256.New()
 	src := bufio.NewReaderSize(r, 256<<10)
 	in := io.TeeReader(src, sum)
+	_, isAuthenticated := r.(authenticatedStream)
+	if isAuthenticated {
+		in = src
+	}
 	var fixed [28]byte
 	read := func(b []byte) error {
 		_, err := io.ReadFull(in, b)
@@ -272,7 +279,12 @@ func readSnapshotStream(
 	if binary.BigEndian.Uint64(fixed[:]) != n {
 		return h, refuse("%d records came of %d", n, binary.BigEndian.Uint64(fixed[:]))
 	}
-	want, err := snapshotTrailer(sum, mac)
+	digest := sum.Sum(nil)
+	if isAuthenticated {
+		stated, _ := src.Peek(sha256.Size) // if it is cut short, the trailer can't be read either
+		copy(digest, stated)
+	}
+	want, err := snapshotTrailer(digest, mac)
 	if err != nil {
 		return h, err
 	}

@@ -256,7 +256,7 @@ func TestSnapshotMACInputGolden(t *testing.T) {
 	var got []byte
 	sum := sha256.New()
 	sum.Write([]byte("stream"))
-	snapshotTrailer(sum, func(b []byte) ([]byte, error) { got = b; return make([]byte, 32), nil })
+	snapshotTrailer(sum.Sum(nil), func(b []byte) ([]byte, error) { got = b; return make([]byte, 32), nil })
 	digest := sha256.Sum256([]byte("stream"))
 	want := "7374726f6e67726f6f6d20736e617073686f74206d6163207631" + "00" + hex.EncodeToString(digest[:])
 	if hex.EncodeToString(got) != want {

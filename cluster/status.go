@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -32,6 +33,19 @@ type Status struct {
 	ClockSteps time.Duration `json:"clock_steps"`
 	// MinFreeBytes is the limit for FreeBytes: see Config.
 	MinFreeBytes uint64 `json:"min_free_bytes"`
+	// RolledBack are the members that lack committed data which this node has. They keep it from taking part in Raft.
+	RolledBack []string `json:"rolled_back,omitempty"`
+}
+
+// ListVoters returns the sorted ids of the members that vote.
+func (s Status) ListVoters() (ids []string) {
+	for _, m := range s.Members {
+		if m.Voter {
+			ids = append(ids, m.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // MemberStatus is what a node knows of a member.
@@ -54,7 +68,7 @@ func (r *Raft) Status() Status {
 		h := heads[len(heads)-1]
 		s.LogSize, s.Tree, s.Root = h.First+h.Size, h.Tree, h.Root
 	}
-	s.LogTime = r.fsm.time.Load()
+	s.LogTime, s.RolledBack = r.fsm.time.Load(), r.listRolledBackMembers()
 	s.Missing = r.writer.countMissingEntries()
 	s.FreeBytes, s.DiskBytes, _ = diskSpace(r.cfg.DataDir)
 	s.Refused, s.ClockSteps = r.link.Refusals(), time.Duration(r.clock.stepsUsed.Load())

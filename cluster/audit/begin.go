@@ -13,6 +13,9 @@ const (
 	OpBeginEpoch = "begin-epoch"
 )
 
+// DetailNotRestored ends the detail of a deletion that a restore has caused, because earlier backup files were missing.
+const DetailNotRestored = "missing from the restored backup"
+
 // Before is what a tree's first entry says of the tree before it.
 type Before struct {
 	Origin string

@@ -46,6 +46,15 @@ type About struct {
 	// The file has the entries of the key-usage log from From up to before To. Those before are in an earlier backup.
 	From int64 `json:"from"`
 	To   int64 `json:"to"`
+	// FromRoot and ToRoot are the log's root hashes at From and at To. They tell which earlier backup a file follows,
+	// also among those of a history that was rolled back. Releases up to 1.9 name neither.
+	FromRoot []byte `json:"from_root,omitempty"`
+	ToRoot   []byte `json:"to_root,omitempty"`
+	// Hashed says, by tree, of how many entries before From the file has the hashes. With them, it can be restored
+	// without the earlier backups. It is empty below feature level 8.
+	Hashed map[string]int64 `json:"hashed,omitempty"`
+	// Voters are the nodes that were asked to sign the state, sorted. Releases up to 1.9 don't name them.
+	Voters []string `json:"voters,omitempty"`
 	// Keys are the versions of the wrapping key that a restore needs. Earlier releases didn't name them.
 	Keys []uint32 `json:"keys,omitempty"`
 	// Roster counts the changes of the operators, and Authority is the version of the root that certifies the nodes.
@@ -73,6 +82,9 @@ func (a About) Lasts(versions []uint32) bool {
 	}
 	return !slices.ContainsFunc(needed, func(v uint32) bool { return !slices.Contains(versions, v) })
 }
+
+// IsSelfContained reports whether the file restores all accounts without an earlier backup.
+func (a About) IsSelfContained() bool { return a.From == 0 || len(a.Hashed) > 0 }
 
 // Entries is how many log entries the file has. Those after To don't fill a bundle, and are in the state.
 func (a About) Entries() int64 { return a.To - a.From + a.Size%torchwood.TileWidth }

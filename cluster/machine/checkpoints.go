@@ -244,7 +244,9 @@ func (i *Intent) divergenceError(tx Tx, sign *Sign, agreed []Vote) error {
 		what = fmt.Sprintf("the same root and another state, %x, and %x here", sign.Effects, i.Effects)
 	}
 	return fmt.Errorf("this node's state differs from the cluster's: at size %d of the log's tree %s, %s have %s; they "+
-		"agreed at size %d. The state of this node was changed or damaged: remove the node, and let a new one join",
+		"agreed at size %d. If those nodes were rolled back, keep this disk, "+
+		`and see "After a snapshot rollback" in backup.md. `+
+		"Otherwise, the state of this node was changed or damaged: remove the node, and let a new one join",
 		i.Size, i.Tree, strings.Join(names, ", "), what, checkpoint.Size)
 }
 

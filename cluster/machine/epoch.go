@@ -43,6 +43,8 @@ type BeginEpoch struct {
 	StopsFormer bool `cbor:"13,keyasint,omitempty"`
 	// Overrides allows the restore while most former members serve.
 	Overrides bool `cbor:"14,keyasint,omitempty"`
+	// Missing are the log entries that only earlier backup files had, which the restore lacks.
+	Missing []MissingEntries `cbor:"15,keyasint,omitempty"`
 }
 
 // NextEpoch returns the lowest epoch number that a restore from a backup of epoch e can have. The restore takes a
@@ -81,7 +83,7 @@ func (q *BeginEpoch) textLines(State) ([]string, error) {
 		"newest known checkpoint: " + known, "lost entries: " + lost,
 	}
 	off := "all other nodes: off since " + rfc3339(q.Off) + ", and for ever"
-	return slices.Concat(lines, q.nodeLines(), []string{off}, q.stopLines()), nil
+	return slices.Concat(lines, q.describeMissingEntries(), q.nodeLines(), []string{off}, q.stopLines()), nil
 }
 
 func (q *BeginEpoch) nodeLines() []string {
@@ -102,6 +104,9 @@ func (q *BeginEpoch) nodeLines() []string {
 func (q *BeginEpoch) check(string) error {
 	if _, _, _, err := audit.ParseCheckpointText(q.Known); err != nil && q.Known != "" || len(q.Known) > audit.MaxDetail/2 {
 		return errors.New("the text given as the newest known checkpoint is not a checkpoint of the log")
+	}
+	if err := checkMissingEntries(q.Missing); err != nil {
+		return err
 	}
 	if len(q.Nodes) == 0 {
 		return nil
@@ -191,6 +196,10 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 	if err != nil {
 		return result, err
 	}
+	missing, err := state.dropAlreadyPruned(act.Missing)
+	if err != nil {
+		return result, err
+	}
 
 	result.outcome = account.Done
 	result.newTree = fmt.Sprintf("%s-e%d", TreeAt(now), act.Number)
@@ -207,8 +216,11 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 	}
 	first := nodes[0].FirstMember()
 	result.moreEntries = slices.Concat(result.moreEntries, first.joinEntries(info.TrustDomain),
-		laterNodeEntries(nodes, info.TrustDomain))
+		laterNodeEntries(nodes, info.TrustDomain), draftMissingEntries(missing))
 	result.write = func() {
+		for _, m := range missing { // otherwise, new nodes would wait for these entries
+			tx.Set([]byte(prunedPrefix+m.Tree), Encode(m.Count))
+		}
 		tx.Set([]byte(epochRecord), Encode(account.Epoch{Number: act.Number, Gap: act.Off, EndsRemovals: ends}))
 		tx.Set([]byte(orderPrefix+act.orderName(0)), Encode(q.Order))
 		if act.StopsFormer {
@@ -238,7 +250,7 @@ func (q *Restore) decide(tx Tx, now account.Time) (decision, error) {
 // the cluster itself. State.Revised reads no bulk records, so its caller can leave them out.
 func Bulk(key []byte) bool {
 	prefixes := []string{
-		applicationsPrefix, logoutPrefix,
+		applicationsPrefix, logoutPrefix, historyPrefix,
 		accountPrefix, outboxPrefix, priorPrefix, namePrefix, sessionsPrefix, sessionErasurePrefix, refusalsPrefix,
 	}
 	return slices.ContainsFunc(prefixes, func(p string) bool {
@@ -271,6 +283,17 @@ func ListSeeds(key, value []byte) (seeds []StoredSeed, err error) {
 		}
 	}
 	return seeds, nil
+}
+
+// SearchForSeed reads up to limit accounts, until one has a seed. isComplete is false if it has stopped at the limit.
+func (s State) SearchForSeed(limit int) (found, isComplete bool, err error) {
+	errScan := s.Scan([]byte(accountPrefix), nil, func(key, value []byte) bool {
+		var seeds []StoredSeed
+		seeds, err = ListSeeds(key, value)
+		found, limit = len(seeds) > 0, limit-1
+		return !found && err == nil && limit > 0
+	})
+	return found, limit > 0, errors.Join(err, errScan)
 }
 
 // Revised returns the records to overwrite when a backup is restored, by database key. The safe (the offline HSM) may

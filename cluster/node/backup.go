@@ -22,6 +22,12 @@ type LastBackup struct {
 	// Unknown says that the node has a schedule, and has not read its folder or bucket yet.
 	Unknown bool
 	Receipt *machine.BackupReceipt // of the newest one; nil if there is none
+
+	Every time.Duration // between two backups
+	// Foreign is a sentence that names the backups whose log differs from this node's. It is empty if there are none.
+	Foreign string
+	// IsUncompared says that the node hasn't compared the backups with its log since it started.
+	IsUncompared bool
 }
 
 // BasisOfBackup returns what a restore of a backup depends on, by its description.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/machine"
@@ -30,8 +31,23 @@ func (s *forkProof) Error() string {
 	if len(s.signedBoth) > 0 {
 		who = fmt.Sprintf("%v have signed both.", s.signedBoth)
 	}
-	return fmt.Sprintf("the log has two histories, so a node lies: at size %d of tree %s, %v have signed the root %x, and it is %x here. %s "+
-		`See "Two histories" in incidents.md`, s.Size, s.Tree, s.signers, s.Root, s.localRoot, who)
+	return fmt.Sprintf("the log has two histories, so disks were rolled back, or a node lies: at size %d of tree %s, "+
+		"%v have signed the root %x, and it is %x here. %s "+
+		`See "After a snapshot rollback" in backup.md, and "Two histories" in incidents.md`,
+		s.Size, s.Tree, s.signers, s.Root, s.localRoot, who)
+}
+
+// CheckSameHistory returns an error if this node doesn't serve because other nodes have another history.
+func (n *Node) CheckSameHistory() error {
+	if others := n.Members.Status().RolledBack; len(others) > 0 {
+		return fmt.Errorf("it has committed changes that are missing on %s, whose disks were probably rolled back. "+
+			"It stays out of the cluster to keep its newer data. "+
+			`See "After a snapshot rollback" in backup.md`, strings.Join(others, " and "))
+	}
+	if second := n.fork.Load(); second != nil {
+		return second
+	}
+	return nil
 }
 
 // checkNoFork returns ErrUnavailable while there is proof of another history of the log.

@@ -215,7 +215,9 @@ func (h SignedHead) isBefore(other SignedHead) bool {
 
 func rollbackError(signed, state SignedHead) error {
 	return fmt.Errorf("%w: size %d of tree %s with root %x was signed, and size %d of tree %s with root %x is in the state. "+
-		"Remove the node, and let a new one join", ErrRolledBack, signed.Size, signed.Tree, signed.Root, state.Size, state.Tree, state.Root)
+		`If the other nodes were rolled back, keep this disk, and see "After a snapshot rollback" in backup.md. `+
+		"Otherwise, remove the node, and let a new one join",
+		ErrRolledBack, signed.Size, signed.Tree, signed.Root, state.Size, state.Tree, state.Root)
 }
 
 // proposeCheckpointAsLeader begins a new tree with the new year, and proposes an intent to sign when the log has grown. Other

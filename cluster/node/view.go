@@ -36,6 +36,20 @@ func (r newestReader) Scan(prefix, from []byte, fn func(key, value []byte) bool)
 // Without a majority it is ErrUnavailable.
 func (n *Node) Sync(ctx context.Context) error { return translateEngineError(n.Engine.Sync(ctx)) }
 
+// trySyncTimeout bounds TrySync. It is reached only in the seconds after a quorum is lost.
+const trySyncTimeout = time.Second
+
+// TrySync is Sync for callers that would rather have old data than none. Without a leader, it returns at once.
+func (n *Node) TrySync(ctx context.Context) {
+	if n.Members.Status().Leader == "" {
+		return
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, trySyncTimeout)
+	defer cancel()
+	_ = n.Engine.Sync(ctx)
+}
+
 // Account reads an account from this node's state, which may be behind; nil when there is none. A phantom, the record
 // of failed attempts on a name that has no account, is returned like an account.
 func (n *Node) Account(tenant, name string) (*account.State, error) {
@@ -161,7 +175,7 @@ func (n *Node) Ready(ctx context.Context) []Check {
 		{"clock", n.Members.ClockError()},
 		{"address", n.checkAddress(quorumError == nil)}, // before the quorum, because it can be the cause
 		{"quorum", quorumError},
-		{"log", cmp.Or(n.checkNoFork(), n.Engine.Log().Health())},
+		{"log", cmp.Or(n.checkNoFork(), n.CheckSameHistory(), n.Engine.Log().Health())},
 	}
 	if state := n.Pool.State(); state.Status != hsm.Ready {
 		checks[0].Err = fmt.Errorf("%v since %s: %s", state.Status, state.Since.UTC().Format("15:04:05"), state.Reason)

@@ -12,6 +12,9 @@ type Gap struct {
 	Before *Mark   `json:"before"`         // the copy's first entry after the gap; nil: it has none
 	Lost   int64   `json:"lost,omitempty"` // entries that a restore is known to have lost; there may be more
 	Text   string  `json:"text"`           // all of this in sentences, with advice
+
+	// NotRestored counts the log's oldest entries that a restore lacked, because earlier backup files were missing.
+	NotRestored int64 `json:"not_restored,omitempty"`
 }
 
 // GapKind is the reason for a gap.
@@ -58,6 +61,10 @@ func (g Gap) describeRestore() string {
 	text += " Whatever happened between the backup and the restore is not in the log."
 	if g.Lost > 0 {
 		text += fmt.Sprintf(" At least %d entries are lost.", g.Lost)
+	}
+	if g.NotRestored > 0 {
+		text += fmt.Sprintf(" Earlier backup files were missing, so the servers also lack %d older entries. "+
+			"Only exports or an archive from before the restore can have those.", g.NotRestored)
 	}
 	return text + " The restore also undid the changes of that time, so removed factors, suspended accounts and replaced " +
 		"client keys may work again. Ask whether those changes were repeated."

@@ -3,6 +3,7 @@ package export
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"strongroom.internal/cluster/audit"
@@ -30,6 +31,7 @@ type span struct {
 	first, last Mark
 	isRestored  bool  // its first entry records a restore
 	lost        int64 // how many entries that restore is known to have lost
+	notRestored int64 // how many older entries were missing from its backup
 }
 
 // AddTree records a tree of the log: the index of its first entry, and its signed size.
@@ -46,6 +48,9 @@ func (c *Coverage) AddEntry(e *audit.Entry) {
 	if tree, position, isDeletion := ParseDeletion(e); isDeletion {
 		if t, isKnown := c.trees[tree]; isKnown {
 			c.deletions = append(c.deletions, t.First+position)
+		}
+		if last := len(c.spans) - 1; last >= 0 && strings.HasSuffix(e.Detail, audit.DetailNotRestored) {
+			c.spans[last].notRestored += position
 		}
 	}
 	if e.Operation == audit.OpCorrectClock {
@@ -113,7 +118,9 @@ func (c *Coverage) judge(from, to rangeBound) Verdict {
 
 		// The first entry that a restore has lost had the index that the restore's own entry has now.
 		if s.isRestored && !to.isEntryAfter(s.first.Index, afterTime) && !from.isEntryBefore(s.first.Index, firstTime) {
-			gaps = append(gaps, Gap{Kind: GapRestore, After: previous, Before: &s.first, Lost: s.lost})
+			gaps = append(gaps, Gap{
+				Kind: GapRestore, After: previous, Before: &s.first, Lost: s.lost, NotRestored: s.notRestored,
+			})
 		}
 		previous = &s.last
 	}

@@ -18,6 +18,7 @@ import (
 	"strongroom.internal/appliance/internal/base/config"
 	"strongroom.internal/appliance/internal/node/datadir"
 	"strongroom.internal/cluster"
+	"strongroom.internal/cluster/audit"
 	"strongroom.internal/cluster/durable"
 	"strongroom.internal/cluster/failpoint"
 	"strongroom.internal/cluster/machine"
@@ -92,6 +93,8 @@ func (n *Node) engineConfig() (cluster.Config, error) {
 	roots := x509.NewCertPool()
 	roots.AddCert(authority)
 	roots.AppendCertsFromPEM(n.Identity.Authority) // the next root, which the state on the disk may still lack
+
+	signed, _ := (&datadir.Memory{Dir: n.config.Node.DataDir}).Last() // a damaged file is reported where the node needs it
 	return cluster.Config{
 		NodeID:      n.config.Node.ID,
 		DataDir:     filepath.Join(n.config.Node.DataDir, datadir.ClusterDir),
@@ -110,6 +113,7 @@ func (n *Node) engineConfig() (cluster.Config, error) {
 		Members:      n.Identity.Members,
 		SnapshotMAC:  n.snapshotMAC,
 		Level:        machine.Known,
+		LastSigned:   audit.Head{Tree: signed.Tree, Size: signed.Size, Root: signed.Root},
 		Ready:        n.ready.Load,
 		Logger:       n.log.Named("cluster"),
 		Clock:        failpoint.Now,
