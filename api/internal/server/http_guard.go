@@ -186,7 +186,20 @@ func (a *API) guardAndServe(o *operation, w http.ResponseWriter, r *http.Request
 		defer cancel()
 		r = r.WithContext(ctx)
 	}
+
+	if e.mustSeeEarlierWrites() {
+		a.node.TrySync(r.Context())
+	}
 	return o.serve(a, w, r)
+}
+
+// mustSeeEarlierWrites reports whether the node catches up with the leader before it runs the operation. A follower
+// answers a write before it has applied it, and the commands of administrators often read what they have just written.
+// The operations of front-ends catch up only where they must, because that costs a round trip.
+func (e *exchange) mustSeeEarlierWrites() bool {
+	role := e.caller.Role
+	isAdministrator := role == node.Operator || role == node.Auditor || role == node.Officer
+	return isAdministrator && e.operation.hasSingleAnswer && e.operation.allowed != anybody
 }
 
 // readBodyWithinQuota reads a request's body, or returns errOverloaded if too many are being read at once. That bounds
