@@ -25,11 +25,12 @@ func newBackupCommand(o *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "make FILE",
 		Short: "Create a backup",
-		Long: `Writes all accounts and the key-usage log to a new file, and reads the file back. Only hardware with the keys of the cluster can
+		Long: `Writes all accounts and the audit log to a new file, and reads the file back. Only hardware with the keys of the cluster can
 open it: the module of a node, or the safe. So keep the safe and its two PINs apart from the backups.
 
-With --after, the file has all accounts, but only those log entries that the earlier backup lacks. Then you need both files to
-restore. After a restore or a rotation of the wrapping key, begin again without --after.`,
+With --after, the file has all accounts, but only those log entries that the earlier backup lacks. Keep both files:
+without the earlier one, a restore loses its log entries. After a restore or a rotation of the wrapping key, begin again
+without --after.`,
 		Example: `  strongroom backup make monday.backup
   strongroom backup make tuesday.backup --after monday.backup`,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -89,7 +90,7 @@ func noteBackupCheck(t *term.Terminal, dataDir string, a backup.About) {
 		err = node.NoteBackupCheck(dataDir, a, time.Now())
 	}
 	if err != nil {
-		t.Warn(fmt.Sprintf("this check gets no entry in the key-usage log: %v", err))
+		t.Warn(fmt.Sprintf("this check gets no entry in the audit log: %v", err))
 	}
 }
 
@@ -120,6 +121,9 @@ root there can make a false one. Write down the SHA-256 of the state. Before a r
 		}
 		if chain.PassedOver != nil {
 			t.Warn(fmt.Sprintf("%v. So an earlier backup is checked", chain.PassedOver))
+		}
+		if err := chain.CheckHasWholeLog(); err != nil {
+			t.Warn(err.Error()) // cluster.Verify refuses that, unless the nodes had deleted those entries anyway
 		}
 		pool, err := module.Open(ctx, cfg, cfg.CommandLogger(t.Err))
 		if err != nil {

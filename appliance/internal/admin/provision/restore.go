@@ -80,7 +80,7 @@ func (l *launch) restoreState(ctx context.Context, r Restoration) error {
 	}
 
 	act := bootstrap.NewEpochFromBackup(about)
-	act.Overrides = r.Overrides
+	act.Overrides, act.Missing = r.Overrides, files.ListMissingEntries()
 	if r.Checkpoint != "" {
 		if act.Known, err = bootstrap.ReadCheckpoint(r.Checkpoint); err != nil {
 			return err

@@ -6,10 +6,13 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strconv"
@@ -37,6 +40,45 @@ type Chain struct {
 
 // Newest describes the last backup of the chain.
 func (c *Chain) Newest() backup.About { return c.about[len(c.about)-1] }
+
+// ListMissingEntries returns the log entries that only earlier files have, which aren't in the chain.
+func (c *Chain) ListMissingEntries() (missing []machine.MissingEntries) {
+	hashed := c.about[0].Hashed
+	for _, tree := range slices.Sorted(maps.Keys(hashed)) {
+		if hashed[tree] > 0 {
+			missing = append(missing, machine.MissingEntries{Tree: tree, Count: hashed[tree]})
+		}
+	}
+	return missing
+}
+
+// CheckHasWholeLog returns an error that names the loss if earlier files are missing.
+func (c *Chain) CheckHasWholeLog() error {
+	var count int64
+	for _, m := range c.ListMissingEntries() {
+		count += m.Count
+	}
+	if count == 0 {
+		return nil
+	}
+	return fmt.Errorf("the backup has all accounts, but lacks the oldest %d entries of the audit log. "+
+		"They are in the backups before %s: add those files if you have them", count, c.Paths[0])
+}
+
+// Fingerprint returns a hash that changes when a file is replaced or written to. It doesn't read the files' content.
+func (c *Chain) Fingerprint(ctx context.Context) ([]byte, error) {
+	sum := sha256.New()
+	for _, path := range c.Paths {
+		stamp, err := readStamp(ctx, c.in, path)
+		if err != nil {
+			return nil, err
+		}
+		fmt.Fprintln(sum, stamp.size, stamp.modified.UnixNano(), stamp.etag)
+	}
+
+	err := json.NewEncoder(sum).Encode(c.about)
+	return sum.Sum(nil), err
+}
 
 // IsOnThisMachine reports whether the newest file would be lost with this machine.
 func (c *Chain) IsOnThisMachine() bool {
@@ -80,8 +122,9 @@ func FindOfCluster(ctx context.Context, c *config.Backup, named []string, cluste
 	}
 
 	series := newestSeriesIndexes(all)
-	if first := all[series[0]]; first.From > 0 && (clusterID == "" || first.Cluster == clusterID) {
-		return nil, fmt.Errorf("%s has the key-usage log only from entry %d on: %w. "+
+	isRestorable := slices.ContainsFunc(series, func(i int) bool { return all[i].IsSelfContained() })
+	if first := all[series[0]]; !isRestorable && (clusterID == "" || first.Cluster == clusterID) {
+		return nil, fmt.Errorf("%s has the audit log only from entry %d on: %w. "+
 			"Put that file back into %s, or use another backup", first.name, first.From, ErrIncomplete, named[0])
 	}
 
@@ -97,7 +140,7 @@ func FindOfCluster(ctx context.Context, c *config.Backup, named []string, cluste
 	return chain, err
 }
 
-// readChain puts backups in the order in which they were made, and checks that none is missing.
+// readChain puts backups in the order in which they were made. If one is missing, the chain begins after the gap.
 func readChain(ctx context.Context, in store, paths []string) (*Chain, error) {
 	c := &Chain{in: in}
 	for _, path := range paths {
@@ -111,7 +154,10 @@ func readChain(ctx context.Context, in store, paths []string) (*Chain, error) {
 		}
 		c.about, c.Paths = slices.Insert(c.about, i, a), slices.Insert(c.Paths, i, path)
 	}
+
 	var end int64
+	var first int // of the files that a restore can use
+	var gap error // that no later file has made up for
 	for i, a := range c.about {
 		if i > 0 {
 			if err := checkFollows(&a, &c.about[i-1]); err != nil {
@@ -120,14 +166,22 @@ func readChain(ctx context.Context, in store, paths []string) (*Chain, error) {
 		}
 		switch {
 		case a.From > end:
-			return nil, fmt.Errorf("%s has the key-usage log from entry %d on. Name the earlier backup too, which has it from entry %d on",
-				c.Paths[i], a.From, end)
+			gap = fmt.Errorf("%s has the audit log from entry %d on. Name the earlier backup too, "+
+				"which has it from entry %d on", c.Paths[i], a.From, end)
 		case a.From < end:
 			return nil, fmt.Errorf("%s doesn't follow %s: their log entries overlap, "+
 				"so leave one of them out", c.Paths[i], c.Paths[i-1])
 		}
+		if gap != nil && a.IsSelfContained() {
+			first, gap = i, nil
+		}
 		end = a.To
 	}
+	if gap != nil {
+		return nil, gap
+	}
+
+	c.about, c.Paths = c.about[first:], c.Paths[first:]
 	return c, nil
 }
 
@@ -161,11 +215,20 @@ func (c *Chain) Read(
 		if err != nil {
 			return fmt.Errorf("opening %s: %w", path, err)
 		}
-		files[i] = cluster.BackupFile{About: c.about[i], Reader: io.TeeReader(content, &progressWriter{say: say, label: "of " + path + " read"})}
+
+		decrypted := newReadAhead(content)
+		defer decrypted.Close()
+		progress := &progressWriter{say: say, label: "of " + path + " read"}
+		files[i] = cluster.BackupFile{
+			About: c.about[i], Reader: io.TeeReader(decrypted, progress), IsAuthenticated: true,
+		}
 	}
 	cfg.Machine, cfg.TrustDomain = &machine.Machine{}, c.Newest().TrustDomain
 	cfg.SnapshotMAC = func(message []byte) ([]byte, error) { return pool.SnapshotMAC(ctx, message) }
 	if err := fn(cfg, files); err != nil {
+		if errors.Is(err, backup.ErrDamaged) && len(files) > 1 && c.Newest().IsSelfContained() {
+			err = fmt.Errorf("%w. If the newest file is intact, it restores all accounts by itself", err)
+		}
 		return fmt.Errorf("reading %s: %w", strings.Join(c.Paths, " and "), err)
 	}
 	return nil
@@ -194,6 +257,9 @@ func checkFollows(b, earlier *backup.About) error {
 		return fmt.Errorf("the earlier backup is of the cluster %s, and this one of %s", earlier.Cluster, b.Cluster)
 	case b.Epoch != earlier.Epoch:
 		return errors.New("the cluster was restored after the earlier backup")
+	case b.From == earlier.To && b.FromRoot != nil && earlier.ToRoot != nil && !bytes.Equal(b.FromRoot, earlier.ToRoot):
+		return errors.New("the earlier backup has a different audit log, so the nodes were rolled back, or another " +
+			`cluster has made it. See "After a snapshot rollback" in backup.md`)
 	}
 	return nil
 }
@@ -225,6 +291,10 @@ func CheckSignedHere(ctx context.Context, pool *hsm.Pool, s machine.State, a bac
 		return fmt.Errorf("the backup is complete, but doesn't list this node as a member, "+
 			"so this node can't confirm it. That is expected if this node joined after %s; if it is older, "+
 			"don't trust the backup. %s", made, instead)
+	}
+	if len(a.Signers) == 1 {
+		return fmt.Errorf("only node %s has signed the backup, so no other node can confirm it. "+
+			"That is expected if the others were still joining at %s. %s", a.Signers[0], made, instead)
 	}
 	return fmt.Errorf("this node has not signed the backup's state. Run this command on the current nodes that have "+
 		"signed it, but not on the one that made the backup: %s. If they say the same, the backup is forged",

@@ -28,7 +28,9 @@ func TestBackupsAreOrdered(t *testing.T) {
 	for name, a := range map[string]backup.About{
 		"monday":    {Entry: 10, To: 256},
 		"tuesday":   {Entry: 20, From: 256, To: 256},
-		"wednesday": {Entry: 30, From: 256, To: 512},
+		"wednesday": {Entry: 30, From: 256, To: 512, ToRoot: []byte{1}},
+		"alone":     {Entry: 40, From: 512, To: 768, FromRoot: []byte{1}, Hashed: map[string]int64{"2027": 512}},
+		"rival":     {Entry: 40, From: 512, To: 768, FromRoot: []byte{2}},
 		"thursday":  {Entry: 40, From: 512, To: 512},
 		"friday":    {Entry: 50, From: 512, To: 512},
 		"saturday":  {Entry: 50, From: 512, To: 512, Made: time.Unix(1, 0)},
@@ -59,6 +61,9 @@ func TestBackupsAreOrdered(t *testing.T) {
 		{"monday tuesday", ""},
 		{"monday tuesday wednesday thursday friday saturday", ""},
 		{"monday wednesday", ""},
+		{"alone", ""},
+		{"monday wednesday alone", ""},
+		{"monday wednesday rival", "rolled back"},
 		{"tuesday", "Name the earlier backup too"},
 		{"monday thursday", "Name the earlier backup too"},
 		{"monday wednesday restored", "was restored after the earlier backup"},
@@ -82,6 +87,13 @@ func TestBackupsAreOrdered(t *testing.T) {
 			}
 		}
 	}
+
+	afterGap, err := readChain(t.Context(), folder(dir), []string{"monday", "alone"})
+	want := []machine.MissingEntries{{Tree: "2027", Count: 512}}
+	if err != nil || len(afterGap.Paths) != 1 || !slices.Equal(afterGap.ListMissingEntries(), want) {
+		t.Errorf("a chain with a gap is %+v, %v", afterGap, err)
+	}
+
 	var named []string
 	for _, name := range []string{"monday", "wednesday", "saturday", "twin"} {
 		named = append(named, filepath.Join(dir, name))
@@ -129,6 +141,7 @@ func TestABackupNeedsTheSignatureOfTheNodeThatVerifiesIt(t *testing.T) {
 		{"signed here", own, "n2 n3", "2026", ""},
 		{"signed here, before a restore", own, "n2 n3", "2026-e2", ""},
 		{"signed by others", own, "n1 n3", "2026", "n1, n3. If they say the same, the backup is forged"},
+		{"signed by its maker alone", own, "n1", "2026", "expected if the others were still joining"},
 		{"signed with a false key", []byte("false"), "n1 n2 n3", "2026", "if it is older, don't trust the backup"},
 		{"signed by nodes that are lost", []byte("lost"), "n1 n2 n3", "2026-e2", "before the cluster was restored"},
 		{"not signed by the last node", own, "n1 n3", "2026-e2", "before the cluster was restored"},

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -74,4 +75,25 @@ func (s *Schedule) verifyUnlessUnchanged(ctx context.Context, in store, name str
 	}
 	s.verified[name] = stamp
 	return nil
+}
+
+// bucketListPause is the time between two listings of a bucket by haveFilesChanged. Providers charge for each one.
+const bucketListPause = time.Minute
+
+// haveFilesChanged reports whether a backup has come or gone since the store was read last. It reads only the names.
+func (s *Schedule) haveFilesChanged(ctx context.Context) bool {
+	if strings.HasPrefix(s.To, s3Scheme) && time.Since(s.listedAt) < bucketListPause {
+		return false
+	}
+	s.listedAt = time.Now()
+
+	in, err := openStore(&s.Backup, s.To)
+	var names map[string]bool
+	if err == nil {
+		names, err = listBackupNames(ctx, in)
+	}
+	if err != nil && !isNotExist(err) {
+		return s.Node.LastBackup.Load().Err == nil // after a failure, Run has its own pauses
+	}
+	return !maps.Equal(names, s.names)
 }

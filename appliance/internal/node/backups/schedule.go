@@ -24,8 +24,14 @@ type Schedule struct {
 	Node *node.Node
 	Log  hclog.Logger
 
-	known    []storedBackup       // when the store was read last
+	names    map[string]bool      // of all backups in the store
+	known    []storedBackup       // of this cluster's history, when the store was read last
+	foreign  []storedBackup       // of another history: see separateForeign
 	verified map[string]fileStamp // the files that were whole, by name
+
+	hasCompared          bool      // separateForeign has succeeded once
+	hasSupersededForeign bool      // this node has made a backup since it found foreign ones
+	listedAt             time.Time // by haveFilesChanged
 }
 
 // NewSchedule tells the node that it has a schedule. Call it before the node answers for its status.
@@ -37,23 +43,31 @@ func NewSchedule(c config.Backup, n *node.Node, log hclog.Logger) *Schedule {
 // firstRetry is the pause after a failed try. It doubles with each failure, up to the usual pause.
 const firstRetry = time.Minute
 
-// Run makes the backups that are due until ctx ends. It looks at once when the epoch, the keys, the operators or
-// the root have changed.
+// During an election, a node can't compare the backups with its log. It soon tries again, before it reports a failure.
+const catchUpPause, maxCatchUps = 2 * time.Second, 10
+
+// Run makes the backups that are due until ctx ends. It looks at once when the epoch, the keys, the operators,
+// the root or the voters have changed, and when a file has come or gone.
 func (s *Schedule) Run(ctx context.Context) {
 	var next time.Time
 	var served backup.About // the present at the last look, if the node could make backups then
-	usual, retry := s.Every/24, firstRetry
+	usual, retry, catchUps := s.Every/24, firstRetry, 0
 	for tick := time.Tick(min(usual, time.Second)); ctx.Err() == nil; {
 		present, err := s.describeCurrentState()
 		usable := s.Node.Usable() == nil
-		if err == nil && (time.Now().After(next) || usable && !hasSameBasis(served, present)) {
+		hasChanged := !hasSameBasis(served, present) || hasOtherVoters(served, present)
+		if err == nil && (time.Now().After(next) || usable && hasChanged || s.haveFilesChanged(ctx)) {
 			if served = present; !usable {
 				served = backup.About{}
 			}
 			pause := usual
-			if err = s.backUpIfDue(ctx, present, usable); err == nil || ctx.Err() != nil {
-				retry = firstRetry
-			} else {
+			switch err = s.backUpIfDue(ctx, present, usable); {
+			case err == nil || ctx.Err() != nil:
+				retry, catchUps = firstRetry, 0
+			case errors.Is(err, errLogIsBehind) && catchUps < maxCatchUps:
+				catchUps++
+				pause, err = min(catchUpPause, usual), s.Node.LastBackup.Load().Err
+			default:
 				err = fmt.Errorf("making a backup in %s: %w", s.To, err)
 				s.Log.Warn("will try again", "error", err)
 				pause, retry = min(retry, usual), min(2*retry, usual)
@@ -75,12 +89,18 @@ func (s *Schedule) describeCurrentState() (backup.About, error) {
 		return backup.About{}, err
 	}
 	b, err := node.View(s.Node, machine.State.RestoreBasis)
-	return backup.About{Cluster: info.ID, Epoch: b.Epoch, Keys: b.Keys, Roster: b.Roster, Authority: b.Authority}, err
+	return backup.About{
+		Cluster: info.ID, Epoch: b.Epoch, Keys: b.Keys, Roster: b.Roster, Authority: b.Authority,
+		Voters: s.Node.Members.Status().ListVoters(),
+	}, err
 }
 
 func (s *Schedule) publishStatus(present backup.About, err error) {
 	newest, _ := findNewestRestorable(s.known, present, time.Time{})
-	status := &node.LastBackup{Made: newest.Made, Err: err}
+	status := &node.LastBackup{Made: newest.Made, Err: err, Every: s.Every, IsUncompared: !s.hasCompared}
+	if len(s.foreign) > 0 {
+		status.Foreign = s.describeForeign()
+	}
 	if !newest.Made.IsZero() {
 		status.Receipt = node.NewBackupReceipt(newest, IsOnThisMachine(s.To))
 	}
@@ -93,7 +113,13 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 	if err != nil {
 		return err
 	}
-	all, unread, err := scanStore(ctx, in)
+	if s.names, err = listBackupNames(ctx, in); isNotExist(err) {
+		s.known, s.foreign = nil, nil
+	}
+	if err != nil {
+		return err
+	}
+	all, unread, err := readDescriptions(ctx, in, s.names)
 	if err != nil {
 		return err
 	}
@@ -104,7 +130,8 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 			len(unread), unread[len(unread)-1].err)
 	}
 	s.known = slices.DeleteFunc(all, func(b storedBackup) bool { return b.Cluster != present.Cluster })
-	if !usable { // its clock may be wrong
+	if !usable { // its clock may be wrong, and its log behind
+		s.keepKnownForeignApart()
 		return trouble
 	}
 	// Each node can write there. A file for each day to come would keep all nodes from making backups, and look new.
@@ -116,12 +143,17 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 		s.known = s.known[:i]
 	}
 
+	if err := s.separateForeign(ctx, present); err != nil {
+		return errors.Join(err, trouble)
+	}
+
 	damage := s.dropDamaged(ctx, in, present)
-	if _, due := findNewestRestorable(s.known, present, time.Now().Truncate(s.Every)); !due && damage == nil {
+	newest, due := findNewestRestorable(s.known, present, time.Now().Truncate(s.Every))
+	if !due && damage == nil && !s.mustSupersedeForeign(newest) {
 		return trouble
 	}
 	from := nextLogStart(s.known, present, s.Keep)
-	if damage != nil { // a restore must not need the damaged file
+	if damage != nil || len(s.foreign) > 0 { // a restore must need none of those files
 		from, trouble = 0, errors.Join(trouble, damage)
 	}
 
@@ -131,12 +163,14 @@ func (s *Schedule) backUpIfDue(ctx context.Context, present backup.About, usable
 		return errors.Join(err, trouble)
 	}
 	s.Log.Info("made a backup", "name", made.name, "log_entries", made.Entries())
+	s.names[made.name], s.hasSupersededForeign = true, len(s.foreign) > 0
 	// It has replaced one of the same second.
 	s.known = append(slices.DeleteFunc(s.known, func(b storedBackup) bool { return b.name == made.name }), made)
 	for _, name := range namesToDelete(s.known, s.Keep) {
 		if err := in.remove(ctx, name); err != nil {
 			return errors.Join(fmt.Errorf("deleting an old backup: %w", err), trouble)
 		}
+		delete(s.names, name)
 	}
 	return trouble
 }

@@ -124,6 +124,16 @@ func TestABackupIsDueUnlessOneOfTodayCanBeRestored(t *testing.T) {
 		"rotated meanwhile": {
 			[]about{{Made: before, Keys: one, To: 256}, {Made: today, Keys: both, From: 256, To: 512}}, about{Keys: both}, today, true, 0,
 		},
+		"a new voter": {
+			[]about{{Made: today, To: 256, Voters: []string{"n1"}}},
+			about{Keys: one, Voters: []string{"n1", "n2"}},
+			today, true, 256,
+		},
+		"without the earlier files": {
+			[]about{{Made: today, From: 256, To: 512, Hashed: map[string]int64{"2027": 256}}},
+			about{Keys: one},
+			today, true, 0,
+		},
 		"with a gap": {
 			[]about{{Made: before, Keys: one, To: 256}, {Made: today, Keys: one, From: 512, To: 768}}, about{Keys: one}, before, true, 0,
 		},

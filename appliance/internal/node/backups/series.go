@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -30,16 +31,32 @@ type unreadableFile struct {
 	err  error
 }
 
+// listBackupNames returns the set of names that a schedule may have given. It is empty after an error.
+func listBackupNames(ctx context.Context, in store) (map[string]bool, error) {
+	all, err := in.list(ctx)
+	names := map[string]bool{}
+	for _, name := range all {
+		if err == nil && strings.HasPrefix(name, backupPrefix) && strings.HasSuffix(name, backupSuffix) {
+			names[name] = true
+		}
+	}
+	return names, err
+}
+
 // scanStore reads the descriptions of the backups that schedules have made. Both lists have the newest one last.
 func scanStore(ctx context.Context, in store) (all []storedBackup, unread []unreadableFile, err error) {
-	names, err := in.list(ctx)
+	names, err := listBackupNames(ctx, in)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, name := range slices.Sorted(slices.Values(names)) {
-		if !strings.HasPrefix(name, backupPrefix) || !strings.HasSuffix(name, backupSuffix) {
-			continue
-		}
+	return readDescriptions(ctx, in, names)
+}
+
+// readDescriptions is scanStore for the names that listBackupNames has returned.
+func readDescriptions(
+	ctx context.Context, in store, names map[string]bool,
+) (all []storedBackup, unread []unreadableFile, err error) {
+	for _, name := range slices.Sorted(maps.Keys(names)) {
 		switch a, err := readDescription(ctx, in, name); {
 		case err == nil:
 			all = append(all, storedBackup{name, a})
@@ -108,7 +125,7 @@ func newestSeriesIndexes(all []storedBackup) (indexes []int) {
 		case indexes == nil:
 		case from == 0:
 			return indexes
-		case b.To != from || b.From == b.To || checkFollows(&all[len(all)-1].About, &b.About) != nil:
+		case b.To != from || b.From == b.To || checkFollows(&all[indexes[0]].About, &b.About) != nil:
 			continue
 		}
 		indexes, from = slices.Insert(indexes, 0, i), b.From
@@ -121,16 +138,25 @@ func hasSameBasis(a, b backup.About) bool {
 	return a.Cluster == b.Cluster && node.BasisOfBackup(a).NameChange(node.BasisOfBackup(b)) == ""
 }
 
-// findNewestRestorable returns the newest backup that can be restored: it is of the present epoch, its series is
-// complete, and it needs no retired version of the wrapping key. A new one is due if it is older than the period, or than the present
-// keys, operators or root.
+// hasOtherVoters reports whether nodes have joined or left since a backup. A node can verify only what it has signed.
+func hasOtherVoters(b, present backup.About) bool {
+	return b.Voters != nil && !slices.Equal(b.Voters, present.Voters)
+}
+
+// findNewestRestorable returns the newest backup of the present epoch that can be restored without a retired version of
+// the wrapping key. A new one is due if its series has a gap, or if it is older than the period, or than the present
+// keys, operators, root or voters.
 func findNewestRestorable(all []storedBackup, present backup.About, period time.Time) (newest backup.About, due bool) {
 	for i, b := range slices.Backward(all) {
 		if b.Epoch != present.Epoch || !b.Lasts(present.Keys) {
 			continue
 		}
 		if first := all[newestSeriesIndexes(all[:i+1])[0]]; first.From == 0 && first.Lasts(present.Keys) {
-			return b.About, b.Made.Before(period) || !hasSameBasis(first.About, present)
+			isOutdated := !hasSameBasis(first.About, present) || hasOtherVoters(b.About, present)
+			return b.About, b.Made.Before(period) || isOutdated
+		}
+		if b.From > 0 && b.IsSelfContained() {
+			return b.About, true
 		}
 	}
 	return newest, true

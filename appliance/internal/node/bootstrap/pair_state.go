@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/appliance/internal/node/daemon"
@@ -203,6 +204,9 @@ func (n *waitingNode) findUploadedBackup() (*backups.Chain, error) {
 	hasOtherDate := act.Made != 0 && int64(act.Made) != about.Made.UnixMilli()
 	if hasOtherDate || about.Cluster != n.order.ClusterID || about.Entry != act.Entry || string(about.State) != string(act.State[:]) {
 		return nil, errors.New("the backup isn't the one that operators have signed for")
+	}
+	if !slices.Equal(files.ListMissingEntries(), act.Missing) {
+		return nil, errors.New("the backup's files lack other log entries than operators have signed for")
 	}
 	return files, nil
 }

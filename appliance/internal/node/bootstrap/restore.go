@@ -41,6 +41,8 @@ type Restore struct {
 	log   hclog.Logger
 	pool  *hsm.Pool
 	chain *backups.Chain // that Files stand for
+
+	rehearsal []byte // see datadir.EpochRecord
 }
 
 // Run does one step after the other. If it is interrupted, it can be repeated from the beginning.
@@ -105,6 +107,7 @@ func (o *Restore) approveAndPrepareDisk(ctx context.Context, e *datadir.EpochRec
 			}
 		}
 	}
+	o.rehearsal = e.Rehearsal
 	from, err := find(ctx)
 	if err != nil {
 		return err
@@ -115,6 +118,10 @@ func (o *Restore) approveAndPrepareDisk(ctx context.Context, e *datadir.EpochRec
 	}
 	order, err := o.loadOrCreateOrder(e, from)
 	if err != nil {
+		return err
+	}
+	e.Rehearsal = o.rehearsal
+	if err := e.Write(dir); err != nil {
 		return err
 	}
 	if err := o.collectApprovals(from, order); err != nil {
@@ -161,6 +168,7 @@ func (o *Restore) sourceFromBackup(ctx context.Context) (*restoreSource, error) 
 	}
 	act := NewEpochFromBackup(a)
 	act.Member, act.Transport = api.JoinMember(&r), r.TransportKey
+	act.Missing = files.ListMissingEntries()
 	from := &restoreSource{cluster: a.Cluster, roster: *roster, act: act, rosterChanges: changes}
 	if contents != nil {
 		from.members = contents.Members
@@ -179,10 +187,15 @@ func (o *Restore) openBackupInSafe(ctx context.Context, clusterID string) (*safe
 		return nil, nil
 	}
 
-	contents, err := o.Safe.OpenBackupApart(ctx, o.cfg.Backup, o.Files, clusterID)
+	rehearsal, err := o.Safe.RehearseApart(ctx, safe.RehearsalRequest{
+		ClusterID: clusterID, Backups: o.Files, Bucket: o.cfg.Backup, Earlier: o.rehearsal,
+	})
 	if err != nil {
 		return nil, err
 	}
+	o.rehearsal = machine.Encode(rehearsal)
+
+	contents := &rehearsal.Contents
 	if slices.ContainsFunc(contents.Members, func(m machine.Member) bool { return m.ID == o.cfg.Node.ID }) {
 		return nil, UsedIDError(o.cfg.Node.ID)
 	}
@@ -271,7 +284,7 @@ func (o *Restore) loadOrCreateOrder(e *datadir.EpochRecord, from *restoreSource)
 	from.act.Off = now
 	p = NewProposal(machine.Command{BeginEpoch: &from.act}, &from.roster, now)
 	*e = datadir.EpochRecord{Format: 1, Cluster: from.cluster, Order: machine.Encode(p)}
-	return &p, e.Write(o.cfg.Node.DataDir)
+	return &p, nil
 }
 
 // collectApprovals adds the signatures, and asks for those that are missing.

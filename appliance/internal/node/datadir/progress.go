@@ -53,6 +53,8 @@ type EpochRecord struct {
 	Format  int    `json:"format"`
 	Cluster string `json:"cluster"`
 	Order   []byte `json:"order"` // machine.Proposal, CBOR
+	// Rehearsal is the safe's signed result of reading the backup, in CBOR. It saves the next run from repeating that.
+	Rehearsal []byte `json:"rehearsal,omitempty"`
 	// Identity is set when the disk is ready. From then on, this node can't serve before the epoch has begun.
 	Identity *node.Identity `json:"identity,omitempty"`
 }

@@ -55,12 +55,18 @@ func (s *Safe) OpenBackup(ctx context.Context, files *backups.Chain) (*BackupCon
 	return s.readBackup(ctx, files, func(_, _ []byte) {})
 }
 
-// readBackup is OpenBackup with a function that sees each record of the state.
-func (s *Safe) readBackup(ctx context.Context, files *backups.Chain, visit func(key, value []byte)) (*BackupContents, error) {
+// requireKeyVersions returns the open safe's versions of the wrapping key, or an error if it has none.
+func (s *Safe) requireKeyVersions(ctx context.Context) ([]uint32, error) {
 	versions, err := s.wrappingKeyVersions(ctx)
 	if errors.Is(err, hsm.ErrNoKey) || err == nil && len(versions) == 0 {
 		return nil, errors.New("this safe has no keys of a cluster: use the right one")
 	}
+	return versions, err
+}
+
+// readBackup is OpenBackup with a function that sees each record of the state.
+func (s *Safe) readBackup(ctx context.Context, files *backups.Chain, visit func(key, value []byte)) (*BackupContents, error) {
+	versions, err := s.requireKeyVersions(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -95,6 +101,9 @@ func (s *Safe) readBackup(ctx context.Context, files *backups.Chain, visit func(
 	}
 	if files.PassedOver != nil {
 		s.Warn(fmt.Sprintf("%v. So an earlier backup is used", files.PassedOver))
+	}
+	if err := files.CheckHasWholeLog(); err != nil {
+		s.Warn(err.Error())
 	}
 	s.Say("opening the backup of %s in the safe", files.Newest().Made.Format(time.RFC3339))
 	err = files.Read(ctx, s.pool, cluster.Config{}, s.Say, func(engine cluster.Config, opened []cluster.BackupFile) error {

@@ -41,13 +41,27 @@ func (d *Drill) blameSafe(err error) error {
 	return err
 }
 
+// checkPathNamesSafe tells a wrong argument from a damaged safe. A safe has a valid configuration, or its public key
+// beside that file.
+func (s *Safe) checkPathNamesSafe() error {
+	if s.readPublicKey() != nil {
+		return nil
+	}
+	_, err := config.LoadSafe(s.Path)
+	return err
+}
+
 // prepareDrill finds the backup, opens the safe, and asks for its secrets.
 func (s *Safe) prepareDrill(ctx context.Context, d *Drill, bucket *config.Backup, named []string) (err error) {
-	if _, err := os.Stat(s.Path); err != nil {
-		d.IsInconclusive = s.readPublicKey() == nil // otherwise, this is a safe that has lost its configuration
+	if err := s.checkPathNamesSafe(); err != nil {
+		d.IsInconclusive = true
+		return fmt.Errorf("--safe: %w", err)
+	}
+	if _, err := os.Stat(s.Path); err != nil { // the safe has lost its configuration
 		return d.blameSafe(fmt.Errorf("--safe: %w", err))
 	}
-	if _, err := s.ReadRoster(); err != nil {
+	known, err := s.ReadRoster()
+	if err != nil {
 		return d.blameSafe(err)
 	}
 	if d.Files, err = s.FindBackups(ctx, bucket, named); err != nil {
@@ -58,7 +72,12 @@ func (s *Safe) prepareDrill(ctx context.Context, d *Drill, bucket *config.Backup
 		return d.Files.PassedOver
 	}
 
-	if err := s.Open(ctx); err != nil {
+	if err = s.Open(ctx); err == nil {
+		_, err = s.requireKeyVersions(ctx)
+	}
+	if err != nil {
+		// With neither file beside it, this is the configuration of some other module.
+		d.IsInconclusive = known == nil && s.readPublicKey() == nil
 		return d.blameSafe(err)
 	}
 	if err := s.AskOfficer(); err != nil {

@@ -2,10 +2,13 @@ package safe
 
 import (
 	"bytes"
+	"crypto/ed25519"
+	"crypto/x509"
 	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"strongroom.internal/appliance/internal/base/term"
@@ -36,6 +39,10 @@ func encodeLaterBackup(t *testing.T, cluster string) []byte {
 func TestDrillTellsLostBackupsFromWrongArguments(t *testing.T) {
 	const scheduled = "strongroom-20260101T000000Z-n1.backup"
 	ours, theirs := encodeLaterBackup(t, "ours"), encodeLaterBackup(t, "theirs")
+	key, err := x509.MarshalPKIXPublicKey(make(ed25519.PublicKey, ed25519.PublicKeySize))
+	if err != nil {
+		t.Fatal(err)
+	}
 
 	for name, c := range map[string]struct {
 		file, argument string
@@ -52,6 +59,7 @@ func TestDrillTellsLostBackupsFromWrongArguments(t *testing.T) {
 		s := Safe{Path: filepath.Join(dir, "safe.toml")}
 		if err := errors.Join(
 			os.WriteFile(s.Path, nil, 0o600),
+			os.WriteFile(s.publicKeyPath(), key, 0o600),
 			os.WriteFile(filepath.Join(dir, RosterFile), []byte(`{"cluster_id":"ours"}`), 0o600),
 			os.WriteFile(filepath.Join(dir, c.file), c.content, 0o600),
 		); err != nil {
@@ -76,5 +84,17 @@ func TestDrillFailsOnOneDamagedSeed(t *testing.T) {
 
 	if _, tried, err := s.trySeeds(t.Context(), sample, []uint32{1}); tried != 1 || !errors.Is(err, errDamagedSeeds) {
 		t.Errorf("after %d seeds: %v", tried, err)
+	}
+}
+
+func TestRehearsalSignatureCoversFilesKeysAndOperators(t *testing.T) {
+	var r Rehearsal
+	before := r.textToSign([]byte{1}, []uint32{1, 2})
+	if !strings.HasPrefix(before, "strongroom rehearsal v1\nfiles: 01\nversions in the safe: [1 2]\ncontents: ") {
+		t.Errorf("got %q", before)
+	}
+
+	if r.Contents.Roster.Approvals++; r.textToSign([]byte{1}, []uint32{1, 2}) == before {
+		t.Error("the signature doesn't cover the operators")
 	}
 }

@@ -8,8 +8,6 @@ import (
 	"io"
 	"strings"
 
-	"strongroom.internal/appliance/internal/base/config"
-	"strongroom.internal/appliance/internal/node/backups"
 	"strongroom.internal/cluster/machine"
 )
 
@@ -22,9 +20,7 @@ type request struct {
 	Sign      *machine.Roster // asks for a machine.SafeStatement
 	Epoch     uint32
 
-	// Otherwise, it asks for the BackupContents.
-	Backups []string
-	Bucket  config.Backup
+	Rehearse RehearsalRequest // otherwise, it asks for a Rehearsal
 }
 
 type response struct {
@@ -79,19 +75,8 @@ func (s *Safe) carryOut(ctx context.Context, q request) (any, error) {
 	switch {
 	case q.Sign != nil:
 		return s.signStatement(ctx, q)
-	case len(q.Backups) == 0:
+	case len(q.Rehearse.Backups) == 0:
 		return nil, errors.New("the request is empty")
 	}
-
-	files, err := backups.FindOfCluster(ctx, &q.Bucket, q.Backups, q.ClusterID)
-	if err != nil {
-		return nil, err
-	}
-	return s.OpenBackup(ctx, files)
-}
-
-// OpenBackupApart is OpenBackup for a process that has a node's module open.
-func (s *Safe) OpenBackupApart(ctx context.Context, bucket config.Backup, named []string, cluster string) (*BackupContents, error) {
-	var contents BackupContents
-	return &contents, s.askSubprocess(ctx, request{ClusterID: cluster, Backups: named, Bucket: bucket}, &contents)
+	return s.rehearse(ctx, q.Rehearse)
 }
